@@ -258,7 +258,7 @@ func TestMaintenanceAndCluster(t *testing.T) {
 	}
 	eventually(t, "a cluster version", func() bool { return n.store.ClusterVersion() == "3.7.0" })
 	st, err := c.Status(ctx, n.addr)
-	if err != nil || st.Version != "3.7.3" || st.Leader != n.self.memberID || st.RaftAppliedIndex == 0 || st.DbSize == 0 ||
+	if err != nil || st.Version != "3.7.5" || st.Leader != n.self.memberID || st.RaftAppliedIndex == 0 || st.DbSize == 0 ||
 		st.StorageVersion != "3.7.0" || st.DbSizeQuota != 2<<30 || len(st.Errors) != 0 {
 		t.Fatalf("status %v, %v", st, err)
 	}
@@ -372,7 +372,7 @@ func TestHTTP(t *testing.T) {
 		{"/readyz/data_corruption?verbose", "[+]data_corruption ok\nok\n", 200},
 		{"/readyz/linearizable_read", "ok\n", 200},
 		{"/readyz/none", "404 page not found\n", 404},
-		{"/version", `{"etcdserver":"3.7.3","etcdcluster":"3.7.0","storage":"3.7.0"}`, 200},
+		{"/version", `{"etcdserver":"3.7.5","etcdcluster":"3.7.0","storage":"3.7.0"}`, 200},
 		{"/", "404 page not found\n", 404},
 	} {
 		if body, code := get(t, base+tc.path); body != tc.want || code != tc.code {

@@ -243,7 +243,7 @@ func TestSettingsAreLogged(t *testing.T) {
 	}
 	for name, want := range map[string]any{
 		"snapshot-catchup-entries": uint64(7), "data-dir": "n1.keelson", "initial-cluster": "n1=" + defaultPeerURLs,
-		"listen-client-urls": []any{defaultClientURLs}, "etcd-version": "3.7.3", "pre-vote": true, "discovery-password": nil,
+		"listen-client-urls": []any{defaultClientURLs}, "etcd-version": "3.7.5", "pre-vote": true, "discovery-password": nil,
 	} {
 		if got := line.Fields[name]; !reflect.DeepEqual(got, want) {
 			t.Errorf("%s is logged as %#v, want %#v", name, got, want)

@@ -69,7 +69,7 @@ func TestDoctorText(t *testing.T) {
 	up := &pb.StatusResponse{}
 	e := &examination{
 		Members: []*patient{
-			{Name: "n1", Server: "keelson", Version: "3.7.3", Role: roleLeader, Revision: 18234, Hash: "5d0c1f3a", status: up},
+			{Name: "n1", Server: "keelson", Version: "3.7.5", Role: roleLeader, Revision: 18234, Hash: "5d0c1f3a", status: up},
 			{Name: "a-long-name", Server: "etcd", Version: "3.6.12", Role: roleFollower, Revision: 18234, Hash: "5d0c1f3a", status: up},
 			{Name: "n3", Role: roleDown},
 		},

@@ -35,7 +35,7 @@ func packed(t *testing.T) *release {
 	if err != nil {
 		t.Fatal(err)
 	}
-	r := &release{root: root, out: t.TempDir(), commit: "c0ffee", date: time.Unix(1_800_000_000, 0).UTC(), version: "0.2.0", etcdVersion: "3.7.3"}
+	r := &release{root: root, out: t.TempDir(), commit: "c0ffee", date: time.Unix(1_800_000_000, 0).UTC(), version: "0.2.0", etcdVersion: "3.7.5"}
 	for _, arch := range architectures {
 		if err := os.Mkdir(r.bin(arch), 0o755); err != nil {
 			t.Fatal(err)
@@ -79,7 +79,7 @@ func TestReproducible(t *testing.T) {
 		names = append(names, strings.Fields(line)[1])
 	}
 	want := []string{
-		"etcd-3.7.3-keelson.0.2.0-amd64.docker.tar", "etcd-3.7.3-keelson.0.2.0-arm64.docker.tar", "etcd-3.7.3-keelson.0.2.0.oci.tar",
+		"etcd-3.7.5-keelson.0.2.0-amd64.docker.tar", "etcd-3.7.5-keelson.0.2.0-arm64.docker.tar", "etcd-3.7.5-keelson.0.2.0.oci.tar",
 		"keelson-0.2.0-1.aarch64.rpm", "keelson-0.2.0-1.x86_64.rpm",
 		"keelson-0.2.0-linux-amd64.tar.gz", "keelson-0.2.0-linux-arm64.tar.gz",
 		"keelson_0.2.0_amd64.deb", "keelson_0.2.0_arm64.deb",
@@ -197,7 +197,7 @@ func TestImage(t *testing.T) {
 	if err := os.MkdirAll(filepath.Join(dir, "blobs", "sha256"), 0o755); err != nil {
 		t.Fatal(err)
 	}
-	_, blobs := list(t, bytes.NewReader(r.read(t, "etcd-3.7.3-keelson.0.2.0.oci.tar")))
+	_, blobs := list(t, bytes.NewReader(r.read(t, "etcd-3.7.5-keelson.0.2.0.oci.tar")))
 	for name, content := range blobs {
 		if err := os.WriteFile(filepath.Join(dir, name), []byte(content), 0o644); err != nil {
 			t.Fatal(err)
@@ -211,7 +211,7 @@ func TestImage(t *testing.T) {
 		t.Error(err)
 	}
 	for _, arch := range architectures {
-		img, err := tarball.ImageFromPath(filepath.Join(r.out, "etcd-3.7.3-keelson.0.2.0-"+arch+".docker.tar"), nil)
+		img, err := tarball.ImageFromPath(filepath.Join(r.out, "etcd-3.7.5-keelson.0.2.0-"+arch+".docker.tar"), nil)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -252,9 +252,9 @@ func checkImage(t *testing.T, img v1.Image, arch string) {
 // TestTagGrows wants tags that kubeadm takes for an upgrade: from the etcd of a Kubernetes release, and from keelson to
 // keelson.
 func TestTagGrows(t *testing.T) {
-	tags := []string{"3.7.3-0"}
+	tags := []string{"3.7.5-0"}
 	for _, version := range []string{"0.1.0", "0.2.0", "0.10.0", "1.0.0"} {
-		tags = append(tags, (&release{etcdVersion: "3.7.3", version: version}).tag())
+		tags = append(tags, (&release{etcdVersion: "3.7.5", version: version}).tag())
 	}
 	tags = append(tags, (&release{etcdVersion: "3.7.4", version: "1.0.0"}).tag())
 	for i, tag := range tags[1:] {
