@@ -5,12 +5,14 @@ package quota
 
 import (
 	"context"
+	"math"
 	"sync/atomic"
 	"time"
 
 	"github.com/jonboulle/clockwork"
 	"go.uber.org/zap"
 
+	"keelson.io/keelson/internal/diskspace"
 	"keelson.io/keelson/metrics"
 )
 
@@ -71,7 +73,11 @@ func (r *Reserve) look() {
 	}
 	reserve := uint64(max(r.opts.Bytes, 0))
 	reached := free < reserve
-	r.opts.Metrics.DiskFreeBytes.Set(float64(free))
+	shown := float64(free)
+	if free == diskspace.Unbounded {
+		shown = math.Inf(1)
+	}
+	r.opts.Metrics.DiskFreeBytes.Set(shown)
 	if reached == r.reached.Swap(reached) {
 		return
 	}

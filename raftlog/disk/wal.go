@@ -21,6 +21,8 @@ import (
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
 	"go.uber.org/zap"
+
+	"keelson.io/keelson/internal/diskspace"
 )
 
 // Options gives the directories of a log and the number of files to keep.
@@ -439,14 +441,9 @@ func (w *WAL) FreeBytes() (segments, snapshots uint64, err error) {
 	return segments, snapshots, err
 }
 
-// FreeBytes returns the space left to this process on the disk of a directory.
-func FreeBytes(dir string) (uint64, error) {
-	var s syscall.Statfs_t
-	if err := syscall.Statfs(dir, &s); err != nil {
-		return 0, fmt.Errorf("space left in %s: %w", dir, err)
-	}
-	return s.Bavail * uint64(s.Bsize), nil
-}
+// FreeBytes returns the space left to this process on the disk of a directory. It is 2^62 if the file system reports no
+// limit, and never more.
+func FreeBytes(dir string) (uint64, error) { return diskspace.Free(dir) }
 
 // Close syncs and closes the log.
 func (w *WAL) Close() error {
