@@ -1,0 +1,133 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package pemfile
+
+import (
+	"bytes"
+	"encoding/pem"
+	"errors"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+var (
+	// PEM is ASCII. Without the zero bytes and the byte order marks, UTF-16 is ASCII too, also in a file that was joined
+	// from parts with different encodings. 0x1a ends a file that Windows' copy has joined.
+	noise    = strings.NewReplacer("\x00", "", "\xef\xbb\xbf", "", "\xff\xfe", "", "\xfe\xff", "", "\x1a", "")
+	lineEnds = strings.NewReplacer("\r\n", "\n", "\r", "\n", "\u00a0", " ")
+
+	marker = regexp.MustCompile(`-----(BEGIN|END) [A-Za-z0-9 #]+-----`)
+	// remains matches a damaged marker, the first line of a block's contents, and binary data.
+	remains = regexp.MustCompile(`--(BEGIN|END)|(BEGIN|END) [A-Z0-9 ]*(CERTIFICATE|CRL|KEY)|^MI[A-Za-z0-9+/]{58}|[\x01-\x08]`)
+)
+
+// Decode returns all blocks of a file. A file without blocks is no error.
+func Decode(file []byte) ([]*pem.Block, error) {
+	if bytes.Contains(file, make([]byte, 8)) {
+		return nil, errors.New("the file is no PEM text, or a part of it was overwritten with zeros")
+	}
+	var d decoder
+	for line := range strings.Lines(lineEnds.Replace(noise.Replace(string(file)))) {
+		d.line++
+		if err := d.read(line); err != nil {
+			return nil, err
+		}
+	}
+	if d.begun != 0 {
+		return nil, d.incomplete()
+	}
+	return d.blocks, nil
+}
+
+// decoder collects the blocks of a file line by line.
+type decoder struct {
+	blocks []*pem.Block
+	line   int
+	begun  int    // the line in which the open block began; 0: none is open
+	open   []byte // the open block, as encoding/pem wants it
+}
+
+func (d *decoder) incomplete() error {
+	return fmt.Errorf("line %d: a PEM block is not complete", d.begun)
+}
+
+func (d *decoder) read(line string) error {
+	text := strings.TrimSpace(line)
+	switch {
+	case text == "" || text[0] == '#':
+		return nil
+	case d.begun == 0 && strings.HasPrefix("-----BEGIN", line): // the file ends within the marker
+		d.begun = d.line
+		return nil
+	}
+	for text != "" {
+		before, mark := text, ""
+		if at := marker.FindStringIndex(text); at != nil {
+			before, mark = text[:at[0]], text[at[0]:at[1]]
+		}
+		if err := d.take(strings.TrimSpace(before), mark); err != nil {
+			return err
+		}
+		text = text[len(before)+len(mark):]
+	}
+	return nil
+}
+
+// take reads a text and the marker that follows it in its line. One of them may be empty.
+func (d *decoder) take(text, mark string) error {
+	begins := strings.HasPrefix(mark, "-----BEGIN")
+	switch {
+	case d.begun == 0 && begins && text == "":
+		d.begun, d.open = d.line, []byte(mark+"\n")
+	case d.begun == 0 && (mark != "" || remains.MatchString(text)):
+		return fmt.Errorf("line %d: a PEM block is damaged, or the data is not in PEM form", d.line)
+	case d.begun == 0: // an explanation, as openssl writes it
+	case begins:
+		return d.incomplete()
+	default:
+		if text != "" {
+			d.open = append(d.open, text+"\n"...)
+		}
+		if mark != "" {
+			return d.end(mark)
+		}
+	}
+	return nil
+}
+
+func (d *decoder) end(mark string) error {
+	block, rest := pem.Decode(append(d.open, mark+"\n"...))
+	if block == nil || len(rest) > 0 {
+		return fmt.Errorf("lines %d to %d: a PEM block is damaged", d.begun, d.line)
+	}
+	d.blocks, d.begun = append(d.blocks, block), 0
+	return nil
+}
+
+// CheckPlain returns an error unless encoding/pem finds the same blocks in a file as Decode. It is for files that
+// etcd's packages open by their names.
+func CheckPlain(file []byte) error {
+	all, err := Decode(file)
+	if err != nil {
+		return err
+	}
+	var found []*pem.Block
+	for block, rest := pem.Decode(file); block != nil; block, rest = pem.Decode(rest) {
+		found = append(found, block)
+	}
+	if slices.EqualFunc(all, found, func(a, b *pem.Block) bool { return bytes.Equal(a.Bytes, b.Bytes) }) {
+		return nil
+	}
+	cause := "indented lines or missing line ends"
+	switch {
+	case bytes.IndexByte(file, 0) >= 0:
+		cause = "the encoding UTF-16"
+	case bytes.Contains(file, []byte("\ufeff")):
+		cause = "a byte order mark (BOM)"
+	}
+	return fmt.Errorf("the file has %s, so a PEM block would be skipped: "+
+		"save it as plain ASCII, with each BEGIN and END at the start of a line of its own", cause)
+}

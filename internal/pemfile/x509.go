@@ -1,0 +1,133 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package pemfile
+
+import (
+	"bytes"
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/pem"
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+)
+
+// Certificates returns the certificates of a file, at least one. The file may also have their key.
+func Certificates(file []byte) ([]*x509.Certificate, error) {
+	blocks, err := Decode(file)
+	if err != nil {
+		return nil, err
+	}
+	var certificates []*x509.Certificate
+	for i, block := range blocks {
+		if isKey(block) || strings.HasSuffix(block.Type, "PARAMETERS") {
+			continue
+		}
+		c, err := x509.ParseCertificate(block.Bytes)
+		if err != nil {
+			return nil, fmt.Errorf("PEM block %d is no valid certificate: %w", i+1, err)
+		}
+		certificates = append(certificates, c)
+	}
+	if len(certificates) == 0 {
+		return nil, errors.New("no certificate in PEM form")
+	}
+	return certificates, nil
+}
+
+func isKey(block *pem.Block) bool { return strings.HasSuffix(block.Type, "PRIVATE KEY") }
+
+// ReadPool reads a CA bundle. An error names the file.
+func ReadPool(path string) (*x509.CertPool, error) {
+	file, err := os.ReadFile(path)
+	if err != nil {
+		return nil, err
+	}
+	certificates, err := Certificates(file)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", path, err)
+	}
+	pool := x509.NewCertPool()
+	for _, c := range certificates {
+		pool.AddCert(c)
+	}
+	return pool, nil
+}
+
+// KeyPair is tls.X509KeyPair for files that Decode reads.
+func KeyPair(certFile, keyFile []byte) (tls.Certificate, error) {
+	chain, err := Decode(certFile)
+	if err != nil {
+		return tls.Certificate{}, fmt.Errorf("the certificate: %w", err)
+	}
+	keys, err := Decode(keyFile)
+	if err != nil {
+		return tls.Certificate{}, fmt.Errorf("the key: %w", err)
+	}
+	if i := slices.IndexFunc(keys, isKey); i >= 0 && (keys[i].Type == "ENCRYPTED PRIVATE KEY" || keys[i].Headers["DEK-Info"] != "") {
+		return tls.Certificate{}, errors.New("the key has a passphrase: remove it with 'openssl pkey'")
+	}
+	return tls.X509KeyPair(encode(chain), encode(keys))
+}
+
+// ReadKeyPair is tls.LoadX509KeyPair for files that Decode reads. An error names the files.
+func ReadKeyPair(certPath, keyPath string) (tls.Certificate, error) {
+	certFile, certErr := os.ReadFile(certPath)
+	keyFile, keyErr := os.ReadFile(keyPath)
+	if err := errors.Join(certErr, keyErr); err != nil {
+		return tls.Certificate{}, err
+	}
+	pair, err := KeyPair(certFile, keyFile)
+	if err != nil {
+		return pair, fmt.Errorf("%s, %s: %w", certPath, keyPath, err)
+	}
+	return pair, nil
+}
+
+func encode(blocks []*pem.Block) []byte {
+	var file []byte
+	for _, block := range blocks {
+		file = append(file, pem.EncodeToMemory(block)...)
+	}
+	return file
+}
+
+// RevocationLists returns the lists of a file, at least one. They may be in DER form, as etcd wants it, or in PEM form,
+// which most tools write.
+func RevocationLists(file []byte) ([]*x509.RevocationList, error) {
+	lists, rest, derErr := cutLists(file)
+	blocks, err := Decode(rest)
+	switch {
+	case len(blocks) == 0 && len(bytes.TrimSpace(rest)) > 0 && !bytes.Contains(rest, []byte("BEGIN")):
+		return nil, fmt.Errorf("no revocation list in DER or PEM form at byte %d: %w", len(file)-len(rest), errors.Join(derErr, err))
+	case err != nil:
+		return nil, err
+	}
+	for i, block := range blocks {
+		more, _, err := cutLists(block.Bytes)
+		if err != nil {
+			return nil, fmt.Errorf("PEM block %d is no valid revocation list: %w", i+1, err)
+		}
+		lists = append(lists, more...)
+	}
+	if len(lists) == 0 {
+		return nil, errors.New("no revocation list in DER or PEM form")
+	}
+	return lists, nil
+}
+
+// cutLists parses the lists at the start of der. The error says why the rest is no list. x509.ParseRevocationList alone
+// ignores all that follows the first list.
+func cutLists(der []byte) (lists []*x509.RevocationList, rest []byte, err error) {
+	for len(der) > 0 {
+		list, err := x509.ParseRevocationList(der)
+		if err != nil {
+			return lists, der, err
+		}
+		lists, der = append(lists, list), der[len(list.Raw):]
+	}
+	return lists, nil, nil
+}
