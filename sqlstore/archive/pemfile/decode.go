@@ -24,8 +24,8 @@ var (
 	remains = regexp.MustCompile(`--(BEGIN|END)|(BEGIN|END) [A-Z0-9 ]*(CERTIFICATE|CRL|KEY)|^MI[A-Za-z0-9+/]{58}|[\x01-\x08]`)
 )
 
-// Decode returns all blocks of a file. A file without blocks is no error.
-func Decode(file []byte) ([]*pem.Block, error) {
+// decode returns all blocks of a file. A file without blocks is no error.
+func decode(file []byte) ([]*pem.Block, error) {
 	if bytes.Contains(file, make([]byte, 8)) {
 		return nil, errors.New("the file is no PEM text, or a part of it was overwritten with zeros")
 	}
@@ -107,10 +107,10 @@ func (d *decoder) end(mark string) error {
 	return nil
 }
 
-// CheckPlain returns an error unless encoding/pem finds the same blocks in a file as Decode. It is for files that
+// CheckPlain returns an error unless encoding/pem reads a file whole. It is for files that
 // etcd's packages open by their names.
 func CheckPlain(file []byte) error {
-	all, err := Decode(file)
+	all, err := decode(file)
 	if err != nil {
 		return err
 	}

@@ -13,5 +13,5 @@
 //   - Text between blocks is ignored, and so is a line that begins with #. The remains of a block are an error.
 //   - No error contains text of the file, which may be a private key.
 //
-// Allowed imports: the standard library.
+// Allowed imports: the standard library. Both programs use this package; archive is the lowest layer that does.
 package pemfile

@@ -17,7 +17,7 @@ import (
 
 // Certificates returns the certificates of a file, at least one. The file may also have their key.
 func Certificates(file []byte) ([]*x509.Certificate, error) {
-	blocks, err := Decode(file)
+	blocks, err := decode(file)
 	if err != nil {
 		return nil, err
 	}
@@ -57,13 +57,13 @@ func ReadPool(path string) (*x509.CertPool, error) {
 	return pool, nil
 }
 
-// KeyPair is tls.X509KeyPair for files that Decode reads.
+// KeyPair is tls.X509KeyPair for files in any of the forms that this package reads.
 func KeyPair(certFile, keyFile []byte) (tls.Certificate, error) {
-	chain, err := Decode(certFile)
+	chain, err := decode(certFile)
 	if err != nil {
 		return tls.Certificate{}, fmt.Errorf("the certificate: %w", err)
 	}
-	keys, err := Decode(keyFile)
+	keys, err := decode(keyFile)
 	if err != nil {
 		return tls.Certificate{}, fmt.Errorf("the key: %w", err)
 	}
@@ -73,7 +73,7 @@ func KeyPair(certFile, keyFile []byte) (tls.Certificate, error) {
 	return tls.X509KeyPair(encode(chain), encode(keys))
 }
 
-// ReadKeyPair is tls.LoadX509KeyPair for files that Decode reads. An error names the files.
+// ReadKeyPair is KeyPair for the paths of files. An error names the files.
 func ReadKeyPair(certPath, keyPath string) (tls.Certificate, error) {
 	certFile, certErr := os.ReadFile(certPath)
 	keyFile, keyErr := os.ReadFile(keyPath)
@@ -99,7 +99,7 @@ func encode(blocks []*pem.Block) []byte {
 // which most tools write.
 func RevocationLists(file []byte) ([]*x509.RevocationList, error) {
 	lists, rest, derErr := cutLists(file)
-	blocks, err := Decode(rest)
+	blocks, err := decode(rest)
 	switch {
 	case len(blocks) == 0 && len(bytes.TrimSpace(rest)) > 0 && !bytes.Contains(rest, []byte("BEGIN")):
 		return nil, fmt.Errorf("no revocation list in DER or PEM form at byte %d: %w", len(file)-len(rest), errors.Join(derErr, err))

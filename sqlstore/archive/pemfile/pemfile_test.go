@@ -104,7 +104,7 @@ func TestDamageIsNeverSkipped(t *testing.T) {
 	damaged := []string{
 		strings.Join(lines[1:], ""), strings.Join(lines[1:len(lines)-2], ""), strings.ReplaceAll(two.cert, "-----", "—–"),
 		strings.ReplaceAll(two.cert, "\n", `\n`), "off" + two.cert, strings.Repeat("\x00", 512), two.crl,
-		string(must(Decode([]byte(two.cert)))[0].Bytes), strings.Replace(two.cert, "END CERTIFICATE", "END X509 CRL", 1),
+		string(must(decode([]byte(two.cert)))[0].Bytes), strings.Replace(two.cert, "END CERTIFICATE", "END X509 CRL", 1),
 	}
 	for i := 1; i < len(two.cert)-1; i++ {
 		damaged = append(damaged, two.cert[:i], two.cert[:i]+"?"+two.cert[i+1:])
@@ -120,7 +120,7 @@ func TestDamageIsNeverSkipped(t *testing.T) {
 }
 
 func TestListsInDER(t *testing.T) {
-	der := string(must(Decode([]byte(one.crl)))[0].Bytes)
+	der := string(must(decode([]byte(one.crl)))[0].Bytes)
 	for file, want := range map[string]int{
 		der: 1, der + "\n": 1, der + der: 2, der + two.crl: 2,
 		"": 0, der + der[:40]: 0, two.crl + der: 0, "\ufeff" + der: 0, one.cert: 0,
@@ -146,13 +146,13 @@ func TestErrorsNameTheCauseAndShowNoKey(t *testing.T) {
 	}
 }
 
-// FuzzDecode checks that Decode, unless it refuses a file, misses none of the blocks that encoding/pem finds.
+// FuzzDecode checks that decode, unless it refuses a file, misses none of the blocks that encoding/pem finds.
 func FuzzDecode(f *testing.F) {
 	for _, save := range savings {
 		f.Add([]byte(save(one.cert) + two.key))
 	}
 	f.Fuzz(func(t *testing.T, file []byte) {
-		blocks, err := Decode(file)
+		blocks, err := decode(file)
 		if err != nil {
 			return
 		}
