@@ -32,8 +32,9 @@ func IsCompactRecord(r *pb.TxnRequest) bool {
 }
 
 // renewsLease reports whether a transaction updates a Lease object of a node or a controller that the caller has read.
+// Since Kubernetes 1.38, kube-apiserver may send it without an else branch.
 func renewsLease(r *pb.TxnRequest) bool {
-	if !putsOneKey(r) || len(r.Failure) != 1 {
+	if !putsOneKey(r) {
 		return false
 	}
 	compare := r.Compare[0]

@@ -56,6 +56,7 @@ func TestVital(t *testing.T) {
 		"a node's lease":           {update(nodeLease, 7, 300), true},
 		"under another prefix":     {update("/k8s/east/leases/kube-node-lease/n1", 7, 300), true},
 		"the controller manager's": {update("/registry/leases/kube-system/kube-controller-manager", 7, 300), true},
+		"without an else branch":   {txn(modRevision, ops(put)), true},
 		"the record of the compactor": {
 			txn(clientv3.Compare(clientv3.Version(compactKey), "=", 4), ops(record), clientv3.OpGet(compactKey)), true},
 
@@ -70,7 +71,7 @@ func TestVital(t *testing.T) {
 		"the empty transaction":       {&pb.TxnRequest{}, false},
 		"a transaction of no content": {&pb.TxnRequest{Compare: []*pb.Compare{{}}, Success: []*pb.RequestOp{{}}}, false},
 		"a deletion":                  {txn(modRevision, ops(clientv3.OpDelete(nodeLease)), get), false},
-		"an update without a read":    {txn(modRevision, ops(put)), false},
+		"a creation without a read":   {txn(clientv3.Compare(clientv3.ModRevision(nodeLease), "=", 0), ops(put)), false},
 		"an update of another key":    {txn(modRevision, ops(record), get), false},
 		"a read of another key":       {txn(modRevision, ops(put), clientv3.OpGet("b")), false},
 		"a read of many keys":         {txn(modRevision, ops(put), clientv3.OpGet(nodeLease, clientv3.WithPrefix())), false},
