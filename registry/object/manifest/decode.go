@@ -18,6 +18,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/json"
 
 	"keelson.io/keelson/registry/object"
+	"keelson.io/keelson/registry/object/internal/frame"
 )
 
 // builtin decodes the values of built-in resources.
@@ -31,12 +32,16 @@ var (
 
 var errNoKind = fmt.Errorf("%w: it has no kind", object.ErrNoObject)
 
-// checkEncryption returns an error for an encrypted value.
-func checkEncryption(value []byte) error {
+// plain returns a value without its compression, and an error for an encrypted value.
+func plain(value []byte) ([]byte, error) {
 	if e, ok := object.EncryptionOf(value); ok {
-		return fmt.Errorf("%w by %s", object.ErrEncrypted, e)
+		return nil, fmt.Errorf("%w by %s", object.ErrEncrypted, e)
 	}
-	return nil
+	value, err := frame.Content(value)
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w", object.ErrNoObject, err)
+	}
+	return value, nil
 }
 
 // Decode returns the object in a value. Errors: object.ErrEncrypted, with the provider and the name of the key;
@@ -58,7 +63,8 @@ func DecodeContent(value []byte) (*unstructured.Unstructured, error) {
 
 // decodeObject is Decode. It may leave out the managed fields, which take half of the time.
 func decodeObject(value []byte, managedFields bool) (*unstructured.Unstructured, error) {
-	if err := checkEncryption(value); err != nil {
+	value, err := plain(value)
+	if err != nil {
 		return nil, err
 	}
 	content, err := decode(value, managedFields)

@@ -18,11 +18,11 @@ import (
 // Metadata returns type and metadata of the object in a value. It is much faster than Decode, and reads types that this
 // release of Kubernetes' packages lacks. Errors are Decode's.
 func Metadata(value []byte) (*metav1.PartialObjectMetadata, error) {
-	if err := checkEncryption(value); err != nil {
+	value, err := plain(value)
+	if err != nil {
 		return nil, err
 	}
 	o := new(metav1.PartialObjectMetadata)
-	var err error
 	switch {
 	case bytes.HasPrefix(value, protobufPrefix):
 		// All types have their metadata in the same field.

@@ -1,0 +1,86 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package frame
+
+import (
+	"bytes"
+	"compress/flate"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"io"
+	"sync"
+)
+
+const (
+	magic       = "\x00k8s"
+	methodAt    = len(magic)
+	sumAt       = methodAt + 1
+	headerBytes = sumAt + crc32.Size
+
+	stored   = 0
+	deflated = 1
+
+	// maxContentBytes bounds the memory that a frame can claim. kube-apiserver compresses at most 1472 KiB; the rest is
+	// room for later releases.
+	maxContentBytes = 16 << 20
+)
+
+var (
+	errDamaged = errors.New("its compressed form is damaged")
+	castagnoli = crc32.MakeTable(crc32.Castagnoli)
+	// inflaters are kept because each has a window of 32 KiB, which is more than most objects have.
+	inflaters = sync.Pool{New: func() any { return flate.NewReader(nil) }}
+)
+
+// Is reports whether a value begins as a frame does.
+func Is(value []byte) bool { return bytes.HasPrefix(value, []byte(magic)) }
+
+// Content returns what a frame contains. Any other value is returned as it is.
+func Content(value []byte) ([]byte, error) {
+	if !Is(value) {
+		return value, nil
+	}
+	if len(value) < headerBytes {
+		return nil, errDamaged
+	}
+	body := value[headerBytes:]
+	if crc32.Update(crc32.Checksum(value[:sumAt], castagnoli), castagnoli, body) != binary.LittleEndian.Uint32(value[sumAt:]) {
+		return nil, errDamaged
+	}
+	switch method := value[methodAt]; method {
+	case stored:
+		return body, nil
+	case deflated:
+		return inflate(body)
+	default:
+		return nil, fmt.Errorf("it is compressed by the algorithm %d, which needs a newer release of keelson", method)
+	}
+}
+
+// inflate returns the content of a compressed body.
+func inflate(body []byte) ([]byte, error) {
+	size, n := binary.Uvarint(body)
+	if n <= 0 {
+		return nil, errDamaged
+	}
+	if size > maxContentBytes {
+		return nil, fmt.Errorf("it would unpack to %d bytes, and the limit is %d", size, maxContentBytes)
+	}
+	stream := bytes.NewReader(body[n:])
+	inflater := inflaters.Get().(io.Reader)
+	defer inflaters.Put(inflater)
+	if err := inflater.(flate.Resetter).Reset(stream, nil); err != nil {
+		return nil, err
+	}
+	content := make([]byte, size)
+	if _, err := io.ReadFull(inflater, content); err != nil {
+		return nil, errDamaged
+	}
+	if more, err := inflater.Read(make([]byte, 1)); more > 0 || !errors.Is(err, io.EOF) || stream.Len() > 0 {
+		return nil, errDamaged
+	}
+	return content, nil
+}

@@ -1,0 +1,89 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package frame
+
+import (
+	"bytes"
+	"compress/flate"
+	"encoding/binary"
+	"hash/crc32"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// framed returns a frame with a right checksum.
+func framed(method byte, body []byte) []byte {
+	head := append([]byte(magic), method)
+	sum := crc32.Checksum(slices.Concat(head, body), castagnoli)
+	return append(binary.LittleEndian.AppendUint32(head, sum), body...)
+}
+
+// compressed returns the body for a content, which claims to have size bytes.
+func compressed(t testing.TB, content []byte, size int) []byte {
+	t.Helper()
+	body := bytes.NewBuffer(binary.AppendUvarint(nil, uint64(size)))
+	w, err := flate.NewWriter(body, flate.BestSpeed)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, err := w.Write(content); err != nil {
+		t.Fatal(err)
+	}
+	if err := w.Close(); err != nil {
+		t.Fatal(err)
+	}
+	return body.Bytes()
+}
+
+func TestContent(t *testing.T) {
+	content := bytes.Repeat([]byte("a Pod, "), 20000)
+	body := compressed(t, content, len(content))
+	for name, test := range map[string]struct {
+		value []byte
+		err   string
+	}{
+		"no frame":            {value: content},
+		"stored":              {value: framed(stored, content)},
+		"compressed":          {value: framed(deflated, body)},
+		"only the magic":      {[]byte(magic), "damaged"},
+		"no size":             {framed(deflated, nil), "damaged"},
+		"a cut stream":        {framed(deflated, body[:len(body)-1]), "damaged"},
+		"bytes after it":      {framed(deflated, append(slices.Clone(body), 0)), "damaged"},
+		"more than it claims": {framed(deflated, compressed(t, content, 10)), "damaged"},
+		"less than it claims": {framed(deflated, compressed(t, content, len(content)+1)), "damaged"},
+		"a terabyte":          {framed(deflated, compressed(t, content, 1<<40)), "the limit is"},
+		"another algorithm":   {framed(2, body), "needs a newer release"},
+	} {
+		got, err := Content(test.value)
+		if test.err == "" && (err != nil || !bytes.Equal(got, content)) {
+			t.Errorf("%s: %d bytes, %v; want the content", name, len(got), err)
+		}
+		if test.err != "" && (got != nil || err == nil || !strings.Contains(err.Error(), test.err)) {
+			t.Errorf("%s: %d bytes, %v; want an error with %q", name, len(got), err, test.err)
+		}
+	}
+}
+
+func TestEveryChangedByteIsNoticed(t *testing.T) {
+	value := framed(deflated, compressed(t, []byte("replicas: 3"), 11))
+	for i := len(magic); i < len(value); i++ {
+		changed := slices.Clone(value)
+		changed[i] ^= 1
+		if got, err := Content(changed); err == nil {
+			t.Errorf("with byte %d changed, the content is %q", i, got)
+		}
+	}
+}
+
+// FuzzContent sets the checksum right, so that the bytes reach the decoder.
+func FuzzContent(f *testing.F) {
+	f.Add(compressed(f, []byte("a Pod"), 5))
+	f.Fuzz(func(t *testing.T, body []byte) {
+		content, err := Content(framed(deflated, body))
+		if size, _ := binary.Uvarint(body); err == nil && (uint64(len(content)) != size || size > maxContentBytes) {
+			t.Errorf("%d bytes from a frame that claims %d", len(content), size)
+		}
+	})
+}
