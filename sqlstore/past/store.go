@@ -6,7 +6,6 @@ package past
 import (
 	"context"
 	"database/sql"
-	_ "embed" // for the schema
 	"errors"
 	"fmt"
 	"io/fs"
@@ -26,21 +25,11 @@ import (
 	"keelson.io/keelson/sqlstore/sqldb"
 )
 
-// schemaVersion is the PRAGMA user_version of the file.
-const schemaVersion = 2
-
-// ownerSQL adds the id of the store that the versions are from. Older releases ignore the table, so that it needs no
-// other schemaVersion.
-const ownerSQL = "CREATE TABLE IF NOT EXISTS owner (id TEXT NOT NULL)"
-
 // Two ids stand for the store that is opened next.
 const (
 	unnamed  = ""         // the same store, which may not have its id on the disk yet
 	replaced = "replaced" // a snapshot from another member
 )
-
-//go:embed schema.sql
-var schemaSQL string
 
 // Options of a Store. All fields are required.
 type Options struct {
@@ -81,8 +70,8 @@ type Owner struct {
 type Compactions struct{ Scheduled, Deleting int64 }
 
 // Open opens the file, or creates it. It never fails: the store does not depend on the versions here. A damaged file is
-// replaced by a new one. The file of a newer release is left alone, and nothing is kept. The same happens if the file
-// can't be opened now. GiveWay deletes such a file, too.
+// replaced by a new one. The file of an older release is upgraded. That of a newer release is left alone, and nothing
+// is kept. The same happens if the file can't be opened now. GiveWay deletes such a file, too.
 //
 // The caller must call Continue before anything else.
 func Open(ctx context.Context, o Options) *Store {
@@ -200,24 +189,6 @@ func openFile(ctx context.Context, path string) (*sql.DB, error) {
 		return nil, errors.Join(err, db.Close())
 	}
 	return db, nil
-}
-
-func prepare(ctx context.Context, db *sql.DB) error {
-	var version int
-	if err := db.QueryRowContext(ctx, "PRAGMA user_version").Scan(&version); err != nil {
-		return err
-	}
-	switch {
-	case version > schemaVersion:
-		return errNewer
-	case version < schemaVersion:
-		_, err := db.ExecContext(ctx, fmt.Sprintf("BEGIN;\n%s\nPRAGMA user_version = %d;\nCOMMIT;", schemaSQL, schemaVersion))
-		if err != nil {
-			return err
-		}
-	}
-	_, err := db.ExecContext(ctx, ownerSQL)
-	return err
 }
 
 // Reasons to delete the versions when a store is opened.
@@ -394,7 +365,7 @@ func (s *Store) use(ctx context.Context, what string, fn func(db *sql.DB) error)
 // are missing in it.
 func condemns(err error) bool {
 	return errors.Is(err, errDamaged) || errors.Is(err, errForeign) || errors.Is(err, errAhead) || errors.Is(err, errLink) ||
-		sqldb.IsDamage(err)
+		errors.Is(err, errSchema) || sqldb.IsDamage(err)
 }
 
 // isDamaged says whether SQLite is right about a damaged file. It also reports damage when the disk fails to read a
