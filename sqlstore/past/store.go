@@ -55,6 +55,7 @@ type Store struct {
 	idle      bool         // db is nil because of an error, and the file is still there
 	spared    bool         // SQLite has reported damage, and the file was opened again
 	missing   atomic.Int64 // revision before which versions are missing, until the file says so; 0: none
+	erased    atomic.Bool  // nothing of a deleted Secret is left in the file
 }
 
 // Owner is the store that the versions are from.
@@ -154,7 +155,7 @@ func newPool(path string, pragmas ...string) (*sql.DB, error) {
 	if err != nil {
 		return nil, err
 	}
-	pragmas = append(pragmas, "journal_mode(WAL)", "synchronous(FULL)", "busy_timeout(10000)", "cache_size(-1024)")
+	pragmas = append(pragmas, "journal_mode(WAL)", "synchronous(FULL)", "busy_timeout(10000)", "cache_size(-1024)", "secure_delete(ON)")
 	name := url.URL{Scheme: "file", Path: path, RawQuery: url.Values{"_pragma": pragmas}.Encode()}
 	return sql.Open("sqlite", name.String())
 }
