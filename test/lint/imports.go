@@ -36,9 +36,9 @@ type layer struct {
 // layers is the import graph of the design. The first layer that a package is in counts, so a folder comes before the
 // one that it is in.
 var layers = []layer{
-	{folder: "cmd/keelson/tlsinfo", may: []string{"metrics"}, never: []string{"google.golang.org/grpc", "go.etcd.io/raft", "database/sql", "k8s.io"},
+	{folder: "cmd/keelson/tlsinfo", may: []string{"metrics", "sqlstore/archive/pemfile"}, never: []string{"google.golang.org/grpc", "go.etcd.io/raft", "database/sql", "k8s.io"},
 		why: "it secures connections, whatever they carry"},
-	{folder: "cmd/keelson/bootstrap", may: []string{"etcdapi/peerapi"}, never: []string{"google.golang.org/grpc", "database/sql", "k8s.io"},
+	{folder: "cmd/keelson/bootstrap", may: []string{"etcdapi/peerapi", "cmd/internal/setting"}, never: []string{"google.golang.org/grpc", "database/sql", "k8s.io"},
 		why: "it runs before there is a log, a store or a server"},
 	{folder: "cmd/keelson/copywatch", never: []string{"google.golang.org/grpc", "go.etcd.io", "database/sql", "k8s.io"},
 		why: "it watches files and does not know what is in them"},
@@ -48,7 +48,7 @@ var layers = []layer{
 		why: "it knows a member's files, and no member that runs"},
 	{folder: "cmd/memory", never: []string{"google.golang.org/grpc", "go.etcd.io", "database/sql", "k8s.io"},
 		why: "it knows how much the parts of a member may take, and not the parts"},
-	{folder: "cmd/keelson", may: []string{"cmd/buildinfo", "cmd/datadir", "cmd/memory", "etcdapi", "raftlog", "sqlstore", "registry", "metrics"},
+	{folder: "cmd/keelson", may: []string{"cmd/buildinfo", "cmd/datadir", "cmd/internal", "cmd/memory", "etcdapi", "raftlog", "sqlstore", "registry", "metrics"},
 		links: []string{"k8s.io", "sigs.k8s.io", "go.etcd.io/etcd/server/v3/storage/backend", "go.etcd.io/etcd/server/v3/storage/mvcc"},
 		why:   "the server's binary stays small, and SQLite takes the place of etcd's store"},
 	{folder: "cmd", may: []string{"etcdapi", "raftlog", "sqlstore", "registry", "metrics"},
