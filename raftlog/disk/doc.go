@@ -11,7 +11,8 @@
 //     that another process holds, a log that does not reach back far enough, and a damaged log, with file and byte
 //     offset. Only a torn write that was never synced is cut off (damage.go), and the original file is kept beside it.
 //   - A write that fails because the disk is full can be repeated: Reopen removes the incomplete write.
-//   - Segments are released only up to a snapshot whose index the state machine holds durably.
+//   - Segments are released only up to a snapshot whose index the state machine holds durably. Their numbers
+//     decide which are removed, not the locks on their files.
 //
 // Why the package scans the log itself: etcd's wal package can't distinguish a damaged length from a torn write, and
 // its Repair then deletes entries that were synced and acknowledged. TestRepairOfEtcdLosesEntries shows this.

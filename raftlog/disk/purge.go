@@ -4,46 +4,61 @@
 package disk
 
 import (
-	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 
-	"go.etcd.io/etcd/client/pkg/v3/fileutil"
 	"go.uber.org/zap"
 )
 
-// purge removes the oldest files with a suffix, by name, until max files are left. A negative max keeps all. It stops
-// at the first locked file, since the log still needs that file and all later files.
-func purge(log *zap.Logger, dir, suffix string, max int) error {
-	if max < 0 {
+// unneeded returns the paths of the segments that come before the newest snapshot and exceed keep, oldest first. A
+// negative keep keeps all. The caller holds mu, and has marked the log after the snapshot's record.
+//
+// The numbers in the names decide. The locks on the files can't, because Reopen releases them. The segments stay
+// unneeded when mu is released: the log is never opened at an older snapshot, nor cut before the mark.
+func (w *WAL) unneeded(keep int) ([]string, error) {
+	if keep < 0 {
+		return nil, nil
+	}
+	all, err := segments(w.opts.WALDir)
+	if err != nil {
+		return nil, err
+	}
+	var paths []string
+	for i := 0; i+max(keep, 1) < len(all); i++ {
+		if all[i].seq >= w.saved.marked.seq || all[i+1].index >= w.saved.start.GetIndex() {
+			break
+		}
+		paths = append(paths, all[i].path)
+	}
+	return paths, nil
+}
+
+// purge removes the oldest files with a suffix, by name, until keep files are left. A negative keep keeps all. The file
+// with the name needed, and all later ones, stay in any case.
+func purge(log *zap.Logger, dir, suffix string, keep int, needed string) error {
+	if keep < 0 {
 		return nil
 	}
-	all, err := os.ReadDir(dir)
+	all, err := os.ReadDir(dir) // sorted by name
 	if err != nil {
 		return fmt.Errorf("purge %s: %w", dir, err)
 	}
-	var names []string
-	for _, e := range all {
-		if strings.HasSuffix(e.Name(), suffix) {
-			names = append(names, e.Name())
-		}
+	all = slices.DeleteFunc(all, func(e os.DirEntry) bool { return !strings.HasSuffix(e.Name(), suffix) })
+	var paths []string
+	for i := 0; i+keep < len(all) && all[i].Name() != needed; i++ {
+		paths = append(paths, filepath.Join(dir, all[i].Name()))
 	}
-	slices.Sort(names)
-	for len(names) > max {
-		path := filepath.Join(dir, names[0])
-		names = names[1:]
-		f, err := fileutil.TryLockFile(path, os.O_WRONLY, fileutil.PrivateFileMode)
-		if errors.Is(err, fileutil.ErrLocked) {
-			return nil
-		}
-		if err != nil {
-			return fmt.Errorf("purge %s: %w", path, err)
-		}
-		if err := errors.Join(os.Remove(path), f.Close()); err != nil {
-			return fmt.Errorf("purge %s: %w", path, err)
+	return remove(log, paths)
+}
+
+// remove removes files in order. It ends at the first error, so that the remaining segments have no gap.
+func remove(log *zap.Logger, paths []string) error {
+	for _, path := range paths {
+		if err := os.Remove(path); err != nil {
+			return fmt.Errorf("purge: %w", err)
 		}
 		log.Info("purged", zap.String("path", path))
 	}

@@ -128,7 +128,7 @@ func (w *WAL) prepare(applied uint64) (*scanned, error) {
 		err = removeUnused(w.opts.WALDir)
 	}
 	if err == nil {
-		err = purge(w.log, w.opts.WALDir, ".broken", w.opts.MaxWALs)
+		err = purge(w.log, w.opts.WALDir, ".broken", w.opts.MaxWALs, "")
 	}
 	if err == nil {
 		err = w.makeDirs()
@@ -322,12 +322,14 @@ func (w *WAL) SaveSnapshot(s *raftpb.Snapshot) error {
 	if err := w.saveFile(s); err != nil {
 		return err
 	}
-	if err := w.recordSnapshot(s.GetMetadata()); err != nil {
+	unneeded, err := w.recordSnapshot(s.GetMetadata(), w.keep())
+	if err != nil {
 		return err
 	}
-	err := errors.Join(
-		purge(w.log, w.opts.WALDir, ".wal", w.keep()),
-		purge(w.log, w.opts.SnapDir, ".snap", w.opts.MaxSnapshots),
+	// Saves do not wait for the removals, which are slow on some file systems.
+	err = errors.Join(
+		remove(w.log, unneeded),
+		purge(w.log, w.opts.SnapDir, ".snap", w.opts.MaxSnapshots, snapshotName(s.GetMetadata())),
 	)
 	if err != nil {
 		return fmt.Errorf("%w: %w", ErrNotPurged, err)
@@ -352,8 +354,7 @@ func (w *WAL) keep() int {
 // record. It needs no lock.
 func (w *WAL) saveFile(s *raftpb.Snapshot) error {
 	// The snap package would follow a link. In the directory of another user, a link may lead to any file of root's.
-	m := s.GetMetadata()
-	err := os.Remove(filepath.Join(w.opts.SnapDir, fmt.Sprintf("%016x-%016x.snap", m.GetTerm(), m.GetIndex())))
+	err := os.Remove(filepath.Join(w.opts.SnapDir, snapshotName(s.GetMetadata())))
 	if err == nil || errors.Is(err, fs.ErrNotExist) {
 		err = w.snap.SaveSnap(s)
 	}
@@ -366,7 +367,13 @@ func (w *WAL) saveFile(s *raftpb.Snapshot) error {
 	return nil
 }
 
-func (w *WAL) recordSnapshot(m *raftpb.SnapshotMetadata) error {
+// snapshotName returns the name that the snap package gives to a snapshot's file.
+func snapshotName(m *raftpb.SnapshotMetadata) string {
+	return fmt.Sprintf("%016x-%016x.snap", m.GetTerm(), m.GetIndex())
+}
+
+// recordSnapshot writes a snapshot's record. It returns the segments beyond keep that may be removed from now on.
+func (w *WAL) recordSnapshot(m *raftpb.SnapshotMetadata, keep int) (unneeded []string, err error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	// Readers ignore a snapshot that is ahead of the commit index, which is saved lazily.
@@ -375,22 +382,25 @@ func (w *WAL) recordSnapshot(m *raftpb.SnapshotMetadata) error {
 			Term: new(w.saved.state.GetTerm()), Vote: new(w.saved.state.GetVote()), Commit: new(m.GetIndex()),
 		}
 		if err := w.save(state, nil); err != nil {
-			return err
+			return nil, err
 		}
 	}
 	record := recordOf(m)
 	if err := w.appendSnapshot(record); err != nil {
-		return err
+		return nil, err
 	}
 	w.saved.start, w.saved.records = record, w.written
 	// Only segments before the mark may be released.
-	if err := w.mark(); err != nil {
-		return fmt.Errorf("write-ahead log: %w: %w", ErrNotPurged, err)
+	if err = w.mark(); err == nil {
+		unneeded, err = w.unneeded(keep)
 	}
-	return w.release(m.GetIndex())
+	if err != nil {
+		return nil, fmt.Errorf("write-ahead log: %w: %w", ErrNotPurged, err)
+	}
+	return unneeded, w.release(m.GetIndex())
 }
 
-// release releases the segments that are not needed after a snapshot.
+// release closes the segments that are not needed after a snapshot, so that their removal frees space.
 func (w *WAL) release(index uint64) error {
 	if err := w.wal.ReleaseLockTo(index); err != nil {
 		return w.lose(fmt.Errorf("write-ahead log: release segments: %w", err))
