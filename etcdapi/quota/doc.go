@@ -30,6 +30,6 @@
 //
 // # Imports
 //
-// registry, which knows the vital writes; sqlstore, for its error; metrics; internal/diskspace; etcd's generated
-// messages and its type of ids, clockwork and zap.
+// registry, which knows the vital writes; sqlstore, for its error; metrics; etcd's generated messages and its type of
+// ids, clockwork and zap.
 package quota

@@ -5,14 +5,12 @@ package quota
 
 import (
 	"context"
-	"math"
 	"sync/atomic"
 	"time"
 
 	"github.com/jonboulle/clockwork"
 	"go.uber.org/zap"
 
-	"keelson.io/keelson/internal/diskspace"
 	"keelson.io/keelson/metrics"
 )
 
@@ -73,11 +71,7 @@ func (r *Reserve) look() {
 	}
 	reserve := uint64(max(r.opts.Bytes, 0))
 	reached := free < reserve
-	shown := float64(free)
-	if free == diskspace.Unbounded {
-		shown = math.Inf(1)
-	}
-	r.opts.Metrics.DiskFreeBytes.Set(shown)
+	r.opts.Metrics.DiskFreeBytes.Set(float64(free))
 	if reached == r.reached.Swap(reached) {
 		return
 	}

@@ -20,5 +20,5 @@
 // Invariants held here (numbers of ARCHITECTURE.md): 1, the fdatasync; 3, the release of segments.
 //
 // raftlog's Storage interface uses the types of this package. The package may import etcd's wal, snap and fileutil
-// packages, raft's message types and zap, and of keelson only internal/diskspace.
+// packages, raft's message types and zap, and nothing of keelson.
 package disk

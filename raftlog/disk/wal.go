@@ -21,8 +21,6 @@ import (
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
 	"go.uber.org/zap"
-
-	"keelson.io/keelson/internal/diskspace"
 )
 
 // Options gives the directories of a log and the number of files to keep.
@@ -450,10 +448,6 @@ func (w *WAL) FreeBytes() (segments, snapshots uint64, err error) {
 	snapshots, err = FreeBytes(w.opts.SnapDir)
 	return segments, snapshots, err
 }
-
-// FreeBytes returns the space left to this process on the disk of a directory. It is 2^62 if the file system reports no
-// limit, and never more.
-func FreeBytes(dir string) (uint64, error) { return diskspace.Free(dir) }
 
 // Close syncs and closes the log.
 func (w *WAL) Close() error {

@@ -3,7 +3,7 @@
 
 //go:build !linux
 
-package diskspace
+package disk
 
 import "syscall"
 

@@ -1,13 +1,12 @@
 // Copyright 2026 The keelson Authors
 // SPDX-License-Identifier: Apache-2.0
 
-package diskspace
+package disk
 
 import (
 	"errors"
 	"io/fs"
 	"math"
-	"os"
 	"path/filepath"
 	"syscall"
 	"testing"
@@ -32,13 +31,13 @@ func TestReportedSizes(t *testing.T) {
 		{name: "beyond uint64", s: syscall.Statfs_t{Bsize: 4096, Blocks: 1 << 52, Bavail: 1 << 52}, want: Unbounded},
 		{name: "all ones", s: syscall.Statfs_t{Bsize: 1, Blocks: math.MaxUint64, Bavail: math.MaxUint64}, want: Unbounded},
 	} {
-		if got, err := free("dir", &test.s, test.err); got != test.want || err != nil {
+		if got, err := freeBytes("dir", &test.s, test.err); got != test.want || err != nil {
 			t.Errorf("%s: %d, %v, want %d", test.name, got, err, test.want)
 		}
 	}
 }
 
-func TestFileSystems(t *testing.T) {
+func TestFreeBytes(t *testing.T) {
 	for _, test := range []struct {
 		kind, options string
 		want          uint64
@@ -49,26 +48,15 @@ func TestFileSystems(t *testing.T) {
 				t.Skipf("a mount needs root: %v", err)
 			}
 			defer func() { _ = syscall.Unmount(dir, syscall.MNT_DETACH) }()
-			if got, err := Free(dir); got != test.want || err != nil {
-				t.Errorf("by the path: %d, %v, want %d", got, err, test.want)
-			}
-			f, err := os.CreateTemp(dir, "")
-			if err != nil {
-				t.Fatal(err)
-			}
-			defer func() { _ = f.Close() }()
-			if err := os.Remove(f.Name()); err != nil {
-				t.Fatal(err)
-			}
-			if got, err := FreeBeside(f); got != test.want || err != nil {
-				t.Errorf("by a file without a name: %d, %v, want %d", got, err, test.want)
+			if got, err := FreeBytes(dir); got != test.want || err != nil {
+				t.Errorf("%d bytes, %v, want %d", got, err, test.want)
 			}
 		})
 	}
 }
 
-func TestMissingPath(t *testing.T) {
-	if _, err := Free(filepath.Join(t.TempDir(), "missing")); !errors.Is(err, fs.ErrNotExist) {
+func TestFreeBytesOfNothing(t *testing.T) {
+	if _, err := FreeBytes(filepath.Join(t.TempDir(), "missing")); !errors.Is(err, fs.ErrNotExist) {
 		t.Errorf("a missing path: %v", err)
 	}
 }
