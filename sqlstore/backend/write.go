@@ -224,10 +224,13 @@ func writePart(out *os.File, rest *bufio.Reader, total int64, reserve uint64) (s
 // checkSpace returns an error if another part of a file of total bytes would take from the reserve.
 func checkSpace(out *os.File, total int64, reserve uint64) error {
 	var s syscall.Statfs_t
-	if err := syscall.Fstatfs(int(out.Fd()), &s); err != nil {
+	if err := syscall.Fstatfs(int(out.Fd()), &s); errors.Is(err, errors.ErrUnsupported) {
+		return nil
+	} else if err != nil {
 		return os.NewSyscallError("fstatfs", err)
 	}
-	if spare := reserve + saveBytes; s.Bavail*uint64(s.Bsize) < spare {
+	// A file system without a limit reports no blocks. The product of blocks and their size may overflow.
+	if spare := reserve + saveBytes; s.Blocks > 0 && s.Bsize > 0 && s.Bavail < spare/uint64(s.Bsize) {
 		return fmt.Errorf("%w: %s takes %d MiB, and %d MiB must stay free beside it",
 			ErrDiskFull, out.Name(), total>>20+1, spare>>20)
 	}
