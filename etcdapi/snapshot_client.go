@@ -18,6 +18,7 @@ import (
 
 	"keelson.io/keelson/etcdapi/objectspb"
 	"keelson.io/keelson/sqlstore"
+	"keelson.io/keelson/sqlstore/sqldb"
 )
 
 const (
@@ -140,6 +141,9 @@ func (t *snapshotTransfer) send() error {
 	chunk := make([]byte, snapshotChunkBytes) // sending copies the chunk
 	for sent := int64(0); sent < total; {
 		n, err := io.ReadFull(t.snapshot.Body, chunk[:min(int64(len(chunk)), total-sent)])
+		if errors.Is(err, sqldb.ErrCorrupt) {
+			log.Error("cannot make a database snapshot of a damaged store", zap.Error(err))
+		}
 		if err != nil {
 			return err
 		}

@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"hash/crc32"
 	"slices"
+	"strings"
 
 	"keelson.io/keelson/sqlstore/sqldb/sqlite"
 )
@@ -27,6 +28,10 @@ import (
 // and the next start computes the sum again.
 const settingContentSum = "content_sum"
 
+// erasedMark follows the sum if no page has anything of a deleted row, see erase.go. An older release reads the sum
+// without the mark, and drops the mark with its first write.
+const erasedMark = " erased"
+
 // unsummed are the settings that the sum leaves out: itself, and the mark that checkAlone sets without a new sum.
 var unsummed = []string{settingContentSum, settingForeignWrite}
 
@@ -37,6 +42,7 @@ var summed = []string{"history", "lease", "alarm", "member", "setting", "auth_us
 type contentSum struct {
 	applied, total uint64
 	unknown        bool   // a row that was changed or deleted could not be read
+	erased         bool   // see erasedMark
 	buf            []byte // reused
 	cols           []any  // reused
 }
@@ -45,7 +51,11 @@ func (s *contentSum) String() string {
 	if s.unknown {
 		return "unknown"
 	}
-	return fmt.Sprintf("%d %016x", s.applied, s.total)
+	text := fmt.Sprintf("%d %016x", s.applied, s.total)
+	if s.erased {
+		text += erasedMark
+	}
+	return text
 }
 
 // of returns the checksum of a row. The columns are nil, int64, string or []byte each.
@@ -100,11 +110,26 @@ func (s *contentSum) changed(ch *sqlite.Change, column func(i int) (any, error))
 	return s.of(ch.Table, cols)
 }
 
+// add adds a row that has all columns of its table.
+func (s *contentSum) add(table string, r *sqlite.Row) {
+	s.cols = s.cols[:0]
+	for i := range r.Columns() {
+		s.cols = append(s.cols, r.Any(i))
+	}
+	s.total += s.of(table, s.cols)
+}
+
 // read computes the sum of all rows that c sees.
 func (s *contentSum) read(ctx context.Context, c *sqlite.Conn) error {
+	s.total = 0
+	return s.addTables(ctx, c, summed)
+}
+
+// addTables adds all rows that c sees in some tables.
+func (s *contentSum) addTables(ctx context.Context, c *sqlite.Conn, names []string) error {
 	var tables []string
 	err := c.Each("SELECT name FROM sqlite_schema WHERE type = 'table'", func(r *sqlite.Row) error {
-		if name := r.Text(0); slices.Contains(summed, name) { // an older schema lacks some
+		if name := r.Text(0); slices.Contains(names, name) { // an older schema lacks some
 			tables = append(tables, name)
 		}
 		return nil
@@ -112,14 +137,9 @@ func (s *contentSum) read(ctx context.Context, c *sqlite.Conn) error {
 	if err != nil {
 		return err
 	}
-	s.total = 0
 	for _, table := range tables {
 		err := c.Each(`SELECT * FROM "`+table+`"`, func(r *sqlite.Row) error {
-			s.cols = s.cols[:0]
-			for i := range r.Columns() {
-				s.cols = append(s.cols, r.Any(i))
-			}
-			s.total += s.of(table, s.cols)
+			s.add(table, r)
 			return ctx.Err()
 		})
 		if err != nil {
@@ -131,8 +151,11 @@ func (s *contentSum) read(ctx context.Context, c *sqlite.Conn) error {
 
 // storedSum returns the sum that the database names, and whether it counts.
 func storedSum(state *State) (s contentSum, counts bool) {
-	_, err := fmt.Sscanf(state.Settings[settingContentSum].Text, "%d %x", &s.applied, &s.total)
-	return s, err == nil && s.applied == state.AppliedIndex
+	text := state.Settings[settingContentSum].Text
+	_, err := fmt.Sscanf(text, "%d %x", &s.applied, &s.total)
+	counts = err == nil && s.applied == state.AppliedIndex
+	s.erased = counts && strings.HasSuffix(text, erasedMark)
+	return s, counts
 }
 
 // checkContent checks every page and row that c sees. It returns ErrCorrupt if they are not a state that was committed,
@@ -169,10 +192,45 @@ func checkSum(ctx context.Context, c *sqlite.Conn, state *State) error {
 	if err := have.read(ctx, c); err != nil {
 		return err
 	}
-	if have.total != want.total {
-		return fmt.Errorf("%w: its rows have the sum %016x instead of %016x", ErrCorrupt, have.total, want.total)
+	return have.compare(&want)
+}
+
+// compare returns ErrCorrupt if s is not the stored sum.
+func (s *contentSum) compare(stored *contentSum) error {
+	if s.total != stored.total {
+		return fmt.Errorf("%w: its rows have the sum %016x instead of %016x", ErrCorrupt, s.total, stored.total)
 	}
 	return nil
+}
+
+// checkSum is the function checkSum for a copy whose history Next has read. Only the small tables remain to be read.
+// The rows go into a file that has no such sum, so nobody could notice a change later.
+func (cp *Copy) checkSum() error {
+	cp.mu.Lock()
+	defer cp.mu.Unlock()
+	if cp.c == nil {
+		return cp.closed
+	}
+	have := cp.sum
+	cp.sum = contentSum{} // another call of Next begins with the first row
+	want, counts := storedSum(&cp.State)
+	if !counts {
+		return nil
+	}
+	rest := slices.DeleteFunc(slices.Clone(summed), func(table string) bool { return table == "history" })
+	if err := have.addTables(context.Background(), cp.c, rest); err != nil {
+		return checked(cp.path, "copy rows", err)
+	}
+	if err := have.compare(&want); err != nil {
+		return fileError(cp.path, "copy rows", fmt.Errorf(`%w: a disk or another program has changed them: see "Wrong sums" in docs/schema.md`, err))
+	}
+	return nil
+}
+
+// HasSum says whether the database has a sum with which Verify can compare its rows.
+func (s *State) HasSum() bool {
+	_, counts := storedSum(s)
+	return counts
 }
 
 // startSum begins to follow the content. A database of an older release is read once.
