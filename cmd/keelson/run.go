@@ -133,6 +133,7 @@ type node struct {
 	users    *authority.Authority
 	copies   atomic.Pointer[copywatch.Watch] // nil before the node serves
 	backlog  uint64                          // bytes of the log at which a copy no longer puts off snapshots
+	reserve  uint64                          // free bytes of the disk that a copy must leave
 	store    *sqlstore.Store
 	machine  *replica.StateMachine
 	peers    *peer.Transport
@@ -144,7 +145,7 @@ type node struct {
 // open locks the data directory and opens the parts, each after the parts that it uses. On an error it closes what it
 // has opened.
 func open(ctx context.Context, c *config, id identity, seen *observed, logger *zap.Logger) (n *node, err error) {
-	n = &node{logger: logger, election: c.election(), backlog: uint64(c.parts.Backlog)}
+	n = &node{logger: logger, election: c.election(), backlog: uint64(c.parts.Backlog), reserve: c.snapshotReserve()}
 	if n.users, err = authority.New(authorityOptions(c, logger)); err != nil {
 		return n, err
 	}
