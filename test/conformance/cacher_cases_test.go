@@ -48,6 +48,7 @@ func cacherCases() []cacherCase {
 	cases := cacherWriteCases()
 	cases = append(cases, cacherCorruptObjectCases()...)
 	cases = append(cases, cacherReadCases()...)
+	cases = append(cases, cacherCasesOfRelease()...)
 	return append(cases, cacherWatchCases()...)
 }
 
@@ -108,7 +109,6 @@ func cacherCorruptObjectCases() []cacherCase {
 
 func cacherReadCases() []cacherCase {
 	cases := []cacherCase{
-		overCache(storagetesting.RunTestGet),
 		overCache(storagetesting.RunTestListPaging),
 		overCache(storagetesting.RunTestGetListRecursivePrefix),
 		{suite: storagetesting.RunTestCompactRevision, gates: gates{features.ListFromCacheSnapshot: true}, run: func(e *cacherEnv) {
@@ -170,7 +170,6 @@ func cacherWatchCases() []cacherCase {
 		overCache(storagetesting.RunTestDelayedWatchDelivery),
 		overCache(storagetesting.RunTestWatchContextCancel),
 		overCache(storagetesting.RunTestWatcherTimeout),
-		overCache(storagetesting.RunTestWatchDeleteEventObjectHaveLatestRV),
 		overCache(storagetesting.RunTestWatchInitializationSignal),
 		{suite: storagetesting.RunTestClusterScopedWatch, options: clusterScoped, run: func(e *cacherEnv) {
 			storagetesting.RunTestClusterScopedWatch(e.ctx, e.t, e)

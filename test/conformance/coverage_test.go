@@ -5,16 +5,17 @@ package conformance
 
 import (
 	"go/ast"
-	"go/build"
 	"go/parser"
 	"go/token"
 	"path/filepath"
+	"reflect"
+	"runtime"
 	"slices"
 	"strings"
 	"testing"
-)
 
-const suitePackage = "k8s.io/apiserver/pkg/storage/testing"
+	storagetesting "k8s.io/apiserver/pkg/storage/testing"
+)
 
 // storeExcluded are the functions of the suite that do not run on the etcd3 store, with the reasons.
 var storeExcluded = map[string]string{
@@ -81,13 +82,12 @@ func checkCoverage(t *testing.T, over string, exported, run []string, excluded m
 // (*testing.B).
 func exportedSuite(t *testing.T) []string {
 	t.Helper()
-	pkg, err := build.Import(suitePackage, ".", build.FindOnly)
+	// The source that was compiled counts, which need not be the version of go.mod.
+	entry := reflect.ValueOf(storagetesting.RunTestCreate).Pointer()
+	source, _ := runtime.FuncForPC(entry).FileLine(entry)
+	files, err := filepath.Glob(filepath.Join(filepath.Dir(source), "*.go"))
 	if err != nil {
-		t.Fatalf("find %s: %v", suitePackage, err)
-	}
-	files, err := filepath.Glob(filepath.Join(pkg.Dir, "*.go"))
-	if err != nil {
-		t.Fatalf("list %s: %v", pkg.Dir, err)
+		t.Fatalf("list the files beside %s: %v", source, err)
 	}
 	var names []string
 	for _, file := range files {

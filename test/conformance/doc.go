@@ -7,8 +7,11 @@
 // kube-apiserver's authors run on their etcd3 store or on the watch cache. The tests share one process and use
 // different key prefixes. Tests that count revisions or need flags have their own process.
 //
-// A further test parses the source of k8s.io/apiserver in the version of go.mod. It fails for each exported test that
-// this package neither runs nor excludes with a reason.
+// A further test parses the source of k8s.io/apiserver. It fails for each exported test that this package neither runs
+// nor excludes with a reason.
+//
+// The suite is that of the version in go.mod. With the build tag kubernetes138 it is that of Kubernetes 1.38, which needs
+// a newer Go: "make test-kubernetes" runs it. The files release*_test.go have all that differs.
 //
 // KEELSON_TEST_SERVER=etcd runs the same tests on etcd. A test that fails there too does not show a bug of keelson.
 //

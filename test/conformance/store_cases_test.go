@@ -50,6 +50,7 @@ func storeCases() []storeCase {
 	cases := storeWriteCases()
 	cases = append(cases, storeCorruptObjectCases()...)
 	cases = append(cases, storeReadCases()...)
+	cases = append(cases, storeCasesOfRelease()...)
 	return append(cases, storeWatchCases()...)
 }
 
@@ -129,7 +130,6 @@ func storeCorruptObjectCases() []storeCase {
 
 func storeReadCases() []storeCase {
 	cases := []storeCase{
-		overStore(storagetesting.RunTestGet),
 		overStore(storagetesting.RunTestListPaging),
 		{suite: storagetesting.RunTestGetListNonRecursive, run: func(e *storeEnv) {
 			storagetesting.RunTestGetListNonRecursive(e.ctx, e.t, increaseRevision(e.client), e)
@@ -196,7 +196,6 @@ func storeWatchCases() []storeCase {
 		}},
 		overStore(storagetesting.RunTestWatchContextCancel),
 		overStore(storagetesting.RunTestWatcherTimeout),
-		overStore(storagetesting.RunTestWatchDeleteEventObjectHaveLatestRV),
 		overStore(storagetesting.RunTestWatchInitializationSignal),
 		{suite: storagetesting.RunOptionalTestProgressNotify, server: withFrequentProgress, run: func(e *storeEnv) {
 			storagetesting.RunOptionalTestProgressNotify(e.ctx, e.t, e, increaseRevision(e.client))

@@ -46,13 +46,19 @@ type storeEnv struct {
 	codec       runtime.Codec
 	prefixed    *storagetesting.PrefixTransformer
 	transformer *switchTransformer
+	nameOf      nameOfKey
 }
+
+// nameOfKey returns the name and namespace of the object with a key. Since Kubernetes 1.38, a store with such a function
+// can watch without prev_kv.
+type nameOfKey = func(key string) (name, namespace string, err error)
 
 // storeOptions are the differences from the default store.
 type storeOptions struct {
 	codec       runtime.Codec
 	transformer value.Transformer // below the prefix transformer's place; nil: the prefix transformer
 	prefix      string            // --etcd-prefix; empty: a unique one
+	nameOf      nameOfKey         // nil: watches need prev_kv
 }
 
 // newStoreEnv creates an etcd3 store on a server, as kube-apiserver does for pods.
@@ -76,6 +82,7 @@ func newStoreEnv(t *testing.T, endpoint string, opts storeOptions) *storeEnv {
 		codec:       opts.codec,
 		prefixed:    prefixed,
 		transformer: newSwitchTransformer(opts.transformer),
+		nameOf:      opts.nameOf,
 	}
 	leases := etcd3.NewDefaultLeaseManagerConfig()
 	// The suite waits until objects with a time to live expire. A lease that is reused for longer would delay that.
@@ -87,11 +94,9 @@ func newStoreEnv(t *testing.T, endpoint string, opts storeOptions) *storeEnv {
 // newEtcd3Store calls etcd3.New with the parts of env.
 func newEtcd3Store(t *testing.T, env *storeEnv, leases etcd3.LeaseManagerConfig) closableStore {
 	t.Helper()
-	versioner := storage.APIObjectVersioner{}
 	compactor := etcd3.NewCompactor(env.client.Client, 0, clock.RealClock{}, nil)
 	t.Cleanup(compactor.Stop)
-	store, err := etcd3.New(env.client, compactor, env.codec, newPod, newPodList, env.prefix, resourcePrefix, podsResource,
-		env.transformer, leases, etcd3.NewDefaultDecoder(env.codec, versioner), versioner)
+	store, err := newStore(env, compactor, leases)
 	if err != nil {
 		t.Fatalf("build the store: %v", err)
 	}

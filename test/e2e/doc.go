@@ -15,6 +15,6 @@
 //	KEELSON_E2E_STORE           keelson (default) or etcd
 //	KEELSON_E2E_KEELSON_BINARY  a keelson to use instead of a new build
 //	KEELSON_E2E_ETCD_BINARY     an etcd to use instead of a new build
-//	KEELSON_E2E_KUBERNETES      an older minor version of Kubernetes: the name of a directory in kubernetes
+//	KEELSON_E2E_KUBERNETES      another minor version of Kubernetes: the name of a directory in kubernetes
 //	KEELSON_E2E_CACHE           directory that keeps the built control plane between runs
 package e2e

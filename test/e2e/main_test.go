@@ -106,6 +106,10 @@ func startShared(ctx context.Context, dir string) error {
 		Secure:          true,
 		CompactionEvery: compactionEvery,
 	}
+	if kubernetes.Minor() >= compressesSince {
+		file := filepath.Join(builder.RepoDir(), "test", "e2e", "testdata", "compression.yaml")
+		env.options.APIServerArgs = []string{"--storage-compression-config=" + file}
+	}
 	env.cluster, err = controlplane.Start(ctx, env.options)
 	return err
 }

@@ -6,14 +6,12 @@ package e2e
 import (
 	"errors"
 	"fmt"
-	"os"
 	"testing"
 
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"keelson.io/keelson/test/e2e/binaries"
 	"keelson.io/keelson/test/e2e/promtext"
 )
 
@@ -50,8 +48,8 @@ func TestConsistentReads(t *testing.T) {
 // TestRangeStream checks that kube-apiserver lists objects by RangeStream, as it does since 1.37. From a store without
 // RangeStream, it would read pages instead, without an error.
 func TestRangeStream(t *testing.T) {
-	if minor := os.Getenv(binaries.EnvKubernetes); minor != "" {
-		t.Skipf("Kubernetes %s lists by pages only", minor)
+	if k := env.options.Kubernetes; k.Minor() < 37 {
+		t.Skipf("Kubernetes %s lists by pages only", k.Version)
 	}
 	served := func() float64 {
 		samples, err := env.cluster.Store().Members()[0].Metrics(t.Context())

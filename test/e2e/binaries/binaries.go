@@ -19,12 +19,12 @@ import (
 // Environment variables that change where binaries come from.
 const (
 	EnvCache         = "KEELSON_E2E_CACHE"          // folder of built control planes
-	EnvKubernetes    = "KEELSON_E2E_KUBERNETES"     // an older minor to build, "1.35"
+	EnvKubernetes    = "KEELSON_E2E_KUBERNETES"     // another minor to build, "1.35"
 	EnvKeelsonBinary = "KEELSON_E2E_KEELSON_BINARY" // ready-made keelson
 	EnvEtcdBinary    = "KEELSON_E2E_ETCD_BINARY"    // ready-made etcd
 )
 
-// kubernetesModule is the module whose version in go.mod decides what is built. Older
+// kubernetesModule is the module whose version in go.mod decides what is built. Other
 // minors have a go.mod of their own, below the folder kubernetes.
 const kubernetesModule = "k8s.io/kubernetes"
 
@@ -35,6 +35,12 @@ type Kubernetes struct {
 	ControllerManager string
 	Scheduler         string
 	Kubectl           string
+}
+
+// Minor returns the minor version, such as 37.
+func (k Kubernetes) Minor() (minor int) {
+	_, _ = fmt.Sscanf(k.Version, "v1.%d", &minor) // the go command has returned the version
+	return minor
 }
 
 // Builder builds into folders. The zero value is not usable; see New.
@@ -252,6 +258,8 @@ func (b *Builder) build(ctx context.Context, spec buildSpec) error {
 func output(ctx context.Context, dir, name string, args ...string) (string, error) {
 	cmd := exec.CommandContext(ctx, name, args...)
 	cmd.Dir = dir
+	// A newer Kubernetes may need a newer Go. Its go.mod names the version, and the go command downloads it.
+	cmd.Env = append(cmd.Environ(), "GOTOOLCHAIN=auto")
 	var stdout, stderr bytes.Buffer
 	cmd.Stdout, cmd.Stderr = &stdout, &stderr
 	if err := cmd.Run(); err != nil {

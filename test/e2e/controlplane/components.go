@@ -52,7 +52,7 @@ func (c *Cluster) startAPIServer(ctx context.Context) error {
 			"--etcd-certfile="+c.pki.cert(storeClientName),
 			"--etcd-keyfile="+c.pki.key(storeClientName))
 	}
-	p, err := c.startComponent(apiServer, c.opts.Kubernetes.APIServer, args...)
+	p, err := c.startComponent(apiServer, c.opts.Kubernetes.APIServer, append(args, c.opts.APIServerArgs...)...)
 	if err != nil {
 		return err
 	}

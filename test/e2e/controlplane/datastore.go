@@ -8,6 +8,7 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 )
 
@@ -58,7 +59,7 @@ func newDatastore(opts Options, p pki) (*Datastore, error) {
 	}
 	for i, a := range addresses {
 		m := newMember(opts, memberName(i), a, strings.Join(cluster, ","))
-		m.args = args
+		m.args = slices.Concat(args, opts.StoreArgs)
 		d.members = append(d.members, m)
 	}
 	return d, nil
