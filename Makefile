@@ -77,16 +77,27 @@ reference: ## Write the flags of keelson to docs/configuration.md.
 test-e2e: ## Test against a real control plane. The first run builds it, which takes minutes.
 	cd test/e2e && $(GO) test -count=1 -timeout 40m ./...
 
-# Minors besides the newest, which test-e2e has.
-KUBERNETES ?= 1.35 1.36
+# Minors besides the one that test-e2e has.
+KUBERNETES ?= 1.35 1.36 1.38
 
 .PHONY: test-kubernetes
-test-kubernetes: ## Test against older control planes too (KUBERNETES="1.35 1.36"). Builds each first, which takes minutes.
+test-kubernetes: $(if $(filter 1.38,$(KUBERNETES)),test-storage-1.38) ## Test against other control planes too (KUBERNETES="1.35 1.38"). Builds each first, which takes minutes.
 	cd test/e2e && for minor in $(KUBERNETES); do \
 		KEELSON_E2E_KUBERNETES=$$minor $(GO) test -count=1 -timeout 60m . || exit 1; done
 
+# Kubernetes 1.38 needs a newer Go, and so a copy of go.mod. Only the test is compiled so: it builds keelson as always.
+NEXT = $(CURDIR)/bin/kubernetes-1.38
+NEXT_GO = GOTOOLCHAIN=go1.27.1 GOFLAGS="$$($(GO) env GOFLAGS) -modfile=$(NEXT)/go.mod -mod=mod -tags=kubernetes138" $(GO)
+
+.PHONY: test-storage-1.38
+test-storage-1.38: ## Run the storage tests of Kubernetes 1.38.
+	mkdir -p $(NEXT) && cp go.mod go.sum $(NEXT)
+	$(NEXT_GO) get k8s.io/apiserver@v0.38.0-rc.0
+	$(NEXT_GO) test -c -o $(NEXT)/conformance ./test/conformance
+	cd test/conformance && $(NEXT)/conformance -test.timeout 20m
+
 .PHONY: test
-test: test-unit test-processes test-bench test-e2e ## Run all tests, as continuous integration does.
+test: test-guards test-unit test-processes test-bench test-e2e ## Run all tests, as continuous integration does.
 
 # Where go vet has just checked everything, tests run with -vet=off. Otherwise go test would check it all again, and its
 # dependencies.
@@ -95,6 +106,10 @@ test: test-unit test-processes test-bench test-e2e ## Run all tests, as continuo
 check: ## Vet everything, and run the rules of the source and every package's own tests: what to do before a commit.
 	$(GO) vet ./...
 	$(GO) test -vet=off ./test/lint ./cmd/... ./etcdapi/... ./metrics/... ./raftlog/... ./registry/... ./sqlstore/...
+
+.PHONY: test-guards
+test-guards: ## Compare the Go API with the last release, lint the new files, and open what earlier releases stored.
+	$(GO) test -vet=off -count=1 -timeout 30m ./test/guards
 
 .PHONY: test-unit
 test-unit: ## Vet everything and test the packages under the race detector.
@@ -107,7 +122,7 @@ test-processes: ## Test server processes: conformance, model, etcdctl, crashes, 
 	cd test/clients/flannel && $(GO) vet ./...
 	cd test/s3 && $(GO) vet ./...
 	cd manifests/release && $(GO) vet ./... && $(GO) test ./...
-	$(GO) test -vet=off -count=1 -timeout 40m -parallel 6 ./test/... # they mostly wait: for servers, disks and elections
+	$(GO) test -vet=off -count=1 -timeout 40m -parallel 6 $$($(GO) list ./test/... | grep -v /guards$$) # they mostly wait: for servers, disks and elections
 
 .PHONY: test-bench
 test-bench: ## Run each row of the benchmark once with tiny sizes.

@@ -35,10 +35,16 @@ const (
 	Etcd35Server Binary = "etcd-3.5"
 	Etcd34Server Binary = "etcd-3.4"
 	Jsonnet      Binary = "jsonnet"
+	Apidiff      Binary = "apidiff"
+	// The releases are built from the repository's history. The first one had no keelsonctl.
+	FirstKeelsonServer Binary = "keelson-" + FirstRelease
+	LastKeelsonServer  Binary = "keelson-" + LastRelease
+	LastKeelsonctl     Binary = "keelsonctl-" + LastRelease
 )
 
-// source is a package, and the folder of the module that knows its version: empty for the repository's own.
-type source struct{ module, path string }
+// source is a package, and the folder of the module that knows its version: empty for the repository's own. release
+// is empty for the files of the checkout.
+type source struct{ release, module, path string }
 
 var sources = map[Binary]source{
 	KeelsonServer: {path: "./cmd/keelson"},
@@ -51,6 +57,11 @@ var sources = map[Binary]source{
 	Etcd35Server:  {module: "test/harness/etcd/3.5", path: "go.etcd.io/etcd/server/v3"},
 	Etcd34Server:  {module: "test/harness/etcd/3.4", path: "go.etcd.io/etcd"},
 	Jsonnet:       {module: "test/harness/jsonnet", path: "github.com/google/go-jsonnet/cmd/jsonnet"},
+	Apidiff:       {module: "test/harness/apidiff", path: "golang.org/x/exp/cmd/apidiff"},
+
+	FirstKeelsonServer: {release: FirstRelease, path: "./cmd/keelson"},
+	LastKeelsonServer:  {release: LastRelease, path: "./cmd/keelson"},
+	LastKeelsonctl:     {release: LastRelease, path: "./cmd/keelsonctl"},
 }
 
 type buildResult struct {
@@ -61,7 +72,7 @@ type buildResult struct {
 
 var builds = map[Binary]*buildResult{
 	KeelsonServer: {}, Keelsonctl: {}, EtcdServer: {}, Etcdctl: {}, Etcdutl: {}, Etcd36Server: {}, Etcdutl36: {}, Etcd35Server: {},
-	Etcd34Server: {}, Jsonnet: {},
+	Etcd34Server: {}, Jsonnet: {}, Apidiff: {}, FirstKeelsonServer: {}, LastKeelsonServer: {}, LastKeelsonctl: {},
 }
 
 // Build returns the path of an executable, which is built once for each test process. A failed build ends the test.
@@ -118,6 +129,11 @@ func build(b Binary) (string, error) {
 		}
 		cmd = exec.Command("make", "build", "BIN="+filepath.Dir(out), "PROGRAMS="+sources[b].path)
 		cmd.Env = append(os.Environ(), "GOFLAGS="+flags)
+	}
+	if release := sources[b].release; release != "" {
+		if root, err = unpack(release); err != nil {
+			return "", err
+		}
 	}
 	unlock, err := lockFile(filepath.Join(cache, string(b)+".lock"))
 	if err != nil {

@@ -2,7 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 // Package harness builds the binaries for tests and runs them as real processes: keelson from this repository, etcd and
-// its tools from their Go modules. A test needs only a Go toolchain.
+// its tools from their Go modules. A test needs only a Go toolchain, and git for earlier releases.
 //
 // Place on the request's path: none. Only test packages import this package, and it imports no package of the server.
 // It controls a server by its command line only.

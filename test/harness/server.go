@@ -29,6 +29,8 @@ const (
 	Etcd36 // the minor versions before
 	Etcd35
 	Etcd34
+	FirstKeelson // FirstRelease
+	LastKeelson  // LastRelease
 )
 
 // String returns the name that logs and subtests use.
@@ -37,6 +39,7 @@ func (k Kind) String() string { return string(k.binary()) }
 func (k Kind) binary() Binary {
 	return [...]Binary{
 		Keelson: KeelsonServer, Etcd: EtcdServer, Etcd36: Etcd36Server, Etcd35: Etcd35Server, Etcd34: Etcd34Server,
+		FirstKeelson: FirstKeelsonServer, LastKeelson: LastKeelsonServer,
 	}[k]
 }
 

@@ -1,0 +1,143 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package guards
+
+import (
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"keelson.io/keelson/test/harness"
+)
+
+var (
+	releases = []harness.Kind{harness.FirstKeelson, harness.LastKeelson}
+	endings  = map[string]func(*harness.Server){"stop": (*harness.Server).Stop, "kill": (*harness.Server).Kill}
+)
+
+// TestDirectory starts on the directory of each release, and then lets the last release start on it.
+func TestDirectory(t *testing.T) {
+	for _, release := range releases {
+		for name, end := range endings {
+			t.Run(release.String()+"/"+name, func(t *testing.T) {
+				t.Parallel()
+				s := harness.Start(t, release, harness.Options{})
+				for i, next := range []harness.Kind{harness.Keelson, harness.LastKeelson, harness.Keelson} {
+					fill(t, s.Client(t), fmt.Sprint("round", i))
+					want := content(t, s)
+					end(s)
+					s.Become(next).Restart()
+					same(t, fmt.Sprint("the content in ", next), content(t, s), want)
+				}
+			})
+		}
+	}
+}
+
+// TestHistory reads versions that only the history of objects has, whichever release has put them there.
+func TestHistory(t *testing.T) {
+	tools := map[harness.Kind]harness.Binary{harness.Keelson: harness.Keelsonctl, harness.LastKeelson: harness.LastKeelsonctl}
+	for name, end := range endings {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			s := harness.Start(t, harness.LastKeelson, harness.Options{})
+			texts := map[int64]string{}
+			read := func(source ...string) {
+				t.Helper()
+				for revision, want := range texts {
+					args := []string{"get", "cm/old", "-n", "shop", "-o", "jsonpath={.data.text}", "--at", fmt.Sprint("rev:", revision)}
+					if got := run(t, "", harness.Build(t, tools[s.Kind()]), append(args, source...)...); got != want {
+						t.Fatalf("%v with %q has %q at revision %d, want %q", s.Kind(), source, got, revision, want)
+					}
+				}
+			}
+			for i, next := range []harness.Kind{harness.Keelson, harness.LastKeelson, harness.Keelson} {
+				c, round := s.Client(t), fmt.Sprint("round", i)
+				texts[putConfigMap(t, c, "old", round)] = round
+				putConfigMap(t, c, "old", "newer")
+				fill(t, c, round)
+				end(s)
+				if s.Become(next); next == harness.Keelson {
+					read("--data-dir", s.DataDir())
+				}
+				s.Restart()
+				read("--endpoints", s.Endpoint())
+			}
+		})
+	}
+}
+
+// TestSnapshots verifies and restores snapshots with their manifests, in both directions.
+func TestSnapshots(t *testing.T) {
+	type release struct {
+		server harness.Kind
+		tool   harness.Binary
+	}
+	last, current := release{harness.LastKeelson, harness.LastKeelsonctl}, release{harness.Keelson, harness.Keelsonctl}
+	for name, test := range map[string]struct{ from, to release }{"upgrade": {last, current}, "back": {current, last}} {
+		for _, format := range []string{"etcd", "native"} {
+			t.Run(name+"/"+format, func(t *testing.T) {
+				t.Parallel()
+				s, place := harness.Start(t, test.from.server, harness.Options{}), t.TempDir()
+				fill(t, s.Client(t), "saved")
+				run(t, "", harness.Build(t, test.from.tool), "snapshot", "save", place, "--format", format, "--endpoints", s.Endpoint())
+				same(t, "the restored data", restore(t, test.to.tool, test.to.server, place+"/latest"), data(t, s))
+			})
+		}
+	}
+	t.Run("first release", func(t *testing.T) { // it knew only etcd's call
+		t.Parallel()
+		s, file := harness.Start(t, harness.FirstKeelson, harness.Options{}), filepath.Join(t.TempDir(), "snapshot.db")
+		fill(t, s.Client(t), "saved")
+		stream := must(s.Client(t).Snapshot(bounded(t)))(t)
+		check(t, os.WriteFile(file, must(io.ReadAll(stream))(t), 0o600))
+		check(t, stream.Close())
+		same(t, "the restored data", restore(t, current.tool, current.server, file), data(t, s))
+	})
+}
+
+// restore returns the data of a server that is restored from a snapshot.
+func restore(t *testing.T, tool harness.Binary, kind harness.Kind, snapshot string) []string {
+	t.Helper()
+	s := harness.New(t, kind, harness.Options{})
+	run(t, "", harness.Build(t, tool), "snapshot", "verify", snapshot)
+	run(t, "", harness.Build(t, tool), "snapshot", "restore", snapshot, "--data-dir", s.DataDir(),
+		"--name", s.Name(), "--initial-advertise-peer-urls", s.PeerURL(), "--initial-cluster", s.Name()+"="+s.PeerURL())
+	s.Restart()
+	return data(t, s)
+}
+
+// TestRollingUpgrade replaces one member after the other. Each misses so many writes that it needs a snapshot from the
+// leader, which is of the older release at first.
+func TestRollingUpgrade(t *testing.T) {
+	for name, test := range map[string]struct{ from, to harness.Kind }{
+		"from the first release": {harness.FirstKeelson, harness.Keelson},
+		"from the last release":  {harness.LastKeelson, harness.Keelson},
+		"back":                   {harness.Keelson, harness.LastKeelson},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			harness.Build(t, harness.Binary(test.to.String())) // not while a member is missing
+			args := append([]string{"--snapshot-count=10", "--snapshot-catchup-entries=10"}, harness.Patient...)
+			members := harness.StartMembers(t, test.from, 3, harness.Options{Args: args}, nil)
+			for i, s := range members {
+				s.Stop()
+				other := members[(i+1)%len(members)]
+				other.WaitReady()
+				fill(t, other.Client(t), fmt.Sprint("round", i))
+				want := content(t, other)
+				s.Become(test.to).Restart()
+				for _, m := range members {
+					same(t, fmt.Sprint("the content of ", m.Name(), " in ", m.Kind()), content(t, m), want)
+				}
+			}
+			if !strings.Contains(members[0].Log(), "restored snapshot") {
+				t.Error("the first member has caught up without a snapshot")
+			}
+		})
+	}
+}

@@ -1,0 +1,160 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package guards
+
+import (
+	"encoding/json"
+	"fmt"
+	"go/build"
+	"go/token"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"keelson.io/keelson/test/harness"
+)
+
+// linterVersion is the version of golangci-lint. .ci/run reads this line.
+const linterVersion = "2.12.2"
+
+// unlinted are new files that the linter can't read, with the reasons.
+var unlinted = map[string]string{
+	"test/conformance/release138_test.go": "it needs a newer Go than the linter knows; make test-kubernetes vets it",
+}
+
+// TestLint runs the default linters on the files that are new since the last release.
+func TestLint(t *testing.T) {
+	files := slices.DeleteFunc(newFiles(t, root(t), harness.LastRelease), func(file string) bool { return unlinted[file] != "" })
+	for _, finding := range lint(t, root(t), files) {
+		t.Error(finding)
+	}
+	t.Logf("%d files", len(files))
+}
+
+// newFiles returns the Go files that a commit lacks, committed or not. A file that git sees as moved is not new.
+func newFiles(t *testing.T, repository, commit string) []string {
+	t.Helper()
+	git := func(args ...string) string {
+		return run(t, repository, "git", slices.Concat([]string{"-c", "safe.directory=" + repository}, args, []string{"--", "*.go", ":!*/testdata/*"})...)
+	}
+	names := git("diff", "-z", "--name-only", "--find-renames", "-l0", "--diff-filter=A", commit) + git("ls-files", "-z", "--others", "--exclude-standard")
+	return strings.FieldsFunc(names, func(r rune) bool { return r == 0 })
+}
+
+// pass is one run of the linter, which sees the files of one module for one operating system.
+type pass struct{ module, system string }
+
+// lint returns the findings in some files of a repository.
+func lint(t *testing.T, repository string, files []string) (findings []string) {
+	t.Helper()
+	folders := map[pass][]string{}
+	for _, file := range files {
+		path := filepath.Join(repository, file)
+		p := pass{moduleOf(filepath.Dir(path)), systemOf(t, path)}
+		if p.system == "" {
+			findings = append(findings, file+": no build has this file, so the linter does not see it")
+		} else if !slices.Contains(folders[p], filepath.Dir(path)) {
+			folders[p] = append(folders[p], filepath.Dir(path))
+		}
+	}
+	for p, all := range folders {
+		for _, issue := range p.issues(t, all) {
+			file, _ := strings.CutPrefix(issue.Pos.Filename, repository+"/")
+			// An error of types ends the analysis, in whichever file it is.
+			if slices.Contains(files, file) || issue.FromLinter == "typecheck" {
+				findings = append(findings, fmt.Sprintf("%s:%d: %s (%s)", file, issue.Pos.Line, issue.Text, issue.FromLinter))
+			}
+		}
+	}
+	slices.Sort(findings)
+	return slices.Compact(findings)
+}
+
+// moduleOf returns the nearest folder with a go.mod.
+func moduleOf(dir string) string {
+	if _, err := os.Stat(filepath.Join(dir, "go.mod")); err == nil || dir == filepath.Dir(dir) {
+		return dir
+	}
+	return moduleOf(filepath.Dir(dir))
+}
+
+// systemOf returns an operating system for which a file is compiled, or nothing.
+func systemOf(t *testing.T, path string) string {
+	t.Helper()
+	for _, system := range []string{"linux", "darwin"} {
+		context := build.Default
+		context.GOOS = system
+		match, err := context.MatchFile(filepath.Split(path))
+		check(t, err)
+		if match {
+			return system
+		}
+	}
+	return ""
+}
+
+// issue is a finding, as the linter reports it.
+type issue struct {
+	FromLinter, Text string
+	Pos              token.Position
+}
+
+// issues runs the linter on the packages in some folders. Its limits are off, because the findings in older files would
+// use them up.
+func (p pass) issues(t *testing.T, folders []string) []issue {
+	t.Helper()
+	report := filepath.Join(t.TempDir(), "report.json")
+	runWith(t, p.module, []string{"GOOS=" + p.system}, append([]string{
+		linter(t), "run", "--no-config", "--allow-parallel-runners", "--max-issues-per-linter=0", "--max-same-issues=0",
+		"--issues-exit-code=0", "--path-mode=abs", "--output.json.path=" + report,
+	}, folders...))
+	text, err := os.ReadFile(report)
+	check(t, err)
+	var result struct{ Issues []issue }
+	check(t, json.Unmarshal(text, &result))
+	return result.Issues
+}
+
+// linter returns the path of golangci-lint.
+func linter(t *testing.T) string {
+	t.Helper()
+	if path := os.Getenv("KEELSON_GOLANGCI_LINT"); path != "" {
+		return path
+	}
+	cache, err := os.UserCacheDir()
+	check(t, err)
+	bin := filepath.Join(cache, "keelson-ci", "golangci-lint-"+linterVersion, "bin")
+	if _, err := os.Stat(filepath.Join(bin, "golangci-lint")); err != nil {
+		runWith(t, "", []string{"GOBIN=" + bin}, []string{"go", "install", "github.com/golangci/golangci-lint/v2/cmd/golangci-lint@v" + linterVersion})
+	}
+	return filepath.Join(bin, "golangci-lint")
+}
+
+// TestLintGuard gives every file the same fault. Only those in new files count.
+func TestLintGuard(t *testing.T) {
+	faulty := func(name string) string {
+		return fmt.Sprintf("package a\n\nimport \"os\"\n\n// %[1]s forgets an error.\nfunc %[1]s() { os.Remove(%[2]q) }\n", name, strings.Repeat(name, 100))
+	}
+	repository := write(t, t.TempDir(), map[string]string{
+		"go.mod": "module example.com/m\n\ngo 1.26\n", "a/old.go": faulty("Old"), "a/moved.go": faulty("Moved"),
+	})
+	run(t, repository, "git", "init", "-q")
+	run(t, repository, "git", "add", ".")
+	run(t, repository, "git", "-c", "user.name=test", "-c", "user.email=test@example.com", "-c", "commit.gpgsign=false", "commit", "-q", "-m", "release")
+	write(t, repository, map[string]string{"b/new.go": faulty("New"), "inner/go.mod": "module example.com/inner\n\ngo 1.26\n", "inner/new.go": faulty("Inner")})
+	run(t, repository, "git", "mv", "a/moved.go", "b/moved.go")
+	run(t, repository, "git", "add", ".")
+	write(t, repository, map[string]string{"a/new_test.go": faulty("Untracked"), "a/tagged.go": "//go:build never\n\n" + faulty("Tagged")})
+
+	findings := lint(t, repository, newFiles(t, repository, "HEAD"))
+	var files []string
+	for _, finding := range findings {
+		files = append(files, finding[:strings.Index(finding, ":")])
+	}
+	if want := []string{"a/new_test.go", "a/tagged.go", "b/new.go", "inner/new.go"}; !slices.Equal(files, want) {
+		t.Errorf("the findings are %q, want one in each of %q", findings, want)
+	}
+}
