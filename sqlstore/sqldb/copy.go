@@ -4,6 +4,7 @@
 package sqldb
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -34,6 +35,7 @@ type Copy struct {
 	metas  *sqlite.Stmt // the same without values; nil until NextMeta
 	rest   []byte       // of the page at hand, in SQLite's memory
 	row    []byte       // the bytes of the row that Next gave last
+	sum    contentSum   // of the rows that Next has given
 	given  int64        // bytes
 	ending error        // what Read returns from now on; nil while there is more
 	closed error        // why it was closed
@@ -158,12 +160,20 @@ func (cp *Copy) next() error {
 }
 
 // Next gives the next row of the history, in order of Seq, and io.EOF after the last. Its bytes are valid until the
-// next call. It returns ErrClosed and ErrCopyTooSlow as Read does.
-func (cp *Copy) Next() (Row, error) { return nextOf(cp, &cp.writes, selectWrites, cp.rowOf) }
+// next call. If the rows do not have the stored sum, they end in ErrCorrupt instead. It returns ErrClosed and
+// ErrCopyTooSlow as Read does.
+func (cp *Copy) Next() (Row, error) {
+	r, err := nextOf(cp, &cp.writes, selectWrites, cp.rowOf)
+	if errors.Is(err, io.EOF) {
+		err = cmp.Or(cp.checkSum(), err)
+	}
+	return r, err
+}
 
 // rowOf is the function rowOf, but copies the row's bytes out of SQLite's memory. The caller uses them without mu,
 // while another goroutine may close the connection.
 func (cp *Copy) rowOf(c *sqlite.Row) (Row, error) {
+	cp.sum.add("history", c)
 	r, err := rowOf(c)
 	cp.row = append(append(cp.row[:0], r.Key...), r.Value...)
 	r.Key = cp.row[:len(r.Key):len(r.Key)]
