@@ -32,20 +32,26 @@ func Limit(p procfs.Proc) (uint64, error) {
 	if err != nil {
 		return 0, err
 	}
+	return min(limit, groupLimit("/sys/fs/cgroup", groups)), nil
+}
+
+// groupLimit returns the lowest limit of the groups and of their parents. memory.high counts too: above it the kernel
+// throttles the process, and the other members take it for dead.
+func groupLimit(mount string, groups []procfs.Cgroup) uint64 {
+	limit := uint64(math.MaxUint64)
 	for _, g := range groups {
-		root, name := "/sys/fs/cgroup", "memory.max"
+		root, names := mount, []string{"memory.max", "memory.high"}
 		if slices.Contains(g.Controllers, "memory") { // only in version 1
-			root, name = "/sys/fs/cgroup/memory", "memory.limit_in_bytes"
+			root, names = filepath.Join(mount, "memory"), []string{"memory.limit_in_bytes"}
 		}
 		for path := filepath.Join(root, g.Path); len(path) >= len(root); path = filepath.Dir(path) {
-			text, err := os.ReadFile(filepath.Join(path, name))
-			if err != nil {
-				continue // the group of a container has its limit at the root
-			}
-			if bytes, err := strconv.ParseUint(strings.TrimSpace(string(text)), 10, 64); err == nil {
-				limit = min(limit, bytes) // otherwise it is "max"
+			for _, name := range names {
+				text, _ := os.ReadFile(filepath.Join(path, name)) // the group of a container has its limit at the root
+				if bytes, err := strconv.ParseUint(strings.TrimSpace(string(text)), 10, 64); err == nil {
+					limit = min(limit, bytes) // otherwise it is "max"
+				}
 			}
 		}
 	}
-	return limit, nil
+	return limit
 }
