@@ -38,6 +38,8 @@ type Change struct {
 	// History is the change in the total bytes of the key's older encoded KeyValues. It is negative for a compaction.
 	History int64
 	Op      Op
+	// Foreign says that the value of an OpPut is no object of Kubernetes: see IsObject.
+	Foreign bool
 }
 
 // DefaultMaxResources is the bound that the server gives to NewAccountant. A cluster with very many
@@ -57,6 +59,10 @@ var opNames = [countedOps]string{"create", "update", "delete"}
 // Accountant counts objects, bytes and writes by resource, and exports them as a prometheus.Collector. Only one
 // goroutine may call Observe. Collect may run at the same time in any goroutine; the figures of one scrape can then be
 // of slightly different moments.
+//
+// Metrics need no user, and another program's key can look like an object's. So a name from a key becomes a label only
+// if it is a built-in resource, if the store has its CustomResourceDefinition, or if an object was put under it. Until
+// then its figures are a part of "other".
 type Accountant struct {
 	maxResources int
 	byName       map[groupResource]*account // used by Observe only
@@ -69,6 +75,7 @@ type groupResource struct{ group, resource string }
 // account has the figures of one resource. One goroutine writes them, others read them.
 type account struct {
 	groupResource
+	known        atomic.Bool // the resource is one of Kubernetes, and its name may be shown
 	objects      atomic.Int64
 	liveBytes    atomic.Int64
 	historyBytes atomic.Int64
@@ -82,6 +89,7 @@ func NewAccountant(maxResources int) *Accountant {
 		byName:       make(map[groupResource]*account),
 		other:        &account{groupResource: groupResource{"", metrics.OtherLabel}},
 	}
+	a.other.known.Store(true)
 	a.byName[a.other.groupResource] = a.other
 	a.accounts.Store(&[]*account{a.other})
 	return a
@@ -93,7 +101,7 @@ func (a *Accountant) Observe(c Change) {
 		a.reset()
 		return
 	}
-	acc := a.account(c.Key)
+	acc := a.accountOf(c)
 	switch {
 	case c.OldSize == 0 && c.NewSize != 0:
 		acc.objects.Add(1)
@@ -105,6 +113,9 @@ func (a *Accountant) Observe(c Change) {
 	}
 	if c.History != 0 {
 		acc.historyBytes.Add(c.History)
+	}
+	if !acc.known.Load() {
+		acc = a.other // a counter must not fall when the resource becomes known
 	}
 	switch c.Op {
 	case OpPut:
@@ -127,20 +138,36 @@ func (a *Accountant) reset() {
 	}
 }
 
-// account returns the account of key's resource.
-func (a *Accountant) account(key string) *account {
-	k, ok := Parse(key)
+// accountOf returns the account of a change, and notes which resources the change proves to exist.
+func (a *Accountant) accountOf(c Change) *account {
+	k, ok := Parse(c.Key)
 	if !ok {
 		return a.other
 	}
 	name := groupResource{k.Group, k.Resource}
+	if name == definitions {
+		plural, group, _ := strings.Cut(k.Name, ".")
+		a.account(groupResource{group, plural}).known.Store(true)
+	}
+	acc := a.account(name)
+	if c.Op == OpPut && !c.Foreign && !acc.known.Load() {
+		acc.known.Store(true)
+	}
+	return acc
+}
+
+// account returns the account of a resource. Built-in resources get one beyond the bound too, so that the keys of other
+// programs can't displace them.
+func (a *Accountant) account(name groupResource) *account {
 	if acc := a.byName[name]; acc != nil {
 		return acc
 	}
-	if len(a.byName) > a.maxResources || !isName(k.Group) || !isName(k.Resource) {
+	builtin := builtinNames[name]
+	if !builtin && (len(a.byName) > a.maxResources || !isName(name.group) || !isName(name.resource)) {
 		return a.other
 	}
-	acc := &account{groupResource: groupResource{strings.Clone(k.Group), strings.Clone(k.Resource)}}
+	acc := &account{groupResource: groupResource{strings.Clone(name.group), strings.Clone(name.resource)}}
+	acc.known.Store(builtin)
 	a.byName[acc.groupResource] = acc
 	old := *a.accounts.Load()
 	grown := append(make([]*account, 0, len(old)+1), old...)
@@ -180,30 +207,46 @@ func (a *Accountant) Describe(ch chan<- *prometheus.Desc) {
 	}
 }
 
-// Collect sends the figures of all resources seen since the start. It omits "other" while nothing is counted there.
+// Collect sends the figures of all known resources of which something was counted, and those of "other".
 func (a *Accountant) Collect(ch chan<- prometheus.Metric) {
+	other := figures{}
 	for _, acc := range *a.accounts.Load() {
-		if acc == a.other && acc.unused() {
+		if acc == a.other || !acc.known.Load() {
+			other.add(acc)
 			continue
 		}
-		for desc, value := range map[*prometheus.Desc]*atomic.Int64{
-			objectsDesc: &acc.objects, liveBytesDesc: &acc.liveBytes, historyBytesDesc: &acc.historyBytes,
-		} {
-			ch <- prometheus.MustNewConstMetric(desc, prometheus.GaugeValue, float64(value.Load()),
-				acc.group, acc.resource)
-		}
-		for op := range acc.writes {
-			ch <- prometheus.MustNewConstMetric(writesDesc, prometheus.CounterValue, float64(acc.writes[op].Load()),
-				acc.group, acc.resource, opNames[op])
-		}
+		own := figures{}
+		own.add(acc)
+		own.send(ch, acc.groupResource)
+	}
+	other.send(ch, a.other.groupResource)
+}
+
+// figures are the sums of accounts.
+type figures struct {
+	objects, liveBytes, historyBytes int64
+	writes                           [countedOps]int64
+}
+
+func (f *figures) add(acc *account) {
+	f.objects += acc.objects.Load()
+	f.liveBytes += acc.liveBytes.Load()
+	f.historyBytes += acc.historyBytes.Load()
+	for op := range f.writes {
+		f.writes[op] += acc.writes[op].Load()
 	}
 }
 
-// unused reports whether nothing was counted.
-func (acc *account) unused() bool {
-	writes := int64(0)
-	for op := range acc.writes {
-		writes += acc.writes[op].Load()
+func (f *figures) send(ch chan<- prometheus.Metric, of groupResource) {
+	if *f == (figures{}) {
+		return
 	}
-	return writes == 0 && acc.objects.Load() == 0 && acc.historyBytes.Load() == 0
+	for desc, value := range map[*prometheus.Desc]int64{
+		objectsDesc: f.objects, liveBytesDesc: f.liveBytes, historyBytesDesc: f.historyBytes,
+	} {
+		ch <- prometheus.MustNewConstMetric(desc, prometheus.GaugeValue, float64(value), of.group, of.resource)
+	}
+	for op, writes := range f.writes {
+		ch <- prometheus.MustNewConstMetric(writesDesc, prometheus.CounterValue, float64(writes), of.group, of.resource, opNames[op])
+	}
 }

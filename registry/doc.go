@@ -32,6 +32,7 @@
 //   - Parse is pure and allocates nothing. Its result refers to the memory of its argument.
 //   - An Accountant has separate figures for a bounded number of resources, with names of at most 253 bytes. All others
 //     are counted together as "other" (invariant 7).
+//   - No label of an Accountant has text from a key, unless the store has shown that the key is one of Kubernetes.
 //
 // # Imports
 //

@@ -1,0 +1,47 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package registry
+
+import "strings"
+
+// definitions are the CustomResourceDefinitions.
+var definitions = groupResource{"apiextensions.k8s.io", "customresourcedefinitions"}
+
+// builtinNames has all resources that kube-apiserver serves itself, also the two whose keys have the API group.
+var builtinNames = func() map[groupResource]bool {
+	names := map[groupResource]bool{definitions: true, {"apiregistration.k8s.io", "apiservices"}: true}
+	for _, b := range builtins {
+		names[groupResource{b.group, b.resource}] = true
+	}
+	return names
+}()
+
+// shortNames are those of kube-apiserver's discovery.
+var shortNames = map[string][]string{
+	"certificatesigningrequests": {"csr"}, "configmaps": {"cm"}, "cronjobs": {"cj"},
+	"customresourcedefinitions": {"crd", "crds"}, "daemonsets": {"ds"}, "deployments": {"deploy"}, "endpoints": {"ep"},
+	"events": {"ev"}, "horizontalpodautoscalers": {"hpa"}, "ingresses": {"ing"}, "ipaddresses": {"ip"},
+	"limitranges": {"limits"}, "namespaces": {"ns"}, "networkpolicies": {"netpol"}, "nodes": {"no"},
+	"persistentvolumeclaims": {"pvc"}, "persistentvolumes": {"pv"}, "poddisruptionbudgets": {"pdb"}, "pods": {"po"},
+	"podsecuritypolicies": {"psp"}, "priorityclasses": {"pc"}, "replicasets": {"rs"}, "replicationcontrollers": {"rc"},
+	"resourcequotas": {"quota"}, "serviceaccounts": {"sa"}, "services": {"svc"}, "statefulsets": {"sts"},
+	"storageclasses": {"sc"}, "volumeattributesclasses": {"vac"},
+}
+
+// Singular returns the singular of the resource's name, by the rules of English.
+func (r Resource) Singular() string {
+	switch stem := strings.TrimSuffix(r.Plural, "s"); {
+	case r.Plural == "endpoints":
+		return r.Plural
+	case strings.HasSuffix(stem, "sse"): // such as ingresses
+		return strings.TrimSuffix(stem, "e")
+	case strings.HasSuffix(stem, "ie"): // such as policies
+		return strings.TrimSuffix(stem, "ie") + "y"
+	default:
+		return stem
+	}
+}
+
+// Names returns the names besides the plural by which kubectl finds a built-in resource.
+func (r Resource) Names() []string { return append([]string{r.Singular()}, shortNames[r.Plural]...) }
