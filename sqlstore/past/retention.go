@@ -32,37 +32,57 @@ type Retention struct {
 // KeepAll is for tools that open a store. With another value, they would delete what the member's own retention keeps.
 var KeepAll = Retention{Bytes: math.MaxInt64, Age: math.MaxInt64}
 
-// ParseRetention reads a list such as DefaultRetention: an age, a size, and ages by resource. "0" keeps nothing.
+// ParseRetention reads a list such as DefaultRetention: an age, a size, and ages by resource. "0" keeps nothing. A
+// resource may have any name that kubectl takes for it.
 func ParseRetention(text string) (Retention, error) {
 	r := Retention{Resources: map[string]time.Duration{}}
-	if text == "0" {
+	if d, err := time.ParseDuration(strings.TrimSpace(text)); err == nil && d == 0 {
 		return r, nil
 	}
-	for _, item := range strings.Split(text, ",") {
-		resource, age, named := strings.Cut(item, "=")
-		if !named {
-			age = item
-		}
-		d, err := time.ParseDuration(age)
-		switch {
-		case err == nil && d < 0, named && (err != nil || resource == ""):
-			return r, fmt.Errorf("%q is not a resource with an age, such as pods=72h", item)
-		case named:
-			r.Resources[resource] = d
-		case err == nil && r.Age == 0:
-			r.Age = d
-		default:
-			size, err := humanize.ParseBytes(item)
-			if err != nil || size == 0 || size > 1<<62 || r.Bytes != 0 {
-				return r, fmt.Errorf("%q is neither an age nor a size: want a list such as %s", item, DefaultRetention)
-			}
-			r.Bytes = int64(size)
+	for item := range strings.SplitSeq(strings.TrimRight(text, ", \t\r\n"), ",") {
+		if err := r.add(strings.TrimSpace(item)); err != nil {
+			return r, err
 		}
 	}
 	if r.Age == 0 || r.Bytes == 0 {
 		return r, fmt.Errorf("%q needs both an age and a size, such as 24h,1GiB", text)
 	}
 	return r, nil
+}
+
+// add reads one item of the list.
+func (r *Retention) add(item string) error {
+	name, age, named := strings.Cut(item, "=")
+	if !named {
+		age = item
+	}
+	d, err := time.ParseDuration(strings.TrimSpace(age))
+	switch {
+	case err == nil && d < 0, named && (err != nil || name == ""):
+		return fmt.Errorf("%q is not a resource with an age, such as pods=72h", item)
+	case named:
+		resource, err := resourceCalled(name)
+		if err != nil {
+			return err
+		}
+		if before, twice := r.Resources[resource]; twice && before != d {
+			return fmt.Errorf("%s has two ages, %v and %v", resource, before, d)
+		}
+		r.Resources[resource] = d
+	case err == nil && r.Age != 0: // 30m would pass for a size too
+		return fmt.Errorf("%q is a second age: write a size with its unit, such as 500MiB", item)
+	case err == nil && d == 0:
+		return fmt.Errorf("%q keeps nothing, and must stand alone", item)
+	case err == nil:
+		r.Age = d
+	default:
+		size, err := humanize.ParseBytes(item)
+		if err != nil || size == 0 || size > 1<<62 || r.Bytes != 0 {
+			return fmt.Errorf("%q is neither an age nor a size: want a list such as %s", item, DefaultRetention)
+		}
+		r.Bytes = int64(size)
+	}
+	return nil
 }
 
 // On says whether any version is kept.
@@ -76,9 +96,13 @@ func (r *Retention) Of(resource string) time.Duration {
 	if age, ok := r.Resources[resource]; ok {
 		return age
 	}
+	// Only the definition of a custom resource knows its plural, so the list may have its kind instead.
 	plural, _, _ := strings.Cut(resource, ".")
-	if age, ok := r.Resources[plural]; ok {
-		return age
+	singular := registry.Resource{Plural: plural}.Singular()
+	for _, name := range [...]string{singular + resource[len(plural):], plural, singular} {
+		if age, ok := r.Resources[name]; ok {
+			return age
+		}
 	}
 	return r.Age
 }
