@@ -5,8 +5,7 @@
 // CA bundles and revocation lists. The files are read again for every incoming connection, and every five seconds
 // for connections to other members, so that a new file takes effect without a restart.
 //
-// Place on the request's path: before it, once a connection. etcd's TLSInfo.ServerConfig decides the versions, the
-// cipher suites and whether clients need a certificate.
+// Place on the request's path: before it, once a connection.
 //
 // Invariants held here:
 //
@@ -14,7 +13,8 @@
 //     they would let a client resume a session that was verified with older files.
 //   - A file that can't be used changes nothing. The previous contents stay in use, and each fault is logged once. At
 //     the start, such a file is an error.
+//   - A file is read whole or not at all. A member's file that rafthttp would read in part counts as unusable.
 //   - Open connections are not verified again.
 //
-// Allowed imports: metrics, etcd's transport package, clockwork, zap. Only cmd/keelson imports this package.
+// Allowed imports: metrics, pemfile, etcd's transport package, clockwork, zap. Only cmd/keelson imports this package.
 package tlsinfo

@@ -59,11 +59,9 @@ func Load(opts Options) (*Files, error) {
 		return nil, err
 	}
 	var err error
-	if f.rules, err = opts.Info.ServerConfig(); err != nil {
+	if f.rules, err = serverRules(opts.Info); err != nil {
 		return nil, fmt.Errorf("TLS of --%scert-file: %w", opts.Prefix, err)
 	}
-	f.rules.SessionTicketsDisabled = true
-	f.rules.GetCertificate, f.rules.GetClientCertificate = nil, nil // they would read the files themselves
 	f.rebuild()
 	f.tell()
 	return f, nil
@@ -71,17 +69,21 @@ func Load(opts Options) (*Files, error) {
 
 func (f *Files) setSources() {
 	info, flag := &f.opts.Info, func(name string) string { return "--" + f.opts.Prefix + name }
+	readPair, readAuthority := parsePair, parseAuthority
+	if f.opts.Prefix != "" {
+		readPair, readAuthority = plainOnly(parsePair), plainOnly(parseAuthority)
+	}
 	f.pair = &source[pair]{
-		flags: flag("cert-file") + "," + flag("key-file"), paths: []string{info.CertFile, info.KeyFile}, parse: parsePair,
+		flags: flag("cert-file") + "," + flag("key-file"), paths: []string{info.CertFile, info.KeyFile}, parse: readPair,
 	}
 	if info.ClientCertFile != "" {
 		f.clientPair = &source[pair]{
 			flags: flag("client-cert-file") + "," + flag("client-key-file"),
-			paths: []string{info.ClientCertFile, info.ClientKeyFile}, parse: parsePair,
+			paths: []string{info.ClientCertFile, info.ClientKeyFile}, parse: readPair,
 		}
 	}
 	if info.TrustedCAFile != "" {
-		f.authority = &source[authority]{flags: flag("trusted-ca-file"), paths: []string{info.TrustedCAFile}, parse: parseAuthority}
+		f.authority = &source[authority]{flags: flag("trusted-ca-file"), paths: []string{info.TrustedCAFile}, parse: readAuthority}
 	}
 	if info.CRLFile != "" {
 		name := flag("crl-file")
@@ -90,6 +92,17 @@ func (f *Files) setSources() {
 		}
 		f.revoked = &source[revocations]{flags: name, paths: []string{info.CRLFile}, parse: parseRevocations}
 	}
+}
+
+// allowedNames returns the common names and the hosts of which a certificate must have one.
+func allowedNames(info transport.TLSInfo) (names, hosts []string) {
+	with := func(list []string, one string) []string {
+		if one == "" {
+			return list
+		}
+		return append([]string{one}, list...)
+	}
+	return with(info.AllowedCNs, info.AllowedCN), with(info.AllowedHostnames, info.AllowedHostname) //nolint:staticcheck // callers may set them
 }
 
 // sources returns the configured sources.

@@ -4,14 +4,13 @@
 package tlsinfo
 
 import (
-	"bytes"
 	"crypto/tls"
 	"crypto/x509"
-	"encoding/pem"
-	"errors"
 	"fmt"
 	"math/big"
 	"time"
+
+	"keelson.io/keelson/sqlstore/archive/pemfile"
 )
 
 // authority is a CA bundle.
@@ -30,7 +29,7 @@ type pair struct {
 type revocations map[string]struct{}
 
 func parsePair(contents [][]byte) (pair, error) {
-	certificate, err := tls.X509KeyPair(contents[0], contents[1])
+	certificate, err := pemfile.KeyPair(contents[0], contents[1])
 	if err != nil {
 		return pair{}, err
 	}
@@ -47,37 +46,37 @@ func parsePair(contents [][]byte) (pair, error) {
 
 func parseAuthority(contents [][]byte) (authority, error) {
 	a := authority{pool: x509.NewCertPool()}
-	err := eachBlock(contents[0], func(block *pem.Block) error {
-		c, err := x509.ParseCertificate(block.Bytes)
-		if err == nil {
-			a.pool.AddCert(c)
-			a.ends = earlier(a.ends, c.NotAfter)
-		}
-		return err
-	})
-	if err == nil && a.ends.IsZero() {
-		err = errors.New("no certificate in PEM form")
+	certificates, err := pemfile.Certificates(contents[0])
+	for _, c := range certificates {
+		a.pool.AddCert(c)
+		a.ends = earlier(a.ends, c.NotAfter)
 	}
 	return a, err
 }
 
-// parseRevocations reads DER, as etcd does, and PEM, which most tools write.
 func parseRevocations(contents [][]byte) (revocations, error) {
 	revoked := revocations{}
-	add := func(der []byte) error {
-		list, err := x509.ParseRevocationList(der)
-		if err != nil {
-			return err
-		}
+	lists, err := pemfile.RevocationLists(contents[0])
+	for _, list := range lists {
 		for _, entry := range list.RevokedCertificateEntries {
 			revoked[serial(entry.SerialNumber)] = struct{}{}
 		}
-		return nil
 	}
-	if !bytes.Contains(contents[0], []byte("-----BEGIN")) {
-		return revoked, add(contents[0])
+	return revoked, err
+}
+
+// plainOnly returns a parser for files that rafthttp opens too, for the connections to other members. It refuses a file
+// of which rafthttp would read less than parse.
+func plainOnly[T any](parse func([][]byte) (T, error)) func([][]byte) (T, error) {
+	return func(contents [][]byte) (T, error) {
+		value, err := parse(contents)
+		for _, content := range contents {
+			if err == nil {
+				err = pemfile.CheckPlain(content)
+			}
+		}
+		return value, err
 	}
-	return revoked, eachBlock(contents[0], func(block *pem.Block) error { return add(block.Bytes) })
 }
 
 // refuse returns an error if one of a client's certificates is revoked. The text is etcd's.
@@ -91,25 +90,6 @@ func (r revocations) refuse(certificates []*x509.Certificate) error {
 }
 
 func serial(n *big.Int) string { return string(n.Bytes()) }
-
-// eachBlock calls fn for each block of a PEM file. A file that ends within a block is an error, because it is probably
-// still being written.
-func eachBlock(text []byte, fn func(*pem.Block) error) error {
-	for {
-		block, rest := pem.Decode(text)
-		if block == nil {
-			break
-		}
-		if err := fn(block); err != nil {
-			return err
-		}
-		text = rest
-	}
-	if bytes.Contains(text, []byte("-----BEGIN")) {
-		return errors.New("a PEM block is not complete")
-	}
-	return nil
-}
 
 func earlier(a, b time.Time) time.Time {
 	if a.IsZero() || b.Before(a) {
