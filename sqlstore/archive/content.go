@@ -39,6 +39,14 @@ type Content struct {
 	Encryption []Encryption `json:"encryption,omitempty"`
 }
 
+// Objects returns the number of all objects.
+func (c *Content) Objects() (n int64) {
+	for _, r := range c.Resources {
+		n += r.Objects
+	}
+	return n
+}
+
 // Member is a member of the cluster.
 type Member struct {
 	ID         ID       `json:"id"`
@@ -113,16 +121,23 @@ func damaged(err error) error {
 // Survey reads a database file twice and says what it contains. It needs 20 to 40 bytes of memory for each key.
 // Errors are Scan's.
 func Survey(ctx context.Context, path string) (Content, error) {
+	var m Manifest
+	err := m.survey(ctx, path)
+	return m.Content, err
+}
+
+// survey sets the content and the lineage to those of a database file.
+func (m *Manifest) survey(ctx context.Context, path string) error {
 	s := &survey{
 		seed: maphash.MakeSeed(), hash: sqlstore.NewRowHash(),
 		resources: map[Resource]*Resource{}, encryption: map[Encryption]*Encryption{},
 	}
 	state, err := Inspect(ctx, path)
 	if err != nil {
-		return Content{}, err
+		return err
 	}
 	if err := s.findNewest(ctx, path, math.MaxInt64); err != nil {
-		return Content{}, err
+		return err
 	}
 	s.compacted = state.Settings[sqldb.SettingCompactScheduled].Int
 	s.revision = max(state.Revision, s.compacted, 1)
@@ -132,13 +147,15 @@ func Survey(ctx context.Context, path string) (Content, error) {
 	if !s.anyLive {
 		// A compaction would keep no row, and HashKV then counts all rows that the last one has left.
 		if err := s.findNewest(ctx, path, s.compacted); err != nil {
-			return Content{}, err
+			return err
 		}
 	}
 	if err := Scan(ctx, path, s.add); err != nil {
-		return Content{}, err
+		return err
 	}
-	return s.content(state)
+	m.Lineage = &s.lineage
+	m.Content, err = s.content(state)
+	return err
 }
 
 // survey is the state of Survey.
@@ -152,6 +169,7 @@ type survey struct {
 	hash                *sqlstore.RowHash
 	resources           map[Resource]*Resource     // by group and resource
 	encryption          map[Encryption]*Encryption // by all but the count
+	lineage             lineage
 }
 
 // findNewest fills newest from the rows up to a revision.
@@ -176,9 +194,17 @@ func (s *survey) add(r sqldb.Row) error {
 	if r.Revision > s.compacted || newest {
 		s.hash.Add(r)
 	}
-	if !newest || !s.anyLive || r.Version == 0 { // version 0: a revision mark, which is no object
+	if r.Version == 0 { // a deletion, or a revision mark, which is no object
 		return nil
 	}
+	live := newest && s.anyLive
+	if live || r.Revision > s.compacted {
+		s.lineage.Writes.add(r.Revision, r.Key, r.Value)
+	}
+	if !live {
+		return nil
+	}
+	s.lineage.Keys.add(r.CreateRevision, r.Key, nil)
 	id := Resource{Resource: other}
 	if k, ok := registry.Parse(string(r.Key)); ok && len(k.Group) <= maxNameBytes && len(k.Resource) <= maxNameBytes {
 		id = Resource{Group: k.Group, Resource: k.Resource}

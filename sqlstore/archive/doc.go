@@ -14,21 +14,25 @@
 //	20261218T155150Z-cdf818194e3a8c32-9f3a01bc.db.zst   or a keelson database, compressed by zstd
 //	20261218T155150Z-cdf818194e3a8c32-9f3a01bc.json     the manifest of either
 //
-// Location.Open returns a Place, and Save stores a file in it. List and ReadManifest find snapshots, Manifest.Verify,
-// Database and Fetch read them back, Remove and Prune remove them. Scan reads the rows of a database file. These
-// functions, the names of objects and the fields of a manifest are stable: programs and files of several versions
-// meet in one place.
+// Location.Open returns a Place. Save stores a file in it, and Append does so only if its store continues the snapshots
+// that are there (lineage.go). List and ReadManifest find snapshots, Manifest.Verify, Database and Fetch read them
+// back, Remove and Prune remove them. Scan reads the rows of a database file. These functions, the names of objects and
+// the fields of a manifest are stable: programs and files of several versions meet in one place.
+//
+// Find and Source.Open read a snapshot as people have it: under any name, compressed or not, with or without a
+// manifest.
 //
 // Invariants:
 //
 //   - An object has its name only when it is complete.
-//   - A manifest is written only after the data was read back and its SHA-256 was that of the bytes sent. Data
-//     without a manifest is no snapshot, and Prune removes it after a day.
-//   - Prune removes nothing unless a snapshot that it keeps has been read back.
+//   - A manifest is written only after the data was read back and its SHA-256 was that of the bytes sent.
+//   - Prune removes only manifests and the data that they name, and nothing unless a snapshot that supersedes them has
+//     been read back.
+//   - An archive unpacks to little more than the header of its database states, and never fills a disk.
 //   - Memory is bounded: one part of an upload (partBytes), zstd's window, and 20 to 40 bytes for each key of the
 //     store.
 //   - Credentials and encryption keys are in no manifest, error or log.
 //
-// Allowed imports: sqlstore, sqlstore/backend, sqlstore/sqldb, registry, registry/object, minio-go, klauspost's zstd.
-// Not grpc.
+// Allowed imports: sqlstore, sqlstore/backend, sqlstore/sqldb, registry, registry/object, minio-go, go-humanize,
+// klauspost's zstd and gzip. Not grpc.
 package archive

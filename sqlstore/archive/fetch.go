@@ -15,8 +15,6 @@ import (
 	"path/filepath"
 
 	"github.com/klauspost/compress/zstd"
-
-	"keelson.io/keelson/sqlstore"
 )
 
 // open returns the stored data. At its end, Read compares size and hash with the manifest's.
@@ -137,26 +135,22 @@ func (m *Manifest) Database(ctx context.Context, place Place, dir string) (path 
 // Verify checks the hash of the snapshot, opens the database, reads all of it, and compares what it contains with the
 // manifest. It may need a temporary file in dir. Errors are Fetch's.
 func (m *Manifest) Verify(ctx context.Context, place Place, dir string) (err error) {
-	path, remove, err := m.Database(ctx, place, dir)
+	f, err := (&Source{Manifest: m, Place: place, object: m.dataName()}).Open(ctx, OpenOptions{TempDir: dir})
 	if err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, remove()) }()
-	if m.Format == FormatNative {
-		if err := sqlstore.VerifySnapshot(ctx, path, m.RaftIndex); err != nil {
-			return fmt.Errorf("%w: %w", ErrDamaged, err)
-		}
-	}
-	found, err := Survey(ctx, path)
-	if err != nil {
-		return err
-	}
-	is, err := json.Marshal(found)
-	if err != nil {
-		return fmt.Errorf("archive: %w", err)
-	}
-	if want, err := json.Marshal(m.Content); err != nil || string(is) != string(want) {
-		return errors.Join(err, fmt.Errorf("%w: the manifest of %s is not about its data, which has revision %d and the hash %d", ErrDamaged, m.Name, found.Revision, found.HashKV))
-	}
-	return nil
+	_, err = f.Verify(ctx)
+	return errors.Join(err, f.Close())
+}
+
+// describes says whether the manifest has the content that a survey has found.
+func (m *Manifest) describes(found *Manifest) bool {
+	is, err := json.Marshal(found.Content)
+	want, wantErr := json.Marshal(m.Content)
+	return err == nil && wantErr == nil && string(is) == string(want)
+}
+
+// notAbout returns the error for data that the manifest does not describe.
+func (m *Manifest) notAbout(found *Manifest) error {
+	return fmt.Errorf("%w: the manifest of %s is not about its data, which has revision %d and the hash %d", ErrDamaged, m.Name, found.Revision, found.HashKV)
 }

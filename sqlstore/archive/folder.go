@@ -115,7 +115,7 @@ func (f *folder) List(context.Context) ([]Object, error) {
 		if !isOurs(e.Name()) {
 			continue
 		}
-		info, err := e.Info()
+		info, err := os.Stat(filepath.Join(f.dir, e.Name())) // it may be a link
 		if errors.Is(err, fs.ErrNotExist) {
 			continue // removed since
 		}

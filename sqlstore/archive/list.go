@@ -5,8 +5,9 @@ package archive
 
 import (
 	"context"
-	"fmt"
+	"errors"
 	"io/fs"
+	"path"
 	"slices"
 	"strings"
 	"time"
@@ -28,94 +29,88 @@ func List(ctx context.Context, place Place) ([]Snapshot, error) {
 	return found.snapshots, err
 }
 
-// Latest returns the manifest of a place's newest snapshot. If some snapshots have times after now, the clock was wrong
-// when they were made, or now is wrong. Of these and the last one before now, the one with the highest revision then
-// counts as the newest. Errors: as those of ReadManifest.
-func Latest(ctx context.Context, place Place, now time.Time) (*Manifest, error) {
-	all, err := List(ctx, place)
-	if err != nil {
-		return nil, err
-	}
-	if len(all) == 0 {
-		return nil, fmt.Errorf("archive: no snapshots in %s: %w", place, fs.ErrNotExist)
-	}
-	past := len(all)
-	for past > 0 && all[past-1].Time.After(now) {
-		past--
-	}
-	last := all[len(all)-1]
-	if past > 0 {
-		last = all[past-1]
-	}
-	var latest *Manifest
-	for _, s := range all[max(past-1, 0):] {
-		if s.ClusterID != last.ClusterID {
-			continue // revisions of two clusters can't be compared
-		}
-		m, err := ReadManifest(ctx, place, s.Name)
-		if err != nil {
-			return nil, err
-		}
-		if latest == nil || m.Revision >= latest.Revision {
-			latest = m
-		}
-	}
-	return latest, nil
-}
-
-// contents are the objects of a place.
+// contents are the objects of a place whose names are those of snapshots.
 type contents struct {
-	snapshots []Snapshot
-	widows    []widow
+	place   Place
+	objects []Object
+	// data has the data of each snapshot by its name, also if there is no manifest.
+	data map[string]Object
+	// described are all that have a manifest, the oldest first. snapshots are those of them that have data.
+	described, snapshots []Snapshot
 }
 
-// widow is an object without the other object of its snapshot, which is gone or not there yet.
-type widow struct {
-	Object
-	ClusterID ID
-}
+// dataExtensions end the names of data: as Save has stored it, or as somebody has compressed it since.
+var dataExtensions = []string{".db", ".zst", ".gz", ".zip"}
 
 func list(ctx context.Context, place Place) (contents, error) {
 	objects, err := place.List(ctx)
 	if err != nil {
 		return contents{}, err
 	}
-	data, manifests := map[string]Snapshot{}, map[string]bool{}
+	c := contents{place: place, objects: objects, data: map[string]Object{}}
 	for _, o := range objects {
-		name, suffix, _ := strings.Cut(o.Name, ".")
-		taken, cluster, _ := parseName(name)
-		s := Snapshot{Name: name, Time: taken, ClusterID: cluster, Size: o.Size}
-		switch "." + suffix {
-		case manifestSuffix:
-			manifests[name] = true
-		case FormatEtcd.suffix():
-			s.Format = FormatEtcd
-			data[name] = s
-		case FormatNative.suffix():
-			s.Format = FormatNative
-			data[name] = s
+		name, _, _ := strings.Cut(o.Name, ".")
+		if o.Name == name+manifestSuffix {
+			taken, cluster, _ := parseName(name)
+			c.described = append(c.described, Snapshot{Name: name, Time: taken, ClusterID: cluster})
+		}
+		if _, second := c.data[name]; slices.Contains(dataExtensions, path.Ext(o.Name)) && (!second || c.named(ctx, name, o)) {
+			c.data[name] = o
 		}
 	}
-	var c contents
-	for _, o := range objects {
-		name, suffix, _ := strings.Cut(o.Name, ".")
-		s, complete := data[name]
-		switch {
-		case !complete || !manifests[name]:
-			_, cluster, _ := parseName(name)
-			c.widows = append(c.widows, widow{o, cluster})
-		case "."+suffix == manifestSuffix:
+	slices.SortStableFunc(c.described, func(a, b Snapshot) int { return a.Time.Compare(b.Time) })
+	for _, s := range c.described {
+		if data, ok := c.data[s.Name]; ok {
+			s.Size, s.Format = data.Size, FormatEtcd
+			if strings.HasPrefix(data.Name, s.Name+FormatNative.suffix()) {
+				s.Format = FormatNative
+			}
 			c.snapshots = append(c.snapshots, s)
 		}
 	}
-	slices.SortStableFunc(c.snapshots, func(a, b Snapshot) int { return a.Time.Compare(b.Time) })
 	return c, nil
 }
 
-// Remove removes a snapshot. A crash in the middle leaves data without a manifest, which Prune removes.
+// named says whether the manifest of a snapshot names an object as its data.
+func (c *contents) named(ctx context.Context, snapshot string, o Object) bool {
+	m, err := ReadManifest(ctx, c.place, snapshot)
+	return err == nil && m.dataName() == o.Name
+}
+
+// maxCompared is how many of each cluster's newest manifests are read to compare a snapshot with the others. A place
+// without retention may have many thousands.
+const maxCompared = 200
+
+// eachManifest passes the manifests of some snapshots to fn, the newest first, until fn returns false. It returns why
+// single manifests could not be used, and an error of ctx or of the place.
+func (c *contents) eachManifest(ctx context.Context, of []Snapshot, fn func(m *Manifest) bool) (skipped []error, err error) {
+	read := map[ID]int{}
+	for _, s := range slices.Backward(of) {
+		if read[s.ClusterID]++; read[s.ClusterID] > maxCompared {
+			continue
+		}
+		switch m, err := ReadManifest(ctx, c.place, s.Name); {
+		case errors.Is(err, fs.ErrNotExist): // pruned since
+		case unusable(err), errors.Is(err, ErrRefused): // an old object may be in cold storage
+			skipped = append(skipped, err)
+		case err != nil:
+			return nil, err
+		case !fn(m):
+			return skipped, nil
+		}
+	}
+	return skipped, nil
+}
+
+// unusable says whether an error of ReadManifest is about this one manifest, and not about the place.
+func unusable(err error) bool {
+	return errors.Is(err, ErrDamaged) || errors.Is(err, ErrNewer) || errors.Is(err, fs.ErrPermission)
+}
+
+// Remove removes a snapshot. A crash in the middle leaves the manifest, which is small.
 func Remove(ctx context.Context, place Place, s Snapshot) error {
-	if err := place.Remove(ctx, s.Name+manifestSuffix); err != nil {
+	if err := place.Remove(ctx, s.Name+s.Format.suffix()); err != nil {
 		return err
 	}
-	return place.Remove(ctx, s.Name+s.Format.suffix())
+	return place.Remove(ctx, s.Name+manifestSuffix)
 }

@@ -95,6 +95,8 @@ type Manifest struct {
 	DatabaseSize int64 `json:"database_size"`
 	Origin
 	Content
+	// Lineage tells which other snapshots are of the same store. A manifest may lack it.
+	Lineage *lineage `json:"lineage,omitempty"`
 }
 
 // timeLayout is that of the times in names, which are in UTC.

@@ -67,7 +67,7 @@ func TestKeep(t *testing.T) {
 }
 
 // TestPrune checks that snapshots of other clusters stay, that nothing is removed while the newest snapshot is
-// damaged, and that what a crash has left is removed after a time.
+// damaged, and that of what a crash has left only the unfinished file is removed.
 func TestPrune(t *testing.T) {
 	f := newFixture(t)
 	file, place := f.file(FormatEtcd), openDir(t)
@@ -111,11 +111,11 @@ func TestPrune(t *testing.T) {
 		t.Errorf("%v were removed, %d files are left: %v", removed, count(), err)
 	}
 	o.Clock = clockwork.NewFakeClockAt(now.Add(2 * leftoverAge))
-	if _, err := Prune(t.Context(), place, o); err != nil || count() != 5 {
+	if _, err := Prune(t.Context(), place, o); err != nil || count() != 6 {
 		t.Errorf("%d files are left: %v", count(), err)
 	}
 	place.(*folder).clock = clockwork.NewFakeClockAt(now.Add(2 * unfinishedAge))
-	if _, err := Save(t.Context(), place, file, origin(now)); err != nil || count() != 6 {
+	if _, err := Save(t.Context(), place, file, origin(now)); err != nil || count() != 7 {
 		t.Errorf("%d files are left, an unfinished one among them: %v", count(), err)
 	}
 }

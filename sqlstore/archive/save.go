@@ -32,7 +32,10 @@ type database struct {
 	*os.File
 	format Format
 	size   int64 // without a SHA-256 at the end
+	hashed bool  // there is one
 }
+
+var errWrongHash = errors.New("it does not have the SHA-256 that is at its end")
 
 // openDatabase opens a keelson database or an etcd backend file. If a SHA-256 is at its end, it checks it.
 func openDatabase(ctx context.Context, path string) (*database, error) {
@@ -64,7 +67,7 @@ func (db *database) measure(ctx context.Context) error {
 	if db.size%pageUnit != sha256.Size {
 		return nil
 	}
-	db.size -= sha256.Size
+	db.size, db.hashed = db.size-sha256.Size, true
 	sum, sent := sha256.New(), make([]byte, sha256.Size)
 	if _, err := io.Copy(sum, &reader{ctx: ctx, r: db.body()}); err != nil {
 		return fileError(err)
@@ -73,7 +76,7 @@ func (db *database) measure(ctx context.Context) error {
 		return fileError(err)
 	}
 	if string(sum.Sum(nil)) != string(sent) {
-		return fmt.Errorf("%w: %s does not have the SHA-256 that is at its end", ErrDamaged, db.Name())
+		return fmt.Errorf("%w: %w", ErrDamaged, errWrongHash)
 	}
 	return nil
 }
@@ -156,6 +159,11 @@ const windowBytes = 4 << 20
 // Errors: ErrDamaged, for the file or for what the place returns, ctx's, or one of the place. There is no snapshot
 // then.
 func Save(ctx context.Context, place Place, path string, o Origin) (*Manifest, error) {
+	return save(ctx, place, path, o, func(*Manifest) error { return nil })
+}
+
+// save is Save for a snapshot that admit accepts. Its manifest does not have the size and the hash yet.
+func save(ctx context.Context, place Place, path string, o Origin, admit func(m *Manifest) error) (*Manifest, error) {
 	db, err := openDatabase(ctx, path)
 	if err != nil {
 		return nil, err
@@ -166,7 +174,10 @@ func Save(ctx context.Context, place Place, path string, o Origin) (*Manifest, e
 	if err := db.checkRows(ctx); err != nil {
 		return nil, err
 	}
-	if m.Content, err = Survey(ctx, path); err != nil {
+	if err := m.survey(ctx, path); err != nil {
+		return nil, err
+	}
+	if err := admit(m); err != nil {
 		return nil, err
 	}
 	if err := m.put(ctx, place, db); errors.Is(err, ErrNoSpace) {

@@ -1,0 +1,96 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package archive
+
+import (
+	"bytes"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"math"
+)
+
+// kind is what the first bytes of a file say that it is. Names say nothing: tools and people choose them.
+type kind string
+
+const (
+	kindUnknown kind = ""
+	kindEtcd    kind = "bbolt"
+	kindSQLite  kind = "SQLite"
+	kindGzip    kind = "gzip"
+	kindZstd    kind = "zstd"
+	kindZip     kind = "zip"
+)
+
+// signatures are the magic numbers of the kinds, and of some that can only be named in an error.
+var signatures = []struct {
+	kind  kind
+	at    int
+	magic string
+}{
+	{kindSQLite, 0, "SQLite format 3\x00"},
+	{kindGzip, 0, "\x1f\x8b\x08"},
+	{kindZstd, 0, "\x28\xb5\x2f\xfd"},
+	{kindZstd, 0, "\x50\x2a\x4d\x18"}, // pzstd begins with a frame that is skipped
+	{kindZip, 0, "PK\x03\x04"},
+	{kindZip, 0, "PK\x05\x06"}, // without files
+	{kindEtcd, 16, "\xed\xda\x0c\xed"},
+	{"bzip2", 0, "BZh"},
+	{"xz", 0, "\xfd7zXZ\x00"},
+	{"lz4", 0, "\x04\x22\x4d\x18"},
+	{"7z", 0, "7z\xbc\xaf\x27\x1c"},
+	{"tar", 257, "ustar"},
+}
+
+// headBytes are enough for kindOf.
+const headBytes = 512
+
+func kindOf(head []byte) kind {
+	for _, s := range signatures {
+		if len(head) > s.at && bytes.HasPrefix(head[s.at:], []byte(s.magic)) {
+			return s.kind
+		}
+	}
+	return kindUnknown
+}
+
+// isDatabase says whether a file of the kind is read as it is.
+func (k kind) isDatabase() bool { return k == kindEtcd || k == kindSQLite }
+
+// refuse returns the error for content that is no database, and can't be unpacked here.
+func refuse(head []byte) error {
+	switch k := kindOf(head); {
+	case len(head) == 0:
+		return fmt.Errorf("%w: it is empty", ErrDamaged)
+	case k == kindUnknown:
+		return errors.New("it is neither a snapshot of etcd nor a keelson database, plain or compressed by gzip, zstd or zip: " +
+			"if it is encrypted, decrypt it first; otherwise it is another file, or its beginning is damaged")
+	default:
+		return fmt.Errorf("it holds a %s archive, which is not read here: unpack it, and name the snapshot in it", k)
+	}
+}
+
+// headerBytes are enough for statedSize: bbolt's second header is on its second page, and a page has up to 64 KiB.
+const headerBytes = 64<<10 + headBytes
+
+// statedSize returns the size in bytes that the header of a database states.
+func statedSize(head []byte) int64 {
+	if len(head) < headBytes {
+		return 0
+	}
+	if kindOf(head) == kindSQLite {
+		page := int64(binary.BigEndian.Uint16(head[16:]))
+		if page == 1 {
+			page = 64 << 10
+		}
+		return page * int64(binary.BigEndian.Uint32(head[28:]))
+	}
+	// bbolt writes its two headers in turns, and a file never shrinks.
+	const pageSizeAt, pagesAt = 24, 56
+	page, pages := uint64(binary.LittleEndian.Uint32(head[pageSizeAt:])), binary.LittleEndian.Uint64(head[pagesAt:])
+	if second := head[min(page, uint64(len(head))):]; len(second) >= headBytes && kindOf(second) == kindEtcd {
+		pages = max(pages, binary.LittleEndian.Uint64(second[pagesAt:]))
+	}
+	return int64(min(pages, math.MaxInt64/2/max(page, 1)) * page)
+}

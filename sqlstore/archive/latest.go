@@ -1,0 +1,141 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package archive
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"slices"
+	"strings"
+	"time"
+)
+
+// ErrAmbiguous says that the newest snapshot of a place may not be the one that is wanted.
+var ErrAmbiguous = errors.New("the latest snapshot is ambiguous")
+
+// Latest returns the manifest of a place's newest snapshot. If some snapshots have times after now, the clock was wrong
+// when they were made, or now is wrong. Of these and the last one before now, the one with the highest revision then
+// counts as the newest.
+//
+// The error is ErrAmbiguous, and lists the candidates, if the place has objects that the newest snapshot does not
+// supersede: it is empty, or of another store than they are. A cluster that was restored from another one supersedes
+// it. Other errors: as those of ReadManifest.
+func Latest(ctx context.Context, place Place, now time.Time) (*Manifest, error) {
+	found, err := list(ctx, place)
+	if err != nil {
+		return nil, err
+	}
+	m, _, err := found.latest(ctx, now)
+	return m, err
+}
+
+// latest is Latest, and says which other manifests could not be compared.
+func (c *contents) latest(ctx context.Context, now time.Time) (latest *Manifest, skipped []error, err error) {
+	if latest, err = c.newest(ctx, now); err != nil {
+		return nil, nil, err
+	}
+	candidates, listed := []string{latest.summary()}, map[ID]bool{}
+	skipped, err = c.eachManifest(ctx, c.snapshots, func(m *Manifest) bool {
+		if m.Name != latest.Name && m.Objects() > 0 && !listed[m.ClusterID] && !latest.supersedes(m) {
+			candidates, listed[m.ClusterID] = append(candidates, m.summary()), true
+		}
+		return true
+	})
+	if err != nil {
+		return nil, nil, err
+	}
+	if len(candidates) == 1 {
+		return latest, skipped, nil
+	}
+	why := "may be of another store than an older one"
+	if latest.Objects() == 0 {
+		why = "is empty, and an older one is not"
+	}
+	return nil, nil, fmt.Errorf("%w: the newest in %s %s: name one of these, and keep only one cluster's snapshots in a place:\n  %s",
+		ErrAmbiguous, c.place, why, strings.Join(candidates, "\n  "))
+}
+
+// newest returns the manifest of the newest snapshot, whatever it contains.
+func (c *contents) newest(ctx context.Context, now time.Time) (*Manifest, error) {
+	all := c.snapshots
+	if len(all) == 0 {
+		return nil, fmt.Errorf("archive: no snapshots in %s: %w", c.place, fs.ErrNotExist)
+	}
+	past := len(all)
+	for past > 0 && all[past-1].Time.After(now) {
+		past--
+	}
+	last := all[len(all)-1]
+	if past > 0 {
+		last = all[past-1]
+	}
+	var newest *Manifest
+	for _, s := range all[max(past-1, 0):] {
+		if s.ClusterID != last.ClusterID {
+			continue // revisions of two clusters can't be compared
+		}
+		m, err := ReadManifest(ctx, c.place, s.Name)
+		if err != nil {
+			return nil, err
+		}
+		if newest == nil || m.Revision >= newest.Revision {
+			newest = m
+		}
+	}
+	return newest, nil
+}
+
+// Append is Save for a place that must stay the backup of one store. It stores nothing if the snapshot would displace
+// good ones: if the place has a snapshot of another store with the same cluster id, or if the store is empty and only
+// other clusters have objects there. A cluster that has lost its data and began anew is one or the other.
+// Errors: ErrOtherStore, and Save's.
+func Append(ctx context.Context, place Place, path string, o Origin) (*Manifest, error) {
+	return save(ctx, place, path, o, func(m *Manifest) error {
+		found, err := list(ctx, place)
+		if errors.Is(err, ErrRefused) {
+			return nil // a key may store without the right to list; Latest and Prune compare the snapshots, too
+		}
+		if err != nil {
+			return err
+		}
+		earlier := slices.DeleteFunc(found.snapshots, func(s Snapshot) bool {
+			return s.Time.After(m.Time) || s.ClusterID != m.ClusterID && m.Objects() > 0
+		})
+		var last *Manifest // with objects, and of this cluster if there is one
+		_, err = found.eachManifest(ctx, earlier, func(e *Manifest) bool {
+			if e.Objects() > 0 && (last == nil || e.ClusterID == m.ClusterID) {
+				last = e
+			}
+			return last == nil || last.ClusterID != m.ClusterID
+		})
+		if err != nil || last == nil || last.ClusterID == m.ClusterID && m.descent(last) != disproved {
+			return err
+		}
+		return fmt.Errorf("archive: no snapshot was stored: %s has the snapshot %s, and this store (revision %d, %d objects) does not continue it: %w",
+			place, last.summary(), m.Revision, m.Objects(), ErrOtherStore)
+	})
+}
+
+// ErrOtherStore says that a store does not continue the snapshots of a place.
+var ErrOtherStore = errors.New("another cluster uses this place, or this cluster has lost its data: set another folder, or restore the snapshot")
+
+// CheckStore returns ErrOtherStore if the snapshot called name is of a later revision than a store of the same id. A
+// store never goes back, so the snapshot is of another one: clusters whose members have the same URLs have the same id,
+// and so has a cluster that lost its data and began anew. A manifest that is damaged or gone proves nothing. Other
+// errors: ErrNewer, ctx's, or one of the place.
+func CheckStore(ctx context.Context, place Place, name string, revision int64) error {
+	m, err := ReadManifest(ctx, place, name)
+	switch {
+	case errors.Is(err, ErrDamaged), errors.Is(err, fs.ErrNotExist):
+		return nil
+	case err != nil:
+		return err
+	case m.Revision > revision:
+		return fmt.Errorf("archive: %s has the snapshot %s of revision %d, and this cluster is at revision %d: %w",
+			place, name, m.Revision, revision, ErrOtherStore)
+	}
+	return nil
+}

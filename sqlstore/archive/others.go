@@ -1,0 +1,77 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package archive
+
+import (
+	"context"
+	"errors"
+	"io/fs"
+	"os"
+	"slices"
+	"strings"
+
+	"github.com/minio/minio-go/v7"
+)
+
+// maxStrangers bounds the objects of other programs that Others returns. A bucket may have millions.
+const maxStrangers = 1000
+
+// Others returns the names of the objects of a place that belong to no snapshot of List, in ascending order: data
+// without a manifest, manifests without data, copies, and up to 1000 objects of other programs. Some of them may be
+// snapshots that Find can read. Prune never removes them.
+func Others(ctx context.Context, place Place) ([]string, error) {
+	found, err := list(ctx, place)
+	if err != nil {
+		return nil, err
+	}
+	var names []string
+	if p, ok := place.(interface {
+		strangers(context.Context) ([]string, error)
+	}); ok {
+		if names, err = p.strangers(ctx); err != nil {
+			return nil, err
+		}
+	}
+	listed := map[string]bool{}
+	for _, s := range found.snapshots {
+		listed[s.Name+manifestSuffix], listed[found.data[s.Name].Name] = true, true
+	}
+	for _, o := range found.objects {
+		if !listed[o.Name] {
+			names = append(names, o.Name)
+		}
+	}
+	slices.Sort(names)
+	return names, nil
+}
+
+// strangers returns the names of the files of other programs.
+func (f *folder) strangers(context.Context) (names []string, err error) {
+	entries, err := os.ReadDir(f.dir)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil // Put creates it
+	}
+	for _, e := range entries {
+		if name := e.Name(); !isOurs(name) && !e.IsDir() && !strings.HasPrefix(name, unfinished) && len(names) < maxStrangers {
+			names = append(names, name)
+		}
+	}
+	return names, fileError(err)
+}
+
+// strangers returns the names of the objects of other programs.
+func (b *bucket) strangers(ctx context.Context) (names []string, err error) {
+	for o := range b.core.ListObjectsIter(ctx, b.bucket, minio.ListObjectsOptions{Prefix: b.folder}) {
+		if o.Err != nil {
+			return nil, b.error(o.Err)
+		}
+		if name := strings.TrimPrefix(o.Key, b.folder); name != "" && !isOurs(name) && !strings.Contains(name, "/") {
+			names = append(names, name)
+		}
+		if len(names) == maxStrangers {
+			break
+		}
+	}
+	return names, ctx.Err()
+}

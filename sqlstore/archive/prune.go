@@ -1,0 +1,122 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package archive
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"slices"
+
+	"github.com/jonboulle/clockwork"
+)
+
+// PruneOptions say what Prune removes.
+type PruneOptions struct {
+	// ClusterID of the cluster whose snapshots count. Those of others stay.
+	ClusterID ID
+	Policy    Policy
+	// Verified is the name of a snapshot that was just saved or verified. Others are read back when it matters.
+	Verified string
+	// Clock tells which snapshots are from the future.
+	Clock clockwork.Clock
+	// DryRun makes all checks and returns the same snapshots, but removes nothing.
+	DryRun bool
+}
+
+// Prune removes the snapshots of a cluster that the policy does not keep, and returns them. It removes a manifest and
+// the one object that the manifest names, and nothing else. It first reads the newest snapshot back, and removes
+// nothing if that is damaged, or if it does not supersede one of the others: it is of another store, or empty. Errors:
+// ErrDamaged, ErrOtherStore, ctx's, or one of the place.
+func Prune(ctx context.Context, place Place, o PruneOptions) ([]Snapshot, error) {
+	if o.Policy == (Policy{}) {
+		return nil, nil // there may be thousands of manifests
+	}
+	removed, _, err := PruneAndReport(ctx, place, o)
+	return removed, err
+}
+
+// PruneAndReport is Prune, and says of each snapshot that the policy does not count why it stays. Others has the
+// objects that belong to no snapshot.
+func PruneAndReport(ctx context.Context, place Place, o PruneOptions) (removed []Snapshot, left []string, err error) {
+	found, err := list(ctx, place)
+	if err != nil {
+		return nil, nil, err
+	}
+	now := o.Clock.Now()
+	ours := slices.DeleteFunc(found.snapshots, func(s Snapshot) bool { return s.ClusterID != o.ClusterID || s.Time.After(now) })
+	var counted []Snapshot
+	var manifests []*Manifest // of counted
+	for i, s := range ours {
+		data := found.data[s.Name]
+		m, err := ReadManifest(ctx, place, s.Name)
+		if err == nil {
+			err = m.names(s, data)
+		}
+		switch {
+		case err == nil:
+			counted, manifests = append(counted, s), append(manifests, m)
+		case errors.Is(err, fs.ErrNotExist): // pruned since
+		case unusable(err) && i == len(ours)-1 && slices.Contains(o.Policy.keep(ours), false):
+			return nil, left, fmt.Errorf(unverified, err)
+		case unusable(err), errors.Is(err, errRenamed):
+			left = append(left, fmt.Sprintf("%s stays: %v", data.Name, err))
+		default:
+			return nil, left, err
+		}
+	}
+	old, err := o.choose(ctx, place, counted, manifests)
+	if err != nil || o.DryRun {
+		return old, left, err
+	}
+	for i, s := range old {
+		if err := Remove(ctx, place, s); err != nil {
+			return old[:i], left, err
+		}
+	}
+	return old, left, nil
+}
+
+const unverified = "archive: nothing was pruned, because the newest snapshot can't be verified: %w"
+
+var errRenamed = errors.New("its manifest names another file")
+
+// names returns an error unless the manifest is that of a listed snapshot and of its data.
+func (m *Manifest) names(s Snapshot, data Object) error {
+	switch {
+	case m.ClusterID != s.ClusterID:
+		return fmt.Errorf("%w: the manifest of %s is of the cluster %s", ErrDamaged, s.Name, m.ClusterID)
+	case data.Name != m.dataName():
+		return fmt.Errorf("%w, %s", errRenamed, m.dataName())
+	case data.Size != m.Size:
+		return fmt.Errorf("%w, or was compressed: %s has %d bytes, and its manifest says %d", ErrDamaged, data.Name, data.Size, m.Size)
+	}
+	return nil
+}
+
+// choose returns the snapshots that the policy does not keep, if the newest one can stand for them.
+func (o *PruneOptions) choose(ctx context.Context, place Place, all []Snapshot, manifests []*Manifest) (old []Snapshot, err error) {
+	keep := o.Policy.keep(all)
+	if !slices.Contains(keep, false) {
+		return nil, nil
+	}
+	newest := manifests[len(manifests)-1]
+	for i, m := range manifests {
+		if keep[i] || m.Name == o.Verified {
+			continue
+		}
+		if !newest.supersedes(m) {
+			return nil, fmt.Errorf("archive: nothing was pruned: in %s, the newest snapshot %s can't stand for %s: %w",
+				place, newest.summary(), m.summary(), ErrOtherStore)
+		}
+		old = append(old, all[i])
+	}
+	if len(old) > 0 && newest.Name != o.Verified {
+		if err := newest.check(ctx, place); err != nil {
+			return nil, fmt.Errorf(unverified, err)
+		}
+	}
+	return old, nil
+}

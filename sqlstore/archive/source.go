@@ -1,0 +1,194 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package archive
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+)
+
+// LatestName is the name by which Find returns the snapshot of Latest.
+const LatestName = "latest"
+
+// Source is a snapshot that Find has found: an object of any name and form, and the manifest beside it.
+type Source struct {
+	Place Place
+	// Manifest is set if the object is stored as its manifest says. Otherwise only Open finds out what it contains.
+	Manifest *Manifest
+	// Warnings say what the methods have noticed, and gone on in spite of.
+	Warnings []string
+
+	object string
+	beside *Manifest // has the object's name, but is not about its bytes
+	copied bool      // the object may be any copy, and need not have the content that beside describes
+}
+
+// Find returns the snapshot that has a name in a place. The name is LatestName, one of List, or that of any object.
+// Errors: fs.ErrNotExist, and those of Latest.
+func Find(ctx context.Context, place Place, name string, now time.Time) (*Source, error) {
+	s := &Source{Place: place, object: name}
+	var err error
+	if _, _, listed := parseName(name); listed {
+		err = s.findSnapshot(ctx, name)
+	} else if name == LatestName {
+		err = s.findLatest(ctx, now)
+	} else {
+		return FindObject(ctx, place, name)
+	}
+	if errors.Is(err, fs.ErrNotExist) {
+		return FindObject(ctx, place, name)
+	}
+	return s, err
+}
+
+// FindObject is Find for the name of an object. The snapshot is this object and no other, unless it is a manifest.
+func FindObject(ctx context.Context, place Place, object string) (*Source, error) {
+	s := &Source{Place: place, object: object}
+	head, err := s.head(ctx)
+	if err != nil || !isOurs(object) {
+		return s, err
+	}
+	name, _, _ := strings.Cut(object, ".")
+	if object == name+manifestSuffix {
+		return s, s.findSnapshot(ctx, name)
+	}
+	m, err := ReadManifest(ctx, place, name)
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
+	case unusable(err):
+		s.warn("%s is read without its manifest: %v", object, err)
+	case err != nil:
+		return nil, err
+	case object == m.dataName():
+		s.describeBy(m, head)
+	default:
+		s.beside, s.copied = m, true
+	}
+	return s, nil
+}
+
+// findLatest finds the snapshot of Latest.
+func (s *Source) findLatest(ctx context.Context, now time.Time) error {
+	found, err := list(ctx, s.Place)
+	if err != nil {
+		return err
+	}
+	m, skipped, err := found.latest(ctx, now)
+	if err != nil {
+		return err
+	}
+	s.warnOfSkipped(skipped)
+	for _, name := range slices.Sorted(maps.Keys(found.data)) {
+		if !slices.ContainsFunc(found.described, func(d Snapshot) bool { return d.Name == name }) && name > m.Name {
+			s.warn("%s is newer than the latest snapshot, but has no manifest", found.data[name].Name)
+		}
+	}
+	for _, d := range found.described {
+		if _, ok := found.data[d.Name]; !ok && d.Name > m.Name {
+			s.warn("%s is newer than the latest snapshot, but its data is missing", d.Name)
+		}
+	}
+	return s.findData(ctx, m.Name, m)
+}
+
+// findSnapshot finds the snapshot called name.
+func (s *Source) findSnapshot(ctx context.Context, name string) error {
+	m, err := ReadManifest(ctx, s.Place, name)
+	if errors.Is(err, ErrDamaged) {
+		return fmt.Errorf("%w: to read the data without it, name its file", err)
+	}
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	return s.findData(ctx, name, m)
+}
+
+// findData finds the data of the snapshot called name. Its manifest m may be nil. The place is listed only if the data
+// was renamed, because a key may lack this right.
+func (s *Source) findData(ctx context.Context, name string, m *Manifest) error {
+	if m != nil {
+		s.object = m.dataName()
+		if head, err := s.head(ctx); !errors.Is(err, fs.ErrNotExist) {
+			s.describeBy(m, head) // Open meets the error again, and the manifest can be shown in spite of it
+			return nil
+		}
+	}
+	found, err := list(ctx, s.Place)
+	if err != nil {
+		return err
+	}
+	switch data, ok := found.data[name]; {
+	case ok:
+		s.object, s.beside = data.Name, m
+	case m != nil:
+		s.Manifest = m // Open says that the data is missing
+	default:
+		return fmt.Errorf("archive: no snapshot %s in %s: %w", name, s.Place, fs.ErrNotExist)
+	}
+	return nil
+}
+
+// describeBy takes the manifest that names the object. Its hash counts, unless somebody has compressed or unpacked the
+// object under its old name.
+func (s *Source) describeBy(m *Manifest, head []byte) {
+	stored := kindEtcd
+	if m.Format == FormatNative {
+		stored = kindZstd
+	}
+	if k := kindOf(head); k == stored || k == kindUnknown {
+		s.Manifest = m
+	} else {
+		s.beside = m
+	}
+}
+
+// head returns the first bytes of the object.
+func (s *Source) head(ctx context.Context) ([]byte, error) {
+	body, err := s.Place.Open(ctx, s.object)
+	if err != nil {
+		return nil, err
+	}
+	head, err := io.ReadAll(io.LimitReader(body, headBytes))
+	return head, errors.Join(err, body.Close())
+}
+
+// Highest returns the manifest with the highest revision in the snapshot's place, of any cluster, or nil if there is
+// none. Clients may have seen this revision. Errors: ctx's, or one of the place.
+func (s *Source) Highest(ctx context.Context) (highest *Manifest, err error) {
+	found, err := list(ctx, s.Place)
+	if err != nil && ctx.Err() == nil && (!isOurs(s.object) || errors.Is(err, fs.ErrPermission) || errors.Is(err, ErrRefused)) {
+		s.warn("later snapshots may have higher revisions, but the place can't be listed: %v", err)
+		return nil, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	skipped, err := found.eachManifest(ctx, found.described, func(m *Manifest) bool {
+		if highest == nil || m.Revision > highest.Revision {
+			highest = m
+		}
+		return true
+	})
+	s.warnOfSkipped(skipped)
+	return highest, err
+}
+
+func (s *Source) warnOfSkipped(skipped []error) {
+	for _, err := range skipped {
+		s.warn("a manifest of the place is ignored: %v", err)
+	}
+}
+
+func (s *Source) warn(format string, args ...any) {
+	if text := fmt.Sprintf(format, args...); !slices.Contains(s.Warnings, text) {
+		s.Warnings = append(s.Warnings, text)
+	}
+}
