@@ -16,6 +16,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"syscall"
 
 	"modernc.org/sqlite"
 
@@ -35,6 +36,8 @@ type Info struct {
 	Revision, CompactRevision int64
 	// Leases counts the different times to live.
 	Leases int
+	// Bytes is the size of the file and its -wal file.
+	Bytes int64
 }
 
 // Names of rows that are not writes of a key: the row with the compacted revision, and rows that fill gaps.
@@ -45,7 +48,7 @@ const (
 
 // Inspect reads the size of the history without its values. Errors: those of Import.
 func Inspect(ctx context.Context, path string) (info Info, err error) {
-	err = read(ctx, path, func(tx *sql.Tx) error {
+	info.Bytes, err = read(ctx, path, func(tx *sql.Tx) error {
 		return foreign(tx.QueryRowContext(ctx, `SELECT coalesce(max(id), 0),
 			coalesce(max(CASE WHEN name = '`+compactKey+`' THEN prev_revision END), 0),
 			count(DISTINCT CASE WHEN lease > 0 THEN lease END) FROM kine`).
@@ -62,9 +65,10 @@ func Inspect(ctx context.Context, path string) (info Info, err error) {
 // system. After an error, there is no database.
 func Import(ctx context.Context, path string, o sqldb.Options) error {
 	err := sqldb.Build(ctx, o, func(b *sqldb.Builder) error {
-		return read(ctx, path, func(tx *sql.Tx) error {
+		_, err := read(ctx, path, func(tx *sql.Tx) error {
 			return (&importer{Builder: b, keys: map[string]key{}, leases: map[int64]bool{}}).read(ctx, tx)
 		})
+		return err
 	})
 	if err != nil {
 		return fmt.Errorf("%s: %w", path, err)
@@ -72,16 +76,20 @@ func Import(ctx context.Context, path string, o sqldb.Options) error {
 	return nil
 }
 
-// read runs fn in one read transaction on the file at path. The locks do not keep k3s from starting meanwhile, so read
-// returns ErrInUse if another process has used the file by the time that fn has returned.
-func read(ctx context.Context, path string, fn func(tx *sql.Tx) error) error {
+// read runs fn in one read transaction on the file at path, and returns the size of its files. The locks do not keep
+// k3s from starting meanwhile, so read returns ErrInUse if another process has used the file by the time that fn has
+// returned.
+func read(ctx context.Context, path string, fn func(tx *sql.Tx) error) (bytes int64, err error) {
+	if path, err = filepath.EvalSymlinks(path); err != nil { // SQLite's other files are beside the target
+		return 0, err
+	}
 	before, err := unused(path)
 	if err != nil {
-		return err
+		return 0, err
 	}
 	db, clean, err := open(path)
 	if err != nil {
-		return err
+		return 0, err
 	}
 	err = errors.Join(transaction(ctx, db, fn), db.Close())
 	after, used := unused(path)
@@ -89,9 +97,9 @@ func read(ctx context.Context, path string, fn func(tx *sql.Tx) error) error {
 		used = fmt.Errorf("%w (it has written to the file)", ErrInUse)
 	}
 	if used != nil { // the -shm file may be the other process's
-		return errors.Join(used, err)
+		return 0, errors.Join(used, err)
 	}
-	return errors.Join(err, clean())
+	return before[0].bytes + before[1].bytes, errors.Join(err, clean())
 }
 
 func transaction(ctx context.Context, db *sql.DB, fn func(tx *sql.Tx) error) error {
@@ -128,8 +136,11 @@ func unused(path string) (files [2]version, err error) {
 	return files, nil
 }
 
-// open opens the file without changing it. If k3s was killed, writes stand in a -wal file, and SQLite makes a -shm file
-// to read them, which clean removes.
+// writable is W_OK of access(2).
+const writable = 2
+
+// open opens the file without changing it. If k3s was killed, writes stand in a -wal file, and SQLite needs a -shm file
+// to read them. It only reads that of k3s. If there is none, it makes one, which clean removes.
 func open(path string) (db *sql.DB, clean func() error, err error) {
 	abs, err := filepath.Abs(path)
 	if err != nil {
@@ -138,8 +149,12 @@ func open(path string) (db *sql.DB, clean func() error, err error) {
 	clean = func() error { return nil }
 	mode := "mode=ro&immutable=1"
 	if wal, err := os.Stat(path + "-wal"); err == nil && wal.Size() > 0 {
-		mode = "mode=ro"
+		mode = "mode=ro&readonly_shm=1"
 		if _, err := os.Stat(path + "-shm"); errors.Is(err, fs.ErrNotExist) {
+			if err := syscall.Access(filepath.Dir(abs), writable); err != nil {
+				return nil, nil, fmt.Errorf("SQLite needs a -shm file to read %s-wal: copy both files to a directory that can be written: %w", path, err)
+			}
+			mode = "mode=ro"
 			clean = func() error { return os.Remove(path + "-shm") }
 		}
 	}
