@@ -131,6 +131,10 @@ func newCompactor() compactor { return compactor{wake: make(chan struct{}, 1)} }
 func (c *compactor) start(s *Store) {
 	ctx, cancel := context.WithCancel(s.ctx)
 	c.cancel, c.done = cancel, make(chan struct{})
+	if s.opts.NoCompaction {
+		close(c.done)
+		return
+	}
 	go c.run(ctx, s)
 }
 

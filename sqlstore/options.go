@@ -54,6 +54,9 @@ type Options struct {
 	PinnedViews int
 	// CompactionBatch bounds the keys that a compaction visits at a time. Apply waits while it removes their versions.
 	CompactionBatch int
+	// NoCompaction leaves the rows of compacted revisions in the database, and adds nothing to the history. It is for
+	// tools that read a store, whose answers must not depend on how far a compaction has come meanwhile.
+	NoCompaction bool
 	// ReserveBytes stay free on the database's disk when a snapshot for a slow reader is moved to a file there.
 	ReserveBytes uint64
 	// History says which versions of objects are kept after compactions. The zero value keeps none.
