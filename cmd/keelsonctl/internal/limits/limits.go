@@ -1,0 +1,99 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package limits
+
+import (
+	"fmt"
+
+	"keelson.io/keelson/etcdapi"
+	"keelson.io/keelson/sqlstore/sqldb"
+)
+
+const (
+	mib = 1 << 20
+	// rowBytes is what a row takes besides its key and value, and requestBytes the same for a request.
+	rowBytes, requestBytes = 64, 1024
+	// spareBytes is the least room for new writes. They must fit until kube-apiserver's next compaction.
+	spareBytes = 64 * mib
+)
+
+// Meter measures the writes of a store. Its zero value is ready.
+type Meter struct {
+	bytes int64
+	// large has the size of an update of each key that exists, if the default limit refuses it.
+	large map[string]int64
+	// largestRequest is that of Request.
+	largestRequest int64
+}
+
+// defaults are those of the server, which are etcd's.
+var defaults = func() (o etcdapi.Options) {
+	o.SetDefaults()
+	return o
+}()
+
+// Write counts a write of a key, or its deletion, with a value of 0 bytes. The writes of a key must come in their order.
+func (m *Meter) Write(key []byte, valueBytes int) {
+	m.bytes += space(int64(len(key) + valueBytes + rowBytes))
+	// kube-apiserver names the key thrice: it compares, puts, or else gets.
+	update := int64(3*len(key) + valueBytes + requestBytes)
+	if update <= int64(defaults.MaxRequestBytes) {
+		delete(m.large, string(key))
+		return
+	}
+	if m.large == nil {
+		m.large = map[string]int64{}
+	}
+	m.large[string(key)] = update
+}
+
+// Request counts an entry of the log that is not in the store yet.
+func (m *Meter) Request(bytes int) {
+	m.bytes += space(int64(bytes))
+	m.largestRequest = max(m.largestRequest, int64(bytes))
+}
+
+// space returns what a row takes at most in SQLite. A row that is smaller than a page is never split.
+func space(row int64) int64 {
+	const page = sqldb.DefaultPageSize
+	if row > page {
+		return row + page/2
+	}
+	return page / (page / max(row, 1))
+}
+
+// Limits are values that suffice for a store. None is below the default.
+type Limits struct {
+	QuotaBackendBytes int64 `json:"quotaBackendBytes"`
+	MaxRequestBytes   int64 `json:"maxRequestBytes"`
+}
+
+// Limits returns the values for the writes so far, in a store that takes at least fileBytes. They leave a quarter more
+// than is needed today.
+func (m *Meter) Limits(fileBytes int64) Limits {
+	l := Limits{defaults.QuotaBackendBytes, int64(defaults.MaxRequestBytes)}
+	store := max(m.bytes, fileBytes)
+	l.QuotaBackendBytes = max(l.QuotaBackendBytes, wholeMiB(store+max(store/4, spareBytes)))
+	request := m.largestRequest
+	for _, update := range m.large {
+		request = max(request, update)
+	}
+	if request > l.MaxRequestBytes {
+		l.MaxRequestBytes = wholeMiB(request + request/4)
+	}
+	return l
+}
+
+func wholeMiB(bytes int64) int64 { return (bytes + mib - 1) / mib * mib }
+
+// Flags returns the flags that a server needs, because their defaults are too low.
+func (l Limits) Flags() (flags []string) {
+	if l.QuotaBackendBytes > defaults.QuotaBackendBytes {
+		flags = append(flags, fmt.Sprintf("--quota-backend-bytes=%d", l.QuotaBackendBytes))
+	}
+	if l.MaxRequestBytes > int64(defaults.MaxRequestBytes) {
+		flags = append(flags, fmt.Sprintf("--max-request-bytes=%d", l.MaxRequestBytes))
+	}
+	return flags
+}

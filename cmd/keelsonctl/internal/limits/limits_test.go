@@ -1,0 +1,72 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package limits
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"testing"
+
+	"github.com/jonboulle/clockwork"
+
+	"keelson.io/keelson/sqlstore/sqldb"
+)
+
+func TestFlags(t *testing.T) {
+	type write struct {
+		key          string
+		bytes, times int
+	}
+	for name, test := range map[string]struct {
+		writes []write
+		entry  int
+		file   int64
+		want   []string
+	}{
+		"a small store":          {writes: []write{{"a", mib, 100}}, file: 200 * mib},
+		"a large file":           {file: 4096 * mib, want: []string{"--quota-backend-bytes=5368709120"}},
+		"a long history":         {writes: []write{{"a", 10_000, 200_000}}, want: []string{"--quota-backend-bytes=4096786432"}},
+		"a large object":         {writes: []write{{"a", 1_800_000, 1}, {"b", 1, 1}}, want: []string{"--max-request-bytes=3145728"}},
+		"a value that just fits": {writes: []write{{"a", 1536<<10 - 10, 1}}, want: []string{"--max-request-bytes=2097152"}},
+		"a deleted large object": {writes: []write{{"a", 1_800_000, 1}, {"a", 0, 1}}},
+		"a large entry":          {entry: 1_800_000, want: []string{"--max-request-bytes=3145728"}},
+	} {
+		var m Meter
+		for _, w := range test.writes {
+			for range w.times {
+				m.Write([]byte(w.key), w.bytes)
+			}
+		}
+		m.Request(test.entry)
+		if got := m.Limits(test.file).Flags(); !slices.Equal(got, test.want) {
+			t.Errorf("%s: %q, want %q", name, got, test.want)
+		}
+	}
+}
+
+// TestSpace compares the estimate with real files, also of rows that fill their pages badly.
+func TestSpace(t *testing.T) {
+	for _, size := range []int{500, 5500, 8200, 16_300, 16_400, 25_000, 100_000} {
+		var m Meter
+		o := sqldb.Options{Path: filepath.Join(t.TempDir(), "keelson.db"), Clock: clockwork.NewRealClock()}
+		err := sqldb.Build(t.Context(), o, func(b *sqldb.Builder) error {
+			for i := range int64(4 * mib / size) {
+				row := sqldb.Row{Revision: i + 2, CreateRevision: i + 2, Version: 1, Key: fmt.Append(nil, "key", i), Value: make([]byte, size)}
+				m.Write(row.Key, size)
+				if err := b.Add(row); err != nil {
+					return err
+				}
+			}
+			return nil
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if info, err := os.Stat(o.Path); err != nil || info.Size() > m.bytes+m.bytes/10 {
+			t.Errorf("values of %d bytes: the estimate is %d bytes, and the file has %+v (%v)", size, m.bytes, info, err)
+		}
+	}
+}
