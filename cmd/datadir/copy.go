@@ -25,9 +25,18 @@ import (
 // one of the two may run. If an earlier call has created the member, nothing is left to do. Errors: those of TakeOver
 // and of Create.
 func (d Dir) CopyToKeelson(ctx context.Context, to Dir, clock clockwork.Clock, logger *zap.Logger) error {
-	m, err := d.inspectBackend()
+	s, err := d.OpenStopped(ctx, "")
 	if err != nil {
-		return d.explain(err)
+		return err
+	}
+	return errors.Join(s.CopyToKeelson(ctx, to, clock, logger), s.Close())
+}
+
+// CopyToKeelson is Dir.CopyToKeelson for a member that is open.
+func (s *Stopped) CopyToKeelson(ctx context.Context, to Dir, clock clockwork.Clock, logger *zap.Logger) error {
+	d, m := s.dir, s.Member
+	if m.Kind == Keelson {
+		return fmt.Errorf("%s is keelson's already: for the way back, see 'keelsonctl migrate undo --help'", d.Data)
 	}
 	received, err := d.uninstalled(&m)
 	if err != nil {
@@ -81,22 +90,30 @@ func after(entries []*raftpb.Entry, index uint64) []*raftpb.Entry {
 	return entries
 }
 
-// CopyToEtcd creates, in an empty directory, the member that GiveBack would make of this one. d stays keelson's. Only
+// CopyToEtcd creates, in an empty directory, the member that GiveBack would make of this one. d stays as it is. Only
 // one of the two may run. If an earlier call has created the member, nothing is left to do. Errors: those of GiveBack
 // and of Create.
-func (d Dir) CopyToEtcd(ctx context.Context, to Dir, version string, logger *zap.Logger) (err error) {
-	if _, err := os.Stat(d.Store()); errors.Is(err, fs.ErrNotExist) {
-		return fmt.Errorf("%s: %w", d.Data, ErrNoStore)
-	}
-	lock, err := disk.LockDir(d.Data)
+func (d Dir) CopyToEtcd(ctx context.Context, to Dir, version string, logger *zap.Logger) error {
+	s, err := d.OpenStopped(ctx, "")
 	if err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, lock.Release()) }()
-	if err := d.CheckRelease(); err != nil {
+	return errors.Join(s.CopyToEtcd(ctx, to, version, logger), s.Close())
+}
+
+// CopyToEtcd is Dir.CopyToEtcd for a member that is open.
+func (s *Stopped) CopyToEtcd(ctx context.Context, to Dir, version string, logger *zap.Logger) (err error) {
+	d := s.dir
+	if _, err := os.Stat(d.Store()); errors.Is(err, fs.ErrNotExist) {
+		return fmt.Errorf("%s: %w", d.Data, ErrNoStore)
+	}
+	if s.Kind == Etcd {
+		return fmt.Errorf("%s: %w: start keelson on the directory, stop it, and try again", d.Backend(), ErrNewer)
+	}
+	if err := s.Copy(ctx); err != nil {
 		return err
 	}
-	m, err := d.openStopped(ctx, version, logger)
+	m, err := d.openLeaving(ctx, sqldb.Options{Path: s.Path, Clock: clockwork.NewRealClock()}, version, logger)
 	if err != nil {
 		return err
 	}

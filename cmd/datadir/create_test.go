@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"testing"
 
+	"github.com/jonboulle/clockwork"
 	"go.uber.org/zap"
 
 	"keelson.io/keelson/sqlstore/backend"
@@ -20,7 +21,8 @@ import (
 func TestCreateLeavesNothing(t *testing.T) {
 	s := harness.Start(t, harness.Keelson, harness.Options{})
 	s.Stop()
-	m, err := New(s.DataDir(), "").openStopped(context.Background(), "", zap.NewNop())
+	from := New(s.DataDir(), "")
+	m, err := from.openLeaving(context.Background(), from.StoreOptions(clockwork.NewRealClock(), nil), "", zap.NewNop())
 	if err != nil {
 		t.Fatal(err)
 	}

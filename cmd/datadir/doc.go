@@ -4,13 +4,15 @@
 // Package datadir knows the files of a member, an etcd's or keelson's, and makes the one out of the other.
 //
 // Both servers keep the same write-ahead log and the same .snap files. They differ in the store: member/snap/db is
-// etcd's bbolt file, and member/snap/keelson.db is keelson's SQLite file. A directory may hold both: the newer one
-// counts. Each is the state after some entry of the same log. A server can start from its own file while the log
-// reaches back to that entry. TakeOver makes keelson's file from etcd's, and GiveBack etcd's from keelson's. SetAside
-// renames etcd's file when no etcd can start from it any more.
+// etcd's bbolt file, and member/snap/keelson.db is keelson's SQLite file. A directory may hold both. Each is the
+// state after some entry, and the log tells which one is current: see current.go. A server can start from its own file
+// while the log reaches back to that entry. TakeOver makes keelson's file from etcd's, and GiveBack etcd's from
+// keelson's. SetAside renames etcd's file when no etcd can start from it any more.
+//
+// OpenStopped is the way into a member for everything that only reads. It writes nothing into the member's directories.
 //
 // Place on the request's path: none. The server uses the package before it opens its store and after snapshots of the
-// log, and keelsonctl uses it for migrations.
+// log, and keelsonctl uses it for migrations and to read members that do not run.
 //
 // Invariants, by their number in ARCHITECTURE.md:
 //

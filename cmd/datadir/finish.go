@@ -10,7 +10,6 @@ import (
 	"io/fs"
 	"os"
 
-	"github.com/jonboulle/clockwork"
 	"go.uber.org/zap"
 
 	"keelson.io/keelson/raftlog/disk"
@@ -32,7 +31,7 @@ func (d Dir) SetAside(logger *zap.Logger) {
 
 // Finish removes etcd's store, which a take-over leaves, and returns its size in bytes: 0 if there is none. keelson may
 // run meanwhile, since it does not use the file after the take-over. Errors: ErrNoStore, backend.ErrInUse if an etcd
-// runs, disk.ErrHeld during a take-over or a GiveBack, and ErrNewer.
+// runs, disk.ErrHeld during a take-over or a GiveBack, ErrNewer, and those of OpenStopped.
 func (d Dir) Finish(ctx context.Context) (bytes int64, err error) {
 	return d.finish(ctx, os.Remove)
 }
@@ -69,39 +68,32 @@ func (d Dir) finish(ctx context.Context, remove func(path string) error) (bytes 
 	return bytes, syncDir(d.Snap())
 }
 
-// checkFinish returns an error if keelson may still have to take over from etcd's store.
-func (d Dir) checkFinish(ctx context.Context) (err error) {
+// checkFinish returns an error unless keelson's store is current, and the log continues it.
+func (d Dir) checkFinish(ctx context.Context) error {
 	if _, err := os.Stat(d.Backend()); errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
-	lock, err := disk.LockDir(d.Data)
-	if err != nil && !errors.Is(err, disk.ErrHeld) {
-		return err
+	var kind Kind
+	s, err := d.OpenStopped(ctx, "")
+	if errors.Is(err, disk.ErrHeld) {
+		kind, err = d.currentWhileRunning(ctx)
+	} else if err == nil {
+		if kind, err = s.Kind, s.Close(); kind == Keelson {
+			err = errors.Join(s.LogErr, err)
+		}
 	}
-	defer func() { err = errors.Join(err, lock.Release()) }()
-	state, err := d.storeState(ctx, err == nil)
-	if err != nil {
-		return err
+	if err == nil && kind == Etcd {
+		err = fmt.Errorf("%s: %w: start keelson on the directory first, and wait until it serves", d.Backend(), ErrNewer)
 	}
-	newer, err := d.etcdIsNewer(&state)
-	if err != nil {
-		return err
-	}
-	if newer || !d.continues(&state) {
-		return fmt.Errorf("%s: %w: start keelson on the directory first, and wait until it serves", d.Backend(), ErrNewer)
-	}
-	return nil
+	return err
 }
 
-// storeState returns the state of keelson's store. While keelson runs, this is the state at the last checkpoint. It is
-// not older than the last take-over, unless keelson is still taking over.
-func (d Dir) storeState(ctx context.Context, stopped bool) (sqldb.State, error) {
-	if stopped {
-		return sqldb.Recover(ctx, d.StoreOptions(clockwork.NewRealClock(), nil))
-	}
-	state, err := sqldb.Inspect(ctx, d.Store())
-	if err != nil {
+// currentWhileRunning judges keelson's store as of its last checkpoint. That is not older than the last take-over,
+// unless keelson is still taking over.
+func (d Dir) currentWhileRunning(ctx context.Context) (Kind, error) {
+	v, err := d.current(ctx, func() (ownStore, error) { return readAlone(ctx, d.Store()) })
+	if errors.Is(err, sqldb.ErrCorrupt) {
 		err = fmt.Errorf("keelson may be writing its store at the moment: try again: %w", err)
 	}
-	return state, err
+	return v.kind, err
 }

@@ -30,8 +30,8 @@ func (d Dir) KeptStore() string { return d.Store() + ".old" }
 // moved to KeptStore, and its history of objects is deleted.
 //
 // An empty version stands for any etcd that is not older than the cluster's version. Killed at any moment, GiveBack
-// leaves a directory that keelson or etcd starts from, and completes its work when it is called again. If etcd's file
-// is there already and not older than keelson's, only the move is left to do.
+// leaves a directory that keelson or etcd starts from, and completes its work when it is called again. If keelson's
+// store is current, etcd's file is always written anew. If an etcd has run since, only the move is left to do.
 //
 // Errors: disk.ErrHeld and backend.ErrInUse if a server or another migration uses the directory, ErrNoStore,
 // ErrVersion, backend.ErrDiskFull, and those of damaged files.
@@ -52,9 +52,15 @@ func (d Dir) GiveBack(ctx context.Context, version string, logger *zap.Logger) (
 	if err := d.CheckRelease(); err != nil {
 		return err
 	}
-	written, err := d.hasBackend(ctx, version, logger)
-	if err == nil && !written {
+	options := d.StoreOptions(clockwork.NewRealClock(), logger)
+	v, err := d.current(ctx, func() (ownStore, error) { return readRecovered(ctx, options) })
+	if err != nil {
+		return err
+	}
+	if v.kind == Keelson {
 		err = d.writeBackend(ctx, version, logger)
+	} else if err = d.checkBackend(version); errors.Is(err, ErrVersion) {
+		err = fmt.Errorf("%w: %w", ErrNewer, err)
 	}
 	if err != nil {
 		return err
@@ -84,54 +90,47 @@ func (d Dir) isGivenBack(version string) error {
 	if keptErr != nil || err != nil {
 		return fmt.Errorf("%s: %w: name the directory that keelson has used", d.Data, ErrNoStore)
 	}
-	content, err := backend.Inspect(d.Backend())
+	return d.checkBackend(version)
+}
+
+// checkBackend returns an error unless an etcd of a version can start from etcd's store and the log.
+func (d Dir) checkBackend(version string) error {
+	m, err := d.inspectBackend()
 	if err != nil {
 		return err
 	}
-	agreed := content.Settings[sqldb.SettingClusterVersion].Text
-	later, err := isLater(agreed, version)
+	later, err := isLater(m.ClusterVersion, version)
 	if later {
 		err = fmt.Errorf("%w: %s is etcd's already, of version %s: run 'keelsonctl migrate run' on it, and then 'migrate undo --etcd-version %s' again",
-			ErrVersion, d.Data, agreed, version)
+			ErrVersion, d.Data, m.ClusterVersion, version)
 	}
-	return err
-}
-
-// hasBackend says whether etcd's file holds everything that keelson's holds, for an etcd of a version. It does not if
-// keelson has received a snapshot and not installed it before its end.
-func (d Dir) hasBackend(ctx context.Context, version string, logger *zap.Logger) (bool, error) {
-	content, err := backend.Inspect(d.Backend())
-	if errors.Is(err, backend.ErrDamaged) || errors.Is(err, fs.ErrNotExist) {
-		return false, nil // it will be replaced
+	if err != nil || d.hasReceived(&m) {
+		return err
 	}
+	log, err := d.logAfter(&sqldb.State{AppliedIndex: m.State.AppliedIndex, AppliedTerm: m.State.AppliedTerm})
 	if err != nil {
-		return false, err
+		return d.misfit(d.Backend(), err)
 	}
-	state, err := sqldb.Recover(ctx, d.StoreOptions(clockwork.NewRealClock(), logger))
-	if err != nil {
-		return false, err
-	}
-	newest, _, err := disk.NewestSnapshot(d.WAL)
-	if err != nil {
-		return false, err
-	}
-	agreed := content.Settings[sqldb.SettingClusterVersion].Text
-	later, err := isLater(agreed, version)
-	return content.AppliedIndex >= max(state.AppliedIndex, newest) && !later, err
+	return checkEntries(after(log.Entries, m.State.AppliedIndex), version)
 }
 
 // writeBackend writes etcd's file, and a snapshot's record at its entry, from which etcd replays the log.
 func (d Dir) writeBackend(ctx context.Context, version string, logger *zap.Logger) (err error) {
-	m, err := d.openStopped(ctx, version, logger)
+	m, err := d.openLeaving(ctx, d.StoreOptions(clockwork.NewRealClock(), logger), version, logger)
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, m.close()) }()
+	log := d.log(logger)
+	if _, err := log.Open(m.Identity, m.content.State.AppliedIndex); err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, log.Close()) }()
 	unfinished := filepath.Join(d.Snap(), "tmp-db") // etcd removes what begins with tmp
 	if err := backend.Save(ctx, m.content, unfinished); err != nil {
 		return err
 	}
-	if err := m.log.SaveSnapshot(m.snapshot); err != nil && !errors.Is(err, disk.ErrNotPurged) {
+	if err := log.SaveSnapshot(m.snapshot); err != nil && !errors.Is(err, disk.ErrNotPurged) {
 		return errors.Join(err, os.Remove(unfinished))
 	}
 	return rename(unfinished, d.Backend())

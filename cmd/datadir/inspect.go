@@ -11,6 +11,7 @@ import (
 	"math"
 	"os"
 	"path/filepath"
+	"sync"
 
 	"github.com/jonboulle/clockwork"
 	"go.uber.org/zap"
@@ -23,7 +24,7 @@ import (
 // Kind says which server's store a directory holds.
 type Kind string
 
-// The kinds. A directory with the files of both is keelson's, unless etcd's store is newer.
+// The kinds. A directory with the files of both is of the server whose store is current.
 const (
 	Empty   Kind = "empty"
 	Etcd    Kind = "etcd"
@@ -48,22 +49,22 @@ type Member struct {
 }
 
 // Inspect describes a member that does not run. It reads little, whatever the size of the store, and changes nothing.
+// It reads keelson's database file alone: after a crash, OpenStopped knows more.
 // Errors: backend.ErrInUse if an etcd runs on the directory, backend.ErrDamaged, *disk.CorruptError, those of
 // sqldb.Inspect, and errors of reading. Beside an error, Kind, Identity and StoreBytes may be set.
 func (d Dir) Inspect(ctx context.Context) (Member, error) {
-	return d.inspectBoth(func() (sqldb.State, error) { return sqldb.Inspect(ctx, d.Store()) })
+	return d.inspectCurrent(ctx, sync.OnceValues(func() (ownStore, error) { return readAlone(ctx, d.Store()) }))
 }
 
 // Recover is Inspect after a crash of keelson. It recovers the store, as a start does. Without that, a store can look
 // damaged. The caller must hold the lock on the directory.
 func (d Dir) Recover(ctx context.Context) (Member, error) {
-	state, err := sqldb.Recover(ctx, d.StoreOptions(clockwork.NewRealClock(), nil))
-	return d.inspectBoth(func() (sqldb.State, error) { return state, err })
+	own, err := readRecovered(ctx, d.StoreOptions(clockwork.NewRealClock(), nil))
+	return d.inspectCurrent(ctx, func() (ownStore, error) { return own, err })
 }
 
-// RecoverStore recovers keelson's store, if there is one, beside a damaged log. keelsonctl can then restore a cluster
-// from the store's file alone, even if power was lost during a checkpoint. Errors: disk.ErrHeld, and those of
-// sqldb.Recover.
+// RecoverStore recovers keelson's store, if there is one, beside a damaged log. The store's file alone is then whole,
+// even if power was lost during a checkpoint. Errors: disk.ErrHeld, and those of sqldb.Recover.
 func (d Dir) RecoverStore(ctx context.Context, clock clockwork.Clock, logger *zap.Logger) (err error) {
 	lock, err := disk.LockDir(d.Data)
 	if err != nil {
@@ -78,25 +79,24 @@ func (d Dir) RecoverStore(ctx context.Context, clock clockwork.Clock, logger *za
 	return nil
 }
 
-// inspectBoth is Inspect with the given way to read keelson's store.
-func (d Dir) inspectBoth(readStore func() (sqldb.State, error)) (Member, error) {
-	if _, err := os.Stat(d.Store()); !errors.Is(err, fs.ErrNotExist) {
-		m, err := d.inspect(Keelson, d.Store(), func(m *Member) (err error) {
-			m.State, err = readStore()
-			return err
-		})
+// inspectCurrent is Inspect with the given way to read keelson's store.
+func (d Dir) inspectCurrent(ctx context.Context, read func() (ownStore, error)) (Member, error) {
+	v, err := d.current(ctx, read)
+	if v.kind == Etcd || errors.Is(err, backend.ErrInUse) {
+		m, err := d.inspectBackend()
+		if errors.Is(err, backend.ErrDamaged) {
+			err = d.explain(err)
+		}
+		return m, err
+	}
+	return d.inspect(Keelson, d.Store(), func(m *Member) error {
 		if err != nil {
-			return m, err
+			return err
 		}
-		if newer, err := d.etcdIsNewer(&m.State); !newer && err == nil {
-			return m, nil
-		}
-	}
-	m, err := d.inspectBackend()
-	if errors.Is(err, backend.ErrDamaged) {
-		err = d.explain(err)
-	}
-	return m, err
+		own, err := read()
+		m.State = own.State
+		return err
+	})
 }
 
 // inspectBackend is Inspect for the store of etcd, if there is one.
@@ -125,13 +125,21 @@ func (d Dir) inspect(kind Kind, path string, readStore func(m *Member) error) (M
 		return m, fmt.Errorf("datadir: %w", err)
 	}
 	m.ClusterVersion = m.State.Settings[sqldb.SettingClusterVersion].Text
+	return m, m.measureLog(d)
+}
+
+// measureLog sets the fields that describe the log, if there is one.
+func (m *Member) measureLog(d Dir) (err error) {
+	if m.Identity, _, err = disk.ReadIdentity(d.WAL); err != nil {
+		return err
+	}
 	extent, err := disk.ReadExtent(d.WAL, math.MaxUint64)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return m, err
+		return err
 	}
 	m.LastIndex = extent.Last
 	m.LogBytes, err = sizeOf(filepath.Join(d.WAL, "*.wal"))
-	return m, err
+	return err
 }
 
 // sizeOf returns the size of all files that match a pattern.

@@ -7,10 +7,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math"
 
 	"github.com/coreos/go-semver/semver"
-	"github.com/jonboulle/clockwork"
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/raft/v3/raftpb"
 	"go.uber.org/zap"
@@ -23,17 +21,16 @@ import (
 var (
 	// ErrNoStore says that a directory holds no keelson store.
 	ErrNoStore = errors.New("the directory holds no keelson store")
-	// ErrNewer says that etcd's store holds entries that keelson's lacks.
+	// ErrNewer says that etcd's store is the current one, and not keelson's.
 	ErrNewer = errors.New("etcd's store is newer than keelson's")
 	// ErrVersion says that a member can't be given to an etcd of the wanted version.
 	ErrVersion = errors.New("an etcd of this version can't take the member")
 )
 
-// stopped is a keelson member that does not run: its store, and the log from there on.
-type stopped struct {
+// leaving is a keelson member on its way to etcd: its store, and the log from there on.
+type leaving struct {
 	db      *sqldb.DB
 	content *sqldb.Copy
-	log     *disk.WAL
 	// state and entries are the log's last state, and what follows the store's last entry.
 	disk.Identity
 	state   *raftpb.HardState
@@ -42,26 +39,20 @@ type stopped struct {
 	snapshot *raftpb.Snapshot
 }
 
-// openStopped opens a member for an etcd of a version. The caller holds the directory's lock.
-func (d Dir) openStopped(ctx context.Context, version string, logger *zap.Logger) (m *stopped, err error) {
-	m = new(stopped)
+// openLeaving opens the member's current store, or a copy of it, for an etcd of a version. It only reads the log. The
+// caller holds the directory's lock.
+func (d Dir) openLeaving(ctx context.Context, store sqldb.Options, version string, logger *zap.Logger) (m *leaving, err error) {
+	m = new(leaving)
 	defer func() {
 		if err != nil {
 			err = errors.Join(err, m.close())
 		}
 	}()
-	if m.db, err = sqldb.Open(ctx, d.StoreOptions(clockwork.NewRealClock(), logger)); err != nil {
+	if m.db, err = sqldb.Open(ctx, store); err != nil {
 		return m, err
 	}
 	if m.content, err = m.db.Copy(ctx); err != nil {
 		return m, err
-	}
-	newer, err := d.etcdIsNewer(&m.content.State)
-	if err != nil {
-		return m, err
-	}
-	if newer {
-		return m, fmt.Errorf("%s: %w: start keelson on the directory, stop it, and try again", d.Backend(), ErrNewer)
 	}
 	if err = limitVersion(&m.content.State, version); err != nil {
 		return m, fmt.Errorf("%s: %w", d.Data, err)
@@ -69,45 +60,34 @@ func (d Dir) openStopped(ctx context.Context, version string, logger *zap.Logger
 	if m.snapshot, err = SnapshotOf(&m.content.State, logger); err != nil {
 		return m, err
 	}
-	if err = m.openLog(d, logger); err != nil {
+	if err = m.readLog(d); err != nil {
 		return m, err
 	}
 	return m, checkEntries(m.entries, version)
 }
 
-// openLog opens the log, which must continue the store.
-func (m *stopped) openLog(d Dir, logger *zap.Logger) error {
+// readLog reads the log, which must continue the store.
+func (m *leaving) readLog(d Dir) error {
 	applied := m.content.State.AppliedIndex
-	extent, err := disk.ReadExtent(d.WAL, math.MaxUint64)
+	newest, _, err := disk.NewestSnapshot(d.WAL)
 	if err != nil {
 		return err
 	}
-	if applied == 0 || extent.Snapshot > applied || extent.Last < applied {
-		return fmt.Errorf("%s holds entries up to %d, and the log in %s has a snapshot of entry %d and ends at %d: set --wal-dir if the member has it, or start keelson on the directory, stop it, and try again",
-			d.Store(), applied, d.WAL, extent.Snapshot, extent.Last)
+	if applied == 0 || newest > applied { // etcd replays from the newest snapshot
+		return fmt.Errorf("%s holds entries up to %d, and the log in %s has a snapshot of entry %d: set --wal-dir if the member has it, or start keelson on the directory, stop it, and try again",
+			d.Store(), applied, d.WAL, newest)
 	}
-	m.log = d.log(logger)
-	rec, err := m.log.Open(disk.Identity{}, applied)
+	log, err := d.logAfter(&m.content.State)
 	if err != nil {
-		return err
+		return d.misfit(d.Store(), err)
 	}
-	if err := d.CheckCluster(m.content.State.Settings[sqldb.SettingClusterID].Text, rec.Identity.ClusterID); err != nil {
-		return err
-	}
-	if replaced(rec, &m.content.State) {
-		return fmt.Errorf("%s holds entry %d of another log, which an etcd has replaced: start keelson on the directory, stop it, and try again",
-			d.Store(), applied)
-	}
-	m.Identity, m.state, m.entries = rec.Identity, rec.HardState, after(rec.Entries, applied)
+	m.Identity, m.state, m.entries = log.Identity, log.HardState, after(log.Entries, applied)
 	return nil
 }
 
 // close closes what is open.
-func (m *stopped) close() error {
+func (m *leaving) close() error {
 	var errs []error
-	if m.log != nil {
-		errs = append(errs, m.log.Close())
-	}
 	if m.content != nil {
 		errs = append(errs, m.content.Close())
 	}
@@ -130,6 +110,14 @@ func limitVersion(state *sqldb.State, version string) error {
 func (m *Member) CheckVersion(version string) error {
 	_, err := needsDowngrade(&m.State, version)
 	return err
+}
+
+// CheckVersion returns the error that GiveBack would have for an etcd of a version, because of the store or the log.
+func (s *Stopped) CheckVersion(version string) error {
+	if err := s.Member.CheckVersion(version); err != nil {
+		return err
+	}
+	return checkEntries(s.Entries, version)
 }
 
 // needsDowngrade says whether the cluster's version is later than that of an etcd. Other members would have to agree on

@@ -10,7 +10,6 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"slices"
 
 	"github.com/jonboulle/clockwork"
 	"go.etcd.io/etcd/client/pkg/v3/types"
@@ -19,14 +18,13 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"keelson.io/keelson/raftlog/disk"
-	"keelson.io/keelson/sqlstore"
 	"keelson.io/keelson/sqlstore/backend"
 	"keelson.io/keelson/sqlstore/sqldb"
 )
 
-// TakeOver makes keelson's store from etcd's if the directory has no store of keelson, or an old one from before an
-// etcd ran on it again. The start then replays the log from there. etcd's store stays as it is. The caller must hold
-// the lock on the directory.
+// TakeOver makes keelson's store from etcd's if etcd's is the current one. The start then replays the log from there.
+// etcd's store stays as it is. A store of keelson with writes of an abandoned history is moved to KeptStore. The caller
+// must hold the lock on the directory.
 //
 // TakeOver may end at any moment, and be repeated. After an error, etcd can start on the directory as before. Errors
 // say what to do.
@@ -39,7 +37,8 @@ func (d Dir) TakeOver(ctx context.Context, clock clockwork.Clock, logger *zap.Lo
 		return err
 	}
 	defer func() { err = errors.Join(err, stores.Release()) }()
-	if usable, err := d.storeIsUsable(ctx, clock, logger); usable || err != nil {
+	v, err := d.current(ctx, func() (ownStore, error) { return readRecovered(ctx, d.StoreOptions(clock, logger)) })
+	if err != nil || v.kind == Keelson {
 		return err
 	}
 	m, err := d.inspectBackend()
@@ -55,6 +54,12 @@ func (d Dir) TakeOver(ctx context.Context, clock clockwork.Clock, logger *zap.Lo
 	_, members, err := m.readLog(d)
 	if err != nil {
 		return err
+	}
+	if v.abandoned {
+		logger.Warn("keelson's store has writes that the log lacks; etcd's store counts, and keelson's is kept aside", zap.String("path", d.KeptStore()))
+		if err := rename(d.Store(), d.KeptStore()); err != nil {
+			return err
+		}
 	}
 	return d.convert(ctx, &m, members, clock, logger)
 }
@@ -91,61 +96,6 @@ func (m *Member) readLog(d Dir) (*disk.Recovered, *backend.Membership, error) {
 	}
 	members, err := membershipAt(log, snapshot, &m.State)
 	return log, members, err
-}
-
-// storeIsUsable reports whether there is a store of keelson that the log continues, or a received snapshot that the
-// start installs as such a store. A store from before an etcd ran on the directory again is not usable: the etcd may
-// have had another log, or a restored snapshot.
-func (d Dir) storeIsUsable(ctx context.Context, clock clockwork.Clock, logger *zap.Logger) (bool, error) {
-	newest, _, err := disk.NewestSnapshot(d.WAL)
-	if err == nil && sqlstore.IsRestoring(ctx, d.Store(), d.received(newest)) {
-		return true, nil
-	}
-	if _, err := os.Stat(d.Store()); err != nil {
-		if errors.Is(err, fs.ErrNotExist) {
-			err = nil
-		}
-		return false, err
-	}
-	state, err := sqldb.Recover(ctx, d.StoreOptions(clock, logger))
-	if err != nil {
-		return false, err
-	}
-	newer, err := d.etcdIsNewer(&state)
-	return !newer && err == nil && d.continues(&state), d.explain(err)
-}
-
-// etcdIsNewer reports whether an etcd has run on the directory since keelson wrote its store. It is false if there is
-// no store of an etcd, or a damaged one.
-func (d Dir) etcdIsNewer(store *sqldb.State) (bool, error) {
-	content, err := backend.Inspect(d.Backend())
-	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, backend.ErrDamaged) {
-		return false, nil
-	}
-	return content.AppliedIndex > store.AppliedIndex, err
-}
-
-// continues reports whether the log continues a store of keelson.
-func (d Dir) continues(state *sqldb.State) bool {
-	log, err := disk.Read(d.WAL, state.AppliedIndex)
-	if err != nil {
-		return !errors.As(err, new(*disk.GapError)) // the start reports other errors
-	}
-	return !replaced(log, state)
-}
-
-// replaced reports whether the log has another entry than the store's last one. An etcd with --force-new-cluster drops
-// the entries of which the log does not say yet that they are committed, and the store may have them. In their place it
-// writes the removal of each other member, with the old term.
-func replaced(log *disk.Recovered, state *sqldb.State) bool {
-	for _, e := range log.Entries {
-		if e.GetIndex() == state.AppliedIndex {
-			return e.GetTerm() != state.AppliedTerm || slices.ContainsFunc(state.Members, func(m sqldb.Member) bool {
-				return !m.Removed && removes(e, m.ID)
-			})
-		}
-	}
-	return false
 }
 
 // removes reports whether an entry removes a member.

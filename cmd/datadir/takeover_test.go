@@ -67,17 +67,14 @@ func TestTakeOverDuringRestore(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	m, err := d.openStopped(t.Context(), "", zap.NewNop())
-	if err != nil {
-		t.Fatal(err)
-	}
+	m, log := openToWrite(t, d)
 	index := m.snapshot.GetMetadata().GetIndex() + 10_000
 	m.snapshot.Metadata.Index = new(index)
-	err = m.log.SaveReceived(m.snapshot, &raftpb.HardState{Term: new(m.state.GetTerm()), Vote: new(uint64(0)), Commit: new(index)})
+	err := log.SaveReceived(m.snapshot, &raftpb.HardState{Term: new(m.state.GetTerm()), Vote: new(uint64(0)), Commit: new(index)})
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := m.close(); err != nil {
+	if err := errors.Join(log.Close(), m.close()); err != nil {
 		t.Fatal(err)
 	}
 	store, err := os.ReadFile(d.Store())
@@ -103,6 +100,20 @@ func TestTakeOverDuringRestore(t *testing.T) {
 			t.Errorf("%s: %v", step.name, err)
 		}
 	}
+}
+
+// openToWrite opens the store and the log of a member that does not run.
+func openToWrite(t *testing.T, d Dir) (*leaving, *disk.WAL) {
+	t.Helper()
+	m, err := d.openLeaving(t.Context(), d.StoreOptions(clockwork.NewRealClock(), nil), "", zap.NewNop())
+	if err != nil {
+		t.Fatal(err)
+	}
+	log := d.log(zap.NewNop())
+	if _, err := log.Open(m.Identity, m.content.State.AppliedIndex); err != nil {
+		t.Fatal(err)
+	}
+	return m, log
 }
 
 // TestTakeOverOfJoiningEtcd has an etcd that joined a cluster end before its first snapshot took the place of its new
@@ -209,14 +220,11 @@ func TestFinish(t *testing.T) {
 	}
 	s.Stop()
 	d := New(s.DataDir(), "")
-	m, err := d.openStopped(t.Context(), "", zap.NewNop())
-	if err != nil {
-		t.Fatal(err)
-	}
+	m, log := openToWrite(t, d)
 	last, term := m.content.State.AppliedIndex, m.state.GetTerm()+1 // as an etcd --force-new-cluster replaces the entry
-	err = m.log.Save(&raftpb.HardState{Term: new(term), Vote: new(uint64(0)), Commit: new(last)},
+	err := log.Save(&raftpb.HardState{Term: new(term), Vote: new(uint64(0)), Commit: new(last)},
 		[]*raftpb.Entry{{Index: new(last), Term: new(term), Type: raftpb.EntryNormal.Enum()}})
-	if err := errors.Join(err, m.close()); err != nil {
+	if err := errors.Join(err, log.Close(), m.close()); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := d.Finish(t.Context()); !errors.Is(err, ErrNewer) {

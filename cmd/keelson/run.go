@@ -218,7 +218,10 @@ func (n *node) checkStore(dir datadir.Dir, id identity) error {
 	if err := n.machine.CheckVersion(); err != nil {
 		return fmt.Errorf("%s: %w", dir.Data, err)
 	}
-	return dir.CheckCluster(n.store.MadeFor(), id.ClusterID)
+	if err := dir.CheckCluster(n.store.MadeFor(), id.ClusterID); err != nil {
+		return err
+	}
+	return dir.CheckEntry(n.store.Applied())
 }
 
 // errRemoved is why a removed member stops, and why it does not start again. As in etcd, the exit code is 0 in both

@@ -26,6 +26,7 @@ type migration struct {
 	from, to         string
 	walDir, toWALDir string
 	etcdVersion      string
+	tempDir          string
 	dryRun           bool
 	cluster          newCluster
 	idle             time.Duration
@@ -53,7 +54,7 @@ func (m *migration) source() (source, error) {
 		}
 		return &liveCluster{app: m.app, endpoint: m.from, cluster: m.cluster, idle: m.idle}, nil
 	}
-	return &directory{target: parseTarget(m.from, m.walDir), etcdVersion: m.etcdVersion, logger: m.warnings()}, nil
+	return &directory{target: parseTarget(m.from, m.walDir), etcdVersion: m.etcdVersion, tempDir: m.tempDir, logger: m.warnings()}, nil
 }
 
 // warnings returns a logger that prints warnings, such as that of a torn end of the log.
@@ -121,7 +122,8 @@ continues its revisions.
   --from kine:/var/lib/rancher/k3s/server/db/state.db   the datastore of k3s, stopped
   --from https://10.0.0.1:2379                          a cluster that serves writes
 
-A running cluster is copied and followed until its clients are stopped.`
+A running cluster is copied and followed until its clients are stopped. "verify"
+compares kine's file with its copy, too.`
 
 func (a *app) migrateCommand() *cobra.Command {
 	group := &cobra.Command{
@@ -136,33 +138,51 @@ func (a *app) migrateCommand() *cobra.Command {
 		to string
 		// founds says that the command takes all sources, some of which found a cluster.
 		founds, back, dry bool
+		// kine says that the command takes kine's file, and writes that it may write to the target.
+		kine, writes bool
 	}{
-		{use: "plan", short: "Say what a migration would do", run: (*migration).plan, to: newMember, founds: true, back: true},
-		{use: "run", short: "Migrate a member", run: (*migration).run, to: newMember, founds: true, back: true, dry: true},
-		{use: "verify", short: "Compare two stores of one history", run: (*migration).verify, to: copiedMember},
-		{use: "undo", short: "Give a member back to etcd, with everything written since", run: (*migration).undo, back: true, dry: true},
+		{use: "plan", short: "Say what a migration would do", run: (*migration).plan, to: newMember, founds: true, back: true, kine: true},
+		{use: "run", short: "Migrate a member", run: (*migration).run, to: newMember, founds: true, back: true, dry: true, kine: true, writes: true},
+		{use: "verify", short: "Compare two stores of one history", run: (*migration).verify, to: copiedMember, kine: true},
+		{use: "undo", short: "Give a member back to etcd, with everything written since", run: (*migration).undo, back: true, dry: true, writes: true},
 		{use: "finish", short: "Remove etcd's store after a migration", run: (*migration).finish, dry: true},
 	} {
 		m := &migration{app: a}
 		c := &cobra.Command{
 			Use: command.use, Short: command.short, Args: cobra.NoArgs,
 			RunE: func(cmd *cobra.Command, _ []string) error {
-				if m.from == "" {
+				switch {
+				case m.from == "":
 					return errNoSource
+				case isEndpoint(m.from) && !command.founds, strings.HasPrefix(m.from, kinePrefix) && !command.kine:
+					err := fmt.Errorf("--from %s: 'migrate %s' takes the data directory of a member that does not run", m.from, command.use)
+					if command.use == "verify" {
+						err = comparisonError(err)
+					}
+					return err
 				}
-				return advise(errors.Join(command.run(m, cmd.Context()), parseTarget(m.from, m.walDir).Own(), m.target().Own()))
+				err := command.run(m, cmd.Context())
+				if command.writes && !m.dryRun {
+					err = errors.Join(err, m.target().Own())
+				}
+				return advise(err)
 			},
 		}
 		f := c.Flags()
 		from := "Data directory of a member that does not run."
 		if command.founds {
 			from = "Data directory of a member that does not run, kine:FILE, or the URL of a running member."
+		} else if command.kine {
+			from = "Data directory of a member that does not run, or kine:FILE."
 		}
 		f.StringVar(&m.from, "from", "", from)
 		f.StringVar(&m.walDir, "wal-dir", "", "Directory of the write-ahead log, if the member has --wal-dir.")
 		if command.to != "" {
 			f.StringVar(&m.to, "to", "", command.to)
 			f.StringVar(&m.toWALDir, "to-wal-dir", "", "Directory of the write-ahead log of --to, if that member has --wal-dir.")
+		}
+		if command.to != "" || command.back {
+			addTempDir(c, &m.tempDir)
 		}
 		if command.founds {
 			m.cluster.addFlags(f)
@@ -221,11 +241,7 @@ func (m *migration) run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if err := m.report(ctx, to); err != nil {
-		return err
-	}
-	_, err = fmt.Fprintf(m.err, "%s can start on %s now\n", to.kind, to.Data)
-	return err
+	return m.report(ctx, to)
 }
 
 // isFounded says whether an earlier run has founded the cluster at the target, perhaps killed just afterwards, and the
@@ -265,11 +281,20 @@ func (m *migration) finish(ctx context.Context) error {
 	return m.print(result, table{[]string{header}, [][]string{{humanize.IBytes(uint64(freed))}}})
 }
 
-// report prints the member that a migration has made.
+// report prints the member that a migration has made, and how a server can start on it.
 func (m *migration) report(ctx context.Context, at target) error {
-	s, err := (&directory{target: at}).describe(ctx)
+	s, err := (&directory{target: at, tempDir: m.tempDir}).describe(ctx)
 	if err != nil {
 		return err
 	}
-	return m.print(s, table{[]string{"MEMBER", ""}, s.rows()})
+	if err := m.print(s, table{[]string{"MEMBER", ""}, s.rows()}); err != nil {
+		return err
+	}
+	if flags := s.Limits.Flags(); flags != nil {
+		_, err = fmt.Fprintf(m.err, "warning: with its default limits, %s refuses writes to this store: start it on %s with at least %s\n",
+			at.kind, at.Data, strings.Join(flags, " "))
+		return err
+	}
+	_, err = fmt.Fprintf(m.err, "%s can start on %s now\n", at.kind, at.Data)
+	return err
 }

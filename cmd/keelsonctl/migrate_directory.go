@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"os"
 	"path/filepath"
 	"strings"
 	"time"
@@ -20,7 +21,9 @@ import (
 	"go.uber.org/zap"
 
 	"keelson.io/keelson/cmd/datadir"
+	"keelson.io/keelson/cmd/keelsonctl/internal/limits"
 	"keelson.io/keelson/raftlog/disk"
+	"keelson.io/keelson/sqlstore/archive"
 	"keelson.io/keelson/sqlstore/backend"
 	"keelson.io/keelson/sqlstore/sqldb"
 )
@@ -29,6 +32,7 @@ import (
 type directory struct {
 	target
 	etcdVersion string
+	tempDir     string
 	logger      *zap.Logger
 }
 
@@ -52,6 +56,8 @@ type summary struct {
 	Alarms     []string `json:"alarms"`
 	StoreBytes int64    `json:"storeBytes"`
 	LogBytes   int64    `json:"logBytes"`
+	// Limits are the values of two flags with which a server takes writes to this store.
+	Limits limits.Limits `json:"limits"`
 	// TemporaryBytes is the size of what the migration writes beside the new store, and removes.
 	TemporaryBytes int64 `json:"-"`
 }
@@ -60,6 +66,8 @@ func (s *summary) rows() [][]string {
 	rows := [][]string{
 		{"directory", s.Directory}, {"server", string(s.Server)}, {"revision", fmt.Sprint(s.Revision)},
 		{"leases", fmt.Sprint(s.Leases)}, {"store", humanize.IBytes(uint64(s.StoreBytes))},
+		{"--quota-backend-bytes", fmt.Sprint(s.Limits.QuotaBackendBytes, " suffice")},
+		{"--max-request-bytes", fmt.Sprint(s.Limits.MaxRequestBytes, " suffice")},
 	}
 	if s.Founds {
 		return rows // the rest belongs to a member's directory
@@ -76,15 +84,14 @@ func (s *summary) rows() [][]string {
 	}...)
 }
 
-func (d *directory) describe(ctx context.Context) (summary, error) {
-	found, err := d.member(ctx)
+func (d *directory) describe(ctx context.Context) (_ summary, err error) {
+	found, err := d.open(ctx, d.tempDir)
 	if err != nil {
 		return summary{}, err
 	}
-	if found.Kind == datadir.Etcd {
+	defer func() { err = errors.Join(err, found.Close()) }()
+	if err = found.LogErr; found.Kind == datadir.Etcd {
 		err = found.CheckTakeOver(d.Dir)
-	} else {
-		err = checkLog(d.Dir, &found)
 	}
 	if err != nil {
 		return summary{}, err
@@ -103,20 +110,25 @@ func (d *directory) describe(ctx context.Context) (summary, error) {
 	for _, a := range found.State.Alarms {
 		s.Alarms = append(s.Alarms, fmt.Sprintf("%s of %s", a.Kind, types.ID(a.MemberID)))
 	}
-	return s, nil
+	var meter limits.Meter
+	err = archive.Scan(ctx, found.Path, func(r sqldb.Row) error {
+		meter.Write(r.Key, len(r.Value))
+		return nil
+	})
+	for _, e := range found.Entries {
+		meter.Request(len(e.GetData()))
+	}
+	s.Limits = meter.Limits(s.StoreBytes)
+	return s, err
 }
 
-// member inspects the directory, which must hold a member. It creates nothing in another directory, such as a mistyped
-// one: a server would begin a cluster there.
-func (d *directory) member(ctx context.Context) (datadir.Member, error) {
-	found, err := inspect(ctx, d.Dir)
-	if err != nil || found.Kind != datadir.Empty {
-		return found, err
+// open opens the member in the directory for reading.
+func (t target) open(ctx context.Context, tempDir string) (*datadir.Stopped, error) {
+	if _, err := os.Stat(t.Data); err != nil {
+		return nil, fmt.Errorf("%s holds no member: name the server's --data-dir: %w", t.Data, err)
 	}
-	if err := d.CheckCreated(); err != nil {
-		return found, err
-	}
-	return found, fmt.Errorf("%s holds no member: name the server's --data-dir", d.Data)
+	member, err := t.OpenStopped(ctx, tempDir)
+	return member, spaceError(err)
 }
 
 // checkLog returns an error if the member's write-ahead log is not where it is expected. The store alone lacks the
@@ -143,20 +155,26 @@ func inspect(ctx context.Context, d datadir.Dir) (m datadir.Member, err error) {
 }
 
 func (d *directory) migrate(ctx context.Context, to target) error {
-	found, err := d.member(ctx)
+	here := to.Dir == d.Dir
+	if _, err := os.Stat(d.Store()); err == nil && here && to.kind == datadir.Etcd {
+		return d.GiveBack(ctx, d.etcdVersion, d.logger) // which needs no temporary copy
+	}
+	// This creates nothing in a mistyped directory: a server would begin a cluster there.
+	found, err := d.open(ctx, d.tempDir)
 	if err != nil {
 		return err
 	}
-	here := to.Dir == d.Dir
 	switch {
-	case to.kind == datadir.Etcd && here:
-		return d.GiveBack(ctx, d.etcdVersion, d.logger)
-	case to.kind == datadir.Etcd:
-		return d.CopyToEtcd(ctx, to.Dir, d.etcdVersion, d.logger)
-	case found.Kind == datadir.Keelson && !here:
-		return fmt.Errorf("%s is keelson's already: for the way back, see 'keelsonctl migrate undo --help'", d.Data)
+	case !here && to.kind == datadir.Etcd:
+		return errors.Join(found.CopyToEtcd(ctx, to.Dir, d.etcdVersion, d.logger), found.Close())
 	case !here:
-		return d.CopyToKeelson(ctx, to.Dir, clockwork.NewRealClock(), d.logger)
+		return errors.Join(found.CopyToKeelson(ctx, to.Dir, clockwork.NewRealClock(), d.logger), found.Close())
+	}
+	if err := found.Close(); err != nil || found.Kind == datadir.Keelson {
+		return err
+	}
+	if to.kind == datadir.Etcd {
+		return d.GiveBack(ctx, d.etcdVersion, d.logger)
 	}
 	lock, err := disk.LockDir(d.Data)
 	if err != nil {
@@ -170,7 +188,8 @@ type plan struct {
 	From  summary  `json:"from"`
 	To    string   `json:"to"`
 	Steps []string `json:"steps"`
-	// NeededBytes is the free space that the migration may need. FreeBytes is that of the target's file system.
+	// NeededBytes is the free space that the migration may need. FreeBytes is that of the target's file system,
+	// 2^62 if it reports no limit.
 	NeededBytes int64  `json:"neededBytes"`
 	FreeBytes   uint64 `json:"freeBytes"`
 	// Seconds is an estimate.
@@ -207,6 +226,9 @@ func newPlan(s summary, to target) (plan, error) {
 		}
 		p.Steps = append(p.Steps, "write keelson's store "+to.Store(), "etcd's store stays until 'keelsonctl migrate finish'")
 	}
+	if flags := s.Limits.Flags(); flags != nil {
+		p.Steps = append(p.Steps, fmt.Sprintf("give %s at least %s: with the defaults, it refuses writes", to.kind, strings.Join(flags, " ")))
+	}
 	return p, nil
 }
 
@@ -234,7 +256,11 @@ func freeBytes(path string) (uint64, error) {
 }
 
 func (p plan) table() table {
-	rows := append(p.From.rows(), []string{"needs", humanize.IBytes(uint64(p.NeededBytes)) + " of " + humanize.IBytes(p.FreeBytes) + " free"},
+	space := " of " + humanize.IBytes(p.FreeBytes) + " free"
+	if p.FreeBytes == disk.Unbounded {
+		space = "; the file system reports no limit"
+	}
+	rows := append(p.From.rows(), []string{"needs", humanize.IBytes(uint64(p.NeededBytes)) + space},
 		[]string{"takes about", (time.Duration(p.Seconds) * time.Second).String()})
 	for i, step := range p.Steps {
 		rows = append(rows, []string{fmt.Sprint("step ", i+1), step})

@@ -6,12 +6,12 @@ package main
 import (
 	"context"
 	"errors"
-	"os"
 
 	"github.com/jonboulle/clockwork"
 	"go.uber.org/zap"
 
 	"keelson.io/keelson/cmd/datadir"
+	"keelson.io/keelson/cmd/keelsonctl/internal/limits"
 	"keelson.io/keelson/sqlstore/kine"
 	"keelson.io/keelson/sqlstore/sqldb"
 )
@@ -30,12 +30,13 @@ func (k *kineFile) describe(ctx context.Context) (summary, error) {
 	if err != nil {
 		return summary{}, err
 	}
-	file, err := os.Stat(k.path)
-	if err != nil {
+	var meter limits.Meter
+	if err := kine.Sizes(ctx, k.path, meter.Write); err != nil {
 		return summary{}, err
 	}
 	return summary{
-		Founds: true, Directory: k.path, Server: "kine", Revision: info.Revision, Leases: info.Leases, Alarms: []string{}, StoreBytes: file.Size(),
+		Founds: true, Directory: k.path, Server: "kine", Revision: info.Revision, Leases: info.Leases, Alarms: []string{},
+		StoreBytes: info.Bytes, Limits: meter.Limits(info.Bytes),
 	}, nil
 }
 

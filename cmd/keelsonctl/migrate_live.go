@@ -20,6 +20,7 @@ import (
 	"go.uber.org/zap"
 
 	"keelson.io/keelson/cmd/datadir"
+	"keelson.io/keelson/cmd/keelsonctl/internal/limits"
 	"keelson.io/keelson/sqlstore/archive"
 	"keelson.io/keelson/sqlstore/backend"
 	"keelson.io/keelson/sqlstore/sqldb"
@@ -41,6 +42,38 @@ func isEndpoint(from string) bool {
 }
 
 func (l *liveCluster) describe(ctx context.Context) (summary, error) {
+	s, err := l.status(ctx)
+	if err != nil {
+		return s, err
+	}
+	client, err := l.connection.connect(ctx, l.endpoint)
+	if err != nil {
+		return s, err
+	}
+	defer func() { _ = client.Close() }() // it only asked
+	var meter limits.Meter
+	for key, more := "\x00", true; more; {
+		bounded, cancel := context.WithTimeout(ctx, l.connection.commandTimeout)
+		page, err := client.Get(bounded, key, clientv3.WithFromKey(), clientv3.WithLimit(measuredKeys), clientv3.WithSerializable())
+		cancel()
+		if err != nil {
+			return s, fmt.Errorf("measure the objects: %w", err)
+		}
+		for _, kv := range page.Kvs {
+			meter.Write(kv.Key, len(kv.Value))
+			key = string(kv.Key) + "\x00"
+		}
+		more = page.More
+	}
+	s.Limits = meter.Limits(s.StoreBytes)
+	return s, nil
+}
+
+// measuredKeys is the size of a page of describe, as of kube-apiserver's own lists.
+const measuredKeys = 500
+
+// status is describe without Limits, for which all objects must be read.
+func (l *liveCluster) status(ctx context.Context) (summary, error) {
 	client, err := l.connection.connect(ctx, l.endpoint)
 	if err != nil {
 		return summary{}, err
@@ -77,7 +110,7 @@ func (l *liveCluster) migrate(ctx context.Context, to target) error {
 	if to.kind != datadir.Keelson {
 		return errors.New("a running cluster is copied to a directory for keelson only")
 	}
-	s, err := l.describe(ctx)
+	s, err := l.status(ctx)
 	if err != nil {
 		return err
 	}

@@ -7,9 +7,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
+	"io"
 	"os"
-	"slices"
+	"path/filepath"
+	"strings"
 
 	"github.com/jonboulle/clockwork"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -19,11 +20,10 @@ import (
 	"go.uber.org/zap"
 
 	"keelson.io/keelson/cmd/datadir"
-	"keelson.io/keelson/raftlog/disk"
 	"keelson.io/keelson/sqlstore"
 	"keelson.io/keelson/sqlstore/archive"
 	"keelson.io/keelson/sqlstore/backend"
-	"keelson.io/keelson/sqlstore/past"
+	"keelson.io/keelson/sqlstore/kine"
 	"keelson.io/keelson/sqlstore/sqldb"
 )
 
@@ -45,49 +45,48 @@ type comparison struct {
 }
 
 // verify compares two stores at the newest revision that both have. Without --to, they are etcd's and keelson's in one
-// directory. With --to, the copy must not lack any write, except for the ends of leases.
+// directory. With --to, --from may be kine's file, and
+// the copy must not lack any write, except for the ends of leases.
 func (m *migration) verify(ctx context.Context) error {
 	return comparisonError(m.compare(ctx))
 }
 
-func (m *migration) compare(ctx context.Context) error {
-	from, to := parseTarget(m.from, m.walDir), m.target()
-	if _, err := os.Stat(from.Store()); m.to == "" || errors.Is(err, fs.ErrNotExist) {
-		from.kind = datadir.Etcd
+func (m *migration) compare(ctx context.Context) (err error) {
+	var from, to side
+	defer func() { err = errors.Join(err, from.close(), to.close()) }()
+	if err := m.openSides(ctx, &from, &to); err != nil {
+		return spaceError(err)
 	}
-	var revisions []int64
-	for _, t := range []target{from, to} {
-		revision, err := t.revision(ctx)
-		if err != nil {
-			return err
-		}
-		revisions = append(revisions, revision)
-	}
-	c := comparison{Revision: slices.Min(revisions)}
+	c := comparison{Revision: min(from.revision, to.revision)}
 	rows := [][]string{}
-	for i, t := range []target{from, to} {
-		h, err := t.history(ctx, c.Revision)
+	for _, s := range []*side{&from, &to} {
+		h, err := s.history(ctx, c.Revision)
 		if err != nil {
-			return fmt.Errorf("%s at revision %d: %w", t, c.Revision, err)
+			return fmt.Errorf("%s at revision %d: %w", s.name, c.Revision, spaceError(err))
 		}
-		h.Store, h.Revision = t.String(), revisions[i]
+		if m.to != "" { // two stores in one directory share their log
+			if err := s.replay(ctx, m.err); err != nil {
+				return spaceError(err)
+			}
+		}
+		h.Store, h.Revision = s.name, s.revision
 		c.Stores = append(c.Stores, h)
 		rows = append(rows, []string{h.Store, fmt.Sprint(h.Revision), fmt.Sprint(c.Revision), fmt.Sprintf("%08x", h.Hash), fmt.Sprint(h.Keys)})
 	}
-	incomplete := m.to != "" && revisions[0] > revisions[1]
+	incomplete := m.to != "" && from.revision > to.revision
 	if incomplete {
-		ended, err := from.onlyLeasesEnded(ctx, c.Revision)
+		ended, err := onlyLeasesEnded(ctx, from.path, to.revision)
 		if err != nil {
 			return err
 		}
-		incomplete = !ended
+		incomplete = from.member == nil || !ended // kine does not run after its copy
 	}
 	c.Equal = !incomplete && c.Stores[0].Hash == c.Stores[1].Hash && c.Stores[0].Keys == c.Stores[1].Keys
 	if err := m.print(c, table{[]string{"STORE", "REVISION", "COMPARED AT", "HASH", "KEYS"}, rows}); err != nil || c.Equal {
 		return err
 	}
 	if incomplete {
-		fmt.Fprintf(m.err, "the copy ends at revision %d, and its source at %d: copy it again\n", revisions[1], revisions[0])
+		fmt.Fprintf(m.err, "the copy ends at revision %d, and its source at %d: copy it again\n", to.revision, from.revision)
 	}
 	if a, b := c.Stores[0], c.Stores[1]; a.Hash != b.Hash && a.CompactRevision != b.CompactRevision {
 		fmt.Fprintf(m.err, "the stores are compacted at revisions %d and %d, which alone can make the hashes differ\n", a.CompactRevision, b.CompactRevision)
@@ -95,29 +94,101 @@ func (m *migration) compare(ctx context.Context) error {
 	return errDifferent
 }
 
-// revision returns the newest revision of the target's store.
-func (t target) revision(ctx context.Context) (int64, error) {
-	if t.kind == datadir.Etcd {
-		if _, err := os.Stat(t.Backend()); err != nil {
-			return 0, fmt.Errorf("etcd's store, which keelson renames some time after a migration: %w", err)
+// side is one of the two stores of a comparison.
+type side struct {
+	name     string
+	kind     datadir.Kind
+	path     string // of the store, which must only be read
+	revision int64
+	member   *datadir.Stopped // nil for kine's file
+	temp     string           // the directory with the import of kine's file
+}
+
+// openSides opens what --from and --to name.
+func (m *migration) openSides(ctx context.Context, from, to *side) error {
+	if file, isKine := strings.CutPrefix(m.from, kinePrefix); isKine {
+		if m.to == "" {
+			return errors.New("--to is missing: name the data directory that was made from kine's file")
 		}
-		content, err := backend.Inspect(t.Backend())
-		return content.Revision, err
+		if err := to.open(ctx, m.target(), m.tempDir, false); err != nil {
+			return err
+		}
+		return from.importKine(ctx, file, m.tempDir)
 	}
-	found, err := inspect(ctx, t.Dir)
-	if err == nil && found.Kind != datadir.Keelson {
-		err = fmt.Errorf("%s holds no keelson store that is as new as etcd's: run 'keelsonctl migrate run' first", t.Data)
+	source := parseTarget(m.from, m.walDir)
+	if m.to == "" {
+		source.kind = datadir.Etcd
 	}
-	return found.State.Revision, err
+	if err := from.open(ctx, source, m.tempDir, source.kind == datadir.Keelson); err != nil {
+		return err
+	}
+	return to.open(ctx, m.target(), m.tempDir, false)
+}
+
+// open opens the store of the target's kind, or else the current one, whatever its kind.
+func (s *side) open(ctx context.Context, t target, tempDir string, current bool) (err error) {
+	if s.member, err = t.open(ctx, tempDir); err != nil {
+		return err
+	}
+	if current {
+		t.kind = s.member.Kind
+	}
+	s.name, s.kind, s.path, s.revision = t.String(), t.kind, s.member.Path, s.member.State.Revision
+	switch t.kind {
+	case s.member.Kind:
+		return nil
+	case datadir.Keelson:
+		return fmt.Errorf("%s holds no keelson store that is as new as etcd's: run 'keelsonctl migrate run' first", t.Data)
+	}
+	s.path = t.Backend()
+	if _, err := os.Stat(s.path); err != nil {
+		return fmt.Errorf("etcd's store, which keelson renames some time after a migration: %w", err)
+	}
+	content, err := backend.Inspect(s.path)
+	s.revision = content.Revision
+	return err
+}
+
+// importKine converts kine's file once more.
+func (s *side) importKine(ctx context.Context, file, tempDir string) (err error) {
+	if s.temp, err = os.MkdirTemp(tempDir, "keelsonctl-"); err != nil {
+		return err
+	}
+	s.name, s.kind, s.path = kinePrefix+file, datadir.Keelson, filepath.Join(s.temp, "keelson.db")
+	if err := kine.Import(ctx, file, sqldb.Options{Path: s.path, Clock: clockwork.NewRealClock()}); err != nil {
+		return err
+	}
+	return s.readRevision(ctx)
+}
+
+// replay adds the writes that only the log has, if the store is the current one of its directory.
+func (s *side) replay(ctx context.Context, warnings io.Writer) error {
+	if s.member == nil || s.member.Kind != s.kind {
+		return nil
+	}
+	if err := replay(ctx, s.member, warnings); err != nil {
+		return err
+	}
+	s.path = s.member.Path
+	return s.readRevision(ctx)
+}
+
+func (s *side) readRevision(ctx context.Context) error {
+	state, err := archive.Inspect(ctx, s.path)
+	s.revision = state.Revision
+	return err
+}
+
+func (s *side) close() error {
+	if s.member != nil {
+		return s.member.Close()
+	}
+	return os.RemoveAll(s.temp)
 }
 
 // onlyLeasesEnded says whether all writes after a revision delete keys that had a lease. Until a cluster is stopped, it
 // ends leases and deletes their keys, also after a copy is complete. The copy has these leases, and ends them itself.
-func (t target) onlyLeasesEnded(ctx context.Context, revision int64) (bool, error) {
-	path := t.Store()
-	if t.kind == datadir.Etcd {
-		path = t.Backend()
-	}
+func onlyLeasesEnded(ctx context.Context, path string, revision int64) (bool, error) {
 	leased, only := map[string]bool{}, true
 	err := archive.Scan(ctx, path, func(r sqldb.Row) error {
 		if r.Revision > revision && !(r.Tombstone && leased[string(r.Key)]) {
@@ -133,23 +204,27 @@ func (t target) onlyLeasesEnded(ctx context.Context, revision int64) (bool, erro
 	return only, err
 }
 
-func (t target) history(ctx context.Context, revision int64) (history, error) {
-	if t.kind == datadir.Etcd {
-		return etcdHistory(ctx, t.Backend(), revision)
+// history reads a copy of the store, because both servers write to a store that they open.
+func (s *side) history(ctx context.Context, revision int64) (history, error) {
+	switch {
+	case s.member == nil:
+		return keelsonHistory(ctx, s.path, revision)
+	case s.kind == datadir.Etcd:
+		copied, err := s.member.CopyBackend(ctx, s.path)
+		if err != nil {
+			return history{}, err
+		}
+		h, err := etcdHistory(ctx, copied, revision)
+		return h, errors.Join(err, os.Remove(copied)) // the other side needs the space
 	}
-	return keelsonHistory(ctx, t.Dir, revision)
-}
-
-// etcdHistory has etcd's own code read its file. No etcd runs on it. The code opens the file for writing, as a start of
-// etcd does, and panics if it can't.
-func etcdHistory(ctx context.Context, path string, revision int64) (history, error) {
-	writable, err := os.OpenFile(path, os.O_RDWR, 0)
-	if err != nil {
-		return history{}, fmt.Errorf("etcd's code needs to write to its store, so compare a copy: %w", err)
-	}
-	if err := writable.Close(); err != nil {
+	if err := s.member.Copy(ctx); err != nil {
 		return history{}, err
 	}
+	return keelsonHistory(ctx, s.member.Path, revision)
+}
+
+// etcdHistory has etcd's own code read its file.
+func etcdHistory(ctx context.Context, path string, revision int64) (history, error) {
 	file := etcdbackend.NewDefaultBackend(zap.NewNop(), path)
 	store := mvcc.NewStore(zap.NewNop(), file, &lease.FakeLessor{}, mvcc.StoreConfig{})
 	hash, _, err := store.HashStorage().HashByRev(revision)
@@ -163,16 +238,8 @@ func etcdHistory(ctx context.Context, path string, revision int64) (history, err
 	return history{CompactRevision: hash.CompactRevision, Hash: hash.Hash, Keys: int64(keys.Count)}, nil
 }
 
-func keelsonHistory(ctx context.Context, d datadir.Dir, revision int64) (h history, err error) {
-	lock, err := disk.LockDir(d.Data)
-	if err != nil {
-		return h, err
-	}
-	defer func() { err = errors.Join(err, lock.Release()) }()
-	if err := d.CheckRelease(); err != nil {
-		return h, err
-	}
-	options := sqlstore.Options{DB: sqldb.Options{Path: d.Store(), Clock: clockwork.NewRealClock()}, History: past.KeepAll}
+func keelsonHistory(ctx context.Context, path string, revision int64) (h history, err error) {
+	options := sqlstore.Options{DB: sqldb.Options{Path: path, Clock: clockwork.NewRealClock()}, NoCompaction: true}
 	store, err := sqlstore.Open(ctx, options)
 	if err != nil {
 		return h, err

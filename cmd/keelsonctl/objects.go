@@ -9,11 +9,9 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"os"
 	"path"
 	"slices"
 	"strings"
-	"syscall"
 	"time"
 
 	"github.com/jonboulle/clockwork"
@@ -22,7 +20,6 @@ import (
 
 	"keelson.io/keelson/cmd/datadir"
 	"keelson.io/keelson/cmd/keelsonctl/versions"
-	"keelson.io/keelson/raftlog/disk"
 	metadata "keelson.io/keelson/registry/object"
 	"keelson.io/keelson/registry/object/manifest"
 	"keelson.io/keelson/sqlstore/sqldb"
@@ -33,7 +30,7 @@ type objects struct {
 	*app
 	s3                         *places
 	dataDir, snapshot, tempDir string
-	encryptionConfig           string
+	walDir, encryptionConfig   string
 
 	prefix, namespace string
 	allNamespaces     bool
@@ -99,6 +96,7 @@ func (o *objects) addSourceFlags(cmd *cobra.Command) {
 	f.SortFlags = false
 	f.BoolVar(&o.reveal, "reveal", false, "Show the content of Secrets.")
 	f.StringVar(&o.dataDir, "data-dir", "", "Read the data directory of a member that does not run.")
+	f.StringVar(&o.walDir, "wal-dir", "", "Directory of the write-ahead log of --data-dir, if the member has --wal-dir.")
 	f.StringVar(&o.snapshot, "snapshot", "", "Read a snapshot: FILE, PLACE/NAME or PLACE/latest.")
 	f.StringVar(&o.encryptionConfig, "encryption-config", "", "Decrypt with the keys in kube-apiserver's --encryption-provider-config.")
 	o.connection.addFlags(f)
@@ -144,7 +142,7 @@ func (o *objects) openMember(ctx context.Context) (versions.Source, error) {
 
 // openFile opens the store of a member that does not run, or of a snapshot.
 func (o *objects) openFile(ctx context.Context) (versions.Source, error) {
-	file, err := o.openStore(ctx)
+	file, err := o.openStore(ctx, (*datadir.Stopped).CopyHistory)
 	if err != nil {
 		return nil, err
 	}
@@ -156,41 +154,6 @@ func (o *objects) openFile(ctx context.Context) (versions.Source, error) {
 		return nil, errors.Join(err, file.close())
 	}
 	return store, nil
-}
-
-// stoppedStore returns the database file of a member that does not run. The member can't start before release is
-// called.
-func (o *objects) stoppedStore(ctx context.Context) (path string, release func() error, err error) {
-	dir := datadir.New(o.dataDir, "")
-	if _, err := os.Stat(o.dataDir); err != nil {
-		return "", nil, err
-	}
-	if err := dir.CheckRelease(); err != nil {
-		return "", nil, err
-	}
-	member, err := inspect(ctx, dir)
-	if errors.Is(err, syscall.EROFS) {
-		return "", nil, fmt.Errorf("%w\nCopy %s to a disk that can be written, and name the copy in --data-dir", err, o.dataDir)
-	}
-	if err != nil {
-		return "", nil, fmt.Errorf("%w\nAsk a running member with --endpoints instead of --data-dir", err)
-	}
-	path = dir.Store()
-	switch member.Kind {
-	case datadir.Empty:
-		return "", nil, fmt.Errorf("%s: %w: name the server's --data-dir", o.dataDir, datadir.ErrNoStore)
-	case datadir.Etcd:
-		path = dir.Backend()
-	}
-	if behind := int64(member.LastIndex) - int64(member.State.AppliedIndex); behind > 0 {
-		fmt.Fprintf(o.err, "warning: the newest %d entries of the log are not in the store, until the member starts\n", behind)
-	}
-	lock, err := disk.LockDir(o.dataDir)
-	if err != nil {
-		return "", nil, err
-	}
-	release = func() error { return errors.Join(dir.Own(), lock.Release()) } // to open the store may create files
-	return path, release, nil
 }
 
 // read is Read of the source. Once everything is read, the caller must call checkHistory.

@@ -45,14 +45,16 @@ func TestOlderStore(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, args := range []string{
-		"get cm -A --data-dir=", "history cm/b -n a --data-dir=",
-		"migrate verify --to=" + member.DataDir() + " --from=", "migrate run --to=etcd:" + t.TempDir() + " --from=", "migrate undo --from=",
+	for args, code := range map[string]int{
+		"history secret/b -n a --data-dir=": 1, "migrate plan --from=": 0,
+		"migrate verify --to=" + member.DataDir() + " --from=": 0, "migrate run --to=etcd:" + t.TempDir() + " --from=": 0,
 	} {
-		code, out, errs := run(t, strings.Fields(args+member.DataDir())...)
-		if code == 0 || !strings.Contains(errs, "use the keelsonctl of that release") {
-			t.Errorf("%s: exit code %d\n%s%s", args, code, out, errs)
+		if got, out, errs := run(t, strings.Fields(args+member.DataDir())...); got != code || strings.Contains(errs, "release") {
+			t.Errorf("%s: exit code %d\n%s%s", args, got, out, errs)
 		}
+	}
+	if code, out, errs := run(t, "migrate", "undo", "--from", member.DataDir()); code == 0 || !strings.Contains(errs, "use the keelsonctl of that release") {
+		t.Errorf("undo: exit code %d\n%s%s", code, out, errs)
 	}
 	if older, err := sqldb.IsOlder(path); !older || err != nil {
 		t.Errorf("the store was upgraded (%v)", err)

@@ -7,6 +7,7 @@ import (
 	"context"
 	"database/sql"
 	"errors"
+	"fmt"
 	"io"
 	"net/url"
 	"os"
@@ -78,7 +79,7 @@ func (o *objects) runSQL(ctx context.Context, query string) (err error) {
 	if err := (&sqlFunctions{keys: keys, reveal: o.reveal}).register(); err != nil {
 		return err
 	}
-	file, err := o.openStore(ctx)
+	file, err := o.openStore(ctx, copyUnlessCurrent)
 	if err != nil {
 		return err
 	}
@@ -144,41 +145,47 @@ type storeFile struct {
 func (f *storeFile) uri() (string, error) {
 	path, err := filepath.Abs(f.path)
 	parameters := url.Values{"mode": {"ro"}, "_pragma": {"query_only(1)"}}
-	// The newest writes of a member that was killed stay in the -wal file while another program has the database open.
-	// SQLite would ignore them in an immutable file.
-	wal, walErr := os.Stat(path + "-wal")
-	if !f.inUse && (walErr != nil || wal.Size() == 0) {
+	if !f.inUse {
 		parameters.Set("immutable", "1")
 	}
 	return (&url.URL{Scheme: "file", Path: path, RawQuery: parameters.Encode()}).String(), err
 }
 
-// openStore returns the store that the flags name, in place if it is a keelson member's, and else as a temporary copy.
-func (o *objects) openStore(ctx context.Context) (*storeFile, error) {
+// openStore returns the store that the flags name. prepare makes the copies of a stopped member that the caller needs.
+func (o *objects) openStore(ctx context.Context, prepare func(*datadir.Stopped, context.Context) error) (*storeFile, error) {
 	if o.dataDir != "" && o.snapshot != "" {
 		return nil, errBothSources
 	}
 	if o.dataDir == "" {
 		return o.temporaryStore(ctx, func(dir, path string) error { return o.copyStore(ctx, dir, path) })
 	}
-	path, release, err := o.stoppedStore(ctx)
-	if errors.Is(err, disk.ErrHeld) {
-		return &storeFile{path: datadir.New(o.dataDir, "").Store(), inUse: true, close: func() error { return nil }}, nil
+	dir := datadir.New(o.dataDir, o.walDir)
+	member, err := dir.OpenStopped(ctx, o.tempDir)
+	switch {
+	case errors.Is(err, disk.ErrHeld):
+		return &storeFile{path: dir.Store(), inUse: true, close: func() error { return nil }}, nil
+	case errors.Is(err, backend.ErrInUse):
+		return nil, fmt.Errorf("%w\nAsk a running member with --endpoints instead of --data-dir", err)
+	case err != nil:
+		return nil, spaceError(err)
+	}
+	if err = prepare(member, ctx); err == nil {
+		err = replay(ctx, member, o.err)
 	}
 	if err != nil {
-		return nil, err
+		return nil, errors.Join(spaceError(err), member.Close())
 	}
-	etcd, err := backend.IsBackend(path)
-	if err != nil {
-		return nil, errors.Join(err, release())
+	return &storeFile{path: member.Path, close: member.Close}, nil
+}
+
+// copyUnlessCurrent copies a store that lacks this release's tables and views.
+func copyUnlessCurrent(member *datadir.Stopped, ctx context.Context) error {
+	if member.Kind == datadir.Keelson {
+		if older, err := sqldb.IsOlder(member.Path); err != nil || !older {
+			return err
+		}
 	}
-	if !etcd {
-		return &storeFile{path: path, close: release}, nil
-	}
-	file, err := o.temporaryStore(ctx, func(_, copied string) error {
-		return backend.Import(ctx, path, sqldb.Options{Path: copied, Clock: clockwork.NewRealClock()})
-	})
-	return file, errors.Join(err, release())
+	return member.Copy(ctx)
 }
 
 // temporaryStore has write make a database in a temporary folder.

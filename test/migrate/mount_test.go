@@ -43,7 +43,7 @@ func TestReadOnlySource(t *testing.T) {
 		command string
 		code    int
 		text    string
-	}{{"run", 0, "keelson"}, {"verify", 2, "compare a copy"}} {
+	}{{"run", 0, "keelson"}, {"verify", 0, "COMPARED AT"}} {
 		output, code := runMounted(t, s.DataDir(), "ro", "migrate", want.command, "--from=etcd:"+s.DataDir(), "--to="+copied)
 		if code != want.code || !strings.Contains(output, want.text) {
 			t.Errorf("%s: exit code %d\n%s", want.command, code, output)
@@ -52,7 +52,7 @@ func TestReadOnlySource(t *testing.T) {
 }
 
 // TestReadOnlyBackup reads an object from a read-only copy of a data directory, and restores the store in it, which has
-// writes in another file. Both errors name the remedy.
+// a -wal file.
 func TestReadOnlyBackup(t *testing.T) {
 	t.Parallel()
 	s := harness.Start(t, harness.Keelson, harness.Options{})
@@ -64,7 +64,7 @@ func TestReadOnlyBackup(t *testing.T) {
 		{"snapshot", "restore", store, "--data-dir=" + filepath.Join(t.TempDir(), "restored")},
 	} {
 		output, code := runMounted(t, s.DataDir(), "ro", args...)
-		if code != 1 || !strings.Contains(output, "to a disk that can be written") {
+		if code != 0 {
 			t.Errorf("%s: exit code %d\n%s", args, code, output)
 		}
 	}

@@ -19,10 +19,10 @@ type Store struct {
 	close func() error
 }
 
-// OpenStore returns the Source in a database, which must not be open elsewhere. Its Close calls close. Errors are those
-// of sqlstore.Open.
+// OpenStore returns the Source in a database, which must not be open elsewhere. Opening writes to the database, so it
+// should be a copy. Its Close calls close. Errors are those of sqlstore.Open.
 func OpenStore(ctx context.Context, db sqldb.Options, close func() error) (*Store, error) {
-	store, err := sqlstore.Open(ctx, sqlstore.Options{DB: db, History: past.KeepAll})
+	store, err := sqlstore.Open(ctx, sqlstore.Options{DB: db, History: past.KeepAll, NoCompaction: true})
 	if err != nil {
 		return nil, err
 	}

@@ -1,0 +1,231 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package datadir
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"slices"
+
+	"go.etcd.io/raft/v3/raftpb"
+
+	"keelson.io/keelson/raftlog/disk"
+	"keelson.io/keelson/sqlstore"
+	"keelson.io/keelson/sqlstore/backend"
+	"keelson.io/keelson/sqlstore/sqldb"
+	"keelson.io/keelson/sqlstore/wire"
+)
+
+// # Which store is current
+//
+// The log decides. A store belongs to the log if the log has the store's last entry, and all entries after it. If both
+// stores belong to the log, either one leads to the same data, and the one that is further counts.
+//
+// A store that the log contradicts is of an abandoned history, and one that ends before the log begins is out of date:
+// the other store counts. A store that ends after the log decides nothing. Somebody may have put back an older log, or
+// the member's real log may be in another --wal-dir, and then this store alone has acknowledged writes.
+
+// Reasons why a log does not continue a store. The others are *disk.GapError and errors of reading.
+var (
+	errNoLog     = errors.New("there is no write-ahead log")
+	errAhead     = errors.New("the write-ahead log ends before the store")
+	errAbandoned = errors.New("the write-ahead log has other entries than the store")
+)
+
+// errUndecided says that the files do not tell which store is current.
+var errUndecided = errors.New("cannot tell whether keelson's store or etcd's is current")
+
+// ownStore is keelson's store as a caller has read it.
+type ownStore struct {
+	sqldb.State
+	// newest returns its last row.
+	newest func() (sqldb.Row, error)
+}
+
+// readAlone reads the database file at path alone, and changes nothing.
+func readAlone(ctx context.Context, path string) (ownStore, error) {
+	state, err := sqldb.Inspect(ctx, path)
+	return ownStore{state, func() (sqldb.Row, error) { return sqldb.NewestRow(ctx, path, state.Revision) }}, err
+}
+
+// readRecovered recovers a store in its place, and reads it.
+func readRecovered(ctx context.Context, o sqldb.Options) (ownStore, error) {
+	state, err := sqldb.Recover(ctx, o)
+	return ownStore{state, func() (sqldb.Row, error) { return sqldb.NewestRecoveredRow(o.Path, state.Revision) }}, err
+}
+
+// verdict is the answer of current.
+type verdict struct {
+	// kind is Etcd also if there is no store at all.
+	kind Kind
+	// abandoned says that keelson's store has writes that the log and etcd's store lack.
+	abandoned bool
+}
+
+// current decides which store of the directory is current. Nothing else does. read returns keelson's store, and is only
+// called if there is a choice. Errors: errUndecided with the causes, backend.ErrInUse, and read's.
+func (d Dir) current(ctx context.Context, read func() (ownStore, error)) (verdict, error) {
+	if d.isRestoring(ctx) {
+		return verdict{kind: Keelson}, nil
+	}
+	if _, err := os.Stat(d.Store()); errors.Is(err, fs.ErrNotExist) {
+		return verdict{kind: Etcd}, nil
+	}
+	content, etcdErr := backend.Inspect(d.Backend())
+	etcd := Member{State: content.State}
+	if errors.Is(etcdErr, fs.ErrNotExist) || etcdErr == nil && etcd.isNew() && !d.hasReceived(&etcd) {
+		return verdict{kind: Keelson}, nil
+	}
+	if etcdErr != nil && !errors.Is(etcdErr, backend.ErrDamaged) {
+		return verdict{}, d.explain(etcdErr)
+	}
+	own, err := read()
+	if err != nil {
+		return verdict{}, err
+	}
+	_, ownErr := d.logAfter(&own.State)
+	var log *disk.Recovered
+	if etcdErr == nil {
+		// Without members: etcd does not keep them up to date in its store.
+		log, etcdErr = d.logAfter(&sqldb.State{AppliedIndex: content.AppliedIndex, AppliedTerm: content.AppliedTerm})
+	}
+	switch {
+	case ownErr == nil && etcdErr == nil && content.AppliedIndex > own.AppliedIndex:
+		return verdict{kind: Etcd}, nil
+	case ownErr == nil && etcdErr == nil:
+		if same, err := d.sharesHistory(own, &content.State, log); same || err != nil {
+			return verdict{kind: Keelson}, err
+		}
+		return verdict{kind: Etcd, abandoned: true}, nil
+	case ownErr == nil && (isGap(etcdErr) || errors.Is(etcdErr, backend.ErrDamaged)):
+		return verdict{kind: Keelson}, nil
+	case (isGap(ownErr) || errors.Is(ownErr, errAbandoned)) && (etcdErr == nil || isGap(etcdErr) && d.hasReceived(&etcd)):
+		return verdict{kind: Etcd, abandoned: !isGap(ownErr)}, nil
+	}
+	return verdict{}, d.undecided(ownErr, etcdErr)
+}
+
+// undecided returns the error for two stores of which the log confirms none, or one while the other may have more.
+func (d Dir) undecided(ownErr, etcdErr error) error {
+	const setLog = "set --wal-dir as the member had it"
+	for _, err := range []error{ownErr, etcdErr} {
+		if errors.As(err, new(*disk.CorruptError)) {
+			return fmt.Errorf("%s: %w: %w", d.Data, errUndecided, err)
+		}
+	}
+	if ownErr != nil && etcdErr != nil {
+		return fmt.Errorf("%s: %w: %s: %w; %s: %w: %s, or put back the store that belongs to this log",
+			d.Data, errUndecided, d.Store(), ownErr, d.Backend(), etcdErr, setLog)
+	}
+	path, cause := d.Store(), ownErr
+	if ownErr == nil {
+		path, cause = d.Backend(), etcdErr
+	}
+	return fmt.Errorf("%s: %w: %[3]s: %[4]w: %[5]s; if the directory was put back from a backup, and the later writes are to be dropped, move %[3]s away",
+		d.Data, errUndecided, path, cause, setLog)
+}
+
+func isGap(err error) bool { return errors.As(err, new(*disk.GapError)) }
+
+// isRestoring reports whether keelson has received a snapshot that its next start installs as its store.
+func (d Dir) isRestoring(ctx context.Context) bool {
+	newest, _, err := disk.NewestSnapshot(d.WAL)
+	return err == nil && sqlstore.IsRestoring(ctx, d.Store(), d.received(newest))
+}
+
+// hasReceived reports the same of an etcd.
+func (d Dir) hasReceived(etcd *Member) bool {
+	received, _ := d.uninstalled(etcd) // logAfter reports the errors of the log
+	return received != ""
+}
+
+// logAfter returns the log from a store's last entry, or an earlier one, on. An error says why the log does not continue
+// the store.
+func (d Dir) logAfter(store *sqldb.State) (*disk.Recovered, error) {
+	log, err := disk.Read(d.WAL, store.AppliedIndex)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, fmt.Errorf("%w in %s", errNoLog, d.WAL)
+	}
+	if err != nil {
+		return nil, err
+	}
+	last, term := log.Snapshot.GetIndex(), log.Snapshot.GetTerm()
+	if n := len(log.Entries); n > 0 {
+		last, term = log.Entries[n-1].GetIndex(), log.Entries[n-1].GetTerm()
+	}
+	// Terms never fall, so a log that has reached a later term can't go on to the store's entry.
+	ahead := last < store.AppliedIndex
+	if replaced(log, store) || ahead && term > store.AppliedTerm {
+		return nil, fmt.Errorf("%w: entry %d of term %d is not in %s", errAbandoned, store.AppliedIndex, store.AppliedTerm, d.WAL)
+	}
+	if ahead {
+		return nil, fmt.Errorf("%w: the store holds entries up to %d, and the log in %s ends at %d", errAhead, store.AppliedIndex, d.WAL, last)
+	}
+	if err := d.CheckCluster(store.Settings[sqldb.SettingClusterID].Text, log.Identity.ClusterID); err != nil {
+		return nil, fmt.Errorf("%w: %w", errAbandoned, err)
+	}
+	return log, nil
+}
+
+// replaced reports whether the log has another entry than the store's last one. An etcd with --force-new-cluster drops
+// the entries of which the log does not say yet that they are committed, and the store may have them. In their place it
+// writes the removal of each other member, with the old term.
+func replaced(log *disk.Recovered, state *sqldb.State) bool {
+	for _, e := range log.Entries {
+		if e.GetIndex() == state.AppliedIndex && state.AppliedTerm != 0 { // etcd notes the term since 3.5
+			return e.GetTerm() != state.AppliedTerm || slices.ContainsFunc(state.Members, func(m sqldb.Member) bool {
+				return !m.Removed && removes(e, m.ID)
+			})
+		}
+	}
+	return false
+}
+
+// sharesHistory reports whether keelson's newest write is in etcd's store, or in the log between the two stores. Index
+// and term do not prove this: after a backup was put back, the next server uses the same ones for other entries.
+func (d Dir) sharesHistory(own ownStore, etcd *sqldb.State, log *disk.Recovered) (bool, error) {
+	if own.Revision < etcd.Revision {
+		return false, nil
+	}
+	row, err := own.newest()
+	if err != nil || row.Seq == 0 {
+		return err == nil, err
+	}
+	if row.Revision <= etcd.Revision {
+		return backend.Holds(d.Backend(), &row)
+	}
+	return slices.ContainsFunc(after(log.Entries, etcd.AppliedIndex), func(e *raftpb.Entry) bool {
+		return e.GetIndex() <= own.AppliedIndex && mayWrite(e, &row)
+	}), nil
+}
+
+// mayWrite reports whether an entry can be the one that wrote a row.
+func mayWrite(e *raftpb.Entry, row *sqldb.Row) bool {
+	if row.Time > 0 { // of the entry
+		return wire.EntryTime(e.GetData()) == row.Time
+	}
+	// A deletion need not name its keys.
+	return row.Tombstone || bytes.Contains(e.GetData(), row.Key) && bytes.Contains(e.GetData(), row.Value)
+}
+
+// CheckEntry returns an error if the log contradicts the last entry of keelson's store, which is open. The start reports
+// other faults of the log by itself.
+func (d Dir) CheckEntry(index, term uint64) error {
+	if _, err := d.logAfter(&sqldb.State{AppliedIndex: index, AppliedTerm: term}); errors.Is(err, errAbandoned) {
+		return d.misfit(d.Store(), err)
+	}
+	return nil
+}
+
+// misfit adds to an error of logAfter which store it is about, and what to do.
+func (d Dir) misfit(store string, err error) error {
+	if err == nil || errors.As(err, new(*disk.CorruptError)) {
+		return err
+	}
+	return fmt.Errorf("%s: %w: set --wal-dir as the member had it, or put back the store that belongs to this log", store, err)
+}

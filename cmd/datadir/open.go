@@ -1,0 +1,259 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package datadir
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"syscall"
+
+	"github.com/jonboulle/clockwork"
+	"go.etcd.io/raft/v3/raftpb"
+
+	"keelson.io/keelson/raftlog/disk"
+	"keelson.io/keelson/sqlstore"
+	"keelson.io/keelson/sqlstore/backend"
+	"keelson.io/keelson/sqlstore/past"
+	"keelson.io/keelson/sqlstore/replica"
+	"keelson.io/keelson/sqlstore/sqldb"
+)
+
+// Stopped is a member that does not run, open for reading. Nothing in its directories is ever written. Recovery, an
+// upgrade of the schema and the replay of the log happen in a private copy, which is only made if one of them is needed.
+type Stopped struct {
+	// Member describes the current store as it is before Replay.
+	Member
+	// Path is a file that alone holds this store. It must only be read, unless Copy has been called.
+	Path string
+	// Entries follow the store in the log. LogErr says why the log does not continue the store, which may then lack
+	// acknowledged writes.
+	Entries []*raftpb.Entry
+	LogErr  error
+
+	dir     Dir
+	log     *disk.Recovered // nil after LogErr
+	lock    *os.File
+	scratch scratch
+	copied  bool
+}
+
+// OpenStopped opens the current store of a member for reading. It works on a read-only disk. keelson can't start before
+// Close. Copies go below tempDir; "" is the system's directory for temporary files.
+//
+// Errors: fs.ErrNotExist, ErrNoStore, disk.ErrHeld and backend.ErrInUse if a server runs, one that says why the current
+// store is unknown, and those of damaged stores. A missing or damaged log is LogErr.
+func (d Dir) OpenStopped(ctx context.Context, tempDir string) (*Stopped, error) {
+	return d.open(ctx, tempDir, false)
+}
+
+// OpenStoppedStore is OpenStopped for an operator who has named keelson's store itself. A directory that does not tell
+// which store is current is then LogErr. Errors: also ErrNewer.
+func (d Dir) OpenStoppedStore(ctx context.Context, tempDir string) (*Stopped, error) {
+	return d.open(ctx, tempDir, true)
+}
+
+func (d Dir) open(ctx context.Context, tempDir string, named bool) (*Stopped, error) {
+	if _, err := os.Stat(d.Data); err != nil {
+		return nil, err
+	}
+	lock, err := lockDirectory(d.member(), syscall.LOCK_SH) // which disk.LockDir excludes, and other readers do not
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, d.noMember()
+	}
+	if err != nil {
+		return nil, fmt.Errorf("data directory %s: %w", d.Data, err)
+	}
+	s := &Stopped{dir: d, lock: lock, scratch: scratch{parent: tempDir}}
+	if err := s.open(ctx, named); err != nil {
+		return nil, errors.Join(err, s.Close())
+	}
+	return s, nil
+}
+
+// noMember returns the error for a directory without a store.
+func (d Dir) noMember() error {
+	if err := d.CheckCreated(); err != nil {
+		return err
+	}
+	return fmt.Errorf("%s holds no member (%w, and none of an etcd): name the server's --data-dir", d.Data, ErrNoStore)
+}
+
+func (s *Stopped) open(ctx context.Context, named bool) error {
+	d := s.dir
+	v, err := d.current(ctx, func() (ownStore, error) { return s.readOwn(ctx) })
+	switch {
+	case named && errors.Is(err, errUndecided):
+		v.kind = Keelson
+	case err != nil:
+		return err
+	case named && v.kind == Etcd:
+		return fmt.Errorf("%s: %w: name %s, or a copy of the old store in another directory", d.Store(), ErrNewer, d.Backend())
+	}
+	path := d.Store()
+	if s.Kind = v.kind; v.kind == Keelson {
+		own, err := s.readOwn(ctx)
+		if err != nil {
+			return err
+		}
+		s.State = own.State
+	} else {
+		path = d.Backend()
+		content, err := backend.Inspect(path)
+		if errors.Is(err, fs.ErrNotExist) {
+			return d.noMember()
+		}
+		if err != nil {
+			return d.explain(err)
+		}
+		s.State, s.StorageVersion, s.Path, s.copied = content.State, content.StorageVersion, path, false
+	}
+	info, err := os.Stat(path)
+	if err != nil {
+		return fmt.Errorf("datadir: %w", err)
+	}
+	s.StoreBytes, s.ClusterVersion = info.Size(), s.State.Settings[sqldb.SettingClusterVersion].Text
+	if s.LogErr = s.measureLog(d); s.LogErr != nil {
+		return nil
+	}
+	if s.log, err = d.logAfter(&s.State); err == nil {
+		s.Entries = after(s.log.Entries, s.State.AppliedIndex)
+	} else if d.isRestoring(ctx) {
+		s.LogErr = fmt.Errorf("%s has received a newer store from another member: start keelson on the directory, stop it, and try again", d.Data)
+	} else {
+		s.LogErr = d.misfit(path, err)
+	}
+	return nil
+}
+
+// readOwn reads keelson's store, in its place if it needs no recovery.
+func (s *Stopped) readOwn(ctx context.Context) (ownStore, error) {
+	if s.Path == "" {
+		var err error
+		if s.Path, err = filepath.EvalSymlinks(s.dir.Store()); err != nil { // SQLite's other files are beside the target
+			return ownStore{}, err
+		}
+		whole, err := sqldb.IsWhole(s.Path)
+		if err == nil && !whole {
+			err = s.copyOwn(ctx)
+		}
+		if err != nil {
+			return ownStore{}, err
+		}
+	}
+	return readAlone(ctx, s.Path)
+}
+
+func (s *Stopped) copyOwn(ctx context.Context) error {
+	return s.copyBy(func(o sqldb.Options) error { return sqldb.CopyStopped(ctx, s.Path, o) })
+}
+
+// copyBy has write make the private copy.
+func (s *Stopped) copyBy(write func(o sqldb.Options) error) error {
+	path, err := s.scratch.file()
+	if err == nil {
+		err = write(sqldb.Options{Path: path, Clock: clockwork.NewRealClock()})
+	}
+	if err != nil {
+		return fmt.Errorf("read a temporary copy of %s: %w", s.Path, err)
+	}
+	s.Path, s.copied = path, true
+	return nil
+}
+
+// Copy makes Path a private keelson database of the current schema, which the caller may open. It is gone after Close.
+func (s *Stopped) Copy(ctx context.Context) error {
+	if s.copied {
+		return nil
+	}
+	if s.Kind == Keelson {
+		return s.copyOwn(ctx)
+	}
+	// A store that keelson could not take over is still worth reading, with the members that it names itself.
+	_, members, _ := s.readLog(s.dir)
+	return s.copyBy(func(o sqldb.Options) error { return backend.ImportMember(ctx, s.Path, members, o) })
+}
+
+// CopyHistory is Copy with the history of objects beside the database. It must come before Replay.
+func (s *Stopped) CopyHistory(ctx context.Context) error {
+	if err := s.Copy(ctx); err != nil || s.Kind != Keelson {
+		return err
+	}
+	store, err := filepath.EvalSymlinks(s.dir.Store())
+	if err != nil {
+		return err
+	}
+	err = sqldb.CopyFiles(ctx, sqlstore.HistoryPath(store), sqlstore.HistoryPath(s.Path))
+	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ELOOP) { // a member does not follow a link, either
+		return nil
+	}
+	return err
+}
+
+// CopyBackend returns a private copy of the etcd's store at path, for etcd's own code, which writes to its file. The
+// copy is gone after Close.
+func (s *Stopped) CopyBackend(ctx context.Context, path string) (string, error) {
+	path, err := filepath.EvalSymlinks(path)
+	if err != nil {
+		return "", err
+	}
+	to, err := s.scratch.file()
+	if err != nil {
+		return "", err
+	}
+	return to, sqldb.CopyFiles(ctx, path, to)
+}
+
+// Replay makes Path a store that has the writes of Entries, too. users must be new; it refuses the same requests as the
+// member did. left counts the last entries, of which only the other members know whether they are committed.
+func (s *Stopped) Replay(ctx context.Context, users sqlstore.Authority) (left int, err error) {
+	if len(s.Entries) == 0 {
+		return 0, nil
+	}
+	if err := s.Copy(ctx); err != nil {
+		return 0, err
+	}
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	db := sqldb.Options{Path: s.Path, Clock: clockwork.NewRealClock(), OnError: func(err error) {
+		if err != nil {
+			cancel(err) // a member would wait for space on the disk
+		}
+	}}
+	store, err := sqlstore.Open(ctx, sqlstore.Options{DB: db, History: past.KeepAll, Authority: users, NoCompaction: true})
+	if err != nil {
+		return 0, err
+	}
+	defer context.AfterFunc(ctx, store.StopWaiting)()
+	left, err = replica.Replay(store, s.MemberID, s.log.HardState.GetCommit(), s.Entries)
+	if err = errors.Join(err, store.Close(ctx), context.Cause(ctx)); err != nil {
+		return 0, fmt.Errorf("replay the log of %s in a temporary copy: %w", s.dir.Data, err)
+	}
+	return left, nil
+}
+
+// Close removes the copies, and lets keelson start.
+func (s *Stopped) Close() error { return errors.Join(s.scratch.remove(), s.lock.Close()) }
+
+// OfStore returns the directories of the member whose store is the file at path, under any name, or false if the file
+// is not in a member's directory.
+func OfStore(path string) (Dir, bool) {
+	path, err := filepath.Abs(path)
+	if err != nil {
+		return Dir{}, false
+	}
+	target, err := filepath.EvalSymlinks(path)
+	if err != nil {
+		return Dir{}, false
+	}
+	for _, name := range []string{target, path} { // the second, if a directory of the member is a link to another disk
+		if d := New(filepath.Join(name, "../../.."), ""); d.Store() == name {
+			return d, true
+		}
+	}
+	return Dir{}, false
+}
