@@ -6,3 +6,6 @@ datastore-endpoint: https://10.0.0.1:2379,https://10.0.0.2:2379,https://10.0.0.3
 datastore-cafile: /etc/keelson/ca.crt
 datastore-certfile: /etc/keelson/client.crt
 datastore-keyfile: /etc/keelson/client.key
+# The same on all servers: it encrypts the cluster's keys in the datastore. For a cluster that exists, take the content of
+# /var/lib/rancher/rke2/server/token.
+token: REPLACE-WITH-A-LONG-RANDOM-SECRET
