@@ -8,6 +8,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"regexp"
+	"strings"
 	"time"
 
 	"github.com/jonboulle/clockwork"
@@ -51,14 +53,16 @@ var (
 	ErrRefused = errors.New("archive: the S3 server refuses the request")
 	// ErrUnreachable says that the S3 server can't be reached, has stopped answering, or has cut the connection.
 	ErrUnreachable = errors.New("archive: no answer from the S3 server")
+	// errCredentials says that the keys for the S3 server, or the certificates of its authority, can't be had.
+	errCredentials = errors.New("archive: no S3 credentials")
 )
 
 // Reasons are the values of Reason.
-var Reasons = []string{"damaged", "full", "no_space", "refused", "unreachable", "other"}
+var Reasons = []string{"damaged", "full", "no_space", "refused", "unreachable", "credentials", "other"}
 
 // Reason returns a name for the cause of an error, for metrics.
 func Reason(err error) string {
-	for i, known := range []error{ErrDamaged, ErrFull, ErrNoSpace, ErrRefused, ErrUnreachable} {
+	for i, known := range []error{ErrDamaged, ErrFull, ErrNoSpace, ErrRefused, ErrUnreachable, errCredentials} {
 		if errors.Is(err, known) {
 			return Reasons[i]
 		}
@@ -66,8 +70,7 @@ func Reason(err error) string {
 	return Reasons[len(Reasons)-1]
 }
 
-// leftoverAge is the age from which on a data file without a manifest, and an unfinished upload to a bucket, is
-// removed.
+// leftoverAge is the age from which on an unfinished upload to a bucket is removed.
 const leftoverAge = 24 * time.Hour
 
 // Location says where snapshots are: in a folder or in a bucket.
@@ -91,18 +94,46 @@ type S3 struct {
 	// CredentialsFile is a file like ~/.aws/credentials, of which the profile "default" or that of AWS_PROFILE
 	// counts. Empty: AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and AWS_SESSION_TOKEN.
 	CredentialsFile string
+	// BucketLookup says where a request names the bucket: "dns" in the host (virtual-host style), or "path". With
+	// "auto" or nothing, it is the host at Amazon, Google and Alibaba, and the path at all others.
+	BucketLookup string
 }
 
-// Open returns the place. It reads the credentials and certificates, writes nothing, and does not
-// connect.
-func (l Location) Open(clock clockwork.Clock) (Place, error) {
+// remote matches what people mean as a URL or as another machine's folder: s3://b, s3:/b, s3:b, s3//b, host:/path.
+var remote = regexp.MustCompile(`(?i)^\s*["']?(s3:|s3//|[^/]+:[/\\])`)
+
+// Check returns the faults of the settings themselves. It looks at no file and no server.
+func (l Location) Check() error {
 	switch {
 	case l.Dir != "" && l.S3 != S3{}:
-		return nil, errors.New("archive: both a folder and an S3 bucket are given: choose one")
-	case l.Dir != "":
-		return &folder{dir: l.Dir, clock: clock}, nil
+		return errors.New("archive: both a folder and an S3 bucket are given: choose one")
 	case l.S3 != S3{}:
-		return openBucket(l.S3, clock)
+		_, err := l.S3.address()
+		return err
+	case l.Dir == "":
+		return errors.New("archive: neither a folder nor an S3 bucket is given")
+	case remote.MatchString(l.Dir): // it may have a password, so the error does not quote it
+		return errors.New("archive: the folder is written like a URL; if a folder of this machine has that name, begin it with ./")
+	case l.Dir == "~" || strings.HasPrefix(l.Dir, "~/"):
+		return fmt.Errorf("archive: no shell has replaced the ~ of %s: give the whole path", l.Dir)
 	}
-	return nil, fmt.Errorf("archive: neither a folder nor an S3 bucket is given")
+	return nil
+}
+
+// Open is OpenContext for a place whose use has no end.
+func (l Location) Open(clock clockwork.Clock) (Place, error) {
+	return l.OpenContext(context.Background(), clock)
+}
+
+// OpenContext returns the place. It reads the credentials and certificates, writes nothing, and does not connect. A
+// file or a credential_process that does not answer is an error after 15 seconds, or when ctx ends. Temporary
+// credentials are renewed until ctx ends.
+func (l Location) OpenContext(ctx context.Context, clock clockwork.Clock) (Place, error) {
+	if err := l.Check(); err != nil {
+		return nil, err
+	}
+	if l.Dir != "" {
+		return &folder{dir: l.Dir, clock: clock}, nil
+	}
+	return openBucket(ctx, l.S3, clock)
 }

@@ -1,0 +1,106 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package s3auth
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/jonboulle/clockwork"
+	"github.com/minio/minio-go/v7/pkg/credentials"
+)
+
+// Keys sign requests. Temporary ones are fetched again before they expire.
+type Keys struct {
+	clock clockwork.Clock
+	fetch func(context.Context) (credentials.Value, error)
+
+	mu    sync.Mutex
+	value credentials.Value
+	renew time.Time // zero: never
+}
+
+// Load reads a credentials file, or the variables if the path is empty. It runs no helper.
+func Load(ctx context.Context, clock clockwork.Clock, path string) (*Keys, error) {
+	k := &Keys{clock: clock}
+	if path == "" {
+		// A Secret of Kubernetes that was made by echo ends with a line end.
+		variable := func(name string) string { return strings.TrimSpace(os.Getenv(name)) }
+		k.value = credentials.Value{
+			AccessKeyID:     cmp.Or(variable("AWS_ACCESS_KEY_ID"), variable("AWS_ACCESS_KEY")),
+			SecretAccessKey: cmp.Or(variable("AWS_SECRET_ACCESS_KEY"), variable("AWS_SECRET_KEY")),
+			SessionToken:    variable("AWS_SESSION_TOKEN"),
+		}
+		if k.value.AccessKeyID == "" || k.value.SecretAccessKey == "" {
+			return nil, errors.New("set aws_access_key_id and aws_secret_access_key in the variables " +
+				"AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or in a credentials file")
+		}
+		return k, nil
+	}
+	text, err := readFile(ctx, clock, path)
+	if err != nil {
+		return nil, err
+	}
+	name := cmp.Or(strings.TrimSpace(os.Getenv("AWS_PROFILE")), defaultProfile)
+	p, err := parseProfile(text, name)
+	if err == nil {
+		err = k.use(p, path, name)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", path, err)
+	}
+	return k, nil
+}
+
+// use takes the keys of a profile, or the way to them, in the order of Amazon's SDK for Go.
+func (k *Keys) use(p profile, path, name string) error {
+	id, secret := p["aws_access_key_id"], p["aws_secret_access_key"]
+	switch {
+	case id != "" && secret != "":
+		k.value = credentials.Value{AccessKeyID: id, SecretAccessKey: secret, SessionToken: p["aws_session_token"]}
+	case id+secret == "" && p["sso_role_name"] != "":
+		k.fetch = func(ctx context.Context) (credentials.Value, error) {
+			value, err := credentials.NewFileAWSCredentials(path, name).GetWithContext(&credentials.CredContext{Context: ctx})
+			if err != nil { // it may quote the file
+				return value, fmt.Errorf("%s: SSO gives no keys for [%s]: run aws sso login, and check the sso_ settings", path, name)
+			}
+			return value, nil
+		}
+	case id+secret == "" && p["credential_process"] != "":
+		command, err := splitCommand(p["credential_process"])
+		if err != nil {
+			return err
+		}
+		k.fetch = func(ctx context.Context) (credentials.Value, error) { return runHelper(ctx, command) }
+	default:
+		return fmt.Errorf("set both aws_access_key_id and aws_secret_access_key under [%s], or only credential_process", name)
+	}
+	return nil
+}
+
+// Get returns keys that are valid.
+func (k *Keys) Get(ctx context.Context) (credentials.Value, error) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	if k.value.AccessKeyID == "" || !k.renew.IsZero() && !k.clock.Now().Before(k.renew) {
+		ctx, cancel := limited(ctx, k.clock)
+		defer cancel()
+		value, err := k.fetch(ctx)
+		if err != nil {
+			return value, err
+		}
+		k.value, k.renew = value, time.Time{}
+		if !value.Expiration.IsZero() { // early, because a request takes time, and clocks differ
+			k.renew = value.Expiration.Add(-k.clock.Until(value.Expiration) / 5)
+		}
+	}
+	k.value.SignerType = credentials.SignatureV4
+	return k.value, nil
+}
