@@ -4,9 +4,11 @@
 package main
 
 import (
+	"errors"
 	"fmt"
 	"net/url"
 	"os"
+	"regexp"
 	"strings"
 
 	"github.com/jonboulle/clockwork"
@@ -25,6 +27,7 @@ func addS3Flags(flags *pflag.FlagSet) *places {
 	flags.StringVar(&p.s3.Region, "s3-region", "", "Region of the bucket. Most servers other than Amazon's need none.")
 	flags.StringVar(&p.s3.CAFile, "s3-ca-file", "", "File of the authority that signed the S3 server's certificate.")
 	flags.StringVar(&p.s3.CredentialsFile, "s3-credentials-file", "", "File with credentials, in the form of ~/.aws/credentials.")
+	flags.StringVar(&p.s3.BucketLookup, "s3-bucket-lookup-type", "auto", "Where requests name the bucket: dns (virtual-host style), path, or auto.")
 	return p
 }
 
@@ -36,12 +39,12 @@ func (p *places) open(arg string) (archive.Place, error) {
 	}
 	location := archive.Location{Dir: arg}
 	if !local {
-		u, err := url.Parse(arg)
-		if err != nil || u.Host == "" {
-			return nil, fmt.Errorf("%q is not like s3://BUCKET/FOLDER", arg)
-		}
 		location = archive.Location{S3: p.s3}
-		location.S3.Bucket, location.S3.Folder = u.Host, u.Path
+		// This is no URL: # and ? are parts of the folder's name.
+		location.S3.Bucket, location.S3.Folder, _ = strings.Cut(arg[len(s3Scheme):], "/")
+		if folder, err := url.PathUnescape(location.S3.Folder); err == nil {
+			location.S3.Folder = folder
+		}
 	}
 	return location.Open(clockwork.NewRealClock())
 }
@@ -58,14 +61,22 @@ func (p *places) openExisting(arg string) (archive.Place, error) {
 	return p.open(arg)
 }
 
+const s3Scheme = "s3://"
+
+// withPassword matches a place that begins like s3://KEY:SECRET@. A secret may have a slash in it.
+var withPassword = regexp.MustCompile(`^[^/]*://[^/]*(@|:.*@)`)
+
 // isLocal says whether a place is a directory. The other places are in S3.
 func isLocal(place string) (bool, error) {
-	scheme, _, found := strings.Cut(place, "://")
-	if !found || strings.Contains(scheme, "/") {
-		return true, nil
+	const form = "a place is a directory, or s3://BUCKET/FOLDER"
+	if withPassword.MatchString(place) {
+		return false, errors.New(form + ", without a user or a password: give the keys by --s3-credentials-file")
 	}
-	if scheme != "s3" {
-		return false, fmt.Errorf("%s: a place is a directory, or s3://BUCKET/FOLDER", place)
+	if strings.HasPrefix(strings.ToLower(place), s3Scheme) {
+		return false, nil
 	}
-	return false, nil
+	if err := (archive.Location{Dir: place}).Check(); err != nil {
+		return false, fmt.Errorf("%s: %w", form, err)
+	}
+	return true, nil
 }
