@@ -19,7 +19,7 @@
 //   - Old snapshots are pruned after a new one is stored and verified, or if there is no space for it. The newest
 //     snapshots, as many as the policy keeps, always stay.
 //   - A failure is logged, counted by its reason, and followed by another attempt after a minute, or later if attempts
-//     before it have failed too.
+//     before it have failed too. That includes credentials that can't be read: they never keep a member from serving.
 //
-// Allowed imports: sqlstore, sqlstore/archive, metrics, go-cron, clockwork, zap.
+// Allowed imports: sqlstore, sqlstore/archive, metrics, go-cron, minio-go's errors, clockwork, zap.
 package schedule

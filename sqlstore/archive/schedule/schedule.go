@@ -14,7 +14,6 @@ import (
 	"time"
 
 	"github.com/jonboulle/clockwork"
-	cron "github.com/netresearch/go-cron"
 	"go.uber.org/zap"
 
 	"keelson.io/keelson/metrics"
@@ -28,6 +27,9 @@ const (
 	minPause = time.Minute
 	maxPause = time.Hour
 )
+
+// followPause is the pause after a failure of a member that does not lead.
+const followPause = 5 * time.Minute
 
 // Options of Run. All fields are required.
 type Options struct {
@@ -55,31 +57,16 @@ type Options struct {
 	LeaderChanged func() <-chan struct{}
 }
 
-// Times are the times of a schedule, in the machine's time zone.
-type Times struct{ cron.Schedule }
-
-// parser reads expressions as cron does: if both the day of the month and that of the week are restricted, one of them
-// is enough.
-var parser = cron.MustNewParser(cron.Minute | cron.Hour | cron.Dom | cron.Month | cron.Dow | cron.Descriptor | cron.DowOrDom)
-
-// ParseTimes reads a cron expression of five fields (minute, hour, day of the month, month, day of the week), or
-// "@hourly", "@daily", "@weekly", "@monthly", or "@every" and a duration of at least a second.
-func ParseTimes(text string) (Times, error) {
-	s, err := parser.Parse(text)
-	if err != nil {
-		return Times{}, fmt.Errorf("the schedule %q is neither a cron expression such as \"0 * * * *\" nor like @hourly or \"@every 6h\": %w", text, err)
-	}
-	if s.Next(time.Unix(0, 0)).IsZero() {
-		return Times{}, fmt.Errorf("the schedule %q never comes: check its day and month", text)
-	}
-	return Times{s}, nil
-}
-
 // runner is the state of Run.
 type runner struct {
 	Options
 	made  archive.Snapshot // the last one that this member has made; only Time and Size
 	pause time.Duration    // after the last attempt, 0 if it did not fail
+	// unpruned is why the last snapshot was not followed by pruning. It holds until the next one, because no step
+	// before that prunes.
+	unpruned error
+	// counted has the number of objects of snapshots in the place, by name.
+	counted map[string]int64
 }
 
 // Run makes snapshots until ctx ends.
@@ -91,13 +78,35 @@ func Run(ctx context.Context, o Options) {
 			// These may be larger than the next leader's, and would hide them from those who look at the maximum.
 			r.Metrics.StoredBytes.Set(0)
 			r.Metrics.LastDuration.Set(0)
-			select {
-			case <-changed:
-			case <-ctx.Done():
-			}
+			r.Metrics.Objects.Reset()
+			r.unpruned = nil
+			r.follow(ctx, changed)
 			continue
 		}
 		r.wait(ctx, changed, r.step(ctx))
+	}
+}
+
+// follow returns when changed is closed or ctx ends. Until then it tries to open the place, so that bad credentials
+// show before this member has to lead.
+func (r *runner) follow(ctx context.Context, changed <-chan struct{}) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	go func() {
+		select {
+		case <-changed:
+			cancel()
+		case <-ctx.Done():
+		}
+	}()
+	for ctx.Err() == nil {
+		if _, err := r.Location.OpenContext(ctx, r.Clock); err == nil {
+			r.tellFailing(nil)
+			<-ctx.Done()
+		} else if ctx.Err() == nil {
+			r.report("cannot open the place of scheduled snapshots", err, zap.Duration("next-attempt-in", followPause))
+			r.wait(ctx, changed, followPause)
+		}
 	}
 }
 
@@ -124,21 +133,20 @@ func (r *runner) step(ctx context.Context) time.Duration {
 	wait, err := r.try(ctx)
 	if err == nil || ctx.Err() != nil {
 		r.pause = 0
+		r.tellFailing(r.unpruned)
 		return wait
 	}
 	r.pause = min(max(2*r.pause, minPause), maxPause)
-	reason := archive.Reason(err)
-	r.Metrics.Failures.WithLabelValues(reason).Inc()
 	now := r.Clock.Now()
 	wait = min(r.pause, r.Times.Next(now).Sub(now))
-	r.Logger.Error("cannot make a scheduled snapshot", zap.String("reason", reason), zap.Duration("next-attempt-in", wait), zap.Error(err))
+	r.report(cannotMake, err, zap.Duration("next-attempt-in", wait))
 	return wait
 }
 
 // try is step without the care for failures.
 func (r *runner) try(ctx context.Context) (time.Duration, error) {
 	// Opened each time, because its credentials and certificates may have been replaced.
-	place, err := r.Location.Open(r.Clock)
+	place, err := r.Location.OpenContext(ctx, r.Clock)
 	if err != nil {
 		return 0, err
 	}
@@ -183,10 +191,11 @@ func (r *runner) makeInsteadOfOld(ctx context.Context, place archive.Place, noSp
 // newest returns this cluster's newest snapshot, if there is one. A time in the future is that of a wrong clock, and
 // would stop the schedule. It is an error if the snapshot is not of this store.
 func (r *runner) newest(ctx context.Context, place archive.Place) (newest archive.Snapshot, err error) {
-	all, err := archive.List(ctx, place)
+	all, err := r.list(ctx, place)
 	if err != nil {
 		return newest, err
 	}
+	r.tellObjects(ctx, place, all)
 	for _, s := range all {
 		if s.ClusterID == r.Origin.ClusterID && s.Time.After(newest.Time) && !s.Time.After(r.Clock.Now()) {
 			newest = s
@@ -198,7 +207,11 @@ func (r *runner) newest(ctx context.Context, place archive.Place) (newest archiv
 	if err := r.CatchUp(ctx); err != nil {
 		return newest, err
 	}
-	if err := archive.CheckStore(ctx, place, newest.Name, r.Store.Revision()); err != nil && !errors.Is(err, archive.ErrNewer) {
+	revision := r.Store.Revision()
+	if err := archive.CheckStore(ctx, place, newest.Name, revision); err != nil && !errors.Is(err, archive.ErrNewer) {
+		if m, unread := archive.ReadManifest(ctx, place, newest.Name); unread == nil && m.Revision > revision {
+			err = behindError{err}
+		}
 		return newest, err
 	}
 	return newest, nil
@@ -231,8 +244,8 @@ func (r *runner) make(ctx context.Context, place archive.Place) error {
 	r.Metrics.LastDuration.Set(took.Seconds())
 	r.Logger.Info("stored and verified a scheduled snapshot", zap.String("name", m.Name), zap.Stringer("place", place),
 		zap.Int64("revision", m.Revision), zap.Int64("bytes", m.Size), zap.Duration("took", took))
-	_, err = r.prune(ctx, place, m.Name)
-	return err
+	_, r.unpruned = r.prune(ctx, place, m.Name)
+	return r.unpruned
 }
 
 // prune removes the snapshots that the policy does not keep, and returns their number. The name is that of a snapshot

@@ -1,0 +1,122 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package schedule
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"io/fs"
+	"regexp"
+	"slices"
+	"syscall"
+	"time"
+
+	"github.com/minio/minio-go/v7"
+	"go.uber.org/zap"
+
+	"keelson.io/keelson/sqlstore/archive"
+)
+
+const cannotMake = "cannot make a scheduled snapshot"
+
+// report logs and counts a failure.
+func (r *runner) report(message string, err error, fields ...zap.Field) {
+	reason := archive.Reason(err)
+	r.tellFailing(err)
+	r.Metrics.Failures.WithLabelValues(reason).Inc()
+	r.Logger.Error(message, slices.Concat([]zap.Field{zap.String("reason", reason)}, fields, []zap.Field{zap.Error(err)})...)
+}
+
+// tellFailing exports why the schedule fails, or that it does not.
+func (r *runner) tellFailing(err error) {
+	r.Metrics.Failing.Reset()
+	if err != nil {
+		r.Metrics.Failing.WithLabelValues(archive.Reason(err), cause(err)).Set(1)
+	}
+}
+
+// behindError says that the newest snapshot has a later revision than the store.
+type behindError struct{ error }
+
+// Unwrap returns the error of archive.CheckStore.
+func (e behindError) Unwrap() error { return e.error }
+
+var errHangs = errors.New("the folder does not answer")
+
+// s3Code matches the code of an S3 server's error. Other text of a server must not become a label.
+var s3Code = regexp.MustCompile(`^[A-Za-z]{1,64}$`)
+
+// cause says more exactly than archive.Reason why an attempt has failed, or nothing. keelsonctl doctor has advice for
+// these names.
+func cause(err error) string {
+	var response minio.ErrorResponse
+	switch {
+	case errors.As(err, new(behindError)):
+		return "StoreBehind"
+	case errors.Is(err, errHangs):
+		return "FolderHangs"
+	case errors.As(err, new(*tls.CertificateVerificationError)):
+		return "Certificate"
+	case errors.As(err, &response) && s3Code.MatchString(response.Code):
+		return response.Code
+	case archive.Reason(err) == "other" && (errors.Is(err, fs.ErrPermission) || errors.Is(err, syscall.EROFS) || errors.Is(err, syscall.ENOTDIR)):
+		return "NotWritable"
+	}
+	return ""
+}
+
+// listLimit is how long a folder may take to list its files.
+const listLimit = 15 * time.Second
+
+// list is archive.List, and reports a folder that does not answer. It goes on waiting: nothing can end a call to a network
+// file system whose server is gone, and each further call would take another thread. A bucket has its own time limits.
+func (r *runner) list(ctx context.Context, place archive.Place) ([]archive.Snapshot, error) {
+	if r.Location.Dir != "" {
+		timer := r.Clock.AfterFunc(listLimit, func() {
+			r.report(cannotMake, fmt.Errorf("%w within %v: check the file system of %s", errHangs, listLimit, place))
+		})
+		defer timer.Stop()
+	}
+	return archive.List(ctx, place)
+}
+
+// maxManifests is how many manifests tellObjects reads in one step.
+const maxManifests = 50
+
+// tellObjects exports how many objects the snapshots have, so that a cluster that has lost its data can be told from a
+// new one. For each cluster id the newest snapshot that is not empty counts, because the schedule of an empty cluster
+// adds empty ones.
+func (r *runner) tellObjects(ctx context.Context, place archive.Place, all []archive.Snapshot) {
+	counted, found, read := map[string]int64{}, map[archive.ID]int64{}, 0
+	for _, s := range slices.Backward(all) {
+		objects, known := r.counted[s.Name]
+		if found[s.ClusterID] > 0 || !known && read >= maxManifests {
+			continue
+		}
+		if !known {
+			read++
+			m, err := archive.ReadManifest(ctx, place, s.Name)
+			if errors.Is(err, archive.ErrUnreachable) {
+				read = maxManifests // each may take minutes
+			}
+			if err != nil {
+				continue // a manifest that can't be read is no reason to make no snapshot
+			}
+			for _, resource := range m.Resources {
+				objects += resource.Objects
+			}
+		}
+		counted[s.Name], found[s.ClusterID] = objects, objects
+	}
+	r.counted = counted
+	r.Metrics.Objects.WithLabelValues("own").Set(float64(found[r.Origin.ClusterID]))
+	delete(found, r.Origin.ClusterID)
+	other := int64(0)
+	for _, objects := range found {
+		other = max(other, objects)
+	}
+	r.Metrics.Objects.WithLabelValues("other").Set(float64(other))
+}

@@ -1,0 +1,128 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package schedule
+
+import (
+	"context"
+	"os"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus/testutil"
+
+	"keelson.io/keelson/sqlstore/archive"
+)
+
+// awaitFailing waits until the schedule has so many series of keelson_snapshot_failing.
+func (f *fixture) awaitFailing(series int) {
+	f.Helper()
+	for deadline := time.Now().Add(time.Minute); testutil.CollectAndCount(f.Metrics.Failing) != series; time.Sleep(time.Millisecond) {
+		if time.Now().After(deadline) {
+			f.Fatalf("there are not %d series", series)
+		}
+	}
+}
+
+func (f *fixture) wantFailing(reason, cause string) {
+	f.Helper()
+	f.awaitFailing(1)
+	if testutil.ToFloat64(f.Metrics.Failing.WithLabelValues(reason, cause)) != 1 {
+		f.Errorf("the schedule does not fail with %s, %s", reason, cause)
+	}
+}
+
+// TestFailingEnds checks that only the last failure is exported, and only until an attempt succeeds.
+func TestFailingEnds(t *testing.T) {
+	f := newFixture(t)
+	good := f.Location
+	f.Location.Dir = filepath.Join(os.DevNull, "backups")
+	f.step(t.Context())
+	f.wantFailing("other", "NotWritable")
+	f.Location, f.free = good, 0
+	f.step(t.Context())
+	f.wantFailing("no_space", "")
+	f.free = 1 << 40
+	f.step(t.Context())
+	f.awaitFailing(0)
+}
+
+// TestPruningFails checks that the failure is exported while the next snapshot is not due.
+func TestPruningFails(t *testing.T) {
+	f := newFixture(t)
+	f.Policy = archive.Policy{Last: 1}
+	f.step(t.Context())
+	place, err := f.Location.Open(f.clock)
+	if err != nil {
+		t.Fatal(err)
+	}
+	f.clock.Advance(24 * time.Hour)
+	if err := f.make(t.Context(), unremovable{place}); err == nil {
+		t.Fatal("the old snapshot was pruned")
+	}
+	f.step(t.Context())
+	f.wantFailing("refused", "")
+	f.clock.Advance(24 * time.Hour)
+	f.step(t.Context())
+	f.awaitFailing(0)
+}
+
+// unremovable is a place whose key lacks the right to delete.
+type unremovable struct{ archive.Place }
+
+func (unremovable) Remove(context.Context, string) error { return archive.ErrRefused }
+
+// TestFollowerWithoutCredentials checks that a member tells of its credentials before it leads, until they are there.
+func TestFollowerWithoutCredentials(t *testing.T) {
+	t.Setenv("AWS_PROFILE", "")
+	f, file := newFixture(t), filepath.Join(t.TempDir(), "credentials")
+	f.Location = archive.Location{S3: archive.S3{Endpoint: "http://127.0.0.1:1", Bucket: "bkt", CredentialsFile: file}}
+	changed, done := make(chan struct{}), make(chan struct{})
+	go func() {
+		defer close(done)
+		f.follow(t.Context(), changed)
+	}()
+	f.wantFailing("credentials", "")
+	if err := os.WriteFile(file, []byte("aws_access_key_id=a\naws_secret_access_key=b"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if err := f.clock.BlockUntilContext(t.Context(), 1); err != nil {
+		t.Fatal(err)
+	}
+	f.clock.Advance(followPause)
+	f.awaitFailing(0)
+	close(changed)
+	<-done
+}
+
+// unlisted is a folder whose file system hangs until a channel is closed.
+type unlisted struct {
+	archive.Place
+	answers <-chan struct{}
+}
+
+func (unlisted) String() string { return "/mnt/backups" }
+
+func (u unlisted) List(context.Context) ([]archive.Object, error) {
+	<-u.answers
+	return nil, nil
+}
+
+func TestFolderHangs(t *testing.T) {
+	f := newFixture(t)
+	answers, done := make(chan struct{}), make(chan error)
+	go func() {
+		_, err := f.list(t.Context(), unlisted{answers: answers})
+		done <- err
+	}()
+	if err := f.clock.BlockUntilContext(t.Context(), 1); err != nil {
+		t.Fatal(err)
+	}
+	f.clock.Advance(listLimit)
+	f.wantFailing("other", "FolderHangs")
+	close(answers)
+	if err := <-done; err != nil {
+		t.Error(err)
+	}
+}
