@@ -7,6 +7,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
+	"os"
+	"strings"
+	"time"
 
 	"github.com/jonboulle/clockwork"
 	"github.com/prometheus/client_golang/prometheus"
@@ -39,15 +43,42 @@ func (s *snapshots) options() []option {
 		{name: "snapshot-s3-bucket", value: value(&s3.Bucket, ""), help: "Bucket for the snapshots."},
 		{name: "snapshot-s3-folder", value: value(&s3.Folder, ""), help: "Folder in the bucket."},
 		{name: "snapshot-s3-region", value: value(&s3.Region, ""), help: "Region of the bucket."},
+		{name: "snapshot-s3-bucket-lookup-type", value: value(&s3.BucketLookup, ""), help: "Where requests name the bucket: 'dns' in the host (virtual-host style), or 'path'; empty or 'auto': in the host at Amazon, Google and Alibaba."},
 		{name: "snapshot-s3-ca-file", value: value(&s3.CAFile, ""), help: "CA bundle that verifies the S3 server's certificate; empty: the system's."},
 		{name: "snapshot-s3-credentials-file", value: value(&s3.CredentialsFile, ""), help: "File like ~/.aws/credentials; empty: AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY."},
-		{name: "snapshot-retention", value: value(&s.retention, "24h,7d,4w"), help: "Snapshots kept: 24 hourly, 7 daily and 4 weekly ones; a number alone is that many of the newest; 'all' keeps all."},
+		{name: "snapshot-retention", value: value(&s.retention, "24,24h,7d,4w"), help: "Snapshots kept: the newest 24, and 24 hourly, 7 daily and 4 weekly ones; 'all' keeps all."},
 		{name: "snapshot-format", value: oneOf(&s.format, string(archive.FormatEtcd), string(archive.FormatNative)), help: "'etcd' for files that etcdutl reads too, 'native' for smaller ones."},
 	}
 }
 
-// check lists the faults of the settings. It reads the files that they name.
+// checkSnapshots lists the faults of the settings.
+func (c *config) checkSnapshots() error {
+	return errors.Join(c.snapshots.check(), c.checkCredentials())
+}
+
+// checkCredentials returns the faults of the files for S3, but only to a member that founds a cluster: somebody has just
+// typed its flags, and no data depend on it. All other members serve, and their schedule logs and counts the failure.
+func (c *config) checkCredentials() error {
+	s3 := &c.snapshots.location.S3
+	if s3.Bucket == "" || c.initialClusterState != clusterNew {
+		return nil
+	}
+	if _, err := os.Stat(c.dir().Snap()); !errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
+	defer cancel()
+	if err := s3.CheckFiles(ctx, clockwork.NewRealClock()); ctx.Err() == nil {
+		return err
+	}
+	return nil // a file that is slow may be right
+}
+
+// check lists the faults of the settings themselves. It looks at no file.
 func (s *snapshots) check() error {
+	if lookup := &s.location.S3.BucketLookup; strings.EqualFold(*lookup, "auto") {
+		*lookup = "" // the default names no place
+	}
 	placed := s.location != archive.Location{}
 	switch {
 	case s.schedule == "" && !placed:
@@ -66,8 +97,29 @@ func (s *snapshots) check() error {
 		times = errors.Join(errors.New("--snapshot-schedule is invalid"), times)
 	}
 	s.policy, policy = archive.ParsePolicy(s.retention)
-	_, place := s.location.Open(clockwork.NewRealClock())
+	place := s.location.Check()
+	if place != nil && s.location.Dir != "" {
+		place = fmt.Errorf("--snapshot-dir takes a folder, and --snapshot-s3-endpoint, --snapshot-s3-bucket and --snapshot-s3-folder a place in S3: %w", place)
+	} else if place != nil {
+		place = fmt.Errorf("--snapshot-s3-*: %w", place)
+	}
 	return errors.Join(times, policy, place)
+}
+
+// thinsAtOnce says whether a snapshot may be pruned as soon as the next one is made within the same hour.
+func (s *snapshots) thinsAtOnce(now time.Time) bool {
+	if s.policy.Last > 0 || s.policy == (archive.Policy{}) {
+		return false
+	}
+	last := s.times.Next(now)
+	for range 100 {
+		next := s.times.Next(last)
+		if next.Truncate(time.Hour).Equal(last.Truncate(time.Hour)) {
+			return true
+		}
+		last = next
+	}
+	return false
 }
 
 // makeSnapshots makes the scheduled snapshots until ctx ends.
@@ -77,6 +129,10 @@ func (n *node) makeSnapshots(ctx context.Context, c *config, id identity) {
 	}
 	logger := n.logger
 	logger.Info("snapshots are scheduled", zap.String("schedule", c.snapshots.schedule), zap.String("retention", c.snapshots.retention))
+	if c.snapshots.thinsAtOnce(time.Now()) {
+		logger.Warn("the retention keeps at most one snapshot of each hour, although the schedule makes more: " +
+			"begin --snapshot-retention with a number, such as 24,")
+	}
 	// The disk of the database counts. The log may have a smaller disk of its own.
 	free := func() (uint64, error) { return disk.FreeBytes(c.dir().Snap()) }
 	schedule.Run(ctx, schedule.Options{
