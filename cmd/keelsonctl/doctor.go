@@ -61,10 +61,10 @@ func (a *app) doctorCommand() *cobra.Command {
 		Long: `Look for problems of a cluster and of its machines, and say what to do about them.
 
 With --endpoints, doctor compares all members of the cluster: versions, revisions, hashes
-of the data, clocks, certificates, alarms, and how far learners are. With --data-dir, it
-examines the machine that it runs on: how fast the disk syncs writes, free space, access
-rights, and the limits of the member that runs on the directory. Without either, it
-examines the cluster at 127.0.0.1:2379.
+of the data, clocks, certificates, alarms, scheduled snapshots, and how far learners are.
+With --data-dir, it examines the machine that it runs on: how fast the disk syncs writes,
+free space, access rights, and the limits of the member that runs on the directory.
+Without either, it examines the cluster at 127.0.0.1:2379.
 
 Doctor changes nothing. To measure the disk, it writes at most 2.3 MB within two seconds
 to a file without a name, which vanishes with the process.

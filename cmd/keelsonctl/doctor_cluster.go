@@ -44,6 +44,7 @@ func (a *app) examineCluster(ctx context.Context, e *examination, dir datadir.Di
 	c.checkQuota()
 	c.checkAlarms(ctx)
 	c.checkConnections(ctx)
+	c.checkMetrics(ctx)
 	return nil
 }
 
@@ -53,19 +54,14 @@ type clinic struct {
 	*examination
 	client    *clientv3.Client
 	strangers []*patient // answer at --endpoints, and are no members
+	stopped   bool       // the cluster accepts no writes, and no change of its members
 }
 
 // checkQuorum looks for members that do not answer, and for a leader that all others know.
 func (c *clinic) checkQuorum() {
 	voters, alive, unknown, leaders := 0, 0, 0, map[uint64]bool{}
 	for _, p := range c.Members {
-		if p.Role == roleUnknown {
-			c.add(finding{levelError, "member", p.Name, fmt.Sprintf("advertises %s, where another member answers", p.Endpoint),
-				"Start it with --advertise-client-urls and an address that leads to it from all machines. To examine it now, name its address in --endpoints."})
-		} else if p.status == nil {
-			c.add(finding{levelError, "member", p.Name, "does not answer" + p.failure(),
-				"Start it, or check the network. If its machine or disk is lost, replace the member: etcdctl member remove " + p.ID})
-		} else {
+		if p.status != nil && p.status.Leader != 0 {
 			leaders[p.status.Leader] = true
 		}
 		if !p.learner {
@@ -85,7 +81,7 @@ func (c *clinic) checkQuorum() {
 	case alive < quorum:
 		lost := "restore a snapshot."
 		if alive > 0 {
-			lost = "turn them off, and let one member continue alone: see \"The quorum is lost\" in docs/operations.md."
+			lost = "turn them off, and let one member continue alone, by one start with --force-new-cluster: follow \"The quorum is lost\" in docs/operations.md."
 		}
 		f.Level, f.Do = levelError, "The cluster accepts no writes. Start the members that do not answer. If they are lost for good, "+lost
 	case alive == quorum && alive < voters:
@@ -94,9 +90,30 @@ func (c *clinic) checkQuorum() {
 		f.Level, f.Do = levelWarning, fmt.Sprintf("Use an odd number: %d members survive no more failures than %d.", voters, voters-1)
 	}
 	c.add(f)
-	if delete(leaders, 0); len(leaders) != 1 {
-		c.add(finding{levelError, "leader", "", fmt.Sprintf("the members know %d leaders instead of one", len(leaders)),
-			"Check the network between the members, and how fast their disks sync."})
+	c.stopped = f.Level == levelError || len(leaders) == 0
+	if len(leaders) != 1 {
+		do := "Check the network between the members, and how fast their disks sync."
+		if f.Level == levelError {
+			do = "No leader is elected until the quorum is back."
+		}
+		c.add(finding{levelError, "leader", "", fmt.Sprintf("the members know %d leaders instead of one", len(leaders)), do})
+	}
+	c.checkAnswers()
+}
+
+// checkAnswers looks for members that do not answer. It comes after the quorum, which the advice depends on.
+func (c *clinic) checkAnswers() {
+	for _, p := range c.Members {
+		if p.Role == roleUnknown {
+			c.add(finding{levelError, "member", p.Name, fmt.Sprintf("advertises %s, where another member answers", p.Endpoint),
+				"Start it with --advertise-client-urls and an address that leads to it from all machines. To examine it now, name its address in --endpoints."})
+		} else if p.status == nil {
+			lost := "If its machine or disk is lost, replace the member: etcdctl member remove " + p.ID
+			if c.stopped {
+				lost = "It can't be replaced while the cluster has no quorum."
+			}
+			c.add(finding{levelError, "member", p.Name, "does not answer" + p.failure(), "Start it, or check the network. " + lost})
+		}
 	}
 }
 
@@ -226,7 +243,7 @@ const learnerWatch = 2 * time.Second
 // checkLearners says how far learners are, and when they will have caught up.
 func (c *clinic) checkLearners(ctx context.Context) {
 	for _, p := range c.Members {
-		if p.Role != roleLearner {
+		if p.Role != roleLearner || c.stopped { // without a leader there is no progress, and no promotion
 			continue
 		}
 		begin := p.Index

@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"k8s.io/apimachinery/pkg/util/duration"
+
+	"keelson.io/keelson/sqlstore/archive/pemfile"
 )
 
 // checkConnections examines the clocks and the certificates of the members, and the client's certificate.
@@ -50,7 +52,7 @@ func (c *clinic) checkConnections(ctx context.Context) {
 		c.add(f...)
 	}
 	if c.connection.tls.CertFile != "" {
-		if pair, err := tls.LoadX509KeyPair(c.connection.tls.CertFile, c.connection.tls.KeyFile); err == nil {
+		if pair, err := pemfile.ReadKeyPair(c.connection.tls.CertFile, c.connection.tls.KeyFile); err == nil {
 			f := expiry(pair.Leaf, time.Now())
 			f.Of = c.connection.tls.CertFile
 			c.add(f)
@@ -70,11 +72,7 @@ func checkClock(ctx context.Context, p *patient, config *tls.Config) finding {
 	f := finding{Level: levelOK, Check: "clock", Of: p.Name}
 	transport := &http.Transport{TLSClientConfig: config}
 	defer transport.CloseIdleConnections()
-	_, address, _ := hostOf(p.Endpoint)
-	url := "http://" + address + "/version"
-	if config != nil {
-		url = "https://" + address + "/version"
-	}
+	url := p.httpURL("/version", config)
 	least, most := -time.Duration(1<<62), time.Duration(1<<62) // of the member's clock before this one's
 	for range clockSamples {
 		before, date, after, err := askDate(ctx, transport, url)
@@ -99,6 +97,15 @@ func checkClock(ctx context.Context, p *patient, config *tls.Config) finding {
 	}
 	f.Level, f.Do = levelWarning, "Synchronise the clocks of all machines, for example by chrony. Certificates and Kubernetes' leases depend on them."
 	return f
+}
+
+// httpURL returns the URL of a path at the member's endpoint.
+func (p *patient) httpURL(path string, config *tls.Config) string {
+	_, address, _ := hostOf(p.Endpoint)
+	if config != nil {
+		return "https://" + address + path
+	}
+	return "http://" + address + path
 }
 
 // askDate returns the date of an answer, and the times before and after it.

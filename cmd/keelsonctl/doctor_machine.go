@@ -17,6 +17,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"keelson.io/keelson/cmd/datadir"
+	"keelson.io/keelson/raftlog/disk"
 )
 
 // machine examines the directories of a member, and the process that uses them.
@@ -69,14 +70,15 @@ const (
 // space compares the free space of a directory with what a member needs, and returns it. The store is the size of the
 // store in the directory.
 func (e *examination) space(dir string, store uint64) (free uint64) {
-	var disk unix.Statfs_t
-	if err := unix.Statfs(dir, &disk); err != nil {
+	free, err := disk.FreeBytes(dir)
+	if err != nil {
 		e.add(finding{levelError, "free space", dir, err.Error(), otherUser(err)})
 		return 0
 	}
-	free = disk.Bavail * uint64(disk.Bsize)
 	f := finding{levelOK, "free space", dir, humanize.IBytes(free), ""}
 	switch {
+	case free == disk.Unbounded:
+		f.Text = "not checked: the file system reports no sizes"
 	case free < diskReserve:
 		f.Level, f.Do = levelError, "Free space now: a member refuses writes when less than 128 MiB are free."
 	case free < store+diskReserve:

@@ -43,6 +43,7 @@ type patient struct {
 	status    *pb.StatusResponse // nil if it does not answer
 	err       error              // why it does not
 	compacted int64              // the revision that Hash begins with
+	metrics   scrape             // nil if they were not read
 }
 
 // The roles. A member is down if it does not answer, and unknown if another one answers at its address.

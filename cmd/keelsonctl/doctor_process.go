@@ -33,6 +33,9 @@ func (e *examination) process(dir datadir.Dir) {
 		}
 		e.add(f)
 	}
+	if where := forcedBy(p); where != "" {
+		e.add(forcedFinding(dir.Data, "has it in "+where))
+	}
 }
 
 var errNotRunning = errors.New("no process that doctor may look at has the store open")

@@ -1,0 +1,20 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package metrics
+
+import "github.com/prometheus/client_golang/prometheus"
+
+// Start says how a member was started.
+type Start struct {
+	// ForceNewCluster is --force-new-cluster, which removes all other members at every start.
+	ForceNewCluster bool
+}
+
+// Export registers the metrics of the start with reg.
+func (s Start) Export(reg prometheus.Registerer) {
+	forced := newFactory(reg).gauge("keelson_force_new_cluster", "1 if this member was started with --force-new-cluster.")
+	if s.ForceNewCluster {
+		forced.Set(1)
+	}
+}
