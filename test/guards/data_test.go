@@ -129,14 +129,18 @@ func TestRollingUpgrade(t *testing.T) {
 				other := members[(i+1)%len(members)]
 				other.WaitReady()
 				fill(t, other.Client(t), fmt.Sprint("round", i))
+				c := other.Client(t)
+				for range 1000 { // the first release forgets entries in steps of this size
+					must(c.Put(bounded(t), "/filler", ""))(t)
+				}
 				want := content(t, other)
 				s.Become(test.to).Restart()
 				for _, m := range members {
 					same(t, fmt.Sprint("the content of ", m.Name(), " in ", m.Kind()), content(t, m), want)
 				}
-			}
-			if !strings.Contains(members[0].Log(), "restored snapshot") {
-				t.Error("the first member has caught up without a snapshot")
+				if !strings.Contains(s.Log(), "restored the state machine from a snapshot") {
+					t.Errorf("%s has caught up without a snapshot", s.Name())
+				}
 			}
 		})
 	}
