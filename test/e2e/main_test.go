@@ -107,8 +107,7 @@ func startShared(ctx context.Context, dir string) error {
 		CompactionEvery: compactionEvery,
 	}
 	if kubernetes.Minor() >= compressesSince {
-		file := filepath.Join(builder.RepoDir(), "test", "e2e", "testdata", "compression.yaml")
-		env.options.APIServerArgs = []string{"--storage-compression-config=" + file}
+		env.options.CompressionFile = filepath.Join(builder.RepoDir(), "test", "e2e", "testdata", "compression.yaml")
 	}
 	env.cluster, err = controlplane.Start(ctx, env.options)
 	return err

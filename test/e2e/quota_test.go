@@ -24,7 +24,7 @@ func TestQuota(t *testing.T) {
 		t.Skip("etcd refuses heartbeats at its quota")
 	}
 	opts := env.options
-	opts.StoreArgs = []string{fmt.Sprint("--quota-backend-bytes=", 16<<20)}
+	opts.QuotaBytes = 16 << 20
 	cluster := startCluster(t, "quota", opts)
 	configMaps := cluster.Client().CoreV1().ConfigMaps(metav1.NamespaceDefault)
 	fill := func() error {

@@ -31,8 +31,8 @@ type Options struct {
 	Members         int           // of the store; 0: one
 	Nodes           int           // fake nodes; 0: three
 	CompactionEvery time.Duration // between two compactions by kube-apiserver; 0: five minutes, its default
-
-	StoreArgs, APIServerArgs []string // further flags
+	QuotaBytes      int64         // of the store; 0: its default
+	CompressionFile string        // kube-apiserver's --storage-compression-config; empty: none
 }
 
 const (

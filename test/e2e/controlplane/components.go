@@ -52,7 +52,10 @@ func (c *Cluster) startAPIServer(ctx context.Context) error {
 			"--etcd-certfile="+c.pki.cert(storeClientName),
 			"--etcd-keyfile="+c.pki.key(storeClientName))
 	}
-	p, err := c.startComponent(apiServer, c.opts.Kubernetes.APIServer, append(args, c.opts.APIServerArgs...)...)
+	if c.opts.CompressionFile != "" {
+		args = append(args, "--storage-compression-config="+c.opts.CompressionFile)
+	}
+	p, err := c.startComponent(apiServer, c.opts.Kubernetes.APIServer, args...)
 	if err != nil {
 		return err
 	}

@@ -8,7 +8,6 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 )
 
@@ -50,8 +49,11 @@ func newDatastore(opts Options, p pki) (*Datastore, error) {
 	}
 	d := new(Datastore)
 	var args []string
+	if opts.QuotaBytes != 0 {
+		args = append(args, fmt.Sprint("--quota-backend-bytes=", opts.QuotaBytes))
+	}
 	if opts.Secure {
-		args = p.storeArgs()
+		args = append(args, p.storeArgs()...)
 		if d.clientTLS, err = p.clientTLS(storeClientName); err != nil {
 			return nil, err
 		}
@@ -59,7 +61,7 @@ func newDatastore(opts Options, p pki) (*Datastore, error) {
 	}
 	for i, a := range addresses {
 		m := newMember(opts, memberName(i), a, strings.Join(cluster, ","))
-		m.args = slices.Concat(args, opts.StoreArgs)
+		m.args = args
 		d.members = append(d.members, m)
 	}
 	return d, nil
