@@ -87,13 +87,13 @@ test-kubernetes: $(if $(filter 1.38,$(KUBERNETES)),test-storage-1.38) ## Test ag
 
 # Kubernetes 1.38 needs a newer Go, and so a copy of go.mod. Only the test is compiled so: it builds keelson as always.
 NEXT = $(CURDIR)/bin/kubernetes-1.38
-NEXT_GO = GOTOOLCHAIN=go1.27.1 GOFLAGS="$$($(GO) env GOFLAGS) -modfile=$(NEXT)/go.mod -mod=mod -tags=kubernetes138" $(GO)
+NEXT_GO = GOTOOLCHAIN=go1.27.1 GOFLAGS="$$($(GO) env GOFLAGS) -modfile=$(NEXT)/go.mod -mod=mod" $(GO)
 
 .PHONY: test-storage-1.38
 test-storage-1.38: ## Run the storage tests of Kubernetes 1.38.
 	mkdir -p $(NEXT) && cp go.mod go.sum $(NEXT)
 	$(NEXT_GO) get k8s.io/apiserver@v0.38.0-rc.0
-	$(NEXT_GO) test -c -o $(NEXT)/conformance ./test/conformance
+	$(NEXT_GO) test -c -overlay test/conformance/testdata/overlay138.json -o $(NEXT)/conformance ./test/conformance
 	cd test/conformance && $(NEXT)/conformance -test.timeout 20m
 
 .PHONY: test

@@ -20,21 +20,17 @@ import (
 // linterVersion is the version of golangci-lint. .ci/run reads this line.
 const linterVersion = "2.12.2"
 
-// unlinted are new files that the linter can't read, with the reasons.
-var unlinted = map[string]string{
-	"test/conformance/release138_test.go": "it needs a newer Go than the linter knows; make test-kubernetes vets it",
-}
-
 // TestLint runs the default linters on the files that are new since the last release.
 func TestLint(t *testing.T) {
-	files := slices.DeleteFunc(newFiles(t, root(t), harness.LastRelease), func(file string) bool { return unlinted[file] != "" })
+	files := newFiles(t, root(t), harness.LastRelease)
 	for _, finding := range lint(t, root(t), files) {
 		t.Error(finding)
 	}
 	t.Logf("%d files", len(files))
 }
 
-// newFiles returns the Go files that a commit lacks, committed or not. A file that git sees as moved is not new.
+// newFiles returns the Go files that a commit lacks, committed or not. A file that git sees as moved is not new. The go
+// command compiles nothing below testdata.
 func newFiles(t *testing.T, repository, commit string) []string {
 	t.Helper()
 	git := func(args ...string) string {

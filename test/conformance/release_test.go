@@ -1,8 +1,6 @@
 // Copyright 2026 The keelson Authors
 // SPDX-License-Identifier: Apache-2.0
 
-//go:build !kubernetes138
-
 package conformance
 
 import (
