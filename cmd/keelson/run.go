@@ -171,6 +171,7 @@ func open(ctx context.Context, c *config, id identity, seen *observed, logger *z
 	reg := prometheus.DefaultRegisterer
 	memory.SetCollector(clock, c.memoryBudget, seen.plainBytes)
 	c.gates.export(reg)
+	metrics.Start{ForceNewCluster: c.forceNewCluster}.Export(reg)
 	if n.lessor, err = lessor.New(lessorOptions(c, clock, logger, metrics.NewLeases(reg))); err != nil {
 		return n, err
 	}
