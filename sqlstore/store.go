@@ -165,6 +165,9 @@ func (s *Store) observe(e watch.Event, replaced *mvcc.Version) {
 	c := registry.Change{Op: registry.OpPut, Key: e.Key, NewSize: int64(e.Version.Size), History: tombstoneBytes(e.Key, &e.Version.Meta)}
 	if e.Version.Tombstone() {
 		c.Op = registry.OpDelete
+	} else {
+		kv, _ := wire.ParseKeyValue(e.Version.Encoded()) // the store has just encoded it
+		c.Foreign = !registry.IsObject(kv.Value)
 	}
 	if replaced != nil {
 		c.OldSize = int64(replaced.Size)
