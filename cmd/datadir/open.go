@@ -10,6 +10,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"syscall"
 
 	"github.com/jonboulle/clockwork"
@@ -242,16 +243,24 @@ func (s *Stopped) Close() error { return errors.Join(s.scratch.remove(), s.lock.
 // OfStore returns the directories of the member whose store is the file at path, under any name, or false if the file
 // is not in a member's directory.
 func OfStore(path string) (Dir, bool) {
-	path, err := filepath.Abs(path)
+	file, err := os.Stat(path)
 	if err != nil {
 		return Dir{}, false
 	}
-	target, err := filepath.EvalSymlinks(path)
-	if err != nil {
-		return Dir{}, false
+	// A directory of the member may be a link to another disk, so any name on the way to the file can be the member's.
+	names := []string{path}
+	for target, err := os.Readlink(path); err == nil; target, err = os.Readlink(path) {
+		if dir, _ := filepath.Split(path); !filepath.IsAbs(target) {
+			target = dir + target // Join would drop a link before ".."
+		}
+		path, names = target, append(names, target)
 	}
-	for _, name := range []string{target, path} { // the second, if a directory of the member is a link to another disk
-		if d := New(filepath.Join(name, "../../.."), ""); d.Store() == name {
+	if resolved, err := filepath.EvalSymlinks(path); err == nil {
+		names = append(names, resolved)
+	}
+	for _, name := range slices.Backward(names) {
+		d := New(filepath.Join(name, "../../.."), "")
+		if store, err := os.Stat(d.Store()); err == nil && os.SameFile(file, store) {
 			return d, true
 		}
 	}

@@ -23,7 +23,7 @@ import (
 )
 
 // TakeOver makes keelson's store from etcd's if etcd's is the current one. The start then replays the log from there.
-// etcd's store stays as it is. A store of keelson with writes of an abandoned history is moved to KeptStore. The caller
+// etcd's store stays as it is. A store of keelson that the log contradicts is moved to KeptStore. The caller
 // must hold the lock on the directory.
 //
 // TakeOver may end at any moment, and be repeated. After an error, etcd can start on the directory as before. Errors

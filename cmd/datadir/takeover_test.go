@@ -81,15 +81,16 @@ func TestTakeOverDuringRestore(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	received := d.received(index)
+	harness.WriteFile(t, received, store)
 	if err := d.GiveBack(t.Context(), "", zap.NewNop()); err == nil || !strings.Contains(err.Error(), "start keelson on the directory") {
 		t.Errorf("an etcd gets a store that lacks the received snapshot: %v", err)
 	}
-	received := d.received(index)
 	for _, step := range []struct {
 		name string
 		run  func() error
 	}{
-		{"received", func() error { return os.WriteFile(received, store, 0o600) }},
+		{"received", func() error { return nil }},
 		{"renamed", func() error { return os.Rename(received, d.Store()+"-restore") }},
 		{"the old store lacks its recovery files", func() error { return os.Truncate(d.Store(), int64(len(store)/2)) }},
 	} {

@@ -55,6 +55,10 @@ func wholeStore(ctx context.Context, path, tempDir string, warnings io.Writer) (
 	}
 	if wal, err := os.Stat(path + "-wal"); err == nil && wal.Size() > 0 {
 		return "", nil, fmt.Errorf("%[1]s lacks the writes in %[1]s-wal: copy both into one file with sqlite3 -readonly %[1]s \"VACUUM INTO 'copy.db'\", and name the copy", path)
+	} else if err == nil { // a program has not closed the database
+		if _, err := fmt.Fprintf(warnings, "warning: if %s is the store of a member, it may lack the newest writes: name it by its path in the data directory\n", path); err != nil {
+			return "", nil, err
+		}
 	}
 	return path, func() error { return nil }, nil
 }
