@@ -1,0 +1,127 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package migrate
+
+import (
+	"database/sql"
+	"encoding/json"
+	"errors"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+
+	"keelson.io/keelson/test/harness"
+)
+
+// largeValue is more than the default of --max-request-bytes, and less than kine's limit.
+var largeValue = strings.Repeat("x", 1_800_000)
+
+// killedKine returns the file of a kine that was killed. Its newest write, of a large value, is in the -wal file.
+func killedKine(t *testing.T, key string) string {
+	t.Helper()
+	running, killed := t.TempDir(), t.TempDir()
+	db, err := sql.Open("sqlite", filepath.Join(running, "state.db"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	db.SetMaxOpenConns(1)
+	_, created := db.ExecContext(t.Context(), `PRAGMA journal_mode = WAL;
+		CREATE TABLE kine (id INTEGER PRIMARY KEY, name, created, deleted, create_revision, prev_revision, lease, value, old_value);
+		INSERT INTO kine VALUES (1, 'compact_rev_key', 1, 0, 0, 0, 0, x'', NULL), (2, 'old', 1, 0, 0, 0, 0, x'00', NULL);
+		PRAGMA wal_checkpoint(TRUNCATE)`)
+	_, written := db.ExecContext(t.Context(), "INSERT INTO kine VALUES (3, ?, 1, 0, 0, 0, 0, ?, NULL)", key, []byte(largeValue))
+	copyOver(t, running, killed)
+	if err := errors.Join(created, written, db.Close()); err != nil {
+		t.Fatal(err)
+	}
+	return filepath.Join(killed, "state.db")
+}
+
+// TestLargeObject migrates an object that the default limit would not let anybody write again. The flag that plan and
+// run name must do.
+func TestLargeObject(t *testing.T) {
+	t.Parallel()
+	const key = "/registry/configmaps/default/large"
+	etcd := func(t *testing.T) *harness.Server {
+		s := harness.Start(t, harness.Etcd, harness.Options{Args: []string{"--max-request-bytes=4000000"}})
+		if _, err := s.Client(t).Put(t.Context(), key, largeValue); err != nil {
+			t.Fatal(err)
+		}
+		return s
+	}
+	for name, source := range map[string]func(t *testing.T) []string{
+		"kine":           func(t *testing.T) []string { return []string{"--from=kine:" + killedKine(t, key)} },
+		"a running etcd": func(t *testing.T) []string { return []string{"--from=" + etcd(t).URL(), "--idle=1ms"} },
+		"a directory": func(t *testing.T) []string {
+			s := etcd(t)
+			s.Stop()
+			return []string{"--from=" + s.DataDir()}
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			to, flag := t.TempDir(), ""
+			args := append(source(t), "--to="+to)
+			for _, command := range []string{"plan", "run"} {
+				out := keelsonctl(t.Context(), t, append([]string{"migrate", command}, args...)...)
+				if flag = regexp.MustCompile(`--max-request-bytes=\d+`).FindString(out); flag == "" || strings.Contains(out, "can start") {
+					t.Fatalf("%s:\n%s", command, out)
+				}
+			}
+			s := harness.Start(t, harness.Keelson, harness.Options{DataDir: to, Args: []string{flag}})
+			if _, err := s.Client(t).Put(t.Context(), key, largeValue); err != nil {
+				t.Errorf("with %s: %v", flag, err)
+			}
+		})
+	}
+}
+
+// TestKineBehindLink names kine's file by a link, beside which there is no -wal file.
+func TestKineBehindLink(t *testing.T) {
+	t.Parallel()
+	file, link, to := killedKine(t, "new"), filepath.Join(t.TempDir(), "state.db"), t.TempDir()
+	if err := os.Symlink(file, link); err != nil {
+		t.Fatal(err)
+	}
+	before, where := marksOf(t, filepath.Dir(file)), []string{"--from=kine:" + link, "--to=" + to}
+	var plan struct {
+		From struct{ Revision, StoreBytes int }
+	}
+	out, err := exec.CommandContext(t.Context(), harness.Build(t, harness.Keelsonctl), append([]string{"migrate", "plan", "-o=json"}, where...)...).Output()
+	if err := errors.Join(err, json.Unmarshal(out, &plan)); err != nil || plan.From.Revision != 3 || plan.From.StoreBytes < len(largeValue) {
+		t.Errorf("the plan lacks the -wal file: %v\n%s", err, out)
+	}
+	keelsonctl(t.Context(), t, append([]string{"migrate", "run"}, where...)...)
+	verify := append([]string{"migrate", "verify"}, where...)
+	keelsonctl(t.Context(), t, verify...)
+	if diff := cmp.Diff(before, marksOf(t, filepath.Dir(file))); diff != "" {
+		t.Errorf("kine's files have changed: (-before +after)\n%s", diff)
+	}
+	for _, change := range []struct{ sql, want string }{
+		{"UPDATE kine SET value = x'01' WHERE id = 2", "HASH"},
+		{"UPDATE kine SET value = x'00' WHERE id = 2; INSERT INTO kine VALUES (4, 'later', 1, 0, 0, 0, 0, x'00', NULL)", "copy it again"},
+	} {
+		db, err := sql.Open("sqlite", file)
+		if err != nil {
+			t.Fatal(err)
+		}
+		_, err = db.ExecContext(t.Context(), change.sql)
+		if err := errors.Join(err, db.Close()); err != nil {
+			t.Fatal(err)
+		}
+		if out, code := try(t, verify...); code != 1 || !strings.Contains(out, change.want) {
+			t.Errorf("%s: exit code %d\n%s", change.sql, code, out)
+		}
+	}
+	for _, command := range []string{"undo", "finish"} {
+		if out, code := try(t, "migrate", command, where[0]); code == 0 || !strings.Contains(out, "takes the data directory of a member") {
+			t.Errorf("%s: exit code %d\n%s", command, code, out)
+		}
+	}
+}
