@@ -1,0 +1,8 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+// Package setting reads the text of a flag or a variable as people write it, and keeps secrets out of messages about
+// it. Both programs use it.
+//
+// Allowed imports: the standard library.
+package setting
