@@ -20,6 +20,9 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.uber.org/zap"
 	"google.golang.org/grpc"
+
+	"keelson.io/keelson/cmd/internal/setting"
+	"keelson.io/keelson/sqlstore/archive/pemfile"
 )
 
 // connection says how to reach a cluster. Flags, variables and defaults are etcdctl's.
@@ -76,7 +79,7 @@ func variable(flag string) string {
 
 // namesEndpoints says whether the endpoints are not just the default.
 func (c *connection) namesEndpoints() bool {
-	return c.flags.Changed(endpointsFlag) || os.Getenv(variable(endpointsFlag)) != ""
+	return c.flags.Changed(endpointsFlag) || setting.Clean(os.Getenv(variable(endpointsFlag))) != ""
 }
 
 // readEnvironment sets each flag that the command line lacks from etcdctl's variable. It may be called again: a flag
@@ -85,13 +88,30 @@ func (c *connection) readEnvironment() error {
 	var errs []error
 	c.flags.VisitAll(func(f *pflag.Flag) {
 		name := variable(f.Name)
-		if value := os.Getenv(name); value != "" && !f.Changed {
+		clean := setting.Clean
+		if f.Name == "password" || f.Name == "user" && strings.IndexAny(os.Getenv(name), `"'`) != 0 { // no name begins with a quote
+			clean = setting.CleanPassword
+		}
+		if value := clean(os.Getenv(name)); value != "" && !f.Changed {
 			if err := c.flags.Set(f.Name, value); err != nil {
 				errs = append(errs, fmt.Errorf("variable %s: %w", name, err))
 			}
 		}
 	})
-	return errors.Join(errs...)
+	return errors.Join(append(errs, c.cleanEndpoints())...)
+}
+
+// cleanEndpoints removes the spaces around the endpoints, and a comma after the last one.
+func (c *connection) cleanEndpoints() error {
+	list := strings.Join(c.endpoints, ",")
+	if err := setting.CheckAddresses(list); err != nil {
+		return fmt.Errorf("%w: give them with --user", err)
+	}
+	c.endpoints = slices.DeleteFunc(setting.Split(list), func(endpoint string) bool { return endpoint == "" })
+	if len(c.endpoints) == 0 {
+		return errors.New("--endpoints is empty")
+	}
+	return nil
 }
 
 // connect returns a client of the given endpoints, or of those of --endpoints if none is given. At least one of them
@@ -102,6 +122,9 @@ func (c *connection) connect(ctx context.Context, endpoints ...string) (*clientv
 	}
 	if len(endpoints) > 0 {
 		c.endpoints = endpoints
+		if err := c.cleanEndpoints(); err != nil {
+			return nil, err
+		}
 	}
 	config := clientv3.Config{
 		Context: ctx, Endpoints: c.endpoints, Logger: zap.NewNop(),
@@ -199,10 +222,23 @@ func (c *connection) clientTLS() (*tls.Config, error) {
 	if !c.secure() {
 		return nil, nil
 	}
-	config, err := c.tls.ClientConfig()
-	if err != nil {
-		return nil, fmt.Errorf("TLS files: %w", err)
+	config := &tls.Config{InsecureSkipVerify: c.skipVerify}
+	var err error
+	if c.tls.TrustedCAFile != "" {
+		if config.RootCAs, err = pemfile.ReadPool(c.tls.TrustedCAFile); err != nil {
+			return nil, fmt.Errorf("TLS files: --cacert: %w", err)
+		}
 	}
-	config.InsecureSkipVerify = c.skipVerify
+	if (c.tls.CertFile == "") != (c.tls.KeyFile == "") {
+		return nil, errors.New("TLS files: --cert and --key must both be present")
+	}
+	if !c.tls.Empty() {
+		pair, err := pemfile.ReadKeyPair(c.tls.CertFile, c.tls.KeyFile)
+		if err != nil {
+			return nil, fmt.Errorf("TLS files: --cert, --key: %w", err)
+		}
+		// With Certificates, a server that does not list the issuer would get none, and would not say what is wrong.
+		config.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return &pair, nil }
+	}
 	return config, nil
 }

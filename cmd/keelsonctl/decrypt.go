@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"os"
 
+	"keelson.io/keelson/cmd/internal/setting"
 	"keelson.io/keelson/cmd/keelsonctl/versions"
 	"keelson.io/keelson/registry/object/manifest"
 )
@@ -29,7 +30,7 @@ func (o *objects) readKeys() (*manifest.Keys, error) {
 	}
 	keys, err := manifest.ReadKeys(text)
 	if err != nil {
-		return nil, fmt.Errorf("%s: %w", o.encryptionConfig, err)
+		return nil, fmt.Errorf("%s: %w", o.encryptionConfig, setting.YAMLError(err))
 	}
 	return keys, nil
 }

@@ -12,6 +12,8 @@ import (
 	"os/signal"
 	"strings"
 	"syscall"
+
+	"keelson.io/keelson/cmd/internal/setting"
 )
 
 func main() {
@@ -54,8 +56,11 @@ func (p pipe) Write(data []byte) (int, error) {
 // execute runs the command that args name, and returns the exit code.
 func execute(ctx context.Context, args []string, s streams) int {
 	root := newRoot(s)
-	root.SetArgs(args)
-	err := root.ExecuteContext(ctx)
+	args, err := cleanArguments(args)
+	if err == nil {
+		root.SetArgs(args)
+		err = root.ExecuteContext(ctx)
+	}
 	if err == nil {
 		return 0
 	}
@@ -73,7 +78,7 @@ func execute(ctx context.Context, args []string, s streams) int {
 
 // printError writes each line of an error after "error: ", as kubectl does.
 func printError(out io.Writer, err error) {
-	for line := range strings.Lines(err.Error()) {
+	for line := range strings.Lines(setting.Hide(err.Error())) {
 		fmt.Fprintln(out, "error:", strings.TrimSuffix(line, "\n"))
 	}
 }
