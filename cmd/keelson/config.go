@@ -11,6 +11,7 @@ import (
 	"net/netip"
 	"net/url"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -140,12 +141,29 @@ func (c *config) complete() error {
 	if c.warningUnaryRequestDuration == 0 {
 		c.warningUnaryRequestDuration = defaultUnaryWarning
 	}
-	var compaction, history error
-	c.autoCompaction, compaction = compactor.ParseRetention(c.autoCompactionMode, c.autoCompactionRetention)
-	if c.history, history = past.ParseRetention(c.historyRetention); history != nil {
-		history = fmt.Errorf("--history-retention: %w", history)
+	return errors.Join(c.readCompaction(), c.readHistory(), c.checkBootstrap(), c.checkTimes(), c.checkLimits(), c.checkLogging(),
+		c.tracing.check(), c.checkSnapshots(), c.gates.check(c), c.checkNames(), c.checkAuth(), c.checkTLS(), c.checkURLs())
+}
+
+func (c *config) readCompaction() (err error) {
+	if c.autoCompaction, err = compactor.ParseRetention(c.autoCompactionMode, c.autoCompactionRetention); err != nil {
+		return err
 	}
-	return errors.Join(compaction, history, c.checkBootstrap(), c.checkTimes(), c.checkLimits(), c.checkLogging(), c.tracing.check(), c.snapshots.check(), c.gates.check(c), c.checkTLS(), c.checkURLs())
+	_, notNumber := strconv.Atoi(c.autoCompactionRetention)
+	return faultIf(c.autoCompaction.Revisions > 0 && notNumber != nil,
+		"--auto-compaction-retention=%s is a time, and would stand for %d revisions: write a number, or --auto-compaction-mode=periodic",
+		c.autoCompactionRetention, c.autoCompaction.Revisions)
+}
+
+func (c *config) readHistory() (err error) {
+	if c.history, err = past.ParseRetention(c.historyRetention); err != nil {
+		return fmt.Errorf("--history-retention: %w", err)
+	}
+	if _, named := c.history.Resources["secrets"]; !named && c.history.On() {
+		c.warn("--history-retention does not name Secrets, so deleted Secrets are kept; add secrets=0, or an age for them",
+			zap.String("history-retention", c.historyRetention))
+	}
+	return nil
 }
 
 // adviseHost advertises this machine's default address, as etcd does, if the member listens on 0.0.0.0 and no
@@ -193,6 +211,7 @@ func (c *config) checkTimes() error {
 		faultIf(c.electionMillis > maxElectionMillis, "--election-timeout[%vms] is too long, and should be set less than %vms", c.electionMillis, maxElectionMillis),
 		faultIf(c.corruptCheckTime < 0, "--corrupt-check-time=%v is negative", c.corruptCheckTime),
 		faultIf(c.clientSnapshotStallTimeout <= 0, "--client-snapshot-stall-timeout=%v is not above 0", c.clientSnapshotStallTimeout),
+		faultIf(c.watchProgressInterval < 0, "--watch-progress-notify-interval=%v is negative", c.watchProgressInterval),
 		faultIf(c.downgradeCheckTime < 0, "--downgrade-check-time=%v is negative", c.downgradeCheckTime),
 		faultIf(c.compactHashCheckTime <= 0, "--compact-hash-check-time must be >0 (set to %v)", c.compactHashCheckTime),
 	)

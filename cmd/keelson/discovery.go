@@ -28,7 +28,7 @@ func (c *config) discoveryOptions() []option {
 	const at = "discovery-config.client."
 	return []option{
 		{name: "discovery-token", key: "discovery-config.token", value: value(&d.Token, ""), help: "Token of the cluster in the discovery service."},
-		{name: "discovery-endpoints", key: at + "endpoints", value: textList(&d.Endpoints), help: "Endpoints of the discovery service, an etcd or a keelson, separated by commas."},
+		{name: "discovery-endpoints", key: at + "endpoints", value: textList(&d.Endpoints), address: true, help: "Endpoints of the discovery service, an etcd or a keelson, separated by commas."},
 		{name: "discovery-dial-timeout", key: at + "dial-timeout", value: value(&d.DialTimeout, 2*time.Second), help: "Longest time for connecting to the discovery service."},
 		{name: "discovery-request-timeout", key: at + "request-timeout", value: value(&d.RequestTimeout, 5*time.Second), help: "Longest time for a request to the discovery service."},
 		{name: "discovery-keepalive-time", key: at + "keepalive-time", value: value(&d.KeepAliveTime, 2*time.Second), help: "Idle time after which the service is pinged."},
@@ -39,11 +39,11 @@ func (c *config) discoveryOptions() []option {
 		{name: "discovery-key", key: at + "secure.key", value: value(&secure.Key, ""), help: "Key of --discovery-cert."},
 		{name: "discovery-cacert", key: at + "secure.cacert", value: value(&secure.Cacert, ""), help: "CA bundle that verifies the service's certificate."},
 		{name: "discovery-user", key: at + "auth.username", value: value(&auth.Username, ""), help: "User of the discovery service."},
-		{name: "discovery-password", key: at + "auth.password", value: value(&auth.Password, ""), unlogged: true, help: "The user's password."},
+		{name: "discovery-password", key: at + "auth.password", value: value(&auth.Password, ""), unlogged: true, secret: true, help: "The user's password."},
 		{name: noFlag, key: at + "max-request-bytes", value: value(&d.MaxCallSendMsgSize, 0)},
 		{name: noFlag, key: at + "max-recv-bytes", value: value(&d.MaxCallRecvMsgSize, 0)},
 		{name: noFlag, key: at + "secure.server-name", value: value(&secure.ServerName, "")},
-		{name: noFlag, key: at + "auth.token", value: value(&auth.Token, "")},
+		{name: noFlag, key: at + "auth.token", value: value(&auth.Token, ""), secret: true},
 		{name: "discovery-fallback", key: noKey, value: oneOf(&c.discoveryFallback, "exit", discoveryProxy), help: "'exit': exit if discovery fails. etcd 3.6 removed the other value."},
 	}
 }
@@ -108,6 +108,11 @@ func (c *config) discoverByDNS() error {
 // discoverByService registers this member with the discovery service and waits until all members of the new cluster are
 // registered. The discovery token is also the cluster's token.
 func (c *config) discoverByService(ctx context.Context, logger *zap.Logger) error {
+	secure := c.discovery.Secure
+	if err := errors.Join(checkPlainPEM("--discovery-cert", secure.Cert), checkPlainPEM("--discovery-key", secure.Key),
+		checkPlainPEM("--discovery-cacert", secure.Cacert)); err != nil {
+		return err
+	}
 	c.initialClusterToken = c.discovery.Token
 	self, err := c.cluster().Identity(ctx)
 	if err != nil {

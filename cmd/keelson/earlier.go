@@ -65,7 +65,7 @@ func (c *config) earlierOptions(now []option) []option {
 	}
 	var options []option
 	for _, name := range onceExperimental {
-		options = append(options, option{name: experimental + name, value: byName[name].value, warning: replaced(experimental+name, "--"+name)})
+		options = append(options, option{name: experimental + name, value: byName[name].value, renamed: name, warning: replaced(experimental+name, "--"+name)})
 	}
 	for _, name := range slices.Sorted(maps.Keys(onceFlags)) {
 		gate := onceFlags[name]
@@ -77,7 +77,7 @@ func (c *config) earlierOptions(now []option) []option {
 	}
 	for _, key := range slices.Sorted(maps.Keys(onceKeys)) {
 		o := byName[onceKeys[key]]
-		options = append(options, option{key: key, value: o.value, anyForm: key == "log-output", warning: ofTheFile(key, o.fileKey())})
+		options = append(options, option{key: key, value: o.value, renamed: o.name, anyForm: key == "log-output", warning: ofTheFile(key, o.fileKey())})
 	}
 	for _, key := range goneKeys {
 		options = append(options, option{key: key, value: anything{}, anyForm: true, warning: key + gone})

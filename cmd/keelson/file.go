@@ -4,8 +4,11 @@
 package main
 
 import (
+	"bytes"
+	"errors"
 	"flag"
 	"fmt"
+	"io"
 	"maps"
 	"os"
 	"slices"
@@ -15,19 +18,17 @@ import (
 
 	"go.uber.org/zap"
 	"go.yaml.in/yaml/v2"
+
+	"keelson.io/keelson/cmd/internal/setting"
 )
 
 // parseFile reads the settings from a file in etcd's format, YAML or JSON. Flags and variables are ignored, except for
-// flags that have no key in the file. The faults of l are kept.
+// those that have no key in the file. The faults of l are kept.
 func (l *commandLine) parseFile(path string) *commandLine {
 	f := newCommandLine()
 	f.faults = l.faults
 	f.config.configFile = path
-	for i, o := range l.options {
-		if o.key == noKey && l.given[o.name] && !o.ignored {
-			f.fault(f.set(f.options[i], o.value.String()))
-		}
-	}
+	f.inherit(l)
 	settings, err := readSettings(path)
 	if err != nil {
 		f.fault(err)
@@ -39,10 +40,35 @@ func (l *commandLine) parseFile(path string) *commandLine {
 			byKey[o.fileKey()] = o
 		}
 	}
-	f.take("", settings, byKey)
+	f.take("", settings, byKey, map[string]bool{})
 	f.config.note("loaded server configuration, other configuration command line flags and environment variables "+
 		"will be ignored if provided", zap.String("path", path))
 	return f
+}
+
+// inherit takes the flags and variables that have no key in the file, such as the revocation lists. It warns of the
+// others.
+func (l *commandLine) inherit(flags *commandLine) {
+	values := variables(os.Environ())
+	var ignored []string
+	for _, o := range l.options {
+		name := variable(o.name)
+		switch {
+		case o.name == noFlag || o.ignored || o.name == "config-file" || o.name == "version":
+		case flags.given[o.name] && o.key == noKey:
+			_ = l.set(o, flags.written[o.id()].text) // flags has the fault
+		case flags.given[o.name]:
+			ignored = append(ignored, "--"+o.name)
+		case o.clean(values[name]) == "":
+		case o.key == noKey:
+			l.parseEnv([]string{name + "=" + values[name]})
+		default:
+			ignored = append(ignored, name)
+		}
+	}
+	if ignored != nil {
+		l.config.warn("flags and variables are ignored because of the configuration file", zap.Strings("ignored", ignored))
+	}
 }
 
 // fileKey returns the option's key in the file.
@@ -60,9 +86,23 @@ func readSettings(path string) (map[any]any, error) {
 	if err != nil {
 		return nil, err
 	}
+	// The decoder skips a byte order mark only at the start, and not in a file that was joined from several.
+	decoder := yaml.NewDecoder(bytes.NewReader(bytes.ReplaceAll(text, []byte("\n\ufeff"), []byte("\n"))))
+	decoder.SetStrict(true)
 	var settings any
-	if err := yaml.UnmarshalStrict(text, &settings); err != nil {
-		return nil, fmt.Errorf("%s: %w", path, err)
+	for {
+		var document any
+		if err := decoder.Decode(&document); errors.Is(err, io.EOF) {
+			break
+		} else if err != nil {
+			return nil, fmt.Errorf("%s: %w", path, setting.YAMLError(err))
+		}
+		if document != nil && settings != nil {
+			return nil, fmt.Errorf("%s: the file has several YAML documents: remove the --- between the settings", path)
+		}
+		if document != nil {
+			settings = document
+		}
 	}
 	switch settings := settings.(type) {
 	case nil: // an empty file
@@ -73,28 +113,32 @@ func readSettings(path string) (map[any]any, error) {
 	return nil, fmt.Errorf("%s: settings are written as name: value", path)
 }
 
-// take sets the options that a section of the file names.
-func (l *commandLine) take(section string, settings map[any]any, byKey map[string]option) {
+// take sets the options that a section of the file names. As in etcd, the case of a key does not matter. seen has the
+// keys so far.
+func (l *commandLine) take(section string, settings map[any]any, byKey map[string]option, seen map[string]bool) {
 	values := map[string]any{}
 	for name, given := range settings {
 		values[section+fmt.Sprint(name)] = given
 	}
-	for _, key := range slices.Sorted(maps.Keys(values)) {
-		given := values[key]
+	for _, spelled := range slices.Sorted(maps.Keys(values)) {
+		given, key := values[spelled], strings.ToLower(spelled)
 		o, known := byKey[key]
 		switch below, isSection := given.(map[any]any); {
+		case known && seen[key]:
+			l.fault(fmt.Errorf("%s: %s is set twice", l.config.configFile, key))
 		case known && given != nil:
 			if err := l.setFrom(o, given); err != nil {
 				l.fault(fmt.Errorf("%s: %s: %w", l.config.configFile, key, err))
 			}
 		case known: // nothing after the colon
 		case !hasSection(byKey, key):
-			l.fault(fmt.Errorf("%s: unknown setting %q", l.config.configFile, key))
+			l.fault(fmt.Errorf("%s: unknown setting %q", l.config.configFile, setting.Name(spelled)))
 		case isSection:
-			l.take(key+".", below, byKey)
+			l.take(key+".", below, byKey, seen)
 		case given != nil:
 			l.fault(fmt.Errorf("%s: invalid %s", l.config.configFile, key))
 		}
+		seen[key] = true
 	}
 }
 
@@ -109,6 +153,9 @@ func hasSection(byKey map[string]option, name string) bool {
 
 // setFrom sets an option to a value of the file. The value must have the option's type.
 func (l *commandLine) setFrom(o option, given any) error {
+	if _, ignored := o.value.(anything); !ignored && hasKeys(given) { // their values may be secret
+		return errors.New("a value is needed, not a section: check the indentation, or write the value in quotes")
+	}
 	text := plain(given)
 	if o.anyForm {
 		return l.set(o, flagText(given))
@@ -119,21 +166,7 @@ func (l *commandLine) setFrom(o option, given any) error {
 	}
 	switch kind.(type) {
 	case []string:
-		items, ok := given.([]any)
-		if !ok {
-			return fmt.Errorf("%v is not a list", given)
-		}
-		texts := make([]string, 0, len(items))
-		for _, item := range items {
-			text, ok := item.(string)
-			if !ok {
-				return fmt.Errorf("%v is not a text: write it in quotes", item)
-			}
-			texts = append(texts, text)
-		}
-		l.note(o)
-		*o.value.(list).to = texts
-		return nil
+		return l.setList(o, given)
 	case bool:
 		if _, ok := given.(bool); !ok {
 			return fmt.Errorf("%q is neither true nor false", text)
@@ -143,10 +176,13 @@ func (l *commandLine) setFrom(o option, given any) error {
 		if !isNumber(given) || err != nil {
 			return fmt.Errorf("%q is not a whole number of nanoseconds, as etcd's file wants", text)
 		}
+		if n > 0 && n < int64(time.Millisecond) {
+			return fmt.Errorf("%d is less than a millisecond: etcd's file counts in nanoseconds, so a second is 1000000000", n)
+		}
 		text = time.Duration(n).String()
 	case string:
 		if _, ok := given.(string); !ok {
-			return fmt.Errorf("%v is not a text: write it in quotes", given)
+			return fmt.Errorf("%s is not a text: write it in quotes", o.show(text))
 		}
 	default:
 		if !isNumber(given) {
@@ -158,6 +194,32 @@ func (l *commandLine) setFrom(o option, given any) error {
 		return fmt.Errorf("unexpected clusterState %q", text) // as etcd says it for a file
 	}
 	return err
+}
+
+func (l *commandLine) setList(o option, given any) error {
+	items, ok := given.([]any)
+	if !ok {
+		return fmt.Errorf("%s is not a list", o.show(plain(given)))
+	}
+	texts := make([]string, 0, len(items))
+	for _, item := range items {
+		text, ok := item.(string)
+		if !ok {
+			return fmt.Errorf("%s is not a text: write it in quotes", o.show(plain(item)))
+		}
+		texts = append(texts, o.clean(text))
+	}
+	return l.assign(o, strings.Join(texts, ","), func() error {
+		*o.value.(list).to = texts
+		return nil
+	})
+}
+
+// hasKeys says whether a value of the file is a section, or a list with one.
+func hasKeys(given any) bool {
+	_, isSection := given.(map[any]any)
+	items, _ := given.([]any)
+	return isSection || slices.ContainsFunc(items, hasKeys)
 }
 
 func isNumber(given any) bool {

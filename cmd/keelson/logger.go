@@ -42,8 +42,17 @@ func (c *config) checkLogging() error {
 }
 
 func (c *config) checkLogOutputs() error {
+	for i, output := range c.logOutputs {
+		if name := strings.ToLower(output); !isLogFile(name) {
+			c.logOutputs[i] = name
+		}
+	}
 	several := len(c.logOutputs) > 1
+	service := slices.ContainsFunc(c.logOutputs, func(output string) bool {
+		return slices.Contains([]string{"journal", "journald", "systemd", "syslog", "console"}, strings.ToLower(output))
+	})
 	return errors.Join(
+		faultIf(service, "--log-outputs=%s: write %s or %s, or a file with its folder", strings.Join(c.logOutputs, ","), stderrOutput, journalOutput),
 		faultIf(several && slices.Contains(c.logOutputs, defaultOutput), "multi logoutput for %q is not supported yet", defaultOutput),
 		faultIf(several && slices.Contains(c.logOutputs, journalOutput), "running with systemd/journal but other '--log-outputs' values (%q) "+
 			"are configured with 'default'; override 'default' value with something else", c.logOutputs),
@@ -75,14 +84,21 @@ func (c *config) checkLogRotation() error {
 // rotation parses --log-rotation-config-json.
 func (c *config) rotation() (*lumberjack.Logger, error) {
 	var l lumberjack.Logger
-	return &l, json.Unmarshal([]byte(c.logRotation), &l)
+	if err := json.Unmarshal([]byte(c.logRotation), &l); err != nil { // it has etcd's words for the faults
+		return nil, err
+	}
+	strict := json.NewDecoder(strings.NewReader(c.logRotation))
+	strict.DisallowUnknownFields()
+	return &l, errors.Join(strict.Decode(&l), faultIf(min(l.MaxSize, l.MaxAge, l.MaxBackups) < 0, "a limit is negative"))
 }
 
 // logFiles returns the outputs that are files.
 func (c *config) logFiles() []string {
-	return slices.DeleteFunc(slices.Clone(c.logOutputs), func(o string) bool {
-		return o == defaultOutput || o == stderrOutput || o == stdoutOutput || o == journalOutput
-	})
+	return slices.DeleteFunc(slices.Clone(c.logOutputs), func(o string) bool { return !isLogFile(o) })
+}
+
+func isLogFile(output string) bool {
+	return !slices.Contains([]string{defaultOutput, stderrOutput, stdoutOutput, journalOutput}, output)
 }
 
 // newLogger returns the process's logger. Its lines have the field names of etcd's log.

@@ -18,6 +18,8 @@ import (
 	"go.uber.org/zap"
 	"go.uber.org/zap/zapgrpc"
 	"google.golang.org/grpc/grpclog"
+
+	"keelson.io/keelson/cmd/internal/setting"
 )
 
 func main() {
@@ -30,7 +32,9 @@ func main() {
 		signal.Stop(signals) // a second signal ends the process at once
 		cancel()
 	}()
-	err := start(ctx, os.Args[1:])
+	args := os.Args[1:]
+	os.Args = hideSecrets(os.Args) // /debug/vars and /debug/pprof/cmdline serve it without a user
+	err := start(ctx, args)
 	if err == nil && ctx.Err() != nil {
 		endBy(received)
 	}
@@ -62,7 +66,7 @@ func start(ctx context.Context, args []string) error {
 	}
 	logger, err := newLogger(c)
 	if err != nil {
-		return err
+		return setting.HideError(err)
 	}
 	defer func() { _ = logger.Sync() }() // syncing a terminal is an error
 	for _, n := range c.notes {
@@ -74,7 +78,7 @@ func start(ctx context.Context, args []string) error {
 	if c.logLevel == "debug" {
 		grpclog.SetLoggerV2(zapgrpc.NewLogger(logger))
 	}
-	if err = run(ctx, c, logger); err != nil {
+	if err = setting.HideError(run(ctx, c, logger)); err != nil {
 		logger.Error("keelson stops", zap.Error(err)) // main also prints it as plain text
 	} else {
 		logger.Info("stopped")

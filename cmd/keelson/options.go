@@ -4,11 +4,15 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"flag"
 	"fmt"
 	"io"
+	"maps"
 	"os"
+	"regexp"
+	"slices"
 	"strings"
 	"time"
 
@@ -16,6 +20,7 @@ import (
 	"go.uber.org/zap"
 
 	"keelson.io/keelson/cmd/buildinfo"
+	"keelson.io/keelson/cmd/internal/setting"
 )
 
 // option is one setting. Its flag, its variable, its key in --config-file, its default and its help follow from these
@@ -30,7 +35,10 @@ type option struct {
 	ignored  bool   // has no effect in keelson: accepted with a warning
 	warning  string // logged if the option is set
 	anyForm  bool   // a text, a number or a list in the file: versions of etcd differ
-	unlogged bool   // left out of the log, because it is a password or of no interest
+	unlogged bool   // left out of the log
+	secret   bool   // a password: taken as it is, and in no message
+	address  bool   // a text with addresses
+	renamed  string // name of the option that has replaced this one, and has the same destination
 	shown    string // default in the help text, if it differs from the value's
 }
 
@@ -63,11 +71,15 @@ type commandLine struct {
 	config  *config
 	options []option
 	given   map[string]bool
+	written map[string]written // by the option's newest name
 	faults  []error
 }
 
+// written is a setting as the user has spelled it.
+type written struct{ name, text string }
+
 func newCommandLine() *commandLine {
-	l := &commandLine{config: &config{}, given: map[string]bool{}}
+	l := &commandLine{config: &config{}, given: map[string]bool{}, written: map[string]written{}}
 	for _, s := range l.config.sections() {
 		l.options = append(l.options, s.options...)
 	}
@@ -94,7 +106,7 @@ func parse(args []string, out io.Writer) (*config, error) {
 	}
 	path := c.configFile
 	if path == "" {
-		path = os.Getenv(variable("config-file"))
+		path = setting.Clean(variables(os.Environ())[variable("config-file")])
 	}
 	if path == "" {
 		l.parseEnv(os.Environ())
@@ -102,8 +114,9 @@ func parse(args []string, out io.Writer) (*config, error) {
 		l = l.parseFile(path)
 	}
 	l.fault(l.config.complete())
+	l.fault(l.checkFolders())
 	if err := errors.Join(l.faults...); err != nil {
-		return nil, err
+		return nil, setting.HideError(err)
 	}
 	l.noteSettings()
 	return l.config, nil
@@ -131,7 +144,8 @@ func (l *commandLine) parseArgs(args []string) error {
 		if errors.Is(err, flag.ErrHelp) {
 			return err
 		}
-		l.fault(err)
+		cause, arg, _ := strings.Cut(err.Error(), ": ")
+		l.fault(fmt.Errorf("%s: %s", cause, setting.Name(arg)))
 		if len(fs.Args()) == len(args) {
 			args = args[1:] // package flag does not consume an argument without a name
 		} else {
@@ -141,8 +155,11 @@ func (l *commandLine) parseArgs(args []string) error {
 			args = args[1:] // the value of an unknown flag
 		}
 	}
-	if fs.NArg() > 0 {
-		l.fault(fmt.Errorf("%q is not a valid flag: write flags as --name=value", fs.Arg(0)))
+	switch {
+	case fs.NArg() > 0 && slices.ContainsFunc(l.options, func(o option) bool { return o.secret && l.given[o.name] }):
+		l.fault(errors.New("an argument is not a valid flag: write flags as --name=value, and a password with spaces in quotes"))
+	case fs.NArg() > 0:
+		l.fault(fmt.Errorf("%q is not a valid flag: write flags as --name=value", setting.Name(fs.Arg(0))))
 	}
 	return nil
 }
@@ -157,10 +174,13 @@ type argument struct {
 func (a argument) String() string { return "" }
 
 func (a argument) Set(text string) error {
+	if before, twice := a.line.written[a.id()]; twice && before.name == a.name && before.text != text {
+		a.line.config.warn("flag is given more than once, and only the last value counts", zap.String("flag", a.name))
+	}
 	if err := a.line.set(a.option, text); err != nil && isBool(a.value) {
-		a.line.fault(fmt.Errorf("invalid boolean value %q for -%s: %w", text, a.name, err))
+		a.line.fault(fmt.Errorf("invalid boolean value %q for -%s: %w", a.show(text), a.name, err))
 	} else if err != nil {
-		a.line.fault(fmt.Errorf("invalid value %q for flag -%s: %w", text, a.name, err))
+		a.line.fault(fmt.Errorf("invalid value %q for flag -%s: %w", a.show(text), a.name, err))
 	}
 	return nil
 }
@@ -168,19 +188,93 @@ func (a argument) Set(text string) error {
 // IsBoolFlag allows a boolean flag without a value.
 func (a argument) IsBoolFlag() bool { return isBool(a.value) }
 
-// set sets an option. On an error the option keeps its value.
+// id returns the newest name of an option.
+func (o option) id() string { return cmp.Or(o.renamed, o.name, o.key) }
+
+// clean returns what the user means by a text.
+func (o option) clean(text string) string {
+	if o.secret {
+		return setting.CleanPassword(text)
+	}
+	return setting.Clean(text)
+}
+
+// show returns a text of the option for a message.
+func (o option) show(text string) string {
+	if o.secret || setting.IsPEM(text) || o.checkAddresses(text) != nil {
+		return setting.Hidden
+	}
+	return text
+}
+
+func (o option) checkAddresses(text string) error {
+	_, isURLs := o.value.(urls)
+	_, isOrigins := o.value.(origins)
+	if !isURLs && !isOrigins && !o.address {
+		return nil
+	}
+	return setting.CheckAddresses(text)
+}
+
+// set sets an option to a text.
 func (l *commandLine) set(o option, text string) error {
+	return l.assign(o, text, func() error { return o.parse(o.clean(text)) })
+}
+
+// assign sets an option by a function, and records the text from which it does so. If the option is set under two of
+// its names, an empty text gives way, and other texts must agree.
+func (l *commandLine) assign(o option, text string, set func() error) error {
 	l.note(o)
+	name, other := cmp.Or(o.name, o.key), l.written[o.id()]
+	rival := other.name != name && o.clean(other.text) != ""
+	if rival && o.clean(text) == "" {
+		return nil
+	}
+	before := o.value.String()
+	l.written[o.id()] = written{name, text}
+	if err := errors.Join(o.checkText(text), o.checkAddresses(text)); err != nil {
+		return err
+	}
+	if err := set(); err != nil {
+		return err
+	}
+	return faultIf(rival && o.value.String() != before, "%s is the same setting and has another value: remove one of them", other.name)
+}
+
+// checkText returns an error for a text that is not meant as a value.
+func (o option) checkText(text string) error {
+	switch {
+	case o.secret:
+		return nil
+	case setting.IsPEM(text):
+		return errors.New("the path of a file is needed, not its contents")
+	case strings.HasPrefix(text, "--"):
+		return errors.New("the value is missing, and the next flag stands in its place")
+	}
+	return nil
+}
+
+// octal matches the numbers that package flag reads as octal, and that have another value then.
+var octal = regexp.MustCompile(`^[-+]?0+[1-7][0-7]+$`)
+
+// parse sets the option to a clean text. On an error the option keeps its value.
+func (o option) parse(text string) error {
+	var plain any
+	if getter, ok := o.value.(flag.Getter); ok {
+		plain = getter.Get()
+	}
+	switch plain.(type) {
+	case int, int64, uint, uint32, uint64:
+		if octal.MatchString(text) {
+			return errors.New("a number with a leading zero would be octal: leave the zero out")
+		}
+	}
 	before := o.value.String()
 	err := o.value.Set(text)
 	if err == nil {
 		return nil
 	}
 	_ = o.value.Set(before) // can't fail: it was the option's value
-	var plain any
-	if getter, ok := o.value.(flag.Getter); ok {
-		plain = getter.Get()
-	}
 	switch plain.(type) {
 	case int, int64:
 		return fmt.Errorf("%w: a whole number without a unit is needed", err)
@@ -206,12 +300,7 @@ func (l *commandLine) note(o option) {
 // parseEnv sets options from variables. If both the flag and the variable are set, it is an error, as in etcd, because
 // one of the two would be ignored.
 func (l *commandLine) parseEnv(environ []string) {
-	values := map[string]string{}
-	for _, pair := range environ {
-		if name, value, _ := strings.Cut(pair, "="); strings.HasPrefix(name, "ETCD_") {
-			values[name] = value
-		}
-	}
+	values := variables(environ)
 	if _, ok := values[variable("version")]; ok {
 		l.config.warn("cannot set special environment variable", zap.String("key", variable("version")))
 		delete(values, variable("version"))
@@ -228,16 +317,30 @@ func (l *commandLine) parseEnv(environ []string) {
 				"(either unset environment variable or disable flag)): %s", name))
 			continue
 		}
-		if value == "" {
+		if o.clean(value) == "" {
+			l.written[o.id()] = cmp.Or(l.written[o.id()], written{o.name, value})
 			continue
 		}
 		if err := l.set(o, value); err != nil {
-			l.fault(fmt.Errorf("invalid value %q for %s: %w", value, name, err))
+			l.fault(fmt.Errorf("invalid value %q for %s: %w", o.show(value), name, err))
 		}
 	}
-	for name := range values {
-		l.config.warn("unrecognized environment variable", zap.String("environment-variable", name))
+	for _, name := range slices.Sorted(maps.Keys(values)) {
+		l.config.warn("unrecognized environment variable", zap.String("environment-variable", setting.Name(name)))
 	}
+}
+
+// variables returns the variables of etcd by their names. The first name of a file may have a byte order mark.
+func variables(environ []string) map[string]string {
+	values := map[string]string{}
+	for _, pair := range environ {
+		given, value, _ := strings.Cut(pair, "=")
+		name := setting.Clean(given)
+		if _, taken := values[name]; strings.HasPrefix(name, "ETCD_") && (!taken || name == given) {
+			values[name] = value
+		}
+	}
+	return values
 }
 
 // variable returns the name of a flag's environment variable.

@@ -73,7 +73,7 @@ func (c *config) clusterOptions() []option {
 	return append([]option{
 		{name: "initial-advertise-peer-urls", value: urlList(&c.initialAdvertisePeerURLs, defaultPeerURLs), help: "Peer URLs that are advertised to the other members."},
 		{name: "advertise-client-urls", value: urlList(&c.advertiseClientURLs, defaultClientURLs), help: "Client URLs that are advertised to clients."},
-		{name: "initial-cluster", value: value(&c.initialCluster, defaultName+"="+defaultPeerURLs), shown: "${name}=${initial-advertise-peer-urls}", help: "Members of the cluster, as name=url,name=url. Ignored once the member has data."},
+		{name: "initial-cluster", value: value(&c.initialCluster, defaultName+"="+defaultPeerURLs), address: true, shown: "${name}=${initial-advertise-peer-urls}", help: "Members of the cluster, as name=url,name=url. Ignored once the member has data."},
 		{name: "initial-cluster-state", value: oneOf(&c.initialClusterState, clusterNew, clusterExisting), help: "'new' to found the cluster, 'existing' to join it after 'etcdctl member add'."},
 		{name: "initial-cluster-token", value: value(&c.initialClusterToken, "etcd-cluster"), help: "Name of the new cluster. It distinguishes clusters whose members have the same names and URLs."},
 		{name: "discovery-srv", value: value(&c.discoverySRV, ""), help: "DNS domain whose SRV records name the members."},

@@ -6,11 +6,14 @@ package main
 import (
 	"flag"
 	"runtime"
+	"slices"
+	"strings"
 
 	etcdversion "go.etcd.io/etcd/api/v3/version"
 	"go.uber.org/zap"
 
 	"keelson.io/keelson/cmd/buildinfo"
+	"keelson.io/keelson/cmd/internal/setting"
 )
 
 // noteSettings adds the first line of the log. It has the versions and the effective value of each flag. Its message
@@ -34,8 +37,38 @@ func (o option) effective() any {
 	switch v := o.value.(type) {
 	case urls:
 		return v.to.StringSlice()
+	case list:
+		texts := slices.Clone(*v.to)
+		for i, text := range texts {
+			texts[i] = setting.Hide(text)
+		}
+		return texts
 	case flag.Getter:
+		if text, ok := v.Get().(string); ok {
+			return setting.Hide(text)
+		}
 		return v.Get()
 	}
 	return o.value.String()
+}
+
+// hideSecrets returns a command line without its passwords.
+func hideSecrets(args []string) []string {
+	options := newCommandLine().options
+	shown := make([]string, len(args))
+	for i := 0; i < len(args); i++ {
+		name, _, hasValue := strings.Cut(args[i], "=")
+		secret := slices.ContainsFunc(options, func(o option) bool {
+			return o.secret && o.name != noFlag && (name == "-"+o.name || name == "--"+o.name)
+		})
+		shown[i] = setting.Hide(args[i])
+		switch {
+		case secret && hasValue:
+			shown[i] = name + "=" + setting.Hidden
+		case secret && i+1 < len(args):
+			i++
+			shown[i] = setting.Hidden
+		}
+	}
+	return shown
 }

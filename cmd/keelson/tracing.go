@@ -7,6 +7,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
 	"go.opentelemetry.io/otel"
@@ -30,7 +31,7 @@ const million = 1_000_000
 func (t *tracing) options() []option {
 	return []option{
 		{name: "enable-distributed-tracing", value: value(&t.enabled, false), help: "Send spans to an OpenTelemetry collector."},
-		{name: "distributed-tracing-address", value: value(&t.address, "localhost:4317"), help: "Address of the collector, for OTLP over gRPC."},
+		{name: "distributed-tracing-address", value: value(&t.address, "localhost:4317"), address: true, help: "Address of the collector, for OTLP over gRPC."},
 		{name: "distributed-tracing-service-name", value: value(&t.service, "etcd"), help: "Name of the service in spans, the same on all members."},
 		{name: "distributed-tracing-instance-id", value: value(&t.instance, ""), help: "Name of this member in spans."},
 		{name: "distributed-tracing-sampling-rate", value: value(&t.samplingRateOfMillion, 0), help: "Number of spans that are sent out of a million, for requests whose client has not decided."},
@@ -45,6 +46,8 @@ func (t *tracing) check() error {
 		return fmt.Errorf("distributed tracing configurition is not valid: (%s)", rule)
 	}
 	switch {
+	case strings.HasPrefix(t.address, "http://") || strings.HasPrefix(t.address, "https://"):
+		return fmt.Errorf("--distributed-tracing-address=%s: write host:port without a scheme", t.address)
 	case t.samplingRateOfMillion < 0:
 		return wrong("tracing sampling rate must be positive")
 	case t.samplingRateOfMillion > million:

@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"go.etcd.io/etcd/client/pkg/v3/types"
+
+	"keelson.io/keelson/cmd/internal/setting"
 )
 
 // value returns a flag value that writes to a variable of a plain type, and sets the variable to its default.
@@ -115,12 +117,23 @@ func (v urls) Set(text string) error {
 	if text == "" {
 		return nil
 	}
-	list, err := types.NewURLs(strings.Split(text, ","))
+	list, err := parseURLs(text)
 	if err != nil {
 		return err
 	}
 	*v.to = slices.CompactFunc(list, func(a, b neturl.URL) bool { return a.String() == b.String() })
 	return nil
+}
+
+// parseURLs reads a list of URLs. etcd's parser takes any digits for a port, also none.
+func parseURLs(text string) (types.URLs, error) {
+	list, err := types.NewURLs(setting.Split(text))
+	for _, u := range list {
+		if _, err := strconv.ParseUint(u.Port(), 10, 16); err != nil && !isSocket(u) {
+			return nil, fmt.Errorf("URL needs a port up to 65535: %s", u.String())
+		}
+	}
+	return list, err
 }
 
 func (v urls) Get() any { return v.String() }
@@ -142,7 +155,7 @@ func (v list) String() string {
 
 func (v list) Set(text string) error {
 	*v.to = nil
-	for item := range strings.SplitSeq(text, ",") {
+	for _, item := range setting.Split(text) {
 		if !slices.Contains(*v.to, item) {
 			*v.to = append(*v.to, item)
 		}
@@ -177,7 +190,7 @@ func (v origins) Set(text string) error {
 	if text == "*" || text == "" {
 		return v.names.Set(text)
 	}
-	list, err := types.NewURLs(strings.Split(text, ","))
+	list, err := parseURLs(text)
 	if err != nil {
 		return err
 	}

@@ -6,6 +6,7 @@ package bootstrap
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"strings"
 	"time"
@@ -15,6 +16,8 @@ import (
 	"go.etcd.io/etcd/server/v3/etcdserver/api/membership"
 	"go.etcd.io/raft/v3"
 	"go.uber.org/zap"
+
+	"keelson.io/keelson/cmd/internal/setting"
 )
 
 // InitialCluster is what etcd's flags say about the cluster that this member founds or joins.
@@ -78,7 +81,16 @@ func (c InitialCluster) Identity(ctx context.Context) (Identity, error) {
 
 // urls parses and checks the list of members.
 func (c InitialCluster) urls() (types.URLsMap, error) {
-	urls, err := types.NewURLsMap(c.Members)
+	if err := errors.Join(setting.CheckAddresses(c.Members), setting.CheckAddresses(strings.Join(c.AdvertisePeerURLs, ","))); err != nil {
+		return nil, fmt.Errorf("--initial-cluster, --initial-advertise-peer-urls: %w", err)
+	}
+	members := setting.Split(c.Members)
+	for i, member := range members {
+		if name, url, named := strings.Cut(member, "="); named {
+			members[i] = setting.Clean(name) + "=" + setting.Clean(url)
+		}
+	}
+	urls, err := types.NewURLsMap(strings.Join(members, ","))
 	if err != nil {
 		return nil, fmt.Errorf("--initial-cluster %q: %w", c.Members, err)
 	}
