@@ -15,14 +15,14 @@ import (
 
 var (
 	hostName = regexp.MustCompile(`^[\w.-]+$`)
-	// notAPath matches what only a shell or another program turns into a path: ~, a variable, a URL, a quote that is left.
+	// notAPath matches what only another program turns into a path: ~, a variable, a URL, a quote that is left.
 	notAPath = regexp.MustCompile(`^[~$"']|\$[{(]|://|[[:cntrl:]]`)
 )
 
 // checkNames checks the lists of names that admit clients. It removes empty names, which would admit whoever has none.
 func (c *config) checkNames() error {
 	isHost := func(name string) bool { return hostName.MatchString(name) || isIP(strings.Trim(name, "[]")) }
-	ofCertificate := func(name string) bool { return isHost(strings.TrimPrefix(name, "*.")) } // a certificate may have a wildcard
+	ofCertificate := func(name string) bool { return isHost(strings.TrimPrefix(name, "*.")) }
 	ofRequest := func(name string) bool { return name == "*" || isHost(name) }
 	anyName := func(string) bool { return true }
 	var faults []error

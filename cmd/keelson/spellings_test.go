@@ -114,7 +114,7 @@ func TestFlagsThatWouldMeanSomethingElse(t *testing.T) {
 	}
 }
 
-// TestDataInAMisspelledFolder checks that a member does not start empty beside the folder in which etcd has put its data.
+// TestDataInAMisspelledFolder checks that a member does not start empty beside the folder that has its data.
 func TestDataInAMisspelledFolder(t *testing.T) {
 	for _, test := range []struct{ name, value, folder string }{
 		{"ETCD_DATA_DIR", "data\r", "data\r"}, {"ETCD_DATA_DIR", `"data"`, `"data"`}, {"ETCD_WAL_DIR", `""`, `""`}, {"ETCD_NAME", "a\r", "a\r.keelson"},

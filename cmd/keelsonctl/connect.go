@@ -89,7 +89,8 @@ func (c *connection) readEnvironment() error {
 	c.flags.VisitAll(func(f *pflag.Flag) {
 		name := variable(f.Name)
 		clean := setting.Clean
-		if f.Name == "password" || f.Name == "user" && strings.IndexAny(os.Getenv(name), `"'`) != 0 { // no name begins with a quote
+		// Quotes may be a part of a password, but no name begins with one.
+		if f.Name == "password" || f.Name == "user" && strings.IndexAny(os.Getenv(name), `"'`) != 0 {
 			clean = setting.CleanPassword
 		}
 		if value := clean(os.Getenv(name)); value != "" && !f.Changed {

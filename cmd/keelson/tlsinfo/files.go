@@ -102,7 +102,8 @@ func allowedNames(info transport.TLSInfo) (names, hosts []string) {
 		}
 		return append([]string{one}, list...)
 	}
-	return with(info.AllowedCNs, info.AllowedCN), with(info.AllowedHostnames, info.AllowedHostname) //nolint:staticcheck // callers may set them
+	//nolint:staticcheck // callers may set the deprecated fields
+	return with(info.AllowedCNs, info.AllowedCN), with(info.AllowedHostnames, info.AllowedHostname)
 }
 
 // sources returns the configured sources.

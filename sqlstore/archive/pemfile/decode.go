@@ -14,7 +14,7 @@ import (
 )
 
 var (
-	// PEM is ASCII. Without the zero bytes and the byte order marks, UTF-16 is ASCII too, also in a file that was joined
+	// PEM is ASCII. Without the zero bytes and the byte order marks, UTF-16 is ASCII too, also in a file that is joined
 	// from parts with different encodings. 0x1a ends a file that Windows' copy has joined.
 	noise    = strings.NewReplacer("\x00", "", "\xef\xbb\xbf", "", "\xff\xfe", "", "\xfe\xff", "", "\x1a", "")
 	lineEnds = strings.NewReplacer("\r\n", "\n", "\r", "\n", "\u00a0", " ")
