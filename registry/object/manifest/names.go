@@ -19,32 +19,20 @@ type Type struct {
 	names []string
 }
 
-// shortNames are those of kube-apiserver's discovery.
-var shortNames = map[string][]string{
-	"certificatesigningrequests": {"csr"}, "configmaps": {"cm"}, "cronjobs": {"cj"},
-	"customresourcedefinitions": {"crd", "crds"}, "daemonsets": {"ds"}, "deployments": {"deploy"}, "endpoints": {"ep"},
-	"events": {"ev"}, "horizontalpodautoscalers": {"hpa"}, "ingresses": {"ing"}, "ipaddresses": {"ip"},
-	"limitranges": {"limits"}, "namespaces": {"ns"}, "networkpolicies": {"netpol"}, "nodes": {"no"},
-	"persistentvolumeclaims": {"pvc"}, "persistentvolumes": {"pv"}, "poddisruptionbudgets": {"pdb"}, "pods": {"po"},
-	"podsecuritypolicies": {"psp"}, "priorityclasses": {"pc"}, "replicasets": {"rs"}, "replicationcontrollers": {"rc"},
-	"resourcequotas": {"quota"}, "serviceaccounts": {"sa"}, "services": {"svc"}, "statefulsets": {"sts"},
-	"storageclasses": {"sc"}, "volumeattributesclasses": {"vac"},
-}
+// builtinType returns the type of a built-in resource.
+func builtinType(r registry.Resource) Type { return Type{r, r.Names()} }
 
 // Definitions are the definitions of custom resources.
-var Definitions = Type{
-	registry.Resource{Group: definitionsGroup, Plural: "customresourcedefinitions"},
-	append([]string{"customresourcedefinition"}, shortNames["customresourcedefinitions"]...),
-}
+var Definitions = builtinType(registry.Resource{Group: definitionsGroup, Plural: "customresourcedefinitions"})
 
 // Namespaces are the namespaces.
-var Namespaces = Type{registry.Resource{Plural: "namespaces"}, append([]string{"namespace"}, shortNames["namespaces"]...)}
+var Namespaces = builtinType(registry.Resource{Plural: "namespaces"})
 
 // builtins are all built-in resources.
 var builtins = func() []Type {
-	all := []Type{Definitions, {registry.Resource{Group: "apiregistration.k8s.io", Plural: "apiservices"}, []string{"apiservice"}}}
+	all := []Type{Definitions, builtinType(registry.Resource{Group: "apiregistration.k8s.io", Plural: "apiservices"})}
 	for _, r := range registry.Resources() {
-		all = append(all, Type{r, append([]string{singular(r.Plural)}, shortNames[r.Plural]...)})
+		all = append(all, builtinType(r))
 	}
 	return all
 }()
@@ -58,20 +46,6 @@ var unstable = []string{
 // Unstable says whether a built-in type has no stable version. A custom resource of the same name, such as Kueue's
 // workloads, is then what kubectl finds.
 func (t Type) Unstable() bool { return slices.Contains(unstable, t.Plural) }
-
-// singular returns the singular of a built-in resource's name.
-func singular(plural string) string {
-	switch stem := strings.TrimSuffix(plural, "s"); {
-	case plural == "endpoints":
-		return plural
-	case strings.HasSuffix(stem, "sse"): // such as ingresses
-		return strings.TrimSuffix(stem, "e")
-	case strings.HasSuffix(stem, "ie"): // such as policies
-		return strings.TrimSuffix(stem, "ie") + "y"
-	default:
-		return stem
-	}
-}
 
 // Find returns the built-in type that a user calls name: by its plural, singular or short name, in any case, and
 // with or without the group, such as "deploy", "Deployment" or "deployments.apps".
