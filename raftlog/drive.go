@@ -44,6 +44,9 @@ func (l *Log) Step(ctx context.Context, m *raftpb.Message) error {
 	default:
 		err = l.rn.Step(m)
 	}
+	if err == nil && m.GetType() == raftpb.MsgHeartbeatResp {
+		l.responses[m.GetFrom()]++
+	}
 	l.advanceLocked()
 	leader := l.leader.Load()
 	fromLeader := leader == m.GetFrom() || leader == raft.None && isMember(l.conf, m.GetFrom())

@@ -52,11 +52,12 @@ type Log struct {
 	rn             *raft.RawNode
 	lastIndex      uint64 // the last index of raft's log
 	conf           *raftpb.ConfState
-	confCommit     uint64          // the commit index when conf came into force
-	confIndex      uint64          // no entry after this one has changed conf
-	alone          bool            // this member is the only voter
-	removed        map[uint64]bool // members that were removed since the start
-	active         map[uint64]int  // ticks until a member that is silent no longer counts as active
+	confCommit     uint64            // the commit index when conf came into force
+	confIndex      uint64            // no entry after this one has changed conf
+	alone          bool              // this member is the only voter
+	removed        map[uint64]bool   // members that were removed since the start
+	active         map[uint64]int    // ticks until a member that is silent no longer counts as active
+	responses      map[uint64]uint64 // counts each member's responses to heartbeats
 	reads          readQueue
 	leaderChanged  chan struct{}
 	leaderAppeared bool // proposals that waited for a leader can proceed
@@ -121,6 +122,7 @@ func prepare(opts Options, sm StateMachine) (*Log, error) {
 		leaderChanged: make(chan struct{}),
 		removed:       make(map[uint64]bool),
 		active:        make(map[uint64]int),
+		responses:     make(map[uint64]uint64),
 		done:          make(chan struct{}),
 		quit:          make(chan struct{}),
 	}

@@ -100,8 +100,7 @@ func (m *Manual) ReadIndex() <-chan error {
 // Transfer starts a transfer of leadership to a voter, or to the best candidate if to is 0. Errors: ErrNoLeader,
 // ErrStopped.
 func (m *Manual) Transfer(to uint64) error {
-	_, err := m.l.transfer(to)
-	return err
+	return m.l.transfer(to)
 }
 
 // BeginSave collects the next batch, including queued proposals, and gives it to Storage.Save. It returns false if
