@@ -19,8 +19,8 @@
 //   - The bytes on the wire are those of etcd's generated code, in both directions.
 //   - A request of this package owns its bytes, and its fields alias them. The bytes are never from a pool, because the
 //     raft entry is built around them (Put.Entry).
-//   - An entry has only what was decoded. A request with unknown fields is encoded anew, because an etcd in the cluster
-//     may fail on them.
+//   - An entry has the canonical bytes of what was decoded: those of proto.Marshal, without unknown fields. A request
+//     in other bytes is encoded anew, because an etcd in the cluster may fail on them or read another request.
 //   - Encoding a small response takes one allocation. A larger one is encoded into a pooled buffer, which grpc returns
 //     when the response is sent. Long key-values and events of a response over 1 MiB are not copied: grpc sends them
 //     from where they are. So encoded key-values and events must never change. The chunks of a RangeStream are an

@@ -24,17 +24,52 @@ var (
 	ErrInvalidUTF8 = errors.New("wire: string field is not valid UTF-8")
 	// ErrTooManyParts says that a transaction has more comparisons and operations than the caller allows.
 	ErrTooManyParts = errors.New("wire: too many parts in a transaction")
-	// ErrAmbiguous says that a request was decoded completely, but that other decoders may refuse its bytes or read
-	// another request from them: they have unknown fields, or several requests in one operation.
+	// ErrAmbiguous says that a request was decoded completely, but that its bytes are not canonical: proto.Marshal
+	// gives others. Another decoder may refuse them, or read another request from them.
 	ErrAmbiguous = errors.New("wire: ambiguous protobuf message")
 )
 
 // cursor iterates over the fields of one message. The first error ends the iteration and is kept, so that decoders need
-// to check err only once, after the last field. ErrAmbiguous does not end the iteration, and another error replaces it.
+// to check err only once, after the last field.
+//
+// The cursor also notes whether the message is canonical: its fields are known and in order, only those of a list are
+// repeated, those without presence do not have their zero value, and every number has its shortest form.
 type cursor struct {
 	buf []byte
 	pos int
 	err error
+
+	ambiguous bool   // the message is not canonical
+	least     uint64 // the lowest place that the next field of a canonical message can have
+}
+
+// oneofPlace is the place of all cases of a oneof. protobuf writes a oneof after the other fields.
+const oneofPlace = 1 << 32
+
+// single notes a field that may occur once. Its place in the order of fields is its tag, or oneofPlace.
+func (c *cursor) single(place uint64) {
+	c.element(place)
+	c.least++
+}
+
+// element notes an element of a list.
+func (c *cursor) element(place uint64) {
+	c.ambiguousIf(place < c.least)
+	c.least = place
+}
+
+func (c *cursor) ambiguousIf(so bool) {
+	if so {
+		c.ambiguous = true
+	}
+}
+
+// verdict returns the result of decoding a message that may enter the log in its own bytes.
+func (c *cursor) verdict() error {
+	if c.err == nil && c.ambiguous {
+		return ErrAmbiguous
+	}
+	return c.err
 }
 
 // next returns the next field's tag (number<<3 | wire type), or 0 at the end of the message or
@@ -69,6 +104,7 @@ func (c *cursor) longVarint() uint64 {
 		return 0
 	}
 	c.pos += n
+	c.ambiguousIf(c.buf[c.pos-1] == 0) // a shorter form exists
 	return v
 }
 
@@ -85,16 +121,34 @@ func (c *cursor) view() []byte {
 }
 
 // bytes returns the content of a bytes field without presence, or nil if it is empty. protobuf does not distinguish an
-// empty field from an absent one.
+// empty field from an absent one. etcd 3.5 and 3.6 do: to them an empty end of a range means all further keys.
 func (c *cursor) bytes() []byte {
 	if v := c.view(); len(v) > 0 {
 		return v
 	}
+	c.ambiguous = true
 	return nil
 }
 
-func (c *cursor) int64() int64 { return int64(c.varint()) }
-func (c *cursor) bool() bool   { return c.varint() != 0 }
+// int64, enum and bool return the value of a field without presence.
+
+func (c *cursor) int64() int64 {
+	v := int64(c.varint())
+	c.ambiguousIf(v == 0)
+	return v
+}
+
+func (c *cursor) enum() int32 {
+	v := c.int64()
+	c.ambiguousIf(v != int64(int32(v)))
+	return int32(v)
+}
+
+func (c *cursor) bool() bool {
+	v := c.varint()
+	c.ambiguousIf(v != 1)
+	return v != 0
+}
 
 // skip moves past the value of an unknown field.
 func (c *cursor) skip(tag uint64) {
@@ -109,17 +163,17 @@ func (c *cursor) skip(tag uint64) {
 // unknown skips a field that a client's request should not have.
 func (c *cursor) unknown(tag uint64) {
 	c.skip(tag)
-	c.fail(ErrAmbiguous)
+	c.ambiguous = true
 }
 
-// fail records the first error and moves to the end of the message. It ignores a nil error, so that callers can pass
-// the result of a nested decoder.
+// fail records the first error and moves to the end of the message. It goes on after nil and ErrAmbiguous, so that
+// callers can pass the result of a nested decoder.
 func (c *cursor) fail(err error) {
-	if err == nil || c.err != nil && c.err != ErrAmbiguous {
-		return
-	}
-	c.err = err
-	if err != ErrAmbiguous {
-		c.pos = len(c.buf)
+	switch {
+	case err == nil || c.err != nil:
+	case err == ErrAmbiguous:
+		c.ambiguous = true
+	default:
+		c.err, c.pos = err, len(c.buf)
 	}
 }

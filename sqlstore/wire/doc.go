@@ -22,8 +22,9 @@
 //     the last scalar counts, messages are merged, lists are appended, and the last case of a oneof counts. A known
 //     field with an unexpected wire type counts as unknown. There is one difference: protobuf keeps unknown fields, and
 //     this package checks and drops them.
-//   - ErrAmbiguous reports that an etcd 3.5 or 3.6 may refuse a client's request, or read another one from its bytes.
-//     The message is complete. etcdapi/codec encodes it anew, so that such bytes don't get into the log.
+//   - ErrAmbiguous reports that a client's bytes differ from those of proto.Marshal for the same request. etcd 3.5 and
+//     3.6 have another decoder, which may refuse such bytes or read another request from them. The message is complete.
+//     etcdapi/codec encodes it anew, so that only canonical bytes get into the log.
 //   - Decoded bytes fields alias the input, which must not change while the message is used.
 //   - Malformed input is an error (invariant 8), never a panic. Time and memory are linear in the input's length. After
 //     another error, the message's content is undefined.

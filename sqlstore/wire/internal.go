@@ -196,10 +196,7 @@ func UnmarshalInternal(data []byte, r *pb.InternalRaftRequest, memory *EntryMemo
 			return proto.Unmarshal(data, r)
 		}
 	}
-	if d.err == ErrAmbiguous {
-		return nil // every member decodes the entry in this way
-	}
-	return d.err
+	return d.err // what is in the log is applied, canonical or not
 }
 
 type entryDecoder struct {

@@ -33,6 +33,7 @@ func UnmarshalDeleteRange(data []byte, m *pb.DeleteRangeRequest) error {
 func mergePut(data []byte, m *pb.PutRequest) error {
 	c := cursor{buf: data}
 	for tag := c.next(); tag != 0; tag = c.next() {
+		c.single(tag)
 		switch tag {
 		case 1<<3 | lenType:
 			m.Key = c.bytes()
@@ -50,12 +51,13 @@ func mergePut(data []byte, m *pb.PutRequest) error {
 			c.unknown(tag)
 		}
 	}
-	return c.err
+	return c.verdict()
 }
 
 func mergeRange(data []byte, m *pb.RangeRequest) error {
 	c := cursor{buf: data}
 	for tag := c.next(); tag != 0; tag = c.next() {
+		c.single(tag)
 		switch tag {
 		case 1<<3 | lenType:
 			m.Key = c.bytes()
@@ -66,9 +68,9 @@ func mergeRange(data []byte, m *pb.RangeRequest) error {
 		case 4<<3 | varintType:
 			m.Revision = c.int64()
 		case 5<<3 | varintType:
-			m.SortOrder = pb.RangeRequest_SortOrder(c.varint())
+			m.SortOrder = pb.RangeRequest_SortOrder(c.enum())
 		case 6<<3 | varintType:
-			m.SortTarget = pb.RangeRequest_SortTarget(c.varint())
+			m.SortTarget = pb.RangeRequest_SortTarget(c.enum())
 		case 7<<3 | varintType:
 			m.Serializable = c.bool()
 		case 8<<3 | varintType:
@@ -87,12 +89,13 @@ func mergeRange(data []byte, m *pb.RangeRequest) error {
 			c.unknown(tag)
 		}
 	}
-	return c.err
+	return c.verdict()
 }
 
 func mergeDeleteRange(data []byte, m *pb.DeleteRangeRequest) error {
 	c := cursor{buf: data}
 	for tag := c.next(); tag != 0; tag = c.next() {
+		c.single(tag)
 		switch tag {
 		case 1<<3 | lenType:
 			m.Key = c.bytes()
@@ -104,7 +107,7 @@ func mergeDeleteRange(data []byte, m *pb.DeleteRangeRequest) error {
 			c.unknown(tag)
 		}
 	}
-	return c.err
+	return c.verdict()
 }
 
 func mergeCompaction(data []byte, m *pb.CompactionRequest) error {

@@ -66,7 +66,7 @@ func unmarshalTxn(data []byte, m *pb.TxnRequest) error {
 }
 
 // sameAsProtobuf checks that a decoder and protobuf accept the same input and return the same message. The decoder of a
-// client's request must report unknown fields.
+// client's request must report all bytes that are not canonical, and no others.
 func sameAsProtobuf(t rapid.TB, d decoder, data []byte) {
 	t.Helper()
 	input := bytes.Clone(data)
@@ -88,9 +88,9 @@ func sameAsProtobuf(t rapid.TB, d decoder, data []byte) {
 	if !proto.Equal(got, want) {
 		t.Fatalf("%s %x:\ngot  %v\nwant %v", d.name, data, got, want)
 	}
-	if _, ok := got.(*pb.InternalRaftRequest); !ok && !ambiguous {
-		if err := proto.Unmarshal(data, want); err != nil || !proto.Equal(got, want) {
-			t.Fatalf("%s %x: unknown fields are not reported: %v (%v)", d.name, data, want, err)
+	if _, ok := got.(*pb.InternalRaftRequest); !ok {
+		if canonical, err := proto.Marshal(want); err != nil || bytes.Equal(data, canonical) == ambiguous {
+			t.Fatalf("%s %x: ambiguous: %v, and the canonical bytes are %x (%v)", d.name, data, ambiguous, canonical, err)
 		}
 	}
 	if !bytes.Equal(data, input) {

@@ -36,6 +36,7 @@ func mergeTxn(data []byte, m *pb.TxnRequest, depth int, parts *int, memory *TxnM
 	}
 	c := cursor{buf: data}
 	for tag := c.next(); tag != 0; tag = c.next() {
+		c.element(tag)
 		switch tag {
 		case 1<<3 | lenType:
 			if depth < 2 {
@@ -58,7 +59,7 @@ func mergeTxn(data []byte, m *pb.TxnRequest, depth int, parts *int, memory *TxnM
 			c.unknown(tag)
 		}
 	}
-	return c.err
+	return c.verdict()
 }
 
 // TxnMemory is memory for the parts of Kubernetes' usual transaction: one compare, one write on success, and one read
@@ -147,31 +148,36 @@ func mergeCompare(data []byte, a *compareMod) error {
 	m := &a.compare
 	c := cursor{buf: data}
 	for tag := c.next(); tag != 0; tag = c.next() {
+		if number := tag >> 3; number >= 4 && number <= 8 {
+			c.single(oneofPlace)
+		} else {
+			c.single(tag)
+		}
 		switch tag {
 		case 1<<3 | varintType:
-			m.Result = pb.Compare_CompareResult(c.varint())
+			m.Result = pb.Compare_CompareResult(c.enum())
 		case 2<<3 | varintType:
-			m.Target = pb.Compare_CompareTarget(c.varint())
+			m.Target = pb.Compare_CompareTarget(c.enum())
 		case 3<<3 | lenType:
 			m.Key = c.bytes()
 		case 4<<3 | varintType:
-			m.TargetUnion = &pb.Compare_Version{Version: c.int64()}
+			m.TargetUnion = &pb.Compare_Version{Version: int64(c.varint())}
 		case 5<<3 | varintType:
-			m.TargetUnion = &pb.Compare_CreateRevision{CreateRevision: c.int64()}
+			m.TargetUnion = &pb.Compare_CreateRevision{CreateRevision: int64(c.varint())}
 		case 6<<3 | varintType:
-			a.target.ModRevision = c.int64()
+			a.target.ModRevision = int64(c.varint())
 			m.TargetUnion = &a.target
 		case 7<<3 | lenType:
 			m.TargetUnion = &pb.Compare_Value{Value: c.view()}
 		case 8<<3 | varintType:
-			m.TargetUnion = &pb.Compare_Lease{Lease: c.int64()}
+			m.TargetUnion = &pb.Compare_Lease{Lease: int64(c.varint())}
 		case 64<<3 | lenType:
 			m.RangeEnd = c.bytes()
 		default:
 			c.unknown(tag)
 		}
 	}
-	return c.err
+	return c.verdict()
 }
 
 // The types below combine an operation, its oneof wrapper and its request in one allocation.
@@ -243,6 +249,7 @@ func mergeRequestOp(data []byte, op *pb.RequestOp, depth int, parts *int) error 
 		if depth < 2 {
 			return ErrTooDeep
 		}
+		c.single(oneofPlace)
 		switch request := c.view(); tag {
 		case 1<<3 | lenType:
 			union, ok := op.Request.(*pb.RequestOp_RequestRange)
@@ -273,9 +280,6 @@ func mergeRequestOp(data []byte, op *pb.RequestOp, depth int, parts *int) error 
 			}
 			c.fail(mergeTxn(request, union.RequestTxn, depth-1, parts, nil))
 		}
-		if c.pos < len(c.buf) {
-			c.fail(ErrAmbiguous) // protobuf merges requests of one kind, but etcd 3.5 and 3.6 take the last one
-		}
 	}
-	return c.err
+	return c.verdict()
 }
