@@ -211,27 +211,48 @@ func (s *kvService) Txn(ctx context.Context, r *codec.Txn) (*wire.TxnResponse, e
 	if err != nil {
 		return nil, grpcError(err)
 	}
-	outcome, err := s.proposeTxn(ctx, r)
+	resp, err := s.writeTxn(ctx, r)
 	if err != nil {
 		answer.release()
 		return nil, grpcError(err)
 	}
-	resp := outcome.Response.(*wire.TxnResponse)
 	resp.Header, resp.Sent = s.self.header(resp.Header.Revision), answer.sent()
 	return resp, nil
 }
 
-func (s *kvService) proposeTxn(ctx context.Context, r *codec.Txn) (sqlstore.Outcome, error) {
-	err := s.quota.Check(ctx, quota.TxnCost(&r.Msg))
+// writeTxn puts a transaction into the log, in a form that every etcd applies as keelson does.
+func (s *kvService) writeTxn(ctx context.Context, r *codec.Txn) (resp *wire.TxnResponse, err error) {
+	entry, enclosed := proposal(r), mustEnclose(&r.Msg)
+	if enclosed {
+		if entry, err = enclose(&r.Msg); err != nil {
+			return nil, err
+		}
+	}
+	outcome, err := s.proposeTxn(ctx, &r.Msg, entry)
+	if err != nil {
+		return nil, err
+	}
+	outer := outcome.Response.(*wire.TxnResponse)
+	if !enclosed {
+		return outer, nil
+	}
+	resp = outer.Responses[0].Txn
+	resp.Header = outer.Header
+	return resp, nil
+}
+
+// proposeTxn proposes the entry of a transaction, if the quota lets the transaction pass.
+func (s *kvService) proposeTxn(ctx context.Context, r *pb.TxnRequest, entry proposal) (sqlstore.Outcome, error) {
+	err := s.quota.Check(ctx, quota.TxnCost(r))
 	if err == nil {
 		var outcome sqlstore.Outcome
-		outcome, err = s.proposer.propose(ctx, wire.KindTxn, r)
+		outcome, err = s.proposer.propose(ctx, wire.KindTxn, entry)
 		if !errors.Is(err, sqlstore.ErrQuotaExceeded) {
 			return outcome, err
 		}
 	}
-	if (errors.Is(err, sqlstore.ErrQuotaExceeded) || errors.Is(err, quota.ErrDiskReserve)) && s.quota.Passes(&r.Msg) {
-		return s.proposeVital(ctx, r)
+	if (errors.Is(err, sqlstore.ErrQuotaExceeded) || errors.Is(err, quota.ErrDiskReserve)) && s.quota.Passes(r) {
+		return s.proposeVital(ctx, entry)
 	}
 	return sqlstore.Outcome{}, err
 }

@@ -88,6 +88,10 @@ func (s *maintenanceService) Alarm(ctx context.Context, r *pb.AlarmRequest) (*pb
 	if _, known := pb.AlarmRequest_AlarmAction_name[int32(r.Action)]; !known {
 		return nil, status.Errorf(codes.InvalidArgument, "etcdserver: unknown alarm action %d", r.Action)
 	}
+	// An etcd 3.5 panics when it applies such an entry, and again at every start. One that is raised can be disarmed.
+	if _, known := pb.AlarmType_name[int32(r.Alarm)]; !known && r.Action == pb.AlarmRequest_ACTIVATE {
+		return nil, status.Errorf(codes.InvalidArgument, "keelson: unknown alarm type %d; the types are NOSPACE and CORRUPT", r.Alarm)
+	}
 	outcome, err := s.proposer.proposeMessage(ctx, wire.KindAlarm, r)
 	if err != nil {
 		return nil, grpcError(err)
