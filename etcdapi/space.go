@@ -42,6 +42,7 @@ func (a *assembly) newQuota() *quota.Quota {
 			s := a.Store.Stats().DB
 			return s.TotalBytes - s.FreeBytes - s.EmptyBytes + s.BacklogBytes
 		},
+		Flush:    a.Store.Flush,
 		MemberID: a.self.memberID,
 		Alarms: func() (members []uint64) {
 			for _, alarm := range a.Store.Alarms(pb.AlarmType_NOSPACE) {

@@ -15,8 +15,8 @@
 //
 // Deletions and compactions pass both limits. So do, unless an operator wants etcd's behaviour, the few writes without
 // which a Kubernetes cluster fails before anything is deleted or compacted (see registry.Vital): the alarm is disarmed
-// just before such a write, and raised again after it. When there is space again, the alarm is disarmed by the member
-// that raised it or, if that member was removed, by the others.
+// just before such a write, and raised again after it. When there is space again, also for the write that was
+// refused, the alarm is disarmed by the member that raised it or, if that member was removed, by the others.
 //
 // # Guarantees
 //

@@ -79,6 +79,9 @@ func (q *Quota) heal(ctx context.Context) {
 		return
 	}
 	for _, member := range alarms {
+		if member == q.opts.MemberID && limit >= 0 && !q.fits(used, q.refused.Load()) {
+			continue // the refused write would raise the alarm again
+		}
 		q.opts.Logger.Info("there is space again; disarming alarm", zap.Stringer("member-id", types.ID(member)),
 			zap.Int64("quota-size-bytes", limit), zap.Int64("used-bytes", used))
 		if err := q.opts.Disarm(ctx, member); err != nil && ctx.Err() == nil {

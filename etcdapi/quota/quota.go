@@ -19,7 +19,7 @@ import (
 // ErrDiskReserve refuses a write because free disk space is below the reserve.
 var ErrDiskReserve = errors.New("quota: free disk space is below the reserve")
 
-// Options of a Quota. All fields are needed.
+// Options of a Quota. All fields but Flush are needed.
 type Options struct {
 	Clock  clockwork.Clock
 	Logger *zap.Logger
@@ -33,6 +33,8 @@ type Options struct {
 	// Used returns the bytes that rows take, in the database and on their way there. Free pages of the file don't
 	// count, nor does what an empty database takes: users can't free it.
 	Used func() int64
+	// Flush returns when no earlier rows are on their way. Their space is only an estimate until then.
+	Flush func(ctx context.Context) error
 	// MemberID is this member's id.
 	MemberID uint64
 	// Alarms returns the ids of the members whose NOSPACE alarms are raised.
@@ -49,7 +51,9 @@ type Quota struct {
 	raising atomic.Bool
 	// mine is true if this member, and not an operator, has raised its alarm. It is never reset: an alarm can be
 	// applied after its proposer has given up, and each vital write disarms and raises it.
-	mine    atomic.Bool
+	mine atomic.Bool
+	// refused is the cost of the write for which this member has last raised its alarm.
+	refused atomic.Int64
 	sampled atomic.Pointer[usageSample]
 }
 
@@ -90,23 +94,45 @@ func (q *Quota) Check(ctx context.Context, cost int) error {
 	if q.opts.Reserve.Reached() {
 		return ErrDiskReserve
 	}
-	if q.opts.Bytes < 0 || q.used()+int64(cost) < q.opts.Bytes {
+	if q.opts.Bytes < 0 || q.fits(q.used(), int64(cost)) || q.fitsAfterFlush(ctx, cost) {
 		return nil
 	}
-	q.raise(ctx)
+	q.raise(ctx, cost)
 	return sqlstore.ErrQuotaExceeded
+}
+
+// fits reports whether a quota that is not negative has space for a write.
+func (q *Quota) fits(used, cost int64) bool { return used+cost < q.opts.Bytes }
+
+// flushTimeout bounds the wait for a slow or full disk. The estimate decides after it.
+const flushTimeout = time.Second
+
+// fitsAfterFlush measures again before an alarm is raised. Rows may take less space than estimated, and the alarm would
+// then be disarmed a moment later, although nothing was freed.
+func (q *Quota) fitsAfterFlush(ctx context.Context, cost int) bool {
+	if q.opts.Flush == nil || q.alarmed() {
+		return false
+	}
+	ctx, cancel := context.WithTimeout(ctx, flushTimeout)
+	defer cancel()
+	if q.opts.Flush(ctx) != nil {
+		return false
+	}
+	q.Refresh()
+	return q.fits(q.used(), int64(cost))
 }
 
 // alarmed reports whether this member's alarm is raised.
 func (q *Quota) alarmed() bool { return slices.Contains(q.opts.Alarms(), q.opts.MemberID) }
 
-// raise raises the alarm unless it is raised already or about to be.
-func (q *Quota) raise(ctx context.Context) {
+// raise raises the alarm for a refused write, unless it is raised already or about to be.
+func (q *Quota) raise(ctx context.Context, cost int) {
 	if q.alarmed() || !q.raising.CompareAndSwap(false, true) {
 		return
 	}
 	defer q.raising.Store(false)
 	q.opts.Logger.Warn("message exceeded backend quota; raising alarm", zap.Int64("quota-size-bytes", q.opts.Bytes))
+	q.refused.Store(int64(cost))
 	q.mine.Store(true) // even if Raise fails: the entry may be applied later
 	if err := q.opts.Raise(ctx, q.opts.MemberID); err != nil {
 		// The request is refused all the same, and the next one tries again.
