@@ -50,15 +50,18 @@ func list(ctx context.Context, place Place) (contents, error) {
 	c := contents{place: place, objects: objects, data: map[string]Object{}}
 	for _, o := range objects {
 		name, _, _ := strings.Cut(o.Name, ".")
+		taken, cluster, ours := parseName(name)
+		if !ours {
+			continue // another implementation of Place may list it
+		}
 		if o.Name == name+manifestSuffix {
-			taken, cluster, _ := parseName(name)
 			c.described = append(c.described, Snapshot{Name: name, Time: taken, ClusterID: cluster})
 		}
 		if _, second := c.data[name]; slices.Contains(dataExtensions, path.Ext(o.Name)) && (!second || c.named(ctx, name, o)) {
 			c.data[name] = o
 		}
 	}
-	slices.SortStableFunc(c.described, func(a, b Snapshot) int { return a.Time.Compare(b.Time) })
+	slices.SortStableFunc(c.described, func(a, b Snapshot) int { return compareNames(a.Name, b.Name) })
 	for _, s := range c.described {
 		if data, ok := c.data[s.Name]; ok {
 			s.Size, s.Format = data.Size, FormatEtcd

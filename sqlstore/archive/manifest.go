@@ -4,6 +4,7 @@
 package archive
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"encoding/binary"
@@ -119,6 +120,12 @@ func parseName(name string) (taken time.Time, cluster ID, ok bool) {
 	}
 	taken, err := time.Parse(timeLayout, parts[0])
 	return taken, cluster, err == nil && cluster.UnmarshalText([]byte(parts[1])) == nil
+}
+
+// compareNames orders the names of two snapshots by their times. The cluster id stands before the milliseconds.
+func compareNames(a, b string) int {
+	x, y := strings.Split(a, "-"), strings.Split(b, "-")
+	return cmp.Or(cmp.Compare(x[0], y[0]), cmp.Compare(x[2], y[2]))
 }
 
 // isOurs says whether an object's name is that of a snapshot's data or manifest.

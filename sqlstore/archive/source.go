@@ -87,12 +87,12 @@ func (s *Source) findLatest(ctx context.Context, now time.Time) error {
 	}
 	s.warnOfSkipped(skipped)
 	for _, name := range slices.Sorted(maps.Keys(found.data)) {
-		if !slices.ContainsFunc(found.described, func(d Snapshot) bool { return d.Name == name }) && name > m.Name {
+		if compareNames(name, m.Name) > 0 && !slices.ContainsFunc(found.described, func(d Snapshot) bool { return d.Name == name }) {
 			s.warn("%s is newer than the latest snapshot, but has no manifest", found.data[name].Name)
 		}
 	}
 	for _, d := range found.described {
-		if _, ok := found.data[d.Name]; !ok && d.Name > m.Name {
+		if _, ok := found.data[d.Name]; !ok && compareNames(d.Name, m.Name) > 0 {
 			s.warn("%s is newer than the latest snapshot, but its data is missing", d.Name)
 		}
 	}

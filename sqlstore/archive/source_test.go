@@ -356,3 +356,25 @@ func TestLinkInFolder(t *testing.T) {
 		t.Errorf("the latest is %+v: %v", m, err)
 	}
 }
+
+// TestNewerThanLatest has three snapshots of one second, whose cluster ids descend. The newest has lost its manifest,
+// or its data.
+func TestNewerThanLatest(t *testing.T) {
+	t.Parallel()
+	file := newFixture(t).file(FormatEtcd)
+	for _, lost := range []string{manifestSuffix, ".db"} {
+		place, o := openDir(t), origin(time.Now())
+		var names []string
+		for range 3 {
+			o.Time, o.ClusterID = o.Time.Add(time.Millisecond), o.ClusterID-1
+			m, err := Save(t.Context(), place, file, o)
+			must(t, err)
+			names = append(names, m.Name)
+		}
+		must(t, place.Remove(t.Context(), names[2]+lost))
+		s, err := Find(t.Context(), place, LatestName, time.Now())
+		if err != nil || s.Manifest.Name != names[1] || len(s.Warnings) != 1 || !strings.Contains(s.Warnings[0], names[2]) {
+			t.Errorf("without the %s of the last of %v, the latest is %+v: %v", lost, names, s, err)
+		}
+	}
+}
