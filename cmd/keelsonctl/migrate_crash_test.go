@@ -15,6 +15,7 @@ import (
 
 	"keelson.io/keelson/cmd/datadir"
 	"keelson.io/keelson/raftlog/disk"
+	"keelson.io/keelson/sqlstore/archive"
 	"keelson.io/keelson/sqlstore/sqldb"
 	"keelson.io/keelson/test/harness"
 )
@@ -61,8 +62,8 @@ func TestCrashDuringCheckpoint(t *testing.T) {
 			restoreBesideDamagedLog(t, s)
 			continue
 		case "above":
-			if seen, _, err := new(app).seenRevision(ctx, s.DataDir()); err != nil || seen != revision {
-				t.Errorf("--above finds revision %d: %v", seen, err)
+			if seen, err := seenInDirectory(ctx, s.DataDir(), "", new(archive.Manifest)); err != nil || seen.revision != revision {
+				t.Errorf("--above finds revision %d: %v", seen.revision, err)
 			}
 			continue
 		}
@@ -104,8 +105,8 @@ func TestAboveBesideEmptyStore(t *testing.T) {
 	if code, _, errs := run(t, "snapshot", "restore", datadir.New(s.DataDir(), "").Store(), "--data-dir", restored.Data, "--above", "100000"); code != 0 {
 		t.Fatal(errs)
 	}
-	if seen, _, err := new(app).seenRevision(t.Context(), restored.Data); err != nil || seen <= 100000 {
-		t.Errorf("the restored store is at revision %d: %v", seen, err)
+	if seen, err := seenInDirectory(t.Context(), restored.Data, "", new(archive.Manifest)); err != nil || seen.revision <= 100000 {
+		t.Errorf("the restored store is at revision %d: %v", seen.revision, err)
 	}
 	if err := os.Remove(restored.Store()); err != nil {
 		t.Fatal(err)
@@ -117,7 +118,7 @@ func TestAboveBesideEmptyStore(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if seen, _, err := new(app).seenRevision(t.Context(), restored.Data); !errors.As(err, new(*disk.GapError)) {
-		t.Errorf("the empty store is at revision %d: %v", seen, err)
+	if seen, err := seenInDirectory(t.Context(), restored.Data, "", new(archive.Manifest)); !errors.As(err, new(*disk.GapError)) {
+		t.Errorf("the empty store is at revision %d: %v", seen.revision, err)
 	}
 }

@@ -131,29 +131,6 @@ func (t target) open(ctx context.Context, tempDir string) (*datadir.Stopped, err
 	return member, spaceError(err)
 }
 
-// checkLog returns an error if the member's write-ahead log is not where it is expected. The store alone lacks the
-// newest writes.
-func checkLog(d datadir.Dir, m *datadir.Member) error {
-	if m.Identity == (disk.Identity{}) {
-		return fmt.Errorf("%s holds a store, and %s no write-ahead log: if the member had --wal-dir, name that directory, or link it there", d.Data, d.WAL)
-	}
-	return nil
-}
-
-// inspect is Inspect of a member that must not run. It recovers the store if need be.
-func inspect(ctx context.Context, d datadir.Dir) (m datadir.Member, err error) {
-	found, err := d.Inspect(ctx)
-	if found.Kind != datadir.Keelson || err != nil && !errors.Is(err, sqldb.ErrCorrupt) {
-		return found, err
-	}
-	lock, err := disk.LockDir(d.Data)
-	if err != nil {
-		return found, err
-	}
-	defer func() { err = errors.Join(err, lock.Release()) }()
-	return d.Recover(ctx)
-}
-
 func (d *directory) migrate(ctx context.Context, to target) error {
 	here := to.Dir == d.Dir
 	if _, err := os.Stat(d.Store()); err == nil && here && to.kind == datadir.Etcd {

@@ -4,6 +4,7 @@
 package main
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"net/url"
@@ -32,7 +33,7 @@ func addS3Flags(flags *pflag.FlagSet) *places {
 }
 
 // open returns the place that an argument names.
-func (p *places) open(arg string) (archive.Place, error) {
+func (p *places) open(ctx context.Context, arg string) (archive.Place, error) {
 	local, err := isLocal(arg)
 	if err != nil {
 		return nil, err
@@ -46,11 +47,11 @@ func (p *places) open(arg string) (archive.Place, error) {
 			location.S3.Folder = folder
 		}
 	}
-	return location.Open(clockwork.NewRealClock())
+	return location.OpenContext(ctx, clockwork.NewRealClock())
 }
 
 // openExisting is open for a place to read from. To open a missing directory would create it.
-func (p *places) openExisting(arg string) (archive.Place, error) {
+func (p *places) openExisting(ctx context.Context, arg string) (archive.Place, error) {
 	if local, err := isLocal(arg); err != nil {
 		return nil, err
 	} else if local {
@@ -58,7 +59,7 @@ func (p *places) openExisting(arg string) (archive.Place, error) {
 			return nil, err
 		}
 	}
-	return p.open(arg)
+	return p.open(ctx, arg)
 }
 
 const s3Scheme = "s3://"

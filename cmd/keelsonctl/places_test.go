@@ -19,7 +19,7 @@ func TestPlacesInS3(t *testing.T) {
 		"s3://bkt": "s3://bkt", "S3://bkt//a/": "s3://bkt/a", "s3://bkt/a#1?b": "s3://bkt/a#1?b", "s3://bkt/100%": "s3://bkt/100%",
 		"s3://bkt/a%20b": "s3://bkt/a b", "s3://bkt/me@home": "s3://bkt/me@home",
 	} {
-		if place, err := p.open(arg); err != nil || place.String() != want+" at 127.0.0.1:1" {
+		if place, err := p.open(t.Context(), arg); err != nil || place.String() != want+" at 127.0.0.1:1" {
 			t.Errorf("%s is %v: %v", arg, place, err)
 		}
 	}

@@ -6,7 +6,6 @@ package main
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"hash/maphash"
 	"maps"
@@ -31,7 +30,7 @@ The exit code is 0 if the snapshots have the same objects, 1 if they differ, and
 after an error.`,
 		Example: "  keelsonctl snapshot diff /backups/20261218T120000Z-cdf818194e3a8c32-9f3a01bc /backups/latest",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			changes, err := diffSnapshots(cmd.Context(), p, dir, args[0], args[1])
+			changes, err := a.diffSnapshots(cmd.Context(), p, dir, args[0], args[1])
 			if err == nil {
 				err = a.printDiff(changes)
 			}
@@ -68,17 +67,20 @@ func (a *app) printDiff(changes []change) error {
 }
 
 // diffSnapshots compares two snapshots. It holds about 50 bytes of memory for each object.
-func diffSnapshots(ctx context.Context, p *places, dir, first, second string) ([]change, error) {
+func (a *app) diffSnapshots(ctx context.Context, p *places, dir, first, second string) ([]change, error) {
 	seed := maphash.MakeSeed()
-	before, err := readObjects(ctx, p, dir, first, seed)
-	if err != nil {
-		return nil, err
+	var sides []map[uint64]object
+	for _, arg := range []string{first, second} {
+		err := a.withSnapshot(ctx, p, arg, reading{tempDir: dir}, func(s *snapshot) error {
+			objects, err := readObjects(ctx, s, seed)
+			sides = append(sides, objects)
+			return err
+		})
+		if err != nil {
+			return nil, err
+		}
 	}
-	after, err := readObjects(ctx, p, dir, second, seed)
-	if err != nil {
-		return nil, err
-	}
-	return compareObjects(before, after), nil
+	return compareObjects(sides[0], sides[1]), nil
 }
 
 // object is an object of a snapshot: its resource, and a hash of its value.
@@ -88,18 +90,13 @@ type object struct {
 }
 
 // readObjects returns the objects of a snapshot by hashes of their keys.
-func readObjects(ctx context.Context, p *places, dir, arg string, seed maphash.Seed) (objects map[uint64]object, err error) {
-	s, err := p.find(ctx, arg)
+func readObjects(ctx context.Context, s *snapshot, seed maphash.Seed) (map[uint64]object, error) {
+	file, err := s.open(ctx)
 	if err != nil {
 		return nil, err
 	}
-	path, remove, err := s.fetch(ctx, dir)
-	if err != nil {
-		return nil, err
-	}
-	defer func() { err = errors.Join(err, remove()) }()
 	objects, names := map[uint64]object{}, map[string]*string{}
-	err = archive.Scan(ctx, path, func(r sqldb.Row) error {
+	err = archive.Scan(ctx, file.Path, func(r sqldb.Row) error {
 		key := maphash.Bytes(seed, r.Key)
 		if r.Tombstone {
 			delete(objects, key)
@@ -115,7 +112,7 @@ func readObjects(ctx context.Context, p *places, dir, arg string, seed maphash.S
 		objects[key] = object{names[name], maphash.Bytes(seed, r.Value)}
 		return nil
 	})
-	return objects, err
+	return objects, s.failed(err)
 }
 
 func compareObjects(before, after map[uint64]object) []change {

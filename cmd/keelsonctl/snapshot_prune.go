@@ -9,7 +9,9 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strconv"
 	"strings"
+	"unicode"
 
 	"github.com/jonboulle/clockwork"
 	"github.com/spf13/cobra"
@@ -26,7 +28,10 @@ func (a *app) snapshotPrune(p *places) *cobra.Command {
 
 The policy 24h,7d,4w keeps the newest snapshot of each of the last 24 hours, 7 days
 and 4 weeks that have one. A number alone keeps that many of the newest. The newest
-snapshot always stays, and nothing is removed unless it can be read back.`,
+snapshot always stays, and nothing is removed unless it can be read back.
+
+Only manifests and the files that they name are removed. All other files are
+reported, and stay.`,
 		Example: "  keelsonctl snapshot prune /backups --keep 24h,7d,4w --dry-run",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if keep == "" {
@@ -36,11 +41,12 @@ snapshot always stays, and nothing is removed unless it can be read back.`,
 			if err != nil {
 				return err
 			}
-			place, err := p.openExisting(args[0])
+			place, err := p.openExisting(cmd.Context(), args[0])
 			if err != nil {
 				return err
 			}
-			removed, err := prune(cmd.Context(), place, policy, cluster, dryRun)
+			removed, left, err := prune(cmd.Context(), place, policy, cluster, dryRun)
+			defer a.reportLeft(cmd.Context(), place, left)
 			if err != nil && len(removed) == 0 {
 				return err
 			}
@@ -57,25 +63,54 @@ snapshot always stays, and nothing is removed unless it can be read back.`,
 	return cmd
 }
 
-func prune(ctx context.Context, place archive.Place, policy archive.Policy, cluster string, dryRun bool) ([]archive.Snapshot, error) {
+// reportLeft names the files that pruning leaves alone: those in left, and those that belong to no snapshot.
+func (a *app) reportLeft(ctx context.Context, place archive.Place, left []string) {
+	for _, text := range left {
+		a.warn(text)
+	}
+	a.reportOthers(ctx, place, "These files belong to no snapshot with a manifest, and are never pruned:")
+}
+
+// reportOthers names the files that belong to no listed snapshot. The result of the command does not depend on them.
+func (a *app) reportOthers(ctx context.Context, place archive.Place, title string) {
+	others, err := archive.Others(ctx, place)
+	if err != nil {
+		a.warn(fmt.Sprint("the other files of the place can't be listed: ", err))
+	}
+	if len(others) == 0 {
+		return
+	}
+	for i, name := range others {
+		if strings.ContainsFunc(name, unicode.IsControl) {
+			others[i] = strconv.Quote(name)
+		}
+	}
+	_, _ = fmt.Fprintf(a.err, "%s\n  %s\n", title, strings.Join(others, "\n  "))
+}
+
+func prune(ctx context.Context, place archive.Place, policy archive.Policy, cluster string, dryRun bool) (removed []archive.Snapshot, left []string, err error) {
 	all, err := archive.List(ctx, place)
 	if err != nil || len(all) == 0 {
-		return nil, err
+		return nil, nil, err
 	}
 	clusters := map[string]bool{}
 	for _, s := range all {
 		clusters[s.ClusterID.String()] = true
 	}
+	ids := strings.Join(slices.Sorted(maps.Keys(clusters)), ", ")
 	id := all[0].ClusterID
 	if cluster != "" {
 		if err := id.UnmarshalText([]byte(cluster)); err != nil {
-			return nil, fmt.Errorf("--cluster %q: %w", cluster, err)
+			return nil, nil, fmt.Errorf("--cluster %q: %w", cluster, err)
+		}
+		if !clusters[id.String()] {
+			left = append(left, fmt.Sprintf("%s has no snapshot of the cluster %s, only of %s", place, id, ids))
+			return nil, left, nil
 		}
 	} else if len(clusters) > 1 {
-		return nil, fmt.Errorf("%s has snapshots of several clusters: choose one of them by --cluster: %s",
-			place, strings.Join(slices.Sorted(maps.Keys(clusters)), ", "))
+		return nil, nil, fmt.Errorf("%s has snapshots of several clusters: choose one of them by --cluster: %s", place, ids)
 	}
-	return archive.Prune(ctx, place, archive.PruneOptions{
+	return archive.PruneAndReport(ctx, place, archive.PruneOptions{
 		ClusterID: id, Policy: policy, Clock: clockwork.NewRealClock(), DryRun: dryRun,
 	})
 }

@@ -4,26 +4,20 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"io/fs"
-	"math"
-	"os"
 	"strconv"
-	"strings"
+	"time"
 
-	"github.com/jonboulle/clockwork"
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 	"go.uber.org/zap"
 
 	"keelson.io/keelson/cmd/datadir"
-	"keelson.io/keelson/raftlog/disk"
 	"keelson.io/keelson/sqlstore/archive"
-	"keelson.io/keelson/sqlstore/backend"
-	"keelson.io/keelson/sqlstore/sqldb"
 )
 
 // restoration has the flags of snapshot restore.
@@ -35,7 +29,7 @@ type restoration struct {
 	bumpRevision  uint64
 	markCompacted bool
 	dryRun        bool
-	tempDir       string
+	reading
 }
 
 func (a *app) snapshotRestore(p *places) *cobra.Command {
@@ -54,11 +48,13 @@ which revision that is:
   REVISION   the number itself
   ENDPOINT   the revision of a running member, such as https://10.0.0.1:2379
   DIR        the revision in the old data directory
-Without --above, the revision of the snapshot plus 1,000,000,000 is taken. A second
-restore of the same snapshot therefore needs --above.`,
+Without --above, the revision of the snapshot plus 1,000,000,000 is taken. The same
+is added to a source that may be another store, and to the highest revision in the
+manifests of the place, if that shows the choice to be too low. A second restore
+needs --above, unless the place has a snapshot of the first one's cluster.`,
 		Example: `  keelsonctl snapshot restore /backups/latest --data-dir /var/lib/keelson/data --above /var/lib/keelson/old`,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return a.restore(cmd.Context(), p, args[0], &r)
+			return a.withSnapshot(cmd.Context(), p, args[0], r.reading, func(s *snapshot) error { return a.restore(cmd.Context(), s, &r) })
 		},
 	}
 	r.addFlags(cmd.Flags())
@@ -75,11 +71,8 @@ func (r *restoration) addFlags(f *pflag.FlagSet) {
 	f.Uint64Var(&r.bumpRevision, "bump-revision", 0, "As in etcdutl: continue this much above the snapshot's revision.")
 	f.BoolVar(&r.markCompacted, "mark-compacted", false, "As in etcdutl. History before the restored revision always counts as compacted.")
 	f.BoolVar(&r.dryRun, "dry-run", false, "Say what would be restored, and write nothing.")
+	r.requireHash(f)
 }
-
-// defaultJump is the distance above the snapshot's revision if nothing better is known. etcd's documents advise it: at
-// 1000 writes a second, it is the work of eleven days.
-const defaultJump = 1_000_000_000
 
 // restored is the result of snapshot restore.
 type restored struct {
@@ -91,13 +84,22 @@ type restored struct {
 	Reason           string             `json:"reason"`
 	DryRun           bool               `json:"dry_run,omitempty"`
 	Resources        []archive.Resource `json:"resources"`
+	Snapshot         restoredFrom       `json:"snapshot"`
 }
 
-func (a *app) restore(ctx context.Context, p *places, arg string, r *restoration) error {
+// restoredFrom names the snapshot of a restore. What is not known of a file without a manifest is left out.
+type restoredFrom struct {
+	Name      string     `json:"name"`
+	Time      time.Time  `json:"time,omitzero"`
+	ClusterID archive.ID `json:"cluster_id,omitzero"`
+	Objects   int64      `json:"objects"`
+}
+
+func (a *app) restore(ctx context.Context, s *snapshot, r *restoration) error {
 	if r.dataDir == "" {
 		r.dataDir = r.cluster.Name + ".keelson"
 	}
-	s, err := p.find(ctx, arg)
+	founding, err := r.cluster.founding(ctx)
 	if err != nil {
 		return err
 	}
@@ -105,30 +107,28 @@ func (a *app) restore(ctx context.Context, p *places, arg string, r *restoration
 	if err != nil {
 		return err
 	}
-	founding, err := r.cluster.founding(ctx)
+	if err := a.printRestoredFrom(m); err != nil {
+		return err
+	}
+	h, err := a.highWater(ctx, s, m, r, len(founding.Founders) > 1)
 	if err != nil {
 		return err
 	}
-	above, reason, err := a.highWater(ctx, r, m.Revision)
-	if err != nil {
-		return err
-	}
-	if _, err := strconv.ParseInt(r.above, 10, 64); err != nil && r.above != "" && len(founding.Founders) > 1 {
-		return fmt.Errorf("--above %s: the members of a new cluster need the same number, and others may find another: "+
-			"restore each of them with --above %d", r.above, above)
-	}
-	founding.Above = max(above, 1) // 0 would keep the revision
-	founding.ClusterID = restoredID(founding.ClusterID, m, above)
-	if !r.dryRun {
-		write := func(path string) error { return s.writeStore(ctx, path, r.tempDir) }
+	founding.Above = max(h.revision, 1) // 0 would keep the revision
+	founding.ClusterID = restoredID(founding.ClusterID, m, h.revision)
+	if r.dryRun {
+		_, err = s.open(ctx)
+	} else {
 		dir := datadir.New(r.dataDir, r.walDir)
-		if err := errors.Join(dir.Found(ctx, founding, write, zap.NewNop()), dir.Own()); err != nil {
-			return err
-		}
+		err = errors.Join(dir.Found(ctx, founding, func(path string) error { return s.writeStore(ctx, path) }, zap.NewNop()), dir.Own())
+	}
+	if err != nil {
+		return err
 	}
 	return a.printRestored(&restored{
-		DataDir: r.dataDir, Revision: datadir.RaisedRevision(m.Revision, above), SnapshotRevision: m.Revision,
-		Above: above, Reason: reason, DryRun: r.dryRun, Resources: m.Resources,
+		DataDir: r.dataDir, Revision: datadir.RaisedRevision(m.Revision, h.revision), SnapshotRevision: m.Revision,
+		Above: h.revision, Reason: h.reason, DryRun: r.dryRun, Resources: m.Resources,
+		Snapshot: restoredFrom{Name: m.Name, Time: m.Time, ClusterID: m.ClusterID, Objects: m.Objects()},
 	})
 }
 
@@ -142,89 +142,21 @@ func restoredID(cluster uint64, m *archive.Manifest, above int64) uint64 {
 	return derivedID(cluster, content)
 }
 
-// maxAbove is the highest revision that a restored store may continue above. It leaves room for as many writes.
-const maxAbove = math.MaxInt64 / 2
-
-// highWater returns the revision above which the store continues, and why.
-func (a *app) highWater(ctx context.Context, r *restoration, revision int64) (above int64, reason string, err error) {
-	switch {
-	case r.above != "" && r.bumpRevision > 0:
-		return 0, "", errors.New("--above and --bump-revision exclude each other")
-	case r.bumpRevision > uint64(maxAbove-revision):
-		return 0, "", fmt.Errorf("--bump-revision %d: the store can't continue above revision %d", r.bumpRevision, int64(maxAbove))
-	case r.bumpRevision > 0:
-		return revision + int64(r.bumpRevision), "--bump-revision", nil
-	case r.above == "":
-		return revision + defaultJump, "no --above was given", nil
+// printRestoredFrom says which snapshot is restored, before the work begins.
+func (a *app) printRestoredFrom(m *archive.Manifest) error {
+	if a.output != formatTable {
+		return nil
 	}
-	if above, err := strconv.ParseInt(r.above, 10, 64); err == nil {
-		if above < 0 || above > maxAbove {
-			return 0, "", fmt.Errorf("--above %d: the revision must be between 0 and %d", above, int64(maxAbove))
-		}
-		return above, "--above", nil
+	taken, cluster := timeOf(m), clusterOf(m)
+	if !m.Time.IsZero() && m.Time.Before(time.Now()) {
+		taken += ", " + age(m.Time) + " ago"
 	}
-	return a.seenRevision(ctx, r.above)
-}
-
-// seenRevision returns the revision of a data directory or an endpoint.
-func (a *app) seenRevision(ctx context.Context, above string) (revision int64, reason string, err error) {
-	if info, err := os.Stat(above); err == nil && info.IsDir() {
-		dir := datadir.New(above, "")
-		member, err := dir.Inspect(ctx) // also of a directory that can only be read
-		if errors.Is(err, sqldb.ErrCorrupt) {
-			member, err = inspect(ctx, dir)
-		}
-		if err == nil && member.Kind == datadir.Empty {
-			err = fs.ErrNotExist
-		}
-		if err == nil {
-			err = checkLog(dir, &member)
-		}
-		if err == nil && member.State.AppliedIndex == 0 {
-			// An empty store beside a later part of the log has replaced a lost one.
-			_, err = disk.ReadExtent(dir.WAL, 0)
-		}
-		if err != nil {
-			return 0, "", fmt.Errorf("--above %s: %w", above, err)
-		}
-		// Each entry in the log after the store's adds at most one revision.
-		behind := int64(member.LastIndex) - int64(member.State.AppliedIndex)
-		return member.State.Revision + max(behind, 0), "the revision in " + above, nil
+	for _, member := range m.Members {
+		cluster += ", member " + cmp.Or(member.Name, member.ID.String())
 	}
-	if !strings.Contains(above, ":") {
-		return 0, "", fmt.Errorf("--above %q is neither a revision, nor an endpoint, nor a directory", above)
-	}
-	client, err := a.connection.connect(ctx, above)
-	if err != nil {
-		return 0, "", err
-	}
-	defer func() { err = errors.Join(err, client.Close()) }()
-	status, err := a.connection.status(ctx, client, above)
-	if err != nil {
-		return 0, "", a.connection.explain("--above "+above, err)
-	}
-	return status.Header.Revision, "the revision of " + above, nil
-}
-
-// writeStore writes the snapshot as a keelson database to path.
-func (s *snapshot) writeStore(ctx context.Context, path, tempDir string) error {
-	if s.manifest != nil && s.manifest.Format == archive.FormatNative {
-		return s.manifest.Fetch(ctx, s.place, path)
-	}
-	if s.format == archive.FormatNative {
-		return archive.CopyFile(ctx, s.file, path)
-	}
-	file, remove, err := s.fetch(ctx, tempDir)
-	if err != nil {
-		return err
-	}
-	if s.manifest == nil { // fetch compares others with the hash in their manifest
-		err = archive.CheckFile(ctx, file)
-	}
-	if err == nil {
-		err = backend.Import(ctx, file, sqldb.Options{Path: path, Clock: clockwork.NewRealClock()})
-	}
-	return errors.Join(err, remove())
+	return table{rows: [][]string{
+		{"Snapshot:", m.Name}, {"Time:", taken}, {"Cluster:", cluster}, {"Objects:", strconv.FormatInt(m.Objects(), 10)}, {},
+	}}.write(a.out)
 }
 
 func (a *app) printRestored(r *restored) error {

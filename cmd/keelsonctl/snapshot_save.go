@@ -32,7 +32,10 @@ func (a *app) snapshotSave(p *places) *cobra.Command {
 
 The member goes on serving writes. The snapshot gets its name when it is complete
 and was read back. A manifest beside it says what it contains. With --keep, the old
-snapshots of the same cluster are then pruned, as by "snapshot prune".`,
+snapshots of the same cluster are then pruned, as by "snapshot prune".
+
+Nothing is saved if the member's store does not continue the snapshots of the place,
+as after a start without its data.`,
 		Example: `  keelsonctl snapshot save /backups
   keelsonctl snapshot save /backups --keep 24h,7d,4w
   keelsonctl snapshot save s3://backups/prod --s3-endpoint https://minio.example.com --format native`,
@@ -41,7 +44,7 @@ snapshots of the same cluster are then pruned, as by "snapshot prune".`,
 			if err != nil {
 				return err
 			}
-			place, err := p.open(args[0])
+			place, err := p.open(cmd.Context(), args[0])
 			if err != nil {
 				return err
 			}
@@ -52,12 +55,13 @@ snapshots of the same cluster are then pruned, as by "snapshot prune".`,
 			if err := a.printManifest(m); err != nil || policy == (archive.Policy{}) {
 				return err
 			}
-			removed, err := archive.Prune(cmd.Context(), place, archive.PruneOptions{
+			removed, left, err := archive.PruneAndReport(cmd.Context(), place, archive.PruneOptions{
 				ClusterID: m.ClusterID, Policy: policy, Verified: m.Name, Clock: clockwork.NewRealClock(),
 			})
 			for _, s := range removed {
 				fmt.Fprintln(a.err, "removed", s.Name)
 			}
+			a.reportLeft(cmd.Context(), place, left)
 			return err
 		},
 	}
@@ -99,7 +103,7 @@ func (a *app) saveSnapshot(ctx context.Context, place archive.Place, format arch
 	if err != nil {
 		return nil, spaceError(err)
 	}
-	return archive.Save(ctx, place, path, origin)
+	return archive.Append(ctx, place, path, origin)
 }
 
 // describeMember asks a member who it is, and how large its store is.
@@ -160,7 +164,7 @@ var errUseTempDir = errors.New("use --temp-dir to name a directory with more spa
 
 // spaceError adds to an error of a command with --temp-dir what to do if the disk is full, unless the error says it.
 func spaceError(err error) error {
-	if errors.Is(err, syscall.ENOSPC) && !errors.Is(err, errUseTempDir) {
+	if (errors.Is(err, syscall.ENOSPC) || errors.Is(err, archive.ErrNoSpace)) && !errors.Is(err, errUseTempDir) {
 		return fmt.Errorf("%w: %w", err, errUseTempDir)
 	}
 	return err

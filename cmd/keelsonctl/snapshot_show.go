@@ -5,10 +5,7 @@ package main
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"os"
-	"path/filepath"
 	"strconv"
 	"time"
 
@@ -24,7 +21,7 @@ func (a *app) snapshotList(p *places) *cobra.Command {
 	return &cobra.Command{
 		Use: "ls PLACE", Short: "List the snapshots in a place, the oldest first", Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			place, err := p.openExisting(args[0])
+			place, err := p.openExisting(cmd.Context(), args[0])
 			if err != nil {
 				return err
 			}
@@ -32,7 +29,8 @@ func (a *app) snapshotList(p *places) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return a.printSnapshots(all, "NAME", "no snapshots")
+			defer a.reportOthers(cmd.Context(), place, "These files have no manifest of their own. If one is a snapshot, name it as PLACE/FILE:")
+			return a.printSnapshots(all, "NAME", "no snapshots with a manifest")
 		},
 	}
 }
@@ -67,38 +65,44 @@ func (a *app) printSnapshots(all []archive.Snapshot, title, none string) error {
 func age(t time.Time) string { return duration.HumanDuration(time.Since(t)) }
 
 func (a *app) snapshotStatus(p *places) *cobra.Command {
-	return &cobra.Command{
+	var r reading
+	cmd := &cobra.Command{
 		Use: "status SNAPSHOT", Short: "Say what a snapshot contains", Args: cobra.ExactArgs(1),
 		Long: `Say what a snapshot contains: revision, hash, members, and objects by resource.
 
-The answer comes from the manifest. "snapshot verify" compares it with the data.`,
+The answer comes from the manifest, if there is one. "snapshot verify" compares it
+with the data.`,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			s, err := p.find(cmd.Context(), args[0])
-			if err != nil {
-				return err
-			}
-			m, err := s.describe(cmd.Context())
-			if err != nil {
-				return err
-			}
-			return a.printManifest(m)
+			return a.withSnapshot(cmd.Context(), p, args[0], r, func(s *snapshot) error {
+				m, err := s.describe(cmd.Context())
+				if err != nil {
+					return err
+				}
+				return a.printManifest(m)
+			})
 		},
 	}
+	addTempDir(cmd, &r.tempDir)
+	return cmd
 }
 
-// describe returns the manifest. For a file without a manifest, it reads the file.
-func (s *snapshot) describe(ctx context.Context) (*archive.Manifest, error) {
-	if s.manifest != nil {
-		return s.manifest, nil
+// timeOf returns when a snapshot was made, as far as that is known.
+func timeOf(m *archive.Manifest) string {
+	switch {
+	case m.Time.IsZero():
+		return "unknown"
+	case m.ClusterID == 0:
+		return m.Time.Format(time.RFC3339) + " (of the file)"
 	}
-	info, err := os.Stat(s.file)
-	if err != nil {
-		return nil, err
+	return m.Time.Format(time.RFC3339)
+}
+
+// clusterOf returns the cluster of a snapshot. Only a manifest has its id.
+func clusterOf(m *archive.Manifest) string {
+	if m.ClusterID == 0 {
+		return "unknown"
 	}
-	m := &archive.Manifest{Name: filepath.Base(s.file), Format: s.format, Size: info.Size(), DatabaseSize: info.Size()}
-	m.Time = info.ModTime().UTC().Truncate(time.Second)
-	m.Content, err = archive.Survey(ctx, s.file)
-	return m, err
+	return m.ClusterID.String()
 }
 
 // printManifest prints what a snapshot contains.
@@ -108,10 +112,10 @@ func (a *app) printManifest(m *archive.Manifest) error {
 	}
 	fields := table{rows: [][]string{
 		{"Name:", m.Name},
-		{"Time:", m.Time.Format(time.RFC3339)},
+		{"Time:", timeOf(m)},
 		{"Format:", string(m.Format)},
 		{"Size:", humanize.IBytes(uint64(m.Size))},
-		{"Cluster:", m.ClusterID.String()},
+		{"Cluster:", clusterOf(m)},
 		{"Version:", m.ClusterVersion},
 		{"Revision:", strconv.FormatInt(m.Revision, 10)},
 		{"Compacted:", strconv.FormatInt(m.CompactRevision, 10)},
@@ -144,32 +148,41 @@ func resourceName(group, resource string) string {
 }
 
 func (a *app) snapshotVerify(p *places) *cobra.Command {
-	dir := ""
+	var r reading
 	cmd := &cobra.Command{
 		Use: "verify SNAPSHOT", Short: "Read a snapshot back and check all of it", Args: cobra.ExactArgs(1),
 		Long: `Read a snapshot back and check all of it: its hash, that the database opens, every
-row, and that the manifest describes this data.`,
+row, and that the manifest describes this data. A file without a hash is refused,
+because a changed value in it would not be noticed.`,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			s, err := p.find(cmd.Context(), args[0])
-			if err != nil {
-				return err
-			}
-			m, err := s.verify(cmd.Context(), dir)
-			if err != nil {
-				return err
-			}
-			return a.print(m, table{rows: [][]string{{args[0] + " is complete and undamaged"}}})
+			return a.withSnapshot(cmd.Context(), p, args[0], r, func(s *snapshot) error { return a.verifySnapshot(cmd.Context(), s) })
 		},
 	}
-	addTempDir(cmd, &dir)
+	addTempDir(cmd, &r.tempDir)
+	r.requireHash(cmd.Flags())
 	return cmd
 }
 
-// verify checks the snapshot, and returns its description.
-func (s *snapshot) verify(ctx context.Context, dir string) (*archive.Manifest, error) {
-	m, err := s.describe(ctx)
-	if s.manifest != nil {
-		return m, spaceError(m.Verify(ctx, s.place, dir))
+// verifiedSnapshot is the result of snapshot verify.
+type verifiedSnapshot struct {
+	*archive.Manifest
+	// Matches is empty if the snapshot has no hash.
+	Matches archive.Hash `json:"matches"`
+}
+
+// verifySnapshot checks a snapshot, and says no more than the checks have shown.
+func (a *app) verifySnapshot(ctx context.Context, s *snapshot) error {
+	file, err := s.open(ctx)
+	if err != nil {
+		return err
 	}
-	return m, errors.Join(err, archive.CheckFile(ctx, s.file))
+	m, err := file.Verify(ctx)
+	if err != nil {
+		return s.failed(err)
+	}
+	result := fmt.Sprintf("%s is complete and undamaged: all rows can be read, and it matches %s", s.arg, file.Hash)
+	if file.Hash == archive.HashNone {
+		result = s.arg + ": all rows can be read, but no hash shows that they are unchanged"
+	}
+	return a.print(verifiedSnapshot{m, file.Hash}, table{rows: [][]string{{result}}})
 }

@@ -218,11 +218,7 @@ func upgrade(ctx context.Context, path string) error {
 // copyStore writes a snapshot, or the store of a running member, as a keelson database to path.
 func (o *objects) copyStore(ctx context.Context, dir, path string) error {
 	if o.snapshot != "" {
-		s, err := o.s3.find(ctx, o.snapshot)
-		if err != nil {
-			return err
-		}
-		return s.writeStore(ctx, path, dir)
+		return o.withSnapshot(ctx, o.s3, o.snapshot, reading{tempDir: dir}, func(s *snapshot) error { return s.writeStore(ctx, path) })
 	}
 	client, err := o.connection.connect(ctx)
 	if err != nil {

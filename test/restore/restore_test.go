@@ -196,7 +196,7 @@ func TestRestoreKilledStore(t *testing.T) {
 			t.Fatal("the member does not write to its store")
 		}
 	}
-	if code, _, errs := ctl(t, restore...); code != 1 || !strings.Contains(errs, "lacks the writes in") {
+	if code, _, errs := ctl(t, restore...); code != 1 || !strings.Contains(errs, "stop the member") {
 		t.Errorf("restoring the store of a running member: exit code %d, %s", code, errs)
 	}
 	old.Kill()
