@@ -78,14 +78,14 @@ func zipped(t testing.TB, data []byte, names ...string) []byte {
 	return out.Bytes()
 }
 
-// remote is a place whose objects are streams, as those of a bucket are. They end in err, if it is not nil, after 1000
+// streamed is a place whose objects are streams, as those of a bucket are. They end in err, if it is not nil, after 1000
 // bytes.
-type remote struct {
+type streamed struct {
 	Place
 	err error
 }
 
-func (r remote) Open(ctx context.Context, name string) (io.ReadCloser, error) {
+func (r streamed) Open(ctx context.Context, name string) (io.ReadCloser, error) {
 	body, err := r.Place.Open(ctx, name)
 	stream := io.Reader(body)
 	if r.err != nil {
@@ -143,7 +143,7 @@ func TestAnyForm(t *testing.T) {
 		} {
 			place := openDir(t)
 			putObject(t, place, name, object)
-			for _, place := range []Place{place, remote{Place: place}} {
+			for _, place := range []Place{place, streamed{Place: place}} {
 				m, file, err := verified(t, place, name, OpenOptions{})
 				if err != nil || file.Hash != hash || !want.describes(m) || m.Name != name || m.Size != int64(len(object)) {
 					t.Errorf("%s in a %T is %+v, %+v: %v", name, place, file, m, err)
@@ -194,7 +194,7 @@ func TestNoSnapshot(t *testing.T) {
 	} {
 		place := openDir(t)
 		putObject(t, place, name, test.object)
-		for _, place := range []Place{place, remote{Place: place}} {
+		for _, place := range []Place{place, streamed{Place: place}} {
 			_, _, err := verified(t, place, name, OpenOptions{})
 			if err == nil || !strings.Contains(err.Error(), test.want) || errors.Is(err, ErrDamaged) != test.damaged {
 				t.Errorf("%s in a %T: %v", name, place, err)
@@ -204,7 +204,7 @@ func TestNoSnapshot(t *testing.T) {
 	for _, object := range [][]byte{data, gzipped(t, data), zipped(t, data, "a"), zstded(t, data)} {
 		place := openDir(t)
 		putObject(t, place, "cut", object)
-		if _, _, err := verified(t, remote{place, ErrUnreachable}, "cut", OpenOptions{}); Reason(err) != "unreachable" {
+		if _, _, err := verified(t, streamed{place, ErrUnreachable}, "cut", OpenOptions{}); Reason(err) != "unreachable" {
 			t.Errorf("a download of %s that is cut: %v", kindOf(object), err)
 		}
 	}
