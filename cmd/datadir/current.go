@@ -161,7 +161,7 @@ func (d Dir) logAfter(store *sqldb.State) (*disk.Recovered, error) {
 	// Terms never fall, so a log that has reached a later term can't go on to the store's entry.
 	ahead := last < store.AppliedIndex
 	if replaced(log, store) || ahead && term > store.AppliedTerm {
-		return nil, fmt.Errorf("%w: entry %d of term %d is not in %s", errAbandoned, store.AppliedIndex, store.AppliedTerm, d.WAL)
+		return nil, d.abandoned(store.AppliedIndex, store.AppliedTerm)
 	}
 	if ahead {
 		return nil, fmt.Errorf("%w: the store holds entries up to %d, and the log in %s ends at %d", errAhead, store.AppliedIndex, d.WAL, last)
@@ -213,13 +213,17 @@ func mayWrite(e *raftpb.Entry, row *sqldb.Row) bool {
 	return row.Tombstone || bytes.Contains(e.GetData(), row.Key) && bytes.Contains(e.GetData(), row.Value)
 }
 
-// CheckEntry returns an error if the log contradicts the last entry of keelson's store, which is open. The start reports
-// other faults of the log by itself.
+// CheckEntry returns an error if the log contradicts the last entry of keelson's store. It is for the start, which
+// reports the other faults of logAfter by itself, and has no memory to read the log twice.
 func (d Dir) CheckEntry(index, term uint64) error {
-	if _, err := d.logAfter(&sqldb.State{AppliedIndex: index, AppliedTerm: term}); errors.Is(err, errAbandoned) {
-		return d.misfit(d.Store(), err)
+	if have, err := disk.ReadTerm(d.WAL, index); err == nil && have != 0 && term != 0 && have != term {
+		return d.misfit(d.Store(), d.abandoned(index, term))
 	}
 	return nil
+}
+
+func (d Dir) abandoned(index, term uint64) error {
+	return fmt.Errorf("%w: entry %d of term %d is not in %s", errAbandoned, index, term, d.WAL)
 }
 
 // misfit adds to an error of logAfter which store it is about, and what to do.
