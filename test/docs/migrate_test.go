@@ -109,6 +109,7 @@ func migrateK3sEtcd(t *testing.T, g *guide) {
 	n.put("/registry/pods/default/p", "pod")
 	c := &controlPlane{T: t, nodes: []*node{n}, objects: n.list()}
 	n.server.Stop()
+	n.write(pki+"/server.crt", "") // by which the walk knows a node that has kubectl
 	c.follow(g, "k3s with etcd")
 	c.runAll(slices.Concat(g.read(t, "k3s with SQLite")[1:]...))
 	c.wantObjects(harness.Keelson)
