@@ -321,7 +321,9 @@ func (l *commandLine) parseEnv(environ []string) {
 			l.written[o.id()] = cmp.Or(l.written[o.id()], written{o.name, value})
 			continue
 		}
-		if err := l.set(o, value); err != nil {
+		if !o.secret && restOfFile.MatchString(o.clean(value)) { // the message shows none of it
+			l.fault(fmt.Errorf("%s has a comment or another variable in its value: give each of them a line of its own", name))
+		} else if err := l.set(o, value); err != nil {
 			l.fault(fmt.Errorf("invalid value %q for %s: %w", o.show(value), name, err))
 		}
 	}
@@ -329,6 +331,9 @@ func (l *commandLine) parseEnv(environ []string) {
 		l.config.warn("unrecognized environment variable", zap.String("environment-variable", setting.Name(name)))
 	}
 }
+
+// restOfFile matches what systemd and docker take for a part of a value in a file of variables.
+var restOfFile = regexp.MustCompile(`\s#|\sETCD_\w+=`)
 
 // variables returns the variables of etcd by their names. The first name of a file may have a byte order mark.
 func variables(environ []string) map[string]string {

@@ -49,6 +49,16 @@ func TestEveryVariableAsFilesHaveIt(t *testing.T) {
 	}
 }
 
+func TestVariableWithMoreThanItsValue(t *testing.T) {
+	for _, value := range []string{"a  # checked", `"a" #checked`, "a\rETCD_DISCOVERY_PASSWORD=" + password} {
+		t.Setenv("ETCD_INITIAL_CLUSTER_TOKEN", value)
+		if _, _, err := settingsOf(); err == nil || !strings.Contains(err.Error(), "a line of its own") {
+			t.Errorf("%q: %v", value, err)
+		}
+		checkNoSecret(t)
+	}
+}
+
 func TestOrdinarySpellingsOfFlags(t *testing.T) {
 	const suite = "TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256"
 	for clean, spellings := range map[string][]string{
