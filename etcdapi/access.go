@@ -17,10 +17,9 @@ import (
 // anyOf is the entry that makes a list accept every name.
 const anyOf = "*"
 
-// listed reports whether a list accepts a host or an origin, in any case. An empty list accepts every name.
+// listed reports whether a list accepts a name. An empty list accepts every name.
 func listed(list []string, name string) bool {
-	return len(list) == 0 || slices.Contains(list, anyOf) ||
-		slices.ContainsFunc(list, func(item string) bool { return strings.EqualFold(strings.Trim(item, "[]"), strings.Trim(name, "[]")) })
+	return len(list) == 0 || slices.Contains(list, anyOf) || slices.Contains(list, name)
 }
 
 // controlAccess checks HTTP requests of clients before they reach next. A request without TLS must be for a host of the

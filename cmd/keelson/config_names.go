@@ -45,7 +45,19 @@ func (c *config) checkNames() error {
 				"%s: %q is not a host: write names or addresses without scheme and port, separated by commas", list.flag, name))
 		}
 	}
+	c.hostWhitelist, c.cors = asBrowsersSend(c.hostWhitelist), asBrowsersSend(c.cors)
 	return errors.Join(faults...)
+}
+
+// asBrowsersSend adds to a list of hosts or origins their forms in a browser's request. Requests are compared letter by
+// letter, as in etcd.
+func asBrowsersSend(names []string) []string {
+	for _, name := range slices.Clone(names) {
+		if sent := strings.Trim(strings.ToLower(name), "[]"); !slices.Contains(names, sent) {
+			names = append(names, sent)
+		}
+	}
+	return names
 }
 
 // checkFolders returns an error if the member would create its data in a folder that the user does not mean.

@@ -87,6 +87,16 @@ func TestOrdinarySpellingsOfFlags(t *testing.T) {
 	}
 }
 
+func TestHostsAndOriginsInCapitals(t *testing.T) {
+	c, err := parse([]string{"--host-whitelist=Etcd.Example,[::1]", "--cors=http://App.Example:80"}, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if !slices.Equal(c.hostWhitelist, []string{"Etcd.Example", "[::1]", "etcd.example", "::1"}) || !slices.Contains(c.cors, "http://app.example:80") {
+		t.Errorf("hosts %q, origins %q", c.hostWhitelist, c.cors)
+	}
+}
+
 func TestFlagsThatWouldMeanSomethingElse(t *testing.T) {
 	key := writeFile(t, "\ufeff-----BEGIN PUBLIC KEY-----\nAAAA\n-----END PUBLIC KEY-----\n")
 	for args, want := range map[string]string{
