@@ -22,10 +22,14 @@ func (n *node) watchCopies(dir datadir.Dir, clock clockwork.Clock) {
 }
 
 // beingCopied says whether the store and the log must leave their files as they are, because another process may be
-// copying them. This ends when the log has as many bytes since its last snapshot as a start may read into memory.
-// Otherwise a program that queries the store's file again and again, which looks like a copy, could put off all
-// snapshots of the log.
+// copying them. Any reader looks like a copy, so it must not cost the member what its writes need. It ends when the log
+// has as many bytes since its last snapshot as a start may read into memory, and well before a disk is down to its
+// reserve: the -wal file and the log go on growing for a moment, and a new segment takes 64 MB at once.
 func (n *node) beingCopied() bool {
 	w := n.copies.Load()
-	return w != nil && w.Active() && n.log.ReplayBytes() < n.backlog
+	if w == nil || !w.Active() || n.log.ReplayBytes() >= n.backlog {
+		return false
+	}
+	log, store, err := n.log.FreeBytes()
+	return err == nil && min(log, store) > n.reserve
 }

@@ -1,19 +1,23 @@
 // Copyright 2026 The keelson Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Package copywatch notices that another process copies the data directory, as backup agents do, and kubeadm before an
+// Package copywatch notices that another process reads the data directory, as backup agents do, and kubeadm before an
 // upgrade.
 //
 // Place on the request's path: none. While Watch.Active says so, the store puts off checkpoints, which change the
 // database file in place, and the log puts off snapshots, which remove files. The copy then is of one state, whatever
 // its order, and no file vanishes that the copying process has seen in a folder.
 //
-// The kernel reports that a file is opened or read (inotify), but not by which process. So this process opens its
-// connections to the database before the watch begins, and keeps them. It opens another one for each snapshot. For some
-// seconds this looks like a copy, and does no harm: checkpoints have to wait for the snapshot anyway.
+// There is one rule. A copy lasts while another process has a file of the store or the log open, and for five seconds
+// after a file that was open for reading is closed. It ends after ten minutes, and the next one begins five seconds later
+// at the earliest.
 //
-// The store and the log stop waiting if their files become too long meanwhile: see copied.go in sqlstore/sqldb, and
-// copies.go in cmd/keelson.
+// The kernel reports that a file is opened or closed (inotify), but not by which process. So the watch counts both, and
+// takes away the files that this process has open (/proc/self/fd). The kernel merges equal reports that follow each
+// other at once. The count may then end a copy too early, or only after the ten minutes.
+//
+// The store and the log stop waiting if they need the space: see copied.go in sqlstore/sqldb, and copies.go in
+// cmd/keelson.
 //
 // The watch only makes copies better. Whether a copy is whole is checked when a server starts on it: see place.go in
 // sqlstore/sqldb.

@@ -8,32 +8,45 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
-	"sync/atomic"
+	"sync"
+	"syscall"
 	"time"
 
 	"golang.org/x/sys/unix"
 )
 
-// A copy is taken to be over when nothing was read for pause. The database is one long read, so it gets the time that a
-// slow disk needs for its size. A process that never stops reading gets maxCopy, and then as much again after a pause.
+// pause is the time that a copy has between two files, and maxCopy the time that it has for all of them.
 const (
-	pause          = 5 * time.Second
-	maxCopy        = 10 * time.Minute
-	slowDiskSecond = 50 << 20 // bytes
+	pause   = 5 * time.Second
+	maxCopy = 10 * time.Minute
 )
+
+// recount is the time between two counts of this process's files during a copy. It may have thousands of connections.
+const recount = time.Second
+
+// ownFiles has a link for each open file of this process.
+const ownFiles = "/proc/self/fd/"
 
 // Watch watches the files of a member that runs.
 type Watch struct {
-	opts   Options
+	now    func() time.Time
 	events *os.File
-	log    int32        // the kernel's name for LogDir
-	until  atomic.Int64 // nanoseconds since 1970: a copy may be in progress
-	// limit is when the copy must be over, and resume when the next one counts if it was not. run owns both.
-	limit, resume time.Time
-	done          chan struct{}
+	raw    syscall.RawConn  // of events
+	dirs   map[int32]string // by the kernel's numbers for them; all paths are without links
+	log    string           // one of dirs
+	wal    string           // the -wal file of the database
+	done   chan struct{}
+
+	mu          sync.Mutex
+	buf         []byte
+	open, own   map[string]int // how often each file is open: in all processes, and in this one at the last count
+	forgot      bool           // open may lack files of this process
+	first, last time.Time      // signs of the copy
 }
 
 // New starts a watch. The folders must exist.
@@ -42,26 +55,107 @@ func New(o Options) (*Watch, error) {
 	if err != nil {
 		return nil, fmt.Errorf("copywatch: %w", err)
 	}
-	w := &Watch{opts: o, events: os.NewFile(uintptr(fd), "inotify"), done: make(chan struct{})}
-	_, err = unix.InotifyAddWatch(fd, filepath.Dir(o.Store), unix.IN_OPEN|unix.IN_CLOSE_NOWRITE)
-	if err == nil {
-		var log int
-		// This process reads the log only at its start.
-		log, err = unix.InotifyAddWatch(fd, o.LogDir, unix.IN_ACCESS|unix.IN_MOVED_FROM)
-		w.log = int32(log)
+	w := &Watch{
+		now: o.Now, events: os.NewFile(uintptr(fd), "inotify"), dirs: map[int32]string{}, done: make(chan struct{}),
+		buf: make([]byte, 64<<10), open: map[string]int{},
 	}
-	if err != nil {
+	snap, snapErr := w.add(fd, filepath.Dir(o.Store))
+	log, logErr := w.add(fd, o.LogDir)
+	w.log, w.wal = log, filepath.Join(snap, filepath.Base(o.Store)+"-wal")
+	w.raw, err = w.events.SyscallConn()
+	if err := errors.Join(snapErr, logErr, err, w.count(uintptr(fd))); err != nil {
 		return nil, errors.Join(fmt.Errorf("copywatch: %w", err), w.events.Close())
 	}
 	go w.run()
 	return w, nil
 }
 
+// add watches a folder, and returns the path that it has in ownFiles.
+func (w *Watch) add(fd int, dir string) (string, error) {
+	f, err := os.Open(dir)
+	if err != nil {
+		return "", err
+	}
+	dir, err = os.Readlink(fmt.Sprint(ownFiles, f.Fd()))
+	if err := errors.Join(err, f.Close()); err != nil {
+		return "", err
+	}
+	number, err := unix.InotifyAddWatch(fd, dir, unix.IN_OPEN|unix.IN_CLOSE|unix.IN_MOVE|unix.IN_DELETE)
+	w.dirs[int32(number)] = dir
+	return dir, err
+}
+
 // Active says whether another process may be copying the files.
 func (w *Watch) Active() bool {
-	// More than maxCopy is left only if the machine's clock was set back.
-	left := time.Duration(w.until.Load() - w.opts.Now().UnixNano())
-	return 0 < left && left <= maxCopy
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	_ = w.raw.Control(func(fd uintptr) { // fails after Close
+		w.read(fd)
+		if !within(w.last, w.now(), recount) && w.openElsewhere(fd) {
+			w.sign()
+		}
+		w.remember(fd)
+	})
+	now := w.now()
+	return within(w.last, now, pause) && within(w.first, now, maxCopy)
+}
+
+// within says whether now is less than d after t. It is not if the clock was set back to before t.
+func within(t, now time.Time, d time.Duration) bool { return !now.Before(t) && now.Sub(t) < d }
+
+// sign notes a sign of a copy. Holds mu.
+func (w *Watch) sign() {
+	now := w.now()
+	if !within(w.last, now, pause) {
+		w.first = now
+	} else if !within(w.first, now, maxCopy+pause) {
+		w.first, w.forgot = now, true
+		clear(w.open) // a file that stays open begins no further copy
+	}
+	w.last = now
+}
+
+// openElsewhere says whether another process has one of the files open. Holds mu.
+func (w *Watch) openElsewhere(fd uintptr) bool {
+	if maps.Equal(w.open, w.own) || w.count(fd) != nil {
+		return false
+	}
+	for path, n := range w.open {
+		if n > w.own[path] {
+			return true
+		}
+	}
+	return false
+}
+
+// remember adds this process's files to those that are open, if they were forgotten. Holds mu.
+func (w *Watch) remember(fd uintptr) {
+	if w.forgot {
+		_ = w.count(fd) // after an error, the next call tries again
+	}
+}
+
+// count counts the files that this process has open. Unless an event has come meanwhile, at least these are open in all
+// processes. Holds mu.
+func (w *Watch) count(fd uintptr) error {
+	links, err := os.ReadDir(ownFiles)
+	if err != nil {
+		return err
+	}
+	dirs := slices.Collect(maps.Values(w.dirs))
+	w.own = map[string]int{}
+	for _, link := range links {
+		path, _ := os.Readlink(ownFiles + link.Name()) // it may be closed by now
+		if slices.Contains(dirs, filepath.Dir(path)) {
+			w.own[strings.TrimSuffix(path, " (deleted)")]++
+		}
+	}
+	if w.forgot = w.read(fd); !w.forgot {
+		for path, n := range w.own {
+			w.open[path] = max(w.open[path], n)
+		}
+	}
+	return nil
 }
 
 // Close ends the watch.
@@ -74,71 +168,64 @@ func (w *Watch) Close() error {
 // run reads events until Close.
 func (w *Watch) run() {
 	defer close(w.done)
-	buf := make([]byte, 64<<10)
-	for {
-		n, err := w.events.Read(buf)
-		if err != nil {
-			return // closed
+	some := func(fd uintptr) bool {
+		w.mu.Lock()
+		defer w.mu.Unlock()
+		if w.read(fd) {
+			return true
 		}
-		for rest := buf[:n]; len(rest) >= unix.SizeofInotifyEvent; {
-			watch := int32(binary.NativeEndian.Uint32(rest))
-			mask := binary.NativeEndian.Uint32(rest[4:])
-			end := unix.SizeofInotifyEvent + int(binary.NativeEndian.Uint32(rest[12:]))
-			name := string(bytes.TrimRight(rest[unix.SizeofInotifyEvent:end], "\x00"))
-			rest = rest[end:]
-			if mask&unix.IN_ISDIR != 0 || name == "" {
-				continue // this process lists and syncs its folders
-			}
-			if watch == w.log {
-				w.logEvent(mask, name)
-			} else {
-				w.storeEvent(mask, name)
-			}
+		w.remember(fd)
+		return false
+	}
+	for {
+		if w.raw.Read(some) != nil {
+			return // closed
 		}
 	}
 }
 
-// logEvent handles an event of a file of the log.
-func (w *Watch) logEvent(mask uint32, name string) {
-	if mask&unix.IN_MOVED_FROM == 0 {
-		w.extend(pause)
-		return
+// read handles events that wait, and says whether there were any. Holds mu.
+func (w *Watch) read(fd uintptr) bool {
+	n, err := unix.Read(int(fd), w.buf)
+	if err != nil {
+		return false
 	}
-	if strings.HasSuffix(name, ".tmp") {
+	for rest := w.buf[:n]; len(rest) >= unix.SizeofInotifyEvent; {
+		dir := w.dirs[int32(binary.NativeEndian.Uint32(rest))]
+		mask := binary.NativeEndian.Uint32(rest[4:])
+		end := unix.SizeofInotifyEvent + int(binary.NativeEndian.Uint32(rest[12:]))
+		name := string(bytes.TrimRight(rest[unix.SizeofInotifyEvent:end], "\x00"))
+		rest = rest[end:]
+		if mask&unix.IN_ISDIR == 0 && name != "" { // this process lists and syncs its folders
+			w.handle(mask, filepath.Join(dir, name))
+		}
+	}
+	return true
+}
+
+// handle handles an event of a file. Holds mu.
+func (w *Watch) handle(mask uint32, path string) {
+	switch {
+	case mask&unix.IN_OPEN != 0:
+		w.open[path]++
+	case mask&unix.IN_CLOSE_NOWRITE != 0:
+		if w.open[path]--; w.open[path] <= 0 {
+			delete(w.open, path)
+		}
+		if path != w.wal { // each checkpoint of this process reads it
+			w.sign()
+		}
+	default:
+		// The name has another file now, or this process has closed it: maybe several times, with one event for all.
+		delete(w.open, path)
+		w.forgot = true
+	}
+	if mask&unix.IN_MOVED_FROM != 0 && filepath.Dir(path) == w.log && strings.HasSuffix(path, ".tmp") {
 		// A prepared segment has got its name. Whoever has seen the old name in the folder finds an empty file. The log
 		// uses it for a later segment, or removes it at the next start.
-		f, err := os.OpenFile(filepath.Join(w.opts.LogDir, name), os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)
+		f, err := os.OpenFile(path, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)
 		if err == nil {
 			_ = f.Close() // nothing was written
 		}
 	}
-}
-
-// storeEvent handles an event of a file beside the database.
-func (w *Watch) storeEvent(mask uint32, name string) {
-	switch store := filepath.Base(w.opts.Store); {
-	case mask&unix.IN_CLOSE_NOWRITE != 0 && name != store+"-wal": // each checkpoint of this process reads the -wal file
-		w.extend(pause)
-	case mask&unix.IN_OPEN != 0 && name == store:
-		if info, err := os.Stat(w.opts.Store); err == nil {
-			w.extend(pause + time.Duration(info.Size()/slowDiskSecond)*time.Second)
-		}
-	}
-}
-
-// extend notes that a copy may be in progress for another while.
-func (w *Watch) extend(d time.Duration) {
-	now := w.opts.Now()
-	if !w.Active() {
-		if wait := w.resume.Sub(now); 0 < wait && wait <= pause {
-			return
-		}
-		w.limit = now.Add(maxCopy)
-		w.until.Store(0)
-	}
-	until := now.Add(d)
-	if until.After(w.limit) {
-		until, w.resume = w.limit, w.limit.Add(pause)
-	}
-	w.until.Store(max(w.until.Load(), until.UnixNano()))
 }
