@@ -13,10 +13,14 @@ import (
 // checkpointTime is how long the history of objects waits for a checkpoint that may free enough space.
 const checkpointTime = 10 * time.Second
 
+// eraseBytes is more than the -wal file and the undo file take while the database erases pages.
+const eraseBytes = 6 * sqldb.DefaultCheckpointBytes
+
 // MakeRoom makes room on the store's disk. The caller says at short intervals how many bytes are free. reserve is how
 // many should be. Below twice the reserve, MakeRoom starts to return the space of deleted rows, which takes a while.
 // Below the reserve, it takes space from those who need it less than writes do: from slow readers of snapshots, and
 // then from the history of objects. It returns true if it has deleted the history, so that free is out of date.
+// With space to spare, it lets the database erase what deleted rows have left.
 func (s *Store) MakeRoom(free, reserve int64) bool {
 	db := s.db.now()
 	now := db.Stats()
@@ -26,6 +30,9 @@ func (s *Store) MakeRoom(free, reserve int64) bool {
 		if now.FreeBytes > sqldb.DefaultVacuumMinBytes {
 			db.Vacuum()
 		}
+	}
+	if free >= reserve+eraseBytes {
+		db.Erase()
 	}
 	clock := s.opts.DB.Clock
 	since := s.shortage.note(free < reserve, clock.Now())

@@ -172,8 +172,9 @@ func (r *Run) write(ctx context.Context) {
 // deletes what Retention does not keep any longer.
 func (r *Run) Finish(ctx context.Context) {
 	r.s.write(ctx, "finish a compaction", func(tx *sql.Tx) error {
-		return errors.Join(setOwner(ctx, tx, r.s.owner), setThrough(ctx, tx, r.revision), r.s.prune(ctx, tx))
+		return errors.Join(setOwner(ctx, tx, r.s.owner), setThrough(ctx, tx, r.revision), r.s.noteSecrets(ctx, tx, r.s.prune))
 	})
+	r.s.erase(ctx)
 	r.s.trim(ctx)
 	r.s.measure()
 }

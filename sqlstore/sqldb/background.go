@@ -122,6 +122,7 @@ func (db *DB) deleteSome(limit int, bound time.Duration) (n int, err error) {
 	}
 	seqs := db.deletes[0].seqs
 	db.mu.Unlock()
+	db.sweepFree()
 	start := db.opts.Clock.Now()
 	for looked := 0; n < len(seqs) && n < limit; {
 		if n >= looked+rowsPerTurn {

@@ -86,7 +86,7 @@ func (db *DB) Persist(ctx context.Context) (applied uint64, err error) {
 	if err := db.awaitCopy(ctx); err != nil {
 		return 0, err
 	}
-	err = db.do(ctx, db.checkpoint)
+	err = db.do(ctx, db.eraseAndCheckpoint)
 	return db.Stats().DurableIndex, err
 }
 
@@ -252,6 +252,9 @@ func (db *DB) copyWAL(how string) (complete bool, err error) {
 	})
 	_ = db.guard.hold() // checkpoint returns the error
 	db.reserved = 0     // SQLite may have cut off what was reserved
+	if complete || err != nil {
+		db.erasure.frames = 0 // SQLite may begin the -wal file anew
+	}
 	db.opts.afterStep(stepCopied)
 	return complete, err
 }
@@ -332,7 +335,10 @@ func (db *DB) insist(step func() error) error {
 func (db *DB) closeWriter() error {
 	err := db.fatal // the writer has returned, so the field no longer changes
 	if err == nil {
-		err = db.checkpoint()
+		err = db.finishSweep()
+	}
+	if err == nil {
+		err = db.eraseAndCheckpoint()
 	}
 	db.walHolder.close()
 	if !isSyncFailure(err) {

@@ -16,7 +16,7 @@ import (
 )
 
 // Copy is the whole database as of one committed state: the content that the database file has after a checkpoint of
-// that state, header included. It is read as bytes, by Read, or as rows, by Next.
+// that state, header included, without anything of deleted rows. It is read as bytes, by Read, or as rows, by Next.
 type Copy struct {
 	// State is that of the copy.
 	State State
@@ -33,7 +33,9 @@ type Copy struct {
 	pages  *sqlite.Stmt // in order
 	writes *sqlite.Stmt // of the history, in order; nil until Next
 	metas  *sqlite.Stmt // the same without values; nil until NextMeta
-	rest   []byte       // of the page at hand, in SQLite's memory
+	eraser *eraser      // nil if the file has no pointer map
+	page   []byte       // at hand
+	rest   []byte       // of that page
 	row    []byte       // the bytes of the row that Next gave last
 	sum    contentSum   // of the rows that Next has given
 	given  int64        // bytes
@@ -115,6 +117,9 @@ func (cp *Copy) begin() error {
 		return err
 	}
 	cp.Size = pages * size
+	if cp.eraser, err = newEraser(cp.c); err != nil && !errors.Is(err, errNoPointerMap) {
+		return err
+	}
 	cp.pages, err = cp.c.Prepare(selectPages)
 	return err
 }
@@ -149,12 +154,16 @@ func (cp *Copy) next() error {
 	case page == nil:
 		err = fmt.Errorf("%w: %d bytes of %d could be read", ErrCorrupt, cp.given, cp.Size)
 	default:
-		cp.rest, _ = page.Any(0).([]byte)
-		if len(cp.rest) > 0 && cp.given+int64(len(cp.rest)) <= cp.Size {
-			return nil
+		cp.page = append(cp.page[:0], page.Bytes(0)...)
+		size := int64(len(cp.page))
+		if size == 0 || cp.given+size > cp.Size {
+			err = fmt.Errorf("%w: a page of %d bytes at %d of %d", ErrCorrupt, size, cp.given, cp.Size)
+		} else if cp.eraser != nil {
+			_, err = cp.eraser.erase(uint32(cp.given/size)+1, cp.page)
 		}
-		err = fmt.Errorf("%w: a page of %d bytes at %d of %d", ErrCorrupt, len(cp.rest), cp.given, cp.Size)
-		cp.rest = nil
+		if err == nil {
+			cp.rest = cp.page
+		}
 	}
 	return checked(cp.path, "copy", err)
 }

@@ -42,9 +42,10 @@ type DB struct {
 	changes          uint32 // count of changes after the last transaction, see guard.changes
 	changesKnown     bool
 	sum              contentSum
+	erasure          erasure
 	commitTook       time.Duration // of the last transaction's commit, without its changes
 
-	rowRetry, deleteRetry, checkpointRetry, vacuumRetry retry
+	rowRetry, deleteRetry, checkpointRetry, vacuumRetry, sweepRetry retry
 
 	mu     sync.Mutex
 	wakeup chan struct{} // capacity 1: wakes the writer

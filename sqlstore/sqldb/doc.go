@@ -22,6 +22,8 @@
 //	8  A file that is not a keelson database, is newer, or is damaged is refused
 //	   before anything is written to it.
 //
+// A deleted row leaves no bytes in a Copy, and soon none in the files: see erase.go.
+//
 // The schema is public: docs/schema.md describes it, and schema.go has its versions. Open upgrades older files. Any
 // SQLite tool may read the file while the node runs, but no other process may write it: see guard_unix.go.
 //

@@ -36,8 +36,8 @@ func Open(ctx context.Context, options Options) (*DB, error) {
 		o.Logger.Warn("other users of this machine may read the database: its files' modes could not be set",
 			zap.String("path", o.Path), zap.Error(err))
 	}
-	open := openFile
-	if !created && !inPlace(o.Path) {
+	open, moved := openFile, !created && !inPlace(o.Path)
+	if moved {
 		open = openCopy
 	}
 	db, err := open(ctx, o)
@@ -48,6 +48,10 @@ func Open(ctx context.Context, options Options) (*DB, error) {
 		o.Logger.Warn("the next start will check the database completely", zap.String("path", o.Path), zap.Error(err))
 	}
 	db.created = created
+	// After an interrupted checkpoint, and in a copy, free pages may have rows of a later state.
+	if db.sum.erased = db.sum.erased || created; !db.sum.erased || moved || db.undo.restored {
+		db.sweepAll()
+	}
 	db.openReaders(ctx)
 	go db.write()
 	return db, nil
@@ -224,6 +228,7 @@ func writerPragmas(o Options) []string {
 		"journal_mode=WAL",
 		"synchronous=NORMAL",
 		"wal_autocheckpoint=0",
+		"secure_delete=FAST", // see erase.go
 		fmt.Sprintf("cache_size=-%d", o.CacheBytes>>10),
 		"temp_store=MEMORY",
 	}

@@ -320,6 +320,7 @@ func losePower(t *testing.T, seed uint64) {
 		switch rng.IntN(14) {
 		case 0, 1:
 			deleteSome()
+			db.Erase()
 		case 2:
 			db.Vacuum()
 		case 3:

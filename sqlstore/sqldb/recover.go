@@ -52,6 +52,7 @@ func (r recovered) restore(o Options) error {
 	}
 	if !ok {
 		r.undo.valid = false
+		_ = r.undo.shrink() // as in clear
 		return nil
 	}
 	alone, err := lockAlone(r.file)
@@ -72,6 +73,7 @@ func (r recovered) restore(o Options) error {
 	if err := restore(r.file, r.undo.f, header); err != nil {
 		return errors.Join(err, unlock(r.file))
 	}
+	r.undo.restored = true
 	return errors.Join(r.undo.clear(), unlock(r.file))
 }
 

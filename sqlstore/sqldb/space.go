@@ -29,7 +29,15 @@ func (db *DB) paused() bool { return db.walIsKept(db.walBytes) && db.opts.DiskSh
 // reserve reserves the space that a database of a size takes in its file, if the -wal file is kept or the disk is
 // short. Errors: fullError.
 func (db *DB) reserve(size int64) error {
-	if size <= db.reserved || !db.walIsKept(db.walBytes) && !db.opts.DiskShort() {
+	if !db.walIsKept(db.walBytes) && !db.opts.DiskShort() {
+		return nil
+	}
+	return db.reserveAlways(size)
+}
+
+// reserveAlways is reserve in any state of the -wal file and the disk.
+func (db *DB) reserveAlways(size int64) error {
+	if size <= db.reserved {
 		return nil
 	}
 	info, err := db.file.Stat()

@@ -42,21 +42,20 @@ const (
 	undoBootSize   = undoOffSum - undoOffBoot
 )
 
-// maxIdleUndo is the size up to which the undo file keeps its space between checkpoints. Usually it needs less.
-const maxIdleUndo = 2 * DefaultCheckpointBytes
-
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // undoPath names the undo file of a database.
 func undoPath(db string) string { return db + "-undo" }
 
-// undoFile is the undo file of a database. It is created at its first use and overwritten in place. It gives space back
-// if a checkpoint needed much, as the first one after a long copy does, or found too little.
+// undoFile is the undo file of a database. It is created at its first use. Between checkpoints it has only its header,
+// because the saved pages may have rows that are deleted.
 type undoFile struct {
 	path string
 	f    *os.File // nil until there is a file
 	// valid: it may hold pages that recovery would put back.
 	valid bool
+	// restored: recovery has put pages back.
+	restored bool
 }
 
 // openUndo opens the undo file of the database db if there is one.
@@ -182,9 +181,7 @@ func (u *undoFile) clear() error {
 		return err
 	}
 	u.valid = false
-	if info, err := u.f.Stat(); err == nil && info.Size() > maxIdleUndo {
-		_ = u.shrink() // after an error, the next checkpoint tries again
-	}
+	_ = u.shrink() // after an error, the next checkpoint tries again
 	return nil
 }
 

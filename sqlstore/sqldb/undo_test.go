@@ -21,7 +21,7 @@ func sameSize(from int64, n int) *Batch {
 // pages, as the first one after a long copy does. It returns the next row.
 func churn(t *testing.T, db *DB) (next int64) {
 	t.Helper()
-	const rows = 10_000 // more than maxIdleUndo
+	const rows = 10_000
 	must(t, db.Write(sameSize(1, rows)))
 	_, err := db.Persist(t.Context())
 	must(t, err)
@@ -55,7 +55,7 @@ func TestUndoFileShrinks(t *testing.T) {
 	churn(t, db)
 	_, err := db.Persist(t.Context())
 	must(t, err)
-	if size, err := fileSize(undoPath(o.Path)); err != nil || size > maxIdleUndo || most <= maxIdleUndo {
+	if size, err := fileSize(undoPath(o.Path)); err != nil || size > undoHeaderSize || most <= DefaultCheckpointBytes {
 		t.Errorf("the undo file had %d bytes, and has %d after the checkpoint: %v", most, size, err)
 	}
 }

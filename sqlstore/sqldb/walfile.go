@@ -28,32 +28,38 @@ type walContent struct {
 	pages map[uint32]bool
 	// size is the size of the database after the checkpoint, in pages.
 	size uint32
+	// frames is the number of committed frames.
+	frames int64
 }
 
 // readWAL returns the changes that a checkpoint would make. SQLite tells the number of committed frames. The file does
 // not: a failed transaction may have left frames at its end, even one that marks a commit.
-func (db *DB) readWAL() (walContent, error) {
+func (db *DB) readWAL() (walContent, error) { return db.readWALAfter(0) }
+
+// readWALAfter is readWAL without the first frames.
+func (db *DB) readWALAfter(skipped int64) (walContent, error) {
 	var frames int64
 	err := db.w.Each("PRAGMA wal_checkpoint(NOOP)", func(r *sqlite.Row) error {
 		frames = r.Int(1)
 		return nil
 	})
-	if err != nil || frames <= 0 {
-		return walContent{}, err
+	if err != nil || frames <= skipped {
+		return walContent{frames: frames}, err
 	}
-	return readFrames(db.opts.Path+"-wal", db.pageSize, frames)
+	return readFrames(db.opts.Path+"-wal", db.pageSize, skipped, frames)
 }
 
-// readFrames reads the headers of the first frames of a -wal file. The last of them must end a commit.
-func readFrames(path string, pageSize, frames int64) (w walContent, err error) {
+// readFrames reads the headers of the first frames of a -wal file, but for the skipped ones. The last of them must end a
+// commit.
+func readFrames(path string, pageSize, skipped, frames int64) (w walContent, err error) {
 	f, err := os.Open(path)
 	if err != nil {
 		return w, err
 	}
 	defer func() { err = errors.Join(err, f.Close()) }()
-	w.pages = map[uint32]bool{}
+	w.pages, w.frames = map[uint32]bool{}, frames
 	var frame [walFrameHeader]byte
-	for i := range frames {
+	for i := skipped; i < frames; i++ {
 		if _, err := f.ReadAt(frame[:], walHeaderSize+i*(walFrameHeader+pageSize)); err != nil {
 			return w, fmt.Errorf("frame %d of %d: %w", i+1, frames, err)
 		}

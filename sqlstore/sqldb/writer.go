@@ -16,7 +16,7 @@ import (
 // never wait for more than one slice of the others and none of them starves:
 //
 //	a transaction of rows with deletions, jobs asked for, a slice of deletions, a
-//	checkpoint, a slice of vacuum
+//	checkpoint, a slice of vacuum, a slice of the sweep
 
 // Waits between attempts while the disk refuses writes.
 const (
@@ -127,8 +127,9 @@ func (db *DB) turn(now time.Time) bool {
 		run   func() error
 	}{
 		{func() bool { return db.deleteDue(now) }, &db.deleteRetry, db.deleteSlice},
-		{func() bool { return db.checkpointDue(now) }, &db.checkpointRetry, db.checkpoint},
+		{func() bool { return db.checkpointDue(now) }, &db.checkpointRetry, db.eraseAndCheckpoint},
 		{func() bool { return db.vacuumDue(now) }, &db.vacuumRetry, db.vacuumSlice},
+		{func() bool { return db.sweepDue(now) }, &db.sweepRetry, db.sweepSlice},
 	} {
 		// Failed work is tried again even if it is no longer due, to detect the end of the failure.
 		if work.retry.due(now) && (work.retry.err != nil || work.due()) {
@@ -174,7 +175,7 @@ func (db *DB) alarm(now time.Time) <-chan time.Time {
 	}
 	if db.checkpointRetry.err == nil && db.walBytes > 0 {
 		due := db.lastCheckpoint.Add(db.checkpointEvery())
-		if due.Before(db.putOffUntil) {
+		if due.Before(db.putOffUntil) || db.walBytes >= db.checkpointAt {
 			due = db.putOffUntil
 		}
 		at(due)

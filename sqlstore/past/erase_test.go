@@ -1,0 +1,56 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package past
+
+import (
+	"bytes"
+	"fmt"
+	"os"
+	"testing"
+	"time"
+
+	"keelson.io/keelson/sqlstore/sqldb"
+)
+
+// TestDroppedSecretsAreErased keeps Secrets for a shorter time than the objects that share their pages. The values
+// can't be compressed, so the file has them as they are.
+func TestDroppedSecretsAreErased(t *testing.T) {
+	f := newFixture(t, "24h,1GiB,secrets=1h")
+	valueAt := func(revision int64) []byte { return valueOf(revision)[:100+revision*37%2900] }
+	var secrets []int64
+	for revision := int64(1); revision < 300; revision += 3 {
+		run := f.Begin(revision + 2)
+		for i, resource := range []string{"pods", "secrets"} {
+			at := revision + int64(i)
+			row := sqldb.Row{Key: fmt.Appendf(nil, "/registry/%s/default/a", resource), Revision: at, Value: valueAt(at)}
+			run.Add(t.Context(), resource, &Version{End: at + 1, Row: row})
+		}
+		run.Flush(t.Context())
+		run.Finish(t.Context())
+		secrets = append(secrets, revision+1)
+	}
+	left := func() (n int) {
+		f.close()
+		data, err := os.ReadFile(f.opts.Path)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, revision := range secrets {
+			if bytes.Contains(data, valueAt(revision)[20:60]) {
+				n++
+			}
+		}
+		return n
+	}
+	if n := left(); n < len(secrets)/2 {
+		t.Fatalf("only %d of %d Secrets can be found while they are kept", n, len(secrets))
+	}
+	f.open(Compactions{300, 300})
+	f.compact("pods", 301, 302)
+	f.clock.Advance(2 * time.Hour)
+	f.compact("pods", 302, 303)
+	if n := left(); n > 0 || f.logs.Len() > 0 {
+		t.Errorf("%d of %d Secrets are left: %v", n, len(secrets), f.logs.All())
+	}
+}

@@ -1,0 +1,230 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package sqldb
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"runtime"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"go.uber.org/zap"
+
+	"keelson.io/keelson/sqlstore/sqldb/sqlite"
+)
+
+// # Nothing is left of a deleted row
+//
+// Rows hold Secrets, and whoever deletes or encrypts one wants its plain text gone. Three steps see to that:
+//
+//   - With secure_delete=FAST, SQLite overwrites a deleted row in the pages that it writes anyway.
+//   - When SQLite moves rows between pages, it may leave a copy in the unused part of a page. So after deletions, the
+//     pages in the -wal file are erased (unused.go) just before the checkpoint. The disk gets each of them only once.
+//   - When the deletions are over, a sweep erases the pages that are still free, in slices of ordinary transactions.
+//
+// secure_delete=ON would leave the copies, too. And it would write each freed page twice, to the undo file and as zeros,
+// although new rows or a vacuum take most of these pages a moment later.
+//
+// A deletion removes erasedMark from the sum in its own transaction, and the checkpoint after the sweep puts it back. If
+// a file is opened without the mark, an older release has written to it, or a crash came in between. Its sweep erases
+// all pages, and not only the free ones. So does the next sweep if the disk had no space for the second step.
+
+const (
+	// sweptPages is the most pages that one slice of a sweep reads.
+	sweptPages = 256
+	// eraseTime is how long a call of Erase holds, and how long Close goes on with a sweep.
+	eraseTime = 2 * time.Second
+	// sweepPause is the time after which a sweep that has failed goes on. The store works without it.
+	sweepPause = time.Minute
+)
+
+// sweep is the work that a sweep has left: the free pages up to one number, and all pages up to another, lower one.
+type sweep struct{ free, all uint32 }
+
+// erasure says which pages may have bytes of deleted rows. Only the writer uses it, but for its atomic fields.
+type erasure struct {
+	left    sweep
+	frames  int64 // and the pages in the -wal file after this many frames, unless the sum has its mark
+	retryAt time.Time
+
+	pending atomic.Bool               // left is not empty
+	asked   atomic.Pointer[time.Time] // the last call of Erase
+	served  *time.Time                // the one that the last slice has seen
+}
+
+// Erase says that the disk has space to erase pages, and has that done in the background. The caller repeats the call
+// several times a second while it holds. While rows are added, each call gets one slice.
+func (db *DB) Erase() {
+	db.erasure.asked.Store(new(db.opts.Clock.Now()))
+	if db.erasure.pending.Load() {
+		db.wake()
+	}
+}
+
+// sweepFree notes that any free page may have bytes of deleted rows.
+func (db *DB) sweepFree() {
+	db.sum.erased, db.erasure.left.free = false, uint32(db.pages)
+	db.erasure.pending.Store(true)
+}
+
+// sweepAll notes that any page may have bytes of deleted rows.
+func (db *DB) sweepAll() {
+	db.sweepFree()
+	db.erasure.left.all = db.erasure.left.free
+}
+
+// noSpaceToErase says whether the writer must not write more than it has to.
+func (db *DB) noSpaceToErase() bool { return db.opts.DiskShort() || IsDiskFull(db.failure()) }
+
+// endsWriter says whether nothing may be written after an error.
+func endsWriter(err error) bool { return errors.Is(err, ErrForeignWrite) || isSyncFailure(err) }
+
+// eraseAndCheckpoint is checkpoint, after the erasure of the pages that it copies.
+func (db *DB) eraseAndCheckpoint() error {
+	if !db.sum.erased {
+		if err := db.eraseWAL(); endsWriter(err) {
+			return checked(db.opts.Path, "erase", err)
+		} else if err != nil {
+			db.sweepAll() // the checkpoint may be the remedy
+		}
+	}
+	return db.checkpoint()
+}
+
+// eraseWAL erases the pages in the -wal file that it has not seen yet.
+func (db *DB) eraseWAL() error {
+	wal, err := db.readWALAfter(db.erasure.frames)
+	swept := !db.erasure.pending.Load()
+	if err != nil || len(wal.pages) == 0 && !swept {
+		return err
+	}
+	if db.noSpaceToErase() {
+		return ErrDiskShort
+	}
+	if err := db.reserveAlways(db.pages * db.pageSize); err != nil { // the checkpoint's space comes first
+		return err
+	}
+	err = db.transact(func() error {
+		e, err := newEraser(db.w)
+		if err != nil {
+			return err
+		}
+		for i, n := range slices.Sorted(maps.Keys(wal.pages)) {
+			if i%rowsPerTurn == 0 {
+				runtime.Gosched()
+			}
+			if err := e.rewrite(n); err != nil {
+				return err
+			}
+		}
+		db.sum.erased = swept
+		return nil
+	})
+	if err == nil {
+		db.erasure.frames = wal.frames
+	}
+	return err
+}
+
+// maySweep says whether there is something to sweep, and the space for it.
+func (db *DB) maySweep(now time.Time) bool {
+	e := &db.erasure
+	return e.pending.Load() && e.asked.Load() != nil && !now.Before(e.retryAt) && !db.walIsKept(db.walBytes) && !db.noSpaceToErase()
+}
+
+// sweepDue says whether a slice of the sweep is due. Deletions would free more pages, and a vacuum cuts them off.
+func (db *DB) sweepDue(now time.Time) bool {
+	if !db.maySweep(now) {
+		return false
+	}
+	s, asked := db.Stats(), db.erasure.asked.Load()
+	idle := now.Sub(db.lastRows) >= db.opts.CommitInterval && s.BacklogRows == 0
+	return s.PendingDeletes == 0 && !s.Vacuuming && now.Sub(*asked) < eraseTime && (idle || asked != db.erasure.served)
+}
+
+// sweepSlice erases some pages. Rows that move meanwhile do so through the -wal file. Errors: those that end the writer.
+func (db *DB) sweepSlice() error {
+	e, start := &db.erasure, db.opts.Clock.Now()
+	e.served = e.asked.Load()
+	var left sweep
+	err := db.transact(func() (err error) {
+		left, err = e.left.slice(db.w, func() bool { return db.opts.Clock.Since(start) < sliceTime })
+		return err
+	})
+	if endsWriter(err) {
+		return checked(db.opts.Path, "erase", err)
+	}
+	if err != nil {
+		e.retryAt = start.Add(sweepPause)
+		db.opts.Logger.Warn("cannot erase what deleted rows have left in the database", zap.String("path", db.opts.Path), zap.Error(err))
+		return nil
+	}
+	if e.left.all > 0 && left.all == 0 {
+		db.opts.Logger.Info("erased the unused bytes of all pages of the database", zap.String("path", db.opts.Path))
+	}
+	if e.left = left; left.free == 0 {
+		e.pending.Store(false)
+		db.checkpointAt = 0 // the file still has the old pages
+	}
+	return nil
+}
+
+// finishSweep goes on with the sweep for a short time, before the database is closed. The next start does the rest.
+func (db *DB) finishSweep() (err error) {
+	for start := db.opts.Clock.Now(); err == nil && db.opts.Clock.Since(start) < eraseTime && db.maySweep(start); {
+		if err = db.sweepSlice(); err == nil && db.walBytes >= db.opts.CheckpointBytes {
+			err = db.eraseAndCheckpoint()
+		}
+	}
+	return err
+}
+
+// slice erases pages within the open transaction, from the highest one down, and returns what is left. It asks more now
+// and then whether it may go on.
+func (s sweep) slice(c *sqlite.Conn, more func() bool) (left sweep, err error) {
+	e, err := newEraser(c)
+	if err != nil {
+		return s, err
+	}
+	n := min(s.free, e.count)
+	for read := 0; n > 0 && read < sweptPages; n-- {
+		role, _, err := e.role(n)
+		if err != nil {
+			return s, err
+		}
+		if role != roleFree && n > s.all {
+			continue
+		}
+		if read++; read%rowsPerTurn == 0 && !more() {
+			break
+		}
+		if err := e.rewrite(n); err != nil {
+			return s, err
+		}
+	}
+	return sweep{free: n, all: min(s.all, n)}, nil
+}
+
+// EraseFile erases what deleted rows have left in a SQLite database that has auto_vacuum and is not a store. Other
+// connections may read it meanwhile, and none may write. If it has a -wal file, the caller empties that afterwards.
+func EraseFile(ctx context.Context, path string) error {
+	c, err := openConn(path, modeUse, "busy_timeout=5000", "cache_size=-1024")
+	if err != nil {
+		return checked(path, "erase", err)
+	}
+	defer c.Close() // rolls back after an error
+	pages, err := c.Int("PRAGMA page_count")
+	for left := (sweep{free: uint32(pages), all: uint32(pages)}); left.free > 0 && err == nil; {
+		if err = errors.Join(ctx.Err(), c.Exec("BEGIN IMMEDIATE")); err == nil {
+			left, err = left.slice(c, func() bool { return true })
+		}
+		if err == nil {
+			err = c.Exec("COMMIT")
+		}
+	}
+	return checked(path, "erase", err)
+}

@@ -1,0 +1,123 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package cluster
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+
+	"keelson.io/keelson/test/harness"
+)
+
+const plainText = "PLAIN-TEXT"
+
+// replaceSecrets writes Secrets of many sizes between other objects, encrypts or deletes them, and compacts.
+func replaceSecrets(t *testing.T, server *harness.Server) {
+	t.Helper()
+	kv := pb.NewKVClient(server.Conn(t))
+	const secrets = 40
+	key := func(i int) string { return fmt.Sprint("/registry/secrets/shop/", i) }
+	for i := range secrets {
+		mustPut(t, kv, key(i), strings.Repeat(plainText, 1+i*i*i/4))
+		mustPut(t, kv, fmt.Sprint("/registry/configmaps/shop/", i), "{}")
+	}
+	var revision int64
+	for i := range secrets / 2 {
+		if _, err := kv.DeleteRange(t.Context(), &pb.DeleteRangeRequest{Key: []byte(key(2 * i))}); err != nil {
+			t.Fatal(err)
+		}
+		revision = mustPut(t, kv, key(2*i+1), "k8s:enc:aescbc:v1:key1:")
+	}
+	if _, err := kv.Compact(t.Context(), &pb.CompactionRequest{Revision: revision, Physical: true}); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// storeFiles returns the paths of the store's files, and a text that changes with them.
+func storeFiles(server *harness.Server) (paths []string, version string) {
+	paths, _ = filepath.Glob(filepath.Join(server.DataDir(), "member", "snap", "keelson.db*")) // the pattern is valid
+	for _, path := range paths {
+		if info, err := os.Stat(path); err == nil {
+			version += fmt.Sprintln(info.Size(), info.ModTime())
+		}
+	}
+	return paths, version
+}
+
+// plainTextIn returns an error if a file of the store has plain text.
+func plainTextIn(server *harness.Server) error {
+	paths, _ := storeFiles(server)
+	if len(paths) == 0 {
+		return errors.New("the store has no files")
+	}
+	for _, path := range paths {
+		f, err := os.OpenFile(path, os.O_RDWR, 0) // a reader would put off checkpoints for seconds after its end
+		if err != nil {
+			return err
+		}
+		data, err := io.ReadAll(f)
+		if err := errors.Join(err, f.Close()); err != nil {
+			return err
+		}
+		if n := bytes.Count(data, []byte(plainText)); n > 0 {
+			return fmt.Errorf("%s has the plain text %d times", path, n)
+		}
+	}
+	return nil
+}
+
+// awaitErased waits until a running server's files have no plain text. It reads them only after a change, because no
+// checkpoint begins while they are open.
+func awaitErased(t *testing.T, server *harness.Server) {
+	t.Helper()
+	var read string
+	var err error
+	wantSoon(t, "the plain text to leave", func() error {
+		if _, version := storeFiles(server); version != read {
+			read, err = version, plainTextIn(server)
+		}
+		return err
+	})
+}
+
+// TestSecretsLeaveTheFiles wants no plain text after a compaction, even without a defragmentation. The last release must
+// accept the erased file, and what it leaves there must go, too.
+func TestSecretsLeaveTheFiles(t *testing.T) {
+	t.Parallel()
+	keelsonOnly(t)
+	server := harness.Start(t, harness.Keelson, harness.Options{})
+	replaceSecrets(t, server)
+	awaitErased(t, server)
+	replaceSecrets(t, server)
+	server.Stop()
+	if err := plainTextIn(server); err != nil {
+		t.Errorf("after a stop: %v", err)
+	}
+
+	// Without the place file, the release checks all pages and the sum.
+	if err := os.Remove(filepath.Join(server.DataDir(), "member", "snap", "keelson.db-place")); err != nil {
+		t.Fatal(err)
+	}
+	server.Become(harness.LastKeelson).Restart()
+	replaceSecrets(t, server)
+	server.Stop()
+	if plainTextIn(server) == nil {
+		t.Fatal("the last release has left nothing to erase")
+	}
+	server.Become(harness.Keelson).Restart()
+	awaitErased(t, server)
+	server.Kill()
+	if err := plainTextIn(server); err != nil {
+		t.Errorf("after a kill: %v", err)
+	}
+	checkFile(t, server)
+}
