@@ -30,7 +30,7 @@ const (
 	rowBytes  = 200
 )
 
-// persistTimeout is how long a compaction waits for a checkpoint.
+// persistTimeout is how long a compaction waits for a sync of the store.
 const persistTimeout = time.Minute
 
 // beginHistory begins the history of a compaction. It returns nil if no versions are kept. Errors: those of the
@@ -40,12 +40,11 @@ func (s *Store) beginHistory(ctx context.Context, rev int64) (*past.Run, error) 
 	if run == nil {
 		return nil, nil
 	}
-	// A checkpoint comes first: a history that is ahead of the store after a loss of power is deleted. But the disk may
-	// refuse the checkpoint, and a copy of the files puts it off. The compaction then begins without it, after a second
-	// if somebody waits for the compaction.
+	// A sync comes first: a history that is ahead of the store after a loss of power is deleted. But the disk may refuse
+	// it. The compaction then begins without it, after a second if somebody waits for the compaction.
 	for waited := time.Duration(0); waited < persistTimeout; waited += time.Second {
 		bounded, cancel := context.WithTimeout(ctx, time.Second)
-		_, err := s.db.now().Persist(bounded)
+		err := s.db.now().Sync(bounded)
 		cancel()
 		if err == nil {
 			return run, nil

@@ -62,8 +62,23 @@ func (db *DB) awaitCopy(ctx context.Context) error {
 	return nil
 }
 
-// openReaders opens all connections that read. An opening while the node serves looks like the beginning of a copy, and
-// would put off the next checkpoint. After an error the connection is opened at its first use.
+// Sync is Persist for a caller that removes no files. It does not wait for a copy: it then syncs the -wal file, and
+// leaves the database file as it is.
+func (db *DB) Sync(ctx context.Context) error {
+	if err := db.Flush(ctx); err != nil {
+		return err
+	}
+	return db.do(ctx, func() error {
+		if !db.beingCopied() {
+			return db.eraseAndCheckpoint()
+		}
+		// After a light checkpoint that is interrupted, recovery may go back to before the -wal file.
+		return checked(db.opts.Path, "sync", db.leaveLight())
+	})
+}
+
+// openReaders opens all connections that read, so that reads work when the process has too many open files. After an
+// error the connection is opened at its first use.
 func (db *DB) openReaders(ctx context.Context) {
 	_ = db.walHolder.open(db.opts)
 	for range db.opts.ReadConns {

@@ -11,8 +11,8 @@ import (
 	"keelson.io/keelson/sqlstore/sqldb/sqlite"
 )
 
-// TestConnectionsStayOpen counts how often this process has the database open. Each further opening would be taken for
-// a copy by another process, which puts off checkpoints.
+// TestConnectionsStayOpen counts how often this process has the database open. A further opening would fail when the
+// process has too many open files.
 func TestConnectionsStayOpen(t *testing.T) {
 	db := open(t, testOptions(t))
 	before := opened(t, db.opts.Path)
