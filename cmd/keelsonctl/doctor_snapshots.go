@@ -57,7 +57,7 @@ const (
 
 // snapshotAdvice explains the labels of keelson_snapshot_failing: a cause, or else a reason.
 var snapshotAdvice = map[string]struct{ text, do string }{
-	"StoreBehind": {"the newest snapshot has a later revision than the store: the cluster has lost its data, or another one uses the place",
+	"OtherStore": {"the store does not continue the snapshots of its place: the cluster has lost its data, or another one uses the place",
 		restoreIt + " If the snapshots are another cluster's, give this one a folder of its own."},
 	"NoSuchBucket":                 {"the bucket does not exist", "Create the bucket, or correct --snapshot-s3-bucket and --snapshot-s3-endpoint."},
 	"InvalidAccessKeyId":           {"the S3 server does not know the key", checkKeys},
@@ -124,8 +124,8 @@ func snapshotAge(p *patient, now time.Time) finding {
 	return f
 }
 
-// compareWithSnapshots looks for a store that has lost what the snapshots have. A cluster that begins anew may get a new
-// id, and its API server writes some hundred objects at once.
+// compareWithSnapshots looks for a store that has lost what the snapshots have. A cluster that begins anew may get a
+// new id, and its API server writes some hundred objects at once.
 func compareWithSnapshots(p *patient) []finding {
 	stored := p.metrics.by("keelson_snapshot_objects", "origin")
 	keys, most := p.metrics.value("etcd_debugging_mvcc_keys_total"), max(stored["own"], stored["other"])

@@ -38,12 +38,6 @@ func (r *runner) tellFailing(err error) {
 	}
 }
 
-// behindError says that the newest snapshot has a later revision than the store.
-type behindError struct{ error }
-
-// Unwrap returns the error of archive.CheckStore.
-func (e behindError) Unwrap() error { return e.error }
-
 var errHangs = errors.New("the folder does not answer")
 
 // s3Code matches the code of an S3 server's error. Other text of a server must not become a label.
@@ -54,8 +48,8 @@ var s3Code = regexp.MustCompile(`^[A-Za-z]{1,64}$`)
 func cause(err error) string {
 	var response minio.ErrorResponse
 	switch {
-	case errors.As(err, new(behindError)):
-		return "StoreBehind"
+	case errors.Is(err, archive.ErrOtherStore):
+		return "OtherStore"
 	case errors.Is(err, errHangs):
 		return "FolderHangs"
 	case errors.As(err, new(*tls.CertificateVerificationError)):
@@ -71,8 +65,9 @@ func cause(err error) string {
 // listLimit is how long a folder may take to list its files.
 const listLimit = 15 * time.Second
 
-// list is archive.List, and reports a folder that does not answer. It goes on waiting: nothing can end a call to a network
-// file system whose server is gone, and each further call would take another thread. A bucket has its own time limits.
+// list is archive.List, and reports a folder that does not answer. It goes on waiting: nothing can end a call to a
+// network file system whose server is gone, and each further call would take another thread. A bucket has its own time
+// limits.
 func (r *runner) list(ctx context.Context, place archive.Place) ([]archive.Snapshot, error) {
 	if r.Location.Dir != "" {
 		timer := r.Clock.AfterFunc(listLimit, func() {
@@ -87,8 +82,8 @@ func (r *runner) list(ctx context.Context, place archive.Place) ([]archive.Snaps
 const maxManifests = 50
 
 // tellObjects exports how many objects the snapshots have, so that a cluster that has lost its data can be told from a
-// new one. For each cluster id the newest snapshot that is not empty counts, because the schedule of an empty cluster
-// adds empty ones.
+// new one. For each cluster id the newest snapshot that is not empty counts, because an empty cluster may have
+// added empty ones.
 func (r *runner) tellObjects(ctx context.Context, place archive.Place, all []archive.Snapshot) {
 	counted, found, read := map[string]int64{}, map[archive.ID]int64{}, 0
 	for _, s := range slices.Backward(all) {
@@ -105,9 +100,7 @@ func (r *runner) tellObjects(ctx context.Context, place archive.Place, all []arc
 			if err != nil {
 				continue // a manifest that can't be read is no reason to make no snapshot
 			}
-			for _, resource := range m.Resources {
-				objects += resource.Objects
-			}
+			objects = m.Objects()
 		}
 		counted[s.Name], found[s.ClusterID] = objects, objects
 	}

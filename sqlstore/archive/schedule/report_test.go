@@ -5,6 +5,7 @@ package schedule
 
 import (
 	"context"
+	"errors"
 	"os"
 	"path/filepath"
 	"testing"
@@ -46,6 +47,22 @@ func TestFailingEnds(t *testing.T) {
 	f.free = 1 << 40
 	f.step(t.Context())
 	f.awaitFailing(0)
+}
+
+// TestEmptyBesideSnapshots has an empty cluster with a new id in the place of one that had objects.
+func TestEmptyBesideSnapshots(t *testing.T) {
+	f, lost := newFixture(t), newFixture(t)
+	lost.Location, lost.Origin.ClusterID = f.Location, 7
+	lost.write()
+	lost.step(t.Context())
+	f.step(t.Context())
+	f.want(1)
+	f.wantFailing("other", "OtherStore")
+	for origin, want := range map[string]float64{"own": 0, "other": 1} {
+		if objects := testutil.ToFloat64(f.Metrics.Objects.WithLabelValues(origin)); objects != want {
+			t.Errorf("%s: %v objects", origin, objects)
+		}
+	}
 }
 
 // TestPruningFails checks that the failure is exported while the next snapshot is not due.
@@ -99,21 +116,43 @@ func TestFollowerWithoutCredentials(t *testing.T) {
 // unlisted is a folder whose file system hangs until a channel is closed.
 type unlisted struct {
 	archive.Place
-	answers <-chan struct{}
+	asked, answers chan struct{}
 }
 
 func (unlisted) String() string { return "/mnt/backups" }
 
-func (u unlisted) List(context.Context) ([]archive.Object, error) {
+func (u unlisted) List(ctx context.Context) ([]archive.Object, error) {
+	close(u.asked)
 	<-u.answers
-	return nil, nil
+	return nil, ctx.Err()
+}
+
+// TestReserveWhileListHangs fills the disk while the folder does not list its snapshots.
+func TestReserveWhileListHangs(t *testing.T) {
+	f := newFixture(t)
+	asked, answers, saved := make(chan struct{}), make(chan struct{}), make(chan error)
+	f.fillDisk(asked)
+	path, err := f.copyStore(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	go func() {
+		_, err := f.save(t.Context(), unlisted{asked: asked, answers: answers}, path, f.Origin)
+		saved <- err
+	}()
+	for tick := time.Tick(10 * time.Millisecond); f.size(f.Options.TempDir) > 0; <-tick {
+	}
+	close(answers)
+	if err := <-saved; !errors.Is(err, archive.ErrNoSpace) {
+		t.Errorf("the attempt ends with %v", err)
+	}
 }
 
 func TestFolderHangs(t *testing.T) {
 	f := newFixture(t)
 	answers, done := make(chan struct{}), make(chan error)
 	go func() {
-		_, err := f.list(t.Context(), unlisted{answers: answers})
+		_, err := f.list(t.Context(), unlisted{asked: make(chan struct{}), answers: answers})
 		done <- err
 	}()
 	if err := f.clock.BlockUntilContext(t.Context(), 1); err != nil {

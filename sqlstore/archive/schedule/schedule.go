@@ -207,11 +207,7 @@ func (r *runner) newest(ctx context.Context, place archive.Place) (newest archiv
 	if err := r.CatchUp(ctx); err != nil {
 		return newest, err
 	}
-	revision := r.Store.Revision()
-	if err := archive.CheckStore(ctx, place, newest.Name, revision); err != nil && !errors.Is(err, archive.ErrNewer) {
-		if m, unread := archive.ReadManifest(ctx, place, newest.Name); unread == nil && m.Revision > revision {
-			err = behindError{err}
-		}
+	if err := archive.CheckStore(ctx, place, newest.Name, r.Store.Revision()); err != nil && !errors.Is(err, archive.ErrNewer) {
 		return newest, err
 	}
 	return newest, nil
@@ -251,11 +247,14 @@ func (r *runner) make(ctx context.Context, place archive.Place) error {
 // prune removes the snapshots that the policy does not keep, and returns their number. The name is that of a snapshot
 // that was just verified, or empty.
 func (r *runner) prune(ctx context.Context, place archive.Place, verified string) (int, error) {
-	removed, err := archive.Prune(ctx, place, archive.PruneOptions{
+	removed, left, err := archive.PruneAndReport(ctx, place, archive.PruneOptions{
 		ClusterID: r.Origin.ClusterID, Policy: r.Policy, Verified: verified, Clock: r.Clock,
 	})
 	for _, s := range removed {
 		r.Logger.Info("pruned a snapshot", zap.String("name", s.Name), zap.Stringer("place", place))
+	}
+	if len(left) > 0 {
+		r.Logger.Info("some files are not pruned", zap.Int("count", len(left)), zap.String("first", left[0]), zap.Stringer("place", place))
 	}
 	return len(removed), err
 }

@@ -211,6 +211,9 @@ type hanging struct {
 	begun, done chan struct{}
 }
 
+// List implements archive.Place.
+func (hanging) List(context.Context) ([]archive.Object, error) { return nil, nil }
+
 // Put implements archive.Place.
 func (h hanging) Put(context.Context, string, io.Reader) error {
 	close(h.begun)

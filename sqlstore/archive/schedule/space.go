@@ -38,7 +38,7 @@ func (r *runner) save(ctx context.Context, place archive.Place, path string, o a
 	if r.Location.Dir != "" {
 		place = folder{place, r.checkSpace, path}
 	}
-	m, err := archive.Save(ctx, place, path, o)
+	m, err := archive.Append(ctx, place, path, o)
 	if err != nil && ctx.Err() != nil {
 		return nil, context.Cause(ctx)
 	}
@@ -72,11 +72,22 @@ type folder struct {
 	copied     string // path of the copy that is stored
 }
 
-// Put implements archive.Place. It empties the copy when ctx ends. If the server of a network file system is gone, a
-// call may hang after that and keep the copy open, so that removing the copy would free no space. The emptied copy
-// can't become a snapshot, because each further step needs ctx.
-func (f folder) Put(ctx context.Context, name string, r io.Reader) error {
+// emptyAfter empties the copy when ctx ends. If the server of a network file system is gone, a call may hang after that
+// and keep the copy open, so that removing the copy would free no space. The emptied copy can't become a snapshot,
+// because each further step needs ctx.
+func (f folder) emptyAfter(ctx context.Context) {
 	context.AfterFunc(ctx, func() { _ = os.Truncate(f.copied, 0) }) // fails if it was removed
+}
+
+// List implements archive.Place.
+func (f folder) List(ctx context.Context) ([]archive.Object, error) {
+	f.emptyAfter(ctx)
+	return f.Place.List(ctx)
+}
+
+// Put implements archive.Place.
+func (f folder) Put(ctx context.Context, name string, r io.Reader) error {
+	f.emptyAfter(ctx)
 	return f.Place.Put(ctx, name, reader{r, f.checkSpace})
 }
 
