@@ -21,8 +21,8 @@ type Snapshots struct {
 	// Failing has one series, of the value 1, from a failure until the next attempt that succeeds. Its labels are the
 	// reason, and a more exact cause if one is known.
 	Failing *prometheus.GaugeVec
-	// Objects is the number of objects in the newest snapshot of the place that is not empty. Its label says whether the
-	// snapshot has this cluster's id, "own", or an "other".
+	// Objects is the number of objects in the newest snapshot of the place that is not empty. Its label says whether
+	// the snapshot has this cluster's id, "own", or an "other".
 	Objects *prometheus.GaugeVec
 }
 

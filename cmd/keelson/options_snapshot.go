@@ -56,8 +56,9 @@ func (c *config) checkSnapshots() error {
 	return errors.Join(c.snapshots.check(), c.checkCredentials())
 }
 
-// checkCredentials returns the faults of the files for S3, but only to a member that founds a cluster: somebody has just
-// typed its flags, and no data depend on it. All other members serve, and their schedule logs and counts the failure.
+// checkCredentials returns the faults of the files for S3, but only to a member that founds a cluster: somebody has
+// just typed its flags, and no data depend on it. All other members serve, and their schedule logs and counts the
+// failure.
 func (c *config) checkCredentials() error {
 	s3 := &c.snapshots.location.S3
 	if s3.Bucket == "" || c.initialClusterState != clusterNew {

@@ -23,8 +23,8 @@ func forcedFinding(of, how string) finding {
 		"Remove --force-new-cluster from the member's flags, variables and configuration file. Then restart the member."}
 }
 
-// forcedBy says where a process has --force-new-cluster from, or nothing. It works for an etcd, too, and for a member that
-// does not answer. As in the server, only the configuration file counts if there is one.
+// forcedBy says where a process has --force-new-cluster from, or nothing. It works for an etcd, too, and for a member
+// that does not answer. As in the server, only the configuration file counts if there is one.
 func forcedBy(p procfs.Proc) string {
 	args, _ := p.CmdLine() // what can't be read shows no flag
 	environ, _ := p.Environ()
@@ -53,7 +53,8 @@ func forcedBy(p procfs.Proc) string {
 	return ""
 }
 
-// flagOf returns the last value of a flag. Without "=", that is the next argument if the flag takes one, and else "true".
+// flagOf returns the last value of a flag. Without "=", that is the next argument if the flag takes one, and else
+// "true".
 func flagOf(args []string, name string, takesValue bool) (value string, given bool) {
 	for i, arg := range args {
 		flag, text, joined := strings.Cut(arg, "=")

@@ -82,8 +82,8 @@ func TestExamineSnapshots(t *testing.T) {
 	}
 }
 
-// TestAdviceNeedsQuorum checks that doctor advises a change of the members only to a cluster that can make one, and that
-// the way back to a quorum comes first.
+// TestAdviceNeedsQuorum checks that doctor advises a change of the members only to a cluster that can make one, and
+// that the way back to a quorum comes first.
 func TestAdviceNeedsQuorum(t *testing.T) {
 	for _, test := range []struct {
 		alive  int

@@ -14,9 +14,9 @@ import (
 	"github.com/minio/minio-go/v7/pkg/signer"
 )
 
-// amazon sends requests to the endpoint that was configured. The client replaces every endpoint of Amazon by a name from
-// its own table, and has no option against that. A firewall or a proxy may allow only the configured name, and the table
-// gives us-east-1 for a region that is newer than the client.
+// amazon sends requests to the endpoint that was configured. The client replaces every endpoint of Amazon by a name
+// from its own table, and has no option against that. A firewall or a proxy may allow only the configured name, and the
+// table gives us-east-1 for a region that is newer than the client.
 type amazon struct {
 	next http.RoundTripper
 	address

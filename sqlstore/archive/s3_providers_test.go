@@ -141,7 +141,7 @@ func TestUploadsWithoutTime(t *testing.T) {
 				return
 			}
 			const upload = "<Upload><Key>%s</Key><UploadId>1</UploadId>%s</Upload>"
-			_, _ = fmt.Fprintf(w, "<Result>"+upload+upload+"</Result>", running, initiated, old, initiated) // the client has its own error
+			_, _ = fmt.Fprintf(w, "<Result>"+upload+upload+"</Result>", running, initiated, old, initiated)
 		})
 		if err := place.(*bucket).removeLeftovers(t.Context()); err != nil || !slices.Equal(ended, []string{"/bkt/" + old}) {
 			t.Errorf("the uploads %q are ended: %v", ended, err)

@@ -57,7 +57,8 @@ var fields = []struct {
 
 var stepPattern = regexp.MustCompile(`/\+?(\d+)`)
 
-// checkSteps refuses a step that is longer than its field. cron begins anew with each hour, so "*/90 * * * *" is hourly.
+// checkSteps refuses a step that is longer than its field. cron begins anew with each hour, so "*/90 * * * *" is
+// hourly.
 func checkSteps(words []string) error {
 	if len(words) < len(fields) || slices.ContainsFunc(words, func(word string) bool { return word[0] == '@' }) {
 		return nil
