@@ -99,8 +99,8 @@ type S3 struct {
 	BucketLookup string
 }
 
-// remote matches what people mean as a URL or as another machine's folder: s3://b, s3:/b, s3:b, s3//b, host:/path.
-var remote = regexp.MustCompile(`(?i)^\s*["']?(s3:|s3//|[^/]+:[/\\])`)
+// likeURL matches what people mean as a URL or as another machine's folder: s3://b, s3:/b, s3:b, s3//b, host:/path.
+var likeURL = regexp.MustCompile(`(?i)^\s*["']?(s3:|s3//|[^/]+:[/\\])`)
 
 // Check returns the faults of the settings themselves. It looks at no file and no server.
 func (l Location) Check() error {
@@ -112,7 +112,7 @@ func (l Location) Check() error {
 		return err
 	case l.Dir == "":
 		return errors.New("archive: neither a folder nor an S3 bucket is given")
-	case remote.MatchString(l.Dir): // it may have a password, so the error does not quote it
+	case likeURL.MatchString(l.Dir): // it may have a password, so the error does not quote it
 		return errors.New("archive: the folder is written like a URL; if a folder of this machine has that name, begin it with ./")
 	case l.Dir == "~" || strings.HasPrefix(l.Dir, "~/"):
 		return fmt.Errorf("archive: no shell has replaced the ~ of %s: give the whole path", l.Dir)

@@ -46,7 +46,7 @@ func (b *bucket) String() string { return b.where }
 func (b *bucket) Put(ctx context.Context, name string, r io.Reader) error {
 	// Some servers and keys do not allow this. Any other error is that of the upload, too.
 	_ = b.removeLeftovers(ctx)
-	endpoint := *b.core.Client.EndpointURL()
+	endpoint := *b.core.EndpointURL()
 	_, err := b.core.Client.PutObject(ctx, b.bucket, b.folder+name, &reader{ctx: ctx, r: r}, -1,
 		minio.PutObjectOptions{
 			PartSize: partBytes, NumThreads: 1, ContentType: "application/octet-stream",
@@ -139,7 +139,7 @@ func (b *bucket) List(ctx context.Context) ([]Object, error) {
 
 // Remove implements Place.
 func (b *bucket) Remove(ctx context.Context, name string) error {
-	err := b.core.Client.RemoveObject(ctx, b.bucket, b.folder+name, minio.RemoveObjectOptions{})
+	err := b.core.RemoveObject(ctx, b.bucket, b.folder+name, minio.RemoveObjectOptions{})
 	// Amazon answers 204, also if there is no such object. Others answer 200, and 404 then.
 	if r := minio.ToErrorResponse(err); r.StatusCode == http.StatusNotFound && r.Code != minio.NoSuchBucket || r.Code == "200 OK" {
 		return nil
