@@ -7,8 +7,8 @@
 // This package is the top of the import graph. It reads the settings, opens the other packages' parts and connects
 // them:
 //
-//   - options.go reads flags and environment variables, file.go the configuration file. config*.go check all settings,
-//     and report every fault at once.
+//   - options.go reads flags and environment variables, file.go the configuration file. assign.go turns their texts
+//     into values. config*.go check all settings, and report every fault at once.
 //   - identity.go determines the ids of the member and its cluster, by package bootstrap.
 //   - run.go opens the parts from bottom to top, serves, and closes the parts in reverse.
 //   - peers.go connects the parts that exchange messages with other members.
