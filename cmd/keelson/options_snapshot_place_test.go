@@ -13,8 +13,8 @@ import (
 	"keelson.io/keelson/cmd/datadir"
 )
 
-// TestWhoNeedsCredentials checks that only a founder refuses to start without them, and that everybody refuses a setting
-// that can never work.
+// TestWhoNeedsCredentials checks that only a founder refuses to start without them, and that everybody refuses a
+// setting that can never work.
 func TestWhoNeedsCredentials(t *testing.T) {
 	used := t.TempDir()
 	if err := os.MkdirAll(datadir.New(used, "").Snap(), 0o700); err != nil {
