@@ -16,8 +16,8 @@ import (
 
 // etcd 3.5 and 3.6 apply two kinds of transactions that keelson and etcd 3.7 refuse, so that the members' data differ:
 //
-//   - They drop the outermost ranges of a transaction that another member has proposed. So they do not notice a range at
-//     a compacted or future revision, and do the writes.
+//   - They drop the outermost ranges of a transaction that another member has proposed. So they do not notice a range
+//     at a compacted or future revision, and do the writes.
 //   - Under a NOSPACE alarm they look for puts only among the outermost operations.
 //
 // Such a transaction enters the log as the only operation of another one, which has no comparison. Its ranges are then

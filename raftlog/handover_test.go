@@ -12,8 +12,8 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 )
 
-// Members are stopped one after the other. A leader must not hand over to a member that has ended a moment ago, although
-// that member has the whole log and raft still counts it as active.
+// Members are stopped one after the other. A leader must not hand over to a member that has ended a moment ago,
+// although that member has the whole log and raft still counts it as active.
 func TestNoTransferToStoppedMember(t *testing.T) {
 	c := newClusterOf(t, []uint64{1, 2, 3, 4, 5}, steady)
 	defer c.stopAll()

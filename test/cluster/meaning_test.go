@@ -23,7 +23,7 @@ import (
 )
 
 // TestEntriesMeanTheSame sends requests to a keelson in a cluster with etcd 3.5, 3.6 and 3.7. Whether it accepts or
-// refuses them, all members must live on and hold the same. The steps share the cluster, so the first failure ends them.
+// refuses them, all members must live on and hold the same. The steps share the cluster, so a failure ends them.
 func TestEntriesMeanTheSame(t *testing.T) {
 	t.Parallel()
 	keelsonOnly(t)
