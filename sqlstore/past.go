@@ -40,8 +40,8 @@ func (s *Store) beginHistory(ctx context.Context, rev int64) (*past.Run, error) 
 	if run == nil {
 		return nil, nil
 	}
-	// A sync comes first: a history that is ahead of the store after a loss of power is deleted. But the disk may refuse
-	// it. The compaction then begins without it, after a second if somebody waits for the compaction.
+	// A sync comes first: a history that is ahead of the store after a loss of power is deleted. But the disk may
+	// refuse it. The compaction then begins without it, after a second if somebody waits for the compaction.
 	for waited := time.Duration(0); waited < persistTimeout; waited += time.Second {
 		bounded, cancel := context.WithTimeout(ctx, time.Second)
 		err := s.db.now().Sync(bounded)

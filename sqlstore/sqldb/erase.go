@@ -26,12 +26,12 @@ import (
 //     pages in the -wal file are erased (unused.go) just before the checkpoint. The disk gets each of them only once.
 //   - When the deletions are over, a sweep erases the pages that are still free, in slices of ordinary transactions.
 //
-// secure_delete=ON would leave the copies, too. And it would write each freed page twice, to the undo file and as zeros,
-// although new rows or a vacuum take most of these pages a moment later.
+// secure_delete=ON would leave the copies, too. And it would write each freed page twice, to the undo file and as
+// zeros, although new rows or a vacuum take most of these pages a moment later.
 //
-// A deletion removes erasedMark from the sum in its own transaction, and the checkpoint after the sweep puts it back. If
-// a file is opened without the mark, an older release has written to it, or a crash came in between. Its sweep erases
-// all pages, and not only the free ones. So does the next sweep if the disk had no space for the second step.
+// A deletion removes erasedMark from the sum in its own transaction, and the checkpoint after the sweep puts it back.
+// If a file is opened without the mark, an older release has written to it, or a crash came in between. Its sweep
+// erases all pages, and not only the free ones. So does the next sweep if the disk had no space for the second step.
 
 const (
 	// sweptPages is the most pages that one slice of a sweep reads.
@@ -146,7 +146,8 @@ func (db *DB) sweepDue(now time.Time) bool {
 	return s.PendingDeletes == 0 && !s.Vacuuming && now.Sub(*asked) < eraseTime && (idle || asked != db.erasure.served)
 }
 
-// sweepSlice erases some pages. Rows that move meanwhile do so through the -wal file. Errors: those that end the writer.
+// sweepSlice erases some pages. Rows that move meanwhile do so through the -wal file. Errors: those that end the
+// writer.
 func (db *DB) sweepSlice() error {
 	e, start := &db.erasure, db.opts.Clock.Now()
 	e.served = e.asked.Load()

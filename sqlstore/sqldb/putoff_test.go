@@ -11,8 +11,8 @@ import (
 	"testing"
 )
 
-// TestSyncWhileCopied wants the -wal file to be synced, and the database file to stay as it is. The checkpoint after the
-// copy must not rely on the undo file, with which a loss of power could take the synced rows back.
+// TestSyncWhileCopied wants the -wal file to be synced, and the database file to stay as it is. The checkpoint after
+// the copy must not rely on the undo file, with which a loss of power could take the synced rows back.
 func TestSyncWhileCopied(t *testing.T) {
 	o := rareCheckpoints(t)
 	var copying atomic.Bool

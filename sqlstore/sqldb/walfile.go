@@ -49,8 +49,8 @@ func (db *DB) readWALAfter(skipped int64) (walContent, error) {
 	return readFrames(db.opts.Path+"-wal", db.pageSize, skipped, frames)
 }
 
-// readFrames reads the headers of the first frames of a -wal file, but for the skipped ones. The last of them must end a
-// commit.
+// readFrames reads the headers of the first frames of a -wal file, but for the skipped ones. The last of them must end
+// a commit.
 func readFrames(path string, pageSize, skipped, frames int64) (w walContent, err error) {
 	f, err := os.Open(path)
 	if err != nil {

@@ -89,8 +89,8 @@ func awaitErased(t *testing.T, server *harness.Server) {
 	})
 }
 
-// TestSecretsLeaveTheFiles wants no plain text after a compaction, even without a defragmentation. The last release must
-// accept the erased file, and what it leaves there must go, too.
+// TestSecretsLeaveTheFiles wants no plain text after a compaction, even without a defragmentation. The last release
+// must accept the erased file, and what it leaves there must go, too.
 func TestSecretsLeaveTheFiles(t *testing.T) {
 	t.Parallel()
 	keelsonOnly(t)

@@ -18,8 +18,8 @@ import (
 	"keelson.io/keelson/test/harness"
 )
 
-// TestReaderOnASmallDisk reads the store's file all the time, on a disk that has no space for a long -wal file. No write
-// may be refused.
+// TestReaderOnASmallDisk reads the store's file all the time, on a disk that has no space for a long -wal file. No
+// write may be refused.
 func TestReaderOnASmallDisk(t *testing.T) {
 	t.Parallel()
 	keelsonOnly(t)

@@ -65,6 +65,7 @@ func TestSlowCopy(t *testing.T) {
 		f.settle(t)
 		f.activeFor(1)
 		end := holdOpen(t, path)
+		f.watch.Active() // reads the event, which the kernel would merge with the next one
 		holdOpen(t, path)()
 		if active := f.activeFor(300); active != 300 {
 			t.Errorf("%s is open for 300 s, and the copy lasts %d s", path, active)
@@ -89,8 +90,8 @@ func TestFileStaysOpen(t *testing.T) {
 	}
 }
 
-// TestOwnFiles does what a member does with its files, through a link to their folder. None of it is a copy, and none of
-// it hides one.
+// TestOwnFiles does what a member does with its files, through a link to their folder. None of it is a copy, and none
+// of it hides one.
 func TestOwnFiles(t *testing.T) {
 	f := &files{dir: t.TempDir()}
 	f.now.Store(1e18)
