@@ -86,7 +86,8 @@ func (p *places) find(ctx context.Context, arg string) (*archive.Source, error) 
 	}
 	source, err := archive.Find(ctx, place, name, time.Now())
 	if errors.Is(err, fs.ErrNotExist) {
-		if others, _ := archive.Others(ctx, place); name == archive.LatestName && len(others) > 0 { // it only adds to the error
+		others, _ := archive.Others(ctx, place) // they only add to the error
+		if name == archive.LatestName && len(others) > 0 {
 			return nil, fmt.Errorf("there is no snapshot %s, because no snapshot there has a manifest: name a file, such as %s", arg, dir+others[len(others)-1])
 		}
 		return nil, fmt.Errorf("there is no snapshot %s", arg)

@@ -167,7 +167,10 @@ func (f *File) check(ctx context.Context, o OpenOptions) error {
 	default:
 		f.Doubt = "it has no whole hash: it was cut short, or something was added to it"
 	}
-	return nil
+	if f.Hash == HashNone {
+		_, err = Inspect(ctx, f.Path) // a file that lacks pages is more than doubtful
+	}
+	return err
 }
 
 // explainSQLite is damaged for a file that may be a good database of another program.

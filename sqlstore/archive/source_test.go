@@ -78,8 +78,8 @@ func zipped(t testing.TB, data []byte, names ...string) []byte {
 	return out.Bytes()
 }
 
-// streamed is a place whose objects are streams, as those of a bucket are. They end in err, if it is not nil, after 1000
-// bytes.
+// streamed is a place whose objects are streams, as those of a bucket are. They end in err, if it is not nil, after
+// 1000 bytes.
 type streamed struct {
 	Place
 	err error
@@ -184,6 +184,7 @@ func TestNoSnapshot(t *testing.T) {
 		"text":            {[]byte("age-encryption.org/v1"), "neither a snapshot", false},
 		"zeros":           {gzipped(t, make([]byte, 1<<20)), "neither a snapshot", false},
 		"a huge header":   {gzipped(t, huge), "the limit is 64 GiB", false},
+		"its first bytes": {data[:100], "is damaged", true},
 		"empty":           {nil, "is empty", true},
 		"a changed byte":  {gzipped(t, flipped(data)), "SHA-256", true},
 		"changed gzip":    {flipped(gzipped(t, data)), "can't be decompressed", true},
