@@ -5,8 +5,8 @@
 // server's is checked against.
 //
 // The keys come from variables, from a file like ~/.aws/credentials, or from the helper that such a file names in
-// credential_process. minio-go reads these too, but it cuts a secret at # and ;, quotes lines of the file in its errors,
-// and waits for a helper without end.
+// credential_process. minio-go reads these too, but it cuts a secret at # and ;, quotes lines of the file in its
+// errors, and waits for a helper without end.
 //
 // Invariants:
 //
