@@ -144,8 +144,8 @@ func (d Dir) hasReceived(etcd *Member) bool {
 	return received != ""
 }
 
-// logAfter returns the log from a store's last entry, or an earlier one, on. An error says why the log does not continue
-// the store.
+// logAfter returns the log from a store's last entry, or an earlier one, on. An error says why the log does not
+// continue the store.
 func (d Dir) logAfter(store *sqldb.State) (*disk.Recovered, error) {
 	log, err := disk.Read(d.WAL, store.AppliedIndex)
 	if errors.Is(err, fs.ErrNotExist) {

@@ -25,7 +25,8 @@ import (
 )
 
 // Stopped is a member that does not run, open for reading. Nothing in its directories is ever written. Recovery, an
-// upgrade of the schema and the replay of the log happen in a private copy, which is only made if one of them is needed.
+// upgrade of the schema and the replay of the log happen in a private copy, which is only made if one of them is
+// needed.
 type Stopped struct {
 	// Member describes the current store as it is before Replay.
 	Member
@@ -135,7 +136,7 @@ func (s *Stopped) open(ctx context.Context, named bool) error {
 func (s *Stopped) readOwn(ctx context.Context) (ownStore, error) {
 	if s.Path == "" {
 		var err error
-		if s.Path, err = filepath.EvalSymlinks(s.dir.Store()); err != nil { // SQLite's other files are beside the target
+		if s.Path, err = filepath.EvalSymlinks(s.dir.Store()); err != nil { // for the files beside it
 			return ownStore{}, err
 		}
 		whole, err := sqldb.IsWhole(s.Path)

@@ -69,8 +69,8 @@ func sweep(parent string) {
 	}
 }
 
-// lockDirectory locks a directory until the result is closed. Unlike disk.LockDir, it creates and syncs nothing. Errors:
-// disk.ErrHeld, and those of the file system.
+// lockDirectory locks a directory until the result is closed. Unlike disk.LockDir, it creates and syncs nothing.
+// Errors: disk.ErrHeld, and those of the file system.
 func lockDirectory(path string, how int) (*os.File, error) {
 	dir, err := os.Open(path)
 	if err != nil {

@@ -151,14 +151,7 @@ func (a *app) migrateCommand() *cobra.Command {
 		c := &cobra.Command{
 			Use: command.use, Short: command.short, Args: cobra.NoArgs,
 			RunE: func(cmd *cobra.Command, _ []string) error {
-				switch {
-				case m.from == "":
-					return errNoSource
-				case isEndpoint(m.from) && !command.founds, strings.HasPrefix(m.from, kinePrefix) && !command.kine:
-					err := fmt.Errorf("--from %s: 'migrate %s' takes the data directory of a member that does not run", m.from, command.use)
-					if command.use == "verify" {
-						err = comparisonError(err)
-					}
+				if err := m.checkFrom(command.use, command.founds, command.kine); err != nil {
 					return err
 				}
 				err := command.run(m, cmd.Context())
@@ -198,6 +191,21 @@ func (a *app) migrateCommand() *cobra.Command {
 		group.AddCommand(c)
 	}
 	return group
+}
+
+// checkFrom refuses a --from that a command does not take.
+func (m *migration) checkFrom(command string, takesURL, takesKine bool) error {
+	if m.from == "" {
+		return errNoSource
+	}
+	if isEndpoint(m.from) && !takesURL || strings.HasPrefix(m.from, kinePrefix) && !takesKine {
+		err := fmt.Errorf("--from %s: 'migrate %s' takes the data directory of a member that does not run", m.from, command)
+		if command == "verify" {
+			return comparisonError(err)
+		}
+		return err
+	}
+	return nil
 }
 
 // advise adds what to do to the error of a directory in use.

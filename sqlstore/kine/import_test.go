@@ -49,7 +49,7 @@ func TestUsedMeanwhile(t *testing.T) {
 						t.Fatal(err)
 					}
 				}
-				err := read(t.Context(), path, func(*sql.Tx) error {
+				_, err := read(t.Context(), path, func(*sql.Tx) error {
 					end := startOther(t, path)
 					if ends {
 						end()

@@ -33,7 +33,8 @@ var defaults = func() (o etcdapi.Options) {
 	return o
 }()
 
-// Write counts a write of a key, or its deletion, with a value of 0 bytes. The writes of a key must come in their order.
+// Write counts a write of a key, or its deletion, with a value of 0 bytes. The writes of a key must come in their
+// order.
 func (m *Meter) Write(key []byte, valueBytes int) {
 	m.bytes += space(int64(len(key) + valueBytes + rowBytes))
 	// kube-apiserver names the key thrice: it compares, puts, or else gets.
