@@ -15,16 +15,17 @@ import (
 	"keelson.io/keelson/sqlstore/sqldb/sqlite"
 )
 
-// IsWhole says whether the file at path alone is the database, so that Inspect and ScanFile can read it. It is not after
-// a crash, and it may not be in a copy of the files. path must not be a link.
+// IsWhole says whether the file at path alone is the database, so that Inspect and ScanFile can read it. It is not
+// after a crash, and it may not be in a copy of the files. path must not be a link.
 func IsWhole(path string) (bool, error) {
 	wal, walErr := fileSize(path + "-wal")
 	undo, undoErr := fileSize(undoPath(path))
 	return wal == 0 && undo == 0 && inPlace(path), errors.Join(walErr, undoErr)
 }
 
-// CopyStopped copies the database at path, which no node has open, to o.Path, and recovers and upgrades the copy as Open
-// does. The copy is whole. The original is only read. path must not be a link. Errors: Open's, and those of copying.
+// CopyStopped copies the database at path, which no node has open, to o.Path, and recovers and upgrades the copy as
+// Open does. The copy is whole. The original is only read. path must not be a link. Errors: Open's, and those of
+// copying.
 func CopyStopped(ctx context.Context, path string, o Options) error {
 	if err := CopyFiles(ctx, path, o.Path); err != nil {
 		return err
