@@ -134,7 +134,7 @@ func CheckStore(ctx context.Context, place Place, name string, revision int64) e
 	case err != nil:
 		return err
 	case m.Revision > revision:
-		return fmt.Errorf("archive: %s has the snapshot %s of revision %d, and this cluster is at revision %d: %w",
+		return fmt.Errorf("archive: %s has the snapshot %s of revision %d, and this cluster is at revision %d, so it looks like one of another cluster with the same id: %w",
 			place, name, m.Revision, revision, ErrOtherStore)
 	}
 	return nil
