@@ -26,9 +26,10 @@ import (
 // The log decides. A store belongs to the log if the log has the store's last entry, and all entries after it. If both
 // stores belong to the log, either one leads to the same data, and the one that is further counts.
 //
-// A store that the log contradicts is of an abandoned history, and one that ends before the log begins is out of date:
-// the other store counts. A store that ends after the log decides nothing. Somebody may have put back an older log, or
-// the member's real log may be in another --wal-dir, and then this store alone has acknowledged writes.
+// A store that ends before the log begins is out of date, and a store of keelson that the log contradicts is of an
+// abandoned history: the other store counts. A store of etcd that the log contradicts decides nothing: somebody has put
+// it there. Nor does a store that ends after the log. Somebody may have put back an older log, or the member's real log
+// may be in another --wal-dir, and then this store alone has acknowledged writes.
 
 // Reasons why a log does not continue a store. The others are *disk.GapError and errors of reading.
 var (

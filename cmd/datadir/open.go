@@ -42,6 +42,7 @@ type Stopped struct {
 	lock    *os.File
 	scratch scratch
 	copied  bool
+	named   bool // see OpenStoppedStore
 }
 
 // OpenStopped opens the current store of a member for reading. It works on a read-only disk. keelson can't start before
@@ -70,8 +71,8 @@ func (d Dir) open(ctx context.Context, tempDir string, named bool) (*Stopped, er
 	if err != nil {
 		return nil, fmt.Errorf("data directory %s: %w", d.Data, err)
 	}
-	s := &Stopped{dir: d, lock: lock, scratch: scratch{parent: tempDir}}
-	if err := s.open(ctx, named); err != nil {
+	s := &Stopped{dir: d, lock: lock, scratch: scratch{parent: tempDir}, named: named}
+	if err := s.open(ctx); err != nil {
 		return nil, errors.Join(err, s.Close())
 	}
 	return s, nil
@@ -85,15 +86,15 @@ func (d Dir) noMember() error {
 	return fmt.Errorf("%s holds no member (%w, and none of an etcd): name the server's --data-dir", d.Data, ErrNoStore)
 }
 
-func (s *Stopped) open(ctx context.Context, named bool) error {
+func (s *Stopped) open(ctx context.Context) error {
 	d := s.dir
 	v, err := d.current(ctx, func() (ownStore, error) { return s.readOwn(ctx) })
 	switch {
-	case named && errors.Is(err, errUndecided):
+	case s.named && errors.Is(err, errUndecided):
 		v.kind = Keelson
 	case err != nil:
 		return err
-	case named && v.kind == Etcd:
+	case s.named && v.kind == Etcd:
 		return fmt.Errorf("%s: %w: name %s, or a copy of the old store in another directory", d.Store(), ErrNewer, d.Backend())
 	}
 	path := d.Store()
@@ -150,7 +151,18 @@ func (s *Stopped) readOwn(ctx context.Context) (ownStore, error) {
 	return readAlone(ctx, s.Path)
 }
 
+// copyOwn recovers the store as a start would. In a copy of a running member, the -wal file may end after the log, and is
+// then dropped. An operator who has named the store gets all its rows. So does everyone if no start could use the log.
 func (s *Stopped) copyOwn(ctx context.Context) error {
+	if _, ok, _ := s.dir.lastEntry(); ok && !s.named { // LogErr has the error
+		err := s.copyBy(func(o sqldb.Options) error {
+			o.LastEntry = s.dir.lastEntry
+			return sqldb.CopyStopped(ctx, s.Path, o)
+		})
+		if !errors.Is(err, sqldb.ErrTornCopy) {
+			return err
+		}
+	}
 	return s.copyBy(func(o sqldb.Options) error { return sqldb.CopyStopped(ctx, s.Path, o) })
 }
 
