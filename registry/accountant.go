@@ -66,6 +66,7 @@ var opNames = [countedOps]string{"create", "update", "delete"}
 type Accountant struct {
 	maxResources int
 	byName       map[groupResource]*account // used by Observe only
+	defined      map[groupResource]bool     // defined resources without an account; used by Observe only
 	accounts     atomic.Pointer[[]*account] // read by Collect; Observe replaces the slice to add an account
 	other        *account                   // for keys of no Kubernetes object, and for resources beyond a bound
 }
@@ -87,6 +88,7 @@ func NewAccountant(maxResources int) *Accountant {
 	a := &Accountant{
 		maxResources: max(maxResources, 1),
 		byName:       make(map[groupResource]*account),
+		defined:      make(map[groupResource]bool),
 		other:        &account{groupResource: groupResource{"", metrics.OtherLabel}},
 	}
 	a.other.known.Store(true)
@@ -131,6 +133,7 @@ func (a *Accountant) Observe(c Change) {
 
 // reset sets the objects and bytes to zero. The counts of writes stay.
 func (a *Accountant) reset() {
+	clear(a.defined)
 	for _, acc := range *a.accounts.Load() {
 		acc.objects.Store(0)
 		acc.liveBytes.Store(0)
@@ -146,14 +149,28 @@ func (a *Accountant) accountOf(c Change) *account {
 	}
 	name := groupResource{k.Group, k.Resource}
 	if name == definitions {
-		plural, group, _ := strings.Cut(k.Name, ".")
-		a.account(groupResource{group, plural}).known.Store(true)
+		a.define(k.Name, c.NewSize != 0)
 	}
 	acc := a.account(name)
 	if c.Op == OpPut && !c.Foreign && !acc.known.Load() {
 		acc.known.Store(true)
 	}
 	return acc
+}
+
+// define notes a change of a CustomResourceDefinition. It opens no account: an operator may install thousands of
+// definitions without an object, and they would use up the bound.
+func (a *Accountant) define(definition string, exists bool) {
+	plural, group, _ := strings.Cut(definition, ".")
+	name := groupResource{group, plural}
+	switch acc := a.byName[name]; {
+	case acc != nil:
+		acc.known.Store(true)
+	case exists:
+		a.defined[groupResource{strings.Clone(group), strings.Clone(plural)}] = true
+	default:
+		delete(a.defined, name)
+	}
 }
 
 // account returns the account of a resource. Built-in resources get one beyond the bound too, so that the keys of other
@@ -167,7 +184,8 @@ func (a *Accountant) account(name groupResource) *account {
 		return a.other
 	}
 	acc := &account{groupResource: groupResource{strings.Clone(name.group), strings.Clone(name.resource)}}
-	acc.known.Store(builtin)
+	acc.known.Store(builtin || a.defined[name])
+	delete(a.defined, name)
 	a.byName[acc.groupResource] = acc
 	old := *a.accounts.Load()
 	grown := append(make([]*account, 0, len(old)+1), old...)

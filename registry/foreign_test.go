@@ -89,6 +89,25 @@ func TestForeignKeysDisplaceNoBuiltinResource(t *testing.T) {
 	}
 }
 
+func TestUnusedDefinitionsDisplaceNoResource(t *testing.T) {
+	const prefix = "/registry/apiextensions.k8s.io/customresourcedefinitions/"
+	a := NewAccountant(2)
+	for i := range 5 {
+		a.Observe(Change{Op: OpLoad, Key: fmt.Sprintf("%skind%ds.cloud.example.com", prefix, i), NewSize: 1})
+	}
+	a.Observe(Change{Op: OpLoad, Key: "/registry/cloud.example.com/kind4s/shop/a", NewSize: 1})
+	want := map[string]float64{"customresourcedefinitions.apiextensions.k8s.io": 5, "kind4s.cloud.example.com": 1}
+	if got := shown(t, a, "keelson_registry_objects"); !maps.Equal(got, want) {
+		t.Error(got)
+	}
+	for i := range 5 {
+		a.Observe(Change{Op: OpDelete, Key: fmt.Sprintf("%skind%ds.cloud.example.com", prefix, i), OldSize: 1})
+	}
+	if len(a.defined) != 0 {
+		t.Errorf("deleted definitions are kept: %v", a.defined)
+	}
+}
+
 func TestIsObject(t *testing.T) {
 	for value, want := range map[string]bool{
 		"k8s\x00\n": true, "k8s:enc:aescbc:v1:a:": true, "\x00k8s": true, "\xd9\xd9\xf7\xa1": true,
