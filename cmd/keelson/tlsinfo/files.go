@@ -71,7 +71,7 @@ func (f *Files) setSources() {
 	info, flag := &f.opts.Info, func(name string) string { return "--" + f.opts.Prefix + name }
 	readPair, readAuthority := parsePair, parseAuthority
 	if f.opts.Prefix != "" {
-		readPair, readAuthority = plainOnly(parsePair), plainOnly(parseAuthority)
+		readPair, readAuthority = plainOnly(parsePair), plainOnly(parseMembersAuthority)
 	}
 	f.pair = &source[pair]{
 		flags: flag("cert-file") + "," + flag("key-file"), paths: []string{info.CertFile, info.KeyFile}, parse: readPair,

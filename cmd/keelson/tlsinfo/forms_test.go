@@ -73,3 +73,21 @@ func TestMembersFilesMustBePlain(t *testing.T) {
 		}
 	}
 }
+
+func TestMembersBundleWithAKey(t *testing.T) {
+	ca := harness.NewAuthority(t, "ca")
+	pair := ca.Issue(harness.Leaf{CN: "member"})
+	bundle, bundleErr := os.ReadFile(ca.File())
+	key, keyErr := os.ReadFile(pair.KeyFile)
+	if bundleErr != nil || keyErr != nil {
+		t.Fatal(bundleErr, keyErr)
+	}
+	harness.WriteFile(t, ca.File(), append(bundle, key...))
+	_, err := Load(Options{
+		Prefix: "peer-", Logger: zap.NewNop(), Metrics: metrics.NewTLS(nil), Clock: clockwork.NewRealClock(),
+		Info: transport.TLSInfo{CertFile: pair.CertFile, KeyFile: pair.KeyFile, TrustedCAFile: ca.File()},
+	})
+	if err == nil || !strings.Contains(err.Error(), "--peer-trusted-ca-file") || !strings.Contains(err.Error(), "PRIVATE KEY") {
+		t.Error(err)
+	}
+}

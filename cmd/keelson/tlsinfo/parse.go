@@ -6,8 +6,10 @@ package tlsinfo
 import (
 	"crypto/tls"
 	"crypto/x509"
+	"encoding/pem"
 	"fmt"
 	"math/big"
+	"strings"
 	"time"
 
 	"keelson.io/keelson/sqlstore/archive/pemfile"
@@ -52,6 +54,16 @@ func parseAuthority(contents [][]byte) (authority, error) {
 		a.ends = earlier(a.ends, c.NotAfter)
 	}
 	return a, err
+}
+
+// parseMembersAuthority refuses a bundle with a key too, because rafthttp takes every block for a certificate.
+func parseMembersAuthority(contents [][]byte) (authority, error) {
+	for block, rest := pem.Decode(contents[0]); block != nil; block, rest = pem.Decode(rest) {
+		if !strings.HasSuffix(block.Type, "CERTIFICATE") {
+			return authority{}, fmt.Errorf("the file must have only certificates: remove the block %s", block.Type)
+		}
+	}
+	return parseAuthority(contents)
 }
 
 func parseRevocations(contents [][]byte) (revocations, error) {
