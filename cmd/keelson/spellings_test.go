@@ -188,6 +188,12 @@ func TestOrdinarySpellingsOfTheFile(t *testing.T) {
 	}
 }
 
+func TestIgnoredDurationMayBeShort(t *testing.T) {
+	if _, _, err := settingsOf("--config-file", writeFile(t, "backend-batch-interval: 500000")); err != nil {
+		t.Error(err)
+	}
+}
+
 // TestSettingsBesideTheFile checks that the variable of a revocation list counts, because the file has no key for one.
 func TestSettingsBesideTheFile(t *testing.T) {
 	t.Setenv("ETCD_PEER_CRL_FILE", "crl")
