@@ -64,7 +64,9 @@ var savings = map[string]func(string) string{
 	"no last newline": strings.TrimSpace,
 	"one line":        func(s string) string { return strings.ReplaceAll(s, "\n", " ") },
 	"empty lines":     func(s string) string { return strings.ReplaceAll(s, "\n", "\n\n") },
-	"explained":       func(s string) string { return "\nBag Attributes\nsubject=CN = Zoë\n-----\n" + s + "# the end\n" },
+	"explained": func(s string) string {
+		return "\nBag Attributes\nsubject=O = Zoë, CN = BACKEND ROOT CERTIFICATE\n-----\n" + s + "# the end\n"
+	},
 }
 
 func TestJoinedFilesAreReadWhole(t *testing.T) {
@@ -115,6 +117,29 @@ func TestDamageIsNeverSkipped(t *testing.T) {
 		}
 		if got, err := Certificates([]byte(part + "\n" + one.cert)); err == nil && len(part) >= len("-----BEGIN") {
 			t.Errorf("%d certificates from a file that begins with %q", len(got), part)
+		}
+	}
+}
+
+func TestBundleOfASystem(t *testing.T) {
+	block := must(decode([]byte(two.cert)))[0]
+	const version, serial = "\xa0\x03\x02\x01\x02", "\x02\x01"
+	block.Bytes = bytes.Replace(block.Bytes, []byte(version+serial+"\x01"), []byte(version+serial+"\xff"), 1)
+	negative := string(encode([]*pem.Block{block}))
+	if pool, err := Pool([]byte(negative + one.cert)); err != nil || !pool.Equal(must(Pool([]byte(one.cert)))) {
+		t.Errorf("with a negative serial number: %v", err)
+	}
+	if _, err := Certificates([]byte(negative + one.cert)); err == nil {
+		t.Error("Certificates leaves one out")
+	}
+	lines := strings.SplitAfter(two.cert, "\n")
+	files := []string{negative, one.cert + two.crl}
+	for i := range len(lines) - 1 {
+		files = append(files, one.cert+strings.Join(lines[:i], "")+strings.Join(lines[i+1:], ""))
+	}
+	for _, file := range files {
+		if _, err := Pool([]byte(file)); err == nil {
+			t.Errorf("no error for %q", file)
 		}
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"bytes"
 	"crypto/tls"
 	"crypto/x509"
+	"encoding/asn1"
 	"encoding/pem"
 	"errors"
 	"fmt"
@@ -17,6 +18,11 @@ import (
 
 // Certificates returns the certificates of a file, at least one. The file may also have their key.
 func Certificates(file []byte) ([]*x509.Certificate, error) {
+	return certificatesOf(file, func(*pem.Block) bool { return false })
+}
+
+// certificatesOf is Certificates, but leaves out a block that crypto/x509 refuses if dispensable says so.
+func certificatesOf(file []byte, dispensable func(*pem.Block) bool) ([]*x509.Certificate, error) {
 	blocks, err := decode(file)
 	if err != nil {
 		return nil, err
@@ -27,10 +33,11 @@ func Certificates(file []byte) ([]*x509.Certificate, error) {
 			continue
 		}
 		c, err := x509.ParseCertificate(block.Bytes)
-		if err != nil {
+		if err == nil {
+			certificates = append(certificates, c)
+		} else if !dispensable(block) {
 			return nil, fmt.Errorf("PEM block %d is no valid certificate: %w", i+1, err)
 		}
-		certificates = append(certificates, c)
 	}
 	if len(certificates) == 0 {
 		return nil, errors.New("no certificate in PEM form")
@@ -40,19 +47,33 @@ func Certificates(file []byte) ([]*x509.Certificate, error) {
 
 func isKey(block *pem.Block) bool { return strings.HasSuffix(block.Type, "PRIVATE KEY") }
 
-// ReadPool reads a CA bundle. An error names the file.
+// Pool returns the authorities of a bundle that verifies servers. It may be a whole system's, and these have old
+// certificates that crypto/x509 refuses, such as one with a negative serial number. Such a certificate can verify
+// nothing, so it is left out. One that has lost a part is an error.
+func Pool(file []byte) (*x509.CertPool, error) {
+	certificates, err := certificatesOf(file, func(block *pem.Block) bool {
+		rest, err := asn1.Unmarshal(block.Bytes, new(asn1.RawValue))
+		return block.Type == "CERTIFICATE" && err == nil && len(rest) == 0 && block.Bytes[0] == 0x30 // a sequence
+	})
+	if err != nil {
+		return nil, err
+	}
+	pool := x509.NewCertPool()
+	for _, c := range certificates {
+		pool.AddCert(c)
+	}
+	return pool, nil
+}
+
+// ReadPool is Pool for the path of a file. An error names the file.
 func ReadPool(path string) (*x509.CertPool, error) {
 	file, err := os.ReadFile(path)
 	if err != nil {
 		return nil, err
 	}
-	certificates, err := Certificates(file)
+	pool, err := Pool(file)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", path, err)
-	}
-	pool := x509.NewCertPool()
-	for _, c := range certificates {
-		pool.AddCert(c)
 	}
 	return pool, nil
 }

@@ -102,13 +102,9 @@ func Authorities(ctx context.Context, clock clockwork.Clock, path string) (*x509
 	if err != nil {
 		return nil, err
 	}
-	certificates, err := pemfile.Certificates(text)
+	pool, err := pemfile.Pool(text)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", path, err)
-	}
-	pool := x509.NewCertPool()
-	for _, c := range certificates {
-		pool.AddCert(c)
 	}
 	return pool, nil
 }
