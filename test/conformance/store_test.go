@@ -49,8 +49,8 @@ type storeEnv struct {
 	nameOf      nameOfKey
 }
 
-// nameOfKey returns the name and namespace of the object with a key. Since Kubernetes 1.38, a store with such a function
-// can watch without prev_kv.
+// nameOfKey returns the name and namespace of the object with a key. Since Kubernetes 1.38, a store with such a
+// function can watch without prev_kv.
 type nameOfKey = func(key string) (name, namespace string, err error)
 
 // storeOptions are the differences from the default store.

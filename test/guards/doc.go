@@ -9,8 +9,8 @@
 //     can be upgraded one by one, and can go back to the last release (data_test.go).
 //   - golangci-lint finds nothing in the files that are new since the last release (lint_test.go).
 //
-// The tests need the repository's history. KEELSON_GOLANGCI_LINT may name a golangci-lint of the pinned version; without
-// it, the go command builds one.
+// The tests need the repository's history. KEELSON_GOLANGCI_LINT may name a golangci-lint of the pinned version;
+// without it, the go command builds one.
 //
 // The package consists of tests. It may import test/harness and etcd's client.
 package guards
