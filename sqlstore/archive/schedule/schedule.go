@@ -247,6 +247,9 @@ func (r *runner) make(ctx context.Context, place archive.Place) error {
 // prune removes the snapshots that the policy does not keep, and returns their number. The name is that of a snapshot
 // that was just verified, or empty.
 func (r *runner) prune(ctx context.Context, place archive.Place, verified string) (int, error) {
+	if r.Policy == (archive.Policy{}) {
+		return 0, nil // the report would read all manifests, and there may be thousands
+	}
 	removed, left, err := archive.PruneAndReport(ctx, place, archive.PruneOptions{
 		ClusterID: r.Origin.ClusterID, Policy: r.Policy, Verified: verified, Clock: r.Clock,
 	})
