@@ -37,9 +37,14 @@ func (c *contents) latest(ctx context.Context, now time.Time) (latest *Manifest,
 	if latest, err = c.newest(ctx, now); err != nil {
 		return nil, nil, err
 	}
-	candidates, listed := []string{latest.summary()}, map[ID]bool{}
+	candidates, listed, continued := []string{latest.summary()}, map[ID]bool{}, map[ID]bool{}
 	skipped, err = c.eachManifest(ctx, c.snapshots, func(m *Manifest) bool {
-		if m.Name != latest.Name && m.Objects() > 0 && !listed[m.ClusterID] && !latest.supersedes(m) {
+		switch {
+		case m.Name == latest.Name, m.Objects() == 0, listed[m.ClusterID]:
+		case latest.supersedes(m):
+			continued[m.ClusterID] = true
+		case continued[m.ClusterID] && latest.descent(m) != disproved: // a later snapshot of its cluster has the proof
+		default:
 			candidates, listed[m.ClusterID] = append(candidates, m.summary()), true
 		}
 		return true
@@ -90,7 +95,9 @@ func (c *contents) newest(ctx context.Context, now time.Time) (*Manifest, error)
 
 // Append is Save for a place that must stay the backup of one store. It stores nothing if the snapshot would displace
 // good ones: if the place has a snapshot of another store with the same cluster id, or if the store is empty and only
-// other clusters have objects there. A cluster that has lost its data and began anew is one or the other.
+// other clusters have objects there. A cluster that has lost its data and began anew is one or the other. A store that
+// etcdutl has restored with a bump keeps its id, and is stored even if it brings back other rows than the last snapshot
+// has: Prune leaves that snapshot alone.
 // Errors: ErrOtherStore, and Save's.
 func Append(ctx context.Context, place Place, path string, o Origin) (*Manifest, error) {
 	return save(ctx, place, path, o, func(m *Manifest) error {
@@ -102,7 +109,7 @@ func Append(ctx context.Context, place Place, path string, o Origin) (*Manifest,
 			return err
 		}
 		earlier := slices.DeleteFunc(found.snapshots, func(s Snapshot) bool {
-			return s.Time.After(m.Time) || s.ClusterID != m.ClusterID && m.Objects() > 0
+			return takenAfter(s.Name, m.Name) || s.ClusterID != m.ClusterID && m.Objects() > 0
 		})
 		var last *Manifest // with objects, and of this cluster if there is one
 		_, err = found.eachManifest(ctx, earlier, func(e *Manifest) bool {
@@ -111,7 +118,7 @@ func Append(ctx context.Context, place Place, path string, o Origin) (*Manifest,
 			}
 			return last == nil || last.ClusterID != m.ClusterID
 		})
-		if err != nil || last == nil || last.ClusterID == m.ClusterID && m.descent(last) != disproved {
+		if err != nil || last == nil || last.ClusterID == m.ClusterID && (m.descent(last) != disproved || m.bumpedAbove(last)) {
 			return err
 		}
 		return fmt.Errorf("archive: no snapshot was stored: %s has the snapshot %s, and this store (revision %d, %d objects) does not continue it: %w",

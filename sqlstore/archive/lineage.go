@@ -108,6 +108,12 @@ func (m *Manifest) descent(earlier *Manifest) descent {
 // raisedAbove says whether all revisions of an earlier snapshot count as compacted in m, as they do after a restore.
 func (m *Manifest) raisedAbove(earlier *Manifest) bool { return m.CompactRevision > earlier.Revision }
 
+// bumpedAbove says whether the store of m has objects, and got its revision by a restore after an earlier snapshot. An
+// entry of the log adds at most one revision, so a store that began anew can't get this far.
+func (m *Manifest) bumpedAbove(earlier *Manifest) bool {
+	return m.Objects() > 0 && m.raisedAbove(earlier) && m.Revision-int64(m.RaftIndex) > earlier.Revision+1
+}
+
 // supersedes says whether m may stand for an earlier snapshot: it is of the same store, or of one that was restored
 // from that store. An empty store supersedes no objects.
 func (m *Manifest) supersedes(earlier *Manifest) bool {

@@ -128,6 +128,12 @@ func compareNames(a, b string) int {
 	return cmp.Or(cmp.Compare(x[0], y[0]), cmp.Compare(x[2], y[2]))
 }
 
+// takenAfter says whether the name a has a later time than b, to the millisecond.
+func takenAfter(a, b string) bool {
+	const random = 4 // digits at the end of a name
+	return compareNames(a[:len(a)-random], b[:len(b)-random]) > 0
+}
+
 // isOurs says whether an object's name is that of a snapshot's data or manifest.
 func isOurs(object string) bool {
 	name, _, _ := strings.Cut(object, ".")

@@ -28,8 +28,9 @@ type PruneOptions struct {
 
 // Prune removes the snapshots of a cluster that the policy does not keep, and returns them. It removes a manifest and
 // the one object that the manifest names, and nothing else. It first reads the newest snapshot back, and removes
-// nothing if that is damaged, or if it does not supersede one of the others: it is of another store, or empty. Errors:
-// ErrDamaged, ErrOtherStore, ctx's, or one of the place.
+// nothing if that is damaged, or if it does not supersede one of the others: it is of another store, or empty. If a
+// restore with a bump lies between the two, only the other one stays. Errors: ErrDamaged, ErrOtherStore, ctx's, or one
+// of the place.
 func Prune(ctx context.Context, place Place, o PruneOptions) ([]Snapshot, error) {
 	if o.Policy == (Policy{}) {
 		return nil, nil // there may be thousands of manifests
@@ -67,7 +68,8 @@ func PruneAndReport(ctx context.Context, place Place, o PruneOptions) (removed [
 			return nil, left, err
 		}
 	}
-	old, err := o.choose(ctx, place, counted, manifests)
+	old, stay, err := o.choose(ctx, place, counted, manifests)
+	left = append(left, stay...)
 	if err != nil || o.DryRun {
 		return old, left, err
 	}
@@ -96,27 +98,30 @@ func (m *Manifest) names(s Snapshot, data Object) error {
 	return nil
 }
 
-// choose returns the snapshots that the policy does not keep, if the newest one can stand for them.
-func (o *PruneOptions) choose(ctx context.Context, place Place, all []Snapshot, manifests []*Manifest) (old []Snapshot, err error) {
+// choose returns the snapshots that the policy does not keep, if the newest one can stand for them, and says which
+// others stay.
+func (o *PruneOptions) choose(ctx context.Context, place Place, all []Snapshot, manifests []*Manifest) (old []Snapshot, left []string, err error) {
 	keep := o.Policy.keep(all)
 	if !slices.Contains(keep, false) {
-		return nil, nil
+		return nil, nil, nil
 	}
 	newest := manifests[len(manifests)-1]
 	for i, m := range manifests {
-		if keep[i] || m.Name == o.Verified {
-			continue
-		}
-		if !newest.supersedes(m) {
-			return nil, fmt.Errorf("archive: nothing was pruned: in %s, the newest snapshot %s can't stand for %s: %w",
+		switch {
+		case keep[i] || m.Name == o.Verified:
+		case newest.supersedes(m):
+			old = append(old, all[i])
+		case newest.bumpedAbove(m):
+			left = append(left, m.dataName()+" stays: the cluster was restored since, and has other oldest rows")
+		default:
+			return nil, nil, fmt.Errorf("archive: nothing was pruned: in %s, the newest snapshot %s can't stand for %s: %w",
 				place, newest.summary(), m.summary(), ErrOtherStore)
 		}
-		old = append(old, all[i])
 	}
 	if len(old) > 0 && newest.Name != o.Verified {
 		if err := newest.check(ctx, place); err != nil {
-			return nil, fmt.Errorf(unverified, err)
+			return nil, nil, fmt.Errorf(unverified, err)
 		}
 	}
-	return old, nil
+	return old, left, nil
 }
