@@ -29,6 +29,14 @@ func newStore(env *storeEnv, compactor etcd3.Compactor, leases etcd3.LeaseManage
 		env.transformer, leases, etcd3.NewDefaultDecoder(env.codec, versioner), versioner)
 }
 
+// UnderlyingStorage makes env a storagetesting.InterfaceWithPrefixTransformer.
+func (e *storeEnv) UnderlyingStorage() storage.Interface {
+	if cache, ok := e.Interface.(*cacherEnv); ok {
+		return cache.seen
+	}
+	return e.Interface
+}
+
 // nameOfPod reads the keys of pods with and without a namespace.
 func nameOfPod(key string) (name, namespace string, err error) {
 	namespaced := strings.Contains(strings.TrimPrefix(key, resourcePrefix), "/")
