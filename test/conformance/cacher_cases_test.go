@@ -41,7 +41,11 @@ func clusterScoped(*testing.T) cacherOptions {
 	return cacherOptions{indexed: true, clusterScoped: true}
 }
 
-func registryKeys(*testing.T) cacherOptions { return cacherOptions{prefix: registryPrefix} }
+func eitherScope(*testing.T) cacherOptions { return cacherOptions{eitherScope: true} }
+
+func registryKeys(*testing.T) cacherOptions {
+	return cacherOptions{prefix: registryPrefix, indexed: true}
+}
 
 // cacherCases are all runs over the watch cache.
 func cacherCases() []cacherCase {
@@ -69,7 +73,9 @@ func cacherWriteCases() []cacherCase {
 		overCache(storagetesting.RunTestDeleteWithConflict),
 		overCache(storagetesting.RunTestPreconditionalDeleteWithSuggestion),
 		overCache(storagetesting.RunTestPreconditionalDeleteWithOnlySuggestionPass),
-		overCache(storagetesting.RunTestKeySchema),
+		{suite: storagetesting.RunTestKeySchema, options: eitherScope, run: func(e *cacherEnv) {
+			storagetesting.RunTestKeySchema(e.ctx, e.t, e)
+		}},
 		overCache(storagetesting.RunTestGuaranteedUpdateWithTTL),
 		overCache(storagetesting.RunTestGuaranteedUpdateWithConflict),
 		overCache(storagetesting.RunTestGuaranteedUpdateWithSuggestionAndConflict),

@@ -43,6 +43,7 @@ type cacherOptions struct {
 	transformer   value.Transformer
 	prefix        string // --etcd-prefix; empty: a unique one
 	clusterScoped bool   // keys without a namespace
+	eitherScope   bool   // keys with a namespace if the pod has one
 	indexed       bool   // indexes by node name and namespace, as kube-apiserver has them for pods
 }
 
@@ -137,7 +138,7 @@ func (e *cacherEnv) startCache(t *testing.T) storage.Interface {
 
 // key returns the key under which the cache has an object.
 func (o cacherOptions) key(obj runtime.Object) (string, error) {
-	if o.clusterScoped {
+	if o.clusterScoped || o.eitherScope && obj.(*example.Pod).Namespace == "" {
 		return storage.NoNamespaceKeyFunc(resourcePrefix, obj)
 	}
 	return storage.NamespaceKeyFunc(resourcePrefix, obj)

@@ -45,7 +45,8 @@ func nameOfPod(key string) (name, namespace string, err error) {
 
 func storeCasesOfRelease() []storeCase {
 	cases := []storeCase{
-		{suite: storagetesting.RunTestGet, run: func(e *storeEnv) {
+		// The suite expects a key without a prefix in an error.
+		{suite: storagetesting.RunTestGet, server: ownServer, options: func() storeOptions { return storeOptions{prefix: "/"} }, run: func(e *storeEnv) {
 			storagetesting.RunTestGet(e.ctx, e.t, e, increaseRevision(e.client))
 		}},
 		{suite: storagetesting.RunTestDeleteOnce, server: ownServer, run: func(e *storeEnv) {

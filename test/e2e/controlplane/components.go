@@ -53,7 +53,8 @@ func (c *Cluster) startAPIServer(ctx context.Context) error {
 			"--etcd-keyfile="+c.pki.key(storeClientName))
 	}
 	if c.opts.CompressionFile != "" {
-		args = append(args, "--storage-compression-config="+c.opts.CompressionFile)
+		// Earlier versions can't read the values.
+		args = append(args, "--storage-compression-config="+c.opts.CompressionFile, "--min-compatibility-version=1.38")
 	}
 	p, err := c.startComponent(apiServer, c.opts.Kubernetes.APIServer, args...)
 	if err != nil {
