@@ -1,20 +1,25 @@
 // Copyright 2026 The keelson Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Command keelsonctl is the operator's tool: it moves data directories from etcd to keelson and back, makes, checks and
-// restores snapshots, shows who fills the store, and looks for problems.
+// Command keelsonctl is the operator's tool: it moves data directories from etcd to keelson and back, makes, checks
+// and restores snapshots, shows what objects were and who fills the store, and looks for problems.
 //
-// Place on the request's path: outside of it. The tool is a client of the server's API, or reads files of a member that
-// does not run.
+// Place on the request's path: outside of it. The tool is a client of the server's API, or reads files of a member
+// that does not run.
 //
-// main.go maps errors to exit codes, root.go has the flags that all commands share, connect.go makes a client from
-// etcdctl's flags and variables, print.go writes a result in the format of -o, progress.go reports long work, and
-// screen.go draws on a terminal. Each group of commands has files named after the group. A command parses flags and
-// prints results; the work is in packages that the server can use too.
+// This package only wires: root.go lists the commands, and main.go handles signals and the exit code. Each group of
+// commands is a package below internal: doctor, migrate, objects, snapshot, sql and top. These do not import each
+// other. They share:
 //
-// Conventions, which are those of kubectl: results go to standard output, everything else to standard error. Exit codes
-// are 0 for success, 1 for an error, and for commands that compare 1 for a difference and 2 for an error. In doctor's
-// case, 1 means that it has found errors.
+//   - cli: streams, tables, the terminal, exit codes;
+//   - connect: the connection to a member;
+//   - source: the store of a member, a directory or a snapshot;
+//   - writer: who wrote a version of an object;
+//   - founding: the identity of a new cluster.
+//
+// Conventions, which are those of kubectl: results go to standard output, everything else to standard error. Exit
+// codes are 0 for success, 1 for an error, and for commands that compare 1 for a difference and 2 for an error. In
+// doctor's case, 1 means that it has found errors.
 //
 // Allowed imports: everything of keelson except cmd/keelson. Unlike the server, the tool may link k8s.io packages.
 package main

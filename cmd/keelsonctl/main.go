@@ -10,10 +10,10 @@ import (
 	"io"
 	"os"
 	"os/signal"
-	"strings"
 	"syscall"
 
-	"keelson.io/keelson/cmd/internal/setting"
+	"keelson.io/keelson/cmd/keelsonctl/internal/cli"
+	"keelson.io/keelson/cmd/keelsonctl/internal/connect"
 )
 
 func main() {
@@ -29,9 +29,9 @@ func main() {
 	ctx, stopInterrupt := signal.NotifyContext(ctx, os.Interrupt)
 	context.AfterFunc(ctx, stopInterrupt)
 	ctx, end := context.WithCancelCause(ctx)
-	s := streams{in: os.Stdin, out: os.Stdout, err: os.Stderr}
-	if terminal(s.out) == nil {
-		s.out = pipe{os.Stdout, end}
+	s := cli.Streams{In: os.Stdin, Out: os.Stdout, Err: os.Stderr}
+	if cli.Terminal(s.Out) == nil {
+		s.Out = pipe{os.Stdout, end}
 	}
 	os.Exit(execute(ctx, os.Args[1:], s))
 }
@@ -54,7 +54,7 @@ func (p pipe) Write(data []byte) (int, error) {
 }
 
 // execute runs the command that args name, and returns the exit code.
-func execute(ctx context.Context, args []string, s streams) int {
+func execute(ctx context.Context, args []string, s cli.Streams) int {
 	root := newRoot(s)
 	args, err := cleanArguments(args)
 	if err == nil {
@@ -65,40 +65,10 @@ func execute(ctx context.Context, args []string, s streams) int {
 		return 0
 	}
 	if errors.Is(err, context.DeadlineExceeded) {
-		err = fmt.Errorf("%w: %s", err, checkMajority)
+		err = fmt.Errorf("%w: %s", err, connect.CheckMajority)
 	}
-	if !errors.Is(err, errDifferent) && !errors.Is(err, errFindings) && !errors.Is(context.Cause(ctx), errNoReader) {
-		printError(s.err, err)
+	if !errors.Is(err, cli.ErrDifferent) && !errors.Is(err, cli.ErrFindings) && !errors.Is(context.Cause(ctx), errNoReader) {
+		cli.PrintError(s.Err, err)
 	}
-	if coded := (exitError{}); errors.As(err, &coded) {
-		return coded.code
-	}
-	return 1
-}
-
-// printError writes each line of an error after "error: ", as kubectl does.
-func printError(out io.Writer, err error) {
-	for line := range strings.Lines(setting.Hide(err.Error())) {
-		fmt.Fprintln(out, "error:", strings.TrimSuffix(line, "\n"))
-	}
-}
-
-// errDifferent is the result of a comparison that found a difference. The command has printed the difference.
-var errDifferent = errors.New("the two sides differ")
-
-// exitError gives an error an exit code other than 1.
-type exitError struct {
-	code int
-	error
-}
-
-// Unwrap returns the error itself.
-func (e exitError) Unwrap() error { return e.error }
-
-// comparisonError marks the error of a command that compares, for which exit code 1 means a difference.
-func comparisonError(err error) error {
-	if err == nil || errors.Is(err, errDifferent) {
-		return err
-	}
-	return exitError{code: 2, error: err}
+	return cli.ExitCode(err)
 }

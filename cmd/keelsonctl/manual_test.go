@@ -16,6 +16,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"keelson.io/keelson/cmd/buildinfo"
+	"keelson.io/keelson/cmd/keelsonctl/internal/cli"
 )
 
 var manualDir = flag.String("manual", "", "folder for the man pages and the shell completions; empty: only test them")
@@ -29,7 +30,7 @@ func TestManual(t *testing.T) {
 	if dir == "" {
 		dir = t.TempDir()
 	}
-	root := newRoot(streams{})
+	root := newRoot(cli.Streams{})
 	page, err := template.New("").Funcs(template.FuncMap{"roff": roff, "prose": prose, "flags": flagsOf, "dashed": dashed}).Parse(manualPage)
 	if err != nil {
 		t.Fatal(err)

@@ -5,6 +5,7 @@ package main
 
 import (
 	"encoding/binary"
+	"encoding/json"
 	"errors"
 	"os"
 	"path/filepath"
@@ -14,8 +15,6 @@ import (
 	"github.com/jonboulle/clockwork"
 
 	"keelson.io/keelson/cmd/datadir"
-	"keelson.io/keelson/raftlog/disk"
-	"keelson.io/keelson/sqlstore/archive"
 	"keelson.io/keelson/sqlstore/sqldb"
 	"keelson.io/keelson/test/harness"
 )
@@ -62,8 +61,8 @@ func TestCrashDuringCheckpoint(t *testing.T) {
 			restoreBesideDamagedLog(t, s)
 			continue
 		case "above":
-			if seen, err := seenInDirectory(ctx, s.DataDir(), "", new(archive.Manifest)); err != nil || seen.revision != revision {
-				t.Errorf("--above finds revision %d: %v", seen.revision, err)
+			if seen, errs := revisionIn(t, s.DataDir()); seen != revision {
+				t.Errorf("--above finds revision %d: %s", seen, errs)
 			}
 			continue
 		}
@@ -105,8 +104,8 @@ func TestAboveBesideEmptyStore(t *testing.T) {
 	if code, _, errs := run(t, "snapshot", "restore", datadir.New(s.DataDir(), "").Store(), "--data-dir", restored.Data, "--above", "100000"); code != 0 {
 		t.Fatal(errs)
 	}
-	if seen, err := seenInDirectory(t.Context(), restored.Data, "", new(archive.Manifest)); err != nil || seen.revision <= 100000 {
-		t.Errorf("the restored store is at revision %d: %v", seen.revision, err)
+	if seen, errs := revisionIn(t, restored.Data); seen <= 100000 {
+		t.Errorf("the restored store is at revision %d: %s", seen, errs)
 	}
 	if err := os.Remove(restored.Store()); err != nil {
 		t.Fatal(err)
@@ -118,7 +117,20 @@ func TestAboveBesideEmptyStore(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if seen, err := seenInDirectory(t.Context(), restored.Data, "", new(archive.Manifest)); !errors.As(err, new(*disk.GapError)) {
-		t.Errorf("the empty store is at revision %d: %v", seen.revision, err)
+	if seen, errs := revisionIn(t, restored.Data); !strings.Contains(errs, "too old for this log") {
+		t.Errorf("the empty store is at revision %d: %s", seen, errs)
 	}
+}
+
+// revisionIn returns the revision that --above finds in a data directory, or what the restore says against it.
+func revisionIn(t *testing.T, dir string) (revision int64, errs string) {
+	t.Helper()
+	empty := harness.Start(t, harness.Keelson, harness.Options{})
+	empty.Stop()
+	_, out, errs := run(t, "snapshot", "restore", datadir.New(empty.DataDir(), "").Store(), "--above", dir, "--dry-run", "-o", "json")
+	var result struct{ Above int64 }
+	if err := json.Unmarshal([]byte(out), &result); err != nil {
+		return 0, errs
+	}
+	return result.Above % 1_000_000_000, errs // this is added for a store that is not the snapshot's
 }

@@ -104,7 +104,11 @@ func TestPlanWithUsers(t *testing.T) {
 // and the way to etcd leaves space for the log.
 func TestPlannedSpace(t *testing.T) {
 	s := harness.Start(t, harness.Keelson, harness.Options{})
-	planned := func(args ...string) (p plan) {
+	type sizes struct {
+		From        struct{ StoreBytes int64 }
+		NeededBytes int64
+	}
+	planned := func(args ...string) (p sizes) {
 		t.Helper()
 		code, out, errs := run(t, append([]string{"migrate", "plan", "-o", "json"}, args...)...)
 		if err := json.Unmarshal([]byte(out), &p); code != 0 || err != nil {

@@ -4,35 +4,24 @@
 package main
 
 import (
-	"errors"
 	"fmt"
-	"io"
-	"regexp"
 	"strings"
 
 	"github.com/spf13/cobra"
-	"github.com/spf13/pflag"
 
 	"keelson.io/keelson/cmd/buildinfo"
-	"keelson.io/keelson/cmd/internal/setting"
+	"keelson.io/keelson/cmd/keelsonctl/internal/cli"
+	"keelson.io/keelson/cmd/keelsonctl/internal/doctor"
+	"keelson.io/keelson/cmd/keelsonctl/internal/migrate"
+	"keelson.io/keelson/cmd/keelsonctl/internal/objects"
+	"keelson.io/keelson/cmd/keelsonctl/internal/snapshot"
+	"keelson.io/keelson/cmd/keelsonctl/internal/sql"
+	"keelson.io/keelson/cmd/keelsonctl/internal/top"
 )
 
-// streams are where a command reads and writes.
-type streams struct {
-	in       io.Reader
-	out, err io.Writer
-}
-
-// app is what the commands share.
-type app struct {
-	streams
-	connection connection
-	output     format
-}
-
 // newRoot returns the command line with all commands.
-func newRoot(s streams) *cobra.Command {
-	a := &app{streams: s, output: formatTable}
+func newRoot(s cli.Streams) *cobra.Command {
+	a := &cli.Env{Streams: s, Output: cli.FormatTable}
 	root := &cobra.Command{
 		Use:   "keelsonctl",
 		Short: "Operate keelson, the datastore of a Kubernetes control plane",
@@ -43,14 +32,17 @@ Commands that connect to a server take etcdctl's flags and ETCDCTL_ variables.`,
 		SilenceErrors: true, // execute prints them
 		SilenceUsage:  true,
 	}
-	root.SetIn(s.in)
-	root.SetOut(s.out)
-	root.SetErr(s.err)
+	root.SetIn(s.In)
+	root.SetOut(s.Out)
+	root.SetErr(s.Err)
 	root.SetFlagErrorFunc(flagError)
-	root.PersistentFlags().VarP(&a.output, "output", "o", "Output format: table, json or yaml.")
-	_ = root.RegisterFlagCompletionFunc("output", cobra.FixedCompletions(formats, cobra.ShellCompDirectiveNoFileComp))
-	root.AddCommand(a.changesCommand(), a.checkCommand(), a.diffCommand(), a.doctorCommand(), a.getCommand(), a.historyCommand(), a.migrateCommand(),
-		a.snapshotCommand(), a.sqlCommand(), a.topCommand(), a.undeleteCommand(), a.versionCommand(), a.whoCommand())
+	root.PersistentFlags().VarP(&a.Output, "output", "o", "Output format: table, json or yaml.")
+	_ = root.RegisterFlagCompletionFunc("output", cobra.FixedCompletions(cli.Formats, cobra.ShellCompDirectiveNoFileComp))
+	root.AddCommand(
+		doctor.NewCommand(a), migrate.NewCommand(a), snapshot.NewCommand(a), sql.NewCommand(a), top.NewCommand(a),
+		objects.NewChangesCommand(a), objects.NewCheckCommand(a), objects.NewDiffCommand(a), objects.NewGetCommand(a),
+		objects.NewHistoryCommand(a), objects.NewUndeleteCommand(a), objects.NewWhoCommand(a), versionCommand(a),
+	)
 	root.InitDefaultCompletionCmd()
 	for _, cmd := range append(root.Commands(), root) {
 		if cmd.HasSubCommands() { // without RunE, a mistyped subcommand prints the help and succeeds
@@ -59,64 +51,13 @@ Commands that connect to a server take etcdctl's flags and ETCDCTL_ variables.`,
 	}
 	explainArguments(root)
 	// The texts of flags are wrapped. In a pipe, each stays on its line.
-	root.SetUsageTemplate(strings.ReplaceAll(root.UsageTemplate(), ".FlagUsages", fmt.Sprintf(".FlagUsagesWrapped %d", a.width())))
+	root.SetUsageTemplate(strings.ReplaceAll(root.UsageTemplate(), ".FlagUsages", fmt.Sprintf(".FlagUsagesWrapped %d", a.Width())))
 	return root
 }
 
-// usageError adds to an error in a command line where the right one is explained.
-func usageError(cmd *cobra.Command, err error) error {
-	return fmt.Errorf("%w\nSee '%s --help' for usage.", err, cmd.CommandPath())
-}
-
-// tilde matches a flag whose folder begins with ~. A shell does not expand it after the equals sign.
-var tilde = regexp.MustCompile(`^(--(?:[a-z-]+-dir|to))=~(/|$)`)
-
-// cleanArguments returns the arguments without the carriage return that a script from Windows adds to the last one. It
-// refuses those that would create a folder with the name ~.
-func cleanArguments(args []string) ([]string, error) {
-	clean := make([]string, len(args))
-	for i, arg := range args {
-		if found := tilde.FindStringSubmatch(arg); found != nil {
-			return nil, fmt.Errorf("%s: the shell has not expanded ~: write a space instead of =, or $HOME", found[1])
-		}
-		clean[i] = strings.TrimSuffix(arg, "\r")
-	}
-	return clean, nil
-}
-
-// flagError is the usageError of a flag. It leaves out the value of an unknown flag, which may be a password.
-func flagError(cmd *cobra.Command, err error) error {
-	var unknown *pflag.NotExistError
-	var syntax *pflag.InvalidSyntaxError
-	switch {
-	case errors.As(err, &unknown) && unknown.GetSpecifiedShortnames() != "":
-		err = fmt.Errorf("unknown shorthand flag: -%s; long flags begin with two dashes", unknown.GetSpecifiedName())
-	case unknown != nil:
-		err = fmt.Errorf("unknown flag: --%s", setting.Name(unknown.GetSpecifiedName()))
-	case errors.As(err, &syntax):
-		err = fmt.Errorf("bad flag syntax: %s", setting.Name(syntax.GetSpecifiedFlag()))
-	}
-	return usageError(cmd, err)
-}
-
-// explainArguments makes a command, and all below it, return usageErrors for wrong arguments.
-func explainArguments(cmd *cobra.Command) {
-	if check := cmd.Args; check != nil {
-		cmd.Args = func(cmd *cobra.Command, args []string) error {
-			if err := check(cmd, args); err != nil {
-				return usageError(cmd, err)
-			}
-			return nil
-		}
-	}
-	for _, sub := range cmd.Commands() {
-		explainArguments(sub)
-	}
-}
-
-func (a *app) versionCommand() *cobra.Command {
+func versionCommand(a *cli.Env) *cobra.Command {
 	return &cobra.Command{
 		Use: "version", Short: "Print the versions of keelsonctl and etcd's API", Args: cobra.NoArgs,
-		Run: func(*cobra.Command, []string) { buildinfo.Print(a.out, "keelsonctl") },
+		Run: func(*cobra.Command, []string) { buildinfo.Print(a.Out, "keelsonctl") },
 	}
 }

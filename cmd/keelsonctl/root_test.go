@@ -5,17 +5,17 @@ package main
 
 import (
 	"bytes"
-	"context"
-	"errors"
 	"strings"
 	"testing"
+
+	"keelson.io/keelson/cmd/keelsonctl/internal/cli"
 )
 
 // run executes a command line and returns its exit code and what it printed.
 func run(t *testing.T, args ...string) (code int, out, errs string) {
 	t.Helper()
 	var stdout, stderr bytes.Buffer
-	code = execute(t.Context(), args, streams{in: strings.NewReader(""), out: &stdout, err: &stderr})
+	code = execute(t.Context(), args, cli.Streams{In: strings.NewReader(""), Out: &stdout, Err: &stderr})
 	return code, stdout.String(), stderr.String()
 }
 
@@ -51,65 +51,19 @@ func TestCommandLine(t *testing.T) {
 	}
 }
 
-func TestPrint(t *testing.T) {
-	value := struct {
-		Revision int64 `json:"revision"`
-	}{42}
-	result := table{header: []string{"NAME", "REVISION"}, rows: [][]string{{"a-long-name", "42"}}}
-	for _, test := range []struct {
-		format format
-		value  any
-		want   string
-	}{
-		{formatTable, value, "NAME          REVISION\na-long-name   42\n"},
-		{formatJSON, value, "{\n  \"revision\": 42\n}\n"},
-		{formatYAML, value, "revision: 42\n"},
-		{formatJSON, []edit(nil), "[]\n"},
-		{formatYAML, []edit(nil), "[]\n"},
+func TestTopFlags(t *testing.T) {
+	for flag, want := range map[string]string{
+		"--by=pod": "resource, namespace and manager", "--by=": "--by needs a value", "--sort-by=age": "the values are name, objects",
+		"--interval=1ms": "at least 100ms",
 	} {
-		var out bytes.Buffer
-		a := &app{streams: streams{out: &out}, output: test.format}
-		if err := a.print(test.value, result); err != nil || out.String() != test.want {
-			t.Errorf("%s: %v\n%s", test.format, err, out.String())
+		if code, _, errs := run(t, "top", flag); code != 1 || !strings.Contains(errs, want) {
+			t.Errorf("%s: exit code %d, %s", flag, code, errs)
 		}
 	}
 }
 
-// TestConnectionFromEnvironment covers that a flag wins over its variable, and that a bad variable is named.
-func TestConnectionFromEnvironment(t *testing.T) {
-	t.Setenv("ETCDCTL_ENDPOINTS", "a:1,b:2")
-	t.Setenv("ETCDCTL_DIAL_TIMEOUT", "3s")
-	var a app
-	cmd, other := newRoot(streams{}), newRoot(streams{})
-	a.connection.addFlags(cmd.Flags())
-	a.connection.addFlags(other.Flags()) // all commands get the flags, and one is run
-	if err := cmd.ParseFlags([]string{"--dial-timeout=4s"}); err != nil {
-		t.Fatal(err)
-	}
-	for range 2 { // the second time changes nothing
-		if err := a.connection.readEnvironment(); err != nil {
-			t.Fatal(err)
-		}
-	}
-	if c := a.connection; strings.Join(c.endpoints, " ") != "a:1 b:2" || c.dialTimeout.Seconds() != 4 {
-		t.Errorf("endpoints %v, dial timeout %v", c.endpoints, c.dialTimeout)
-	}
-	const closed = "127.0.0.1:1" // nobody listens there
-	if _, err := a.connection.connect(t.Context(), closed); err == nil || !strings.HasPrefix(err.Error(), closed+": ") {
-		t.Errorf("a command that names %s has connected elsewhere: %v", closed, err)
-	}
-	t.Setenv("ETCDCTL_COMMAND_TIMEOUT", "soon")
-	if err := a.connection.readEnvironment(); err == nil || !strings.Contains(err.Error(), "ETCDCTL_COMMAND_TIMEOUT") {
-		t.Errorf("a bad variable: %v", err)
-	}
-}
-
-func TestComparisonErrors(t *testing.T) {
-	coded := exitError{}
-	if err := comparisonError(context.Canceled); !errors.As(err, &coded) || coded.code != 2 || !errors.Is(err, context.Canceled) {
-		t.Errorf("an error became %v", err)
-	}
-	if err := comparisonError(errDifferent); err != errDifferent {
-		t.Errorf("a difference became %v", err)
+func TestDirectoryOfNoMember(t *testing.T) {
+	if code, _, errs := run(t, "doctor", "--data-dir", t.TempDir()); code != 2 || !strings.Contains(errs, "is not the data directory of a member") {
+		t.Errorf("exit code %d: %s", code, errs)
 	}
 }

@@ -6,39 +6,9 @@ package main
 import (
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
-
-	"github.com/spf13/pflag"
-
-	"keelson.io/keelson/test/harness"
 )
-
-func TestVariablesAsFilesHaveThem(t *testing.T) {
-	ca, other := harness.NewAuthority(t, "ca"), harness.NewAuthority(t, "other")
-	pair, both := ca.Issue(harness.Leaf{CN: "client"}), ca.Pool()
-	both.AppendCertsFromPEM(other.PEM())
-	harness.WriteFile(t, ca.File(), slices.Concat([]byte("\ufeff"), ca.PEM(), []byte("\ufeff"), other.PEM()))
-	for name, value := range map[string]string{
-		"ENDPOINTS": "\"a:1, https://b:2,\"\r", "DIAL_TIMEOUT": "4s\r", "USER": "root: 'p' \r",
-		"CACERT": ca.File() + "\r", "CERT": "'" + pair.CertFile + "'", "KEY": " " + pair.KeyFile,
-	} {
-		t.Setenv("ETCDCTL_"+name, value)
-	}
-	var c connection
-	c.addFlags(pflag.NewFlagSet("", pflag.ContinueOnError))
-	if err := c.readEnvironment(); err != nil || !slices.Equal(c.endpoints, []string{"a:1", "https://b:2"}) || c.user != "root: 'p' " {
-		t.Fatalf("%q as %q: %v", c.endpoints, c.user, err)
-	}
-	if config, err := c.clientTLS(); err != nil || !config.RootCAs.Equal(both) {
-		t.Errorf("the bundle is not read whole: %v", err)
-	}
-	harness.WriteFile(t, ca.File(), slices.Concat(ca.PEM()[:100], []byte("\n"), other.PEM()))
-	if _, err := c.clientTLS(); err == nil || !strings.Contains(err.Error(), "--cacert") {
-		t.Errorf("a cut bundle: %v", err)
-	}
-}
 
 func TestArgumentsAsShellsPassThem(t *testing.T) {
 	if code, _, errs := run(t, "version", "-o", "json\r"); code != 0 {
@@ -70,5 +40,21 @@ func TestErrorsShowNoSecret(t *testing.T) {
 		if code, out, errs := run(t, append([]string{"get", "pods"}, args...)...); code == 0 || strings.Contains(out+errs, secret[1:]) {
 			t.Errorf("%q: exit code %d: %s%s", args, code, out, errs)
 		}
+	}
+}
+
+// TestMistypedPlaces checks that no command takes a mistyped URL for a directory, or shows a password in it.
+func TestMistypedPlaces(t *testing.T) {
+	t.Chdir(t.TempDir())
+	for _, place := range []string{"s3:/typo/prod", "s3:typo", "s3//typo", "gs://bkt", "https://k:HUSH@host/bkt", "s3://k:HUSH/x@bkt", "s3:/k:HUSH@bkt"} {
+		for _, args := range [][]string{{"save", place, "--endpoints=127.0.0.1:1"}, {"ls", place}, {"prune", place, "--keep=1"}, {"verify", place + "/latest"}} {
+			code, _, errs := run(t, append([]string{"snapshot", "--s3-endpoint=127.0.0.1:1"}, args...)...)
+			if code != 1 || !strings.Contains(errs, "s3://BUCKET/FOLDER") || strings.Contains(errs, "HUSH") {
+				t.Errorf("%v: exit code %d: %s", args, code, errs)
+			}
+		}
+	}
+	if left, err := os.ReadDir("."); err != nil || len(left) > 0 {
+		t.Errorf("%v is left: %v", left, err)
 	}
 }

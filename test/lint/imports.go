@@ -33,6 +33,15 @@ type layer struct {
 	why    string
 }
 
+// belowCommands are the folders that keelsonctl's commands may import.
+var belowCommands = []string{
+	"cmd/keelsonctl/internal/cli", "cmd/keelsonctl/internal/connect", "cmd/keelsonctl/internal/founding", "cmd/keelsonctl/internal/limits",
+	"cmd/keelsonctl/internal/source", "cmd/keelsonctl/internal/writer", "cmd/keelsonctl/versions",
+	"cmd/buildinfo", "cmd/datadir", "cmd/internal", "cmd/memory", "etcdapi", "raftlog", "sqlstore", "registry", "metrics",
+}
+
+const whyCommands = "nothing imports a command; what two commands need goes into a package below them"
+
 // layers is the import graph of the design. The first layer that a package is in counts, so a folder comes before the
 // one that it is in.
 var layers = []layer{
@@ -51,6 +60,23 @@ var layers = []layer{
 	{folder: "cmd/keelson", may: []string{"cmd/buildinfo", "cmd/datadir", "cmd/internal", "cmd/memory", "etcdapi", "raftlog", "sqlstore", "registry", "metrics"},
 		links: []string{"k8s.io", "sigs.k8s.io", "go.etcd.io/etcd/server/v3/storage/backend", "go.etcd.io/etcd/server/v3/storage/mvcc"},
 		why:   "the server's binary stays small, and SQLite takes the place of etcd's store"},
+	{folder: "cmd/keelsonctl/internal/connect", may: []string{"cmd/internal", "sqlstore/archive/pemfile"},
+		why: "it reaches a member, whatever is asked of it"},
+	{folder: "cmd/keelsonctl/internal/cli", may: []string{"cmd/internal", "cmd/keelsonctl/internal/connect"},
+		why: "it prints results, whatever they are about"},
+	{folder: "cmd/keelsonctl/internal/founding", may: []string{"cmd/datadir", "cmd/keelson/bootstrap", "raftlog/disk"},
+		why: "it computes the ids as the server does"},
+	{folder: "cmd/keelsonctl/internal/writer", may: []string{"cmd/keelsonctl/internal/cli", "cmd/keelsonctl/versions", "registry"},
+		why: "it reads one version of an object"},
+	{folder: "cmd/keelsonctl/internal/source", may: belowCommands, why: whyCommands},
+	{folder: "cmd/keelsonctl/internal/doctor", may: belowCommands, why: whyCommands},
+	{folder: "cmd/keelsonctl/internal/migrate", may: belowCommands, why: whyCommands},
+	{folder: "cmd/keelsonctl/internal/objects", may: belowCommands, why: whyCommands},
+	{folder: "cmd/keelsonctl/internal/snapshot", may: belowCommands, why: whyCommands},
+	{folder: "cmd/keelsonctl/internal/sql", may: belowCommands, why: whyCommands},
+	{folder: "cmd/keelsonctl/internal/top", may: belowCommands, why: whyCommands},
+	{folder: "cmd/keelsonctl/internal", may: []string{"etcdapi", "sqlstore", "registry"},
+		why: "it is no command; a new package of commands needs a row above"},
 	{folder: "cmd", may: []string{"etcdapi", "raftlog", "sqlstore", "registry", "metrics"},
 		why: "programs wire the parts"},
 	{folder: "etcdapi/codec", may: []string{"sqlstore/wire"},

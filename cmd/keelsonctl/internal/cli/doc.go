@@ -1,0 +1,10 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+// Package cli is how the commands of keelsonctl talk to their user: streams, the formats of -o, tables, progress, the
+// screen, and exit codes.
+//
+// Every width is in columns of a terminal, of which some characters take two.
+//
+// Allowed imports: connect, and no command.
+package cli

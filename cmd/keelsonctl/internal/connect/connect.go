@@ -1,0 +1,268 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package connect
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"math"
+	"os"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/pflag"
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	"go.etcd.io/etcd/client/pkg/v3/transport"
+	clientv3 "go.etcd.io/etcd/client/v3"
+	"go.uber.org/zap"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"keelson.io/keelson/cmd/internal/setting"
+	"keelson.io/keelson/sqlstore/archive/pemfile"
+)
+
+// Connection says how to reach a cluster. Flags, variables and defaults are etcdctl's.
+type Connection struct {
+	flags *pflag.FlagSet
+
+	Endpoints                   []string
+	TLS                         transport.TLSInfo
+	insecure, skipVerify        bool
+	user, password              string
+	DialTimeout, CommandTimeout time.Duration
+	keepAliveTime, keepAliveTTL time.Duration
+}
+
+const endpointsFlag = "endpoints"
+
+// AddFlags gives a command that connects the flags of etcdctl, except --endpoints. All commands share one set of flags,
+// which therefore knows what the command line has set.
+func (c *Connection) AddFlags(flags *pflag.FlagSet) {
+	if c.flags == nil {
+		c.makeFlags()
+	}
+	c.flags.VisitAll(func(f *pflag.Flag) {
+		if f.Name != endpointsFlag {
+			flags.AddFlag(f)
+		}
+	})
+}
+
+// AddEndpoints adds --endpoints, for a command that has no other way to name a server.
+func (c *Connection) AddEndpoints(flags *pflag.FlagSet) { flags.AddFlag(c.flags.Lookup(endpointsFlag)) }
+
+func (c *Connection) makeFlags() {
+	c.flags = pflag.NewFlagSet("connection", pflag.ContinueOnError)
+	f := c.flags
+	f.StringSliceVar(&c.Endpoints, endpointsFlag, []string{"127.0.0.1:2379"}, "Client URLs of the members.")
+	f.StringVar(&c.TLS.TrustedCAFile, "cacert", "", "File of the authority that signed the servers' certificates.")
+	f.StringVar(&c.TLS.CertFile, "cert", "", "File of the client's certificate.")
+	f.StringVar(&c.TLS.KeyFile, "key", "", "File of the client certificate's key.")
+	f.BoolVar(&c.insecure, "insecure-transport", true, "Connect without TLS, unless a TLS flag or an https endpoint is given.")
+	f.BoolVar(&c.skipVerify, "insecure-skip-tls-verify", false, "Accept any server certificate. For tests only.")
+	f.StringVar(&c.user, "user", "", "User, as name or name:password. A missing password is read from --password.")
+	f.StringVar(&c.password, "password", "", "Password of --user.")
+	f.DurationVar(&c.DialTimeout, "dial-timeout", 2*time.Second, "Time limit to connect.")
+	f.DurationVar(&c.CommandTimeout, "command-timeout", 5*time.Second, "Time limit of a short request.")
+	f.DurationVar(&c.keepAliveTime, "keepalive-time", 2*time.Second, "Interval between checks of an idle connection.")
+	f.DurationVar(&c.keepAliveTTL, "keepalive-timeout", 6*time.Second, "Time limit for the answer to such a check.")
+}
+
+// variable returns the name of etcdctl's variable for a flag, such as ETCDCTL_ENDPOINTS.
+func variable(flag string) string {
+	return "ETCDCTL_" + strings.ToUpper(strings.ReplaceAll(flag, "-", "_"))
+}
+
+// NamesEndpoints says whether the endpoints are not just the default.
+func (c *Connection) NamesEndpoints() bool {
+	return c.flags.Changed(endpointsFlag) || setting.Clean(os.Getenv(variable(endpointsFlag))) != ""
+}
+
+// ReadEnvironment sets each flag that the command line lacks from etcdctl's variable. It may be called again: a flag
+// that is set counts as changed, so that a list does not get the value twice.
+func (c *Connection) ReadEnvironment() error {
+	var errs []error
+	c.flags.VisitAll(func(f *pflag.Flag) {
+		name := variable(f.Name)
+		clean := setting.Clean
+		// Quotes may be a part of a password, but no name begins with one.
+		if f.Name == "password" || f.Name == "user" && strings.IndexAny(os.Getenv(name), `"'`) != 0 {
+			clean = setting.CleanPassword
+		}
+		if value := clean(os.Getenv(name)); value != "" && !f.Changed {
+			if err := c.flags.Set(f.Name, value); err != nil {
+				errs = append(errs, fmt.Errorf("variable %s: %w", name, err))
+			}
+		}
+	})
+	return errors.Join(append(errs, c.cleanEndpoints())...)
+}
+
+// cleanEndpoints removes the spaces around the endpoints, and a comma after the last one.
+func (c *Connection) cleanEndpoints() error {
+	list := strings.Join(c.Endpoints, ",")
+	if err := setting.CheckAddresses(list); err != nil {
+		return fmt.Errorf("%w: give them with --user", err)
+	}
+	c.Endpoints = slices.DeleteFunc(setting.Split(list), func(endpoint string) bool { return endpoint == "" })
+	if len(c.Endpoints) == 0 {
+		return errors.New("--endpoints is empty")
+	}
+	return nil
+}
+
+// Connect returns a client of the given endpoints, or of those of --endpoints if none is given. At least one of them
+// has answered. The caller closes the client.
+func (c *Connection) Connect(ctx context.Context, endpoints ...string) (*clientv3.Client, error) {
+	if err := c.ReadEnvironment(); err != nil {
+		return nil, err
+	}
+	if len(endpoints) > 0 {
+		c.Endpoints = endpoints
+		if err := c.cleanEndpoints(); err != nil {
+			return nil, err
+		}
+	}
+	config := clientv3.Config{
+		Context: ctx, Endpoints: c.Endpoints, Logger: zap.NewNop(),
+		DialTimeout: c.DialTimeout, DialKeepAliveTime: c.keepAliveTime, DialKeepAliveTimeout: c.keepAliveTTL,
+		// etcd's client sets this for its own calls only, and not for those on a connection of its Dial.
+		DialOptions: []grpc.DialOption{grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(math.MaxInt32))},
+	}
+	var err error
+	if config.TLS, err = c.ClientTLS(); err != nil {
+		return nil, err
+	}
+	client, err := clientv3.New(config) // it does not connect yet
+	if err != nil {
+		return nil, fmt.Errorf("connect to %s: %w", strings.Join(c.Endpoints, ", "), err)
+	}
+	err = c.awaitAnswer(ctx, client)
+	if err == nil && c.user == "" {
+		return client, nil
+	}
+	_ = client.Close() // it has only asked
+	if err != nil {
+		return nil, err
+	}
+	return c.logIn(config)
+}
+
+// logIn returns a client that has logged in as --user.
+func (c *Connection) logIn(config clientv3.Config) (*clientv3.Client, error) {
+	name, password, found := strings.Cut(c.user, ":")
+	if !found {
+		password = c.password
+	}
+	if password == "" {
+		return nil, errors.New("--user needs a password: give --user name:password or --password")
+	}
+	config.Username, config.Password = name, password
+	client, err := clientv3.New(config)
+	if err != nil {
+		return nil, c.Explain("log in as "+name, err)
+	}
+	return client, nil
+}
+
+// awaitAnswer asks all servers for their state until one of them answers.
+func (c *Connection) awaitAnswer(ctx context.Context, client *clientv3.Client) error {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	endpoints := client.Endpoints()
+	answers := make(chan error, len(endpoints))
+	for _, endpoint := range endpoints {
+		go func() {
+			_, err := c.Status(ctx, client, endpoint)
+			if err != nil && !(c.user != "" && Refused(err)) { // the user has not logged in yet
+				err = c.Explain(endpoint, err)
+			} else {
+				err = nil
+			}
+			answers <- err
+		}()
+	}
+	var errs []error
+	for range endpoints {
+		err := <-answers
+		if err == nil {
+			return nil
+		}
+		errs = append(errs, err)
+	}
+	return errors.Join(errs...)
+}
+
+// Status asks the server at an endpoint for its state. The method of etcd's client tries again until its time is over,
+// and then does not say why the server does not answer.
+func (c *Connection) Status(ctx context.Context, client *clientv3.Client, endpoint string) (*pb.StatusResponse, error) {
+	conn, err := client.Dial(endpoint)
+	if err != nil {
+		return nil, err
+	}
+	defer conn.Close()
+	return Within(ctx, c.DialTimeout+c.CommandTimeout, func(ctx context.Context) (*pb.StatusResponse, error) {
+		return pb.NewMaintenanceClient(conn).Status(ctx, &pb.StatusRequest{})
+	})
+}
+
+// secure says whether a flag or an endpoint asks for TLS.
+func (c *Connection) secure() bool {
+	return !c.insecure || c.skipVerify || !c.TLS.Empty() || c.TLS.TrustedCAFile != "" ||
+		slices.ContainsFunc(c.Endpoints, func(endpoint string) bool {
+			return strings.HasPrefix(endpoint, "https://") || strings.HasPrefix(endpoint, "unixs://")
+		})
+}
+
+// ClientTLS returns nil if the connection is not to be secure.
+func (c *Connection) ClientTLS() (*tls.Config, error) {
+	if !c.secure() {
+		return nil, nil
+	}
+	config := &tls.Config{InsecureSkipVerify: c.skipVerify}
+	var err error
+	if c.TLS.TrustedCAFile != "" {
+		if config.RootCAs, err = pemfile.ReadPool(c.TLS.TrustedCAFile); err != nil {
+			return nil, fmt.Errorf("TLS files: --cacert: %w", err)
+		}
+	}
+	if (c.TLS.CertFile == "") != (c.TLS.KeyFile == "") {
+		return nil, errors.New("TLS files: --cert and --key must both be present")
+	}
+	if !c.TLS.Empty() {
+		pair, err := pemfile.ReadKeyPair(c.TLS.CertFile, c.TLS.KeyFile)
+		if err != nil {
+			return nil, fmt.Errorf("TLS files: --cert, --key: %w", err)
+		}
+		// With Certificates, a server that does not list the issuer would get none, and would not say what is wrong.
+		config.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return &pair, nil }
+	}
+	return config, nil
+}
+
+// Within makes a request with a time limit.
+func Within[T any](ctx context.Context, limit time.Duration, request func(context.Context) (T, error)) (T, error) {
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	return request(ctx)
+}
+
+// Refused says whether a member rejects this user, so that another request would fail, too.
+func Refused(err error) bool {
+	code := status.Code(err)
+	if known := (rpctypes.EtcdError{}); errors.As(err, &known) { // etcd's client has translated it
+		code = known.Code()
+	}
+	switch code {
+	case codes.PermissionDenied, codes.Unauthenticated, codes.InvalidArgument:
+		return true
+	}
+	return false
+}

@@ -1,0 +1,7 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+// Package connect makes a client from etcdctl's flags and variables, and explains why a request has failed.
+//
+// Allowed imports: etcd's client, and no other package of keelsonctl.
+package connect

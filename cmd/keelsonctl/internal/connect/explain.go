@@ -1,0 +1,86 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package connect
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+)
+
+// Explain returns the error of a request with what it was about, and with what to do.
+func (c *Connection) Explain(about string, err error) error {
+	text := Reason(err)
+	if do := c.advice(text); do != "" {
+		text += ": " + do
+	}
+	return fmt.Errorf("%s: %s", about, text)
+}
+
+// The reason of a request whose time was over, and what to do. Without a majority, servers can't finish most requests.
+const (
+	late          = "no answer in time"
+	CheckMajority = "check the address, and that a majority of the members runs"
+)
+
+// Reason returns the text of a request's error without the layers and the address around it.
+func Reason(err error) string {
+	if errors.Is(err, context.DeadlineExceeded) || status.Code(err) == codes.DeadlineExceeded {
+		return late
+	}
+	text := err.Error()
+	for _, layer := range []string{
+		"desc = ", "Error while dialing: ", "authentication handshake failed: ", "error reading server preface: ", ": connect: ", ": write: ",
+	} {
+		if i := strings.LastIndex(text, layer); i >= 0 {
+			text = strings.Trim(text[i+len(layer):], `"`)
+		}
+	}
+	return text
+}
+
+// advice says what to do about the reason of an error, or nothing if the reason says it. gRPC gives errors as text.
+func (c *Connection) advice(reason string) string {
+	is := func(parts ...string) bool {
+		for _, part := range parts {
+			if strings.Contains(reason, part) {
+				return true
+			}
+		}
+		return false
+	}
+	// The server closes the connection, and gRPC sees the reason only if it reads before it writes.
+	closed := reason == "EOF" || is("broken pipe", "connection reset")
+	switch {
+	case reason == late:
+		return CheckMajority
+	case is("connection refused", "no such host", "no route to host", "network is unreachable"):
+		return "check that the server runs, and the address"
+	case is("signed by unknown authority"):
+		return "name the authority of the server's certificate by --cacert"
+	case is("x509: cannot validate", "x509: certificate is"):
+		return "use an address that the server's certificate names, or issue another certificate"
+	case is("certificate has expired"):
+		return "renew the server's certificate, and check the clocks"
+	case is("first record does not look like a TLS handshake"):
+		return "the server has no TLS, so use http:// and no TLS flags"
+	case is("certificate required") || closed && c.secure() && c.TLS.CertFile == "":
+		return "the server asks for a client certificate: give --cert and --key"
+	case is("remote error: tls") || closed && c.secure():
+		return "the server refuses the certificate in --cert"
+	case closed:
+		return "the server may need TLS: use https://, --cacert, --cert and --key"
+	case is("HTTP/1.1 header"):
+		return "this is no port for clients, which is 2379 by default"
+	case is("user name is empty"):
+		return "give a user with --user"
+	case is("invalid user ID or password"):
+		return "correct --user or the password"
+	}
+	return ""
+}

@@ -1,0 +1,333 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package doctor
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/dustin/go-humanize"
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"keelson.io/keelson/cmd/datadir"
+	"keelson.io/keelson/cmd/keelsonctl/internal/cli"
+	"keelson.io/keelson/cmd/keelsonctl/internal/connect"
+	"keelson.io/keelson/raftlog/disk"
+)
+
+// examineCluster compares the members of the cluster that --endpoints names.
+func (a *app) examineCluster(ctx context.Context, e *examination, dir datadir.Dir) error {
+	client, err := a.Connection.Connect(ctx)
+	if err != nil {
+		return err
+	}
+	defer client.Close()
+	// Every member that is not too far behind knows the others, also without a quorum.
+	list, err := connect.Within(ctx, a.Connection.CommandTimeout, func(ctx context.Context) (*clientv3.MemberListResponse, error) {
+		return client.MemberList(ctx, clientv3.WithSerializable())
+	})
+	if err != nil {
+		return a.Connection.Explain("list the members", err)
+	}
+	c := &clinic{Env: a.Env, examination: e, client: client}
+	c.findMembers(ctx, list.Members)
+	c.checkQuorum()
+	c.checkIdentities(list.Header.ClusterId, dir)
+	c.checkVersions()
+	c.checkLag()
+	c.compareHashes(ctx)
+	c.checkLearners(ctx)
+	c.checkQuota()
+	c.checkAlarms(ctx)
+	c.checkConnections(ctx)
+	c.checkMetrics(ctx)
+	return nil
+}
+
+// clinic examines a cluster.
+type clinic struct {
+	*cli.Env
+	*examination
+	client    *clientv3.Client
+	strangers []*patient // answer at --endpoints, and are no members
+	stopped   bool       // the cluster accepts no writes, and no change of its members
+}
+
+// checkQuorum looks for members that do not answer, and for a leader that all others know.
+func (c *clinic) checkQuorum() {
+	voters, alive, unknown, leaders := 0, 0, 0, map[uint64]bool{}
+	for _, p := range c.Members {
+		if p.status != nil && p.status.Leader != 0 {
+			leaders[p.status.Leader] = true
+		}
+		if !p.learner {
+			voters++
+			if p.status != nil {
+				alive++
+			} else if p.Role == roleUnknown {
+				unknown++
+			}
+		}
+	}
+	quorum := voters/2 + 1
+	f := finding{Level: levelOK, Check: "quorum", Text: fmt.Sprintf("%d of %d voting members answer, %d are needed", alive, voters, quorum)}
+	switch {
+	case unknown > 0 && alive+unknown >= quorum:
+		f.Level, f.Do = levelWarning, "The others may run, but doctor can't reach them. Correct their addresses first."
+	case alive < quorum:
+		lost := "restore a snapshot."
+		if alive > 0 {
+			lost = "turn them off, and let one member continue alone, by one start with --force-new-cluster: follow \"The quorum is lost\" in docs/operations.md."
+		}
+		f.Level, f.Do = levelError, "The cluster accepts no writes. Start the members that do not answer. If they are lost for good, "+lost
+	case alive == quorum && alive < voters:
+		f.Level, f.Do = levelWarning, "The loss of one more member stops the cluster. Bring the others back."
+	case voters%2 == 0:
+		f.Level, f.Do = levelWarning, fmt.Sprintf("Use an odd number: %d members survive no more failures than %d.", voters, voters-1)
+	}
+	c.add(f)
+	c.stopped = f.Level == levelError || len(leaders) == 0
+	if len(leaders) != 1 {
+		do := "Check the network between the members, and how fast their disks sync."
+		if f.Level == levelError {
+			do = "No leader is elected until the quorum is back."
+		}
+		c.add(finding{levelError, "leader", "", fmt.Sprintf("the members know %d leaders instead of one", len(leaders)), do})
+	}
+	c.checkAnswers()
+}
+
+// checkAnswers looks for members that do not answer. It comes after the quorum, which the advice depends on.
+func (c *clinic) checkAnswers() {
+	for _, p := range c.Members {
+		if p.Role == roleUnknown {
+			c.add(finding{levelError, "member", p.Name, fmt.Sprintf("advertises %s, where another member answers", p.Endpoint),
+				"Start it with --advertise-client-urls and an address that leads to it from all machines. To examine it now, name its address in --endpoints."})
+		} else if p.status == nil {
+			lost := "If its machine or disk is lost, replace the member: etcdctl member remove " + p.ID
+			if c.stopped {
+				lost = "It can't be replaced while the cluster has no quorum."
+			}
+			c.add(finding{levelError, "member", p.Name, "does not answer" + p.failure(), "Start it, or check the network. " + lost})
+		}
+	}
+}
+
+// checkIdentities looks for servers of other clusters, also in the data directory.
+func (c *clinic) checkIdentities(clusterID uint64, dir datadir.Dir) {
+	f := finding{Level: levelOK, Check: "cluster id", Text: fmt.Sprintf("%x everywhere", clusterID)}
+	for _, p := range c.strangers {
+		f = finding{levelError, "cluster id", p.Name, fmt.Sprintf("belongs to cluster %x, the others to %x", p.clusterID, clusterID),
+			"Correct --endpoints. If the server should be a member, add it to the cluster and start it with an empty directory."}
+		c.add(f)
+	}
+	if dir.Data != "" {
+		switch own, found, err := disk.ReadIdentity(dir.WAL); {
+		case err != nil:
+			f = finding{levelError, "cluster id", dir.WAL, err.Error(), cmp.Or(otherUser(err), "If the log is damaged, replace the member.")}
+			c.add(f)
+		case found && own.ClusterID != clusterID:
+			f = finding{levelError, "cluster id", dir.Data, fmt.Sprintf("belongs to cluster %x, and the endpoints to %x", own.ClusterID, clusterID),
+				"Correct --data-dir or --endpoints."}
+			c.add(f)
+		}
+	}
+	if f.Level == levelOK {
+		c.add(f)
+	}
+}
+
+func (c *clinic) checkVersions() {
+	versions := map[string]bool{}
+	for _, p := range c.Members {
+		if p.status != nil {
+			versions[p.Version] = true
+		}
+	}
+	if len(versions) > 1 {
+		c.add(finding{levelWarning, "version", "", "the members have different versions", "Finish the upgrade, one member after the other."})
+	}
+}
+
+// maxLag is how many entries a member may be behind the leader. It then gets the rest quickly, and can be promoted.
+const maxLag = 5000
+
+// checkLag looks for voting members that are far behind the leader, although they answer.
+func (c *clinic) checkLag() {
+	var last uint64
+	for _, p := range c.Members {
+		if p.Role == roleLeader {
+			last = p.Index
+		}
+	}
+	for _, p := range c.Members {
+		if p.Role == roleFollower && last > p.Index+maxLag {
+			p.late = true
+			c.add(finding{levelWarning, "member", p.Name, humanize.Comma(int64(last-p.Index)) + " entries behind the leader",
+				"If another member fails, writes may wait until this one has caught up. Look at its disk, its CPU, and its network to the leader."})
+		}
+	}
+}
+
+// hashTime is enough for the hash of a large store. A member whose disk hangs never answers.
+const hashTime = time.Minute
+
+// compareHashes compares the content of the members at the newest revision that all of them have. It leaves out
+// learners and members that are far behind: the others have often compacted the revisions that these have.
+func (c *clinic) compareHashes(ctx context.Context) {
+	revision := int64(0)
+	var asked []*patient
+	for _, p := range c.Members {
+		if p.status != nil && p.Role != roleLearner && !p.late {
+			asked = append(asked, p)
+			if revision == 0 || p.Revision < revision {
+				revision = p.Revision
+			}
+		}
+	}
+	errs := make([]error, len(asked))
+	c.each(len(asked), func(i int) {
+		p := asked[i]
+		h, err := connect.Within(ctx, hashTime, func(ctx context.Context) (*clientv3.HashKVResponse, error) {
+			return c.client.HashKV(ctx, p.Endpoint, revision)
+		})
+		if errs[i] = err; err == nil {
+			p.Hash, p.compacted = fmt.Sprintf("%08x", h.Hash), h.CompactRevision
+		}
+	})
+	if err := errors.Join(errs...); err != nil {
+		f := finding{levelWarning, "data", "", "the hashes were not compared: " + connect.Reason(err), "Run doctor again."}
+		if slices.ContainsFunc(errs, connect.Refused) {
+			f.Do = "Give a user with the role root by --user."
+		}
+		c.add(f)
+		return
+	}
+	if len(asked) > 1 {
+		c.add(compareData(asked, revision))
+	}
+}
+
+// compareData compares the hashes of members at a revision. A hash covers the history since the last compaction. So the
+// members must have compacted up to the same revision.
+func compareData(members []*patient, revision int64) finding {
+	first := map[int64]*patient{} // by the compacted revision
+	for _, p := range members {
+		other, found := first[p.compacted]
+		if !found {
+			first[p.compacted] = p
+		} else if p.Hash != other.Hash {
+			return finding{levelError, "data", "", fmt.Sprintf("%s and %s have different data at revision %d", other.Name, p.Name, revision),
+				"Find out which member is wrong by the hash of the majority, and replace it."}
+		}
+	}
+	if len(first) > 1 && first[revision] != nil {
+		// A restarted member has forgotten the hash from before the compaction, and hashes the remaining rows.
+		return finding{levelWarning, "data", "", fmt.Sprintf("not compared on all members, because revision %d, the newest one, is compacted", revision),
+			"Run doctor again after the next write."}
+	}
+	if len(first) > 1 {
+		return finding{levelWarning, "data", "", "not compared on all members, because they have compacted up to different revisions",
+			"Run doctor again in a minute. A member that is far behind compacts later."}
+	}
+	return finding{levelOK, "data", "", fmt.Sprintf("equal on %d voting members at revision %d", len(members), revision), ""}
+}
+
+// learnerWatch is the time over which the progress of learners is measured.
+const learnerWatch = 2 * time.Second
+
+// checkLearners says how far learners are, and when they will have caught up.
+func (c *clinic) checkLearners(ctx context.Context) {
+	for _, p := range c.Members {
+		if p.Role != roleLearner || c.stopped { // without a leader there is no progress, and no promotion
+			continue
+		}
+		begin := p.Index
+		select {
+		case <-time.After(learnerWatch):
+		case <-ctx.Done():
+			return
+		}
+		c.ask(ctx, p)
+		goal := p.Index
+		for _, other := range c.Members {
+			if other.Role == roleLeader {
+				c.ask(ctx, other)
+				goal = max(goal, other.status.RaftIndex)
+			}
+		}
+		c.add(progressOf(p, begin, goal))
+	}
+}
+
+// progressOf describes a learner that has got to its index from another one within learnerWatch. The goal is the end of
+// the leader's log.
+func progressOf(p *patient, from, goal uint64) finding {
+	f := finding{Level: levelOK, Check: roleLearner, Of: p.Name, Text: fmt.Sprintf("has %.0f%% of the log", 100*float64(p.Index)/float64(max(goal, 1)))}
+	switch missing := goal - p.Index; {
+	case missing <= min(goal/10, maxLag):
+		f.Do = "It can become a voting member: etcdctl member promote " + p.ID
+	case p.Index == from:
+		f.Level, f.Text = levelWarning, f.Text+" and makes no progress"
+		f.Do = "It may be receiving a snapshot: look again in a minute, and then at its log."
+	default:
+		left := time.Duration(float64(missing) / float64(p.Index-from) * float64(learnerWatch))
+		f.Text += fmt.Sprintf(", the rest takes about %v", left.Round(time.Second))
+	}
+	return f
+}
+
+// checkQuota compares the size of the stores with the quota. An etcd counts free pages as well.
+func (c *clinic) checkQuota() {
+	for _, p := range c.Members {
+		if p.status == nil || p.status.DbSizeQuota <= 0 {
+			continue
+		}
+		size, free := p.status.DbSizeInUse, "Compact the history and delete what is not needed, or raise --quota-backend-bytes. See who fills the store: keelsonctl top --sort-by size"
+		if p.Server == "etcd" {
+			size, free = p.status.DbSize, free+". Then run: etcdctl defrag"
+		}
+		used := 100 * float64(size) / float64(p.status.DbSizeQuota)
+		f := finding{levelOK, "quota", p.Name, fmt.Sprintf("%s of %s are used (%.0f%%)", humanize.IBytes(uint64(size)), humanize.IBytes(uint64(p.status.DbSizeQuota)), used), ""}
+		if used > 95 {
+			f.Level, f.Do = levelError, free
+		} else if used > 75 {
+			f.Level, f.Do = levelWarning, free
+		}
+		c.add(f)
+	}
+}
+
+// alarmAdvice says what to do about an alarm.
+var alarmAdvice = map[pb.AlarmType]string{
+	pb.AlarmType_NOSPACE: "Free space as the finding about the quota says. " +
+		"The alarm of an etcd, or of a member that is down, also needs: etcdctl alarm disarm",
+	pb.AlarmType_CORRUPT: "The data of this member differ from those of the others, and the cluster refuses all writes. " +
+		"Stop the member. Then run on another node: etcdctl alarm disarm. Writes continue, and you can replace the member.",
+}
+
+func (c *clinic) checkAlarms(ctx context.Context) {
+	alarms, err := connect.Within(ctx, c.Connection.CommandTimeout, c.client.AlarmList)
+	if err != nil {
+		c.add(finding{levelWarning, "alarm", "", "the alarms were not read: " + connect.Reason(err), ""})
+		return
+	}
+	for _, alarm := range alarms.Alarms {
+		name := fmt.Sprintf("%x", alarm.MemberID)
+		for _, p := range c.Members {
+			if p.id == alarm.MemberID {
+				name = p.Name
+			}
+		}
+		c.add(finding{levelError, "alarm", name, alarm.Alarm.String(), alarmAdvice[alarm.Alarm]})
+	}
+	if len(alarms.Alarms) == 0 {
+		c.add(finding{levelOK, "alarm", "", "none", ""})
+	}
+}

@@ -1,0 +1,184 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package doctor
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/dustin/go-humanize/english"
+	"github.com/spf13/cobra"
+
+	"keelson.io/keelson/cmd/datadir"
+	"keelson.io/keelson/cmd/keelsonctl/internal/cli"
+)
+
+// level says how bad a finding is.
+type level string
+
+const (
+	levelOK      level = "ok"
+	levelWarning level = "warning"
+	levelError   level = "error"
+)
+
+// severity orders levels. The worst is last, next to the prompt.
+var severity = []level{levelOK, levelWarning, levelError}
+
+// finding is what a check has found.
+type finding struct {
+	Level level `json:"level"`
+	// Check is the name of the check, such as "certificate". Of is the member, the file or the directory.
+	Check string `json:"check"`
+	Of    string `json:"of,omitempty"`
+	Text  string `json:"text"`
+	Do    string `json:"do,omitempty"` // what to do about it
+}
+
+// examination is the result of doctor.
+type examination struct {
+	Members  []*patient `json:"members,omitempty"`
+	Findings []finding  `json:"findings"`
+}
+
+func (e *examination) add(found ...finding) { e.Findings = append(e.Findings, found...) }
+
+// app has the steps of the command.
+type app struct{ *cli.Env }
+
+// NewCommand returns the command doctor.
+func NewCommand(env *cli.Env) *cobra.Command {
+	a := &app{env}
+	dataDir, walDir := "", ""
+	cmd := &cobra.Command{
+		Use:   "doctor",
+		Short: "Look for problems of a cluster and of its machines",
+		Long: `Look for problems of a cluster and of its machines, and say what to do about them.
+
+With --endpoints, doctor compares all members of the cluster: versions, revisions, hashes
+of the data, clocks, certificates, alarms, scheduled snapshots, and how far learners are.
+With --data-dir, it examines the machine that it runs on: how fast the disk syncs writes,
+free space, access rights, and the limits of the member that runs on the directory.
+Without either, it examines the cluster at 127.0.0.1:2379.
+
+Doctor changes nothing. To measure the disk, it writes at most 2.3 MB within two seconds
+to a file without a name, which vanishes with the process.
+
+The exit code is 0 if there are at most warnings, 1 if there are errors, and 2 if doctor
+could not examine anything.`,
+		Example: `  keelsonctl doctor --data-dir /var/lib/keelson/data
+  keelsonctl doctor --endpoints https://10.0.0.1:2379 --data-dir /var/lib/keelson/data`,
+		Args: cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			e, err := a.examine(cmd.Context(), datadir.New(dataDir, walDir))
+			if err != nil {
+				return cli.Trouble(err)
+			}
+			return a.report(e)
+		},
+	}
+	f := cmd.Flags()
+	f.SortFlags = false
+	f.StringVar(&dataDir, "data-dir", "", "Data directory of a member on this machine.")
+	f.StringVar(&walDir, "wal-dir", "", "Directory of the write-ahead log, if the member has --wal-dir.")
+	a.Connection.AddFlags(f)
+	a.Connection.AddEndpoints(f)
+	return cmd
+}
+
+// examine examines the data directory and the cluster, as far as they are named.
+func (a *app) examine(ctx context.Context, dir datadir.Dir) (*examination, error) {
+	e := &examination{}
+	if err := a.Connection.ReadEnvironment(); err != nil {
+		return nil, err
+	}
+	if dir.Data != "" {
+		if _, err := os.Stat(dir.Data); err != nil {
+			return nil, err
+		}
+		if _, err := os.Stat(filepath.Join(dir.Data, "member")); errors.Is(err, fs.ErrNotExist) {
+			return nil, fmt.Errorf("%s is not the data directory of a member: it has no folder named member", dir.Data)
+		}
+		e.machine(ctx, dir)
+	}
+	if dir.Data == "" || a.Connection.NamesEndpoints() {
+		if err := a.examineCluster(ctx, e, dir); err != nil && dir.Data == "" {
+			return nil, err
+		} else if err != nil {
+			e.add(finding{Level: levelError, Check: "cluster", Text: err.Error()})
+		}
+	}
+	if err := ctx.Err(); err != nil {
+		return nil, err
+	}
+	slices.SortStableFunc(e.Findings, func(a, b finding) int {
+		return cmp.Compare(slices.Index(severity, a.Level), slices.Index(severity, b.Level))
+	})
+	return e, nil
+}
+
+// report prints the result.
+func (a *app) report(e *examination) error {
+	errorsFound := slices.ContainsFunc(e.Findings, func(f finding) bool { return f.Level == levelError })
+	if a.Output != cli.FormatTable {
+		if err := a.Print(e, cli.Table{}); err != nil {
+			return err
+		}
+	} else if _, err := fmt.Fprint(a.Out, e.text(a.Width())); err != nil {
+		return err
+	}
+	if errorsFound {
+		return cli.ErrFindings
+	}
+	return nil
+}
+
+// text returns the result for people, in lines of at most width columns.
+func (e *examination) text(width int) string {
+	var b strings.Builder
+	compareMembers(&b, e.Members, width)
+	counts := map[level]int{}
+	for _, f := range e.Findings {
+		counts[f.Level]++
+	}
+	const indent = len(levelWarning) + 2
+	for _, f := range e.merged() {
+		text := strings.TrimSpace(f.Check+" "+f.Of) + ": " + f.Text
+		for i, line := range cli.Wrap(cli.Printable(text), width-indent) {
+			margin := ""
+			if i == 0 {
+				margin = string(f.Level)
+			}
+			fmt.Fprintf(&b, "%-*s%s\n", indent, margin, line)
+		}
+		for _, line := range cli.Wrap(f.Do, width-indent-2) {
+			fmt.Fprintf(&b, "%*s%s\n", indent+2, "", line)
+		}
+	}
+	fmt.Fprintf(&b, "\n%s, %s\n", english.Plural(counts[levelError], "error", ""), english.Plural(counts[levelWarning], "warning", ""))
+	return b.String()
+}
+
+// merged returns the findings. Those that say the same about several members have become one.
+func (e *examination) merged() []finding {
+	var all []finding
+	for _, f := range e.Findings {
+		same := func(other finding) bool {
+			return f.Level == other.Level && f.Check == other.Check && f.Text == other.Text && f.Do == other.Do
+		}
+		if i := slices.IndexFunc(all, same); i >= 0 {
+			all[i].Of += ", " + f.Of
+		} else {
+			all = append(all, f)
+		}
+	}
+	return all
+}

@@ -1,0 +1,215 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package doctor
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/url"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/dustin/go-humanize"
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"keelson.io/keelson/cmd/keelsonctl/internal/cli"
+	"keelson.io/keelson/cmd/keelsonctl/internal/connect"
+	"keelson.io/keelson/etcdapi/objectspb"
+)
+
+// patient is a member of the cluster.
+type patient struct {
+	Name     string   `json:"name"`
+	ID       string   `json:"id"`
+	Endpoint string   `json:"endpoint"`
+	Server   string   `json:"server,omitempty"` // keelson or etcd
+	Version  string   `json:"version,omitempty"`
+	Role     string   `json:"role"` // one of the roles below
+	Revision int64    `json:"revision,omitempty"`
+	Index    uint64   `json:"appliedIndex,omitempty"`
+	Size     int64    `json:"size,omitempty"`
+	Hash     string   `json:"hash,omitempty"` // of all members at one revision
+	peerURLs []string // where other members connect
+
+	id        uint64
+	learner   bool
+	late      bool // far behind the leader
+	clusterID uint64
+	status    *pb.StatusResponse // nil if it does not answer
+	err       error              // why it does not
+	compacted int64              // the revision that Hash begins with
+	metrics   scrape             // nil if they were not read
+}
+
+// The roles. A member is down if it does not answer, and unknown if another one answers at its address.
+const (
+	roleLeader   = "leader"
+	roleFollower = "follower"
+	roleLearner  = "learner"
+	roleDown     = "down"
+	roleUnknown  = "unknown"
+)
+
+// errOther is the result of a request to a member that another one has answered.
+var errOther = errors.New("another member answers at this address")
+
+// findMembers asks every member for its state, at an endpoint of --endpoints or else at the URLs that it advertises.
+func (c *clinic) findMembers(ctx context.Context, members []*pb.Member) {
+	endpoints := c.client.Endpoints()
+	given := make([]*patient, len(endpoints))
+	c.each(len(given), func(i int) {
+		given[i] = &patient{Endpoint: endpoints[i], Role: roleDown}
+		c.ask(ctx, given[i])
+	})
+	for _, m := range members {
+		p := &patient{Role: roleDown}
+		if at := slices.IndexFunc(given, func(g *patient) bool { return g.status != nil && g.id == m.ID }); at >= 0 {
+			p = given[at]
+		}
+		p.id, p.ID, p.Name, p.peerURLs = m.ID, fmt.Sprintf("%x", m.ID), cmp.Or(m.Name, "unstarted"), m.PeerURLs
+		p.learner = m.IsLearner
+		c.Members = append(c.Members, p)
+	}
+	c.each(len(members), func(i int) {
+		p := c.Members[i]
+		for _, url := range members[i].ClientURLs {
+			if p.status == nil {
+				c.askAt(ctx, p, url)
+			}
+		}
+		if errors.Is(p.err, errOther) {
+			p.Role = roleUnknown
+		}
+	})
+	slices.SortFunc(c.Members, func(a, b *patient) int { return cmp.Compare(a.Name, b.Name) })
+	for _, g := range given {
+		if g.status != nil && !slices.ContainsFunc(c.Members, func(p *patient) bool { return p.id == g.id }) {
+			g.Name = g.Endpoint
+			c.strangers = append(c.strangers, g)
+		}
+	}
+}
+
+// each calls fn for n numbers at the same time.
+func (c *clinic) each(n int, fn func(i int)) {
+	var all sync.WaitGroup
+	for i := range n {
+		all.Go(func() { fn(i) })
+	}
+	all.Wait()
+}
+
+// askAt asks a member for its state at a URL that it advertises. If the member does not answer at one URL, and another
+// member answers at the next, then the first error says more.
+func (c *clinic) askAt(ctx context.Context, p *patient, url string) {
+	endpoint, err := p.Endpoint, p.err
+	p.Endpoint = url
+	c.ask(ctx, p)
+	if err != nil && errors.Is(p.err, errOther) {
+		p.Endpoint, p.err = endpoint, err
+	}
+}
+
+// ask asks the server at an endpoint for its state. If the patient has an id, only the member with this id counts.
+func (c *clinic) ask(ctx context.Context, p *patient) {
+	s, err := c.Connection.Status(ctx, c.client, p.Endpoint)
+	if err == nil && p.id != 0 && p.id != s.Header.MemberId {
+		err = errOther
+	}
+	if p.err = err; err != nil {
+		return
+	}
+	p.status = s
+	p.id, p.clusterID, p.ID = s.Header.MemberId, s.Header.ClusterId, fmt.Sprintf("%x", s.Header.MemberId)
+	p.Version, p.Revision, p.Index, p.Size = s.Version, s.Header.Revision, s.RaftAppliedIndex, s.DbSize
+	switch {
+	case s.IsLearner:
+		p.Role = roleLearner
+	case s.Leader == s.Header.MemberId:
+		p.Role = roleLeader
+	default:
+		p.Role = roleFollower
+	}
+	p.Server = c.serverAt(ctx, p.Endpoint)
+}
+
+// failure says why a member does not answer.
+func (p *patient) failure() string {
+	if p.err == nil {
+		return ", and has no client URL" // it has not started yet
+	}
+	return fmt.Sprintf(" at %s: %s", p.Endpoint, connect.Reason(p.err))
+}
+
+// serverAt tells keelson from etcd by a service that etcd lacks.
+func (c *clinic) serverAt(ctx context.Context, endpoint string) string {
+	conn, err := c.client.Dial(endpoint)
+	if err != nil {
+		return ""
+	}
+	defer conn.Close()
+	_, err = connect.Within(ctx, c.Connection.CommandTimeout, func(ctx context.Context) (*objectspb.UsageResponse, error) {
+		return objectspb.NewObjectsClient(conn).Usage(ctx, &objectspb.UsageRequest{Key: []byte{0}})
+	})
+	if status.Code(err) == codes.Unimplemented {
+		return "etcd"
+	}
+	return "keelson"
+}
+
+// Widths of the columns that compare members, with the space after each.
+const (
+	titleWidth                = 10
+	leastMember, widestMember = 10, 12
+)
+
+// compareMembers writes the members side by side, as many as there is room for.
+func compareMembers(out io.Writer, members []*patient, width int) {
+	rows := []struct {
+		title string
+		cell  func(*patient) string
+	}{
+		{"member", func(p *patient) string { return p.Name }},
+		{"server", func(p *patient) string { return p.Server }},
+		{"version", func(p *patient) string { return p.Version }},
+		{"role", func(p *patient) string { return p.Role }},
+		{"revision", func(p *patient) string { return fmt.Sprint(p.Revision) }},
+		{"index", func(p *patient) string { return fmt.Sprint(p.Index) }},
+		{"size", func(p *patient) string { return humanize.IBytes(uint64(p.Size)) }},
+		{"hash", func(p *patient) string { return p.Hash }},
+	}
+	column := max(min((width-titleWidth)/max(len(members), 1), widestMember), leastMember)
+	for together := range slices.Chunk(members, max((width-titleWidth)/column, 1)) {
+		for _, row := range rows {
+			w, cells := cli.Widths{titleWidth - 1}, []string{row.title}
+			for _, p := range together {
+				cell := "-"
+				if p.status != nil || row.title == "member" || row.title == "role" {
+					cell = cmp.Or(cli.Printable(row.cell(p)), "-")
+				}
+				w, cells = append(w, column-1), append(cells, cell)
+			}
+			fmt.Fprintln(out, w.Line(cells, 1))
+		}
+		fmt.Fprintln(out)
+	}
+}
+
+// hostOf returns the host of a URL or of an endpoint without a scheme.
+func hostOf(endpoint string) (host, address string, secure bool) {
+	if !strings.Contains(endpoint, "://") {
+		endpoint = "http://" + endpoint
+	}
+	u, err := url.Parse(endpoint)
+	if err != nil {
+		return "", "", false
+	}
+	return u.Hostname(), u.Host, u.Scheme == "https"
+}

@@ -1,0 +1,8 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+// Package migrate has the commands that move a member from etcd or kine to keelson, and back. Package datadir changes
+// the files.
+//
+// Allowed imports: the shared packages of keelsonctl, and no other package of commands.
+package migrate

@@ -1,0 +1,312 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package migrate
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/dustin/go-humanize"
+	"github.com/spf13/cobra"
+	"go.uber.org/zap"
+	"go.uber.org/zap/zapcore"
+
+	"keelson.io/keelson/cmd/datadir"
+	"keelson.io/keelson/cmd/keelsonctl/internal/cli"
+	"keelson.io/keelson/cmd/keelsonctl/internal/founding"
+	"keelson.io/keelson/cmd/keelsonctl/internal/source"
+	"keelson.io/keelson/raftlog/disk"
+	"keelson.io/keelson/sqlstore/backend"
+)
+
+// migration has the flags of a migrate command.
+type migration struct {
+	*cli.Env
+	from, to         string
+	walDir, toWALDir string
+	etcdVersion      string
+	tempDir          string
+	dryRun           bool
+	cluster          founding.Cluster
+	idle             time.Duration
+}
+
+// origin is where a migration comes from.
+type origin interface {
+	// describe says what there is to migrate. It changes nothing.
+	describe(ctx context.Context) (summary, error)
+	// migrate makes the member at the target. A killed call can be repeated.
+	migrate(ctx context.Context, to target) error
+}
+
+var errNoSource = errors.New("--from is missing: name the data directory of a stopped member")
+
+// source returns what --from names.
+func (m *migration) source() (origin, error) {
+	file, isKine := strings.CutPrefix(m.from, kinePrefix)
+	if isKine || isEndpoint(m.from) {
+		if m.to == "" {
+			return nil, errors.New("--to is missing: name an empty data directory")
+		}
+		if isKine {
+			return &kineFile{path: file, cluster: m.cluster}, nil
+		}
+		return &liveCluster{Env: m.Env, endpoint: m.from, cluster: m.cluster, idle: m.idle}, nil
+	}
+	return &directory{target: parseTarget(m.from, m.walDir), etcdVersion: m.etcdVersion, tempDir: m.tempDir, logger: warnings(m.Env)}, nil
+}
+
+// warnings returns a logger that prints warnings, such as that of a torn end of the log.
+func warnings(a *cli.Env) *zap.Logger {
+	encoder := zapcore.NewConsoleEncoder(zapcore.EncoderConfig{MessageKey: "msg", LineEnding: zapcore.DefaultLineEnding})
+	return zap.New(zapcore.NewCore(encoder, zapcore.AddSync(a.Err), zap.WarnLevel))
+}
+
+// target is a data directory and the server that it is for.
+type target struct {
+	kind datadir.Kind
+	datadir.Dir
+}
+
+// target returns what --to names, and the source's directory without --to.
+func (m *migration) target() target {
+	if m.to == "" {
+		return parseTarget(strings.TrimPrefix(m.from, etcdPrefix), m.walDir)
+	}
+	return parseTarget(m.to, m.toWALDir)
+}
+
+// etcdPrefix marks a directory as one for etcd.
+const etcdPrefix = "etcd:"
+
+func parseTarget(name, walDir string) target {
+	path, isEtcd := strings.CutPrefix(name, etcdPrefix)
+	t := target{kind: datadir.Keelson, Dir: datadir.New(path, walDir)}
+	if isEtcd {
+		t.kind = datadir.Etcd
+	}
+	return t
+}
+
+// String returns the target as the flags have it.
+func (t target) String() string {
+	if t.kind == datadir.Etcd {
+		return etcdPrefix + t.Data
+	}
+	return t.Data
+}
+
+// Help of --to.
+const (
+	newMember    = "Empty data directory for keelson, or etcd:DIRECTORY for etcd. Default: the same directory, for keelson."
+	copiedMember = "Data directory of the copy, or etcd:DIRECTORY if it is etcd's. Default: compare the two stores in --from."
+)
+
+const migrateHelp = `Move a member from etcd to keelson, or back.
+
+The commands work on the data directory of a member that does not run. The member
+keeps its id, its cluster, its revisions and its log, so the members of a cluster
+can move one after the other. Either server can run on a directory at any time,
+but never both, and never two copies of one member.
+
+  keelsonctl migrate plan --from /var/lib/etcd      say what would happen
+  keelsonctl migrate run --from /var/lib/etcd       from etcd to keelson
+  keelsonctl migrate verify --from /var/lib/etcd    compare the two stores
+  keelsonctl migrate undo --from /var/lib/etcd      back to etcd, with all writes
+  keelsonctl migrate finish --from /var/lib/etcd    remove etcd's old store
+
+"plan" and "run" can also copy one of these sources into a new cluster, which
+continues its revisions.
+
+  --from kine:/var/lib/rancher/k3s/server/db/state.db   the datastore of k3s, stopped
+  --from https://10.0.0.1:2379                          a cluster that serves writes
+
+A running cluster is copied and followed until its clients are stopped. "verify"
+compares kine's file with its copy, too.`
+
+// NewCommand returns the command migrate.
+func NewCommand(a *cli.Env) *cobra.Command {
+	group := &cobra.Command{
+		Use:   "migrate",
+		Short: "Move a member from etcd to keelson, or back",
+		Long:  migrateHelp,
+	}
+	for _, command := range []struct {
+		use, short string
+		run        func(m *migration, ctx context.Context) error
+		// to is the help of --to, if the command has the flag.
+		to string
+		// founds says that the command takes all sources, some of which found a cluster.
+		founds, back, dry bool
+		// kine says that the command takes kine's file, and writes that it may write to the target.
+		kine, writes bool
+	}{
+		{use: "plan", short: "Say what a migration would do", run: (*migration).plan, to: newMember, founds: true, back: true, kine: true},
+		{use: "run", short: "Migrate a member", run: (*migration).run, to: newMember, founds: true, back: true, dry: true, kine: true, writes: true},
+		{use: "verify", short: "Compare two stores of one history", run: (*migration).verify, to: copiedMember, kine: true},
+		{use: "undo", short: "Give a member back to etcd, with everything written since", run: (*migration).undo, back: true, dry: true, writes: true},
+		{use: "finish", short: "Remove etcd's store after a migration", run: (*migration).finish, dry: true},
+	} {
+		m := &migration{Env: a}
+		c := &cobra.Command{
+			Use: command.use, Short: command.short, Args: cobra.NoArgs,
+			RunE: func(cmd *cobra.Command, _ []string) error {
+				if err := m.checkFrom(command.use, command.founds, command.kine); err != nil {
+					return err
+				}
+				err := command.run(m, cmd.Context())
+				if command.writes && !m.dryRun {
+					err = errors.Join(err, m.target().Own())
+				}
+				return advise(err)
+			},
+		}
+		f := c.Flags()
+		from := "Data directory of a member that does not run."
+		if command.founds {
+			from = "Data directory of a member that does not run, kine:FILE, or the URL of a running member."
+		} else if command.kine {
+			from = "Data directory of a member that does not run, or kine:FILE."
+		}
+		f.StringVar(&m.from, "from", "", from)
+		f.StringVar(&m.walDir, "wal-dir", "", "Directory of the write-ahead log, if the member has --wal-dir.")
+		if command.to != "" {
+			f.StringVar(&m.to, "to", "", command.to)
+			f.StringVar(&m.toWALDir, "to-wal-dir", "", "Directory of the write-ahead log of --to, if that member has --wal-dir.")
+		}
+		if command.to != "" || command.back {
+			source.AddTempDir(c, &m.tempDir)
+		}
+		if command.founds {
+			m.cluster.AddFlags(f)
+			m.Connection.AddFlags(f)
+			f.DurationVar(&m.idle, "idle", 10*time.Second, "The copy of a running cluster is complete after this time without a write.")
+		}
+		if command.back {
+			f.StringVar(&m.etcdVersion, "etcd-version", "", "Minor version of the etcd to go back to, such as 3.6. Default: that of the cluster.")
+		}
+		if command.dry {
+			f.BoolVar(&m.dryRun, "dry-run", false, "Only say what would happen.")
+		}
+		group.AddCommand(c)
+	}
+	return group
+}
+
+// checkFrom refuses a --from that a command does not take.
+func (m *migration) checkFrom(command string, takesURL, takesKine bool) error {
+	if m.from == "" {
+		return errNoSource
+	}
+	if isEndpoint(m.from) && !takesURL || strings.HasPrefix(m.from, kinePrefix) && !takesKine {
+		err := fmt.Errorf("--from %s: 'migrate %s' takes the data directory of a member that does not run", m.from, command)
+		if command == "verify" {
+			return cli.ComparisonError(err)
+		}
+		return err
+	}
+	return nil
+}
+
+// advise adds what to do to the error of a directory in use.
+func advise(err error) error {
+	if errors.Is(err, disk.ErrHeld) || errors.Is(err, backend.ErrInUse) {
+		return fmt.Errorf("%w: stop the server that runs on it first, or wait until another keelsonctl has ended", err)
+	}
+	return err
+}
+
+// plan prints what a migration would do.
+func (m *migration) plan(ctx context.Context) error {
+	from, err := m.source()
+	if err != nil {
+		return err
+	}
+	s, err := from.describe(ctx)
+	if err != nil {
+		return err
+	}
+	p, err := newPlan(s, m.target())
+	if err != nil {
+		return err
+	}
+	return errors.Join(m.Print(p, p.table()), p.checkSpace())
+}
+
+func (m *migration) run(ctx context.Context) error {
+	if m.dryRun {
+		return m.plan(ctx)
+	}
+	from, err := m.source()
+	if err != nil {
+		return err
+	}
+	to := m.target()
+	err = from.migrate(ctx, to)
+	if errors.Is(err, datadir.ErrNotEmpty) && m.isFounded(ctx, from, to) {
+		err = nil
+	}
+	if err != nil {
+		return err
+	}
+	return m.report(ctx, to)
+}
+
+// isFounded says whether an earlier run has founded the cluster at the target, perhaps killed just afterwards, and the
+// source has no newer revision.
+func (m *migration) isFounded(ctx context.Context, from origin, to target) bool {
+	s, err := from.describe(ctx)
+	if err != nil || !s.Founds {
+		return false
+	}
+	founding, err := m.cluster.FoundingFrom(ctx, s.ClusterID)
+	if err != nil {
+		return false
+	}
+	there, err := to.Inspect(ctx)
+	return err == nil && there.Kind == to.kind && there.Identity == founding.Identity && there.State.Revision == s.Revision
+}
+
+func (m *migration) undo(ctx context.Context) error {
+	m.to = etcdPrefix + strings.TrimPrefix(m.from, etcdPrefix)
+	m.toWALDir = m.walDir
+	return m.run(ctx)
+}
+
+func (m *migration) finish(ctx context.Context) error {
+	dir := m.target()
+	finish, header := dir.Finish, "FREED"
+	if m.dryRun {
+		finish, header = dir.CanFinish, "WOULD BE FREED"
+	}
+	freed, err := finish(ctx)
+	if err != nil {
+		return err
+	}
+	result := struct {
+		FreedBytes int64 `json:"freedBytes"`
+	}{freed}
+	return m.Print(result, cli.Table{Header: []string{header}, Rows: [][]string{{humanize.IBytes(uint64(freed))}}})
+}
+
+// report prints the member that a migration has made, and how a server can start on it.
+func (m *migration) report(ctx context.Context, at target) error {
+	s, err := (&directory{target: at, tempDir: m.tempDir}).describe(ctx)
+	if err != nil {
+		return err
+	}
+	if err := m.Print(s, cli.Table{Header: []string{"MEMBER", ""}, Rows: s.rows()}); err != nil {
+		return err
+	}
+	if flags := s.Limits.Flags(); flags != nil {
+		_, err = fmt.Fprintf(m.Err, "warning: with its default limits, %s refuses writes to this store: start it on %s with at least %s\n",
+			at.kind, at.Data, strings.Join(flags, " "))
+		return err
+	}
+	_, err = fmt.Fprintf(m.Err, "%s can start on %s now\n", at.kind, at.Data)
+	return err
+}

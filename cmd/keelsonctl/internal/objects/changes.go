@@ -1,0 +1,151 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package objects
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"sync"
+	"time"
+
+	"github.com/spf13/cobra"
+	"golang.org/x/sync/errgroup"
+
+	"keelson.io/keelson/cmd/keelsonctl/internal/cli"
+	"keelson.io/keelson/cmd/keelsonctl/internal/writer"
+	"keelson.io/keelson/cmd/keelsonctl/versions"
+)
+
+// changes is the command.
+type changes struct {
+	*objects
+	since, by string
+	watch     bool
+}
+
+// NewChangesCommand returns the command changes.
+func NewChangesCommand(a *cli.Env) *cobra.Command {
+	c := &changes{objects: &objects{Env: a}}
+	cmd := &cobra.Command{
+		Use:   "changes [TYPE[/NAME]...]",
+		Short: "List the writes to all objects",
+		Long: `List the writes to the objects of a namespace, from the oldest. "keelsonctl history"
+also shows the changed fields.` + sourcesHelp,
+		Example: `  keelsonctl changes -n shop --since 10m
+  keelsonctl changes deployments,configmaps -A --by kubectl -w`,
+		RunE: func(cmd *cobra.Command, args []string) error { return c.run(cmd.Context(), args) },
+	}
+	f := cmd.Flags()
+	f.StringVar(&c.since, "since", "", "Moment after which the writes begin: "+momentHelp+".")
+	f.StringVar(&c.by, "by", "", "Only writes of this field manager.")
+	f.BoolVarP(&c.watch, "watch", "w", false, "Show further writes as they happen.")
+	c.addFlags(cmd)
+	return cmd
+}
+
+func (c *changes) run(ctx context.Context, args []string) error {
+	since, err := moment("since", c.since, versions.Moment{})
+	if err != nil {
+		return err
+	}
+	if c.watch && c.since == "" {
+		since = versions.Newest
+	}
+	var writes []writer.Edit
+	until, err := c.eachWrite(ctx, args, since, func(w writer.Edit) {
+		if c.by == "" || w.MayBeBy(c.by) {
+			writes = append(writes, w)
+		}
+	})
+	if err != nil {
+		return err
+	}
+	slices.SortStableFunc(writes, func(a, b writer.Edit) int { return cmp.Compare(a.Revision, b.Revision) })
+	checkClocks(c.Err, writes)
+	switch {
+	case c.watch:
+		return c.follow(ctx, args, writes, until)
+	case len(writes) == 0 && c.Output == cli.FormatTable:
+		fmt.Fprintln(c.Err, "no writes")
+		return nil
+	}
+	t := cli.Table{Header: c.header()}
+	for _, w := range writes {
+		t.Rows = append(t.Rows, c.row(w))
+	}
+	return c.Print(writes, t)
+}
+
+func (c *changes) header() []string {
+	header := []string{"TIME", "REVISION", "OPERATION", "CHANGED BY", "OBJECT"}
+	if c.namespace == "" {
+		return slices.Insert(header, 4, "NAMESPACE")
+	}
+	return header
+}
+
+func (c *changes) row(w writer.Edit) []string {
+	row := []string{w.Clock(), strconv.FormatInt(w.Revision, 10), w.Operation, cli.Printable(w.Manager), cli.Printable(w.Object)}
+	if c.namespace == "" {
+		return slices.Insert(row, 4, cli.Printable(cmp.Or(w.Namespace, "-")))
+	}
+	return row
+}
+
+// follow prints writes, and then the others after a revision as they happen, until the user ends it.
+func (c *changes) follow(ctx context.Context, args []string, writes []writer.Edit, after int64) error {
+	selections := []versions.Selection{{Prefix: c.prefix, Namespace: c.namespace}}
+	if len(args) > 0 {
+		var err error
+		if selections, err = c.selections(ctx, args, versions.Newest); err != nil {
+			return err
+		}
+	}
+	var mu sync.Mutex // for the output
+	show := func(w writer.Edit) error {
+		mu.Lock()
+		defer mu.Unlock()
+		if c.Output == cli.FormatTable {
+			return followWidths.Write(c.Out, c.row(w))
+		}
+		return c.Print(w, cli.Table{})
+	}
+	if c.Output == cli.FormatTable {
+		if err := followWidths.Write(c.Out, c.header()); err != nil {
+			return err
+		}
+	}
+	shown := map[string]bool{}
+	id := func(w writer.Edit) string { return fmt.Sprint(w.Revision, " ", w.Namespace, " ", w.Object) }
+	for _, w := range writes {
+		if err := show(w); err != nil {
+			return err
+		}
+		shown[id(w)] = w.Revision > after
+	}
+	group, ctx := errgroup.WithContext(ctx)
+	for _, s := range selections {
+		group.Go(func() error {
+			return c.source.Follow(ctx, s, after, func(v versions.Version) error {
+				v.Time = time.Now() // an event tells no time, and comes at once
+				w := writer.WriteOf(v)
+				if shown[id(w)] || c.by != "" && !w.MayBeBy(c.by) {
+					return nil
+				}
+				return show(w)
+			})
+		})
+	}
+	if err := group.Wait(); !errors.Is(err, context.Canceled) {
+		return err
+	}
+	return nil
+}
+
+// followWidths are the widths of the columns while the rows are not known yet.
+var followWidths = cli.Widths{8, 8, 9, 23, 15, 0}

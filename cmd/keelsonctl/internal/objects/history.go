@@ -1,0 +1,80 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package objects
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"keelson.io/keelson/cmd/keelsonctl/internal/cli"
+	"keelson.io/keelson/cmd/keelsonctl/internal/writer"
+	"keelson.io/keelson/cmd/keelsonctl/versions"
+)
+
+// NewHistoryCommand returns the command history.
+func NewHistoryCommand(a *cli.Env) *cobra.Command {
+	o := &objects{Env: a}
+	cmd := &cobra.Command{
+		Use:   "history TYPE/NAME",
+		Short: "Show who changed an object, when, and which fields",
+		Long: `Show who changed an object, when, and which fields.
+
+The history goes back as far as --history-retention of the members says, which is a day
+by default. The store does not know who deletes an object.` + sourcesHelp,
+		Example: `  keelsonctl history deploy/web -n shop
+  keelsonctl history node/n1 --data-dir /var/lib/keelson/data`,
+		Args: cobra.RangeArgs(1, 2),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			writes, err := o.history(cmd.Context(), args)
+			if err != nil {
+				return err
+			}
+			checkClocks(o.Err, writes)
+			return o.PrintWithin(writes, historyTable(writes))
+		},
+	}
+	o.addFlags(cmd)
+	return cmd
+}
+
+// history returns the writes of one object, from the oldest.
+func (o *objects) history(ctx context.Context, args []string) ([]writer.Edit, error) {
+	references, err := o.references(ctx, args)
+	if err != nil {
+		return nil, err
+	}
+	if len(references) != 1 || references[0].name == "" {
+		kind, _, _ := strings.Cut(args[0], "/")
+		return nil, fmt.Errorf("name one object, such as %s/NAME", kind)
+	}
+	var writes []writer.Edit
+	p := newPairing(func(w writer.Edit) { writes = append(writes, w) })
+	p.fields = true
+	period, err := o.source.Read(ctx, versions.Query{Selection: o.selection(references[0])}, p.add)
+	if err != nil {
+		return nil, err
+	}
+	p.finish()
+	if len(writes) == 0 {
+		return nil, fmt.Errorf("%s does not exist%s, and has not existed since revision %d", references[0], o.where(references[0]), max(period.Oldest, 1))
+	}
+	slices.SortFunc(writes, func(a, b writer.Edit) int { return cmp.Compare(a.Revision, b.Revision) })
+	return writes, nil
+}
+
+func historyTable(writes []writer.Edit) cli.Table {
+	t := cli.Table{Header: []string{"TIME", "REVISION", "OPERATION", "SIZE", "CHANGED BY", "FIELDS"}}
+	for _, w := range writes {
+		t.Rows = append(t.Rows, []string{
+			w.Clock(), strconv.FormatInt(w.Revision, 10), w.Operation, cli.Size(float64(w.Size)), cli.Printable(w.Manager), w.Summary(),
+		})
+	}
+	return t
+}

@@ -1,0 +1,85 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package objects
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"keelson.io/keelson/cmd/keelsonctl/internal/cli"
+	"keelson.io/keelson/cmd/keelsonctl/internal/writer"
+	"keelson.io/keelson/cmd/keelsonctl/versions"
+)
+
+// NewWhoCommand returns the command who.
+func NewWhoCommand(a *cli.Env) *cobra.Command {
+	o := &objects{Env: a}
+	since := ""
+	cmd := &cobra.Command{
+		Use:   "who [TYPE[/NAME]...]",
+		Short: "Count who has written how much",
+		Long: `Count who has written how much to the objects of a namespace. "keelsonctl top" shows
+who writes now.` + sourcesHelp,
+		Example: `  keelsonctl who -A
+  keelsonctl who configmaps -n shop --since 1h`,
+		RunE: func(cmd *cobra.Command, args []string) error { return o.who(cmd.Context(), args, since) },
+	}
+	cmd.Flags().StringVar(&since, "since", "", "Moment after which the writes count: "+momentHelp+".")
+	o.addFlags(cmd)
+	return cmd
+}
+
+// share is what a manager has written to a resource.
+type share struct {
+	Resource string `json:"resource"`
+	Manager  string `json:"manager"`
+	Writes   int64  `json:"writes"`
+	Objects  int64  `json:"objects"`
+	Bytes    int64  `json:"bytes"`
+}
+
+func (o *objects) who(ctx context.Context, args []string, since string) error {
+	after, err := moment("since", since, versions.Moment{})
+	if err != nil {
+		return err
+	}
+	shares, seen := map[[2]string]*share{}, map[[3]string]bool{}
+	_, err = o.eachWrite(ctx, args, after, func(w writer.Edit) {
+		resource, _, _ := strings.Cut(w.Object, "/")
+		by := [2]string{resource, w.Manager}
+		if shares[by] == nil {
+			shares[by] = &share{Resource: by[0], Manager: by[1]}
+		}
+		shares[by].Writes++
+		shares[by].Bytes += int64(w.Size)
+		if object := [3]string{w.Namespace, w.Object, w.Manager}; !seen[object] {
+			seen[object] = true
+			shares[by].Objects++
+		}
+	})
+	if err != nil {
+		return err
+	}
+	all := slices.SortedFunc(maps.Values(shares), func(a, b *share) int {
+		return cmp.Or(cmp.Compare(b.Bytes, a.Bytes), cmp.Compare(b.Writes, a.Writes), cmp.Compare(a.Resource+a.Manager, b.Resource+b.Manager))
+	})
+	if len(all) == 0 && o.Output == cli.FormatTable {
+		fmt.Fprintln(o.Err, "no writes")
+		return nil
+	}
+	t := cli.Table{Header: []string{"RESOURCE", "WRITES", "OBJECTS", "SIZE", "CHANGED BY"}}
+	for _, s := range all {
+		t.Rows = append(t.Rows, []string{
+			cli.Printable(s.Resource), strconv.FormatInt(s.Writes, 10), strconv.FormatInt(s.Objects, 10), cli.Size(float64(s.Bytes)), cli.Printable(s.Manager),
+		})
+	}
+	return o.Print(all, t)
+}

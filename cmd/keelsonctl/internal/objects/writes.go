@@ -1,0 +1,158 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package objects
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"time"
+
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+
+	"keelson.io/keelson/cmd/keelsonctl/internal/writer"
+	"keelson.io/keelson/cmd/keelsonctl/versions"
+	metadata "keelson.io/keelson/registry/object"
+	"keelson.io/keelson/registry/object/manifest"
+)
+
+// clockTolerance is how much earlier than the write before a write may be requested. It can wait for a while in a
+// member.
+const clockTolerance = 5 * time.Second
+
+// checkClocks warns if the times of writes, which are in the order of their revisions, go back. A write has the time of
+// the member that got the request.
+func checkClocks(warnings io.Writer, writes []writer.Edit) {
+	var newest time.Time
+	back := time.Duration(0)
+	for _, w := range writes {
+		if w.Approximate {
+			continue
+		}
+		if w.Time.After(newest) {
+			newest = w.Time
+		} else if !w.Time.IsZero() {
+			back = max(back, newest.Sub(w.Time))
+		}
+	}
+	if back > clockTolerance {
+		fmt.Fprintf(warnings, "warning: the clocks of the members differ by %v, so the times are not exact. The order is that of the writes.\n",
+			back.Round(time.Second))
+	}
+}
+
+// eachWrite passes the writes since a moment to fn, in no order, and returns the revision up to which it has seen all.
+// Later writes may be among them, too.
+func (o *objects) eachWrite(ctx context.Context, args []string, since versions.Moment, fn func(writer.Edit)) (until int64, err error) {
+	selections, err := o.selections(ctx, args, since)
+	if err != nil {
+		return 0, err
+	}
+	p := newPairing(fn)
+	for _, s := range selections {
+		period, err := o.read(ctx, versions.Query{Selection: s, Since: since, Changed: true}, p.add)
+		if err != nil {
+			return 0, err
+		}
+		if until == 0 || period.Until < until {
+			until = period.Until
+		}
+	}
+	p.finish()
+	short, err := o.checkHistory(ctx, since)
+	if since != (versions.Moment{}) { // otherwise everything that is known was asked for
+		o.warnOfShort(short)
+	}
+	return until, err
+}
+
+// pairing compares each version with the one before. Versions come in no order, but most come after the one before, so
+// that little has to wait.
+type pairing struct {
+	fields  bool            // find the changed fields, too
+	before  map[place]state // after a write, by the place of the next one
+	waiting map[place]half  // writes whose previous version has not come yet
+	fn      func(writer.Edit)
+}
+
+func newPairing(fn func(writer.Edit)) *pairing {
+	return &pairing{before: map[place]state{}, waiting: map[place]half{}, fn: fn}
+}
+
+// place is where a version is in the store.
+type place struct {
+	key      string
+	revision int64
+}
+
+// state is what a version tells about the object. All is nil if the object can't be read.
+type state struct {
+	entries []metadata.Entry // the managed fields
+	// content and value are nil, too, unless the changed fields are to be found.
+	content *unstructured.Unstructured
+	value   []byte
+}
+
+// half is a write with the state after it.
+type half struct {
+	writer.Edit
+	after state
+}
+
+// add adds a version. It passes a write to fn when the versions before and after it are known.
+func (p *pairing) add(v versions.Version) error {
+	w, after := p.read(v)
+	if next := (place{v.Key, v.Next}); v.Next != 0 {
+		if half, ok := p.waiting[next]; ok {
+			delete(p.waiting, next)
+			p.pass(half, after)
+		} else {
+			p.before[next] = after
+		}
+	}
+	here := place{v.Key, v.Revision}
+	before, known := p.before[here]
+	delete(p.before, here)
+	switch {
+	case v.Earlier:
+	case known || v.Created || v.Deleted:
+		p.pass(half{w, after}, before)
+	default:
+		p.waiting[here] = half{w, after}
+	}
+	return nil
+}
+
+func (p *pairing) read(v versions.Version) (writer.Edit, state) {
+	w, entries := writer.WithEntries(v)
+	after := state{entries: entries}
+	if p.fields && entries != nil {
+		if content, err := manifest.DecodeContent(v.Value); err == nil {
+			after.content, after.value = content, v.Value
+		}
+	}
+	return w, after
+}
+
+// finish passes the writes whose previous versions have not come.
+func (p *pairing) finish() {
+	for _, half := range p.waiting {
+		p.pass(half, state{})
+	}
+}
+
+// pass compares the states before and after a write, and passes the write to fn.
+func (p *pairing) pass(w half, before state) {
+	w.Attribute(before.entries, w.after.entries)
+	if before.content != nil && w.after.content != nil && w.Operation == "update" {
+		w.Fields = manifest.Changes(before.content, w.after.content)
+		if managers := w.Managers(); len(managers) > 1 {
+			if object, err := manifest.Decode(w.after.value); err == nil {
+				w.Manager = cmp.Or(manifest.Owner(object, managers, w.Fields), w.Manager)
+			}
+		}
+	}
+	p.fn(w.Edit)
+}

@@ -1,0 +1,100 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package snapshot
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+
+	"github.com/jonboulle/clockwork"
+	"github.com/spf13/cobra"
+
+	"keelson.io/keelson/cmd/keelsonctl/internal/source"
+	"keelson.io/keelson/sqlstore/archive"
+)
+
+func (a *app) snapshotSave(p *source.Places) *cobra.Command {
+	format, keep, dir := string(archive.FormatEtcd), "all", ""
+	cmd := &cobra.Command{
+		Use: "save PLACE", Short: "Save a snapshot of a running member", Args: cobra.ExactArgs(1),
+		Long: `Save a snapshot of a running member, keelson or etcd.
+
+The member goes on serving writes. The snapshot gets its name when it is complete
+and was read back. A manifest beside it says what it contains. With --keep, the old
+snapshots of the same cluster are then pruned, as by "snapshot prune".
+
+Nothing is saved if the member's store does not continue the snapshots of the place,
+as after a start without its data.`,
+		Example: `  keelsonctl snapshot save /backups
+  keelsonctl snapshot save /backups --keep 24h,7d,4w
+  keelsonctl snapshot save s3://backups/prod --s3-endpoint https://minio.example.com --format native`,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			policy, err := archive.ParsePolicy(keep)
+			if err != nil {
+				return err
+			}
+			place, err := p.Open(cmd.Context(), args[0])
+			if err != nil {
+				return err
+			}
+			m, err := a.saveSnapshot(cmd.Context(), place, archive.Format(format), dir)
+			if err != nil {
+				return err
+			}
+			if err := a.printManifest(m); err != nil || policy == (archive.Policy{}) {
+				return err
+			}
+			removed, left, err := archive.PruneAndReport(cmd.Context(), place, archive.PruneOptions{
+				ClusterID: m.ClusterID, Policy: policy, Verified: m.Name, Clock: clockwork.NewRealClock(),
+			})
+			for _, s := range removed {
+				fmt.Fprintln(a.Err, "removed", s.Name)
+			}
+			a.reportLeft(cmd.Context(), place, left)
+			return err
+		},
+	}
+	a.Connection.AddFlags(cmd.Flags())
+	a.Connection.AddEndpoints(cmd.Flags())
+	cmd.Flags().StringVar(&format, "format", format,
+		"Form of the data: etcd (what etcdctl, etcdutl and etcd take) or native (a compressed keelson database).")
+	cmd.Flags().StringVar(&keep, "keep", keep, "Retention policy for the snapshots of this cluster, such as 24h,7d,4w.")
+	source.AddTempDir(cmd, &dir)
+	return cmd
+}
+
+// saveSnapshot downloads a snapshot of the first endpoint into a temporary file, and stores it.
+func (a *app) saveSnapshot(ctx context.Context, place archive.Place, format archive.Format, dir string) (m *archive.Manifest, err error) {
+	if format != archive.FormatEtcd && format != archive.FormatNative {
+		return nil, fmt.Errorf("--format %q: the format must be etcd or native", format)
+	}
+	client, err := a.Connection.Connect(ctx)
+	if err != nil {
+		return nil, err
+	}
+	defer func() { err = errors.Join(err, client.Close()) }()
+	client.SetEndpoints(client.Endpoints()[0]) // a snapshot comes from one member
+	origin, size, err := source.DescribeMember(ctx, a.Env, client)
+	if err != nil {
+		return nil, err
+	}
+	temporary, err := os.MkdirTemp(dir, "keelsonctl-")
+	if err != nil {
+		return nil, err
+	}
+	defer func() { err = errors.Join(err, os.RemoveAll(temporary)) }()
+	path := filepath.Join(temporary, "db")
+	if format == archive.FormatNative {
+		err = source.DownloadNative(ctx, a.Env, client, path, size)
+	} else {
+		err = source.Download(ctx, a.Env, client, path, size)
+	}
+	if err != nil {
+		return nil, source.SpaceError(err)
+	}
+	return archive.Append(ctx, place, path, origin)
+}

@@ -1,0 +1,21 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+// Package source gives a command the store that its user has named: that of a running member, of a data directory, or
+// of a snapshot.
+//
+// Flags.OpenStore (store.go) makes a SQLite file of any of them:
+//
+//   - A running member sends its store into a temporary file (download.go).
+//   - A data directory is opened by datadir.Dir.OpenStopped. The writes that only its log has are applied to a copy
+//     (stopped.go).
+//   - A snapshot is found in its folder or S3 bucket (places.go). Package archive fetches it, unpacks it and compares
+//     it with its hash (snapshot.go).
+//
+// A file of etcd is then converted, and one of an older release upgraded. Flags.Open (open.go) returns the versions of
+// objects instead, and asks a running member for them without a copy.
+//
+// The package writes only temporary files, and removes them.
+//
+// Allowed imports: cli, connect, versions, and no command.
+package source

@@ -1,0 +1,79 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package source
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"time"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+	"google.golang.org/grpc/metadata"
+
+	"keelson.io/keelson/cmd/keelsonctl/internal/cli"
+	"keelson.io/keelson/etcdapi/objectspb"
+	"keelson.io/keelson/sqlstore/archive"
+)
+
+// DescribeMember asks a member who it is, and how large its store is.
+func DescribeMember(ctx context.Context, a *cli.Env, client *clientv3.Client) (archive.Origin, int64, error) {
+	endpoint := client.Endpoints()[0]
+	status, err := a.Connection.Status(ctx, client, endpoint)
+	if err != nil {
+		return archive.Origin{}, 0, a.Connection.Explain(endpoint, err)
+	}
+	return archive.Origin{
+		Time:      time.Now(),
+		ClusterID: archive.ID(status.Header.ClusterId), MemberID: archive.ID(status.Header.MemberId),
+		EtcdVersion: status.Version,
+	}, status.DbSize, nil
+}
+
+// DownloadNative is downloadStore, and asks a keelson for its own database, which needs no conversion.
+func DownloadNative(ctx context.Context, a *cli.Env, client *clientv3.Client, path string, size int64) error {
+	return DownloadStore(metadata.AppendToOutgoingContext(ctx, objectspb.NativeSnapshot, "1"), a, client, path, size)
+}
+
+// DownloadStore writes the store of a member to path, as a keelson database. What the member sends stands beside it for
+// a while.
+func DownloadStore(ctx context.Context, a *cli.Env, client *clientv3.Client, path string, size int64) (err error) {
+	received := path + ".snapshot"
+	defer func() {
+		if rm := os.Remove(received); !errors.Is(rm, fs.ErrNotExist) {
+			err = errors.Join(err, rm)
+		}
+	}()
+	if err := Download(ctx, a, client, received, size); err != nil {
+		return err
+	}
+	if err := archive.RemoveSum(ctx, received); err != nil {
+		return err
+	}
+	return convert(ctx, received, path, func() error { return os.Rename(received, path) })
+}
+
+// Download writes what the member sends to a file. The caller checks the SHA-256 at its end.
+func Download(ctx context.Context, a *cli.Env, client *clientv3.Client, path string, size int64) (err error) {
+	body, err := client.Snapshot(ctx)
+	if err != nil {
+		return fmt.Errorf("snapshot of %s: %w", client.Endpoints()[0], err)
+	}
+	defer func() { _ = body.Close() }() // it was only read
+	f, err := os.OpenFile(path, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, f.Close()) }()
+	p := a.NewProgress("download", size)
+	defer p.Finish()
+	_, err = io.Copy(io.MultiWriter(f, p), body)
+	if err != nil {
+		return fmt.Errorf("snapshot of %s: %w", client.Endpoints()[0], err)
+	}
+	return nil
+}

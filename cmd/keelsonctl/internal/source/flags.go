@@ -1,0 +1,54 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package source
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"syscall"
+
+	"github.com/spf13/cobra"
+
+	"keelson.io/keelson/cmd/keelsonctl/internal/cli"
+	"keelson.io/keelson/sqlstore/archive"
+)
+
+// Flags say where a command reads: from a running member, a data directory or a snapshot.
+type Flags struct {
+	env                        *cli.Env
+	s3                         *Places
+	dataDir, Snapshot, TempDir string
+	walDir, encryptionConfig   string
+}
+
+// AddFlags gives a command the flags that say where it reads.
+func (o *Flags) AddFlags(a *cli.Env, cmd *cobra.Command) {
+	o.env = a
+	f := cmd.Flags()
+	f.SortFlags = false
+	f.StringVar(&o.dataDir, "data-dir", "", "Read the data directory of a member that does not run.")
+	f.StringVar(&o.walDir, "wal-dir", "", "Directory of the write-ahead log of --data-dir, if the member has --wal-dir.")
+	f.StringVar(&o.Snapshot, "snapshot", "", "Read a snapshot: FILE, PLACE/NAME or PLACE/latest.")
+	f.StringVar(&o.encryptionConfig, "encryption-config", "", "Decrypt with the keys in kube-apiserver's --encryption-provider-config.")
+	o.env.Connection.AddFlags(f)
+	o.env.Connection.AddEndpoints(f)
+	o.s3 = AddS3Flags(a, f)
+	AddTempDir(cmd, &o.TempDir)
+}
+
+// AddTempDir adds the flag of commands that need room for a database file.
+func AddTempDir(cmd *cobra.Command, dir *string) {
+	cmd.Flags().StringVar(dir, "temp-dir", os.TempDir(), "Directory for temporary files, which are as large as the store.")
+}
+
+var errUseTempDir = errors.New("use --temp-dir to name a directory with more space")
+
+// SpaceError adds to an error of a command with --temp-dir what to do if the disk is full, unless the error says it.
+func SpaceError(err error) error {
+	if (errors.Is(err, syscall.ENOSPC) || errors.Is(err, archive.ErrNoSpace)) && !errors.Is(err, errUseTempDir) {
+		return fmt.Errorf("%w: %w", err, errUseTempDir)
+	}
+	return err
+}

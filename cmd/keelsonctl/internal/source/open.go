@@ -1,0 +1,61 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package source
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/jonboulle/clockwork"
+
+	"keelson.io/keelson/cmd/datadir"
+	"keelson.io/keelson/cmd/keelsonctl/versions"
+	"keelson.io/keelson/sqlstore/sqldb"
+)
+
+// Open returns the versions of objects in the source that the flags name.
+func (o *Flags) Open(ctx context.Context) (source versions.Source, err error) {
+	keys, err := o.ReadKeys()
+	if err != nil {
+		return nil, err
+	}
+	if o.dataDir != "" || o.Snapshot != "" {
+		source, err = o.openFile(ctx)
+	} else {
+		source, err = o.openMember(ctx)
+	}
+	if err == nil && keys != nil {
+		source = &decrypting{source, keys}
+	}
+	return source, err
+}
+
+func (o *Flags) openMember(ctx context.Context) (versions.Source, error) {
+	client, err := o.env.Connection.Connect(ctx)
+	if err != nil {
+		return nil, err
+	}
+	member, err := versions.NewMember(ctx, client, o.env.Connection.CommandTimeout)
+	if err != nil {
+		return nil, errors.Join(err, client.Close())
+	}
+	return member, nil
+}
+
+// openFile opens the store of a member that does not run, or of a snapshot.
+func (o *Flags) openFile(ctx context.Context) (versions.Source, error) {
+	file, err := o.OpenStore(ctx, (*datadir.Stopped).CopyHistory)
+	if err != nil {
+		return nil, err
+	}
+	if file.InUse {
+		return nil, errors.Join(fmt.Errorf("a member runs on %s: ask it with --endpoints", o.dataDir), file.Close())
+	}
+	store, err := versions.OpenStore(ctx, sqldb.Options{Path: file.Path, Clock: clockwork.NewRealClock()}, file.Close)
+	if err != nil {
+		return nil, errors.Join(err, file.Close())
+	}
+	return store, nil
+}

@@ -1,0 +1,87 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package source
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/url"
+	"os"
+	"regexp"
+	"strings"
+
+	"github.com/jonboulle/clockwork"
+	"github.com/spf13/pflag"
+
+	"keelson.io/keelson/cmd/keelsonctl/internal/cli"
+	"keelson.io/keelson/sqlstore/archive"
+)
+
+// Places opens what the arguments PLACE and SNAPSHOT name.
+type Places struct {
+	env *cli.Env
+	s3  archive.S3
+}
+
+// AddS3Flags adds the flags that say how to reach an S3 server.
+func AddS3Flags(a *cli.Env, flags *pflag.FlagSet) *Places {
+	p := &Places{env: a}
+	flags.StringVar(&p.s3.Endpoint, "s3-endpoint", "s3.amazonaws.com", "URL of the S3 server.")
+	flags.StringVar(&p.s3.Region, "s3-region", "", "Region of the bucket. Most servers other than Amazon's need none.")
+	flags.StringVar(&p.s3.CAFile, "s3-ca-file", "", "File of the authority that signed the S3 server's certificate.")
+	flags.StringVar(&p.s3.CredentialsFile, "s3-credentials-file", "", "File with credentials, in the form of ~/.aws/credentials.")
+	flags.StringVar(&p.s3.BucketLookup, "s3-bucket-lookup-type", "auto", "Where requests name the bucket: dns (virtual-host style), path, or auto.")
+	return p
+}
+
+// Open returns the place that an argument names.
+func (p *Places) Open(ctx context.Context, arg string) (archive.Place, error) {
+	local, err := isLocal(arg)
+	if err != nil {
+		return nil, err
+	}
+	location := archive.Location{Dir: arg}
+	if !local {
+		location = archive.Location{S3: p.s3}
+		// This is no URL: # and ? are parts of the folder's name.
+		location.S3.Bucket, location.S3.Folder, _ = strings.Cut(arg[len(s3Scheme):], "/")
+		if folder, err := url.PathUnescape(location.S3.Folder); err == nil {
+			location.S3.Folder = folder
+		}
+	}
+	return location.OpenContext(ctx, clockwork.NewRealClock())
+}
+
+// OpenExisting is open for a place to read from. To open a missing directory would create it.
+func (p *Places) OpenExisting(ctx context.Context, arg string) (archive.Place, error) {
+	if local, err := isLocal(arg); err != nil {
+		return nil, err
+	} else if local {
+		if _, err := os.Stat(arg); err != nil {
+			return nil, err
+		}
+	}
+	return p.Open(ctx, arg)
+}
+
+const s3Scheme = "s3://"
+
+// withPassword matches a place that begins like s3://KEY:SECRET@. A secret may have a slash in it.
+var withPassword = regexp.MustCompile(`^[^/]*://[^/]*(@|:.*@)`)
+
+// isLocal says whether a place is a directory. The other places are in S3.
+func isLocal(place string) (bool, error) {
+	const form = "a place is a directory, or s3://BUCKET/FOLDER"
+	if withPassword.MatchString(place) {
+		return false, errors.New(form + ", without a user or a password: give the keys by --s3-credentials-file")
+	}
+	if strings.HasPrefix(strings.ToLower(place), s3Scheme) {
+		return false, nil
+	}
+	if err := (archive.Location{Dir: place}).Check(); err != nil {
+		return false, fmt.Errorf("%s: %w", form, err)
+	}
+	return true, nil
+}

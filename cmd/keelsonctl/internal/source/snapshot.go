@@ -1,0 +1,189 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package source
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"github.com/jonboulle/clockwork"
+	"github.com/spf13/pflag"
+
+	"keelson.io/keelson/cmd/keelsonctl/internal/cli"
+	"keelson.io/keelson/sqlstore/archive"
+)
+
+// Reading says how a command reads a snapshot.
+type Reading struct {
+	TempDir string
+	// needsHash refuses a file without a hash, unless skipHashCheck is set. Other commands warn of it.
+	needsHash, skipHashCheck bool
+}
+
+// RequireHash makes the command refuse a file without a hash, and adds the flag that allows one.
+func (r *Reading) RequireHash(f *pflag.FlagSet) {
+	r.needsHash = true
+	f.BoolVar(&r.skipHashCheck, "skip-hash-check", false,
+		"As in etcdutl: take a file whose hash is missing or wrong, such as a copy of etcd's member/snap/db.")
+}
+
+// Snapshot is what an argument SNAPSHOT names.
+type Snapshot struct {
+	*archive.Source
+	Reading
+	env  *cli.Env
+	Arg  string
+	file *archive.File // once it is open
+}
+
+// WithSnapshot passes the snapshot that an argument names to fn. Every command that takes one goes through here.
+func (p *Places) WithSnapshot(ctx context.Context, arg string, r Reading, fn func(s *Snapshot) error) error {
+	source, err := p.find(ctx, arg)
+	if err != nil {
+		return err
+	}
+	s := &Snapshot{Source: source, Reading: r, env: p.env, Arg: arg}
+	err = fn(s)
+	if s.file != nil {
+		err = errors.Join(err, s.file.Close())
+	}
+	for _, text := range s.Warnings {
+		p.env.Warn(text)
+	}
+	return err
+}
+
+// find returns the snapshot that an argument names. A file is always itself, whatever its name.
+func (p *Places) find(ctx context.Context, arg string) (*archive.Source, error) {
+	if _, err := os.Lstat(arg); err == nil && !strings.HasPrefix(strings.ToLower(arg), s3Scheme) {
+		return findFile(ctx, arg)
+	}
+	local, err := isLocal(arg)
+	if err != nil {
+		return nil, err
+	}
+	dir, name := filepath.Split(arg)
+	if !local && (name == "" || strings.EqualFold(dir, s3Scheme)) {
+		return nil, isPlace(arg)
+	}
+	if dir == "" {
+		dir = "."
+	}
+	place, err := p.OpenExisting(ctx, dir)
+	if err != nil {
+		return nil, err
+	}
+	source, err := archive.Find(ctx, place, name, time.Now())
+	if errors.Is(err, fs.ErrNotExist) {
+		others, _ := archive.Others(ctx, place) // they only add to the error
+		if name == archive.LatestName && len(others) > 0 {
+			return nil, fmt.Errorf("there is no snapshot %s, because no snapshot there has a manifest: name a file, such as %s", arg, dir+others[len(others)-1])
+		}
+		return nil, fmt.Errorf("there is no snapshot %s", arg)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("snapshot %s: %w", arg, err)
+	}
+	return source, nil
+}
+
+// findFile is find for a path that exists. The manifest of a link is beside its target.
+func findFile(ctx context.Context, arg string) (*archive.Source, error) {
+	switch info, err := os.Stat(arg); {
+	case err != nil:
+		return nil, fmt.Errorf("the link %s leads to no file: %w", arg, err)
+	case info.IsDir():
+		return nil, isPlace(arg)
+	case !info.Mode().IsRegular():
+		return nil, fmt.Errorf("%s is a pipe or a device: write the snapshot to a file, and name the file", arg)
+	}
+	path, err := filepath.EvalSymlinks(arg)
+	if err != nil {
+		return nil, err
+	}
+	dir := filepath.Dir(path)
+	if !filepath.IsAbs(dir) {
+		dir = "./" + dir // or its name might look like a URL
+	}
+	place, err := archive.Location{Dir: dir}.Open(clockwork.NewRealClock())
+	if err != nil {
+		return nil, err
+	}
+	source, err := archive.FindObject(ctx, place, filepath.Base(path))
+	if err != nil {
+		return nil, fmt.Errorf("snapshot %s: %w", arg, err)
+	}
+	return source, nil
+}
+
+func isPlace(arg string) error {
+	return fmt.Errorf("%s is a place: name a snapshot in it, such as %s/%s", arg, strings.TrimRight(arg, "/"), archive.LatestName)
+}
+
+// Database returns the snapshot's database, which was compared with its hash.
+func (s *Snapshot) Database(ctx context.Context) (*archive.File, error) {
+	if s.file != nil {
+		return s.file, nil
+	}
+	file, err := s.Open(ctx, archive.OpenOptions{
+		TempDir: s.TempDir, IgnoreWrongHash: s.skipHashCheck,
+		Whole: func(path string) (string, func() error, error) {
+			if _, err := os.Stat(s.Arg); err == nil && filepath.Base(s.Arg) == filepath.Base(path) {
+				path = s.Arg // without its links, the path may not show that it is in a data directory
+			}
+			return wholeStore(ctx, path, s.TempDir, s.env.Err)
+		},
+	})
+	if err != nil {
+		return nil, s.Failed(err)
+	}
+	s.file = file
+	if file.Hash != archive.HashNone {
+		return file, nil
+	}
+	if s.needsHash && !s.skipHashCheck {
+		return nil, s.Failed(fmt.Errorf("%s: a changed value would not be noticed: to take it all the same, give --skip-hash-check", file.Doubt))
+	}
+	s.env.Warn(fmt.Sprintf("%s is not checked for changed values: %s", s.Arg, file.Doubt))
+	return file, nil
+}
+
+// Failed adds the argument to an error of reading it.
+func (s *Snapshot) Failed(err error) error {
+	if err == nil {
+		return nil
+	}
+	return fmt.Errorf("snapshot %s: %w", s.Arg, SpaceError(err))
+}
+
+// Describe returns the manifest. If there is none, it reads the snapshot.
+func (s *Snapshot) Describe(ctx context.Context) (*archive.Manifest, error) {
+	if s.Manifest != nil {
+		return s.Manifest, nil
+	}
+	file, err := s.Database(ctx)
+	if err != nil {
+		return nil, err
+	}
+	m, err := file.Describe(ctx)
+	return m, s.Failed(err)
+}
+
+// WriteStore writes the snapshot as a keelson database to path.
+func (s *Snapshot) WriteStore(ctx context.Context, path string) error {
+	if s.Manifest != nil && s.Manifest.Format == archive.FormatNative {
+		return s.Manifest.Fetch(ctx, s.Place, path) // needs no temporary file
+	}
+	file, err := s.Database(ctx)
+	if err != nil {
+		return err
+	}
+	return convert(ctx, file.Path, path, func() error { return archive.CopyFile(ctx, file.Path, path) })
+}

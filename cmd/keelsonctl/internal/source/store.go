@@ -1,0 +1,121 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package source
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+
+	"github.com/jonboulle/clockwork"
+
+	"keelson.io/keelson/cmd/datadir"
+	"keelson.io/keelson/raftlog/disk"
+	"keelson.io/keelson/sqlstore/backend"
+	"keelson.io/keelson/sqlstore/sqldb"
+)
+
+// StoreFile is an SQLite file that a command reads.
+type StoreFile struct {
+	Path  string
+	InUse bool // a member writes to it
+	Close func() error
+}
+
+// OpenStore returns the store that the flags name. prepare makes the copies of a stopped member that the caller needs.
+func (o *Flags) OpenStore(ctx context.Context, prepare func(*datadir.Stopped, context.Context) error) (*StoreFile, error) {
+	if o.dataDir != "" && o.Snapshot != "" {
+		return nil, errBothSources
+	}
+	if o.dataDir == "" {
+		return o.temporaryStore(ctx, func(dir, path string) error { return o.copyStore(ctx, dir, path) })
+	}
+	dir := datadir.New(o.dataDir, o.walDir)
+	member, err := dir.OpenStopped(ctx, o.TempDir)
+	switch {
+	case errors.Is(err, disk.ErrHeld):
+		return &StoreFile{Path: dir.Store(), InUse: true, Close: func() error { return nil }}, nil
+	case errors.Is(err, backend.ErrInUse):
+		return nil, fmt.Errorf("%w\nAsk a running member with --endpoints instead of --data-dir", err)
+	case err != nil:
+		return nil, SpaceError(err)
+	}
+	if err = prepare(member, ctx); err == nil {
+		err = Replay(ctx, member, o.env.Err)
+	}
+	if err != nil {
+		return nil, errors.Join(SpaceError(err), member.Close())
+	}
+	return &StoreFile{Path: member.Path, Close: member.Close}, nil
+}
+
+// CopyUnlessCurrent copies a store that lacks this release's tables and views.
+func CopyUnlessCurrent(member *datadir.Stopped, ctx context.Context) error {
+	if member.Kind == datadir.Keelson {
+		if older, err := sqldb.IsOlder(member.Path); err != nil || !older {
+			return err
+		}
+	}
+	return member.Copy(ctx)
+}
+
+// temporaryStore has write make a database in a temporary folder.
+func (o *Flags) temporaryStore(ctx context.Context, write func(dir, path string) error) (*StoreFile, error) {
+	dir, err := os.MkdirTemp(o.TempDir, "keelsonctl-")
+	if err != nil {
+		return nil, err
+	}
+	file := &StoreFile{Path: filepath.Join(dir, "keelson.db"), Close: func() error { return os.RemoveAll(dir) }}
+	err = write(dir, file.Path)
+	if err == nil {
+		err = upgrade(ctx, file.Path)
+	}
+	if err != nil {
+		return nil, errors.Join(SpaceError(err), file.Close())
+	}
+	return file, nil
+}
+
+// upgrade gives the database of an older release the current tables and views.
+func upgrade(ctx context.Context, path string) error {
+	older, err := sqldb.IsOlder(path)
+	if err != nil || !older {
+		return err
+	}
+	o := sqldb.Options{Path: path, Clock: clockwork.NewRealClock()}
+	return sqldb.Amend(ctx, o, func(*sqldb.Builder, *sqldb.State) error { return nil })
+}
+
+// copyStore writes a snapshot, or the store of a running member, as a keelson database to path.
+func (o *Flags) copyStore(ctx context.Context, dir, path string) error {
+	if o.Snapshot != "" {
+		return o.s3.WithSnapshot(ctx, o.Snapshot, Reading{TempDir: dir}, func(s *Snapshot) error { return s.WriteStore(ctx, path) })
+	}
+	client, err := o.env.Connection.Connect(ctx)
+	if err != nil {
+		return err
+	}
+	client.SetEndpoints(client.Endpoints()[0])
+	_, size, err := DescribeMember(ctx, o.env, client)
+	if err == nil {
+		err = DownloadNative(ctx, o.env, client, path, size)
+	}
+	return errors.Join(err, client.Close())
+}
+
+// convert makes a keelson database at path of a file that is etcd's. For any other file it calls take.
+func convert(ctx context.Context, file, path string, take func() error) error {
+	etcd, err := backend.IsBackend(file)
+	if err != nil {
+		return err
+	}
+	if !etcd {
+		return take()
+	}
+	return backend.Import(ctx, file, sqldb.Options{Path: path, Clock: clockwork.NewRealClock()})
+}
+
+var errBothSources = errors.New("--data-dir and --snapshot exclude each other")

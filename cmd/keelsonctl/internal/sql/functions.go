@@ -1,0 +1,97 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package sql
+
+import (
+	"database/sql/driver"
+	"encoding/json"
+	"fmt"
+	"time"
+
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"modernc.org/sqlite"
+
+	"keelson.io/keelson/cmd/keelsonctl/internal/writer"
+	metadata "keelson.io/keelson/registry/object"
+	"keelson.io/keelson/registry/object/manifest"
+)
+
+// sqlFunctions are the functions that a query can call on the values of objects. They return NULL for a value that is
+// no object, or that is encrypted. To decrypt a value, they need its key as another argument.
+type sqlFunctions struct {
+	keys   *manifest.Keys // nil: nothing is decrypted
+	reveal bool
+}
+
+// register makes the functions known to all later connections.
+func (f *sqlFunctions) register() error {
+	for name, function := range map[string]struct {
+		arguments int // besides the key
+		call      func(value []byte, args []driver.Value) (driver.Value, error)
+	}{
+		"object":  {1, f.object},
+		"label":   {2, f.label},
+		"manager": {1, f.manager},
+	} {
+		err := sqlite.RegisterDeterministicScalarFunction(name, -1, func(_ *sqlite.FunctionContext, args []driver.Value) (driver.Value, error) {
+			if len(args) != function.arguments && len(args) != function.arguments+1 {
+				return nil, fmt.Errorf("%s() takes %d arguments, and the key if the value is encrypted", name, function.arguments)
+			}
+			value, ok := args[0].([]byte)
+			if !ok {
+				return nil, nil // a deletion has no value
+			}
+			if len(args) > function.arguments && f.keys != nil {
+				value = f.keys.Decrypt(fmt.Sprintf("%s", args[function.arguments]), value)
+			}
+			return function.call(value, args)
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// decoded returns the object in a value, or nil.
+func (f *sqlFunctions) decoded(value []byte) *unstructured.Unstructured {
+	object, err := manifest.Decode(value)
+	if err != nil {
+		return nil
+	}
+	if !f.reveal {
+		manifest.Mask(nil, object)
+	}
+	return object
+}
+
+func (f *sqlFunctions) object(value []byte, _ []driver.Value) (driver.Value, error) {
+	object := f.decoded(value)
+	if object == nil {
+		return nil, nil
+	}
+	text, err := json.Marshal(object.Object)
+	return string(text), err
+}
+
+func (f *sqlFunctions) label(value []byte, args []driver.Value) (driver.Value, error) {
+	name, ok := args[1].(string)
+	if !ok {
+		return nil, fmt.Errorf("label() takes the name of a label as text, not %v", args[1])
+	}
+	if object := f.decoded(value); object != nil {
+		if label, ok := object.GetLabels()[name]; ok {
+			return label, nil
+		}
+	}
+	return nil, nil
+}
+
+func (f *sqlFunctions) manager(value []byte, _ []driver.Value) (driver.Value, error) {
+	entries, err := metadata.Entries(value)
+	if err != nil || len(entries) == 0 {
+		return nil, nil // the value is no object, or has no manager
+	}
+	return writer.NamesOf(metadata.Writers(nil, entries, time.Time{})), nil
+}
