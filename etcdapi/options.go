@@ -18,6 +18,7 @@ import (
 	"go.uber.org/zap"
 
 	"keelson.io/keelson/etcdapi/compactor"
+	"keelson.io/keelson/sqlstore/space"
 )
 
 // Options of a Server. The zero value of a field stands for its default, which is etcd's unless said otherwise.
@@ -139,7 +140,7 @@ func (o *Options) SetDefaults() {
 	o.MaxRunningCalls = cmp.Or(o.MaxRunningCalls, 10_000)
 	o.RangeBytesInFlight = cmp.Or(o.RangeBytesInFlight, 1<<30)
 	o.QuotaBackendBytes = cmp.Or(o.QuotaBackendBytes, 2<<30)
-	o.DiskReserveBytes = cmp.Or(o.DiskReserveBytes, 128<<20)
+	o.DiskReserveBytes = cmp.Or(o.DiskReserveBytes, space.DefaultReserve)
 	o.SnapshotStreams = cmp.Or(o.SnapshotStreams, 2)
 	o.SnapshotStallTimeout = cmp.Or(o.SnapshotStallTimeout, 10*time.Minute)
 	o.ClientStallTimeout = cmp.Or(o.ClientStallTimeout, time.Minute)

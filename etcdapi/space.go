@@ -11,26 +11,31 @@ import (
 	"keelson.io/keelson/etcdapi/authority"
 	"keelson.io/keelson/etcdapi/quota"
 	"keelson.io/keelson/raftlog"
+	"keelson.io/keelson/sqlstore/space"
 )
 
 func (a *assembly) newReserve() *quota.Reserve {
 	return quota.NewReserve(quota.ReserveOptions{
 		Clock: a.opts.Clock, Logger: a.opts.Logger, Metrics: a.metrics.Server,
-		Bytes: a.opts.DiskReserveBytes, Free: a.freeBytes,
+		Bytes: a.opts.DiskReserveBytes, MakeRoom: a.makeRoom, Free: a.freeBytes,
 	})
 }
 
 // HistoryReserveBytes is the free space below which the history of objects is deleted, even if there is no reserve for
-// writes. The log and the store need this much, see sqlstore/DESIGN.md.
-const HistoryReserveBytes = 128 << 20
+// writes. Package space has all thresholds.
+const HistoryReserveBytes = space.DefaultReserve
 
-// freeBytes returns the space left on this member's disks, or on the fuller of two. The store makes room on its disk
-// first, so that writes are refused later or not at all.
+// makeRoom lets the store make room on its disk, so that writes are refused later or not at all. This may delete the
+// history of objects.
+func (a *assembly) makeRoom() {
+	if _, store, err := a.Log.FreeBytes(); err == nil { // freeBytes reports the error
+		a.Store.MakeRoom(int64(store), space.For(a.opts.DiskReserveBytes).History)
+	}
+}
+
+// freeBytes returns the space left on this member's disks, or on the fuller of two.
 func (a *assembly) freeBytes() (uint64, error) {
 	log, store, err := a.Log.FreeBytes()
-	if err == nil && a.Store.MakeRoom(int64(store), max(a.opts.DiskReserveBytes, HistoryReserveBytes)) {
-		log, store, err = a.Log.FreeBytes()
-	}
 	return min(log, store), err
 }
 

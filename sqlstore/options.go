@@ -14,6 +14,7 @@ import (
 	"keelson.io/keelson/metrics"
 	"keelson.io/keelson/registry"
 	"keelson.io/keelson/sqlstore/past"
+	"keelson.io/keelson/sqlstore/space"
 	"keelson.io/keelson/sqlstore/sqldb"
 )
 
@@ -27,7 +28,7 @@ const (
 	DefaultWatchBacklogBytes = 256 << 20
 	DefaultPinnedViews       = 16
 	DefaultCompactionBatch   = 1000
-	DefaultReserveBytes      = 128 << 20
+	DefaultReserveBytes      = space.DefaultReserve
 )
 
 // Options of a Store. Zero fields take the defaults above.

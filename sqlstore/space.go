@@ -7,14 +7,12 @@ import (
 	"sync"
 	"time"
 
+	"keelson.io/keelson/sqlstore/space"
 	"keelson.io/keelson/sqlstore/sqldb"
 )
 
 // checkpointTime is how long the history of objects waits for a checkpoint that may free enough space.
 const checkpointTime = 10 * time.Second
-
-// eraseBytes is more than the -wal file and the undo file take while the database erases pages.
-const eraseBytes = 6 * sqldb.DefaultCheckpointBytes
 
 // MakeRoom makes room on the store's disk. The caller says at short intervals how many bytes are free. reserve is how
 // many should be. Below twice the reserve, MakeRoom starts to return the space of deleted rows, which takes a while.
@@ -25,13 +23,13 @@ func (s *Store) MakeRoom(free, reserve int64) bool {
 	db := s.db.now()
 	now := db.Stats()
 	// While the -wal file can't be emptied, deletions and vacuums take space.
-	if free < 2*reserve && !now.WALKept {
+	if free < space.HurryFactor*reserve && !now.WALKept {
 		s.compactor.hurryUp()
 		if now.FreeBytes > sqldb.DefaultVacuumMinBytes {
 			db.Vacuum()
 		}
 	}
-	if free >= reserve+eraseBytes {
+	if free >= reserve+space.EraseMargin {
 		db.Erase()
 	}
 	clock := s.opts.DB.Clock

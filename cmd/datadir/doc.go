@@ -9,6 +9,8 @@
 // while the log reaches back to that entry. TakeOver makes keelson's file from etcd's, and GiveBack etcd's from
 // keelson's. SetAside renames etcd's file when no etcd can start from it any more.
 //
+// Prepare makes the files ready for the start of a server.
+//
 // OpenStopped is the way into a member for everything that only reads. It writes nothing into the member's directories.
 //
 // Place on the request's path: none. The server uses the package before it opens its store and after snapshots of the
@@ -19,5 +21,5 @@
 //	3  A new store has a temporary name until it is complete and durable. After a crash the same call starts again.
 //	8  A directory that can't be used is refused before anything in it is changed.
 //
-// Allowed imports: raftlog/disk, sqlstore and the packages below it, etcd's messages, zap.
+// Allowed imports: raftlog, sqlstore and the packages below it, etcd's messages, zap.
 package datadir

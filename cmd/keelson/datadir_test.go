@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/jonboulle/clockwork"
 	"go.uber.org/zap"
 	"go.uber.org/zap/zaptest/observer"
 )
@@ -25,7 +26,7 @@ func TestOpenDirectories(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		if err := prepareDataDir(t.Context(), c, zap.New(core)); err != nil {
+		if err := c.dir().Prepare(t.Context(), clockwork.NewRealClock(), zap.New(core)); err != nil {
 			t.Fatal(err)
 		}
 		warned := logs.FilterMessage("check file permission").All()

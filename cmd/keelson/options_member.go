@@ -12,6 +12,7 @@ import (
 
 	"keelson.io/keelson/etcdapi/compactor"
 	"keelson.io/keelson/sqlstore/past"
+	"keelson.io/keelson/sqlstore/space"
 )
 
 // Defaults of etcd that are used in more than one place.
@@ -41,7 +42,7 @@ func (c *config) memberOptions() []option {
 		{name: "history-retention", value: value(&c.historyRetention, past.DefaultRetention), help: "How long old versions of Kubernetes objects are kept after compactions, for 'keelsonctl history' and 'undelete': an age, a size of all together, and ages by resource. 0: not at all. docs/objects.md explains it. Not in etcd."},
 		{name: "max-range-bytes-in-flight", value: value(&c.maxRangeBytesInFlight, 0), help: "Total bytes of responses to reads that clients have not received yet. Further reads wait. 0: a quarter of --memory-budget, at most 1 GiB. Not in etcd."},
 		{name: "quota-as-etcd", value: value(&c.quotaAsEtcd, false), help: "At the quota, refuse also renewals of node Leases and the API server's compaction record, and keep the NOSPACE alarm until 'etcdctl alarm disarm'. Not in etcd."},
-		{name: "disk-reserve-bytes", value: value(&c.diskReserveBytes, 128<<20), help: "Free disk space, in bytes, below which writes are refused. Writes that pass at the quota pass here too, for example deletions and compactions. 0: no limit. Not in etcd."},
+		{name: "disk-reserve-bytes", value: value(&c.diskReserveBytes, space.DefaultReserve), help: "Free disk space, in bytes, below which writes are refused. Writes that pass at the quota pass here too, for example deletions and compactions. 0: no limit. Not in etcd."},
 		{name: "client-snapshot-stall-timeout", value: value(&c.clientSnapshotStallTimeout, 10*time.Minute), help: "Time after which a snapshot is cancelled if its client reads nothing. Not in etcd."},
 		{name: "max-txn-ops", value: value(&c.maxTxnOps, 128), help: "Largest number of operations in one transaction."},
 		{name: "max-request-bytes", value: value(&c.maxRequestBytes, 1536<<10), help: "Largest size of one request, in bytes."},

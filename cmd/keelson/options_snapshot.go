@@ -18,11 +18,11 @@ import (
 	"go.uber.org/zap"
 
 	"keelson.io/keelson/cmd/buildinfo"
-	"keelson.io/keelson/etcdapi"
 	"keelson.io/keelson/metrics"
 	"keelson.io/keelson/raftlog/disk"
 	"keelson.io/keelson/sqlstore/archive"
 	"keelson.io/keelson/sqlstore/archive/schedule"
+	"keelson.io/keelson/sqlstore/space"
 )
 
 // snapshots are the settings of scheduled snapshots.
@@ -148,11 +148,8 @@ func (n *node) makeSnapshots(ctx context.Context, c *config, id identity) {
 	})
 }
 
-// snapshotReserve is the space that a temporary copy of the store leaves free. Writes then still pass for a while, and
-// the history of objects stays.
-func (c *config) snapshotReserve() uint64 {
-	return 128<<20 + uint64(max(c.diskReserveBytes, etcdapi.HistoryReserveBytes))
-}
+// snapshotReserve is the space that a temporary copy of the store leaves free.
+func (c *config) snapshotReserve() uint64 { return uint64(space.For(c.diskReserveBytes).Copy) }
 
 // restoredFlags are the settings that decide which requests a cluster accepts. A restored cluster needs the same.
 func (c *config) restoredFlags() map[string]string {

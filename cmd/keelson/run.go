@@ -8,7 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"math"
-	"os"
 	"runtime/debug"
 	"sync"
 	"sync/atomic"
@@ -16,7 +15,6 @@ import (
 
 	"github.com/jonboulle/clockwork"
 	"github.com/prometheus/client_golang/prometheus"
-	"go.etcd.io/etcd/client/pkg/v3/fileutil"
 	"go.etcd.io/etcd/client/pkg/v3/types"
 	tracesdk "go.opentelemetry.io/otel/sdk/trace"
 	"go.uber.org/zap"
@@ -34,7 +32,6 @@ import (
 	"keelson.io/keelson/raftlog/peer"
 	"keelson.io/keelson/registry"
 	"keelson.io/keelson/sqlstore"
-	"keelson.io/keelson/sqlstore/past"
 	"keelson.io/keelson/sqlstore/replica"
 	"keelson.io/keelson/sqlstore/wire"
 )
@@ -157,7 +154,7 @@ func open(ctx context.Context, c *config, id identity, seen *observed, logger *z
 	if n.lock, err = disk.LockDir(c.dataDir); err != nil {
 		return n, err
 	}
-	if err = prepareDataDir(ctx, c, logger); err != nil {
+	if err = c.dir().Prepare(ctx, clockwork.NewRealClock(), logger); err != nil {
 		return n, err
 	}
 	clock := clockwork.NewRealClock()
@@ -203,7 +200,7 @@ func open(ctx context.Context, c *config, id identity, seen *observed, logger *z
 	logOpts.Events.SnapshotSaved = func(raftlog.SnapshotInfo) { c.dir().SetAside(logger) }
 	metrics.NewMembers(reg, seen.memberStats)
 	if n.log, err = raftlog.Open(logOpts, n.machine); err != nil {
-		return n, nameStore(err, c.dir())
+		return n, c.dir().NameStore(err)
 	}
 	go debug.FreeOSMemory() // reading the keys and the log leaves much garbage
 	seen.log.Store(n.log)
@@ -240,68 +237,6 @@ func (n *node) join(opts etcdapi.Options) error {
 		Store: n.store, Log: n.log, StateMachine: n.machine, Lessor: n.lessor, Authority: n.users, PeerTransport: n.peers,
 	})
 	return err
-}
-
-// nameStore adds the path of the store's file, and what to do, to errors about a gap between the log and the store. The
-// log does not know that path.
-func nameStore(err error, dir datadir.Dir) error {
-	if errors.As(err, new(*disk.GapError)) || errors.As(err, new(*raftlog.StateAheadError)) {
-		return fmt.Errorf("%s: %w: put back the store that belongs to the log in %s, or set --wal-dir as this member "+
-			"had it; if the member's data are lost, delete the log, too, and replace the member or restore a snapshot",
-			dir.Store(), err, dir.WAL)
-	}
-	return err
-}
-
-// prepareDataDir creates the directory of the store's file, and makes the file from the store of an etcd that has used
-// the directory. If a crash interrupted the installation of a received snapshot, it finishes the installation. It
-// warns, as etcd does, if other users may enter the directory.
-func prepareDataDir(ctx context.Context, c *config, logger *zap.Logger) error {
-	for _, dir := range []string{c.dataDir, c.dir().WAL} {
-		if !fileutil.Exist(dir) {
-			continue // it will be created with the right mode
-		}
-		if err := fileutil.CheckDirPermission(dir, fileutil.PrivateDirMode); err != nil {
-			logger.Warn("check file permission", zap.Error(err))
-		}
-	}
-	if err := os.MkdirAll(c.dir().Snap(), 0o700); err != nil {
-		return err
-	}
-	if err := makeRoom(c.dir(), logger); err != nil {
-		return err
-	}
-	clock := clockwork.NewRealClock()
-	if err := c.dir().TakeOver(ctx, clock, logger); err != nil {
-		return err
-	}
-	index, found, err := disk.NewestSnapshot(c.dir().WAL)
-	if err != nil || !found {
-		return err
-	}
-	err = sqlstore.FinishRestore(ctx, c.dir().StoreOptions(clock, logger), peer.SnapshotPath(c.dir().Snap(), index), index)
-	if err != nil || fileutil.Exist(c.dir().Store()) {
-		return err
-	}
-	// The store is lost. If the log can't replace it, the server must not begin another one: that would delete the
-	// history of objects, which still belongs to the lost store.
-	_, err = disk.ReadExtent(c.dir().WAL, 0)
-	return nameStore(err, c.dir())
-}
-
-// minFreeBytes is more than SQLite needs to open the store.
-const minFreeBytes = 1 << 20
-
-// makeRoom deletes the history of objects if the disk is too full to open the store.
-func makeRoom(dir datadir.Dir, logger *zap.Logger) error {
-	free, err := disk.FreeBytes(dir.Snap())
-	if err != nil || free >= minFreeBytes {
-		return err
-	}
-	history := sqlstore.HistoryPath(dir.Store())
-	logger.Warn("the disk is full; deleting the history of objects, if there is any, so that the store can be opened",
-		zap.String("path", history), zap.Uint64("free-bytes", free))
-	return past.Remove(history)
 }
 
 // lessorOptions sets the time after which a revocation is proposed again. It is etcd's timeout of a request: five

@@ -18,13 +18,15 @@ import (
 // within a second, and the space that the log needs for deletions with it.
 const reserveInterval = 100 * time.Millisecond
 
-// ReserveOptions of a Reserve. All fields are needed.
+// ReserveOptions of a Reserve. All fields but MakeRoom are needed.
 type ReserveOptions struct {
 	Clock   clockwork.Clock
 	Logger  *zap.Logger
 	Metrics *metrics.Server
 	// Bytes is the free space below which the reserve is reached. Negative: never.
 	Bytes int64
+	// MakeRoom frees space that writes need more than its users. It is called before each check.
+	MakeRoom func()
 	// Free returns the bytes left on the disks that this member writes to.
 	Free func() (uint64, error)
 }
@@ -62,6 +64,9 @@ func (r *Reserve) Run(ctx context.Context) {
 
 // look reads the free space. After an error the last result remains valid.
 func (r *Reserve) look() {
+	if r.opts.MakeRoom != nil {
+		r.opts.MakeRoom()
+	}
 	free, err := r.opts.Free()
 	if err != nil && !r.failing {
 		r.opts.Logger.Warn("cannot read the free disk space", zap.Error(err))

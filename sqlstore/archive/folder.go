@@ -12,10 +12,11 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
-	"syscall"
 	"time"
 
 	"github.com/jonboulle/clockwork"
+
+	"keelson.io/keelson/sqlstore/space"
 )
 
 // folder is a Place in a file system.
@@ -142,7 +143,7 @@ func fileError(err error) error {
 	if errors.Is(err, ErrNoSpace) {
 		return err // of the reader that Put was given
 	}
-	if errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) {
+	if space.IsFull(err) {
 		return fmt.Errorf("%w: %w", ErrNoSpace, err)
 	}
 	if err != nil {

@@ -13,11 +13,12 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
-	"syscall"
 
 	"github.com/dustin/go-humanize"
 	"github.com/klauspost/compress/gzip"
 	"github.com/klauspost/compress/zstd"
+
+	"keelson.io/keelson/sqlstore/space"
 )
 
 const (
@@ -188,15 +189,14 @@ func (u *unpacker) room(need int64) (int64, error) {
 		return 0, fmt.Errorf("it would unpack to %s, and the limit is %s: unpack or download it yourself, and name the file",
 			size(need), size(maxUnpackedBytes))
 	}
-	var disk syscall.Statfs_t
-	if err := syscall.Statfs(u.dir, &disk); err != nil || disk.Blocks == 0 { // it does not tell its size
-		return maxUnpackedBytes + spareBytes, nil
+	free, err := space.Free(u.dir)
+	if err != nil {
+		return 0, err
 	}
-	free := float64(disk.Bavail) * float64(disk.Bsize)
-	room := int64(min(0.9*free, maxUnpackedBytes+spareBytes))
+	room := min(free-free/10, maxUnpackedBytes+spareBytes)
 	if need > room {
 		return 0, fmt.Errorf("%w: it would unpack to %s, and the limit is nine tenths of the %s that are free in %s",
-			ErrNoSpace, size(need), size(int64(free)), u.dir)
+			ErrNoSpace, size(need), size(free), u.dir)
 	}
 	return room, nil
 }

@@ -11,10 +11,12 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"path/filepath"
 	"syscall"
 
 	"go.etcd.io/bbolt"
 
+	"keelson.io/keelson/sqlstore/space"
 	"keelson.io/keelson/sqlstore/sqldb"
 )
 
@@ -22,7 +24,7 @@ import (
 var ErrDiskFull = errors.New("backend: not enough disk space for the file")
 
 // reserveBytes is the free space that Save leaves on the file system, because the log needs space to accept writes.
-const reserveBytes = 128 << 20
+const reserveBytes = space.DefaultReserve
 
 // saveBytes is the part of a file that is written at a time.
 const saveBytes = 8 << 20
@@ -223,14 +225,11 @@ func writePart(out *os.File, rest *bufio.Reader, total int64, reserve uint64) (s
 
 // checkSpace returns an error if another part of a file of total bytes would take from the reserve.
 func checkSpace(out *os.File, total int64, reserve uint64) error {
-	var s syscall.Statfs_t
-	if err := syscall.Fstatfs(int(out.Fd()), &s); errors.Is(err, errors.ErrUnsupported) {
-		return nil
-	} else if err != nil {
-		return os.NewSyscallError("fstatfs", err)
+	free, err := space.Free(filepath.Dir(out.Name())) // the file itself may have lost its name
+	if err != nil {
+		return err
 	}
-	// A file system without a limit reports no blocks. The product of blocks and their size may overflow.
-	if spare := reserve + saveBytes; s.Blocks > 0 && s.Bsize > 0 && s.Bavail < spare/uint64(s.Bsize) {
+	if spare := reserve + saveBytes; uint64(free) < spare {
 		return fmt.Errorf("%w: %s takes %d MiB, and %d MiB must stay free beside it",
 			ErrDiskFull, out.Name(), total>>20+1, spare>>20)
 	}
@@ -239,7 +238,7 @@ func checkSpace(out *os.File, total int64, reserve uint64) error {
 
 // noSpace wraps the errors of a full disk in ErrDiskFull.
 func noSpace(err error) error {
-	if errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) || sqldb.IsDiskFull(err) {
+	if space.IsFull(err) || sqldb.IsDiskFull(err) {
 		return fmt.Errorf("%w: %w", ErrDiskFull, err)
 	}
 	return err

@@ -4,10 +4,9 @@
 package sqldb
 
 import (
-	"errors"
-	"syscall"
-
 	sqlite3 "modernc.org/sqlite/lib"
+
+	"keelson.io/keelson/sqlstore/space"
 )
 
 // # The space of a checkpoint
@@ -47,7 +46,7 @@ func (db *DB) reserveAlways(size int64) error {
 	switch {
 	case err == nil:
 		db.reserved = size
-	case errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT):
+	case space.IsFull(err):
 		return fullError{err}
 	}
 	return nil // some file systems can't reserve space

@@ -10,7 +10,6 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"syscall"
 	"time"
 
 	"github.com/jonboulle/clockwork"
@@ -19,6 +18,7 @@ import (
 	"keelson.io/keelson/metrics"
 	"keelson.io/keelson/sqlstore"
 	"keelson.io/keelson/sqlstore/archive"
+	"keelson.io/keelson/sqlstore/space"
 )
 
 // The pause after a failure is minPause, and doubles with each further one up to maxPause, because an attempt may copy
@@ -282,7 +282,7 @@ func (r *runner) copyStore(ctx context.Context) (path string, err error) {
 		return "", err
 	}
 	err = errors.Join(write(f, reader{snapshot.Body, r.checkSpace}), f.Close())
-	if errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) {
+	if space.IsFull(err) {
 		err = fmt.Errorf("%w: %w", archive.ErrNoSpace, err)
 	}
 	if err != nil {

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"keelson.io/keelson/sqlstore/archive"
+	"keelson.io/keelson/sqlstore/space"
 )
 
 // checkSpace returns archive.ErrNoSpace if so many more bytes on the data's disk would take from the reserve.
@@ -24,10 +25,6 @@ func (r *runner) checkSpace(more uint64) error {
 	}
 	return nil
 }
-
-// othersBytes is how much of the reserve others may use while a snapshot is stored. The log needs as much for its next
-// segment.
-const othersBytes = 64 << 20
 
 // save stores the copy of the store that is at path. With a slow place this takes hours, and others may fill the disk
 // meanwhile. Then the copy is given up before writes need its space.
@@ -45,7 +42,7 @@ func (r *runner) save(ctx context.Context, place archive.Place, path string, o a
 	return m, err
 }
 
-// watchSpace cancels ctx when others have used more than othersBytes of the reserve. With a little less free space, the
+// watchSpace cancels ctx when others have used more than space.OthersShare of the reserve. With a little less free space, the
 // server would delete the history of objects, and then refuse writes. Both check the space every 100 ms.
 func (r *runner) watchSpace(ctx context.Context, cancel context.CancelCauseFunc) {
 	ticker := r.Clock.NewTicker(100 * time.Millisecond)
@@ -56,7 +53,7 @@ func (r *runner) watchSpace(ctx context.Context, cancel context.CancelCauseFunc)
 			return
 		case <-ticker.Chan():
 		}
-		if free, err := r.FreeBytes(); err == nil && free+othersBytes < r.ReserveBytes {
+		if free, err := r.FreeBytes(); err == nil && free+space.OthersShare < r.ReserveBytes {
 			cancel(fmt.Errorf("%w: only %d bytes are free on the disk of %s, so the snapshot was given up before it was complete",
 				archive.ErrNoSpace, free, r.TempDir))
 			return

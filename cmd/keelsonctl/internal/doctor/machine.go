@@ -18,6 +18,7 @@ import (
 
 	"keelson.io/keelson/cmd/datadir"
 	"keelson.io/keelson/raftlog/disk"
+	"keelson.io/keelson/sqlstore/space"
 )
 
 // machine examines the directories of a member, and the process that uses them.
@@ -29,12 +30,13 @@ func (e *examination) machine(ctx context.Context, dir datadir.Dir) {
 			store = max(store, uint64(info.Size()))
 		}
 	}
-	free := e.space(dir.Data, store)
+	at := space.For(reserveOf(dir))
+	free := e.space(dir.Data, store, at)
 	if _, err := os.Stat(dir.WAL); errors.Is(err, fs.ErrNotExist) {
 		e.add(finding{levelWarning, "log", dir.WAL, "there is no write-ahead log", "If the member has --wal-dir, name that directory."})
 	} else {
 		if !onOneDisk(dir.Data, dir.WAL) {
-			free = e.space(dir.WAL, 0)
+			free = e.space(dir.WAL, 0, at)
 		}
 		if free > 2*syncTotal {
 			e.add(unlessHangs(dir.WAL, func() finding { return measureSync(ctx, dir.WAL) }))
@@ -57,19 +59,18 @@ func otherUser(err error) string {
 	return ""
 }
 
-// Bounds of free space.
+// How the syncs of a disk are measured.
 const (
-	diskReserve = 128 << 20 // the default of --disk-reserve-bytes, below which a member refuses writes
-	syncWrite   = 2300      // bytes of a usual write of Kubernetes, as in the test with fio that etcd recommends
-	syncCount   = 1000
-	syncTotal   = syncWrite * syncCount
-	syncTime    = 2 * time.Second
-	syncLimit   = 5 * time.Second // after which the disk counts as hanging
+	syncWrite = 2300 // bytes of a usual write of Kubernetes, as in the test with fio that etcd recommends
+	syncCount = 1000
+	syncTotal = syncWrite * syncCount
+	syncTime  = 2 * time.Second
+	syncLimit = 5 * time.Second // after which the disk counts as hanging
 )
 
 // space compares the free space of a directory with what a member needs, and returns it. The store is the size of the
 // store in the directory.
-func (e *examination) space(dir string, store uint64) (free uint64) {
+func (e *examination) space(dir string, store uint64, at space.Thresholds) (free uint64) {
 	free, err := disk.FreeBytes(dir)
 	if err != nil {
 		e.add(finding{levelError, "free space", dir, err.Error(), otherUser(err)})
@@ -79,9 +80,9 @@ func (e *examination) space(dir string, store uint64) (free uint64) {
 	switch {
 	case free == disk.Unbounded:
 		f.Text = "not checked: the file system reports no sizes"
-	case free < diskReserve:
-		f.Level, f.Do = levelError, "Free space now: a member refuses writes when less than 128 MiB are free."
-	case free < store+diskReserve:
+	case free < uint64(at.Writes):
+		f.Level, f.Do = levelError, fmt.Sprintf("Free space now: a member refuses writes when less than %s are free.", humanize.IBytes(uint64(at.Writes)))
+	case free < store+uint64(at.History):
 		f.Level, f.Text = levelWarning, fmt.Sprintf("%s, which is less than the store has (%s)", f.Text, humanize.IBytes(store))
 		f.Do = "Free space: a snapshot needs room for a copy of the store."
 	}

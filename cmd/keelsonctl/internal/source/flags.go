@@ -7,12 +7,12 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"syscall"
 
 	"github.com/spf13/cobra"
 
 	"keelson.io/keelson/cmd/keelsonctl/internal/cli"
 	"keelson.io/keelson/sqlstore/archive"
+	"keelson.io/keelson/sqlstore/space"
 )
 
 // Flags say where a command reads: from a running member, a data directory or a snapshot.
@@ -47,7 +47,7 @@ var errUseTempDir = errors.New("use --temp-dir to name a directory with more spa
 
 // SpaceError adds to an error of a command with --temp-dir what to do if the disk is full, unless the error says it.
 func SpaceError(err error) error {
-	if (errors.Is(err, syscall.ENOSPC) || errors.Is(err, archive.ErrNoSpace)) && !errors.Is(err, errUseTempDir) {
+	if (space.IsFull(err) || errors.Is(err, archive.ErrNoSpace)) && !errors.Is(err, errUseTempDir) {
 		return fmt.Errorf("%w: %w", err, errUseTempDir)
 	}
 	return err

@@ -1,0 +1,79 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package datadir
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+
+	"github.com/jonboulle/clockwork"
+	"go.etcd.io/etcd/client/pkg/v3/fileutil"
+	"go.uber.org/zap"
+
+	"keelson.io/keelson/raftlog"
+	"keelson.io/keelson/raftlog/disk"
+	"keelson.io/keelson/sqlstore"
+	"keelson.io/keelson/sqlstore/past"
+	"keelson.io/keelson/sqlstore/space"
+)
+
+// Prepare creates the directory of the store's file, and makes the file from the store of an etcd that has used
+// the directory. If a crash interrupted the installation of a received snapshot, it finishes the installation. It
+// warns, as etcd does, if other users may enter the directory.
+func (d Dir) Prepare(ctx context.Context, clock clockwork.Clock, logger *zap.Logger) error {
+	for _, dir := range []string{d.Data, d.WAL} {
+		if !fileutil.Exist(dir) {
+			continue // it will be created with the right mode
+		}
+		if err := fileutil.CheckDirPermission(dir, fileutil.PrivateDirMode); err != nil {
+			logger.Warn("check file permission", zap.Error(err))
+		}
+	}
+	if err := os.MkdirAll(d.Snap(), 0o700); err != nil {
+		return err
+	}
+	if err := d.makeRoom(logger); err != nil {
+		return err
+	}
+	if err := d.TakeOver(ctx, clock, logger); err != nil {
+		return err
+	}
+	index, found, err := disk.NewestSnapshot(d.WAL)
+	if err != nil || !found {
+		return err
+	}
+	err = sqlstore.FinishRestore(ctx, d.StoreOptions(clock, logger), d.received(index), index)
+	if err != nil || fileutil.Exist(d.Store()) {
+		return err
+	}
+	// The store is lost. If the log can't replace it, the server must not begin another one: that would delete the
+	// history of objects, which still belongs to the lost store.
+	_, err = disk.ReadExtent(d.WAL, 0)
+	return d.NameStore(err)
+}
+
+// makeRoom deletes the history of objects if the disk is too full to open the store.
+func (d Dir) makeRoom(logger *zap.Logger) error {
+	free, err := space.Free(d.Snap())
+	if err != nil || free >= space.For(0).Start {
+		return err
+	}
+	history := sqlstore.HistoryPath(d.Store())
+	logger.Warn("the disk is full; deleting the history of objects, if there is any, so that the store can be opened",
+		zap.String("path", history), zap.Int64("free-bytes", free))
+	return past.Remove(history)
+}
+
+// NameStore adds the path of the store's file, and what to do, to errors about a gap between the log and the store. The
+// log does not know that path.
+func (d Dir) NameStore(err error) error {
+	if errors.As(err, new(*disk.GapError)) || errors.As(err, new(*raftlog.StateAheadError)) {
+		return fmt.Errorf("%s: %w: put back the store that belongs to the log in %s, or set --wal-dir as this member "+
+			"had it; if the member's data are lost, delete the log, too, and replace the member or restore a snapshot",
+			d.Store(), err, d.WAL)
+	}
+	return err
+}

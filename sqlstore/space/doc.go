@@ -1,0 +1,27 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+// Package space says what a member does as its disk fills. It has all thresholds of free space, measures that space,
+// and recognizes the errors of a full disk. It deletes nothing.
+//
+// Place on the request's path: none. A member measures its disks ten times a second (etcdapi/space.go).
+//
+// R is --disk-reserve-bytes. S is the larger of R and DefaultReserve. By default both are 128 MiB.
+//
+//	free space below   the member                                               done by
+//	2 S                hurries the compaction, and returns free pages           sqlstore.Store.MakeRoom
+//	S + 128 MiB        writes no temporary copy of the store, and no longer     archive/schedule, sqlstore/backend,
+//	                   waits for a program that copies its directory            cmd/keelson/copies.go
+//	S + 64 MiB         gives up a scheduled snapshot that it is storing         archive/schedule
+//	S + 48 MiB         stops erasing what deleted rows have left                sqlstore.Store.MakeRoom
+//	S                  ends slow readers, then deletes the history of objects   sqlstore.Store.MakeRoom
+//	R                  refuses writes, but for deletions and vital ones         etcdapi/quota.Reserve
+//	1 MiB, at a start  deletes the history of objects, to open the store        datadir.Dir.Prepare
+//
+// So writes give way last. The disk of the store counts, and for R and for copies of the directory also that of the log.
+//
+// The log has a rule of its own, because it imports nothing of the store: while less than four segments of 64 MB are
+// free, raftlog/disk keeps no segment that it does not need.
+//
+// Allowed imports: the standard library.
+package space
