@@ -16,7 +16,13 @@
 //   - The file has the id of its store, so that the file of another store is never mistaken for it. A store that is
 //     replaced by a snapshot from another member gets that member's id, which the file then takes over.
 //
-// The file is bounded by Retention. Memory is bounded by the size of one block and of one version.
+// The versions are deleted:
+//   - from the oldest on, after each compaction, as far as Retention says;
+//   - all at once if the disk is almost full (GiveWay; package space has the thresholds);
+//   - all at once if the file is damaged, is that of another store, or is ahead of a store that was restored;
+//   - at a start with a Retention that keeps nothing, and when the directory goes back to etcd or is taken over again.
+//
+// state.go names the states of a Store. The file is bounded by Retention. Memory is bounded by the size of one block and of one version.
 //
 // The package imports sqldb for its type Row, and registry for the names of resources.
 package past

@@ -37,7 +37,7 @@ func (s *Store) noteSecrets(ctx context.Context, tx *sql.Tx, deletion func(conte
 func (s *Store) erase(ctx context.Context) {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
-	if s.db == nil || s.erased.Load() {
+	if !s.state.keeps() || s.erased.Load() {
 		return
 	}
 	err := sqldb.EraseFile(ctx, s.opts.Path)

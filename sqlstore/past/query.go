@@ -207,7 +207,7 @@ func (s *Store) Oldest(ctx context.Context, resource string) (int64, error) {
 	err := s.read(ctx, func(db *sql.DB) error {
 		var oldest sql.NullInt64
 		err := db.QueryRowContext(ctx, "SELECT max(revision) FROM complete WHERE resource IN ('', ?)", resource).Scan(&oldest)
-		revision = max(oldest.Int64, s.missing.Load())
+		revision = max(oldest.Int64, s.gap.unrecorded())
 		return err
 	})
 	return revision, err

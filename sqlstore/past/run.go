@@ -120,7 +120,7 @@ func (r *Run) Flush(ctx context.Context) {
 			return nil
 		})
 		if !ok && ctx.Err() == nil { // else the compaction deletes nothing
-			r.s.missing.Store(r.revision)
+			r.s.gap.note(r.revision)
 		}
 	}
 }
@@ -184,7 +184,7 @@ func (r *Run) Finish(ctx context.Context) {
 func (s *Store) trim(ctx context.Context) {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
-	if s.db != nil {
+	if s.state.keeps() {
 		_, _ = s.writer.ExecContext(ctx, "PRAGMA wal_checkpoint(TRUNCATE); PRAGMA shrink_memory")
 	}
 }

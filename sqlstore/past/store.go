@@ -47,15 +47,14 @@ type Options struct {
 type Store struct {
 	opts Options
 
-	mu        sync.RWMutex // held for writing while db is replaced
-	db        *sql.DB      // for reading; nil: nothing is kept
-	writer    *sql.DB      // keeps its only connection: a compaction may begin when too many files are open
-	compacted int64        // revision of the newest compaction that is known
-	owner     string       // id of the store; changes while there is no Run
-	idle      bool         // db is nil because of an error, and the file is still there
-	spared    bool         // SQLite has reported damage, and the file was opened again
-	missing   atomic.Int64 // revision before which versions are missing, until the file says so; 0: none
-	erased    atomic.Bool  // nothing of a deleted Secret is left in the file
+	mu        sync.RWMutex // held for writing while the state changes
+	state     state
+	db        *sql.DB // for reading, while the state keeps versions
+	writer    *sql.DB // keeps its only connection: a compaction may begin when too many files are open
+	compacted int64   // revision of the newest compaction that is known
+	owner     string  // id of the store; changes while there is no Run
+	gap       gap
+	erased    atomic.Bool // nothing of a deleted Secret is left in the file
 }
 
 // Owner is the store that the versions are from.
@@ -86,10 +85,10 @@ func Open(ctx context.Context, o Options) *Store {
 	ctx = context.WithoutCancel(ctx) // the history is opened even if the member stops
 	deleted, err := false, s.open(ctx)
 	if condemns(err) {
-		deleted, err = s.renew(ctx, "open", err)
+		deleted, err = s.renew(ctx, absent, "open", err)
 	}
 	if err != nil {
-		s.off(err, !deleted)
+		s.off(err, deleted)
 	}
 	return s
 }
@@ -106,24 +105,26 @@ func (s *Store) open(ctx context.Context) error {
 	}
 	db.SetMaxOpenConns(3)
 	db.SetConnMaxIdleTime(time.Minute) // each has a cache
-	s.db, s.writer = db, writer
+	s.state, s.db, s.writer = keeping, db, writer
 	return nil
 }
 
 // shut closes the file, if it is open. Holds mu.
 func (s *Store) shut() error {
-	if s.db == nil {
+	if !s.state.keeps() {
 		return nil
 	}
 	err := errors.Join(s.db.Close(), s.writer.Close())
-	s.db = nil
+	s.state, s.db = absent, nil
 	return err
 }
 
-// off notes that nothing is kept because of an error, and whether there is still a file. Holds mu, unless the Store is
+// off notes that nothing is kept because of an error, and whether the file was deleted. Holds mu, unless the Store is
 // not in use yet.
-func (s *Store) off(err error, file bool) {
-	s.idle = file
+func (s *Store) off(err error, deleted bool) {
+	if s.state = parked; deleted {
+		s.state = absent
+	}
 	s.opts.Failures.Inc()
 	s.opts.Logger.Error("the history of objects is off until the next start", zap.String("path", s.opts.Path), zap.Error(err))
 }
@@ -294,7 +295,7 @@ func (s *Store) setCompacted(revision int64) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.compacted = revision
-	return s.db != nil
+	return s.state.keeps()
 }
 
 // begin records that the versions before a compaction are missing.
@@ -319,7 +320,7 @@ func setThrough(ctx context.Context, tx *sql.Tx, revision int64) error {
 
 // write runs fn in a transaction and returns whether it was committed.
 func (s *Store) write(ctx context.Context, what string, fn func(tx *sql.Tx) error) bool {
-	missing := s.missing.Load()
+	missing := s.gap.unrecorded()
 	db, err := s.use(ctx, what, func(*sql.DB) error {
 		return transact(ctx, s.writer, func(tx *sql.Tx) error {
 			if missing == 0 {
@@ -336,7 +337,7 @@ func (s *Store) write(ctx context.Context, what string, fn func(tx *sql.Tx) erro
 		}
 		return false
 	}
-	s.missing.CompareAndSwap(missing, 0)
+	s.gap.recorded(missing)
 	return true
 }
 
@@ -349,7 +350,7 @@ var errLost = errors.New("the history of objects was deleted and begins again")
 func (s *Store) use(ctx context.Context, what string, fn func(db *sql.DB) error) (*sql.DB, error) {
 	s.mu.RLock()
 	db := s.db
-	if db == nil {
+	if !s.state.keeps() {
 		s.mu.RUnlock()
 		return nil, nil
 	}
@@ -398,7 +399,7 @@ func (s *Store) GiveWay(ctx context.Context) bool {
 	})
 	if db == nil {
 		s.mu.RLock()
-		some = s.idle
+		some = s.state == parked
 		s.mu.RUnlock()
 	}
 	if some || err != nil {
@@ -428,30 +429,32 @@ func (s *Store) restart(ctx context.Context, db *sql.DB, while string, cause err
 	if s.db != db {
 		return false // closed, or replaced already
 	}
-	s.idle = false
+	was := s.state
 	defer s.measure()
 	closed := s.shut()
-	deleted, err := s.renew(ctx, while, cause)
+	deleted, err := s.renew(ctx, was, while, cause)
 	if deleted && err == nil {
 		err = transact(ctx, s.writer, func(tx *sql.Tx) error { return errors.Join(setOwner(ctx, tx, unnamed), begin(ctx, tx, s.compacted)) })
 	}
 	if err = errors.Join(closed, err); err != nil {
-		s.off(errors.Join(err, s.shut()), !deleted)
+		s.off(errors.Join(err, s.shut()), deleted)
 	}
 	return deleted
 }
 
 // renew deletes the file, which is closed, and opens a new one. If only the disk has failed to read the file, it opens
-// the same one again, but only once: a part of it may stay unreadable.
-func (s *Store) renew(ctx context.Context, while string, cause error) (deleted bool, err error) {
-	s.spared = !s.spared && sqldb.IsDamage(cause) && !isDamaged(ctx, s.opts.Path)
-	if s.spared {
-		return false, s.open(ctx)
+// the same one again, unless its state was spared already.
+func (s *Store) renew(ctx context.Context, was state, while string, cause error) (deleted bool, err error) {
+	if was != spared && sqldb.IsDamage(cause) && !isDamaged(ctx, s.opts.Path) {
+		if err = s.open(ctx); err == nil {
+			s.state = spared
+		}
+		return false, err
 	}
 	s.opts.Failures.Inc()
 	s.opts.Logger.Error("the history of objects is deleted and begins again; the store is not affected",
 		zap.String("path", s.opts.Path), zap.String("while", while), zap.Error(cause))
-	s.missing.Store(0)
+	s.gap.recorded(s.gap.unrecorded()) // the new file begins after it
 	if err := Remove(s.opts.Path); err != nil {
 		return true, err
 	}
@@ -462,8 +465,8 @@ func (s *Store) renew(ctx context.Context, while string, cause error) (deleted b
 func (s *Store) turnOff(cause error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.db != nil {
-		s.off(errors.Join(cause, s.shut()), true)
+	if s.state.keeps() {
+		s.off(errors.Join(cause, s.shut()), false)
 	}
 }
 
