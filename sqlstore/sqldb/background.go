@@ -247,7 +247,7 @@ func (db *DB) vacuumSlice() error {
 	db.stats.VacuumedPages += max(before-db.pages, 0)
 	if db.freePages == 0 || stuck {
 		if db.vacuumed != nil {
-			db.checkpointAt = 0 // the file becomes smaller with the next checkpoint
+			db.checkpoints.hurry() // the file becomes smaller with the next checkpoint
 		}
 		db.spare.pages = 0
 		db.stats.Vacuuming = false

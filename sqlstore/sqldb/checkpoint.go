@@ -93,200 +93,226 @@ func (db *DB) Persist(ctx context.Context) (applied uint64, err error) {
 // fullModeRetry is the interval at which the writer tries to return to light mode.
 const fullModeRetry = time.Second
 
-// checkpointEvery is the longest time between checkpoints in the current mode. It is shorter on a full disk, where a
-// checkpoint may free the space of the -wal file.
-func (db *DB) checkpointEvery() time.Duration {
-	full := sqliteCode(db.rowRetry.err) == sqlite3.SQLITE_FULL || sqliteCode(db.deleteRetry.err) == sqlite3.SQLITE_FULL
-	if db.light && !full {
-		return db.opts.CheckpointEvery
-	}
-	return min(fullModeRetry, db.opts.CheckpointEvery)
+// checkpointer decides when the -wal file is copied into the database file, and does so. Only the writer goroutine uses
+// it.
+type checkpointer struct {
+	db *DB
+
+	light       bool      // the mode, see above
+	at          int64     // size of the -wal file at which a checkpoint is due
+	last        time.Time // beginning of the last one
+	putOffUntil time.Time // no checkpoint is due before
+	retry       retry
+	holder      walHolder
+	warnAt      int64 // size of the -wal file at which the log names its readers
 }
 
-func (db *DB) checkpointDue(now time.Time) bool {
-	due := db.walBytes > 0 && !now.Before(db.putOffUntil) &&
-		(db.walBytes >= db.checkpointAt || now.Sub(db.lastCheckpoint) >= db.checkpointEvery())
-	if due && db.beingCopied() {
-		db.putOffUntil = now.Add(putOff)
+// hurry makes a checkpoint due, whatever the size of the -wal file.
+func (c *checkpointer) hurry() { c.at = 0 }
+
+// next returns the time at which the next checkpoint of a -wal file that is not empty is due.
+func (c *checkpointer) next() time.Time {
+	due := c.last.Add(c.interval())
+	if due.Before(c.putOffUntil) || c.db.walBytes >= c.at {
+		return c.putOffUntil
+	}
+	return due
+}
+
+// interval is the longest time between checkpoints in the current mode. It is shorter on a full disk, where a
+// run may free the space of the -wal file.
+func (c *checkpointer) interval() time.Duration {
+	full := sqliteCode(c.db.rowRetry.err) == sqlite3.SQLITE_FULL || sqliteCode(c.db.deleteRetry.err) == sqlite3.SQLITE_FULL
+	if c.light && !full {
+		return c.db.opts.CheckpointEvery
+	}
+	return min(fullModeRetry, c.db.opts.CheckpointEvery)
+}
+
+func (c *checkpointer) due(now time.Time) bool {
+	due := c.db.walBytes > 0 && !now.Before(c.putOffUntil) &&
+		(c.db.walBytes >= c.at || now.Sub(c.last) >= c.interval())
+	if due && c.db.beingCopied() {
+		c.putOffUntil = now.Add(putOff)
 		return false
 	}
 	return due
 }
 
-// checkpoint copies the -wal file into the database file as far as readers
+// run copies the -wal file into the database file as far as readers
 // allow. When it returns nil, everything committed is durable. Writer only.
-func (db *DB) checkpoint() error {
-	db.lastCheckpoint = db.opts.Clock.Now()
-	if err := db.walHolder.release(); err != nil {
-		return checked(db.opts.Path, "checkpoint", err)
+func (c *checkpointer) run() error {
+	c.last = c.db.opts.Clock.Now()
+	if err := c.holder.release(); err != nil {
+		return checked(c.db.opts.Path, "checkpoint", err)
 	}
-	db.endCopies()
-	db.copies.beginCheckpoint()
+	c.db.endCopies()
+	c.db.copies.beginCheckpoint()
 	var err error
-	if db.light && db.walIsKept(db.walBytes) {
-		err = db.leaveLight()
+	if c.light && c.db.walIsKept(c.db.walBytes) {
+		err = c.leaveLight()
 	}
 	switch {
 	case err != nil:
-	case db.light:
-		err = db.checkpointLight()
+	case c.light:
+		err = c.runLight()
 	default:
-		err = db.checkpointFull()
+		err = c.runFull()
 	}
 	if err != nil {
-		return checked(db.opts.Path, "checkpoint", err)
+		return checked(c.db.opts.Path, "checkpoint", err)
 	}
-	if err := db.guard.hold(); err != nil {
-		return fileError(db.opts.Path, "lock", err)
+	if err := c.db.guard.hold(); err != nil {
+		return fileError(c.db.opts.Path, "lock", err)
 	}
-	wal, err := fileSize(db.opts.Path + "-wal")
+	wal, err := fileSize(c.db.opts.Path + "-wal")
 	if err != nil {
 		return err
 	}
-	readers, err := db.watchReaders(wal)
+	readers, err := c.watchReaders(wal)
 	if err != nil {
-		return fileError(db.opts.Path, "look for readers", err)
+		return fileError(c.db.opts.Path, "look for readers", err)
 	}
-	db.copies.endCheckpoint(wal)
-	db.walBytes, db.checkpointAt = wal, wal+db.opts.CheckpointBytes
-	db.mu.Lock()
-	defer db.mu.Unlock()
-	db.stats.DurableIndex = db.stats.CommittedIndex
-	db.stats.WALBytes, db.stats.WALReaders = wal, readers
-	db.stats.Checkpoints++
+	c.db.copies.endCheckpoint(wal)
+	c.db.walBytes, c.at = wal, wal+c.db.opts.CheckpointBytes
+	c.db.mu.Lock()
+	defer c.db.mu.Unlock()
+	c.db.stats.DurableIndex = c.db.stats.CommittedIndex
+	c.db.stats.WALBytes, c.db.stats.WALReaders = wal, readers
+	c.db.stats.Checkpoints++
 	return nil
 }
 
-func (db *DB) checkpointLight() error {
-	wal, err := db.readWAL()
+func (c *checkpointer) runLight() error {
+	wal, err := c.db.readWAL()
 	if err == nil && len(wal.pages) == 0 {
-		if size, err := fileSize(db.opts.Path + "-wal"); err != nil || size == 0 {
+		if size, err := fileSize(c.db.opts.Path + "-wal"); err != nil || size == 0 {
 			return err
 		}
-		return db.finishLight() // rolled-back transactions have left pages
+		return c.finishLight() // rolled-back transactions have left pages
 	}
 	if err == nil {
-		err = db.undo.save(db.file, db.pageSize, wal)
+		err = c.db.undo.save(c.db.file, c.db.pageSize, wal)
 	}
 	if err != nil {
-		db.opts.Logger.Warn("could not save pages before a checkpoint; the -wal file is synced instead",
-			zap.String("path", db.opts.Path), zap.Error(err))
-		if err := db.leaveLight(); err != nil {
+		c.db.opts.Logger.Warn("could not save pages before a checkpoint; the -wal file is synced instead",
+			zap.String("path", c.db.opts.Path), zap.Error(err))
+		if err := c.leaveLight(); err != nil {
 			return err
 		}
-		return db.checkpointFull()
+		return c.runFull()
 	}
-	db.opts.afterStep(stepSaved)
-	holdErr := db.walHolder.hold(db.opts)
-	complete, err := db.copyWAL("PASSIVE")
+	c.db.opts.afterStep(stepSaved)
+	holdErr := c.holder.hold(c.db.opts)
+	complete, err := c.copyWAL("PASSIVE")
 	if err == nil {
-		err = db.syncFile()
+		err = c.syncFile()
 	}
 	if errors.Is(err, errUnsynced) {
 		return err
 	}
-	if err = errors.Join(err, holdErr); err != nil || !complete || db.beingCopied() {
-		return errors.Join(err, db.leaveLight()) // the next checkpoint releases the -wal file
+	if err = errors.Join(err, holdErr); err != nil || !complete || c.db.beingCopied() {
+		return errors.Join(err, c.leaveLight()) // the next checkpoint releases the -wal file
 	}
-	return errors.Join(db.walHolder.release(), db.finishLight())
+	return errors.Join(c.holder.release(), c.finishLight())
 }
 
 // finishLight finishes a light checkpoint once the database file is complete and synced.
-func (db *DB) finishLight() error {
-	emptied, err := db.emptyWAL()
+func (c *checkpointer) finishLight() error {
+	emptied, err := c.emptyWAL()
 	if errors.Is(err, errUnsynced) {
 		return err
 	}
 	if err != nil || !emptied {
-		return errors.Join(err, db.leaveLight())
+		return errors.Join(err, c.leaveLight())
 	}
-	return db.clearUndo()
+	return c.clearUndo()
 }
 
 // leaveLight changes to full mode. The database file may be partly written, the -wal file is complete.
-func (db *DB) leaveLight() error {
-	if err := db.insist(func() error { return db.w.Exec(fullSync) }); err != nil {
+func (c *checkpointer) leaveLight() error {
+	if err := c.insist(func() error { return c.db.w.Exec(fullSync) }); err != nil {
 		return err
 	}
-	db.light = false
-	if err := db.syncWAL(); err != nil {
+	c.light = false
+	if err := c.syncWAL(); err != nil {
 		return err
 	}
-	return db.clearUndo()
+	return c.clearUndo()
 }
 
-// checkpointFull relies on SQLite's own syncs and tries to change to light mode.
-func (db *DB) checkpointFull() error {
-	if err := db.syncWAL(); err != nil { // SQLite only does this if it finds pages to copy
+// runFull relies on SQLite's own syncs and tries to change to light mode.
+func (c *checkpointer) runFull() error {
+	if err := c.syncWAL(); err != nil { // SQLite only does this if it finds pages to copy
 		return err
 	}
-	_ = db.walHolder.hold(db.opts) // after an error, only a copy of the files that begins now may be unusable
-	complete, err := db.copyWAL("PASSIVE")
+	_ = c.holder.hold(c.db.opts) // after an error, only a copy of the files that begins now may be unusable
+	complete, err := c.copyWAL("PASSIVE")
 	if err != nil {
 		return err
 	}
-	if err := db.syncFile(); err != nil {
+	if err := c.syncFile(); err != nil {
 		return err
 	}
-	if err := db.clearUndo(); err != nil || !complete || db.beingCopied() {
+	if err := c.clearUndo(); err != nil || !complete || c.db.beingCopied() {
 		return err // the next checkpoint releases the -wal file
 	}
-	if err := db.walHolder.release(); err != nil {
+	if err := c.holder.release(); err != nil {
 		return err
 	}
-	if emptied, err := db.emptyWAL(); err != nil || !emptied {
+	if emptied, err := c.emptyWAL(); err != nil || !emptied {
 		return err
 	}
-	if err := db.w.Exec(lightSync); err != nil {
+	if err := c.db.w.Exec(lightSync); err != nil {
 		return err
 	}
-	db.light = true
+	c.light = true
 	return nil
 }
 
 // copyWAL has SQLite checkpoint, and reports whether nothing was left to do.
-func (db *DB) copyWAL(how string) (complete bool, err error) {
-	err = db.w.Each("PRAGMA wal_checkpoint("+how+")", func(r *sqlite.Row) error {
+func (c *checkpointer) copyWAL(how string) (complete bool, err error) {
+	err = c.db.w.Each("PRAGMA wal_checkpoint("+how+")", func(r *sqlite.Row) error {
 		complete = r.Int(0) == 0 && r.Int(1) == r.Int(2)
 		return nil
 	})
-	_ = db.guard.hold() // checkpoint returns the error
-	db.reserved = 0     // SQLite may have cut off what was reserved
+	_ = c.db.guard.hold() // checkpoint returns the error
+	c.db.reserved = 0     // SQLite may have cut off what was reserved
 	if complete || err != nil {
-		db.erasure.frames = 0 // SQLite may begin the -wal file anew
+		c.db.erasure.frames = 0 // SQLite may begin the -wal file anew
 	}
-	db.opts.afterStep(stepCopied)
+	c.db.opts.afterStep(stepCopied)
 	return complete, err
 }
 
 // emptyWAL truncates the -wal file durably. This fails while the file is being read. Quick readers of this process are
 // held back for a moment; a View, a Copy and other processes can't be.
-func (db *DB) emptyWAL() (emptied bool, err error) {
-	alone, err := db.readers.exclusively(db.opts.Clock.After(gateWait), func() (err error) {
-		emptied, err = db.copyWAL("TRUNCATE")
+func (c *checkpointer) emptyWAL() (emptied bool, err error) {
+	alone, err := c.db.readers.exclusively(c.db.opts.Clock.After(gateWait), func() (err error) {
+		emptied, err = c.copyWAL("TRUNCATE")
 		return err
 	})
 	if err != nil || !alone || !emptied {
 		return false, err
 	}
-	db.opts.afterStep(stepEmptied)
-	return true, db.syncWAL()
+	c.db.opts.afterStep(stepEmptied)
+	return true, c.syncWAL()
 }
 
 // syncFile makes the database file durable.
-func (db *DB) syncFile() error {
-	if err := db.file.Sync(); err != nil {
+func (c *checkpointer) syncFile() error {
+	if err := c.db.file.Sync(); err != nil {
 		return unsynced(err)
 	}
-	db.opts.afterStep(stepSynced)
+	c.db.opts.afterStep(stepSynced)
 	return nil
 }
 
 // syncWAL makes the -wal file and its directory entry durable.
-func (db *DB) syncWAL() error {
+func (c *checkpointer) syncWAL() error {
 	var f *os.File
-	err := db.insist(func() (err error) {
-		if f, err = os.Open(db.opts.Path + "-wal"); errors.Is(err, os.ErrNotExist) {
+	err := c.insist(func() (err error) {
+		if f, err = os.Open(c.db.opts.Path + "-wal"); errors.Is(err, os.ErrNotExist) {
 			return nil
 		}
 		return err
@@ -294,79 +320,38 @@ func (db *DB) syncWAL() error {
 	if err != nil || f == nil {
 		return err
 	}
-	if err := errors.Join(f.Sync(), f.Close(), syncDir(filepath.Dir(db.opts.Path))); err != nil {
+	if err := errors.Join(f.Sync(), f.Close(), syncDir(filepath.Dir(c.db.opts.Path))); err != nil {
 		return unsynced(err)
 	}
-	db.opts.afterStep(stepSealed)
+	c.db.opts.afterStep(stepSealed)
 	return nil
 }
 
 // clearUndo may only be called when the database file or the -wal file is complete on disk.
-func (db *DB) clearUndo() error {
-	if !db.undo.valid {
+func (c *checkpointer) clearUndo() error {
+	if !c.db.undo.valid {
 		return nil
 	}
-	if err := db.insist(db.undo.clear); err != nil {
+	if err := c.insist(c.db.undo.clear); err != nil {
 		return err
 	}
-	db.opts.afterStep(stepCleared)
+	c.db.opts.afterStep(stepCleared)
 	return nil
 }
 
 // insist repeats a step of a checkpoint until it succeeds, because nothing may be committed before. If it fails for too
 // long, the writer ends.
-func (db *DB) insist(step func() error) error {
+func (c *checkpointer) insist(step func() error) error {
 	var r retry
 	for {
 		err := step()
 		if err == nil {
 			return nil
 		}
-		now := db.opts.Clock.Now()
+		now := c.db.opts.Clock.Now()
 		if r.failed(err, now); r.hopeless(now) {
 			return unsynced(err)
 		}
-		<-db.opts.Clock.After(r.delay)
+		<-c.db.opts.Clock.After(r.delay)
 	}
-}
-
-// closeWriter leaves a complete database file, and no -wal file unless another process has the database open. If the
-// writer has ended because of an error, the files that recovery needs are left.
-func (db *DB) closeWriter() error {
-	err := db.fatal // the writer has returned, so the field no longer changes
-	if err == nil {
-		err = db.finishSweep()
-	}
-	if err == nil {
-		err = db.eraseAndCheckpoint()
-	}
-	db.walHolder.close()
-	if !isSyncFailure(err) {
-		// SQLite checkpoints once more as it closes.
-		syncErr := db.w.Exec(fullSync)
-		if err = errors.Join(err, syncErr); syncErr == nil {
-			db.w.Close()
-			return errors.Join(err, db.recovered.close())
-		}
-	}
-	return errors.Join(err, db.closeAsIs(), db.recovered.close())
-}
-
-// closeAsIs closes the writer's connection and leaves the files as they are. When its last connection closes, SQLite
-// copies the -wal file and removes it. After a failed sync it would rely on a kernel that has dropped the data that it
-// could not write. The last connection is therefore one that can't write. If it can't be opened, the writer's
-// connection stays open.
-func (db *DB) closeAsIs() error {
-	db.walHolder.close()
-	last, err := openConn(db.opts.Path, modeRead, "busy_timeout=5000")
-	if err != nil {
-		return checked(db.opts.Path, "left open", err)
-	}
-	defer last.Close()
-	// SQLite counts the connection only after its first read.
-	if _, err := last.Int("SELECT count(*) FROM setting"); err != nil {
-		return checked(db.opts.Path, "left open", err)
-	}
-	db.w.Close()
-	return nil
 }

@@ -73,14 +73,14 @@ func (db *DB) Sync(ctx context.Context) error {
 			return db.eraseAndCheckpoint()
 		}
 		// After a light checkpoint that is interrupted, recovery may go back to before the -wal file.
-		return checked(db.opts.Path, "sync", db.leaveLight())
+		return checked(db.opts.Path, "sync", db.checkpoints.leaveLight())
 	})
 }
 
 // openReaders opens all connections that read, so that reads work when the process has too many open files. After an
 // error the connection is opened at its first use.
 func (db *DB) openReaders(ctx context.Context) {
-	_ = db.walHolder.open(db.opts)
+	_ = db.checkpoints.holder.open(db.opts)
 	for range db.opts.ReadConns {
 		_ = db.readers.with(ctx, func(*sqlite.Conn) error { return nil })
 	}

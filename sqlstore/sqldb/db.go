@@ -5,7 +5,6 @@ package sqldb
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"sync"
 	"time"
@@ -30,22 +29,17 @@ type DB struct {
 	pages, freePages int64
 	spare            spare
 	walBytes         int64
-	reserved         int64 // size of the database for which its file has space, see space.go
-	light            bool  // see checkpoint.go
-	checkpointAt     int64
-	lastCheckpoint   time.Time
+	reserved         int64     // size of the database for which its file has space, see space.go
 	lastRows         time.Time // end of the last transaction of rows
 	lastDelete       time.Time // end of the last one that only deleted rows
-	putOffUntil      time.Time // no checkpoint is due before
-	walHolder        walHolder
-	warnAt           int64  // size of the -wal file at which the log names its readers
+	checkpoints      checkpointer
 	changes          uint32 // count of changes after the last transaction, see guard.changes
 	changesKnown     bool
 	sum              contentSum
 	erasure          erasure
 	commitTook       time.Duration // of the last transaction's commit, without its changes
 
-	rowRetry, deleteRetry, checkpointRetry, vacuumRetry, sweepRetry retry
+	rowRetry, deleteRetry, vacuumRetry, sweepRetry retry
 
 	mu     sync.Mutex
 	wakeup chan struct{} // capacity 1: wakes the writer
@@ -100,7 +94,7 @@ func newDB(o Options, r recovered, w *sqlite.Conn) *DB {
 		wakeup:    make(chan struct{}, 1),
 		done:      make(chan struct{}),
 	}
-	db.room.L = &db.mu
+	db.room.L, db.checkpoints.db = &db.mu, db
 	return db
 }
 
@@ -222,61 +216,6 @@ func (db *DB) do(ctx context.Context, run func() error) error {
 	db.wake()
 	db.mu.Unlock()
 	return db.await(ctx, r.done)
-}
-
-// Close commits the backlog, copies the -wal file into the database file, removes it, and closes the database. If ctx
-// ends first, the backlog is dropped, the files are left as after a crash, and ctx's error is returned. A database that
-// Open created and that is still empty is removed, so that a refused start leaves no file.
-func (db *DB) Close(ctx context.Context) error {
-	db.mu.Lock()
-	again := db.closing
-	db.closing = true
-	db.room.Broadcast()
-	db.mu.Unlock()
-	if again {
-		<-db.done
-		return ErrClosed
-	}
-	flushErr := db.Flush(ctx)
-	db.mu.Lock()
-	db.stopping = true
-	db.wake()
-	db.mu.Unlock()
-	<-db.done
-	db.closeReaders()
-	err := errors.Join(flushErr, db.closeWriter())
-	if err == nil && db.created && db.Stats().Commits == 0 {
-		return removeFiles(db.opts.Path, placePath(db.opts.Path))
-	}
-	if err == nil && inPlace(db.opts.Path) {
-		_ = notePlace(db.opts.Path) // a copy from before may come back over these files; without it they are checked
-	}
-	return err
-}
-
-// Abandon closes the database as it is. The backlog is dropped, its waiters get ErrClosed, and the -wal file is not
-// copied. Abandon waits for the current operation of the writer and of each reader, but not for a disk that refuses
-// writes. The files are left as after a crash.
-func (db *DB) Abandon() error {
-	db.mu.Lock()
-	again := db.closing
-	db.closing, db.stopping = true, true
-	db.room.Broadcast()
-	db.wake()
-	db.mu.Unlock()
-	<-db.done
-	if again {
-		return ErrClosed
-	}
-	db.closeReaders()
-	return errors.Join(db.closeAsIs(), db.recovered.close())
-}
-
-// closeReaders closes all connections except for the writer's. It waits for running reads.
-func (db *DB) closeReaders() {
-	db.copies.close()
-	db.views.close()
-	db.readers.close()
 }
 
 // Stats returns a snapshot; it takes no lock of the database.

@@ -92,7 +92,7 @@ func (db *DB) eraseAndCheckpoint() error {
 			db.sweepAll() // the checkpoint may be the remedy
 		}
 	}
-	return db.checkpoint()
+	return db.checkpoints.run()
 }
 
 // eraseWAL erases the pages in the -wal file that it has not seen yet.
@@ -169,7 +169,7 @@ func (db *DB) sweepSlice() error {
 	}
 	if e.left = left; left.free == 0 {
 		e.pending.Store(false)
-		db.checkpointAt = 0 // the file still has the old pages
+		db.checkpoints.hurry() // the file still has the old pages
 	}
 	return nil
 }

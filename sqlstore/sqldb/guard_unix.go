@@ -133,17 +133,17 @@ func (db *DB) noteCommit() {
 
 // watchReaders returns the number of other processes that keep a -wal file of the given size from being emptied. It
 // logs them when the file exceeds copyWALBytes, and again whenever the file has doubled.
-func (db *DB) watchReaders(wal int64) (int, error) {
+func (c *checkpointer) watchReaders(wal int64) (int, error) {
 	if wal == 0 {
-		db.warnAt = 0
+		c.warnAt = 0
 		return 0, nil
 	}
-	pids, err := db.guard.readers()
-	if err != nil || len(pids) == 0 || wal < max(db.warnAt, db.opts.copyWALBytes) {
+	pids, err := c.db.guard.readers()
+	if err != nil || len(pids) == 0 || wal < max(c.warnAt, c.db.opts.copyWALBytes) {
 		return len(pids), err
 	}
-	db.warnAt = 2 * wal
-	db.opts.Logger.Warn("other processes read the database for long: until they end, its -wal file grows by all that is written",
-		zap.String("path", db.opts.Path), zap.Int64("wal-bytes", wal), zap.Ints("pids", pids))
+	c.warnAt = 2 * wal
+	c.db.opts.Logger.Warn("other processes read the database for long: until they end, its -wal file grows by all that is written",
+		zap.String("path", c.db.opts.Path), zap.Int64("wal-bytes", wal), zap.Ints("pids", pids))
 	return len(pids), nil
 }

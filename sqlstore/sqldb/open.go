@@ -129,7 +129,7 @@ func (db *DB) prepareToServe(ctx context.Context) error {
 		return checked(db.opts.Path, "open", err)
 	}
 	db.stats.CommittedIndex, db.stats.CommittedSeq = state.AppliedIndex, state.NextSeq-1
-	if err := db.checkpoint(); err != nil && !isTransient(err) { // the store can serve reads on a full disk
+	if err := db.checkpoints.run(); err != nil && !isTransient(err) { // the store can serve reads on a full disk
 		return err
 	}
 	pages, free, err := db.countPages()

@@ -292,8 +292,8 @@ func TestNoUndoFileAfterCopy(t *testing.T) {
 	_, err := db.Persist(t.Context())
 	must(t, err)
 	must(t, db.do(t.Context(), func() error {
-		if !db.light || slices.Contains(steps, stepSaved) {
-			t.Errorf("after the steps %v, light mode: %v", steps, db.light)
+		if !db.checkpoints.light || slices.Contains(steps, stepSaved) {
+			t.Errorf("after the steps %v, light mode: %v", steps, db.checkpoints.light)
 		}
 		return nil
 	}))

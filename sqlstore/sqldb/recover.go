@@ -84,8 +84,8 @@ func (db *DB) forgetCheckpoint() error {
 	if !db.undo.valid {
 		return nil
 	}
-	if err := db.syncWAL(); err != nil {
+	if err := db.checkpoints.syncWAL(); err != nil {
 		return err
 	}
-	return db.clearUndo()
+	return db.checkpoints.clearUndo()
 }

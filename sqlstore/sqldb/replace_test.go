@@ -184,7 +184,7 @@ func TestCopyBesideCheckpoints(t *testing.T) {
 		next += 10
 		_, err = db.Persist(t.Context())
 		must(t, err)
-		must(t, db.do(t.Context(), func() error { light = db.light; return nil }))
+		must(t, db.do(t.Context(), func() error { light = db.checkpoints.light; return nil }))
 	}
 	if wal, err := fileSize(o.Path + "-wal"); err != nil || wal != 0 || !light {
 		t.Errorf("after the copy the -wal file has %d bytes, light mode: %v, %v", wal, light, err)

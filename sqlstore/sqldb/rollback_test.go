@@ -22,7 +22,7 @@ func TestCheckpointAfterARollback(t *testing.T) {
 	_, err := db.Persist(t.Context())
 	must(t, err)
 	err = db.do(t.Context(), func() error {
-		if !db.light {
+		if !db.checkpoints.light {
 			t.Error("not in light mode")
 		}
 		givenUp := errors.New("given up")
@@ -101,7 +101,7 @@ func TestCheckpointAfterAFailedCommit(t *testing.T) {
 	}
 	var pages int64
 	must(t, db.do(t.Context(), func() error {
-		if !db.light {
+		if !db.checkpoints.light {
 			t.Error("not in light mode")
 		}
 		err := db.transact(func() error { return db.w.Exec("PRAGMA incremental_vacuum(24)") })

@@ -118,7 +118,7 @@ func (db *DB) turn(now time.Time) bool {
 		busy = true
 	}
 	if r := db.nextRequest(); r != nil {
-		r.done <- db.attempt(&db.checkpointRetry, r.run)
+		r.done <- db.attempt(&db.checkpoints.retry, r.run)
 		busy = true
 	}
 	for _, work := range []struct {
@@ -127,7 +127,7 @@ func (db *DB) turn(now time.Time) bool {
 		run   func() error
 	}{
 		{func() bool { return db.deleteDue(now) }, &db.deleteRetry, db.deleteSlice},
-		{func() bool { return db.checkpointDue(now) }, &db.checkpointRetry, db.eraseAndCheckpoint},
+		{func() bool { return db.checkpoints.due(now) }, &db.checkpoints.retry, db.eraseAndCheckpoint},
 		{func() bool { return db.vacuumDue(now) }, &db.vacuumRetry, db.vacuumSlice},
 		{func() bool { return db.sweepDue(now) }, &db.sweepRetry, db.sweepSlice},
 	} {
@@ -168,16 +168,13 @@ func (db *DB) alarm(now time.Time) <-chan time.Time {
 		at(db.deleteAt())
 	}
 	db.mu.Unlock()
-	for _, r := range []*retry{&db.deleteRetry, &db.checkpointRetry, &db.vacuumRetry} {
+	for _, r := range []*retry{&db.deleteRetry, &db.checkpoints.retry, &db.vacuumRetry} {
 		if r.err != nil {
 			at(r.at)
 		}
 	}
-	if db.checkpointRetry.err == nil && db.walBytes > 0 {
-		due := db.lastCheckpoint.Add(db.checkpointEvery())
-		if due.Before(db.putOffUntil) || db.walBytes >= db.checkpointAt {
-			due = db.putOffUntil
-		}
+	if db.checkpoints.retry.err == nil && db.walBytes > 0 {
+		due := db.checkpoints.next()
 		at(due)
 	}
 	if db.vacuumRetry.err == nil && db.freePages > db.toleratedPages() {
@@ -228,7 +225,7 @@ func (db *DB) failure() error {
 	if fatal != nil {
 		return fatal
 	}
-	return errors.Join(db.rowRetry.err, db.deleteRetry.err, db.checkpointRetry.err, db.vacuumRetry.err)
+	return errors.Join(db.rowRetry.err, db.deleteRetry.err, db.checkpoints.retry.err, db.vacuumRetry.err)
 }
 
 // rowsDue says whether a transaction of rows is due. Holds mu.
