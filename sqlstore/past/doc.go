@@ -22,7 +22,8 @@
 //   - all at once if the file is damaged, is that of another store, or is ahead of a store that was restored;
 //   - at a start with a Retention that keeps nothing, and when the directory goes back to etcd or is taken over again.
 //
-// state.go names the states of a Store. The file is bounded by Retention. Memory is bounded by the size of one block and of one version.
+// state.go names the states of a Store. The file is bounded by Retention. Memory is bounded by the size of one block
+// and of one version.
 //
 // The package imports sqldb for its type Row, and registry for the names of resources.
 package past

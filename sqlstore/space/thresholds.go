@@ -30,8 +30,8 @@ type Thresholds struct {
 	Start    int64 // at a start, delete the history of objects; SQLite needs less to open the store
 }
 
-// For returns the thresholds for a value of --disk-reserve-bytes. Without a reserve no write is refused, but the log and
-// the store need space all the same.
+// For returns the thresholds for a value of --disk-reserve-bytes. Without a reserve no write is refused, but the log
+// and the store need space all the same.
 func For(reserve int64) Thresholds {
 	history := max(reserve, DefaultReserve)
 	return Thresholds{

@@ -49,6 +49,7 @@ func Checks() []Check {
 		{"skip", checkSkip},
 		{"unfinished", checkUnfinished},
 		{"comment-width", checkCommentWidth},
+		{"stopped-member", checkStoppedMember},
 	}
 }
 

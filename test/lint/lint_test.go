@@ -61,6 +61,7 @@ func lintRepository(t *testing.T) []Finding {
 			findings = append(findings, check.Run(source)...)
 		}
 	}
+	findings = append(findings, checkToolWires(sources)...)
 	return append(findings, CheckPackageDocs(sources)...)
 }
 

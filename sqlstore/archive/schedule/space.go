@@ -42,8 +42,8 @@ func (r *runner) save(ctx context.Context, place archive.Place, path string, o a
 	return m, err
 }
 
-// watchSpace cancels ctx when others have used more than space.OthersShare of the reserve. With a little less free space, the
-// server would delete the history of objects, and then refuse writes. Both check the space every 100 ms.
+// watchSpace cancels ctx when others have used more than space.OthersShare of the reserve. With a little less free
+// space, the server would delete the history of objects, and then refuse writes. Both check the space every 100 ms.
 func (r *runner) watchSpace(ctx context.Context, cancel context.CancelCauseFunc) {
 	ticker := r.Clock.NewTicker(100 * time.Millisecond)
 	defer ticker.Stop()
