@@ -25,19 +25,14 @@ func restoreOne(t *testing.T, g *guide) {
 }
 
 func restoreThree(t *testing.T, g *guide) {
-	c := startControlPlane(t, harness.Keelson, 3)
+	c := startFor(t, g, 3)
 	c.only(c.nodes[0]).follow(g, "Save and look")
 	c.only(c.nodes[0]).follow(g, "A copy of the data directory")
 	saved := os.DirFS(c.nodes[0].path("/var/backups"))
-	for i, n := range c.nodes {
-		n.server.Stop()
-		if err := os.Remove(n.path(dataDir)); err != nil {
+	c.runAll(g.read(t, "Restore one node")[0])
+	for _, n := range c.nodes[1:] {
+		if err := os.CopyFS(n.path("/var/backups"), saved); err != nil {
 			t.Fatal(err)
-		}
-		if i > 0 {
-			if err := os.CopyFS(n.path("/var/backups"), saved); err != nil {
-				t.Fatal(err)
-			}
 		}
 	}
 	c.follow(g, "Restore three nodes")

@@ -13,12 +13,18 @@ var walks = map[string]map[string]func(*testing.T, *guide){
 	"docs/migrate.md": {
 		"one node": migrateOne, "three nodes": migrateThree, "copy": copyRunning, "k3s": migrateK3s, "k3s with etcd": migrateK3sEtcd,
 	},
-	"docs/backup.md":     {"one node": restoreOne, "three nodes": restoreThree},
+	"docs/backup.md": {
+		"one node": restoreOne, "three nodes": restoreThree,
+		"one node in a Pod": inPod(restoreOnly), "three nodes in Pods": inPod(restoreThree),
+	},
 	"docs/keelsonctl.md": {"diagnose": diagnose},
 	"docs/objects.md":    {"objects": askAboutObjects},
 	"docs/operations.md": {
 		"member": loseMember, "quorum": loseQuorum, "quota": reachQuota, "disk": fillDisk, "difference": differ, "certificate": expire,
 		"log": damageLog,
+
+		"member in a Pod": inPod(loseMember), "quorum in a Pod": inPod(loseQuorum), "quota in a Pod": inPod(reachQuota),
+		"difference in a Pod": inPod(differ), "log in a Pod": inPod(damageLog),
 	},
 }
 

@@ -13,6 +13,7 @@ import (
 // guide is a page of the documentation.
 type guide struct {
 	name     string
+	way      string            // forSystemd or forPod
 	commands map[string][]step // by heading
 
 	mu     sync.Mutex
@@ -26,12 +27,30 @@ type step []string
 // readGuide reads a page, whose name is its path from the root of the repository.
 func readGuide(t *testing.T, name string) *guide {
 	t.Helper()
+	return readGuideFor(t, name, forSystemd)
+}
+
+// These lines say that the commands up to the next text are for one way to run keelson.
+const (
+	forSystemd = "With systemd:"
+	forPod     = "In a Pod of kubeadm:"
+)
+
+// inPod returns a walk that follows the commands for a Pod of kubeadm.
+func inPod(walk func(*testing.T, *guide)) func(*testing.T, *guide) {
+	return func(t *testing.T, g *guide) { walk(t, readGuideFor(t, g.name, forPod)) }
+}
+
+// readGuideFor reads a page without the commands for the other way to run keelson.
+func readGuideFor(t *testing.T, name, way string) *guide {
+	t.Helper()
 	text, err := os.ReadFile("../../" + name)
 	if err != nil {
 		t.Fatal(err)
 	}
-	g := &guide{name: name, commands: map[string][]step{}, unread: map[string]bool{}}
+	g := &guide{name: name, way: way, commands: map[string][]step{}, unread: map[string]bool{}}
 	heading, fenced, begun, current := "", false, "", step(nil)
+	other := false // the commands are for the other way
 	end := func() {
 		if len(current) > 0 {
 			g.commands[heading], g.unread[heading], current = append(g.commands[heading], current), true, nil
@@ -39,7 +58,11 @@ func readGuide(t *testing.T, name string) *guide {
 	}
 	for line := range strings.Lines(string(text)) {
 		command := strings.TrimSpace(line)
+		if command != "" && !strings.HasPrefix(line, "    ") {
+			other = (command == forSystemd || command == forPod) && command != way
+		}
 		switch {
+		case other, command == way:
 		case strings.HasPrefix(command, "```"):
 			fenced = !fenced
 		case fenced:

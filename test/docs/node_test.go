@@ -140,10 +140,11 @@ func (n *node) run(command string) {
 		if _, err := os.Stat(n.path(pki + "/server.crt")); err != nil {
 			n.Fatalf("%s: %v", command, err)
 		}
-	case "journalctl": // the log may not have yet what the command looks for
+	case "journalctl", "crictl": // the log may not have yet what the command looks for
 		for found := ""; found == ""; <-time.After(100 * time.Millisecond) {
 			n.write("/var/log/keelson", n.server.Log())
-			found = n.shell(strings.Replace(command, "journalctl -u keelson", "cat /var/log/keelson", 1))
+			_, filter, _ := strings.Cut(command, " | ")
+			found = n.shell("cat /var/log/keelson | " + filter)
 		}
 	case "keelson":
 		n.server.Stop()

@@ -26,7 +26,7 @@ import (
 // startOperations starts a cluster of keelson for an operator who has read the introduction.
 func startOperations(t *testing.T, g *guide, members int) *controlPlane {
 	t.Helper()
-	c := startControlPlane(t, harness.Keelson, members)
+	c := startFor(t, g, members)
 	c.follow(g, "Operations")
 	return c
 }
@@ -85,9 +85,9 @@ func loseQuorum(t *testing.T, g *guide) {
 	steps := g.read(t, "The quorum is lost")
 	survivor.runAll(slices.Concat(steps[:3]...))
 	survivor.wantObjects(harness.Keelson)
-	survivor.runAll(step{"systemctl restart keelson"}) // without the flag
-	survivor.runAll(steps[3][:1])
-	added.run(steps[3][1])
+	survivor.restart() // without the flag
+	survivor.runAll(steps[3])
+	c.only(added).runAll(steps[4])
 	c.nodes = []*node{c.nodes[0], added}
 	c.join(g.read(t, "Replace a member")[2:], added)
 	c.wantObjects(harness.Keelson)
@@ -104,8 +104,7 @@ func reachQuota(t *testing.T, g *guide) {
 			t.Parallel()
 			c := startOperations(t, g, 1)
 			n := c.nodes[0]
-			n.shell("echo ETCD_QUOTA_BACKEND_BYTES=4194304 >> " + settings)
-			c.runAll(step{"systemctl restart keelson"})
+			c.restart("--quota-backend-bytes=4194304")
 			c.fillUntil("database space exceeded")
 			remedy(c, g.read(t, "The quota is reached"))
 			c.awaitWrite()
@@ -254,7 +253,7 @@ func damageLog(t *testing.T, g *guide) {
 	if !strings.Contains(s.Log(), `"The log is damaged" in docs/operations.md`) {
 		t.Errorf("the member did not end as described:\n%s", s.Log())
 	}
-	steps := readGuide(t, "docs/backup.md").read(t, "Restore one node")
+	steps := readGuideFor(t, "docs/backup.md", g.way).read(t, "Restore one node")
 	steps[1] = slices.Concat(g.read(t, "The log is damaged")...)
 	c.runAll(slices.Concat(steps...))
 	c.wantObjects(harness.Keelson)
