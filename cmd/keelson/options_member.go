@@ -45,7 +45,7 @@ func (c *config) memberOptions() []option {
 		{name: "disk-reserve-bytes", value: value(&c.diskReserveBytes, space.DefaultReserve), help: "Free disk space, in bytes, below which writes are refused. Writes that pass at the quota pass here too, for example deletions and compactions. 0: no limit. Not in etcd."},
 		{name: "client-snapshot-stall-timeout", value: value(&c.clientSnapshotStallTimeout, 10*time.Minute), help: "Time after which a snapshot is cancelled if its client reads nothing. Not in etcd."},
 		{name: "max-txn-ops", value: value(&c.maxTxnOps, 128), help: "Largest number of operations in one transaction."},
-		{name: "max-request-bytes", value: value(&c.maxRequestBytes, 1536<<10), help: "Largest size of one request, in bytes."},
+		{name: "max-request-bytes", value: value(&c.maxRequestBytes, 1536<<10), help: "Largest size of one request, in bytes. SQLite limits it to just below 1,000,000,000."},
 		{name: "max-concurrent-streams", value: value(&c.maxConcurrentStreams, math.MaxUint32), help: "Largest number of requests at a time on one connection."},
 		{name: "grpc-keepalive-min-time", value: value(&c.keepAliveMinTime, 5*time.Second), help: "Shortest interval at which clients may ping."},
 		{name: "grpc-keepalive-interval", value: value(&c.keepAliveInterval, 2*time.Hour), help: "Idle time after which a client is pinged."},

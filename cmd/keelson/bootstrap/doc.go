@@ -4,8 +4,8 @@
 // Package bootstrap finds out, before a member first starts, which ids the member and its cluster have. If the cluster
 // is to be founded, the ids follow from the flags, as in etcd. If the cluster runs already, its members are asked.
 //
-// Place on the request's path: before it. Only cmd/keelson uses this package, once a start, and gives the result to the
-// log.
+// Place on the request's path: before it. cmd/keelson uses this package once a start, and gives the result to the log.
+// keelsonctl computes the ids of a restored or copied cluster with it.
 //
 //	flags -> InitialCluster -> Identity, CheckNew, CheckCalls   a new cluster
 //	                        -> Founding.Wait                    its other founders do not run yet
