@@ -4,6 +4,7 @@
 package guards
 
 import (
+	"crypto/sha256"
 	"encoding/json"
 	"fmt"
 	"go/build"
@@ -77,7 +78,7 @@ func moduleOf(dir string) string {
 	return moduleOf(filepath.Dir(dir))
 }
 
-// systemOf returns an operating system for which a file is compiled, or nothing.
+// systemOf returns an operating system for which a file is compiled, or nothing. Tests run only on Linux.
 func systemOf(t *testing.T, path string) string {
 	t.Helper()
 	for _, system := range []string{"linux", "darwin"} {
@@ -85,7 +86,7 @@ func systemOf(t *testing.T, path string) string {
 		context.GOOS = system
 		match, err := context.MatchFile(filepath.Split(path))
 		check(t, err)
-		if match {
+		if match && (system == "linux" || !strings.HasSuffix(path, "_test.go")) {
 			return system
 		}
 	}
@@ -103,9 +104,11 @@ type issue struct {
 func (p pass) issues(t *testing.T, folders []string) []issue {
 	t.Helper()
 	report := filepath.Join(t.TempDir(), "report.json")
-	runWith(t, p.module, []string{"GOOS=" + p.system}, append([]string{
+	// From a cache that checkouts share, the findings would come with the paths of another checkout.
+	cache := filepath.Join(os.TempDir(), fmt.Sprintf("keelson-lint-%d-%.8x", os.Getuid(), sha256.Sum256([]byte(p.module))))
+	runWith(t, p.module, []string{"GOOS=" + p.system, "GOLANGCI_LINT_CACHE=" + cache}, append([]string{
 		linter(t), "run", "--no-config", "--allow-parallel-runners", "--max-issues-per-linter=0", "--max-same-issues=0",
-		"--issues-exit-code=0", "--path-mode=abs", "--output.json.path=" + report,
+		"--issues-exit-code=0", "--path-mode=abs", "--output.json.path=" + report, fmt.Sprint("--tests=", p.system == "linux"),
 	}, folders...))
 	text, err := os.ReadFile(report)
 	check(t, err)
