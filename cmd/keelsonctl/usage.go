@@ -17,7 +17,8 @@ import (
 
 // usageError adds to an error in a command line where the right one is explained.
 func usageError(cmd *cobra.Command, err error) error {
-	return fmt.Errorf("%w\nSee '%s --help' for usage.", err, cmd.CommandPath())
+	hint := fmt.Sprintf("See '%s --help' for usage.", cmd.CommandPath())
+	return fmt.Errorf("%w\n%s", err, hint)
 }
 
 // tilde matches a flag whose folder begins with ~. A shell does not expand it after the equals sign.

@@ -24,10 +24,10 @@ func (db *DB) closeWriter() error {
 		syncErr := db.w.Exec(fullSync)
 		if err = errors.Join(err, syncErr); syncErr == nil {
 			db.w.Close()
-			return errors.Join(err, db.recovered.close())
+			return errors.Join(err, db.close())
 		}
 	}
-	return errors.Join(err, db.closeAsIs(), db.recovered.close())
+	return errors.Join(err, db.closeAsIs(), db.close())
 }
 
 // closeAsIs closes the writer's connection and leaves the files as they are. When its last connection closes, SQLite
@@ -94,7 +94,7 @@ func (db *DB) Abandon() error {
 		return ErrClosed
 	}
 	db.closeReaders()
-	return errors.Join(db.closeAsIs(), db.recovered.close())
+	return errors.Join(db.closeAsIs(), db.close())
 }
 
 // closeReaders closes all connections except for the writer's. It waits for running reads.

@@ -49,6 +49,6 @@ var ErrFindings = errors.New("there are errors")
 // PrintError writes each line of an error after "error: ", as kubectl does.
 func PrintError(out io.Writer, err error) {
 	for line := range strings.Lines(setting.Hide(err.Error())) {
-		fmt.Fprintln(out, "error:", strings.TrimSuffix(line, "\n"))
+		_, _ = fmt.Fprintln(out, "error:", strings.TrimSuffix(line, "\n"))
 	}
 }

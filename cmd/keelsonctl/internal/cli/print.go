@@ -93,7 +93,7 @@ func (a *Env) PrintWithin(value any, t Table) error {
 			continue
 		}
 		for _, below := range Wrap(row[last], width-len(indent)) {
-			fmt.Fprintln(lines, indent+below)
+			_, _ = fmt.Fprintln(lines, indent+below) // Flush returns the error
 		}
 	}
 	return lines.Flush()

@@ -181,7 +181,7 @@ func (c *Connection) awaitAnswer(ctx context.Context, client *clientv3.Client) e
 	for _, endpoint := range endpoints {
 		go func() {
 			_, err := c.Status(ctx, client, endpoint)
-			if err != nil && !(c.user != "" && Refused(err)) { // the user has not logged in yet
+			if err != nil && (c.user == "" || !Refused(err)) { // the user has not logged in yet
 				err = c.Explain(endpoint, err)
 			} else {
 				err = nil
@@ -207,7 +207,7 @@ func (c *Connection) Status(ctx context.Context, client *clientv3.Client, endpoi
 	if err != nil {
 		return nil, err
 	}
-	defer conn.Close()
+	defer func() { _ = conn.Close() }() // it has only asked
 	return Within(ctx, c.DialTimeout+c.CommandTimeout, func(ctx context.Context) (*pb.StatusResponse, error) {
 		return pb.NewMaintenanceClient(conn).Status(ctx, &pb.StatusRequest{})
 	})

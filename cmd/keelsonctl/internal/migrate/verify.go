@@ -88,10 +88,10 @@ func (m *migration) compare(ctx context.Context) (err error) {
 		return err
 	}
 	if incomplete {
-		fmt.Fprintf(m.Err, "the copy ends at revision %d, and its source at %d: copy it again\n", to.revision, from.revision)
+		_, _ = fmt.Fprintf(m.Err, "the copy ends at revision %d, and its source at %d: copy it again\n", to.revision, from.revision)
 	}
 	if a, b := c.Stores[0], c.Stores[1]; a.Hash != b.Hash && a.CompactRevision != b.CompactRevision {
-		fmt.Fprintf(m.Err, "the stores are compacted at revisions %d and %d, which alone can make the hashes differ\n", a.CompactRevision, b.CompactRevision)
+		_, _ = fmt.Fprintf(m.Err, "the stores are compacted at revisions %d and %d, which alone can make the hashes differ\n", a.CompactRevision, b.CompactRevision)
 	}
 	return cli.ErrDifferent
 }
@@ -193,7 +193,7 @@ func (s *side) close() error {
 func onlyLeasesEnded(ctx context.Context, path string, revision int64) (bool, error) {
 	leased, only := map[string]bool{}, true
 	err := archive.Scan(ctx, path, func(r sqldb.Row) error {
-		if r.Revision > revision && !(r.Tombstone && leased[string(r.Key)]) {
+		if r.Revision > revision && (!r.Tombstone || !leased[string(r.Key)]) {
 			only = false
 		}
 		if r.Lease != 0 {

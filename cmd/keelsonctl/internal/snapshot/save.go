@@ -52,7 +52,7 @@ as after a start without its data.`,
 				ClusterID: m.ClusterID, Policy: policy, Verified: m.Name, Clock: clockwork.NewRealClock(),
 			})
 			for _, s := range removed {
-				fmt.Fprintln(a.Err, "removed", s.Name)
+				_, _ = fmt.Fprintln(a.Err, "removed", s.Name)
 			}
 			a.reportLeft(cmd.Context(), place, left)
 			return err

@@ -129,7 +129,7 @@ func (a *app) printManifest(m *archive.Manifest) error {
 	if err := fields.Write(a.Out); err != nil {
 		return err
 	}
-	fmt.Fprintln(a.Out)
+	_, _ = fmt.Fprintln(a.Out)
 	resources := cli.Table{Header: []string{"RESOURCE", "OBJECTS", "SIZE"}}
 	for _, r := range m.Resources {
 		resources.Rows = append(resources.Rows, []string{cli.ResourceName(r.Group, r.Resource), strconv.FormatInt(r.Objects, 10), humanize.IBytes(uint64(r.Bytes))})
