@@ -5,7 +5,7 @@ package doctor
 
 import (
 	"cmp"
-	"encoding/json"
+	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
@@ -50,14 +50,14 @@ func keyOf(path, name string) string {
 	if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() {
 		return "" // to read a pipe might never end
 	}
-	var settings map[string]json.RawMessage
+	var settings map[string]any
 	text, err := os.ReadFile(path)
 	if err != nil || yaml.Unmarshal(text, &settings) != nil {
 		return ""
 	}
 	for key, value := range settings {
 		if strings.EqualFold(key, name) {
-			return string(value)
+			return fmt.Sprint(value)
 		}
 	}
 	return ""
