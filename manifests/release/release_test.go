@@ -256,7 +256,7 @@ func TestTagGrows(t *testing.T) {
 	for _, version := range []string{"0.1.0", "0.2.0", "0.10.0", "1.0.0"} {
 		tags = append(tags, (&release{etcdVersion: "3.7.5", version: version}).tag())
 	}
-	tags = append(tags, (&release{etcdVersion: "3.7.4", version: "1.0.0"}).tag())
+	tags = append(tags, (&release{etcdVersion: "3.7.6", version: "1.0.0"}).tag())
 	for i, tag := range tags[1:] {
 		if !semver.MustParse(tag).GreaterThan(semver.MustParse(tags[i])) {
 			t.Errorf("%s is not above %s", tag, tags[i])
