@@ -112,7 +112,6 @@ var gatewayRequests = []exchange{
 	{path: "/v3/maintenance/alarm", body: `{"action":"DEACTIVATE","memberID":"9","alarm":"NOSPACE"}`},
 	{path: "/v3/maintenance/alarm", body: `{"action":"DEACTIVATE","memberID":"9","alarm":"NOSPACE"}`},
 	{path: "/v3/maintenance/alarm", body: `{"action":"ACTIVATE"}`},
-	{path: "/v3/maintenance/alarm", body: `{"action":"ACTIVATE","memberID":"9","alarm":77}`},
 	{path: "/v3/maintenance/alarm", body: `{"action":"ACTIVATE","memberID":"9","alarm":"CORRUPT"}`},
 	{path: "/v3/maintenance/alarm", body: `{"alarm":"CORRUPT"}`},
 	{path: "/v3/maintenance/alarm", body: `{"alarm":"NOSPACE"}`},
@@ -155,6 +154,18 @@ func TestGateway(t *testing.T) {
 		if want != got {
 			t.Errorf("%s %.100s\n--- etcd\n%s\n--- %v\n%s", e.path, e.body, want, other.Kind(), got)
 		}
+	}
+}
+
+// TestGatewayRefusesUnknownAlarm checks a difference: etcd 3.7 raises such an alarm, and an etcd 3.5 panics at it.
+func TestGatewayRefusesUnknownAlarm(t *testing.T) {
+	server := harness.Start(t, harness.Keelson, harness.Options{})
+	raise := exchange{path: "/v3/maintenance/alarm", body: `{"action":"ACTIVATE","memberID":"9","alarm":77}`}
+	if got := raise.send(t, server); !strings.HasPrefix(got, "400") || !strings.Contains(got, "unknown alarm type 77") {
+		t.Errorf("the answer is %s", got)
+	}
+	if got := (exchange{path: raise.path, body: `{}`}).send(t, server); strings.Contains(got, "alarms") {
+		t.Errorf("an alarm is active: %s", got)
 	}
 }
 

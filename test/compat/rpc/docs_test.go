@@ -20,13 +20,19 @@ import (
 // documented returns a section of docs/compatibility.md.
 func documented(t *testing.T, section string) string {
 	t.Helper()
-	data, err := os.ReadFile("../../../docs/compatibility.md")
+	return sectionOf(t, "docs/compatibility.md", "## "+section)
+}
+
+// sectionOf returns the text of a page from a heading to the next one of the second level.
+func sectionOf(t *testing.T, page, heading string) string {
+	t.Helper()
+	data, err := os.ReadFile("../../../" + page)
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, text, found := strings.Cut(string(data), "\n## "+section+"\n")
+	_, text, found := strings.Cut(string(data), "\n"+heading+"\n")
 	if !found {
-		t.Fatalf("docs/compatibility.md has no section %q", section)
+		t.Fatalf("%s has no heading %q", page, heading)
 	}
 	text, _, _ = strings.Cut(text, "\n## ")
 	return text
@@ -72,7 +78,7 @@ func TestDocsNameEveryCommand(t *testing.T) {
 	}
 }
 
-// docs/compatibility.md names every metric that only one of the two servers has.
+// docs/compatibility.md names every metric that only etcd has, and docs/monitoring.md those that only keelson has.
 func TestDocsNameEveryMetric(t *testing.T) {
 	etcd, keelson := metricsOf(t, harness.Etcd), metricsOf(t, harness.Keelson)
 	for name, kind := range etcd {
@@ -83,18 +89,19 @@ func TestDocsNameEveryMetric(t *testing.T) {
 			t.Errorf("%s is a %s, in etcd a %s", name, got, kind)
 		}
 	}
+	own := sectionOf(t, "docs/monitoring.md", "### keelson's own metrics")
 	for name := range keelson {
-		if _, ok := etcd[name]; !ok {
-			wantNamed(t, "Metrics", "metric", name)
+		if _, ok := etcd[name]; !ok && !strings.Contains(own, "`"+name+"`") {
+			t.Errorf("docs/monitoring.md does not name the metric %s", name)
 		}
 	}
-	text := documented(t, "Metrics")
-	for _, match := range regexp.MustCompile("`([a-z_]+)`").FindAllStringSubmatch(text, -1) {
+	text := documented(t, "Metrics") + own
+	for _, match := range regexp.MustCompile("`([a-z]+_[a-z_]+)`").FindAllStringSubmatch(text, -1) {
 		name := match[1]
 		_, ofEtcd := etcd[name]
 		_, ofKeelson := keelson[name]
 		if ofEtcd == ofKeelson && !byFlag(name) {
-			t.Errorf("docs/compatibility.md tells of %s, which is not a difference", name)
+			t.Errorf("the docs tell of %s, which is not a difference", name)
 		}
 	}
 }
