@@ -11,16 +11,24 @@ import (
 	"go.uber.org/zap"
 )
 
-// A snapshot from another member replaces the log and the state machine. As soon as raft accepts the snapshot, raft
-// uses the snapshot's configuration. Until the state machine is restored, no entry may therefore be applied and no
-// snapshot made. So the holder of the applier's role gives the snapshot to raft, after applying all entries that raft
-// has released. The applier's role and the snapshotter's role then belong to the installation until it ends.
+// A snapshot from another member replaces the log and the state machine. When Step gets it, its content is on disk and
+// verified. The steps of its installation are:
 //
-// Restoring the state machine may take long. In the meantime the writer saves the entries after the snapshot and
-// acknowledges them to other members, so this member votes and stores entries. raft itself must learn of these entries
-// only after it learns that the snapshot is restored.
+//  1. The applier applies all entries that raft has released, and then gives raft the snapshot. raft uses the
+//     snapshot's configuration at once, so no entry may be applied and no snapshot made until step 4. The applier's
+//     role and the snapshotter's belong to the installation for that long.
+//  2. The writer saves and syncs the .snap file, the WAL record and the hard state, in this order. After a crash, a
+//     record that no state commits is void, but a log can't be opened if its state commits a missing snapshot.
+//  3. The applier restores the state machine, which may take long. Meanwhile the member votes, and saves and
+//     acknowledges entries; they stay in memory, within hasRoomLocked's bound. raft learns of them only after the
+//     restore. Otherwise they would be stable and the snapshot not, and raft's log would seem to end at the snapshot.
+//  4. raft is told of the restore, proposals whose results were skipped fail, and applying continues.
+//
+// After a crash before the end of step 2, the old state is intact and the content has no record. After a later one,
+// disk.NewestSnapshot finds the snapshot, and the next start finishes the restore before it opens the state machine.
+// disk/history.go derives which entries such a record makes void.
 
-// phase is the phase of an installation. DESIGN.md has a table of the phases.
+// phase is the phase of an installation.
 type phase int
 
 const (

@@ -16,6 +16,16 @@ import (
 	"go.uber.org/zap"
 )
 
+// When raft needs a snapshot for a member, its message waits for a slot: SnapshotSends transfers run at once, one for
+// each member. The content may be newer than raft's request; raft accepts that the receiver is further on.
+//
+// The transport reports the outcome by exactly one call of ReportSnapshot. A receiver that takes no more data, or does
+// not answer, counts as failed, so that the other members get their turn.
+//
+// From raft's request until the receiver has caught up, the entries that it will need are pinned: they stay in memory
+// beyond the usual bounds, up to BacklogEntries and BacklogBytes. Otherwise a busy leader would drop them before a
+// large snapshot has arrived, and would have to send another, and so on.
+
 // transfer is a snapshot of the state on its way to a member, from raft's request until ReportSnapshot.
 type transfer struct {
 	message *raftpb.Message

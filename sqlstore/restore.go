@@ -18,6 +18,21 @@ import (
 	"keelson.io/keelson/sqlstore/sqldb"
 )
 
+// A restore has these steps:
+//
+//  1. Rename the received file to the restore's own name. No other code then opens the file that becomes the database:
+//     a process that closes a file loses all its locks on it.
+//  2. Abandon the database: end long reads and open snapshots, and drop the rows that are not written yet. This step
+//     writes nothing, because a restore may be the only remedy for a full disk.
+//  3. Stop the compaction, remove the files from which SQLite would recover the old database, and rename the new file.
+//     After a crash from here on, the old database must not be opened: FinishRestore completes the restore.
+//  4. Open the new database, rebuild the memory, and publish the new view.
+//
+// Between steps 2 and 4, a read that needs rows waits, and then starts again on the new view. No read combines new rows
+// with the old view, because a compaction may have removed some of the old view's rows. The rows of a file that was
+// made from an etcd's snapshot have new numbers. A reader that has kept versions from before therefore accepts a row
+// only if its revision matches, and otherwise looks it up again.
+
 // loaded is the in-memory state rebuilt from a database, at the start and after Restore has replaced the database.
 type loaded struct {
 	tree       *index.Tree[*mvcc.Entry]

@@ -38,8 +38,8 @@ func ownFlags(t *testing.T) string {
 		if strings.HasPrefix(line, "## ") {
 			section = line
 		}
-		name, _, isFlag := strings.Cut(strings.TrimPrefix(line, "| `"), "`<br>")
-		if isFlag && (section == "## Snapshots\n" || strings.Contains(line, "Not in etcd.")) {
+		name, _, isFlag := strings.Cut(strings.TrimPrefix(line, "| `"), "`")
+		if isFlag && strings.HasPrefix(name, "--") && (section == "## Snapshots\n" || strings.Contains(line, "Not in etcd.")) {
 			flags += "    - " + name + "=1\n"
 		}
 	}
