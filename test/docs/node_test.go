@@ -28,6 +28,7 @@ type node struct {
 	exports string            // the variables of the operator's shell
 	starts  bool              // the server was started and is not known to be ready
 	pod     bool              // the kubelet runs the server
+	backOff bool              // the Pod has crashed, and the kubelet waits before it starts it again
 }
 
 // Files of a node.
@@ -238,7 +239,7 @@ func (n *node) kubelet() {
 	n.Helper()
 	manifest, err := os.ReadFile(n.path(etcdManifest))
 	switch {
-	case err == nil && !n.server.Running():
+	case err == nil && !n.server.Running() && !n.backOff:
 		var flags []string
 		kind := harness.Etcd36
 		for line := range strings.Lines(string(manifest)) {
@@ -254,6 +255,6 @@ func (n *node) kubelet() {
 		n.pod = true
 	case errors.Is(err, fs.ErrNotExist) && n.pod:
 		n.server.Stop()
-		n.pod = false
+		n.pod, n.backOff = false, false
 	}
 }

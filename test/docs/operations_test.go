@@ -253,6 +253,7 @@ func damageLog(t *testing.T, g *guide) {
 	if !strings.Contains(s.Log(), `"The log is damaged" in docs/operations.md`) {
 		t.Errorf("the member did not end as described:\n%s", s.Log())
 	}
+	c.nodes[0].backOff = g.way == forPod
 	steps := readGuideFor(t, "docs/backup.md", g.way).read(t, "Restore one node")
 	steps[1] = slices.Concat(g.read(t, "The log is damaged")...)
 	c.runAll(slices.Concat(steps...))
