@@ -134,9 +134,22 @@ func (c *checkpointer) due(now time.Time) bool {
 		(c.db.walBytes >= c.at || now.Sub(c.last) >= c.interval())
 	if due && c.db.beingCopied() {
 		c.putOffUntil = now.Add(putOff)
+		c.countReaders()
 		return false
 	}
 	return due
+}
+
+// countReaders keeps Stats.WALReaders current while checkpoints are put off: a program that reads the database has its
+// files open, and so counts as one that copies them.
+func (c *checkpointer) countReaders() {
+	readers, err := c.watchReaders(c.db.walBytes)
+	if err != nil {
+		return // the next checkpoint reports it
+	}
+	c.db.mu.Lock()
+	defer c.db.mu.Unlock()
+	c.db.stats.WALReaders = readers
 }
 
 // run copies the -wal file into the database file as far as readers

@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"syscall"
 	"testing"
 
@@ -183,4 +184,23 @@ func TestLongReaders(t *testing.T) {
 		t.Errorf("after the reader's end: %+v", s)
 	}
 	must(t, db.Close(context.Background()))
+}
+
+// TestReaderWhileCopied counts a reader for whose open files the checkpoints are put off.
+func TestReaderWhileCopied(t *testing.T) {
+	o := rareCheckpoints(t)
+	o.CheckpointBytes = 100_000
+	var copying atomic.Bool
+	o.BeingCopied = copying.Load
+	db := open(t, o)
+	must(t, db.Write(batchOf(1, 1)))
+	must(t, db.Flush(t.Context()))
+	reader := start(t, roleHold, o.Path)
+	reader.until(t, "holding")
+	copying.Store(true)
+	must(t, db.Write(batchOf(2, 100)))
+	eventually(t, "the reader is counted", func() bool { return db.Stats().WALReaders == 1 })
+	must(t, reader.stdin.Close())
+	must(t, reader.cmd.Wait())
+	eventually(t, "the reader is gone", func() bool { return db.Stats().WALReaders == 0 })
 }
