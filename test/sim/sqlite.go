@@ -32,6 +32,8 @@ const patience = 2 * time.Millisecond
 
 func (stillClock) Now() time.Time { return epoch }
 
+func (stillClock) Since(t time.Time) time.Duration { return epoch.Sub(t) }
+
 func (stillClock) After(d time.Duration) <-chan time.Time {
 	if d > commitInterval/2 {
 		return nil
