@@ -8,7 +8,6 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
-	"strings"
 	"testing"
 
 	"keelson.io/keelson/test/harness"
@@ -31,12 +30,14 @@ local config = (import 'config.libsonnet')._config;
   queries: (import 'dashboards/targets.libsonnet')({ datasource: { name: 'datasource' } }, config),
 }`
 
-// loadMixin evaluates the mixin of the etcd whose behaviour keelson has.
+// mixinModule has the mixin. It is etcd's whole repository, which go.mod does not require, so its version stands here.
+const mixinModule = "go.etcd.io/etcd/v3@v3.7.3"
+
+// loadMixin evaluates the mixin of etcd 3.7.
 func loadMixin(t *testing.T) (m mixin) {
 	t.Helper()
-	version := strings.TrimSpace(string(run(t, "", "go", "list", "-m", "-f", "{{.Version}}", "go.etcd.io/etcd/server/v3")))
 	var module struct{ Dir string }
-	if err := json.Unmarshal(run(t, "", "go", "mod", "download", "-json", "go.etcd.io/etcd/v3@"+version), &module); err != nil {
+	if err := json.Unmarshal(run(t, "", "go", "mod", "download", "-json", mixinModule), &module); err != nil {
 		t.Fatal(err)
 	}
 	source := filepath.Join(module.Dir, "contrib", "mixin")
