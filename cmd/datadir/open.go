@@ -152,8 +152,7 @@ func (s *Stopped) readOwn(ctx context.Context) (ownStore, error) {
 }
 
 // copyOwn recovers the store as a start would. In a copy of a running member, the -wal file may end after the log, and
-// is then dropped. An operator who has named the store gets all its rows. So does everyone if no start could use the
-// log.
+// is then dropped. It is kept if the operator has named the store, or if no start could use the log.
 func (s *Stopped) copyOwn(ctx context.Context) error {
 	if _, ok, _ := s.dir.lastEntry(); ok && !s.named { // LogErr has the error
 		err := s.copyBy(func(o sqldb.Options) error {

@@ -41,7 +41,7 @@ func (c *config) featureOptions() []option {
 		{name: "downgrade-check-time", value: value(&c.downgradeCheckTime, 5*time.Second), help: "Time between checks whether an ongoing downgrade is complete."},
 		{name: "snapshot-catchup-entries", value: value(&c.snapshotCatchUpEntries, 5000), help: "Entries kept in memory for members that lag behind. A member that needs older ones gets the whole store."},
 		{name: "feature-gates", value: c.gates.value(), help: "Features to turn on or off, as name=true,name=false. All gates of etcd are accepted; only SetMemberLocalAddr has an effect."},
-		{name: "config-file", key: noKey, value: value(&c.configFile, ""), help: "Configuration file. If set, flags and variables are ignored."},
+		{name: "config-file", key: noKey, value: value(&c.configFile, ""), help: "Configuration file. If set, flags and variables that have a key in it are ignored."},
 		{name: "version", key: noKey, unlogged: true, value: value(&c.printVersion, false), help: "Print the versions and exit."},
 	}
 }

@@ -120,7 +120,7 @@ func (c *checkpointer) next() time.Time {
 }
 
 // interval is the longest time between checkpoints in the current mode. It is shorter on a full disk, where a
-// run may free the space of the -wal file.
+// checkpoint may free the space of the -wal file.
 func (c *checkpointer) interval() time.Duration {
 	full := sqliteCode(c.db.rowRetry.err) == sqlite3.SQLITE_FULL || sqliteCode(c.db.deleteRetry.err) == sqlite3.SQLITE_FULL
 	if c.light && !full {

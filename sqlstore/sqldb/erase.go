@@ -83,7 +83,7 @@ func (db *DB) noSpaceToErase() bool { return db.opts.DiskShort() || IsDiskFull(d
 // endsWriter says whether nothing may be written after an error.
 func endsWriter(err error) bool { return errors.Is(err, ErrForeignWrite) || isSyncFailure(err) }
 
-// eraseAndCheckpoint is checkpoint, after the erasure of the pages that it copies.
+// eraseAndCheckpoint makes a checkpoint, after the erasure of the pages that it copies.
 func (db *DB) eraseAndCheckpoint() error {
 	if !db.sum.erased {
 		if err := db.eraseWAL(); endsWriter(err) {

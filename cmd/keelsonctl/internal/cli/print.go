@@ -73,7 +73,7 @@ func (a *Env) Print(value any, t Table) error {
 	return t.Write(a.Out)
 }
 
-// PrintWithin is print for a table that may be too wide for a terminal. The last column is then below its row.
+// PrintWithin is Print for a table that may be too wide for a terminal. The last column is then below its row.
 func (a *Env) PrintWithin(value any, t Table) error {
 	w, width, last := t.Widths(), a.Width(), len(t.Header)-1
 	total := last * columnGap

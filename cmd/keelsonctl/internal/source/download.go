@@ -34,7 +34,7 @@ func DescribeMember(ctx context.Context, a *cli.Env, client *clientv3.Client) (a
 	}, status.DbSize, nil
 }
 
-// DownloadNative is downloadStore, and asks a keelson for its own database, which needs no conversion.
+// DownloadNative is DownloadStore, and asks a keelson for its own database, which needs no conversion.
 func DownloadNative(ctx context.Context, a *cli.Env, client *clientv3.Client, path string, size int64) error {
 	return DownloadStore(metadata.AppendToOutgoingContext(ctx, objectspb.NativeSnapshot, "1"), a, client, path, size)
 }

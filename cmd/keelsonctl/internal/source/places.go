@@ -54,7 +54,7 @@ func (p *Places) Open(ctx context.Context, arg string) (archive.Place, error) {
 	return location.OpenContext(ctx, clockwork.NewRealClock())
 }
 
-// OpenExisting is open for a place to read from. To open a missing directory would create it.
+// OpenExisting is Open for a place to read from. To open a missing directory would create it.
 func (p *Places) OpenExisting(ctx context.Context, arg string) (archive.Place, error) {
 	if local, err := isLocal(arg); err != nil {
 		return nil, err
