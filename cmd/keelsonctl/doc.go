@@ -8,12 +8,13 @@
 // that does not run.
 //
 // This package only wires: root.go lists the commands, and main.go handles signals and the exit code. Each group of
-// commands is a package below internal: doctor, migrate, objects, snapshot, sql and top. These do not import each
+// commands is a package below internal: doctor, migrate, objects, snapshot, sql, top and undo. These do not import each
 // other. They share:
 //
 //   - cli: streams, tables, the terminal, exit codes;
 //   - connect: the connection to a member;
 //   - source: the store of a member, a directory or a snapshot;
+//   - history, moment, render: objects and their past, as flags name them and as they are printed;
 //   - writer: who wrote a version of an object;
 //   - founding: the identity of a new cluster.
 //

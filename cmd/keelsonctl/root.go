@@ -17,6 +17,7 @@ import (
 	"keelson.io/keelson/cmd/keelsonctl/internal/snapshot"
 	"keelson.io/keelson/cmd/keelsonctl/internal/sql"
 	"keelson.io/keelson/cmd/keelsonctl/internal/top"
+	"keelson.io/keelson/cmd/keelsonctl/internal/undo"
 )
 
 // newRoot returns the command line with all commands.
@@ -41,7 +42,7 @@ Commands that connect to a server take etcdctl's flags and ETCDCTL_ variables.`,
 	root.AddCommand(
 		doctor.NewCommand(a), migrate.NewCommand(a), snapshot.NewCommand(a), sql.NewCommand(a), top.NewCommand(a),
 		objects.NewChangesCommand(a), objects.NewCheckCommand(a), objects.NewDiffCommand(a), objects.NewGetCommand(a),
-		objects.NewHistoryCommand(a), objects.NewUndeleteCommand(a), objects.NewWhoCommand(a), versionCommand(a),
+		objects.NewHistoryCommand(a), undo.NewUndeleteCommand(a), objects.NewWhoCommand(a), versionCommand(a),
 	)
 	root.InitDefaultCompletionCmd()
 	for _, cmd := range append(root.Commands(), root) {

@@ -37,6 +37,7 @@ type layer struct {
 var belowCommands = []string{
 	"cmd/keelsonctl/internal/cli", "cmd/keelsonctl/internal/connect", "cmd/keelsonctl/internal/founding", "cmd/keelsonctl/internal/limits",
 	"cmd/keelsonctl/internal/source", "cmd/keelsonctl/internal/writer", "cmd/keelsonctl/versions",
+	"cmd/keelsonctl/internal/history", "cmd/keelsonctl/internal/moment", "cmd/keelsonctl/internal/render",
 	"cmd/buildinfo", "cmd/datadir", "cmd/internal", "cmd/memory", "etcdapi", "raftlog", "sqlstore", "registry", "metrics",
 }
 
@@ -75,6 +76,10 @@ var layers = []layer{
 	{folder: "cmd/keelsonctl/internal/snapshot", may: belowCommands, why: whyCommands},
 	{folder: "cmd/keelsonctl/internal/sql", may: belowCommands, why: whyCommands},
 	{folder: "cmd/keelsonctl/internal/top", may: belowCommands, why: whyCommands},
+	{folder: "cmd/keelsonctl/internal/history", may: belowCommands, why: whyCommands},
+	{folder: "cmd/keelsonctl/internal/moment", may: belowCommands, why: whyCommands},
+	{folder: "cmd/keelsonctl/internal/render", may: belowCommands, why: whyCommands},
+	{folder: "cmd/keelsonctl/internal/undo", may: belowCommands, why: whyCommands},
 	{folder: "cmd/keelsonctl/internal", may: []string{"etcdapi", "sqlstore", "registry"},
 		why: "it is no command; a new package of commands needs a row above"},
 	{folder: "cmd", may: []string{"etcdapi", "raftlog", "sqlstore", "registry", "metrics"},

@@ -17,39 +17,41 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"keelson.io/keelson/cmd/keelsonctl/internal/cli"
+	"keelson.io/keelson/cmd/keelsonctl/internal/history"
+	"keelson.io/keelson/cmd/keelsonctl/internal/moment"
 	"keelson.io/keelson/cmd/keelsonctl/internal/writer"
 	"keelson.io/keelson/cmd/keelsonctl/versions"
 )
 
 // changes is the command.
 type changes struct {
-	*objects
+	*history.Reader
 	since, by string
 	watch     bool
 }
 
 // NewChangesCommand returns the command changes.
 func NewChangesCommand(a *cli.Env) *cobra.Command {
-	c := &changes{objects: &objects{Env: a}}
+	c := &changes{Reader: &history.Reader{Env: a}}
 	cmd := &cobra.Command{
 		Use:   "changes [TYPE[/NAME]...]",
 		Short: "List the writes to all objects",
 		Long: `List the writes to the objects of a namespace, from the oldest. "keelsonctl history"
-also shows the changed fields.` + sourcesHelp,
+also shows the changed fields.` + history.SourcesHelp,
 		Example: `  keelsonctl changes -n shop --since 10m
   keelsonctl changes deployments,configmaps -A --by kubectl -w`,
 		RunE: func(cmd *cobra.Command, args []string) error { return c.run(cmd.Context(), args) },
 	}
 	f := cmd.Flags()
-	f.StringVar(&c.since, "since", "", "Moment after which the writes begin: "+momentHelp+".")
+	f.StringVar(&c.since, "since", "", "Moment after which the writes begin: "+moment.Help+".")
 	f.StringVar(&c.by, "by", "", "Only writes of this field manager.")
 	f.BoolVarP(&c.watch, "watch", "w", false, "Show further writes as they happen.")
-	c.addFlags(cmd)
+	c.AddFlags(cmd)
 	return cmd
 }
 
 func (c *changes) run(ctx context.Context, args []string) error {
-	since, err := moment("since", c.since, versions.Moment{})
+	since, err := moment.Parse("since", c.since, versions.Moment{})
 	if err != nil {
 		return err
 	}
@@ -57,7 +59,7 @@ func (c *changes) run(ctx context.Context, args []string) error {
 		since = versions.Newest
 	}
 	var writes []writer.Edit
-	until, err := c.eachWrite(ctx, args, since, func(w writer.Edit) {
+	until, err := c.EachWrite(ctx, args, since, func(w writer.Edit) {
 		if c.by == "" || w.MayBeBy(c.by) {
 			writes = append(writes, w)
 		}
@@ -66,7 +68,7 @@ func (c *changes) run(ctx context.Context, args []string) error {
 		return err
 	}
 	slices.SortStableFunc(writes, func(a, b writer.Edit) int { return cmp.Compare(a.Revision, b.Revision) })
-	checkClocks(c.Err, writes)
+	history.CheckClocks(c.Err, writes)
 	switch {
 	case c.watch:
 		return c.follow(ctx, args, writes, until)
@@ -83,7 +85,7 @@ func (c *changes) run(ctx context.Context, args []string) error {
 
 func (c *changes) header() []string {
 	header := []string{"TIME", "REVISION", "OPERATION", "CHANGED BY", "OBJECT"}
-	if c.namespace == "" {
+	if c.Namespace == "" {
 		return slices.Insert(header, 4, "NAMESPACE")
 	}
 	return header
@@ -91,7 +93,7 @@ func (c *changes) header() []string {
 
 func (c *changes) row(w writer.Edit) []string {
 	row := []string{w.Clock(), strconv.FormatInt(w.Revision, 10), w.Operation, cli.Printable(w.Manager), cli.Printable(w.Object)}
-	if c.namespace == "" {
+	if c.Namespace == "" {
 		return slices.Insert(row, 4, cli.Printable(cmp.Or(w.Namespace, "-")))
 	}
 	return row
@@ -99,10 +101,10 @@ func (c *changes) row(w writer.Edit) []string {
 
 // follow prints writes, and then the others after a revision as they happen, until the user ends it.
 func (c *changes) follow(ctx context.Context, args []string, writes []writer.Edit, after int64) error {
-	selections := []versions.Selection{{Prefix: c.prefix, Namespace: c.namespace}}
+	selections := []versions.Selection{{Prefix: c.Prefix, Namespace: c.Namespace}}
 	if len(args) > 0 {
 		var err error
-		if selections, err = c.selections(ctx, args, versions.Newest); err != nil {
+		if selections, err = c.Selections(ctx, args, versions.Newest); err != nil {
 			return err
 		}
 	}
@@ -131,7 +133,7 @@ func (c *changes) follow(ctx context.Context, args []string, writes []writer.Edi
 	group, ctx := errgroup.WithContext(ctx)
 	for _, s := range selections {
 		group.Go(func() error {
-			return c.source.Follow(ctx, s, after, func(v versions.Version) error {
+			return c.Source.Follow(ctx, s, after, func(v versions.Version) error {
 				v.Time = time.Now() // an event tells no time, and comes at once
 				w := writer.WriteOf(v)
 				if shown[id(w)] || c.by != "" && !w.MayBeBy(c.by) {

@@ -20,6 +20,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"keelson.io/keelson/cmd/keelsonctl/internal/cli"
+	"keelson.io/keelson/cmd/keelsonctl/internal/history"
 	"keelson.io/keelson/cmd/keelsonctl/versions"
 	metadata "keelson.io/keelson/registry/object"
 	"keelson.io/keelson/registry/object/manifest"
@@ -27,7 +28,7 @@ import (
 
 // NewCheckCommand returns the command check.
 func NewCheckCommand(a *cli.Env) *cobra.Command {
-	o := &objects{Env: a}
+	o := &history.Reader{Env: a}
 	limit := ""
 	cmd := &cobra.Command{
 		Use:   "check",
@@ -42,12 +43,12 @@ func NewCheckCommand(a *cli.Env) *cobra.Command {
   large                  larger than --larger-than
 
 The finding "no object in the stored version" is about the definition of a custom resource:
-you can remove this version from its status.storedVersions.` + sourcesHelp,
+you can remove this version from its status.storedVersions.` + history.SourcesHelp,
 		Args: cobra.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error { return o.check(cmd.Context(), limit) },
+		RunE: func(cmd *cobra.Command, _ []string) error { return runCheck(cmd.Context(), o, limit) },
 	}
 	cmd.Flags().StringVar(&limit, "larger-than", "512KiB", "Size from which an object counts as large.")
-	o.addFlagsForAll(cmd)
+	o.AddFlagsForAll(cmd)
 	return cmd
 }
 
@@ -85,14 +86,14 @@ type owned struct {
 	owner         metav1.OwnerReference
 }
 
-func (o *objects) check(ctx context.Context, limit string) error {
+func runCheck(ctx context.Context, o *history.Reader, limit string) error {
 	bytes, err := humanize.ParseBytes(limit)
 	if err != nil {
 		return fmt.Errorf("--larger-than %s: the size must be like 512KiB", limit)
 	}
 	i := newInspection(bytes)
-	now := versions.Query{Selection: versions.Selection{Prefix: o.prefix}, Since: versions.Newest}
-	_, err = o.source.Read(ctx, now, func(v versions.Version) error {
+	now := versions.Query{Selection: versions.Selection{Prefix: o.Prefix}, Since: versions.Newest}
+	_, err = o.Source.Read(ctx, now, func(v versions.Version) error {
 		i.add(v)
 		return nil
 	})

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"keelson.io/keelson/cmd/keelsonctl/internal/history"
 	"keelson.io/keelson/cmd/keelsonctl/versions"
 	"keelson.io/keelson/registry"
 )
@@ -21,7 +22,7 @@ func TestUnreadable(t *testing.T) {
 		"k8s:enc:kms:v1:vault:x":   "only kube-apiserver can decrypt it",
 	} {
 		v := versions.Version{Key: "/registry/secrets/a/sealed", Value: []byte(value)}
-		if _, err := (&objects{}).decode(v); err == nil || !strings.Contains(err.Error(), help) {
+		if _, err := (&history.Reader{}).Decode(v); err == nil || !strings.Contains(err.Error(), help) {
 			t.Errorf("%s: %v, want %q", value, err, help)
 		}
 	}

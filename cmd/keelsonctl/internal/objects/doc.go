@@ -1,8 +1,8 @@
 // Copyright 2026 The keelson Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Package objects has the commands about Kubernetes' objects and their history: get, history, diff, changes, who,
-// check and undelete.
+// Package objects has the commands about Kubernetes' objects and their history: get, history, diff, changes, who
+// and check.
 //
 // Allowed imports: the shared packages of keelsonctl, and no other package of commands.
 package objects

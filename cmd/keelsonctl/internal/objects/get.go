@@ -17,6 +17,9 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 
 	"keelson.io/keelson/cmd/keelsonctl/internal/cli"
+	"keelson.io/keelson/cmd/keelsonctl/internal/history"
+	"keelson.io/keelson/cmd/keelsonctl/internal/moment"
+	"keelson.io/keelson/cmd/keelsonctl/internal/render"
 	"keelson.io/keelson/cmd/keelsonctl/internal/writer"
 	"keelson.io/keelson/cmd/keelsonctl/versions"
 	"keelson.io/keelson/registry/object/manifest"
@@ -24,8 +27,8 @@ import (
 
 // get is the command.
 type get struct {
-	*objects
-	format        objectFormat
+	*history.Reader
+	format        render.Format
 	at            string
 	selector      string
 	managedFields bool
@@ -33,14 +36,14 @@ type get struct {
 
 // NewGetCommand returns the command get.
 func NewGetCommand(a *cli.Env) *cobra.Command {
-	g := &get{objects: &objects{Env: a}, format: objectFormat{format: cli.FormatTable}}
+	g := &get{Reader: &history.Reader{Env: a}, format: render.Format{Format: cli.FormatTable}}
 	cmd := &cobra.Command{
 		Use:   "get TYPE[/NAME] [NAME...]",
 		Short: "Show objects as they are, or as they were",
 		Long: `Show objects as they are, or with --at as they were.
 
 If several managers wrote an object in the second of its last change, the column CHANGED BY
-names them all. "keelsonctl history" is more exact.` + sourcesHelp,
+names them all. "keelsonctl history" is more exact.` + history.SourcesHelp,
 		Example: `  keelsonctl get deployments -A
   keelsonctl get deploy/web -n shop -o yaml --at 14:05
   keelsonctl get pods -l app=web --snapshot /backups/latest`,
@@ -49,11 +52,11 @@ names them all. "keelsonctl history" is more exact.` + sourcesHelp,
 	}
 	f := cmd.Flags()
 	f.VarP(&g.format, "output", "o", "Output format: table, json, yaml, name or jsonpath=TEMPLATE.")
-	f.StringVar(&g.at, "at", "", "When: "+momentHelp+".")
+	f.StringVar(&g.at, "at", "", "When: "+moment.Help+".")
 	f.StringVarP(&g.selector, "selector", "l", "", "Only objects with these labels, such as app=web,tier!=db.")
 	f.BoolVar(&g.managedFields, "show-managed-fields", false, "Print the managed fields, too.")
-	_ = cmd.RegisterFlagCompletionFunc("output", cobra.FixedCompletions(objectFormats, cobra.ShellCompDirectiveNoFileComp))
-	g.addFlags(cmd)
+	_ = cmd.RegisterFlagCompletionFunc("output", cobra.FixedCompletions(render.Formats, cobra.ShellCompDirectiveNoFileComp))
+	g.AddFlags(cmd)
 	return cmd
 }
 
@@ -68,11 +71,11 @@ func (g *get) run(ctx context.Context, args []string) error {
 	if err != nil {
 		return fmt.Errorf("--selector: %w", err)
 	}
-	at, err := moment("at", g.at, versions.Newest)
+	at, err := moment.Parse("at", g.at, versions.Newest)
 	if err != nil {
 		return err
 	}
-	references, err := g.references(ctx, args)
+	references, err := g.References(ctx, args)
 	if err != nil {
 		return err
 	}
@@ -84,11 +87,11 @@ func (g *get) run(ctx context.Context, args []string) error {
 	var errs, unread []error
 	for _, t := range references {
 		before, exists := len(all), false
-		_, err := g.read(ctx, versions.Query{Selection: g.selection(t), Since: at, Until: at}, func(v versions.Version) error {
+		_, err := g.Read(ctx, versions.Query{Selection: g.Selection(t), Since: at, Until: at}, func(v versions.Version) error {
 			exists = true
 			o, err := manifest.Metadata(v.Value)
 			if err != nil && !selector.Empty() {
-				unread = append(unread, unreadable(v, err))
+				unread = append(unread, history.Unreadable(v, err))
 			} else if selector.Empty() || selector.Matches(labels.Set(o.Labels)) {
 				all = append(all, found{v, o})
 			}
@@ -98,48 +101,40 @@ func (g *get) run(ctx context.Context, args []string) error {
 			return err
 		}
 		slices.SortFunc(all[before:], func(a, b found) int { return cmp.Compare(a.Key, b.Key) })
-		if t.name != "" && !exists {
-			errs = append(errs, fmt.Errorf("%s does not exist%s%s", t, g.where(t), when))
+		if t.Name != "" && !exists {
+			errs = append(errs, fmt.Errorf("%s does not exist%s%s", t, g.Where(t), when))
 		}
 	}
 	if len(unread) > 0 {
-		errs = append(errs, joinFew(unread))
+		errs = append(errs, history.JoinFew(unread))
 	}
-	short, err := g.checkHistory(ctx, at)
+	short, err := g.CheckHistory(ctx, at)
 	if err != nil {
 		return err
 	}
-	g.warnOfShort(short)
-	if len(all) > 0 || !g.format.isTable() && len(errs) == 0 {
-		errs = append(errs, g.show(all, len(references) == 1 && references[0].name != ""))
+	g.WarnOfShort(short)
+	if len(all) > 0 || !g.format.IsTable() && len(errs) == 0 {
+		errs = append(errs, g.show(all, len(references) == 1 && references[0].Name != ""))
 	} else if len(errs) == 0 {
-		fmt.Fprintf(g.Err, "no objects found%s\n", g.where(references[0]))
+		fmt.Fprintf(g.Err, "no objects found%s\n", g.Where(references[0]))
 	}
 	return errors.Join(errs...)
 }
 
-// where returns the namespace in which an object was looked for, as the end of a message.
-func (o *objects) where(t reference) string {
-	if o.namespace == "" || !t.Namespaced {
-		return ""
-	}
-	return " in the namespace " + o.namespace
-}
-
 // show prints the objects: one that was asked for by name as itself, others as a list.
 func (g *get) show(all []found, single bool) error {
-	if g.format.isTable() {
+	if g.format.IsTable() {
 		return g.table(all).Write(g.Out)
 	}
 	items := make([]any, 0, len(all))
 	var errs []error
 	for _, f := range all {
-		object, err := g.decode(f.Version)
+		object, err := g.Decode(f.Version)
 		if err != nil {
 			errs = append(errs, err)
 			continue
 		}
-		if !g.reveal {
+		if !g.Reveal {
 			manifest.Mask(object, nil)
 		}
 		if !g.managedFields {
@@ -154,13 +149,13 @@ func (g *get) show(all []found, single bool) error {
 		}
 		result = items[0].(map[string]any)
 	}
-	return errors.Join(g.format.print(g.Out, result), joinFew(errs))
+	return errors.Join(g.format.Print(g.Out, result), history.JoinFew(errs))
 }
 
 // table has the columns that a store can fill for every resource.
 func (g *get) table(all []found) cli.Table {
 	t := cli.Table{Header: []string{"NAME", "REVISION", "SIZE", "AGE", "CHANGED", "CHANGED BY"}}
-	if g.allNamespaces {
+	if g.AllNamespaces {
 		t.Header = append([]string{"NAMESPACE"}, t.Header...)
 	}
 	several := false
@@ -178,7 +173,7 @@ func (g *get) table(all []found) cli.Table {
 		if f.PartialObjectMetadata != nil {
 			row[3], row[4] = ago(f.CreationTimestamp.Time), ago(changed(f))
 		}
-		if g.allNamespaces {
+		if g.AllNamespaces {
 			row = append([]string{cmp.Or(f.Object.Namespace, "-")}, row...)
 		}
 		t.Rows = append(t.Rows, row)

@@ -7,7 +7,9 @@ import (
 	"os"
 	"slices"
 	"testing"
+	"time"
 
+	"keelson.io/keelson/cmd/keelsonctl/internal/history"
 	"keelson.io/keelson/cmd/keelsonctl/versions"
 )
 
@@ -17,8 +19,8 @@ func TestSameManager(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	v := versions.Version{Revision: 3, Value: after, Time: noon}
-	if row := (&get{objects: &objects{}}).table([]found{{Version: v}}).Rows[0]; !slices.Contains(row, "kubectl or kubelet") {
+	v := versions.Version{Revision: 3, Value: after, Time: time.Date(2026, 12, 19, 12, 0, 0, 0, time.UTC)}
+	if row := (&get{Reader: &history.Reader{}}).table([]found{{Version: v}}).Rows[0]; !slices.Contains(row, "kubectl or kubelet") {
 		t.Errorf("get prints %q", row)
 	}
 }

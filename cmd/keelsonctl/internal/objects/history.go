@@ -14,56 +14,52 @@ import (
 	"github.com/spf13/cobra"
 
 	"keelson.io/keelson/cmd/keelsonctl/internal/cli"
+	"keelson.io/keelson/cmd/keelsonctl/internal/history"
 	"keelson.io/keelson/cmd/keelsonctl/internal/writer"
-	"keelson.io/keelson/cmd/keelsonctl/versions"
 )
 
 // NewHistoryCommand returns the command history.
 func NewHistoryCommand(a *cli.Env) *cobra.Command {
-	o := &objects{Env: a}
+	o := &history.Reader{Env: a}
 	cmd := &cobra.Command{
 		Use:   "history TYPE/NAME",
 		Short: "Show who changed an object, when, and which fields",
 		Long: `Show who changed an object, when, and which fields.
 
 The history goes back as far as --history-retention of the members says, which is a day
-by default. The store does not know who deletes an object.` + sourcesHelp,
+by default. The store does not know who deletes an object.` + history.SourcesHelp,
 		Example: `  keelsonctl history deploy/web -n shop
   keelsonctl history node/n1 --data-dir /var/lib/keelson/data`,
 		Args: cobra.RangeArgs(1, 2),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			writes, err := o.history(cmd.Context(), args)
+			writes, err := runHistory(cmd.Context(), o, args)
 			if err != nil {
 				return err
 			}
-			checkClocks(o.Err, writes)
+			history.CheckClocks(o.Err, writes)
 			return o.PrintWithin(writes, historyTable(writes))
 		},
 	}
-	o.addFlags(cmd)
+	o.AddFlags(cmd)
 	return cmd
 }
 
-// history returns the writes of one object, from the oldest.
-func (o *objects) history(ctx context.Context, args []string) ([]writer.Edit, error) {
-	references, err := o.references(ctx, args)
+// runHistory returns the writes of one object, from the oldest.
+func runHistory(ctx context.Context, o *history.Reader, args []string) ([]writer.Edit, error) {
+	references, err := o.References(ctx, args)
 	if err != nil {
 		return nil, err
 	}
-	if len(references) != 1 || references[0].name == "" {
+	if len(references) != 1 || references[0].Name == "" {
 		kind, _, _ := strings.Cut(args[0], "/")
 		return nil, fmt.Errorf("name one object, such as %s/NAME", kind)
 	}
-	var writes []writer.Edit
-	p := newPairing(func(w writer.Edit) { writes = append(writes, w) })
-	p.fields = true
-	period, err := o.source.Read(ctx, versions.Query{Selection: o.selection(references[0])}, p.add)
+	writes, period, err := o.WritesOf(ctx, references[0])
 	if err != nil {
 		return nil, err
 	}
-	p.finish()
 	if len(writes) == 0 {
-		return nil, fmt.Errorf("%s does not exist%s, and has not existed since revision %d", references[0], o.where(references[0]), max(period.Oldest, 1))
+		return nil, fmt.Errorf("%s does not exist%s, and has not existed since revision %d", references[0], o.Where(references[0]), max(period.Oldest, 1))
 	}
 	slices.SortFunc(writes, func(a, b writer.Edit) int { return cmp.Compare(a.Revision, b.Revision) })
 	return writes, nil

@@ -15,25 +15,27 @@ import (
 	"github.com/spf13/cobra"
 
 	"keelson.io/keelson/cmd/keelsonctl/internal/cli"
+	"keelson.io/keelson/cmd/keelsonctl/internal/history"
+	"keelson.io/keelson/cmd/keelsonctl/internal/moment"
 	"keelson.io/keelson/cmd/keelsonctl/internal/writer"
 	"keelson.io/keelson/cmd/keelsonctl/versions"
 )
 
 // NewWhoCommand returns the command who.
 func NewWhoCommand(a *cli.Env) *cobra.Command {
-	o := &objects{Env: a}
+	o := &history.Reader{Env: a}
 	since := ""
 	cmd := &cobra.Command{
 		Use:   "who [TYPE[/NAME]...]",
 		Short: "Count who has written how much",
 		Long: `Count who has written how much to the objects of a namespace. "keelsonctl top" shows
-who writes now.` + sourcesHelp,
+who writes now.` + history.SourcesHelp,
 		Example: `  keelsonctl who -A
   keelsonctl who configmaps -n shop --since 1h`,
-		RunE: func(cmd *cobra.Command, args []string) error { return o.who(cmd.Context(), args, since) },
+		RunE: func(cmd *cobra.Command, args []string) error { return runWho(cmd.Context(), o, args, since) },
 	}
-	cmd.Flags().StringVar(&since, "since", "", "Moment after which the writes count: "+momentHelp+".")
-	o.addFlags(cmd)
+	cmd.Flags().StringVar(&since, "since", "", "Moment after which the writes count: "+moment.Help+".")
+	o.AddFlags(cmd)
 	return cmd
 }
 
@@ -46,13 +48,13 @@ type share struct {
 	Bytes    int64  `json:"bytes"`
 }
 
-func (o *objects) who(ctx context.Context, args []string, since string) error {
-	after, err := moment("since", since, versions.Moment{})
+func runWho(ctx context.Context, o *history.Reader, args []string, since string) error {
+	after, err := moment.Parse("since", since, versions.Moment{})
 	if err != nil {
 		return err
 	}
 	shares, seen := map[[2]string]*share{}, map[[3]string]bool{}
-	_, err = o.eachWrite(ctx, args, after, func(w writer.Edit) {
+	_, err = o.EachWrite(ctx, args, after, func(w writer.Edit) {
 		resource, _, _ := strings.Cut(w.Object, "/")
 		by := [2]string{resource, w.Manager}
 		if shares[by] == nil {

@@ -1,7 +1,7 @@
 // Copyright 2026 The keelson Authors
 // SPDX-License-Identifier: Apache-2.0
 
-package objects
+package render
 
 import (
 	"encoding/json"
@@ -18,53 +18,53 @@ import (
 	"keelson.io/keelson/cmd/keelsonctl/internal/cli"
 )
 
-// objectFormat is a value of -o for commands that print objects. It has two formats of kubectl more.
-type objectFormat struct {
-	format   cli.Format
+// Format is a value of -o for commands that print objects. It has two formats of kubectl more.
+type Format struct {
+	Format   cli.Format
 	template *jsonpath.JSONPath
 }
 
 const (
-	formatName     cli.Format = "name"
+	FormatName     cli.Format = "name"
 	formatJSONPath cli.Format = "jsonpath"
 )
 
-var objectFormats = append(slices.Clone(cli.Formats), string(formatName), string(formatJSONPath)+"=")
+var Formats = append(slices.Clone(cli.Formats), string(FormatName), string(formatJSONPath)+"=")
 
 // String implements pflag.Value.
-func (f *objectFormat) String() string { return string(f.format) }
+func (f *Format) String() string { return string(f.Format) }
 
 // Type implements pflag.Value.
-func (f *objectFormat) Type() string { return "format" }
+func (f *Format) Type() string { return "format" }
 
 // Set implements pflag.Value.
-func (f *objectFormat) Set(s string) error {
+func (f *Format) Set(s string) error {
 	name, template, given := strings.Cut(s, "=")
-	switch f.format = cli.Format(name); {
-	case f.format == formatJSONPath && template == "":
+	switch f.Format = cli.Format(name); {
+	case f.Format == formatJSONPath && template == "":
 		return errors.New("the format jsonpath needs a template, such as jsonpath={.metadata.name}")
-	case f.format == formatJSONPath:
+	case f.Format == formatJSONPath:
 		if !strings.Contains(template, "{") { // kubectl accepts .metadata.name, too
 			template = "{." + strings.TrimPrefix(template, ".") + "}"
 		}
 		f.template = jsonpath.New("output").AllowMissingKeys(true)
 		return f.template.Parse(template)
-	case given || !slices.Contains(objectFormats, name):
-		return fmt.Errorf("the format must be one of %sTEMPLATE", strings.Join(objectFormats, ", "))
+	case given || !slices.Contains(Formats, name):
+		return fmt.Errorf("the format must be one of %sTEMPLATE", strings.Join(Formats, ", "))
 	}
 	return nil
 }
 
-func (f *objectFormat) isTable() bool { return f.format == cli.FormatTable }
+func (f *Format) IsTable() bool { return f.Format == cli.FormatTable }
 
-// print writes an object or a list in a format other than the table, as kubectl does.
-func (f *objectFormat) print(out io.Writer, object map[string]any) error {
+// Print writes an object or a list in a format other than the table, as kubectl does.
+func (f *Format) Print(out io.Writer, object map[string]any) error {
 	var data []byte
 	var err error
-	switch f.format {
+	switch f.Format {
 	case formatJSONPath:
 		return f.template.Execute(out, object)
-	case formatName:
+	case FormatName:
 		data = []byte(names(object))
 	case cli.FormatJSON:
 		data, err = json.MarshalIndent(object, "", "    ")

@@ -1,7 +1,7 @@
 // Copyright 2026 The keelson Authors
 // SPDX-License-Identifier: Apache-2.0
 
-package objects
+package history
 
 import (
 	"context"
@@ -29,16 +29,16 @@ func (s *shrinking) Read(context.Context, versions.Query, func(versions.Version)
 // TestHistoryDeletedBetweenReads covers that a command reads again if the first reads found more than the last ones.
 func TestHistoryDeletedBetweenReads(t *testing.T) {
 	for deletions, want := range map[int]error{0: nil, 1: nil, 99: versions.ErrDeleted} {
-		o := &objects{source: &shrinking{deletions: deletions}}
+		o := &Reader{Source: &shrinking{deletions: deletions}}
 		runs := 0
 		err := o.repeat(func() error {
 			runs++
 			for _, plural := range []string{"pods", "nodes"} {
-				if _, err := o.read(t.Context(), versions.Query{Selection: versions.Selection{Resource: &registry.Resource{Plural: plural}}}, nil); err != nil {
+				if _, err := o.Read(t.Context(), versions.Query{Selection: versions.Selection{Resource: &registry.Resource{Plural: plural}}}, nil); err != nil {
 					return err
 				}
 			}
-			_, err := o.checkHistory(t.Context(), versions.Moment{})
+			_, err := o.CheckHistory(t.Context(), versions.Moment{})
 			return err
 		})
 		if !errors.Is(err, want) || runs != 1+min(deletions, 2) {
@@ -77,14 +77,14 @@ func TestShortHistory(t *testing.T) {
 		{"secrets", since, "", "begins at revision 90"},
 		{"secrets", versions.Moment{}, "", ""},
 	} {
-		o := &objects{Env: &cli.Env{Streams: cli.Streams{Err: io.Discard}}, source: source}
+		o := &Reader{Env: &cli.Env{Streams: cli.Streams{Err: io.Discard}}, Source: source}
 		for _, plural := range strings.Fields(test.read) {
 			q := versions.Query{Selection: versions.Selection{Resource: &registry.Resource{Plural: plural}}}
-			if _, err := o.read(t.Context(), q, nil); err != nil {
+			if _, err := o.Read(t.Context(), q, nil); err != nil {
 				t.Fatal(err)
 			}
 		}
-		short, err := o.checkHistory(t.Context(), test.since)
+		short, err := o.CheckHistory(t.Context(), test.since)
 		if strings.Join(short, " ") != test.short || (err == nil) != (test.err == "") || err != nil && !strings.Contains(err.Error(), test.err) {
 			t.Errorf("%+v: %v, %v", test, short, err)
 		}

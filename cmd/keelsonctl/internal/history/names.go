@@ -1,7 +1,7 @@
 // Copyright 2026 The keelson Authors
 // SPDX-License-Identifier: Apache-2.0
 
-package objects
+package history
 
 import (
 	"cmp"
@@ -33,19 +33,19 @@ func completeTypes(_ *cobra.Command, args []string, _ string) ([]string, cobra.S
 	return names, cobra.ShellCompDirectiveNoFileComp
 }
 
-// reference is what an argument names: one object, or all of a resource.
-type reference struct {
+// Reference is what an argument names: one object, or all of a resource.
+type Reference struct {
 	manifest.Type
-	name string
+	Name string
 }
 
 // String returns the reference as kubectl does.
-func (t reference) String() string {
-	return strings.TrimSuffix(cli.ResourceName(t.Group, t.Plural)+"/"+t.name, "/")
+func (t Reference) String() string {
+	return strings.TrimSuffix(cli.ResourceName(t.Group, t.Plural)+"/"+t.Name, "/")
 }
 
-// references reads arguments in the forms of kubectl: TYPE, TYPE NAME..., and TYPE/NAME...
-func (o *objects) references(ctx context.Context, args []string) ([]reference, error) {
+// References reads arguments in the forms of kubectl: TYPE, TYPE NAME..., and TYPE/NAME...
+func (o *Reader) References(ctx context.Context, args []string) ([]Reference, error) {
 	var pairs [][2]string
 	for i, arg := range args {
 		kind, name, slash := strings.Cut(arg, "/")
@@ -66,30 +66,30 @@ func (o *objects) references(ctx context.Context, args []string) ([]reference, e
 			pairs = append(pairs, [2]string{args[0], arg})
 		}
 	}
-	all := make([]reference, len(pairs))
+	all := make([]Reference, len(pairs))
 	for i, pair := range pairs {
-		r, err := o.resource(ctx, pair[0])
+		r, err := o.Resource(ctx, pair[0])
 		if err != nil {
 			return nil, err
 		}
-		all[i] = reference{r, pair[1]}
+		all[i] = Reference{r, pair[1]}
 	}
 	return all, nil
 }
 
-// resource finds the resource that a user calls by name. Custom resources are found by their definitions, also by
-// deleted ones. If several resources have the name, resource takes the same one as kubectl: its group is the first in
+// Resource finds the resource that a user calls by name. Custom resources are found by their definitions, also by
+// deleted ones. If several resources have the name, Resource takes the same one as kubectl: its group is the first in
 // the alphabet.
-func (o *objects) resource(ctx context.Context, name string) (manifest.Type, error) {
+func (o *Reader) Resource(ctx context.Context, name string) (manifest.Type, error) {
 	builtin, ok := manifest.Find(name)
 	if ok && !builtin.Unstable() {
 		return builtin, nil
 	}
 	var found manifest.Type
 	newest := int64(0)
-	definitions := o.selection(reference{Type: manifest.Definitions})
+	definitions := o.Selection(Reference{Type: manifest.Definitions})
 	for _, since := range []versions.Moment{versions.Newest, {}} {
-		_, err := o.source.Read(ctx, versions.Query{Selection: definitions, Since: since}, func(v versions.Version) error {
+		_, err := o.Source.Read(ctx, versions.Query{Selection: definitions, Since: since}, func(v versions.Version) error {
 			t, ok := defined(v)
 			if ok && t.Called(name) && (newest == 0 || cmp.Or(cmp.Compare(t.Group, found.Group), cmp.Compare(newest, v.Revision)) < 0) {
 				found, newest = t, v.Revision
@@ -123,24 +123,24 @@ func defined(v versions.Version) (t manifest.Type, ok bool) {
 	return t, errors.Is(err, metadata.ErrEncrypted)
 }
 
-// selection returns a reference as a source finds it.
-func (o *objects) selection(t reference) versions.Selection {
-	s := versions.Selection{Prefix: o.prefix, Resource: &t.Resource, Namespace: o.namespace, Name: t.name}
+// Selection returns a reference as a source finds it.
+func (o *Reader) Selection(t Reference) versions.Selection {
+	s := versions.Selection{Prefix: o.Prefix, Resource: &t.Resource, Namespace: o.Namespace, Name: t.Name}
 	if !t.Namespaced {
 		s.Namespace = ""
 	}
 	return s
 }
 
-// inNamespace selects everything in a namespace, and the Namespace itself. An empty namespace stands for all objects.
+// InNamespace selects everything in a namespace, and the Namespace itself. An empty namespace stands for all objects.
 // It knows the custom resources that were defined since a moment.
-func (o *objects) inNamespace(ctx context.Context, namespace string, since versions.Moment) ([]versions.Selection, error) {
+func (o *Reader) InNamespace(ctx context.Context, namespace string, since versions.Moment) ([]versions.Selection, error) {
 	all := map[string]registry.Resource{} // by name
 	for _, r := range registry.Resources() {
 		all[cli.ResourceName(r.Group, r.Plural)] = r
 	}
-	definitions := versions.Query{Selection: o.selection(reference{Type: manifest.Definitions}), Since: since}
-	_, err := o.source.Read(ctx, definitions, func(v versions.Version) error {
+	definitions := versions.Query{Selection: o.Selection(Reference{Type: manifest.Definitions}), Since: since}
+	_, err := o.Source.Read(ctx, definitions, func(v versions.Version) error {
 		// The versions of a definition may differ in the scope.
 		if t, ok := defined(v); ok && !all[cli.ResourceName(t.Group, t.Plural)].Namespaced {
 			all[cli.ResourceName(t.Group, t.Plural)] = t.Resource
@@ -151,31 +151,39 @@ func (o *objects) inNamespace(ctx context.Context, namespace string, since versi
 		return nil, err
 	}
 	delete(all, manifest.Namespaces.Plural)
-	selections := []versions.Selection{{Prefix: o.prefix, Resource: &manifest.Namespaces.Resource, Name: namespace}}
+	selections := []versions.Selection{{Prefix: o.Prefix, Resource: &manifest.Namespaces.Resource, Name: namespace}}
 	for _, r := range all {
 		if r.Namespaced || namespace == "" {
-			selections = append(selections, versions.Selection{Prefix: o.prefix, Resource: &r, Namespace: namespace})
+			selections = append(selections, versions.Selection{Prefix: o.Prefix, Resource: &r, Namespace: namespace})
 		}
 	}
 	return selections, nil
 }
 
-// lasting leaves out Events and Leases, which say little later.
-func lasting(selections []versions.Selection) []versions.Selection {
+// Lasting leaves out Events and Leases, which say little later.
+func Lasting(selections []versions.Selection) []versions.Selection {
 	return slices.DeleteFunc(selections, func(s versions.Selection) bool {
 		return s.Resource != nil && slices.Contains([]string{"events", "leases", "leasecandidates"}, s.Resource.Plural)
 	})
 }
 
-// selections returns what arguments select. Without any, that is everything in the namespace since a moment.
-func (o *objects) selections(ctx context.Context, args []string, since versions.Moment) ([]versions.Selection, error) {
+// Selections returns what arguments select. Without any, that is everything in the namespace since a moment.
+func (o *Reader) Selections(ctx context.Context, args []string, since versions.Moment) ([]versions.Selection, error) {
 	if len(args) == 0 {
-		return o.inNamespace(ctx, o.namespace, since)
+		return o.InNamespace(ctx, o.Namespace, since)
 	}
-	references, err := o.references(ctx, args)
+	references, err := o.References(ctx, args)
 	all := make([]versions.Selection, len(references))
 	for i, r := range references {
-		all[i] = o.selection(r)
+		all[i] = o.Selection(r)
 	}
 	return all, err
+}
+
+// Where returns the namespace in which an object was looked for, as the end of a message.
+func (o *Reader) Where(t Reference) string {
+	if o.Namespace == "" || !t.Namespaced {
+		return ""
+	}
+	return " in the namespace " + o.Namespace
 }

@@ -1,7 +1,7 @@
 // Copyright 2026 The keelson Authors
 // SPDX-License-Identifier: Apache-2.0
 
-package objects
+package moment
 
 import (
 	"fmt"
@@ -12,11 +12,11 @@ import (
 	"keelson.io/keelson/cmd/keelsonctl/versions"
 )
 
-// momentHelp says what the flags accept that name a moment.
-const momentHelp = "14:05, 2026-12-23T14:05, -2h or rev:REVISION"
+// Help says what the flags accept that name a moment.
+const Help = "14:05, 2026-12-23T14:05, -2h or rev:REVISION"
 
-// moment returns the moment that a flag names, or otherwise if the flag is not given.
-func moment(flag, text string, otherwise versions.Moment) (versions.Moment, error) {
+// Parse returns the moment that a flag names, or otherwise if the flag is not given.
+func Parse(flag, text string, otherwise versions.Moment) (versions.Moment, error) {
 	if text == "" {
 		return otherwise, nil
 	}
@@ -27,7 +27,7 @@ func moment(flag, text string, otherwise versions.Moment) (versions.Moment, erro
 	} else if at, ok := parseTime(text, time.Now()); ok {
 		return versions.Moment{Time: at}, nil
 	}
-	return versions.Moment{}, fmt.Errorf("--%s %s: the moment must be like %s", flag, text, momentHelp)
+	return versions.Moment{}, fmt.Errorf("--%s %s: the moment must be like %s", flag, text, Help)
 }
 
 // parseTime reads a time in the local zone unless it has another one, or the time since then. A time of day is the last

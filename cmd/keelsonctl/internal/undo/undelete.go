@@ -1,7 +1,7 @@
 // Copyright 2026 The keelson Authors
 // SPDX-License-Identifier: Apache-2.0
 
-package objects
+package undo
 
 import (
 	"cmp"
@@ -15,6 +15,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"keelson.io/keelson/cmd/keelsonctl/internal/cli"
+	"keelson.io/keelson/cmd/keelsonctl/internal/history"
+	"keelson.io/keelson/cmd/keelsonctl/internal/moment"
+	"keelson.io/keelson/cmd/keelsonctl/internal/render"
 	"keelson.io/keelson/cmd/keelsonctl/versions"
 	"keelson.io/keelson/registry"
 	"keelson.io/keelson/registry/object/manifest"
@@ -22,7 +25,7 @@ import (
 
 // NewUndeleteCommand returns the command undelete.
 func NewUndeleteCommand(a *cli.Env) *cobra.Command {
-	u := &undelete{objects: &objects{Env: a}, format: objectFormat{format: cli.FormatYAML}}
+	u := &undelete{Reader: &history.Reader{Env: a}, format: render.Format{Format: cli.FormatYAML}}
 	cmd := &cobra.Command{
 		Use:   "undelete TYPE[/NAME]...",
 		Short: "Print the manifests of deleted objects, to create them again",
@@ -40,70 +43,70 @@ default, the members forget a deleted Secret after some minutes: take it from a 
 then.
 
 kubectl can't create custom resources in the same run as their definition. If that
-happens, repeat the command: it prints only what is still missing.` + sourcesHelp,
+happens, repeat the command: it prints only what is still missing.` + history.SourcesHelp,
 		Example: `  keelsonctl undelete ns/shop --reveal | kubectl create -f -
   keelsonctl undelete deploy/web -n shop --since 1h`,
 		Args: cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error { return u.run(cmd.Context(), args) },
 	}
 	cmd.Flags().VarP(&u.format, "output", "o", "Output format: yaml, json or name.")
-	cmd.Flags().StringVar(&u.since, "since", "", "Moment after which the objects were deleted: "+momentHelp+".")
-	u.addFlags(cmd)
+	cmd.Flags().StringVar(&u.since, "since", "", "Moment after which the objects were deleted: "+moment.Help+".")
+	u.AddFlags(cmd)
 	return cmd
 }
 
 // undelete is the command.
 type undelete struct {
-	*objects
-	format objectFormat
+	*history.Reader
+	format render.Format
 	since  string
 	after  versions.Moment // that since names
 }
 
 func (u *undelete) run(ctx context.Context, args []string) (err error) {
-	if u.format.format != cli.FormatYAML && u.format.format != cli.FormatJSON && u.format.format != formatName {
+	if u.format.Format != cli.FormatYAML && u.format.Format != cli.FormatJSON && u.format.Format != render.FormatName {
 		return errors.New("the format must be one of yaml, json, name")
 	}
 	otherwise := versions.Moment{}
-	if u.from.Snapshot != "" {
+	if u.From.Snapshot != "" {
 		otherwise = versions.Newest
 	}
-	if u.after, err = moment("since", u.since, otherwise); err != nil {
+	if u.after, err = moment.Parse("since", u.since, otherwise); err != nil {
 		return err
 	}
-	references, err := u.references(ctx, args)
+	references, err := u.References(ctx, args)
 	if err != nil {
 		return err
 	}
 	deleted := map[string]versions.Version{}
 	for _, r := range references {
-		selections, after := []versions.Selection{u.selection(r)}, u.after
-		what, namespace, pick := r.String(), u.namespace, slices.Max[[]int64]
-		if r.Resource == manifest.Namespaces.Resource && r.name != "" {
+		selections, after := []versions.Selection{u.Selection(r)}, u.after
+		what, namespace, pick := r.String(), u.Namespace, slices.Max[[]int64]
+		if r.Resource == manifest.Namespaces.Resource && r.Name != "" {
 			if after == (versions.Moment{}) {
 				if after, err = u.endOf(ctx, r); err != nil {
 					return err
 				}
 			}
-			if selections, err = u.inNamespace(ctx, r.name, after); err != nil {
+			if selections, err = u.InNamespace(ctx, r.Name, after); err != nil {
 				return err
 			}
-			selections = lasting(selections)
-			what, namespace, pick = "TYPE", r.name, slices.Min // before the first object was deleted with the namespace
+			selections = history.Lasting(selections)
+			what, namespace, pick = "TYPE", r.Name, slices.Min // before the first object was deleted with the namespace
 		}
 		found, again, err := u.deleted(ctx, after, selections...)
 		switch {
 		case err != nil:
 			return err
 		case len(found) > 0:
-		case u.from.Snapshot != "":
-			fmt.Fprintf(u.Err, "%s: the snapshot has no such object%s\n", r, u.where(r))
+		case u.From.Snapshot != "":
+			fmt.Fprintf(u.Err, "%s: the snapshot has no such object%s\n", r, u.Where(r))
 		case len(again) > 0:
 			fmt.Fprintf(u.Err, "%s: what was deleted%s exists again: "+
 				"\"keelsonctl get %s --namespace=%s --at rev:%d\" shows it as it was\n",
-				r, u.where(r), what, namespace, pick(again)-1)
+				r, u.Where(r), what, namespace, pick(again)-1)
 		default:
-			fmt.Fprintf(u.Err, "%s: the history has no deletion%s: if it was earlier, give --snapshot\n", r, u.where(r))
+			fmt.Fprintf(u.Err, "%s: the history has no deletion%s: if it was earlier, give --snapshot\n", r, u.Where(r))
 		}
 		maps.Copy(deleted, found)
 	}
@@ -125,9 +128,9 @@ func (u *undelete) run(ctx context.Context, args []string) (err error) {
 // endOf returns the moment at which the last deletion of a namespace began. It is the oldest one if the namespace was
 // not deleted. The user is told how the objects of an earlier deletion come back, too. kube-apiserver marks a namespace
 // before it deletes the objects.
-func (u *undelete) endOf(ctx context.Context, namespace reference) (versions.Moment, error) {
+func (u *undelete) endOf(ctx context.Context, namespace history.Reference) (versions.Moment, error) {
 	var all []versions.Version
-	p, err := u.source.Read(ctx, versions.Query{Selection: u.selection(namespace)}, func(v versions.Version) error {
+	p, err := u.Source.Read(ctx, versions.Query{Selection: u.Selection(namespace)}, func(v versions.Version) error {
 		all = append(all, v)
 		return nil
 	})
@@ -151,14 +154,14 @@ func (u *undelete) endOf(ctx context.Context, namespace reference) (versions.Mom
 // key. again has the revisions of the last deletions of objects that exist again. All objects of a snapshot are
 // returned, because a snapshot does not tell what exists now.
 func (u *undelete) deleted(ctx context.Context, after versions.Moment, selections ...versions.Selection) (last map[string]versions.Version, again []int64, err error) {
-	if u.from.Snapshot != "" {
-		last, _, err = u.state(ctx, selections, after)
+	if u.From.Snapshot != "" {
+		last, _, err = u.State(ctx, selections, after)
 		return last, nil, err
 	}
 	last = map[string]versions.Version{}
 	deletions := map[string]int64{} // by key
 	for _, s := range selections {
-		_, err := u.read(ctx, versions.Query{Selection: s, Since: after, Changed: true}, func(v versions.Version) error {
+		_, err := u.Read(ctx, versions.Query{Selection: s, Since: after, Changed: true}, func(v versions.Version) error {
 			if v.Deleted {
 				deletions[v.Key] = max(deletions[v.Key], v.Revision)
 			} else if v.Revision > last[v.Key].Revision {
@@ -178,8 +181,8 @@ func (u *undelete) deleted(ctx context.Context, after versions.Moment, selection
 		}
 		return exists
 	})
-	short, err := u.checkHistory(ctx, after)
-	u.warnOfShort(short)
+	short, err := u.CheckHistory(ctx, after)
+	u.WarnOfShort(short)
 	return last, again, err
 }
 
@@ -191,7 +194,7 @@ func (u *undelete) addNeeded(ctx context.Context, deleted map[string]versions.Ve
 		resources[registry.Resource{Group: v.Object.Group, Plural: v.Object.Resource, Namespaced: v.Object.Namespace != ""}] = true
 	}
 	for _, t := range []manifest.Type{manifest.Namespaces, manifest.Definitions} {
-		found, _, err := u.deleted(ctx, u.after, u.selection(reference{Type: t}))
+		found, _, err := u.deleted(ctx, u.after, u.Selection(history.Reference{Type: t}))
 		if err != nil {
 			return err
 		}
@@ -228,7 +231,7 @@ func (u *undelete) served(ctx context.Context, deleted map[string]versions.Versi
 			_ = add(v)
 		}
 	}
-	_, err := u.source.Read(ctx, versions.Query{Selection: u.selection(reference{Type: manifest.Definitions}), Since: versions.Newest}, add)
+	_, err := u.Source.Read(ctx, versions.Query{Selection: u.Selection(history.Reference{Type: manifest.Definitions}), Since: versions.Newest}, add)
 	return served, err
 }
 
@@ -238,7 +241,7 @@ func (u *undelete) show(all []versions.Version, served map[string]string) error 
 	left := map[manifest.Reason]int{}
 	var errs []error
 	for i, v := range all {
-		object, err := u.decode(v)
+		object, err := u.Decode(v)
 		if err != nil {
 			errs = append(errs, err)
 			continue
@@ -247,24 +250,24 @@ func (u *undelete) show(all []versions.Version, served map[string]string) error 
 			object.SetAPIVersion(version)
 		}
 		reason := manifest.Recreate(object)
-		if reason == "" && v.Object.Group == "" && v.Object.Resource == "secrets" && !u.reveal {
+		if reason == "" && v.Object.Group == "" && v.Object.Resource == "secrets" && !u.Reveal {
 			reason = "Secrets need --reveal"
 		}
 		if reason != "" {
 			left[reason]++
 			continue
 		}
-		if i > 0 && u.format.format == cli.FormatYAML {
+		if i > 0 && u.format.Format == cli.FormatYAML {
 			if _, err := io.WriteString(u.Out, "---\n"); err != nil {
 				return err
 			}
 		}
-		if err := u.format.print(u.Out, object.Object); err != nil {
+		if err := u.format.Print(u.Out, object.Object); err != nil {
 			return err
 		}
 	}
 	for _, reason := range slices.Sorted(maps.Keys(left)) {
 		fmt.Fprintf(u.Err, "left out, because %s: %d\n", reason, left[reason])
 	}
-	return joinFew(errs)
+	return history.JoinFew(errs)
 }

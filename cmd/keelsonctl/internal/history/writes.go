@@ -1,7 +1,7 @@
 // Copyright 2026 The keelson Authors
 // SPDX-License-Identifier: Apache-2.0
 
-package objects
+package history
 
 import (
 	"cmp"
@@ -22,9 +22,9 @@ import (
 // member.
 const clockTolerance = 5 * time.Second
 
-// checkClocks warns if the times of writes, which are in the order of their revisions, go back. A write has the time of
+// CheckClocks warns if the times of writes, which are in the order of their revisions, go back. A write has the time of
 // the member that got the request.
-func checkClocks(warnings io.Writer, writes []writer.Edit) {
+func CheckClocks(warnings io.Writer, writes []writer.Edit) {
 	var newest time.Time
 	back := time.Duration(0)
 	for _, w := range writes {
@@ -43,16 +43,16 @@ func checkClocks(warnings io.Writer, writes []writer.Edit) {
 	}
 }
 
-// eachWrite passes the writes since a moment to fn, in no order, and returns the revision up to which it has seen all.
+// EachWrite passes the writes since a moment to fn, in no order, and returns the revision up to which it has seen all.
 // Later writes may be among them, too.
-func (o *objects) eachWrite(ctx context.Context, args []string, since versions.Moment, fn func(writer.Edit)) (until int64, err error) {
-	selections, err := o.selections(ctx, args, since)
+func (o *Reader) EachWrite(ctx context.Context, args []string, since versions.Moment, fn func(writer.Edit)) (until int64, err error) {
+	selections, err := o.Selections(ctx, args, since)
 	if err != nil {
 		return 0, err
 	}
 	p := newPairing(fn)
 	for _, s := range selections {
-		period, err := o.read(ctx, versions.Query{Selection: s, Since: since, Changed: true}, p.add)
+		period, err := o.Read(ctx, versions.Query{Selection: s, Since: since, Changed: true}, p.add)
 		if err != nil {
 			return 0, err
 		}
@@ -61,11 +61,20 @@ func (o *objects) eachWrite(ctx context.Context, args []string, since versions.M
 		}
 	}
 	p.finish()
-	short, err := o.checkHistory(ctx, since)
+	short, err := o.CheckHistory(ctx, since)
 	if since != (versions.Moment{}) { // otherwise everything that is known was asked for
-		o.warnOfShort(short)
+		o.WarnOfShort(short)
 	}
 	return until, err
+}
+
+// WritesOf returns all writes of one object with their changed fields, in no order.
+func (o *Reader) WritesOf(ctx context.Context, r Reference) (writes []writer.Edit, period versions.Period, err error) {
+	p := newPairing(func(w writer.Edit) { writes = append(writes, w) })
+	p.fields = true
+	period, err = o.Source.Read(ctx, versions.Query{Selection: o.Selection(r)}, p.add)
+	p.finish()
+	return writes, period, err
 }
 
 // pairing compares each version with the one before. Versions come in no order, but most come after the one before, so
@@ -87,7 +96,7 @@ type place struct {
 	revision int64
 }
 
-// state is what a version tells about the object. All is nil if the object can't be read.
+// State is what a version tells about the object. All is nil if the object can't be read.
 type state struct {
 	entries []metadata.Entry // the managed fields
 	// content and value are nil, too, unless the changed fields are to be found.

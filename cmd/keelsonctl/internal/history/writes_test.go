@@ -1,7 +1,7 @@
 // Copyright 2026 The keelson Authors
 // SPDX-License-Identifier: Apache-2.0
 
-package objects
+package history
 
 import (
 	"fmt"
@@ -37,7 +37,7 @@ func TestCheckClocks(t *testing.T) {
 			writes = append(writes, w)
 		}
 		var errs strings.Builder
-		checkClocks(&errs, writes)
+		CheckClocks(&errs, writes)
 		if !strings.Contains(errs.String(), test.want) || (errs.Len() > 0) != (test.want != "") {
 			t.Errorf("%v: %q, want %q", test.seconds, errs.String(), test.want)
 		}

@@ -1,0 +1,141 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package history
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"path"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+
+	"keelson.io/keelson/cmd/keelsonctl/internal/cli"
+	"keelson.io/keelson/cmd/keelsonctl/internal/source"
+	"keelson.io/keelson/cmd/keelsonctl/versions"
+	metadata "keelson.io/keelson/registry/object"
+	"keelson.io/keelson/registry/object/manifest"
+)
+
+// Reader is what the commands about Kubernetes' objects share: where they read, and which objects.
+type Reader struct {
+	*cli.Env
+	From source.Flags
+
+	// Namespace is empty for all, once the source is open.
+	Prefix, Namespace string
+	AllNamespaces     bool
+	Reveal            bool
+
+	Source  versions.Source // once it is open
+	periods map[string]part // that were read since the last CheckHistory, by resource
+}
+
+// part is a part of the history that was read.
+type part struct {
+	versions.Selection
+	versions.Period
+}
+
+// SourcesHelp explains the flags that say where objects are read.
+const SourcesHelp = `
+
+The objects are those of a running member. With --data-dir, they are those of a member
+that does not run, and with --snapshot those of a snapshot, which is named as in
+"keelsonctl snapshot". The data and annotations of Secrets are masked, unless
+--reveal is given.`
+
+// AddFlags gives a command the shared flags, and opens the source before the command runs.
+func (o *Reader) AddFlags(cmd *cobra.Command) {
+	f := cmd.Flags()
+	f.SortFlags = false
+	f.StringVarP(&o.Namespace, "namespace", "n", "default", "Namespace of the objects.")
+	f.BoolVarP(&o.AllNamespaces, "all-namespaces", "A", false, "Objects of all namespaces.")
+	cmd.ValidArgsFunction = completeTypes
+	o.AddFlagsForAll(cmd)
+}
+
+// AddFlagsForAll is AddFlags for a command that reads all objects.
+func (o *Reader) AddFlagsForAll(cmd *cobra.Command) {
+	cmd.Flags().StringVar(&o.Prefix, "prefix", "/registry", "kube-apiserver's --etcd-prefix.")
+	cmd.Flags().BoolVar(&o.Reveal, "reveal", false, "Show the content of Secrets.")
+	o.From.AddFlags(o.Env, cmd)
+	run := cmd.RunE
+	cmd.RunE = func(cmd *cobra.Command, args []string) (err error) {
+		if err := o.open(cmd.Context()); err != nil {
+			return err
+		}
+		defer func() { err = errors.Join(err, o.Source.Close()) }()
+		return o.repeat(func() error { return run(cmd, args) })
+	}
+}
+
+// repeat runs a command again if a member has deleted versions that it was reading. Members delete the oldest versions
+// every five minutes, and all of them if they have a full disk.
+func (o *Reader) repeat(run func() error) (err error) {
+	for range 3 {
+		o.periods = nil
+		if err = run(); !errors.Is(err, versions.ErrDeleted) {
+			break
+		}
+	}
+	return err
+}
+
+// open opens the source that the flags name.
+func (o *Reader) open(ctx context.Context) (err error) {
+	o.Prefix = strings.TrimSuffix(path.Join("/", o.Prefix), "/") // as kube-apiserver does
+	if o.AllNamespaces {
+		o.Namespace = ""
+	}
+	o.Source, err = o.From.Open(ctx)
+	return err
+}
+
+// Read is Read of the source. Once everything is read, the caller must call CheckHistory.
+func (o *Reader) Read(ctx context.Context, q versions.Query, fn func(versions.Version) error) (versions.Period, error) {
+	p, err := o.Source.Read(ctx, q, fn)
+	if o.periods == nil {
+		o.periods = map[string]part{}
+	}
+	resource := "all"
+	if q.Resource != nil {
+		resource = cli.ResourceName(q.Resource.Group, q.Resource.Plural)
+	}
+	o.periods[resource] = part{q.Selection, p}
+	return p, err
+}
+
+// Decode returns the object of a version as kube-apiserver would, or why that is not possible.
+func (o *Reader) Decode(v versions.Version) (*unstructured.Unstructured, error) {
+	object, err := manifest.Decode(v.Value)
+	if err != nil {
+		return nil, Unreadable(v, err)
+	}
+	object.SetResourceVersion(fmt.Sprint(v.Revision))
+	return object, nil
+}
+
+// Unreadable adds to an error of decoding which object it is about, and what to do.
+func Unreadable(v versions.Version, err error) error {
+	err = fmt.Errorf("%s at revision %d: %w", v.Key, v.Revision, err)
+	if !errors.Is(err, metadata.ErrEncrypted) {
+		return err
+	}
+	if e, _ := metadata.EncryptionOf(v.Value); e.ByKMS() {
+		return fmt.Errorf("%w: only kube-apiserver can decrypt it", err)
+	}
+	return fmt.Errorf("%w: --encryption-config must name a file with this key and its secret", err)
+}
+
+// JoinFew joins errors of single objects. Of many, it keeps the first ones.
+func JoinFew(errs []error) error {
+	const few = 5
+	if more := len(errs) - few; more > 1 {
+		errs = append(errs[:few:few], fmt.Errorf("and %d more such errors", more))
+	}
+	return errors.Join(errs...)
+}
