@@ -128,7 +128,7 @@ func (m *Member) moment(at Moment) *objectspb.Moment {
 }
 
 func period(p *objectspb.Period) Period {
-	out := Period{Since: p.Since, Until: p.Until, Oldest: p.Oldest, Shorter: p.Shorter}
+	out := Period{Since: p.Since, Until: p.Until, Oldest: p.Oldest, Named: p.Oldest, Shorter: p.Shorter}
 	if p.OldestTime != 0 {
 		out.OldestTime = time.UnixMilli(p.OldestTime)
 	}

@@ -44,6 +44,8 @@ type Query struct {
 	Since, Until Moment
 	// Changed leaves out the versions that were current during the whole period.
 	Changed bool
+	// Withheld also asks for the versions whose content the members do not keep, which are those of Secrets.
+	Withheld bool
 }
 
 // Moment is a revision, or else the newest revision that was written by a time.
@@ -62,6 +64,8 @@ type Period struct {
 	// unknown.
 	Oldest     int64
 	OldestTime time.Time
+	// Named is the revision from which on every write is known at least by name. It is not after Oldest.
+	Named int64
 	// Shorter says that members keep versions of these objects for a shorter time than those of most resources.
 	Shorter bool
 }
@@ -84,9 +88,11 @@ type Version struct {
 	Before []byte
 	// Created says that the object did not exist before the write.
 	Created bool
-	// Deleted says that the object does not exist after the write. Value is nil then, and only then.
+	// Deleted says that the object does not exist after the write. Value is nil then.
 	Deleted bool
-	Value   []byte
+	// Withheld says that the object exists after the write, but that its content was not kept. Value is nil then.
+	Withheld bool
+	Value    []byte
 }
 
 // Selection says which objects are asked for.

@@ -59,6 +59,7 @@ func (s *Store) period(ctx context.Context, q *Query, key string) (p Period, err
 	if p.Oldest, at, err = s.store.Oldest(ctx, []byte(key)); at != 0 {
 		p.OldestTime = time.UnixMilli(at)
 	}
+	p.Named = p.Oldest
 	return p, err
 }
 
