@@ -232,3 +232,14 @@ func (s *Store) Oldest(ctx context.Context, key []byte) (rev, time int64, err er
 
 // Shorter says whether old versions in a range are kept for a shorter time than those of most resources.
 func (s *Store) Shorter(key []byte) bool { return s.opts.History.Shorter(past.ResourceOfRange(key)) }
+
+// RevisionsAt returns the lowest and the highest revision that a time may mean for the keys of a range.
+func (s *Store) RevisionsAt(ctx context.Context, _, _ []byte, time int64, _ Admit) (low, high int64, err error) {
+	low, err = s.RevisionAt(ctx, time)
+	return low, low, err
+}
+
+// Named returns the revision from which on Versions knows every write in a range, at least without its content.
+func (s *Store) Named(ctx context.Context, key []byte) (int64, error) {
+	return s.past.Oldest(ctx, past.ResourceOfRange(key))
+}

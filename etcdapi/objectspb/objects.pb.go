@@ -245,7 +245,10 @@ type VersionsRequest struct {
 	Since *Moment `protobuf:"bytes,3,opt,name=since,proto3" json:"since,omitempty"`
 	Until *Moment `protobuf:"bytes,4,opt,name=until,proto3" json:"until,omitempty"`
 	// Leave out the versions that were current during the whole period.
-	Changed       bool `protobuf:"varint,5,opt,name=changed,proto3" json:"changed,omitempty"`
+	Changed bool `protobuf:"varint,5,opt,name=changed,proto3" json:"changed,omitempty"`
+	// Also send the versions of Secrets whose content is not kept. If a version comes both with and without its content,
+	// the one with the content comes first.
+	Withheld      bool `protobuf:"varint,6,opt,name=withheld,proto3" json:"withheld,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -311,6 +314,13 @@ func (x *VersionsRequest) GetUntil() *Moment {
 func (x *VersionsRequest) GetChanged() bool {
 	if x != nil {
 		return x.Changed
+	}
+	return false
+}
+
+func (x *VersionsRequest) GetWithheld() bool {
+	if x != nil {
+		return x.Withheld
 	}
 	return false
 }
@@ -460,7 +470,16 @@ type Period struct {
 	Oldest     int64 `protobuf:"varint,3,opt,name=oldest,proto3" json:"oldest,omitempty"`
 	OldestTime int64 `protobuf:"varint,4,opt,name=oldest_time,json=oldestTime,proto3" json:"oldest_time,omitempty"`
 	// The member keeps versions of these objects for a shorter time than those of most resources.
-	Shorter       bool `protobuf:"varint,5,opt,name=shorter,proto3" json:"shorter,omitempty"`
+	Shorter bool `protobuf:"varint,5,opt,name=shorter,proto3" json:"shorter,omitempty"`
+	// The revision from which on every write is known, at least without its content. If it is absent, oldest counts.
+	Named *int64 `protobuf:"varint,6,opt,name=named,proto3,oneof" json:"named,omitempty"`
+	// A time may mean any revision from since to since_max, or from until to until_max: the member does not know on which
+	// side of the time the writes between them were. If the second number is not higher, the first one is exact for the
+	// keys of the range.
+	SinceMax int64 `protobuf:"varint,7,opt,name=since_max,json=sinceMax,proto3" json:"since_max,omitempty"`
+	UntilMax int64 `protobuf:"varint,8,opt,name=until_max,json=untilMax,proto3" json:"until_max,omitempty"`
+	// The user got the permission to read the range later than the history begins, and oldest is higher for that reason.
+	Restricted    bool `protobuf:"varint,9,opt,name=restricted,proto3" json:"restricted,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -530,6 +549,34 @@ func (x *Period) GetShorter() bool {
 	return false
 }
 
+func (x *Period) GetNamed() int64 {
+	if x != nil && x.Named != nil {
+		return *x.Named
+	}
+	return 0
+}
+
+func (x *Period) GetSinceMax() int64 {
+	if x != nil {
+		return x.SinceMax
+	}
+	return 0
+}
+
+func (x *Period) GetUntilMax() int64 {
+	if x != nil {
+		return x.UntilMax
+	}
+	return 0
+}
+
+func (x *Period) GetRestricted() bool {
+	if x != nil {
+		return x.Restricted
+	}
+	return false
+}
+
 type Version struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Key   []byte                 `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
@@ -546,7 +593,9 @@ type Version struct {
 	// When the write was requested, in milliseconds since 1970; 0: unknown.
 	Time int64 `protobuf:"varint,9,opt,name=time,proto3" json:"time,omitempty"`
 	// An etcd has proposed the write, and the time is that at which this member applied it.
-	Approximate   bool `protobuf:"varint,10,opt,name=approximate,proto3" json:"approximate,omitempty"`
+	Approximate bool `protobuf:"varint,10,opt,name=approximate,proto3" json:"approximate,omitempty"`
+	// The content of the version is not kept. There is no value and no lease, although the key was not deleted.
+	Withheld      bool `protobuf:"varint,11,opt,name=withheld,proto3" json:"withheld,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -651,6 +700,13 @@ func (x *Version) GetApproximate() bool {
 	return false
 }
 
+func (x *Version) GetWithheld() bool {
+	if x != nil {
+		return x.Withheld
+	}
+	return false
+}
+
 var File_etcdapi_objectspb_objects_proto protoreflect.FileDescriptor
 
 const file_etcdapi_objectspb_objects_proto_rawDesc = "" +
@@ -670,27 +726,35 @@ const file_etcdapi_objectspb_objects_proto_rawDesc = "" +
 	"\aobjects\x18\x04 \x01(\x03R\aobjects\x12\x14\n" +
 	"\x05bytes\x18\x05 \x01(\x03R\x05bytes\x12#\n" +
 	"\rhistory_bytes\x18\x06 \x01(\x03R\fhistoryBytes\x12\x1a\n" +
-	"\bwatchers\x18\a \x01(\x03R\bwatchers\"\xbe\x01\n" +
+	"\bwatchers\x18\a \x01(\x03R\bwatchers\"\xda\x01\n" +
 	"\x0fVersionsRequest\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\fR\x03key\x12\x1b\n" +
 	"\trange_end\x18\x02 \x01(\fR\brangeEnd\x120\n" +
 	"\x05since\x18\x03 \x01(\v2\x1a.keelson.objects.v1.MomentR\x05since\x120\n" +
 	"\x05until\x18\x04 \x01(\v2\x1a.keelson.objects.v1.MomentR\x05until\x12\x18\n" +
-	"\achanged\x18\x05 \x01(\bR\achanged\"B\n" +
+	"\achanged\x18\x05 \x01(\bR\achanged\x12\x1a\n" +
+	"\bwithheld\x18\x06 \x01(\bR\bwithheld\"B\n" +
 	"\x06Moment\x12\x1c\n" +
 	"\brevision\x18\x01 \x01(\x03H\x00R\brevision\x12\x14\n" +
 	"\x04time\x18\x02 \x01(\x03H\x00R\x04timeB\x04\n" +
 	"\x02at\"\x7f\n" +
 	"\x10VersionsResponse\x122\n" +
 	"\x06period\x18\x01 \x01(\v2\x1a.keelson.objects.v1.PeriodR\x06period\x127\n" +
-	"\bversions\x18\x02 \x03(\v2\x1b.keelson.objects.v1.VersionR\bversions\"\x87\x01\n" +
+	"\bversions\x18\x02 \x03(\v2\x1b.keelson.objects.v1.VersionR\bversions\"\x86\x02\n" +
 	"\x06Period\x12\x14\n" +
 	"\x05since\x18\x01 \x01(\x03R\x05since\x12\x14\n" +
 	"\x05until\x18\x02 \x01(\x03R\x05until\x12\x16\n" +
 	"\x06oldest\x18\x03 \x01(\x03R\x06oldest\x12\x1f\n" +
 	"\voldest_time\x18\x04 \x01(\x03R\n" +
 	"oldestTime\x12\x18\n" +
-	"\ashorter\x18\x05 \x01(\bR\ashorter\"\x9b\x02\n" +
+	"\ashorter\x18\x05 \x01(\bR\ashorter\x12\x19\n" +
+	"\x05named\x18\x06 \x01(\x03H\x00R\x05named\x88\x01\x01\x12\x1b\n" +
+	"\tsince_max\x18\a \x01(\x03R\bsinceMax\x12\x1b\n" +
+	"\tuntil_max\x18\b \x01(\x03R\buntilMax\x12\x1e\n" +
+	"\n" +
+	"restricted\x18\t \x01(\bR\n" +
+	"restrictedB\b\n" +
+	"\x06_named\"\xb7\x02\n" +
 	"\aVersion\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\fR\x03key\x12\x1a\n" +
 	"\brevision\x18\x02 \x01(\x03R\brevision\x12#\n" +
@@ -702,7 +766,8 @@ const file_etcdapi_objectspb_objects_proto_rawDesc = "" +
 	"\x05value\x18\b \x01(\fR\x05value\x12\x12\n" +
 	"\x04time\x18\t \x01(\x03R\x04time\x12 \n" +
 	"\vapproximate\x18\n" +
-	" \x01(\bR\vapproximate2\xb0\x01\n" +
+	" \x01(\bR\vapproximate\x12\x1a\n" +
+	"\bwithheld\x18\v \x01(\bR\bwithheld2\xb0\x01\n" +
 	"\aObjects\x12L\n" +
 	"\x05Usage\x12 .keelson.objects.v1.UsageRequest\x1a!.keelson.objects.v1.UsageResponse\x12W\n" +
 	"\bVersions\x12#.keelson.objects.v1.VersionsRequest\x1a$.keelson.objects.v1.VersionsResponse0\x01B&Z$keelson.io/keelson/etcdapi/objectspbb\x06proto3"
@@ -756,6 +821,7 @@ func file_etcdapi_objectspb_objects_proto_init() {
 		(*Moment_Revision)(nil),
 		(*Moment_Time)(nil),
 	}
+	file_etcdapi_objectspb_objects_proto_msgTypes[6].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{

@@ -21,6 +21,8 @@ import (
 type Version struct {
 	sqldb.Row
 	End int64
+	// Withheld says that the content is not kept. Value is nil then, although the version is no deletion.
+	Withheld bool
 }
 
 // errDamaged says that a block is not what was written.

@@ -23,6 +23,8 @@ type Query struct {
 	Changed bool
 	// Oldest is what Oldest returned before the store itself was read. Older versions may be missing in the answer.
 	Oldest int64
+	// Withheld also selects the versions of Secrets whose content is not kept.
+	Withheld bool
 }
 
 // ErrDeleted says that versions were deleted while they were read.
