@@ -30,11 +30,12 @@ type Policy struct{ Last, Hourly, Daily, Weekly int }
 // unset: it would not keep all.
 func ParsePolicy(text string) (Policy, error) {
 	var p Policy
-	if text == "all" {
+	if strings.TrimSpace(text) == "all" {
 		return p, nil
 	}
 	counts := map[string]*int{"": &p.Last, "h": &p.Hourly, "d": &p.Daily, "w": &p.Weekly}
-	for term := range strings.SplitSeq(text, ",") {
+	for term := range strings.SplitSeq(strings.TrimSuffix(strings.TrimSpace(text), ","), ",") {
+		term = strings.TrimSpace(term)
 		digits := strings.TrimRight(term, "hdw")
 		count, known := counts[term[len(digits):]]
 		n, err := strconv.Atoi(digits)

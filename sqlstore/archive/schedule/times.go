@@ -12,6 +12,8 @@ import (
 	"time"
 
 	cron "github.com/netresearch/go-cron"
+
+	"keelson.io/keelson/internal/age"
 )
 
 // Times are the times of a schedule, in the machine's time zone.
@@ -22,7 +24,7 @@ type Times struct{ cron.Schedule }
 var parser = cron.MustNewParser(cron.Minute | cron.Hour | cron.Dom | cron.Month | cron.Dow | cron.Descriptor | cron.DowOrDom | cron.LenientSteps)
 
 // ParseTimes reads a cron expression of five fields (minute, hour, day of the month, month, day of the week), or
-// "@hourly", "@daily", "@weekly", "@monthly", or "@every" and a duration of at least a second.
+// "@hourly", "@daily", "@weekly", "@monthly", or "@every" and an age of at least a second, such as 6h or 1d.
 func ParseTimes(text string) (Times, error) {
 	words := splitSchedule(text)
 	s, err := parser.Parse(strings.Join(words, " "))
@@ -38,12 +40,17 @@ func ParseTimes(text string) (Times, error) {
 	return Times{s}, nil
 }
 
-// splitSchedule returns the words of a schedule, with a name such as @Daily in lower case.
+// splitSchedule returns the words of a schedule, with a name such as @Daily in lower case, and an interval in Go's form.
 func splitSchedule(text string) []string {
 	words := strings.Fields(text)
 	for i, word := range words {
 		if word[0] == '@' {
 			words[i] = strings.ToLower(word)
+		}
+		if words[i] == "@every" { // cron's parser knows no days
+			if d, err := age.Parse(strings.Join(words[i+1:], " ")); err == nil {
+				return append(words[:i+1], d.String())
+			}
 		}
 	}
 	return words
