@@ -4,51 +4,102 @@
 package moment
 
 import (
+	"errors"
 	"fmt"
+	"regexp"
 	"strconv"
 	"strings"
 	"time"
 
+	"keelson.io/keelson/cmd/internal/setting"
 	"keelson.io/keelson/cmd/keelsonctl/versions"
+	"keelson.io/keelson/internal/age"
 )
 
 // Help says what the flags accept that name a moment.
-const Help = "14:05, 2026-12-23T14:05, -2h or rev:REVISION"
+const Help = "14:05, 2026-12-23T14:05, yesterday, -2h, 7d or rev:REVISION"
+
+// shown is the form of times in errors. Parse reads it.
+const shown = "2006-01-02 15:04:05 -0700"
+
+var (
+	errForm = errors.New("the moment must be like " + Help)
+
+	bareNumber  = regexp.MustCompile(`^\d+$`)
+	unixSeconds = regexp.MustCompile(`^@(\d{1,11})(?:\.(\d{1,9}))?$`)
+)
 
 // Parse returns the moment that a flag names, or otherwise if the flag is not given.
 func Parse(flag, text string, otherwise versions.Moment) (versions.Moment, error) {
-	if text == "" {
+	clean := strings.Join(strings.Fields(setting.Clean(text)), " ")
+	// The newest revision is exact, also if the member's clock is ahead of this one.
+	if text == "" || otherwise == versions.Newest && strings.EqualFold(clean, "now") {
 		return otherwise, nil
 	}
-	if number, ok := strings.CutPrefix(text, "rev:"); ok {
-		if revision, err := strconv.ParseInt(number, 10, 64); err == nil && revision > 0 {
-			return versions.Moment{Revision: revision}, nil
-		}
-	} else if at, ok := parseTime(text, time.Now()); ok {
-		return versions.Moment{Time: at}, nil
+	m, err := parse(clean, time.Now())
+	if err != nil {
+		return versions.Moment{}, fmt.Errorf("--%s %s: %w", flag, text, err)
 	}
-	return versions.Moment{}, fmt.Errorf("--%s %s: the moment must be like %s", flag, text, Help)
+	return m, nil
 }
 
-// parseTime reads a time in the local zone unless it has another one, or the time since then. A time of day is the last
-// one before now.
-func parseTime(text string, now time.Time) (time.Time, bool) {
-	if ago, err := time.ParseDuration(strings.TrimPrefix(text, "-")); err == nil {
-		return now.Add(-ago), true
+// parse reads a moment that is not after now. The zone of now is the local one.
+func parse(text string, now time.Time) (versions.Moment, error) {
+	if number, ok := strings.CutPrefix(strings.ToLower(text), "rev:"); ok {
+		revision, err := strconv.ParseInt(strings.TrimSpace(number), 10, 64)
+		if err != nil || revision <= 0 {
+			return versions.Moment{}, errForm
+		}
+		return versions.Moment{Revision: revision}, nil
 	}
-	for _, layout := range []string{"15:04", time.TimeOnly} {
-		if t, err := time.ParseInLocation(layout, text, now.Location()); err == nil {
-			at := time.Date(now.Year(), now.Month(), now.Day(), t.Hour(), t.Minute(), t.Second(), 0, now.Location())
-			if at.After(now) {
-				at = at.AddDate(0, 0, -1)
-			}
-			return at, true
+	if bareNumber.MatchString(text) {
+		return versions.Moment{}, fmt.Errorf("a number alone can mean several things: write a revision as rev:%s; %w", text, errForm)
+	}
+	at, err := parseTime(strings.TrimPrefix(text, "~"), now) // history marks an approximate time with a tilde
+	if err != nil {
+		return versions.Moment{}, err
+	}
+	if at.After(now) {
+		return versions.Moment{}, fmt.Errorf("%s is in the future: it is now %s; a time without a zone is in this machine's",
+			at.In(now.Location()).Format(shown), now.Format(shown+" MST"))
+	}
+	return versions.Moment{Time: at}, nil
+}
+
+// parseTime reads a time, or the distance to it.
+func parseTime(text string, now time.Time) (time.Time, error) {
+	if distance, ok := parseDistance(text); ok {
+		return now.Add(distance), nil
+	}
+	if found := unixSeconds.FindStringSubmatch(text); found != nil {
+		seconds, err := strconv.ParseInt(found[1], 10, 64)
+		return time.Unix(seconds, int64(nanoseconds(found[2]))), err
+	}
+	w, err := readWords(text)
+	if err != nil {
+		return time.Time{}, err
+	}
+	return w.place(now)
+}
+
+// parseDistance reads "now" or an age. The result is negative, unless the text points ahead, as +2h and "in 2h" do.
+func parseDistance(text string) (distance time.Duration, ok bool) {
+	if strings.EqualFold(text, "now") {
+		return 0, true
+	}
+	text, direction := strings.TrimSuffix(text, " ago"), time.Duration(-1)
+	for _, start := range []struct {
+		prefix    string
+		direction time.Duration
+	}{{"-", -1}, {"now-", -1}, {"+", 1}, {"now+", 1}, {"in ", 1}} {
+		if rest, ok := strings.CutPrefix(text, start.prefix); ok {
+			text, direction = rest, start.direction
+			break
 		}
 	}
-	for _, layout := range []string{time.RFC3339, "2006-01-02T15:04:05", "2006-01-02T15:04", time.DateTime, "2006-01-02 15:04", time.DateOnly} {
-		if at, err := time.ParseInLocation(layout, text, now.Location()); err == nil {
-			return at, true
-		}
+	if article, rest, _ := strings.Cut(text, " "); article == "a" || article == "an" {
+		text = "1 " + rest
 	}
-	return time.Time{}, false
+	d, err := age.Parse(text)
+	return direction * d, err == nil && d >= 0
 }

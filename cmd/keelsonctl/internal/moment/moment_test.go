@@ -17,12 +17,12 @@ func TestParseTime(t *testing.T) {
 		"2026-12-20": "2026-12-20T00:00:00+02:00", "2026-12-20T01:02": "2026-12-20T01:02:00+02:00",
 		"2026-12-20 01:02:03": "2026-12-20T01:02:03+02:00", "2026-12-20T01:02:03Z": "2026-12-20T01:02:03Z",
 	} {
-		if got, ok := parseTime(text, now); !ok || got.Format(time.RFC3339) != want {
+		if got, err := parseTime(text, now); err != nil || got.Format(time.RFC3339) != want {
 			t.Errorf("%s is %v, want %s", text, got, want)
 		}
 	}
-	for _, text := range []string{"", "yesterday", "25:00", "1234", "rev:7"} {
-		if got, ok := parseTime(text, now); ok {
+	for _, text := range []string{"", "soon", "25:00", "1234", "rev:7"} {
+		if got, err := parseTime(text, now); err == nil {
 			t.Errorf("%q is %v", text, got)
 		}
 	}
