@@ -5,6 +5,7 @@ package object
 
 import (
 	"errors"
+	"math"
 
 	"github.com/fxamacker/cbor/v2"
 	"google.golang.org/protobuf/encoding/protowire"
@@ -93,9 +94,12 @@ func last(message []byte, number protowire.Number) (found field, err error) {
 	return found, nil
 }
 
-// cborMode accepts texts as Kubernetes encodes them, which is as bytes.
+// cborMode accepts texts as Kubernetes encodes them, which is as bytes. Its limits are kube-apiserver's, and like
+// that it tells "metadata" from a custom resource's "Metadata".
 var cborMode = mustMode(cbor.DecOptions{
 	FieldNameByteString: cbor.FieldNameByteStringAllowed, ByteStringToString: cbor.ByteStringToStringAllowed,
+	MaxNestedLevels: 10000, MaxArrayElements: math.MaxInt32, MaxMapPairs: 1 << 21,
+	FieldNameMatching: cbor.FieldNameMatchingCaseSensitive,
 })
 
 // mustMode panics if the options contradict each other. They are constants.

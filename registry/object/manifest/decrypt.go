@@ -46,10 +46,14 @@ func ReadKeys(file []byte) (*Keys, error) {
 			} `json:"providers"`
 		} `json:"resources"`
 	}
-	if err := yaml.Unmarshal(file, &c); err != nil {
+	unmarshal := json.Unmarshal // the YAML library refuses some JSON, such as the escape \/
+	if !json.Valid(file) {
+		unmarshal = func(data []byte, to any) error { return yaml.Unmarshal(data, to) }
+	}
+	if err := unmarshal(file, &c); err != nil {
 		return nil, fmt.Errorf("read the EncryptionConfiguration: %w", err)
 	}
-	if c.Kind != "EncryptionConfiguration" {
+	if c.Kind != "EncryptionConfiguration" && c.Kind != "EncryptionConfig" { // Talos writes the older name
 		return nil, fmt.Errorf("the file has the kind %q, not EncryptionConfiguration", c.Kind)
 	}
 	k := &Keys{map[string][]decrypter{}}
