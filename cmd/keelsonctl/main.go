@@ -7,7 +7,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"os/signal"
 	"syscall"
@@ -31,26 +30,9 @@ func main() {
 	ctx, end := context.WithCancelCause(ctx)
 	s := cli.Streams{In: os.Stdin, Out: os.Stdout, Err: os.Stderr}
 	if cli.Terminal(s.Out) == nil {
-		s.Out = pipe{os.Stdout, end}
+		s.Out = cli.NewPipe(ctx, os.Stdout, end)
 	}
 	os.Exit(execute(ctx, os.Args[1:], s))
-}
-
-// pipe is a standard output whose reader may go before the end, as head(1) does. The command then ends.
-type pipe struct {
-	io.Writer
-	end context.CancelCauseFunc
-}
-
-var errNoReader = errors.New("nobody reads the output any longer")
-
-// Write implements io.Writer.
-func (p pipe) Write(data []byte) (int, error) {
-	n, err := p.Writer.Write(data)
-	if errors.Is(err, syscall.EPIPE) {
-		p.end(errNoReader)
-	}
-	return n, err
 }
 
 // execute runs the command that args name, and returns the exit code.
@@ -67,7 +49,7 @@ func execute(ctx context.Context, args []string, s cli.Streams) int {
 	if errors.Is(err, context.DeadlineExceeded) {
 		err = fmt.Errorf("%w: %s", err, connect.CheckMajority)
 	}
-	if !errors.Is(err, cli.ErrDifferent) && !errors.Is(err, cli.ErrFindings) && !errors.Is(context.Cause(ctx), errNoReader) {
+	if !errors.Is(err, cli.ErrDifferent) && !errors.Is(err, cli.ErrFindings) && !errors.Is(context.Cause(ctx), cli.ErrNoReader) {
 		cli.PrintError(s.Err, err)
 	}
 	return cli.ExitCode(err)

@@ -48,7 +48,7 @@ file first. On the member's own machine, --data-dir reads it in place.`,
   keelsonctl sql --data-dir /var/lib/keelson/data "SELECT time, op, key FROM changes ORDER BY revision DESC LIMIT 20"`,
 		Args: cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			query, err := o.queryOf(args)
+			query, err := o.queryOf(cmd.Context(), args)
 			if err != nil {
 				return err
 			}
@@ -64,15 +64,22 @@ file first. On the member's own machine, --data-dir reads it in place.`,
 var errNoQuery = errors.New("there is no query: give it as an argument, in quotes, or in the standard input")
 
 // queryOf returns the query in the arguments or in the standard input.
-func (o *command) queryOf(args []string) (string, error) {
+func (o *command) queryOf(ctx context.Context, args []string) (string, error) {
 	if len(args) == 1 {
 		return args[0], nil
 	}
 	if cli.Terminal(o.In) != nil {
 		return "", errNoQuery
 	}
-	text, err := io.ReadAll(o.In)
-	return string(text), err
+	var text []byte
+	read := func() (err error) {
+		text, err = io.ReadAll(o.In)
+		return err
+	}
+	if err := cli.Await(ctx, read); err != nil {
+		return "", err
+	}
+	return string(text), nil
 }
 
 // runSQL opens the store and prints the result of a query.
@@ -89,6 +96,12 @@ func (o *command) runSQL(ctx context.Context, query string) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, file.Close()) }()
+	// The driver interrupts a query only up to its first row.
+	return cli.Await(ctx, func() error { return o.query(ctx, file, query) })
+}
+
+// query prints the result of a query.
+func (o *command) query(ctx context.Context, file *source.StoreFile, query string) (err error) {
 	uri, err := uriOf(file)
 	if err != nil {
 		return err
