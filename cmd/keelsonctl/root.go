@@ -33,6 +33,11 @@ Commands that connect to a server take etcdctl's flags and ETCDCTL_ variables.`,
 		SilenceErrors: true, // execute prints them
 		SilenceUsage:  true,
 	}
+	var version strings.Builder
+	buildinfo.Print(&version, "keelsonctl")
+	root.Version = version.String()
+	root.SetVersionTemplate("{{.Version}}")
+	root.Flags().Bool("version", false, "Print the versions of keelsonctl and etcd's API.") // cobra's own would take -v
 	root.SetIn(s.In)
 	root.SetOut(s.Out)
 	root.SetErr(s.Err)

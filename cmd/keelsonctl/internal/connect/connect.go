@@ -118,8 +118,8 @@ func (c *Connection) cleanEndpoints() error {
 	return nil
 }
 
-// Connect returns a client of the given endpoints, or of those of --endpoints if none is given. At least one of them
-// has answered. The caller closes the client.
+// Connect returns a client of the given endpoints, or of those of --endpoints if none is given. The client's first
+// endpoint has answered. The caller closes the client.
 func (c *Connection) Connect(ctx context.Context, endpoints ...string) (*clientv3.Client, error) {
 	if err := c.ReadEnvironment(); err != nil {
 		return nil, err
@@ -144,13 +144,17 @@ func (c *Connection) Connect(ctx context.Context, endpoints ...string) (*clientv
 	if err != nil {
 		return nil, fmt.Errorf("connect to %s: %w", strings.Join(c.Endpoints, ", "), err)
 	}
-	err = c.awaitAnswer(ctx, client)
-	if err == nil && c.user == "" {
+	first, err := c.awaitAnswer(ctx, client)
+	if err == nil && first == 0 && c.user == "" {
 		return client, nil
 	}
 	_ = client.Close() // it has only asked
 	if err != nil {
 		return nil, err
+	}
+	config.Endpoints = slices.Concat(c.Endpoints[first:], c.Endpoints[:first])
+	if c.user == "" {
+		return clientv3.New(config)
 	}
 	return c.logIn(config)
 }
@@ -172,32 +176,34 @@ func (c *Connection) logIn(config clientv3.Config) (*clientv3.Client, error) {
 	return client, nil
 }
 
-// awaitAnswer asks all servers for their state until one of them answers.
-func (c *Connection) awaitAnswer(ctx context.Context, client *clientv3.Client) error {
+// awaitAnswer asks all servers for their state, and returns the index of the first one in the list that answers. Once a
+// later one has answered, those before it have --dial-timeout left.
+func (c *Connection) awaitAnswer(ctx context.Context, client *clientv3.Client) (int, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	endpoints := client.Endpoints()
-	answers := make(chan error, len(endpoints))
-	for _, endpoint := range endpoints {
+	answers := make([]chan error, len(endpoints))
+	for i, endpoint := range endpoints {
+		answers[i] = make(chan error, 1)
 		go func() {
 			_, err := c.Status(ctx, client, endpoint)
 			if err != nil && (c.user == "" || !Refused(err)) { // the user has not logged in yet
-				err = c.Explain(endpoint, err)
-			} else {
-				err = nil
+				answers[i] <- c.Explain(endpoint, err)
+				return
 			}
-			answers <- err
+			answers[i] <- nil
+			time.AfterFunc(c.DialTimeout, cancel)
 		}()
 	}
 	var errs []error
-	for range endpoints {
-		err := <-answers
+	for i, answer := range answers {
+		err := <-answer
 		if err == nil {
-			return nil
+			return i, nil
 		}
 		errs = append(errs, err)
 	}
-	return errors.Join(errs...)
+	return 0, errors.Join(errs...)
 }
 
 // Status asks the server at an endpoint for its state. The method of etcd's client tries again until its time is over,

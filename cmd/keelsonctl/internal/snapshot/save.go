@@ -67,7 +67,7 @@ as after a start without its data.`,
 	return cmd
 }
 
-// saveSnapshot downloads a snapshot of the first endpoint into a temporary file, and stores it.
+// saveSnapshot downloads a snapshot of the first endpoint that answers into a temporary file, and stores it.
 func (a *app) saveSnapshot(ctx context.Context, place archive.Place, format archive.Format, dir string) (m *archive.Manifest, err error) {
 	if format != archive.FormatEtcd && format != archive.FormatNative {
 		return nil, fmt.Errorf("--format %q: the format must be etcd or native", format)

@@ -1,0 +1,99 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package main
+
+import (
+	"net"
+	"os/exec"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	"keelson.io/keelson/cmd/keelsonctl/internal/moment"
+	"keelson.io/keelson/cmd/keelsonctl/internal/writer"
+	"keelson.io/keelson/cmd/keelsonctl/versions"
+	"keelson.io/keelson/test/harness"
+)
+
+func TestVersionFlag(t *testing.T) {
+	_, want, _ := run(t, "version")
+	if code, out, errs := run(t, "--version"); code != 0 || out != want {
+		t.Errorf("exit code %d\n%s%s", code, out, errs)
+	}
+}
+
+// runProgram returns what keelsonctl prints as a process of its own, which the command sql needs.
+func runProgram(t *testing.T, args ...string) string {
+	t.Helper()
+	cmd := exec.CommandContext(t.Context(), harness.Build(t, harness.Keelsonctl), args...)
+	cmd.Env = harness.CleanEnviron()
+	out, err := cmd.CombinedOutput()
+	if err != nil {
+		t.Errorf("%q: %v\n%s", args, err, out)
+	}
+	return string(out)
+}
+
+// memberWithRole returns the endpoint of a member that has one Role.
+func memberWithRole(t *testing.T) string {
+	t.Helper()
+	client := harness.Start(t, harness.Keelson, harness.Options{}).Client(t)
+	role := `{"apiVersion":"rbac.authorization.k8s.io/v1","kind":"Role","metadata":{"name":"a","namespace":"default"}}`
+	if _, err := client.Put(t.Context(), "/registry/roles/default/a", role); err != nil {
+		t.Fatal(err)
+	}
+	return client.Endpoints()[0]
+}
+
+func TestFirstEndpointIsDown(t *testing.T) {
+	up := memberWithRole(t)
+	silent, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = silent.Close() }()
+	for _, down := range []string{"unix://" + t.TempDir() + "/gone", silent.Addr().String()} {
+		list := down + ", " + up + ","
+		for _, args := range [][]string{
+			{"get", "roles", "--endpoints", list},
+			{"sql", "SELECT 1", "--endpoints", list},
+			{"snapshot", "save", t.TempDir(), "--endpoints", list},
+		} {
+			runProgram(t, append(args, "--dial-timeout=300ms")...)
+		}
+	}
+}
+
+// TestPrintedTimesAreMoments pastes each time that a command prints into a flag.
+func TestPrintedTimesAreMoments(t *testing.T) {
+	start := time.Now()
+	endpoint, place := "--endpoints="+memberWithRole(t), t.TempDir()
+	// A cell has single blanks only, and a time begins with a date or a time of day.
+	times := regexp.MustCompile(`~?(\w{3} \d\d |\d{4}-\d\d-\d\d[T ])?\d\d:\d\d[^\s"]*(,? [^\s"]+)*|\d{8}T\d{6}Z[^\s"]*`)
+	for _, args := range [][]string{
+		{"history", "role/a", endpoint}, {"history", "role/a", "-o=json", endpoint}, {"changes", "-o=yaml", endpoint},
+		{"sql", "SELECT time FROM changes", endpoint}, {"snapshot", "save", place, endpoint},
+		{"snapshot", "ls", place}, {"snapshot", "ls", place, "-o=json"}, {"snapshot", "status", place + "/latest"},
+		{"snapshot", "restore", place + "/latest", "--dry-run", "--data-dir", t.TempDir()},
+	} {
+		out := runProgram(t, args...)
+		found := times.FindAllString(out, -1)
+		if len(found) == 0 {
+			t.Errorf("%v prints no time:\n%s", args, out)
+		}
+		for _, text := range found {
+			if m, err := moment.Parse("at", text, versions.Newest); err != nil || m.Time.Before(start.Add(-time.Minute)) {
+				t.Errorf("%v prints %q, which is %v, %v", args, text, m.Time, err)
+			}
+		}
+	}
+	for _, days := range []int{1, 300} {
+		edit := writer.Edit{Time: start.AddDate(0, 0, -days).Truncate(time.Minute), Approximate: true}
+		m, err := moment.Parse("at", edit.Clock(), versions.Newest)
+		if !m.Time.Equal(edit.Time) && (err == nil || !strings.Contains(err.Error(), "daylight saving time")) {
+			t.Errorf("%s is %v, %v", edit.Clock(), m.Time, err)
+		}
+	}
+}
