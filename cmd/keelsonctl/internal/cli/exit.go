@@ -48,6 +48,7 @@ var ErrFindings = errors.New("there are errors")
 
 // PrintError writes each line of an error after "error: ", as kubectl does.
 func PrintError(out io.Writer, err error) {
+	out = &guard{out: out}
 	for line := range strings.Lines(setting.Hide(err.Error())) {
 		_, _ = fmt.Fprintln(out, "error:", strings.TrimSuffix(line, "\n"))
 	}

@@ -5,7 +5,6 @@ package cli
 
 import (
 	"bufio"
-	"encoding/json"
 	"fmt"
 	"io"
 	"reflect"
@@ -13,7 +12,6 @@ import (
 	"strings"
 
 	"github.com/mattn/go-runewidth"
-	"sigs.k8s.io/yaml"
 )
 
 // Format is a value of -o.
@@ -43,7 +41,8 @@ func (f *Format) Set(s string) error {
 	return nil
 }
 
-// Table is a result for people: a header and rows, in the form of kubectl's tables.
+// Table is a result for people: a header and rows, in the form of kubectl's tables. Its cells are printed as
+// Printable returns them.
 type Table struct {
 	Header []string
 	Rows   [][]string
@@ -51,39 +50,60 @@ type Table struct {
 
 // Print writes a result in the format of -o. The encoded formats contain value, whose fields need json tags.
 func (a *Env) Print(value any, t Table) error {
-	if v := reflect.ValueOf(value); v.Kind() == reflect.Slice && v.Len() == 0 {
-		value = []any{} // a nil slice would be printed as null
-	}
-	switch a.Output {
-	case FormatJSON:
-		data, err := json.MarshalIndent(value, "", "  ")
-		if err != nil {
-			return err
-		}
-		_, err = fmt.Fprintln(a.Out, string(data))
-		return err
-	case FormatYAML:
-		data, err := yaml.Marshal(value)
-		if err != nil {
-			return err
-		}
-		_, err = a.Out.Write(data)
-		return err
+	if a.Output == FormatJSON || a.Output == FormatYAML {
+		return a.Output.encode(a.Out, value)
 	}
 	return t.Write(a.Out)
+}
+
+// encode writes a value as JSON or YAML. It writes a list element by element, because an encoder needs many times the
+// memory of its text.
+func (f Format) encode(out io.Writer, value any) error {
+	list := reflect.ValueOf(value)
+	if list.Kind() != reflect.Slice {
+		data, err := f.marshal(value)
+		if err == nil {
+			_, err = out.Write(data)
+		}
+		return err
+	}
+	if list.Len() == 0 {
+		_, err := io.WriteString(out, "[]\n")
+		return err
+	}
+	lines := bufio.NewWriter(out)
+	for i := range list.Len() {
+		data, err := f.marshal([]any{list.Index(i).Addr().Interface()})
+		if err != nil {
+			return err
+		}
+		if f == FormatJSON && i > 0 {
+			data[0] = ',' // in place of the opening bracket
+		}
+		if f == FormatJSON && i < list.Len()-1 {
+			data = data[:len(data)-len("\n]\n")]
+		}
+		if _, err := lines.Write(data); err != nil {
+			return err
+		}
+	}
+	return lines.Flush()
+}
+
+func (f Format) marshal(value any) ([]byte, error) {
+	if f == FormatYAML {
+		return YAML(value)
+	}
+	data, err := JSON(value, "", "  ")
+	return append(data, '\n'), err
 }
 
 // PrintWithin is Print for a table that may be too wide for a terminal. The last column is then below its row.
 func (a *Env) PrintWithin(value any, t Table) error {
 	w, width, last := t.Widths(), a.Width(), len(t.Header)-1
-	total := last * columnGap
-	for _, column := range w {
-		total += column
-	}
-	if a.Output != FormatTable || total <= width {
+	if a.Output != FormatTable || w.total(columnGap) <= width {
 		return a.Print(value, t)
 	}
-	const indent = "    "
 	lines := bufio.NewWriter(a.Out)
 	for i, row := range t.withHeader() {
 		if err := w.Write(lines, row[:last]); err != nil {
@@ -92,8 +112,8 @@ func (a *Env) PrintWithin(value any, t Table) error {
 		if i == 0 || row[last] == "-" {
 			continue
 		}
-		for _, below := range Wrap(row[last], width-len(indent)) {
-			_, _ = fmt.Fprintln(lines, indent+below) // Flush returns the error
+		for _, below := range Wrap(Printable(row[last]), width-len(rowIndent)) {
+			_, _ = fmt.Fprintln(lines, rowIndent+below) // Flush returns the error
 		}
 	}
 	return lines.Flush()
@@ -131,11 +151,13 @@ func (t Table) Widths() Widths {
 			if i == len(w) {
 				w = append(w, 0)
 			}
-			w[i] = max(w[i], runewidth.StringWidth(cell))
+			w[i] = max(w[i], cellWidth(cell))
 		}
 	}
 	return w
 }
+
+func cellWidth(cell string) int { return runewidth.StringWidth(Printable(cell)) }
 
 // Write writes a row. A cell that is too wide moves the rest of its row to the right.
 func (w Widths) Write(out io.Writer, row []string) error {
@@ -150,7 +172,7 @@ func (w Widths) Line(row []string, gap int) string {
 	var cells []string
 	for i, cell := range row {
 		if w[i] > 0 {
-			shown, cells = append(shown, w[i]), append(cells, shorten(cell, w[i]))
+			shown, cells = append(shown, w[i]), append(cells, shorten(Printable(cell), w[i]))
 		}
 	}
 	return shown.join(cells, gap)
@@ -160,7 +182,7 @@ func (w Widths) Line(row []string, gap int) string {
 func (w Widths) join(row []string, gap int) string {
 	var line strings.Builder
 	for i, cell := range row {
-		line.WriteString(runewidth.FillRight(cell, w[i]) + strings.Repeat(" ", gap))
+		line.WriteString(runewidth.FillRight(Printable(cell), w[i]) + strings.Repeat(" ", gap))
 	}
 	return strings.TrimRight(line.String(), " ")
 }
