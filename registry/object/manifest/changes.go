@@ -15,69 +15,72 @@ import (
 )
 
 // Changes returns the paths of the fields that differ between two versions of an object, such as
-// "spec.template.spec.containers[web].image". The objects are those that DecodeContent returns.
+// "spec.template.spec.containers[web].image". The objects are those that DecodeContent returns. A path goes no deeper once it
+// has 1024 bytes.
 func Changes(before, after *unstructured.Unstructured) []string {
-	return changedFields(before.Object, after.Object, field)
+	var c comparison
+	c.fields(nil, before.Object, after.Object, field)
+	return c.paths
 }
 
-// changes returns the paths of the parts that differ between two values, relative to the values. The path of a whole
-// value is empty.
-func changes(before, after any) []string {
-	switch b := before.(type) {
-	case map[string]any:
-		if a, ok := after.(map[string]any); ok {
-			return changedFields(b, a, field)
-		}
-	case []any:
-		if a, ok := after.([]any); ok {
-			return changedElements(b, a)
+// maxPath is the length of a path, in bytes, past which a value counts as one field. Each changed field below would repeat
+// the path.
+const maxPath = 1024
+
+// comparison collects the paths of changed fields. Its methods take the path of their values, and append to it.
+type comparison struct{ paths []string }
+
+func (c *comparison) values(path []byte, before, after any) {
+	if len(path) <= maxPath {
+		switch b := before.(type) {
+		case map[string]any:
+			if a, ok := after.(map[string]any); ok {
+				c.fields(path, b, a, field)
+				return
+			}
+		case []any:
+			if a, ok := after.([]any); ok {
+				c.elements(path, b, a)
+				return
+			}
 		}
 	}
-	if reflect.DeepEqual(before, after) {
-		return nil
+	if !reflect.DeepEqual(before, after) {
+		c.paths = append(c.paths, string(path))
 	}
-	return []string{""}
 }
 
-// changedFields compares fields, or elements of a list. step returns the step to one in a path.
-func changedFields(before, after map[string]any, step func(name string) string) []string {
-	differ := map[string][]string{}
-	for name, b := range before {
-		if a, has := after[name]; !has {
-			differ[name] = []string{""}
-		} else if parts := changes(b, a); parts != nil {
-			differ[name] = parts
+// fields compares fields, or elements of a list. step returns the step to one in a path.
+func (c *comparison) fields(path []byte, before, after map[string]any, step func(name string) string) {
+	names := slices.AppendSeq(slices.Collect(maps.Keys(before)), maps.Keys(after))
+	slices.Sort(names)
+	for _, name := range slices.Compact(names) {
+		b, had := before[name]
+		if a, has := after[name]; had && has {
+			c.values(below(path, step(name)), b, a)
+		} else {
+			c.paths = append(c.paths, string(below(path, step(name))))
 		}
 	}
-	for name := range after {
-		if _, had := before[name]; !had {
-			differ[name] = []string{""}
-		}
-	}
-	var paths []string
-	for _, name := range slices.Sorted(maps.Keys(differ)) {
-		paths = append(paths, below(step(name), differ[name])...)
-	}
-	return paths
 }
 
-// changedElements compares lists. Elements with a name or a type are compared with those of the same name or type, as
+// elements compares lists. Elements with a name or a type are compared with those of the same name or type, as
 // kube-apiserver merges them.
-func changedElements(before, after []any) []string {
+func (c *comparison) elements(path []byte, before, after []any) {
 	for _, key := range []string{"name", "type"} {
 		b, a := byKey(before, key), byKey(after, key)
 		if b != nil && a != nil {
-			return changedFields(b, a, element)
+			c.fields(path, b, a, element)
+			return
 		}
 	}
 	if len(before) != len(after) {
-		return []string{""}
+		c.paths = append(c.paths, string(path))
+		return
 	}
-	var paths []string
 	for i := range before {
-		paths = append(paths, below(element(strconv.Itoa(i)), changes(before[i], after[i]))...)
+		c.values(below(path, element(strconv.Itoa(i))), before[i], after[i])
 	}
-	return paths
 }
 
 // byKey returns the elements of a list by a field, or nil if that does not identify them.
@@ -105,28 +108,30 @@ func field(name string) string {
 // element returns the step to an element of a list.
 func element(name string) string { return "[" + name + "]" }
 
-// below returns the paths that begin with a step.
-func below(step string, paths []string) []string {
-	for i, path := range paths {
-		if path != "" && path[0] != '[' {
-			path = "." + path
-		}
-		paths[i] = step + path
+// below appends a step to a path.
+func below(path []byte, step string) []byte {
+	if len(path) > 0 && step != "" && step[0] != '[' {
+		path = append(path, '.')
 	}
-	return paths
+	return append(path, step...)
 }
 
 // Owner returns which one of some field managers owns most of the changed fields of an object, whose paths are as
 // Changes returns them. It is empty if none owns any, or if several own as many.
 func Owner(o *unstructured.Unstructured, managers, changed []string) (owner string) {
+	paths := make([][]string, len(changed))
+	for i, path := range changed {
+		paths[i] = steps.FindAllString(path, -1)
+	}
 	owned, most := map[string]int{}, 0
 	for _, e := range managedFields(o) {
 		manager, _ := e["manager"].(string)
 		if !slices.Contains(managers, manager) {
 			continue
 		}
-		for _, path := range changed {
-			if owns(e, path) {
+		fields := newFieldSet(e["fieldsV1"])
+		for _, path := range paths {
+			if fields.has(path) {
 				owned[manager]++
 			}
 		}
@@ -145,25 +150,41 @@ func Owner(o *unstructured.Unstructured, managers, changed []string) (owner stri
 // steps splits a path as Changes returns it.
 var steps = regexp.MustCompile(`[^.\[\]]+|\[[^\]]*\]`)
 
-// owns says whether an entry of the managed fields has the field with a path.
-func owns(entry map[string]any, path string) bool {
-	fields, _ := entry["fieldsV1"].(map[string]any)
-	for i, step := range steps.FindAllString(path, -1) {
-		if i > 0 && len(fields) == 0 {
-			return true // the fields below belong together
-		}
-		step = strings.Trim(step, "[]")
-		next, found := fields["f:"+step]
-		for key, value := range fields {
-			// An element of a list has its identity as the key, such as k:{"name":"web"}.
-			if !found && strings.HasPrefix(key, "k:") && strings.Contains(key, `:"`+step+`"`) {
-				next, found = value, true
+// fieldSet is what an entry of the managed fields owns, by the steps of paths.
+type fieldSet map[string]fieldSet
+
+// identities finds the texts in the key of an element of a list, such as k:{"name":"web"}.
+var identities = regexp.MustCompile(`:"([^"]*)"`)
+
+func newFieldSet(fieldsV1 any) fieldSet {
+	fields, _ := fieldsV1.(map[string]any)
+	if len(fields) == 0 {
+		return nil
+	}
+	set := make(fieldSet, len(fields))
+	for _, key := range slices.Sorted(maps.Keys(fields)) {
+		if name, ok := strings.CutPrefix(key, "f:"); ok {
+			set[name] = newFieldSet(fields[key])
+		} else if strings.HasPrefix(key, "k:") {
+			element := newFieldSet(fields[key])
+			for _, identity := range identities.FindAllStringSubmatch(key, -1) {
+				set[identity[1]] = element
 			}
 		}
-		if !found {
+	}
+	return set
+}
+
+// has says whether the set has the field with a path.
+func (s fieldSet) has(path []string) bool {
+	for i, step := range path {
+		if i > 0 && s == nil {
+			return true // the fields below belong together
+		}
+		var found bool
+		if s, found = s[strings.Trim(step, "[]")]; !found {
 			return false
 		}
-		fields, _ = next.(map[string]any)
 	}
 	return true
 }

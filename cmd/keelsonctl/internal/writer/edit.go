@@ -144,11 +144,13 @@ func (w *Edit) Clock() string {
 // Summary returns the changed fields for people: a controller's report about an object counts as one field.
 func (w *Edit) Summary() string {
 	var fields []string
+	seen := map[string]bool{}
 	for _, field := range w.Fields {
 		if strings.HasPrefix(field, "status.") {
 			field = "status"
 		}
-		if !slices.Contains(fields, field) {
+		if !seen[field] {
+			seen[field] = true
 			fields = append(fields, field)
 		}
 	}
