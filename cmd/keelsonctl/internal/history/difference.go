@@ -4,6 +4,7 @@
 package history
 
 import (
+	"cmp"
 	"fmt"
 
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
@@ -32,7 +33,11 @@ func (o *Reader) Difference(before, after versions.Version) (string, error) {
 		both[i] = object
 		names[i] = fmt.Sprintf("%s\trevision %d", v.Key, v.Revision)
 	}
-	return o.Compare(both, names)
+	text, err := o.Compare(both, names)
+	if err != nil {
+		return "", fmt.Errorf("%s: %w", cmp.Or(after.Key, before.Key), err)
+	}
+	return text, nil
 }
 
 // Compare is Difference for two objects, of which one may be nil. It masks Secrets, and so changes them.

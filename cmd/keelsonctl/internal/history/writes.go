@@ -46,11 +46,17 @@ func CheckClocks(warnings io.Writer, writes []writer.Edit) {
 // EachWrite passes the writes since a moment to fn, in no order, and returns the revision up to which it has seen all.
 // Later writes may be among them, too.
 func (o *Reader) EachWrite(ctx context.Context, args []string, since versions.Moment, fn func(writer.Edit)) (until int64, err error) {
+	return o.EachWriteWith(ctx, args, since, nil, fn)
+}
+
+// EachWriteWith is EachWrite for the objects with some labels. It warns of writes whose labels are not known.
+func (o *Reader) EachWriteWith(ctx context.Context, args []string, since versions.Moment, labels *Labels, fn func(writer.Edit)) (until int64, err error) {
 	selections, err := o.Selections(ctx, args, since)
 	if err != nil {
 		return 0, err
 	}
 	p := newPairing(fn)
+	p.labels = labels
 	for _, s := range selections {
 		period, err := o.Read(ctx, versions.Query{Selection: s, Since: since, Changed: true}, p.add)
 		if err != nil {
@@ -61,6 +67,9 @@ func (o *Reader) EachWrite(ctx context.Context, args []string, since versions.Mo
 		}
 	}
 	p.finish()
+	if p.undecided > 0 {
+		o.Warn(fmt.Sprintf("--selector leaves out writes whose labels are not known, because the object is encrypted or its version is not kept: %d", p.undecided))
+	}
 	short, err := o.CheckHistory(ctx, since)
 	if since != (versions.Moment{}) { // otherwise everything that is known was asked for
 		o.WarnOfShort(short)
@@ -84,6 +93,9 @@ type pairing struct {
 	before  map[place]state // after a write, by the place of the next one
 	waiting map[place]half  // writes whose previous version has not come yet
 	fn      func(writer.Edit)
+
+	labels    *Labels // that an object must have before or after a write
+	undecided int     // writes that were left out because their labels are not known
 }
 
 func newPairing(fn func(writer.Edit)) *pairing {
@@ -99,6 +111,7 @@ type place struct {
 // State is what a version tells about the object. All is nil if the object can't be read.
 type state struct {
 	entries []metadata.Entry // the managed fields
+	match   match
 	// content and value are nil, too, unless the changed fields are to be found.
 	content *unstructured.Unstructured
 	value   []byte
@@ -126,7 +139,7 @@ func (p *pairing) add(v versions.Version) error {
 	delete(p.before, here)
 	switch {
 	case v.Earlier:
-	case known || v.Created || v.Deleted:
+	case known || v.Created || v.Deleted && p.labels == nil:
 		p.pass(half{w, after}, before)
 	default:
 		p.waiting[here] = half{w, after}
@@ -136,7 +149,7 @@ func (p *pairing) add(v versions.Version) error {
 
 func (p *pairing) read(v versions.Version) (writer.Edit, state) {
 	w, entries := writer.WithEntries(v)
-	after := state{entries: entries}
+	after := state{entries: entries, match: p.labels.match(v.Value)}
 	if p.fields && entries != nil {
 		if content, err := manifest.DecodeContent(v.Value); err == nil {
 			after.content, after.value = content, v.Value
@@ -154,6 +167,12 @@ func (p *pairing) finish() {
 
 // pass compares the states before and after a write, and passes the write to fn.
 func (p *pairing) pass(w half, before state) {
+	if best := max(before.match, w.after.match); best != matches {
+		if best == unknown {
+			p.undecided++
+		}
+		return
+	}
 	w.Attribute(before.entries, w.after.entries)
 	if before.content != nil && w.after.content != nil && w.Operation == "update" {
 		w.Fields = manifest.Changes(before.content, w.after.content)

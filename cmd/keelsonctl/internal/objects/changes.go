@@ -28,6 +28,8 @@ type changes struct {
 	*history.Reader
 	since, by string
 	watch     bool
+	selector  string
+	labels    *history.Labels
 }
 
 // NewChangesCommand returns the command changes.
@@ -37,7 +39,9 @@ func NewChangesCommand(a *cli.Env) *cobra.Command {
 		Use:   "changes [TYPE[/NAME]...]",
 		Short: "List the writes to all objects",
 		Long: `List the writes to the objects of a namespace, from the oldest. "keelsonctl history"
-also shows the changed fields.` + history.SourcesHelp,
+also shows the changed fields.
+
+With --selector, a write counts if the object has the labels before or after it.` + history.SourcesHelp,
 		Example: `  keelsonctl changes -n shop --since 10m
   keelsonctl changes deployments,configmaps -A --by kubectl -w`,
 		RunE: func(cmd *cobra.Command, args []string) error { return c.run(cmd.Context(), args) },
@@ -45,6 +49,7 @@ also shows the changed fields.` + history.SourcesHelp,
 	f := cmd.Flags()
 	f.StringVar(&c.since, "since", "", "Moment after which the writes begin: "+moment.Help+".")
 	f.StringVar(&c.by, "by", "", "Only writes of this field manager.")
+	f.StringVarP(&c.selector, "selector", "l", "", "Only objects with these labels, such as app=web,tier!=db.")
 	f.BoolVarP(&c.watch, "watch", "w", false, "Show further writes as they happen.")
 	c.AddFlags(cmd)
 	return cmd
@@ -55,11 +60,14 @@ func (c *changes) run(ctx context.Context, args []string) error {
 	if err != nil {
 		return err
 	}
+	if c.labels, err = history.ParseLabels(c.selector); err != nil {
+		return fmt.Errorf("--selector: %w", err)
+	}
 	if c.watch && c.since == "" {
 		since = versions.Newest
 	}
 	var writes []writer.Edit
-	until, err := c.EachWrite(ctx, args, since, func(w writer.Edit) {
+	until, err := c.EachWriteWith(ctx, args, since, c.labels, func(w writer.Edit) {
 		if c.by == "" || w.MayBeBy(c.by) {
 			writes = append(writes, w)
 		}
@@ -67,7 +75,9 @@ func (c *changes) run(ctx context.Context, args []string) error {
 	if err != nil {
 		return err
 	}
-	slices.SortStableFunc(writes, func(a, b writer.Edit) int { return cmp.Compare(a.Revision, b.Revision) })
+	slices.SortFunc(writes, func(a, b writer.Edit) int {
+		return cmp.Or(cmp.Compare(a.Revision, b.Revision), cmp.Compare(a.Namespace, b.Namespace), cmp.Compare(a.Object, b.Object))
+	})
 	history.CheckClocks(c.Err, writes)
 	switch {
 	case c.watch:
@@ -77,10 +87,12 @@ func (c *changes) run(ctx context.Context, args []string) error {
 		return nil
 	}
 	t := cli.Table{Header: c.header()}
-	for _, w := range writes {
-		t.Rows = append(t.Rows, c.row(w))
+	if c.Output == cli.FormatTable {
+		for _, w := range writes {
+			t.Rows = append(t.Rows, c.row(w))
+		}
 	}
-	return c.Print(writes, t)
+	return c.PrintFitted(ctx, writes, t)
 }
 
 func (c *changes) header() []string {
@@ -92,9 +104,9 @@ func (c *changes) header() []string {
 }
 
 func (c *changes) row(w writer.Edit) []string {
-	row := []string{w.Clock(), strconv.FormatInt(w.Revision, 10), w.Operation, cli.Printable(w.Manager), cli.Printable(w.Object)}
+	row := []string{w.Clock(), strconv.FormatInt(w.Revision, 10), w.Operation, w.Manager, w.Object}
 	if c.Namespace == "" {
-		return slices.Insert(row, 4, cli.Printable(cmp.Or(w.Namespace, "-")))
+		return slices.Insert(row, 4, cmp.Or(w.Namespace, "-"))
 	}
 	return row
 }
@@ -113,22 +125,27 @@ func (c *changes) follow(ctx context.Context, args []string, writes []writer.Edi
 		mu.Lock()
 		defer mu.Unlock()
 		if c.Output == cli.FormatTable {
-			return followWidths.Write(c.Out, c.row(w))
+			return followWidths.WriteFitted(c.Out, c.row(w), c.Width())
 		}
 		return c.Print(w, cli.Table{})
 	}
 	if c.Output == cli.FormatTable {
-		if err := followWidths.Write(c.Out, c.header()); err != nil {
+		if err := followWidths.WriteFitted(c.Out, c.header(), c.Width()); err != nil {
 			return err
 		}
 	}
 	shown := map[string]bool{}
 	id := func(w writer.Edit) string { return fmt.Sprint(w.Revision, " ", w.Namespace, " ", w.Object) }
 	for _, w := range writes {
+		if ctx.Err() != nil {
+			return nil
+		}
 		if err := show(w); err != nil {
 			return err
 		}
-		shown[id(w)] = w.Revision > after
+		if w.Revision > after {
+			shown[id(w)] = true
+		}
 	}
 	group, ctx := errgroup.WithContext(ctx)
 	for _, s := range selections {
@@ -136,7 +153,7 @@ func (c *changes) follow(ctx context.Context, args []string, writes []writer.Edi
 			return c.Source.Follow(ctx, s, after, func(v versions.Version) error {
 				v.Time = time.Now() // an event tells no time, and comes at once
 				w := writer.WriteOf(v)
-				if shown[id(w)] || c.by != "" && !w.MayBeBy(c.by) {
+				if shown[id(w)] || c.by != "" && !w.MayBeBy(c.by) || !c.labels.Selects(v) {
 					return nil
 				}
 				return show(w)
@@ -150,4 +167,4 @@ func (c *changes) follow(ctx context.Context, args []string, writes []writer.Edi
 }
 
 // followWidths are the widths of the columns while the rows are not known yet.
-var followWidths = cli.Widths{8, 8, 9, 23, 15, 0}
+var followWidths = cli.Widths{8, 8, 9, 16, 11, 0}

@@ -110,7 +110,7 @@ func runCheck(ctx context.Context, o *history.Reader, limit string) error {
 	}
 	t := cli.Table{Header: []string{"RESOURCE", "OBJECTS", "FINDING", "EXAMPLE"}}
 	for _, f := range all {
-		t.Rows = append(t.Rows, []string{cli.Printable(f.Resource), strconv.FormatInt(f.Objects, 10), cli.Printable(f.Finding), cli.Printable(f.Example)})
+		t.Rows = append(t.Rows, []string{f.Resource, strconv.FormatInt(f.Objects, 10), f.Finding, f.Example})
 	}
 	return o.PrintWithin(all, t)
 }
@@ -162,8 +162,20 @@ func (i *inspection) add(v versions.Version) {
 	}
 	if v.Object.Group == manifest.Definitions.Group && v.Object.Resource == manifest.Definitions.Plural {
 		if definition, err := manifest.Decode(v.Value); err == nil {
+			dropSchemas(definition)
 			i.defined = append(i.defined, definition)
 		}
+	}
+}
+
+// dropSchemas removes what makes a definition large, and what no finding needs.
+func dropSchemas(definition *unstructured.Unstructured) {
+	definition.SetAnnotations(nil)
+	list, _, _ := unstructured.NestedFieldNoCopy(definition.Object, "spec", "versions")
+	all, _ := list.([]any)
+	for _, element := range all {
+		v, _ := element.(map[string]any)
+		delete(v, "schema")
 	}
 }
 
@@ -186,8 +198,11 @@ func (i *inspection) compare() {
 	}
 	without := map[string]bool{} // keys, since an object can have several owners
 	for _, o := range i.owned {
+		if i.uids[o.owner.UID] {
+			continue
+		}
 		kind, _ := manifest.Find(o.owner.Kind + "." + schema.FromAPIVersionAndKind(o.owner.APIVersion, o.owner.Kind).Group)
-		if !i.uids[o.owner.UID] && !i.hidden[cli.ResourceName(kind.Group, kind.Plural)] && !without[o.key] {
+		if !i.hidden[cli.ResourceName(kind.Group, kind.Plural)] && !without[o.key] {
 			without[o.key] = true
 			i.find(o.resource, "without their owner", o.key)
 		}

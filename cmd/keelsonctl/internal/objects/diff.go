@@ -4,9 +4,11 @@
 package objects
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"maps"
 	"slices"
 
@@ -65,7 +67,9 @@ func runDiff(ctx context.Context, o *history.Reader, args []string, from, to str
 	if len(args) == 0 {
 		selections = history.Lasting(selections)
 	}
-	before, short, err := o.State(ctx, selections, first)
+	c := comparison{Reader: o, spool: o.NewSpool(), objects: map[string]*sides{}}
+	defer func() { _ = c.spool.Close() }() // nothing in it is needed then
+	short, err := c.read(ctx, selections, first, 0)
 	if err != nil {
 		return fmt.Errorf("--from %s: %w", from, err)
 	}
@@ -73,20 +77,79 @@ func runDiff(ctx context.Context, o *history.Reader, args []string, from, to str
 	selections = slices.DeleteFunc(selections, func(s versions.Selection) bool {
 		return s.Resource != nil && slices.Contains(short, cli.ResourceName(s.Resource.Group, s.Resource.Plural))
 	})
-	after, _, err := o.State(ctx, selections, second)
-	if err != nil {
+	if _, err := c.read(ctx, selections, second, 1); err != nil {
 		return fmt.Errorf("--to %s: %w", to, err)
 	}
+	return c.print(ctx)
+}
+
+// comparison has the objects of two moments, by their keys.
+type comparison struct {
+	*history.Reader
+	spool   *history.Spool
+	objects map[string]*sides
+}
+
+// sides are the versions of an object at both moments. The revision is 0 if it does not exist.
+type sides struct {
+	resource string
+	revision [2]int64
+	value    [2]history.Spooled
+}
+
+// read adds the objects of a moment as one side. short are the resources that are left out, since their versions of
+// that time are missing.
+func (c *comparison) read(ctx context.Context, selections []versions.Selection, at versions.Moment, side int) (short []string, err error) {
+	for _, s := range selections {
+		_, err := c.Read(ctx, versions.Query{Selection: s, Since: at, Until: at}, func(v versions.Version) (err error) {
+			o := c.objects[v.Key]
+			if o == nil {
+				o = &sides{resource: cli.ResourceName(v.Object.Group, v.Object.Resource)}
+				c.objects[v.Key] = o
+			}
+			if o.revision[side] = v.Revision; o.revision[0] != o.revision[1] {
+				o.value[side], err = c.spool.Put(v.Value)
+			}
+			return err
+		})
+		if err != nil {
+			return nil, err
+		}
+	}
+	short, err = c.CheckHistory(ctx, at)
+	c.WarnOfShort(short)
+	maps.DeleteFunc(c.objects, func(_ string, o *sides) bool { return slices.Contains(short, o.resource) })
+	return short, err
+}
+
+// print prints the differences, object by object.
+func (c *comparison) print(ctx context.Context) error {
 	equal, errs := true, []error(nil)
-	keys := slices.AppendSeq(slices.Collect(maps.Keys(before)), maps.Keys(after))
-	slices.Sort(keys)
-	for _, key := range slices.Compact(keys) {
-		text, err := o.Difference(before[key], after[key])
+	for _, key := range slices.Sorted(maps.Keys(c.objects)) {
+		o := c.objects[key]
+		if o.revision[0] == o.revision[1] {
+			continue
+		}
+		var both [2]versions.Version
+		for side, revision := range o.revision {
+			value, err := c.spool.Get(o.value[side])
+			if err := cmp.Or(context.Cause(ctx), err); err != nil {
+				return err
+			}
+			if revision != 0 {
+				both[side] = versions.Version{Key: key, Revision: revision, Value: value}
+			}
+		}
+		text, err := c.Difference(both[0], both[1])
 		if err != nil {
 			errs = append(errs, err)
 		}
-		if equal = equal && text == ""; text != "" {
-			fmt.Fprint(o.Out, text)
+		if text == "" {
+			continue
+		}
+		equal = false
+		if _, err := io.WriteString(c.Out, text); err != nil {
+			return err
 		}
 	}
 	if !equal && errs == nil {

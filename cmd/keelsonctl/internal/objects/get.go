@@ -60,10 +60,14 @@ names them all. "keelsonctl history" is more exact.` + history.SourcesHelp,
 	return cmd
 }
 
-// found is an object of the result.
+// found is what the command keeps of an object until all are in order.
 type found struct {
-	versions.Version
-	*metav1.PartialObjectMetadata // nil if the value can't be read
+	key      string
+	revision int64
+	value    history.Spooled // unless the format is the table
+	// resource and row are for the table. The row begins with namespace and name.
+	resource string
+	row      []string
 }
 
 func (g *get) run(ctx context.Context, args []string) error {
@@ -83,24 +87,31 @@ func (g *get) run(ctx context.Context, args []string) error {
 	if g.at != "" {
 		when = " at " + g.at
 	}
+	spool := g.NewSpool()
+	defer func() { _ = spool.Close() }() // nothing in it is needed then
 	var all []found
 	var errs, unread []error
 	for _, t := range references {
 		before, exists := len(all), false
 		_, err := g.Read(ctx, versions.Query{Selection: g.Selection(t), Since: at, Until: at}, func(v versions.Version) error {
 			exists = true
-			o, err := manifest.Metadata(v.Value)
-			if err != nil && !selector.Empty() {
-				unread = append(unread, history.Unreadable(v, err))
-			} else if selector.Empty() || selector.Matches(labels.Set(o.Labels)) {
-				all = append(all, found{v, o})
+			if !selector.Empty() {
+				o, err := manifest.Metadata(v.Value)
+				if err != nil {
+					unread = append(unread, history.Unreadable(v, err))
+				}
+				if err != nil || !selector.Matches(labels.Set(o.Labels)) {
+					return nil
+				}
 			}
-			return nil
+			f, err := g.keep(v, spool)
+			all = append(all, f)
+			return err
 		})
 		if err != nil {
 			return err
 		}
-		slices.SortFunc(all[before:], func(a, b found) int { return cmp.Compare(a.Key, b.Key) })
+		slices.SortFunc(all[before:], func(a, b found) int { return cmp.Compare(a.key, b.key) })
 		if t.Name != "" && !exists {
 			errs = append(errs, fmt.Errorf("%s does not exist%s%s", t, g.Where(t), when))
 		}
@@ -114,78 +125,106 @@ func (g *get) run(ctx context.Context, args []string) error {
 	}
 	g.WarnOfShort(short)
 	if len(all) > 0 || !g.format.IsTable() && len(errs) == 0 {
-		errs = append(errs, g.show(all, len(references) == 1 && references[0].Name != ""))
+		errs = append(errs, g.show(ctx, all, spool, len(references) == 1 && references[0].Name != ""))
 	} else if len(errs) == 0 {
 		fmt.Fprintf(g.Err, "no objects found%s\n", g.Where(references[0]))
 	}
 	return errors.Join(errs...)
 }
 
-// show prints the objects: one that was asked for by name as itself, others as a list.
-func (g *get) show(all []found, single bool) error {
+// keep returns what the format needs of a version.
+func (g *get) keep(v versions.Version, spool *history.Spool) (f found, err error) {
+	f = found{key: v.Key, revision: v.Revision}
 	if g.format.IsTable() {
-		return g.table(all).Write(g.Out)
+		f.resource, f.row = cli.ResourceName(v.Object.Group, v.Object.Resource), rowOf(v)
+	} else {
+		f.value, err = spool.Put(v.Value)
 	}
-	items := make([]any, 0, len(all))
-	var errs []error
-	for _, f := range all {
-		object, err := g.Decode(f.Version)
-		if err != nil {
-			errs = append(errs, err)
-			continue
-		}
-		if !g.Reveal {
-			manifest.Mask(object, nil)
-		}
-		if !g.managedFields {
-			object.SetManagedFields(nil)
-		}
-		items = append(items, object.Object)
+	return f, err
+}
+
+// show prints the objects: one that was asked for by name as itself, others as a list. An object that can't be printed
+// does not hold up the others.
+func (g *get) show(ctx context.Context, all []found, spool *history.Spool, single bool) error {
+	if g.format.IsTable() {
+		return g.table(all).Write(cli.Interruptible(ctx, g.Out))
 	}
-	result := map[string]any{"apiVersion": "v1", "kind": "List", "metadata": map[string]any{"resourceVersion": ""}, "items": items}
+	failed := make([]error, len(all)) // by object, because a template may go through them several times
+	items := func(fn func(map[string]any) error) error {
+		for i, f := range all {
+			value, err := spool.Get(f.value)
+			if err := cmp.Or(context.Cause(ctx), err); err != nil {
+				return err
+			}
+			v := versions.Version{Key: f.key, Revision: f.revision, Value: value}
+			object, err := g.manifestOf(v)
+			if err != nil {
+				failed[i] = err
+			} else if err := fn(object); errors.Is(err, render.ErrUnprintable) {
+				failed[i] = history.Unreadable(v, err)
+			} else if err != nil {
+				return err
+			}
+		}
+		return nil
+	}
+	var err error
 	if single && len(all) == 1 {
-		if len(items) == 0 {
-			return errs[0]
-		}
-		result = items[0].(map[string]any)
+		err = items(func(object map[string]any) error { return g.format.Print(g.Out, object) })
+	} else {
+		err = g.format.PrintList(g.Out, items)
 	}
-	return errors.Join(g.format.Print(g.Out, result), history.JoinFew(errs))
+	return errors.Join(err, history.JoinFew(slices.DeleteFunc(failed, func(err error) bool { return err == nil })))
+}
+
+// manifestOf returns an object without what the flags hide.
+func (g *get) manifestOf(v versions.Version) (map[string]any, error) {
+	object, err := g.Decode(v)
+	if err != nil {
+		return nil, err
+	}
+	if !g.Reveal {
+		manifest.Mask(object, nil)
+	}
+	if !g.managedFields {
+		object.SetManagedFields(nil)
+	}
+	return object.Object, nil
 }
 
 // table has the columns that a store can fill for every resource.
 func (g *get) table(all []found) cli.Table {
-	t := cli.Table{Header: []string{"NAME", "REVISION", "SIZE", "AGE", "CHANGED", "CHANGED BY"}}
+	first := 1
 	if g.AllNamespaces {
-		t.Header = append([]string{"NAMESPACE"}, t.Header...)
+		first = 0
 	}
-	several := false
+	t := cli.Table{Header: []string{"NAMESPACE", "NAME", "REVISION", "SIZE", "AGE", "CHANGED", "CHANGED BY"}[first:]}
+	several := slices.ContainsFunc(all, func(f found) bool { return f.resource != all[0].resource })
 	for _, f := range all {
-		several = several || f.Object.Resource != all[0].Object.Resource || f.Object.Group != all[0].Object.Group
-	}
-	for _, f := range all {
-		name := f.Object.Name
 		if several {
-			name = cli.ResourceName(f.Object.Group, f.Object.Resource) + "/" + name
+			f.row[1] = f.resource + "/" + f.row[1]
 		}
-		row := []string{
-			cli.Printable(name), strconv.FormatInt(f.Revision, 10), cli.Size(float64(len(f.Value))), "-", "-", cli.Printable(writer.WriteOf(f.Version).Manager),
-		}
-		if f.PartialObjectMetadata != nil {
-			row[3], row[4] = ago(f.CreationTimestamp.Time), ago(changed(f))
-		}
-		if g.AllNamespaces {
-			row = append([]string{cmp.Or(f.Object.Namespace, "-")}, row...)
-		}
-		t.Rows = append(t.Rows, row)
+		t.Rows = append(t.Rows, f.row[first:])
 	}
 	return t
 }
 
+func rowOf(v versions.Version) []string {
+	age, change := "-", "-"
+	if o, err := manifest.Metadata(v.Value); err == nil {
+		age, change = ago(o.CreationTimestamp.Time), ago(changed(v, o))
+	}
+	return []string{
+		cmp.Or(v.Object.Namespace, "-"), v.Object.Name, strconv.FormatInt(v.Revision, 10), cli.Size(float64(len(v.Value))),
+		age, change, writer.WriteOf(v).Manager,
+	}
+}
+
 // changed returns when an object was written. An etcd does not know it, and then the managed fields count.
-func changed(f found) time.Time {
-	at := f.Time
-	for _, m := range f.ManagedFields {
-		if f.Time.IsZero() && m.Time != nil && m.Time.After(at) {
+func changed(v versions.Version, o *metav1.PartialObjectMetadata) time.Time {
+	at := v.Time
+	for _, m := range o.ManagedFields {
+		if v.Time.IsZero() && m.Time != nil && m.Time.After(at) {
 			at = m.Time.Time
 		}
 	}

@@ -9,7 +9,6 @@ import (
 	"testing"
 	"time"
 
-	"keelson.io/keelson/cmd/keelsonctl/internal/history"
 	"keelson.io/keelson/cmd/keelsonctl/versions"
 )
 
@@ -20,7 +19,7 @@ func TestSameManager(t *testing.T) {
 		t.Fatal(err)
 	}
 	v := versions.Version{Revision: 3, Value: after, Time: time.Date(2026, 12, 19, 12, 0, 0, 0, time.UTC)}
-	if row := (&get{Reader: &history.Reader{}}).table([]found{{Version: v}}).Rows[0]; !slices.Contains(row, "kubectl or kubelet") {
+	if row := rowOf(v); !slices.Contains(row, "kubectl or kubelet") {
 		t.Errorf("get prints %q", row)
 	}
 }

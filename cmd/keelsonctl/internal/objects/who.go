@@ -24,20 +24,32 @@ import (
 // NewWhoCommand returns the command who.
 func NewWhoCommand(a *cli.Env) *cobra.Command {
 	o := &history.Reader{Env: a}
-	since := ""
+	since, limit := "", 0
 	cmd := &cobra.Command{
 		Use:   "who [TYPE[/NAME]...]",
 		Short: "Count who has written how much",
 		Long: `Count who has written how much to the objects of a namespace. "keelsonctl top" shows
-who writes now.` + history.SourcesHelp,
+who writes now.
+
+Those who have written most bytes come first. A terminal shows 20 rows, unless --limit
+is given.` + history.SourcesHelp,
 		Example: `  keelsonctl who -A
   keelsonctl who configmaps -n shop --since 1h`,
-		RunE: func(cmd *cobra.Command, args []string) error { return runWho(cmd.Context(), o, args, since) },
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if !cmd.Flags().Changed("limit") && o.Output == cli.FormatTable && cli.Terminal(o.Out) != nil {
+				limit = screenRows
+			}
+			return runWho(cmd.Context(), o, args, since, limit)
+		},
 	}
 	cmd.Flags().StringVar(&since, "since", "", "Moment after which the writes count: "+moment.Help+".")
+	cmd.Flags().IntVar(&limit, "limit", 0, "Number of rows to show; 0 for all.")
 	o.AddFlags(cmd)
 	return cmd
 }
+
+// screenRows are as many rows as leave the first ones in sight.
+const screenRows = 20
 
 // share is what a manager has written to a resource.
 type share struct {
@@ -48,7 +60,10 @@ type share struct {
 	Bytes    int64  `json:"bytes"`
 }
 
-func runWho(ctx context.Context, o *history.Reader, args []string, since string) error {
+func runWho(ctx context.Context, o *history.Reader, args []string, since string, limit int) error {
+	if limit < 0 {
+		return fmt.Errorf("--limit %d: give a number of rows, or 0 for all", limit)
+	}
 	after, err := moment.Parse("since", since, versions.Moment{})
 	if err != nil {
 		return err
@@ -77,11 +92,17 @@ func runWho(ctx context.Context, o *history.Reader, args []string, since string)
 		fmt.Fprintln(o.Err, "no writes")
 		return nil
 	}
+	total := len(all)
+	all = all[:min(total, cmp.Or(limit, total))]
 	t := cli.Table{Header: []string{"RESOURCE", "WRITES", "OBJECTS", "SIZE", "CHANGED BY"}}
 	for _, s := range all {
 		t.Rows = append(t.Rows, []string{
-			cli.Printable(s.Resource), strconv.FormatInt(s.Writes, 10), strconv.FormatInt(s.Objects, 10), cli.Size(float64(s.Bytes)), cli.Printable(s.Manager),
+			s.Resource, strconv.FormatInt(s.Writes, 10), strconv.FormatInt(s.Objects, 10), cli.Size(float64(s.Bytes)), s.Manager,
 		})
 	}
-	return o.Print(all, t)
+	err = o.PrintFitted(ctx, all, t)
+	if err == nil && len(all) < total && o.Output == cli.FormatTable {
+		_, err = fmt.Fprintf(o.Err, "%d of %d rows: --limit 0 shows all\n", len(all), total)
+	}
+	return err
 }

@@ -4,27 +4,90 @@
 package render
 
 import (
+	"fmt"
+	"reflect"
 	"slices"
+	"strconv"
 	"strings"
 
-	"github.com/pmezard/go-difflib/difflib"
+	"github.com/aymanbagabas/go-udiff/lcs"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
-	"sigs.k8s.io/yaml"
+
+	"keelson.io/keelson/cmd/keelsonctl/internal/cli"
 )
+
+// contextLines is the number of equal lines around a change.
+const contextLines = 3
 
 // Difference returns a unified diff of two objects in YAML, or nothing if they are equal. One of them may be nil.
 func Difference(both [2]*unstructured.Unstructured, names [2]string) (string, error) {
+	if reflect.DeepEqual(both[0], both[1]) {
+		return "", nil
+	}
 	var lines [2][]string
 	for i, object := range both {
 		if object != nil {
-			text, err := yaml.Marshal(object.Object)
+			text, err := cli.YAML(object.Object)
 			if err != nil {
-				return "", err
+				return "", unprintable(err)
 			}
 			lines[i] = slices.Collect(strings.Lines(string(text)))
 		}
 	}
-	return difflib.GetUnifiedDiffString(difflib.UnifiedDiff{
-		A: lines[0], B: lines[1], FromFile: names[0], ToFile: names[1], Context: 3,
-	})
+	changes := edits(lines[0], lines[1])
+	if len(changes) == 0 {
+		return "", nil
+	}
+	var text strings.Builder
+	fmt.Fprintf(&text, "--- %s\n+++ %s\n", label(names[0]), label(names[1]))
+	for len(changes) > 0 {
+		n := 1
+		for n < len(changes) && changes[n].Start-changes[n-1].End <= 2*contextLines {
+			n++
+		}
+		writeHunk(&text, lines[0], lines[1], changes[:n])
+		changes = changes[n:]
+	}
+	return text.String(), nil
+}
+
+// label returns the name of a side for the header, in which a tab ends the path.
+func label(name string) string {
+	i := strings.LastIndexByte(name, '\t')
+	if i < 0 {
+		return cli.Printable(name)
+	}
+	return cli.Printable(name[:i]) + "\t" + cli.Printable(name[i+1:])
+}
+
+// writeHunk writes changes that are near each other. The library's own writer counts all lines again for each change.
+func writeHunk(text *strings.Builder, a, b []string, changes []lcs.Diff) {
+	write := func(mark byte, lines []string) {
+		for _, line := range lines {
+			text.WriteByte(mark)
+			text.WriteString(line)
+		}
+	}
+	first, last := changes[0], changes[len(changes)-1]
+	above, below := min(contextLines, first.Start), min(contextLines, len(a)-last.End)
+	fmt.Fprintf(text, "@@ -%s +%s @@\n", span(first.Start-above, last.End+below), span(first.ReplStart-above, last.ReplEnd+below))
+	at := first.Start - above
+	for _, c := range changes {
+		write(' ', a[at:c.Start])
+		write('-', a[c.Start:c.End])
+		write('+', b[c.ReplStart:c.ReplEnd])
+		at = c.End
+	}
+	write(' ', a[at:at+below])
+}
+
+// span returns a range of lines as diff -u prints it.
+func span(start, end int) string {
+	switch end - start {
+	case 0:
+		return fmt.Sprintf("%d,0", start)
+	case 1:
+		return strconv.Itoa(end)
+	}
+	return fmt.Sprintf("%d,%d", start+1, end-start)
 }

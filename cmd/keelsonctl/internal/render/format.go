@@ -4,7 +4,6 @@
 package render
 
 import (
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -12,8 +11,6 @@ import (
 	"strings"
 
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
-	"k8s.io/client-go/util/jsonpath"
-	"sigs.k8s.io/yaml"
 
 	"keelson.io/keelson/cmd/keelsonctl/internal/cli"
 )
@@ -21,7 +18,7 @@ import (
 // Format is a value of -o for commands that print objects. It has two formats of kubectl more.
 type Format struct {
 	Format   cli.Format
-	template *jsonpath.JSONPath
+	template string
 }
 
 const (
@@ -47,8 +44,9 @@ func (f *Format) Set(s string) error {
 		if !strings.Contains(template, "{") { // kubectl accepts .metadata.name, too
 			template = "{." + strings.TrimPrefix(template, ".") + "}"
 		}
-		f.template = jsonpath.New("output").AllowMissingKeys(true)
-		return f.template.Parse(template)
+		f.template = template
+		_, err := parseTemplate(template)
+		return err
 	case given || !slices.Contains(Formats, name):
 		return fmt.Errorf("the format must be one of %sTEMPLATE", strings.Join(Formats, ", "))
 	}
@@ -57,39 +55,40 @@ func (f *Format) Set(s string) error {
 
 func (f *Format) IsTable() bool { return f.Format == cli.FormatTable }
 
-// Print writes an object or a list in a format other than the table, as kubectl does.
+// ErrUnprintable is the error of an object that has no text in a format. Nothing of it was written, and other objects can
+// follow.
+var ErrUnprintable = errors.New("the object can't be printed")
+
+func unprintable(err error) error {
+	if err == nil {
+		return nil
+	}
+	return fmt.Errorf("%w: %w", ErrUnprintable, err)
+}
+
+// jsonIndent is kubectl's.
+const jsonIndent = "    "
+
+// Print writes an object in a format other than the table, as kubectl does.
 func (f *Format) Print(out io.Writer, object map[string]any) error {
 	var data []byte
 	var err error
 	switch f.Format {
 	case formatJSONPath:
-		return f.template.Execute(out, object)
+		return execute(out, f.template, object)
 	case FormatName:
-		data = []byte(names(object))
+		o := unstructured.Unstructured{Object: object}
+		kind := o.GroupVersionKind().GroupKind()
+		data = []byte(cli.Printable(strings.ToLower(cli.ResourceName(kind.Group, kind.Kind))+"/"+o.GetName()) + "\n")
 	case cli.FormatJSON:
-		data, err = json.MarshalIndent(object, "", "    ")
+		data, err = cli.JSON(object, "", jsonIndent)
 		data = append(data, '\n')
 	default:
-		data, err = yaml.Marshal(object)
+		data, err = cli.YAML(object)
 	}
 	if err != nil {
-		return err
+		return unprintable(err)
 	}
 	_, err = out.Write(data)
 	return err
-}
-
-// names returns a line such as deployment.apps/web for an object, or for each of a list.
-func names(object map[string]any) string {
-	items, isList := object["items"].([]any)
-	if !isList {
-		items = []any{object}
-	}
-	var lines strings.Builder
-	for _, item := range items {
-		o := unstructured.Unstructured{Object: item.(map[string]any)}
-		kind := o.GroupVersionKind().GroupKind()
-		fmt.Fprintf(&lines, "%s/%s\n", strings.ToLower(cli.ResourceName(kind.Group, kind.Kind)), o.GetName())
-	}
-	return lines.String()
 }
