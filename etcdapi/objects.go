@@ -5,8 +5,11 @@ package etcdapi
 
 import (
 	"context"
+	"math"
 
+	"go.etcd.io/etcd/server/v3/auth"
 	"google.golang.org/grpc"
+	"google.golang.org/protobuf/proto"
 
 	"keelson.io/keelson/etcdapi/authority"
 	"keelson.io/keelson/etcdapi/codec"
@@ -49,8 +52,15 @@ func (s *objectsService) Usage(ctx context.Context, r *objectspb.UsageRequest) (
 // Versions sends the versions that the keys of a range had in a period.
 func (s *objectsService) Versions(r *objectspb.VersionsRequest, stream grpc.ServerStreamingServer[objectspb.VersionsResponse]) error {
 	ctx := stream.Context()
-	return grpcError(s.auth.ReadInParts(ctx, s.auth.MayRead(r.Key, r.RangeEnd), func(unchanged func() error) error {
-		period, err := s.period(ctx, r)
+	var floor int64 // the oldest revision that the user may read
+	check := func(info *auth.AuthInfo) error {
+		if s.auth.Enabled() {
+			floor = s.store.ReadableFrom(info.Username, r.Key, r.RangeEnd)
+		}
+		return s.auth.MayRead(r.Key, r.RangeEnd)(info)
+	}
+	return grpcError(s.auth.ReadInParts(ctx, check, func(unchanged func() error) error {
+		period, err := s.period(ctx, r, floor)
 		if err != nil {
 			return err
 		}
@@ -73,9 +83,14 @@ func (s *objectsService) Versions(r *objectspb.VersionsRequest, stream grpc.Serv
 			}
 			return part.await(2 * bytes) // the versions, and the encoded response
 		}
-		q := past.Query{Key: r.Key, End: r.RangeEnd, Since: period.Since, Until: period.Until, Changed: r.Changed, Oldest: period.Oldest}
+		q := past.Query{
+			Key: r.Key, End: r.RangeEnd, Since: period.Since, Until: period.Until, Changed: r.Changed, Oldest: period.Oldest, Withheld: r.Withheld,
+		}
+		readable := past.Query{Since: floor, Until: math.MaxInt64}
 		err = s.store.Versions(ctx, q, admit, func(v past.Version) error {
-			response.Versions = append(response.Versions, versionOf(&v))
+			if readable.Selects(&v) {
+				response.Versions = append(response.Versions, versionOf(&v))
+			}
 			return nil
 		})
 		if err != nil {
@@ -85,33 +100,56 @@ func (s *objectsService) Versions(r *objectspb.VersionsRequest, stream grpc.Serv
 	}))
 }
 
-// period returns the revisions of the period that a request names.
-func (s *objectsService) period(ctx context.Context, r *objectspb.VersionsRequest) (*objectspb.Period, error) {
+// period returns the revisions of the period that a request names, for a user who may read from floor on.
+func (s *objectsService) period(ctx context.Context, r *objectspb.VersionsRequest, floor int64) (*objectspb.Period, error) {
 	p := &objectspb.Period{Shorter: s.store.Shorter(r.Key)}
 	var err error
-	if p.Since, err = s.revisionAt(ctx, r.Since, 0); err != nil {
+	if p.Since, p.SinceMax, err = s.revisionsAt(ctx, r, r.Since, 0); err != nil {
 		return nil, err
 	}
-	if p.Until, err = s.revisionAt(ctx, r.Until, s.store.Revision()); err != nil {
+	if r.Since.GetAt() != nil && proto.Equal(r.Since, r.Until) { // a write in between must not turn a state into a period
+		p.Until, p.UntilMax = p.Since, p.SinceMax
+	} else if p.Until, p.UntilMax, err = s.revisionsAt(ctx, r, r.Until, s.store.Revision()); err != nil {
 		return nil, err
 	}
-	p.Oldest, p.OldestTime, err = s.store.Oldest(ctx, r.Key)
+	named, err := s.store.Named(ctx, r.Key)
+	if err != nil {
+		return nil, err
+	}
+	if p.Oldest, p.OldestTime, err = s.store.Oldest(ctx, r.Key); err != nil {
+		return nil, err
+	}
+	p.Named = &named
+	if floor > max(named, 0) {
+		p.Named, p.Restricted = &floor, true
+	}
+	if floor > max(p.Oldest, 0) {
+		p.Oldest, p.Restricted = floor, true
+		p.OldestTime, err = s.store.TimeOf(ctx, floor)
+	}
 	return p, err
 }
 
-func (s *objectsService) revisionAt(ctx context.Context, m *objectspb.Moment, otherwise int64) (int64, error) {
+// revisionsAt returns the lowest and the highest revision that a moment may mean for the range of a request.
+func (s *objectsService) revisionsAt(ctx context.Context, r *objectspb.VersionsRequest, m *objectspb.Moment, otherwise int64) (low, high int64, err error) {
 	switch at := m.GetAt().(type) {
 	case *objectspb.Moment_Revision:
-		return at.Revision, nil
+		return at.Revision, at.Revision, nil
 	case *objectspb.Moment_Time:
-		return s.store.RevisionAt(ctx, at.Time)
+		part := s.inFlight.answerTo(ctx)
+		defer func() { part.release() }()
+		return s.store.RevisionsAt(ctx, r.Key, r.RangeEnd, at.Time, func(bytes int64) error {
+			part.release() // nothing is left of the last read
+			part = s.inFlight.answerTo(ctx)
+			return part.await(bytes)
+		})
 	}
-	return otherwise, nil
+	return otherwise, otherwise, nil
 }
 
 func versionOf(v *past.Version) *objectspb.Version {
 	return &objectspb.Version{
 		Key: v.Key, Revision: v.Revision, NextRevision: v.End, CreateRevision: v.CreateRevision, Version: v.Row.Version, Lease: v.Lease,
-		Deleted: v.Tombstone, Value: v.Value, Time: max(v.Time, -v.Time), Approximate: v.Time < 0,
+		Deleted: v.Tombstone, Value: v.Value, Time: max(v.Time, -v.Time), Approximate: v.Time < 0, Withheld: v.Withheld,
 	}
 }

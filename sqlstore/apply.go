@@ -90,6 +90,7 @@ func (s *Store) applyEntry(e Entry, awaited func(id uint64) bool) (Outcome, erro
 			return o, err
 		}
 		o.Response, o.Err = s.opts.Authority.Apply(e.Index, r)
+		s.auth.noteGrants(s.rev)
 	} else {
 		o.Response, o.Err = s.dispatch(r)
 	}

@@ -84,6 +84,8 @@ type AuthTables struct {
 	revision uint64
 	users    map[string]*authpb.User
 	roles    map[string]*authpb.Role
+	granted  map[grant]int64 // the store's revision at each grant
+	noted    uint64          // the revision of users and roles that granted is about
 }
 
 // AuthTables returns the store's tables.

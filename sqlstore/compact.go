@@ -95,6 +95,7 @@ func (s *Store) resumeCompaction(ctx context.Context, l *loaded) {
 		deleting = max(deleting, d.Int)
 	}
 	s.past.Continue(ctx, owner, past.Compactions{Scheduled: l.compactRev, Deleting: deleting})
+	s.witness(ctx, l)
 	if owner.New {
 		s.saveOwner(owner.ID)
 	}
@@ -254,6 +255,12 @@ func (s *Store) compact(ctx context.Context, rev int64, p *pace) error {
 	run, err := s.beginHistory(ctx, rev)
 	if err != nil {
 		return err
+	}
+	if run != nil {
+		run.Date(func(rev int64) int64 {
+			time, _ := s.timeOf(ctx, rev) // without it, times are only less exact
+			return time
+		})
 	}
 	total, rows := 0, rowSet{}
 	for cursor, more := "", true; more; {

@@ -20,7 +20,8 @@ import (
 type write struct {
 	mvcc.Meta
 	end      int64
-	resource string // for keepHistory
+	resource string // for keepHistory; "" if the content is not kept
+	stub     bool   // for keepHistory
 }
 
 // readBytes bounds the rows that are read from SQLite at a time for the history. A row takes rowBytes besides its
@@ -72,14 +73,20 @@ func (s *Store) keepHistory(ctx context.Context, run *past.Run, step []obsolete,
 	}
 	var todo []write
 	for _, o := range step {
-		if resource := run.Resource(o.entry.Key); resource != "" {
+		if resource, stub := run.Resource(o.entry.Key), run.LeavesStub(o.entry.Key); resource != "" || stub {
 			for i := range o.versions {
-				todo = append(todo, write{*o.entry.Meta(i), nextRevision(o.entry, i), resource})
+				todo = append(todo, write{*o.entry.Meta(i), nextRevision(o.entry, i), resource, stub})
 			}
 		}
 	}
 	err := s.readWrites(ctx, todo, nil, func(w write, r sqldb.Row) error {
-		run.Add(ctx, w.resource, &past.Version{Row: r, End: w.end})
+		v := &past.Version{Row: r, End: w.end}
+		if w.resource != "" {
+			run.Add(ctx, w.resource, v)
+		}
+		if w.stub {
+			run.AddStub(ctx, v)
+		}
 		return p.rest(ctx)
 	})
 	if err != nil && ctx.Err() == nil {
@@ -210,36 +217,34 @@ func (s *Store) RevisionAt(ctx context.Context, time int64) (rev int64, err erro
 	return max(rev, compacted), err
 }
 
-// Oldest returns the revision from which on Versions misses no version in a range, and when it was written, in
-// milliseconds since 1970. The time is 0 if it is unknown. For a range of several resources, the answer is that for
-// resources whose versions are kept as long as the default says.
+// Oldest returns the revision from which on Versions misses no version in a range, and the first time by which it is
+// known to be written, in milliseconds since 1970. The time is 0 if there is none. In a range of several resources, those
+// do not count whose versions are kept for a shorter time than most.
 func (s *Store) Oldest(ctx context.Context, key []byte) (rev, time int64, err error) {
-	if rev, err = s.past.Oldest(ctx, past.ResourceOfRange(key)); err != nil {
+	if rev, err = s.past.OldestOfRange(ctx, key); err != nil {
 		return 0, 0, err
 	}
-	err = s.db.use(ctx, func(db *sqldb.DB) (err error) {
-		time, err = db.TimeOf(ctx, rev)
-		return err
-	})
+	time, err = s.TimeOf(ctx, rev)
+	return rev, time, err
+}
+
+// TimeOf returns the first time by which a revision is known to be written, in milliseconds since 1970, or 0 if there
+// is none. For a compacted revision, the time is rounded down to a second.
+func (s *Store) TimeOf(ctx context.Context, rev int64) (int64, error) {
+	time, err := s.timeOf(ctx, rev)
 	if err != nil {
-		return 0, 0, err
+		return 0, err
 	}
 	if compacted, err := s.past.TimeOf(ctx, rev); err != nil || compacted != 0 && (compacted < time || time == 0) {
-		return rev, compacted, err
+		return compacted, err
 	}
-	return rev, time, nil
+	return time, nil
 }
 
 // Shorter says whether old versions in a range are kept for a shorter time than those of most resources.
 func (s *Store) Shorter(key []byte) bool { return s.opts.History.Shorter(past.ResourceOfRange(key)) }
 
-// RevisionsAt returns the lowest and the highest revision that a time may mean for the keys of a range.
-func (s *Store) RevisionsAt(ctx context.Context, _, _ []byte, time int64, _ Admit) (low, high int64, err error) {
-	low, err = s.RevisionAt(ctx, time)
-	return low, low, err
-}
-
 // Named returns the revision from which on Versions knows every write in a range, at least without its content.
 func (s *Store) Named(ctx context.Context, key []byte) (int64, error) {
-	return s.past.Oldest(ctx, past.ResourceOfRange(key))
+	return s.past.Named(ctx, key)
 }

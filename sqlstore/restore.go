@@ -125,6 +125,7 @@ func (s *Store) install(l *loaded) error {
 	s.leases.replace(l.leases)
 	s.tree, s.rev, s.compactRev, s.seq, s.applied = l.tree, l.rev, l.compactRev, l.seq, l.applied
 	s.batch, s.events, s.leaseNews = &sqldb.Batch{}, nil, nil
+	s.auth.recoverGrants(l.state, l.rev)
 	s.stats.replaced.Store(l.replaced)
 	s.writing.reset(l.seq)
 	return nil

@@ -8,11 +8,14 @@
 // compresses it, and writes it to a SQLite file of its own. The file is separate so that the store does not depend on
 // it: if the file is damaged or the disk is full, the member deletes it and continues.
 //
+// Every write of a Secret also leaves a stub: its key, revisions and time, without its content. Stubs are kept for the
+// general age of Retention, and count toward its size. They have tables of their own, which older releases do not read.
+//
 // What always holds:
 //   - A version is in the file before the compaction deletes it from the store. After a crash it may be in both, and in
 //     two runs.
 //   - A key's versions in one run are newer than those in earlier runs.
-//   - Oldest names a revision from which on no version is missing.
+//   - Oldest names a revision from which on no version is missing, and Named one from which on no write is.
 //   - The file has the id of its store, so that the file of another store is never mistaken for it. A store that is
 //     replaced by a snapshot from another member gets that member's id, which the file then takes over.
 //

@@ -21,7 +21,7 @@ type Query struct {
 	Since, Until int64
 	// Changed leaves out the versions that were current all the time from Since to Until.
 	Changed bool
-	// Oldest is what Oldest returned before the store itself was read. Older versions may be missing in the answer.
+	// Oldest is what OldestOfRange returned before the store itself was read. Older versions may be missing in the answer.
 	Oldest int64
 	// Withheld also selects the versions of Secrets whose content is not kept.
 	Withheld bool
@@ -54,11 +54,39 @@ func (q *Query) covers(key []byte) bool {
 	return bytes.Compare(key, q.Key) >= 0 && bytes.Compare(key, q.End) < 0
 }
 
+// end returns the first key after the range, nil if there is none.
+func (q *Query) end() []byte {
+	switch {
+	case len(q.End) == 0:
+		return append(bytes.Clone(q.Key), 0)
+	case bytes.Equal(q.End, []byte{0}):
+		return nil
+	}
+	return q.End
+}
+
 // Versions passes the selected versions to fn, from the oldest compaction to the newest, because the oldest are deleted
 // first. A version may come twice. fn may keep the versions, and take its time. admit is called with the size of a
 // block in bytes before the block is read, unless it is nil. Errors: ErrDeleted, ctx's, admit's, fn's, or an error of
 // the file.
+//
+// Stubs come last, so that a version with its content comes before its stub.
 func (s *Store) Versions(ctx context.Context, q Query, admit func(bytes int64) error, fn func(v Version) error) error {
+	if !q.Withheld {
+		return s.kept(ctx, &q, admit, fn)
+	}
+	named, err := s.Named(ctx, q.Key)
+	if err != nil {
+		return err
+	}
+	if err := s.kept(ctx, &q, admit, fn); err != nil {
+		return err
+	}
+	return s.withheld(ctx, &q, named, admit, fn)
+}
+
+// kept is Versions for the versions in blocks.
+func (s *Store) kept(ctx context.Context, q *Query, admit func(bytes int64) error, fn func(v Version) error) error {
 	decoder, err := zstd.NewReader(nil, zstd.WithDecoderConcurrency(1), zstd.WithDecoderLowmem(true), zstd.WithDecoderMaxMemory(maxBlock))
 	if err != nil {
 		return err
@@ -74,7 +102,7 @@ func (s *Store) Versions(ctx context.Context, q Query, admit func(bytes int64) e
 		return err
 	}
 	// What the store no longer had may not be here, either.
-	if oldest, err := s.Oldest(ctx, ResourceOfRange(q.Key)); err != nil {
+	if oldest, err := s.OldestOfRange(ctx, q.Key); err != nil {
 		return err
 	} else if oldest > max(q.Since, q.Oldest) {
 		return ErrDeleted
@@ -167,16 +195,16 @@ func (q *Query) versions(ctx context.Context, db *sql.DB, decoder *zstd.Decoder,
 // The blocks of a run are in the order of their keys. In the range are thus those whose last key is, and the next one
 // if its first key is. The index finds both without a look at the others, of which there are thousands.
 func (q *Query) blocks(ctx context.Context, db *sql.DB) (ids []int64, err error) {
-	hashes, end := "NULL", q.End // those of a range's blocks would take memory for nothing
-	if len(end) == 0 {
-		hashes, end = "hashes", append(bytes.Clone(q.Key), 0)
+	hashes := "NULL" // those of a range's blocks would take memory for nothing
+	if len(q.End) == 0 {
+		hashes = "hashes"
 	}
 	// A run has versions that were replaced up to its revision.
 	found := "SELECT block.id, block.run, " + hashes + " AS hashes FROM run CROSS JOIN block ON block.run = run.id " +
 		"WHERE run.revision > ?1 AND block.oldest <= ?2"
 	const next = "(SELECT id FROM block WHERE block.run = run.id AND last_key >= ?4 ORDER BY last_key, first_key LIMIT 1)"
 	query, args := found+" AND last_key >= ?3", []any{q.Since, q.Until, q.Key}
-	if !bytes.Equal(end, []byte{0}) {
+	if end := q.end(); end != nil {
 		query += " AND last_key < ?4 UNION ALL " + found + " AND block.id = " + next + " AND first_key < ?4"
 		args = append(args, end)
 	}
@@ -200,41 +228,53 @@ func (q *Query) blocks(ctx context.Context, db *sql.DB) (ids []int64, err error)
 // Oldest returns the revision from which on no version of a resource is missing, of those that compactions have
 // removed.
 func (s *Store) Oldest(ctx context.Context, resource string) (int64, error) {
-	s.mu.RLock()
-	revision := s.compacted
-	s.mu.RUnlock()
 	if s.opts.Retention.Of(resource) == 0 {
-		return revision, nil
+		return s.lastCompaction(), nil
 	}
+	return s.completeFrom(ctx, func(r string) bool { return r == resource })
+}
+
+// OldestOfRange is Oldest for the range that begins with a key. In a range of several resources, those do not count
+// whose versions are kept for a shorter time than most.
+func (s *Store) OldestOfRange(ctx context.Context, key []byte) (int64, error) {
+	if !hasSeveral(key) {
+		return s.Oldest(ctx, ResourceOfRange(key))
+	}
+	retention := &s.opts.Retention
+	if retention.Age == KeepAll.Age { // a tool does not know the member's retention
+		retention = &usual
+	}
+	return s.completeFrom(ctx, func(resource string) bool { return resource != stubs && !retention.Shorter(resource) })
+}
+
+var usual, _ = ParseRetention(DefaultRetention)
+
+func (s *Store) lastCompaction() int64 {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	return s.compacted
+}
+
+// completeFrom returns the revision from which on nothing is missing of the resources that count.
+func (s *Store) completeFrom(ctx context.Context, counts func(resource string) bool) (int64, error) {
+	oldest := s.lastCompaction()
 	err := s.read(ctx, func(db *sql.DB) error {
-		var oldest sql.NullInt64
-		err := db.QueryRowContext(ctx, "SELECT max(revision) FROM complete WHERE resource IN ('', ?)", resource).Scan(&oldest)
-		revision = max(oldest.Int64, s.gap.unrecorded())
-		return err
-	})
-	return revision, err
-}
-
-// RevisionAt returns the newest revision of a version here that was written before a time. The time is in milliseconds
-// since 1970, and rounded down to a second. The result is 0 if there is no such version.
-func (s *Store) RevisionAt(ctx context.Context, time int64) (int64, error) {
-	return s.moment(ctx, "SELECT revision FROM moment WHERE second < ? ORDER BY second DESC LIMIT 1", time/1000)
-}
-
-// TimeOf returns the second, in milliseconds since 1970, of the first write at or after a revision. It is 0 if no
-// version here was written then.
-func (s *Store) TimeOf(ctx context.Context, revision int64) (int64, error) {
-	second, err := s.moment(ctx, "SELECT second FROM moment WHERE revision >= ? ORDER BY second LIMIT 1", revision)
-	return second * 1000, err
-}
-
-func (s *Store) moment(ctx context.Context, query string, arg int64) (n int64, err error) {
-	err = s.read(ctx, func(db *sql.DB) error {
-		err := db.QueryRowContext(ctx, query, arg).Scan(&n)
-		if errors.Is(err, sql.ErrNoRows) {
-			return nil
+		oldest = s.gap.unrecorded() // before the file is read, since a write may move it there
+		rows, err := db.QueryContext(ctx, "SELECT resource, revision FROM complete")
+		if err != nil {
+			return err
 		}
-		return err
+		for rows.Next() {
+			var resource string
+			var revision int64
+			if err := rows.Scan(&resource, &revision); err != nil {
+				return errors.Join(err, rows.Close())
+			}
+			if resource == "" || counts(resource) {
+				oldest = max(oldest, revision)
+			}
+		}
+		return errors.Join(rows.Err(), rows.Close())
 	})
-	return n, err
+	return oldest, err
 }

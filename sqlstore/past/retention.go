@@ -126,12 +126,21 @@ func nameOf(k registry.Key) string {
 
 // ResourceOfRange returns the resource of a key, or of the keys that begin with the key of a resource or namespace,
 // which ends with a slash. If the keys belong to several resources, it returns the name of none of them, or "".
-func ResourceOfRange(key []byte) string {
+func ResourceOfRange(key []byte) string { return resourceBelow(key, "x") }
+
+// hasSeveral says whether the keys that begin with a key can belong to several resources.
+func hasSeveral(key []byte) bool {
+	resource := resourceBelow(key, "x")
+	return strings.HasSuffix(string(key), "/") && (resource == "" || resource != resourceBelow(key, "y"))
+}
+
+// resourceBelow returns the resource of a key, or else of the key with a name in place of each missing part.
+func resourceBelow(key []byte, name string) string {
 	resource := ResourceOf(string(key))
 	if resource != "" {
 		return resource
 	}
-	for _, rest := range []string{"x", "x/x"} { // a name, or a namespace and a name
+	for _, rest := range []string{name, name + "/" + name} { // a name, or a namespace and a name
 		object := string(key) + rest
 		k, _ := registry.Parse(object)
 		// Parse takes /registry/deployments/x for an unknown resource, whose keys are different, and

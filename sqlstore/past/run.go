@@ -8,13 +8,13 @@ import (
 	"context"
 	"database/sql"
 	"errors"
-	"time"
 )
 
 // Run takes the versions that one compaction removes. It is used by one goroutine.
 type Run struct {
 	s        *Store
 	revision int64
+	previous int64 // revision of the compaction before
 	id       int64 // 0 until the first block
 	packer   *packer
 	size     int64           // of the blocks written so far
@@ -22,9 +22,10 @@ type Run struct {
 	recorded int             // how many of them are in the file
 
 	open    block
-	blocks  []block         // complete, and not written yet
-	waiting int             // sum of their sizes
-	moments map[int64]int64 // highest revision by second
+	blocks  []block   // complete, and not written yet
+	stubs   []Version // not written yet
+	waiting int       // sum of the sizes of both
+	moments moments
 }
 
 // block is a row of the table of the same name.
@@ -46,10 +47,11 @@ const waitBytes = 1 << 20
 // Begin begins the run of a compaction at a revision. It returns nil if nothing is kept. The store must have its id and
 // the compaction on the disk before Finish.
 func (s *Store) Begin(revision int64) *Run {
-	if !s.setCompacted(revision) {
+	previous, keeps := s.setCompacted(revision)
+	if !keeps {
 		return nil
 	}
-	return &Run{s: s, revision: revision, packer: newPacker(), left: map[string]bool{}, moments: map[int64]int64{}}
+	return &Run{s: s, revision: revision, previous: previous, packer: newPacker(), left: map[string]bool{}, moments: newMoments()}
 }
 
 // Resource returns the resource of a key whose versions are kept, and "" for other keys.
@@ -80,9 +82,7 @@ func (r *Run) Add(ctx context.Context, resource string, v *Version) {
 	}
 	r.open.last = v.Key
 	r.open.oldest = min(r.open.oldest, v.Revision)
-	if second := max(v.Time, -v.Time) / 1000; second > 0 {
-		r.moments[second] = max(r.moments[second], v.Revision)
-	}
+	r.moments.add(v.Revision, v.Time)
 	if r.packer.add(v); r.packer.size() >= blockBytes {
 		r.complete(ctx)
 	}
@@ -106,7 +106,7 @@ func (r *Run) Flush(ctx context.Context) {
 	if r.packer.size() > 0 {
 		r.complete(ctx)
 	}
-	if len(r.blocks) > 0 {
+	if r.waiting > 0 {
 		r.write(ctx)
 	}
 	if len(r.left) > r.recorded { // for those who open the file with another Retention
@@ -125,7 +125,7 @@ func (r *Run) Flush(ctx context.Context) {
 	}
 }
 
-// write writes the complete blocks. A run keeps nothing more after it has failed, if it alone exceeds the bound of all
+// write writes the complete blocks and the stubs. A run keeps nothing more after it has failed, if it alone exceeds the bound of all
 // runs, or if its first blocks were deleted.
 func (r *Run) write(ctx context.Context) {
 	deleted := false
@@ -151,28 +151,22 @@ func (r *Run) write(ctx context.Context) {
 				return err
 			}
 		}
-		for second, revision := range r.moments {
-			_, err := tx.ExecContext(ctx, "INSERT INTO moment VALUES (?, ?) ON CONFLICT DO UPDATE SET revision = max(revision, excluded.revision)",
-				second, revision)
-			if err != nil {
-				return err
-			}
-		}
-		return nil
+		return errors.Join(r.writeStubs(ctx, tx), r.moments.write(ctx, tx))
 	})
 	r.size += int64(r.waiting)
 	if !ok || deleted || r.size > r.s.opts.Retention.Bytes {
 		r.left[""] = true
 	}
-	r.blocks, r.waiting = nil, 0
-	clear(r.moments)
+	r.blocks, r.stubs, r.waiting = nil, nil, 0
+	r.moments = newMoments()
 }
 
 // Finish ends the run before the compaction deletes the versions from the store. It records that they are here, and
 // deletes what Retention does not keep any longer.
 func (r *Run) Finish(ctx context.Context) {
 	r.s.write(ctx, "finish a compaction", func(tx *sql.Tx) error {
-		return errors.Join(setOwner(ctx, tx, r.s.owner), setThrough(ctx, tx, r.revision), r.s.noteSecrets(ctx, tx, r.s.prune))
+		return errors.Join(setOwner(ctx, tx, r.s.owner), setThrough(ctx, tx, r.revision), r.moments.write(ctx, tx),
+			r.s.noteSecrets(ctx, tx, r.s.prune))
 	})
 	r.s.erase(ctx)
 	r.s.trim(ctx)
@@ -189,48 +183,51 @@ func (s *Store) trim(ctx context.Context) {
 	}
 }
 
-// prune deletes the blocks that are too old, and then the oldest runs until the rest is small enough.
+// prune deletes the blocks and stubs that are too old, and then the oldest runs until the rest is small enough.
 func (s *Store) prune(ctx context.Context, tx *sql.Tx) error {
 	var resources []string
 	if err := list(ctx, tx, &resources, "SELECT DISTINCT resource FROM block"); err != nil {
 		return err
 	}
 	now := s.opts.Clock.Now()
-	longest := time.Duration(0)
+	longest := s.opts.Retention.Age
 	for _, resource := range resources {
 		age := s.opts.Retention.Of(resource)
 		longest = max(longest, age)
-		if err := drop(ctx, tx, resource, "revision < "+firstYoung, now.Add(-age).Unix(), now.Unix()); err != nil {
+		if err := drop(ctx, tx, resource, "revision < "+firstYoung("run"), now.Add(-age).Unix(), now.Unix()); err != nil {
 			return err
 		}
 	}
-	var sizes []int64 // of the runs, from the newest
-	if err := list(ctx, tx, &sizes, "SELECT sum(size) FROM block GROUP BY run ORDER BY run DESC"); err != nil {
+	if err := errors.Join(dropOldStubs(ctx, tx, now, s.opts.Retention.Age), s.dropExcess(ctx, tx)); err != nil {
 		return err
 	}
-	total, fit := int64(0), 0
-	for fit < len(sizes) && total+sizes[fit] <= s.opts.Retention.Bytes {
-		total += sizes[fit]
-		fit++
-	}
-	if fit < len(sizes) {
-		if err := drop(ctx, tx, "", "id <= (SELECT DISTINCT run FROM block ORDER BY run DESC LIMIT 1 OFFSET ?)", fit); err != nil {
-			return err
-		}
-	}
-	_, err := tx.ExecContext(ctx, "DELETE FROM run WHERE id NOT IN (SELECT run FROM block)")
-	if err != nil {
+	if _, err := tx.ExecContext(ctx, "DELETE FROM run WHERE id NOT IN (SELECT run FROM block)"); err != nil {
 		return err
 	}
-	_, err = tx.ExecContext(ctx, "DELETE FROM moment WHERE second < ?", now.Add(-longest).Unix())
-	return err
+	return pruneMoments(ctx, tx, now.Add(-longest).Unix())
 }
 
-// firstYoung selects the revision of the first run that is not older than the time ?1. ?2 is the present time. A run
-// may have a wrong time. If the clock was behind, the runs before it may still be young. If the clock was ahead, the
-// run is only taken for young if all later runs are.
-const firstYoung = `(SELECT coalesce(min(revision), 1 << 62) FROM run
-	WHERE time >= ?1 AND (time <= ?2 OR revision > (SELECT coalesce(max(revision), 0) FROM run WHERE time < ?1)))`
+// dropExcess deletes the blocks and stubs of the oldest compactions until the rest is small enough.
+func (s *Store) dropExcess(ctx context.Context, tx *sql.Tx) error {
+	var last sql.NullInt64 // the newest compaction that does not fit
+	err := tx.QueryRowContext(ctx, `SELECT max(revision) FROM (
+		SELECT revision, sum(size) OVER (ORDER BY revision DESC) AS total FROM (
+			SELECT revision, size FROM (SELECT run AS id, sum(size) AS size FROM block GROUP BY run) JOIN run USING (id)
+			UNION ALL SELECT revision, size FROM stub_run)
+		) WHERE total > ?`, s.opts.Retention.Bytes).Scan(&last)
+	if err != nil || !last.Valid {
+		return err
+	}
+	return errors.Join(drop(ctx, tx, "", "revision <= ?", last.Int64), dropStubs(ctx, tx, last.Int64))
+}
+
+// firstYoung selects the revision of the first run in a table that is not older than the time ?1. ?2 is the present time.
+// A run may have a wrong time. If the clock was behind, the runs before it may still be young. If the clock was ahead,
+// the run is only taken for young if all later runs are.
+func firstYoung(table string) string {
+	return `(SELECT coalesce(min(revision), 1 << 62) FROM ` + table + `
+		WHERE time >= ?1 AND (time <= ?2 OR revision > (SELECT coalesce(max(revision), 0) FROM ` + table + ` WHERE time < ?1)))`
+}
 
 // drop deletes the blocks of a resource, or of all if it is empty, from the runs that meet a condition.
 func drop(ctx context.Context, tx *sql.Tx, resource, condition string, args ...any) error {

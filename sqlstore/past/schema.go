@@ -27,9 +27,10 @@ var schemaSQL string
 // upgrades bring a file from each version to the next one, from version 1 on. A new version needs a step here.
 var upgrades = [schemaVersion - 1]func(context.Context, *sql.Tx) error{addHashes}
 
-// ownerSQL adds the id of the store that the versions are from. Older releases ignore the table, so that it needs no
-// other schemaVersion.
-const ownerSQL = "CREATE TABLE IF NOT EXISTS owner (id TEXT NOT NULL)"
+// additionsSQL adds the tables that need no other schemaVersion.
+//
+//go:embed additions.sql
+var additionsSQL string
 
 // errSchema says that no later start could upgrade the file either.
 var errSchema = errors.New("past: the file's tables are not those of its version")
@@ -54,8 +55,10 @@ func prepare(ctx context.Context, db *sql.DB) error {
 			return err
 		}
 	}
-	_, err := db.ExecContext(ctx, ownerSQL)
-	return err
+	return transact(ctx, db, func(tx *sql.Tx) error {
+		_, err := tx.ExecContext(ctx, additionsSQL)
+		return err
+	})
 }
 
 // upgrade brings a file from a version to schemaVersion. A new file has version 0.

@@ -232,8 +232,10 @@ func (s *Store) Continue(ctx context.Context, o Owner, c Compactions) {
 			return errForeign
 		case max(through, newest) > c.Scheduled:
 			return errAhead
-		case through != c.Scheduled && !inUse:
-			err = begin(ctx, tx, c.Scheduled)
+		}
+		err = continueStubs(ctx, tx, through)
+		if through != c.Scheduled && !inUse {
+			err = errors.Join(err, begin(ctx, tx, c.Scheduled))
 		}
 		id := o.ID
 		if o.New {
@@ -290,12 +292,12 @@ func setOwner(ctx context.Context, tx *sql.Tx, id string) error {
 	return err
 }
 
-// setCompacted notes a compaction, and returns whether versions are kept.
-func (s *Store) setCompacted(revision int64) bool {
+// setCompacted notes a compaction. It returns the one before, and whether versions are kept.
+func (s *Store) setCompacted(revision int64) (previous int64, keeps bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.compacted = revision
-	return s.state.keeps()
+	previous, s.compacted = s.compacted, revision
+	return previous, s.state.keeps()
 }
 
 // begin records that the versions before a compaction are missing.
@@ -311,10 +313,8 @@ func complete(ctx context.Context, tx *sql.Tx, resource string, revision int64) 
 }
 
 func setThrough(ctx context.Context, tx *sql.Tx, revision int64) error {
-	if _, err := tx.ExecContext(ctx, "DELETE FROM through"); err != nil {
-		return err
-	}
-	_, err := tx.ExecContext(ctx, "INSERT INTO through VALUES (?)", revision)
+	_, err := tx.ExecContext(ctx, `DELETE FROM through; INSERT INTO through VALUES (?1);
+		DELETE FROM stub_through; INSERT INTO stub_through VALUES (?1)`, revision)
 	return err
 }
 
@@ -395,7 +395,7 @@ var errShort = errors.New("the disk is almost full")
 func (s *Store) GiveWay(ctx context.Context) bool {
 	var some bool
 	db, err := s.use(ctx, "make room", func(db *sql.DB) error {
-		return db.QueryRowContext(ctx, "SELECT EXISTS (SELECT 1 FROM block)").Scan(&some)
+		return db.QueryRowContext(ctx, "SELECT EXISTS (SELECT 1 FROM block) OR EXISTS (SELECT 1 FROM stub)").Scan(&some)
 	})
 	if db == nil {
 		s.mu.RLock()

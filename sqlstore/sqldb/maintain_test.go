@@ -139,7 +139,7 @@ func TestRevisionAt(t *testing.T) {
 			t.Errorf("at %d: revision %d, %v, want %d", time, got, err, want)
 		}
 	}
-	for rev, want := range map[int64]int64{1: 0, 12: 110, 51: 530, 54: 530, 100: 990, 101: 0} {
+	for rev, want := range map[int64]int64{1: 110, 12: 110, 51: 530, 54: 530, 100: 990, 101: 0} {
 		if got, err := db.TimeOf(t.Context(), rev); err != nil || got != want {
 			t.Errorf("revision %d: time %d, %v, want %d", rev, got, err, want)
 		}

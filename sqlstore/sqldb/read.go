@@ -192,21 +192,7 @@ func (db *DB) RevisionAt(ctx context.Context, time int64) (rev int64, err error)
 		return 0, err
 	}
 	err = db.search(ctx, func(c *sqlite.Conn) error {
-		const column = "coalesce(abs(time), 0)"
-		first, err := firstSeq(c, column, 1, 0)
-		if err != nil {
-			return err
-		}
-		// After a reboot, a machine without a battery for its clock may write rows with times before that of the first
-		// row. The search passes over these rows.
-		earliest, err := c.Int("SELECT coalesce(max(abs(time)), 0) FROM history WHERE seq = ?", first)
-		if err != nil {
-			return err
-		}
-		if earliest > time { // time is before the first write, or the clock was ahead at that write
-			earliest = 0
-		}
-		after, err := firstSeq(c, column, time+1, earliest-1)
+		after, err := seqAfter(c, time)
 		if err != nil {
 			return err
 		}
@@ -217,8 +203,48 @@ func (db *DB) RevisionAt(ctx context.Context, time int64) (rev int64, err error)
 	return rev, err
 }
 
-// TimeOf returns when the first write at or after a revision was made, in milliseconds since 1970. It is 0 if there is
-// no such row, or if its time is unknown. It includes everything enqueued before the call. Errors: as RevisionAt.
+// nearRows selects the rows from a sequence number on that a search reads one by one, at most.
+const nearRows = "(SELECT revision, time FROM history WHERE seq >= ?1 ORDER BY seq LIMIT 1000)"
+
+// RevisionAfter returns a revision that was proposed soon after a time, or 0 if it finds none. Writes that an etcd
+// proposed do not count, since they may be older than their times. Errors: as RevisionAt.
+func (db *DB) RevisionAfter(ctx context.Context, time int64) (rev int64, err error) {
+	if err := db.FlushToRead(ctx); err != nil {
+		return 0, err
+	}
+	err = db.search(ctx, func(c *sqlite.Conn) error {
+		after, err := seqAfter(c, time)
+		if err != nil {
+			return err
+		}
+		rev, err = c.Int("SELECT coalesce((SELECT revision FROM "+nearRows+" WHERE time > ?2 LIMIT 1), 0)", after, time)
+		return err
+	})
+	return rev, err
+}
+
+// seqAfter returns the first sequence number whose time is after a time. Rows without a time count as earlier.
+func seqAfter(c *sqlite.Conn, time int64) (int64, error) {
+	first, err := firstSeq(c, timeColumn, 1, 0)
+	if err != nil {
+		return 0, err
+	}
+	// After a reboot, a machine without a battery for its clock may write rows with times before that of the first
+	// row. The search passes over these rows.
+	earliest, err := c.Int("SELECT coalesce(max(abs(time)), 0) FROM history WHERE seq = ?", first)
+	if err != nil {
+		return 0, err
+	}
+	if earliest > time { // time is before the first write, or the clock was ahead at that write
+		earliest = 0
+	}
+	return firstSeq(c, timeColumn, time+1, earliest-1)
+}
+
+const timeColumn = "coalesce(abs(time), 0)"
+
+// TimeOf returns the first known time of a write at or after a revision, in milliseconds since 1970. It is 0 if there
+// is none. It includes everything enqueued before the call. Errors: as RevisionAt.
 func (db *DB) TimeOf(ctx context.Context, rev int64) (time int64, err error) {
 	if err := db.FlushToRead(ctx); err != nil {
 		return 0, err
@@ -228,7 +254,11 @@ func (db *DB) TimeOf(ctx context.Context, rev int64) (time int64, err error) {
 		if err != nil {
 			return err
 		}
-		time, err = c.Int("SELECT coalesce(max(abs(time)), 0) FROM history WHERE seq = ?", seq)
+		timed, err := firstSeq(c, timeColumn, 1, 0) // the rows from a migration have no times
+		if err != nil {
+			return err
+		}
+		time, err = c.Int("SELECT coalesce((SELECT abs(time) FROM "+nearRows+" WHERE time <> 0 LIMIT 1), 0)", max(seq, timed))
 		return err
 	})
 	return time, err

@@ -1,0 +1,174 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package past
+
+import (
+	"bytes"
+	"context"
+	"database/sql"
+	"errors"
+	"strings"
+	"time"
+)
+
+const (
+	// secrets is the resource whose writes leave stubs. They do so whatever Retention keeps of their content, so that a
+	// change of it leaves no gap.
+	secrets = "secrets"
+	// stubs stands for the stubs in the table complete. No resource has a slash in its name.
+	stubs = "secrets/stubs"
+	// stubBytes is about the space of a stub besides its key.
+	stubBytes = 48
+	// pageBytes is the size of the stubs that are read at a time, or one stub more.
+	pageBytes = 64 << 10
+)
+
+// LeavesStub says whether AddStub takes the versions of a key.
+func (r *Run) LeavesStub(key string) bool {
+	return !r.left[""] && strings.Contains(key, secrets) && ResourceOf(key) == secrets
+}
+
+// AddStub adds all of a version but its value and its lease.
+func (r *Run) AddStub(ctx context.Context, v *Version) {
+	stub := *v
+	stub.Value = nil
+	r.stubs = append(r.stubs, stub)
+	r.moments.add(v.Revision, v.Time)
+	if r.waiting += len(v.Key) + stubBytes; r.waiting >= waitBytes {
+		r.write(ctx)
+	}
+}
+
+func (r *Run) writeStubs(ctx context.Context, tx *sql.Tx) error {
+	if len(r.stubs) == 0 {
+		return nil
+	}
+	size := 0
+	for i := range r.stubs {
+		v := &r.stubs[i]
+		size += len(v.Key) + stubBytes
+		_, err := tx.ExecContext(ctx, "INSERT OR REPLACE INTO stub VALUES (?, ?, ?, ?, ?, ?, ?)",
+			v.Key, v.Revision, v.End, v.CreateRevision, v.Row.Version, v.Time, r.revision)
+		if err != nil {
+			return err
+		}
+	}
+	_, err := tx.ExecContext(ctx, "INSERT INTO stub_run VALUES (?, ?, ?) ON CONFLICT DO UPDATE SET size = size + excluded.size",
+		r.revision, r.s.opts.Clock.Now().Unix(), size)
+	return err
+}
+
+// continueStubs records that stubs are missing if an older release has compacted last.
+func continueStubs(ctx context.Context, tx *sql.Tx, through int64) error {
+	var have int64
+	err := tx.QueryRowContext(ctx, "SELECT coalesce(max(revision), -1) FROM stub_through").Scan(&have)
+	if err != nil || have == through {
+		return err
+	}
+	return errors.Join(complete(ctx, tx, stubs, through), setThrough(ctx, tx, through))
+}
+
+// dropOldStubs deletes the stubs that are older than an age.
+func dropOldStubs(ctx context.Context, tx *sql.Tx, now time.Time, age time.Duration) error {
+	var young int64
+	if err := tx.QueryRowContext(ctx, "SELECT "+firstYoung("stub_run"), now.Add(-age).Unix(), now.Unix()).Scan(&young); err != nil {
+		return err
+	}
+	return dropStubs(ctx, tx, young-1)
+}
+
+// dropStubs deletes the stubs of the compactions up to a revision.
+func dropStubs(ctx context.Context, tx *sql.Tx, revision int64) error {
+	var last sql.NullInt64
+	err := tx.QueryRowContext(ctx, "SELECT max(revision) FROM stub_run WHERE revision <= ?", revision).Scan(&last)
+	if err != nil || !last.Valid {
+		return err
+	}
+	_, err = tx.ExecContext(ctx, "DELETE FROM stub WHERE compaction <= ?1; DELETE FROM stub_run WHERE revision <= ?1", last.Int64)
+	return errors.Join(err, complete(ctx, tx, stubs, last.Int64))
+}
+
+// Named returns the revision from which on every write in a range is known, at least as a stub. key is the range's
+// first key.
+func (s *Store) Named(ctx context.Context, key []byte) (int64, error) {
+	oldest, err := s.OldestOfRange(ctx, key)
+	several := hasSeveral(key)
+	if err != nil || !several && ResourceOfRange(key) != secrets {
+		return oldest, err
+	}
+	content, err := s.Oldest(ctx, secrets)
+	if err != nil {
+		return 0, err
+	}
+	named, err := s.completeFrom(ctx, func(resource string) bool { return resource == stubs })
+	if several {
+		return max(oldest, min(content, named)), err
+	}
+	return min(content, named), err
+}
+
+// withheld passes the selected stubs to fn, of the compactions whose Secrets may be missing in the blocks. named is what
+// Named returned before the blocks were read. Errors: as Versions.
+func (s *Store) withheld(ctx context.Context, q *Query, named int64, admit func(bytes int64) error, fn func(v Version) error) error {
+	content, err := s.Oldest(ctx, secrets)
+	if err != nil {
+		return err
+	}
+	var after Version
+	after.Key = append([]byte{}, q.Key...) // nil would be NULL
+	for more := true; more; {
+		if admit != nil {
+			if err := admit(pageBytes); err != nil {
+				return err
+			}
+		}
+		var page []Version
+		more = false
+		if err := s.read(ctx, func(db *sql.DB) (err error) {
+			page, more, err = q.stubsAfter(ctx, db, &after, content)
+			return err
+		}); err != nil {
+			return err
+		}
+		for _, v := range page {
+			after.Key, after.Revision = bytes.Clone(v.Key), v.Revision
+			if !q.Selects(&v) {
+				continue
+			}
+			if err := fn(v); err != nil {
+				return err
+			}
+		}
+	}
+	now, err := s.Named(ctx, q.Key)
+	if err == nil && now > max(q.Since, named) {
+		return ErrDeleted
+	}
+	return err
+}
+
+// stubsAfter returns the next page of the stubs in the range that the query may select, of the compactions up to a
+// revision.
+func (q *Query) stubsAfter(ctx context.Context, db *sql.DB, after *Version, through int64) (page []Version, more bool, err error) {
+	query := `SELECT key, revision, next, created, version, time FROM stub
+		WHERE (key, revision) > (?, ?) AND revision <= ? AND compaction > ? AND compaction <= ?`
+	args := []any{after.Key, after.Revision, q.Until, q.Since, through}
+	if end := q.end(); end != nil {
+		query, args = query+" AND key < ?", append(args, end)
+	}
+	rows, err := db.QueryContext(ctx, query+" ORDER BY key, revision", args...)
+	if err != nil {
+		return nil, false, err
+	}
+	size := 0
+	for size < pageBytes && rows.Next() {
+		var v Version
+		if err := rows.Scan(&v.Key, &v.Revision, &v.End, &v.CreateRevision, &v.Row.Version, &v.Time); err != nil {
+			return nil, false, errors.Join(err, rows.Close())
+		}
+		v.Tombstone, v.Withheld = v.Row.Version == 0, v.Row.Version != 0
+		page, size = append(page, v), size+len(v.Key)+stubBytes
+	}
+	return page, size >= pageBytes, errors.Join(rows.Err(), rows.Close())
+}
