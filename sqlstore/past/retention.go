@@ -12,6 +12,7 @@ import (
 
 	"github.com/dustin/go-humanize"
 
+	"keelson.io/keelson/internal/age"
 	"keelson.io/keelson/registry"
 )
 
@@ -36,7 +37,7 @@ var KeepAll = Retention{Bytes: math.MaxInt64, Age: math.MaxInt64}
 // resource may have any name that kubectl takes for it.
 func ParseRetention(text string) (Retention, error) {
 	r := Retention{Resources: map[string]time.Duration{}}
-	if d, err := time.ParseDuration(strings.TrimSpace(text)); err == nil && d == 0 {
+	if d, err := age.Parse(text); err == nil && d == 0 {
 		return r, nil
 	}
 	for item := range strings.SplitSeq(strings.TrimRight(text, ", \t\r\n"), ",") {
@@ -52,11 +53,11 @@ func ParseRetention(text string) (Retention, error) {
 
 // add reads one item of the list.
 func (r *Retention) add(item string) error {
-	name, age, named := strings.Cut(item, "=")
+	name, text, named := strings.Cut(item, "=")
 	if !named {
-		age = item
+		text = item
 	}
-	d, err := time.ParseDuration(strings.TrimSpace(age))
+	d, err := age.Parse(text)
 	switch {
 	case err == nil && d < 0, named && (err != nil || name == ""):
 		return fmt.Errorf("%q is not a resource with an age, such as pods=72h", item)
@@ -93,15 +94,15 @@ func (r *Retention) Of(resource string) time.Duration {
 	if !r.On() || resource == "" {
 		return 0
 	}
-	if age, ok := r.Resources[resource]; ok {
-		return age
+	if d, ok := r.Resources[resource]; ok {
+		return d
 	}
 	// Only the definition of a custom resource knows its plural, so the list may have its kind instead.
 	plural, _, _ := strings.Cut(resource, ".")
 	singular := registry.Resource{Plural: plural}.Singular()
 	for _, name := range [...]string{singular + resource[len(plural):], plural, singular} {
-		if age, ok := r.Resources[name]; ok {
-			return age
+		if d, ok := r.Resources[name]; ok {
+			return d
 		}
 	}
 	return r.Age
