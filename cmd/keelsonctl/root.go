@@ -17,6 +17,7 @@ import (
 	"keelson.io/keelson/cmd/keelsonctl/internal/snapshot"
 	"keelson.io/keelson/cmd/keelsonctl/internal/sql"
 	"keelson.io/keelson/cmd/keelsonctl/internal/top"
+	"keelson.io/keelson/cmd/keelsonctl/internal/ui"
 	"keelson.io/keelson/cmd/keelsonctl/internal/undo"
 )
 
@@ -45,7 +46,7 @@ Commands that connect to a server take etcdctl's flags and ETCDCTL_ variables.`,
 	root.PersistentFlags().VarP(&a.Output, "output", "o", "Output format: table, json or yaml.")
 	_ = root.RegisterFlagCompletionFunc("output", cobra.FixedCompletions(cli.Formats, cobra.ShellCompDirectiveNoFileComp))
 	root.AddCommand(
-		doctor.NewCommand(a), migrate.NewCommand(a), snapshot.NewCommand(a), sql.NewCommand(a), top.NewCommand(a),
+		doctor.NewCommand(a), migrate.NewCommand(a), snapshot.NewCommand(a), sql.NewCommand(a), top.NewCommand(a), ui.NewCommand(a),
 		objects.NewChangesCommand(a), objects.NewCheckCommand(a), objects.NewDiffCommand(a), objects.NewGetCommand(a),
 		objects.NewHistoryCommand(a), undo.NewUndeleteCommand(a), objects.NewWhoCommand(a), versionCommand(a),
 	)

@@ -15,6 +15,9 @@ import (
 // thirdParty is the file with the licences of the libraries in the programs. They ask to be passed on.
 const thirdParty = "THIRD-PARTY-LICENSES"
 
+// chartLibrary is the folder of the one library that is no Go module. keelsonctl embeds it.
+const chartLibrary = "cmd/keelsonctl/internal/ui/page/uplot"
+
 var licenceName = regexp.MustCompile(`(?i)licen[cs]e|copying|notice`)
 
 // licences writes the licences of the libraries in the programs beside these.
@@ -27,6 +30,7 @@ func (r *release) licences(arch string) error {
 		return fmt.Errorf("list the libraries: %w", err)
 	}
 	lines := strings.Split(strings.TrimSpace(libraries), "\n")
+	lines = append(lines, "uPlot 1.6.32\t"+filepath.Join(r.root, chartLibrary))
 	slices.Sort(lines)
 	var all strings.Builder
 	for _, line := range slices.Compact(lines) {

@@ -115,6 +115,8 @@ func TestLicences(t *testing.T) {
 	}
 	if all := string(r.read(t, "linux-amd64/"+thirdParty)); !strings.Contains(all, "==== Go: LICENSE\n\nCopyright 2009 The Go Authors") {
 		t.Errorf("Go's licence is missing in\n%s", all)
+	} else if !strings.Contains(all, "==== uPlot ") {
+		t.Errorf("uPlot's licence is missing in\n%s", all)
 	}
 }
 

@@ -76,6 +76,7 @@ var layers = []layer{
 	{folder: "cmd/keelsonctl/internal/snapshot", may: belowCommands, why: whyCommands},
 	{folder: "cmd/keelsonctl/internal/sql", may: belowCommands, why: whyCommands},
 	{folder: "cmd/keelsonctl/internal/top", may: belowCommands, why: whyCommands},
+	{folder: "cmd/keelsonctl/internal/ui", may: belowCommands, why: whyCommands},
 	{folder: "cmd/keelsonctl/internal/history", may: belowCommands, why: whyCommands},
 	{folder: "cmd/keelsonctl/internal/moment", may: belowCommands, why: whyCommands},
 	{folder: "cmd/keelsonctl/internal/render", may: belowCommands, why: whyCommands},

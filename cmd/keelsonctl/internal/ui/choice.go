@@ -1,0 +1,75 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package ui
+
+import (
+	"fmt"
+	"net/url"
+	"strconv"
+	"strings"
+)
+
+// span is a part of the timeline's axis, in milliseconds or revisions. To is not in it. The zero span is everything.
+type span struct {
+	From int64 `json:"from"`
+	To   int64 `json:"to"`
+}
+
+func (s span) has(x int64) bool { return s == span{} || s.From <= x && x < s.To }
+
+// choice is what the user has chosen on the page. Empty filters let all writes pass.
+type choice struct {
+	namespace, resource, manager, operation string
+	search                                  string // a part of the object's name, in lower case
+	routine                                 bool   // with Events and Leases
+
+	byManager, byRevision bool // the colours and the axis of the timeline
+	window, period        span // what the timeline shows, and what the list shows
+	page                  int64
+}
+
+// maxNumber is far beyond all times and revisions. Sums of such numbers stay exact, also in JavaScript.
+const maxNumber = 1 << 50
+
+func parseChoice(q url.Values) (choice, error) {
+	c := choice{
+		namespace: original(q.Get("namespace")), resource: original(q.Get("resource")), manager: original(q.Get("manager")),
+		operation: q.Get("operation"), search: strings.ToLower(strings.TrimSpace(q.Get("search"))), routine: q.Get("routine") != "",
+		byManager: q.Get("by") == "manager", byRevision: q.Get("axis") == "revision",
+	}
+	for name, to := range map[string]*int64{
+		"start": &c.window.From, "end": &c.window.To, "from": &c.period.From, "to": &c.period.To, "page": &c.page,
+	} {
+		if text := q.Get(name); text != "" {
+			n, err := strconv.ParseInt(text, 10, 64)
+			if err != nil || n < 0 || n > maxNumber {
+				return c, fmt.Errorf("%s=%q in the URL is no number from 0 to %d", name, text, int64(maxNumber))
+			}
+			*to = n
+		}
+	}
+	for _, s := range []span{c.window, c.period} {
+		if s != (span{}) && s.From >= s.To {
+			return c, fmt.Errorf("the period from %d to %d in the URL does not end after it begins", s.From, s.To)
+		}
+	}
+	return c, nil
+}
+
+// x returns the place of a write on the axis.
+func (c *choice) x(w *write) int64 {
+	if c.byRevision {
+		return w.Revision
+	}
+	return w.at
+}
+
+// passes says whether a write passes the filters.
+func (c *choice) passes(w *write) bool {
+	return (c.namespace == "" || w.home == c.namespace) &&
+		(w.resource == c.resource || c.resource == "" && (c.routine || !w.routine())) &&
+		(c.operation == "" || w.Operation == c.operation) &&
+		(c.manager == "" || w.Manager == c.manager || strings.Contains(w.Manager, c.manager) && w.MayBeBy(c.manager)) &&
+		(c.search == "" || strings.Contains(strings.ToLower(w.Object), c.search))
+}

@@ -1,0 +1,91 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package ui
+
+import (
+	"math/rand/v2"
+	"os/exec"
+	"slices"
+	"strings"
+	"testing"
+
+	"keelson.io/keelson/cmd/keelsonctl/internal/cli"
+)
+
+func TestShellReadsQuotedWords(t *testing.T) {
+	bash, err := exec.LookPath("bash")
+	if err != nil {
+		t.Skip("there is no bash in PATH")
+	}
+	parts := []string{"a", "7", "-", "=", " ", "'", `"`, `\`, "$x", "`", "!", "*", "~", "#", ";", "{a,b}", "\n", "\x1b", "\xff", "ü", "\u202e"}
+	random := rand.New(rand.NewPCG(1, 2))
+	words, line := make([]string, 2000), `printf '%s\0'`
+	for i := range words {
+		for range random.IntN(6) {
+			words[i] += parts[random.IntN(len(parts))]
+		}
+		line += " " + quote(words[i])
+		if shown := visible(words[i]); original(shown) != words[i] || !printable(shown) {
+			t.Errorf("%q is shown as %q, which stands for %q", words[i], shown, original(shown))
+		}
+	}
+	out, err := exec.Command(bash, "-c", line).Output()
+	if err != nil || !printable(line) {
+		t.Fatalf("error %v; the line is printable: %v", err, printable(line))
+	}
+	got := strings.Split(string(out), "\x00")
+	for i, word := range words {
+		if got[i] != word {
+			t.Fatalf("bash reads %s as %q, want %q", quote(word), got[i], word)
+		}
+	}
+}
+
+func TestCommandsRepeatTheSourceWithoutPasswords(t *testing.T) {
+	dir := t.TempDir()
+	t.Chdir(dir)
+	t.Setenv("ETCDCTL_CACERT", "ca.crt")
+	a := &cli.Env{}
+	cmd := NewCommand(a)
+	args := "--endpoints a:1,b:2 --user me:hunter2 --password hunter3 --prefix /k8s --since -1h --port 1 -n shop"
+	if err := cmd.ParseFlags(strings.Fields(args)); err != nil {
+		t.Fatal(err)
+	}
+	if err := a.Connection.ReadEnvironment(); err != nil {
+		t.Fatal(err)
+	}
+	c := newSpeller(cmd.Flags()).forNamespace("shop")[0]
+	got := strings.Fields(c.Line)
+	slices.Sort(got[3:])
+	want := "keelsonctl undelete ns/shop --cacert=" + dir + "/ca.crt --endpoints=a:1,b:2 --prefix=/k8s --user=me"
+	if strings.Join(got, " ") != want || !strings.Contains(c.Note, "ETCDCTL_PASSWORD") {
+		t.Errorf("got %+v, want %s", c, want)
+	}
+}
+
+func TestCommandsOfAPeriod(t *testing.T) {
+	all := sample()
+	for query, want := range map[string]string{
+		"":                                      "",
+		"from=100&to=200":                       "",
+		"from=3&to=5":                           "revert -A --to rev:2",
+		"from=2&to=9&namespace=shop":            "revert -n shop --to rev:2; undelete pods -n shop --since rev:2",
+		"from=2&to=9":                           "revert -A --to rev:1; undelete ns/attic",
+		"from=2&to=9&resource=-odd":             "revert -A --to rev:7 -- -odd",
+		"manager=hpa":                           "revert -A --by hpa --since rev:3",
+		"manager=hpa&from=5&to=6&resource=pods": "revert pods -A --by hpa --since rev:4",
+		"manager=(unknown)":                     "",
+		"manager=(deletion)&from=6&to=7":        "revert -A --to rev:5; undelete pods -A --since rev:5",
+		`manager="nul\x00"`:                     "",
+		"from=2&to=3&resource=namespaces&namespace=attic": "revert ns/attic --to rev:1",
+	} {
+		var lines []string
+		for _, c := range viewOf(t, all, "axis=revision&"+query).Commands {
+			lines = append(lines, strings.TrimPrefix(c.Line, "keelsonctl "))
+		}
+		if got := strings.Join(lines, "; "); got != want {
+			t.Errorf("%s: got %q, want %q", query, got, want)
+		}
+	}
+}

@@ -1,0 +1,23 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+// Package ui is the command ui: a read-only page on which people pick the moment before an incident.
+//
+// The command (ui.go) reads all writes once by a history.Reader, without their values (read.go), and keeps them in the
+// order of their revisions (writes.go). The browser never gets them all. For each choice (choice.go) it gets a view
+// (view.go): the bars of the timeline (timeline.go), one page of changes, and the commands that undo them
+// (commands.go). The versions for a diff are read when it is asked for.
+//
+// The server (server.go) listens on loopback. The token in the URL keeps other users of the machine out, and the check
+// of Host keeps other sites out.
+//
+// The folder page is served as it is, without a build step. Its modules set users' text only as text, and the
+// Content-Security-Policy makes the browser refuse any other way. page/uplot has three unchanged files of the npm
+// package uplot, whose version manifests/release/licences.go names. test/ui drives the page in Chromium.
+//
+// The modules' types are checked by
+//
+//	npx -p typescript tsc --noEmit --allowJs --strict --target es2023 --module es2022 page/*.js
+//
+// Allowed imports: the shared packages of keelsonctl, and no command.
+package ui

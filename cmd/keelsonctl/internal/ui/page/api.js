@@ -1,0 +1,48 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+// @ts-check
+
+// The server's answers. The Go types of the same names explain the fields.
+
+/**
+ * @typedef {{source: string, live: boolean, namespace: string, revealed: boolean, newest: number, readAt: number,
+ *   oldest: number, oldestAt: number, warnings: string[] | null}} About
+ * @typedef {{name: string, total: number, writes: number[], deletions: number[]}} Series
+ * @typedef {{axis: 'time' | 'revision', start: number, step: number, bars: number, series: Series[]}} Timeline
+ * @typedef {{revision: number, time: number, approximate: boolean, x: number, operation: string, namespace: string,
+ *   object: string, manager: string}} Row
+ * @typedef {{title: string, line: string, note: string}} Command
+ * @typedef {{about: About, known: number, timed: boolean, namespaces: string[], resources: string[], managers: string[],
+ *   timeline: Timeline, total: number, deletions: number, page: number, pages: number, rows: Row[],
+ *   commands: Command[]}} View
+ * @typedef {{diff: string, problem: string, warnings: string[] | null, commands: Command[] | null}} Change
+ */
+
+/** @type {Map<string, AbortController>} */
+const running = new Map();
+
+/**
+ * Asks the server. A later question to the same route takes the place of this one, which then returns null.
+ * @param {string} route
+ * @param {URLSearchParams} [query]
+ * @returns {Promise<any>}
+ */
+export async function ask(route, query = new URLSearchParams()) {
+  running.get(route)?.abort();
+  const request = new AbortController();
+  running.set(route, request);
+  document.body.ariaBusy = 'true';
+  try {
+    const response = await fetch(`api/${route}?${query}`, {signal: request.signal}).catch(() => {
+      throw new Error('keelsonctl ui does not answer. If it or the SSH tunnel has ended, start it again and open the URL that it prints.');
+    });
+    if (!response.ok) throw new Error((await response.text()).trim());
+    return await response.json();
+  } catch (error) {
+    if (request.signal.aborted) return null;
+    throw error;
+  } finally {
+    if (running.get(route) === request) running.delete(route);
+    document.body.ariaBusy = String(running.size > 0);
+  }
+}

@@ -1,0 +1,86 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+// @ts-check
+
+// The list of changes, one page at a time.
+
+import {showChange} from './change.js';
+import {choose, current, noPeriod, period} from './choice.js';
+import {byId, control, element} from './dom.js';
+import {count, number, periodText, timeOf, today} from './format.js';
+
+const rows = byId('rows');
+
+/** @param {import('./api.js').View} view */
+export function showList(view) {
+  const chosen = period();
+  byId('count').textContent = count(view.total, 'change');
+  byId('period').textContent = [
+    view.deletions > 0 && `with ${count(view.deletions, 'deletion')}`,
+    chosen && periodText(view.timeline, chosen),
+    chosen ? 'oldest first' : 'newest first',
+  ].filter(Boolean).join(' · ');
+  byId('clear').hidden = !chosen;
+
+  closeChange();
+  rows.replaceChildren(...view.rows.map((row) => rowElement(row, view.timeline)));
+  rows.firstElementChild?.setAttribute('tabindex', '0');
+  rows.parentElement?.classList.toggle('dated', view.rows.some((row) => row.time && !today(row.time)));
+  byId('scroll').scrollTop = 0;
+  byId('empty').hidden = view.total > 0;
+  byId('empty').textContent = view.known === 0
+    ? 'The history has no writes here. Check --namespace, --since and --prefix of keelsonctl ui.'
+    : `No change matches. Try a longer period or fewer filters.${current().has('routine') ? '' : ' Events and Leases are hidden.'}`;
+
+  byId('position').textContent = `Page ${number(view.page + 1)} of ${number(view.pages)}`;
+  for (const [id, page] of Object.entries({first: 0, previous: view.page - 1, next: view.page + 1, last: view.pages - 1})) {
+    control(id).disabled = page === view.page || page < 0 || page >= view.pages;
+    control(id).onclick = () => choose({page});
+  }
+}
+
+/**
+ * @param {import('./api.js').Row} row
+ * @param {import('./api.js').Timeline} timeline
+ */
+function rowElement(row, timeline) {
+  /** @param {string} text which the column may cut */
+  const cell = (text) => Object.assign(element('td', '', text), {title: text});
+  const made = element('tr', '', cell(timeOf(row)), element('td', 'quiet', String(row.revision)),
+    element('td', '', element('span', `tag ${row.operation}`, row.operation)), cell(row.namespace), cell(row.object), cell(row.manager));
+  made.tabIndex = -1;
+  made.onclick = () => {
+    // Tab stops at one row only.
+    for (const other of rows.children) {
+      other.setAttribute('tabindex', other === made ? '0' : '-1');
+      other.ariaCurrent = other === made ? 'true' : null;
+    }
+    made.focus();
+    byId('begin').onclick = () => choose({from: row.x, to: period()?.to ?? timeline.start + timeline.bars * timeline.step});
+    showChange(row);
+  };
+  return made;
+}
+
+function closeChange() {
+  byId('change').hidden = true;
+  const row = /** @type {HTMLElement | null} */ (rows.querySelector('[aria-current]'));
+  row?.removeAttribute('aria-current');
+  return row;
+}
+
+/** @param {KeyboardEvent} event */
+rows.onkeydown = (event) => {
+  const row = /** @type {HTMLElement} */ (event.target);
+  /** @type {Record<string, Element | null>} */
+  const targets = {
+    ArrowDown: row.nextElementSibling, ArrowUp: row.previousElementSibling,
+    Home: rows.firstElementChild, End: rows.lastElementChild, Enter: row, ' ': row,
+  };
+  if (!(event.key in targets)) return;
+  event.preventDefault();
+  /** @type {HTMLElement | null} */ (targets[event.key])?.click();
+};
+byId('close').onclick = () => closeChange()?.focus();
+document.querySelector('main')?.addEventListener('keydown', (event) => event.key === 'Escape' && closeChange()?.focus());
+byId('clear').onclick = () => choose(noPeriod);

@@ -1,0 +1,75 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+// @ts-check
+
+// Asks for the view of each choice, and hands it to the parts of the page.
+
+import {ask} from './api.js';
+import {choose, current, noZoom} from './choice.js';
+import {commandElement} from './commands.js';
+import {byId, control, element, warningElements} from './dom.js';
+import {showFilters} from './filters.js';
+import {clock} from './format.js';
+import {showLegend} from './legend.js';
+import {showList} from './list.js';
+import {showTimeline} from './timeline.js';
+
+/** @param {string} text or nothing */
+function showError(text) {
+  byId('error').textContent = text;
+  byId('error').hidden = !text;
+}
+
+/** @param {import('./api.js').About} about */
+function showAbout(about) {
+  const begins = [about.oldestAt && clock(about.oldestAt), about.oldest > 1 && `revision ${about.oldest}`].filter(Boolean).join(', ');
+  byId('about').textContent = [
+    about.source,
+    begins && `history begins at ${begins}`,
+    `read at ${clock(about.readAt)}, up to revision ${about.newest}`,
+    `times in ${Intl.DateTimeFormat().resolvedOptions().timeZone}`,
+  ].filter(Boolean).join(' · ');
+  byId('revealed').hidden = !about.revealed;
+  byId('load').hidden = !about.live;
+  byId('warnings').replaceChildren(...warningElements(about.warnings));
+}
+
+async function refresh() {
+  try {
+    /** @type {import('./api.js').View | null} */
+    const view = await ask('view', current());
+    if (!view) return;
+    showError('');
+    showAbout(view.about);
+    showFilters(view);
+    showTimeline(view.timeline);
+    showLegend(view);
+    showList(view);
+    const hint = element('p', 'empty', 'Drag over the timeline to choose a period, or choose a manager, for the command that undoes it. ' +
+      'Choose a change for its diff. The arrow keys work in the timeline (also with Shift) and in the list.');
+    byId('period-commands').replaceChildren(...(view.commands.length > 0 ? view.commands.map(commandElement) : [hint]));
+  } catch (error) {
+    showError(/** @type {Error} */ (error).message);
+    // They belong to an earlier choice.
+    byId('period-commands').replaceChildren();
+  }
+}
+
+async function loadNewer() {
+  const button = control('load');
+  const label = button.textContent;
+  [button.disabled, button.textContent] = [true, 'Loading…'];
+  try {
+    await ask('load');
+    choose(noZoom); // which would hide the new writes
+    await refresh();
+  } catch (error) {
+    showError(`Newer writes could not be read: ${/** @type {Error} */ (error).message}`);
+  } finally {
+    [button.disabled, button.textContent] = [false, label];
+  }
+}
+
+byId('load').onclick = loadNewer;
+addEventListener('hashchange', refresh);
+refresh();

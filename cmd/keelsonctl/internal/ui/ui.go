@@ -1,0 +1,100 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package ui
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"os"
+	"strconv"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"keelson.io/keelson/cmd/keelsonctl/internal/cli"
+	"keelson.io/keelson/cmd/keelsonctl/internal/history"
+	"keelson.io/keelson/cmd/keelsonctl/internal/moment"
+	"keelson.io/keelson/cmd/keelsonctl/versions"
+)
+
+// NewCommand returns the command ui.
+func NewCommand(a *cli.Env) *cobra.Command {
+	o := &history.Reader{Env: a}
+	since, port := "", uint16(0)
+	cmd := &cobra.Command{
+		Use:   "ui",
+		Short: "Pick the moment before an incident on a page in the browser",
+		Long: `Serve a page with a timeline of the writes and deletions in the cluster, or in one
+namespace. It lists the changes of a period, and shows their diffs and the commands
+that undo them. The page changes nothing. It is served on 127.0.0.1 until Ctrl-C,
+and everybody who can connect there and knows its URL can read it.` + history.SourcesHelp,
+		Example: `  keelsonctl ui
+  keelsonctl ui -n shop --since -2h --port 8080`,
+		Args:   cobra.NoArgs,
+		PreRun: func(*cobra.Command, []string) { o.AllNamespaces = o.AllNamespaces || o.Namespace == "" },
+		RunE:   func(cmd *cobra.Command, _ []string) error { return run(cmd, o, since, port) },
+	}
+	f := cmd.Flags()
+	f.StringVar(&since, "since", "", "Moment after which the writes begin: "+moment.Help+".")
+	f.Uint16Var(&port, "port", 0, "Port on 127.0.0.1. Default: a free one.")
+	o.AddFlags(cmd)
+	// The page has a list of namespaces, and an incident seldom says in which one it began.
+	namespace := f.Lookup("namespace")
+	o.Namespace, namespace.DefValue, namespace.Usage = "", "", "Read only this namespace. Default: all."
+	cmd.ValidArgsFunction = cobra.NoFileCompletions
+	return cmd
+}
+
+func run(cmd *cobra.Command, o *history.Reader, since string, port uint16) error {
+	ctx := cmd.Context()
+	if o.Output != cli.FormatTable {
+		return fmt.Errorf("--output %s: ui only prints the URL of its page", o.Output)
+	}
+	first, err := moment.Parse("since", since, versions.Moment{})
+	if err != nil {
+		return err
+	}
+	listener, err := new(net.ListenConfig).Listen(ctx, "tcp", net.JoinHostPort("127.0.0.1", strconv.Itoa(int(port))))
+	if err != nil {
+		return fmt.Errorf("%w: choose another --port, or leave it out", err)
+	}
+	defer func() { _ = listener.Close() }() // Serve has closed it, unless it was never called
+	r := newReader(ctx, o, cmd.Flags(), first)
+	defer r.stop()
+	if err := r.load(ctx); err != nil {
+		return err
+	}
+	token := rand.Text()
+	if err := announce(o.Streams, listener.Addr().String(), token); err != nil {
+		return err
+	}
+	server := &http.Server{
+		Handler: guard(token, routes(r)), ReadHeaderTimeout: 10 * time.Second,
+		BaseContext: func(net.Listener) context.Context { return ctx },
+	}
+	defer context.AfterFunc(ctx, func() { _ = server.Close() })()
+	if err := server.Serve(listener); !errors.Is(err, http.ErrServerClosed) {
+		return err
+	}
+	return nil
+}
+
+// announce says where the page is. A control plane node seldom has a browser.
+func announce(s cli.Streams, address, token string) error {
+	if _, err := fmt.Fprintf(s.Out, "http://%s/%s/\n", address, token); err != nil {
+		return err
+	}
+	host, err := os.Hostname()
+	if err != nil {
+		host = "HOST"
+	}
+	_, port, _ := net.SplitHostPort(address)
+	_, _ = fmt.Fprintf(s.Err, "Open this URL in a browser. On another machine, first run there:\n"+
+		"  ssh -N -L %s:%s %s\nCtrl-C ends the page.\n", port, address, quote(host))
+	return nil
+}

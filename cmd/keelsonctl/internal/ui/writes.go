@@ -1,0 +1,107 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package ui
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"unicode/utf8"
+
+	"keelson.io/keelson/cmd/keelsonctl/internal/writer"
+)
+
+// write is a write with what choices ask about it.
+type write struct {
+	writer.Edit
+	resource, name string
+	// home is the namespace in which people look for the object. That of a Namespace is the Namespace itself.
+	home string
+	// at is the place on the axis of time. It never falls, so that each period is a range of revisions.
+	at int64
+}
+
+// writes are those of one load, in the order of their revisions. They do not change.
+type writes struct {
+	all   []write
+	timed bool // at least one has a time
+	about about
+}
+
+// newWrites sorts edits, and gives each its place in time.
+func newWrites(edits []writer.Edit, a about) *writes {
+	slices.SortFunc(edits, compareEdits)
+	w := &writes{all: make([]write, 0, len(edits)), about: a}
+	at, timeless := int64(0), 0
+	if first := slices.IndexFunc(edits, func(e writer.Edit) bool { return !e.Time.IsZero() }); first >= 0 {
+		at, w.timed = edits[first].Time.UnixMilli(), true
+	}
+	for i, e := range edits {
+		if e.Revision > a.Newest { // other writes of its time may be missing
+			break
+		}
+		if e.Time.IsZero() {
+			timeless++
+		} else if i == 0 || e.Revision != edits[i-1].Revision {
+			at = max(at, e.Time.UnixMilli())
+		}
+		one := write{Edit: e, home: e.Namespace, at: at}
+		if one.resource, one.name, _ = strings.Cut(e.Object, "/"); one.resource == "namespaces" {
+			one.home = one.name
+		}
+		w.all = append(w.all, one)
+	}
+	if w.timed && timeless > 0 {
+		w.about.Warnings = append(w.about.Warnings, fmt.Sprintf(
+			"writes without a known time: %d. They are drawn beside their neighbours. The axis of revisions is exact.", timeless))
+	}
+	return w
+}
+
+func compareEdits(a, b writer.Edit) int {
+	if a.Revision != b.Revision {
+		return cmp.Compare(a.Revision, b.Revision)
+	}
+	return cmp.Or(strings.Compare(a.Namespace, b.Namespace), strings.Compare(a.Object, b.Object))
+}
+
+// find returns the write with the revision, namespace and object of e, or nil.
+func (w *writes) find(e writer.Edit) *write {
+	i, ok := slices.BinarySearchFunc(w.all, e, func(a write, b writer.Edit) int { return compareEdits(a.Edit, b) })
+	if !ok {
+		return nil
+	}
+	return &w.all[i]
+}
+
+func (w *write) deletes() bool { return w.Operation == "delete" }
+
+// routine says whether the object is one of those that are written all the time, and would hide the others.
+func (w *write) routine() bool {
+	plural, group, _ := strings.Cut(w.resource, ".")
+	return plural == "events" && (group == "" || group == "events.k8s.io") || group == "coordination.k8s.io"
+}
+
+// printable says whether a reader sees every character of a text.
+func printable(text string) bool {
+	return utf8.ValidString(text) && !strings.ContainsFunc(text, func(r rune) bool { return !strconv.IsPrint(r) })
+}
+
+// visible returns a name as the page has it: in quotes and with escapes, if JSON or the eye would lose a part of it.
+func visible(name string) string {
+	if printable(name) && !strings.HasPrefix(name, `"`) {
+		return name
+	}
+	return strconv.Quote(name)
+}
+
+// original undoes visible.
+func original(name string) string {
+	if text, err := strconv.Unquote(name); err == nil && name[0] == '"' {
+		return text
+	}
+	return name
+}

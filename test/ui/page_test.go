@@ -1,0 +1,208 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package ui
+
+import (
+	"encoding/base64"
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/chromedp/cdproto/browser"
+	"github.com/chromedp/cdproto/input"
+	"github.com/chromedp/cdproto/runtime"
+	"github.com/chromedp/chromedp"
+	"github.com/chromedp/chromedp/kb"
+	clientv3 "go.etcd.io/etcd/client/v3"
+)
+
+const markup = `<img src=x id=made>&amp;"it's`
+
+func encoded(text string) string { return base64.StdEncoding.EncodeToString([]byte(text)) }
+
+// fill writes the revisions 2 to 11.
+func (s *store) fill() {
+	attic, old := object{"namespaces", "", "attic", "kubectl", nil}, object{"configmaps", "attic", "old", "kubectl", data("dust")}
+	for _, op := range []clientv3.Op{
+		attic.put(),
+		old.put(),
+		object{"configmaps", "shop", markup, "kubectl", data("plain")}.put(),
+		object{"secrets", "shop", "password", "kubectl", data(encoded("hunter2"))}.put(),
+		object{"configmaps", "shop", markup, "-" + markup, data("<b id=made>bold</b>")}.put(),
+		object{"secrets", "shop", "password", "rotator", data(encoded("hunter3"))}.put(),
+		object{"events", "shop", "noise", "kubelet", nil}.put(),
+		object{"configmaps", "shop", "red\x1b[31m\xff", "kubectl", data("odd")}.put(),
+		old.remove(),
+		attic.remove(),
+	} {
+		s.write(op)
+	}
+}
+
+// change opens the change of a row, which counts from 1.
+func (p *page) change(row int) {
+	p.t.Helper()
+	p.click(fmt.Sprintf("#rows tr:nth-child(%d)", row))
+}
+
+// TestPage shares one browser, since its start takes longer than the tests.
+func TestPage(t *testing.T) {
+	t.Parallel()
+	s := newStore(t)
+	s.fill()
+	url, stop := serve(t, "--endpoints", s.Endpoint())
+	tab, flags := browse(t), " --endpoints="+s.Endpoint()
+	step := func(name string, test func(p *page)) {
+		t.Run(name, func(t *testing.T) {
+			p := &page{t, tab.ctx}
+			p.do(chromedp.Navigate(url+"icon.svg"), chromedp.Navigate(url))
+			p.await("#count", "9 changes")
+			test(p)
+		})
+	}
+	step("markup stays text", func(p *page) { testMarkup(p, flags) })
+	step("Secrets are masked", func(p *page) { testSecrets(p, s) })
+	step("deletions", func(p *page) { testDeletions(p, flags) })
+	step("keyboard", func(p *page) { testKeyboard(p, flags) })
+	step("filters", testFilters)
+	step("newer writes, and the end", func(p *page) {
+		s.write(object{"pods", "shop", "late", "kubelet", nil}.put())
+		p.click("#load")
+		p.await("#rows", "pods/late")
+		s.Stop()
+		p.click("#load")
+		p.await("#error", "Newer writes could not be read")
+		p.await("#count", "10 changes")
+		stop()
+		p.pick("operation", "delete")
+		p.await("#error", "keelsonctl ui does not answer")
+
+		url, _ := serve(p.t, "--data-dir", s.DataDir(), "-n", "attic")
+		p.do(chromedp.Navigate(url))
+		p.await("#count", "4 changes")
+		p.change(2)
+		p.await("#change", "-  value: dust", "keelsonctl undelete configmaps/old -n attic --data-dir="+s.DataDir())
+		if p.text("#load") != "" {
+			p.t.Error("the page offers newer writes of a stopped member")
+		}
+	})
+}
+
+func testMarkup(p *page, flags string) {
+	const quoted = `<img src=x id=made>&amp;"it'\''s'`
+	p.await("#rows", "configmaps/"+markup, "-"+markup)
+	p.change(3)
+	p.await("#change", `"configmaps/red\x1b[31m\xff"`, "+  value: odd", `revert $'configmaps/red\033[31m\377' -n shop`)
+	p.change(5)
+	p.await("#change", "-  value: plain", "+  value: <b id=made>bold</b>", "by -"+markup,
+		"keelsonctl revert 'configmaps/"+quoted+" -n shop --to rev:5"+flags, "Without --apply")
+	p.pick("by", "manager")
+	p.await("#legend", "-"+markup)
+	p.pick("manager", "-"+markup)
+	p.await("#undo", "keelsonctl revert -A '--by=-"+quoted+" --since rev:5"+flags)
+	p.pick("axis", "revision")
+	p.await("#scale", "1 revision")
+	x, y := p.point(".u-over", 0.45)
+	p.do(chromedp.MouseEvent("mouseMoved", x, y))
+	p.await("#tip", "-"+markup+" 1 write")
+	var made bool
+	p.do(chromedp.Evaluate(`document.getElementById("made") !== null`, &made))
+	if made {
+		p.t.Error("markup has become an element")
+	}
+}
+
+func testSecrets(p *page, s *store) {
+	p.change(4)
+	p.await("#diff", "*** (before)", "*** (after)")
+	if text := p.text("body"); strings.Contains(text, encoded("hunter2")) || strings.Contains(text, encoded("hunter3")) {
+		p.t.Errorf("the page shows a Secret:\n%s", text)
+	}
+	url, _ := serve(p.t, "--endpoints", s.Endpoint(), "--reveal")
+	p.do(chromedp.Navigate(url))
+	p.await("header", "Secrets are shown")
+	p.change(4)
+	p.await("#diff", encoded("hunter2"), encoded("hunter3"))
+}
+
+func testDeletions(p *page, flags string) {
+	p.change(2)
+	line := "keelsonctl undelete configmaps/old -n attic" + flags
+	p.await("#change", "-  value: dust", line, "keelsonctl undelete ns/attic"+flags)
+	p.do(browser.SetPermission(&browser.PermissionDescriptor{Name: "clipboard-read"}, browser.PermissionSettingGranted))
+	p.click("#change .command button")
+	p.await("#change", "Copied")
+	var copied string
+	p.do(chromedp.Evaluate(`navigator.clipboard.readText()`, &copied, func(e *runtime.EvaluateParams) *runtime.EvaluateParams {
+		return e.WithAwaitPromise(true)
+	}))
+	if copied != line {
+		p.t.Errorf("the clipboard has %q, want %q", copied, line)
+	}
+	p.click("#begin")
+	p.await("#undo", "keelsonctl revert -A --to rev:", "keelsonctl undelete ns/attic")
+}
+
+func testKeyboard(p *page, flags string) {
+	p.pick("axis", "revision")
+	p.await("#scale", "1 revision")
+	p.do(chromedp.Focus("#chart"), chromedp.KeyEvent(kb.Home+kb.ArrowRight+kb.ArrowRight),
+		chromedp.KeyEvent(kb.ArrowRight+kb.ArrowRight, chromedp.KeyModifiers(input.ModifierShift)))
+	p.await("#changes", "revisions 4 – 6", "3 changes")
+	p.await("#undo", "keelsonctl revert -A --to rev:3"+flags, "up to the present")
+	// Three entries of the legend and one button come before the list.
+	p.do(chromedp.KeyEvent(strings.Repeat(kb.Tab, 5) + kb.ArrowDown))
+	p.await("#change", "secrets/password", "revision 5")
+	p.do(chromedp.KeyEvent(kb.Escape))
+	p.await("#undo", "--to rev:3")
+	p.do(chromedp.Focus("#chart"), chromedp.KeyEvent(kb.Escape))
+	p.await("#count", "9 changes")
+}
+
+func testFilters(p *page) {
+	p.click("#routine")
+	p.await("#rows", "events/noise")
+	p.pick("namespace", "attic")
+	p.await("#changes", "4 changes", "with 2 deletions", "namespaces/attic")
+	p.do(chromedp.SendKeys("#search", "OLD"))
+	p.await("#count", "2 changes")
+	p.pick("operation", "update")
+	p.await("#empty", "No change matches")
+	p.do(chromedp.Evaluate("history.back()", nil))
+	p.await("#count", "2 changes")
+	p.click("#reset")
+	p.await("#count", "9 changes")
+}
+
+func TestManyChanges(t *testing.T) {
+	t.Parallel()
+	s := newStore(t)
+	url, _ := serve(t, "--endpoints", s.Endpoint())
+	p := browse(t)
+	p.do(chromedp.Navigate(url + "#axis=revision"))
+	p.await("#empty", "The history has no writes")
+	for round := range 100 { // the revisions 2 to 101
+		var ops []clientv3.Op
+		for i := range 1000 {
+			o := object{"configmaps", fmt.Sprint("team-", i%10), fmt.Sprint("c-", i), fmt.Sprint("manager-", round%20), data(fmt.Sprint("round ", round))}
+			ops = append(ops, o.put())
+		}
+		s.write(ops...)
+	}
+	p.click("#load")
+	p.await("#changes", "100,000 changes", "Page 1 of 1,000")
+	p.pick("by", "manager")
+	p.await("#legend", "manager-0 5,000", "others 65,000")
+	p.drag(0.755, 0.505)
+	p.await("#changes", "26,000 changes", "revisions 52 – 77")
+	p.await("#undo", "keelsonctl revert -A --to rev:51 ")
+	p.click("#last")
+	p.await("#position", "Page 260 of 260")
+	p.change(100)
+	p.await("#change", "configmaps/c-999", "-  value: round 74", "+  value: round 75")
+	p.click("#zoom")
+	p.await("#legend", "manager-10 2,000")
+	p.drag(0.01, 0.01)
+	p.await("#changes", "1,000 changes", "revisions 52 – 52")
+}

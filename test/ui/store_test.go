@@ -1,0 +1,80 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package ui
+
+import (
+	"encoding/json"
+	"testing"
+	"time"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"keelson.io/keelson/registry"
+	"keelson.io/keelson/test/harness"
+)
+
+type fields = map[string]any
+
+// object is an object as a manager has written it.
+type object struct {
+	resource, namespace, name, manager string
+	content                            fields
+}
+
+// types has the group and the kind of each resource in the tests.
+var types = map[string][2]string{
+	"configmaps": {"", "ConfigMap"}, "secrets": {"", "Secret"}, "namespaces": {"", "Namespace"}, "pods": {"", "Pod"},
+	"events": {"", "Event"}, "deployments": {"apps", "Deployment"}, "replicasets": {"apps", "ReplicaSet"},
+	"endpointslices": {"discovery.k8s.io", "EndpointSlice"}, "jobs": {"batch", "Job"},
+}
+
+func (o object) key() string {
+	k := registry.Key{Prefix: "/registry", Group: types[o.resource][0], Resource: o.resource, Namespace: o.namespace, Name: o.name}
+	return k.String()
+}
+
+func (o object) remove() clientv3.Op { return clientv3.OpDelete(o.key()) }
+
+func (o object) put() clientv3.Op {
+	version := "v1"
+	if group := types[o.resource][0]; group != "" {
+		version = group + "/v1"
+	}
+	entry := fields{"manager": o.manager, "operation": "Update", "time": time.Now().UTC().Format(time.RFC3339)}
+	all := fields{
+		"apiVersion": version, "kind": types[o.resource][1],
+		"metadata": fields{"name": o.name, "namespace": o.namespace, "managedFields": []fields{entry}},
+	}
+	for name, value := range o.content {
+		all[name] = value
+	}
+	value, _ := json.Marshal(all) // of maps, strings and numbers
+	return clientv3.OpPut(o.key(), string(value))
+}
+
+func data(value string) fields { return fields{"data": fields{"value": value}} }
+
+// store is a member, and a client that writes as kube-apiserver does.
+type store struct {
+	*harness.Server
+	t      *testing.T
+	client *clientv3.Client
+}
+
+func newStore(t *testing.T) *store {
+	t.Helper()
+	chromium(t)
+	server := harness.Start(t, harness.Keelson, harness.Options{Args: []string{"--max-txn-ops=1000"}})
+	return &store{server, t, server.Client(t)}
+}
+
+// write makes one revision, and returns it.
+func (s *store) write(ops ...clientv3.Op) int64 {
+	s.t.Helper()
+	r, err := s.client.Txn(s.t.Context()).Then(ops...).Commit()
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	return r.Header.Revision
+}
