@@ -30,7 +30,21 @@ var (
 	errTooIndented = fmt.Errorf("the nesting levels of its lines add up to more than %d", maxIndents)
 )
 
-// checkNesting returns an error for a value that is past the limits. indents is the sum so far.
+// checkLimits returns an error for a value that is past the limits. An object in a list has the same limits as by itself.
+func checkLimits(value any) error {
+	list, ok := value.([]any)
+	if !ok {
+		list = []any{value}
+	}
+	for _, element := range list {
+		if err := checkNesting(element, 0, new(int)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// checkNesting is checkLimits below a depth. indents is the sum so far.
 func checkNesting(value any, depth int, indents *int) error {
 	*indents += depth
 	switch v := value.(type) {
@@ -70,7 +84,7 @@ func foldedLines(text string, depth int) int {
 
 // JSON is json.MarshalIndent, with escapes for all characters that a terminal would obey.
 func JSON(value any, prefix, indent string) ([]byte, error) {
-	if err := checkNesting(value, 0, new(int)); err != nil {
+	if err := checkLimits(value); err != nil {
 		return nil, err
 	}
 	data, err := json.MarshalIndent(value, prefix, indent)
@@ -95,7 +109,7 @@ func JSON(value any, prefix, indent string) ([]byte, error) {
 // The form is that of sigs.k8s.io/yaml. That package reads JSON with a YAML parser on its way, which refuses or changes
 // some characters and long keys. So the value goes straight to the encoder below it.
 func YAML(value any) ([]byte, error) {
-	if err := checkNesting(value, 0, new(int)); err != nil {
+	if err := checkLimits(value); err != nil {
 		return nil, err
 	}
 	tree, err := yamlValue(value)
