@@ -6,6 +6,7 @@ package main
 import (
 	"net"
 	"os/exec"
+	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
@@ -45,6 +46,39 @@ func memberWithRole(t *testing.T) string {
 		t.Fatal(err)
 	}
 	return client.Endpoints()[0]
+}
+
+// TestKeysSendNoCommands covers the commands that show keys and managers without decoding objects.
+func TestKeysSendNoCommands(t *testing.T) {
+	const commands = "\x1b[2J\u009b2J\x7f\r"
+	client, place := harness.Start(t, harness.Keelson, harness.Options{}).Client(t), t.TempDir()
+	endpoint := "--endpoints=" + client.Endpoints()[0]
+	runProgram(t, "snapshot", "save", place, endpoint)
+	first, _ := filepath.Glob(place + "/*.json")
+	if len(first) != 1 {
+		t.Fatalf("the manifests are %q", first)
+	}
+	for _, key := range []string{"ex.com/things" + commands + "/shop/t", "pods/shop" + commands + "/p"} {
+		value := `{"apiVersion":"v1","kind":"Pod","metadata":{"managedFields":[{"manager":"m\u001b[2J\u009b"}]}}`
+		if _, err := client.Put(t.Context(), "/registry/"+key, value); err != nil {
+			t.Fatal(err)
+		}
+	}
+	runProgram(t, "snapshot", "save", place, endpoint)
+	for _, args := range [][]string{
+		{"snapshot", "status", place + "/latest"}, {"snapshot", "diff", strings.TrimSuffix(first[0], ".json"), place + "/latest"},
+		{"snapshot", "restore", place + "/latest", "--dry-run", "--data-dir", t.TempDir()},
+		{"top", "--by=resource,namespace", "--interval=100ms", endpoint}, {"sql", "SELECT resource, namespace, manager(value) FROM objects", endpoint},
+	} {
+		for _, format := range []string{"table", "json", "yaml"} {
+			cmd := exec.CommandContext(t.Context(), harness.Build(t, harness.Keelsonctl), append(args, "-o", format)...)
+			cmd.Env = harness.CleanEnviron()
+			out, err := cmd.CombinedOutput() // diff exits with 1
+			if text := string(out); !strings.Contains(text, "2J") || strings.Contains(text, "error:") || strings.ContainsAny(text, "\x1b\u009b\x7f\r") {
+				t.Errorf("%q as %s: %v\n%q", args, format, err, out)
+			}
+		}
+	}
 }
 
 func TestFirstEndpointIsDown(t *testing.T) {

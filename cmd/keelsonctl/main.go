@@ -37,6 +37,7 @@ func main() {
 
 // execute runs the command that args name, and returns the exit code.
 func execute(ctx context.Context, args []string, s cli.Streams) int {
+	s = s.Guarded()
 	root := newRoot(s)
 	args, err := cleanArguments(args)
 	if err == nil {

@@ -159,7 +159,7 @@ func (e *examination) text(width int) string {
 			}
 			fmt.Fprintf(&b, "%-*s%s\n", indent, margin, line)
 		}
-		for _, line := range cli.Wrap(f.Do, width-indent-2) {
+		for _, line := range cli.Wrap(cli.Printable(f.Do), width-indent-2) {
 			fmt.Fprintf(&b, "%*s%s\n", indent+2, "", line)
 		}
 	}

@@ -6,15 +6,12 @@ package sql
 import (
 	"bufio"
 	"database/sql"
-	"encoding/json"
 	"fmt"
 	"io"
 	"slices"
 	"strconv"
 	"strings"
 	"unicode/utf8"
-
-	"sigs.k8s.io/yaml"
 
 	"keelson.io/keelson/cmd/keelsonctl/internal/cli"
 )
@@ -137,10 +134,10 @@ func (r *records) row(values []any) error {
 	if r.some {
 		before = ",\n  "
 	}
-	data, err := json.MarshalIndent(record, "  ", "  ")
+	data, err := cli.JSON(record, "  ", "  ")
 	if r.format == cli.FormatYAML {
 		before = ""
-		data, err = yaml.Marshal([]any{record})
+		data, err = cli.YAML([]any{record})
 	}
 	if err != nil {
 		return err
