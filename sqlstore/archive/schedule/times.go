@@ -40,7 +40,7 @@ func ParseTimes(text string) (Times, error) {
 	return Times{s}, nil
 }
 
-// splitSchedule returns the words of a schedule, with a name such as @Daily in lower case, and an interval in Go's form.
+// splitSchedule returns the words of a schedule as cron's parser needs them: @Daily in lower case, and 1d in hours.
 func splitSchedule(text string) []string {
 	words := strings.Fields(text)
 	for i, word := range words {
