@@ -21,11 +21,13 @@
 //     stable.example.com/crontabs/<namespace>/<name>, apiregistration.k8s.io/apiservices/<name>.
 //
 // If the prefix has a dot, a key can match both forms. A first segment with a dot counts as a prefix if a built-in
-// resource follows it (OpenShift's prefix is "/kubernetes.io"). A segment with a dot also counts as a part of the
-// prefix if a built-in resource begins two segments later. One case remains ambiguous: a prefix of several segments,
-// whose last one has a dot, before a built-in resource. Parse takes such a key for a custom resource with the plural of
-// the built-in one. A resource of a newer Kubernetes, which no table has, is recognised below the default prefix only,
-// and without its group. A caller that knows the prefix can avoid both: it replaces the prefix by the default one.
+// resource follows it (OpenShift's prefix is "/kubernetes.io"). Right after "/registry" or "/kubernetes.io", a segment
+// with a dot is a group. Elsewhere, it counts as a part of the prefix if a built-in resource begins two segments later.
+// Below other prefixes, two cases thus remain ambiguous. A built-in resource after a prefix of several segments, whose
+// last one has a dot, is taken for a custom resource. A custom resource in a namespace that is named like a built-in
+// resource of cluster scope is taken for that resource. A resource of a newer Kubernetes, which no table has, is
+// recognised below the default prefix only, and without its group. A caller that knows the prefix can avoid all this:
+// it replaces the prefix by the default one.
 //
 // # Invariants
 //

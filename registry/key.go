@@ -26,6 +26,8 @@ const (
 	maxSegments = 16
 	// defaultPrefix is kube-apiserver's default prefix, as a segment.
 	defaultPrefix = "registry"
+	// openShiftPrefix is the other prefix that is in wide use.
+	openShiftPrefix = "kubernetes.io"
 )
 
 // path is a key that is split into segments without an allocation.
@@ -122,6 +124,9 @@ func (p *path) customAt(i int) bool {
 	}
 	if !strings.Contains(p.segment(i), ".") || strings.Contains(p.segment(i+1), ".") {
 		return false
+	}
+	if i == 1 && (p.segment(0) == defaultPrefix || p.segment(0) == openShiftPrefix) {
+		return true
 	}
 	// What looks like a group may be part of the prefix: see the package's comment.
 	if _, _, ok := p.builtinAt(i + 1); ok && i == 0 {
