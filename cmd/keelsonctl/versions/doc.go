@@ -9,5 +9,9 @@
 // moment, and a history the answer for a longer period. Member asks the service keelson.objects.v1, and an etcd for its
 // keys. Store opens a database file, and answers as the service does.
 //
+// Each member has a history of its own. If the asked one lacks a part of an answer, Member asks the others how far
+// their histories go back, and turns to the one that knows most, before it passes a version (others.go). Both sources
+// also find the prefixes below which kube-apiserver has stored objects (prefixes.go).
+//
 // Allowed imports: registry, sqlstore, etcdapi/objectspb, etcd's client. The package does not decode objects.
 package versions

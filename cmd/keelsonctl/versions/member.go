@@ -22,11 +22,18 @@ import (
 	"keelson.io/keelson/sqlstore/sqldb"
 )
 
-// Member is a Source: a member that runs. It can be an etcd, which only knows the state of its revisions.
+// Member is a Source: a member that runs. It can be an etcd, which only knows the state of its revisions. If the member
+// lacks a part of an answer, the member of its cluster that knows most takes its place.
 type Member struct {
-	client *clientv3.Client
-	conn   *grpc.ClientConn // to the member that has told newest, since others may lag behind
-	newest int64            // revision, since the first Read
+	client   *clientv3.Client
+	endpoint string             // of the first member
+	first    *pb.ResponseHeader // of the first member
+	conn     *grpc.ClientConn   // to the member that is asked, which has newest, while others may lag behind
+	newest   int64              // revision, since the first Read
+
+	searched bool               // for others
+	others   []*grpc.ClientConn // to the members that may take the place of the asked one
+	dialed   []*grpc.ClientConn // all connections
 }
 
 // NewMember returns the Source at the first endpoint of a client that answers within a timeout. Its Close closes the
@@ -40,10 +47,10 @@ func NewMember(ctx context.Context, client *clientv3.Client, timeout time.Durati
 			continue
 		}
 		request, cancel := context.WithTimeout(ctx, timeout)
-		_, err = pb.NewMaintenanceClient(conn).Status(request, &pb.StatusRequest{})
+		r, err := pb.NewMaintenanceClient(conn).Status(request, &pb.StatusRequest{})
 		cancel()
 		if err == nil {
-			return &Member{client: client, conn: conn}, nil
+			return &Member{client: client, endpoint: endpoint, first: r.Header, conn: conn, dialed: []*grpc.ClientConn{conn}}, nil
 		}
 		errs = append(errs, fmt.Errorf("%s: %w", endpoint, rpctypes.Error(err)), conn.Close())
 	}
@@ -68,9 +75,16 @@ func (m *Member) Read(ctx context.Context, q Query, fn func(Version) error) (p P
 		return p, err
 	}
 	pass := q.once(&p, fn)
-	err = m.versions(ctx, &q, &p, pass)
+	err = m.versions(ctx, &q, &p, pass, func() bool { return q.lack(p) > 0 && !p.Restricted && m.improve(ctx, &q, q.lack(p)) })
 	if status.Code(err) == codes.Unimplemented {
 		p, err = m.list(ctx, q, pass)
+		beyond := errors.Is(err, ErrNoTimes) || errors.Is(err, ErrNoHistory) || errors.Is(rpctypes.Error(err), rpctypes.ErrCompacted)
+		if beyond && m.improve(ctx, &q, lacksAll) {
+			err = errTurned
+		}
+	}
+	if errors.Is(err, errTurned) {
+		err = m.versions(ctx, &q, &p, pass, func() bool { return false })
 	}
 	if status.Code(err) == codes.Aborted {
 		return p, ErrDeleted
@@ -87,21 +101,32 @@ func readError(q *Query, err error) error {
 	return fmt.Errorf("read %s: %w", key, rpctypes.Error(err))
 }
 
-// versions asks a member of keelson. It sets p before the first version.
-func (m *Member) versions(ctx context.Context, q *Query, p *Period, pass func(*past.Version) error) error {
+// errTurned says that another member is to be asked.
+var errTurned = errors.New("another member knows more")
+
+// request returns a query as the service has it.
+func (m *Member) request(q *Query) *objectspb.VersionsRequest {
+	key, end := q.keys()
+	return &objectspb.VersionsRequest{
+		Key: []byte(key), RangeEnd: []byte(end), Since: m.moment(q.Since), Until: m.moment(q.Until), Changed: q.Changed,
+		Withheld: q.Withheld,
+	}
+}
+
+// versions asks a member of keelson. Before the first version, it sets p, and ends with errTurned if turn says so.
+func (m *Member) versions(ctx context.Context, q *Query, p *Period, pass func(*past.Version) error, turn func() bool) error {
 	ctx, cancel := context.WithCancel(ctx) // ends the stream
 	defer cancel()
-	key, end := q.keys()
-	stream, err := objectspb.NewObjectsClient(m.conn).Versions(ctx, &objectspb.VersionsRequest{
-		Key: []byte(key), RangeEnd: []byte(end), Since: m.moment(q.Since), Until: m.moment(q.Until), Changed: q.Changed,
-	})
+	stream, err := objectspb.NewObjectsClient(m.conn).Versions(ctx, m.request(q))
 	for err == nil {
 		var r *objectspb.VersionsResponse
 		if r, err = stream.Recv(); err != nil {
 			break
 		}
 		if r.Period != nil {
-			*p = period(r.Period)
+			if *p = period(r.Period); turn() {
+				return errTurned
+			}
 			err = q.check(*p, m.newest)
 		}
 		for i := 0; err == nil && i < len(r.Versions); i++ {
@@ -128,7 +153,13 @@ func (m *Member) moment(at Moment) *objectspb.Moment {
 }
 
 func period(p *objectspb.Period) Period {
-	out := Period{Since: p.Since, Until: p.Until, Oldest: p.Oldest, Named: p.Oldest, Shorter: p.Shorter}
+	out := Period{
+		Since: p.Since, Until: p.Until, SinceMax: max(p.Since, p.SinceMax), UntilMax: max(p.Until, p.UntilMax),
+		Oldest: p.Oldest, Named: p.Oldest, Shorter: p.Shorter, Restricted: p.Restricted,
+	}
+	if p.Named != nil { // an older member does not tell it
+		out.Named = *p.Named
+	}
 	if p.OldestTime != 0 {
 		out.OldestTime = time.UnixMilli(p.OldestTime)
 	}
@@ -140,7 +171,7 @@ func version(v *objectspb.Version) *past.Version {
 	if v.Approximate {
 		row.Time = -row.Time
 	}
-	return &past.Version{Row: row, End: v.NextRevision}
+	return &past.Version{Row: row, End: v.NextRevision, Withheld: v.Withheld}
 }
 
 // pageKeys is the number of objects in a page, which is kube-apiserver's for lists.
@@ -171,7 +202,7 @@ func (m *Member) list(ctx context.Context, q Query, pass func(*past.Version) err
 			key = string(kv.Key) + "\x00"
 		}
 		if !page.More {
-			return Period{Since: revision, Until: revision}, nil
+			return Period{Since: revision, Until: revision, SinceMax: revision, UntilMax: revision}, nil
 		}
 	}
 }
@@ -200,4 +231,10 @@ func (m *Member) Follow(ctx context.Context, s Selection, after int64, fn func(V
 }
 
 // Close implements Source.
-func (m *Member) Close() error { return errors.Join(m.conn.Close(), m.client.Close()) }
+func (m *Member) Close() error {
+	var errs []error
+	for _, conn := range m.dialed {
+		errs = append(errs, conn.Close())
+	}
+	return errors.Join(append(errs, m.client.Close())...)
+}

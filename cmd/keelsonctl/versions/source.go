@@ -60,6 +60,9 @@ var Newest = Moment{Revision: math.MaxInt64}
 // Period has the revisions of a Query's moments.
 type Period struct {
 	Since, Until int64
+	// SinceMax and UntilMax are the highest revisions that the times may mean. They are higher than Since and Until
+	// only if it is unknown whether a write of the selected objects was before or after the time.
+	SinceMax, UntilMax int64
 	// Oldest is the revision from which on no version is missing, and OldestTime when it was written, zero if that is
 	// unknown.
 	Oldest     int64
@@ -68,7 +71,17 @@ type Period struct {
 	Named int64
 	// Shorter says that members keep versions of these objects for a shorter time than those of most resources.
 	Shorter bool
+	// Restricted says that the history begins at Oldest for this user, who got the permission only then.
+	Restricted bool
+	// Ended is the time of the last write in a source that gets no further ones, if a time of the Query is after it.
+	Ended time.Time
 }
+
+// Covered says whether no version of the period is missing. The first revision has no write.
+func (p Period) Covered() bool { return max(p.Since, 1) >= p.Oldest }
+
+// Exact says whether it is known for every write whether it is in the period.
+func (p Period) Exact() bool { return p.SinceMax <= p.Since && p.UntilMax <= p.Until }
 
 // Version is what one write has made of an object.
 type Version struct {
@@ -130,7 +143,7 @@ func (s *Selection) version(v *past.Version) (_ Version, ok bool) {
 	k.Prefix = s.Prefix
 	found := Version{
 		Key: key, Object: k, Revision: v.Revision, Approximate: v.Time < 0, Next: v.End,
-		Created: v.Row.Version == 1, Deleted: v.Tombstone, Value: v.Value,
+		Created: v.Row.Version == 1, Deleted: v.Tombstone, Withheld: v.Withheld, Value: v.Value,
 	}
 	if v.Time != 0 {
 		found.Time = time.UnixMilli(max(v.Time, -v.Time))

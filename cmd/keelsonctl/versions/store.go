@@ -6,6 +6,7 @@ package versions
 import (
 	"context"
 	"errors"
+	"fmt"
 	"time"
 
 	"keelson.io/keelson/sqlstore"
@@ -17,6 +18,7 @@ import (
 type Store struct {
 	store *sqlstore.Store
 	close func() error
+	last  time.Time // of the last write, once it is needed
 }
 
 // OpenStore returns the Source in a database, which must not be open elsewhere. Opening writes to the database, so it
@@ -26,53 +28,98 @@ func OpenStore(ctx context.Context, db sqldb.Options, close func() error) (*Stor
 	if err != nil {
 		return nil, err
 	}
-	return &Store{store, close}, nil
+	return &Store{store: store, close: close}, nil
 }
 
 // Read implements Source.
 func (s *Store) Read(ctx context.Context, q Query, fn func(Version) error) (Period, error) {
 	key, end := q.keys()
-	p, err := s.period(ctx, &q, key)
+	p, err := s.period(ctx, &q, []byte(key), []byte(end))
 	if err == nil {
 		err = q.check(p, s.store.Revision())
+	}
+	if err == nil {
+		p.Ended, err = s.ended(ctx, &q, p)
 	}
 	if err != nil {
 		return p, err
 	}
 	pass := q.once(&p, fn)
-	query := past.Query{Key: []byte(key), End: []byte(end), Since: p.Since, Until: p.Until, Changed: q.Changed, Oldest: p.Oldest}
+	query := past.Query{
+		Key: []byte(key), End: []byte(end), Since: p.Since, Until: p.Until, Changed: q.Changed, Withheld: q.Withheld, Oldest: p.Oldest,
+	}
 	return p, s.store.Versions(ctx, query, nil, func(v past.Version) error { return pass(&v) })
+}
+
+// quiet is longer than any time without a write in a cluster of Kubernetes, which renews its Leases every few seconds.
+const quiet = time.Minute
+
+// ended returns the time of the last write if a time of the query is after it. The store does not say when it has
+// ended, so such a time may be within what it knows. It is an error if the time is more than quiet later.
+func (s *Store) ended(ctx context.Context, q *Query, p Period) (last time.Time, err error) {
+	at, revision := q.Until.Time, p.Until
+	if q.Since.Time.After(at) {
+		at, revision = q.Since.Time, p.Since
+	}
+	if at.IsZero() || revision < s.store.Revision() {
+		return last, nil
+	}
+	if s.last.IsZero() {
+		before, after := int64(0), at.UnixMilli()
+		for after-before > 1 {
+			middle := (before + after) / 2
+			r, err := s.store.RevisionAt(ctx, middle)
+			if err != nil {
+				return last, err
+			}
+			if r < revision {
+				before = middle
+			} else {
+				after = middle
+			}
+		}
+		s.last = time.UnixMilli(after)
+	}
+	if at.Sub(s.last) > quiet {
+		return last, fmt.Errorf("this source ends before %s: its last write is revision %d, %s: name an earlier moment, or read a running member or a later snapshot",
+			at.Local().Format(time.DateTime), revision, s.last.Local().Format(time.DateTime))
+	}
+	if at.After(s.last) {
+		last = s.last
+	}
+	return last, nil
 }
 
 // usual stands for the retention of the member, which is not in its files.
 var usual, _ = past.ParseRetention(past.DefaultRetention)
 
-func (s *Store) period(ctx context.Context, q *Query, key string) (p Period, err error) {
-	p.Shorter = usual.Shorter(past.ResourceOfRange([]byte(key)))
-	if p.Since, err = s.revision(ctx, q.Since, 0); err != nil {
+func (s *Store) period(ctx context.Context, q *Query, key, end []byte) (p Period, err error) {
+	revisions := func(m Moment, otherwise int64) (low, high int64, err error) {
+		switch {
+		case m == Newest:
+			m.Revision = s.store.Revision()
+		case !m.Time.IsZero():
+			return s.store.RevisionsAt(ctx, key, end, m.Time.UnixMilli(), nil)
+		case m.Revision == 0:
+			m.Revision = otherwise
+		}
+		return m.Revision, m.Revision, nil
+	}
+	p.Shorter = usual.Shorter(past.ResourceOfRange(key))
+	if p.Since, p.SinceMax, err = revisions(q.Since, 0); err != nil {
 		return p, err
 	}
-	if p.Until, err = s.revision(ctx, q.Until, s.store.Revision()); err != nil {
+	if p.Until, p.UntilMax, err = revisions(q.Until, s.store.Revision()); err != nil {
+		return p, err
+	}
+	if p.Named, err = s.store.Named(ctx, key); err != nil {
 		return p, err
 	}
 	var at int64
-	if p.Oldest, at, err = s.store.Oldest(ctx, []byte(key)); at != 0 {
+	if p.Oldest, at, err = s.store.Oldest(ctx, key); at != 0 {
 		p.OldestTime = time.UnixMilli(at)
 	}
-	p.Named = p.Oldest
 	return p, err
-}
-
-func (s *Store) revision(ctx context.Context, m Moment, otherwise int64) (int64, error) {
-	switch {
-	case m == Newest:
-		return s.store.Revision(), nil
-	case !m.Time.IsZero():
-		return s.store.RevisionAt(ctx, m.Time.UnixMilli())
-	case m.Revision == 0:
-		return otherwise, nil
-	}
-	return m.Revision, nil
 }
 
 // Follow implements Source.

@@ -16,11 +16,11 @@ import (
 // Type is a resource with the names by which kubectl's users call it. The names lack the group.
 type Type struct {
 	registry.Resource
-	names []string
+	names, categories []string
 }
 
 // builtinType returns the type of a built-in resource.
-func builtinType(r registry.Resource) Type { return Type{r, r.Names()} }
+func builtinType(r registry.Resource) Type { return Type{Resource: r, names: r.Names()} }
 
 // Definitions are the definitions of custom resources.
 var Definitions = builtinType(registry.Resource{Group: definitionsGroup, Plural: "customresourcedefinitions"})
@@ -34,8 +34,37 @@ var builtins = func() []Type {
 	for _, r := range registry.Resources() {
 		all = append(all, builtinType(r))
 	}
+	slices.SortFunc(all, func(a, b Type) int { return strings.Compare(a.Plural, b.Plural) })
 	return all
 }()
+
+// Builtins returns the built-in types, in the order of their plurals.
+func Builtins() []Type { return slices.Clone(builtins) }
+
+// categories are those of kube-apiserver's discovery, each in the order in which kubectl lists it.
+var categories = map[string][]string{
+	"all": {
+		"pods", "replicationcontrollers", "services", "daemonsets", "deployments", "replicasets", "statefulsets",
+		"horizontalpodautoscalers", "cronjobs", "jobs",
+	},
+	"api-extensions": {
+		"mutatingadmissionpolicies", "mutatingadmissionpolicybindings", "mutatingwebhookconfigurations",
+		"validatingadmissionpolicies", "validatingadmissionpolicybindings", "validatingwebhookconfigurations",
+		"customresourcedefinitions", "apiservices",
+	},
+}
+
+// Category returns the built-in types of a category, such as "all".
+func Category(name string) (types []Type) {
+	for _, plural := range categories[name] {
+		t, _ := Find(plural)
+		types = append(types, t)
+	}
+	return types
+}
+
+// In says whether the definition of a custom resource puts it into a category.
+func (t Type) In(category string) bool { return slices.Contains(t.categories, category) }
 
 // unstable are the built-in resources without a stable version. kube-apiserver does not serve them by default.
 var unstable = []string{
@@ -59,13 +88,25 @@ func Find(name string) (Type, bool) {
 }
 
 // versioned finds the version in a name such as "deployments.v1.apps".
-var versioned = regexp.MustCompile(`\.v[0-9]+((alpha|beta)[0-9]+)?(\.|$)`)
+var versioned = regexp.MustCompile(`^([^.]*)\.v[0-9]+((alpha|beta)[0-9]+)?(\.|$)`)
 
-// Called says whether a user can mean this type by name.
+// SplitName returns the resource and the group in a name such as "Deployments.v1.apps", in lower case.
+func SplitName(name string) (resource, group string) {
+	resource, group, _ = strings.Cut(versioned.ReplaceAllString(strings.ToLower(name), "$1$4"), ".")
+	return resource, group
+}
+
+// Spellings returns the names of the type, without the group.
+func (t Type) Spellings() []string { return append([]string{t.Plural}, t.names...) }
+
+// Called says whether a user can mean this type by name. As with kubectl, the beginning of the group is enough.
 func (t Type) Called(name string) bool {
-	name = strings.ToLower(versioned.ReplaceAllString(name, "$3"))
-	name, group, _ := strings.Cut(name, ".")
-	return (group == "" || group == t.Group) && (name == t.Plural || slices.Contains(t.names, name))
+	name, group := SplitName(name)
+	whole := t.Group
+	if t.Resource == (registry.Resource{Plural: "events", Namespaced: true}) {
+		whole = "events.k8s.io" // its Events are stored as those of the core group
+	}
+	return name != "" && strings.HasPrefix(whole, group) && slices.Contains(t.Spellings(), name)
 }
 
 // Defined returns the type that a definition defines.
@@ -75,8 +116,10 @@ func Defined(definition *unstructured.Unstructured) Type {
 		return s
 	}
 	names, _, _ := unstructured.NestedStringSlice(definition.Object, "spec", "names", "shortNames")
+	categories, _, _ := unstructured.NestedStringSlice(definition.Object, "spec", "names", "categories")
 	return Type{
 		registry.Resource{Group: text("group"), Plural: text("names", "plural"), Namespaced: text("scope") == "Namespaced"},
 		append(names, text("names", "singular"), strings.ToLower(text("names", "kind"))),
+		categories,
 	}
 }

@@ -4,8 +4,9 @@
 // Package history reads Kubernetes' objects and their past for the commands, so that all of them take the same flags,
 // names and sources, mask the same Secrets, and notice the same gaps.
 //
-// A Reader opens the source (reader.go), finds what arguments name (names.go), and says what the history does not cover
-// (gaps.go). It returns states (state.go), writes (writes.go) and differences (difference.go).
+// A Reader opens the source (reader.go), finds what arguments name (names.go, types.go), and says what the history does
+// not cover (gaps.go). It refuses a prefix, namespace or name whose answer could only be empty (empty.go). It returns
+// states (state.go), writes (writes.go) and differences (difference.go).
 //
 // Allowed imports: the shared packages of keelsonctl, and no command.
 package history

@@ -15,15 +15,22 @@ import (
 	"keelson.io/keelson/cmd/keelsonctl/versions"
 )
 
-// CheckHistory returns an error if the history of something that was read begins after since, which may be zero. Beside
-// other resources, those whose versions are kept for a shorter time are no error: it returns them, for WarnOfShort. If
-// the whole history was deleted between two reads, the error is versions.ErrDeleted.
+// CheckHistory returns an error if the history of something that was read begins after since. If since is zero, it
+// tells the user where the history begins. Beside other resources, those whose versions are kept for a shorter time are
+// no error, unless an object was named: it returns them, for WarnOfShort. If the whole history was deleted between two
+// reads, the error is versions.ErrDeleted. It is also an error if a time is not exact, or if nothing was found because
+// the namespace is unknown.
 func (o *Reader) CheckHistory(ctx context.Context, since versions.Moment) (short []string, err error) {
 	periods := o.periods
 	o.periods = nil
-	first := slices.MinFunc(slices.Collect(maps.Values(periods)), func(a, b part) int { return cmp.Compare(a.Oldest, b.Oldest) })
+	if len(periods) == 0 {
+		return nil, nil
+	}
+	parts := slices.Collect(maps.Values(periods))
+	first := slices.MinFunc(parts, func(a, b part) int { return cmp.Compare(a.Oldest, b.Oldest) })
 	if len(periods) > 1 && !first.OldestTime.IsZero() { // an etcd has no history
-		nothing := versions.Query{Selection: first.Selection, Since: versions.Newest, Changed: true}
+		start := versions.Moment{Revision: max(first.Since, 1)}
+		nothing := versions.Query{Selection: first.Selection, Since: start, Until: start, Changed: true}
 		now, err := o.Source.Read(ctx, nothing, func(versions.Version) error { return nil })
 		if err != nil {
 			return nil, err
@@ -32,31 +39,81 @@ func (o *Reader) CheckHistory(ctx context.Context, since versions.Moment) (short
 			return nil, versions.ErrDeleted
 		}
 	}
-	var last part // whose history begins last
+	var last, inexact part // whose history begins last, and whose times are not known
 	for _, resource := range slices.Sorted(maps.Keys(periods)) {
 		switch p := periods[resource]; {
-		case p.Since >= p.Oldest:
-		case p.Shorter && p.Oldest > first.Oldest:
+		case p.Covered():
+			if !p.Exact() {
+				inexact = p
+			}
+		case p.Shorter && p.Oldest > first.Oldest && p.Name == "":
 			short = append(short, resource)
 		case p.Oldest > last.Oldest:
 			last = p
 		}
 	}
 	if since != (versions.Moment{}) && last.Oldest != 0 {
-		at := ""
-		if !last.OldestTime.IsZero() {
-			at = last.OldestTime.Local().Format(", " + time.DateTime)
-		}
-		return nil, fmt.Errorf("the history does not go back that far: it begins at revision %d%s: "+
-			"name a later time with --at, --from or --since, or try a snapshot of that time with --snapshot",
-			last.Oldest, at)
+		return nil, Uncovered(last.Period)
+	}
+	if !inexact.Exact() {
+		return nil, Inexact(inexact.Period)
+	}
+	if err := o.checkNamespace(ctx, parts); err != nil {
+		return nil, err
+	}
+	if last.Oldest != 0 {
+		o.warnOnce("the history begins at " + Beginning(last.Period) + ": earlier writes are not known")
 	}
 	return short, nil
+}
+
+// Uncovered returns the error for a period that begins before the history does.
+func Uncovered(p versions.Period) error {
+	if p.Restricted {
+		return fmt.Errorf("the history does not go back that far for this user, who got the permission at %s: "+
+			"name a later moment, or ask as another user", Beginning(p))
+	}
+	return fmt.Errorf("the history does not go back that far: it begins at %s: "+
+		"name a later moment, or try a snapshot of that time with --snapshot", Beginning(p))
+}
+
+// Inexact returns the error for a period that is not exact.
+func Inexact(p versions.Period) error {
+	low, high := p.Since, p.SinceMax
+	if high <= low {
+		low, high = p.Until, p.UntilMax
+	}
+	return fmt.Errorf("the time may mean any revision from %d to %d, because writes between them have no exact time, as those of an etcd: "+
+		"name a revision, such as rev:%d, which \"keelsonctl changes\" lists", max(low, 1), high, max(low, 1))
+}
+
+// Beginning says where the history begins, such as "revision 24, 2026-12-19 14:05:00".
+func Beginning(p versions.Period) string {
+	text := fmt.Sprint("revision ", max(p.Oldest, 1))
+	if !p.OldestTime.IsZero() {
+		text += p.OldestTime.Local().Format(", " + time.DateTime)
+	}
+	return text
 }
 
 // WarnOfShort warns of resources of which older versions may be missing.
 func (o *Reader) WarnOfShort(resources []string) {
 	if len(resources) > 0 {
-		fmt.Fprintf(o.Err, "warning: the members do not keep older versions of %s (--history-retention): a snapshot may have them\n", strings.Join(resources, ", "))
+		o.warnOnce("the members do not keep older versions of " + strings.Join(resources, ", ") + " (--history-retention): a snapshot may have them")
+	}
+}
+
+// warnOfEnd warns if a time is after the last write in a snapshot or a stopped member.
+func (o *Reader) warnOfEnd(p versions.Period) {
+	if !p.Ended.IsZero() {
+		o.warnOnce("the last write in this source was at " + p.Ended.Local().Format(time.DateTime) + ", before the moment: later writes are not known")
+	}
+}
+
+// warnOnce prints a warning, unless the command has printed it. A command reads many times.
+func (o *Reader) warnOnce(text string) {
+	if !slices.Contains(o.warned, text) {
+		o.warned = append(o.warned, text)
+		o.Warn(text)
 	}
 }

@@ -4,7 +4,6 @@
 package history
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -16,7 +15,6 @@ import (
 	"keelson.io/keelson/cmd/keelsonctl/internal/cli"
 	"keelson.io/keelson/cmd/keelsonctl/versions"
 	"keelson.io/keelson/registry"
-	metadata "keelson.io/keelson/registry/object"
 	"keelson.io/keelson/registry/object/manifest"
 )
 
@@ -44,83 +42,69 @@ func (t Reference) String() string {
 	return strings.TrimSuffix(cli.ResourceName(t.Group, t.Plural)+"/"+t.Name, "/")
 }
 
-// References reads arguments in the forms of kubectl: TYPE, TYPE NAME..., and TYPE/NAME...
+// References reads arguments in the forms of kubectl: TYPE[,TYPE...] [NAME...], and TYPE/NAME... In the first form, a
+// type can be a category, such as "all". The result has nothing twice.
 func (o *Reader) References(ctx context.Context, args []string) ([]Reference, error) {
-	var pairs [][2]string
-	for i, arg := range args {
-		kind, name, slash := strings.Cut(arg, "/")
-		first := strings.Contains(args[0], "/")
-		switch {
-		case slash != first:
+	if len(args) == 0 {
+		return nil, nil
+	}
+	pairs := strings.Contains(args[0], "/")
+	for _, arg := range args {
+		switch kind, name, slash := strings.Cut(arg, "/"); {
+		case arg == "":
+			return nil, errors.New("an argument is empty: give a type or a name")
+		case slash != pairs:
 			return nil, fmt.Errorf("%s: give either TYPE/NAME for each object, or TYPE and names", arg)
-		case slash && (kind == "" || name == "" || strings.Contains(name, "/")):
+		case slash && (kind == "" || name == "" || strings.Contains(name, "/") || strings.Contains(kind, ",")):
 			return nil, fmt.Errorf("%q is not like TYPE/NAME", arg)
-		case slash:
-			pairs = append(pairs, [2]string{kind, name})
-		case i == 0 && len(args) > 1:
-		case i == 0:
-			for kind := range strings.SplitSeq(arg, ",") {
-				pairs = append(pairs, [2]string{kind})
-			}
-		default:
-			pairs = append(pairs, [2]string{args[0], arg})
 		}
 	}
-	all := make([]Reference, len(pairs))
-	for i, pair := range pairs {
-		r, err := o.Resource(ctx, pair[0])
-		if err != nil {
-			return nil, err
+	find := o.listed
+	if pairs {
+		find = o.paired
+	}
+	all, err := find(ctx, args)
+	seen := map[string]bool{}
+	return slices.DeleteFunc(all, func(r Reference) bool {
+		again := seen[r.String()]
+		seen[r.String()] = true
+		return again
+	}), err
+}
+
+// paired reads arguments like TYPE/NAME...
+func (o *Reader) paired(ctx context.Context, args []string) (all []Reference, err error) {
+	types := map[string]manifest.Type{}
+	for _, arg := range args {
+		kind, name, _ := strings.Cut(arg, "/")
+		if _, ok := types[kind]; !ok {
+			if types[kind], err = o.Resource(ctx, kind); err != nil {
+				return nil, err
+			}
 		}
-		all[i] = Reference{r, pair[1]}
+		all = append(all, Reference{types[kind], name})
 	}
 	return all, nil
 }
 
-// Resource finds the resource that a user calls by name. Custom resources are found by their definitions, also by
-// deleted ones. If several resources have the name, Resource takes the same one as kubectl: its group is the first in
-// the alphabet.
-func (o *Reader) Resource(ctx context.Context, name string) (manifest.Type, error) {
-	builtin, ok := manifest.Find(name)
-	if ok && !builtin.Unstable() {
-		return builtin, nil
+// listed reads arguments like TYPE[,TYPE...] [NAME...].
+func (o *Reader) listed(ctx context.Context, args []string) (all []Reference, err error) {
+	names := args[1:]
+	if len(names) == 0 {
+		names = []string{""}
 	}
-	var found manifest.Type
-	newest := int64(0)
-	definitions := o.Selection(Reference{Type: manifest.Definitions})
-	for _, since := range []versions.Moment{versions.Newest, {}} {
-		_, err := o.Source.Read(ctx, versions.Query{Selection: definitions, Since: since}, func(v versions.Version) error {
-			t, ok := defined(v)
-			if ok && t.Called(name) && (newest == 0 || cmp.Or(cmp.Compare(t.Group, found.Group), cmp.Compare(newest, v.Revision)) < 0) {
-				found, newest = t, v.Revision
+	for kind := range strings.SplitSeq(strings.TrimSuffix(args[0], ","), ",") {
+		types, err := o.types(ctx, strings.TrimSpace(kind))
+		if err != nil {
+			return nil, err
+		}
+		for _, t := range types {
+			for _, name := range names {
+				all = append(all, Reference{t, name})
 			}
-			return nil
-		})
-		if found.Plural != "" || err != nil && !errors.Is(err, versions.ErrNoHistory) {
-			return found, err
 		}
 	}
-	if ok {
-		return builtin, nil
-	}
-	plural, group, ok := strings.Cut(name, ".")
-	if !ok {
-		return manifest.Type{}, fmt.Errorf("there is no resource type %q. "+
-			"If its definition is gone, give the plural with the group, such as crontabs.stable.example.com", name)
-	}
-	return manifest.Type{Resource: registry.Resource{Group: group, Plural: plural, Namespaced: true}}, nil
-}
-
-// defined returns the type that a version of a definition defines. If only kube-apiserver can decrypt the definition,
-// its name tells the resource, which is taken for a namespaced one.
-func defined(v versions.Version) (t manifest.Type, ok bool) {
-	definition, err := manifest.Decode(v.Value)
-	if err == nil {
-		return manifest.Defined(definition), true
-	}
-	t.Plural, t.Group, _ = strings.Cut(v.Object.Name, ".")
-	t.Namespaced = true
-	return t, errors.Is(err, metadata.ErrEncrypted)
+	return all, nil
 }
 
 // Selection returns a reference as a source finds it.
@@ -133,14 +117,14 @@ func (o *Reader) Selection(t Reference) versions.Selection {
 }
 
 // InNamespace selects everything in a namespace, and the Namespace itself. An empty namespace stands for all objects.
-// It knows the custom resources that were defined since a moment.
+// It knows the custom resources that were defined since a moment. The next CheckHistory covers their definitions.
 func (o *Reader) InNamespace(ctx context.Context, namespace string, since versions.Moment) ([]versions.Selection, error) {
 	all := map[string]registry.Resource{} // by name
 	for _, r := range registry.Resources() {
 		all[cli.ResourceName(r.Group, r.Plural)] = r
 	}
 	definitions := versions.Query{Selection: o.Selection(Reference{Type: manifest.Definitions}), Since: since}
-	_, err := o.Source.Read(ctx, definitions, func(v versions.Version) error {
+	_, err := o.Read(ctx, definitions, func(v versions.Version) error {
 		// The versions of a definition may differ in the scope.
 		if t, ok := defined(v); ok && !all[cli.ResourceName(t.Group, t.Plural)].Namespaced {
 			all[cli.ResourceName(t.Group, t.Plural)] = t.Resource
@@ -167,12 +151,16 @@ func Lasting(selections []versions.Selection) []versions.Selection {
 	})
 }
 
-// Selections returns what arguments select. Without any, that is everything in the namespace since a moment.
+// Selections returns what arguments select. Without any, that is everything in the namespace since a moment. A name
+// that no object has had is an error.
 func (o *Reader) Selections(ctx context.Context, args []string, since versions.Moment) ([]versions.Selection, error) {
 	if len(args) == 0 {
 		return o.InNamespace(ctx, o.Namespace, since)
 	}
 	references, err := o.References(ctx, args)
+	if err == nil && since != versions.Newest { // then an object may be still to come
+		err = o.checkNames(ctx, references, since)
+	}
 	all := make([]versions.Selection, len(references))
 	for i, r := range references {
 		all[i] = o.Selection(r)

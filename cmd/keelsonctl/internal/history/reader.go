@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"path"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
@@ -32,12 +33,16 @@ type Reader struct {
 
 	Source  versions.Source // once it is open
 	periods map[string]part // that were read since the last CheckHistory, by resource
+	// inhabited has the namespaces in which a read has found something.
+	inhabited map[string]bool
+	warned    []string
 }
 
 // part is a part of the history that was read.
 type part struct {
 	versions.Selection
 	versions.Period
+	awaited bool // only writes that are still to come are of interest
 }
 
 // SourcesHelp explains the flags that say where objects are read.
@@ -60,12 +65,15 @@ func (o *Reader) AddFlags(cmd *cobra.Command) {
 
 // AddFlagsForAll is AddFlags for a command that reads all objects.
 func (o *Reader) AddFlagsForAll(cmd *cobra.Command) {
-	cmd.Flags().StringVar(&o.Prefix, "prefix", "/registry", "kube-apiserver's --etcd-prefix.")
+	cmd.Flags().StringVar(&o.Prefix, "prefix", "/registry", "kube-apiserver's --etcd-prefix. Without this flag, it is found if the store has just one.")
 	cmd.Flags().BoolVar(&o.Reveal, "reveal", false, "Show the content of Secrets.")
 	o.From.AddFlags(o.Env, cmd)
 	run := cmd.RunE
 	cmd.RunE = func(cmd *cobra.Command, args []string) (err error) {
-		if err := o.open(cmd.Context()); err != nil {
+		if cmd.Flags().Changed("namespace") && o.Namespace == "" && !o.AllNamespaces {
+			return errors.New("--namespace is empty: name a namespace, or give -A for all")
+		}
+		if err := o.open(cmd.Context(), cmd.Flags().Changed("prefix")); err != nil {
 			return err
 		}
 		defer func() { err = errors.Join(err, o.Source.Close()) }()
@@ -86,27 +94,63 @@ func (o *Reader) repeat(run func() error) (err error) {
 }
 
 // open opens the source that the flags name.
-func (o *Reader) open(ctx context.Context) (err error) {
+func (o *Reader) open(ctx context.Context, prefixGiven bool) error {
 	o.Prefix = strings.TrimSuffix(path.Join("/", o.Prefix), "/") // as kube-apiserver does
 	if o.AllNamespaces {
 		o.Namespace = ""
 	}
-	o.Source, err = o.From.Open(ctx)
-	return err
+	from, err := o.From.Open(ctx)
+	if err != nil {
+		return err
+	}
+	o.Source = from
+	if err := o.findPrefix(ctx, from, prefixGiven); err != nil {
+		return errors.Join(err, from.Close())
+	}
+	return nil
 }
 
 // Read is Read of the source. Once everything is read, the caller must call CheckHistory.
 func (o *Reader) Read(ctx context.Context, q versions.Query, fn func(versions.Version) error) (versions.Period, error) {
-	p, err := o.Source.Read(ctx, q, fn)
+	found := false
+	p, err := o.Source.Read(ctx, q, func(v versions.Version) error {
+		found = true
+		return fn(v)
+	})
+	if err != nil {
+		return p, err
+	}
+	o.warnOfEnd(p)
 	if o.periods == nil {
 		o.periods = map[string]part{}
+	}
+	if o.inhabited == nil {
+		o.inhabited = map[string]bool{}
+	}
+	if found {
+		o.inhabited[q.Namespace] = true
 	}
 	resource := "all"
 	if q.Resource != nil {
 		resource = cli.ResourceName(q.Resource.Group, q.Resource.Plural)
 	}
-	o.periods[resource] = part{q.Selection, p}
-	return p, err
+	read := part{q.Selection, p, q.Changed && q.Since == versions.Newest}
+	if q.Withheld {
+		read.Period = byName(p)
+	}
+	// A later read must not hide a gap.
+	if earlier, ok := o.periods[resource]; !ok || earlier.Covered() && earlier.Exact() {
+		o.periods[resource] = read
+	}
+	return p, nil
+}
+
+// byName returns a period for a reader that needs only the names of the written objects.
+func byName(p versions.Period) versions.Period {
+	if p.Named != p.Oldest {
+		p.Oldest, p.OldestTime = p.Named, time.Time{}
+	}
+	return p
 }
 
 // Decode returns the object of a version as kube-apiserver would, or why that is not possible.

@@ -15,7 +15,7 @@ import (
 
 // decrypting is a source of objects that kube-apiserver has encrypted.
 type decrypting struct {
-	versions.Source
+	Source
 	keys *manifest.Keys
 }
 

@@ -15,8 +15,15 @@ import (
 	"keelson.io/keelson/sqlstore/sqldb"
 )
 
+// Source has versions of objects, and knows below which prefixes they are.
+type Source interface {
+	versions.Source
+	// Prefixes is as that of versions.Member.
+	Prefixes(ctx context.Context, expected string) ([]string, error)
+}
+
 // Open returns the versions of objects in the source that the flags name.
-func (o *Flags) Open(ctx context.Context) (source versions.Source, err error) {
+func (o *Flags) Open(ctx context.Context) (source Source, err error) {
 	keys, err := o.ReadKeys()
 	if err != nil {
 		return nil, err
@@ -32,7 +39,7 @@ func (o *Flags) Open(ctx context.Context) (source versions.Source, err error) {
 	return source, err
 }
 
-func (o *Flags) openMember(ctx context.Context) (versions.Source, error) {
+func (o *Flags) openMember(ctx context.Context) (Source, error) {
 	client, err := o.env.Connection.Connect(ctx)
 	if err != nil {
 		return nil, err
@@ -45,7 +52,7 @@ func (o *Flags) openMember(ctx context.Context) (versions.Source, error) {
 }
 
 // openFile opens the store of a member that does not run, or of a snapshot.
-func (o *Flags) openFile(ctx context.Context) (versions.Source, error) {
+func (o *Flags) openFile(ctx context.Context) (Source, error) {
 	file, err := o.OpenStore(ctx, (*datadir.Stopped).CopyHistory)
 	if err != nil {
 		return nil, err
