@@ -88,7 +88,7 @@ func newNode(t testing.TB, dir string, opts Options, over func(*raftlog.Log) Log
 		DB:        sqldb.Options{Path: filepath.Join(dir, "keelson.db"), Clock: clockwork.NewRealClock()},
 		OnLease:   ObserveLeases(n.lessor),
 		Authority: users,
-		History:   past.Retention{Age: time.Hour, Bytes: 1 << 20},
+		History:   past.Retention{Age: time.Hour, Bytes: 1 << 20, Resources: map[string]time.Duration{"secrets": 0}},
 	})
 	must(err)
 	if opts.ElectionTimeout == 0 {
