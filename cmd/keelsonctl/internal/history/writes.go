@@ -58,7 +58,7 @@ func (o *Reader) EachWriteWith(ctx context.Context, args []string, since version
 	p := newPairing(fn)
 	p.labels = labels
 	for _, s := range selections {
-		period, err := o.Read(ctx, versions.Query{Selection: s, Since: since, Changed: true}, p.add)
+		period, err := o.Read(ctx, versions.Query{Selection: s, Since: since, Changed: true, Withheld: true}, p.add)
 		if err != nil {
 			return 0, err
 		}
@@ -81,9 +81,12 @@ func (o *Reader) EachWriteWith(ctx context.Context, args []string, since version
 func (o *Reader) WritesOf(ctx context.Context, r Reference) (writes []writer.Edit, period versions.Period, err error) {
 	p := newPairing(func(w writer.Edit) { writes = append(writes, w) })
 	p.fields = true
-	period, err = o.Source.Read(ctx, versions.Query{Selection: o.Selection(r)}, p.add)
+	if period, err = o.Read(ctx, versions.Query{Selection: o.Selection(r), Withheld: true}, p.add); err != nil {
+		return nil, period, err
+	}
 	p.finish()
-	return writes, period, err
+	_, err = o.CheckHistory(ctx, versions.Moment{})
+	return writes, byName(period), err
 }
 
 // pairing compares each version with the one before. Versions come in no order, but most come after the one before, so
