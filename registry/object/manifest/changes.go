@@ -15,16 +15,16 @@ import (
 )
 
 // Changes returns the paths of the fields that differ between two versions of an object, such as
-// "spec.template.spec.containers[web].image". The objects are those that DecodeContent returns. A path goes no deeper once it
-// has 1024 bytes.
+// "spec.template.spec.containers[web].image". The objects are those that DecodeContent returns. A path goes no deeper
+// once it has 1024 bytes.
 func Changes(before, after *unstructured.Unstructured) []string {
 	var c comparison
 	c.fields(nil, before.Object, after.Object, field)
 	return c.paths
 }
 
-// maxPath is the length of a path, in bytes, past which a value counts as one field. Each changed field below would repeat
-// the path.
+// maxPath is the length of a path, in bytes, past which a value counts as one field. Each changed field below would
+// repeat the path.
 const maxPath = 1024
 
 // comparison collects the paths of changed fields. Its methods take the path of their values, and append to it.

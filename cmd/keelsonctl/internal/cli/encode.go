@@ -30,7 +30,8 @@ var (
 	errTooIndented = fmt.Errorf("the nesting levels of its lines add up to more than %d", maxIndents)
 )
 
-// checkLimits returns an error for a value that is past the limits. An object in a list has the same limits as by itself.
+// checkLimits returns an error for a value that is past the limits. An object in a list has the same limits as by
+// itself.
 func checkLimits(value any) error {
 	list, ok := value.([]any)
 	if !ok {

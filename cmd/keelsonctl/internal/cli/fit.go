@@ -21,8 +21,8 @@ const (
 	rowIndent = "    "
 )
 
-// PrintFitted is Print for a long result. Its table fits a terminal and loses nothing: a row that is too wide goes on in
-// the next line. In a pipe, each row is one line.
+// PrintFitted is Print for a long result. Its table fits a terminal and loses nothing: a row that is too wide goes on
+// in the next line. In a pipe, each row is one line.
 func (a *Env) PrintFitted(ctx context.Context, value any, t Table) error {
 	out := Interruptible(ctx, a.Out)
 	if a.Output != FormatTable {

@@ -16,8 +16,8 @@ func isCommand(r rune) bool {
 	return unicode.IsControl(r) && r != '\n' && r != '\t' || r > unicode.MaxLatin1 && unicode.Is(unicode.Bidi_Control, r)
 }
 
-// Guarded returns streams through which no escape sequence reaches a terminal. Standard output stays as it is if it goes
-// elsewhere, because a program may need its exact bytes. What draws on a terminal gets its file from Terminal.
+// Guarded returns streams through which no escape sequence reaches a terminal. Standard output stays as it is if it
+// goes elsewhere, because a program may need its exact bytes. What draws on a terminal gets its file from Terminal.
 func (s Streams) Guarded() Streams {
 	s.Err = &guard{out: s.Err}
 	if Terminal(s.Out) != nil {

@@ -83,7 +83,7 @@ func (c *changes) run(ctx context.Context, args []string) error {
 	case c.watch:
 		return c.follow(ctx, args, writes, until)
 	case len(writes) == 0 && c.Output == cli.FormatTable:
-		fmt.Fprintln(c.Err, "no writes")
+		_, _ = fmt.Fprintln(c.Err, "no writes")
 		return nil
 	}
 	t := cli.Table{Header: c.header()}

@@ -105,7 +105,7 @@ func runCheck(ctx context.Context, o *history.Reader, limit string) error {
 		return cmp.Or(cmp.Compare(a.Resource, b.Resource), cmp.Compare(a.Finding, b.Finding))
 	})
 	if len(all) == 0 && o.Output == cli.FormatTable {
-		fmt.Fprintln(o.Err, "nothing found")
+		_, _ = fmt.Fprintln(o.Err, "nothing found")
 		return nil
 	}
 	t := cli.Table{Header: []string{"RESOURCE", "OBJECTS", "FINDING", "EXAMPLE"}}

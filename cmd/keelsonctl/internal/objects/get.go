@@ -127,7 +127,7 @@ func (g *get) run(ctx context.Context, args []string) error {
 	if len(all) > 0 || !g.format.IsTable() && len(errs) == 0 {
 		errs = append(errs, g.show(ctx, all, spool, len(references) == 1 && references[0].Name != ""))
 	} else if len(errs) == 0 {
-		fmt.Fprintf(g.Err, "no objects found%s\n", g.Where(references[0]))
+		_, _ = fmt.Fprintf(g.Err, "no objects found%s\n", g.Where(references[0]))
 	}
 	return errors.Join(errs...)
 }

@@ -89,7 +89,7 @@ func runWho(ctx context.Context, o *history.Reader, args []string, since string,
 		return cmp.Or(cmp.Compare(b.Bytes, a.Bytes), cmp.Compare(b.Writes, a.Writes), cmp.Compare(a.Resource+a.Manager, b.Resource+b.Manager))
 	})
 	if len(all) == 0 && o.Output == cli.FormatTable {
-		fmt.Fprintln(o.Err, "no writes")
+		_, _ = fmt.Fprintln(o.Err, "no writes")
 		return nil
 	}
 	total := len(all)

@@ -10,8 +10,8 @@ import (
 	"github.com/aymanbagabas/go-udiff/lcs"
 )
 
-// maxRetries bounds how often the rest of a search is searched again, for one object. Past it, a diff is still right, but
-// longer than it has to be.
+// maxRetries bounds how often the rest of a search is searched again, for one object. Past it, a diff is still right,
+// but longer than it has to be.
 const maxRetries = 4096
 
 // edits returns the changes that make b of a, in their order.

@@ -55,8 +55,8 @@ func (f *Format) Set(s string) error {
 
 func (f *Format) IsTable() bool { return f.Format == cli.FormatTable }
 
-// ErrUnprintable is the error of an object that has no text in a format. Nothing of it was written, and other objects can
-// follow.
+// ErrUnprintable is the error of an object that has no text in a format. Nothing of it was written, and other objects
+// can follow.
 var ErrUnprintable = errors.New("the object can't be printed")
 
 func unprintable(err error) error {

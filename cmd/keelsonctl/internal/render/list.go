@@ -11,7 +11,8 @@ import (
 	"keelson.io/keelson/cmd/keelsonctl/internal/cli"
 )
 
-// Items passes objects to fn, and the same ones each time. It goes on after ErrUnprintable, and returns any other error.
+// Items passes objects to fn, and the same ones each time. It goes on after ErrUnprintable, and returns any other
+// error.
 type Items func(fn func(object map[string]any) error) error
 
 // listOf returns the List that kubectl prints for several objects.
