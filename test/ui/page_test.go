@@ -66,6 +66,7 @@ func TestPage(t *testing.T) {
 	step("deletions", func(p *page) { testDeletions(p, flags) })
 	step("keyboard", func(p *page) { testKeyboard(p, flags) })
 	step("filters", testFilters)
+	step("gaps", testGaps)
 	step("newer writes, and the end", func(p *page) {
 		s.write(object{"pods", "shop", "late", "kubelet", nil}.put())
 		p.click("#load")
@@ -175,6 +176,27 @@ func testFilters(p *page) {
 	p.await("#count", "9 changes")
 }
 
+// testGaps compacts a Secret, of which a member then keeps only the name.
+func testGaps(p *page) {
+	s, secret := newStore(p.t), object{"secrets", "shop", "gone", "kubectl", data(encoded("hunter2"))}
+	s.write(secret.put())
+	s.write(secret.remove())
+	s.write(object{"events", "shop", "noise", "kubelet", nil}.put())
+	last := s.write(object{"events", "shop", "noise", "kubelet", nil}.remove())
+	if _, err := s.client.Compact(p.t.Context(), last, clientv3.WithCompactPhysical()); err != nil {
+		p.t.Fatal(err)
+	}
+	url, _ := serve(p.t, "--endpoints", s.Endpoint(), "--since", "rev:1")
+	p.do(chromedp.Navigate(url))
+	p.await("#warnings", "do not keep older versions of")
+	p.change(1)
+	p.await("#change", "There is no diff", "not the content", "keelsonctl undelete secrets/gone -n shop")
+	s.write(object{"pods", "shop", "late", "kubelet", nil}.put())
+	p.click("#load")
+	p.await("#rows", "pods/late")
+	p.await("#warnings", "do not keep older versions of")
+}
+
 func TestManyChanges(t *testing.T) {
 	t.Parallel()
 	s := newStore(t)
@@ -204,5 +226,5 @@ func TestManyChanges(t *testing.T) {
 	p.click("#zoom")
 	p.await("#legend", "manager-10 2,000")
 	p.drag(0.01, 0.01)
-	p.await("#changes", "1,000 changes", "revisions 52 – 52")
+	p.await("#changes", "1,000 changes", "revision 52 ")
 }

@@ -25,8 +25,9 @@ type command struct {
 
 // speller writes command lines that read where the page reads.
 type speller struct {
-	flags []string // quoted
-	note  string   // what the flags lack
+	flags    []string // quoted
+	snapshot string   // the flag, which only undelete takes
+	note     string   // what the flags lack
 }
 
 var (
@@ -59,7 +60,11 @@ func newSpeller(flags *pflag.FlagSet) speller {
 				value = dir + string(filepath.Separator) + value // Join would resolve ".." without regard to links
 			}
 		}
-		s.flags = append(s.flags, quote("--"+f.Name+"="+value))
+		if word := quote("--" + f.Name + "=" + value); f.Name != "snapshot" {
+			s.flags = append(s.flags, word)
+		} else if value != "" {
+			s.snapshot = word
+		}
 	})
 	return s
 }
@@ -167,8 +172,16 @@ func (s speller) spell(c command, verb, target string, options ...[]string) []co
 	for i := range args {
 		args[i] = quote(args[i])
 	}
+	switch {
+	case s.snapshot == "":
+	case verb == "undelete":
+		args = append(args, s.snapshot)
+		c.Note += " All objects of the snapshot count as deleted."
+	default:
+		c.Note += " It asks a running member, because a snapshot does not tell what objects are now."
+	}
 	c.Line = strings.Join(slices.Concat([]string{"keelsonctl", verb}, args, s.flags, last), " ")
-	c.Note = strings.TrimSpace("Without --apply it only shows what it would do. " + c.Note + s.note)
+	c.Note = strings.TrimSpace("Without --apply it only shows what it would do. " + strings.TrimSpace(c.Note+s.note))
 	return []command{c}
 }
 

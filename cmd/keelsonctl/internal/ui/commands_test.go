@@ -64,6 +64,18 @@ func TestCommandsRepeatTheSourceWithoutPasswords(t *testing.T) {
 	}
 }
 
+func TestOnlyUndeleteReadsASnapshot(t *testing.T) {
+	cmd := NewCommand(&cli.Env{})
+	if err := cmd.ParseFlags([]string{"--snapshot", "s3://backups/latest"}); err != nil {
+		t.Fatal(err)
+	}
+	got := sample().view(choice{byRevision: true, period: span{7, 8}}, newSpeller(cmd.Flags())).Commands
+	if len(got) != 2 || got[0].Line != "keelsonctl revert -A --to rev:6" || !strings.Contains(got[0].Note, "running member") ||
+		got[1].Line != "keelsonctl undelete ns/attic --snapshot=s3://backups/latest" {
+		t.Errorf("got %+v", got)
+	}
+}
+
 func TestCommandsOfAPeriod(t *testing.T) {
 	all := sample()
 	for query, want := range map[string]string{

@@ -37,7 +37,8 @@ export const timeOf = (row) => (row.time ? (row.approximate ? '~' : '') + clock(
  * @param {import('./choice.js').Period} period
  */
 export function periodText({axis, step}, {from, to}) {
-  return axis === 'time' ? `${clock(from, step)} – ${clock(to, step)}` : `revisions ${from} – ${to - 1}`;
+  if (axis === 'time') return `${clock(from, step)} – ${clock(to, step)}`;
+  return to - from === 1 ? `revision ${from}` : `revisions ${from} – ${to - 1}`;
 }
 
 /** @param {import('./api.js').Timeline} timeline */
