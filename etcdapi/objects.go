@@ -107,7 +107,7 @@ func (s *objectsService) period(ctx context.Context, r *objectspb.VersionsReques
 	if p.Since, p.SinceMax, err = s.revisionsAt(ctx, r, r.Since, 0); err != nil {
 		return nil, err
 	}
-	if r.Since.GetAt() != nil && proto.Equal(r.Since, r.Until) { // a write in between must not turn a state into a period
+	if r.Since.GetAt() != nil && proto.Equal(r.Since, r.Until) {
 		p.Until, p.UntilMax = p.Since, p.SinceMax
 	} else if p.Until, p.UntilMax, err = s.revisionsAt(ctx, r, r.Until, s.store.Revision()); err != nil {
 		return nil, err

@@ -19,7 +19,7 @@ func TestVersionsOfFormerTenant(t *testing.T) {
 	c, ctx := startNode(t, t.TempDir(), Options{}).client(), testContext(t)
 	const pod, secret = "/t1/pods/a/b", "/t1/secrets/a/b"
 	if err := errors.Join(
-		second(c.Put(ctx, pod, "old")), second(c.Put(ctx, secret, "old")), second(c.Delete(ctx, "/t1/", clientv3.WithPrefix())), // 2 to 4
+		second(c.Put(ctx, pod, "old")), second(c.Put(ctx, secret, "old")), second(c.Delete(ctx, "/t1/", clientv3.WithPrefix())),
 		second(c.RoleAdd(ctx, "r")), second(c.RoleGrantPermission(ctx, "r", "/t1/", "/t10", clientv3.PermissionType(clientv3.PermRead))),
 		second(c.UserAdd(ctx, "new", "new")), second(c.UserGrantRole(ctx, "new", "r")),
 		second(c.Put(ctx, secret, "1")), second(c.Put(ctx, secret, "22")), // 5 and 6

@@ -17,9 +17,9 @@ import (
 )
 
 // The history of objects has versions that etcd's API no longer returns. A user gets those only from the revision on at
-// which the user got the permission. The log does not tell this revision, so the store notes it when it applies a grant,
-// in a setting that etcd's files and hashes do not have. A grant without a note counts from the revision at which the
-// store is loaded.
+// which the user got the permission. The log does not tell this revision, so the store notes it when it applies a
+// grant, in a setting that etcd's files and hashes do not have. A grant without a note counts from the revision at
+// which the store is loaded.
 
 // settingGrants holds a grantNotes, as JSON.
 const settingGrants = "auth_grants"
@@ -111,8 +111,8 @@ func readGrants(role *authpb.Role) (grants []grant) {
 }
 
 // ReadableFrom returns the oldest revision whose state of a range a user may read in the history of objects. That is
-// the revision since which the user has had the permission, or the compacted revision if it is lower. It is 0 for a user
-// with the role root. The caller must check the permission itself.
+// the revision since which the user has had the permission, or the compacted revision if it is lower. It is 0 for a
+// user with the role root. The caller must check the permission itself.
 func (s *Store) ReadableFrom(user string, key, end []byte) int64 {
 	return max(0, min(s.auth.permittedSince(user, key, end), s.CompactRevision()))
 }

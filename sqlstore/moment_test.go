@@ -153,8 +153,8 @@ func TestRevisionsAtInQuietStore(t *testing.T) {
 	}
 }
 
-// TestHistoryOfNewDatabase opens databases as a migration and a restore leave them: without a history, and with a newest
-// revision that has no time.
+// TestHistoryOfNewDatabase opens databases as a migration and a restore leave them: without a history, and with a
+// newest revision that has no time.
 func TestHistoryOfNewDatabase(t *testing.T) {
 	const long = 1_700_000_000_000
 	row := func(revision, time int64) sqldb.Row {

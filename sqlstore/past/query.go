@@ -21,7 +21,8 @@ type Query struct {
 	Since, Until int64
 	// Changed leaves out the versions that were current all the time from Since to Until.
 	Changed bool
-	// Oldest is what OldestOfRange returned before the store itself was read. Older versions may be missing in the answer.
+	// Oldest is what OldestOfRange returned before the store itself was read. Older versions may be missing in the
+	// answer.
 	Oldest int64
 	// Withheld also selects the versions of Secrets whose content is not kept.
 	Withheld bool

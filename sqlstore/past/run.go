@@ -125,8 +125,8 @@ func (r *Run) Flush(ctx context.Context) {
 	}
 }
 
-// write writes the complete blocks and the stubs. A run keeps nothing more after it has failed, if it alone exceeds the bound of all
-// runs, or if its first blocks were deleted.
+// write writes the complete blocks and the stubs. A run keeps nothing more after it has failed, if it alone exceeds the
+// bound of all runs, or if its first blocks were deleted.
 func (r *Run) write(ctx context.Context) {
 	deleted := false
 	ok := !r.left[""] && r.s.write(ctx, "add versions", func(tx *sql.Tx) error {
@@ -221,9 +221,9 @@ func (s *Store) dropExcess(ctx context.Context, tx *sql.Tx) error {
 	return errors.Join(drop(ctx, tx, "", "revision <= ?", last.Int64), dropStubs(ctx, tx, last.Int64))
 }
 
-// firstYoung selects the revision of the first run in a table that is not older than the time ?1. ?2 is the present time.
-// A run may have a wrong time. If the clock was behind, the runs before it may still be young. If the clock was ahead,
-// the run is only taken for young if all later runs are.
+// firstYoung selects the revision of the first run in a table that is not older than the time ?1. ?2 is the present
+// time. A run may have a wrong time. If the clock was behind, the runs before it may still be young. If the clock was
+// ahead, the run is only taken for young if all later runs are.
 func firstYoung(table string) string {
 	return `(SELECT coalesce(min(revision), 1 << 62) FROM ` + table + `
 		WHERE time >= ?1 AND (time <= ?2 OR revision > (SELECT coalesce(max(revision), 0) FROM ` + table + ` WHERE time < ?1)))`

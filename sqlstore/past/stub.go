@@ -108,8 +108,8 @@ func (s *Store) Named(ctx context.Context, key []byte) (int64, error) {
 	return min(content, named), err
 }
 
-// withheld passes the selected stubs to fn, of the compactions whose Secrets may be missing in the blocks. named is what
-// Named returned before the blocks were read. Errors: as Versions.
+// withheld passes the selected stubs to fn, of the compactions whose Secrets may be missing in the blocks. named is
+// what Named returned before the blocks were read. Errors: as Versions.
 func (s *Store) withheld(ctx context.Context, q *Query, named int64, admit func(bytes int64) error, fn func(v Version) error) error {
 	content, err := s.Oldest(ctx, secrets)
 	if err != nil {
