@@ -49,7 +49,7 @@ func (r *Run) writeStubs(ctx context.Context, tx *sql.Tx) error {
 		v := &r.stubs[i]
 		size += len(v.Key) + stubBytes
 		_, err := tx.ExecContext(ctx, "INSERT OR REPLACE INTO stub VALUES (?, ?, ?, ?, ?, ?, ?)",
-			v.Key, v.Revision, v.End, v.CreateRevision, v.Row.Version, v.Time, r.revision)
+			v.Key, v.Revision, v.End, v.CreateRevision, v.Version, v.Time, r.revision)
 		if err != nil {
 			return err
 		}
@@ -164,10 +164,10 @@ func (q *Query) stubsAfter(ctx context.Context, db *sql.DB, after *Version, thro
 	size := 0
 	for size < pageBytes && rows.Next() {
 		var v Version
-		if err := rows.Scan(&v.Key, &v.Revision, &v.End, &v.CreateRevision, &v.Row.Version, &v.Time); err != nil {
+		if err := rows.Scan(&v.Key, &v.Revision, &v.End, &v.CreateRevision, &v.Version, &v.Time); err != nil {
 			return nil, false, errors.Join(err, rows.Close())
 		}
-		v.Tombstone, v.Withheld = v.Row.Version == 0, v.Row.Version != 0
+		v.Tombstone, v.Withheld = v.Version == 0, v.Version != 0
 		page, size = append(page, v), size+len(v.Key)+stubBytes
 	}
 	return page, size >= pageBytes, errors.Join(rows.Err(), rows.Close())

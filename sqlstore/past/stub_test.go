@@ -27,7 +27,7 @@ func (f *fixture) compactSecrets(from, to int64) {
 		key := fmt.Sprintf("%sshop/%05d", secretKeys, revision)
 		v := &Version{End: revision + 1, Row: sqldb.Row{Key: []byte(key), Revision: revision, Tombstone: revision%10 == 0, Time: revision * 1000}}
 		if !v.Tombstone {
-			v.CreateRevision, v.Row.Version, v.Value = 1, 2, []byte(content)
+			v.CreateRevision, v.Version, v.Value = 1, 2, []byte(content)
 		}
 		if resource := run.Resource(key); resource != "" {
 			run.Add(ctx, resource, v)
