@@ -48,7 +48,7 @@ Commands that connect to a server take etcdctl's flags and ETCDCTL_ variables.`,
 	root.AddCommand(
 		doctor.NewCommand(a), migrate.NewCommand(a), snapshot.NewCommand(a), sql.NewCommand(a), top.NewCommand(a), ui.NewCommand(a),
 		objects.NewChangesCommand(a), objects.NewCheckCommand(a), objects.NewDiffCommand(a), objects.NewGetCommand(a),
-		objects.NewHistoryCommand(a), undo.NewUndeleteCommand(a), objects.NewWhoCommand(a), versionCommand(a),
+		objects.NewHistoryCommand(a), undo.NewUndeleteCommand(a), undo.NewRevertCommand(a), objects.NewWhoCommand(a), versionCommand(a),
 	)
 	root.InitDefaultCompletionCmd()
 	for _, cmd := range append(root.Commands(), root) {

@@ -35,7 +35,8 @@ func askAboutObjects(t *testing.T, g *guide) {
 		t.Fatal(err)
 	}
 	for _, heading := range []string{
-		"Look at an object", "Give deleted objects back", "Find out what happened", "Find objects that need attention",
+		"Look at an object", "Give deleted objects back", "Put changed objects back",
+		"Find out what happened", "Find objects that need attention",
 		"Snapshots and stopped members", "Encrypted objects",
 	} {
 		c.follow(g, heading)

@@ -67,7 +67,7 @@ func TestObjects(t *testing.T) {
 	if got := keelsonctl(t, ctl, append(undelete, member...)...); got != want {
 		t.Errorf("the member would create\n%s\nand the snapshot has\n%s", got, want)
 	}
-	// docs/objects.md says how a claim gets its old volume.
+	// Printed manifests do not give a claim its old volume.
 	kubectl(t, "wait", "pv/attic", "--for=jsonpath={.status.phase}=Released", "--timeout=120s")
 	kubectl(t, "patch", "pv", "attic", "--type=json", "-p", `[{"op":"remove","path":"/spec/claimRef/uid"}]`)
 	manifests := keelsonctl(t, ctl, "undelete", "ns/"+namespace, "--reveal", "--snapshot", place+"/latest")

@@ -132,7 +132,7 @@ var undeletions = []question{
 namespace/attic
 service/old
 anchor.harbor.example.com/heavy
-`, "left out, because Secrets need --reveal: 1\nleft out, because controllers create them again: 1\n"},
+`, "left out, because Secrets need --reveal: 1\n  secrets/token -n attic\nleft out, because controllers create them again: 1\n"},
 	{"undelete svc/old -n attic --since rev:16", 0, `apiVersion: v1
 kind: Namespace
 metadata:
@@ -147,7 +147,7 @@ metadata:
 spec:
   clusterIP: 10.96.0.7
 `, ""},
-	{"undelete deploy/web -n shop", 0, "", "deployments.apps/web: the history has no deletion in the namespace shop: if it was earlier, give --snapshot"},
+	{"undelete deploy/web -n shop", 1, "", "deployments.apps/web: the history has no deletion in the namespace shop: if it was earlier, give --fallback"},
 }
 
 // restorations are questions about a snapshot, all of whose objects count as deleted.
@@ -162,7 +162,7 @@ anchor.harbor.example.com/heavy
 namespace/shop
 crontab.stable.example.com/nightly
 `, ""},
-	{"undelete deploy/gone -n shop", 0, "", "deployments.apps/gone: the snapshot has no such object in the namespace shop"},
+	{"undelete deploy/gone -n shop", 1, "", "deployments.apps/gone: the snapshot has no such object in the namespace shop"},
 }
 
 // compacted are questions about a member that has compacted everything. It keeps no older versions of Secrets.
@@ -182,7 +182,8 @@ var compacted = []question{
 -spec: {}
 -status: {}
 `, "the members do not keep older versions of secrets (--history-retention): a snapshot may have them\n"},
-	{"undelete ns/attic -o name", 0, undeletions[0].out, "the members do not keep older versions of secrets (--history-retention): a snapshot may have them\n"},
+	{"undelete ns/attic -o name", 0, undeletions[0].out, "Secrets need --reveal: 1\n  secrets/token -n attic\n"},
+	{"undelete ns/attic -o name --reveal", 1, undeletions[0].out, "secrets/token -n attic: the history has only its name: give --fallback"},
 }
 
 // etcds are questions that an etcd can't answer.
@@ -261,7 +262,7 @@ func TestUndeleteExisting(t *testing.T) {
 	s.remove(settings)
 	s.put(settings, "operator", "{apiVersion: v1, kind: ConfigMap, metadata: {name: settings, namespace: shop}, data: {size: default}}")
 	ask(t, "a running member", "--endpoints="+server.Endpoint(), []question{
-		{"undelete cm/settings -n shop", 0, "",
+		{"undelete cm/settings -n shop", 1, "",
 			`exists again: "keelsonctl get configmaps/settings --namespace=shop --at rev:2"`},
 		{"get configmaps/settings --namespace=shop --at rev:2 -o jsonpath={.data.size}", 0, "large", ""},
 	})
@@ -274,7 +275,7 @@ func TestUndeleteExisting(t *testing.T) {
 	s.put(shop, "kubectl-create", object)
 	s.put(settings, "operator", "{apiVersion: v1, kind: ConfigMap, metadata: {name: settings, namespace: shop}}")
 	ask(t, "a running member", "--endpoints="+server.Endpoint(), []question{
-		{"undelete ns/shop", 0, "", `exists again: "keelsonctl get TYPE --namespace=shop --at rev:6"`},
+		{"undelete ns/shop", 1, "", `exists again: "keelsonctl get TYPE --namespace=shop --at rev:6"`},
 		{"get configmaps --namespace=shop --at rev:6 -o name", 0, "configmap/settings\n", ""},
 	})
 
@@ -283,7 +284,7 @@ func TestUndeleteExisting(t *testing.T) {
 	s.remove(other)
 	s.put(other, "operator", "{apiVersion: v1, kind: ConfigMap, metadata: {name: other, namespace: shop}}")
 	ask(t, "a running member", "--endpoints="+server.Endpoint(), []question{
-		{"undelete configmaps -n shop", 0, "", `exists again: "keelsonctl get configmaps --namespace=shop --at rev:11"`},
+		{"undelete configmaps -n shop", 1, "", `exists again: "keelsonctl get configmaps --namespace=shop --at rev:11"`},
 	})
 }
 

@@ -5,11 +5,9 @@ package manifest
 
 import (
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 )
 
@@ -42,15 +40,28 @@ var orders = map[[2]string]int{
 	{"", "secrets"}:  2, // a controller deletes the token of a ServiceAccount that does not exist
 	{"", "services"}: 2, {"rbac.authorization.k8s.io", "rolebindings"}: 2,
 	{"", "resourcequotas"}: 4, // kube-apiserver refuses objects until a new quota has been counted
+	// These refuse objects, or fail to be discovered, until the workloads behind them run.
+	{"admissionregistration.k8s.io", "mutatingwebhookconfigurations"}:   4,
+	{"admissionregistration.k8s.io", "validatingwebhookconfigurations"}: 4,
+	{"apiregistration.k8s.io", "apiservices"}:                           4,
 }
 
 // Recreate removes the fields by which an object belongs to its former life, so that it can be created again. It
 // changes o. A reason says that the object should not be created at all.
 func Recreate(o *unstructured.Unstructured) Reason {
-	if reason := reasonToLeaveOut(o); reason != "" {
-		return reason
+	reason := LeftOut(o)
+	if reason == "" {
+		Renew(o)
 	}
+	return reason
+}
+
+// Renew is Recreate for an object that is wanted, whatever LeftOut says.
+func Renew(o *unstructured.Unstructured) {
 	setStable(o)
+	if clean := cleaners[o.GetKind()]; clean != nil && !strings.Contains(groupOf(o), ".") {
+		clean(o)
+	}
 	for _, field := range []string{
 		"uid", "resourceVersion", "generation", "creationTimestamp", "deletionTimestamp", "deletionGracePeriodSeconds",
 		"managedFields", "selfLink", "ownerReferences",
@@ -64,21 +75,20 @@ func Recreate(o *unstructured.Unstructured) Reason {
 		o.SetFinalizers(finalizers)
 	}
 	delete(o.Object, "status")
-	if clean := cleaners[o.GetKind()]; clean != nil && !strings.Contains(groupOf(o), ".") {
-		clean(o)
-	}
-	return ""
 }
 
-// setStable gives a built-in object the stable version if a client has written the object in this version. In the
-// release in which a resource becomes stable, kube-apiserver still stores the beta version, which has the same fields
-// and is not served by default.
+// setStable gives a built-in object the stable version, unless its clients have all used others. In the release in
+// which a resource becomes stable, kube-apiserver still stores the beta version, which has the same fields and is not
+// served by default.
 func setStable(o *unstructured.Unstructured) {
-	kind := o.GroupVersionKind()
-	stable := kind.Group + "/v1"
-	if _, ok := Find(kind.Kind + "." + kind.Group); ok && strings.Contains(kind.Version, "beta") &&
-		slices.ContainsFunc(managedFields(o), func(e map[string]any) bool { return e["apiVersion"] == stable }) {
-		o.SetAPIVersion(stable)
+	kind, entries := o.GroupVersionKind(), managedFields(o)
+	stable := kind.GroupKind().WithVersion("v1")
+	if !strings.Contains(kind.Version, "beta") {
+		return
+	}
+	used := slices.ContainsFunc(entries, func(e map[string]any) bool { return e["apiVersion"] == stable.GroupVersion().String() })
+	if _, err := builtinGroups.New(stable); err == nil && (used || len(entries) == 0) {
+		o.SetGroupVersionKind(stable)
 	}
 }
 
@@ -99,86 +109,6 @@ func Served(definition *unstructured.Unstructured) string {
 }
 
 func groupOf(o *unstructured.Unstructured) string { return o.GroupVersionKind().Group }
-
-func reasonToLeaveOut(o *unstructured.Unstructured) Reason {
-	group, kind := groupOf(o), o.GetKind()
-	switch {
-	case group == "" && kind == "Event", group == "coordination.k8s.io":
-		return Transient
-	case group == "" && kind == "Pod" && podHasEnded(o), group == "batch" && kind == "Job" && jobHasEnded(o), runHasEnded(o):
-		return Finished
-	case strings.HasSuffix(group, "snapshot.storage.k8s.io") && snapshotIsTaken(o):
-		return Taken // of a volume or, in the group groupsnapshot.storage.k8s.io, of several
-	}
-	owner := metav1.GetControllerOfNoCopy(o)
-	switch {
-	case group == "" && kind == "Secret", group == "" && kind == "PersistentVolumeClaim" && (owner == nil || owner.Kind != "Pod"):
-		return "" // controllers would create them with other content, except the claims for a Pod's ephemeral volumes
-	case owner != nil:
-		return Controlled
-	}
-	// Each namespace gets this one. Without any field, it has no managed ones.
-	untouched := group == "" && kind == "ServiceAccount" && o.GetName() == "default" && len(managedFields(o)) == 0
-	if untouched || byControllerManager(o) {
-		return Controlled
-	}
-	return ""
-}
-
-// podHasEnded says whether a Pod had ended before it was deleted. The kubelet ends each Pod in the course of its
-// deletion. kube-apiserver gives only running Pods time for that.
-func podHasEnded(o *unstructured.Unstructured) bool {
-	grace := o.GetDeletionGracePeriodSeconds()
-	return slices.Contains([]string{"Succeeded", "Failed"}, text(o, "status", "phase")) && (grace == nil || *grace == 0)
-}
-
-func jobHasEnded(o *unstructured.Unstructured) bool {
-	conditions, _, _ := unstructured.NestedSlice(o.Object, "status", "conditions")
-	return slices.ContainsFunc(conditions, func(condition any) bool {
-		c, _ := condition.(map[string]any)
-		return (c["type"] == "Complete" || c["type"] == "Failed") && c["status"] == "True"
-	})
-}
-
-// snapshotIsTaken says whether Kubernetes has taken a snapshot. A VolumeSnapshotContent with a handle is for a snapshot
-// that existed already. The time is a number in a VolumeSnapshotContent, and a text in the other kinds.
-func snapshotIsTaken(o *unstructured.Unstructured) bool {
-	at, _, _ := unstructured.NestedFieldNoCopy(o.Object, "status", "creationTime")
-	return at != nil && text(o, "spec", "source", "snapshotHandle") == ""
-}
-
-// restores matches the kinds of restores, and not those of their settings, such as RestorePlan.
-var restores = regexp.MustCompile("Restore(Job|Session|Batch)?$")
-
-// runHasEnded says whether a custom resource stands for something that ran once, such as a PipelineRun of Tekton or a
-// Restore of Velero, and has ended. Without its status, its controller would take it for a new one.
-func runHasEnded(o *unstructured.Unstructured) bool {
-	// A restore replaces data. Some operators record no time for one that has failed.
-	if status, _, _ := unstructured.NestedMap(o.Object, "status"); restores.MatchString(o.GetKind()) && len(status) > 0 {
-		return true
-	}
-	// Spark's operator records an end time even if it will start the application again. Only the state tells.
-	if state := text(o, "status", "applicationState", "state"); state == "COMPLETED" || state == "FAILED" {
-		return true
-	}
-	return slices.ContainsFunc([]string{
-		"completed",           // Percona's backups
-		"completionTime",      // Tekton, Kubeflow
-		"completionTimestamp", // Velero
-		"finishedAt",          // Argo Workflows
-		"finishTime",          // K8ssandra's backups
-		"endTime",             // Chaos Mesh, Ray
-	}, func(field string) bool { return text(o, "status", field) != "" })
-}
-
-// byControllerManager says whether nobody but Kubernetes' controller manager has written an object, such as the
-// ConfigMap kube-root-ca.crt. In k3s, the controller manager has another name.
-func byControllerManager(o *unstructured.Unstructured) bool {
-	entries := managedFields(o)
-	return len(entries) > 0 && !slices.ContainsFunc(entries, func(e map[string]any) bool {
-		return e["manager"] != "kube-controller-manager" && e["manager"] != "k3s"
-	})
-}
 
 // text returns a field, or "" if the object lacks it.
 func text(o *unstructured.Unstructured, field ...string) string {
@@ -216,10 +146,7 @@ var cleaners = map[string]func(*unstructured.Unstructured){
 			unstructured.RemoveNestedField(o.Object, "metadata", "annotations", annotation)
 		}
 	},
-	"Pod": func(o *unstructured.Unstructured) {
-		unstructured.RemoveNestedField(o.Object, "spec", "nodeName")
-		unstructured.RemoveNestedField(o.Object, "spec", "ephemeralContainers")
-	},
+	"Pod": cleanPod,
 	"Secret": func(o *unstructured.Unstructured) {
 		if text(o, "type") == "kubernetes.io/service-account-token" { // a controller writes a new token
 			delete(o.Object, "data")

@@ -33,6 +33,7 @@ type Options struct {
 	CompactionEvery time.Duration // between two compactions by kube-apiserver; 0: five minutes, its default
 	QuotaBytes      int64         // of the store; 0: its default
 	CompressionFile string        // kube-apiserver's --storage-compression-config; empty: none
+	EncryptionFile  string        // kube-apiserver's --encryption-provider-config; empty: none
 }
 
 const (

@@ -56,6 +56,9 @@ func (c *Cluster) startAPIServer(ctx context.Context) error {
 		// Earlier versions can't read the values.
 		args = append(args, "--storage-compression-config="+c.opts.CompressionFile, "--min-compatibility-version=1.38")
 	}
+	if c.opts.EncryptionFile != "" {
+		args = append(args, "--encryption-provider-config="+c.opts.EncryptionFile)
+	}
 	p, err := c.startComponent(apiServer, c.opts.Kubernetes.APIServer, args...)
 	if err != nil {
 		return err

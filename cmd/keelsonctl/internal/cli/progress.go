@@ -26,6 +26,7 @@ type Progress struct {
 	out   io.Writer
 	title string
 	total int64
+	count bool // of objects, and not of bytes
 	done  int64
 	tty   *os.File        // nil: lines
 	bar   *pb.ProgressBar // nil: not yet
@@ -40,6 +41,24 @@ func (a *Env) NewProgress(title string, total int64) *Progress {
 	return p
 }
 
+// NewCount begins a task of total objects.
+func (a *Env) NewCount(title string, total int64) *Progress {
+	p := a.NewProgress(title, total)
+	p.count = true
+	return p
+}
+
+// Add counts objects that are done.
+func (p *Progress) Add(n int64) { p.set(p.done + n) }
+
+// amount returns a number of bytes or of objects.
+func (p *Progress) amount(n float64) string {
+	if p.count {
+		return humanize.Comma(int64(n))
+	}
+	return humanize.IBytes(uint64(n))
+}
+
 // Write counts the bytes of b, so that a progress can stand behind an io.TeeReader or an io.MultiWriter.
 func (p *Progress) Write(b []byte) (int, error) {
 	p.set(p.done + int64(len(b)))
@@ -52,7 +71,7 @@ func (p *Progress) set(done int64) {
 	now := time.Now()
 	if p.tty != nil {
 		if p.bar == nil && now.Sub(p.start) >= barDelay {
-			p.bar = pb.Full.New(0).SetTotal(p.total).Set(pb.Bytes, true).Set("prefix", p.title+" ").SetWriter(p.tty).Start()
+			p.bar = pb.Full.New(0).SetTotal(p.total).Set(pb.Bytes, !p.count).Set("prefix", p.title+" ").SetWriter(p.tty).Start()
 		}
 		if p.bar != nil {
 			p.bar.SetCurrent(done)
@@ -69,11 +88,11 @@ func (p *Progress) set(done int64) {
 func (p *Progress) line(now time.Time) {
 	passed := now.Sub(p.start)
 	rate := float64(p.done) / passed.Seconds()
-	text := fmt.Sprintf("%s: %s", p.title, humanize.IBytes(uint64(p.done)))
+	text := fmt.Sprintf("%s: %s", p.title, p.amount(float64(p.done)))
 	if p.total > 0 {
-		text += " of " + humanize.IBytes(uint64(p.total))
+		text += " of " + p.amount(float64(p.total))
 	}
-	text += fmt.Sprintf(", %s/s", humanize.IBytes(uint64(rate)))
+	text += fmt.Sprintf(", %s/s", p.amount(rate))
 	if p.total > p.done && rate > 0 {
 		left := time.Duration(float64(p.total-p.done) / rate * float64(time.Second))
 		text += fmt.Sprintf(", %v left", left.Round(time.Second))

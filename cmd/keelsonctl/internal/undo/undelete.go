@@ -8,9 +8,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
-	"maps"
 	"slices"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -19,255 +18,273 @@ import (
 	"keelson.io/keelson/cmd/keelsonctl/internal/moment"
 	"keelson.io/keelson/cmd/keelsonctl/internal/render"
 	"keelson.io/keelson/cmd/keelsonctl/versions"
-	"keelson.io/keelson/registry"
 	"keelson.io/keelson/registry/object/manifest"
 )
+
+const undeleteHelp = `Give deleted objects back, as they were before their deletion began. A namespace comes
+with what was in it, a definition with its objects, and an owner with its dependents.
+With --since, all objects count that were deleted after a moment.
+
+With --apply, the command creates the objects through kube-apiserver. Owners, field
+managers and the volumes of claims are as they were. It can be interrupted and repeated,
+and changes no object that exists. Without --apply, it prints manifests, which can't do
+all that; Secrets are then left out, unless --reveal is given.
+
+Objects that a controller creates again are left out, such as the Pods of a Deployment.
+So is what has ended and would run again, such as a Job. The command lists them. To get
+one, name it, or give --include.
+
+Members keep only the name of a deleted Secret. --fallback takes its content from the
+newest backup that has it. With --snapshot, all objects of the snapshot count as deleted.`
 
 // NewUndeleteCommand returns the command undelete.
 func NewUndeleteCommand(a *cli.Env) *cobra.Command {
 	u := &undelete{Reader: &history.Reader{Env: a}, format: render.Format{Format: cli.FormatYAML}}
 	cmd := &cobra.Command{
 		Use:   "undelete TYPE[/NAME]...",
-		Short: "Print the manifests of deleted objects, to create them again",
-		Long: `Print the manifests of deleted objects, to create them again with kubectl. An object is
-printed as it last was. A namespace is printed with everything that was in it when its
-deletion began. With --since, objects that were deleted earlier count, too.
-
-With --snapshot, all objects of the snapshot count as deleted. "kubectl create" leaves those
-that exist as they are, but "kubectl apply" would set them back to their old state.
-
-Definitions of custom resources and namespaces come first. Objects that a controller
-creates again, such as the pods of a Deployment, are left out. So is what has ended and
-would run again, such as a Job. Secrets are left out, too, unless --reveal is given. By
-default, the members forget a deleted Secret after some minutes: take it from a snapshot
-then.
-
-kubectl can't create custom resources in the same run as their definition. If that
-happens, repeat the command: it prints only what is still missing.` + history.SourcesHelp,
-		Example: `  keelsonctl undelete ns/shop --reveal | kubectl create -f -
-  keelsonctl undelete deploy/web -n shop --since 1h`,
+		Short: "Give deleted objects back",
+		Long:  undeleteHelp + history.SourcesHelp,
+		Example: `  keelsonctl undelete ns/shop --apply --fallback /var/backups/keelson
+  keelsonctl undelete deploy,svc -n shop --since 1h --dry-run
+  keelsonctl undelete cm/settings -n shop`,
 		Args: cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error { return u.run(cmd.Context(), args) },
 	}
-	cmd.Flags().VarP(&u.format, "output", "o", "Output format: yaml, json or name.")
 	cmd.Flags().StringVar(&u.since, "since", "", "Moment after which the objects were deleted: "+moment.Help+".")
+	u.addFlags(cmd)
+	cmd.Flags().VarP(&u.format, "output", "o", "Output format: yaml, json or name. With --apply: table, json or yaml.")
 	u.AddFlags(cmd)
+	read := cmd.RunE
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		if err := u.prepare(cmd); err != nil {
+			return err
+		}
+		// A source has one newest revision. So it is opened again to see the end of a deletion.
+		err := read(cmd, args)
+		if errors.Is(err, errEnded) {
+			err = read(cmd, args)
+		}
+		return err
+	}
 	return cmd
 }
 
 // undelete is the command.
 type undelete struct {
 	*history.Reader
+	options
 	format render.Format
 	since  string
-	after  versions.Moment // that since names
+	waited bool // for the end of a deletion
+}
+
+// prepare checks the flags that depend on each other.
+func (u *undelete) prepare(cmd *cobra.Command) error {
+	if !u.applies() {
+		if !slices.Contains([]cli.Format{cli.FormatYAML, cli.FormatJSON, render.FormatName}, u.format.Format) {
+			return errors.New("the format must be one of yaml, json, name")
+		}
+		return nil
+	}
+	if cmd.Flags().Changed("output") {
+		if err := u.Output.Set(string(u.format.Format)); err != nil {
+			return err
+		}
+	}
+	return u.takeNamespace(cmd, u.Reader)
 }
 
 func (u *undelete) run(ctx context.Context, args []string) (err error) {
-	if u.format.Format != cli.FormatYAML && u.format.Format != cli.FormatJSON && u.format.Format != render.FormatName {
-		return errors.New("the format must be one of yaml, json, name")
-	}
-	otherwise := versions.Moment{}
-	if u.From.Snapshot != "" {
-		otherwise = versions.Newest
-	}
-	if u.after, err = moment.Parse("since", u.since, otherwise); err != nil {
+	s := &search{pool: newPool(u.Reader), apply: u.applies()}
+	defer func() { err = errors.Join(err, s.spool.Close()) }()
+	if s.since, err = moment.Parse("since", u.since, versions.Moment{}); err != nil {
 		return err
+	}
+	var cluster *applier
+	if u.applies() {
+		if cluster, err = u.connect(ctx, u.Reader); err != nil {
+			return err
+		}
 	}
 	references, err := u.References(ctx, args)
 	if err != nil {
 		return err
 	}
-	deleted := map[string]versions.Version{}
-	for _, r := range references {
-		selections, after := []versions.Selection{u.Selection(r)}, u.after
-		what, namespace, pick := r.String(), u.Namespace, slices.Max[[]int64]
-		if r.Resource == manifest.Namespaces.Resource && r.Name != "" {
-			if after == (versions.Moment{}) {
-				if after, err = u.endOf(ctx, r); err != nil {
-					return err
-				}
-			}
-			if selections, err = u.InNamespace(ctx, r.Name, after); err != nil {
-				return err
-			}
-			selections = history.Lasting(selections)
-			what, namespace, pick = "TYPE", r.Name, slices.Min // before the first object was deleted with the namespace
-		}
-		found, again, err := u.deleted(ctx, after, selections...)
-		switch {
-		case err != nil:
-			return err
-		case len(found) > 0:
-		case u.From.Snapshot != "":
-			fmt.Fprintf(u.Err, "%s: the snapshot has no such object%s\n", r, u.Where(r))
-		case len(again) > 0:
-			fmt.Fprintf(u.Err, "%s: what was deleted%s exists again: "+
-				"\"keelsonctl get %s --namespace=%s --at rev:%d\" shows it as it was\n",
-				r, u.Where(r), what, namespace, pick(again)-1)
-		default:
-			fmt.Fprintf(u.Err, "%s: the history has no deletion%s: if it was earlier, give --snapshot\n", r, u.Where(r))
-		}
-		maps.Copy(deleted, found)
-	}
-	if err := u.addNeeded(ctx, deleted); err != nil {
+	j := &judge{search: s, fallback: u.fallback != ""}
+	if j.included, err = u.included(ctx, u.Reader); err != nil {
 		return err
 	}
-	served, err := u.served(ctx, deleted)
+	if err := u.search(ctx, s, references); err != nil {
+		return err
+	}
+	incomplete, err := u.tellGaps(s)
 	if err != nil {
 		return err
 	}
-	return u.show(slices.SortedFunc(maps.Values(deleted), func(a, b versions.Version) int {
-		return cmp.Or(
-			cmp.Compare(manifest.Order(a.Object.Group, a.Object.Resource), manifest.Order(b.Object.Group, b.Object.Resource)),
-			cmp.Compare(a.Key, b.Key),
-		)
-	}), served)
-}
-
-// endOf returns the moment at which the last deletion of a namespace began. It is the oldest one if the namespace was
-// not deleted. The user is told how the objects of an earlier deletion come back, too. kube-apiserver marks a namespace
-// before it deletes the objects.
-func (u *undelete) endOf(ctx context.Context, namespace history.Reference) (versions.Moment, error) {
-	var all []versions.Version
-	p, err := u.Source.Read(ctx, versions.Query{Selection: u.Selection(namespace)}, func(v versions.Version) error {
-		all = append(all, v)
-		return nil
-	})
-	slices.SortFunc(all, func(a, b versions.Version) int { return cmp.Compare(a.Revision, b.Revision) })
-	var end, earlier versions.Moment
-	marked := false
-	for _, v := range all {
-		o, err := manifest.Metadata(v.Value)
-		before := marked
-		if marked = err == nil && o.DeletionTimestamp != nil; marked && !before {
-			end, earlier = versions.Moment{Revision: max(v.Revision, p.Oldest)}, end
-		}
-	}
-	if err == nil && earlier != (versions.Moment{}) {
-		fmt.Fprintf(u.Err, "%s was also deleted earlier: with --since rev:%d, what was deleted then comes back, too\n", namespace, earlier.Revision)
-	}
-	return end, err
-}
-
-// deleted returns the last versions of the selected objects that were deleted after a moment and do not exist now, by
-// key. again has the revisions of the last deletions of objects that exist again. All objects of a snapshot are
-// returned, because a snapshot does not tell what exists now.
-func (u *undelete) deleted(ctx context.Context, after versions.Moment, selections ...versions.Selection) (last map[string]versions.Version, again []int64, err error) {
-	if u.From.Snapshot != "" {
-		last, _, err = u.State(ctx, selections, after)
-		return last, nil, err
-	}
-	last = map[string]versions.Version{}
-	deletions := map[string]int64{} // by key
-	for _, s := range selections {
-		_, err := u.Read(ctx, versions.Query{Selection: s, Since: after, Changed: true}, func(v versions.Version) error {
-			if v.Deleted {
-				deletions[v.Key] = max(deletions[v.Key], v.Revision)
-			} else if v.Revision > last[v.Key].Revision {
-				last[v.Key] = v
-			}
-			return nil
-		})
-		if err != nil {
-			return nil, nil, err
-		}
-	}
-	maps.DeleteFunc(last, func(key string, v versions.Version) bool {
-		deletion := deletions[key]
-		exists := deletion < v.Revision
-		if exists && deletion != 0 {
-			again = append(again, deletion)
-		}
-		return exists
-	})
-	short, err := u.CheckHistory(ctx, after)
-	u.WarnOfShort(short)
-	return last, again, err
-}
-
-// addNeeded adds what deleted objects need to exist: their namespaces, and the definitions of custom resources.
-func (u *undelete) addNeeded(ctx context.Context, deleted map[string]versions.Version) error {
-	namespaces, resources := map[string]bool{}, map[registry.Resource]bool{}
-	for _, v := range deleted {
-		namespaces[v.Object.Namespace] = true
-		resources[registry.Resource{Group: v.Object.Group, Plural: v.Object.Resource, Namespaced: v.Object.Namespace != ""}] = true
-	}
-	for _, t := range []manifest.Type{manifest.Namespaces, manifest.Definitions} {
-		found, _, err := u.deleted(ctx, u.after, u.Selection(history.Reference{Type: t}))
-		if err != nil {
+	all := j.all()
+	if u.apply && !u.waited {
+		if err := u.awaitDeletions(ctx, s.pool, cluster, all); err != nil {
 			return err
 		}
-		for key, v := range found {
-			needed := namespaces[v.Object.Name]
-			if definition, err := manifest.Decode(v.Value); err == nil && t.Resource == manifest.Definitions.Resource {
-				needed = resources[manifest.Defined(definition).Resource]
+	}
+	for _, note := range s.notes {
+		say(u.Err, "%s", note)
+	}
+	incomplete = errors.Join(incomplete, u.nothing(s))
+	switch {
+	case len(all) == 0:
+		return incomplete
+	case cluster != nil:
+		return errors.Join(u.create(ctx, s.pool, cluster, all), incomplete)
+	}
+	p := newPrinter(s.pool, u.format)
+	if err = p.print(ctx, all); err == nil && p.printed == 0 {
+		err = u.nothingPrinted(references, all)
+	}
+	return errors.Join(err, incomplete)
+}
+
+// search searches the history, and then as many backups as it takes.
+func (u *undelete) search(ctx context.Context, s *search, references []history.Reference) error {
+	f, err := openFallback(ctx, s.pool, u.fallback)
+	for err == nil {
+		if err = s.find(ctx, references); err != nil {
+			break
+		}
+		var b *backup
+		if b, err = f.next(ctx, s.lacks(), s.gaps); b == nil {
+			break
+		}
+		if slices.ContainsFunc(s.gaps, func(a *answer) bool { return b.Revision < a.Named }) {
+			s.covered = b
+		}
+	}
+	return err
+}
+
+// tellGaps refuses a search that the history does not cover. If backups were asked, too, there is nothing more to try:
+// what was found comes back, and the error is incomplete.
+func (u *undelete) tellGaps(s *search) (incomplete, err error) {
+	var short []string
+	var widest *answer
+	for _, a := range s.gaps {
+		switch resource := cli.ResourceName(a.Resource.Group, a.Resource.Plural); {
+		case a.since == versions.Moment{}: // nothing says that the object has ever existed
+		case a.Shorter && a.Name == "" && !slices.Contains(short, resource):
+			short = append(short, resource)
+		case (!a.Shorter || a.Name != "") && (widest == nil || a.Named > widest.Named):
+			widest = a
+		}
+	}
+	slices.Sort(short)
+	if u.WarnOfShort(short); widest == nil {
+		return nil, nil
+	}
+	if u.fallback != "" {
+		return fmt.Errorf("objects may be missing: the history begins at revision %d, and no backup is from before the deletion", widest.Named), nil
+	}
+	return nil, fmt.Errorf("objects would be missing: the history begins at revision %d, which is too late: "+
+		"give --fallback with the place of the backups, or --since rev:%[1]d for the objects that it has", widest.Named)
+}
+
+// nothing returns the error for the arguments that have no deleted object.
+func (u *undelete) nothing(s *search) error {
+	var errs []error
+	for _, r := range s.nothing {
+		if r.Name == "" && len(s.items) > 0 { // as in "deploy,svc"
+			continue
+		}
+		var text string
+		switch gap := slices.IndexFunc(s.gaps, func(a *answer) bool { return *a.Resource == r.Resource && a.Name == r.Name }); {
+		case u.From.Snapshot != "":
+			text = "the snapshot has no such object" + u.Where(r)
+		case u.since != "":
+			text = fmt.Sprintf("nothing was deleted%s since %s", u.Where(r), u.since)
+		case u.fallback != "":
+			text = "neither the history nor a backup has a deleted one" + u.Where(r)
+		case gap >= 0:
+			text = fmt.Sprintf("the history has no deletion%s since it began at revision %d: if it was earlier, give --fallback", u.Where(r), s.gaps[gap].Named)
+		default:
+			text = fmt.Sprintf("the history has no deletion%s: if it was earlier, give --fallback", u.Where(r))
+		}
+		errs = append(errs, fmt.Errorf("%s: %s", r, text))
+	}
+	return errors.Join(errs...)
+}
+
+// nothingPrinted says why there is no manifest, although objects were deleted.
+func (u *undelete) nothingPrinted(references []history.Reference, all []*item) error {
+	var first, last int64
+	for _, i := range all {
+		if i.result != existed {
+			return errors.New("all objects are left out")
+		} else if i.end != nil {
+			first, last = min(cmp.Or(first, i.end.revision), i.end.revision), max(last, i.end.revision)
+		}
+	}
+	r := references[0]
+	what, namespace, at := r.String(), u.Namespace, last
+	if r.Resource == manifest.Namespaces.Resource && r.Name != "" {
+		what, namespace, at = "TYPE", r.Name, first
+	}
+	return fmt.Errorf("%s: what was deleted%s exists again: \"keelsonctl get %s --namespace=%s --at rev:%d\" shows it as it was",
+		r, u.Where(r), what, namespace, at-1)
+}
+
+// errEnded says that a deletion was under way when the source was read.
+var errEnded = errors.New("the deletion has gone on meanwhile: repeat the command")
+
+// awaitDeletions waits for the namespaces, definitions and named objects that are still being deleted. Kubernetes can't
+// stop a deletion, and the command is often typed seconds after it.
+func (u *undelete) awaitDeletions(ctx context.Context, p *pool, cluster *applier, all []*item) error {
+	deadline := time.Now().Add(u.wait)
+	for _, i := range all {
+		if i.end != nil || i.result != failed || !i.asked && !i.is(namespaces, definitions) {
+			continue
+		}
+		o, err := p.decode(i.life, i.last())
+		if err != nil {
+			continue // it is in the report
+		}
+		u.waited = true
+		say(u.Err, "%s is still being deleted: waiting for up to %v", i.where(), time.Until(deadline).Round(time.Second))
+		for time.Now().Before(deadline) {
+			live, err := cluster.Find(ctx, o.GroupVersionKind(), i.object.Namespace, i.object.Name)
+			if err == nil && text(live, "metadata", "uid") != string(o.GetUID()) {
+				break
 			}
-			if needed {
-				deleted[key] = v
+			if err = errors.Join(err, pause(ctx, 250*time.Millisecond)); err != nil {
+				return err
 			}
 		}
+	}
+	if u.waited {
+		return errEnded
 	}
 	return nil
 }
 
-// served returns the API versions in which custom resources can be created, by resource. An object may be stored in a
-// version that is not served any more. The definitions are the existing ones and those among the deleted objects.
-func (u *undelete) served(ctx context.Context, deleted map[string]versions.Version) (map[string]string, error) {
-	served := map[string]string{}
-	for _, v := range deleted {
-		served[cli.ResourceName(v.Object.Group, v.Object.Resource)] = ""
+func (u *undelete) create(ctx context.Context, p *pool, cluster *applier, all []*item) error {
+	cluster.begin("undelete", countOpen(all))
+	(&creator{pool: p, applier: cluster}).createAll(ctx, all)
+	cluster.end()
+	rows := make([]row, len(all))
+	for k, i := range all {
+		rows[k] = rowOf(i.life, i.verdict)
 	}
-	add := func(v versions.Version) error {
-		if _, needed := served[v.Object.Name]; needed {
-			if definition, err := manifest.Decode(v.Value); err == nil {
-				served[v.Object.Name] = manifest.Served(definition)
-			}
-		}
-		return nil
+	err := report(ctx, u.Env, rows, created, existed, leftOut, failed)
+	if slices.ContainsFunc(rows, func(r row) bool { return r.Result == leftOut }) {
+		say(u.Err, "%s", includeHelp)
 	}
-	for _, v := range deleted {
-		if v.Object.Group == manifest.Definitions.Group {
-			_ = add(v)
-		}
-	}
-	_, err := u.Source.Read(ctx, versions.Query{Selection: u.Selection(history.Reference{Type: manifest.Definitions}), Since: versions.Newest}, add)
-	return served, err
+	return err
 }
 
-// show prints the objects that can be created again, and says which can't. Custom resources get the API versions in
-// served.
-func (u *undelete) show(all []versions.Version, served map[string]string) error {
-	left := map[manifest.Reason]int{}
-	var errs []error
-	for i, v := range all {
-		object, err := u.Decode(v)
-		if err != nil {
-			errs = append(errs, err)
-			continue
-		}
-		if version := served[cli.ResourceName(v.Object.Group, v.Object.Resource)]; version != "" {
-			object.SetAPIVersion(version)
-		}
-		reason := manifest.Recreate(object)
-		if reason == "" && v.Object.Group == "" && v.Object.Resource == "secrets" && !u.Reveal {
-			reason = "Secrets need --reveal"
-		}
-		if reason != "" {
-			left[reason]++
-			continue
-		}
-		if i > 0 && u.format.Format == cli.FormatYAML {
-			if _, err := io.WriteString(u.Out, "---\n"); err != nil {
-				return err
-			}
-		}
-		if err := u.format.Print(u.Out, object.Object); err != nil {
-			return err
+// countOpen returns how many objects are still to be done.
+func countOpen(all []*item) (n int) {
+	for _, i := range all {
+		if i.result == "" {
+			n++
 		}
 	}
-	for _, reason := range slices.Sorted(maps.Keys(left)) {
-		fmt.Fprintf(u.Err, "left out, because %s: %d\n", reason, left[reason])
-	}
-	return history.JoinFew(errs)
+	return n
 }

@@ -1,0 +1,205 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package undo
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/spf13/cobra"
+	"golang.org/x/sync/errgroup"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/apimachinery/pkg/util/wait"
+
+	"keelson.io/keelson/cmd/keelsonctl/internal/cli"
+	"keelson.io/keelson/cmd/keelsonctl/internal/history"
+	"keelson.io/keelson/cmd/keelsonctl/internal/undo/internal/kube"
+	"keelson.io/keelson/cmd/keelsonctl/versions"
+)
+
+// inFlight bounds the requests to kube-apiserver. A wider window gains little, and takes seats from the controllers.
+const inFlight = 16
+
+// conflicts is the pace of a write that a controller's write has overtaken.
+var conflicts = wait.Backoff{Steps: 8, Duration: 10 * time.Millisecond, Factor: 2, Jitter: 0.5}
+
+// options are the flags that both commands have.
+type options struct {
+	kube         kube.Flags
+	apply        bool
+	otherCluster bool
+	wait         time.Duration
+	fallback     string
+	include      []string
+}
+
+func (o *options) addFlags(cmd *cobra.Command) {
+	f := cmd.Flags()
+	f.BoolVar(&o.apply, "apply", false, "Make the changes, through kube-apiserver.")
+	f.StringVar(&o.fallback, "fallback", "", "Take what the history lacks, such as Secrets, from the backups in this place.")
+	f.StringSliceVar(&o.include, "include", nil, "Objects that are wanted although they would be left out: TYPE or TYPE/NAME.")
+	f.DurationVar(&o.wait, "wait", time.Minute, "How long to wait for a deletion to end, for a definition, or for a webhook that is down.")
+	o.kube.AddFlags(f)
+	f.BoolVar(&o.otherCluster, "other-cluster", false, "The kubeconfig is meant to be of another cluster than the store.")
+}
+
+// applies says whether the command talks to kube-apiserver.
+func (o *options) applies() bool { return o.apply || o.kube.DryRun() }
+
+// takeNamespace takes the namespace of the kubeconfig's context, as kubectl does, unless a flag names one.
+func (o *options) takeNamespace(cmd *cobra.Command, r *history.Reader) (err error) {
+	if !cmd.Flags().Changed("namespace") && !r.AllNamespaces {
+		if r.Namespace, err = o.kube.Namespace(); err != nil {
+			return fmt.Errorf("kubeconfig: %w", err)
+		}
+	}
+	return nil
+}
+
+// included returns what --include names, in all namespaces.
+func (o *options) included(ctx context.Context, r *history.Reader) (all []versions.Selection, err error) {
+	for _, arg := range o.include {
+		references, err := r.References(ctx, []string{arg})
+		if err != nil {
+			return nil, fmt.Errorf("--include: %w", err)
+		}
+		for _, ref := range references {
+			all = append(all, versions.Selection{Resource: &ref.Resource, Name: ref.Name})
+		}
+	}
+	return all, nil
+}
+
+// connect reaches the cluster, and refuses one that does not run on this store. Operators have many contexts.
+func (o *options) connect(ctx context.Context, r *history.Reader) (*applier, error) {
+	client, err := o.kube.Connect(r.Warn)
+	if err != nil {
+		return nil, err
+	}
+	system, err := client.Find(ctx, schema.GroupVersionKind{Version: "v1", Kind: "Namespace"}, "", "kube-system")
+	if err != nil && (!o.otherCluster || !apierrors.IsForbidden(err)) {
+		if apierrors.IsForbidden(err) {
+			err = fmt.Errorf("%w: so it is not known whether this cluster runs on the store: give --other-cluster to go on", err)
+		}
+		return nil, err
+	}
+	if !o.otherCluster {
+		switch uid, err := clusterOf(ctx, r.Source, r.Prefix); {
+		case err != nil:
+			return nil, err
+		case uid != text(system, "metadata", "uid"):
+			return nil, fmt.Errorf("the cluster at %s does not run on this store, because its namespace kube-system has another UID: "+
+				"choose the right one with --context or --kubeconfig, or give --other-cluster if you mean it", client.Server)
+		}
+	}
+	return &applier{Client: client, env: r.Env, wait: o.wait}, nil
+}
+
+// applier runs the writes of a command.
+type applier struct {
+	*kube.Client
+	env  *cli.Env
+	wait time.Duration
+	// finishing says that every object has had its turn.
+	finishing bool
+
+	mu       sync.Mutex
+	progress *cli.Progress
+	advanced time.Time // when a task last succeeded
+}
+
+// task is the work on one object.
+type task struct {
+	*verdict
+	do func(context.Context) error
+}
+
+// errAgain says that an object has changed between two requests.
+var errAgain = errors.New("it changes all the time")
+
+// begin begins the report of progress.
+func (a *applier) begin(title string, objects int) {
+	a.progress, a.advanced = a.env.NewCount(title, int64(objects)), time.Now()
+}
+
+// end ends it.
+func (a *applier) end() {
+	if a.progress.Finish(); a.DryRun() {
+		say(a.env.Err, "This is a dry run: nothing is changed.")
+	}
+}
+
+// try runs tasks at the same time. It repeats those whose errors may pass, until none has succeeded for the time of
+// --wait, and returns them.
+func (a *applier) try(ctx context.Context, tasks []task) []task {
+	for delay := 50 * time.Millisecond; ; delay = min(2*delay, 2*time.Second) {
+		tasks = a.round(ctx, tasks, false)
+		if len(tasks) == 0 || time.Since(a.advanced) > a.wait || pause(ctx, delay) != nil {
+			return tasks
+		}
+	}
+}
+
+// finish is try for the last time.
+func (a *applier) finish(ctx context.Context, tasks []task) {
+	a.finishing = true
+	a.round(ctx, a.try(ctx, tasks), true)
+}
+
+func (a *applier) round(ctx context.Context, tasks []task, last bool) (again []task) {
+	var group errgroup.Group
+	group.SetLimit(inFlight)
+	for _, t := range tasks {
+		if ctx.Err() != nil {
+			break
+		}
+		group.Go(func() error {
+			fresh := t.result == ""
+			err := t.do(ctx)
+			a.mu.Lock()
+			defer a.mu.Unlock()
+			switch {
+			case err == nil:
+				a.advanced = time.Now()
+			case ctx.Err() != nil:
+			case !last && mayPass(err):
+				again = append(again, t)
+			default:
+				t.settle(failed, explain(err))
+			}
+			if fresh && t.result != "" {
+				a.progress.Add(1)
+			}
+			return nil
+		})
+	}
+	_ = group.Wait() // the errors are in the verdicts
+	return again
+}
+
+// mayPass says whether an error may end by itself.
+func mayPass(err error) bool {
+	return errors.Is(err, errAgain) || kube.MayPass(err) || apierrors.IsConflict(err)
+}
+
+// explain returns an error as the reason in a report.
+func explain(err error) string {
+	if apierrors.IsInvalid(err) {
+		return "kube-apiserver refuses it: " + err.Error()
+	}
+	return err.Error()
+}
+
+func pause(ctx context.Context, d time.Duration) error {
+	select {
+	case <-ctx.Done():
+		return ctx.Err()
+	case <-time.After(d):
+		return nil
+	}
+}

@@ -1,0 +1,179 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package undo
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"keelson.io/keelson/cmd/keelsonctl/internal/source"
+	"keelson.io/keelson/cmd/keelsonctl/versions"
+	"keelson.io/keelson/registry/object/manifest"
+	"keelson.io/keelson/sqlstore/archive"
+)
+
+// backup is a snapshot in the place of --fallback.
+type backup source.Backup
+
+// precedes says whether a backup, which may be nil, was taken by a moment.
+func (b *backup) precedes(m versions.Moment) bool {
+	if b == nil || m.Time.IsZero() {
+		return b != nil && b.Revision <= m.Revision
+	}
+	return !b.Time.After(m.Time)
+}
+
+// fallback takes what the history lacks from backups. Their revisions are those of the store, so their versions simply
+// join the pool.
+type fallback struct {
+	*pool
+	backups []source.Backup // that were not tried yet, from the newest
+	cluster string          // as in clusterOf
+	foreign map[archive.ID]bool
+}
+
+// openFallback lists the backups in a place. There are none if it is empty.
+func openFallback(ctx context.Context, p *pool, place string) (f *fallback, err error) {
+	f = &fallback{pool: p, foreign: map[archive.ID]bool{}}
+	if place == "" {
+		return f, nil
+	}
+	if f.backups, err = p.From.Backups(ctx, place); err != nil {
+		return nil, fmt.Errorf("--fallback: %w", err)
+	}
+	f.cluster, err = clusterOf(ctx, p.Source, p.Prefix)
+	return f, err
+}
+
+// clusterOf returns the UID of the namespace kube-system, which tells clusters of Kubernetes apart. It is empty if it is
+// not known.
+func clusterOf(ctx context.Context, from versions.Source, prefix string) (uid string, err error) {
+	s := versions.Selection{Prefix: prefix, Resource: &manifest.Namespaces.Resource, Name: "kube-system"}
+	_, err = from.Read(ctx, versions.Query{Selection: s, Since: versions.Newest}, func(v versions.Version) error {
+		if o, err := manifest.Metadata(v.Value); err == nil {
+			uid = string(o.UID)
+		}
+		return nil
+	})
+	return uid, err
+}
+
+// lack is an object of which the content is wanted, as it was before a revision.
+type lack struct {
+	*life
+	first, before int64 // first is 0 if the creation is not known
+}
+
+// next adds the newest backup that may have something that lacks, or that begins before a gap. It returns the backup,
+// or nil if there is no further one.
+func (f *fallback) next(ctx context.Context, lacks []lack, gaps []*answer) (*backup, error) {
+	for len(f.backups) > 0 && ctx.Err() == nil {
+		b := (*backup)(&f.backups[0])
+		f.backups = f.backups[1:]
+		// A snapshot also has the versions since its last compaction.
+		useful := slices.ContainsFunc(lacks, func(l lack) bool { return b.Revision >= l.first && b.CompactRevision < l.before }) ||
+			slices.ContainsFunc(gaps, func(a *answer) bool { return b.Revision < a.Named })
+		if !useful || f.foreign[b.ClusterID] {
+			continue
+		}
+		from, err := f.From.OpenBackup(ctx, source.Backup(*b))
+		if err != nil {
+			f.Warn(fmt.Sprintf("--fallback: an older backup is tried: %v", err))
+			continue
+		}
+		cluster, err := clusterOf(ctx, from, f.Prefix)
+		if f.foreign[b.ClusterID] = cluster != f.cluster; err == nil && !f.foreign[b.ClusterID] {
+			err = cmp.Or(f.addLacking(ctx, from, b, lacks), f.fill(ctx, from, b, gaps))
+		}
+		if err = errors.Join(err, from.Close()); err != nil || !f.foreign[b.ClusterID] {
+			return b, err
+		}
+		f.Warn(fmt.Sprintf("--fallback: the backups like %s are of another cluster of Kubernetes, and are not used", b.Name))
+	}
+	return nil, ctx.Err()
+}
+
+func (f *fallback) addLacking(ctx context.Context, from versions.Source, b *backup, lacks []lack) error {
+	for _, l := range lacks {
+		s := versions.Selection{Prefix: f.Prefix, Resource: resourceOf(l.object), Namespace: l.object.Namespace, Name: l.object.Name}
+		_, err := from.Read(ctx, versions.Query{Selection: s}, func(v versions.Version) (err error) {
+			if v.Revision >= l.first && v.Revision < l.before && !v.Deleted {
+				_, err = f.add(v, b)
+			}
+			return err
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// fill adds the objects that a backup has, and that were deleted between it and the beginning of the history.
+func (f *fallback) fill(ctx context.Context, from versions.Source, b *backup, gaps []*answer) error {
+	for _, a := range gaps {
+		if b.Revision >= a.Named {
+			continue
+		}
+		// The history has these objects, unless they were deleted before it began.
+		first := map[string]versions.Version{}
+		q := versions.Query{Selection: a.Selection, Since: versions.Moment{Revision: a.Named}, Withheld: true}
+		_, err := f.Source.Read(ctx, q, func(v versions.Version) error {
+			if old, ok := first[v.Key]; !ok || v.Revision < old.Revision {
+				v.Value, first[v.Key] = nil, v
+			}
+			return nil
+		})
+		if err != nil {
+			return err
+		}
+		_, err = from.Read(ctx, versions.Query{Selection: a.Selection, Since: versions.Newest}, func(v versions.Version) error {
+			next, later := first[v.Key]
+			gone := !later || next.Created && next.Revision > b.Revision
+			if !gone && a.lives[v.Key] == nil {
+				return nil
+			}
+			l, err := f.add(v, b)
+			if a.lives[v.Key] = l; err == nil && gone {
+				l.assumeDeleted(a.Named, next.Revision)
+			}
+			return err
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// assumeDeleted adds a deletion that was before the history began. again is the revision at which another object took
+// the name, or 0.
+func (l *life) assumeDeleted(begins, again int64) {
+	if again != 0 {
+		begins = min(begins, again-1)
+		l.add(&version{revision: again, created: true, withheld: true})
+	}
+	l.add(&version{revision: begins, deleted: true, assumed: true})
+}
+
+// lacks returns the objects of which no content is known, or none from before their deletion.
+func (s *search) lacks() (all []lack) {
+	for _, i := range s.items {
+		if i.end != nil && i.known == nil && (s.apply || !i.existsAgain()) {
+			all = append(all, lack{i.life, i.createdAt(), i.end.revision})
+		}
+	}
+	return all
+}
+
+// createdAt returns a revision before which the versions of the key are those of other objects.
+func (i *item) createdAt() int64 {
+	if all := i.deletion.versions; len(all) > 0 && all[0].created {
+		return all[0].revision
+	}
+	return 0
+}

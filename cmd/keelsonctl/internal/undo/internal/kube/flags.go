@@ -1,0 +1,96 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package kube
+
+import (
+	"errors"
+	"fmt"
+	"strconv"
+	"time"
+
+	"github.com/spf13/pflag"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/dynamic"
+	"k8s.io/client-go/rest"
+	"k8s.io/client-go/tools/clientcmd"
+)
+
+// requestTimeout is above kube-apiserver's own limit, whose error says more.
+const requestTimeout = 70 * time.Second
+
+// Flags name a cluster as kubectl's flags do.
+type Flags struct {
+	kubeconfig, context string
+	dryRun              dryRun
+}
+
+// AddFlags adds the flags.
+func (f *Flags) AddFlags(flags *pflag.FlagSet) {
+	flags.VarPF(&f.dryRun, "dry-run", "", "Let kube-apiserver check the changes, and make none.").NoOptDefVal = "server"
+	flags.StringVar(&f.kubeconfig, "kubeconfig", "", "Kubeconfig file. The default is kubectl's.")
+	flags.StringVar(&f.context, "context", "", "Context in the kubeconfig.")
+}
+
+// DryRun says whether --dry-run is given.
+func (f *Flags) DryRun() bool { return bool(f.dryRun) }
+
+// dryRun takes kubectl's values, and those of a switch.
+type dryRun bool
+
+// String implements pflag.Value.
+func (d *dryRun) String() string { return strconv.FormatBool(bool(*d)) }
+
+// Type implements pflag.Value.
+func (d *dryRun) Type() string { return "bool" }
+
+// Set implements pflag.Value.
+func (d *dryRun) Set(text string) error {
+	switch text {
+	case "server", "true":
+		*d = true
+	case "none", "false":
+		*d = false
+	default:
+		return errors.New("the dry run is the server's: without --dry-run and --apply, the command does not ask the server")
+	}
+	return nil
+}
+
+func (f *Flags) load() clientcmd.ClientConfig {
+	rules := clientcmd.NewDefaultClientConfigLoadingRules()
+	rules.ExplicitPath, rules.MigrationRules = f.kubeconfig, nil
+	return clientcmd.NewNonInteractiveDeferredLoadingClientConfig(rules, &clientcmd.ConfigOverrides{CurrentContext: f.context})
+}
+
+// Namespace returns the namespace that kubectl would take without -n.
+func (f *Flags) Namespace() (string, error) {
+	namespace, _, err := f.load().Namespace()
+	if clientcmd.IsEmptyConfig(err) {
+		return metav1.NamespaceDefault, nil
+	}
+	return namespace, err
+}
+
+// Connect returns a client, which passes the warnings of the server to warn. It sends no request.
+func (f *Flags) Connect(warn func(string)) (*Client, error) {
+	config, err := f.load().ClientConfig()
+	if clientcmd.IsEmptyConfig(err) {
+		return nil, errors.New("there is no kubeconfig: give --kubeconfig, such as /etc/kubernetes/admin.conf with kubeadm " +
+			"or /etc/rancher/k3s/k3s.yaml with k3s")
+	} else if err != nil {
+		return nil, fmt.Errorf("kubeconfig: %w", err)
+	}
+	config = dynamic.ConfigFor(config)
+	config.UserAgent, config.Timeout, config.WarningHandler = "keelsonctl", requestTimeout, &warnings{warn: warn}
+	config.QPS = -1 // the caller bounds the requests in flight, and the server has its own fairness
+	client, err := rest.UnversionedRESTClientFor(config)
+	if err != nil {
+		return nil, fmt.Errorf("kubeconfig: %w", err)
+	}
+	c := &Client{Server: config.Host, rest: client, objects: dynamic.New(client), groups: map[string]group{}}
+	if f.dryRun {
+		c.dryRun = []string{metav1.DryRunAll}
+	}
+	return c, nil
+}

@@ -1,0 +1,208 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package undo
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/apimachinery/pkg/types"
+
+	"keelson.io/keelson/cmd/keelsonctl/versions"
+	"keelson.io/keelson/registry"
+	"keelson.io/keelson/registry/object/manifest"
+)
+
+// verdict is what becomes of an object.
+type verdict struct {
+	result result // empty: it is still to be done
+	reason string
+	// stage says when the object is created. Lower ones come first.
+	stage int
+	// after are its owners among the deleted objects, by their old UIDs.
+	after map[types.UID]*item
+}
+
+// settle ends the work on an object.
+func (v *verdict) settle(r result, reason string) {
+	v.result = r
+	v.note(reason)
+}
+
+// note adds something that the user should know about an object.
+func (v *verdict) note(text string) {
+	if text != "" && !strings.Contains(v.reason, text) {
+		v.reason = strings.TrimPrefix(v.reason+"; "+text, "; ")
+	}
+}
+
+// judge decides which objects come back.
+type judge struct {
+	*search
+	included []versions.Selection
+	fallback bool // was given
+	byUID    map[types.UID]*item
+	judged   map[*item]bool
+}
+
+// all returns the objects in the order in which they are created.
+func (j *judge) all() []*item {
+	j.byUID, j.judged = map[types.UID]*item{}, map[*item]bool{}
+	all := slices.SortedFunc(maps.Values(j.items), func(a, b *item) int { return cmp.Compare(a.key, b.key) })
+	for _, i := range all {
+		if i.known != nil && i.known.uid != "" {
+			j.byUID[i.known.uid] = i
+		}
+	}
+	for _, i := range all {
+		j.judge(i)
+	}
+	slices.SortStableFunc(all, func(a, b *item) int { return cmp.Compare(a.stage, b.stage) })
+	return all
+}
+
+// stagesPerOrder leaves room for the generations of owners in one order.
+const stagesPerOrder = 1000
+
+func (j *judge) judge(i *item) {
+	if j.judged[i] {
+		return
+	}
+	j.judged[i], i.stage = true, i.order()*stagesPerOrder
+	i.asked = i.asked || includes(j.included, i.object)
+	switch {
+	case i.end == nil:
+		j.held(i)
+		return
+	case i.existsAgain() && (!j.apply || i.known == nil):
+		i.settle(existed, "")
+		return
+	case i.is(secrets) && !j.apply && !j.Reveal:
+		i.settle(leftOut, "Secrets need --reveal")
+		return
+	case i.known == nil:
+		i.settle(failed, lost(j.fallback))
+		return
+	}
+	o, err := j.decode(i.life, i.known)
+	if err != nil {
+		i.settle(failed, err.Error())
+		return
+	}
+	i.after = map[types.UID]*item{}
+	for _, ref := range o.GetOwnerReferences() {
+		if owner := j.byUID[ref.UID]; owner != nil {
+			j.judge(owner)
+			if i.after[ref.UID] = owner; j.apply && !comesFirst(i, o) {
+				i.stage = max(i.stage, owner.stage+1)
+			}
+		}
+	}
+	if reason := j.reasonToLeaveOut(i, o); reason != "" && !i.asked {
+		i.settle(leftOut, reason)
+		return
+	}
+	i.note(origin(i.wanted, i.known))
+}
+
+// lost is the reason for an object whose content is not known.
+func lost(fallback bool) string {
+	if fallback {
+		return "neither the history nor a backup has its content"
+	}
+	return "the history has only its name: give --fallback with the place of the backups"
+}
+
+// origin says if a version is from a backup, and if it is older than the one that is wanted.
+func origin(wanted, known *version) string {
+	if known.backup == nil {
+		return ""
+	}
+	text := "from the backup of " + known.backup.Time.Local().Format(time.DateTime)
+	if wanted != known {
+		text += fmt.Sprintf(", without its later write at revision %d", wanted.revision)
+	}
+	return text
+}
+
+// comesFirst says whether an object is created before its owner, and gets the reference afterwards. An operator that
+// does not find its Secret or its claim makes a new one at once, with another password or an empty volume.
+func comesFirst(i *item, o *unstructured.Unstructured) bool {
+	return i.is(secrets, claims) || i.is("configmaps") && (o.Object["data"] != nil || o.Object["binaryData"] != nil)
+}
+
+// held reports an object whose deletion has begun, but not ended.
+func (j *judge) held(i *item) {
+	o, err := j.decode(i.life, i.last())
+	switch {
+	case err != nil:
+		i.settle(failed, err.Error())
+	case o.GetDeletionTimestamp() == nil: // only Helm's mark
+		i.settle(existed, "")
+	case manifest.LeftOut(o) != "" && !i.asked:
+		i.settle(leftOut, string(manifest.LeftOut(o)))
+	default:
+		finalizers, _, _ := unstructured.NestedStringSlice(o.Object, "spec", "finalizers") // of a namespace
+		i.settle(failed, terminating(append(finalizers, o.GetFinalizers()...)).Error())
+	}
+}
+
+var errTerminating = errors.New("it is still being deleted")
+
+// terminating is the error for an object that can't be created yet. Kubernetes can't stop a deletion.
+func terminating(finalizers []string) error {
+	if len(finalizers) == 0 {
+		return fmt.Errorf("%w: repeat the command when it is gone", errTerminating)
+	}
+	return fmt.Errorf("%w, and the finalizer %s holds it: repeat the command when it is gone", errTerminating, strings.Join(finalizers, ", "))
+}
+
+// reasonToLeaveOut adds to manifest.LeftOut what the other objects tell. Only Kubernetes' own controllers are known to
+// create their objects again. So the objects of an operator come back with their owner, if their references can be
+// rewritten.
+func (j *judge) reasonToLeaveOut(i *item, o *unstructured.Unstructured) string {
+	reason, controller := manifest.LeftOut(o), metav1.GetControllerOfNoCopy(o)
+	if j.apply && controller == nil && i.is("serviceaccounts") && i.object.Name == "default" {
+		return "" // kube-apiserver refuses Pods until it exists
+	}
+	if reason != manifest.Controlled || controller == nil || !j.apply || i.is("pods") {
+		return string(reason)
+	}
+	if _, builtin := manifest.Find(controller.Kind + "." + kindOf(*controller).Group); builtin {
+		return string(reason)
+	}
+	if owner := i.after[controller.UID]; owner == nil || owner.result == leftOut || owner.result == failed {
+		return "their controllers do not come back with them"
+	}
+	return ""
+}
+
+func includes(selections []versions.Selection, k registry.Key) bool {
+	return slices.ContainsFunc(selections, func(s versions.Selection) bool { return selects(s, k) })
+}
+
+func kindOf(ref metav1.OwnerReference) schema.GroupVersionKind {
+	return schema.FromAPIVersionAndKind(ref.APIVersion, ref.Kind)
+}
+
+func resourceOf(k registry.Key) *registry.Resource {
+	return &registry.Resource{Group: k.Group, Plural: k.Resource, Namespaced: k.Namespace != ""}
+}
+
+// text returns a field, or "" if the object lacks it or is nil.
+func text(o *unstructured.Unstructured, field ...string) string {
+	if o == nil {
+		return ""
+	}
+	s, _, _ := unstructured.NestedString(o.Object, field...)
+	return s
+}

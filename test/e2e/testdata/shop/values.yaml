@@ -1,0 +1,2 @@
+release: 1
+class: shop
