@@ -161,7 +161,7 @@ anchor.harbor.example.com/heavy
 	{"undelete ct -n shop -o name", 0, `customresourcedefinition.apiextensions.k8s.io/crontabs.stable.example.com
 namespace/shop
 crontab.stable.example.com/nightly
-`, ""},
+`, "in the same run as their definition: --apply does that"},
 	{"undelete deploy/gone -n shop", 1, "", "deployments.apps/gone: the snapshot has no such object in the namespace shop"},
 }
 

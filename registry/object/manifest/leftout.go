@@ -77,7 +77,8 @@ var (
 	restores = regexp.MustCompile("Restore(Job|Session|Batch)?$")
 	// runs matches the kinds whose names say that they run once. Only for these, a success or a failure is an end.
 	runs = regexp.MustCompile("(Backup|Job|Run|Workflow|Migration|SparkApplication)$")
-	// endTime matches the name of the time at which the whole object has ended, and not its last run or one of its parts.
+	// endTime matches the name of the time at which the whole object has ended, and not its last run or one of its
+	// parts.
 	endTime = regexp.MustCompile("^(complet(ed|ion)|finish(ed)?|stop(ped)?|end(ed)?)(At|Time|Timestamp)?$")
 	// endState matches the last state of a run.
 	endState = regexp.MustCompile("(?i)^(completed?|finished|succeeded|success(ful)?|done|failed|error|cancell?ed|aborted)$")
@@ -85,7 +86,8 @@ var (
 
 // runHasEnded says whether a custom resource stands for something that ran once, such as a PipelineRun of Tekton or a
 // Restore of Velero, and has ended. Without its status, its controller would take it for a new one. Kubernetes has no
-// field for that, so the words of the status count. What is left out by mistake can be asked for; a run can't be undone.
+// field for that, so the words of the status count. What is left out by mistake can be asked for; a run can't be
+// undone.
 func runHasEnded(o *unstructured.Unstructured) bool {
 	status, _ := o.Object["status"].(map[string]any)
 	// A restore replaces data, so one that has begun is enough.
@@ -124,4 +126,3 @@ func byControllerManager(o *unstructured.Unstructured) bool {
 		return e["manager"] != "kube-controller-manager" && e["manager"] != "k3s"
 	})
 }
-

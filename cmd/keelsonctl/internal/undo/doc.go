@@ -9,7 +9,8 @@
 // undelete has four steps:
 //
 //   - pool.go collects the versions of objects, and fallback.go adds those that only backups have.
-//   - search.go finds the deleted objects, what was deleted with them, and their versions from before the deletion began.
+//   - search.go finds the deleted objects, what was deleted with them, and their versions from before the deletion
+//     began.
 //   - judge.go leaves out what should not come back, and puts the rest into order.
 //   - print.go prints manifests, or create.go creates the objects; volumes.go gives claims their volumes.
 //

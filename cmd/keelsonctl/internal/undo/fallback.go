@@ -31,14 +31,15 @@ func (b *backup) precedes(m versions.Moment) bool {
 // join the pool.
 type fallback struct {
 	*pool
-	backups []source.Backup // that were not tried yet, from the newest
+	backups []source.Backup // from the newest
 	cluster string          // as in clusterOf
 	foreign map[archive.ID]bool
+	broken  map[*backup]bool
 }
 
 // openFallback lists the backups in a place. There are none if it is empty.
 func openFallback(ctx context.Context, p *pool, place string) (f *fallback, err error) {
-	f = &fallback{pool: p, foreign: map[archive.ID]bool{}}
+	f = &fallback{pool: p, foreign: map[archive.ID]bool{}, broken: map[*backup]bool{}}
 	if place == "" {
 		return f, nil
 	}
@@ -49,8 +50,8 @@ func openFallback(ctx context.Context, p *pool, place string) (f *fallback, err 
 	return f, err
 }
 
-// clusterOf returns the UID of the namespace kube-system, which tells clusters of Kubernetes apart. It is empty if it is
-// not known.
+// clusterOf returns the UID of the namespace kube-system, which tells clusters of Kubernetes apart. It is empty if it
+// is not known.
 func clusterOf(ctx context.Context, from versions.Source, prefix string) (uid string, err error) {
 	s := versions.Selection{Prefix: prefix, Resource: &manifest.Namespaces.Resource, Name: "kube-system"}
 	_, err = from.Read(ctx, versions.Query{Selection: s, Since: versions.Newest}, func(v versions.Version) error {
@@ -68,20 +69,27 @@ type lack struct {
 	first, before int64 // first is 0 if the creation is not known
 }
 
-// next adds the newest backup that may have something that lacks, or that begins before a gap. It returns the backup,
-// or nil if there is no further one.
-func (f *fallback) next(ctx context.Context, lacks []lack, gaps []*answer) (*backup, error) {
-	for len(f.backups) > 0 && ctx.Err() == nil {
-		b := (*backup)(&f.backups[0])
-		f.backups = f.backups[1:]
+// next adds the newest backup that may have something that lacks, or that is from before the end of a gap, and was not
+// asked for it yet. It returns the backup, or nil if there is no further one.
+func (f *fallback) next(ctx context.Context, allLacks []lack, allGaps []*answer) (*backup, error) {
+	for k := 0; k < len(f.backups) && ctx.Err() == nil; k++ {
+		b := (*backup)(&f.backups[k])
 		// A snapshot also has the versions since its last compaction.
-		useful := slices.ContainsFunc(lacks, func(l lack) bool { return b.Revision >= l.first && b.CompactRevision < l.before }) ||
-			slices.ContainsFunc(gaps, func(a *answer) bool { return b.Revision < a.Named })
-		if !useful || f.foreign[b.ClusterID] {
+		lacks := slices.DeleteFunc(slices.Clone(allLacks), func(l lack) bool {
+			return l.tried > k || b.Revision < l.first || b.CompactRevision >= l.before
+		})
+		gaps := slices.DeleteFunc(slices.Clone(allGaps), func(a *answer) bool { return a.tried > k || b.Revision >= a.Named })
+		if len(lacks)+len(gaps) == 0 || f.foreign[b.ClusterID] || f.broken[b] {
 			continue
 		}
+		for _, l := range lacks {
+			l.tried = k + 1
+		}
+		for _, a := range gaps {
+			a.tried = k + 1
+		}
 		from, err := f.From.OpenBackup(ctx, source.Backup(*b))
-		if err != nil {
+		if f.broken[b] = err != nil; err != nil {
 			f.Warn(fmt.Sprintf("--fallback: an older backup is tried: %v", err))
 			continue
 		}
@@ -116,9 +124,7 @@ func (f *fallback) addLacking(ctx context.Context, from versions.Source, b *back
 // fill adds the objects that a backup has, and that were deleted between it and the beginning of the history.
 func (f *fallback) fill(ctx context.Context, from versions.Source, b *backup, gaps []*answer) error {
 	for _, a := range gaps {
-		if b.Revision >= a.Named {
-			continue
-		}
+		a.filled = b
 		// The history has these objects, unless they were deleted before it began.
 		first := map[string]versions.Version{}
 		q := versions.Query{Selection: a.Selection, Since: versions.Moment{Revision: a.Named}, Withheld: true}

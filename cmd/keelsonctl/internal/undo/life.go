@@ -24,6 +24,8 @@ type life struct {
 	versions []*version
 	// then is the revision of the moment that revert goes back to. A time is resolved for each resource.
 	then int64
+	// tried is how many backups were asked for its content.
+	tried int
 }
 
 // version is what a search needs of a write. Its value is in the pool's spool.

@@ -39,6 +39,9 @@ type answer struct {
 	versions.Period
 	since versions.Moment
 	lives map[string]*life
+	// tried is how many backups were asked for what the history lacks, and filled the oldest one that was added.
+	tried  int
+	filled *backup
 }
 
 // covered says whether every write of the period is known by name. The first revision has no write.

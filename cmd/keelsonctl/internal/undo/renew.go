@@ -51,8 +51,8 @@ func (s *stored) Find(ctx context.Context, kind schema.GroupVersionKind, namespa
 
 var claimKind = schema.GroupVersionKind{Version: "v1", Kind: "PersistentVolumeClaim"}
 
-// renew returns a deleted object as it can be created, without references to owners. plainStatus says that its status is
-// no subresource, and so ordinary data.
+// renew returns a deleted object as it can be created, without references to owners. plainStatus says that its status
+// is no subresource, and so ordinary data.
 func renew(ctx context.Context, now finder, old *unstructured.Unstructured, plainStatus bool) (*unstructured.Unstructured, error) {
 	o := old.DeepCopy()
 	manifest.Renew(o)

@@ -213,7 +213,7 @@ func (v *reverser) undoWrites(c *change, now *unstructured.Unstructured) (map[st
 		c.settle(leftOut, "the history has only the times of its writes: \"revert --to\" with --fallback puts it back")
 		return nil, nil
 	}
-	u := fields.Undo{Shape: &fields.Shape{}, Load: func(k int) (map[string]any, error) {
+	u := fields.Undo{Shape: &fields.Shape{}, Force: v.force, Load: func(k int) (map[string]any, error) {
 		o, err := v.version(c, all[k], now)
 		if err != nil {
 			return nil, err
@@ -265,7 +265,7 @@ func (v *reverser) count(manager string, w *version) {
 // outcome returns the object without the writes, and notes the fields that stay.
 func (v *reverser) outcome(c *change, u *fields.Undo, now *unstructured.Unstructured, unknown []string) (map[string]any, error) {
 	before := authored(now, now)
-	after, conflicts, err := u.Result(before, v.force)
+	after, conflicts, err := u.Result(before)
 	if err != nil {
 		return nil, err
 	}

@@ -43,8 +43,6 @@ type search struct {
 	since versions.Moment // of --since
 	// apply says that the objects will be created.
 	apply bool
-	// covered is the oldest backup that has filled the gaps, if there is one.
-	covered *backup
 
 	items   map[string]*item // by key
 	gaps    []*answer        // that the history does not cover
@@ -113,7 +111,7 @@ func (s *search) add(ctx context.Context, sel versions.Selection, since versions
 	if err != nil {
 		return nil, nil, err
 	}
-	if since != (versions.Moment{}) && !a.covered() && !s.covered.precedes(since) {
+	if since != (versions.Moment{}) && !a.covered() && !a.filled.precedes(since) {
 		s.gaps = append(s.gaps, a)
 	}
 	var found []*item

@@ -155,9 +155,6 @@ func (u *undelete) search(ctx context.Context, s *search, references []history.R
 		if b, err = f.next(ctx, s.lacks(), s.gaps); b == nil {
 			break
 		}
-		if slices.ContainsFunc(s.gaps, func(a *answer) bool { return b.Revision < a.Named }) {
-			s.covered = b
-		}
 	}
 	return err
 }

@@ -18,8 +18,8 @@ var (
 )
 
 // giveVolume reserves the old volume of a claim for it, and names it in o. A released volume still has the UID of the
-// old claim, and is never bound again. Without the UID, it waits for a claim of that name. So it is safe before the claim
-// exists, and a StatefulSet that is faster gets it, too.
+// old claim, and is never bound again. Without the UID, it waits for a claim of that name. So it is safe before the
+// claim exists, and a StatefulSet that is faster gets it, too.
 func (c *creator) giveVolume(ctx context.Context, i *item, old, o *unstructured.Unstructured) error {
 	name := text(old, "spec", "volumeName")
 	if name == "" {

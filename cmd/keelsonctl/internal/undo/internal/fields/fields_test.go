@@ -124,11 +124,12 @@ func TestUndo(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		got, conflicts, err := u.Result(now, false)
+		got, conflicts, err := u.Result(now)
 		if err != nil || !reflect.DeepEqual(got, object(t, test.want)) || conflicts["person"].Names() != test.conflicts {
 			t.Errorf("%v: %v with the conflicts %v: %v", test.versions, got, conflicts, err)
 		}
-		if got, _, err = u.Result(now, true); test.forced != "" && (err != nil || !reflect.DeepEqual(got, object(t, test.forced))) {
+		u.Force = true
+		if got, _, err = u.Result(now); test.forced != "" && (err != nil || !reflect.DeepEqual(got, object(t, test.forced))) {
 			t.Errorf("%v by force: %v: %v", test.versions, got, err)
 		}
 	}

@@ -57,9 +57,9 @@ func setOf(tree any) Set {
 	return set
 }
 
-// Writer returns the manager whose write has changed some fields, or "" if the managed fields before and after the write
-// do not tell. Whoever sets a field takes it from all others, so one such field names the writer. Whoever only removes
-// fields leaves a trace only by server-side apply: a new time.
+// Writer returns the manager whose write has changed some fields, or "" if the managed fields before and after the
+// write do not tell. Whoever sets a field takes it from all others, so one such field names the writer. Whoever only
+// removes fields leaves a trace only by server-side apply: a new time.
 func (s *Shape) Writer(before, after []Entry, object map[string]any, changed Set) string {
 	sole := func(wrote func(Entry) bool) (manager string) {
 		for _, e := range after {

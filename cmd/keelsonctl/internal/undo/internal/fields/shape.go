@@ -127,8 +127,8 @@ func encodeStep(kind string, value any) string {
 	return kind + string(data)
 }
 
-// splitBoth splits two values of one field. A missing value counts as an empty one if the other one has parts, so that a
-// later part by another writer is no conflict. ok is false if the field can only be compared as a whole.
+// splitBoth splits two values of one field. A missing value counts as an empty one if the other one has parts, so that
+// a later part by another writer is no conflict. ok is false if the field can only be compared as a whole.
 func (s *Shape) splitBoth(a, b any) (pa, pb parts, ok bool) {
 	pa, okA := s.split(a)
 	pb, okB := s.split(b)

@@ -9,13 +9,15 @@ import (
 	"slices"
 )
 
-// Undo finds the fields that some of an object's writes have changed, and who has changed them since. It gets the writes
-// in their order, and calls the versions by their numbers.
+// Undo finds the fields that some of an object's writes have changed, and who has changed them since. It gets the
+// writes in their order, and calls the versions by their numbers.
 type Undo struct {
 	Shape *Shape
 	// Load returns a version again. An object may have more versions than fit into memory.
 	Load func(version int) (map[string]any, error)
-	root mark
+	// Force undoes fields in conflict, too.
+	Force bool
+	root  mark
 }
 
 // mark is a field that is to be undone, or a step to such fields.
@@ -101,8 +103,8 @@ func (u *Undo) byBase(marks []*mark, fn func(then map[string]any, marks []*mark)
 // Conflicts are the fields that others have changed since, by manager.
 type Conflicts map[string]Set
 
-// Result returns now without the writes. Fields in conflict stay as they are, unless force is set.
-func (u *Undo) Result(now map[string]any, force bool) (map[string]any, Conflicts, error) {
+// Result returns now without the writes. Fields in conflict stay as they are, unless Force is set.
+func (u *Undo) Result(now map[string]any) (map[string]any, Conflicts, error) {
 	var all []*mark
 	u.root.each(func(m *mark) { all = append(all, m) })
 	conflicts := Conflicts{}
@@ -111,7 +113,7 @@ func (u *Undo) Result(now map[string]any, force bool) (map[string]any, Conflicts
 		for _, m := range marks {
 			switch {
 			case !differ.Touches(m.path):
-			case m.rival == "" || force:
+			case m.rival == "" || u.Force:
 				undo.Add(m.path)
 			default:
 				if conflicts[m.rival] == nil {
