@@ -28,5 +28,5 @@
 // state.go names the states of a Store. The file is bounded by Retention. Memory is bounded by the size of one block
 // and of one version.
 //
-// The package imports sqldb for its type Row, registry for the names of resources, and internal/age.
+// The package imports sqldb for its type Row, registry for the names of resources, and sqlstore/ages.
 package past

@@ -12,8 +12,8 @@ import (
 
 	"github.com/dustin/go-humanize"
 
-	"keelson.io/keelson/internal/age"
 	"keelson.io/keelson/registry"
+	"keelson.io/keelson/sqlstore/ages"
 )
 
 // DefaultRetention keeps a day. Events and Leases change all the time and say little later. Secrets are kept only on
@@ -37,7 +37,7 @@ var KeepAll = Retention{Bytes: math.MaxInt64, Age: math.MaxInt64}
 // resource may have any name that kubectl takes for it.
 func ParseRetention(text string) (Retention, error) {
 	r := Retention{Resources: map[string]time.Duration{}}
-	if d, err := age.Parse(text); err == nil && d == 0 {
+	if d, err := ages.Parse(text); err == nil && d == 0 {
 		return r, nil
 	}
 	for item := range strings.SplitSeq(strings.TrimRight(text, ", \t\r\n"), ",") {
@@ -57,7 +57,7 @@ func (r *Retention) add(item string) error {
 	if !named {
 		text = item
 	}
-	d, err := age.Parse(text)
+	d, err := ages.Parse(text)
 	switch {
 	case err == nil && d < 0, named && (err != nil || name == ""):
 		return fmt.Errorf("%q is not a resource with an age, such as pods=72h", item)

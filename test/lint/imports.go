@@ -38,7 +38,7 @@ var belowCommands = []string{
 	"cmd/keelsonctl/internal/cli", "cmd/keelsonctl/internal/connect", "cmd/keelsonctl/internal/founding", "cmd/keelsonctl/internal/limits",
 	"cmd/keelsonctl/internal/source", "cmd/keelsonctl/internal/writer", "cmd/keelsonctl/versions",
 	"cmd/keelsonctl/internal/history", "cmd/keelsonctl/internal/moment", "cmd/keelsonctl/internal/render",
-	"cmd/buildinfo", "cmd/datadir", "cmd/internal", "cmd/memory", "etcdapi", "raftlog", "sqlstore", "registry", "metrics", "internal/age",
+	"cmd/buildinfo", "cmd/datadir", "cmd/internal", "cmd/memory", "etcdapi", "raftlog", "sqlstore", "registry", "metrics",
 }
 
 const whyCommands = "nothing imports a command; what two commands need goes into a package below them"
@@ -111,11 +111,13 @@ var layers = []layer{
 		why: "watchers see events, wherever the store keeps them"},
 	{folder: "sqlstore/sqldb", may: []string{"sqlstore/space", "metrics"}, never: []string{"google.golang.org/grpc", "go.etcd.io/raft", "go.etcd.io/bbolt", "k8s.io"},
 		why: "the file knows rows and nothing of requests"},
-	{folder: "sqlstore/past", may: []string{"internal/age", "sqlstore/sqldb", "registry"}, never: []string{"google.golang.org/grpc", "go.etcd.io", "k8s.io"},
+	{folder: "sqlstore/ages", never: []string{"go.etcd.io", "google.golang.org", "k8s.io"},
+		why: "it reads a text, for every layer"},
+	{folder: "sqlstore/past", may: []string{"sqlstore/ages", "sqlstore/sqldb", "registry"}, never: []string{"google.golang.org/grpc", "go.etcd.io", "k8s.io"},
 		why: "it keeps what the store gives up, and the store does not depend on it"},
 	{folder: "sqlstore/backend", may: []string{"sqlstore/space", "sqlstore/sqldb", "sqlstore/wire"}, never: []string{"google.golang.org/grpc", "k8s.io"},
 		why: "the file is etcd's, and etcd keeps raft's configuration in it"},
-	{folder: "sqlstore/archive/schedule", may: []string{"internal/age", "sqlstore", "metrics"}, never: []string{"google.golang.org/grpc", "go.etcd.io/raft", "go.etcd.io/bbolt", "k8s.io"},
+	{folder: "sqlstore/archive/schedule", may: []string{"sqlstore", "metrics"}, never: []string{"google.golang.org/grpc", "go.etcd.io/raft", "go.etcd.io/bbolt", "k8s.io"},
 		why: "it decides when, and package archive knows how"},
 	{folder: "sqlstore/archive", may: []string{"sqlstore", "registry"}, never: []string{"google.golang.org/grpc", "go.etcd.io/raft", "go.etcd.io/bbolt", "k8s.io"},
 		why: "it stores files, and its callers make them"},
@@ -133,8 +135,6 @@ var layers = []layer{
 		why: "what keys mean is a matter of pure functions"},
 	{folder: "metrics", never: []string{"go.etcd.io", "google.golang.org/grpc", "k8s.io"},
 		why: "metrics observe all and import none"},
-	{folder: "internal/age", never: []string{"go.etcd.io", "google.golang.org", "k8s.io"},
-		why: "it reads a text, for every layer"},
 	{folder: "manifests",
 		why: "it packs the programs and is part of none"},
 	{folder: "bench", may: []string{"etcdapi", "raftlog", "sqlstore", "registry", "metrics"},

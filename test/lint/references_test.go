@@ -27,8 +27,11 @@ func TestReferences(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if strings.HasPrefix(name, "test/lint/") || !utf8.Valid(text) {
+		if strings.HasPrefix(name, "test/lint/") {
 			continue // this package has broken examples
+		}
+		if !utf8.Valid(text) {
+			text = nil // a picture, to which a page may link
 		}
 		files[name] = string(text)
 	}

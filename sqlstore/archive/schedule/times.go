@@ -13,7 +13,7 @@ import (
 
 	cron "github.com/netresearch/go-cron"
 
-	"keelson.io/keelson/internal/age"
+	"keelson.io/keelson/sqlstore/ages"
 )
 
 // Times are the times of a schedule, in the machine's time zone.
@@ -48,7 +48,7 @@ func splitSchedule(text string) []string {
 			words[i] = strings.ToLower(word)
 		}
 		if words[i] == "@every" { // cron's parser knows no days
-			if d, err := age.Parse(strings.Join(words[i+1:], " ")); err == nil {
+			if d, err := ages.Parse(strings.Join(words[i+1:], " ")); err == nil {
 				return append(words[:i+1], d.String())
 			}
 		}

@@ -13,7 +13,7 @@ import (
 
 	"keelson.io/keelson/cmd/internal/setting"
 	"keelson.io/keelson/cmd/keelsonctl/versions"
-	"keelson.io/keelson/internal/age"
+	"keelson.io/keelson/sqlstore/ages"
 )
 
 // Help says what the flags accept that name a moment.
@@ -100,6 +100,6 @@ func parseDistance(text string) (distance time.Duration, ok bool) {
 	if article, rest, _ := strings.Cut(text, " "); article == "a" || article == "an" {
 		text = "1 " + rest
 	}
-	d, err := age.Parse(text)
+	d, err := ages.Parse(text)
 	return direction * d, err == nil && d >= 0
 }

@@ -1,7 +1,7 @@
 // Copyright 2026 The keelson Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Package age reads a length of time as people write it, for the flags of keelson and keelsonctl.
+// Package ages reads a length of time as people write it, for the flags of keelson and keelsonctl.
 //
 // Allowed imports: the standard library.
-package age
+package ages
