@@ -40,6 +40,7 @@ type assembly struct {
 	proposer   *proposer
 	versions   versions
 	quota      *quota.Quota
+	bypass     *bypass
 	reserve    *quota.Reserve
 	disk       disk
 	cluster    *clusterService
@@ -77,6 +78,7 @@ func assemble(opts Options, parts Parts) (*assembly, error) {
 	a.reserve = a.newReserve()
 	a.disk = disk{log: a.Log, reserve: a.reserve}
 	a.quota = a.newQuota()
+	a.bypass = &bypass{opts: a.opts, store: a.Store, proposer: a.proposer, stop: a.stop, withdrawn: map[uint64]int{}}
 	a.cluster = a.newCluster()
 	a.leases = a.newLeases()
 	return a, nil
@@ -88,7 +90,7 @@ func (a *assembly) leads() bool { return a.Log.Leader() == a.self.memberID }
 func (a *assembly) newKV() *kvService {
 	return &kvService{
 		opts: a.opts, store: a.Store, self: a.self, auth: a.Authority, metrics: a.metrics, spans: a.spans,
-		reader: a.reader, proposer: a.proposer, quota: a.quota, inFlight: a.inFlight, stop: a.stop,
+		reader: a.reader, proposer: a.proposer, quota: a.quota, bypass: a.bypass, inFlight: a.inFlight, stop: a.stop,
 	}
 }
 
@@ -103,7 +105,7 @@ func (a *assembly) newLeases() *leaseService {
 		opts: a.opts, log: a.Log, store: a.Store, self: a.self, auth: a.Authority, metrics: a.metrics, spans: a.spans,
 		ids:       idutil.NewGenerator(uint16(a.self.memberID), a.opts.Clock.Now()),
 		elections: a.elections, reader: a.reader, proposer: a.proposer, neighbours: a.neighbours, peers: a.peers,
-		quota: a.quota, lessor: a.Lessor, ready: a.ready, stop: a.stop,
+		quota: a.quota, bypass: a.bypass, lessor: a.Lessor, ready: a.ready, stop: a.stop,
 		lead: lessor.NewLeadership(lessor.LeadershipOptions{
 			Clock: a.opts.Clock, MemberID: a.self.memberID, ElectionTimeout: a.opts.ElectionTimeout,
 			Term: a.Log.Term, Leader: a.Log.Leader, Linearize: a.reader.linearize,

@@ -20,6 +20,7 @@ import (
 	"keelson.io/keelson/cmd/keelson/bootstrap"
 	"keelson.io/keelson/etcdapi/authority"
 	"keelson.io/keelson/etcdapi/lessor"
+	"keelson.io/keelson/etcdapi/quota"
 	"keelson.io/keelson/raftlog"
 	"keelson.io/keelson/sqlstore"
 	"keelson.io/keelson/sqlstore/past"
@@ -65,7 +66,7 @@ func startNodeOver(t testing.TB, dir string, opts Options, over func(*raftlog.Lo
 }
 
 // newNode is startNodeOver, but the node does not serve clients until open.
-func newNode(t testing.TB, dir string, opts Options, over func(*raftlog.Log) Log) *node {
+func newNode(t testing.TB, dir string, opts Options, over func(*raftlog.Log) Log, limits ...quota.Limit) *node {
 	t.Helper()
 	must := func(err error) {
 		t.Helper()
@@ -84,10 +85,12 @@ func newNode(t testing.TB, dir string, opts Options, over func(*raftlog.Log) Log
 	must(err)
 	users, err := authority.New(authority.Options{Token: authority.SimpleToken, BcryptCost: bcrypt.MinCost})
 	must(err)
+	ledger := quota.NewLedger(limits)
 	n.store, err = sqlstore.Open(testContext(t), sqlstore.Options{
 		DB:        sqldb.Options{Path: filepath.Join(dir, "keelson.db"), Clock: clockwork.NewRealClock()},
 		OnLease:   ObserveLeases(n.lessor),
 		Authority: users,
+		Observe:   ledger.Observe,
 		History:   past.Retention{Age: time.Hour, Bytes: 1 << 20, Resources: map[string]time.Duration{"secrets": 0}},
 	})
 	must(err)
@@ -104,7 +107,7 @@ func newNode(t testing.TB, dir string, opts Options, over func(*raftlog.Log) Log
 		TickInterval: 10 * time.Millisecond, ProposalTimeout: time.Minute,
 	}, machine)
 	must(err)
-	n.assembly, err = assemble(opts, Parts{Store: n.store, Log: over(n.log), StateMachine: machine, Lessor: n.lessor, Authority: users})
+	n.assembly, err = assemble(opts, Parts{Store: n.store, Log: over(n.log), StateMachine: machine, Lessor: n.lessor, Authority: users, Ledger: ledger})
 	must(err)
 	n.Server, err = n.start()
 	must(err)

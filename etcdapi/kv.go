@@ -6,7 +6,6 @@ package etcdapi
 import (
 	"cmp"
 	"context"
-	"errors"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
@@ -32,6 +31,7 @@ type kvService struct {
 	reader   *reader
 	proposer *proposer
 	quota    *quota.Quota
+	bypass   *bypass
 	inFlight *inFlight
 	stop     context.Context // ends when the server stops
 }
@@ -141,14 +141,13 @@ func (s *kvService) Put(ctx context.Context, r *codec.Put) (*wire.PutResponse, e
 	if err := checkPut(&r.Msg); err != nil {
 		return nil, err
 	}
-	if err := s.quota.Check(ctx, quota.PutCost(&r.Msg)); err != nil {
-		return nil, grpcError(err)
-	}
 	ctx, end := s.spans.begin(ctx, "put", func() []attribute.KeyValue {
 		return []attribute.KeyValue{attribute.String("key", string(r.Msg.Key))}
 	})
 	defer end()
-	outcome, err := s.proposer.propose(ctx, wire.KindPut, r)
+	outcome, err := s.proposeWrite(ctx, wire.KindPut, r, quota.PutCost(&r.Msg), func() *pb.TxnRequest {
+		return &pb.TxnRequest{Success: []*pb.RequestOp{{Request: &pb.RequestOp_RequestPut{RequestPut: &r.Msg}}}}
+	})
 	if err != nil {
 		return nil, grpcError(err)
 	}
@@ -228,7 +227,7 @@ func (s *kvService) writeTxn(ctx context.Context, r *codec.Txn) (resp *wire.TxnR
 			return nil, err
 		}
 	}
-	outcome, err := s.proposeTxn(ctx, &r.Msg, entry)
+	outcome, err := s.proposeWrite(ctx, wire.KindTxn, entry, quota.TxnCost(&r.Msg), func() *pb.TxnRequest { return &r.Msg })
 	if err != nil {
 		return nil, err
 	}
@@ -239,22 +238,6 @@ func (s *kvService) writeTxn(ctx context.Context, r *codec.Txn) (resp *wire.TxnR
 	resp = outer.Responses[0].Txn
 	resp.Header = outer.Header
 	return resp, nil
-}
-
-// proposeTxn proposes the entry of a transaction, if the quota lets the transaction pass.
-func (s *kvService) proposeTxn(ctx context.Context, r *pb.TxnRequest, entry proposal) (sqlstore.Outcome, error) {
-	err := s.quota.Check(ctx, quota.TxnCost(r))
-	if err == nil {
-		var outcome sqlstore.Outcome
-		outcome, err = s.proposer.propose(ctx, wire.KindTxn, entry)
-		if !errors.Is(err, sqlstore.ErrQuotaExceeded) {
-			return outcome, err
-		}
-	}
-	if (errors.Is(err, sqlstore.ErrQuotaExceeded) || errors.Is(err, quota.ErrDiskReserve)) && s.quota.Passes(r) {
-		return s.proposeVital(ctx, entry)
-	}
-	return sqlstore.Outcome{}, err
 }
 
 func (s *kvService) readTxn(ctx context.Context, r *pb.TxnRequest) (*wire.TxnResponse, error) {

@@ -42,6 +42,7 @@ type leaseService struct {
 	neighbours *replica.Neighbours
 	peers      *peerapi.Client
 	quota      *quota.Quota
+	bypass     *bypass
 	lessor     *lessor.Lessor
 	lead       *lessor.Leadership
 	asked      asked
@@ -55,8 +56,9 @@ const leaseApplyTimeout = time.Second
 
 // LeaseGrant grants a lease. If the client gives no id, the server chooses one.
 func (s *leaseService) LeaseGrant(ctx context.Context, r *pb.LeaseGrantRequest) (*pb.LeaseGrantResponse, error) {
-	if err := s.quota.Check(ctx, quota.LeaseCost); err != nil {
-		return nil, grpcError(err)
+	refusal := s.quota.Check(ctx, quota.LeaseCost)
+	if refusal != nil && (!errors.Is(refusal, sqlstore.ErrQuotaExceeded) || !s.quota.AdmitsLease(r)) {
+		return nil, grpcError(refusal)
 	}
 	for r.ID == 0 {
 		r.ID = int64(s.ids.Next() & math.MaxInt64)
@@ -68,7 +70,7 @@ func (s *leaseService) LeaseGrant(ctx context.Context, r *pb.LeaseGrantRequest) 
 	if err := s.auth.RequireUser(ctx); err != nil {
 		return nil, grpcError(err)
 	}
-	outcome, err := s.proposer.proposeMessage(ctx, wire.KindLeaseGrant, r)
+	outcome, err := s.proposeGrant(ctx, r, refusal)
 	if err != nil {
 		return nil, grpcError(err)
 	}

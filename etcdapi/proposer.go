@@ -99,12 +99,12 @@ func (p *proposer) proposeOnce(ctx context.Context, term uint64, kind wire.Kind,
 	return value.(*sqlstore.Outcome), nil
 }
 
-// proposeBetween puts a transaction into the log right between other requests. It also returns the outcomes of those
-// before the transaction, unless the log refused all.
-func (p *proposer) proposeBetween(ctx context.Context, before []encoded, r proposal, after []encoded) (outcome sqlstore.Outcome, earlier []raftlog.Outcome, err error) {
+// proposeBetween puts a request into the log right between others. It also returns the outcomes of those before it,
+// unless the log refused all.
+func (p *proposer) proposeBetween(ctx context.Context, before []encoded, kind wire.Kind, r proposal, after []encoded) (outcome sqlstore.Outcome, earlier []raftlog.Outcome, err error) {
 	start := p.opts.Clock.Now()
-	defer func() { p.metrics.proposal(wire.KindTxn).observe(p.opts.Clock.Since(start), err) }()
-	own, err := p.entry(ctx, wire.KindTxn, r)
+	defer func() { p.metrics.proposal(kind).observe(p.opts.Clock.Since(start), err) }()
+	own, err := p.entry(ctx, kind, r)
 	if err != nil {
 		return sqlstore.Outcome{}, nil, err
 	}

@@ -27,6 +27,7 @@ import (
 	"keelson.io/keelson/etcdapi/integrity"
 	"keelson.io/keelson/etcdapi/lessor"
 	"keelson.io/keelson/etcdapi/objectspb"
+	"keelson.io/keelson/etcdapi/quota"
 	"keelson.io/keelson/sqlstore"
 	"keelson.io/keelson/sqlstore/replica"
 )
@@ -40,6 +41,8 @@ type Parts struct {
 	Lessor       *lessor.Lessor
 	// Authority is the one that the store was opened with.
 	Authority *authority.Authority
+	// Ledger observes the store since it was opened. Without it, the quota has no margin and no limits.
+	Ledger *quota.Ledger
 	// PeerTransport carries questions to other members. Default: http.DefaultTransport.
 	PeerTransport http.RoundTripper
 }

@@ -43,6 +43,7 @@ func (a *assembly) newQuota() *quota.Quota {
 	return quota.New(quota.Options{
 		Clock: a.opts.Clock, Logger: a.opts.Logger,
 		Bytes: a.opts.QuotaBackendBytes, AsEtcd: a.opts.QuotaAsEtcd, Reserve: a.reserve,
+		Ledger: a.Ledger, Read: a.readStored,
 		Used: func() int64 {
 			s := a.Store.Stats().DB
 			return s.TotalBytes - s.FreeBytes - s.EmptyBytes + s.BacklogBytes

@@ -5,31 +5,63 @@
 //
 // # Place on the request's path
 //
-// Before a write is proposed. There are two limits:
+// Before a write is proposed. There are three bounds:
 //
-//   - The quota (--quota-backend-bytes) bounds the space of the store. A write that does not fit raises this member's
-//     NOSPACE alarm, as in etcd. Until the alarm is disarmed, all members refuse what grows the store, except vital
-//     writes.
+//   - The limits (--quota-limits) bound a resource, or the keys below a prefix. They raise no alarm.
 //   - The reserve (--disk-reserve-bytes) is free disk space that deletions and compactions need before they free any.
 //     While less is free, this member refuses what grows the store. etcd has no such limit.
+//   - The quota (--quota-backend-bytes) bounds the space of the store. A write that does not fit raises this member's
+//     NOSPACE alarm, as in etcd. When there is space again, also for that write, the alarm is disarmed by the member
+//     that raised it or, if that member was removed, by the others.
 //
-// Deletions and compactions pass both limits. So do, unless an operator wants etcd's behaviour, the few writes without
-// which a Kubernetes cluster fails before anything is deleted or compacted (see registry.Vital): the alarm is disarmed
-// just before such a write, and raised again after it. When there is space again, also for the write that was
-// refused, the alarm is disarmed by the member that raised it or, if that member was removed, by the others.
+// Deletions and compactions pass all bounds. So do the few vital writes without which a Kubernetes cluster fails before
+// anything is deleted or compacted (see registry.Vital). Under an alarm, applying refuses every put, as etcd does. So
+// the caller disarms the alarm just before a write that passes, and raises it again after the write.
+//
+// # Consumers
+//
+// A Ledger counts the live bytes and the uncompacted history of each consumer. The store reports every version that it
+// writes, removes or loads, so the counts are rebuilt at a start and after a snapshot from the leader. A consumer is a
+// resource of one control plane, which its key prefix tells. A built-in resource with namespaces, other than Events, is
+// one consumer in each namespace.
+//
+// # The margin
+//
+// A quarter of the quota is added as a margin for the objects of Kubernetes. Events and culprits may not use it. There
+// are two kinds of culprits:
+//
+//   - The largest consumers have at least two thirds of the size that the largest resource had when the store became
+//     full. If that resource is counted by namespace, its namespaces are compared with its largest one instead. These
+//     sizes stay until there is space again, so nobody becomes a culprit because another one shrinks.
+//   - A greedy consumer has taken three quarters of the margin that it found. So a second runaway leaves space for the
+//     others too. All namespaces of a resource together may take seven eighths, which stops one that always moves on.
+//
+// Built-in resources in kube-system, Nodes and the like are never culprits. If they or foreign keys fill the store, the
+// next largest consumer is not blamed. In a store that is honestly full, the largest consumers are still refused. A
+// transaction passes if all its puts do. Short leases are granted, since API servers announce themselves under them.
+// Beyond the margin, only vital writes pass. They have a share of their own after it.
+//
+// # Cleaning up
+//
+// A culprit's update passes if it is a step of a deletion, which a comparison with the stored version shows. Of an
+// encrypted object only the size can be compared. Each step copies the object, so two bounds hold until a compaction
+// has freed the copies: a few steps of each kind for an object, and half of the margin for all of them. A limit has a
+// margin of a quarter for this purpose alone.
 //
 // # Guarantees
 //
 //   - Nothing here changes what an entry does when it is applied (invariant 2). The alarm is an entry of the log, which
-//     the caller proposes.
-//   - The space of the store is bounded (invariant 7): by the quota, by what is written within 20 ms after a sample of
-//     the space, and by a fixed share for vital writes.
-//   - An alarm that an operator has raised for a member is left to the operator until the member restarts or is
-//     removed. This does not hold if the member has raised an alarm itself since its start, because the log does not
-//     tell who raised an alarm.
+//     the caller proposes. Each member judges the writes of its own clients, and an etcd member judges none.
+//   - The space of the store is bounded (invariant 7): by the quota and its margin, by what is written within 20 ms
+//     after a sample of the space, and by a fixed share for vital writes.
+//   - A restart forgets who was greedy and what was cleaned up. Each of them can then take its share of the rest.
+//   - An alarm that an operator has raised opens no margin unless the store is full. It is left to the operator until
+//     the member restarts or is removed. This does not hold if the member has raised an alarm itself since its start,
+//     because the log does not tell who raised an alarm.
+//   - With Options.AsEtcd, nothing passes at the quota but deletions and compactions.
 //
 // # Imports
 //
-// registry, which knows the vital writes; sqlstore, for its error; metrics; etcd's generated messages and its type of
-// ids, clockwork and zap.
+// registry, which knows keys, objects and vital writes; sqlstore, for its error; metrics; etcd's generated messages and
+// its type of ids, clockwork, go-humanize and zap.
 package quota

@@ -15,8 +15,8 @@ import (
 	"keelson.io/keelson/registry"
 )
 
-// If nothing is compacted, vital writes may exceed the quota by a share of it or by some bytes, whichever is more.
-// Writes that lead to a compaction always pass.
+// If nothing is compacted, vital writes may exceed the margin by a share of the quota or by some bytes, whichever is
+// more. So other writes can't take their space. Writes that lead to a compaction always pass.
 const (
 	vitalShare = 4
 	vitalBytes = 64 << 20
@@ -28,7 +28,7 @@ func (q *Quota) Passes(r *pb.TxnRequest) bool {
 		return false
 	}
 	limit := q.opts.Bytes
-	return limit < 0 || q.used() < limit+max(limit/vitalShare, vitalBytes) || registry.IsCompactRecord(r)
+	return limit < 0 || q.used()-limit < q.margin()+max(limit/vitalShare, vitalBytes) || registry.IsCompactRecord(r)
 }
 
 const (
@@ -49,6 +49,7 @@ func (q *Quota) Run(ctx context.Context) {
 	for {
 		select {
 		case <-ticker.Chan():
+			q.watchShortage()
 			q.heal(ctx)
 		case <-ctx.Done():
 			return
@@ -75,7 +76,7 @@ func (q *Quota) heal(ctx context.Context) {
 		return
 	}
 	limit, used := q.opts.Bytes, q.opts.Used()
-	if limit >= 0 && used > limit-limit/healShare {
+	if limit >= 0 && q.tight(used) {
 		return
 	}
 	for _, member := range alarms {

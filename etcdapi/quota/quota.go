@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/jonboulle/clockwork"
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.uber.org/zap"
 
 	"keelson.io/keelson/sqlstore"
@@ -19,16 +20,21 @@ import (
 // ErrDiskReserve refuses a write because free disk space is below the reserve.
 var ErrDiskReserve = errors.New("quota: free disk space is below the reserve")
 
-// Options of a Quota. All fields but Flush are needed.
+// Options of a Quota. All fields but Flush, Ledger and Read are needed.
 type Options struct {
 	Clock  clockwork.Clock
 	Logger *zap.Logger
 	// Bytes is the space that the store may take. Negative: any.
 	Bytes int64
-	// AsEtcd lets no vital writes pass, and leaves alarms to operators.
+	// AsEtcd lets no vital writes pass, has no margin, and leaves alarms to operators.
 	AsEtcd bool
 	// Reserve is the limit of the disk.
 	Reserve *Reserve
+	// Ledger observes the store. Without it there is no margin and no limit.
+	Ledger *Ledger
+	// Read returns the key that a transaction compares, if the client may run the transaction. The state is not older
+	// than revision, if the cluster has reached that. A Ledger needs it.
+	Read func(ctx context.Context, r *pb.TxnRequest, revision int64) (Stored, error)
 
 	// Used returns the bytes that rows take, in the database and on their way there. Free pages of the file don't
 	// count, nor does what an empty database takes: users can't free it.
@@ -45,6 +51,15 @@ type Options struct {
 	Raise, Disarm func(ctx context.Context, member uint64) error
 }
 
+// Stored is the newest version of a key.
+type Stored struct {
+	Value []byte
+	// ModRevision is 0 if the key does not exist.
+	ModRevision int64
+	// Revision and CompactRevision are the store's.
+	Revision, CompactRevision int64
+}
+
 // Quota refuses writes that don't fit, raises the NOSPACE alarm for them, and disarms it when there is space again.
 type Quota struct {
 	opts    Options
@@ -55,6 +70,9 @@ type Quota struct {
 	// refused is the cost of the write for which this member has last raised its alarm.
 	refused atomic.Int64
 	sampled atomic.Pointer[usageSample]
+
+	shortage shortage
+	cleanup  cleanup
 }
 
 // usageSample is the space that rows took at one time.
@@ -97,6 +115,7 @@ func (q *Quota) Check(ctx context.Context, cost int) error {
 	if q.opts.Bytes < 0 || q.fits(q.used(), int64(cost)) || q.fitsAfterFlush(ctx, cost) {
 		return nil
 	}
+	q.shortageAt(q.used(), true)
 	q.raise(ctx, cost)
 	return sqlstore.ErrQuotaExceeded
 }

@@ -1,0 +1,118 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package quota
+
+import (
+	"errors"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+	"unicode"
+	"unicode/utf8"
+
+	"github.com/dustin/go-humanize"
+
+	"keelson.io/keelson/registry"
+)
+
+const (
+	// maxLimits bounds the limits, since each write is compared with all of them.
+	maxLimits = 1000
+	// A limit below minLimitBytes is a size whose unit was forgotten. Sums of sizes up to maxLimitBytes can't overflow.
+	minLimitBytes = 4 << 10
+	maxLimitBytes = 1 << 60
+)
+
+// ParseLimits reads the value of --quota-limits, such as "events=512MiB,/tenant-a/=1GiB". A resource has one of the
+// names that kubectl takes; a custom one has its plural and its group. A prefix stands for whole segments of a key.
+func ParseLimits(text string) ([]Limit, error) {
+	var limits []Limit
+	for item := range strings.FieldsFuncSeq(text, func(r rune) bool { return r == ',' || r == '\n' }) {
+		if item = strings.TrimSpace(item); item == "" {
+			continue
+		}
+		l, err := parseLimit(item)
+		switch {
+		case err != nil:
+			return nil, fmt.Errorf("%q: %w", item, err)
+		case slices.ContainsFunc(limits, func(other Limit) bool { return other.name() == l.name() }):
+			return nil, fmt.Errorf("%q: %s has a limit already", item, l.name())
+		case len(limits) == maxLimits:
+			return nil, fmt.Errorf("there are more than %d limits", maxLimits)
+		}
+		limits = append(limits, l)
+	}
+	return limits, nil
+}
+
+func parseLimit(item string) (l Limit, err error) {
+	name, size, ok := strings.Cut(item, "=")
+	if !ok || strings.Contains(size, "=") {
+		return l, errors.New("write RESOURCE=SIZE or /PREFIX/=SIZE, with commas between limits: events=512MiB,/tenant-a/=1GiB")
+	}
+	bytes, err := humanize.ParseBytes(strings.TrimSpace(size))
+	switch {
+	case err != nil || bytes > maxLimitBytes:
+		return l, errors.New("the size is not one such as 512MiB or 2GB")
+	case bytes < minLimitBytes:
+		return l, errors.New("the size is below 4KiB; give it a unit, such as MiB, or leave the limit out")
+	}
+	l.bytes = int64(bytes)
+	if name = strings.TrimSpace(name); strings.Contains(name, "/") {
+		l.prefix, err = parsePrefix(name)
+	} else {
+		l.resource, err = parseResource(strings.ToLower(name))
+	}
+	return l, err
+}
+
+// parsePrefix adds the last slash, which --etcd-prefix lacks: /tenant-1 must not cover /tenant-10.
+func parsePrefix(name string) (string, error) {
+	switch {
+	case !strings.HasPrefix(name, "/"):
+		return "", errors.New("a prefix begins with a slash, and a resource is written as in deployments.apps")
+	case strings.Contains(name, "*"):
+		return "", errors.New("a prefix has no wildcard; it covers all keys below it")
+	case strings.Contains(name, "//") || !utf8.ValidString(name) ||
+		strings.ContainsFunc(name, func(r rune) bool { return r == ' ' || !unicode.IsPrint(r) }):
+		return "", errors.New("no key of Kubernetes has two slashes in a row, a space or an invisible character")
+	}
+	return strings.TrimSuffix(name, "/") + "/", nil
+}
+
+// builtinResources are the resources that need no group in their names.
+var builtinResources = append(registry.Resources(),
+	registry.Resource{Group: "apiextensions.k8s.io", Plural: "customresourcedefinitions"},
+	registry.Resource{Group: "apiregistration.k8s.io", Plural: "apiservices"})
+
+var (
+	// customName is a plural and a group, which has a dot.
+	customName = regexp.MustCompile(`^[a-z]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?){2,}$`)
+	// apiVersion may stand between a resource and its group.
+	apiVersion = regexp.MustCompile(`^v[0-9]+((alpha|beta)[0-9]+)?(\.|$)`)
+)
+
+func parseResource(name string) (groupResource, error) {
+	plural, group, _ := strings.Cut(name, ".")
+	group = apiVersion.ReplaceAllString(group, "")
+	if group == "events.k8s.io" { // both groups of Events share their keys
+		group = ""
+	}
+	for _, r := range builtinResources {
+		if (group == "" || group == r.Group) && (plural == r.Plural || slices.Contains(r.Names(), plural)) {
+			return groupResource{r.Group, r.Plural}, nil
+		}
+	}
+	custom := groupResource{group, plural}
+	if slices.ContainsFunc(builtinResources, func(r registry.Resource) bool { return r.Group == group }) ||
+		!customName.MatchString(custom.String()) {
+		return groupResource{}, errors.New("no built-in resource has this name; write a custom resource as " +
+			"'kubectl get crd' lists it, such as widgets.example.com, and a prefix with a slash in front")
+	}
+	return custom, nil
+}
+
+// String returns the resource as kubectl names it.
+func (r groupResource) String() string { return strings.TrimSuffix(r.resource+"."+r.group, ".") }
