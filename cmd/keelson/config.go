@@ -25,6 +25,7 @@ import (
 
 	"keelson.io/keelson/cmd/memory"
 	"keelson.io/keelson/etcdapi/compactor"
+	"keelson.io/keelson/etcdapi/quota"
 	"keelson.io/keelson/sqlstore/past"
 )
 
@@ -67,6 +68,8 @@ type config struct {
 	historyRetention               string
 	history                        past.Retention // parsed from the field above
 	quotaBackendBytes              int64
+	quotaLimits                    string
+	limits                         []quota.Limit // parsed from the field above
 	quotaAsEtcd                    bool
 	maxRangeBytesInFlight          int64
 	memoryBudget                   int64        // bytes
@@ -141,7 +144,8 @@ func (c *config) complete() error {
 	if c.warningUnaryRequestDuration == 0 {
 		c.warningUnaryRequestDuration = defaultUnaryWarning
 	}
-	return errors.Join(c.readCompaction(), c.readHistory(), c.checkBootstrap(), c.checkTimes(), c.checkLimits(), c.checkLogging(),
+	return errors.Join(c.readCompaction(), c.readHistory(), c.readQuotaLimits(),
+		c.checkBootstrap(), c.checkTimes(), c.checkLimits(), c.checkLogging(),
 		c.tracing.check(), c.checkSnapshots(), c.gates.check(c), c.checkNames(), c.checkAuth(), c.checkTLS(), c.checkURLs())
 }
 
@@ -153,6 +157,13 @@ func (c *config) readCompaction() (err error) {
 	return faultIf(c.autoCompaction.Revisions > 0 && notNumber != nil,
 		"--auto-compaction-retention=%s is a time, and would stand for %d revisions: write a number, or --auto-compaction-mode=periodic",
 		c.autoCompactionRetention, c.autoCompaction.Revisions)
+}
+
+func (c *config) readQuotaLimits() (err error) {
+	if c.limits, err = quota.ParseLimits(c.quotaLimits); err != nil {
+		return fmt.Errorf("--quota-limits: %w", err)
+	}
+	return nil
 }
 
 func (c *config) readHistory() (err error) {
