@@ -14,6 +14,7 @@ import (
 
 	"keelson.io/keelson/cmd/keelsonctl/internal/writer"
 	"keelson.io/keelson/cmd/keelsonctl/versions"
+	"keelson.io/keelson/registry"
 	metadata "keelson.io/keelson/registry/object"
 	"keelson.io/keelson/registry/object/manifest"
 )
@@ -55,6 +56,11 @@ func (o *Reader) EachWriteWith(ctx context.Context, args []string, since version
 	if err != nil {
 		return 0, err
 	}
+	if len(args) == 0 && o.Namespace == "" {
+		if selections, err = o.withUndefined(ctx, selections, since); err != nil {
+			return 0, err
+		}
+	}
 	p := newPairing(fn)
 	p.labels = labels
 	for _, s := range selections {
@@ -75,6 +81,25 @@ func (o *Reader) EachWriteWith(ctx context.Context, args []string, since version
 		o.WarnOfShort(short)
 	}
 	return until, err
+}
+
+// withUndefined adds the other resources that were written since a moment. The store has no definition of them, as of
+// those of an aggregated API server. One read of all keys can't replace the others: each resource has its own history.
+func (o *Reader) withUndefined(ctx context.Context, selections []versions.Selection, since versions.Moment) ([]versions.Selection, error) {
+	known := map[[2]string]bool{}
+	for _, s := range selections {
+		known[[2]string{s.Resource.Group, s.Resource.Plural}] = true
+	}
+	q := versions.Query{Selection: versions.Selection{Prefix: o.Prefix}, Since: since, Changed: true, Withheld: true}
+	_, err := o.Source.Read(ctx, q, func(v versions.Version) error {
+		if id := [2]string{v.Object.Group, v.Object.Resource}; !known[id] {
+			known[id] = true
+			r := registry.Resource{Group: id[0], Plural: id[1], Namespaced: v.Object.Namespace != ""}
+			selections = append(selections, versions.Selection{Prefix: o.Prefix, Resource: &r})
+		}
+		return nil
+	})
+	return selections, unlessDenied(err)
 }
 
 // WritesOf returns all writes of one object with their changed fields, in no order.
