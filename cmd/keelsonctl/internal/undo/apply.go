@@ -97,7 +97,11 @@ func (o *options) connect(ctx context.Context, r *history.Reader) (*applier, err
 				"choose the right one with --context or --kubeconfig, or give --other-cluster if you mean it", client.Server)
 		}
 	}
-	return &applier{Client: client, env: r.Env, wait: o.wait}, nil
+	newer, err := client.Newer(ctx)
+	if newer {
+		r.Warn("kube-apiserver is newer than keelsonctl, so the newest fields of built-in objects are not restored: upgrade keelsonctl")
+	}
+	return &applier{Client: client, env: r.Env, wait: o.wait, newer: newer}, err
 }
 
 // applier runs the writes of a command.
@@ -105,8 +109,8 @@ type applier struct {
 	*kube.Client
 	env  *cli.Env
 	wait time.Duration
-	// finishing says that every object has had its turn.
-	finishing bool
+	// newer says that the server's objects may have fields that the decoded versions lack.
+	newer bool
 
 	mu       sync.Mutex
 	progress *cli.Progress
@@ -147,7 +151,6 @@ func (a *applier) try(ctx context.Context, tasks []task) []task {
 
 // finish is try for the last time.
 func (a *applier) finish(ctx context.Context, tasks []task) {
-	a.finishing = true
 	a.round(ctx, a.try(ctx, tasks), true)
 }
 

@@ -9,6 +9,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"reflect"
 	"slices"
 	"strings"
 	"time"
@@ -30,35 +31,46 @@ const undeleter = "keelsonctl-undelete"
 type creator struct {
 	*pool
 	*applier
-	// coming are the namespaces and definitions that a dry run would have created, by name.
+	// coming are the namespaces, definitions and volumes that should come back, by name.
 	coming map[string]bool
+	// missed are the objects that have failed. It is nil until every object has had its last try.
+	missed map[*item]bool
 }
 
 // createAll creates the objects, which are in their order.
 func (c *creator) createAll(ctx context.Context, all []*item) {
-	all = slices.DeleteFunc(slices.Clone(all), func(i *item) bool { return i.result != "" })
 	c.coming = map[string]bool{}
 	for _, i := range all {
-		if c.DryRun() && i.is(namespaces, definitions) {
+		if i.result == "" && i.is(namespaces, definitions, volumes) || i.result == failed && i.is(volumes) {
 			c.coming[i.name()] = true
 		}
 	}
 	var later []task
 	for rest := all; len(rest) > 0; {
-		var stage []task
-		for first := rest[0].stage; len(rest) > 0 && rest[0].stage == first; rest = rest[1:] {
-			i := rest[0]
-			stage = append(stage, task{&i.verdict, func(ctx context.Context) error { return c.create(ctx, i) }})
+		n := 1
+		for n < len(rest) && rest[n].stage == rest[0].stage {
+			n++
 		}
-		later = append(later, c.try(ctx, stage)...)
+		later, rest = append(later, c.try(ctx, c.tasks(rest[:n], ""))...), rest[n:]
 	}
-	// The references to later owners are added here. And the server of a webhook may be among the last objects.
+	c.finish(ctx, later) // the server of a webhook may be among the last objects
+	c.missed = map[*item]bool{}
 	for _, i := range all {
-		if i.result == unfinished {
-			later = append(later, task{&i.verdict, func(ctx context.Context) error { return c.create(ctx, i) }})
+		if i.result == failed {
+			c.missed[i] = true
 		}
 	}
-	c.finish(ctx, later)
+	c.finish(ctx, c.tasks(all, unfinished)) // adds the references to later owners
+}
+
+// tasks returns the work on those of some objects that have a result.
+func (c *creator) tasks(some []*item, with result) (all []task) {
+	for _, i := range some {
+		if i.result == with {
+			all = append(all, task{&i.verdict, func(ctx context.Context) error { return c.create(ctx, i) }})
+		}
+	}
+	return all
 }
 
 // create does what is still to do for an object. It may be called again after an error.
@@ -73,8 +85,8 @@ func (c *creator) create(ctx context.Context, i *item) error {
 		live, err = c.createOrGet(ctx, i, r, old)
 	}
 	switch {
-	case errors.Is(err, kube.ErrNotServed) && c.coming[definitions+"/"+i.resource()],
-		apierrors.IsNotFound(err) && c.coming[namespaces+"/"+i.object.Namespace]:
+	case c.DryRun() && errors.Is(err, kube.ErrNotServed) && c.coming[definitions+"/"+i.resource()],
+		c.DryRun() && apierrors.IsNotFound(err) && c.coming[namespaces+"/"+i.object.Namespace]:
 		i.settle(created, "not checked: its namespace or its definition does not exist in a dry run")
 		return nil
 	case err != nil || live == nil || c.DryRun():
@@ -103,7 +115,7 @@ func (c *creator) resourceFor(ctx context.Context, i *item, old *unstructured.Un
 // createOrGet returns the object in the cluster, or nil if it is left out.
 func (c *creator) createOrGet(ctx context.Context, i *item, r kube.Resource, old *unstructured.Unstructured) (*unstructured.Unstructured, error) {
 	if i.result != "" { // an earlier call has come so far
-		return c.Get(ctx, r, i.object.Namespace, i.object.Name)
+		return c.getCreated(ctx, i, r)
 	}
 	_, builtin := manifest.Find(i.resource())
 	o, err := renew(ctx, c, old, !r.Status && !builtin)
@@ -141,6 +153,15 @@ func (c *creator) createOrGet(ctx context.Context, i *item, r kube.Resource, old
 	return live, err
 }
 
+// getCreated returns an object that has existed a moment ago.
+func (c *creator) getCreated(ctx context.Context, i *item, r kube.Resource) (*unstructured.Unstructured, error) {
+	live, err := c.Get(ctx, r, i.object.Namespace, i.object.Name)
+	if err == nil && live == nil {
+		err = errors.New("it was deleted again")
+	}
+	return live, err
+}
+
 // existing settles an object whose name is taken. It changes only the ServiceAccount that a new namespace has got.
 func (c *creator) existing(ctx context.Context, i *item, r kube.Resource, o, live *unstructured.Unstructured) (*unstructured.Unstructured, error) {
 	switch {
@@ -160,6 +181,10 @@ func (c *creator) existing(ctx context.Context, i *item, r kube.Resource, o, liv
 		if i.result = existed; !i.is(claims) { // the notes are about an object that was not created
 			i.reason = ""
 		}
+		// An operator makes a new password if it misses the old one.
+		if data, ok := o.Object["data"]; ok && i.is(secrets, "configmaps") && !reflect.DeepEqual(data, live.Object["data"]) {
+			i.note(fmt.Sprintf("with other data than the deleted one: \"keelsonctl revert --to rev:%d\" with its name puts them back", i.wanted.revision))
+		}
 	}
 	return live, nil
 }
@@ -170,20 +195,20 @@ func isUnfinished(live *unstructured.Unstructured) bool {
 
 // owners returns the references that an object can have by now. more says that another owner is still to come.
 func (c *creator) owners(ctx context.Context, i *item, old *unstructured.Unstructured) (refs []metav1.OwnerReference, more bool, err error) {
-	refs = slices.DeleteFunc(old.GetOwnerReferences(), func(ref metav1.OwnerReference) bool {
-		owner := i.after[ref.UID]
-		later := owner != nil && (c.DryRun() || owner.stage >= i.stage && !c.finishing)
-		more = more || later
-		return later
-	})
-	var notes verdict
-	refs, err = livingOwners(ctx, c, i.object.Namespace, refs, &notes)
-	// An owner that is still tried keeps its dependents waiting.
-	if notes.reason != "" && len(i.after) > 0 && !c.finishing {
-		return refs, true, err
+	for _, ref := range old.GetOwnerReferences() {
+		var notes verdict
+		living, err := livingOwners(ctx, c, i.object.Namespace, []metav1.OwnerReference{ref}, &notes)
+		if err != nil {
+			return nil, false, err
+		}
+		if owner := i.after[ref.UID]; len(living) == 0 && owner != nil && (c.missed == nil || c.missed[owner]) {
+			more = true
+		} else {
+			refs = append(refs, living...)
+			i.note(notes.reason)
+		}
 	}
-	i.note(notes.reason)
-	return refs, more, err
+	return refs, more, nil
 }
 
 // complete gives a new object its last owners, and then its field managers. kube-apiserver ignores managers that come
@@ -193,13 +218,16 @@ func (c *creator) complete(ctx context.Context, i *item, r kube.Resource, old, l
 		return nil
 	}
 	refs, more, err := c.owners(ctx, i, old)
-	if i.result = unfinished; err != nil || more {
+	if i.result = unfinished; more && c.missed != nil {
+		// It keeps the field manager of undelete, so that the next run adds the reference.
+		return errors.New("it exists, but lacks the reference to an owner that has failed, and its field managers")
+	} else if err != nil || more {
 		return err
 	}
 	err = retry.RetryOnConflict(conflicts, func() (err error) {
 		if live == nil { // a controller has written meanwhile
-			if live, err = c.Get(ctx, r, i.object.Namespace, i.object.Name); live == nil {
-				return errors.Join(err, errors.New("it was deleted again"))
+			if live, err = c.getCreated(ctx, i, r); err != nil {
+				return err
 			}
 		}
 		if all := withOwners(live.GetOwnerReferences(), refs); len(all) > len(live.GetOwnerReferences()) {

@@ -173,6 +173,11 @@ func (s *search) lacks() (all []lack) {
 			all = append(all, lack{i.life, i.createdAt(), i.end.revision})
 		}
 	}
+	for _, i := range s.unsure {
+		if _, known := i.before(i.began); i.end != nil && known == nil {
+			all = append(all, lack{i.life, i.createdAt(), i.end.revision})
+		}
+	}
 	return all
 }
 

@@ -135,9 +135,10 @@ func origin(wanted, known *version) string {
 }
 
 // comesFirst says whether an object is created before its owner, and gets the reference afterwards. An operator that
-// does not find its Secret or its claim makes a new one at once, with another password or an empty volume.
+// does not find its Secret or its claim makes a new one at once, with another password or an empty volume. And other
+// objects need their namespace, definition or volume.
 func comesFirst(i *item, o *unstructured.Unstructured) bool {
-	return i.is(secrets, claims) || i.is("configmaps") && (o.Object["data"] != nil || o.Object["binaryData"] != nil)
+	return i.is(secrets, claims, namespaces, definitions, volumes) || i.is("configmaps") && (o.Object["data"] != nil || o.Object["binaryData"] != nil)
 }
 
 // held reports an object whose deletion has begun, but not ended.

@@ -68,8 +68,11 @@ func (v *reverser) applyOne(ctx context.Context, cluster *applier, c *change) er
 	shape := &fields.Shape{}
 	shape.Learn(fields.Entries(both[0]))
 	changed := shape.Changed(both[0].Object, both[1].Object)
-	live, err := cluster.Patch(ctx, r, both[0], fields.MergePatch(both[0].Object, both[1].Object), reverter)
-	if apierrors.IsConflict(err) {
+	var live *unstructured.Unstructured
+	if !cluster.newer { // a patch replaces whole lists, and would remove the unknown fields in them
+		live, err = cluster.Patch(ctx, r, both[0], fields.MergePatch(both[0].Object, both[1].Object), reverter)
+	}
+	if cluster.newer || apierrors.IsConflict(err) {
 		live, err = rebase(ctx, cluster, r, shape, both)
 	}
 	if err != nil {

@@ -60,7 +60,7 @@ func (v *reverser) plan(ctx context.Context) (changes []*change, deleted []*item
 		case then == l.last() || then == nil && l.last().deleted:
 		case l.last().deleted && v.by != "":
 			v.deletions++
-		case l.last().deleted:
+		case l.last().deleted || v.by == "" && then != nil && v.wasInterrupted(l):
 			i := &item{life: l, deletion: deletion{end: l.last()}, began: l.then + 1, wanted: then}
 			if !then.withheld {
 				i.known = then
@@ -91,6 +91,15 @@ func (v *reverser) plan(ctx context.Context) (changes []*change, deleted []*item
 	return changes, (&judge{search: s, included: v.wanted, fallback: v.fallback != ""}).all(), nil
 }
 
+// wasInterrupted says whether an earlier run has created a deleted object, and has not finished it.
+func (v *reverser) wasInterrupted(l *life) bool {
+	if len(l.present()) == len(l.versions) {
+		return false
+	}
+	now, err := v.decode(l, l.last())
+	return err == nil && isUnfinished(now)
+}
+
 // reverse plans the change of an object.
 func (v *reverser) reverse(ctx context.Context, c *change) error {
 	now, err := v.decode(c.life, c.last())
@@ -106,6 +115,8 @@ func (v *reverser) reverse(ctx context.Context, c *change) error {
 		target, err = v.undoWrites(c, now)
 	case then == nil:
 		c.planned = pruned
+	case now.GetDeletionTimestamp() != nil && !then.marked && manifest.LeftOut(now) == "":
+		return terminating(now.GetFinalizers()) // although no field may differ
 	default:
 		target, err = v.putBack(c, then, now)
 	}
@@ -233,6 +244,9 @@ func (v *reverser) undoWrites(c *change, now *unstructured.Unstructured) (map[st
 		changed := u.Shape.Changed(before, after)
 		if manager := u.Shape.Writer(managers, entries, after, changed); w.revision > c.then && len(changed) > 0 {
 			switch v.count(manager, w); {
+			case k == 0 && manager == v.by && c.at(c.then) != nil:
+				c.settle(leftOut, "it has replaced an older object: \"revert --to\" puts that back")
+				return nil, nil
 			case k == 0 && manager == v.by:
 				c.planned = pruned
 				return nil, nil

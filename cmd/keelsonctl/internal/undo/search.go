@@ -47,13 +47,15 @@ type search struct {
 	items   map[string]*item // by key
 	gaps    []*answer        // that the history does not cover
 	nothing []history.Reference
+	unsure  map[string]*item // by key: deleted objects that may be dependents, but whose owners can't be read
 	notes   []string
 }
 
 // find finds the objects that references name, and all that belong to them.
 func (s *search) find(ctx context.Context, references []history.Reference) error {
 	s.items, s.gaps, s.nothing, s.notes = map[string]*item{}, nil, nil, nil
-	var owners []*item
+	s.unsure = map[string]*item{}
+	var next []*item
 	for _, r := range references {
 		found, err := s.named(ctx, r)
 		if err != nil {
@@ -62,19 +64,21 @@ func (s *search) find(ctx context.Context, references []history.Reference) error
 		if len(found) == 0 {
 			s.nothing = append(s.nothing, r)
 		}
-		for _, i := range found {
-			if !i.is(namespaces, definitions) {
-				owners = append(owners, i)
-			} else if err := s.addContent(ctx, i); err != nil {
-				return err
-			}
+		next = append(next, found...)
+	}
+	for len(next) > 0 {
+		owners, err := s.addContents(ctx, next)
+		if err != nil {
+			return err
 		}
+		if next, err = s.addDependents(ctx, owners); errors.Is(err, rpctypes.ErrPermissionDenied) {
+			s.notes = append(s.notes, fmt.Sprintf("dependents are not looked for: %v", err))
+		} else if err != nil {
+			return err
+		}
+		next = slices.DeleteFunc(next, func(i *item) bool { return !i.is(namespaces, definitions) })
 	}
-	if err := s.addDependents(ctx, owners); errors.Is(err, rpctypes.ErrPermissionDenied) {
-		s.notes = append(s.notes, fmt.Sprintf("dependents are not looked for: %v", err))
-	} else if err != nil {
-		return err
-	}
+	s.noteUnsure()
 	if err := s.addNeeded(ctx); err != nil {
 		return err
 	}
@@ -145,9 +149,31 @@ func (s *search) addNamespace(ctx context.Context, name string, since versions.M
 	return all, nil
 }
 
+// addContents adds the content of the namespaces and definitions among some objects. It returns the objects that may
+// have further dependents.
+func (s *search) addContents(ctx context.Context, some []*item) (owners []*item, err error) {
+	for _, i := range some {
+		// Without the mark, the period in which the whole cluster would have to be searched is not known.
+		if !i.is(namespaces) || i.mark() != nil {
+			owners = append(owners, i)
+		}
+		if !i.is(namespaces, definitions) {
+			continue
+		}
+		content, err := s.addContent(ctx, i)
+		if err != nil {
+			return nil, err
+		}
+		if i.is(definitions) { // the dependents of a namespace's objects are in it
+			owners = append(owners, content...)
+		}
+	}
+	return owners, nil
+}
+
 // addContent adds what was deleted with a namespace or a definition. kube-apiserver marks both before it deletes their
 // objects, so what was deleted before the mark stays deleted.
-func (s *search) addContent(ctx context.Context, c *item) (err error) {
+func (s *search) addContent(ctx context.Context, c *item) ([]*item, error) {
 	since := s.since
 	switch mark := c.mark(); {
 	case since != versions.Moment{}:
@@ -169,27 +195,30 @@ func (s *search) addContent(ctx context.Context, c *item) (err error) {
 		return s.since != versions.Moment{} || !c.existsAgain() || i.deletion.versions == nil || i.deletion.versions[0].revision < c.end.revision
 	}
 	if c.is(namespaces) {
-		_, err = s.addNamespace(ctx, c.object.Name, since, during)
-		return err
+		return s.addNamespace(ctx, c.object.Name, since, during)
 	}
 	plural, group, _ := strings.Cut(c.object.Name, ".")
-	_, _, err = s.add(ctx, versions.Selection{Prefix: s.Prefix, Resource: &registry.Resource{Group: group, Plural: plural}}, since, during)
-	return err
+	content, _, err := s.add(ctx, versions.Selection{Prefix: s.Prefix, Resource: &registry.Resource{Group: group, Plural: plural}}, since, during)
+	return content, err
 }
 
-// addDependents adds what the garbage collector has deleted with some owners.
-func (s *search) addDependents(ctx context.Context, owners []*item) error {
+// addDependents adds what the garbage collector has deleted with some owners, and returns it.
+func (s *search) addDependents(ctx context.Context, owners []*item) (all []*item, err error) {
 	began, namespace, first := map[types.UID]int64{}, map[string]bool{}, int64(math.MaxInt64)
+	latest := map[string]int64{} // deletion of an owner that may have a Secret, by namespace
 	own := func(i *item) {
 		if _, known := i.before(i.began); known != nil && known.uid != "" {
 			began[known.uid], namespace[i.object.Namespace], first = i.began, true, min(first, i.began)
+			if !i.is(namespaces, definitions, secrets, "pods") {
+				latest[i.object.Namespace] = max(latest[i.object.Namespace], i.began)
+			}
 		}
 	}
 	for _, i := range owners {
 		own(i)
 	}
 	if len(began) == 0 {
-		return nil
+		return nil, nil
 	}
 	where := ""
 	if len(namespace) == 1 {
@@ -198,7 +227,7 @@ func (s *search) addDependents(ctx context.Context, owners []*item) error {
 	since, gaps := versions.Moment{Revision: min(max(first-1, 1), s.newest)}, len(s.gaps)
 	for more := true; more; { // until no further generation is found
 		more, s.gaps = false, s.gaps[:gaps]
-		_, err := s.addNamespace(ctx, where, since, func(i *item) bool {
+		found, err := s.addNamespace(ctx, where, since, func(i *item) bool {
 			for _, v := range i.deletion.versions {
 				for _, owner := range v.owners {
 					if at, ok := began[owner]; ok && s.items[i.key] == nil && (i.end == nil || i.end.revision >= at) {
@@ -208,13 +237,36 @@ func (s *search) addDependents(ctx context.Context, owners []*item) error {
 					}
 				}
 			}
+			if was := i.deletion.versions; len(was) > 0 && was[0].revision < max(latest[i.object.Namespace], latest[""]) &&
+				!slices.ContainsFunc(was, func(v *version) bool { return v.uid != "" }) {
+				s.unsure[i.key] = i
+			}
 			return false
 		})
 		if err != nil {
-			return err
+			return nil, err
 		}
+		all = append(all, found...)
 	}
-	return nil
+	return all, nil
+}
+
+// noteUnsure names the objects that may be dependents.
+func (s *search) noteUnsure() {
+	const few = 10
+	maps.DeleteFunc(s.unsure, func(key string, _ *item) bool { return s.items[key] != nil })
+	for k, key := range slices.Sorted(maps.Keys(s.unsure)) {
+		if k == few {
+			s.notes = append(s.notes, fmt.Sprintf("and %d more such objects", len(s.unsure)-few))
+			break
+		}
+		i := s.unsure[key]
+		help := "give --encryption-config"
+		if _, known := i.before(i.began); known == nil {
+			help = "--fallback looks for it in backups"
+		}
+		s.notes = append(s.notes, fmt.Sprintf("%s was deleted, too, and may be a dependent, but its owners can't be read: %s", i.where(), help))
+	}
 }
 
 // addNeeded adds what the objects need to exist: their namespaces, the definitions of custom resources, and the volumes

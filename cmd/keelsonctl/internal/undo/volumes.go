@@ -42,6 +42,10 @@ func (c *creator) giveVolume(ctx context.Context, i *item, old, o *unstructured.
 			i.note(fmt.Sprintf("it has the volume %s, and its old data are in %s: to delete the claim could delete a disk", bound, name))
 		}
 		return nil
+	case (volume == nil || volume.GetDeletionTimestamp() != nil) && c.coming[volumes+"/"+name]:
+		// With a new, empty volume, the claim could never get the old one.
+		i.note("it waits for its volume " + name)
+		return unstructured.SetNestedField(o.Object, name, "spec", "volumeName")
 	case volume == nil || volume.GetDeletionTimestamp() != nil:
 		if text(o, "spec", "volumeName") == "" {
 			i.note(fmt.Sprintf("its volume %s is gone: it gets a new, empty one", name))
@@ -68,5 +72,8 @@ func (c *creator) giveVolume(ctx context.Context, i *item, old, o *unstructured.
 		}
 	}
 	i.note("with its volume " + name)
+	if text(volume, "spec", "persistentVolumeReclaimPolicy") != "Retain" {
+		i.note("check its data, which the reclaim policy may have deleted")
+	}
 	return unstructured.SetNestedField(o.Object, name, "spec", "volumeName")
 }

@@ -1,0 +1,94 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package e2e
+
+import (
+	"strings"
+	"testing"
+
+	"keelson.io/keelson/test/e2e/controlplane"
+)
+
+// TestUndoWithObstacles has owners, volumes and earlier runs in the way.
+func TestUndoWithObstacles(t *testing.T) {
+	if env.store != controlplane.StoreKeelson {
+		t.Skip("etcd has no history beyond compactions")
+	}
+	ctl, store := build(t, env.builder.Keelsonctl), env.cluster.Store()
+	flags := append([]string{"--endpoints", store.Members()[0].ClientURL()}, store.ToolFlags()...)
+	for name, test := range map[string]func(operator){
+		"tenant": undeleteTenant, "refused owner": undeleteRefusedOwner, "held volume": undeleteHeldVolume, "unfinished": revertUnfinished,
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			test(operator{t, env.cluster, ctl, flags})
+		})
+	}
+}
+
+// undeleteTenant has a namespace that an object of cluster scope owns.
+func undeleteTenant(o operator) {
+	o.kubectl("create clusterrole tenant --verb=get --resource=pods")
+	o.create("default", "{apiVersion: v1, kind: Namespace, metadata: {name: tenant, "+o.owner("rbac.authorization.k8s.io/v1", "ClusterRole", "tenant", "default")+"}}")
+	o.kubectl(`patch ns tenant --type=json -p [{"op":"remove","path":"/metadata/ownerReferences/0/controller"}]`)
+	o.kubectl("create cm settings -n tenant --from-literal=a=b")
+	o.kubectl("delete clusterrole tenant")
+	o.kubectl("wait ns/tenant --for=delete --timeout=120s")
+	o.keelsonctl("undelete clusterrole/tenant --apply", 0)
+	o.has("cm/settings -n tenant", "{.data.a}", "b")
+	o.has("ns/tenant", "{.metadata.ownerReferences[0].uid}", o.kubectl("get clusterrole/tenant -o jsonpath={.metadata.uid}"))
+}
+
+// undeleteRefusedOwner repeats the command after a quota has refused an owner.
+func undeleteRefusedOwner(o operator) {
+	o.kubectl("create ns berth")
+	o.kubectl("create service clusterip owner -n berth --tcp=80")
+	o.create("berth", "{apiVersion: v1, kind: ConfigMap, metadata: {name: key, "+o.owner("v1", "Service", "owner", "berth")+"}, data: {a: b}}")
+	o.kubectl("delete svc owner -n berth")
+	o.kubectl("wait cm/key -n berth --for=delete --timeout=120s")
+	o.kubectl("create quota none -n berth --hard=services=0")
+	o.keelsonctl("undelete svc/owner -n berth --apply", 1, "lacks the reference to an owner", "configmaps 0 0 0 1")
+	o.kubectl("delete quota none -n berth")
+	o.keelsonctl("undelete svc/owner -n berth --apply", 0, "configmaps 1 0 0 0")
+	o.has("cm/key -n berth", "{.metadata.ownerReferences[0].uid}", o.kubectl("get svc/owner -n berth -o jsonpath={.metadata.uid}"))
+
+	// An operator has been faster, with other data.
+	o.kubectl("create cm seed -n berth --from-literal=a=old")
+	o.kubectl("delete cm seed -n berth")
+	o.kubectl("create cm seed -n berth --from-literal=a=new")
+	_, rest, _ := strings.Cut(o.keelsonctl("undelete cm/seed -n berth --apply", 0, "with other data"), `"keelsonctl `)
+	advice, _, _ := strings.Cut(rest, `"`)
+	o.keelsonctl(advice+" cm/seed -n berth --apply", 0)
+	o.has("cm/seed -n berth", "{.data.a}", "old")
+}
+
+// undeleteHeldVolume has a claim whose volume can't come back yet.
+func undeleteHeldVolume(o operator) {
+	o.kubectl("create ns hold")
+	o.create("hold", `{apiVersion: v1, kind: PersistentVolume, metadata: {name: held, finalizers: [example.com/hold]}, spec: {storageClassName: held,
+  capacity: {storage: 1Gi}, accessModes: [ReadWriteOnce], hostPath: {path: /held}, persistentVolumeReclaimPolicy: Retain}}
+---
+{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {name: data}, spec: {storageClassName: held, accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}}}`)
+	o.kubectl("wait pvc/data -n hold --for=jsonpath={.status.phase}=Bound --timeout=120s")
+	o.kubectl("delete pvc data -n hold")
+	o.kubectl("delete pv held --wait=false")
+	o.keelsonctl("undelete pvc/data -n hold --apply", 1, "it waits for its volume held")
+	o.has("pvc/data -n hold", "{.spec.volumeName}", "held")
+}
+
+// revertUnfinished has an object that an interrupted run has left, one that is being deleted, and one that was replaced.
+func revertUnfinished(o operator) {
+	o.kubectl("create ns mooring")
+	o.kubectl("create cm half -n mooring --from-literal=a=b")
+	o.kubectl("create cm replaced -n mooring --from-literal=a=b")
+	o.create("mooring", "{apiVersion: v1, kind: ConfigMap, metadata: {name: held, finalizers: [example.com/hold]}}")
+	then := o.now()
+	o.kubectl("delete cm half held replaced -n mooring --wait=false")
+	o.kubectl("create cm half -n mooring --from-literal=a=b --field-manager=keelsonctl-undelete")
+	o.kubectl("create cm replaced -n mooring --from-literal=a=c --field-manager=bad")
+	o.keelsonctl("revert cm -n mooring --by bad --prune --apply --since "+then, 0, "it has replaced an older object")
+	o.keelsonctl("revert cm -n mooring --apply --to "+then, 1, "configmaps/held failed it is still being deleted")
+	o.has("cm/half -n mooring --show-managed-fields", "{.metadata.managedFields[*].manager}", "kubectl-create")
+	o.has("cm/replaced -n mooring", "{.data.a}", "b")
+}

@@ -1,0 +1,53 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package objects
+
+import (
+	"fmt"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+// TestDependentsOfDefinition deletes a definition, whose object owns a ConfigMap and a Secret.
+func TestDependentsOfDefinition(t *testing.T) {
+	t.Parallel()
+	m, place := startMistakes(t), filepath.Join(t.TempDir(), "backups")
+	const definition, gear = definitions + "gears.example.com", "/registry/example.com/gears/attic/a"
+	define := func(metadata string) {
+		m.put(definition, "kubectl", "{apiVersion: apiextensions.k8s.io/v1, kind: CustomResourceDefinition, metadata: {name: gears.example.com"+
+			metadata+"}, spec: {group: example.com, scope: Namespaced, names: {plural: gears, kind: Gear}}}")
+	}
+	m.namespace("")
+	define("")
+	m.put(gear, "kubectl", "{apiVersion: example.com/v1, kind: Gear, metadata: {name: a, namespace: attic}}")
+	owner := fmt.Sprintf(", ownerReferences: [{apiVersion: example.com/v1, kind: Gear, name: a, uid: %s}]", m.objects[gear].GetUID())
+	state, password := m.object("ConfigMap", "state", owner, ""), m.object("Secret", "password", owner, "a: MQ==")
+	m.save(place)
+	define(marked)
+	for _, key := range []string{gear, state, password, definition} {
+		m.remove(key)
+	}
+	m.compact()
+	const command, first = "undelete crd/gears.example.com --reveal -o name", "customresourcedefinition.apiextensions.k8s.io/gears.example.com\nconfigmap/state\n"
+	ask(t, "a member with backups", m.endpoint, []question{
+		{command, 0, first + "gear.example.com/a\n", "secrets/password -n attic was deleted, too, and may be a dependent"},
+		{command + " --fallback " + place, 0, first + "secret/password\ngear.example.com/a\n", "from the backup of"},
+	})
+}
+
+// TestWritesWithoutDefinition has custom resources whose definitions are not in the store.
+func TestWritesWithoutDefinition(t *testing.T) {
+	t.Parallel()
+	m := startMistakes(t)
+	m.put("/registry/example.com/moons/io", "kubectl", "{apiVersion: example.com/v1, kind: Moon, metadata: {name: io}}")
+	m.put("/registry/example.com/gears/attic/a", "kubectl", "{apiVersion: example.com/v1, kind: Gear, metadata: {name: a, namespace: attic}}")
+	m.remove("/registry/example.com/gears/attic/a")
+	for command, gears := range map[string]int{"changes": 2, "who": 1} {
+		out, errs, code := run(t, command, "-A", m.endpoint)
+		if code != 0 || strings.Count(out, "moons.example.com") != 1 || strings.Count(out, "gears.example.com") < gears {
+			t.Errorf("%s: exit code %d\n%s%s", command, code, out, errs)
+		}
+	}
+}
