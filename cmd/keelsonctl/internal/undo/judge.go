@@ -51,18 +51,12 @@ type judge struct {
 	included []versions.Selection
 	fallback bool // was given
 	byUID    map[types.UID]*item
-	judged   map[*item]bool
 }
 
 // all returns the objects in the order in which they are created.
 func (j *judge) all() []*item {
-	j.byUID, j.judged = map[types.UID]*item{}, map[*item]bool{}
+	j.byUID = j.owners()
 	all := slices.SortedFunc(maps.Values(j.items), func(a, b *item) int { return cmp.Compare(a.key, b.key) })
-	for _, i := range all {
-		if i.known != nil && i.known.uid != "" {
-			j.byUID[i.known.uid] = i
-		}
-	}
 	for _, i := range all {
 		j.judge(i)
 	}
@@ -74,10 +68,10 @@ func (j *judge) all() []*item {
 const stagesPerOrder = 1000
 
 func (j *judge) judge(i *item) {
-	if j.judged[i] {
+	if i.judged {
 		return
 	}
-	j.judged[i], i.stage = true, i.order()*stagesPerOrder
+	i.judged, i.stage = true, i.order()*stagesPerOrder
 	i.asked = i.asked || includes(j.included, i.object)
 	switch {
 	case i.end == nil:
@@ -98,10 +92,11 @@ func (j *judge) judge(i *item) {
 		i.settle(failed, err.Error())
 		return
 	}
-	i.after = map[types.UID]*item{}
 	for _, ref := range o.GetOwnerReferences() {
 		if owner := j.byUID[ref.UID]; owner != nil {
-			j.judge(owner)
+			if j.judge(owner); i.after == nil {
+				i.after = map[types.UID]*item{}
+			}
 			if i.after[ref.UID] = owner; j.apply && !comesFirst(i, o) {
 				i.stage = max(i.stage, owner.stage+1)
 			}

@@ -6,6 +6,7 @@ package undo
 import (
 	"cmp"
 	"slices"
+	"strings"
 	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -26,6 +27,16 @@ type life struct {
 	then int64
 	// tried is how many backups were asked for its content.
 	tried int
+}
+
+// newLife returns a life whose names share the memory of its key. A pool may have very many.
+func newLife(key string, object registry.Key) *life {
+	for _, part := range []*string{&object.Group, &object.Resource, &object.Namespace, &object.Name} {
+		if at := strings.LastIndex(key, *part); at >= 0 {
+			*part = key[at : at+len(*part)]
+		}
+	}
+	return &life{key: key, object: object}
 }
 
 // version is what a search needs of a write. Its value is in the pool's spool.

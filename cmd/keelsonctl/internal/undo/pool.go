@@ -7,6 +7,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
+	"runtime/debug"
 
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
@@ -51,12 +53,17 @@ func newPool(r *history.Reader) *pool {
 	return &pool{Reader: r, spool: r.NewSpool(), lives: map[string]*life{}, asked: map[question]*answer{}}
 }
 
+// manyLives is the size from which a pool is most of the heap, which should then not double between two collections.
+const manyLives = 30_000
+
 // add adds a version with its value.
 func (p *pool) add(v versions.Version, from *backup) (*life, error) {
 	l := p.lives[v.Key]
 	if l == nil {
-		l = &life{key: v.Key, object: v.Object}
-		p.lives[v.Key] = l
+		l = newLife(v.Key, v.Object)
+		if p.lives[v.Key] = l; len(p.lives) == manyLives && os.Getenv("GOGC") == "" {
+			debug.SetGCPercent(30)
+		}
 	}
 	if i, known := l.index(v.Revision); known && !l.versions[i].withheld {
 		return l, nil
@@ -111,7 +118,10 @@ func (p *pool) deleted(ctx context.Context, s versions.Selection, since versions
 		var again versions.Period
 		again, err = p.Source.Read(ctx, q, func(v versions.Version) (err error) {
 			if keys[v.Key] {
-				a.lives[v.Key], err = p.add(v, nil)
+				var l *life
+				if l, err = p.add(v, nil); err == nil {
+					a.lives[l.key] = l // v.Key is another copy
+				}
 			}
 			return err
 		})

@@ -31,6 +31,8 @@ type item struct {
 	// wanted is the version from before. known is the same one, or an older one if the content of that is lost.
 	wanted, known *version
 	asked         bool // by its name, or by --include
+	// chosen and judged say that a step has begun for the object. Owners can form a cycle.
+	chosen, judged bool
 	verdict
 }
 
@@ -310,25 +312,43 @@ func (s *search) isRetained(volume *item) bool {
 	return err == nil && text(o, "spec", "persistentVolumeReclaimPolicy") == "Retain"
 }
 
+// owners returns the objects that others name as their owners, by UID.
+func (s *search) owners() map[types.UID]*item {
+	named, owners := map[types.UID]bool{}, map[types.UID]*item{}
+	for _, i := range s.items {
+		for _, v := range i.life.versions {
+			for _, uid := range v.owners {
+				named[uid] = uid != ""
+			}
+		}
+	}
+	for _, i := range s.items {
+		known := i.known
+		if known == nil { // it is not chosen yet
+			_, known = i.before(i.began)
+		}
+		if known != nil && named[known.uid] {
+			owners[known.uid] = i
+		}
+	}
+	return owners
+}
+
 // choose chooses the version of each object. The deletion of its namespace, definition or owner may have changed it: a
 // Job fails when its Pods go.
 func (s *search) choose() {
-	byName, byUID := map[string]*item{}, map[types.UID]*item{}
+	byName, byUID := map[string]*item{}, s.owners()
 	for _, i := range s.items {
 		if i.is(namespaces, definitions) {
 			byName[i.name()] = i
 		}
-		if _, known := i.before(i.began); known != nil {
-			byUID[known.uid] = i
-		}
 	}
 	var settle func(i *item)
-	settled := map[*item]bool{}
 	settle = func(i *item) {
-		if settled[i] {
+		if i.chosen {
 			return
 		}
-		settled[i] = true
+		i.chosen = true
 		causes := []*item{byName[namespaces+"/"+i.object.Namespace], byName[definitions+"/"+i.resource()]}
 		if _, known := i.before(i.began); known != nil {
 			for _, owner := range known.owners {
