@@ -27,11 +27,15 @@ func TestUndoWithObstacles(t *testing.T) {
 	}
 }
 
+// plainOwner returns a reference to an owner that does not create its dependents again.
+func (o operator) plainOwner(version, kind, name, namespace string) string {
+	return strings.Replace(o.owner(version, kind, name, namespace), ", controller: true", "", 1)
+}
+
 // undeleteTenant has a namespace that an object of cluster scope owns.
 func undeleteTenant(o operator) {
 	o.kubectl("create clusterrole tenant --verb=get --resource=pods")
-	o.create("default", "{apiVersion: v1, kind: Namespace, metadata: {name: tenant, "+o.owner("rbac.authorization.k8s.io/v1", "ClusterRole", "tenant", "default")+"}}")
-	o.kubectl(`patch ns tenant --type=json -p [{"op":"remove","path":"/metadata/ownerReferences/0/controller"}]`)
+	o.create("default", "{apiVersion: v1, kind: Namespace, metadata: {name: tenant, "+o.plainOwner("rbac.authorization.k8s.io/v1", "ClusterRole", "tenant", "default")+"}}")
 	o.kubectl("create cm settings -n tenant --from-literal=a=b")
 	o.kubectl("delete clusterrole tenant")
 	o.kubectl("wait ns/tenant --for=delete --timeout=120s")
@@ -44,7 +48,7 @@ func undeleteTenant(o operator) {
 func undeleteRefusedOwner(o operator) {
 	o.kubectl("create ns berth")
 	o.kubectl("create service clusterip owner -n berth --tcp=80")
-	o.create("berth", "{apiVersion: v1, kind: ConfigMap, metadata: {name: key, "+o.owner("v1", "Service", "owner", "berth")+"}, data: {a: b}}")
+	o.create("berth", "{apiVersion: v1, kind: ConfigMap, metadata: {name: key, "+o.plainOwner("v1", "Service", "owner", "berth")+"}, data: {a: b}}")
 	o.kubectl("delete svc owner -n berth")
 	o.kubectl("wait cm/key -n berth --for=delete --timeout=120s")
 	o.kubectl("create quota none -n berth --hard=services=0")
