@@ -49,6 +49,7 @@ type config struct {
 	initialCluster                 string
 	initialClusterState            string
 	initialClusterToken            string
+	autoJoin                       bool
 	heartbeatMillis                uint
 	electionMillis                 uint
 	snapshotCount                  uint64
@@ -210,6 +211,8 @@ func (c *config) checkBootstrap() error {
 	return errors.Join(
 		faultIf(c.name == "", "--name is empty"),
 		c.checkDiscovery(),
+		faultIf(c.autoJoin && (c.discoverySRV != "" || len(c.discovery.Endpoints) > 0), "--auto-join needs the members in --initial-cluster, and no discovery"),
+		faultIf(c.autoJoin && !c.preVote, "--auto-join needs --pre-vote: without it, a founder that is alone can't be told from one that has served"),
 		faultIf(c.maxLearners <= 0 || c.maxLearners > math.MaxInt32, "--max-learners=%d is not between 1 and %d", c.maxLearners, math.MaxInt32),
 	)
 }

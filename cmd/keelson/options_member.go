@@ -78,6 +78,7 @@ func (c *config) clusterOptions() []option {
 		{name: "initial-cluster", value: value(&c.initialCluster, defaultName+"="+defaultPeerURLs), address: true, shown: "${name}=${initial-advertise-peer-urls}", help: "Members of the cluster, as name=url,name=url. Ignored once the member has data."},
 		{name: "initial-cluster-state", value: oneOf(&c.initialClusterState, clusterNew, clusterExisting), help: "'new' to found the cluster, 'existing' to join it after 'etcdctl member add'."},
 		{name: "initial-cluster-token", value: value(&c.initialClusterToken, "etcd-cluster"), help: "Name of the new cluster. It distinguishes clusters whose members have the same names and URLs."},
+		{name: "auto-join", value: value(&c.autoJoin, false), help: "Without data, or with damaged data, found the cluster or join it without a command, whatever --initial-cluster-state says. Set it on all members. docs/cluster.md explains it. Not in etcd."},
 		{name: "discovery-srv", value: value(&c.discoverySRV, ""), help: "DNS domain whose SRV records name the members."},
 		{name: "discovery-srv-name", value: value(&c.discoverySRVName, ""), help: "Suffix of the service name in the SRV records, if several clusters use one domain: _etcd-server-SUFFIX."},
 		{name: "strict-reconfig-check", value: value(&c.strictCheck, true), help: "Refuse a membership change that could lose the quorum."},

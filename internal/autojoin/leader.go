@@ -1,0 +1,188 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package autojoin
+
+import (
+	"slices"
+	"time"
+)
+
+// HealthyTime is how long a learner must keep up with the leader before it gets a vote.
+const HealthyTime = 10 * time.Second
+
+// How long a member must be silent before another process replaces it. If that process answers at the member's own
+// peer URL, the member is gone from there. Elsewhere it may only be restarting.
+const (
+	silentInPlace   = time.Second
+	silentElsewhere = 10 * time.Second
+)
+
+// Leader is what the leader knows after a linearizable read that began after the request came. It decides one request
+// at a time.
+type Leader struct {
+	ClusterID uint64
+	// Token is as in Request.
+	Token       string
+	Members     []Member
+	Removed     []uint64
+	MaxLearners int
+	// NeededBytes is the room that a new member needs on its disk.
+	NeededBytes int64
+	// Watch has just observed the members.
+	Watch *Watch
+}
+
+// URLs returns whom the leader must ask before Join.
+func (l Leader) URLs(r Request) []string {
+	urls := slices.Clone(r.PeerURLs)
+	for _, m := range l.Members {
+		if m.Name == r.Name {
+			urls = append(urls, m.PeerURLs...)
+		}
+	}
+	return distinct(urls)
+}
+
+// Join decides about a request. The result is Wait, Refuse, Remove, Add or Done.
+func (l Leader) Join(r Request, answers []Answer) Step {
+	if step, bad := l.check(r); bad {
+		return step
+	}
+	if _, added := find(l.Members, r.ID); added {
+		return l.done()
+	}
+	// This also ends a late request of a process that is gone.
+	if !slices.ContainsFunc(at(answers, r.PeerURLs), func(a Answer) bool { return a.Process == r.ID }) {
+		return waitf("the leader does not reach this process at its peer URLs: check --initial-advertise-peer-urls, DNS, "+
+			"the certificates, and that no other machine has this name (%s)", describe(answers))
+	}
+	old, step := l.predecessor(r)
+	if step.Do == "" && old.ID != 0 {
+		step = l.checkGone(old, r, answers)
+	}
+	learner := func(m Member) bool { return m.Learner && m.ID != old.ID }
+	switch {
+	case step.Do != "":
+		return step
+	case r.Damage != nil && r.Damage.MemberID == 0 && old.ID == 0:
+		return refusef("the damaged directory does not tell whose it is, and cluster %x has no member %q: "+
+			"move the directory away if this member is to join", l.ClusterID, r.Name)
+	case r.Damage != nil && r.Damage.MemberID != 0 && r.Damage.MemberID != old.ID:
+		return refusef("the damaged directory is of member %x, which is not %q in cluster %x: correct --data-dir or --name",
+			r.Damage.MemberID, r.Name, l.ClusterID)
+	case r.Damage != nil:
+		return l.done()
+	case r.FreeBytes < l.NeededBytes:
+		return waitf("the disk has %d MiB free, and the member needs %d MiB: make room, for example by deleting a "+
+			"damaged directory that was moved aside", r.FreeBytes>>20, l.NeededBytes>>20)
+	case l.count(learner) >= l.MaxLearners:
+		other := l.Members[slices.IndexFunc(l.Members, learner)]
+		return waitf("the cluster has as many learners as --max-learners allows: if %x (%q) is not about to get its vote, "+
+			"promote or remove it, or raise the limit on all members", other.ID, other.Name)
+	case old.ID != 0:
+		return Step{Do: Remove, ID: old.ID}
+	}
+	return Step{Do: Add, ID: r.ID}
+}
+
+// check refuses a request that no waiting can mend.
+func (l Leader) check(r Request) (Step, bool) {
+	switch {
+	case !IsAutomatic(r.ID) || r.Name == "" || len(r.PeerURLs) == 0:
+		return refusef("the request needs an automatic id, a name and a peer URL"), true
+	case r.Token != "" && l.Token != "" && r.Token != l.Token:
+		return refusef("cluster %x has another --initial-cluster-token: correct it, or --initial-cluster", l.ClusterID), true
+	case r.Damage != nil && r.Damage.ClusterID != 0 && r.Damage.ClusterID != l.ClusterID:
+		return foreign(r.Damage, l.ClusterID), true
+	case r.Damage != nil && slices.Contains(l.Removed, r.Damage.MemberID):
+		return refusef("member %x was removed from the cluster: it can only join again without its old data", r.Damage.MemberID), true
+	case slices.Contains(l.Removed, r.ID):
+		return refusef("member %x was removed while it joined, by a person or for another machine with the name %q", r.ID, r.Name), true
+	}
+	return Step{}, false
+}
+
+// predecessor returns the member that the asker would replace, with ID 0 if there is none, or a Step that waits.
+func (l Leader) predecessor(r Request) (Member, Step) {
+	var inPlace, named []Member
+	for _, m := range l.Members {
+		switch here := overlap(m.PeerURLs, r.PeerURLs); {
+		case here && m.Name != r.Name && m.Name != "":
+			return Member{}, waitf("member %x has this peer URL and another name, %q: correct --name, or remove that "+
+				"member with `etcdctl member remove`", m.ID, m.Name)
+		case here:
+			inPlace = append(inPlace, m)
+		case m.Name == r.Name:
+			named = append(named, m)
+		}
+	}
+	if len(inPlace) > 0 {
+		named = inPlace
+	}
+	switch len(named) {
+	case 0:
+		return Member{}, Step{}
+	case 1:
+		return named[0], Step{}
+	}
+	return Member{}, waitf("members %x and %x both fit the name %q: remove the lost one with `etcdctl member remove`",
+		named[0].ID, named[1].ID, r.Name)
+}
+
+// checkGone returns a Step that waits, unless the member may be removed.
+func (l Leader) checkGone(old Member, r Request, answers []Answer) Step {
+	// An empty process is no member, unless it is the learner that has not heard of its addition yet.
+	isOld := func(a Answer) bool { return a.Process != r.ID && (a.State != Empty || a.Process == old.ID) }
+	silence := silentElsewhere
+	if slices.ContainsFunc(at(answers, old.PeerURLs), func(a Answer) bool { return a.Process == r.ID }) {
+		silence = silentInPlace
+	}
+	switch {
+	case l.Watch.isActive(old.ID) || slices.ContainsFunc(at(answers, old.PeerURLs), isOld):
+		return waitf("member %x has the name %q and still answers: if it is another machine, stop one of the two, or "+
+			"give this one another --name", old.ID, r.Name)
+	case l.Watch.silentFor(old.ID) < silence:
+		return waitf("member %x has the name %q, and is replaced when it has been silent for %v", old.ID, r.Name, silence)
+	case old.Learner && !IsAutomatic(old.ID):
+		return waitf("a person has added learner %x, so it is not replaced by a voter: remove it with `etcdctl member "+
+			"remove`; add it again before this member starts if it is to stay a learner", old.ID)
+	case !old.Learner && !l.haveQuorum(func(m Member) bool { return !m.Learner && m.ID != old.ID }):
+		return waitf("too few of the other voters answer to remove member %x: start them", old.ID)
+	}
+	return Step{}
+}
+
+// Promote decides about a learner that asks for its vote. The result is Wait, Refuse, Promote or Done.
+func (l Leader) Promote(id uint64) Step {
+	m, known := find(l.Members, id)
+	switch {
+	case !known:
+		return refusef("cluster %x has no member %x", l.ClusterID, id)
+	case !m.Learner:
+		return l.done()
+	case !IsAutomatic(id):
+		return refusef("a person has added learner %x: promote it with `etcdctl member promote`", id)
+	case l.Watch.healthyFor(id) < HealthyTime:
+		return waitf("this learner gets its vote when it has kept up with the leader for %v", HealthyTime)
+	case !l.haveQuorum(func(m Member) bool { return !m.Learner || m.ID == id }):
+		return waitf("too few voters answer to add another one: start them")
+	}
+	return Step{Do: Promote, ID: id}
+}
+
+// haveQuorum says whether most of these voters answer.
+func (l Leader) haveQuorum(votes func(Member) bool) bool {
+	return l.count(func(m Member) bool { return votes(m) && l.Watch.isActive(m.ID) }) >= quorumOf(l.count(votes))
+}
+
+func (l Leader) count(is func(Member) bool) (n int) {
+	for _, m := range l.Members {
+		if is(m) {
+			n++
+		}
+	}
+	return n
+}
+
+func (l Leader) done() Step { return Step{Do: Done, ClusterID: l.ClusterID, Members: l.Members} }

@@ -1,0 +1,201 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package autojoin
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+)
+
+// Seeker decides for a process that has no data, or damaged ones.
+type Seeker struct {
+	// Request is what the process would ask of a leader.
+	Request Request
+	// Founders has the peer URLs of --initial-cluster by name, with this member.
+	Founders map[string][]string
+	// ClusterID is the id of the cluster that they would found.
+	ClusterID uint64
+
+	blank []uint64 // the founders' processes, if all were blank in the last round
+	known []string // the peer URLs of the members that the last round has named
+}
+
+// URLs returns whom to ask in the next round. The caller adds the peer URLs of members that try to connect with this
+// one: they may have joined later, and be in nobody's flags.
+func (s *Seeker) URLs() []string {
+	return distinct(slices.Concat(slices.Concat(slices.Collect(maps.Values(s.Founders))...), s.known))
+}
+
+// Next decides after a round of questions, which must begin after the last one has ended. It has an answer for each
+// URL. The result is Wait, Refuse, Found, Adopt or Ask.
+func (s *Seeker) Next(answers []Answer) Step {
+	before := s.blank
+	s.blank, s.known = nil, nil
+	var running []Answer
+	for _, a := range answers {
+		if s.Request.Damage == nil && a.ClusterID == s.ClusterID && slices.Contains(a.Witnessed, s.Request.ID) {
+			return Step{Do: Found, Witnessed: a.Witnessed}
+		}
+		if len(a.Members) > 0 {
+			running = append(running, a)
+		}
+		for _, m := range a.Members {
+			s.known = append(s.known, m.PeerURLs...)
+		}
+	}
+	blank, obstacles := s.survey(answers)
+	if s.Request.Damage == nil && len(obstacles) == 0 {
+		if s.blank = blank; slices.Equal(before, blank) {
+			return Step{Do: Found, Witnessed: blank}
+		}
+		return waitf("all founders are without data; asking them once more")
+	}
+	if slices.ContainsFunc(running, func(a Answer) bool { return a.State != Unused }) {
+		return s.join(running, answers)
+	}
+	if s.Request.Damage != nil {
+		return waitf("the directory is damaged, and no member of its cluster runs: start the others; "+
+			"if none has data, restore a snapshot (%s)", describe(answers))
+	}
+	return waitf("no cluster runs, and a new one is founded only when all members of --initial-cluster answer that they "+
+		"have no data: start them, all with --auto-join and the same --initial-cluster; if the members with data are "+
+		"gone for good, restore a snapshot (%s)", strings.Join(obstacles, "; "))
+}
+
+// survey returns the processes of the founders in the order of their names, and why not everyone is known to be blank.
+func (s *Seeker) survey(answers []Answer) (blank []uint64, obstacles []string) {
+	var heard []string // the URLs of founders that answer at one of them
+	for _, name := range slices.Sorted(maps.Keys(s.Founders)) {
+		urls := s.Founders[name]
+		got := at(answers, urls)
+		switch {
+		case len(got) == 0 && len(s.Founders) == 1:
+			// Nobody else could take another machine for this one.
+			blank = append(blank, s.Request.ID)
+		case len(got) == 0:
+			obstacles = append(obstacles, name+" does not answer")
+			continue
+		case name == s.Request.Name && got[0].Process != s.Request.ID:
+			obstacles = append(obstacles, "another process answers at this member's "+got[0].URL)
+		case got[0].State != Plain && got[0].Name != name:
+			obstacles = append(obstacles, fmt.Sprintf("%s is %q, not %q", got[0].URL, got[0].Name, name))
+		default:
+			blank = append(blank, got[0].Process)
+		}
+		heard = append(heard, urls...)
+	}
+	for _, a := range answers {
+		switch {
+		case a.State == Silent && slices.Contains(heard, a.URL):
+		case a.State != Empty && a.State != Unused:
+			obstacles = append(obstacles, describe([]Answer{a}))
+		case a.ClusterID != s.ClusterID:
+			obstacles = append(obstacles, a.URL+" has another --initial-cluster or --initial-cluster-token")
+		}
+	}
+	return blank, obstacles
+}
+
+// join decides if a cluster exists. running are the answers of its members.
+func (s *Seeker) join(running, answers []Answer) Step {
+	first := running[0]
+	for _, a := range running {
+		if a.ClusterID != first.ClusterID {
+			return waitf("%s is of cluster %x, and %s of cluster %x: stop the wrong one, or correct --initial-cluster",
+				first.URL, first.ClusterID, a.URL, a.ClusterID)
+		}
+	}
+	if d := s.Request.Damage; d != nil && d.ClusterID != 0 && d.ClusterID != first.ClusterID {
+		return foreign(d, first.ClusterID)
+	}
+	if step, ok := s.adopt(running, answers); ok {
+		return step
+	}
+	var named []string // a leader that only others know may be out of date
+	for _, a := range running {
+		leader, ok := find(a.Members, a.Leader)
+		if ok && leader.Name == a.Name && slices.Contains(leader.PeerURLs, a.URL) {
+			return Step{Do: Ask, URLs: leader.PeerURLs}
+		}
+		if ok && !overlap(leader.PeerURLs, s.Request.PeerURLs) {
+			named = leader.PeerURLs
+		}
+	}
+	switch {
+	case named != nil:
+		return Step{Do: Ask, URLs: named}
+	case slices.ContainsFunc(running, func(a Answer) bool { return a.State == Plain }):
+		return waitf("no leader with --auto-join answers: give all members the flag, or replace this member by hand, "+
+			"with `etcdctl member remove` and `member add` (%s)", describe(answers))
+	}
+	return waitf("cluster %x has no leader: start its other members; if most have lost their data, "+
+		"run `keelsonctl recover` on one that has them (%s)", first.ClusterID, describe(answers))
+}
+
+// adopt finds the member that a person has added for this process. Nobody may know of an earlier start of it, and
+// either most voters must say so or all others: the cluster may have no quorum without this member.
+func (s *Seeker) adopt(running, answers []Answer) (Step, bool) {
+	twin := slices.ContainsFunc(at(answers, s.Request.PeerURLs), func(a Answer) bool { return a.Process != s.Request.ID })
+	if twin || s.Request.Damage != nil {
+		return Step{}, false
+	}
+	for _, view := range running {
+		i := slices.IndexFunc(view.Members, func(m Member) bool { return overlap(m.PeerURLs, s.Request.PeerURLs) })
+		if i < 0 {
+			continue
+		}
+		own := view.Members[i]
+		used := func(a Answer) bool { m, _ := find(a.Members, own.ID); return m.Started || m.Name != "" }
+		if slices.ContainsFunc(running, used) {
+			continue
+		}
+		voters, others, agree := 0, 0, 0
+		for _, m := range view.Members {
+			if m.Learner {
+				continue
+			}
+			if voters++; m.ID != own.ID {
+				others++
+			}
+			if slices.ContainsFunc(at(running, m.PeerURLs), func(a Answer) bool { _, ok := find(a.Members, own.ID); return ok }) {
+				agree++
+			}
+		}
+		if agree >= min(others, quorumOf(voters)) {
+			return Step{Do: Adopt, ID: own.ID, ClusterID: view.ClusterID, Members: view.Members}, true
+		}
+		return waitf("a person has added this member as %x, and too few members confirm that it has never run (%s)",
+			own.ID, describe(answers)), true
+	}
+	return Step{}, false
+}
+
+func foreign(d *Damage, clusterID uint64) Step {
+	return refusef("the directory is of member %x of another cluster, %x, than the one that runs, %x: "+
+		"correct --data-dir or --initial-cluster", d.MemberID, d.ClusterID, clusterID)
+}
+
+// describe says what each process has answered.
+func describe(answers []Answer) string {
+	var all []string
+	for _, a := range answers {
+		switch a.State {
+		case Silent:
+			all = append(all, a.URL+": "+a.Error)
+		case Plain:
+			all = append(all, a.URL+" runs without --auto-join")
+		default:
+			all = append(all, a.URL+" is "+string(a.State))
+		}
+	}
+	return strings.Join(all, "; ")
+}
+
+func waitf(format string, args ...any) Step { return Step{Do: Wait, Why: fmt.Sprintf(format, args...)} }
+
+func refusef(format string, args ...any) Step {
+	return Step{Do: Refuse, Why: fmt.Sprintf(format, args...)}
+}
