@@ -23,6 +23,38 @@ import (
 // reportEvery is the time between two log lines that say for whom a founder waits.
 const reportEvery = 10 * time.Second
 
+// awaitIdentity returns when this member knows its ids, and may start with them.
+func (c *config) awaitIdentity(ctx context.Context, members *memberServer, l *listeners, tls *tlsFiles, logger *zap.Logger) (id identity, err error) {
+	secure := func() error {
+		c.warnOfTLS(logger)
+		return errors.Join(c.selfCert(logger), tls.load(c, logger))
+	}
+	seeks := false
+	if members.joiner != nil {
+		if seeks, err = members.joiner.needsPlace(ctx); err != nil {
+			return id, err
+		}
+	}
+	if !seeks {
+		if id, err = identify(ctx, c, members, logger); err == nil {
+			err = secure()
+		}
+		if err == nil {
+			err = c.awaitFounders(ctx, id, l, tls, logger)
+		}
+		return id, err
+	}
+	if err := secure(); err != nil { // the others must reach this process before it has a place
+		return id, err
+	}
+	stop := serveProbes(l.scrapers, tls, "waiting to found or join the cluster")
+	id, err = members.joiner.findPlace(ctx, members)
+	if stop(); err == nil {
+		l.scrapers, err = c.listenOn(nil, logger, c.listenMetricsURLs, "")
+	}
+	return id, err
+}
+
 // awaitFounders returns when the cluster that this member founds, if any, is known to be new. It writes nothing to
 // disk, so a member that is stopped meanwhile asks again at its next start. While awaitFounders waits, it answers
 // scrapes and probes. Then it opens the listeners for them again, for the node.
@@ -30,7 +62,7 @@ func (c *config) awaitFounders(ctx context.Context, id identity, l *listeners, t
 	if id.founding == nil || id.founding.New() {
 		return nil
 	}
-	stop := serveProbes(l.scrapers, tls)
+	stop := serveProbes(l.scrapers, tls, "waiting until most founders of the cluster run")
 	defer stop() // a second call, unless an error ends the wait
 	for {
 		logger.Info("waiting until most founders of the cluster run", zap.Strings("no-answer", id.founding.Missing()))
@@ -52,7 +84,7 @@ func (c *config) awaitFounders(ctx context.Context, id identity, l *listeners, t
 
 // serveProbes serves the listeners for metrics before there is a node. It answers as a node without a leader does. stop
 // closes the listeners, and returns when nothing uses them.
-func serveProbes(on []listener, tls *tlsFiles) (stop func()) {
+func serveProbes(on []listener, tls *tlsFiles, why string) (stop func()) {
 	mux := http.NewServeMux()
 	mux.Handle("/metrics", promhttp.Handler())
 	mux.HandleFunc("/health", func(w http.ResponseWriter, r *http.Request) {
@@ -64,7 +96,7 @@ func serveProbes(on []listener, tls *tlsFiles) (stop func()) {
 	})
 	mux.HandleFunc("/livez", func(w http.ResponseWriter, _ *http.Request) { _, _ = fmt.Fprintln(w, "ok") })
 	mux.HandleFunc("/readyz", func(w http.ResponseWriter, _ *http.Request) {
-		http.Error(w, "[-]linearizable_read failed: waiting until most founders of the cluster run", http.StatusServiceUnavailable)
+		http.Error(w, "[-]linearizable_read failed: "+why, http.StatusServiceUnavailable)
 	})
 	var serving sync.WaitGroup
 	s := &http.Server{Handler: mux, ReadHeaderTimeout: peerReadTimeout, ErrorLog: stdlog.New(io.Discard, "", 0)}

@@ -32,9 +32,12 @@ func main() {
 		signal.Stop(signals) // a second signal ends the process at once
 		cancel()
 	}()
-	args := os.Args[1:]
+	args := os.Args
 	os.Args = hideSecrets(os.Args) // /debug/vars and /debug/pprof/cmdline serve it without a user
-	err := start(ctx, args)
+	err := start(ctx, args[1:])
+	if damage := (damageError{}); errors.As(err, &damage) && ctx.Err() == nil {
+		err = setting.HideError(damage.execute(args))
+	}
 	if err == nil && ctx.Err() != nil {
 		endBy(received)
 	}
@@ -78,7 +81,10 @@ func start(ctx context.Context, args []string) error {
 	if c.logLevel == "debug" {
 		grpclog.SetLoggerV2(zapgrpc.NewLogger(logger))
 	}
-	if err = setting.HideError(run(ctx, c, logger)); err != nil {
+	if err = run(ctx, c, logger); errors.As(err, new(damageError)) {
+		return damageError{setting.HideError(err)}
+	}
+	if err = setting.HideError(err); err != nil {
 		logger.Error("keelson stops", zap.Error(err)) // main also prints it as plain text
 	} else {
 		logger.Info("stopped")

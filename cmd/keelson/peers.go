@@ -128,11 +128,12 @@ type memberServer struct {
 	start  atomic.Pointer[string]       // for peerapi.StartHeader; nil: unknown, or it joins a cluster
 	calls  chan http.Header             // headers of requests that come in this time; dropped if nobody receives
 	failed chan error
+	joiner *joiner // nil without --auto-join
 }
 
 // serveMembers serves the other members on the listeners until the server is closed.
-func serveMembers(on []listener, tls *tlsFiles, logger *zap.Logger) *memberServer {
-	m := &memberServer{calls: make(chan http.Header), failed: make(chan error, len(on))}
+func serveMembers(on []listener, tls *tlsFiles, j *joiner, logger *zap.Logger) *memberServer {
+	m := &memberServer{calls: make(chan http.Header), failed: make(chan error, len(on)), joiner: j}
 	m.Server = http.Server{
 		Handler:           m,
 		ReadHeaderTimeout: peerReadTimeout,
@@ -162,6 +163,9 @@ func (m *memberServer) admit(node http.Handler) { m.node.Store(&node) }
 func (m *memberServer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if node := m.node.Load(); node != nil {
 		(*node).ServeHTTP(w, r)
+		return
+	}
+	if m.joiner != nil && m.joiner.serveStarting(w, r) {
 		return
 	}
 	select {

@@ -61,7 +61,9 @@ func run(ctx context.Context, c *config, logger *zap.Logger) (err error) {
 		return err
 	}
 	defer func() { l.close() }() // Stop closes the listeners that are served
-	members := serveMembers(l.members, files, logger)
+	joiner := newJoiner(c, logger)
+	defer func() { err = joiner.heal(ctx, err) }()
+	members := serveMembers(l.members, files, joiner, logger)
 	defer func() { _ = members.Close() }() // a second call, unless no node was opened
 	starting, started := context.WithCancel(ctx)
 	defer started()
@@ -72,15 +74,8 @@ func run(ctx context.Context, c *config, logger *zap.Logger) (err error) {
 			err = errors.Join(err, c.dir().RecoverStore(ctx, clockwork.NewRealClock(), logger))
 		}
 	}()
-	id, err := identify(ctx, c, members, logger)
-	if err == nil {
-		c.warnOfTLS(logger)
-		err = errors.Join(c.selfCert(logger), files.load(c, logger))
-	}
 	seen := newObserved(prometheus.DefaultRegisterer)
-	if err == nil {
-		err = c.awaitFounders(ctx, id, &l, files, logger)
-	}
+	id, err := c.awaitIdentity(ctx, members, &l, files, logger)
 	var n *node
 	if err == nil {
 		n, err = open(ctx, c, id, seen, logger)
@@ -100,12 +95,12 @@ func run(ctx context.Context, c *config, logger *zap.Logger) (err error) {
 	if n.users.Enabled() {
 		c.warnOfUsers(logger)
 	}
-	members.admit(n.server.PeerHandler(n.peers.Handler()))
-	ctx, cancel := context.WithCancel(ctx)
+	members.admit(joiner.peerHandler(n.server, n.server.PeerHandler(n.peers.Handler())))
+	serving, cancel := context.WithCancel(ctx)
 	ended := make(chan struct{})
 	go func() {
 		defer close(ended)
-		n.makeSnapshots(ctx, c, id)
+		n.makeSnapshots(serving, c, id)
 	}()
 	defer func() {
 		cancel()
@@ -115,8 +110,11 @@ func run(ctx context.Context, c *config, logger *zap.Logger) (err error) {
 			logger.Warn("stopping in the middle of a scheduled snapshot: its place does not answer")
 		}
 	}()
-	go n.notifySystemd(ctx, started)
-	return n.serve(ctx, l)
+	go func() {
+		joiner.awaitVote(serving, n.server, id) // whoever waits for the start may then stop the next member
+		n.notifySystemd(serving, started)
+	}()
+	return n.serve(serving, l)
 }
 
 // node holds the open parts of this member.

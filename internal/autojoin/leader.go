@@ -95,12 +95,21 @@ func (l Leader) check(r Request) (Step, bool) {
 		return refusef("cluster %x has another --initial-cluster-token: correct it, or --initial-cluster", l.ClusterID), true
 	case r.Damage != nil && r.Damage.ClusterID != 0 && r.Damage.ClusterID != l.ClusterID:
 		return foreign(r.Damage, l.ClusterID), true
+	case r.Damage != nil && r.Damage.Listed != 0 && !l.knows(r.Damage.Listed):
+		return refusef("the directory is of another cluster than the one that runs, %x, which never had member %x: "+
+			"correct --data-dir or --initial-cluster", l.ClusterID, r.Damage.Listed), true
 	case r.Damage != nil && slices.Contains(l.Removed, r.Damage.MemberID):
 		return refusef("member %x was removed from the cluster: it can only join again without its old data", r.Damage.MemberID), true
 	case slices.Contains(l.Removed, r.ID):
 		return refusef("member %x was removed while it joined, by a person or for another machine with the name %q", r.ID, r.Name), true
 	}
 	return Step{}, false
+}
+
+// knows says whether an id is that of a member, or was.
+func (l Leader) knows(id uint64) bool {
+	_, member := find(l.Members, id)
+	return member || slices.Contains(l.Removed, id)
 }
 
 // predecessor returns the member that the asker would replace, with ID 0 if there is none, or a Step that waits.

@@ -14,7 +14,7 @@ const (
 	Silent State = ""
 	// Empty has no data.
 	Empty State = "empty"
-	// Damaged has data on which it can't start.
+	// Damaged has data on which it can't start, or has moved them aside.
 	Damaged State = "damaged"
 	// Starting has data, or is writing its first ones, and does not run yet.
 	Starting State = "starting"
@@ -75,6 +75,8 @@ type Request struct {
 type Damage struct {
 	ClusterID uint64 `json:"clusterID"`
 	MemberID  uint64 `json:"memberID"`
+	// Listed is any member in its store. It tells the cluster if the log does not.
+	Listed uint64 `json:"listed,omitempty"`
 }
 
 // Action is what to do next.

@@ -18,6 +18,9 @@ type Seeker struct {
 	Founders map[string][]string
 	// ClusterID is the id of the cluster that they would found.
 	ClusterID uint64
+	// Served says that the process has moved damaged files aside. It founds nothing, and answers
+	// Damaged.
+	Served bool
 
 	blank []uint64 // the founders' processes, if all were blank in the last round
 	known []string // the peer URLs of the members that the last round has named
@@ -34,9 +37,10 @@ func (s *Seeker) URLs() []string {
 func (s *Seeker) Next(answers []Answer) Step {
 	before := s.blank
 	s.blank, s.known = nil, nil
+	served := s.Served || s.Request.Damage != nil
 	var running []Answer
 	for _, a := range answers {
-		if s.Request.Damage == nil && a.ClusterID == s.ClusterID && slices.Contains(a.Witnessed, s.Request.ID) {
+		if !served && a.ClusterID == s.ClusterID && slices.Contains(a.Witnessed, s.Request.ID) {
 			return Step{Do: Found, Witnessed: a.Witnessed}
 		}
 		if len(a.Members) > 0 {
@@ -47,7 +51,7 @@ func (s *Seeker) Next(answers []Answer) Step {
 		}
 	}
 	blank, obstacles := s.survey(answers)
-	if s.Request.Damage == nil && len(obstacles) == 0 {
+	if !served && len(obstacles) == 0 {
 		if s.blank = blank; slices.Equal(before, blank) {
 			return Step{Do: Found, Witnessed: blank}
 		}
@@ -56,8 +60,8 @@ func (s *Seeker) Next(answers []Answer) Step {
 	if slices.ContainsFunc(running, func(a Answer) bool { return a.State != Unused }) {
 		return s.join(running, answers)
 	}
-	if s.Request.Damage != nil {
-		return waitf("the directory is damaged, and no member of its cluster runs: start the others; "+
+	if served {
+		return waitf("this member has damaged files, and no member of its cluster runs: start the others; "+
 			"if none has data, restore a snapshot (%s)", describe(answers))
 	}
 	return waitf("no cluster runs, and a new one is founded only when all members of --initial-cluster answer that they "+

@@ -9,6 +9,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"strings"
 
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/client/pkg/v3/fileutil"
@@ -23,6 +24,9 @@ const FirstSegment = "0000000000000000-0000000000000000.wal"
 // Unfinished is the directory, within that of a log, in which the log is built. Open removes what a crash leaves of it,
 // and etcd ignores it.
 const Unfinished = "new.tmp"
+
+// AsidePrefix begins the name of a folder with damaged files. A log's directory may hold such folders.
+const AsidePrefix = "damaged-"
 
 // Create creates a log that belongs to id. The log holds the committed entries that found a cluster, or no entries if
 // the member joins a cluster. After a crash the log is complete or does not exist. Open must follow. The directory may
@@ -57,7 +61,7 @@ func (w *WAL) checkEmpty() error {
 		return fmt.Errorf("create write-ahead log: %w", err)
 	}
 	for _, f := range files {
-		if name := f.Name(); name != Unfinished && name != "lost+found" {
+		if name := f.Name(); name != Unfinished && name != "lost+found" && !strings.HasPrefix(name, AsidePrefix) {
 			return fmt.Errorf("%s holds %s and no write-ahead log: a new log needs an empty directory", w.opts.WALDir, name)
 		}
 	}

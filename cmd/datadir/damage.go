@@ -1,0 +1,92 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package datadir
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"slices"
+	"strings"
+
+	"github.com/jonboulle/clockwork"
+	"go.etcd.io/etcd/client/pkg/v3/types"
+	"go.uber.org/zap"
+
+	"keelson.io/keelson/raftlog"
+	"keelson.io/keelson/raftlog/disk"
+	"keelson.io/keelson/sqlstore/backend"
+	"keelson.io/keelson/sqlstore/sqldb"
+)
+
+// IsDamage says whether an error of a member means that its files are damaged or incomplete, so that other files would
+// mend it. A full disk, a lock, missing permissions, and files of another cluster or a newer release are no damage.
+// Nor are two histories that differ: a person must choose one.
+func IsDamage(err error) bool {
+	kinds := []error{sqldb.ErrCorrupt, sqldb.ErrForeignWrite, backend.ErrDamaged, errAbandoned, errNoLog}
+	return slices.ContainsFunc(kinds, func(kind error) bool { return errors.Is(err, kind) }) || sqldb.IsDamage(err) ||
+		errors.As(err, new(*disk.CorruptError)) || errors.As(err, new(*disk.GapError)) ||
+		errors.As(err, new(*raftlog.StateAheadError)) || errors.As(err, new(*raftlog.LogLostError))
+}
+
+// CheckEmpty is for a directory without a log. It returns an error that IsDamage if the directory has the rest of a
+// member. A store without entries is what a crash leaves during the first start.
+func (d Dir) CheckEmpty(ctx context.Context, clock clockwork.Clock, logger *zap.Logger) (err error) {
+	usual := New(d.Data, "").WAL
+	if _, found, err := disk.ReadIdentity(usual); found || err != nil {
+		return fmt.Errorf("%s holds a write-ahead log, and %s holds none: set --wal-dir as the member had it", usual, d.WAL)
+	}
+	if _, err := os.Stat(d.Store()); err == nil {
+		lock, err := disk.LockDir(d.Data)
+		if err != nil {
+			return err
+		}
+		state, err := sqldb.Recover(ctx, d.StoreOptions(clock, logger))
+		if err = errors.Join(err, lock.Release()); err != nil {
+			return err
+		}
+		if state.AppliedIndex > 0 {
+			return fmt.Errorf("%s holds entries: %w in %s", d.Store(), errNoLog, d.WAL)
+		}
+	}
+	if err := d.CheckNew(); err != nil {
+		return err
+	}
+	for _, dir := range []string{d.Snap(), d.WAL} {
+		files, err := os.ReadDir(dir)
+		if err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return err
+		}
+		for _, f := range files {
+			if strings.HasSuffix(f.Name(), ".snap") || dir == d.WAL && isOfLog(f.Name()) && f.Name() != disk.Unfinished {
+				return fmt.Errorf("%s holds %s: %w", dir, f.Name(), errNoLog)
+			}
+		}
+	}
+	return nil
+}
+
+// Owner is what a damaged directory still tells about its member. What it does not tell is 0.
+type Owner struct {
+	disk.Identity
+	// Listed is any member in the store. It tells the cluster if the log does not.
+	Listed uint64
+}
+
+// Owner reads whose the directory is, as far as its damage allows. It changes nothing.
+func (d Dir) Owner(ctx context.Context) Owner {
+	if id, found, err := disk.ReadIdentity(d.WAL); found && err == nil {
+		return Owner{Identity: id}
+	}
+	var owner Owner
+	if state, err := sqldb.Inspect(ctx, d.Store()); err == nil && len(state.Members) > 0 {
+		owner.Listed = state.Members[0].ID
+		if id, err := types.IDFromString(state.Settings[sqldb.SettingClusterID].Text); err == nil {
+			owner.ClusterID = uint64(id)
+		}
+	}
+	return owner
+}

@@ -1,0 +1,22 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package metrics
+
+import "github.com/prometheus/client_golang/prometheus"
+
+// AutoJoin has the metrics of a member with --auto-join.
+type AutoJoin struct {
+	// Waiting is 1 while the member waits for its place in the cluster, or for its vote.
+	Waiting prometheus.Gauge
+}
+
+// NewAutoJoin registers the metrics with reg. damaged counts the folders with damaged files at each scrape.
+func NewAutoJoin(reg prometheus.Registerer, damaged func() int) *AutoJoin {
+	f := newFactory(reg)
+	f.gaugeFunc("keelson_damaged_directories", "Folders with damaged files that --auto-join has moved aside, and nobody has deleted.",
+		func() float64 { return float64(damaged()) })
+	return &AutoJoin{
+		Waiting: f.gauge("keelson_auto_join_waiting", "1 while this member waits to found or join its cluster, or for its vote."),
+	}
+}
