@@ -39,7 +39,7 @@ func CheckClocks(warnings io.Writer, writes []writer.Edit) {
 		}
 	}
 	if back > clockTolerance {
-		fmt.Fprintf(warnings, "warning: the clocks of the members differ by %v, so the times are not exact. The order is that of the writes.\n",
+		_, _ = fmt.Fprintf(warnings, "warning: the clocks of the members differ by %v, so the times are not exact. The order is that of the writes.\n",
 			back.Round(time.Second))
 	}
 }
