@@ -15,40 +15,44 @@ import (
 	"keelson.io/keelson/raftlog/disk"
 )
 
-// forceAlone appends committed changes of membership that remove all other members. The state machine applies them like
-// any others.
+// forceAlone appends the committed entries of Removals. The state machine applies them like any others.
 //
 // All entries already in the log become committed, too. etcd drops entries that are not known to be committed. Here the
 // commit index on disk lags behind by a batch, so the last batch may have been acknowledged, and with the majority lost
 // no other member can tell.
 func (l *Log) forceAlone(rec *disk.Recovered, applied uint64, conf *raftpb.ConfState) error {
-	id, last := rec.Identity.MemberID, rec.Snapshot.GetIndex()
-	if n := len(rec.Entries); n > 0 {
-		last = rec.Entries[n-1].GetIndex()
-	}
-	if last < applied {
-		return &StateAheadError{Applied: applied, Last: last}
-	}
-	voter, others, err := membersAtEnd(rec.Entries, applied, conf, id)
+	entries, err := Removals(rec, applied, conf)
 	if err != nil {
 		return err
 	}
-	if !voter {
-		return fmt.Errorf("raftlog: member %x has no vote and cannot continue alone: "+
-			"use the data of a voting member, or restore a snapshot", id)
-	}
-	entries, err := removals(others, last, rec.HardState.GetTerm())
-	if err != nil {
-		return err
-	}
+	last, _ := rec.Last()
 	last += uint64(len(entries))
 	state := &raftpb.HardState{Term: new(rec.HardState.GetTerm()), Vote: new(rec.HardState.GetVote()), Commit: new(last)}
 	if err := l.storage.Save(state, entries); err != nil {
 		return fmt.Errorf("raftlog: remove the other members: %w", err)
 	}
 	rec.Entries, rec.HardState = append(rec.Entries, entries...), state
-	l.opts.Logger.Warn("forced a new cluster without the other members", zap.Int("members-removed", len(others)), zap.Uint64("commit-index", last))
+	l.opts.Logger.Warn("forced a new cluster without the other members", zap.Int("members-removed", len(entries)), zap.Uint64("commit-index", last))
 	return nil
+}
+
+// Removals returns the entries that continue a log and remove all other members. applied and conf are those of the
+// state machine. Errors: *StateAheadError, and one for a member without a vote.
+func Removals(rec *disk.Recovered, applied uint64, conf *raftpb.ConfState) ([]*raftpb.Entry, error) {
+	id := rec.Identity.MemberID
+	last, _ := rec.Last()
+	if last < applied {
+		return nil, &StateAheadError{Applied: applied, Last: last}
+	}
+	voter, others, err := membersAtEnd(rec.Entries, applied, conf, id)
+	if err != nil {
+		return nil, err
+	}
+	if !voter {
+		return nil, fmt.Errorf("raftlog: member %x has no vote and cannot continue alone: "+
+			"use the data of a voting member, or restore a snapshot", id)
+	}
+	return removals(others, last, rec.HardState.GetTerm())
 }
 
 // membersAtEnd returns whether this member has a vote once all entries are applied, and which other members may exist

@@ -46,7 +46,7 @@ type ForkError struct {
 }
 
 func (e *ForkError) Error() string {
-	return fmt.Sprintf("raftlog: this member and the leader, member %x, have committed different entries %d: some members' data was lost or is an older copy; to keep the leader's data, remove this member from the cluster and add it again; to keep this member's data, stop the others and start this one with --force-new-cluster", e.Leader, e.Index)
+	return fmt.Sprintf("raftlog: this member and the leader, member %x, have committed different entries %d: some members' data was lost or is an older copy; to keep the leader's data, remove this member from the cluster and add it again; to keep this member's data, stop all members and run 'keelsonctl recover' for this one", e.Leader, e.Index)
 }
 
 // maxTermLead is how far a message's term may be ahead. Elections can't raise a term that far, and raft's terms must

@@ -145,8 +145,11 @@ func checkEmpty(path string, except ...string) error {
 }
 
 // CheckCreated returns an error if Create has begun a member in d and was killed, or still runs. A server would begin
-// an empty cluster there.
+// an empty cluster there. It also returns one if Survivor.Continue has not come to its end.
 func (d Dir) CheckCreated() error {
+	if fileutil.Exist(d.recovering()) {
+		return fmt.Errorf("'keelsonctl recover' has not finished in %s: repeat it, or replace this member if the others have a quorum again", d.Data)
+	}
 	_, err := os.Stat(filepath.Join(d.Data, unfinished))
 	if err != nil || d.hasMember() {
 		return nil

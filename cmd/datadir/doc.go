@@ -13,8 +13,10 @@
 //
 // OpenStopped is the way into a member for everything that only reads. It writes nothing into the member's directories.
 //
+// OpenSurvivor is the way into a member that is to continue alone, after its cluster has lost the quorum.
+//
 // Place on the request's path: none. The server uses the package before it opens its store and after snapshots of the
-// log, and keelsonctl uses it for migrations and to read members that do not run.
+// log, and keelsonctl uses it for migrations, for recovery and to read members that do not run.
 //
 // Invariants, by their number in ARCHITECTURE.md:
 //

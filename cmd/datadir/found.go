@@ -111,11 +111,19 @@ func (f *Founding) amend(b *sqldb.Builder, old, founded *sqldb.State) error {
 	if f.Above == 0 {
 		return nil
 	}
-	// As by etcdutl snapshot restore --bump-revision --mark-compacted: the raised revision writes no key.
-	revision := RaisedRevision(old.Revision, f.Above)
+	return raise(b, RaisedRevision(old.Revision, f.Above))
+}
+
+// raise lets a store continue at a revision, as etcdutl snapshot restore --bump-revision --mark-compacted does. The
+// raised revision writes no key.
+func raise(b *sqldb.Builder, revision int64) error {
 	b.Batch.Settings = append(b.Batch.Settings, sqldb.Setting{Name: sqldb.SettingCompactScheduled, Int: revision})
 	return b.Add(sqldb.Row{Revision: revision, Key: []byte{}, Value: []byte{}})
 }
+
+// Jump is the distance above a revision after which clients may have seen others. etcd's documents advise it: at 1000
+// writes a second, it is the work of eleven days.
+const Jump = 1_000_000_000
 
 // margin is the distance between the highest revision that clients may have seen and the first of the restored store. A
 // watch begins one above the last revision that its client has seen, and must be below the compacted revision. The rest

@@ -73,6 +73,7 @@ var layers = []layer{
 	{folder: "cmd/keelsonctl/internal/doctor", may: belowCommands, why: whyCommands},
 	{folder: "cmd/keelsonctl/internal/migrate", may: belowCommands, why: whyCommands},
 	{folder: "cmd/keelsonctl/internal/objects", may: belowCommands, why: whyCommands},
+	{folder: "cmd/keelsonctl/internal/recovery", may: append([]string{"internal/autojoin"}, belowCommands...), why: whyCommands},
 	{folder: "cmd/keelsonctl/internal/snapshot", may: belowCommands, why: whyCommands},
 	{folder: "cmd/keelsonctl/internal/sql", may: belowCommands, why: whyCommands},
 	{folder: "cmd/keelsonctl/internal/top", may: belowCommands, why: whyCommands},

@@ -17,10 +17,6 @@ import (
 	"keelson.io/keelson/sqlstore/archive"
 )
 
-// defaultJump is the distance above a revision after which clients may have seen others. etcd's documents advise it: at
-// 1000 writes a second, it is the work of eleven days.
-const defaultJump = 1_000_000_000
-
 // maxAbove is the highest revision that a restored store may continue above. It leaves room for as many writes.
 const maxAbove = math.MaxInt64 / 2
 
@@ -28,18 +24,18 @@ const maxAbove = math.MaxInt64 / 2
 type height struct {
 	revision int64
 	reason   string
-	jumped   bool // revision is defaultJump above the last one that is known
+	jumped   bool // revision is datadir.Jump above the last one that is known
 }
 
 // jump returns the height if clients have seen a revision, and perhaps later ones.
 func jump(revision int64, reason string) height {
-	return height{min(revision, maxAbove) + defaultJump, reason, true}
+	return height{min(revision, maxAbove) + datadir.Jump, reason, true}
 }
 
 // outrunBy says whether a revision that clients have seen shows the height to be too low. A jump needs room for the
 // writes that came after this revision, too.
 func (h height) outrunBy(revision int64) bool {
-	return revision > h.revision || h.jumped && revision > h.revision-defaultJump/2
+	return revision > h.revision || h.jumped && revision > h.revision-datadir.Jump/2
 }
 
 // highWater returns the height for the restore of a snapshot. For one of several members it depends on the snapshot and
@@ -107,7 +103,7 @@ func (a *app) heightOfSource(ctx context.Context, m *archive.Manifest, r *restor
 	case last.revision < m.Revision:
 		return height{}, fmt.Errorf("--above %s is at revision %d, below the snapshot's %d, and does not show what clients have seen: "+
 			"it may have begun anew without its data: name the store that clients used last, or leave --above out to continue %d above the snapshot",
-			r.above, last.revision, m.Revision, defaultJump)
+			r.above, last.revision, m.Revision, datadir.Jump)
 	case !last.continues:
 		return jump(last.revision, fmt.Sprintf("%s is at revision %d, but nothing shows that it continues the snapshot", r.above, last.revision)), nil
 	}

@@ -1,0 +1,240 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package datadir
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"syscall"
+
+	"github.com/jonboulle/clockwork"
+	"go.etcd.io/etcd/client/pkg/v3/fileutil"
+	"go.etcd.io/raft/v3/raftpb"
+	"go.uber.org/zap"
+
+	"keelson.io/keelson/raftlog"
+	"keelson.io/keelson/sqlstore"
+	"keelson.io/keelson/sqlstore/sqldb"
+)
+
+// # How a member continues alone
+//
+// The member keeps its id and that of its cluster, and removes the others by the entries of --force-new-cluster. It
+// therefore refuses the others if they come back, and they stop.
+//
+// The others may have acknowledged writes that this log lacks, so the revision is raised as in a restore (invariant 4).
+// No entry can do that. So the entries are applied to a copy of the store, the copy is raised, and the member installs
+// it like a snapshot from a leader. The log then begins after it, and a new member gets this store, never older
+// entries.
+//
+// While the member's files change, a marker keeps the server from starting. After a crash the same calls finish the
+// work.
+
+// recovering returns the path of the marker.
+func (d Dir) recovering() string { return filepath.Join(d.member(), "recovering") }
+
+// Survivor is a member that does not run, and may continue alone. No other process can open it before Close.
+type Survivor struct {
+	// Member describes the files as they were found.
+	Member
+	// LastTerm is the term of the entry LastIndex.
+	LastTerm uint64
+	// Members are those of the cluster by the committed entries, with this one.
+	Members []sqlstore.Member
+	// Interrupted says that an earlier Continue has not come to its end.
+	Interrupted bool
+
+	stopped *Stopped
+	users   sqlstore.Authority
+}
+
+// OpenSurvivor opens a member. It changes nothing, except that it finishes an installation that Continue has committed.
+// Temporary files are beside the store. users must be new. Errors: those of OpenStopped, and its LogErr.
+func (d Dir) OpenSurvivor(ctx context.Context, users sqlstore.Authority) (_ *Survivor, err error) {
+	if _, err := os.Stat(d.Data); err != nil {
+		return nil, err
+	}
+	lock, err := lockDirectory(d.member(), syscall.LOCK_EX)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, d.noMember()
+	}
+	if err != nil {
+		return nil, fmt.Errorf("data directory %s: %w", d.Data, err)
+	}
+	s := &Survivor{
+		Interrupted: fileutil.Exist(d.recovering()),
+		stopped:     &Stopped{dir: d, lock: lock, scratch: scratch{parent: d.Snap()}}, users: users,
+	}
+	if err := s.open(ctx); err != nil {
+		return nil, errors.Join(err, s.Close())
+	}
+	return s, nil
+}
+
+func (s *Survivor) open(ctx context.Context) error {
+	d, stopped := s.stopped.dir, s.stopped
+	if s.Interrupted && d.isRestoring(ctx) {
+		if err := d.Prepare(ctx, clockwork.NewRealClock(), zap.NewNop()); err != nil {
+			return err
+		}
+	}
+	if err := stopped.open(ctx); err != nil {
+		return err
+	}
+	if stopped.LogErr != nil {
+		return stopped.LogErr
+	}
+	s.Member = stopped.Member
+	s.LastIndex, s.LastTerm = stopped.log.Last()
+	described, err := sqlstore.Describe(&s.State)
+	if err != nil {
+		return err
+	}
+	// The store may lack the last changes of membership, and a member that only the log names may have a newer log.
+	c := cluster{members: make(map[uint64]*sqlstore.Member)}
+	c.begin(described.Members, nil)
+	for _, e := range stopped.Entries {
+		if e.GetIndex() > stopped.log.HardState.GetCommit() {
+			break
+		}
+		if id := changeIn(e).GetNodeId(); id != 0 && !slices.Contains(described.Removed, id) {
+			c.known = append(c.known, id)
+		}
+		if err := c.apply(e); err != nil {
+			return fmt.Errorf("datadir: entry %d: %w", e.GetIndex(), err)
+		}
+	}
+	for _, m := range c.members {
+		s.Members = append(s.Members, *m)
+	}
+	return nil
+}
+
+// Close removes the temporary files, and lets keelson start.
+func (s *Survivor) Close() error { return s.stopped.Close() }
+
+// removals returns the entries after which the member is the only one.
+func (s *Survivor) removals() ([]*raftpb.Entry, error) {
+	if s.Kind != Keelson {
+		return nil, fmt.Errorf("%s is the directory of an etcd: start etcd once with --force-new-cluster, "+
+			"or start keelson on the directory, stop it, and repeat the command", s.stopped.dir.Data)
+	}
+	at, err := SnapshotOf(&s.State, zap.NewNop())
+	if err != nil {
+		return nil, err
+	}
+	return raftlog.Removals(s.stopped.log, s.State.AppliedIndex, at.GetMetadata().GetConfState())
+}
+
+// Check returns an error if the member can't continue alone. alone says that it is the only member already.
+func (s *Survivor) Check() (alone bool, err error) {
+	removals, err := s.removals()
+	return err == nil && len(removals) == 0, err
+}
+
+// Continued is the result of Continue. It is zero if the member was the only one already.
+type Continued struct {
+	// Copy is a data directory with the member as it was.
+	Copy string
+	// Last is the last revision of the member's log, and Revision the one at which the store continues.
+	Last, Revision int64
+}
+
+// Continue makes the member the only one of its cluster, with all entries of its log, after it has copied the member to
+// a new directory in copies. An error before the first change leaves no file behind. The Survivor must be closed next.
+func (s *Survivor) Continue(ctx context.Context, copies string) (c Continued, err error) {
+	d := s.stopped.dir
+	removals, err := s.removals()
+	if err != nil {
+		return c, err
+	}
+	if len(removals) == 0 {
+		return c, d.finishRecovery()
+	}
+	if err := needRoom(d.Snap(), s.StoreBytes, "the new store"); err != nil {
+		return c, err
+	}
+	snapshot, err := s.build(ctx, removals, &c)
+	if err != nil {
+		return c, err
+	}
+	if c.Copy, err = d.keepCopy(ctx, copies); err != nil {
+		return c, err
+	}
+	if err := s.install(context.WithoutCancel(ctx), snapshot); err != nil {
+		return c, fmt.Errorf("%w: correct that, and repeat the command; %s has the member as it was", errors.Join(err, d.Own()), c.Copy)
+	}
+	return c, d.finishRecovery()
+}
+
+// build makes the private copy the store with which the member continues, and returns its place in the log.
+func (s *Survivor) build(ctx context.Context, removals []*raftpb.Entry, c *Continued) (*raftpb.Snapshot, error) {
+	stopped, last := s.stopped, removals[len(removals)-1]
+	stopped.Entries = slices.Concat(stopped.Entries, removals)
+	stopped.log.HardState.Commit = new(last.GetIndex())
+	if _, err := stopped.Replay(ctx, s.users); err != nil {
+		return nil, err
+	}
+	err := sqldb.Amend(ctx, sqldb.Options{Path: stopped.Path, Clock: clockwork.NewRealClock()}, func(b *sqldb.Builder, old *sqldb.State) error {
+		c.Last, c.Revision = old.Revision, RaisedRevision(old.Revision, old.Revision+Jump)
+		b.Batch.AppliedIndex, b.Batch.AppliedTerm = old.AppliedIndex, old.AppliedTerm
+		return raise(b, c.Revision)
+	})
+	if err == nil {
+		err = sqlstore.VerifySnapshot(ctx, stopped.Path, last.GetIndex())
+	}
+	if err != nil {
+		return nil, fmt.Errorf("a temporary copy of %s: %w", stopped.dir.Store(), err)
+	}
+	state, err := sqldb.Inspect(ctx, stopped.Path)
+	if err != nil {
+		return nil, err
+	}
+	snapshot, err := SnapshotOf(&state, zap.NewNop())
+	if err != nil {
+		return nil, err
+	}
+	// Removals can't know which changes the store refuses.
+	if voters := snapshot.GetMetadata().GetConfState().GetVoters(); !slices.Equal(voters, []uint64{s.MemberID}) {
+		return nil, fmt.Errorf("member %x can't continue alone: after all entries of its log the voters are %x", s.MemberID, voters)
+	}
+	return snapshot, nil
+}
+
+// install replaces the member's store by the private copy.
+func (s *Survivor) install(ctx context.Context, snapshot *raftpb.Snapshot) error {
+	d, logger := s.stopped.dir, zap.NewNop()
+	if err := errors.Join(os.WriteFile(d.recovering(), nil, 0o600), syncDir(d.member())); err != nil {
+		return err
+	}
+	if err := rename(s.stopped.Path, d.received(snapshot.GetMetadata().GetIndex())); err != nil {
+		return err
+	}
+	log := d.log(logger)
+	opened, err := log.Open(s.Identity, s.State.AppliedIndex)
+	if err != nil {
+		return err
+	}
+	if err := errors.Join(log.SaveReceived(snapshot, stateAt(snapshot, opened.HardState)), log.Close()); err != nil {
+		return err
+	}
+	return d.Prepare(ctx, clockwork.NewRealClock(), logger)
+}
+
+// finishRecovery lets the server start again, if the marker is there.
+func (d Dir) finishRecovery() error {
+	if !fileutil.Exist(d.recovering()) {
+		return nil
+	}
+	d.SetAside(zap.NewNop())
+	if err := d.Own(); err != nil {
+		return err
+	}
+	return errors.Join(os.Remove(d.recovering()), syncDir(d.member()))
+}

@@ -1,0 +1,214 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package recovery
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"os"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+	"go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/client/pkg/v3/transport"
+
+	"keelson.io/keelson/cmd/datadir"
+	"keelson.io/keelson/cmd/internal/setting"
+	"keelson.io/keelson/cmd/keelsonctl/internal/cli"
+	"keelson.io/keelson/etcdapi/authority"
+	"keelson.io/keelson/raftlog/disk"
+	"keelson.io/keelson/sqlstore/space"
+	"keelson.io/keelson/sqlstore/sqldb"
+)
+
+// command has the flags of recover.
+type command struct {
+	*cli.Env
+	dataDir, walDir, copyDir string
+	cert, key, authority     string
+	timeout                  time.Duration
+	dryRun                   bool
+}
+
+// NewCommand returns the command recover.
+func NewCommand(env *cli.Env) *cobra.Command {
+	c := &command{Env: env}
+	cmd := &cobra.Command{
+		Use: "recover --data-dir DIR", Short: "Let one member continue alone, after the quorum is lost for good", Args: cobra.NoArgs,
+		Long: `Let one member continue alone, after the quorum is lost for good.
+
+Stop the member first. The command shows its last entry beside those of the members
+that it can reach. It refuses if they have a quorum, or one of them a newer log.
+Otherwise it keeps a copy of the member, and removes all others from the cluster.
+The member then starts with its usual flags. If the command is interrupted, repeat it.
+
+The member keeps all writes of its log. Clients may have seen later ones, so the store
+continues 1,000,000,000 revisions higher, and controllers list their objects again.
+
+The others are asked at their peer URLs. Without the flags for certificates, the
+variables ETCD_PEER_CERT_FILE, ETCD_PEER_KEY_FILE and ETCD_PEER_TRUSTED_CA_FILE count,
+and without those ETCDCTL_CERT, ETCDCTL_KEY and ETCDCTL_CACERT.`,
+		Example: `  keelsonctl recover --data-dir /var/lib/keelson/data`,
+		RunE:    func(cmd *cobra.Command, _ []string) error { return explain(c.run(cmd.Context())) },
+	}
+	f := cmd.Flags()
+	f.StringVar(&c.dataDir, "data-dir", "", "Data directory of the member.")
+	f.StringVar(&c.walDir, "wal-dir", "", "Directory of its write-ahead log, if that is elsewhere.")
+	f.StringVar(&c.copyDir, "copy-dir", "", "Directory in which the copy is made. Default: the data directory.")
+	f.StringVar(&c.cert, "peer-cert-file", "", "File of a certificate that the members accept from each other.")
+	f.StringVar(&c.key, "peer-key-file", "", "File of that certificate's key.")
+	f.StringVar(&c.authority, "peer-trusted-ca-file", "", "File of the authority that signed the members' certificates.")
+	f.DurationVar(&c.timeout, "command-timeout", 5*time.Second, "Time limit to ask another member.")
+	f.BoolVar(&c.dryRun, "dry-run", false, "Show the last entries, and change nothing.")
+	return cmd
+}
+
+// explain adds what to do to the errors that do not say it.
+func explain(err error) error {
+	switch {
+	case errors.Is(err, disk.ErrHeld):
+		return fmt.Errorf("%w: stop the member first, and any keelsonctl that reads its directory", err)
+	case space.IsFull(err):
+		return fmt.Errorf("%w: make room, or put the copy on another disk with --copy-dir", err)
+	case errors.Is(err, sqldb.ErrCorrupt):
+		return fmt.Errorf("%w: recover another member, or restore a snapshot", err)
+	}
+	return err
+}
+
+func (c *command) run(ctx context.Context) (err error) {
+	if c.dataDir == "" {
+		return errors.New("--data-dir is needed: name the data directory of the member that is to continue")
+	}
+	if c.timeout <= 0 {
+		return errors.New("--command-timeout must be above 0")
+	}
+	peers, err := c.transport()
+	if err != nil {
+		return err
+	}
+	users, err := authority.New(authority.Options{Token: authority.SimpleToken})
+	if err != nil {
+		return err
+	}
+	defer users.Close()
+	s, err := datadir.New(c.dataDir, c.walDir).OpenSurvivor(ctx, users)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, s.Close()) }()
+	r := &result{DataDir: c.dataDir, DryRun: c.dryRun, Members: survey(ctx, s, peers, c.timeout)}
+	if err := errors.Join(ctx.Err(), c.printMembers(r.Members)); err != nil {
+		return err
+	}
+	alone, err := s.Check()
+	if err == nil && !alone {
+		err = cmp.Or(judge(r.Members), checkAlarms(s))
+	}
+	if err != nil {
+		return err
+	}
+	r.Needed = !alone || s.Interrupted
+	if !c.dryRun {
+		done, err := s.Continue(ctx, cmp.Or(c.copyDir, c.dataDir))
+		if err != nil {
+			return err
+		}
+		r.Copy, r.LastRevision, r.Revision = done.Copy, done.Last, done.Revision
+	}
+	return c.printResult(r)
+}
+
+// checkAlarms refuses a member whose history the cluster has found to differ.
+func checkAlarms(s *datadir.Survivor) error {
+	if slices.ContainsFunc(s.State.Alarms, func(a sqldb.Alarm) bool {
+		return a.MemberID == s.MemberID && a.Kind == etcdserverpb.AlarmType_CORRUPT.String()
+	}) {
+		return errors.New("the alarm CORRUPT says that the data of this member differ from the cluster's: recover another member, or restore a snapshot")
+	}
+	return nil
+}
+
+// transport returns the connections to other members.
+func (c *command) transport() (http.RoundTripper, error) {
+	file := func(flag, ofMember, ofClient string) string {
+		return cmp.Or(flag, setting.Clean(os.Getenv("ETCD_PEER_"+ofMember)), setting.Clean(os.Getenv("ETCDCTL_"+ofClient)))
+	}
+	files := transport.TLSInfo{
+		CertFile: file(c.cert, "CERT_FILE", "CERT"), KeyFile: file(c.key, "KEY_FILE", "KEY"),
+		TrustedCAFile: file(c.authority, "TRUSTED_CA_FILE", "CACERT"),
+	}
+	t, err := transport.NewTransport(files, c.timeout)
+	if err != nil {
+		return nil, fmt.Errorf("certificates for the other members: %w", err)
+	}
+	t.Proxy = nil // a proxy that accepts the connection would look like a member
+	return t, nil
+}
+
+// result is the result of recover.
+type result struct {
+	DataDir string    `json:"data_dir"`
+	Members []*member `json:"members"`
+	// Needed is false if the member was the only one already.
+	Needed bool   `json:"needed"`
+	DryRun bool   `json:"dry_run,omitempty"`
+	Copy   string `json:"copy,omitempty"`
+	// LastRevision is that of the last write in the log. The store continues at Revision.
+	LastRevision int64 `json:"last_revision,omitempty"`
+	Revision     int64 `json:"revision,omitempty"`
+}
+
+func (c *command) printMembers(members []*member) error {
+	if c.Output != cli.FormatTable {
+		return nil
+	}
+	t := cli.Table{Header: []string{"MEMBER", "PEER URL", "ROLE", "TERM", "LAST ENTRY", "STATE"}}
+	for _, m := range members {
+		role, term, index := "voter", "-", "-"
+		if m.Learner {
+			role = "learner"
+		}
+		if m.Last != nil {
+			term, index = fmt.Sprint(m.Last.Term), fmt.Sprint(m.Last.Index)
+		}
+		t.Rows = append(t.Rows, []string{m.String(), strings.Join(m.PeerURLs, ","), role, term, index, string(m.State)})
+	}
+	return t.Write(c.Out)
+}
+
+func (c *command) printResult(r *result) error {
+	if c.Output != cli.FormatTable {
+		return c.Print(r, cli.Table{})
+	}
+	var text string
+	switch {
+	case !r.Needed:
+		text = "\nThis member is the only one already, and nothing was changed. Start it with its usual flags.\n"
+	case r.DryRun:
+		text = "\nNo member that answers speaks against it: without --dry-run, this member would become the only one.\n" +
+			"If one that does not answer has its data, compare: the highest term wins, then the highest entry.\n"
+	case r.Copy == "":
+		text = "\nThe interrupted recovery is finished: this member is the only one.\n" + nextSteps
+	default:
+		text = fmt.Sprintf("\nThis member is now the only one. Its last write has revision %d, and it continues at %d.\n"+
+			"%s has the member as it was: delete it when the cluster works.\n", r.LastRevision, r.Revision, r.Copy) + nextSteps
+	}
+	_, err := fmt.Fprint(c.Out, text)
+	return err
+}
+
+const nextSteps = `
+Next:
+1. Stop all other members, and move their data directories away, also on machines that
+   come back later. With their old data they could continue the old cluster.
+2. Start this member with its usual flags.
+3. Start the others without data. With --auto-join they join by themselves. Without it,
+   add one after the other: see "The quorum is lost" in docs/operations.md.
+`
