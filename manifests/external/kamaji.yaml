@@ -4,7 +4,7 @@
 # A datastore for the tenants of Kamaji. Each tenant's API server connects as a user of its own, by a client certificate. This
 # user has access only to the tenant's keys, and can't compact the history. Therefore, the members need these flags:
 #
-#     --client-cert-auth --auto-compaction-retention=5m
+#     --auto-join --client-cert-auth --auto-compaction-retention=5m
 #
 # Authentication must be on, and the Secrets must have the authority's key and a certificate of the user root:
 #
@@ -14,6 +14,8 @@
 #
 # The members need --peer-cert-allowed-cn, or certificates of another authority. Otherwise each tenant's certificate is
 # also accepted as a member's, and gives access to the keys of all tenants.
+#
+# docs/helm.md has this for the Helm chart.
 apiVersion: kamaji.clastix.io/v1alpha1
 kind: DataStore
 metadata:

@@ -2,6 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 #
 # Values for the Helm chart of vCluster. Virtual clusters use the same keys: each needs its own keelson.
+# Give its members --auto-join, if there are several. docs/helm.md has this for the Helm chart.
 controlPlane:
   backingStore:
     etcd:

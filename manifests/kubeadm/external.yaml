@@ -4,6 +4,9 @@
 # A control plane whose etcd is a keelson cluster on other machines:
 #
 #     kubeadm init --config external.yaml
+#
+# kubeadm does not manage these members. Give them --auto-join, as ../systemd/default does: a member that has lost its
+# data then joins again by itself.
 apiVersion: kubeadm.k8s.io/v1beta4
 kind: ClusterConfiguration
 etcd:
