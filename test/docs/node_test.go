@@ -141,12 +141,6 @@ func (n *node) run(command string) {
 		if _, err := os.Stat(n.path(pki + "/server.crt")); err != nil {
 			n.Fatalf("%s: %v", command, err)
 		}
-	case "journalctl", "crictl": // the log may not have yet what the command looks for
-		for found := ""; found == ""; <-time.After(100 * time.Millisecond) {
-			n.write("/var/log/keelson", n.server.Log())
-			_, filter, _ := strings.Cut(command, " | ")
-			found = n.shell("cat /var/log/keelson | " + filter)
-		}
 	case "keelson":
 		n.server.Stop()
 		flags := n.shell(`printf '%s\n' ` + strings.TrimPrefix(command, "keelson ..."))

@@ -50,10 +50,10 @@ func loseMember(t *testing.T, g *guide) {
 	c.wantObjects(harness.Keelson)
 }
 
-// replace follows "Replace a member". The first node is the one that works.
+// replace follows "Replace a member by hand". The first node is the one that works.
 func (c *controlPlane) replace(g *guide, lost *node) {
 	c.Helper()
-	steps := g.read(c.T, "Replace a member")
+	steps := g.read(c.T, "Replace a member by hand")
 	c.only(c.nodes[0]).runAll(steps[0])
 	c.only(lost).runAll(steps[1])
 	c.join(steps[2:], lost)
@@ -82,14 +82,13 @@ func loseQuorum(t *testing.T, g *guide) {
 			t.Errorf("%s: %v, %s", command, err, out)
 		}
 	}
-	steps := g.read(t, "The quorum is lost")
-	survivor.runAll(slices.Concat(steps[:3]...))
+	survivor.follow(g, "The quorum is lost")
 	survivor.wantObjects(harness.Keelson)
-	survivor.restart() // without the flag
-	survivor.runAll(steps[3])
-	c.only(added).runAll(steps[4])
+	steps := g.read(t, "Add the others by hand")
+	survivor.runAll(steps[0])
+	c.only(added).runAll(steps[1])
 	c.nodes = []*node{c.nodes[0], added}
-	c.join(g.read(t, "Replace a member")[2:], added)
+	c.join(g.read(t, "Replace a member by hand")[2:], added)
 	c.wantObjects(harness.Keelson)
 }
 
