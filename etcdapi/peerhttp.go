@@ -43,6 +43,7 @@ func (e *peerEndpoints) handler(raft http.Handler) http.Handler {
 	mux.Handle(peerapi.LeasesPath, e.patiently(http.HandlerFunc(e.serveRenewal)))
 	mux.Handle(peerapi.LeasesInternalPath, e.patiently(http.HandlerFunc(e.serveTimeToLive)))
 	mux.Handle(peerapi.DowngradeEnabledPath, e.patiently(e.ofCluster(http.MethodGet, e.serveDowngradeEnabled)))
+	mux.Handle(peerapi.PositionPath, e.ofCluster(http.MethodGet, e.servePosition))
 	mux.HandleFunc(peerapi.VersionPath, e.versions.serve)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		peer.Announce(w.Header(), e.opts.Version, sqldb.SchemaVersion)
