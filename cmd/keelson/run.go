@@ -26,6 +26,7 @@ import (
 	"keelson.io/keelson/etcdapi"
 	"keelson.io/keelson/etcdapi/authority"
 	"keelson.io/keelson/etcdapi/lessor"
+	"keelson.io/keelson/etcdapi/quota"
 	"keelson.io/keelson/metrics"
 	"keelson.io/keelson/raftlog"
 	"keelson.io/keelson/raftlog/disk"
@@ -125,6 +126,7 @@ type node struct {
 	spans    *tracesdk.TracerProvider // nil: requests are not traced
 	lock     *disk.Lock
 	lessor   *lessor.Lessor
+	ledger   *quota.Ledger
 	users    *authority.Authority
 	copies   atomic.Pointer[copywatch.Watch] // nil before the node serves
 	backlog  uint64                          // bytes of the log at which a copy no longer puts off snapshots
@@ -174,7 +176,11 @@ func open(ctx context.Context, c *config, id identity, seen *observed, logger *z
 	storeOpts.Metrics = metrics.NewStore(reg, seen.storeStats)
 	resources := registry.NewAccountant(registry.DefaultMaxResources)
 	reg.MustRegister(resources)
-	storeOpts.Observe = resources.Observe
+	n.ledger = quota.NewLedger(c.limits)
+	storeOpts.Observe = func(change registry.Change) {
+		resources.Observe(change)
+		n.ledger.Observe(change)
+	}
 	storeOpts.OnLease, storeOpts.Authority = etcdapi.ObserveLeases(n.lessor), n.users
 	storeOpts.DB.BeingCopied = n.beingCopied
 	if n.store, err = sqlstore.Open(ctx, storeOpts); err != nil {
@@ -233,6 +239,7 @@ func (n *node) join(opts etcdapi.Options) error {
 	var err error
 	n.server, err = etcdapi.NewServer(opts, etcdapi.Parts{
 		Store: n.store, Log: n.log, StateMachine: n.machine, Lessor: n.lessor, Authority: n.users, PeerTransport: n.peers,
+		Ledger: n.ledger,
 	})
 	return err
 }

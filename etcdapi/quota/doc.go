@@ -52,8 +52,8 @@
 //
 //   - Nothing here changes what an entry does when it is applied (invariant 2). The alarm is an entry of the log, which
 //     the caller proposes. Each member judges the writes of its own clients, and an etcd member judges none.
-//   - The space of the store is bounded (invariant 7): by the quota and its margin, by what is written within 20 ms
-//     after a sample of the space, and by a fixed share for vital writes.
+//   - The space of the store is bounded (invariant 7): by the quota and its margin, by the writes that are on their
+//     way when the space is sampled, and by a fixed share for vital writes.
 //   - A restart forgets who was greedy and what was cleaned up. Each of them can then take its share of the rest.
 //   - An alarm that an operator has raised opens no margin unless the store is full. It is left to the operator until
 //     the member restarts or is removed. This does not hold if the member has raised an alarm itself since its start,

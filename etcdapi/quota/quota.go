@@ -79,22 +79,32 @@ type Quota struct {
 type usageSample struct {
 	at   time.Time
 	used int64
+	// asked is the cost of the writes that were checked against the sample.
+	asked atomic.Int64
 }
 
-// usageMaxAge is how old the sample may be that writes are checked against. Without it every write would query the
-// database. Writes within that time may exceed the quota.
-const usageMaxAge = 20 * time.Millisecond
+// Writes are checked against a sample, or each one would query the database. A sample ends after a time, and after
+// writes of a share of the quota, so that a fast writer can't run through the margin unseen.
+const (
+	usageMaxAge   = 20 * time.Millisecond
+	usageMaxShare = 256
+)
 
 // New returns a Quota. Run disarms its alarms.
 func New(opts Options) *Quota { return &Quota{opts: opts} }
 
-// used returns the space that rows take, as of at most usageMaxAge ago.
-func (q *Quota) used() int64 {
+// used returns the space that rows take, by a recent sample.
+func (q *Quota) used() int64 { return q.usedBefore(0) }
+
+// usedBefore is used for a write that is about to take cost bytes.
+func (q *Quota) usedBefore(cost int64) int64 {
 	now := q.opts.Clock.Now()
-	if s := q.sampled.Load(); s != nil && now.Sub(s.at) < usageMaxAge {
+	if s := q.sampled.Load(); s != nil && now.Sub(s.at) < usageMaxAge &&
+		(cost == 0 || s.asked.Add(cost) <= q.opts.Bytes/usageMaxShare) {
 		return s.used
 	}
 	s := &usageSample{at: now, used: q.opts.Used()}
+	s.asked.Store(cost)
 	q.sampled.Store(s)
 	return s.used
 }
@@ -112,7 +122,7 @@ func (q *Quota) Check(ctx context.Context, cost int) error {
 	if q.opts.Reserve.Reached() {
 		return ErrDiskReserve
 	}
-	if q.opts.Bytes < 0 || q.fits(q.used(), int64(cost)) || q.fitsAfterFlush(ctx, cost) {
+	if q.opts.Bytes < 0 || q.fits(q.usedBefore(int64(cost)), int64(cost)) || q.fitsAfterFlush(ctx, cost) {
 		return nil
 	}
 	q.shortageAt(q.used(), true)

@@ -60,7 +60,7 @@ type LimitState struct {
 }
 
 // Report returns the n largest consumers and all limits. Apply waits while it walks the consumers, so it is not for
-// each request.
+// each request. With n = 0 it walks none.
 func (q *Quota) Report(n int) Report {
 	report := Report{UsedBytes: q.opts.Used(), QuotaBytes: q.opts.Bytes, MarginBytes: q.margin()}
 	l := q.opts.Ledger
@@ -73,6 +73,9 @@ func (q *Quota) Report(n int) Report {
 	var b bars
 	if len(q.opts.Alarms()) > 0 {
 		b, report.Full = q.shortageAt(report.UsedBytes, false)
+	}
+	if n <= 0 {
+		return report
 	}
 	room := q.room(report.UsedBytes)
 
@@ -133,7 +136,7 @@ type ranking struct {
 // add calls describe only for a consumer that may be among the largest.
 func (r *ranking) add(size int64, describe func() Consumer) {
 	sizeOf := func(i int) int64 { return r.consumers[i].LiveBytes + r.consumers[i].HistoryBytes }
-	if size == 0 || r.n <= 0 || len(r.consumers) == r.n && size < sizeOf(r.n-1) {
+	if size == 0 || len(r.consumers) == r.n && size < sizeOf(r.n-1) {
 		return
 	}
 	c := describe()
