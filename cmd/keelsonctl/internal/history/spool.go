@@ -4,7 +4,6 @@
 package history
 
 import (
-	"bytes"
 	"crypto/aes"
 	"crypto/cipher"
 	"crypto/rand"
@@ -12,12 +11,13 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 
 	"keelson.io/keelson/cmd/keelsonctl/internal/source"
 )
 
 // spoolBytes is how much a Spool keeps in memory.
-const spoolBytes = 16 << 20
+const spoolBytes = 4 << 20
 
 // Spool holds values until a command has put them into order, in memory that does not grow with their size. The rest
 // goes to a file without a name, under a key that only this process has: the values may be decrypted Secrets.
@@ -25,7 +25,7 @@ const spoolBytes = 16 << 20
 // Get may be called by several goroutines, but not while Put runs.
 type Spool struct {
 	dir   string
-	held  int
+	held  []byte
 	file  *os.File
 	size  int64
 	block cipher.Block
@@ -33,8 +33,7 @@ type Spool struct {
 
 // Spooled is a value in a Spool.
 type Spooled struct {
-	value  []byte // nil: it is in the file
-	offset int64
+	offset int64 // in the memory, or spoolBytes more than that in the file
 	// Size of the value, in bytes.
 	Size int
 }
@@ -44,18 +43,18 @@ func (o *Reader) NewSpool() *Spool { return &Spool{dir: o.From.TempDir} }
 
 // Put adds a value.
 func (s *Spool) Put(value []byte) (Spooled, error) {
-	if len(value) == 0 || s.held+len(value) <= spoolBytes {
-		s.held += len(value)
-		return Spooled{value: bytes.Clone(value), Size: len(value)}, nil // or it would hold its whole message
+	if len(s.held)+len(value) < spoolBytes {
+		s.held = append(s.held, value...)
+		return Spooled{offset: int64(len(s.held) - len(value)), Size: len(value)}, nil
 	}
 	if s.file == nil {
 		if err := s.create(); err != nil {
 			return Spooled{}, fmt.Errorf("make a file in --temp-dir: %w", err)
 		}
 	}
-	at, sealed := Spooled{offset: s.size, Size: len(value)}, make([]byte, len(value))
+	at, sealed := Spooled{offset: spoolBytes + s.size, Size: len(value)}, make([]byte, len(value))
 	s.stream(at).XORKeyStream(sealed, value)
-	if _, err := s.file.WriteAt(sealed, at.offset); err != nil {
+	if _, err := s.file.WriteAt(sealed, s.size); err != nil {
 		return Spooled{}, source.SpaceError(err)
 	}
 	s.size += int64(len(value))
@@ -88,11 +87,13 @@ func (s *Spool) stream(at Spooled) cipher.Stream {
 
 // Get returns a value, which the caller must not change.
 func (s *Spool) Get(at Spooled) ([]byte, error) {
-	if at.value != nil || at.Size == 0 {
-		return at.value, nil
+	if at.Size == 0 {
+		return nil, nil
+	} else if at.offset < spoolBytes {
+		return slices.Clip(s.held[at.offset:][:at.Size]), nil
 	}
 	value := make([]byte, at.Size)
-	if _, err := s.file.ReadAt(value, at.offset); err != nil {
+	if _, err := s.file.ReadAt(value, at.offset-spoolBytes); err != nil {
 		return nil, err
 	}
 	s.stream(at).XORKeyStream(value, value)

@@ -7,7 +7,6 @@ import (
 	"cmp"
 	"slices"
 	"strings"
-	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
@@ -42,7 +41,7 @@ func newLife(key string, object registry.Key) *life {
 // version is what a search needs of a write. Its value is in the pool's spool.
 type version struct {
 	revision int64
-	time     time.Time
+	seconds  int64 // since 1970
 	value    history.Spooled
 	uid      types.UID
 	owners   []types.UID

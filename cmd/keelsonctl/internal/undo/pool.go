@@ -68,7 +68,7 @@ func (p *pool) add(v versions.Version, from *backup) (*life, error) {
 	if i, known := l.index(v.Revision); known && !l.versions[i].withheld {
 		return l, nil
 	}
-	added := &version{revision: v.Revision, time: v.Time, backup: from, created: v.Created, deleted: v.Deleted, withheld: v.Withheld}
+	added := &version{revision: v.Revision, seconds: v.Time.Unix(), backup: from, created: v.Created, deleted: v.Deleted, withheld: v.Withheld}
 	if !v.Deleted && !v.Withheld {
 		var err error
 		if added.value, err = p.spool.Put(v.Value); err != nil {

@@ -271,8 +271,8 @@ func (v *reverser) undoWrites(c *change, now *unstructured.Unstructured) (map[st
 func (v *reverser) count(manager string, w *version) {
 	if manager == "" {
 		v.unknownWrites++
-	} else if last, known := v.writers[manager]; !known || w.time.After(last) {
-		v.writers[manager] = w.time
+	} else if last, known := v.writers[manager]; !known || w.seconds > last.Unix() {
+		v.writers[manager] = time.Unix(w.seconds, 0)
 	}
 }
 
