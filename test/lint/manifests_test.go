@@ -41,7 +41,9 @@ func TestManifests(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if strings.HasSuffix(file, ".yaml") || strings.HasSuffix(file, ".json") {
+		// The chart's templates become YAML only through Helm, in test/chart.
+		template := strings.HasPrefix(file, "manifests/helm/keelson/templates/")
+		if !template && (strings.HasSuffix(file, ".yaml") || strings.HasSuffix(file, ".json")) {
 			for _, document := range strings.Split(string(text), "\n---\n") {
 				if err := yaml.UnmarshalStrict([]byte(document), new(any)); err != nil {
 					t.Errorf("%s: %v", file, err)

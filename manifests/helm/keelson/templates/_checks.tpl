@@ -1,0 +1,97 @@
+{{- /*
+Copyright 2026 The keelson Authors
+SPDX-License-Identifier: Apache-2.0
+*/ -}}
+
+{{- /* Refuses values that are wrong together. values.schema.json checks each alone. */ -}}
+{{- define "keelson.checkValues" -}}
+{{- if not (has (int .Values.shrunkTo) (list 0 (int .Values.replicas))) -}}
+{{- fail "shrunkTo confirms another number than replicas: set it to 0" -}}
+{{- end -}}
+
+{{- with .Values.tls -}}
+{{- if and (eq .source "secrets") (not (and .secrets.server .secrets.peer)) -}}
+{{- fail "tls.source=secrets needs tls.secrets.server and tls.secrets.peer" -}}
+{{- else if and (ne .source "secrets") (or .secrets.server .secrets.peer .secrets.client) -}}
+{{- fail "tls.secrets would not be used: set tls.source=secrets" -}}
+{{- end -}}
+{{- end -}}
+
+{{- with .Values.snapshots -}}
+{{- if and .existingClaim .s3.bucket -}}
+{{- fail "snapshots go to one place: set snapshots.s3.bucket or snapshots.existingClaim, not both" -}}
+{{- else if and .schedule (not (or .existingClaim .s3.bucket)) -}}
+{{- fail "snapshots.schedule needs a place: set snapshots.s3.bucket or snapshots.existingClaim" -}}
+{{- else if and .s3.bucket (not .s3.endpoint) -}}
+{{- fail "snapshots.s3.bucket needs snapshots.s3.endpoint, such as https://s3.eu-central-1.amazonaws.com" -}}
+{{- else if and .s3.bucket (not .schedule) -}}
+{{- fail "no snapshot would be stored in snapshots.s3.bucket: set snapshots.schedule" -}}
+{{- end -}}
+{{- end -}}
+
+{{- if and .Values.monitoring.alerts (not .Values.monitoring.podMonitor) -}}
+{{- fail "monitoring.alerts needs monitoring.podMonitor: the alerts select its metrics" -}}
+{{- end -}}
+
+{{- range $label, $_ := include "keelson.labels" . | fromYaml -}}
+{{- if or (hasKey $.Values.podLabels $label) (hasKey $.Values.monitoring.labels $label) -}}
+{{- fail (printf "the chart sets the label %s: take it out of podLabels and monitoring.labels" $label) -}}
+{{- end -}}
+{{- end -}}
+
+{{- $given := list -}}
+{{- range .Values.extraArgs -}}
+{{- $given = append $given (splitList "=" . | first) -}}
+{{- end -}}
+{{- range .Values.env -}}
+{{- if hasPrefix "ETCD_" .name -}}
+{{- $given = append $given (trimPrefix "ETCD_" .name | lower | replace "_" "-" | printf "--%s") -}}
+{{- end -}}
+{{- end -}}
+{{- range include "keelson.flags" . | fromYamlArray -}}
+{{- $flag := splitList "=" . | first -}}
+{{- if has $flag $given -}}
+{{- fail (printf "the chart sets %s from its values: take it out of extraArgs and env" $flag) -}}
+{{- end -}}
+{{- end -}}
+{{- if has "--force-new-cluster" $given -}}
+{{- fail "--force-new-cluster would split the cluster at each start: use maintenance.task=recover" -}}
+{{- end -}}
+{{- end -}}
+
+{{- /*
+Refuses values that don't fit the volumes that exist, also those of a release that was uninstalled. "helm template" asks
+no cluster, and finds none.
+*/ -}}
+{{- define "keelson.checkVolumes" -}}
+{{- $url := include "keelson.peerURL" (list . "POD") -}}
+{{- range $member := until 5 -}}
+{{- $name := printf "data-%s-%d" (include "keelson.name" $) $member -}}
+{{- $claim := lookup "v1" "PersistentVolumeClaim" $.Release.Namespace $name -}}
+{{- if and $claim (not $claim.metadata.deletionTimestamp) -}}
+{{- if and (ge $member (int $.Values.replicas)) (not $.Values.shrunkTo) -}}
+{{- fail (printf "replicas=%v would stop member %d, whose volume %s exists. The member would still count for the quorum. Raise replicas, or remove the member and set shrunkTo: see \"Fewer members\" in docs/helm.md" $.Values.replicas $member $name) -}}
+{{- end -}}
+{{- $known := dig "metadata" "annotations" "keelson.io/peer-url" $url $claim -}}
+{{- if ne $known $url -}}
+{{- fail (printf "the members of the volume %s know each other as %s, and these values give %s. Set clusterDomain and tls.source as they were, or restore a snapshot into another release" $name $known $url) -}}
+{{- end -}}
+{{- end -}}
+{{- end -}}
+{{- end -}}
+
+{{- /* Refuses a change of the StatefulSet that would give the members other data, and a task that has no volume. */ -}}
+{{- define "keelson.checkUpgrade" -}}
+{{- $name := include "keelson.name" . -}}
+{{- $task := .Values.maintenance.task -}}
+{{- with lookup "apps/v1" "StatefulSet" .Release.Namespace $name -}}
+{{- $folder := dig "metadata" "annotations" "keelson.io/data-folder" $.Values.dataFolder . -}}
+{{- if and .spec.replicas (not $task) (ne $folder $.Values.dataFolder) -}}
+{{- fail (printf "the members run on the data in the folder %s: set dataFolder=%s. It can change only while maintenance.task is set" $folder $folder) -}}
+{{- end -}}
+{{- $claim := printf "data-%s-%d" $name (int $.Values.maintenance.member) -}}
+{{- if and $task (not (lookup "v1" "PersistentVolumeClaim" $.Release.Namespace $claim)) -}}
+{{- fail (printf "there is no volume %s: set maintenance.member to a member that has one" $claim) -}}
+{{- end -}}
+{{- end -}}
+{{- end -}}

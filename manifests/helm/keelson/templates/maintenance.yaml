@@ -1,0 +1,64 @@
+{{- /*
+Copyright 2026 The keelson Authors
+SPDX-License-Identifier: Apache-2.0
+*/ -}}
+{{- with .Values.maintenance -}}
+{{- if .task -}}
+{{- if ge (int .member) (int $.Values.replicas) -}}
+{{- fail (printf "there is no maintenance.member %v: the first of the %v members is 0" .member $.Values.replicas) -}}
+{{- end -}}
+{{- $pod := printf "%s-%d" (include "keelson.name" $) (int .member) -}}
+# A hook, so that neither a restart nor "helm rollback" runs the task again.
+apiVersion: batch/v1
+kind: Job
+metadata:
+  {{- include "keelson.metadata" (list $ "-maintenance") | nindent 2 }}
+  annotations:
+    helm.sh/hook: post-upgrade
+    helm.sh/hook-delete-policy: before-hook-creation
+spec:
+  backoffLimit: 0
+  ttlSecondsAfterFinished: 3600
+  template:
+    {{- /* The Pod lacks the members' labels, which would put it into the Services. */}}
+    spec:
+      {{- include "keelson.pod" $ | nindent 6 }}
+      - name: data
+        persistentVolumeClaim: {claimName: data-{{ $pod }}}
+      restartPolicy: Never
+      containers:
+      - name: keelsonctl
+        command: [keelsonctl]
+        args:
+        {{- if eq .task "recover" }}
+        - recover
+        {{- if ne $.Values.tls.source "none" }}
+        - --peer-cert-file=/etc/keelson/peer/tls.crt
+        - --peer-key-file=/etc/keelson/peer/tls.key
+        - --peer-trusted-ca-file=/etc/keelson/peer/ca.crt
+        {{- end }}
+        {{- else }}
+        {{- $snapshots := $.Values.snapshots }}
+        {{- $latest := "" }}
+        {{- if $snapshots.existingClaim }}
+        {{- $latest = printf "/var/lib/snapshots/%s/latest" (include "keelson.snapshotFolder" $) }}
+        {{- else if $snapshots.s3.bucket }}
+        {{- $latest = printf "s3://%s/%s/latest" $snapshots.s3.bucket (include "keelson.snapshotFolder" $) }}
+        {{- end }}
+        {{- $url := include "keelson.peerURL" (list $ $pod) }}
+        - snapshot
+        - restore
+        - {{ .snapshot | default $latest | required "there is nothing to restore: set maintenance.snapshot, or a place in snapshots" | quote }}
+        # The member is restored alone. The others join it.
+        - --name={{ $pod }}
+        - --initial-cluster={{ $pod }}={{ $url }}
+        - --initial-advertise-peer-urls={{ $url }}
+        {{- include "keelson.s3Flags" (list $snapshots.s3 "--s3") | indent 8 }}
+        {{- end }}
+        - --data-dir=/var/lib/etcd/{{ $.Values.dataFolder }}
+        {{- range .args }}
+        - {{ quote . }}
+        {{- end }}
+        {{- include "keelson.container" $ | nindent 8 }}
+{{- end }}
+{{- end }}

@@ -1,0 +1,108 @@
+# Copyright 2026 The keelson Authors
+# SPDX-License-Identifier: Apache-2.0
+#
+# docs/helm.md is the manual of this chart.
+
+# Members: 1, 3 or 5. You can raise it at any time.
+replicas: 3
+# To lower replicas, first remove the other members with etcdctl. Then confirm that here, with the same number.
+shrunkTo: 0
+
+image:
+  repository: registry.example.com/keelson/etcd # the place to which you have copied the release's image
+  tag: "" # empty: the chart's appVersion
+  digest: "" # sha256:...
+  pullPolicy: IfNotPresent
+  pullSecrets: [] # names of Secrets
+
+# The DNS domain of the Kubernetes cluster. It is part of the members' URLs, and can't change later.
+clusterDomain: cluster.local
+
+# The volume of each member. These values can't change later: resize the PersistentVolumeClaims themselves.
+persistence:
+  size: 10Gi # at least four times the quota: there are also the log, the history, and copies for snapshots
+  storageClass: "" # empty: the default class
+
+# The size of the store at which writes are refused.
+quota: 2Gi
+# Hard limits by resource or by prefix, such as {events: 512Mi, /tenant-a/: 1Gi}.
+quotaLimits: {}
+# How much history is kept, such as 5m. Set it if the API servers can't compact, as with Kamaji.
+autoCompactionRetention: ""
+
+tls:
+  # cert-manager, secrets, or none. With none, every Pod that reaches a member can read and change the whole store.
+  # A cluster can't change from or to none later.
+  source: cert-manager
+  certManager:
+    # Who signs the certificates of the server and the client: {name: ..., kind: ClusterIssuer}. It must fill in ca.crt.
+    # Empty: an authority that the chart makes. The members' certificate always has an authority of its own.
+    issuerRef: {}
+    # More names and addresses by which clients reach the server.
+    dnsNames: []
+    ipAddresses: []
+  # Names of your Secrets, each with tls.crt, tls.key and ca.crt.
+  secrets:
+    server: ""
+    peer: ""
+    client: "" # optional: for etcdctl and keelsonctl in the Pods
+
+snapshots:
+  # A cron expression, or for example "@every 6h". It needs either s3.bucket or existingClaim.
+  schedule: ""
+  retention: "" # empty: 24,24h,7d,4w
+  folder: "" # in the bucket or the volume; empty: NAMESPACE/NAME
+  existingClaim: "" # a PersistentVolumeClaim that all members can mount: ReadWriteMany
+  s3:
+    endpoint: ""
+    bucket: ""
+    region: ""
+    bucketLookupType: "" # dns or path
+    credentialsSecret: "" # its key "credentials" is like ~/.aws/credentials; empty: the variables in env
+    caSecret: "" # its key ca.crt verifies a private server
+
+# Objects for the Prometheus Operator.
+monitoring:
+  podMonitor: false
+  alerts: false # needs podMonitor
+  labels: {} # by which your Prometheus selects both
+
+# required: one member on each node. preferred: members may share a node, and are then lost together.
+antiAffinity: required
+nodeAffinity: {}
+nodeSelector: {}
+tolerations: []
+topologySpreadConstraints: [] # empty: over the zones, where possible
+priorityClassName: ""
+
+# keelson fits its caches into a limit of memory. A limit of CPU delays heartbeats: set none.
+resources:
+  requests: {cpu: 100m, memory: 512Mi}
+
+# On OpenShift, set the three numbers to null.
+podSecurityContext:
+  runAsUser: 65532
+  runAsGroup: 65532
+  fsGroup: 65532
+
+podLabels: {}
+podAnnotations: {}
+
+# The Service for clients.
+service:
+  type: ClusterIP
+  annotations: {}
+
+# More flags, such as --history-retention=72h, and variables as in a Pod.
+extraArgs: []
+env: []
+
+# The data directory in each volume. A restore goes to a new one, so the old data stays.
+dataFolder: data
+
+# While a task is set, no member runs, and each "helm upgrade" runs the task on the volume of one member.
+maintenance:
+  task: "" # recover or restore
+  member: 0
+  snapshot: "" # for restore: a path or an s3:// URL; empty: the schedule's latest
+  args: [] # more flags of keelsonctl
