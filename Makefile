@@ -38,7 +38,7 @@ build: ## Build the server and the operator's tool: bin/keelson, bin/keelsonctl.
 	$(GO) build -tags $(TAGS) -ldflags "$(STAMP)" -o $(BIN)/ $(PROGRAMS)
 
 .PHONY: release
-release: ## Build a release into dist: archives, packages and the container image, for linux on amd64 and arm64.
+release: ## Build a release into dist: archives, packages, the container image and the Helm chart, for linux on amd64 and arm64.
 	rm -rf dist
 	$(MAKE) man
 	cd manifests/release && $(GO) run . -commit=$(COMMIT) -date=$(DATE) -tags=$(TAGS)
@@ -138,7 +138,7 @@ proto: ## Generate the Go files of keelson's own gRPC API. Needs protoc.
 	GOBIN=$(CURDIR)/bin $(GO) install google.golang.org/protobuf/cmd/protoc-gen-go@v1.36.12
 	GOBIN=$(CURDIR)/bin $(GO) install google.golang.org/grpc/cmd/protoc-gen-go-grpc@v1.6.2
 	PATH="$(CURDIR)/bin:$$PATH" protoc --go_out=. --go_opt=paths=source_relative \
-		--go-grpc_out=. --go-grpc_opt=paths=source_relative etcdapi/objectspb/objects.proto
+		--go-grpc_out=. --go-grpc_opt=paths=source_relative etcdapi/objectspb/*.proto
 
 .PHONY: fuzz
 fuzz: ## Run every fuzz target for FUZZTIME, one after the other.

@@ -77,5 +77,8 @@ func (r *release) pack() error {
 	if err := r.image(); err != nil {
 		return fmt.Errorf("make the image: %w", err)
 	}
+	if err := r.chart(); err != nil {
+		return fmt.Errorf("pack the Helm chart: %w", err)
+	}
 	return r.sums()
 }

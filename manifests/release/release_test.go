@@ -81,7 +81,7 @@ func TestReproducible(t *testing.T) {
 	want := []string{
 		"etcd-3.7.5-keelson.0.2.0-amd64.docker.tar", "etcd-3.7.5-keelson.0.2.0-arm64.docker.tar", "etcd-3.7.5-keelson.0.2.0.oci.tar",
 		"keelson-0.2.0-1.aarch64.rpm", "keelson-0.2.0-1.x86_64.rpm",
-		"keelson-0.2.0-linux-amd64.tar.gz", "keelson-0.2.0-linux-arm64.tar.gz",
+		"keelson-0.2.0-linux-amd64.tar.gz", "keelson-0.2.0-linux-arm64.tar.gz", "keelson-0.2.0.tgz",
 		"keelson_0.2.0_amd64.deb", "keelson_0.2.0_arm64.deb",
 	}
 	if !slices.Equal(names, want) {
