@@ -236,7 +236,8 @@ func TestReport(t *testing.T) {
 // The ledger's sums are the store's, and it keeps nothing of keys that are gone.
 func TestLedgerFollowsTheStore(t *testing.T) {
 	m, random := newModel(t, "/registry/=1GiB"), rand.New(rand.NewPCG(1, 2))
-	patterns := []string{"/registry/pods/n%d/p", "/registry/g%d.example.com/things/t", "/registry/ranges/serviceips", "/registry/%d"}
+	patterns := []string{"/registry/pods/n%d/p", "/registry/g%d.example.com/things/t", "/registry/ranges/serviceips", "/registry/%d",
+		"/registry/ranges/r%d", "/registry/pods/n%d/", "/registry/g%d.example.com/things/n/t"}
 	for range 2000 {
 		key := numbered(patterns[random.IntN(len(patterns))], random.IntN(20))
 		switch random.IntN(20) {
@@ -258,7 +259,7 @@ func TestLedgerFollowsTheStore(t *testing.T) {
 	for key := range m.keys {
 		m.apply(key, "")
 	}
-	if m.compact(); len(m.opts.Ledger.resources) > 0 {
+	if m.compact(); len(m.opts.Ledger.resources)+len(m.opts.Ledger.folders) > 0 {
 		t.Errorf("accounts are left: %v", m.opts.Ledger.resources)
 	}
 }

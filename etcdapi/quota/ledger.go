@@ -19,6 +19,7 @@ type Ledger struct {
 
 	mu        sync.Mutex
 	resources map[string]*resource // by the beginning of their keys
+	folders   map[string]*folder   // likewise
 	foreign   account              // keys that registry.Parse does not know
 	// loads counts the versions that were read from disk. While it changes, the accounts are incomplete.
 	loads int64
@@ -49,6 +50,7 @@ func (a *account) add(c *registry.Change) {
 // resource has the accounts of one resource of one control plane.
 type resource struct {
 	account
+	keys string       // what they begin with
 	name registry.Key // without namespace and name
 	// namespaces is nil unless each namespace of the resource is a consumer.
 	namespaces map[string]*account
@@ -56,21 +58,28 @@ type resource struct {
 	known bool
 }
 
+// folder has the keys of a resource that differ only in the object's name.
+type folder struct {
+	account
+	keys, namespace string
+	resource        *resource
+	limits          []*limitAccount // that cover the keys
+}
+
 // defaultPrefix is kube-apiserver's default of --etcd-prefix.
 const defaultPrefix = "/registry"
 
 // NewLedger returns an empty Ledger. Give its Observe to the store before the store is opened.
 func NewLedger(limits []Limit) *Ledger {
-	l := &Ledger{resources: map[string]*resource{}}
+	l := &Ledger{resources: map[string]*resource{}, folders: map[string]*folder{}}
 	for _, one := range limits {
 		l.limits = append(l.limits, &limitAccount{Limit: one})
 	}
 	return l
 }
 
-// Observe counts a change of the store. It allocates only for the first key of a consumer.
+// Observe counts a change of the store. It allocates only for the first key of a folder.
 func (l *Ledger) Observe(c registry.Change) {
-	k, parsed := registry.Parse(c.Key)
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	switch c.Op {
@@ -80,36 +89,80 @@ func (l *Ledger) Observe(c registry.Change) {
 	case registry.OpLoad:
 		l.loads++
 	}
-	for _, limit := range l.limits {
-		if limit.covers(c.Key, &k) {
-			limit.used.Add(c.NewSize - c.OldSize + c.History)
-		}
-	}
-	if !parsed {
+	bytes := c.NewSize - c.OldSize + c.History
+	f := l.folderOf(c.Key)
+	if f == nil {
 		l.foreign.add(&c)
+		for _, limit := range l.limits {
+			if limit.covers(c.Key, &registry.Key{}) {
+				limit.used.Add(bytes)
+			}
+		}
 		return
 	}
-	keys := keysOf(c.Key, &k)
-	r := l.resources[keys]
-	if r == nil {
-		r = newResource(&k)
-		l.resources[strings.Clone(keys)] = r
+	for _, limit := range f.limits {
+		limit.used.Add(bytes)
 	}
+	r := f.resource
 	r.known = r.known || c.Op == registry.OpPut && !c.Foreign
-	if r.namespaces != nil {
-		r.addToNamespace(k.Namespace, &c)
+	if f.add(&c); f.size() == 0 {
+		delete(l.folders, f.keys)
+		delete(r.namespaces, f.namespace)
 	}
 	if r.add(&c); r.size() == 0 {
-		delete(l.resources, keys)
+		delete(l.resources, r.keys)
 	}
 }
 
 func (l *Ledger) reset() {
-	l.resources, l.foreign = map[string]*resource{}, account{}
+	l.resources, l.folders, l.foreign = map[string]*resource{}, map[string]*folder{}, account{}
 	l.loads++
 	for _, limit := range l.limits {
 		limit.used.Store(0)
 	}
+}
+
+// folderOf returns the folder of an object's key, which it opens if need be, or nil for a foreign key.
+func (l *Ledger) folderOf(key string) *folder {
+	// Most puts need no parsing. A key's last segment is just a name, unless it is empty or one of the ranges.
+	keys := key[:strings.LastIndexByte(key, '/')+1]
+	if f := l.folders[keys]; f != nil && keys != key && !strings.HasSuffix(keys, "ranges/") {
+		return f
+	}
+	k, ok := registry.Parse(key)
+	if !ok {
+		return nil
+	}
+	if f := l.folders[key[:len(key)-len(k.Name)]]; f != nil {
+		return f
+	}
+	return l.open(strings.Clone(key))
+}
+
+// open opens the folder of an object's key, and its resource if that is new. Their texts are parts of key.
+func (l *Ledger) open(key string) *folder {
+	k, _ := registry.Parse(key)
+	r := l.resources[keysOf(key, &k)]
+	if r == nil {
+		r = &resource{
+			keys: keysOf(key, &k), name: registry.Key{Prefix: k.Prefix, Group: k.Group, Resource: k.Resource},
+			known: k.Prefix == defaultPrefix,
+		}
+		if byNamespace(&k) {
+			r.namespaces = map[string]*account{}
+		}
+		l.resources[r.keys] = r
+	}
+	f := &folder{keys: key[:len(key)-len(k.Name)], namespace: k.Namespace, resource: r}
+	for _, limit := range l.limits {
+		if limit.covers(key, &k) {
+			f.limits = append(f.limits, limit)
+		}
+	}
+	if l.folders[f.keys] = f; r.namespaces != nil {
+		r.namespaces[f.namespace] = &f.account
+	}
+	return f
 }
 
 // keysOf returns the beginning that all keys of an object's resource share: "/registry/pods/".
@@ -119,28 +172,6 @@ func keysOf(key string, k *registry.Key) string {
 		end -= len(k.Namespace) + 1
 	}
 	return key[:end]
-}
-
-func newResource(k *registry.Key) *resource {
-	r := &resource{
-		name:  registry.Key{Prefix: strings.Clone(k.Prefix), Group: strings.Clone(k.Group), Resource: strings.Clone(k.Resource)},
-		known: k.Prefix == defaultPrefix,
-	}
-	if byNamespace(k) {
-		r.namespaces = map[string]*account{}
-	}
-	return r
-}
-
-func (r *resource) addToNamespace(namespace string, c *registry.Change) {
-	a := r.namespaces[namespace]
-	if a == nil {
-		a = &account{}
-		r.namespaces[strings.Clone(namespace)] = a
-	}
-	if a.add(c); a.size() == 0 {
-		delete(r.namespaces, namespace)
-	}
 }
 
 // mark lets the growth of all accounts begin now. The caller holds mu.
