@@ -54,6 +54,7 @@ func (s *Server) WithAutoJoin(peers http.Handler, own autojoin.Answer, token str
 	mux.Handle(peerapi.ProcessPath, e.ofCluster(http.MethodGet, a.serveProcess))
 	mux.Handle(peerapi.JoinPath, e.patiently(e.ofCluster(http.MethodPost, a.serve(a.join))))
 	mux.Handle(peerapi.VotePath, e.patiently(e.ofCluster(http.MethodPost, a.serve(a.vote))))
+	mux.Handle(peerapi.LeavePath, e.patiently(e.ofCluster(http.MethodPost, a.serve(a.leave))))
 	return mux
 }
 
@@ -64,10 +65,19 @@ func (s *Server) AskForVote(ctx context.Context) autojoin.Step {
 	if !autojoin.IsAutomatic(c.self.memberID) || !c.neighbours.IsLearner() {
 		return autojoin.Step{Do: autojoin.Done}
 	}
+	return c.askAboutSelf(ctx, peerapi.VotePath)
+}
+
+// AskToLeave asks the leader once whether the cluster can do without this member, which is damaged. Done says yes.
+func (s *Server) AskToLeave(ctx context.Context) autojoin.Step {
+	return s.members.cluster.askAboutSelf(ctx, peerapi.LeavePath)
+}
+
+func (s *clusterService) askAboutSelf(ctx context.Context, path string) autojoin.Step {
 	ctx, cancel := s.opts.bounded(ctx)
 	defer cancel()
-	leader, _ := c.store.Member(c.log.Leader())
-	return c.peers.AskLeader(ctx, leader.PeerURLs, peerapi.VotePath, autojoin.Request{ID: c.self.memberID})
+	leader, _ := s.store.Member(s.log.Leader())
+	return s.peers.AskLeader(ctx, leader.PeerURLs, path, autojoin.Request{ID: s.self.memberID})
 }
 
 // observe brings the Watch up to date, and lends it to use.
@@ -120,6 +130,11 @@ func (a *admission) join(ctx context.Context, r autojoin.Request, l autojoin.Lea
 
 func (a *admission) vote(_ context.Context, r autojoin.Request, l autojoin.Leader) (step autojoin.Step) {
 	a.observe(func(w *autojoin.Watch) { l.Watch = w; step = l.Promote(r.ID) })
+	return step
+}
+
+func (a *admission) leave(_ context.Context, r autojoin.Request, l autojoin.Leader) (step autojoin.Step) {
+	a.observe(func(w *autojoin.Watch) { l.Watch = w; step = l.Leave(r.ID) })
 	return step
 }
 

@@ -29,8 +29,8 @@ import (
 	"keelson.io/keelson/sqlstore/space"
 )
 
-// askForVoteEvery is the time between two requests of a learner for its vote.
-const askForVoteEvery = 250 * time.Millisecond
+// askLeaderEvery is the time between two requests of a running member to the leader.
+const askLeaderEvery = 250 * time.Millisecond
 
 // joiner wires --auto-join into the start of a member. It is nil without the flag.
 type joiner struct {
@@ -207,7 +207,7 @@ func (j *joiner) awaitVote(ctx context.Context, server *etcdapi.Server, id ident
 	if j == nil {
 		return
 	}
-	ticker := time.NewTicker(askForVoteEvery)
+	ticker := time.NewTicker(askLeaderEvery)
 	defer ticker.Stop()
 	for asked := false; ; {
 		select {

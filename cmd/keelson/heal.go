@@ -9,11 +9,13 @@ import (
 	"os"
 	"strings"
 	"syscall"
+	"time"
 
 	"go.uber.org/zap"
 
 	"keelson.io/keelson/cmd/datadir"
 	"keelson.io/keelson/cmd/internal/setting"
+	"keelson.io/keelson/internal/autojoin"
 )
 
 // A member with --auto-join that finds damage, at its start or later, closes everything and executes its program again.
@@ -33,6 +35,44 @@ func (e damageError) Unwrap() error { return e.error }
 
 // inheritedDamage returns the damage that the last program of this process has found, if any.
 func inheritedDamage() string { return os.Getenv(damageVariable) }
+
+// noteDamage keeps the first damage that a read or a copy of the store has met.
+func (n *node) noteDamage(err error) {
+	select {
+	case n.damage <- err:
+	default:
+	}
+}
+
+// leaveIfDamaged ends a node that could go on with its damage, as soon as the cluster can do without it.
+func (j *joiner) leaveIfDamaged(ctx context.Context, n *node) {
+	if j == nil {
+		return
+	}
+	var damage error
+	select {
+	case damage = <-n.damage:
+	case <-ctx.Done():
+		return
+	}
+	j.damage = damage.Error()
+	j.metrics.Waiting.Set(1)
+	ticker := time.NewTicker(askLeaderEvery)
+	defer ticker.Stop()
+	for {
+		step := n.server.AskToLeave(ctx)
+		if step.Do == autojoin.Done {
+			n.leaving <- damage
+			return
+		}
+		j.report("the store is damaged; waiting to stop and join anew", step.Why)
+		select {
+		case <-ticker.C:
+		case <-ctx.Done():
+			return
+		}
+	}
+}
 
 // heal turns the error with which a member ends into a damageError, if it is one to heal. If the new files are damaged
 // too before they have served, the process ends, so that its supervisor's pauses slow down the copies.

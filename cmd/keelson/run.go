@@ -114,6 +114,7 @@ func run(ctx context.Context, c *config, logger *zap.Logger) (err error) {
 	go func() {
 		joiner.awaitVote(serving, n.server, id) // whoever waits for the start may then stop the next member
 		n.notifySystemd(serving, started)
+		joiner.leaveIfDamaged(serving, n)
 	}()
 	return n.serve(serving, l)
 }
@@ -137,12 +138,15 @@ type node struct {
 	log      *raftlog.Log
 	server   *etcdapi.Server
 	members  *memberServer
+	damage   chan error // of the store, with which the node can go on
+	leaving  chan error // the same, once it is to end the node
 }
 
 // open locks the data directory and opens the parts, each after the parts that it uses. On an error it closes what it
 // has opened.
 func open(ctx context.Context, c *config, id identity, seen *observed, logger *zap.Logger) (n *node, err error) {
 	n = &node{logger: logger, election: c.election(), backlog: uint64(c.parts.Backlog), reserve: c.snapshotReserve()}
+	n.damage, n.leaving = make(chan error, 1), make(chan error, 1)
 	if n.users, err = authority.New(authorityOptions(c, logger)); err != nil {
 		return n, err
 	}
@@ -182,7 +186,7 @@ func open(ctx context.Context, c *config, id identity, seen *observed, logger *z
 		n.ledger.Observe(change)
 	}
 	storeOpts.OnLease, storeOpts.Authority = etcdapi.ObserveLeases(n.lessor), n.users
-	storeOpts.DB.BeingCopied = n.beingCopied
+	storeOpts.DB.BeingCopied, storeOpts.DB.OnDamage = n.beingCopied, n.noteDamage
 	if n.store, err = sqlstore.Open(ctx, storeOpts); err != nil {
 		return n, err
 	}
@@ -370,6 +374,8 @@ func (n *node) serve(ctx context.Context, l listeners) error {
 		case err := <-failed:
 			return err
 		case err := <-n.members.failed:
+			return err
+		case err := <-n.leaving:
 			return err
 		case <-n.log.Done():
 			return n.log.Status().Err

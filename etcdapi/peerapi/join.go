@@ -25,9 +25,11 @@ const (
 	JoinPath = "/auto-join/join"
 	// VotePath has the leader promote a learner that JoinPath has added.
 	VotePath = "/auto-join/vote"
+	// LeavePath has the leader say whether a damaged member may stop.
+	LeavePath = "/auto-join/leave"
 )
 
-// MaxJoinBytes is the size limit of a question at JoinPath or VotePath.
+// MaxJoinBytes is the size limit of a question to the leader.
 const MaxJoinBytes = 16 << 10
 
 // Processes asks at all URLs at once what runs there, and returns an answer for each within the timeout.
@@ -73,7 +75,7 @@ func (c *Client) process(ctx context.Context, url string) (a autojoin.Answer, er
 	return a, nil
 }
 
-// AskLeader sends a request to JoinPath or VotePath, at the first of the leader's URLs that answers. The result is
+// AskLeader sends a request to one of these paths, at the first of the leader's URLs that answers. The result is
 // Done, Refuse or Wait. A request may be repeated, so every failure is a Wait.
 func (c *Client) AskLeader(ctx context.Context, urls []string, path string, r autojoin.Request) autojoin.Step {
 	why := "the cluster has no leader"

@@ -14,6 +14,8 @@
 //	  asks Leader.URLs for their Answer -> Leader.Join -> Remove the old id, Add the new one as a learner, Done
 //	a learner whose id IsAutomatic, once it serves:
 //	  asks the leader                   -> Leader.Promote -> Promote, Done
+//	a member that has found damage, and could go on:
+//	  asks the leader                   -> Leader.Leave -> Done: it stops, and is a process without data
 //
 // # No state of a join is stored
 //

@@ -27,6 +27,8 @@ type Watch struct {
 	term    uint64
 	now     time.Time
 	members map[uint64]watched
+	leaver  uint64    // see Leader.Leave
+	leaves  time.Time // when its time ends
 }
 
 type watched struct {

@@ -41,6 +41,8 @@ type Copy struct {
 	given  int64        // bytes
 	ending error        // what Read returns from now on; nil while there is more
 	closed error        // why it was closed
+
+	onDamage func(error)
 }
 
 const (
@@ -87,7 +89,7 @@ func (db *DB) Copy(ctx context.Context) (*Copy, error) {
 		<-db.copies.slots
 		return nil, checked(db.opts.Path, "open a copy", err)
 	}
-	cp := &Copy{copies: db.copies, path: db.opts.Path, late: make(chan struct{}), c: c}
+	cp := &Copy{copies: db.copies, path: db.opts.Path, late: make(chan struct{}), c: c, onDamage: db.opts.OnDamage}
 	if err := cp.begin(); err != nil {
 		c.Close()
 		<-db.copies.slots
@@ -175,6 +177,9 @@ func (cp *Copy) Next() (Row, error) {
 	r, err := nextOf(cp, &cp.writes, selectWrites, cp.rowOf)
 	if errors.Is(err, io.EOF) {
 		err = cmp.Or(cp.checkSum(), err)
+	}
+	if errors.Is(err, ErrCorrupt) {
+		cp.onDamage(err)
 	}
 	return r, err
 }

@@ -97,6 +97,9 @@ type Options struct {
 	// OnError is called when the writer begins to fail and, with nil, when it works again. The writer calls it, as
 	// OnCommit.
 	OnError func(err error)
+	// OnDamage is called when a read or a copy fails because the file is damaged. The DB stays open. Any goroutine may
+	// call it, and it must be quick.
+	OnDamage func(err error)
 
 	// afterStep is called after each step of a checkpoint. The test of power losses uses it to lose power between any
 	// two steps.
@@ -141,6 +144,9 @@ func (o *Options) SetDefaults() {
 	}
 	if o.OnError == nil {
 		o.OnError = func(error) {}
+	}
+	if o.OnDamage == nil {
+		o.OnDamage = func(error) {}
 	}
 	if o.afterStep == nil {
 		o.afterStep = func(step) {}

@@ -81,7 +81,11 @@ func (p *readerPool) repeatedly(ctx context.Context, fn func(c *sqlite.Conn) err
 			return err
 		}
 		now := p.opts.Clock.Now()
-		if r.failed(err, now); r.hopeless(now) {
+		r.failed(err, now)
+		if IsDamage(err) && r.tries == damageTries-2 { // after a second: few clients wait until it is hopeless
+			p.opts.OnDamage(checked(p.opts.Path, "read", err))
+		}
+		if r.hopeless(now) {
 			return err
 		}
 		select {
