@@ -142,11 +142,18 @@ type node struct {
 	leaving  chan error // the same, once it is to end the node
 }
 
+// newNode returns a node that has no open part yet.
+func newNode(c *config, logger *zap.Logger) *node {
+	return &node{
+		logger: logger, election: c.election(), backlog: uint64(c.parts.Backlog), reserve: c.snapshotReserve(),
+		damage: make(chan error, 1), leaving: make(chan error, 1),
+	}
+}
+
 // open locks the data directory and opens the parts, each after the parts that it uses. On an error it closes what it
 // has opened.
 func open(ctx context.Context, c *config, id identity, seen *observed, logger *zap.Logger) (n *node, err error) {
-	n = &node{logger: logger, election: c.election(), backlog: uint64(c.parts.Backlog), reserve: c.snapshotReserve()}
-	n.damage, n.leaving = make(chan error, 1), make(chan error, 1)
+	n = newNode(c, logger)
 	if n.users, err = authority.New(authorityOptions(c, logger)); err != nil {
 		return n, err
 	}
