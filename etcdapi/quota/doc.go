@@ -55,7 +55,7 @@
 //   - The space of the store is bounded (invariant 7): by the quota and its margin, by the writes that are on their
 //     way when the space is sampled, and by a fixed share for vital writes.
 //   - A restart forgets who was greedy and what was cleaned up. Each of them can then take its share of the rest.
-//   - An alarm that an operator has raised opens no margin unless the store is full. It is left to the operator until
+//   - An alarm that an operator has raised opens no margin below 80 % of the quota. It is left to the operator until
 //     the member restarts or is removed. This does not hold if the member has raised an alarm itself since its start,
 //     because the log does not tell who raised an alarm.
 //   - With Options.AsEtcd, nothing passes at the quota but deletions and compactions.

@@ -16,6 +16,8 @@ import (
 const (
 	// marginShare is the part of the quota that the margin adds to it.
 	marginShare = 4
+	// nearShare is the part of the quota that is left in a store that is nearly full.
+	nearShare = 5
 	// quietChecks is the number of checks without an alarm that end a shortage. One check may fall between the entries
 	// around a write, which disarm the alarm and raise it again.
 	quietChecks = 3
@@ -51,8 +53,9 @@ func (q *Quota) room(used int64) int64 { return q.opts.Bytes - used + q.margin()
 // tight reports whether the store is too full for its alarm to be disarmed.
 func (q *Quota) tight(used int64) bool { return used > q.opts.Bytes-q.opts.Bytes/healShare }
 
-// shortageAt returns the bars of the shortage, or false if there is none. A shortage begins if the store is tight or
-// has refused a write. An alarm alone begins none: an operator may have raised it to stop all writes.
+// shortageAt returns the bars of the shortage, or false if there is none. Call it under an alarm, or for a write
+// that this member has refused. An alarm begins a shortage only if the store is nearly full. Another member's store may
+// be somewhat larger, but the alarm of a store with much space is an operator's, who wants to stop all writes.
 func (q *Quota) shortageAt(used int64, refused bool) (bars, bool) {
 	if q.margin() == 0 {
 		return bars{}, false
@@ -62,7 +65,7 @@ func (q *Quota) shortageAt(used int64, refused bool) (bars, bool) {
 	defer s.mu.Unlock()
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	begins := !s.active && refused || (!s.active || s.relieved) && q.tight(used)
+	begins := !s.active && (refused || used >= q.opts.Bytes-q.opts.Bytes/nearShare) || s.relieved && q.tight(used)
 	if begins || s.active && s.loads != l.loads {
 		s.active, s.relieved, s.quiet = true, false, 0
 		s.bars, s.loads = l.bars(), l.loads

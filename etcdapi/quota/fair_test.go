@@ -129,6 +129,14 @@ func TestNoMargin(t *testing.T) {
 	m.want(false, pods+"x")
 }
 
+func TestAlarmOfALargerMember(t *testing.T) {
+	m := newModel(t, "")
+	m.load(widgets+"%d", 85)
+	m.space.alarmed = true
+	m.want(true, pods+"x")
+	m.want(false, widgets+"x")
+}
+
 // The ledger shrinks before the database does, and the alarm stays until a twentieth of the quota is free.
 func TestTheNextLargestIsNotBlamed(t *testing.T) {
 	m := newModel(t, "")
