@@ -79,9 +79,17 @@ func (d Dir) filesFor(to Dir) (files map[string]string, bytes int64, err error) 
 			}
 		}
 	}
-	if store, err := filepath.EvalSymlinks(d.Store()); err == nil { // SQLite's -wal file is beside the target
-		delete(files, d.Store()+"-wal")
-		files[store+"-wal"] = to.Store() + "-wal"
+	if store, err := filepath.EvalSymlinks(d.Store()); err == nil { // the files of its recovery are beside the target
+		entries, err := os.ReadDir(filepath.Dir(store))
+		if err != nil {
+			return nil, 0, err
+		}
+		for _, entry := range entries {
+			if suffix, ok := strings.CutPrefix(entry.Name(), filepath.Base(store)+"-"); ok {
+				delete(files, d.Store()+"-"+suffix)
+				files[store+"-"+suffix] = to.Store() + "-" + suffix
+			}
+		}
 	}
 	for path := range files {
 		switch info, err := os.Stat(path); {

@@ -8,8 +8,8 @@
 // that does not run.
 //
 // This package only wires: root.go lists the commands, and main.go handles signals and the exit code. Each group of
-// commands is a package below internal: doctor, migrate, objects, snapshot, sql, top, ui and undo. These do not import
-// each other. They share:
+// commands is a package below internal: doctor, migrate, objects, recovery, snapshot, sql, top, ui and undo. These do
+// not import each other. They share:
 //
 //   - cli: streams, tables, the terminal, exit codes;
 //   - connect: the connection to a member;

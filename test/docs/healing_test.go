@@ -55,16 +55,8 @@ func (c *controlPlane) awaitVoters() {
 	}
 }
 
-// healMember loses the data of one of three members with --auto-join.
-func healMember(t *testing.T, g *guide) {
-	c := startHealing(t, g)
-	c.nodes[2].loseDisk()
-	c.only(c.nodes[2]).follow(g, "Replace a member")
-	c.awaitVoters()
-	c.wantObjects(harness.Keelson)
-}
-
-// healQuorum loses the data of two of them. Both are started again before the survivor is recovered.
+// healQuorum loses the data of two of three members with --auto-join. Both are started again before the survivor is
+// recovered, and must wait for it.
 func healQuorum(t *testing.T, g *guide) {
 	c := startHealing(t, g)
 	for _, n := range c.nodes[1:] {

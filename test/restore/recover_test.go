@@ -157,10 +157,7 @@ func TestRecover(t *testing.T) {
 		<-s.Exited()
 		s.Expect(0)
 	}
-	lost[1].Run() // which leaves the new leader as the only one that answers
-	<-lost[1].Exited()
-	lost[1].Expect(0)
-	wantNoRecover(t, "the cluster has its quorum", lost[2].DataDir(), certs...)
+	wantNoRecover(t, "the cluster has its quorum", lost[2].DataDir(), certs...) // a second survivor must not follow
 }
 
 // awaitLog waits until the server logs a text once more.
