@@ -10,6 +10,7 @@
 // keelson's. SetAside renames etcd's file when no etcd can start from it any more.
 //
 // Prepare makes the files ready for the start of a server.
+// MoveAside makes room for a new start after an error that IsDamage.
 //
 // OpenStopped is the way into a member for everything that only reads. It writes nothing into the member's directories.
 //
