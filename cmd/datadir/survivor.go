@@ -167,7 +167,7 @@ func (s *Survivor) Continue(ctx context.Context, copies string) (c Continued, er
 	if c.Copy, err = d.keepCopy(ctx, copies); err != nil {
 		return c, err
 	}
-	if err := s.install(context.WithoutCancel(ctx), snapshot); err != nil {
+	if err := s.install(snapshot); err != nil {
 		return c, fmt.Errorf("%w: correct that, and repeat the command; %s has the member as it was", errors.Join(err, d.Own()), c.Copy)
 	}
 	return c, d.finishRecovery()
@@ -208,12 +208,13 @@ func (s *Survivor) build(ctx context.Context, removals []*raftpb.Entry, c *Conti
 }
 
 // install replaces the member's store by the private copy.
-func (s *Survivor) install(ctx context.Context, snapshot *raftpb.Snapshot) error {
+func (s *Survivor) install(snapshot *raftpb.Snapshot) error {
 	d, logger := s.stopped.dir, zap.NewNop()
 	if err := errors.Join(os.WriteFile(d.recovering(), nil, 0o600), syncDir(d.member())); err != nil {
 		return err
 	}
-	if err := rename(s.stopped.Path, d.received(snapshot.GetMetadata().GetIndex())); err != nil {
+	received := d.received(snapshot.GetMetadata().GetIndex())
+	if err := rename(s.stopped.Path, received); err != nil {
 		return err
 	}
 	log := d.log(logger)
@@ -224,7 +225,8 @@ func (s *Survivor) install(ctx context.Context, snapshot *raftpb.Snapshot) error
 	if err := errors.Join(log.SaveReceived(snapshot, stateAt(snapshot, opened.HardState)), log.Close()); err != nil {
 		return err
 	}
-	return d.Prepare(ctx, clockwork.NewRealClock(), logger)
+	// Prepare would do, too, but it takes the store for another member's, and notes a gap in the history of objects.
+	return sqldb.Replace(d.Store(), received)
 }
 
 // finishRecovery lets the server start again, if the marker is there.

@@ -152,6 +152,10 @@ func TestRecover(t *testing.T) {
 	if r := <-newer.Client(t).Watch(t.Context(), "lost", clientv3.WithRev(seen+1)); !errors.Is(r.Err(), rpctypes.ErrCompacted) {
 		t.Errorf("a client that has seen the lost write goes on watching: %v", r)
 	}
+	history := exec.CommandContext(t.Context(), harness.Build(t, harness.Keelsonctl), "changes", "--since=rev:1", "--endpoints", newer.Endpoint())
+	if out, err := history.CombinedOutput(); err != nil {
+		t.Errorf("the history of objects has a gap: %v, %s", err, out)
+	}
 	lost[0].Run()
 	for _, s := range []*harness.Server{older, lost[0]} { // they are refused, and stop
 		<-s.Exited()
