@@ -65,6 +65,7 @@ const maxNodes = 12
 func (w *World) members() (voters, learners []*node) {
 	for _, n := range w.nodes {
 		switch k := w.history.oracle; {
+		case n.host != nil && n.host.damage != nil: // a person's learner, which waits for that person
 		case k.Learners[n.id]:
 			learners = append(learners, n)
 		case k.Members[n.id]:
@@ -167,6 +168,9 @@ func (a *admin) change(kind raftpb.ConfChangeType, id uint64, done func()) {
 
 // stopRemoved ends members that were removed, as they do themselves or an operator does.
 func (a *admin) stopRemoved() {
+	if a.world.fleet != nil {
+		return // they run until another member tells them
+	}
 	for _, n := range a.world.nodes {
 		if a.world.history.oracle.Removed[n.id] && !n.gone {
 			n.crash(crashProcess, "removed")

@@ -38,6 +38,23 @@
 // At the end all faults stop. Within a bound of virtual time, all members must agree and each member must accept a
 // write.
 //
+// # Members with --auto-join
+//
+// With Options.AutoJoin (-auto-join), each node is the directory of a host, and no administrator replaces members. A
+// host asks the questions and proposes the changes as the server does (host*.go). All decisions are those of package
+// autojoin. These faults come on top of the others (fleet.go):
+//
+//   - a directory is lost or damaged, also two at once, during the founding and during a join;
+//   - a second machine has the name of a member, at the same URL or at another one, and the first one is cut off and
+//     returns;
+//   - a machine with a new name comes, or a person adds a learner.
+//
+// In one world of four, the losses may take the quorum. But once a cluster exists, the URL of one founder always leads
+// to data: without that, nobody can tell the founders from those of a new cluster. Twins come after the first election.
+//
+// fleetchecks.go checks each founding and each change against what the world knows. At the end each name must have one
+// voter, unless no quorum has data. joinbugs.go plants wrong decisions, for TestAutoJoinPlantedBugs.
+//
 // # Checkers
 //
 // The numbers are those of the invariants in ARCHITECTURE.md:
@@ -63,5 +80,5 @@
 // expects that the responsible checker finds each one. Blind runs disable the checkers that read the disks, so that an
 // error must be found by its effects.
 //
-// The package may import raftlog, etcdapi, sqlstore and the packages below them.
+// The package may import raftlog, etcdapi, sqlstore, the packages below them, and internal/autojoin.
 package sim

@@ -219,7 +219,7 @@ func (h *history) acknowledged(n *node, id uint64) {
 func (h *history) onQuorum(voters []uint64, index, term uint64) bool {
 	have := 0
 	for _, id := range voters {
-		if n := h.world.node(id); n.storage.ledger.synced.holds(index, term) || n.disk.durable() >= index {
+		if n := h.world.node(id); n != nil && (n.storage.ledger.synced.holds(index, term) || n.disk.durable() >= index) {
 			have++
 		}
 	}

@@ -100,7 +100,10 @@ func (m *memoryMachine) ApplyEmpty(index, term uint64) error {
 
 // CheckConfChange implements raftlog.StateMachine.
 func (m *memoryMachine) CheckConfChange(change raftlog.ConfChange) error {
-	return m.checkConfChange(change)
+	if err := m.checkConfChange(change); err != nil || m.node.host == nil {
+		return err
+	}
+	return m.node.world.fleet.checkAddition(m.keyspace, change.Changes[0])
 }
 
 // ApplyConfChange implements raftlog.StateMachine.

@@ -58,11 +58,11 @@ func (n *nemesis) part() {
 	group := make(map[uint64]bool)
 	for _, m := range w.nodes {
 		if w.rng.chance(0.4) {
-			group[m.id] = true
+			group[m.place] = true
 		}
 	}
 	if leader := w.leader(); leader != nil && w.rng.chance(0.4) {
-		group = map[uint64]bool{leader.id: true}
+		group = map[uint64]bool{leader.place: true}
 	}
 	w.net.isolate(group)
 	w.note(0, "part", "", uint64(len(group)))
@@ -74,7 +74,7 @@ func (n *nemesis) deafen() {
 	w := n.world
 	for range 1 + w.rng.IntN(4) {
 		from, to := pick(w.rng, w.nodes), pick(w.rng, w.nodes)
-		w.net.cut[link{from.id, to.id}] = true
+		w.net.cut[link{from.place, to.place}] = true
 		w.note(0, "deafen", "", from.id, to.id)
 	}
 	w.after(w.rng.between(200*time.Millisecond, 5*time.Second), w.net.heal)

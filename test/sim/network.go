@@ -20,7 +20,7 @@ type network struct {
 	cut   map[link]bool
 }
 
-// link is one direction between two nodes.
+// link is one direction between two places.
 type link struct{ from, to uint64 }
 
 func newNetwork(w *World) *network { return &network{world: w, cut: make(map[link]bool)} }
@@ -29,8 +29,8 @@ func newNetwork(w *World) *network { return &network{world: w, cut: make(map[lin
 func (n *network) isolate(group map[uint64]bool) {
 	for _, a := range n.world.nodes {
 		for _, b := range n.world.nodes {
-			if group[a.id] != group[b.id] {
-				n.cut[link{a.id, b.id}] = true
+			if group[a.place] != group[b.place] {
+				n.cut[link{a.place, b.place}] = true
 			}
 		}
 	}
@@ -100,7 +100,7 @@ func (n *network) send(from *node, m *raftpb.Message) {
 func (n *network) deliver(from *node, to uint64, data []byte) {
 	w := n.world
 	receiver := w.node(to)
-	if receiver == nil || !receiver.up || n.cut[link{from.id, to}] {
+	if receiver == nil || !receiver.up || n.cut[link{from.place, receiver.place}] {
 		if from.up && w.rng.chance(0.3) {
 			from.run("unreachable", func() { from.log.Log().ReportUnreachable(to) })
 		}
@@ -111,7 +111,9 @@ func (n *network) deliver(from *node, to uint64, data []byte) {
 		w.failf("n%d: decode a message: %v", to, err)
 		return
 	}
-	receiver.step(m)
+	if receiver.host == nil || receiver.host.admits(from, m) {
+		receiver.step(m)
+	}
 }
 
 // snapshotBytesPerSecond is how fast a snapshot's body travels.
@@ -159,7 +161,7 @@ func (t transport) SendSnapshot(m *raftpb.Message, s *raftlog.StateSnapshot) {
 func (n *network) deliverSnapshot(from *node, to uint64, data, body []byte) raft.SnapshotStatus {
 	w := n.world
 	receiver := w.node(to)
-	if receiver == nil || !receiver.up || n.cut[link{from.id, to}] {
+	if receiver == nil || !receiver.up || n.cut[link{from.place, receiver.place}] {
 		return raft.SnapshotFailure
 	}
 	m := new(raftpb.Message)
@@ -175,7 +177,7 @@ func (n *network) deliverSnapshot(from *node, to uint64, data, body []byte) raft
 		return raft.SnapshotFailure
 	}
 	// The answer goes back over the same connection.
-	if n.cut[link{to, from.id}] || n.lost() {
+	if n.cut[link{receiver.place, from.place}] || n.lost() {
 		return raft.SnapshotFailure
 	}
 	return raft.SnapshotFinish

@@ -18,15 +18,17 @@ import (
 
 // Times of every node.
 const (
-	tickInterval  = 100 * time.Millisecond
-	electionTicks = 10
-	clusterID     = 0xc1
+	tickInterval    = 100 * time.Millisecond
+	electionTimeout = time.Second
+	clusterID       = 0xc1
 )
 
 // node is a member: what it keeps over crashes, and the log that runs while it is up.
 type node struct {
 	world   *World
 	id      uint64
+	place   uint64 // in the network
+	host    *host  // nil without --auto-join
 	clock   *clock
 	storage *storage
 	disk    machineDisk
@@ -65,8 +67,16 @@ type call struct {
 }
 
 func newNode(w *World) *node {
-	n := &node{world: w, id: uint64(len(w.nodes)) + 1, clock: newClock(w)}
-	dir := filepath.Join(w.dir, fmt.Sprint(n.id))
+	n := emptyNode(w, uint64(len(w.nodes))+1)
+	n.id = n.place
+	w.nodes = append(w.nodes, n)
+	return n
+}
+
+// emptyNode returns a node without id and data.
+func emptyNode(w *World, place uint64) *node {
+	n := &node{world: w, place: place, clock: newClock(w)}
+	dir := filepath.Join(w.dir, fmt.Sprint(place))
 	n.storage = &storage{node: n, medium: simMedium{&simLog{limit: w.plan.segmentBytes}}}
 	if w.plan.files {
 		n.storage.medium = &fileMedium{dir: filepath.Join(dir, "log"), rng: w.rng}
@@ -75,7 +85,6 @@ func newNode(w *World) *node {
 	if w.plan.sqlite {
 		n.disk = &sqliteDisk{dir: filepath.Join(dir, "state")}
 	}
-	w.nodes = append(w.nodes, n)
 	return n
 }
 
@@ -126,8 +135,17 @@ func (n *node) after(d time.Duration, what string, call func()) {
 	})
 }
 
-// start opens what is on disk.
+// start starts the process, unless it runs.
 func (n *node) start() {
+	if n.host != nil {
+		n.host.start()
+		return
+	}
+	n.open()
+}
+
+// open opens what is on disk.
+func (n *node) open() {
 	w := n.world
 	if n.up || n.gone {
 		return
@@ -165,7 +183,7 @@ func (n *node) options() raftlog.Options {
 	o := raftlog.Options{
 		Storage: n.storage, MemberID: n.id, ClusterID: clusterID,
 		Transport: transport{n, w.net}, Clock: n.clock,
-		TickInterval: tickInterval, ElectionTicks: electionTicks,
+		TickInterval: w.plan.tick, ElectionTicks: int(electionTimeout / w.plan.tick),
 		SnapshotCount: w.plan.snapshotCount, SnapshotCatchUpBytes: w.plan.catchUpBytes, SnapshotCatchUpEntries: 20,
 		MaxBatchEntries: w.plan.maxBatch,
 	}
@@ -180,7 +198,7 @@ func (n *node) options() raftlog.Options {
 }
 
 func (n *node) scheduleTick() {
-	n.after(n.clock.real(tickInterval), "tick", func() {
+	n.after(n.clock.real(n.world.plan.tick), "tick", func() {
 		n.scheduleTick()
 		n.log.Tick()
 	})
@@ -291,6 +309,9 @@ func (n *node) answer() {
 
 // crash ends the node; what it leaves is decided by the kind and the seed.
 func (n *node) crash(kind crashKind, why string) {
+	if n.host != nil {
+		n.host.process = nil
+	}
 	if !n.up {
 		return
 	}

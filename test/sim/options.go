@@ -32,6 +32,9 @@ type Options struct {
 	// Log and Machine are the kinds of storage. Default: mostly the simulated ones.
 	Log     LogKind
 	Machine MachineKind
+	// AutoJoin gives all members --auto-join, and no administrator replaces them. Log and Machine are the simulated
+	// ones.
+	AutoJoin bool
 	// Bug is planted. Default: none.
 	Bug Bug
 	// Blind leaves out the checkers that look into the nodes' disks, so that an error must show itself by what it does.
@@ -64,7 +67,21 @@ const (
 	bugEnd
 )
 
+// The bugs that can be planted into the decisions of --auto-join.
+const (
+	bugSilentIsEmpty  = bugEnd + iota // a founder that does not answer counts as one without data
+	bugVotedIsUnused                  // a founder that has seen elections counts as one that has not
+	bugReplacesLiving                 // the leader does not see that the member with the asker's name answers
+	bugRemovesSilent                  // the leader removes a silent member of another name
+	bugPromotesAny                    // the leader promotes a learner that a person has added
+	bugPromotesEarly                  // the leader promotes a learner at once
+	bugNeverAdds                      // the leader removes the old id and does not add the new one
+	joinBugEnd
+)
+
 var bugNames = []string{"none", "ack-before-sync", "stale-read", "lost-event", "repeated-event", "split-revision", "node-dependent",
-	"map-order", "unstamped", "no-record", "lost-vote", "unsynced-vote", "early-release", "forgotten-applied"}
+	"map-order", "unstamped", "no-record", "lost-vote", "unsynced-vote", "early-release", "forgotten-applied",
+	"silent-is-empty", "voted-is-unused", "replaces-living", "removes-silent", "promotes-any", "promotes-early",
+	"never-adds"}
 
 func (b Bug) String() string { return bugNames[b] }

@@ -56,7 +56,10 @@ type plan struct {
 	files  bool // the log is package raftlog/disk's, in real files
 	sqlite bool // the state machine is the real one over SQLite
 
+	autoJoin bool // members replace themselves
+
 	length                   time.Duration // of the time with faults
+	tick                     time.Duration // of raft
 	calm                     time.Duration // between two faults, on average
 	clients, watchers, keys  int
 	think                    time.Duration // between a client's operations, at most
@@ -74,7 +77,7 @@ type plan struct {
 func newPlan(o Options) plan {
 	r := newRandom(o.Seed, 0x706c616e)
 	p := plan{
-		seed: o.Seed, nodes: o.Nodes, bug: o.Bug, blind: o.Blind,
+		seed: o.Seed, nodes: o.Nodes, bug: o.Bug, blind: o.Blind, tick: tickInterval,
 		length:        r.between(10*time.Second, 25*time.Second),
 		calm:          r.between(100*time.Millisecond, 1200*time.Millisecond),
 		clients:       3 + r.IntN(6),
@@ -108,7 +111,22 @@ func newPlan(o Options) plan {
 	if p.sqlite {
 		p.faults &^= faultCompact // a store's compaction is the work of a goroutine of its own
 	}
+	if o.AutoJoin {
+		p.forAutoJoin(r)
+	}
 	return p
+}
+
+// forAutoJoin makes the world long enough for several joins, and so calm that some of them end. Few clients and
+// heartbeats keep it cheap.
+func (p *plan) forAutoJoin(r random) {
+	p.autoJoin, p.files, p.sqlite = true, false, false
+	p.faults &^= faultMembers | faultWipe
+	p.length = r.between(15*time.Second, 45*time.Second)
+	p.calm = r.between(500*time.Millisecond, 6*time.Second)
+	p.clients, p.watchers, p.think = 2, 1, r.between(300*time.Millisecond, time.Second)
+	p.tick = 2 * tickInterval
+	p.snapshotCount = 5 + r.Uint64N(40)
 }
 
 // One of filesEvery seeds has its log in real files, one of sqliteEvery its state in SQLite.

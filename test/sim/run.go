@@ -69,6 +69,9 @@ func (w *World) live() {
 	for range w.plan.nodes {
 		newNode(w)
 	}
+	if w.plan.autoJoin {
+		w.fleet = newFleet(w)
+	}
 	for _, n := range w.nodes {
 		n.restartIn(w.rng.between(0, 300*time.Millisecond))
 	}
@@ -82,6 +85,12 @@ func (w *World) live() {
 	w.runUntil(w.plan.length, func() bool { return false })
 	w.heal()
 	w.runUntil(w.now+2*time.Second, func() bool { return false })
+	if w.fleet != nil && !w.fleet.awaitHealing() {
+		if w.failure == nil {
+			w.checkLinear()
+		}
+		return
+	}
 	w.closing = true
 	if !w.runUntil(w.now+settleTime, w.agreed) {
 		w.failf("liveness: %v after everything was healed: %s", settleTime, w.disagreement())

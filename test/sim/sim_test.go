@@ -10,6 +10,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"runtime"
+	"runtime/debug"
 	"strings"
 	"sync"
 	"testing"
@@ -21,6 +22,7 @@ var (
 	nodesFlag   = flag.Int("nodes", 0, "how many nodes found the cluster; 0: the seed decides")
 	traceFlag   = flag.Bool("trace", false, "print every event")
 	machineFlag = flag.String("machine", "any", "what entries are applied to: memory, sqlite, or any (the seed decides)")
+	joinFlag    = flag.Bool("auto-join", false, "give the members --auto-join")
 	serialFlag  = flag.Bool("serial", false, "run the seeds in this process")
 )
 
@@ -55,6 +57,9 @@ func again(seed uint64) string {
 	if *machineFlag != "any" {
 		command += " -machine " + *machineFlag
 	}
+	if *joinFlag {
+		command += " -auto-join"
+	}
 	return command
 }
 
@@ -84,7 +89,8 @@ func TestSeeds(t *testing.T) {
 			for first := range chunks {
 				n := min(chunkSeeds, *seedFlag+*seedsFlag-first)
 				child := exec.Command(self, "-test.run=^TestSeeds$", "-test.timeout=20m", "-serial",
-					fmt.Sprint("-seed=", first), fmt.Sprint("-seeds=", n), fmt.Sprint("-nodes=", *nodesFlag), "-machine="+*machineFlag)
+					fmt.Sprint("-seed=", first), fmt.Sprint("-seeds=", n), fmt.Sprint("-nodes=", *nodesFlag), "-machine="+*machineFlag,
+					fmt.Sprint("-auto-join=", *joinFlag))
 				if out, err := child.CombinedOutput(); err != nil {
 					t.Errorf("seeds %d to %d: %v\n%s", first, first+n-1, err, out)
 				}
@@ -95,13 +101,15 @@ func TestSeeds(t *testing.T) {
 }
 
 func runSeeds(t *testing.T, first, count uint64) {
+	// A world is small and makes much garbage.
+	defer debug.SetGCPercent(debug.SetGCPercent(800))
 	dir := scratch(t)
 	machine, ok := machineKinds[*machineFlag]
 	if !ok {
 		t.Fatalf("-machine %q is unknown", *machineFlag)
 	}
 	for seed := first; seed < first+count; seed++ {
-		o := Options{Seed: seed, Nodes: *nodesFlag, Machine: machine, Dir: dir}
+		o := Options{Seed: seed, Nodes: *nodesFlag, Machine: machine, AutoJoin: *joinFlag, Dir: dir}
 		if *traceFlag {
 			o.Print = func(line string) { fmt.Fprintln(os.Stderr, line) }
 		}

@@ -25,12 +25,13 @@ type World struct {
 	trace   trace
 
 	net      *network
-	nodes    []*node // by id, those that left included
+	nodes    []*node // by place, those that left included
 	history  *history
 	clients  []*client
 	watchers []*watcher
 	nemesis  *nemesis
 	admin    *admin
+	fleet    *fleet // nil without --auto-join
 
 	operations   []porcupine.Operation
 	acknowledged uint64 // writes
@@ -104,6 +105,9 @@ func (w *World) runUntil(limit time.Duration, done func() bool) bool {
 
 // node returns a node by its id, nil if there is none.
 func (w *World) node(id uint64) *node {
+	if w.fleet != nil {
+		return w.fleet.logs[id]
+	}
 	if id == 0 || id > uint64(len(w.nodes)) {
 		return nil
 	}
