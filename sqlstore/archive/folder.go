@@ -23,6 +23,7 @@ import (
 type folder struct {
 	dir   string
 	clock clockwork.Clock
+	isLog bool // see LogOf
 }
 
 // unfinished begins the names of files that are being written.
@@ -113,7 +114,7 @@ func (f *folder) List(context.Context) ([]Object, error) {
 	}
 	var objects []Object
 	for _, e := range entries {
-		if !isOurs(e.Name()) {
+		if !f.isLog && !isOurs(e.Name()) {
 			continue
 		}
 		info, err := os.Stat(filepath.Join(f.dir, e.Name())) // it may be a link

@@ -98,6 +98,8 @@ type Manifest struct {
 	Content
 	// Lineage tells which other snapshots are of the same store. A manifest may lack it.
 	Lineage *lineage `json:"lineage,omitempty"`
+	// Timeline is that of the shipped log which continues the snapshot after RaftIndex, or 0.
+	Timeline ID `json:"timeline,omitzero"`
 }
 
 // timeLayout is that of the times in names, which are in UTC.

@@ -37,6 +37,7 @@ type bucket struct {
 	where  string
 	clock  clockwork.Clock
 	keys   *keys
+	isLog  bool // see LogOf
 }
 
 // String implements Place.
@@ -127,7 +128,7 @@ func (b *bucket) List(ctx context.Context) ([]Object, error) {
 		if o.Err != nil {
 			return nil, b.error(o.Err)
 		}
-		if name := strings.TrimPrefix(o.Key, b.folder); isOurs(name) && !strings.Contains(name, "/") {
+		if name := strings.TrimPrefix(o.Key, b.folder); (b.isLog || isOurs(name)) && !strings.Contains(name, "/") {
 			objects = append(objects, Object{Name: name, Size: o.Size, Modified: o.LastModified})
 		}
 	}

@@ -1,0 +1,33 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+// Package timeline keeps the committed entries of a cluster's log beside its snapshots, so that a restore can reach any
+// moment. It has the format of the files, and reads them back in order. The server's shipper and keelsonctl share it.
+//
+// Place on the request's path: none.
+//
+// A timeline is one course of the log. Its id is random, and new at each restore and each forced new cluster. A
+// snapshot names its timeline in its manifest. Committed entries are equal on all members, so any leader may store any
+// of them, files may overlap, and no write to the place needs a condition.
+//
+// The files are in the folder "log" of a place, which releases without this package never read. A name says all that is
+// needed to plan a restore, also without the key of an encrypted file (name.go):
+//
+//	TIMELINE-FIRST-LAST-ORIGIN-BEFORE-AFTER-REVISION-TIME-SUM.log[.age]
+//	TIMELINE-FIRST-LAST-ORIGIN-BEFORE-AFTER-REVISION-TIME-SUM.tar
+//
+// A .log file is a zstd stream of records (pack.go). A .tar file holds .log files that follow each other, unchanged: a
+// member has no key to read them.
+//
+// The chain is a running hash over the entries from ORIGIN on. BEFORE and AFTER are its values at the two ends of a
+// file. They do not depend on where files were cut. So a reader that computes the chain can check the name of every
+// file that overlaps, without reading it, and notices two machines that have written different entries under one
+// timeline. A chain begins anew only after a gap.
+//
+// What always holds:
+//   - No entry of a file is passed on before the file's bytes are compared with SUM.
+//   - Read passes each index once, in order, without a hole, or ends with an error.
+//   - Memory is bounded by one .log file.
+//
+// Allowed imports: sqlstore/archive, raft's messages, klauspost's zstd.
+package timeline

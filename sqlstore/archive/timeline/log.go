@@ -1,0 +1,108 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package timeline
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+
+	"keelson.io/keelson/sqlstore/archive"
+)
+
+// Errors of the log in a place. The text of an error says more.
+var (
+	// ErrDamaged says that a file is not what its name says: it is cut, changed, or another one.
+	ErrDamaged = errors.New("the stored log is damaged")
+	// ErrGap says that entries are missing, although later ones are there.
+	ErrGap = errors.New("the stored log has a gap")
+	// ErrForked says that two files of one timeline disagree.
+	ErrForked = errors.New("two machines have written different entries under one timeline, as a cloned one does")
+	// ErrSealed says that a file is encrypted, and no key is given.
+	ErrSealed = errors.New("the stored log is encrypted")
+)
+
+func damaged(f *File, why string) error { return fmt.Errorf("%w: %s: %s", ErrDamaged, f, why) }
+
+// Log is the folder of a place that has the files.
+type Log struct {
+	folder archive.Place
+	// Unseal decrypts files. It may be nil.
+	Unseal Unseal
+}
+
+// In returns the log in a place. It sends no request.
+func In(place archive.Place) (*Log, error) {
+	folder, err := archive.LogOf(place)
+	return &Log{folder: folder}, err
+}
+
+// Files are files in the order of their timelines and first entries.
+type Files []File
+
+// List returns the files of all timelines. Other objects are ignored.
+func (l *Log) List(ctx context.Context) (Files, error) {
+	objects, err := l.folder.List(ctx)
+	var all Files
+	for _, o := range objects {
+		if f, ok := ParseName(o.Name); ok {
+			all = append(all, f)
+			all[len(all)-1].Size = o.Size
+		}
+	}
+	slices.SortStableFunc(all, func(a, b File) int {
+		return cmp.Or(cmp.Compare(a.After.Timeline, b.After.Timeline), cmp.Compare(a.First(), b.First()), cmp.Compare(a.Last(), b.Last()))
+	})
+	return all, err
+}
+
+// Of returns the files of a timeline.
+func (all Files) Of(timeline archive.ID) Files {
+	return slices.DeleteFunc(slices.Clone(all), func(f File) bool { return f.After.Timeline != timeline })
+}
+
+// End returns the file that reaches furthest among those of one timeline, or nil.
+func (all Files) End() (end *File) {
+	for i := range all {
+		if end == nil || all[i].Last() > end.Last() {
+			end = &all[i]
+		}
+	}
+	return end
+}
+
+// Stretches splits the files of one timeline at its gaps.
+func (all Files) Stretches() (stretches []Files) {
+	first, reach := 0, uint64(0)
+	for i, f := range all {
+		if i > 0 && f.First() > reach+1 {
+			stretches, first = append(stretches, all[first:i:i]), i
+		}
+		reach = max(reach, f.Last())
+	}
+	if len(all) > 0 {
+		stretches = append(stretches, all[first:])
+	}
+	return stretches
+}
+
+// Put stores a file of a Packer, reads it back, and compares it.
+func (l *Log) Put(ctx context.Context, f File, data []byte) error {
+	if err := l.folder.Put(ctx, f.Name(), bytes.NewReader(data)); err != nil {
+		return err
+	}
+	return l.Verify(ctx, f)
+}
+
+// Verify compares the stored bytes of a file with its name. It needs no key. Errors: ErrDamaged, or one of the place.
+func (l *Log) Verify(ctx context.Context, f File) error {
+	return l.each(ctx, &f, func(part *File, stored io.Reader) error { return copyChecked(io.Discard, part, stored) })
+}
+
+// Remove removes a file.
+func (l *Log) Remove(ctx context.Context, f File) error { return l.folder.Remove(ctx, f.Name()) }

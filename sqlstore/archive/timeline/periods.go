@@ -1,0 +1,109 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package timeline
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"io/fs"
+	"slices"
+	"time"
+
+	"keelson.io/keelson/sqlstore/archive"
+)
+
+// Period is a part of a timeline in which every moment can be restored.
+type Period struct {
+	// Snapshots are those that the files continue, in the order of the log. The period begins with the first.
+	Snapshots []*archive.Manifest
+	// Files follow the first snapshot without a gap. There are none if the period is the moment of one snapshot.
+	Files Files
+}
+
+// Timeline returns the period's timeline, which is 0 for a snapshot that names none.
+func (p *Period) Timeline() archive.ID { return p.Snapshots[0].Timeline }
+
+// Edge is an end of a period.
+type Edge struct {
+	Index uint64 `json:"index"`
+	// Revision is the highest one that is known without reading a file.
+	Revision int64     `json:"revision"`
+	Time     time.Time `json:"time"`
+}
+
+// From returns the first moment.
+func (p *Period) From() Edge { return edgeOf(p.Snapshots[0]) }
+
+// To returns the last moment.
+func (p *Period) To() Edge {
+	to := edgeOf(p.Snapshots[len(p.Snapshots)-1])
+	for _, f := range p.Files {
+		if f.Last() > to.Index {
+			to = Edge{f.Last(), max(f.Revision, to.Revision), f.Time}
+		}
+	}
+	return to
+}
+
+func edgeOf(m *archive.Manifest) Edge { return Edge{m.RaftIndex, m.Revision, m.Time} }
+
+// Contents are the snapshots and the log of a place.
+type Contents struct {
+	Snapshots []*archive.Manifest // the oldest first
+	Files     Files
+	// Unusable are the errors of manifests that can't be read.
+	Unusable []error
+}
+
+// Survey lists a place, and reads its manifests.
+func Survey(ctx context.Context, place archive.Place) (c Contents, err error) {
+	snapshots, err := archive.List(ctx, place)
+	if err != nil {
+		return c, err
+	}
+	for _, s := range snapshots {
+		switch m, err := archive.ReadManifest(ctx, place, s.Name); {
+		case errors.Is(err, fs.ErrNotExist): // pruned since
+		case errors.Is(err, archive.ErrDamaged), errors.Is(err, archive.ErrNewer), errors.Is(err, archive.ErrRefused), errors.Is(err, fs.ErrPermission):
+			c.Unusable = append(c.Unusable, err)
+		case err != nil:
+			return c, err
+		default:
+			c.Snapshots = append(c.Snapshots, m)
+		}
+	}
+	log, err := In(place)
+	if err == nil {
+		c.Files, err = log.List(ctx)
+	}
+	return c, err
+}
+
+// Periods returns what can be restored, as far as names tell, by the time at which each period ends. Every snapshot is
+// in one period. Files that continue no snapshot are in none.
+func (c *Contents) Periods() (all []Period) {
+	left := slices.Clone(c.Snapshots)
+	slices.SortStableFunc(left, func(a, b *archive.Manifest) int {
+		return cmp.Or(cmp.Compare(a.Timeline, b.Timeline), cmp.Compare(a.RaftIndex, b.RaftIndex))
+	})
+	var stretches []Files
+	for i, m := range left {
+		if i == 0 || m.Timeline != left[i-1].Timeline {
+			stretches = c.Files.Of(m.Timeline).Stretches()
+		} else if p := &all[len(all)-1]; p.Files != nil && m.RaftIndex <= p.Files.End().Last() {
+			p.Snapshots = append(p.Snapshots, m)
+			continue
+		}
+		p := Period{Snapshots: []*archive.Manifest{m}}
+		for _, files := range stretches {
+			if m.Timeline != 0 && files[0].First() <= m.RaftIndex+1 && m.RaftIndex < files.End().Last() {
+				p.Files = slices.DeleteFunc(slices.Clone(files), func(f File) bool { return f.Last() <= m.RaftIndex })
+			}
+		}
+		all = append(all, p)
+	}
+	slices.SortStableFunc(all, func(a, b Period) int { return a.To().Time.Compare(b.To().Time) })
+	return all
+}

@@ -1,0 +1,192 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package timeline
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"slices"
+
+	"go.etcd.io/raft/v3/raftpb"
+
+	"keelson.io/keelson/sqlstore/archive"
+)
+
+// Marks are the positions that the names of files state.
+type Marks map[Position]mark // by a position without its hash
+
+type mark struct {
+	hashes []Hash
+	files  []*File
+}
+
+// Marks returns both ends of each file.
+func (all Files) Marks() Marks {
+	marks := Marks{}
+	for i := range all {
+		for _, p := range []Position{all[i].Before, all[i].After} {
+			hash := p.Hash
+			p.Hash = Hash{}
+			marks[p] = mark{append(marks[p].hashes, hash), append(marks[p].files, &all[i])}
+		}
+	}
+	return marks
+}
+
+// Check returns ErrForked if a name states another hash for a position.
+func (m Marks) Check(p Position) error {
+	hash := p.Hash
+	p.Hash = Hash{}
+	for i, stated := range m[p].hashes {
+		if stated != hash {
+			return fmt.Errorf("%w: at entry %d, %s disagrees with the others", ErrForked, p.Index, m[p].files[i])
+		}
+	}
+	return nil
+}
+
+// Reader reads the entries of a timeline in order. Read may be called again, for files that have come since.
+type Reader struct {
+	Log *Log
+	// At is the last entry that was passed on. Before the first, only Timeline and Index are set. It may be saved, to
+	// go on in another process.
+	At Position
+	// Entry gets each entry with the .log file that has it. It may keep both. An error ends Read before At moves.
+	Entry func(e *raftpb.Entry, in *File) error
+	// Check gets the hashes that the cluster has recorded. It may be nil. A hash may come twice.
+	Check func(Check) error
+	// Skipped gets the error of a file whose entries another file has, too. It may be nil.
+	Skipped func(error)
+}
+
+// Read passes on the entries after At, up to the end of the files. Errors: ErrGap, ErrDamaged, ErrForked, ErrSealed,
+// those of the callbacks, or one of the place.
+func (r *Reader) Read(ctx context.Context) error {
+	for {
+		all, err := r.Log.List(ctx)
+		if err != nil {
+			return err
+		}
+		// A leader merges files, and then removes them. It takes another listing to find their entries.
+		err = r.readFiles(ctx, all.Of(r.At.Timeline))
+		if !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, ErrGap) {
+			return err
+		}
+		if again, failed := r.Log.List(ctx); failed != nil || !slices.ContainsFunc(again.Of(r.At.Timeline).next(r.At.Index), func(f File) bool {
+			return !slices.Contains(all, f)
+		}) {
+			return err
+		}
+	}
+}
+
+// next returns the files that have the entry after an index, the one that reaches furthest first.
+func (all Files) next(after uint64) (found Files) {
+	for _, f := range all {
+		if f.First() <= after+1 && f.Last() > after {
+			found = append(found, f)
+		}
+	}
+	slices.SortStableFunc(found, func(a, b File) int { return cmp.Compare(b.Last(), a.Last()) })
+	return found
+}
+
+func (r *Reader) readFiles(ctx context.Context, all Files) error {
+	marks, bad := all.Marks(), map[File]bool{}
+	var problems []error // since the last file that was whole
+	for end := all.End(); end != nil && r.At.Index < end.Last(); {
+		next := slices.DeleteFunc(all.next(r.At.Index), func(f File) bool { return bad[f] })
+		if len(next) == 0 && problems != nil {
+			return problems[0]
+		} else if len(next) == 0 {
+			later := slices.IndexFunc(all, func(f File) bool { return f.First() > r.At.Index })
+			return fmt.Errorf("%w: no file has the entries %d to %d of the timeline %s", ErrGap, r.At.Index+1, all[later].First()-1, r.At.Timeline)
+		}
+		err := r.Log.each(ctx, &next[0], func(part *File, stored io.Reader) error { return r.readPart(ctx, part, stored, marks) })
+		if errors.Is(err, ErrDamaged) || errors.Is(err, fs.ErrNotExist) {
+			bad[next[0]], problems = true, append(problems, err)
+			continue
+		} else if err != nil {
+			return err
+		}
+		for _, problem := range problems {
+			if r.Skipped != nil && errors.Is(problem, ErrDamaged) {
+				r.Skipped(problem)
+			}
+		}
+		problems = nil
+	}
+	return nil
+}
+
+func (r *Reader) readPart(ctx context.Context, f *File, stored io.Reader, marks Marks) error {
+	if f.Last() <= r.At.Index {
+		return nil
+	}
+	content, err := r.Log.content(f, stored)
+	if err != nil {
+		return err
+	}
+	at := f.Before
+	compare := func() error {
+		if at.Index == r.At.Index && at.Origin == r.At.Origin && at != r.At {
+			return fmt.Errorf("%w: at entry %d, %s disagrees with the files before it", ErrForked, at.Index, f)
+		}
+		return cmp.Or(marks.Check(at), ctx.Err())
+	}
+	err = unpack(f, content, func(rec record) error {
+		switch n := rec.numbers; {
+		case rec.kind == kindCheck && r.Check != nil:
+			return r.Check(Check{Revision: int64(n[0]), CompactRevision: int64(n[1]) - 1, HashKV: uint32(n[2])})
+		case rec.kind != kindEntry:
+			return nil
+		case n[0] != at.Index+1 || n[0] > f.Last():
+			return damaged(f, fmt.Sprintf("it has entry %d after entry %d", n[0], at.Index))
+		case at == f.Before:
+			if err := compare(); err != nil {
+				return err
+			}
+		}
+		e := &raftpb.Entry{Index: new(rec.numbers[0]), Term: new(rec.numbers[1]), Type: raftpb.EntryType(rec.numbers[2]).Enum(), Data: rec.data}
+		if at.Add(e); at.Index == f.Last() && at != f.After {
+			return damaged(f, "its entries do not have the hash in its name")
+		}
+		if err := compare(); err != nil || at.Index <= r.At.Index {
+			return err
+		}
+		if err := r.Entry(e, f); err != nil {
+			return err
+		}
+		r.At = at
+		return nil
+	})
+	if err == nil && at != f.After {
+		err = damaged(f, fmt.Sprintf("it ends with entry %d", at.Index))
+	}
+	return err
+}
+
+// content returns the zstd stream of a .log file, whose bytes it has compared with the name.
+func (l *Log) content(f *File, stored io.Reader) (io.Reader, error) {
+	if f.Encrypted && l.Unseal == nil {
+		return nil, ErrSealed
+	}
+	data := new(bytes.Buffer)
+	if err := copyChecked(data, f, stored); err != nil || !f.Encrypted {
+		return data, err
+	}
+	plain, err := l.Unseal(data)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", f, err)
+	}
+	return plain, nil
+}
+
+// Of returns the position from which on a snapshot needs the log.
+func Of(m *archive.Manifest) Position { return Position{Timeline: m.Timeline, Index: m.RaftIndex} }
