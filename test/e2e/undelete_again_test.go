@@ -81,7 +81,7 @@ func undeleteHeldVolume(o operator) {
 	o.has("pvc/data -n hold", "{.spec.volumeName}", "held")
 }
 
-// revertUnfinished has an object that an interrupted run has left, one that is being deleted, and one that was replaced.
+// revertUnfinished has a half-created object, one that is being deleted, and one that was replaced.
 func revertUnfinished(o operator) {
 	o.kubectl("create ns mooring")
 	o.kubectl("create cm half -n mooring --from-literal=a=b")
