@@ -14,6 +14,7 @@ import (
 	"go.etcd.io/etcd/pkg/v3/idutil"
 	"golang.org/x/sync/semaphore"
 
+	"keelson.io/keelson/etcdapi/internal/culprit"
 	"keelson.io/keelson/etcdapi/lessor"
 	"keelson.io/keelson/etcdapi/peerapi"
 	"keelson.io/keelson/etcdapi/quota"
@@ -41,6 +42,7 @@ type assembly struct {
 	versions   versions
 	quota      *quota.Quota
 	bypass     *bypass
+	culprits   *culprit.Finder
 	reserve    *quota.Reserve
 	disk       disk
 	cluster    *clusterService
@@ -78,6 +80,7 @@ func assemble(opts Options, parts Parts) (*assembly, error) {
 	a.reserve = a.newReserve()
 	a.disk = disk{log: a.Log, reserve: a.reserve}
 	a.quota = a.newQuota()
+	a.culprits = a.newCulprits()
 	a.bypass = &bypass{opts: a.opts, store: a.Store, proposer: a.proposer, stop: a.stop, withdrawn: map[uint64]int{}}
 	a.cluster = a.newCluster()
 	a.leases = a.newLeases()

@@ -129,6 +129,7 @@ func (a *assembly) start() (*Server, error) {
 		func() { s.integrity.Run(a.stop) },
 		func() { a.quota.Run(a.stop) },
 		func() { a.reserve.Run(a.stop) },
+		func() { a.culprits.Run(a.stop) },
 		func() {
 			if a.publish() {
 				a.quota.Inherit()
@@ -175,6 +176,7 @@ func (a *assembly) newGRPC(gate *gate) (*grpc.Server, *grpchealth.Server, *clien
 	pb.RegisterMaintenanceServer(server, a.newMaintenance())
 	pb.RegisterAuthServer(server, a.newAuth())
 	objectspb.RegisterObjectsServer(server, &objectsService{store: a.Store, auth: a.Authority, inFlight: a.inFlight})
+	objectspb.RegisterSpaceServer(server, &spaceService{finder: a.culprits, auth: a.Authority, stop: a.stop})
 	health := grpchealth.NewServer() // serving, for the whole server
 	healthpb.RegisterHealthServer(server, health)
 	a.metrics.rpc.initialize(server.GetServiceInfo())

@@ -1,0 +1,30 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+// Package culprit names those that use up the store's space, before anything is refused.
+//
+// There are three kinds of culprits:
+//
+//   - From 80 % of the quota on, the consumers that fill the store.
+//   - What has 80 % of its limit in --quota-limits.
+//   - An object that is rewritten without end, however empty the store is.
+//
+// Each comes with its field managers and with advice. The log, the metrics and keelsonctl show the same culprits.
+//
+// # Place on the request's path
+//
+// None. A Finder reads the store's index in the background, and a few values for the managers. A put does no work for
+// it. Package quota decides what is refused, and does not depend on this package.
+//
+// # Invariants
+//
+//   - The culprits of each kind, their managers and the lengths of all names are bounded (invariant 7). So are the
+//     metrics.
+//   - Metrics need no user. So they have a name from a key only if a value under it is an object of Kubernetes. The
+//     names of limits are the operator's own.
+//   - Of a value, only the names of its managers are shown.
+//
+// # Imports
+//
+// quota, sqlstore, registry, metrics, the Prometheus client, clockwork and zap.
+package culprit

@@ -1,0 +1,62 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package culprit
+
+import (
+	"time"
+
+	"go.uber.org/zap"
+)
+
+const (
+	// repeatAfter is the time after which the log names a culprit again. A store that each compaction takes below
+	// nearPercent for a moment gets no more lines than one that stays above.
+	repeatAfter = 10 * time.Minute
+	// loopPatience is how long a loop lasts before the log names it. A rollout rewrites its Deployment for a while.
+	loopPatience = 2 * time.Minute
+)
+
+var messages = map[Kind]string{
+	Quota: "a consumer fills the store, which is near its quota",
+	Limit: "a limit of --quota-limits is nearly reached",
+	Loop:  "an object is rewritten without end",
+}
+
+// journal writes culprits to the log.
+type journal struct {
+	logger  *zap.Logger
+	entries map[identity]*journalEntry
+}
+
+type journalEntry struct {
+	due    time.Time // of the next line
+	seen   time.Time
+	logged bool
+}
+
+// note takes the culprits of a look.
+func (j *journal) note(now time.Time, all []Culprit) {
+	for _, c := range all {
+		id := identity{c.Kind, c.Name}
+		e := j.entries[id]
+		if e == nil {
+			e = &journalEntry{due: now}
+			if c.Kind == Loop {
+				e.due = now.Add(loopPatience)
+			}
+			j.entries[id] = e
+		}
+		if e.seen = now; now.Before(e.due) {
+			continue
+		}
+		e.due, e.logged = now.Add(repeatAfter), true
+		j.logger.Warn(messages[c.Kind], zap.String("culprit", c.Name), zap.Strings("managers", c.Managers()),
+			zap.String("detail", c.Text()), zap.String("advice", c.Advice()))
+	}
+	for id, e := range j.entries {
+		if e.seen.Before(now) && (!e.logged || !now.Before(e.due)) {
+			delete(j.entries, id)
+		}
+	}
+}
