@@ -44,6 +44,7 @@ func (a *app) examineCluster(ctx context.Context, e *examination, dir datadir.Di
 	c.compareHashes(ctx)
 	c.checkLearners(ctx)
 	c.checkQuota()
+	c.checkCulprits(ctx)
 	c.checkAlarms(ctx)
 	c.checkConnections(ctx)
 	c.checkMetrics(ctx)
@@ -83,7 +84,7 @@ func (c *clinic) checkQuorum() {
 	case alive < quorum:
 		lost := "restore a snapshot."
 		if alive > 0 {
-			lost = "turn them off, and let one member continue alone, by one start with --force-new-cluster: follow \"The quorum is lost\" in docs/operations.md."
+			lost = "turn them off, and let one member continue alone with 'keelsonctl recover': follow \"The quorum is lost\" in docs/operations.md."
 		}
 		f.Level, f.Do = levelError, "The cluster accepts no writes. Start the members that do not answer. If they are lost for good, "+lost
 	case alive == quorum && alive < voters:

@@ -65,6 +65,7 @@ func NewCommand(env *cli.Env) *cobra.Command {
 
 With --endpoints, doctor compares all members of the cluster: versions, revisions, hashes
 of the data, clocks, certificates, alarms, scheduled snapshots, and how far learners are.
+It names who fills the store, and objects that are rewritten without end.
 With --data-dir, it examines the machine that it runs on: how fast the disk syncs writes,
 free space, access rights, and the limits of the member that runs on the directory.
 Without either, it examines the cluster at 127.0.0.1:2379.

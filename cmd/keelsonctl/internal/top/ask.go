@@ -32,6 +32,7 @@ type answer struct {
 	revision int64
 	spaces   map[subject]space
 	sizes    bool // whether the member knows more than the number of objects; an etcd does not
+	culprits []*objectspb.Culprit
 }
 
 // restFactor is the least time between two questions to a member, in multiples of the time that the first one took. It
@@ -73,6 +74,9 @@ func (t *top) ask(ctx context.Context, conn *grpc.ClientConn) (answer, error) {
 	a, err := t.askUsage(ctx, objectspb.NewObjectsClient(conn))
 	if status.Code(err) == codes.Unimplemented {
 		return t.askKeys(ctx, pb.NewKVClient(conn))
+	}
+	if err == nil {
+		a.culprits, err = t.askCulprits(ctx, objectspb.NewSpaceClient(conn))
 	}
 	return a, err
 }

@@ -22,6 +22,7 @@ type usageResult struct {
 	Total    usageRow    `json:"total"`
 	Rows     []*usageRow `json:"rows"`
 	Problems []string    `json:"problems,omitempty"`
+	Culprits []culprit   `json:"culprits,omitempty"`
 }
 
 // usageRow has the numbers of one resource, namespace or manager, or of several of these together. Numbers that nobody
@@ -47,6 +48,7 @@ func (t *top) result(now time.Time) *usageResult {
 	newest, watchers := t.newest()
 	writes, seconds := t.traffic.sum(now)
 	r := &usageResult{Time: now.UTC().Truncate(time.Second), Revision: newest.revision, Seconds: seconds, Rows: []*usageRow{}, Problems: t.problems(now)}
+	r.Culprits = t.culprits()
 	rows := map[origin]*usageRow{}
 	update := func(by origin, change func(*usageRow)) {
 		if t.only != "" && by.namespace != t.only {

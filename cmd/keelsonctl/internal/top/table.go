@@ -69,6 +69,7 @@ func (t *top) frame(now time.Time, width, height int) []string {
 	for _, p := range r.Problems {
 		lines = append(lines, cli.Wrap("! "+cli.Printable(p), width)...)
 	}
+	lines = append(lines, r.culpritLines(width, height/3)...)
 	lines = append(lines, "")
 	hidden := 0
 	if room := max(height-len(lines)-2, 1); len(r.Rows) > room {

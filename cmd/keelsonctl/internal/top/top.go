@@ -61,7 +61,10 @@ json or -o yaml, the command counts for one interval and prints the result.
   MANAGERS   the field managers that write most
 
 The rates are averages of the last ten seconds. A member that is an etcd knows neither
-sizes nor watchers. The command watches all writes, as one more API server does.`,
+sizes nor watchers. The command watches all writes, as one more API server does.
+
+Above the table, it names the culprits: who fills a store that has 80% of its quota, a
+limit that is nearly reached, and objects that are rewritten without end.`,
 		Example: `  keelsonctl top --by resource,namespace
   keelsonctl top --by manager -n kube-system
   keelsonctl top --sort-by size --once`,
@@ -211,6 +214,9 @@ func (t *top) finish() (done bool, err error) {
 	}
 	if t.Output != cli.FormatTable {
 		return true, t.Print(result, cli.Table{})
+	}
+	for _, c := range result.Culprits {
+		_, _ = fmt.Fprintf(t.Err, "warning: %s\n  %s\n", cli.Printable(c.Text), cli.Printable(c.Advice)) // the table matters more
 	}
 	_, err = fmt.Fprintln(t.Out, strings.Join(result.lines(t, t.Width()), "\n"))
 	return true, err

@@ -1,0 +1,58 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package doctor
+
+import (
+	"context"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"keelson.io/keelson/cmd/keelsonctl/internal/connect"
+	"keelson.io/keelson/etcdapi/objectspb"
+)
+
+const culpritCheck = "culprit"
+
+// checkCulprits names who fills the store or a limit, and objects in a loop. It asks all members, because their quotas
+// and limits may differ, and names each culprit once.
+func (c *clinic) checkCulprits(ctx context.Context) {
+	answers, errs := make([]*objectspb.CulpritsResponse, len(c.Members)), make([]error, len(c.Members))
+	c.each(len(c.Members), func(i int) {
+		if p := c.Members[i]; p.status != nil && p.Server != "etcd" {
+			answers[i], errs[i] = c.askCulprits(ctx, p.Endpoint)
+		}
+	})
+	named := map[[2]string]bool{}
+	for i, p := range c.Members {
+		if err := errs[i]; err != nil && status.Code(err) != codes.Unimplemented { // an earlier release knows none
+			f := finding{levelWarning, culpritCheck, p.Name, "not examined: " + connect.Reason(err), "Run doctor again."}
+			if connect.Refused(err) {
+				f.Do = "Give a user with the role root by --user."
+			}
+			c.add(f)
+		}
+		for _, found := range answers[i].GetCulprits() {
+			if id := [2]string{found.Kind, found.Name}; !named[id] {
+				named[id] = true
+				f := finding{levelWarning, culpritCheck, "", found.Text, found.Advice}
+				if found.Refused {
+					f.Level = levelError
+				}
+				c.add(f)
+			}
+		}
+	}
+}
+
+func (c *clinic) askCulprits(ctx context.Context, endpoint string) (*objectspb.CulpritsResponse, error) {
+	conn, err := c.client.Dial(endpoint)
+	if err != nil {
+		return nil, err
+	}
+	defer func() { _ = conn.Close() }() // nothing was written
+	return connect.Within(ctx, c.Connection.CommandTimeout, func(ctx context.Context) (*objectspb.CulpritsResponse, error) {
+		return objectspb.NewSpaceClient(conn).Culprits(ctx, &objectspb.CulpritsRequest{Key: []byte{0}, RangeEnd: []byte{0}})
+	})
+}
