@@ -44,6 +44,24 @@ spec:
         summary: 'Member {{ $labels.member }} of {{ $labels.job }} is {{ $value | humanize }} entries behind the leader.'
         runbook: docs/monitoring.md#keelsonmemberbehind
 
+    - alert: KeelsonMemberWaits
+      expr: keelson_auto_join_waiting == 1
+      for: 5m
+      labels:
+        severity: warning
+      annotations:
+        summary: '{{ $labels.instance }} ({{ $labels.job }}) waits to found or join its cluster, or for its vote.'
+        runbook: docs/monitoring.md#keelsonmemberwaits
+
+    - alert: KeelsonMemberWasDamaged
+      expr: keelson_damaged_directories > 0
+      for: 1m
+      labels:
+        severity: warning
+      annotations:
+        summary: '{{ $labels.instance }} ({{ $labels.job }}) has moved damaged files aside.'
+        runbook: docs/monitoring.md#keelsonmemberwasdamaged
+
     - alert: KeelsonWritesRefused
       # The last part is for a disk that hangs: writes wait, and no sync ends.
       expr: |-
@@ -81,6 +99,53 @@ spec:
       annotations:
         summary: 'The quota of {{ $labels.instance }} ({{ $labels.job }}) is full in {{ $value | humanizeDuration }} at the present rate.'
         runbook: docs/monitoring.md#keelsonquotafillsup
+
+    - alert: KeelsonQuotaCulprit
+      # The metric exists from 80 % of the quota on. The cause and the managers are no labels of the alert: it would start
+      # again whenever they change.
+      expr: max by (cluster, namespace, job, culprit) (max_over_time(keelson_quota_culprit_bytes{kind="quota"}[1m]))
+      for: 1m
+      labels:
+        severity: warning
+      annotations:
+        summary: '{{ $labels.job }} is near its quota. It is filled by {{ $labels.culprit }}, with {{ $value | humanize1024 }}B.'
+        description: >-
+          {{ range printf "topk(1, keelson_quota_culprit_bytes{cluster=%q,namespace=%q,job=%q,culprit=%q})"
+          $labels.cluster $labels.namespace $labels.job $labels.culprit | query }}
+          {{- with .Labels.managers }}Written by {{ . }}. {{ end }}
+          {{- if eq .Labels.cause "history" }}Stop what rewrites these objects. Compactions then free the space.
+          {{- else }}Stop what creates these objects, and delete those that are not needed.{{ end }}{{ end }}
+        runbook: docs/monitoring.md#keelsonquotaculprit
+
+    - alert: KeelsonLimitNearlyReached
+      # The metric exists from 80 % of a limit on.
+      expr: max by (cluster, namespace, job, culprit) (max_over_time(keelson_quota_culprit_bytes{kind="limit"}[1m]))
+      for: 1m
+      labels:
+        severity: warning
+      annotations:
+        summary: '{{ $labels.culprit }} in {{ $labels.job }} is near its limit, with {{ $value | humanize1024 }}B.'
+        description: >-
+          {{ range printf "topk(1, keelson_quota_culprit_bytes{cluster=%q,namespace=%q,job=%q,culprit=%q})"
+          $labels.cluster $labels.namespace $labels.job $labels.culprit | query }}
+          {{- with .Labels.managers }}Written by {{ . }}. {{ end }}
+          {{- if eq .Labels.cause "history" }}Stop what rewrites these objects. Compactions then free the space.
+          {{- else }}Stop what creates these objects, and delete those that are not needed.{{ end }}{{ end }}
+        runbook: docs/monitoring.md#keelsonlimitnearlyreached
+
+    - alert: KeelsonHotObject
+      expr: max by (cluster, namespace, job, object) (max_over_time(keelson_hot_object_writes_per_second[1m]))
+      for: 10m
+      labels:
+        severity: warning
+      annotations:
+        summary: '{{ $labels.object }} of {{ $labels.job }} is rewritten {{ $value | humanize }} times a second.'
+        description: >-
+          {{ range printf "topk(1, keelson_hot_object_writes_per_second{cluster=%q,namespace=%q,job=%q,object=%q})"
+          $labels.cluster $labels.namespace $labels.job $labels.object | query }}
+          {{- with .Labels.managers }}Written by {{ . }}. {{ end }}{{ end -}}
+          Stop the controller that loops, or one of two that undo each other's changes.
+        runbook: docs/monitoring.md#keelsonhotobject
 
     - alert: KeelsonSyncSlow
       expr: histogram_quantile(0.99, rate(etcd_disk_wal_fsync_duration_seconds_bucket[5m])) > 0.1

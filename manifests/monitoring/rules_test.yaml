@@ -422,3 +422,86 @@ tests:
       exp_annotations:
         summary: 'A certificate of a (etcd) expires in 1d 0h 0m 0s: day.crt'
         runbook: docs/monitoring.md#keelsoncertificateexpires
+
+- name: a consumer fills the store, by objects and then by history, and the alert lasts while its managers change
+  interval: 30s
+  input_series:
+  - series: keelson_quota_culprit_bytes{job="etcd",instance="a",kind="quota",culprit="reports.example.com",cause="objects",managers="scanner"}
+    values: 1048576+0x9 stale
+  - series: keelson_quota_culprit_bytes{job="etcd",instance="a",kind="quota",culprit="reports.example.com",cause="history",managers="a, b"}
+    values: _x10 1048576+0x9 stale
+  - series: keelson_quota_culprit_bytes{job="other-etcd",instance="b",kind="limit",culprit="events",cause="objects"}
+    values: 2097152+0x9 stale
+  alert_rule_test:
+  - {alertname: KeelsonQuotaCulprit, eval_time: 0m}
+  - alertname: KeelsonQuotaCulprit
+    eval_time: 1m
+    exp_alerts:
+    - exp_labels: {job: etcd, culprit: reports.example.com, severity: warning}
+      exp_annotations:
+        summary: etcd is near its quota. It is filled by reports.example.com, with 1MiB.
+        description: Written by scanner. Stop what creates these objects, and delete those that are not needed.
+        runbook: docs/monitoring.md#keelsonquotaculprit
+  - alertname: KeelsonQuotaCulprit
+    eval_time: 5m
+    exp_alerts:
+    - exp_labels: {job: etcd, culprit: reports.example.com, severity: warning}
+      exp_annotations:
+        summary: etcd is near its quota. It is filled by reports.example.com, with 1MiB.
+        description: Written by a, b. Stop what rewrites these objects. Compactions then free the space.
+        runbook: docs/monitoring.md#keelsonquotaculprit
+  - {alertname: KeelsonQuotaCulprit, eval_time: 11m}
+  - alertname: KeelsonLimitNearlyReached
+    eval_time: 1m
+    exp_alerts:
+    - exp_labels: {job: other-etcd, culprit: events, severity: warning}
+      exp_annotations:
+        summary: events in other-etcd is near its limit, with 2MiB.
+        description: Stop what creates these objects, and delete those that are not needed.
+        runbook: docs/monitoring.md#keelsonlimitnearlyreached
+
+- name: an object is rewritten without end, and a Deployment only during its rollout
+  interval: 30s
+  input_series:
+  - series: keelson_hot_object_writes_per_second{job="etcd",instance="a",object="configmaps/state in namespace shop",managers="argocd, operator"}
+    values: 20+0x40
+  - series: keelson_hot_object_writes_per_second{job="etcd",instance="b",object="configmaps/state in namespace shop",managers="operator"}
+    values: 19+0x40
+  - series: keelson_hot_object_writes_per_second{job="etcd",instance="a",object="deployments.apps/web in namespace shop"}
+    values: 3+0x12 stale
+  alert_rule_test:
+  - {alertname: KeelsonHotObject, eval_time: 9m}
+  - alertname: KeelsonHotObject
+    eval_time: 10m
+    exp_alerts:
+    - exp_labels: {job: etcd, object: configmaps/state in namespace shop, severity: warning}
+      exp_annotations:
+        summary: configmaps/state in namespace shop of etcd is rewritten 20 times a second.
+        description: Written by argocd, operator. Stop the controller that loops, or one of two that undo each other's changes.
+        runbook: docs/monitoring.md#keelsonhotobject
+
+- name: one member heals at once and keeps its damaged files, and another one goes on waiting
+  interval: 1m
+  input_series:
+  - series: keelson_auto_join_waiting{job="etcd",instance="a"}
+    values: 1 0+0x9
+  - series: keelson_damaged_directories{job="etcd",instance="a"}
+    values: 1+0x7 0+0x2
+  - series: keelson_auto_join_waiting{job="etcd",instance="b"}
+    values: 1+0x10
+  alert_rule_test:
+  - alertname: KeelsonMemberWaits
+    eval_time: 5m
+    exp_alerts:
+    - exp_labels: {job: etcd, instance: b, severity: warning}
+      exp_annotations:
+        summary: b (etcd) waits to found or join its cluster, or for its vote.
+        runbook: docs/monitoring.md#keelsonmemberwaits
+  - alertname: KeelsonMemberWasDamaged
+    eval_time: 5m
+    exp_alerts:
+    - exp_labels: {job: etcd, instance: a, severity: warning}
+      exp_annotations:
+        summary: a (etcd) has moved damaged files aside.
+        runbook: docs/monitoring.md#keelsonmemberwasdamaged
+  - {alertname: KeelsonMemberWasDamaged, eval_time: 8m}

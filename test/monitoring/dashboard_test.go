@@ -64,7 +64,11 @@ func (f *fixture) testDashboard(t *testing.T) {
 	}
 	for _, p := range dashboard.Panels {
 		for _, target := range p.Targets {
-			expr := strings.NewReplacer("$job", job, "$cluster", "", "$__rate_interval", rateOver).Replace(target.Expr)
+			of := job
+			if ofCulprits(target.Expr) {
+				of = crowdedJob
+			}
+			expr := strings.NewReplacer("$job", of, "$cluster", "", "$__rate_interval", rateOver).Replace(target.Expr)
 			eventually(t, p.Title+": data for "+expr, func() bool {
 				before := len(p.lines)
 				for _, s := range f.queryRange(expr, f.started, max(time.Since(f.started)/150, 200*time.Millisecond)) {

@@ -34,7 +34,7 @@ const (
 	troubleJob = "trouble-etcd"
 )
 
-// fixture is a cluster of three members and a member with faults, which a Prometheus scrapes.
+// fixture is a cluster of three members, a member with faults and a crowded one, which a Prometheus scrapes.
 type fixture struct {
 	*prometheus
 	members harness.Members
@@ -63,6 +63,7 @@ func start(t *testing.T) *fixture {
 	eventually(t, "the first snapshot", func() bool { // until then, the backup is overdue
 		return slices.ContainsFunc(f.members, func(m *harness.Server) bool { return snapshotDue.MatchString(f.metrics(t, m)) })
 	})
+	crowded := startCrowded(t, secured(certificate))
 	f.trouble = startTrouble(t, secured(authority.Issue(harness.Leaf{CN: "member", Hosts: []string{"127.0.0.1"}})))
 	if _, err := f.trouble.Client(t).Put(t.Context(), "/registry/secrets/default/large-first", strings.Repeat("x", 1<<20)); err != nil {
 		t.Fatal(err)
@@ -94,7 +95,7 @@ func start(t *testing.T) *fixture {
 		}
 		decode(t, read(t, manifests+"scrape.yaml"), &file)
 		config := file.Configs[0]
-		if name != troubleJob && config["job_name"] != name {
+		if name == job && config["job_name"] != name {
 			t.Errorf("the job in scrape.yaml is %v", config["job_name"])
 		}
 		config["job_name"] = name
@@ -111,7 +112,7 @@ func start(t *testing.T) *fixture {
 	f.prometheus = startPrometheus(t, map[string]any{
 		"global":         map[string]any{"scrape_interval": scrapeEvery, "scrape_timeout": scrapeEvery, "evaluation_interval": scrapeEvery},
 		"rule_files":     []string{rules},
-		"scrape_configs": []any{scrape(job, f.members...), scrape(troubleJob, f.trouble.Server)},
+		"scrape_configs": []any{scrape(job, f.members...), scrape(troubleJob, f.trouble.Server), scrape(crowdedJob, crowded)},
 	})
 	return f
 }
@@ -151,6 +152,7 @@ func TestMonitoring(t *testing.T) {
 	t.Run("quiet", f.testQuiet)
 	cancel()
 	load.Wait()
+	t.Run("culprits", f.testCulprits)
 	t.Run("trouble", f.testTrouble)
 	t.Run("members", f.testMembers)
 	t.Run("mixin", f.testMixin)
