@@ -4,57 +4,131 @@
 package e2e
 
 import (
-	"crypto/rand"
 	"errors"
 	"fmt"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
 
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	clientv3 "go.etcd.io/etcd/client/v3"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"keelson.io/keelson/test/e2e/controlplane"
 )
 
-// TestQuota fills the store of a control plane. Its nodes and controllers must go on renewing their Leases, and
-// deletions must end the alarm.
+// noSpace is a part of etcd's error at the quota.
+const noSpace = "database space exceeded"
+
+// TestQuota writes one custom resource without end: by new objects, and by a hot loop on a plain and on an encrypted
+// object. Only that resource may be refused, and it must be possible to delete it. Then an etcd takes the member's
+// place, and the same writer stops the cluster.
 func TestQuota(t *testing.T) {
 	if env.store != controlplane.StoreKeelson {
-		t.Skip("etcd refuses heartbeats at its quota")
+		t.Skip("the test has its own part for etcd")
 	}
 	opts := env.options
-	opts.QuotaBytes = 16 << 20
+	// The test compacts. On a slow machine, kube-apiserver would free the history faster than a loop writes it.
+	opts.QuotaBytes, opts.CompactionEvery = 8<<20, time.Hour
+	opts.EncryptionFile = filepath.Join(env.builder.RepoDir(), "test", "e2e", "testdata", "encryption-vaults.yaml")
 	cluster := startCluster(t, "quota", opts)
-	configMaps := cluster.Client().CoreV1().ConfigMaps(metav1.NamespaceDefault)
-	fill := func() error {
-		data := make([]byte, 200<<10)
-		_, _ = rand.Read(data) // it never fails
-		_, err := configMaps.Create(t.Context(), &corev1.ConfigMap{
-			ObjectMeta: metav1.ObjectMeta{GenerateName: "filler-"}, BinaryData: map[string][]byte{"data": data},
-		}, metav1.CreateOptions{})
-		return err
+	member := cluster.Store().Members()[0]
+	o := operator{T: t, cluster: cluster, ctl: build(t, env.builder.Keelsonctl)}
+	o.flags = append([]string{"--endpoints", member.ClientURL()}, cluster.Store().ToolFlags()...)
+	o.create("default", definition("Report")+"\n---\n"+definition("Vault"))
+	o.kubectl("wait --for=condition=Established crd --all")
+	o.kubectl("create deployment web --image=registry.example.com/web:0 --replicas=3")
+	step := func(name string, test func(operator)) {
+		if !t.Run(name, func(t *testing.T) { test(operator{t, cluster, o.ctl, o.flags}) }) {
+			t.FailNow()
+		}
 	}
 
-	// A compaction may free some space. Only renewals since the last write that passed count.
-	full := time.Now()
-	eventually(t, "renewals of all Leases at the quota", func() error {
-		err := fill()
-		for ; err == nil; err = fill() {
-			full = time.Now()
-		}
-		if !strings.Contains(err.Error(), "database space exceeded") {
-			return err
-		}
+	step("objects", func(o operator) {
+		flood := startFlood(o, "Report", newObjects)
+		o.survives(flood, "objects")
+		o.keelsonctl("doctor", 1, "filled by reports.undo.example.com", "written by "+floodManager, "delete those that are not needed")
 		// The controllers would end after ten seconds without a renewal.
-		return errors.Join(renewedSince(t, cluster, corev1.NamespaceNodeLease, full.Add(time.Second)),
-			renewedSince(t, cluster, metav1.NamespaceSystem, full.Add(11*time.Second)))
+		eventually(o.T, "renewals of all Leases at the quota", func() error {
+			return errors.Join(renewedSince(o.T, cluster, corev1.NamespaceNodeLease, flood.full.Add(time.Second)),
+				renewedSince(o.T, cluster, metav1.NamespaceSystem, flood.full.Add(11*time.Second)))
+		})
+		o.kubectl("wait nodes --all --for=condition=Ready --timeout=0")
+		o.kubectl("delete reports flood-0 flood-1 flood-2")
+		flood.stop()
+		// The mark of a deletion copies the object. So all of them need more than the margin, and wait for compactions.
+		attempts := 0
+		eventually(o.T, "the deletion of all objects", func() error {
+			attempts++
+			out, code := o.run("", opts.Kubernetes.Kubectl, "delete", "reports", "--all", "--wait=false")
+			if code != 0 {
+				o.compactFull()
+				return errors.New(out)
+			}
+			return nil
+		})
+		o.Logf("kubectl delete --all took %d attempts", attempts)
+		eventually(o.T, "the end of all objects", func() error {
+			if left := o.kubectl("get reports -o name"); left != "" {
+				return errors.New(left)
+			}
+			return nil
+		})
 	})
-	must(t, cluster, "wait", "nodes", "--all", "--for=condition=Ready", "--timeout=0")
+	for _, kind := range []string{"Report", "Vault"} {
+		step("loop of a "+kind, func(o operator) {
+			o.compactFull()
+			flood := startFlood(o, kind, hotLoop)
+			o.survives(flood, strings.ToLower(kind))
+			o.keelsonctl("doctor", 1, "filled by "+strings.ToLower(kind)+"s.undo.example.com", "rewrites in a loop")
+			o.kubectl("delete " + kind + " flood")
+		})
+	}
 	checkComponents(t, cluster)
 
-	check(t, configMaps.DeleteCollection(t.Context(), metav1.DeleteOptions{}, metav1.ListOptions{}))
-	eventually(t, "a write after the deletions", fill)
+	step("etcd", func(o operator) {
+		o.compactFull()
+		etcd := build(o.T, env.builder.Etcd)
+		check(o.T, member.Stop(o.Context()))
+		keelsonctl(o.T, o.ctl, "migrate", "undo", "--from", member.DataDir())
+		member.Become(controlplane.StoreEtcd, etcd)
+		check(o.T, member.Start(o.Context()))
+		eventually(o.T, "a write to etcd", func() error {
+			_, err := cluster.Client().CoreV1().ConfigMaps("default").Create(o.Context(),
+				&corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{GenerateName: "probe-"}}, metav1.CreateOptions{})
+			return err
+		})
+		startFlood(o, "Report", newObjects)
+		for _, line := range []string{
+			"set image deployment/web web=registry.example.com/web:etcd", "delete reports flood-0", "annotate leases --all -n kube-node-lease a=b",
+		} {
+			if out, code := o.run("", opts.Kubernetes.Kubectl, strings.Fields(line)...); code == 0 || !strings.Contains(out, noSpace) {
+				o.Errorf("kubectl %s on a full etcd: exit code %d\n%s", line, code, out)
+			}
+		}
+	})
+}
+
+// compactFull is compact without a write, which a full store would refuse.
+func (o operator) compactFull() {
+	o.Helper()
+	store := o.store()
+	r, err := store.Get(o.Context(), "/")
+	check(o.T, err)
+	if _, err = store.Compact(o.Context(), r.Header.Revision, clientv3.WithCompactPhysical()); !errors.Is(err, rpctypes.ErrCompacted) {
+		check(o.T, err)
+	}
+}
+
+// survives checks that a Deployment rolls out an image, and that all nodes are ready, while a flood is refused.
+func (o operator) survives(f *flood, tag string) {
+	o.Helper()
+	o.kubectl("set image deployment/web web=registry.example.com/web:" + tag)
+	o.kubectl("rollout status deployment/web --timeout=60s")
+	f.awaitRefusal()
+	o.kubectl("wait nodes --all --for=condition=Ready --timeout=0")
 }
 
 // renewedSince returns nil if a namespace has Leases, and all were renewed after a time.
