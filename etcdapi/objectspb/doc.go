@@ -5,8 +5,8 @@
 //
 // Place on the request's path: etcdapi serves the messages, and keelsonctl is a client.
 //
-// The .proto files are the source; "make proto" generates the Go files. The version is in the name of the proto package.
-// Within a version, fields and calls are only added.
+// The .proto files are the source; "make proto" generates the Go files. The version is in the name of the proto
+// package. Within a version, fields and calls are only added.
 //
 // Allowed imports: those of generated code.
 package objectspb

@@ -76,8 +76,8 @@ func sizes(e *mvcc.Entry) (live, history int64) {
 	return int64(e.Last().Size), history
 }
 
-// survey reads one version from each of equal parts of the bytes of some keys. A manager thus counts by the space that it has
-// filled, whether with many objects or with one.
+// survey reads one version from each of equal parts of the bytes of some keys. A manager thus counts by the space that
+// it has filled, whether with many objects or with one.
 func (f *Finder) survey(ctx context.Context, index *mvcc.View, all keys) *survey {
 	s := &survey{at: f.opts.Clock.Now()}
 	var most int64

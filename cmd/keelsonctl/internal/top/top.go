@@ -216,7 +216,7 @@ func (t *top) finish() (done bool, err error) {
 		return true, t.Print(result, cli.Table{})
 	}
 	for _, c := range result.Culprits {
-		_, _ = fmt.Fprintf(t.Err, "warning: %s\n  %s\n", cli.Printable(c.Text), cli.Printable(c.Advice)) // the table matters more
+		_, _ = fmt.Fprintf(t.Err, "warning: %s\n  %s\n", cli.Printable(c.Text), cli.Printable(c.Advice))
 	}
 	_, err = fmt.Fprintln(t.Out, strings.Join(result.lines(t, t.Width()), "\n"))
 	return true, err
