@@ -105,7 +105,7 @@ groups:
     annotations:
       summary: '{{ $labels.job }} is near its quota. It is filled by {{ $labels.culprit }}, with {{ $value | humanize1024 }}B.'
       description: >-
-        {{ range printf "topk(1, keelson_quota_culprit_bytes{cluster=%q,namespace=%q,job=%q,culprit=%q})"
+        {{ range printf "topk(1, last_over_time(keelson_quota_culprit_bytes{cluster=%q,namespace=%q,job=%q,culprit=%q}[1m]))"
         $labels.cluster $labels.namespace $labels.job $labels.culprit | query }}
         {{- with .Labels.managers }}Written by {{ . }}. {{ end }}
         {{- if eq .Labels.cause "history" }}Stop what rewrites these objects. Compactions then free the space.
@@ -121,7 +121,7 @@ groups:
     annotations:
       summary: '{{ $labels.culprit }} in {{ $labels.job }} is near its limit, with {{ $value | humanize1024 }}B.'
       description: >-
-        {{ range printf "topk(1, keelson_quota_culprit_bytes{cluster=%q,namespace=%q,job=%q,culprit=%q})"
+        {{ range printf "topk(1, last_over_time(keelson_quota_culprit_bytes{cluster=%q,namespace=%q,job=%q,culprit=%q}[1m]))"
         $labels.cluster $labels.namespace $labels.job $labels.culprit | query }}
         {{- with .Labels.managers }}Written by {{ . }}. {{ end }}
         {{- if eq .Labels.cause "history" }}Stop what rewrites these objects. Compactions then free the space.
@@ -136,7 +136,7 @@ groups:
     annotations:
       summary: '{{ $labels.object }} of {{ $labels.job }} is rewritten {{ $value | humanize }} times a second.'
       description: >-
-        {{ range printf "topk(1, keelson_hot_object_writes_per_second{cluster=%q,namespace=%q,job=%q,object=%q})"
+        {{ range printf "topk(1, last_over_time(keelson_hot_object_writes_per_second{cluster=%q,namespace=%q,job=%q,object=%q}[1m]))"
         $labels.cluster $labels.namespace $labels.job $labels.object | query }}
         {{- with .Labels.managers }}Written by {{ . }}. {{ end }}{{ end -}}
         Stop the controller that loops, or one of two that undo each other's changes.

@@ -443,7 +443,7 @@ tests:
         description: Written by scanner. Stop what creates these objects, and delete those that are not needed.
         runbook: docs/monitoring.md#keelsonquotaculprit
   - alertname: KeelsonQuotaCulprit
-    eval_time: 5m
+    eval_time: 10m # the series has just ended, as after a scrape that fails
     exp_alerts:
     - exp_labels: {job: etcd, culprit: reports.example.com, severity: warning}
       exp_annotations:
