@@ -22,6 +22,9 @@
 // Find and Source.Open read a snapshot as people have it: under any name, compressed or not, with or without a
 // manifest.
 //
+// A place that was opened with recipients encrypts the data by age, under the same names (encrypt.go). Size and SHA-256
+// are those of the encrypted bytes, and the manifest is plain: only reading the rows takes a private key.
+//
 // Invariants:
 //
 //   - An object has its name only when it is complete.
@@ -31,8 +34,8 @@
 //   - An archive unpacks to little more than the header of its database states, and never fills a disk.
 //   - Memory is bounded: one part of an upload (partBytes), zstd's window, and 20 to 40 bytes for each key of the
 //     store.
-//   - Credentials and encryption keys are in no manifest, error or log.
+//   - Credentials and private keys are in no manifest, error or log. A manifest has no key or value of the store.
 //
 // Allowed imports: sqlstore, sqlstore/backend, sqlstore/sqldb, registry, registry/object, minio-go, go-humanize,
-// klauspost's zstd and gzip. Not grpc.
+// klauspost's zstd and gzip, age. Not grpc.
 package archive

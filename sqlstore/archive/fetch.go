@@ -66,9 +66,13 @@ func (m *Manifest) check(ctx context.Context, place Place) error {
 }
 
 // Fetch writes the database file of a snapshot to path, which must not exist: an etcd snapshot with its SHA-256, or a
-// keelson database. It checks the hash. After an error there is no file. Errors: ErrDamaged, ErrNoSpace, fs.ErrExist,
-// ctx's, or one of the place.
+// keelson database. It checks the hash. After an error there is no file. Errors: ErrDamaged, ErrNoKey, ErrNoSpace,
+// fs.ErrExist, ctx's, or one of the place.
 func (m *Manifest) Fetch(ctx context.Context, place Place, path string) error {
+	ring := keyringOf(place)
+	if m.encrypted() && !ring.reads(m.Recipients) {
+		return ring.noKey(m.Recipients)
+	}
 	s, err := m.open(ctx, place)
 	if err != nil {
 		return err
@@ -78,7 +82,7 @@ func (m *Manifest) Fetch(ctx context.Context, place Place, path string) error {
 	if err != nil {
 		return fileError(err)
 	}
-	err = errors.Join(m.decode(f, s), f.Sync(), f.Close())
+	err = errors.Join(m.decode(f, s, ring), f.Sync(), f.Close())
 	if err != nil {
 		return errors.Join(err, os.Remove(path))
 	}
@@ -86,18 +90,9 @@ func (m *Manifest) Fetch(ctx context.Context, place Place, path string) error {
 }
 
 // decode writes the database of the stored data.
-func (m *Manifest) decode(f *os.File, s *stored) error {
-	source := io.Reader(s)
-	if m.Format == FormatNative {
-		d, err := zstd.NewReader(s, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxWindow(windowBytes))
-		if err != nil {
-			return fmt.Errorf("archive: %w", err)
-		}
-		defer d.Close()
-		source = d
-	}
-	written, err := io.Copy(f, io.LimitReader(source, m.DatabaseSize+1))
-	// The hash tells more than what zstd finds, and zstd may not have read the last bytes.
+func (m *Manifest) decode(f *os.File, s *stored, ring keyring) error {
+	written, err := m.copyDatabase(f, s, ring)
+	// The hash tells more than what age and zstd find, and they may not have read the last bytes.
 	if _, rest := io.Copy(io.Discard, s); rest != nil {
 		return rest
 	}
@@ -106,18 +101,36 @@ func (m *Manifest) decode(f *os.File, s *stored) error {
 	case errors.As(err, &failed):
 		return fileError(err)
 	case err != nil:
-		return fmt.Errorf("%w: %s can't be decompressed: %w", ErrDamaged, m.dataName(), err)
+		return fmt.Errorf("%w: %s can't be decoded: %w", ErrDamaged, m.dataName(), err)
 	case written != m.DatabaseSize:
 		return fmt.Errorf("%w: the database in %s does not have the %d bytes that its manifest says", ErrDamaged, m.dataName(), m.DatabaseSize)
 	}
 	return nil
 }
 
+// copyDatabase decrypts and decompresses the stored data.
+func (m *Manifest) copyDatabase(w io.Writer, r io.Reader, ring keyring) (written int64, err error) {
+	if m.encrypted() {
+		if r, err = ring.decrypt(r, m.Recipients); err != nil {
+			return 0, err
+		}
+	}
+	if m.Format == FormatNative {
+		d, err := zstd.NewReader(r, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxWindow(windowBytes))
+		if err != nil {
+			return 0, err
+		}
+		defer d.Close()
+		r = d
+	}
+	return io.Copy(w, io.LimitReader(r, m.DatabaseSize+1))
+}
+
 // Database checks the hash of a snapshot and returns the path of its database file. The caller must call remove after
-// the last use. An etcd snapshot in a folder is used where it is. Others are fetched into a temporary file in dir.
-// Errors are Fetch's.
+// the last use. A plain etcd snapshot in a folder is used where it is. Others are fetched into a temporary file in dir,
+// which only the owner can read. Errors are Fetch's.
 func (m *Manifest) Database(ctx context.Context, place Place, dir string) (path string, remove func() error, err error) {
-	if f, ok := place.(*folder); ok && m.Format == FormatEtcd {
+	if f, ok := place.(*folder); ok && m.Format == FormatEtcd && !m.encrypted() {
 		return filepath.Join(f.dir, m.dataName()), func() error { return nil }, m.check(ctx, place)
 	}
 	tmp, err := os.MkdirTemp(dir, "tmp-snapshot-")

@@ -57,8 +57,9 @@ type OpenOptions struct {
 }
 
 // Open returns the database of the snapshot, compared with the best hash that it has. What the object is, its first
-// bytes decide: a database, plain or compressed by gzip, zstd or zip. The caller must close the file. Errors:
-// ErrDamaged, ErrNoSpace, ctx's, one of the place, or one that says why the object is no snapshot.
+// bytes decide: a database, plain or compressed by gzip, zstd or zip, and perhaps encrypted by age. The caller must
+// close the file. Errors: ErrDamaged, ErrNoKey, ErrNoSpace, ctx's, one of the place, or one that says why the object is
+// no snapshot.
 func (s *Source) Open(ctx context.Context, o OpenOptions) (_ *File, err error) {
 	f := &File{source: s, remove: func() error { return nil }}
 	if m := s.Manifest; m != nil {
@@ -98,7 +99,10 @@ func (f *File) fetch(ctx context.Context, o OpenOptions) error {
 	if err != nil {
 		return fileError(err)
 	}
-	u := &unpacker{ctx: ctx, dir: dir}
+	u := &unpacker{ctx: ctx, dir: dir, ring: keyringOf(f.source.Place)}
+	if m := f.source.beside; m != nil {
+		u.recipients = m.Recipients
+	}
 	f.Path, f.remove = u.path(), func() error { return os.RemoveAll(dir) }
 	return u.unpack(object)
 }
@@ -203,7 +207,9 @@ func (f *File) Describe(ctx context.Context) (*Manifest, error) {
 	case claimed != nil && claimed.describes(m):
 		lineage := m.Lineage
 		*m = *claimed
-		m.Lineage = lineage // the manifest may have none
+		if !m.encrypted() {
+			m.Lineage = lineage // the manifest may have none
+		}
 	case claimed != nil && !s.copied:
 		return nil, claimed.notAbout(m)
 	case claimed == nil && named:

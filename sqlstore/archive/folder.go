@@ -24,6 +24,7 @@ type folder struct {
 	dir   string
 	clock clockwork.Clock
 	isLog bool // see LogOf
+	keyring
 }
 
 // unfinished begins the names of files that are being written.

@@ -21,6 +21,7 @@ const (
 	kindGzip    kind = "gzip"
 	kindZstd    kind = "zstd"
 	kindZip     kind = "zip"
+	kindAge     kind = "age"
 )
 
 // signatures are the magic numbers of the kinds, and of some that can only be named in an error.
@@ -35,6 +36,7 @@ var signatures = []struct {
 	{kindZstd, 0, "\x50\x2a\x4d\x18"}, // pzstd begins with a frame that is skipped
 	{kindZip, 0, "PK\x03\x04"},
 	{kindZip, 0, "PK\x05\x06"}, // without files
+	{kindAge, 0, "age-encryption.org/"},
 	{kindEtcd, 16, "\xed\xda\x0c\xed"},
 	{"bzip2", 0, "BZh"},
 	{"xz", 0, "\xfd7zXZ\x00"},
@@ -66,6 +68,8 @@ func refuse(head []byte) error {
 	case k == kindUnknown:
 		return errors.New("it is neither a snapshot of etcd nor a keelson database, plain or compressed by gzip, zstd or zip: " +
 			"if it is encrypted, decrypt it first; otherwise it is another file, or its beginning is damaged")
+	case k == kindAge:
+		return errors.New("it holds a file of age: unpack it, and name the snapshot in it")
 	default:
 		return fmt.Errorf("it holds a %s archive, which is not read here: unpack it, and name the snapshot in it", k)
 	}

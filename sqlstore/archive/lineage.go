@@ -22,6 +22,20 @@ type lineage struct {
 	Writes marks `json:"writes,omitempty"`
 	// Keys are the oldest keys that exist, by the revisions that created them.
 	Keys marks `json:"keys,omitempty"`
+	// Blurred says that each sum has only its lowest byte.
+	Blurred bool `json:"blurred,omitempty"`
+}
+
+// blurred returns the lineage for the plain manifest of encrypted data. A whole sum would confirm the guess of a row.
+// One byte confirms nothing, and the bytes of many rows still tell two stores apart.
+func (l *lineage) blurred() *lineage {
+	blur := func(all marks) (short marks) {
+		for _, m := range all {
+			short = append(short, mark{m.Revision, m.Sum & 0xff})
+		}
+		return short
+	}
+	return &lineage{Writes: blur(l.Writes), Keys: blur(l.Keys), Blurred: true}
 }
 
 // mark stands for a row.
@@ -63,7 +77,10 @@ func (all *marks) add(revision int64, key, value []byte) {
 
 // find looks for the marks of a later snapshot among those of a snapshot of a revision. It counts those that are there,
 // and those that would be there if both were of one store.
-func (all marks) find(later marks, revision int64) (found, missing int) {
+func (all marks) find(later marks, revision int64, blurred bool) (found, missing int) {
+	if blurred && len(all) == maxMarks { // the sums no longer tell which rows of the last revision are in the list
+		revision = all[maxMarks-1].Revision - 1
+	}
 	for _, m := range later {
 		switch {
 		case slices.Contains(all, m):
@@ -92,8 +109,12 @@ func (m *Manifest) descent(earlier *Manifest) descent {
 	if m.Lineage == nil || earlier.Lineage == nil {
 		return unproved
 	}
-	writes, otherWrites := earlier.Lineage.Writes.find(m.Lineage.Writes, earlier.Revision)
-	keys, otherKeys := earlier.Lineage.Keys.find(m.Lineage.Keys, earlier.Revision)
+	old, later := earlier.Lineage, m.Lineage
+	if old.Blurred || later.Blurred {
+		old, later = old.blurred(), later.blurred()
+	}
+	writes, otherWrites := old.Writes.find(later.Writes, earlier.Revision, old.Blurred)
+	keys, otherKeys := old.Keys.find(later.Keys, earlier.Revision, old.Blurred)
 	switch {
 	case otherWrites > writes, otherKeys > keys:
 		return disproved

@@ -15,7 +15,7 @@ const LogFolder = "log"
 func LogOf(place Place) (Place, error) {
 	switch p := place.(type) {
 	case *folder:
-		return &folder{dir: filepath.Join(p.dir, LogFolder), clock: p.clock, isLog: true}, nil
+		return &folder{dir: filepath.Join(p.dir, LogFolder), clock: p.clock, isLog: true, keyring: p.keyring}, nil
 	case *bucket:
 		log := *p
 		log.folder, log.isLog = p.folder+LogFolder+"/", true

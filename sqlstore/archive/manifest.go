@@ -41,8 +41,13 @@ func (f Format) suffix() string {
 // manifestSuffix is that of a manifest's name.
 const manifestSuffix = ".json"
 
-// manifestVersion is the newest version of Manifest. A field that older programs may ignore does not change it.
-const manifestVersion = 1
+// The versions of Manifest. A field that older programs may ignore does not change the version.
+const (
+	manifestVersion = 1
+	// encryptedVersion is that of encrypted snapshots only. Older programs refuse to read or prune these. The data
+	// keeps its usual name, because they remove objects with other suffixes as leftovers.
+	encryptedVersion = 2
+)
 
 // ErrNewer says that a manifest has a version that only a newer keelson knows.
 var ErrNewer = errors.New("use a newer keelson")
@@ -84,7 +89,7 @@ type Origin struct {
 
 // Manifest describes a snapshot. It is the content of the JSON object beside the data.
 type Manifest struct {
-	// Version of this structure, manifestVersion.
+	// Version of this structure: 2 if there are Recipients, else 1.
 	Version int `json:"version"`
 	// Name of the snapshot: that of its objects without their suffixes.
 	Name   string `json:"name"`
@@ -94,6 +99,8 @@ type Manifest struct {
 	SHA256 string `json:"sha256"`
 	// DatabaseSize is the size in bytes of the file that Fetch writes.
 	DatabaseSize int64 `json:"database_size"`
+	// Recipients are the public keys of age that the data is encrypted to, in ascending order.
+	Recipients []string `json:"recipients,omitempty"`
 	Origin
 	Content
 	// Lineage tells which other snapshots are of the same store. A manifest may lack it.
@@ -166,9 +173,13 @@ func parseManifest(name string, text []byte) (*Manifest, error) {
 	if err := json.Unmarshal(text, m); err != nil {
 		return nil, fmt.Errorf("%w: the manifest of %s is no valid JSON: %w", ErrDamaged, name, err)
 	}
+	known := manifestVersion
+	if m.encrypted() {
+		known = encryptedVersion
+	}
 	switch {
-	case m.Version > manifestVersion:
-		return nil, fmt.Errorf("archive: the manifest of %s has version %d, the newest known is %d: %w", name, m.Version, manifestVersion, ErrNewer)
+	case m.Version > known:
+		return nil, fmt.Errorf("archive: the manifest of %s has version %d, the newest known is %d: %w", name, m.Version, known, ErrNewer)
 	case m.Version < 1:
 		return nil, fmt.Errorf("%w: the manifest of %s has no version", ErrDamaged, name)
 	case m.Name != name:

@@ -78,6 +78,11 @@ type Location struct {
 	// Dir is a folder. Put creates it if it does not exist.
 	Dir string
 	S3  S3
+	// EncryptTo has public keys of age, and files of them, with commas between. What Save stores in the place is then
+	// encrypted to all of them. Open reads the files.
+	EncryptTo string
+	// Identities decrypt what is read from the place. They may be nil.
+	Identities *Identities
 }
 
 // S3 is a folder of an S3 bucket.
@@ -97,6 +102,11 @@ type S3 struct {
 	// BucketLookup says where a request names the bucket: "dns" in the host (virtual-host style), or "path". With
 	// "auto" or nothing, it is the host at Amazon, Google and Alibaba, and the path at all others.
 	BucketLookup string
+	// Role says which service gives temporary keys, in place of CredentialsFile and the variables: "web-identity",
+	// "container" or "instance". RoleEndpoint is its URL; empty: that of the variables, or else Amazon's.
+	Role, RoleEndpoint string
+	// SSE is the encryption that the server is asked for: "AES256", or "aws:kms" with KMSKeyID or the default key.
+	SSE, KMSKeyID string
 }
 
 // likeURL matches what people mean as a URL or as another machine's folder: s3://b, s3:/b, s3:b, s3//b, host:/path.
@@ -104,6 +114,9 @@ var likeURL = regexp.MustCompile(`(?i)^\s*["']?(s3:|s3//|[^/]+:[/\\])`)
 
 // Check returns the faults of the settings themselves. It looks at no file and no server.
 func (l Location) Check() error {
+	if _, _, err := splitRecipients(l.EncryptTo); err != nil {
+		return err
+	}
 	switch {
 	case l.Dir != "" && l.S3 != S3{}:
 		return errors.New("archive: both a folder and an S3 bucket are given: choose one")
@@ -125,15 +138,24 @@ func (l Location) Open(clock clockwork.Clock) (Place, error) {
 	return l.OpenContext(context.Background(), clock)
 }
 
-// OpenContext returns the place. It reads the credentials and certificates, writes nothing, and does not connect. A
-// file or a credential_process that does not answer is an error after 15 seconds, or when ctx ends. Temporary
+// OpenContext returns the place. It reads the keys and certificates, writes nothing, and does not connect to S3. A
+// file, a credential_process or a role that does not answer is an error after 15 seconds, or when ctx ends. Temporary
 // credentials are renewed until ctx ends.
 func (l Location) OpenContext(ctx context.Context, clock clockwork.Clock) (Place, error) {
 	if err := l.Check(); err != nil {
 		return nil, err
 	}
-	if l.Dir != "" {
-		return &folder{dir: l.Dir, clock: clock}, nil
+	ring, err := l.keyring(ctx, clock)
+	if err != nil {
+		return nil, err
 	}
-	return openBucket(ctx, l.S3, clock)
+	if l.Dir != "" {
+		return &folder{dir: l.Dir, clock: clock, keyring: ring}, nil
+	}
+	b, err := openBucket(ctx, l.S3, clock)
+	if err != nil {
+		return nil, err
+	}
+	b.keyring = ring
+	return b, nil
 }

@@ -4,6 +4,7 @@
 package archive
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -12,10 +13,12 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/jonboulle/clockwork"
 	"github.com/minio/minio-go/v7"
+	"github.com/minio/minio-go/v7/pkg/encrypt"
 	"github.com/minio/minio-go/v7/pkg/s3utils"
 )
 
@@ -37,29 +40,42 @@ type bucket struct {
 	where  string
 	clock  clockwork.Clock
 	keys   *keys
-	isLog  bool // see LogOf
+	isLog  bool               // see LogOf
+	sse    encrypt.ServerSide // nil: the bucket's default
+	// encrypts is set when the server has shown that it obeys sse.
+	encrypts *atomic.Bool
+	keyring
 }
 
 // String implements Place.
 func (b *bucket) String() string { return b.where }
 
-// Put implements Place.
+// Put implements Place. A *bytes.Reader costs one request, and no buffer.
 func (b *bucket) Put(ctx context.Context, name string, r io.Reader) error {
-	// Some servers and keys do not allow this. Any other error is that of the upload, too.
-	_ = b.removeLeftovers(ctx)
+	body, size := io.Reader(&reader{ctx: ctx, r: r}), int64(-1)
+	if known, ok := r.(*bytes.Reader); ok && known.Len() <= partBytes {
+		size = int64(known.Len())
+		body = io.NewSectionReader(known, known.Size()-size, size) // the client goes back to the start for a retry
+	} else {
+		// Some servers and keys do not allow this. Any other error is that of the upload, too.
+		_ = b.removeLeftovers(ctx)
+	}
 	endpoint := *b.core.EndpointURL()
-	_, err := b.core.Client.PutObject(ctx, b.bucket, b.folder+name, &reader{ctx: ctx, r: r}, -1,
+	_, err := b.core.Client.PutObject(ctx, b.bucket, b.folder+name, body, size,
 		minio.PutObjectOptions{
-			PartSize: partBytes, NumThreads: 1, ContentType: "application/octet-stream",
+			PartSize: partBytes, NumThreads: 1, ContentType: "application/octet-stream", ServerSideEncryption: b.sse,
 			// Amazon wants it for a bucket with object lock. To Google the client sends all at once, without a sum.
 			SendContentMd5: !s3utils.IsGoogleEndpoint(endpoint),
 			// Without TLS the client would sign each piece of the body, and amazon can't sign these again.
 			DisableContentSha256: s3utils.IsAmazonEndpoint(endpoint) && endpoint.Scheme == "http",
 		})
-	return b.error(err)
+	if err != nil {
+		return b.error(err)
+	}
+	return b.confirmEncryption(ctx, name)
 }
 
-// removeLeftovers ends uploads of snapshots that crashed programs had begun. Their parts are stored, and paid for,
+// removeLeftovers ends uploads of backups that crashed programs had begun. Their parts are stored, and paid for,
 // until then. Other programs may store their own objects in the bucket, and take longer for an upload.
 func (b *bucket) removeLeftovers(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
@@ -71,6 +87,9 @@ func (b *bucket) removeLeftovers(ctx context.Context) error {
 		// Some servers do not say when an upload began. The name has a time, too.
 		name, _, _ := strings.Cut(strings.TrimPrefix(upload.Key, b.folder), ".")
 		taken, _, ours := parseName(name)
+		if !ours && b.isLog { // its name has no time of the upload, so the server must tell it
+			ours = upload.Initiated.Unix() > 0
+		}
 		if !ours || b.clock.Since(taken) < leftoverAge || b.clock.Since(upload.Initiated) < leftoverAge {
 			continue
 		}

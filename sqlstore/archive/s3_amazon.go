@@ -4,6 +4,7 @@
 package archive
 
 import (
+	"errors"
 	"net/http"
 	"regexp"
 	"slices"
@@ -23,6 +24,8 @@ type amazon struct {
 	keys *keys
 	// referred is set when the global endpoint has said that it does not serve the bucket.
 	referred atomic.Bool
+	// served is set when it has given another answer.
+	served atomic.Bool
 }
 
 // signedRegion finds the region in the header Authorization.
@@ -45,12 +48,18 @@ func (a *amazon) RoundTrip(r *http.Request) (*http.Response, error) {
 	moved.URL.Host, moved.Host = host, host
 	k := a.keys.last.Load() // the signature covers the host
 	response, err := a.next.RoundTrip(signer.SignV4(*moved, k.AccessKeyID, k.SecretAccessKey, k.SessionToken, region[1]))
-	// Only a request without a body can be sent again. Each use of a bucket begins with one.
 	global := s3utils.GetRegionFromURL(a.endpoint) == ""
-	if err != nil || !global || r.Body != nil || !slices.Contains(referrals, response.StatusCode) {
+	if err != nil || !global || r.Body != nil && a.served.Load() {
 		return response, err
+	}
+	if !slices.Contains(referrals, response.StatusCode) {
+		a.served.Store(true)
+		return response, nil
 	}
 	_ = response.Body.Close() // it was not needed
 	a.referred.Store(true)
+	if r.Body != nil { // only the client can send it again, and does so after an error
+		return nil, errors.New("the global endpoint does not serve the bucket")
+	}
 	return a.next.RoundTrip(r)
 }

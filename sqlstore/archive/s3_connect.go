@@ -20,7 +20,7 @@ import (
 	"keelson.io/keelson/sqlstore/archive/internal/s3auth"
 )
 
-// CheckFiles returns the faults of the credentials and certificates that show without running a credential_process.
+// CheckFiles returns the faults of the credentials and certificates that show without asking a helper or a role.
 func (s S3) CheckFiles(ctx context.Context, clock clockwork.Clock) error {
 	_, _, err := s.load(ctx, clock)
 	return err
@@ -28,9 +28,9 @@ func (s S3) CheckFiles(ctx context.Context, clock clockwork.Clock) error {
 
 // load reads the credentials and certificates.
 func (s S3) load(ctx context.Context, clock clockwork.Clock) (*s3auth.Keys, *tls.Config, error) {
-	source, err := s3auth.Load(ctx, clock, s.CredentialsFile)
+	role, err := s.role()
 	if err != nil {
-		return nil, nil, fmt.Errorf("%w: %w", errCredentials, err)
+		return nil, nil, err
 	}
 	config := &tls.Config{MinVersion: tls.VersionTLS12}
 	if s.CAFile != "" {
@@ -38,10 +38,20 @@ func (s S3) load(ctx context.Context, clock clockwork.Clock) (*s3auth.Keys, *tls
 			return nil, nil, fmt.Errorf("%w: the CA file: %w", errCredentials, err)
 		}
 	}
+	var source *s3auth.Keys
+	if role.Kind == "" {
+		source, err = s3auth.Load(ctx, clock, s.CredentialsFile)
+	} else {
+		role.Transport = newTransport(config, clock) // a private S3 server is its own token service
+		source, err = role.Load(clock)
+	}
+	if err != nil {
+		return nil, nil, fmt.Errorf("%w: %w", errCredentials, err)
+	}
 	return source, config, nil
 }
 
-func openBucket(ctx context.Context, s S3, clock clockwork.Clock) (Place, error) {
+func openBucket(ctx context.Context, s S3, clock clockwork.Clock) (*bucket, error) {
 	a, err := s.address()
 	if err != nil {
 		return nil, err
@@ -54,7 +64,7 @@ func openBucket(ctx context.Context, s S3, clock clockwork.Clock) (Place, error)
 }
 
 // connect returns the bucket. It fetches the keys, so that missing ones are an error at once.
-func (a address) connect(k *keys, transport http.RoundTripper, clock clockwork.Clock) (Place, error) {
+func (a address) connect(k *keys, transport http.RoundTripper, clock clockwork.Clock) (*bucket, error) {
 	if _, err := k.Retrieve(); err != nil {
 		return nil, err
 	}
@@ -69,7 +79,10 @@ func (a address) connect(k *keys, transport http.RoundTripper, clock clockwork.C
 		return nil, fmt.Errorf("archive: %w", err)
 	}
 	core.SetS3EnableDualstack(strings.Contains(a.endpoint.Host, "dualstack"))
-	return &bucket{core: *core, bucket: a.bucket, folder: a.folder, where: a.String(), clock: clock, keys: k}, nil
+	return &bucket{
+		core: *core, bucket: a.bucket, folder: a.folder, where: a.String(), clock: clock, keys: k,
+		sse: a.sse, encrypts: new(atomic.Bool),
+	}, nil
 }
 
 // keys is the client's credentials.Provider.

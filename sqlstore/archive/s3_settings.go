@@ -15,6 +15,7 @@ import (
 	"unicode"
 
 	"github.com/minio/minio-go/v7"
+	"github.com/minio/minio-go/v7/pkg/encrypt"
 	"github.com/minio/minio-go/v7/pkg/s3utils"
 )
 
@@ -25,6 +26,7 @@ type address struct {
 	folder   string // empty, or with a slash at its end
 	region   string
 	lookup   minio.BucketLookupType
+	sse      encrypt.ServerSide // nil: the bucket's default
 }
 
 // lookups are the values of S3.BucketLookup, and the other names under which people know them.
@@ -47,7 +49,10 @@ func (s S3) address() (address, error) {
 	if a.lookup, known = lookups[strings.ToLower(strings.TrimSpace(s.BucketLookup))]; !known {
 		lookup = fmt.Errorf("archive: the S3 bucket lookup type %q is none of auto, dns and path", s.BucketLookup)
 	}
-	if err := errors.Join(endpoint, bucket, folder, region, lookup); err != nil {
+	var sse error
+	a.sse, sse = s.serverSide()
+	_, role := s.role()
+	if err := errors.Join(endpoint, bucket, folder, region, lookup, sse, role); err != nil {
 		return address{}, err
 	}
 	return a, a.checkHost()

@@ -180,6 +180,7 @@ func save(ctx context.Context, place Place, path string, o Origin, admit func(m 
 	if err := admit(m); err != nil {
 		return nil, err
 	}
+	m.encryptTo(keyringOf(place))
 	if err := m.put(ctx, place, db); errors.Is(err, ErrNoSpace) {
 		return nil, fmt.Errorf("%w (%s): %w", ErrFull, place, err)
 	} else if err != nil {
@@ -216,7 +217,7 @@ func (m *Manifest) dataName() string { return m.Name + m.Format.suffix() }
 func (m *Manifest) put(ctx context.Context, place Place, db *database) error {
 	out, in := io.Pipe()
 	var encoding sync.WaitGroup
-	encoding.Go(func() { in.CloseWithError(db.encode(in)) })
+	encoding.Go(func() { in.CloseWithError(keyringOf(place).through(in, db.encode)) })
 	sent := &digest{r: out, sum: sha256.New()}
 	err := place.Put(ctx, m.dataName(), sent)
 	_ = out.Close() // ends encode; never fails
@@ -224,7 +225,7 @@ func (m *Manifest) put(ctx context.Context, place Place, db *database) error {
 	m.Size, m.SHA256 = sent.n, sent.String()
 	m.DatabaseSize = db.size
 	if db.format == FormatEtcd {
-		m.DatabaseSize = sent.n
+		m.DatabaseSize += sha256.Size
 	}
 	return err
 }

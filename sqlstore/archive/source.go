@@ -136,11 +136,13 @@ func (s *Source) findData(ctx context.Context, name string, m *Manifest) error {
 	return nil
 }
 
-// describeBy takes the manifest that names the object. Its hash counts, unless somebody has compressed or unpacked the
-// object under its old name.
+// describeBy takes the manifest that names the object. Its hash counts, unless somebody has compressed, unpacked or
+// decrypted the object under its old name.
 func (s *Source) describeBy(m *Manifest, head []byte) {
 	stored := kindEtcd
-	if m.Format == FormatNative {
+	if m.encrypted() {
+		stored = kindAge
+	} else if m.Format == FormatNative {
 		stored = kindZstd
 	}
 	if k := kindOf(head); k == stored || k == kindUnknown {

@@ -181,7 +181,7 @@ func TestNoSnapshot(t *testing.T) {
 		"three layers":    {gzipped(t, zstded(t, zstded(t, data))), "holds a zstd archive", false},
 		"tar":             {gzipped(t, tarred), "holds a tar archive", false},
 		"xz":              {[]byte("\xfd7zXZ\x00 and more"), "holds a xz archive", false},
-		"text":            {[]byte("age-encryption.org/v1"), "neither a snapshot", false},
+		"text":            {[]byte("some text"), "neither a snapshot", false},
 		"zeros":           {gzipped(t, make([]byte, 1<<20)), "neither a snapshot", false},
 		"a huge header":   {gzipped(t, huge), "the limit is 64 GiB", false},
 		"its first bytes": {data[:100], "is damaged", true},

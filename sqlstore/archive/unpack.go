@@ -6,6 +6,7 @@ package archive
 import (
 	"archive/zip"
 	"bufio"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -32,19 +33,34 @@ const (
 
 // unpacker writes the database that an object holds to a file in a folder of its own.
 type unpacker struct {
-	ctx    context.Context
-	dir    string
-	failed error // of reading the object, which says nothing about its content
+	ctx  context.Context
+	dir  string
+	ring keyring
+	// recipients of the manifest beside the object, if there is one.
+	recipients []string
+	failed     error // of reading the object, which says nothing about its content
 }
 
 // path is that of the database.
 func (u *unpacker) path() string { return filepath.Join(u.dir, "db") }
 
 // unpack takes an object that is a database, plain or compressed once. A native snapshot is compressed already, so one
-// more layer of zstd is taken, too.
+// more layer of zstd is taken, too. Any of these may be encrypted.
 func (u *unpacker) unpack(object io.Reader) error {
 	r := bufio.NewReaderSize(&watched{object, u}, headerBytes)
 	head, _ := r.Peek(headBytes) // see failed
+	if kindOf(head) == kindAge {
+		plain, err := u.ring.decrypt(r, u.recipients)
+		if errors.Is(err, ErrNoKey) {
+			return err
+		} else if err != nil {
+			return cmp.Or(u.failed, fmt.Errorf("%w: it can't be decrypted: %w", ErrDamaged, err))
+		}
+		object, r = plain, bufio.NewReaderSize(plain, headerBytes)
+		if head, err = r.Peek(headBytes); err != nil && !errors.Is(err, io.EOF) {
+			return cmp.Or(u.failed, unreadable(err))
+		}
+	}
 	var err error
 	switch kindOf(head) {
 	case kindZip:
@@ -87,7 +103,7 @@ func unreadable(err error) error {
 	if errors.Is(err, zstd.ErrWindowSizeExceeded) || errors.Is(err, zstd.ErrDecoderSizeExceeded) || errors.Is(err, zip.ErrAlgorithm) {
 		return fmt.Errorf("its compression is not read here: unpack it, and name the snapshot in it: %w", err)
 	}
-	return fmt.Errorf("%w: it can't be decompressed: %w", ErrDamaged, err)
+	return fmt.Errorf("%w: it can't be decompressed or decrypted: %w", ErrDamaged, err)
 }
 
 // unzstd writes the content of a stream of zstd.

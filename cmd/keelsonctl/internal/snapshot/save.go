@@ -31,6 +31,7 @@ Nothing is saved if the member's store does not continue the snapshots of the pl
 as after a start without its data.`,
 		Example: `  keelsonctl snapshot save /backups
   keelsonctl snapshot save /backups --keep 24h,7d,4w
+  keelsonctl snapshot save /backups --encrypt-to recipients.txt
   keelsonctl snapshot save s3://backups/prod --s3-endpoint https://minio.example.com --format native`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			policy, err := archive.ParsePolicy(keep)
@@ -63,6 +64,7 @@ as after a start without its data.`,
 	cmd.Flags().StringVar(&format, "format", format,
 		"Form of the data: etcd (what etcdctl, etcdutl and etcd take) or native (a compressed keelson database).")
 	cmd.Flags().StringVar(&keep, "keep", keep, "Retention policy for the snapshots of this cluster, such as 24h,7d,4w.")
+	p.AddWriteFlags(cmd.Flags())
 	source.AddTempDir(cmd, &dir)
 	return cmd
 }

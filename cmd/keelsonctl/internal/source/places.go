@@ -10,7 +10,9 @@ import (
 	"net/url"
 	"os"
 	"regexp"
+	"slices"
 	"strings"
+	"sync"
 
 	"github.com/jonboulle/clockwork"
 	"github.com/spf13/pflag"
@@ -23,9 +25,13 @@ import (
 type Places struct {
 	env *cli.Env
 	s3  archive.S3
+	// identityFiles are read once, because one may be a pipe.
+	identityFiles []string
+	identities    func() (*archive.Identities, error)
+	encryptTo     []string
 }
 
-// AddS3Flags adds the flags that say how to reach an S3 server.
+// AddS3Flags adds the flags that say how to reach an S3 server, and how to decrypt backups.
 func AddS3Flags(a *cli.Env, flags *pflag.FlagSet) *Places {
 	p := &Places{env: a}
 	flags.StringVar(&p.s3.Endpoint, "s3-endpoint", "s3.amazonaws.com", "URL of the S3 server.")
@@ -33,7 +39,30 @@ func AddS3Flags(a *cli.Env, flags *pflag.FlagSet) *Places {
 	flags.StringVar(&p.s3.CAFile, "s3-ca-file", "", "File of the authority that signed the S3 server's certificate.")
 	flags.StringVar(&p.s3.CredentialsFile, "s3-credentials-file", "", "File with credentials, in the form of ~/.aws/credentials.")
 	flags.StringVar(&p.s3.BucketLookup, "s3-bucket-lookup-type", "auto", "Where requests name the bucket: dns (virtual-host style), path, or auto.")
+	flags.StringVar(&p.s3.Role, "s3-role", "", "Get temporary credentials from a service: web-identity, container or instance.")
+	flags.StringVar(&p.s3.RoleEndpoint, "s3-role-endpoint", "", "URL of the service of --s3-role, if it is not Amazon's.")
+	flags.StringArrayVar(&p.identityFiles, "identity", nil, "File with private keys of age that decrypt the backups. May be repeated.")
+	p.identities = sync.OnceValues(func() (*archive.Identities, error) { return archive.ReadIdentities(p.identityFiles...) })
 	return p
+}
+
+// AddWriteFlags adds the flags that say how a command encrypts what it stores.
+func (p *Places) AddWriteFlags(flags *pflag.FlagSet) {
+	flags.StringArrayVar(&p.encryptTo, "encrypt-to", nil, "Encrypt by age: public keys, or files of them, with commas between. May be repeated.")
+	flags.StringVar(&p.s3.SSE, "s3-sse", "", "Ask the S3 server to encrypt: AES256 or aws:kms.")
+	flags.StringVar(&p.s3.KMSKeyID, "s3-sse-kms-key-id", "", "Key of --s3-sse aws:kms, if it is not the default one.")
+}
+
+// open opens a location with the keys of the flags.
+func (p *Places) open(ctx context.Context, location archive.Location) (_ archive.Place, err error) {
+	if slices.Contains(p.encryptTo, "") { // a variable of the shell may be unset
+		return nil, errors.New("--encrypt-to is empty: give a public key of age, or leave the flag out to store without encryption")
+	}
+	location.EncryptTo = strings.Join(p.encryptTo, ",")
+	if location.Identities, err = p.identities(); err != nil {
+		return nil, fmt.Errorf("--identity: %w", err)
+	}
+	return location.OpenContext(ctx, clockwork.NewRealClock())
 }
 
 // Open returns the place that an argument names.
@@ -41,6 +70,9 @@ func (p *Places) Open(ctx context.Context, arg string) (archive.Place, error) {
 	local, err := isLocal(arg)
 	if err != nil {
 		return nil, err
+	}
+	if local && p.s3.SSE+p.s3.KMSKeyID != "" {
+		return nil, errors.New("--s3-sse does not encrypt a directory: use --encrypt-to")
 	}
 	location := archive.Location{Dir: arg}
 	if !local {
@@ -51,7 +83,7 @@ func (p *Places) Open(ctx context.Context, arg string) (archive.Place, error) {
 			location.S3.Folder = folder
 		}
 	}
-	return location.OpenContext(ctx, clockwork.NewRealClock())
+	return p.open(ctx, location)
 }
 
 // OpenExisting is Open for a place to read from. To open a missing directory would create it.

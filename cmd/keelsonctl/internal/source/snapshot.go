@@ -13,7 +13,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/jonboulle/clockwork"
 	"github.com/spf13/pflag"
 
 	"keelson.io/keelson/cmd/keelsonctl/internal/cli"
@@ -63,7 +62,7 @@ func (p *Places) WithSnapshot(ctx context.Context, arg string, r Reading, fn fun
 // find returns the snapshot that an argument names. A file is always itself, whatever its name.
 func (p *Places) find(ctx context.Context, arg string) (*archive.Source, error) {
 	if _, err := os.Lstat(arg); err == nil && !strings.HasPrefix(strings.ToLower(arg), s3Scheme) {
-		return findFile(ctx, arg)
+		return p.findFile(ctx, arg)
 	}
 	local, err := isLocal(arg)
 	if err != nil {
@@ -95,7 +94,7 @@ func (p *Places) find(ctx context.Context, arg string) (*archive.Source, error) 
 }
 
 // findFile is find for a path that exists. The manifest of a link is beside its target.
-func findFile(ctx context.Context, arg string) (*archive.Source, error) {
+func (p *Places) findFile(ctx context.Context, arg string) (*archive.Source, error) {
 	switch info, err := os.Stat(arg); {
 	case err != nil:
 		return nil, fmt.Errorf("the link %s leads to no file: %w", arg, err)
@@ -112,7 +111,7 @@ func findFile(ctx context.Context, arg string) (*archive.Source, error) {
 	if !filepath.IsAbs(dir) {
 		dir = "./" + dir // or its name might look like a URL
 	}
-	place, err := archive.Location{Dir: dir}.Open(clockwork.NewRealClock())
+	place, err := p.open(ctx, archive.Location{Dir: dir})
 	if err != nil {
 		return nil, err
 	}

@@ -6,7 +6,8 @@
 //
 // The keys come from variables, from a file like ~/.aws/credentials, or from the helper that such a file names in
 // credential_process. minio-go reads these too, but it cuts a secret at # and ;, quotes lines of the file in its
-// errors, and waits for a helper without end.
+// errors, and waits for a helper without end. The keys of a Role come from the one service that it names, through
+// minio-go. No other setting leads to a metadata service.
 //
 // Invariants:
 //

@@ -41,8 +41,8 @@ func limited(ctx context.Context, clock clockwork.Clock) (context.Context, func(
 // thread. Without a bound, a schedule would add threads until the process dies.
 var reads = make(chan struct{}, 32)
 
-// readFile is os.ReadFile for a file that may never answer.
-func readFile(ctx context.Context, clock clockwork.Clock, path string) ([]byte, error) {
+// ReadFile is os.ReadFile for a file that may never answer.
+func ReadFile(ctx context.Context, clock clockwork.Clock, path string) ([]byte, error) {
 	ctx, cancel := limited(ctx, clock)
 	defer cancel()
 	type result struct {
@@ -98,7 +98,7 @@ func readAll(ctx context.Context, clock clockwork.Clock, path string) ([]byte, e
 
 // Authorities reads a CA bundle.
 func Authorities(ctx context.Context, clock clockwork.Clock, path string) (*x509.CertPool, error) {
-	text, err := readFile(ctx, clock, path)
+	text, err := ReadFile(ctx, clock, path)
 	if err != nil {
 		return nil, err
 	}

@@ -42,7 +42,7 @@ func runHelper(ctx context.Context, command []string) (credentials.Value, error)
 		AccessKeyID                               string `json:"AccessKeyId"`
 		SecretAccessKey, SessionToken, Expiration string
 	}
-	err = json.Unmarshal([]byte(plainLines.Replace(decode(out.text.Bytes()))), &keys)
+	err = json.Unmarshal([]byte(plainLines.Replace(Decode(out.text.Bytes()))), &keys)
 	if err != nil || keys.AccessKeyID == "" || keys.SecretAccessKey == "" {
 		return credentials.Value{}, fmt.Errorf("credential_process %s does not print JSON with AccessKeyId and SecretAccessKey", command[0])
 	}

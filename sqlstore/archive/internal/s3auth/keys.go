@@ -44,7 +44,7 @@ func Load(ctx context.Context, clock clockwork.Clock, path string) (*Keys, error
 		}
 		return k, nil
 	}
-	text, err := readFile(ctx, clock, path)
+	text, err := ReadFile(ctx, clock, path)
 	if err != nil {
 		return nil, err
 	}

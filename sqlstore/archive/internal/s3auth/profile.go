@@ -31,7 +31,7 @@ var (
 // profile, so that a file of variables works too.
 func parseProfile(file []byte, name string) (profile, error) {
 	sections, section := map[string]profile{}, defaultProfile
-	for i, line := range strings.Split(plainLines.Replace(decode(file)), "\n") {
+	for i, line := range strings.Split(plainLines.Replace(Decode(file)), "\n") {
 		line = strings.TrimSpace(line)
 		if line == "" || line[0] == '#' || line[0] == ';' {
 			continue
@@ -65,8 +65,8 @@ func unquote(value string) string {
 	return comment.ReplaceAllString(value, "")
 }
 
-// decode returns the text of a file in UTF-8, or in UTF-16 with a byte order mark, which PowerShell writes.
-func decode(file []byte) string {
+// Decode returns the text of a file in UTF-8, or in UTF-16 with a byte order mark, which PowerShell writes.
+func Decode(file []byte) string {
 	var order binary.ByteOrder
 	switch {
 	case bytes.HasPrefix(file, []byte{0xff, 0xfe}):

@@ -1,0 +1,169 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package agekeys
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"iter"
+	"regexp"
+	"strings"
+	"unicode"
+
+	"filippo.io/age"
+)
+
+// Recipients are public keys, by their text.
+type Recipients map[string]age.Recipient
+
+// Identities are private keys, by the text of their public keys.
+type Identities map[string]age.Identity
+
+// maxRecipients keeps the header of each file small. Each file of the log has one.
+const maxRecipients = 32
+
+var (
+	private = regexp.MustCompile(`(?i)AGE-SECRET-KEY-(PQ-)?1|AGE-PLUGIN-[A-Z0-9-]+-1|PRIVATE KEY-----`)
+	public  = regexp.MustCompile(`(?i)^[^\w/.]*(public key:\s*)?(age1[^/.]*$|ssh-(rsa|ed25519)\s)`)
+	// label is what age-keygen prints before a public key.
+	label = regexp.MustCompile(`(?i)^\W*public key:`)
+)
+
+// ErrPrivate says that a private key was given in place of a public one.
+var ErrPrivate = errors.New("this is a private key, which must stay away from the members: give its public key, which 'age-keygen -y FILE' prints")
+
+// HasPrivate says whether a text has a private key in it.
+func HasPrivate(text string) bool { return private.MatchString(text) }
+
+// LooksPublic says whether a text is meant as a public key, and not as the name of a file.
+func LooksPublic(text string) bool { return public.MatchString(text) }
+
+// words returns the words outside of comments, with the numbers of their lines.
+func words(text string) iter.Seq2[int, string] {
+	return func(yield func(int, string) bool) {
+		for i, line := range strings.Split(strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(text), "\n") {
+			line, _, _ = strings.Cut(line, "#")
+			for word := range strings.FieldsFuncSeq(label.ReplaceAllString(line, ""), separates) {
+				if !yield(i+1, word) {
+					return
+				}
+			}
+		}
+	}
+}
+
+// separates says whether a character stands between keys. Cf has the byte order mark and the spaces without a width.
+func separates(r rune) bool {
+	return unicode.In(r, unicode.White_Space, unicode.Quotation_Mark, unicode.Cf, unicode.Cc) || r == ',' || r == ';'
+}
+
+// Add adds the public keys of a text, which must have one.
+func (all Recipients) Add(text string) error {
+	if HasPrivate(text) {
+		return ErrPrivate
+	}
+	err := errors.New("it has no public key of age, which begins with age1")
+	for line, word := range words(text) {
+		word = strings.ToLower(word)
+		var r age.Recipient
+		if r, err = parseRecipient(word); err != nil {
+			return fmt.Errorf("line %d %w", line, err)
+		}
+		if all[word] = r; len(all) > maxRecipients {
+			return fmt.Errorf("there are more than %d recipients", maxRecipients)
+		}
+	}
+	if err != nil {
+		return err
+	}
+	if _, err := all.Encrypt(io.Discard); err != nil {
+		return fmt.Errorf("age can't encrypt to these keys: %w", err)
+	}
+	return nil
+}
+
+func parseRecipient(word string) (r age.Recipient, err error) {
+	switch {
+	case strings.HasPrefix(word, "age1pq1"):
+		r, err = age.ParseHybridRecipient(word)
+	case strings.HasPrefix(word, "ssh-"), strings.HasPrefix(word, "age1") && strings.Count(word, "1") > 1:
+		return nil, errors.New("has a key of SSH or of a plugin, or a mistyped one: only the keys of age-keygen are taken")
+	case strings.HasPrefix(word, "age1"):
+		r, err = age.ParseX25519Recipient(word)
+	default:
+		return nil, errors.New("has a word that is no public key of age: a key begins with age1, and a comment with #")
+	}
+	if err != nil {
+		return nil, errors.New("has a public key that is cut short or mistyped")
+	}
+	return r, nil
+}
+
+// Encrypt returns a writer of a file that each of the recipients can read. Its Close ends the file.
+func (all Recipients) Encrypt(w io.Writer) (io.WriteCloser, error) {
+	var to []age.Recipient
+	for _, r := range all {
+		to = append(to, r)
+	}
+	return age.Encrypt(w, to...)
+}
+
+// Add adds the private keys of a file, which must have one.
+func (all Identities) Add(file string) error {
+	switch {
+	case strings.HasPrefix(file, "age-encryption.org/"), strings.Contains(file, "BEGIN AGE ENCRYPTED FILE"):
+		return errors.New("it is encrypted itself: if it is a key with a passphrase, name it as <(age -d FILE)")
+	case strings.Contains(file, "PRIVATE KEY-----"), strings.Contains(file, "AGE-PLUGIN-"):
+		return errors.New("it is a key of SSH, of TLS or of a plugin: only the keys of age-keygen are taken")
+	}
+	found := false
+	for line, word := range words(file) {
+		switch word = strings.ToUpper(word); {
+		case strings.HasPrefix(word, "AGE1"): // people keep it beside the private key
+		case !strings.HasPrefix(word, "AGE-SECRET-KEY-"):
+			return fmt.Errorf("line %d has a word that is no private key of age: a key begins with AGE-SECRET-KEY-, and a comment with #", line)
+		case all.add(word):
+			found = true
+		default:
+			return fmt.Errorf("line %d has a private key that is cut short or mistyped", line)
+		}
+	}
+	if !found {
+		return errors.New("it has no private key: give the file that age-keygen wrote, with a line that begins with AGE-SECRET-KEY-")
+	}
+	return nil
+}
+
+// add says whether a word is a private key.
+func (all Identities) add(word string) bool {
+	if i, err := age.ParseX25519Identity(word); err == nil {
+		all[i.Recipient().String()] = i
+		return true
+	}
+	i, err := age.ParseHybridIdentity(word)
+	if err == nil {
+		all[i.Recipient().String()] = i
+	}
+	return err == nil
+}
+
+// ErrNoMatch says that a file is for none of the identities.
+var ErrNoMatch = errors.New("no identity matches")
+
+// Decrypt returns the content of a file. Errors: ErrNoMatch, r's, or one that says how the header is damaged.
+func (all Identities) Decrypt(r io.Reader) (io.Reader, error) {
+	var with []age.Identity
+	for _, i := range all {
+		with = append(with, i)
+	}
+	if len(with) == 0 {
+		return nil, ErrNoMatch
+	}
+	content, err := age.Decrypt(r, with...)
+	if _, none := errors.AsType[*age.NoIdentityMatchError](err); none {
+		return nil, ErrNoMatch
+	}
+	return content, err
+}

@@ -1,0 +1,102 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package s3auth
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"os"
+	"strings"
+
+	"github.com/jonboulle/clockwork"
+	"github.com/minio/minio-go/v7/pkg/credentials"
+)
+
+// The kinds of roles.
+const (
+	WebIdentity = "web-identity"
+	Container   = "container"
+	Instance    = "instance"
+)
+
+// The variables by which a platform offers a role.
+const (
+	tokenFile   = "AWS_WEB_IDENTITY_TOKEN_FILE"
+	relativeURI = "AWS_CONTAINER_CREDENTIALS_RELATIVE_URI"
+	fullURI     = "AWS_CONTAINER_CREDENTIALS_FULL_URI"
+)
+
+// Role says which service gives temporary keys.
+type Role struct {
+	// Kind is WebIdentity, Container or Instance.
+	Kind string
+	// Endpoint is the scheme and host of the service; empty: that of the variables, or else Amazon's.
+	Endpoint string
+	// Region chooses Amazon's token service, unless AWS_REGION does.
+	Region    string
+	Transport *http.Transport
+}
+
+// Load returns the keys of the role. It asks no service yet.
+func (r Role) Load(clock clockwork.Clock) (*Keys, error) {
+	endpoint, err := r.endpoint()
+	if err != nil {
+		return nil, fmt.Errorf("the role %s: %w", r.Kind, err)
+	}
+	transport := r.Transport.Clone()
+	transport.DisableKeepAlives = true // the next request is an hour away
+	if r.Kind != WebIdentity {
+		transport.Proxy = nil // it would see the keys, or answer with those of its own machine
+	}
+	client := &http.Client{Transport: transport, CheckRedirect: func(*http.Request, []*http.Request) error {
+		return http.ErrUseLastResponse // the token is for this service only
+	}}
+	return &Keys{clock: clock, fetch: func(ctx context.Context) (credentials.Value, error) {
+		provider := &credentials.IAM{Client: client, Endpoint: endpoint, Region: r.Region}
+		value, err := provider.RetrieveWithCredContext(&credentials.CredContext{Context: ctx})
+		if refusal, ok := errors.AsType[credentials.ErrorResponse](err); ok { // its message may repeat the token
+			err = fmt.Errorf("the token service refuses with %.64q: check AWS_ROLE_ARN, and that the role trusts this token", refusal.STSError.Code)
+		}
+		if err == nil && (value.AccessKeyID == "" || value.SecretAccessKey == "") {
+			err = errors.New("the answer has none")
+		}
+		if err != nil {
+			return value, fmt.Errorf("the role %s gives no keys: %w", r.Kind, cmp.Or(context.Cause(ctx), err))
+		}
+		return value, nil
+	}}, nil
+}
+
+// endpoint returns the address for minio-go's provider. That provider chooses the kind by the variables, so it is an
+// error if they would lead it to another kind.
+func (r Role) endpoint() (string, error) {
+	offered, by := Instance, ""
+	for _, v := range [][2]string{{fullURI, Container}, {relativeURI, Container}, {tokenFile, WebIdentity}} { // the last counts
+		if os.Getenv(v[0]) != "" {
+			by, offered = v[0], v[1]
+		}
+	}
+	switch {
+	case r.Kind == WebIdentity && by != tokenFile:
+		return "", errors.New(tokenFile + " is not set: on EKS, annotate the service account with eks.amazonaws.com/role-arn")
+	case r.Kind == Container && os.Getenv(relativeURI)+os.Getenv(fullURI) == "":
+		return "", errors.New("neither " + fullURI + " nor " + relativeURI + " is set, as ECS and EKS Pod Identity do")
+	case r.Kind != offered:
+		return "", fmt.Errorf("%s offers the role %s: choose that one, or unset the variable", by, offered)
+	case by == tokenFile:
+		return cmp.Or(r.Endpoint, os.Getenv("AWS_ENDPOINT_URL_STS")), nil
+	case by == relativeURI:
+		return cmp.Or(r.Endpoint, credentials.DefaultECSRoleEndpoint) + os.Getenv(relativeURI), nil
+	case by == fullURI && r.Endpoint != "":
+		return "", errors.New("both an endpoint and " + fullURI + " name the service: keep one")
+	case by == fullURI:
+		return "", nil
+	case strings.EqualFold(os.Getenv("AWS_EC2_METADATA_DISABLED"), "true"):
+		return "", errors.New("AWS_EC2_METADATA_DISABLED forbids it")
+	}
+	return cmp.Or(r.Endpoint, strings.TrimRight(os.Getenv("AWS_EC2_METADATA_SERVICE_ENDPOINT"), "/")), nil
+}
