@@ -18,8 +18,8 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 	"go.uber.org/zap"
 
+	"keelson.io/keelson/etcdapi/autojoin"
 	"keelson.io/keelson/etcdapi/peerapi"
-	"keelson.io/keelson/internal/autojoin"
 	"keelson.io/keelson/raftlog"
 	"keelson.io/keelson/sqlstore/space"
 )

@@ -22,8 +22,8 @@ import (
 
 	"keelson.io/keelson/cmd/keelson/bootstrap"
 	"keelson.io/keelson/etcdapi"
+	"keelson.io/keelson/etcdapi/autojoin"
 	"keelson.io/keelson/etcdapi/peerapi"
-	"keelson.io/keelson/internal/autojoin"
 	"keelson.io/keelson/metrics"
 	"keelson.io/keelson/raftlog/disk"
 	"keelson.io/keelson/sqlstore/space"

@@ -15,7 +15,7 @@ import (
 
 	"keelson.io/keelson/cmd/datadir"
 	"keelson.io/keelson/cmd/internal/setting"
-	"keelson.io/keelson/internal/autojoin"
+	"keelson.io/keelson/etcdapi/autojoin"
 )
 
 // A member with --auto-join that finds damage, at its start or later, closes everything and executes its program again.

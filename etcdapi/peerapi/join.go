@@ -14,7 +14,7 @@ import (
 	"sync"
 	"time"
 
-	"keelson.io/keelson/internal/autojoin"
+	"keelson.io/keelson/etcdapi/autojoin"
 )
 
 // Paths of --auto-join. They are keelson's own, and a member without the flag does not have them.

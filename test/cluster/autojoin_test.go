@@ -20,8 +20,8 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"keelson.io/keelson/etcdapi/autojoin"
 	"keelson.io/keelson/etcdapi/peerapi"
-	"keelson.io/keelson/internal/autojoin"
 	"keelson.io/keelson/test/harness"
 )
 

@@ -80,5 +80,5 @@
 // expects that the responsible checker finds each one. Blind runs disable the checkers that read the disks, so that an
 // error must be found by its effects.
 //
-// The package may import raftlog, etcdapi, sqlstore, the packages below them, and internal/autojoin.
+// The package may import raftlog, etcdapi, sqlstore, the packages below them, and etcdapi/autojoin.
 package sim

@@ -12,7 +12,7 @@ import (
 
 	"go.etcd.io/raft/v3/raftpb"
 
-	"keelson.io/keelson/internal/autojoin"
+	"keelson.io/keelson/etcdapi/autojoin"
 )
 
 // fleet is the machines of a world with --auto-join, and what happens to them: directories are lost or damaged, and

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"time"
 
-	"keelson.io/keelson/internal/autojoin"
+	"keelson.io/keelson/etcdapi/autojoin"
 )
 
 // These checkers judge the decisions of --auto-join by what the world knows, not by what the deciding member was told.

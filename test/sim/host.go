@@ -12,7 +12,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/raft/v3/raftpb"
 
-	"keelson.io/keelson/internal/autojoin"
+	"keelson.io/keelson/etcdapi/autojoin"
 )
 
 // host is a machine on which a supervisor runs a member with --auto-join, always with the same flags. Its node is its

@@ -6,7 +6,7 @@ package sim
 import (
 	"time"
 
-	"keelson.io/keelson/internal/autojoin"
+	"keelson.io/keelson/etcdapi/autojoin"
 )
 
 // How long a host waits for an answer on a peer port.

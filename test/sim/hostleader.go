@@ -10,7 +10,7 @@ import (
 
 	"go.etcd.io/raft/v3/raftpb"
 
-	"keelson.io/keelson/internal/autojoin"
+	"keelson.io/keelson/etcdapi/autojoin"
 	"keelson.io/keelson/raftlog"
 )
 

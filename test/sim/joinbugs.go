@@ -4,7 +4,7 @@
 package sim
 
 import (
-	"keelson.io/keelson/internal/autojoin"
+	"keelson.io/keelson/etcdapi/autojoin"
 )
 
 // seekerHears returns the answers on which a process without data decides.

@@ -11,7 +11,7 @@
 //	                        -> Founding.Wait                    its other founders do not run yet
 //	                        -> Join (asks the members)          a cluster that runs
 //	                        -> Remotes                          a member that joined and knows no leader yet
-//	                        -> NewSearch, Search.Run            --auto-join; internal/autojoin decides
+//	                        -> NewSearch, Search.Run            --auto-join; etcdapi/autojoin decides
 //
 // Invariants held here (numbers of ARCHITECTURE.md):
 //
@@ -22,6 +22,6 @@
 //	2  All founders compute the same ids and the same first entries of the log.
 //	8  A list of members that does not fit the flags or the running cluster is refused, and nothing is written.
 //
-// Allowed imports: etcdapi/peerapi, internal/autojoin, etcd's api, its packages for URLs and its server's membership
+// Allowed imports: etcdapi/peerapi, etcdapi/autojoin, etcd's api, its packages for URLs and its server's membership
 // package, raft's types, zap.
 package bootstrap

@@ -15,8 +15,8 @@ import (
 	"github.com/jonboulle/clockwork"
 	"go.etcd.io/etcd/client/pkg/v3/types"
 
+	"keelson.io/keelson/etcdapi/autojoin"
 	"keelson.io/keelson/etcdapi/peerapi"
-	"keelson.io/keelson/internal/autojoin"
 )
 
 // seekAgain is the time between two rounds of a Search. Each round costs the leader a linearizable read.

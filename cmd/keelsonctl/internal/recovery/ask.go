@@ -19,8 +19,8 @@ import (
 	"go.etcd.io/etcd/client/pkg/v3/types"
 
 	"keelson.io/keelson/cmd/datadir"
+	"keelson.io/keelson/etcdapi/autojoin"
 	"keelson.io/keelson/etcdapi/peerapi"
-	"keelson.io/keelson/internal/autojoin"
 	"keelson.io/keelson/sqlstore"
 )
 
