@@ -32,6 +32,7 @@ type Founding struct {
 	identity Identity
 	peers    *peerapi.Client
 	said     map[string]error // by URL: why there is no answer yet; nil: the member knows no earlier start of this one
+	runs     bool             // a founder has answered as a member of the cluster
 }
 
 // CheckNew asks each other founder at least once, over connections that rt makes. It returns an error if the cluster
@@ -76,6 +77,14 @@ func (f *Founding) New() bool {
 	return answered > len(f.founders)/2
 }
 
+// Runs asks each other founder once more, and says whether one of them has founded the cluster. This member then only
+// follows. The errors are those of Wait.
+func (f *Founding) Runs(ctx context.Context) (bool, error) {
+	clear(f.said)
+	err := f.ask(ctx, func() bool { return f.runs || len(f.said) == len(f.others) })
+	return f.runs, err
+}
+
 // Missing says why there is no answer yet, for each URL without one.
 func (f *Founding) Missing() []string {
 	var all []string
@@ -105,7 +114,7 @@ func (f *Founding) ask(ctx context.Context, enough func() bool) error {
 			if a.refusal != nil {
 				return a.refusal
 			}
-			f.said[a.url] = a.missing
+			f.said[a.url], f.runs = a.missing, f.runs || a.runs
 		}
 	}
 	return nil
@@ -115,6 +124,7 @@ func (f *Founding) ask(ctx context.Context, enough func() bool) error {
 // one.
 type founderAnswer struct {
 	url     string
+	runs    bool  // the member is one of the cluster
 	missing error // why there is no answer yet
 	refusal error // why this member must not found the cluster
 }
@@ -129,7 +139,7 @@ func (f *Founding) askOne(ctx context.Context, url string, answers chan<- founde
 		var starting *peerapi.StartingError
 		switch {
 		case err == nil:
-			a.refusal = f.check(running)
+			a.runs, a.refusal = true, f.check(running)
 		case !errors.As(err, &starting) || starting.As != peerapi.Founding:
 			a.missing = err
 		}

@@ -36,6 +36,9 @@ type Search struct {
 	Prepare func(*autojoin.Request)
 	// Waiting is called after each round that ends nothing.
 	Waiting func(why string)
+	// Obstacle, if set, is called before this member is the first to found the cluster. It returns why the member must
+	// go on searching, or "". An error ends the search.
+	Obstacle func(context.Context) (why string, err error)
 
 	founder Identity
 	peers   *peerapi.Client
@@ -122,6 +125,13 @@ func (s *Search) Run(ctx context.Context) (Place, error) {
 		if step.Do == autojoin.Ask || step.Do == autojoin.Adopt {
 			step = s.enter(ctx, step, answers)
 		}
+		if step.Do == autojoin.Found && listened && s.Obstacle != nil && !s.follows(answers) {
+			if why, err := s.Obstacle(ctx); err != nil {
+				return Place{}, err
+			} else if why != "" {
+				step = autojoin.Step{Do: autojoin.Wait, Why: why}
+			}
+		}
 		switch {
 		case ctx.Err() != nil:
 			return Place{}, ctx.Err()
@@ -143,6 +153,11 @@ func (s *Search) Run(ctx context.Context) (Place, error) {
 		case <-s.clock.After(seekAgain):
 		}
 	}
+}
+
+// follows says whether another founder has founded the cluster, and counts on this process.
+func (s *Search) follows(answers []autojoin.Answer) bool {
+	return slices.ContainsFunc(answers, func(a autojoin.Answer) bool { return slices.Contains(a.Witnessed, s.Seeker.Request.ID) })
 }
 
 // enter checks that this server fits the running cluster, and asks the leader if the step says so.
