@@ -24,6 +24,14 @@ type PruneOptions struct {
 	Clock clockwork.Clock
 	// DryRun makes all checks and returns the same snapshots, but removes nothing.
 	DryRun bool
+	// Log names snapshots that stay whatever the policy says. It is nil only for a place without a LogFolder.
+	Log LogNeeds
+}
+
+// LogNeeds tells which snapshots the shipped log needs. timeline.Retention implements it.
+type LogNeeds interface {
+	// Needs returns the names of some of a cluster's snapshots, which are given the oldest first.
+	Needs(ctx context.Context, place Place, snapshots []*Manifest) ([]string, error)
 }
 
 // Prune removes the snapshots of a cluster that the policy does not keep, and returns them. It removes a manifest and
@@ -105,10 +113,18 @@ func (o *PruneOptions) choose(ctx context.Context, place Place, all []Snapshot, 
 	if !slices.Contains(keep, false) {
 		return nil, nil, nil
 	}
+	var needed []string
+	if o.Log != nil {
+		if needed, err = o.Log.Needs(ctx, place, manifests); err != nil {
+			return nil, nil, fmt.Errorf("archive: nothing was pruned, because the log can't be listed: %w", err)
+		}
+	}
 	newest := manifests[len(manifests)-1]
 	for i, m := range manifests {
 		switch {
 		case keep[i] || m.Name == o.Verified:
+		case slices.Contains(needed, m.Name):
+			left = append(left, m.dataName()+" stays: the stored log needs it")
 		case newest.supersedes(m):
 			old = append(old, all[i])
 		case newest.bumpedAbove(m):

@@ -120,7 +120,7 @@ var layers = []layer{
 		why: "it keeps what the store gives up, and the store does not depend on it"},
 	{folder: "sqlstore/backend", may: []string{"sqlstore/space", "sqlstore/sqldb", "sqlstore/wire"}, never: []string{"google.golang.org/grpc", "k8s.io"},
 		why: "the file is etcd's, and etcd keeps raft's configuration in it"},
-	{folder: "sqlstore/archive/timeline", may: []string{"sqlstore/archive"}, never: []string{"google.golang.org/grpc", "go.etcd.io/bbolt", "k8s.io"},
+	{folder: "sqlstore/archive/timeline", may: []string{"sqlstore/archive", "sqlstore/ages"}, never: []string{"google.golang.org/grpc", "go.etcd.io/bbolt", "k8s.io"},
 		why: "it stores entries, whatever they mean"},
 	{folder: "sqlstore/archive/schedule", may: []string{"sqlstore", "metrics"}, never: []string{"google.golang.org/grpc", "go.etcd.io/raft", "go.etcd.io/bbolt", "k8s.io"},
 		why: "it decides when, and package archive knows how"},

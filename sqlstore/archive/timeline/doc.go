@@ -24,10 +24,14 @@
 // file that overlaps, without reading it, and notices two machines that have written different entries under one
 // timeline. A chain begins anew only after a gap.
 //
+// A Keeper merges small files and removes old ones (keeper.go, runs.go). Retention says which are old, and which
+// snapshots the others need. Contents tell what can be restored: Periods for programs, and Spans for people.
+//
 // What always holds:
+//   - A moment within the retention stays restorable, wherever a Keeper or the pruning of snapshots is interrupted.
 //   - No entry of a file is passed on before the file's bytes are compared with SUM.
 //   - Read passes each index once, in order, without a hole, or ends with an error.
 //   - Memory is bounded by one .log file.
 //
-// Allowed imports: sqlstore/archive, raft's messages, klauspost's zstd.
+// Allowed imports: sqlstore/archive, sqlstore/ages, raft's messages, klauspost's zstd.
 package timeline

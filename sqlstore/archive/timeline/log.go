@@ -66,6 +66,22 @@ func (all Files) Of(timeline archive.ID) Files {
 	return slices.DeleteFunc(slices.Clone(all), func(f File) bool { return f.After.Timeline != timeline })
 }
 
+// Timelines returns the timelines of the files.
+func (all Files) Timelines() (ids []archive.ID) {
+	for _, f := range all {
+		ids = append(ids, f.After.Timeline)
+	}
+	return slices.Compact(ids)
+}
+
+func (all Files) set() map[File]bool {
+	set := make(map[File]bool, len(all))
+	for _, f := range all {
+		set[f] = true
+	}
+	return set
+}
+
 // End returns the file that reaches furthest among those of one timeline, or nil.
 func (all Files) End() (end *File) {
 	for i := range all {

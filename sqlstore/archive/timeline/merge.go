@@ -23,6 +23,7 @@ func (l *Log) Merge(ctx context.Context, parts Files) (File, error) {
 		_, _ = io.WriteString(names, part.Name()) // a hash never fails
 	}
 	merged.Before, merged.Merged, merged.Encrypted, merged.Sum = parts[0].Before, true, false, [8]byte(names.Sum(nil))
+	merged.Size = 0
 	r, w := io.Pipe()
 	written := make(chan error, 1)
 	go func() {
@@ -75,7 +76,7 @@ func (l *Log) each(ctx context.Context, f *File, fn func(part *File, stored io.R
 		switch {
 		case errors.Is(err, io.EOF) && at == f.After && [8]byte(names.Sum(nil)) == f.Sum:
 			return nil
-		case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF), errors.Is(err, tar.ErrHeader):
+		case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF), errors.Is(err, tar.ErrHeader), errors.Is(err, tar.ErrFieldTooLong):
 			return damaged(f, fmt.Sprintf("it is cut or changed after entry %d", at.Index))
 		case err != nil:
 			return fmt.Errorf("%s: %w", f, err)

@@ -49,6 +49,8 @@ func (p *Period) To() Edge {
 
 func edgeOf(m *archive.Manifest) Edge { return Edge{m.RaftIndex, m.Revision, m.Time} }
 
+func (f *File) edge() Edge { return Edge{f.Last(), f.Revision, f.Time} }
+
 // Contents are the snapshots and the log of a place.
 type Contents struct {
 	Snapshots []*archive.Manifest // the oldest first
@@ -57,13 +59,39 @@ type Contents struct {
 	Unusable []error
 }
 
+// of returns the snapshots of a timeline.
+func (c *Contents) of(timeline archive.ID) []*archive.Manifest {
+	return slices.DeleteFunc(slices.Clone(c.Snapshots), func(m *archive.Manifest) bool { return m.Timeline != timeline || timeline == 0 })
+}
+
+// lastSign returns the latest time of a timeline's files and snapshots.
+func (c *Contents) lastSign(timeline archive.ID) time.Time {
+	times := []time.Time{{}}
+	for _, f := range c.Files.Of(timeline) {
+		times = append(times, f.Time)
+	}
+	for _, m := range c.of(timeline) {
+		times = append(times, m.Time)
+	}
+	return slices.MaxFunc(times, time.Time.Compare)
+}
+
 // Survey lists a place, and reads its manifests.
-func Survey(ctx context.Context, place archive.Place) (c Contents, err error) {
+func Survey(ctx context.Context, place archive.Place) (Contents, error) {
+	return survey(ctx, place, map[string]*archive.Manifest{})
+}
+
+// survey reads only the manifests that are not known. Afterwards, known has those of the place.
+func survey(ctx context.Context, place archive.Place, known map[string]*archive.Manifest) (c Contents, err error) {
 	snapshots, err := archive.List(ctx, place)
 	if err != nil {
 		return c, err
 	}
 	for _, s := range snapshots {
+		if m := known[s.Name]; m != nil {
+			c.Snapshots = append(c.Snapshots, m)
+			continue
+		}
 		switch m, err := archive.ReadManifest(ctx, place, s.Name); {
 		case errors.Is(err, fs.ErrNotExist): // pruned since
 		case errors.Is(err, archive.ErrDamaged), errors.Is(err, archive.ErrNewer), errors.Is(err, archive.ErrRefused), errors.Is(err, fs.ErrPermission):
@@ -73,6 +101,10 @@ func Survey(ctx context.Context, place archive.Place) (c Contents, err error) {
 		default:
 			c.Snapshots = append(c.Snapshots, m)
 		}
+	}
+	clear(known)
+	for _, m := range c.Snapshots {
+		known[m.Name] = m
 	}
 	log, err := In(place)
 	if err == nil {

@@ -1,0 +1,95 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package timeline
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"keelson.io/keelson/sqlstore/ages"
+	"keelson.io/keelson/sqlstore/archive"
+)
+
+// Retention is the time for which the log is kept at least. The zero value keeps all.
+//
+// It is time in which the cluster ran. A long pause between two files or snapshots counts as an eighth of the
+// retention, and so does a jump of a clock. So a cluster that was stopped for a month still has the log of its last
+// hours, and a leader whose clock is a year ahead does not remove it.
+type Retention time.Duration
+
+// DefaultRetention is the retention if nobody has chosen one.
+const DefaultRetention = Retention(48 * time.Hour)
+
+// ParseRetention reads an age as package ages does, or "all".
+func ParseRetention(text string) (Retention, error) {
+	if strings.EqualFold(strings.TrimSpace(text), "all") {
+		return 0, nil
+	}
+	d, err := ages.Parse(strings.TrimSpace(text))
+	if err != nil || d <= 0 {
+		return 0, fmt.Errorf("the retention of the log, %q, is neither a time above zero, such as 48h or 7d, nor all", text)
+	}
+	return Retention(d), nil
+}
+
+// maxStep is the most that the time between two files or snapshots counts.
+func (r Retention) maxStep() time.Duration {
+	return max(time.Duration(r)/8, min(time.Duration(r)/2, time.Minute))
+}
+
+// Needs implements archive.LogNeeds. The log needs the snapshot with which a period begins. It can only be shortened
+// up to a later one, so the first snapshot of each quarter of the retention stays, too.
+func (r Retention) Needs(ctx context.Context, place archive.Place, snapshots []*archive.Manifest) (names []string, err error) {
+	if !slices.ContainsFunc(snapshots, func(m *archive.Manifest) bool { return m.Timeline != 0 }) {
+		return nil, nil // the keys of a cluster without a log may have no right to its folder
+	}
+	log, err := In(place)
+	if err != nil {
+		return nil, err
+	}
+	c := Contents{Snapshots: snapshots}
+	if c.Files, err = log.List(ctx); err != nil {
+		return nil, err
+	}
+	quarter := func(m *archive.Manifest) time.Time { return m.Time.Truncate(time.Duration(r) / 4) }
+	for _, p := range c.Periods() {
+		for i, m := range p.Snapshots {
+			if p.Files != nil && (i == 0 || r > 0 && !quarter(m).Equal(quarter(p.Snapshots[i-1]))) {
+				names = append(names, m.Name)
+			}
+		}
+	}
+	return names, nil
+}
+
+// outlived returns the snapshots of a timeline that are older than the retention, the newest first.
+func (r Retention) outlived(c *Contents, timeline archive.ID, now time.Time) (old []*archive.Manifest) {
+	type moment struct {
+		Edge
+		snapshot *archive.Manifest
+	}
+	var all []moment
+	for _, f := range c.Files.Of(timeline) {
+		all = append(all, moment{Edge: f.edge()})
+	}
+	for _, m := range c.of(timeline) {
+		all = append(all, moment{edgeOf(m), m})
+	}
+	slices.SortStableFunc(all, func(a, b moment) int { return cmp.Or(cmp.Compare(b.Index, a.Index), b.Time.Compare(a.Time)) })
+	var age time.Duration
+	for i, m := range all {
+		if i > 0 {
+			// Steps back count, too: leaders whose clocks differ may take turns.
+			age += min(max(all[i-1].Time.Sub(m.Time), -r.maxStep()), r.maxStep())
+		}
+		if m.snapshot != nil && r > 0 && min(age, now.Sub(m.Time)) >= time.Duration(r) {
+			old = append(old, m.snapshot)
+		}
+	}
+	return old
+}
