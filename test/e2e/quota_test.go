@@ -90,6 +90,14 @@ func TestQuota(t *testing.T) {
 
 	step("etcd", func(o operator) {
 		o.compactFull()
+		store := o.store()
+		eventually(o.T, "the end of the alarm, which etcd would keep", func() error {
+			r, err := store.AlarmList(o.Context())
+			if err == nil && len(r.Alarms) > 0 {
+				return fmt.Errorf("%v", r.Alarms)
+			}
+			return err
+		})
 		etcd := build(o.T, env.builder.Etcd)
 		check(o.T, member.Stop(o.Context()))
 		keelsonctl(o.T, o.ctl, "migrate", "undo", "--from", member.DataDir())
