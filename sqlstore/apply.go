@@ -82,6 +82,9 @@ func (s *Store) applyEntry(e Entry, awaited func(id uint64) bool) (Outcome, erro
 	if o.ID == 0 && r.Header != nil {
 		o.ID = r.Header.ID
 	}
+	if r.LeaseCheckpoint != nil {
+		s.applyTimeline(e)
+	}
 	s.awaited = awaited == nil || awaited(o.ID)
 	if s.opts.Authority != nil && authRequest(r) {
 		// A user who is granted access to a key must not read an older state of the key. So the published view may be
@@ -174,6 +177,7 @@ func (s *Store) private(rev int64) *mvcc.View {
 // finishBatch ends a batch of entries. It passes the rows to the writer, publishes the state to readers, and sends
 // events to watchers, in this order, so that a client that learns of a revision can read it.
 func (s *Store) finishBatch() error {
+	s.dropStaleTimeline()
 	b := s.batch
 	b.AppliedIndex, b.AppliedTerm, b.Revision = s.applied.index, s.applied.term, s.rev
 	s.batch = &sqldb.Batch{}

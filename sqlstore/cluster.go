@@ -40,6 +40,8 @@ type MembershipChange struct {
 	ConfState []byte
 	Put       *Member // nil: none
 	Remove    uint64  // 0: none
+	// Forced says that no quorum has agreed on the removal: a member has made itself a new cluster.
+	Forced bool
 }
 
 // clusterState is the part of the state that describes the cluster itself.
@@ -52,6 +54,9 @@ type clusterState struct {
 	downgrade Downgrade
 	confState []byte
 	madeFor   string // id of a cluster
+
+	timeline      timeline
+	staleTimeline bool // the database has a timeline that does not count
 }
 
 type alarmKey struct {
@@ -93,6 +98,7 @@ func (c *clusterState) recover(state sqldb.State) error {
 		}
 		c.alarms[alarmKey{a.MemberID, kind}] = struct{}{}
 	}
+	c.recoverTimeline(&state)
 	return nil
 }
 
@@ -112,6 +118,7 @@ func (s *Store) ApplyMembership(index, term uint64, change MembershipChange) err
 		s.cluster.removed[id] = struct{}{}
 		s.cluster.mu.Unlock()
 		s.batch.Members = append(s.batch.Members, sqldb.MemberChange{Op: sqldb.Put, Member: sqldb.Member{ID: id, Removed: true}})
+		s.timelineAfterRemoval(change.Forced)
 	}
 	if change.ConfState != nil {
 		s.cluster.mu.Lock()

@@ -29,6 +29,8 @@ type Snapshot struct {
 	Members        []Member
 	Removed        []uint64
 	ClusterVersion string
+	// Timeline is the id of Store.Timeline at the entry.
+	Timeline string
 	// StorageVersion is etcd's name for the schema of a Body in etcd's form.
 	StorageVersion string
 	// Size is the length of Body in bytes.
@@ -56,6 +58,7 @@ func Describe(state *sqldb.State) (*Snapshot, error) {
 	return &Snapshot{
 		Index: state.AppliedIndex, Term: state.AppliedTerm,
 		ConfState: c.confState, Members: c.memberList(), Removed: c.removedList(), ClusterVersion: c.version,
+		Timeline: c.timeline.ID,
 	}, nil
 }
 

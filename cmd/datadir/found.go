@@ -78,6 +78,7 @@ func (f *Founding) state() (sqldb.State, error) {
 		sqldb.SettingDowngrade:      {Name: sqldb.SettingDowngrade},
 		// The new cluster will write other revisions than the old one.
 		sqldb.SettingHistoryOwner: {Name: sqldb.SettingHistoryOwner},
+		sqldb.SettingTimeline:     {Name: sqldb.SettingTimeline},
 	}
 	return state, nil
 }

@@ -84,7 +84,7 @@ func (m *StateMachine) ApplyConfChange(change raftlog.ConfChange, conf *raftpb.C
 	rows := sqlstore.MembershipChange{ConfState: encoded}
 	for _, single := range change.Changes {
 		if single.GetType() == raftpb.ConfChangeRemoveNode {
-			rows.Remove = single.GetNodeId()
+			rows.Remove, rows.Forced = single.GetNodeId(), change.ID == 0 // each proposal has an id, also an etcd's
 			continue
 		}
 		if rows.Put, err = m.changedMember(change.Context); err != nil {

@@ -162,6 +162,7 @@ const (
 	SettingAuthEnabled      = "auth_enabled"               // integer, 1: users must authenticate
 	SettingAuthRevision     = "auth_revision"              // integer
 	SettingHistoryOwner     = "history_owner"              // text, past.Owner's ID
+	SettingTimeline         = "timeline"                   // text, JSON; see sqlstore.Store.Timeline
 )
 
 // Setting is one named value: exactly one of Text, Blob and Int counts, in that

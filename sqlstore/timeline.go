@@ -1,0 +1,94 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package sqlstore
+
+import (
+	"encoding/json"
+
+	"keelson.io/keelson/sqlstore/sqldb"
+	"keelson.io/keelson/sqlstore/wire"
+)
+
+// timeline names the log that has made a store, for the backup of that log. An entry begins it, see
+// wire.TimelineEntry. A restore and a forced new cluster end it.
+//
+// A release that knows no timelines does both and leaves the setting as it is. So the setting has the facts that they
+// change, and counts only while these hold.
+type timeline struct {
+	ID string `json:"id"`
+	// Index and Term of the entry that began it. A restore sets the store's back.
+	Index uint64 `json:"index"`
+	Term  uint64 `json:"term"`
+	// MadeFor is Store.MadeFor, which a restore sets.
+	MadeFor string `json:"made_for,omitempty"`
+	// Removed counts the removed members. Only a removal that the cluster has agreed on updates it.
+	Removed int `json:"removed,omitempty"`
+}
+
+// recoverTimeline reads the timeline of a state, after the members. The caller holds mu.
+func (c *clusterState) recoverTimeline(state *sqldb.State) {
+	var t timeline
+	text := state.Settings[sqldb.SettingTimeline].Text
+	holds := json.Unmarshal([]byte(text), &t) == nil && t.Index <= state.AppliedIndex && t.Term <= state.AppliedTerm &&
+		t.MadeFor == c.madeFor && t.Removed == len(c.removed)
+	if c.timeline, c.staleTimeline = t, !holds && text != ""; !holds {
+		c.timeline = timeline{}
+	}
+}
+
+// Timeline returns the id of the store's timeline, and the index of the entry that began it. The id is empty if the
+// store is on no timeline.
+func (s *Store) Timeline() (id string, since uint64) {
+	s.cluster.mu.RLock()
+	defer s.cluster.mu.RUnlock()
+	return s.cluster.timeline.ID, s.cluster.timeline.Index
+}
+
+// Position returns the last applied entry, and the revision after it.
+func (s *Store) Position() (index, term uint64, revision int64) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.applied.index, s.applied.term, s.rev
+}
+
+// applyTimeline begins the timeline that an entry names, if it names one.
+func (s *Store) applyTimeline(e Entry) {
+	if id := wire.EntryTimeline(e.Data); id != "" {
+		s.setTimeline(timeline{ID: id, Index: e.Index, Term: e.Term, MadeFor: s.cluster.madeFor, Removed: len(s.cluster.removed)})
+	}
+}
+
+// timelineAfterRemoval continues or ends the timeline after a member was removed.
+func (s *Store) timelineAfterRemoval(forced bool) {
+	switch t := s.cluster.timeline; {
+	case t.ID == "":
+	case forced:
+		s.setTimeline(timeline{})
+	default:
+		t.Removed = len(s.cluster.removed)
+		s.setTimeline(t)
+	}
+}
+
+// dropStaleTimeline clears a setting that does not count. It would count again once the store has passed its index.
+func (s *Store) dropStaleTimeline() {
+	if s.cluster.staleTimeline { // only apply changes it
+		s.setTimeline(timeline{})
+	}
+}
+
+func (s *Store) setTimeline(t timeline) {
+	setting := sqldb.Setting{Name: sqldb.SettingTimeline}
+	if t.ID != "" {
+		text, err := json.Marshal(t)
+		if err != nil {
+			panic(err) // a struct of strings and numbers always encodes
+		}
+		setting.Text = string(text)
+	}
+	s.cluster.mu.Lock()
+	s.cluster.timeline, s.cluster.staleTimeline = t, false
+	s.cluster.mu.Unlock()
+	s.batch.Settings = append(s.batch.Settings, setting)
+}
