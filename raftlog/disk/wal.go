@@ -40,6 +40,7 @@ type WAL struct {
 	opts Options
 	log  *zap.Logger
 	snap *snap.Snapshotter
+	hold hold
 
 	mu      sync.Mutex
 	wal     *wal.WAL
@@ -320,13 +321,15 @@ func (w *WAL) SaveSnapshot(s *raftpb.Snapshot) error {
 	if err := w.saveFile(s); err != nil {
 		return err
 	}
+	w.hold.removing.Lock()
+	defer w.hold.removing.Unlock()
 	unneeded, err := w.recordSnapshot(s.GetMetadata(), w.keep())
 	if err != nil {
 		return err
 	}
 	// Saves do not wait for the removals, which are slow on some file systems.
 	err = errors.Join(
-		remove(w.log, unneeded),
+		remove(w.log, w.unheld(unneeded)),
 		purge(w.log, w.opts.SnapDir, ".snap", w.opts.MaxSnapshots, snapshotName(s.GetMetadata())),
 	)
 	if err != nil {
