@@ -204,7 +204,7 @@ func completeInBash(t *testing.T, script string) {
 		}
 	}
 	for words, want := range map[string]string{
-		"keelson --snapshot-s":                     "--snapshot-schedule --snapshot-s3-endpoint --snapshot-s3-bucket --snapshot-s3-bucket-lookup-type --snapshot-s3-folder --snapshot-s3-region --snapshot-s3-ca-file --snapshot-s3-credentials-file",
+		"keelson --snapshot-s":                     "--snapshot-schedule --snapshot-s3-endpoint --snapshot-s3-bucket --snapshot-s3-bucket-lookup-type --snapshot-s3-folder --snapshot-s3-region --snapshot-s3-ca-file --snapshot-s3-credentials-file --snapshot-s3-sse --snapshot-s3-sse-kms-key-id --snapshot-s3-role --snapshot-s3-role-endpoint",
 		"keelson --initial-cluster-state e":        "existing",
 		"keelson --initial-cluster-state =":        "new existing",
 		"keelson --initial-cluster-state = n":      "new",

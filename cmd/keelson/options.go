@@ -173,7 +173,8 @@ type argument struct {
 func (a argument) String() string { return "" }
 
 func (a argument) Set(text string) error {
-	if before, twice := a.line.written[a.id()]; twice && before.name == a.name && before.text != text {
+	_, adds := a.value.(growing)
+	if before, twice := a.line.written[a.id()]; twice && !adds && before.name == a.name && before.text != text {
 		a.line.config.warn("flag is given more than once, and only the last value counts", zap.String("flag", a.name))
 	}
 	if err := a.line.set(a.option, text); err != nil && isBool(a.value) {

@@ -36,7 +36,7 @@ type snapshots struct {
 
 func (s *snapshots) options() []option {
 	s3 := &s.location.S3
-	return []option{
+	return append([]option{
 		{name: "snapshot-schedule", value: value(&s.schedule, ""), help: "When to store a snapshot: a cron expression, or for example '@every 6h'; empty: never. docs/backup.md describes these flags."},
 		{name: "snapshot-dir", value: value(&s.location.Dir, ""), help: "Folder for the snapshots, the same for all members."},
 		{name: "snapshot-s3-endpoint", value: value(&s3.Endpoint, ""), help: "URL of the S3 server for the snapshots."},
@@ -48,7 +48,7 @@ func (s *snapshots) options() []option {
 		{name: "snapshot-s3-credentials-file", value: value(&s3.CredentialsFile, ""), help: "File like ~/.aws/credentials; empty: AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY."},
 		{name: "snapshot-retention", value: value(&s.retention, "24,24h,7d,4w"), help: "Snapshots kept: the newest 24, and 24 hourly, 7 daily and 4 weekly ones; 'all' keeps all."},
 		{name: "snapshot-format", value: oneOf(&s.format, string(archive.FormatEtcd), string(archive.FormatNative)), help: "'etcd' for files that etcdutl reads too, 'native' for smaller ones."},
-	}
+	}, s.securityOptions()...)
 }
 
 // checkSnapshots lists the faults of the settings.
@@ -56,12 +56,12 @@ func (c *config) checkSnapshots() error {
 	return errors.Join(c.snapshots.check(), c.checkCredentials())
 }
 
-// checkCredentials returns the faults of the files for S3, but only to a member that founds a cluster: somebody has
+// checkCredentials returns the faults of the files of keys, but only to a member that founds a cluster: somebody has
 // just typed its flags, and no data depend on it. All other members serve, and their schedule logs and counts the
 // failure.
 func (c *config) checkCredentials() error {
-	s3 := &c.snapshots.location.S3
-	if s3.Bucket == "" || c.initialClusterState != clusterNew {
+	location := c.snapshots.location
+	if c.initialClusterState != clusterNew {
 		return nil
 	}
 	if _, err := os.Stat(c.dir().Snap()); !errors.Is(err, fs.ErrNotExist) {
@@ -69,7 +69,14 @@ func (c *config) checkCredentials() error {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 	defer cancel()
-	if err := s3.CheckFiles(ctx, clockwork.NewRealClock()); ctx.Err() == nil {
+	var err error
+	if location.Check() == nil { // or check has said it
+		_, err = location.Recipients(ctx, clockwork.NewRealClock())
+	}
+	if location.S3.Bucket != "" {
+		err = errors.Join(err, location.S3.CheckFiles(ctx, clockwork.NewRealClock()))
+	}
+	if ctx.Err() == nil {
 		return err
 	}
 	return nil // a file that is slow may be right
@@ -80,8 +87,11 @@ func (s *snapshots) check() error {
 	if lookup := &s.location.S3.BucketLookup; strings.EqualFold(*lookup, "auto") {
 		*lookup = "" // the default names no place
 	}
-	placed := s.location != archive.Location{}
+	where := archive.Location{Dir: s.location.Dir, S3: s.location.S3}
+	placed := where != archive.Location{}
 	switch {
+	case s.schedule == "" && s.location.EncryptTo != "":
+		return errors.New("--snapshot-encrypt-to needs --snapshot-schedule: it does not encrypt the data directory, or what etcdctl saves")
 	case s.schedule == "" && !placed:
 		return nil
 	case s.schedule == "":
@@ -98,11 +108,16 @@ func (s *snapshots) check() error {
 		times = errors.Join(errors.New("--snapshot-schedule is invalid"), times)
 	}
 	s.policy, policy = archive.ParsePolicy(s.retention)
-	place := s.location.Check()
+	place := where.Check()
 	if place != nil && s.location.Dir != "" {
 		place = fmt.Errorf("--snapshot-dir takes a folder, and --snapshot-s3-endpoint, --snapshot-s3-bucket and --snapshot-s3-folder a place in S3: %w", place)
 	} else if place != nil {
 		place = fmt.Errorf("--snapshot-s3-*: %w", place)
+	}
+	if place == nil {
+		if place = s.location.Check(); place != nil {
+			place = fmt.Errorf("--snapshot-encrypt-to: %w", place)
+		}
 	}
 	return errors.Join(times, policy, place)
 }
