@@ -29,6 +29,7 @@ import (
 type snapshots struct {
 	schedule, format, retention string
 	location                    archive.Location
+	log                         shipping
 
 	times  schedule.Times
 	policy archive.Policy
@@ -48,12 +49,12 @@ func (s *snapshots) options() []option {
 		{name: "snapshot-s3-credentials-file", value: value(&s3.CredentialsFile, ""), help: "File like ~/.aws/credentials; empty: AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY."},
 		{name: "snapshot-retention", value: value(&s.retention, "24,24h,7d,4w"), help: "Snapshots kept: the newest 24, and 24 hourly, 7 daily and 4 weekly ones; 'all' keeps all."},
 		{name: "snapshot-format", value: oneOf(&s.format, string(archive.FormatEtcd), string(archive.FormatNative)), help: "'etcd' for files that etcdutl reads too, 'native' for smaller ones."},
-	}, s.securityOptions()...)
+	}, append(s.log.options(), s.securityOptions()...)...)
 }
 
 // checkSnapshots lists the faults of the settings.
 func (c *config) checkSnapshots() error {
-	return errors.Join(c.snapshots.check(), c.checkCredentials())
+	return errors.Join(c.snapshots.check(), c.snapshots.log.check(c.snapshots.schedule != ""), c.checkCredentials())
 }
 
 // checkCredentials returns the faults of the files of keys, but only to a member that founds a cluster: somebody has
@@ -151,7 +152,12 @@ func (n *node) makeSnapshots(ctx context.Context, c *config, id identity) {
 	}
 	// The disk of the database counts. The log may have a smaller disk of its own.
 	free := func() (uint64, error) { return disk.FreeBytes(c.dir().Snap()) }
+	var log schedule.Log
+	if n.shipper != nil {
+		log = n.shipper
+	}
 	schedule.Run(ctx, schedule.Options{
+		Log:   log,
 		Clock: clockwork.NewRealClock(), Logger: logger, Metrics: metrics.NewSnapshots(prometheus.DefaultRegisterer, archive.Reasons),
 		Times: c.snapshots.times, Location: c.snapshots.location, Format: archive.Format(c.snapshots.format), Policy: c.snapshots.policy,
 		Origin: archive.Origin{

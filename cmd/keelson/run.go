@@ -22,6 +22,7 @@ import (
 	"keelson.io/keelson/cmd/buildinfo"
 	"keelson.io/keelson/cmd/datadir"
 	"keelson.io/keelson/cmd/keelson/copywatch"
+	"keelson.io/keelson/cmd/keelson/internal/shipper"
 	"keelson.io/keelson/cmd/memory"
 	"keelson.io/keelson/etcdapi"
 	"keelson.io/keelson/etcdapi/authority"
@@ -98,6 +99,7 @@ func run(ctx context.Context, c *config, logger *zap.Logger) (err error) {
 	}
 	members.admit(joiner.peerHandler(n.server, n.server.PeerHandler(n.peers.Handler())))
 	serving, cancel := context.WithCancel(ctx)
+	n.shipLog(c)
 	ended := make(chan struct{})
 	go func() {
 		defer close(ended)
@@ -140,6 +142,9 @@ type node struct {
 	members  *memberServer
 	damage   chan error // of the store, with which the node can go on
 	leaving  chan error // the same, once it is to end the node
+
+	shipper      *shipper.Shipper // nil: the log is not stored
+	stopShipping func()
 }
 
 // newNode returns a node that has no open part yet.
@@ -440,6 +445,9 @@ func (n *node) close() error {
 	var errs []error
 	if n.server != nil {
 		errs = append(errs, n.stopServing(ctx))
+	}
+	if n.shipper != nil {
+		n.stopShipping() // no further write is acknowledged
 	}
 	n.flushSpans(ctx)
 	if w := n.copies.Swap(nil); w != nil {

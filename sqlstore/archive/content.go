@@ -154,6 +154,9 @@ func (m *Manifest) survey(ctx context.Context, path string) error {
 		return err
 	}
 	m.Lineage = &s.lineage
+	if described, err := sqlstore.Describe(&state); err != nil || m.Timeline.UnmarshalText([]byte(described.Timeline)) != nil {
+		m.Timeline = 0
+	}
 	m.Content, err = s.content(state)
 	return err
 }

@@ -100,7 +100,15 @@ func (c *contents) newest(ctx context.Context, now time.Time) (*Manifest, error)
 // has: Prune leaves that snapshot alone.
 // Errors: ErrOtherStore, and Save's.
 func Append(ctx context.Context, place Place, path string, o Origin) (*Manifest, error) {
+	return AppendOn(ctx, place, path, o, 0)
+}
+
+// AppendOn is Append for a store that is on a timeline, or on none for 0. A file in etcd's format does not name it.
+func AppendOn(ctx context.Context, place Place, path string, o Origin, timeline ID) (*Manifest, error) {
 	return save(ctx, place, path, o, func(m *Manifest) error {
+		if timeline != 0 {
+			m.Timeline = timeline
+		}
 		found, err := list(ctx, place)
 		if errors.Is(err, ErrRefused) {
 			return nil // a key may store without the right to list; Latest and Prune compare the snapshots, too

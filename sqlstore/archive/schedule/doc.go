@@ -9,7 +9,7 @@
 // Every member runs the schedule, and only the leader makes snapshots. The place is the schedule's only memory: a
 // snapshot is due when the schedule has a time after that of the newest snapshot in the place. Therefore a new leader
 // goes on where the old one was lost, and a time that was missed is caught up. An empty place gets its first snapshot
-// at once.
+// at once. A Log may need further ones.
 //
 // Invariants:
 //

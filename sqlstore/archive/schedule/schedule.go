@@ -31,7 +31,7 @@ const (
 // followPause is the pause after a failure of a member that does not lead.
 const followPause = 5 * time.Minute
 
-// Options of Run. All fields are required.
+// Options of Run. All fields but Log are required.
 type Options struct {
 	Clock    clockwork.Clock
 	Logger   *zap.Logger
@@ -55,6 +55,8 @@ type Options struct {
 	// change.
 	Leads         func() bool
 	LeaderChanged func() <-chan struct{}
+	// Log is nil if the log is not stored.
+	Log Log
 }
 
 // runner is the state of Run.
@@ -67,6 +69,8 @@ type runner struct {
 	unpruned error
 	// counted has the number of objects of snapshots in the place, by name.
 	counted map[string]int64
+	// timeline is that of the last copy of the store, or 0.
+	timeline archive.ID
 }
 
 // Run makes snapshots until ctx ends.
@@ -110,8 +114,8 @@ func (r *runner) follow(ctx context.Context, changed <-chan struct{}) {
 	}
 }
 
-// wait returns after d, or earlier if changed is closed or ctx ends. Timers stand still while the machine sleeps, so it
-// also looks at the clock every minute.
+// wait returns after d, or earlier if changed is closed, the log needs a snapshot or ctx ends. Timers stand still
+// while the machine sleeps, so it also looks at the clock every minute.
 func (r *runner) wait(ctx context.Context, changed <-chan struct{}, d time.Duration) {
 	due := r.Clock.Now().Add(d)
 	// Go compares times by the monotonic clock, which also stands still. Round(0) makes it compare the wall clock.
@@ -120,6 +124,7 @@ func (r *runner) wait(ctx context.Context, changed <-chan struct{}, d time.Durat
 		select {
 		case <-timer.Chan():
 			continue
+		case <-r.log().Wake():
 		case <-changed:
 		case <-ctx.Done():
 		}
@@ -160,7 +165,9 @@ func (r *runner) try(ctx context.Context) (time.Duration, error) {
 	if !newest.Time.IsZero() {
 		r.tell(newest)
 	}
-	if wait := r.Times.Next(newest.Time.Local()).Sub(r.Clock.Now()); wait > 0 {
+	if why := r.log().Due(); why != "" {
+		r.Logger.Info("the stored log needs a snapshot", zap.String("cause", why))
+	} else if wait := r.Times.Next(newest.Time.Local()).Sub(r.Clock.Now()); wait > 0 {
 		return wait, nil
 	}
 	if !r.Leads() { // CatchUp has waited for the next leader, which may have made the snapshot
@@ -222,6 +229,9 @@ func (r *runner) tell(newest archive.Snapshot) {
 
 // make makes and stores a snapshot, and prunes the old ones.
 func (r *runner) make(ctx context.Context, place archive.Place) error {
+	if err := r.log().Prepare(ctx); err != nil {
+		return err
+	}
 	start := r.Clock.Now()
 	origin := r.Origin
 	origin.Time = start
@@ -233,6 +243,7 @@ func (r *runner) make(ctx context.Context, place archive.Place) error {
 	if err := errors.Join(err, os.Remove(file)); err != nil {
 		return err
 	}
+	r.log().Stored(m)
 	r.made = archive.Snapshot{Time: m.Time, Size: m.Size}
 	took := r.Clock.Since(start)
 	r.tell(r.made)
@@ -274,6 +285,9 @@ func (r *runner) copyStore(ctx context.Context) (path string, err error) {
 	}
 	defer func() { err = errors.Join(err, snapshot.Body.Close()) }()
 	defer context.AfterFunc(ctx, func() { _ = snapshot.Body.Close() })() // ends the copy; the call above has its error
+	if r.timeline.UnmarshalText([]byte(snapshot.Timeline)) != nil {
+		r.timeline = 0
+	}
 	if err := r.checkSpace(uint64(snapshot.Size)); err != nil {
 		return "", err
 	}

@@ -35,7 +35,7 @@ func (r *runner) save(ctx context.Context, place archive.Place, path string, o a
 	if r.Location.Dir != "" {
 		place = folder{place, r.checkSpace, path}
 	}
-	m, err := archive.Append(ctx, place, path, o)
+	m, err := archive.AppendOn(ctx, place, path, o, r.timeline)
 	if err != nil && ctx.Err() != nil {
 		return nil, context.Cause(ctx)
 	}

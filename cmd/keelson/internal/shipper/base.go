@@ -1,0 +1,167 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package shipper
+
+import (
+	"context"
+	"errors"
+	"io/fs"
+	"slices"
+	"sync"
+
+	"keelson.io/keelson/sqlstore/archive"
+	"keelson.io/keelson/sqlstore/archive/timeline"
+)
+
+// maxManifests is how many of the newest manifests are searched for a timeline. A snapshot costs less than more.
+const maxManifests = 20
+
+// base is the newest snapshot of the timeline, and what is stored after it. The shipper and the schedule share it.
+type base struct {
+	wake chan struct{}
+
+	mu       sync.Mutex
+	timeline archive.ID        // 0 while the place is not known
+	snapshot *archive.Manifest // nil if there is none
+	first    uint64            // the files have every entry from this one on
+	bytes    int64             // of the entries after the snapshot
+	made     *archive.Manifest // by the schedule, since the last search began
+	fresh    bool              // the schedule has made one since the last call of renewed
+	asked    bool              // the schedule was woken for the snapshot that is due
+}
+
+// forget makes the place unknown.
+func (b *base) forget() {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.timeline, b.snapshot, b.bytes, b.asked = 0, nil, 0, false
+}
+
+// find returns the newest snapshot of a timeline in a place, or nil.
+func (b *base) find(ctx context.Context, place archive.Place, id archive.ID) (*archive.Manifest, error) {
+	b.mu.Lock()
+	known := b.snapshot
+	b.made = nil
+	b.mu.Unlock()
+	all, err := archive.List(ctx, place)
+	if err != nil {
+		return nil, err
+	}
+	if known != nil && known.Timeline == id && slices.ContainsFunc(all, func(s archive.Snapshot) bool { return s.Name == known.Name }) {
+		return known, nil
+	}
+	for _, s := range slices.Backward(all[max(0, len(all)-maxManifests):]) {
+		switch m, err := archive.ReadManifest(ctx, place, s.Name); {
+		case errors.Is(err, fs.ErrNotExist), errors.Is(err, archive.ErrDamaged), errors.Is(err, archive.ErrNewer):
+		case err != nil:
+			return nil, err
+		case m.Timeline == id:
+			return m, nil
+		}
+	}
+	return nil, nil
+}
+
+// set notes what find and a listing have shown. last is the entry that the next file follows.
+func (b *base) set(id archive.ID, found *archive.Manifest, files timeline.Files, last uint64) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.made != nil && b.made.Timeline == id {
+		found = b.made
+	}
+	b.timeline, b.snapshot, b.first = id, found, last+1
+	for _, stretch := range files.Stretches() {
+		if stretch[0].First() <= last && last <= stretch.End().Last() {
+			b.first = stretch[0].First()
+		}
+	}
+	// A name does not say how large the entries are. What other leaders have stored counts by its compressed size.
+	listed := int64(0)
+	for _, f := range files {
+		if found != nil && f.First() > found.RaftIndex {
+			listed += f.Size
+		}
+	}
+	b.bytes = max(b.bytes, listed)
+}
+
+// filesBegin notes a gap before an entry.
+func (b *base) filesBegin(first uint64) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.first = first
+}
+
+// add counts the entries of a stored file, which ends at last.
+func (b *base) add(last uint64, bytes int64) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.snapshot != nil && last > b.snapshot.RaftIndex {
+		b.bytes += bytes
+	}
+}
+
+// continued says whether the files continue a snapshot.
+func (b *base) continued() bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.snapshot != nil && b.snapshot.RaftIndex+1 >= b.first
+}
+
+// renewed says whether the schedule has made a snapshot since the last call.
+func (b *base) renewed() (fresh bool) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	fresh, b.fresh = b.fresh, false
+	return fresh
+}
+
+// Due implements schedule.Log.
+func (s *Shipper) Due() string {
+	b := &s.base
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	switch {
+	case b.timeline == 0:
+		return ""
+	case b.snapshot == nil:
+		return "the timeline has no snapshot"
+	case b.snapshot.RaftIndex+1 < b.first:
+		return "the stored log has a gap"
+	case b.snapshot.KeelsonVersion != s.Version:
+		return "the last snapshot is of another release"
+	case b.bytes >= s.SnapshotBytes:
+		return "the log has grown by --snapshot-log-bytes"
+	}
+	return ""
+}
+
+// Wake implements schedule.Log.
+func (s *Shipper) Wake() <-chan struct{} { return s.base.wake }
+
+// Stored implements schedule.Log.
+func (s *Shipper) Stored(m *archive.Manifest) {
+	b := &s.base
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.made, b.fresh, b.asked = m, true, false
+	if b.timeline != 0 && m.Timeline == b.timeline {
+		b.snapshot, b.bytes = m, 0
+	}
+}
+
+// askForSnapshot wakes the schedule if a snapshot is due. It does so once, unless again is set: a schedule that fails
+// has its own pauses, because each attempt copies the store.
+func (s *Shipper) askForSnapshot(again bool) {
+	due, b := s.Due() != "", &s.base
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if due && (again || !b.asked) {
+		select {
+		case b.wake <- struct{}{}:
+		default:
+		}
+	}
+	b.asked = due
+}

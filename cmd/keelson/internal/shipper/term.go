@@ -1,0 +1,279 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package shipper
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"go.etcd.io/raft/v3/raftpb"
+	"go.uber.org/zap"
+
+	"keelson.io/keelson/raftlog"
+	"keelson.io/keelson/raftlog/disk"
+	"keelson.io/keelson/sqlstore/archive"
+	"keelson.io/keelson/sqlstore/archive/timeline"
+	"keelson.io/keelson/sqlstore/wire"
+)
+
+const (
+	// compareEvery is the number of intervals between two listings of the place.
+	compareEvery = 12
+	// A file may take two intervals, at least minPutLimit, and the time that it needs on a link of slowestRate bytes a
+	// second. A connection that has died silently must not cost minutes.
+	minPutLimit = 5 * time.Second
+	slowestRate = 64 << 10
+	// repeatReport is the time after which a failure that lasts is logged again.
+	repeatReport = time.Minute
+)
+
+// term is the state of a Shipper while this member leads.
+type term struct {
+	*Shipper
+
+	// The open place; nil after a failure.
+	place  archive.Place
+	files  *timeline.Log
+	packer *timeline.Packer
+	close  context.CancelFunc
+
+	at      timeline.Position // of the last stored entry; zero until the place was compared
+	cursor  *disk.Cursor      // after at, or after pending
+	pending *packed
+	checked int64                      // the revision of the last hash that was packed
+	agreed  map[timeline.Position]bool // positions in the place that need no comparison
+	steps   int                        // since the last comparison
+	failed  time.Time                  // when a failure was last logged; zero after a success
+	// answered says that the place has served a request of this step. An idle step sends none.
+	answered bool
+}
+
+// packed is a file that is not stored yet.
+type packed struct {
+	timeline.File
+	data    []byte
+	bytes   int64 // of its entries
+	written int64 // the time of the last entry that has one, in milliseconds
+}
+
+// step stores all entries that are applied.
+func (t *term) step(ctx context.Context) error {
+	if err := t.connect(ctx); err != nil {
+		return err
+	}
+	leads := t.Log.Status().Lead
+	if id, _ := t.stored(); id != t.at.Timeline {
+		t.moveTo(timeline.Position{})
+	}
+	if t.steps++; t.at.Timeline == 0 || leads && t.steps >= compareEvery {
+		if !leads {
+			return raftlog.ErrNotLeader
+		}
+		// A listing that fails must not keep back the entries of a known position.
+		if err := t.compare(ctx); err != nil && t.at.Timeline != 0 {
+			t.steps = 0
+			return errors.Join(err, t.ship(ctx))
+		} else if err != nil {
+			return err
+		}
+		t.steps = 0
+	}
+	return t.ship(ctx)
+}
+
+// connect opens the place. It does so again after each snapshot, because its keys may have been replaced.
+func (t *term) connect(ctx context.Context) (err error) {
+	if t.base.renewed() {
+		t.disconnect()
+	}
+	if t.place != nil {
+		return nil
+	}
+	ctx, t.close = context.WithCancel(ctx)
+	place, err := t.Location.OpenContext(ctx, t.Clock)
+	if err == nil {
+		t.files, err = timeline.In(place)
+	}
+	if err == nil {
+		t.place = place
+	}
+	return err
+}
+
+func (t *term) disconnect() {
+	if t.close != nil {
+		t.close()
+	}
+	t.place, t.packer = nil, nil
+}
+
+// moveTo makes the next file follow a position.
+func (t *term) moveTo(at timeline.Position) {
+	t.at, t.cursor, t.pending = at, disk.NewCursor(t.WALDir, at.Index+1), nil
+	t.needed.Store(at.Index + 1)
+}
+
+// target is the store at one moment.
+type target struct {
+	time        time.Time
+	checks      []timeline.Check // the oldest first
+	index, term uint64
+	revision    int64
+}
+
+// target looks at the store. The order of the calls puts the time and the hashes before the entry.
+func (t *term) target() (to target) {
+	to.time = t.Clock.Now()
+	for _, h := range t.Store.CompactHashes() {
+		if h.HashRevision > t.checked {
+			to.checks = append([]timeline.Check{{Revision: h.HashRevision, CompactRevision: h.CompactRevision, HashKV: h.Hash}}, to.checks...)
+		}
+	}
+	to.index, to.term, to.revision = t.Store.Position()
+	return to
+}
+
+// ship stores the entries after at.
+func (t *term) ship(ctx context.Context) error {
+	to, leads := t.target(), t.Log.Status().Lead
+	for t.at.Index < to.index {
+		if t.pending == nil {
+			if err := t.pack(to); isLost(err) {
+				t.skipTo(timeline.Begin(t.at.Timeline, to.index), err)
+				break
+			} else if err != nil {
+				t.moveTo(t.at)
+				return err
+			}
+		}
+		if err := t.put(ctx); err != nil {
+			return err
+		}
+	}
+	if leads && t.base.continued() {
+		t.Metrics.Complete.Set(seconds(to.time.UnixMilli()))
+	}
+	t.askForSnapshot(false)
+	return nil
+}
+
+func seconds(milliseconds int64) float64 { return float64(milliseconds) / 1000 }
+
+// isLost says whether no further attempt will read the entries from the segments.
+func isLost(err error) bool {
+	return errors.Is(err, disk.ErrGone) || errors.As(err, new(*disk.CorruptError))
+}
+
+// skipTo begins a new chain after a gap.
+func (t *term) skipTo(at timeline.Position, cause error) {
+	t.reportGap(zap.Uint64("last-stored-index", t.at.Index), zap.Uint64("next-index", at.Origin), zap.Error(cause))
+	t.moveTo(at)
+	t.base.filesBegin(at.Origin)
+}
+
+func (t *term) reportGap(fields ...zap.Field) {
+	t.Metrics.Gaps.Inc()
+	t.Logger.Error("the stored log has a gap: the moments from there to the next snapshot cannot be restored", fields...)
+}
+
+// pack makes the next file.
+func (t *term) pack(to target) (err error) {
+	if t.packer == nil {
+		t.packer = timeline.NewPacker(archive.Seal(t.place))
+	}
+	t.packer.Begin(t.at)
+	p, last := new(packed), uint64(0)
+	err = read(t.cursor, to, func(e *raftpb.Entry) bool {
+		t.packer.Add(e)
+		last, p.bytes = e.GetIndex(), p.bytes+int64(len(e.Data))
+		if e.GetType() == raftpb.EntryNormal {
+			p.written = max(p.written, wire.EntryTime(e.Data))
+		}
+		return !t.packer.Full()
+	})
+	if err != nil {
+		return err
+	}
+	// The name's time says how far a restore gets, so a file of a backlog must not have the present.
+	revision, at := int64(0), t.Clock.Now()
+	if last == to.index {
+		revision = to.revision
+		for _, c := range to.checks {
+			t.packer.AddCheck(c)
+			t.checked = c.Revision
+		}
+		at = to.time
+	} else if p.written > 0 && p.written < at.UnixMilli() {
+		at = time.UnixMilli(p.written)
+	}
+	if p.File, p.data, err = t.packer.End(revision, at); err == nil {
+		t.pending = p
+	}
+	return err
+}
+
+// read passes the entries of a cursor to fn, up to a target, as disk.Cursor.Read does. fn must not keep them.
+func read(c *disk.Cursor, to target, fn func(*raftpb.Entry) bool) error {
+	e := &raftpb.Entry{Index: new(uint64), Term: new(uint64), Type: new(raftpb.EntryType)}
+	return c.Read(to.index, to.term, func(got disk.Committed) bool {
+		*e.Index, *e.Term, *e.Type, e.Data = got.Index, got.Term, raftpb.EntryType(got.Type), got.Data
+		return fn(e)
+	})
+}
+
+// put stores the pending file. After an error it stays pending, so that the next attempt has the same name.
+func (t *term) put(ctx context.Context) error {
+	p := t.pending
+	if err := t.checkSpace(uint64(len(p.data))); err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, max(2*t.Interval, minPutLimit)+time.Duration(len(p.data)/slowestRate)*time.Second)
+	defer cancel()
+	if err := t.files.Put(ctx, p.File, p.data); err != nil {
+		return err
+	}
+	t.at, t.pending, t.agreed[p.After], t.answered = p.After, nil, true, true
+	t.needed.Store(p.First()) // after a restart, the comparison reads this file's entries
+	t.base.add(p.Last(), p.bytes)
+	t.Metrics.StoredBytes.Add(float64(len(p.data)))
+	if p.written > 0 {
+		t.Metrics.LastWrite.Set(seconds(p.written))
+	}
+	return nil
+}
+
+// checkSpace keeps a folder on the data's disk from taking of its reserve. A folder with room is on another disk.
+func (t *term) checkSpace(more uint64) error {
+	if t.Location.Dir == "" {
+		return nil
+	}
+	for _, dir := range []string{t.DataDir, t.Location.Dir} {
+		if free, err := disk.FreeBytes(dir); err != nil || free >= more+t.ReserveBytes {
+			return nil // Put creates a folder that is missing, and reports other faults
+		}
+	}
+	return fmt.Errorf("%w: the disk of %s must keep %d bytes free for the store", archive.ErrNoSpace, t.Location.Dir, t.ReserveBytes)
+}
+
+// report counts and logs the result of a step.
+func (t *term) report(ctx context.Context, err error) {
+	switch {
+	case ctx.Err() != nil, errors.Is(err, raftlog.ErrNotLeader):
+	case err != nil:
+		t.disconnect()
+		reason := archive.Reason(err)
+		t.Metrics.Failures.WithLabelValues(reason).Inc()
+		if t.Clock.Since(t.failed) >= repeatReport {
+			t.failed = t.Clock.Now()
+			t.Logger.Error("cannot store the log", zap.String("reason", reason), zap.Duration("next-attempt-in", t.Interval), zap.Error(err))
+		}
+	case !t.failed.IsZero() && t.answered:
+		t.failed = time.Time{}
+		t.Logger.Info("the log is stored again", zap.Stringer("place", t.place), zap.Uint64("index", t.at.Index))
+		t.askForSnapshot(true)
+	}
+	t.answered = false
+}

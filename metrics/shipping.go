@@ -1,0 +1,41 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package metrics
+
+import "github.com/prometheus/client_golang/prometheus"
+
+// Shipping are the metrics of the log that is stored beside the snapshots. Every member with the flag has them, and the
+// leader updates them. So the cluster's value of a time is the maximum, which stands still if no member ships.
+type Shipping struct {
+	// Interval is the flag's, in seconds.
+	Interval prometheus.Gauge
+	// Complete is the time up to which every write can be restored, and LastWrite the time of the newest stored entry.
+	// Both are in Unix seconds, and 0 until this member knows.
+	Complete, LastWrite prometheus.Gauge
+	// StoredBytes counts the bytes of the files as they are stored.
+	StoredBytes prometheus.Counter
+	// Gaps and Forks count what this member has noticed.
+	Gaps, Forks prometheus.Counter
+	// Failures is by reason, one of those that NewShipping was given.
+	Failures *prometheus.CounterVec
+}
+
+// NewShipping registers the metrics of the stored log with reg.
+func NewShipping(reg prometheus.Registerer, reasons []string) *Shipping {
+	f := newFactory(reg)
+	s := &Shipping{
+		Interval: f.gauge("keelson_snapshot_log_interval_seconds", "Interval at which the leader stores the log."),
+		Complete: f.gauge("keelson_snapshot_log_complete_timestamp_seconds",
+			"Time up to which every write can be restored, as this member last knew it while it led."),
+		LastWrite:   f.gauge("keelson_snapshot_log_last_write_timestamp_seconds", "Time of the newest write that this member has stored."),
+		StoredBytes: f.counter("keelson_snapshot_log_stored_bytes_total", "Bytes of the files of the log that this member has stored."),
+		Gaps:        f.counter("keelson_snapshot_log_gaps_total", "Gaps in the stored log that this member has noticed."),
+		Forks:       f.counter("keelson_snapshot_log_forks_total", "Times that the place had another log under this cluster's timeline."),
+		Failures:    f.counters("keelson_snapshot_log_failures_total", "Failures to store, merge or prune the log.", "reason"),
+	}
+	for _, r := range reasons {
+		s.Failures.WithLabelValues(r)
+	}
+	return s
+}
