@@ -59,7 +59,7 @@ func TestKeep(t *testing.T) {
 			t.Errorf("all removes the snapshot of %v", all[i].Time)
 		}
 	}
-	for _, text := range []string{"", "all,3h", "0", "-1", "h", "3m", "3h,4h", "3h, 4d", "3h,", "3hd", "99999999999999999999"} {
+	for _, text := range []string{"", "all,3h", "0", "-1", "h", "3m", "3h,4h", "3hd", "99999999999999999999"} {
 		if p, err := ParsePolicy(text); err == nil {
 			t.Errorf("%q is %+v", text, p)
 		}

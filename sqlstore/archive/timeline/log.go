@@ -23,8 +23,8 @@ var (
 	ErrGap = errors.New("the stored log has a gap")
 	// ErrForked says that two files of one timeline disagree.
 	ErrForked = errors.New("two machines have written different entries under one timeline, as a cloned one does")
-	// ErrSealed says that a file is encrypted, and no key is given.
-	ErrSealed = errors.New("the stored log is encrypted")
+	// ErrSealed says that a file is encrypted, and no key opens it.
+	ErrSealed = archive.ErrNoKey
 )
 
 func damaged(f *File, why string) error { return fmt.Errorf("%w: %s: %s", ErrDamaged, f, why) }
@@ -32,14 +32,14 @@ func damaged(f *File, why string) error { return fmt.Errorf("%w: %s: %s", ErrDam
 // Log is the folder of a place that has the files.
 type Log struct {
 	folder archive.Place
-	// Unseal decrypts files. It may be nil.
+	// Unseal decrypts files. In sets it to the keys of the place.
 	Unseal Unseal
 }
 
 // In returns the log in a place. It sends no request.
 func In(place archive.Place) (*Log, error) {
 	folder, err := archive.LogOf(place)
-	return &Log{folder: folder}, err
+	return &Log{folder: folder, Unseal: archive.Unseal(place)}, err
 }
 
 // Files are files in the order of their timelines and first entries.

@@ -18,11 +18,17 @@ import (
 
 	"keelson.io/keelson/cmd/keelsonctl/internal/source"
 	"keelson.io/keelson/sqlstore/archive"
+	"keelson.io/keelson/sqlstore/archive/timeline"
 )
 
+// pruning has the flags of snapshot prune.
+type pruning struct {
+	keep, keepLog, dropLog, cluster string
+	dryRun                          bool
+}
+
 func (a *app) snapshotPrune(p *source.Places) *cobra.Command {
-	var keep, cluster string
-	var dryRun bool
+	var o pruning
 	cmd := &cobra.Command{
 		Use: "prune PLACE", Short: "Remove old snapshots", Args: cobra.ExactArgs(1),
 		Long: `Remove the snapshots that a retention policy does not keep, and list them.
@@ -32,36 +38,71 @@ and 4 weeks that have one. A number alone keeps that many of the newest. The new
 snapshot always stays, and nothing is removed unless it can be read back.
 
 Only manifests and the files that they name are removed. All other files are
-reported, and stay.`,
+reported, and stay.
+
+The log stays, and so do the snapshots that it needs. --keep-log shortens it as the
+members do by --snapshot-log-retention. --drop-log removes all of one timeline.`,
 		Example: "  keelsonctl snapshot prune /backups --keep 24h,7d,4w --dry-run",
-		RunE: func(cmd *cobra.Command, args []string) error {
-			if keep == "" {
-				return errors.New("--keep is missing, for example --keep 24h,7d,4w")
-			}
-			policy, err := archive.ParsePolicy(keep)
-			if err != nil {
-				return err
-			}
-			place, err := p.OpenExisting(cmd.Context(), args[0])
-			if err != nil {
-				return err
-			}
-			removed, left, err := prune(cmd.Context(), place, policy, cluster, dryRun)
-			defer a.reportLeft(cmd.Context(), place, left)
-			if err != nil && len(removed) == 0 {
-				return err
-			}
-			title := "REMOVED"
-			if dryRun {
-				title = "WOULD BE REMOVED"
-			}
-			return errors.Join(err, a.printSnapshots(removed, title, "nothing to remove"))
-		},
+		RunE:    func(cmd *cobra.Command, args []string) error { return a.prune(cmd.Context(), p, args[0], o) },
 	}
-	cmd.Flags().StringVar(&keep, "keep", "", "Retention policy, such as 24h,7d,4w.")
-	cmd.Flags().StringVar(&cluster, "cluster", "", "Id of the cluster. Needed if the place has snapshots of several clusters.")
-	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "List what would be removed, and remove nothing.")
+	cmd.Flags().StringVar(&o.keep, "keep", "", "Retention policy, such as 24h,7d,4w.")
+	cmd.Flags().StringVar(&o.keepLog, "keep-log", "", "Time for which the log is kept, such as 48h or 7d.")
+	cmd.Flags().StringVar(&o.dropLog, "drop-log", "", "Timeline whose whole log is removed.")
+	cmd.Flags().StringVar(&o.cluster, "cluster", "", "Id of the cluster. Needed if the place has snapshots of several clusters.")
+	cmd.Flags().BoolVar(&o.dryRun, "dry-run", false, "List what would be removed, and remove nothing.")
 	return cmd
+}
+
+// parse returns the policy, which keeps all without --keep, and the retention of the log.
+func (o *pruning) parse() (policy archive.Policy, log timeline.Retention, err error) {
+	switch {
+	case o.dropLog != "" && o.keep+o.keepLog+o.cluster != "":
+		return policy, log, errors.New("--drop-log excludes --keep, --keep-log and --cluster: run the command twice")
+	case o.keep+o.keepLog+o.dropLog == "":
+		return policy, log, errors.New("--keep is missing, for example --keep 24h,7d,4w")
+	case o.keep != "":
+		policy, err = archive.ParsePolicy(o.keep)
+	}
+	if log = timeline.DefaultRetention; err == nil && o.keepLog != "" {
+		log, err = timeline.ParseRetention(o.keepLog)
+	}
+	return policy, log, err
+}
+
+func (a *app) prune(ctx context.Context, p *source.Places, arg string, o pruning) error {
+	policy, log, err := o.parse()
+	if err != nil {
+		return err
+	}
+	place, err := p.OpenExisting(ctx, arg)
+	if err != nil {
+		return err
+	}
+	if o.dropLog != "" {
+		return a.dropLog(ctx, place, o.dropLog, o.dryRun)
+	}
+	var removed []archive.Snapshot
+	id, found, left, err := chooseCluster(ctx, place, o.cluster)
+	if found && o.keepLog != "" {
+		err = a.expireLog(ctx, place, id, log, o.dryRun)
+	}
+	if found && err == nil {
+		removed, left, err = archive.PruneAndReport(ctx, place, archive.PruneOptions{
+			ClusterID: id, Policy: policy, Clock: clockwork.NewRealClock(), DryRun: o.dryRun, Log: log,
+		})
+	}
+	defer a.reportLeft(ctx, place, left)
+	if err != nil && len(removed) == 0 {
+		return err
+	}
+	title, none := "REMOVED", "nothing to remove"
+	if o.dryRun {
+		title = "WOULD BE REMOVED"
+	}
+	if o.keepLog != "" {
+		none = "no snapshot to remove"
+	}
+	return errors.Join(err, a.printSnapshots(removed, nil, nil, title, none))
 }
 
 // reportLeft names the files that pruning leaves alone: those in left, and those that belong to no snapshot.
@@ -89,29 +130,28 @@ func (a *app) reportOthers(ctx context.Context, place archive.Place, title strin
 	_, _ = fmt.Fprintf(a.Err, "%s\n  %s\n", title, strings.Join(others, "\n  "))
 }
 
-func prune(ctx context.Context, place archive.Place, policy archive.Policy, cluster string, dryRun bool) (removed []archive.Snapshot, left []string, err error) {
+// chooseCluster returns the cluster that --cluster names, or the only one of a place.
+func chooseCluster(ctx context.Context, place archive.Place, cluster string) (id archive.ID, found bool, left []string, err error) {
 	all, err := archive.List(ctx, place)
 	if err != nil || len(all) == 0 {
-		return nil, nil, err
+		return 0, false, nil, err
 	}
 	clusters := map[string]bool{}
 	for _, s := range all {
 		clusters[s.ClusterID.String()] = true
 	}
 	ids := strings.Join(slices.Sorted(maps.Keys(clusters)), ", ")
-	id := all[0].ClusterID
+	id = all[0].ClusterID
 	if cluster != "" {
 		if err := id.UnmarshalText([]byte(cluster)); err != nil {
-			return nil, nil, fmt.Errorf("--cluster %q: %w", cluster, err)
+			return 0, false, nil, fmt.Errorf("--cluster %q: %w", cluster, err)
 		}
 		if !clusters[id.String()] {
 			left = append(left, fmt.Sprintf("%s has no snapshot of the cluster %s, only of %s", place, id, ids))
-			return nil, left, nil
+			return 0, false, left, nil
 		}
 	} else if len(clusters) > 1 {
-		return nil, nil, fmt.Errorf("%s has snapshots of several clusters: choose one of them by --cluster: %s", place, ids)
+		return 0, false, nil, fmt.Errorf("%s has snapshots of several clusters: choose one of them by --cluster: %s", place, ids)
 	}
-	return archive.PruneAndReport(ctx, place, archive.PruneOptions{
-		ClusterID: id, Policy: policy, Clock: clockwork.NewRealClock(), DryRun: dryRun,
-	})
+	return id, true, nil, nil
 }

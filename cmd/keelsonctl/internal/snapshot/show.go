@@ -16,24 +16,28 @@ import (
 	"keelson.io/keelson/cmd/keelsonctl/internal/source"
 	metadata "keelson.io/keelson/registry/object"
 	"keelson.io/keelson/sqlstore/archive"
+	"keelson.io/keelson/sqlstore/archive/timeline"
 )
 
 func (a *app) snapshotList(p *source.Places) *cobra.Command {
-	return &cobra.Command{
+	var onlyLog bool
+	cmd := &cobra.Command{
 		Use: "ls PLACE", Short: "List the snapshots in a place, the oldest first", Args: cobra.ExactArgs(1),
+		Long: `List the snapshots in a place, the oldest first.
+
+If the place has a log, its periods follow. Every moment of a restorable period can
+be restored. In a gap, after a fork, and where the log is late, only snapshots can.
+The periods come from the names of files: "snapshot verify --log" reads them.`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			place, err := p.OpenExisting(cmd.Context(), args[0])
 			if err != nil {
 				return err
 			}
-			all, err := archive.List(cmd.Context(), place)
-			if err != nil {
-				return err
-			}
-			defer a.reportOthers(cmd.Context(), place, "These files have no manifest of their own. If one is a snapshot, name it as PLACE/FILE:")
-			return a.printSnapshots(all, "NAME", "no snapshots with a manifest")
+			return a.listPlace(cmd.Context(), place, onlyLog)
 		},
 	}
+	cmd.Flags().BoolVar(&onlyLog, "log", false, "List only the periods of the log.")
+	return cmd
 }
 
 // listed is a snapshot in the encoded formats of ls and prune.
@@ -43,18 +47,28 @@ type listed struct {
 	ClusterID archive.ID     `json:"cluster_id"`
 	Format    archive.Format `json:"format"`
 	Size      int64          `json:"size"`
+	// Timeline is that of the snapshot's log, and RestorableTo the last moment to which the log leads from it.
+	Timeline     archive.ID    `json:"timeline,omitzero"`
+	RestorableTo timeline.Edge `json:"restorable_to,omitzero"`
 }
 
 // printSnapshots prints a list whose names have a title. Instead of an empty table, it says what none means.
-func (a *app) printSnapshots(all []archive.Snapshot, title, none string) error {
+func (a *app) printSnapshots(all []archive.Snapshot, manifests []*archive.Manifest, spans []timeline.Span, title, none string) error {
 	if len(all) == 0 && a.Output == cli.FormatTable {
 		_, err := fmt.Fprintln(a.Err, none)
 		return err
 	}
 	t := cli.Table{Header: []string{title, "AGE", "CLUSTER", "FORMAT", "SIZE"}}
 	items := make([]listed, len(all))
+	byName := map[string]*archive.Manifest{}
+	for _, m := range manifests {
+		byName[m.Name] = m
+	}
 	for i, s := range all {
-		items[i] = listed(s)
+		items[i] = listed{Name: s.Name, Time: s.Time, ClusterID: s.ClusterID, Format: s.Format, Size: s.Size}
+		if m := byName[s.Name]; m != nil {
+			items[i].Timeline, items[i].RestorableTo = m.Timeline, reach(m, spans)
+		}
 		t.Rows = append(t.Rows, []string{
 			s.Name, cli.Age(s.Time), s.ClusterID.String(), string(s.Format), humanize.IBytes(uint64(s.Size)),
 		})
@@ -122,6 +136,12 @@ func (a *app) printManifest(m *archive.Manifest) error {
 	for _, member := range m.Members {
 		fields.Rows = append(fields.Rows, []string{"Member:", member.ID.String() + " " + member.Name})
 	}
+	if m.Timeline != 0 {
+		fields.Rows = append(fields.Rows, []string{"Timeline:", m.Timeline.String()})
+	}
+	for _, r := range m.Recipients {
+		fields.Rows = append(fields.Rows, []string{"Recipient:", r})
+	}
 	for _, e := range m.Encryption {
 		by := metadata.Encryption{Provider: e.Provider, Version: e.Version, Key: e.Key}
 		fields.Rows = append(fields.Rows, []string{"Encrypted:", fmt.Sprintf("%d objects by %s", e.Objects, by)})
@@ -139,17 +159,30 @@ func (a *app) printManifest(m *archive.Manifest) error {
 
 func (a *app) snapshotVerify(p *source.Places) *cobra.Command {
 	var r source.Reading
+	var log bool
 	cmd := &cobra.Command{
 		Use: "verify SNAPSHOT", Short: "Read a snapshot back and check all of it", Args: cobra.ExactArgs(1),
 		Long: `Read a snapshot back and check all of it: its hash, that the database opens, every
 row, and that the manifest describes this data. A file without a hash is refused,
-because a changed value in it would not be noticed.`,
+because a changed value in it would not be noticed.
+
+With --log the argument is a place. All files of its log are read, and the snapshots
+with which its periods begin. Damage, a gap, a fork or a late log is an error. Of an
+encrypted log the stored bytes are checked, and with --identity the entries, too.`,
 		RunE: func(cmd *cobra.Command, args []string) error {
+			if log {
+				place, err := p.OpenExisting(cmd.Context(), args[0])
+				if err != nil {
+					return err
+				}
+				return a.verifyLog(cmd.Context(), place, cmd.Flags().Changed("identity"))
+			}
 			return p.WithSnapshot(cmd.Context(), args[0], r, func(s *source.Snapshot) error { return a.verifySnapshot(cmd.Context(), s) })
 		},
 	}
 	source.AddTempDir(cmd, &r.TempDir)
 	r.RequireHash(cmd.Flags())
+	cmd.Flags().BoolVar(&log, "log", false, "Check the log of a place.")
 	return cmd
 }
 

@@ -1,0 +1,163 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package snapshot
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/dustin/go-humanize"
+
+	"keelson.io/keelson/cmd/keelsonctl/internal/cli"
+	"keelson.io/keelson/sqlstore/archive"
+	"keelson.io/keelson/sqlstore/archive/timeline"
+)
+
+// surveyLog returns the contents of a place that has a log, or should have one. Another place may have thousands of
+// manifests, which are then not read.
+func surveyLog(ctx context.Context, place archive.Place, all []archive.Snapshot) (none timeline.Contents, err error) {
+	log, err := timeline.In(place)
+	if err != nil {
+		return none, err
+	}
+	var newest *archive.Manifest
+	if len(all) > 0 {
+		newest, _ = archive.ReadManifest(ctx, place, all[len(all)-1].Name) // status and verify tell of its faults
+	}
+	expected := newest != nil && newest.Timeline != 0
+	switch files, err := log.List(ctx); {
+	case len(files) > 0, expected:
+		return timeline.Survey(ctx, place)
+	case archive.IsDenied(err): // the keys of a cluster without a log may have no right to its folder
+		return none, nil
+	default:
+		return none, err
+	}
+}
+
+// listPlace prints the snapshots of a place, and the periods of its log.
+func (a *app) listPlace(ctx context.Context, place archive.Place, onlyLog bool) error {
+	all, err := archive.List(ctx, place)
+	if err != nil {
+		return err
+	}
+	c, err := surveyLog(ctx, place, all)
+	if err != nil && onlyLog {
+		return err
+	} else if err != nil {
+		a.Warn(fmt.Sprint("the log of the place can't be listed: ", err))
+		c = timeline.Contents{}
+	}
+	for _, err := range c.Unusable {
+		a.Warn(err.Error())
+	}
+	spans, table := append([]timeline.Span{}, c.Spans()...), a.Output == cli.FormatTable
+	defer a.warnOfSpans(spans)
+	if onlyLog && table && len(spans) == 0 {
+		_, err := fmt.Fprintln(a.Err, "no log is stored in this place")
+		return err
+	} else if onlyLog {
+		return a.Print(spans, spanTable(spans))
+	}
+	defer a.reportOthers(ctx, place, "These files have no manifest of their own. If one is a snapshot, name it as PLACE/FILE:")
+	if err := a.printSnapshots(all, c.Snapshots, spans, "NAME", "no snapshots with a manifest"); err != nil || len(spans) == 0 || !table {
+		return err
+	}
+	_, _ = fmt.Fprintln(a.Out)
+	return spanTable(spans).Write(a.Out)
+}
+
+// reach returns the last moment to which the log leads from a snapshot, or the zero value.
+func reach(m *archive.Manifest, spans []timeline.Span) timeline.Edge {
+	for _, s := range spans {
+		if s.State == timeline.Restorable && s.Timeline == m.Timeline && s.From.Index <= m.RaftIndex && m.RaftIndex <= s.To.Index {
+			return s.To
+		}
+	}
+	return timeline.Edge{}
+}
+
+func spanTable(spans []timeline.Span) cli.Table {
+	t := cli.Table{Header: []string{"TIMELINE", "STATE", "FROM", "TO", "REVISIONS", "ENDED"}}
+	for _, s := range spans {
+		t.Rows = append(t.Rows, []string{
+			s.Timeline.String(), string(s.State), s.From.Time.Format(time.RFC3339), s.To.Time.Format(time.RFC3339),
+			fmt.Sprintf("%d-%d", s.From.Revision, s.To.Revision), cli.Age(s.To.Time) + " ago",
+		})
+	}
+	return t
+}
+
+func describeSpan(s timeline.Span) string {
+	what := map[timeline.State]string{timeline.Gap: "has a gap", timeline.Forked: "is forked", timeline.Late: "is late"}[s.State]
+	return fmt.Sprintf("the log of the timeline %s %s from %s to %s: %s",
+		s.Timeline, what, s.From.Time.Format(time.RFC3339), s.To.Time.Format(time.RFC3339), s.Why)
+}
+
+func (a *app) warnOfSpans(spans []timeline.Span) {
+	for _, s := range spans {
+		if s.State != timeline.Restorable {
+			a.Warn(describeSpan(s))
+		}
+	}
+}
+
+// usualLag is the time for which a snapshot may be ahead of the log without a fault.
+const usualLag = time.Minute
+
+// verifiedLog is the result of snapshot verify --log.
+type verifiedLog struct {
+	Periods []timeline.Span `json:"periods"`
+	Files   int             `json:"files"`
+	Size    int64           `json:"size"`
+	Entries uint64          `json:"entries"`
+	// BytesOnly says that encrypted files were not opened.
+	BytesOnly bool     `json:"bytes_only"`
+	Problems  []string `json:"problems"`
+}
+
+// verifyLog checks the log of a place, and says no more than the checks have shown.
+func (a *app) verifyLog(ctx context.Context, place archive.Place, hasKey bool) error {
+	audit, err := timeline.Examine(ctx, place)
+	if err != nil {
+		return err
+	}
+	c := &audit.Contents
+	if len(c.Files) == 0 {
+		return fmt.Errorf("%s has no log: the members store one with --snapshot-log-interval", place)
+	}
+	v := verifiedLog{Periods: c.Spans(), Files: len(c.Files), Entries: audit.Entries, BytesOnly: audit.NoKey != nil, Problems: []string{}}
+	for _, f := range c.Files {
+		v.Size += f.Size
+	}
+	problems := slices.Clone(audit.Problems)
+	if hasKey && audit.NoKey != nil {
+		problems = append(problems, audit.NoKey)
+	}
+	for _, s := range v.Periods {
+		if s.State == timeline.Late && time.Since(s.From.Time) < usualLag {
+			a.Warn(describeSpan(s))
+		} else if s.State != timeline.Restorable {
+			problems = append(problems, errors.New(describeSpan(s)))
+		}
+	}
+	for _, err := range problems {
+		v.Problems = append(v.Problems, err.Error())
+	}
+	if a.Output != cli.FormatTable {
+		return errors.Join(append(problems, a.Print(v, cli.Table{}))...)
+	} else if len(problems) > 0 { // the table would call a damaged period restorable
+		return errors.Join(problems...)
+	}
+	files := fmt.Sprintf("%d files (%s)", v.Files, humanize.IBytes(uint64(v.Size)))
+	result := fmt.Sprintf("The log is undamaged: %s, with %d entries after their snapshots.", files, v.Entries)
+	if v.BytesOnly {
+		result = "The stored bytes of " + files + " are undamaged. They are encrypted: give --identity to check the entries, too."
+	}
+	_, err = fmt.Fprintf(a.Out, "%s\n\n", result)
+	return errors.Join(err, spanTable(v.Periods).Write(a.Out))
+}

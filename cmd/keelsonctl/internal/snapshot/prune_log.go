@@ -1,0 +1,63 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package snapshot
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/jonboulle/clockwork"
+
+	"keelson.io/keelson/sqlstore/archive"
+	"keelson.io/keelson/sqlstore/archive/timeline"
+)
+
+// expireLog applies a retention to the log of a cluster, whose present timeline is that of its newest snapshot with
+// one.
+func (a *app) expireLog(ctx context.Context, place archive.Place, cluster archive.ID, r timeline.Retention, dryRun bool) error {
+	c, err := timeline.Survey(ctx, place)
+	if err != nil {
+		return err
+	}
+	k := timeline.Keeper{Place: place, Clock: clockwork.NewRealClock(), Retention: r, DryRun: dryRun}
+	for _, m := range c.Snapshots {
+		if m.ClusterID == cluster && m.Timeline != 0 && !m.Time.After(k.Clock.Now()) {
+			k.Timeline = m.Timeline
+		}
+	}
+	done, err := k.Expire(ctx)
+	for _, text := range done.Left {
+		a.Warn(text)
+	}
+	a.reportRemoved(done.Removed, dryRun)
+	return err
+}
+
+// dropLog removes the whole log of a timeline.
+func (a *app) dropLog(ctx context.Context, place archive.Place, text string, dryRun bool) error {
+	k := timeline.Keeper{Place: place, Clock: clockwork.NewRealClock(), DryRun: dryRun}
+	c, err := timeline.Survey(ctx, place)
+	if err != nil {
+		return err
+	}
+	if err := k.Timeline.UnmarshalText([]byte(text)); err != nil || !slices.Contains(c.Files.Timelines(), k.Timeline) {
+		return fmt.Errorf("--drop-log: %s has no log of the timeline %q: keelsonctl snapshot ls lists the timelines", place, text)
+	}
+	removed, err := k.Drop(ctx)
+	a.reportRemoved(removed, dryRun)
+	return err
+}
+
+// reportRemoved writes to the standard error, because the output of prune is a list of snapshots.
+func (a *app) reportRemoved(files timeline.Files, dryRun bool) {
+	verb := "removed"
+	if dryRun {
+		verb = "would remove"
+	}
+	for _, id := range files.Timelines() {
+		of := files.Of(id)
+		_, _ = fmt.Fprintf(a.Err, "%s %d files of the log of the timeline %s: the entries %d to %d\n", verb, len(of), id, of[0].First(), of.End().Last())
+	}
+}
