@@ -53,6 +53,7 @@ snapshots:
   retention: "" # empty: 24,24h,7d,4w
   folder: "" # in the bucket or the volume; empty: NAMESPACE/NAME
   existingClaim: "" # a PersistentVolumeClaim that all members can mount: ReadWriteMany
+  encryptTo: [] # public keys of age; a restore then needs maintenance.identitySecret
   s3:
     endpoint: ""
     bucket: ""
@@ -60,6 +61,13 @@ snapshots:
     bucketLookupType: "" # dns or path
     credentialsSecret: "" # its key "credentials" is like ~/.aws/credentials; empty: the variables in env
     caSecret: "" # its key ca.crt verifies a private server
+    role: "" # in place of credentialsSecret: web-identity or container, with serviceAccountName, or instance
+    roleEndpoint: "" # the service of the role, if it is not Amazon's
+    sse: "" # server-side encryption: AES256 or aws:kms
+    kmsKeyId: "" # for aws:kms; empty: the default key
+
+# An existing ServiceAccount for the Pods, to which the role for S3 is bound.
+serviceAccountName: ""
 
 # Objects for the Prometheus Operator.
 monitoring:
@@ -105,4 +113,5 @@ maintenance:
   task: "" # recover or restore
   member: 0
   snapshot: "" # for restore: a path or an s3:// URL; empty: the schedule's latest
+  identitySecret: "" # for restore: its key "identity" has private keys of age; no member mounts it
   args: [] # more flags of keelsonctl

@@ -26,6 +26,22 @@ SPDX-License-Identifier: Apache-2.0
 {{- fail "snapshots.s3.bucket needs snapshots.s3.endpoint, such as https://s3.eu-central-1.amazonaws.com" -}}
 {{- else if and .s3.bucket (not .schedule) -}}
 {{- fail "no snapshot would be stored in snapshots.s3.bucket: set snapshots.schedule" -}}
+{{- else if and .encryptTo (not .schedule) -}}
+{{- fail "snapshots.encryptTo encrypts only backups: set snapshots.schedule" -}}
+{{- else if and (or .s3.role .s3.sse) (not .s3.bucket) -}}
+{{- fail "snapshots.s3.role and snapshots.s3.sse need snapshots.s3.bucket" -}}
+{{- else if and .s3.role .s3.credentialsSecret -}}
+{{- fail "the keys for S3 have one source: set snapshots.s3.role or snapshots.s3.credentialsSecret, not both" -}}
+{{- else if and .s3.roleEndpoint (not .s3.role) -}}
+{{- fail "snapshots.s3.roleEndpoint needs snapshots.s3.role" -}}
+{{- else if and .s3.kmsKeyId (ne (toString .s3.sse) "aws:kms") -}}
+{{- fail "snapshots.s3.kmsKeyId needs snapshots.s3.sse=aws:kms" -}}
+{{- end -}}
+{{- /* The schema would show a wrong value, and it may be a private key. */ -}}
+{{- range .encryptTo -}}
+{{- if not (regexMatch "^age1[a-z0-9]{58,}$" (trim .)) -}}
+{{- fail "snapshots.encryptTo takes only public keys, which begin with age1: 'age-keygen -y FILE' prints that of a private key" -}}
+{{- end -}}
 {{- end -}}
 {{- end -}}
 

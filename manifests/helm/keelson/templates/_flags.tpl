@@ -62,12 +62,21 @@ members share the certificate. That of a client lacks the name, even if it has t
 {{- with .retention }}
 - {{ printf "--snapshot-retention=%s" . | quote }}
 {{- end }}
+{{- with .encryptTo }}
+- {{ printf "--snapshot-encrypt-to=%s" (join "," .) | quote }}
+{{- end }}
 {{- if .existingClaim }}
 - --snapshot-dir=/var/lib/snapshots/{{ include "keelson.snapshotFolder" $ }}
 {{- else }}
 - --snapshot-s3-bucket={{ .s3.bucket }}
 - --snapshot-s3-folder={{ include "keelson.snapshotFolder" $ }}
 {{- include "keelson.s3Flags" (list .s3 "--snapshot-s3") }}
+{{- with .s3.sse }}
+- --snapshot-s3-sse={{ . }}
+{{- end }}
+{{- with .s3.kmsKeyId }}
+- {{ printf "--snapshot-s3-sse-kms-key-id=%s" . | quote }}
+{{- end }}
 {{- end }}
 {{- end }}
 {{- end }}
@@ -77,7 +86,7 @@ members share the certificate. That of a client lacks the name, even if it has t
 {{- define "keelson.s3Flags" -}}
 {{- $s3 := first . -}}
 {{- $prefix := last . -}}
-{{- range $flag, $value := dict "endpoint" $s3.endpoint "region" $s3.region "bucket-lookup-type" $s3.bucketLookupType }}
+{{- range $flag, $value := dict "endpoint" $s3.endpoint "region" $s3.region "bucket-lookup-type" $s3.bucketLookupType "role" $s3.role "role-endpoint" $s3.roleEndpoint }}
 {{- if $value }}
 - {{ printf "%s-%s=%s" $prefix $flag $value | quote }}
 {{- end }}

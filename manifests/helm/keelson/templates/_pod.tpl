@@ -32,7 +32,7 @@ imagePullSecrets:
 - name: {{ quote . }}
 {{- end }}
 {{- end }}
-{{- range $field, $value := pick .Values "nodeSelector" "tolerations" "priorityClassName" }}
+{{- range $field, $value := pick .Values "nodeSelector" "tolerations" "priorityClassName" "serviceAccountName" }}
 {{- if $value }}
 {{ $field }}: {{ toJson $value }}
 {{- end }}

@@ -25,6 +25,10 @@ spec:
       {{- include "keelson.pod" $ | nindent 6 }}
       - name: data
         persistentVolumeClaim: {claimName: data-{{ $pod }}}
+      {{- with .identitySecret }}
+      - name: identity
+        secret: {secretName: {{ quote . }}, defaultMode: 288} # 0440
+      {{- end }}
       restartPolicy: Never
       containers:
       - name: keelsonctl
@@ -54,11 +58,19 @@ spec:
         - --initial-cluster={{ $pod }}={{ $url }}
         - --initial-advertise-peer-urls={{ $url }}
         {{- include "keelson.s3Flags" (list $snapshots.s3 "--s3") | indent 8 }}
+        {{- if .identitySecret }}
+        - --identity=/etc/keelson/identity/identity
+        {{- else if and $snapshots.encryptTo (not .snapshot) }}
+        {{- fail "the backups are encrypted: set maintenance.identitySecret" }}
+        {{- end }}
         {{- end }}
         - --data-dir=/var/lib/etcd/{{ $.Values.dataFolder }}
         {{- range .args }}
         - {{ quote . }}
         {{- end }}
         {{- include "keelson.container" $ | nindent 8 }}
+        {{- if .identitySecret }}
+        - {name: identity, mountPath: /etc/keelson/identity, readOnly: true}
+        {{- end }}
 {{- end }}
 {{- end }}
