@@ -18,7 +18,7 @@ import (
 // 0, and an alert on it never fires. The search is by name, so that it finds forgotten metrics but no wrong values.
 func TestEveryMetricIsFed(t *testing.T) {
 	selected, assigned := usedNames(t)
-	for _, layer := range []any{Raft{}, Store{}, Leases{}, Server{}, Snapshots{}} {
+	for _, layer := range []any{Raft{}, Store{}, Leases{}, Server{}, Snapshots{}, Shipping{}} {
 		for _, field := range reflect.VisibleFields(reflect.TypeOf(layer)) {
 			if !selected[field.Name] {
 				t.Errorf("%T.%s is registered, and nobody tells it anything", layer, field.Name)

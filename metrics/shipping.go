@@ -19,6 +19,10 @@ type Shipping struct {
 	Gaps, Forks prometheus.Counter
 	// Failures is by reason, one of those that NewShipping was given.
 	Failures *prometheus.CounterVec
+	// Periods has the ends of the newest periods that can be restored, in Unix seconds. Period 0 is the newest.
+	Periods *prometheus.GaugeVec
+	// OtherTimelines is the number of other timelines whose log is in the place.
+	OtherTimelines prometheus.Gauge
 }
 
 // NewShipping registers the metrics of the stored log with reg.
@@ -28,11 +32,13 @@ func NewShipping(reg prometheus.Registerer, reasons []string) *Shipping {
 		Interval: f.gauge("keelson_snapshot_log_interval_seconds", "Interval at which the leader stores the log."),
 		Complete: f.gauge("keelson_snapshot_log_complete_timestamp_seconds",
 			"Time up to which every write can be restored, as this member last knew it while it led."),
-		LastWrite:   f.gauge("keelson_snapshot_log_last_write_timestamp_seconds", "Time of the newest write that this member has stored."),
-		StoredBytes: f.counter("keelson_snapshot_log_stored_bytes_total", "Bytes of the files of the log that this member has stored."),
-		Gaps:        f.counter("keelson_snapshot_log_gaps_total", "Gaps in the stored log that this member has noticed."),
-		Forks:       f.counter("keelson_snapshot_log_forks_total", "Times that the place had another log under this cluster's timeline."),
-		Failures:    f.counters("keelson_snapshot_log_failures_total", "Failures to store, merge or prune the log.", "reason"),
+		LastWrite:      f.gauge("keelson_snapshot_log_last_write_timestamp_seconds", "Time of the newest write that this member has stored."),
+		StoredBytes:    f.counter("keelson_snapshot_log_stored_bytes_total", "Bytes of the files of the log that this member has stored."),
+		Gaps:           f.counter("keelson_snapshot_log_gaps_total", "Gaps in the stored log that this member has noticed."),
+		Forks:          f.counter("keelson_snapshot_log_forks_total", "Times that the place had another log under this cluster's timeline."),
+		Failures:       f.counters("keelson_snapshot_log_failures_total", "Failures to store, merge or prune the log.", "reason"),
+		Periods:        f.gauges("keelson_snapshot_log_period_timestamp_seconds", "Ends of the newest periods that can be restored.", "period", "edge"),
+		OtherTimelines: f.gauge("keelson_snapshot_log_other_timelines", "Other timelines whose log is in the place."),
 	}
 	for _, r := range reasons {
 		s.Failures.WithLabelValues(r)

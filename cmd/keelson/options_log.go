@@ -17,12 +17,16 @@ import (
 	"keelson.io/keelson/cmd/keelson/internal/shipper"
 	"keelson.io/keelson/metrics"
 	"keelson.io/keelson/sqlstore/archive"
+	"keelson.io/keelson/sqlstore/archive/timeline"
 )
 
 // shipping are the settings of the log that is stored beside the snapshots.
 type shipping struct {
 	interval      time.Duration
 	snapshotBytes int64
+	keep          string
+
+	retention timeline.Retention
 }
 
 // The bounds of --snapshot-log-interval.
@@ -32,11 +36,15 @@ func (s *shipping) options() []option {
 	return []option{
 		{name: "snapshot-log-interval", value: value(&s.interval, 0), help: "How often the leader stores the newest writes beside the snapshots, for example 5s; 0: never."},
 		{name: "snapshot-log-bytes", value: value(&s.snapshotBytes, 1<<30), help: "Bytes of writes after which the stored log gets a new snapshot, so that a restore replays no more."},
+		{name: "snapshot-log-retention", value: value(&s.keep, "48h"), help: "How long the stored log is kept at least, with the snapshots that it needs; 'all' keeps all."},
 	}
 }
 
 // check lists the faults of the settings.
-func (s *shipping) check(scheduled bool) error {
+func (s *shipping) check(scheduled bool) (err error) {
+	if s.retention, err = timeline.ParseRetention(s.keep); err != nil {
+		return fmt.Errorf("--snapshot-log-retention: %w", err)
+	}
 	switch {
 	case s.interval == 0:
 		return nil
@@ -59,8 +67,8 @@ func (n *node) shipLog(c *config) {
 	n.logger.Info("the log is stored beside the snapshots", zap.Duration("interval", s.interval))
 	n.shipper = shipper.New(shipper.Options{
 		Clock: clockwork.NewRealClock(), Logger: n.logger, Metrics: metrics.NewShipping(prometheus.DefaultRegisterer, archive.Reasons),
-		Interval: s.interval, Location: c.snapshots.location, SnapshotBytes: s.snapshotBytes, Version: buildinfo.Version,
-		NewTimeline: c.forceNewCluster, Store: n.store, Log: n.log,
+		Interval: s.interval, Location: c.snapshots.location, SnapshotBytes: s.snapshotBytes, Retention: s.retention,
+		Version: buildinfo.Version, NewTimeline: c.forceNewCluster, Store: n.store, Log: n.log,
 		WALDir: c.dir().WAL, DataDir: c.dir().Snap(), ReserveBytes: c.snapshotReserve(),
 	})
 	ctx, cancel := context.WithCancel(context.Background())

@@ -157,7 +157,7 @@ func (n *node) makeSnapshots(ctx context.Context, c *config, id identity) {
 		log = n.shipper
 	}
 	schedule.Run(ctx, schedule.Options{
-		Log:   log,
+		Log: log, LogRetention: c.snapshots.log.retention,
 		Clock: clockwork.NewRealClock(), Logger: logger, Metrics: metrics.NewSnapshots(prometheus.DefaultRegisterer, archive.Reasons),
 		Times: c.snapshots.times, Location: c.snapshots.location, Format: archive.Format(c.snapshots.format), Policy: c.snapshots.policy,
 		Origin: archive.Origin{
@@ -177,5 +177,6 @@ func (c *config) restoredFlags() map[string]string {
 	return map[string]string{
 		"quota-backend-bytes": fmt.Sprint(c.quotaBackendBytes), "max-request-bytes": fmt.Sprint(c.maxRequestBytes),
 		"max-txn-ops": fmt.Sprint(c.maxTxnOps), "max-learners": fmt.Sprint(c.maxLearners), "auth-token": c.authToken,
+		"heartbeat-interval": fmt.Sprint(c.heartbeatMillis), "election-timeout": fmt.Sprint(c.electionMillis), "history-retention": c.historyRetention,
 	}
 }

@@ -18,6 +18,7 @@ import (
 	"keelson.io/keelson/metrics"
 	"keelson.io/keelson/sqlstore"
 	"keelson.io/keelson/sqlstore/archive"
+	"keelson.io/keelson/sqlstore/archive/timeline"
 	"keelson.io/keelson/sqlstore/space"
 )
 
@@ -31,7 +32,7 @@ const (
 // followPause is the pause after a failure of a member that does not lead.
 const followPause = 5 * time.Minute
 
-// Options of Run. All fields but Log are required.
+// Options of Run. All fields but the last two are required.
 type Options struct {
 	Clock    clockwork.Clock
 	Logger   *zap.Logger
@@ -57,6 +58,8 @@ type Options struct {
 	LeaderChanged func() <-chan struct{}
 	// Log is nil if the log is not stored.
 	Log Log
+	// LogRetention keeps the snapshots that a stored log needs, also if Log is nil: another member may store one.
+	LogRetention timeline.Retention
 }
 
 // runner is the state of Run.
@@ -262,7 +265,7 @@ func (r *runner) prune(ctx context.Context, place archive.Place, verified string
 		return 0, nil // the report would read all manifests, and there may be thousands
 	}
 	removed, left, err := archive.PruneAndReport(ctx, place, archive.PruneOptions{
-		ClusterID: r.Origin.ClusterID, Policy: r.Policy, Verified: verified, Clock: r.Clock,
+		ClusterID: r.Origin.ClusterID, Policy: r.Policy, Verified: verified, Clock: r.Clock, Log: r.LogRetention,
 	})
 	for _, s := range removed {
 		r.Logger.Info("pruned a snapshot", zap.String("name", s.Name), zap.Stringer("place", place))

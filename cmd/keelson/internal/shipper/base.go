@@ -38,6 +38,13 @@ func (b *base) forget() {
 	b.timeline, b.snapshot, b.bytes, b.asked = 0, nil, 0, false
 }
 
+// known returns the timeline, or 0 while the place is not known.
+func (b *base) known() archive.ID {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.timeline
+}
+
 // find returns the newest snapshot of a timeline in a place, or nil.
 func (b *base) find(ctx context.Context, place archive.Place, id archive.ID) (*archive.Manifest, error) {
 	b.mu.Lock()
@@ -70,12 +77,7 @@ func (b *base) set(id archive.ID, found *archive.Manifest, files timeline.Files,
 	if b.made != nil && b.made.Timeline == id {
 		found = b.made
 	}
-	b.timeline, b.snapshot, b.first = id, found, last+1
-	for _, stretch := range files.Stretches() {
-		if stretch[0].First() <= last && last <= stretch.End().Last() {
-			b.first = stretch[0].First()
-		}
-	}
+	b.timeline, b.snapshot, b.first = id, found, firstBefore(files, last)
 	// A name does not say how large the entries are. What other leaders have stored counts by its compressed size.
 	listed := int64(0)
 	for _, f := range files {
@@ -84,6 +86,23 @@ func (b *base) set(id archive.ID, found *archive.Manifest, files timeline.Files,
 		}
 	}
 	b.bytes = max(b.bytes, listed)
+}
+
+// firstBefore returns the index from which on files have every entry up to last. It is last+1 if they lack that one.
+func firstBefore(files timeline.Files, last uint64) uint64 {
+	for _, stretch := range files.Stretches() {
+		if stretch[0].First() <= last && last <= stretch.End().Last() {
+			return stretch[0].First()
+		}
+	}
+	return last + 1
+}
+
+// leadsTo says whether files have every entry from the snapshot up to last.
+func (b *base) leadsTo(files timeline.Files, last uint64) bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.snapshot != nil && b.snapshot.RaftIndex+1 >= firstBefore(files, last)
 }
 
 // filesBegin notes a gap before an entry.

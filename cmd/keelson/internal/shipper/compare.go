@@ -51,11 +51,10 @@ func (t *term) compare(ctx context.Context) error {
 }
 
 func (t *term) compareTimeline(ctx context.Context, id archive.ID, since uint64) error {
-	all, err := t.files.List(ctx)
+	files, err := t.list(ctx, id)
 	if err != nil {
 		return err
 	}
-	files := all.Of(id)
 	snapshot, err := t.base.find(ctx, t.place, id)
 	if err != nil {
 		return err
@@ -79,6 +78,8 @@ func (t *term) compareTimeline(ctx context.Context, id archive.ID, since uint64)
 	resumed, was := t.at.Timeline != 0, t.base.continued()
 	switch {
 	case resumed:
+	case end == nil && snapshot != nil: // the retention has removed all files, or none was stored yet
+		t.moveTo(timeline.Begin(id, snapshot.RaftIndex))
 	case end == nil:
 		t.moveTo(timeline.Begin(id, since-1))
 	case endLost != nil:
@@ -92,6 +93,20 @@ func (t *term) compareTimeline(ctx context.Context, id archive.ID, since uint64)
 		t.reportGap(zap.String("cause", "files or the snapshot before them were removed from the place"))
 	}
 	return nil
+}
+
+// list returns the files of a timeline. A listing beside a merge may miss both the parts and the merged file, so a hole
+// counts only if a second listing has it too.
+func (t *term) list(ctx context.Context, id archive.ID) (timeline.Files, error) {
+	all, err := t.files.List(ctx)
+	files := all.Of(id)
+	if err != nil || t.base.leadsTo(files, t.at.Index) {
+		return files, err
+	}
+	all, err = t.files.List(ctx)
+	files = append(files, all.Of(id)...)
+	slices.SortFunc(files, func(a, b timeline.File) int { return cmp.Compare(a.Name(), b.Name()) })
+	return slices.Compact(files), err
 }
 
 // compareFiles returns errForked if a file has other entries than this log. The hash at the end of a file covers all

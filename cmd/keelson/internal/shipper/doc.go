@@ -15,6 +15,8 @@
 //   - A gap: neither the place nor the segments have the next entries. The leader begins a new chain.
 //   - No snapshot that the files continue. The leader asks the schedule for one (base.go).
 //
+// Merging and retention run beside it (tidy.go).
+//
 // Invariants:
 //
 //   - The metric of completeness moves only while a stored snapshot and the files after it have every applied entry.

@@ -18,6 +18,7 @@ import (
 	"keelson.io/keelson/raftlog"
 	"keelson.io/keelson/sqlstore"
 	"keelson.io/keelson/sqlstore/archive"
+	"keelson.io/keelson/sqlstore/archive/timeline"
 	"keelson.io/keelson/sqlstore/wire"
 )
 
@@ -33,6 +34,7 @@ type Options struct {
 	Location archive.Location
 	// SnapshotBytes of entries make a snapshot due.
 	SnapshotBytes int64
+	Retention     timeline.Retention
 	// Version of this keelson.
 	Version string
 	// NewTimeline says that the store's timeline must not be continued.
@@ -64,9 +66,10 @@ func New(o Options) *Shipper {
 // Run ships whenever this member leads, until ctx ends. Then it ships the rest. The log and the store must be open
 // until it returns.
 func (s *Shipper) Run(ctx context.Context) {
-	var holding sync.WaitGroup
-	defer holding.Wait()
-	holding.Go(func() { s.hold(ctx) })
+	var beside sync.WaitGroup
+	defer beside.Wait()
+	beside.Go(func() { s.hold(ctx) })
+	beside.Go(func() { s.tidy(ctx) })
 	for ctx.Err() == nil {
 		changed := s.Log.LeaderChanged()
 		if s.Log.Status().Lead {
