@@ -1,12 +1,15 @@
 # Copyright 2026 The keelson Authors
 # SPDX-License-Identifier: Apache-2.0
 #
-# Scheduled snapshots by keelson itself, for the Pods of kubeadm: another file for /etc/kubernetes/patches on each
+# Snapshots and the log between them, for the Pods of kubeadm: another file for /etc/kubernetes/patches on each
 # control plane node, see ../kubeadm/patches. Put the credentials file there first. Each cluster needs a folder of its
 # own.
 - op: add
   path: /spec/containers/0/command/-
   value: --snapshot-schedule=0 * * * *
+- op: add
+  path: /spec/containers/0/command/-
+  value: --snapshot-log-interval=5s
 - op: add
   path: /spec/containers/0/command/-
   value: --snapshot-s3-endpoint=https://s3.eu-central-1.amazonaws.com

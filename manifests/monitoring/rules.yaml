@@ -202,6 +202,39 @@ groups:
       summary: 'No member of {{ $labels.job }} has a schedule for snapshots.'
       runbook: docs/monitoring.md#keelsonbackupmissing
 
+  - alert: KeelsonBackupLogLate
+    # Every member with the flag has both metrics, so the alert also fires if none of them stores the log.
+    expr: |-
+      time() - max by (cluster, namespace, job) (keelson_snapshot_log_complete_timestamp_seconds)
+        > 120 + 3 * max by (cluster, namespace, job) (keelson_snapshot_log_interval_seconds)
+    for: 5m
+    labels:
+      severity: warning
+    annotations:
+      summary: 'The newest writes of {{ $labels.job }} cannot be restored.'
+      runbook: docs/monitoring.md#keelsonbackuploglate
+
+  - alert: KeelsonBackupLogGap
+    # A member may count before its first scrape, which increase() would miss.
+    expr: |-
+      keelson_snapshot_log_gaps_total > 0
+        unless (keelson_snapshot_log_gaps_total offset 1h > 0 and changes(keelson_snapshot_log_gaps_total[1h]) == 0)
+    labels:
+      severity: warning
+    annotations:
+      summary: 'The stored log of {{ $labels.job }} has a gap.'
+      runbook: docs/monitoring.md#keelsonbackuploggap
+
+  - alert: KeelsonBackupLogForked
+    expr: |-
+      keelson_snapshot_log_forks_total > 0
+        unless (keelson_snapshot_log_forks_total offset 1h > 0 and changes(keelson_snapshot_log_forks_total[1h]) == 0)
+    labels:
+      severity: critical
+    annotations:
+      summary: 'A copy of {{ $labels.job }} stores its log in the same place, or the cluster was set back.'
+      runbook: docs/monitoring.md#keelsonbackuplogforked
+
   - alert: KeelsonCertificateExpires
     expr: keelson_tls_certificate_expiry_timestamp_seconds - time() < 14 * 24 * 3600
     for: 15m

@@ -360,6 +360,53 @@ tests:
         summary: The scheduled snapshot of etcd is an hour late.
         runbook: docs/monitoring.md#keelsonbackupoverdue
 
+# The leader a stores the log until 00:10, and nobody does from then on.
+- name: a log that is late
+  interval: 1m
+  input_series:
+  - series: keelson_snapshot_log_complete_timestamp_seconds{job="etcd",instance="a"}
+    values: 0+60x10 600+0x20
+  - series: keelson_snapshot_log_complete_timestamp_seconds{job="etcd",instance="b"}
+    values: 0+0x30
+  - series: keelson_snapshot_log_interval_seconds{job="etcd",instance="b"}
+    values: 5+0x30
+  alert_rule_test:
+  - {alertname: KeelsonBackupLogLate, eval_time: 16m}
+  - alertname: KeelsonBackupLogLate
+    eval_time: 19m
+    exp_alerts:
+    - exp_labels: {job: etcd, severity: warning}
+      exp_annotations:
+        summary: The newest writes of etcd cannot be restored.
+        runbook: docs/monitoring.md#keelsonbackuploglate
+
+# A gap at 00:10, and a fork that the member has noticed before its first scrape.
+- name: a gap and a fork
+  interval: 1m
+  input_series:
+  - series: keelson_snapshot_log_gaps_total{job="etcd",instance="a"}
+    values: 0+0x9 1+0x110
+  - series: keelson_snapshot_log_forks_total{job="etcd",instance="a"}
+    values: 1+0x120
+  alert_rule_test:
+  - {alertname: KeelsonBackupLogGap, eval_time: 9m}
+  - alertname: KeelsonBackupLogGap
+    eval_time: 11m
+    exp_alerts:
+    - exp_labels: {job: etcd, instance: a, severity: warning}
+      exp_annotations:
+        summary: The stored log of etcd has a gap.
+        runbook: docs/monitoring.md#keelsonbackuploggap
+  - {alertname: KeelsonBackupLogGap, eval_time: 75m}
+  - alertname: KeelsonBackupLogForked
+    eval_time: 1m
+    exp_alerts:
+    - exp_labels: {job: etcd, instance: a, severity: critical}
+      exp_annotations:
+        summary: A copy of etcd stores its log in the same place, or the cluster was set back.
+        runbook: docs/monitoring.md#keelsonbackuplogforked
+  - {alertname: KeelsonBackupLogForked, eval_time: 65m}
+
 # The first cluster loses its flags at 00:30, the second one keeps them on one member, and the third one never had them.
 - name: schedules of three clusters
   interval: 1m

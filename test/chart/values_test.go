@@ -33,6 +33,7 @@ func TestValues(t *testing.T) {
 		`tls: {source: secrets, secrets: {server: a, peer: b}}, extraArgs: ["--log-outputs=a: #b"], global: {x: 1},
 		podSecurityContext: {runAsUser: null, runAsGroup: null, fsGroup: null}`: {"--log-outputs=a: #b"},
 		`snapshots: {schedule: "*/5 * * * *", s3: {endpoint: "https://s3.example.com", bucket: b, credentialsSecret: c}}`: {
+			"--snapshot-log-interval=5s",
 			"--snapshot-schedule=*/5 * * * *", "--snapshot-s3-folder=stores/keelson", "--snapshot-s3-credentials-file=/etc/keelson/s3/credentials",
 		},
 	} {

@@ -58,10 +58,13 @@ func start(t *testing.T) *fixture {
 	opts := secured(certificate)
 	f.tls = opts.TLS
 	opts.Args = append(opts.Args, "--quota-backend-bytes=8589934592", "--metrics=extensive", "--compact-hash-check-time=1s",
-		"--snapshot-schedule=@every 1h", "--snapshot-dir="+t.TempDir())
+		"--snapshot-schedule=@every 1h", "--snapshot-dir="+t.TempDir(), "--snapshot-log-interval=1s")
 	f.members = harness.StartMembers(t, harness.Keelson, 3, opts, nil)
 	eventually(t, "the first snapshot", func() bool { // until then, the backup is overdue
 		return slices.ContainsFunc(f.members, func(m *harness.Server) bool { return snapshotDue.MatchString(f.metrics(t, m)) })
+	})
+	eventually(t, "the first files of the log", func() bool { // until then, the log is late
+		return slices.ContainsFunc(f.members, func(m *harness.Server) bool { return logComplete.MatchString(f.metrics(t, m)) })
 	})
 	crowded := startCrowded(t, secured(certificate))
 	f.trouble = startTrouble(t, secured(authority.Issue(harness.Leaf{CN: "member", Hosts: []string{"127.0.0.1"}})))
@@ -119,6 +122,9 @@ func start(t *testing.T) *fixture {
 
 // snapshotDue finds the time of the next snapshot in a member's metrics.
 var snapshotDue = regexp.MustCompile(`(?m)^keelson_snapshot_due_timestamp_seconds [1-9]`)
+
+// logComplete finds the time up to which the log is stored.
+var logComplete = regexp.MustCompile(`(?m)^keelson_snapshot_log_complete_timestamp_seconds [1-9]`)
 
 // storeOfMegabytes finds a size of at least 1 MB in a member's metrics.
 var storeOfMegabytes = regexp.MustCompile(`(?m)^etcd_mvcc_db_total_size_in_use_in_bytes \S+e\+0[6-9]$`)

@@ -51,6 +51,8 @@ snapshots:
   # A cron expression, or for example "@every 6h". It needs either s3.bucket or existingClaim.
   schedule: ""
   retention: "" # empty: 24,24h,7d,4w
+  logInterval: 5s # how often the newest writes are stored beside the snapshots; empty: never
+  logRetention: "" # empty: 48h
   folder: "" # in the bucket or the volume; empty: NAMESPACE/NAME
   existingClaim: "" # a PersistentVolumeClaim that all members can mount: ReadWriteMany
   encryptTo: [] # public keys of age; a restore then needs maintenance.identitySecret

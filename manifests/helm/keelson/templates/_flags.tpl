@@ -65,6 +65,12 @@ members share the certificate. That of a client lacks the name, even if it has t
 {{- with .encryptTo }}
 - {{ printf "--snapshot-encrypt-to=%s" (join "," .) | quote }}
 {{- end }}
+{{- with .logInterval }}
+- {{ printf "--snapshot-log-interval=%s" . | quote }}
+{{- end }}
+{{- with .logRetention }}
+- {{ printf "--snapshot-log-retention=%s" . | quote }}
+{{- end }}
 {{- if .existingClaim }}
 - --snapshot-dir=/var/lib/snapshots/{{ include "keelson.snapshotFolder" $ }}
 {{- else }}
