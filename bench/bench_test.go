@@ -26,7 +26,7 @@ func TestRows(t *testing.T) {
 	t.Cleanup(func() { os.RemoveAll(dir) })
 	cfg, err := parse([]string{
 		"-rounds=1", "-duration=100ms", "-pods=600", "-many-pods=1200", "-nodes=10000", "-dir=" + dir,
-		"-peers=etcd,floor,keelson,no-history",
+		"-peers=etcd,floor,keelson,no-history,shipping",
 	}, io.Discard)
 	if err != nil {
 		t.Fatal(err)

@@ -56,7 +56,7 @@ func parse(args []string, out io.Writer) (config, error) {
 	flags := flag.NewFlagSet("bench", flag.ContinueOnError)
 	flags.SetOutput(out)
 	flags.StringVar(&peers, "peers", "etcd,floor,keelson", "servers to measure, with commas between; the first is what the others are compared with. "+
-		"no-history is a keelson that forgets what compactions remove")
+		"no-history is a keelson that forgets what compactions remove, shipping one that stores its log")
 	flags.StringVar(&rows, "rows", ".", "regular expression of the rows to measure, by name")
 	flags.IntVar(&cfg.rounds, "rounds", 3, "times that each row is measured on each peer")
 	flags.DurationVar(&cfg.duration, "duration", 10*time.Second, "time that each row is measured")

@@ -27,6 +27,8 @@ const (
 	clustering  // several members
 	compacting  // at any rate, with or without a history of objects
 	remembering // what compactions remove
+	backingUp   // with or without a stored log
+	replaying   // a stored log
 )
 
 // peer is a server to measure.
@@ -83,8 +85,9 @@ func knownPeers() []*peer {
 	return []*peer{
 		{name: "etcd", abilities: everything, buildPackage: "go.etcd.io/etcd/server/v3", buildDir: "..", args: etcdArgs},
 		{name: "floor", abilities: []ability{keyValue}, buildPackage: "./floor", buildDir: ".", args: floorArgs},
-		{name: "keelson", abilities: append(everything, remembering), buildPackage: "./cmd/keelson", buildDir: "..", args: etcdArgs},
+		{name: "keelson", abilities: append(everything, remembering, backingUp), buildPackage: "./cmd/keelson", buildDir: "..", args: etcdArgs},
 		{name: "no-history", abilities: []ability{compacting}, buildPackage: "./cmd/keelson", buildDir: "..", args: noHistoryArgs},
+		{name: "shipping", abilities: []ability{backingUp, replaying}, buildPackage: "./cmd/keelson", buildDir: "..", args: shippingArgs},
 	}
 }
 
@@ -104,6 +107,9 @@ func buildPeers(ctx context.Context, names []string, dir string) ([]*peer, error
 		if p.buildPackage == "./cmd/keelson" { // as its users build it
 			p.binary = filepath.Join(dir, "keelson")
 			build = exec.CommandContext(ctx, "make", "build", "BIN="+dir, "PROGRAMS="+p.buildPackage)
+			if p.can(replaying) {
+				build.Args[len(build.Args)-1] += " ./cmd/keelsonctl"
+			}
 		}
 		build.Dir = p.buildDir
 		if output, err := build.CombinedOutput(); err != nil {

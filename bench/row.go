@@ -17,6 +17,7 @@ const (
 	ofBefore     unit = "of before"
 	milliseconds unit = "ms"
 	megabytes    unit = "MB"
+	timesAsFast  unit = "times as fast"
 	bytesWritten unit = "bytes"
 )
 
@@ -88,6 +89,9 @@ func allRows(cfg config) []row {
 		{"list", "list all " + some + " pods in one answer, 1 client", perSecond, keyValue, 1, pods, listLoad(d)},
 
 		{"load", "load " + many + " pods, 200 clients", perSecond, restarting, 1, 0, loadRate(manyP)},
+		{"log-load", "load " + many + " pods, with or without a stored log", perSecond, backingUp, 1, 0, loadRate(manyP)},
+		{"log-memory", "most resident memory during that load", megabytes, backingUp, 1, 0, loadMemory(manyP)},
+		{"log-replay", "replay of that load by a restore, against the member", timesAsFast, replaying, 1, 0, replaySpeed(manyP)},
 		{"start", "start to healthy, " + many + " pods", milliseconds, restarting, 1, manyP, startTime},
 		{"start-memory", "memory after that start", megabytes, restarting, 1, manyP, startMemory},
 		{"disk", "data directory with " + many + " pods", megabytes, restarting, 1, manyP, diskSize},
