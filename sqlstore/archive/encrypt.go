@@ -117,10 +117,13 @@ func (k keyring) names() []string { return slices.Sorted(maps.Keys(k.recipients)
 // ring is promoted to the places, which embed a keyring.
 func (k keyring) ring() keyring { return k }
 
-// keyringOf returns the keys of a place. Other implementations of Place have none.
+// keyringOf returns the keys of a place, or of the one that it wraps. Other implementations of Place have none.
 func keyringOf(place Place) keyring {
-	if p, ok := place.(interface{ ring() keyring }); ok {
+	switch p := place.(type) {
+	case interface{ ring() keyring }:
 		return p.ring()
+	case interface{ Unwrap() Place }:
+		return keyringOf(p.Unwrap())
 	}
 	return keyring{}
 }

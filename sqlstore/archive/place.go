@@ -16,6 +16,9 @@ import (
 )
 
 // Place holds objects by name. All methods may be called at the same time.
+//
+// A Place that wraps another must have the method Unwrap() Place. Without it, the keys of Location are lost, and Save
+// does not encrypt.
 type Place interface {
 	// Put stores what r returns until io.EOF under name. After an error there is no such object, or the one that was
 	// there before.

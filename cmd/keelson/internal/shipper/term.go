@@ -35,10 +35,11 @@ type term struct {
 	*Shipper
 
 	// The open place; nil after a failure.
-	place  archive.Place
-	files  *timeline.Log
-	packer *timeline.Packer
-	close  context.CancelFunc
+	place      archive.Place
+	files      *timeline.Log
+	recipients []string // of place, see rekey
+	packer     *timeline.Packer
+	close      context.CancelFunc
 
 	at      timeline.Position // of the last stored entry; zero until the place was compared
 	cursor  *disk.Cursor      // after at, or after pending
@@ -141,6 +142,9 @@ func (t *term) ship(ctx context.Context) error {
 	to, leads := t.target(), t.Log.Status().Lead
 	for t.at.Index < to.index {
 		if t.pending == nil {
+			if err := t.rekey(ctx); err != nil {
+				return err
+			}
 			if err := t.pack(to); isLost(err) {
 				t.skipTo(timeline.Begin(t.at.Timeline, to.index), err)
 				break
