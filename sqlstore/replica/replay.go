@@ -31,7 +31,7 @@ func Replay(store *sqlstore.Store, self, commit uint64, entries []*raftpb.Entry)
 			entry := raftlog.Entry{Index: e.GetIndex(), Term: e.GetTerm(), Data: e.GetData()}
 			_, err = m.Apply([]raftlog.Entry{entry}, func(uint64) bool { return false })
 		case raftpb.EntryConfChange:
-			err = m.replayConfChange(e)
+			err = m.ReplayConfChange(e)
 		default:
 			return len(entries) - i, nil // no server proposes raft's other form of a change
 		}
@@ -42,8 +42,9 @@ func Replay(store *sqlstore.Store, self, commit uint64, entries []*raftpb.Entry)
 	return 0, nil
 }
 
-// replayConfChange applies the change of one member, and changes the configuration as raft would.
-func (m *StateMachine) replayConfChange(e *raftpb.Entry) error {
+// ReplayConfChange applies the change of one member, and changes the configuration as raft would. It is for a
+// store whose entries no log passes on.
+func (m *StateMachine) ReplayConfChange(e *raftpb.Entry) error {
 	cc := new(raftpb.ConfChange)
 	if err := proto.Unmarshal(e.GetData(), cc); err != nil {
 		return fmt.Errorf("replica: entry %d: %w", e.GetIndex(), err)

@@ -52,14 +52,19 @@ func (a *app) highWater(ctx context.Context, s *source.Snapshot, m *archive.Mani
 	if highest != nil && h.outrunBy(highest.Revision) {
 		h, local = jump(highest.Revision, fmt.Sprintf("the snapshot %s of the same place has revision %d", highest.Name, highest.Revision)), true
 	}
+	return h, h.check(local && several)
+}
+
+// check refuses a height that is too large, or that other members of the new cluster may not share.
+func (h height) check(unshared bool) error {
 	switch {
 	case h.revision > maxAbove:
-		return h, fmt.Errorf("the store can't continue above revision %d (%s)", int64(maxAbove), h.reason)
-	case local && several:
-		return h, fmt.Errorf("the members of a new cluster need the same number, and other nodes may find another than this one (%s): "+
+		return fmt.Errorf("the store can't continue above revision %d (%s)", int64(maxAbove), h.reason)
+	case unshared:
+		return fmt.Errorf("the members of a new cluster need the same number, and other nodes may find another than this one (%s): "+
 			"restore each of them with --above %d", h.reason, h.revision)
 	}
-	return h, nil
+	return nil
 }
 
 // givenHeight returns the height that the flags ask for, and whether another node may find another.

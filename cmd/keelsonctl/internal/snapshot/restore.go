@@ -19,6 +19,7 @@ import (
 	"keelson.io/keelson/cmd/datadir"
 	"keelson.io/keelson/cmd/keelsonctl/internal/cli"
 	"keelson.io/keelson/cmd/keelsonctl/internal/founding"
+	"keelson.io/keelson/cmd/keelsonctl/internal/moment"
 	"keelson.io/keelson/cmd/keelsonctl/internal/source"
 	"keelson.io/keelson/sqlstore/archive"
 )
@@ -32,16 +33,23 @@ type restoration struct {
 	bumpRevision  uint64
 	markCompacted bool
 	dryRun        bool
+	at            string
+	timeline      archive.ID
+	alone         bool
 	source.Reading
 }
 
 func (a *app) snapshotRestore(p *source.Places) *cobra.Command {
 	var r restoration
 	cmd := &cobra.Command{
-		Use: "restore SNAPSHOT", Short: "Make the data directory of a new cluster from a snapshot", Args: cobra.ExactArgs(1),
+		Use: "restore SNAPSHOT | PLACE --at MOMENT", Short: "Make the data directory of a new cluster from a snapshot, or for any moment", Args: cobra.ExactArgs(1),
 		Long: `Make the data directory of a new cluster from a snapshot.
 
-For a cluster of several members, run the command once for each, with the same
+With --at, the argument is a place, and its log is replayed up to the moment. The
+members are those of that moment, so --name is all that differs between nodes. With
+--alone, one node is restored, and the others join it by the server's --auto-join.
+
+Without --at, run the command once for each member of the cluster, with the same
 snapshot, the same --initial-cluster, and the same REVISION for --above.
 
 Revisions never go back: clients would miss changes without noticing. The restored
@@ -55,8 +63,14 @@ Without --above, the revision of the snapshot plus 1,000,000,000 is taken. The s
 is added to a source that may be another store, and to the highest revision in the
 manifests of the place, if that shows the choice to be too low. A second restore
 needs --above, unless the place has a snapshot of the first one's cluster.`,
-		Example: `  keelsonctl snapshot restore /backups/latest --data-dir /var/lib/keelson/data --above /var/lib/keelson/old`,
+		Example: `  keelsonctl snapshot restore s3://backups/prod --at '10 minutes ago' --name n1 --data-dir /var/lib/keelson/data
+  keelsonctl snapshot restore /backups/latest --data-dir /var/lib/keelson/data --above /var/lib/keelson/old`,
 		RunE: func(cmd *cobra.Command, args []string) error {
+			if f := cmd.Flags(); f.Changed("at") {
+				return a.restoreAt(cmd.Context(), p, args[0], &r, f)
+			} else if f.Changed("alone") || f.Changed("timeline") {
+				return errors.New("--alone and --timeline need --at, such as --at latest")
+			}
 			return p.WithSnapshot(cmd.Context(), args[0], r.Reading, func(s *source.Snapshot) error { return a.restore(cmd.Context(), s, &r) })
 		},
 	}
@@ -67,6 +81,9 @@ needs --above, unless the place has a snapshot of the first one's cluster.`,
 }
 
 func (r *restoration) addFlags(f *pflag.FlagSet) {
+	f.StringVar(&r.at, "at", "", "Moment to restore from a place: latest, entry:INDEX, "+moment.Help+".")
+	f.TextVar(&r.timeline, "timeline", archive.ID(0), "The timeline `ID` of --at, if several have the moment.")
+	f.BoolVar(&r.alone, "alone", false, "With --at: make this member the only one. The others join it by --auto-join.")
 	f.StringVar(&r.dataDir, "data-dir", "", "Data directory to create. It must be empty or missing. Default: NAME.keelson.")
 	f.StringVar(&r.walDir, "wal-dir", "", "Directory of the write-ahead log, if it is to be elsewhere.")
 	r.cluster.AddFlags(f)
@@ -166,6 +183,11 @@ func (a *app) printRestored(r *restored) error {
 	if a.Output != cli.FormatTable {
 		return a.Print(r, cli.Table{})
 	}
+	return a.printStore(r, "snapshot")
+}
+
+// printStore lists the objects of a restored store, and says where it continues.
+func (a *app) printStore(r *restored, what string) error {
 	t := cli.Table{Header: []string{"RESOURCE", "OBJECTS"}}
 	for _, resource := range r.Resources {
 		t.Rows = append(t.Rows, []string{cli.ResourceName(resource.Group, resource.Resource), strconv.FormatInt(resource.Objects, 10)})
@@ -178,8 +200,8 @@ func (a *app) printRestored(r *restored) error {
 		verb = "would be restored to"
 	}
 	_, err := fmt.Fprintf(a.Out, `
-The snapshot of revision %d %s %s.
+The %s of revision %d %s %s.
 Its store continues at revision %d, which is above %d (%s).
-`, r.SnapshotRevision, verb, r.DataDir, r.Revision, r.Above, r.Reason)
+`, what, r.SnapshotRevision, verb, r.DataDir, r.Revision, r.Above, r.Reason)
 	return err
 }

@@ -1,0 +1,72 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package replay
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"keelson.io/keelson/sqlstore"
+	"keelson.io/keelson/sqlstore/archive"
+	"keelson.io/keelson/sqlstore/archive/timeline"
+)
+
+// maxWaiting bounds the hashes that wait for the store's. It remembers fewer.
+const maxWaiting = 64
+
+// checks compares a store with the hashes that the cluster has recorded.
+type checks struct {
+	waiting  []timeline.Check
+	last     int64 // the highest revision that was added
+	compared int
+	err      error // the first difference, which is final
+}
+
+func (c *checks) add(check timeline.Check) error {
+	if check.Revision > c.last {
+		c.last, c.waiting = check.Revision, append(c.waiting[max(len(c.waiting)-maxWaiting, 0):], check)
+	}
+	return nil
+}
+
+func (c *checks) differs(format string, args ...any) error {
+	c.err = fmt.Errorf("%w: %s: the snapshot and the log may be of different stores, or a member was damaged", ErrDiffers, fmt.Sprintf(format, args...))
+	return c.err
+}
+
+// compare takes the hashes of the compactions that the store has made so far. It has none of a compaction before its
+// snapshot, or of one among many that it has made in one pass.
+func (c *checks) compare(store *sqlstore.Store) error {
+	if len(c.waiting) == 0 {
+		return c.err
+	}
+	for _, h := range store.CompactHashes() {
+		i := slices.IndexFunc(c.waiting, func(w timeline.Check) bool { return w.Revision == h.HashRevision })
+		if i < 0 {
+			continue
+		}
+		// A store that has never compacted says -1 or 0.
+		if w := c.waiting[i]; max(w.CompactRevision, 0) == max(h.CompactRevision, 0) {
+			if c.compared++; w.HashKV != h.Hash {
+				return c.differs("its hash at revision %d is %d, and the cluster's was %d", h.HashRevision, h.Hash, w.HashKV)
+			}
+		}
+		c.waiting = slices.Delete(c.waiting, i, i+1)
+	}
+	return c.err
+}
+
+// snapshot compares a store that is at the entry of a snapshot with its manifest.
+func (c *checks) snapshot(ctx context.Context, store *sqlstore.Store, m *archive.Manifest) error {
+	h, err := store.HashKV(ctx, 0)
+	if err != nil {
+		return err
+	}
+	if c.compared++; h.Hash != m.HashKV || h.Current != m.Revision {
+		return c.differs("after entry %d it has revision %d and the hash %d, and the snapshot %s has %d and %d",
+			m.RaftIndex, h.Current, h.Hash, m.Name, m.Revision, m.HashKV)
+	}
+	return nil
+}

@@ -1,0 +1,71 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package founding
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/spf13/pflag"
+
+	"keelson.io/keelson/cmd/internal/setting"
+	"keelson.io/keelson/sqlstore/archive"
+)
+
+// Inherit returns the cluster with the token and the members of an old one, as far as no flag says otherwise. With
+// alone, this member is the only one.
+func (c Cluster) Inherit(flags *pflag.FlagSet, token string, members []archive.Member, alone bool) (Cluster, error) {
+	if !flags.Changed("initial-cluster-token") && token != "" {
+		c.Token = token
+	}
+	urls := map[string][]string{}
+	var names []string
+	add := func(name string, more ...string) {
+		if urls[name] = append(urls[name], more...); !slices.Contains(names, name) {
+			names = append(names, name)
+		}
+	}
+	if flags.Changed("initial-cluster") {
+		for _, member := range setting.Split(c.Members) {
+			name, url, _ := strings.Cut(member, "=")
+			add(setting.Clean(name), setting.Clean(url))
+		}
+	} else {
+		for _, m := range members {
+			// A member without a name has never run. A learner may never catch up, so it founds only by itself.
+			if m.Name == "" || m.Learner && (!alone || m.Name != c.Name) {
+				continue
+			} else if urls[m.Name] != nil {
+				return c, fmt.Errorf("two members had the name %q: give --initial-cluster", m.Name)
+			}
+			add(m.Name, m.PeerURLs...)
+		}
+	}
+	slices.Sort(names)
+	if !flags.Changed("name") && len(names) == 1 {
+		c.Name = names[0]
+	}
+	alone = alone || len(names) <= 1 && !flags.Changed("initial-cluster")
+	switch own := flags.Changed("initial-advertise-peer-urls"); {
+	case len(names) == 0 && !own:
+		return c, errors.New("the backups name no member: give --name and --initial-advertise-peer-urls")
+	case urls[c.Name] == nil && (!own || !alone):
+		return c, fmt.Errorf("--name %q is none of the members (%s): give one of these, or all members by --initial-cluster", c.Name, strings.Join(names, ", "))
+	case !own:
+		c.AdvertisePeerURLs = urls[c.Name]
+	}
+	if alone {
+		names, urls[c.Name] = []string{c.Name}, c.AdvertisePeerURLs
+	}
+	var all []string
+	for _, name := range names {
+		for _, url := range urls[name] {
+			all = append(all, name+"="+url)
+		}
+	}
+	c.Members = strings.Join(all, ",")
+	return c, nil
+}
