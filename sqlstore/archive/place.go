@@ -65,6 +65,9 @@ var Reasons = []string{"damaged", "full", "no_space", "refused", "unreachable", 
 
 // Reason returns a name for the cause of an error, for metrics.
 func Reason(err error) string {
+	if errors.Is(err, errRecipients) {
+		err = errCredentials // both are files of keys
+	}
 	for i, known := range []error{ErrDamaged, ErrFull, ErrNoSpace, ErrRefused, ErrUnreachable, errCredentials} {
 		if errors.Is(err, known) {
 			return Reasons[i]

@@ -71,7 +71,7 @@ var snapshotAdvice = map[string]struct{ text, do string }{
 	"FolderHangs":                  {"the folder does not answer", "Check the file system of --snapshot-dir, and its server."},
 	"NotWritable":                  {"the folder can't be written", "Mount the folder of --snapshot-dir for writing, and give it to the user of the member."},
 
-	"credentials": {"the S3 credentials or the CA file can't be read", "Check --snapshot-s3-credentials-file, its credential_process, and --snapshot-s3-ca-file."},
+	"credentials": {"the S3 credentials or the CA file can't be read, or the file of recipients", "Check --snapshot-s3-credentials-file, its credential_process, --snapshot-s3-role, --snapshot-s3-ca-file and --snapshot-encrypt-to."},
 	"refused":     {"the S3 server refuses the requests", "Check the keys, the bucket, the region and --snapshot-s3-bucket-lookup-type."},
 	"unreachable": {"the S3 server does not answer", "Check --snapshot-s3-endpoint, and the network between the member and it."},
 	"full":        {"the place is full", "Give it more space, or keep fewer snapshots by --snapshot-retention."},

@@ -89,6 +89,9 @@ func (f *fallback) next(ctx context.Context, allLacks []lack, allGaps []*answer)
 			a.tried = k + 1
 		}
 		from, err := f.From.OpenBackup(ctx, source.Backup(*b))
+		if errors.Is(err, archive.ErrNoKey) { // the backup is whole, and an older one would give older content
+			return nil, err
+		}
 		if f.broken[b] = err != nil; err != nil {
 			f.Warn(fmt.Sprintf("--fallback: an older backup is tried: %v", err))
 			continue

@@ -74,8 +74,8 @@ func (r Role) Load(clock clockwork.Clock) (*Keys, error) {
 // endpoint returns the address for minio-go's provider. That provider chooses the kind by the variables, so it is an
 // error if they would lead it to another kind.
 func (r Role) endpoint() (string, error) {
-	offered, by := Instance, ""
-	for _, v := range [][2]string{{fullURI, Container}, {relativeURI, Container}, {tokenFile, WebIdentity}} { // the last counts
+	offered, by := Instance, "" // the last of the variables counts
+	for _, v := range [][2]string{{fullURI, Container}, {relativeURI, Container}, {tokenFile, WebIdentity}} {
 		if os.Getenv(v[0]) != "" {
 			by, offered = v[0], v[1]
 		}
