@@ -74,6 +74,9 @@ type runner struct {
 	counted map[string]int64
 	// timeline is that of the last copy of the store, or 0.
 	timeline archive.ID
+	// last is the manifest of made, and recipients are the keys at the last look.
+	last       *archive.Manifest
+	recipients []string
 }
 
 // Run makes snapshots until ctx ends.
@@ -117,8 +120,8 @@ func (r *runner) follow(ctx context.Context, changed <-chan struct{}) {
 	}
 }
 
-// wait returns after d, or earlier if changed is closed, the log needs a snapshot or ctx ends. Timers stand still
-// while the machine sleeps, so it also looks at the clock every minute.
+// wait returns after d, or earlier if changed is closed, the log needs a snapshot, the recipients change or ctx
+// ends. Timers stand still while the machine sleeps, so it also looks at the clock every minute.
 func (r *runner) wait(ctx context.Context, changed <-chan struct{}, d time.Duration) {
 	due := r.Clock.Now().Add(d)
 	// Go compares times by the monotonic clock, which also stands still. Round(0) makes it compare the wall clock.
@@ -126,7 +129,9 @@ func (r *runner) wait(ctx context.Context, changed <-chan struct{}, d time.Durat
 		timer := r.Clock.NewTimer(min(due.Sub(now), time.Minute))
 		select {
 		case <-timer.Chan():
-			continue
+			if !r.recipientsChanged(ctx) {
+				continue
+			}
 		case <-r.log().Wake():
 		case <-changed:
 		case <-ctx.Done():
@@ -153,6 +158,7 @@ func (r *runner) step(ctx context.Context) time.Duration {
 
 // try is step without the care for failures.
 func (r *runner) try(ctx context.Context) (time.Duration, error) {
+	r.recipientsChanged(ctx) // this step takes care of it
 	// Opened each time, because its credentials and certificates may have been replaced.
 	place, err := r.Location.OpenContext(ctx, r.Clock)
 	if err != nil {
@@ -170,6 +176,8 @@ func (r *runner) try(ctx context.Context) (time.Duration, error) {
 	}
 	if why := r.log().Due(); why != "" {
 		r.Logger.Info("the stored log needs a snapshot", zap.String("cause", why))
+	} else if r.otherKeys(ctx, place, newest) {
+		r.Logger.Info("the recipients of the backups have changed, so a snapshot is due")
 	} else if wait := r.Times.Next(newest.Time.Local()).Sub(r.Clock.Now()); wait > 0 {
 		return wait, nil
 	}
@@ -247,7 +255,7 @@ func (r *runner) make(ctx context.Context, place archive.Place) error {
 		return err
 	}
 	r.log().Stored(m)
-	r.made = archive.Snapshot{Time: m.Time, Size: m.Size}
+	r.made, r.last = archive.Snapshot{Time: m.Time, Size: m.Size}, m
 	took := r.Clock.Since(start)
 	r.tell(r.made)
 	r.Metrics.LastVerification.Set(float64(r.Clock.Now().Unix()))

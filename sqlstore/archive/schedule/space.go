@@ -69,6 +69,9 @@ type folder struct {
 	copied     string // path of the copy that is stored
 }
 
+// Unwrap lets package archive find the keys of the place.
+func (f folder) Unwrap() archive.Place { return f.Place }
+
 // emptyAfter empties the copy when ctx ends. If the server of a network file system is gone, a call may hang after that
 // and keep the copy open, so that removing the copy would free no space. The emptied copy can't become a snapshot,
 // because each further step needs ctx.
