@@ -5,6 +5,7 @@ package snapshots
 
 import (
 	"bytes"
+	"flag"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -27,7 +28,15 @@ type shipping struct {
 	puts int
 }
 
-func startShipping(t *testing.T, kinds []harness.Kind, args ...string) *shipping {
+func startShipping(t *testing.T, members int, args ...string) *shipping {
+	t.Helper()
+	s := newShipping(t, args...)
+	s.members = harness.StartMembers(t, harness.Keelson, members, harness.Options{Args: s.args}, nil)
+	return s
+}
+
+// newShipping returns a cluster without members.
+func newShipping(t *testing.T, args ...string) *shipping {
 	t.Helper()
 	s := &shipping{dir: filepath.Join(t.TempDir(), "backups")}
 	place, err := archive.Location{Dir: s.dir}.Open(clockwork.NewRealClock())
@@ -35,11 +44,11 @@ func startShipping(t *testing.T, kinds []harness.Kind, args ...string) *shipping
 		t.Fatal(err)
 	}
 	s.args = append([]string{"--snapshot-schedule=@every 24h", "--snapshot-dir=" + s.dir, "--snapshot-log-interval=100ms"}, args...)
-	s.fixture = &fixture{T: t, place: place, members: harness.StartMixed(t, kinds, harness.Options{Args: s.args}, nil)}
+	s.fixture = &fixture{T: t, place: place}
 	return s
 }
 
-var alone, three = []harness.Kind{harness.Keelson}, slices.Repeat([]harness.Kind{harness.Keelson}, 3)
+var quickElections = []string{"--heartbeat-interval=50", "--election-timeout=500"}
 
 // put writes a new value with a padding through a member, and returns its beginning.
 func (s *shipping) put(to *harness.Server, padding int) string {
@@ -139,7 +148,7 @@ func (s *shipping) intervals(n float64) {
 // TestShippingAlone follows a member through a compaction, idle time, a kill and a stop.
 func TestShippingAlone(t *testing.T) {
 	t.Parallel()
-	s := startShipping(t, alone)
+	s := startShipping(t, 1)
 	member, first := s.members[0], s.after(nil)
 	values := []string{s.put(member, 0), s.put(member, 0)}
 	if _, err := member.Client(t).Compact(t.Context(), 3); err != nil {
@@ -176,7 +185,7 @@ func TestShippingAlone(t *testing.T) {
 // TestShippingThroughElections loses one leader, stops the next, and then forces a new cluster.
 func TestShippingThroughElections(t *testing.T) {
 	t.Parallel()
-	s := startShipping(t, three, "--snapshot-format=native", "--heartbeat-interval=50", "--election-timeout=500")
+	s := startShipping(t, 3, append(quickElections, "--snapshot-format=native")...)
 	first := s.after(nil)
 	var values []string
 	for _, end := range []func(*harness.Server){(*harness.Server).Kill, (*harness.Server).Stop} {
@@ -203,7 +212,7 @@ func TestShippingThroughElections(t *testing.T) {
 // TestShippingAfterGap lets the place lose files while the member runs, and the member lose the entries that follow.
 func TestShippingAfterGap(t *testing.T) {
 	t.Parallel()
-	s := startShipping(t, alone)
+	s := startShipping(t, 1)
 	member, first := s.members[0], s.after(nil)
 	s.await(first, s.put(member, 0))
 	s.intervals(13)
@@ -242,7 +251,7 @@ func TestShippingNoticesClones(t *testing.T) {
 	for _, beside := range []bool{false, true} {
 		t.Run(fmt.Sprint("beside=", beside), func(t *testing.T) {
 			t.Parallel()
-			s := startShipping(t, alone)
+			s := startShipping(t, 1)
 			member, first := s.members[0], s.after(nil)
 			member.Stop()
 			dir := filepath.Join(t.TempDir(), "clone")
@@ -255,11 +264,12 @@ func TestShippingNoticesClones(t *testing.T) {
 			s.await(first, s.put(member, 0))
 			if beside {
 				// The clone writes unseen, as if both had listed the place before either stored a file.
-				member.Stop()
 				hidden := filepath.Join(t.TempDir(), "hidden")
-				member.Restart()
-				s.intervals(1)
 				clone.WithArgs("--snapshot-dir=" + hidden).Restart()
+				eventually(t, "the clone stores a file", func() bool {
+					files, _ := filepath.Glob(filepath.Join(hidden, archive.LogFolder, "*.log"))
+					return len(files) > 0
+				})
 				clone.Stop()
 				files, _ := filepath.Glob(filepath.Join(hidden, archive.LogFolder, "*"))
 				for _, file := range files {
@@ -281,10 +291,67 @@ func TestShippingNoticesClones(t *testing.T) {
 	}
 }
 
+// TestShippingBesideOthers begins a timeline in a cluster with an etcd and a keelson that knows no timelines.
+func TestShippingBesideOthers(t *testing.T) {
+	t.Parallel()
+	s := newShipping(t)
+	s.members = harness.StartMixed(t, []harness.Kind{harness.Keelson, harness.Etcd, harness.LastKeelson}, harness.Options{Args: quickElections}, nil)
+	own := s.members[0]
+	own.Stop()
+	own.WithArgs(s.args...).Restart()
+	status, err := own.Client(t).Status(t.Context(), own.Endpoint())
+	if err != nil {
+		t.Fatal(err)
+	}
+	eventually(t, "the member with the flag leads", func() bool {
+		_, err := s.leader().Client(t).MoveLeader(t.Context(), status.Header.MemberId)
+		return err == nil
+	})
+	first := s.after(nil)
+	for _, m := range s.members {
+		s.await(first, s.put(m, 0))
+		if got, err := m.Client(t).Get(t.Context(), "key"); err != nil || got.Header.Revision != int64(s.puts)+1 {
+			t.Errorf("%s after %d puts: %v, %v", m.Kind(), s.puts, got, err)
+		}
+	}
+}
+
+var outageMB = flag.Int("outage-mb", 1, "megabytes that are written while the S3 server is down; from 200 on, the leader must hold segments")
+
+// TestShippingToS3 stops the S3 server for a while.
+func TestShippingToS3(t *testing.T) {
+	t.Parallel()
+	storage, credentials := startStorage(t), filepath.Join(t.TempDir(), "credentials")
+	storage.credentials(credentials, secret)
+	location := storage.location(credentials)
+	place, err := location.Open(clockwork.NewRealClock())
+	if err != nil {
+		t.Fatal(err)
+	}
+	member := harness.Start(t, harness.Keelson, harness.Options{Args: []string{
+		"--snapshot-schedule=@every 24h", "--snapshot-log-interval=100ms", "--max-wals=1", "--snapshot-count=5",
+		"--snapshot-s3-endpoint=" + location.S3.Endpoint, "--snapshot-s3-bucket=" + bucket, "--snapshot-s3-folder=" + folder,
+		"--snapshot-s3-credentials-file=" + credentials,
+	}})
+	s := &shipping{fixture: &fixture{T: t, place: place, members: harness.Members{member}}}
+	first := s.after(nil)
+	s.intervals(1)
+	storage.kill()
+	var values []string
+	for range *outageMB {
+		values = append(values, s.put(member, 1<<20))
+	}
+	eventually(t, "a failure", func() bool { return s.metric(`keelson_snapshot_log_failures_total{reason="unreachable"}`) > 0 })
+	storage.start()
+	s.intervals(1)
+	s.await(first, values...)
+	s.quiet()
+}
+
 // TestShippingWhilePlaceIsDown makes the folder unusable for a while, and then writes enough for a snapshot.
 func TestShippingWhilePlaceIsDown(t *testing.T) {
 	t.Parallel()
-	s := startShipping(t, alone, "--snapshot-log-bytes=1000000")
+	s := startShipping(t, 1, "--snapshot-log-bytes=1000000")
 	member, first := s.members[0], s.after(nil)
 	s.intervals(1)
 	if err := os.Rename(s.dir, s.dir+".away"); err != nil {

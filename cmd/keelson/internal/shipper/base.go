@@ -27,7 +27,6 @@ type base struct {
 	first    uint64            // the files have every entry from this one on
 	bytes    int64             // of the entries after the snapshot
 	made     *archive.Manifest // by the schedule, since the last search began
-	fresh    bool              // the schedule has made one since the last call of renewed
 	asked    bool              // the schedule was woken for the snapshot that is due
 }
 
@@ -128,14 +127,6 @@ func (b *base) continued() bool {
 	return b.snapshot != nil && b.snapshot.RaftIndex+1 >= b.first
 }
 
-// renewed says whether the schedule has made a snapshot since the last call.
-func (b *base) renewed() (fresh bool) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	fresh, b.fresh = b.fresh, false
-	return fresh
-}
-
 // Due implements schedule.Log.
 func (s *Shipper) Due() string {
 	b := &s.base
@@ -164,7 +155,7 @@ func (s *Shipper) Stored(m *archive.Manifest) {
 	b := &s.base
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.made, b.fresh, b.asked = m, true, false
+	b.made, b.asked = m, false
 	if b.timeline != 0 && m.Timeline == b.timeline {
 		b.snapshot, b.bytes = m, 0
 	}

@@ -50,7 +50,7 @@ type Options struct {
 type Shipper struct {
 	Options
 	base base
-	// needed is the first entry that the place may lack, 0 while this member does not lead.
+	// needed is the first entry that the place may lack, 0 while another member leads.
 	needed atomic.Uint64
 
 	naming    sync.Mutex // guards NewTimeline and abandoned, and is held during the proposal of a timeline
@@ -66,14 +66,17 @@ func New(o Options) *Shipper {
 // Run ships whenever this member leads, until ctx ends. Then it ships the rest. The log and the store must be open
 // until it returns.
 func (s *Shipper) Run(ctx context.Context) {
+	s.needed.Store(1) // the place may have been down before this start
 	var beside sync.WaitGroup
 	defer beside.Wait()
 	beside.Go(func() { s.hold(ctx) })
 	beside.Go(func() { s.tidy(ctx) })
 	for ctx.Err() == nil {
 		changed := s.Log.LeaderChanged()
-		if s.Log.Status().Lead {
+		if status := s.Log.Status(); status.Lead {
 			s.lead(ctx, changed)
+		} else if status.Leader != 0 {
+			s.needed.Store(0)
 		}
 		select {
 		case <-changed:
@@ -112,7 +115,6 @@ func (s *Shipper) lead(stop context.Context, changed <-chan struct{}) {
 		s.Clock.AfterFunc(DrainTimeout, cancel)
 	}()
 	s.needed.Store(1)
-	defer s.needed.Store(0)
 	defer s.base.forget()
 	t := &term{Shipper: s}
 	defer t.disconnect()

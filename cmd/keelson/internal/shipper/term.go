@@ -85,11 +85,8 @@ func (t *term) step(ctx context.Context) error {
 	return t.ship(ctx)
 }
 
-// connect opens the place. It does so again after each snapshot, because its keys may have been replaced.
+// connect opens the place. A failure closes it, because its credentials may have been replaced.
 func (t *term) connect(ctx context.Context) (err error) {
-	if t.base.renewed() {
-		t.disconnect()
-	}
 	if t.place != nil {
 		return nil
 	}
