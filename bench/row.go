@@ -46,7 +46,7 @@ func allRows(cfg config) []row {
 		pods  = cfg.pods
 		manyP = cfg.manyPods
 	)
-	return []row{
+	return append([]row{
 		{"put-1", "put, 1 client, 256 B", perSecond, keyValue, 1, 0, putLoad{1, 1, 256, d}.run},
 		{"put-100", "put, 100 clients on 10 connections, 1 KiB", perSecond, keyValue, 1, 0, putLoad{100, 10, 1024, d}.run},
 		{"put-1000", "put, 1000 clients on 100 connections, 256 B",
@@ -89,9 +89,6 @@ func allRows(cfg config) []row {
 		{"list", "list all " + some + " pods in one answer, 1 client", perSecond, keyValue, 1, pods, listLoad(d)},
 
 		{"load", "load " + many + " pods, 200 clients", perSecond, restarting, 1, 0, loadRate(manyP)},
-		{"log-load", "load " + many + " pods, with or without a stored log", perSecond, backingUp, 1, 0, loadRate(manyP)},
-		{"log-memory", "most resident memory during that load", megabytes, backingUp, 1, 0, loadMemory(manyP)},
-		{"log-replay", "replay of that load by a restore, against the member", timesAsFast, replaying, 1, 0, replaySpeed(manyP)},
 		{"start", "start to healthy, " + many + " pods", milliseconds, restarting, 1, manyP, startTime},
 		{"start-memory", "memory after that start", megabytes, restarting, 1, manyP, startMemory},
 		{"disk", "data directory with " + many + " pods", megabytes, restarting, 1, manyP, diskSize},
@@ -107,7 +104,7 @@ func allRows(cfg config) []row {
 		{"join", "start of a new member until it has " + many + " pods", milliseconds, clustering, 1, manyP, joinTime},
 		{"defrag", "longest write during defragmentation, " + many + " pods",
 			milliseconds, maintaining, 1, manyP, defragStall(d)},
-	}
+	}, logRows(manyP)...)
 }
 
 // thousands prints n with a comma before each three digits.

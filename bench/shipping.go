@@ -13,6 +13,15 @@ import (
 	"time"
 )
 
+// logRows are the workloads of a stored log.
+func logRows(pods int) []row {
+	return []row{
+		{"log-load", "load " + thousands(pods) + " pods, with or without a stored log", perSecond, backingUp, 1, 0, loadRate(pods)},
+		{"log-memory", "most resident memory during that load", megabytes, backingUp, 1, 0, loadMemory(pods)},
+		{"log-replay", "replay of that load by a restore, against the member", timesAsFast, replaying, 1, 0, replaySpeed(pods)},
+	}
+}
+
 // backups is the place of the cluster that has a member.
 func backups(m place) string { return filepath.Join(filepath.Dir(m.dataDir), "backups") }
 
