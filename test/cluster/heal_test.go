@@ -96,6 +96,7 @@ func TestHealing(t *testing.T) {
 		t.Logf("round %d: %s %s", round, lost.Name(), story)
 		lost.WaitReady()
 		voterAt(t, through, lost, old)
+		voterAt(t, clients[i], lost, old) // it applies its promotion a moment after the others
 		took := time.Since(start)
 		times, joining = append(times, took), max(joining, took)
 		t.Logf("round %d: three voters after %v", round, took.Round(time.Millisecond))
