@@ -114,6 +114,9 @@ func (d Dir) hasMember() bool {
 
 // checkEmpty returns an error if the directories hold anything but what a file system or a killed call left there.
 func (d Dir) checkEmpty() error {
+	if err := d.checkNoStandby(); err != nil {
+		return fmt.Errorf("%w: %w", ErrNotEmpty, err)
+	}
 	except := []string{unfinished, "lost+found"}
 	if !d.hasMember() {
 		except = append(except, "member")
@@ -145,8 +148,11 @@ func checkEmpty(path string, except ...string) error {
 }
 
 // CheckCreated returns an error if Create has begun a member in d and was killed, or still runs. A server would begin
-// an empty cluster there. It also returns one if Survivor.Continue has not come to its end.
+// an empty cluster there. It also returns one if Survivor.Continue has not come to its end, and for a standby.
 func (d Dir) CheckCreated() error {
+	if err := d.checkNoStandby(); err != nil {
+		return err
+	}
 	if fileutil.Exist(d.recovering()) {
 		return fmt.Errorf("'keelsonctl recover' has not finished in %s: repeat it, or replace this member if the others have a quorum again", d.Data)
 	}

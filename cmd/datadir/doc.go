@@ -16,6 +16,8 @@
 //
 // OpenSurvivor is the way into a member that is to continue alone, after its cluster has lost the quorum.
 //
+// MakeStandby closes a directory to all servers, and Promote makes a member of the store that was kept there.
+//
 // Place on the request's path: none. The server uses the package before it opens its store and after snapshots of the
 // log, and keelsonctl uses it for migrations, for recovery and to read members that do not run.
 //
