@@ -77,6 +77,7 @@ needs --above, unless the place has a snapshot of the first one's cluster.`,
 	r.addFlags(cmd.Flags())
 	a.Connection.AddFlags(cmd.Flags())
 	source.AddTempDir(cmd, &r.TempDir)
+	a.addFollow(cmd, p, &r)
 	return cmd
 }
 

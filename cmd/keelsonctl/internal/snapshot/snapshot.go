@@ -33,6 +33,6 @@ AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY.`,
 	}
 	p := source.AddS3Flags(a.Env, cmd.PersistentFlags())
 	cmd.AddCommand(a.snapshotSave(p), a.snapshotList(p), a.snapshotStatus(p), a.snapshotVerify(p), a.snapshotDiff(p),
-		a.snapshotPrune(p), a.snapshotRestore(p))
+		a.snapshotPrune(p), a.snapshotRestore(p), a.snapshotPromote(p))
 	return cmd
 }

@@ -1,0 +1,148 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package standby
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"time"
+
+	"github.com/jonboulle/clockwork"
+	"go.uber.org/zap"
+
+	"keelson.io/keelson/cmd/datadir"
+	"keelson.io/keelson/sqlstore/archive"
+	"keelson.io/keelson/sqlstore/sqldb"
+)
+
+// Promotion says how a standby becomes the only member of a new cluster.
+type Promotion struct {
+	Dir datadir.Dir
+	// Founding has the new cluster. Its Above is a revision that clients may have seen, or 0.
+	Founding datadir.Founding
+	// Place is asked for the last writes, and whether the old cluster lives. It may be nil.
+	Place archive.Place
+	// Force turns the reasons to refuse into warnings.
+	Force bool
+	Warn  func(text string)
+	Clock clockwork.Clock
+}
+
+// Promoted is the result of a promotion.
+type Promoted struct {
+	Time     time.Time  `json:"time"`
+	Timeline archive.ID `json:"timeline"`
+	// SnapshotRevision and Written are those of the last write of the old cluster that the member has.
+	SnapshotRevision int64     `json:"snapshot_revision"`
+	Written          time.Time `json:"written"`
+	// Revision is the one at which the member continues.
+	Revision int64 `json:"revision"`
+	// Repeated says that an earlier call has made the member.
+	Repeated bool `json:"repeated,omitempty"`
+}
+
+// resultPath names the file of Promoted. It is among the member's files, so it appears at the same moment as they do.
+func resultPath(dir datadir.Dir) string {
+	return filepath.Join(filepath.Dir(dir.Snap()), "promoted.json")
+}
+
+func wasPromoted(dir datadir.Dir) bool {
+	_, err := os.Stat(resultPath(dir))
+	return err == nil
+}
+
+// Run makes the standby a member. A follower that runs gives way, and goes on if Run refuses. After an error or a kill,
+// Run can be repeated.
+func (p *Promotion) Run(ctx context.Context) (*Promoted, error) {
+	if !p.Dir.IsStandby() && !wasPromoted(p.Dir) {
+		return nil, fmt.Errorf("%s is no standby: name the --data-dir of 'keelsonctl snapshot restore --follow'", p.Dir.Data)
+	}
+	release, err := awaitLock(ctx, p.Clock, p.Dir.Data, time.Second)
+	if errors.Is(err, errLocked) {
+		return nil, fmt.Errorf("another promotion runs in %s", p.Dir.Data)
+	} else if err != nil {
+		return nil, err
+	}
+	defer release()
+	result := Promoted{Repeated: wasPromoted(p.Dir)}
+	if !result.Repeated {
+		if err := p.promote(ctx); err != nil {
+			return nil, err
+		}
+	}
+	return &result, errors.Join(readJSON(resultPath(p.Dir), &result), p.Dir.FinishPromotion())
+}
+
+func (p *Promotion) promote(ctx context.Context) error {
+	if err := p.Dir.CheckLogFree(); err != nil {
+		return err
+	}
+	release, err := awaitLock(ctx, p.Clock, p.Dir.Standby(), 2*stopTimeout)
+	if errors.Is(err, errLocked) {
+		return fmt.Errorf("the follower of %s does not give way: kill it, and repeat this command", p.Dir.Data)
+	} else if err != nil {
+		return err
+	}
+	defer release()
+	s, err := readState(p.Dir)
+	if err != nil {
+		return err
+	}
+	if s.Store == "" {
+		return fmt.Errorf("the standby in %s has not loaded a snapshot yet: let the follower run, or restore into another directory", p.Dir.Data)
+	}
+	if !s.Promoting {
+		k := &keeper{dir: p.Dir, place: p.Place, clock: p.Clock, state: s}
+		if err := p.prepare(ctx, k); err != nil {
+			return err
+		}
+		s = k.state
+	}
+	return p.found(ctx, &s)
+}
+
+// found makes the member. From its first write on, the standby can't follow any more.
+func (p *Promotion) found(ctx context.Context, s *state) error {
+	from := s.store(p.Dir)
+	stored, err := p.storeState(ctx, from.Store())
+	if err != nil {
+		return err
+	}
+	if !s.Promoting {
+		if stored.AppliedIndex < s.At.Index {
+			return fmt.Errorf("%w: %s ends at entry %d, and had reached %d", errLost, from.Store(), stored.AppliedIndex, s.At.Index)
+		}
+		s.Promoting, s.Revision = true, stored.Revision
+		if err := s.save(p.Dir); err != nil {
+			return err
+		}
+	}
+	f := p.Founding
+	f.Above = max(f.Above, max(s.Highest, s.Revision)+datadir.Jump) // the place lacks the last writes that clients have seen
+	result := Promoted{
+		Time: p.Clock.Now().UTC(), Timeline: s.At.Timeline, SnapshotRevision: s.Revision, Written: s.Written,
+		Revision: datadir.RaisedRevision(stored.Revision, f.Above),
+	}
+	if err := writeJSON(resultPath(from), &result); err != nil {
+		return err
+	}
+	return p.Dir.Promote(ctx, from, f, zap.NewNop())
+}
+
+// storeState reads the state of a store, and not its keys.
+func (p *Promotion) storeState(ctx context.Context, path string) (sqldb.State, error) {
+	if _, err := os.Stat(path); err != nil { // Open would make an empty one
+		return sqldb.State{}, fmt.Errorf("%w: %w", errLost, err)
+	}
+	db, err := sqldb.Open(ctx, sqldb.Options{Path: path, Clock: p.Clock})
+	if err != nil {
+		return sqldb.State{}, err
+	}
+	stored, err := db.LoadState(ctx)
+	return stored, cmp.Or(err, db.Close(ctx))
+}

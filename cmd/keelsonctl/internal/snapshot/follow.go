@@ -1,0 +1,112 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package snapshot
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"time"
+
+	"github.com/jonboulle/clockwork"
+	"github.com/spf13/cobra"
+
+	"keelson.io/keelson/cmd/datadir"
+	"keelson.io/keelson/cmd/internal/standby"
+	"keelson.io/keelson/cmd/keelsonctl/internal/cli"
+	"keelson.io/keelson/cmd/keelsonctl/internal/source"
+)
+
+// following has the flags of snapshot restore --follow.
+type following struct {
+	on           bool
+	poll, maxLag time.Duration
+	listen       string
+}
+
+// addFollow adds --follow to the command restore.
+func (a *app) addFollow(cmd *cobra.Command, p *source.Places, r *restoration) {
+	var f following
+	flags := cmd.Flags()
+	flags.BoolVar(&f.on, "follow", false, "Keep --data-dir up to date from a PLACE, as a standby for \"snapshot promote\".")
+	flags.DurationVar(&f.poll, "poll-interval", 2*time.Second, "With --follow: time between two looks at the place.")
+	flags.DurationVar(&f.maxLag, "max-lag", time.Minute, "With --follow: lag from which on the standby counts as stalled.")
+	flags.StringVar(&f.listen, "listen-metrics", "", "With --follow: HOST:PORT on which /metrics and /health are served.")
+	cmd.Long += `
+
+With --follow, the argument is a PLACE, and the command keeps the directory up to date
+until "snapshot promote" makes it a member. It may be killed and started again. It
+stays on its timeline unless --timeline names another.`
+	restore := cmd.RunE
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		if !f.on {
+			if name := firstChanged(cmd, "poll-interval", "max-lag", "listen-metrics"); name != "" {
+				return fmt.Errorf("--%s needs --follow", name)
+			}
+			return restore(cmd, args)
+		}
+		if name := firstChanged(cmd, "name", "initial-cluster", "initial-cluster-token", "initial-advertise-peer-urls", "wal-dir", "above"); name != "" {
+			return fmt.Errorf("--follow makes no member: give --%s to \"snapshot promote\"", name)
+		}
+		if name := firstChanged(cmd, "at", "bump-revision", "dry-run", "alone", "skip-hash-check"); name != "" {
+			return fmt.Errorf("--follow and --%s exclude each other", name)
+		}
+		return a.follow(cmd.Context(), p, args[0], r, &f)
+	}
+}
+
+func firstChanged(cmd *cobra.Command, names ...string) string {
+	for _, name := range names {
+		if cmd.Flags().Changed(name) {
+			return name
+		}
+	}
+	return ""
+}
+
+func (a *app) follow(ctx context.Context, p *source.Places, arg string, r *restoration, f *following) error {
+	if r.dataDir == "" {
+		return errors.New("--follow needs --data-dir")
+	}
+	if f.poll <= 0 || f.maxLag <= 0 {
+		return errors.New("--poll-interval and --max-lag must be above 0")
+	}
+	o := standby.Options{Dir: datadir.New(r.dataDir, ""), Poll: f.poll, MaxLag: f.maxLag, Timeline: r.timeline, Clock: clockwork.NewRealClock()}
+	var err error
+	if o.Place, err = p.OpenExisting(ctx, arg); err != nil {
+		return err
+	}
+	follower := standby.NewFollower(o)
+	if f.listen != "" {
+		listener, err := net.Listen("tcp", f.listen)
+		if err != nil {
+			return fmt.Errorf("--listen-metrics: %w", err)
+		}
+		server := &http.Server{Handler: follower.Handler(), ReadHeaderTimeout: 10 * time.Second, IdleTimeout: 5 * time.Minute}
+		go func() { _ = server.Serve(listener) }() // it ends by Close
+		defer func() { _ = server.Close() }()
+	}
+	reporting, stop := context.WithCancel(ctx)
+	defer stop()
+	go follower.Report(reporting, a.printStatus)
+	switch err := follower.Run(ctx); {
+	case errors.Is(err, standby.ErrPromoted):
+		_, _ = fmt.Fprintf(a.Err, "%s was promoted, and is a member. The follower ends.\n", r.dataDir)
+	case ctx.Err() == nil: // a signal is the usual end
+		return err
+	}
+	return nil
+}
+
+// printStatus prints one line. A follower does not fail because its log does.
+func (a *app) printStatus(s standby.Status) {
+	if a.Output == cli.FormatTable {
+		_, _ = fmt.Fprintln(a.Out, cli.Printable(s.String()))
+	} else {
+		_ = json.NewEncoder(a.Out).Encode(s)
+	}
+}

@@ -1,0 +1,104 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package snapshot
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/jonboulle/clockwork"
+	"github.com/spf13/cobra"
+
+	"keelson.io/keelson/cmd/datadir"
+	"keelson.io/keelson/cmd/internal/standby"
+	"keelson.io/keelson/cmd/keelsonctl/internal/cli"
+	"keelson.io/keelson/cmd/keelsonctl/internal/founding"
+	"keelson.io/keelson/cmd/keelsonctl/internal/source"
+)
+
+// promotion has the flags of snapshot promote.
+type promotion struct {
+	cluster         founding.Cluster
+	dataDir, walDir string
+	above           int64
+	force           bool
+}
+
+func (a *app) snapshotPromote(p *source.Places) *cobra.Command {
+	var o promotion
+	cmd := &cobra.Command{
+		Use: "promote [PLACE]", Short: "Make a standby the first member of a new cluster", Args: cobra.MaximumNArgs(1),
+		Long: `Make a standby the first member of a new cluster.
+
+A standby is the directory of "snapshot restore --follow". Its follower may still
+run, and then ends. Start keelson on the directory afterwards; other members join it.
+
+The command takes the last writes from PLACE. It refuses if the old cluster still
+ships its log there, if another timeline has newer writes, or if the standby can't
+reach the newest write. A place that does not answer only causes a warning.
+
+The store continues 1,000,000,000 revisions above the highest that the place has
+shown, so controllers list their objects again. An interrupted command can be repeated.`,
+		Example: `  keelsonctl snapshot promote /backups --data-dir /var/lib/keelson/data --name dr1 --initial-advertise-peer-urls https://10.1.0.1:2380`,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if c := &o.cluster; !cmd.Flags().Changed("initial-cluster") {
+				c.Members = c.Name + "=" + strings.Join(c.AdvertisePeerURLs, ","+c.Name+"=")
+			}
+			return a.promote(cmd.Context(), p, args, &o)
+		},
+	}
+	f := cmd.Flags()
+	f.StringVar(&o.dataDir, "data-dir", "", "Directory of the standby.")
+	f.StringVar(&o.walDir, "wal-dir", "", "Directory of the write-ahead log, if it is to be elsewhere.")
+	o.cluster.AddFlags(f)
+	members := f.Lookup("initial-cluster")
+	members.DefValue, members.Usage = "", "This member alone, as NAME=PEER_URL. Default: from --name and its peer URLs."
+	f.Int64Var(&o.above, "above", 0, "Continue above this revision, if it is higher.")
+	f.BoolVar(&o.force, "force", false, "Promote the standby as it is, whatever the place shows.")
+	return cmd
+}
+
+func (a *app) promote(ctx context.Context, p *source.Places, args []string, o *promotion) error {
+	if o.dataDir == "" {
+		return errors.New("name the standby by --data-dir")
+	}
+	if o.above < 0 || o.above > maxAbove {
+		return fmt.Errorf("--above %d: the revision must be between 0 and %d", o.above, int64(maxAbove))
+	}
+	f, err := o.cluster.Founding(ctx)
+	if err != nil {
+		return err
+	}
+	if len(f.Founders) > 1 {
+		return errors.New("a standby becomes the only member of its cluster, because two standbys may hold different writes: " +
+			"leave --initial-cluster out, and let the other members join")
+	}
+	// The old members, and another promoted standby, must refuse this one even if all flags are the same.
+	f.ClusterID, f.Above = founding.DerivedID(f.ClusterID, []byte(rand.Text())), o.above
+	run := standby.Promotion{Dir: datadir.New(o.dataDir, o.walDir), Founding: f, Force: o.force, Warn: a.Warn, Clock: clockwork.NewRealClock()}
+	if len(args) > 0 {
+		if run.Place, err = p.Open(ctx, args[0]); err != nil {
+			return fmt.Errorf("%w; without PLACE, the standby is promoted as it is", err)
+		}
+	}
+	result, err := run.Run(ctx)
+	if err != nil {
+		return err
+	}
+	if a.Output != cli.FormatTable {
+		return a.Print(result, cli.Table{})
+	}
+	if result.Repeated {
+		_, err = fmt.Fprintf(a.Out, "%s has been a member since %s. Nothing was changed.\n", o.dataDir, result.Time.Format(time.RFC3339))
+		return err
+	}
+	_, err = fmt.Fprintf(a.Out, `%s is a member. It has the writes up to revision %d, of %s.
+Its store continues at revision %d. Start keelson on it, and restart kube-apiserver.
+`, o.dataDir, result.SnapshotRevision, result.Written.UTC().Format(time.RFC3339), result.Revision)
+	return err
+}
