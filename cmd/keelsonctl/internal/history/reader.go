@@ -50,8 +50,8 @@ const SourcesHelp = `
 
 The objects are those of a running member. With --data-dir, they are those of a member
 that does not run, and with --snapshot those of a snapshot, which is named as in
-"keelsonctl snapshot". The data and annotations of Secrets are masked, unless
---reveal is given.`
+"keelsonctl snapshot". With --snapshot PLACE, they are those of any moment in its log.
+The data and annotations of Secrets are masked, unless --reveal is given.`
 
 // AddFlags gives a command the shared flags, and opens the source before the command runs.
 func (o *Reader) AddFlags(cmd *cobra.Command) {
@@ -68,6 +68,7 @@ func (o *Reader) AddFlagsForAll(cmd *cobra.Command) {
 	cmd.Flags().StringVar(&o.Prefix, "prefix", "/registry", "kube-apiserver's --etcd-prefix. Without this flag, it is found if the store has just one.")
 	cmd.Flags().BoolVar(&o.Reveal, "reveal", false, "Show the content of Secrets.")
 	o.From.AddFlags(o.Env, cmd)
+	o.From.AddTimeline(cmd)
 	run := cmd.RunE
 	cmd.RunE = func(cmd *cobra.Command, args []string) (err error) {
 		if cmd.Flags().Changed("namespace") && o.Namespace == "" && !o.AllNamespaces {

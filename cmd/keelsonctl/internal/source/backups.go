@@ -9,37 +9,47 @@ import (
 	"slices"
 	"strings"
 
+	"keelson.io/keelson/cmd/internal/replay"
 	"keelson.io/keelson/cmd/keelsonctl/versions"
 	"keelson.io/keelson/sqlstore/archive"
 )
 
-// Backup is a snapshot in a place.
+// Backup is a snapshot in a place, or the log that follows one. Revision and Time are then those of its end.
 type Backup struct {
 	*archive.Manifest
 	place string
+	// Log is nil for a snapshot.
+	Log *replay.Segment
+	all *replay.Backups
 }
 
-// Backups returns the snapshots in a place, from the newest. The place may also be named as PLACE/latest.
+// Begins returns the revision of the snapshot.
+func (b *Backup) Begins() int64 {
+	if b.Log != nil {
+		return b.Log.Base.Revision
+	}
+	return b.Revision
+}
+
+// Backups returns the backups in a place, from the newest. The place may also be named as PLACE/latest.
 func (o *Flags) Backups(ctx context.Context, arg string) ([]Backup, error) {
 	arg = strings.TrimSuffix(strings.TrimRight(arg, "/"), "/"+archive.LatestName)
-	place, err := o.s3.OpenExisting(ctx, arg)
+	found, err := o.s3.Survey(ctx, arg)
 	if err != nil {
 		return nil, err
 	}
-	snapshots, err := archive.List(ctx, place)
-	if err != nil {
-		return nil, err
+	for _, err := range found.Unusable {
+		o.env.Warn(fmt.Sprintf("a snapshot is not used: %v", err))
 	}
 	var all []Backup
-	for _, s := range slices.Backward(snapshots) {
-		m, err := archive.ReadManifest(ctx, place, s.Name)
-		if ctx.Err() != nil {
-			return nil, ctx.Err()
-		} else if err != nil {
-			o.env.Warn(fmt.Sprintf("the snapshot %s is not used: %v", s.Name, err))
-			continue
+	segments := found.Segments()
+	for _, m := range slices.Backward(found.Snapshots) {
+		if i := slices.IndexFunc(segments, func(s replay.Segment) bool { return s.Base == m }); i >= 0 {
+			end := *m
+			end.Revision, end.Time = segments[i].Revision, segments[i].Time
+			all = append(all, Backup{Manifest: &end, Log: &segments[i], all: found})
 		}
-		all = append(all, Backup{m, arg})
+		all = append(all, Backup{Manifest: m, place: arg})
 	}
 	if len(all) == 0 {
 		return nil, fmt.Errorf("%s has no snapshot with a manifest: name the folder of the backups, or read one file with --snapshot", arg)
@@ -49,7 +59,21 @@ func (o *Flags) Backups(ctx context.Context, arg string) ([]Backup, error) {
 
 // OpenBackup is Open for a backup, with the same keys and the same folder for temporary files.
 func (o *Flags) OpenBackup(ctx context.Context, b Backup) (versions.Source, error) {
-	other := *o
-	other.dataDir, other.Snapshot = "", b.place+"/"+b.Name
-	return other.Open(ctx)
+	if b.Log == nil {
+		other := *o
+		other.dataDir, other.timeline, other.Snapshot = "", 0, b.place+"/"+b.Name
+		return other.Open(ctx)
+	}
+	keys, err := o.ReadKeys()
+	if err != nil {
+		return nil, err
+	}
+	w, err := o.openWindow(ctx, b.all.PlanOf(b.Log))
+	if err != nil {
+		return nil, err
+	}
+	if keys != nil {
+		return &decrypting{w, keys}, nil
+	}
+	return w, nil
 }

@@ -21,6 +21,7 @@ type Flags struct {
 	s3                         *Places
 	dataDir, Snapshot, TempDir string
 	walDir, encryptionConfig   string
+	timeline                   archive.ID
 }
 
 // AddFlags gives a command the flags that say where it reads.
@@ -36,6 +37,12 @@ func (o *Flags) AddFlags(a *cli.Env, cmd *cobra.Command) {
 	o.env.Connection.AddEndpoints(f)
 	o.s3 = AddS3Flags(a, f)
 	AddTempDir(cmd, &o.TempDir)
+}
+
+// AddTimeline is for the commands that call Open, which can read any moment of a place.
+func (o *Flags) AddTimeline(cmd *cobra.Command) {
+	cmd.Flags().Lookup("snapshot").Usage = "Read a snapshot: FILE, PLACE/NAME or PLACE/latest. With PLACE, read any moment of its log."
+	cmd.Flags().TextVar(&o.timeline, "timeline", archive.ID(0), "The timeline `ID` in --snapshot PLACE, if several have the moment.")
 }
 
 // AddTempDir adds the flag of commands that need room for a database file.

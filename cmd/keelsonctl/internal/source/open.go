@@ -28,9 +28,14 @@ func (o *Flags) Open(ctx context.Context) (source Source, err error) {
 	if err != nil {
 		return nil, err
 	}
-	if o.dataDir != "" || o.Snapshot != "" {
+	switch {
+	case o.dataDir == "" && o.namesPlace(ctx):
+		source, err = o.openPlace(ctx)
+	case o.timeline != 0:
+		err = errors.New("--timeline needs --snapshot with a place")
+	case o.dataDir != "" || o.Snapshot != "":
 		source, err = o.openFile(ctx)
-	} else {
+	default:
 		source, err = o.openMember(ctx)
 	}
 	if err == nil && keys != nil {

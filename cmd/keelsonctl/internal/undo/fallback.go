@@ -16,7 +16,7 @@ import (
 	"keelson.io/keelson/sqlstore/archive"
 )
 
-// backup is a snapshot in the place of --fallback.
+// backup is a snapshot in the place of --fallback, or a part of the log there.
 type backup source.Backup
 
 // precedes says whether a backup, which may be nil, was taken by a moment.
@@ -78,7 +78,7 @@ func (f *fallback) next(ctx context.Context, allLacks []lack, allGaps []*answer)
 		lacks := slices.DeleteFunc(slices.Clone(allLacks), func(l lack) bool {
 			return l.tried > k || b.Revision < l.first || b.CompactRevision >= l.before
 		})
-		gaps := slices.DeleteFunc(slices.Clone(allGaps), func(a *answer) bool { return a.tried > k || b.Revision >= a.Named })
+		gaps := slices.DeleteFunc(slices.Clone(allGaps), func(a *answer) bool { return a.tried > k || f.backups[k].Begins() >= a.Named })
 		if len(lacks)+len(gaps) == 0 || f.foreign[b.ClusterID] || f.broken[b] {
 			continue
 		}
@@ -127,7 +127,14 @@ func (f *fallback) addLacking(ctx context.Context, from versions.Source, b *back
 // fill adds the objects that a backup has, and that were deleted between it and the beginning of the history.
 func (f *fallback) fill(ctx context.Context, from versions.Source, b *backup, gaps []*answer) error {
 	for _, a := range gaps {
-		a.filled = b
+		if a.filled = b; b.Log != nil {
+			if err := f.fillFromLog(ctx, from, b, a); err != nil {
+				return err
+			}
+			if b.Revision >= a.Named {
+				continue
+			}
+		}
 		// The history has these objects, unless they were deleted before it began.
 		first := map[string]versions.Version{}
 		q := versions.Query{Selection: a.Selection, Since: versions.Moment{Revision: a.Named}, Withheld: true}
@@ -157,6 +164,27 @@ func (f *fallback) fill(ctx context.Context, from versions.Source, b *backup, ga
 		}
 	}
 	return nil
+}
+
+// fillFromLog adds the objects that a part of the log has deleted before the history began.
+func (f *fallback) fillFromLog(ctx context.Context, from versions.Source, b *backup, a *answer) error {
+	q, deleted := versions.Query{Selection: a.Selection}, map[string]bool{}
+	_, err := from.Read(ctx, q, func(v versions.Version) error {
+		if v.Deleted && v.Revision <= a.Named && v.Revision > a.since.Revision && !v.Time.Before(a.since.Time) {
+			deleted[v.Key] = true
+		}
+		return nil
+	})
+	if err != nil || len(deleted) == 0 {
+		return err
+	}
+	_, err = from.Read(ctx, q, func(v versions.Version) (err error) {
+		if deleted[v.Key] {
+			a.lives[v.Key], err = f.add(v, b)
+		}
+		return err
+	})
+	return err
 }
 
 // assumeDeleted adds a deletion that was before the history began. again is the revision at which another object took

@@ -123,6 +123,9 @@ func origin(wanted, known *version) string {
 		return ""
 	}
 	text := "from the backup of " + known.backup.Time.Local().Format(time.DateTime)
+	if known.backup.Log != nil {
+		text = "from the log in the backups"
+	}
 	if wanted != known {
 		text += fmt.Sprintf(", without its later write at revision %d", wanted.revision)
 	}

@@ -185,6 +185,9 @@ func (s *search) addContent(ctx context.Context, c *item) ([]*item, error) {
 		since = versions.Newest
 	case c.end.assumed || len(c.deletion.versions) > 0 && c.deletion.versions[0].backup != nil:
 		since.Revision = c.deletion.versions[0].backup.Revision
+		if b := c.deletion.versions[0].backup; b.Log != nil && !c.end.assumed {
+			since.Revision = b.Log.Base.Revision
+		}
 	case len(c.deletion.versions) == 0: // the history began during the deletion
 		since.Revision = 1
 	}

@@ -1,0 +1,239 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package replay
+
+import (
+	"encoding/json"
+	"errors"
+	"flag"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/jonboulle/clockwork"
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/raft/v3/raftpb"
+	"google.golang.org/protobuf/proto"
+
+	"keelson.io/keelson/sqlstore"
+	"keelson.io/keelson/sqlstore/archive"
+	"keelson.io/keelson/sqlstore/archive/timeline"
+	"keelson.io/keelson/sqlstore/sqldb"
+	"keelson.io/keelson/sqlstore/wire"
+)
+
+var rounds = flag.Int("rounds", 2, "Compactions in TestLongLog, with 1000 writes each.")
+
+var epoch = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
+
+func second(n int) time.Time { return epoch.Add(time.Duration(n) * time.Second) }
+
+// cluster is a store that ships its log. Its clock advances by a second with each entry.
+type cluster struct {
+	t      *testing.T
+	dir    string
+	place  archive.Place
+	store  *sqlstore.Store
+	packer *timeline.Packer
+	at     timeline.Position
+	skew   func(index uint64) time.Duration // of the proposer; -1: an etcd
+	files  []string
+	data   []string // of the snapshots
+	hashes map[int64]uint32
+}
+
+func must[T any](value T, err error) T {
+	if err != nil {
+		panic(err)
+	}
+	return value
+}
+
+func newCluster(t *testing.T, dir string, id archive.ID) *cluster {
+	c := &cluster{t: t, dir: dir, packer: timeline.NewPacker(nil), at: timeline.Begin(id, 0), skew: func(uint64) time.Duration { return 0 }}
+	c.place = must(archive.Location{Dir: dir}.Open(clockwork.NewRealClock()))
+	c.store = must(sqlstore.Open(t.Context(), sqlstore.Options{DB: sqldb.Options{Path: filepath.Join(t.TempDir(), "db"), Clock: clockwork.NewRealClock()}}))
+	t.Cleanup(func() { _ = c.store.Close(t.Context()) }) // nothing reads it again
+	c.packer.Begin(c.at)
+	return c
+}
+
+func (c *cluster) propose(kind wire.Kind, request proto.Message) sqlstore.Outcome {
+	index := c.at.Index + 1
+	header := wire.EntryHeader{ID: index}
+	if skew := c.skew(index); skew != -1 {
+		header.Time = second(int(index)).Add(skew).UnixMilli()
+	}
+	e := &raftpb.Entry{Index: &index, Term: new(uint64(1)), Data: wire.AppendInternal(nil, header, kind, must(proto.Marshal(request)))}
+	c.packer.Add(e)
+	c.at.Add(e)
+	return must(c.store.Apply([]sqlstore.Entry{{Index: index, Term: 1, Data: e.Data}}))[0]
+}
+
+func (c *cluster) puts(n int) {
+	for range n {
+		c.propose(wire.KindPut, &pb.PutRequest{Key: fmt.Appendf(nil, "/registry/pods/a/%d", c.at.Index%7), Value: fmt.Appendf(nil, "%0500d", c.at.Index)})
+		if c.hashes != nil {
+			c.hashes[c.store.Revision()] = must(c.store.HashKV(c.t.Context(), 0)).Hash
+		}
+	}
+}
+
+// compact records the hash of the compaction, plus an error.
+func (c *cluster) compact(wrong uint32) {
+	<-c.propose(wire.KindCompaction, &pb.CompactionRequest{Revision: c.store.Revision() - 2}).Response.(*sqlstore.CompactionResult).Done
+	h := c.store.CompactHashes()[0]
+	c.packer.AddCheck(timeline.Check{Revision: h.HashRevision, CompactRevision: h.CompactRevision, HashKV: h.Hash + wrong})
+}
+
+func (c *cluster) ship() {
+	f, data, err := c.packer.End(c.store.Revision(), second(int(c.at.Index)))
+	c.check(errors.Join(err, must(timeline.In(c.place)).Put(c.t.Context(), f, data)))
+	c.files = append(c.files, filepath.Join(c.dir, archive.LogFolder, f.Name()))
+	c.packer.Begin(c.at)
+}
+
+func (c *cluster) snapshot() {
+	s, path := must(c.store.OpenSnapshot(c.t.Context())), filepath.Join(c.t.TempDir(), "db")
+	c.check(errors.Join(os.WriteFile(path, must(io.ReadAll(s.Body)), 0o600), s.Body.Close()))
+	m := must(archive.Save(c.t.Context(), c.place, path, archive.Origin{Time: second(int(c.at.Index)), ClusterID: 1}))
+	m.Timeline = c.at.Timeline
+	c.check(os.WriteFile(filepath.Join(c.dir, m.Name+".json"), must(json.Marshal(m)), 0o600))
+	c.data = append(c.data, filepath.Join(c.dir, m.Name+".db.zst"))
+}
+
+func (c *cluster) check(err error) {
+	c.t.Helper()
+	if err != nil {
+		c.t.Fatal(err)
+	}
+}
+
+// fill ships five files of ten entries. The fifth entry of each is a compaction. Snapshots are at 10 and 30.
+func (c *cluster) fill() {
+	for i := range 5 {
+		c.puts(4)
+		c.compact(0)
+		c.puts(5)
+		if c.ship(); i == 0 || i == 2 {
+			c.snapshot()
+		}
+	}
+}
+
+func (c *cluster) restore(m Moment, id archive.ID) (*Restored, error) {
+	plan, err := must(Survey(c.t.Context(), c.place)).Plan(c.t.Context(), m, id)
+	if err != nil {
+		return nil, err
+	}
+	return plan.Prepare(c.t.Context(), filepath.Join(c.t.TempDir(), "db"))
+}
+
+func TestRevisionsHaveTheirHashes(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, t.TempDir(), 1)
+	c.hashes = map[int64]uint32{}
+	c.fill()
+	for _, revision := range []int64{10, 14, 15, 28, 29, 46} {
+		if r, err := c.restore(Moment{Revision: revision}, 0); err != nil || r.Content.Revision != revision || r.Content.HashKV != c.hashes[revision] {
+			t.Errorf("rev:%d has the hash %d: got %+v, %v", revision, c.hashes[revision], r, err)
+		}
+	}
+}
+
+func TestMoments(t *testing.T) {
+	remove := func(i int) func(*cluster) { return func(c *cluster) { c.check(os.Remove(c.files[i])) } }
+	cut := func(i int) func(*cluster) { return func(c *cluster) { c.check(os.Truncate(c.files[i], 20)) } }
+	rival := func(c *cluster) { newCluster(c.t, c.dir, 2).fill() }
+	odd := func(d time.Duration) func(uint64) time.Duration {
+		return func(index uint64) time.Duration { return d * time.Duration(index%2) }
+	}
+	for name, test := range map[string]struct {
+		skew   func(uint64) time.Duration
+		fault  func(*cluster)
+		at     Moment
+		id     archive.ID
+		index  uint64
+		hashes int
+		err    error
+		offers string
+	}{
+		"latest":                    {index: 50, hashes: 2},
+		"a time":                    {at: Moment{Time: second(23).Add(time.Millisecond)}, index: 23, hashes: 1},
+		"the time of a snapshot":    {at: Moment{Time: second(10)}, index: 10},
+		"before the first snapshot": {at: Moment{Time: second(9)}, err: ErrNotCovered, offers: "entry:10"},
+		"after the last entry":      {at: Moment{Revision: 47}, err: ErrNotCovered, offers: "entry:50"},
+		"in a gap":                  {fault: remove(2), at: Moment{Time: second(25)}, err: ErrNotCovered, offers: "entry:20 entry:30"},
+		"after a gap":               {fault: remove(2), index: 50, hashes: 2},
+		"latest beyond a gap":       {fault: remove(3), err: timeline.ErrGap, offers: "entry:30"},
+		"latest beyond damage":      {fault: cut(4), err: timeline.ErrDamaged, offers: "entry:40"},
+		"a time in damage":          {fault: cut(2), at: Moment{Time: second(25)}, err: timeline.ErrDamaged, offers: "entry:20 entry:30"},
+		"just before damage":        {fault: cut(4), at: Moment{Index: 40}, index: 40, hashes: 1},
+		"a damaged snapshot":        {fault: func(c *cluster) { c.check(os.Truncate(c.data[1], 20)) }, index: 50, hashes: 5},
+		"no whole snapshot": {
+			fault: func(c *cluster) { c.check(os.Truncate(c.data[0], 20)) }, at: Moment{Index: 20}, err: archive.ErrDamaged, offers: "entry:30",
+		},
+		"another hash":       {fault: func(c *cluster) { c.compact(1); c.puts(1); c.ship() }, err: ErrDiffers},
+		"a clock ahead":      {skew: odd(3 * time.Minute), at: Moment{Time: second(24)}, err: ErrAmbiguous, offers: "entry:24"},
+		"a clock behind":     {skew: odd(-3 * time.Minute), at: Moment{Time: second(24)}, err: ErrAmbiguous, offers: "entry:25 entry:49"},
+		"a delayed proposal": {skew: odd(-3 * time.Second), at: Moment{Time: second(22)}, index: 23, hashes: 1},
+		"writes of an etcd":  {skew: func(uint64) time.Duration { return -1 }, at: Moment{Time: second(24)}, err: ErrAmbiguous, offers: "entry:20 entry:30"},
+		"two timelines":      {fault: rival, at: Moment{Revision: 20}, err: ErrAmbiguous},
+		"two latest ones":    {fault: rival, err: ErrAmbiguous},
+		"one of two":         {fault: rival, id: 2, index: 50, hashes: 2},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			c := newCluster(t, t.TempDir(), 1)
+			if test.skew != nil {
+				c.skew = test.skew
+			}
+			if c.fill(); test.fault != nil {
+				test.fault(c)
+			}
+			r, err := c.restore(test.at, test.id)
+			if !errors.Is(err, test.err) {
+				t.Fatalf("got %v, want %v", err, test.err)
+			}
+			if err == nil && (r.Index != test.index || r.Content.RaftIndex != test.index || r.Hashes != test.hashes) {
+				t.Errorf("got entry %d with %d hashes, want %d with %d", r.Content.RaftIndex, r.Hashes, test.index, test.hashes)
+			}
+			for _, offered := range strings.Fields(test.offers) {
+				if !strings.Contains(err.Error(), "--at "+offered) {
+					t.Errorf("%s is not offered: %v", offered, err)
+				}
+			}
+		})
+	}
+}
+
+// TestLongLog continues a replay from a position that is older than the store, as after a kill.
+func TestLongLog(t *testing.T) {
+	t.Parallel()
+	ctx, c, path := t.Context(), newCluster(t, t.TempDir(), 1), filepath.Join(t.TempDir(), "db")
+	c.puts(1)
+	c.snapshot()
+	for range *rounds {
+		c.puts(1000)
+		c.compact(0)
+		c.ship()
+	}
+	b, began := must(Survey(ctx, c.place)), time.Now()
+	o := Options{Base: must(must(b.Plan(ctx, Moment{}, 0)).WriteBase(ctx, path))}
+	r := must(Open(ctx, path, o))
+	c.check(r.Advance(ctx, b.Log, Moment{Index: 300}, nil))
+	o.From = r.Position()
+	c.check(errors.Join(r.Advance(ctx, b.Log, Moment{Index: 600}, nil), r.Close(ctx)))
+	r = must(Open(ctx, path, o))
+	c.check(errors.Join(r.Advance(ctx, b.Log, Moment{}, nil), r.Persist(ctx)))
+	t.Logf("%d entries in %s, %d hashes", c.at.Index, time.Since(began), r.checks.compared)
+	if got, want := must(r.store.HashKV(ctx, 0)), must(c.store.HashKV(ctx, 0)); got != want || r.Position().Position != c.at {
+		t.Errorf("got %v at %v, want %v at %v", got, r.Position(), want, c.at)
+	}
+	c.check(r.Close(ctx))
+}

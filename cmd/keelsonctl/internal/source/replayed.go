@@ -1,0 +1,145 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package source
+
+import (
+	"context"
+	"errors"
+	"os"
+	"slices"
+	"strings"
+
+	"github.com/jonboulle/clockwork"
+
+	"keelson.io/keelson/cmd/internal/replay"
+	"keelson.io/keelson/cmd/keelsonctl/versions"
+	"keelson.io/keelson/sqlstore/archive"
+	"keelson.io/keelson/sqlstore/sqldb"
+)
+
+// maxWindows bounds the stores that a place keeps in temporary files. A difference needs two.
+const maxWindows = 3
+
+// replayed is the Source in a place. It replays the part of the log that a question needs.
+type replayed struct {
+	flags   *Flags
+	backups *replay.Backups
+	windows []*window // the one that was used last is the last
+}
+
+// window is a store that was replayed.
+type window struct {
+	*versions.Store
+	plan  *replay.Plan
+	built *replay.Result
+}
+
+// namesPlace says whether the argument of --snapshot is a place. In S3, a place is what is no snapshot and has some.
+func (o *Flags) namesPlace(ctx context.Context) bool {
+	if info, err := os.Stat(o.Snapshot); err == nil || !strings.HasPrefix(strings.ToLower(o.Snapshot), s3Scheme) {
+		return err == nil && info.IsDir()
+	}
+	if strings.HasSuffix(o.Snapshot, "/"+archive.LatestName) {
+		return false
+	}
+	place, err := o.s3.Open(ctx, o.Snapshot)
+	if err != nil {
+		return false
+	}
+	snapshots, _ := archive.List(ctx, place) // the search for a snapshot has the same error, or needs no listing
+	return len(snapshots) > 0
+}
+
+func (o *Flags) openPlace(ctx context.Context) (Source, error) {
+	backups, err := o.s3.Survey(ctx, o.Snapshot)
+	if err != nil {
+		return nil, err
+	}
+	return &replayed{flags: o, backups: backups}, nil
+}
+
+// openWindow builds the store of a plan in a temporary folder.
+func (o *Flags) openWindow(ctx context.Context, plan *replay.Plan) (*window, error) {
+	w := &window{plan: plan}
+	file, err := o.temporaryStore(ctx, func(_, path string) (err error) {
+		w.built, err = plan.Build(ctx, path)
+		return err
+	})
+	for _, text := range plan.Warnings {
+		o.env.Warn(text)
+	}
+	if err != nil {
+		return nil, err
+	}
+	if w.Store, err = versions.OpenStore(ctx, sqldb.Options{Path: file.Path, Clock: clockwork.NewRealClock()}, file.Close); err != nil {
+		return nil, errors.Join(err, file.Close())
+	}
+	return w, nil
+}
+
+// window returns a store that has what a plan asks for.
+func (r *replayed) window(ctx context.Context, plan *replay.Plan) (w *window, err error) {
+	if i := slices.IndexFunc(r.windows, func(w *window) bool { return w.plan.Includes(plan, w.built) }); i >= 0 {
+		w = r.windows[i]
+		r.windows = slices.Delete(r.windows, i, i+1)
+	} else if w, err = r.flags.openWindow(ctx, plan); err != nil {
+		return nil, err
+	}
+	if r.windows = append(r.windows, w); len(r.windows) > maxWindows {
+		err, r.windows = r.windows[0].Close(), r.windows[1:]
+	}
+	return w, err
+}
+
+// Read implements Source.
+func (r *replayed) Read(ctx context.Context, q versions.Query, fn func(versions.Version) error) (versions.Period, error) {
+	var since *replay.Moment
+	var until replay.Moment
+	if q.Since != versions.Newest {
+		since = &replay.Moment{Revision: q.Since.Revision, Time: q.Since.Time}
+	}
+	if q.Until != versions.Newest {
+		until = replay.Moment{Revision: q.Until.Revision, Time: q.Until.Time}
+	}
+	plan, err := r.backups.Window(ctx, since, until, r.flags.timeline)
+	if err != nil {
+		return versions.Period{}, err
+	}
+	w, err := r.window(ctx, plan)
+	if err != nil {
+		return versions.Period{}, err
+	}
+	return w.Read(ctx, q, fn)
+}
+
+// Prefixes implements Source. It asks the newest snapshot, which needs no replay. If that is empty or can't be read, it
+// leaves the error to the question itself.
+func (r *replayed) Prefixes(ctx context.Context, expected string) ([]string, error) {
+	for _, m := range slices.Backward(r.backups.Snapshots) {
+		if id := r.flags.timeline; m.Objects() == 0 || id != 0 && id != m.Timeline {
+			continue
+		}
+		if plan, err := r.backups.Plan(ctx, replay.Moment{Index: m.RaftIndex}, m.Timeline); err == nil {
+			if w, err := r.window(ctx, plan); err == nil {
+				return w.Prefixes(ctx, expected)
+			}
+		}
+		break
+	}
+	return []string{expected}, ctx.Err()
+}
+
+// Follow implements Source.
+func (r *replayed) Follow(context.Context, versions.Selection, int64, func(versions.Version) error) error {
+	return versions.ErrStopped
+}
+
+// Close implements Source.
+func (r *replayed) Close() (err error) {
+	for _, w := range r.windows {
+		err = errors.Join(err, w.Close())
+	}
+	r.windows = nil
+	return err
+}
