@@ -82,7 +82,7 @@ func TestRestoreAt(t *testing.T) {
 			t.Errorf("%v lacks the Secret:\n%s", args, out)
 		}
 	}
-	if out := mustCtl(t, "diff", "cm/settings", "--snapshot", place, "--from", fmt.Sprint("rev:", first)); !strings.Contains(out, "first") || !strings.Contains(out, "second") {
+	if code, out, _ := ctl(t, "diff", "cm/settings", "--snapshot", place, "--from", fmt.Sprint("rev:", first)); code != 1 || !strings.Contains(out, "first") || !strings.Contains(out, "second") {
 		t.Errorf("the difference is\n%s", out)
 	}
 
