@@ -36,7 +36,7 @@ func TestEncryptedShipping(t *testing.T) {
 		return identities
 	}
 	old := newKey()
-	s := startShipping(t, alone, "--snapshot-encrypt-to="+recipients)
+	s := startShipping(t, 1, "--snapshot-encrypt-to="+recipients)
 	readWith := func(key *archive.Identities) {
 		var err error
 		if s.place, err = (archive.Location{Dir: s.dir, Identities: key}).Open(clockwork.NewRealClock()); err != nil {
