@@ -123,7 +123,8 @@ func (p *Promotion) found(ctx context.Context, s *state) error {
 		}
 	}
 	f := p.Founding
-	f.Above = max(f.Above, max(s.Highest, s.Revision)+datadir.Jump) // the place lacks the last writes that clients have seen
+	// The place lacks the last writes that clients have seen.
+	f.Above = max(f.Above, max(s.Highest, s.Revision)+datadir.Jump)
 	result := Promoted{
 		Time: p.Clock.Now().UTC(), Timeline: s.At.Timeline, SnapshotRevision: s.Revision, Written: s.Written,
 		Revision: datadir.RaisedRevision(stored.Revision, f.Above),
