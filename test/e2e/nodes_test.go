@@ -6,6 +6,7 @@ package e2e
 import (
 	"context"
 	"fmt"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -30,10 +31,14 @@ const (
 // TestLeaderLoss runs a control plane of its own on three members of the store and
 // kills the one that leads by SIGKILL while a Deployment rolls out. kubectl, which
 // writes and reads all the while, must see no error, and the rollout must end.
-// The member comes back and catches up.
+// The member comes back and catches up. The same control plane then loses all members.
 func TestLeaderLoss(t *testing.T) {
 	opts := env.options
 	opts.Members = storeMembers
+	place := filepath.Join(opts.Dir, "three-members-backups")
+	if env.store == controlplane.StoreKeelson {
+		opts.StoreArgs = continuousBackup(place)
+	}
 	cluster := startCluster(t, "three-members", opts)
 	must(t, cluster, "create", "configmap", "probe")
 	must(t, cluster, "create", "deployment", "web", "--image=registry.example.com/web:1", fmt.Sprintf("--replicas=%d", rolloutReplicas))
@@ -78,6 +83,9 @@ func TestLeaderLoss(t *testing.T) {
 	}
 	checkSameRevision(t, cluster)
 	checkComponents(t, cluster)
+	if env.store == controlplane.StoreKeelson {
+		t.Run("restore to a moment", func(t *testing.T) { restoreToMoment(t, cluster, place) })
+	}
 }
 
 // must runs kubectl on a cluster and returns its standard output, trimmed.

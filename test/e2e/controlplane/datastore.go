@@ -8,6 +8,7 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 )
 
@@ -48,7 +49,7 @@ func newDatastore(opts Options, p pki) (*Datastore, error) {
 		cluster = append(cluster, memberName(i)+"="+a.Peer)
 	}
 	d := new(Datastore)
-	var args []string
+	args := slices.Clone(opts.StoreArgs)
 	if opts.QuotaBytes != 0 {
 		args = append(args, fmt.Sprint("--quota-backend-bytes=", opts.QuotaBytes))
 	}
