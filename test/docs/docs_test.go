@@ -14,7 +14,7 @@ var walks = map[string]map[string]func(*testing.T, *guide){
 		"one node": migrateOne, "three nodes": migrateThree, "copy": copyRunning, "k3s": migrateK3s, "k3s with etcd": migrateK3sEtcd,
 	},
 	"docs/backup.md": {
-		"one node": restoreOne, "three nodes": restoreThree,
+		"one node": restoreOne, "three nodes": restoreThree, "continuous": backUpContinuously, "encrypted": encryptBackups,
 		"one node in a Pod": inPod(restoreOnly), "three nodes in Pods": inPod(restoreThree),
 	},
 	"docs/keelsonctl.md": {"diagnose": diagnose},
