@@ -11,6 +11,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/jonboulle/clockwork"
+
 	"keelson.io/keelson/sqlstore/archive"
 	"keelson.io/keelson/sqlstore/archive/timeline"
 )
@@ -56,6 +58,8 @@ func ShowTime(t time.Time) string { return t.Local().Format("2006-01-02T15:04:05
 type Backups struct {
 	Place archive.Place
 	Log   *timeline.Log
+	// Clock tells which snapshots have times in the future.
+	Clock clockwork.Clock
 	timeline.Contents
 	periods []timeline.Period
 }
@@ -67,7 +71,7 @@ func Survey(ctx context.Context, place archive.Place) (*Backups, error) {
 		return nil, err
 	}
 	log.Unseal = archive.Unseal(place)
-	b := &Backups{Place: place, Log: log}
+	b := &Backups{Place: place, Log: log, Clock: clockwork.NewRealClock()}
 	if b.Contents, err = timeline.Survey(ctx, place); err != nil {
 		return nil, err
 	}

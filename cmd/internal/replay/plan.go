@@ -176,7 +176,7 @@ func (b *Backups) latest(ctx context.Context, all []*timeline.Period, id archive
 		}
 	}
 	if len(others) > 0 {
-		if _, err := archive.Latest(ctx, b.Place, time.Now()); errors.Is(err, archive.ErrAmbiguous) {
+		if _, err := archive.Latest(ctx, b.Place, b.Clock.Now()); errors.Is(err, archive.ErrAmbiguous) {
 			return nil, ambiguous("the newest period may be of another store than an older one", append(others, last))
 		} else if err != nil && !errors.Is(err, archive.ErrDamaged) { // hidden looks at damaged manifests
 			return nil, err

@@ -16,7 +16,11 @@ import (
 )
 
 // Cluster describes the cluster that a command founds. Flags and defaults are etcdutl's.
-type Cluster struct{ bootstrap.InitialCluster }
+type Cluster struct {
+	bootstrap.InitialCluster
+	// Alone makes Inherit leave the other members out.
+	Alone bool
+}
 
 func (c *Cluster) AddFlags(f *pflag.FlagSet) {
 	f.StringVar(&c.Name, "name", "default", "Name of this member.")

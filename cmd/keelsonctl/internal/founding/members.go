@@ -15,9 +15,8 @@ import (
 	"keelson.io/keelson/sqlstore/archive"
 )
 
-// Inherit returns the cluster with the token and the members of an old one, as far as no flag says otherwise. With
-// alone, this member is the only one.
-func (c Cluster) Inherit(flags *pflag.FlagSet, token string, members []archive.Member, alone bool) (Cluster, error) {
+// Inherit returns the cluster with the token and the members of an old one, as far as no flag says otherwise.
+func (c Cluster) Inherit(flags *pflag.FlagSet, token string, members []archive.Member) (Cluster, error) {
 	if !flags.Changed("initial-cluster-token") && token != "" {
 		c.Token = token
 	}
@@ -36,7 +35,7 @@ func (c Cluster) Inherit(flags *pflag.FlagSet, token string, members []archive.M
 	} else {
 		for _, m := range members {
 			// A member without a name has never run. A learner may never catch up, so it founds only by itself.
-			if m.Name == "" || m.Learner && (!alone || m.Name != c.Name) {
+			if m.Name == "" || m.Learner && (!c.Alone || m.Name != c.Name) {
 				continue
 			} else if urls[m.Name] != nil {
 				return c, fmt.Errorf("two members had the name %q: give --initial-cluster", m.Name)
@@ -48,7 +47,7 @@ func (c Cluster) Inherit(flags *pflag.FlagSet, token string, members []archive.M
 	if !flags.Changed("name") && len(names) == 1 {
 		c.Name = names[0]
 	}
-	alone = alone || len(names) <= 1 && !flags.Changed("initial-cluster")
+	alone := c.Alone || len(names) <= 1 && !flags.Changed("initial-cluster")
 	switch own := flags.Changed("initial-advertise-peer-urls"); {
 	case len(names) == 0 && !own:
 		return c, errors.New("the backups name no member: give --name and --initial-advertise-peer-urls")

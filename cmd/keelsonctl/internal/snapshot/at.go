@@ -62,7 +62,7 @@ func (a *app) restoreAt(ctx context.Context, p *source.Places, place string, r *
 	r.dataDir = cmp.Or(r.dataDir, r.cluster.Name+".keelson")
 	out := &restoredAt{restored: restored{DataDir: r.dataDir, DryRun: r.dryRun}}
 	cluster := func(s *replay.Restored) (f datadir.Founding, err error) {
-		c, err := r.cluster.Inherit(flags, s.Base.ClusterName, s.Content.Members, r.alone)
+		c, err := r.cluster.Inherit(flags, s.Base.ClusterName, s.Content.Members)
 		if err == nil {
 			f, err = c.Founding(ctx)
 		}

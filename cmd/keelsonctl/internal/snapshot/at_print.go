@@ -71,7 +71,7 @@ func (a *app) printRestoredAt(out *restoredAt, r *restoration) error {
 		}
 		start = fmt.Sprintf("Restore each other member with %s, then start all.\n"+
 			"    Each must print the cluster %s: members of different moments refuse each other.", same, out.ClusterID)
-	case r.alone:
+	case r.cluster.Alone:
 		start = "Start this member. Start the others with --auto-join and empty directories: they join it."
 	}
 	_, err = fmt.Fprintf(a.Out, `

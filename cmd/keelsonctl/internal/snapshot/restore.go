@@ -35,7 +35,6 @@ type restoration struct {
 	dryRun        bool
 	at            string
 	timeline      archive.ID
-	alone         bool
 	source.Reading
 }
 
@@ -84,7 +83,7 @@ needs --above, unless the place has a snapshot of the first one's cluster.`,
 func (r *restoration) addFlags(f *pflag.FlagSet) {
 	f.StringVar(&r.at, "at", "", "Moment to restore from a place: latest, entry:INDEX, "+moment.Help+".")
 	f.TextVar(&r.timeline, "timeline", archive.ID(0), "The timeline `ID` of --at, if several have the moment.")
-	f.BoolVar(&r.alone, "alone", false, "With --at: make this member the only one. The others join it by --auto-join.")
+	f.BoolVar(&r.cluster.Alone, "alone", false, "With --at: make this member the only one. The others join it by --auto-join.")
 	f.StringVar(&r.dataDir, "data-dir", "", "Data directory to create. It must be empty or missing. Default: NAME.keelson.")
 	f.StringVar(&r.walDir, "wal-dir", "", "Directory of the write-ahead log, if it is to be elsewhere.")
 	r.cluster.AddFlags(f)
