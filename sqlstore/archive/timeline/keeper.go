@@ -106,7 +106,10 @@ func (k *Keeper) expired(ctx context.Context, done *Tidied) (Files, error) {
 	}
 	for _, base := range k.Retention.outlived(c, k.Timeline, k.Clock.Now()) {
 		old := c.Files.Of(k.Timeline)
-		old = slices.DeleteFunc(old, func(f File) bool { return f.Last() > base.RaftIndex })
+		if end := old.End(); end != nil { // a new leader continues the chain from the last file
+			last := min(base.RaftIndex, end.Last()-1)
+			old = slices.DeleteFunc(old, func(f File) bool { return f.Last() > last })
+		}
 		for _, id := range c.Files.Timelines() {
 			// A timeline that is still written is that of the original, and this cluster is a copy.
 			if files := c.Files.Of(id); id != k.Timeline && k.cameFrom(c, id) && c.lastSign(id).Before(base.Time) {

@@ -71,7 +71,7 @@ func (all Files) spans(id archive.ID, periods []Period) (spans []Span) {
 		return []Span{{id, Gap, all[0].edge(), end.edge(), "no snapshot of this timeline is in the place"}}
 	}
 	// Only the last snapshot before the first file can have had a log that is missed.
-	for len(periods) > 1 && periods[0].Files == nil && end != nil && periods[1].From().Index < all[0].Last() {
+	for len(periods) > 1 && periods[0].Files == nil && end != nil && periods[1].From().Index <= all[0].Last() {
 		periods = periods[1:]
 	}
 	for i, p := range periods {
