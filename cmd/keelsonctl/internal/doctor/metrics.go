@@ -42,6 +42,7 @@ func (c *clinic) checkMetrics(ctx context.Context) {
 		}
 	}
 	c.add(examineSnapshots(c.Members, time.Now())...)
+	c.add(examineStoredLog(c.Members, time.Now())...)
 }
 
 // scrape has the metrics of a member by name.
@@ -80,11 +81,11 @@ func parseScrape(text io.Reader) (scrape, error) {
 // value returns a gauge that has no labels, or 0 if there is none.
 func (s scrape) value(name string) float64 { return s.by(name, "")[""] }
 
-// by returns the series of a gauge by the values of a label.
+// by returns the series of a gauge or a counter by the values of a label.
 func (s scrape) by(name, label string) map[string]float64 {
 	values := map[string]float64{}
 	for _, m := range s[name].GetMetric() {
-		values[labelOf(m, label)] = m.GetGauge().GetValue()
+		values[labelOf(m, label)] = m.GetGauge().GetValue() + m.GetCounter().GetValue()
 	}
 	return values
 }

@@ -1,0 +1,96 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package doctor
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+	"time"
+
+	"k8s.io/apimachinery/pkg/util/duration"
+)
+
+const (
+	storedLogCheck = "stored-log"
+	logMetric      = "keelson_snapshot_log_"
+	listPeriods    = "keelsonctl snapshot ls PLACE lists the periods."
+)
+
+// examineStoredLog judges the log that the leader stores beside the snapshots, by the metrics of the members.
+func examineStoredLog(members []*patient, now time.Time) (found []finding) {
+	ships := func(p *patient) bool { return p.metrics[logMetric+"interval_seconds"] != nil }
+	if !slices.ContainsFunc(members, ships) {
+		return nil
+	}
+	var complete float64 // a new leader may not know it yet
+	for _, p := range members {
+		complete = max(complete, p.metrics.value(logMetric+"complete_timestamp_seconds"))
+	}
+	for _, p := range members {
+		switch {
+		case ships(p) && p.Role == roleLeader:
+			found = append(append(found, logAge(p, complete, now)), logPeriods(p)...)
+		case !ships(p) && (p.metrics != nil || p.Server == "etcd"):
+			f := finding{levelWarning, storedLogCheck, p.Name, "does not store the log while it leads",
+				"Run all members as keelson, with the same --snapshot-log-interval."}
+			if p.Role == roleLeader {
+				f.Level = levelError
+			}
+			found = append(found, f)
+		}
+		if p.metrics.value(logMetric+"forks_total") > 0 {
+			found = append(found, finding{levelError, storedLogCheck, p.Name,
+				"has found a fork since its start: another machine has stored a log under this cluster's timeline",
+				"Stop the cloned machine, or give it a place of its own. " + listPeriods})
+		}
+		if n := p.metrics.value(logMetric + "gaps_total"); n > 0 {
+			found = append(found, finding{levelWarning, storedLogCheck, p.Name, fmt.Sprintf("has noticed gaps in the log since its start (%.0f)", n),
+				"The member's log says why. " + listPeriods})
+		}
+	}
+	return found
+}
+
+// logAge says how much would be lost with all members.
+func logAge(p *patient, complete float64, now time.Time) finding {
+	const look = "The member's log says why. Until the log is stored, make snapshots by hand: keelsonctl snapshot save PLACE"
+	if complete == 0 {
+		return finding{levelWarning, storedLogCheck, p.Name,
+			"no write is known to be stored yet: the first snapshot is being made, or the place does not answer", look}
+	}
+	age := max(now.Sub(time.Unix(int64(complete), 0)), 0)
+	// The slack is for the clocks of two machines, and for the time that doctor takes.
+	usual := 30*time.Second + 3*time.Duration(p.metrics.value(logMetric+"interval_seconds")*float64(time.Second))
+	if age <= usual {
+		return finding{levelOK, storedLogCheck, p.Name, "all writes up to " + duration.HumanDuration(age) + " ago are stored", ""}
+	}
+	f := finding{levelWarning, storedLogCheck, p.Name, "the log is late: the writes of the last " + duration.HumanDuration(age) + " are not stored", look}
+	if age > usual+5*time.Minute {
+		f.Level = levelError
+	}
+	return f
+}
+
+// logPeriods names the periods that can be restored, and the gaps between them.
+func logPeriods(p *patient) (found []finding) {
+	edges := map[string]string{}
+	for _, series := range p.metrics[logMetric+"period_timestamp_seconds"].GetMetric() {
+		edges[labelOf(series, "period")+labelOf(series, "edge")] = time.Unix(int64(series.GetGauge().GetValue()), 0).UTC().Format(time.RFC3339)
+	}
+	for i := len(edges)/2 - 1; i >= 0; i-- { // 0 is the newest
+		from, to := edges[strconv.Itoa(i)+"from"], edges[strconv.Itoa(i)+"to"]
+		found = append(found, finding{levelOK, storedLogCheck, p.Name, fmt.Sprintf("every moment from %s to %s can be restored", from, to), ""})
+		if i > 0 {
+			found = append(found, finding{levelWarning, storedLogCheck, p.Name,
+				fmt.Sprintf("the log has a gap from %s to %s", to, edges[strconv.Itoa(i-1)+"from"]),
+				"Only snapshots can be restored in it. " + listPeriods})
+		}
+	}
+	if n := p.metrics.value(logMetric + "other_timelines"); n > 0 {
+		found = append(found, finding{levelWarning, storedLogCheck, p.Name, fmt.Sprintf("the place has the logs of other timelines (%.0f), with their Secrets", n),
+			"The log from before a restore goes by itself, after --snapshot-log-retention. " + listPeriods + " snapshot prune --drop-log removes one."})
+	}
+	return found
+}

@@ -1,0 +1,62 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package doctor
+
+import (
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"keelson.io/keelson/metrics"
+)
+
+func TestExamineStoredLog(t *testing.T) {
+	now := time.Unix(1e9, 0)
+	type shipping = metrics.Shipping
+	leader := func(change func(*shipping)) *patient {
+		reg := prometheus.NewRegistry()
+		m := metrics.NewShipping(reg, nil)
+		m.Interval.Set(5)
+		m.Complete.Set(float64(now.Unix() - 3))
+		change(m)
+		families, err := reg.Gather()
+		if err != nil {
+			t.Fatal(err)
+		}
+		p := &patient{Role: roleLeader, metrics: scrape{}}
+		for _, family := range families {
+			p.metrics[family.GetName()] = family
+		}
+		return p
+	}
+	twoPeriods := leader(func(m *shipping) {
+		for i, labels := range [][]string{{"1", "from"}, {"1", "to"}, {"0", "from"}, {"0", "to"}} {
+			m.Periods.WithLabelValues(labels...).Set(float64(60 * i))
+		}
+	})
+	for _, test := range []struct {
+		members []*patient
+		level   level
+		text    string
+	}{
+		{[]*patient{leader(func(*shipping) {})}, levelOK, "up to 3s ago"},
+		{[]*patient{leader(func(m *shipping) { m.Complete.Set(0) })}, levelWarning, "no write is known"},
+		{[]*patient{leader(func(m *shipping) { m.Complete.Sub(60) })}, levelWarning, "late"},
+		{[]*patient{leader(func(m *shipping) { m.Complete.Sub(600) })}, levelError, "late"},
+		{[]*patient{leader(func(m *shipping) { m.Forks.Inc() })}, levelError, "fork"},
+		{[]*patient{leader(func(m *shipping) { m.Gaps.Inc() })}, levelWarning, "gaps"},
+		{[]*patient{leader(func(m *shipping) { m.OtherTimelines.Set(1) })}, levelWarning, "other timelines"},
+		{[]*patient{twoPeriods}, levelWarning, "gap from 1970-01-01T00:01:00Z to 1970-01-01T00:02:00Z"},
+		{[]*patient{twoPeriods}, levelOK, "from 1970-01-01T00:02:00Z to 1970-01-01T00:03:00Z can be restored"},
+		{[]*patient{twoPeriods, {Role: roleFollower, Server: "etcd"}}, levelWarning, "does not store"},
+	} {
+		found := examineStoredLog(test.members, now)
+		if !slices.ContainsFunc(found, func(f finding) bool { return f.Level == test.level && strings.Contains(f.Text, test.text) }) {
+			t.Errorf("want %s, %s: %+v", test.level, test.text, found)
+		}
+	}
+}
