@@ -114,6 +114,7 @@ func (j *joiner) findPlace(ctx context.Context, members *memberServer) (identity
 	search.Seeker.Request.Token = j.token()
 	search.Prepare = func(r *autojoin.Request) { r.FreeBytes = freeBytes(dir.Snap()) }
 	search.Waiting = func(why string) { j.report("waiting to found or join the cluster", why) }
+	search.Obstacle = obstacleOf(c.newGuard(search.Seeker.ClusterID, j.logger))
 	j.search.Store(search)
 	if j.damage != "" {
 		members.startAs(peerapi.Reopening)

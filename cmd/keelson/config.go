@@ -98,6 +98,7 @@ type config struct {
 	cors, hostWhitelist            []string
 	tracing                        tracing
 	snapshots                      snapshots
+	emptyStart                     emptyStart
 	gates                          gates
 	raftReadTimeout                time.Duration
 	raftWriteTimeout               time.Duration
@@ -147,7 +148,8 @@ func (c *config) complete() error {
 	}
 	return errors.Join(c.readCompaction(), c.readHistory(), c.readQuotaLimits(),
 		c.checkBootstrap(), c.checkTimes(), c.checkLimits(), c.checkLogging(),
-		c.tracing.check(), c.checkSnapshots(), c.gates.check(c), c.checkNames(), c.checkAuth(), c.checkTLS(), c.checkURLs())
+		c.tracing.check(), c.checkSnapshots(), c.emptyStart.check(c.snapshots.schedule != ""),
+		c.gates.check(c), c.checkNames(), c.checkAuth(), c.checkTLS(), c.checkURLs())
 }
 
 func (c *config) readCompaction() (err error) {

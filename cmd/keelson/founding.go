@@ -4,6 +4,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -17,6 +18,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 	"go.uber.org/zap"
 
+	"keelson.io/keelson/etcdapi/autojoin"
 	"keelson.io/keelson/etcdapi/portmux"
 )
 
@@ -24,7 +26,22 @@ import (
 const reportEvery = 10 * time.Second
 
 // awaitIdentity returns when this member knows its ids, and may start with them.
-func (c *config) awaitIdentity(ctx context.Context, members *memberServer, l *listeners, tls *tlsFiles, logger *zap.Logger) (id identity, err error) {
+func (c *config) awaitIdentity(ctx context.Context, members *memberServer, l *listeners, tls *tlsFiles, logger *zap.Logger) (identity, error) {
+	id, err := c.findIdentity(ctx, members, l, tls, logger)
+	if err == nil {
+		return id, nil
+	}
+	if err := c.restoreSelf(ctx, err, l, tls, logger); err != nil {
+		return id, err
+	}
+	if members.joiner != nil {
+		members.joiner.answerAs(autojoin.Answer{State: autojoin.Starting})
+	}
+	return c.findIdentity(ctx, members, l, tls, logger)
+}
+
+// findIdentity is awaitIdentity without a restore.
+func (c *config) findIdentity(ctx context.Context, members *memberServer, l *listeners, tls *tlsFiles, logger *zap.Logger) (id identity, err error) {
 	secure := func() error {
 		c.warnOfTLS(logger)
 		return errors.Join(c.selfCert(logger), tls.load(c, logger))
@@ -47,39 +64,52 @@ func (c *config) awaitIdentity(ctx context.Context, members *memberServer, l *li
 	if err := secure(); err != nil { // the others must reach this process before it has a place
 		return id, err
 	}
-	stop := serveProbes(l.scrapers, tls, "waiting to found or join the cluster")
-	id, err = members.joiner.findPlace(ctx, members)
-	if stop(); err == nil {
-		l.scrapers, err = c.listenOn(nil, logger, c.listenMetricsURLs, "")
-	}
+	err = c.probed(l, tls, logger, "waiting to found or join the cluster", func() (err error) {
+		id, err = members.joiner.findPlace(ctx, members)
+		return err
+	})
 	return id, err
 }
 
 // awaitFounders returns when the cluster that this member founds, if any, is known to be new. It writes nothing to
-// disk, so a member that is stopped meanwhile asks again at its next start. While awaitFounders waits, it answers
-// scrapes and probes. Then it opens the listeners for them again, for the node.
+// disk, so a member that is stopped meanwhile asks again at its next start.
 func (c *config) awaitFounders(ctx context.Context, id identity, l *listeners, tls *tlsFiles, logger *zap.Logger) error {
-	if id.founding == nil || id.founding.New() {
+	if id.founding == nil {
 		return nil
 	}
-	stop := serveProbes(l.scrapers, tls, "waiting until most founders of the cluster run")
-	defer stop() // a second call, unless an error ends the wait
-	for {
-		logger.Info("waiting until most founders of the cluster run", zap.Strings("no-answer", id.founding.Missing()))
-		reporting, cancel := context.WithTimeout(ctx, reportEvery)
-		err := id.founding.Wait(reporting)
-		cancel()
-		switch {
-		case err == nil:
-			stop()
-			l.scrapers, err = c.listenOn(nil, logger, c.listenMetricsURLs, "")
-			return err
-		case ctx.Err() != nil:
-			return ctx.Err()
-		case !errors.Is(err, context.DeadlineExceeded):
+	if !id.founding.New() {
+		const why = "waiting until most founders of the cluster run"
+		err := c.probed(l, tls, logger, why, func() error {
+			for {
+				logger.Info(why, zap.Strings("no-answer", id.founding.Missing()))
+				reporting, cancel := context.WithTimeout(ctx, reportEvery)
+				err := id.founding.Wait(reporting)
+				cancel()
+				if ctx.Err() != nil || !errors.Is(err, context.DeadlineExceeded) {
+					return err
+				}
+			}
+		})
+		if err != nil {
 			return err
 		}
 	}
+	guard := c.newGuard(id.ClusterID, logger)
+	if guard == nil {
+		return nil
+	}
+	return c.probed(l, tls, logger, "waiting for the place of the backups", func() error { return awaitPlace(ctx, guard, id.founding) })
+}
+
+// probed answers scrapes and probes while a step of the start runs. Then it opens the listeners for them again, for the
+// next step or the node.
+func (c *config) probed(l *listeners, tls *tlsFiles, logger *zap.Logger, why string, step func() error) error {
+	stop := serveProbes(l.scrapers, tls, why)
+	failure := step()
+	stop()
+	var err error
+	l.scrapers, err = c.listenOn(nil, logger, c.listenMetricsURLs, "")
+	return cmp.Or(failure, err)
 }
 
 // serveProbes serves the listeners for metrics before there is a node. It answers as a node without a leader does. stop

@@ -1,0 +1,170 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package firststart
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/jonboulle/clockwork"
+	"go.etcd.io/etcd/client/pkg/v3/types"
+	"go.uber.org/zap"
+
+	"keelson.io/keelson/sqlstore/archive"
+	"keelson.io/keelson/sqlstore/archive/timeline"
+)
+
+// The values of --snapshot-on-empty-start.
+const (
+	Refuse  = "refuse"
+	Restore = "restore"
+	Found   = "found"
+)
+
+// ErrBackups says that the place has backups of the cluster that was to be founded.
+var ErrBackups = errors.New("this member has no data, and its place has backups of its cluster")
+
+const (
+	// lookTimeout bounds a look at the place, and warnTimeout one that can only lead to a warning.
+	lookTimeout, warnTimeout = 30 * time.Second, 2 * time.Second
+	// lookAgain is the time for which the result of a look holds.
+	lookAgain = 2 * time.Second
+	// maxManifests of each cluster are read, the newest ones. A place without retention may have many thousands.
+	maxManifests = 200
+)
+
+// Guard decides for one start. One goroutine uses it.
+type Guard struct {
+	Clock    clockwork.Clock
+	Logger   *zap.Logger
+	Location archive.Location
+	// Mode is Refuse, Restore or Found.
+	Mode string
+	// ClusterID, Token and Founders describe the cluster that would be founded. Name is this member's.
+	ClusterID     archive.ID
+	Token         string
+	Founders      types.URLsMap
+	Name, DataDir string
+
+	looked time.Time
+	last   error
+}
+
+// Check returns nil if the member may found its cluster. The error is ErrBackups, and says what to do; or it says that
+// the place has not answered, and Check should be called again. With Found, both are only warnings.
+func (g *Guard) Check(ctx context.Context) error {
+	if g.Mode == Found {
+		if err := g.look(ctx, warnTimeout); errors.Is(err, ErrBackups) {
+			g.Logger.Warn("founding an empty cluster, although its place has its backups; if that is a mistake, stop the API servers and restore: see docs/backup.md", zap.Error(err))
+		}
+		return nil
+	}
+	if !g.looked.IsZero() && g.Clock.Since(g.looked) < lookAgain {
+		return g.last
+	}
+	switch err := g.look(ctx, lookTimeout); {
+	case errors.Is(err, ErrBackups):
+		g.last = fmt.Errorf("%w. %s", err, g.advice())
+	case err != nil:
+		g.last = fmt.Errorf("the place of the backups must show that this cluster is new (--snapshot-on-empty-start=found does not wait for it): %w", err)
+	default:
+		g.last = nil
+	}
+	g.looked = g.Clock.Now()
+	return g.last
+}
+
+func (g *Guard) advice() string {
+	from := g.Location.Dir
+	if s3 := g.Location.S3; from == "" {
+		from = fmt.Sprintf("s3://%s --s3-endpoint %s", strings.TrimSuffix(s3.Bucket+"/"+strings.Trim(s3.Folder, "/"), "/"), s3.Endpoint)
+	}
+	if g.Location.EncryptTo != "" {
+		from += " --identity KEY_FILE"
+	}
+	who := "To restore it, run"
+	if len(g.Founders) > 1 {
+		who = "If no member has data, stop them all, and run on each with its own name and directory"
+	}
+	return fmt.Sprintf("%s: keelsonctl snapshot restore %s --at latest --name %s --data-dir %s (docs/backup.md). "+
+		"To found an empty cluster on purpose, give it a folder of its own, or start once with --snapshot-on-empty-start=found",
+		who, from, g.Name, g.DataDir)
+}
+
+// look returns ErrBackups, an error of the place, or nil.
+func (g *Guard) look(ctx context.Context, timeout time.Duration) error {
+	ctx, cancel := clockwork.WithTimeout(ctx, g.Clock, timeout)
+	defer cancel()
+	result := make(chan error, 1)
+	go func() { result <- g.search(ctx) }() // a call to a network file system whose server is gone can't be interrupted
+	select {
+	case err := <-result:
+		return err
+	case <-ctx.Done():
+		return fmt.Errorf("no answer within %v: %w", timeout, ctx.Err())
+	}
+}
+
+func (g *Guard) search(ctx context.Context) error {
+	place, err := g.Location.OpenContext(ctx, g.Clock)
+	if err != nil {
+		return err
+	}
+	all, err := archive.List(ctx, place)
+	if archive.IsNoBucket(err) {
+		return nil
+	} else if err != nil {
+		return err
+	}
+	read := map[archive.ID]int{}
+	for _, s := range slices.Backward(all) {
+		if read[s.ClusterID]++; read[s.ClusterID] > maxManifests {
+			continue
+		}
+		m, err := archive.ReadManifest(ctx, place, s.Name)
+		found := false
+		switch {
+		case errors.Is(err, fs.ErrNotExist): // pruned since
+			continue
+		case errors.Is(err, archive.ErrDamaged), errors.Is(err, archive.ErrNewer):
+			found, err = s.ClusterID == g.ClusterID, nil // the data may be whole
+		case err == nil && g.owns(m):
+			found, err = hasKeys(ctx, place, m)
+		}
+		if err != nil {
+			return err
+		} else if found {
+			return fmt.Errorf("%w: %s has the snapshot %s", ErrBackups, place, s.Name)
+		}
+	}
+	return nil
+}
+
+// owns says whether a snapshot is of the cluster that would be founded.
+func (g *Guard) owns(m *archive.Manifest) bool {
+	founder := func(member archive.Member) bool {
+		return g.Founders[member.Name] != nil ||
+			slices.ContainsFunc(g.Founders.URLs(), func(url string) bool { return slices.Contains(member.PeerURLs, url) })
+	}
+	return m.ClusterID == g.ClusterID || (m.ClusterName == "" || m.ClusterName == g.Token) && slices.ContainsFunc(m.Members, founder)
+}
+
+// hasKeys says whether a snapshot or its log has a write. A cluster's first snapshot is empty.
+func hasKeys(ctx context.Context, place archive.Place, m *archive.Manifest) (bool, error) {
+	if m.Objects() > 0 || m.Timeline == 0 {
+		return m.Objects() > 0, nil
+	}
+	log, err := timeline.In(place)
+	if err != nil {
+		return false, err
+	}
+	files, err := log.List(ctx)
+	end := files.Of(m.Timeline).End()
+	return end != nil && end.Revision != 1, err // an empty store has revision 1, and 0 is unknown
+}
