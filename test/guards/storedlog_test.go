@@ -1,0 +1,43 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package guards
+
+import (
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"keelson.io/keelson/test/harness"
+)
+
+// TestLastReleaseLeavesTheLog lets the server and the tool of the last release prune a place that has a stored log.
+func TestLastReleaseLeavesTheLog(t *testing.T) {
+	t.Parallel()
+	place, tool := t.TempDir(), harness.Build(t, harness.LastKeelsonctl)
+	args := []string{"--snapshot-schedule=@every 1s", "--snapshot-retention=1", "--snapshot-dir=" + place}
+	s := harness.Start(t, harness.Keelson, harness.Options{Args: append(args, "--snapshot-log-interval=100ms")})
+	files := func(pattern string) []string { return must(filepath.Glob(filepath.Join(place, pattern)))(t) }
+	writeUntil := func(what string, done func() bool) {
+		c := s.Client(t)
+		for deadline := time.Now().Add(time.Minute); !done(); must(c.Put(bounded(t), "key", what))(t) {
+			if time.Now().After(deadline) {
+				t.Fatal("no " + what)
+			}
+		}
+	}
+	writeUntil("log", func() bool { return len(files("log/[0-9a-f]*")) > 1 && len(files("*.json")) > 0 })
+	s.Stop()
+	log, first := files("log/*"), files("*.json")[0]
+	run(t, "", tool, "snapshot", "verify", strings.TrimSuffix(first, ".json"))
+
+	s.Become(harness.LastKeelson).ReplaceArgs(args...).Restart()
+	writeUntil("pruning", func() bool { return !slices.Contains(files("*.json"), first) })
+	s.Stop()
+	run(t, "", tool, "snapshot", "prune", place, "--keep=1")
+	if left := files("log/*"); !slices.Equal(left, log) {
+		t.Errorf("of the files %q, %q are left", log, left)
+	}
+}

@@ -1,0 +1,215 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package snapshots
+
+import (
+	"encoding/json"
+	"errors"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"filippo.io/age"
+
+	"keelson.io/keelson/sqlstore/archive/timeline"
+	"keelson.io/keelson/test/harness"
+)
+
+// lost is a cluster whose members are stopped and have no data. Its only snapshot is empty, and its log has a key.
+type lost struct {
+	*testing.T
+	members  harness.Members
+	place    string
+	revision int64
+}
+
+func lose(t *testing.T, n int, args ...string) *lost {
+	t.Parallel()
+	l := &lost{T: t, place: t.TempDir()}
+	args = append(args, "--snapshot-schedule=@every 1h", "--snapshot-log-interval=100ms", "--snapshot-dir="+l.place)
+	l.members = harness.StartMembers(t, harness.Keelson, n, harness.Options{Args: args}, nil)
+	reaches := func() bool {
+		out, _ := l.ctl("ls", l.place, "-o", "json")
+		var listed []struct {
+			To timeline.Edge `json:"restorable_to"`
+		}
+		return json.Unmarshal([]byte(out), &listed) == nil && len(listed) > 0 && listed[0].To.Revision >= max(l.revision, 1)
+	}
+	eventually(t, "the first snapshot", reaches)
+	put, err := l.members[0].Client(t).Put(t.Context(), "kept", "yes")
+	l.check(err)
+	l.revision = put.Header.Revision
+	eventually(t, "the write in the log", reaches)
+	for _, m := range l.members {
+		m.Kill()
+		l.check(os.RemoveAll(m.DataDir()))
+	}
+	return l
+}
+
+func (l *lost) check(err error) {
+	l.Helper()
+	if err != nil {
+		l.Fatal(err)
+	}
+}
+
+// ctl runs keelsonctl snapshot.
+func (l *lost) ctl(args ...string) (string, error) {
+	out, err := exec.CommandContext(l.Context(), harness.Build(l, harness.Keelsonctl), append([]string{"snapshot"}, args...)...).CombinedOutput()
+	return string(out), err
+}
+
+func (l *lost) wantCtl(succeeds bool, text string, args ...string) {
+	l.Helper()
+	if out, err := l.ctl(args...); (err == nil) != succeeds || !strings.Contains(out, text) {
+		l.Fatalf("%q should say %q: %v\n%s", args, text, err, out)
+	}
+}
+
+// wantRefusal starts a member, which must end and leave no log.
+func (l *lost) wantRefusal(m *harness.Server, text string) {
+	l.Helper()
+	before := len(m.Log())
+	m.Run()
+	select {
+	case <-m.Exited():
+	case <-time.After(time.Minute):
+	}
+	m.Expect(1)
+	if _, err := os.Stat(filepath.Join(m.DataDir(), "member", "wal")); !errors.Is(err, os.ErrNotExist) || !strings.Contains(m.Log()[before:], text) {
+		l.Fatalf("want %q and no log: %v\n%s", text, err, m.Log()[before:])
+	}
+}
+
+func (l *lost) wantKept(m *harness.Server) {
+	l.Helper()
+	m.WaitReady()
+	got, err := m.Client(l).Get(l.Context(), "kept")
+	if err != nil || got.Count != 1 || got.Header.Revision <= l.revision {
+		l.Fatalf("%s has %v: %v", m.Name(), got, err)
+	}
+}
+
+func awaitLine(t *testing.T, m *harness.Server, text string) {
+	t.Helper()
+	eventually(t, text, func() bool { return strings.Contains(m.Log(), text) })
+}
+
+// TestOnlyMemberRestoresItself loses an encrypted member twice. The second backups have another cluster id.
+func TestOnlyMemberRestoresItself(t *testing.T) {
+	key, err := age.GenerateX25519Identity()
+	if err != nil {
+		t.Fatal(err)
+	}
+	l, keyFile := lose(t, 1, "--snapshot-encrypt-to="+key.Recipient().String()), filepath.Join(t.TempDir(), "key")
+	harness.WriteFile(t, keyFile, []byte(key.String()))
+	l.wantCtl(true, "give --identity", "verify", l.place, "--log")
+	l.wantCtl(true, "The log is undamaged", "verify", l.place, "--log", "--identity", keyFile)
+
+	m := l.members[0]
+	l.wantRefusal(m, "keelsonctl snapshot restore "+l.place+" --identity KEY_FILE --at latest")
+	l.wantRefusal(m.WithArgs("--snapshot-on-empty-start=restore"), "encrypted")
+	l.check(os.MkdirAll(filepath.Join(m.DataDir(), "unfinished", "member"), 0o700)) // of a killed restore
+	m.WithArgs("--snapshot-restore-identity=" + keyFile).Run()
+	l.wantKept(m)
+
+	put, err := m.Client(t).Put(t.Context(), "kept", "again")
+	l.check(err)
+	l.revision = put.Header.Revision
+	eventually(t, "the second timeline", func() bool {
+		out, _ := l.ctl("ls", l.place, "--log")
+		return strings.Count(out, "restorable") == 2
+	})
+	m.Stop()
+	l.check(os.RemoveAll(m.DataDir()))
+	m.WithArgs("--auto-join").Run()
+	l.wantKept(m)
+}
+
+// TestFoundingOnPurpose also has a setup without the new flags, and a place that can't be listed.
+func TestFoundingOnPurpose(t *testing.T) {
+	l := lose(t, 1)
+	m, old := l.members[0], []string{"--snapshot-schedule=@every 1h", "--snapshot-dir=" + l.place}
+	for _, args := range [][]string{old, append(old, "--snapshot-log-interval=1s", "--snapshot-on-empty-start=found")} {
+		before := len(m.Log())
+		m.ReplaceArgs(args...).Restart()
+		if m.Kill(); !strings.Contains(m.Log()[before:], "founding an empty cluster, although") {
+			t.Errorf("no warning with %q", args)
+		}
+		l.check(os.RemoveAll(m.DataDir()))
+	}
+	broken := filepath.Join(t.TempDir(), "file")
+	harness.WriteFile(t, broken, nil)
+	m.ReplaceArgs(old[0], "--snapshot-dir="+broken, "--snapshot-log-interval=1s").Run()
+	awaitLine(t, m, "must show that this cluster is new")
+	l.check(os.Remove(broken))
+	m.WaitReady()
+}
+
+// TestEmptyMembersJoinTheRestoredOne starts three empty members, of which none may found or restore.
+func TestEmptyMembersJoinTheRestoredOne(t *testing.T) {
+	l := lose(t, 3, "--auto-join", "--snapshot-on-empty-start=restore")
+	for _, m := range l.members {
+		m.Run()
+	}
+	for _, m := range l.members {
+		awaitLine(t, m, "its place has backups of its cluster")
+	}
+	first := l.members[0]
+	first.Stop()
+	l.wantCtl(true, "", "restore", l.place, "--at", "latest", "--alone", "--name", first.Name(), "--data-dir", first.DataDir())
+	first.Run()
+	for _, m := range l.members {
+		l.wantKept(m)
+	}
+}
+
+// TestLateFounderFollows starts a founder after the others have stored backups of their new cluster.
+func TestLateFounderFollows(t *testing.T) {
+	l := lose(t, 3)
+	l.members[0].Run()
+	l.wantRefusal(l.members[1], "run on each")
+	l.members[0].Kill()
+
+	l.place = t.TempDir()
+	for _, m := range l.members[:2] {
+		m.WithArgs("--snapshot-dir=" + l.place).Run()
+	}
+	l.members[0].WaitReady()
+	_, err := l.members[0].Client(t).Put(t.Context(), "kept", "anew")
+	l.check(err)
+	eventually(t, "the write in the log", func() bool {
+		out, _ := l.ctl("ls", l.place, "--log")
+		return strings.Contains(out, "-2 ")
+	})
+	l.revision = 0
+	l.members[2].WithArgs("--snapshot-dir=" + l.place).Run()
+	l.wantKept(l.members[2])
+}
+
+// TestCommandsOnSpoiledLog damages the last file of a log, and then drops the log.
+func TestCommandsOnSpoiledLog(t *testing.T) {
+	l := lose(t, 1)
+	files, err := filepath.Glob(filepath.Join(l.place, "log", "[0-9a-f]*"))
+	l.check(err)
+	last := files[len(files)-1]
+	f, _ := timeline.ParseName(filepath.Base(last))
+	l.wantCtl(true, "no snapshot to remove", "prune", l.place, "--keep=1", "--keep-log=1h")
+	l.check(os.Truncate(last, 10))
+	l.wantCtl(false, "damaged", "verify", l.place, "--log")
+
+	f.Before.Index, f.After.Index = f.Last()+5, f.Last()+6
+	harness.WriteFile(t, filepath.Join(l.place, "log", f.Name()), nil)
+	l.wantCtl(true, "has a gap", "ls", l.place)
+	l.wantCtl(false, "has a gap", "verify", l.place, "--log")
+
+	l.wantCtl(false, "has no log of the timeline", "prune", l.place, "--drop-log=1")
+	l.wantCtl(true, "would remove", "prune", l.place, "--drop-log="+f.After.Timeline.String(), "--dry-run")
+	l.wantCtl(true, "removed", "prune", l.place, "--drop-log="+f.After.Timeline.String())
+	l.wantCtl(false, "has no log", "verify", l.place, "--log")
+}
