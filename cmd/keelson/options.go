@@ -54,7 +54,7 @@ func (c *config) sections() []section {
 	return []section{
 		{"Member", c.memberOptions()},
 		{"Clustering", c.clusterOptions()},
-		{"Snapshots", c.snapshots.options()},
+		{"Snapshots", append(c.snapshots.options(), c.emptyStart.options()...)},
 		{"Security", c.securityOptions()},
 		{"Auth", c.authOptions()},
 		{"Profiling and monitoring", c.monitoringOptions()},

@@ -79,6 +79,7 @@ var keelsonsOwn = []string{
 	"client-snapshot-stall-timeout", "disk-reserve-bytes", "history-retention", "max-range-bytes-in-flight", "memory-budget", "quota-as-etcd",
 	"quota-limits",
 	"snapshot-log-interval", "snapshot-log-bytes", "snapshot-log-retention",
+	"snapshot-on-empty-start", "snapshot-restore-identity",
 	"snapshot-schedule", "snapshot-dir", "snapshot-s3-endpoint", "snapshot-s3-bucket", "snapshot-s3-folder",
 	"snapshot-s3-bucket-lookup-type", "snapshot-encrypt-to", "snapshot-s3-sse", "snapshot-s3-sse-kms-key-id",
 	"snapshot-s3-role", "snapshot-s3-role-endpoint",
