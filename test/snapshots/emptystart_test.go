@@ -89,10 +89,14 @@ func (l *lost) wantRefusal(m *harness.Server, text string) {
 func (l *lost) wantKept(m *harness.Server) {
 	l.Helper()
 	m.WaitReady()
-	got, err := m.Client(l).Get(l.Context(), "kept")
-	if err != nil || got.Count != 1 || got.Header.Revision <= l.revision {
-		l.Fatalf("%s has %v: %v", m.Name(), got, err)
-	}
+	client := m.Client(l)
+	eventually(l.T, "the key on "+m.Name(), func() bool {
+		got, err := client.Get(l.Context(), "kept") // a learner answers with an error
+		if err == nil && (got.Count != 1 || got.Header.Revision <= l.revision) {
+			l.Fatalf("%s has %v", m.Name(), got)
+		}
+		return err == nil
+	})
 }
 
 func awaitLine(t *testing.T, m *harness.Server, text string) {
