@@ -14,7 +14,8 @@ import (
 	"keelson.io/keelson/test/harness"
 )
 
-// backUpContinuously loses three members, and restores them to the moment before a mistake. A standby follows meanwhile.
+// backUpContinuously loses three members, and restores them to the moment before a mistake. A standby follows
+// meanwhile.
 func backUpContinuously(t *testing.T, g *guide) {
 	c, place := startFor(t, g, 3), t.TempDir()
 	first := c.nodes[0]
