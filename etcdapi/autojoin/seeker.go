@@ -168,7 +168,12 @@ func (s *Seeker) adopt(running, answers []Answer) (Step, bool) {
 				agree++
 			}
 		}
-		if agree >= min(others, quorumOf(voters)) {
+		// Only the leader knows whether the member has acknowledged an entry before it could publish its name.
+		silentLeader := func(a Answer) bool {
+			leader, known := find(a.Members, a.Leader)
+			return known && len(at(running, leader.PeerURLs)) == 0
+		}
+		if agree >= min(others, quorumOf(voters)) && !slices.ContainsFunc(running, silentLeader) {
 			return Step{Do: Adopt, ID: own.ID, ClusterID: view.ClusterID, Members: view.Members}, true
 		}
 		return waitf("a person has added this member as %x, and too few members confirm that it has never run (%s)",

@@ -7,7 +7,7 @@
 // restore itself with it.
 //
 //	Survey         lists a place
-//	Backups.Plan   chooses the timeline and the period of a moment (plan.go), and resolves a time to an entry (clock.go)
+//	Backups.Plan   chooses the timeline and the period of a moment (plan.go), and the entry of a time (clock.go)
 //	Plan.Build     writes a snapshot, and replays the log onto it (build.go)
 //	Replayer       applies entries to a store, with the users' authority and without a lessor (replayer.go)
 //	Plan.Restore   makes a member of it, and says what the world outside may not agree with (notes.go)

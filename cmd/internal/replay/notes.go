@@ -109,7 +109,7 @@ func (p *Plan) notes(ctx context.Context, path string, built *Result) (n *Notes,
 }
 
 func (n *Notes) addNamespace(ctx context.Context, store *sqlstore.Store, key string) error {
-	var whole, next, newest int64 // the last version without a mark, the revision that replaced it, and the last version
+	var whole, next, newest int64 // the last version without a mark, the revision that replaced it, and the last one
 	q := past.Query{Key: []byte(key), Until: math.MaxInt64}
 	err := store.Versions(ctx, q, nil, func(v past.Version) error {
 		newest = max(newest, v.Revision)

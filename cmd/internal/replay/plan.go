@@ -170,7 +170,8 @@ func (b *Backups) latest(ctx context.Context, all []*timeline.Period, id archive
 		return p == last || p.Timeline() != 0 && p.Timeline() == last.Timeline()
 	})
 	for _, p := range others {
-		beside := p.Timeline() != 0 && last.Timeline() != 0 && p.To().Time.After(begins.Add(time.Second)) // a manifest has whole seconds
+		// A manifest has whole seconds.
+		beside := p.Timeline() != 0 && last.Timeline() != 0 && p.To().Time.After(begins.Add(time.Second))
 		if beside || p.To().Revision > last.To().Revision {
 			return nil, ambiguous("the newest period does not follow another one: two clusters use this place, or a cluster has lost writes", []*timeline.Period{p, last})
 		}
