@@ -37,7 +37,7 @@ func TestLeaderLoss(t *testing.T) {
 	opts.Members = storeMembers
 	place := filepath.Join(opts.Dir, "three-members-backups")
 	if env.store == controlplane.StoreKeelson {
-		opts.StoreArgs = continuousBackup(place)
+		opts.StoreArgs = strings.Join(continuousBackup(place), "\n")
 	}
 	cluster := startCluster(t, "three-members", opts)
 	must(t, cluster, "create", "configmap", "probe")

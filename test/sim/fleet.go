@@ -106,7 +106,7 @@ func (f *fleet) strike() {
 	case r < 0.5 && founded && f.person:
 		f.addLearner()
 	case r < 0.65:
-		if f.harm(f.victim()) && f.harm(f.victim()) {
+		if first := f.harm(f.victim()); first && f.harm(f.victim()) {
 			w.note(0, "two at once", "")
 		}
 	default:

@@ -30,7 +30,11 @@ type Member struct {
 	first    *pb.ResponseHeader // of the first member
 	conn     *grpc.ClientConn   // to the member that is asked, which has newest, while others may lag behind
 	newest   int64              // revision, since the first Read
+	*connections
+}
 
+// connections are those with the other members. They are behind a pointer, so that a Member stays comparable.
+type connections struct {
 	searched bool               // for others
 	others   []*grpc.ClientConn // to the members that may take the place of the asked one
 	dialed   []*grpc.ClientConn // all connections
@@ -50,7 +54,7 @@ func NewMember(ctx context.Context, client *clientv3.Client, timeout time.Durati
 		r, err := pb.NewMaintenanceClient(conn).Status(request, &pb.StatusRequest{})
 		cancel()
 		if err == nil {
-			return &Member{client: client, endpoint: endpoint, first: r.Header, conn: conn, dialed: []*grpc.ClientConn{conn}}, nil
+			return &Member{client: client, endpoint: endpoint, first: r.Header, conn: conn, connections: &connections{dialed: []*grpc.ClientConn{conn}}}, nil
 		}
 		errs = append(errs, fmt.Errorf("%s: %w", endpoint, rpctypes.Error(err)), conn.Close())
 	}

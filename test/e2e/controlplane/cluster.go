@@ -32,7 +32,7 @@ type Options struct {
 	Nodes           int           // fake nodes; 0: three
 	CompactionEvery time.Duration // between two compactions by kube-apiserver; 0: five minutes, its default
 	QuotaBytes      int64         // of the store; 0: its default
-	StoreArgs       []string      // more flags of each member
+	StoreArgs       string        // more flags of each member, one on each line
 	CompressionFile string        // kube-apiserver's --storage-compression-config; empty: none
 	EncryptionFile  string        // kube-apiserver's --encryption-provider-config; empty: none
 }

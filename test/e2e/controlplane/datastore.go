@@ -8,7 +8,6 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 )
 
@@ -49,7 +48,7 @@ func newDatastore(opts Options, p pki) (*Datastore, error) {
 		cluster = append(cluster, memberName(i)+"="+a.Peer)
 	}
 	d := new(Datastore)
-	args := slices.Clone(opts.StoreArgs)
+	args := strings.FieldsFunc(opts.StoreArgs, func(r rune) bool { return r == '\n' })
 	if opts.QuotaBytes != 0 {
 		args = append(args, fmt.Sprint("--quota-backend-bytes=", opts.QuotaBytes))
 	}

@@ -97,7 +97,7 @@ func (p *Progress) line(now time.Time) {
 		left := time.Duration(float64(p.total-p.done) / rate * float64(time.Second))
 		text += fmt.Sprintf(", %v left", left.Round(time.Second))
 	}
-	fmt.Fprintln(p.out, text)
+	_, _ = fmt.Fprintln(p.out, text) // a task does not fail because nobody reads this
 }
 
 // Finish ends the report. It leaves a bar on the terminal, and writes nothing in a pipe: the command's result follows.
