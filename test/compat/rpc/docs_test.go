@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/exec"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -106,9 +107,13 @@ func TestDocsNameEveryMetric(t *testing.T) {
 	}
 }
 
-// byFlag says whether a server has a metric only with certificates, or only with a schedule for snapshots.
+// byFlag says whether a server has a metric only with certificates, a schedule for snapshots, limits or --auto-join, or
+// only while there is a culprit.
 func byFlag(name string) bool {
-	return strings.HasPrefix(name, "keelson_tls_") || strings.HasPrefix(name, "keelson_snapshot_")
+	return slices.ContainsFunc([]string{
+		"keelson_tls_", "keelson_snapshot_", "keelson_quota_limit_", "keelson_auto_join_", "keelson_damaged_directories",
+		"keelson_quota_culprit_", "keelson_hot_object_",
+	}, func(prefix string) bool { return strings.HasPrefix(name, prefix) })
 }
 
 // metricsOf returns a server's metrics and their types.
