@@ -27,7 +27,9 @@ type Places struct {
 	s3  archive.S3
 	// identityFiles are read once, because one may be a pipe.
 	identityFiles []string
-	identities    func() (*archive.Identities, error)
+	identities    *archive.Identities
+	read          sync.Once
+	unreadable    error
 	encryptTo     []string
 }
 
@@ -42,7 +44,6 @@ func AddS3Flags(a *cli.Env, flags *pflag.FlagSet) *Places {
 	flags.StringVar(&p.s3.Role, "s3-role", "", "Get temporary credentials from a service: web-identity, container or instance.")
 	flags.StringVar(&p.s3.RoleEndpoint, "s3-role-endpoint", "", "URL of the service of --s3-role, if it is not Amazon's.")
 	flags.StringArrayVar(&p.identityFiles, "identity", nil, "File with private keys of age that decrypt the backups. May be repeated.")
-	p.identities = sync.OnceValues(func() (*archive.Identities, error) { return archive.ReadIdentities(p.identityFiles...) })
 	return p
 }
 
@@ -54,13 +55,14 @@ func (p *Places) AddWriteFlags(flags *pflag.FlagSet) {
 }
 
 // open opens a location with the keys of the flags.
-func (p *Places) open(ctx context.Context, location archive.Location) (_ archive.Place, err error) {
+func (p *Places) open(ctx context.Context, location archive.Location) (archive.Place, error) {
 	if slices.Contains(p.encryptTo, "") { // a variable of the shell may be unset
 		return nil, errors.New("--encrypt-to is empty: give a public key of age, or leave the flag out to store without encryption")
 	}
 	location.EncryptTo = strings.Join(p.encryptTo, ",")
-	if location.Identities, err = p.identities(); err != nil {
-		return nil, fmt.Errorf("--identity: %w", err)
+	p.read.Do(func() { p.identities, p.unreadable = archive.ReadIdentities(p.identityFiles...) })
+	if location.Identities = p.identities; p.unreadable != nil {
+		return nil, fmt.Errorf("--identity: %w", p.unreadable)
 	}
 	return location.OpenContext(ctx, clockwork.NewRealClock())
 }
