@@ -67,6 +67,7 @@ func (d Dir) OpenSurvivor(ctx context.Context, users sqlstore.Authority) (_ *Sur
 	if err != nil {
 		return nil, fmt.Errorf("data directory %s: %w", d.Data, err)
 	}
+	sweep(d.Snap()) // a run that only finishes a killed one needs no scratch of its own
 	s := &Survivor{
 		Interrupted: fileutil.Exist(d.recovering()),
 		stopped:     &Stopped{dir: d, lock: lock, scratch: scratch{parent: d.Snap()}}, users: users,

@@ -86,7 +86,7 @@ func TestBackAndForth(t *testing.T) {
 			if got := historyOf(t, s); got != want {
 				t.Errorf("keelson has %+v, and etcd had %+v", got, want)
 			}
-			if out := changes(t, s); out != "no writes\n" {
+			if out := changes(t, s); !strings.HasSuffix(out, "earlier writes are not known\nno writes\n") {
 				t.Errorf("keelson has objects from before the etcd:\n%s", out)
 			}
 		})

@@ -191,7 +191,10 @@ func (f *fixture) wantAlerts(t *testing.T, job string, names ...string) {
 // on one that stands still for seconds.
 var (
 	whenSlow    = []string{"KeelsonSyncSlow", "KeelsonCompactionBehind", "etcdHighFsyncDurations", "etcdHighCommitDurations", "etcdGRPCRequestsSlow", "etcdMemberCommunicationSlow"}
-	whenStalled = []string{"KeelsonQuorumAtRisk", "KeelsonQuorumLost", "etcdMembersDown", "etcdInsufficientMembers", "etcdNoLeader"}
+	whenStalled = []string{
+		"KeelsonQuorumAtRisk", "KeelsonQuorumLost", "etcdMembersDown", "etcdInsufficientMembers", "etcdNoLeader",
+		"KeelsonBackupOverdue", "KeelsonBackupLogLate", // only the leader tells of the backups
+	}
 )
 
 // testQuiet checks that nothing has fired for the healthy cluster, and that hostile keys do no harm.
