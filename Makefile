@@ -133,6 +133,13 @@ bench-million: ## Compare keelson with etcd when each has a million objects. Tak
 	cd bench && $(GO) run . -peers etcd,keelson -rounds 1 -duration 3s -many-pods 1000000 \
 		-rows '^(load|start|start-memory|disk|page-many|count-many|snapshot|snapshot-stall|join|defrag|compaction)$$'
 
+# How many Pods of 10.5 kB bench-huge stores.
+HUGE_PODS ?= 2000000
+
+.PHONY: bench-huge
+bench-huge: ## Compare keelson with etcd when each has 2,000,000 Pods of real size (HUGE_PODS). Needs 68 GB below /var/tmp.
+	cd bench && $(GO) run . -peers etcd,keelson -rounds 1 -duration 3s -huge-pods $(HUGE_PODS) -rows '^huge-'
+
 .PHONY: proto
 proto: ## Generate the Go files of keelson's own gRPC API. Needs protoc.
 	GOBIN=$(CURDIR)/bin $(GO) install google.golang.org/protobuf/cmd/protoc-gen-go@v1.36.12

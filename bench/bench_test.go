@@ -9,16 +9,30 @@ import (
 	"io"
 	"math/rand/v2"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 )
 
-// TestRows runs every row on every peer, small and short. It asserts that everything was measured and
-// that every operation succeeded, and nothing about how fast.
+// TestRows runs every row on every peer but kine, small and short. It asserts that everything was measured and
+// that every operation succeeded, and nothing about how fast. The rows mostly wait, so two runs share the time.
 func TestRows(t *testing.T) {
 	t.Parallel()
+	for _, peers := range []string{"etcd,floor", "keelson,no-history,shipping"} {
+		t.Run(peers, func(t *testing.T) {
+			t.Parallel()
+			testRows(t, peers)
+		})
+	}
+}
+
+func TestMain(m *testing.M) {
 	restWindow = 50 * time.Millisecond
+	m.Run()
+}
+
+func testRows(t *testing.T, peers string) {
 	dir, err := os.MkdirTemp("/var/tmp", "bench-test-") // in memory, nothing would be written to a disk
 	if err != nil {
 		t.Fatal(err)
@@ -26,7 +40,7 @@ func TestRows(t *testing.T) {
 	t.Cleanup(func() { os.RemoveAll(dir) })
 	cfg, err := parse([]string{
 		"-rounds=1", "-duration=100ms", "-pods=600", "-many-pods=1200", "-nodes=10000", "-dir=" + dir,
-		"-peers=etcd,floor,keelson,no-history,shipping",
+		"-real-pods=400", "-huge-pods=600", "-peers=" + peers,
 	}, io.Discard)
 	if err != nil {
 		t.Fatal(err)
@@ -35,7 +49,8 @@ func TestRows(t *testing.T) {
 	if err := run(t.Context(), cfg, &table, testWriter{t}); err != nil {
 		t.Fatal(err)
 	}
-	for _, p := range knownPeers() {
+	for _, name := range cfg.peers {
+		p := knownPeer(name)
 		measured := strings.Count(table.String(), "| "+p.name+" |")
 		wanted := 0
 		for _, r := range allRows(cfg) {
@@ -60,10 +75,16 @@ func TestRows(t *testing.T) {
 	}
 }
 
-// TestSoak looks for a time line of both servers, and draws it.
+// TestSoak looks for a time line of both servers, and draws it. One of them is given as a binary.
 func TestSoak(t *testing.T) {
 	t.Parallel()
-	cfg, err := parse([]string{"-soak=1200ms", "-duration=100ms", "-pods=600", "-dir=" + t.TempDir()}, io.Discard)
+	built, err := buildPeers(t.Context(), []string{"keelson"}, t.TempDir())
+	if err != nil {
+		t.Fatal(err)
+	}
+	cfg, err := parse([]string{
+		"-soak=1200ms", "-duration=100ms", "-pods=600", "-dir=" + t.TempDir(), "-peers=etcd,before=" + built[0].binary,
+	}, io.Discard)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -71,7 +92,7 @@ func TestSoak(t *testing.T) {
 	if err := run(t.Context(), cfg, &lines, testWriter{t}); err != nil {
 		t.Fatal(err)
 	}
-	for _, name := range []string{"etcd", "keelson"} {
+	for _, name := range []string{"etcd", "before"} {
 		if !strings.Contains(lines.String(), "\n"+name+",") {
 			t.Errorf("no time line of %s:\n%s", name, lines.String())
 		}
@@ -93,6 +114,7 @@ func (w testWriter) Write(p []byte) (int, error) {
 func TestParseRefuses(t *testing.T) {
 	for _, args := range [][]string{
 		{"-rows=("}, {"-rounds=0"}, {"-duration=0s"}, {"-pods=-1"}, {"-nodes=1"}, {"surplus"}, {"-unknown"},
+		{"-real-pods=0"}, {"-huge-pods=-1"},
 	} {
 		if _, err := parse(args, io.Discard); err == nil {
 			t.Errorf("%v was taken", args)
@@ -102,10 +124,13 @@ func TestParseRefuses(t *testing.T) {
 
 func TestRunRefuses(t *testing.T) {
 	for name, args := range map[string][]string{
-		"no row is called":  {"-rows=nothing"},
-		"no peer is called": {"-peers=nobody"},
+		"no row is called":              {"-rows=nothing"},
+		"no peer is called":             {"-peers=nobody"},
+		"needs another name":            {"-peers=etcd=keelson"},
+		"no such file":                  {"-peers=before=nowhere"},
+		"huge-load needs 33600000.0 GB": {"-huge-pods=1000000000000", "-rows=huge"},
 	} {
-		cfg, err := parse(append(args, "-dir="+t.TempDir()), io.Discard)
+		cfg, err := parse(append(args, "-real-pods=1", "-dir="+t.TempDir()), io.Discard)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -161,10 +186,15 @@ func TestLateOperationsCount(t *testing.T) {
 
 func TestGroups(t *testing.T) {
 	var sizes []int
-	for _, g := range groups([]row{{pods: 0}, {pods: 0}, {pods: 5}, {pods: 5}, {pods: 7}, {pods: 5}}) {
+	var rows []row
+	some, others := new(objects), new(objects)
+	for _, s := range []setup{{}, {}, {pods: 5}, {pods: 5}, {pods: 7}, {pods: 5}, {objects: some}, {objects: some}, {objects: others}} {
+		rows = append(rows, row{setup: s})
+	}
+	for _, g := range groups(rows) {
 		sizes = append(sizes, len(g))
 	}
-	if got := len(sizes); got != 5 || sizes[2] != 2 {
+	if !slices.Equal(sizes, []int{1, 1, 2, 1, 1, 2, 1}) {
 		t.Errorf("groups of %v", sizes)
 	}
 }

@@ -43,19 +43,24 @@ func besideCompaction(n int, d time.Duration) func(context.Context, *server) (me
 		if _, err := s.rest(ctx); err != nil {
 			return measurement{}, err
 		}
-		puts := smallPuts(c, 0, d)
-		before, err := puts.run(ctx)
-		if err != nil {
-			return measurement{}, err
-		}
-		return s.metered(ctx, func() (float64, latencies, error) {
-			meanwhile, err := puts.during(ctx, func(ctx context.Context) error {
-				_, err := c.kv(0).Compact(ctx, &pb.CompactionRequest{Revision: revisions[len(revisions)-1], Physical: true})
-				return err
-			})
-			return inMilliseconds(meanwhile.elapsed) * (1 - meanwhile.rate()/before.rate()), meanwhile.latencies, err
-		})
+		return compactionLoss(ctx, s, c, revisions[len(revisions)-1], d)
 	}
+}
+
+// compactionLoss puts for d, and then beside a compaction. The value is as in besideCompaction.
+func compactionLoss(ctx context.Context, s *server, c *client, revision int64, d time.Duration) (measurement, error) {
+	puts := smallPuts(c, 0, d)
+	before, err := puts.run(ctx)
+	if err != nil {
+		return measurement{}, err
+	}
+	return s.metered(ctx, func() (float64, latencies, error) {
+		meanwhile, err := puts.during(ctx, func(ctx context.Context) error {
+			_, err := c.kv(0).Compact(ctx, &pb.CompactionRequest{Revision: revision, Physical: true})
+			return err
+		})
+		return inMilliseconds(meanwhile.elapsed) * (1 - meanwhile.rate()/before.rate()), meanwhile.latencies, err
+	})
 }
 
 // besideFullList lists all pods, again and again for d, while a number of puts a second that does not fill the server

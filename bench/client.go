@@ -25,7 +25,7 @@ type client struct {
 // made again quickly.
 func dial(addresses []string, n int, options ...grpc.DialOption) (*client, error) {
 	c := new(client)
-	options = append(options,
+	options = append([]grpc.DialOption{
 		grpc.WithTransportCredentials(insecure.NewCredentials()),
 		grpc.WithDefaultCallOptions(
 			grpc.MaxCallRecvMsgSize(math.MaxInt32), grpc.MaxCallSendMsgSize(math.MaxInt32), grpc.WaitForReady(true)),
@@ -33,7 +33,7 @@ func dial(addresses []string, n int, options ...grpc.DialOption) (*client, error
 			Backoff:           backoff.Config{BaseDelay: 2 * time.Millisecond, Multiplier: 1, MaxDelay: 2 * time.Millisecond},
 			MinConnectTimeout: time.Second,
 		}),
-	)
+	}, options...)
 	for i := range n {
 		conn, err := grpc.NewClient("passthrough:///"+addresses[i%len(addresses)], options...)
 		if err != nil {

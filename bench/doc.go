@@ -9,7 +9,24 @@
 // The peers are etcd, built from its module at the version that the project requires; keelson, built
 // from the work tree; and floor (folder floor), a bare gRPC server that decodes a request, appends its
 // value with one sync of the disk a batch, and answers from a map: what no store that does these
-// three can go below by much.
+// three can go below by much. Two more run only if -peers names them:
+//
+//   - kine, on SQLite with its default settings, which do not sync a commit. Its build needs a C compiler. It takes
+//     part in the rows that it can do;
+//   - NAME=PATH, another binary of keelson, as in -peers etcd,before=/usr/bin/keelson,keelson.
+//
+// The first rows (real-*) write what a cluster writes: Pods of 10.5 kB, by transactions that compare the mod revision,
+// over mutual TLS. The Pods are variations of the exemplar in the module k8s.io/apiserver, 200 for each Deployment.
+// Pods of a real cluster have less in common. Custom resources, encrypted Secrets and random values follow.
+// These rows take as long as their writes take; -real-pods sets their number. Rows of one store share a server, and
+// each does the work that it needs of earlier ones, so any of them can be selected alone.
+//
+// The size of a store is the allocated space of a stopped member's files, without the log. "Nothing cached" means a
+// new process, and files that were dropped from the kernel's cache. The kernel keeps the pages that a process has
+// mapped, so etcd lists from what its start has read.
+//
+// The rows huge-* exist only with -huge-pods, as in "make bench-huge". Each peer is loaded once a round, and its data
+// is removed before the next one starts. The other rows have no TLS, and most have values of 1 KiB or less.
 //
 // Absolute figures drift with the machine and the hour. So the peers take turns, round by round, each
 // as a process of its own on free loopback ports with a data directory of its own. A figure is the

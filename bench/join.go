@@ -15,7 +15,7 @@ import (
 // everything that the first one has. The measurement covers the first one. The new member is removed afterwards.
 func joinTime(ctx context.Context, s *server) (measurement, error) {
 	return snapshotOf(ctx, s, func(c *client) (float64, latencies, error) {
-		joining, err := newPlace(s.dataDir, 1)
+		joining, err := s.newPlace(1)
 		if err != nil {
 			return 0, nil, err
 		}
@@ -29,7 +29,7 @@ func joinTime(ctx context.Context, s *server) (measurement, error) {
 		if err != nil {
 			return 0, nil, err
 		}
-		ctx, cancel := context.WithTimeout(ctx, healthyTimeout)
+		ctx, cancel := context.WithTimeout(ctx, s.timeout)
 		defer cancel()
 		if err := s.awaitMember(ctx, joining.client, m); err != nil {
 			return 0, nil, errors.Join(err, m.logTail(), m.kill())
@@ -47,11 +47,11 @@ func addMember(ctx context.Context, cluster pb.ClusterClient, first, joining pla
 		return 0, err
 	}
 	if _, err := cluster.MemberUpdate(ctx, &pb.MemberUpdateRequest{
-		ID: now.Members[0].ID, PeerURLs: []string{"http://" + first.member},
+		ID: now.Members[0].ID, PeerURLs: []string{first.url(first.member)},
 	}); err != nil {
 		return 0, err
 	}
-	resp, err := cluster.MemberAdd(ctx, &pb.MemberAddRequest{PeerURLs: []string{"http://" + joining.member}})
+	resp, err := cluster.MemberAdd(ctx, &pb.MemberAddRequest{PeerURLs: []string{joining.url(joining.member)}})
 	if err != nil {
 		return 0, err
 	}

@@ -23,6 +23,8 @@ type config struct {
 	rows     *regexp.Regexp
 	rounds   int
 	duration time.Duration
+	realPods int // of the rows with Pods of real size
+	hugePods int // of the rows on a huge store
 	pods     int // of the rows on a usual store
 	manyPods int // of the rows on a big store
 	nodes    int // whose Leases are renewed every 10 seconds
@@ -56,10 +58,13 @@ func parse(args []string, out io.Writer) (config, error) {
 	flags := flag.NewFlagSet("bench", flag.ContinueOnError)
 	flags.SetOutput(out)
 	flags.StringVar(&peers, "peers", "etcd,floor,keelson", "servers to measure, with commas between; the first is what the others are compared with. "+
-		"no-history is a keelson that forgets what compactions remove, shipping one that stores its log")
+		"no-history is a keelson that forgets what compactions remove, shipping one that stores its log, "+
+		"kine is built with cgo, and NAME=PATH is another binary of keelson")
 	flags.StringVar(&rows, "rows", ".", "regular expression of the rows to measure, by name")
 	flags.IntVar(&cfg.rounds, "rounds", 3, "times that each row is measured on each peer")
 	flags.DurationVar(&cfg.duration, "duration", 10*time.Second, "time that each row is measured")
+	flags.IntVar(&cfg.realPods, "real-pods", 100_000, "Pods of 10.5 kB in a store; the numbers of other real objects follow from it")
+	flags.IntVar(&cfg.hugePods, "huge-pods", 0, "Pods of 10.5 kB in a huge store; 0 leaves its rows out")
 	flags.IntVar(&cfg.pods, "pods", 20_000, "objects of 1 KiB in a usual store")
 	flags.IntVar(&cfg.manyPods, "many-pods", 300_000, "objects of 1 KiB in a big store")
 	flags.IntVar(&cfg.nodes, "nodes", 130_000, "nodes that renew their Leases every 10 seconds")
@@ -73,7 +78,7 @@ func parse(args []string, out io.Writer) (config, error) {
 	}
 	if *list {
 		for _, r := range allRows(cfg) {
-			fmt.Fprintf(out, "%-16s %s\n", r.name, r.title)
+			fmt.Fprintf(out, "%-18s %s\n", r.name, r.title)
 		}
 		return config{}, flag.ErrHelp
 	}
@@ -87,6 +92,8 @@ func parse(args []string, out io.Writer) (config, error) {
 		return config{}, fmt.Errorf("unknown argument %q", flags.Arg(0))
 	case cfg.rounds < 1 || cfg.duration <= 0 || cfg.pods < 1 || cfg.manyPods < 1:
 		return config{}, errors.New("-rounds, -duration, -pods and -many-pods must be positive")
+	case cfg.realPods < 1 || cfg.hugePods < 0:
+		return config{}, errors.New("-real-pods must be positive, and -huge-pods must not be negative")
 	case cfg.nodes < leaseCallers:
 		return config{}, fmt.Errorf("-nodes must be at least %d", leaseCallers)
 	}
@@ -106,6 +113,9 @@ func run(ctx context.Context, cfg config, out, progress io.Writer) (err error) {
 	rows := selectRows(cfg)
 	if len(rows) == 0 {
 		return fmt.Errorf("no row is called %q: -list prints all", cfg.rows)
+	}
+	if err := checkSpace(cfg.dir, rows); err != nil && cfg.soak == 0 {
+		return err
 	}
 	dir, err := os.MkdirTemp(cfg.dir, "keelson-bench-")
 	if err != nil {

@@ -67,10 +67,14 @@ func (m *measurer) measure(ctx context.Context, peers []*peer, rows []row) error
 			if round%2 == 1 { // a server may profit from the one before it
 				slices.Reverse(order)
 			}
+			var errs []error // a store may be too much for one peer only
 			for _, p := range order {
 				if err := m.group(ctx, p, group, round); err != nil {
-					return fmt.Errorf("%s: %w", p.name, err)
+					errs = append(errs, fmt.Errorf("%s: %w", p.name, err))
 				}
+			}
+			if err := errors.Join(errs...); err != nil {
+				return err
 			}
 		}
 	}
@@ -81,7 +85,7 @@ func (m *measurer) measure(ctx context.Context, peers []*peer, rows []row) error
 func groups(rows []row) [][]row {
 	var all [][]row
 	for i, r := range rows {
-		if i > 0 && r.pods > 0 && r.pods == rows[i-1].pods && r.members == rows[i-1].members {
+		if i > 0 && (r.pods > 0 || r.objects != nil) && r.setup == rows[i-1].setup {
 			all[len(all)-1] = append(all[len(all)-1], r)
 		} else {
 			all = append(all, []row{r})
@@ -91,11 +95,17 @@ func groups(rows []row) [][]row {
 }
 
 // group measures rows that share a server, on p.
-func (m *measurer) group(ctx context.Context, p *peer, rows []row, round int) error {
+func (m *measurer) group(ctx context.Context, p *peer, rows []row, round int) (err error) {
 	rows = slices.DeleteFunc(slices.Clone(rows), func(r row) bool { return !p.can(r.needs) })
-	if len(rows) == 0 {
-		return nil
+	if len(rows) == 0 || ctx.Err() != nil {
+		return ctx.Err()
 	}
+	if o := rows[0].objects; o != nil && o.maker == nil {
+		if o.maker, err = o.prepare(ctx, o.count); err != nil {
+			return err
+		}
+	}
+	defer func() { err = errors.Join(err, os.RemoveAll(m.dataDir(p))) }() // the next peer may need the space
 	s, err := m.serverFor(ctx, p, rows[0])
 	if err != nil {
 		return err
@@ -111,15 +121,15 @@ func (m *measurer) group(ctx context.Context, p *peer, rows []row, round int) er
 	return s.stop()
 }
 
+// dataDir is where p has its data while it is measured.
+func (m *measurer) dataDir(p *peer) string { return filepath.Join(m.dir, p.name+".data") }
+
 // serverFor starts p with the members and pods that r wants. What is loaded into a single member is kept
 // for the next rounds, if the peer can start with it: the members of a cluster have new addresses each time.
 func (m *measurer) serverFor(ctx context.Context, p *peer, r row) (*server, error) {
-	data, pods := filepath.Join(m.dir, p.name+".data"), r.pods
+	data, pods := m.dataDir(p), r.pods
 	if pods == 0 || r.members > 1 || !p.can(restarting) {
-		if err := os.RemoveAll(data); err != nil {
-			return nil, err
-		}
-		s, err := startServer(ctx, p, data, r.members)
+		s, err := startServer(ctx, p, data, r.setup)
 		if err != nil || pods == 0 {
 			return s, err
 		}
@@ -139,19 +149,19 @@ func (m *measurer) serverFor(ctx context.Context, p *peer, r row) (*server, erro
 		return nil, err
 	}
 	// The rows measure a usual start. The first one after a copy takes longer, because keelson then checks all data.
-	s, err := startServer(ctx, p, data, r.members)
+	s, err := startServer(ctx, p, data, r.setup)
 	if err == nil {
 		err = s.stop()
 	}
 	if err != nil {
 		return nil, err
 	}
-	return startServer(ctx, p, data, r.members)
+	return startServer(ctx, p, data, r.setup)
 }
 
 // prepare makes a data directory with pods in it.
 func prepare(ctx context.Context, p *peer, dir string, pods int) error {
-	s, err := startServer(ctx, p, dir, 1)
+	s, err := startServer(ctx, p, dir, single)
 	if err != nil {
 		return err
 	}

@@ -21,6 +21,7 @@ type ability uint8
 
 const (
 	keyValue ability = iota // put, get, list, count, simple transactions
+	batching                // transactions of many puts
 	watching
 	maintaining // defragmentation
 	restarting  // a start with the data of the last run
@@ -44,34 +45,57 @@ type peer struct {
 
 // place is where a member is: its name, its data directory, and the loopback addresses where it serves
 // clients and other members.
-type place struct{ name, dataDir, client, member string }
+type place struct {
+	name, dataDir, client, member string
+	identity                      *identity // for mutual TLS on both addresses, or nil
+	quota                         int64
+}
+
+// url returns the URL of one of the place's addresses.
+func (m place) url(address string) string {
+	if m.identity != nil {
+		return "https://" + address
+	}
+	return "http://" + address
+}
 
 func (p *peer) can(a ability) bool { return slices.Contains(p.abilities, a) }
 
-// quotaBytes is above what any row stores.
+// quotaBytes is above what any row of 1 KiB stores.
 const quotaBytes = 8 << 30
 
 // etcdArgs are the flags that etcd and keelson share. All else is at its default.
 func etcdArgs(cluster []place, i int) []string {
 	var all []string
 	for _, m := range cluster {
-		all = append(all, m.name+"=http://"+m.member)
+		all = append(all, m.name+"="+m.url(m.member))
 	}
 	m := cluster[i]
-	return []string{
+	args := []string{
 		"--name=" + m.name,
 		"--data-dir=" + m.dataDir,
-		"--listen-client-urls=http://" + m.client,
-		"--advertise-client-urls=http://" + m.client,
-		"--listen-peer-urls=http://" + m.member,
-		"--initial-advertise-peer-urls=http://" + m.member,
+		"--listen-client-urls=" + m.url(m.client),
+		"--advertise-client-urls=" + m.url(m.client),
+		"--listen-peer-urls=" + m.url(m.member),
+		"--initial-advertise-peer-urls=" + m.url(m.member),
 		"--initial-cluster=" + strings.Join(all, ","),
-		"--quota-backend-bytes=" + strconv.Itoa(quotaBytes),
+		"--quota-backend-bytes=" + strconv.FormatInt(m.quota, 10),
 	}
+	if id := m.identity; id != nil {
+		for _, flag := range []string{"--", "--peer-"} {
+			args = append(args, flag+"cert-file="+id.certFile, flag+"key-file="+id.keyFile,
+				flag+"trusted-ca-file="+id.caFile, flag+"client-cert-auth")
+		}
+	}
+	return args
 }
 
 func floorArgs(cluster []place, i int) []string {
-	return []string{"-data-dir=" + cluster[i].dataDir, "-listen=" + cluster[i].client}
+	args := []string{"-data-dir=" + cluster[i].dataDir, "-listen=" + cluster[i].client}
+	if id := cluster[i].identity; id != nil {
+		args = append(args, "-cert-file="+id.certFile, "-key-file="+id.keyFile, "-trusted-ca-file="+id.caFile)
+	}
+	return args
 }
 
 // noHistoryArgs are those of a keelson that forgets what compactions remove, as etcd does.
@@ -81,14 +105,43 @@ func noHistoryArgs(cluster []place, i int) []string {
 
 // knownPeers are all there are.
 func knownPeers() []*peer {
-	everything := []ability{keyValue, watching, maintaining, restarting, clustering, compacting}
+	everything := []ability{keyValue, batching, watching, maintaining, restarting, clustering, compacting}
 	return []*peer{
 		{name: "etcd", abilities: everything, buildPackage: "go.etcd.io/etcd/server/v3", buildDir: "..", args: etcdArgs},
-		{name: "floor", abilities: []ability{keyValue}, buildPackage: "./floor", buildDir: ".", args: floorArgs},
+		{name: "floor", abilities: []ability{keyValue, batching}, buildPackage: "./floor", buildDir: ".", args: floorArgs},
 		{name: "keelson", abilities: append(everything, remembering, backingUp), buildPackage: "./cmd/keelson", buildDir: "..", args: etcdArgs},
 		{name: "no-history", abilities: []ability{compacting}, buildPackage: "./cmd/keelson", buildDir: "..", args: noHistoryArgs},
 		{name: "shipping", abilities: []ability{backingUp, replaying}, buildPackage: "./cmd/keelson", buildDir: "..", args: shippingArgs},
+		{name: "kine", abilities: []ability{keyValue, restarting}, buildPackage: kineModule, args: kineArgs},
 	}
+}
+
+// knownPeer returns the peer of that name, or nil.
+func knownPeer(name string) *peer {
+	for _, p := range knownPeers() {
+		if p.name == name {
+			return p
+		}
+	}
+	return nil
+}
+
+// otherKeelson returns a peer for a keelson that is built already. It is linked into dir, because a server's output
+// is kept beside its binary.
+func otherKeelson(name, binary, dir string) (*peer, error) {
+	if knownPeer(name) != nil || !filepath.IsLocal(name) {
+		return nil, fmt.Errorf("%s needs another name than %q", binary, name)
+	}
+	binary, err := filepath.Abs(binary)
+	if err == nil {
+		_, err = exec.LookPath(binary)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("peer %s: %w", name, err)
+	}
+	p := knownPeer("keelson")
+	p.name, p.binary = name, filepath.Join(dir, name)
+	return p, os.Symlink(binary, p.binary)
 }
 
 // buildPeers builds the named peers into dir. Etcd and keelson are built by the project's module,
@@ -96,12 +149,18 @@ func knownPeers() []*peer {
 func buildPeers(ctx context.Context, names []string, dir string) ([]*peer, error) {
 	var peers []*peer
 	for _, name := range names {
-		known := knownPeers()
-		i := slices.IndexFunc(known, func(p *peer) bool { return p.name == name })
-		if i < 0 {
+		if name, binary, ok := strings.Cut(name, "="); ok {
+			p, err := otherKeelson(name, binary, dir)
+			if err != nil {
+				return nil, err
+			}
+			peers = append(peers, p)
+			continue
+		}
+		p := knownPeer(name)
+		if p == nil {
 			return nil, fmt.Errorf("no peer is called %q", name)
 		}
-		p := known[i]
 		p.binary = filepath.Join(dir, p.name)
 		build := exec.CommandContext(ctx, "go", "build", "-o", p.binary, p.buildPackage)
 		if p.buildPackage == "./cmd/keelson" { // as its users build it
@@ -110,6 +169,9 @@ func buildPeers(ctx context.Context, names []string, dir string) ([]*peer, error
 			if p.can(replaying) {
 				build.Args[len(build.Args)-1] += " ./cmd/keelsonctl"
 			}
+		}
+		if p.buildPackage == kineModule {
+			build = installKine(ctx, dir)
 		}
 		build.Dir = p.buildDir
 		if output, err := build.CombinedOutput(); err != nil {

@@ -38,7 +38,7 @@ func (l getLoad) run(ctx context.Context, s *server) (measurement, error) {
 // rangeLoad asks for the pods, or a part of them, again and again.
 func rangeLoad(callers int, d time.Duration, request func() *pb.RangeRequest) func(context.Context, *server) (measurement, error) {
 	return func(ctx context.Context, s *server) (measurement, error) {
-		c, err := dial(s.addresses, callers)
+		c, err := s.dial(callers)
 		if err != nil {
 			return measurement{}, err
 		}

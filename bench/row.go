@@ -6,6 +6,7 @@ package main
 import (
 	"context"
 	"fmt"
+	"slices"
 	"time"
 )
 
@@ -15,6 +16,7 @@ type unit string
 const (
 	perSecond    unit = "ops/s"
 	ofBefore     unit = "of before"
+	ofValues     unit = "of the values"
 	milliseconds unit = "ms"
 	megabytes    unit = "MB"
 	timesAsFast  unit = "times as fast"
@@ -26,85 +28,102 @@ type row struct {
 	name, title string
 	unit        unit
 	needs       ability
-	// members of the cluster.
-	members int
-	// pods are in the store before. Rows of the same number that follow each other share a server, in
-	// their order; a row that wants none has a server of its own.
-	pods int
-	run  func(ctx context.Context, s *server) (measurement, error)
+	setup
+	run func(ctx context.Context, s *server) (measurement, error)
 }
+
+// setup is the server that a row wants. Rows of the same setup that follow each other share a server, in their
+// order; a row that wants neither pods nor objects has a server of its own.
+type setup struct {
+	members int
+	pods    int      // of 1 KiB, which are in the store before
+	objects *objects // which the rows write themselves
+}
+
+// The setups of an empty store.
+var (
+	single = setup{members: 1}
+	trio   = setup{members: 3}
+)
 
 // fewPods are enough where the store's size does not matter.
 const fewPods = 1000
 
 // allRows are the workloads of a table, in its order.
 func allRows(cfg config) []row {
+	return slices.Concat(realRows(cfg), smallRows(cfg), logRows(cfg.manyPods), hugeRows(cfg))
+}
+
+// smallRows are the workloads with values of up to 1 KiB, without TLS.
+func smallRows(cfg config) []row {
 	var (
 		d     = cfg.duration
 		some  = thousands(cfg.pods)
 		many  = thousands(cfg.manyPods)
 		pods  = cfg.pods
 		manyP = cfg.manyPods
+		usual = setup{members: 1, pods: pods}
+		big   = setup{members: 1, pods: manyP}
 	)
-	return append([]row{
-		{"put-1", "put, 1 client, 256 B", perSecond, keyValue, 1, 0, putLoad{1, 1, 256, d}.run},
-		{"put-100", "put, 100 clients on 10 connections, 1 KiB", perSecond, keyValue, 1, 0, putLoad{100, 10, 1024, d}.run},
+	return []row{
+		{"put-1", "put, 1 client, 256 B", perSecond, keyValue, single, putLoad{1, 1, 256, d}.run},
+		{"put-100", "put, 100 clients on 10 connections, 1 KiB", perSecond, keyValue, single, putLoad{100, 10, 1024, d}.run},
 		{"put-1000", "put, 1000 clients on 100 connections, 256 B",
-			perSecond, keyValue, 1, 0, putLoad{1000, 100, 256, d}.run},
+			perSecond, keyValue, single, putLoad{1000, 100, 256, d}.run},
 		{"put-bytes", "bytes to disk for a put of 1 KiB, 100 clients",
-			bytesWritten, keyValue, 1, 0, bytesOf(putLoad{100, 10, 1024, d}.run)},
+			bytesWritten, keyValue, single, bytesOf(putLoad{100, 10, 1024, d}.run)},
 		{"lease-update", "optimistic update of 1000 node Leases, 100 clients, 320 B",
-			perSecond, keyValue, 1, 0, leaseLoad{1000, 100, 0, d}.run},
+			perSecond, batching, single, leaseLoad{1000, 100, 0, d}.run},
 		{"put-3", "three members: put, 100 clients on 10 connections, 1 KiB",
-			perSecond, clustering, 3, 0, putLoad{100, 10, 1024, d}.run},
+			perSecond, clustering, trio, putLoad{100, 10, 1024, d}.run},
 		{"lease-update-3", "three members: optimistic update of 1000 node Leases, 100 clients",
-			perSecond, clustering, 3, 0, leaseLoad{1000, 100, 0, d}.run},
+			perSecond, clustering, trio, leaseLoad{1000, 100, 0, d}.run},
 		{"get-3", "three members: linearizable get, 100 clients",
-			perSecond, clustering, 3, fewPods, getLoad{100, fewPods, d}.run},
+			perSecond, clustering, setup{members: 3, pods: fewPods}, getLoad{100, fewPods, d}.run},
 		{"watch-latency", "watch latency p50, 1 watcher, 500 puts/s",
-			milliseconds, watching, 1, 0, watchLoad{1, 500, d}.run},
+			milliseconds, watching, single, watchLoad{1, 500, d}.run},
 		{"watch-fanout", "watch latency p50, 50 watchers, 200 puts/s",
-			milliseconds, watching, 1, 0, watchLoad{50, 200, d}.run},
+			milliseconds, watching, single, watchLoad{50, 200, d}.run},
 		{"lease-renewal", "p99 of the updates of " + thousands(cfg.nodes) + " node Leases, each every 10 s",
-			milliseconds, keyValue, 1, 0, p99Of(leaseLoad{cfg.nodes, leaseCallers, cfg.nodes / 10, d}.run)},
+			milliseconds, batching, single, p99Of(leaseLoad{cfg.nodes, leaseCallers, cfg.nodes / 10, d}.run)},
 		{"revoke", "longest put beside the revocation of a lease with " + thousands(pods/2) + " keys",
-			milliseconds, watching, 1, 0, revocationStall(pods/2, d)},
+			milliseconds, watching, single, revocationStall(pods/2, d)},
 		{"revoke-many", "longest put beside the revocation of a lease with " + thousands(manyP/3) + " keys",
-			milliseconds, watching, 1, 0, revocationStall(manyP/3, d)},
+			milliseconds, watching, single, revocationStall(manyP/3, d)},
 		{"expiry", "delay of lease expiries p99, " + thousands(expiriesPerSecond) + " a second",
-			milliseconds, watching, 1, 0, expiryDelay(d)},
+			milliseconds, watching, single, expiryDelay(d)},
 		{"compaction", "time that puts lose to a compaction of " + many + " versions",
-			milliseconds, compacting, 1, 0, besideCompaction(manyP, d)},
-		{"history", "update of a Pod of 1 KiB, 100 clients, beside compactions", perSecond, compacting, 1, 0, updatePods(d)},
+			milliseconds, compacting, single, besideCompaction(manyP, d)},
+		{"history", "update of a Pod of 1 KiB, 100 clients, beside compactions", perSecond, compacting, single, updatePods(d)},
 		{"history-size", "history of " + thousands(manyP) + " updates of " + thousands(pods/4) + " Pods on the disk",
-			megabytes, remembering, 1, 0, historySize(pods/4, manyP)},
+			megabytes, remembering, single, historySize(pods/4, manyP)},
 		{"streams", "put, 100 clients, 1 KiB, beside " + thousands(pods/2) + " watch streams of which half hang",
-			perSecond, watching, 1, 0, besideStreams(pods/2, d)},
-		{"range-stream", "list " + some + " pods of 10 kB by RangeStream", milliseconds, watching, 1, 0, streamPods(pods)},
+			perSecond, watching, single, besideStreams(pods/2, d)},
+		{"range-stream", "list " + some + " pods of 10 kB by RangeStream", milliseconds, watching, single, streamPods(pods)},
 
-		{"get-1", "linearizable get, 1 client", perSecond, keyValue, 1, pods, getLoad{1, pods, d}.run},
-		{"get-100", "linearizable get, 100 clients", perSecond, keyValue, 1, pods, getLoad{100, pods, d}.run},
-		{"page", "list page of 500 x 1 KiB, " + some + " pods, 4 clients", perSecond, keyValue, 1, pods, pageLoad(d)},
-		{"count", "count, " + some + " pods, 4 clients", perSecond, keyValue, 1, pods, countLoad(d)},
-		{"list", "list all " + some + " pods in one answer, 1 client", perSecond, keyValue, 1, pods, listLoad(d)},
+		{"get-1", "linearizable get, 1 client", perSecond, keyValue, usual, getLoad{1, pods, d}.run},
+		{"get-100", "linearizable get, 100 clients", perSecond, keyValue, usual, getLoad{100, pods, d}.run},
+		{"page", "list page of 500 x 1 KiB, " + some + " pods, 4 clients", perSecond, keyValue, usual, pageLoad(d)},
+		{"count", "count, " + some + " pods, 4 clients", perSecond, keyValue, usual, countLoad(d)},
+		{"list", "list all " + some + " pods in one answer, 1 client", perSecond, keyValue, usual, listLoad(d)},
 
-		{"load", "load " + many + " pods, 200 clients", perSecond, restarting, 1, 0, loadRate(manyP)},
-		{"start", "start to healthy, " + many + " pods", milliseconds, restarting, 1, manyP, startTime},
-		{"start-memory", "memory after that start", megabytes, restarting, 1, manyP, startMemory},
-		{"disk", "data directory with " + many + " pods", megabytes, restarting, 1, manyP, diskSize},
-		{"page-many", "list page of 500 x 1 KiB, " + many + " pods, 4 clients", perSecond, keyValue, 1, manyP, pageLoad(d)},
-		{"count-many", "count, " + many + " pods, 4 clients", perSecond, keyValue, 1, manyP, countLoad(d)},
+		{"load", "load " + many + " pods, 200 clients", perSecond, restarting, single, loadRate(manyP)},
+		{"start", "start to healthy, " + many + " pods", milliseconds, restarting, big, startTime},
+		{"start-memory", "memory after that start", megabytes, restarting, big, startMemory},
+		{"disk", "data directory with " + many + " pods", megabytes, restarting, big, diskSize},
+		{"page-many", "list page of 500 x 1 KiB, " + many + " pods, 4 clients", perSecond, keyValue, big, pageLoad(d)},
+		{"count-many", "count, " + many + " pods, 4 clients", perSecond, keyValue, big, countLoad(d)},
 		{"full-list", "p99 of 1000 puts/s beside lists of all " + many + " pods",
-			ofBefore, maintaining, 1, manyP, besideFullList(d)},
+			ofBefore, maintaining, big, besideFullList(d)},
 		{"snapshot-memory", "growth of the resident memory during a snapshot, " + many + " pods",
-			megabytes, maintaining, 1, manyP, snapshotMemory},
-		{"snapshot", "snapshot for a client, " + many + " pods", milliseconds, maintaining, 1, manyP, snapshotTime},
+			megabytes, maintaining, big, snapshotMemory},
+		{"snapshot", "snapshot for a client, " + many + " pods", milliseconds, maintaining, big, snapshotTime},
 		{"snapshot-stall", "longest write during a snapshot, " + many + " pods",
-			milliseconds, maintaining, 1, manyP, snapshotStall},
-		{"join", "start of a new member until it has " + many + " pods", milliseconds, clustering, 1, manyP, joinTime},
+			milliseconds, maintaining, big, snapshotStall},
+		{"join", "start of a new member until it has " + many + " pods", milliseconds, clustering, big, joinTime},
 		{"defrag", "longest write during defragmentation, " + many + " pods",
-			milliseconds, maintaining, 1, manyP, defragStall(d)},
-	}, logRows(manyP)...)
+			milliseconds, maintaining, big, defragStall(d)},
+	}
 }
 
 // thousands prints n with a comma before each three digits.

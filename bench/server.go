@@ -12,10 +12,15 @@ import (
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/credentials"
 )
 
 // healthyTimeout bounds a start, a replay of the log of a big store included.
 const healthyTimeout = 2 * time.Minute
+
+// timePerGigabyte of objects is added to that limit.
+const timePerGigabyte = time.Minute
 
 // server is a peer that runs: one process, or one for each member of a cluster.
 type server struct {
@@ -27,35 +32,63 @@ type server struct {
 	members []*process
 	places  []place // of the members
 	dataDir string  // has a folder for each member
+	// timeout bounds the start of a member.
+	timeout  time.Duration
+	identity *identity // for mutual TLS, or nil
+	quota    int64
+	stock    stock
 }
 
-// startServer starts p with so many members on data directories below dataDir and returns when all answer.
-func startServer(ctx context.Context, p *peer, dataDir string, members int) (*server, error) {
-	s := &server{peer: p, dataDir: dataDir}
+// startServer starts p with the members of a setup, on data directories below dataDir, and returns when all answer.
+func startServer(ctx context.Context, p *peer, dataDir string, want setup) (_ *server, err error) {
+	s := &server{peer: p, dataDir: dataDir, timeout: healthyTimeout, quota: quotaBytes, stock: stock{objects: want.objects}}
 	if err := os.MkdirAll(dataDir, 0o700); err != nil {
 		return nil, err
 	}
-	for i := range members {
-		m, err := newPlace(dataDir, i)
+	if o := want.objects; o != nil {
+		s.timeout += time.Duration(o.volume()/1e9) * timePerGigabyte
+		s.quota = max(s.quota, 6*o.volume()) // three versions of each object, in pages that are half full
+		if s.identity, err = newIdentity(dataDir); err != nil {
+			return nil, err
+		}
+	}
+	for i := range want.members {
+		m, err := s.newPlace(i)
 		if err != nil {
 			return nil, err
 		}
 		s.places = append(s.places, m)
 		s.addresses = append(s.addresses, m.client)
 	}
+	if err := s.start(ctx); err != nil {
+		return nil, errors.Join(err, s.stop(), s.logTail())
+	}
+	return s, nil
+}
+
+// start starts a process for each place and returns when all answer.
+func (s *server) start(ctx context.Context) error {
 	began := time.Now()
 	for i := range s.places {
-		m, err := startMember(p, s.places, i)
+		m, err := startMember(s.peer, s.places, i)
 		if err != nil {
-			return nil, errors.Join(err, s.stop())
+			return err
 		}
 		s.members = append(s.members, m)
 	}
-	if err := s.awaitHealthy(ctx); err != nil {
-		return nil, errors.Join(err, s.stop(), s.logTail())
-	}
+	err := s.awaitHealthy(ctx)
 	s.startup = time.Since(began)
-	return s, nil
+	return err
+}
+
+// dial returns a client of n connections, with TLS if the server has it.
+func (s *server) dial(n int) (*client, error) { return dial(s.addresses, n, s.security()) }
+
+func (s *server) security() grpc.DialOption {
+	if s.identity == nil {
+		return grpc.EmptyDialOption{}
+	}
+	return grpc.WithTransportCredentials(credentials.NewTLS(s.identity.client))
 }
 
 // startMember starts the process of member i.
@@ -65,10 +98,13 @@ func startMember(p *peer, cluster []place, i int, args ...string) (*process, err
 }
 
 // newPlace chooses where member i of a cluster is.
-func newPlace(dataDir string, i int) (place, error) {
-	m := place{name: fmt.Sprintf("bench%d", i+1)}
-	m.dataDir = filepath.Join(dataDir, m.name)
-	var err error
+func (s *server) newPlace(i int) (place, error) {
+	m := place{name: fmt.Sprintf("bench%d", i+1), identity: s.identity, quota: s.quota}
+	m.dataDir = filepath.Join(s.dataDir, m.name)
+	err := os.MkdirAll(m.dataDir, 0o700)
+	if err != nil {
+		return m, err
+	}
 	if m.client, err = freeAddress(); err == nil {
 		m.member, err = freeAddress()
 	}
@@ -77,7 +113,7 @@ func newPlace(dataDir string, i int) (place, error) {
 
 // awaitHealthy returns when every member answers a linearizable read.
 func (s *server) awaitHealthy(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, healthyTimeout)
+	ctx, cancel := context.WithTimeout(ctx, s.timeout)
 	defer cancel()
 	for i, m := range s.members {
 		if err := s.awaitMember(ctx, s.addresses[i], m); err != nil {
@@ -97,7 +133,7 @@ func (s *server) awaitMember(ctx context.Context, address string, m *process) er
 		case <-ctx.Done():
 		}
 	}()
-	c, err := dial([]string{address}, 1)
+	c, err := dial([]string{address}, 1, s.security())
 	if err != nil {
 		return err
 	}
@@ -139,6 +175,24 @@ func (s *server) stop() error {
 		}
 	}
 	return errors.Join(errs...)
+}
+
+// pause stops the members until resume.
+func (s *server) pause() error {
+	err := s.stop()
+	if err != nil {
+		err = errors.Join(err, s.logTail())
+	}
+	s.members = nil
+	return err
+}
+
+// resume starts the members unless they run.
+func (s *server) resume(ctx context.Context) error {
+	if s.members != nil {
+		return nil
+	}
+	return s.start(ctx)
 }
 
 // logTail returns the end of what the members printed, as an error.

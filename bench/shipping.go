@@ -16,9 +16,9 @@ import (
 // logRows are the workloads of a stored log.
 func logRows(pods int) []row {
 	return []row{
-		{"log-load", "load " + thousands(pods) + " pods, with or without a stored log", perSecond, backingUp, 1, 0, loadRate(pods)},
-		{"log-memory", "most resident memory during that load", megabytes, backingUp, 1, 0, loadMemory(pods)},
-		{"log-replay", "replay of that load by a restore, against the member", timesAsFast, replaying, 1, 0, replaySpeed(pods)},
+		{"log-load", "load " + thousands(pods) + " pods, with or without a stored log", perSecond, backingUp, single, loadRate(pods)},
+		{"log-memory", "most resident memory during that load", megabytes, backingUp, single, loadMemory(pods)},
+		{"log-replay", "replay of that load by a restore, against the member", timesAsFast, replaying, single, replaySpeed(pods)},
 	}
 }
 

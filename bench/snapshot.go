@@ -28,7 +28,7 @@ func readSnapshot(ctx context.Context, c *client) error {
 
 // snapshotOf runs the part of a row that counts when the server is at rest.
 func snapshotOf(ctx context.Context, s *server, run func(c *client) (float64, latencies, error)) (measurement, error) {
-	c, err := dial(s.addresses, 2)
+	c, err := s.dial(2)
 	if err != nil {
 		return measurement{}, err
 	}

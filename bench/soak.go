@@ -35,7 +35,7 @@ func soak(ctx context.Context, cfg config, peers []*peer, dir string, out io.Wri
 			continue
 		}
 		data := filepath.Join(dir, p.name+".data")
-		s, err := startServer(ctx, p, data, 1)
+		s, err := startServer(ctx, p, data, single)
 		if err != nil {
 			return err
 		}

@@ -22,14 +22,11 @@ func printTable(out io.Writer, peers []*peer, rows []row, all results) error {
 	b.WriteString("| --- | --- | --- | --- | --- | --- | --- | --- |\n")
 	for _, r := range rows {
 		base := all[cell{r.name, peers[0].name}]
-		for i, p := range peers {
+		title := r.title
+		for _, p := range peers {
 			rounds := all[cell{r.name, p.name}]
 			if len(rounds) == 0 {
 				continue
-			}
-			title := r.title
-			if i > 0 {
-				title = ""
 			}
 			fmt.Fprintf(&b, "| %s | %s | %s %s | %s | %s | %s | %s | %s |\n", title, p.name,
 				figure(median(rounds, func(m measurement) float64 { return m.value })), r.unit,
@@ -38,6 +35,7 @@ func printTable(out io.Writer, peers []*peer, rows []row, all results) error {
 				orDash(median(rounds, func(m measurement) float64 { return float64(m.cpu) / float64(time.Microsecond) })),
 				orDash(median(rounds, func(m measurement) float64 { return m.writtenBytes })),
 				orDash(median(rounds, func(m measurement) float64 { return float64(m.memoryBytes) / 1e6 })))
+			title = ""
 		}
 	}
 	_, err := io.WriteString(out, b.String())
