@@ -295,6 +295,9 @@ func (s *Store) compact(ctx context.Context, rev int64, p *pace) error {
 	if err := s.deleteRows(ctx, rows); err != nil {
 		return err
 	}
+	if err := s.db.now().TrimBases(ctx, p.rest); err != nil {
+		return err
+	}
 	if err := s.setCompacted(sqldb.SettingCompactFinished, rev); err != nil {
 		return err
 	}

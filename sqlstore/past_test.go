@@ -359,7 +359,7 @@ func TestUnreadableVersion(t *testing.T) {
 	if err := f.store.Close(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	spoil(t, f.opts.DB.Path, "UPDATE history SET value = 'text' WHERE seq = 3")
+	spoil(t, f.opts.DB.Path, "UPDATE stored SET value = 'text' WHERE seq = 3")
 	f.open()
 	f.must(compactAt(f.store.Revision()))
 	until(t, "the index has no old versions", func() bool { return f.store.stats.replaced.Load() == 0 })

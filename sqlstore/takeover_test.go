@@ -222,9 +222,9 @@ func spoil(t *testing.T, file, script string) {
 
 // spoiled are faults that SQLite does not mind.
 var spoiled = map[string]string{
-	"a type of a row":         "UPDATE history SET lease = 'x' WHERE seq = 2",
-	"a key that is text":      "UPDATE history SET key = 'a' WHERE seq = 2",
-	"revisions that descend":  "UPDATE history SET revision = 100 WHERE seq = 1",
+	"a type of a row":         "UPDATE stored SET lease = 'x' WHERE seq = 2",
+	"a key that is text":      "UPDATE stored SET key = 'a' WHERE seq = 2",
+	"revisions that descend":  "UPDATE stored SET revision = 100 WHERE seq = 1",
 	"a type of a lease":       "INSERT INTO lease VALUES (1, 'x', 0)",
 	"a type of an alarm":      "INSERT INTO alarm VALUES ('7', x'00')",
 	"a member without number": "INSERT INTO member VALUES ('x', 0, '{}')",

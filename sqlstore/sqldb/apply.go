@@ -12,7 +12,7 @@ import (
 )
 
 const (
-	insertRow     = "INSERT INTO history (seq, revision, sub, key, create_revision, version, lease, value, time) VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?)"
+	insertRow     = "INSERT INTO stored VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)"
 	upsertSetting = "INSERT INTO setting (name, value) VALUES (?, ?) ON CONFLICT (name) DO UPDATE SET value = excluded.value"
 	upsertLease   = "INSERT INTO lease (id, ttl, remaining) VALUES (?, ?, ?) ON CONFLICT (id) DO UPDATE SET ttl = excluded.ttl, remaining = excluded.remaining"
 	deleteLease   = "DELETE FROM lease WHERE id = ?"
@@ -76,8 +76,14 @@ func (db *DB) putRow(insert *sqlite.Stmt, r *Row) error {
 	if r.Time != 0 {
 		time = r.Time
 	}
-	cols := []any{r.Seq, r.Revision, r.Sub, notNil(r.Key), r.CreateRevision, r.Version, r.Lease, value, time}
-	db.sum.total += db.sum.of("history", cols)
+	cols := []any{r.Seq, r.Revision, r.Sub, notNil(r.Key), r.CreateRevision, r.Version, r.Lease, value, time, nil, nil, nil, nil}
+	if base, err := db.sharer.share(r); err != nil {
+		return err
+	} else if d := &db.sharer.delta; base != 0 {
+		cols[colValue], cols[colPieces] = notNil(d.Own), stringOf(d.Pieces)
+		cols[colBase], cols[colSize], cols[colChecksum] = base, int64(len(r.Value)), checksumOf(r.Value)
+	}
+	db.sum.count(tableStored, cols)
 	return insert.Exec(cols...)
 }
 

@@ -6,7 +6,6 @@ package sqldb
 import (
 	"context"
 	"os"
-	"strings"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
@@ -64,14 +63,7 @@ func TestAuthRoundTrip(t *testing.T) {
 // TestUpgrade reads a file with the first version of the schema. Inspect and ScanFile read it without a change, and
 // Open upgrades it.
 func TestUpgrade(t *testing.T) {
-	o := written(t, 10)
-	_, views, _ := strings.Cut(schemaSQL, "CREATE VIEW")
-	alter(t, o.Path, `BEGIN;
-		DROP VIEW objects; DROP VIEW members; DROP VIEW leases; DROP VIEW changes; DROP VIEW live; DROP VIEW users; DROP VIEW permissions;
-		DROP TABLE auth_user; DROP TABLE auth_user_role; DROP TABLE auth_role; DROP TABLE auth_permission;
-		ALTER TABLE history DROP COLUMN time;
-		CREATE VIEW`+views+`
-		PRAGMA user_version=1; COMMIT; PRAGMA journal_mode=DELETE; PRAGMA journal_mode=WAL;`)
+	o := writtenAs(t, 1, 10)
 	before, err := os.ReadFile(o.Path)
 	must(t, err)
 	state, err := Inspect(t.Context(), o.Path)

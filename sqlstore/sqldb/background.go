@@ -34,9 +34,11 @@ const (
 // end long before the next one.
 func deletedBeside(n int) int { return 2*n + 1 }
 
-// deletion is a call of Delete: the sequence numbers of the rows. The writer has deleted some of them.
+// deletion is a call of Delete: the sequence numbers of the rows. The writer has deleted some of them. For a call of
+// TrimBases, the numbers are ids of bases, and uses is set.
 type deletion struct {
 	seqs []int64
+	uses *baseUses
 	done chan error // capacity 1
 }
 
@@ -55,20 +57,28 @@ func (db *DB) Delete(ctx context.Context, seqs []int64) error {
 			return err
 		}
 	}
-	d := &deletion{seqs: seqs, done: make(chan error, 1)}
+	return db.remove(ctx, &deletion{seqs: seqs})
+}
+
+// remove hands a deletion to the writer, and waits until it is committed.
+func (db *DB) remove(ctx context.Context, d *deletion) error {
+	if len(d.seqs) == 0 {
+		return nil
+	}
+	d.done = make(chan error, 1)
 	db.mu.Lock()
 	if err := db.ended(); err != nil {
 		db.mu.Unlock()
 		return err
 	}
 	db.deletes = append(db.deletes, d)
-	db.stats.PendingDeletes += int64(len(seqs))
+	db.stats.PendingDeletes += int64(len(d.seqs))
 	db.wake()
 	db.mu.Unlock()
 	return db.await(ctx, d.done)
 }
 
-const deleteRows = "DELETE FROM history WHERE seq BETWEEN ? AND ?"
+const deleteRows = "DELETE FROM stored WHERE seq BETWEEN ? AND ?"
 
 // neighbours returns how many of the first numbers follow each other without a
 // gap, at most limit.
@@ -120,7 +130,7 @@ func (db *DB) deleteSome(limit int, bound time.Duration) (n int, err error) {
 		db.mu.Unlock()
 		return 0, nil
 	}
-	seqs := db.deletes[0].seqs
+	seqs, uses := db.deletes[0].seqs, db.deletes[0].uses
 	db.mu.Unlock()
 	db.sweepFree()
 	start := db.opts.Clock.Now()
@@ -131,8 +141,14 @@ func (db *DB) deleteSome(limit int, bound time.Duration) (n int, err error) {
 				break
 			}
 		}
-		run := neighbours(seqs[n:], rowsPerTurn)
-		if err := db.w.Exec(deleteRows, seqs[n], seqs[n+run-1]); err != nil {
+		run := 1
+		if uses != nil {
+			err = db.trimBase(seqs[n], uses)
+		} else {
+			run = neighbours(seqs[n:], rowsPerTurn)
+			err = db.w.Exec(deleteRows, seqs[n], seqs[n+run-1])
+		}
+		if err != nil {
 			return n, err
 		}
 		n += run
@@ -148,8 +164,10 @@ func (db *DB) deleted(n int) {
 	db.mu.Lock()
 	defer db.mu.Unlock()
 	db.stats.PendingDeletes -= int64(n)
-	db.stats.DeletedRows += int64(n)
 	d := db.deletes[0]
+	if d.uses == nil {
+		db.stats.DeletedRows += int64(n)
+	}
 	if d.seqs = d.seqs[n:]; len(d.seqs) == 0 {
 		db.deletes = db.deletes[1:]
 		d.done <- nil

@@ -29,7 +29,7 @@ type Copy struct {
 	from   int64         // size of the -wal file when the copy began; guarded by copies.mu
 
 	mu     sync.Mutex
-	c      *sqlite.Conn // nil: closed
+	c      *reader      // nil: closed
 	pages  *sqlite.Stmt // in order
 	writes *sqlite.Stmt // of the history, in order; nil until Next
 	metas  *sqlite.Stmt // the same without values; nil until NextMeta
@@ -47,8 +47,8 @@ type Copy struct {
 
 const (
 	selectPages  = "SELECT data FROM sqlite_dbpage('main') ORDER BY pgno"
-	selectWrites = "SELECT " + rowColumns + " FROM history ORDER BY seq"
-	selectMetas  = "SELECT " + metaColumns + " FROM history ORDER BY seq"
+	selectWrites = "SELECT " + rowsFrom + " ORDER BY seq"
+	selectMetas  = "SELECT " + metasFrom + " ORDER BY seq"
 )
 
 // copies are the open copies of a DB. They have connections of their own, so that a slow receiver does not block
@@ -89,7 +89,7 @@ func (db *DB) Copy(ctx context.Context) (*Copy, error) {
 		<-db.copies.slots
 		return nil, checked(db.opts.Path, "open a copy", err)
 	}
-	cp := &Copy{copies: db.copies, path: db.opts.Path, late: make(chan struct{}), c: c, onDamage: db.opts.OnDamage}
+	cp := &Copy{copies: db.copies, path: db.opts.Path, late: make(chan struct{}), c: newReader(c), onDamage: db.opts.OnDamage}
 	if err := cp.begin(); err != nil {
 		c.Close()
 		<-db.copies.slots
@@ -107,7 +107,7 @@ func (cp *Copy) begin() error {
 		return err
 	}
 	cp.State.Settings = map[string]Setting{}
-	if err := loadState(cp.c, &cp.State); err != nil {
+	if err := loadState(cp.c.Conn, &cp.State); err != nil {
 		return err
 	}
 	pages, err := cp.c.Int("PRAGMA page_count")
@@ -119,7 +119,7 @@ func (cp *Copy) begin() error {
 		return err
 	}
 	cp.Size = pages * size
-	if cp.eraser, err = newEraser(cp.c); err != nil && !errors.Is(err, errNoPointerMap) {
+	if cp.eraser, err = newEraser(cp.c.Conn); err != nil && !errors.Is(err, errNoPointerMap) {
 		return err
 	}
 	cp.pages, err = cp.c.Prepare(selectPages)
@@ -184,11 +184,11 @@ func (cp *Copy) Next() (Row, error) {
 	return r, err
 }
 
-// rowOf is the function rowOf, but copies the row's bytes out of SQLite's memory. The caller uses them without mu,
+// rowOf is reader.rowOf, but copies the row's bytes out of SQLite's memory. The caller uses them without mu,
 // while another goroutine may close the connection.
 func (cp *Copy) rowOf(c *sqlite.Row) (Row, error) {
-	cp.sum.add("history", c)
-	r, err := rowOf(c)
+	cp.sum.add(tableStored, c)
+	r, err := cp.c.rowOf(c)
 	cp.row = append(append(cp.row[:0], r.Key...), r.Value...)
 	r.Key = cp.row[:len(r.Key):len(r.Key)]
 	if !r.Tombstone {

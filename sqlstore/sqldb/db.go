@@ -36,6 +36,7 @@ type DB struct {
 	changes          uint32 // count of changes after the last transaction, see guard.changes
 	changesKnown     bool
 	sum              contentSum
+	sharer           *sharer
 	erasure          erasure
 	commitTook       time.Duration // of the last transaction's commit, without its changes
 
@@ -88,6 +89,7 @@ func newDB(o Options, r recovered, w *sqlite.Conn) *DB {
 		opts:      o,
 		recovered: r,
 		w:         w,
+		sharer:    newSharer(w),
 		readers:   newReaderPool(o, o.ReadConns),
 		views:     newReaderPool(o, viewConns),
 		copies:    newCopies(o.Copies),

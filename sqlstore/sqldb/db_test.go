@@ -10,8 +10,6 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 	"github.com/jonboulle/clockwork"
-
-	"keelson.io/keelson/sqlstore/sqldb/sqlite"
 )
 
 func TestRowsComeBack(t *testing.T) {
@@ -61,7 +59,7 @@ func TestPagesOfLargeRows(t *testing.T) {
 	must(t, db.Write(b))
 	must(t, db.Flush(t.Context()))
 	var page []Row
-	must(t, db.readers.with(t.Context(), func(c *sqlite.Conn) (err error) {
+	must(t, db.readers.lend(t.Context(), func(c *reader) (err error) {
 		page, err = readPage(c, 1, nil)
 		return err
 	}))

@@ -62,7 +62,7 @@ func IsDamage(err error) bool {
 	case sqlite3.SQLITE_CORRUPT, sqlite3.SQLITE_NOTADB:
 		return true
 	}
-	return false
+	return errors.Is(err, errBadValue)
 }
 
 // ReadThrough reads a whole file. If it fails, what looks like damage of the file may be a failure of the disk. No

@@ -43,7 +43,7 @@ func TestOthersCannotWrite(t *testing.T) {
 		func() error { _, err := db.Persist(t.Context()); return err },
 	} {
 		must(t, before())
-		for _, script := range []string{"DELETE FROM history", "CREATE TABLE theirs (x)", "VACUUM", "INSERT INTO setting VALUES ('a', 1)"} {
+		for _, script := range []string{"DELETE FROM stored", "CREATE TABLE theirs (x)", "VACUUM", "INSERT INTO setting VALUES ('a', 1)"} {
 			if got := foreign(t, db.opts.Path, script); !strings.Contains(got, "database is locked") {
 				t.Errorf("%s: %q", script, got)
 			}
@@ -85,7 +85,7 @@ func TestOthersCannotWriteDuringACheckpoint(t *testing.T) {
 // transactions. The member stops. It starts again only if no row was changed.
 func TestForeignWriteIsNoticed(t *testing.T) {
 	for script, want := range map[string]error{
-		"DELETE FROM history WHERE seq = 5":                         ErrForeignWrite,
+		"DELETE FROM stored WHERE seq = 5":                          ErrForeignWrite,
 		"UPDATE setting SET value = 7 WHERE name = 'applied_index'": ErrForeignWrite,
 		"VACUUM":                               nil,
 		"CREATE TABLE theirs AS SELECT 1 AS x": nil,

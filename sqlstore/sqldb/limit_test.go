@@ -6,6 +6,7 @@ package sqldb
 import (
 	"errors"
 	"io/fs"
+	"maps"
 	"os"
 	"os/signal"
 	"path/filepath"
@@ -53,7 +54,9 @@ func walSizeAfter(tb testing.TB, db *DB, b *Batch) int64 {
 	must(tb, err)
 	o := Options{Path: path, Clock: db.opts.Clock}
 	o.SetDefaults()
-	trial := &DB{opts: o, w: c, copies: newCopies(1), recovered: recovered{guard: &guard{path: path + "-shm"}}}
+	sharer := newSharer(c)
+	sharer.families = families{maps.Clone(db.sharer.families.young), maps.Clone(db.sharer.families.old)}
+	trial := &DB{opts: o, w: c, sharer: sharer, copies: newCopies(1), recovered: recovered{guard: &guard{path: path + "-shm"}}}
 	must(tb, trial.transact(func() error { return trial.apply([]*queued{{batch: b}}) }))
 	c.Close()
 	must(tb, trial.guard.close())

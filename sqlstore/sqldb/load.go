@@ -40,7 +40,7 @@ func (db *DB) Load(ctx context.Context, fn func(rows []RowMeta) error) error {
 		if next, err = nextSeq(c); err != nil {
 			return err
 		}
-		first, err = c.Int("SELECT coalesce(min(seq), 1) FROM history")
+		first, err = c.Int("SELECT coalesce(min(seq), 1) FROM stored")
 		return err
 	})
 	if err != nil {
@@ -108,11 +108,9 @@ func (db *DB) loadChunks(ctx context.Context, todo <-chan *chunk, long *sync.Map
 	}
 }
 
-const metaColumns = "seq, revision, sub, key, create_revision, version, lease, length(value)"
+const loadQuery = "SELECT " + metasFrom + " WHERE seq >= ? AND seq < ? ORDER BY seq"
 
-const loadQuery = "SELECT " + metaColumns + " FROM history WHERE seq >= ? AND seq < ? ORDER BY seq"
-
-// metaOf makes a RowMeta of metaColumns.
+// metaOf makes a RowMeta of metasFrom.
 func metaOf(c *sqlite.Row) (RowMeta, error) {
 	m := RowMeta{
 		Seq: c.Int(0), Revision: c.Int(1), Sub: c.Int(2), Key: stringOf(c.Blob(3)),

@@ -10,7 +10,7 @@ WITH
     SELECT *,
       CASE WHEN substr(key, 1, 1) = x'2f' AND instr(substr(key, 2), x'2f') > 0
         THEN substr(key, 2 + instr(substr(key, 2), x'2f')) ELSE x'' END AS r1
-    FROM live WHERE key <> x''), -- without the mark of a raised revision
+    FROM newest WHERE key <> x''), -- without the mark of a raised revision
   first AS (
     SELECT *, instr(r1, x'2f') > 0 AS is_object,
       CAST(substr(r1, 1, instr(r1, x'2f') - 1) AS TEXT) AS s1, substr(r1, instr(r1, x'2f') + 1) AS r2
@@ -41,6 +41,6 @@ SELECT
   CASE WHEN is_object THEN resource END AS resource,
   CASE WHEN is_object AND instr(object, x'2f') > 0 THEN CAST(substr(object, 1, instr(object, x'2f') - 1) AS TEXT) END AS namespace,
   CAST(CASE WHEN is_object THEN substr(object, instr(object, x'2f') + 1) ELSE key END AS TEXT) AS name,
-  revision, create_revision, version, lease, length(value) AS size, value,
+  revision, create_revision, version, lease, size, value,
   strftime('%Y-%m-%dT%H:%M:%fZ', abs(time) / 1000.0, 'unixepoch') AS time
 FROM split;

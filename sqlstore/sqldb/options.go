@@ -15,7 +15,7 @@ import (
 
 // Defaults and limits of Options.
 const (
-	DefaultPageSize        = 16384
+	DefaultPageSize        = 8192 // with larger pages, an object of 10 kB would take a page of its own
 	DefaultBacklogBytes    = 64 << 20
 	DefaultTxRows          = 8192
 	DefaultTxBytes         = 4 << 20

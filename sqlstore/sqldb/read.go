@@ -13,12 +13,6 @@ import (
 	"keelson.io/keelson/sqlstore/sqldb/sqlite"
 )
 
-// rowColumns are the columns of a Row. A file of schema version 1 or 2 has untimedColumns.
-const (
-	rowColumns     = "seq, revision, sub, key, create_revision, version, lease, value, time"
-	untimedColumns = "seq, revision, sub, key, create_revision, version, lease, value, NULL"
-)
-
 // Bounds of one read transaction of Scan. A long transaction would keep the -wal file from being reset.
 const (
 	scanPageRows  = 256
@@ -27,21 +21,6 @@ const (
 
 // errPageFull ends a query whose page has reached its bounds.
 var errPageFull = errors.New("page is full")
-
-// rowOf makes a Row of rowColumns. Its bytes are SQLite's, and valid as long as c.
-func rowOf(c *sqlite.Row) (Row, error) {
-	r := Row{
-		Seq: c.Int(0), Revision: c.Int(1), Sub: c.Int(2), Key: c.Bytes(3),
-		CreateRevision: c.Int(4), Version: c.Int(5), Lease: c.Int(6), Tombstone: c.Null(7),
-	}
-	if !r.Tombstone {
-		r.Value = notNil(c.Bytes(7))
-	}
-	if !c.Null(8) { // otherwise it is unknown
-		r.Time = c.Int(8)
-	}
-	return r, c.Err()
-}
 
 // lookUps is the number of rows that one statement looks up: the fixed cost of a statement is that of several rows.
 // readBatch bounds one read transaction.
@@ -52,9 +31,9 @@ const (
 )
 
 var (
-	selectRow  = "SELECT " + rowColumns + " FROM history WHERE seq IN (?)"
-	selectSome = "SELECT " + rowColumns + " FROM history WHERE seq IN (?" + strings.Repeat(", ?", lookUpSome-1) + ")"
-	selectMany = "SELECT " + rowColumns + " FROM history WHERE seq IN (?" + strings.Repeat(", ?", lookUpMany-1) + ")"
+	selectRow  = "SELECT " + rowsFrom + " WHERE seq IN (?)"
+	selectSome = "SELECT " + rowsFrom + " WHERE seq IN (?" + strings.Repeat(", ?", lookUpSome-1) + ")"
+	selectMany = "SELECT " + rowsFrom + " WHERE seq IN (?" + strings.Repeat(", ?", lookUpMany-1) + ")"
 )
 
 // Read looks up rows by their sequence numbers, which must ascend, and passes row seqs[i] to fn(i, row), in order. A
@@ -69,7 +48,7 @@ func (db *DB) Read(ctx context.Context, seqs []int64, fn func(i int, r Row) erro
 			return err
 		}
 		next, end := start, min(start+readBatch, len(seqs))
-		err := db.readers.repeatedly(ctx, func(c *sqlite.Conn) error {
+		err := db.readers.repeatedly(ctx, func(c *reader) error {
 			from := next // after the last row passed to fn
 			return c.Snapshot(func() error {
 				return lookUp(c, seqs[from:end], func(i int, r Row) error {
@@ -86,7 +65,7 @@ func (db *DB) Read(ctx context.Context, seqs []int64, fn func(i int, r Row) erro
 }
 
 // lookUp reads rows in groups of the size that one statement takes.
-func lookUp(c *sqlite.Conn, seqs []int64, fn func(i int, r Row) error) error {
+func lookUp(c *reader, seqs []int64, fn func(i int, r Row) error) error {
 	args := make([]any, 0, lookUpMany)
 	for start := 0; start < len(seqs); {
 		query, size := selectMany, lookUpMany
@@ -103,7 +82,7 @@ func lookUp(c *sqlite.Conn, seqs []int64, fn func(i int, r Row) error) error {
 		}
 		i, end := start, min(start+size, len(seqs))
 		err := c.Each(query, func(row *sqlite.Row) error {
-			r, err := rowOf(row)
+			r, err := c.rowOf(row)
 			if err != nil {
 				return err
 			}
@@ -133,7 +112,7 @@ func (db *DB) Scan(ctx context.Context, from int64, fn func(r Row) error) error 
 		if err := ctx.Err(); err != nil {
 			return err
 		}
-		err := db.readers.repeatedly(ctx, func(c *sqlite.Conn) (err error) {
+		err := db.readers.repeatedly(ctx, func(c *reader) (err error) {
 			page, err = readPage(c, from, page[:0])
 			return err
 		})
@@ -154,10 +133,10 @@ func (db *DB) Scan(ctx context.Context, from int64, fn func(r Row) error) error 
 
 // readPage appends the next rows from sequence number from on, as many as the
 // bounds of a page allow.
-func readPage(c *sqlite.Conn, from int64, page []Row) ([]Row, error) {
+func readPage(c *reader, from int64, page []Row) ([]Row, error) {
 	size := 0
-	err := c.Each("SELECT "+rowColumns+" FROM history WHERE seq >= ? ORDER BY seq", func(row *sqlite.Row) error {
-		r, err := rowOf(row)
+	err := c.Each("SELECT "+rowsFrom+" WHERE seq >= ? ORDER BY seq", func(row *sqlite.Row) error {
+		r, err := c.rowOf(row)
 		if err != nil {
 			return err
 		}
@@ -196,15 +175,15 @@ func (db *DB) RevisionAt(ctx context.Context, time int64) (rev int64, err error)
 		if err != nil {
 			return err
 		}
-		const last = "(SELECT max(seq) FROM history WHERE seq < ?)"
-		rev, err = c.Int("SELECT coalesce(max(revision), 0) FROM history WHERE time <> 0 AND seq = "+last, after)
+		const last = "(SELECT max(seq) FROM stored WHERE seq < ?)"
+		rev, err = c.Int("SELECT coalesce(max(revision), 0) FROM stored WHERE time <> 0 AND seq = "+last, after)
 		return err
 	})
 	return rev, err
 }
 
 // nearRows selects the rows from a sequence number on that a search reads one by one, at most.
-const nearRows = "(SELECT revision, time FROM history WHERE seq >= ?1 ORDER BY seq LIMIT 1000)"
+const nearRows = "(SELECT revision, time FROM stored WHERE seq >= ?1 ORDER BY seq LIMIT 1000)"
 
 // RevisionAfter returns a revision that was proposed soon after a time, or 0 if it finds none. Writes that an etcd
 // proposed do not count, since they may be older than their times. Errors: as RevisionAt.
@@ -231,7 +210,7 @@ func seqAfter(c *sqlite.Conn, time int64) (int64, error) {
 	}
 	// After a reboot, a machine without a battery for its clock may write rows with times before that of the first
 	// row. The search passes over these rows.
-	earliest, err := c.Int("SELECT coalesce(max(abs(time)), 0) FROM history WHERE seq = ?", first)
+	earliest, err := c.Int("SELECT coalesce(max(abs(time)), 0) FROM stored WHERE seq = ?", first)
 	if err != nil {
 		return 0, err
 	}
@@ -266,8 +245,8 @@ func (db *DB) TimeOf(ctx context.Context, rev int64) (time int64, err error) {
 
 // search runs fn in a read transaction.
 func (db *DB) search(ctx context.Context, fn func(c *sqlite.Conn) error) error {
-	err := db.readers.repeatedly(ctx, func(c *sqlite.Conn) error {
-		return c.Snapshot(func() error { return fn(c) })
+	err := db.readers.repeatedly(ctx, func(c *reader) error {
+		return c.Snapshot(func() error { return fn(c.Conn) })
 	})
 	return checked(db.opts.Path, "search", err)
 }
@@ -280,7 +259,7 @@ func firstSeq(c *sqlite.Conn, column string, want, wrong int64) (int64, error) {
 	if err != nil {
 		return 0, err
 	}
-	query := "SELECT seq, " + column + " FROM history WHERE seq >= ? AND " + column + " NOT BETWEEN 1 AND ? ORDER BY seq LIMIT 1"
+	query := "SELECT seq, " + column + " FROM stored WHERE seq >= ? AND " + column + " NOT BETWEEN 1 AND ? ORDER BY seq LIMIT 1"
 	lo, hi := int64(1), next // the answer is in [lo, hi]
 	for lo < hi {
 		mid := lo + (hi-lo)/2
@@ -299,7 +278,7 @@ func firstSeq(c *sqlite.Conn, column string, want, wrong int64) (int64, error) {
 		}
 	}
 	// lo may be in a gap, or the search may have ended between two rows.
-	err = c.Each("SELECT seq FROM history WHERE seq >= ? ORDER BY seq LIMIT 1", func(r *sqlite.Row) error {
+	err = c.Each("SELECT seq FROM stored WHERE seq >= ? ORDER BY seq LIMIT 1", func(r *sqlite.Row) error {
 		lo = r.Int(0)
 		return nil
 	}, lo)
@@ -312,6 +291,7 @@ func nextSeq(c *sqlite.Conn) (int64, error) {
 	if err != nil {
 		return 0, err
 	}
+	// The table in older files, and a view that SQLite sees through in newer ones.
 	highest, err := c.Int("SELECT coalesce(max(seq), 0) FROM history")
 	return max(stored, highest+1), err
 }

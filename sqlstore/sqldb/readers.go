@@ -15,12 +15,12 @@ import (
 type readerPool struct {
 	opts Options
 	// slots holds one token for each possible connection, nil if the connection is not open.
-	slots chan *sqlite.Conn
+	slots chan *reader
 	ended chan struct{}
 }
 
 func newReaderPool(o Options, conns int) *readerPool {
-	p := &readerPool{opts: o, slots: make(chan *sqlite.Conn, conns), ended: make(chan struct{})}
+	p := &readerPool{opts: o, slots: make(chan *reader, conns), ended: make(chan struct{})}
 	for range conns {
 		p.slots <- nil
 	}
@@ -28,8 +28,8 @@ func newReaderPool(o Options, conns int) *readerPool {
 }
 
 // get lends a connection. It waits while all are lent.
-func (p *readerPool) get(ctx context.Context) (*sqlite.Conn, error) {
-	var c *sqlite.Conn
+func (p *readerPool) get(ctx context.Context) (*reader, error) {
+	var c *reader
 	select {
 	case c = <-p.slots:
 	case <-p.ended:
@@ -46,19 +46,24 @@ func (p *readerPool) get(ctx context.Context) (*sqlite.Conn, error) {
 	if c != nil {
 		return c, nil
 	}
-	c, err := openConn(p.opts.Path, modeUse, readerPragmas(p.opts)...)
+	conn, err := openConn(p.opts.Path, modeUse, readerPragmas(p.opts)...)
 	if err != nil {
 		p.slots <- nil
 		return nil, checked(p.opts.Path, "open a reading connection", err)
 	}
-	return c, nil
+	return newReader(conn), nil
 }
 
 // put takes a connection back.
-func (p *readerPool) put(c *sqlite.Conn) { p.slots <- c }
+func (p *readerPool) put(c *reader) { p.slots <- c }
 
-// with lends a connection to fn. After a disk error the connection may still be in a transaction, so it is closed.
+// with is lend for a function that reads no values.
 func (p *readerPool) with(ctx context.Context, fn func(c *sqlite.Conn) error) error {
+	return p.lend(ctx, func(c *reader) error { return fn(c.Conn) })
+}
+
+// lend lends a connection to fn. After a disk error the connection may still be in a transaction, so it is closed.
+func (p *readerPool) lend(ctx context.Context, fn func(c *reader) error) error {
 	c, err := p.get(ctx)
 	if err != nil {
 		return err
@@ -71,12 +76,12 @@ func (p *readerPool) with(ctx context.Context, fn func(c *sqlite.Conn) error) er
 	return err
 }
 
-// repeatedly is with for reads that must survive short failures of the disk. It calls fn again, from the beginning,
+// repeatedly is lend for reads that must survive short failures of the disk. It calls fn again, from the beginning,
 // until the damage must be taken as real.
-func (p *readerPool) repeatedly(ctx context.Context, fn func(c *sqlite.Conn) error) error {
+func (p *readerPool) repeatedly(ctx context.Context, fn func(c *reader) error) error {
 	var r retry
 	for {
-		err := p.with(ctx, fn)
+		err := p.lend(ctx, fn)
 		if err == nil || !mayPass(err) {
 			return err
 		}
@@ -101,7 +106,7 @@ func (p *readerPool) repeatedly(ctx context.Context, fn func(c *sqlite.Conn) err
 // exclusively runs fn while no connection is lent. It returns false, without running fn, if some connections are still
 // lent when the timer fires.
 func (p *readerPool) exclusively(timer <-chan time.Time, fn func() error) (bool, error) {
-	var held []*sqlite.Conn
+	var held []*reader
 	defer func() {
 		for _, c := range held {
 			p.slots <- c

@@ -112,7 +112,7 @@ func TestDamageWhileOpen(t *testing.T) {
 	_, err := db.Persist(t.Context())
 	must(t, err)
 	must(t, db.do(t.Context(), func() error {
-		_, err := db.file.WriteAt(bytes.Repeat([]byte{0xff}, 20*DefaultPageSize), 40*DefaultPageSize)
+		_, err := db.file.WriteAt(bytes.Repeat([]byte{0xff}, 20*DefaultPageSize), 100*DefaultPageSize)
 		return err
 	}))
 	var seqs []int64

@@ -8,7 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"math"
 	"os"
 	"path/filepath"
 
@@ -38,7 +37,11 @@ func Verify(ctx context.Context, path string, fn func(r RowMeta) error) (State, 
 		if fn == nil {
 			return nil
 		}
-		return c.Each(loadQuery, func(row *sqlite.Row) error {
+		l, err := layoutOf(c)
+		if err != nil {
+			return err
+		}
+		return c.Each("SELECT "+l.metas+" ORDER BY seq", func(row *sqlite.Row) error {
 			r, err := metaOf(row)
 			if err == nil {
 				err = ctx.Err()
@@ -47,7 +50,7 @@ func Verify(ctx context.Context, path string, fn func(r RowMeta) error) (State, 
 				return err
 			}
 			return fn(r)
-		}, int64(math.MinInt64), int64(math.MaxInt64))
+		})
 	})
 	return state, err
 }

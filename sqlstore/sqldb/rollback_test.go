@@ -27,7 +27,7 @@ func TestCheckpointAfterARollback(t *testing.T) {
 		}
 		givenUp := errors.New("given up")
 		err := db.transact(func() error {
-			return errors.Join(db.w.Exec("UPDATE history SET lease = lease + 1"), givenUp)
+			return errors.Join(db.w.Exec("UPDATE stored SET lease = lease + 1"), givenUp)
 		})
 		if !errors.Is(err, givenUp) {
 			return err

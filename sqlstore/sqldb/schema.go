@@ -13,7 +13,7 @@ import (
 
 // SchemaVersion is the PRAGMA user_version of a file with this schema. It grows with each change that a reader of the
 // file could notice.
-const SchemaVersion = 3
+const SchemaVersion = 4
 
 // ApplicationID is the PRAGMA application_id of keelson's databases: "keel".
 const ApplicationID = 0x6b65656c
@@ -30,6 +30,9 @@ var schema2SQL string
 //go:embed schema3.sql
 var schema3SQL string
 
+//go:embed schema4.sql
+var schema4SQL string
+
 // objectsSQL makes the view "objects". It is not a part of any version, so that it can be corrected while the cluster
 // still has members of an older release, which refuse a newer version: see updateObjects.
 //
@@ -37,13 +40,16 @@ var schema3SQL string
 var objectsSQL string
 
 // schemaSteps bring a file from each version to the next one, from an empty file on.
-var schemaSteps = [SchemaVersion]string{schemaSQL, schema2SQL, schema3SQL}
+var schemaSteps = [SchemaVersion]string{schemaSQL, schema2SQL, schema3SQL, schema4SQL}
 
-// upgradeScript returns the script that upgrades a file of a version, as one transaction. The upgrade may change the
-// columns of rows, so the sum of the content is deleted, and computed again.
+// upgradeScript returns the script that upgrades a file of a version, as one transaction. Version 3 has changed the
+// columns of rows, so the sum of an older file is deleted, and computed again. Later sums stay right: see contentSum.of.
 func upgradeScript(version int64) string {
-	return "BEGIN;\n" + strings.Join(schemaSteps[version:], "\n") +
-		fmt.Sprintf("\nDELETE FROM setting WHERE name = '%s';\nPRAGMA user_version=%d;\nCOMMIT;", settingContentSum, SchemaVersion)
+	script := "BEGIN;\n" + strings.Join(schemaSteps[version:], "\n")
+	if version < 3 {
+		script += fmt.Sprintf("\nDELETE FROM setting WHERE name = '%s';", settingContentSum)
+	}
+	return script + fmt.Sprintf("\nPRAGMA user_version=%d;\nCOMMIT;", SchemaVersion)
 }
 
 // updateObjects replaces the view "objects" by this release's, if it differs.

@@ -6,7 +6,6 @@ package sqldb
 import (
 	"context"
 	"errors"
-	"fmt"
 	"io"
 	"io/fs"
 	"os"
@@ -106,15 +105,12 @@ func NewestRecoveredRow(path string, revision int64) (Row, error) {
 }
 
 func newestRow(c *sqlite.Conn, revision int64) (row Row, err error) {
-	columns := rowColumns
-	if version, err := c.Int("PRAGMA user_version"); err != nil {
+	l, err := layoutOf(c)
+	if err != nil {
 		return row, err
-	} else if version < 3 {
-		columns = untimedColumns
 	}
-	query := fmt.Sprintf("SELECT %s FROM history WHERE revision <= ? ORDER BY seq DESC LIMIT 1", columns)
-	err = c.Each(query, func(r *sqlite.Row) error {
-		found, err := rowOf(r)
+	err = c.Each("SELECT "+l.rows+" WHERE revision <= ? ORDER BY seq DESC LIMIT 1", func(r *sqlite.Row) error {
+		found, err := newReader(c).rowOf(r)
 		row = found.Clone()
 		return err
 	}, revision)

@@ -35,16 +35,25 @@ const erasedMark = " erased"
 // unsummed are the settings that the sum leaves out: itself, and the mark that checkAlone sets without a new sum.
 var unsummed = []string{settingContentSum, settingForeignWrite}
 
+// The table of rows, and its name before version 4 of the schema.
+const tableStored, tableHistory = "stored", "history"
+
+// settingSavedBytes is contentSum.saved.
+const settingSavedBytes = "saved_bytes"
+
 // summed are keelson's tables. Other programs may have added tables to the file.
-var summed = []string{"history", "lease", "alarm", "member", "setting", "auth_user", "auth_user_role", "auth_role", "auth_permission"}
+var summed = []string{tableStored, tableHistory, "base", "lease", "alarm", "member", "setting", "auth_user", "auth_user_role", "auth_role", "auth_permission"}
 
 // contentSum is the sum of a database's content, for the transaction that is open.
 type contentSum struct {
 	applied, total uint64
-	unknown        bool   // a row that was changed or deleted could not be read
-	erased         bool   // see erasedMark
-	buf            []byte // reused
-	cols           []any  // reused
+	// saved is the bytes of all whole values, less those of their differences and bases. noted is what the setting says.
+	saved, noted int64
+
+	unknown bool   // a row that was changed or deleted could not be read
+	erased  bool   // see erasedMark
+	buf     []byte // reused
+	cols    []any  // reused
 }
 
 func (s *contentSum) String() string {
@@ -58,8 +67,42 @@ func (s *contentSum) String() string {
 	return text
 }
 
-// of returns the checksum of a row. The columns are nil, int64, string or []byte each.
+// count adds a row. The columns are nil, int64, string or []byte each.
+func (s *contentSum) count(table string, cols []any) {
+	s.total += s.of(table, cols)
+	s.saved += savedBy(table, cols)
+}
+
+// discount takes a row away.
+func (s *contentSum) discount(table string, cols []any) {
+	s.total -= s.of(table, cols)
+	s.saved -= savedBy(table, cols)
+}
+
+// savedBy returns the bytes that a row saves. Those of a base are negative.
+func savedBy(table string, cols []any) int64 {
+	switch table {
+	case "base":
+		bytes, _ := cols[1].([]byte)
+		return -int64(len(bytes))
+	case tableStored:
+		if size, shared := cols[colSize].(int64); shared {
+			own, _ := cols[colValue].([]byte)
+			pieces, _ := cols[colPieces].(string)
+			return size - int64(len(own)+len(pieces))
+		}
+	}
+	return 0
+}
+
+// of returns the checksum of a row. A row with its whole value has the same checksum as in version 3 of the schema, so
+// that an upgrade reads no row.
 func (s *contentSum) of(table string, cols []any) uint64 {
+	if table == tableStored {
+		for table = tableHistory; len(cols) > colBase && cols[len(cols)-1] == nil; {
+			cols = cols[:len(cols)-1]
+		}
+	}
 	if name, _ := cols[0].(string); table == "setting" && slices.Contains(unsummed, name) {
 		return 0
 	}
@@ -85,21 +128,21 @@ func (s *contentSum) of(table string, cols []any) uint64 {
 // follow keeps the sum up to date with all changes that the connection makes, except for rows that putRow inserts.
 func (s *contentSum) follow(c *sqlite.Conn) {
 	c.OnChange(func(ch *sqlite.Change) {
-		if ch.Op == sqlite.Insert && ch.Table == "history" || !slices.Contains(summed, ch.Table) {
+		if ch.Op == sqlite.Insert && ch.Table == tableStored || !slices.Contains(summed, ch.Table) {
 			return
 		}
 		if ch.Op != sqlite.Insert {
-			s.total -= s.changed(ch, ch.Old)
+			s.discount(ch.Table, s.changed(ch, ch.Old))
 		}
 		if ch.Op != sqlite.Delete {
-			s.total += s.changed(ch, ch.New)
+			s.count(ch.Table, s.changed(ch, ch.New))
 		}
 	})
 }
 
-// changed returns the checksum of a row before or after a change. For a deleted row, SQLite may have to read values
+// changed returns the columns of a row before or after a change. For a deleted row, SQLite may have to read values
 // from the disk that the deletion itself does not need. If that fails, the sum is unknown.
-func (s *contentSum) changed(ch *sqlite.Change, column func(i int) (any, error)) uint64 {
+func (s *contentSum) changed(ch *sqlite.Change, column func(i int) (any, error)) []any {
 	cols := s.cols[:0]
 	for i := range ch.Columns() {
 		v, err := column(i)
@@ -107,7 +150,7 @@ func (s *contentSum) changed(ch *sqlite.Change, column func(i int) (any, error))
 		cols = append(cols, v)
 	}
 	s.cols = cols
-	return s.of(ch.Table, cols)
+	return cols
 }
 
 // add adds a row that has all columns of its table.
@@ -116,12 +159,12 @@ func (s *contentSum) add(table string, r *sqlite.Row) {
 	for i := range r.Columns() {
 		s.cols = append(s.cols, r.Any(i))
 	}
-	s.total += s.of(table, s.cols)
+	s.count(table, s.cols)
 }
 
 // read computes the sum of all rows that c sees.
 func (s *contentSum) read(ctx context.Context, c *sqlite.Conn) error {
-	s.total = 0
+	s.total, s.saved = 0, 0
 	return s.addTables(ctx, c, summed)
 }
 
@@ -154,6 +197,8 @@ func storedSum(state *State) (s contentSum, counts bool) {
 	text := state.Settings[settingContentSum].Text
 	_, err := fmt.Sscanf(text, "%d %x", &s.applied, &s.total)
 	counts = err == nil && s.applied == state.AppliedIndex
+	s.noted = state.Settings[settingSavedBytes].Int
+	s.saved = s.noted
 	s.erased = counts && strings.HasSuffix(text, erasedMark)
 	return s, counts
 }
@@ -203,7 +248,7 @@ func (s *contentSum) compare(stored *contentSum) error {
 	return nil
 }
 
-// checkSum is the function checkSum for a copy whose history Next has read. Only the small tables remain to be read.
+// checkSum is the function checkSum for a copy whose history Next has read. Only the other tables remain to be read.
 // The rows go into a file that has no such sum, so nobody could notice a change later.
 func (cp *Copy) checkSum() error {
 	cp.mu.Lock()
@@ -217,8 +262,8 @@ func (cp *Copy) checkSum() error {
 	if !counts {
 		return nil
 	}
-	rest := slices.DeleteFunc(slices.Clone(summed), func(table string) bool { return table == "history" })
-	if err := have.addTables(context.Background(), cp.c, rest); err != nil {
+	rest := slices.DeleteFunc(slices.Clone(summed), func(table string) bool { return table == tableStored })
+	if err := have.addTables(context.Background(), cp.c.Conn, rest); err != nil {
 		return checked(cp.path, "copy rows", err)
 	}
 	if err := have.compare(&want); err != nil {
@@ -233,6 +278,9 @@ func (s *State) HasSum() bool {
 	return counts
 }
 
+// SavedBytes returns how much larger the database would be if all rows had their whole values.
+func (s *State) SavedBytes() int64 { return max(s.Settings[settingSavedBytes].Int, 0) }
+
 // startSum begins to follow the content. A database of an older release is read once.
 func (db *DB) startSum(ctx context.Context, state *State) error {
 	var counts bool
@@ -246,8 +294,14 @@ func (db *DB) startSum(ctx context.Context, state *State) error {
 	return nil
 }
 
-// writeSum writes the sum within the open transaction, if it has changed.
+// writeSum writes the saved bytes and the sum within the open transaction, if they have changed.
 func (db *DB) writeSum(before string) error {
+	if db.sum.saved != db.sum.noted {
+		if err := db.w.Exec(upsertSetting, settingSavedBytes, db.sum.saved); err != nil {
+			return err
+		}
+		db.sum.noted = db.sum.saved
+	}
 	if now := db.sum.String(); now != before {
 		return db.w.Exec(upsertSetting, settingContentSum, now)
 	}

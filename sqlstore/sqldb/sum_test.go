@@ -49,7 +49,7 @@ func TestContentSum(t *testing.T) {
 func TestSumWithoutOtherTables(t *testing.T) {
 	o := written(t, 10)
 	alter(t, o.Path, "CREATE TABLE theirs (x); INSERT INTO theirs VALUES (1); "+
-		"CREATE TRIGGER t AFTER INSERT ON history BEGIN INSERT INTO theirs VALUES (new.seq); END")
+		"CREATE TRIGGER t AFTER INSERT ON stored BEGIN INSERT INTO theirs VALUES (new.seq); END")
 	db := open(t, o)
 	must(t, db.Write(batchOf(11, 10)))
 	must(t, db.Close(t.Context()))
@@ -71,7 +71,7 @@ func TestChangedRows(t *testing.T) {
 		_, err := Verify(t.Context(), o.Path, func(RowMeta) error { return nil })
 		return err
 	}
-	if err := change("DELETE FROM history WHERE seq = 5"); !errors.Is(err, ErrCorrupt) {
+	if err := change("DELETE FROM stored WHERE seq = 5"); !errors.Is(err, ErrCorrupt) {
 		t.Errorf("after a deletion: %v", err)
 	}
 	must(t, change("DELETE FROM setting WHERE name = 'content_sum'"))

@@ -51,7 +51,8 @@ func must(tb testing.TB, err error) {
 }
 
 // rowAt returns the row with a sequence number. Its content follows from the number, so that every test can check it.
-// One in ten rows is a tombstone, one in fifty has an empty value, and one in thirty has a large one.
+// One in ten rows is a tombstone, one in fifty has an empty value, and one in thirty has a large one. Half of
+// the others share bases.
 func rowAt(seq int64) Row {
 	rng := rand.New(rand.NewPCG(uint64(seq), 1))
 	r := Row{
@@ -71,7 +72,24 @@ func rowAt(seq int64) Row {
 		size = 0
 	}
 	r.Value = bytes.Repeat([]byte{byte(seq)}, size)
+	if size > 0 && size < len(template) && rng.IntN(2) == 0 {
+		r.Key = fmt.Appendf(nil, "/registry/pods/similar/app-%d-%d", rng.IntN(3), rng.IntN(1000))
+		r.Value = bytes.Clone(template[:max(size, len(template)/2)])
+		copy(r.Value[rng.IntN(size):], fmt.Sprint("the value of row ", seq))
+	}
 	return r
+}
+
+// template is what the values of rowAt that share bases have in common.
+var template = noise(rand.New(rand.NewPCG(1, 2)), 2000)
+
+// noise returns n random bytes.
+func noise(rng *rand.Rand, n int) []byte {
+	b := make([]byte, n)
+	for i := range b {
+		b[i] = byte(rng.Uint32())
+	}
+	return b
 }
 
 // batchOf returns a batch of n rows from sequence number from on. It has one entry, whose index is the last row's

@@ -248,6 +248,8 @@ type Stats struct {
 	// TotalBytes is the size of the database, FreeBytes the part of it in free
 	// pages, WALBytes the size of the -wal file.
 	TotalBytes, FreeBytes, WALBytes int64
+	// SavedBytes is how much larger the database would be if all rows had their whole values.
+	SavedBytes int64
 	// WALKept says that the -wal file has an unusual size, because somebody reads an old state or copies the files.
 	WALKept bool
 	// EmptyBytes is the part of TotalBytes that a database without any rows has too.
@@ -267,8 +269,8 @@ type Stats struct {
 	// Commits and CommittedRows count transactions and rows since the start.
 	Commits, CommittedRows int64
 	Checkpoints            int64
-	// PendingDeletes counts sequence numbers handed to Delete and not yet
-	// deleted, DeletedRows those deleted since the start.
+	// PendingDeletes counts the rows and bases that wait for Delete and TrimBases,
+	// DeletedRows the rows deleted since the start.
 	PendingDeletes, DeletedRows int64
 	// VacuumedPages counts the pages given back since the start. Vacuuming says
 	// that more are going to be.

@@ -8,11 +8,11 @@ import (
 	"time"
 )
 
-// sameSize returns a batch of n rows of 2 KB from sequence number from on. Seven of them fill a page.
+// sameSize returns a batch of n rows of 2 KB from sequence number from on. They share no base.
 func sameSize(from int64, n int) *Batch {
 	b := &Batch{AppliedIndex: uint64(from) + uint64(n) - 1, AppliedTerm: 1}
 	for seq := from; seq < from+int64(n); seq++ {
-		b.Rows = append(b.Rows, Row{Seq: seq, Revision: seq + 1, CreateRevision: 2, Version: seq, Key: []byte("key"), Value: make([]byte, 2000)})
+		b.Rows = append(b.Rows, Row{Seq: seq, Revision: seq + 1, CreateRevision: 2, Version: seq, Key: []byte("/registry/secrets/a/b"), Value: make([]byte, 2000)})
 	}
 	return b
 }

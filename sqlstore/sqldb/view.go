@@ -39,17 +39,16 @@ func (db *DB) View(ctx context.Context, fn func(v *View) error) error {
 // Scan passes the rows of the view to fn, in order of Seq, one at a time. The bytes of a row are valid until fn
 // returns. An error of fn ends the scan and is returned.
 func (v *View) Scan(ctx context.Context, fn func(r Row) error) error {
-	columns := rowColumns
-	if version, err := v.c.Int("PRAGMA user_version"); err != nil {
+	l, err := layoutOf(v.c)
+	if err != nil {
 		return checked(v.path, "scan", err)
-	} else if version < 3 { // another member's snapshot: only Open upgrades a file
-		columns = untimedColumns
 	}
-	err := v.c.Each("SELECT "+columns+" FROM history ORDER BY seq", func(row *sqlite.Row) error {
+	rows := newReader(v.c)
+	err = v.c.Each("SELECT "+l.rows+" ORDER BY seq", func(row *sqlite.Row) error {
 		if err := ctx.Err(); err != nil {
 			return err
 		}
-		r, err := rowOf(row)
+		r, err := rows.rowOf(row)
 		if err != nil {
 			return err
 		}

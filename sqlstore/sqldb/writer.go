@@ -362,7 +362,8 @@ func (db *DB) transact(fn func() error) error {
 		// After some errors SQLite has rolled back by itself, and says so here.
 		_ = db.w.Exec("ROLLBACK")
 		db.sum = before
-		db.changesKnown = false // the disk may have failed after the change
+		db.sharer = newSharer(db.w) // it may know bases that were rolled back
+		db.changesKnown = false     // the disk may have failed after the change
 		return err
 	}
 	db.noteCommit()
@@ -391,5 +392,5 @@ func (db *DB) setSizes(pages, free int64) {
 	db.mu.Lock()
 	defer db.mu.Unlock()
 	db.stats.TotalBytes, db.stats.FreeBytes = pages*db.pageSize, free*db.pageSize
-	db.stats.WALBytes = db.walBytes
+	db.stats.WALBytes, db.stats.SavedBytes = db.walBytes, max(db.sum.saved, 0)
 }

@@ -171,6 +171,14 @@ func (r *Row) Text(column int) string {
 	return ""
 }
 
+// TextBytes is Text without a copy: the bytes are SQLite's, and valid as long as the row.
+func (r *Row) TextBytes(column int) []byte {
+	if v, ok := r.value(column, sqlite3.SQLITE_TEXT, "text"); ok {
+		return r.stmt.conn.bytes(v)
+	}
+	return nil
+}
+
 // Blob returns a blob, nil if it is empty.
 func (r *Row) Blob(column int) []byte { return append([]byte(nil), r.Bytes(column)...) }
 

@@ -1,0 +1,105 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package sqldb
+
+import (
+	"bytes"
+	"hash/crc32"
+	"math"
+)
+
+// family is what the writer knows about similar keys. share.go says what for.
+type family struct {
+	base, last int64 // the id of the base or 0, and the seq of the last row
+	spent      int64 // bytes that rows have taken since the last comparison
+	rest       uint8 // comparisons that are still left out
+}
+
+// due says whether a comparison that the spent bytes call for takes place.
+func (f *family) due() bool {
+	if f.rest > 0 {
+		f.rest--
+		return false
+	}
+	return true
+}
+
+// looked records a comparison, and whether the value is far from both the base and the last one.
+func (f *family) looked(far bool) {
+	if f.spent = 0; far {
+		f.rest = restingLooks
+	}
+}
+
+// maxFamilies bounds each of the two generations of families, which then takes about 2 MB.
+const maxFamilies = 28_000
+
+// families has the families that were used last, by the hashes of their names. Two names with the same hash only make
+// a wrong guess.
+type families struct{ young, old map[uint32]family }
+
+// The names of a key, from the narrowest to the widest.
+const (
+	byKey = iota
+	byStem
+	byFolder
+	byFolderAbove
+	names
+)
+
+// kin is the place of a key among the families.
+type kin struct {
+	hashes [names]uint32
+	known  int // the narrowest name that has a family, or names
+}
+
+// find returns the narrowest family that is known for a key, or an empty one.
+func (fs *families) find(key []byte) (k kin, f family) {
+	stem := key[:bytes.LastIndexAny(key, "-./")+1]
+	folder := stem[:bytes.LastIndexByte(stem, '/')+1]
+	above := folder[:bytes.LastIndexByte(folder[:max(len(folder)-1, 0)], '/')+1]
+	for i, name := range [names][]byte{key, stem, folder, above} {
+		k.hashes[i] = crc32.Checksum(name, castagnoli)
+	}
+	for ; k.known < names; k.known++ {
+		if f, ok := fs.get(k.hashes[k.known]); ok {
+			return k, f
+		}
+	}
+	return k, family{}
+}
+
+// save records the family of a key after its write. The keys of a stem that rests are not similar, so a key whose value
+// was far from the base goes on alone.
+func (fs *families) save(k kin, f family, far bool) {
+	if k.known == byKey {
+		fs.put(k.hashes[byKey], f)
+		return
+	}
+	if k.known == byStem && f.rest > 0 && far {
+		fs.put(k.hashes[byKey], family{base: f.base, last: f.last, spent: math.MaxInt32}) // its next value is compared
+	}
+	stem := f
+	if k.known > byStem {
+		stem.rest = 0 // comparisons with other stems say nothing about this one
+	}
+	fs.put(k.hashes[byStem], stem)
+	fs.put(k.hashes[byFolder], f)
+	fs.put(k.hashes[byFolderAbove], f)
+}
+
+func (fs *families) get(name uint32) (family, bool) {
+	f, ok := fs.young[name]
+	if !ok {
+		f, ok = fs.old[name]
+	}
+	return f, ok
+}
+
+func (fs *families) put(name uint32, f family) {
+	if fs.young == nil || len(fs.young) == maxFamilies {
+		fs.young, fs.old = map[uint32]family{}, fs.young
+	}
+	fs.young[name] = f
+}

@@ -1,0 +1,163 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package delta
+
+import (
+	"bytes"
+	"encoding/binary"
+	"math/bits"
+	"strconv"
+)
+
+const (
+	// window is the number of bytes by which a match is found. Objects repeat short texts, such as the names of fields.
+	window = 16
+	// stride is the distance between the indexed places of a base. It is small enough to find each match of minMatch.
+	stride = 8
+	// minMatch is the shortest match that takes less space as a piece.
+	minMatch = 24
+	// patience is the number of bytes without a match after which the search takes a longer step. So it passes quickly
+	// over a value that is not similar.
+	patience = 128
+)
+
+// Base is a value with an index of its content.
+type Base struct {
+	bytes  []byte
+	places []uint32 // by the hash of the window there
+	shift  uint8    // makes an index of places from a hash
+}
+
+// NewBase indexes a value, which must not change while the Base is in use.
+func NewBase(value []byte) *Base {
+	width := bits.Len(uint(len(value) / stride))
+	b := &Base{bytes: value, places: make([]uint32, 1<<width), shift: uint8(64 - width)}
+	for at := 0; at+window <= len(value); at += stride {
+		b.places[b.hash(value[at:])] = uint32(at)
+	}
+	return b
+}
+
+// Size returns the bytes of memory that the Base holds.
+func (b *Base) Size() int { return len(b.bytes) + 4*len(b.places) }
+
+func (b *Base) hash(text []byte) uint64 {
+	const odd1, odd2 = 0x9e3779b97f4a7c15, 0xc2b2ae3d27d4eb4f
+	return (binary.LittleEndian.Uint64(text)*odd1 + binary.LittleEndian.Uint64(text[8:])*odd2) >> b.shift
+}
+
+// has says whether the window at the beginning of text is at a place of the base.
+func (b *Base) has(place int, text []byte) bool {
+	return place+window <= len(b.bytes) && [window]byte(b.bytes[place:]) == [window]byte(text)
+}
+
+// Delta is the difference of a value from a base. Its memory can be used again.
+type Delta struct {
+	// Pieces is the JSON array, and Own the bytes that the base lacks.
+	Pieces, Own []byte
+}
+
+// Size returns the bytes that the difference takes.
+func (d *Delta) Size() int { return len(d.Pieces) + len(d.Own) }
+
+// Whole makes d the difference of a value from itself. The value must not be empty.
+func (d *Delta) Whole(value []byte) {
+	d.Pieces, d.Own = append(d.Pieces[:0], '['), d.Own[:0]
+	d.piece(0, len(value))
+	d.Pieces = append(d.Pieces, ']')
+}
+
+// Diff makes d the difference of a value from a base. If that takes more than limit bytes, Diff returns false, and d
+// means nothing.
+func (d *Delta) Diff(b *Base, value []byte, limit int) bool {
+	d.Pieces, d.Own = append(d.Pieces[:0], '['), d.Own[:0]
+	var (
+		done   int  // bytes of the value that the pieces have
+		next   int  // the place in the base after the last match
+		erased = -1 // the first place in the value, from at on, that no match may include
+	)
+	for at := 0; at+window <= len(value); {
+		if d.Size()+at-done > limit {
+			return false
+		}
+		// Most changes keep the length of a field, so the base goes on as the value does.
+		from := next + at - done
+		if !b.has(from, value[at:]) {
+			if from = int(b.places[b.hash(value[at:])]); !b.has(from, value[at:]) {
+				at += (at-done)/patience | 1 // an even step could miss all indexed places
+				continue
+			}
+		}
+		if erased < at {
+			erased = at + beforeErased(value[at:])
+		}
+		back, on := commonSuffix(b.bytes[:from], value[done:at]), commonPrefix(b.bytes[from:], value[at:erased])
+		if back+on < minMatch {
+			at++
+			continue
+		}
+		d.own(b, value[done:at-back])
+		d.piece(from-back, back+on)
+		at += on
+		done, next = at, from+on
+	}
+	if d.Size()+len(value)-done > limit {
+		return false
+	}
+	d.own(b, value[done:])
+	d.Pieces = append(d.Pieces, ']')
+	return d.Size() <= limit
+}
+
+// own adds bytes that the base lacks.
+func (d *Delta) own(b *Base, text []byte) {
+	if len(text) > 0 {
+		d.piece(len(b.bytes)+len(d.Own), len(text))
+		d.Own = append(d.Own, text...)
+	}
+}
+
+func (d *Delta) piece(offset, length int) {
+	p := d.Pieces
+	if len(p) > 1 {
+		p = append(p, ',')
+	}
+	p = append(strconv.AppendInt(append(p, '['), int64(offset), 10), ',')
+	d.Pieces = append(strconv.AppendInt(p, int64(length), 10), ']')
+}
+
+// beforeErased returns the number of bytes before the first one that is Erased.
+func beforeErased(text []byte) int {
+	if n := bytes.IndexByte(text, Erased); n >= 0 {
+		return n
+	}
+	return len(text)
+}
+
+// commonPrefix returns the number of equal bytes at the beginnings of a and b.
+func commonPrefix(a, b []byte) int {
+	const block = 128 // that the processor compares with a few instructions
+	n, end := 0, min(len(a), len(b))
+	for n+block <= end && bytes.Equal(a[n:n+block], b[n:n+block]) {
+		n += block
+	}
+	for ; n+8 <= end; n += 8 {
+		if differ := binary.LittleEndian.Uint64(a[n:]) ^ binary.LittleEndian.Uint64(b[n:]); differ != 0 {
+			return n + bits.TrailingZeros64(differ)/8
+		}
+	}
+	for n < end && a[n] == b[n] {
+		n++
+	}
+	return n
+}
+
+// commonSuffix returns the number of equal bytes at the ends of a and b, up to one that is Erased.
+func commonSuffix(a, b []byte) int {
+	n := 0
+	for n < len(a) && n < len(b) && a[len(a)-1-n] == b[len(b)-1-n] && b[len(b)-1-n] != Erased {
+		n++
+	}
+	return n
+}

@@ -1,0 +1,116 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package sqldb
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"hash/crc32"
+
+	"keelson.io/keelson/sqlstore/sqldb/internal/delta"
+	"keelson.io/keelson/sqlstore/sqldb/sqlite"
+)
+
+// The columns of a Row and of a RowMeta, and their table.
+const (
+	leadColumns = "seq, revision, sub, key, create_revision, version, lease, "
+	rowsFrom    = leadColumns + "value, time, base, size, checksum, pieces FROM stored"
+	metasFrom   = leadColumns + "coalesce(size, length(value)) FROM stored"
+)
+
+// The places of the columns in rowsFrom, and in the table, from the value on.
+const (
+	colValue = iota + 7
+	colTime
+	colBase
+	colSize
+	colChecksum
+	colPieces
+)
+
+// layout is rowsFrom and metasFrom for some version of the schema. Only Open upgrades a file: snapshots of older
+// releases are read as they are.
+type layout struct{ rows, metas string }
+
+func layoutOf(c *sqlite.Conn) (layout, error) {
+	const oldMetas = leadColumns + "length(value) FROM history"
+	version, err := c.Int("PRAGMA user_version")
+	switch {
+	case version < 3:
+		return layout{leadColumns + "value, NULL, NULL FROM history", oldMetas}, err
+	case version < 4:
+		return layout{leadColumns + "value, time, NULL FROM history", oldMetas}, err
+	}
+	return layout{rowsFrom, metasFrom}, err
+}
+
+// errBadValue says that a row and its base do not give the value that was written.
+var errBadValue = errors.New("a value does not have its checksum")
+
+// readerBaseBytes bounds the bases that a reader keeps. A base that is not among them costs as much as a whole row.
+const readerBaseBytes = 4 << 20
+
+// reader is a connection that gives rows with their whole values.
+//
+// It keeps bases from one transaction to the next. That is safe, because a connection never goes back to an older
+// state, no id is used twice, and an older copy of a base decodes all later rows: see package delta.
+type reader struct {
+	*sqlite.Conn
+	bases baseCache[[]byte]
+	value []byte // of the last row that has a base
+}
+
+func newReader(c *sqlite.Conn) *reader {
+	return &reader{Conn: c, bases: baseCache[[]byte]{limit: readerBaseBytes}}
+}
+
+// rowOf makes a Row of rowsFrom. Its bytes are valid as long as c.
+func (rd *reader) rowOf(c *sqlite.Row) (Row, error) {
+	r := Row{
+		Seq: c.Int(0), Revision: c.Int(1), Sub: c.Int(2), Key: c.Bytes(3),
+		CreateRevision: c.Int(4), Version: c.Int(5), Lease: c.Int(6), Tombstone: c.Null(colValue),
+	}
+	if !r.Tombstone {
+		r.Value = notNil(c.Bytes(colValue))
+	}
+	if !c.Null(colTime) { // otherwise it is unknown
+		r.Time = c.Int(colTime)
+	}
+	if c.Null(colBase) {
+		return r, c.Err()
+	}
+	id, size, checksum := c.Int(colBase), c.Int(colSize), c.Int(colChecksum)
+	d := delta.Delta{Pieces: c.TextBytes(colPieces), Own: c.Bytes(colValue)}
+	if err := c.Err(); err != nil {
+		return Row{}, err
+	}
+	base, ok := rd.bases.get(id)
+	if !ok {
+		var err error
+		if base, err = readBase(rd.Conn, id); err != nil {
+			return Row{}, err
+		}
+		rd.bases.put(id, base, len(base))
+	}
+	value, err := d.Append(rd.value[:0], base, int(size))
+	if rd.value = value; err != nil || checksumOf(value) != checksum {
+		rd.bases.drop(id) // the next read from the disk may be right
+		return Row{}, fmt.Errorf("row %d with base %d: %w", r.Seq, id, errBadValue)
+	}
+	r.Value = value
+	return r, nil
+}
+
+// checksumOf returns the CRC-32C of a value, with a sign, so that SQLite stores it in four bytes.
+func checksumOf(value []byte) int64 { return int64(int32(crc32.Checksum(value, castagnoli))) }
+
+// readBase returns a copy of a base, nil if there is none with this id.
+func readBase(c *sqlite.Conn, id int64) (base []byte, err error) {
+	err = c.Each("SELECT bytes FROM base WHERE id = ?", func(r *sqlite.Row) error {
+		base = bytes.Clone(r.Bytes(0))
+		return nil
+	}, id)
+	return base, err
+}

@@ -1,0 +1,117 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package sqldb
+
+import (
+	"bytes"
+	"errors"
+
+	"keelson.io/keelson/sqlstore/sqldb/internal/delta"
+	"keelson.io/keelson/sqlstore/sqldb/sqlite"
+)
+
+// # How a value gets its base
+//
+// Keys with the same stem, such as the Pods of a Deployment, form a family. A family remembers its base, its last row,
+// and the bytes that its rows have taken. When they have taken as much as two whole values, a new base might have paid
+// off. The writer then compares the value with the family's last one. If the two are much closer than the value is to
+// its base, the value becomes the new base. So there is no base without two similar values, and a family follows
+// values that drift.
+//
+// A new family begins as the last one in its folder, or in the folder above. If the keys of a family turn out not to be
+// similar, each key becomes a family of its own, since the versions of a key may still be.
+//
+// All this is a guess in the writer's memory. A wrong guess, or one that a restart has forgotten, only costs space.
+
+const (
+	// minShared is the size below which a difference saves too little.
+	minShared = 256
+	// restingLooks is the number of comparisons that a family leaves out after one that found no similar value.
+	restingLooks = 16
+	// writerBaseBytes bounds the bases that the writer keeps with their indexes.
+	writerBaseBytes = 8 << 20
+)
+
+// shareable says whether a row may have a base, or become one. No byte of a Secret may be anywhere but in its own row.
+// Encrypted values are never similar.
+func shareable(r *Row) bool {
+	return len(r.Value) >= minShared && !bytes.Contains(r.Key, []byte("/secrets/")) && !bytes.HasPrefix(r.Value, []byte("k8s:enc:"))
+}
+
+// sharer chooses the bases of new rows. Only the writer uses it.
+type sharer struct {
+	rows     *reader // on the writer's connection
+	bases    baseCache[*delta.Base]
+	families families
+	// delta is that of the last row that got a base. trial is for comparisons.
+	delta, trial delta.Delta
+}
+
+func newSharer(w *sqlite.Conn) *sharer {
+	return &sharer{rows: &reader{Conn: w}, bases: baseCache[*delta.Base]{limit: writerBaseBytes}}
+}
+
+// share returns the id of the base for a row that is about to be inserted, and leaves the difference in s.delta. It
+// inserts the base if it is new. The id is 0 if the value stays whole.
+func (s *sharer) share(r *Row) (id int64, err error) {
+	if !shareable(r) {
+		return 0, nil
+	}
+	kin, f := s.families.find(r.Key)
+	size, cost := len(r.Value), len(r.Value)
+	base, err := s.base(f.base)
+	if err != nil {
+		return 0, err
+	}
+	if base == nil {
+		f.base = 0
+	} else if s.delta.Diff(base, r.Value, size*3/4) {
+		id, cost = f.base, s.delta.Size()
+	}
+	far := cost > size/4
+	if f.spent += int64(cost); f.spent >= 2*int64(size) && f.due() {
+		closer, err := s.isCloser(f.last, r.Value, cost*2/3)
+		if err != nil {
+			return 0, err
+		}
+		f.looked(far && !closer)
+		if closer {
+			id, f.base = r.Seq, r.Seq
+			s.delta.Whole(r.Value)
+			if err := s.rows.Exec("INSERT INTO base (id, bytes) VALUES (?, ?)", id, r.Value); err != nil {
+				return 0, err
+			}
+		}
+	}
+	f.last = r.Seq
+	s.families.save(kin, f, far)
+	return id, nil
+}
+
+// base returns a base with its index, nil if there is none with this id.
+func (s *sharer) base(id int64) (*delta.Base, error) {
+	if base, ok := s.bases.get(id); ok || id == 0 {
+		return base, nil
+	}
+	value, err := readBase(s.rows.Conn, id)
+	if err != nil || value == nil {
+		return nil, err
+	}
+	base := delta.NewBase(value)
+	s.bases.put(id, base, base.Size())
+	return base, nil
+}
+
+// isCloser says whether a value differs from that of a row by at most limit bytes. The row may be gone.
+func (s *sharer) isCloser(seq int64, value []byte, limit int) (closer bool, err error) {
+	err = s.rows.Each(selectRow, func(c *sqlite.Row) error {
+		r, err := s.rows.rowOf(c)
+		closer = err == nil && s.trial.Diff(delta.NewBase(r.Value), value, limit)
+		return err
+	}, seq)
+	if errors.Is(err, errBadValue) {
+		return false, nil // no reason to refuse writes; whoever needs that row reports the damage
+	}
+	return closer, err
+}
