@@ -11,11 +11,9 @@ import (
 	"path/filepath"
 	"strings"
 
-	"go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/client/pkg/v3/fileutil"
 	"go.etcd.io/etcd/server/v3/storage/wal"
 	"go.etcd.io/raft/v3/raftpb"
-	"google.golang.org/protobuf/proto"
 )
 
 // FirstSegment is the name of a log's first segment. The next one begins at the end of a save, when this one is full.
@@ -82,9 +80,9 @@ func (w *WAL) makeDirs() error {
 
 // fill creates a log in dir.
 func (w *WAL) fill(dir string, id Identity, entries []*raftpb.Entry) error {
-	metadata, err := proto.Marshal(&etcdserverpb.Metadata{NodeID: new(id.MemberID), ClusterID: new(id.ClusterID)})
+	metadata, err := encodeIdentity(id)
 	if err != nil {
-		return fmt.Errorf("encode identity: %w", err)
+		return err
 	}
 	created, err := wal.Create(w.log, dir, metadata)
 	if err != nil {

@@ -1,8 +1,8 @@
 // Copyright 2026 The keelson Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Package disk keeps a raft log in etcd's files, by etcd's own packages: segments of a write-ahead log in
-// <data-dir>/member/wal, snapshot metadata in <data-dir>/member/snap.
+// Package disk keeps a raft log in etcd's files: segments of a write-ahead log in <data-dir>/member/wal, snapshot
+// metadata in <data-dir>/member/snap. etcd's own packages create and read them.
 //
 // On a request's path it is the last step of raftlog: a batch of entries becomes one write and one fdatasync. The
 // package adds the handling of failures to etcd's packages:
@@ -17,8 +17,11 @@
 // Why the package scans the log itself: etcd's wal package can't distinguish a damaged length from a torn write, and
 // its Repair then deletes entries that were synced and acknowledged. TestRepairOfEtcdLosesEntries shows this.
 //
+// Why the package appends records itself: etcd's wal package allocates each entry anew and copies it three times.
+// TestFilesAreThoseOfEtcd shows that both write the same bytes.
+//
 // Invariants held here (numbers of ARCHITECTURE.md): 1, the fdatasync; 3, the release of segments.
 //
-// raftlog's Storage interface uses the types of this package. The package may import etcd's wal, snap and fileutil
-// packages, raft's message types and zap, and nothing of keelson.
+// raftlog's Storage interface uses the types of this package. The package may import etcd's wal, snap, fileutil
+// and ioutil packages, raft's message types, clockwork, prometheus and zap, and nothing of keelson.
 package disk

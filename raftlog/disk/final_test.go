@@ -157,7 +157,7 @@ func TestFullDiskReceived(t *testing.T) {
 	mustClose(t, w)
 	release := hog(t, dir, 12<<10) // less than a segment
 	w = newWAL(dir)
-	// While Open runs, etcd's wal package prepares the next segment. This takes the snapshot's space until it fails.
+	// While Open runs, the appender prepares the next segment. This takes the snapshot's space until it fails.
 	failed := make(chan struct{})
 	core, _ := observer.New(zap.ErrorLevel)
 	w.log = zap.New(core, zap.Hooks(func(e zapcore.Entry) error {
@@ -170,7 +170,7 @@ func TestFullDiskReceived(t *testing.T) {
 	select {
 	case <-failed:
 	case <-time.After(time.Minute):
-		t.Fatal("etcd's wal package has not reported that there is no space for the next segment")
+		t.Fatal("the appender has not reported that there is no space for the next segment")
 	}
 	s := snapshotAt(50, 1)
 	s.Metadata.ConfState.Voters = make([]uint64, 1000) // the record fills the segment

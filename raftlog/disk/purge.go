@@ -14,10 +14,10 @@ import (
 )
 
 // unneeded returns the paths of the segments that come before the newest snapshot and exceed keep, oldest first. A
-// negative keep keeps all. The caller holds mu, and has marked the log after the snapshot's record.
+// negative keep keeps all. The caller holds mu.
 //
 // The numbers in the names decide. The locks on the files can't, because Reopen releases them. The segments stay
-// unneeded when mu is released: the log is never opened at an older snapshot, nor cut before the mark.
+// unneeded when mu is released: the log is never opened at an older snapshot, nor cut before its saved end.
 func (w *WAL) unneeded(keep int) ([]string, error) {
 	if keep < 0 {
 		return nil, nil
@@ -28,7 +28,7 @@ func (w *WAL) unneeded(keep int) ([]string, error) {
 	}
 	var paths []string
 	for i := 0; i+max(keep, 1) < len(all); i++ {
-		if all[i].seq >= w.saved.marked.seq || all[i+1].index >= w.saved.start.GetIndex() {
+		if all[i].seq >= w.saved.end.seq || all[i+1].index >= w.saved.start.GetIndex() {
 			break
 		}
 		paths = append(paths, all[i].path)

@@ -127,7 +127,16 @@ func (e *expected) loses(t *testing.T, w *WAL, dir string) *WAL {
 }
 
 // headEnd returns the end of a segment's first records, which are synced before the segment gets its name.
-func headEnd(b []byte) int64 { return (&recordCount{stated: true}).passHead(b) }
+func headEnd(b []byte) (off int64) {
+	for _, kind := range []uint64{recordCRC, recordMetadata, recordState} {
+		r, next, err := frameAt(b, off)
+		if err != nil || next == 0 || r.kind != kind {
+			break
+		}
+		off = next
+	}
+	return off
+}
 
 // survives opens a log after a loss of power. It must have the content of old, and may have the first of the additional
 // entries of e.

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"path/filepath"
 	"slices"
 
 	"go.etcd.io/etcd/client/pkg/v3/fileutil"
@@ -38,7 +37,7 @@ func (w *WAL) Reopen() error {
 	}
 	// The files do not hold a commit index that was not synced.
 	w.again = w.saved.state
-	w.noteOpened(s)
+	w.saved.end = s.end
 	w.broken = false
 	return nil
 }
@@ -69,10 +68,9 @@ func (w *WAL) cutUnsaved() error {
 	if err != nil {
 		return err
 	}
-	c := recordCount{left: w.saved.records, stated: w.saved.stated}
-	last, end, err := c.find(all, w.saved.marked)
-	if err != nil {
-		return err
+	last := slices.IndexFunc(all, func(s segment) bool { return s.seq == w.saved.end.seq })
+	if last < 0 {
+		return fmt.Errorf("segment %d of the log is gone", w.saved.end.seq)
 	}
 	// The newest segment goes first, so that the remaining files are a valid log at any time.
 	for _, s := range slices.Backward(all[last+1:]) {
@@ -83,7 +81,7 @@ func (w *WAL) cutUnsaved() error {
 	if err := w.syncDir(w.opts.WALDir); err != nil {
 		return err
 	}
-	return w.cutSegment(all[last].path, end)
+	return w.cutSegment(all[last].path, w.saved.end.off)
 }
 
 // syncDir makes the names in a directory durable.
@@ -104,6 +102,9 @@ func (w *WAL) cutSegment(path string, end int64) error {
 	if err != nil {
 		return err
 	}
+	if int64(len(b)) < end {
+		return errors.Join(fmt.Errorf("records that were saved are gone from %s", path), unmap())
+	}
 	rest := isZero(b[end:])
 	if err := unmap(); err != nil || rest {
 		return err
@@ -117,88 +118,6 @@ func (w *WAL) cutSegment(path string, end int64) error {
 		err = f.Sync()
 	}
 	return errors.Join(err, f.Close())
-}
-
-// mark records the end of the log, which is fully synced. Later calls of find start there.
-func (w *WAL) mark() error {
-	all, err := segments(w.opts.WALDir)
-	if err != nil {
-		return err
-	}
-	c := recordCount{left: w.saved.records, stated: w.saved.stated}
-	last, end, err := c.find(all, w.saved.marked)
-	if err != nil {
-		return err
-	}
-	w.saved.marked, w.saved.stated = fileEnd{all[last].seq, end}, c.stated
-	w.saved.records, w.written = 0, 0
-	return nil
-}
-
-// recordCount counts the records that were saved since the log was marked.
-type recordCount struct {
-	left   int  // not found yet
-	stated bool // there was a state since the log was opened
-}
-
-// find returns after which segment, and which offset in it, the log holds what was synced and no more.
-func (c *recordCount) find(all []segment, marked fileEnd) (last int, end int64, err error) {
-	first := slices.IndexFunc(all, func(s segment) bool { return s.seq == marked.seq })
-	if first < 0 {
-		return 0, 0, fmt.Errorf("segment %d of the log is gone", marked.seq)
-	}
-	for i := first; i < len(all); i++ {
-		b, unmap, err := mapFile(all[i].path)
-		if err != nil {
-			return 0, 0, err
-		}
-		off := marked.off
-		if i > first {
-			off = c.passHead(b)
-		}
-		off, more := c.pass(b, min(off, int64(len(b))))
-		if err := unmap(); err != nil {
-			return 0, 0, err
-		}
-		if c.left == 0 && (more || i+1 == len(all)) {
-			return i, off, nil
-		}
-		if more {
-			break
-		}
-	}
-	return 0, 0, fmt.Errorf("%d records that were saved are gone from %s", c.left, filepath.Dir(all[first].path))
-}
-
-// passHead returns where the head of the segment b ends, with which the wal package begins one: checksum, identity and
-// the last state.
-func (c *recordCount) passHead(b []byte) int64 {
-	off := int64(0)
-	for _, kind := range []uint64{recordCRC, recordMetadata, recordState} {
-		r, next, err := frameAt(b, off)
-		if err != nil || next == 0 || r.kind != kind || kind == recordState && !c.stated {
-			break
-		}
-		off = next
-	}
-	return off
-}
-
-// pass returns where in the segment b, from off on, the records end that are left to be found, and whether
-// another one follows.
-func (c *recordCount) pass(b []byte, off int64) (end int64, more bool) {
-	for {
-		r, next, err := frameAt(b, off)
-		if err == nil && next == 0 {
-			return off, false
-		}
-		if err != nil || c.left == 0 {
-			return off, true
-		}
-		c.left--
-		c.stated = c.stated || r.kind == recordState
-		off = next
-	}
 }
 
 // check says whether rec holds what p says.

@@ -24,6 +24,9 @@ type segment struct {
 	seq, index uint64
 }
 
+// segmentName is the format of a segment's name, with seq and index.
+const segmentName = "%016x-%016x.wal"
+
 // segments lists the log's files, oldest first.
 func segments(dir string) ([]segment, error) {
 	files, err := os.ReadDir(dir)
@@ -33,10 +36,10 @@ func segments(dir string) ([]segment, error) {
 	var all []segment
 	for _, f := range files {
 		var s segment
-		if n, err := fmt.Sscanf(f.Name(), "%016x-%016x.wal", &s.seq, &s.index); n != 2 || err != nil {
+		if n, err := fmt.Sscanf(f.Name(), segmentName, &s.seq, &s.index); n != 2 || err != nil {
 			continue
 		}
-		if f.Name() != fmt.Sprintf("%016x-%016x.wal", s.seq, s.index) {
+		if f.Name() != fmt.Sprintf(segmentName, s.seq, s.index) {
 			continue
 		}
 		s.path = filepath.Join(dir, f.Name())
@@ -96,6 +99,14 @@ func readHead(path string) ([]byte, error) {
 		return nil, errors.Join(fmt.Errorf("read write-ahead log %s: %w", path, err), f.Close())
 	}
 	return b[:n], f.Close()
+}
+
+func encodeIdentity(id Identity) ([]byte, error) {
+	metadata, err := proto.Marshal(&etcdserverpb.Metadata{NodeID: new(id.MemberID), ClusterID: new(id.ClusterID)})
+	if err != nil {
+		return nil, fmt.Errorf("encode identity: %w", err)
+	}
+	return metadata, nil
 }
 
 func decodeIdentity(metadata []byte) (Identity, error) {
@@ -222,6 +233,9 @@ type scanned struct {
 	last uint64
 	tear *tear
 	end  fileEnd
+	crc  uint32 // the running checksum at end
+	// segments are those that were scanned, oldest first.
+	segments []segment
 }
 
 // fileEnd is the end of the log: the number of a segment, and the offset after its last good record.
@@ -246,7 +260,7 @@ func scan(all []segment, applied uint64) (*scanned, error) {
 			return nil, err
 		}
 		if next == nil {
-			result.tear, result.end = tear, fileEnd{all[i].seq, s.good}
+			result.tear, result.end, result.crc = tear, fileEnd{all[i].seq, s.good}, s.end
 		}
 		first, next = all[i].index, s
 		held.prepend(s)
@@ -255,7 +269,7 @@ func scan(all []segment, applied uint64) (*scanned, error) {
 			return nil, &GapError{Applied: applied, First: gap + 1}
 		}
 		if start != nil && first <= start.snapshot.GetIndex() {
-			result.start, result.last = start.snapshot, held.last()
+			result.start, result.last, result.segments = start.snapshot, held.last(), all[i:]
 			return result, nil
 		}
 	}

@@ -11,7 +11,7 @@ import (
 	"os"
 )
 
-// The order of records shows which of them were synced. The wal package syncs after each Save that has entries or
+// The order of records shows which of them were synced. The appender syncs after each Save that has entries or
 // changes the term or vote, and after each snapshot record. It does not sync a state that only changes the commit
 // index. The records since the last sync therefore have one of these forms, in which each part may be missing:
 //

@@ -35,20 +35,19 @@ type Options struct {
 	Logger        *zap.Logger
 }
 
-// WAL keeps a log in etcd's files by etcd's packages. See package raftlog's Storage for its contract.
+// WAL keeps a log in etcd's files and format. See package raftlog's Storage for its contract.
 type WAL struct {
 	opts Options
 	log  *zap.Logger
 	snap *snap.Snapshotter
 	hold hold
 
-	mu      sync.Mutex
-	wal     *wal.WAL
-	broken  bool  // wal holds a part of a failed write; Reopen must come first
-	lost    error // the reason why no further save can succeed
-	saved   position
-	written int // records given to wal since the log was marked, including unsynced records
-	// again is the state to repeat with the next Save. The wal package forgets the state when it is opened, and would
+	mu     sync.Mutex
+	wal    *appender
+	broken bool  // wal holds a part of a failed write; Reopen must come first
+	lost   error // the reason why no further save can succeed
+	saved  position
+	// again is the state to repeat with the next Save. The appender knows no state when it is opened, and would
 	// begin the next segment without it.
 	again *raftpb.HardState
 }
@@ -59,11 +58,7 @@ type position struct {
 	start       *walpb.Snapshot // where the log was opened; earlier entries are not read
 	index, term uint64          // of the last entry, or of the snapshot that the log begins after
 	state       *raftpb.HardState
-	// marked is an earlier end of the log; records is the number of entries, states and snapshots synced after it.
-	// stated says that a state was written between the opening of the log and marked.
-	marked  fileEnd
-	records int
-	stated  bool
+	end         fileEnd // after the last record that was synced
 }
 
 // New returns a log that is not open. It touches no file.
@@ -102,7 +97,7 @@ func (w *WAL) Open(id Identity, applied uint64) (*Recovered, error) {
 	}
 	w.notePosition(rec)
 	w.saved.start = s.start
-	w.noteOpened(s)
+	w.saved.end = s.end
 	return rec, nil
 }
 
@@ -153,33 +148,32 @@ func removeUnused(dir string) error {
 	return nil
 }
 
-// openAt opens the segments from start on for writing and reads them.
+// openAt reads the segments from start on and opens them for writing.
 func (w *WAL) openAt(s *scanned) (*Recovered, error) {
-	opened, err := wal.Open(w.log, w.opts.WALDir, s.start)
+	opened, err := wal.OpenForRead(w.log, w.opts.WALDir, s.start)
 	if err != nil {
 		return nil, w.openError(err)
 	}
-	if w.opts.UnsafeNoFsync {
-		opened.SetUnsafeNoFsync()
-	}
 	rec, err := s.readAll(opened)
-	if err == nil {
-		// An earlier process may have ended before it synced, so records may be in the kernel's cache only. They count
-		// from here on.
-		err = opened.Sync()
-	}
 	if err != nil {
-		return nil, errors.Join(w.openError(err), opened.Close())
+		return nil, w.openError(err)
 	}
-	w.wal = opened
+	if w.wal, err = w.openAppender(s, rec); err != nil {
+		return nil, w.openError(err)
+	}
 	return rec, nil
 }
 
 // readAll reads the log from the place that a scan has found, where opened begins.
 func (s *scanned) readAll(opened *wal.WAL) (*Recovered, error) {
 	metadata, state, entries, err := opened.ReadAll()
-	if err != nil {
+	// The scan has found the snapshot's record. It may lie before the segment that the wal package chooses by its name.
+	if err != nil && !errors.Is(err, wal.ErrSnapshotNotFound) {
 		return nil, err
+	}
+	// The wal package ends without an error at a record that it takes for torn.
+	if last := s.start.GetIndex() + uint64(len(entries)); last < s.last {
+		return nil, fmt.Errorf("read entries up to %d of %d", last, s.last)
 	}
 	id, err := decodeIdentity(metadata)
 	if err != nil {
@@ -226,12 +220,6 @@ func (w *WAL) notePosition(rec *Recovered) {
 	w.saved.state, w.again = rec.HardState, rec.HardState
 }
 
-// noteOpened records the offset at which new records will be written.
-func (w *WAL) noteOpened(s *scanned) {
-	w.saved.marked, w.saved.stated = s.end, false
-	w.saved.records, w.written = 0, 0
-}
-
 // Save appends entries and then state and returns when they are durable.
 func (w *WAL) Save(state *raftpb.HardState, entries []*raftpb.Entry) error {
 	w.mu.Lock()
@@ -240,9 +228,6 @@ func (w *WAL) Save(state *raftpb.HardState, entries []*raftpb.Entry) error {
 }
 
 func (w *WAL) save(state *raftpb.HardState, entries []*raftpb.Entry) error {
-	// The wal package syncs unless only the commit index changes.
-	synced := len(entries) > 0 || !raft.IsEmptyHardState(state) &&
-		(state.GetTerm() != w.saved.state.GetTerm() || state.GetVote() != w.saved.state.GetVote())
 	if err := w.append(state, entries); err != nil {
 		return err
 	}
@@ -252,13 +237,11 @@ func (w *WAL) save(state *raftpb.HardState, entries []*raftpb.Entry) error {
 	if n := len(entries); n > 0 {
 		w.saved.index, w.saved.term = entries[n-1].GetIndex(), entries[n-1].GetTerm()
 	}
-	if synced {
-		w.saved.records = w.written
-	}
+	w.saved.end = w.wal.synced
 	return nil
 }
 
-// append writes records. The caller knows whether they are synced, and records them as saved.
+// append writes records. The caller records them as saved.
 func (w *WAL) append(state *raftpb.HardState, entries []*raftpb.Entry) error {
 	if err := w.usable(); err != nil {
 		return err
@@ -270,10 +253,6 @@ func (w *WAL) append(state *raftpb.HardState, entries []*raftpb.Entry) error {
 		return w.writeFailed(err)
 	}
 	w.again = nil
-	w.written += len(entries)
-	if !raft.IsEmptyHardState(state) {
-		w.written++
-	}
 	return nil
 }
 
@@ -285,7 +264,6 @@ func (w *WAL) appendSnapshot(record *walpb.Snapshot) error {
 	if err := w.wal.SaveSnapshot(record); err != nil {
 		return w.writeFailed(err)
 	}
-	w.written++
 	return nil
 }
 
@@ -390,12 +368,8 @@ func (w *WAL) recordSnapshot(m *raftpb.SnapshotMetadata, keep int) (unneeded []s
 	if err := w.appendSnapshot(record); err != nil {
 		return nil, err
 	}
-	w.saved.start, w.saved.records = record, w.written
-	// Only segments before the mark may be released.
-	if err = w.mark(); err == nil {
-		unneeded, err = w.unneeded(keep)
-	}
-	if err != nil {
+	w.saved.start, w.saved.end = record, w.wal.synced
+	if unneeded, err = w.unneeded(keep); err != nil {
 		return nil, fmt.Errorf("write-ahead log: %w: %w", ErrNotPurged, err)
 	}
 	return unneeded, w.release(m.GetIndex())
@@ -403,7 +377,7 @@ func (w *WAL) recordSnapshot(m *raftpb.SnapshotMetadata, keep int) (unneeded []s
 
 // release closes the segments that are not needed after a snapshot, so that their removal frees space.
 func (w *WAL) release(index uint64) error {
-	if err := w.wal.ReleaseLockTo(index); err != nil {
+	if err := w.wal.release(index); err != nil {
 		return w.lose(fmt.Errorf("write-ahead log: release segments: %w", err))
 	}
 	return nil
@@ -426,13 +400,13 @@ func (w *WAL) SaveReceived(s *raftpb.Snapshot, state *raftpb.HardState) error {
 	if err := w.append(state, nil); err != nil {
 		return err
 	}
-	// The wal package does not sync a state that only commits.
+	// The appender does not sync a state that only commits.
 	if err := w.wal.Sync(); err != nil {
 		return w.writeFailed(err)
 	}
-	// Set only after all writes succeeded: Reopen removes records that are not counted here.
+	// Set only after all writes succeeded: Reopen removes the records after the saved end.
 	w.saved.start, w.saved.index, w.saved.term = record, m.GetIndex(), m.GetTerm()
-	w.saved.records = w.written
+	w.saved.end = w.wal.synced
 	if !raft.IsEmptyHardState(state) {
 		w.saved.state = state
 	}
@@ -459,20 +433,16 @@ func (w *WAL) Close() error {
 	if w.wal == nil {
 		return nil
 	}
-	err := w.close()
 	if w.broken {
-		return nil // the rest of a failed write is not needed
+		_ = w.close() // the rest of a failed write is not needed
+		return nil
 	}
-	return err
+	return errors.Join(w.wal.Sync(), w.close())
 }
 
-// close closes the segments. The wal package stops halfway when it cannot write its buffer, which it then drops. A
-// second attempt closes the rest.
+// close closes the segments without a sync.
 func (w *WAL) close() error {
-	err := w.wal.Close()
-	if err != nil && w.broken {
-		err = w.wal.Close()
-	}
+	err := w.wal.close()
 	w.wal = nil
 	return err
 }
