@@ -13,6 +13,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"keelson.io/keelson/etcdapi/quota"
+	"keelson.io/keelson/raftlog"
 	"keelson.io/keelson/sqlstore"
 	"keelson.io/keelson/sqlstore/wire"
 )
@@ -33,6 +34,9 @@ func (s *kvService) proposeWrite(ctx context.Context, kind wire.Kind, entry prop
 	refusal := s.quota.Check(ctx, cost)
 	if refusal == nil {
 		outcome, err := s.proposer.propose(ctx, kind, entry)
+		if err == nil {
+			s.release(entry)
+		}
 		if !errors.Is(err, sqlstore.ErrQuotaExceeded) {
 			return outcome, err
 		}
@@ -50,6 +54,17 @@ func (s *kvService) proposeWrite(ctx context.Context, kind wire.Kind, entry prop
 		return sqlstore.Outcome{}, refusal
 	}
 	return s.bypass.propose(ctx, kind, entry)
+}
+
+// release lets a later request have the bytes of an applied one. After an error the log may still hold them. The
+// interface Log does not promise that it has done with them even now, but raftlog does.
+func (s *kvService) release(applied proposal) {
+	if _, done := s.proposer.log.(*raftlog.Log); !done {
+		return
+	}
+	if r, ok := applied.(interface{ Release() }); ok {
+		r.Release()
+	}
 }
 
 // proposeGrant proposes the grant of a lease. refusal is what the quota's Check has said.

@@ -18,6 +18,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials/insecure"
+	"google.golang.org/grpc/experimental"
 	grpchealth "google.golang.org/grpc/health"
 	healthpb "google.golang.org/grpc/health/grpc_health_v1"
 	"google.golang.org/grpc/keepalive"
@@ -155,6 +156,7 @@ func (a *assembly) newGRPC(gate *gate) (*grpc.Server, *grpchealth.Server, *clien
 		grpc.MaxRecvMsgSize(a.opts.maxMessageBytes()),
 		grpc.MaxSendMsgSize(maxSendBytes),
 		grpc.MaxHeaderListSize(2*maxHeaderBytes), // the gateway adds to the headers that it passes on
+		experimental.BufferPool(codec.Buffers()),
 		grpc.ReadBufferSize(readBufferBytes),
 		grpc.StaticConnWindowSize(connWindowBytes),
 		grpc.MaxConcurrentStreams(a.opts.MaxConcurrentStreams),

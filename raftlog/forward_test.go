@@ -4,6 +4,7 @@
 package raftlog
 
 import (
+	"bytes"
 	"errors"
 	"testing"
 	"time"
@@ -86,5 +87,48 @@ func TestDeferredIsBounded(t *testing.T) {
 		if n := len(l.inbox.deferred); n != c.want {
 			t.Errorf("%d messages of %d bytes wait, want %d", n, 2*c.bytes, c.want)
 		}
+	}
+}
+
+// keptLink is a Transport that keeps its messages, as one does whose peer is lost.
+type keptLink struct {
+	handLink
+	kept *[]*raftpb.Message
+}
+
+func (k keptLink) Send(messages []*raftpb.Message) {
+	*k.kept = append(*k.kept, messages...)
+	k.handLink.Send(messages)
+}
+
+// A proposer may reuse its data after a success. Neither the log nor a message may change then.
+func TestDataIsFreeAfterSuccess(t *testing.T) {
+	h := newHand(t, 1)
+	defer h.end()
+	var kept []*raftpb.Message
+	for id, m := range h.members {
+		m.l.opts.Transport = keptLink{handLink{h, id}, &kept}
+	}
+	h.until("a leader", func() bool { return h.leader() != 0 })
+	for _, id := range members {
+		data := payload(id, "value")
+		outcome := h.members[id].Propose(id, data)
+		h.until("a result", func() bool { return len(outcome) > 0 })
+		if o := <-outcome; o.Err != nil {
+			t.Fatal(o.Err)
+		}
+		copy(data, "reused")
+	}
+	carried := make(map[raftpb.MessageType]int)
+	for _, m := range kept {
+		for _, e := range m.GetEntries() {
+			carried[m.GetType()]++
+			if bytes.HasPrefix(e.GetData(), []byte("reused")) {
+				t.Errorf("a %v has the proposer's bytes", m.GetType())
+			}
+		}
+	}
+	if carried[raftpb.MsgProp] < 2 || carried[raftpb.MsgApp] < 3 {
+		t.Errorf("entries in messages: %v", carried)
 	}
 }

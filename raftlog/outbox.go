@@ -4,6 +4,7 @@
 package raftlog
 
 import (
+	"bytes"
 	"sync"
 
 	"go.etcd.io/raft/v3/raftpb"
@@ -27,10 +28,21 @@ func (o *outbox) addLocked(m *raftpb.Message, term uint64) {
 	case raftpb.MsgProp:
 		o.forwarded++
 		m.Term, m.Index, m.LogTerm = new(term), new(o.forwarded), new(o.run)
+		m.Entries = copies(m.GetEntries())
 	case raftpb.MsgHeartbeat:
 		o.heartbeats.note(m)
 	}
 	o.queue = append(o.queue, m)
+}
+
+// copies copies proposals that are forwarded, as raft copies those that it appends. A transport may hold a message for
+// a lost leader until the next leader has committed the proposal, and its proposer reuses the data.
+func copies(entries []*raftpb.Entry) []*raftpb.Entry {
+	all := make([]*raftpb.Entry, len(entries))
+	for i, e := range entries {
+		all[i] = &raftpb.Entry{Type: e.Type, Term: e.Term, Index: e.Index, Data: bytes.Clone(e.Data)}
+	}
+	return all
 }
 
 // queueOutboundLocked queues a message to another member.

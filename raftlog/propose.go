@@ -14,7 +14,7 @@ import (
 
 // Propose appends data to the log. It returns the state machine's Value for id once the entry is durable on a quorum
 // and applied. id must be unique over all members and all time, and the state machine must find it in data. data must
-// not be empty, and belongs to the log afterwards.
+// not be empty. The caller may reuse it after a success. After an error it belongs to the log.
 //
 // Without a leader Propose waits until there is a leader. If a leader is lost before the entry is committed, the log
 // proposes data again to the next leader (see expire).

@@ -43,19 +43,27 @@ func bufferSlice(parts [][]byte) mem.BufferSlice {
 	return list
 }
 
-// buffers has the buffers of responses that are neither small nor sent in parts.
+// buffers has the buffers of writes, of the frames that they arrive in, and of responses that are neither small nor
+// sent in parts.
 var buffers bufferPool
 
-// bufferSizes are the capacities of pooled buffers, in bytes.
-var bufferSizes = [...]int{4 << 10, 16 << 10, 64 << 10, 256 << 10, maxPooled}
+// Buffers returns a pool for the frames that a server receives. Unlike grpc's own pool, it does not clear them.
+func Buffers() mem.BufferPool { return &buffers }
+
+// bufferSizes are the capacities of pooled buffers, in bytes. The largest holds the largest request that a server
+// takes by default.
+var bufferSizes = [...]int{
+	2 << 10, 4 << 10, 8 << 10, 16 << 10, 32 << 10, 64 << 10, 128 << 10, 256 << 10, 512 << 10, 1 << 20, 1600 << 10,
+}
 
 // maxPooled is the length in bytes up to which responses lie in pooled buffers. Measured with values of 1 to 8 KiB: for
 // shorter responses, a copy into a buffer that stays in the processor's cache costs no more than sending the parts from
 // where they are. A list of 20 MB takes a quarter less CPU without the copy.
 const maxPooled = 1 << 20
 
-// bufferPool pools buffers without clearing them, because Marshal writes every byte. grpc's own pool clears them, which
-// would be a third of the work for a page of 500 objects. The garbage collector frees unused buffers.
+// bufferPool pools buffers without clearing them, because every byte is written before it is read. grpc's own pool
+// clears them, which would be a third of the work for a page of 500 objects. The garbage collector frees unused
+// buffers.
 type bufferPool struct {
 	tiers [len(bufferSizes)]sync.Pool
 }

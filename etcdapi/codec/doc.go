@@ -17,8 +17,9 @@
 // # Guarantees
 //
 //   - The bytes on the wire are those of etcd's generated code, in both directions.
-//   - A request of this package owns its bytes, and its fields alias them. The bytes are never from a pool, because the
-//     raft entry is built around them (Put.Entry).
+//   - A request of this package owns its bytes, and its fields alias them. The raft entry is built around them
+//     (Put.Entry). So the bytes return to their pool only if the server says that the log has done with them
+//     (Put.Release).
 //   - An entry has the canonical bytes of what was decoded: those of proto.Marshal, without unknown fields. A request
 //     in other bytes is encoded anew, because an etcd in the cluster may fail on them or read another request.
 //   - Encoding a small response takes one allocation. A larger one is encoded into a pooled buffer, which grpc returns

@@ -55,6 +55,9 @@ func unary[Req, Resp any](name, fullMethod string, call func(KVServer, context.C
 		if err := decode(in); err != nil {
 			return nil, err
 		}
+		if r, ok := any(in).(interface{ recycle() }); ok {
+			defer r.recycle()
+		}
 		if interceptor == nil {
 			return call(srv.(KVServer), ctx, in)
 		}

@@ -23,14 +23,14 @@ type Range struct {
 type Put struct {
 	Raw  []byte
 	Msg  pb.PutRequest
-	room []byte
+	room room
 }
 
 // DeleteRange is a decoded DeleteRangeRequest with its encoding.
 type DeleteRange struct {
 	Raw  []byte
 	Msg  pb.DeleteRangeRequest
-	room []byte
+	room room
 }
 
 // Txn is a decoded TxnRequest with its encoding.
@@ -41,7 +41,7 @@ type Txn struct {
 	// reach the client as an internal one.
 	TooManyParts bool
 
-	room   []byte
+	room   room
 	memory wire.TxnMemory
 }
 
@@ -60,17 +60,17 @@ func (r *Range) unmarshal(data mem.BufferSlice) error {
 }
 
 func (r *Put) unmarshal(data mem.BufferSlice) error {
-	r.Raw, r.room = withRoom(data)
+	r.Raw = r.room.fill(data)
 	return settle(wire.UnmarshalPut(r.Raw, &r.Msg), &r.Msg, &r.Raw, &r.room)
 }
 
 func (r *DeleteRange) unmarshal(data mem.BufferSlice) error {
-	r.Raw, r.room = withRoom(data)
+	r.Raw = r.room.fill(data)
 	return settle(wire.UnmarshalDeleteRange(r.Raw, &r.Msg), &r.Msg, &r.Raw, &r.room)
 }
 
 func (r *Txn) unmarshal(data mem.BufferSlice, maxParts int) error {
-	r.Raw, r.room = withRoom(data)
+	r.Raw = r.room.fill(data)
 	err := wire.UnmarshalTxn(r.Raw, &r.Msg, maxParts, &r.memory)
 	if errors.Is(err, wire.ErrTooManyParts) {
 		r.Msg.Reset()
@@ -82,42 +82,33 @@ func (r *Txn) unmarshal(data mem.BufferSlice, maxParts int) error {
 
 // settle returns the error of decoding m. If m's bytes are ambiguous, it replaces them by the encoding of what was
 // decoded, because they may become a log entry that all members must read alike.
-func settle(err error, m proto.Message, raw, room *[]byte) error {
+func settle(err error, m proto.Message, raw *[]byte, room *room) error {
 	if !errors.Is(err, wire.ErrAmbiguous) {
 		return err
 	}
-	*room = nil
+	room.around = nil
 	*raw, err = proto.Marshal(m)
 	return err
 }
 
-// withRoom copies a request's bytes into a buffer with room around them, so that the entry that proposes them needs
-// neither another buffer nor another copy.
-func withRoom(data mem.BufferSlice) (raw, room []byte) {
-	end := wire.EntryHeadroom + data.Len()
-	room = make([]byte, end+wire.EntryTailroom)
-	raw = room[wire.EntryHeadroom:end:end]
-	data.CopyTo(raw)
-	return raw, room
-}
-
 // Entry returns the raft entry that proposes the request under this header. The result is that of wire.AppendInternal,
 // but the first call builds the entry around Raw, without a copy. Later calls don't change that entry.
-func (r *Put) Entry(h wire.EntryHeader) []byte { return entry(&r.room, r.Raw, h, wire.KindPut) }
+func (r *Put) Entry(h wire.EntryHeader) []byte { return r.room.entry(r.Raw, h, wire.KindPut) }
 
 // Entry is Put.Entry for this request.
 func (r *DeleteRange) Entry(h wire.EntryHeader) []byte {
-	return entry(&r.room, r.Raw, h, wire.KindDeleteRange)
+	return r.room.entry(r.Raw, h, wire.KindDeleteRange)
 }
 
 // Entry is Put.Entry for this request.
-func (r *Txn) Entry(h wire.EntryHeader) []byte { return entry(&r.room, r.Raw, h, wire.KindTxn) }
+func (r *Txn) Entry(h wire.EntryHeader) []byte { return r.room.entry(r.Raw, h, wire.KindTxn) }
 
-func entry(room *[]byte, raw []byte, h wire.EntryHeader, k wire.Kind) []byte {
-	around := *room
-	*room = nil // the entry may be in the log when the next one is made
-	if around == nil {
-		return wire.AppendInternal(nil, h, k, raw)
-	}
-	return wire.WrapInternal(around, h, k)
-}
+// Release says that nobody will read an entry of the request any more. Another request then gets the bytes, as soon as
+// the server's interceptor has returned. Without Release they are left to the garbage collector.
+func (r *Put) Release() { r.room.released = true }
+
+// Release is Put.Release for this request.
+func (r *Txn) Release() { r.room.released = true }
+
+func (r *Put) recycle() { r.room.recycle() }
+func (r *Txn) recycle() { r.room.recycle() }

@@ -24,6 +24,7 @@ func TestAllocations(t *testing.T) {
 	putEntry := wire.AppendInternal(nil, wire.EntryHeader{ID: 1 << 60}, wire.KindPut, put)
 	txnEntry := wire.AppendInternal(nil, wire.EntryHeader{ID: 1 << 60}, wire.KindTxn, txn)
 	kv := wire.KeyValue{Key: key, Value: value, CreateRevision: 5, ModRevision: 9, Version: 3}
+	long := wire.KeyValue{Key: key, Value: make([]byte, 10<<10), Lease: 7}
 	encoded := wire.AppendKeyValue(nil, kv)
 	response := &wire.TxnResponse{Succeeded: true, Responses: []wire.ResponseOp{
 		{Range: &wire.RangeResponse{KVs: [][]byte{encoded, encoded}}},
@@ -49,6 +50,7 @@ func TestAllocations(t *testing.T) {
 		{"decode a txn's entry", 0, func() { must(unmarshalEntry(txnEntry, &r)) }},
 		{"encode an entry", 1, func() { wire.AppendInternal(nil, wire.EntryHeader{ID: 1 << 60}, wire.KindTxn, txn) }},
 		{"encode a key-value", 1, func() { wire.AppendKeyValue(nil, kv) }},
+		{"encode a long key-value", 1, func() { wire.AppendKeyValue(nil, long) }},
 		{"decode a key-value", 0, func() { _, err := wire.ParseKeyValue(encoded); must(err) }},
 		{"encode an event", 1, func() { wire.AppendEvent(nil, mvccpb.PUT, encoded, encoded) }},
 		{"encode a response", 0, func() { response.MarshalTo(buf) }},

@@ -74,9 +74,6 @@ type EntryHeader struct {
 	AuthRevision uint64
 }
 
-// anonymous says whether the header names no user.
-func (h EntryHeader) anonymous() bool { return h.Username == "" && h.AuthRevision == 0 }
-
 // TimeBytes returns the size of the time in an entry.
 func (h EntryHeader) TimeBytes() int {
 	if h.Time == 0 {
@@ -102,17 +99,14 @@ func AppendInternal(dst []byte, h EntryHeader, k Kind, raw []byte) []byte {
 }
 
 // WrapInternal makes the same entry as AppendInternal without copying the request. buf has EntryHeadroom bytes, then
-// the request, then EntryTailroom bytes. The returned entry is a part of buf. If the header names a user, it needs more
-// space than buf has, and the request is copied. k must be less than 16.
+// the request, then EntryTailroom bytes. The returned entry is a part of buf. If the header names a user, it may need
+// more space: it then takes buf's spare capacity or copies the request, as append does. k must be less than 16.
 func WrapInternal(buf []byte, h EntryHeader, k Kind) []byte {
 	// The headroom has one byte for the tag. A longer tag would overwrite the request.
 	if k >= 16 {
 		panic("wire: kind's tag takes more than a byte")
 	}
 	end := len(buf) - EntryTailroom
-	if !h.anonymous() {
-		return AppendInternal(nil, h, k, buf[EntryHeadroom:end])
-	}
 	size := uint64(end - EntryHeadroom)
 	start := EntryHeadroom - 1 - protowire.SizeVarint(size)
 	buf[start] = byte(k)<<3 | lenType

@@ -4,6 +4,7 @@
 package wire
 
 import (
+	"bytes"
 	"slices"
 
 	"google.golang.org/protobuf/encoding/protowire"
@@ -33,13 +34,29 @@ func SizeKeyValue(kv KeyValue) int {
 
 // AppendKeyValue appends the encoding of an mvccpb.KeyValue. It equals that of proto.Marshal.
 func AppendKeyValue(dst []byte, kv KeyValue) []byte {
+	if dst == nil && len(kv.Value) >= longValue {
+		return joinKeyValue(kv)
+	}
 	dst = slices.Grow(dst, SizeKeyValue(kv))
+	dst = appendBytes(appendBeforeValue(dst, kv), kvValue, kv.Value)
+	return appendInt64(dst, kvLease, kv.Lease)
+}
+
+func appendBeforeValue(dst []byte, kv KeyValue) []byte {
 	dst = appendBytes(dst, kvKey, kv.Key)
 	dst = appendInt64(dst, kvCreateRevision, kv.CreateRevision)
 	dst = appendInt64(dst, kvModRevision, kv.ModRevision)
-	dst = appendInt64(dst, kvVersion, kv.Version)
-	dst = appendBytes(dst, kvValue, kv.Value)
-	return appendInt64(dst, kvLease, kv.Lease)
+	return appendInt64(dst, kvVersion, kv.Version)
+}
+
+// longValue is the length from which it pays not to clear the memory for a value.
+const longValue = 1 << 10
+
+// joinKeyValue encodes a KeyValue that has a value. Unlike make, bytes.Join does not clear the memory that it fills.
+func joinKeyValue(kv KeyValue) []byte {
+	head := appendBeforeValue(make([]byte, 0, 256), kv)
+	head = protowire.AppendVarint(append(head, kvValue<<3|lenType), uint64(len(kv.Value)))
+	return bytes.Join([][]byte{head, kv.Value, appendInt64(make([]byte, 0, 16), kvLease, kv.Lease)}, nil)
 }
 
 // ParseKeyValue decodes an mvccpb.KeyValue. Key and value are views into data, nil if empty.

@@ -44,6 +44,10 @@ func TestEventsEqualProtobufs(t *testing.T) {
 func TestKeyValuesEqualProtobufs(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		kv := anyKeyValue(t)
+		if rapid.Bool().Draw(t, "long") {
+			kv.Key = bytes.Repeat(kv.Key, rapid.IntRange(1, 50).Draw(t, "key's repetitions"))
+			kv.Value = append(bytes.Repeat([]byte{1}, rapid.IntRange(1000, 20000).Draw(t, "value's length")), kv.Value...)
+		}
 		message := &mvccpb.KeyValue{
 			Key: kv.Key, Value: kv.Value, CreateRevision: kv.CreateRevision, ModRevision: kv.ModRevision,
 			Version: kv.Version, Lease: kv.Lease,
