@@ -262,12 +262,12 @@ func (s *Store) compact(ctx context.Context, rev int64, p *pace) error {
 			return time
 		})
 	}
-	total, rows := 0, rowSet{}
+	total, rows, values := 0, rowSet{}, new(sqldb.Arena)
 	for cursor, more := "", true; more; {
 		var step []obsolete
 		step, cursor, more = s.findObsolete(cursor, rev)
 		// At any time, a reader finds each version in the view or in the history.
-		if err := s.keepHistory(ctx, run, step, p); err != nil {
+		if err := s.keepHistory(ctx, run, step, values, p); err != nil {
 			return err
 		}
 		if err := s.removeObsolete(ctx, step); err != nil {

@@ -114,7 +114,7 @@ func TestHurry(t *testing.T) {
 // space of the old versions must be free.
 func TestDefragmentDuringCompaction(t *testing.T) {
 	f := newFixture(t, nil)
-	value := strings.Repeat("x", 2000)
+	value := "k8s:enc:" + strings.Repeat("x", 2000) // stays whole
 	for i := range 10_000 {
 		f.must(put(fmt.Sprint("key-", i%100), value))
 	}

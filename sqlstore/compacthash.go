@@ -143,7 +143,7 @@ func (s *Store) hashAll(ctx context.Context, ordered []compaction, p *pace) ([]H
 		if err := db.FlushToRead(ctx); err != nil {
 			return err
 		}
-		return db.Scan(ctx, 1, func(r sqldb.Row) error {
+		return db.ScanWith(ctx, 1, new(sqldb.Arena), func(r sqldb.Row) error {
 			if r.Revision > ordered[len(ordered)-1].at {
 				return errHashed
 			}

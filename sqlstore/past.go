@@ -4,6 +4,7 @@
 package sqlstore
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"slices"
@@ -67,7 +68,7 @@ func nextRevision(e *mvcc.Entry, i int) int64 {
 
 // keepHistory writes the versions that the compaction removes next to the history, and rests meanwhile. If they can't
 // be read, the history goes without them: the compaction must free space all the same. Errors: ctx's.
-func (s *Store) keepHistory(ctx context.Context, run *past.Run, step []obsolete, p *pace) error {
+func (s *Store) keepHistory(ctx context.Context, run *past.Run, step []obsolete, a *sqldb.Arena, p *pace) error {
 	if run == nil {
 		return nil
 	}
@@ -79,7 +80,8 @@ func (s *Store) keepHistory(ctx context.Context, run *past.Run, step []obsolete,
 			}
 		}
 	}
-	err := s.readWrites(ctx, todo, nil, func(w write, r sqldb.Row) error {
+	err := s.readWrites(ctx, todo, nil, a, func(w write, r sqldb.Row) error {
+		r.Key = bytes.Clone(r.Key) // the run keeps it
 		v := &past.Version{Row: r, End: w.end}
 		if w.resource != "" {
 			run.Add(ctx, w.resource, v)
@@ -98,9 +100,9 @@ func (s *Store) keepHistory(ctx context.Context, run *past.Run, step []obsolete,
 }
 
 // readWrites passes the rows of writes to fn, in their order. It leaves out rows that a compaction has deleted, and
-// reads about readBytes at a time. It calls admit before each read, unless admit is nil. Errors: ctx's, admit's, fn's,
-// and those of the database.
-func (s *Store) readWrites(ctx context.Context, writes []write, admit Admit, fn func(w write, r sqldb.Row) error) error {
+// reads about readBytes at a time. It calls admit before each read, unless admit is nil. fn may keep the rows only if
+// the Arena is nil. Errors: ctx's, admit's, fn's, and those of the database.
+func (s *Store) readWrites(ctx context.Context, writes []write, admit Admit, a *sqldb.Arena, fn func(w write, r sqldb.Row) error) error {
 	for len(writes) > 0 {
 		n, size := 0, 0
 		for n < len(writes) && size < readBytes {
@@ -112,7 +114,7 @@ func (s *Store) readWrites(ctx context.Context, writes []write, admit Admit, fn 
 				return err
 			}
 		}
-		rows, err := s.rowsOf(ctx, writes[:n])
+		rows, err := s.rowsOf(ctx, writes[:n], a)
 		if err != nil {
 			return err
 		}
@@ -129,7 +131,8 @@ func (s *Store) readWrites(ctx context.Context, writes []write, admit Admit, fn 
 }
 
 // rowsOf returns the rows of writes. A row that was deleted is empty.
-func (s *Store) rowsOf(ctx context.Context, writes []write) ([]sqldb.Row, error) {
+func (s *Store) rowsOf(ctx context.Context, writes []write, a *sqldb.Arena) ([]sqldb.Row, error) {
+	a.Reset()
 	order := make([]int, len(writes))
 	for i := range order {
 		order[i] = i
@@ -143,7 +146,7 @@ func (s *Store) rowsOf(ctx context.Context, writes []write) ([]sqldb.Row, error)
 	err := s.db.use(ctx, func(db *sqldb.DB) error {
 		return db.Read(ctx, seqs, func(i int, r sqldb.Row) error {
 			if isOf(&writes[order[i]].Meta, r) {
-				rows[order[i]] = r.Clone()
+				rows[order[i]] = a.Clone(r)
 			}
 			return nil
 		})
@@ -177,7 +180,7 @@ func (s *Store) versionsIn(ctx context.Context, view *mvcc.View, q past.Query, a
 	var found []write
 	size := 0
 	read := func() error {
-		err := s.readWrites(ctx, found, admit, func(w write, r sqldb.Row) error { return fn(past.Version{Row: r, End: w.end}) })
+		err := s.readWrites(ctx, found, admit, nil, func(w write, r sqldb.Row) error { return fn(past.Version{Row: r, End: w.end}) })
 		found, size = found[:0], 0
 		return err
 	}

@@ -188,8 +188,8 @@ func TestSnapshotForSlowReader(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer slow.Body.Close()
-	value := strings.Repeat("x", 1<<20)
-	for range 140 { // it is late after 128 MiB
+	value := "k8s:enc:" + strings.Repeat("x", 1<<20) // stays whole
+	for range 140 {                                  // it is late after 128 MiB
 		f.must(put("a", value))
 	}
 	next := within(t, "the move of the rest", func() error {

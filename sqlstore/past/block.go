@@ -32,6 +32,10 @@ const (
 	// blockBytes is the size at which a block is complete, before compression. To read one version, the whole block is
 	// decompressed.
 	blockBytes = 64 << 10
+	// blockVersions is the number of versions for which a block may grow to largeBlockBytes. Most of the space and the
+	// time goes into the first version of a block, and six Pods fill blockBytes.
+	blockVersions   = 48
+	largeBlockBytes = 512 << 10
 	// blockWindow is how far back zstd looks for repetitions.
 	blockWindow = 256 << 10
 	// maxBlock bounds the memory that a damaged block can claim. No version is larger than the largest request.
@@ -40,8 +44,9 @@ const (
 
 // packer encodes and compresses versions. It is used by one goroutine at a time.
 type packer struct {
-	encoder *zstd.Encoder
-	raw     []byte
+	encoder  *zstd.Encoder
+	raw      []byte
+	versions int // in raw
 }
 
 func newPacker() *packer {
@@ -57,8 +62,14 @@ func newPacker() *packer {
 // size returns the bytes in the open block.
 func (p *packer) size() int { return len(p.raw) }
 
+// full says whether the open block is complete.
+func (p *packer) full() bool {
+	return len(p.raw) >= blockBytes && p.versions >= blockVersions || len(p.raw) >= largeBlockBytes
+}
+
 // add appends a version to the open block. The block has its own copy afterwards.
 func (p *packer) add(v *Version) {
+	p.versions++
 	b := p.raw
 	b = binary.AppendUvarint(b, uint64(len(v.Key)))
 	b = append(b, v.Key...)
@@ -76,7 +87,7 @@ func (p *packer) add(v *Version) {
 // pack returns the compressed block and begins the next one.
 func (p *packer) pack() []byte {
 	data := p.encoder.EncodeAll(p.raw, nil)
-	p.raw = p.raw[:0]
+	p.raw, p.versions = p.raw[:0], 0
 	return data
 }
 

@@ -34,8 +34,15 @@ func (m moments) write(ctx context.Context, tx *sql.Tx) error {
 		"INSERT INTO moment VALUES (?, ?) ON CONFLICT DO UPDATE SET revision = max(revision, excluded.revision)":   m.highest,
 		"INSERT INTO proposed VALUES (?, ?) ON CONFLICT DO UPDATE SET revision = min(revision, excluded.revision)": m.lowest,
 	} {
+		if len(rows) == 0 {
+			continue
+		}
+		insert, err := tx.PrepareContext(ctx, statement) // the end of the transaction closes it
+		if err != nil {
+			return err
+		}
 		for second, revision := range rows {
-			if _, err := tx.ExecContext(ctx, statement, second, revision); err != nil {
+			if _, err := insert.ExecContext(ctx, second, revision); err != nil {
 				return err
 			}
 		}

@@ -83,7 +83,7 @@ func (r *Run) Add(ctx context.Context, resource string, v *Version) {
 	r.open.last = v.Key
 	r.open.oldest = min(r.open.oldest, v.Revision)
 	r.moments.add(v.Revision, v.Time)
-	if r.packer.add(v); r.packer.size() >= blockBytes {
+	if r.packer.add(v); r.packer.full() {
 		r.complete(ctx)
 	}
 }

@@ -36,7 +36,7 @@ type Copy struct {
 	eraser *eraser      // nil if the file has no pointer map
 	page   []byte       // at hand
 	rest   []byte       // of that page
-	row    []byte       // the bytes of the row that Next gave last
+	row    Arena        // the bytes of the row that Next gave last
 	sum    contentSum   // of the rows that Next has given
 	given  int64        // bytes
 	ending error        // what Read returns from now on; nil while there is more
@@ -189,12 +189,8 @@ func (cp *Copy) Next() (Row, error) {
 func (cp *Copy) rowOf(c *sqlite.Row) (Row, error) {
 	cp.sum.add(tableStored, c)
 	r, err := cp.c.rowOf(c)
-	cp.row = append(append(cp.row[:0], r.Key...), r.Value...)
-	r.Key = cp.row[:len(r.Key):len(r.Key)]
-	if !r.Tombstone {
-		r.Value = cp.row[len(r.Key):]
-	}
-	return r, err
+	cp.row.Reset()
+	return cp.row.Clone(r), err
 }
 
 // NextMeta is Next without the values. It counts for itself: both give all rows.

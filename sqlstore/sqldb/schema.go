@@ -43,7 +43,7 @@ var objectsSQL string
 var schemaSteps = [SchemaVersion]string{schemaSQL, schema2SQL, schema3SQL, schema4SQL}
 
 // upgradeScript returns the script that upgrades a file of a version, as one transaction. Version 3 has changed the
-// columns of rows, so the sum of an older file is deleted, and computed again. Later sums stay right: see contentSum.of.
+// columns of rows, so the sum of an older file is deleted, and computed again. See also contentSum.of.
 func upgradeScript(version int64) string {
 	script := "BEGIN;\n" + strings.Join(schemaSteps[version:], "\n")
 	if version < 3 {

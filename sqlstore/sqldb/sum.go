@@ -47,7 +47,7 @@ var summed = []string{tableStored, tableHistory, "base", "lease", "alarm", "memb
 // contentSum is the sum of a database's content, for the transaction that is open.
 type contentSum struct {
 	applied, total uint64
-	// saved is the bytes of all whole values, less those of their differences and bases. noted is what the setting says.
+	// saved is the bytes of all whole values, less those of their differences and bases. noted is the setting.
 	saved, noted int64
 
 	unknown bool   // a row that was changed or deleted could not be read

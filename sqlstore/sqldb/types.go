@@ -38,6 +38,31 @@ func (r Row) Clone() Row {
 	return r
 }
 
+// Arena is memory for rows that are needed for a short time. A compaction reads every value of the store, and would
+// otherwise leave as much garbage. The zero value is ready.
+type Arena struct{ bytes []byte }
+
+// Clone returns the row with bytes that are valid until Reset. A nil Arena gives it bytes of its own.
+func (a *Arena) Clone(r Row) Row {
+	if a == nil {
+		return r.Clone()
+	}
+	start := len(a.bytes)
+	a.bytes = append(append(a.bytes, r.Key...), r.Value...)
+	value, end := start+len(r.Key), len(a.bytes)
+	if r.Key = a.bytes[start:value:value]; !r.Tombstone {
+		r.Value = notNil(a.bytes[value:end:end])
+	}
+	return r
+}
+
+// Reset ends the life of all rows of the Arena, which may be nil.
+func (a *Arena) Reset() {
+	if a != nil {
+		a.bytes = a.bytes[:0]
+	}
+}
+
 // RowMeta is a Row without its value, as Load delivers it.
 type RowMeta struct {
 	Seq, Revision, Sub             int64

@@ -37,7 +37,7 @@ func writtenAs(t *testing.T, version, n int) Options {
 	return o
 }
 
-// TestUpgradeOfVersion3 checks that the upgrade neither reads nor writes rows, and that old and new rows go on together.
+// TestUpgradeOfVersion3 checks that the upgrade neither reads nor writes rows, and that new rows join the old ones.
 func TestUpgradeOfVersion3(t *testing.T) {
 	const rows = 2000
 	o := writtenAs(t, 3, rows)

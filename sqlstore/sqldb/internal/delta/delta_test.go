@@ -58,7 +58,11 @@ func wantValue(t *testing.T, d Delta, base, value []byte) {
 func TestEditsTakeLittleSpace(t *testing.T) {
 	for seed := range uint64(500) {
 		rng := rand.New(rand.NewPCG(seed, 1))
-		base, edits := bytes.ReplaceAll(noise(rng, rng.IntN(20_000)), []byte{Erased}, nil), rng.IntN(10)
+		size := rng.IntN(20_000)
+		if seed%100 == 0 {
+			size *= 100 // has a longer stride
+		}
+		base, edits := bytes.ReplaceAll(noise(rng, size), []byte{Erased}, nil), rng.IntN(10)
 		if d := roundTrip(t, base, edited(rng, base, edits)); d.Size() > 30+200*edits {
 			t.Errorf("seed %d: %d edits take %d bytes: %s", seed, edits, d.Size(), d.Pieces)
 		}

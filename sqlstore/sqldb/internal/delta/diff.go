@@ -13,8 +13,9 @@ import (
 const (
 	// window is the number of bytes by which a match is found. Objects repeat short texts, such as the names of fields.
 	window = 16
-	// stride is the distance between the indexed places of a base. It is small enough to find each match of minMatch.
-	stride = 8
+	// minStride is the distance between the indexed places of a base. It is small enough to find each match of minMatch.
+	// A base of more than 512 KiB has a longer stride, so that 16 bits can number the places.
+	minStride = 8
 	// minMatch is the shortest match that takes less space as a piece.
 	minMatch = 24
 	// patience is the number of bytes without a match after which the search takes a longer step. So it passes quickly
@@ -25,22 +26,24 @@ const (
 // Base is a value with an index of its content.
 type Base struct {
 	bytes  []byte
-	places []uint32 // by the hash of the window there
-	shift  uint8    // makes an index of places from a hash
+	places []uint16 // in strides, by the hash of the window there
+	stride int
+	shift  uint8 // makes an index of places from a hash
 }
 
 // NewBase indexes a value, which must not change while the Base is in use.
 func NewBase(value []byte) *Base {
+	stride := minStride << bits.Len(uint(len(value)/minStride>>16))
 	width := bits.Len(uint(len(value) / stride))
-	b := &Base{bytes: value, places: make([]uint32, 1<<width), shift: uint8(64 - width)}
-	for at := 0; at+window <= len(value); at += stride {
-		b.places[b.hash(value[at:])] = uint32(at)
+	b := &Base{bytes: value, places: make([]uint16, 1<<width), stride: stride, shift: uint8(64 - width)}
+	for i := 0; i*stride+window <= len(value); i++ {
+		b.places[b.hash(value[i*stride:])] = uint16(i)
 	}
 	return b
 }
 
 // Size returns the bytes of memory that the Base holds.
-func (b *Base) Size() int { return len(b.bytes) + 4*len(b.places) }
+func (b *Base) Size() int { return len(b.bytes) + 2*len(b.places) }
 
 func (b *Base) hash(text []byte) uint64 {
 	const odd1, odd2 = 0x9e3779b97f4a7c15, 0xc2b2ae3d27d4eb4f
@@ -84,7 +87,7 @@ func (d *Delta) Diff(b *Base, value []byte, limit int) bool {
 		// Most changes keep the length of a field, so the base goes on as the value does.
 		from := next + at - done
 		if !b.has(from, value[at:]) {
-			if from = int(b.places[b.hash(value[at:])]); !b.has(from, value[at:]) {
+			if from = b.stride * int(b.places[b.hash(value[at:])]); !b.has(from, value[at:]) {
 				at += (at-done)/patience | 1 // an even step could miss all indexed places
 				continue
 			}
