@@ -17,9 +17,8 @@ import (
 
 // smallPuts puts values of 256 bytes. perSecond is as in load.
 func smallPuts(c *client, perSecond int, d time.Duration) load {
-	v := value(256, rand.New(rand.NewPCG(1, 1)))
 	return load{callers: 100, perSecond: perSecond, duration: d, op: func(ctx context.Context, i int, rng *rand.Rand) error {
-		return c.put(ctx, i, fmt.Sprintf("/registry/configmaps/bench-%04d/%04d", i, rng.IntN(100)), v)
+		return c.put(ctx, i, fmt.Sprintf("/registry/configmaps/bench-%04d/%04d", i, rng.IntN(100)), anyValue(256))
 	}}
 }
 

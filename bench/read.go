@@ -99,9 +99,8 @@ func streamPods(n int) func(context.Context, *server) (measurement, error) {
 			return measurement{}, err
 		}
 		defer c.close()
-		v := value(10_000, rand.New(rand.NewPCG(1, 1)))
 		if _, err := fill(ctx, c, n, func(i int) *pb.PutRequest {
-			return &pb.PutRequest{Key: []byte(podKey(i)), Value: v}
+			return &pb.PutRequest{Key: []byte(podKey(i)), Value: anyValue(10_000)}
 		}); err != nil {
 			return measurement{}, err
 		}

@@ -115,19 +115,18 @@ func soakServer(ctx context.Context, cfg config, s *server, data string, out io.
 // one lists a page of them.
 func mixedRequests(ctx context.Context, c *client, pods int) (operation, error) {
 	const callers, own = 100, 10
-	v := value(podBytes, rand.New(rand.NewPCG(1, 1)))
 	revisions, err := fill(ctx, c, callers*own, func(n int) *pb.PutRequest {
-		return &pb.PutRequest{Key: leaseKey(n), Value: v[:leaseBytes]}
+		return &pb.PutRequest{Key: leaseKey(n), Value: anyValue(leaseBytes)}
 	})
 	return func(ctx context.Context, i int, rng *rand.Rand) error {
 		switch dice := rng.IntN(100); {
 		case dice < 60:
 			n := i*own + rng.IntN(own)
-			revision, err := updateLease(ctx, c, n, revisions[n], v[:leaseBytes])
+			revision, err := updateLease(ctx, c, n, revisions[n], anyValue(leaseBytes))
 			revisions[n] = revision
 			return err
 		case dice < 80:
-			return c.put(ctx, i, podKey(rng.IntN(pods)), v)
+			return c.put(ctx, i, podKey(rng.IntN(pods)), anyValue(podBytes))
 		case dice < 99:
 			_, err := c.kv(i).Range(ctx, &pb.RangeRequest{Key: []byte(podKey(rng.IntN(pods)))})
 			return err

@@ -77,9 +77,8 @@ func besideStreams(n int, d time.Duration) func(context.Context, *server) (measu
 			return measurement{}, err
 		}
 		defer c.close()
-		v := value(podBytes, rand.New(rand.NewPCG(1, 1)))
 		return load{callers: 100, duration: d, op: func(ctx context.Context, i int, rng *rand.Rand) error {
-			return c.put(ctx, i, namespace(rng.IntN(n))+"event", v)
+			return c.put(ctx, i, namespace(rng.IntN(n))+"event", anyValue(podBytes))
 		}}.measure(ctx, s)
 	}
 }

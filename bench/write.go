@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"sync"
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -20,6 +21,15 @@ func value(n int, rng *rand.Rand) []byte {
 		v[i] = byte('a' + rng.IntN(26))
 	}
 	return v
+}
+
+// letters is what anyValue cuts its values from.
+var letters = sync.OnceValue(func() []byte { return value(32<<20, rand.New(rand.NewPCG(1, 1))) })
+
+// anyValue returns n bytes that are not similar to the last ones. keelson would store equal values in almost no space.
+func anyValue(n int) []byte {
+	at := rand.IntN(len(letters()) - n)
+	return letters()[at : at+n : at+n]
 }
 
 // putLoad puts values of so many bytes under keys of which each caller has some of its own.
@@ -35,9 +45,8 @@ func (l putLoad) run(ctx context.Context, s *server) (measurement, error) {
 	}
 	defer c.close()
 	const keys = 100
-	v := value(l.bytes, rand.New(rand.NewPCG(1, 1)))
 	return load{callers: l.callers, duration: l.duration, op: func(ctx context.Context, i int, rng *rand.Rand) error {
-		return c.put(ctx, i, fmt.Sprintf("/registry/configmaps/bench-%04d/%04d", i, rng.IntN(keys)), v)
+		return c.put(ctx, i, fmt.Sprintf("/registry/configmaps/bench-%04d/%04d", i, rng.IntN(keys)), anyValue(l.bytes))
 	}}.measure(ctx, s)
 }
 
@@ -63,15 +72,16 @@ func (l leaseLoad) run(ctx context.Context, s *server) (measurement, error) {
 		return measurement{}, err
 	}
 	defer c.close()
-	v := value(leaseBytes, rand.New(rand.NewPCG(1, 1)))
-	revisions, err := fill(ctx, c, l.nodes, func(n int) *pb.PutRequest { return &pb.PutRequest{Key: leaseKey(n), Value: v} })
+	revisions, err := fill(ctx, c, l.nodes, func(n int) *pb.PutRequest {
+		return &pb.PutRequest{Key: leaseKey(n), Value: anyValue(leaseBytes)}
+	})
 	if err != nil {
 		return measurement{}, err
 	}
 	own := l.nodes / l.callers
 	update := func(ctx context.Context, i int, rng *rand.Rand) error {
 		n := i*own + rng.IntN(own)
-		revision, err := updateLease(ctx, c, n, revisions[n], v)
+		revision, err := updateLease(ctx, c, n, revisions[n], anyValue(leaseBytes))
 		revisions[n] = revision
 		return err
 	}

@@ -52,7 +52,7 @@ type packer struct {
 func newPacker() *packer {
 	// One goroutine and small tables: compaction is in no hurry, and memory matters.
 	encoder, err := zstd.NewWriter(nil, zstd.WithEncoderConcurrency(1), zstd.WithLowerEncoderMem(true),
-		zstd.WithEncoderLevel(zstd.SpeedDefault), zstd.WithWindowSize(blockWindow))
+		zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithWindowSize(blockWindow))
 	if err != nil {
 		panic(fmt.Sprintf("past: zstd refuses constant options: %v", err)) // the options never change
 	}

@@ -15,18 +15,20 @@
 //	   prefix of them. Persist returns an index only when a loss of power can't
 //	   take it back.
 //	7  The backlog is bounded by Options.BacklogBytes, connections by ReadConns,
-//	   transactions by TxRows and TxBytes, SQLite's caches by CacheBytes, open
-//	   copies by Copies, and the -wal file by CheckpointBytes unless a reader or
-//	   copy holds it. A copy holds at most 256 MiB, or the database's size if
-//	   that is more. Stats shows the sizes.
+//	   transactions by TxRows and TxBytes, SQLite's caches by CacheBytes, cached
+//	   bases and families by constants, open copies by Copies, and the -wal file
+//	   by CheckpointBytes unless a reader or copy holds it. A copy holds at most
+//	   256 MiB, or the database's size if that is more. Stats shows the sizes.
 //	8  A file that is not a keelson database, is newer, or is damaged is refused
 //	   before anything is written to it.
+//
+// A value may be stored as its difference from a base: see share.go and trim.go. All readers return whole values.
 //
 // A deleted row leaves no bytes in a Copy, and soon none in the files: see erase.go.
 //
 // The schema is public: docs/schema.md describes it, and schema.go has its versions. Open upgrades older files. Any
 // SQLite tool may read the file while the node runs, but no other process may write it: see guard_unix.go.
 //
-// Allowed imports: its own package sqlite, SQLite's constants, clockwork, zap, the standard library. Nothing else of
-// keelson.
+// Allowed imports: its own packages sqlite and delta, SQLite's constants, clockwork, zap, the standard library.
+// Nothing else of keelson.
 package sqldb

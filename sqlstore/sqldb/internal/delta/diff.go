@@ -13,7 +13,7 @@ import (
 const (
 	// window is the number of bytes by which a match is found. Objects repeat short texts, such as the names of fields.
 	window = 16
-	// minStride is the distance between the indexed places of a base. It is small enough to find each match of minMatch.
+	// minStride is the distance between the indexed places of a base. It is short enough for each match of minMatch.
 	// A base of more than 512 KiB has a longer stride, so that 16 bits can number the places.
 	minStride = 8
 	// minMatch is the shortest match that takes less space as a piece.
