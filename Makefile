@@ -126,7 +126,7 @@ test-processes: ## Test server processes: conformance, model, etcdctl, crashes, 
 
 .PHONY: test-bench
 test-bench: ## Run each row of the benchmark once with tiny sizes.
-	cd bench && $(GO) test -count=1 -timeout 20m ./...
+	cd bench && $(GO) test -count=1 -timeout 20m -parallel 3 ./... # they mostly wait
 
 .PHONY: bench-million
 bench-million: ## Compare keelson with etcd when each has a million objects. Takes about 15 minutes, and 10 GB below /var/tmp.
