@@ -108,7 +108,7 @@ func run(ctx context.Context, o options) error {
 		}
 		for _, kind := range order {
 			say(fmt.Sprintf("round %d of %d: %s", round+1, o.rounds, kind))
-			measured, err := runRound(ctx, o.work, controlplane.Options{
+			measured, used, err := runRound(ctx, o.work, controlplane.Options{
 				Dir:         filepath.Join(dir, fmt.Sprintf("%s-%d", kind, round)),
 				Store:       kind,
 				StoreBinary: storeBinaries[kind],
@@ -122,9 +122,10 @@ func run(ctx context.Context, o options) error {
 					s.cpu.Seconds(), s.api.Seconds(), s.wall.Seconds()))
 			}
 			results.add(kind, measured)
+			results.spaces[kind] = append(results.spaces[kind], used)
 		}
 	}
-	fmt.Print(results.markdown(o.work))
+	fmt.Print(results.markdown(o.work), "\n", results.spaceMarkdown())
 	return nil
 }
 
@@ -138,19 +139,26 @@ func prefixed(prefix, binary string) (string, error) {
 }
 
 // runRound starts a control plane, measures it and takes it down.
-func runRound(ctx context.Context, work workload, plan controlplane.Options) (_ []sample, err error) {
+func runRound(ctx context.Context, work workload, plan controlplane.Options) (_ []sample, used space, err error) {
 	startCtx, cancelStart := context.WithTimeout(ctx, startTimeout)
 	defer cancelStart()
 	cluster, err := controlplane.Start(startCtx, plan)
 	if err != nil {
-		return nil, err
+		return nil, used, err
 	}
 	defer func() {
 		if stopErr := cluster.Stop(context.WithoutCancel(ctx)); err == nil {
 			err = stopErr
 		}
+		if err == nil {
+			used.store, err = storeBytes(cluster.Store().Members()[0].DataDir())
+		}
 	}()
 	workCtx, cancelWork := context.WithTimeout(ctx, roundTimeout)
 	defer cancelWork()
-	return work.measure(workCtx, cluster)
+	samples, err := work.measure(workCtx, cluster)
+	if err == nil {
+		used.values, err = valueBytes(workCtx, cluster.Store())
+	}
+	return samples, used, err
 }

@@ -15,10 +15,12 @@ import (
 type results struct {
 	stores  []controlplane.StoreKind
 	samples map[controlplane.StoreKind]map[phase][]sample
+	spaces  map[controlplane.StoreKind][]space
 }
 
 func newResults(stores []controlplane.StoreKind) *results {
 	r := &results{stores: stores, samples: make(map[controlplane.StoreKind]map[phase][]sample)}
+	r.spaces = make(map[controlplane.StoreKind][]space)
 	for _, kind := range stores {
 		r.samples[kind] = make(map[phase][]sample)
 	}
@@ -56,7 +58,7 @@ func cpuSeconds(s sample) float64 { return s.cpu.Seconds() }
 
 // median of one figure over the samples, of which there is at least one; the
 // mean of the middle two when their number is even.
-func median(samples []sample, figure func(sample) float64) float64 {
+func median[S any](samples []S, figure func(S) float64) float64 {
 	figures := make([]float64, len(samples))
 	for i, s := range samples {
 		figures[i] = figure(s)

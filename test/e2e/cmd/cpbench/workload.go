@@ -7,7 +7,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
+	"math/rand/v2"
 	"sync"
 	"time"
 
@@ -134,7 +134,6 @@ func createConfigMaps(ctx context.Context, client kubernetes.Interface, count in
 		numbers <- i
 	}
 	close(numbers)
-	payload := strings.Repeat("x", configMapBytes)
 	errs := make(chan error, writers)
 	var group sync.WaitGroup
 	for range writers {
@@ -142,7 +141,7 @@ func createConfigMaps(ctx context.Context, client kubernetes.Interface, count in
 			for i := range numbers {
 				_, err := client.CoreV1().ConfigMaps(namespace).Create(ctx, &corev1.ConfigMap{
 					ObjectMeta: metav1.ObjectMeta{Name: fmt.Sprintf("bench-%05d", i)},
-					Data:       map[string]string{"payload": payload},
+					Data:       map[string]string{"payload": payload(i)},
 				}, metav1.CreateOptions{})
 				if err != nil {
 					errs <- err
@@ -158,6 +157,15 @@ func createConfigMaps(ctx context.Context, client kubernetes.Interface, count in
 		all = append(all, err)
 	}
 	return errors.Join(all...)
+}
+
+// payload returns the content of ConfigMap n. Equal contents would flatter a store that shares bytes between values.
+func payload(n int) string {
+	rng, letters := rand.New(rand.NewPCG(uint64(n), 1)), make([]byte, configMapBytes)
+	for i := range letters {
+		letters[i] = byte('a' + rng.IntN(26))
+	}
+	return string(letters)
 }
 
 func emptyDeployment() *appsv1.Deployment {

@@ -1,0 +1,74 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package main
+
+import (
+	"context"
+	"fmt"
+	"io/fs"
+	"path/filepath"
+	"strings"
+	"syscall"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"keelson.io/keelson/test/e2e/controlplane"
+)
+
+// space is what a store has at the end of a round, in bytes.
+type space struct{ values, store int64 }
+
+// valueBytes is the size of all versions of all values. A round ends before kube-apiserver has compacted any.
+func valueBytes(ctx context.Context, store *controlplane.Datastore) (size int64, err error) {
+	client, err := clientv3.New(clientv3.Config{Endpoints: store.ClientURLs(), TLS: store.ClientTLS()})
+	if err != nil {
+		return 0, err
+	}
+	defer func() { _ = client.Close() }() // it has only read
+	now, err := client.Get(ctx, "revision")
+	if err != nil {
+		return 0, err
+	}
+	for resp := range client.Watch(ctx, "", clientv3.WithPrefix(), clientv3.WithRev(1)) {
+		if err := resp.Err(); err != nil {
+			return 0, fmt.Errorf("read all versions: %w", err)
+		}
+		for _, event := range resp.Events {
+			size += int64(len(event.Kv.Value))
+		}
+		if n := len(resp.Events); n > 0 && resp.Events[n-1].Kv.ModRevision >= now.Header.Revision {
+			return size, nil
+		}
+	}
+	return 0, fmt.Errorf("read all versions: %w", ctx.Err())
+}
+
+// storeBytes is the allocated space of a member's store, without the log. The member must have stopped: until then,
+// SQLite's -wal file has whatever has come since the last checkpoint.
+func storeBytes(dataDir string) (size int64, err error) {
+	err = filepath.WalkDir(filepath.Join(dataDir, "member", "snap"), func(path string, entry fs.DirEntry, err error) error {
+		if err != nil || entry.IsDir() {
+			return err
+		}
+		var stat syscall.Stat_t
+		err = syscall.Stat(path, &stat)
+		size += stat.Blocks * 512
+		return err
+	})
+	return size, err
+}
+
+// spaceMarkdown is the table of the medians of space.
+func (r *results) spaceMarkdown() string {
+	var b strings.Builder
+	b.WriteString("| store | all versions of all values MB | store MB | store against its values |\n")
+	b.WriteString("| --- | --- | --- | --- |\n")
+	for _, kind := range r.stores {
+		fmt.Fprintf(&b, "| %s | %.1f | %.1f | %.2f |\n", kind,
+			median(r.spaces[kind], func(s space) float64 { return float64(s.values) / 1e6 }),
+			median(r.spaces[kind], func(s space) float64 { return float64(s.store) / 1e6 }),
+			median(r.spaces[kind], func(s space) float64 { return float64(s.store) / float64(s.values) }))
+	}
+	return b.String()
+}
