@@ -5,7 +5,8 @@
 // its tools from their Go modules. A test needs only a Go toolchain, and git for earlier releases.
 //
 // Place on the request's path: none. Only test packages import this package, and it imports no package of the server.
-// It controls a server by its command line only.
+// It controls a server by its command line only. It also makes values that share bases in the store, and values that
+// don't.
 //
 // Guarantees:
 //
