@@ -40,7 +40,7 @@ type maintenanceService struct {
 }
 
 // Status describes this member. It works without a leader. The version is that of the etcd release that keelson is
-// compatible with.
+// compatible with. The sizes count whole values, because clients compare them with the quota.
 func (s *maintenanceService) Status(context.Context, *pb.StatusRequest) (*pb.StatusResponse, error) {
 	log, db := s.log.Status(), s.store.Stats().DB
 	resp := &pb.StatusResponse{
@@ -50,8 +50,8 @@ func (s *maintenanceService) Status(context.Context, *pb.StatusRequest) (*pb.Sta
 		RaftIndex:        log.CommitIndex,
 		RaftAppliedIndex: log.AppliedIndex,
 		RaftTerm:         log.Term,
-		DbSize:           db.TotalBytes,
-		DbSizeInUse:      db.TotalBytes - db.FreeBytes,
+		DbSize:           db.TotalBytes + db.SavedBytes,
+		DbSizeInUse:      db.TotalBytes + db.SavedBytes - db.FreeBytes,
 		DbSizeQuota:      s.opts.QuotaBackendBytes,
 		IsLearner:        log.Learner,
 	}

@@ -44,9 +44,10 @@ func (a *assembly) newQuota() *quota.Quota {
 		Clock: a.opts.Clock, Logger: a.opts.Logger,
 		Bytes: a.opts.QuotaBackendBytes, AsEtcd: a.opts.QuotaAsEtcd, Reserve: a.reserve,
 		Ledger: a.Ledger, Read: a.readStored,
+		// Values count whole, because kube-apiserver's memory and the way back to etcd depend on their size.
 		Used: func() int64 {
 			s := a.Store.Stats().DB
-			return s.TotalBytes - s.FreeBytes - s.EmptyBytes + s.BacklogBytes
+			return s.TotalBytes + s.SavedBytes - s.FreeBytes - s.EmptyBytes + s.BacklogBytes
 		},
 		Flush:    a.Store.Flush,
 		MemberID: a.self.memberID,

@@ -16,8 +16,11 @@ type StoreStats struct {
 	// CompactedVersions counts versions of keys that compactions have removed.
 	CompactedVersions int64
 
-	// DBBytes is the size of the database's file, DBInUseBytes the part of it that is not free pages.
+	// DBBytes is the size that the database's file would have with whole values, DBInUseBytes the part of it that is
+	// not free pages.
 	DBBytes, DBInUseBytes int64
+	// FileBytes is the size of the file, in which similar values share their bytes.
+	FileBytes int64
 	// WALBytes is the size of SQLite's own write-ahead log.
 	WALBytes int64
 	// WALReaders is the number of other processes whose reads keep this log from being truncated.
@@ -69,11 +72,13 @@ var storeFigures = []figure[StoreStats]{
 		func(s StoreStats) int64 { return s.Events }),
 	storeGauge("etcd_debugging_mvcc_pending_events_total", "Events that wait to be sent.",
 		func(s StoreStats) int64 { return s.PendingEvents }),
-	storeGauge("etcd_mvcc_db_total_size_in_bytes", "Size of the database file.",
+	storeGauge("etcd_mvcc_db_total_size_in_bytes", "Size of the database, with all values counted whole.",
 		func(s StoreStats) int64 { return s.DBBytes }),
-	storeGauge("etcd_mvcc_db_total_size_in_use_in_bytes", "Size of the database file without its free pages.",
+	storeGauge("etcd_mvcc_db_total_size_in_use_in_bytes", "Size of the database without its free pages, with all values counted whole.",
 		func(s StoreStats) int64 { return s.DBInUseBytes }),
 
+	storeGauge("keelson_store_file_bytes", "Size of the database file, in which similar values share their bytes.",
+		func(s StoreStats) int64 { return s.FileBytes }),
 	storeGauge("keelson_store_wal_bytes", "Size of SQLite's write-ahead log, which checkpoints truncate.",
 		func(s StoreStats) int64 { return s.WALBytes }),
 	storeGauge("keelson_store_wal_readers", "Other processes whose reads keep SQLite's write-ahead log from being truncated.",

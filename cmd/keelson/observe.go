@@ -43,9 +43,10 @@ func (o *observed) storeStats() metrics.StoreStats {
 		return metrics.StoreStats{}
 	}
 	s := store.Stats()
+	whole := s.DB.TotalBytes + s.DB.SavedBytes
 	return metrics.StoreStats{
 		Keys: s.Keys, Revision: s.Revision, CompactRevision: s.CompactRevision, CompactedVersions: s.CompactedRows,
-		DBBytes: s.DB.TotalBytes, DBInUseBytes: s.DB.TotalBytes - s.DB.FreeBytes, WALBytes: s.DB.WALBytes,
+		DBBytes: whole, DBInUseBytes: whole - s.DB.FreeBytes, FileBytes: s.DB.TotalBytes, WALBytes: s.DB.WALBytes,
 		WALReaders: int64(s.DB.WALReaders), WriterFailing: s.DB.Err != nil,
 		BacklogBytes: s.DB.BacklogBytes, BacklogRows: int64(s.DB.BacklogRows), BacklogLimitBytes: s.DB.BacklogLimitBytes,
 		CommittedRows: s.DB.CommittedRows, Checkpoints: s.DB.Checkpoints, PendingDeletes: s.DB.PendingDeletes,
