@@ -8,6 +8,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"io"
 	"math"
 )
 
@@ -77,6 +78,13 @@ func refuse(head []byte) error {
 
 // headerBytes are enough for statedSize: bbolt's second header is on its second page, and a page has up to 64 KiB.
 const headerBytes = 64<<10 + headBytes
+
+// StatedSize reads the header of a keelson database or an etcd backend file. It returns the size in bytes that the
+// header states, and a reader of the whole file. Errors: those of r.
+func StatedSize(r io.Reader) (size int64, whole io.Reader, err error) {
+	head, err := io.ReadAll(io.LimitReader(r, headerBytes))
+	return statedSize(head), io.MultiReader(bytes.NewReader(head), r), err
+}
 
 // statedSize returns the size in bytes that the header of a database states.
 func statedSize(head []byte) int64 {

@@ -16,6 +16,8 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"keelson.io/keelson/cmd/datadir"
+	"keelson.io/keelson/sqlstore/backend"
 	"keelson.io/keelson/test/harness"
 )
 
@@ -123,5 +125,31 @@ func TestKineBehindLink(t *testing.T) {
 		if out, code := try(t, "migrate", command, where[0]); code == 0 || !strings.Contains(out, "takes the data directory of a member") {
 			t.Errorf("%s: exit code %d\n%s", command, code, out)
 		}
+	}
+}
+
+// TestUndoOfSharedValues plans the way back for a store whose file is much smaller than its values. The space must
+// suffice for etcd's file, and the plan must not take the small file for the size of the data.
+func TestUndoOfSharedValues(t *testing.T) {
+	t.Parallel()
+	s := harness.Start(t, harness.Keelson, harness.Options{})
+	s.PutSimilar(t, 300, 10_000)
+	s.Stop()
+	var plan struct {
+		From        struct{ StoreBytes int64 }
+		NeededBytes int64
+	}
+	from := "--from=" + s.DataDir()
+	out, err := exec.CommandContext(t.Context(), harness.Build(t, harness.Keelsonctl), "migrate", "undo", from, "--dry-run", "-o=json").Output()
+	if err := errors.Join(err, json.Unmarshal(out, &plan)); err != nil {
+		t.Fatalf("%v\n%s", err, out)
+	}
+	keelsonctl(t.Context(), t, "migrate", "undo", from)
+	file, err := os.Stat(datadir.New(s.DataDir(), "").Backend())
+	if err != nil {
+		t.Fatal(err)
+	}
+	if asked := plan.NeededBytes - backend.SpareBytes; asked < file.Size() || asked > 2*file.Size() || plan.From.StoreBytes > file.Size()/3 {
+		t.Errorf("etcd's file has %d bytes, and the plan was\n%s", file.Size(), out)
 	}
 }

@@ -19,19 +19,14 @@ import (
 	"keelson.io/keelson/cmd/datadir"
 	"keelson.io/keelson/raftlog/disk"
 	"keelson.io/keelson/sqlstore/space"
+	"keelson.io/keelson/sqlstore/sqldb"
 )
 
 // machine examines the directories of a member, and the process that uses them.
 func (e *examination) machine(ctx context.Context, dir datadir.Dir) {
 	e.access(dir.Data)
-	store := uint64(0)
-	for _, path := range []string{dir.Store(), dir.Backend()} {
-		if info, err := os.Stat(path); err == nil {
-			store = max(store, uint64(info.Size()))
-		}
-	}
 	at := space.For(reserveOf(dir))
-	free := e.space(dir.Data, store, at)
+	free := e.space(dir.Data, wholeBytes(ctx, dir), at)
 	if _, err := os.Stat(dir.WAL); errors.Is(err, fs.ErrNotExist) {
 		e.add(finding{levelWarning, "log", dir.WAL, "there is no write-ahead log", "If the member has --wal-dir, name that directory."})
 	} else {
@@ -43,6 +38,22 @@ func (e *examination) machine(ctx context.Context, dir datadir.Dir) {
 		}
 	}
 	e.process(dir)
+}
+
+// wholeBytes returns the size of the store in a directory with whole values, as a snapshot in etcd's format has them.
+func wholeBytes(ctx context.Context, dir datadir.Dir) uint64 {
+	var own, etcds int64
+	if info, err := os.Stat(dir.Store()); err == nil {
+		own = info.Size()
+	}
+	// This may fail during a checkpoint of the member. The file's size is then all that is known.
+	if state, err := sqldb.Inspect(ctx, dir.Store()); err == nil {
+		own += state.SavedBytes()
+	}
+	if info, err := os.Stat(dir.Backend()); err == nil {
+		etcds = info.Size()
+	}
+	return uint64(max(own, etcds))
 }
 
 // onOneDisk says whether two directories are in one file system.
@@ -84,7 +95,7 @@ func (e *examination) space(dir string, store uint64, at space.Thresholds) (free
 		f.Level, f.Do = levelError, fmt.Sprintf("Free space now: a member refuses writes when less than %s are free.", humanize.IBytes(uint64(at.Writes)))
 	case free < store+uint64(at.History):
 		f.Level, f.Text = levelWarning, fmt.Sprintf("%s, which is less than the store has (%s)", f.Text, humanize.IBytes(store))
-		f.Do = "Free space: a snapshot needs room for a copy of the store."
+		f.Do = "Free space: a snapshot needs room for a copy of the store, with whole values."
 	}
 	e.add(f)
 	return free

@@ -35,6 +35,18 @@ func TestReserveOfMember(t *testing.T) {
 	}
 }
 
+// TestWholeBytes wants the size of a snapshot for a store whose file is much smaller.
+func TestWholeBytes(t *testing.T) {
+	t.Parallel()
+	const count, size = 100, 10_000
+	member := harness.Start(t, harness.Keelson, harness.Options{})
+	member.PutSimilar(t, count, size)
+	member.Stop()
+	if got := wholeBytes(t.Context(), datadir.New(member.DataDir(), "")); got < count*size || got > 2*count*size {
+		t.Errorf("%d bytes for values of %d", got, count*size)
+	}
+}
+
 func TestKeyOf(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "keelson.yaml")
 	harness.WriteFile(t, path, []byte("Disk-Reserve-Bytes: 10737418240\nforce-new-cluster: true\n"))

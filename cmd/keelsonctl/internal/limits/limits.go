@@ -16,11 +16,14 @@ const (
 	rowBytes, requestBytes = 64, 1024
 	// spareBytes is the least room for new writes. They must fit until kube-apiserver's next compaction.
 	spareBytes = 64 * mib
+	// olderPageBytes is the page size of older releases. They take over the store on the way back from an upgrade.
+	olderPageBytes = 16 << 10
 )
 
 // Meter measures the writes of a store. Its zero value is ready.
 type Meter struct {
-	bytes int64
+	// bytes is the space of the rows in SQLite, with whole values. rows is their size without unused space.
+	bytes, rows int64
 	// large has the size of an update of each key that exists, if the default limit refuses it.
 	large map[string]int64
 	// largestRequest is that of Request.
@@ -36,7 +39,8 @@ var defaults = func() (o etcdapi.Options) {
 // Write counts a write of a key, or its deletion, with a value of 0 bytes. The writes of a key must come in their
 // order.
 func (m *Meter) Write(key []byte, valueBytes int) {
-	m.bytes += space(int64(len(key) + valueBytes + rowBytes))
+	row := int64(len(key) + valueBytes + rowBytes)
+	m.bytes, m.rows = m.bytes+space(row), m.rows+row
 	// kube-apiserver names the key thrice: it compares, puts, or else gets.
 	update := int64(3*len(key) + valueBytes + requestBytes)
 	if update <= int64(defaults.MaxRequestBytes) {
@@ -55,9 +59,16 @@ func (m *Meter) Request(bytes int) {
 	m.largestRequest = max(m.largestRequest, int64(bytes))
 }
 
-// space returns what a row takes at most in SQLite. A row that is smaller than a page is never split.
+// EtcdBytes returns what the writes so far take at most in etcd's file. Package backend fills nine tenths of its pages.
+func (m *Meter) EtcdBytes() int64 { return m.rows + m.rows/8 }
+
+// space returns what a row takes at most in SQLite.
 func space(row int64) int64 {
-	const page = sqldb.DefaultPageSize
+	return max(spaceIn(sqldb.DefaultPageSize, row), spaceIn(olderPageBytes, row))
+}
+
+// spaceIn is space for one size of pages. A row that is smaller than a page is never split.
+func spaceIn(page, row int64) int64 {
 	if row > page {
 		return row + page/2
 	}
@@ -70,11 +81,11 @@ type Limits struct {
 	MaxRequestBytes   int64 `json:"maxRequestBytes"`
 }
 
-// Limits returns the values for the writes so far, in a store that takes at least fileBytes. They leave a quarter more
-// than is needed today.
-func (m *Meter) Limits(fileBytes int64) Limits {
+// Limits returns the values for the writes so far, in a store that takes at least storeBytes with whole values. They
+// leave a quarter more than is needed today.
+func (m *Meter) Limits(storeBytes int64) Limits {
 	l := Limits{defaults.QuotaBackendBytes, int64(defaults.MaxRequestBytes)}
-	store := max(m.bytes, fileBytes)
+	store := max(m.bytes, storeBytes)
 	l.QuotaBackendBytes = max(l.QuotaBackendBytes, wholeMiB(store+max(store/4, spareBytes)))
 	request := m.largestRequest
 	for _, update := range m.large {

@@ -4,6 +4,7 @@
 package limits
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -12,7 +13,9 @@ import (
 
 	"github.com/jonboulle/clockwork"
 
+	"keelson.io/keelson/sqlstore"
 	"keelson.io/keelson/sqlstore/sqldb"
+	"keelson.io/keelson/test/harness"
 )
 
 func TestFlags(t *testing.T) {
@@ -49,12 +52,13 @@ func TestFlags(t *testing.T) {
 
 // TestSpace compares the estimate with real files, also of rows that fill their pages badly.
 func TestSpace(t *testing.T) {
-	for _, size := range []int{500, 5500, 8200, 16_300, 16_400, 25_000, 100_000} {
+	for _, size := range []int{500, 2700, 4100, 5500, 8200, 16_300, 16_400, 25_000, 100_000} {
 		var m Meter
 		o := sqldb.Options{Path: filepath.Join(t.TempDir(), "keelson.db"), Clock: clockwork.NewRealClock()}
 		err := sqldb.Build(t.Context(), o, func(b *sqldb.Builder) error {
 			for i := range int64(4 * mib / size) {
-				row := sqldb.Row{Revision: i + 2, CreateRevision: i + 2, Version: 1, Key: fmt.Append(nil, "key", i), Value: make([]byte, size)}
+				value := []byte(harness.Noise(size))
+				row := sqldb.Row{Revision: i + 2, CreateRevision: i + 2, Version: 1, Key: fmt.Append(nil, "key", i), Value: value}
 				m.Write(row.Key, size)
 				if err := b.Add(row); err != nil {
 					return err
@@ -68,5 +72,26 @@ func TestSpace(t *testing.T) {
 		if info, err := os.Stat(o.Path); err != nil || info.Size() > m.bytes+m.bytes/10 {
 			t.Errorf("values of %d bytes: the estimate is %d bytes, and the file has %+v (%v)", size, m.bytes, info, err)
 		}
+		const emptyBytes = 64 << 10 // the other buckets, and the last pages
+		if etcd := etcdBytes(t, o); etcd > m.EtcdBytes()+emptyBytes {
+			t.Errorf("values of %d bytes: the estimate is %d bytes, and etcd's file has %d", size, m.EtcdBytes(), etcd)
+		}
 	}
+}
+
+// etcdBytes returns the size of a store in etcd's format.
+func etcdBytes(t *testing.T, o sqldb.Options) int64 {
+	t.Helper()
+	store, err := sqlstore.Open(t.Context(), sqlstore.Options{DB: o})
+	if err != nil {
+		t.Fatal(err)
+	}
+	snapshot, err := store.OpenBackend(t.Context())
+	if err == nil {
+		err = snapshot.Body.Close()
+	}
+	if err := errors.Join(err, store.Close(t.Context())); err != nil {
+		t.Fatal(err)
+	}
+	return snapshot.Size
 }

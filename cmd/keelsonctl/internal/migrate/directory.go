@@ -62,6 +62,9 @@ type summary struct {
 	Limits limits.Limits `json:"limits"`
 	// TemporaryBytes is the size of what the migration writes beside the new store, and removes.
 	TemporaryBytes int64 `json:"-"`
+	// EtcdBytes is the size of the rows in etcd's file. It may be many times StoreBytes, because etcd's values share no
+	// bytes.
+	EtcdBytes int64 `json:"-"`
 }
 
 func (s *summary) rows() [][]string {
@@ -120,7 +123,7 @@ func (d *directory) describe(ctx context.Context) (_ summary, err error) {
 	for _, e := range found.Entries {
 		meter.Request(len(e.GetData()))
 	}
-	s.Limits = meter.Limits(s.StoreBytes)
+	s.Limits, s.EtcdBytes = meter.Limits(s.StoreBytes+found.State.SavedBytes()), meter.EtcdBytes()
 	return s, err
 }
 
@@ -179,10 +182,11 @@ type plan struct {
 const bytesPerSecond = 20 << 20
 
 func newPlan(s summary, to target) (plan, error) {
-	p := plan{From: s, To: to.String(), NeededBytes: s.StoreBytes + s.TemporaryBytes, Seconds: 1 + s.StoreBytes/bytesPerSecond}
+	store, spare := s.StoreBytes, int64(0)
 	if to.kind == datadir.Etcd {
-		p.NeededBytes += backend.SpareBytes
+		store, spare = max(store, s.EtcdBytes), backend.SpareBytes
 	}
+	p := plan{From: s, To: to.String(), NeededBytes: store + spare + s.TemporaryBytes, Seconds: 1 + store/bytesPerSecond}
 	if to.Data != s.Directory && to.WAL == datadir.New(to.Data, "").WAL {
 		p.NeededBytes += wal.SegmentSizeBytes // of the new log
 	}

@@ -197,11 +197,10 @@ func (c *liveCopy) authRevision(ctx context.Context) (uint64, error) {
 
 // writeSnapshot writes the database as of a snapshot.
 func (c *liveCopy) writeSnapshot(ctx context.Context, path string) error {
-	_, size, err := source.DescribeMember(ctx, c.env, c.client)
-	if err != nil {
+	if _, err := source.DescribeMember(ctx, c.env, c.client); err != nil { // a download has no time limit
 		return err
 	}
-	return source.DownloadStore(ctx, c.env, c.client, path, size)
+	return source.DownloadStore(ctx, c.env, c.client, path)
 }
 
 // followWithLeases adds the writes since the snapshot, and returns the leases, with the time that they have left. Each

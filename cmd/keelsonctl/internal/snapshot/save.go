@@ -80,7 +80,7 @@ func (a *app) saveSnapshot(ctx context.Context, place archive.Place, format arch
 	}
 	defer func() { err = errors.Join(err, client.Close()) }()
 	client.SetEndpoints(client.Endpoints()[0]) // a snapshot comes from one member
-	origin, size, err := source.DescribeMember(ctx, a.Env, client)
+	origin, err := source.DescribeMember(ctx, a.Env, client)
 	if err != nil {
 		return nil, err
 	}
@@ -91,9 +91,9 @@ func (a *app) saveSnapshot(ctx context.Context, place archive.Place, format arch
 	defer func() { err = errors.Join(err, os.RemoveAll(temporary)) }()
 	path := filepath.Join(temporary, "db")
 	if format == archive.FormatNative {
-		err = source.DownloadNative(ctx, a.Env, client, path, size)
+		err = source.DownloadNative(ctx, a.Env, client, path)
 	} else {
-		err = source.Download(ctx, a.Env, client, path, size)
+		err = source.Download(ctx, a.Env, client, path)
 	}
 	if err != nil {
 		return nil, source.SpaceError(err)

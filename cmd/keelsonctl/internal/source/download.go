@@ -20,35 +20,35 @@ import (
 	"keelson.io/keelson/sqlstore/archive"
 )
 
-// DescribeMember asks a member who it is, and how large its store is.
-func DescribeMember(ctx context.Context, a *cli.Env, client *clientv3.Client) (archive.Origin, int64, error) {
+// DescribeMember asks a member who it is.
+func DescribeMember(ctx context.Context, a *cli.Env, client *clientv3.Client) (archive.Origin, error) {
 	endpoint := client.Endpoints()[0]
 	status, err := a.Connection.Status(ctx, client, endpoint)
 	if err != nil {
-		return archive.Origin{}, 0, a.Connection.Explain(endpoint, err)
+		return archive.Origin{}, a.Connection.Explain(endpoint, err)
 	}
 	return archive.Origin{
 		Time:      time.Now(),
 		ClusterID: archive.ID(status.Header.ClusterId), MemberID: archive.ID(status.Header.MemberId),
 		EtcdVersion: status.Version,
-	}, status.DbSize, nil
+	}, nil
 }
 
 // DownloadNative is DownloadStore, and asks a keelson for its own database, which needs no conversion.
-func DownloadNative(ctx context.Context, a *cli.Env, client *clientv3.Client, path string, size int64) error {
-	return DownloadStore(metadata.AppendToOutgoingContext(ctx, objectspb.NativeSnapshot, "1"), a, client, path, size)
+func DownloadNative(ctx context.Context, a *cli.Env, client *clientv3.Client, path string) error {
+	return DownloadStore(metadata.AppendToOutgoingContext(ctx, objectspb.NativeSnapshot, "1"), a, client, path)
 }
 
 // DownloadStore writes the store of a member to path, as a keelson database. What the member sends stands beside it for
 // a while.
-func DownloadStore(ctx context.Context, a *cli.Env, client *clientv3.Client, path string, size int64) (err error) {
+func DownloadStore(ctx context.Context, a *cli.Env, client *clientv3.Client, path string) (err error) {
 	received := path + ".snapshot"
 	defer func() {
 		if rm := os.Remove(received); !errors.Is(rm, fs.ErrNotExist) {
 			err = errors.Join(err, rm)
 		}
 	}()
-	if err := Download(ctx, a, client, received, size); err != nil {
+	if err := Download(ctx, a, client, received); err != nil {
 		return err
 	}
 	if err := archive.RemoveSum(ctx, received); err != nil {
@@ -58,7 +58,7 @@ func DownloadStore(ctx context.Context, a *cli.Env, client *clientv3.Client, pat
 }
 
 // Download writes what the member sends to a file. The caller checks the SHA-256 at its end.
-func Download(ctx context.Context, a *cli.Env, client *clientv3.Client, path string, size int64) (err error) {
+func Download(ctx context.Context, a *cli.Env, client *clientv3.Client, path string) (err error) {
 	body, err := client.Snapshot(ctx)
 	if err != nil {
 		return fmt.Errorf("snapshot of %s: %w", client.Endpoints()[0], err)
@@ -69,9 +69,13 @@ func Download(ctx context.Context, a *cli.Env, client *clientv3.Client, path str
 		return err
 	}
 	defer func() { err = errors.Join(err, f.Close()) }()
-	p := a.NewProgress("download", size)
-	defer p.Finish()
-	_, err = io.Copy(io.MultiWriter(f, p), body)
+	// The member's status has the size of whole values, which is not that of a keelson database.
+	size, whole, err := archive.StatedSize(body)
+	if err == nil {
+		p := a.NewProgress("download", size)
+		defer p.Finish()
+		_, err = io.Copy(io.MultiWriter(f, p), whole)
+	}
 	if err != nil {
 		return fmt.Errorf("snapshot of %s: %w", client.Endpoints()[0], err)
 	}

@@ -99,9 +99,8 @@ func (o *Flags) copyStore(ctx context.Context, dir, path string) error {
 		return err
 	}
 	client.SetEndpoints(client.Endpoints()[0])
-	_, size, err := DescribeMember(ctx, o.env, client)
-	if err == nil {
-		err = DownloadNative(ctx, o.env, client, path, size)
+	if _, err = DescribeMember(ctx, o.env, client); err == nil { // a download has no time limit
+		err = DownloadNative(ctx, o.env, client, path)
 	}
 	return errors.Join(err, client.Close())
 }
