@@ -4,7 +4,7 @@
 package main
 
 import (
-	"database/sql"
+	"os/exec"
 	"strings"
 	"testing"
 
@@ -16,51 +16,68 @@ import (
 	"keelson.io/keelson/test/harness"
 )
 
-// TestOlderStore uses a data directory and a snapshot with version 2 of the schema. The directory must stay usable for
-// the release that wrote it.
+// TestOlderStore uses the data directories and native snapshots of earlier releases, which have versions 2 and 3 of the
+// schema. A directory must stay usable for the release that wrote it.
 func TestOlderStore(t *testing.T) {
-	member := harness.Start(t, harness.Keelson, harness.Options{})
-	if _, err := member.Client(t).Put(t.Context(), "/registry/configmaps/a/b", "value"); err != nil {
-		t.Fatal(err)
+	for _, release := range []harness.Kind{harness.FirstKeelson, harness.LastKeelson} {
+		t.Run(release.String(), func(t *testing.T) {
+			member := harness.Start(t, release, harness.Options{})
+			const object = `{"apiVersion":"v1","kind":"ConfigMap","metadata":{"name":"b","namespace":"a"},"data":{"text":"kept"}}`
+			if _, err := member.Client(t).Put(t.Context(), "/registry/configmaps/a/b", object); err != nil {
+				t.Fatal(err)
+			}
+			member.Stop()
+			useOlderDirectory(t, member.DataDir())
+			useOlderSnapshot(t, datadir.New(member.DataDir(), "").Store())
+		})
 	}
-	member.Stop()
-	path := datadir.New(member.DataDir(), "").Store()
-	db, err := sql.Open("sqlite", path)
-	if err == nil {
-		_, err = db.ExecContext(t.Context(), `DROP VIEW objects; DROP VIEW leases; DROP VIEW changes; DROP VIEW live;
-			ALTER TABLE history DROP COLUMN time; CREATE VIEW live AS SELECT 1; CREATE VIEW changes AS SELECT 1;
-			DELETE FROM setting WHERE name = 'content_sum'; PRAGMA user_version = 2`)
+}
+
+func useOlderDirectory(t *testing.T, dir string) {
+	t.Helper()
+	for args, code := range map[string]int{
+		"history secret/b -n a --data-dir=": 1, "migrate plan --from=": 0,
+		"migrate verify --to=" + dir + " --from=": 0, "migrate run --to=etcd:" + t.TempDir() + " --from=": 0,
+	} {
+		if got, out, errs := run(t, strings.Fields(args+dir)...); got != code || strings.Contains(errs, "release") {
+			t.Errorf("%s: exit code %d\n%s%s", args, got, out, errs)
+		}
 	}
-	if err == nil {
-		err = db.Close()
+	if code, out, errs := run(t, "migrate", "undo", "--from", dir); code == 0 || !strings.Contains(errs, "use the keelsonctl of that release") {
+		t.Errorf("undo: exit code %d\n%s%s", code, out, errs)
 	}
-	if err != nil {
-		t.Fatal(err)
+	if older, err := sqldb.IsOlder(datadir.New(dir, "").Store()); !older || err != nil {
+		t.Errorf("the store was upgraded (%v)", err)
 	}
+}
+
+// useOlderSnapshot saves a store as it is, and gives the snapshot to the commands that read one.
+func useOlderSnapshot(t *testing.T, store string) {
+	t.Helper()
 	place, err := archive.Location{Dir: t.TempDir()}.Open(clockwork.NewRealClock())
 	if err != nil {
 		t.Fatal(err)
 	}
-	snapshot, err := archive.Save(t.Context(), place, path, archive.Origin{})
+	saved, err := archive.Save(t.Context(), place, store, archive.Origin{})
 	if err != nil {
 		t.Fatal(err)
 	}
-	for args, code := range map[string]int{
-		"history secret/b -n a --data-dir=": 1, "migrate plan --from=": 0,
-		"migrate verify --to=" + member.DataDir() + " --from=": 0, "migrate run --to=etcd:" + t.TempDir() + " --from=": 0,
+	snapshot, restored := place.String()+"/"+saved.Name, t.TempDir()
+	for _, test := range [][2]string{
+		{"sql SELECT(name),(time),(value)FROM(objects) --snapshot=" + snapshot, "kept"},
+		{"get cm/b -n a -o yaml --snapshot=" + snapshot, "kept"},
+		{"history cm/b -n a --snapshot=" + snapshot, "create"},
+		{"changes -A --snapshot=" + snapshot, "configmaps"},
+		{"snapshot status " + snapshot, "configmaps"},
+		{"snapshot verify " + snapshot, ""},
+		{"snapshot diff " + snapshot + " " + store, ""},
+		{"snapshot restore " + snapshot + " --data-dir=" + restored, ""},
+		{"get cm/b -n a -o yaml --data-dir=" + restored, "kept"},
 	} {
-		if got, out, errs := run(t, strings.Fields(args+member.DataDir())...); got != code || strings.Contains(errs, "release") {
-			t.Errorf("%s: exit code %d\n%s%s", args, got, out, errs)
+		// One process can run sql only once, because the driver keeps its functions.
+		out, err := exec.CommandContext(t.Context(), harness.Build(t, harness.Keelsonctl), strings.Fields(test[0])...).CombinedOutput()
+		if err != nil || !strings.Contains(string(out), test[1]) {
+			t.Errorf("%s: %v, want %q in\n%s", test[0], err, test[1], out)
 		}
-	}
-	if code, out, errs := run(t, "migrate", "undo", "--from", member.DataDir()); code == 0 || !strings.Contains(errs, "use the keelsonctl of that release") {
-		t.Errorf("undo: exit code %d\n%s%s", code, out, errs)
-	}
-	if older, err := sqldb.IsOlder(path); !older || err != nil {
-		t.Errorf("the store was upgraded (%v)", err)
-	}
-	code, out, errs := run(t, "sql", "SELECT name, time FROM objects", "--snapshot", place.String()+"/"+snapshot.Name)
-	if code != 0 || !strings.HasSuffix(out, "\nb      <none>\n") {
-		t.Errorf("exit code %d\n%s%s", code, out, errs)
 	}
 }

@@ -19,6 +19,16 @@ var (
 	endings  = map[string]func(*harness.Server){"stop": (*harness.Server).Stop, "kill": (*harness.Server).Kill}
 )
 
+// become changes the release of a stopped member as docs/operations.md says. The last release does not know the current
+// schema, so the way back leads through etcd's store.
+func become(t *testing.T, s *harness.Server, next harness.Kind) *harness.Server {
+	t.Helper()
+	if s.Kind() == harness.Keelson && next == harness.LastKeelson {
+		run(t, "", harness.Build(t, harness.Keelsonctl), "migrate", "undo", "--from", s.DataDir())
+	}
+	return s.Become(next)
+}
+
 // TestDirectory starts on the directory of each release, and then lets the last release start on it.
 func TestDirectory(t *testing.T) {
 	for _, release := range releases {
@@ -29,8 +39,9 @@ func TestDirectory(t *testing.T) {
 				for i, next := range []harness.Kind{harness.Keelson, harness.LastKeelson, harness.Keelson} {
 					fill(t, s.Client(t), fmt.Sprint("round", i))
 					want := content(t, s)
+					s.AwaitSharing(t)
 					end(s)
-					s.Become(next).Restart()
+					become(t, s, next).Restart()
 					same(t, fmt.Sprint("the content in ", next), content(t, s), want)
 				}
 			})
@@ -61,8 +72,10 @@ func TestHistory(t *testing.T) {
 				putConfigMap(t, c, "old", "newer")
 				fill(t, c, round)
 				end(s)
-				if s.Become(next); next == harness.Keelson {
+				if become(t, s, next); next == harness.Keelson {
 					read("--data-dir", s.DataDir())
+				} else {
+					clear(texts) // the way back deletes the history
 				}
 				s.Restart()
 				read("--endpoints", s.Endpoint())
@@ -71,7 +84,8 @@ func TestHistory(t *testing.T) {
 	}
 }
 
-// TestSnapshots verifies and restores snapshots with their manifests, in both directions.
+// TestSnapshots verifies and restores snapshots with their manifests, in both directions. The last release
+// can't read a native snapshot of the current schema.
 func TestSnapshots(t *testing.T) {
 	type release struct {
 		server harness.Kind
@@ -80,10 +94,14 @@ func TestSnapshots(t *testing.T) {
 	last, current := release{harness.LastKeelson, harness.LastKeelsonctl}, release{harness.Keelson, harness.Keelsonctl}
 	for name, test := range map[string]struct{ from, to release }{"upgrade": {last, current}, "back": {current, last}} {
 		for _, format := range []string{"etcd", "native"} {
+			if test.to == last && format == "native" {
+				continue
+			}
 			t.Run(name+"/"+format, func(t *testing.T) {
 				t.Parallel()
 				s, place := harness.Start(t, test.from.server, harness.Options{}), t.TempDir()
 				fill(t, s.Client(t), "saved")
+				s.AwaitSharing(t)
 				run(t, "", harness.Build(t, test.from.tool), "snapshot", "save", place, "--format", format, "--endpoints", s.Endpoint())
 				same(t, "the restored data", restore(t, test.to.tool, test.to.server, place+"/latest"), data(t, s))
 			})
@@ -134,7 +152,8 @@ func TestRollingUpgrade(t *testing.T) {
 					must(c.Put(bounded(t), "/filler", ""))(t)
 				}
 				want := content(t, other)
-				s.Become(test.to).Restart()
+				other.AwaitSharing(t)
+				become(t, s, test.to).Restart()
 				for _, m := range members {
 					same(t, fmt.Sprint("the content of ", m.Name(), " in ", m.Kind()), content(t, m), want)
 				}

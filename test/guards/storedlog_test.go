@@ -33,7 +33,7 @@ func TestLastReleaseLeavesTheLog(t *testing.T) {
 	log, first := files("log/*"), files("*.json")[0]
 	run(t, "", tool, "snapshot", "verify", strings.TrimSuffix(first, ".json"))
 
-	s.Become(harness.LastKeelson).ReplaceArgs(args...).Restart()
+	become(t, s, harness.LastKeelson).ReplaceArgs(args...).Restart()
 	writeUntil("pruning", func() bool { return !slices.Contains(files("*.json"), first) })
 	s.Stop()
 	run(t, "", tool, "snapshot", "prune", place, "--keep=1")

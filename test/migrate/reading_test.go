@@ -102,12 +102,9 @@ func TestReadersOnlyRead(t *testing.T) {
 			stopWithEntry(t, s, d)
 			editOwnStore(t, d, "REPLACE INTO setting VALUES ('"+sqldb.SettingCompactScheduled+"', 4)")
 		}},
-		"of an older release": {kind: harness.Keelson, end: func(t *testing.T, s *harness.Server, d datadir.Dir) {
-			stopWithEntry(t, s, d)
-			editOwnStore(t, d, `DROP VIEW objects; DROP VIEW leases; DROP VIEW changes; DROP VIEW live;
-				ALTER TABLE history DROP COLUMN time; CREATE VIEW live AS SELECT 1; CREATE VIEW changes AS SELECT 1; PRAGMA user_version = 2`)
-		}},
-		"of an etcd": {kind: harness.Etcd, end: stopWithEntry},
+		"of the first release": {kind: harness.FirstKeelson, end: stopWithEntry},
+		"of the last release":  {kind: harness.LastKeelson, end: stopWithEntry},
+		"of an etcd":           {kind: harness.Etcd, end: stopWithEntry},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -133,7 +130,7 @@ func TestReadersOnlyRead(t *testing.T) {
 				{"changes --data-dir=" + d.Data, "newest"},
 				{"migrate plan --from=" + d.Data, "entries to replay"},
 			}
-			if test.kind == harness.Keelson {
+			if test.kind != harness.Etcd {
 				link := out + "/link.db"
 				if err := os.Symlink(d.Store(), link); err != nil {
 					t.Fatal(err)

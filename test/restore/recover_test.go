@@ -185,8 +185,8 @@ func survivorOfTwo(t *testing.T) *harness.Server {
 	return both[0]
 }
 
-// TestRecoverAndGrow recovers as root a member of another user, whose log is elsewhere. The last release then starts on
-// it, and an etcd that joins gets the same store. The copy has the member as it was.
+// TestRecoverAndGrow recovers as root a member of another user, whose log is elsewhere. It can then go back to the last
+// release, and an etcd that joins gets the same store. The copy has the member as it was.
 func TestRecoverAndGrow(t *testing.T) {
 	t.Parallel()
 	s, log := survivorOfTwo(t), filepath.Join(t.TempDir(), "log")
@@ -213,6 +213,7 @@ func TestRecoverAndGrow(t *testing.T) {
 	}
 	wantRecover(t, "would become the only one", copies[0], "--dry-run")
 
+	mustCtl(t, "migrate", "undo", "--from", s.DataDir(), "--wal-dir", log)
 	s.WithArgs("--wal-dir=" + log).Become(harness.LastKeelson).Restart()
 	revision := wantKey(t, s, "kept")
 	s.Stop()

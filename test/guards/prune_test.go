@@ -1,0 +1,48 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package guards
+
+import (
+	"fmt"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"keelson.io/keelson/test/harness"
+)
+
+// TestLastReleasePrunesNewerSnapshots lets the schedule of the last release prune native snapshots that it can't read.
+// It must remove only those that the retention does not keep.
+func TestLastReleasePrunesNewerSnapshots(t *testing.T) {
+	t.Parallel()
+	const keep = 8
+	place, tool := t.TempDir(), harness.Build(t, harness.Keelsonctl)
+	s := harness.Start(t, harness.Keelson, harness.Options{})
+	s.PutSimilar(t, 20, 1000)
+	for range keep {
+		run(t, "", tool, "snapshot", "save", place, "--format=native", "--endpoints", s.Endpoint())
+	}
+	manifests := func() []string { return must(filepath.Glob(filepath.Join(place, "*.json")))(t) }
+	saved := manifests()
+	s.Stop()
+
+	become(t, s, harness.LastKeelson).WithArgs("--snapshot-schedule=@every 1s", "--snapshot-format=native",
+		fmt.Sprint("--snapshot-retention=", keep), "--snapshot-dir="+place).Restart()
+	c := s.Client(t)
+	for deadline := time.Now().Add(time.Minute); slices.Contains(manifests(), saved[0]); must(c.Put(bounded(t), "key", ""))(t) {
+		if time.Now().After(deadline) {
+			t.Fatal("nothing is pruned")
+		}
+	}
+	s.Stop()
+	left := manifests()
+	if len(left) < keep || !slices.Contains(left, saved[keep-1]) {
+		t.Fatalf("%q are left, and the newer release has saved %q", left, saved)
+	}
+	for _, manifest := range left {
+		run(t, "", tool, "snapshot", "verify", strings.TrimSuffix(manifest, ".json"))
+	}
+}
