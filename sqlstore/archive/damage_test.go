@@ -103,7 +103,7 @@ func TestChangedStore(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, err = db.ExecContext(t.Context(), "UPDATE history SET value = CAST('hallo' AS BLOB) WHERE value = CAST('hello' AS BLOB)")
+	_, err = db.ExecContext(t.Context(), "UPDATE stored SET value = CAST('hallo' AS BLOB) WHERE value = CAST('hello' AS BLOB)")
 	if err := errors.Join(err, db.Close()); err != nil {
 		t.Fatal(err)
 	}

@@ -292,7 +292,7 @@ func TestDamagedDatabase(t *testing.T) {
 			server := harness.Start(t, serverKind(t), harness.Options{})
 			client := pb.NewKVClient(server.Conn(t))
 			for i := range 100 {
-				mustPut(t, client, fmt.Sprintf("key-%02d", i), strings.Repeat("x", 4<<10))
+				mustPut(t, client, fmt.Sprintf("key-%02d", i), harness.Noise(4<<10))
 			}
 			held := contentsOf(t, server)
 			// After a stop, the SQLite file has all data, without a -wal file.

@@ -49,7 +49,7 @@ func TestFullDisk(t *testing.T) {
 	var serial int
 	put := func() error {
 		serial++
-		key, value := fullKey(serial%100), fmt.Sprintf("%d %s", serial, strings.Repeat("x", fullValueBytes))
+		key, value := fullKey(serial%100), harness.Noise(fullValueBytes)
 		ctx, cancel := context.WithTimeout(t.Context(), serveTimeout)
 		defer cancel()
 		_, err := client.Put(ctx, &pb.PutRequest{Key: []byte(key), Value: []byte(value)})
@@ -102,7 +102,7 @@ func TestSnapshotFillsDisk(t *testing.T) {
 	serial := 0
 	put := func() error {
 		serial++
-		_, err := client.Put(t.Context(), &pb.PutRequest{Key: []byte(fullKey(serial)), Value: make([]byte, fullValueBytes)})
+		_, err := client.Put(t.Context(), &pb.PutRequest{Key: []byte(fullKey(serial)), Value: []byte(harness.Noise(fullValueBytes))})
 		return err
 	}
 	for range 20 {
@@ -298,7 +298,7 @@ func TestFullDiskStopLate(t *testing.T) {
 	ballast := fillDisk(t, disk)
 	acked := map[string]string{}
 	for err := error(nil); err == nil; {
-		key, value := fullKey(len(acked)), strings.Repeat("x", fullValueBytes)
+		key, value := fullKey(len(acked)), harness.Noise(fullValueBytes)
 		ctx, cancel := context.WithTimeout(t.Context(), serveTimeout)
 		if _, err = client.Put(ctx, &pb.PutRequest{Key: []byte(key), Value: []byte(value)}); err == nil {
 			acked[key] = value
@@ -334,7 +334,7 @@ func TestFullDiskStart(t *testing.T) {
 	server, disk := memberOnSmallDisk(t)
 	// The database has to grow by this write, which is in the -wal file until the next checkpoint.
 	client := pb.NewKVClient(server.Conn(t))
-	if _, err := client.Put(t.Context(), &pb.PutRequest{Key: []byte("large"), Value: make([]byte, 4*fullValueBytes)}); err != nil {
+	if _, err := client.Put(t.Context(), &pb.PutRequest{Key: []byte("large"), Value: []byte(harness.Noise(4 * fullValueBytes))}); err != nil {
 		t.Fatal(err)
 	}
 	ballast := fillDisk(t, disk)
@@ -393,7 +393,7 @@ func writeUntilStoreFails(t *testing.T, server *harness.Server) map[string]strin
 	t.Helper()
 	client, acked := pb.NewKVClient(server.Conn(t)), map[string]string{}
 	wantSoon(t, "the store's writes to fail", func() error {
-		key, value := fullKey(len(acked)), strings.Repeat("x", fullValueBytes)
+		key, value := fullKey(len(acked)), harness.Noise(fullValueBytes)
 		if _, err := client.Put(t.Context(), &pb.PutRequest{Key: []byte(key), Value: []byte(value)}); err != nil {
 			t.Fatalf("put into the log's reserved space: %v", err)
 		}

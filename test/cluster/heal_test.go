@@ -131,9 +131,8 @@ func startHealing(t *testing.T) harness.Members {
 	}, nil)
 	ctx, c := t.Context(), members[0].Client(t)
 	const perMiB = 16
-	value := string(bytes.Repeat([]byte("ballast "), 1<<20/perMiB/8))
 	for i := range *healMiB * perMiB {
-		if _, err := c.Put(ctx, fmt.Sprint("ballast/", i), value); err != nil {
+		if _, err := c.Put(ctx, fmt.Sprint("ballast/", i), harness.Noise(1<<20/perMiB)); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -114,6 +114,7 @@ func (k *killTest) run(more func() bool) {
 			k.t.Fatalf("round %d was not as promised", k.rounds)
 		}
 	}
+	k.server.AwaitSharing(k.t)
 	k.t.Logf("%d rounds, %d writes acknowledged, revision %d, hashes compared in %d rounds", k.rounds, writes, k.start, k.compared)
 }
 

@@ -45,7 +45,7 @@ func TestLiveCopies(t *testing.T) {
 	load := startCopyLoad(t, original)
 	started := 0
 	for i := range *liveCopies {
-		load.await(t, load.total()+rand.Int64N(5000))
+		load.await(t, load.total()+100+rand.Int64N(5000))
 		how := copyCommands[i%len(copyCommands)]
 		dir, before := filepath.Join(t.TempDir(), "copy"), load.acknowledged()
 		load.compact(t) // its rows go while the files are copied
@@ -55,6 +55,9 @@ func TestLiveCopies(t *testing.T) {
 		}
 		if load.paused(func() bool { return startsOnCopy(t, original, dir, before) }) {
 			started++
+			if harness.SharedRows(t, dir) == 0 {
+				t.Errorf("no row of copy %d shares a base", i)
+			}
 		} else {
 			t.Logf("copy %d by %s is refused", i, how.name)
 		}
@@ -150,7 +153,7 @@ func startCopyLoad(t *testing.T, server *harness.Server) *copyLoad {
 	kv := pb.NewKVClient(server.Conn(t))
 	load := &copyLoad{kv: kv, counts: make([]atomic.Int64, 32)}
 	for i := range *liveCopyMiB {
-		mustPut(t, kv, fmt.Sprint("/registry/configmaps/", i), strings.Repeat(fmt.Sprintf("%08d", i), 1<<17))
+		mustPut(t, kv, fmt.Sprint("/registry/configmaps/", i), harness.Noise(1<<20))
 	}
 	var writers sync.WaitGroup
 	for w := range load.counts {
@@ -158,7 +161,7 @@ func startCopyLoad(t *testing.T, server *harness.Server) *copyLoad {
 			for i := int64(0); ctx.Err() == nil; i++ {
 				load.pause.RLock()
 				key := fmt.Sprintf("%s%09d", writerPrefix(w), i)
-				value := []byte(strings.Repeat(key[len(key)-8:], 128))
+				value := []byte(harness.Similar(key, 1024))
 				_, err := kv.Put(ctx, &pb.PutRequest{Key: []byte(key), Value: value})
 				if err == nil {
 					_, err = kv.Put(ctx, &pb.PutRequest{Key: []byte(writerPrefix(w)), Value: value})

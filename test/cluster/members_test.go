@@ -120,7 +120,7 @@ func (c *clusterTest) reset(record *record, history *registerHistory) {
 	c.t.Helper()
 	client := c.client(c.members[0], record, history)
 	for i := range registers {
-		client.do(registerOp{key: fmt.Sprintf("register-%d", i), kind: putRegister, value: fmt.Sprintf("%d.start-%d", client.id, i)})
+		client.do(registerOp{key: harness.PodKey(i), kind: putRegister, value: fmt.Sprintf("%d.start-%d", client.id, i)})
 	}
 	if history.failed > 0 {
 		c.t.Fatal("a cluster that nothing ails does not take writes")

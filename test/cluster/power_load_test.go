@@ -9,6 +9,8 @@ import (
 	"testing"
 	"time"
 
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+
 	"keelson.io/keelson/test/harness"
 )
 
@@ -90,7 +92,15 @@ func TestPowerMembers(t *testing.T) {
 		}},
 	}
 	for round := 0; cuts < *powerCuts && !t.Failed(); round++ {
+		if round > 0 { // it frees bases shortly before the cut
+			if _, err := pb.NewKVClient(c.conns[c.members[0]]).Compact(t.Context(), &pb.CompactionRequest{Revision: c.start}); err != nil {
+				t.Fatal(err)
+			}
+		}
 		c.round(round, blows[random.IntN(len(blows))])
+	}
+	for _, m := range c.members {
+		m.AwaitSharing(t)
 	}
 	t.Logf("%d cuts, %d operations in an order", cuts, c.total)
 }

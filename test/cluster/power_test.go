@@ -129,6 +129,9 @@ func TestPowerFirstStart(t *testing.T) {
 			server.Restart()
 			checkAcked(t, pb.NewKVClient(conn), acked)
 			t.Logf("%d writes were acknowledged", len(acked))
+			if len(acked) >= 10 { // an early cut leaves too few
+				server.AwaitSharing(t)
+			}
 			server.Stop()
 			checkFile(t, server)
 		})
@@ -140,9 +143,10 @@ func writeUntil(t *testing.T, conn *grpc.ClientConn, acked map[string]string, li
 	ctx, cancel := context.WithTimeout(t.Context(), limit)
 	defer cancel()
 	for serial := len(acked); ctx.Err() == nil; serial++ {
-		key := fmt.Sprintf("key-%d", serial)
-		if _, err := pb.NewKVClient(conn).Put(ctx, &pb.PutRequest{Key: []byte(key), Value: []byte(key)}, grpc.WaitForReady(true)); err == nil {
-			acked[key] = key
+		key := harness.PodKey(serial)
+		value := harness.Similar(key, 1000)
+		if _, err := pb.NewKVClient(conn).Put(ctx, &pb.PutRequest{Key: []byte(key), Value: []byte(value)}, grpc.WaitForReady(true)); err == nil {
+			acked[key] = value
 		}
 	}
 }

@@ -9,7 +9,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"strings"
 	"testing"
 	"time"
 
@@ -32,7 +31,7 @@ func TestReaderOnASmallDisk(t *testing.T) {
 		}
 		var revision int64
 		for range 20 {
-			revision = mustPut(t, load.kv, "key", strings.Repeat("x", fullValueBytes))
+			revision = mustPut(t, load.kv, "key", harness.Noise(fullValueBytes))
 		}
 		if _, err := load.kv.Compact(t.Context(), &pb.CompactionRequest{Revision: revision, Physical: true}); err != nil {
 			t.Fatal(err)
@@ -50,9 +49,8 @@ func TestSlowCopy(t *testing.T) {
 	keelsonOnly(t)
 	server := harness.Start(t, harness.Keelson, harness.Options{})
 	load := &copyLoad{kv: pb.NewKVClient(server.Conn(t))}
-	value := strings.Repeat("x", fullValueBytes)
 	for i := range 20 {
-		mustPut(t, load.kv, fullKey(i), value)
+		mustPut(t, load.kv, fullKey(i), harness.Noise(fullValueBytes))
 	}
 	server.Stop()
 	store := filepath.Join("member", "snap", "keelson.db")
@@ -69,7 +67,7 @@ func TestSlowCopy(t *testing.T) {
 	ticker := time.NewTicker(100 * time.Millisecond)
 	defer ticker.Stop()
 	for i := range 65 {
-		mustPut(t, load.kv, fullKey(i%20), value)
+		mustPut(t, load.kv, fullKey(i%20), harness.Noise(fullValueBytes))
 		load.compact(t)
 		<-ticker.C
 	}

@@ -17,6 +17,8 @@ import (
 	"github.com/anishathalye/porcupine"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc"
+
+	"keelson.io/keelson/test/harness"
 )
 
 // Registers are keys that clients of all members write and read. Each operation is recorded with the times of its
@@ -24,6 +26,8 @@ import (
 
 const (
 	registers = 5
+	// registerBytes is enough for the values to share bases.
+	registerBytes = 400
 	// registerTimeout is longer than a server's timeout of a request. Afterwards, the operation has either happened or
 	// will never happen.
 	registerTimeout = 12 * time.Second
@@ -172,9 +176,9 @@ type registerClient struct {
 // run runs operations until ctx ends. Errors are expected, because members are killed, isolated and paused.
 func (c *registerClient) run(ctx context.Context) {
 	for ctx.Err() == nil {
-		key := fmt.Sprintf("register-%d", c.random.IntN(registers))
+		key := harness.PodKey(c.random.IntN(registers))
 		c.serial++
-		op := registerOp{key: key, value: fmt.Sprintf("%d.%d", c.id, c.serial)}
+		op := registerOp{key: key, value: harness.Similar(fmt.Sprintf("%d.%d", c.id, c.serial), registerBytes)}
 		switch pick := c.random.IntN(100); {
 		case pick < 40:
 			op.kind = readRegister

@@ -13,7 +13,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -184,7 +183,7 @@ func TestSnapshotOnFullDisk(t *testing.T) {
 	server := harness.Start(t, serverKind(t), harness.Options{DataDir: filepath.Join(disk, "data")})
 	client := server.Client(t)
 	for i := range 32 {
-		if _, err := client.Put(t.Context(), fmt.Sprint("key-", i), strings.Repeat("x", 1<<20)); err != nil {
+		if _, err := client.Put(t.Context(), fmt.Sprint("key-", i), harness.Noise(1<<20)); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -15,6 +15,8 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	"google.golang.org/grpc"
+
+	"keelson.io/keelson/test/harness"
 )
 
 const (
@@ -49,17 +51,16 @@ func newWriter(id int, conn *grpc.ClientConn, random *rand.Rand, killed *atomic.
 }
 
 // prefix is the prefix of the writer's own keys.
-func (w *writer) prefix() string { return fmt.Sprintf("writer-%02d/", w.id) }
+func (w *writer) prefix() string { return fmt.Sprintf("/registry/pods/writer-%02d/", w.id) }
 
 func (w *writer) key() string {
-	return fmt.Sprintf("%skey-%02d", w.prefix(), w.random.IntN(keysPerWriter))
+	return fmt.Sprintf("%sapp-x-%02d", w.prefix(), w.random.IntN(keysPerWriter))
 }
 
-// value returns a new, unique value.
+// value returns a new, unique value. The values share bases.
 func (w *writer) value() string {
 	w.serial++
-	padding := strings.Repeat("x", w.random.IntN(400))
-	return fmt.Sprintf("%d %d %s", w.id, w.serial, padding)
+	return harness.Similar(fmt.Sprint(w.id, w.serial), 300+w.random.IntN(2000))
 }
 
 // run writes until a request fails.
@@ -143,7 +144,7 @@ func (w *writer) putSeveral(ctx context.Context) error {
 	request := write{what: "put several"}
 	var ops []*pb.RequestOp
 	for _, i := range w.random.Perm(keysPerWriter)[:2+w.random.IntN(5)] {
-		c := change{key: fmt.Sprintf("%skey-%02d", w.prefix(), i), value: w.value()}
+		c := change{key: fmt.Sprintf("%sapp-x-%02d", w.prefix(), i), value: w.value()}
 		request.changes = append(request.changes, c)
 		ops = append(ops, putOp(c))
 	}

@@ -229,7 +229,7 @@ func tamper(t *testing.T, path string) {
 		t.Fatal(err)
 	}
 	_, err = db.ExecContext(t.Context(), `
-		UPDATE history SET value = x'00' WHERE seq = (SELECT max(seq) FROM history);
+		UPDATE stored SET value = x'00' WHERE seq = (SELECT max(seq) FROM stored WHERE base IS NULL);
 		DELETE FROM setting WHERE name = 'content_sum'`)
 	if err := errors.Join(err, db.Close()); err != nil {
 		t.Fatal(err)

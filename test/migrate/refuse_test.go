@@ -316,7 +316,7 @@ func put(t *testing.T, s *harness.Server, n, size int) {
 	t.Helper()
 	c := s.Client(t)
 	for i := range n {
-		if _, err := c.Put(t.Context(), fmt.Sprintf("size-%d/%d", size, i), strings.Repeat("x", size)); err != nil {
+		if _, err := c.Put(t.Context(), fmt.Sprintf("size-%d/%d", size, i), harness.Noise(size)); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -12,6 +12,7 @@ import (
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
+	"keelson.io/keelson/test/harness"
 	"keelson.io/keelson/test/model"
 )
 
@@ -123,6 +124,9 @@ func prefixEnd(prefix []byte) []byte {
 }
 
 func (g *generator) value() []byte {
+	if g.percent(30) { // these share bases
+		return []byte(harness.Similar(fmt.Sprint(g.IntN(1000)), 300+g.IntN(3000)))
+	}
 	var size int
 	switch at := g.Float64() * 100; {
 	case at < 10:

@@ -35,6 +35,9 @@ func envInt(name string) int {
 // doubled.
 const firstRestart = 2500
 
+// sharingSteps is the number of steps between two looks for rows that share a base.
+const sharingSteps = 200
+
 // servers starts the servers that are compared: an etcd, and a keelson or, with -self, a second etcd.
 func servers(t *testing.T) []*target {
 	// A killed process does not lose data in the kernel's cache.
@@ -60,9 +63,10 @@ func TestRandomOperations(t *testing.T) {
 		seed = uint64(time.Now().UnixNano() % 1e9)
 	}
 	t.Logf("seed %d, %d operations", seed, ops)
-	r := newRun(t, seed, servers(t))
+	targets := servers(t)
+	r := newRun(t, seed, targets)
 	g := &generator{Rand: rand.New(rand.NewPCG(seed, 0)), store: r.store, streams: r.streams}
-	nextRestart := firstRestart
+	nextRestart, shared := firstRestart, *selfFlag
 	start := time.Now()
 	for r.step < ops {
 		op := g.next()
@@ -72,6 +76,11 @@ func TestRandomOperations(t *testing.T) {
 			op, nextRestart = restart{}, 2*nextRestart
 		}
 		r.do(op)
+		// A look at the end could come just after a deletion of all keys and a compaction.
+		shared = shared || r.step%sharingSteps == 0 && harness.SharedRows(t, targets[1].server.DataDir()) > 0
+	}
+	if !shared && ops >= 5*sharingSteps {
+		t.Error("no row has shared a base")
 	}
 	r.drainAll()
 	r.compare(&pb.HashKVRequest{})

@@ -141,7 +141,7 @@ func (f *fixture) testMembers(t *testing.T) {
 	f.wantAlerts(t, job, "KeelsonQuorumAtRisk", "etcdMembersDown")
 
 	// The other members compact meanwhile. Otherwise the damaged one would notice the difference when it starts.
-	execute(t, database(t, last), "UPDATE history SET value = CAST('damaged' AS BLOB) WHERE key = CAST('"+kinds[5].key(0)+"' AS BLOB)",
+	execute(t, database(t, last), "UPDATE stored SET value = CAST('damaged' AS BLOB) WHERE key = CAST('"+kinds[5].key(0)+"' AS BLOB)",
 		"DELETE FROM setting WHERE name = 'content_sum'")
 	client := f.members[0].Client(t)
 	response, err := client.Put(t.Context(), "/registry/pods/default/new", "x")

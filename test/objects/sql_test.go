@@ -46,9 +46,13 @@ var queries = []struct{ query, out, errs string }{
 		"PASSWORD\n***\n", "",
 	},
 	{"SELECT object(value) AS o, label(value, 'x') AS l, manager(value) AS m FROM objects WHERE name = 'sealed'", "O        L        M\n<none>   <none>   <none>\n", ""},
+	{ // these values share a base
+		"SELECT sum(CAST(value AS TEXT) ->> '$.id' = key) AS n FROM changes WHERE key LIKE '%/web-x-%'",
+		"N\n10\n", "",
+	},
 	{"SELECT label(value) FROM objects", "", "label() takes 2 arguments"},
-	{"DELETE FROM history", "", "readonly database"},
-	{"SELECT 1; DELETE FROM history", "", "readonly database"},
+	{"DELETE FROM stored", "", "readonly database"},
+	{"SELECT 1; DELETE FROM stored", "", "readonly database"},
 	{"SELEC", "", "syntax error"},
 	{" -- nothing", "", "there is no query"},
 	{"SELECT 1; SELECT 12345678.5 AS a, char(27, 10) || 'x' AS b, x'00ff' AS c", "A            B     C\n12345678.5   \ufffd\ufffdx   x'00ff'\n", ""},
@@ -64,6 +68,7 @@ func TestSQL(t *testing.T) {
 			server := harness.Start(t, kind, harness.Options{})
 			s := &store{T: t, client: server.Client(t), objects: map[string]*unstructured.Unstructured{}}
 			s.fill()
+			server.PutSimilar(t, 10, 1000)
 			snapshot := filepath.Join(t.TempDir(), "snapshot.db")
 			if out, err := exec.Command(harness.Build(t, harness.Etcdctl), "--endpoints="+server.Endpoint(), "snapshot", "save", snapshot).CombinedOutput(); err != nil {
 				t.Fatalf("%v\n%s", err, out)

@@ -17,7 +17,7 @@
 //     survives at random. Each write of many entries is also torn in a copy of the log, which must be readable.
 //   - The state machine is a small key space in memory (keyspace.go, memory.go). For one seed in fifteen, it is the
 //     real one: replica.StateMachine with sqlstore and SQLite (sqlite*.go), including its snapshots, restores and watch
-//     streams.
+//     streams. Its values share bases.
 //
 // The simulated forms are fast and find bugs in raftlog. The real forms find bugs in raftlog/disk, sqlstore and
 // sqlstore/replica. gRPC, rafthttp, the lessor and the programs are not simulated; test/cluster tests them. There is no
@@ -80,5 +80,6 @@
 // expects that the responsible checker finds each one. Blind runs disable the checkers that read the disks, so that an
 // error must be found by its effects.
 //
-// The package may import raftlog, etcdapi, sqlstore, the packages below them, and etcdapi/autojoin.
+// The package may import raftlog, etcdapi, sqlstore, the packages below them, etcdapi/autojoin, and test/harness for
+// its values.
 package sim

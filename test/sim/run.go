@@ -186,6 +186,9 @@ func (w *World) compareStates() {
 		if hash != first {
 			w.failf("invariant 2: in the end n%d holds another state than n%d", n.id, voters[0].id)
 		}
+		if m, ok := n.sm.(*sqliteMachine); ok && m.store.Stats().DB.SavedBytes <= 0 {
+			w.failf("n%d: no row shares a base", n.id)
+		}
 		for key := range w.history.byKey {
 			w.history.local(n, key)
 		}

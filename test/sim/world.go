@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/anishathalye/porcupine"
+
+	"keelson.io/keelson/test/harness"
 )
 
 // World is a cluster with all that surrounds it, driven by one goroutine: what happens next is the earliest
@@ -134,8 +136,12 @@ func (w *World) newID() uint64 {
 	return w.ids
 }
 
-// newValue returns a value that was never written.
+// newValue returns a value that was never written. Those for the real store share bases.
 func (w *World) newValue() string {
 	w.values++
-	return fmt.Sprintf("v%d", w.values)
+	id := fmt.Sprintf("v%d", w.values)
+	if w.plan.sqlite {
+		return harness.Similar(id, 300+w.rng.IntN(1+w.rng.IntN(2000)))
+	}
+	return id
 }
