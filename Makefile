@@ -97,7 +97,15 @@ test-storage-1.38: ## Run the storage tests of Kubernetes 1.38.
 	cd test/conformance && $(NEXT)/conformance -test.timeout 20m
 
 .PHONY: test
-test: test-guards test-unit test-processes test-bench test-e2e ## Run all tests, as continuous integration does.
+test: ## Run all tests, as continuous integration does.
+	$(MAKE) -j2 prebuild-e2e test-in-turn
+
+# The other tests often wait. With the lowest priority, the long build of Kubernetes takes the time that they leave.
+.PHONY: prebuild-e2e test-in-turn
+prebuild-e2e:
+	cd test/e2e && nice -n 19 $(GO) run ./cmd/prebuild && nice -n 19 $(GO) vet ./...
+test-in-turn:
+	MAKEFLAGS= $(MAKE) test-guards test-unit test-processes test-bench test-e2e
 
 # Where go vet has just checked everything, tests run with -vet=off. Otherwise go test would check it all again, and its
 # dependencies.
