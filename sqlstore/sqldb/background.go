@@ -62,9 +62,6 @@ func (db *DB) Delete(ctx context.Context, seqs []int64) error {
 
 // remove hands a deletion to the writer, and waits until it is committed.
 func (db *DB) remove(ctx context.Context, d *deletion) error {
-	if len(d.seqs) == 0 {
-		return nil
-	}
 	d.done = make(chan error, 1)
 	db.mu.Lock()
 	if err := db.ended(); err != nil {

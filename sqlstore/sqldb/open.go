@@ -13,6 +13,7 @@ import (
 	"syscall"
 
 	"go.uber.org/zap"
+	sqlite3 "modernc.org/sqlite/lib"
 )
 
 // Open opens the database, or creates it if there is no file, and starts its writer. Errors wrap ErrNewerSchema,
@@ -109,6 +110,9 @@ func (db *DB) prepareToServe(ctx context.Context) error {
 	}
 	if version < SchemaVersion {
 		if err := db.w.Script(upgradeScript(version)); err != nil {
+			if sqliteCode(err) == sqlite3.SQLITE_ERROR {
+				err = fmt.Errorf("%w: if another program has added a table or view of this name, drop or rename it with sqlite3", err)
+			}
 			return checked(db.opts.Path, "upgrade the schema", err)
 		}
 	}

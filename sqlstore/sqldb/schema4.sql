@@ -20,8 +20,8 @@ CREATE TABLE base (
   bytes BLOB NOT NULL
 );
 
--- Each row with its whole value, and the size of that. A query that does not ask for the
--- value does not compute it.
+-- Each row with its whole value, and the size of that. A plain query that does not ask for
+-- the value does not compute it.
 --
 -- Before SQLite 3.37, group_concat ends at a zero byte. So its result counts only if it has
 -- the right size. Otherwise a slower recursion joins the pieces. If that fails too, an
@@ -29,7 +29,7 @@ CREATE TABLE base (
 CREATE VIEW whole AS
 SELECT
   seq, revision, sub, key, create_revision, version, lease,
-  CASE WHEN s.base IS NULL THEN s.value ELSE coalesce(
+  CAST(CASE WHEN s.base IS NULL THEN s.value ELSE coalesce(
     (SELECT joined FROM (
       SELECT CAST(group_concat(
         CASE WHEN json_extract(p.value, '$[0]') < length(b.bytes)
@@ -46,22 +46,30 @@ SELECT
       FROM step, base AS b WHERE b.id = s.base AND i < json_array_length(s.pieces))
     SELECT joined FROM step WHERE i = json_array_length(s.pieces) AND length(joined) = s.size),
     json_extract('{}', 'the value of row ' || seq || ' is damaged'))
-  END AS value,
+  END AS BLOB) AS value,
   time, coalesce(s.size, length(s.value)) AS size
 FROM stored AS s;
 
 CREATE VIEW history AS
 SELECT seq, revision, sub, key, create_revision, version, lease, value, time FROM whole;
 
--- The newest write of each key that exists, in the order of keys.
+-- The newest write of each key that exists, in the order of keys. The key comes from the
+-- grouping and not from a join, so that SQLite can index it for a join of its own.
 CREATE VIEW newest AS
-SELECT whole.* FROM (SELECT max(seq) AS top FROM stored GROUP BY key) CROSS JOIN whole ON seq = top
+SELECT
+  top AS seq, revision, sub, key, create_revision, version, lease,
+  (SELECT value FROM whole WHERE seq = top) AS value, time, size
+FROM (
+  SELECT max(seq) AS top, revision, sub, key, create_revision, version, lease, time, coalesce(size, length(value)) AS size
+  FROM stored GROUP BY key)
 WHERE size IS NOT NULL;
 
 DROP VIEW live;
 CREATE VIEW live AS
 SELECT seq, revision, key, create_revision, version, lease, value, time FROM newest;
 
+-- The rows come in the order of the table. With ORDER BY, SQLite 3.40 would compute every
+-- value for a mere count.
 DROP VIEW changes;
 CREATE VIEW changes AS
 SELECT
@@ -69,4 +77,4 @@ SELECT
   CASE WHEN size IS NULL THEN 'delete' WHEN version = 1 THEN 'create' ELSE 'update' END AS op,
   CAST(key AS TEXT) AS key, version, lease, size, value,
   strftime('%Y-%m-%dT%H:%M:%fZ', abs(time) / 1000.0, 'unixepoch') AS time, time < 0 AS approximate
-FROM whole ORDER BY seq;
+FROM whole;

@@ -64,9 +64,10 @@ func (s *sharer) share(r *Row) (id int64, err error) {
 	if err != nil {
 		return 0, err
 	}
+	// A small value must not keep a large base from being freed.
 	if base == nil {
 		f.base = 0
-	} else if s.delta.Diff(base, r.Value, size*3/4) {
+	} else if base.Len() <= 2*size && s.delta.Diff(base, r.Value, size*3/4) {
 		id, cost = f.base, s.delta.Size()
 	}
 	far := cost > size/4

@@ -205,8 +205,26 @@ func TestSharedValues(t *testing.T) {
 	}
 }
 
-// TestSharedValuesInShell reads the views with the sqlite3 of this machine, and with those in KEELSON_SQLITE_SHELLS.
-// Shells before 3.37 take another way through the view. For the others, a view without the first way stands in.
+// shells returns the sqlite3 of this machine, and those in KEELSON_SQLITE_SHELLS.
+func shells() []string {
+	all := strings.Fields(os.Getenv("KEELSON_SQLITE_SHELLS"))
+	if shell, err := exec.LookPath("sqlite3"); err == nil {
+		all = append(all, shell)
+	}
+	return all
+}
+
+func inShell(t *testing.T, shell, path, sql string) string {
+	t.Helper()
+	out, err := exec.CommandContext(t.Context(), shell, "-batch", "-separator", " ", path, sql).CombinedOutput()
+	if err != nil {
+		t.Fatalf("%s: %s: %v: %.200s", shell, sql, err, out)
+	}
+	return string(out)
+}
+
+// TestSharedValuesInShell reads the views with plain shells. Those before 3.37 take another way through the view. A
+// view without the first way stands in for them.
 func TestSharedValuesInShell(t *testing.T) {
 	options, o := testOptions(t), newObjects(7)
 	db := open(t, options)
@@ -215,18 +233,8 @@ func TestSharedValuesInShell(t *testing.T) {
 	must(t, db.TrimBases(t.Context(), noRest))
 	view := query(t, db, "SELECT sql FROM sqlite_schema WHERE name = 'whole'")
 	must(t, db.Close(t.Context()))
-	shells := strings.Fields(os.Getenv("KEELSON_SQLITE_SHELLS"))
-	if shell, err := exec.LookPath("sqlite3"); err == nil {
-		shells = append(shells, shell)
-	}
-	for _, shell := range shells {
-		o.wantViews(t, func(sql string) string {
-			out, err := exec.CommandContext(t.Context(), shell, "-batch", "-separator", " ", options.Path, sql).CombinedOutput()
-			if err != nil {
-				t.Fatalf("%s: %v: %.200s", shell, err, out)
-			}
-			return string(out)
-		})
+	for _, shell := range shells() {
+		o.wantViews(t, func(sql string) string { return inShell(t, shell, options.Path, sql) })
 	}
 	if !strings.Contains(view, "group_concat(") {
 		t.Fatalf("the view is %s", view)
@@ -307,6 +315,22 @@ func TestSpaceOfValues(t *testing.T) {
 	}
 }
 
+// TestSmallValueFreesLargeBase shrinks an object. Its old size must become free.
+func TestSmallValueFreesLargeBase(t *testing.T) {
+	db, large := open(t, testOptions(t)), noise(rand.New(rand.NewPCG(1, 6)), 100_000)
+	var rows []Row
+	for i, value := range [][]byte{large, large, large, large[:1000]} {
+		rows = append(rows, Row{Seq: int64(i + 1), Revision: int64(i + 2), Version: 1, Key: []byte("/registry/configmaps/a/b"), Value: value})
+	}
+	writeRows(t, db, rows)
+	const bases = "SELECT coalesce(sum(length(bytes)), 0) FROM base"
+	before := count(t, db, bases)
+	must(t, errors.Join(db.Delete(t.Context(), []int64{1, 2, 3}), db.TrimBases(t.Context(), noRest)))
+	if after := count(t, db, bases); before < int64(len(large)) || after > 1000 {
+		t.Errorf("bases of %d bytes have become %d", before, after)
+	}
+}
+
 // TestDamagedBase checks that no reader gets a wrong value, and that writes go on.
 func TestDamagedBase(t *testing.T) {
 	for name, script := range map[string]string{
@@ -366,6 +390,9 @@ func TestViewOfMissingBase(t *testing.T) {
 	for _, sql := range []string{"SELECT sum(size) FROM objects", "SELECT sum(size) FROM changes", "SELECT count(*) FROM live"} {
 		if n, err := c.Int(sql); err != nil || n == 0 {
 			t.Errorf("%s computes values: %d, %v", sql, n, err)
+		}
+		for _, shell := range shells() {
+			inShell(t, shell, options.Path, sql)
 		}
 	}
 }

@@ -170,8 +170,15 @@ func (s *contentSum) read(ctx context.Context, c *sqlite.Conn) error {
 
 // addTables adds all rows that c sees in some tables.
 func (s *contentSum) addTables(ctx context.Context, c *sqlite.Conn, names []string) error {
+	version, err := c.Int("PRAGMA user_version")
+	if err != nil {
+		return err
+	}
+	if version < 4 { // such tables are another program's
+		names = slices.DeleteFunc(slices.Clone(names), func(name string) bool { return name == tableStored || name == "base" })
+	}
 	var tables []string
-	err := c.Each("SELECT name FROM sqlite_schema WHERE type = 'table'", func(r *sqlite.Row) error {
+	err = c.Each("SELECT name FROM sqlite_schema WHERE type = 'table'", func(r *sqlite.Row) error {
 		if name := r.Text(0); slices.Contains(names, name) { // an older schema lacks some
 			tables = append(tables, name)
 		}

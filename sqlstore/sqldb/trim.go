@@ -37,7 +37,7 @@ type baseUses struct {
 // TrimBases removes from the bases what only deleted rows have used, and returns when that is committed. It calls rest
 // between small pieces of work. Errors: rest's, and those of Delete.
 func (db *DB) TrimBases(ctx context.Context, rest func(context.Context) error) error {
-	var newest int64 // each base up to this one is made with a row that read finds
+	var newest int64
 	err := db.search(ctx, func(c *sqlite.Conn) (err error) {
 		newest, err = c.Int("SELECT coalesce(max(id), 0) FROM base")
 		return err
@@ -45,15 +45,9 @@ func (db *DB) TrimBases(ctx context.Context, rest func(context.Context) error) e
 	if err != nil || newest == 0 {
 		return err
 	}
-	uses, end := &baseUses{byID: map[int64]*delta.Use{}}, db.Stats().CommittedSeq
-	for more := true; more; more = more && uses.seq < max(end, newest) {
-		err := db.search(ctx, func(c *sqlite.Conn) (err error) {
-			more, err = uses.read(c, trimPageRows)
-			return err
-		})
-		if err = errors.Join(err, rest(ctx)); err != nil {
-			return err
-		}
+	uses := &baseUses{byID: map[int64]*delta.Use{}}
+	if err := db.readUses(ctx, uses, rest); err != nil {
+		return err
 	}
 	var ids []int64
 	for id := int64(0); id < newest; {
@@ -65,7 +59,28 @@ func (db *DB) TrimBases(ctx context.Context, rest func(context.Context) error) e
 			return err
 		}
 	}
+	if len(ids) == 0 {
+		return nil
+	}
+	// Few rows should be left for the writer, because new rows wait while it reads.
+	if err := db.readUses(ctx, uses, func(ctx context.Context) error { return ctx.Err() }); err != nil {
+		return err
+	}
 	return db.remove(ctx, &deletion{seqs: ids, uses: uses})
+}
+
+// readUses adds the rows that are committed at its beginning.
+func (db *DB) readUses(ctx context.Context, uses *baseUses, rest func(context.Context) error) error {
+	for end, more := db.Stats().CommittedSeq, true; more && uses.seq < end; {
+		err := db.search(ctx, func(c *sqlite.Conn) (err error) {
+			more, err = uses.read(c, trimPageRows)
+			return err
+		})
+		if err = errors.Join(err, rest(ctx)); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // read adds up to limit further rows, and says whether there may be more.

@@ -78,3 +78,17 @@ func TestUpgradeOfVersion3(t *testing.T) {
 		t.Errorf("after new rows: %+v, %v", state, err)
 	}
 }
+
+// TestUpgradeBesideTakenName checks that a table of another program is neither summed nor lost.
+func TestUpgradeBesideTakenName(t *testing.T) {
+	o := writtenAs(t, 3, 10)
+	alter(t, o.Path, "CREATE TABLE base (x); INSERT INTO base VALUES (1)")
+	if _, err := Open(t.Context(), o); err == nil || !strings.Contains(err.Error(), "base already exists") ||
+		!strings.Contains(err.Error(), "rename it") {
+		t.Fatalf("Open: %v", err)
+	}
+	_, err := Verify(t.Context(), o.Path, nil)
+	must(t, err)
+	alter(t, o.Path, "ALTER TABLE base RENAME TO theirs")
+	verify(t, open(t, o), none)
+}

@@ -69,6 +69,17 @@ func TestEditsTakeLittleSpace(t *testing.T) {
 	}
 }
 
+func TestPiecesAreBounded(t *testing.T) {
+	base := noise(rand.New(rand.NewPCG(1, 3)), 200_000)
+	value := bytes.Clone(base)
+	for at := 0; at < len(value); at += 100 {
+		value[at]++
+	}
+	if n := bytes.Count(roundTrip(t, base, value).Pieces, []byte("[")) - 1; n != 2*maxMatches+1 {
+		t.Errorf("%d pieces", n)
+	}
+}
+
 // TestErasure erases a base again and again, as its values go. The remaining values must decode with the erased base,
 // and new values also with each older copy. Each byte that is left must be needed.
 func TestErasure(t *testing.T) {

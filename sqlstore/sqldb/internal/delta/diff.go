@@ -21,6 +21,8 @@ const (
 	// patience is the number of bytes without a match after which the search takes a longer step. So it passes quickly
 	// over a value that is not similar.
 	patience = 128
+	// maxMatches bounds the pieces, because SQL takes time for the whole base with each of them.
+	maxMatches = 512
 )
 
 // Base is a value with an index of its content.
@@ -41,6 +43,9 @@ func NewBase(value []byte) *Base {
 	}
 	return b
 }
+
+// Len returns the length of the value.
+func (b *Base) Len() int { return len(b.bytes) }
 
 // Size returns the bytes of memory that the Base holds.
 func (b *Base) Size() int { return len(b.bytes) + 2*len(b.places) }
@@ -72,7 +77,7 @@ func (d *Delta) Whole(value []byte) {
 }
 
 // Diff makes d the difference of a value from a base. If that takes more than limit bytes, Diff returns false, and d
-// means nothing.
+// means nothing. After maxMatches, the rest of the value counts as its own.
 func (d *Delta) Diff(b *Base, value []byte, limit int) bool {
 	d.Pieces, d.Own = append(d.Pieces[:0], '['), d.Own[:0]
 	var (
@@ -80,7 +85,7 @@ func (d *Delta) Diff(b *Base, value []byte, limit int) bool {
 		next   int  // the place in the base after the last match
 		erased = -1 // the first place in the value, from at on, that no match may include
 	)
-	for at := 0; at+window <= len(value); {
+	for at, matches := 0, 0; at+window <= len(value) && matches < maxMatches; {
 		if d.Size()+at-done > limit {
 			return false
 		}
@@ -104,6 +109,7 @@ func (d *Delta) Diff(b *Base, value []byte, limit int) bool {
 		d.piece(from-back, back+on)
 		at += on
 		done, next = at, from+on
+		matches++
 	}
 	if d.Size()+len(value)-done > limit {
 		return false
