@@ -7,6 +7,7 @@ import (
 	"database/sql"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -128,28 +129,57 @@ func TestKineBehindLink(t *testing.T) {
 	}
 }
 
+// undoPlan has some fields of what 'migrate undo --dry-run' prints.
+type undoPlan struct {
+	From struct {
+		StoreBytes int64
+		Limits     struct{ QuotaBackendBytes int64 }
+	}
+	NeededBytes int64
+}
+
+func planUndo(t *testing.T, dir string) (plan undoPlan) {
+	t.Helper()
+	// The command also fails if this machine lacks the space, but prints the plan first.
+	out, failed := exec.CommandContext(t.Context(), harness.Build(t, harness.Keelsonctl), "migrate", "undo", "--from="+dir, "--dry-run", "-o=json").Output()
+	if err := json.Unmarshal(out, &plan); err != nil {
+		t.Fatalf("%v\n%s", errors.Join(failed, err), out)
+	}
+	return plan
+}
+
 // TestUndoOfSharedValues plans the way back for a store whose file is much smaller than its values. The space must
-// suffice for etcd's file, and the plan must not take the small file for the size of the data.
+// suffice for etcd's file.
 func TestUndoOfSharedValues(t *testing.T) {
 	t.Parallel()
 	s := harness.Start(t, harness.Keelson, harness.Options{})
 	s.PutSimilar(t, 300, 10_000)
 	s.Stop()
-	var plan struct {
-		From        struct{ StoreBytes int64 }
-		NeededBytes int64
-	}
-	from := "--from=" + s.DataDir()
-	out, err := exec.CommandContext(t.Context(), harness.Build(t, harness.Keelsonctl), "migrate", "undo", from, "--dry-run", "-o=json").Output()
-	if err := errors.Join(err, json.Unmarshal(out, &plan)); err != nil {
-		t.Fatalf("%v\n%s", err, out)
-	}
-	keelsonctl(t.Context(), t, "migrate", "undo", from)
+	plan := planUndo(t, s.DataDir())
+	keelsonctl(t.Context(), t, "migrate", "undo", "--from="+s.DataDir())
 	file, err := os.Stat(datadir.New(s.DataDir(), "").Backend())
 	if err != nil {
 		t.Fatal(err)
 	}
 	if asked := plan.NeededBytes - backend.SpareBytes; asked < file.Size() || asked > 2*file.Size() || plan.From.StoreBytes > file.Size()/3 {
-		t.Errorf("etcd's file has %d bytes, and the plan was\n%s", file.Size(), out)
+		t.Errorf("etcd's file has %d bytes, and the plan was %+v", file.Size(), plan)
+	}
+}
+
+// TestQuotaOfSharedValues plans the way back for a small file whose values exceed the default quota. SQL repeats a row,
+// because that many puts would take minutes.
+func TestQuotaOfSharedValues(t *testing.T) {
+	t.Parallel()
+	const rows, size = 22_000, 100_000
+	s := harness.Start(t, harness.Keelson, harness.Options{})
+	s.PutSimilar(t, 2, size)
+	s.Stop()
+	editOwnStore(t, datadir.New(s.DataDir(), ""), fmt.Sprintf(`WITH RECURSIVE n (i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT %d)
+		INSERT INTO stored (seq, revision, sub, key, create_revision, version, lease, value, base, size, checksum, pieces)
+		SELECT seq + i, revision, i, CAST(key || i AS BLOB), create_revision, version, lease, value, base, size, checksum, pieces
+		FROM stored, n WHERE base IS NOT NULL`, rows))
+	plan := planUndo(t, s.DataDir())
+	if plan.From.Limits.QuotaBackendBytes < rows*size || plan.NeededBytes < rows*size || plan.From.StoreBytes > rows*size/20 {
+		t.Errorf("the plan for values of %d bytes is %+v", rows*size, plan)
 	}
 }
