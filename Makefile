@@ -124,6 +124,7 @@ test-unit: ## Vet everything and test the packages under the race detector.
 	$(GO) vet ./...
 	$(GO) test $(RACE) -vet=off -timeout 20m ./cmd/... ./etcdapi/... ./metrics/... ./raftlog/... ./registry/... ./sqlstore/...
 	$(GO) test -vet=off ./sqlstore/wire # counts allocations, to which the race detector adds
+	$(GO) test -vet=off -run ValueIsAllocated ./etcdapi # likewise
 
 .PHONY: test-processes
 test-processes: ## Test server processes: conformance, model, etcdctl, crashes, and the rules of the source.
