@@ -110,6 +110,8 @@ func newPlan(o Options) plan {
 	p.sqlite = o.Machine == MachineSQLite || o.Machine == MachineAny && o.Seed%sqliteEvery == 0
 	if p.sqlite {
 		p.faults &^= faultCompact // a store's compaction is the work of a goroutine of its own
+		// Its values are larger. The last writes must fit, or a snapshot would leave one of them without an answer.
+		p.catchUpBytes = 12<<10 + 16*p.catchUpBytes
 	}
 	if o.AutoJoin {
 		p.forAutoJoin(r)
