@@ -105,7 +105,7 @@ test: ## Run all tests, as continuous integration does.
 prebuild-e2e:
 	cd test/e2e && nice -n 19 $(GO) run ./cmd/prebuild && nice -n 19 $(GO) vet ./...
 test-in-turn:
-	MAKEFLAGS= $(MAKE) test-guards test-unit test-processes test-bench test-e2e
+	$(MAKE) -j1 test-guards test-unit test-processes test-bench test-e2e
 
 # Where go vet has just checked everything, tests run with -vet=off. Otherwise go test would check it all again, and its
 # dependencies.
