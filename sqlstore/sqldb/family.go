@@ -14,6 +14,7 @@ type family struct {
 	base, last int64 // the id of the base or 0, and the seq of the last row
 	spent      int64 // bytes that rows have taken since the last comparison
 	rest       uint8 // comparisons that are still left out
+	leaving    uint8 // keys of a stem that may still become families of their own
 }
 
 // due says whether a comparison that the spent bytes call for takes place.
@@ -28,7 +29,7 @@ func (f *family) due() bool {
 // looked records a comparison, and whether the value is far from both the base and the last one.
 func (f *family) looked(far bool) {
 	if f.spent = 0; far {
-		f.rest = restingLooks
+		f.rest, f.leaving = restingLooks, max(f.leaving, 1)
 	}
 }
 
@@ -70,23 +71,31 @@ func (fs *families) find(key []byte) (k kin, f family) {
 	return k, family{}
 }
 
-// save records the family of a key after its write. The keys of a stem that rests are not similar, so a key whose value
-// was far from the base goes on alone.
+// save records the family of a key after its write. far says that the value is far from the family's base.
 func (fs *families) save(k kin, f family, far bool) {
 	if k.known == byKey {
 		fs.put(k.hashes[byKey], f)
 		return
 	}
-	if k.known == byStem && f.rest > 0 && far {
+	if far && k.known == byStem && f.leaving > 0 {
+		f.leaving--
 		fs.put(k.hashes[byKey], family{base: f.base, last: f.last, spent: math.MaxInt32}) // its next value is compared
 	}
 	stem := f
 	if k.known > byStem {
-		stem.rest = 0 // comparisons with other stems say nothing about this one
+		stem.rest, stem.leaving = 0, 0 // comparisons with other stems say nothing about this one
 	}
 	fs.put(k.hashes[byStem], stem)
 	fs.put(k.hashes[byFolder], f)
 	fs.put(k.hashes[byFolderAbove], f)
+}
+
+// paidOff lets more keys leave the stem of a key that has got a base of its own.
+func (fs *families) paidOff(k kin) {
+	if stem, ok := fs.get(k.hashes[byStem]); ok && k.known == byKey {
+		stem.leaving += min(followers, math.MaxUint8-stem.leaving)
+		fs.put(k.hashes[byStem], stem)
+	}
 }
 
 func (fs *families) get(name uint32) (family, bool) {

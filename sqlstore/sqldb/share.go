@@ -20,7 +20,8 @@ import (
 // values that drift.
 //
 // A new family begins as the last one in its folder, or in the folder above. If the keys of a family turn out not to be
-// similar, each key becomes a family of its own, since the versions of a key may still be.
+// similar, the versions of a key may still be. So one key becomes a family of its own, and more follow if that pays
+// off. Values that are never similar then cost only one comparison for many rows.
 //
 // All this is a guess in the writer's memory. A wrong guess, or one that a restart has forgotten, only costs space.
 
@@ -28,7 +29,9 @@ const (
 	// minShared is the size below which a difference saves too little.
 	minShared = 256
 	// restingLooks is the number of comparisons that a family leaves out after one that found no similar value.
-	restingLooks = 16
+	restingLooks = 32
+	// followers is the number of keys that may leave a family after one for which that has paid off.
+	followers = 8
 	// writerBaseBytes bounds the bases that the writer keeps with their indexes.
 	writerBaseBytes = 8 << 20
 )
@@ -80,6 +83,7 @@ func (s *sharer) share(r *Row) (id int64, err error) {
 		if closer {
 			id, f.base = r.Seq, r.Seq
 			s.delta.Whole(r.Value)
+			s.families.paidOff(kin)
 			if err := s.rows.Exec("INSERT INTO base (id, bytes) VALUES (?, ?)", id, r.Value); err != nil {
 				return 0, err
 			}
