@@ -15,7 +15,7 @@ import (
 
 // Defaults and limits of Options.
 const (
-	DefaultPageSize        = 8192 // with larger pages, an object of 10 kB would take a page of its own
+	DefaultPageSize        = 32768 // see "Shared values" in sqlstore/DESIGN.md
 	DefaultBacklogBytes    = 64 << 20
 	DefaultTxRows          = 8192
 	DefaultTxBytes         = 4 << 20

@@ -50,7 +50,7 @@ func layoutOf(c *sqlite.Conn) (layout, error) {
 var errBadValue = errors.New("a value does not have its checksum")
 
 // readerBaseBytes bounds the bases that a reader keeps. A base that is not among them costs as much as a whole row.
-const readerBaseBytes = 8 << 20
+const readerBaseBytes = 2 << 20
 
 // reader is a connection that gives rows with their whole values.
 //

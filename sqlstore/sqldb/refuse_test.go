@@ -112,7 +112,7 @@ func TestDamageWhileOpen(t *testing.T) {
 	_, err := db.Persist(t.Context())
 	must(t, err)
 	must(t, db.do(t.Context(), func() error {
-		_, err := db.file.WriteAt(bytes.Repeat([]byte{0xff}, 20*DefaultPageSize), 100*DefaultPageSize)
+		_, err := db.file.WriteAt(bytes.Repeat([]byte{0xff}, 10*DefaultPageSize), 25*DefaultPageSize)
 		return err
 	}))
 	var seqs []int64

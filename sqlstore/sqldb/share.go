@@ -33,7 +33,7 @@ const (
 	// followers is the number of keys that may leave a family after one for which that has paid off.
 	followers = 8
 	// writerBaseBytes bounds the bases that the writer keeps with their indexes.
-	writerBaseBytes = 8 << 20
+	writerBaseBytes = 4 << 20
 )
 
 // shareable says whether a row may have a base, or become one. No byte of a Secret may be anywhere but in its own row.
