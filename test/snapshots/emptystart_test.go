@@ -80,6 +80,12 @@ func (l *lost) wantRefusal(m *harness.Server, text string) {
 	case <-m.Exited():
 	case <-time.After(time.Minute):
 	}
+	l.wantRefused(m, before, text)
+}
+
+// wantRefused checks how a member has ended, by its log from the offset before on.
+func (l *lost) wantRefused(m *harness.Server, before int, text string) {
+	l.Helper()
 	m.Expect(1)
 	if _, err := os.Stat(filepath.Join(m.DataDir(), "member", "wal")); !errors.Is(err, os.ErrNotExist) || !strings.Contains(m.Log()[before:], text) {
 		l.Fatalf("want %q and no log: %v\n%s", text, err, m.Log()[before:])
@@ -176,9 +182,17 @@ func TestEmptyMembersJoinTheRestoredOne(t *testing.T) {
 // TestLateFounderFollows starts a founder after the others have stored backups of their new cluster.
 func TestLateFounderFollows(t *testing.T) {
 	l := lose(t, 3)
-	l.members[0].Run()
-	l.wantRefusal(l.members[1], "run on each")
-	l.members[0].Kill()
+	// The founder that reaches the other one first refuses and ends. The other one may then wait for it.
+	refuser, other := l.members[0], l.members[1]
+	before := map[*harness.Server]int{refuser: len(refuser.Log()), other: len(other.Log())}
+	refuser.Run()
+	other.Run()
+	eventually(t, "the end of a founder", func() bool { return !refuser.Running() || !other.Running() })
+	if refuser.Running() {
+		refuser, other = other, refuser
+	}
+	l.wantRefused(refuser, before[refuser], "run on each")
+	other.Kill()
 
 	l.place = t.TempDir()
 	for _, m := range l.members[:2] {
