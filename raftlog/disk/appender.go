@@ -59,7 +59,7 @@ func (s *lockedSegment) Write(p []byte) (int, error) {
 	return n, err
 }
 
-// spareFile is a file with the space for the next segment, or the reason why there is none.
+// spareFile is a file with the space for the next segment, or the error of making it.
 type spareFile struct {
 	file *fileutil.LockedFile
 	err  error

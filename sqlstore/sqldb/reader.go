@@ -106,7 +106,7 @@ func (rd *reader) rowOf(c *sqlite.Row) (Row, error) {
 // checksumOf returns the CRC-32C of a value, with a sign, so that SQLite stores it in four bytes.
 func checksumOf(value []byte) int64 { return int64(int32(crc32.Checksum(value, castagnoli))) }
 
-// readBase returns a copy of a base, nil if there is none with this id.
+// readBase returns a copy of a base, or nil if no base has this id.
 func readBase(c *sqlite.Conn, id int64) (base []byte, err error) {
 	err = c.Each("SELECT bytes FROM base WHERE id = ?", func(r *sqlite.Row) error {
 		base = bytes.Clone(r.Bytes(0))

@@ -94,7 +94,7 @@ func (s *sharer) share(r *Row) (id int64, err error) {
 	return id, nil
 }
 
-// base returns a base with its index, nil if there is none with this id.
+// base returns a base with its index, or nil if no base has this id.
 func (s *sharer) base(id int64) (*delta.Base, error) {
 	if base, ok := s.bases.get(id); ok || id == 0 {
 		return base, nil

@@ -136,7 +136,7 @@ func (d *Delta) piece(offset, length int) {
 	d.Pieces = append(strconv.AppendInt(p, int64(length), 10), ']')
 }
 
-// beforeErased returns the number of bytes before the first one that is Erased.
+// beforeErased returns the number of bytes before the first Erased byte.
 func beforeErased(text []byte) int {
 	if n := bytes.IndexByte(text, Erased); n >= 0 {
 		return n
@@ -162,7 +162,7 @@ func commonPrefix(a, b []byte) int {
 	return n
 }
 
-// commonSuffix returns the number of equal bytes at the ends of a and b, up to one that is Erased.
+// commonSuffix returns the number of equal bytes at the ends of a and b, after the last Erased byte.
 func commonSuffix(a, b []byte) int {
 	n := 0
 	for n < len(a) && n < len(b) && a[len(a)-1-n] == b[len(b)-1-n] && b[len(b)-1-n] != Erased {

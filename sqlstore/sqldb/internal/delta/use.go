@@ -13,7 +13,7 @@ import (
 // Erased replaces the bytes of a base that no value uses. No text in UTF-8 has this byte.
 const Erased = 0xff
 
-// Use says which bytes of a base some values use. The zero value has none.
+// Use says which bytes of a base some values use. In the zero value, no byte is used.
 type Use struct {
 	spans []span // in order, and with gaps between them
 }
