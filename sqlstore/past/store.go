@@ -156,7 +156,8 @@ func newPool(path string, pragmas ...string) (*sql.DB, error) {
 	if err != nil {
 		return nil, err
 	}
-	pragmas = append(pragmas, "journal_mode(WAL)", "synchronous(FULL)", "busy_timeout(10000)", "cache_size(-1024)", "secure_delete(ON)")
+	pragmas = append(pragmas, "journal_mode(WAL)", "synchronous(FULL)", "busy_timeout(10000)", "cache_size(-1024)", "secure_delete(ON)",
+		"temp_store(MEMORY)") // a container has no directory for temporary files
 	name := url.URL{Scheme: "file", Path: path, RawQuery: url.Values{"_pragma": pragmas}.Encode()}
 	return sql.Open("sqlite", name.String())
 }

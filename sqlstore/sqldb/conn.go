@@ -22,7 +22,8 @@ const (
 	modeImmutable accessMode = "ro&immutable=1"
 )
 
-// openConn opens a connection and runs the pragmas on it.
+// openConn opens a connection and runs the pragmas on it. No connection makes temporary files: a container has no
+// directory for them, and they would hold pages of the store outside of the data directory.
 func openConn(path string, mode accessMode, pragmas ...string) (*sqlite.Conn, error) {
 	abs, err := filepath.Abs(path)
 	if err != nil {
@@ -33,7 +34,7 @@ func openConn(path string, mode accessMode, pragmas ...string) (*sqlite.Conn, er
 	if err != nil {
 		return nil, err
 	}
-	for _, p := range pragmas {
+	for _, p := range append([]string{"temp_store=MEMORY"}, pragmas...) {
 		if err := c.Exec("PRAGMA " + p); err != nil {
 			c.Close()
 			return nil, err

@@ -234,7 +234,6 @@ func writerPragmas(o Options) []string {
 		"wal_autocheckpoint=0",
 		"secure_delete=FAST", // see erase.go
 		fmt.Sprintf("cache_size=-%d", o.CacheBytes>>10),
-		"temp_store=MEMORY",
 	}
 }
 
@@ -244,6 +243,5 @@ func readerPragmas(o Options) []string {
 		"busy_timeout=5000",
 		"query_only=1",
 		fmt.Sprintf("cache_size=-%d", o.CacheBytes>>10),
-		"temp_store=MEMORY",
 	}
 }

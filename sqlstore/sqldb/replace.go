@@ -122,7 +122,7 @@ func examine(ctx context.Context, path string, fn func(c *sqlite.Conn) error) (e
 	if err := checkHeader(f, path); err != nil {
 		return err
 	}
-	c, err := openConn(path, modeImmutable, "temp_store=MEMORY")
+	c, err := openConn(path, modeImmutable)
 	if err != nil {
 		return checked(path, "open", err)
 	}

@@ -14,6 +14,7 @@
 //     file lock.
 //   - A server's ports are reserved against all other test processes, and are outside of the kernel's ephemeral range.
 //     A killed server therefore finds its ports free when it restarts.
+//   - keelson runs without a temporary directory, as in its container.
 //   - Every server ends with its test, even if the test process is killed.
 //   - A test fails if its server exits unexpectedly or reports a data race. With every failure, the end of the server's
 //     log is printed.

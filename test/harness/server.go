@@ -329,8 +329,16 @@ func (s *Server) args() []string {
 	return append(args, s.opts.Args...)
 }
 
+// noTempDir is a temporary directory in which no file can be made. It seems writable to every user, so SQLite does not
+// go on to /tmp.
+const noTempDir = "/proc/self/fd"
+
 func (s *Server) environ() []string {
-	return append(CleanEnviron(), s.opts.Env...)
+	env := CleanEnviron()
+	if s.kind == Keelson {
+		env = append(env, "TMPDIR="+noTempDir, "SQLITE_TMPDIR="+noTempDir)
+	}
+	return append(env, s.opts.Env...)
 }
 
 // CleanEnviron returns the test's environment without the variables that set flags of etcd, etcdctl and keelson.
