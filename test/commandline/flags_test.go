@@ -267,7 +267,7 @@ func TestBuildIsStamped(t *testing.T) {
 		t.Fatal(err)
 	}
 	build := exec.Command("make", "-C", root, "build")
-	build.Env = append(os.Environ(), "GOFLAGS=-buildvcs=false")
+	build.Env = append(os.Environ(), "GOFLAGS="+os.Getenv("GOFLAGS")+" -buildvcs=false")
 	if out, err := build.CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
