@@ -107,7 +107,7 @@ func (p *powerDisk) close() {
 // TestPowerFirstStart simulates a loss of power while a server creates its data directory or accepts its first writes.
 // The server must restart with all acknowledged writes.
 //
-// This test and TestPower are not parallel: a process that another test starts could keep the disk busy.
+// This test and TestPower are not parallel: a process that another test starts could inherit a file of the disk.
 func TestPowerFirstStart(t *testing.T) {
 	random := newRandom(t, "-power-cuts %d", *powerCuts)
 	for cuts := 0; cuts < *powerCuts && !t.Failed(); {

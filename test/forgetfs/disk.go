@@ -94,7 +94,8 @@ func (d *Disk) Off() {
 func (d *Disk) Cut(next Options) error {
 	// Without force, the kernel uses the disk until no mount is left, and other processes may have got copies of the
 	// mount, with mount namespaces of their own. The kernel wrote its cache when the last process closed its files.
-	if err := syscall.Unmount(d.dir, syscall.MNT_FORCE); err != nil {
+	// The mount may be busy even then: whoever looks at a process in /proc keeps its mapped files beyond its end.
+	if err := syscall.Unmount(d.dir, syscall.MNT_FORCE|syscall.MNT_DETACH); err != nil {
 		return fmt.Errorf("unmount %s: %w", d.dir, err)
 	}
 	<-d.served

@@ -121,6 +121,29 @@ func TestCopiedMount(t *testing.T) {
 	}
 }
 
+// TestHeldFile cuts the power while another process has a file of the disk. Nothing that it writes may arrive.
+func TestHeldFile(t *testing.T) {
+	disk, dir := mountDisk(t, Options{})
+	path := filepath.Join(dir, "file")
+	must(t, os.WriteFile(path, []byte("synced"), 0o600))
+	syncPath(t, path)
+	other := exec.CommandContext(t.Context(), "sh", "-c", `exec 3>>"$1"; echo; read -r _; echo late >&3`, "sh", path)
+	input, err := other.StdinPipe()
+	must(t, err)
+	output, err := other.StdoutPipe()
+	must(t, err)
+	must(t, other.Start())
+	_, err = output.Read(make([]byte, 1)) // the file is open
+	must(t, err)
+	err = errors.Join(disk.Cut(Options{}), input.Close())
+	_ = other.Wait() // its write may fail
+	must(t, err)
+	got, err := os.ReadFile(path)
+	if err != nil || string(got) != "synced" {
+		t.Errorf("%q, %v", got, err)
+	}
+}
+
 // TestTruncation checks that a truncation survives completely or not at all.
 func TestTruncation(t *testing.T) {
 	disk, dir := mountDisk(t, Options{})
