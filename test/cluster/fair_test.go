@@ -23,8 +23,12 @@ func TestFairQuotaInMixedCluster(t *testing.T) {
 	t.Parallel()
 	keelsonOnly(t)
 	const quota, widget = 4 << 20, "/registry/example.com/widgets/default/w"
-	members := harness.StartMixed(t, []harness.Kind{harness.Etcd, harness.Keelson, harness.Keelson},
-		harness.Options{Args: []string{fmt.Sprint("--quota-backend-bytes=", quota)}}, nil)
+	// The etcd has a larger quota, as docs/compatibility.md advises. It counts free pages, whose number depends on the pace
+	// of the writes. So its alarm could come while the keelsons have too much space left to open the margin.
+	members := harness.StartMixed(t, []harness.Kind{harness.Etcd, harness.Keelson, harness.Keelson}, harness.Options{
+		Args:     []string{fmt.Sprint("--quota-backend-bytes=", quota)},
+		EtcdArgs: []string{fmt.Sprint("--quota-backend-bytes=", 4*quota)},
+	}, nil)
 	ctx, cancel := context.WithTimeout(t.Context(), healTimeout)
 	defer cancel()
 	object := func(payload int) string { return `{"apiVersion":"v1","data":"` + strings.Repeat("x", payload) + `"}` }

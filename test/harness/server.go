@@ -61,6 +61,8 @@ type Options struct {
 	WorkDir string
 	// Args follow the harness's own flags on the command line and override them.
 	Args []string
+	// EtcdArgs follow Args if the server is an etcd, of any version.
+	EtcdArgs []string
 	// Env has NAME=value pairs that are added to the test's environment, from which ETCD_* and ETCDCTL_* variables are
 	// removed.
 	Env []string
@@ -326,7 +328,12 @@ func (s *Server) args() []string {
 		"--initial-advertise-peer-urls=" + s.PeerURL(),
 		"--initial-cluster=" + cluster,
 	}
-	return append(args, s.opts.Args...)
+	args = append(args, s.opts.Args...)
+	switch s.kind {
+	case Etcd, Etcd36, Etcd35, Etcd34:
+		args = append(args, s.opts.EtcdArgs...)
+	}
+	return args
 }
 
 // noTempDir is a temporary directory in which no file can be made. It seems writable to every user, so SQLite does not
