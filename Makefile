@@ -20,8 +20,9 @@ STAMP = -X keelson.io/keelson/cmd/buildinfo.commit=$(COMMIT) -X keelson.io/keels
 TAGS = grpcnotrace
 
 # SQLite is C that was translated to Go. The race detector makes it up to ten times slower, and would only watch SQLite's own
-# memory there: keelson's code and the database driver are watched.
-RACE = -race -gcflags=modernc.org/sqlite/lib=-race=false -gcflags=modernc.org/libc/...=-race=false
+# memory there: keelson's code and the database driver are watched. Kubernetes' generated types take minutes to compile with it.
+UNWATCHED = modernc.org/sqlite/lib modernc.org/libc/...
+RACE = -race $(UNWATCHED:%='-gcflags=%=-race=false -dwarf=false') '-gcflags=k8s.io/api/...=-race=false -dwarf=false -l'
 
 # What "make build" builds, and where to. The tests and the benchmarks call it, too.
 PROGRAMS = ./cmd/keelson ./cmd/keelsonctl
@@ -75,7 +76,7 @@ reference: ## Write the flags of keelson to docs/configuration.md.
 
 .PHONY: test-e2e
 test-e2e: ## Test against a real control plane. The first run builds it, which takes minutes.
-	cd test/e2e && $(GO) test -count=1 -timeout 40m ./...
+	cd test/e2e && $(GO) vet ./... && $(GO) test -vet=off -count=1 -timeout 40m ./...
 
 # Minors besides the one that test-e2e has.
 KUBERNETES ?= 1.35 1.36 1.38
@@ -135,7 +136,7 @@ test-processes: ## Test server processes: conformance, model, etcdctl, crashes, 
 
 .PHONY: test-bench
 test-bench: ## Run each row of the benchmark once with tiny sizes.
-	cd bench && $(GO) test -count=1 -timeout 20m -parallel 3 ./... # they mostly wait
+	cd bench && $(GO) vet ./... && $(GO) test -vet=off -count=1 -timeout 20m -parallel 3 ./... # they mostly wait
 
 .PHONY: bench-million
 bench-million: ## Compare keelson with etcd when each has a million objects. Takes about 15 minutes, and 10 GB below /var/tmp.

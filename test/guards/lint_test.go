@@ -58,7 +58,7 @@ func lint(t *testing.T, repository string, files []string) (findings []string) {
 		}
 	}
 	for p, all := range folders {
-		for _, issue := range p.issues(t, all) {
+		for _, issue := range p.issues(t, repository, all) {
 			file, _ := strings.CutPrefix(issue.Pos.Filename, repository+"/")
 			// An error of types ends the analysis, in whichever file it is.
 			if slices.Contains(files, file) || issue.FromLinter == "typecheck" {
@@ -101,12 +101,14 @@ type issue struct {
 
 // issues runs the linter on the packages in some folders. Its limits are off, because the findings in older files would
 // use them up.
-func (p pass) issues(t *testing.T, folders []string) []issue {
+func (p pass) issues(t *testing.T, repository string, folders []string) []issue {
 	t.Helper()
 	report := filepath.Join(t.TempDir(), "report.json")
-	// From a cache that checkouts share, the findings would come with the paths of another checkout.
-	cache := filepath.Join(os.TempDir(), fmt.Sprintf("keelson-lint-%d-%.8x", os.Getuid(), sha256.Sum256([]byte(p.module))))
-	runWith(t, p.module, []string{"GOOS=" + p.system, "GOLANGCI_LINT_CACHE=" + cache}, append([]string{
+	// From a cache that checkouts share, the findings would come with the paths of another checkout. The modules of
+	// one checkout share it, because the analysis of their common dependencies takes most of the time.
+	cache := filepath.Join(os.TempDir(), fmt.Sprintf("keelson-lint-%d-%.8x", os.Getuid(), sha256.Sum256([]byte(repository))))
+	// With Go's default pace, the linter spends much of its time on garbage collections.
+	runWith(t, p.module, []string{"GOOS=" + p.system, "GOLANGCI_LINT_CACHE=" + cache, "GOGC=300", "GOMEMLIMIT=6GiB"}, append([]string{
 		linter(t), "run", "--no-config", "--allow-parallel-runners", "--max-issues-per-linter=0", "--max-same-issues=0",
 		"--issues-exit-code=0", "--path-mode=abs", "--output.json.path=" + report, fmt.Sprint("--tests=", p.system == "linux"),
 	}, folders...))
