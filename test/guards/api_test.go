@@ -4,6 +4,7 @@
 package guards
 
 import (
+	"os"
 	"path/filepath"
 	"regexp"
 	"strings"
@@ -22,26 +23,33 @@ var ofFormat = regexp.MustCompile(`- \./sqlstore/sqldb\.(SchemaVersion|DefaultPa
 func TestAPI(t *testing.T) {
 	for _, module := range libraries {
 		old, current := filepath.Join(harness.Source(t, harness.LastRelease), module), filepath.Join(root(t), module)
-		var env []string
-		if module != "." {
-			// With its own versions of the dependencies, the old module would compile client-go once more, for minutes.
-			// Those of the root module are compiled anyway, for the old programs.
-			flags := strings.TrimSpace(run(t, old, "go", "env", "GOFLAGS"))
-			env = append(env, "GOFLAGS="+flags+" '-modfile="+filepath.Join(current, "go.mod")+"'")
+		if module != "." { // the root's old dependencies are compiled anyway, for the old programs
+			old = withDependenciesOf(t, current, old)
 		}
-		if changes := ofFormat.ReplaceAllString(incompatible(t, old, current, env...), ""); changes != "" {
+		if changes := ofFormat.ReplaceAllString(incompatible(t, old, current), ""); changes != "" {
 			t.Errorf("programs that import the module in %q would break since %s. Keep these names as they were:\n%s", module, harness.LastRelease, changes)
 		}
 	}
 }
 
-// incompatible returns the changes between two versions of a module that break its importers, one in each line. The
-// old version is read with further environment variables.
-func incompatible(t *testing.T, old, current string, env ...string) string {
+// withDependenciesOf returns a copy of an old module that has the current one's versions of all dependencies. With its
+// own, it would compile client-go once more, for minutes.
+func withDependenciesOf(t *testing.T, current, old string) string {
+	t.Helper()
+	dir := t.TempDir()
+	check(t, os.CopyFS(dir, os.DirFS(old)))
+	for _, name := range []string{"go.mod", "go.sum"} {
+		check(t, os.WriteFile(filepath.Join(dir, name), must(os.ReadFile(filepath.Join(current, name)))(t), 0o600))
+	}
+	return dir
+}
+
+// incompatible returns the changes between two versions of a module that break its importers, one in each line.
+func incompatible(t *testing.T, old, current string) string {
 	t.Helper()
 	apidiff, exported := harness.Build(t, harness.Apidiff), filepath.Join(t.TempDir(), "api")
 	module := strings.TrimSpace(run(t, old, "go", "list", "-m"))
-	runWith(t, old, env, []string{apidiff, "-m", "-w", exported, module})
+	run(t, old, apidiff, "-m", "-w", exported, module)
 	return run(t, current, apidiff, "-m", "-incompatible", exported, module)
 }
 

@@ -64,8 +64,8 @@ func play(t *testing.T, file string, seen *coverage) {
 	}
 }
 
-// addTwice returns the error for a member whose id exists. The id is a hash of the member's URLs and the current second.
-// A script can't promise that two calls fall into one second, so this tries until they have.
+// addTwice returns the error for a member whose id exists. The id is a hash of the member's URLs and the current
+// second. A script can't promise that two calls fall into one second, so this tries until they have.
 func addTwice(t *testing.T, kind harness.Kind, seen *coverage) string {
 	s := newSession(t, kind, nil, seen)
 	cluster := pb.NewClusterClient(s.conn(s.server))
