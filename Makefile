@@ -24,6 +24,14 @@ TAGS = grpcnotrace
 UNWATCHED = modernc.org/sqlite/lib modernc.org/libc/...
 RACE = -race $(UNWATCHED:%='-gcflags=%=-race=false -dwarf=false') '-gcflags=k8s.io/api/...=-race=false -dwarf=false -l'
 
+# The packages with tests of their own.
+UNITS = cmd etcdapi metrics raftlog registry sqlstore
+
+# Tests that run without the race detector. The first count allocations, to which it adds. The others go through many cases
+# one after the other, and would take four to ten times as long.
+NO_RACE = TestAllocations|TestValueIsAllocated.*|TestPowerLoss.*|TestFlippedBit|TestRandomHistories|TestManualIsDeterministic
+NO_RACE_PACKAGES = $(sort $(dir $(shell grep -rlE --include='*_test.go' '^func ($(NO_RACE))\b' $(UNITS:%=./%))))
+
 # What "make build" builds, and where to. The tests and the benchmarks call it, too.
 PROGRAMS = ./cmd/keelson ./cmd/keelsonctl
 BIN = bin
@@ -114,7 +122,7 @@ test-in-turn:
 .PHONY: check
 check: ## Vet everything, and run the rules of the source and every package's own tests: what to do before a commit.
 	$(GO) vet ./...
-	$(GO) test -vet=off ./test/lint ./cmd/... ./etcdapi/... ./metrics/... ./raftlog/... ./registry/... ./sqlstore/...
+	$(GO) test -vet=off ./test/lint $(UNITS:%=./%/...)
 
 .PHONY: test-guards
 test-guards: ## Compare the Go API with the last release, lint the new files, and open what earlier releases stored.
@@ -123,9 +131,8 @@ test-guards: ## Compare the Go API with the last release, lint the new files, an
 .PHONY: test-unit
 test-unit: ## Vet everything and test the packages under the race detector.
 	$(GO) vet ./...
-	$(GO) test $(RACE) -vet=off -timeout 20m ./cmd/... ./etcdapi/... ./metrics/... ./raftlog/... ./registry/... ./sqlstore/...
-	$(GO) test -vet=off ./sqlstore/wire # counts allocations, to which the race detector adds
-	$(GO) test -vet=off -run ValueIsAllocated ./etcdapi # likewise
+	$(GO) test $(RACE) -vet=off -timeout 20m -skip '^($(NO_RACE))$$' $(UNITS:%=./%/...)
+	$(GO) test -vet=off -run '^($(NO_RACE))$$' $(NO_RACE_PACKAGES)
 
 .PHONY: test-processes
 test-processes: ## Test server processes: conformance, model, etcdctl, crashes, and the rules of the source.
