@@ -22,7 +22,7 @@ func TestCompactionTrimsBases(t *testing.T) {
 		token := func(i int) string { return fmt.Sprintf("%x", sha256.Sum256([]byte{byte(i)})) }
 		const writes, keys = 40, 4
 		for i := range writes {
-			f.must(put(fmt.Sprint("/registry/pods/shop/web-", i%keys), strings.Repeat("common ", 200)+token(i)))
+			f.must(put(fmt.Sprint("/registry/pods/shop/web-", i%keys), strings.Repeat("common ", 300)+token(i)))
 		}
 		want := f.read(0, "\x00", "\x00")
 		if resumed {

@@ -26,8 +26,9 @@ import (
 // All this is a guess in the writer's memory. A wrong guess, or one that a restart has forgotten, only costs space.
 
 const (
-	// minShared is the size below which a difference saves too little.
-	minShared = 256
+	// minShared is the size below which a difference saves too little. The search for one doubles the writer's time
+	// for rows of 1 KiB. At full speed, their backlog would grow to its bound and double the member's memory.
+	minShared = 2048
 	// restingLooks is the number of comparisons that a family leaves out after one that found no similar value.
 	restingLooks = 32
 	// followers is the number of keys that may leave a family after one for which that has paid off.

@@ -36,7 +36,7 @@ type objects struct {
 
 func newObjects(seed uint64) *objects {
 	o := &objects{rng: rand.New(rand.NewPCG(seed, 4)), next: 1, rows: map[int64]Row{}, tokens: map[int64][]byte{}}
-	for _, size := range []int{600, 3000, 10_500, 30_000} {
+	for _, size := range []int{minShared, 3000, 10_500, 30_000} {
 		o.kinds = append(o.kinds, append([]byte("k8s\x00"), noise(o.rng, size)...))
 	}
 	return o
@@ -292,6 +292,7 @@ func TestSpaceOfValues(t *testing.T) {
 		{"Deployments", "/registry/pods/a/app%[2]d-%[1]d", similar, 0.15, true},
 		{"versions of keys with one stem", "/registry/configmaps/a/app-%[2]d", similar, 0.15, true},
 		{"Secrets", "/registry/secrets/a/app%[2]d-%[1]d", similar, 1.2, false},
+		{"small", "/registry/pods/a/app%[2]d-%[1]d", func(i int) []byte { return similar(i)[:minShared-1] }, 1.2, false},
 		{"random", "/registry/pods/a/app%[2]d-%[1]d", func(int) []byte { return noise(rng, 10_500) }, 1.2, false},
 		{"1 to 100 kB", "/registry/pods/a/app%[2]d-%[1]d", func(int) []byte { return noise(rng, 1000<<rng.IntN(7)*(100+rng.IntN(57))/100) }, 1.2, false},
 	} {
@@ -319,14 +320,14 @@ func TestSpaceOfValues(t *testing.T) {
 func TestSmallValueFreesLargeBase(t *testing.T) {
 	db, large := open(t, testOptions(t)), noise(rand.New(rand.NewPCG(1, 6)), 100_000)
 	var rows []Row
-	for i, value := range [][]byte{large, large, large, large[:1000]} {
+	for i, value := range [][]byte{large, large, large, large[:minShared]} {
 		rows = append(rows, Row{Seq: int64(i + 1), Revision: int64(i + 2), Version: 1, Key: []byte("/registry/configmaps/a/b"), Value: value})
 	}
 	writeRows(t, db, rows)
 	const bases = "SELECT coalesce(sum(length(bytes)), 0) FROM base"
 	before := count(t, db, bases)
 	must(t, errors.Join(db.Delete(t.Context(), []int64{1, 2, 3}), db.TrimBases(t.Context(), noRest)))
-	if after := count(t, db, bases); before < int64(len(large)) || after > 1000 {
+	if after := count(t, db, bases); before < int64(len(large)) || after > minShared {
 		t.Errorf("bases of %d bytes have become %d", before, after)
 	}
 }

@@ -51,8 +51,8 @@ func must(tb testing.TB, err error) {
 }
 
 // rowAt returns the row with a sequence number. Its content follows from the number, so that every test can check it.
-// One in ten rows is a tombstone, one in fifty has an empty value, and one in thirty has a large one. Half of
-// the others share bases.
+// One in ten rows is a tombstone, one in fifty has an empty value, and one in thirty has a large one. A
+// quarter of the others share bases.
 func rowAt(seq int64) Row {
 	rng := rand.New(rand.NewPCG(uint64(seq), 1))
 	r := Row{
@@ -72,16 +72,16 @@ func rowAt(seq int64) Row {
 		size = 0
 	}
 	r.Value = bytes.Repeat([]byte{byte(seq)}, size)
-	if size > 0 && size < len(template) && rng.IntN(2) == 0 {
+	if size > 0 && size < len(template) && rng.IntN(4) == 0 {
 		r.Key = fmt.Appendf(nil, "/registry/pods/similar/app-%d-%d", rng.IntN(3), rng.IntN(1000))
-		r.Value = bytes.Clone(template[:max(size, len(template)/2)])
+		r.Value = bytes.Clone(template[:minShared+size/10])
 		copy(r.Value[rng.IntN(size):], fmt.Sprint("the value of row ", seq))
 	}
 	return r
 }
 
 // template is what the values of rowAt that share bases have in common.
-var template = noise(rand.New(rand.NewPCG(1, 2)), 2000)
+var template = noise(rand.New(rand.NewPCG(1, 2)), minShared+200)
 
 // noise returns n random bytes.
 func noise(rng *rand.Rand, n int) []byte {

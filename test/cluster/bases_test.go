@@ -24,7 +24,7 @@ import (
 func TestDamagedBase(t *testing.T) {
 	t.Parallel()
 	keelsonOnly(t)
-	const count, size = 6, 2000
+	const count, size = 6, harness.SharingBytes
 	server := harness.Start(t, harness.Keelson, harness.Options{})
 	server.PutSimilar(t, count, size)
 	server.Stop()

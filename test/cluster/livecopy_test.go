@@ -161,7 +161,7 @@ func startCopyLoad(t *testing.T, server *harness.Server) *copyLoad {
 			for i := int64(0); ctx.Err() == nil; i++ {
 				load.pause.RLock()
 				key := fmt.Sprintf("%s%09d", writerPrefix(w), i)
-				value := []byte(harness.Similar(key, 1024))
+				value := []byte(harness.Similar(key, harness.SharingBytes))
 				_, err := kv.Put(ctx, &pb.PutRequest{Key: []byte(key), Value: value})
 				if err == nil {
 					_, err = kv.Put(ctx, &pb.PutRequest{Key: []byte(writerPrefix(w)), Value: value})

@@ -144,7 +144,7 @@ func writeUntil(t *testing.T, conn *grpc.ClientConn, acked map[string]string, li
 	defer cancel()
 	for serial := len(acked); ctx.Err() == nil; serial++ {
 		key := harness.PodKey(serial)
-		value := harness.Similar(key, 1000)
+		value := harness.Similar(key, harness.SharingBytes)
 		if _, err := pb.NewKVClient(conn).Put(ctx, &pb.PutRequest{Key: []byte(key), Value: []byte(value)}, grpc.WaitForReady(true)); err == nil {
 			acked[key] = value
 		}

@@ -26,8 +26,6 @@ import (
 
 const (
 	registers = 5
-	// registerBytes is enough for the values to share bases.
-	registerBytes = 400
 	// registerTimeout is longer than a server's timeout of a request. Afterwards, the operation has either happened or
 	// will never happen.
 	registerTimeout = 12 * time.Second
@@ -178,7 +176,7 @@ func (c *registerClient) run(ctx context.Context) {
 	for ctx.Err() == nil {
 		key := harness.PodKey(c.random.IntN(registers))
 		c.serial++
-		op := registerOp{key: key, value: harness.Similar(fmt.Sprintf("%d.%d", c.id, c.serial), registerBytes)}
+		op := registerOp{key: key, value: harness.Similar(fmt.Sprintf("%d.%d", c.id, c.serial), harness.SharingBytes)}
 		switch pick := c.random.IntN(100); {
 		case pick < 40:
 			op.kind = readRegister

@@ -57,10 +57,10 @@ func (w *writer) key() string {
 	return fmt.Sprintf("%sapp-x-%02d", w.prefix(), w.random.IntN(keysPerWriter))
 }
 
-// value returns a new, unique value. The values share bases.
+// value returns a new, unique value. Most of the values share bases.
 func (w *writer) value() string {
 	w.serial++
-	return harness.Similar(fmt.Sprint(w.id, w.serial), 300+w.random.IntN(2000))
+	return harness.Similar(fmt.Sprint(w.id, w.serial), harness.SharingBytes-300+w.random.IntN(1000))
 }
 
 // run writes until a request fails.

@@ -21,7 +21,7 @@ func TestLastReleasePrunesNewerSnapshots(t *testing.T) {
 	const keep = 8
 	place, tool := t.TempDir(), harness.Build(t, harness.Keelsonctl)
 	s := harness.Start(t, harness.Keelson, harness.Options{})
-	s.PutSimilar(t, 20, 1000)
+	s.PutSimilar(t, 20, harness.SharingBytes)
 	for range keep {
 		run(t, "", tool, "snapshot", "save", place, "--format=native", "--endpoints", s.Endpoint())
 	}

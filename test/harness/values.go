@@ -16,8 +16,11 @@ import (
 	_ "modernc.org/sqlite" // the driver that counts rows
 )
 
-// Similar returns a JSON object of about size bytes. Two such values differ only where they have their ids, as the Pods
-// of one Deployment do, so the store lets them share a base.
+// SharingBytes is the size from which on values share bases.
+const SharingBytes = 2048
+
+// Similar returns a JSON object of just over size bytes. Two such values differ only where they have their ids, as the
+// Pods of one Deployment do. So the store lets them share a base, from SharingBytes on.
 func Similar(id string, size int) string {
 	const fieldsPerID = 16
 	var value strings.Builder

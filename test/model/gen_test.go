@@ -125,7 +125,7 @@ func prefixEnd(prefix []byte) []byte {
 
 func (g *generator) value() []byte {
 	if g.percent(30) { // these share bases
-		return []byte(harness.Similar(fmt.Sprint(g.IntN(1000)), 300+g.IntN(3000)))
+		return []byte(harness.Similar(fmt.Sprint(g.IntN(1000)), harness.SharingBytes+g.IntN(1000)))
 	}
 	var size int
 	switch at := g.Float64() * 100; {

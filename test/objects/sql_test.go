@@ -68,7 +68,7 @@ func TestSQL(t *testing.T) {
 			server := harness.Start(t, kind, harness.Options{})
 			s := &store{T: t, client: server.Client(t), objects: map[string]*unstructured.Unstructured{}}
 			s.fill()
-			server.PutSimilar(t, 10, 1000)
+			server.PutSimilar(t, 10, harness.SharingBytes)
 			snapshot := filepath.Join(t.TempDir(), "snapshot.db")
 			if out, err := exec.Command(harness.Build(t, harness.Etcdctl), "--endpoints="+server.Endpoint(), "snapshot", "save", snapshot).CombinedOutput(); err != nil {
 				t.Fatalf("%v\n%s", err, out)

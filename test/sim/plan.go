@@ -111,7 +111,7 @@ func newPlan(o Options) plan {
 	if p.sqlite {
 		p.faults &^= faultCompact // a store's compaction is the work of a goroutine of its own
 		// Its values are larger. The last writes must fit, or a snapshot would leave one of them without an answer.
-		p.catchUpBytes = 12<<10 + 16*p.catchUpBytes
+		p.catchUpBytes = 32<<10 + 48*p.catchUpBytes
 	}
 	if o.AutoJoin {
 		p.forAutoJoin(r)

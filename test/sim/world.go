@@ -141,7 +141,7 @@ func (w *World) newValue() string {
 	w.values++
 	id := fmt.Sprintf("v%d", w.values)
 	if w.plan.sqlite {
-		return harness.Similar(id, 300+w.rng.IntN(1+w.rng.IntN(2000)))
+		return harness.Similar(id, harness.SharingBytes+w.rng.IntN(1+w.rng.IntN(500)))
 	}
 	return id
 }
