@@ -17,6 +17,5 @@
 //     of which the place has any trace.
 //   - The store is compared with each revision and hash that the cluster has recorded for the replayed entries.
 //   - Memory is that of the store, one file of the log, and the versions that one compaction lags behind.
-//
-// Allowed imports: sqlstore and the packages below it, cmd/datadir, raftlog, etcdapi/authority, registry.
+//   - The notes are advice. If they can't be read, they say so, and the restore goes on.
 package replay

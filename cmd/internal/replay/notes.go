@@ -7,11 +7,11 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"maps"
 	"math"
 	"slices"
 
-	"github.com/jonboulle/clockwork"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
@@ -21,11 +21,11 @@ import (
 	"keelson.io/keelson/sqlstore"
 	"keelson.io/keelson/sqlstore/archive/timeline"
 	"keelson.io/keelson/sqlstore/past"
-	"keelson.io/keelson/sqlstore/sqldb"
 	"keelson.io/keelson/sqlstore/wire"
 )
 
-// Notes say where a restored store may not agree with the world outside it.
+// Notes say where a restored store may not agree with the world outside it. They are advice, so no restore fails for
+// their sake: they name what could not be read.
 type Notes struct {
 	// Changed are the nodes, volumes and CronJobs that were written after the moment.
 	Changed []Change `json:"changed"`
@@ -33,6 +33,8 @@ type Notes struct {
 	Incomplete string `json:"incomplete,omitempty"`
 	// Terminating are the namespaces whose deletion had begun. Kubernetes will finish it.
 	Terminating []Terminating `json:"terminating"`
+	// Unchecked says why Terminating may lack namespaces. It is empty if all were read.
+	Unchecked string `json:"unchecked,omitempty"`
 }
 
 // Change is what became of an object after the moment.
@@ -56,61 +58,55 @@ var outside = map[string]string{
 	"nodes": "", "persistentvolumes": "", "persistentvolumeclaims": "", "volumeattachments": "storage.k8s.io", "cronjobs": "batch",
 }
 
-// notes reads the store that Build has written to path, and the log after it.
-func (p *Plan) notes(ctx context.Context, path string, built *Result) (n *Notes, err error) {
-	store, err := sqlstore.Open(ctx, sqlstore.Options{
-		DB: sqldb.Options{Path: path, Clock: clockwork.NewRealClock()}, History: past.KeepAll, NoCompaction: true, CacheBytes: cacheBytes,
-	})
+// objects is what the notes read of a store.
+type objects interface {
+	RangeStream(context.Context, *pb.RangeRequest, int, sqlstore.Admit, func(*wire.RangeResponse) error) error
+	Versions(context.Context, past.Query, sqlstore.Admit, func(past.Version) error) error
+}
+
+// notes reads the store of a moment, and the log after it.
+func (p *Plan) notes(ctx context.Context, store objects, at Position) *Notes {
+	n := &Notes{Changed: []Change{}, Terminating: []Terminating{}}
+	later := &future{moment: at.Revision, objects: map[string]*fate{}}
+	namespaces, err := later.begin(ctx, store)
 	if err != nil {
-		return nil, err
+		n.Incomplete, n.Unchecked = err.Error(), err.Error()
+		return n
 	}
-	defer func() { err = errors.Join(err, store.Close(ctx)) }()
-	n = &Notes{Changed: []Change{}, Terminating: []Terminating{}}
-	later := &future{moment: built.Revision, objects: map[string]*fate{}}
-	var namespaces []string
-	all := &pb.RangeRequest{Key: []byte{0}, RangeEnd: []byte{0}, KeysOnly: true}
-	err = store.RangeStream(ctx, all, batchBytes, nil, func(chunk *wire.RangeResponse) error {
-		for _, encoded := range chunk.KVs {
-			kv, err := wire.ParseKeyValue(encoded)
-			if err != nil {
-				return err
-			}
-			key := string(kv.Key)
-			if k, ok := registry.Parse(key); ok && k.Group == "" && k.Resource == "namespaces" {
-				namespaces = append(namespaces, key)
-			} else if f := later.of(key); f != nil {
-				f.then, f.exists = kv.ModRevision, true
-			}
-		}
-		return nil
-	})
 	for _, key := range namespaces {
-		if err == nil {
-			err = n.addNamespace(ctx, store, key)
+		if err := n.addNamespace(ctx, store, key); err != nil {
+			n.Unchecked = cmp.Or(n.Unchecked, fmt.Sprintf("%q: %v", key, err))
 		}
 	}
-	if err != nil {
-		return nil, err
+	if err := p.readAfter(ctx, at, later); err != nil {
+		n.Incomplete = err.Error()
 	}
-	reader := timeline.Reader{Log: p.backups.Log, At: built.Position.Position, Entry: later.add}
+	n.Changed = append(n.Changed, later.changes()...)
+	return n
+}
+
+// readAfter passes the entries after a moment to a future. The error says why some may be missing.
+func (p *Plan) readAfter(ctx context.Context, at Position, later *future) error {
+	reader := timeline.Reader{Log: p.backups.Log, At: at.Position, Entry: later.add}
 	if p.Timeline != 0 {
 		if err := reader.Read(ctx); err != nil {
-			n.Incomplete = err.Error()
+			return err
 		}
 	}
 	for i := range p.backups.periods {
 		o := &p.backups.periods[i]
 		if o != p.period && o.To().Time.After(p.period.To().Time) && (o.Timeline() != p.Timeline || o.To().Index > reader.At.Index) {
-			n.Incomplete = cmp.Or(n.Incomplete, "the place has later backups that this log does not lead to")
+			return errors.New("the place has later backups that this log does not lead to")
 		}
 	}
-	n.Changed = append(n.Changed, later.changes()...)
-	return n, ctx.Err()
+	return nil
 }
 
-func (n *Notes) addNamespace(ctx context.Context, store *sqlstore.Store, key string) error {
+// addNamespace notes a namespace if its deletion has begun.
+func (n *Notes) addNamespace(ctx context.Context, store objects, key string) error {
 	var whole, next, newest int64 // the last version without a mark, the revision that replaced it, and the last one
-	q := past.Query{Key: []byte(key), Until: math.MaxInt64}
+	// The versions that were compacted before the snapshot are missing. Any that are left will do.
+	q := past.Query{Key: []byte(key), Until: math.MaxInt64, Oldest: math.MaxInt64}
 	err := store.Versions(ctx, q, nil, func(v past.Version) error {
 		newest = max(newest, v.Revision)
 		if d, err := object.DeletionOf(v.Value); (err != nil || !d.Marked) && v.Revision > whole {
@@ -133,6 +129,27 @@ type future struct {
 type fate struct {
 	then            int64 // the revision of its version at the moment; 0 if there was none
 	exists, written bool
+}
+
+// begin finds the objects to follow in the store of the moment. It returns the keys of the namespaces.
+func (f *future) begin(ctx context.Context, store objects) (namespaces []string, err error) {
+	all := &pb.RangeRequest{Key: []byte{0}, RangeEnd: []byte{0}, KeysOnly: true}
+	err = store.RangeStream(ctx, all, batchBytes, nil, func(chunk *wire.RangeResponse) error {
+		for _, encoded := range chunk.KVs {
+			kv, err := wire.ParseKeyValue(encoded)
+			if err != nil {
+				return err
+			}
+			key := string(kv.Key)
+			if k, ok := registry.Parse(key); ok && k.Group == "" && k.Resource == "namespaces" {
+				namespaces = append(namespaces, key)
+			} else if o := f.of(key); o != nil {
+				o.then, o.exists = kv.ModRevision, true
+			}
+		}
+		return nil
+	})
+	return namespaces, err
 }
 
 // of returns the fate of an object, or nil if it is not followed.

@@ -7,12 +7,17 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/binary"
+	"errors"
 	"fmt"
 
+	"github.com/jonboulle/clockwork"
 	"go.uber.org/zap"
 
 	"keelson.io/keelson/cmd/datadir"
+	"keelson.io/keelson/sqlstore"
 	"keelson.io/keelson/sqlstore/archive"
+	"keelson.io/keelson/sqlstore/past"
+	"keelson.io/keelson/sqlstore/sqldb"
 )
 
 // Restored is the store of a moment, before its revision is raised.
@@ -28,7 +33,15 @@ func (p *Plan) Prepare(ctx context.Context, path string) (r *Restored, err error
 	if r.Result, err = p.Build(ctx, path); err != nil {
 		return nil, err
 	}
-	if r.Notes, err = p.notes(ctx, path, r.Result); err != nil {
+	// A member could not open this store either, so the error counts.
+	store, err := sqlstore.Open(ctx, sqlstore.Options{
+		DB: sqldb.Options{Path: path, Clock: clockwork.NewRealClock()}, History: past.KeepAll, NoCompaction: true, CacheBytes: cacheBytes,
+	})
+	if err != nil {
+		return nil, err
+	}
+	r.Notes = p.notes(ctx, store, r.Position)
+	if err := errors.Join(ctx.Err(), store.Close(ctx)); err != nil {
 		return nil, err
 	}
 	r.Content, err = archive.Survey(ctx, path)

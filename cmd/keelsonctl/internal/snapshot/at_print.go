@@ -116,6 +116,9 @@ func printNotes(w io.Writer, n *replay.Notes) error {
 	if n.Incomplete != "" {
 		fmt.Fprintf(&rest, "\nNot all later changes of nodes, volumes and CronJobs are known: %s\n", n.Incomplete)
 	}
+	if n.Unchecked != "" {
+		fmt.Fprintf(&rest, "\nLook for namespaces that are Terminating before you start kube-controller-manager. Not all could be read: %s\n", n.Unchecked)
+	}
 	for _, ns := range n.Terminating {
 		keep := "restore an earlier moment: it began before the replayed period"
 		if ns.Before != 0 {
