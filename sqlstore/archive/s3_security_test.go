@@ -12,6 +12,7 @@ import (
 	"net/http/httptest"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -68,8 +69,10 @@ func accept(w http.ResponseWriter, r *http.Request) {
 
 func TestSmallPutIsOneRequest(t *testing.T) {
 	var bodies []string
+	signature := regexp.MustCompile(`;chunk-signature=\w+`) // depends on the second in which a request is sent
 	log, err := LogOf(provider(t, func(w http.ResponseWriter, r *http.Request) {
 		body, _ := io.ReadAll(r.Body) // the test compares it
+		body = signature.ReplaceAll(body, nil)
 		if bodies = append(bodies, r.Method+r.URL.RawQuery+" "+string(body)); len(bodies) == 1 {
 			w.WriteHeader(http.StatusServiceUnavailable)
 		}
