@@ -37,8 +37,11 @@ type File struct {
 	// Hash is what the content was found to match. If it is HashNone, Doubt says why.
 	Hash  Hash
 	Doubt string
+	// NeverHashed says that the file has lost no hash: the release that wrote it stored none.
+	NeverHashed bool
 
 	source    *Source
+	original  string    // the object, if Path may be an upgraded copy of it
 	size      int64     // of the object
 	modified  time.Time // of the object, zero if it is not known
 	described *Manifest
@@ -124,7 +127,7 @@ func (f *File) inPlace(file *os.File, o OpenOptions) (plain bool, err error) {
 		if err != nil {
 			return false, err
 		}
-		f.Path, f.remove = whole, release
+		f.original, f.Path, f.remove = f.Path, whole, release
 	}
 	return kindOf(head).isDatabase(), nil
 }
@@ -157,12 +160,8 @@ func (f *File) check(ctx context.Context, o OpenOptions) error {
 	defer func() { _ = db.Close() }() // it was only read
 	switch f.Format = db.format; {
 	case db.format == FormatNative:
-		state, err := sqldb.Verify(ctx, f.Path, nil)
-		if err != nil {
-			return explainSQLite(err)
-		}
-		if f.Hash = HashOfRows; !state.HasSum() {
-			f.Hash, f.Doubt = HashNone, "it has no hash: the sum of its rows was deleted"
+		if err := f.checkRows(ctx); err != nil {
+			return err
 		}
 	case db.hashed:
 		f.Hash = HashAtEnd
@@ -175,6 +174,26 @@ func (f *File) check(ctx context.Context, o OpenOptions) error {
 		_, err = Inspect(ctx, f.Path) // a file that lacks pages is more than doubtful
 	}
 	return err
+}
+
+// checkRows compares a keelson database with the sum of its rows.
+func (f *File) checkRows(ctx context.Context) error {
+	state, err := sqldb.Verify(ctx, f.Path, nil)
+	if err != nil {
+		return explainSQLite(err)
+	}
+	if f.NeverHashed, err = sqldb.PredatesSum(cmp.Or(f.original, f.Path)); err != nil {
+		return err
+	}
+	switch {
+	case f.NeverHashed:
+		f.Doubt = "it has no hash: the release that wrote it kept no sum of its rows"
+	case !state.HasSum():
+		f.Doubt = "it has no hash: the sum of its rows was deleted"
+	default:
+		f.Hash = HashOfRows
+	}
+	return nil
 }
 
 // explainSQLite is damaged for a file that may be a good database of another program.

@@ -81,7 +81,13 @@ func checkVersion(path string, version int64) error {
 // IsOlder says whether the database file at path has an older schema. Open upgrades it, and the release that wrote the
 // file then refuses it. A file that does not exist or has no header is not older. This process must not have the
 // database open.
-func IsOlder(path string) (bool, error) {
+func IsOlder(path string) (bool, error) { return isOlderThan(path, SchemaVersion) }
+
+// PredatesSum says whether the database file at path is of a release that stored no sum of the rows. It is otherwise
+// like IsOlder.
+func PredatesSum(path string) (bool, error) { return isOlderThan(path, summedSince) }
+
+func isOlderThan(path string, schema uint32) (bool, error) {
 	f, err := os.Open(path)
 	if errors.Is(err, os.ErrNotExist) {
 		return false, nil
@@ -96,7 +102,7 @@ func IsOlder(path string) (bool, error) {
 	} else if err != nil {
 		return false, fileError(path, "read header", err)
 	}
-	return binary.BigEndian.Uint32(version[:]) < SchemaVersion, nil
+	return binary.BigEndian.Uint32(version[:]) < schema, nil
 }
 
 // fileSize returns 0 for a file that does not exist.

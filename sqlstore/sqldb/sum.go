@@ -28,6 +28,9 @@ import (
 // and the next start computes the sum again.
 const settingContentSum = "content_sum"
 
+// summedSince is the first version of the schema whose releases store the sum.
+const summedSince = 3
+
 // erasedMark follows the sum if no page has anything of a deleted row, see erase.go. An older release reads the sum
 // without the mark, and drops the mark with its first write.
 const erasedMark = " erased"

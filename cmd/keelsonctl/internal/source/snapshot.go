@@ -22,7 +22,7 @@ import (
 // Reading says how a command reads a snapshot.
 type Reading struct {
 	TempDir string
-	// needsHash refuses a file without a hash, unless skipHashCheck is set. Other commands warn of it.
+	// needsHash refuses a file that lacks its hash, unless skipHashCheck is set. Other commands warn of it.
 	needsHash, skipHashCheck bool
 }
 
@@ -147,7 +147,7 @@ func (s *Snapshot) Database(ctx context.Context) (*archive.File, error) {
 	if file.Hash != archive.HashNone {
 		return file, nil
 	}
-	if s.needsHash && !s.skipHashCheck {
+	if s.needsHash && !s.skipHashCheck && !file.NeverHashed {
 		return nil, s.Failed(fmt.Errorf("%s: a changed value would not be noticed: to take it all the same, give --skip-hash-check", file.Doubt))
 	}
 	s.env.Warn(fmt.Sprintf("%s is not checked for changed values: %s", s.Arg, file.Doubt))
