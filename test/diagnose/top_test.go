@@ -14,6 +14,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.uber.org/zap"
 
+	"keelson.io/keelson/cmd/buildinfo"
 	"keelson.io/keelson/test/harness"
 )
 
@@ -98,6 +99,9 @@ func TestMembers(t *testing.T) {
 	examined := examine(t, 0, "--endpoints", all)
 	if len(examined.Members) != 3 || examined.find("data", "ok") == "" || examined.find("clock", "ok") == "" {
 		t.Errorf("three healthy members: %+v", examined)
+	}
+	if out, _, _ := run(t, "doctor", "--endpoints", all); strings.Count(out, " "+buildinfo.Version) != 3 {
+		t.Errorf("doctor does not show that each member is keelson %s:\n%s", buildinfo.Version, out)
 	}
 
 	x := openTerminal(t, "top", "--endpoints", all, "--interval", "200ms")

@@ -37,6 +37,7 @@ func (a *app) examineCluster(ctx context.Context, e *examination, dir datadir.Di
 	}
 	c := &clinic{Env: a.Env, examination: e, client: client}
 	c.findMembers(ctx, list.Members)
+	c.readMetrics(ctx)
 	c.checkQuorum()
 	c.checkIdentities(list.Header.ClusterId, dir)
 	c.checkVersions()
@@ -47,7 +48,7 @@ func (a *app) examineCluster(ctx context.Context, e *examination, dir datadir.Di
 	c.checkCulprits(ctx)
 	c.checkAlarms(ctx)
 	c.checkConnections(ctx)
-	c.checkMetrics(ctx)
+	c.checkMetrics()
 	return nil
 }
 
@@ -145,13 +146,16 @@ func (c *clinic) checkIdentities(clusterID uint64, dir datadir.Dir) {
 }
 
 func (c *clinic) checkVersions() {
-	versions := map[string]bool{}
+	versions, releases := map[string]bool{}, map[string]bool{}
 	for _, p := range c.Members {
 		if p.status != nil {
 			versions[p.Version] = true
 		}
+		if p.Keelson != "" {
+			releases[p.Keelson] = true
+		}
 	}
-	if len(versions) > 1 {
+	if len(versions) > 1 || len(releases) > 1 {
 		c.add(finding{levelWarning, "version", "", "the members have different versions", "Finish the upgrade, one member after the other."})
 	}
 }

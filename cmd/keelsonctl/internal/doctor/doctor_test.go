@@ -66,12 +66,26 @@ func TestExamineChain(t *testing.T) {
 	}
 }
 
+// TestVersionsOfKeelson has releases that are compatible with the same etcd.
+func TestVersionsOfKeelson(t *testing.T) {
+	for other, warnings := range map[string]int{"0.1.0": 1, "0.2.0": 0, "": 0} {
+		up := &pb.StatusResponse{}
+		c := &clinic{examination: &examination{Members: []*patient{
+			{Version: "3.7.5", Keelson: "0.2.0", status: up}, {Version: "3.7.5", Keelson: other, status: up},
+		}}}
+		c.checkVersions()
+		if len(c.Findings) != warnings {
+			t.Errorf("beside %q, the findings are %+v", other, c.Findings)
+		}
+	}
+}
+
 // TestDoctorText looks at a result of three members on a narrow terminal and in a pipe.
 func TestDoctorText(t *testing.T) {
 	up := &pb.StatusResponse{}
 	e := &examination{
 		Members: []*patient{
-			{Name: "n1", Server: "keelson", Version: "3.7.5", Role: roleLeader, Revision: 18234, Hash: "5d0c1f3a", status: up},
+			{Name: "n1", Server: "keelson", Keelson: "0.2.0", Version: "3.7.5", Role: roleLeader, Revision: 18234, Hash: "5d0c1f3a", status: up},
 			{Name: "a-long-name", Server: "etcd", Version: "3.6.12", Role: roleFollower, Revision: 18234, Hash: "5d0c1f3a", status: up},
 			{Name: "n3", Role: roleDown},
 		},
@@ -87,6 +101,9 @@ func TestDoctorText(t *testing.T) {
 		!strings.Contains(wide, "\nerror    member n3: does not answer at http://10.0.0.3:2379: connection refused\n           Start it,") ||
 		!strings.HasSuffix(wide, "\n1 error, 0 warnings\n") {
 		t.Errorf("in a pipe:\n%s", wide)
+	}
+	if !strings.Contains(wide, "\nkeelson   0.2.0       -           -\n") {
+		t.Errorf("the versions of keelson are missing:\n%s", wide)
 	}
 	for width := 30; width < 100; width++ {
 		for line := range strings.Lines(e.text(width)) {

@@ -29,8 +29,9 @@ type patient struct {
 	Name     string   `json:"name"`
 	ID       string   `json:"id"`
 	Endpoint string   `json:"endpoint"`
-	Server   string   `json:"server,omitempty"` // keelson or etcd
-	Version  string   `json:"version,omitempty"`
+	Server   string   `json:"server,omitempty"`  // keelson or etcd
+	Version  string   `json:"version,omitempty"` // of etcd, or the one that keelson is compatible with
+	Keelson  string   `json:"keelsonVersion,omitempty"`
 	Role     string   `json:"role"` // one of the roles below
 	Revision int64    `json:"revision,omitempty"`
 	Index    uint64   `json:"appliedIndex,omitempty"`
@@ -46,6 +47,7 @@ type patient struct {
 	err       error              // why it does not
 	compacted int64              // the revision that Hash begins with
 	metrics   scrape             // nil if they were not read
+	unscraped error              // why they were not
 }
 
 // The roles. A member is down if it does not answer, and unknown if another one answers at its address.
@@ -178,6 +180,7 @@ func compareMembers(out io.Writer, members []*patient, width int) {
 	}{
 		{"member", func(p *patient) string { return p.Name }},
 		{"server", func(p *patient) string { return p.Server }},
+		{"keelson", func(p *patient) string { return p.Keelson }},
 		{"version", func(p *patient) string { return p.Version }},
 		{"role", func(p *patient) string { return p.Role }},
 		{"revision", func(p *patient) string { return fmt.Sprint(p.Revision) }},

@@ -18,23 +18,31 @@ import (
 	"keelson.io/keelson/cmd/keelsonctl/internal/connect"
 )
 
-// checkMetrics examines what members tell only by their metrics: their snapshots, and how they were started.
-func (c *clinic) checkMetrics(ctx context.Context) {
+// readMetrics reads the metrics of the members that are keelsons. Only these tell keelson's own version.
+func (c *clinic) readMetrics(ctx context.Context) {
 	config, err := c.Connection.ClientTLS()
 	if err != nil {
 		return // checkConnections reports it
 	}
-	errs := make([]error, len(c.Members))
 	c.each(len(c.Members), func(i int) {
-		if p := c.Members[i]; p.status != nil && p.Server != "etcd" {
-			p.metrics, errs[i] = connect.Within(ctx, c.Connection.CommandTimeout, func(ctx context.Context) (scrape, error) {
-				return scrapeAt(ctx, p.httpURL("/metrics", config), config)
-			})
+		p := c.Members[i]
+		if p.status == nil || p.Server == "etcd" {
+			return
+		}
+		p.metrics, p.unscraped = connect.Within(ctx, c.Connection.CommandTimeout, func(ctx context.Context) (scrape, error) {
+			return scrapeAt(ctx, p.httpURL("/metrics", config), config)
+		})
+		for version := range p.metrics.by("keelson_build_info", "version") {
+			p.Keelson = version
 		}
 	})
-	for i, p := range c.Members {
-		if errs[i] != nil {
-			c.add(finding{levelWarning, snapshotsCheck, p.Name, "not examined, because the client URL serves no metrics: " + errs[i].Error(),
+}
+
+// checkMetrics examines what members tell only by their metrics: their snapshots, and how they were started.
+func (c *clinic) checkMetrics() {
+	for _, p := range c.Members {
+		if p.unscraped != nil {
+			c.add(finding{levelWarning, snapshotsCheck, p.Name, "not examined, because the client URL serves no metrics: " + p.unscraped.Error(),
 				"Look at keelson_snapshot_failing and keelson_snapshot_due_timestamp_seconds in the member's metrics."})
 		}
 		if p.metrics.value("keelson_force_new_cluster") == 1 {
