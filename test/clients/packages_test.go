@@ -182,11 +182,14 @@ func useNaming(t *testing.T, ctx context.Context, c *cluster) {
 	if update.Key != c.key+"service/"+lost.Name() {
 		t.Errorf("%q is gone", update.Key)
 	}
-	left, err := manager.List(ctx)
-	must(t, err)
-	if len(left) != len(c.members)-1 {
-		t.Errorf("left are %v", left)
-	}
+	// The list is a serializable read, so a member that has not applied the deletion yet may answer it.
+	retry(t, ctx, "list", func() error {
+		left, err := manager.List(ctx)
+		if err == nil && len(left) != len(c.members)-1 {
+			err = fmt.Errorf("left are %v", left)
+		}
+		return err
+	})
 }
 
 // A client with a namespace sees only the keys of the namespace.
