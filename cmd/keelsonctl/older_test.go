@@ -19,7 +19,7 @@ import (
 // TestOlderStore uses the data directories and native snapshots of earlier releases, which have versions 2 and 3 of the
 // schema. A directory must stay usable for the release that wrote it.
 func TestOlderStore(t *testing.T) {
-	for _, release := range []harness.Kind{harness.FirstKeelson, harness.LastKeelson} {
+	for _, release := range []harness.Kind{harness.FirstKeelson, harness.SecondKeelson} {
 		t.Run(release.String(), func(t *testing.T) {
 			member := harness.Start(t, release, harness.Options{})
 			const object = `{"apiVersion":"v1","kind":"ConfigMap","metadata":{"name":"b","namespace":"a"},"data":{"text":"kept"}}`

@@ -110,7 +110,7 @@ func TestSecretsLeaveTheFiles(t *testing.T) {
 	server.Restart()
 	server.Stop()
 
-	server = harness.Start(t, harness.LastKeelson, harness.Options{})
+	server = harness.Start(t, harness.SecondKeelson, harness.Options{})
 	replaceSecrets(t, server)
 	server.Stop()
 	if plainTextIn(server) == nil {

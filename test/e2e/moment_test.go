@@ -18,6 +18,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"keelson.io/keelson/test/e2e/controlplane"
+	"keelson.io/keelson/test/harness"
 )
 
 // A key of age that protects nothing but this test's backups.
@@ -28,13 +29,17 @@ const (
 
 // continuousBackup returns the flags with which a store keeps encrypted snapshots and its log in a folder.
 func continuousBackup(place string) []string {
-	return []string{"--snapshot-schedule=@daily", "--snapshot-dir=" + place, "--snapshot-log-interval=1s", "--snapshot-encrypt-to=" + testRecipient}
+	return []string{
+		"--snapshot-schedule=@daily", "--snapshot-dir=" + place, "--snapshot-log-interval=1s", "--snapshot-encrypt-to=" + testRecipient,
+		harness.SnapshotEachMiB,
+	}
 }
 
-// restoreToMoment deletes a namespace and loses all members. One command for each member then brings the cluster back
-// to the second before the deletion, for new requests as for informers that ran all the time.
+// restoreToMoment ages the cluster, deletes a namespace and loses all members. One command for each member then brings
+// the cluster back to the second before the deletion, for new requests as for informers that ran all the time.
 func restoreToMoment(t *testing.T, cluster *controlplane.Cluster, place string) {
 	const namespace = "shop"
+	harness.Age(t, aging(t, cluster, place))
 	ctl, identity := build(t, env.builder.Keelsonctl), filepath.Join(t.TempDir(), "key.txt")
 	check(t, os.WriteFile(identity, []byte(testIdentity), 0o600))
 	must(t, cluster, "create", "namespace", namespace)
@@ -105,6 +110,10 @@ func restoreToMoment(t *testing.T, cluster *controlplane.Cluster, place string) 
 	}
 	if phase := must(t, cluster, "get", "namespace", namespace, "-o", "jsonpath={.status.phase}"); phase != "Active" {
 		t.Errorf("the namespace is %s", phase)
+	}
+	names := must(t, cluster, "get", "namespaces", "-o", "name")
+	if !strings.Contains(names, harness.LivingNamespace) || strings.Contains(names, harness.DeletedNamespace) {
+		t.Errorf("the namespaces are\n%s", names)
 	}
 	if revision := createMap("later"); revision <= newest {
 		t.Errorf("resource version %d after the restore, %d before it", revision, newest)

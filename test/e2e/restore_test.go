@@ -14,6 +14,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"keelson.io/keelson/test/e2e/controlplane"
+	"keelson.io/keelson/test/harness"
 )
 
 // TestRestore restores a snapshot under the running control plane. What was created after the snapshot is gone, and
@@ -25,6 +26,10 @@ func TestRestore(t *testing.T) {
 		t.Skip("keelsonctl restores snapshots for keelson only")
 	}
 	const namespace = "salvage"
+	ctl, place := build(t, env.builder.Keelsonctl), filepath.Join(env.options.Dir, "snapshots")
+	past := aging(t, env.cluster, place)
+	past.Save = append([]string{"--endpoints", env.cluster.Store().ClientURLs()[0]}, env.cluster.Store().ToolFlags()...)
+	harness.Age(t, past)
 	kubectl(t, "create", "namespace", namespace)
 	kubectl(t, "create", "deployment", "crew", "-n", namespace, "--image=registry.example.com/crew:1", "--replicas=3")
 	kubectl(t, "rollout", "status", "deployment/crew", "-n", namespace, "--timeout=120s")
@@ -43,9 +48,7 @@ func TestRestore(t *testing.T) {
 		}
 		return err
 	})
-	ctl, place := build(t, env.builder.Keelsonctl), filepath.Join(env.options.Dir, "snapshots")
-	member := env.cluster.Store().Members()[0]
-	keelsonctl(t, ctl, append([]string{"snapshot", "save", place, "--endpoints", member.ClientURL()}, env.cluster.Store().ToolFlags()...)...)
+	keelsonctl(t, ctl, append([]string{"snapshot", "save", place}, past.Save...)...)
 
 	kubectl(t, "delete", "configmap", "old-0", "old-1", "-n", namespace)
 	kubectl(t, "scale", "deployment/crew", "-n", namespace, "--replicas=6")

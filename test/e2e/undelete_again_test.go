@@ -15,14 +15,15 @@ func TestUndoWithObstacles(t *testing.T) {
 	if env.store != controlplane.StoreKeelson {
 		t.Skip("etcd has no history beyond compactions")
 	}
-	ctl, store := build(t, env.builder.Keelsonctl), env.cluster.Store()
+	cluster := startAged(t, "obstacles", env.options)
+	ctl, store := build(t, env.builder.Keelsonctl), cluster.Store()
 	flags := append([]string{"--endpoints", store.Members()[0].ClientURL()}, store.ToolFlags()...)
 	for name, test := range map[string]func(operator){
 		"tenant": undeleteTenant, "refused owner": undeleteRefusedOwner, "held volume": undeleteHeldVolume, "unfinished": revertUnfinished,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			test(operator{t, env.cluster, ctl, flags})
+			test(operator{t, cluster, ctl, flags})
 		})
 	}
 }

@@ -15,6 +15,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"keelson.io/keelson/test/e2e/controlplane"
+	"keelson.io/keelson/test/harness"
 )
 
 // TestUndo undoes mistakes on a cluster that encrypts its Secrets.
@@ -25,7 +26,7 @@ func TestUndo(t *testing.T) {
 	opts := env.options
 	opts.CompactionEvery, opts.Nodes = time.Hour, 1
 	opts.EncryptionFile = filepath.Join(env.builder.RepoDir(), "test", "e2e", "testdata", "encryption.yaml")
-	cluster := startCluster(t, "undo", opts)
+	cluster := startAged(t, "undo", opts)
 	o := operator{T: t, cluster: cluster, ctl: build(t, env.builder.Keelsonctl)}
 	o.flags = append([]string{"--endpoints", cluster.Store().Members()[0].ClientURL()}, cluster.Store().ToolFlags()...)
 	with := func(test func(operator)) func(*testing.T) {
@@ -37,7 +38,7 @@ func TestUndo(t *testing.T) {
 	t.Run("all", func(t *testing.T) {
 		for name, test := range map[string]func(operator){
 			"namespace": undeleteNamespace, "definition": undeleteDefinition, "pods": undeletePods, "interrupted": undeleteInterrupted,
-			"refusals": undoRefusals, "to": revertTo, "by": revertBy, "release": revertRelease,
+			"refusals": undoRefusals, "to": revertTo, "by": revertBy, "release": revertRelease, "long ago": undeleteLongAgo,
 		} {
 			t.Run(name, func(t *testing.T) {
 				t.Parallel()
@@ -113,6 +114,12 @@ func undeleteNamespace(o operator) {
 	o.helm("uninstall shop -n shop")
 	o.keelsonctl("undelete secrets,cm,svc,sts -n shop --apply --since "+since, 0)
 	o.helm("upgrade shop testdata/shop -n shop --set release=4")
+}
+
+// undeleteLongAgo has compactions, a restart and a change of leader between the deletion and the command.
+func undeleteLongAgo(o operator) {
+	o.keelsonctl("undelete ns/"+harness.DeletedNamespace+" --apply", 0)
+	o.has("cm/settings -n "+harness.DeletedNamespace, "{.data.a}", "b")
 }
 
 func undeleteDefinition(o operator) {

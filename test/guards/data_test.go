@@ -8,6 +8,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -15,28 +16,32 @@ import (
 )
 
 var (
-	releases = []harness.Kind{harness.FirstKeelson, harness.LastKeelson}
+	releases = []harness.Kind{harness.FirstKeelson, harness.SecondKeelson, harness.ThirdKeelson}
 	endings  = map[string]func(*harness.Server){"stop": (*harness.Server).Stop, "kill": (*harness.Server).Kill}
+	// toolOf has the keelsonctl of each release. The first one had none.
+	toolOf = map[harness.Kind]harness.Binary{
+		harness.Keelson: harness.Keelsonctl, harness.SecondKeelson: harness.SecondKeelsonctl, harness.ThirdKeelson: harness.ThirdKeelsonctl,
+	}
 )
 
-// become changes the release of a stopped member as docs/operations.md says. The last release does not know the current
+// become changes the release of a stopped member as docs/operations.md says. The second release does not know the current
 // schema, so the way back leads through etcd's store.
 func become(t *testing.T, s *harness.Server, next harness.Kind) *harness.Server {
 	t.Helper()
-	if s.Kind() == harness.Keelson && next == harness.LastKeelson {
+	if s.Kind() == harness.Keelson && next == harness.SecondKeelson {
 		run(t, "", harness.Build(t, harness.Keelsonctl), "migrate", "undo", "--from", s.DataDir())
 	}
 	return s.Become(next)
 }
 
-// TestDirectory starts on the directory of each release, and then lets the last release start on it.
+// TestDirectory starts on the directory of each release, and then goes back. No way leads back to the first one.
 func TestDirectory(t *testing.T) {
 	for _, release := range releases {
 		for name, end := range endings {
 			t.Run(release.String()+"/"+name, func(t *testing.T) {
 				t.Parallel()
 				s := harness.Start(t, release, harness.Options{})
-				for i, next := range []harness.Kind{harness.Keelson, harness.LastKeelson, harness.Keelson} {
+				for i, next := range []harness.Kind{harness.Keelson, max(release, harness.SecondKeelson), harness.Keelson} {
 					fill(t, s.Client(t), fmt.Sprint("round", i))
 					want := content(t, s)
 					s.AwaitSharing(t)
@@ -51,59 +56,67 @@ func TestDirectory(t *testing.T) {
 
 // TestHistory reads versions that only the history of objects has, whichever release has put them there.
 func TestHistory(t *testing.T) {
-	tools := map[harness.Kind]harness.Binary{harness.Keelson: harness.Keelsonctl, harness.LastKeelson: harness.LastKeelsonctl}
-	for name, end := range endings {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			s := harness.Start(t, harness.LastKeelson, harness.Options{})
-			texts := map[int64]string{}
-			read := func(source ...string) {
-				t.Helper()
-				for revision, want := range texts {
-					args := []string{"get", "cm/old", "-n", "shop", "-o", "jsonpath={.data.text}", "--at", fmt.Sprint("rev:", revision)}
-					if got := run(t, "", harness.Build(t, tools[s.Kind()]), append(args, source...)...); got != want {
-						t.Fatalf("%v with %q has %q at revision %d, want %q", s.Kind(), source, got, revision, want)
-					}
-				}
-			}
-			for i, next := range []harness.Kind{harness.Keelson, harness.LastKeelson, harness.Keelson} {
-				c, round := s.Client(t), fmt.Sprint("round", i)
-				texts[putConfigMap(t, c, "old", round)] = round
-				putConfigMap(t, c, "old", "newer")
-				fill(t, c, round)
-				end(s)
-				if become(t, s, next); next == harness.Keelson {
-					read("--data-dir", s.DataDir())
-				} else {
-					clear(texts) // the way back deletes the history
-				}
-				s.Restart()
-				read("--endpoints", s.Endpoint())
-			}
-		})
+	for _, release := range releases[1:] {
+		for name, end := range endings {
+			t.Run(release.String()+"/"+name, func(t *testing.T) {
+				t.Parallel()
+				testHistory(t, release, end)
+			})
+		}
 	}
 }
 
-// TestSnapshots verifies and restores snapshots with their manifests, in both directions. The last release
+func testHistory(t *testing.T, release harness.Kind, end func(*harness.Server)) {
+	s := harness.Start(t, release, harness.Options{})
+	texts := map[int64]string{}
+	for i, next := range []harness.Kind{harness.Keelson, release, harness.Keelson} {
+		c, round := s.Client(t), fmt.Sprint("round", i)
+		texts[putConfigMap(t, c, "old", round)] = round
+		putConfigMap(t, c, "old", "newer")
+		fill(t, c, round)
+		end(s)
+		become(t, s, next)
+		switch next {
+		case harness.Keelson:
+			checkHistory(t, toolOf[next], texts, "--data-dir", s.DataDir())
+		case harness.SecondKeelson:
+			clear(texts) // the way back deletes the history
+		}
+		s.Restart()
+		checkHistory(t, toolOf[next], texts, "--endpoints", s.Endpoint())
+	}
+}
+
+// checkHistory compares the ConfigMap "old" with the texts that it had at some revisions.
+func checkHistory(t *testing.T, tool harness.Binary, texts map[int64]string, source ...string) {
+	t.Helper()
+	for revision, want := range texts {
+		args := []string{"get", "cm/old", "-n", "shop", "-o", "jsonpath={.data.text}", "--at", fmt.Sprint("rev:", revision)}
+		if got := run(t, "", harness.Build(t, tool), append(args, source...)...); got != want {
+			t.Fatalf("%v with %q has %q at revision %d, want %q", tool, source, got, revision, want)
+		}
+	}
+}
+
+// TestSnapshots verifies and restores snapshots with their manifests, in both directions. The second release
 // can't read a native snapshot of the current schema.
 func TestSnapshots(t *testing.T) {
-	type release struct {
-		server harness.Kind
-		tool   harness.Binary
-	}
-	last, current := release{harness.LastKeelson, harness.LastKeelsonctl}, release{harness.Keelson, harness.Keelsonctl}
-	for name, test := range map[string]struct{ from, to release }{"upgrade": {last, current}, "back": {current, last}} {
+	for name, test := range map[string]struct{ from, to harness.Kind }{
+		"from the second release": {harness.SecondKeelson, harness.Keelson}, "back to the second": {harness.Keelson, harness.SecondKeelson},
+		"from the third release": {harness.ThirdKeelson, harness.Keelson}, "back to the third": {harness.Keelson, harness.ThirdKeelson},
+	} {
 		for _, format := range []string{"etcd", "native"} {
-			if test.to == last && format == "native" {
+			if test.to == harness.SecondKeelson && format == "native" {
 				continue
 			}
 			t.Run(name+"/"+format, func(t *testing.T) {
+				harness.Long(t)
 				t.Parallel()
-				s, place := harness.Start(t, test.from.server, harness.Options{}), t.TempDir()
+				s, place := harness.Start(t, test.from, harness.Options{}), t.TempDir()
 				fill(t, s.Client(t), "saved")
 				s.AwaitSharing(t)
-				run(t, "", harness.Build(t, test.from.tool), "snapshot", "save", place, "--format", format, "--endpoints", s.Endpoint())
-				same(t, "the restored data", restore(t, test.to.tool, test.to.server, place+"/latest"), data(t, s))
+				run(t, "", harness.Build(t, toolOf[test.from]), "snapshot", "save", place, "--format", format, "--endpoints", s.Endpoint())
+				same(t, "the restored data", restore(t, test.to, place+"/latest"), data(t, s))
 			})
 		}
 	}
@@ -111,21 +124,35 @@ func TestSnapshots(t *testing.T) {
 		t.Parallel()
 		s, file := harness.Start(t, harness.FirstKeelson, harness.Options{}), filepath.Join(t.TempDir(), "snapshot.db")
 		fill(t, s.Client(t), "saved")
-		stream := must(s.Client(t).Snapshot(bounded(t)))(t)
-		check(t, os.WriteFile(file, must(io.ReadAll(stream))(t), 0o600))
-		check(t, stream.Close())
-		same(t, "the restored data", restore(t, current.tool, current.server, file), data(t, s))
+		download(t, s, file)
+		same(t, "the restored data", restore(t, harness.Keelson, file), data(t, s))
 	})
 }
 
-// restore returns the data of a server that is restored from a snapshot.
-func restore(t *testing.T, tool harness.Binary, kind harness.Kind, snapshot string) []string {
+// download saves a snapshot as etcdctl does.
+func download(t *testing.T, s *harness.Server, file string) {
 	t.Helper()
-	s := harness.New(t, kind, harness.Options{})
-	run(t, "", harness.Build(t, tool), "snapshot", "verify", snapshot)
-	run(t, "", harness.Build(t, tool), "snapshot", "restore", snapshot, "--data-dir", s.DataDir(),
-		"--name", s.Name(), "--initial-advertise-peer-urls", s.PeerURL(), "--initial-cluster", s.Name()+"="+s.PeerURL())
+	stream := must(s.Client(t).Snapshot(bounded(t)))(t)
+	check(t, os.WriteFile(file, must(io.ReadAll(stream))(t), 0o600))
+	check(t, stream.Close())
+}
+
+// restore returns the data of a server that is restored from a snapshot.
+func restore(t *testing.T, kind harness.Kind, snapshot ...string) []string {
+	t.Helper()
+	run(t, "", harness.Build(t, toolOf[kind]), append([]string{"snapshot", "verify"}, snapshot...)...)
+	return makeMember(t, harness.New(t, kind, harness.Options{}), append([]string{"restore"}, snapshot...)...)
+}
+
+// makeMember runs a command of "keelsonctl snapshot" that makes the directory of a server, and returns the server's
+// data.
+func makeMember(t *testing.T, s *harness.Server, command ...string) []string {
+	t.Helper()
+	run(t, "", harness.Build(t, toolOf[s.Kind()]), slices.Concat([]string{"snapshot"}, command, []string{
+		"--data-dir", s.DataDir(), "--name", s.Name(), "--initial-advertise-peer-urls", s.PeerURL(), "--initial-cluster", s.Name() + "=" + s.PeerURL(),
+	})...)
 	s.Restart()
+	defer s.Stop()
 	return data(t, s)
 }
 
@@ -133,9 +160,11 @@ func restore(t *testing.T, tool harness.Binary, kind harness.Kind, snapshot stri
 // leader, which is of the older release at first.
 func TestRollingUpgrade(t *testing.T) {
 	for name, test := range map[string]struct{ from, to harness.Kind }{
-		"from the first release": {harness.FirstKeelson, harness.Keelson},
-		"from the last release":  {harness.LastKeelson, harness.Keelson},
-		"back":                   {harness.Keelson, harness.LastKeelson},
+		"from the first release":  {harness.FirstKeelson, harness.Keelson},
+		"from the second release": {harness.SecondKeelson, harness.Keelson},
+		"from the third release":  {harness.ThirdKeelson, harness.Keelson},
+		"back to the second":      {harness.Keelson, harness.SecondKeelson},
+		"back to the third":       {harness.Keelson, harness.ThirdKeelson},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

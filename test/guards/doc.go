@@ -1,17 +1,18 @@
 // Copyright 2026 The keelson Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Package guards has the tests that compare the checkout with earlier releases, which harness.FirstRelease and
-// harness.LastRelease name:
+// Package guards has the tests that compare the checkout with the releases that package harness names:
 //
-//   - The exported Go API of the last release is still there (api_test.go).
-//   - What a release has stored opens whole: its data directories, its history of objects and its snapshots. Members
-//     can be upgraded one by one, and can go back to the last release (data_test.go).
-//   - The last release does no harm to newer backups in its place (storedlog_test.go, prune_test.go).
-//   - golangci-lint finds nothing in the files that are new since the last release (lint_test.go).
+//   - The exported Go API of the second and the third release is still there (api_test.go).
+//   - What a release has stored opens whole: data directories, the history of objects, snapshots, a stored log and a
+//     standby (recorded_test.go).
+//   - Members can be upgraded one by one, and can go back to the second and the third release (data_test.go).
+//   - The second release does no harm to newer backups in its place (storedlog_test.go, prune_test.go).
+//   - golangci-lint finds nothing in the files that are new since the second release (lint_test.go).
 //
-// The tests need the repository's history. KEELSON_GOLANGCI_LINT may name a golangci-lint of the pinned version;
-// without it, the go command builds one.
+// The quick tests build no release. They read the API and the data from testdata, which "make record" writes
+// (record_test.go). The others, and the linter's list of files, need the repository's history.
 //
-// The package consists of tests. It may import test/harness and etcd's client.
+// KEELSON_GOLANGCI_LINT may name a golangci-lint of the pinned version. Without it, micromamba installs one, or the go
+// command builds one.
 package guards

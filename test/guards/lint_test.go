@@ -6,6 +6,7 @@ package guards
 import (
 	"crypto/sha256"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"go/build"
 	"go/token"
@@ -16,14 +17,15 @@ import (
 	"testing"
 
 	"keelson.io/keelson/test/harness"
+	"keelson.io/keelson/test/internal/tools"
 )
 
-// linterVersion is the version of golangci-lint. .ci/run reads this line.
+// linterVersion is the version of golangci-lint.
 const linterVersion = "2.12.2"
 
-// TestLint runs the default linters on the files that are new since the last release.
+// TestLint runs the default linters on the files that are new since the second release.
 func TestLint(t *testing.T) {
-	files := newFiles(t, root(t), harness.LastRelease)
+	files := newFiles(t, root(t), harness.SecondRelease)
 	for _, finding := range lint(t, root(t), files) {
 		t.Error(finding)
 	}
@@ -125,9 +127,14 @@ func linter(t *testing.T) string {
 	if path := os.Getenv("KEELSON_GOLANGCI_LINT"); path != "" {
 		return path
 	}
+	ready := tools.Package{Specs: []string{"golangci-lint=" + linterVersion}, Programs: []string{"golangci-lint"}}
+	if paths, err := ready.Install(t.Context()); !errors.Is(err, tools.ErrMissing) {
+		check(t, err)
+		return paths[0]
+	}
 	cache, err := os.UserCacheDir()
 	check(t, err)
-	bin := filepath.Join(cache, "keelson-ci", "golangci-lint-"+linterVersion, "bin")
+	bin := filepath.Join(cache, "keelson-tools", "built-golangci-lint-"+linterVersion)
 	if _, err := os.Stat(filepath.Join(bin, "golangci-lint")); err != nil {
 		runWith(t, "", []string{"GOBIN=" + bin}, []string{"go", "install", "github.com/golangci/golangci-lint/v2/cmd/golangci-lint@v" + linterVersion})
 	}

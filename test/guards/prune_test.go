@@ -14,9 +14,9 @@ import (
 	"keelson.io/keelson/test/harness"
 )
 
-// TestLastReleasePrunesNewerSnapshots lets the schedule of the last release prune native snapshots that it can't read.
+// TestSecondReleasePrunesNewerSnapshots lets the schedule of the second release prune native snapshots that it can't read.
 // It must remove only those that the retention does not keep.
-func TestLastReleasePrunesNewerSnapshots(t *testing.T) {
+func TestSecondReleasePrunesNewerSnapshots(t *testing.T) {
 	t.Parallel()
 	const keep = 8
 	place, tool := t.TempDir(), harness.Build(t, harness.Keelsonctl)
@@ -29,7 +29,7 @@ func TestLastReleasePrunesNewerSnapshots(t *testing.T) {
 	saved := manifests()
 	s.Stop()
 
-	become(t, s, harness.LastKeelson).WithArgs("--snapshot-schedule=@every 1s", "--snapshot-format=native",
+	become(t, s, harness.SecondKeelson).WithArgs("--snapshot-schedule=@every 1s", "--snapshot-format=native",
 		fmt.Sprint("--snapshot-retention=", keep), "--snapshot-dir="+place).Restart()
 	c := s.Client(t)
 	for deadline := time.Now().Add(time.Minute); slices.Contains(manifests(), saved[0]); must(c.Put(bounded(t), "key", ""))(t) {

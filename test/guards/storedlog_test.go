@@ -13,10 +13,10 @@ import (
 	"keelson.io/keelson/test/harness"
 )
 
-// TestLastReleaseLeavesTheLog lets the server and the tool of the last release prune a place that has a stored log.
-func TestLastReleaseLeavesTheLog(t *testing.T) {
+// TestSecondReleaseLeavesTheLog lets the server and the tool of the second release prune a place that has a stored log.
+func TestSecondReleaseLeavesTheLog(t *testing.T) {
 	t.Parallel()
-	place, tool := t.TempDir(), harness.Build(t, harness.LastKeelsonctl)
+	place, tool := t.TempDir(), harness.Build(t, harness.SecondKeelsonctl)
 	args := []string{"--snapshot-schedule=@every 1s", "--snapshot-retention=1", "--snapshot-dir=" + place}
 	s := harness.Start(t, harness.Keelson, harness.Options{Args: append(args, "--snapshot-log-interval=100ms")})
 	files := func(pattern string) []string { return must(filepath.Glob(filepath.Join(place, pattern)))(t) }
@@ -33,7 +33,7 @@ func TestLastReleaseLeavesTheLog(t *testing.T) {
 	log, first := files("log/*"), files("*.json")[0]
 	run(t, "", tool, "snapshot", "verify", strings.TrimSuffix(first, ".json"))
 
-	become(t, s, harness.LastKeelson).ReplaceArgs(args...).Restart()
+	become(t, s, harness.SecondKeelson).ReplaceArgs(args...).Restart()
 	writeUntil("pruning", func() bool { return !slices.Contains(files("*.json"), first) })
 	s.Stop()
 	run(t, "", tool, "snapshot", "prune", place, "--keep=1")

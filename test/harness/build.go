@@ -13,6 +13,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"runtime"
+	"slices"
 	"strconv"
 	"sync"
 	"syscall"
@@ -36,10 +37,13 @@ const (
 	Etcd34Server Binary = "etcd-3.4"
 	Jsonnet      Binary = "jsonnet"
 	Apidiff      Binary = "apidiff"
+	S3Server     Binary = "s3"
 	// The releases are built from the repository's history. The first one had no keelsonctl.
-	FirstKeelsonServer Binary = "keelson-" + FirstRelease
-	LastKeelsonServer  Binary = "keelson-" + LastRelease
-	LastKeelsonctl     Binary = "keelsonctl-" + LastRelease
+	FirstKeelsonServer  Binary = "keelson-" + FirstRelease
+	SecondKeelsonServer Binary = "keelson-" + SecondRelease
+	SecondKeelsonctl    Binary = "keelsonctl-" + SecondRelease
+	ThirdKeelsonServer  Binary = "keelson-" + ThirdRelease
+	ThirdKeelsonctl     Binary = "keelsonctl-" + ThirdRelease
 )
 
 // source is a package, and the folder of the module that knows its version: empty for the repository's own. release
@@ -58,10 +62,24 @@ var sources = map[Binary]source{
 	Etcd34Server:  {module: "test/harness/etcd/3.4", path: "go.etcd.io/etcd"},
 	Jsonnet:       {module: "test/harness/jsonnet", path: "github.com/google/go-jsonnet/cmd/jsonnet"},
 	Apidiff:       {module: "test/harness/apidiff", path: "golang.org/x/exp/cmd/apidiff"},
+	S3Server:      {module: "test/s3", path: "."},
 
-	FirstKeelsonServer: {release: FirstRelease, path: "./cmd/keelson"},
-	LastKeelsonServer:  {release: LastRelease, path: "./cmd/keelson"},
-	LastKeelsonctl:     {release: LastRelease, path: "./cmd/keelsonctl"},
+	FirstKeelsonServer:  {release: FirstRelease, path: "./cmd/keelson"},
+	SecondKeelsonServer: {release: SecondRelease, path: "./cmd/keelson"},
+	SecondKeelsonctl:    {release: SecondRelease, path: "./cmd/keelsonctl"},
+	ThirdKeelsonServer:  {release: ThirdRelease, path: "./cmd/keelson"},
+	ThirdKeelsonctl:     {release: ThirdRelease, path: "./cmd/keelsonctl"},
+}
+
+// quick are the programs of the quick tests. Each of the others takes up to minutes to compile.
+var quick = []Binary{KeelsonServer, Keelsonctl, EtcdServer, Etcdctl, Etcdutl, Apidiff, S3Server}
+
+// Long skips a test in the quick tier, which "make test" and "go test -short" run.
+func Long(t testing.TB) {
+	t.Helper()
+	if testing.Short() {
+		t.Skip(`only "make test-all" runs this`)
+	}
 }
 
 type buildResult struct {
@@ -70,18 +88,21 @@ type buildResult struct {
 	err  error
 }
 
-var builds = map[Binary]*buildResult{
-	KeelsonServer: {}, Keelsonctl: {}, EtcdServer: {}, Etcdctl: {}, Etcdutl: {}, Etcd36Server: {}, Etcdutl36: {}, Etcd35Server: {},
-	Etcd34Server: {}, Jsonnet: {}, Apidiff: {}, FirstKeelsonServer: {}, LastKeelsonServer: {}, LastKeelsonctl: {},
-}
+// builds has a *buildResult for each Binary that was asked for.
+var builds sync.Map
 
-// Build returns the path of an executable, which is built once for each test process. A failed build ends the test.
+// Build returns the path of an executable, which is built once for each test process. A failed build ends the test. A
+// test that needs an earlier release or an earlier etcd is a Long one.
 func Build(t testing.TB, b Binary) string {
 	t.Helper()
-	r, ok := builds[b]
-	if !ok {
+	if _, ok := sources[b]; !ok {
 		t.Fatalf("harness: no binary is called %q", b)
 	}
+	if !slices.Contains(quick, b) {
+		Long(t)
+	}
+	result, _ := builds.LoadOrStore(b, new(buildResult))
+	r := result.(*buildResult)
 	r.once.Do(func() { r.path, r.err = build(b) })
 	if r.err != nil {
 		t.Fatalf("harness: build %s: %v", b, r.err)

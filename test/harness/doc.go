@@ -6,7 +6,10 @@
 //
 // Place on the request's path: none. Only test packages import this package, and it imports no package of the server.
 // It controls a server by its command line only. It also makes values that share bases in the store, and values that
-// don't.
+// don't, and gives a cluster a past (Age).
+//
+// There are two tiers of tests. With -short, a test is skipped if it calls Long, or needs a program of an earlier
+// release or of an earlier etcd.
 //
 // Guarantees:
 //

@@ -12,15 +12,28 @@ import (
 	"testing"
 )
 
-// The commits that count as releases. Every later commit opens what they stored, and offers what the last one offers.
+// The commits that count as releases. Every later commit opens what they stored, and offers what the second and the
+// third offer. CHANGELOG.md has the same table.
 const (
-	FirstRelease = "62ea2f1"
-	LastRelease  = "71c6e10"
+	FirstRelease  = "62ea2f1"
+	SecondRelease = "71c6e10"
+	ThirdRelease  = "65869388"
+)
+
+// Other names for the second release.
+//
+// Deprecated: it is not the last one. Use SecondRelease, SecondKeelson, SecondKeelsonServer and SecondKeelsonctl.
+const (
+	LastRelease       = SecondRelease
+	LastKeelson       = SecondKeelson
+	LastKeelsonServer = SecondKeelsonServer
+	LastKeelsonctl    = SecondKeelsonctl
 )
 
 // Source returns a folder with the files of a release. Tests share it, and must not change it.
 func Source(t testing.TB, release string) string {
 	t.Helper()
+	Long(t) // the quick tests need no history
 	dir, err := unpack(release)
 	if err != nil {
 		t.Fatalf("harness: %v", err)

@@ -29,8 +29,9 @@ const (
 	Etcd36 // the minor versions before
 	Etcd35
 	Etcd34
-	FirstKeelson // FirstRelease
-	LastKeelson  // LastRelease
+	FirstKeelson  // FirstRelease
+	SecondKeelson // SecondRelease
+	ThirdKeelson  // ThirdRelease
 )
 
 // String returns the name that logs and subtests use.
@@ -39,7 +40,7 @@ func (k Kind) String() string { return string(k.binary()) }
 func (k Kind) binary() Binary {
 	return [...]Binary{
 		Keelson: KeelsonServer, Etcd: EtcdServer, Etcd36: Etcd36Server, Etcd35: Etcd35Server, Etcd34: Etcd34Server,
-		FirstKeelson: FirstKeelsonServer, LastKeelson: LastKeelsonServer,
+		FirstKeelson: FirstKeelsonServer, SecondKeelson: SecondKeelsonServer, ThirdKeelson: ThirdKeelsonServer,
 	}[k]
 }
 

@@ -102,9 +102,9 @@ func TestReadersOnlyRead(t *testing.T) {
 			stopWithEntry(t, s, d)
 			editOwnStore(t, d, "REPLACE INTO setting VALUES ('"+sqldb.SettingCompactScheduled+"', 4)")
 		}},
-		"of the first release": {kind: harness.FirstKeelson, end: stopWithEntry},
-		"of the last release":  {kind: harness.LastKeelson, end: stopWithEntry},
-		"of an etcd":           {kind: harness.Etcd, end: stopWithEntry},
+		"of the first release":  {kind: harness.FirstKeelson, end: stopWithEntry},
+		"of the second release": {kind: harness.SecondKeelson, end: stopWithEntry},
+		"of an etcd":            {kind: harness.Etcd, end: stopWithEntry},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

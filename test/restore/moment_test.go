@@ -19,7 +19,7 @@ import (
 
 // shipping returns the flags of a member that stores its log in a place.
 func shipping(place string) []string {
-	return []string{"--snapshot-dir=" + place, "--snapshot-schedule=@every 1h", "--snapshot-log-interval=100ms"}
+	return []string{"--snapshot-dir=" + place, "--snapshot-schedule=@every 1h", "--snapshot-log-interval=100ms", harness.SnapshotEachMiB}
 }
 
 func await(t *testing.T, what string, done func() bool) {
@@ -51,8 +51,8 @@ func TestRestoreAt(t *testing.T) {
 	t.Parallel()
 	ctx, place := t.Context(), t.TempDir()
 	old := harness.StartMembers(t, harness.Keelson, 3, harness.Options{Args: shipping(place)}, nil)
+	old.Age(t, place)
 	c := old[0].Client(t)
-	awaitFile(t, filepath.Join(place, "*.json"))
 	const secret, settings = "/registry/secrets/default/brief", "/registry/configmaps/default/settings"
 	first := put(ctx, t, c, settings, objectJSON("v1", "ConfigMap", "default", "settings", "", `,"data":{"a":"first"}`))
 	put(ctx, t, c, settings, objectJSON("v1", "ConfigMap", "default", "settings", "", `,"data":{"a":"second"}`))
@@ -128,7 +128,7 @@ func TestRestoreAlone(t *testing.T) {
 	t.Parallel()
 	ctx, place := t.Context(), t.TempDir()
 	old := harness.StartMembers(t, harness.Keelson, 2, harness.Options{Args: append(shipping(place), "--auto-join")}, nil)
-	awaitFile(t, filepath.Join(place, "*.json"))
+	old.Age(t, place)
 	seen := put(ctx, t, old[0].Client(t), pod("a"), "kept")
 	awaitFile(t, filepath.Join(place, "log", fmt.Sprintf("*-%d-2*Z-*", seen)))
 	for _, m := range old {

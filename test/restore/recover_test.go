@@ -214,7 +214,7 @@ func TestRecoverAndGrow(t *testing.T) {
 	wantRecover(t, "would become the only one", copies[0], "--dry-run")
 
 	mustCtl(t, "migrate", "undo", "--from", s.DataDir(), "--wal-dir", log)
-	s.WithArgs("--wal-dir=" + log).Become(harness.LastKeelson).Restart()
+	s.WithArgs("--wal-dir=" + log).Become(harness.SecondKeelson).Restart()
 	revision := wantKey(t, s, "kept")
 	s.Stop()
 	s.Become(harness.Keelson).Restart()

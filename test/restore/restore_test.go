@@ -112,10 +112,11 @@ func testRestore(t *testing.T, kind harness.Kind, format string) {
 	ctx, cancel := context.WithTimeout(t.Context(), timeout)
 	defer cancel()
 	old := harness.Start(t, kind, harness.Options{})
+	place := filepath.Join(t.TempDir(), "backups")
+	harness.Members{old}.Age(t, place)
 	client := old.Client(t)
 	fill(ctx, t, client)
 	want := list(ctx, t, client)
-	place := filepath.Join(t.TempDir(), "backups")
 	mustCtl(t, "snapshot", "save", place, "--format", format, "--endpoints", old.Endpoint())
 	put(ctx, t, client, pod("late"), "lost")
 	seen := put(ctx, t, client, pod("0"), "lost")
@@ -136,7 +137,7 @@ func testRestore(t *testing.T, kind harness.Kind, format string) {
 	}
 	args := []string{"snapshot", "restore", place + "/latest", "--data-dir", data, "--above", old.DataDir(), "-o", "json"}
 	decode(t, mustCtl(t, append(args, "--dry-run")...), &plan)
-	if _, err := os.Stat(data); !errors.Is(err, os.ErrNotExist) || !plan.DryRun || len(plan.Resources) != 3 {
+	if _, err := os.Stat(data); !errors.Is(err, os.ErrNotExist) || !plan.DryRun || len(plan.Resources) != 4 {
 		t.Errorf("the dry run found %+v; the data directory: %v", plan, err)
 	}
 	decode(t, mustCtl(t, args...), &done)
@@ -253,9 +254,10 @@ func TestRestoreMembers(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), timeout)
 	defer cancel()
 	old := harness.Start(t, harness.Keelson, harness.Options{})
+	place := t.TempDir()
+	harness.Members{old}.Age(t, place)
 	fill(ctx, t, old.Client(t))
 	want := list(ctx, t, old.Client(t))
-	place := t.TempDir()
 	mustCtl(t, "snapshot", "save", place, "--endpoints", old.Endpoint())
 
 	names := []string{"a", "b", "c"}

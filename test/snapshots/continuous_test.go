@@ -51,9 +51,9 @@ func startBusy(t *testing.T, schedule, interval time.Duration) *busyCluster {
 	s.fixture = &fixture{T: t, place: place, members: harness.StartMembers(t, harness.Keelson, 3, harness.Options{Args: []string{
 		"--snapshot-s3-endpoint=http://" + harness.Address(s.s3.port), "--snapshot-s3-bucket=" + bucket, "--snapshot-s3-folder=" + folder,
 		"--snapshot-s3-credentials-file=" + s.credentials, "--snapshot-schedule=@every " + schedule.Round(time.Second).String(),
-		"--snapshot-log-interval=" + interval.String(), "--bcrypt-cost=4",
+		"--snapshot-log-interval=" + interval.String(), "--bcrypt-cost=4", harness.SnapshotEachMiB,
 	}}, nil)}
-	s.next(nil)
+	s.members.Age(t, s.s3.arguments(s.credentials)...)
 	enableAuth(t, s.members[0].Client(t))
 	s.client = rootClient(t, s.members.Endpoints()...)
 	s.load = startWorkload(t, s.client, *loadRate)
@@ -62,10 +62,8 @@ func startBusy(t *testing.T, schedule, interval time.Duration) *busyCluster {
 
 // command returns a command of keelsonctl snapshot on the place.
 func (s *busyCluster) command(verb string, args ...string) *exec.Cmd {
-	cmd := exec.CommandContext(s.Context(), harness.Build(s.T, harness.Keelsonctl), append([]string{
-		"snapshot", verb, "s3://" + bucket + "/" + folder, "--s3-endpoint=http://" + harness.Address(s.s3.port),
-		"--s3-credentials-file=" + s.credentials,
-	}, args...)...)
+	args = slices.Concat([]string{"snapshot", verb}, s.s3.arguments(s.credentials), args)
+	cmd := exec.CommandContext(s.Context(), harness.Build(s.T, harness.Keelsonctl), args...)
 	cmd.Env = harness.CleanEnviron()
 	return cmd
 }

@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -19,7 +20,8 @@ import (
 	"keelson.io/keelson/test/harness"
 )
 
-// lost is a cluster whose members are stopped and have no data. Its only snapshot is empty, and its log has a key.
+// lost is a cluster whose members are stopped and have no data. Only its log has the key "kept". Its only
+// snapshot is empty, unless the members have the flag harness.SnapshotEachMiB: the cluster is then aged.
 type lost struct {
 	*testing.T
 	members  harness.Members
@@ -40,6 +42,9 @@ func lose(t *testing.T, n int, args ...string) *lost {
 		return json.Unmarshal([]byte(out), &listed) == nil && len(listed) > 0 && listed[0].To.Revision >= max(l.revision, 1)
 	}
 	eventually(t, "the first snapshot", reaches)
+	if slices.Contains(args, harness.SnapshotEachMiB) {
+		l.members.Age(t, l.place)
+	}
 	put, err := l.members[0].Client(t).Put(t.Context(), "kept", "yes")
 	l.check(err)
 	l.revision = put.Header.Revision
@@ -116,7 +121,8 @@ func TestOnlyMemberRestoresItself(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	l, keyFile := lose(t, 1, "--snapshot-encrypt-to="+key.Recipient().String()), filepath.Join(t.TempDir(), "key")
+	l := lose(t, 1, "--snapshot-encrypt-to="+key.Recipient().String(), harness.SnapshotEachMiB)
+	keyFile := filepath.Join(t.TempDir(), "key")
 	harness.WriteFile(t, keyFile, []byte(key.String()))
 	l.wantCtl(true, "give --identity", "verify", l.place, "--log")
 	l.wantCtl(true, "The log is undamaged", "verify", l.place, "--log", "--identity", keyFile)
@@ -139,6 +145,13 @@ func TestOnlyMemberRestoresItself(t *testing.T) {
 	l.check(os.RemoveAll(m.DataDir()))
 	m.WithArgs("--auto-join").Run()
 	l.wantKept(m)
+}
+
+// TestYoungMemberRestoresItself has all its data in the log.
+func TestYoungMemberRestoresItself(t *testing.T) {
+	l := lose(t, 1)
+	l.members[0].WithArgs("--snapshot-on-empty-start=restore").Run()
+	l.wantKept(l.members[0])
 }
 
 // TestFoundingOnPurpose also has a setup without the new flags, and a place that can't be listed.

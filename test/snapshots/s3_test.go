@@ -4,6 +4,7 @@
 package snapshots
 
 import (
+	"errors"
 	"fmt"
 	"net"
 	"os"
@@ -12,8 +13,12 @@ import (
 	"testing"
 	"time"
 
+	"github.com/minio/minio-go/v7"
+	"github.com/minio/minio-go/v7/pkg/credentials"
+
 	"keelson.io/keelson/sqlstore/archive"
 	"keelson.io/keelson/test/harness"
+	"keelson.io/keelson/test/internal/tools"
 )
 
 const (
@@ -22,25 +27,41 @@ const (
 	secret = "a secret of the test"
 )
 
-// storage is an S3 server.
+// storage is an S3 server: versitygw, or MinIO in the quick tests if that needs no build.
 type storage struct {
 	t       *testing.T
-	program string
+	command []string
 	dir     string
 	port    int
 	server  *exec.Cmd
 }
 
-// startStorage builds and starts an S3 server.
+// startStorage starts an S3 server that has the bucket.
 func startStorage(t *testing.T) *storage {
 	t.Helper()
-	s := &storage{t: t, dir: t.TempDir(), port: harness.FreePort(t)}
-	s.program = filepath.Join(t.TempDir(), "s3")
-	build := exec.Command("go", "build", "-o", s.program, ".")
-	build.Dir = "../s3"
-	if out, err := build.CombinedOutput(); err != nil {
-		t.Fatalf("build the S3 server: %v\n%s", err, out)
+	if !testing.Short() {
+		return startVersity(t)
 	}
+	programs, err := tools.MinIO.Find(t.Context())
+	if errors.Is(err, tools.ErrMissing) {
+		return startVersity(t)
+	}
+	must(t, err)
+	s := &storage{t: t, dir: t.TempDir(), port: harness.FreePort(t)}
+	s.command = []string{programs[0], "server", s.dir, "--address=" + harness.Address(s.port), "--certs-dir=" + t.TempDir()}
+	s.start()
+	t.Cleanup(s.kill)
+	client, err := minio.New(harness.Address(s.port), &minio.Options{Creds: credentials.NewStaticV4("keelson", secret, "")})
+	must(t, err)
+	eventually(t, "MinIO makes the bucket", func() bool { return client.MakeBucket(t.Context(), bucket, minio.MakeBucketOptions{}) == nil })
+	return s
+}
+
+// startVersity is startStorage for a server that keeps the objects as files.
+func startVersity(t *testing.T) *storage {
+	t.Helper()
+	s := &storage{t: t, dir: t.TempDir(), port: harness.FreePort(t)}
+	s.command = []string{harness.Build(t, harness.S3Server), "--dir=" + s.dir, "--bucket=" + bucket, "--listen=" + harness.Address(s.port)}
 	s.start()
 	t.Cleanup(s.kill)
 	return s
@@ -48,8 +69,9 @@ func startStorage(t *testing.T) *storage {
 
 func (s *storage) start() {
 	s.t.Helper()
-	s.server = exec.Command(s.program, "--dir="+s.dir, "--bucket="+bucket, "--listen="+harness.Address(s.port))
-	s.server.Env = append(harness.CleanEnviron(), "AWS_ACCESS_KEY_ID=keelson", "AWS_SECRET_ACCESS_KEY="+secret)
+	s.server = exec.Command(s.command[0], s.command[1:]...)
+	s.server.Env = append(harness.CleanEnviron(), "AWS_ACCESS_KEY_ID=keelson", "AWS_SECRET_ACCESS_KEY="+secret,
+		"MINIO_ROOT_USER=keelson", "MINIO_ROOT_PASSWORD="+secret, "MINIO_BROWSER=off", "MINIO_UPDATE=off")
 	if err := s.server.Start(); err != nil {
 		s.t.Fatal(err)
 	}
@@ -84,7 +106,12 @@ func (s *storage) location(credentials string) archive.Location {
 	}}
 }
 
-// object returns the file of an object.
+// arguments name the location for keelsonctl.
+func (s *storage) arguments(credentials string) []string {
+	return []string{"s3://" + bucket + "/" + folder, "--s3-endpoint=http://" + harness.Address(s.port), "--s3-credentials-file=" + credentials}
+}
+
+// object returns the file of an object in the server of startVersity.
 func (s *storage) object(name string) string {
 	return filepath.Join(s.dir, "objects", bucket, folder, name)
 }

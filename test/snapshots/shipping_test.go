@@ -295,7 +295,7 @@ func TestShippingNoticesClones(t *testing.T) {
 func TestShippingBesideOthers(t *testing.T) {
 	t.Parallel()
 	s := newShipping(t)
-	s.members = harness.StartMixed(t, []harness.Kind{harness.Keelson, harness.Etcd, harness.LastKeelson}, harness.Options{Args: quickElections}, nil)
+	s.members = harness.StartMixed(t, []harness.Kind{harness.Keelson, harness.Etcd, harness.SecondKeelson}, harness.Options{Args: quickElections}, nil)
 	own := s.members[0]
 	own.Stop()
 	own.WithArgs(s.args...).Restart()

@@ -163,7 +163,8 @@ func TestHungFile(t *testing.T) {
 // TestBucket checks that another member goes on when the one that makes the snapshots is killed, that failures of the
 // S3 server are counted and caught up, and that a changed object is found.
 func TestBucket(t *testing.T) {
-	s := startStorage(t)
+	harness.Long(t)
+	s := startVersity(t)
 	credentials := filepath.Join(t.TempDir(), "credentials")
 	s.credentials(credentials, secret)
 	own := credentials + "-of-the-test"

@@ -37,8 +37,9 @@ func startSite(t *testing.T) *site {
 	t.Parallel()
 	s := &site{T: t, dir: t.TempDir()}
 	s.member = harness.Start(t, harness.Keelson, harness.Options{Args: []string{
-		"--snapshot-dir=" + s.dir, "--snapshot-schedule=@every 1h", "--snapshot-log-interval=" + shortInterval,
+		"--snapshot-dir=" + s.dir, "--snapshot-schedule=@every 1h", "--snapshot-log-interval=" + shortInterval, harness.SnapshotEachMiB,
 	}})
+	harness.Members{s.member}.Age(t, s.dir)
 	s.client = s.member.Client(t)
 	s.write("first")
 	return s

@@ -20,7 +20,8 @@ func TestUndelete(t *testing.T) {
 	s.credentials(credentials, secret)
 	endpoint := "http://" + harness.Address(s.port)
 	f := start(t, 1, s.location(credentials), "--snapshot-s3-endpoint="+endpoint, "--snapshot-s3-bucket="+bucket, "--snapshot-s3-folder="+folder,
-		"--snapshot-s3-credentials-file="+credentials)
+		"--snapshot-s3-credentials-file="+credentials, "--snapshot-log-interval="+shortInterval, harness.SnapshotEachMiB)
+	f.members.Age(t, s.arguments(credentials)...)
 	client := f.members[0].Client(t)
 	objects.Fill(t, client)
 	last, err := client.Delete(t.Context(), objects.Encrypted) // nobody has the key

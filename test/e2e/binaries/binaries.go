@@ -14,19 +14,27 @@ import (
 	"runtime"
 	"strings"
 	"syscall"
+
+	"keelson.io/keelson/test/internal/tools"
 )
 
 // Environment variables that change where binaries come from.
 const (
 	EnvCache         = "KEELSON_E2E_CACHE"          // folder of built control planes
-	EnvKubernetes    = "KEELSON_E2E_KUBERNETES"     // another minor to build, "1.35"
+	EnvKubernetes    = "KEELSON_E2E_KUBERNETES"     // another minor to build, "1.35", or Installed
 	EnvKeelsonBinary = "KEELSON_E2E_KEELSON_BINARY" // ready-made keelson
 	EnvEtcdBinary    = "KEELSON_E2E_ETCD_BINARY"    // ready-made etcd
 )
 
-// kubernetesModule is the module whose version in go.mod decides what is built. Other
-// minors have a go.mod of their own, below the folder kubernetes.
-const kubernetesModule = "k8s.io/kubernetes"
+// Installed, as the value of EnvKubernetes, takes the control plane from the PATH or through micromamba. It is built
+// only if the machine has neither.
+const Installed = "installed"
+
+// Each minor has a go.mod below the folder kubernetes, in which the version of kubernetesModule decides what is built.
+const (
+	kubernetesModule = "k8s.io/kubernetes"
+	defaultMinor     = "1.37"
+)
 
 // Kubernetes is a built control plane.
 type Kubernetes struct {
@@ -39,7 +47,7 @@ type Kubernetes struct {
 
 // Minor returns the minor version, such as 37.
 func (k Kubernetes) Minor() (minor int) {
-	_, _ = fmt.Sscanf(k.Version, "v1.%d", &minor) // the go command has returned the version
+	_, _ = fmt.Sscanf(k.Version, "v1.%d", &minor) // the go command or kube-apiserver has told it
 	return minor
 }
 
@@ -81,9 +89,15 @@ func New(ctx context.Context, say func(string)) (*Builder, error) {
 // RepoDir is the root of the repository.
 func (b *Builder) RepoDir() string { return b.repoDir }
 
-// Kubernetes returns the control plane of go.mod's version, building what the
+// Kubernetes returns the control plane that EnvKubernetes names, building what the
 // cache does not hold.
 func (b *Builder) Kubernetes(ctx context.Context) (Kubernetes, error) {
+	if os.Getenv(EnvKubernetes) == Installed {
+		k, err := installed(ctx)
+		if !errors.Is(err, tools.ErrMissing) {
+			return k, err
+		}
+	}
 	r, err := b.release(ctx)
 	if err != nil {
 		return Kubernetes{}, err
@@ -102,8 +116,20 @@ func (b *Builder) Kubernetes(ctx context.Context) (Kubernetes, error) {
 	return k, b.ensure(ctx, r, wanted)
 }
 
+// installed returns a control plane that needs no build.
+func installed(ctx context.Context) (Kubernetes, error) {
+	paths, err := tools.Kubernetes.Find(ctx)
+	if err != nil {
+		return Kubernetes{}, err
+	}
+	k := Kubernetes{APIServer: paths[0], ControllerManager: paths[1], Scheduler: paths[2], Kubectl: paths[3]}
+	version, err := output(ctx, ".", k.APIServer, "--version")
+	k.Version = strings.TrimPrefix(version, "Kubernetes ")
+	return k, err
+}
+
 // Program returns the path of another of Kubernetes' programs, "kubeadm" or "kubelet", of the same version and cache as
-// the control plane.
+// the control plane that is built.
 func (b *Builder) Program(ctx context.Context, name string) (string, error) {
 	r, err := b.release(ctx)
 	if err != nil {
@@ -121,12 +147,13 @@ type release struct {
 }
 
 func (b *Builder) release(ctx context.Context) (release, error) {
-	r := release{moduleDir: b.moduleDir}
-	if minor := os.Getenv(EnvKubernetes); minor != "" {
-		r.moduleDir = filepath.Join(b.moduleDir, "kubernetes", minor)
-		if _, err := os.Stat(filepath.Join(r.moduleDir, "go.mod")); err != nil {
-			return r, fmt.Errorf("%s=%s is not among the folders of %s", EnvKubernetes, minor, filepath.Dir(r.moduleDir))
-		}
+	minor := os.Getenv(EnvKubernetes)
+	if minor == "" || minor == Installed {
+		minor = defaultMinor
+	}
+	r := release{moduleDir: filepath.Join(b.moduleDir, "kubernetes", minor)}
+	if _, err := os.Stat(filepath.Join(r.moduleDir, "go.mod")); err != nil {
+		return r, fmt.Errorf("%s=%s is not among the folders of %s", EnvKubernetes, minor, filepath.Dir(r.moduleDir))
 	}
 	var err error
 	if r.version, err = output(ctx, r.moduleDir, "go", "list", "-m", "-f", "{{.Version}}", kubernetesModule); err != nil {

@@ -9,4 +9,7 @@
 // fresh control plane, and the medians are printed as Markdown tables. Linux only.
 //
 //	go run ./cmd/cpbench -stores etcd,keelson -rounds 3
+//
+// With -apply, it installs real software from a folder of manifests instead. No container runs, so kube-apiserver calls
+// webhooks and APIServices in vain. Run it in a network namespace that has only loopback.
 package main

@@ -55,6 +55,7 @@ func parseFlags(args []string) (options, error) {
 	flags.IntVar(&o.work.configMaps, "configmaps", 2000, "ConfigMaps created, 1 KiB each, by 16 clients")
 	flags.IntVar(&o.work.pods, "pods", 500, "replicas that a Deployment is scaled to")
 	flags.DurationVar(&o.work.idle, "idle", 20*time.Second, "time of the idle measurement")
+	flags.StringVar(&o.work.manifests, "apply", "", "folder of manifests to install instead; only the space is measured")
 	if err := flags.Parse(args); err != nil {
 		return o, err
 	}
@@ -125,7 +126,10 @@ func run(ctx context.Context, o options) error {
 			results.spaces[kind] = append(results.spaces[kind], used)
 		}
 	}
-	fmt.Print(results.markdown(o.work), "\n", results.spaceMarkdown())
+	if o.work.manifests == "" {
+		fmt.Println(results.markdown(o.work))
+	}
+	fmt.Print(results.spaceMarkdown())
 	return nil
 }
 
@@ -151,12 +155,17 @@ func runRound(ctx context.Context, work workload, plan controlplane.Options) (_ 
 			err = stopErr
 		}
 		if err == nil {
-			used.store, err = storeBytes(cluster.Store().Members()[0].DataDir())
+			err = used.measureFiles(ctx, cluster.Store())
 		}
 	}()
 	workCtx, cancelWork := context.WithTimeout(ctx, roundTimeout)
 	defer cancelWork()
-	samples, err := work.measure(workCtx, cluster)
+	var samples []sample
+	if work.manifests == "" {
+		samples, err = work.measure(workCtx, cluster)
+	} else {
+		err = install(workCtx, cluster, plan.Kubernetes.Kubectl, work.manifests)
+	}
 	if err == nil {
 		used.values, err = valueBytes(workCtx, cluster.Store())
 	}

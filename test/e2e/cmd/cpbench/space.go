@@ -5,6 +5,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io/fs"
 	"path/filepath"
@@ -16,8 +17,43 @@ import (
 	"keelson.io/keelson/test/e2e/controlplane"
 )
 
-// space is what a store has at the end of a round, in bytes.
-type space struct{ values, store int64 }
+// space is what a store has at the end of a round, in bytes: all versions of its values, its files, and its files after
+// a compaction and a defragmentation.
+type space struct{ values, store, compacted int64 }
+
+// measureFiles measures the files of a store that has stopped, before and after a compaction.
+func (s *space) measureFiles(ctx context.Context, store *controlplane.Datastore) (err error) {
+	dataDir := store.Members()[0].DataDir()
+	if s.store, err = storeBytes(dataDir); err != nil {
+		return err
+	}
+	if err = store.Start(ctx); err == nil {
+		err = compact(ctx, store)
+	}
+	if err := errors.Join(err, store.Stop(context.WithoutCancel(ctx))); err != nil {
+		return err
+	}
+	s.compacted, err = storeBytes(dataDir)
+	return err
+}
+
+// compact removes all older versions, and gives their space back.
+func compact(ctx context.Context, store *controlplane.Datastore) error {
+	client, err := clientv3.New(clientv3.Config{Endpoints: store.ClientURLs(), TLS: store.ClientTLS()})
+	if err != nil {
+		return err
+	}
+	defer func() { _ = client.Close() }() // all requests were answered
+	now, err := client.Get(ctx, "revision")
+	if err != nil {
+		return err
+	}
+	if _, err := client.Compact(ctx, now.Header.Revision, clientv3.WithCompactPhysical()); err != nil {
+		return err
+	}
+	_, err = client.Defragment(ctx, store.ClientURLs()[0])
+	return err
+}
 
 // valueBytes is the size of all versions of all values. A round ends before kube-apiserver has compacted any.
 func valueBytes(ctx context.Context, store *controlplane.Datastore) (size int64, err error) {
@@ -62,13 +98,14 @@ func storeBytes(dataDir string) (size int64, err error) {
 // spaceMarkdown is the table of the medians of space.
 func (r *results) spaceMarkdown() string {
 	var b strings.Builder
-	b.WriteString("| store | all versions of all values MB | store MB | store against its values |\n")
-	b.WriteString("| --- | --- | --- | --- |\n")
+	b.WriteString("| store | all versions of all values MB | store MB | store against its values | store after a compaction MB |\n")
+	b.WriteString("| --- | --- | --- | --- | --- |\n")
 	for _, kind := range r.stores {
-		fmt.Fprintf(&b, "| %s | %.1f | %.1f | %.2f |\n", kind,
+		fmt.Fprintf(&b, "| %s | %.1f | %.1f | %.2f | %.1f |\n", kind,
 			median(r.spaces[kind], func(s space) float64 { return float64(s.values) / 1e6 }),
 			median(r.spaces[kind], func(s space) float64 { return float64(s.store) / 1e6 }),
-			median(r.spaces[kind], func(s space) float64 { return float64(s.store) / float64(s.values) }))
+			median(r.spaces[kind], func(s space) float64 { return float64(s.store) / float64(s.values) }),
+			median(r.spaces[kind], func(s space) float64 { return float64(s.compacted) / 1e6 }))
 	}
 	return b.String()
 }

@@ -37,6 +37,7 @@ type workload struct {
 	configMaps int
 	pods       int
 	idle       time.Duration
+	manifests  string // a folder; empty: the load above
 }
 
 // sample is one phase of one round.
