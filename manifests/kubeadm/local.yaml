@@ -17,4 +17,4 @@ etcd:
     # kubeadm adds /etcd and the tag.
     imageRepository: registry.example.com/keelson
     # kubeadm upgrade needs a semantic version here, and never goes back to a lower one.
-    imageTag: 3.7.5-keelson.0.1.0
+    imageTag: 3.7.5-keelson.0.2.0

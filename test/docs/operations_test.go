@@ -46,6 +46,7 @@ func loseMember(t *testing.T, g *guide) {
 	}
 	for _, n := range c.nodes {
 		c.only(n).follow(g, "Back to the older version")
+		c.only(n).follow(g, "Back to schema 3")
 	}
 	c.wantObjects(harness.Keelson)
 }
