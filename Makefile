@@ -32,6 +32,16 @@ UNITS = cmd etcdapi metrics raftlog registry sqlstore
 NO_RACE = TestAllocations|TestValueIsAllocated.*|TestPowerLoss.*|TestFlippedBit|TestRandomHistories|TestManualIsDeterministic
 NO_RACE_PACKAGES = $(sort $(dir $(shell grep -rlE --include='*_test.go' '^func ($(NO_RACE))\b' $(UNITS:%=./%))))
 
+# The go command for tests. All that it compiles, also from within a test, has the same flags, so nothing is compiled twice.
+# The compiler is faster without data for debuggers, and with fewer garbage collections. GOGC goes to its tools alone: the
+# servers under test must keep their own pace. Half of the code is Kubernetes', which compiles a quarter faster without inlining.
+TEST_GO = GOFLAGS="$$($(GO) env GOFLAGS) -tags=$(TAGS) -gcflags=all=-dwarf=false '-gcflags=k8s.io/...=-dwarf=false -l' \
+	'-toolexec=env GOGC=400 GOMEMLIMIT=3GiB'" $(GO)
+
+# The tests of processes build programs, which go's cache of results knows nothing of: -count=1. go vet runs on its own:
+# go test would check everything again, and its dependencies.
+TEST = $(TEST_GO) test -vet=off -count=1
+
 # What "make build" builds, and where to. The tests and the benchmarks call it, too.
 PROGRAMS = ./cmd/keelson ./cmd/keelsonctl
 BIN = bin
@@ -80,11 +90,9 @@ man: ## Write the man pages to dist/man, and the completions of bash, zsh and fi
 reference: ## Write the flags of keelson to docs/configuration.md.
 	$(GO) test -count=1 -run '^TestReference$$' ./cmd/keelson -update
 
-# These build the programs they test, which go's cache of results knows nothing of: -count=1.
-
 .PHONY: test-e2e
 test-e2e: ## Test against a real control plane. The first run builds it, which takes minutes.
-	cd test/e2e && $(GO) vet ./... && $(GO) test -vet=off -count=1 -timeout 40m ./...
+	cd test/e2e && $(TEST_GO) vet ./... && $(TEST) -timeout 40m ./...
 
 # Minors besides the one that test-e2e has.
 KUBERNETES ?= 1.35 1.36 1.38
@@ -105,45 +113,75 @@ test-storage-1.38: ## Run the storage tests of Kubernetes 1.38.
 	$(NEXT_GO) test -c -overlay test/conformance/testdata/overlay138.json -o $(NEXT)/conformance ./test/conformance
 	cd test/conformance && $(NEXT)/conformance -test.timeout 20m
 
+# The quick tier. Of the packages in QUICK_PACKAGES, it has all tests that -short does not skip. Of those in QUICK_OTHERS and of
+# test/e2e, it has the named ones. test/lint checks the names.
+QUICK_PACKAGES = ./test/guards ./test/conformance ./test/model $(UNITS:%=./%/...) ./test/lint
+QUICK_OTHERS = ./test/auth ./test/compat/rpc ./test/docs ./test/migrate ./test/objects ./test/restore ./test/security ./test/snapshots
+QUICK_TESTS = TestCallsAsEtcd TestMethods TestReadme TestTakeOver TestGiveBack TestUndeleteNamespace TestRestore TestRestoreAt TestRecover \
+	TestMixedClusterKnowsItsMembers TestContinuousBackup TestStandby TestOnlyMemberRestoresItself
+QUICK_FAULTS = TestKill TestPartitions TestPower
+QUICK_E2E = TestKubectl TestLeaderLoss TestUndoWithObstacles
+only = -run "^($$(echo $(1) | tr ' ' '|'))$$"
+
 .PHONY: test
-test: ## Run all tests, as continuous integration does.
+test: ## Run the quick tests: one real run of all that a user relies on.
+	@$(TEST_GO) list -export -deps -test $(QUICK_PACKAGES) $(QUICK_OTHERS) ./test/cluster ./test/sim tool > /dev/null # compiles, once for both halves
+	$(MAKE) -j2 quick-packages quick-processes
+
+# One half keeps the processors busy, and the other one mostly waits: for servers, disks and elections.
+.PHONY: quick-packages quick-processes
+quick-packages:
+	$(TEST) -short -timeout 20m $(QUICK_PACKAGES)
+quick-processes:
+	$(TEST) -short -p 1 -parallel 4 $(QUICK_OTHERS) $(call only,$(QUICK_TESTS))
+	$(TEST) -short ./test/cluster $(call only,$(QUICK_FAULTS)) -rounds 1 -cluster-rounds 1 -power-cuts 1
+	$(TEST) -short ./test/sim -run '^TestSeeds$$' -seeds 25
+	cd test/e2e && KEELSON_E2E_KUBERNETES=installed $(TEST) -short -timeout 40m . $(call only,$(QUICK_E2E))
+
+.PHONY: test-race
+test-race: ## Run the packages' quick tests under the race detector.
+	$(TEST) $(RACE) -short -timeout 20m -skip '^($(NO_RACE))$$' $(UNITS:%=./%/...)
+
+.PHONY: test-all
+test-all: ## Run all tests: what to do before a release.
 	$(MAKE) -j2 prebuild-e2e test-in-turn
 
 # The other tests often wait. With the lowest priority, the long build of Kubernetes takes the time that they leave.
 .PHONY: prebuild-e2e test-in-turn
 prebuild-e2e:
-	cd test/e2e && nice -n 19 $(GO) run ./cmd/prebuild && nice -n 19 $(GO) vet ./...
+	cd test/e2e && nice -n 19 env $(TEST_GO) run ./cmd/prebuild
 test-in-turn:
 	$(MAKE) -j1 test-guards test-unit test-processes test-bench test-e2e
 
-# Where go vet has just checked everything, tests run with -vet=off. Otherwise go test would check it all again, and its
-# dependencies.
-
 .PHONY: check
-check: ## Vet everything, and run the rules of the source and every package's own tests: what to do before a commit.
-	$(GO) vet ./...
-	$(GO) test -vet=off ./test/lint $(UNITS:%=./%/...)
+check: ## Vet everything, and run the rules of the source and the packages' quick tests: what to do before a commit.
+	$(TEST_GO) vet ./...
+	$(TEST_GO) test -vet=off -short ./test/lint $(UNITS:%=./%/...)
 
 .PHONY: test-guards
-test-guards: ## Compare the Go API with the last release, lint the new files, and open what earlier releases stored.
-	$(GO) test -vet=off -count=1 -timeout 30m ./test/guards
+test-guards: ## Compare the Go API with the releases, lint the new files, and run the releases beside this version.
+	$(TEST) -timeout 30m ./test/guards
+
+.PHONY: record
+record: ## Build the releases, and write their Go API and their data to test/guards/testdata.
+	$(TEST) -timeout 30m ./test/guards -run '^(TestAPIOfSources|TestRecording)$$' -record
 
 .PHONY: test-unit
 test-unit: ## Vet everything and test the packages under the race detector.
-	$(GO) vet ./...
-	$(GO) test $(RACE) -vet=off -timeout 20m -skip '^($(NO_RACE))$$' $(UNITS:%=./%/...)
-	$(GO) test -vet=off -run '^($(NO_RACE))$$' $(NO_RACE_PACKAGES)
+	$(TEST_GO) vet ./...
+	$(TEST_GO) test $(RACE) -vet=off -timeout 20m -skip '^($(NO_RACE))$$' $(UNITS:%=./%/...)
+	$(TEST_GO) test -vet=off -run '^($(NO_RACE))$$' $(NO_RACE_PACKAGES)
 
 .PHONY: test-processes
 test-processes: ## Test server processes: conformance, model, etcdctl, crashes, and the rules of the source.
-	cd test/clients/flannel && $(GO) vet ./...
-	cd test/s3 && $(GO) vet ./...
-	cd manifests/release && $(GO) vet ./... && $(GO) test ./...
-	$(GO) test -vet=off -count=1 -timeout 40m -parallel 6 $$($(GO) list ./test/... | grep -v /guards$$) # they mostly wait: for servers, disks and elections
+	cd test/clients/flannel && $(TEST_GO) vet ./...
+	cd test/s3 && $(TEST_GO) vet ./...
+	cd manifests/release && $(TEST_GO) vet ./... && $(TEST_GO) test ./...
+	$(TEST) -timeout 40m -parallel 6 $$($(GO) list ./test/... | grep -v /guards$$) # they mostly wait: for servers, disks and elections
 
 .PHONY: test-bench
 test-bench: ## Run each row of the benchmark once with tiny sizes.
-	cd bench && $(GO) vet ./... && $(GO) test -vet=off -count=1 -timeout 20m -parallel 3 ./... # they mostly wait
+	cd bench && $(TEST_GO) vet ./... && $(TEST) -timeout 20m -parallel 3 ./... # they mostly wait
 
 .PHONY: bench-million
 bench-million: ## Compare keelson with etcd when each has a million objects. Takes about 15 minutes, and 10 GB below /var/tmp.

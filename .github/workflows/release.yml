@@ -14,6 +14,8 @@ permissions:
 jobs:
   test:
     uses: ./.github/workflows/test.yml
+    with:
+      tier: all
 
   release:
     needs: test

@@ -8,6 +8,11 @@ on:
     branches: [main]
   pull_request:
   workflow_call:
+    inputs:
+      tier:
+        description: '"all" for all tests'
+        type: string
+        required: true
 
 permissions:
   contents: read
@@ -15,16 +20,16 @@ permissions:
 jobs:
   test:
     runs-on: ubuntu-24.04
-    timeout-minutes: 90
+    timeout-minutes: ${{ inputs.tier == 'all' && 180 || 90 }}
     steps:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
           persist-credentials: false
-          fetch-depth: 0 # the guards build earlier releases
+          fetch-depth: 0 # the guards compare with earlier releases
       - uses: actions/setup-go@b7ad1dad31e06c5925ef5d2fc7ad053ef454303e # v7.0.0
         with:
           go-version: 1.26.x
           check-latest: true
           cache-dependency-path: "**/go.sum"
       # Tests that mount file systems or make network namespaces need root.
-      - run: sudo --preserve-env env "PATH=$PATH" .ci/run
+      - run: sudo --preserve-env env "PATH=$PATH" .ci/run ${{ inputs.tier }}

@@ -80,9 +80,12 @@ func TestKill(t *testing.T) {
 			checkFile(t, k.server)
 		}
 	}
-	k.run(func() bool { return k.rounds < *rounds })
-	if k.compared*2 < *rounds {
-		t.Errorf("hashes could be compared in %d of %d rounds only", k.compared, *rounds)
+	// A compaction may prevent the comparison of the hashes, so a short run may need further rounds.
+	const spare = 10
+	few := func() bool { return k.compared*2 < *rounds }
+	k.run(func() bool { return k.rounds < *rounds || few() && k.rounds < *rounds+spare })
+	if few() {
+		t.Errorf("hashes could be compared in %d of %d rounds only", k.compared, k.rounds)
 	}
 }
 

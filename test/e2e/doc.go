@@ -4,9 +4,9 @@
 // Package e2e runs a real Kubernetes control plane on keelson. The tests use it through kubectl, as users do, and
 // through client-go for load.
 //
-// The package is a separate module. It has the server's versions of all dependencies, so that nothing is compiled twice.
-// Kubernetes' programs have their own versions, in the modules below the folder kubernetes. The server is a process
-// that is built from the repository. The same tests run on etcd with KEELSON_E2E_STORE=etcd.
+// The package is a separate module. It has the server's versions of all dependencies, so that nothing is compiled
+// twice. Kubernetes' programs have their own versions, in the modules below the folder kubernetes. The server is a
+// process that is built from the repository. The same tests run on etcd with KEELSON_E2E_STORE=etcd.
 //
 // The tests check invariants 1, 4 and 5 of ARCHITECTURE.md end to end.
 //

@@ -24,8 +24,8 @@ var (
 	}
 )
 
-// become changes the release of a stopped member as docs/operations.md says. The second release does not know the current
-// schema, so the way back leads through etcd's store.
+// become changes the release of a stopped member as docs/operations.md says. The second release does not know the
+// current schema, so the way back leads through etcd's store.
 func become(t *testing.T, s *harness.Server, next harness.Kind) *harness.Server {
 	t.Helper()
 	if s.Kind() == harness.Keelson && next == harness.SecondKeelson {

@@ -14,8 +14,8 @@ import (
 	"keelson.io/keelson/test/harness"
 )
 
-// TestSecondReleasePrunesNewerSnapshots lets the schedule of the second release prune native snapshots that it can't read.
-// It must remove only those that the retention does not keep.
+// TestSecondReleasePrunesNewerSnapshots lets the schedule of the second release prune native snapshots that it can't
+// read. It must remove only those that the retention does not keep.
 func TestSecondReleasePrunesNewerSnapshots(t *testing.T) {
 	t.Parallel()
 	const keep = 8

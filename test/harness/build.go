@@ -74,7 +74,7 @@ var sources = map[Binary]source{
 // quick are the programs of the quick tests. Each of the others takes up to minutes to compile.
 var quick = []Binary{KeelsonServer, Keelsonctl, EtcdServer, Etcdctl, Etcdutl, Apidiff, S3Server}
 
-// Long skips a test in the quick tier, which "make test" and "go test -short" run.
+// Long skips a test with -short, as "make test" gives it.
 func Long(t testing.TB) {
 	t.Helper()
 	if testing.Short() {
