@@ -76,7 +76,8 @@ func data(t *testing.T, s *harness.Server) (lines []string) {
 	for _, user := range must(c.UserList(ctx))(t).Users {
 		for _, role := range must(c.UserGet(ctx, user))(t).Roles {
 			lines = append(lines, fmt.Sprintf("user %s has the role %s", user, role))
-			for _, p := range must(c.RoleGet(ctx, role))(t).Perm { // the text of a message differs from program to program
+			// The text of a whole message differs from program to program.
+			for _, p := range must(c.RoleGet(ctx, role))(t).Perm {
 				lines = append(lines, fmt.Sprintf("role %s %s %q %q", role, p.PermType, p.Key, p.RangeEnd))
 			}
 		}

@@ -32,9 +32,10 @@ func install(ctx context.Context, cluster *controlplane.Cluster, kubectl, dir st
 		if out, err := cmd.CombinedOutput(); err != nil {
 			return fmt.Errorf("%s: %w\n%s", cmd, err, out)
 		}
-	}
-	if err := pause(ctx, settleTime); err != nil {
-		return err
+		// The next manifests may need these definitions, which are served a moment later.
+		if err := pause(ctx, settleTime); err != nil {
+			return err
+		}
 	}
 	pods, err := cluster.Client().CoreV1().Pods(metav1.NamespaceAll).List(ctx, metav1.ListOptions{})
 	if err != nil {

@@ -40,11 +40,11 @@ func TestMarkdown(t *testing.T) {
 func TestSpaceMarkdown(t *testing.T) {
 	r := newResults([]controlplane.StoreKind{controlplane.StoreEtcd, controlplane.StoreKeelson})
 	r.spaces[controlplane.StoreEtcd] = []space{{values: 10e6, store: 15e6, compacted: 6e6}}
-	r.spaces[controlplane.StoreKeelson] = []space{{values: 8e6, store: 2e6, compacted: 1e6}, {values: 12e6, store: 9e6, compacted: 7e6}}
-	const want = `| store | all versions of all values MB | store MB | store against its values | store after a compaction MB |
-| --- | --- | --- | --- | --- |
-| etcd | 10.0 | 15.0 | 1.50 | 6.0 |
-| keelson | 10.0 | 5.5 | 0.50 | 4.0 |
+	r.spaces[controlplane.StoreKeelson] = []space{{values: 8e6, store: 2e6, compacted: 1e6}, {values: 12e6, store: 9e6, compacted: 7e6, history: 2e6}}
+	const want = `| store | all versions of all values MB | store MB | store against its values | store after a compaction MB | of which history of objects MB |
+| --- | --- | --- | --- | --- | --- |
+| etcd | 10.0 | 15.0 | 1.50 | 6.0 | 0.0 |
+| keelson | 10.0 | 5.5 | 0.50 | 4.0 | 1.0 |
 `
 	if got := r.spaceMarkdown(); got != want {
 		t.Errorf("got\n%s\nwant\n%s", got, want)

@@ -17,14 +17,14 @@ import (
 	"keelson.io/keelson/test/e2e/controlplane"
 )
 
-// space is what a store has at the end of a round, in bytes: all versions of its values, its files, and its files after
-// a compaction and a defragmentation.
-type space struct{ values, store, compacted int64 }
+// space is what a store has at the end of a round, in bytes: all versions of its values, its files, its files after a
+// compaction and a defragmentation, and the history of objects among these.
+type space struct{ values, store, compacted, history int64 }
 
 // measureFiles measures the files of a store that has stopped, before and after a compaction.
 func (s *space) measureFiles(ctx context.Context, store *controlplane.Datastore) (err error) {
 	dataDir := store.Members()[0].DataDir()
-	if s.store, err = storeBytes(dataDir); err != nil {
+	if s.store, err = storeBytes(dataDir, ""); err != nil {
 		return err
 	}
 	if err = store.Start(ctx); err == nil {
@@ -33,7 +33,10 @@ func (s *space) measureFiles(ctx context.Context, store *controlplane.Datastore)
 	if err := errors.Join(err, store.Stop(context.WithoutCancel(ctx))); err != nil {
 		return err
 	}
-	s.compacted, err = storeBytes(dataDir)
+	if s.compacted, err = storeBytes(dataDir, ""); err != nil {
+		return err
+	}
+	s.history, err = storeBytes(dataDir, "keelson.db-history")
 	return err
 }
 
@@ -81,10 +84,10 @@ func valueBytes(ctx context.Context, store *controlplane.Datastore) (size int64,
 }
 
 // storeBytes is the allocated space of a member's store, without the log. The member must have stopped: until then,
-// SQLite's -wal file has whatever has come since the last checkpoint.
-func storeBytes(dataDir string) (size int64, err error) {
+// SQLite's -wal file has whatever has come since the last checkpoint. Only files with the prefix count.
+func storeBytes(dataDir, prefix string) (size int64, err error) {
 	err = filepath.WalkDir(filepath.Join(dataDir, "member", "snap"), func(path string, entry fs.DirEntry, err error) error {
-		if err != nil || entry.IsDir() {
+		if err != nil || entry.IsDir() || !strings.HasPrefix(entry.Name(), prefix) {
 			return err
 		}
 		var stat syscall.Stat_t
@@ -98,14 +101,15 @@ func storeBytes(dataDir string) (size int64, err error) {
 // spaceMarkdown is the table of the medians of space.
 func (r *results) spaceMarkdown() string {
 	var b strings.Builder
-	b.WriteString("| store | all versions of all values MB | store MB | store against its values | store after a compaction MB |\n")
-	b.WriteString("| --- | --- | --- | --- | --- |\n")
+	b.WriteString("| store | all versions of all values MB | store MB | store against its values | store after a compaction MB | of which history of objects MB |\n")
+	b.WriteString("| --- | --- | --- | --- | --- | --- |\n")
 	for _, kind := range r.stores {
-		fmt.Fprintf(&b, "| %s | %.1f | %.1f | %.2f | %.1f |\n", kind,
+		fmt.Fprintf(&b, "| %s | %.1f | %.1f | %.2f | %.1f | %.1f |\n", kind,
 			median(r.spaces[kind], func(s space) float64 { return float64(s.values) / 1e6 }),
 			median(r.spaces[kind], func(s space) float64 { return float64(s.store) / 1e6 }),
 			median(r.spaces[kind], func(s space) float64 { return float64(s.store) / float64(s.values) }),
-			median(r.spaces[kind], func(s space) float64 { return float64(s.compacted) / 1e6 }))
+			median(r.spaces[kind], func(s space) float64 { return float64(s.compacted) / 1e6 }),
+			median(r.spaces[kind], func(s space) float64 { return float64(s.history) / 1e6 }))
 	}
 	return b.String()
 }
