@@ -136,8 +136,12 @@ func TestReadersOnlyRead(t *testing.T) {
 					t.Fatal(err)
 				}
 				copied = "etcd:" + copied
+				verified := "undamaged"
+				if test.kind == harness.FirstKeelson {
+					verified = "all rows can be read, but no hash" // it stored no sum
+				}
 				commands = append(commands, [][2]string{
-					{"snapshot verify " + d.Store(), "undamaged"},
+					{"snapshot verify " + d.Store(), verified},
 					{"snapshot diff " + d.Store() + " " + link, "no differences"},
 					{"get configmaps --snapshot=" + link, "newest"},
 					{"snapshot restore " + link + " --data-dir=" + out + "/restored --above=" + d.Data, "restored"},
