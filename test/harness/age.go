@@ -36,8 +36,8 @@ type Aging struct {
 	TLS *tls.Config
 	// Backups is the backup location, followed by the flags that keelsonctl needs for it.
 	Backups []string
-	// Save are keelsonctl's flags for the connection, if it is to save the snapshots. If there are none, the members
-	// must store their log in the location, with SnapshotEachMiB.
+	// Save has the connection flags with which keelsonctl saves the snapshots. If it is nil, the members' schedule
+	// makes them: the members must store their log in the location, with SnapshotEachMiB.
 	Save []string
 	// CreateNamespace and DeleteNamespace go through a control plane. If they are nil, Age writes the keys itself.
 	CreateNamespace, DeleteNamespace func(name string)

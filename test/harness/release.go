@@ -33,7 +33,7 @@ const (
 // Source returns a folder with the files of a release. Tests share it, and must not change it.
 func Source(t testing.TB, release string) string {
 	t.Helper()
-	Long(t) // the quick tests need no history
+	Long(t) // the quick tests compile no release
 	dir, err := unpack(release)
 	if err != nil {
 		t.Fatalf("harness: %v", err)

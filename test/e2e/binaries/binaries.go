@@ -30,7 +30,7 @@ const (
 // only if the machine has neither.
 const Installed = "installed"
 
-// Each minor has a go.mod below the folder kubernetes, in which the version of kubernetesModule decides what is built.
+// Each minor has a go.mod below the folder kubernetes, which pins the version of kubernetesModule.
 const (
 	kubernetesModule = "k8s.io/kubernetes"
 	defaultMinor     = "1.37"

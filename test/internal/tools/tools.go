@@ -31,7 +31,7 @@ var (
 )
 
 // ErrMissing says that the machine has neither the programs nor micromamba.
-var ErrMissing = errors.New("neither in the PATH, nor is micromamba")
+var ErrMissing = errors.New("the PATH has neither this program nor micromamba")
 
 // Find returns the paths of the programs, in their order. It installs them if the PATH lacks one.
 func (p Package) Find(ctx context.Context) ([]string, error) {
