@@ -25,7 +25,7 @@ UNWATCHED = modernc.org/sqlite/lib modernc.org/libc/...
 RACE = -race $(UNWATCHED:%='-gcflags=%=-race=false -dwarf=false') '-gcflags=k8s.io/api/...=-race=false -dwarf=false -l'
 
 # The packages with tests of their own.
-UNITS = cmd etcdapi metrics raftlog registry sqlstore
+UNITS = cmd etcdapi internal metrics raftlog registry sqlstore
 
 # Tests that run without the race detector. The first count allocations, to which it adds. The others go through many cases
 # one after the other, and would take four to ten times as long.

@@ -14,7 +14,7 @@ import (
 	"go.uber.org/zap"
 
 	"keelson.io/keelson/cmd/buildinfo"
-	"keelson.io/keelson/cmd/keelson/internal/shipper"
+	"keelson.io/keelson/internal/backup/ship"
 	"keelson.io/keelson/metrics"
 	"keelson.io/keelson/sqlstore/archive"
 	"keelson.io/keelson/sqlstore/archive/timeline"
@@ -65,7 +65,7 @@ func (n *node) shipLog(c *config) {
 		return
 	}
 	n.logger.Info("the log is stored beside the snapshots", zap.Duration("interval", s.interval))
-	n.shipper = shipper.New(shipper.Options{
+	n.shipper = ship.New(ship.Options{
 		Clock: clockwork.NewRealClock(), Logger: n.logger, Metrics: metrics.NewShipping(prometheus.DefaultRegisterer, archive.Reasons),
 		Interval: s.interval, Location: c.snapshots.location, SnapshotBytes: s.snapshotBytes, Retention: s.retention,
 		Version: buildinfo.Version, NewTimeline: c.forceNewCluster, Store: n.store, Log: n.log,
@@ -81,7 +81,7 @@ func (n *node) shipLog(c *config) {
 		cancel()
 		select {
 		case <-ended:
-		case <-time.After(shipper.DrainTimeout + time.Second):
+		case <-time.After(ship.DrainTimeout + time.Second):
 			n.logger.Warn("stopping before the newest entries of the log are stored: their place does not answer")
 		}
 	}

@@ -22,12 +22,12 @@ import (
 	"keelson.io/keelson/cmd/buildinfo"
 	"keelson.io/keelson/cmd/datadir"
 	"keelson.io/keelson/cmd/keelson/copywatch"
-	"keelson.io/keelson/cmd/keelson/internal/shipper"
 	"keelson.io/keelson/cmd/memory"
 	"keelson.io/keelson/etcdapi"
 	"keelson.io/keelson/etcdapi/authority"
 	"keelson.io/keelson/etcdapi/lessor"
 	"keelson.io/keelson/etcdapi/quota"
+	"keelson.io/keelson/internal/backup/ship"
 	"keelson.io/keelson/metrics"
 	"keelson.io/keelson/raftlog"
 	"keelson.io/keelson/raftlog/disk"
@@ -143,7 +143,7 @@ type node struct {
 	damage   chan error // of the store, with which the node can go on
 	leaving  chan error // the same, once it is to end the node
 
-	shipper      *shipper.Shipper // nil: the log is not stored
+	shipper      *ship.Shipper // nil: the log is not stored
 	stopShipping func()
 }
 

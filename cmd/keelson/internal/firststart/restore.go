@@ -10,7 +10,7 @@ import (
 	"go.uber.org/zap"
 
 	"keelson.io/keelson/cmd/datadir"
-	"keelson.io/keelson/cmd/internal/replay"
+	"keelson.io/keelson/internal/backup/restore"
 	"keelson.io/keelson/sqlstore/archive"
 	"keelson.io/keelson/sqlstore/past"
 )
@@ -40,16 +40,16 @@ func (g *Guard) restore(ctx context.Context, dir datadir.Dir, f datadir.Founding
 	if err != nil {
 		return err
 	}
-	backups, err := replay.Survey(ctx, place)
+	backups, err := restore.Survey(ctx, place)
 	if err != nil {
 		return err
 	}
-	plan, err := backups.Plan(ctx, replay.Moment{}, 0)
+	plan, err := backups.Plan(ctx, restore.Moment{}, 0)
 	if err != nil {
 		return err
 	}
 	plan.History, f.Above = history, backups.Highest()+datadir.Jump
-	r, err := plan.Restore(ctx, dir, func(r *replay.Restored) (datadir.Founding, error) {
+	r, err := plan.Restore(ctx, dir, func(r *restore.Restored) (datadir.Founding, error) {
 		if !g.owns(r.Base) {
 			return f, fmt.Errorf("the latest backup, %s, is of another cluster", r.Base.Name)
 		} else if n := len(r.Content.Members); n > 1 {

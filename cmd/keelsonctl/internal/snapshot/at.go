@@ -16,33 +16,33 @@ import (
 	"github.com/spf13/pflag"
 
 	"keelson.io/keelson/cmd/datadir"
-	"keelson.io/keelson/cmd/internal/replay"
 	"keelson.io/keelson/cmd/internal/setting"
 	"keelson.io/keelson/cmd/keelsonctl/internal/founding"
 	"keelson.io/keelson/cmd/keelsonctl/internal/moment"
 	"keelson.io/keelson/cmd/keelsonctl/internal/source"
 	"keelson.io/keelson/cmd/keelsonctl/versions"
+	"keelson.io/keelson/internal/backup/restore"
 	"keelson.io/keelson/sqlstore/archive"
 )
 
 // parseAt reads the value of --at.
-func parseAt(text string) (replay.Moment, error) {
+func parseAt(text string) (restore.Moment, error) {
 	clean := strings.ToLower(setting.Clean(text))
 	if number, ok := strings.CutPrefix(clean, "entry:"); ok {
 		index, err := strconv.ParseUint(strings.TrimSpace(number), 10, 63)
 		if err != nil || index == 0 {
-			return replay.Moment{}, fmt.Errorf("--at %s: an entry is written as entry:INDEX, from 1 on", text)
+			return restore.Moment{}, fmt.Errorf("--at %s: an entry is written as entry:INDEX, from 1 on", text)
 		}
-		return replay.Moment{Index: index}, nil
+		return restore.Moment{Index: index}, nil
 	}
 	switch clean {
 	case "": // a variable of the shell may be unset
-		return replay.Moment{}, errors.New("--at is empty: give latest, or a moment like " + moment.Help)
+		return restore.Moment{}, errors.New("--at is empty: give latest, or a moment like " + moment.Help)
 	case archive.LatestName, "now":
-		return replay.Moment{}, nil
+		return restore.Moment{}, nil
 	}
 	m, err := moment.Parse("at", text, versions.Moment{})
-	return replay.Moment{Revision: m.Revision, Time: m.Time}, err
+	return restore.Moment{Revision: m.Revision, Time: m.Time}, err
 }
 
 // restoreAt is snapshot restore for a moment of a place.
@@ -61,7 +61,7 @@ func (a *app) restoreAt(ctx context.Context, p *source.Places, place string, r *
 	}
 	r.dataDir = cmp.Or(r.dataDir, r.cluster.Name+".keelson")
 	out := &restoredAt{restored: restored{DataDir: r.dataDir, DryRun: r.dryRun}}
-	cluster := func(s *replay.Restored) (f datadir.Founding, err error) {
+	cluster := func(s *restore.Restored) (f datadir.Founding, err error) {
 		c, err := r.cluster.Inherit(flags, s.Base.ClusterName, s.Content.Members)
 		if err == nil {
 			f, err = c.Founding(ctx)
@@ -92,7 +92,7 @@ func (a *app) restoreAt(ctx context.Context, p *source.Places, place string, r *
 }
 
 // rehearse does all of a restore in a temporary folder, and founds no member.
-func rehearse(ctx context.Context, plan *replay.Plan, tempDir string, cluster func(*replay.Restored) (datadir.Founding, error)) error {
+func rehearse(ctx context.Context, plan *restore.Plan, tempDir string, cluster func(*restore.Restored) (datadir.Founding, error)) error {
 	dir, err := os.MkdirTemp(tempDir, "keelsonctl-")
 	if err != nil {
 		return err
@@ -106,7 +106,7 @@ func rehearse(ctx context.Context, plan *replay.Plan, tempDir string, cluster fu
 
 // heightAt is highWater for a moment. The jump begins at the moment, and not at the end of the log, which moves while a
 // member ships. It has room for what was not shipped.
-func (a *app) heightAt(ctx context.Context, backups *replay.Backups, s *replay.Restored, r *restoration, several bool) (height, error) {
+func (a *app) heightAt(ctx context.Context, backups *restore.Backups, s *restore.Restored, r *restoration, several bool) (height, error) {
 	h, local, err := a.givenHeight(ctx, &archive.Manifest{Content: s.Content}, r)
 	if err != nil {
 		return h, err
@@ -120,7 +120,7 @@ func (a *app) heightAt(ctx context.Context, backups *replay.Backups, s *replay.R
 }
 
 // fill describes a restore.
-func (out *restoredAt) fill(s *replay.Restored, c *founding.Cluster, f datadir.Founding, h height) {
+func (out *restoredAt) fill(s *restore.Restored, c *founding.Cluster, f datadir.Founding, h height) {
 	out.Revision, out.SnapshotRevision = datadir.RaisedRevision(s.Revision, h.revision), s.Revision
 	out.Above, out.Reason, out.Resources = h.revision, h.reason, s.Content.Resources
 	out.Snapshot = restoredFrom{Name: s.Base.Name, Time: s.Base.Time, ClusterID: s.Base.ClusterID, Objects: s.Base.Objects()}

@@ -11,8 +11,8 @@ import (
 	"strings"
 	"time"
 
-	"keelson.io/keelson/cmd/internal/replay"
 	"keelson.io/keelson/cmd/keelsonctl/internal/cli"
+	"keelson.io/keelson/internal/backup/restore"
 	"keelson.io/keelson/sqlstore/archive"
 )
 
@@ -25,7 +25,7 @@ type restoredAt struct {
 	// ClusterID and InitialCluster are those of the new cluster.
 	ClusterID      archive.ID `json:"cluster_id"`
 	InitialCluster string     `json:"initial_cluster"`
-	*replay.Notes
+	*restore.Notes
 	several bool
 }
 
@@ -42,7 +42,7 @@ func (a *app) printRestoredAt(out *restoredAt, r *restoration) error {
 	if a.Output != cli.FormatTable {
 		return a.Print(out, cli.Table{})
 	}
-	m, when := out.Moment, replay.ShowTime(out.Moment.Time)
+	m, when := out.Moment, restore.ShowTime(out.Moment.Time)
 	if m.Time.Before(time.Now()) {
 		when += ", " + cli.Age(m.Time) + " ago"
 	}
@@ -84,17 +84,17 @@ Next:
 }
 
 // printNotes lists what may differ between the store and the world outside it.
-func printNotes(w io.Writer, n *replay.Notes) error {
+func printNotes(w io.Writer, n *restore.Notes) error {
 	const few = 50
 	// A node changes its status all the time, and must not push the rest out of the list.
 	changed := slices.Clone(n.Changed)
-	routine := func(c replay.Change) int {
+	routine := func(c restore.Change) int {
 		if c.Resource == "nodes" && c.What == "changed" {
 			return 1
 		}
 		return 0
 	}
-	slices.SortStableFunc(changed, func(a, b replay.Change) int { return routine(a) - routine(b) })
+	slices.SortStableFunc(changed, func(a, b restore.Change) int { return routine(a) - routine(b) })
 	t := cli.Table{Header: []string{"RESOURCE", "NAME", "AFTER THE MOMENT"}}
 	for _, c := range changed[:min(len(changed), few)] {
 		t.Rows = append(t.Rows, []string{c.Resource, path.Join(c.Namespace, c.Name), c.What})

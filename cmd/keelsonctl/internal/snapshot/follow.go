@@ -16,9 +16,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"keelson.io/keelson/cmd/datadir"
-	"keelson.io/keelson/cmd/internal/standby"
 	"keelson.io/keelson/cmd/keelsonctl/internal/cli"
 	"keelson.io/keelson/cmd/keelsonctl/internal/source"
+	"keelson.io/keelson/internal/backup/standby"
 )
 
 // following has the flags of snapshot restore --follow.

@@ -9,12 +9,12 @@ import (
 	"os"
 	"strings"
 
-	"keelson.io/keelson/cmd/internal/replay"
+	"keelson.io/keelson/internal/backup/restore"
 	"keelson.io/keelson/sqlstore/archive"
 )
 
 // Survey lists the snapshots and the log of the place that an argument names.
-func (p *Places) Survey(ctx context.Context, arg string) (*replay.Backups, error) {
+func (p *Places) Survey(ctx context.Context, arg string) (*restore.Backups, error) {
 	if info, err := os.Stat(arg); err == nil && !info.IsDir() {
 		return nil, fmt.Errorf("%s is a file, and has one moment: name the place that has the snapshots and the log", arg)
 	} else if err != nil {
@@ -24,5 +24,5 @@ func (p *Places) Survey(ctx context.Context, arg string) (*replay.Backups, error
 	if err != nil {
 		return nil, err
 	}
-	return replay.Survey(ctx, place)
+	return restore.Survey(ctx, place)
 }

@@ -12,8 +12,8 @@ import (
 
 	"github.com/jonboulle/clockwork"
 
-	"keelson.io/keelson/cmd/internal/replay"
 	"keelson.io/keelson/cmd/keelsonctl/versions"
+	"keelson.io/keelson/internal/backup/restore"
 	"keelson.io/keelson/sqlstore/archive"
 	"keelson.io/keelson/sqlstore/sqldb"
 )
@@ -24,15 +24,15 @@ const maxWindows = 3
 // replayed is the Source in a place. It replays the part of the log that a question needs.
 type replayed struct {
 	flags   *Flags
-	backups *replay.Backups
+	backups *restore.Backups
 	windows []*window // the one that was used last is the last
 }
 
 // window is a store that was replayed.
 type window struct {
 	*versions.Store
-	plan  *replay.Plan
-	built *replay.Result
+	plan  *restore.Plan
+	built *restore.Result
 }
 
 // namesPlace says whether the argument of --snapshot is a place. In S3, a place is what is no snapshot and has some.
@@ -60,7 +60,7 @@ func (o *Flags) openPlace(ctx context.Context) (Source, error) {
 }
 
 // openWindow builds the store of a plan in a temporary folder.
-func (o *Flags) openWindow(ctx context.Context, plan *replay.Plan) (*window, error) {
+func (o *Flags) openWindow(ctx context.Context, plan *restore.Plan) (*window, error) {
 	w := &window{plan: plan}
 	file, err := o.temporaryStore(ctx, func(_, path string) (err error) {
 		w.built, err = plan.Build(ctx, path)
@@ -79,7 +79,7 @@ func (o *Flags) openWindow(ctx context.Context, plan *replay.Plan) (*window, err
 }
 
 // window returns a store that has what a plan asks for.
-func (r *replayed) window(ctx context.Context, plan *replay.Plan) (w *window, err error) {
+func (r *replayed) window(ctx context.Context, plan *restore.Plan) (w *window, err error) {
 	if i := slices.IndexFunc(r.windows, func(w *window) bool { return w.plan.Includes(plan, w.built) }); i >= 0 {
 		w = r.windows[i]
 		r.windows = slices.Delete(r.windows, i, i+1)
@@ -94,13 +94,13 @@ func (r *replayed) window(ctx context.Context, plan *replay.Plan) (w *window, er
 
 // Read implements Source.
 func (r *replayed) Read(ctx context.Context, q versions.Query, fn func(versions.Version) error) (versions.Period, error) {
-	var since *replay.Moment
-	var until replay.Moment
+	var since *restore.Moment
+	var until restore.Moment
 	if q.Since != versions.Newest {
-		since = &replay.Moment{Revision: q.Since.Revision, Time: q.Since.Time}
+		since = &restore.Moment{Revision: q.Since.Revision, Time: q.Since.Time}
 	}
 	if q.Until != versions.Newest {
-		until = replay.Moment{Revision: q.Until.Revision, Time: q.Until.Time}
+		until = restore.Moment{Revision: q.Until.Revision, Time: q.Until.Time}
 	}
 	plan, err := r.backups.Window(ctx, since, until, r.flags.timeline)
 	if err != nil {
@@ -120,7 +120,7 @@ func (r *replayed) Prefixes(ctx context.Context, expected string) ([]string, err
 		if id := r.flags.timeline; m.Objects() == 0 || id != 0 && id != m.Timeline {
 			continue
 		}
-		if plan, err := r.backups.Plan(ctx, replay.Moment{Index: m.RaftIndex}, m.Timeline); err == nil {
+		if plan, err := r.backups.Plan(ctx, restore.Moment{Index: m.RaftIndex}, m.Timeline); err == nil {
 			if w, err := r.window(ctx, plan); err == nil {
 				return w.Prefixes(ctx, expected)
 			}

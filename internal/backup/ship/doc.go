@@ -1,7 +1,7 @@
 // Copyright 2026 The keelson Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Package shipper stores the committed entries of the log beside the scheduled snapshots, while this member leads.
+// Package ship stores the committed entries of the log beside the scheduled snapshots, while this member leads.
 // Package timeline has the format.
 //
 // Place on the request's path: none. At each interval it reads the newest entries back from the segments of the
@@ -24,4 +24,4 @@
 //   - Memory is bounded by one file and the names in the place.
 //
 // Allowed imports: raftlog, sqlstore, sqlstore/archive, metrics, raft's messages, clockwork, zap.
-package shipper
+package ship

@@ -1,7 +1,7 @@
 // Copyright 2026 The keelson Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Package replay makes the store of any moment from the snapshots and the stored log of a place.
+// Package restore makes the store of any moment from the snapshots and the stored log of a place.
 //
 // Place on the request's path: none. keelsonctl restores and reads with it, a standby follows with it, and a member may
 // restore itself with it.
@@ -18,4 +18,4 @@
 //   - The store is compared with each revision and hash that the cluster has recorded for the replayed entries.
 //   - Memory is that of the store, one file of the log, and the versions that one compaction lags behind.
 //   - The notes are advice. If they can't be read, they say so, and the restore goes on.
-package replay
+package restore

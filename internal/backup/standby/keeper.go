@@ -14,7 +14,7 @@ import (
 	"github.com/jonboulle/clockwork"
 
 	"keelson.io/keelson/cmd/datadir"
-	"keelson.io/keelson/cmd/internal/replay"
+	"keelson.io/keelson/internal/backup/restore"
 	"keelson.io/keelson/sqlstore/archive"
 	"keelson.io/keelson/sqlstore/archive/timeline"
 	"keelson.io/keelson/sqlstore/sqldb"
@@ -35,8 +35,8 @@ type keeper struct {
 	// advanced is called after each step of a catch-up. It may be nil.
 	advanced func()
 
-	replayer *replay.Replayer // nil while the store is closed
-	lost     error            // remembered, because the check of a damaged store takes long
+	replayer *restore.Replayer // nil while the store is closed
+	lost     error             // remembered, because the check of a damaged store takes long
 }
 
 // open opens the store, unless it is open.
@@ -49,14 +49,14 @@ func (k *keeper) open(ctx context.Context) (err error) {
 	return cmp.Or(k.lost, err)
 }
 
-func (k *keeper) openStore(ctx context.Context, s *state) (*replay.Replayer, error) {
+func (k *keeper) openStore(ctx context.Context, s *state) (*restore.Replayer, error) {
 	path := s.store(k.dir).Store()
 	if _, err := os.Stat(path); err != nil { // Open would make an empty one
 		return nil, fmt.Errorf("%w: %w", errLost, err)
 	}
-	r, err := replay.Open(ctx, path, replay.Options{
+	r, err := restore.Open(ctx, path, restore.Options{
 		Base: &archive.Manifest{Name: s.Snapshot, Timeline: s.At.Timeline, Origin: archive.Origin{Time: s.Written, Flags: s.Flags}},
-		From: replay.Position{Position: s.At, Revision: s.Revision, Time: s.Written},
+		From: restore.Position{Position: s.At, Revision: s.Revision, Time: s.Written},
 	})
 	if errors.Is(err, sqldb.ErrCorrupt) {
 		return nil, fmt.Errorf("%w: %w", errLost, err)
@@ -87,7 +87,7 @@ func (k *keeper) catchUp(ctx context.Context) error {
 	}
 	for {
 		until := k.replayer.Position().Index + stepEntries
-		err := k.replayer.Advance(ctx, log, replay.Moment{Index: until}, nil)
+		err := k.replayer.Advance(ctx, log, restore.Moment{Index: until}, nil)
 		if err = k.settle(ctx, err); err != nil || k.At.Index < until {
 			return err
 		}
@@ -109,7 +109,7 @@ func (k *keeper) settle(ctx context.Context, step error) error {
 	switch {
 	case errors.Is(step, timeline.ErrForked):
 		next.Fork = step.Error()
-	case errors.Is(step, replay.ErrDiffers):
+	case errors.Is(step, restore.ErrDiffers):
 		next.Diverged = step.Error()
 	case next.At == k.At:
 		return step
@@ -150,12 +150,12 @@ func (k *keeper) load(ctx context.Context, m *archive.Manifest) error {
 }
 
 // build writes and opens the store of a state.
-func (k *keeper) build(ctx context.Context, m *archive.Manifest, s *state) (*replay.Replayer, error) {
+func (k *keeper) build(ctx context.Context, m *archive.Manifest, s *state) (*restore.Replayer, error) {
 	store := s.store(k.dir)
 	if err := os.MkdirAll(store.Snap(), 0o700); err != nil {
 		return nil, err
 	}
-	if err := replay.WriteSnapshot(ctx, k.place, m, store.Store()); err != nil {
+	if err := restore.WriteSnapshot(ctx, k.place, m, store.Store()); err != nil {
 		return nil, fmt.Errorf("snapshot %s: %w", m.Name, err)
 	}
 	for _, path := range []string{store.Store(), store.Snap(), filepath.Dir(store.Snap()), store.Data, k.dir.Standby()} {
