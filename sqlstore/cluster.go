@@ -57,6 +57,7 @@ type clusterState struct {
 
 	timeline      timeline
 	staleTimeline bool // the database has a timeline that does not count
+	descent       string
 }
 
 type alarmKey struct {

@@ -31,6 +31,8 @@ type Snapshot struct {
 	ClusterVersion string
 	// Timeline is the id of Store.Timeline at the entry.
 	Timeline string
+	// Descent is Store.Descent at the entry.
+	Descent string
 	// StorageVersion is etcd's name for the schema of a Body in etcd's form.
 	StorageVersion string
 	// Size is the length of Body in bytes.
@@ -58,7 +60,7 @@ func Describe(state *sqldb.State) (*Snapshot, error) {
 	return &Snapshot{
 		Index: state.AppliedIndex, Term: state.AppliedTerm,
 		ConfState: c.confState, Members: c.memberList(), Removed: c.removedList(), ClusterVersion: c.version,
-		Timeline: c.timeline.ID,
+		Timeline: c.timeline.ID, Descent: c.descent,
 	}, nil
 }
 

@@ -28,6 +28,7 @@ type timeline struct {
 
 // recoverTimeline reads the timeline of a state, after the members. The caller holds mu.
 func (c *clusterState) recoverTimeline(state *sqldb.State) {
+	c.descent = state.Settings[sqldb.SettingDescent].Text
 	var t timeline
 	text := state.Settings[sqldb.SettingTimeline].Text
 	holds := json.Unmarshal([]byte(text), &t) == nil && t.Index <= state.AppliedIndex && t.Term <= state.AppliedTerm &&
@@ -45,6 +46,14 @@ func (s *Store) Timeline() (id string, since uint64) {
 	return s.cluster.timeline.ID, s.cluster.timeline.Index
 }
 
+// Descent returns the text that says where the store has come from, or nothing. The store only keeps it: a restore
+// sets it, and so does the entry that begins a timeline.
+func (s *Store) Descent() string {
+	s.cluster.mu.RLock()
+	defer s.cluster.mu.RUnlock()
+	return s.cluster.descent
+}
+
 // Position returns the last applied entry, and the revision after it.
 func (s *Store) Position() (index, term uint64, revision int64) {
 	s.mu.Lock()
@@ -56,6 +65,12 @@ func (s *Store) Position() (index, term uint64, revision int64) {
 func (s *Store) applyTimeline(e Entry) {
 	if id := wire.EntryTimeline(e.Data); id != "" {
 		s.setTimeline(timeline{ID: id, Index: e.Index, Term: e.Term, MadeFor: s.cluster.madeFor, Removed: len(s.cluster.removed)})
+	}
+	if descent := wire.EntryDescent(e.Data); descent != "" {
+		s.cluster.mu.Lock()
+		s.cluster.descent = descent
+		s.cluster.mu.Unlock()
+		s.batch.Settings = append(s.batch.Settings, sqldb.Setting{Name: sqldb.SettingDescent, Text: descent})
 	}
 }
 

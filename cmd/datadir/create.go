@@ -16,6 +16,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 	"go.uber.org/zap"
 
+	"keelson.io/keelson/internal/fsutil"
 	"keelson.io/keelson/raftlog/disk"
 	"keelson.io/keelson/sqlstore"
 	"keelson.io/keelson/sqlstore/replica"
@@ -206,9 +207,8 @@ func rename(from, to string) error {
 }
 
 func syncDir(path string) error {
-	dir, err := os.Open(path)
-	if err != nil {
+	if err := fsutil.Sync(path); err != nil {
 		return fmt.Errorf("datadir: %w", err)
 	}
-	return errors.Join(fileutil.Fsync(dir), dir.Close())
+	return nil
 }

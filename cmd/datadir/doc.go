@@ -25,6 +25,4 @@
 //
 //	3  A new store has a temporary name until it is complete and durable. After a crash the same call starts again.
 //	8  A directory that can't be used is refused before anything in it is changed.
-//
-// Allowed imports: raftlog, sqlstore and the packages below it, etcd's messages, zap.
 package datadir

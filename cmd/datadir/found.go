@@ -27,6 +27,8 @@ type Founding struct {
 	// Above is a revision that clients may have seen. The store continues above it, and everything before counts as
 	// compacted: watches end, and controllers list their objects again. 0: the store keeps its revision and history.
 	Above int64
+	// Descent is the text for sqlstore.Store.Descent. It may be empty.
+	Descent string
 }
 
 // foundingTerm is the term of the entries that add the founders, as in etcd.
@@ -79,6 +81,7 @@ func (f *Founding) state() (sqldb.State, error) {
 		// The new cluster will write other revisions than the old one.
 		sqldb.SettingHistoryOwner: {Name: sqldb.SettingHistoryOwner},
 		sqldb.SettingTimeline:     {Name: sqldb.SettingTimeline},
+		sqldb.SettingDescent:      {Name: sqldb.SettingDescent, Text: f.Descent},
 	}
 	return state, nil
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/jonboulle/clockwork"
 	"go.etcd.io/raft/v3/raftpb"
 
+	"keelson.io/keelson/internal/fsutil"
 	"keelson.io/keelson/raftlog/disk"
 	"keelson.io/keelson/sqlstore"
 	"keelson.io/keelson/sqlstore/backend"
@@ -64,7 +65,7 @@ func (d Dir) open(ctx context.Context, tempDir string, named bool) (*Stopped, er
 	if _, err := os.Stat(d.Data); err != nil {
 		return nil, err
 	}
-	lock, err := lockDirectory(d.member(), syscall.LOCK_SH) // which disk.LockDir excludes, and other readers do not
+	lock, err := lockDirectory(d.member(), fsutil.Shared) // which disk.LockDir excludes, and other readers do not
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, d.noMember()
 	}

@@ -11,13 +11,13 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"syscall"
 
 	"github.com/jonboulle/clockwork"
 	"go.etcd.io/etcd/client/pkg/v3/fileutil"
 	"go.etcd.io/raft/v3/raftpb"
 	"go.uber.org/zap"
 
+	"keelson.io/keelson/internal/fsutil"
 	"keelson.io/keelson/raftlog"
 	"keelson.io/keelson/sqlstore"
 	"keelson.io/keelson/sqlstore/sqldb"
@@ -60,14 +60,14 @@ func (d Dir) OpenSurvivor(ctx context.Context, users sqlstore.Authority) (_ *Sur
 	if _, err := os.Stat(d.Data); err != nil {
 		return nil, err
 	}
-	lock, err := lockDirectory(d.member(), syscall.LOCK_EX)
+	lock, err := lockDirectory(d.member(), fsutil.Exclusive)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, d.noMember()
 	}
 	if err != nil {
 		return nil, fmt.Errorf("data directory %s: %w", d.Data, err)
 	}
-	sweep(d.Snap()) // a run that only finishes a killed one needs no scratch of its own
+	fsutil.Sweep(d.Snap()) // a run that only finishes a killed one needs no scratch of its own
 	s := &Survivor{
 		Interrupted: fileutil.Exist(d.recovering()),
 		stopped:     &Stopped{dir: d, lock: lock, scratch: scratch{parent: d.Snap()}}, users: users,

@@ -68,7 +68,7 @@ func (n *node) shipLog(c *config) {
 	n.shipper = ship.New(ship.Options{
 		Clock: clockwork.NewRealClock(), Logger: n.logger, Metrics: metrics.NewShipping(prometheus.DefaultRegisterer, archive.Reasons),
 		Interval: s.interval, Location: c.snapshots.location, SnapshotBytes: s.snapshotBytes, Retention: s.retention,
-		Version: buildinfo.Version, NewTimeline: c.forceNewCluster, Store: n.store, Log: n.log,
+		Version: buildinfo.Version, Flags: c.restoredFlags(), NewTimeline: c.forceNewCluster, Store: n.store, Log: n.log,
 		WALDir: c.dir().WAL, DataDir: c.dir().Snap(), ReserveBytes: c.snapshotReserve(),
 	})
 	ctx, cancel := context.WithCancel(context.Background())

@@ -18,6 +18,7 @@ import (
 	"go.uber.org/zap"
 
 	"keelson.io/keelson/cmd/buildinfo"
+	"keelson.io/keelson/internal/backup/ship"
 	"keelson.io/keelson/metrics"
 	"keelson.io/keelson/raftlog/disk"
 	"keelson.io/keelson/sqlstore/archive"
@@ -104,6 +105,7 @@ func (s *snapshots) check() error {
 	case s.location.Dir == "" && (s.location.S3.Endpoint == "" || s.location.S3.Bucket == ""):
 		return errors.New("snapshots in S3 need both --snapshot-s3-endpoint and --snapshot-s3-bucket")
 	}
+	s.location.Session = new(archive.Session)
 	var times, policy error
 	if s.times, times = schedule.ParseTimes(s.schedule); times != nil {
 		times = errors.Join(errors.New("--snapshot-schedule is invalid"), times)
@@ -150,6 +152,8 @@ func (n *node) makeSnapshots(ctx context.Context, c *config, id identity) {
 		logger.Warn("the retention keeps at most one snapshot of each hour, although the schedule makes more: " +
 			"begin --snapshot-retention with a number, such as 24,")
 	}
+	rehearsals := metrics.NewRehearsals(prometheus.DefaultRegisterer)
+	go ship.WatchReceipts(ctx, clockwork.NewRealClock(), c.snapshots.location, c.snapshots.log.interval, rehearsals)
 	// The disk of the database counts. The log may have a smaller disk of its own.
 	free := func() (uint64, error) { return disk.FreeBytes(c.dir().Snap()) }
 	var log schedule.Log

@@ -5,7 +5,9 @@ package object
 
 import (
 	"bytes"
+	"crypto/aes"
 	"fmt"
+	"strings"
 )
 
 // Encryption says by what kube-apiserver has encrypted a value.
@@ -16,6 +18,8 @@ type Encryption struct {
 	Key string
 	// KMSKey is the id that the KMS gives to its key. It is empty for other providers, and for a KMS of version v1.
 	KMSKey string
+	// Cut says that the name may go on after Key, with a colon.
+	Cut bool
 }
 
 // ByKMS says that only kube-apiserver can decrypt the value, since the key is in a KMS.
@@ -24,6 +28,8 @@ func (e Encryption) ByKMS() bool { return e.Provider == "kms" }
 // String returns the provider with the key.
 func (e Encryption) String() string {
 	switch {
+	case e.Cut:
+		return fmt.Sprintf("%s with a key whose name begins with %q", e.Provider, e.Key)
 	case !e.ByKMS():
 		return fmt.Sprintf("%s with the key %q", e.Provider, e.Key)
 	case e.KMSKey == "":
@@ -47,11 +53,43 @@ func EncryptionOf(value []byte) (e Encryption, ok bool) {
 		return Encryption{}, false
 	}
 	e = Encryption{Provider: string(parts[0]), Version: string(parts[1]), Key: string(parts[2])}
-	if e.ByKMS() && e.Version == "v2" {
-		envelope := rest[len(e.Provider)+len(e.Version)+len(e.Key)+3:]
-		if id, err := last(envelope, envelopeKeyID); err == nil && len(id.bytes) <= maxKMSKeyBytes {
-			e.KMSKey = string(id.bytes)
-		}
+	data := rest[len(e.Provider)+len(e.Version)+len(e.Key)+3:]
+	if !e.ByKMS() || e.Version != "v2" { // kube-apiserver allows no colon in the name of such a KMS
+		e.completeKey(data)
+	} else if id, err := last(data, envelopeKeyID); err == nil && len(id.bytes) <= maxKMSKeyBytes {
+		e.KMSKey = string(id.bytes)
 	}
 	return e, true
+}
+
+// nameBytes are those that the rest of a name is expected to have.
+const nameBytes = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_.+/:"
+
+// sureNameBytes is the length of a part of a name that random bytes imitate in one of a million values.
+const sureNameBytes = 6
+
+// completeKey adds the rest of a name that has colons, as k3s' names have after a rotation. data follows the first
+// colon. Nothing marks the end of the name, and the random bytes after it may look like a part of it.
+func (e *Encryption) completeKey(data []byte) {
+	part := 0 // where the part begins that is not added yet
+	for i, c := range data[:min(len(data), maxEncryptionBytes)] {
+		if strings.IndexByte(nameBytes, c) < 0 {
+			break
+		}
+		if c != ':' || e.Provider == "aescbc" && (len(data)-i-1)%aes.BlockSize != 0 {
+			continue
+		}
+		// The data of aescbc has whole blocks, and that of a KMS begins with a small number.
+		e.Cut = i-part < sureNameBytes && e.Provider != "aescbc" && !e.ByKMS()
+		if !e.Cut {
+			e.Key += ":" + string(data[part:i])
+			part = i + 1
+		}
+	}
+}
+
+// Whole returns the encryption as it is if the name ends with Key. Of 700 values of such a key, about one is Cut.
+func (e Encryption) Whole() Encryption {
+	e.Cut = false
+	return e
 }

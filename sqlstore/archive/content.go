@@ -12,6 +12,7 @@ import (
 	"hash/maphash"
 	"math"
 	"slices"
+	"strings"
 
 	"keelson.io/keelson/registry"
 	metadata "keelson.io/keelson/registry/object"
@@ -73,6 +74,36 @@ type Encryption struct {
 	Version  string `json:"version"`
 	Key      string `json:"key"`
 	Objects  int64  `json:"objects"`
+	// Cut says that Key is only the beginning of a name with colons, or of several.
+	Cut bool `json:"cut,omitempty"`
+}
+
+// cutAtColon returns the counts as 0.1.0 makes them, which ends each name at its first colon.
+func cutAtColon(whole []Encryption) (cut []Encryption) {
+	for _, e := range whole {
+		e.Key, _, _ = strings.Cut(e.Key, ":")
+		e.Cut = false
+		cut = append(cut, e)
+	}
+	return mergeCounts(cut)
+}
+
+// mergeCounts sorts counts, and adds up those of one name. A name that may go on does not if another object has it
+// whole.
+func mergeCounts(all []Encryption) (merged []Encryption) {
+	order := func(a, b Encryption) int {
+		return cmp.Or(cmp.Compare(a.Provider, b.Provider), cmp.Compare(a.Version, b.Version), cmp.Compare(a.Key, b.Key))
+	}
+	slices.SortFunc(all, order)
+	for _, e := range all {
+		if n := len(merged) - 1; n >= 0 && order(merged[n], e) == 0 {
+			merged[n].Objects += e.Objects
+			merged[n].Cut = merged[n].Cut && e.Cut
+		} else {
+			merged = append(merged, e)
+		}
+	}
+	return merged
 }
 
 // Bounds of the lists in a manifest: what is beyond them is counted as "other".
@@ -124,6 +155,12 @@ func Survey(ctx context.Context, path string) (Content, error) {
 	var m Manifest
 	err := m.survey(ctx, path)
 	return m.Content, err
+}
+
+// Describe is Survey, and returns a manifest that has only the content and the lineage.
+func Describe(ctx context.Context, path string) (*Manifest, error) {
+	m := new(Manifest)
+	return m, m.survey(ctx, path)
 }
 
 // survey sets the content and the lineage to those of a database file.
@@ -216,7 +253,7 @@ func (s *survey) add(r sqldb.Row) error {
 	counted.Objects++
 	counted.Bytes += int64(len(r.Key) + len(r.Value))
 	if e, ok := metadata.EncryptionOf(r.Value); ok {
-		id := Encryption{Provider: e.Provider, Version: e.Version, Key: e.Key}
+		id := Encryption{Provider: e.Provider, Version: e.Version, Key: e.Key, Cut: e.Cut}
 		entry(s.encryption, id, Encryption{Provider: other}).Objects++
 	}
 	return nil
@@ -259,8 +296,6 @@ func (s *survey) content(state sqldb.State) (Content, error) {
 	for _, e := range s.encryption {
 		c.Encryption = append(c.Encryption, *e)
 	}
-	slices.SortFunc(c.Encryption, func(a, b Encryption) int {
-		return cmp.Or(cmp.Compare(a.Provider, b.Provider), cmp.Compare(a.Version, b.Version), cmp.Compare(a.Key, b.Key))
-	})
+	c.Encryption = mergeCounts(c.Encryption)
 	return c, nil
 }

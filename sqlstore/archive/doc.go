@@ -35,7 +35,4 @@
 //   - Memory is bounded: one part of an upload (partBytes), zstd's window, and 20 to 40 bytes for each key of the
 //     store.
 //   - Credentials and private keys are in no manifest, error or log. A manifest has no key or value of the store.
-//
-// Allowed imports: sqlstore, sqlstore/backend, sqlstore/sqldb, registry, registry/object, minio-go, go-humanize,
-// klauspost's zstd and gzip, age. Not grpc.
 package archive

@@ -15,6 +15,8 @@ import (
 	"path/filepath"
 
 	"github.com/klauspost/compress/zstd"
+
+	"keelson.io/keelson/internal/fsutil"
 )
 
 // open returns the stored data. At its end, Read compares size and hash with the manifest's.
@@ -133,12 +135,12 @@ func (m *Manifest) Database(ctx context.Context, place Place, dir string) (path 
 	if f, ok := place.(*folder); ok && m.Format == FormatEtcd && !m.encrypted() {
 		return filepath.Join(f.dir, m.dataName()), func() error { return nil }, m.check(ctx, place)
 	}
-	tmp, err := os.MkdirTemp(dir, "tmp-snapshot-")
+	tmp, err := fsutil.NewScratch(dir)
 	if err != nil {
 		return "", nil, fileError(err)
 	}
-	remove = func() error { return os.RemoveAll(tmp) }
-	path = filepath.Join(tmp, "db")
+	remove = tmp.Remove
+	path = filepath.Join(tmp.Dir(), "db")
 	if err := m.Fetch(ctx, place, path); err != nil {
 		return "", nil, errors.Join(err, remove())
 	}
@@ -158,8 +160,10 @@ func (m *Manifest) Verify(ctx context.Context, place Place, dir string) (err err
 
 // describes says whether the manifest has the content that a survey has found.
 func (m *Manifest) describes(found *Manifest) bool {
-	is, err := json.Marshal(found.Content)
-	want, wantErr := json.Marshal(m.Content)
+	has, claims := found.Content, m.Content
+	has.Encryption, claims.Encryption = cutAtColon(has.Encryption), cutAtColon(claims.Encryption)
+	is, err := json.Marshal(has)
+	want, wantErr := json.Marshal(claims)
 	return err == nil && wantErr == nil && string(is) == string(want)
 }
 

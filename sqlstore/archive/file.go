@@ -13,6 +13,7 @@ import (
 	"strings"
 	"time"
 
+	"keelson.io/keelson/internal/fsutil"
 	"keelson.io/keelson/sqlstore"
 	"keelson.io/keelson/sqlstore/backend"
 	"keelson.io/keelson/sqlstore/sqldb"
@@ -98,15 +99,15 @@ func (f *File) fetch(ctx context.Context, o OpenOptions) error {
 		}
 		object = file
 	}
-	dir, err := os.MkdirTemp(o.TempDir, "tmp-snapshot-")
+	dir, err := fsutil.NewScratch(o.TempDir)
 	if err != nil {
 		return fileError(err)
 	}
-	u := &unpacker{ctx: ctx, dir: dir, ring: keyringOf(f.source.Place)}
+	u := &unpacker{ctx: ctx, dir: dir.Dir(), ring: keyringOf(f.source.Place)}
 	if m := f.source.beside; m != nil {
 		u.recipients = m.Recipients
 	}
-	f.Path, f.remove = u.path(), func() error { return os.RemoveAll(dir) }
+	f.Path, f.remove = u.path(), dir.Remove
 	return u.unpack(object)
 }
 

@@ -16,6 +16,7 @@ import (
 
 	"github.com/jonboulle/clockwork"
 
+	"keelson.io/keelson/internal/fsutil"
 	"keelson.io/keelson/sqlstore/space"
 )
 
@@ -24,6 +25,7 @@ type folder struct {
 	dir   string
 	clock clockwork.Clock
 	isLog bool // see LogOf
+	part  part // see Part
 	keyring
 }
 
@@ -62,16 +64,7 @@ func (f *folder) Put(ctx context.Context, name string, r io.Reader) error {
 		_ = os.Remove(file.Name()) // removeLeftovers tries again
 		return fileError(err)
 	}
-	return f.sync()
-}
-
-// sync makes the names in the folder durable.
-func (f *folder) sync() error {
-	dir, err := os.Open(f.dir)
-	if err != nil {
-		return fileError(err)
-	}
-	return fileError(errors.Join(dir.Sync(), dir.Close()))
+	return fileError(fsutil.Sync(f.dir))
 }
 
 // removeLeftovers removes files that crashed programs were writing.
@@ -115,7 +108,7 @@ func (f *folder) List(context.Context) ([]Object, error) {
 	}
 	var objects []Object
 	for _, e := range entries {
-		if !f.isLog && !isOurs(e.Name()) {
+		if !f.isLog && !isOurs(e.Name()) || !f.part.has(e.Name()) {
 			continue
 		}
 		info, err := os.Stat(filepath.Join(f.dir, e.Name())) // it may be a link

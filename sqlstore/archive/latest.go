@@ -23,6 +23,8 @@ var ErrAmbiguous = errors.New("the latest snapshot is ambiguous")
 // The error is ErrAmbiguous, and lists the candidates, if the place has objects that the newest snapshot does not
 // supersede: it is empty, or of another store than they are. A cluster that was restored from another one supersedes
 // it. Other errors: as those of ReadManifest.
+//
+// Latest knows neither the stored log nor a Descent. keelson's programs ask internal/backup/catalog instead.
 func Latest(ctx context.Context, place Place, now time.Time) (*Manifest, error) {
 	found, err := list(ctx, place)
 	if err != nil {
@@ -110,10 +112,13 @@ func AppendOn(ctx context.Context, place Place, path string, o Origin, timeline 
 			m.Timeline = timeline
 		}
 		found, err := list(ctx, place)
-		if errors.Is(err, ErrRefused) {
+		if errors.Is(err, ErrRefused) && !m.ClusterID.IsClone() {
 			return nil // a key may store without the right to list; Latest and Prune compare the snapshots, too
 		}
 		if err != nil {
+			return err
+		}
+		if err := CheckClone(m.ClusterID, place, found.described); err != nil {
 			return err
 		}
 		earlier := slices.DeleteFunc(found.snapshots, func(s Snapshot) bool {
@@ -144,7 +149,7 @@ var ErrOtherStore = errors.New("another cluster uses this place, or this cluster
 func CheckStore(ctx context.Context, place Place, name string, revision int64) error {
 	m, err := ReadManifest(ctx, place, name)
 	switch {
-	case errors.Is(err, ErrDamaged), errors.Is(err, fs.ErrNotExist):
+	case errors.Is(err, ErrDamaged), errors.Is(err, fs.ErrNotExist), errors.Is(err, ErrCold):
 		return nil
 	case err != nil:
 		return err

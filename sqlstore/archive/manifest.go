@@ -13,6 +13,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -85,6 +86,8 @@ type Origin struct {
 	EtcdVersion    string `json:"etcd_version"`
 	// Flags are settings that the servers of a restored cluster need too, by name without dashes. Never a secret.
 	Flags map[string]string `json:"flags,omitempty"`
+	// Descent is nil if it is not known, as for a snapshot that a person has saved.
+	Descent *Descent `json:"descent,omitempty"`
 }
 
 // Manifest describes a snapshot. It is the content of the JSON object beside the data.
@@ -107,6 +110,22 @@ type Manifest struct {
 	Lineage *lineage `json:"lineage,omitempty"`
 	// Timeline is that of the shipped log which continues the snapshot after RaftIndex, or 0.
 	Timeline ID `json:"timeline,omitzero"`
+}
+
+// storedManifest is a manifest as its object has it. 0.1.0 compares "encryption" with what it counts itself, and would
+// call the snapshot damaged. So names with colons have a field of their own.
+type storedManifest struct {
+	Manifest
+	WholeNames []Encryption `json:"encryption_whole_names,omitempty"`
+}
+
+// encode returns the content of the manifest's object.
+func (m *Manifest) encode() ([]byte, error) {
+	stored := storedManifest{Manifest: *m}
+	if cut := cutAtColon(m.Encryption); !slices.Equal(cut, m.Encryption) {
+		stored.Encryption, stored.WholeNames = cut, m.Encryption
+	}
+	return json.MarshalIndent(stored, "", "  ")
 }
 
 // timeLayout is that of the times in names, which are in UTC.
@@ -166,12 +185,16 @@ func ReadManifest(ctx context.Context, place Place, name string) (*Manifest, err
 
 // parseManifest reads the manifest that is stored for the snapshot called name.
 func parseManifest(name string, text []byte) (*Manifest, error) {
-	m := new(Manifest)
+	stored := new(storedManifest)
+	m := &stored.Manifest
 	if len(text) > maxManifestBytes {
 		return nil, fmt.Errorf("%w: the manifest of %s has more than %d bytes", ErrDamaged, name, maxManifestBytes)
 	}
-	if err := json.Unmarshal(text, m); err != nil {
+	if err := json.Unmarshal(text, stored); err != nil {
 		return nil, fmt.Errorf("%w: the manifest of %s is no valid JSON: %w", ErrDamaged, name, err)
+	}
+	if stored.WholeNames != nil {
+		m.Encryption = stored.WholeNames
 	}
 	known := manifestVersion
 	if m.encrypted() {

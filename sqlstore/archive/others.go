@@ -53,7 +53,7 @@ func (f *folder) strangers(context.Context) (names []string, err error) {
 		return nil, nil // Put creates it
 	}
 	for _, e := range entries {
-		if name := e.Name(); !isOurs(name) && !e.IsDir() && !strings.HasPrefix(name, unfinished) && len(names) < maxStrangers {
+		if name := e.Name(); !isOurs(name) && name != receiptName && !e.IsDir() && !strings.HasPrefix(name, unfinished) && len(names) < maxStrangers {
 			names = append(names, name)
 		}
 	}
@@ -66,7 +66,7 @@ func (b *bucket) strangers(ctx context.Context) (names []string, err error) {
 		if o.Err != nil {
 			return nil, b.error(o.Err)
 		}
-		if name := strings.TrimPrefix(o.Key, b.folder); name != "" && !isOurs(name) && !strings.Contains(name, "/") {
+		if name := strings.TrimPrefix(o.Key, b.folder); name != "" && name != receiptName && !isOurs(name) && !strings.Contains(name, "/") {
 			names = append(names, name)
 		}
 		if len(names) == maxStrangers {
@@ -74,4 +74,20 @@ func (b *bucket) strangers(ctx context.Context) (names []string, err error) {
 		}
 	}
 	return names, ctx.Err()
+}
+
+// Halves returns the names of the snapshots of which a place has only the data, and of those with only a manifest.
+func Halves(ctx context.Context, place Place) (onlyData, onlyManifest []string, err error) {
+	found, err := list(ctx, place)
+	for _, d := range found.described {
+		if _, whole := found.data[d.Name]; !whole {
+			onlyManifest = append(onlyManifest, d.Name)
+		}
+		delete(found.data, d.Name)
+	}
+	for _, o := range found.data {
+		onlyData = append(onlyData, o.Name)
+	}
+	slices.Sort(onlyData)
+	return onlyData, onlyManifest, err
 }

@@ -54,6 +54,9 @@ var (
 	// ErrRefused says that the S3 server refuses a request: its credentials, bucket or region are wrong, or it is
 	// unable to serve.
 	ErrRefused = errors.New("archive: the S3 server refuses the request")
+	// ErrCold says that an object is in an archive class of S3, from which it must be restored first. It comes with
+	// ErrRefused, and says nothing about other objects.
+	ErrCold = errors.New("the object is in cold storage: restore it in S3 first")
 	// ErrUnreachable says that the S3 server can't be reached, has stopped answering, or has cut the connection.
 	ErrUnreachable = errors.New("archive: no answer from the S3 server")
 	// errCredentials says that the keys for the S3 server, or the certificates of its authority, can't be had.
@@ -89,6 +92,8 @@ type Location struct {
 	EncryptTo string
 	// Identities decrypt what is read from the place. They may be nil.
 	Identities *Identities
+	// Session may be nil.
+	Session *Session
 }
 
 // S3 is a folder of an S3 bucket.
@@ -158,7 +163,7 @@ func (l Location) OpenContext(ctx context.Context, clock clockwork.Clock) (Place
 	if l.Dir != "" {
 		return &folder{dir: l.Dir, clock: clock, keyring: ring}, nil
 	}
-	b, err := openBucket(ctx, l.S3, clock)
+	b, err := openBucket(ctx, l.S3, l.Session, clock)
 	if err != nil {
 		return nil, err
 	}

@@ -41,6 +41,7 @@ type bucket struct {
 	clock  clockwork.Clock
 	keys   *keys
 	isLog  bool               // see LogOf
+	part   part               // see Part
 	sse    encrypt.ServerSide // nil: the bucket's default
 	// encrypts is set when the server has shown that it obeys sse.
 	encrypts *atomic.Bool
@@ -142,12 +143,16 @@ func (o *object) Read(p []byte) (int, error) {
 func (b *bucket) List(ctx context.Context) ([]Object, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
+	only := minio.ListObjectsOptions{Prefix: b.folder + b.part.prefix}
+	if b.part.after != "" {
+		only.StartAfter = b.folder + b.part.after
+	}
 	var objects []Object
-	for o := range b.core.Client.ListObjects(ctx, b.bucket, minio.ListObjectsOptions{Prefix: b.folder}) {
+	for o := range b.core.Client.ListObjects(ctx, b.bucket, only) {
 		if o.Err != nil {
 			return nil, b.error(o.Err)
 		}
-		if name := strings.TrimPrefix(o.Key, b.folder); (b.isLog || isOurs(name)) && !strings.Contains(name, "/") {
+		if name := strings.TrimPrefix(o.Key, b.folder); (b.isLog || isOurs(name)) && b.part.has(name) && !strings.Contains(name, "/") {
 			objects = append(objects, Object{Name: name, Size: o.Size, Modified: o.LastModified})
 		}
 	}
@@ -167,6 +172,9 @@ func (b *bucket) Remove(ctx context.Context, name string) error {
 	return b.error(err)
 }
 
+// keyCodes are what servers answer to keys that have ended.
+var keyCodes = []string{"ExpiredToken", "InvalidAccessKeyId", "InvalidToken", "InvalidTokenId", "SignatureDoesNotMatch", "TokenRefreshRequired"}
+
 // fullCodes are what servers answer when a quota is reached.
 var fullCodes = []string{"QuotaExceeded", "XMinioAdminBucketQuotaExceeded"}
 
@@ -184,7 +192,12 @@ func (b *bucket) error(err error) error {
 		return fmt.Errorf("%w (%s): %w", ErrUnreachable, b.where, err)
 	}
 	response.Message = b.keys.hide(response.Message)
+	if slices.Contains(keyCodes, response.Code) {
+		b.keys.source.Rejected()
+	}
 	switch {
+	case response.Code == "InvalidObjectState":
+		return fmt.Errorf("%w (%s): %w: %w", ErrRefused, b.where, ErrCold, response)
 	case response.Code == minio.NoSuchKey:
 		return fmt.Errorf("archive: %s: %w", b.where, fs.ErrNotExist)
 	case response.StatusCode == http.StatusInsufficientStorage || slices.Contains(fullCodes, response.Code) ||

@@ -51,7 +51,7 @@ func (s S3) load(ctx context.Context, clock clockwork.Clock) (*s3auth.Keys, *tls
 	return source, config, nil
 }
 
-func openBucket(ctx context.Context, s S3, clock clockwork.Clock) (*bucket, error) {
+func openBucket(ctx context.Context, s S3, session *Session, clock clockwork.Clock) (*bucket, error) {
 	a, err := s.address()
 	if err != nil {
 		return nil, err
@@ -60,7 +60,12 @@ func openBucket(ctx context.Context, s S3, clock clockwork.Clock) (*bucket, erro
 	if err != nil {
 		return nil, err
 	}
-	return a.connect(&keys{ctx: ctx, source: source}, newTransport(config, clock), clock)
+	transport := http.RoundTripper(newTransport(config, clock))
+	if session != nil {
+		session.keys.Share(source)
+		transport = &patient{next: transport, session: session, clock: clock}
+	}
+	return a.connect(&keys{ctx: ctx, source: source}, transport, clock)
 }
 
 // connect returns the bucket. It fetches the keys, so that missing ones are an error at once.

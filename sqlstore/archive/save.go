@@ -8,7 +8,6 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"hash"
@@ -189,7 +188,7 @@ func save(ctx context.Context, place Place, path string, o Origin, admit func(m 
 	if err := m.check(ctx, place); err != nil {
 		return nil, errors.Join(err, m.withdraw(ctx, place))
 	}
-	text, err := json.MarshalIndent(m, "", "  ")
+	text, err := m.encode()
 	if err != nil {
 		return nil, fmt.Errorf("archive: %w", err)
 	}

@@ -188,6 +188,7 @@ const (
 	SettingAuthRevision     = "auth_revision"              // integer
 	SettingHistoryOwner     = "history_owner"              // text, past.Owner's ID
 	SettingTimeline         = "timeline"                   // text, JSON; see sqlstore.Store.Timeline
+	SettingDescent          = "descent"                    // text, JSON; see sqlstore.Store.Descent
 )
 
 // Setting is one named value: exactly one of Text, Blob and Int counts, in that

@@ -4,6 +4,7 @@
 package restore
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -12,115 +13,146 @@ import (
 
 	"github.com/jonboulle/clockwork"
 
+	"keelson.io/keelson/internal/backup/catalog"
 	"keelson.io/keelson/sqlstore/archive"
-	"keelson.io/keelson/sqlstore/archive/timeline"
 	"keelson.io/keelson/sqlstore/backend"
+	"keelson.io/keelson/sqlstore/past"
 	"keelson.io/keelson/sqlstore/sqldb"
 )
 
-// Result is what Build has made.
-type Result struct {
-	// Base is the snapshot from which the replay began.
+// Builder makes the store of a plan.
+type Builder struct {
+	*catalog.Plan
+	// History is as in Options.
+	History *past.Retention
+	// Write writes a base as a keelson database to path, where there is no file. Nil: WriteSnapshot.
+	Write func(ctx context.Context, base *archive.Manifest, path string) error
+}
+
+// Built is what Build has made.
+type Built struct {
+	// Base is the snapshot from which the replay began, with the name and the flags of its cluster.
 	Base *archive.Manifest
 	Position
 	// Hashes is the number of recorded hashes that the store was compared with.
 	Hashes int
 }
 
-// WriteBase writes the first base that is not damaged as a keelson database to path, where there must be no file.
-func (p *Plan) WriteBase(ctx context.Context, path string) (*archive.Manifest, error) {
+// WriteSnapshot writes a snapshot of a location as a keelson database to path, where there must be no file. It may need
+// a temporary file in tempDir, or else beside path.
+func WriteSnapshot(ctx context.Context, place archive.Place, m *archive.Manifest, tempDir, path string) error {
+	s, err := archive.Find(ctx, place, m.Name, m.Time) // somebody may have compressed it
+	if err != nil {
+		return err
+	}
+	if s.Manifest != nil && m.Format == archive.FormatNative {
+		return m.Fetch(ctx, place, path)
+	}
+	file, err := s.Open(ctx, archive.OpenOptions{TempDir: cmp.Or(tempDir, filepath.Dir(path))})
+	if err != nil {
+		return err
+	}
+	if file.Format == archive.FormatNative {
+		err = archive.CopyFile(ctx, file.Path, path)
+	} else {
+		err = backend.Import(ctx, file.Path, sqldb.Options{Path: path, Clock: clockwork.NewRealClock()})
+	}
+	return errors.Join(err, file.Close())
+}
+
+// writeBase writes the first base that can be read.
+func (b *Builder) writeBase(ctx context.Context, path string) (*archive.Manifest, error) {
 	var failed []error
-	for _, m := range p.Bases {
-		err := WriteSnapshot(ctx, p.backups.Place, m, path)
+	for _, m := range b.Bases {
+		var err error
+		if b.Write != nil {
+			err = b.Write(ctx, m, path)
+		} else {
+			err = WriteSnapshot(ctx, b.Catalog.Place, m, "", path)
+		}
 		if err == nil {
 			for _, err := range failed {
-				p.Warnings = append(p.Warnings, fmt.Sprintf("the snapshot %s is used instead of a damaged one: %v", m.Name, err))
+				b.Warnings = append(b.Warnings, fmt.Sprintf("the snapshot %s is used instead of one that can't be read: %v", m.Name, err))
 			}
-			return m, nil
+			base := *m
+			base.Origin, base.Timeline = b.Catalog.OriginOf(m), b.Timeline
+			return &base, nil
 		}
-		if !errors.Is(err, archive.ErrDamaged) {
+		if !errors.Is(err, archive.ErrDamaged) && !errors.Is(err, archive.ErrCold) {
 			return nil, fmt.Errorf("snapshot %s: %w", m.Name, err)
 		}
 		failed = append(failed, err)
 	}
-	var nearest []choice
-	for i := range p.backups.periods {
-		if o := &p.backups.periods[i]; o != p.period && o.To().Time.Before(p.period.From().Time) {
-			nearest = []choice{endOf(o)}
-		}
-	}
-	return nil, offer(errors.Join(failed...), append(nearest, p.later(0)...)...)
+	return nil, catalog.Offer(errors.Join(failed...), append(b.EndBefore(), b.later(0)...)...)
 }
 
 // later returns the first snapshot after an entry that is not among the bases.
-func (p *Plan) later(index uint64) []choice {
-	for _, m := range p.Bases {
+func (b *Builder) later(index uint64) []catalog.Choice {
+	for _, m := range b.Bases {
 		index = max(index, m.RaftIndex)
 	}
-	return p.backups.after(p.period, index)
-}
-
-// WriteSnapshot writes a snapshot as a keelson database to path, where there must be no file.
-func WriteSnapshot(ctx context.Context, place archive.Place, m *archive.Manifest, path string) error {
-	if m.Format == archive.FormatNative {
-		return m.Fetch(ctx, place, path)
-	}
-	file, remove, err := m.Database(ctx, place, filepath.Dir(path))
-	if err != nil {
-		return err
-	}
-	return errors.Join(backend.Import(ctx, file, sqldb.Options{Path: path, Clock: clockwork.NewRealClock()}), remove())
+	return b.SnapshotAfter(index)
 }
 
 // Build writes the store of the moment to path, and its history of objects beside it. path must be in an empty folder,
-// which the caller removes after an error. Errors: those of Advance, ErrNotCovered, and archive.ErrDamaged.
-func (p *Plan) Build(ctx context.Context, path string) (*Result, error) {
-	base, err := p.WriteBase(ctx, path)
+// which the caller removes after an error. Errors: those of Advance, catalog.ErrNotCovered, and archive.ErrDamaged.
+func (b *Builder) Build(ctx context.Context, path string) (*Built, error) {
+	base, err := b.writeBase(ctx, path)
 	if err != nil {
 		return nil, err
 	}
-	r, err := Open(ctx, path, Options{Base: base, History: p.History, Skipped: func(err error) {
-		p.Warnings = append(p.Warnings, "another file is used instead of a damaged one: "+err.Error())
+	r, err := Open(ctx, path, Options{Base: base, History: b.History, Skipped: func(err error) {
+		b.Warnings = append(b.Warnings, "another file is used instead of a damaged one: "+err.Error())
 	}})
 	if err != nil {
 		return nil, err
 	}
-	if err = r.Advance(ctx, p.backups.Log, p.Until, p.period.Snapshots); err == nil {
-		err = r.settle(ctx)
-	}
-	if err == nil {
-		err = p.checkReached(ctx, r, base)
-	}
+	err = b.replay(ctx, r, base)
 	at := r.Position()
-	if unreadable(err) {
-		next := p.later(at.Index)
-		// A snapshot of the wanted revision needs no log.
-		if i := slices.IndexFunc(p.Bases, func(m *archive.Manifest) bool { return m.Revision == p.Until.Revision }); i > slices.Index(p.Bases, base) {
-			next = []choice{{p.Timeline, timeline.Edge{Index: p.Bases[i].RaftIndex, Revision: p.Until.Revision, Time: p.Bases[i].Time}, ""}}
-		}
-		err = offer(err, append([]choice{at.choice()}, next...)...)
-	} else if errors.Is(err, ErrDiffers) {
-		err = offer(err, append(p.backups.after(p.period, base.RaftIndex-1), p.backups.after(p.period, at.Index-1)...)...)
-	}
-	if err = errors.Join(err, r.Close(ctx)); err != nil {
+	if err = errors.Join(b.offer(err, base, at), r.Close(ctx)); err != nil {
 		return nil, err
 	}
-	return &Result{Base: base, Position: at, Hashes: r.checks.compared}, nil
+	return &Built{Base: base, Position: at, Hashes: r.checks.compared}, nil
 }
 
-// checkReached returns an error unless the store is at the moment.
-func (p *Plan) checkReached(ctx context.Context, r *Replayer, base *archive.Manifest) error {
-	at := r.Position()
-	if !at.reached(p.Until) {
-		return offer(fmt.Errorf("%w: the log ends before %s", ErrNotCovered, p.Until), at.choice())
+// replay brings the store from its base to the moment.
+func (b *Builder) replay(ctx context.Context, r *Replayer, base *archive.Manifest) error {
+	if b.Until.Index != base.RaftIndex || b.Until.Revision != 0 {
+		if err := r.Advance(ctx, b.Catalog.Log, b.Until, b.Passed()); err != nil {
+			return err
+		}
+		if err := r.settle(ctx); err != nil {
+			return err
+		}
+		if at := r.Position(); !at.reached(b.Until) {
+			return catalog.Offer(fmt.Errorf("%w: the log ends before %s", catalog.ErrNotCovered, b.Until), at.choice())
+		}
+		return nil
 	}
-	if p.asked.Time.IsZero() || at.Index != base.RaftIndex {
+	if b.Asked.Time.IsZero() {
 		return nil
 	}
 	// A snapshot has the time at which it was begun, in whole seconds.
-	low, high, err := r.store.RevisionsAt(ctx, []byte{0}, []byte{0}, p.asked.Time.UnixMilli(), nil)
+	low, high, err := r.store.RevisionsAt(ctx, []byte{0}, []byte{0}, b.Asked.Time.UnixMilli(), nil)
 	if err == nil && max(low, high) < base.Revision {
-		err = offer(fmt.Errorf("%w: the snapshot %s has writes after %s", ErrNotCovered, base.Name, p.asked), at.choice())
+		err = catalog.Offer(fmt.Errorf("%w: the snapshot %s has writes after %s", catalog.ErrNotCovered, base.Name, b.Asked), r.Position().choice())
+	}
+	return err
+}
+
+// offer adds to the error of a replay the moments around the place at which it has ended.
+func (b *Builder) offer(err error, base *archive.Manifest, at Position) error {
+	switch {
+	case catalog.Unreadable(err):
+		next := b.later(at.Index)
+		// A snapshot of the wanted revision needs no log.
+		i := slices.IndexFunc(b.Bases, func(m *archive.Manifest) bool { return m.Revision == b.Until.Revision })
+		if i >= 0 && b.Bases[i].RaftIndex > base.RaftIndex {
+			next = []catalog.Choice{catalog.ChoiceOf(b.Bases[i])}
+		}
+		return catalog.Offer(err, append([]catalog.Choice{at.choice()}, next...)...)
+	case errors.Is(err, ErrDiffers):
+		return catalog.Offer(err, append(b.SnapshotAfter(base.RaftIndex-1), b.SnapshotAfter(at.Index-1)...)...)
 	}
 	return err
 }

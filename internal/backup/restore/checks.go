@@ -5,6 +5,7 @@ package restore
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 
@@ -12,6 +13,9 @@ import (
 	"keelson.io/keelson/sqlstore/archive"
 	"keelson.io/keelson/sqlstore/archive/timeline"
 )
+
+// ErrDiffers says that a store is not the one that the cluster had.
+var ErrDiffers = errors.New("the replay differs from what the cluster has recorded")
 
 // maxWaiting bounds the hashes that wait for the store's. It remembers fewer.
 const maxWaiting = 64

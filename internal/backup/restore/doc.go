@@ -1,20 +1,19 @@
 // Copyright 2026 The keelson Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Package restore makes the store of any moment from the snapshots and the stored log of a place.
+// Package restore makes the store of a moment from a backup location, and a member of a new cluster from that store.
+// There is one procedure, and a snapshot is a plan without entries. keelsonctl restores, rehearses and reads with it, a
+// standby follows with it, and a member may restore itself with it.
 //
-// Place on the request's path: none. keelsonctl restores and reads with it, a standby follows with it, and a member may
-// restore itself with it.
+//	Builder.Build   writes the snapshot of a catalog.Plan, and replays the log onto it (build.go)
+//	Replayer        applies entries to a store, with the users' authority and without a lessor (replayer.go)
+//	Request.Run     makes a member of that store (restore.go), at a revision that no client has seen (revision.go),
+//	                and says what the world outside may not agree with (notes.go)
+//	Rehearse        runs it in a temporary folder, and opens the result as a member does (rehearse.go)
 //
-//	Survey         lists a place
-//	Backups.Plan   chooses the timeline and the period of a moment (plan.go), and the entry of a time (clock.go)
-//	Plan.Build     writes a snapshot, and replays the log onto it (build.go)
-//	Replayer       applies entries to a store, with the users' authority and without a lessor (replayer.go)
-//	Plan.Restore   makes a member of it, and says what the world outside may not agree with (notes.go)
-//
-// What always holds:
-//   - A moment is reached exactly, or the error names the nearest ones that can be. The latest moment is the last one
-//     of which the place has any trace.
+// What always holds, and what the oracle in test/backups checks:
+//   - The store has exactly the keys, values and leases of the moment.
+//   - The result names all stored writes that it lacks.
 //   - The store is compared with each revision and hash that the cluster has recorded for the replayed entries.
 //   - Memory is that of the store, one file of the log, and the versions that one compaction lags behind.
 //   - The notes are advice. If they can't be read, they say so, and the restore goes on.

@@ -16,6 +16,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
 
+	"keelson.io/keelson/internal/backup/catalog"
 	"keelson.io/keelson/registry"
 	"keelson.io/keelson/registry/object"
 	"keelson.io/keelson/sqlstore"
@@ -64,8 +65,8 @@ type objects interface {
 	Versions(context.Context, past.Query, sqlstore.Admit, func(past.Version) error) error
 }
 
-// notes reads the store of a moment, and the log after it.
-func (p *Plan) notes(ctx context.Context, store objects, at Position) *Notes {
+// notesOf reads the store of a moment, and the log after it.
+func notesOf(ctx context.Context, p *catalog.Plan, store objects, at Position) *Notes {
 	n := &Notes{Changed: []Change{}, Terminating: []Terminating{}}
 	later := &future{moment: at.Revision, objects: map[string]*fate{}}
 	namespaces, err := later.begin(ctx, store)
@@ -78,7 +79,7 @@ func (p *Plan) notes(ctx context.Context, store objects, at Position) *Notes {
 			n.Unchecked = cmp.Or(n.Unchecked, fmt.Sprintf("%q: %v", key, err))
 		}
 	}
-	if err := p.readAfter(ctx, at, later); err != nil {
+	if err := readAfter(ctx, p, at, later); err != nil {
 		n.Incomplete = err.Error()
 	}
 	n.Changed = append(n.Changed, later.changes()...)
@@ -86,18 +87,15 @@ func (p *Plan) notes(ctx context.Context, store objects, at Position) *Notes {
 }
 
 // readAfter passes the entries after a moment to a future. The error says why some may be missing.
-func (p *Plan) readAfter(ctx context.Context, at Position, later *future) error {
-	reader := timeline.Reader{Log: p.backups.Log, At: at.Position, Entry: later.add}
-	if p.Timeline != 0 {
+func readAfter(ctx context.Context, p *catalog.Plan, at Position, later *future) error {
+	reader := timeline.Reader{Log: p.Catalog.Log, At: at.Position, Entry: later.add}
+	if p.Catalog.Timeline(p.Timeline) != nil {
 		if err := reader.Read(ctx); err != nil {
 			return err
 		}
 	}
-	for i := range p.backups.periods {
-		o := &p.backups.periods[i]
-		if o != p.period && o.To().Time.After(p.period.To().Time) && (o.Timeline() != p.Timeline || o.To().Index > reader.At.Index) {
-			return errors.New("the place has later backups that this log does not lead to")
-		}
+	if p.GoesOnBeyond(reader.At.Index) {
+		return errors.New("the backup location has later backups that this log does not lead to")
 	}
 	return nil
 }

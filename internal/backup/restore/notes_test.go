@@ -10,9 +10,11 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
+	"keelson.io/keelson/internal/backup/catalog"
 	"keelson.io/keelson/sqlstore"
 	"keelson.io/keelson/sqlstore/past"
 	"keelson.io/keelson/sqlstore/wire"
@@ -41,7 +43,7 @@ func TestNotesAfterCompactions(t *testing.T) {
 	c.compact(0)
 	c.ship()
 
-	r, err := c.restore(Moment{}, 0)
+	r, err := c.restore(catalog.Moment{}, 0)
 	c.check(err)
 	want := []Terminating{{Name: "early"}, {Name: "late", Before: marked - 1}}
 	if n := r.Notes; !slices.Equal(n.Terminating, want) || n.Unchecked != "" || n.Incomplete != "" {
@@ -77,14 +79,14 @@ func TestNotesSayWhatTheyLack(t *testing.T) {
 	c.putNamespace("a", deleting)
 	c.putNamespace("b", deleting)
 	c.fill()
-	plan := must(must(Survey(t.Context(), c.place)).Plan(t.Context(), Moment{}, 0))
+	plan := must(must(catalog.Read(t.Context(), c.place, time.Now())).Plan(t.Context(), catalog.Moment{}, 0))
 	at := Position{Position: c.at, Revision: c.store.Revision()}
 
-	n := plan.notes(t.Context(), broken{c.store, "/registry/namespaces/a"}, at)
+	n := notesOf(t.Context(), plan, broken{c.store, "/registry/namespaces/a"}, at)
 	if !slices.Equal(n.Terminating, []Terminating{{Name: "b"}}) || !strings.Contains(n.Unchecked, `namespaces/a": broken`) || n.Incomplete != "" {
 		t.Errorf("without one namespace, the notes are %+v", n)
 	}
-	n = plan.notes(t.Context(), broken{Store: c.store}, at)
+	n = notesOf(t.Context(), plan, broken{Store: c.store}, at)
 	if n.Unchecked != "broken" || n.Incomplete != "broken" || n.Changed == nil || n.Terminating == nil {
 		t.Errorf("without the keys, the notes are %+v", n)
 	}

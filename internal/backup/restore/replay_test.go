@@ -20,6 +20,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
 
+	"keelson.io/keelson/internal/backup/catalog"
 	"keelson.io/keelson/sqlstore"
 	"keelson.io/keelson/sqlstore/archive"
 	"keelson.io/keelson/sqlstore/archive/timeline"
@@ -126,12 +127,12 @@ func (c *cluster) fill() {
 	}
 }
 
-func (c *cluster) restore(m Moment, id archive.ID) (*Restored, error) {
-	plan, err := must(Survey(c.t.Context(), c.place)).Plan(c.t.Context(), m, id)
+func (c *cluster) restore(m catalog.Moment, id archive.ID) (*Restored, error) {
+	plan, err := must(catalog.Read(c.t.Context(), c.place, time.Now())).Plan(c.t.Context(), m, id)
 	if err != nil {
 		return nil, err
 	}
-	return plan.Prepare(c.t.Context(), filepath.Join(c.t.TempDir(), "db"))
+	return (&Builder{Plan: plan}).prepare(c.t.Context(), filepath.Join(c.t.TempDir(), "db"))
 }
 
 func TestRevisionsHaveTheirHashes(t *testing.T) {
@@ -140,7 +141,7 @@ func TestRevisionsHaveTheirHashes(t *testing.T) {
 	c.hashes = map[int64]uint32{}
 	c.fill()
 	for _, revision := range []int64{10, 14, 15, 28, 29, 46} {
-		if r, err := c.restore(Moment{Revision: revision}, 0); err != nil || r.Content.Revision != revision || r.Content.HashKV != c.hashes[revision] {
+		if r, err := c.restore(catalog.Moment{Revision: revision}, 0); err != nil || r.Moment.Revision != revision || r.Moment.HashKV != c.hashes[revision] {
 			t.Errorf("rev:%d has the hash %d: got %+v, %v", revision, c.hashes[revision], r, err)
 		}
 	}
@@ -156,7 +157,7 @@ func TestMoments(t *testing.T) {
 	for name, test := range map[string]struct {
 		skew   func(uint64) time.Duration
 		fault  func(*cluster)
-		at     Moment
+		at     catalog.Moment
 		id     archive.ID
 		index  uint64
 		hashes int
@@ -164,27 +165,27 @@ func TestMoments(t *testing.T) {
 		offers string
 	}{
 		"latest":                    {index: 50, hashes: 2},
-		"a time":                    {at: Moment{Time: second(23).Add(time.Millisecond)}, index: 23, hashes: 1},
-		"the time of a snapshot":    {at: Moment{Time: second(10)}, index: 10},
-		"before the first snapshot": {at: Moment{Time: second(9)}, err: ErrNotCovered, offers: "entry:10"},
-		"after the last entry":      {at: Moment{Revision: 47}, err: ErrNotCovered, offers: "entry:50"},
-		"in a gap":                  {fault: remove(2), at: Moment{Time: second(25)}, err: ErrNotCovered, offers: "entry:20 entry:30"},
+		"a time":                    {at: catalog.Moment{Time: second(23).Add(time.Millisecond)}, index: 23, hashes: 1},
+		"the time of a snapshot":    {at: catalog.Moment{Time: second(10)}, index: 10},
+		"before the first snapshot": {at: catalog.Moment{Time: second(9)}, err: catalog.ErrNotCovered, offers: "entry:10"},
+		"after the last entry":      {at: catalog.Moment{Revision: 47}, err: catalog.ErrNotCovered, offers: "entry:50"},
+		"in a gap":                  {fault: remove(2), at: catalog.Moment{Time: second(25)}, err: catalog.ErrNotCovered, offers: "entry:20 entry:30"},
 		"after a gap":               {fault: remove(2), index: 50, hashes: 2},
 		"latest beyond a gap":       {fault: remove(3), err: timeline.ErrGap, offers: "entry:30"},
 		"latest beyond damage":      {fault: cut(4), err: timeline.ErrDamaged, offers: "entry:40"},
-		"a time in damage":          {fault: cut(2), at: Moment{Time: second(25)}, err: timeline.ErrDamaged, offers: "entry:20 entry:30"},
-		"just before damage":        {fault: cut(4), at: Moment{Index: 40}, index: 40, hashes: 1},
+		"a time in damage":          {fault: cut(2), at: catalog.Moment{Time: second(25)}, err: timeline.ErrDamaged, offers: "entry:20 entry:30"},
+		"just before damage":        {fault: cut(4), at: catalog.Moment{Index: 40}, index: 40, hashes: 1},
 		"a damaged snapshot":        {fault: func(c *cluster) { c.check(os.Truncate(c.data[1], 20)) }, index: 50, hashes: 5},
 		"no whole snapshot": {
-			fault: func(c *cluster) { c.check(os.Truncate(c.data[0], 20)) }, at: Moment{Index: 20}, err: archive.ErrDamaged, offers: "entry:30",
+			fault: func(c *cluster) { c.check(os.Truncate(c.data[0], 20)) }, at: catalog.Moment{Index: 20}, err: archive.ErrDamaged, offers: "entry:30",
 		},
 		"another hash":       {fault: func(c *cluster) { c.compact(1); c.puts(1); c.ship() }, err: ErrDiffers},
-		"a clock ahead":      {skew: odd(3 * time.Minute), at: Moment{Time: second(24)}, err: ErrAmbiguous, offers: "entry:24"},
-		"a clock behind":     {skew: odd(-3 * time.Minute), at: Moment{Time: second(24)}, err: ErrAmbiguous, offers: "entry:25 entry:49"},
-		"a delayed proposal": {skew: odd(-3 * time.Second), at: Moment{Time: second(22)}, index: 23, hashes: 1},
-		"writes of an etcd":  {skew: func(uint64) time.Duration { return -1 }, at: Moment{Time: second(24)}, err: ErrAmbiguous, offers: "entry:20 entry:30"},
-		"two timelines":      {fault: rival, at: Moment{Revision: 20}, err: ErrAmbiguous},
-		"two latest ones":    {fault: rival, err: ErrAmbiguous},
+		"a clock ahead":      {skew: odd(3 * time.Minute), at: catalog.Moment{Time: second(24)}, err: catalog.ErrAmbiguous, offers: "entry:24"},
+		"a clock behind":     {skew: odd(-3 * time.Minute), at: catalog.Moment{Time: second(24)}, err: catalog.ErrAmbiguous, offers: "entry:25 entry:49"},
+		"a delayed proposal": {skew: odd(-3 * time.Second), at: catalog.Moment{Time: second(22)}, index: 23, hashes: 1},
+		"writes of an etcd":  {skew: func(uint64) time.Duration { return -1 }, at: catalog.Moment{Time: second(24)}, err: catalog.ErrAmbiguous, offers: "entry:20 entry:30"},
+		"two timelines":      {fault: rival, at: catalog.Moment{Revision: 20}, err: catalog.ErrAmbiguous},
+		"two latest ones":    {fault: rival, err: catalog.ErrAmbiguous},
 		"one of two":         {fault: rival, id: 2, index: 50, hashes: 2},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -200,8 +201,8 @@ func TestMoments(t *testing.T) {
 			if !errors.Is(err, test.err) {
 				t.Fatalf("got %v, want %v", err, test.err)
 			}
-			if err == nil && (r.Index != test.index || r.Content.RaftIndex != test.index || r.Hashes != test.hashes) {
-				t.Errorf("got entry %d with %d hashes, want %d with %d", r.Content.RaftIndex, r.Hashes, test.index, test.hashes)
+			if err == nil && (r.Index != test.index || r.Moment.RaftIndex != test.index || r.Hashes != test.hashes) {
+				t.Errorf("got entry %d with %d hashes, want %d with %d", r.Moment.RaftIndex, r.Hashes, test.index, test.hashes)
 			}
 			for _, offered := range strings.Fields(test.offers) {
 				if !strings.Contains(err.Error(), "--at "+offered) {
@@ -223,14 +224,14 @@ func TestLongLog(t *testing.T) {
 		c.compact(0)
 		c.ship()
 	}
-	b, began := must(Survey(ctx, c.place)), time.Now()
-	o := Options{Base: must(must(b.Plan(ctx, Moment{}, 0)).WriteBase(ctx, path))}
+	b, began := must(catalog.Read(ctx, c.place, time.Now())), time.Now()
+	o := Options{Base: must((&Builder{Plan: must(b.Plan(ctx, catalog.Moment{}, 0))}).writeBase(ctx, path))}
 	r := must(Open(ctx, path, o))
-	c.check(r.Advance(ctx, b.Log, Moment{Index: 300}, nil))
+	c.check(r.Advance(ctx, b.Log, catalog.Moment{Index: 300}, nil))
 	o.From = r.Position()
-	c.check(errors.Join(r.Advance(ctx, b.Log, Moment{Index: 600}, nil), r.Close(ctx)))
+	c.check(errors.Join(r.Advance(ctx, b.Log, catalog.Moment{Index: 600}, nil), r.Close(ctx)))
 	r = must(Open(ctx, path, o))
-	c.check(errors.Join(r.Advance(ctx, b.Log, Moment{}, nil), r.Persist(ctx)))
+	c.check(errors.Join(r.Advance(ctx, b.Log, catalog.Moment{}, nil), r.Persist(ctx)))
 	t.Logf("%d entries in %s, %d hashes", c.at.Index, time.Since(began), r.checks.compared)
 	if got, want := must(r.store.HashKV(ctx, 0)), must(c.store.HashKV(ctx, 0)); got != want || r.Position().Position != c.at {
 		t.Errorf("got %v at %v, want %v at %v", got, r.Position(), want, c.at)

@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strconv"
 	"time"
 
@@ -18,6 +19,7 @@ import (
 	"go.uber.org/zap/zapcore"
 
 	"keelson.io/keelson/etcdapi/authority"
+	"keelson.io/keelson/internal/backup/catalog"
 	"keelson.io/keelson/raftlog"
 	"keelson.io/keelson/sqlstore"
 	"keelson.io/keelson/sqlstore/archive"
@@ -38,6 +40,9 @@ const (
 	cacheBytes = 16 << 20
 )
 
+// errEnough ends a read of the log.
+var errEnough = errors.New("enough was read")
+
 // Position is how far a replay has come.
 type Position struct {
 	timeline.Position
@@ -46,12 +51,10 @@ type Position struct {
 	Time time.Time
 }
 
-func (p Position) reached(m Moment) bool {
-	return m.Index != 0 && p.Index >= m.Index || m.Revision != 0 && p.Revision >= m.Revision
-}
+func (p Position) reached(m catalog.Moment) bool { return m.ReachedBy(p.Index, p.Revision) }
 
-func (p Position) choice() choice {
-	return choice{timeline: p.Timeline, Edge: timeline.Edge{Index: p.Index, Revision: p.Revision, Time: p.Time}}
+func (p Position) choice() catalog.Choice {
+	return catalog.Choice{Timeline: p.Timeline, Edge: timeline.Edge{Index: p.Index, Revision: p.Revision, Time: p.Time}}
 }
 
 // Options of a Replayer.
@@ -114,7 +117,8 @@ func Open(ctx context.Context, path string, o Options) (*Replayer, error) {
 		store: store, machine: replica.New(store, replica.Options{MaxLearners: number(o.Base, "max-learners", 0)}),
 		users: users, failed: failed, skipped: o.Skipped, at: o.From,
 	}
-	if r.applied, _ = store.Applied(); o.From.Timeline != o.Base.Timeline || o.From.Index > r.applied || o.From.Index == 0 {
+	r.applied, _ = store.Applied()
+	if o.From.Timeline != o.Base.Timeline || o.From.Index > r.applied || o.From.Index == 0 {
 		r.at = Position{Position: timeline.Position{Timeline: o.Base.Timeline, Index: r.applied}, Time: o.Base.Time}
 	}
 	return r, nil
@@ -132,6 +136,14 @@ func storeOptions(o Options) (sqlstore.Options, error) {
 		err = fmt.Errorf("the manifest of %s: history-retention: %w", o.Base.Name, err)
 	}
 	return options, err
+}
+
+// replayFlags are the flags of a cluster on which the result of a replay depends.
+var replayFlags = []string{"heartbeat-interval", "election-timeout", "max-learners", "history-retention"}
+
+// SameFlags says whether a replay gives the same store with either set of flags.
+func SameFlags(a, b map[string]string) bool {
+	return !slices.ContainsFunc(replayFlags, func(name string) bool { return a[name] != b[name] })
 }
 
 // number returns a flag of the cluster.
@@ -174,7 +186,8 @@ func (f failing) Write(e zapcore.Entry, fields []zapcore.Field) error {
 // Position returns the last entry that was applied.
 func (r *Replayer) Position() Position {
 	at := r.at
-	if at.Revision = r.store.Revision(); at.Index < r.applied {
+	at.Revision = r.store.Revision()
+	if at.Index < r.applied {
 		at.Position = timeline.Position{Timeline: at.Timeline, Index: r.applied}
 	}
 	return at
@@ -183,7 +196,7 @@ func (r *Replayer) Position() Position {
 // Advance applies the entries up to an index or a revision, or all that the log has. The store is compared with each of
 // the snapshots that it passes. After an error of the log, the store has the entries before it, and Advance may be
 // called again. Errors: ErrDiffers, those of a timeline.Reader, and those of the store.
-func (r *Replayer) Advance(ctx context.Context, log *timeline.Log, until Moment, snapshots []*archive.Manifest) error {
+func (r *Replayer) Advance(ctx context.Context, log *timeline.Log, until catalog.Moment, snapshots []*archive.Manifest) error {
 	if r.Position().reached(until) {
 		return nil
 	}
@@ -207,23 +220,23 @@ func (r *Replayer) Advance(ctx context.Context, log *timeline.Log, until Moment,
 		if err := r.add(ctx, e, in, until, passed[e.GetIndex()]); err != nil {
 			return err
 		}
-		if done = len(r.batch) == 0 && r.Position().reached(until); done {
+		done = len(r.batch) == 0 && r.Position().reached(until)
+		if done {
 			stop()
 		}
 		return nil
 	}
 	err := reader.Read(reading)
-	if r.at.Position = reader.At; done {
+	r.at.Position = reader.At
+	if done {
 		err = nil
 	}
 	return cmp.Or(context.Cause(r.failed), r.flush(ctx), err)
 }
 
 // add takes the next entry. It ends the batch where the store must be looked at.
-func (r *Replayer) add(ctx context.Context, e *raftpb.Entry, in *timeline.File, until Moment, snapshot *archive.Manifest) error {
-	if r.at.Time = in.Time; entryTime(e) != 0 {
-		r.at.Time = time.UnixMilli(entryTime(e))
-	}
+func (r *Replayer) add(ctx context.Context, e *raftpb.Entry, in *timeline.File, until catalog.Moment, snapshot *archive.Manifest) error {
+	r.at.Time = cmp.Or(catalog.EntryTime(e), in.Time)
 	index := e.GetIndex()
 	switch e.GetType() {
 	case raftpb.EntryNormal:
@@ -297,6 +310,10 @@ func (r *Replayer) settle(ctx context.Context) error {
 	r.oldest, r.newest, r.lag = nil, nil, 0
 	return cmp.Or(context.Cause(r.failed), r.checks.compare(r.store))
 }
+
+// MakeRoom is sqlstore.Store.MakeRoom without a reserve. Only while it is called several times a second does the store
+// erase the bytes of deleted rows. It may be called beside the other methods.
+func (r *Replayer) MakeRoom(free int64) { r.store.MakeRoom(free, 0) }
 
 // Persist compares what is still to be compared, and makes the store durable.
 func (r *Replayer) Persist(ctx context.Context) error {

@@ -8,29 +8,65 @@ import (
 	"crypto/sha256"
 	"encoding/binary"
 	"errors"
-	"fmt"
 
 	"github.com/jonboulle/clockwork"
 	"go.uber.org/zap"
 
 	"keelson.io/keelson/cmd/datadir"
+	"keelson.io/keelson/internal/backup/catalog"
 	"keelson.io/keelson/sqlstore"
 	"keelson.io/keelson/sqlstore/archive"
 	"keelson.io/keelson/sqlstore/past"
 	"keelson.io/keelson/sqlstore/sqldb"
 )
 
-// Restored is the store of a moment, before its revision is raised.
-type Restored struct {
-	*Result
-	Content archive.Content
-	Notes   *Notes
+// Request says what is restored, and for which member.
+type Request struct {
+	Builder
+	// Dir must be empty or missing.
+	Dir datadir.Dir
+	// Cluster returns the founders and their ids, when the store of the moment is known.
+	Cluster func(*Restored) (datadir.Founding, error)
+	// Seen returns what the operator tells of the revisions that clients have seen. It may be nil, or return nil.
+	Seen func(ctx context.Context, moment *archive.Manifest) (*Seen, error)
+	// Clone makes a copy that is never taken for the original.
+	Clone bool
 }
 
-// Prepare is Build, and finds out what a restore must know and tell.
-func (p *Plan) Prepare(ctx context.Context, path string) (r *Restored, err error) {
+// Restored describes a restore.
+type Restored struct {
+	*Built
+	// Moment has the content and the lineage of the store before its revision is raised.
+	Moment  *archive.Manifest
+	Notes   *Notes
+	LeftOut []catalog.LeftOut
+	// Height and Founding are set after Request.Cluster has returned.
+	Height   Height
+	Founding datadir.Founding
+}
+
+// Continues returns the revision of the restored member.
+func (r *Restored) Continues() int64 { return datadir.RaisedRevision(r.Revision, r.Founding.Above) }
+
+// Run makes the member. After an error, Dir is as it was. Errors: those of the callbacks, of Build and of
+// datadir.Dir.Found.
+func (q *Request) Run(ctx context.Context) (r *Restored, err error) {
+	err = q.Dir.Stage(func(staged string) error {
+		if r, err = q.prepare(ctx, staged); err != nil {
+			return err
+		}
+		if err := q.decide(ctx, r); err != nil {
+			return err
+		}
+		return q.Dir.Found(ctx, r.Founding, func(path string) error { return datadir.MoveStore(ctx, staged, path) }, zap.NewNop())
+	})
+	return r, err
+}
+
+// prepare is Build, and finds out what a restore must know and tell.
+func (b *Builder) prepare(ctx context.Context, path string) (r *Restored, err error) {
 	r = new(Restored)
-	if r.Result, err = p.Build(ctx, path); err != nil {
+	if r.Built, err = b.Build(ctx, path); err != nil {
 		return nil, err
 	}
 	// A member could not open this store either, so the error counts.
@@ -40,34 +76,56 @@ func (p *Plan) Prepare(ctx context.Context, path string) (r *Restored, err error
 	if err != nil {
 		return nil, err
 	}
-	r.Notes = p.notes(ctx, store, r.Position)
+	r.Notes, r.LeftOut = notesOf(ctx, b.Plan, store, r.Position), b.LeftOut(r.Revision)
 	if err := errors.Join(ctx.Err(), store.Close(ctx)); err != nil {
 		return nil, err
 	}
-	r.Content, err = archive.Survey(ctx, path)
+	r.Moment = r.Base
+	if r.Index != r.Base.RaftIndex {
+		r.Moment, err = archive.Describe(ctx, path)
+	}
 	return r, err
 }
 
-// Restore makes a member of a new cluster in dir, which must be empty or missing. cluster is asked when the store of
-// the moment is known, and must set Above. Errors: cluster's, and those of Build and of datadir.Dir.Found.
-func (p *Plan) Restore(ctx context.Context, dir datadir.Dir, cluster func(*Restored) (datadir.Founding, error)) (r *Restored, err error) {
-	err = dir.Stage(func(staged string) error {
-		if r, err = p.Prepare(ctx, staged); err != nil {
+// decide sets the cluster of the member, and its revision.
+func (q *Request) decide(ctx context.Context, r *Restored) error {
+	f, err := q.Cluster(r)
+	if err != nil {
+		return err
+	}
+	var seen *Seen
+	if q.Seen != nil {
+		if seen, err = q.Seen(ctx, r.Moment); err != nil {
 			return err
 		}
-		f, err := cluster(r)
-		if err != nil {
-			return err
-		}
-		f.ClusterID = r.ClusterID(f)
-		return dir.Found(ctx, f, func(path string) error { return datadir.MoveStore(ctx, staged, path) }, zap.NewNop())
-	})
-	return r, err
+	}
+	r.Height, err = HeightOf(r.Revision, seen, q.Catalog.Highest())
+	if err == nil && len(f.Founders) > 1 {
+		r.Height, err = r.Height.shared(q.Plan, r.Position)
+	}
+	if err != nil {
+		return err
+	}
+	f.Above = max(r.Height.Revision, 1) // 0 would keep the revision
+	descent := archive.Descent{
+		Cause: archive.Restored, ClusterID: clusterID(f, r.Moment), Revision: datadir.RaisedRevision(r.Revision, f.Above),
+		Parent: archive.Parent{ClusterID: r.Base.ClusterID, Timeline: r.Timeline, Index: r.Index, Revision: r.Revision},
+	}
+	if q.Clone {
+		descent.Cause, descent.ClusterID = archive.Cloned, descent.ClusterID.AsClone()
+	}
+	f.ClusterID, f.Descent = uint64(descent.ClusterID), descent.Text()
+	r.Founding = f
+	return nil
 }
 
-// ClusterID returns the id that Restore gives to a cluster. Members of different moments would apply the same writes to
-// different stores, without an error. So they get different ids, and refuse each other.
-func (r *Restored) ClusterID(f datadir.Founding) uint64 {
-	sum := sha256.Sum256(fmt.Append(nil, f.ClusterID, f.Above, uint64(r.Timeline), r.Index, r.Revision, r.Content.HashKV))
-	return binary.BigEndian.Uint64(sum[:])
+// clusterID returns the id of a restored cluster. Members of different moments or heights would apply the same writes
+// to different stores, without an error. So they get different ids, and refuse each other.
+func clusterID(f datadir.Founding, m *archive.Manifest) archive.ID {
+	var content []byte
+	for _, part := range []uint64{f.ClusterID, uint64(f.Above), uint64(m.Revision), uint64(m.HashKV), m.RaftIndex} {
+		content = binary.BigEndian.AppendUint64(content, part)
+	}
+	sum := sha256.Sum256(content)
+	return archive.ID(binary.BigEndian.Uint64(sum[:]))
 }

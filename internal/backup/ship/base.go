@@ -10,6 +10,7 @@ import (
 	"slices"
 	"sync"
 
+	"keelson.io/keelson/internal/backup/restore"
 	"keelson.io/keelson/sqlstore/archive"
 	"keelson.io/keelson/sqlstore/archive/timeline"
 )
@@ -26,6 +27,7 @@ type base struct {
 	snapshot *archive.Manifest // nil if there is none
 	first    uint64            // the files have every entry from this one on
 	bytes    int64             // of the entries after the snapshot
+	files    timeline.Files    // of the last look
 	made     *archive.Manifest // by the schedule, since the last search began
 	asked    bool              // the schedule was woken for the snapshot that is due
 }
@@ -44,6 +46,13 @@ func (b *base) known() archive.ID {
 	return b.timeline
 }
 
+// listed returns the files of the last look.
+func (b *base) listed() timeline.Files {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.files
+}
+
 // find returns the newest snapshot of a timeline in a place, or nil.
 func (b *base) find(ctx context.Context, place archive.Place, id archive.ID) (*archive.Manifest, error) {
 	b.mu.Lock()
@@ -59,7 +68,7 @@ func (b *base) find(ctx context.Context, place archive.Place, id archive.ID) (*a
 	}
 	for _, s := range slices.Backward(all[max(0, len(all)-maxManifests):]) {
 		switch m, err := archive.ReadManifest(ctx, place, s.Name); {
-		case errors.Is(err, fs.ErrNotExist), errors.Is(err, archive.ErrDamaged), errors.Is(err, archive.ErrNewer):
+		case errors.Is(err, fs.ErrNotExist), errors.Is(err, archive.ErrDamaged), errors.Is(err, archive.ErrNewer), errors.Is(err, archive.ErrCold):
 		case err != nil:
 			return nil, err
 		case m.Timeline == id:
@@ -76,7 +85,7 @@ func (b *base) set(id archive.ID, found *archive.Manifest, files timeline.Files,
 	if b.made != nil && b.made.Timeline == id {
 		found = b.made
 	}
-	b.timeline, b.snapshot, b.first = id, found, firstBefore(files, last)
+	b.timeline, b.snapshot, b.first, b.files = id, found, firstBefore(files, last), files
 	// A name does not say how large the entries are. What other leaders have stored counts by its compressed size.
 	listed := int64(0)
 	for _, f := range files {
@@ -95,13 +104,6 @@ func firstBefore(files timeline.Files, last uint64) uint64 {
 		}
 	}
 	return last + 1
-}
-
-// leadsTo says whether files have every entry from the snapshot up to last.
-func (b *base) leadsTo(files timeline.Files, last uint64) bool {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	return b.snapshot != nil && b.snapshot.RaftIndex+1 >= firstBefore(files, last)
 }
 
 // filesBegin notes a gap before an entry.
@@ -141,6 +143,8 @@ func (s *Shipper) Due() string {
 		return "the stored log has a gap"
 	case b.snapshot.KeelsonVersion != s.Version:
 		return "the last snapshot is of another release"
+	case !restore.SameFlags(b.snapshot.Flags, s.Flags):
+		return "the last snapshot has other flags, and a replay needs these"
 	case b.bytes >= s.SnapshotBytes:
 		return "the log has grown by --snapshot-log-bytes"
 	}

@@ -6,7 +6,6 @@ package ship
 import (
 	"context"
 	"errors"
-	"math/rand/v2"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -19,7 +18,6 @@ import (
 	"keelson.io/keelson/sqlstore"
 	"keelson.io/keelson/sqlstore/archive"
 	"keelson.io/keelson/sqlstore/archive/timeline"
-	"keelson.io/keelson/sqlstore/wire"
 )
 
 // DrainTimeout is how long a member goes on shipping after it has ceased to lead, or was told to stop.
@@ -35,8 +33,9 @@ type Options struct {
 	// SnapshotBytes of entries make a snapshot due.
 	SnapshotBytes int64
 	Retention     timeline.Retention
-	// Version of this keelson.
+	// Version of this keelson, and Flags of this member, as a manifest has them.
 	Version string
+	Flags   map[string]string
 	// NewTimeline says that the store's timeline must not be continued.
 	NewTimeline bool
 	Store       *sqlstore.Store
@@ -53,14 +52,36 @@ type Shipper struct {
 	// needed is the first entry that the place may lack, 0 while another member leads.
 	needed atomic.Uint64
 
-	naming    sync.Mutex // guards NewTimeline and abandoned, and is held during the proposal of a timeline
+	yield yield
+
+	naming    turn       // guards NewTimeline and abandoned, and is held while a timeline is chosen
 	abandoned archive.ID // a timeline that has forked
+
+	surveying turn // guards surveyor, which is new in each term
+	surveyor  *timeline.Surveyor
 }
+
+// turn is a lock whose holder waits for the location, so the others must be able to give up.
+type turn chan struct{}
+
+func (t turn) take(ctx context.Context) error {
+	select {
+	case t <- struct{}{}:
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+func (t turn) end() { <-t }
 
 // New returns a Shipper that does not run yet.
 func New(o Options) *Shipper {
 	o.Metrics.Interval.Set(o.Interval.Seconds())
-	return &Shipper{Options: o, base: base{wake: make(chan struct{}, 1)}}
+	return &Shipper{
+		Options: o, base: base{wake: make(chan struct{}, 1)}, naming: make(turn, 1), surveying: make(turn, 1), surveyor: new(timeline.Surveyor),
+		yield: yield{seen: map[archive.ID]uint64{}},
+	}
 }
 
 // Run ships whenever this member leads, until ctx ends. Then it ships the rest. The log and the store must be open
@@ -70,11 +91,10 @@ func (s *Shipper) Run(ctx context.Context) {
 	var beside sync.WaitGroup
 	defer beside.Wait()
 	beside.Go(func() { s.hold(ctx) })
-	beside.Go(func() { s.tidy(ctx) })
 	for ctx.Err() == nil {
 		changed := s.Log.LeaderChanged()
 		if status := s.Log.Status(); status.Lead {
-			s.lead(ctx, changed)
+			s.lead(ctx, changed, &beside)
 		} else if status.Leader != 0 {
 			s.needed.Store(0)
 		}
@@ -102,7 +122,7 @@ func (s *Shipper) hold(ctx context.Context) {
 }
 
 // lead ships at each interval, and once more when changed is closed or stop ends.
-func (s *Shipper) lead(stop context.Context, changed <-chan struct{}) {
+func (s *Shipper) lead(stop context.Context, changed <-chan struct{}, beside *sync.WaitGroup) {
 	ctx, cancel := context.WithCancel(context.WithoutCancel(stop))
 	defer cancel()
 	ending := make(chan struct{})
@@ -116,16 +136,25 @@ func (s *Shipper) lead(stop context.Context, changed <-chan struct{}) {
 	}()
 	s.needed.Store(1)
 	defer s.base.forget()
-	t := &term{Shipper: s}
+	s.yield.doubt()
+	t := &term{Shipper: s, look: make(chan struct{}, 1), sightings: make(chan *sighting)}
 	defer t.disconnect()
+	keeping, stopKeeping := context.WithCancel(stop)
+	defer stopKeeping()
+	beside.Go(func() { t.keep(keeping) })
 	ticker := s.Clock.NewTicker(s.Interval)
 	defer ticker.Stop()
+	t.report(ctx, t.step(ctx))
 	for {
-		t.report(ctx, t.step(ctx))
 		select {
 		case <-ticker.Chan():
+			t.report(ctx, t.step(ctx))
+		case seen := <-t.sightings:
+			t.report(ctx, t.compare(ctx, seen))
+			close(seen.compared)
 		case <-ending:
-			if err := t.step(ctx); err != nil && !errors.Is(err, raftlog.ErrNotLeader) {
+			stopKeeping()
+			if err := t.step(ctx); err != nil && !errors.Is(err, raftlog.ErrNotLeader) && !errors.Is(err, errYields) {
 				s.Logger.Warn("the newest entries of the log are not stored; the next leader stores them", zap.Error(err))
 			}
 			return
@@ -135,46 +164,23 @@ func (s *Shipper) lead(stop context.Context, changed <-chan struct{}) {
 
 // Prepare implements schedule.Log.
 func (s *Shipper) Prepare(ctx context.Context) error {
-	_, _, err := s.timeline(ctx)
-	return err
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel() // ends the renewal of credentials
+	place, err := s.open(ctx)
+	if err != nil {
+		return err
+	}
+	if _, _, err := s.timeline(ctx, place); err != nil {
+		return err
+	}
+	return s.awaitTurn(ctx, place)
 }
 
-// timeline returns the cluster's timeline and its first entry. It begins one if there is none to continue.
-func (s *Shipper) timeline(ctx context.Context) (id archive.ID, since uint64, err error) {
-	s.naming.Lock()
-	defer s.naming.Unlock()
-	term := s.Log.Term()
-	if err := s.Log.ReadIndex(ctx); err != nil { // an entry that is not applied yet may end the timeline
-		return 0, 0, err
+// open opens the location. Each call reads its files again, because keys and certificates may have been replaced.
+func (s *Shipper) open(ctx context.Context) (archive.Place, error) {
+	place, err := s.Location.OpenContext(ctx, s.Clock)
+	if err != nil {
+		return nil, err
 	}
-	if id, since = s.stored(); id != 0 && id != s.abandoned && !s.NewTimeline {
-		return id, since, nil
-	}
-	id = archive.ID(rand.Uint64() | 1<<63) // always 16 digits
-	request := rand.Uint64() | 1
-	if _, err := s.Log.ProposeInTerm(ctx, term, request, wire.TimelineEntry(request, s.Clock.Now().UnixMilli(), id.String())); err != nil {
-		return 0, 0, err
-	}
-	s.NewTimeline = false
-	s.base.forget()
-	id, since = s.stored()
-	s.Logger.Info("the log is stored under a new timeline", zap.Stringer("timeline", id), zap.Uint64("first-index", since))
-	return id, since, nil
-}
-
-// stored returns the store's timeline, or 0.
-func (s *Shipper) stored() (id archive.ID, since uint64) {
-	text, since := s.Store.Timeline()
-	if id.UnmarshalText([]byte(text)) != nil {
-		return 0, 0
-	}
-	return id, since
-}
-
-// abandon makes the next call of timeline begin a new one.
-func (s *Shipper) abandon(id archive.ID) {
-	s.naming.Lock()
-	defer s.naming.Unlock()
-	s.abandoned = id
-	s.base.forget()
+	return archive.Scheduled(place), nil
 }

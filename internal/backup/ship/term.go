@@ -7,6 +7,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync/atomic"
 	"time"
 
 	"go.etcd.io/raft/v3/raftpb"
@@ -20,7 +21,7 @@ import (
 )
 
 const (
-	// compareEvery is the number of intervals between two listings of the place.
+	// compareEvery is the number of intervals between two looks at the location.
 	compareEvery = 12
 	// A file may take two intervals, at least minPutLimit, and the time that it needs on a link of slowestRate bytes a
 	// second. A connection that has died silently must not cost minutes.
@@ -40,16 +41,22 @@ type term struct {
 	recipients []string // of place, see rekey
 	packer     *timeline.Packer
 	close      context.CancelFunc
+	where      string // names the last open place
 
 	at      timeline.Position // of the last stored entry; zero until the place was compared
 	cursor  *disk.Cursor      // after at, or after pending
 	pending *packed
 	checked int64                      // the revision of the last hash that was packed
 	agreed  map[timeline.Position]bool // positions in the place that need no comparison
-	steps   int                        // since the last comparison
+	shipped target                     // the last one that is stored with all before it
 	failed  time.Time                  // when a failure was last logged; zero after a success
 	// answered says that the place has served a request of this step. An idle step sends none.
 	answered bool
+
+	// These connect the term with its goroutine keep. position is a copy of at.
+	position  atomic.Pointer[timeline.Position]
+	look      chan struct{}
+	sightings chan *sighting
 }
 
 // packed is a file that is not stored yet.
@@ -65,24 +72,30 @@ func (t *term) step(ctx context.Context) error {
 	if err := t.connect(ctx); err != nil {
 		return err
 	}
-	leads := t.Log.Status().Lead
 	if id, _ := t.stored(); id != t.at.Timeline {
 		t.moveTo(timeline.Position{})
 	}
-	if t.steps++; t.at.Timeline == 0 || leads && t.steps >= compareEvery {
-		if !leads {
+	if t.at.Timeline == 0 {
+		if !t.Log.Status().Lead {
 			return raftlog.ErrNotLeader
 		}
-		// A listing that fails must not keep back the entries of a known position.
-		if err := t.compare(ctx); err != nil && t.at.Timeline != 0 {
-			t.steps = 0
-			return errors.Join(err, t.ship(ctx))
-		} else if err != nil {
+		if err := t.resume(ctx); err != nil {
 			return err
 		}
-		t.steps = 0
 	}
-	return t.ship(ctx)
+	looking, cancel := context.WithTimeout(ctx, minResumeLimit)
+	defer cancel()
+	if err := t.mayStore(looking, t.place); err != nil {
+		return err
+	}
+	err := t.ship(ctx)
+	if t.base.known() == 0 {
+		select {
+		case t.look <- struct{}{}:
+		default:
+		}
+	}
+	return err
 }
 
 // connect opens the place. A failure closes it, because its credentials may have been replaced.
@@ -91,12 +104,12 @@ func (t *term) connect(ctx context.Context) (err error) {
 		return nil
 	}
 	ctx, t.close = context.WithCancel(ctx)
-	place, err := t.Location.OpenContext(ctx, t.Clock)
+	place, err := t.open(ctx)
 	if err == nil {
 		t.files, err = timeline.In(place)
 	}
 	if err == nil {
-		t.place = place
+		t.place, t.where = place, place.String()
 	}
 	return err
 }
@@ -112,6 +125,7 @@ func (t *term) disconnect() {
 func (t *term) moveTo(at timeline.Position) {
 	t.at, t.cursor, t.pending = at, disk.NewCursor(t.WALDir, at.Index+1), nil
 	t.needed.Store(at.Index + 1)
+	t.position.Store(&at)
 }
 
 // target is the store at one moment.
@@ -136,7 +150,7 @@ func (t *term) target() (to target) {
 
 // ship stores the entries after at.
 func (t *term) ship(ctx context.Context) error {
-	to, leads := t.target(), t.Log.Status().Lead
+	to := t.target()
 	for t.at.Index < to.index {
 		if t.pending == nil {
 			if err := t.rekey(ctx); err != nil {
@@ -154,11 +168,17 @@ func (t *term) ship(ctx context.Context) error {
 			return err
 		}
 	}
-	if leads && t.base.continued() {
-		t.Metrics.Complete.Set(seconds(to.time.UnixMilli()))
+	t.shipped = to
+	t.tellComplete()
+	return nil
+}
+
+// tellComplete exports the time up to which all writes can be restored, or asks for the snapshot that this needs.
+func (t *term) tellComplete() {
+	if t.Log.Status().Lead && t.base.continued() && !t.shipped.time.IsZero() {
+		t.Metrics.Complete.Set(seconds(t.shipped.time.UnixMilli()))
 	}
 	t.askForSnapshot(false)
-	return nil
 }
 
 func seconds(milliseconds int64) float64 { return float64(milliseconds) / 1000 }
@@ -237,6 +257,7 @@ func (t *term) put(ctx context.Context) error {
 		return err
 	}
 	t.at, t.pending, t.agreed[p.After], t.answered = p.After, nil, true, true
+	t.position.Store(&p.After)
 	t.needed.Store(p.First()) // after a restart, the comparison reads this file's entries
 	t.base.add(p.Last(), p.bytes)
 	t.Metrics.StoredBytes.Add(float64(len(p.data)))
@@ -262,7 +283,7 @@ func (t *term) checkSpace(more uint64) error {
 // report counts and logs the result of a step.
 func (t *term) report(ctx context.Context, err error) {
 	switch {
-	case ctx.Err() != nil, errors.Is(err, raftlog.ErrNotLeader):
+	case ctx.Err() != nil, errors.Is(err, raftlog.ErrNotLeader), errors.Is(err, errWatching):
 	case err != nil:
 		t.disconnect()
 		reason := archive.Reason(err)
@@ -273,7 +294,7 @@ func (t *term) report(ctx context.Context, err error) {
 		}
 	case !t.failed.IsZero() && t.answered:
 		t.failed = time.Time{}
-		t.Logger.Info("the log is stored again", zap.Stringer("place", t.place), zap.Uint64("index", t.at.Index))
+		t.Logger.Info("the log is stored again", zap.String("place", t.where), zap.Uint64("index", t.at.Index))
 		t.askForSnapshot(true)
 	}
 	t.answered = false

@@ -1,7 +1,7 @@
 // Copyright 2026 The keelson Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Package standby keeps a directory up to date from the snapshots and the log in a place, and makes a member of it.
+// Package standby keeps a directory up to date from the snapshots and the log in a backup location, and makes a member of it.
 //
 // Place on the request's path: none. keelsonctl runs a Follower for "snapshot restore --follow", and Promote for
 // "snapshot promote".
@@ -13,11 +13,12 @@
 // What always holds:
 //   - The store is a state that the cluster had, and is at least as far as the state file says. So the process may be
 //     killed and the power may fail at any moment.
-//   - The standby stays on its timeline until the operator names another. After a fork it stays where it is.
+//   - The standby follows what "latest" means (package catalog), also into a restored cluster. It never goes to another
+//     store or to one side of a fork unless the operator names that timeline (course.go).
+//   - A poll costs one short listing, and each sixth one another. Neither depends on what the location has had.
+//   - Deleted Secrets are erased as on a member.
 //   - The lag grows with this machine's clock unless a new write arrives. No condition but Following is healthy.
 //   - The disk holds at most two stores and one snapshot. The memory is that of one store, one file of the log, and the
 //     list of files.
 //   - Once a promotion has changed the store, no follower applies an entry to it.
-//
-// Allowed imports: cmd/datadir, cmd/internal/replay, sqlstore and the packages below it, Prometheus' client.
 package standby

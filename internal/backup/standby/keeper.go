@@ -10,11 +10,16 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"sync"
+	"time"
 
 	"github.com/jonboulle/clockwork"
 
 	"keelson.io/keelson/cmd/datadir"
+	"keelson.io/keelson/internal/backup/catalog"
 	"keelson.io/keelson/internal/backup/restore"
+	"keelson.io/keelson/internal/fsutil"
+	"keelson.io/keelson/raftlog/disk"
 	"keelson.io/keelson/sqlstore/archive"
 	"keelson.io/keelson/sqlstore/archive/timeline"
 	"keelson.io/keelson/sqlstore/sqldb"
@@ -30,6 +35,7 @@ var errLost = errors.New("the standby's store is lost")
 type keeper struct {
 	dir   datadir.Dir
 	place archive.Place
+	log   *timeline.Log
 	clock clockwork.Clock
 	state
 	// advanced is called after each step of a catch-up. It may be nil.
@@ -37,16 +43,51 @@ type keeper struct {
 
 	replayer *restore.Replayer // nil while the store is closed
 	lost     error             // remembered, because the check of a damaged store takes long
+	// stopErasing ends the goroutine that runs while the store is open.
+	stopErasing func()
+}
+
+// use makes the keeper read a location.
+func (k *keeper) use(place archive.Place) (err error) {
+	if k.log, err = timeline.In(place); err == nil {
+		k.place = place
+	}
+	return err
+}
+
+// erasePeriod is the time between two permissions to erase deleted rows.
+const erasePeriod = 250 * time.Millisecond
+
+// adopt takes an open store, and lets it erase the bytes of deleted Secrets, as a member's does.
+func (k *keeper) adopt(r *restore.Replayer) {
+	ctx, cancel := context.WithCancel(context.Background())
+	var erasing sync.WaitGroup
+	erasing.Go(func() {
+		for pause(ctx, k.clock, erasePeriod) == nil {
+			if free, err := disk.FreeBytes(k.dir.Data); err == nil {
+				r.MakeRoom(int64(free))
+			}
+		}
+	})
+	k.replayer, k.lost = r, nil
+	k.stopErasing = func() {
+		cancel()
+		erasing.Wait()
+	}
 }
 
 // open opens the store, unless it is open.
-func (k *keeper) open(ctx context.Context) (err error) {
-	if k.replayer == nil && k.lost == nil {
-		if k.replayer, err = k.openStore(ctx, &k.state); errors.Is(err, errLost) {
-			k.lost = err
-		}
+func (k *keeper) open(ctx context.Context) error {
+	if k.replayer != nil || k.lost != nil {
+		return k.lost
 	}
-	return cmp.Or(k.lost, err)
+	r, err := k.openStore(ctx, &k.state)
+	if err == nil {
+		k.adopt(r)
+	} else if errors.Is(err, errLost) {
+		k.lost = err
+	}
+	return err
 }
 
 func (k *keeper) openStore(ctx context.Context, s *state) (*restore.Replayer, error) {
@@ -66,9 +107,11 @@ func (k *keeper) openStore(ctx context.Context, s *state) (*restore.Replayer, er
 
 func (k *keeper) close() error {
 	r := k.replayer
-	if k.replayer = nil; r == nil {
+	if r == nil {
 		return nil
 	}
+	k.replayer = nil
+	k.stopErasing()
 	return r.Close(context.Background())
 }
 
@@ -77,17 +120,12 @@ func (k *keeper) catchUp(ctx context.Context) error {
 	if k.Diverged != "" {
 		return errors.New(k.Diverged)
 	}
-	log, err := timeline.In(k.place)
-	if err != nil {
-		return err
-	}
-	log.Unseal = archive.Unseal(k.place)
 	if err := k.open(ctx); err != nil {
 		return err
 	}
 	for {
 		until := k.replayer.Position().Index + stepEntries
-		err := k.replayer.Advance(ctx, log, restore.Moment{Index: until}, nil)
+		err := k.replayer.Advance(ctx, k.log, catalog.Moment{Index: until}, nil)
 		if err = k.settle(ctx, err); err != nil || k.At.Index < until {
 			return err
 		}
@@ -145,7 +183,8 @@ func (k *keeper) load(ctx context.Context, m *archive.Manifest) error {
 	if err := next.save(k.dir); err != nil {
 		return errors.Join(err, replayer.Close(ctx))
 	}
-	k.state, k.replayer, k.lost = next, replayer, nil
+	k.state = next
+	k.adopt(replayer)
 	return k.removeOthers(k.dir)
 }
 
@@ -155,11 +194,11 @@ func (k *keeper) build(ctx context.Context, m *archive.Manifest, s *state) (*res
 	if err := os.MkdirAll(store.Snap(), 0o700); err != nil {
 		return nil, err
 	}
-	if err := restore.WriteSnapshot(ctx, k.place, m, store.Store()); err != nil {
+	if err := restore.WriteSnapshot(ctx, k.place, m, "", store.Store()); err != nil {
 		return nil, fmt.Errorf("snapshot %s: %w", m.Name, err)
 	}
 	for _, path := range []string{store.Store(), store.Snap(), filepath.Dir(store.Snap()), store.Data, k.dir.Standby()} {
-		if err := syncPath(path); err != nil {
+		if err := fsutil.Sync(path); err != nil {
 			return nil, err
 		}
 	}

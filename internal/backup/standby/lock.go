@@ -6,12 +6,11 @@ package standby
 import (
 	"context"
 	"errors"
-	"fmt"
-	"os"
-	"syscall"
 	"time"
 
 	"github.com/jonboulle/clockwork"
+
+	"keelson.io/keelson/internal/fsutil"
 )
 
 // Two locks divide the directory between a follower and a promotion. Whoever changes the standby's files holds the lock
@@ -21,30 +20,15 @@ import (
 // lockPeriod is the time between two looks at a lock.
 const lockPeriod = 50 * time.Millisecond
 
-var errLocked = errors.New("another process holds the lock")
-
-// lock locks a folder and does not wait. how is syscall.LOCK_EX or syscall.LOCK_SH.
-func lock(folder string, how int) (release func(), err error) {
-	f, err := os.Open(folder)
-	if err != nil {
-		return nil, err
-	}
-	release = func() { _ = f.Close() } // nothing was written
-	if err := syscall.Flock(int(f.Fd()), how|syscall.LOCK_NB); err != nil {
-		release()
-		if errors.Is(err, syscall.EWOULDBLOCK) {
-			return nil, errLocked
-		}
-		return nil, fmt.Errorf("lock %s: %w", folder, err)
-	}
-	return release, nil
-}
-
-// awaitLock locks a folder, and returns errLocked if it stays locked for the given time.
+// awaitLock locks a folder, and returns fsutil.ErrLocked if it stays locked for the given time.
 func awaitLock(ctx context.Context, clock clockwork.Clock, folder string, within time.Duration) (release func(), err error) {
 	for begun := clock.Now(); ; {
-		if release, err = lock(folder, syscall.LOCK_EX); !errors.Is(err, errLocked) || clock.Since(begun) >= within {
-			return release, err
+		lock, err := fsutil.Lock(folder, fsutil.Exclusive)
+		if err == nil {
+			return func() { _ = lock.Close() }, nil // nothing was written
+		}
+		if !errors.Is(err, fsutil.ErrLocked) || clock.Since(begun) >= within {
+			return nil, err
 		}
 		if err := pause(ctx, clock, lockPeriod); err != nil {
 			return nil, err
@@ -55,10 +39,10 @@ func awaitLock(ctx context.Context, clock clockwork.Clock, folder string, within
 // awaitPromotion returns when a promotion runs in a data directory, or when none runs.
 func awaitPromotion(ctx context.Context, clock clockwork.Clock, dataDir string, runs bool) error {
 	for {
-		release, err := lock(dataDir, syscall.LOCK_SH)
+		lock, err := fsutil.Lock(dataDir, fsutil.Shared)
 		if err == nil {
-			release()
-		} else if !errors.Is(err, errLocked) {
+			_ = lock.Close() // nothing was written
+		} else if !errors.Is(err, fsutil.ErrLocked) {
 			return err
 		}
 		if runs == (err != nil) {

@@ -11,20 +11,24 @@ import (
 	"slices"
 	"time"
 
+	"github.com/jonboulle/clockwork"
+
+	"keelson.io/keelson/internal/backup/catalog"
+	"keelson.io/keelson/sqlstore/archive"
 	"keelson.io/keelson/sqlstore/archive/timeline"
 )
 
 const (
 	// answerTimeout is how long a promotion waits for a place that does not answer.
 	answerTimeout = 3 * time.Second
+	// surveyTimeout is how long it waits for all manifests of one that does.
+	surveyTimeout = 30 * time.Second
 	// maxWatch is the longest time that a promotion waits for one more file of the old cluster.
 	maxWatch    = 6 * time.Second
 	watchPeriod = 250 * time.Millisecond
 	// recent is the age of the last write below which a cluster may only be electing a leader.
 	recent = time.Minute
 )
-
-var errNoAnswer = fmt.Errorf("no answer within %s", answerTimeout)
 
 // prepare takes the last writes from the place, and returns an error if the promotion is to be refused.
 func (p *Promotion) prepare(ctx context.Context, k *keeper) error {
@@ -51,31 +55,42 @@ func (p *Promotion) consult(ctx context.Context, k *keeper) error {
 		p.Warn("no place was asked: " + unknown)
 		return nil
 	}
-	v, err := p.ask(ctx)
+	err := k.use(archive.Scheduled(p.Place))
+	var own timeline.Files
+	if err == nil {
+		own, err = p.ask(ctx, k.log, k.At)
+	}
 	if err != nil {
 		p.Warn(fmt.Sprintf("%s can't be read, so %s: %v", p.Place, unknown, err))
 		return nil
 	}
-	own := v.files.Of(k.At.Timeline)
-	if len(own) == 0 && (v.newest == nil || v.newest.Timeline != k.At.Timeline) {
+	c, err := within(ctx, p.Clock, surveyTimeout, func(ctx context.Context) (*catalog.Catalog, error) {
+		return catalog.ReadRecent(ctx, k.place, p.Clock.Now())
+	})
+	if err != nil {
+		p.Warn(fmt.Sprintf("the snapshots in %s can't be read, so another cluster may have taken over: %v", p.Place, err))
+		c = new(catalog.Catalog)
+	}
+	k.Highest, c = max(k.Highest, c.Highest()), c.Logged()
+	if len(own) == 0 && c.Timeline(k.At.Timeline) == nil {
 		p.Warn(fmt.Sprintf("%s has no log of the standby's timeline %s, so %s", p.Place, k.At.Timeline, unknown))
 	}
-	k.Highest = max(k.Highest, v.highest())
 	var objection error
-	if rival := v.rival(&k.state); rival != 0 {
-		objection = fmt.Errorf("the timeline %s has newer writes than the standby's: a cluster may run that was restored, forced or founded anew", rival)
+	if other := rival(c, &k.state); other != 0 {
+		objection = fmt.Errorf("the timeline %s has newer writes than the standby's, or has run beside it: "+
+			"a cluster may run that was restored, forced or founded anew", other)
 	} else if len(own) > 0 {
-		objection = p.watch(ctx, &k.state, own)
+		objection = p.watch(ctx, k, own.End(), intervalOf(c.Files.Of(k.At.Timeline)))
 	}
 	if objection != nil && !p.Force {
 		return objection
 	}
 	if end := own.End(); end != nil && end.Last() > k.At.Index && k.Fork == "" {
-		if err := p.catchUp(ctx, k); err != nil {
+		if err := p.catchUp(ctx, k, end.After); err != nil {
 			return errors.Join(objection, fmt.Errorf("the place has writes up to revision %d, which the standby can't reach: %w", end.Revision, err))
 		}
 	}
-	if m := v.ahead(&k.state); m != nil && m.Revision > k.Revision {
+	if m := ahead(c, &k.state); m != nil && m.Revision > k.Revision {
 		later := fmt.Errorf("the snapshot %s has revision %d, and no log leads there: a restore of it loses fewer writes", m.Name, m.Revision)
 		if m.Time.Sub(k.Written) > recent {
 			return errors.Join(objection, later)
@@ -85,43 +100,50 @@ func (p *Promotion) consult(ctx context.Context, k *keeper) error {
 	return objection
 }
 
-// ask looks at the place. It does not wait for a folder that hangs.
-func (p *Promotion) ask(ctx context.Context) (view, error) {
+// ask lists the end of the standby's log.
+func (p *Promotion) ask(ctx context.Context, log *timeline.Log, at timeline.Position) (timeline.Files, error) {
+	return within(ctx, p.Clock, answerTimeout, func(ctx context.Context) (timeline.Files, error) {
+		return log.After(ctx, at.Timeline, at.Index)
+	})
+}
+
+// within calls a function that reads the location. It does not wait for a folder that hangs.
+func within[T any](ctx context.Context, clock clockwork.Clock, limit time.Duration, read func(context.Context) (T, error)) (none T, err error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	var v view
+	var result T
 	answer := make(chan error, 1)
 	go func() {
 		var err error
-		v, err = look(ctx, p.Place)
+		result, err = read(ctx)
 		answer <- err
 	}()
 	select {
 	case err := <-answer:
-		return v, err
-	case <-p.Clock.After(answerTimeout):
-		return view{}, errNoAnswer
+		return result, err
+	case <-clock.After(limit):
+		return none, fmt.Errorf("no answer within %s", limit)
 	}
 }
 
 // watch returns an error if the old cluster stores one more file. It waits only while the next file is not overdue, so
 // it takes no time if the cluster has been down for some seconds.
-func (p *Promotion) watch(ctx context.Context, s *state, own timeline.Files) error {
-	end := own.End()
+func (p *Promotion) watch(ctx context.Context, k *keeper, end *timeline.File, interval time.Duration) error {
+	s := &k.state
 	age := p.Clock.Since(end.Time)
 	if end.Last() == s.At.Index { // the cluster's clock may be behind
 		age = min(age, p.Clock.Since(s.Arrived))
 	}
-	age, due := max(age, 0), intervalOf(own)*3/2+time.Second
+	age, due := max(age, 0), interval*3/2+time.Second
 	for begun := p.Clock.Now(); !p.Force && p.Clock.Since(begun) < min(due-age, maxWatch); {
 		if err := pause(ctx, p.Clock, watchPeriod); err != nil {
 			return err
 		}
-		v, err := p.ask(ctx)
+		own, err := p.ask(ctx, k.log, end.After)
 		if err != nil {
 			break
 		}
-		if now := v.files.Of(s.At.Timeline).End(); now != nil && now.Last() > end.Last() {
+		if now := own.End(); now != nil && now.Last() > end.Last() {
 			return errors.New("the old cluster still ships its log, and two clusters would accept writes: stop it first")
 		}
 	}
@@ -147,12 +169,12 @@ func intervalOf(own timeline.Files) time.Duration {
 }
 
 // catchUp applies the rest of the log, for as long as the place answers.
-func (p *Promotion) catchUp(ctx context.Context, k *keeper) error {
+func (p *Promotion) catchUp(ctx context.Context, k *keeper, end timeline.Position) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	go func() {
 		for pause(ctx, p.Clock, time.Second) == nil {
-			if _, err := p.ask(ctx); err != nil {
+			if _, err := p.ask(ctx, k.log, end); err != nil {
 				cancel(err)
 			}
 		}

@@ -16,6 +16,8 @@ import (
 	"go.uber.org/zap"
 
 	"keelson.io/keelson/cmd/datadir"
+	"keelson.io/keelson/internal/backup/restore"
+	"keelson.io/keelson/internal/fsutil"
 	"keelson.io/keelson/sqlstore/archive"
 	"keelson.io/keelson/sqlstore/sqldb"
 )
@@ -63,7 +65,7 @@ func (p *Promotion) Run(ctx context.Context) (*Promoted, error) {
 		return nil, fmt.Errorf("%s is no standby: name the --data-dir of 'keelsonctl snapshot restore --follow'", p.Dir.Data)
 	}
 	release, err := awaitLock(ctx, p.Clock, p.Dir.Data, time.Second)
-	if errors.Is(err, errLocked) {
+	if errors.Is(err, fsutil.ErrLocked) {
 		return nil, fmt.Errorf("another promotion runs in %s", p.Dir.Data)
 	} else if err != nil {
 		return nil, err
@@ -83,7 +85,7 @@ func (p *Promotion) promote(ctx context.Context) error {
 		return err
 	}
 	release, err := awaitLock(ctx, p.Clock, p.Dir.Standby(), 2*stopTimeout)
-	if errors.Is(err, errLocked) {
+	if errors.Is(err, fsutil.ErrLocked) {
 		return fmt.Errorf("the follower of %s does not give way: kill it, and repeat this command", p.Dir.Data)
 	} else if err != nil {
 		return err
@@ -97,7 +99,7 @@ func (p *Promotion) promote(ctx context.Context) error {
 		return fmt.Errorf("the standby in %s has not loaded a snapshot yet: let the follower run, or restore into another directory", p.Dir.Data)
 	}
 	if !s.Promoting {
-		k := &keeper{dir: p.Dir, place: p.Place, clock: p.Clock, state: s}
+		k := &keeper{dir: p.Dir, clock: p.Clock, state: s}
 		if err := p.prepare(ctx, k); err != nil {
 			return err
 		}
@@ -123,12 +125,21 @@ func (p *Promotion) found(ctx context.Context, s *state) error {
 		}
 	}
 	f := p.Founding
-	// The place lacks the last writes that clients have seen.
-	f.Above = max(f.Above, max(s.Highest, s.Revision)+datadir.Jump)
+	// The location lacks the last writes that clients have seen, so a number of the operator can only add to the jump.
+	height, err := restore.HeightOf(max(s.Revision, s.Highest), nil, 0)
+	if err != nil {
+		return err
+	}
+	f.Above = max(f.Above, height.Revision)
 	result := Promoted{
 		Time: p.Clock.Now().UTC(), Timeline: s.At.Timeline, SnapshotRevision: s.Revision, Written: s.Written,
 		Revision: datadir.RaisedRevision(stored.Revision, f.Above),
 	}
+	descent := archive.Descent{
+		Cause: archive.Promoted, ClusterID: archive.ID(f.ClusterID), Revision: result.Revision,
+		Parent: archive.Parent{Timeline: s.At.Timeline, Index: s.At.Index, Revision: s.Revision},
+	}
+	f.Descent = descent.Text()
 	if err := writeJSON(resultPath(from), &result); err != nil {
 		return err
 	}

@@ -20,6 +20,4 @@
 //     snapshots, as many as the policy keeps, always stay.
 //   - A failure is logged, counted by its reason, and followed by another attempt after a minute, or later if attempts
 //     before it have failed too. That includes credentials that can't be read: they never keep a member from serving.
-//
-// Allowed imports: sqlstore, sqlstore/archive, metrics, sqlstore/ages, go-cron, minio-go's errors, clockwork, zap.
 package schedule

@@ -50,6 +50,8 @@ func cause(err error) string {
 	switch {
 	case errors.Is(err, archive.ErrOtherStore):
 		return "OtherStore"
+	case errors.Is(err, archive.ErrClone):
+		return "Clone"
 	case errors.Is(err, errHangs):
 		return "FolderHangs"
 	case errors.As(err, new(*tls.CertificateVerificationError)):

@@ -56,7 +56,7 @@ type Options struct {
 	// change.
 	Leads         func() bool
 	LeaderChanged func() <-chan struct{}
-	// Log is nil if the log is not stored.
+	// Log is nil if the log is not stored. If it is an archive.LogNeeds, it is asked in place of LogRetention.
 	Log Log
 	// LogRetention keeps the snapshots that a stored log needs, also if Log is nil: another member may store one.
 	LogRetention timeline.Retention
@@ -72,8 +72,9 @@ type runner struct {
 	unpruned error
 	// counted has the number of objects of snapshots in the place, by name.
 	counted map[string]int64
-	// timeline is that of the last copy of the store, or 0.
+	// timeline and descent are those of the last copy of the store, if it has them.
 	timeline archive.ID
+	descent  *archive.Descent
 	// last is the manifest of made, and recipients are the keys at the last look.
 	last       *archive.Manifest
 	recipients []string
@@ -164,6 +165,7 @@ func (r *runner) try(ctx context.Context) (time.Duration, error) {
 	if err != nil {
 		return 0, err
 	}
+	place = archive.Scheduled(place)
 	newest, err := r.newest(ctx, place)
 	if err != nil {
 		return 0, err
@@ -213,6 +215,9 @@ func (r *runner) newest(ctx context.Context, place archive.Place) (newest archiv
 	if err != nil {
 		return newest, err
 	}
+	if err := archive.CheckClone(r.Origin.ClusterID, place, all); err != nil {
+		return newest, err
+	}
 	r.tellObjects(ctx, place, all)
 	for _, s := range all {
 		if s.ClusterID == r.Origin.ClusterID && s.Time.After(newest.Time) && !s.Time.After(r.Clock.Now()) {
@@ -250,6 +255,7 @@ func (r *runner) make(ctx context.Context, place archive.Place) error {
 	if err != nil {
 		return err
 	}
+	origin.Descent = r.descent
 	m, err := r.save(ctx, place, file, origin)
 	if err := errors.Join(err, os.Remove(file)); err != nil {
 		return err
@@ -272,8 +278,12 @@ func (r *runner) prune(ctx context.Context, place archive.Place, verified string
 	if r.Policy == (archive.Policy{}) {
 		return 0, nil // the report would read all manifests, and there may be thousands
 	}
+	needs, remembers := r.Log.(archive.LogNeeds)
+	if !remembers {
+		needs = r.LogRetention
+	}
 	removed, left, err := archive.PruneAndReport(ctx, place, archive.PruneOptions{
-		ClusterID: r.Origin.ClusterID, Policy: r.Policy, Verified: verified, Clock: r.Clock, Log: r.LogRetention,
+		ClusterID: r.Origin.ClusterID, Policy: r.Policy, Verified: verified, Clock: r.Clock, Log: needs,
 	})
 	for _, s := range removed {
 		r.Logger.Info("pruned a snapshot", zap.String("name", s.Name), zap.Stringer("place", place))
@@ -298,6 +308,10 @@ func (r *runner) copyStore(ctx context.Context) (path string, err error) {
 	defer context.AfterFunc(ctx, func() { _ = snapshot.Body.Close() })() // ends the copy; the call above has its error
 	if r.timeline.UnmarshalText([]byte(snapshot.Timeline)) != nil {
 		r.timeline = 0
+	}
+	r.descent = archive.ParseDescent(snapshot.Descent, r.Origin.ClusterID)
+	if r.descent != nil && r.descent.Timeline != 0 && r.descent.Timeline != r.timeline {
+		r.descent = nil // that timeline has ended
 	}
 	if err := r.checkSpace(uint64(snapshot.Size)); err != nil {
 		return "", err

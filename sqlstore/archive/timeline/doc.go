@@ -24,14 +24,23 @@
 // file that overlaps, without reading it, and notices two machines that have written different entries under one
 // timeline. A chain begins anew only after a gap.
 //
-// A Keeper merges small files and removes old ones (keeper.go, runs.go). Retention says which are old, and which
-// snapshots the others need. Contents tell what can be restored: Periods for programs, and Spans for people.
+// A bucket with versions keeps a marker for each file that was removed, and a listing walks through them. So whoever
+// lists periodically lists a range of names: Log.After, and a Surveyor (survey.go). Contents tell what can be restored:
+// Periods for programs, and Spans for people.
+//
+// # When a file is deleted
+//
+//   - A small file of the log: when a merged file that was just read back has it (runs.go).
+//   - Any file of the log: when a snapshot after it is older than the Retention, and was read back (keeper.go). The
+//     last file of the cluster's timeline stays.
+//   - The log of an earlier timeline: when the cluster that took over from it has run for the Retention. If the two have
+//     run side by side, or nothing shows that they are related, it stays until "snapshot prune --drop-log".
+//   - A snapshot: when archive.Policy does not keep it, the log does not need it (Retention.Needs), and a newer one of
+//     the same cluster and store was read back (archive.Prune).
 //
 // What always holds:
 //   - A moment within the retention stays restorable, wherever a Keeper or the pruning of snapshots is interrupted.
 //   - No entry of a file is passed on before the file's bytes are compared with SUM.
 //   - Read passes each index once, in order, without a hole, or ends with an error.
 //   - Memory is bounded by one .log file.
-//
-// Allowed imports: sqlstore/archive, sqlstore/ages, raft's messages, klauspost's zstd.
 package timeline

@@ -4,6 +4,7 @@
 package timeline
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -30,13 +31,14 @@ type Keeper struct {
 	Retention Retention
 	// DryRun makes Expire remove nothing.
 	DryRun bool
+	// Surveyor remembers the files between two calls. Without it, each call lists the whole log.
+	Surveyor *Surveyor
 
-	manifests map[string]*archive.Manifest // by name
-	whole     string                       // the snapshot that was read back last
-	broken    map[string]error             // by name: snapshots and files that were found damaged
-	apart     map[File]bool                // files that overlap a merged one, and are not in it
-	refusal   error                        // of the last removal
-	refused   time.Time
+	whole   string           // the snapshot that was read back last
+	broken  map[string]error // by name: snapshots and files that were found damaged
+	apart   map[File]bool    // files that overlap a merged one, and are not in it
+	refusal error            // of the last removal
+	refused time.Time
 }
 
 // Tidied says what a Keeper has done.
@@ -53,9 +55,13 @@ type Tidied struct {
 
 // Tidy is Expire, and then merges small files. Errors: ctx's, or one of the place. The result is valid with them.
 func (k *Keeper) Tidy(ctx context.Context) (Tidied, error) {
-	done, err := k.Expire(ctx)
-	if err == nil {
-		err = k.merge(ctx, &done)
+	done, err := k.survey(ctx)
+	if err != nil {
+		return done, err
+	}
+	err = k.expire(ctx, &done)
+	if ctx.Err() == nil { // old files that can't go are no reason to let small ones pile up
+		err = cmp.Or(err, k.merge(ctx, &done))
 	}
 	if k.locked() {
 		// A place with object lock is healthy. To merge there would only store everything twice.
@@ -70,15 +76,27 @@ func (k *Keeper) Tidy(ctx context.Context) (Tidied, error) {
 // Expire removes the files that the retention does not keep. These are the timeline's up to its newest snapshot that is
 // older than the retention, and all files of a timeline that the cluster had left before that snapshot. The log of
 // other clusters stays.
-func (k *Keeper) Expire(ctx context.Context) (done Tidied, err error) {
-	if k.manifests == nil {
-		k.manifests, k.broken, k.apart = map[string]*archive.Manifest{}, map[string]error{}, map[File]bool{}
+func (k *Keeper) Expire(ctx context.Context) (Tidied, error) {
+	done, err := k.survey(ctx)
+	if err == nil {
+		err = k.expire(ctx, &done)
 	}
-	if done.Contents, err = survey(ctx, k.Place, k.manifests); err != nil {
-		return done, err
+	return done, err
+}
+
+func (k *Keeper) survey(ctx context.Context) (done Tidied, err error) {
+	if k.broken == nil {
+		k.broken, k.apart = map[string]error{}, map[File]bool{}
 	}
+	done.Contents, err = k.surveyor().Survey(ctx, k.Place)
+	return done, err
+}
+
+func (k *Keeper) surveyor() *Surveyor { return cmp.Or(k.Surveyor, new(Surveyor)) }
+
+func (k *Keeper) expire(ctx context.Context, done *Tidied) error {
 	c := &done.Contents
-	old, err := k.expired(ctx, &done)
+	old, err := k.expired(ctx, done)
 	if err == nil {
 		done.Removed, err = k.remove(ctx, old)
 	}
@@ -94,7 +112,7 @@ func (k *Keeper) Expire(ctx context.Context) (done Tidied, err error) {
 		}
 		done.Others, done.Left = append(done.Others, id), append(done.Left, fmt.Sprintf("the log of the timeline %s stays, with its Secrets; %s", id, why))
 	}
-	return done, err
+	return err
 }
 
 // expired returns the files to remove, the oldest of each timeline first.
@@ -119,16 +137,15 @@ func (k *Keeper) expired(ctx context.Context, done *Tidied) (Files, error) {
 		if len(old) == 0 || k.locked() {
 			return nil, nil
 		}
-		err := k.broken[base.Name]
-		if err == nil && k.whole != base.Name {
-			err = base.ReadBack(ctx, k.Place)
+		err := k.readBack(ctx, base)
+		if own := c.of(k.Timeline); errors.Is(err, archive.ErrCold) {
+			// It can be restored in S3, so the log after it stays. A newer snapshot shows that no older one is the last.
+			err = k.readBack(ctx, own[len(own)-1])
 		}
 		switch {
 		case err == nil:
-			k.whole = base.Name
 			return old, nil
-		case errors.Is(err, archive.ErrDamaged):
-			k.broken[base.Name] = err
+		case errors.Is(err, archive.ErrDamaged), errors.Is(err, archive.ErrCold):
 			done.Left = append(done.Left, fmt.Sprintf("the log before the snapshot %s stays: %v", base.Name, err))
 		case !errors.Is(err, fs.ErrNotExist): // else pruned since
 			return nil, err
@@ -137,10 +154,47 @@ func (k *Keeper) expired(ctx context.Context, done *Tidied) (Files, error) {
 	return nil, nil
 }
 
-// cameFrom says whether snapshots prove that the cluster's store has grown out of that of another timeline.
+// readBack compares a snapshot with its manifest, unless the result is known.
+func (k *Keeper) readBack(ctx context.Context, m *archive.Manifest) error {
+	if err := k.broken[m.Name]; err != nil || k.whole == m.Name {
+		return err
+	}
+	err := m.ReadBack(ctx, k.Place)
+	if err == nil {
+		k.whole = m.Name
+	} else if errors.Is(err, archive.ErrDamaged) {
+		k.broken[m.Name] = err
+	}
+	return err
+}
+
+// cameFrom says whether the cluster has taken over from another timeline. That is not so if the two have run side by
+// side: then only a person knows which one counts.
 func (k *Keeper) cameFrom(c *Contents, other archive.ID) bool {
-	earlier := c.of(other)
-	return slices.ContainsFunc(c.of(k.Timeline), func(m *archive.Manifest) bool { return slices.ContainsFunc(earlier, m.GrewFrom) })
+	own, earlier := c.of(k.Timeline), c.of(other)
+	if d := DescentOf(own); d != nil {
+		last, tookOver := d.Ends[other]
+		if tookOver && c.Files.Of(other).End().Last() > last {
+			return false
+		}
+		if tookOver && d.Parent.Timeline == other {
+			return true
+		}
+	}
+	if d := DescentOf(earlier); d != nil && d.Parent.Timeline == k.Timeline {
+		return false
+	}
+	return slices.ContainsFunc(own, func(m *archive.Manifest) bool { return slices.ContainsFunc(earlier, m.GrewFrom) })
+}
+
+// DescentOf returns what the snapshots of one timeline say of its descent, or nil.
+func DescentOf(snapshots []*archive.Manifest) *archive.Descent {
+	for _, m := range slices.Backward(snapshots) {
+		if m.Descent != nil {
+			return m.Descent
+		}
+	}
+	return nil
 }
 
 func (k *Keeper) locked() bool {
@@ -161,8 +215,12 @@ func (k *Keeper) remove(ctx context.Context, files Files) (Files, error) {
 			k.refusal, k.refused = err, k.Clock.Now()
 		}
 		if err != nil {
+			k.surveyor().note(nil, files[:i])
 			return files[:i], err
 		}
+	}
+	if !k.DryRun {
+		k.surveyor().note(nil, files)
 	}
 	return files, nil
 }

@@ -11,6 +11,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"sync/atomic"
 
 	"keelson.io/keelson/sqlstore/archive"
 )
@@ -34,6 +35,8 @@ type Log struct {
 	folder archive.Place
 	// Unseal decrypts files. In sets it to the keys of the place.
 	Unseal Unseal
+	// seen are the files of the last listing. They tell After where to begin.
+	seen atomic.Pointer[Files]
 }
 
 // In returns the log in a place. It sends no request.
@@ -46,8 +49,40 @@ func In(place archive.Place) (*Log, error) {
 type Files []File
 
 // List returns the files of all timelines. Other objects are ignored.
-func (l *Log) List(ctx context.Context) (Files, error) {
-	objects, err := l.folder.List(ctx)
+// The time grows with all files that a bucket with versions has had, so nothing calls List periodically.
+func (l *Log) List(ctx context.Context) (Files, error) { return l.list(ctx, l.folder) }
+
+// From returns the files of a timeline that begin with an entry or a later one.
+func (l *Log) From(ctx context.Context, timeline archive.ID, first uint64) (Files, error) {
+	prefix := fmt.Sprintf("%016x-", uint64(timeline))
+	return l.list(ctx, archive.Part(l.folder, prefix, fmt.Sprintf("%s%012d", prefix, first)))
+}
+
+// After returns the files of a timeline from the last one that begins by the entry after an index, and perhaps some
+// before. It looks further back, eight times as far with each listing, until it has found that file.
+func (l *Log) After(ctx context.Context, timeline archive.ID, index uint64) (Files, error) {
+	first := max(index, 1)
+	if seen := l.seen.Load(); seen != nil {
+		for _, f := range seen.Of(timeline).next(first - 1) {
+			first = min(first, f.First())
+		}
+	}
+	for back := uint64(4); ; back *= 8 {
+		files, err := l.From(ctx, timeline, first)
+		if err != nil || first == 1 || files.leadFrom(index) {
+			return files, err
+		}
+		first -= min(back, first-1)
+	}
+}
+
+// leadFrom says whether files have the entry after an index, or all end before it.
+func (all Files) leadFrom(index uint64) bool {
+	return len(all) > 0 && (all.End().Last() <= index || len(all.next(index)) > 0)
+}
+
+func (l *Log) list(ctx context.Context, part archive.Place) (Files, error) {
+	objects, err := part.List(ctx)
 	var all Files
 	for _, o := range objects {
 		if f, ok := ParseName(o.Name); ok {
@@ -55,11 +90,21 @@ func (l *Log) List(ctx context.Context) (Files, error) {
 			all[len(all)-1].Size = o.Size
 		}
 	}
+	all.sort()
+	if len(all) > 0 {
+		l.seen.Store(new(slices.Clone(all)))
+	}
+	return all, err
+}
+
+func (all Files) sort() {
 	slices.SortStableFunc(all, func(a, b File) int {
 		return cmp.Or(cmp.Compare(a.After.Timeline, b.After.Timeline), cmp.Compare(a.First(), b.First()), cmp.Compare(a.Last(), b.Last()))
 	})
-	return all, err
 }
+
+// Expect tells the log of files that somebody has listed. That saves After its search.
+func (l *Log) Expect(files Files) { l.seen.Store(&files) }
 
 // Of returns the files of a timeline.
 func (all Files) Of(timeline archive.ID) Files {

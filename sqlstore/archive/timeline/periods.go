@@ -5,9 +5,6 @@ package timeline
 
 import (
 	"cmp"
-	"context"
-	"errors"
-	"io/fs"
 	"slices"
 	"time"
 
@@ -55,8 +52,9 @@ func (f *File) edge() Edge { return Edge{f.Last(), f.Revision, f.Time} }
 type Contents struct {
 	Snapshots []*archive.Manifest // the oldest first
 	Files     Files
-	// Unusable are the errors of manifests that can't be read.
+	// Unusable are the errors of manifests that can't be read, and Unread are their snapshots.
 	Unusable []error
+	Unread   []archive.Snapshot
 }
 
 // of returns the snapshots of a timeline.
@@ -74,43 +72,6 @@ func (c *Contents) lastSign(timeline archive.ID) time.Time {
 		times = append(times, m.Time)
 	}
 	return slices.MaxFunc(times, time.Time.Compare)
-}
-
-// Survey lists a place, and reads its manifests.
-func Survey(ctx context.Context, place archive.Place) (Contents, error) {
-	return survey(ctx, place, map[string]*archive.Manifest{})
-}
-
-// survey reads only the manifests that are not known. Afterwards, known has those of the place.
-func survey(ctx context.Context, place archive.Place, known map[string]*archive.Manifest) (c Contents, err error) {
-	snapshots, err := archive.List(ctx, place)
-	if err != nil {
-		return c, err
-	}
-	for _, s := range snapshots {
-		if m := known[s.Name]; m != nil {
-			c.Snapshots = append(c.Snapshots, m)
-			continue
-		}
-		switch m, err := archive.ReadManifest(ctx, place, s.Name); {
-		case errors.Is(err, fs.ErrNotExist): // pruned since
-		case errors.Is(err, archive.ErrDamaged), errors.Is(err, archive.ErrNewer), errors.Is(err, archive.ErrRefused), errors.Is(err, fs.ErrPermission):
-			c.Unusable = append(c.Unusable, err)
-		case err != nil:
-			return c, err
-		default:
-			c.Snapshots = append(c.Snapshots, m)
-		}
-	}
-	clear(known)
-	for _, m := range c.Snapshots {
-		known[m.Name] = m
-	}
-	log, err := In(place)
-	if err == nil {
-		c.Files, err = log.List(ctx)
-	}
-	return c, err
 }
 
 // Periods returns what can be restored, as far as names tell, by the time at which each period ends. Every snapshot is

@@ -69,18 +69,17 @@ type Reader struct {
 // those of the callbacks, or one of the place.
 func (r *Reader) Read(ctx context.Context) error {
 	for {
-		all, err := r.Log.List(ctx)
+		all, err := r.Log.After(ctx, r.At.Timeline, r.At.Index)
 		if err != nil {
 			return err
 		}
 		// A leader merges files, and then removes them. It takes another listing to find their entries.
-		err = r.readFiles(ctx, all.Of(r.At.Timeline))
+		err = r.readFiles(ctx, all)
 		if !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, ErrGap) {
 			return err
 		}
-		if again, failed := r.Log.List(ctx); failed != nil || !slices.ContainsFunc(again.Of(r.At.Timeline).next(r.At.Index), func(f File) bool {
-			return !slices.Contains(all, f)
-		}) {
+		again, failed := r.Log.After(ctx, r.At.Timeline, r.At.Index)
+		if failed != nil || !slices.ContainsFunc(again.next(r.At.Index), func(f File) bool { return !slices.Contains(all, f) }) {
 			return err
 		}
 	}
@@ -109,7 +108,7 @@ func (r *Reader) readFiles(ctx context.Context, all Files) error {
 			return fmt.Errorf("%w: no file has the entries %d to %d of the timeline %s", ErrGap, r.At.Index+1, all[later].First()-1, r.At.Timeline)
 		}
 		err := r.Log.each(ctx, &next[0], func(part *File, stored io.Reader) error { return r.readPart(ctx, part, stored, marks) })
-		if errors.Is(err, ErrDamaged) || errors.Is(err, fs.ErrNotExist) {
+		if errors.Is(err, ErrDamaged) || errors.Is(err, fs.ErrNotExist) || errors.Is(err, archive.ErrCold) {
 			bad[next[0]], problems = true, append(problems, err)
 			continue
 		} else if err != nil {

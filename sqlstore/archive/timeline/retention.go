@@ -44,7 +44,7 @@ func (r Retention) maxStep() time.Duration {
 
 // Needs implements archive.LogNeeds. The log needs the snapshot with which a period begins. It can only be shortened
 // up to a later one, so the first snapshot of each quarter of the retention stays, too.
-func (r Retention) Needs(ctx context.Context, place archive.Place, snapshots []*archive.Manifest) (names []string, err error) {
+func (r Retention) Needs(ctx context.Context, place archive.Place, snapshots []*archive.Manifest) ([]string, error) {
 	if !slices.ContainsFunc(snapshots, func(m *archive.Manifest) bool { return m.Timeline != 0 }) {
 		return nil, nil // the keys of a cluster without a log may have no right to its folder
 	}
@@ -52,10 +52,13 @@ func (r Retention) Needs(ctx context.Context, place archive.Place, snapshots []*
 	if err != nil {
 		return nil, err
 	}
-	c := Contents{Snapshots: snapshots}
-	if c.Files, err = log.List(ctx); err != nil {
-		return nil, err
-	}
+	files, err := log.List(ctx)
+	return r.Needed(snapshots, files), err
+}
+
+// Needed is Needs for files that were listed.
+func (r Retention) Needed(snapshots []*archive.Manifest, files Files) (names []string) {
+	c := Contents{Snapshots: snapshots, Files: files}
 	quarter := func(m *archive.Manifest) time.Time { return m.Time.Truncate(time.Duration(r) / 4) }
 	for _, p := range c.Periods() {
 		for i, m := range p.Snapshots {
@@ -64,7 +67,7 @@ func (r Retention) Needs(ctx context.Context, place archive.Place, snapshots []*
 			}
 		}
 	}
-	return names, nil
+	return names
 }
 
 // outlived returns the snapshots of a timeline that are older than the retention, the newest first.

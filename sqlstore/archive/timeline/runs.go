@@ -12,6 +12,8 @@ import (
 	"maps"
 	"slices"
 	"time"
+
+	"keelson.io/keelson/sqlstore/archive"
 )
 
 const (
@@ -44,10 +46,11 @@ func (k *Keeper) merge(ctx context.Context, done *Tidied) error {
 		switch {
 		case err == nil:
 			done.Merged = append(done.Merged, merged)
+			k.surveyor().note(Files{merged}, nil)
 			_, err = k.remove(ctx, run)
 		case errors.Is(err, fs.ErrNotExist): // another leader was faster
 			err = nil
-		case errors.Is(err, ErrDamaged):
+		case errors.Is(err, ErrDamaged), errors.Is(err, archive.ErrCold):
 			err = k.findBroken(ctx, log, run, err)
 		}
 		if err != nil {
@@ -66,7 +69,7 @@ func (k *Keeper) merge(ctx context.Context, done *Tidied) error {
 // the error of the merge.
 func (k *Keeper) findBroken(ctx context.Context, log *Log, run Files, failure error) error {
 	for _, f := range run {
-		if err := log.Verify(ctx, f); errors.Is(err, ErrDamaged) {
+		if err := log.Verify(ctx, f); errors.Is(err, ErrDamaged) || errors.Is(err, archive.ErrCold) {
 			k.broken[f.Name()], failure = err, nil
 		}
 	}
@@ -93,7 +96,7 @@ func (k *Keeper) finishMerges(ctx context.Context, log *Log, all Files) (Files, 
 			held[part.Name()] = true
 			return copyChecked(io.Discard, part, stored)
 		})
-		if errors.Is(err, ErrDamaged) || errors.Is(err, fs.ErrNotExist) {
+		if errors.Is(err, ErrDamaged) || errors.Is(err, fs.ErrNotExist) || errors.Is(err, archive.ErrCold) {
 			continue // its parts are merged again
 		} else if err != nil {
 			return nil, err

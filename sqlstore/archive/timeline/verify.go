@@ -33,9 +33,9 @@ func Examine(ctx context.Context, place archive.Place) (a Audit, err error) {
 	if err != nil {
 		return a, err
 	}
-	known, checked := map[string]*archive.Manifest{}, map[File]bool{}
+	checked := map[File]bool{}
 	for again := true; again; { // a file that is gone has been merged, and the next listing has its entries
-		if a.Contents, err = survey(ctx, place, known); err != nil {
+		if a.Contents, err = Survey(ctx, place); err != nil {
 			return a, err
 		}
 		again = false
@@ -83,7 +83,8 @@ func (a *Audit) note(err error) error {
 		a.NoKey = err
 	case errors.Is(err, ErrGap), errors.Is(err, fs.ErrNotExist):
 		a.Problems = append(a.Problems, fmt.Errorf("%w; if the retention has just removed it, check again", err))
-	case errors.Is(err, ErrDamaged), errors.Is(err, ErrForked), errors.Is(err, archive.ErrDamaged), errors.Is(err, archive.ErrNewer):
+	case errors.Is(err, ErrDamaged), errors.Is(err, ErrForked), errors.Is(err, archive.ErrDamaged), errors.Is(err, archive.ErrNewer),
+		errors.Is(err, archive.ErrCold):
 		if !slices.ContainsFunc(a.Problems, func(known error) bool { return known.Error() == err.Error() }) {
 			a.Problems = append(a.Problems, err)
 		}

@@ -9,6 +9,4 @@
 //
 // Backups are a cluster's own if they have the id that it would get, or its token and the name or a peer URL of one of
 // its founders: a restored cluster has another id. Backups of a store without a key do not count.
-//
-// Allowed imports: cmd/datadir, cmd/internal/replay, sqlstore.
 package firststart

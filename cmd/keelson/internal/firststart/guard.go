@@ -7,7 +7,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
 	"slices"
 	"strings"
 	"time"
@@ -16,8 +15,8 @@ import (
 	"go.etcd.io/etcd/client/pkg/v3/types"
 	"go.uber.org/zap"
 
+	"keelson.io/keelson/internal/backup/catalog"
 	"keelson.io/keelson/sqlstore/archive"
-	"keelson.io/keelson/sqlstore/archive/timeline"
 )
 
 // The values of --snapshot-on-empty-start.
@@ -35,8 +34,6 @@ const (
 	lookTimeout, warnTimeout = 30 * time.Second, 2 * time.Second
 	// lookAgain is the time for which the result of a look holds.
 	lookAgain = 2 * time.Second
-	// maxManifests of each cluster are read, the newest ones. A place without retention may have many thousands.
-	maxManifests = 200
 )
 
 // Guard decides for one start. One goroutine uses it.
@@ -116,30 +113,21 @@ func (g *Guard) search(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	all, err := archive.List(ctx, place)
+	c, err := catalog.ReadRecent(ctx, archive.Scheduled(place), g.Clock.Now())
 	if archive.IsNoBucket(err) {
 		return nil
 	} else if err != nil {
 		return err
 	}
-	read := map[archive.ID]int{}
-	for _, s := range slices.Backward(all) {
-		if read[s.ClusterID]++; read[s.ClusterID] > maxManifests {
-			continue
+	for _, t := range slices.Backward(c.Timelines) {
+		if !t.IsEmpty() && slices.ContainsFunc(t.Snapshots, g.owns) {
+			return fmt.Errorf("%w: %s has the snapshot %s", ErrBackups, place, t.Newest().Name)
 		}
-		m, err := archive.ReadManifest(ctx, place, s.Name)
-		found := false
-		switch {
-		case errors.Is(err, fs.ErrNotExist): // pruned since
-			continue
-		case errors.Is(err, archive.ErrDamaged), errors.Is(err, archive.ErrNewer):
-			found, err = s.ClusterID == g.ClusterID, nil // the data may be whole
-		case err == nil && g.owns(m):
-			found, err = hasKeys(ctx, place, m)
-		}
-		if err != nil {
+	}
+	for i, s := range c.Unread {
+		if err := c.Unusable[i]; !errors.Is(err, archive.ErrDamaged) && !errors.Is(err, archive.ErrNewer) && !errors.Is(err, archive.ErrCold) {
 			return err
-		} else if found {
+		} else if s.ClusterID == g.ClusterID { // the data may be whole
 			return fmt.Errorf("%w: %s has the snapshot %s", ErrBackups, place, s.Name)
 		}
 	}
@@ -153,18 +141,4 @@ func (g *Guard) owns(m *archive.Manifest) bool {
 			slices.ContainsFunc(g.Founders.URLs(), func(url string) bool { return slices.Contains(member.PeerURLs, url) })
 	}
 	return m.ClusterID == g.ClusterID || (m.ClusterName == "" || m.ClusterName == g.Token) && slices.ContainsFunc(m.Members, founder)
-}
-
-// hasKeys says whether a snapshot or its log has a write. A cluster's first snapshot is empty.
-func hasKeys(ctx context.Context, place archive.Place, m *archive.Manifest) (bool, error) {
-	if m.Objects() > 0 || m.Timeline == 0 {
-		return m.Objects() > 0, nil
-	}
-	log, err := timeline.In(place)
-	if err != nil {
-		return false, err
-	}
-	files, err := log.List(ctx)
-	end := files.Of(m.Timeline).End()
-	return end != nil && end.Revision != 1, err // an empty store has revision 1, and 0 is unknown
 }

@@ -10,6 +10,7 @@ import (
 	"go.uber.org/zap"
 
 	"keelson.io/keelson/cmd/datadir"
+	"keelson.io/keelson/internal/backup/catalog"
 	"keelson.io/keelson/internal/backup/restore"
 	"keelson.io/keelson/sqlstore/archive"
 	"keelson.io/keelson/sqlstore/past"
@@ -36,27 +37,30 @@ func (g *Guard) restore(ctx context.Context, dir datadir.Dir, f datadir.Founding
 			return fmt.Errorf("--snapshot-restore-identity: %w", err)
 		}
 	}
+	location.Session = &archive.Session{Patience: archive.DefaultPatience}
 	place, err := location.OpenContext(ctx, g.Clock)
 	if err != nil {
 		return err
 	}
-	backups, err := restore.Survey(ctx, place)
+	c, err := catalog.Read(ctx, place, g.Clock.Now())
 	if err != nil {
 		return err
 	}
-	plan, err := backups.Plan(ctx, restore.Moment{}, 0)
+	plan, err := c.Plan(ctx, catalog.Moment{}, 0)
 	if err != nil {
 		return err
 	}
-	plan.History, f.Above = history, backups.Highest()+datadir.Jump
-	r, err := plan.Restore(ctx, dir, func(r *restore.Restored) (datadir.Founding, error) {
+	q := restore.Request{Builder: restore.Builder{Plan: plan, History: history}, Dir: dir}
+	q.Cluster = func(r *restore.Restored) (datadir.Founding, error) {
 		if !g.owns(r.Base) {
 			return f, fmt.Errorf("the latest backup, %s, is of another cluster", r.Base.Name)
-		} else if n := len(r.Content.Members); n > 1 {
+		} else if n := len(r.Moment.Members); n > 1 {
 			return f, fmt.Errorf("the cluster had %d members, and the others may have later writes", n)
 		}
 		return f, nil
-	})
+	}
+	q.Clone = plan.Bases[0].ClusterID.IsClone() // a clone that restores itself stays one
+	r, err := q.Run(ctx)
 	for _, text := range plan.Warnings {
 		g.Logger.Warn(text)
 	}
@@ -64,6 +68,6 @@ func (g *Guard) restore(ctx context.Context, dir datadir.Dir, f datadir.Founding
 		return err
 	}
 	g.Logger.Warn("restored the backups; writes after this moment are lost", zap.Time("moment", r.Time), zap.Int64("revision", r.Revision),
-		zap.String("snapshot", r.Base.Name), zap.Int64("continues-at-revision", datadir.RaisedRevision(r.Revision, f.Above)))
+		zap.String("snapshot", r.Base.Name), zap.Int64("continues-at-revision", r.Continues()))
 	return nil
 }

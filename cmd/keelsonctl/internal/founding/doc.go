@@ -2,6 +2,5 @@
 // SPDX-License-Identifier: Apache-2.0
 
 // Package founding has etcdutl's flags for a new cluster, and derives its identity from them.
-//
-// Allowed imports: cmd/datadir and cmd/keelson/bootstrap, so that the ids are those that the server would compute.
+// The ids are those that the server would compute.
 package founding

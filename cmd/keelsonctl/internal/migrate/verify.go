@@ -22,6 +22,7 @@ import (
 	"keelson.io/keelson/cmd/datadir"
 	"keelson.io/keelson/cmd/keelsonctl/internal/cli"
 	"keelson.io/keelson/cmd/keelsonctl/internal/source"
+	"keelson.io/keelson/internal/fsutil"
 	"keelson.io/keelson/sqlstore"
 	"keelson.io/keelson/sqlstore/archive"
 	"keelson.io/keelson/sqlstore/backend"
@@ -103,7 +104,7 @@ type side struct {
 	path     string // of the store, which must only be read
 	revision int64
 	member   *datadir.Stopped // nil for kine's file
-	temp     string           // the directory with the import of kine's file
+	temp     *fsutil.Scratch  // the directory with the import of kine's file
 }
 
 // openSides opens what --from and --to name.
@@ -153,10 +154,10 @@ func (s *side) open(ctx context.Context, t target, tempDir string, current bool)
 
 // importKine converts kine's file once more.
 func (s *side) importKine(ctx context.Context, file, tempDir string) (err error) {
-	if s.temp, err = os.MkdirTemp(tempDir, "keelsonctl-"); err != nil {
+	if s.temp, err = fsutil.NewScratch(tempDir); err != nil {
 		return err
 	}
-	s.name, s.kind, s.path = kinePrefix+file, datadir.Keelson, filepath.Join(s.temp, "keelson.db")
+	s.name, s.kind, s.path = kinePrefix+file, datadir.Keelson, filepath.Join(s.temp.Dir(), "keelson.db")
 	if err := kine.Import(ctx, file, sqldb.Options{Path: s.path, Clock: clockwork.NewRealClock()}); err != nil {
 		return err
 	}
@@ -185,7 +186,7 @@ func (s *side) close() error {
 	if s.member != nil {
 		return s.member.Close()
 	}
-	return os.RemoveAll(s.temp)
+	return s.temp.Remove()
 }
 
 // onlyLeasesEnded says whether all writes after a revision delete keys that had a lease. Until a cluster is stopped, it

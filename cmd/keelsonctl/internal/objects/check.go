@@ -134,6 +134,18 @@ func (i *inspection) find(resource, text, key string) {
 	tally(i.findings, [2]string{resource, text}, notice{Resource: resource, Finding: text, Example: key})
 }
 
+// findEncrypted counts an encrypted object. A name that may go on does not if another object has it whole.
+func (i *inspection) findEncrypted(resource string, e metadata.Encryption, key string) {
+	id := func(e metadata.Encryption) [2]string { return [2]string{resource, fmt.Sprint("encrypted by ", e)} }
+	cut := e
+	cut.Cut = true
+	i.find(resource, id(e)[1], key)
+	if whole, doubtful := i.findings[id(e.Whole())], i.findings[id(cut)]; whole != nil && doubtful != nil {
+		whole.Objects += doubtful.Objects
+		delete(i.findings, id(cut))
+	}
+}
+
 // add looks at one object.
 func (i *inspection) add(v versions.Version) {
 	resource := cli.ResourceName(v.Object.Group, v.Object.Resource)
@@ -141,7 +153,7 @@ func (i *inspection) add(v versions.Version) {
 		i.find(resource, "large", v.Key)
 	}
 	if e, ok := metadata.EncryptionOf(v.Value); ok {
-		i.find(resource, fmt.Sprint("encrypted by ", e), v.Key)
+		i.findEncrypted(resource, e, v.Key)
 		i.hidden[resource] = true
 		return
 	}

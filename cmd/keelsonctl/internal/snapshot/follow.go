@@ -19,6 +19,7 @@ import (
 	"keelson.io/keelson/cmd/keelsonctl/internal/cli"
 	"keelson.io/keelson/cmd/keelsonctl/internal/source"
 	"keelson.io/keelson/internal/backup/standby"
+	"keelson.io/keelson/sqlstore/archive"
 )
 
 // following has the flags of snapshot restore --follow.
@@ -33,14 +34,14 @@ func (a *app) addFollow(cmd *cobra.Command, p *source.Places, r *restoration) {
 	var f following
 	flags := cmd.Flags()
 	flags.BoolVar(&f.on, "follow", false, "Keep --data-dir up to date from a PLACE, as a standby for \"snapshot promote\".")
-	flags.DurationVar(&f.poll, "poll-interval", 2*time.Second, "With --follow: time between two looks at the place.")
+	flags.DurationVar(&f.poll, "poll-interval", standby.DefaultPoll, "With --follow: time between two listings of the log.")
 	flags.DurationVar(&f.maxLag, "max-lag", time.Minute, "With --follow: lag from which on the standby counts as stalled.")
 	flags.StringVar(&f.listen, "listen-metrics", "", "With --follow: HOST:PORT on which /metrics and /health are served.")
 	cmd.Long += `
 
 With --follow, the argument is a PLACE, and the command keeps the directory up to date
 until "snapshot promote" makes it a member. It may be killed and started again. It
-stays on its timeline unless --timeline names another.`
+follows the latest cluster, also after a restore, unless --timeline names one.`
 	restore := cmd.RunE
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if !f.on {
@@ -52,7 +53,7 @@ stays on its timeline unless --timeline names another.`
 		if name := firstChanged(cmd, "name", "initial-cluster", "initial-cluster-token", "initial-advertise-peer-urls", "wal-dir", "above"); name != "" {
 			return fmt.Errorf("--follow makes no member: give --%s to \"snapshot promote\"", name)
 		}
-		if name := firstChanged(cmd, "at", "bump-revision", "dry-run", "alone", "skip-hash-check"); name != "" {
+		if name := firstChanged(cmd, "at", "bump-revision", "dry-run", "alone", "clone", "skip-hash-check"); name != "" {
 			return fmt.Errorf("--follow and --%s exclude each other", name)
 		}
 		return a.follow(cmd.Context(), p, args[0], r, &f)
@@ -76,8 +77,9 @@ func (a *app) follow(ctx context.Context, p *source.Places, arg string, r *resto
 		return errors.New("--poll-interval and --max-lag must be above 0")
 	}
 	o := standby.Options{Dir: datadir.New(r.dataDir, ""), Poll: f.poll, MaxLag: f.maxLag, Timeline: r.timeline, Clock: clockwork.NewRealClock()}
-	var err error
-	if o.Place, err = p.OpenExisting(ctx, arg); err != nil {
+	p.NeverWait()
+	o.Open = func(ctx context.Context) (archive.Place, error) { return p.OpenExisting(ctx, arg) }
+	if _, err := o.Open(ctx); err != nil { // a wrong flag should end the command
 		return err
 	}
 	follower := standby.NewFollower(o)

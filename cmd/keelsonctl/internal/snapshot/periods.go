@@ -13,31 +13,10 @@ import (
 	"github.com/dustin/go-humanize"
 
 	"keelson.io/keelson/cmd/keelsonctl/internal/cli"
+	"keelson.io/keelson/internal/backup/catalog"
 	"keelson.io/keelson/sqlstore/archive"
 	"keelson.io/keelson/sqlstore/archive/timeline"
 )
-
-// surveyLog returns the contents of a place that has a log, or should have one. Another place may have thousands of
-// manifests, which are then not read.
-func surveyLog(ctx context.Context, place archive.Place, all []archive.Snapshot) (none timeline.Contents, err error) {
-	log, err := timeline.In(place)
-	if err != nil {
-		return none, err
-	}
-	var newest *archive.Manifest
-	if len(all) > 0 {
-		newest, _ = archive.ReadManifest(ctx, place, all[len(all)-1].Name) // status and verify tell of its faults
-	}
-	expected := newest != nil && newest.Timeline != 0
-	switch files, err := log.List(ctx); {
-	case len(files) > 0, expected:
-		return timeline.Survey(ctx, place)
-	case archive.IsDenied(err): // the keys of a cluster without a log may have no right to its folder
-		return none, nil
-	default:
-		return none, err
-	}
-}
 
 // listPlace prints the snapshots of a place, and the periods of its log.
 func (a *app) listPlace(ctx context.Context, place archive.Place, onlyLog bool) error {
@@ -45,12 +24,12 @@ func (a *app) listPlace(ctx context.Context, place archive.Place, onlyLog bool) 
 	if err != nil {
 		return err
 	}
-	c, err := surveyLog(ctx, place, all)
+	c, err := catalog.Read(ctx, place, time.Now())
 	if err != nil && onlyLog {
 		return err
 	} else if err != nil {
-		a.Warn(fmt.Sprint("the log of the place can't be listed: ", err))
-		c = timeline.Contents{}
+		a.Warn(fmt.Sprint("the timelines of the backup location can't be listed: ", err))
+		c = new(catalog.Catalog)
 	}
 	for _, err := range c.Unusable {
 		a.Warn(err.Error())
@@ -61,10 +40,18 @@ func (a *app) listPlace(ctx context.Context, place archive.Place, onlyLog bool) 
 		_, err := fmt.Fprintln(a.Err, "no log is stored in this place")
 		return err
 	} else if onlyLog {
-		return a.Print(spans, spanTable(spans))
+		return a.Print(withDescents(c, spans), spanTable(spans))
 	}
 	defer a.reportOthers(ctx, place, "These files have no manifest of their own. If one is a snapshot, name it as PLACE/FILE:")
-	if err := a.printSnapshots(all, c.Snapshots, spans, "NAME", "no snapshots with a manifest"); err != nil || len(spans) == 0 || !table {
+	if err := a.printSnapshots(all, c.Snapshots, spans, "NAME", "no snapshots with a manifest"); err != nil || !table {
+		return err
+	}
+	defer a.printReceipt(ctx, place)
+	if len(spans) == 0 {
+		return nil
+	}
+	_, _ = fmt.Fprintln(a.Out)
+	if err := treeTable(c).Write(a.Out); err != nil {
 		return err
 	}
 	_, _ = fmt.Fprintln(a.Out)

@@ -18,6 +18,7 @@ import (
 	"keelson.io/keelson/cmd/keelsonctl/internal/cli"
 	"keelson.io/keelson/cmd/keelsonctl/internal/founding"
 	"keelson.io/keelson/cmd/keelsonctl/internal/source"
+	"keelson.io/keelson/internal/backup/restore"
 	"keelson.io/keelson/internal/backup/standby"
 )
 
@@ -67,8 +68,8 @@ func (a *app) promote(ctx context.Context, p *source.Places, args []string, o *p
 	if o.dataDir == "" {
 		return errors.New("name the standby by --data-dir")
 	}
-	if o.above < 0 || o.above > maxAbove {
-		return fmt.Errorf("--above %d: the revision must be between 0 and %d", o.above, int64(maxAbove))
+	if o.above < 0 || o.above > restore.MaxHeight {
+		return fmt.Errorf("--above %d: the revision must be between 0 and %d", o.above, int64(restore.MaxHeight))
 	}
 	f, err := o.cluster.Founding(ctx)
 	if err != nil {
@@ -82,6 +83,7 @@ func (a *app) promote(ctx context.Context, p *source.Places, args []string, o *p
 	f.ClusterID, f.Above = founding.DerivedID(f.ClusterID, []byte(rand.Text())), o.above
 	run := standby.Promotion{Dir: datadir.New(o.dataDir, o.walDir), Founding: f, Force: o.force, Warn: a.Warn, Clock: clockwork.NewRealClock()}
 	if len(args) > 0 {
+		p.NeverWait()
 		if run.Place, err = p.Open(ctx, args[0]); err != nil {
 			return fmt.Errorf("%w; without PLACE, the standby is promoted as it is", err)
 		}

@@ -24,7 +24,7 @@ import (
 // pruning has the flags of snapshot prune.
 type pruning struct {
 	keep, keepLog, dropLog, cluster string
-	dryRun                          bool
+	dryRun, force                   bool
 }
 
 func (a *app) snapshotPrune(p *source.Places) *cobra.Command {
@@ -41,7 +41,8 @@ Only manifests and the files that they name are removed. All other files are
 reported, and stay.
 
 The log stays, and so do the snapshots that it needs. --keep-log shortens it as the
-members do by --snapshot-log-retention. --drop-log removes all of one timeline.`,
+members do by --snapshot-log-retention. --drop-log removes all of one timeline, unless
+its cluster may still run.`,
 		Example: "  keelsonctl snapshot prune /backups --keep 24h,7d,4w --dry-run",
 		RunE:    func(cmd *cobra.Command, args []string) error { return a.prune(cmd.Context(), p, args[0], o) },
 	}
@@ -50,6 +51,7 @@ members do by --snapshot-log-retention. --drop-log removes all of one timeline.`
 	cmd.Flags().StringVar(&o.dropLog, "drop-log", "", "Timeline whose whole log is removed.")
 	cmd.Flags().StringVar(&o.cluster, "cluster", "", "Id of the cluster. Needed if the place has snapshots of several clusters.")
 	cmd.Flags().BoolVar(&o.dryRun, "dry-run", false, "List what would be removed, and remove nothing.")
+	cmd.Flags().BoolVar(&o.force, "force", false, "With --drop-log: the cluster is stopped for good, although its log is recent.")
 	return cmd
 }
 
@@ -79,7 +81,7 @@ func (a *app) prune(ctx context.Context, p *source.Places, arg string, o pruning
 		return err
 	}
 	if o.dropLog != "" {
-		return a.dropLog(ctx, place, o.dropLog, o.dryRun)
+		return a.dropLog(ctx, place, o)
 	}
 	var removed []archive.Snapshot
 	id, found, left, err := chooseCluster(ctx, place, o.cluster)

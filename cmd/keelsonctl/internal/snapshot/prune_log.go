@@ -7,9 +7,11 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/jonboulle/clockwork"
 
+	"keelson.io/keelson/internal/backup/catalog"
 	"keelson.io/keelson/sqlstore/archive"
 	"keelson.io/keelson/sqlstore/archive/timeline"
 )
@@ -35,18 +37,27 @@ func (a *app) expireLog(ctx context.Context, place archive.Place, cluster archiv
 	return err
 }
 
+// idleTime is how long a cluster that runs may store nothing. Kubernetes writes every few seconds.
+const idleTime = time.Hour
+
 // dropLog removes the whole log of a timeline.
-func (a *app) dropLog(ctx context.Context, place archive.Place, text string, dryRun bool) error {
-	k := timeline.Keeper{Place: place, Clock: clockwork.NewRealClock(), DryRun: dryRun}
-	c, err := timeline.Survey(ctx, place)
+func (a *app) dropLog(ctx context.Context, place archive.Place, o pruning) error {
+	k := timeline.Keeper{Place: place, Clock: clockwork.NewRealClock(), DryRun: o.dryRun}
+	c, err := catalog.Read(ctx, place, time.Now())
 	if err != nil {
 		return err
 	}
-	if err := k.Timeline.UnmarshalText([]byte(text)); err != nil || !slices.Contains(c.Files.Timelines(), k.Timeline) {
-		return fmt.Errorf("--drop-log: %s has no log of the timeline %q: keelsonctl snapshot ls lists the timelines", place, text)
+	if err := k.Timeline.UnmarshalText([]byte(o.dropLog)); err != nil || !slices.Contains(c.Files.Timelines(), k.Timeline) {
+		return fmt.Errorf("--drop-log: %s has no log of the timeline %q: keelsonctl snapshot ls lists the timelines", place, o.dropLog)
+	}
+	t, last := c.Timeline(k.Timeline), c.Files.Of(k.Timeline).End().Time
+	mayRun := t == nil || t.Cluster().IsClone() || slices.Contains(c.Heads(), t)
+	if mayRun && time.Since(last) < idleTime && !o.force {
+		return fmt.Errorf("stop the cluster of the timeline %s first, and then give --force: it stored its log at %s, and may still run. "+
+			"Without the log, only its snapshots can be restored", k.Timeline, catalog.ShowTime(last))
 	}
 	removed, err := k.Drop(ctx)
-	a.reportRemoved(removed, dryRun)
+	a.reportRemoved(removed, o.dryRun)
 	return err
 }
 

@@ -6,21 +6,22 @@ package snapshot
 import (
 	"cmp"
 	"context"
-	"encoding/binary"
 	"errors"
 	"fmt"
-	"strconv"
+	"io/fs"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
-	"go.uber.org/zap"
 
 	"keelson.io/keelson/cmd/datadir"
-	"keelson.io/keelson/cmd/keelsonctl/internal/cli"
 	"keelson.io/keelson/cmd/keelsonctl/internal/founding"
 	"keelson.io/keelson/cmd/keelsonctl/internal/moment"
 	"keelson.io/keelson/cmd/keelsonctl/internal/source"
+	"keelson.io/keelson/internal/backup/catalog"
+	"keelson.io/keelson/internal/backup/restore"
+	"keelson.io/keelson/internal/fsutil"
 	"keelson.io/keelson/sqlstore/archive"
 )
 
@@ -32,24 +33,28 @@ type restoration struct {
 	above         string
 	bumpRevision  uint64
 	markCompacted bool
-	dryRun        bool
+	dryRun, clone bool
 	at            string
 	timeline      archive.ID
 	source.Reading
+	flags *pflag.FlagSet
 }
 
 func (a *app) snapshotRestore(p *source.Places) *cobra.Command {
 	var r restoration
 	cmd := &cobra.Command{
 		Use: "restore SNAPSHOT | PLACE --at MOMENT", Short: "Make the data directory of a new cluster from a snapshot, or for any moment", Args: cobra.ExactArgs(1),
-		Long: `Make the data directory of a new cluster from a snapshot.
+		Long: `Make the data directory of a new cluster from backups.
 
-With --at, the argument is a place, and its log is replayed up to the moment. The
-members are those of that moment, so --name is all that differs between nodes. With
+With --at, the argument is a backup location, and its log is replayed up to the moment.
+The members are those of that moment, so --name is all that differs between nodes. With
 --alone, one node is restored, and the others join it by the server's --auto-join.
 
-Without --at, run the command once for each member of the cluster, with the same
-snapshot, the same --initial-cluster, and the same REVISION for --above.
+Without --at, the flags name the members, as in etcdutl. PLACE/latest restores the last
+stored write, and any other SNAPSHOT only itself. Run the command once for each member,
+with the same backup, the same --initial-cluster, and the same REVISION for --above.
+
+--clone makes a copy for tests. It never stores its backups beside the original's.
 
 Revisions never go back: clients would miss changes without noticing. The restored
 store continues above every revision that a client may have seen, and its history
@@ -58,19 +63,15 @@ which revision that is:
   REVISION   the number itself
   ENDPOINT   the revision of a running member, such as https://10.0.0.1:2379
   DIR        the revision in the old data directory
-Without --above, the revision of the snapshot plus 1,000,000,000 is taken. The same
-is added to a source that may be another store, and to the highest revision in the
-manifests of the place, if that shows the choice to be too low. A second restore
-needs --above, unless the place has a snapshot of the first one's cluster.`,
+Without --above, the restored revision plus 1,000,000,000 is taken. The same is added
+to a source that may be another store, and to the highest revision in the backup
+location, if that shows the choice to be too low. A second restore needs --above,
+unless the first one's cluster has stored a backup in the location.`,
 		Example: `  keelsonctl snapshot restore s3://backups/prod --at '10 minutes ago' --name n1 --data-dir /var/lib/keelson/data
   keelsonctl snapshot restore /backups/latest --data-dir /var/lib/keelson/data --above /var/lib/keelson/old`,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if f := cmd.Flags(); f.Changed("at") {
-				return a.restoreAt(cmd.Context(), p, args[0], &r, f)
-			} else if f.Changed("alone") || f.Changed("timeline") {
-				return errors.New("--alone and --timeline need --at, such as --at latest")
-			}
-			return p.WithSnapshot(cmd.Context(), args[0], r.Reading, func(s *source.Snapshot) error { return a.restore(cmd.Context(), s, &r) })
+			r.flags = cmd.Flags()
+			return a.restore(cmd.Context(), p, args[0], &r)
 		},
 	}
 	r.addFlags(cmd.Flags())
@@ -81,9 +82,10 @@ needs --above, unless the place has a snapshot of the first one's cluster.`,
 }
 
 func (r *restoration) addFlags(f *pflag.FlagSet) {
-	f.StringVar(&r.at, "at", "", "Moment to restore from a place: latest, entry:INDEX, "+moment.Help+".")
+	f.StringVar(&r.at, "at", "", "Moment to restore from a backup location: latest, entry:INDEX, "+moment.Help+".")
 	f.TextVar(&r.timeline, "timeline", archive.ID(0), "The timeline `ID` of --at, if several have the moment.")
 	f.BoolVar(&r.cluster.Alone, "alone", false, "With --at: make this member the only one. The others join it by --auto-join.")
+	f.BoolVar(&r.clone, "clone", false, "Make a copy that is never taken for the original, and has none of its members.")
 	f.StringVar(&r.dataDir, "data-dir", "", "Data directory to create. It must be empty or missing. Default: NAME.keelson.")
 	f.StringVar(&r.walDir, "wal-dir", "", "Directory of the write-ahead log, if it is to be elsewhere.")
 	r.cluster.AddFlags(f)
@@ -94,114 +96,123 @@ func (r *restoration) addFlags(f *pflag.FlagSet) {
 	r.RequireHash(f)
 }
 
-// restored is the result of snapshot restore.
-type restored struct {
-	DataDir string `json:"data_dir"`
-	// Revision is the restored store's, SnapshotRevision the snapshot's.
-	Revision         int64              `json:"revision"`
-	SnapshotRevision int64              `json:"snapshot_revision"`
-	Above            int64              `json:"above"`
-	Reason           string             `json:"reason"`
-	DryRun           bool               `json:"dry_run,omitempty"`
-	Resources        []archive.Resource `json:"resources"`
-	Snapshot         restoredFrom       `json:"snapshot"`
-}
-
-// restoredFrom names the snapshot of a restore. What is not known of a file without a manifest is left out.
-type restoredFrom struct {
-	Name      string     `json:"name"`
-	Time      time.Time  `json:"time,omitzero"`
-	ClusterID archive.ID `json:"cluster_id,omitzero"`
-	Objects   int64      `json:"objects"`
-}
-
-func (a *app) restore(ctx context.Context, s *source.Snapshot, r *restoration) error {
-	if r.dataDir == "" {
-		r.dataDir = r.cluster.Name + ".keelson"
+// restore finds the plan that the argument and the flags name, and follows it.
+func (a *app) restore(ctx context.Context, p *source.Places, arg string, r *restoration) (err error) {
+	hasAt := r.flags.Changed("at")
+	if !hasAt && (r.flags.Changed("alone") || r.flags.Changed("timeline") && !source.NamesLatest(arg)) {
+		return errors.New("--alone and --timeline need --at, such as --at latest")
 	}
-	founding, err := r.cluster.Founding(ctx)
+	if err := r.checkAbove(); err != nil {
+		return err
+	}
+	var at catalog.Moment
+	if hasAt {
+		if at, err = parseAt(r.at); err != nil {
+			return err
+		}
+	}
+	if hasAt || source.NamesLatest(arg) {
+		c, err := p.Survey(ctx, arg)
+		if err != nil {
+			return err
+		}
+		if hasAt || len(c.Timelines) > 0 { // else the search for a snapshot says what there is
+			return a.restoreMoment(ctx, c, at, r)
+		}
+	}
+	return p.WithSnapshot(ctx, arg, r.Reading, func(s *source.Snapshot) error { return a.restoreSnapshot(ctx, s, r) })
+}
+
+// restoreMoment restores a moment of a backup location.
+func (a *app) restoreMoment(ctx context.Context, c *catalog.Catalog, at catalog.Moment, r *restoration) error {
+	plan, err := c.Plan(ctx, at, r.timeline)
 	if err != nil {
 		return err
 	}
+	b := restore.Builder{Plan: plan}
+	if r.flags.Changed("temp-dir") { // the disk of the data directory is more likely to have room than the default
+		b.Write = func(ctx context.Context, base *archive.Manifest, path string) error {
+			return restore.WriteSnapshot(ctx, c.Place, base, r.TempDir, path)
+		}
+	}
+	return a.run(ctx, b, r)
+}
+
+// restoreSnapshot restores one snapshot. It may lie among other files, and a key may lack the right to list them.
+func (a *app) restoreSnapshot(ctx context.Context, s *source.Snapshot, r *restoration) error {
 	m, err := s.Describe(ctx)
 	if err != nil {
 		return err
 	}
-	if err := a.printRestoredFrom(m); err != nil {
-		return err
+	c, err := catalog.Read(ctx, s.Place, time.Now())
+	tolerated := m.ClusterID == 0 || errors.Is(err, fs.ErrPermission) || errors.Is(err, archive.ErrRefused)
+	if err != nil && (ctx.Err() != nil || !tolerated) {
+		return s.Failed(err)
+	} else if err != nil {
+		a.Warn(fmt.Sprint("later backups may have higher revisions, but the backup location can't be listed: ", err))
+		c = new(catalog.Catalog)
 	}
-	h, err := a.highWater(ctx, s, m, r, len(founding.Founders) > 1)
-	if err != nil {
-		return err
+	if m.ClusterID.IsClone() {
+		a.Warn(m.Name + " is a snapshot of a clone")
 	}
-	founding.Above = max(h.revision, 1) // 0 would keep the revision
-	founding.ClusterID = restoredID(founding.ClusterID, m, h.revision)
+	write := func(ctx context.Context, _ *archive.Manifest, path string) error { return s.WriteStore(ctx, path) }
+	return a.run(ctx, restore.Builder{Plan: c.PlanSnapshot(m), Write: write}, r)
+}
+
+// run makes the member. A dry run does all of that in a temporary folder.
+func (a *app) run(ctx context.Context, b restore.Builder, r *restoration) (err error) {
+	r.dataDir = cmp.Or(r.dataDir, r.cluster.Name+".keelson")
+	if r.clone && !r.flags.Changed("initial-cluster") {
+		r.cluster.Members = r.cluster.Name + "=" + strings.Join(r.cluster.AdvertisePeerURLs, ","+r.cluster.Name+"=")
+	}
+	cluster, inherits := r.cluster, r.flags.Changed("at") && (!r.clone || r.flags.Changed("initial-cluster"))
+	if !inherits {
+		if _, err := cluster.Founding(ctx); err != nil { // a typing error should not wait for a download
+			return err
+		}
+	}
+	q := restore.Request{Builder: b, Dir: datadir.New(r.dataDir, r.walDir), Clone: r.clone}
+	q.Seen = func(ctx context.Context, m *archive.Manifest) (*restore.Seen, error) { return a.seen(ctx, r, m) }
+	q.Cluster = func(s *restore.Restored) (f datadir.Founding, err error) {
+		if inherits {
+			if cluster, err = r.cluster.Inherit(r.flags, s.Base.ClusterName, s.Moment.Members); err != nil {
+				return f, err
+			}
+		}
+		return cluster.Founding(ctx)
+	}
 	if r.dryRun {
-		_, err = s.Database(ctx)
-	} else {
-		dir := datadir.New(r.dataDir, r.walDir)
-		err = errors.Join(dir.Found(ctx, founding, func(path string) error { return s.WriteStore(ctx, path) }, zap.NewNop()), dir.Own())
+		scratch, failed := fsutil.NewScratch(r.TempDir)
+		if failed != nil {
+			return failed
+		}
+		defer func() { err = errors.Join(source.SpaceError(err), scratch.Remove()) }()
+		q.Dir = datadir.New(scratch.Dir(), "")
+	}
+	done, err := q.Run(ctx)
+	if err == nil {
+		err = q.Dir.Own()
+	}
+	for _, text := range b.Warnings {
+		a.Warn(text)
 	}
 	if err != nil {
 		return err
 	}
-	return a.printRestored(&restored{
-		DataDir: r.dataDir, Revision: datadir.RaisedRevision(m.Revision, h.revision), SnapshotRevision: m.Revision,
-		Above: h.revision, Reason: h.reason, DryRun: r.dryRun, Resources: m.Resources,
-		Snapshot: restoredFrom{Name: m.Name, Time: m.Time, ClusterID: m.ClusterID, Objects: m.Objects()},
-	})
+	a.warnOfOthers(b.Catalog, done, r)
+	return a.printRestored(describe(done, &cluster, r), r)
 }
 
-// restoredID returns the id of a restored cluster. Members with different content would apply the same writes at
-// different revisions, without an error. So they get different cluster ids, and refuse each other.
-func restoredID(cluster uint64, m *archive.Manifest, above int64) uint64 {
-	var content []byte
-	for _, part := range []uint64{uint64(above), uint64(m.Revision), uint64(m.HashKV), m.RaftIndex} {
-		content = binary.BigEndian.AppendUint64(content, part)
+// warnOfOthers names what the operator may not expect: writes that a snapshot lacks, and a cluster that runs.
+func (a *app) warnOfOthers(c *catalog.Catalog, done *restore.Restored, r *restoration) {
+	if !r.flags.Changed("at") {
+		for _, left := range done.LeftOut {
+			a.Warn(left.String())
+		}
 	}
-	return founding.DerivedID(cluster, content)
-}
-
-// printRestoredFrom says which snapshot is restored, before the work begins.
-func (a *app) printRestoredFrom(m *archive.Manifest) error {
-	if a.Output != cli.FormatTable {
-		return nil
+	if running, end := c.Running(); running != nil && !r.clone {
+		a.Warn(fmt.Sprintf("make sure that %s is stopped: it stored its log at %s. While it does, the restored cluster stores no backups there. "+
+			"For a copy, restore with --clone. To add a node to a cluster that runs, let it join with an empty directory",
+			running, catalog.ShowTime(end.Time)))
 	}
-	taken, cluster := timeOf(m), clusterOf(m)
-	if !m.Time.IsZero() && m.Time.Before(time.Now()) {
-		taken += ", " + cli.Age(m.Time) + " ago"
-	}
-	for _, member := range m.Members {
-		cluster += ", member " + cmp.Or(member.Name, member.ID.String())
-	}
-	return cli.Table{Rows: [][]string{
-		{"Snapshot:", m.Name}, {"Time:", taken}, {"Cluster:", cluster}, {"Objects:", strconv.FormatInt(m.Objects(), 10)}, {},
-	}}.Write(a.Out)
-}
-
-func (a *app) printRestored(r *restored) error {
-	if a.Output != cli.FormatTable {
-		return a.Print(r, cli.Table{})
-	}
-	return a.printStore(r, "snapshot")
-}
-
-// printStore lists the objects of a restored store, and says where it continues.
-func (a *app) printStore(r *restored, what string) error {
-	t := cli.Table{Header: []string{"RESOURCE", "OBJECTS"}}
-	for _, resource := range r.Resources {
-		t.Rows = append(t.Rows, []string{cli.ResourceName(resource.Group, resource.Resource), strconv.FormatInt(resource.Objects, 10)})
-	}
-	if err := t.Write(a.Out); err != nil {
-		return err
-	}
-	verb := "was restored to"
-	if r.DryRun {
-		verb = "would be restored to"
-	}
-	_, err := fmt.Fprintf(a.Out, `
-The %s of revision %d %s %s.
-Its store continues at revision %d, which is above %d (%s).
-`, what, r.SnapshotRevision, verb, r.DataDir, r.Revision, r.Above, r.Reason)
-	return err
 }

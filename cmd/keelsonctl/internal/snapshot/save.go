@@ -7,14 +7,15 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"path/filepath"
 
 	"github.com/jonboulle/clockwork"
 	"github.com/spf13/cobra"
 
 	"keelson.io/keelson/cmd/keelsonctl/internal/source"
+	"keelson.io/keelson/internal/fsutil"
 	"keelson.io/keelson/sqlstore/archive"
+	"keelson.io/keelson/sqlstore/archive/timeline"
 )
 
 func (a *app) snapshotSave(p *source.Places) *cobra.Command {
@@ -50,7 +51,7 @@ as after a start without its data.`,
 				return err
 			}
 			removed, left, err := archive.PruneAndReport(cmd.Context(), place, archive.PruneOptions{
-				ClusterID: m.ClusterID, Policy: policy, Verified: m.Name, Clock: clockwork.NewRealClock(),
+				ClusterID: m.ClusterID, Policy: policy, Verified: m.Name, Clock: clockwork.NewRealClock(), Log: timeline.DefaultRetention,
 			})
 			for _, s := range removed {
 				_, _ = fmt.Fprintln(a.Err, "removed", s.Name)
@@ -84,12 +85,12 @@ func (a *app) saveSnapshot(ctx context.Context, place archive.Place, format arch
 	if err != nil {
 		return nil, err
 	}
-	temporary, err := os.MkdirTemp(dir, "keelsonctl-")
+	temporary, err := fsutil.NewScratch(dir)
 	if err != nil {
 		return nil, err
 	}
-	defer func() { err = errors.Join(err, os.RemoveAll(temporary)) }()
-	path := filepath.Join(temporary, "db")
+	defer func() { err = errors.Join(err, temporary.Remove()) }()
+	path := filepath.Join(temporary.Dir(), "db")
 	if format == archive.FormatNative {
 		err = source.DownloadNative(ctx, a.Env, client, path)
 	} else {

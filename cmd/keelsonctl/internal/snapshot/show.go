@@ -25,7 +25,8 @@ func (a *app) snapshotList(p *source.Places) *cobra.Command {
 		Use: "ls PLACE", Short: "List the snapshots in a place, the oldest first", Args: cobra.ExactArgs(1),
 		Long: `List the snapshots in a place, the oldest first.
 
-If the place has a log, its periods follow. Every moment of a restorable period can
+If there is a stored log, its timelines follow as a tree, and then its periods.
+Every moment of a restorable period can
 be restored. In a gap, after a fork, and where the log is late, only snapshots can.
 The periods come from the names of files: "snapshot verify --log" reads them.`,
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -143,7 +144,7 @@ func (a *app) printManifest(m *archive.Manifest) error {
 		fields.Rows = append(fields.Rows, []string{"Recipient:", r})
 	}
 	for _, e := range m.Encryption {
-		by := metadata.Encryption{Provider: e.Provider, Version: e.Version, Key: e.Key}
+		by := metadata.Encryption{Provider: e.Provider, Version: e.Version, Key: e.Key, Cut: e.Cut}
 		fields.Rows = append(fields.Rows, []string{"Encrypted:", fmt.Sprintf("%d objects by %s", e.Objects, by)})
 	}
 	if err := fields.Write(a.Out); err != nil {

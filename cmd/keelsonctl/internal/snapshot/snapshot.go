@@ -21,10 +21,10 @@ func NewCommand(env *cli.Env) *cobra.Command {
 		Short: "Save, check, compare and restore snapshots",
 		Long: `Save, check, compare and restore snapshots.
 
-PLACE is a directory, or a folder of an S3 bucket as s3://BUCKET/FOLDER.
+PLACE is a backup location: a directory, or a folder of an S3 bucket as s3://BUCKET/FOLDER.
 SNAPSHOT is one of:
   PLACE/NAME     a name that "snapshot ls PLACE" prints
-  PLACE/latest   the newest snapshot in a place, unless the choice is ambiguous
+  PLACE/latest   the newest snapshot of the latest cluster; "restore" adds the stored log
   FILE           a file or an S3 object from "etcdctl snapshot save" or VACUUM INTO,
                  also compressed by gzip, zstd or zip
 
@@ -33,6 +33,6 @@ AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY.`,
 	}
 	p := source.AddS3Flags(a.Env, cmd.PersistentFlags())
 	cmd.AddCommand(a.snapshotSave(p), a.snapshotList(p), a.snapshotStatus(p), a.snapshotVerify(p), a.snapshotDiff(p),
-		a.snapshotPrune(p), a.snapshotRestore(p), a.snapshotPromote(p))
+		a.snapshotPrune(p), a.snapshotRestore(p), a.snapshotRehearse(p), a.snapshotPromote(p))
 	return cmd
 }

@@ -10,7 +10,7 @@ import (
 	"strings"
 
 	"keelson.io/keelson/cmd/keelsonctl/versions"
-	"keelson.io/keelson/internal/backup/restore"
+	"keelson.io/keelson/internal/backup/catalog"
 	"keelson.io/keelson/sqlstore/archive"
 )
 
@@ -19,8 +19,8 @@ type Backup struct {
 	*archive.Manifest
 	place string
 	// Log is nil for a snapshot.
-	Log *restore.Segment
-	all *restore.Backups
+	Log *catalog.Segment
+	all *catalog.Catalog
 }
 
 // Begins returns the revision of the snapshot.
@@ -44,7 +44,7 @@ func (o *Flags) Backups(ctx context.Context, arg string) ([]Backup, error) {
 	var all []Backup
 	segments := found.Segments()
 	for _, m := range slices.Backward(found.Snapshots) {
-		if i := slices.IndexFunc(segments, func(s restore.Segment) bool { return s.Base == m }); i >= 0 {
+		if i := slices.IndexFunc(segments, func(s catalog.Segment) bool { return s.Base == m }); i >= 0 {
 			end := *m
 			end.Revision, end.Time = segments[i].Revision, segments[i].Time
 			all = append(all, Backup{Manifest: &end, Log: &segments[i], all: found})

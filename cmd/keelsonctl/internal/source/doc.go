@@ -15,7 +15,5 @@
 // A file of etcd is then converted, and one of an older release upgraded. Flags.Open (open.go) returns the versions of
 // objects instead, and asks a running member for them without a copy.
 //
-// The package writes only temporary files, and removes them.
-//
-// Allowed imports: cli, connect, versions, and no command.
+// The package writes only temporary files, in a fsutil.Scratch, and removes them.
 package source

@@ -25,17 +25,22 @@ import (
 type Places struct {
 	env *cli.Env
 	s3  archive.S3
-	// identityFiles are read once, because one may be a pipe.
+	// identities are those of identityFiles. A pipe can be read only once.
 	identityFiles []string
 	identities    *archive.Identities
-	read          sync.Once
-	unreadable    error
+	reading       sync.Mutex
+	session       archive.Session
 	encryptTo     []string
 }
 
 // AddS3Flags adds the flags that say how to reach an S3 server, and how to decrypt backups.
 func AddS3Flags(a *cli.Env, flags *pflag.FlagSet) *Places {
 	p := &Places{env: a}
+	var told sync.Once
+	p.session.Patience = archive.DefaultPatience
+	p.session.Waiting = func(status string) {
+		told.Do(func() { a.Warn(fmt.Sprintf("waiting for the S3 server, which answers %q", status)) })
+	}
 	flags.StringVar(&p.s3.Endpoint, "s3-endpoint", "s3.amazonaws.com", "URL of the S3 server.")
 	flags.StringVar(&p.s3.Region, "s3-region", "", "Region of the bucket. Most servers other than Amazon's need none.")
 	flags.StringVar(&p.s3.CAFile, "s3-ca-file", "", "File of the authority that signed the S3 server's certificate.")
@@ -60,12 +65,33 @@ func (p *Places) open(ctx context.Context, location archive.Location) (archive.P
 		return nil, errors.New("--encrypt-to is empty: give a public key of age, or leave the flag out to store without encryption")
 	}
 	location.EncryptTo = strings.Join(p.encryptTo, ",")
-	p.read.Do(func() { p.identities, p.unreadable = archive.ReadIdentities(p.identityFiles...) })
-	if location.Identities = p.identities; p.unreadable != nil {
-		return nil, fmt.Errorf("--identity: %w", p.unreadable)
+	if err := p.readIdentities(); err != nil {
+		return nil, fmt.Errorf("--identity: %w", err)
 	}
+	location.Identities, location.Session = p.identities, &p.session
 	return location.OpenContext(ctx, clockwork.NewRealClock())
 }
+
+// readIdentities reads the private keys. It does so again if all are in files, where they may have been replaced.
+func (p *Places) readIdentities() error {
+	p.reading.Lock()
+	defer p.reading.Unlock()
+	isOther := func(path string) bool {
+		info, err := os.Stat(path)
+		return err != nil || !info.Mode().IsRegular()
+	}
+	if p.identities != nil && slices.ContainsFunc(p.identityFiles, isOther) {
+		return nil
+	}
+	identities, err := archive.ReadIdentities(p.identityFiles...)
+	if err == nil {
+		p.identities = identities
+	}
+	return err
+}
+
+// NeverWait is for a command that has its own pauses after a failure. It must be called before a place is opened.
+func (p *Places) NeverWait() { p.session.Patience = 0 }
 
 // Open returns the place that an argument names.
 func (p *Places) Open(ctx context.Context, arg string) (archive.Place, error) {

@@ -4,25 +4,61 @@
 package source
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"os"
+	"path/filepath"
 	"strings"
+	"time"
 
-	"keelson.io/keelson/internal/backup/restore"
+	"keelson.io/keelson/internal/backup/catalog"
 	"keelson.io/keelson/sqlstore/archive"
 )
 
-// Survey lists the snapshots and the log of the place that an argument names.
-func (p *Places) Survey(ctx context.Context, arg string) (*restore.Backups, error) {
+// OpenLocation is OpenExisting for an argument that is PLACE or PLACE/latest.
+func (p *Places) OpenLocation(ctx context.Context, arg string) (archive.Place, error) {
 	if info, err := os.Stat(arg); err == nil && !info.IsDir() {
-		return nil, fmt.Errorf("%s is a file, and has one moment: name the place that has the snapshots and the log", arg)
-	} else if err != nil {
-		arg = strings.TrimSuffix(arg, "/"+archive.LatestName)
+		return nil, fmt.Errorf("%s is a file, and has one moment: name the backup location that has the snapshots and the log", arg)
+	} else if dir, name := filepath.Split(arg); err != nil && name == archive.LatestName {
+		arg = cmp.Or(dir, ".")
 	}
-	place, err := p.OpenExisting(ctx, arg)
+	return p.OpenExisting(ctx, arg)
+}
+
+// Survey lists the snapshots and the log of the backup location that an argument names.
+func (p *Places) Survey(ctx context.Context, arg string) (*catalog.Catalog, error) {
+	place, err := p.OpenLocation(ctx, arg)
 	if err != nil {
 		return nil, err
 	}
-	return restore.Survey(ctx, place)
+	return catalog.Read(ctx, place, time.Now())
+}
+
+// NamesLatest says whether an argument is PLACE/latest. A file of that name is itself.
+func NamesLatest(arg string) bool {
+	_, err := os.Lstat(arg)
+	dir, name := filepath.Split(arg)
+	return err != nil && name == archive.LatestName && !strings.EqualFold(dir, s3Scheme)
+}
+
+// findLatest returns the newest snapshot of the latest timeline. In a bucket without manifests, an object may have
+// that name.
+func findLatest(ctx context.Context, place archive.Place) (*archive.Source, error) {
+	c, err := catalog.Read(ctx, place, time.Now())
+	if err != nil {
+		return nil, err
+	}
+	if len(c.Timelines)+len(c.Unusable) == 0 {
+		return archive.FindObject(ctx, place, archive.LatestName)
+	}
+	t, err := c.Latest(0)
+	if err != nil {
+		return nil, err
+	}
+	source, err := archive.Find(ctx, place, c.NewestOf(t).Name, time.Now())
+	if err == nil {
+		source.Warnings = append(source.Warnings, c.Doubts(t)...)
+	}
+	return source, err
 }

@@ -13,8 +13,10 @@ import (
 	"github.com/jonboulle/clockwork"
 
 	"keelson.io/keelson/cmd/keelsonctl/versions"
+	"keelson.io/keelson/internal/backup/catalog"
 	"keelson.io/keelson/internal/backup/restore"
 	"keelson.io/keelson/sqlstore/archive"
+	"keelson.io/keelson/sqlstore/past"
 	"keelson.io/keelson/sqlstore/sqldb"
 )
 
@@ -24,15 +26,15 @@ const maxWindows = 3
 // replayed is the Source in a place. It replays the part of the log that a question needs.
 type replayed struct {
 	flags   *Flags
-	backups *restore.Backups
+	backups *catalog.Catalog
 	windows []*window // the one that was used last is the last
 }
 
 // window is a store that was replayed.
 type window struct {
 	*versions.Store
-	plan  *restore.Plan
-	built *restore.Result
+	plan  *catalog.Plan
+	built *restore.Built
 }
 
 // namesPlace says whether the argument of --snapshot is a place. In S3, a place is what is no snapshot and has some.
@@ -60,10 +62,10 @@ func (o *Flags) openPlace(ctx context.Context) (Source, error) {
 }
 
 // openWindow builds the store of a plan in a temporary folder.
-func (o *Flags) openWindow(ctx context.Context, plan *restore.Plan) (*window, error) {
+func (o *Flags) openWindow(ctx context.Context, plan *catalog.Plan) (*window, error) {
 	w := &window{plan: plan}
 	file, err := o.temporaryStore(ctx, func(_, path string) (err error) {
-		w.built, err = plan.Build(ctx, path)
+		w.built, err = (&restore.Builder{Plan: plan, History: &past.KeepAll}).Build(ctx, path)
 		return err
 	})
 	for _, text := range plan.Warnings {
@@ -79,8 +81,9 @@ func (o *Flags) openWindow(ctx context.Context, plan *restore.Plan) (*window, er
 }
 
 // window returns a store that has what a plan asks for.
-func (r *replayed) window(ctx context.Context, plan *restore.Plan) (w *window, err error) {
-	if i := slices.IndexFunc(r.windows, func(w *window) bool { return w.plan.Includes(plan, w.built) }); i >= 0 {
+func (r *replayed) window(ctx context.Context, plan *catalog.Plan) (w *window, err error) {
+	includes := func(w *window) bool { return w.plan.Includes(plan, w.built.Base, w.built.Index, w.built.Revision) }
+	if i := slices.IndexFunc(r.windows, includes); i >= 0 {
 		w = r.windows[i]
 		r.windows = slices.Delete(r.windows, i, i+1)
 	} else if w, err = r.flags.openWindow(ctx, plan); err != nil {
@@ -94,15 +97,15 @@ func (r *replayed) window(ctx context.Context, plan *restore.Plan) (w *window, e
 
 // Read implements Source.
 func (r *replayed) Read(ctx context.Context, q versions.Query, fn func(versions.Version) error) (versions.Period, error) {
-	var since *restore.Moment
-	var until restore.Moment
+	var since *catalog.Moment
+	var until catalog.Moment
 	if q.Since != versions.Newest {
-		since = &restore.Moment{Revision: q.Since.Revision, Time: q.Since.Time}
+		since = &catalog.Moment{Revision: q.Since.Revision, Time: q.Since.Time}
 	}
 	if q.Until != versions.Newest {
-		until = restore.Moment{Revision: q.Until.Revision, Time: q.Until.Time}
+		until = catalog.Moment{Revision: q.Until.Revision, Time: q.Until.Time}
 	}
-	plan, err := r.backups.Window(ctx, since, until, r.flags.timeline)
+	plan, err := r.backups.Window(since, until, r.flags.timeline)
 	if err != nil {
 		return versions.Period{}, err
 	}
@@ -120,7 +123,7 @@ func (r *replayed) Prefixes(ctx context.Context, expected string) ([]string, err
 		if id := r.flags.timeline; m.Objects() == 0 || id != 0 && id != m.Timeline {
 			continue
 		}
-		if plan, err := r.backups.Plan(ctx, restore.Moment{Index: m.RaftIndex}, m.Timeline); err == nil {
+		if plan, err := r.backups.Plan(ctx, catalog.Moment{Index: m.RaftIndex}, m.Timeline); err == nil {
 			if w, err := r.window(ctx, plan); err == nil {
 				return w.Prefixes(ctx, expected)
 			}

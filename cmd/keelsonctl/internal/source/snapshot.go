@@ -79,7 +79,12 @@ func (p *Places) find(ctx context.Context, arg string) (*archive.Source, error) 
 	if err != nil {
 		return nil, err
 	}
-	source, err := archive.Find(ctx, place, name, time.Now())
+	var source *archive.Source
+	if name == archive.LatestName {
+		source, err = findLatest(ctx, place)
+	} else {
+		source, err = archive.Find(ctx, place, name, time.Now())
+	}
 	if errors.Is(err, fs.ErrNotExist) {
 		others, _ := archive.Others(ctx, place) // they only add to the error
 		if name == archive.LatestName && len(others) > 0 {

@@ -7,12 +7,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"path/filepath"
 
 	"github.com/jonboulle/clockwork"
 
 	"keelson.io/keelson/cmd/datadir"
+	"keelson.io/keelson/internal/fsutil"
 	"keelson.io/keelson/raftlog/disk"
 	"keelson.io/keelson/sqlstore/backend"
 	"keelson.io/keelson/sqlstore/sqldb"
@@ -64,12 +64,12 @@ func CopyUnlessCurrent(member *datadir.Stopped, ctx context.Context) error {
 
 // temporaryStore has write make a database in a temporary folder.
 func (o *Flags) temporaryStore(ctx context.Context, write func(dir, path string) error) (*StoreFile, error) {
-	dir, err := os.MkdirTemp(o.TempDir, "keelsonctl-")
+	dir, err := fsutil.NewScratch(o.TempDir)
 	if err != nil {
 		return nil, err
 	}
-	file := &StoreFile{Path: filepath.Join(dir, "keelson.db"), Close: func() error { return os.RemoveAll(dir) }}
-	err = write(dir, file.Path)
+	file := &StoreFile{Path: filepath.Join(dir.Dir(), "keelson.db"), Close: dir.Remove}
+	err = write(dir.Dir(), file.Path)
 	if err == nil {
 		err = upgrade(ctx, file.Path)
 	}

@@ -55,7 +55,7 @@ func (r Role) Load(clock clockwork.Clock) (*Keys, error) {
 	client := &http.Client{Transport: transport, CheckRedirect: func(*http.Request, []*http.Request) error {
 		return http.ErrUseLastResponse // the token is for this service only
 	}}
-	return &Keys{clock: clock, fetch: func(ctx context.Context) (credentials.Value, error) {
+	return &Keys{clock: clock, held: new(held), from: r.Kind + " " + endpoint, fetch: func(ctx context.Context) (credentials.Value, error) {
 		provider := &credentials.IAM{Client: client, Endpoint: endpoint, Region: r.Region}
 		value, err := provider.RetrieveWithCredContext(&credentials.CredContext{Context: ctx})
 		if refusal, ok := errors.AsType[credentials.ErrorResponse](err); ok { // its message may repeat the token

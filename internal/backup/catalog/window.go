@@ -1,27 +1,25 @@
 // Copyright 2026 The keelson Authors
 // SPDX-License-Identifier: Apache-2.0
 
-package restore
+package catalog
 
 import (
-	"context"
 	"errors"
 	"slices"
 	"time"
 
 	"keelson.io/keelson/sqlstore/archive"
 	"keelson.io/keelson/sqlstore/archive/timeline"
-	"keelson.io/keelson/sqlstore/past"
 )
 
 // Window returns the plan of a store that has every version between two moments, as far as the period of the second one
 // reaches back. since is nil for the state at until alone, and zero for the whole period. The store may go a little
 // beyond both, and resolves times itself. Errors: as for Plan.
-func (b *Backups) Window(ctx context.Context, since *Moment, until Moment, id archive.ID) (*Plan, error) {
-	period, err := b.choose(ctx, until, id)
+func (c *Catalog) Window(since *Moment, until Moment, id archive.ID) (*Plan, error) {
+	period, err := c.choose(until, id)
 	if errors.Is(err, ErrNotCovered) && !until.Time.IsZero() {
 		// The store says whether it ends too long before the time.
-		if last, failed := b.choose(ctx, Moment{}, id); failed == nil && side(last, until) > 0 {
+		if last, failed := c.choose(Moment{}, id); failed == nil && side(last, until) > 0 {
 			period, err = last, nil
 		}
 	}
@@ -41,8 +39,7 @@ func (b *Backups) Window(ctx context.Context, since *Moment, until Moment, id ar
 	if since != nil {
 		first = *since
 	}
-	p := b.plan(period, end)
-	p.History = &past.KeepAll
+	p := c.plan(period, end)
 	if since != nil || !until.Latest() {
 		p.Bases = slices.DeleteFunc(p.Bases, func(m *archive.Manifest) bool {
 			early := m.Revision <= first.Revision || !first.Time.IsZero() && m.Time.Add(disorder).Before(first.Time)
@@ -52,9 +49,10 @@ func (b *Backups) Window(ctx context.Context, since *Moment, until Moment, id ar
 	return p, nil
 }
 
-// Includes says whether the store of a plan has all that the store of another one would have.
-func (p *Plan) Includes(other *Plan, built *Result) bool {
-	return p.period == other.period && built.Base.RaftIndex <= other.Bases[0].RaftIndex && built.reached(other.Until)
+// Includes says whether the store that was made by a plan, from a base up to an entry and its revision, has all that
+// the store of another plan would have.
+func (p *Plan) Includes(other *Plan, base *archive.Manifest, index uint64, revision int64) bool {
+	return p.period == other.period && base.RaftIndex <= other.Bases[0].RaftIndex && other.Until.ReachedBy(index, revision)
 }
 
 // Segment is the log from a snapshot to the next one, or to the end of its period.
@@ -69,9 +67,8 @@ type Segment struct {
 }
 
 // Segments returns the segments of all periods.
-func (b *Backups) Segments() (all []Segment) {
-	for i := range b.periods {
-		p := &b.periods[i]
+func (c *Catalog) Segments() (all []Segment) {
+	for _, p := range periodsOf(c.Timelines) {
 		for k, m := range p.Snapshots {
 			s := Segment{Base: m, Revision: lastRevision(p), Time: p.To().Time, period: p, last: p.To().Index}
 			if k+1 < len(p.Snapshots) {
@@ -87,8 +84,8 @@ func (b *Backups) Segments() (all []Segment) {
 }
 
 // PlanOf returns the plan of a store that has every version of a segment.
-func (b *Backups) PlanOf(s *Segment) *Plan {
-	p := b.plan(s.period, Moment{Index: s.Base.RaftIndex})
-	p.Until, p.History = Moment{Index: s.last}, &past.KeepAll
+func (c *Catalog) PlanOf(s *Segment) *Plan {
+	p := c.plan(s.period, Moment{Index: s.Base.RaftIndex})
+	p.Until = Moment{Index: s.last}
 	return p
 }

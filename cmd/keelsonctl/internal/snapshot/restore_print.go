@@ -1,0 +1,209 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package snapshot
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"path"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"keelson.io/keelson/cmd/keelsonctl/internal/cli"
+	"keelson.io/keelson/cmd/keelsonctl/internal/founding"
+	"keelson.io/keelson/internal/backup/catalog"
+	"keelson.io/keelson/internal/backup/restore"
+	"keelson.io/keelson/sqlstore/archive"
+)
+
+// restored is the result of snapshot restore.
+type restored struct {
+	DataDir string `json:"data_dir"`
+	// Revision is the restored store's, and SnapshotRevision that of the moment.
+	Revision         int64              `json:"revision"`
+	SnapshotRevision int64              `json:"snapshot_revision"`
+	Above            int64              `json:"above"`
+	Reason           string             `json:"reason"`
+	DryRun           bool               `json:"dry_run,omitempty"`
+	Resources        []archive.Resource `json:"resources"`
+	Snapshot         restoredFrom       `json:"snapshot"`
+	Moment           reachedMoment      `json:"moment"`
+	Replayed         uint64             `json:"replayed_entries"`
+	Hashes           int                `json:"compared_hashes"`
+	LeftOut          []catalog.LeftOut  `json:"left_out"`
+	// ClusterID and InitialCluster are those of the new cluster.
+	ClusterID      archive.ID `json:"cluster_id"`
+	InitialCluster string     `json:"initial_cluster"`
+	*restore.Notes
+
+	base    *archive.Manifest
+	several bool
+}
+
+// restoredFrom names the snapshot of a restore. What is not known of a file without a manifest is left out.
+type restoredFrom struct {
+	Name      string     `json:"name"`
+	Time      time.Time  `json:"time,omitzero"`
+	ClusterID archive.ID `json:"cluster_id,omitzero"`
+	Objects   int64      `json:"objects"`
+}
+
+// reachedMoment is the last entry of a restored store.
+type reachedMoment struct {
+	Timeline archive.ID `json:"timeline,omitzero"`
+	Index    uint64     `json:"index"`
+	Revision int64      `json:"revision"`
+	Time     time.Time  `json:"time"`
+	HashKV   uint32     `json:"hash_kv"`
+}
+
+// describe returns the result of a restore.
+func describe(s *restore.Restored, c *founding.Cluster, r *restoration) *restored {
+	return &restored{
+		DataDir: r.dataDir, Revision: s.Continues(), SnapshotRevision: s.Revision, Above: s.Height.Revision, Reason: s.Height.Reason,
+		DryRun: r.dryRun, Resources: s.Moment.Resources,
+		Snapshot: restoredFrom{Name: s.Base.Name, Time: s.Base.Time, ClusterID: s.Base.ClusterID, Objects: s.Base.Objects()},
+		Moment:   reachedMoment{Timeline: s.Timeline, Index: s.Index, Revision: s.Revision, Time: s.Time.UTC(), HashKV: s.Moment.HashKV},
+		Replayed: s.Index - s.Base.RaftIndex, Hashes: s.Hashes, LeftOut: append([]catalog.LeftOut{}, s.LeftOut...),
+		ClusterID: archive.ID(s.Founding.ClusterID), InitialCluster: c.Members, Notes: s.Notes,
+		base: s.Base, several: len(s.Founding.Founders) > 1,
+	}
+}
+
+// head returns the rows that say what was restored.
+func (out *restored) head() cli.Table {
+	ago := func(t time.Time) string {
+		if t.IsZero() || t.After(time.Now()) {
+			return ""
+		}
+		return ", " + cli.Age(t) + " ago"
+	}
+	m, cluster := out.Moment, clusterOf(out.base)
+	for _, member := range out.base.Members {
+		cluster += ", member " + cmp.Or(member.Name, member.ID.String())
+	}
+	objects := archive.Content{Resources: out.Resources}
+	rows := [][]string{
+		{"Snapshot:", out.base.Name}, {"Time:", timeOf(out.base) + ago(out.base.Time)}, {"Cluster:", cluster},
+		{"Objects:", strconv.FormatInt(objects.Objects(), 10)},
+	}
+	if m.Timeline != 0 {
+		replayed := fmt.Sprint(out.Replayed, " entries")
+		if out.Hashes > 0 {
+			replayed += fmt.Sprintf("; the store matches %d hashes that the cluster has recorded", out.Hashes)
+		}
+		rows = append(rows, []string{"Timeline:", m.Timeline.String()}, []string{"Replayed:", replayed},
+			[]string{"Moment:", fmt.Sprintf("entry:%d, rev:%d, %s%s", m.Index, m.Revision, catalog.ShowTime(m.Time), ago(m.Time))})
+	}
+	return cli.Table{Rows: append(rows, []string{"Restored:", fmt.Sprintf("the new cluster %s, %s", out.ClusterID, out.InitialCluster)}, nil)}
+}
+
+func (a *app) printRestored(out *restored, r *restoration) error {
+	if a.Output != cli.FormatTable {
+		return a.Print(out, cli.Table{})
+	}
+	objects := cli.Table{Header: []string{"RESOURCE", "OBJECTS"}}
+	for _, resource := range out.Resources {
+		objects.Rows = append(objects.Rows, []string{cli.ResourceName(resource.Group, resource.Resource), strconv.FormatInt(resource.Objects, 10)})
+	}
+	if err := errors.Join(out.head().Write(a.Out), objects.Write(a.Out)); err != nil {
+		return err
+	}
+	what, verb := "snapshot", "was"
+	if r.flags.Changed("at") || out.Replayed > 0 {
+		what = "state"
+	}
+	if out.DryRun {
+		verb = "would be"
+	}
+	text := fmt.Sprintf("\nThe %s of revision %d %s restored to %s.\nIts store continues at revision %d, which is above %d (%s).\n",
+		what, out.SnapshotRevision, verb, out.DataDir, out.Revision, out.Above, out.Reason)
+	for _, left := range out.LeftOut {
+		if r.flags.Changed("at") { // else it was a warning
+			text += left.String() + ".\n"
+		}
+	}
+	if _, err := io.WriteString(a.Out, text); err != nil || r.clone {
+		return err
+	}
+	notes := *out.Notes
+	if out.Moment.Timeline == 0 {
+		notes.Changed, notes.Incomplete = nil, "" // no log tells
+	}
+	if err := printNotes(a.Out, &notes); err != nil || out.DryRun {
+		return err
+	}
+	_, err := fmt.Fprintf(a.Out, `
+Next:
+  - Stop all members of the old cluster that still run.
+  - %s
+  - Restart each kube-apiserver, kube-controller-manager and kube-scheduler, and then the kubelets.
+`, out.howToStart(r))
+	return err
+}
+
+// howToStart says what the other members need.
+func (out *restored) howToStart(r *restoration) string {
+	const same = "    Each must print the cluster %s: members of different moments refuse each other."
+	switch m := out.Moment; {
+	case out.several && m.Timeline != 0 && (r.flags.Changed("at") || out.Replayed > 0):
+		return fmt.Sprintf("Restore each other member with --timeline %s --at entry:%d, then start all.\n"+same, m.Timeline, m.Index, out.ClusterID)
+	case out.several:
+		return fmt.Sprintf("Restore each other member from the snapshot %s, then start all.\n"+same, out.base.Name, out.ClusterID)
+	case r.cluster.Alone:
+		return "Start this member. Start the others with --auto-join and empty directories: they join it."
+	}
+	return "Start this member."
+}
+
+// printNotes lists what may differ between the store and the world outside it.
+func printNotes(w io.Writer, n *restore.Notes) error {
+	const few = 50
+	// A node changes its status all the time, and must not push the rest out of the list.
+	changed := slices.Clone(n.Changed)
+	routine := func(c restore.Change) int {
+		if c.Resource == "nodes" && c.What == "changed" {
+			return 1
+		}
+		return 0
+	}
+	slices.SortStableFunc(changed, func(a, b restore.Change) int { return routine(a) - routine(b) })
+	t := cli.Table{Header: []string{"RESOURCE", "NAME", "AFTER THE MOMENT"}}
+	for _, c := range changed[:min(len(changed), few)] {
+		t.Rows = append(t.Rows, []string{c.Resource, path.Join(c.Namespace, c.Name), c.What})
+	}
+	var rest strings.Builder
+	if len(changed) > 0 {
+		if _, err := fmt.Fprint(w, "\nThese objects went back, but machines, disks and jobs did not. Compare them; a CronJob may run again.\n"); err != nil {
+			return err
+		}
+		if err := t.Write(w); err != nil {
+			return err
+		}
+	} else if n.Incomplete == "" && n.Changed != nil {
+		rest.WriteString("\nThe stored log has no later change of a node, a volume or a CronJob.\n")
+	}
+	if len(changed) > few {
+		fmt.Fprintf(&rest, "and %d more, which -o json lists\n", len(changed)-few)
+	}
+	if n.Incomplete != "" {
+		fmt.Fprintf(&rest, "\nNot all later changes of nodes, volumes and CronJobs are known: %s\n", n.Incomplete)
+	}
+	if n.Unchecked != "" {
+		fmt.Fprintf(&rest, "\nLook for namespaces that are Terminating before you start kube-controller-manager. Not all could be read: %s\n", n.Unchecked)
+	}
+	for _, ns := range n.Terminating {
+		keep := "restore an earlier moment: it began before the replayed period"
+		if ns.Before != 0 {
+			keep = fmt.Sprintf("restore --at rev:%d", ns.Before)
+		}
+		fmt.Fprintf(&rest, "\nThe deletion of the namespace %q had begun, and Kubernetes will finish it. To keep the namespace, %s.\n", ns.Name, keep)
+	}
+	_, err := io.WriteString(w, rest.String())
+	return err
+}

@@ -1,0 +1,18 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+// Package catalog says what a backup location has, and what a restore must read to reach a moment. Restores, readers
+// of objects, the standby, a leader and a member without data all ask it, so they all get the same answer.
+//
+//	Read, ReadRecent   list a location (catalog.go)
+//	Timelines          the tree of its timelines, each with its parent and its cause (tree.go)
+//	Latest             the timeline that "latest" means (latest.go)
+//	Highest            the highest revision that clients may have seen (catalog.go)
+//	Plan               the snapshots and the entries of a moment (plan.go), also of a time (clock.go)
+//	LeftOut            the stored writes that a moment lacks (leftout.go)
+//
+// What always holds:
+//   - A moment is reached exactly, or the error names the nearest ones that can be.
+//   - No clone is chosen, and no side of a fork, unless the caller names its timeline.
+//   - The package only reads, and needs a private key only to resolve a time.
+package catalog

@@ -1,0 +1,230 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package catalog
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"keelson.io/keelson/sqlstore/archive"
+	"keelson.io/keelson/sqlstore/archive/timeline"
+)
+
+// # What "latest" means
+//
+// "latest" is the last stored write of the only timeline that no other one has succeeded. PLACE/latest and --at latest
+// restore that write. Commands that read one snapshot take the newest one of that timeline.
+//
+// A timeline succeeds another if both have grown out of one store, and the other has stored nothing since this one
+// began. The first leader of a timeline notes where the others ended (archive.Descent), so no clock decides. Only for
+// backups without such a note do the times and the revisions of the snapshots count.
+//
+// Three kinds of timelines are passed over:
+//
+//   - A clone, unless the location has nothing else.
+//   - A store that never had a key, if one with keys came after it.
+//   - The side of a fork whose log a person has dropped.
+//
+// "latest" is refused if several timelines are left: two clusters have run side by side, or one began anew without its
+// data. It is also refused if the location has a trace of something later that can't be restored.
+
+// Latest returns the timeline that "latest" means, or the one that id names. Errors: ErrNotCovered, ErrAmbiguous.
+func (c *Catalog) Latest(id archive.ID) (*Timeline, error) {
+	heads, err := c.eligible(id)
+	if err != nil {
+		return nil, err
+	}
+	if id == 0 {
+		heads = c.Heads()
+	}
+	if len(heads) > 1 {
+		return nil, ambiguous(whySeveral(heads), heads)
+	}
+	t := heads[0]
+	if err := c.hidden(t, id); err != nil {
+		return nil, Offer(err, endOf(t.periods[len(t.periods)-1]))
+	}
+	return t, nil
+}
+
+// eligible returns the timeline that id names, or for 0 all that may be chosen without a name.
+func (c *Catalog) eligible(id archive.ID) ([]*Timeline, error) {
+	if len(c.Timelines) == 0 {
+		none := fmt.Errorf("%w: %s has no snapshot with a manifest to begin from", ErrNotCovered, c.Place)
+		return nil, errors.Join(append([]error{none}, c.Unusable...)...)
+	}
+	if t := c.Timeline(id); t != nil {
+		return []*Timeline{t}, nil
+	} else if id != 0 {
+		return nil, fmt.Errorf("%w: no snapshot is of the timeline %s. The location has:%s", ErrNotCovered, id, describe(c.Timelines))
+	}
+	originals := slices.DeleteFunc(slices.Clone(c.Timelines), func(t *Timeline) bool { return t.Cluster().IsClone() })
+	if len(originals) == 0 {
+		return c.Timelines, nil
+	}
+	return originals, nil
+}
+
+// Heads returns the timelines that no other one has succeeded, without those that are passed over. A location with a
+// snapshot has at least one.
+func (c *Catalog) Heads() []*Timeline {
+	all, _ := c.eligible(0) // an empty location has no head
+	heads := slices.DeleteFunc(slices.Clone(all), func(t *Timeline) bool {
+		return slices.ContainsFunc(all, func(other *Timeline) bool { return other != t && c.replaces(other, t) })
+	})
+	if len(heads) == 0 { // the clocks contradict each other
+		return all
+	}
+	return heads
+}
+
+// replaces says whether a timeline keeps another from being a head.
+func (c *Catalog) replaces(t, other *Timeline) bool {
+	switch {
+	case other.IsEmpty() && !t.Related(other):
+		return !t.IsEmpty() && !other.began().After(t.End().Time) || t.IsEmpty() && t.began().After(other.began())
+	case !t.Related(other):
+		return false
+	case c.succeeds(t, other):
+		return true
+	}
+	dropped := other.ID != 0 && len(other.Files) == 0 && len(t.Files) > 0
+	return dropped && !c.succeeds(other, t)
+}
+
+// succeeds says whether a timeline came after a related one, which has stored nothing since.
+func (c *Catalog) succeeds(t, other *Timeline) bool {
+	end, ended := t.End(), other.End()
+	if last, noted := t.tookOver(other); noted {
+		return ended.Index <= last
+	}
+	if _, noted := other.tookOver(t); noted || end.Revision < ended.Revision {
+		return false
+	}
+	// A time in the future is that of a wrong clock. A manifest has whole seconds.
+	notAfter := func(limit time.Time) bool {
+		return ended.Time.After(c.now) || !ended.Time.After(limit.Add(time.Second))
+	}
+	if t.Cluster() == other.Cluster() && (t.ID == 0 || other.ID == 0) { // a person has saved snapshots beside the log
+		return end.Revision > ended.Revision && notAfter(end.Time) || end.Revision == ended.Revision && t.laterThan(other)
+	}
+	return notAfter(t.began()) && (end.Revision > ended.Revision || t.began().After(other.began()))
+}
+
+// laterThan orders two timelines of one cluster that end with the same revision.
+func (t *Timeline) laterThan(other *Timeline) bool {
+	if a, b := t.End().Index, other.End().Index; a != b {
+		return a > b
+	}
+	return t.ID > other.ID || t.ID == other.ID && t.Newest().Name > other.Newest().Name
+}
+
+// Rival returns a timeline that ran before t and went on beside it, or nil. Then t may be a copy that nobody has
+// declared.
+func (c *Catalog) Rival(t *Timeline) *Timeline {
+	for _, head := range c.Heads() {
+		_, before := t.tookOver(head)
+		_, after := head.tookOver(t)
+		if head != t && head.Related(t) && !c.succeeds(head, t) && (before || !after && head.began().Before(t.began())) {
+			return head
+		}
+	}
+	return nil
+}
+
+// whySeveral says why several timelines are heads.
+func whySeveral(heads []*Timeline) string {
+	last := heads[len(heads)-1]
+	switch {
+	case last.IsEmpty():
+		return "the newest backup is empty, and an older one is not"
+	case slices.ContainsFunc(heads, func(t *Timeline) bool { return !t.Related(last) }):
+		return "the newest backup may be of another store than an older one: keep only one cluster's backups in a location"
+	}
+	return "the history has forked: two clusters have run side by side, or one has lost writes. " +
+		"To settle it, stop the wrong one, and remove its log by keelsonctl snapshot prune --drop-log"
+}
+
+func ambiguous(why string, timelines []*Timeline) error {
+	return fmt.Errorf("%w: %s\nName one of these:%s", ErrAmbiguous, why, describe(timelines))
+}
+
+// describe returns a line for each of the last timelines, with the words that name it in a command.
+func describe(timelines []*Timeline) (lines string) {
+	const few = 10
+	for _, t := range timelines[max(len(timelines)-few, 0):] {
+		how, from, to := "--timeline "+t.ID.String(), t.Snapshots[0], t.End()
+		if t.ID == 0 {
+			how = "the snapshot " + t.Newest().Name
+		}
+		lines += fmt.Sprintf("\n  %s: %s, from rev:%d (%s) to rev:%d (%s, entry:%d)",
+			how, t, from.Revision, ShowTime(from.Time), to.Revision, ShowTime(to.Time), to.Index)
+	}
+	return lines
+}
+
+// String describes the cluster of a timeline for people.
+func (t *Timeline) String() string {
+	text := fmt.Sprintf("the cluster %s of %s", t.Cluster(), strings.Join(t.Members(), ", "))
+	if cause := t.Cause(); cause != "" {
+		text += " (" + string(cause) + ")"
+	}
+	return text
+}
+
+// hidden returns an error if files or snapshots that can't be used are later than a timeline.
+func (c *Catalog) hidden(t *Timeline, id archive.ID) error {
+	end := t.End()
+	for _, f := range c.Orphans() {
+		if id == 0 && (f.Time.After(end.Time) || f.Revision > end.Revision) {
+			return fmt.Errorf("%w: the timeline %s has later entries, up to %s, and no snapshot that they continue",
+				ErrNotCovered, f.After.Timeline, ShowTime(f.Time))
+		}
+	}
+	for i, s := range c.Unread {
+		if s.Time.After(end.Time) || s.Name > t.Newest().Name && len(t.Files) == 0 {
+			return fmt.Errorf("%w: the snapshot %s is later than all that can be read: %w", ErrNotCovered, s.Name, c.Unusable[i])
+		}
+	}
+	return nil
+}
+
+// Doubts returns what a person should know who takes a timeline for the latest.
+func (c *Catalog) Doubts(t *Timeline) (texts []string) {
+	for _, err := range c.Unusable {
+		texts = append(texts, "a snapshot is not used: "+err.Error())
+	}
+	for _, name := range c.onlyData {
+		if name > t.Newest().Name {
+			texts = append(texts, name+" is newer than the latest snapshot, but has no manifest")
+		}
+	}
+	for _, m := range c.onlyManifest {
+		if m.Name > t.Newest().Name {
+			texts = append(texts, m.Name+" is newer than the latest snapshot, but its data is missing")
+		}
+	}
+	for _, other := range c.Timelines {
+		if other != t && other.End().Time.After(t.End().Time) && !c.succeeds(t, other) && !slices.Contains(c.Heads(), other) {
+			texts = append(texts, fmt.Sprintf("newer backups are passed over: those of %s", other))
+		}
+	}
+	return texts
+}
+
+// aliveWithin is the age of its last file below which a cluster may still run.
+const aliveWithin = time.Minute
+
+// Running returns a timeline whose cluster has stored its log a moment ago, or nil.
+func (c *Catalog) Running() (*Timeline, timeline.Edge) {
+	for _, t := range c.Heads() {
+		if end := t.End(); len(t.Files) > 0 && c.now.Sub(end.Time) < aliveWithin {
+			return t, end
+		}
+	}
+	return nil, timeline.Edge{}
+}

@@ -1,0 +1,80 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package catalog
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"keelson.io/keelson/sqlstore/archive"
+)
+
+// LeftOut are stored writes of one timeline that a restored store lacks.
+type LeftOut struct {
+	Timeline archive.ID `json:"timeline,omitzero"`
+	// Writes counts the revisions. Revision and Time are those of the last one.
+	Writes   int64     `json:"writes"`
+	Revision int64     `json:"revision"`
+	Time     time.Time `json:"time"`
+	// How has the words of the restore that gets them.
+	How string `json:"how"`
+}
+
+// String returns a sentence for people.
+func (l LeftOut) String() string {
+	writes := fmt.Sprint(l.Writes, " later writes are")
+	if l.Writes == 1 {
+		writes = "1 later write is"
+	}
+	return fmt.Sprintf("%s stored and left out, up to rev:%d (%s). To get them, restore %s", writes, l.Revision, ShowTime(l.Time), l.How)
+}
+
+// LeftOut returns the writes that came after a revision of a plan's timeline: in it, and in the timelines that have
+// succeeded it or have run beside it. Writes that an earlier restore has left out do not count again.
+func (p *Plan) LeftOut(revision int64) (all []LeftOut) {
+	c, own := p.Catalog, p.timeline
+	if own == nil {
+		return nil
+	}
+	latest, _ := c.Latest(0)
+	later := []*Timeline{own}
+	for i := 0; i < len(later); i++ {
+		for _, t := range c.Timelines {
+			goesOn := t.Related(own) && !t.Cluster().IsClone() && (c.succeeds(t, later[i]) || slices.Contains(c.Heads(), t))
+			if goesOn && !slices.Contains(later, t) {
+				later = append(later, t)
+			}
+		}
+	}
+	for _, t := range later {
+		end := t.End()
+		left := LeftOut{Timeline: t.ID, Writes: end.Revision - t.sharedWith(own, revision), Revision: end.Revision, Time: end.Time.UTC()}
+		switch {
+		case left.Writes <= 0:
+			continue
+		case t == latest:
+			left.How = "the backup location with --at latest"
+		case t.ID == 0:
+			left.How = "the snapshot " + t.Newest().Name
+		default:
+			left.How = fmt.Sprintf("the backup location with --timeline %s --at latest", t.ID)
+		}
+		all = append(all, left)
+	}
+	return all
+}
+
+// sharedWith returns the revision after which the writes of t are missing in the store of a revision of own.
+func (t *Timeline) sharedWith(own *Timeline, revision int64) int64 {
+	switch {
+	case t == own, t.Cluster() == own.Cluster() && (t.ID == 0 || own.ID == 0):
+		return revision
+	case t == own.Parent && own.Descent != nil && own.Descent.Parent.Revision != 0:
+		return own.Descent.Parent.Revision
+	case t.Descent != nil && t.Descent.Revision != 0:
+		return t.Descent.Revision
+	}
+	return t.Snapshots[0].Revision
+}

@@ -1,0 +1,136 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package catalog
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"keelson.io/keelson/sqlstore/archive"
+	"keelson.io/keelson/sqlstore/archive/timeline"
+)
+
+// Errors of this package. The text of an error says more.
+var (
+	// ErrNotCovered says that no period has a moment.
+	ErrNotCovered = errors.New("the backups do not have this moment")
+	// ErrAmbiguous says that a moment can mean several states.
+	ErrAmbiguous = errors.New("the moment is ambiguous")
+)
+
+// Moment names a state by one of its fields. The zero value is the latest one.
+type Moment struct {
+	// Index is that of the last entry.
+	Index    uint64
+	Revision int64
+	Time     time.Time
+}
+
+// Latest says whether no field is set.
+func (m Moment) Latest() bool { return m.Index == 0 && m.Revision == 0 && m.Time.IsZero() }
+
+// ReachedBy says whether a store at an entry and a revision has come to the index or the revision of the moment.
+func (m Moment) ReachedBy(index uint64, revision int64) bool {
+	return m.Index != 0 && index >= m.Index || m.Revision != 0 && revision >= m.Revision
+}
+
+// String returns the moment as --at takes it.
+func (m Moment) String() string {
+	switch {
+	case m.Index != 0:
+		return fmt.Sprintf("entry:%d", m.Index)
+	case m.Revision != 0:
+		return fmt.Sprintf("rev:%d", m.Revision)
+	case !m.Time.IsZero():
+		return ShowTime(m.Time)
+	}
+	return archive.LatestName
+}
+
+// ShowTime returns a time as --at takes it.
+func ShowTime(t time.Time) string { return t.Local().Format("2006-01-02T15:04:05.000Z07:00") }
+
+// lastRevision returns the highest revision that a period may have. An entry adds at most one.
+func lastRevision(p *timeline.Period) int64 {
+	last := p.Snapshots[len(p.Snapshots)-1]
+	index, revision := last.RaftIndex, last.Revision
+	for _, f := range p.Files {
+		if f.Revision != 0 && f.Last() > index {
+			index, revision = f.Last(), f.Revision
+		}
+	}
+	return revision + int64(p.To().Index-index)
+}
+
+// side returns -1 for a moment before a period, 1 for one after it, and 0 for one in it.
+func side(p *timeline.Period, m Moment) int {
+	from, to := p.From(), p.To()
+	before, after := m.Time.Before(from.Time), m.Time.After(to.Time)
+	if m.Index != 0 {
+		before, after = m.Index < from.Index, m.Index > to.Index
+	} else if m.Revision != 0 {
+		before, after = m.Revision < from.Revision, m.Revision > lastRevision(p)
+	}
+	switch {
+	case before:
+		return -1
+	case after:
+		return 1
+	}
+	return 0
+}
+
+func covers(p *timeline.Period, m Moment) bool { return side(p, m) == 0 }
+
+// Choice is a moment that an error offers.
+type Choice struct {
+	Timeline archive.ID
+	timeline.Edge
+	// Snapshot is its name, if the moment is that of a snapshot without a timeline.
+	Snapshot string
+}
+
+func startOf(p *timeline.Period) Choice { return Choice{p.Timeline(), p.From(), p.Snapshots[0].Name} }
+func endOf(p *timeline.Period) Choice   { return Choice{p.Timeline(), p.To(), p.Snapshots[0].Name} }
+
+// ChoiceOf returns the moment of a snapshot.
+func ChoiceOf(m *archive.Manifest) Choice {
+	return Choice{m.Timeline, timeline.Edge{Index: m.RaftIndex, Revision: m.Revision, Time: m.Time}, m.Name}
+}
+
+// String returns the flags that restore the moment, and what is known of it.
+func (c Choice) String() string {
+	how := fmt.Sprintf("--timeline %s --at entry:%d", c.Timeline, c.Index)
+	if c.Timeline == 0 {
+		how = "the snapshot " + c.Snapshot + ", without --at"
+	}
+	var about []string
+	if c.Revision != 0 {
+		about = append(about, fmt.Sprintf("rev:%d", c.Revision))
+	}
+	if !c.Time.IsZero() {
+		about = append(about, ShowTime(c.Time))
+	}
+	if about == nil {
+		return how
+	}
+	return how + " (" + strings.Join(about, ", ") + ")"
+}
+
+// Offer adds to an error the moments that can be restored instead.
+func Offer(err error, choices ...Choice) error {
+	var lines []string
+	for _, c := range choices {
+		if !slices.Contains(lines, c.String()) {
+			lines = append(lines, c.String())
+		}
+	}
+	if lines == nil {
+		return err
+	}
+	return fmt.Errorf("%w\nThe nearest moments that can be restored:\n  %s", err, strings.Join(lines, "\n  "))
+}

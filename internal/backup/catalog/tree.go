@@ -1,0 +1,213 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package catalog
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"keelson.io/keelson/sqlstore/archive"
+	"keelson.io/keelson/sqlstore/archive/timeline"
+)
+
+// Timeline is one course of one cluster's store.
+type Timeline struct {
+	// ID is 0 for snapshots that name no timeline: a person has saved them, or a cluster that stores no log.
+	ID archive.ID
+	// Parent is the timeline from which the store has come. It is nil if the location has none.
+	Parent *Timeline
+	// Descent is nil if no snapshot states it. The parent is then told by the rows that the snapshots share.
+	Descent *archive.Descent
+	// Snapshots and Files are in the order of the log. There is at least one snapshot.
+	Snapshots []*archive.Manifest
+	Files     timeline.Files
+
+	periods []*timeline.Period // in the order of the log
+}
+
+// Newest returns the last snapshot.
+func (t *Timeline) Newest() *archive.Manifest { return t.Snapshots[len(t.Snapshots)-1] }
+
+// Cluster returns the id of the timeline's cluster.
+func (t *Timeline) Cluster() archive.ID { return t.Newest().ClusterID }
+
+// Cause says how the timeline began. It is empty if that is not known.
+func (t *Timeline) Cause() archive.Cause {
+	switch {
+	case t.Descent != nil:
+		return t.Descent.Cause
+	case t.Cluster().IsClone():
+		return archive.Cloned
+	}
+	return ""
+}
+
+// Members returns the names of the members in the last snapshot.
+func (t *Timeline) Members() (names []string) {
+	for _, m := range t.Newest().Members {
+		names = append(names, cmp.Or(m.Name, m.ID.String()))
+	}
+	slices.Sort(names)
+	return names
+}
+
+// End returns the last entry of which the location has a trace, whether or not it can be restored.
+func (t *Timeline) End() timeline.Edge {
+	end := ChoiceOf(t.Newest()).Edge
+	for _, f := range t.Files {
+		if f.Last() >= end.Index {
+			end = timeline.Edge{Index: f.Last(), Revision: max(f.Revision, end.Revision), Time: f.Time}
+		}
+	}
+	return end
+}
+
+// began returns the time of the first snapshot.
+func (t *Timeline) began() time.Time { return t.Snapshots[0].Time }
+
+// IsEmpty says whether the store never had a key. An empty store has revision 1, and 0 is unknown.
+func (t *Timeline) IsEmpty() bool {
+	return !slices.ContainsFunc(t.Snapshots, func(m *archive.Manifest) bool { return m.Objects() > 0 }) &&
+		!slices.ContainsFunc(t.Files, func(f timeline.File) bool { return f.Revision != 1 })
+}
+
+// tookOver returns the last entry that another timeline had stored when this one began, if this one has noted it.
+func (t *Timeline) tookOver(other *Timeline) (end uint64, noted bool) {
+	if t.Descent != nil && other.ID != 0 {
+		end, noted = t.Descent.Ends[other.ID]
+	}
+	return end, noted
+}
+
+// Related says whether two timelines have grown out of one store.
+func (t *Timeline) Related(other *Timeline) bool { return t.root() == other.root() }
+
+func (t *Timeline) root() *Timeline {
+	for t.Parent != nil {
+		t = t.Parent
+	}
+	return t
+}
+
+// Timeline returns the timeline with an id, or nil.
+func (c *Catalog) Timeline(id archive.ID) *Timeline {
+	for _, t := range c.Timelines {
+		if t.ID == id && id != 0 {
+			return t
+		}
+	}
+	return nil
+}
+
+// TimelineOf returns the timeline that has the state of a snapshot, or nil.
+func (c *Catalog) TimelineOf(m *archive.Manifest) *Timeline {
+	for _, t := range c.Timelines {
+		if slices.ContainsFunc(t.Snapshots, func(own *archive.Manifest) bool { return own.Name == m.Name }) || t.has(m) {
+			return t
+		}
+	}
+	return c.Timeline(m.Timeline)
+}
+
+// has says whether the log of a timeline leads through the state of a snapshot that names no timeline.
+func (t *Timeline) has(m *archive.Manifest) bool {
+	return t.ID != 0 && t.Cluster() == m.ClusterID && slices.ContainsFunc(t.periods, func(p *timeline.Period) bool {
+		return covers(p, Moment{Index: m.RaftIndex}) && covers(p, Moment{Revision: m.Revision})
+	}) && slices.ContainsFunc(t.Snapshots, func(own *archive.Manifest) bool { return sameStore(own, m) })
+}
+
+// sameStore says whether the rows of two snapshots allow that the one has grown out of the other.
+func sameStore(a, b *archive.Manifest) bool { return a.Supersedes(b) || b.Supersedes(a) }
+
+func periodsOf(timelines []*Timeline) (all []*timeline.Period) {
+	for _, t := range timelines {
+		all = append(all, t.periods...)
+	}
+	return all
+}
+
+// plant sorts the snapshots and the files into timelines, and finds their parents.
+func (c *Catalog) plant() {
+	periods := c.Periods()
+	slices.SortStableFunc(periods, func(a, b timeline.Period) int { return cmp.Compare(a.From().Index, b.From().Index) })
+	for i, p := range periods {
+		if p.Timeline() == 0 {
+			continue
+		}
+		t := c.Timeline(p.Timeline())
+		if t == nil {
+			t = &Timeline{ID: p.Timeline(), Files: c.Files.Of(p.Timeline())}
+			c.Timelines = append(c.Timelines, t)
+		}
+		t.Snapshots, t.periods = append(t.Snapshots, p.Snapshots...), append(t.periods, &periods[i])
+	}
+	for _, m := range c.Snapshots {
+		if m.Timeline == 0 && !slices.ContainsFunc(c.Timelines, func(t *Timeline) bool { return t.has(m) }) {
+			c.addUnlogged(m)
+		}
+	}
+	for _, t := range c.Timelines {
+		t.Descent = timeline.DescentOf(t.Snapshots)
+	}
+	slices.SortStableFunc(c.Timelines, func(a, b *Timeline) int { return a.began().Compare(b.began()) })
+	for _, t := range c.Timelines {
+		if parent := c.statedParent(t); parent != nil && parent.root() != t {
+			t.Parent = parent
+		}
+	}
+	for i, t := range c.Timelines {
+		for _, earlier := range slices.Backward(c.Timelines[:i]) {
+			if t.Parent == nil && earlier.root() != t && t.sharesRows(earlier) {
+				t.Parent = earlier
+			}
+		}
+	}
+}
+
+// addUnlogged adds a snapshot to the last ones of its store. The snapshots come in the order of their times.
+func (c *Catalog) addUnlogged(m *archive.Manifest) {
+	period := &timeline.Period{Snapshots: []*archive.Manifest{m}}
+	for _, t := range slices.Backward(c.Timelines) {
+		if t.ID == 0 && t.Cluster() == m.ClusterID && m.Supersedes(t.Newest()) {
+			t.Snapshots, t.periods = append(t.Snapshots, m), append(t.periods, period)
+			return
+		}
+	}
+	c.Timelines = append(c.Timelines, &Timeline{Snapshots: period.Snapshots, periods: []*timeline.Period{period}})
+}
+
+// statedParent returns the timeline that a descent names, or nil.
+func (c *Catalog) statedParent(t *Timeline) *Timeline {
+	if t.Descent == nil {
+		return nil
+	}
+	from := t.Descent.Parent
+	if from.Timeline != 0 {
+		return c.Timeline(from.Timeline)
+	}
+	for _, other := range c.Timelines {
+		if other.Cluster() == from.ClusterID && slices.ContainsFunc(other.Snapshots, func(m *archive.Manifest) bool {
+			return m.RaftIndex == from.Index && m.Revision == from.Revision
+		}) {
+			return other
+		}
+	}
+	return nil
+}
+
+// sharesRows says whether the oldest rows of the snapshots show one store in two timelines. The snapshots that are
+// nearest in time have the most rows in common. Each store begins empty, so that proves nothing.
+func (t *Timeline) sharesRows(earlier *Timeline) bool {
+	nearest := earlier.Snapshots[0]
+	for _, m := range earlier.Snapshots {
+		if !m.Time.After(t.began()) {
+			nearest = m
+		}
+	}
+	if nearest.Objects() == 0 {
+		return false
+	}
+	return slices.ContainsFunc(t.Snapshots, func(m *archive.Manifest) bool { return m.Objects() > 0 && sameStore(m, nearest) })
+}

@@ -1,0 +1,120 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package restore
+
+import (
+	"fmt"
+	"math"
+
+	"keelson.io/keelson/cmd/datadir"
+	"keelson.io/keelson/internal/backup/catalog"
+	"keelson.io/keelson/sqlstore/archive"
+)
+
+// # At which revision a store continues
+//
+// A store that is restored or promoted continues 1000 above a height (datadir.RaisedRevision). No client may have seen a
+// revision beyond that height, or it would miss the new write that gets the same number.
+//
+//  1. If the operator shows the last revision that clients have seen, that is the height.
+//  2. Otherwise the height is a jump of 1,000,000,000 above the last revision that is known.
+//  3. If the backup location knows a revision above the height, or in the upper half of a jump, the height is a jump
+//     above that revision. The location knows all snapshots and logs in it (catalog.Highest).
+//
+// Example: a moment of revision 5000 continues at 1,000,006,000. If that cluster stores revision 1,000,006,200 and the
+// same moment is restored again, the store continues at 2,000,007,200.
+//
+// The founders of one cluster need the same height. So a restore of one of several members refuses a height that only
+// its own node may find, and names the number for all. "keelsonctl recover" knows only its member's log, and follows
+// rule 2 (datadir.Survivor).
+
+// MaxHeight leaves room for as many writes.
+const MaxHeight = math.MaxInt64 / 2
+
+// Seen is what the operator tells of the revisions that clients have seen.
+type Seen struct {
+	Revision int64
+	// Name says in a message where the revision comes from.
+	Name string
+	// InStore says that the revision is that of a store which this node has asked. It is the last one only if the store
+	// Continues the restored one: a store that began anew may have any revision.
+	InStore, Continues bool
+}
+
+// Height is the revision above which a store continues, and why.
+type Height struct {
+	Revision int64
+	Reason   string
+	jumped   bool
+	// local says that another node may find another height.
+	local bool
+	// raised says that rule 3 has set it.
+	raised bool
+}
+
+// jump returns the height if clients have seen a revision, and perhaps later ones.
+func jump(revision int64, reason string) Height {
+	return Height{Revision: min(revision, MaxHeight) + datadir.Jump, Reason: reason, jumped: true}
+}
+
+// HeightOf applies the rules to a store of a revision. seen may be nil. highest is that of the backup location.
+func HeightOf(revision int64, seen *Seen, highest int64) (h Height, err error) {
+	switch {
+	case seen == nil:
+		h = jump(revision, "clients may have seen later revisions than the backups have")
+	case seen.Revision < revision && seen.InStore:
+		return h, fmt.Errorf("name the store that clients used last, or leave --above out: %s is at revision %d, below the snapshot's %d, "+
+			"and may have begun anew without its data", seen.Name, seen.Revision, revision)
+	case seen.Revision < revision:
+		h = jump(revision, fmt.Sprintf("%s %d is below the restored revision, and proves nothing", seen.Name, seen.Revision))
+	case seen.InStore && !seen.Continues:
+		h = jump(seen.Revision, fmt.Sprintf("%s is at revision %d, but nothing shows that it continues the restored store", seen.Name, seen.Revision))
+	case seen.InStore:
+		h = Height{Revision: seen.Revision, Reason: "the revision of " + seen.Name}
+	default:
+		h = Height{Revision: seen.Revision, Reason: seen.Name}
+	}
+	h.local = seen != nil && seen.InStore
+	if highest > h.Revision || h.jumped && highest > h.Revision-datadir.Jump/2 {
+		h = jump(highest, fmt.Sprintf("the backup location knows revision %d", highest))
+		h.raised = true
+	}
+	if h.Revision > MaxHeight {
+		return h, fmt.Errorf("the store can't continue above revision %d (%s)", int64(MaxHeight), h.Reason)
+	}
+	return h, nil
+}
+
+// shared returns a height that all founders of a cluster find, or says what to give them. at is the restored moment.
+func (h Height) shared(p *catalog.Plan, at Position) (Height, error) {
+	if h.raised {
+		if late := runsAlready(p.Catalog, at); late != "" {
+			return h, fmt.Errorf("start this member with --auto-join on an empty directory, or replace it as a lost member (docs/operations.md): "+
+				"%s, and would refuse a member that is restored this late. If all its members are lost, too, restore each of them with --above %d", late, h.Revision)
+		}
+	}
+	if h.raised && p.FromLog() {
+		// All nodes read one location. Rounded, the number is the same on those that list it a little later.
+		h.Revision = (h.Revision/datadir.Jump + 1) * datadir.Jump
+	} else if h.raised || h.local {
+		return h, fmt.Errorf("restore each of them with --above %d: the members of a new cluster need the same number, "+
+			"and other nodes may find another than this one (%s)", h.Revision, h.Reason)
+	}
+	return h, nil
+}
+
+// runsAlready describes a cluster that may have been restored from the same moment, and has stored its writes.
+func runsAlready(c *catalog.Catalog, at Position) string {
+	for _, t := range c.Heads() {
+		if d := t.Descent; d != nil && d.Cause == archive.Restored && d.Parent.Index == at.Index && d.Parent.Revision == at.Revision {
+			return fmt.Sprintf("%s has run from this moment", t)
+		}
+	}
+	for _, f := range c.Orphans() {
+		if f.Revision > at.Revision+datadir.Jump/2 {
+			return "a restored cluster has just begun to store its log"
+		}
+	}
+	return ""
+}

@@ -1,0 +1,198 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package ship
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+
+	"go.etcd.io/raft/v3/raftpb"
+	"go.uber.org/zap"
+	"google.golang.org/protobuf/proto"
+
+	"keelson.io/keelson/internal/backup/catalog"
+	"keelson.io/keelson/raftlog/disk"
+	"keelson.io/keelson/sqlstore/archive"
+	"keelson.io/keelson/sqlstore/archive/timeline"
+	"keelson.io/keelson/sqlstore/wire"
+)
+
+// timeline returns the cluster's timeline, and the entry that named it last. If the store has none to continue, the
+// leader chooses one, and tells all members by an entry.
+func (s *Shipper) timeline(ctx context.Context, place archive.Place) (id archive.ID, since uint64, err error) {
+	if err := s.naming.take(ctx); err != nil {
+		return 0, 0, err
+	}
+	defer s.naming.end()
+	term := s.Log.Term()
+	if err := s.Log.ReadIndex(ctx); err != nil { // an entry that is not applied yet may end the timeline
+		return 0, 0, err
+	}
+	id, since = s.stored()
+	if id != 0 && id != s.abandoned && !s.NewTimeline {
+		return id, since, nil
+	}
+	c, err := catalog.ReadRecent(ctx, place, s.Clock.Now())
+	if err != nil {
+		return 0, 0, err
+	}
+	d, err := s.choose(ctx, c, id)
+	if err != nil {
+		return 0, 0, err
+	}
+	request, text := rand.Uint64()|1, d.Text()
+	if d.Cause == "" { // the release that began the timeline has noted none
+		text = ""
+	}
+	entry := wire.DescentEntry(request, s.Clock.Now().UnixMilli(), d.Timeline.String(), text)
+	if _, err := s.Log.ProposeInTerm(ctx, term, request, entry); err != nil {
+		return 0, 0, err
+	}
+	s.NewTimeline = false
+	s.base.forget()
+	id, since = s.stored()
+	if c.Timeline(id) == nil {
+		s.Logger.Info("the log is stored under a new timeline", zap.Stringer("timeline", id), zap.Uint64("first-index", since),
+			zap.String("cause", string(d.Cause)))
+	}
+	return id, since, nil
+}
+
+// choose returns the descent of the timeline on which the cluster goes on. ended is the store's timeline, or 0.
+func (s *Shipper) choose(ctx context.Context, c *catalog.Catalog, ended archive.ID) (*archive.Descent, error) {
+	cluster := s.cluster()
+	d := &archive.Descent{Cause: archive.Founded, ClusterID: cluster}
+	noted := archive.ParseDescent(s.Store.Descent(), cluster)
+	if ended == 0 && !s.NewTimeline {
+		own, continues, err := s.findOwn(ctx, c)
+		switch {
+		case err != nil:
+			return nil, err
+		case continues && own.Descent != nil:
+			d := *own.Descent
+			d.Timeline = own.ID
+			return &d, nil
+		case continues:
+			return &archive.Descent{Timeline: own.ID}, nil
+		case noted != nil && noted.Timeline != 0:
+			ended = noted.Timeline
+		case own != nil:
+			ended = own.ID
+		}
+	} else if ended == 0 && noted != nil {
+		ended = noted.Timeline
+	}
+	index, _, revision := s.Store.Position()
+	switch {
+	case ended != 0 && ended == s.abandoned:
+		d.Cause, d.Parent = archive.Forked, archive.Parent{ClusterID: cluster, Timeline: ended}
+	case ended != 0:
+		d.Cause, d.Parent, d.Revision = archive.Recovered, archive.Parent{ClusterID: cluster, Timeline: ended, Index: index}, revision
+	case noted != nil:
+		d = noted
+	case s.Store.MadeFor() != "": // by a migration, or by a release that notes no descent
+		d.Cause = archive.Restored
+	}
+	d.Timeline = archive.ID(rand.Uint64() | 1<<63) // always 16 digits
+	s.takeOver(c, d)
+	return d, nil
+}
+
+// takeOver notes in a descent where the timelines end that the new one succeeds.
+func (s *Shipper) takeOver(c *catalog.Catalog, d *archive.Descent) {
+	if d.Cause == archive.Founded {
+		return
+	}
+	d.Ends = map[archive.ID]uint64{}
+	parent := c.Timeline(d.Parent.Timeline)
+	for _, t := range c.Heads() {
+		if t.ID != 0 && (parent == nil || t.Related(parent)) {
+			d.Ends[t.ID] = t.End().Index
+			if yields(d) && len(t.Files) > 0 {
+				s.yield.watch(s.Clock.Now(), t.End().Time, s.Interval)
+			}
+		}
+	}
+	if d.Cause == archive.Forked { // the parent has entries that this log lacks
+		d.Ends[d.Parent.Timeline] = 0
+	}
+}
+
+// findOwn looks for the cluster's timeline in the location. A store lacks it if the member ran an older release or an
+// etcd when the timeline began, and after a forced new cluster. continues says that the log of the member goes on from
+// the last file, and no member was removed by force since. own is nil if the location has none, or has another log.
+func (s *Shipper) findOwn(ctx context.Context, c *catalog.Catalog) (own *catalog.Timeline, continues bool, err error) {
+	if err := s.Log.ReadIndex(ctx); err != nil { // what the location has was committed before this call
+		return nil, false, err
+	}
+	var to target
+	to.index, to.term, to.revision = s.Store.Position()
+	for _, t := range slices.Backward(c.Logged().Timelines) {
+		end := t.Files.End()
+		if t.Cluster() != s.cluster() || end == nil || end.Last() > to.index {
+			continue
+		}
+		err := s.compareFile(end, to)
+		if errors.Is(err, errForked) {
+			continue
+		} else if err != nil && !isLost(err) {
+			return nil, false, err
+		}
+		forced := false
+		err = read(disk.NewCursor(s.WALDir, end.Last()+1), to, func(e *raftpb.Entry) bool {
+			forced = isForced(e)
+			return !forced
+		})
+		if err != nil && !isLost(err) {
+			return nil, false, err
+		}
+		return t, err == nil && !forced, nil
+	}
+	return nil, false, nil
+}
+
+// isForced says whether an entry removes a member without a quorum. Each proposal has an id, also an etcd's.
+func isForced(e *raftpb.Entry) bool {
+	change := new(raftpb.ConfChange)
+	return e.GetType() == raftpb.EntryConfChange && proto.Unmarshal(e.GetData(), change) == nil &&
+		change.GetType() == raftpb.ConfChangeRemoveNode && change.GetId() == 0
+}
+
+// compareFile returns errForked if a file has other entries than this log. Other errors: those of disk.Cursor.
+func (s *Shipper) compareFile(f *timeline.File, to target) error {
+	at := f.Before
+	err := read(disk.NewCursor(s.WALDir, f.First()), to, func(e *raftpb.Entry) bool {
+		at.Add(e)
+		return at.Index < f.Last()
+	})
+	if err == nil && at != f.After {
+		return fmt.Errorf("%w: this log has other entries than %s", errForked, f)
+	}
+	return err
+}
+
+func (s *Shipper) cluster() archive.ID { return archive.ID(s.Log.Status().ClusterID) }
+
+// stored returns the store's timeline, or 0.
+func (s *Shipper) stored() (id archive.ID, since uint64) {
+	text, since := s.Store.Timeline()
+	if id.UnmarshalText([]byte(text)) != nil {
+		return 0, 0
+	}
+	return id, since
+}
+
+// abandon makes the next call of timeline begin a new one.
+func (s *Shipper) abandon(ctx context.Context, id archive.ID) error {
+	if err := s.naming.take(ctx); err != nil {
+		return err
+	}
+	defer s.naming.end()
+	s.abandoned = id
+	s.base.forget()
+	return nil
+}

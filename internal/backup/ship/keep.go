@@ -1,0 +1,174 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package ship
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"strconv"
+	"time"
+
+	"go.uber.org/zap"
+
+	"keelson.io/keelson/sqlstore/archive"
+	"keelson.io/keelson/sqlstore/archive/timeline"
+)
+
+// maxPeriods is how many periods the metrics tell.
+const maxPeriods = 10
+
+// sighting is what a look at the location has shown of the cluster's timeline.
+type sighting struct {
+	// before is the position that was stored when the look began.
+	before   timeline.Position
+	snapshot *archive.Manifest // the newest one, or nil
+	files    timeline.Files    // from the snapshot on
+	err      error
+	compared chan struct{}
+}
+
+// keep looks at the location, and merges and removes files, until ctx ends. Either may take minutes, so it runs beside
+// the shipping. Of the term it uses only the fields that connect the two.
+func (t *term) keep(ctx context.Context) {
+	defer t.Metrics.Periods.Reset()
+	defer t.Metrics.OtherTimelines.Set(0)
+	if t.surveying.take(ctx) != nil {
+		return
+	}
+	t.surveyor = new(timeline.Surveyor) // another leader may have changed the files
+	keeper := &timeline.Keeper{Clock: t.Clock, Retention: t.Retention, Surveyor: t.surveyor}
+	t.surveying.end()
+	ticker := t.Clock.NewTicker(min(compareEvery*t.Interval, time.Minute))
+	defer ticker.Stop()
+	var told []string
+	for {
+		select {
+		case <-ticker.Chan():
+			// Only a leader that has compared the location with its log may remove files.
+			if t.lookAround(ctx) {
+				told = t.tidy(ctx, keeper, told)
+			}
+		case <-t.look:
+			t.lookAround(ctx)
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// lookAround hands a sighting to the term, and says whether the location agrees with the log.
+func (t *term) lookAround(ctx context.Context) bool {
+	before := t.position.Load()
+	if before == nil || before.Timeline == 0 {
+		return false
+	}
+	seen := &sighting{before: *before, compared: make(chan struct{})}
+	seen.err = t.sight(ctx, seen)
+	if errors.Is(seen.err, errYields) {
+		return false // each step says so
+	}
+	select {
+	case t.sightings <- seen:
+		<-seen.compared
+	case <-ctx.Done():
+		return false
+	}
+	return seen.err == nil && t.base.known() == before.Timeline
+}
+
+// sight fills a sighting.
+func (s *Shipper) sight(ctx context.Context, seen *sighting) error {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel() // ends the renewal of credentials
+	place, err := s.open(ctx)
+	if err != nil {
+		return err
+	}
+	if err := s.lookForOthers(ctx, place); err != nil {
+		return err
+	}
+	log, err := timeline.In(place)
+	if err != nil {
+		return err
+	}
+	id, from := seen.before.Timeline, seen.before.Index
+	if seen.snapshot, err = s.base.find(ctx, place, id); err != nil {
+		return err
+	}
+	if seen.snapshot != nil {
+		from = min(from, seen.snapshot.RaftIndex)
+	}
+	log.Expect(s.base.listed())
+	if seen.files, err = log.After(ctx, id, from); err != nil || firstBefore(seen.files, seen.before.Index) <= from+1 {
+		return err
+	}
+	// A listing beside a merge may miss both the parts and the merged file, so a hole counts only if a second has it too.
+	again, err := log.After(ctx, id, from)
+	seen.files = append(seen.files, again...)
+	slices.SortFunc(seen.files, func(a, b timeline.File) int { return cmp.Compare(a.Name(), b.Name()) })
+	seen.files = slices.Compact(seen.files)
+	return err
+}
+
+// tidy merges and removes files. It logs why files are left, unless that was told, and returns what is told.
+func (s *Shipper) tidy(ctx context.Context, keeper *timeline.Keeper, told []string) []string {
+	left, err := s.tidyOnce(ctx, keeper)
+	if err != nil {
+		if ctx.Err() == nil {
+			s.Metrics.Failures.WithLabelValues(archive.Reason(err)).Inc()
+			s.Logger.Warn("cannot merge or prune the stored log", zap.Error(err))
+		}
+		return told
+	}
+	for _, why := range left {
+		if !slices.Contains(told, why) {
+			s.Logger.Warn("some files of the stored log are not pruned", zap.String("cause", why))
+		}
+	}
+	return left
+}
+
+// tidyOnce returns why files are left.
+func (s *Shipper) tidyOnce(ctx context.Context, keeper *timeline.Keeper) (left []string, err error) {
+	if err := s.surveying.take(ctx); err != nil {
+		return nil, err
+	}
+	defer s.surveying.end()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel() // ends the renewal of credentials
+	if keeper.Place, err = s.open(ctx); err != nil {
+		return nil, err
+	}
+	keeper.Timeline = s.base.known()
+	done, err := keeper.Tidy(ctx)
+	if len(done.Removed) > 0 {
+		s.Logger.Info("pruned the stored log", zap.Int("files", len(done.Removed)), zap.Stringer("place", keeper.Place))
+	}
+	if err != nil {
+		return nil, err
+	}
+	periods := slices.DeleteFunc(done.Contents.Periods(), func(p timeline.Period) bool {
+		return p.Timeline() != keeper.Timeline || len(p.Files) == 0
+	})
+	slices.Reverse(periods)
+	s.Metrics.Periods.Reset()
+	for i, p := range periods[:min(len(periods), maxPeriods)] {
+		s.Metrics.Periods.WithLabelValues(strconv.Itoa(i), "from").Set(seconds(p.From().Time.UnixMilli()))
+		s.Metrics.Periods.WithLabelValues(strconv.Itoa(i), "to").Set(seconds(p.To().Time.UnixMilli()))
+	}
+	s.Metrics.OtherTimelines.Set(float64(len(done.Others)))
+	return done.Left, nil
+}
+
+// Needs implements archive.LogNeeds for the schedule, without a listing of the whole log.
+func (s *Shipper) Needs(ctx context.Context, place archive.Place, snapshots []*archive.Manifest) ([]string, error) {
+	if err := s.surveying.take(ctx); err != nil {
+		return nil, err
+	}
+	defer s.surveying.end()
+	contents, err := s.surveyor.Survey(ctx, place)
+	return s.Retention.Needed(snapshots, contents.Files), err
+}

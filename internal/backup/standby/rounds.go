@@ -1,0 +1,201 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package standby
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"keelson.io/keelson/internal/backup/catalog"
+	"keelson.io/keelson/internal/backup/restore"
+	"keelson.io/keelson/sqlstore/archive"
+	"keelson.io/keelson/sqlstore/archive/timeline"
+)
+
+// rounds is what a follower remembers from one round to the next.
+type rounds struct {
+	*Follower
+	*keeper
+	closePlace context.CancelFunc
+	surveyor   timeline.Surveyor
+	// known is the result of the last look. It is read anew when the snapshots change, and while it shows a rival.
+	known   *catalog.Catalog
+	hurried time.Duration
+	// behind is the index of a snapshot that has been ahead of the store since behindSince.
+	behind      uint64
+	behindSince time.Time
+	// No load begins before nextLoad. loadErr is the error of the last one.
+	nextLoad time.Time
+	loadErr  error
+}
+
+// pauseAfter returns the time until the next round. A standby that has just begun does not wait long for its first
+// snapshot, or for the log after it.
+func (r *rounds) pauseAfter(c Condition) time.Duration {
+	if c != Starting {
+		r.hurried = 0
+		return r.o.Poll
+	}
+	r.hurried = min(max(2*r.hurried, 250*time.Millisecond), r.o.Poll)
+	return r.hurried
+}
+
+// round brings the store as far as it can, and returns the condition and its cause.
+func (r *rounds) round(ctx context.Context, looks bool) (Condition, error) {
+	if err := r.connect(ctx); err != nil {
+		return Failing, err
+	}
+	if r.Store == "" || r.o.Timeline != 0 && r.o.Timeline != r.At.Timeline {
+		if loaded, err := r.reload(ctx, r.o.Timeline, 0); err != nil {
+			return Failing, err
+		} else if !loaded {
+			return Starting, errors.New("the backup location has no snapshot that a log continues: the cluster needs --snapshot-log-interval")
+		}
+	}
+	if r.Fork != "" {
+		return Forked, fmt.Errorf("%s: stop the wrong machine, and follow the right one into a new directory, or by --timeline if it has a new one", r.Fork)
+	}
+	err := r.catchUp(ctx)
+	if (looks || r.known == nil) && err == nil {
+		err = r.look(ctx)
+	}
+	switch {
+	case r.Fork != "":
+		return Forked, err
+	case errors.Is(err, errLost):
+		return r.skip(ctx, 1, Failing, err)
+	case r.Diverged != "":
+		return r.skip(ctx, r.At.Index, Failing, err)
+	case errors.Is(err, timeline.ErrGap), errors.Is(err, timeline.ErrDamaged), errors.Is(err, archive.ErrCold):
+		return r.skip(ctx, r.At.Index, Gap, err)
+	case err != nil:
+		return Failing, err
+	case r.At.Index < r.behind && r.clock.Since(r.behindSince) > min(pollsBehind*r.o.Poll, maxBehind):
+		return r.skip(ctx, r.At.Index, Gap, errors.New("the log ends before the newest snapshot"))
+	}
+	return r.steer(ctx)
+}
+
+// steer goes on to a timeline that has taken over from the standby's own, unless the operator has named that one.
+func (r *rounds) steer(ctx context.Context) (Condition, error) {
+	if next := successor(r.known, &r.state); next != 0 && r.o.Timeline == 0 {
+		if loaded, err := r.reload(ctx, next, 0); loaded {
+			return Starting, nil
+		} else if err != nil {
+			return Superseded, fmt.Errorf("the timeline %s has taken over, and its snapshot was not loaded: %w", next, err)
+		}
+	}
+	if other := rival(r.known, &r.state); other != 0 {
+		return Superseded, fmt.Errorf("another cluster has newer writes, or has run beside this one; the standby keeps its state; "+
+			"to replace it, start the follower with --timeline %s", other)
+	}
+	return Following, nil
+}
+
+// connect opens the location, unless it is open.
+func (r *rounds) connect(ctx context.Context) error {
+	if r.place != nil {
+		return nil
+	}
+	ctx, r.closePlace = context.WithCancel(ctx)
+	place, err := r.o.Open(ctx)
+	if err != nil {
+		return err
+	}
+	return r.use(archive.Scheduled(place))
+}
+
+func (r *rounds) disconnect() {
+	if r.closePlace != nil {
+		r.closePlace()
+	}
+	r.place = nil
+}
+
+// survey brings known up to date.
+func (r *rounds) survey(ctx context.Context) error {
+	contents, err := r.surveyor.Snapshots(ctx, r.place)
+	if err != nil {
+		return err
+	}
+	contents.Snapshots = slices.DeleteFunc(contents.Snapshots, func(m *archive.Manifest) bool { return m.Timeline == 0 })
+	if r.known != nil && slices.Equal(contents.Snapshots, r.known.Snapshots) && r.Store != "" && rival(r.known, &r.state) == 0 {
+		return nil
+	}
+	known, err := catalog.Recent(ctx, r.place, contents, r.clock.Now())
+	if err == nil {
+		r.known = known
+	}
+	return err
+}
+
+// look notes what the location has beside the standby's own log.
+func (r *rounds) look(ctx context.Context) error {
+	if err := r.survey(ctx); err != nil {
+		return err
+	}
+	if m := ahead(r.known, &r.state); m != nil && r.At.Index >= r.behind {
+		r.behind, r.behindSince = m.RaftIndex, r.clock.Now()
+	}
+	if t := r.known.Timeline(r.At.Timeline); t != nil && t.Newest().RaftIndex <= r.At.Index {
+		if flags := r.known.OriginOf(t.Newest()).Flags; flags != nil && !restore.SameFlags(flags, r.Flags) {
+			r.Flags = flags
+			return errors.Join(r.close(), r.save(r.dir)) // the next round opens the store with them
+		}
+	}
+	if highest := r.known.Highest(); highest > max(r.Highest, r.Revision) {
+		r.Highest = highest
+		return r.save(r.dir)
+	}
+	return nil
+}
+
+// skip continues from a snapshot beyond an index, because the log does not lead on. Until there is one, it returns the
+// condition and its cause.
+func (r *rounds) skip(ctx context.Context, beyond uint64, c Condition, cause error) (Condition, error) {
+	loaded, err := r.reload(ctx, r.At.Timeline, beyond)
+	switch {
+	case loaded:
+		return Starting, nil
+	case err != nil:
+		return c, fmt.Errorf("%w; and no newer snapshot was loaded: %w", cause, err)
+	case successor(r.known, &r.state) != 0:
+		return r.steer(ctx)
+	}
+	return c, fmt.Errorf("%w; the standby waits for a newer snapshot", cause)
+}
+
+// reload replaces the store by the best snapshot of a timeline beyond an index, and says whether there is one.
+func (r *rounds) reload(ctx context.Context, id archive.ID, beyond uint64) (bool, error) {
+	begun := r.clock.Now()
+	if begun.Before(r.nextLoad) {
+		return false, r.loadErr
+	}
+	if err := r.survey(ctx); err != nil {
+		return false, err
+	}
+	snapshots, err := candidates(r.known, id, beyond)
+	if len(snapshots) == 0 {
+		return false, cmp.Or(err, errors.Join(r.known.Unusable...))
+	}
+	for _, m := range snapshots {
+		r.show(&r.state, Loading, "snapshot "+m.Name)
+		base := *m
+		base.Origin = r.known.OriginOf(m)
+		if err = r.load(ctx, &base); !errors.Is(err, archive.ErrDamaged) && !errors.Is(err, archive.ErrCold) {
+			break
+		}
+	}
+	if err == nil {
+		r.behind = 0
+		return true, nil
+	}
+	// Downloads that fail take a fifth of the time at most.
+	r.loadErr, r.nextLoad = err, r.clock.Now().Add(max(min(pollsPerLook*r.o.Poll, DefaultPoll), 4*min(r.clock.Since(begun), time.Minute)))
+	return false, err
+}

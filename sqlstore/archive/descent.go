@@ -1,0 +1,89 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package archive
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+)
+
+// Cause says how a timeline began.
+type Cause string
+
+// The causes.
+const (
+	Founded   Cause = "founded"
+	Restored  Cause = "restored"
+	Recovered Cause = "recovered"
+	Promoted  Cause = "promoted"
+	Cloned    Cause = "cloned"
+	// Forked: a leader has found another machine's entries under its timeline. Either machine may be the copy.
+	Forked Cause = "forked"
+)
+
+// Descent says where a cluster's store has come from. The command that makes the store notes it there. The leader
+// completes it when it begins a timeline, and each scheduled snapshot repeats it.
+type Descent struct {
+	Cause Cause `json:"cause"`
+	// ClusterID and Timeline say whom this is about. A release that knows no descents copies them to other clusters.
+	ClusterID ID `json:"cluster_id"`
+	Timeline  ID `json:"timeline,omitzero"`
+	// Parent is the state from which the store was made, as far as that is known.
+	Parent Parent `json:"parent,omitzero"`
+	// Revision is the one at which the store was made to continue.
+	Revision int64 `json:"revision,omitempty"`
+	// Ends has the last stored entry of each timeline that this one took over from, as its first leader found it. A
+	// timeline that goes beyond that entry has run beside this one. No clock is needed to see that.
+	Ends map[ID]uint64 `json:"ends,omitempty"`
+}
+
+// Parent is a state of another timeline or cluster.
+type Parent struct {
+	ClusterID ID     `json:"cluster_id,omitzero"`
+	Timeline  ID     `json:"timeline,omitzero"`
+	Index     uint64 `json:"index,omitempty"`
+	Revision  int64  `json:"revision,omitempty"`
+}
+
+// Text returns the form in which a store keeps a descent.
+func (d *Descent) Text() string {
+	text, err := json.Marshal(d)
+	if err != nil {
+		panic(err) // a struct of strings and numbers always encodes
+	}
+	return string(text)
+}
+
+// ParseDescent reads what Text has returned. The result is nil unless the text is about the given cluster.
+func ParseDescent(text string, cluster ID) *Descent {
+	d := new(Descent)
+	if json.Unmarshal([]byte(text), d) != nil || d.ClusterID != cluster {
+		return nil
+	}
+	return d
+}
+
+// cloneMark begins the id of each clone. The id is the one thing that stays with a cluster in all formats, on etcd,
+// and in the names of its snapshots. One of four billion other clusters has the mark by chance.
+const cloneMark = 0xc10ec10e
+
+// AsClone returns the id for a clone that is made in place of the cluster with this id.
+func (id ID) AsClone() ID { return cloneMark<<32 | id&0xffffffff }
+
+// IsClone says whether a cluster was made by "snapshot restore --clone".
+func (id ID) IsClone() bool { return id>>32 == cloneMark }
+
+// ErrClone says that a clone must not store its backups in a place.
+var ErrClone = errors.New("give this clone a backup location of its own")
+
+// CheckClone returns ErrClone for a clone if the place has a snapshot of a cluster that is none.
+func CheckClone(cluster ID, place Place, snapshots []Snapshot) error {
+	for _, s := range snapshots {
+		if cluster.IsClone() && !s.ClusterID.IsClone() {
+			return fmt.Errorf("%w: it stores nothing in %s, which has the backups of the cluster %s", ErrClone, place, s.ClusterID)
+		}
+	}
+	return nil
+}
