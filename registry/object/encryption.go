@@ -7,6 +7,7 @@ import (
 	"bytes"
 	"crypto/aes"
 	"fmt"
+	"regexp"
 	"strings"
 )
 
@@ -71,22 +72,27 @@ const sureNameBytes = 6
 // completeKey adds the rest of a name that has colons, as k3s' names have after a rotation. data follows the first
 // colon. Nothing marks the end of the name, and the random bytes after it may look like a part of it.
 func (e *Encryption) completeKey(data []byte) {
-	part := 0 // where the part begins that is not added yet
+	first, part := e.Key, 0 // part begins after the last colon
 	for i, c := range data[:min(len(data), maxEncryptionBytes)] {
 		if strings.IndexByte(nameBytes, c) < 0 {
 			break
 		}
-		if c != ':' || e.Provider == "aescbc" && (len(data)-i-1)%aes.BlockSize != 0 {
+		if c != ':' {
 			continue
 		}
-		// The data of aescbc has whole blocks, and that of a KMS begins with a small number.
-		e.Cut = i-part < sureNameBytes && e.Provider != "aescbc" && !e.ByKMS()
-		if !e.Cut {
-			e.Key += ":" + string(data[part:i])
-			part = i + 1
+		name, long := first+":"+string(data[:i]), i-part >= sureNameBytes
+		part = i + 1
+		switch {
+		case e.Provider == "aescbc" && (len(data)-part)%aes.BlockSize != 0: // its data has whole blocks
+		case e.Provider == "aescbc", e.ByKMS(), long, endsWithTime.MatchString(name): // a KMS' data begins with a small number
+			e.Key, e.Cut = name, false
+		default:
+			e.Cut = true
 		}
 	}
 }
+
+var endsWithTime = regexp.MustCompile(`T\d\d:\d\d:\d\d(Z|[+-]\d\d:\d\d)$`)
 
 // Whole returns the encryption as it is if the name ends with Key. Of 700 values of such a key, about one is Cut.
 func (e Encryption) Whole() Encryption {

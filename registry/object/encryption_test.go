@@ -27,7 +27,7 @@ func TestNamesOfKeys(t *testing.T) {
 					whole++
 				}
 			}
-			short := provider != "aescbc" && (name == "team:1" || strings.Contains(name, "+"))
+			short := provider != "aescbc" && name == "team:1"
 			if !short && whole < values*99/100 {
 				t.Errorf("%s of %s is whole in %d of %d values", name, provider, whole, values)
 			}

@@ -74,15 +74,15 @@ type Encryption struct {
 	Version  string `json:"version"`
 	Key      string `json:"key"`
 	Objects  int64  `json:"objects"`
-	// Cut says that Key is only the beginning of a name with colons, or of several.
-	Cut bool `json:"cut,omitempty"`
 }
+
+// CutMark ends an Encryption's Key of which only the beginning is known.
+const CutMark = ":..."
 
 // cutAtColon returns the counts as 0.1.0 makes them, which ends each name at its first colon.
 func cutAtColon(whole []Encryption) (cut []Encryption) {
 	for _, e := range whole {
 		e.Key, _, _ = strings.Cut(e.Key, ":")
-		e.Cut = false
 		cut = append(cut, e)
 	}
 	return mergeCounts(cut)
@@ -94,11 +94,16 @@ func mergeCounts(all []Encryption) (merged []Encryption) {
 	order := func(a, b Encryption) int {
 		return cmp.Or(cmp.Compare(a.Provider, b.Provider), cmp.Compare(a.Version, b.Version), cmp.Compare(a.Key, b.Key))
 	}
+	for i, e := range all {
+		e.Key = strings.TrimSuffix(e.Key, CutMark)
+		if slices.ContainsFunc(all, func(other Encryption) bool { return order(other, e) == 0 }) {
+			all[i] = e
+		}
+	}
 	slices.SortFunc(all, order)
 	for _, e := range all {
 		if n := len(merged) - 1; n >= 0 && order(merged[n], e) == 0 {
 			merged[n].Objects += e.Objects
-			merged[n].Cut = merged[n].Cut && e.Cut
 		} else {
 			merged = append(merged, e)
 		}
@@ -253,7 +258,10 @@ func (s *survey) add(r sqldb.Row) error {
 	counted.Objects++
 	counted.Bytes += int64(len(r.Key) + len(r.Value))
 	if e, ok := metadata.EncryptionOf(r.Value); ok {
-		id := Encryption{Provider: e.Provider, Version: e.Version, Key: e.Key, Cut: e.Cut}
+		id := Encryption{Provider: e.Provider, Version: e.Version, Key: e.Key}
+		if e.Cut {
+			id.Key += CutMark
+		}
 		entry(s.encryption, id, Encryption{Provider: other}).Objects++
 	}
 	return nil

@@ -7,6 +7,7 @@ import (
 	"context"
 	"fmt"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/dustin/go-humanize"
@@ -144,7 +145,8 @@ func (a *app) printManifest(m *archive.Manifest) error {
 		fields.Rows = append(fields.Rows, []string{"Recipient:", r})
 	}
 	for _, e := range m.Encryption {
-		by := metadata.Encryption{Provider: e.Provider, Version: e.Version, Key: e.Key, Cut: e.Cut}
+		by := metadata.Encryption{Provider: e.Provider, Version: e.Version}
+		by.Key, by.Cut = strings.CutSuffix(e.Key, archive.CutMark)
 		fields.Rows = append(fields.Rows, []string{"Encrypted:", fmt.Sprintf("%d objects by %s", e.Objects, by)})
 	}
 	if err := fields.Write(a.Out); err != nil {
