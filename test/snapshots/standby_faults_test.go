@@ -4,6 +4,7 @@
 package snapshots
 
 import (
+	"bytes"
 	"fmt"
 	"io"
 	"math/rand/v2"
@@ -11,6 +12,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -156,27 +158,54 @@ func TestStandbyAtGap(t *testing.T) {
 	checkHash(t, member.DataDir(), want)
 }
 
-// TestStandbyAtNewTimeline checks that only the operator moves a standby to another timeline.
+// TestStandbyAtNewTimeline checks that a standby follows into a restored cluster, unless the operator has named its
+// timeline.
 func TestStandbyAtNewTimeline(t *testing.T) {
 	s := startSite(t)
 	member := harness.New(t, harness.Keelson, harness.Options{})
-	f := s.follow(member.DataDir())
-	before := f.await("following", s.write("before"))
+	free := s.follow(t.TempDir())
+	before := free.await("following", s.write("before"))
+	pinned := s.follow(member.DataDir(), "--timeline="+before.Timeline)
+	pinned.await("following", before.Revision)
 	s.member.Stop()
 	must(t, os.RemoveAll(s.member.DataDir()))
 	reached(t, s.command("restore", append(asMember(s.member), "--at=latest")...))
 	s.member.Restart()
 	revision := s.write("after")
-	at := f.await("superseded", 0)
-	if at.Revision != before.Revision || at.Timeline != before.Timeline {
+	free.await("following", revision)
+	s.follow(t.TempDir()).await("following", revision)
+	if at := pinned.await("superseded", 0); at.Revision != before.Revision || at.Timeline != before.Timeline {
 		t.Errorf("the standby was at %+v, and is at %+v", before, at)
 	}
 	refused(t, s.command("promote", asMember(member)...), "has newer writes")
-	refused(t, s.command("restore", "--follow", "--data-dir="+t.TempDir()), "name the timeline")
-	f.kill()
-	refused(t, s.command("restore", "--follow", "--data-dir="+member.DataDir(), "--timeline=abc"), "name the timeline")
-	f.start("--timeline=" + at.Problem[strings.LastIndex(at.Problem, " ")+1:])
-	f.await("following", revision)
+	refused(t, s.command("restore", "--follow", "--data-dir="+t.TempDir(), "--timeline=abc"), "name the timeline")
+}
+
+// TestStandbyErasesSecrets deletes and compacts Secrets that are larger than a page.
+func TestStandbyErasesSecrets(t *testing.T) {
+	s := startSite(t)
+	dir, plain := t.TempDir(), "PLAINTEXT"
+	f := s.follow(dir)
+	has := func() bool {
+		files, _ := filepath.Glob(filepath.Join(dir, "standby", "*", "member", "snap", "*"))
+		return slices.ContainsFunc(files, func(path string) bool {
+			data, _ := os.ReadFile(path) // the file may be gone
+			return bytes.Contains(data, []byte(plain))
+		})
+	}
+	for i := range 5 {
+		_, err := s.client.Put(t.Context(), fmt.Sprint("/registry/secrets/shop/", i), strings.Repeat(fmt.Sprint(plain, i), 10_000))
+		must(t, err)
+	}
+	eventually(t, "the standby has the Secrets", has)
+	_, err := s.client.Delete(t.Context(), "/registry/secrets/", clientv3.WithPrefix())
+	must(t, err)
+	for range 2 {
+		_, err = s.client.Compact(t.Context(), s.put("next"))
+		must(t, err)
+	}
+	f.await("following", s.put("last"))
+	eventually(t, "the standby has erased them", func() bool { return !has() })
 }
 
 // TestStandbyAtFork checks that a standby stops for good at the files of a cloned machine.

@@ -163,6 +163,9 @@ func describe(timelines []*Timeline) (lines string) {
 		}
 		lines += fmt.Sprintf("\n  %s: %s, from rev:%d (%s) to rev:%d (%s, entry:%d)",
 			how, t, from.Revision, ShowTime(from.Time), to.Revision, ShowTime(to.Time), to.Index)
+		if t.Parent != nil && t.Parent.ID == 0 {
+			lines += ", after the snapshot " + t.Parent.Newest().Name
+		}
 	}
 	return lines
 }

@@ -57,18 +57,35 @@ func (h *Rehearsal) Run(ctx context.Context) (passed []Tried, err error) {
 		return nil, err
 	}
 	listing := h.Clock.Since(begun)
-	for _, plan := range []*catalog.Plan{latest, latest.Earlier(h.Random)} {
-		if plan == nil {
-			break
-		}
-		tried, err := h.try(ctx, plan)
-		if err != nil {
-			return passed, fmt.Errorf("the restore of %s: %w", plan.Asked, err)
-		}
-		tried.Took += listing
-		passed = append(passed, tried)
+	tried, err := h.try(ctx, latest)
+	if err != nil {
+		return nil, fmt.Errorf("the restore of the latest moment: %w", err)
 	}
-	return passed, nil
+	tried.Took += listing
+	passed = append(passed, tried)
+	earlier := latest.Earlier(h.Random)
+	if earlier == nil {
+		return passed, nil
+	}
+	tried, err = h.try(ctx, earlier)
+	switch {
+	case err == nil:
+		tried.Took += listing
+		return append(passed, tried), nil
+	case errors.Is(err, archive.ErrCold) || h.hasExpired(ctx, earlier):
+		passed[0].Warnings = append(passed[0].Warnings, fmt.Sprintf("%s is not tried, because it has expired or is in cold storage: %v", earlier.Asked, err))
+		return passed, nil
+	}
+	return passed, fmt.Errorf("the restore of %s: %w", earlier.Asked, err)
+}
+
+// hasExpired says whether the location no longer lists the moment of a plan. The retention goes on beside a rehearsal.
+func (h *Rehearsal) hasExpired(ctx context.Context, plan *catalog.Plan) bool {
+	c, err := catalog.Read(ctx, h.Place, h.Clock.Now())
+	if err == nil {
+		_, err = c.Plan(ctx, plan.Asked, plan.Timeline)
+	}
+	return errors.Is(err, catalog.ErrNotCovered)
 }
 
 // try restores one moment into a temporary folder, and opens it.

@@ -147,6 +147,16 @@ func TestRevisionsHaveTheirHashes(t *testing.T) {
 	}
 }
 
+// during returns a clock that is wrong from one entry to another.
+func during(first, last uint64, d time.Duration) func(uint64) time.Duration {
+	return func(index uint64) time.Duration {
+		if first <= index && index <= last {
+			return d
+		}
+		return 0
+	}
+}
+
 func TestMoments(t *testing.T) {
 	remove := func(i int) func(*cluster) { return func(c *cluster) { c.check(os.Remove(c.files[i])) } }
 	cut := func(i int) func(*cluster) { return func(c *cluster) { c.check(os.Truncate(c.files[i], 20)) } }
@@ -182,6 +192,10 @@ func TestMoments(t *testing.T) {
 		"another hash":       {fault: func(c *cluster) { c.compact(1); c.puts(1); c.ship() }, err: ErrDiffers},
 		"a clock ahead":      {skew: odd(3 * time.Minute), at: catalog.Moment{Time: second(24)}, err: catalog.ErrAmbiguous, offers: "entry:24"},
 		"a clock behind":     {skew: odd(-3 * time.Minute), at: catalog.Moment{Time: second(24)}, err: catalog.ErrAmbiguous, offers: "entry:25 entry:49"},
+		"after a jump ahead": {skew: during(12, 15, 72*time.Hour), at: catalog.Moment{Time: second(33)}, err: catalog.ErrAmbiguous, offers: "entry:11 entry:33"},
+		"in a jump ahead":    {skew: during(12, 15, 72*time.Hour), at: catalog.Moment{Time: second(13)}, err: catalog.ErrAmbiguous, offers: "entry:11"},
+		"before a jump back": {skew: during(42, 45, -2*time.Hour), at: catalog.Moment{Time: second(23)}, err: catalog.ErrAmbiguous, offers: "entry:23 entry:45"},
+		"after a jump back":  {skew: during(12, 15, -2*time.Hour), at: catalog.Moment{Time: second(23)}, index: 23, hashes: 1},
 		"a delayed proposal": {skew: odd(-3 * time.Second), at: catalog.Moment{Time: second(22)}, index: 23, hashes: 1},
 		"writes of an etcd":  {skew: func(uint64) time.Duration { return -1 }, at: catalog.Moment{Time: second(24)}, err: catalog.ErrAmbiguous, offers: "entry:20 entry:30"},
 		"two timelines":      {fault: rival, at: catalog.Moment{Revision: 20}, err: catalog.ErrAmbiguous},

@@ -8,6 +8,7 @@ import (
 	"crypto/sha256"
 	"encoding/binary"
 	"errors"
+	"fmt"
 
 	"github.com/jonboulle/clockwork"
 	"go.uber.org/zap"
@@ -99,7 +100,13 @@ func (q *Request) decide(ctx context.Context, r *Restored) error {
 			return err
 		}
 	}
-	r.Height, err = HeightOf(r.Revision, seen, q.Catalog.Highest())
+	highest := q.Catalog.Highest()
+	r.Height, err = HeightOf(r.Revision, seen, highest)
+	for _, m := range q.Catalog.Snapshots {
+		if r.Height.raised && m.Revision == highest {
+			r.Height.Reason = fmt.Sprintf("the snapshot %s has revision %d", m.Name, m.Revision)
+		}
+	}
 	if err == nil && len(f.Founders) > 1 {
 		r.Height, err = r.Height.shared(q.Plan, r.Position)
 	}

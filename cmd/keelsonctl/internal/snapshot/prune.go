@@ -51,7 +51,7 @@ its cluster may still run.`,
 	cmd.Flags().StringVar(&o.dropLog, "drop-log", "", "Timeline whose whole log is removed.")
 	cmd.Flags().StringVar(&o.cluster, "cluster", "", "Id of the cluster. Needed if the place has snapshots of several clusters.")
 	cmd.Flags().BoolVar(&o.dryRun, "dry-run", false, "List what would be removed, and remove nothing.")
-	cmd.Flags().BoolVar(&o.force, "force", false, "With --drop-log: the cluster is stopped for good, although its log is recent.")
+	cmd.Flags().BoolVar(&o.force, "force", false, "With --drop-log: the cluster is stopped, although the command cannot see that.")
 	return cmd
 }
 

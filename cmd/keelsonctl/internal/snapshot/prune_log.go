@@ -37,9 +37,6 @@ func (a *app) expireLog(ctx context.Context, place archive.Place, cluster archiv
 	return err
 }
 
-// idleTime is how long a cluster that runs may store nothing. Kubernetes writes every few seconds.
-const idleTime = time.Hour
-
 // dropLog removes the whole log of a timeline.
 func (a *app) dropLog(ctx context.Context, place archive.Place, o pruning) error {
 	k := timeline.Keeper{Place: place, Clock: clockwork.NewRealClock(), DryRun: o.dryRun}
@@ -50,11 +47,11 @@ func (a *app) dropLog(ctx context.Context, place archive.Place, o pruning) error
 	if err := k.Timeline.UnmarshalText([]byte(o.dropLog)); err != nil || !slices.Contains(c.Files.Timelines(), k.Timeline) {
 		return fmt.Errorf("--drop-log: %s has no log of the timeline %q: keelsonctl snapshot ls lists the timelines", place, o.dropLog)
 	}
-	t, last := c.Timeline(k.Timeline), c.Files.Of(k.Timeline).End().Time
-	mayRun := t == nil || t.Cluster().IsClone() || slices.Contains(c.Heads(), t)
-	if mayRun && time.Since(last) < idleTime && !o.force {
-		return fmt.Errorf("stop the cluster of the timeline %s first, and then give --force: it stored its log at %s, and may still run. "+
-			"Without the log, only its snapshots can be restored", k.Timeline, catalog.ShowTime(last))
+	if !o.force {
+		if err := checkStopped(ctx, c, k.Timeline); err != nil {
+			return fmt.Errorf("stop the cluster of the timeline %s, or give --force if it is stopped: %w. "+
+				"Without the log, only its snapshots can be restored", k.Timeline, err)
+		}
 	}
 	removed, err := k.Drop(ctx)
 	a.reportRemoved(removed, o.dryRun)

@@ -1,0 +1,182 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package restore
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"keelson.io/keelson/test/harness"
+)
+
+// stored writes a key, and waits until the log of a backup location has it.
+func stored(t *testing.T, s *harness.Server, place, key string) int64 {
+	t.Helper()
+	revision := put(t.Context(), t, s.Client(t), pod(key), key)
+	awaitFile(t, filepath.Join(place, "log", fmt.Sprintf("*-%d-2*Z-*", revision)))
+	return revision
+}
+
+// startOn restores the latest moment for a new server with flags, and starts it.
+func startOn(t *testing.T, place string, args []string, flags ...string) *harness.Server {
+	t.Helper()
+	s := harness.New(t, harness.Keelson, harness.Options{Args: args})
+	mustCtl(t, append([]string{
+		"snapshot", "restore", place + "/latest", "--data-dir", s.DataDir(), "--name", s.Name(),
+		"--initial-cluster", s.Name() + "=" + s.PeerURL(), "--initial-advertise-peer-urls", s.PeerURL(),
+	}, flags...)...)
+	s.Restart()
+	return s
+}
+
+// TestOneLatest restores an aged location in each way of naming it.
+func TestOneLatest(t *testing.T) {
+	t.Parallel()
+	place := t.TempDir()
+	s := harness.Start(t, harness.Keelson, harness.Options{Args: shipping(place)})
+	harness.Members{s}.Age(t, place)
+	name := saved(t, s, place)
+	write(t, s, pod("late"), 2)
+	last := stored(t, s, place, "last")
+	s.Kill()
+	for _, args := range [][]string{restoreArgs(t, place+"/latest"), restoreArgs(t, place, "--at", "latest")} {
+		var r struct {
+			Revision int64 `json:"snapshot_revision"`
+			LeftOut  []any `json:"left_out"`
+		}
+		decode(t, mustCtl(t, append(args, "-o", "json")...), &r)
+		if r.Revision != last || len(r.LeftOut) > 0 {
+			t.Errorf("%v restores %+v, and the log has revision %d", args, r, last)
+		}
+	}
+	code, _, errs := ctl(t, restoreArgs(t, place+"/"+name, "--above", fmt.Sprint(last-1))...)
+	if code != 0 || !strings.Contains(errs, "3 later writes") || !strings.Contains(errs, "--at latest") {
+		t.Errorf("a snapshot ends with %d, and says\n%s", code, errs)
+	}
+	if r := mustRestore(t, place+"/"+name, "--above", fmt.Sprint(last-1)); r.Above < last {
+		t.Errorf("the log has revision %d, and the store continues above %d", last, r.Above)
+	}
+}
+
+// TestCopiesBesideProduction runs a clone and a plain restore with the flags of a cluster that goes on.
+func TestCopiesBesideProduction(t *testing.T) {
+	t.Parallel()
+	place := t.TempDir()
+	production := harness.Start(t, harness.Keelson, harness.Options{Args: shipping(place)})
+	harness.Members{production}.Age(t, place)
+	stored(t, production, place, "before")
+	if _, _, errs := ctl(t, restoreArgs(t, place+"/latest")...); !strings.Contains(errs, "--clone") {
+		t.Errorf("a restore beside the cluster says\n%s", errs)
+	}
+	clone := startOn(t, place, shipping(place), "--clone")
+	await(t, "the clone's refusal", func() bool { return strings.Contains(clone.Log(), "give this clone a backup location of its own") })
+	wantRefusal(t, []string{"snapshot", "save", place, "--endpoints", clone.Endpoint()}, "give this clone")
+	writing, stop := context.WithCancel(t.Context())
+	defer stop()
+	go func(c *clientv3.Client) {
+		for tick := time.Tick(50 * time.Millisecond); writing.Err() == nil; <-tick {
+			_, _ = c.Put(writing, pod("beside"), "") // the last one is cancelled
+		}
+	}(production.Client(t))
+	plain := startOn(t, place, shipping(place))
+	await(t, "the copy's refusal", func() bool {
+		return strings.Contains(plain.Log(), "stop that cluster, or give this one a backup location of its own")
+	})
+	stop()
+
+	var spans []struct{ Timeline, Cause string }
+	decode(t, mustCtl(t, "snapshot", "ls", place, "--log", "-o", "json"), &spans)
+	wantRefusal(t, []string{"snapshot", "prune", place, "--drop-log", spans[0].Timeline}, "may still run")
+	if len(spans) != 1 || spans[0].Cause != "founded" {
+		t.Errorf("the periods are %+v", spans)
+	}
+	own := t.TempDir()
+	clone.Stop()
+	clone.WithArgs("--snapshot-dir=" + own).Restart()
+	stored(t, clone, own, "of the clone")
+}
+
+// TestMemberRestoredLate restores the third member after the other two have stored writes.
+func TestMemberRestoredLate(t *testing.T) {
+	t.Parallel()
+	place := t.TempDir()
+	old := harness.StartMembers(t, harness.Keelson, 3, harness.Options{Args: shipping(place)}, nil)
+	old.Age(t, place)
+	at := fmt.Sprint("rev:", stored(t, old[0], place, "before"))
+	restore := func(m *harness.Server) []string {
+		return []string{"snapshot", "restore", place, "--at", at, "--name", m.Name(), "--data-dir", m.DataDir()}
+	}
+	for _, m := range old {
+		m.Kill()
+		if err := os.RemoveAll(m.DataDir()); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for _, m := range old[:2] {
+		mustCtl(t, restore(m)...)
+	}
+	old[0].Run()
+	old[1].Restart()
+	stored(t, old[1], place, "after")
+	wantRefusal(t, restore(old[2]), "--auto-join", "restore each of them with --above")
+	await(t, "the restored timeline in the tree", func() bool {
+		return strings.Contains(strings.Join(strings.Fields(mustCtl(t, "snapshot", "ls", place)), " "), "restored from "+at+" "+old[0].Name())
+	})
+}
+
+// TestRehearse rehearses an aged location, and again after a file of its log was damaged.
+func TestRehearse(t *testing.T) {
+	t.Parallel()
+	place, temp := t.TempDir(), t.TempDir()
+	s := harness.Start(t, harness.Keelson, harness.Options{Args: shipping(place)})
+	harness.Members{s}.Age(t, place)
+	last := stored(t, s, place, "last")
+	exports := func(success int) {
+		await(t, fmt.Sprint("the result ", success), func() bool {
+			return strings.Contains(metricsOf(t, s), fmt.Sprint("\nkeelson_snapshot_rehearsal_success ", success))
+		})
+	}
+	var tried []struct {
+		Moment  struct{ Revision int64 }
+		Hashes  int `json:"compared_hashes"`
+		Seconds float64
+	}
+	rehearse := []string{"snapshot", "rehearse", place, "--temp-dir", temp}
+	decode(t, mustCtl(t, append(rehearse, "-o", "json")...), &tried)
+	if len(tried) != 2 || tried[0].Moment.Revision != last || tried[0].Hashes == 0 || tried[0].Seconds == 0 {
+		t.Errorf("the log has revision %d, and the rehearsal has tried %+v", last, tried)
+	}
+	exports(1)
+
+	files, _ := filepath.Glob(filepath.Join(place, "log", fmt.Sprintf("*-%d-2*Z-*", stored(t, s, place, "damaged"))))
+	harness.WriteFile(t, files[0], []byte("rot"))
+	wantRefusal(t, rehearse, "the rehearsal has failed", "damaged")
+	exports(0)
+	if left, err := os.ReadDir(temp); err != nil || len(left) > 0 {
+		t.Errorf("the rehearsals have left %v, %v", left, err)
+	}
+}
+
+func metricsOf(t *testing.T, s *harness.Server) string {
+	t.Helper()
+	response, err := http.Get(s.URL() + "/metrics")
+	if err != nil {
+		t.Fatal(err)
+	}
+	text, err := io.ReadAll(response.Body)
+	if err := errors.Join(err, response.Body.Close()); err != nil {
+		t.Fatal(err)
+	}
+	return string(text)
+}
