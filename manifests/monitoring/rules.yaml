@@ -235,6 +235,29 @@ groups:
       summary: 'A copy of {{ $labels.job }} stores its log in the same place, or the cluster was set back.'
       runbook: docs/monitoring.md#keelsonbackuplogforked
 
+  - alert: KeelsonBackupRehearsalFailed
+    # Only the newest result counts: a member that can't read the backup location keeps an old one.
+    expr: |-
+      max by (cluster, namespace, job) (
+        keelson_snapshot_rehearsal_timestamp_seconds and keelson_snapshot_rehearsal_success == 0
+      ) == max by (cluster, namespace, job) (keelson_snapshot_rehearsal_timestamp_seconds)
+    for: 5m
+    labels:
+      severity: critical
+    annotations:
+      summary: 'The last rehearsal of a restore of {{ $labels.job }} has failed.'
+      runbook: docs/monitoring.md#keelsonbackuprehearsalfailed
+
+  - alert: KeelsonBackupRehearsalOverdue
+    # The metric has no series before the first rehearsal.
+    expr: time() - max by (cluster, namespace, job) (keelson_snapshot_rehearsal_timestamp_seconds) > 48 * 3600
+    for: 5m
+    labels:
+      severity: warning
+    annotations:
+      summary: 'No restore of {{ $labels.job }} was rehearsed for two days.'
+      runbook: docs/monitoring.md#keelsonbackuprehearsaloverdue
+
   - alert: KeelsonCertificateExpires
     expr: keelson_tls_certificate_expiry_timestamp_seconds - time() < 14 * 24 * 3600
     for: 15m

@@ -552,3 +552,47 @@ tests:
         summary: a (etcd) has moved damaged files aside.
         runbook: docs/monitoring.md#keelsonmemberwasdamaged
   - {alertname: KeelsonMemberWasDamaged, eval_time: 8m}
+
+- name: a rehearsal fails and the next one passes, while one member keeps the old result
+  interval: 1m
+  input_series:
+  - series: keelson_snapshot_rehearsal_timestamp_seconds{job="etcd",instance="a"}
+    values: 1+0x9 600+0x9 1200+0x10
+  - series: keelson_snapshot_rehearsal_success{job="etcd",instance="a"}
+    values: 1+0x9 0+0x9 1+0x10
+  - series: keelson_snapshot_rehearsal_timestamp_seconds{job="etcd",instance="b"}
+    values: 1+0x16 600+0x13
+  - series: keelson_snapshot_rehearsal_success{job="etcd",instance="b"}
+    values: 1+0x16 0+0x13
+  alert_rule_test:
+  - {alertname: KeelsonBackupRehearsalFailed, eval_time: 14m}
+  - alertname: KeelsonBackupRehearsalFailed
+    eval_time: 15m
+    exp_alerts:
+    - exp_labels: {job: etcd, severity: critical}
+      exp_annotations:
+        summary: The last rehearsal of a restore of etcd has failed.
+        runbook: docs/monitoring.md#keelsonbackuprehearsalfailed
+  - {alertname: KeelsonBackupRehearsalFailed, eval_time: 30m}
+
+- name: rehearsals stop until their receipt is removed, go on in another cluster, and a third one never had any
+  interval: 1m
+  input_series:
+  - series: keelson_snapshot_rehearsal_timestamp_seconds{job="etcd",instance="a"}
+    values: -172200+0x19 stale # 48 hours old after ten minutes
+  - series: keelson_snapshot_rehearsal_timestamp_seconds{job="other-etcd",instance="a"}
+    values: -172200+0x20
+  - series: keelson_snapshot_rehearsal_timestamp_seconds{job="other-etcd",instance="b"}
+    values: 1+0x20
+  - series: keelson_build_info{job="third-etcd",instance="a"}
+    values: 1+0x20
+  alert_rule_test:
+  - {alertname: KeelsonBackupRehearsalOverdue, eval_time: 15m}
+  - alertname: KeelsonBackupRehearsalOverdue
+    eval_time: 16m
+    exp_alerts:
+    - exp_labels: {job: etcd, severity: warning}
+      exp_annotations:
+        summary: No restore of etcd was rehearsed for two days.
+        runbook: docs/monitoring.md#keelsonbackuprehearsaloverdue
+  - {alertname: KeelsonBackupRehearsalOverdue, eval_time: 20m}

@@ -200,7 +200,13 @@ func (c *cluster) maintain(values string) {
 	}
 	c.publish()
 	job := decode[batchv1.Job](c.t, c.objects, "Job")[0]
-	p := c.newPod(job.Name, job.Spec.Template.Spec)
+	c.run(job.Name, job.Spec)
+}
+
+// run runs the Pod of a Job to its end.
+func (c *cluster) run(name string, job batchv1.JobSpec) {
+	c.t.Helper()
+	p := c.newPod(name, job.Template.Spec)
 	out, err := p.exec(p.commandLine()...)
 	check(c.t, err)
 	c.t.Log(out)

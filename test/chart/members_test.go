@@ -4,11 +4,15 @@
 package chart
 
 import (
+	"os"
 	"path/filepath"
 	"strconv"
 	"syscall"
 	"testing"
+
 	"time"
+
+	batchv1 "k8s.io/api/batch/v1"
 )
 
 // TestLostVolume loses the volume of the first member, with authentication on as for Kamaji.
@@ -95,7 +99,8 @@ func TestRecover(t *testing.T) {
 	c.wantEverywhere("a", "1")
 }
 
-// TestRestore goes back to the schedule's snapshot. The old data stays on all volumes.
+// TestRestore rehearses a restore, and then brings back a write that only the stored log has.
+// The old data stays on all volumes.
 func TestRestore(t *testing.T) {
 	c := install(t, `replicas: 3`)
 	if c == nil {
@@ -114,9 +119,16 @@ func TestRestore(t *testing.T) {
 		return err == nil && len(found) > 0
 	})
 	c.etcdctl(0, "put", "a", "2")
+	c.await("the log has revision 3", func() bool {
+		found, err := filepath.Glob(filepath.Join(c.claims["backups"], namespace, c.set.Name, "log", "*-3-*T*Z-*.log"))
+		return err == nil && len(found) > 0
+	})
+	c.run("rehearse", decode[batchv1.CronJob](t, c.objects, "CronJob")[0].Spec.JobTemplate.Spec)
+	_, err := os.Stat(filepath.Join(c.claims["backups"], namespace, c.set.Name, "rehearsal.json"))
+	check(t, err)
 
 	c.maintain(snapshots + `, dataFolder: restored, maintenance: {task: restore, args: [--above=/var/lib/etcd/data]}`)
 	c.render(snapshots + `, dataFolder: restored`)
 	c.rollOut()
-	c.wantEverywhere("a", "1")
+	c.wantEverywhere("a", "2")
 }

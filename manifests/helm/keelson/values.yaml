@@ -68,6 +68,12 @@ snapshots:
     sse: "" # server-side encryption: AES256 or aws:kms
     kmsKeyId: "" # for aws:kms; empty: the default key
 
+# With snapshots.schedule, a CronJob proves that the backups can be restored. Its node needs room for a restored store.
+rehearsal:
+  schedule: 17 3 * * * # empty: never. The alerts want one in 48 hours
+  # Its key "identity" has private keys of age; no member mounts it. Encrypted backups are not rehearsed without it.
+  identitySecret: ""
+
 # An existing ServiceAccount for the Pods, to which the role for S3 is bound.
 serviceAccountName: ""
 
@@ -114,6 +120,7 @@ dataFolder: data
 maintenance:
   task: "" # recover or restore
   member: 0
-  snapshot: "" # for restore: a path or an s3:// URL; empty: the schedule's latest
+  snapshot: "" # for restore: a path or an s3:// URL; empty: the last write in the schedule's backup location
+  at: "" # for restore: an earlier moment, as for --at of keelsonctl; snapshot is then empty or a backup location
   identitySecret: "" # for restore: its key "identity" has private keys of age; no member mounts it
   args: [] # more flags of keelsonctl

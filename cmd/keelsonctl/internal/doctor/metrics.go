@@ -51,6 +51,7 @@ func (c *clinic) checkMetrics() {
 	}
 	c.add(examineSnapshots(c.Members, time.Now())...)
 	c.add(examineStoredLog(c.Members, time.Now())...)
+	c.add(examineRehearsal(c.Members, time.Now())...)
 }
 
 // scrape has the metrics of a member by name.

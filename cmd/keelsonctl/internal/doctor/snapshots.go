@@ -51,7 +51,7 @@ func examineSnapshots(members []*patient, now time.Time) (found []finding) {
 const (
 	checkKeys   = "Correct the keys in --snapshot-s3-credentials-file, or in the member's variables."
 	checkRegion = "Set --snapshot-s3-region and --snapshot-s3-endpoint to those of the bucket."
-	restoreIt   = "If the cluster has lost its data, stop the API servers and restore a snapshot from before the loss: see docs/backup.md. " +
+	restoreIt   = "If the cluster has lost its data, stop the API servers and restore a snapshot from before the loss: see docs/restore.md. " +
 		"keelsonctl snapshot ls PLACE lists them."
 )
 
@@ -59,6 +59,8 @@ const (
 var snapshotAdvice = map[string]struct{ text, do string }{
 	"OtherStore": {"the store does not continue the snapshots of its place: the cluster has lost its data, or another one uses the place",
 		restoreIt + " If the snapshots are another cluster's, give this one a folder of its own."},
+	"Clone": {"this cluster is a clone, and its backup location has another cluster's backups",
+		"Give the clone a backup location of its own, by --snapshot-dir or --snapshot-s3-folder."},
 	"NoSuchBucket":                 {"the bucket does not exist", "Create the bucket, or correct --snapshot-s3-bucket and --snapshot-s3-endpoint."},
 	"InvalidAccessKeyId":           {"the S3 server does not know the key", checkKeys},
 	"SignatureDoesNotMatch":        {"the secret key is wrong", checkKeys},

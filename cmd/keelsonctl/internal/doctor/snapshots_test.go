@@ -63,6 +63,7 @@ func TestExamineSnapshots(t *testing.T) {
 		{[]*patient{leader(func(m *snapshots) { m.Due.Set(0) })}, levelWarning, "no snapshot is known"},
 		{[]*patient{failing(roleLeader, "refused", "NoSuchBucket")}, levelError, "the bucket does not exist"},
 		{[]*patient{failing(roleLeader, "refused", "SlowDown")}, levelError, "refuses the requests (SlowDown)"},
+		{[]*patient{failing(roleLeader, "other", "Clone")}, levelError, "is a clone"},
 		{[]*patient{failing(roleLeader, "other", "")}, levelError, "in the log"},
 		{[]*patient{well, failing(roleFollower, "credentials", "")}, levelWarning, "when this member leads"},
 		{[]*patient{well, {Role: roleFollower, metrics: scrape{}}}, levelWarning, "has no schedule"},

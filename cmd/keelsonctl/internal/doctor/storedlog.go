@@ -90,7 +90,8 @@ func logPeriods(p *patient) (found []finding) {
 	}
 	if n := p.metrics.value(logMetric + "other_timelines"); n > 0 {
 		found = append(found, finding{levelWarning, storedLogCheck, p.Name, fmt.Sprintf("the place has the logs of other timelines (%.0f), with their Secrets", n),
-			"The log from before a restore goes by itself, after --snapshot-log-retention. " + listPeriods + " snapshot prune --drop-log removes one."})
+			"The log from before a restore goes by itself, after --snapshot-log-retention. " + listPeriods +
+				" snapshot prune --drop-log is only for a timeline that nobody needs: its moments are then lost."})
 	}
 	return found
 }

@@ -45,6 +45,11 @@ SPDX-License-Identifier: Apache-2.0
 {{- end -}}
 {{- end -}}
 
+{{- /* With --reuse-values, a moment that stays would be that of the next restore. */ -}}
+{{- if and .Values.maintenance.at (ne .Values.maintenance.task "restore") -}}
+{{- fail "maintenance.at is only for maintenance.task=restore: empty it by --set maintenance.at=" -}}
+{{- end -}}
+
 {{- if and .Values.monitoring.alerts (not .Values.monitoring.podMonitor) -}}
 {{- fail "monitoring.alerts needs monitoring.podMonitor: the alerts select its metrics" -}}
 {{- end -}}

@@ -45,6 +45,15 @@ name that is too long or no label gets a hash, so that two releases never share 
 {{ .Values.snapshots.folder | default (printf "%s/%s" .Release.Namespace (include "keelson.name" .)) }}
 {{- end -}}
 
+{{- /* The backup location, as keelsonctl takes it. Is empty if there is none. */ -}}
+{{- define "keelson.backupLocation" -}}
+{{- if .Values.snapshots.existingClaim -}}
+/var/lib/snapshots/{{ include "keelson.snapshotFolder" . }}
+{{- else if .Values.snapshots.s3.bucket -}}
+s3://{{ .Values.snapshots.s3.bucket }}/{{ include "keelson.snapshotFolder" . }}
+{{- end -}}
+{{- end -}}
+
 {{- /* The label job of the metrics. etcd's own alerts look for "etcd" in it. */ -}}
 {{- define "keelson.job" -}}
 etcd/{{ .Release.Namespace }}/{{ include "keelson.name" . }}

@@ -12,7 +12,7 @@ s3: {{ .Values.snapshots.s3.credentialsSecret | quote }}
 s3-ca: {{ .Values.snapshots.s3.caSecret | quote }}
 {{- end -}}
 
-{{- /* What the Pods of the members and of maintenance have in common. It ends with the list of volumes. */ -}}
+{{- /* What the Pods of the members and of the Jobs have in common. It ends with the list of volumes. */ -}}
 {{- define "keelson.pod" -}}
 automountServiceAccountToken: false
 {{- /* A Service called etcd would set variables that begin with ETCD_. */}}

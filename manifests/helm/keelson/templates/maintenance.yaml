@@ -44,15 +44,17 @@ spec:
         {{- else }}
         {{- $snapshots := $.Values.snapshots }}
         {{- $latest := "" }}
-        {{- if $snapshots.existingClaim }}
-        {{- $latest = printf "/var/lib/snapshots/%s/latest" (include "keelson.snapshotFolder" $) }}
-        {{- else if $snapshots.s3.bucket }}
-        {{- $latest = printf "s3://%s/%s/latest" $snapshots.s3.bucket (include "keelson.snapshotFolder" $) }}
+        {{- with include "keelson.backupLocation" $ }}
+        {{- /* "latest" is the last stored write: the newest snapshot, and the log after it. */}}
+        {{- $latest = printf "%s/latest" . }}
         {{- end }}
         {{- $url := include "keelson.peerURL" (list $ $pod) }}
         - snapshot
         - restore
         - {{ .snapshot | default $latest | required "there is nothing to restore: set maintenance.snapshot, or a place in snapshots" | quote }}
+        {{- with .at }}
+        - {{ printf "--at=%s" . | quote }}
+        {{- end }}
         # The member is restored alone. The others join it.
         - --name={{ $pod }}
         - --initial-cluster={{ $pod }}={{ $url }}

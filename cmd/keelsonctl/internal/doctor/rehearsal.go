@@ -1,0 +1,46 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package doctor
+
+import (
+	"fmt"
+	"time"
+
+	"k8s.io/apimachinery/pkg/util/duration"
+)
+
+const (
+	rehearsalCheck  = "rehearsal"
+	rehearsalMetric = "keelson_snapshot_rehearsal_"
+	// rehearsalOverdue is the limit of the alert KeelsonBackupRehearsalOverdue. One daily run may be missed.
+	rehearsalOverdue = 48 * time.Hour
+)
+
+// examineRehearsal names the last rehearsal of a restore, if a member has seen one. The newest result counts: a member
+// that can't read the backup location keeps an old one.
+func examineRehearsal(members []*patient, now time.Time) []finding {
+	const stamp = rehearsalMetric + "timestamp_seconds"
+	var last scrape
+	for _, p := range members {
+		if p.metrics.value(stamp) > last.value(stamp) {
+			last = p.metrics
+		}
+	}
+	if last == nil {
+		return nil
+	}
+	age := max(now.Sub(time.Unix(int64(last.value(stamp)), 0)), 0)
+	text := "the last one, " + duration.HumanDuration(age) + " ago, "
+	if last.value(rehearsalMetric+"success") == 0 {
+		return []finding{{levelError, rehearsalCheck, "", text + "has failed: the backups may not restore",
+			"keelsonctl snapshot ls PLACE shows the error. Mend its cause, and run keelsonctl snapshot rehearse PLACE."}}
+	}
+	text += fmt.Sprintf("restored the latest moment in %.1f s", last.value(rehearsalMetric+"restore_seconds"))
+	if age > rehearsalOverdue {
+		return []finding{{levelWarning, rehearsalCheck, "", text + ", and the next one is overdue",
+			"Check the timer or the CronJob that runs keelsonctl snapshot rehearse, and that it may write to the " +
+				"backup location. If you have stopped the rehearsals, remove rehearsal.json there."}}
+	}
+	return []finding{{levelOK, rehearsalCheck, "", text, ""}}
+}
