@@ -5,17 +5,17 @@ package docs
 
 import (
 	"os"
+	"os/exec"
 	"strings"
+	"syscall"
 	"testing"
-	"time"
 
 	"filippo.io/age"
 
 	"keelson.io/keelson/test/harness"
 )
 
-// backUpContinuously loses three members, and restores them to the moment before a mistake. A standby follows
-// meanwhile.
+// backUpContinuously stores the log of three members. A standby follows it.
 func backUpContinuously(t *testing.T, g *guide) {
 	c, place := startFor(t, g, 3), t.TempDir()
 	first := c.nodes[0]
@@ -24,44 +24,54 @@ func backUpContinuously(t *testing.T, g *guide) {
 	}
 	steps := g.read(t, "Back up continuously")
 	c.runAll(replaced(steps[0], "=5s", "=200ms"))
-	stored := func(key string) {
-		first.put(key, `{"apiVersion": "v1", "kind": "ConfigMap"}`)
-		first.shell("until keelsonctl get cm/" + key[strings.LastIndex(key, "/")+1:] + " --snapshot /var/backups/keelson; do sleep 0.2; done")
-	}
-	stored("/registry/configmaps/default/kept")
+	first.putStored("kept", "/var/backups/keelson")
 	c.only(first).runAll(steps[1])
-	c.objects = first.list()
-	before := time.Now().Format(time.RFC3339Nano)
-	standby := g.read(t, "Keep a standby")
-	follower := first.command(standby[0][0])
-	if err := follower.Start(); err != nil {
-		t.Fatal(err)
-	}
-	stored("/registry/configmaps/default/mistake")
+	c.only(first).follow(g, "Rehearse a restore")
+	first.shell("keelsonctl snapshot ls /var/backups/keelson | grep 'last rehearsal'")
 
-	c.runAll(g.read(t, "Restore one node")[0])
-	first.shell("until test -n \"$(ls /var/lib/keelson/standby)\"; do sleep 0.2; done")
-	first.run(standby[1][0])
-	if err := follower.Wait(); err != nil {
-		t.Errorf("the follower has ended with %v", err)
-	}
-	first.run("keelsonctl get cm/mistake --data-dir /var/lib/keelson/standby")
-
-	c.runAll(replaced(g.read(t, "Restore to a moment")[0], "10 minutes ago", before))
-	c.runAll(g.read(t, "Restore three nodes")[1])
-	c.wantObjects(harness.Keelson)
+	standby := newNode(t, first.server, t.TempDir())
+	standby.link(place, "/var/backups/keelson")
+	standby.startFollower(g.read(t, "Keep a standby")[0][0])
 }
 
-// encryptBackups reads backups with the key that the member lacks.
-func encryptBackups(t *testing.T, g *guide) {
-	c := startFor(t, g, 1)
-	n := c.nodes[0]
+// putStored writes a ConfigMap, and waits until the backups have it. from has the arguments that name them.
+func (n *node) putStored(name, from string) {
+	n.Helper()
+	n.put("/registry/configmaps/default/"+name, `{"apiVersion": "v1", "kind": "ConfigMap"}`)
+	n.shell("until keelsonctl get cm/" + name + " --snapshot " + from + "; do sleep 0.2; done")
+}
+
+// startFollower runs the command of a standby, and returns when that follows.
+func (n *node) startFollower(command string) *exec.Cmd {
+	n.Helper()
+	follower := n.command("exec " + command + " > /var/log/follower")
+	follower.Cancel = func() error { return follower.Process.Signal(syscall.SIGTERM) } // timeout passes it on
+	n.write("/var/log/follower", "")
+	if err := follower.Start(); err != nil {
+		n.Fatal(err)
+	}
+	n.Cleanup(func() { _ = follower.Wait() }) // the walk may have waited for it
+	n.shell("until grep following /var/log/follower; do sleep 0.2; done")
+	return follower
+}
+
+// newKey returns a key of age and its recipient, as lines of their files.
+func newKey(t *testing.T) (identity, recipient string) {
+	t.Helper()
 	key, err := age.GenerateX25519Identity()
 	if err != nil {
 		t.Fatal(err)
 	}
-	n.write("/etc/keelson/recipients.txt", key.Recipient().String()+"\n")
-	n.write("/etc/backup/key.txt", key.String()+"\n")
+	return key.String() + "\n", key.Recipient().String() + "\n"
+}
+
+// encryptBackups reads backups with the key that the member lacks, and changes the key.
+func encryptBackups(t *testing.T, g *guide) {
+	c := startFor(t, g, 1)
+	n := c.nodes[0]
+	identity, recipient := newKey(t)
+	n.write("/etc/keelson/recipients.txt", recipient)
+	n.write("/etc/backup/key.txt", identity)
 	commands := g.read(t, "Encrypt the backups")[0]
 	c.runAll([]string{commands[0] + strings.TrimPrefix(replaced(g.read(t, "Back up continuously")[0], "=5s", "=200ms")[0], "keelson ...")})
 	n.shell("until ls /var/backups/keelson/*.json; do sleep 0.2; done")
@@ -71,6 +81,18 @@ func encryptBackups(t *testing.T, g *guide) {
 	if files, err := os.ReadDir(n.path("/var/backups/keelson/log")); err != nil || !strings.HasSuffix(files[len(files)-1].Name(), ".age") {
 		t.Errorf("the log has %v: %v", files, err)
 	}
+
+	identity, recipient = newKey(t)
+	n.write("/etc/keelson/recipients.new", recipient)
+	n.write("/etc/backup/new-key.txt", identity)
+	steps := g.read(t, "Change the key")
+	c.runAll(steps[0])
+	n.server.Stop() // or the snapshot would take a minute
+	n.start(harness.Keelson)
+	n.await()
+	n.shell("until grep " + strings.TrimSpace(recipient) + " /var/backups/keelson/*.json; do sleep 0.2; done")
+	n.putStored("new", "/var/backups/keelson --identity /etc/backup/key.txt --identity /etc/backup/new-key.txt")
+	c.runAll(steps[1])
 }
 
 // replaced returns commands with another text.

@@ -14,8 +14,13 @@ var walks = map[string]map[string]func(*testing.T, *guide){
 		"one node": migrateOne, "three nodes": migrateThree, "copy": copyRunning, "k3s": migrateK3s, "k3s with etcd": migrateK3sEtcd,
 	},
 	"docs/backup.md": {
-		"one node": restoreOne, "three nodes": restoreThree, "continuous": backUpContinuously, "encrypted": encryptBackups,
-		"one node in a Pod": inPod(restoreOnly), "three nodes in Pods": inPod(restoreThree),
+		"snapshots": saveSnapshots, "continuous": backUpContinuously, "encrypted": encryptBackups,
+	},
+	"docs/restore.md": {
+		"cluster": restoreCluster, "one node": restoreOne, "three nodes": restoreThree, "sites": changeSites,
+
+		"cluster in Pods": inPod(restoreCluster), "one node in a Pod": inPod(restoreOne),
+		"three nodes in Pods": inPod(restoreThree),
 	},
 	"docs/keelsonctl.md": {"diagnose": diagnose},
 	"docs/objects.md":    {"objects": askAboutObjects},

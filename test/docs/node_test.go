@@ -25,6 +25,7 @@ type node struct {
 	server  *harness.Server
 	root    string
 	texts   *strings.Replacer // what a command has for other machines -> for this one
+	s3      string            // the URL of the S3 server
 	exports string            // the variables of the operator's shell
 	starts  bool              // the server was started and is not known to be ready
 	pod     bool              // the kubelet runs the server
@@ -52,11 +53,12 @@ func read(t *testing.T, path string) string {
 // newNode returns the machine of a server, whose files are below root.
 func newNode(t *testing.T, s *harness.Server, root string) *node {
 	t.Helper()
-	n := &node{T: t, server: s, root: root, exports: "export ETCDCTL_ENDPOINTS=" + s.URL()}
+	n := &node{T: t, server: s, root: root, s3: "https://127.0.0.1:1", exports: "export ETCDCTL_ENDPOINTS=" + s.URL()}
 	for _, program := range []harness.Binary{harness.Keelsonctl, harness.Etcdctl, harness.Etcdutl} {
 		n.link(harness.Build(t, program), "/bin/"+string(program))
 	}
-	n.path(settings) // every Linux has this folder
+	n.path(settings) // every Linux has these folders
+	n.path("/var/tmp/file")
 	n.knows([]*node{n})
 	return n
 }
@@ -72,7 +74,7 @@ func (n *node) knows(all []*node) {
 		"--initial-advertise-peer-urls https://10.0.0.1:2380", "--initial-advertise-peer-urls " + n.server.PeerURL(),
 		"--from https://127.0.0.1:2379", "--idle 1s --from " + n.server.URL(),
 		" -2h", " 0s", // the objects are new
-		"https://s3.eu-central-1.amazonaws.com", "https://127.0.0.1:1", // test/snapshots has an S3 server
+		"https://s3.eu-central-1.amazonaws.com", n.s3,
 	}
 	for i, other := range all {
 		name, url := fmt.Sprintf("n%d", i+1), fmt.Sprintf("https://10.0.0.%d:2380", i+1)

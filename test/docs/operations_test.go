@@ -254,8 +254,8 @@ func damageLog(t *testing.T, g *guide) {
 		t.Errorf("the member did not end as described:\n%s", s.Log())
 	}
 	c.nodes[0].backOff = g.way == forPod
-	steps := readGuideFor(t, "docs/backup.md", g.way).read(t, "Restore one node")
-	steps[1] = slices.Concat(g.read(t, "The log is damaged")...)
+	steps := readGuideFor(t, "docs/restore.md", g.way).read(t, "Restore one snapshot")
+	steps[1], steps[2] = slices.Concat(g.read(t, "The log is damaged")...), nil
 	c.runAll(slices.Concat(steps...))
 	c.wantObjects(harness.Keelson)
 }

@@ -47,12 +47,3 @@ func (c *controlPlane) restart(flags ...string) {
 		n.await()
 	}
 }
-
-// restoreOnly loses a write, and restores one node.
-func restoreOnly(t *testing.T, g *guide) {
-	c := startFor(t, g, 1)
-	c.follow(g, "Save and look")
-	c.nodes[0].put("/registry/pods/default/late", "lost")
-	c.follow(g, "Restore one node")
-	c.wantObjects(harness.Keelson)
-}

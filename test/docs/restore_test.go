@@ -1,0 +1,143 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package docs
+
+import (
+	"net"
+	"os"
+	"os/exec"
+	"slices"
+	"testing"
+	"time"
+
+	"keelson.io/keelson/test/harness"
+)
+
+// inBucket are the arguments that name the backups of restore.md.
+const inBucket = "s3://backups/production --s3-endpoint https://s3.eu-central-1.amazonaws.com " +
+	"--s3-credentials-file /etc/keelson/s3-credentials --identity /etc/backup/key.txt"
+
+// bucket is an S3 server, and the key of the backups in it.
+type bucket struct{ url, identity, recipient string }
+
+func startBucket(t *testing.T) bucket {
+	t.Helper()
+	program := harness.Build(t, harness.S3Server)
+	address := harness.Address(harness.FreePort(t))
+	server := exec.CommandContext(t.Context(), program, "--dir="+t.TempDir(), "--bucket=backups", "--listen="+address)
+	server.Env = append(harness.CleanEnviron(), "AWS_ACCESS_KEY_ID=keelson", "AWS_SECRET_ACCESS_KEY=secret")
+	if err := server.Start(); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = server.Wait() }) // it was killed, which is an error
+	for end := time.Now().Add(time.Minute); ; <-time.After(50 * time.Millisecond) {
+		conn, err := net.Dial("tcp", address)
+		if err == nil && conn.Close() == nil {
+			break
+		}
+		if time.Now().After(end) {
+			t.Fatalf("the S3 server does not listen: %v", err)
+		}
+	}
+	b := bucket{url: "http://" + address}
+	b.identity, b.recipient = newKey(t)
+	return b
+}
+
+// reach gives each node the address and the keys of a bucket, and returns the flags of a member that stores there.
+func (c *controlPlane) reach(b bucket) []string {
+	c.Helper()
+	for _, n := range c.nodes {
+		n.s3 = b.url
+		n.knows(c.nodes)
+		n.write("/etc/keelson/s3-credentials", "[default]\naws_access_key_id = keelson\naws_secret_access_key = secret\n")
+		n.write("/etc/keelson/recipients.txt", b.recipient)
+		n.write("/etc/backup/key.txt", b.identity)
+	}
+	files := c.nodes[0].path("/etc/keelson")
+	return []string{
+		"--snapshot-schedule=@hourly", "--snapshot-log-interval=200ms", "--snapshot-encrypt-to=" + files + "/recipients.txt",
+		"--snapshot-s3-endpoint=" + b.url, "--snapshot-s3-bucket=backups", "--snapshot-s3-folder=production",
+		"--snapshot-s3-credentials-file=" + files + "/s3-credentials",
+	}
+}
+
+// restoreCluster loses three members, and restores the writes after their snapshot, too. The operator in a Pod goes
+// back to the moment before a mistake.
+func restoreCluster(t *testing.T, g *guide) {
+	c := startFor(t, g, 3)
+	c.restart(c.reach(startBucket(t))...)
+	first := c.nodes[0]
+	first.putStored("first", inBucket)
+	first.putStored("kept", inBucket)
+	c.objects = first.list()
+	at := "--at latest"
+	if g.way == forPod {
+		at = "--at " + time.Now().Format(time.RFC3339Nano)
+		first.putStored("mistake", inBucket)
+	}
+	steps := g.read(t, "Restore a cluster")
+	c.only(first).runAll(replaced(steps[0], "--at latest", at))
+	c.runAll(replaced(slices.Concat(steps[1:]...), "--at latest", at))
+	c.wantObjects(harness.Keelson)
+}
+
+// restoreOne loses a write, and restores one node from a file.
+func restoreOne(t *testing.T, g *guide) {
+	c := startFor(t, g, 1)
+	c.follow(readGuide(t, "docs/backup.md"), "Save and look")
+	c.nodes[0].put("/registry/pods/default/late", "lost")
+	steps := g.read(t, "Restore one snapshot")
+	c.runAll(slices.Concat(steps[0], steps[1], steps[3], steps[4]))
+	c.wantObjects(harness.Keelson)
+	c.follow(g, "etcdutl")
+	c.follow(g, "Restore for etcd")
+}
+
+// restoreThree restores three nodes from one file.
+func restoreThree(t *testing.T, g *guide) {
+	c, backup := startFor(t, g, 3), readGuide(t, "docs/backup.md")
+	c.only(c.nodes[0]).follow(backup, "Save and look")
+	c.only(c.nodes[0]).follow(backup, "A copy of the data directory")
+	saved := os.DirFS(c.nodes[0].path("/var/backups"))
+	for _, n := range c.nodes[1:] {
+		if err := os.CopyFS(n.path("/var/backups"), saved); err != nil {
+			t.Fatal(err)
+		}
+	}
+	steps := g.read(t, "Restore one snapshot")
+	c.runAll(slices.Concat(steps[0], steps[2], steps[3], steps[4]))
+	c.wantObjects(harness.Keelson)
+}
+
+// changeSites promotes the standby at a second site, writes there, and goes back to the first.
+func changeSites(t *testing.T, g *guide) {
+	first, second, b := startFor(t, g, 1), startFor(t, g, 1), startBucket(t)
+	home, away := first.nodes[0], second.nodes[0]
+	back := g.read(t, "Go back to the first site")
+	first.restart(first.reach(b)...)
+	home.putStored("first", inBucket)
+
+	flags := variables(second.reach(b))
+	away.write(settings, read(t, away.path(settings))+flags)
+	second.runAll(back[0]) // a standby is made in the same way at both sites
+	follower := away.startFollower(back[1][0])
+	home.putStored("last", inBucket)
+	second.objects = home.list()
+	home.server.Kill()
+	second.follow(g, "Promote a standby")
+	if err := follower.Wait(); err != nil {
+		t.Errorf("the follower has ended with %v", err)
+	}
+	second.wantObjects(harness.Keelson)
+	away.putStored("away", inBucket)
+
+	first.runAll(back[0])
+	home.startFollower(back[1][0])
+	away.putStored("latest", inBucket)
+	first.objects = away.list()
+	second.runAll(slices.Concat(back[2], back[3]))
+	first.runAll(back[4])
+	first.wantObjects(harness.Keelson)
+}
