@@ -1,0 +1,25 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+// Package backups is the oracle of the backups. It has only tests.
+//
+// A seed draws the life of a cluster and its backup location (steps_test.go). A cluster is one real member with the
+// real shipper and schedule (cluster_test.go), in a bubble of testing/synctest, so minutes cost no time. A ledger of
+// the acknowledged writes, which shares no code with the store (ledger_test.go), judges each step (judge_test.go):
+//
+//  1. Every moment that is listed restores, to exactly the ledger's keys, values and leases. A time is exact, or is
+//     refused because of a clock. "latest" is production's, and needs no id unless the history has forked.
+//  2. A restore that succeeds names all stored writes that it leaves out.
+//  3. No revision that a client has seen is given to another write.
+//  4. A moment that could be restored stays so for the retention.
+//
+// Each step plans several moments, and some steps build them.
+//
+//	go test ./test/backups -seeds 2000
+//	go test ./test/backups -seed 17 -v    prints the steps, and what the members log
+//
+// A seed fixes the steps, but not the order of goroutines, so a failure may need -count.
+//
+// The oracle does not cover S3, encryption, damaged files, several members, a kill in the middle of a call to the
+// location, a wrong clock that nothing contradicts, or keelsonctl's flags and output.
+package backups

@@ -1,0 +1,374 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package backups
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"keelson.io/keelson/cmd/datadir"
+	"keelson.io/keelson/internal/backup/catalog"
+	"keelson.io/keelson/internal/backup/restore"
+	"keelson.io/keelson/internal/backup/standby"
+	"keelson.io/keelson/sqlstore"
+	"keelson.io/keelson/sqlstore/archive"
+	"keelson.io/keelson/sqlstore/archive/timeline"
+	"keelson.io/keelson/sqlstore/past"
+	"keelson.io/keelson/sqlstore/sqldb"
+)
+
+// view is the location at one time. What it has is taken from the names and manifests, not from the catalog's tree.
+type view struct {
+	*life
+	*catalog.Catalog
+	// spans are those that are listed as restorable.
+	spans []timeline.Span
+}
+
+func (l *life) look() *view {
+	l.pass(0)
+	for _, c := range l.clusters {
+		c.noteTimeline()
+	}
+	c, err := catalog.Read(l.ctx, l.place, time.Now())
+	l.check(err)
+	return &view{l, c, slices.DeleteFunc(c.Spans(), func(s timeline.Span) bool { return s.State != timeline.Restorable })}
+}
+
+// noteTimeline remembers the timeline of a member that runs. Nothing in a life is a reason to begin a second one.
+func (c *cluster) noteTimeline() {
+	if c.store == nil {
+		return
+	}
+	var id archive.ID
+	if text, _ := c.store.Timeline(); text != "" {
+		c.check(id.UnmarshalText([]byte(text)))
+	}
+	was := c.timeline
+	if c.timeline = id; was != 0 && was != id {
+		c.t.Errorf("%s has left its timeline %s for %s", c.name, was, id)
+	}
+}
+
+func (v *view) String() string {
+	var lines []string
+	for _, s := range v.Spans() {
+		lines = append(lines, fmt.Sprintf("%s %+v", v.owner(s.Timeline).name, s))
+	}
+	for _, m := range v.Snapshots {
+		lines = append(lines, fmt.Sprintf("%s %s timeline %s entry %d rev %d %+v", v.maker(m).name, m.Name, m.Timeline, m.RaftIndex, m.Revision, m.Descent))
+	}
+	return strings.Join(lines, "\n")
+}
+
+func (l *life) find(is func(*cluster) bool) *cluster {
+	i := slices.IndexFunc(l.clusters, is)
+	if i < 0 {
+		l.t.Fatal("the location has backups of no known cluster")
+	}
+	return l.clusters[i]
+}
+
+func (l *life) owner(id archive.ID) *cluster {
+	return l.find(func(c *cluster) bool { return c.timeline == id })
+}
+
+func (l *life) maker(m *archive.Manifest) *cluster {
+	return l.find(func(c *cluster) bool { return c.id == m.ClusterID })
+}
+
+// stored returns the last entry of a cluster of which the location has a trace, or 0.
+func (v *view) stored(c *cluster) (index uint64) {
+	for _, m := range v.Snapshots {
+		if m.ClusterID == c.id {
+			index = max(index, m.RaftIndex)
+		}
+	}
+	for _, f := range v.Files.Of(c.timeline) {
+		index = max(index, f.Last())
+	}
+	return index
+}
+
+// restorable returns the last entry of a cluster that is listed as restorable, or 0.
+func (v *view) restorable(c *cluster) (index uint64) {
+	for _, s := range v.spans {
+		if s.Timeline == c.timeline {
+			index = max(index, s.To.Index)
+		}
+	}
+	return index
+}
+
+// latest returns the last production that has stored anything.
+func (v *view) latest() *cluster {
+	for _, c := range slices.Backward(v.line) {
+		if v.stored(c) != 0 {
+			return c
+		}
+	}
+	v.t.Fatal("rule 4: the location has nothing of production")
+	return nil
+}
+
+// judge checks what needs no store to be built.
+func (l *life) judge() {
+	v := l.look()
+	for _, s := range v.Spans() {
+		// The log of a cluster may arrive before its first snapshot, and a snapshot before its log.
+		if s.State != timeline.Restorable && s.State != timeline.Late && v.Timeline(s.Timeline) != nil {
+			l.t.Fatalf("rule 4: nobody has touched the log of %s, and it has a %s:\n%s", l.owner(s.Timeline).name, s.State, v)
+		}
+	}
+	v.judgeKept()
+	v.ask(v.askLatest())
+	for range 3 {
+		v.ask(v.drawQuestion())
+	}
+	if slices.ContainsFunc(v.Files, func(f timeline.File) bool { return f.Merged }) {
+		l.count("merged file")
+	}
+	for _, old := range l.snapshots {
+		if !slices.ContainsFunc(v.Snapshots, func(m *archive.Manifest) bool { return m.Name == old.Name }) {
+			l.count("pruned snapshot")
+		}
+	}
+	l.snapshots = v.Snapshots
+}
+
+// judgeKept is rule 4.
+func (v *view) judgeKept() {
+	kept := v.retention - time.Second // a manifest has whole seconds
+	if v.skewed {
+		kept -= time.Minute // timeline.Retention counts a jump of a clock as a pause of that length
+	}
+	for _, c := range v.clusters {
+		for _, r := range c.ledger {
+			listed := slices.ContainsFunc(v.spans, func(s timeline.Span) bool {
+				return s.Timeline == c.timeline && s.From.Index <= r.index && r.index <= s.To.Index
+			})
+			switch age := time.Since(r.time); {
+			case !r.listed || c.dropped:
+			case listed:
+				v.count("kept moment")
+			case age < kept:
+				v.t.Fatalf("rule 4: entry %d of %s is gone after %s, and the retention is %s:\n%s", r.index, c.name, age, v.retention, v)
+			default:
+				v.count("expired moment")
+			}
+			r.listed = listed
+		}
+	}
+}
+
+// question is a moment that a person asks for, and the ledger's answer.
+type question struct {
+	kind     string
+	moment   catalog.Moment
+	id       archive.ID
+	snapshot *archive.Manifest
+	cluster  *cluster
+	want     *record
+	plan     *catalog.Plan // nil if it was refused for a good reason
+}
+
+func (q *question) String() string {
+	text := q.moment.String()
+	if q.snapshot != nil {
+		text = q.snapshot.Name
+	}
+	return fmt.Sprintf("%s of %s (timeline %s, entry %d, rev %d)", text, q.cluster.name, q.id, q.want.index, q.want.revision)
+}
+
+// accepts says whether the store after an entry answers the question. Entries of leases share a revision.
+func (q *question) accepts(index uint64) bool {
+	got := q.cluster.at(index)
+	return got == q.want || q.moment.Revision != 0 && got.revision == q.want.revision
+}
+
+func (v *view) askLatest() *question {
+	c := v.latest()
+	return &question{kind: "latest", cluster: c, want: c.at(v.stored(c))}
+}
+
+// drawQuestion draws a moment that is listed.
+func (v *view) drawQuestion() *question {
+	kind := pick(v.life, "latest", "snapshot", "entry", "revision", "revision", "time", "time", "time")
+	if kind == "latest" {
+		return v.askLatest()
+	}
+	if kind == "snapshot" || len(v.spans) == 0 {
+		m := pick(v.life, v.Snapshots...)
+		return &question{kind: "snapshot", snapshot: m, cluster: v.maker(m), want: v.maker(m).at(m.RaftIndex)}
+	}
+	s := pick(v.life, v.spans...)
+	c := v.owner(s.Timeline)
+	index := pick(v.life, s.From.Index, s.To.Index)
+	if !v.oneIn(4) {
+		index = s.From.Index + v.random.Uint64N(s.To.Index-s.From.Index+1)
+	}
+	q := &question{kind: kind, cluster: c, want: c.at(index)}
+	if v.overlapped || v.oneIn(4) { // a copy has the same times, and may have the same revisions
+		q.id = s.Timeline
+	}
+	records := c.between(s.From.Index+1, s.To.Index)
+	if time.Since(s.From.Time).Abs() > time.Hour { // what contradicted the clock of its first writes has expired
+		for len(records) > 0 && records[0].wrong {
+			records = records[1:]
+		}
+	}
+	switch {
+	case kind == "revision":
+		q.moment.Revision = q.want.revision
+	case kind == "time" && len(records) > 0:
+		q.moment.Time = records[0].time.Add(v.upTo(records.last().time.Sub(records[0].time)))
+		if v.oneIn(3) {
+			q.moment.Time = pick(v.life, records...).time
+		}
+		q.want = c.when(q.moment.Time)
+	default:
+		q.kind, q.moment.Index, q.id = "entry", index, s.Timeline
+	}
+	return q
+}
+
+// drawPlanned draws questions until one is not refused.
+func (v *view) drawPlanned() *question {
+	for {
+		if q := v.drawQuestion(); v.ask(q) {
+			return q
+		}
+	}
+}
+
+// ask plans a moment, and says whether there is a plan. It is rule 1 as far as a plan shows it.
+func (v *view) ask(q *question) bool {
+	var err error
+	if q.snapshot != nil {
+		q.plan = v.PlanSnapshot(q.snapshot)
+	} else {
+		q.plan, err = v.Plan(v.ctx, q.moment, q.id)
+	}
+	ambiguous := errors.Is(err, catalog.ErrAmbiguous)
+	switch {
+	case err == nil:
+	case ambiguous && q.kind == "time" && v.skewed && strings.Contains(err.Error(), "clock"):
+		v.count("refused for a clock")
+		return false
+	case ambiguous && q.id == 0 && v.forked:
+		v.count("refused for a fork")
+		return false
+	case q.kind == "latest" && errors.Is(err, catalog.ErrNotCovered) && !v.hasSnapshot(q.cluster):
+		v.count("refused for a log without a snapshot")
+		return false
+	default:
+		v.t.Fatalf("rule 1: %s is refused: %v\n%s", q, err, v)
+	}
+	p := q.plan
+	if v.maker(p.Bases[0]) != q.cluster || p.Until.Index != 0 && !q.accepts(p.Until.Index) {
+		v.t.Fatalf("rule 1: %s is planned as %s of %s:\n%s", q, p.Until, v.maker(p.Bases[0]).name, v)
+	}
+	v.count("planned " + q.kind)
+	v.judgeLeftOut(q, p.LeftOut(q.want.revision))
+	return true
+}
+
+func (v *view) hasSnapshot(c *cluster) bool {
+	return slices.ContainsFunc(v.Snapshots, func(m *archive.Manifest) bool { return m.ClusterID == c.id })
+}
+
+// judgeLeftOut is rule 2. Later writes are those of the moment's cluster, and of each production after it.
+func (v *view) judgeLeftOut(q *question, named []catalog.LeftOut) {
+	later := []*cluster{q.cluster}
+	if i := slices.Index(v.line, q.cluster); i >= 0 {
+		later = v.line[i:]
+	}
+	for _, c := range later {
+		from, to, event := c.ledger[0].revision, c.at(v.stored(c)).revision, "left out a later cluster"
+		if c == q.cluster {
+			from, event = q.want.revision, "left out writes"
+		}
+		if to <= from {
+			continue
+		}
+		v.count(event)
+		var writes, last int64 // a snapshot that a person has saved may have more than the log, and is named apart
+		for _, l := range named {
+			if from < l.Revision && l.Revision <= to {
+				writes, last = writes+l.Writes, max(last, l.Revision)
+			}
+		}
+		warned := !v.hasSnapshot(c) && strings.Contains(strings.Join(q.plan.Warnings, "\n"), fmt.Sprintf("rev:%d ", to))
+		if (last != to || writes < to-from) && !warned {
+			v.t.Fatalf("rule 2: %s lacks the revisions %d to %d of %s, and names %+v\n%s", q, from+1, to, c.name, named, v)
+		}
+	}
+}
+
+// judgeBuilt returns the record that a store must equal.
+func (v *view) judgeBuilt(q *question, b *restore.Built, named []catalog.LeftOut) *record {
+	if v.maker(b.Base) != q.cluster || !q.accepts(b.Index) || b.Revision != q.want.revision {
+		v.t.Fatalf("rule 1: %s is restored as entry %d, rev %d of %s:\n%s", q, b.Index, b.Revision, v.maker(b.Base).name, v)
+	}
+	v.judgeLeftOut(q, named)
+	v.count("built " + q.kind)
+	if b.Base.KeelsonVersion == "" && b.Index > b.Base.RaftIndex {
+		v.count("replay from a saved snapshot")
+	}
+	return q.cluster.at(b.Index)
+}
+
+func (l *life) trial() {
+	v := l.look()
+	v.build(v.drawPlanned())
+}
+
+// build makes the store of a moment, and compares it with the ledger.
+func (v *view) build(q *question) {
+	l := v.life
+	path := filepath.Join(l.path("trial"), "db")
+	l.check(os.Mkdir(filepath.Dir(path), 0o700))
+	b, err := (&restore.Builder{Plan: q.plan}).Build(l.ctx, path)
+	if err != nil {
+		l.t.Fatalf("rule 1: %s is not restored: %v\n%s", q, err, v)
+	}
+	want := v.judgeBuilt(q, b, q.plan.LeftOut(b.Revision))
+	store := l.open(path)
+	got := l.read(store)
+	l.check(store.Close(l.ctx))
+	if diff := got.differs(want.state); diff != "" {
+		l.t.Fatalf("rule 1: in %s, from %s: %s\n%s", q, b.Base.Name, diff, v)
+	}
+}
+
+func (l *life) open(path string) *sqlstore.Store {
+	store, err := sqlstore.Open(l.ctx, sqlstore.Options{
+		DB: sqldb.Options{Path: path, Clock: l.now}, History: past.KeepAll, NoCompaction: true, CacheBytes: 1 << 20,
+	})
+	l.check(err)
+	return store
+}
+
+// judgePromoted returns the record that a promoted standby must equal. It has all stored writes, or says that it has not.
+func (v *view) judgePromoted(dir datadir.Dir, result *standby.Promoted, warnings []string) *record {
+	store := v.open(dir.Store())
+	var id archive.ID
+	err := id.UnmarshalText([]byte(store.MadeFor()))
+	d := archive.ParseDescent(store.Descent(), id)
+	v.check(errors.Join(err, store.Close(v.ctx)))
+	if d == nil {
+		v.t.Fatal("the promoted member has no descent")
+	}
+	got, latest := v.owner(result.Timeline).at(d.Parent.Index), v.askLatest()
+	told := slices.ContainsFunc(warnings, func(w string) bool { return strings.Contains(w, fmt.Sprint("revision ", latest.want.revision)) })
+	if got.revision != result.SnapshotRevision || got.revision != latest.want.revision && !told {
+		v.t.Fatalf("rule 2: the standby is promoted at revision %d, and the location has %s:\n%s", result.SnapshotRevision, latest, v)
+	}
+	return got
+}

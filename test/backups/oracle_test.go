@@ -1,0 +1,210 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package backups
+
+import (
+	"context"
+	"flag"
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"runtime"
+	"runtime/debug"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/jonboulle/clockwork"
+	"go.etcd.io/etcd/server/v3/storage/wal"
+	"go.uber.org/zap"
+	"go.uber.org/zap/zaptest"
+
+	"keelson.io/keelson/cmd/datadir"
+	"keelson.io/keelson/sqlstore/archive"
+	"keelson.io/keelson/sqlstore/archive/schedule"
+)
+
+var (
+	seeds     = flag.Int("seeds", defaultSeeds, "Number of lives to draw.")
+	firstSeed = flag.Uint64("first", 1, "The first of -seeds, so that several processes can share them.")
+	oneSeed   = flag.Uint64("seed", 0, "Draw only this life, with the log of its members.")
+)
+
+const (
+	defaultSeeds = 50
+	stepsPerLife = 12
+)
+
+// events must each happen in the default seeds, beside all steps. An oracle that never gets there proves nothing.
+var events = []string{
+	"put", "delete", "grant", "attach", "revoke", "compact", "merged file", "expired moment", "pruned snapshot", "kept moment",
+	"planned entry", "planned revision", "planned time", "planned latest", "refused for a clock", "refused for a fork",
+	"built entry", "built revision", "built time", "built latest", "built snapshot", "replay from a saved snapshot",
+	"left out writes", "left out a later cluster", "restore of a restore", "promoted",
+}
+
+func TestOracle(t *testing.T) {
+	wal.SegmentSizeBytes = 64 << 10 // each member reserves two segments
+	defer debug.SetGCPercent(debug.SetGCPercent(400))
+	first, last := *firstSeed, *firstSeed+uint64(*seeds)-1
+	if *oneSeed != 0 {
+		first, last = *oneSeed, *oneSeed
+	}
+	counts := map[string]int{}
+	for seed := first; seed <= last; seed++ {
+		// The log keeps channels in a sync.Pool, and no bubble may use those of another. So one life runs at a time, and
+		// two collections empty the pools before it.
+		runtime.GC()
+		runtime.GC()
+		t.Run(fmt.Sprint(seed), func(t *testing.T) {
+			root := folder(t)
+			synctest.Test(t, func(t *testing.T) { newLife(t, seed, root, func(what string) { counts[what]++ }).live() })
+		})
+	}
+	var lines []string
+	for _, what := range slices.Sorted(maps.Keys(counts)) {
+		lines = append(lines, fmt.Sprintf("%7d %s", counts[what], what))
+	}
+	t.Logf("the seeds did:\n%s", strings.Join(lines, "\n"))
+	wanted := slices.Clone(events)
+	for _, s := range steps {
+		wanted = append(wanted, "step: "+s.name)
+	}
+	for _, what := range wanted {
+		if counts[what] == 0 && counts["life"] >= defaultSeeds {
+			t.Errorf("no seed got to %q", what)
+		}
+	}
+}
+
+// folder returns a temporary folder, in memory if possible: syncs would take most of the time.
+func folder(t *testing.T) string {
+	dir, err := os.MkdirTemp("/dev/shm", "keelson-oracle-")
+	if err != nil {
+		return t.TempDir()
+	}
+	t.Cleanup(func() {
+		if err := os.RemoveAll(dir); err != nil {
+			t.Error(err)
+		}
+	})
+	return dir
+}
+
+// life is one backup location, and all clusters that have used it.
+type life struct {
+	t      *testing.T
+	ctx    context.Context
+	random *rand.Rand
+	logger *zap.Logger
+	now    clockwork.Clock // the true time
+	count  func(what string)
+
+	root, location, plainFile string
+	paths                     int
+	place                     archive.Place
+
+	interval, retention time.Duration
+	times               schedule.Times
+	policy              archive.Policy
+	format              archive.Format
+
+	clusters []*cluster
+	// line has the clusters that were production, in their order. seen is the last revision that their clients have seen.
+	line    []*cluster
+	seen    int64
+	standby *follower
+	// skewed says that a clock has been wrong. forked says that a copy has stored beside production, and overlapped that
+	// it ever has.
+	skewed, forked, overlapped bool
+	snapshots                  []*archive.Manifest // of the last look
+}
+
+func newLife(t *testing.T, seed uint64, root string, count func(string)) *life {
+	l := &life{
+		t: t, ctx: context.WithoutCancel(t.Context()), random: rand.New(rand.NewPCG(seed, 0)), logger: zap.NewNop(),
+		now: clockwork.NewRealClock(), count: count, root: root,
+	}
+	if *oneSeed != 0 {
+		l.logger = zaptest.NewLogger(t)
+	}
+	l.location, l.plainFile = l.path("location"), l.path("file")
+	l.check(os.Mkdir(l.location, 0o700))
+	l.check(os.WriteFile(l.plainFile, nil, 0o600))
+	l.interval, l.retention = pick(l, time.Second, 2*time.Second), pick(l, 2*time.Minute, 3*time.Minute)
+	l.format = pick(l, archive.FormatNative, archive.FormatNative, archive.FormatEtcd)
+	var err error
+	l.place, err = archive.Location{Dir: l.location}.Open(l.now)
+	l.check(err)
+	l.times, err = schedule.ParseTimes(pick(l, "@every 60s", "@every 90s"))
+	l.check(err)
+	l.policy, err = archive.ParsePolicy(pick(l, "1", "2"))
+	l.check(err)
+	return l
+}
+
+// live founds a cluster, and judges the location after each step.
+func (l *life) live() {
+	defer l.end()
+	// A bubble begins in the year 2000. Files have the true times, and must not be in the future.
+	l.pass(time.Until(time.Date(2100, 1, 1, 12, 0, 0, 0, time.UTC)) + l.upTo(time.Hour))
+	l.line = []*cluster{l.start(datadir.New(l.path("member"), ""), l.founding(), state{map[string]version{}, map[int64]int64{}})}
+	l.production().work(5 * time.Second)
+	for range stepsPerLife {
+		s := l.draw()
+		l.say("%s", s.name)
+		l.count("step: " + s.name)
+		s.run(l)
+		l.judge()
+	}
+	l.count("life")
+}
+
+// end stops all goroutines, as a bubble demands.
+func (l *life) end() {
+	l.stopStandby()
+	for _, c := range l.clusters {
+		c.stop(true)
+	}
+	l.pass(time.Minute)
+}
+
+func (l *life) production() *cluster { return l.line[len(l.line)-1] }
+
+// pass lets time pass, and returns when all members have done what was due.
+func (l *life) pass(d time.Duration) {
+	<-time.After(d)
+	synctest.Wait()
+}
+
+// upTo draws a time in whole milliseconds, as entries have them.
+func (l *life) upTo(d time.Duration) time.Duration {
+	return time.Duration(l.random.Int64N(d.Milliseconds()+1)) * time.Millisecond
+}
+
+func (l *life) oneIn(n int) bool { return l.random.IntN(n) == 0 }
+
+func pick[T any](l *life, all ...T) T { return all[l.random.IntN(len(all))] }
+
+// path returns a new name in the folder of the life.
+func (l *life) path(kind string) string {
+	l.paths++
+	return filepath.Join(l.root, fmt.Sprint(kind, l.paths))
+}
+
+func (l *life) say(format string, args ...any) {
+	l.t.Helper()
+	l.t.Logf("%s %s", time.Now().UTC().Format("15:04:05.000"), fmt.Sprintf(format, args...))
+}
+
+func (l *life) check(err error) {
+	l.t.Helper()
+	if err != nil {
+		l.t.Fatal(err)
+	}
+}

@@ -1,0 +1,339 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package backups
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+
+	"keelson.io/keelson/cmd/datadir"
+	"keelson.io/keelson/internal/backup/restore"
+	"keelson.io/keelson/internal/backup/standby"
+	"keelson.io/keelson/sqlstore/archive"
+	"keelson.io/keelson/sqlstore/archive/timeline"
+	"keelson.io/keelson/sqlstore/wire"
+)
+
+type step struct {
+	name   string
+	weight int
+	run    func(*life)
+}
+
+var steps = []step{
+	{"work", 16, func(l *life) { l.production().work(l.upTo(40 * time.Second)) }},
+	{"idle", 6, func(l *life) { l.pass(l.upTo(100 * time.Second)) }},
+	{"save", 4, (*life).saveByHand},
+	{"change of leader", 6, (*life).changeLeader},
+	{"outage", 4, (*life).outage},
+	{"wrong clock", 3, (*life).wrongClock},
+	{"trial", 4, (*life).trial},
+	{"disaster", 5, (*life).disaster},
+	{"clone", 1, func(l *life) { l.runBeside(true) }},
+	{"copy", 1, func(l *life) { l.runBeside(false) }},
+	{"fork", 1, (*life).fork},
+	{"standby", 4, (*life).useStandby},
+}
+
+func (l *life) draw() step {
+	var all []step
+	for _, s := range steps {
+		all = append(all, slices.Repeat([]step{s}, s.weight)...)
+	}
+	return pick(l, all...)
+}
+
+// work sends requests for a while. The last ones are not stored yet when it returns.
+func (c *cluster) work(d time.Duration) {
+	for end := time.Now().Add(d); time.Now().Before(end); {
+		c.pass(c.upTo(4 * time.Second))
+		for range 1 + c.random.IntN(3) {
+			c.request()
+		}
+	}
+	c.put(0)
+}
+
+var folders = []string{
+	"/registry/pods/default/", "/registry/pods/kube-system/", "/registry/secrets/default/", "/registry/minions/",
+	"/registry/events/default/",
+}
+
+func (c *cluster) put(lease int64) {
+	key, value := fmt.Sprint(pick(c.life, folders...), "o", c.random.IntN(4)), fmt.Sprint(c.name, "-", len(c.ledger))
+	c.count("put")
+	c.propose(wire.KindPut, &pb.PutRequest{Key: []byte(key), Value: []byte(value), Lease: lease}, func(r *record) { r.put(key, value, lease) })
+}
+
+// request sends one request of any kind.
+func (c *cluster) request() {
+	leases := slices.Sorted(maps.Keys(c.last().leases))
+	switch n := c.random.IntN(20); {
+	case n < 2:
+		c.count("delete")
+		prefix := pick(c.life, folders...) + pick(c.life, "o", "o0", "o1", "o2", "o3")
+		c.propose(wire.KindDeleteRange, &pb.DeleteRangeRequest{Key: []byte(prefix), RangeEnd: []byte(prefix + "~")}, func(r *record) {
+			r.remove(func(key string, _ version) bool { return strings.HasPrefix(key, prefix) })
+		})
+	case n < 5:
+		c.count("grant")
+		id, ttl := 1+c.random.Int64N(1<<60), pick[int64](c.life, 5, 5, 3600)
+		c.propose(wire.KindLeaseGrant, &pb.LeaseGrantRequest{ID: id, TTL: ttl}, func(r *record) { r.leases[id] = max(ttl, minTTL) })
+	case n < 8 && len(leases) > 0:
+		c.count("attach")
+		c.put(pick(c.life, leases...))
+	case n < 10 && len(leases) > 0:
+		c.count("revoke")
+		id := pick(c.life, leases...)
+		c.propose(wire.KindLeaseRevoke, &pb.LeaseRevokeRequest{ID: id}, func(r *record) {
+			delete(r.leases, id)
+			r.remove(func(_ string, v version) bool { return v.lease == id })
+		})
+	case n == 10 && c.last().revision-3 > max(c.store.CompactRevision(), 0):
+		c.count("compact")
+		c.propose(wire.KindCompaction, &pb.CompactionRequest{Revision: c.last().revision - c.random.Int64N(4)}, func(*record) {})
+	default:
+		c.put(0)
+	}
+}
+
+// settle waits until production must have stored all its writes. A restored one first watches the cluster before it.
+func (l *life) settle() {
+	c := l.production()
+	for begun := time.Now(); l.look().restorable(c) < c.last().index; l.pass(l.interval) {
+		if time.Since(begun) > 2*time.Minute {
+			l.t.Fatalf("%s does not store its log, although the location is up:\n%s", c.name, l.look())
+		}
+	}
+}
+
+// saveByHand often restores the writes after the snapshot at once, before a scheduled one takes its place as the base.
+func (l *life) saveByHand() {
+	c := l.production()
+	c.save(pick(l, archive.FormatNative, archive.FormatNative, archive.FormatEtcd))
+	if l.oneIn(2) {
+		c.work(5 * time.Second)
+		l.settle()
+		v := l.look()
+		if q := v.askLatest(); v.ask(q) {
+			v.build(q)
+		}
+	}
+}
+
+func (l *life) changeLeader() {
+	c := l.production()
+	c.request()
+	c.connect(l.oneIn(2))
+	c.stopLeader()
+	l.pass(l.upTo(3 * time.Second))
+	c.request()
+	c.connect(true)
+	c.lead()
+}
+
+// outage may end with the loss of the cluster, whose last writes are then in no backup.
+func (l *life) outage() {
+	c := l.production()
+	c.connect(false)
+	c.work(l.upTo(70 * time.Second))
+	if l.oneIn(4) {
+		l.disaster()
+		return
+	}
+	if l.oneIn(3) {
+		c.stopLeader()
+		c.lead()
+	}
+	c.connect(true)
+	l.settle()
+}
+
+// wrongClock has stored writes with right times on both sides. No backup can show a wrong clock that nothing contradicts.
+func (l *life) wrongClock() {
+	c := l.production()
+	c.put(0)
+	l.settle()
+	l.skewed = true
+	offset := pick[time.Duration](l, -1, 1) * (2*time.Hour + l.upTo(48*time.Hour))
+	l.say("the clock is off by %s", offset)
+	c.clock.offset.Store(int64(offset))
+	if l.oneIn(2) { // it is the clock of a new leader
+		l.changeLeader()
+	}
+	c.work(l.upTo(25 * time.Second))
+	l.pass(l.upTo(2 * l.interval))
+	c.clock.offset.Store(0)
+	l.say("the clock is right")
+	if l.oneIn(2) {
+		l.changeLeader()
+	}
+	c.put(0)
+	l.settle()
+}
+
+// disaster loses production, and goes on with a restore of any moment.
+func (l *life) disaster() {
+	l.lose()
+	v := l.look()
+	q := v.drawPlanned()
+	l.succeed(l.restore(v, q, false))
+	if len(l.line) > 2 && q.cluster != l.line[0] {
+		l.count("restore of a restore")
+	}
+}
+
+func (l *life) lose() {
+	l.production().stop(!l.oneIn(3))
+	l.pass(l.upTo(pick(l, time.Second, 20*time.Second, 2*time.Minute)))
+}
+
+// succeed makes a cluster production. It may be lost again before it has stored anything.
+func (l *life) succeed(c *cluster) {
+	if revision := c.last().revision; revision <= l.seen {
+		l.t.Fatalf("rule 3: %s continues at revision %d, and clients have seen %d", c.name, revision, l.seen)
+	}
+	l.line = append(l.line, c)
+	c.work(l.upTo(pick(l, time.Millisecond, 15*time.Second)))
+}
+
+// unknown returns the last revision of production if the location has no trace of it. Only the operator can tell it.
+func (l *life) unknown(v *view) int64 {
+	if v.stored(l.production()) == 0 {
+		return l.seen
+	}
+	return 0
+}
+
+// restore starts a member of a moment.
+func (l *life) restore(v *view, q *question, clone bool) *cluster {
+	request := restore.Request{
+		Builder: restore.Builder{Plan: q.plan}, Dir: datadir.New(l.path("member"), ""), Clone: clone,
+		Cluster: func(*restore.Restored) (datadir.Founding, error) { return l.founding(), nil },
+	}
+	if seen := l.unknown(v); seen != 0 {
+		request.Seen = func(context.Context, *archive.Manifest) (*restore.Seen, error) {
+			return &restore.Seen{Revision: seen, Name: "--above"}, nil
+		}
+	}
+	r, err := request.Run(l.ctx)
+	if err != nil {
+		l.t.Fatalf("rule 1: %s is not restored: %v\n%s", q, err, v)
+	}
+	l.say("c%d is %s: entry %d, and continues at %d", len(l.clusters), q, r.Index, r.Continues())
+	return l.start(request.Dir, r.Founding, v.judgeBuilt(q, r.Built, r.LeftOut).state)
+}
+
+// runBeside runs a restored cluster with production's location. A plain copy knows the original only by its files, so
+// that one keeps writing. A clone must stay out even if the original is idle.
+func (l *life) runBeside(clone bool) {
+	original := l.production()
+	original.put(0)
+	l.settle()
+	v := l.look()
+	c := l.restore(v, v.drawPlanned(), clone)
+	for range 5 + l.random.IntN(15) {
+		if !clone {
+			original.put(0)
+		}
+		c.request()
+		l.pass(l.interval)
+	}
+	c.stop(false)
+	if v = l.look(); v.stored(c) != 0 {
+		l.t.Fatalf("%s has stored backups beside production:\n%s", c.name, v)
+	}
+}
+
+// fork lets a copy store its log while production can't. Then a person stops the copy, and drops its log.
+func (l *life) fork() {
+	l.stopStandby()
+	original := l.production()
+	original.put(0)
+	l.settle()
+	original.connect(false)
+	v := l.look()
+	c := l.restore(v, v.drawPlanned(), false)
+	c.work(20 * time.Second)
+	original.connect(true)
+	original.work(5 * time.Second)
+	l.settle()
+	c.stop(false)
+	l.forked, l.overlapped = true, true
+	l.judge()
+	for _, t := range l.look().Timelines {
+		if t.Cluster() == c.id {
+			_, err := (&timeline.Keeper{Place: l.place, Clock: l.now, Timeline: t.ID}).Drop(l.ctx)
+			l.check(err)
+		}
+	}
+	l.forked, c.dropped = false, true
+}
+
+// follower is a standby that runs.
+type follower struct {
+	dir    datadir.Dir
+	cancel context.CancelFunc
+	ended  chan error
+}
+
+// useStandby starts a standby, or loses production and promotes the standby.
+func (l *life) useStandby() {
+	if l.standby != nil {
+		l.promote()
+		return
+	}
+	ctx, cancel := context.WithCancel(l.ctx)
+	s := &follower{datadir.New(l.path("standby"), ""), cancel, make(chan error, 1)}
+	f := standby.NewFollower(standby.Options{
+		Dir: s.dir, Poll: 5 * time.Second, MaxLag: time.Minute, Clock: l.now,
+		Open: func(context.Context) (archive.Place, error) { return l.place, nil },
+	})
+	go func() { s.ended <- f.Run(ctx) }()
+	l.standby = s
+	l.pass(time.Second)
+}
+
+func (l *life) stopStandby() {
+	s := l.standby
+	if s == nil {
+		return
+	}
+	l.standby = nil
+	s.cancel()
+	if err := <-s.ended; !errors.Is(err, context.Canceled) && !errors.Is(err, standby.ErrPromoted) {
+		l.t.Errorf("the standby has given up: %v", err)
+	}
+}
+
+func (l *life) promote() {
+	l.lose()
+	v := l.look()
+	var warnings []string
+	p := standby.Promotion{
+		Dir: l.standby.dir, Founding: l.founding(), Place: l.place, Clock: l.now,
+		Warn: func(text string) { warnings = append(warnings, text) },
+	}
+	p.Founding.Above = l.unknown(v)
+	result, err := p.Run(l.ctx)
+	if err != nil { // it may not have seen the last restore yet
+		l.say("the promotion is refused: %v", err)
+		l.pass(90 * time.Second)
+		result, err = p.Run(l.ctx)
+	}
+	if err != nil {
+		l.t.Fatalf("the standby is not promoted: %v\n%s", err, v)
+	}
+	l.stopStandby()
+	l.say("c%d is promoted: %+v %q", len(l.clusters), *result, warnings)
+	l.count("promoted")
+	l.succeed(l.start(p.Dir, p.Founding, v.judgePromoted(p.Dir, result, warnings).state))
+}
