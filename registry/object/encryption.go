@@ -84,7 +84,8 @@ func (e *Encryption) completeKey(data []byte) {
 		part = i + 1
 		switch {
 		case e.Provider == "aescbc" && (len(data)-part)%aes.BlockSize != 0: // its data has whole blocks
-		case e.Provider == "aescbc", e.ByKMS(), long, endsWithTime.MatchString(name): // a KMS' data begins with a small number
+		case e.Provider == "aescbc", e.ByKMS(), long, endsWithTime.MatchString(name):
+			// The data of a KMS begins with a small number.
 			e.Key, e.Cut = name, false
 		default:
 			e.Cut = true

@@ -39,7 +39,6 @@ func TestUpgradedMemberContinuesTimeline(t *testing.T) {
 			old.Become(harness.Keelson).WithArgs(s.args...).Restart()
 			s.lead(old)
 			s.await(first, s.put(old, 0))
-			s.quiet()
 			if ids := s.survey().Files.Timelines(); len(ids) != 1 {
 				t.Errorf("the timelines are %v", ids)
 			}

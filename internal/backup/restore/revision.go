@@ -14,8 +14,8 @@ import (
 
 // # At which revision a store continues
 //
-// A store that is restored or promoted continues 1000 above a height (datadir.RaisedRevision). No client may have seen a
-// revision beyond that height, or it would miss the new write that gets the same number.
+// A store that is restored or promoted continues 1000 above a height (datadir.RaisedRevision). No client may have
+// seen a revision beyond that height, or it would miss the new write that gets the same number.
 //
 //  1. If the operator shows the last revision that clients have seen, that is the height.
 //  2. Otherwise the height is a jump of 1,000,000,000 above the last revision that is known.

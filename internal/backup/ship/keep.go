@@ -105,7 +105,7 @@ func (s *Shipper) sight(ctx context.Context, seen *sighting) error {
 	if seen.files, err = log.After(ctx, id, from); err != nil || firstBefore(seen.files, seen.before.Index) <= from+1 {
 		return err
 	}
-	// A listing beside a merge may miss both the parts and the merged file, so a hole counts only if a second has it too.
+	// A listing beside a merge may miss both the parts and the merged file, so only a second one proves a hole.
 	again, err := log.After(ctx, id, from)
 	seen.files = append(seen.files, again...)
 	slices.SortFunc(seen.files, func(a, b timeline.File) int { return cmp.Compare(a.Name(), b.Name()) })

@@ -16,8 +16,8 @@ import (
 )
 
 // A restored or promoted cluster may be a copy beside an original that runs. Its backups would then look like the newer
-// ones. So it stores nothing while a timeline from which it has taken over goes on. A clone stores nothing in a location
-// that has another cluster's backups.
+// ones. So it stores nothing while a timeline from which it has taken over goes on. A clone stores nothing in a
+// location that has another cluster's backups.
 
 const (
 	// maxWatch bounds the time for which a new timeline waits for one more file of a cluster that has just stored one.

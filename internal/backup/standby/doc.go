@@ -1,7 +1,8 @@
 // Copyright 2026 The keelson Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Package standby keeps a directory up to date from the snapshots and the log in a backup location, and makes a member of it.
+// Package standby keeps a directory up to date from the snapshots and the log in a backup location, and makes a
+// member of it.
 //
 // Place on the request's path: none. keelsonctl runs a Follower for "snapshot restore --follow", and Promote for
 // "snapshot promote".

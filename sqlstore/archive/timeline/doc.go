@@ -33,8 +33,8 @@
 //   - A small file of the log: when a merged file that was just read back has it (runs.go).
 //   - Any file of the log: when a snapshot after it is older than the Retention, and was read back (keeper.go). The
 //     last file of the cluster's timeline stays.
-//   - The log of an earlier timeline: when the cluster that took over from it has run for the Retention. If the two have
-//     run side by side, or nothing shows that they are related, it stays until "snapshot prune --drop-log".
+//   - The log of an earlier timeline: when the cluster that took over from it has run for the Retention. If the two
+//     have run side by side, or nothing shows that they are related, it stays until "snapshot prune --drop-log".
 //   - A snapshot: when archive.Policy does not keep it, the log does not need it (Retention.Needs), and a newer one of
 //     the same cluster and store was read back (archive.Prune).
 //

@@ -139,7 +139,7 @@ func (k *Keeper) expired(ctx context.Context, done *Tidied) (Files, error) {
 		}
 		err := k.readBack(ctx, base)
 		if own := c.of(k.Timeline); errors.Is(err, archive.ErrCold) {
-			// It can be restored in S3, so the log after it stays. A newer snapshot shows that no older one is the last.
+			// The log after it stays, since S3 can bring it back. The log before it goes if a newer one is whole.
 			err = k.readBack(ctx, own[len(own)-1])
 		}
 		switch {

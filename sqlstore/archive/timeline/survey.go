@@ -126,7 +126,8 @@ func (all Files) update(ctx context.Context, log *Log, before, newest map[archiv
 			first = known[0].First()
 		}
 		listed, err := log.From(ctx, id, first)
-		if err == nil && first > 1 && !listed.leadFrom(known.End().Last()-1) { // somebody else has merged or removed files
+		if err == nil && first > 1 && !listed.leadFrom(known.End().Last()-1) {
+			// Somebody else has merged or removed files.
 			first = known[0].First()
 			listed, err = log.From(ctx, id, first)
 		}

@@ -58,7 +58,7 @@ type Guard struct {
 func (g *Guard) Check(ctx context.Context) error {
 	if g.Mode == Found {
 		if err := g.look(ctx, warnTimeout); errors.Is(err, ErrBackups) {
-			g.Logger.Warn("founding an empty cluster, although its place has its backups; if that is a mistake, stop the API servers and restore: see docs/backup.md", zap.Error(err))
+			g.Logger.Warn("founding an empty cluster, although its place has its backups; if that is a mistake, stop the API servers and restore: see docs/restore.md", zap.Error(err))
 		}
 		return nil
 	}
@@ -89,7 +89,7 @@ func (g *Guard) advice() string {
 	if len(g.Founders) > 1 {
 		who = "If no member has data, stop them all, and run on each with its own name and directory"
 	}
-	return fmt.Sprintf("%s: keelsonctl snapshot restore %s --at latest --name %s --data-dir %s (docs/backup.md). "+
+	return fmt.Sprintf("%s: keelsonctl snapshot restore %s --at latest --name %s --data-dir %s (docs/restore.md). "+
 		"To found an empty cluster on purpose, give it a folder of its own, or start once with --snapshot-on-empty-start=found",
 		who, from, g.Name, g.DataDir)
 }
