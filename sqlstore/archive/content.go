@@ -199,6 +199,10 @@ func (m *Manifest) survey(ctx context.Context, path string) error {
 	if described, err := sqlstore.Describe(&state); err != nil || m.Timeline.UnmarshalText([]byte(described.Timeline)) != nil {
 		m.Timeline = 0
 	}
+	// A person may save a snapshot of a restored cluster before its schedule has made one.
+	if d := ParseDescent(state.Settings[sqldb.SettingDescent].Text, m.ClusterID); m.Descent == nil && d != nil && d.Timeline == m.Timeline {
+		m.Descent = d
+	}
 	m.Content, err = s.content(state)
 	return err
 }

@@ -121,8 +121,10 @@ func AppendOn(ctx context.Context, place Place, path string, o Origin, timeline 
 		if err := CheckClone(m.ClusterID, place, found.described); err != nil {
 			return err
 		}
+		// A store that a person has restored from an empty moment has not lost its data, and its log needs a snapshot.
+		maybeLost := m.Objects() == 0 && (m.Descent == nil || m.Descent.Parent.Timeline == 0)
 		earlier := slices.DeleteFunc(found.snapshots, func(s Snapshot) bool {
-			return takenAfter(s.Name, m.Name) || s.ClusterID != m.ClusterID && m.Objects() > 0
+			return takenAfter(s.Name, m.Name) || s.ClusterID != m.ClusterID && !maybeLost
 		})
 		var last *Manifest // with objects, and of this cluster if there is one
 		_, err = found.eachManifest(ctx, earlier, func(e *Manifest) bool {

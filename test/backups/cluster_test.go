@@ -75,8 +75,8 @@ func (l *life) founding() datadir.Founding {
 	}
 }
 
-// start opens a member as cmd/keelson does. It must have a state, and continues at the revision that it has.
-func (l *life) start(dir datadir.Dir, f datadir.Founding, want state) *cluster {
+// open opens a member as cmd/keelson does, and compares its store with a state. It stores no backups before lead.
+func (l *life) open(dir datadir.Dir, f datadir.Founding, want state) *cluster {
 	c := &cluster{
 		life: l, name: fmt.Sprint("c", len(l.clusters)), id: archive.ID(f.ClusterID), dir: dir, link: l.path("link"),
 		clock: &wallClock{Clock: clockwork.NewRealClock()},
@@ -97,7 +97,6 @@ func (l *life) start(dir datadir.Dir, f datadir.Founding, want state) *cluster {
 	}
 	c.ledger = ledger{{state: want, revision: c.store.Revision(), time: time.Now()}}
 	c.connect(true)
-	c.lead()
 	return c
 }
 
@@ -112,8 +111,9 @@ func (c *cluster) connect(up bool) {
 	c.check(os.Rename(c.link+".new", c.link))
 }
 
-// lead starts a shipper and a schedule that know nothing, as those of a new leader.
-func (c *cluster) lead() {
+// lead starts a shipper and a schedule that know nothing, as those of a new leader. The schedule begins after a
+// delay, which stands for the time that a snapshot of a large store takes.
+func (c *cluster) lead(delay time.Duration) {
 	location, logger := archive.Location{Dir: c.link, Session: new(archive.Session)}, c.logger.Named(c.name)
 	registry := prometheus.NewRegistry()
 	shipper := ship.New(ship.Options{
@@ -131,12 +131,18 @@ func (c *cluster) lead() {
 	ctx, cancel := context.WithCancel(c.ctx)
 	var running sync.WaitGroup
 	running.Go(func() { shipper.Run(ctx) })
-	running.Go(func() { schedule.Run(ctx, options) })
+	running.Go(func() {
+		select {
+		case <-time.After(delay):
+			schedule.Run(ctx, options)
+		case <-ctx.Done():
+		}
+	})
 	c.stopLeader = func() {
 		cancel()
 		running.Wait()
 	}
-	synctest.Wait()
+	c.pass(0)
 }
 
 // stop ends the member. One that is killed does not store the rest of its log.

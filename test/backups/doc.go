@@ -15,11 +15,12 @@
 //
 // Each step plans several moments, and some steps build them.
 //
-//	go test ./test/backups -seeds 2000
-//	go test ./test/backups -seed 17 -v    prints the steps, and what the members log
+//	go test ./test/backups -timeout 0 -seeds 1000 -first 1001    one of two processes for 2000 seeds
+//	go test ./test/backups -seed 17 -v                           prints the steps, and what the members log
 //
 // A seed fixes the steps, but not the order of goroutines, so a failure may need -count.
 //
 // The oracle does not cover S3, encryption, damaged files, several members, a kill in the middle of a call to the
-// location, a wrong clock that nothing contradicts, or keelsonctl's flags and output.
+// location, a wrong clock that nothing contradicts, a restored cluster whose only snapshot a person has saved in etcd's
+// format, or keelsonctl's flags and output.
 package backups

@@ -339,7 +339,7 @@ func (v *view) build(q *question) {
 		l.t.Fatalf("rule 1: %s is not restored: %v\n%s", q, err, v)
 	}
 	want := v.judgeBuilt(q, b, q.plan.LeftOut(b.Revision))
-	store := l.open(path)
+	store := l.openStore(path)
 	got := l.read(store)
 	l.check(store.Close(l.ctx))
 	if diff := got.differs(want.state); diff != "" {
@@ -347,7 +347,7 @@ func (v *view) build(q *question) {
 	}
 }
 
-func (l *life) open(path string) *sqlstore.Store {
+func (l *life) openStore(path string) *sqlstore.Store {
 	store, err := sqlstore.Open(l.ctx, sqlstore.Options{
 		DB: sqldb.Options{Path: path, Clock: l.now}, History: past.KeepAll, NoCompaction: true, CacheBytes: 1 << 20,
 	})
@@ -355,9 +355,9 @@ func (l *life) open(path string) *sqlstore.Store {
 	return store
 }
 
-// judgePromoted returns the record that a promoted standby must equal. It has all stored writes, or says that it has not.
+// judgePromoted returns the record that a promoted standby must equal. It has all stored writes, or a warning.
 func (v *view) judgePromoted(dir datadir.Dir, result *standby.Promoted, warnings []string) *record {
-	store := v.open(dir.Store())
+	store := v.openStore(dir.Store())
 	var id archive.ID
 	err := id.UnmarshalText([]byte(store.MadeFor()))
 	d := archive.ParseDescent(store.Descent(), id)

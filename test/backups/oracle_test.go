@@ -46,6 +46,7 @@ var events = []string{
 	"planned entry", "planned revision", "planned time", "planned latest", "refused for a clock", "refused for a fork",
 	"built entry", "built revision", "built time", "built latest", "built snapshot", "replay from a saved snapshot",
 	"left out writes", "left out a later cluster", "restore of a restore", "promoted",
+	"wrong clock after a restore", "stale --above", "refused for a log without a snapshot",
 }
 
 func TestOracle(t *testing.T) {
@@ -153,7 +154,8 @@ func (l *life) live() {
 	defer l.end()
 	// A bubble begins in the year 2000. Files have the true times, and must not be in the future.
 	l.pass(time.Until(time.Date(2100, 1, 1, 12, 0, 0, 0, time.UTC)) + l.upTo(time.Hour))
-	l.line = []*cluster{l.start(datadir.New(l.path("member"), ""), l.founding(), state{map[string]version{}, map[int64]int64{}})}
+	l.line = []*cluster{l.open(datadir.New(l.path("member"), ""), l.founding(), state{map[string]version{}, map[int64]int64{}})}
+	l.production().lead(0)
 	l.production().work(5 * time.Second)
 	for range stepsPerLife {
 		s := l.draw()

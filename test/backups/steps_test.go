@@ -118,7 +118,11 @@ func (l *life) settle() {
 // saveByHand often restores the writes after the snapshot at once, before a scheduled one takes its place as the base.
 func (l *life) saveByHand() {
 	c := l.production()
-	c.save(pick(l, archive.FormatNative, archive.FormatNative, archive.FormatEtcd))
+	format := pick(l, archive.FormatNative, archive.FormatNative, archive.FormatEtcd)
+	if !l.look().hasSnapshot(c) {
+		format = archive.FormatNative // etcd's has no descent, so nothing would show which store the cluster continues
+	}
+	c.save(format)
 	if l.oneIn(2) {
 		c.work(5 * time.Second)
 		l.settle()
@@ -137,7 +141,7 @@ func (l *life) changeLeader() {
 	l.pass(l.upTo(3 * time.Second))
 	c.request()
 	c.connect(true)
-	c.lead()
+	c.lead(0)
 }
 
 // outage may end with the loss of the cluster, whose last writes are then in no backup.
@@ -151,24 +155,33 @@ func (l *life) outage() {
 	}
 	if l.oneIn(3) {
 		c.stopLeader()
-		c.lead()
+		c.lead(0)
 	}
 	c.connect(true)
 	l.settle()
 }
 
-// wrongClock has stored writes with right times on both sides. No backup can show a wrong clock that nothing contradicts.
+// wrongClock lies between stored writes with right times. No backup shows a wrong clock that nothing contradicts.
 func (l *life) wrongClock() {
 	c := l.production()
 	c.put(0)
 	l.settle()
-	l.skewed = true
-	offset := pick[time.Duration](l, -1, 1) * (2*time.Hour + l.upTo(48*time.Hour))
-	l.say("the clock is off by %s", offset)
-	c.clock.offset.Store(int64(offset))
+	c.skew()
 	if l.oneIn(2) { // it is the clock of a new leader
 		l.changeLeader()
 	}
+	l.workAndSetClock()
+}
+
+func (c *cluster) skew() {
+	c.skewed = true
+	offset := pick[time.Duration](c.life, -1, 1) * (2*time.Hour + c.upTo(48*time.Hour))
+	c.say("the clock of %s is off by %s", c.name, offset)
+	c.clock.offset.Store(int64(offset))
+}
+
+func (l *life) workAndSetClock() {
+	c := l.production()
 	c.work(l.upTo(25 * time.Second))
 	l.pass(l.upTo(2 * l.interval))
 	c.clock.offset.Store(0)
@@ -202,7 +215,19 @@ func (l *life) succeed(c *cluster) {
 		l.t.Fatalf("rule 3: %s continues at revision %d, and clients have seen %d", c.name, revision, l.seen)
 	}
 	l.line = append(l.line, c)
+	if l.oneIn(5) {
+		l.count("wrong clock after a restore")
+		c.skew()
+		c.lead(0)
+		l.workAndSetClock()
+		return
+	}
+	c.lead(pick(l, 0, 20*time.Second))
 	c.work(l.upTo(pick(l, time.Millisecond, 15*time.Second)))
+	if l.oneIn(5) && l.standby == nil {
+		l.judge()
+		l.disaster()
+	}
 }
 
 // unknown returns the last revision of production if the location has no trace of it. Only the operator can tell it.
@@ -219,7 +244,12 @@ func (l *life) restore(v *view, q *question, clone bool) *cluster {
 		Builder: restore.Builder{Plan: q.plan}, Dir: datadir.New(l.path("member"), ""), Clone: clone,
 		Cluster: func(*restore.Restored) (datadir.Founding, error) { return l.founding(), nil },
 	}
-	if seen := l.unknown(v); seen != 0 {
+	seen := l.unknown(v)
+	if c := l.production(); seen == 0 && l.oneIn(3) && q.want.revision < c.at(v.stored(c)).revision {
+		l.count("stale --above") // the location knows better
+		seen = q.want.revision
+	}
+	if seen != 0 {
 		request.Seen = func(context.Context, *archive.Manifest) (*restore.Seen, error) {
 			return &restore.Seen{Revision: seen, Name: "--above"}, nil
 		}
@@ -229,7 +259,7 @@ func (l *life) restore(v *view, q *question, clone bool) *cluster {
 		l.t.Fatalf("rule 1: %s is not restored: %v\n%s", q, err, v)
 	}
 	l.say("c%d is %s: entry %d, and continues at %d", len(l.clusters), q, r.Index, r.Continues())
-	return l.start(request.Dir, r.Founding, v.judgeBuilt(q, r.Built, r.LeftOut).state)
+	return l.open(request.Dir, r.Founding, v.judgeBuilt(q, r.Built, r.LeftOut).state)
 }
 
 // runBeside runs a restored cluster with production's location. A plain copy knows the original only by its files, so
@@ -240,6 +270,7 @@ func (l *life) runBeside(clone bool) {
 	l.settle()
 	v := l.look()
 	c := l.restore(v, v.drawPlanned(), clone)
+	c.lead(0)
 	for range 5 + l.random.IntN(15) {
 		if !clone {
 			original.put(0)
@@ -262,6 +293,7 @@ func (l *life) fork() {
 	original.connect(false)
 	v := l.look()
 	c := l.restore(v, v.drawPlanned(), false)
+	c.lead(0)
 	c.work(20 * time.Second)
 	original.connect(true)
 	original.work(5 * time.Second)
@@ -335,5 +367,5 @@ func (l *life) promote() {
 	l.stopStandby()
 	l.say("c%d is promoted: %+v %q", len(l.clusters), *result, warnings)
 	l.count("promoted")
-	l.succeed(l.start(p.Dir, p.Founding, v.judgePromoted(p.Dir, result, warnings).state))
+	l.succeed(l.open(p.Dir, p.Founding, v.judgePromoted(p.Dir, result, warnings).state))
 }

@@ -138,6 +138,7 @@ func (c *Catalog) Orphans() (ends timeline.Files) {
 
 // OriginOf returns the origin of a snapshot with the name and the flags of its cluster. Only the schedule knows these,
 // so a snapshot that a person has saved gets them from the scheduled one before it, or else from the one after it.
+// Until a restored cluster has one, its flags are taken to be those of its parent, which the restore has told to use.
 func (c *Catalog) OriginOf(m *archive.Manifest) archive.Origin {
 	origin, nearest := m.Origin, m
 	for _, other := range c.Snapshots {
@@ -147,5 +148,12 @@ func (c *Catalog) OriginOf(m *archive.Manifest) archive.Origin {
 		}
 	}
 	origin.ClusterName, origin.Flags = nearest.ClusterName, nearest.Flags
+	for t := c.Timeline(m.Timeline); origin.Flags == nil && t != nil; t = t.Parent {
+		for _, other := range t.Snapshots {
+			if other.Flags != nil {
+				origin.Flags = other.Flags
+			}
+		}
+	}
 	return origin
 }

@@ -41,6 +41,9 @@ func (c *Catalog) planTime(ctx context.Context, at time.Time, id archive.ID) (*P
 	}
 	having := slices.DeleteFunc(slices.Clone(timelines), func(t *Timeline) bool { return !t.spans(at) })
 	if len(having) == 0 {
+		having = slices.DeleteFunc(slices.Clone(timelines), func(t *Timeline) bool { return !t.wentBackNear(at) })
+	}
+	if len(having) == 0 {
 		return nil, notCovered(periodsOf(timelines), Moment{Time: at})
 	} else if len(having) > 1 {
 		return nil, ambiguous(fmt.Sprintf("several timelines have %s by their clocks", ShowTime(at)), having)
@@ -78,6 +81,20 @@ func (t *Timeline) spans(at time.Time) (both bool) {
 		both = both || early && late
 	}
 	return both
+}
+
+// wentBackNear says whether a clock of a timeline was set back to a little after a time. The entries before that stamp
+// may then be of that time, although all names are later.
+func (t *Timeline) wentBackNear(at time.Time) bool {
+	for _, p := range t.periods {
+		names := named(p)
+		for i, s := range names[1:] {
+			if names[i].Time.Sub(s.Time) > disorder && s.Time.After(at) && s.Time.Sub(at) <= usualSkew {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 // cut is the place of a time among the stamps of a timeline.

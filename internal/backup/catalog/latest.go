@@ -128,12 +128,25 @@ func (t *Timeline) laterThan(other *Timeline) bool {
 func (c *Catalog) Rival(t *Timeline) *Timeline {
 	for _, head := range c.Heads() {
 		_, before := t.tookOver(head)
-		_, after := head.tookOver(t)
+		after := c.cameAfter(head, t)
 		if head != t && head.Related(t) && !c.succeeds(head, t) && (before || !after && head.began().Before(t.began())) {
 			return head
 		}
 	}
 	return nil
+}
+
+// cameAfter says whether the notes of the leaders lead from a timeline back to another one, also over several restores.
+func (c *Catalog) cameAfter(t, other *Timeline) bool {
+	line := []*Timeline{t}
+	for i := 0; i < len(line); i++ {
+		for _, earlier := range c.Timelines {
+			if _, noted := line[i].tookOver(earlier); noted && !slices.Contains(line, earlier) {
+				line = append(line, earlier)
+			}
+		}
+	}
+	return slices.Contains(line[1:], other)
 }
 
 // whySeveral says why several timelines are heads.

@@ -75,6 +75,20 @@ func (t *Timeline) sharedWith(own *Timeline, revision int64) int64 {
 		return own.Descent.Parent.Revision
 	case t.Descent != nil && t.Descent.Revision != 0:
 		return t.Descent.Revision
+	case t.ID == 0 && t.Parent != nil && t.Parent.Cluster() == t.Cluster(): // a person has saved more than the log has
+		return min(t.Parent.End().Revision, t.Snapshots[0].Revision)
 	}
 	return t.Snapshots[0].Revision
+}
+
+// stranded returns a warning for each log that is later than a snapshot, and has no snapshot of its own. No restore
+// gets its writes, so they are no LeftOut.
+func (c *Catalog) stranded(base *archive.Manifest) (texts []string) {
+	for _, f := range c.Orphans() {
+		if f.Revision > base.Revision {
+			texts = append(texts, fmt.Sprintf("the timeline %s has later writes, up to rev:%d (%s), and no snapshot: they can't be restored",
+				f.After.Timeline, f.Revision, ShowTime(f.Time)))
+		}
+	}
+	return texts
 }

@@ -45,7 +45,7 @@ func (c *Catalog) Plan(ctx context.Context, m Moment, id archive.ID) (p *Plan, e
 	if rival := c.Rival(p.timeline); rival != nil && id == 0 {
 		return nil, ambiguous(fmt.Sprintf("%s is in a cluster that has run beside an older one, and may be a copy", m), []*Timeline{rival, p.timeline})
 	}
-	p.Asked = m
+	p.Asked, p.Warnings = m, append(p.Warnings, c.stranded(p.period.Snapshots[0])...)
 	return p, nil
 }
 
@@ -74,6 +74,7 @@ func (c *Catalog) PlanSnapshot(m *archive.Manifest) *Plan {
 	if p.timeline != nil {
 		p.Timeline = p.timeline.ID
 	}
+	p.Warnings = c.stranded(m)
 	for _, err := range c.Unusable {
 		p.Warnings = append(p.Warnings, "a manifest of the backup location is ignored: "+err.Error())
 	}

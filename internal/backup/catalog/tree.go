@@ -159,7 +159,7 @@ func (c *Catalog) plant() {
 	}
 	for i, t := range c.Timelines {
 		for _, earlier := range slices.Backward(c.Timelines[:i]) {
-			if t.Parent == nil && earlier.root() != t && t.sharesRows(earlier) {
+			if t.Parent == nil && earlier.root() != t && (t.sharesRows(earlier) || t.isAheadOf(earlier)) {
 				t.Parent = earlier
 			}
 		}
@@ -195,6 +195,17 @@ func (c *Catalog) statedParent(t *Timeline) *Timeline {
 		}
 	}
 	return nil
+}
+
+// isAheadOf says whether a person has saved the snapshots of t when the log of a timeline had not got that far. As for
+// has, the log vouches for them even if the timeline's snapshots are too old to share a row.
+func (t *Timeline) isAheadOf(logged *Timeline) bool {
+	m, end := t.Snapshots[0], logged.End()
+	if t.ID != 0 || logged.ID == 0 || t.Cluster() != logged.Cluster() || m.RaftIndex <= end.Index || m.Time.Add(time.Second).Before(end.Time) {
+		return false
+	}
+	writes := m.Revision - end.Revision // an entry adds at most one
+	return 0 <= writes && writes <= int64(m.RaftIndex-end.Index) && sameStore(m, logged.Newest())
 }
 
 // sharesRows says whether the oldest rows of the snapshots show one store in two timelines. The snapshots that are

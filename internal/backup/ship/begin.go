@@ -112,7 +112,7 @@ func (s *Shipper) takeOver(c *catalog.Catalog, d *archive.Descent) {
 	for _, t := range c.Heads() {
 		if t.ID != 0 && (parent == nil || t.Related(parent)) {
 			d.Ends[t.ID] = t.End().Index
-			if yields(d) && len(t.Files) > 0 {
+			if yields(d) { // also without files: the first one may follow the first snapshot
 				s.yield.watch(s.Clock.Now(), t.End().Time, s.Interval)
 			}
 		}
