@@ -115,9 +115,9 @@ test-storage-1.38: ## Run the storage tests of Kubernetes 1.38.
 
 # The quick tier. Of the packages in QUICK_PACKAGES, it has all tests that -short does not skip. Of those in QUICK_OTHERS and of
 # test/e2e, it has the named ones. test/lint checks the names.
-QUICK_PACKAGES = ./test/guards ./test/conformance ./test/model $(UNITS:%=./%/...) ./test/lint
+QUICK_PACKAGES = ./test/guards ./test/conformance ./test/model ./test/backups $(UNITS:%=./%/...) ./test/lint
 QUICK_OTHERS = ./test/auth ./test/compat/rpc ./test/docs ./test/migrate ./test/objects ./test/restore ./test/security ./test/snapshots
-QUICK_TESTS = TestCallsAsEtcd TestMethods TestReadme TestTakeOver TestGiveBack TestUndeleteNamespace TestRestore TestRestoreAt TestRecover \
+QUICK_TESTS = TestCallsAsEtcd TestMethods TestReadme TestTakeOver TestGiveBack TestUndeleteNamespace TestRestore TestRestoreAt TestRehearse TestRecover \
 	TestMixedClusterKnowsItsMembers TestContinuousBackup TestStandby TestOnlyMemberRestoresItself
 QUICK_FAULTS = TestKill TestPartitions TestPower
 QUICK_E2E = TestKubectl TestLeaderLoss TestUndoWithObstacles
