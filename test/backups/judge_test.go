@@ -153,6 +153,10 @@ func (v *view) judgeKept() {
 			listed := slices.ContainsFunc(v.spans, func(s timeline.Span) bool {
 				return s.Timeline == c.timeline && s.From.Index <= r.index && r.index <= s.To.Index
 			})
+			// A timeline without a file is listed by its snapshots alone, once another one has followed.
+			listed = listed || r.listed && slices.ContainsFunc(v.Snapshots, func(m *archive.Manifest) bool {
+				return m.ClusterID == c.id && c.at(m.RaftIndex) == r
+			})
 			switch age := time.Since(r.time); {
 			case !r.listed || c.dropped:
 			case listed:

@@ -49,6 +49,11 @@ func (c *Catalog) planTime(ctx context.Context, at time.Time, id archive.ID) (*P
 		return nil, ambiguous(fmt.Sprintf("several timelines have %s by their clocks", ShowTime(at)), having)
 	}
 	t := having[0]
+	for _, earlier := range timelines {
+		if _, noted := t.tookOver(earlier); noted && earlier.End().Time.After(at) {
+			return nil, ambiguous(fmt.Sprintf("a clock was wrong: a timeline has %s, and began after one that ends later", ShowTime(at)), []*Timeline{earlier, t})
+		}
+	}
 	k, err := c.cut(ctx, t, at, usualSkew)
 	if err == nil && k.doubtful() && k.skew > usualSkew {
 		k, err = c.cut(ctx, t, at, k.skew+usualSkew) // to offer the moment of each clock

@@ -114,6 +114,7 @@ func (s *Shipper) takeOver(c *catalog.Catalog, d *archive.Descent) {
 			d.Ends[t.ID] = t.End().Index
 			if yields(d) { // also without files: the first one may follow the first snapshot
 				s.yield.watch(s.Clock.Now(), t.End().Time, s.Interval)
+				s.yield.watch(s.Clock.Now(), t.Newest().Time, s.Interval) // a snapshot is a sign of life, too
 			}
 		}
 	}

@@ -71,6 +71,7 @@ func (p *Promotion) consult(ctx context.Context, k *keeper) error {
 		p.Warn(fmt.Sprintf("the snapshots in %s can't be read, so another cluster may have taken over: %v", p.Place, err))
 		c = new(catalog.Catalog)
 	}
+	defer p.tellUnfollowed(ctx, k, c)
 	k.Highest, c = max(k.Highest, c.Highest()), c.Logged()
 	if len(own) == 0 && c.Timeline(k.At.Timeline) == nil {
 		p.Warn(fmt.Sprintf("%s has no log of the standby's timeline %s, so %s", p.Place, k.At.Timeline, unknown))
@@ -98,6 +99,31 @@ func (p *Promotion) consult(ctx context.Context, k *keeper) error {
 		p.Warn(later.Error())
 	}
 	return objection
+}
+
+// tellUnfollowed warns of later writes that no standby can follow, and notes their revision: those of a snapshot that
+// names no timeline, and those of a log without a snapshot. Only a listing of the whole log shows the latter, and a
+// promotion does not wait long for that.
+func (p *Promotion) tellUnfollowed(ctx context.Context, k *keeper, c *catalog.Catalog) {
+	place := k.place
+	whole, err := within(ctx, p.Clock, answerTimeout, func(ctx context.Context) (*catalog.Catalog, error) {
+		return catalog.Read(ctx, place, p.Clock.Now())
+	})
+	if err != nil {
+		p.Warn(fmt.Sprintf("not all of %s was listed, so a cluster may have been restored a moment ago: %v", p.Place, err))
+	} else {
+		k.Highest, c = max(k.Highest, whole.Highest()), whole
+	}
+	for _, f := range c.Orphans() {
+		if f.Revision > k.Revision {
+			p.Warn(fmt.Sprintf("the timeline %s has a log up to revision %d, and no snapshot: a cluster may run that was just restored", f.After.Timeline, f.Revision))
+		}
+	}
+	for _, t := range c.Heads() {
+		if m := t.Newest(); t.ID == 0 && m.Revision > k.Revision {
+			p.Warn(fmt.Sprintf("the snapshot %s has revision %d, and no log leads there: a restore of it loses fewer writes", m.Name, m.Revision))
+		}
+	}
 }
 
 // ask lists the end of the standby's log.
