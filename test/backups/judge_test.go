@@ -145,9 +145,9 @@ func (l *life) judge() {
 // judgeKept is rule 4.
 func (v *view) judgeKept() {
 	kept := v.retention - time.Second // a manifest has whole seconds
-	if v.skewed {
-		kept -= time.Minute // timeline.Retention counts a jump of a clock as a pause of that length
-	}
+	// timeline.Retention counts a jump of a clock as a pause, here of a minute, and a jump back takes that off again. So
+	// a clock that is ahead costs a minute while it lasts, and a snapshot of one that was behind looks a minute older.
+	kept -= time.Duration(len(v.skews)) * time.Minute
 	for _, c := range v.clusters {
 		for _, r := range c.ledger {
 			listed := slices.ContainsFunc(v.spans, func(s timeline.Span) bool {
@@ -262,7 +262,7 @@ func (v *view) ask(q *question) bool {
 	ambiguous := errors.Is(err, catalog.ErrAmbiguous)
 	switch {
 	case err == nil:
-	case ambiguous && q.kind == "time" && v.skewed && strings.Contains(err.Error(), "clock"):
+	case ambiguous && q.kind == "time" && len(v.skews) > 0 && strings.Contains(err.Error(), "clock"):
 		v.count("refused for a clock")
 		return false
 	case ambiguous && q.id == 0 && v.forked:

@@ -120,16 +120,17 @@ type life struct {
 	line    []*cluster
 	seen    int64
 	standby *follower
-	// skewed says that a clock has been wrong. forked says that a copy has stored beside production, and overlapped that
-	// it ever has.
-	skewed, forked, overlapped bool
-	snapshots                  []*archive.Manifest // of the last look
+	// skews has true if a clock has been ahead, and false if one has been behind.
+	skews map[bool]bool
+	// forked says that the log of a copy is beside production's, and overlapped that it ever was.
+	forked, overlapped bool
+	snapshots          []*archive.Manifest // of the last look
 }
 
 func newLife(t *testing.T, seed uint64, root string, count func(string)) *life {
 	l := &life{
 		t: t, ctx: context.WithoutCancel(t.Context()), random: rand.New(rand.NewPCG(seed, 0)), logger: zap.NewNop(),
-		now: clockwork.NewRealClock(), count: count, root: root,
+		now: clockwork.NewRealClock(), count: count, root: root, skews: map[bool]bool{},
 	}
 	if *oneSeed != 0 {
 		l.logger = zaptest.NewLogger(t)

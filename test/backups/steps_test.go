@@ -174,8 +174,8 @@ func (l *life) wrongClock() {
 }
 
 func (c *cluster) skew() {
-	c.skewed = true
 	offset := pick[time.Duration](c.life, -1, 1) * (2*time.Hour + c.upTo(48*time.Hour))
+	c.skews[offset > 0] = true
 	c.say("the clock of %s is off by %s", c.name, offset)
 	c.clock.offset.Store(int64(offset))
 }

@@ -158,8 +158,13 @@ func (c *Catalog) plant() {
 		}
 	}
 	for i, t := range c.Timelines {
+		for _, logged := range slices.Backward(c.Timelines) { // its own log comes before an ancestor with the same rows
+			if t.Parent == nil && logged.root() != t && t.isAheadOf(logged) {
+				t.Parent = logged
+			}
+		}
 		for _, earlier := range slices.Backward(c.Timelines[:i]) {
-			if t.Parent == nil && earlier.root() != t && (t.sharesRows(earlier) || t.isAheadOf(earlier)) {
+			if t.Parent == nil && earlier.root() != t && t.sharesRows(earlier) {
 				t.Parent = earlier
 			}
 		}

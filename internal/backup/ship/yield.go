@@ -99,13 +99,17 @@ func (s *Shipper) lookForOthers(ctx context.Context, place archive.Place) error 
 	}
 	y.mu.Lock()
 	defer y.mu.Unlock()
+	quiet := max(quietTime, 3*s.Interval)
+	if longest := s.Clock.Now().Add(quiet); y.until.After(longest) { // the clock was set back
+		y.until = longest
+	}
 	for _, f := range news {
 		id, stored := f.After.Timeline, f.Time
 		if y.seen[id] != 0 { // the file is new since the last look, whatever its clock says
 			stored = begun
 		}
 		y.seen[id], y.rival = max(y.seen[id], f.Last()), id
-		y.holdFor(max(quietTime, 3*s.Interval), begun, stored)
+		y.holdFor(quiet, begun, stored)
 	}
 	y.cleared = !begun.Before(y.until)
 	switch {
