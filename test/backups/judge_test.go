@@ -145,8 +145,8 @@ func (l *life) judge() {
 // judgeKept is rule 4.
 func (v *view) judgeKept() {
 	kept := v.retention - time.Second // a manifest has whole seconds
-	// timeline.Retention counts a jump of a clock as a pause, here of a minute, and a jump back takes that off again. So
-	// a clock that is ahead costs a minute while it lasts, and a snapshot of one that was behind looks a minute older.
+	// timeline.Retention counts a jump of a clock as a pause, here of a minute, and a jump back takes that off again.
+	// So a clock that is ahead costs a minute while it lasts, and a snapshot of a slow one looks a minute older.
 	kept -= time.Duration(len(v.skews)) * time.Minute
 	for _, c := range v.clusters {
 		for _, r := range c.ledger {

@@ -58,8 +58,8 @@ func TestOracle(t *testing.T) {
 	}
 	counts := map[string]int{}
 	for seed := first; seed <= last; seed++ {
-		// The log keeps channels in a sync.Pool, and no bubble may use those of another. So one life runs at a time, and
-		// two collections empty the pools before it.
+		// The log keeps channels in a sync.Pool, and no bubble may use those of another. So one life runs at a time,
+		// and two collections empty the pools before it.
 		runtime.GC()
 		runtime.GC()
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
@@ -116,7 +116,7 @@ type life struct {
 	format              archive.Format
 
 	clusters []*cluster
-	// line has the clusters that were production, in their order. seen is the last revision that their clients have seen.
+	// line has the clusters that were production, in their order. seen is the last revision that clients have seen.
 	line    []*cluster
 	seen    int64
 	standby *follower
