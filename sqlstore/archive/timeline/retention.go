@@ -60,7 +60,12 @@ func (r Retention) Needs(ctx context.Context, place archive.Place, snapshots []*
 func (r Retention) Needed(snapshots []*archive.Manifest, files Files) (names []string) {
 	c := Contents{Snapshots: snapshots, Files: files}
 	quarter := func(m *archive.Manifest) time.Time { return m.Time.Truncate(time.Duration(r) / 4) }
+	awaited := map[archive.ID]bool{}
 	for _, p := range c.Periods() {
+		// The entries after a snapshot at the end of the log may be on their way, and then its period goes on.
+		if end := files.Of(p.Timeline()).End(); p.Files == nil && end != nil && p.From().Index >= end.Last() && !awaited[p.Timeline()] {
+			names, awaited[p.Timeline()] = append(names, p.Snapshots[0].Name), true
+		}
 		for i, m := range p.Snapshots {
 			if p.Files != nil && (i == 0 || r > 0 && !quarter(m).Equal(quarter(p.Snapshots[i-1]))) {
 				names = append(names, m.Name)
