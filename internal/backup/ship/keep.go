@@ -20,6 +20,9 @@ import (
 // maxPeriods is how many periods the metrics tell.
 const maxPeriods = 10
 
+// lookBack is how many entries before the newest snapshot a look begins. The file of a copied machine may begin there.
+const lookBack = 1024
+
 // sighting is what a look at the location has shown of the cluster's timeline.
 type sighting struct {
 	// before is the position that was stored when the look began.
@@ -101,8 +104,13 @@ func (s *Shipper) sight(ctx context.Context, seen *sighting) error {
 	if seen.snapshot != nil {
 		from = min(from, seen.snapshot.RaftIndex)
 	}
-	log.Expect(s.base.listed())
-	if seen.files, err = log.After(ctx, id, from); err != nil || firstBefore(seen.files, seen.before.Index) <= from+1 {
+	first := from - min(from, lookBack)
+	for _, f := range s.base.listed().Of(id) {
+		if f.Last() >= from {
+			first = min(first, f.First())
+		}
+	}
+	if seen.files, err = log.From(ctx, id, first); err != nil || firstBefore(seen.files, seen.before.Index) <= from+1 {
 		return err
 	}
 	// A listing beside a merge may miss both the parts and the merged file, so only a second one proves a hole.
