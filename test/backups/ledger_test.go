@@ -82,7 +82,8 @@ func (r *record) put(key, value string, lease int64) {
 // remove deletes keys. As in etcd, that takes a revision only if there are any.
 func (r *record) remove(chosen func(string, version) bool) {
 	before := len(r.keys)
-	if maps.DeleteFunc(r.keys, chosen); len(r.keys) < before {
+	maps.DeleteFunc(r.keys, chosen)
+	if len(r.keys) < before {
 		r.revision++
 	}
 }

@@ -191,7 +191,8 @@ func TestMarkersInMinIO(t *testing.T) {
 	found, begun := 0, time.Now()
 	versions := minio.ListObjectsOptions{Prefix: logPrefix, WithVersions: true}
 	for o := range client.ListObjects(t.Context(), bucket, versions) {
-		if must(t, o.Err); o.IsDeleteMarker {
+		must(t, o.Err)
+		if o.IsDeleteMarker {
 			found++
 		}
 	}
@@ -209,7 +210,7 @@ func startVersioned(t *testing.T) (*storage, *minio.Client) {
 	t.Helper()
 	programs, err := tools.MinIO.Find(t.Context())
 	if errors.Is(err, tools.ErrMissing) {
-		t.Skip(err)
+		t.Skip("only MinIO keeps delete markers: ", err)
 	}
 	must(t, err)
 	s := &storage{t: t, dir: t.TempDir(), port: harness.FreePort(t)}
