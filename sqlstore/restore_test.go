@@ -364,8 +364,7 @@ func TestTimings(t *testing.T) {
 	f.must(del("\x00", "\x00"))
 	f.compact(f.store.Revision())
 	f.save(filepath.Join(t.TempDir(), "s"))
-	f.store.Defragment()
-	f.store.Defragment()
+	f.store.Defragment() // once: a second call shares the sample only if the first one has not ended
 	deadline := time.Now().Add(20 * time.Second)
 	for f.store.defragmenting.Load() {
 		if time.Now().After(deadline) {
