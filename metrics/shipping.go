@@ -23,6 +23,8 @@ type Shipping struct {
 	Periods *prometheus.GaugeVec
 	// OtherTimelines is the number of other timelines whose log is in the place.
 	OtherTimelines prometheus.Gauge
+	// Files is the number of snapshots and files of the log whose names the leader has in memory.
+	Files prometheus.Gauge
 }
 
 // NewShipping registers the metrics of the stored log with reg.
@@ -39,6 +41,7 @@ func NewShipping(reg prometheus.Registerer, reasons []string) *Shipping {
 		Failures:       f.counters("keelson_snapshot_log_failures_total", "Failures to store, merge or prune the log.", "reason"),
 		Periods:        f.gauges("keelson_snapshot_log_period_timestamp_seconds", "Ends of the newest periods that can be restored.", "period", "edge"),
 		OtherTimelines: f.gauge("keelson_snapshot_log_other_timelines", "Other timelines whose log is in the place."),
+		Files:          f.gauge("keelson_snapshot_log_files", "Snapshots and files of the log in the backup location. The leader has their names in memory."),
 	}
 	for _, r := range reasons {
 		s.Failures.WithLabelValues(r)

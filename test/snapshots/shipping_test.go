@@ -291,6 +291,30 @@ func TestShippingNoticesClones(t *testing.T) {
 	}
 }
 
+// TestShippingNoticesOldFork adds a file that contradicts one from before the newest snapshot. Only the keeper sees it.
+func TestShippingNoticesOldFork(t *testing.T) {
+	t.Parallel()
+	s := startShipping(t, 1)
+	member, first := s.members[0], s.after(nil)
+	s.await(first, s.put(member, 0))
+	f := *s.survey().Files.End()
+	s.await(first, s.put(member, 0))
+	member.Stop()
+	member.WithArgs("--snapshot-log-bytes=1048576").Restart()
+	s.put(member, 600<<10)
+	s.put(member, 600<<10)
+	second := s.after(first)
+	s.await(second, s.put(member, 0))
+	member.Stop()
+	f.After.Hash[0]++
+	harness.WriteFile(t, filepath.Join(s.dir, archive.LogFolder, f.Name()), nil)
+	member.Restart()
+	if next := s.after(second); next.Timeline == first.Timeline || s.metric("keelson_snapshot_log_forks_total") != 1 {
+		t.Errorf("the timeline was %s and is %s", first.Timeline, next.Timeline)
+	}
+	eventually(t, "the number of files", func() bool { return s.metric("keelson_snapshot_log_files") > 3 })
+}
+
 // TestShippingBesideOthers begins a timeline in a cluster with an etcd and a keelson that knows no timelines.
 func TestShippingBesideOthers(t *testing.T) {
 	t.Parallel()

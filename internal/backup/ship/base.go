@@ -27,7 +27,6 @@ type base struct {
 	snapshot *archive.Manifest // nil if there is none
 	first    uint64            // the files have every entry from this one on
 	bytes    int64             // of the entries after the snapshot
-	files    timeline.Files    // of the last look
 	made     *archive.Manifest // by the schedule, since the last search began
 	asked    bool              // the schedule was woken for the snapshot that is due
 }
@@ -44,13 +43,6 @@ func (b *base) known() archive.ID {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return b.timeline
-}
-
-// listed returns the files of the last look.
-func (b *base) listed() timeline.Files {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	return b.files
 }
 
 // find returns the newest snapshot of a timeline in a place, or nil.
@@ -85,7 +77,7 @@ func (b *base) set(id archive.ID, found *archive.Manifest, files timeline.Files,
 	if b.made != nil && b.made.Timeline == id {
 		found = b.made
 	}
-	b.timeline, b.snapshot, b.first, b.files = id, found, firstBefore(files, last), files
+	b.timeline, b.snapshot, b.first = id, found, firstBefore(files, last)
 	// A name does not say how large the entries are. What other leaders have stored counts by its compressed size.
 	listed := int64(0)
 	for _, f := range files {

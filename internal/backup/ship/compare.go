@@ -85,7 +85,11 @@ func (t *term) compare(ctx context.Context, seen *sighting) error {
 	}
 	checking, cancel := context.WithTimeout(ctx, minResumeLimit)
 	defer cancel()
-	if err := t.checkAgainst(checking, seen.files, seen.snapshot); errors.Is(err, errForked) {
+	err := t.checkAgainst(checking, seen.files, seen.snapshot)
+	if err == nil && seen.fork != nil {
+		err = fmt.Errorf("%w: %w", errForked, seen.fork)
+	}
+	if errors.Is(err, errForked) {
 		if err := t.leave(checking, t.at.Timeline, err); err != nil {
 			return err
 		}

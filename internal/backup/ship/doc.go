@@ -23,5 +23,5 @@
 //
 //   - The metric of completeness moves only while a stored snapshot and the files after it have every applied entry.
 //   - While the location is down, the leader keeps segments only within the bounds of disk.WAL.Hold.
-//   - Memory is bounded by one file and the names in the location.
+//   - Memory is bounded by one file and the names in the location (metrics.Shipping.Files).
 package ship

@@ -20,15 +20,13 @@ import (
 // maxPeriods is how many periods the metrics tell.
 const maxPeriods = 10
 
-// lookBack is how many entries before the newest snapshot a look begins. The file of a copied machine may begin there.
-const lookBack = 1024
-
 // sighting is what a look at the location has shown of the cluster's timeline.
 type sighting struct {
 	// before is the position that was stored when the look began.
 	before   timeline.Position
 	snapshot *archive.Manifest // the newest one, or nil
 	files    timeline.Files    // from the snapshot on
+	fork     error             // that the keeper has seen, also before the snapshot
 	err      error
 	compared chan struct{}
 }
@@ -38,6 +36,7 @@ type sighting struct {
 func (t *term) keep(ctx context.Context) {
 	defer t.Metrics.Periods.Reset()
 	defer t.Metrics.OtherTimelines.Set(0)
+	defer t.Metrics.Files.Set(0)
 	if t.surveying.take(ctx) != nil {
 		return
 	}
@@ -46,30 +45,33 @@ func (t *term) keep(ctx context.Context) {
 	t.surveying.end()
 	ticker := t.Clock.NewTicker(min(compareEvery*t.Interval, time.Minute))
 	defer ticker.Stop()
-	var told []string
+	var last timeline.Tidied
 	for {
 		select {
 		case <-ticker.Chan():
 			// Only a leader that has compared the location with its log may remove files.
-			if t.lookAround(ctx) {
-				told = t.tidy(ctx, keeper, told)
+			if t.lookAround(ctx, last.Contents.Files) {
+				last = t.tidy(ctx, keeper, last)
 			}
 		case <-t.look:
-			t.lookAround(ctx)
+			t.lookAround(ctx, last.Contents.Files)
 		case <-ctx.Done():
 			return
 		}
 	}
 }
 
-// lookAround hands a sighting to the term, and says whether the location agrees with the log.
-func (t *term) lookAround(ctx context.Context) bool {
+// lookAround hands a sighting to the term, and says whether the location agrees with the log. known are the files
+// that the keeper has seen.
+func (t *term) lookAround(ctx context.Context, known timeline.Files) bool {
 	before := t.position.Load()
 	if before == nil || before.Timeline == 0 {
 		return false
 	}
 	seen := &sighting{before: *before, compared: make(chan struct{})}
-	seen.err = t.sight(ctx, seen)
+	known = known.Of(before.Timeline)
+	_, seen.fork = known.Fork()
+	seen.err = t.sight(ctx, seen, known)
 	if errors.Is(seen.err, errYields) {
 		return false // each step says so
 	}
@@ -83,7 +85,7 @@ func (t *term) lookAround(ctx context.Context) bool {
 }
 
 // sight fills a sighting.
-func (s *Shipper) sight(ctx context.Context, seen *sighting) error {
+func (s *Shipper) sight(ctx context.Context, seen *sighting, known timeline.Files) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel() // ends the renewal of credentials
 	place, err := s.open(ctx)
@@ -104,8 +106,8 @@ func (s *Shipper) sight(ctx context.Context, seen *sighting) error {
 	if seen.snapshot != nil {
 		from = min(from, seen.snapshot.RaftIndex)
 	}
-	first := from - min(from, lookBack)
-	for _, f := range s.base.listed().Of(id) {
+	first := from
+	for _, f := range known {
 		if f.Last() >= from {
 			first = min(first, f.First())
 		}
@@ -121,42 +123,41 @@ func (s *Shipper) sight(ctx context.Context, seen *sighting) error {
 	return err
 }
 
-// tidy merges and removes files. It logs why files are left, unless that was told, and returns what is told.
-func (s *Shipper) tidy(ctx context.Context, keeper *timeline.Keeper, told []string) []string {
-	left, err := s.tidyOnce(ctx, keeper)
+// tidy merges and removes files. It logs why files are left, unless the last call has. After an error it returns last.
+func (s *Shipper) tidy(ctx context.Context, keeper *timeline.Keeper, last timeline.Tidied) timeline.Tidied {
+	done, err := s.tidyOnce(ctx, keeper)
 	if err != nil {
 		if ctx.Err() == nil {
 			s.Metrics.Failures.WithLabelValues(archive.Reason(err)).Inc()
 			s.Logger.Warn("cannot merge or prune the stored log", zap.Error(err))
 		}
-		return told
+		return last
 	}
-	for _, why := range left {
-		if !slices.Contains(told, why) {
+	for _, why := range done.Left {
+		if !slices.Contains(last.Left, why) {
 			s.Logger.Warn("some files of the stored log are not pruned", zap.String("cause", why))
 		}
 	}
-	return left
+	return done
 }
 
-// tidyOnce returns why files are left.
-func (s *Shipper) tidyOnce(ctx context.Context, keeper *timeline.Keeper) (left []string, err error) {
+func (s *Shipper) tidyOnce(ctx context.Context, keeper *timeline.Keeper) (done timeline.Tidied, err error) {
 	if err := s.surveying.take(ctx); err != nil {
-		return nil, err
+		return done, err
 	}
 	defer s.surveying.end()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel() // ends the renewal of credentials
 	if keeper.Place, err = s.open(ctx); err != nil {
-		return nil, err
+		return done, err
 	}
 	keeper.Timeline = s.base.known()
-	done, err := keeper.Tidy(ctx)
+	done, err = keeper.Tidy(ctx)
 	if len(done.Removed) > 0 {
 		s.Logger.Info("pruned the stored log", zap.Int("files", len(done.Removed)), zap.Stringer("place", keeper.Place))
 	}
 	if err != nil {
-		return nil, err
+		return done, err
 	}
 	periods := slices.DeleteFunc(done.Contents.Periods(), func(p timeline.Period) bool {
 		return p.Timeline() != keeper.Timeline || len(p.Files) == 0
@@ -168,7 +169,8 @@ func (s *Shipper) tidyOnce(ctx context.Context, keeper *timeline.Keeper) (left [
 		s.Metrics.Periods.WithLabelValues(strconv.Itoa(i), "to").Set(seconds(p.To().Time.UnixMilli()))
 	}
 	s.Metrics.OtherTimelines.Set(float64(len(done.Others)))
-	return done.Left, nil
+	s.Metrics.Files.Set(float64(len(done.Contents.Files) + len(done.Contents.Snapshots)))
+	return done, nil
 }
 
 // Needs implements archive.LogNeeds for the schedule, without a listing of the whole log.
