@@ -17,19 +17,15 @@ import (
 	"keelson.io/keelson/sqlstore/archive"
 )
 
-const (
-	// idleTime is how long a cluster that runs may store nothing. Kubernetes writes every few seconds.
-	idleTime = time.Hour
-	// maxFileWait bounds the wait for one more file, and dialTimeout that for a member.
-	maxFileWait, dialTimeout = 15 * time.Second, 2 * time.Second
-)
+// maxFileWait bounds the wait for one more file, and dialTimeout that for a member.
+const maxFileWait, dialTimeout = 15 * time.Second, 2 * time.Second
 
 // checkStopped says why the cluster of a timeline that has files may still run. It does not if another one has taken
-// over, or if it has stored nothing for long. Otherwise its members' ports must be closed, and no file may follow.
+// over. Otherwise its members' ports must be closed, and no file may follow: an idle cluster stores none.
 func checkStopped(ctx context.Context, c *catalog.Catalog, id archive.ID) error {
 	t, files := c.Timeline(id), c.Files.Of(id)
 	end := files.End()
-	if t != nil && !t.Cluster().IsClone() && !slices.Contains(c.Heads(), t) || time.Since(end.Time) > idleTime {
+	if t != nil && !t.Cluster().IsClone() && !slices.Contains(c.Heads(), t) {
 		return nil
 	}
 	if t != nil {
