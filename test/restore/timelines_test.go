@@ -69,6 +69,19 @@ func TestOneLatest(t *testing.T) {
 	}
 }
 
+// TestSaveKeepsWhatTheLogNeeds prunes by a policy of one snapshot.
+func TestSaveKeepsWhatTheLogNeeds(t *testing.T) {
+	t.Parallel()
+	place := t.TempDir()
+	s := harness.Start(t, harness.Keelson, harness.Options{Args: shipping(place)})
+	awaitFile(t, filepath.Join(place, "*.json"))
+	at := stored(t, s, place, "first")
+	stored(t, s, place, "second")
+	mustCtl(t, "snapshot", "save", place, "--keep", "1", "--endpoints", s.Endpoint())
+	s.Kill()
+	mustCtl(t, restoreArgs(t, place, "--at", fmt.Sprint("rev:", at))...)
+}
+
 // TestCopiesBesideProduction runs a clone and a plain restore with the flags of a cluster that goes on.
 func TestCopiesBesideProduction(t *testing.T) {
 	t.Parallel()

@@ -342,6 +342,21 @@ func TestExamineFindsHiddenFork(t *testing.T) {
 	}
 }
 
+// TestNeededAtTheEnd keeps a snapshot whose entries may be on their way, beside a later one.
+func TestNeededAtTheEnd(t *testing.T) {
+	c := newCluster(t)
+	c.ship(time.Minute)
+	c.snapshot()
+	c.ship(time.Minute) // the location gets it after the prune
+	late := *c.contents().Files.End()
+	c.snapshot()
+	all := c.contents()
+	needed := DefaultRetention.Needed(all.Snapshots, slices.DeleteFunc(all.Files, func(f File) bool { return f == late }))
+	if !slices.Contains(needed, all.Snapshots[0].Name) {
+		t.Errorf("the log ends with the snapshot %s, and needs %q", all.Snapshots[0].Name, needed)
+	}
+}
+
 func TestParseRetention(t *testing.T) {
 	for text, want := range map[string]Retention{"48h": DefaultRetention, " 2d\r": DefaultRetention, "All": 0, "": -1, "0": -1, "0s": -1, "-1h": -1, "48": -1} {
 		if got, err := ParseRetention(text); (err != nil) != (want < 0) || err == nil && got != want {
