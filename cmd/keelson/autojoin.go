@@ -49,18 +49,18 @@ type joiner struct {
 }
 
 func newJoiner(c *config, logger *zap.Logger) *joiner {
-	if !c.autoJoin {
+	if !c.AutoJoin {
 		return nil
 	}
 	j := &joiner{c: c, logger: logger, id: autojoin.NewID(rand.Uint32()), damage: inheritedDamage()}
 	j.healing.Store(j.damage != "")
-	j.metrics = metrics.NewAutoJoin(prometheus.DefaultRegisterer, func() int { return len(c.dir().MovedAside()) })
+	j.metrics = metrics.NewAutoJoin(prometheus.DefaultRegisterer, func() int { return len(c.Dir().MovedAside()) })
 	j.answerAs(autojoin.Answer{State: autojoin.Starting})
 	return j
 }
 
 func (j *joiner) answerAs(a autojoin.Answer) {
-	a.Name, a.Process = j.c.name, j.id
+	a.Name, a.Process = j.c.Name, j.id
 	j.answer.Store(&a)
 }
 
@@ -79,7 +79,7 @@ func (j *joiner) serveStarting(w http.ResponseWriter, r *http.Request) bool {
 // needsPlace says whether the member lacks a usable log. Otherwise it starts as without --auto-join. The error may be
 // damage.
 func (j *joiner) needsPlace(ctx context.Context) (bool, error) {
-	dir := j.c.dir()
+	dir := j.c.Dir()
 	if err := dir.FinishMove(); err != nil {
 		return false, err
 	}
@@ -87,21 +87,21 @@ func (j *joiner) needsPlace(ctx context.Context) (bool, error) {
 	if err := dir.CheckCreated(); err != nil || j.damage != "" {
 		return true, err
 	}
-	if _, found, err := disk.ReadIdentity(dir.WAL); found || err != nil || j.c.forceNewCluster {
+	if _, found, err := disk.ReadIdentity(dir.WAL); found || err != nil || j.c.ForceNewCluster {
 		return false, err
 	}
 	return true, dir.CheckEmpty(ctx, clockwork.NewRealClock(), j.logger)
 }
 
 func (j *joiner) warnOfCopies() {
-	if folders := j.c.dir().MovedAside(); len(folders) > 0 {
+	if folders := j.c.Dir().MovedAside(); len(folders) > 0 {
 		j.logger.Warn("damaged files were moved aside; check the disk, and delete them when the cluster is healthy", zap.Strings("folders", folders))
 	}
 }
 
 // findPlace returns when a member without a usable log may found its cluster, or has been added to it.
 func (j *joiner) findPlace(ctx context.Context, members *memberServer) (identity, error) {
-	c, dir := j.c, j.c.dir()
+	c, dir := j.c, j.c.Dir()
 	j.metrics.Waiting.Set(1)
 	rt, err := rafthttp.NewRoundTripper(c.questionTLS(), c.peerDialTimeout())
 	if err != nil {
@@ -148,13 +148,13 @@ func (j *joiner) findPlace(ctx context.Context, members *memberServer) (identity
 
 // moveAside moves the damaged files aside, once the leader of their cluster would replace this member.
 func (j *joiner) moveAside(ctx context.Context, search *bootstrap.Search) error {
-	owner := j.c.dir().Owner(ctx)
+	owner := j.c.Dir().Owner(ctx)
 	j.answerAs(autojoin.Answer{State: autojoin.Damaged})
 	search.Seeker.Request.Damage = &autojoin.Damage{ClusterID: owner.ClusterID, MemberID: owner.MemberID, Listed: owner.Listed}
 	if _, err := search.Run(ctx); err != nil {
-		return fmt.Errorf("%s is damaged, and was left as it is: %w\nthe damage: %s", j.c.dataDir, err, j.damage)
+		return fmt.Errorf("%s is damaged, and was left as it is: %w\nthe damage: %s", j.c.DataDir, err, j.damage)
 	}
-	if _, err := j.c.dir().MoveAside(time.Now()); err != nil {
+	if _, err := j.c.Dir().MoveAside(time.Now()); err != nil {
 		return err
 	}
 	j.warnOfCopies()
@@ -164,10 +164,10 @@ func (j *joiner) moveAside(ctx context.Context, search *bootstrap.Search) error 
 
 // token returns --initial-cluster-token if it is set. A member that a person has added usually lacks it.
 func (j *joiner) token() string {
-	if !j.c.given["initial-cluster-token"] {
+	if !j.c.Given["initial-cluster-token"] {
 		return ""
 	}
-	return j.c.initialClusterToken
+	return j.c.InitialClusterToken
 }
 
 // freeBytes returns the room on the disk on which a directory is, or will be. What can't be measured stops no join.

@@ -8,36 +8,33 @@ import (
 	"github.com/prometheus/procfs"
 	"go.uber.org/zap"
 
+	"keelson.io/keelson/cmd/internal/options"
 	"keelson.io/keelson/cmd/memory"
 )
 
-const (
-	// minBudget is what a member needs that has few objects and is busy.
-	minBudget = 64 << 20
-	// unknownLimit is assumed if the system does not say how much memory there is.
-	unknownLimit = 1 << 30
-)
+// unknownLimit is assumed if the system does not say how much memory there is.
+const unknownLimit = 1 << 30
 
 // divideMemory sets the budget, if it was not given, to 80 % of what the process may take. The rest is for SQLite's
 // caches and the program itself. It then divides the budget.
 func (c *config) divideMemory(logger *zap.Logger) {
-	if c.memoryBudget == 0 {
+	if c.MemoryBudget == 0 {
 		limit, err := ownLimit()
 		if err != nil {
 			logger.Warn("cannot find out how much memory there is; set --memory-budget", zap.Error(err))
 			limit = unknownLimit
 		}
-		c.memoryBudget = int64(limit / 10 * 8)
+		c.MemoryBudget = int64(limit / 10 * 8)
 	}
-	if c.memoryBudget < minBudget {
+	if c.MemoryBudget < options.MinBudget {
 		logger.Warn("this is too little memory for a busy member, and the kernel may kill it; give it 80 MiB or more",
-			zap.String("memory-budget", humanize.IBytes(uint64(c.memoryBudget))))
+			zap.String("memory-budget", humanize.IBytes(uint64(c.MemoryBudget))))
 	}
-	c.parts = memory.Divide(c.memoryBudget)
-	if c.maxRangeBytesInFlight == 0 {
-		c.maxRangeBytesInFlight = c.parts.Reads
+	c.parts = memory.Divide(c.MemoryBudget)
+	if c.MaxRangeBytesInFlight == 0 {
+		c.MaxRangeBytesInFlight = c.parts.Reads
 	}
-	logger.Info("memory budget", zap.String("total", humanize.IBytes(uint64(c.memoryBudget))),
+	logger.Info("memory budget", zap.String("total", humanize.IBytes(uint64(c.MemoryBudget))),
 		zap.String("cached-values", humanize.IBytes(uint64(c.parts.Values))))
 }
 

@@ -8,12 +8,14 @@ import (
 
 	"go.uber.org/zap"
 	"go.uber.org/zap/zaptest/observer"
+
+	"keelson.io/keelson/cmd/internal/options"
 )
 
 func TestSmallBudgetIsLogged(t *testing.T) {
-	for budget, want := range map[int64]int{minBudget - 1: 1, minBudget: 0} {
+	for budget, want := range map[int64]int{options.MinBudget - 1: 1, options.MinBudget: 0} {
 		core, logs := observer.New(zap.WarnLevel)
-		c := &config{memoryBudget: budget}
+		c := &config{Config: &options.Config{MemoryBudget: budget}}
 		c.divideMemory(zap.New(core))
 		if logs.Len() != want {
 			t.Errorf("a budget of %d bytes: %d warnings, want %d", budget, logs.Len(), want)

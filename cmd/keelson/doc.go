@@ -4,11 +4,9 @@
 // Command keelson is an etcd v3 server that keeps its data in a SQLite database. It is made for Kubernetes control
 // planes.
 //
-// This package is the top of the import graph. It reads the settings, opens the other packages' parts and connects
-// them:
+// This package is the top of the import graph. It reads the settings by package options, opens the other packages'
+// parts and connects them:
 //
-//   - options.go reads flags and environment variables, file.go the configuration file. assign.go turns their texts
-//     into values. config*.go check all settings, and report every fault at once.
 //   - identity.go determines the ids of the member and its cluster, by package bootstrap.
 //   - run.go opens the parts from bottom to top, serves, and closes the parts in reverse.
 //   - peers.go connects the parts that exchange messages with other members.
@@ -17,10 +15,6 @@
 //   - observe.go connects the log and the store with their metrics.
 //
 // Everything else belongs in a package of its own.
-//
-// A setting is one row in an options_*.go file. Its flag, its ETCD_ variable, its key in the configuration file, its
-// default, its help and the tests of all these follow from the row. settings.go logs the settings at the start.
-// earlier.go has the names that settings had in earlier versions of etcd.
 //
 // Allowed imports: all packages of keelson, and no package that links k8s.io.
 package main

@@ -108,7 +108,7 @@ func (c *config) probed(l *listeners, tls *tlsFiles, logger *zap.Logger, why str
 	failure := step()
 	stop()
 	var err error
-	l.scrapers, err = c.listenOn(nil, logger, c.listenMetricsURLs, "")
+	l.scrapers, err = c.listenOn(nil, logger, c.ListenMetricsURLs, "")
 	return cmp.Or(failure, err)
 }
 

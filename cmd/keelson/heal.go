@@ -77,7 +77,7 @@ func (j *joiner) leaveIfDamaged(ctx context.Context, n *node) {
 // heal turns the error with which a member ends into a damageError, if it is one to heal. If the new files are damaged
 // too before they have served, the process ends, so that its supervisor's pauses slow down the copies.
 func (j *joiner) heal(ctx context.Context, err error) error {
-	if j == nil || ctx.Err() != nil || j.healing.Load() || j.c.forceNewCluster || !datadir.IsDamage(err) {
+	if j == nil || ctx.Err() != nil || j.healing.Load() || j.c.ForceNewCluster || !datadir.IsDamage(err) {
 		return err
 	}
 	j.logger.Error("this member's files are damaged; it joins anew when a quorum of its cluster answers", zap.Error(setting.HideError(err)))

@@ -12,7 +12,7 @@ import (
 	"go.etcd.io/etcd/server/v3/etcdserver/api/rafthttp"
 	"go.uber.org/zap"
 
-	"keelson.io/keelson/cmd/datadir"
+	"keelson.io/keelson/cmd/internal/options"
 	"keelson.io/keelson/cmd/keelson/bootstrap"
 	"keelson.io/keelson/etcdapi/peerapi"
 	"keelson.io/keelson/raftlog/disk"
@@ -30,27 +30,27 @@ type identity struct {
 // ignores the flags for founding a cluster. A new member computes them from these flags, or asks the other members if
 // the cluster runs already. members answers the questions of other members meanwhile. identify writes nothing to disk.
 func identify(ctx context.Context, c *config, members *memberServer, logger *zap.Logger) (identity, error) {
-	if err := c.dir().CheckCreated(); err != nil {
+	if err := c.Dir().CheckCreated(); err != nil {
 		return identity{}, err
 	}
-	known, found, err := disk.ReadIdentity(c.dir().WAL)
+	known, found, err := disk.ReadIdentity(c.Dir().WAL)
 	if err != nil {
 		return identity{}, err
 	}
 	if found {
 		members.startAs(peerapi.Reopening)
-		if c.discovery.Token != "" {
-			logger.Warn("discovery token is ignored since cluster already initialized; valid logs are found", zap.String("wal-dir", c.dir().WAL))
+		if c.Discovery.Token != "" {
+			logger.Warn("discovery token is ignored since cluster already initialized; valid logs are found", zap.String("wal-dir", c.Dir().WAL))
 		}
 		return identity{Identity: bootstrap.Identity{ClusterID: known.ClusterID, MemberID: known.MemberID}}, nil
 	}
-	if err := c.dir().CheckNew(); err != nil {
+	if err := c.Dir().CheckNew(); err != nil {
 		return identity{}, err
 	}
-	if c.forceNewCluster {
-		return identity{}, fmt.Errorf("--force-new-cluster needs the data of a member; %s holds none", c.dataDir)
+	if c.ForceNewCluster {
+		return identity{}, fmt.Errorf("--force-new-cluster needs the data of a member; %s holds none", c.DataDir)
 	}
-	if c.initialClusterState == clusterNew {
+	if c.InitialClusterState == options.ClusterNew {
 		members.startAs(peerapi.Founding)
 	}
 	if err := c.discover(ctx, logger); err != nil {
@@ -61,7 +61,7 @@ func identify(ctx context.Context, c *config, members *memberServer, logger *zap
 	if err != nil {
 		return identity{}, fmt.Errorf("peer TLS: %w", err)
 	}
-	if c.initialClusterState == clusterExisting {
+	if c.InitialClusterState == options.ClusterExisting {
 		joined, remotes, err := cluster.Join(ctx, rt)
 		return identity{Identity: joined, joins: true, remotes: remotes}, err
 	}
@@ -70,7 +70,7 @@ func identify(ctx context.Context, c *config, members *memberServer, logger *zap
 	if err == nil {
 		founder.founding, err = cluster.CheckNew(ctx, rt, founder.Identity)
 	}
-	if err == nil && len(founder.Peers) == 1 && slices.ContainsFunc(c.listenPeerURLs, isRemote) {
+	if err == nil && len(founder.Peers) == 1 && slices.ContainsFunc(c.ListenPeerURLs, isRemote) {
 		err = founder.CheckCalls(ctx, members.calls)
 	}
 	return founder, err
@@ -79,8 +79,8 @@ func identify(ctx context.Context, c *config, members *memberServer, logger *zap
 // cluster returns what the flags say about the cluster.
 func (c *config) cluster() bootstrap.InitialCluster {
 	return bootstrap.InitialCluster{
-		Name: c.name, Members: c.initialCluster, Token: c.initialClusterToken,
-		AdvertisePeerURLs: c.initialAdvertisePeerURLs.StringSlice(),
+		Name: c.Name, Members: c.InitialCluster, Token: c.InitialClusterToken,
+		AdvertisePeerURLs: c.InitialAdvertisePeerURLs.StringSlice(),
 	}
 }
 
@@ -103,11 +103,8 @@ func (c *config) findRemotes(ctx context.Context, id identity, known int, logger
 	return id.remotes
 }
 
-// dir names the member's directories.
-func (c *config) dir() datadir.Dir { return datadir.New(c.dataDir, c.walDir) }
-
 // election returns the election timeout.
-func (c *config) election() time.Duration { return time.Duration(c.electionMillis) * time.Millisecond }
+func (c *config) election() time.Duration { return time.Duration(c.ElectionMillis) * time.Millisecond }
 
 // peerDialTimeout returns the timeout that etcd has for a connection to another member: a second for the network and
 // one election timeout.

@@ -18,6 +18,7 @@ import (
 	"go.etcd.io/etcd/server/v3/etcdserver/api/rafthttp"
 	"go.uber.org/zap"
 
+	"keelson.io/keelson/cmd/internal/options"
 	"keelson.io/keelson/etcdapi"
 )
 
@@ -33,11 +34,6 @@ type listener struct {
 // listeners are all listeners of a node.
 type listeners struct{ clients, scrapers, members []listener }
 
-// clientURLs returns all URLs on which clients are served.
-func (c *config) clientURLs() types.URLs {
-	return slices.Concat(c.listenClientURLs, c.listenClientHTTPURLs)
-}
-
 // listen opens all listeners. On an error it closes those that it has opened.
 func (c *config) listen(logger *zap.Logger) (l listeners, err error) {
 	defer func() {
@@ -45,8 +41,8 @@ func (c *config) listen(logger *zap.Logger) (l listeners, err error) {
 			l.close()
 		}
 	}()
-	traffic, urls, both := etcdapi.Traffic(""), c.listenClientURLs, map[string]bool{}
-	if len(c.listenClientHTTPURLs) > 0 {
+	traffic, urls, both := etcdapi.Traffic(""), c.ListenClientURLs, map[string]bool{}
+	if len(c.ListenClientHTTPURLs) > 0 {
 		traffic = etcdapi.OnlyGRPC
 	} else {
 		urls, both = foldSchemes(urls)
@@ -59,13 +55,13 @@ func (c *config) listen(logger *zap.Logger) (l listeners, err error) {
 			l.clients[i].secure, l.clients[i].plain = true, true
 		}
 	}
-	if l.clients, err = c.listenOn(l.clients, logger, c.listenClientHTTPURLs, etcdapi.OnlyHTTP); err != nil {
+	if l.clients, err = c.listenOn(l.clients, logger, c.ListenClientHTTPURLs, etcdapi.OnlyHTTP); err != nil {
 		return l, err
 	}
-	if l.scrapers, err = c.listenOn(nil, logger, c.listenMetricsURLs, ""); err != nil {
+	if l.scrapers, err = c.listenOn(nil, logger, c.ListenMetricsURLs, ""); err != nil {
 		return l, err
 	}
-	l.members, err = c.listenOn(nil, logger, c.listenPeerURLs, "",
+	l.members, err = c.listenOn(nil, logger, c.ListenPeerURLs, "",
 		transport.WithTimeout(rafthttp.ConnReadTimeout, rafthttp.ConnWriteTimeout), endSilent)
 	return l, err
 }
@@ -95,11 +91,11 @@ func foldSchemes(urls types.URLs) (once types.URLs, both map[string]bool) {
 	first, both := map[string]bool{}, map[string]bool{} // by address: isSecure of the first URL
 	for _, u := range urls {
 		secure, known := first[address(u)]
-		if known && secure != isSecure(u) {
+		if known && secure != options.IsSecure(u) {
 			both[address(u)] = true
 			continue
 		}
-		first[address(u)] = isSecure(u)
+		first[address(u)] = options.IsSecure(u)
 		once = append(once, u)
 	}
 	return once, both
@@ -107,7 +103,7 @@ func foldSchemes(urls types.URLs) (once types.URLs, both map[string]bool) {
 
 // address returns what a listener of the URL is bound to.
 func address(u url.URL) string {
-	if isSocket(u) {
+	if options.IsSocket(u) {
 		return "unix:" + socketPath(u)
 	}
 	return u.Host
@@ -117,13 +113,13 @@ func address(u url.URL) string {
 func (c *config) listenOn(
 	to []listener, logger *zap.Logger, urls types.URLs, traffic etcdapi.Traffic, opts ...transport.ListenerOption,
 ) ([]listener, error) {
-	if !c.sockets.Empty() {
-		opts = append(opts, transport.WithSocketOpts(&c.sockets))
+	if !c.Sockets.Empty() {
+		opts = append(opts, transport.WithSocketOpts(&c.Sockets))
 	}
 	for _, u := range urls {
 		var l net.Listener
 		var err error
-		if isSocket(u) {
+		if options.IsSocket(u) {
 			l, err = listenSocket(socketPath(u))
 		} else {
 			// The TLS handshake is made by package portmux.
@@ -132,7 +128,7 @@ func (c *config) listenOn(
 		if err != nil {
 			return to, fmt.Errorf("listen on %s: %w", u.String(), err)
 		}
-		to = append(to, listener{socket: loggedListener{l, logger}, secure: isSecure(u), traffic: traffic})
+		to = append(to, listener{socket: loggedListener{l, logger}, secure: options.IsSecure(u), traffic: traffic})
 	}
 	return to, nil
 }
@@ -152,8 +148,6 @@ func (l loggedListener) Accept() (net.Conn, error) {
 	}
 	return conn, err
 }
-
-func isSocket(u url.URL) bool { return u.Scheme == "unix" || u.Scheme == "unixs" }
 
 // socketPath is the file of a socket: unix:///run/k.sock names /run/k.sock, and
 // unix://k.sock a file in the working directory.

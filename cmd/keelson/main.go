@@ -19,7 +19,9 @@ import (
 	"go.uber.org/zap/zapgrpc"
 	"google.golang.org/grpc/grpclog"
 
+	"keelson.io/keelson/cmd/internal/options"
 	"keelson.io/keelson/cmd/internal/setting"
+	"keelson.io/keelson/cmd/memory"
 )
 
 func main() {
@@ -33,7 +35,7 @@ func main() {
 		cancel()
 	}()
 	args := os.Args
-	os.Args = hideSecrets(os.Args) // /debug/vars and /debug/pprof/cmdline serve it without a user
+	os.Args = options.HideSecrets(os.Args) // /debug/vars and /debug/pprof/cmdline serve it without a user
 	err := start(ctx, args[1:])
 	if damage := (damageError{}); errors.As(err, &damage) && ctx.Err() == nil {
 		err = setting.HideError(damage.execute(args))
@@ -41,7 +43,7 @@ func main() {
 	if err == nil && ctx.Err() != nil {
 		endBy(received)
 	}
-	if err == nil || errors.Is(err, errPrinted) {
+	if err == nil || errors.Is(err, options.ErrPrinted) {
 		return
 	}
 	for line := range strings.Lines(err.Error()) {
@@ -61,6 +63,21 @@ func endBy(s os.Signal) {
 	os.Exit(128 + int(s.(syscall.Signal)))            // as a shell reports the signal
 }
 
+// config is the settings, and what this process derives from them.
+type config struct {
+	*options.Config
+	parts memory.Parts // of MemoryBudget; see divideMemory
+}
+
+// parse reads the settings of this process.
+func parse(args []string, out io.Writer) (*config, error) {
+	c, err := options.Parse(args, os.Environ(), out)
+	if err != nil {
+		return nil, err
+	}
+	return &config{Config: c}, nil
+}
+
 // start reads the command line and runs a node until ctx ends or the node fails.
 func start(ctx context.Context, args []string) error {
 	c, err := parse(args, os.Stdout)
@@ -72,13 +89,13 @@ func start(ctx context.Context, args []string) error {
 		return setting.HideError(err)
 	}
 	defer func() { _ = logger.Sync() }() // syncing a terminal is an error
-	for _, n := range c.notes {
-		logger.Log(n.level, n.text, n.fields...)
+	for _, n := range c.Notes {
+		logger.Log(n.Level, n.Text, n.Fields...)
 	}
-	rafthttp.ConnReadTimeout, rafthttp.ConnWriteTimeout = c.raftReadTimeout, c.raftWriteTimeout
+	rafthttp.ConnReadTimeout, rafthttp.ConnWriteTimeout = c.RaftReadTimeout, c.RaftWriteTimeout
 	// By default, grpc prints errors to standard error, also what the JSON gateway says about its clients' requests.
 	grpclog.SetLoggerV2(grpclog.NewLoggerV2(io.Discard, io.Discard, io.Discard))
-	if c.logLevel == "debug" {
+	if c.LogLevel == "debug" {
 		grpclog.SetLoggerV2(zapgrpc.NewLogger(logger))
 	}
 	if err = run(ctx, c, logger); errors.As(err, new(damageError)) {

@@ -23,6 +23,7 @@ import (
 	"go.uber.org/zap"
 
 	"keelson.io/keelson/cmd/buildinfo"
+	"keelson.io/keelson/cmd/internal/options"
 	"keelson.io/keelson/cmd/keelson/bootstrap"
 	"keelson.io/keelson/etcdapi"
 	"keelson.io/keelson/etcdapi/authority"
@@ -53,8 +54,8 @@ func (h handler) VerifySnapshot(ctx context.Context, s *raftpb.Snapshot, path st
 // connect, which began before the joining member ran, are repeated.
 func newTransport(c *config, id identity, remotes []bootstrap.Remote, logger *zap.Logger) (*peer.Transport, error) {
 	t, err := peer.New(peer.Options{
-		Logger: logger, Name: c.name, MemberID: id.MemberID, ClusterID: id.ClusterID,
-		URLs: c.initialAdvertisePeerURLs, TLS: c.peerTLS, SnapDir: c.dir().Snap(), Schema: sqldb.SchemaVersion,
+		Logger: logger, Name: c.Name, MemberID: id.MemberID, ClusterID: id.ClusterID,
+		URLs: c.InitialAdvertisePeerURLs, TLS: c.PeerTLS, SnapDir: c.Dir().Snap(), Schema: sqldb.SchemaVersion,
 		ElectionTimeout: c.election(),
 	})
 	if err != nil {
@@ -71,11 +72,11 @@ func newTransport(c *config, id identity, remotes []bootstrap.Remote, logger *za
 // certificate as clients either.
 func (c *config) warnOfStrangers(logger *zap.Logger) {
 	asked := func(u url.URL, info transport.TLSInfo) bool {
-		return isSocket(u) || isSecure(u) && info.TrustedCAFile != ""
+		return options.IsSocket(u) || options.IsSecure(u) && info.TrustedCAFile != ""
 	}
-	open := slices.ContainsFunc(c.clientURLs(), func(u url.URL) bool { return !asked(u, c.clientTLS) })
-	for _, u := range c.listenPeerURLs {
-		if !asked(u, c.peerTLS) && (isRemote(u) || !open) {
+	open := slices.ContainsFunc(c.ClientURLs(), func(u url.URL) bool { return !asked(u, c.ClientTLS) })
+	for _, u := range c.ListenPeerURLs {
+		if !asked(u, c.PeerTLS) && (isRemote(u) || !open) {
 			logger.Warn("PEER TRAFFIC IS NOT PROTECTED: any client that can reach this address can stop this member, "+
 				"and read and change all data if there are other members; "+
 				"set --peer-cert-file, --peer-key-file, --peer-trusted-ca-file and --peer-client-cert-auth, "+
@@ -87,14 +88,14 @@ func (c *config) warnOfStrangers(logger *zap.Logger) {
 // warnOfUsers logs the weaknesses of a member that has users. If a client's certificate also passes for a member's,
 // authentication does not restrict the clients, since a member's requests need no permissions.
 func (c *config) warnOfUsers(logger *zap.Logger) {
-	if c.authToken == authority.SimpleToken {
+	if c.AuthToken == authority.SimpleToken {
 		logger.Warn("simple token is not cryptographically signed") // in etcd's words
 	}
-	if len(c.peerTLS.AllowedCNs)+len(c.peerTLS.AllowedHostnames) > 0 {
+	if len(c.PeerTLS.AllowedCNs)+len(c.PeerTLS.AllowedHostnames) > 0 {
 		return
 	}
-	clients, clientsErr := os.ReadFile(c.clientTLS.TrustedCAFile)
-	members, membersErr := os.ReadFile(c.peerTLS.TrustedCAFile)
+	clients, clientsErr := os.ReadFile(c.ClientTLS.TrustedCAFile)
+	members, membersErr := os.ReadFile(c.PeerTLS.TrustedCAFile)
 	if clientsErr == nil && membersErr == nil && bytes.Equal(clients, members) {
 		logger.Warn("AUTHENTICATION CAN BE EVADED: a client's certificate also passes for a member's, and members may do everything; " +
 			"set --peer-cert-allowed-cn, or give the members an authority of their own (--peer-trusted-ca-file)")
@@ -102,7 +103,7 @@ func (c *config) warnOfUsers(logger *zap.Logger) {
 }
 
 // isRemote says whether other machines may connect to a URL on which this member listens.
-func isRemote(u url.URL) bool { return !isSocket(u) && !isLoopback(u) }
+func isRemote(u url.URL) bool { return !options.IsSocket(u) && !isLoopback(u) }
 
 func isLoopback(u url.URL) bool {
 	if u.Hostname() == "localhost" {

@@ -73,7 +73,7 @@ func run(ctx context.Context, c *config, logger *zap.Logger) (err error) {
 	defer func() {
 		if errors.As(err, new(*disk.CorruptError)) {
 			logger.Error("the log is damaged; recovering the store, so that a restore can read it", zap.Error(err))
-			err = errors.Join(err, c.dir().RecoverStore(ctx, clockwork.NewRealClock(), logger))
+			err = errors.Join(err, c.Dir().RecoverStore(ctx, clockwork.NewRealClock(), logger))
 		}
 	}()
 	seen := newObserved(prometheus.DefaultRegisterer)
@@ -167,24 +167,24 @@ func open(ctx context.Context, c *config, id identity, seen *observed, logger *z
 			err = errors.Join(err, n.close())
 		}
 	}()
-	if n.lock, err = disk.LockDir(c.dataDir); err != nil {
+	if n.lock, err = disk.LockDir(c.DataDir); err != nil {
 		return n, err
 	}
-	if err = c.dir().Prepare(ctx, clockwork.NewRealClock(), logger); err != nil {
+	if err = c.Dir().Prepare(ctx, clockwork.NewRealClock(), logger); err != nil {
 		return n, err
 	}
 	clock := clockwork.NewRealClock()
 	apiOpts := apiOptions(c, clock, logger)
-	if n.spans, err = c.tracing.provider(ctx, logger); err != nil {
+	if n.spans, err = newTracer(ctx, &c.Tracing, logger); err != nil {
 		return n, err
 	}
 	if n.spans != nil {
 		apiOpts.TracerProvider = n.spans
 	}
 	reg := prometheus.DefaultRegisterer
-	memory.SetCollector(clock, c.memoryBudget, seen.plainBytes)
-	c.gates.export(reg)
-	metrics.Start{ForceNewCluster: c.forceNewCluster}.Export(reg)
+	memory.SetCollector(clock, c.MemoryBudget, seen.plainBytes)
+	c.Gates.Export(reg)
+	metrics.Start{ForceNewCluster: c.ForceNewCluster}.Export(reg)
 	if n.lessor, err = lessor.New(lessorOptions(c, clock, logger, metrics.NewLeases(reg))); err != nil {
 		return n, err
 	}
@@ -192,7 +192,7 @@ func open(ctx context.Context, c *config, id identity, seen *observed, logger *z
 	storeOpts.Metrics = metrics.NewStore(reg, seen.storeStats)
 	resources := registry.NewAccountant(registry.DefaultMaxResources)
 	reg.MustRegister(resources)
-	n.ledger = quota.NewLedger(c.limits)
+	n.ledger = quota.NewLedger(c.Limits)
 	storeOpts.Observe = func(change registry.Change) {
 		resources.Observe(change)
 		n.ledger.Observe(change)
@@ -205,26 +205,26 @@ func open(ctx context.Context, c *config, id identity, seen *observed, logger *z
 	seen.store.Store(n.store)
 	etcdapi.RestoreLeases(n.lessor, n.store)
 	n.machine = replica.New(n.store, replica.Options{
-		Clock: clock, Logger: logger, MaxLearners: c.maxLearners, WarningApplyDuration: c.warningApplyDuration,
+		Clock: clock, Logger: logger, MaxLearners: c.MaxLearners, WarningApplyDuration: c.WarningApplyDuration,
 	})
 	if n.peers, err = newTransport(c, id, c.findRemotes(ctx, id, len(n.store.Members()), logger), logger); err != nil {
 		return n, err
 	}
-	n.machine.Connect(id.MemberID, n.peers, c.dir().Snap())
-	if err = n.checkStore(c.dir(), id); err != nil {
+	n.machine.Connect(id.MemberID, n.peers, c.Dir().Snap())
+	if err = n.checkStore(c.Dir(), id); err != nil {
 		return n, err
 	}
 	logOpts := logOptions(c, id, logger)
 	logOpts.Transport, logOpts.PutOffSnapshots = n.peers, n.beingCopied
 	logOpts.Events = logEvents(seen.raft)
-	logOpts.Events.SnapshotSaved = func(raftlog.SnapshotInfo) { c.dir().SetAside(logger) }
+	logOpts.Events.SnapshotSaved = func(raftlog.SnapshotInfo) { c.Dir().SetAside(logger) }
 	metrics.NewMembers(reg, seen.memberStats)
 	if n.log, err = raftlog.Open(logOpts, n.machine); err != nil {
-		return n, c.dir().NameStore(err)
+		return n, c.Dir().NameStore(err)
 	}
 	go debug.FreeOSMemory() // reading the keys and the log leaves much garbage
 	seen.log.Store(n.log)
-	n.watchCopies(c.dir(), clock)
+	n.watchCopies(c.Dir(), clock)
 	return n, n.join(apiOpts)
 }
 
@@ -268,39 +268,39 @@ func lessorOptions(c *config, clock clockwork.Clock, logger *zap.Logger, m *metr
 
 func authorityOptions(c *config, logger *zap.Logger) authority.Options {
 	return authority.Options{
-		Logger: logger, Token: c.authToken, TokenTTL: time.Duration(c.authTokenTTL) * time.Second,
-		BcryptCost: int(c.bcryptCost), ClientCertAuth: c.clientTLS.ClientCertAuth,
+		Logger: logger, Token: c.AuthToken, TokenTTL: time.Duration(c.AuthTokenTTL) * time.Second,
+		BcryptCost: int(c.BcryptCost), ClientCertAuth: c.ClientTLS.ClientCertAuth,
 	}
 }
 
 func storeOptions(c *config, clock clockwork.Clock, logger *zap.Logger) sqlstore.Options {
-	electionTicks := c.electionMillis / c.heartbeatMillis
-	minLease := time.Duration(3*electionTicks/2) * time.Duration(c.heartbeatMillis) * time.Millisecond
-	db := c.dir().StoreOptions(clock, logger)
+	electionTicks := c.ElectionMillis / c.HeartbeatMillis
+	minLease := time.Duration(3*electionTicks/2) * time.Duration(c.HeartbeatMillis) * time.Millisecond
+	db := c.Dir().StoreOptions(clock, logger)
 	db.BacklogBytes = c.parts.Rows
 	return sqlstore.Options{
 		DB:         db,
 		Logger:     logger,
 		CacheBytes: c.parts.Values, WatchBacklogBytes: c.parts.Watches,
 		MinLeaseTTL:     int64((minLease + time.Second - 1) / time.Second),
-		CompactionBatch: c.compactionBatchLimit,
+		CompactionBatch: c.CompactionBatchLimit,
 		ReserveBytes:    c.snapshotReserve(),
-		History:         c.history,
+		History:         c.History,
 	}
 }
 
 func logOptions(c *config, id identity, logger *zap.Logger) raftlog.Options {
 	return raftlog.Options{
-		DataDir: c.dataDir, WALDir: c.walDir, Logger: logger,
-		MemberID: id.MemberID, ClusterID: id.ClusterID, Join: id.joins, Peers: id.Peers, ForceNewCluster: c.forceNewCluster,
-		TickInterval:   time.Duration(c.heartbeatMillis) * time.Millisecond,
-		ElectionTicks:  int(c.electionMillis / c.heartbeatMillis),
-		DisablePreVote: !c.preVote,
-		SnapshotCount:  c.snapshotCount, SnapshotBytes: min(maxReplayBytes, uint64(c.parts.Backlog)/2),
-		SnapshotCatchUpEntries: c.snapshotCatchUpEntries,
+		DataDir: c.DataDir, WALDir: c.WALDir, Logger: logger,
+		MemberID: id.MemberID, ClusterID: id.ClusterID, Join: id.joins, Peers: id.Peers, ForceNewCluster: c.ForceNewCluster,
+		TickInterval:   time.Duration(c.HeartbeatMillis) * time.Millisecond,
+		ElectionTicks:  int(c.ElectionMillis / c.HeartbeatMillis),
+		DisablePreVote: !c.PreVote,
+		SnapshotCount:  c.SnapshotCount, SnapshotBytes: min(maxReplayBytes, uint64(c.parts.Backlog)/2),
+		SnapshotCatchUpEntries: c.SnapshotCatchUpEntries,
 		SnapshotCatchUpBytes:   uint64(c.parts.Entries), BacklogBytes: uint64(c.parts.Backlog),
-		MaxSnapshots: keep(c.maxSnapshots), MaxWALs: keep(c.maxWALs),
-		UnsafeNoFsync: c.unsafeNoFsync,
+		MaxSnapshots: keep(c.MaxSnapshots), MaxWALs: keep(c.MaxWALs),
+		UnsafeNoFsync: c.UnsafeNoFsync,
 		Urgent:        wire.IsLeaseRevoke, // revocations relieve a busy server
 	}
 }
@@ -319,20 +319,20 @@ func keep(files uint) int {
 
 func apiOptions(c *config, clock clockwork.Clock, logger *zap.Logger) etcdapi.Options {
 	return etcdapi.Options{
-		Clock: clock, Logger: logger, Name: c.name, ClientURLs: c.advertiseClientURLs.StringSlice(),
-		ElectionTimeout: c.election(), UnsafeReconfig: !c.strictCheck, MaxLearners: c.maxLearners,
-		CompactHashCheckInterval: c.compactHashCheckTime, CorruptCheckTime: c.corruptCheckTime,
-		MaxRequestBytes: int(c.maxRequestBytes), MaxTxnOps: int(min(c.maxTxnOps, math.MaxInt)),
-		MaxConcurrentStreams:   c.maxConcurrentStreams,
-		DowngradeCheckInterval: orNone(c.downgradeCheckTime),
-		AutoCompaction:         c.autoCompaction,
-		QuotaBackendBytes:      c.quotaBackendBytes, QuotaAsEtcd: c.quotaAsEtcd, RangeBytesInFlight: c.maxRangeBytesInFlight,
-		DiskReserveBytes: orNone(c.diskReserveBytes), SnapshotStallTimeout: c.clientSnapshotStallTimeout,
-		KeepAliveMinTime: c.keepAliveMinTime, KeepAliveInterval: c.keepAliveInterval, KeepAliveTimeout: c.keepAliveTimeout,
-		WatchProgressInterval: c.watchProgressInterval,
-		WarningApplyDuration:  c.warningApplyDuration, WarningUnaryRequestDuration: c.warningUnaryRequestDuration,
-		CORS: c.cors, HostWhitelist: c.hostWhitelist,
-		Metrics: c.metrics, DisableGateway: !c.grpcGateway, Profiling: c.pprof || c.logLevel == "debug", Version: buildinfo.Version,
+		Clock: clock, Logger: logger, Name: c.Name, ClientURLs: c.AdvertiseClientURLs.StringSlice(),
+		ElectionTimeout: c.election(), UnsafeReconfig: !c.StrictCheck, MaxLearners: c.MaxLearners,
+		CompactHashCheckInterval: c.CompactHashCheckTime, CorruptCheckTime: c.CorruptCheckTime,
+		MaxRequestBytes: int(c.MaxRequestBytes), MaxTxnOps: int(min(c.MaxTxnOps, math.MaxInt)),
+		MaxConcurrentStreams:   c.MaxConcurrentStreams,
+		DowngradeCheckInterval: orNone(c.DowngradeCheckTime),
+		AutoCompaction:         c.AutoCompaction,
+		QuotaBackendBytes:      c.QuotaBackendBytes, QuotaAsEtcd: c.QuotaAsEtcd, RangeBytesInFlight: c.MaxRangeBytesInFlight,
+		DiskReserveBytes: orNone(c.DiskReserveBytes), SnapshotStallTimeout: c.ClientSnapshotStallTimeout,
+		KeepAliveMinTime: c.KeepAliveMinTime, KeepAliveInterval: c.KeepAliveInterval, KeepAliveTimeout: c.KeepAliveTimeout,
+		WatchProgressInterval: c.WatchProgressInterval,
+		WarningApplyDuration:  c.WarningApplyDuration, WarningUnaryRequestDuration: c.WarningUnaryRequestDuration,
+		CORS: c.CORS, HostWhitelist: c.HostWhitelist,
+		Metrics: c.Metrics, DisableGateway: !c.GRPCGateway, Profiling: c.Pprof || c.LogLevel == "debug", Version: buildinfo.Version,
 	}
 }
 

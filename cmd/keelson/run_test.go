@@ -37,7 +37,7 @@ func TestLogFitsIntoMemory(t *testing.T) {
 	c.divideMemory(zap.NewNop())
 	opts := logOptions(c, identity{}, zap.NewNop())
 	opts.SetDefaults()
-	if most := uint64(c.memoryBudget) / 2; opts.SnapshotCatchUpBytes > most || opts.BacklogBytes > most {
+	if most := uint64(c.MemoryBudget) / 2; opts.SnapshotCatchUpBytes > most || opts.BacklogBytes > most {
 		t.Errorf("it keeps %d bytes, and %d during a transfer", opts.SnapshotCatchUpBytes, opts.BacklogBytes)
 	}
 }
@@ -54,7 +54,7 @@ func TestHugeNumbers(t *testing.T) {
 	if err := opts.Validate(); err != nil {
 		t.Error(err)
 	}
-	if keep(c.maxWALs) <= 0 || keep(c.maxSnapshots) <= 0 {
-		t.Errorf("%d segments and %d snapshots are kept", keep(c.maxWALs), keep(c.maxSnapshots))
+	if keep(c.MaxWALs) <= 0 || keep(c.MaxSnapshots) <= 0 {
+		t.Errorf("%d segments and %d snapshots are kept", keep(c.MaxWALs), keep(c.MaxSnapshots))
 	}
 }

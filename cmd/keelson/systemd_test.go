@@ -77,7 +77,7 @@ func TestExtendStart(t *testing.T) {
 	if err := run(ctx, c, logger); err != nil {
 		t.Error(err)
 	}
-	logs, err := filepath.Glob(filepath.Join(c.dir().WAL, "*.wal"))
+	logs, err := filepath.Glob(filepath.Join(c.Dir().WAL, "*.wal"))
 	if err != nil || len(logs) != 1 {
 		t.Fatal(logs, err)
 	}

@@ -77,7 +77,7 @@ var ofThePast = []string{
 // keelsonsOwn are flags that etcd does not have.
 var keelsonsOwn = []string{
 	"client-snapshot-stall-timeout", "disk-reserve-bytes", "history-retention", "max-range-bytes-in-flight", "memory-budget", "quota-as-etcd",
-	"quota-limits", "auto-join",
+	"quota-limits", "auto-join", "overrule-successor",
 	"snapshot-log-interval", "snapshot-log-bytes", "snapshot-log-retention",
 	"snapshot-on-empty-start", "snapshot-restore-identity",
 	"snapshot-schedule", "snapshot-dir", "snapshot-s3-endpoint", "snapshot-s3-bucket", "snapshot-s3-folder",

@@ -58,6 +58,8 @@ var layers = []layer{
 		why: "it knows a member's files, and no member that runs"},
 	{folder: "cmd/memory", never: []string{"google.golang.org/grpc", "go.etcd.io", "database/sql", "k8s.io"},
 		why: "it knows how much the parts of a member may take, and not the parts"},
+	{folder: "cmd/internal/options", may: []string{"cmd/buildinfo", "cmd/datadir", "cmd/internal/setting", "etcdapi", "sqlstore", "metrics"},
+		links: []string{"k8s.io"}, why: "both programs read a member's settings, so it knows neither"},
 	{folder: "cmd/keelson", may: []string{"cmd/buildinfo", "cmd/datadir", "cmd/internal", "cmd/memory", "internal", "etcdapi", "raftlog", "sqlstore", "registry", "metrics"},
 		links: []string{"k8s.io", "sigs.k8s.io", "go.etcd.io/etcd/server/v3/storage/backend", "go.etcd.io/etcd/server/v3/storage/mvcc"},
 		why:   "the server's binary stays small, and SQLite takes the place of etcd's store"},

@@ -1,0 +1,19 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+// Package options reads the settings of a member. The server reads its own with Parse, and keelsonctl those of a member
+// with Inspect, so there is one list of flags.
+//
+// Place on the request's path: none. It runs once at the start, and opens no port and no store.
+//
+// A setting is one row in an options_*.go file. Its flag, its ETCD_ variable, its key in the configuration file, its
+// default, its help and the tests of all these follow from the row.
+//
+//   - options.go reads flags and environment variables, file.go the configuration file. assign.go turns their texts
+//     into values.
+//   - config*.go check all settings, and report every fault at once.
+//   - settings.go prepares the log's line with the settings.
+//   - earlier.go has the names that settings had in earlier versions of etcd.
+//
+// Allowed imports: the packages whose settings it checks, and no package that links k8s.io.
+package options

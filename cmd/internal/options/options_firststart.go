@@ -1,0 +1,35 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package options
+
+import "errors"
+
+// EmptyStart says what a founder does if its place has backups of its cluster.
+type EmptyStart struct{ Mode, Identity string }
+
+// Values of --snapshot-on-empty-start.
+const (
+	EmptyStartAuto    = "auto"
+	EmptyStartRefuse  = "refuse"
+	EmptyStartRestore = "restore"
+	EmptyStartFound   = "found"
+)
+
+func (e *EmptyStart) options() []option {
+	return []option{
+		{name: "snapshot-on-empty-start", value: oneOf(&e.Mode, EmptyStartAuto, EmptyStartRefuse, EmptyStartRestore, EmptyStartFound), help: "What a founder without data does if its place has backups of its cluster: 'refuse' to start; 'restore' them, if it is the only member; or 'found' an empty cluster. 'auto' refuses with --snapshot-log-interval, and founds without."},
+		{name: "snapshot-restore-identity", value: value(&e.Identity, ""), secret: true, help: "File with the private key of age for --snapshot-on-empty-start=restore. It is read only then."},
+	}
+}
+
+// check lists the faults of the settings.
+func (e *EmptyStart) check(scheduled bool) error {
+	switch {
+	case !scheduled && (e.Mode == EmptyStartRefuse || e.Mode == EmptyStartRestore):
+		return errors.New("--snapshot-on-empty-start needs the place of the backups: set --snapshot-schedule and a place")
+	case e.Identity != "" && e.Mode != EmptyStartRestore:
+		return errors.New("--snapshot-restore-identity is only for --snapshot-on-empty-start=restore: other members should not have the private key")
+	}
+	return nil
+}

@@ -1,0 +1,134 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package options
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"strings"
+	"time"
+
+	"github.com/jonboulle/clockwork"
+
+	"keelson.io/keelson/sqlstore/archive"
+	"keelson.io/keelson/sqlstore/archive/schedule"
+)
+
+// Snapshots are the settings of scheduled snapshots.
+type Snapshots struct {
+	Schedule, Format, Retention string
+	Location                    archive.Location
+	Log                         Shipping
+
+	Times  schedule.Times
+	Policy archive.Policy
+}
+
+func (s *Snapshots) options() []option {
+	s3 := &s.Location.S3
+	return append([]option{
+		{name: "snapshot-schedule", value: value(&s.Schedule, ""), help: "When to store a snapshot: a cron expression, or for example '@every 6h'; empty: never. docs/backup.md describes these flags."},
+		{name: "snapshot-dir", value: value(&s.Location.Dir, ""), help: "Folder for the snapshots, the same for all members."},
+		{name: "snapshot-s3-endpoint", value: value(&s3.Endpoint, ""), help: "URL of the S3 server for the snapshots."},
+		{name: "snapshot-s3-bucket", value: value(&s3.Bucket, ""), help: "Bucket for the snapshots."},
+		{name: "snapshot-s3-folder", value: value(&s3.Folder, ""), help: "Folder in the bucket."},
+		{name: "snapshot-s3-region", value: value(&s3.Region, ""), help: "Region of the bucket."},
+		{name: "snapshot-s3-bucket-lookup-type", value: value(&s3.BucketLookup, ""), help: "Where requests name the bucket: 'dns' in the host (virtual-host style), or 'path'; empty or 'auto': in the host at Amazon, Google and Alibaba."},
+		{name: "snapshot-s3-ca-file", value: value(&s3.CAFile, ""), help: "CA bundle that verifies the S3 server's certificate; empty: the system's."},
+		{name: "snapshot-s3-credentials-file", value: value(&s3.CredentialsFile, ""), help: "File like ~/.aws/credentials; empty: AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY."},
+		{name: "snapshot-retention", value: value(&s.Retention, "24,24h,7d,4w"), help: "Snapshots kept: the newest 24, and 24 hourly, 7 daily and 4 weekly ones; 'all' keeps all."},
+		{name: "snapshot-format", value: oneOf(&s.Format, string(archive.FormatEtcd), string(archive.FormatNative)), help: "'etcd' for files that etcdutl reads too, 'native' for smaller ones."},
+	}, append(s.Log.options(), s.securityOptions()...)...)
+}
+
+// checkSnapshots lists the faults of the settings.
+func (c *Config) checkSnapshots() error {
+	return errors.Join(c.Snapshots.check(), c.Snapshots.Log.check(c.Snapshots.Schedule != ""), c.checkCredentials())
+}
+
+// checkCredentials returns the faults of the files of keys, but only to a member that founds a cluster: somebody has
+// just typed its flags, and no data depend on it. All other members serve, and their schedule logs and counts the
+// failure.
+func (c *Config) checkCredentials() error {
+	location := c.Snapshots.Location
+	if c.foreign || c.InitialClusterState != ClusterNew {
+		return nil
+	}
+	if _, err := os.Stat(c.Dir().Snap()); !errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
+	defer cancel()
+	var err error
+	if location.Check() == nil { // or check has said it
+		_, err = location.Recipients(ctx, clockwork.NewRealClock())
+	}
+	if location.S3.Bucket != "" {
+		err = errors.Join(err, location.S3.CheckFiles(ctx, clockwork.NewRealClock()))
+	}
+	if ctx.Err() == nil {
+		return err
+	}
+	return nil // a file that is slow may be right
+}
+
+// check lists the faults of the settings themselves. It looks at no file.
+func (s *Snapshots) check() error {
+	if lookup := &s.Location.S3.BucketLookup; strings.EqualFold(*lookup, "auto") {
+		*lookup = "" // the default names no place
+	}
+	where := archive.Location{Dir: s.Location.Dir, S3: s.Location.S3}
+	placed := where != archive.Location{}
+	switch {
+	case s.Schedule == "" && s.Location.EncryptTo != "":
+		return errors.New("--snapshot-encrypt-to needs --snapshot-schedule: it does not encrypt the data directory, or what etcdctl saves")
+	case s.Schedule == "" && !placed:
+		return nil
+	case s.Schedule == "":
+		return errors.New("snapshots have a place but no schedule: set --snapshot-schedule, for example to '@every 6h'")
+	case !placed:
+		return errors.New("--snapshot-schedule needs a place: set --snapshot-dir, or --snapshot-s3-endpoint and --snapshot-s3-bucket")
+	case s.Location.Dir != "" && s.Location.S3 != archive.S3{}:
+		return errors.New("--snapshot-dir and --snapshot-s3-* are both set: choose one place")
+	case s.Location.Dir == "" && (s.Location.S3.Endpoint == "" || s.Location.S3.Bucket == ""):
+		return errors.New("snapshots in S3 need both --snapshot-s3-endpoint and --snapshot-s3-bucket")
+	}
+	s.Location.Session = new(archive.Session)
+	var times, policy error
+	if s.Times, times = schedule.ParseTimes(s.Schedule); times != nil {
+		times = errors.Join(errors.New("--snapshot-schedule is invalid"), times)
+	}
+	s.Policy, policy = archive.ParsePolicy(s.Retention)
+	place := where.Check()
+	if place != nil && s.Location.Dir != "" {
+		place = fmt.Errorf("--snapshot-dir takes a folder, and --snapshot-s3-endpoint, --snapshot-s3-bucket and --snapshot-s3-folder a place in S3: %w", place)
+	} else if place != nil {
+		place = fmt.Errorf("--snapshot-s3-*: %w", place)
+	}
+	if place == nil {
+		if place = s.Location.Check(); place != nil {
+			place = fmt.Errorf("--snapshot-encrypt-to: %w", place)
+		}
+	}
+	return errors.Join(times, policy, place)
+}
+
+// ThinsAtOnce says whether a snapshot may be pruned as soon as the next one is made within the same hour.
+func (s *Snapshots) ThinsAtOnce(now time.Time) bool {
+	if s.Policy.Last > 0 || s.Policy == (archive.Policy{}) {
+		return false
+	}
+	last := s.Times.Next(now)
+	for range 100 {
+		next := s.Times.Next(last)
+		if next.Truncate(time.Hour).Equal(last.Truncate(time.Hour)) {
+			return true
+		}
+		last = next
+	}
+	return false
+}
