@@ -55,6 +55,7 @@ func TestWrongValues(t *testing.T) {
 	for values, want := range map[string]string{
 		`replicas: 2`:                                          "/replicas",
 		`replicas: 5, shrunkTo: 3`:                             "set it to 0",
+		`updateStrategy: Recreate`:                             "/updateStrategy",
 		`replicaCount: 3`:                                      "replicaCount",
 		`tls: {certManager: {issuer: a}}`:                      "issuer",
 		`quota: 2147483648`:                                    "/quota",

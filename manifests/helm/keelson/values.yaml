@@ -7,6 +7,8 @@
 replicas: 3
 # To lower replicas, first remove the other members with etcdctl. Then confirm that here, with the same number.
 shrunkTo: 0
+# RollingUpdate: an upgrade restarts one member after the other. OnDelete: a member changes when you delete its Pod.
+updateStrategy: RollingUpdate
 
 image:
   repository: registry.example.com/keelson/etcd # the place to which you have copied the release's image
@@ -25,7 +27,7 @@ persistence:
 
 # The size of the store at which writes are refused.
 quota: 2Gi
-# Hard limits by resource or by prefix, such as {events: 512Mi, /tenant-a/: 1Gi}.
+# Hard limits by resource or by prefix, such as {events: 512Mi, /PREFIX/: 1Gi}. docs/helm.md has those of Kamaji.
 quotaLimits: {}
 # How much history is kept, such as 5m. Set it if the API servers can't compact, as with Kamaji.
 autoCompactionRetention: ""
@@ -35,7 +37,9 @@ tls:
   # A cluster can't change from or to none later.
   source: cert-manager
   certManager:
-    # Who signs the certificates of the server and the client: {name: ..., kind: ClusterIssuer}. It must fill in ca.crt.
+    # Who signs the certificates of the server and the client: {name: ..., kind: Issuer}. It must fill in ca.crt.
+    # WARNING: each client certificate of this authority opens the whole store, and one for the name root does so even
+    # with authentication on. A ClusterIssuer gives that to everybody who may create a Certificate in any namespace.
     # Empty: an authority that the chart makes. The members' certificate always has an authority of its own.
     issuerRef: {}
     # More names and addresses by which clients reach the server.

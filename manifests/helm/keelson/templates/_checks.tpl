@@ -116,3 +116,59 @@ no cluster, and finds none.
 {{- end -}}
 {{- end -}}
 {{- end -}}
+
+{{- /*
+Refuses a rolling update that would stop a member while another one is down. Kubernetes before 1.37 replaces a Pod as
+soon as those with higher numbers are ready, and asks neither the lower ones nor the PodDisruptionBudget. So only the
+last Pods may be down: they are replaced first, which also lets an upgrade repair one that has failed.
+*/ -}}
+{{- define "keelson.checkRollout" -}}
+{{- $name := include "keelson.name" . -}}
+{{- $set := lookup "apps/v1" "StatefulSet" .Release.Namespace $name -}}
+{{- $rolls := eq (include "keelson.updateStrategy" .) "RollingUpdate" -}}
+{{- /* Kubernetes adds this field if a chart names no strategy. Helm does not own it, and so can't remove it. */ -}}
+{{- if and (not $rolls) (dig "spec" "updateStrategy" "rollingUpdate" "" $set) -}}
+{{- $patch := `{"spec": {"updateStrategy": {"rollingUpdate": null}}}` -}}
+{{- fail (printf "updateStrategy=OnDelete needs this command first, which restarts nothing: kubectl -n %s patch statefulset %s -p '%s'" .Release.Namespace $name $patch) -}}
+{{- end -}}
+{{- $restarts := ne (dig "metadata" "annotations" "keelson.io/rollout" "" $set) (include "keelson.rollout" .) -}}
+{{- if and $set $rolls $restarts (not .Values.maintenance.task) -}}
+{{- $down := list -}}
+{{- range until (min $set.spec.replicas .Values.replicas | int) -}}
+{{- $member := printf "%s-%d" $name . -}}
+{{- $pod := lookup "v1" "Pod" $.Release.Namespace $member -}}
+{{- $ready := false -}}
+{{- range dig "status" "conditions" list $pod -}}
+{{- $ready = or $ready (and (eq .type "Ready") (eq .status "True")) -}}
+{{- end -}}
+{{- if or (not $ready) (dig "metadata" "deletionTimestamp" "" $pod) -}}
+{{- $down = append $down $member -}}
+{{- else if $down -}}
+{{- fail (printf "this upgrade would stop %s while another member is down: %s. Wait until all are ready, or set updateStrategy=OnDelete: see \"Upgrade while a member is down\" in docs/helm.md" $member (join ", " $down)) -}}
+{{- end -}}
+{{- end -}}
+{{- end -}}
+{{- end -}}
+
+{{- /*
+Refuses a task that would wait for ever. Helm runs it when all Pods are gone, and only a kubelet confirms that. A Pod's
+deletionTimestamp is the end of its grace period.
+*/ -}}
+{{- define "keelson.checkStopped" -}}
+{{- if .Values.maintenance.task -}}
+{{- $stuck := list -}}
+{{- $nodes := list -}}
+{{- range until 5 -}}
+{{- $pod := lookup "v1" "Pod" $.Release.Namespace (printf "%s-%d" (include "keelson.name" $) .) -}}
+{{- with dig "metadata" "deletionTimestamp" "" $pod -}}
+{{- if now.After (toDate "2006-01-02T15:04:05Z07:00" .) -}}
+{{- $stuck = append $stuck $pod.metadata.name -}}
+{{- $nodes = append $nodes (dig "spec" "nodeName" "" $pod) -}}
+{{- end -}}
+{{- end -}}
+{{- end -}}
+{{- if $stuck -}}
+{{- fail (printf "the task waits for Pods that stay Terminating. Make sure that their nodes are off (%s), run \"kubectl -n %s delete pod %s --force\", and upgrade again: see \"A node is dead\" in docs/helm.md" (uniq $nodes | join ", ") .Release.Namespace (join " " $stuck)) -}}
+{{- end -}}
+{{- end -}}
+{{- end -}}
