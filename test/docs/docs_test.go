@@ -11,7 +11,11 @@ import (
 // walks are the procedures of each page, as an operator follows them.
 var walks = map[string]map[string]func(*testing.T, *guide){
 	"docs/migrate.md": {
-		"one node": migrateOne, "three nodes": migrateThree, "copy": copyRunning, "k3s": migrateK3s, "k3s with etcd": migrateK3sEtcd,
+		"one node": migrateOne, "three nodes": migrateThree, "copy": copyRunning, "another directory": moveToAnotherDirectory,
+	},
+	"docs/k3s.md": {
+		"SQLite": k3sFromSQLite, "one server": k3sFromEtcd(1), "three servers": k3sFromEtcd(3),
+		"restore one server": k3sRestore(1), "restore three servers": k3sRestore(3),
 	},
 	"docs/backup.md": {
 		"snapshots": saveSnapshots, "continuous": backUpContinuously, "encrypted": encryptBackups,

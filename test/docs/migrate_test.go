@@ -4,11 +4,7 @@
 package docs
 
 import (
-	"encoding/json"
-	"errors"
-	"io/fs"
 	"os"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -66,6 +62,16 @@ func migrateThree(t *testing.T, g *guide) {
 	c.wantObjects(harness.Etcd36)
 }
 
+func moveToAnotherDirectory(t *testing.T, g *guide) {
+	c := startControlPlane(t, harness.Keelson, 1)
+	c.follow(g, "Another directory")
+	n := c.nodes[0]
+	n.server.ReplaceArgs(append(n.settings(), "--data-dir="+n.path("/var/lib/etcd.new"))...)
+	n.start(harness.Etcd36)
+	n.await()
+	c.wantObjects(harness.Etcd36)
+}
+
 func copyRunning(t *testing.T, g *guide) {
 	c := startControlPlane(t, harness.Etcd36, 1)
 	c.follow(g, "Prepare")
@@ -75,47 +81,6 @@ func copyRunning(t *testing.T, g *guide) {
 	c.objects = c.nodes[0].list()
 	c.follow(g, "Back to etcd")
 	c.wantObjects(harness.Etcd36)
-}
-
-// migrateK3s starts from the files of test/restore, where the whole content is compared.
-func migrateK3s(t *testing.T, g *guide) {
-	n := newNode(t, harness.New(t, harness.Keelson, harness.Options{}), t.TempDir())
-	for _, suffix := range []string{"", "-wal"} {
-		n.write("/var/lib/rancher/k3s/server/db/state.db"+suffix, read(t, "../restore/testdata/kine.db"+suffix))
-	}
-	c := &controlPlane{T: t, nodes: []*node{n}}
-	c.follow(g, "k3s with SQLite")
-	var kine struct{ Keys map[string]any }
-	if err := json.Unmarshal([]byte(read(t, "../restore/testdata/kine.json")), &kine); err != nil {
-		t.Fatal(err)
-	}
-	objects := n.list()
-	for key := range kine.Keys {
-		if objects[key] == "" {
-			t.Errorf("keelson does not have %s", key)
-		}
-	}
-	if config := read(t, n.path("/etc/rancher/k3s/config.yaml")); config != "datastore-endpoint: "+n.server.URL()+"\n" {
-		t.Errorf("k3s would start with %q", config)
-	}
-	c.follow(g, "Another directory")
-}
-
-// migrateK3sEtcd runs an etcd in the directory in which k3s runs its own.
-func migrateK3sEtcd(t *testing.T, g *guide) {
-	const folder = "/var/lib/rancher/k3s/server/db/etcd"
-	n := newNode(t, harness.Start(t, harness.Etcd36, harness.Options{}), t.TempDir())
-	n.link(n.server.DataDir(), folder)
-	n.put("/registry/pods/default/p", "pod")
-	c := &controlPlane{T: t, nodes: []*node{n}, objects: n.list()}
-	n.server.Stop()
-	n.write(pki+"/server.crt", "") // by which the walk knows a node that has kubectl
-	c.follow(g, "k3s with etcd")
-	c.runAll(slices.Concat(g.read(t, "k3s with SQLite")[1:]...))
-	c.wantObjects(harness.Keelson)
-	if _, err := os.Lstat(n.path(folder)); !errors.Is(err, fs.ErrNotExist) {
-		t.Errorf("k3s would use its own etcd: %v", err)
-	}
 }
 
 // awaitStorageVersion waits for what the reader of a table waits for.
