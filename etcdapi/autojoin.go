@@ -13,6 +13,7 @@ import (
 	"slices"
 	"time"
 
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/client/pkg/v3/types"
 	"go.etcd.io/etcd/server/v3/etcdserver/api/membership"
 	"go.etcd.io/raft/v3/raftpb"
@@ -71,6 +72,13 @@ func (s *Server) AskForVote(ctx context.Context) autojoin.Step {
 // AskToLeave asks the leader once whether the cluster can do without this member, which is damaged. Done says yes.
 func (s *Server) AskToLeave(ctx context.Context) autojoin.Step {
 	return s.members.cluster.askAboutSelf(ctx, peerapi.LeavePath)
+}
+
+// MoveTo changes the peer URLs under which the cluster lists this member.
+func (s *Server) MoveTo(ctx context.Context, urls []string) error {
+	c := s.members.cluster
+	_, err := c.MemberUpdate(ctx, &pb.MemberUpdateRequest{ID: c.self.memberID, PeerURLs: urls})
+	return err
 }
 
 func (s *clusterService) askAboutSelf(ctx context.Context, path string) autojoin.Step {

@@ -37,6 +37,9 @@ func (d Dir) Snap() string { return filepath.Join(d.Data, "member", "snap") }
 // Store returns the path of keelson's SQLite file.
 func (d Dir) Store() string { return filepath.Join(d.Snap(), "keelson.db") }
 
+// Served returns the path of the file that says when the member has served. It may be missing.
+func (d Dir) Served() string { return filepath.Join(d.Snap(), "keelson.served") }
+
 // Backend returns the path of etcd's bbolt file.
 func (d Dir) Backend() string { return filepath.Join(d.Snap(), "db") }
 

@@ -11,6 +11,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"time"
 
 	"github.com/jonboulle/clockwork"
 	"go.etcd.io/etcd/client/pkg/v3/fileutil"
@@ -21,6 +22,7 @@ import (
 	"keelson.io/keelson/raftlog"
 	"keelson.io/keelson/sqlstore"
 	"keelson.io/keelson/sqlstore/sqldb"
+	"keelson.io/keelson/sqlstore/wire"
 )
 
 // # How a member continues alone
@@ -49,6 +51,10 @@ type Survivor struct {
 	Members []sqlstore.Member
 	// Interrupted says that an earlier Continue has not come to its end.
 	Interrupted bool
+	// Highest is the highest revision that the backups know, and Behind says that they have writes which the log lacks.
+	// The caller sets both before Check. A member that is behind gets a raised revision even if it is the only one.
+	Highest int64
+	Behind  bool
 
 	stopped *Stopped
 	users   sqlstore.Authority
@@ -117,6 +123,20 @@ func (s *Survivor) open(ctx context.Context) error {
 	return nil
 }
 
+// LastWrite returns the time of the member's last write, by the clock of its proposer. It is zero if that is not known.
+func (s *Survivor) LastWrite(ctx context.Context) (time.Time, error) {
+	for _, e := range slices.Backward(s.stopped.Entries) {
+		if ms := wire.EntryTime(e.GetData()); e.GetType() == raftpb.EntryNormal && ms != 0 {
+			return time.UnixMilli(ms), nil
+		}
+	}
+	ms, err := sqldb.LastWrite(ctx, s.stopped.Path)
+	if err != nil || ms == 0 {
+		return time.Time{}, err
+	}
+	return time.UnixMilli(ms), nil
+}
+
 // Close removes the temporary files, and lets keelson start.
 func (s *Survivor) Close() error { return s.stopped.Close() }
 
@@ -130,7 +150,12 @@ func (s *Survivor) removals() ([]*raftpb.Entry, error) {
 	if err != nil {
 		return nil, err
 	}
-	return raftlog.Removals(s.stopped.log, s.State.AppliedIndex, at.GetMetadata().GetConfState())
+	removals, err := raftlog.Removals(s.stopped.log, s.State.AppliedIndex, at.GetMetadata().GetConfState())
+	if err == nil && len(removals) == 0 && s.Behind { // the raised store needs an entry of its own
+		empty := &raftpb.Entry{Index: new(s.LastIndex + 1), Term: new(max(s.LastTerm, s.stopped.log.HardState.GetTerm()))}
+		return []*raftpb.Entry{empty}, nil
+	}
+	return removals, err
 }
 
 // Check returns an error if the member can't continue alone. alone says that it is the only member already.
@@ -183,7 +208,8 @@ func (s *Survivor) build(ctx context.Context, removals []*raftpb.Entry, c *Conti
 		return nil, err
 	}
 	err := sqldb.Amend(ctx, sqldb.Options{Path: stopped.Path, Clock: clockwork.NewRealClock()}, func(b *sqldb.Builder, old *sqldb.State) error {
-		c.Last, c.Revision = old.Revision, RaisedRevision(old.Revision, old.Revision+Jump)
+		c.Last, c.Revision = old.Revision, RaisedRevision(old.Revision, max(old.Revision, s.Highest)+Jump)
+		b.Batch.Settings = append(b.Batch.Settings, sqldb.Setting{Name: sqldb.SettingTimeline})
 		b.Batch.AppliedIndex, b.Batch.AppliedTerm = old.AppliedIndex, old.AppliedTerm
 		return raise(b, c.Revision)
 	})
@@ -212,6 +238,9 @@ func (s *Survivor) build(ctx context.Context, removals []*raftpb.Entry, c *Conti
 func (s *Survivor) install(snapshot *raftpb.Snapshot) error {
 	d, logger := s.stopped.dir, zap.NewNop()
 	if err := errors.Join(os.WriteFile(d.recovering(), nil, 0o600), syncDir(d.member())); err != nil {
+		return err
+	}
+	if err := os.RemoveAll(d.Served()); err != nil { // the cluster that begins here has not served
 		return err
 	}
 	received := d.received(snapshot.GetMetadata().GetIndex())

@@ -7,7 +7,7 @@
 // This package is the top of the import graph. It reads the settings by package options, opens the other packages'
 // parts and connects them:
 //
-//   - identity.go determines the ids of the member and its cluster, by package bootstrap.
+//   - start.go connects package start, which decides whether and how the member starts. lobby.go answers meanwhile.
 //   - run.go opens the parts from bottom to top, serves, and closes the parts in reverse.
 //   - peers.go connects the parts that exchange messages with other members.
 //   - listen.go opens the ports. tls.go secures their connections, by package tlsinfo, which also reloads changed
@@ -15,6 +15,4 @@
 //   - observe.go connects the log and the store with their metrics.
 //
 // Everything else belongs in a package of its own.
-//
-// Allowed imports: all packages of keelson, and no package that links k8s.io.
 package main

@@ -22,6 +22,7 @@ import (
 	"keelson.io/keelson/cmd/internal/options"
 	"keelson.io/keelson/cmd/internal/setting"
 	"keelson.io/keelson/cmd/memory"
+	"keelson.io/keelson/internal/start"
 )
 
 func main() {
@@ -36,9 +37,9 @@ func main() {
 	}()
 	args := os.Args
 	os.Args = options.HideSecrets(os.Args) // /debug/vars and /debug/pprof/cmdline serve it without a user
-	err := start(ctx, args[1:])
-	if damage := (damageError{}); errors.As(err, &damage) && ctx.Err() == nil {
-		err = setting.HideError(damage.execute(args))
+	err := launch(ctx, args[1:])
+	if damage := (start.DamageError{}); errors.As(err, &damage) && ctx.Err() == nil {
+		err = setting.HideError(damage.Execute(args))
 	}
 	if err == nil && ctx.Err() != nil {
 		endBy(received)
@@ -78,8 +79,8 @@ func parse(args []string, out io.Writer) (*config, error) {
 	return &config{Config: c}, nil
 }
 
-// start reads the command line and runs a node until ctx ends or the node fails.
-func start(ctx context.Context, args []string) error {
+// launch reads the command line and runs a node until ctx ends or the node fails.
+func launch(ctx context.Context, args []string) error {
 	c, err := parse(args, os.Stdout)
 	if err != nil {
 		return err
@@ -98,8 +99,8 @@ func start(ctx context.Context, args []string) error {
 	if c.LogLevel == "debug" {
 		grpclog.SetLoggerV2(zapgrpc.NewLogger(logger))
 	}
-	if err = run(ctx, c, logger); errors.As(err, new(damageError)) {
-		return damageError{setting.HideError(err)}
+	if err = run(ctx, c, logger); errors.As(err, new(start.DamageError)) {
+		return start.DamageError{Err: setting.HideError(err)}
 	}
 	if err = setting.HideError(err); err != nil {
 		logger.Error("keelson stops", zap.Error(err)) // main also prints it as plain text

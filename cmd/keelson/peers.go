@@ -27,8 +27,8 @@ import (
 	"keelson.io/keelson/cmd/keelson/bootstrap"
 	"keelson.io/keelson/etcdapi"
 	"keelson.io/keelson/etcdapi/authority"
-	"keelson.io/keelson/etcdapi/peerapi"
 	"keelson.io/keelson/etcdapi/portmux"
+	"keelson.io/keelson/internal/start"
 	"keelson.io/keelson/raftlog"
 	"keelson.io/keelson/raftlog/peer"
 	"keelson.io/keelson/sqlstore/replica"
@@ -52,7 +52,7 @@ func (h handler) VerifySnapshot(ctx context.Context, s *raftpb.Snapshot, path st
 // newTransport creates the transport to other members. A joining member connects with the remotes at once, although its
 // log does not name them yet. The leader then sends over these connections. It need not wait until its own attempts to
 // connect, which began before the joining member ran, are repeated.
-func newTransport(c *config, id identity, remotes []bootstrap.Remote, logger *zap.Logger) (*peer.Transport, error) {
+func newTransport(c *config, id start.Identity, remotes []bootstrap.Remote, logger *zap.Logger) (*peer.Transport, error) {
 	t, err := peer.New(peer.Options{
 		Logger: logger, Name: c.Name, MemberID: id.MemberID, ClusterID: id.ClusterID,
 		URLs: c.InitialAdvertisePeerURLs, TLS: c.PeerTLS, SnapDir: c.Dir().Snap(), Schema: sqldb.SchemaVersion,
@@ -126,15 +126,13 @@ const handshakeTimeout = 10 * time.Second
 type memberServer struct {
 	http.Server
 	node   atomic.Pointer[http.Handler] // nil while the member starts
-	start  atomic.Pointer[string]       // for peerapi.StartHeader; nil: unknown, or it joins a cluster
-	calls  chan http.Header             // headers of requests that come in this time; dropped if nobody receives
 	failed chan error
-	joiner *joiner // nil without --auto-join
+	member *start.Member
 }
 
 // serveMembers serves the other members on the listeners until the server is closed.
-func serveMembers(on []listener, tls *tlsFiles, j *joiner, logger *zap.Logger) *memberServer {
-	m := &memberServer{calls: make(chan http.Header), failed: make(chan error, len(on)), joiner: j}
+func serveMembers(on []listener, tls *tlsFiles, member *start.Member, logger *zap.Logger) *memberServer {
+	m := &memberServer{failed: make(chan error, len(on)), member: member}
 	m.Server = http.Server{
 		Handler:           m,
 		ReadHeaderTimeout: peerReadTimeout,
@@ -154,9 +152,6 @@ func serveMembers(on []listener, tls *tlsFiles, j *joiner, logger *zap.Logger) *
 	return m
 }
 
-// startAs tells the other members how this one starts.
-func (m *memberServer) startAs(how string) { m.start.Store(&how) }
-
 // admit passes all further requests to the node.
 func (m *memberServer) admit(node http.Handler) { m.node.Store(&node) }
 
@@ -166,17 +161,10 @@ func (m *memberServer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		(*node).ServeHTTP(w, r)
 		return
 	}
-	if m.joiner != nil && m.joiner.serveStarting(w, r) {
+	if m.member.ServeStarting(w, r) {
 		return
-	}
-	select {
-	case m.calls <- r.Header:
-	default:
 	}
 	peer.Announce(w.Header(), buildinfo.Version, sqldb.SchemaVersion)
 	w.Header().Set("X-Server-Version", etcdversion.Version) // without it, rafthttp assumes etcd 2.0
-	if how := m.start.Load(); how != nil {
-		w.Header().Set(peerapi.StartHeader, *how)
-	}
 	http.Error(w, "the member is starting", http.StatusServiceUnavailable)
 }

@@ -28,6 +28,7 @@ import (
 	"keelson.io/keelson/etcdapi/lessor"
 	"keelson.io/keelson/etcdapi/quota"
 	"keelson.io/keelson/internal/backup/ship"
+	"keelson.io/keelson/internal/start"
 	"keelson.io/keelson/metrics"
 	"keelson.io/keelson/raftlog"
 	"keelson.io/keelson/raftlog/disk"
@@ -63,9 +64,12 @@ func run(ctx context.Context, c *config, logger *zap.Logger) (err error) {
 		return err
 	}
 	defer func() { l.close() }() // Stop closes the listeners that are served
-	joiner := newJoiner(c, logger)
-	defer func() { err = joiner.heal(ctx, err) }()
-	members := serveMembers(l.members, files, joiner, logger)
+	waiting := &lobby{listeners: &l, tls: files}
+	defer waiting.close()
+	member := c.newMember(files, waiting.open, logger)
+	waiting.member = member
+	defer func() { err = heal(ctx, member, err) }()
+	members := serveMembers(l.members, files, member, logger)
 	defer func() { _ = members.Close() }() // a second call, unless no node was opened
 	starting, started := context.WithCancel(ctx)
 	defer started()
@@ -77,16 +81,18 @@ func run(ctx context.Context, c *config, logger *zap.Logger) (err error) {
 		}
 	}()
 	seen := newObserved(prometheus.DefaultRegisterer)
-	id, err := c.awaitIdentity(ctx, members, &l, files, logger)
+	id, err := member.Identify(ctx)
 	var n *node
 	if err == nil {
-		n, err = open(ctx, c, id, seen, logger)
+		c.warnOfDiscovery(id, logger)
+		n, err = open(ctx, c, member, id, seen)
 	}
+	waiting.close()
 	switch {
 	case ctx.Err() != nil && errors.Is(err, context.Canceled):
 		logger.Info("stopping") // the signal came during the start
 		return nil
-	case errors.Is(err, errRemoved):
+	case errors.Is(err, start.ErrRemoved):
 		logger.Warn("stopping: " + err.Error())
 		return nil
 	case err != nil:
@@ -97,28 +103,33 @@ func run(ctx context.Context, c *config, logger *zap.Logger) (err error) {
 	if n.users.Enabled() {
 		c.warnOfUsers(logger)
 	}
-	members.admit(joiner.peerHandler(n.server, n.server.PeerHandler(n.peers.Handler())))
+	peers, leave := member.Attend(n.server, n.server.PeerHandler(n.peers.Handler()), func() bool { return n.log.Leader() != 0 })
+	defer leave()
+	members.admit(peers)
 	serving, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer n.storeBackups(serving, c, id)()
+	go n.finishStart(serving, member, id, started)
+	return n.serve(serving, l)
+}
+
+// storeBackups starts the shipper and the schedule. stop ends the schedule, and node.close the shipper.
+func (n *node) storeBackups(ctx context.Context, c *config, id start.Identity) (stop func()) {
+	ctx, cancel := context.WithCancel(ctx)
 	n.shipLog(c)
 	ended := make(chan struct{})
 	go func() {
 		defer close(ended)
-		n.makeSnapshots(serving, c, id)
+		n.makeSnapshots(ctx, c, id)
 	}()
-	defer func() {
+	return func() {
 		cancel()
 		select {
 		case <-ended:
 		case <-time.After(snapshotStopTimeout):
-			logger.Warn("stopping in the middle of a scheduled snapshot: its place does not answer")
+			n.logger.Warn("stopping in the middle of a scheduled snapshot: its place does not answer")
 		}
-	}()
-	go func() {
-		joiner.awaitVote(serving, n.server, id) // whoever waits for the start may then stop the next member
-		n.notifySystemd(serving, started)
-		joiner.leaveIfDamaged(serving, n)
-	}()
-	return n.serve(serving, l)
+	}
 }
 
 // node holds the open parts of this member.
@@ -157,7 +168,8 @@ func newNode(c *config, logger *zap.Logger) *node {
 
 // open locks the data directory and opens the parts, each after the parts that it uses. On an error it closes what it
 // has opened.
-func open(ctx context.Context, c *config, id identity, seen *observed, logger *zap.Logger) (n *node, err error) {
+func open(ctx context.Context, c *config, member *start.Member, id start.Identity, seen *observed) (n *node, err error) {
+	logger := member.Logger
 	n = newNode(c, logger)
 	if n.users, err = authority.New(authorityOptions(c, logger)); err != nil {
 		return n, err
@@ -207,31 +219,42 @@ func open(ctx context.Context, c *config, id identity, seen *observed, logger *z
 	n.machine = replica.New(n.store, replica.Options{
 		Clock: clock, Logger: logger, MaxLearners: c.MaxLearners, WarningApplyDuration: c.WarningApplyDuration,
 	})
-	if n.peers, err = newTransport(c, id, c.findRemotes(ctx, id, len(n.store.Members()), logger), logger); err != nil {
+	if n.peers, err = newTransport(c, id, member.Remotes(ctx, id, len(n.store.Members())), logger); err != nil {
 		return n, err
 	}
 	n.machine.Connect(id.MemberID, n.peers, c.Dir().Snap())
 	if err = n.checkStore(c.Dir(), id); err != nil {
 		return n, err
 	}
-	logOpts := logOptions(c, id, logger)
-	logOpts.Transport, logOpts.PutOffSnapshots = n.peers, n.beingCopied
-	logOpts.Events = logEvents(seen.raft)
-	logOpts.Events.SnapshotSaved = func(raftlog.SnapshotInfo) { c.Dir().SetAside(logger) }
-	metrics.NewMembers(reg, seen.memberStats)
-	if n.log, err = raftlog.Open(logOpts, n.machine); err != nil {
-		return n, c.Dir().NameStore(err)
+	if err = member.Admit(ctx, id, n.store); err != nil {
+		return n, err
 	}
-	go debug.FreeOSMemory() // reading the keys and the log leaves much garbage
-	seen.log.Store(n.log)
+	if err = n.openLog(c, id, seen); err != nil {
+		return n, err
+	}
 	n.watchCopies(c.Dir(), clock)
 	return n, n.join(apiOpts)
 }
 
+// openLog opens the log, and replays it into the store.
+func (n *node) openLog(c *config, id start.Identity, seen *observed) (err error) {
+	opts := logOptions(c, id, n.logger)
+	opts.Transport, opts.PutOffSnapshots = n.peers, n.beingCopied
+	opts.Events = logEvents(seen.raft)
+	opts.Events.SnapshotSaved = func(raftlog.SnapshotInfo) { c.Dir().SetAside(n.logger) }
+	metrics.NewMembers(prometheus.DefaultRegisterer, seen.memberStats)
+	if n.log, err = raftlog.Open(opts, n.machine); err != nil {
+		return c.Dir().NameStore(err)
+	}
+	go debug.FreeOSMemory() // reading the keys and the log leaves much garbage
+	seen.log.Store(n.log)
+	return nil
+}
+
 // checkStore returns an error if this member must not start on its store.
-func (n *node) checkStore(dir datadir.Dir, id identity) error {
+func (n *node) checkStore(dir datadir.Dir, id start.Identity) error {
 	if n.machine.Neighbours().IsRemoved(id.MemberID) {
-		return fmt.Errorf("%s: %w", dir.Data, errRemoved)
+		return fmt.Errorf("%s: %w", dir.Data, start.ErrRemoved)
 	}
 	if err := n.machine.CheckVersion(); err != nil {
 		return fmt.Errorf("%s: %w", dir.Data, err)
@@ -241,11 +264,6 @@ func (n *node) checkStore(dir datadir.Dir, id identity) error {
 	}
 	return dir.CheckEntry(n.store.Applied())
 }
-
-// errRemoved is why a removed member stops, and why it does not start again. As in etcd, the exit code is 0 in both
-// cases, by which supervisors know not to restart it.
-var errRemoved = errors.New("the member has been permanently removed from the cluster: " +
-	"it can only join again without its old data")
 
 // join connects with the other members and creates the server. From then on this member takes part in the cluster.
 func (n *node) join(opts etcdapi.Options) error {
@@ -289,10 +307,10 @@ func storeOptions(c *config, clock clockwork.Clock, logger *zap.Logger) sqlstore
 	}
 }
 
-func logOptions(c *config, id identity, logger *zap.Logger) raftlog.Options {
+func logOptions(c *config, id start.Identity, logger *zap.Logger) raftlog.Options {
 	return raftlog.Options{
 		DataDir: c.DataDir, WALDir: c.WALDir, Logger: logger,
-		MemberID: id.MemberID, ClusterID: id.ClusterID, Join: id.joins, Peers: id.Peers, ForceNewCluster: c.ForceNewCluster,
+		MemberID: id.MemberID, ClusterID: id.ClusterID, Join: id.Joins, Peers: id.Peers, ForceNewCluster: c.ForceNewCluster,
 		TickInterval:   time.Duration(c.HeartbeatMillis) * time.Millisecond,
 		ElectionTicks:  int(c.ElectionMillis / c.HeartbeatMillis),
 		DisablePreVote: !c.PreVote,
@@ -399,7 +417,7 @@ func (n *node) serve(ctx context.Context, l listeners) error {
 
 // leave stops a member that was removed. Removal is no error.
 func (n *node) leave() error {
-	n.logger.Warn("stopping: "+errRemoved.Error(), zap.Stringer("local-member-id", types.ID(n.log.Status().MemberID)))
+	n.logger.Warn("stopping: "+start.ErrRemoved.Error(), zap.Stringer("local-member-id", types.ID(n.log.Status().MemberID)))
 	time.Sleep(removalDelay)
 	return nil
 }

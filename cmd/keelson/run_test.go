@@ -10,6 +10,7 @@ import (
 	"github.com/jonboulle/clockwork"
 	"go.uber.org/zap"
 
+	"keelson.io/keelson/internal/start"
 	"keelson.io/keelson/sqlstore/wire"
 )
 
@@ -19,7 +20,7 @@ func TestRevocationsAreUrgent(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	urgent := logOptions(c, identity{}, zap.NewNop()).Urgent
+	urgent := logOptions(c, start.Identity{}, zap.NewNop()).Urgent
 	for kind, want := range map[wire.Kind]bool{wire.KindLeaseRevoke: true, wire.KindPut: false, wire.KindLeaseGrant: false} {
 		if got := urgent(wire.AppendInternal(nil, wire.EntryHeader{ID: 1}, kind, []byte("request"))); got != want {
 			t.Errorf("an entry of kind %d is urgent: %v", kind, got)
@@ -35,7 +36,7 @@ func TestLogFitsIntoMemory(t *testing.T) {
 		t.Fatal(err)
 	}
 	c.divideMemory(zap.NewNop())
-	opts := logOptions(c, identity{}, zap.NewNop())
+	opts := logOptions(c, start.Identity{}, zap.NewNop())
 	opts.SetDefaults()
 	if most := uint64(c.MemoryBudget) / 2; opts.SnapshotCatchUpBytes > most || opts.BacklogBytes > most {
 		t.Errorf("it keeps %d bytes, and %d during a transfer", opts.SnapshotCatchUpBytes, opts.BacklogBytes)

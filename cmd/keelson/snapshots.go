@@ -15,6 +15,7 @@ import (
 
 	"keelson.io/keelson/cmd/buildinfo"
 	"keelson.io/keelson/internal/backup/ship"
+	"keelson.io/keelson/internal/start"
 	"keelson.io/keelson/metrics"
 	"keelson.io/keelson/raftlog/disk"
 	"keelson.io/keelson/sqlstore/archive"
@@ -23,7 +24,7 @@ import (
 )
 
 // makeSnapshots makes the scheduled snapshots until ctx ends.
-func (n *node) makeSnapshots(ctx context.Context, c *config, id identity) {
+func (n *node) makeSnapshots(ctx context.Context, c *config, id start.Identity) {
 	if c.Snapshots.Schedule == "" {
 		return
 	}
@@ -47,7 +48,7 @@ func (n *node) makeSnapshots(ctx context.Context, c *config, id identity) {
 		Times: c.Snapshots.Times, Location: c.Snapshots.Location, Format: archive.Format(c.Snapshots.Format), Policy: c.Snapshots.Policy,
 		Origin: archive.Origin{
 			ClusterID: archive.ID(id.ClusterID), MemberID: archive.ID(id.MemberID), ClusterName: c.InitialClusterToken,
-			KeelsonVersion: buildinfo.Version, EtcdVersion: etcdversion.Version, Flags: c.restoredFlags(),
+			KeelsonVersion: buildinfo.Version, EtcdVersion: etcdversion.Version, Flags: c.restoredFlags(), LogInterval: c.Snapshots.Log.Interval,
 		},
 		TempDir: c.Dir().Snap(), FreeBytes: free, ReserveBytes: c.snapshotReserve(),
 		Store: n.store, CatchUp: n.log.ReadIndex, Leads: func() bool { return n.log.Status().Lead }, LeaderChanged: n.log.LeaderChanged,

@@ -41,6 +41,4 @@
 //
 //	1  No member votes under an id whose log is lost. No cluster is founded while a founder may have data.
 //	8  A request that does not fit the cluster changes nothing, and the answer says why.
-//
-// Allowed imports: the standard library.
 package autojoin

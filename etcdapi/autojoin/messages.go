@@ -38,6 +38,8 @@ type Answer struct {
 	Process uint64 `json:"process"`
 	// ClusterID is that of its log. For an Empty process it is that of the cluster that it would found.
 	ClusterID uint64 `json:"clusterID,omitempty"`
+	// Obstacle says why an Empty process lets nobody found the cluster: it has no proof that there are no backups.
+	Obstacle string `json:"obstacle,omitempty"`
 	// Witnessed is Step.Witnessed, if this process has founded the cluster.
 	Witnessed []uint64 `json:"witnessed,omitempty"`
 	// Leader and Members are what it has applied so far.

@@ -32,6 +32,9 @@ func (s *Seeker) URLs() []string {
 	return distinct(slices.Concat(slices.Concat(slices.Collect(maps.Values(s.Founders))...), s.known))
 }
 
+// SawCluster says whether a member of a cluster has answered in the last round.
+func (s *Seeker) SawCluster() bool { return len(s.known) > 0 }
+
 // Next decides after a round of questions, which must begin after the last one has ended. It has an answer for each
 // URL. The result is Wait, Refuse, Found, Adopt or Ask.
 func (s *Seeker) Next(answers []Answer) Step {
@@ -98,6 +101,8 @@ func (s *Seeker) survey(answers []Answer) (blank []uint64, obstacles []string) {
 			obstacles = append(obstacles, describe([]Answer{a}))
 		case a.ClusterID != s.ClusterID:
 			obstacles = append(obstacles, a.URL+" has another --initial-cluster or --initial-cluster-token")
+		case a.Obstacle != "" && a.Process != s.Request.ID: // the caller knows its own
+			obstacles = append(obstacles, fmt.Sprintf("%s objects: %s", a.Name, a.Obstacle))
 		}
 	}
 	return blank, obstacles
@@ -123,6 +128,10 @@ func (s *Seeker) join(running, answers []Answer) Step {
 		leader, ok := find(a.Members, a.Leader)
 		if ok && leader.Name == a.Name && slices.Contains(leader.PeerURLs, a.URL) {
 			return Step{Do: Ask, URLs: leader.PeerURLs}
+		}
+		if ok && leader.Name == a.Name && len(at(answers, leader.PeerURLs)) == 0 {
+			return waitf("run `etcdctl member update %x --peer-urls %s`: the leader %s answers there, and the cluster lists it at %s",
+				leader.ID, a.URL, a.Name, strings.Join(leader.PeerURLs, ","))
 		}
 		if ok && !overlap(leader.PeerURLs, s.Request.PeerURLs) {
 			named = leader.PeerURLs

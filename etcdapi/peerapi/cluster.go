@@ -28,7 +28,7 @@ type View struct {
 // StartingError says that a member can't answer yet, because it is starting.
 type StartingError struct {
 	URL string
-	As  string // Founding or Reopening
+	As  string // a value of StartHeader
 }
 
 // Error implements error.

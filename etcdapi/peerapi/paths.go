@@ -36,6 +36,8 @@ const (
 	Founding = "founding"
 	// Reopening is sent by a member that has a log.
 	Reopening = "reopening"
+	// Objecting is sent by a founder that has no proof that its backup location is empty. No other founder goes on.
+	Objecting = "objecting"
 )
 
 // Size limits of questions and answers, in bytes.

@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"time"
 )
 
 // Cause says how a timeline began.
@@ -37,6 +38,11 @@ type Descent struct {
 	// Ends has the last stored entry of each timeline that this one took over from, as its first leader found it. A
 	// timeline that goes beyond that entry has run beside this one. No clock is needed to see that.
 	Ends map[ID]uint64 `json:"ends,omitempty"`
+	// Began is the time at which its first leader began the timeline.
+	Began time.Time `json:"began,omitzero"`
+	// Known has the timelines that the location had when a command made the store, until the store has its own. Any
+	// other one has begun in the meantime.
+	Known []ID `json:"known,omitempty"`
 }
 
 // Parent is a state of another timeline or cluster.

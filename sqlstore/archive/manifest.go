@@ -86,6 +86,8 @@ type Origin struct {
 	EtcdVersion    string `json:"etcd_version"`
 	// Flags are settings that the servers of a restored cluster need too, by name without dashes. Never a secret.
 	Flags map[string]string `json:"flags,omitempty"`
+	// LogInterval is the server's --snapshot-log-interval, or 0 if that is not known.
+	LogInterval time.Duration `json:"log_interval_nanoseconds,omitempty"`
 	// Descent is nil if it is not known, as for a snapshot that a person has saved.
 	Descent *Descent `json:"descent,omitempty"`
 }

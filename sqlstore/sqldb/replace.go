@@ -22,6 +22,23 @@ func Inspect(ctx context.Context, path string) (State, error) {
 	return state, err
 }
 
+// LastWrite is Inspect for the time of the last write, in milliseconds since 1970. It is 0 if that write has none.
+func LastWrite(ctx context.Context, path string) (time int64, err error) {
+	err = examine(ctx, path, func(c *sqlite.Conn) error {
+		version, err := c.Int("PRAGMA user_version")
+		if err != nil || version < 3 { // its rows have no times
+			return err
+		}
+		table := "stored"
+		if version < 4 {
+			table = "history"
+		}
+		time, err = c.Int("SELECT coalesce((SELECT abs(time) FROM " + table + " ORDER BY seq DESC LIMIT 1), 0)")
+		return err
+	})
+	return time, err
+}
+
 // Verify checks that the file of a Copy is complete: its header and size, that SQLite finds every page and can read
 // every row, that the rows have the stored sum, and that Load would deliver them. It passes the rows to fn and reads
 // the whole file. If fn is nil, a pass is saved, and only SQLite reads the rows.

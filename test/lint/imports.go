@@ -37,7 +37,7 @@ type layer struct {
 var belowCommands = []string{
 	"cmd/keelsonctl/internal/cli", "cmd/keelsonctl/internal/connect", "cmd/keelsonctl/internal/founding", "cmd/keelsonctl/internal/limits",
 	"cmd/keelsonctl/internal/source", "cmd/keelsonctl/internal/writer", "cmd/keelsonctl/versions",
-	"cmd/keelsonctl/internal/history", "cmd/keelsonctl/internal/moment", "cmd/keelsonctl/internal/render",
+	"cmd/keelsonctl/internal/history", "cmd/keelsonctl/internal/moment", "cmd/keelsonctl/internal/render", "cmd/keelsonctl/internal/settings",
 	"cmd/buildinfo", "cmd/datadir", "cmd/internal", "cmd/memory", "internal", "etcdapi", "raftlog", "sqlstore", "registry", "metrics",
 }
 
@@ -65,7 +65,11 @@ var layers = []layer{
 		why:   "the server's binary stays small, and SQLite takes the place of etcd's store"},
 	{folder: "cmd/keelsonctl/internal/connect", may: []string{"cmd/internal", "sqlstore/archive/pemfile"},
 		why: "it reaches a member, whatever is asked of it"},
-	{folder: "cmd/keelsonctl/internal/cli", may: []string{"cmd/internal", "cmd/keelsonctl/internal/connect"},
+	{folder: "cmd/keelsonctl/internal/settings", may: []string{"cmd/datadir", "cmd/internal", "sqlstore/archive/pemfile"},
+		why: "it reads a member's settings, whatever command needs them"},
+	{folder: "cmd/keelsonctl/internal/fill", may: []string{"cmd/internal", "cmd/keelsonctl/internal/cli", "cmd/keelsonctl/internal/settings"},
+		why: "it knows the commands only by the names of their flags"},
+	{folder: "cmd/keelsonctl/internal/cli", may: []string{"cmd/internal", "cmd/keelsonctl/internal/connect", "cmd/keelsonctl/internal/settings"},
 		why: "it prints results, whatever they are about"},
 	{folder: "cmd/keelsonctl/internal/founding", may: []string{"cmd/datadir", "cmd/internal/setting", "cmd/keelson/bootstrap", "raftlog/disk", "sqlstore/archive"},
 		why: "it computes the ids as the server does"},
@@ -94,6 +98,8 @@ var layers = []layer{
 		why: "it reads a backup location, and makes no store"},
 	{folder: "internal/backup", may: []string{"cmd/datadir", "internal/fsutil", "etcdapi/authority", "raftlog", "sqlstore", "registry", "metrics"},
 		links: []string{"k8s.io"}, why: "the server and keelsonctl share it, so it knows neither"},
+	{folder: "internal/start", may: []string{"cmd/datadir", "cmd/keelson/bootstrap", "internal", "etcdapi", "raftlog", "sqlstore", "metrics"},
+		links: []string{"k8s.io"}, why: "it gets the flags as values, and opens no port"},
 	{folder: "etcdapi/autojoin", never: []string{"go.etcd.io", "google.golang.org", "k8s.io", "net", "os"},
 		why: "it decides, and the server and the simulation act"},
 	{folder: "etcdapi/codec", may: []string{"sqlstore/wire"},

@@ -5,7 +5,7 @@ package options
 
 import "errors"
 
-// EmptyStart says what a founder does if its place has backups of its cluster.
+// EmptyStart says what a founder does if its backup location has backups.
 type EmptyStart struct{ Mode, Identity string }
 
 // Values of --snapshot-on-empty-start.
@@ -18,7 +18,7 @@ const (
 
 func (e *EmptyStart) options() []option {
 	return []option{
-		{name: "snapshot-on-empty-start", value: oneOf(&e.Mode, EmptyStartAuto, EmptyStartRefuse, EmptyStartRestore, EmptyStartFound), help: "What a founder without data does if its place has backups of its cluster: 'refuse' to start; 'restore' them, if it is the only member; or 'found' an empty cluster. 'auto' refuses with --snapshot-log-interval, and founds without."},
+		{name: "snapshot-on-empty-start", value: oneOf(&e.Mode, EmptyStartAuto, EmptyStartRefuse, EmptyStartRestore, EmptyStartFound), help: "What a founder without data does if its backup location has backups: 'refuse' to start; 'restore' them, if it is the only member; or 'found' an empty cluster. 'auto' refuses with --snapshot-log-interval, and founds without."},
 		{name: "snapshot-restore-identity", value: value(&e.Identity, ""), secret: true, help: "File with the private key of age for --snapshot-on-empty-start=restore. It is read only then."},
 	}
 }

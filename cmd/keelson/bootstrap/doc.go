@@ -4,7 +4,7 @@
 // Package bootstrap finds out, before a member first starts, which ids the member and its cluster have. If the cluster
 // is to be founded, the ids follow from the flags, as in etcd. If the cluster runs already, its members are asked.
 //
-// Place on the request's path: before it. cmd/keelson uses this package once a start, and gives the result to the log.
+// Place on the request's path: before it. internal/start uses this package once a start, and the log gets the result.
 // keelsonctl computes the ids of a restored or copied cluster with it.
 //
 //	flags -> InitialCluster -> Identity, CheckNew, CheckCalls   a new cluster
@@ -21,7 +21,4 @@
 //	   cluster was founded.
 //	2  All founders compute the same ids and the same first entries of the log.
 //	8  A list of members that does not fit the flags or the running cluster is refused, and nothing is written.
-//
-// Allowed imports: etcdapi/peerapi, etcdapi/autojoin, etcd's api, its packages for URLs and its server's membership
-// package, raft's types, zap.
 package bootstrap

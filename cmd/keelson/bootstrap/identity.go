@@ -79,6 +79,9 @@ func (c InitialCluster) Identity(ctx context.Context) (Identity, error) {
 	return identity, nil
 }
 
+// URLs returns the peer URLs of the members by name. The error names the flag that is wrong.
+func (c InitialCluster) URLs() (types.URLsMap, error) { return c.urls() }
+
 // urls parses and checks the list of members.
 func (c InitialCluster) urls() (types.URLsMap, error) {
 	if err := errors.Join(setting.CheckAddresses(c.Members), setting.CheckAddresses(strings.Join(c.AdvertisePeerURLs, ","))); err != nil {

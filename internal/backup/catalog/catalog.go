@@ -126,6 +126,29 @@ func (c *Catalog) Highest() (revision int64) {
 	return revision
 }
 
+// Trace names a backup that may have a key, or returns nothing. Only a catalog of Read knows all of them.
+func (c *Catalog) Trace() string {
+	for _, t := range slices.Backward(c.Timelines) {
+		if !t.IsEmpty() {
+			return "the snapshot " + t.Newest().Name
+		}
+	}
+	for _, f := range c.Orphans() {
+		if f.Revision != 1 { // that of an empty store
+			return "the log of the timeline " + f.After.Timeline.String()
+		}
+	}
+	switch {
+	case len(c.Unread) > 0:
+		return "the snapshot " + c.Unread[0].Name
+	case len(c.onlyData) > 0:
+		return "the file " + c.onlyData[0]
+	case len(c.onlyManifest) > 0:
+		return "the manifest of " + c.onlyManifest[0].Name
+	}
+	return ""
+}
+
 // Orphans returns the last file of each timeline that has no snapshot, as a new one has for a moment.
 func (c *Catalog) Orphans() (ends timeline.Files) {
 	for _, id := range c.Files.Timelines() {

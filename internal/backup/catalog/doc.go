@@ -9,6 +9,7 @@
 //	Latest             the timeline that "latest" means (latest.go)
 //	Highest            the highest revision that clients may have seen (catalog.go)
 //	Plan               the snapshots and the entries of a moment (plan.go), also of a time (clock.go)
+//	Successors, Ahead  what the location has beyond a member's directory (member.go)
 //	LeftOut            the stored writes that a moment lacks (leftout.go)
 //
 // What always holds:

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"path/filepath"
 	"slices"
 	"time"
 
@@ -96,7 +97,7 @@ func (h *Rehearsal) try(ctx context.Context, plan *catalog.Plan) (t Tried, err e
 	}
 	defer func() { err = errors.Join(err, scratch.Remove()) }()
 	begun, checks := h.Clock.Now(), time.Duration(0)
-	q := Request{Builder: Builder{Plan: plan}, Dir: datadir.New(scratch.Dir(), ""), Cluster: alone, Clone: true}
+	q := Request{Builder: Builder{Plan: plan}, Dir: datadir.New(filepath.Join(scratch.Dir(), "data"), ""), Cluster: alone, Clone: true}
 	q.Write = func(ctx context.Context, base *archive.Manifest, path string) error {
 		if err := WriteSnapshot(ctx, h.Place, base, "", path); err != nil {
 			return err

@@ -15,6 +15,7 @@ import (
 
 	"keelson.io/keelson/cmd/datadir"
 	"keelson.io/keelson/internal/backup/catalog"
+	"keelson.io/keelson/internal/fsutil"
 	"keelson.io/keelson/sqlstore"
 	"keelson.io/keelson/sqlstore/archive"
 	"keelson.io/keelson/sqlstore/past"
@@ -52,6 +53,12 @@ func (r *Restored) Continues() int64 { return datadir.RaisedRevision(r.Revision,
 // Run makes the member. After an error, Dir is as it was. Errors: those of the callbacks, of Build and of
 // datadir.Dir.Found.
 func (q *Request) Run(ctx context.Context) (r *Restored, err error) {
+	lock, err := fsutil.Lock(q.Dir.Data, fsutil.Exclusive) // a member that waits holds it, and has no other file
+	if errors.Is(err, fsutil.ErrLocked) {
+		return nil, fmt.Errorf("stop keelson first: a member waits on %s, or another command works there", q.Dir.Data)
+	} else if err == nil { // Stage reports all but a missing directory
+		defer func() { _ = lock.Close() }() // nothing was written
+	}
 	err = q.Dir.Stage(func(staged string) error {
 		if r, err = q.prepare(ctx, staged); err != nil {
 			return err
@@ -117,6 +124,7 @@ func (q *Request) decide(ctx context.Context, r *Restored) error {
 	descent := archive.Descent{
 		Cause: archive.Restored, ClusterID: clusterID(f, r.Moment), Revision: datadir.RaisedRevision(r.Revision, f.Above),
 		Parent: archive.Parent{ClusterID: r.Base.ClusterID, Timeline: r.Timeline, Index: r.Index, Revision: r.Revision},
+		Known:  q.Catalog.IDs(),
 	}
 	if q.Clone {
 		descent.Cause, descent.ClusterID = archive.Cloned, descent.ClusterID.AsClone()

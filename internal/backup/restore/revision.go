@@ -26,8 +26,8 @@ import (
 // same moment is restored again, the store continues at 2,000,007,200.
 //
 // The founders of one cluster need the same height. So a restore of one of several members refuses a height that only
-// its own node may find, and names the number for all. "keelsonctl recover" knows only its member's log, and follows
-// rule 2 (datadir.Survivor).
+// its own node may find, and names the number for all. "keelsonctl recover" and a promotion jump above the highest
+// revision that the member or the location knows.
 
 // MaxHeight leaves room for as many writes.
 const MaxHeight = math.MaxInt64 / 2

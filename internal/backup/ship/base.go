@@ -137,6 +137,8 @@ func (s *Shipper) Due() string {
 		return "the last snapshot is of another release"
 	case !restore.SameFlags(b.snapshot.Flags, s.Flags):
 		return "the last snapshot has other flags, and a replay needs these"
+	case b.snapshot.LogInterval != 0 && b.snapshot.LogInterval < s.Interval:
+		return "the last snapshot names a shorter interval of the log, and a promotion would not wait long enough"
 	case b.bytes >= s.SnapshotBytes:
 		return "the log has grown by --snapshot-log-bytes"
 	}

@@ -98,6 +98,7 @@ func (s *Shipper) choose(ctx context.Context, c *catalog.Catalog, ended archive.
 		d.Cause = archive.Restored
 	}
 	d.Timeline = archive.ID(rand.Uint64() | 1<<63) // always 16 digits
+	d.Began, d.Known = s.Clock.Now().UTC(), nil
 	s.takeOver(c, d)
 	return d, nil
 }

@@ -11,9 +11,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/jonboulle/clockwork"
-
 	"keelson.io/keelson/internal/backup/catalog"
+	"keelson.io/keelson/internal/fsutil"
 	"keelson.io/keelson/sqlstore/archive"
 	"keelson.io/keelson/sqlstore/archive/timeline"
 )
@@ -23,9 +22,9 @@ const (
 	answerTimeout = 3 * time.Second
 	// surveyTimeout is how long it waits for all manifests of one that does.
 	surveyTimeout = 30 * time.Second
-	// maxWatch is the longest time that a promotion waits for one more file of the old cluster.
-	maxWatch    = 6 * time.Second
-	watchPeriod = 250 * time.Millisecond
+	// usualInterval stands for the interval of a cluster that has told none, and has stored too few files to show it.
+	usualInterval = 30 * time.Second
+	watchPeriod   = 250 * time.Millisecond
 	// recent is the age of the last write below which a cluster may only be electing a leader.
 	recent = time.Minute
 )
@@ -64,7 +63,7 @@ func (p *Promotion) consult(ctx context.Context, k *keeper) error {
 		p.Warn(fmt.Sprintf("%s can't be read, so %s: %v", p.Place, unknown, err))
 		return nil
 	}
-	c, err := within(ctx, p.Clock, surveyTimeout, func(ctx context.Context) (*catalog.Catalog, error) {
+	c, err := fsutil.Within(ctx, p.Clock, surveyTimeout, func(ctx context.Context) (*catalog.Catalog, error) {
 		return catalog.ReadRecent(ctx, k.place, p.Clock.Now())
 	})
 	if err != nil {
@@ -72,7 +71,7 @@ func (p *Promotion) consult(ctx context.Context, k *keeper) error {
 		c = new(catalog.Catalog)
 	}
 	defer p.tellUnfollowed(ctx, k, c)
-	k.Highest, c = max(k.Highest, c.Highest()), c.Logged()
+	k.Highest, p.known, c = max(k.Highest, c.Highest()), c.IDs(), c.Logged()
 	if len(own) == 0 && c.Timeline(k.At.Timeline) == nil {
 		p.Warn(fmt.Sprintf("%s has no log of the standby's timeline %s, so %s", p.Place, k.At.Timeline, unknown))
 	}
@@ -81,7 +80,7 @@ func (p *Promotion) consult(ctx context.Context, k *keeper) error {
 		objection = fmt.Errorf("the timeline %s has newer writes than the standby's, or has run beside it: "+
 			"a cluster may run that was restored, forced or founded anew", other)
 	} else if len(own) > 0 {
-		objection = p.watch(ctx, k, own.End(), intervalOf(c.Files.Of(k.At.Timeline)))
+		objection = p.watch(ctx, k, own.End(), intervalOf(c, k.At.Timeline))
 	}
 	if objection != nil && !p.Force {
 		return objection
@@ -106,13 +105,13 @@ func (p *Promotion) consult(ctx context.Context, k *keeper) error {
 // promotion does not wait long for that.
 func (p *Promotion) tellUnfollowed(ctx context.Context, k *keeper, c *catalog.Catalog) {
 	place := k.place
-	whole, err := within(ctx, p.Clock, answerTimeout, func(ctx context.Context) (*catalog.Catalog, error) {
+	whole, err := fsutil.Within(ctx, p.Clock, answerTimeout, func(ctx context.Context) (*catalog.Catalog, error) {
 		return catalog.Read(ctx, place, p.Clock.Now())
 	})
 	if err != nil {
 		p.Warn(fmt.Sprintf("not all of %s was listed, so a cluster may have been restored a moment ago: %v", p.Place, err))
 	} else {
-		k.Highest, c = max(k.Highest, whole.Highest()), whole
+		k.Highest, p.known, c = max(k.Highest, whole.Highest()), whole.IDs(), whole
 	}
 	for _, f := range c.Orphans() {
 		if f.Revision > k.Revision {
@@ -128,67 +127,59 @@ func (p *Promotion) tellUnfollowed(ctx context.Context, k *keeper, c *catalog.Ca
 
 // ask lists the end of the standby's log.
 func (p *Promotion) ask(ctx context.Context, log *timeline.Log, at timeline.Position) (timeline.Files, error) {
-	return within(ctx, p.Clock, answerTimeout, func(ctx context.Context) (timeline.Files, error) {
+	return fsutil.Within(ctx, p.Clock, answerTimeout, func(ctx context.Context) (timeline.Files, error) {
 		return log.After(ctx, at.Timeline, at.Index)
 	})
 }
 
-// within calls a function that reads the location. It does not wait for a folder that hangs.
-func within[T any](ctx context.Context, clock clockwork.Clock, limit time.Duration, read func(context.Context) (T, error)) (none T, err error) {
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	var result T
-	answer := make(chan error, 1)
-	go func() {
-		var err error
-		result, err = read(ctx)
-		answer <- err
-	}()
-	select {
-	case err := <-answer:
-		return result, err
-	case <-clock.After(limit):
-		return none, fmt.Errorf("no answer within %s", limit)
-	}
-}
-
-// watch returns an error if the old cluster stores one more file. It waits only while the next file is not overdue, so
-// it takes no time if the cluster has been down for some seconds.
+// watch returns an error if the old cluster stores one more file before that is overdue. Only this machine's clock
+// counts, from the moment at which it saw the last file. So it takes no time if the follower has seen the cluster stop.
 func (p *Promotion) watch(ctx context.Context, k *keeper, end *timeline.File, interval time.Duration) error {
-	s := &k.state
-	age := p.Clock.Since(end.Time)
-	if end.Last() == s.At.Index { // the cluster's clock may be behind
-		age = min(age, p.Clock.Since(s.Arrived))
+	var age time.Duration
+	if end.Last() == k.At.Index {
+		age = max(p.Clock.Since(k.Arrived), 0)
 	}
-	age, due := max(age, 0), interval*3/2+time.Second
-	for begun := p.Clock.Now(); !p.Force && p.Clock.Since(begun) < min(due-age, maxWatch); {
-		if err := pause(ctx, p.Clock, watchPeriod); err != nil {
+	due := interval*3/2 + time.Second
+	if !p.Force && due-age > 10*time.Second {
+		p.Warn(fmt.Sprintf("waiting %s, until the next file of the old cluster is overdue; --force does not wait", (due - age).Round(time.Second)))
+	}
+	for begun := p.Clock.Now(); !p.Force && p.Clock.Since(begun) < due-age; {
+		if err := pause(ctx, p.Clock, max(watchPeriod, interval/20)); err != nil {
 			return err
 		}
 		own, err := p.ask(ctx, k.log, end.After)
 		if err != nil {
-			break
+			return fmt.Errorf("repeat the command: the backup location has stopped answering, so the old cluster may still run: %w", err)
 		}
 		if now := own.End(); now != nil && now.Last() > end.Last() {
 			return errors.New("the old cluster still ships its log, and two clusters would accept writes: stop it first")
 		}
 	}
-	if age < max(recent, 2*due) {
+	if age = max(min(age, p.Clock.Since(end.Time)), 0); age < max(recent, 2*due) {
 		p.Warn(fmt.Sprintf("the old cluster shipped its log %s before this command: make sure that it stays down", age.Round(time.Second)))
 	}
 	return nil
 }
 
-// intervalOf estimates the interval of a cluster from its last files. The median leaves out elections and outages.
-func intervalOf(own timeline.Files) time.Duration {
+// intervalOf returns the interval at which a timeline stores its log. If its snapshots do not tell, the last files do:
+// their median leaves out elections and outages.
+func intervalOf(c *catalog.Catalog, id archive.ID) time.Duration {
+	if t := c.Timeline(id); t != nil {
+		for _, m := range slices.Backward(t.Snapshots) {
+			if m.LogInterval > 0 {
+				return m.LogInterval
+			}
+		}
+	}
 	var distances []time.Duration
+	own := c.Files.Of(id)
 	for i := max(1, len(own)-9); i < len(own); i++ {
 		if d := own[i].Time.Sub(own[i-1].Time); d > 0 && !own[i].Merged {
 			distances = append(distances, d)
 		}
 	}
 	if len(distances) == 0 {
-		return maxWatch
+		return usualInterval
 	}
 	slices.Sort(distances)
 	return min(distances[len(distances)/2], recent)

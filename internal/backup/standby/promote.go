@@ -8,8 +8,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
+	"net/url"
 	"os"
 	"path/filepath"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/jonboulle/clockwork"
@@ -18,6 +22,7 @@ import (
 	"keelson.io/keelson/cmd/datadir"
 	"keelson.io/keelson/internal/backup/restore"
 	"keelson.io/keelson/internal/fsutil"
+	"keelson.io/keelson/sqlstore"
 	"keelson.io/keelson/sqlstore/archive"
 	"keelson.io/keelson/sqlstore/sqldb"
 )
@@ -33,6 +38,10 @@ type Promotion struct {
 	Force bool
 	Warn  func(text string)
 	Clock clockwork.Clock
+	// Unaddressed says that nobody has chosen the member's peer URL, so that it is localhost.
+	Unaddressed bool
+
+	known []archive.ID // the timelines of Place
 }
 
 // Promoted is the result of a promotion.
@@ -99,6 +108,9 @@ func (p *Promotion) promote(ctx context.Context) error {
 		return fmt.Errorf("the standby in %s has not loaded a snapshot yet: let the follower run, or restore into another directory", p.Dir.Data)
 	}
 	if !s.Promoting {
+		if err := p.checkAddress(ctx, &s); err != nil {
+			return err
+		}
 		k := &keeper{dir: p.Dir, clock: p.Clock, state: s}
 		if err := p.prepare(ctx, k); err != nil {
 			return err
@@ -106,6 +118,36 @@ func (p *Promotion) promote(ctx context.Context) error {
 		s = k.state
 	}
 	return p.found(ctx, &s)
+}
+
+// checkAddress refuses localhost in place of a cluster of several machines: no other member could join.
+func (p *Promotion) checkAddress(ctx context.Context, s *state) error {
+	if !p.Unaddressed {
+		return nil
+	}
+	stored, err := p.storeState(ctx, s.store(p.Dir).Store())
+	if err != nil {
+		return err
+	}
+	old, err := sqlstore.Describe(&stored)
+	if err != nil {
+		return err
+	}
+	var urls []string
+	for _, m := range old.Members {
+		urls = append(urls, m.PeerURLs...)
+	}
+	if len(old.Members) > 1 || slices.ContainsFunc(urls, isRemote) {
+		return fmt.Errorf("give --name and --initial-advertise-peer-urls, as this machine's keelson has them: "+
+			"no member could join at localhost, and the old cluster had %s", strings.Join(urls, ", "))
+	}
+	return nil
+}
+
+// isRemote says whether other machines can reach a peer URL.
+func isRemote(text string) bool {
+	u, err := url.Parse(text)
+	return err == nil && strings.HasPrefix(u.Scheme, "http") && u.Hostname() != "localhost" && !net.ParseIP(u.Hostname()).IsLoopback()
 }
 
 // found makes the member. From its first write on, the standby can't follow any more.
@@ -137,7 +179,7 @@ func (p *Promotion) found(ctx context.Context, s *state) error {
 	}
 	descent := archive.Descent{
 		Cause: archive.Promoted, ClusterID: archive.ID(f.ClusterID), Revision: result.Revision,
-		Parent: archive.Parent{Timeline: s.At.Timeline, Index: s.At.Index, Revision: s.Revision},
+		Parent: archive.Parent{Timeline: s.At.Timeline, Index: s.At.Index, Revision: s.Revision}, Known: p.known,
 	}
 	f.Descent = descent.Text()
 	if err := writeJSON(resultPath(from), &result); err != nil {

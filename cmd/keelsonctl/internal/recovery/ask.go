@@ -21,6 +21,7 @@ import (
 	"keelson.io/keelson/cmd/datadir"
 	"keelson.io/keelson/etcdapi/autojoin"
 	"keelson.io/keelson/etcdapi/peerapi"
+	"keelson.io/keelson/internal/start"
 	"keelson.io/keelson/sqlstore"
 )
 
@@ -36,6 +37,7 @@ const (
 	stateStarting state = "starting"
 	stateUnknown  state = "can't be asked" // something accepts connections at its address
 	stateRuns     state = "runs without a leader"
+	stateWaits    state = "waits at its start"
 	stateLed      state = "has a leader"
 )
 
@@ -112,7 +114,13 @@ func (a asker) ask(ctx context.Context, url string) (state, *entry, error) {
 	view, err := a.peers.Cluster(httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
 		ConnectDone: func(_, _ string, err error) { connected.CompareAndSwap(false, err == nil) },
 	}), url)
-	if err != nil && connected.Load() { // a member with --auto-join may wait for a quorum
+	if err != nil && connected.Load() { // a member may wait at its start, with or without data
+		if p, err := start.Ask(ctx, a.peers, url); err == nil && p.Phase == start.Waiting && p.ClusterID != 0 {
+			if types.ID(p.ClusterID) != a.cluster {
+				return stateForeign, nil, nil
+			}
+			return stateWaits, &entry{p.Term, p.Index}, nil
+		}
 		switch a.peers.Processes(ctx, []string{url}, a.timeout)[0].State {
 		case autojoin.Empty:
 			return stateEmpty, nil, nil

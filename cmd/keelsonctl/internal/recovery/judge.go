@@ -30,7 +30,7 @@ func judge(members []*member) error {
 			alive++
 		}
 	}
-	if alive > voters/2 {
+	if alive > voters/2 && len(members) > 1 {
 		return fmt.Errorf("the quorum is not lost: with this member, %d of %d voters have their data. Start this member", alive, voters)
 	}
 	if m := in(stateStarting); m != nil {

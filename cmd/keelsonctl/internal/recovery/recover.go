@@ -21,8 +21,10 @@ import (
 	"keelson.io/keelson/cmd/datadir"
 	"keelson.io/keelson/cmd/internal/setting"
 	"keelson.io/keelson/cmd/keelsonctl/internal/cli"
+	"keelson.io/keelson/cmd/keelsonctl/internal/source"
 	"keelson.io/keelson/etcdapi/authority"
 	"keelson.io/keelson/raftlog/disk"
+	"keelson.io/keelson/sqlstore/archive/timeline"
 	"keelson.io/keelson/sqlstore/space"
 	"keelson.io/keelson/sqlstore/sqldb"
 )
@@ -33,14 +35,15 @@ type command struct {
 	dataDir, walDir, copyDir string
 	cert, key, authority     string
 	timeout                  time.Duration
-	dryRun                   bool
+	dryRun, loseWrites       bool
+	places                   *source.Places
 }
 
 // NewCommand returns the command recover.
 func NewCommand(env *cli.Env) *cobra.Command {
 	c := &command{Env: env}
 	cmd := &cobra.Command{
-		Use: "recover --data-dir DIR", Short: "Let one member continue alone, after the quorum is lost for good", Args: cobra.NoArgs,
+		Use: "recover [PLACE]", Short: "Let one member continue alone, after the quorum is lost for good", Args: cobra.MaximumNArgs(1),
 		Long: `Let one member continue alone, after the quorum is lost for good.
 
 Stop the member first. The command shows its last entry beside those of the members
@@ -48,14 +51,17 @@ that it can reach. It refuses if they have a quorum, or one of them a newer log.
 Otherwise it keeps a copy of the member, and removes all others from the cluster.
 The member then starts with its usual flags. If the command is interrupted, repeat it.
 
+PLACE is the backup location. If it has later writes than the member, the command
+refuses: a restore loses less. A location that does not answer only causes a warning.
+
 The member keeps all writes of its log. Clients may have seen later ones, so the store
 continues 1,000,000,000 revisions higher, and controllers list their objects again.
 
 The others are asked at their peer URLs. Without the flags for certificates, the
 variables ETCD_PEER_CERT_FILE, ETCD_PEER_KEY_FILE and ETCD_PEER_TRUSTED_CA_FILE count,
 and without those ETCDCTL_CERT, ETCDCTL_KEY and ETCDCTL_CACERT.`,
-		Example: `  keelsonctl recover --data-dir /var/lib/keelson/data`,
-		RunE:    func(cmd *cobra.Command, _ []string) error { return explain(c.run(cmd.Context())) },
+		Example: `  keelsonctl recover s3://backups/prod --data-dir /var/lib/keelson/data`,
+		RunE:    func(cmd *cobra.Command, args []string) error { return explain(c.run(cmd.Context(), args)) },
 	}
 	f := cmd.Flags()
 	f.StringVar(&c.dataDir, "data-dir", "", "Data directory of the member.")
@@ -66,6 +72,8 @@ and without those ETCDCTL_CERT, ETCDCTL_KEY and ETCDCTL_CACERT.`,
 	f.StringVar(&c.authority, "peer-trusted-ca-file", "", "File of the authority that signed the members' certificates.")
 	f.DurationVar(&c.timeout, "command-timeout", 5*time.Second, "Time limit to ask another member.")
 	f.BoolVar(&c.dryRun, "dry-run", false, "Show the last entries, and change nothing.")
+	f.BoolVar(&c.loseWrites, "lose-stored-writes", false, "Go on although the backups have later writes than the member.")
+	c.places = source.AddS3Flags(env, f)
 	return cmd
 }
 
@@ -82,7 +90,7 @@ func explain(err error) error {
 	return err
 }
 
-func (c *command) run(ctx context.Context) (err error) {
+func (c *command) run(ctx context.Context, args []string) (err error) {
 	if c.dataDir == "" {
 		return errors.New("--data-dir is needed: name the data directory of the member that is to continue")
 	}
@@ -107,9 +115,13 @@ func (c *command) run(ctx context.Context) (err error) {
 	if err := errors.Join(ctx.Err(), c.printMembers(r.Members)); err != nil {
 		return err
 	}
+	loss, err := c.compare(ctx, s, args, r)
+	if err != nil {
+		return err
+	}
 	alone, err := s.Check()
 	if err == nil && !alone {
-		err = cmp.Or(judge(r.Members), checkAlarms(s))
+		err = cmp.Or(judge(r.Members), checkAlarms(s), loss)
 	}
 	if err != nil {
 		return err
@@ -163,6 +175,10 @@ type result struct {
 	// LastRevision is that of the last write in the log. The store continues at Revision.
 	LastRevision int64 `json:"last_revision,omitempty"`
 	Revision     int64 `json:"revision,omitempty"`
+	// LastWrite is the time of that write, if it is known.
+	LastWrite time.Time `json:"last_write,omitzero"`
+	// Stored is the last write in the backups, if it is later than the member's.
+	Stored *timeline.Edge `json:"later_in_backups,omitempty"`
 }
 
 func (c *command) printMembers(members []*member) error {
@@ -208,7 +224,8 @@ const nextSteps = `
 Next:
 1. Stop all other members, and move their data directories away, also on machines that
    come back later. With their old data they could continue the old cluster.
-2. Start this member with its usual flags.
+2. Start this member with its usual flags. If its address has changed, and it has no
+   --auto-join, correct its peer URL by "etcdctl member update".
 3. Start the others without data. With --auto-join they join by themselves. Without it,
    add one after the other: see "The quorum is lost" in docs/operations.md.
 `

@@ -24,10 +24,10 @@ import (
 
 // promotion has the flags of snapshot promote.
 type promotion struct {
-	cluster         founding.Cluster
-	dataDir, walDir string
-	above           int64
-	force           bool
+	cluster          founding.Cluster
+	dataDir, walDir  string
+	above            int64
+	force, addressed bool
 }
 
 func (a *app) snapshotPromote(p *source.Places) *cobra.Command {
@@ -39,9 +39,10 @@ func (a *app) snapshotPromote(p *source.Places) *cobra.Command {
 A standby is the directory of "snapshot restore --follow". Its follower may still
 run, and then ends. Start keelson on the directory afterwards; other members join it.
 
-The command takes the last writes from PLACE. It refuses if the old cluster still
-ships its log there, if another timeline has newer writes, or if the standby can't
-reach the newest write. A place that does not answer only causes a warning.
+The command takes the last writes from PLACE, and waits until the old cluster's next
+file is overdue. It refuses if that file arrives, if another timeline has newer
+writes, or if the standby can't reach the newest write. A place that does not answer
+at all only causes a warning.
 
 The store continues 1,000,000,000 revisions above the highest that the place has
 shown, so controllers list their objects again. An interrupted command can be repeated.`,
@@ -50,6 +51,7 @@ shown, so controllers list their objects again. An interrupted command can be re
 			if c := &o.cluster; !cmd.Flags().Changed("initial-cluster") {
 				c.Members = c.Name + "=" + strings.Join(c.AdvertisePeerURLs, ","+c.Name+"=")
 			}
+			o.addressed = cmd.Flags().Changed("initial-advertise-peer-urls")
 			return a.promote(cmd.Context(), p, args, &o)
 		},
 	}
@@ -82,6 +84,7 @@ func (a *app) promote(ctx context.Context, p *source.Places, args []string, o *p
 	// The old members, and another promoted standby, must refuse this one even if all flags are the same.
 	f.ClusterID, f.Above = founding.DerivedID(f.ClusterID, []byte(rand.Text())), o.above
 	run := standby.Promotion{Dir: datadir.New(o.dataDir, o.walDir), Founding: f, Force: o.force, Warn: a.Warn, Clock: clockwork.NewRealClock()}
+	run.Unaddressed = !o.addressed
 	if len(args) > 0 {
 		p.NeverWait()
 		if run.Place, err = p.Open(ctx, args[0]); err != nil {

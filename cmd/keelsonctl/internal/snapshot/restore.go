@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"path/filepath"
 	"strings"
 	"time"
 
@@ -43,12 +44,15 @@ type restoration struct {
 func (a *app) snapshotRestore(p *source.Places) *cobra.Command {
 	var r restoration
 	cmd := &cobra.Command{
-		Use: "restore SNAPSHOT | PLACE --at MOMENT", Short: "Make the data directory of a new cluster from a snapshot, or for any moment", Args: cobra.ExactArgs(1),
+		Use: "restore SNAPSHOT | [PLACE] --at MOMENT", Short: "Make the data directory of a new cluster from a snapshot, or for any moment", Args: cobra.ExactArgs(1),
 		Long: `Make the data directory of a new cluster from backups.
 
 With --at, the argument is a backup location, and its log is replayed up to the moment.
 The members are those of that moment, so --name is all that differs between nodes. With
 --alone, one node is restored, and the others join it by the server's --auto-join.
+
+Without an argument, the member's settings give the location, the directories, the name
+and the peer URLs: see --settings. --clone and --follow take only the location.
 
 Without --at, the flags name the members, as in etcdutl. PLACE/latest restores the last
 stored write, and any other SNAPSHOT only itself. Run the command once for each member,
@@ -67,7 +71,8 @@ Without --above, the restored revision plus 1,000,000,000 is taken. The same is 
 to a source that may be another store, and to the highest revision in the backup
 location, if that shows the choice to be too low. A second restore needs --above,
 unless the first one's cluster has stored a backup in the location.`,
-		Example: `  keelsonctl snapshot restore s3://backups/prod --at '10 minutes ago' --name n1 --data-dir /var/lib/keelson/data
+		Example: `  keelsonctl snapshot restore --at latest
+  keelsonctl snapshot restore s3://backups/prod --at '10 minutes ago' --name n1 --data-dir /var/lib/keelson/data
   keelsonctl snapshot restore /backups/latest --data-dir /var/lib/keelson/data --above /var/lib/keelson/old`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			r.flags = cmd.Flags()
@@ -165,7 +170,11 @@ func (a *app) run(ctx context.Context, b restore.Builder, r *restoration) (err e
 	if r.clone && !r.flags.Changed("initial-cluster") {
 		r.cluster.Members = r.cluster.Name + "=" + strings.Join(r.cluster.AdvertisePeerURLs, ","+r.cluster.Name+"=")
 	}
-	cluster, inherits := r.cluster, r.flags.Changed("at") && (!r.clone || r.flags.Changed("initial-cluster"))
+	cluster := r.cluster
+	inherits := r.flags.Changed("at") || a.Settings != nil
+	if r.clone {
+		inherits = r.flags.Changed("at") && r.flags.Changed("initial-cluster")
+	}
 	if !inherits {
 		if _, err := cluster.Founding(ctx); err != nil { // a typing error should not wait for a download
 			return err
@@ -175,6 +184,9 @@ func (a *app) run(ctx context.Context, b restore.Builder, r *restoration) (err e
 	q.Seen = func(ctx context.Context, m *archive.Manifest) (*restore.Seen, error) { return a.seen(ctx, r, m) }
 	q.Cluster = func(s *restore.Restored) (f datadir.Founding, err error) {
 		if inherits {
+			if err = a.moveMembers(r, s.Moment.Members); err != nil {
+				return f, err
+			}
 			if cluster, err = r.cluster.Inherit(r.flags, s.Base.ClusterName, s.Moment.Members); err != nil {
 				return f, err
 			}
@@ -187,11 +199,12 @@ func (a *app) run(ctx context.Context, b restore.Builder, r *restoration) (err e
 			return failed
 		}
 		defer func() { err = errors.Join(source.SpaceError(err), scratch.Remove()) }()
-		q.Dir = datadir.New(scratch.Dir(), "")
+		q.Dir = datadir.New(filepath.Join(scratch.Dir(), "data"), "")
 	}
+	handOver := a.Settings.Handover(q.Dir)
 	done, err := q.Run(ctx)
 	if err == nil {
-		err = q.Dir.Own()
+		err = handOver()
 	}
 	for _, text := range b.Warnings {
 		a.Warn(text)

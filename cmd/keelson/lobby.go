@@ -1,0 +1,169 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package main
+
+import (
+	"fmt"
+	"io"
+	stdlog "log"
+	"net"
+	"net/http"
+	"sync"
+	"time"
+
+	"github.com/jonboulle/clockwork"
+	"github.com/prometheus/client_golang/prometheus/promhttp"
+
+	"keelson.io/keelson/etcdapi/peerapi"
+	"keelson.io/keelson/etcdapi/portmux"
+	"keelson.io/keelson/internal/start"
+)
+
+// clientsPatience is how long clients stay in the queue of their port. Most waits end sooner, and a client that is
+// turned away makes a pause.
+const clientsPatience = 3 * time.Second
+
+// lobby answers on the ports of a member that waits at its start: probes as a node without a leader does, and doctor's
+// question for the reason. It speaks no HTTP/2, so a gRPC client takes the member for down, and uses another.
+type lobby struct {
+	listeners *listeners
+	tls       *tlsFiles
+	member    *start.Member
+
+	once    sync.Once
+	server  http.Server
+	closing chan struct{}
+	serving sync.WaitGroup
+}
+
+// open begins to answer, unless the lobby is open or closed.
+func (b *lobby) open() {
+	b.once.Do(func() {
+		b.closing = make(chan struct{})
+		b.server = http.Server{Handler: b.handler(), ReadHeaderTimeout: peerReadTimeout, ErrorLog: stdlog.New(io.Discard, "", 0), Protocols: new(http.Protocols)}
+		b.server.Protocols.SetHTTP1(true)
+		b.serve(b.listeners.scrapers)
+		if !b.member.Careful() {
+			return
+		}
+		b.serving.Go(func() {
+			select {
+			case <-time.After(clientsPatience):
+				b.serve(b.listeners.clients)
+			case <-b.closing:
+			}
+		})
+	})
+}
+
+// serve borrows listeners.
+func (b *lobby) serve(on []listener) {
+	for i, l := range on {
+		shared := share(l.socket)
+		on[i].socket = shared
+		socket := net.Listener(shared.borrow())
+		if l.secure {
+			socket = portmux.Listen(socket, clockwork.NewRealClock(), handshakeTimeout, b.tls.clients.Load().HandshakeOfHost)
+		}
+		b.serving.Go(func() { _ = b.server.Serve(socket) }) // which gives the socket back in the end
+	}
+}
+
+// close returns when the node can have the listeners.
+func (b *lobby) close() {
+	b.once.Do(func() {})
+	if b.closing != nil {
+		close(b.closing)
+		_ = b.server.Close()
+		b.serving.Wait()
+		b.closing = nil
+	}
+}
+
+func (b *lobby) handler() http.Handler {
+	why := func() string {
+		if reason := b.member.Process().Reason; reason != nil {
+			return reason.What
+		}
+		return "the member is starting"
+	}
+	mux := http.NewServeMux()
+	mux.Handle("/metrics", promhttp.Handler())
+	mux.HandleFunc(start.Path, func(w http.ResponseWriter, _ *http.Request) {
+		p := b.member.Process()
+		peerapi.WriteJSON(w, start.Process{Name: p.Name, Phase: p.Phase, Reason: p.Reason})
+	})
+	mux.HandleFunc("/health", func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Query().Get("serializable") == "true" {
+			_, _ = io.WriteString(w, `{"health":"true","reason":""}`)
+			return
+		}
+		http.Error(w, `{"health":"false","reason":"RAFT NO LEADER"}`, http.StatusServiceUnavailable)
+	})
+	mux.HandleFunc("/livez", func(w http.ResponseWriter, _ *http.Request) { _, _ = fmt.Fprintln(w, "ok") })
+	mux.HandleFunc("/readyz", func(w http.ResponseWriter, _ *http.Request) {
+		http.Error(w, "[-]linearizable_read failed: "+why(), http.StatusServiceUnavailable)
+	})
+	return mux
+}
+
+// sharedListener is a listener that a server can borrow. The port stays open when that server ends.
+type sharedListener struct {
+	accepted <-chan accepted
+	addr     net.Addr
+	closed   chan struct{}
+	close    func() error
+}
+
+type accepted struct {
+	conn net.Conn
+	err  error
+}
+
+// share takes over a listener.
+func share(root net.Listener) *sharedListener {
+	all, closed := make(chan accepted), make(chan struct{})
+	go func() {
+		for {
+			conn, err := root.Accept()
+			select {
+			case all <- accepted{conn, err}:
+			case <-closed:
+				if err == nil {
+					_ = conn.Close() // nothing was sent
+				}
+				return
+			}
+		}
+	}()
+	return &sharedListener{all, root.Addr(), closed, sync.OnceValue(func() error {
+		close(closed)
+		return root.Close()
+	})}
+}
+
+// borrow returns a listener whose Close leaves this one open.
+func (l *sharedListener) borrow() *sharedListener {
+	closed := make(chan struct{})
+	return &sharedListener{l.accepted, l.addr, closed, sync.OnceValue(func() error {
+		close(closed)
+		return nil
+	})}
+}
+
+// Accept implements net.Listener.
+func (l *sharedListener) Accept() (net.Conn, error) {
+	select {
+	case a := <-l.accepted:
+		return a.conn, a.err
+	case <-l.closed:
+		return nil, net.ErrClosed
+	}
+}
+
+// Addr implements net.Listener.
+func (l *sharedListener) Addr() net.Addr { return l.addr }
+
+// Close implements net.Listener.
+func (l *sharedListener) Close() error { return l.close() }

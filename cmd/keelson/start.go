@@ -1,0 +1,106 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+	"time"
+
+	"github.com/jonboulle/clockwork"
+	"github.com/prometheus/client_golang/prometheus"
+	"go.etcd.io/etcd/server/v3/etcdserver/api/rafthttp"
+	"go.uber.org/zap"
+
+	"keelson.io/keelson/cmd/internal/options"
+	"keelson.io/keelson/cmd/internal/setting"
+	"keelson.io/keelson/cmd/keelson/bootstrap"
+	"keelson.io/keelson/internal/start"
+)
+
+// newMember connects the start of a member with its settings, and with the ports on which it says why it waits.
+func (c *config) newMember(tls *tlsFiles, waits func(), logger *zap.Logger) *start.Member {
+	o := start.Options{
+		Settings: start.Settings{
+			Dir: c.Dir(), Cluster: c.cluster(), AutoJoin: c.AutoJoin, LogInterval: c.Snapshots.Log.Interval,
+			OnEmpty: c.EmptyStart.Mode, Overruled: c.OverruleSuccessor,
+		},
+		Clock: clockwork.NewRealClock(), Logger: logger, Registry: prometheus.DefaultRegisterer,
+		Existing: c.InitialClusterState == options.ClusterExisting, ForceNewCluster: c.ForceNewCluster,
+		TokenGiven: c.Given["initial-cluster-token"], Reachable: slices.ContainsFunc(c.ListenPeerURLs, isRemote),
+		IdentityFile: c.EmptyStart.Identity, History: &c.History, AskTimeout: c.peerDialTimeout(), Waits: waits,
+	}
+	if c.Snapshots.Schedule != "" {
+		o.Backups = &c.Snapshots.Location
+	}
+	o.Discover = func(ctx context.Context) (bootstrap.InitialCluster, error) {
+		err := c.discover(ctx, logger)
+		return c.cluster(), err
+	}
+	o.Secure = func() error {
+		c.warnOfTLS(logger)
+		return errors.Join(c.selfCert(logger), tls.load(c, logger))
+	}
+	o.Transport = func() (http.RoundTripper, error) {
+		rt, err := rafthttp.NewRoundTripper(c.questionTLS(), c.peerDialTimeout())
+		if err != nil {
+			return nil, fmt.Errorf("peer TLS: %w", err)
+		}
+		return rt, nil
+	}
+	return start.New(o)
+}
+
+// cluster returns what the flags say about the cluster.
+func (c *config) cluster() bootstrap.InitialCluster {
+	return bootstrap.InitialCluster{
+		Name: c.Name, Members: c.InitialCluster, Token: c.InitialClusterToken,
+		AdvertisePeerURLs: c.InitialAdvertisePeerURLs.StringSlice(),
+	}
+}
+
+// warnOfDiscovery warns, in etcd's words, of a token that a member with a log does not use.
+func (c *config) warnOfDiscovery(id start.Identity, logger *zap.Logger) {
+	if id.HasLog && c.Discovery.Token != "" {
+		logger.Warn("discovery token is ignored since cluster already initialized; valid logs are found", zap.String("wal-dir", c.Dir().WAL))
+	}
+}
+
+// election returns the election timeout.
+func (c *config) election() time.Duration { return time.Duration(c.ElectionMillis) * time.Millisecond }
+
+// peerDialTimeout returns the timeout that etcd has for a connection to another member: a second for the network and
+// one election timeout.
+func (c *config) peerDialTimeout() time.Duration { return time.Second + c.election() }
+
+// heal turns the error with which a member ends into a start.DamageError, if it is one to heal.
+func heal(ctx context.Context, m *start.Member, err error) error {
+	if ctx.Err() != nil || !m.Heals(err) {
+		return err
+	}
+	m.Logger.Error("this member's files are damaged; it joins anew when a quorum of its cluster answers", zap.Error(setting.HideError(err)))
+	return start.DamageError{Err: err}
+}
+
+// noteDamage keeps the first damage that a read or a copy of the store has met.
+func (n *node) noteDamage(err error) {
+	select {
+	case n.damage <- err:
+	default:
+	}
+}
+
+// finishStart does what is left when the node serves, and then ends a node that has found damage. started is called
+// when whoever waits for the start may stop the next member.
+func (n *node) finishStart(ctx context.Context, m *start.Member, id start.Identity, started func()) {
+	m.AwaitVote(ctx, n.server, id)
+	n.notifySystemd(ctx, started)
+	m.CheckAddress(ctx, n.server, id)
+	if damage := m.AwaitLeave(ctx, n.server, n.damage); damage != nil {
+		n.leaving <- damage
+	}
+}

@@ -1,0 +1,137 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package catalog
+
+import (
+	"slices"
+	"time"
+
+	"keelson.io/keelson/sqlstore/archive"
+)
+
+// Member is what a data directory says of its member. Its start and "keelsonctl recover" compare that with a catalog.
+type Member struct {
+	ClusterID, ID archive.ID
+	// Timeline is the store's, or 0. Descent may be nil.
+	Timeline archive.ID
+	Descent  *archive.Descent
+	// Index is the last entry of the log. Revision is the store's, which may lack the last entries.
+	Index    uint64
+	Revision int64
+}
+
+// MemberOf returns a Member with the timeline and the descent that a store has as texts.
+func MemberOf(cluster, id archive.ID, timeline, descent string) *Member {
+	m := &Member{ClusterID: cluster, ID: id, Descent: archive.ParseDescent(descent, cluster)}
+	if m.Timeline.UnmarshalText([]byte(timeline)) != nil {
+		m.Timeline = 0
+	}
+	return m
+}
+
+// IDs returns the ids of all timelines that have a snapshot or a file.
+func (c *Catalog) IDs() []archive.ID {
+	ids := c.Files.Timelines()
+	for _, t := range c.Timelines {
+		if t.ID != 0 && !slices.Contains(ids, t.ID) {
+			ids = append(ids, t.ID)
+		}
+	}
+	return ids
+}
+
+// Began returns the time at which a timeline began, by the clock of its first leader.
+func (t *Timeline) Began() time.Time {
+	if t.Descent != nil && !t.Descent.Began.IsZero() {
+		return t.Descent.Began
+	}
+	return t.began()
+}
+
+// lists says whether a timeline is of a member's cluster, and has had that member.
+func (t *Timeline) lists(m *Member) bool {
+	return t.Cluster() == m.ClusterID && slices.ContainsFunc(t.Snapshots, func(s *archive.Manifest) bool {
+		return slices.ContainsFunc(s.Members, func(listed archive.Member) bool { return listed.ID == m.ID })
+	})
+}
+
+// Own returns the id of the last timeline that a member was on, or 0. A recovery ends the store's timeline, and a store
+// lacks one that began while it was down.
+func (c *Catalog) Own(m *Member) archive.ID {
+	if m.Timeline != 0 {
+		return m.Timeline
+	}
+	if m.Descent != nil && m.Descent.Timeline != 0 {
+		return m.Descent.Timeline
+	}
+	for _, t := range slices.Backward(c.Timelines) {
+		if t.ID != 0 && t.lists(m) {
+			return t.ID
+		}
+	}
+	return 0
+}
+
+// line returns a timeline and its ancestors that came after another one. It is empty if t has not come from that one.
+func (t *Timeline) line(from archive.ID) (line []*Timeline) {
+	for ; t != nil && t.ID != from; t = t.Parent {
+		line = append(line, t)
+		if t.Parent != nil && t.Parent.ID == from {
+			return line
+		}
+		if d := t.Descent; d != nil && (d.Parent.Timeline == from || d.Ends[from] != 0) {
+			return line
+		}
+	}
+	return nil
+}
+
+// leavesOut says whether a timeline goes on without a member: in another cluster, or after a recovery of another one.
+func (t *Timeline) leavesOut(m *Member) bool {
+	return t.Cluster() != m.ClusterID || t.Cause() == archive.Recovered && !t.lists(m)
+}
+
+// continues says whether a timeline is a member's own, or has come from that one with the member.
+func (t *Timeline) continues(m *Member, own archive.ID) bool {
+	line := t.line(own)
+	return own != 0 && (t.ID == own || line != nil && !slices.ContainsFunc(line, func(t *Timeline) bool { return t.leavesOut(m) }))
+}
+
+// Successors returns the timelines that have taken the place of a member's cluster. A clone is none, and neither is a
+// timeline beside which the member's own has gone on.
+func (c *Catalog) Successors(m *Member) (all []*Timeline) {
+	c = c.Logged()
+	own, heads := c.Own(m), c.Heads()
+	if slices.ContainsFunc(heads, func(t *Timeline) bool { return t.continues(m, own) }) {
+		return nil
+	}
+	for _, t := range heads {
+		var succeeds bool
+		switch mine := c.Timeline(own); {
+		case t.Cluster().IsClone():
+		case own == 0: // it was restored or promoted, and has not run yet
+			succeeds = m.Descent != nil && m.Descent.Known != nil && t.Cluster() != m.ClusterID && !slices.Contains(m.Descent.Known, t.ID)
+		case t.Cluster() != m.ClusterID && mine != nil:
+			succeeds = t.Related(mine)
+		default:
+			succeeds = t.line(own) != nil
+		}
+		if succeeds {
+			all = append(all, t)
+		}
+	}
+	return all
+}
+
+// Ahead returns a timeline of a member's own cluster that has writes beyond the member's log, or nil. A store whose
+// revision was raised above them has given them up.
+func (c *Catalog) Ahead(m *Member) *Timeline {
+	own := c.Own(m)
+	for _, t := range slices.Backward(c.Timelines) {
+		if end := t.End(); t.continues(m, own) && end.Index > m.Index && end.Revision > m.Revision {
+			return t
+		}
+	}
+	return nil
+}

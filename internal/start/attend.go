@@ -1,0 +1,137 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package start
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	"go.uber.org/zap"
+
+	"keelson.io/keelson/etcdapi"
+	"keelson.io/keelson/etcdapi/autojoin"
+	"keelson.io/keelson/etcdapi/peerapi"
+)
+
+// Attend returns the handler for the peers of an open node: peers, with Path and the paths of --auto-join. hasLeader
+// says whether the member has a leader. Until stop is called, the member notes that it serves.
+func (m *Member) Attend(server *etcdapi.Server, peers http.Handler, hasLeader func() bool) (handler http.Handler, stop func()) {
+	if !m.Careful() {
+		return peers, func() {}
+	}
+	m.locked(func() { m.leads = hasLeader })
+	if m.AutoJoin {
+		peers = server.WithAutoJoin(peers, m.ownAnswer(), m.token())
+	}
+	ctx, cancel := context.WithCancel(context.Background())
+	ended := make(chan struct{})
+	go func() {
+		defer close(ended)
+		m.noteServing(ctx, hasLeader)
+	}()
+	handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path == Path {
+			m.ServeHTTP(w, r)
+			return
+		}
+		peers.ServeHTTP(w, r)
+	})
+	return handler, func() {
+		cancel()
+		select {
+		case <-ended:
+		case <-m.Clock.After(time.Second): // a disk that hangs must not hold up the handover
+		}
+	}
+}
+
+// noteServing notes the time while the member has a leader, and once more when ctx ends.
+func (m *Member) noteServing(ctx context.Context, hasLeader func() bool) {
+	every := servedEvery
+	if m.StoresLog() { // a copy begins to store its log after two intervals
+		every = min(every, max(m.LogInterval, time.Second))
+	}
+	for warned := false; ; {
+		pause, last := askAgain, ctx.Err() != nil
+		if hasLeader() {
+			now := m.Clock.Now()
+			since, err := NoteServed(m.Dir, now)
+			if err != nil && !warned {
+				m.Logger.Warn("cannot note that this member serves; after a restart it may take a copy for its successor", zap.Error(err))
+			}
+			m.locked(func() { m.facts.Data.Since, m.facts.Data.Served, m.decision.Behind = since, now, false })
+			pause, warned = every, err != nil
+		}
+		if last {
+			return
+		}
+		_ = m.sleep(ctx, pause) // the next round is the last
+	}
+}
+
+// AwaitVote returns when a member with --auto-join serves and is no automatic learner, or when ctx ends.
+func (m *Member) AwaitVote(ctx context.Context, server *etcdapi.Server, id Identity) {
+	if !m.AutoJoin {
+		return
+	}
+	for asked := false; ; {
+		select {
+		case <-server.Ready():
+			m.healing.Store(false)
+			step := server.AskForVote(ctx)
+			if step.Do == autojoin.Done {
+				m.metrics.Waiting.Set(0)
+				if asked {
+					m.Logger.Info("this member has its vote")
+				}
+				return
+			}
+			asked = true
+			m.metrics.Waiting.Set(1)
+			m.say("waiting for a vote", step.Why)
+		default:
+			if id.Joins {
+				m.say("waiting for a vote", "the member has not caught up with the leader yet")
+			}
+		}
+		if m.sleep(ctx, askAgain) != nil {
+			return
+		}
+	}
+}
+
+// CheckAddress is for a member with --auto-join that serves. If the cluster lists it at peer URLs where it does not
+// answer, and it answers at those of its flags, its machine has a new address. An only member then tells the cluster,
+// because the others of --initial-cluster could not join. Among several members, a person decides.
+func (m *Member) CheckAddress(ctx context.Context, server *etcdapi.Server, id Identity) {
+	listed, known := m.store.Member(id.MemberID)
+	founders := m.founders()
+	own := founders[m.Cluster.Name].StringSlice()
+	if !m.AutoJoin || !known || len(founders) < 2 || slices.Equal(own, listed.PeerURLs) || m.answersAt(ctx, listed.PeerURLs) || !m.answersAt(ctx, own) {
+		return
+	}
+	fields := []zap.Field{zap.Strings("listed-at", listed.PeerURLs), zap.Strings("answers-at", own)}
+	if len(m.store.Members()) == 1 {
+		err := server.MoveTo(ctx, own)
+		if err == nil {
+			m.Logger.Info("this member has a new address, and has changed its peer URLs", fields...)
+			return
+		}
+		fields = append(fields, zap.Error(err))
+	}
+	cure := fmt.Sprintf("etcdctl member update %x --peer-urls %s", id.MemberID, strings.Join(own, ","))
+	m.Logger.Warn("this member has a new address, and the others may not reach it", append(fields, zap.String("do", cure))...)
+}
+
+// answersAt says whether this process answers at one of some peer URLs.
+func (m *Member) answersAt(ctx context.Context, urls []string) bool {
+	rt, err := m.Transport()
+	return err == nil && slices.ContainsFunc(peerapi.NewClient(rt).Processes(ctx, urls, m.AskTimeout), func(a autojoin.Answer) bool {
+		return a.Process == m.process
+	})
+}

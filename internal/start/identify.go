@@ -1,0 +1,143 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package start
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"go.uber.org/zap"
+
+	"keelson.io/keelson/cmd/keelson/bootstrap"
+	"keelson.io/keelson/etcdapi/autojoin"
+	"keelson.io/keelson/etcdapi/peerapi"
+	"keelson.io/keelson/raftlog/disk"
+	"keelson.io/keelson/sqlstore/archive/timeline"
+)
+
+// Identity has the ids of this member and its cluster, and says how the log begins.
+type Identity struct {
+	bootstrap.Identity
+	// Joins says that the member joins a cluster that runs. Remotes are the other members of that cluster.
+	Joins   bool
+	Remotes []bootstrap.Remote
+	// HasLog says that the member had a log before this start.
+	HasLog bool
+}
+
+// errRestore says that the member is to restore itself.
+var errRestore = errors.New("the member restores itself")
+
+// Identify returns when the member knows its ids. A member that has a log takes them from there. One without data waits
+// until it may found or join its cluster, and writes no file meanwhile, so it asks again after a restart.
+func (m *Member) Identify(ctx context.Context) (Identity, error) {
+	id, err := m.identify(ctx)
+	if !errors.Is(err, errRestore) && (err == nil || !m.restoreWasKilled()) {
+		return id, err
+	}
+	m.locked(func() {
+		m.releaseDirectory()
+		m.phase, m.decision.Reason = Waiting, Reason{What: "restoring the backups", Why: "this member has no data"}
+		m.answer = autojoin.Answer{State: autojoin.Starting}
+	})
+	m.Waits()
+	if err := m.restore(ctx); err != nil {
+		return id, err
+	}
+	m.locked(func() { m.phase, m.decision = Deciding, Decision{} })
+	return m.identify(ctx)
+}
+
+func (m *Member) identify(ctx context.Context) (id Identity, err error) {
+	if m.AutoJoin {
+		if err := m.Dir.FinishMove(); err != nil {
+			return id, err
+		}
+		m.warnOfCopies()
+	}
+	if err := m.Dir.CheckCreated(); err != nil {
+		return id, err
+	}
+	if m.damage != "" {
+		return m.seek(ctx)
+	}
+	known, found, err := disk.ReadIdentity(m.Dir.WAL)
+	switch {
+	case err != nil:
+		return id, err
+	case found:
+		m.startAs(peerapi.Reopening)
+		return Identity{Identity: bootstrap.Identity{ClusterID: known.ClusterID, MemberID: known.MemberID}, HasLog: true}, m.Secure()
+	case m.AutoJoin && !m.ForceNewCluster:
+		if err := m.Dir.CheckEmpty(ctx, m.Clock, m.Logger); err != nil {
+			return id, err
+		}
+		return m.seek(ctx)
+	}
+	if err := m.Dir.CheckNew(); err != nil {
+		return id, err
+	}
+	if m.ForceNewCluster {
+		return id, fmt.Errorf("--force-new-cluster needs the data of a member; %s holds none", m.Dir.Data)
+	}
+	return m.asFlagsSay(ctx)
+}
+
+// startAs tells the other members how this one starts.
+func (m *Member) startAs(how string) { m.locked(func() { m.header = how }) }
+
+// guardFounding makes the member object until it has seen that its location is empty, if its settings say so.
+func (m *Member) guardFounding(ctx context.Context) (stop func()) {
+	m.update(func(*Facts) {})
+	if !m.guardsFounding() {
+		return func() {}
+	}
+	return m.watchLocation(ctx)
+}
+
+// failure returns the error of a decision that ends the search of a member without data, or nil.
+func (d Decision) failure() error {
+	switch d.Do {
+	case Restore:
+		return errRestore
+	case Refuse:
+		return fmt.Errorf("%s.\n%s", d.Why, d.Cure)
+	default:
+		return nil
+	}
+}
+
+// warnLimit bounds a look at the location that can only lead to a warning.
+const warnLimit = 2 * time.Second
+
+// warnOfBackups is for a founder that needs no proof of an empty location.
+func (m *Member) warnOfBackups(ctx context.Context) {
+	if m.Backups == nil || m.guardsFounding() {
+		return
+	}
+	if c, err := m.look(ctx, warnLimit, new(timeline.Surveyor)); err == nil && c.Trace() != "" {
+		m.Logger.Warn("founding an empty cluster, although its backup location has backups; if that is a mistake, stop the API servers and restore: see docs/restore.md",
+			zap.Stringer("place", c.Place), zap.String("has", c.Trace()))
+	}
+}
+
+// Remotes returns the members that this one connects with while its store names none. A member that joined and stopped
+// before the leader had sent an entry asks the others again. If none answers, it waits until the leader connects.
+func (m *Member) Remotes(ctx context.Context, id Identity, known int) []bootstrap.Remote {
+	if known > 0 || id.Peers != nil || id.Remotes != nil {
+		return id.Remotes
+	}
+	rt, err := m.Transport()
+	if err == nil {
+		ctx, cancel := context.WithTimeout(ctx, m.AskTimeout)
+		defer cancel()
+		id.Remotes, err = m.Cluster.Remotes(ctx, rt, id.MemberID)
+	}
+	if err != nil {
+		m.Logger.Warn("cannot ask where the other members are", zap.Error(err))
+	}
+	return id.Remotes
+}

@@ -1,0 +1,237 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package start
+
+import (
+	"context"
+	"math/rand/v2"
+	"net/http"
+	"os"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/jonboulle/clockwork"
+	"github.com/prometheus/client_golang/prometheus"
+	"go.uber.org/zap"
+
+	"keelson.io/keelson/cmd/keelson/bootstrap"
+	"keelson.io/keelson/etcdapi/autojoin"
+	"keelson.io/keelson/etcdapi/peerapi"
+	"keelson.io/keelson/internal/fsutil"
+	"keelson.io/keelson/metrics"
+	"keelson.io/keelson/sqlstore"
+	"keelson.io/keelson/sqlstore/past"
+)
+
+const (
+	// askAgain is the time between two rounds of questions.
+	askAgain = 250 * time.Millisecond
+	// reportEvery is the time between two lines of the log that have the same reason.
+	reportEvery = 10 * time.Second
+)
+
+// Options of a Member.
+type Options struct {
+	Settings
+	Clock    clockwork.Clock
+	Logger   *zap.Logger
+	Registry prometheus.Registerer
+	// Existing is --initial-cluster-state=existing. TokenGiven says that Cluster.Token is not just the default.
+	Existing, ForceNewCluster, TokenGiven bool
+	// Reachable says that other machines can connect to the peer port.
+	Reachable bool
+	// IdentityFile and History are for a member that restores itself.
+	IdentityFile string
+	History      *past.Retention
+	// Discover returns the founders of a new cluster. Secure makes the peer port ready for TLS, and may write files.
+	Discover func(context.Context) (bootstrap.InitialCluster, error)
+	Secure   func() error
+	// Transport connects with peers. Each round of questions ends within AskTimeout.
+	Transport  func() (http.RoundTripper, error)
+	AskTimeout time.Duration
+	// Waits is called whenever the member finds that it must wait. It must not block.
+	Waits func()
+}
+
+// Member takes one process through its start: Identify, then Admit when the store is open, then Attend.
+type Member struct {
+	Options
+	process uint64            // as in autojoin.Answer
+	metrics *metrics.AutoJoin // nil without --auto-join
+	calls   chan http.Header  // of requests during the start; dropped if nobody receives
+	search  atomic.Pointer[bootstrap.Search]
+	damage  string      // why the directory can't be used, if that is known
+	healing atomic.Bool // the process began with damage, and has not served since
+
+	mu       sync.Mutex
+	facts    Facts
+	decision Decision
+	phase    Phase
+	header   string          // for peerapi.StartHeader; empty: unknown, or the member joins a cluster
+	answer   autojoin.Answer // until the node is open
+	store    *sqlstore.Store // nil until the member has started
+	leads    func() bool     // says whether it has a leader; nil until Attend
+	hold     *os.File        // the lock of a member that waits
+
+	told        Reason // in the last line of the log
+	began, last time.Time
+}
+
+// New returns a Member that has not looked at anything yet.
+func New(o Options) *Member {
+	m := &Member{Options: o, process: autojoin.NewID(rand.Uint32()), calls: make(chan http.Header), phase: Deciding, began: o.Clock.Now()}
+	m.facts.Settings = &m.Settings
+	m.answer.State = autojoin.Starting
+	if o.AutoJoin {
+		m.damage = os.Getenv(damageVariable)
+		m.healing.Store(m.damage != "")
+		m.metrics = metrics.NewAutoJoin(o.Registry, func() int { return len(o.Dir.MovedAside()) })
+	}
+	return m
+}
+
+// update changes the facts, and returns the decision. A member that waits tells why.
+func (m *Member) update(change func(*Facts)) Decision {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	change(&m.facts)
+	d := Decide(&m.facts)
+	if m.phase == Started {
+		return d
+	}
+	m.decision = d
+	if (d.Do == Wait || d.Do == Join) && d.Why != "" && !d.Brief && (m.facts.Data == nil || m.facts.Peers != nil) {
+		m.phase = Waiting
+		m.holdDirectory()
+		m.Waits()
+		m.report(d.Reason)
+	}
+	return d
+}
+
+// holdDirectory keeps a restore out of the directory. A person may have removed it since the last call. A directory
+// that can't be locked is reported by the start itself. The caller holds mu.
+func (m *Member) holdDirectory() {
+	if os.MkdirAll(m.Dir.Data, 0o700) != nil {
+		return
+	}
+	if hold, err := fsutil.Lock(m.Dir.Data, fsutil.Shared); err == nil {
+		m.releaseDirectory()
+		m.hold = hold
+	}
+}
+
+// releaseDirectory ends holdDirectory. The caller holds mu.
+func (m *Member) releaseDirectory() {
+	if m.hold != nil {
+		_ = m.hold.Close() // nothing was written
+		m.hold = nil
+	}
+}
+
+// report logs what the member waits for: every reportEvery, and each second while the reason changes. It is a warning
+// if a person must act, or may have to. The caller holds mu.
+func (m *Member) report(r Reason) {
+	if since := m.Clock.Since(m.last); since < time.Second && r.Cure == m.told.Cure || r == m.told && since < reportEvery {
+		return
+	}
+	m.told, m.last = r, m.Clock.Now()
+	level, fields := zap.InfoLevel, []zap.Field{zap.String("why", r.Why)}
+	if r.Cure != "" {
+		fields = append(fields, zap.String("do", r.Cure))
+	}
+	if r.Cure != "" || m.phase == Waiting && m.Clock.Since(m.began) >= reportEvery {
+		level = zap.WarnLevel
+	}
+	if m.damage != "" {
+		fields = append(fields, zap.String("damage", m.damage))
+	}
+	m.Logger.Log(level, r.What, fields...)
+}
+
+// say is report for a member that runs.
+func (m *Member) say(what, why string) {
+	m.locked(func() { m.report(Reason{What: what, Why: why}) })
+}
+
+func (m *Member) locked(change func()) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	change()
+}
+
+func (m *Member) sleep(ctx context.Context, d time.Duration) error {
+	select {
+	case <-m.Clock.After(d):
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+// Process returns what the member tells at Path.
+func (m *Member) Process() Process {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	p := Process{Name: m.Cluster.Name}
+	if m.facts.Data != nil {
+		p = m.facts.Data.Process
+	}
+	p.Phase, p.Yields, p.Behind = m.phase, m.decision.Yields, m.decision.Behind
+	if m.phase == Waiting && m.decision.Why != "" {
+		p.Reason = new(m.decision.Reason)
+	}
+	if m.leads != nil {
+		p.describe(m.store)
+		p.Serves = m.leads()
+	}
+	return p
+}
+
+// ServeHTTP answers at Path.
+func (m *Member) ServeHTTP(w http.ResponseWriter, _ *http.Request) { peerapi.WriteJSON(w, m.Process()) }
+
+// ServeStarting sees each request of a peer until the node is open, and says whether it has answered. If it has not,
+// it has set peerapi.StartHeader.
+func (m *Member) ServeStarting(w http.ResponseWriter, r *http.Request) bool {
+	if search := m.search.Load(); search != nil {
+		search.Called(r.Header)
+	}
+	switch {
+	case r.URL.Path == Path && m.Careful():
+		m.ServeHTTP(w, r)
+		return true
+	case r.URL.Path == peerapi.ProcessPath && m.AutoJoin:
+		peerapi.WriteJSON(w, m.ownAnswer())
+		return true
+	}
+	select {
+	case m.calls <- r.Header:
+	default:
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	switch {
+	case m.header == peerapi.Founding && m.decision.Objects:
+		w.Header().Set(peerapi.StartHeader, peerapi.Objecting)
+	case m.header != "":
+		w.Header().Set(peerapi.StartHeader, m.header)
+	}
+	return false
+}
+
+func (m *Member) ownAnswer() autojoin.Answer {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	a := m.answer
+	a.Name, a.Process = m.Cluster.Name, m.process
+	if l := m.facts.Location; a.State == autojoin.Empty && m.decision.Objects {
+		a.Obstacle = "its backup location has not answered"
+		if l.Catalog != nil {
+			a.Obstacle = "its backup location has " + l.Catalog.Trace()
+		}
+	}
+	return a
+}

@@ -1,0 +1,97 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package start
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"go.uber.org/zap"
+
+	"keelson.io/keelson/cmd/datadir"
+	"keelson.io/keelson/internal/backup/catalog"
+	"keelson.io/keelson/internal/backup/restore"
+	"keelson.io/keelson/raftlog/disk"
+	"keelson.io/keelson/sqlstore/archive"
+)
+
+// restoreWasKilled says whether the directory has the rest of a restore that this member may repeat. One of several
+// members never restores itself: the others may have later writes.
+func (m *Member) restoreWasKilled() bool {
+	_, hasLog, _ := disk.ReadIdentity(m.Dir.WAL) // a log that can't be read is none
+	return m.OnEmpty == OnEmptyRestore && !m.Existing && len(m.founders()) == 1 && !hasLog && m.Dir.CheckCreated() != nil
+}
+
+// restore makes the member from the latest moment of its backups. After an error, its directory is as it was.
+func (m *Member) restore(ctx context.Context) error {
+	m.Logger.Warn("this member has no data: restoring the latest moment of its backups")
+	c, err := m.readBackups(ctx)
+	if err == nil {
+		err = m.restoreFrom(ctx, c)
+	} else {
+		c = new(catalog.Catalog)
+	}
+	if err != nil {
+		return fmt.Errorf("this member has no data, and can't restore its backups by itself: %w\n%s", err, m.restoreOrFound(c))
+	}
+	return nil
+}
+
+func (m *Member) readBackups(ctx context.Context) (c *catalog.Catalog, err error) {
+	location := *m.Backups
+	if m.IdentityFile != "" {
+		if location.Identities, err = archive.ReadIdentities(m.IdentityFile); err != nil {
+			return nil, fmt.Errorf("--snapshot-restore-identity: %w", err)
+		}
+	}
+	location.Session = &archive.Session{Patience: archive.DefaultPatience}
+	place, err := location.OpenContext(ctx, m.Clock)
+	if err != nil {
+		return nil, err
+	}
+	return catalog.Read(ctx, place, m.Clock.Now())
+}
+
+func (m *Member) restoreFrom(ctx context.Context, c *catalog.Catalog) error {
+	id, err := m.Cluster.Identity(ctx)
+	if err != nil {
+		return err
+	}
+	plan, err := c.Plan(ctx, catalog.Moment{}, 0)
+	if err != nil {
+		return err
+	}
+	q := restore.Request{Builder: restore.Builder{Plan: plan, History: m.History}, Dir: m.Dir}
+	q.Cluster = func(r *restore.Restored) (datadir.Founding, error) {
+		f := datadir.Founding{Identity: disk.Identity{ClusterID: id.ClusterID, MemberID: id.MemberID}, Founders: id.Peers}
+		if n := len(r.Moment.Members); n > 1 {
+			return f, fmt.Errorf("the cluster had %d members, and the others may have later writes", n)
+		}
+		if r.Base.ClusterID != archive.ID(id.ClusterID) && !m.owns(r.Base) {
+			return f, errors.New("the latest backup is of a member with another name and address, or of another --initial-cluster-token")
+		}
+		return f, nil
+	}
+	q.Clone = plan.Bases[0].ClusterID.IsClone() // a clone that restores itself stays one
+	r, err := q.Run(ctx)
+	for _, text := range plan.Warnings {
+		m.Logger.Warn(text)
+	}
+	if err != nil {
+		return err
+	}
+	m.Logger.Warn("restored the backups; writes after this moment are lost", zap.Time("moment", r.Time), zap.Int64("revision", r.Revision),
+		zap.String("snapshot", r.Base.Name), zap.Int64("continues-at-revision", r.Continues()))
+	return nil
+}
+
+// owns says whether a snapshot of another cluster id is this member's, as after a restore.
+func (m *Member) owns(s *archive.Manifest) bool {
+	return (s.ClusterName == "" || s.ClusterName == m.Cluster.Token) && slices.ContainsFunc(s.Members, func(listed archive.Member) bool {
+		return listed.Name == m.Cluster.Name ||
+			slices.ContainsFunc(listed.PeerURLs, func(url string) bool { return slices.Contains(m.Cluster.AdvertisePeerURLs, url) })
+	})
+}

@@ -1,0 +1,136 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package start
+
+import (
+	"context"
+	"fmt"
+	"math"
+	"os"
+	"path/filepath"
+
+	"go.etcd.io/etcd/client/pkg/v3/types"
+	"go.uber.org/zap"
+
+	"keelson.io/keelson/cmd/keelson/bootstrap"
+	"keelson.io/keelson/etcdapi/autojoin"
+	"keelson.io/keelson/etcdapi/peerapi"
+	"keelson.io/keelson/sqlstore/space"
+)
+
+// seek is Identify for a member with --auto-join and without a usable log. It returns when the member may found its
+// cluster, or has been added to it.
+func (m *Member) seek(ctx context.Context) (Identity, error) {
+	if err := m.Secure(); err != nil { // the others must reach this process before it has a place
+		return Identity{}, err
+	}
+	m.metrics.Waiting.Set(1)
+	m.Waits()
+	search, err := m.newSearch(ctx)
+	if err != nil {
+		return Identity{}, err
+	}
+	if m.damage != "" {
+		if err := m.moveAside(ctx, search); err != nil {
+			return Identity{}, err
+		}
+	}
+	search.Seeker.Served = len(m.Dir.MovedAside()) > 0
+	if search.Seeker.Served {
+		m.answerAs(autojoin.Answer{State: autojoin.Damaged})
+	} else {
+		defer m.guardFounding(ctx)()
+		m.answerAs(autojoin.Answer{State: autojoin.Empty, ClusterID: search.Seeker.ClusterID})
+	}
+	place, err := search.Run(ctx)
+	if err != nil {
+		return Identity{}, err
+	}
+	m.answerAs(autojoin.Answer{State: autojoin.Starting, ClusterID: place.ClusterID, Witnessed: place.Witnessed})
+	m.startAs(peerapi.Reopening)
+	how := "founding the cluster: no member of --initial-cluster has data"
+	switch {
+	case place.MemberID == m.process:
+		how = "joined the cluster as a learner"
+	case place.Peers == nil:
+		how = "joining the cluster as the member that a person has added"
+	default:
+		m.warnOfBackups(ctx)
+	}
+	m.Logger.Info(how, zap.Stringer("local-member-id", types.ID(place.MemberID)), zap.Stringer("cluster-id", types.ID(place.ClusterID)))
+	return Identity{Identity: place.Identity, Joins: place.Peers == nil, Remotes: place.Remotes}, nil
+}
+
+// newSearch returns a search whose rounds become Facts.Founders, and which founds only if Decide says so.
+func (m *Member) newSearch(ctx context.Context) (*bootstrap.Search, error) {
+	rt, err := m.Transport()
+	if err != nil {
+		return nil, err
+	}
+	search, err := m.Cluster.NewSearch(ctx, rt, m.process, m.AskTimeout)
+	if err != nil {
+		return nil, err
+	}
+	search.Seeker.Request.Token = m.token()
+	search.Prepare = func(r *autojoin.Request) { r.FreeBytes = freeBytes(m.Dir.Snap()) }
+	var obstacle string
+	search.Obstacle = func(context.Context) (string, error) {
+		d := m.update(func(f *Facts) { f.Founders = Founders{Blank: true} })
+		obstacle = d.Why
+		return obstacle, d.failure()
+	}
+	search.Waiting = func(why string) {
+		if why != obstacle {
+			m.update(func(f *Facts) { f.Founders = Founders{Runs: search.Seeker.SawCluster(), Why: why} })
+		}
+	}
+	m.search.Store(search)
+	return search, nil
+}
+
+func (m *Member) answerAs(a autojoin.Answer) { m.locked(func() { m.answer = a }) }
+
+// token returns --initial-cluster-token if it is set. A member that a person has added usually lacks it.
+func (m *Member) token() string {
+	if !m.TokenGiven {
+		return ""
+	}
+	return m.Cluster.Token
+}
+
+// moveAside moves the damaged files aside, once the leader of their cluster would replace this member.
+func (m *Member) moveAside(ctx context.Context, search *bootstrap.Search) error {
+	m.startAs(peerapi.Reopening)
+	owner := m.Dir.Owner(ctx)
+	m.answerAs(autojoin.Answer{State: autojoin.Damaged})
+	search.Seeker.Request.Damage = &autojoin.Damage{ClusterID: owner.ClusterID, MemberID: owner.MemberID, Listed: owner.Listed}
+	if _, err := search.Run(ctx); err != nil {
+		return fmt.Errorf("%s is damaged, and was left as it is: %w\nthe damage: %s", m.Dir.Data, err, m.damage)
+	}
+	if _, err := m.Dir.MoveAside(m.Clock.Now()); err != nil {
+		return err
+	}
+	m.warnOfCopies()
+	search.Seeker.Request.Damage = nil
+	m.locked(func() { m.damage, m.header = "", "" })
+	return nil
+}
+
+func (m *Member) warnOfCopies() {
+	if folders := m.Dir.MovedAside(); len(folders) > 0 {
+		m.Logger.Warn("damaged files were moved aside; check the disk, and delete them when the cluster is healthy", zap.Strings("folders", folders))
+	}
+}
+
+// freeBytes returns the room on the disk on which a directory is, or will be. What can't be measured stops no join.
+func freeBytes(dir string) int64 {
+	for _, err := os.Stat(dir); err != nil && dir != filepath.Dir(dir); _, err = os.Stat(dir) {
+		dir = filepath.Dir(dir)
+	}
+	free, err := space.Free(dir)
+	if err != nil {
+		return math.MaxInt64
+	}
+	return free
+}
