@@ -100,7 +100,7 @@ func (w world) etcds(t *testing.T, mode string, retention, lasts time.Duration) 
 
 func (w world) ours(retention Retention, lasts time.Duration) []string {
 	w.start = time.Now()
-	ctx, cancel := context.WithTimeout(context.Background(), lasts)
+	ctx, cancel := context.WithCancel(context.Background()) // a deadline would race with a compaction at the same time
 	defer cancel()
 	var leads atomic.Bool
 	go Run(ctx, Options{
