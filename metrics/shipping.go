@@ -3,7 +3,11 @@
 
 package metrics
 
-import "github.com/prometheus/client_golang/prometheus"
+import (
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+)
 
 // Shipping are the metrics of the log that is stored beside the snapshots. Every member with the flag has them, and the
 // leader updates them. So the cluster's value of a time is the maximum, which stands still if no member ships.
@@ -23,9 +27,17 @@ type Shipping struct {
 	Periods *prometheus.GaugeVec
 	// OtherTimelines is the number of other timelines whose log is in the place.
 	OtherTimelines prometheus.Gauge
+	// Rivals is the number of other timelines that are no clones, and that no timeline has succeeded. RivalWrites has the
+	// time of the last file of each, in Unix seconds.
+	Rivals      prometheus.Gauge
+	RivalWrites *prometheus.GaugeVec
 	// Files is the number of snapshots and files of the log whose names the leader has in memory.
 	Files prometheus.Gauge
 }
+
+// RivalWritesWithin returns the age in RivalWrites below which the other cluster counts as running. The leader looks
+// once a minute, and later while it merges files. The alert KeelsonSecondCluster has the same limit.
+func RivalWritesWithin(interval time.Duration) time.Duration { return 5*time.Minute + 3*interval }
 
 // NewShipping registers the metrics of the stored log with reg.
 func NewShipping(reg prometheus.Registerer, reasons []string) *Shipping {
@@ -42,6 +54,9 @@ func NewShipping(reg prometheus.Registerer, reasons []string) *Shipping {
 		Periods:        f.gauges("keelson_snapshot_log_period_timestamp_seconds", "Ends of the newest periods that can be restored.", "period", "edge"),
 		OtherTimelines: f.gauge("keelson_snapshot_log_other_timelines", "Other timelines whose log is in the place."),
 		Files:          f.gauge("keelson_snapshot_log_files", "Snapshots and files of the log in the backup location. The leader has their names in memory."),
+		Rivals:         f.gauge("keelson_snapshot_log_rivals", "Other timelines in the place that are no clones, and that no timeline has succeeded."),
+		RivalWrites: f.gauges("keelson_snapshot_log_rival_timestamp_seconds",
+			"Time of the last file of another timeline that is no clone, and that no timeline has succeeded.", "timeline"),
 	}
 	for _, r := range reasons {
 		s.Failures.WithLabelValues(r)

@@ -18,3 +18,13 @@ func (s Start) Export(reg prometheus.Registerer) {
 		forced.Set(1)
 	}
 }
+
+// ExportWaiting registers with reg whether the member waits at its start. waits is called at each scrape.
+func ExportWaiting(reg prometheus.Registerer, waits func() bool) {
+	newFactory(reg).gaugeFunc("keelson_start_waiting", "1 while this member waits at its start, and serves no client.", func() float64 {
+		if waits() {
+			return 1
+		}
+		return 0
+	})
+}

@@ -88,8 +88,15 @@ func New(o Options) *Member {
 		m.damage = os.Getenv(damageVariable)
 		m.healing.Store(m.damage != "")
 		m.metrics = metrics.NewAutoJoin(o.Registry, func() int { return len(o.Dir.MovedAside()) })
+		m.metrics.SetInitialCluster(m.founders())
 	}
+	metrics.ExportWaiting(o.Registry, m.waits)
 	return m
+}
+
+func (m *Member) waits() (waits bool) {
+	m.locked(func() { waits = m.phase == Waiting })
+	return waits
 }
 
 // update changes the facts, and returns the decision. A member that waits tells why.

@@ -10,7 +10,7 @@
 // The backup location is the shipper's only memory. A new leader finds its timeline (begin.go), compares the last file
 // with its own log, and goes on from there (compare.go). That takes a few short listings, whatever the location has
 // had. Beside the shipping, it looks at all files since the newest snapshot every twelve intervals, and merges and
-// removes files (keep.go). A look has four possible findings:
+// removes files (keep.go). A look has five possible findings:
 //
 //   - A fork: the location has entries that this log lacks or contradicts. Another machine writes under this timeline,
 //     or this one was set back. The leader begins a new timeline.
@@ -18,6 +18,7 @@
 //   - No snapshot that the files continue. The leader asks the schedule for one (base.go).
 //   - The location is another cluster's: this one is a clone, or the cluster from which it was restored still stores
 //     its log. The leader stores nothing (yield.go).
+//   - A rival: another timeline that is no clone, and has no successor. The leader only tells of it (rivals.go).
 //
 // Invariants:
 //

@@ -170,7 +170,7 @@ func (s *Shipper) tidyOnce(ctx context.Context, keeper *timeline.Keeper) (done t
 	}
 	s.Metrics.OtherTimelines.Set(float64(len(done.Others)))
 	s.Metrics.Files.Set(float64(len(done.Contents.Files) + len(done.Contents.Snapshots)))
-	return done, nil
+	return done, s.findRivals(ctx, keeper.Place, done.Contents, keeper.Timeline)
 }
 
 // Needs implements archive.LogNeeds for the schedule, without a listing of the whole log.

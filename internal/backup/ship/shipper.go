@@ -52,7 +52,8 @@ type Shipper struct {
 	// needed is the first entry that the place may lack, 0 while another member leads.
 	needed atomic.Uint64
 
-	yield yield
+	yield  yield
+	rivals rivals
 
 	naming    turn       // guards NewTimeline and abandoned, and is held while a timeline is chosen
 	abandoned archive.ID // a timeline that has forked
@@ -80,7 +81,7 @@ func New(o Options) *Shipper {
 	o.Metrics.Interval.Set(o.Interval.Seconds())
 	return &Shipper{
 		Options: o, base: base{wake: make(chan struct{}, 1)}, naming: make(turn, 1), surveying: make(turn, 1), surveyor: new(timeline.Surveyor),
-		yield: yield{seen: map[archive.ID]uint64{}},
+		yield: yield{seen: map[archive.ID]uint64{}}, rivals: rivals{logged: map[archive.ID]bool{}},
 	}
 }
 
@@ -136,6 +137,7 @@ func (s *Shipper) lead(stop context.Context, changed <-chan struct{}, beside *sy
 	}()
 	s.needed.Store(1)
 	defer s.base.forget()
+	defer s.watchRivals()()
 	s.yield.doubt()
 	t := &term{Shipper: s, look: make(chan struct{}, 1), sightings: make(chan *sighting)}
 	defer t.disconnect()

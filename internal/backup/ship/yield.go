@@ -97,6 +97,9 @@ func (s *Shipper) lookForOthers(ctx context.Context, place archive.Place) error 
 	if err != nil {
 		return err
 	}
+	for _, f := range news { // the keeper does not look while the leader yields
+		s.noteRivals(place, map[archive.ID]timeline.Edge{f.After.Timeline: edgeOf(f)})
+	}
 	y.mu.Lock()
 	defer y.mu.Unlock()
 	quiet := max(quietTime, 3*s.Interval)
