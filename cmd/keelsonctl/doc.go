@@ -12,6 +12,7 @@
 // not import each other. They share:
 //
 //   - cli: streams, tables, the terminal, exit codes;
+//   - settings: the settings of a member, from which package fill gives a command the flags that it lacks;
 //   - connect: the connection to a member;
 //   - source: the store of a member, a directory or a snapshot;
 //   - history, moment, render: objects and their past, as flags name them and as they are printed;

@@ -12,6 +12,7 @@ import (
 	"keelson.io/keelson/cmd/buildinfo"
 	"keelson.io/keelson/cmd/keelsonctl/internal/cli"
 	"keelson.io/keelson/cmd/keelsonctl/internal/doctor"
+	"keelson.io/keelson/cmd/keelsonctl/internal/fill"
 	"keelson.io/keelson/cmd/keelsonctl/internal/migrate"
 	"keelson.io/keelson/cmd/keelsonctl/internal/objects"
 	"keelson.io/keelson/cmd/keelsonctl/internal/recovery"
@@ -31,7 +32,11 @@ func newRoot(s cli.Streams) *cobra.Command {
 		Long: `keelsonctl operates keelson, the datastore of a Kubernetes control plane.
 
 etcdctl works with keelson too. keelsonctl has the commands that etcdctl lacks.
-Commands that connect to a server take etcdctl's flags and ETCDCTL_ variables.`,
+Commands that connect to a server take etcdctl's flags and ETCDCTL_ variables.
+
+A command that would fail for want of flags takes them from the settings of this
+machine's member: /etc/default/keelson, or kubeadm's etcd.yaml. --settings names
+another file.`,
 		SilenceErrors: true, // execute prints them
 		SilenceUsage:  true,
 	}
@@ -58,6 +63,7 @@ Commands that connect to a server take etcdctl's flags and ETCDCTL_ variables.`,
 			cmd.Args, cmd.RunE = cobra.NoArgs, func(cmd *cobra.Command, _ []string) error { return cmd.Help() }
 		}
 	}
+	fill.Install(root, a, "/")
 	explainArguments(root)
 	// The texts of flags are wrapped. In a pipe, each stays on its line.
 	root.SetUsageTemplate(strings.ReplaceAll(root.UsageTemplate(), ".FlagUsages", fmt.Sprintf(".FlagUsagesWrapped %d", a.Width())))

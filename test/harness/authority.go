@@ -33,6 +33,8 @@ type Leaf struct {
 	CN    string
 	Hosts []string  // names and addresses
 	Ends  time.Time // default: in an hour
+	// OnlyServer leaves the usage for clients out.
+	OnlyServer bool
 }
 
 // Pair are the files of a certificate and its key.
@@ -85,6 +87,9 @@ func (a *Authority) Issue(leaf Leaf) Pair {
 		SerialNumber: big.NewInt(a.next), Subject: pkix.Name{CommonName: leaf.CN},
 		NotBefore: time.Now().Add(-time.Hour), NotAfter: leaf.Ends, KeyUsage: x509.KeyUsageDigitalSignature,
 		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth},
+	}
+	if leaf.OnlyServer {
+		template.ExtKeyUsage = template.ExtKeyUsage[:1]
 	}
 	for _, host := range leaf.Hosts {
 		if ip := net.ParseIP(host); ip != nil {

@@ -9,5 +9,5 @@
 //
 // Every width is in columns of a terminal, of which some characters take two.
 //
-// Allowed imports: connect, and no command.
+// Allowed imports: connect and settings, and no command.
 package cli

@@ -8,6 +8,7 @@ import (
 	"io"
 
 	"keelson.io/keelson/cmd/keelsonctl/internal/connect"
+	"keelson.io/keelson/cmd/keelsonctl/internal/settings"
 )
 
 // Streams are where a command reads and writes.
@@ -21,6 +22,11 @@ type Env struct {
 	Streams
 	Connection connect.Connection
 	Output     Format
+	// Settings are those of the member from which the command's flags were filled, or nil.
+	Settings *settings.Member
+	// Backups returns the backup location of this machine's member, and fills the flags that reach it. It is for a
+	// command that finds out late that it would fail without them. The location is empty if none is known.
+	Backups func() (string, error)
 }
 
 // Warn prints a warning. A command does not fail because nobody reads it.

@@ -159,6 +159,24 @@ func (c *Connection) Connect(ctx context.Context, endpoints ...string) (*clientv
 	return c.logIn(config)
 }
 
+// Fails says whether no server answers with the flags and variables as they are. It does not try a file that is a pipe,
+// which can be read only once.
+func (c *Connection) Fails(ctx context.Context) bool {
+	if c.ReadEnvironment() != nil {
+		return false // the command says why
+	}
+	for _, path := range []string{c.TLS.TrustedCAFile, c.TLS.CertFile, c.TLS.KeyFile} {
+		if info, err := os.Stat(path); err == nil && !info.Mode().IsRegular() {
+			return false
+		}
+	}
+	client, err := c.Connect(ctx)
+	if err == nil {
+		_ = client.Close() // it has only asked
+	}
+	return err != nil
+}
+
 // logIn returns a client that has logged in as --user.
 func (c *Connection) logIn(config clientv3.Config) (*clientv3.Client, error) {
 	name, password, found := strings.Cut(c.user, ":")

@@ -59,8 +59,12 @@ continues 1,000,000,000 revisions higher, and controllers list their objects aga
 
 The others are asked at their peer URLs. Without the flags for certificates, the
 variables ETCD_PEER_CERT_FILE, ETCD_PEER_KEY_FILE and ETCD_PEER_TRUSTED_CA_FILE count,
-and without those ETCDCTL_CERT, ETCDCTL_KEY and ETCDCTL_CACERT.`,
-		Example: `  keelsonctl recover s3://backups/prod --data-dir /var/lib/keelson/data`,
+and without those ETCDCTL_CERT, ETCDCTL_KEY and ETCDCTL_CACERT.
+
+Without --data-dir, the settings of this machine's member give the directories, its peer
+certificates and PLACE: see --settings.`,
+		Example: `  keelsonctl recover
+  keelsonctl recover s3://backups/prod --data-dir /var/lib/keelson/data`,
 		RunE:    func(cmd *cobra.Command, args []string) error { return explain(c.run(cmd.Context(), args)) },
 	}
 	f := cmd.Flags()
@@ -92,7 +96,7 @@ func explain(err error) error {
 
 func (c *command) run(ctx context.Context, args []string) (err error) {
 	if c.dataDir == "" {
-		return errors.New("--data-dir is needed: name the data directory of the member that is to continue")
+		return errors.New("--data-dir is needed: name the data directory of the member that is to continue, or its settings by --settings")
 	}
 	if c.timeout <= 0 {
 		return errors.New("--command-timeout must be above 0")

@@ -38,6 +38,8 @@ func (a *app) snapshotPromote(p *source.Places) *cobra.Command {
 
 A standby is the directory of "snapshot restore --follow". Its follower may still
 run, and then ends. Start keelson on the directory afterwards; other members join it.
+Without --data-dir, the settings of this machine's member give the directory, the name,
+the peer URLs and PLACE: see --settings.
 
 The command takes the last writes from PLACE, and waits until the old cluster's next
 file is overdue. It refuses if that file arrives, if another timeline has newer
@@ -68,7 +70,7 @@ shown, so controllers list their objects again. An interrupted command can be re
 
 func (a *app) promote(ctx context.Context, p *source.Places, args []string, o *promotion) error {
 	if o.dataDir == "" {
-		return errors.New("name the standby by --data-dir")
+		return errors.New("name the standby by --data-dir, or its member's settings by --settings")
 	}
 	if o.above < 0 || o.above > restore.MaxHeight {
 		return fmt.Errorf("--above %d: the revision must be between 0 and %d", o.above, int64(restore.MaxHeight))
@@ -91,7 +93,11 @@ func (a *app) promote(ctx context.Context, p *source.Places, args []string, o *p
 			return fmt.Errorf("%w; without PLACE, the standby is promoted as it is", err)
 		}
 	}
+	handOver := a.Settings.Handover(run.Dir)
 	result, err := run.Run(ctx)
+	if err == nil {
+		err = handOver()
+	}
 	if err != nil {
 		return err
 	}

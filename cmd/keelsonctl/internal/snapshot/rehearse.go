@@ -24,7 +24,7 @@ import (
 func (a *app) snapshotRehearse(p *source.Places) *cobra.Command {
 	h := restore.Rehearsal{Clock: clockwork.NewRealClock(), Random: rand.New(rand.NewPCG(rand.Uint64(), 0))}
 	cmd := &cobra.Command{
-		Use: "rehearse PLACE", Short: "Prove that the backups can be restored, and measure how long that takes", Args: cobra.ExactArgs(1),
+		Use: "rehearse [PLACE]", Short: "Prove that the backups can be restored, and measure how long that takes", Args: cobra.ExactArgs(1),
 		Long: `Prove that the backups can be restored, and measure how long that takes.
 
 The command restores the latest moment and a random earlier one into --temp-dir, as

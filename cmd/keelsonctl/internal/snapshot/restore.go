@@ -209,7 +209,9 @@ func (a *app) run(ctx context.Context, b restore.Builder, r *restoration) (err e
 	for _, text := range b.Warnings {
 		a.Warn(text)
 	}
-	if err != nil {
+	if errors.Is(err, datadir.ErrNotEmpty) && a.Settings != nil {
+		return fmt.Errorf("stop the member and move its data away, or give another --data-dir: %w", err)
+	} else if err != nil {
 		return err
 	}
 	a.warnOfOthers(b.Catalog, done, r)

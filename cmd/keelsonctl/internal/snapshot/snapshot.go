@@ -29,7 +29,8 @@ SNAPSHOT is one of:
                  also compressed by gzip, zstd or zip
 
 The credentials for S3 are those of --s3-credentials-file, or else the variables
-AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY.`,
+AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY. On a member's machine, a PLACE that is left
+out and the credentials come from its settings: see --settings.`,
 	}
 	p := source.AddS3Flags(a.Env, cmd.PersistentFlags())
 	cmd.AddCommand(a.snapshotSave(p), a.snapshotList(p), a.snapshotStatus(p), a.snapshotVerify(p), a.snapshotDiff(p),

@@ -35,19 +35,39 @@ type fallback struct {
 	cluster string          // as in clusterOf
 	foreign map[archive.ID]bool
 	broken  map[*backup]bool
+	unasked bool // the member's settings may still name a place
 }
 
-// openFallback lists the backups in a place. There are none if it is empty.
-func openFallback(ctx context.Context, p *pool, place string) (f *fallback, err error) {
-	f = &fallback{pool: p, foreign: map[archive.ID]bool{}, broken: map[*backup]bool{}}
-	if place == "" {
+// openFallback lists the backups in the place of --fallback. There are none without the flag.
+func openFallback(ctx context.Context, p *pool, o *options) (*fallback, error) {
+	f := &fallback{pool: p, foreign: map[archive.ID]bool{}, broken: map[*backup]bool{}}
+	if o.fallback == "" {
+		f.unasked = o.applies() && p.Backups != nil
 		return f, nil
 	}
-	if f.backups, err = p.From.Backups(ctx, place); err != nil {
+	if err := f.list(ctx, o.fallback); err != nil {
 		return nil, fmt.Errorf("--fallback: %w", err)
 	}
-	f.cluster, err = clusterOf(ctx, p.Source, p.Prefix)
-	return f, err
+	return f, nil
+}
+
+func (f *fallback) list(ctx context.Context, place string) (err error) {
+	if f.cluster, err = clusterOf(ctx, f.Source, f.Prefix); err == nil {
+		f.backups, err = f.From.Backups(ctx, place)
+	}
+	return err
+}
+
+// askSettings lists the backups of this machine's member. Nobody has asked for them, so the command goes on without.
+func (f *fallback) askSettings(ctx context.Context) {
+	f.unasked = false
+	place, err := f.Backups()
+	if err == nil && place != "" {
+		err = f.list(ctx, place)
+	}
+	if err != nil {
+		f.Warn(fmt.Sprintf("the member's backups are not used: %v", err))
+	}
 }
 
 // clusterOf returns the UID of the namespace kube-system, which tells clusters of Kubernetes apart. It is empty if it
@@ -72,6 +92,9 @@ type lack struct {
 // next adds the newest backup that may have something that lacks, or that is from before the end of a gap, and was not
 // asked for it yet. It returns the backup, or nil if there is no further one.
 func (f *fallback) next(ctx context.Context, allLacks []lack, allGaps []*answer) (*backup, error) {
+	if f.unasked && len(allLacks) > 0 {
+		f.askSettings(ctx)
+	}
 	for k := 0; k < len(f.backups) && ctx.Err() == nil; k++ {
 		b := (*backup)(&f.backups[k])
 		// A snapshot also has the versions since its last compaction.

@@ -179,7 +179,7 @@ func (v *reverser) collect(ctx context.Context, args []string) error {
 
 // addLacking takes the content that objects had at the moment from backups, if the history lacks it.
 func (v *reverser) addLacking(ctx context.Context) error {
-	f, err := openFallback(ctx, v.pool, v.fallback)
+	f, err := openFallback(ctx, v.pool, &v.options)
 	for b := (&backup{}); err == nil && b != nil; {
 		var lacks []lack
 		for _, l := range v.lives {

@@ -35,7 +35,8 @@ So is what has ended and would run again, such as a Job. The command lists them.
 one, name it, or give --include.
 
 Members keep only the name of a deleted Secret. --fallback takes its content from the
-newest backup that has it. With --snapshot, all objects of the snapshot count as deleted.`
+newest backup that has it. On a member's machine, --apply looks in that member's backups
+by itself. With --snapshot, all objects of the snapshot count as deleted.`
 
 // NewUndeleteCommand returns the command undelete.
 func NewUndeleteCommand(a *cli.Env) *cobra.Command {
@@ -146,7 +147,7 @@ func (u *undelete) run(ctx context.Context, args []string) (err error) {
 
 // search searches the history, and then as many backups as it takes.
 func (u *undelete) search(ctx context.Context, s *search, references []history.Reference) error {
-	f, err := openFallback(ctx, s.pool, u.fallback)
+	f, err := openFallback(ctx, s.pool, &u.options)
 	for err == nil {
 		if err = s.find(ctx, references); err != nil {
 			break

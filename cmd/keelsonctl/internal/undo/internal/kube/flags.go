@@ -6,6 +6,8 @@ package kube
 import (
 	"errors"
 	"fmt"
+	"os"
+	"slices"
 	"strconv"
 	"time"
 
@@ -28,7 +30,7 @@ type Flags struct {
 // AddFlags adds the flags.
 func (f *Flags) AddFlags(flags *pflag.FlagSet) {
 	flags.VarPF(&f.dryRun, "dry-run", "", "Let kube-apiserver check the changes, and make none.").NoOptDefVal = "server"
-	flags.StringVar(&f.kubeconfig, "kubeconfig", "", "Kubeconfig file. The default is kubectl's.")
+	flags.StringVar(&f.kubeconfig, "kubeconfig", "", "Kubeconfig file. The default is kubectl's, or else that of kubeadm, k3s or RKE2.")
 	flags.StringVar(&f.context, "context", "", "Context in the kubeconfig.")
 }
 
@@ -72,9 +74,29 @@ func (f *Flags) Namespace() (string, error) {
 	return namespace, err
 }
 
+// onNodes are the kubeconfigs of an administrator that kubeadm, k3s and RKE2 write.
+var onNodes = []string{"/etc/kubernetes/admin.conf", "/etc/rancher/k3s/k3s.yaml", "/etc/rancher/rke2/rke2.yaml"}
+
+// findOnNode sets --kubeconfig if the user has named none, and this machine has exactly one of onNodes.
+func (f *Flags) findOnNode() bool {
+	found := slices.DeleteFunc(slices.Clone(onNodes), func(path string) bool {
+		_, err := os.Stat(path)
+		return err != nil
+	})
+	if f.kubeconfig != "" || os.Getenv(clientcmd.RecommendedConfigPathEnvVar) != "" || len(found) != 1 {
+		return false
+	}
+	f.kubeconfig = found[0]
+	return true
+}
+
 // Connect returns a client, which passes the warnings of the server to warn. It sends no request.
 func (f *Flags) Connect(warn func(string)) (*Client, error) {
 	config, err := f.load().ClientConfig()
+	if clientcmd.IsEmptyConfig(err) && f.findOnNode() {
+		warn("there is no other kubeconfig, so " + f.kubeconfig + " is used")
+		config, err = f.load().ClientConfig()
+	}
 	if clientcmd.IsEmptyConfig(err) {
 		return nil, errors.New("there is no kubeconfig: give --kubeconfig, such as /etc/kubernetes/admin.conf with kubeadm " +
 			"or /etc/rancher/k3s/k3s.yaml with k3s")

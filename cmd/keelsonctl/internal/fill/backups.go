@@ -1,0 +1,161 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package fill
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+
+	"keelson.io/keelson/cmd/internal/setting"
+)
+
+const s3Scheme = "s3://"
+
+// location returns the member's backup location as a PLACE. It is empty if there is none.
+func (f *filler) location() (string, error) {
+	l := &f.m.Snapshots.Location
+	if l.S3.Bucket != "" {
+		return s3Scheme + l.S3.Bucket + "/" + strings.ReplaceAll(strings.Trim(l.S3.Folder, "/"), "%", "%25"), nil
+	}
+	dir, err := f.m.Path(l.Dir)
+	if err != nil {
+		return "", fmt.Errorf("in %s, %w", f.m.File, err)
+	}
+	return dir, nil
+}
+
+// placeArgument returns the arguments of a command that was given none.
+func (f *filler) placeArgument() ([]string, error) {
+	place, err := f.location()
+	if err == nil && place != "" && f.m.Snapshots.Location.Dir != "" {
+		_, err = os.Stat(place) // root must not create the folder to which the member writes
+	}
+	switch {
+	case err != nil && f.place == optionalPlace:
+		f.env.Warn(fmt.Sprintf("the member's backups are not used: %v", err))
+		return nil, nil
+	case err != nil:
+		return nil, fmt.Errorf("name the backups as an argument: %w", err)
+	case place == "" && f.place == requiredPlace:
+		return nil, fmt.Errorf("name the backups as an argument: the member of %s stores none", f.m.File)
+	case place == "":
+		return nil, nil
+	case f.has("at") && !f.given("at") && f.text("follow") != "true":
+		return nil, errors.New("give the moment by --at, such as --at latest, or name a snapshot")
+	}
+	return []string{place}, nil
+}
+
+// lateLocation is cli.Env.Backups.
+func (f *filler) lateLocation() (string, error) {
+	if f.m == nil {
+		if err := f.find(); f.m == nil {
+			return "", err
+		}
+	}
+	place, err := f.location()
+	if err == nil {
+		err = f.reachBucket([]string{place})
+	}
+	if err == nil && f.m.Snapshots.Location.EncryptTo != "" && !f.given("identity") {
+		err = errors.New("give the private key by --identity: they are encrypted")
+	}
+	return place, err
+}
+
+// reachBucket fills what a command needs to read the member's backups, and to write beside them. Another bucket does
+// not get the member's keys.
+func (f *filler) reachBucket(args []string) error {
+	if !f.has("s3-endpoint") {
+		return nil
+	}
+	var buckets []string
+	for _, place := range append([]string{f.text("snapshot"), f.text("fallback")}, args...) {
+		if strings.HasPrefix(strings.ToLower(place), s3Scheme) {
+			bucket, _, _ := strings.Cut(place[len(s3Scheme):], "/")
+			buckets = append(buckets, bucket)
+		}
+	}
+	if f.m == nil && len(buckets) > 0 && !f.hasKeys() {
+		f.try()
+	}
+	if f.m == nil {
+		return nil
+	}
+	s3 := &f.m.Snapshots.Location.S3
+	if !slices.Contains(buckets, s3.Bucket) || f.given("s3-endpoint") && server(f.text("s3-endpoint")) != server(s3.Endpoint) {
+		return f.identity()
+	}
+	return errors.Join(f.set("s3-endpoint", s3.Endpoint), f.set("s3-region", s3.Region), f.setPath("s3-ca-file", s3.CAFile),
+		f.set("s3-bucket-lookup-type", s3.BucketLookup), f.keys(), f.encryption(), f.identity())
+}
+
+// server returns one spelling of the URL of an S3 server.
+func server(url string) string {
+	return strings.TrimPrefix(strings.TrimRight(strings.ToLower(url), "/"), "https://")
+}
+
+// hasKeys says whether the user has given keys for S3, or a way to get some.
+func (f *filler) hasKeys() bool {
+	return f.given("s3-credentials-file", "s3-role") || exported("AWS_ACCESS_KEY_ID", "AWS_ACCESS_KEY")
+}
+
+// keys fills the member's way to its keys for S3. It is taken whole or not at all: a key of the user does not go with a
+// session token of the member.
+func (f *filler) keys() error {
+	if f.hasKeys() {
+		return nil
+	}
+	s3 := &f.m.Snapshots.Location.S3
+	err := errors.Join(f.setPath("s3-credentials-file", s3.CredentialsFile), f.set("s3-role", s3.Role), f.set("s3-role-endpoint", s3.RoleEndpoint))
+	for name, value := range f.m.Variables {
+		if !strings.HasPrefix(name, "AWS_") || exported(name) {
+			continue
+		}
+		if strings.HasSuffix(name, "_FILE") {
+			path, _ := f.m.Path(value) // if the file is needed, its reader says that it is missing
+			value = cmp.Or(path, value)
+		}
+		err = errors.Join(err, os.Setenv(name, value)) // the client for S3 reads them itself
+	}
+	return err
+}
+
+// encryption fills how a command that stores in the member's bucket encrypts.
+func (f *filler) encryption() (err error) {
+	l := &f.m.Snapshots.Location
+	if !f.given("s3-sse") {
+		err = errors.Join(f.set("s3-sse", l.S3.SSE), f.set("s3-sse-kms-key-id", l.S3.KMSKeyID))
+	}
+	if !f.has("encrypt-to") || f.given("encrypt-to") || l.EncryptTo == "" {
+		return err
+	}
+	recipients := setting.Split(l.EncryptTo)
+	for i, recipient := range recipients {
+		if strings.HasPrefix(recipient, "/") { // the others are keys
+			path, failed := f.m.Path(recipient)
+			if failed != nil {
+				return fmt.Errorf("give --encrypt-to: in %s, %w", f.m.File, failed)
+			}
+			recipients[i] = path
+		}
+	}
+	return errors.Join(err, f.set("encrypt-to", strings.Join(recipients, ",")))
+}
+
+// identity fills the private key of a member that restores itself. Its file need only exist during a restore.
+func (f *filler) identity() error {
+	path, err := f.m.Path(f.m.EmptyStart.Identity)
+	if err != nil {
+		return nil
+	}
+	if _, err := os.Stat(path); err != nil {
+		return nil
+	}
+	return f.set("identity", path)
+}

@@ -1,0 +1,67 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package fill
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// asksMember says whether the command connects to --endpoints.
+func (f *filler) asksMember() bool {
+	return f.has("endpoints") && !f.given("snapshot") && (!f.given("data-dir") || f.env.Connection.NamesEndpoints() && !f.has("snapshot"))
+}
+
+// connection fills --endpoints and the files for TLS.
+func (f *filler) connection() error {
+	if !f.has("cacert") {
+		return nil
+	}
+	// A command without --endpoints may name a server in place of a directory.
+	servers := []string{cmp.Or(f.text("above"), f.text("from"))}
+	switch {
+	case !f.has("endpoints"):
+		if !strings.HasPrefix(servers[0], "https://") {
+			return nil
+		}
+	case f.has("snapshot") && f.given("snapshot", "data-dir"):
+		return nil
+	}
+	c := &f.env.Connection
+	if err := c.ReadEnvironment(); err != nil { // the flags of its variables then count as given
+		return err
+	}
+	own := f.m.Endpoint()
+	if f.has("endpoints") {
+		if err := f.set("endpoints", own); err != nil {
+			return err
+		}
+		servers = c.Endpoints
+	}
+	// With any file for TLS, a server without TLS is out of reach.
+	plain := func(server string) bool {
+		if !strings.Contains(server, "://") {
+			server = own
+		}
+		return !strings.HasPrefix(server, "https://") && !strings.HasPrefix(server, "unixs://")
+	}
+	if slices.ContainsFunc(servers, plain) {
+		return nil
+	}
+	return f.certificates()
+}
+
+func (f *filler) certificates() error {
+	if err := f.setPath("cacert", f.m.ClientTLS.TrustedCAFile); err != nil || f.given("cert", "key") {
+		return err
+	}
+	pair, err := f.m.ClientPair()
+	if err != nil { // the server's answer may say more, for example that its own certificate has expired
+		f.env.Warn(fmt.Sprintf("give --cert and --key: %v", err))
+	}
+	return errors.Join(f.set("cert", pair.Cert), f.set("key", pair.Key))
+}

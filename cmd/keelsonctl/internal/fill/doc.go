@@ -1,0 +1,14 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+// Package fill gives a command what its user has left out, from the settings of a member: flags by their names, and the
+// argument PLACE. A flag or a variable of the user always wins.
+//
+// The settings are those of --settings. Without that flag, they are those of the only usual file of this machine, but
+// only if the command would fail: it lacks its PLACE, its --data-dir or its keys for S3, or no server answers.
+//
+//   - fill.go decides whether a command takes settings, and lists what each command takes.
+//   - member.go fills the member's directories and identity, client.go the connection, and backups.go the location.
+//
+// Allowed imports: cli and settings, and no command.
+package fill

@@ -1,0 +1,191 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package fill
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"keelson.io/keelson/cmd/keelsonctl/internal/cli"
+	"keelson.io/keelson/cmd/keelsonctl/internal/settings"
+)
+
+// wants is what a command takes beyond the connection and the flags for S3, which every command takes that has them.
+type wants struct {
+	place    place
+	member   func(*filler) error
+	needsDir bool // it fails without --data-dir
+	compares bool // its exit code 1 is a result
+}
+
+// place says whether a command's argument is the member's backup location, if it is left out.
+type place int
+
+const (
+	noPlace place = iota
+	optionalPlace
+	requiredPlace
+)
+
+// commands has the wants by the commands' names. "snapshot save" and "snapshot prune" add and remove backups, so the
+// user names their place. For the commands that read objects, --data-dir means a member that does not run.
+var commands = map[string]wants{
+	"doctor":            {member: (*filler).examined, compares: true},
+	"recover":           {place: optionalPlace, member: (*filler).survivor, needsDir: true},
+	"snapshot ls":       {place: requiredPlace},
+	"snapshot rehearse": {place: requiredPlace},
+	"snapshot restore":  {place: requiredPlace, member: (*filler).restored},
+	"snapshot promote":  {place: optionalPlace, member: (*filler).founder, needsDir: true},
+	"diff":              {compares: true},
+	"snapshot diff":     {compares: true},
+	"migrate verify":    {compares: true},
+}
+
+// Install adds --settings to the root command, and makes all commands below it take the settings. The usual files are
+// looked for below the folder machine.
+func Install(root *cobra.Command, env *cli.Env, machine string) {
+	root.PersistentFlags().String("settings", "", "Take what no flag says from a member's `FILE` of variables, configuration file or static Pod.")
+	var install func(cmd *cobra.Command)
+	install = func(cmd *cobra.Command) {
+		for _, sub := range cmd.Commands() {
+			install(sub)
+		}
+		if cmd.RunE != nil && !cmd.HasSubCommands() {
+			f := &filler{env: env, machine: machine, wants: commands[strings.TrimPrefix(cmd.CommandPath(), root.Name()+" ")]}
+			f.wrap(cmd)
+		}
+	}
+	install(root)
+}
+
+// filler fills one command.
+type filler struct {
+	wants
+	env     *cli.Env
+	machine string
+	flags   *pflag.FlagSet
+	m       *settings.Member // once the settings are read
+}
+
+func (f *filler) wrap(cmd *cobra.Command) {
+	if f.place == requiredPlace {
+		cmd.Args = cobra.MaximumNArgs(1) // fill refuses to go on without one
+	}
+	run := cmd.RunE
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		f.flags, f.env.Backups = cmd.Flags(), f.lateLocation
+		args, err := f.fill(cmd.Context(), args)
+		switch {
+		case err == nil:
+			return run(cmd, args)
+		case f.compares:
+			return cli.Trouble(err)
+		}
+		return err
+	}
+}
+
+// fill sets the flags, and returns the arguments.
+func (f *filler) fill(ctx context.Context, args []string) (_ []string, err error) {
+	if err := f.choose(ctx, args); err != nil {
+		return nil, err
+	}
+	if f.env.Settings = f.m; f.m == nil {
+		return args, f.reachBucket(args)
+	}
+	if len(args) == 0 && f.place != noPlace {
+		if args, err = f.placeArgument(); err != nil {
+			return nil, err
+		}
+	}
+	if f.member != nil {
+		err = f.member(f)
+	}
+	return args, errors.Join(err, f.connection(), f.reachBucket(args))
+}
+
+// choose reads the settings that the command is to take, if any.
+func (f *filler) choose(ctx context.Context, args []string) (err error) {
+	switch {
+	case f.given("settings"):
+		if f.text("settings") == "" { // a variable of the shell may be unset
+			return errors.New("name a file by --settings, or leave the flag out")
+		}
+		f.m, err = settings.Read(f.text("settings"))
+		if err != nil {
+			return fmt.Errorf("--settings: %w", err)
+		}
+	case f.place == requiredPlace && len(args) == 0:
+		if err = f.find(); err == nil && f.m == nil {
+			return errors.New("name the backups as an argument, or the member's settings by --settings: this machine has no settings in the usual places")
+		}
+	case f.needsDir && !f.given("data-dir"):
+		err = f.find()
+	case f.asksMember() && len(settings.Find(f.machine)) > 0 && f.env.Connection.Fails(ctx):
+		f.try()
+	}
+	return err
+}
+
+// find reads the usual file of this machine, if there is one.
+func (f *filler) find() (err error) {
+	files := settings.Find(f.machine)
+	switch {
+	case len(files) == 0:
+		return nil
+	case len(files) > 1:
+		return fmt.Errorf("name the member's settings by --settings: this machine has both %s", strings.Join(files, " and "))
+	}
+	if f.m, err = settings.Read(files[0]); err != nil {
+		return fmt.Errorf("run the command as root, or give flags or --settings: %w", err)
+	}
+	_, _ = fmt.Fprintln(f.env.Err, "using the settings in", files[0]) // no command fails because nobody reads this
+	return nil
+}
+
+// try is find for a command that has its own error if it lacks the settings.
+func (f *filler) try() {
+	if err := f.find(); err != nil {
+		f.env.Warn(err.Error())
+	}
+}
+
+func (f *filler) has(name string) bool { return f.flags.Lookup(name) != nil }
+
+// given says whether one of some flags is set.
+func (f *filler) given(names ...string) bool { return slices.ContainsFunc(names, f.flags.Changed) }
+
+// text returns the value of a flag. It is empty if the command has no such flag.
+func (f *filler) text(name string) string {
+	if !f.has(name) {
+		return ""
+	}
+	return f.flags.Lookup(name).Value.String()
+}
+
+// set sets a flag as the command line would, if the command has it and the user has left it out.
+func (f *filler) set(name, value string) error {
+	if value == "" || !f.has(name) || f.given(name) {
+		return nil
+	}
+	return f.flags.Set(name, value)
+}
+
+// setPath is set for a path as the member sees it.
+func (f *filler) setPath(name, path string) error {
+	if !f.has(name) || f.given(name) {
+		return nil
+	}
+	path, err := f.m.Path(path)
+	if err != nil {
+		return fmt.Errorf("give --%s: in %s, %w", name, f.m.File, err)
+	}
+	return f.set(name, path)
+}

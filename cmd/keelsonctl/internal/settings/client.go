@@ -1,0 +1,134 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package settings
+
+import (
+	"crypto/x509"
+	"encoding/pem"
+	"errors"
+	"fmt"
+	"net"
+	"net/netip"
+	"net/url"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"keelson.io/keelson/cmd/internal/options"
+	"keelson.io/keelson/sqlstore/archive/pemfile"
+)
+
+// Endpoint returns the URL at which a client on this machine reaches the member. It prefers an address on which the
+// member listens: an advertised one may be a load balancer, or out of date.
+func (m *Member) Endpoint() string {
+	for _, u := range m.ListenClientURLs {
+		if local, ok := m.localURL(u); ok {
+			return local
+		}
+	}
+	return m.AdvertiseClientURLs[0].String()
+}
+
+// localURL returns how this machine reaches a URL on which the member listens, if a client can.
+func (m *Member) localURL(u url.URL) (string, bool) {
+	if options.IsSocket(u) {
+		path, err := m.Path(u.Host + u.Path)
+		return "unix://" + path, err == nil && !options.IsSecure(u)
+	}
+	if m.pod != nil && !m.pod.hostNetwork {
+		return "", false
+	}
+	if address, err := netip.ParseAddr(u.Hostname()); err == nil && address.IsUnspecified() {
+		u.Host = net.JoinHostPort("127.0.0.1", u.Port())
+	}
+	return u.String(), !options.IsSecure(u) || m.certifies(u.Hostname())
+}
+
+// certifies says whether the member's certificate names a host.
+func (m *Member) certifies(host string) bool {
+	path, err := m.Path(m.ClientTLS.CertFile)
+	if err != nil {
+		return false
+	}
+	text, _ := os.ReadFile(path) // without a text there is no block
+	block, _ := pem.Decode(text)
+	if block == nil {
+		return false
+	}
+	leaf, err := x509.ParseCertificate(block.Bytes)
+	return err == nil && leaf.VerifyHostname(host) == nil
+}
+
+// Pair has the paths of a certificate and its key.
+type Pair struct{ Cert, Key string }
+
+// ClientPair returns files of this machine that the member accepts from a client. They are empty if it asks for none.
+func (m *Member) ClientPair() (Pair, error) {
+	authority, err := m.Path(m.ClientTLS.TrustedCAFile)
+	if err != nil || authority == "" {
+		return Pair{}, err
+	}
+	roots, err := pemfile.ReadPool(authority)
+	if err != nil {
+		return Pair{}, err
+	}
+	var faults []error
+	for _, p := range m.pairs(filepath.Dir(authority)) {
+		err := m.accepts(p, roots)
+		if err == nil {
+			return p, nil
+		}
+		faults = append(faults, fmt.Errorf("%s: %w", p.Cert, err))
+	}
+	return Pair{}, errors.Join(errors.New("the member accepts none of its own certificates from a client"), errors.Join(faults...))
+}
+
+// pairs returns the certificates that may do for a client: those that kubeadm and k3s make for clients, which are in
+// the folder of the authority, and then the member's own.
+func (m *Member) pairs(dir string) (all []Pair) {
+	for _, name := range []string{"healthcheck-client", "client"} {
+		p := Pair{filepath.Join(dir, name+".crt"), filepath.Join(dir, name+".key")}
+		if _, err := os.Stat(p.Cert); err == nil {
+			all = append(all, p)
+		}
+	}
+	client, peer := &m.ClientTLS, &m.PeerTLS
+	for _, p := range []Pair{
+		{client.ClientCertFile, client.ClientKeyFile}, {client.CertFile, client.KeyFile},
+		{peer.ClientCertFile, peer.ClientKeyFile}, {peer.CertFile, peer.KeyFile},
+	} {
+		cert, certErr := m.Path(p.Cert)
+		key, keyErr := m.Path(p.Key)
+		if cert != "" && certErr == nil && keyErr == nil {
+			all = append(all, Pair{cert, key})
+		}
+	}
+	return all
+}
+
+// accepts returns why the member would refuse a client with a certificate, or nil.
+func (m *Member) accepts(p Pair, roots *x509.CertPool) error {
+	pair, err := pemfile.ReadKeyPair(p.Cert, p.Key)
+	if err != nil {
+		return err
+	}
+	chain, err := x509.ParseCertificates(slices.Concat(pair.Certificate...))
+	if err != nil {
+		return err
+	}
+	leaf, between := chain[0], x509.NewCertPool()
+	for _, c := range chain[1:] {
+		between.AddCert(c)
+	}
+	_, err = leaf.Verify(x509.VerifyOptions{Roots: roots, Intermediates: between, KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth}})
+	if err != nil {
+		return err
+	}
+	names, hosts := m.ClientTLS.AllowedCNs, m.ClientTLS.AllowedHostnames
+	has := func(host string) bool { return leaf.VerifyHostname(host) == nil }
+	if len(names)+len(hosts) > 0 && !slices.Contains(names, leaf.Subject.CommonName) && !slices.ContainsFunc(hosts, has) {
+		return errors.New("it has none of the allowed names")
+	}
+	return nil
+}

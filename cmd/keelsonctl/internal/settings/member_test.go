@@ -1,0 +1,226 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package settings
+
+import (
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+)
+
+const manifests = "../../../../manifests/"
+
+func write(t *testing.T, path, text string) string {
+	t.Helper()
+	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	return path
+}
+
+func mustParse(t *testing.T, text string) *Member {
+	t.Helper()
+	m, err := parse("file", []byte(text))
+	if err != nil {
+		t.Fatalf("%q: %v", text, err)
+	}
+	return m
+}
+
+func sample(t testing.TB, name string) string {
+	t.Helper()
+	text, err := os.ReadFile(manifests + name)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return string(text)
+}
+
+// environments have the variable A with a value, as systemd reads them.
+var environments = map[string]string{
+	"A=b":                        "b",
+	"\ufeffA=b\r\n":              "b",
+	"  A = b c \t\n":             "b c",
+	"# A=c\n; A='\nA=b\n#A=d":    "b",
+	"A=c\nA=b":                   "b",
+	"A=b # c":                    "b # c",
+	"A=b,\\\r\nc\r\n":            "b,c",
+	`A=b\ `:                      "b ",
+	`A=b"c"\\\d`:                 `b"c"\d`,
+	`A='b\ "c" $d'`:              `b\ "c" $d`,
+	`A="b\"\\\$\n"`:              `b"\$\n`,
+	"A=\"b\\\nc\nd\" 'e' f\n":    "bc\ndef",
+	"A=\n":                       "",
+	"words\n1=x\nB C=\"\n\"\nA=": "",
+}
+
+func TestEnvironment(t *testing.T) {
+	for text, want := range environments {
+		if got, err := parseEnvironment([]byte(text)); err != nil || !maps.Equal(got, map[string]string{"A": want}) {
+			t.Errorf("%q: %q, %v; want %q", text, got, err, want)
+		}
+	}
+}
+
+// TestUnit checks that the defaults are those of the packaged unit, and that its file is read.
+func TestUnit(t *testing.T) {
+	for _, line := range []string{"Environment=ETCD_NAME=%H ETCD_DATA_DIR=" + unitDataDir, "EnvironmentFile=-" + packagesFile, "User=" + unitUser} {
+		if !strings.Contains(sample(t, "systemd/keelson.service"), "\n"+line+"\n") {
+			t.Errorf("the unit lacks the line %s", line)
+		}
+	}
+	host, _ := os.Hostname()
+	if m := mustParse(t, sample(t, "systemd/default")); m.Name != host || m.DataDir != unitDataDir || m.Endpoint() != "http://localhost:2379" {
+		t.Errorf("%s in %s at %s", m.Name, m.DataDir, m.Endpoint())
+	}
+	m := mustParse(t, strings.ReplaceAll(sample(t, "systemd/default"), "#ETCD_", "ETCD_"))
+	if m.Name != "n1" || m.PeerTLS.CertFile != "/etc/keelson/peer.crt" || m.Endpoint() != "https://10.0.0.1:2379" {
+		t.Errorf("%s with %s at %s", m.Name, m.PeerTLS.CertFile, m.Endpoint())
+	}
+}
+
+// podWith is a manifest in which the member is the second container.
+func podWith(container string) string {
+	return `kind: Pod
+spec:
+  containers:
+  - {name: etcd, command: [exporter, --name=other]}
+  - name: store
+    volumeMounts:
+    - {name: data, mountPath: /data/}
+    - {name: disk, mountPath: /data/wal, subPath: log}
+    - {name: disk, mountPath: /own, subPathExpr: $(NODE)}
+    - {name: memory, mountPath: /data/tmp}
+    ` + container + `
+  volumes:
+  - {name: data, hostPath: {path: /srv/data}}
+  - {name: disk, hostPath: {path: /mnt}}
+  - {name: memory, emptyDir: {}}
+`
+}
+
+func TestPod(t *testing.T) {
+	m := mustParse(t, podWith(`command: [/usr/bin/keelson, --name]
+    args: ["$(NODE)-$$(NODE)-$(NONE)"]
+    workingDir: /data
+    env: [{name: NODE, value: n1}, {name: ETCD_DATA_DIR, value: /data/$(NODE)}, {name: IP, valueFrom: {fieldRef: {fieldPath: status.podIP}}}]`))
+	if m.Name != "n1-$(NODE)-$(NONE)" || !m.HasDataDir("/srv/data/n1/") {
+		t.Errorf("%s in %s", m.Name, m.DataDir)
+	}
+	for path, want := range map[string]string{
+		"/data": "/srv/data", "n1": "/srv/data/n1", "/data/wal/x": "/mnt/log/x", "/data/walk": "/srv/data/walk", "/own": "/mnt/n1",
+		"/data/tmp/x": "", "/database": "", "/data/../etc": "",
+	} {
+		if got, err := m.Path(path); got != want || (err != nil) != (want == "") {
+			t.Errorf("%s is %q, %v; want %q", path, got, err, want)
+		}
+	}
+	m = mustParse(t, "\ufeff"+strings.ReplaceAll(sample(t, "kubeadm/pods/cp2.yaml"), "\n", "\r\n"))
+	if m.Name != "cp2" || !m.HasDataDir("/var/lib/etcd") || strings.Count(m.InitialCluster, "=") != 2 {
+		t.Errorf("%s in %s of %s", m.Name, m.DataDir, m.InitialCluster)
+	}
+}
+
+// TestConfigurationFile names the file itself, in variables, and in a Pod that has it at another path.
+func TestConfigurationFile(t *testing.T) {
+	const text = "# a=b\nname: n7\ninitial-cluster: n7=http://localhost:2380\n"
+	file := write(t, filepath.Join(t.TempDir(), "config"), text)
+	for _, text := range []string{
+		text, `{"name": "n7"}`, "ETCD_NAME=ignored\nETCD_CONFIG_FILE=" + file,
+		strings.Replace(podWith("command: [etcd, --config-file=/data/config]"), "/srv/data", filepath.Dir(file), 1),
+	} {
+		m := mustParse(t, text)
+		if _, err := m.Path(m.DataDir); m.Name != "n7" || err == nil {
+			t.Errorf("%s: %s, and its relative directory gives %v", text, m.Name, err)
+		}
+	}
+}
+
+const secret = "hunter2"
+
+var refused = map[string]string{
+	"A=1\nAWS_SECRET_ACCESS_KEY='" + secret: "line 2: close the quote",
+	"export ETCD_NAME=" + secret:            `line 1: remove the word "export"`,
+	"A=b\x00":                               "UTF-8",
+	"\xff\xfeA\x00=\x00b\x00":               "UTF-8",
+	"ETCD_MAX_WALS=many":                    "would not start",
+	"ETCD_CONFIG_FILE=config.yaml":          "is relative",
+	"datastore-endpoint: " + secret:         "unknown setting",
+	"kind: ClusterConfiguration":            "name the manifest of the member's Pod",
+	"kind: Pod\nspec: " + secret:            "correct the manifest",
+	"kind: Pod\nspec: [" + secret:           "line 2",
+
+	podWith("command: [sh, -c, exec etcd]"):                                            "no container",
+	podWith("command: [etcd]\n    envFrom: [{}]"):                                      "only the kubelet",
+	podWith("command: [etcd]\n    env: [{name: ETCD_NAME, valueFrom: {}}]"):            "only the kubelet knows ETCD_NAME",
+	podWith("command: [etcd, --name=$(NODE)]\n    env: [{name: NODE, valueFrom: {}}]"): "only the kubelet knows the variable in --name",
+}
+
+func TestRefused(t *testing.T) {
+	for text, want := range refused {
+		if _, err := parse("file", []byte(text)); err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), secret) {
+			t.Errorf("%q: %v, want %q", text, err, want)
+		}
+	}
+	if _, err := Read("/dev/zero"); err == nil || !strings.Contains(err.Error(), "too large") {
+		t.Errorf("a file without an end: %v", err)
+	}
+}
+
+func TestFind(t *testing.T) {
+	root := t.TempDir()
+	for _, step := range []struct {
+		file, text string
+		want       []string
+	}{
+		{"/etc/other", "", nil},
+		{packagesFile, sample(t, "systemd/default"), []string{packagesFile}},
+		{movedFile, "", []string{movedFile}},
+		{kubeadmFile, "", []string{kubeadmFile}},
+		{packagesFile, "ETCD_NAME=n1", []string{packagesFile, kubeadmFile}},
+	} {
+		write(t, root+step.file, step.text)
+		if got := Find(root); !slices.EqualFunc(got, step.want, func(a, b string) bool { return a == root+b }) {
+			t.Errorf("with %s: %q, want %q", step.file, got, step.want)
+		}
+	}
+}
+
+// FuzzParse checks that any file is refused, or gives settings that can be used.
+func FuzzParse(f *testing.F) {
+	for _, text := range slices.Concat(slices.Collect(maps.Keys(environments)), slices.Collect(maps.Keys(refused))) {
+		f.Add([]byte(text))
+	}
+	f.Add([]byte(sample(f, "systemd/default")))
+	f.Add([]byte(sample(f, "kubeadm/pods/cp1.yaml")))
+	f.Fuzz(func(t *testing.T, text []byte) {
+		m, err := parse("file", text)
+		if err != nil {
+			return
+		}
+		if path, err := m.Path(m.DataDir); err == nil && !filepath.IsAbs(path) || m.Endpoint() == "" {
+			t.Errorf("the data are in %q, and the member is at %q", path, m.Endpoint())
+		}
+	})
+}
+
+// FuzzQuotes checks that a value in quotes comes back, and leaves the next line alone.
+func FuzzQuotes(f *testing.F) {
+	f.Add("a \"b\" \\\n'$c' #")
+	f.Fuzz(func(t *testing.T, value string) {
+		if strings.ContainsAny(value, "\r\ufeff") {
+			return
+		}
+		got, err := parseEnvironment([]byte(`A="` + strings.NewReplacer(`\`, `\\`, `"`, `\"`).Replace(value) + "\"\nB=b"))
+		if err != nil || !maps.Equal(got, map[string]string{"A": value, "B": "b"}) {
+			t.Errorf("%q, %v", got, err)
+		}
+	})
+}

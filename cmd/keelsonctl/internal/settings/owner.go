@@ -1,0 +1,111 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package settings
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"os/user"
+	"path/filepath"
+	"strconv"
+	"syscall"
+
+	"keelson.io/keelson/cmd/datadir"
+)
+
+// unitUser is the user in manifests/systemd/keelson.service.
+const unitUser = "keelson"
+
+// HasDataDir says whether a path of this machine is the member's data directory.
+func (m *Member) HasDataDir(path string) bool {
+	own, err := m.Path(m.DataDir)
+	if err != nil {
+		return false
+	}
+	path, err = filepath.Abs(path)
+	return err == nil && path == filepath.Clean(own)
+}
+
+// Handover is called before a command makes a member in a directory, and the function that it returns afterwards. That
+// function is datadir.Dir.Own. But if the directory is the member's, and root has made it, the member's user gets it
+// first, with the folders that were made above it. m may be nil.
+func (m *Member) Handover(dir datadir.Dir) func() error {
+	if m == nil || os.Geteuid() != 0 || !m.HasDataDir(dir.Data) {
+		return dir.Own
+	}
+	folders := []folder{folderOf(dir.Data)}
+	if dir != datadir.New(dir.Data, "") {
+		folders = append(folders, folderOf(dir.WAL))
+	}
+	uid, gid := m.owner(folderOf(filepath.Dir(filepath.Clean(dir.Data))).base)
+	return func() error {
+		for _, f := range folders {
+			if err := f.give(uid, gid); err != nil {
+				return fmt.Errorf("give the restored files to the member's user by chown -R: %w", err)
+			}
+		}
+		return dir.Own()
+	}
+}
+
+// folder is a path in two parts: base exists, and rest is still to be made.
+type folder struct{ base, rest string }
+
+func folderOf(path string) folder {
+	f := folder{base: filepath.Clean(path), rest: "."}
+	for f.base != filepath.Dir(f.base) {
+		if _, err := os.Lstat(f.base); err == nil {
+			break
+		}
+		f = folder{filepath.Dir(f.base), filepath.Join(filepath.Base(f.base), f.rest)}
+	}
+	return f
+}
+
+// owner returns the member's user and group: those of the Pod, or else the owner of the folder above its data, or else
+// those of the packaged unit.
+func (m *Member) owner(above string) (uid, gid int) {
+	if m.pod != nil {
+		return m.pod.user, m.pod.group
+	}
+	if info, err := os.Stat(above); err == nil && !ofRoot(info) {
+		s := info.Sys().(*syscall.Stat_t)
+		return int(s.Uid), int(s.Gid)
+	}
+	if u, err := user.Lookup(unitUser); err == nil {
+		uid, _ = strconv.Atoi(u.Uid) // they are numbers on Unix
+		gid, _ = strconv.Atoi(u.Gid)
+	}
+	return uid, gid
+}
+
+func ofRoot(info fs.FileInfo) bool { return info.Sys().(*syscall.Stat_t).Uid == 0 }
+
+// give gives the folder to a user if it is root's, and those above it that were missing. The user may make links
+// meanwhile, so none of them is followed out of base.
+func (f folder) give(uid, gid int) (err error) {
+	there, err := os.Lstat(f.base)
+	if err != nil || uid == 0 || !ofRoot(there) && !there.IsDir() {
+		return err
+	}
+	root, err := os.OpenRoot(f.base)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, root.Close()) }()
+	if opened, err := root.Stat("."); err != nil || there.IsDir() && !os.SameFile(opened, there) {
+		return errors.Join(err, fmt.Errorf("%s was replaced", f.base))
+	}
+	for name := f.rest; ; name = filepath.Dir(name) {
+		info, err := root.Lstat(name)
+		if err == nil && info.IsDir() && ofRoot(info) {
+			err = root.Lchown(name, uid, gid)
+		}
+		if err != nil || filepath.Dir(name) == "." {
+			return err
+		}
+	}
+}

@@ -1,0 +1,46 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package snapshot
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"go.etcd.io/etcd/client/pkg/v3/types"
+
+	"keelson.io/keelson/cmd/internal/setting"
+	"keelson.io/keelson/sqlstore/archive"
+)
+
+// moveMembers sets --initial-cluster to the list in the member's settings, if the moment lacks this member: the cluster
+// is restored on new machines. Otherwise the moment knows better. Each node of kubeadm lists only those that have come
+// before it, and such lists would found several clusters.
+func (a *app) moveMembers(r *restoration, members []archive.Member) error {
+	c := &r.cluster
+	if a.Settings == nil || c.Alone || r.flags.Changed("initial-cluster") {
+		return nil
+	}
+	addressed := r.flags.Changed("initial-advertise-peer-urls")
+	isThis := func(name string, urls []string) bool {
+		return name == c.Name && (!addressed || slices.Equal(slices.Sorted(slices.Values(urls)), slices.Sorted(slices.Values(c.AdvertisePeerURLs))))
+	}
+	voters := slices.DeleteFunc(slices.Clone(members), func(m archive.Member) bool { return m.Name == "" || m.Learner })
+	if slices.ContainsFunc(voters, func(m archive.Member) bool { return isThis(m.Name, m.PeerURLs) }) {
+		return nil
+	}
+	list, err := types.NewURLsMap(strings.Join(setting.Split(a.Settings.InitialCluster), ","))
+	if own := list[c.Name]; err == nil && own != nil && isThis(c.Name, own.StringSlice()) && len(list) >= len(voters) {
+		if len(list) > 1 {
+			a.Warn(fmt.Sprintf("give --initial-cluster to each node that prints other members: the backups lack %s with its address, "+
+				"so the members are those of %s", c.Name, a.Settings.File))
+		}
+		return r.flags.Set("initial-cluster", list.String())
+	}
+	if len(voters) <= 1 {
+		return nil // this member takes its place
+	}
+	return fmt.Errorf("give all nodes the same --initial-cluster, or restore one with --alone: the backups have %d members, "+
+		"%s with its address is none of them, and %s does not list as many with it", len(voters), c.Name, a.Settings.File)
+}

@@ -1,0 +1,142 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package main
+
+import (
+	"bytes"
+	"errors"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"keelson.io/keelson/cmd/keelsonctl/internal/cli"
+	"keelson.io/keelson/cmd/keelsonctl/internal/fill"
+	"keelson.io/keelson/cmd/keelsonctl/internal/migrate"
+	"keelson.io/keelson/cmd/keelsonctl/internal/objects"
+	"keelson.io/keelson/cmd/keelsonctl/internal/recovery"
+	"keelson.io/keelson/cmd/keelsonctl/internal/snapshot"
+)
+
+const memberSettings = `ETCD_NAME=n1
+ETCD_DATA_DIR=/data
+ETCD_WAL_DIR=/wal
+ETCD_INITIAL_ADVERTISE_PEER_URLS=https://n1:2380
+ETCD_PEER_CERT_FILE=/peer.crt
+ETCD_PEER_KEY_FILE=/peer.key
+ETCD_SNAPSHOT_SCHEDULE=@daily
+ETCD_SNAPSHOT_S3_ENDPOINT=https://s3.example
+ETCD_SNAPSHOT_S3_BUCKET=backups
+ETCD_SNAPSHOT_S3_FOLDER=/100%/
+ETCD_SNAPSHOT_S3_CREDENTIALS_FILE=/keys
+ETCD_SNAPSHOT_S3_SSE=AES256
+AWS_PROFILE=member
+`
+
+// filled returns the arguments and flags that a command would run with on a machine, or its error. It runs none.
+func filled(t *testing.T, machine, line string) (got, stderr string) {
+	t.Helper()
+	var said bytes.Buffer
+	env := &cli.Env{Streams: cli.Streams{Err: &said}}
+	root := &cobra.Command{Use: "keelsonctl", SilenceErrors: true, SilenceUsage: true}
+	root.AddCommand(snapshot.NewCommand(env), recovery.NewCommand(env), objects.NewGetCommand(env), migrate.NewCommand(env))
+	cmd, _, err := root.Find(strings.Fields(line))
+	if err != nil {
+		t.Fatal(err)
+	}
+	cmd.Flags().SortFlags = true
+	cmd.RunE = func(cmd *cobra.Command, words []string) error {
+		cmd.Flags().VisitAll(func(f *pflag.Flag) {
+			if f.Changed && f.Name != "settings" && !strings.Contains(line, "--"+f.Name) {
+				words = append(words, f.Name+"="+f.Value.String())
+			}
+		})
+		got = strings.Join(words, " ")
+		return nil
+	}
+	fill.Install(root, env, machine)
+	root.SetArgs(strings.Fields(line))
+	if err := root.ExecuteContext(t.Context()); err != nil {
+		got = "error: " + err.Error()
+	}
+	return got, said.String()
+}
+
+func writeBelow(t *testing.T, machine, name, text string) string {
+	t.Helper()
+	path := machine + name
+	if err := errors.Join(os.MkdirAll(filepath.Dir(path), 0o700), os.WriteFile(path, []byte(text), 0o600)); err != nil {
+		t.Fatal(err)
+	}
+	return path
+}
+
+// TestSettingsFill checks what each command takes from the settings, and when it takes them without being told.
+func TestSettingsFill(t *testing.T) {
+	for _, name := range []string{"AWS_PROFILE", "AWS_ACCESS_KEY_ID", "AWS_ACCESS_KEY", "ETCDCTL_ENDPOINTS"} {
+		t.Setenv(name, "")
+	}
+	machine := t.TempDir()
+	file := writeBelow(t, machine, "/etc/default/keelson", memberSettings)
+	const (
+		place = "s3://backups/100%25 "
+		s3    = "s3-credentials-file=/keys s3-endpoint=https://s3.example"
+		self  = "initial-advertise-peer-urls=[https://n1:2380] name=n1 "
+	)
+	for line, want := range map[string]string{
+		"snapshot restore --at latest":                     place + "data-dir=/data " + self + s3 + " wal-dir=/wal",
+		"snapshot restore --at latest --data-dir /other":   place + self + s3,
+		"snapshot restore --at latest --name n2":           place + "data-dir=/data " + s3 + " wal-dir=/wal",
+		"snapshot restore --at latest --clone":             place + s3,
+		"snapshot restore --follow":                        place + s3,
+		"snapshot restore s3://backups/other --at latest":  "s3://backups/other " + s3,
+		"snapshot promote":                                 place + "data-dir=/data " + self + s3 + " wal-dir=/wal",
+		"recover":                                          place + "data-dir=/data peer-cert-file=/peer.crt peer-key-file=/peer.key " + s3 + " wal-dir=/wal",
+		"recover --peer-key-file k":                        place + "data-dir=/data " + s3 + " wal-dir=/wal",
+		"snapshot ls --s3-role container":                  place + "s3-endpoint=https://s3.example",
+		"snapshot ls s3://other":                           "s3://other",
+		"snapshot ls s3://backups --s3-endpoint elsewhere": "s3://backups",
+		"get pods --snapshot s3://backups/latest":          "pods " + s3,
+		"snapshot restore":                                 "error: give the moment by --at, such as --at latest, or name a snapshot",
+	} {
+		if got, said := filled(t, machine, line); got != want || said != "using the settings in "+file+"\n" {
+			t.Errorf("%s:\n got %s\nwant %s\nand it says %q", line, got, want, said)
+		}
+	}
+	if got := os.Getenv("AWS_PROFILE"); got != "member" {
+		t.Errorf("the profile is %q", got)
+	}
+	for line, want := range map[string]string{
+		"snapshot restore /backups --at latest":            "/backups",
+		"snapshot ls s3://backups --s3-credentials-file k": "s3://backups",
+		"snapshot promote --data-dir /data":                "",
+		"recover --data-dir /data":                         "",
+		"get pods --data-dir /data":                        "pods",
+		"migrate run --from /old --settings " + file:       "",
+		"get pods --settings " + file:                      "pods endpoints=[http://localhost:2379]",
+		"snapshot save s3://backups --settings " + file:    "s3://backups endpoints=[http://localhost:2379] " + s3 + " s3-sse=AES256",
+		"recover --settings=":                              "error: name a file by --settings, or leave the flag out",
+	} {
+		if got, said := filled(t, machine, line); got != want || said != "" {
+			t.Errorf("%s:\n got %s\nwant %s\nand it says %q", line, got, want, said)
+		}
+	}
+}
+
+func TestSettingsAreNotGuessed(t *testing.T) {
+	machine := t.TempDir()
+	for _, step := range []struct{ file, want string }{
+		{"/etc/other", "this machine has no settings"},
+		{"/etc/default/keelson", "stores none"},
+		{"/etc/kubernetes/etcd.yaml", "this machine has both"},
+	} {
+		writeBelow(t, machine, step.file, "ETCD_NAME=n1")
+		if got, _ := filled(t, machine, "snapshot ls"); !strings.Contains(got, step.want) {
+			t.Errorf("with %s: %s, want %q", step.file, got, step.want)
+		}
+	}
+}
