@@ -191,6 +191,13 @@ func (c *cluster) await(what string, done func() bool) {
 // maintain stops all members and runs the Job.
 func (c *cluster) maintain(values string) {
 	c.t.Helper()
+	job := c.stopFor(values)
+	c.run(job.Name, job.Spec)
+}
+
+// stopFor stops all members for a task, and returns its Job.
+func (c *cluster) stopFor(values string) batchv1.Job {
+	c.t.Helper()
 	c.render(values)
 	if c.replicas() != 0 {
 		c.t.Fatal("members run during maintenance")
@@ -199,8 +206,7 @@ func (c *cluster) maintain(values string) {
 		p.stop(syscall.SIGTERM)
 	}
 	c.publish()
-	job := decode[batchv1.Job](c.t, c.objects, "Job")[0]
-	c.run(job.Name, job.Spec)
+	return decode[batchv1.Job](c.t, c.objects, "Job")[0]
 }
 
 // run runs the Pod of a Job to its end.

@@ -73,6 +73,7 @@ func TestWrongValues(t *testing.T) {
 		`extraArgs: [--data-dir=/tmp]`:                         "sets --data-dir",
 		`env: [{name: ETCD_FORCE_NEW_CLUSTER, value: "true"}]`: "maintenance.task=recover",
 		`maintenance: {task: recover, member: 3}`:              "no maintenance.member 3",
+		`maintenance: {args: [--lose-stored-writes]}`:          "only for maintenance.task=recover",
 		`maintenance: {task: restore}`:                         "nothing to restore",
 	} {
 		if _, err := helm(t, values, "template", "keelson"); err == nil || !strings.Contains(err.Error(), want) {

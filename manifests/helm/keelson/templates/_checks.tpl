@@ -50,6 +50,13 @@ SPDX-License-Identifier: Apache-2.0
 {{- fail "maintenance.at is only for maintenance.task=restore: empty it by --set maintenance.at=" -}}
 {{- end -}}
 
+{{- /* Nor may the next recovery give writes up unasked. */ -}}
+{{- range .Values.maintenance.args -}}
+{{- if and (hasPrefix "--lose-stored-writes" .) (ne $.Values.maintenance.task "recover") -}}
+{{- fail "--lose-stored-writes is only for maintenance.task=recover: remove it by --set-json 'maintenance.args=[]'" -}}
+{{- end -}}
+{{- end -}}
+
 {{- if and .Values.monitoring.alerts (not .Values.monitoring.podMonitor) -}}
 {{- fail "monitoring.alerts needs monitoring.podMonitor: the alerts select its metrics" -}}
 {{- end -}}

@@ -36,6 +36,11 @@ spec:
         args:
         {{- if eq .task "recover" }}
         - recover
+        {{- /* The keelsonctl of 0.1.0 takes no backup location. */}}
+        {{- if and $.Values.snapshots.schedule (not (hasSuffix "-keelson.0.1.0" $.Values.image.tag)) }}
+        - {{ include "keelson.backupLocation" $ | quote }}
+        {{- include "keelson.s3Flags" (list $.Values.snapshots.s3 "--s3") | indent 8 }}
+        {{- end }}
         {{- if ne $.Values.tls.source "none" }}
         - --peer-cert-file=/etc/keelson/peer/tls.crt
         - --peer-key-file=/etc/keelson/peer/tls.key
