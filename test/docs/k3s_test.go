@@ -153,7 +153,10 @@ func k3sRestore(servers int) func(*testing.T, *guide) {
 	return func(t *testing.T, g *guide) {
 		c, place := startControlPlane(t, harness.Keelson, servers), t.TempDir()
 		for _, n := range c.nodes {
-			n.link(place, "/var/backups/keelson")
+			if err := os.Remove(n.path("/bin/keelsonctl")); err != nil {
+				t.Fatal(err)
+			}
+			n.link(harness.WithEtc(t, n.root+"/etc", harness.Build(t, harness.Keelsonctl)), "/bin/keelsonctl")
 		}
 		c.restart("--snapshot-schedule=@hourly", "--snapshot-log-interval=200ms", "--snapshot-dir="+place)
 		c.nodes[0].putStored("first", place)
