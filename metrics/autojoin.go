@@ -3,10 +3,7 @@
 
 package metrics
 
-import (
-	"github.com/prometheus/client_golang/prometheus"
-	"go.etcd.io/etcd/client/pkg/v3/types"
-)
+import "github.com/prometheus/client_golang/prometheus"
 
 // AutoJoin has the metrics of a member with --auto-join.
 type AutoJoin struct {
@@ -27,11 +24,9 @@ func NewAutoJoin(reg prometheus.Registerer, damaged func() int) *AutoJoin {
 	}
 }
 
-// SetInitialCluster exports --initial-cluster, which doctor compares with the members that the cluster has.
-func (a *AutoJoin) SetInitialCluster(members types.URLsMap) {
-	for name, urls := range members {
-		for _, url := range urls.StringSlice() {
-			a.initial.WithLabelValues(Label(name), Label(url)).Set(1)
-		}
+// AddInitialMember exports a member of --initial-cluster. doctor compares these with those that the cluster has.
+func (a *AutoJoin) AddInitialMember(name string, peerURLs []string) {
+	for _, url := range peerURLs {
+		a.initial.WithLabelValues(Label(name), Label(url)).Set(1)
 	}
 }

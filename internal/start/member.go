@@ -88,7 +88,9 @@ func New(o Options) *Member {
 		m.damage = os.Getenv(damageVariable)
 		m.healing.Store(m.damage != "")
 		m.metrics = metrics.NewAutoJoin(o.Registry, func() int { return len(o.Dir.MovedAside()) })
-		m.metrics.SetInitialCluster(m.founders())
+		for name, urls := range m.founders() {
+			m.metrics.AddInitialMember(name, urls.StringSlice())
+		}
 	}
 	metrics.ExportWaiting(o.Registry, m.waits)
 	return m
