@@ -22,9 +22,10 @@ var walks = map[string]map[string]func(*testing.T, *guide){
 	},
 	"docs/restore.md": {
 		"cluster": restoreCluster, "one node": restoreOne, "three nodes": restoreThree, "sites": changeSites,
+		"earlier": restoreEarlier, "by flags": restoreByFlags,
 
 		"cluster in Pods": inPod(restoreCluster), "one node in a Pod": inPod(restoreOne),
-		"three nodes in Pods": inPod(restoreThree),
+		"three nodes in Pods": inPod(restoreThree), "earlier in Pods": inPod(restoreEarlier),
 	},
 	"docs/keelsonctl.md": {"diagnose": diagnose},
 	"docs/objects.md":    {"objects": askAboutObjects},

@@ -59,6 +59,7 @@ func (c *controlPlane) awaitVoters() {
 // recovered, and must wait for it.
 func healQuorum(t *testing.T, g *guide) {
 	c := startHealing(t, g)
+	c.ageInFolder()
 	for _, n := range c.nodes[1:] {
 		n.loseDisk()
 	}

@@ -73,6 +73,7 @@ func (c *controlPlane) join(steps []step, lost *node) {
 // loseQuorum loses two of three members for good, and adds the first new one.
 func loseQuorum(t *testing.T, g *guide) {
 	c := startOperations(t, g, 3)
+	c.ageInFolder()
 	survivor, added := c.only(c.nodes[0]), c.nodes[2]
 	for _, n := range c.nodes[1:] {
 		n.server.Kill()

@@ -7,7 +7,9 @@ import (
 	"net"
 	"os"
 	"os/exec"
+	"regexp"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -63,23 +65,48 @@ func (c *controlPlane) reach(b bucket) []string {
 	}
 }
 
-// restoreCluster loses three members, and restores the writes after their snapshot, too. The operator in a Pod goes
-// back to the moment before a mistake.
+// restoreCluster loses the disks of three members, and restores the writes after their last snapshot, too.
 func restoreCluster(t *testing.T, g *guide) {
 	c := startFor(t, g, 3)
-	c.restart(c.reach(startBucket(t))...)
-	first := c.nodes[0]
-	first.putStored("first", inBucket)
-	first.putStored("kept", inBucket)
-	c.objects = first.list()
-	at := "--at latest"
-	if g.way == forPod {
-		at = "--at " + time.Now().Format(time.RFC3339Nano)
-		first.putStored("mistake", inBucket)
+	encrypts := func(flag string) bool { return strings.HasPrefix(flag, "--snapshot-encrypt-to=") }
+	c.age(slices.DeleteFunc(c.reach(startBucket(t)), encrypts), inBucket)
+	c.nodes[0].putStored("kept", inBucket)
+	c.objects = c.nodes[0].list()
+	for _, n := range c.nodes {
+		n.loseDisk()
+		n.backOff = n.pod
 	}
-	steps := g.read(t, "Restore a cluster")
-	c.only(first).runAll(replaced(steps[0], "--at latest", at))
-	c.runAll(replaced(slices.Concat(steps[1:]...), "--at latest", at))
+	c.follow(g, "Restore a cluster")
+	c.wantObjects(harness.Keelson)
+	c.nodes[0].putStored("restored", inBucket)
+}
+
+// restoreEarlier goes back to the moment before a mistake.
+func restoreEarlier(t *testing.T, g *guide) {
+	c := startFor(t, g, 3)
+	c.ageInFolder()
+	first, at := c.nodes[0], time.Now().Format(time.RFC3339Nano)
+	first.put("/registry/configmaps/default/mistake", "mistake")
+	look := replaced(g.read(t, "Choose an earlier moment")[0], "10 minutes ago", at)
+	first.shell(look[0])
+	out := first.shell("until " + look[1] + "; do sleep 0.2; done") // the log is stored a moment later
+	timeline, entry := regexp.MustCompile(`Timeline: +(\w+)`).FindStringSubmatch(out), regexp.MustCompile(`Moment:.*(entry:\d+)`).FindStringSubmatch(out)
+	if timeline == nil || entry == nil {
+		t.Fatalf("the dry run names no moment: %s", out)
+	}
+	c.runAll(replaced(slices.Concat(g.read(t, "Restore a cluster")...), "--at latest", "--timeline "+timeline[1]+" --at "+entry[1]))
+	c.wantObjects(harness.Keelson)
+}
+
+// restoreByFlags restores encrypted backups without the settings.
+func restoreByFlags(t *testing.T, g *guide) {
+	c := startFor(t, g, 3)
+	c.age(c.reach(startBucket(t)), inBucket)
+	c.nodes[0].putStored("kept", inBucket)
+	c.objects = c.nodes[0].list()
+	steps := slices.Clone(g.read(t, "Restore a cluster"))
+	steps[1] = g.read(t, "Without the member's settings")[0]
+	c.runAll(slices.Concat(steps...))
 	c.wantObjects(harness.Keelson)
 }
 

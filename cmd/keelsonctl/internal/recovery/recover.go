@@ -65,7 +65,7 @@ Without --data-dir, the settings of this machine's member give the directories, 
 certificates and PLACE: see --settings.`,
 		Example: `  keelsonctl recover
   keelsonctl recover s3://backups/prod --data-dir /var/lib/keelson/data`,
-		RunE:    func(cmd *cobra.Command, args []string) error { return explain(c.run(cmd.Context(), args)) },
+		RunE: func(cmd *cobra.Command, args []string) error { return explain(c.run(cmd.Context(), args)) },
 	}
 	f := cmd.Flags()
 	f.StringVar(&c.dataDir, "data-dir", "", "Data directory of the member.")
