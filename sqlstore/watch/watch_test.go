@@ -57,15 +57,18 @@ func watchBesideWrites(t *testing.T, rng *rand.Rand) {
 	_, want := s.model.NewWatchStream().Create(&pb.WatchCreateRequest{
 		Key: request.Key, RangeEnd: request.End, StartRevision: start, PrevKv: prevKV,
 	})
-	target := make(chan int64, 1)
+	// A last event ends the test. A request for progress can't: a watcher that is behind does not answer it.
+	const lastKey = "/k/last"
+	written := make(chan struct{})
 	go func() {
+		defer close(written)
 		for range 300 {
 			s.write(rng)
 		}
-		target <- s.model.Revision()
+		s.put(lastKey, "")
 	}()
 	var got []*mvccpb.Event
-	for seen, end := start-1, int64(-1); end < 0 || seen < end; {
+	for seen := start - 1; len(got) == 0 || string(got[len(got)-1].Kv.Key) != lastKey; {
 		b, err := stream.Next(ctx)
 		if err != nil {
 			t.Fatal(err)
@@ -84,12 +87,9 @@ func watchBesideWrites(t *testing.T, rng *rand.Rand) {
 			}
 			seen = b.Revision
 		}
-		select {
-		case end = <-target:
-		default:
-		}
 		stream.Progress(7)
 	}
+	<-written
 	if !slices.EqualFunc(got, want.Events, func(a, b *mvccpb.Event) bool { return proto.Equal(a, b) }) {
 		t.Fatalf("from revision %d:\n got %v\nwant %v", start, got, want.Events)
 	}
