@@ -27,8 +27,8 @@ type Shipping struct {
 	Periods *prometheus.GaugeVec
 	// OtherTimelines is the number of other timelines whose log is in the place.
 	OtherTimelines prometheus.Gauge
-	// Rivals is the number of other timelines that are no clones, and that no timeline has succeeded. RivalWrites has the
-	// time of the last file of each, in Unix seconds.
+	// Rivals is the number of other timelines that are no clones, and that no timeline has succeeded. RivalWrites
+	// has the time of the last file of each, in Unix seconds.
 	Rivals      prometheus.Gauge
 	RivalWrites *prometheus.GaugeVec
 	// Files is the number of snapshots and files of the log whose names the leader has in memory.

@@ -45,12 +45,12 @@ spec:
         runbook: docs/monitoring.md#keelsonmemberbehind
 
     - alert: KeelsonMemberWaits
-      expr: keelson_auto_join_waiting == 1
+      expr: keelson_auto_join_waiting == 1 or keelson_start_waiting == 1
       for: 5m
       labels:
         severity: warning
       annotations:
-        summary: '{{ $labels.instance }} ({{ $labels.job }}) waits to found or join its cluster, or for its vote.'
+        summary: '{{ $labels.instance }} ({{ $labels.job }}) waits at its start, or for its vote. keelsonctl doctor says why.'
         runbook: docs/monitoring.md#keelsonmemberwaits
 
     - alert: KeelsonMemberWasDamaged
@@ -239,6 +239,27 @@ spec:
       annotations:
         summary: 'A copy of {{ $labels.job }} stores its log in the same place, or the cluster was set back.'
         runbook: docs/monitoring.md#keelsonbackuplogforked
+
+    - alert: KeelsonSecondCluster
+      # The leader looks once a minute, and later while it merges files. keelsonctl doctor has the same limit.
+      expr: |-
+        time() - max by (cluster, namespace, job) (keelson_snapshot_log_rival_timestamp_seconds)
+          < 300 + 3 * max by (cluster, namespace, job) (keelson_snapshot_log_interval_seconds)
+      labels:
+        severity: critical
+      annotations:
+        summary: 'Two clusters accept writes: another one stores its log in the backup location of {{ $labels.job }}.'
+        runbook: docs/monitoring.md#keelsonsecondcluster
+
+    - alert: KeelsonBackupAmbiguous
+      # A new leader needs a minute to find the timeline again.
+      expr: max by (cluster, namespace, job) (max_over_time(keelson_snapshot_log_rivals[5m])) > 0
+      for: 30m
+      labels:
+        severity: warning
+      annotations:
+        summary: 'A restore of the latest backup of {{ $labels.job }} is refused, or takes another cluster.'
+        runbook: docs/monitoring.md#keelsonbackupambiguous
 
     - alert: KeelsonBackupRehearsalFailed
       # Only the newest result counts: a member that can't read the backup location keeps an old one.

@@ -536,13 +536,23 @@ tests:
     values: 1+0x7 0+0x2
   - series: keelson_auto_join_waiting{job="etcd",instance="b"}
     values: 1+0x10
+  - series: keelson_start_waiting{job="etcd",instance="b"}
+    values: 1+0x10
+  - series: keelson_auto_join_waiting{job="etcd",instance="with-data"}
+    values: 0+0x10
+  - series: keelson_start_waiting{job="etcd",instance="with-data"}
+    values: 1+0x10
   alert_rule_test:
   - alertname: KeelsonMemberWaits
     eval_time: 5m
     exp_alerts:
+    - exp_labels: {job: etcd, instance: with-data, severity: warning}
+      exp_annotations:
+        summary: with-data (etcd) waits at its start, or for its vote. keelsonctl doctor says why.
+        runbook: docs/monitoring.md#keelsonmemberwaits
     - exp_labels: {job: etcd, instance: b, severity: warning}
       exp_annotations:
-        summary: b (etcd) waits to found or join its cluster, or for its vote.
+        summary: b (etcd) waits at its start, or for its vote. keelsonctl doctor says why.
         runbook: docs/monitoring.md#keelsonmemberwaits
   - alertname: KeelsonMemberWasDamaged
     eval_time: 5m
@@ -552,6 +562,40 @@ tests:
         summary: a (etcd) has moved damaged files aside.
         runbook: docs/monitoring.md#keelsonmemberwasdamaged
   - {alertname: KeelsonMemberWasDamaged, eval_time: 8m}
+
+- name: a second cluster writes for ten minutes, and its log is dropped later; another place has only a predecessor's log
+  interval: 1m
+  input_series:
+  - series: keelson_snapshot_log_interval_seconds{job="etcd",instance="a"}
+    values: 5+0x50
+  - series: keelson_snapshot_log_rival_timestamp_seconds{job="etcd",instance="a",timeline="8f"}
+    values: 0+60x10 600+0x29 stale
+  - series: keelson_snapshot_log_rivals{job="etcd",instance="a"}
+    values: 1+0x34 0 1+0x4 0+0x9 # with a change of leader
+  - series: keelson_snapshot_log_interval_seconds{job="other-etcd",instance="a"}
+    values: 5+0x50
+  - series: keelson_snapshot_log_other_timelines{job="other-etcd",instance="a"}
+    values: 1+0x50
+  - series: keelson_snapshot_log_rivals{job="other-etcd",instance="a"}
+    values: 0+0x50
+  alert_rule_test:
+  - alertname: KeelsonSecondCluster
+    eval_time: 15m
+    exp_alerts:
+    - exp_labels: {job: etcd, severity: critical}
+      exp_annotations:
+        summary: 'Two clusters accept writes: another one stores its log in the backup location of etcd.'
+        runbook: docs/monitoring.md#keelsonsecondcluster
+  - {alertname: KeelsonSecondCluster, eval_time: 16m}
+  - {alertname: KeelsonBackupAmbiguous, eval_time: 29m}
+  - alertname: KeelsonBackupAmbiguous
+    eval_time: 37m
+    exp_alerts:
+    - exp_labels: {job: etcd, severity: warning}
+      exp_annotations:
+        summary: A restore of the latest backup of etcd is refused, or takes another cluster.
+        runbook: docs/monitoring.md#keelsonbackupambiguous
+  - {alertname: KeelsonBackupAmbiguous, eval_time: 47m}
 
 - name: a rehearsal fails and the next one passes, while one member keeps the old result
   interval: 1m

@@ -23,23 +23,21 @@ import (
 
 // examineCluster compares the members of the cluster that --endpoints names.
 func (a *app) examineCluster(ctx context.Context, e *examination, dir datadir.Dir) error {
-	client, err := a.Connection.Connect(ctx)
-	if err != nil {
+	client, err := a.connect(ctx, e)
+	if client == nil {
 		return err
 	}
 	defer client.Close()
-	// Every member that is not too far behind knows the others, also without a quorum.
-	list, err := connect.Within(ctx, a.Connection.CommandTimeout, func(ctx context.Context) (*clientv3.MemberListResponse, error) {
-		return client.MemberList(ctx, clientv3.WithSerializable())
-	})
+	c := &clinic{Env: a.Env, examination: e, client: client}
+	list, err := c.listMembers(ctx)
 	if err != nil {
 		return a.Connection.Explain("list the members", err)
 	}
-	c := &clinic{Env: a.Env, examination: e, client: client}
 	c.findMembers(ctx, list.Members)
 	c.readMetrics(ctx)
 	c.checkQuorum()
 	c.checkIdentities(list.Header.ClusterId, dir)
+	c.checkInitialCluster(ctx, list.Header.ClusterId)
 	c.checkVersions()
 	c.checkLag()
 	c.compareHashes(ctx)
@@ -58,7 +56,15 @@ type clinic struct {
 	*examination
 	client    *clientv3.Client
 	strangers []*patient // answer at --endpoints, and are no members
+	waiting   []*patient // wait at --endpoints, and are no members
 	stopped   bool       // the cluster accepts no writes, and no change of its members
+}
+
+// listMembers needs no quorum: every member that is not too far behind knows the others.
+func (c *clinic) listMembers(ctx context.Context) (*clientv3.MemberListResponse, error) {
+	return connect.Within(ctx, c.Connection.CommandTimeout, func(ctx context.Context) (*clientv3.MemberListResponse, error) {
+		return c.client.MemberList(ctx, clientv3.WithSerializable())
+	})
 }
 
 // checkQuorum looks for members that do not answer, and for a leader that all others know.
@@ -82,6 +88,8 @@ func (c *clinic) checkQuorum() {
 	switch {
 	case unknown > 0 && alive+unknown >= quorum:
 		f.Level, f.Do = levelWarning, "The others may run, but doctor can't reach them. Correct their addresses first."
+	case alive < quorum && slices.ContainsFunc(c.Members, (*patient).waits):
+		f.Level, f.Do = levelError, "The cluster accepts no writes. Begin with the members that wait at their start: each says why."
 	case alive < quorum:
 		lost := "restore a snapshot."
 		if alive > 0 {
@@ -107,8 +115,10 @@ func (c *clinic) checkQuorum() {
 
 // checkAnswers looks for members that do not answer. It comes after the quorum, which the advice depends on.
 func (c *clinic) checkAnswers() {
-	for _, p := range c.Members {
-		if p.Role == roleUnknown {
+	for _, p := range slices.Concat(c.Members, c.waiting) {
+		if p.waits() {
+			c.add(waitFinding(p.Name, p.Waits))
+		} else if p.Role == roleUnknown {
 			c.add(finding{levelError, "member", p.Name, fmt.Sprintf("advertises %s, where another member answers", p.Endpoint),
 				"Start it with --advertise-client-urls and an address that leads to it from all machines. To examine it now, name its address in --endpoints."})
 		} else if p.status == nil {

@@ -65,7 +65,8 @@ func NewCommand(env *cli.Env) *cobra.Command {
 
 With --endpoints, doctor compares all members of the cluster: versions, revisions, hashes
 of the data, clocks, certificates, alarms, scheduled snapshots, and how far learners are.
-It names who fills the store, and objects that are rewritten without end.
+It names who fills the store, and objects that are rewritten without end. It asks a member
+that waits at its start for the reason, and looks for missing members and a second cluster.
 With --data-dir, it examines the machine that it runs on: how fast the disk syncs writes,
 free space, access rights, and the limits of the member that runs on the directory.
 Without either, it examines the cluster at 127.0.0.1:2379.
@@ -106,7 +107,7 @@ func (a *app) examine(ctx context.Context, dir datadir.Dir) (*examination, error
 			return nil, err
 		}
 		if _, err := os.Stat(filepath.Join(dir.Data, "member")); errors.Is(err, fs.ErrNotExist) {
-			return nil, fmt.Errorf("%s is not the data directory of a member: it has no folder named member", dir.Data)
+			return a.examineWithoutData(ctx, dir)
 		}
 		e.machine(ctx, dir)
 	}
@@ -124,6 +125,18 @@ func (a *app) examine(ctx context.Context, dir datadir.Dir) (*examination, error
 		return cmp.Compare(slices.Index(severity, a.Level), slices.Index(severity, b.Level))
 	})
 	return e, nil
+}
+
+// examineWithoutData is for a directory without a member's files. A member that waits has written none yet.
+func (a *app) examineWithoutData(ctx context.Context, dir datadir.Dir) (*examination, error) {
+	if a.Connection.NamesEndpoints() {
+		e, err := a.examine(ctx, datadir.Dir{})
+		if err == nil && slices.ContainsFunc(e.Findings, func(f finding) bool { return f.Check == startCheck }) {
+			return e, nil
+		}
+	}
+	return nil, fmt.Errorf("%s is not the data directory of a member: it has no folder named member. "+
+		"If its member waits at its start, doctor --endpoints says why", dir.Data)
 }
 
 // report prints the result.

@@ -22,23 +22,26 @@ import (
 	"keelson.io/keelson/cmd/keelsonctl/internal/cli"
 	"keelson.io/keelson/cmd/keelsonctl/internal/connect"
 	"keelson.io/keelson/etcdapi/objectspb"
+	"keelson.io/keelson/internal/start"
 )
 
 // patient is a member of the cluster.
 type patient struct {
-	Name     string   `json:"name"`
-	ID       string   `json:"id"`
-	Endpoint string   `json:"endpoint"`
-	Server   string   `json:"server,omitempty"`  // keelson or etcd
-	Version  string   `json:"version,omitempty"` // of etcd, or the one that keelson is compatible with
-	Keelson  string   `json:"keelsonVersion,omitempty"`
-	Role     string   `json:"role"` // one of the roles below
-	Revision int64    `json:"revision,omitempty"`
-	Index    uint64   `json:"appliedIndex,omitempty"`
-	Size     int64    `json:"size,omitempty"`
-	Hash     string   `json:"hash,omitempty"` // of all members at one revision
-	peerURLs []string // where other members connect
+	Name     string `json:"name"`
+	ID       string `json:"id"`
+	Endpoint string `json:"endpoint"`
+	Server   string `json:"server,omitempty"`  // keelson or etcd
+	Version  string `json:"version,omitempty"` // of etcd, or the one that keelson is compatible with
+	Keelson  string `json:"keelsonVersion,omitempty"`
+	Role     string `json:"role"` // one of the roles below
+	Revision int64  `json:"revision,omitempty"`
+	Index    uint64 `json:"appliedIndex,omitempty"`
+	Size     int64  `json:"size,omitempty"`
+	Hash     string `json:"hash,omitempty"` // of all members at one revision
+	// Waits is why a member that is down waits at its start, if it says so.
+	Waits *start.Reason `json:"waits,omitempty"`
 
+	peerURLs  []string // where other members connect
 	id        uint64
 	learner   bool
 	late      bool // far behind the leader
@@ -59,6 +62,9 @@ const (
 	roleUnknown  = "unknown"
 )
 
+// unstarted stands for the name of a member that was added, and has never run.
+const unstarted = "unstarted"
+
 // errOther is the result of a request to a member that another one has answered.
 var errOther = errors.New("another member answers at this address")
 
@@ -75,16 +81,23 @@ func (c *clinic) findMembers(ctx context.Context, members []*pb.Member) {
 		if at := slices.IndexFunc(given, func(g *patient) bool { return g.status != nil && g.id == m.ID }); at >= 0 {
 			p = given[at]
 		}
-		p.id, p.ID, p.Name, p.peerURLs = m.ID, fmt.Sprintf("%x", m.ID), cmp.Or(m.Name, "unstarted"), m.PeerURLs
+		p.id, p.ID, p.Name, p.peerURLs = m.ID, fmt.Sprintf("%x", m.ID), cmp.Or(m.Name, unstarted), m.PeerURLs
 		p.learner = m.IsLearner
+		// An endpoint may lead to a member that its advertised URLs do not lead to.
+		if at := slices.IndexFunc(given, p.waitsLike); at >= 0 && p.status == nil {
+			p.Endpoint, p.Waits = given[at].Endpoint, given[at].Waits
+		}
 		c.Members = append(c.Members, p)
 	}
 	c.each(len(members), func(i int) {
 		p := c.Members[i]
 		for _, url := range members[i].ClientURLs {
-			if p.status == nil {
+			if p.status == nil && !p.waits() {
 				c.askAt(ctx, p, url)
 			}
+		}
+		if p.status == nil && len(members[i].ClientURLs) == 0 {
+			p.hear(c.askPeerPort(ctx, p.peerURLs))
 		}
 		if errors.Is(p.err, errOther) {
 			p.Role = roleUnknown
@@ -95,6 +108,9 @@ func (c *clinic) findMembers(ctx context.Context, members []*pb.Member) {
 		if g.status != nil && !slices.ContainsFunc(c.Members, func(p *patient) bool { return p.id == g.id }) {
 			g.Name = g.Endpoint
 			c.strangers = append(c.strangers, g)
+		}
+		if g.waits() && !slices.ContainsFunc(slices.Concat(c.Members, c.waiting), g.waitsLike) {
+			c.waiting = append(c.waiting, g)
 		}
 	}
 }
@@ -121,8 +137,14 @@ func (c *clinic) askAt(ctx context.Context, p *patient, url string) {
 
 // ask asks the server at an endpoint for its state. If the patient has an id, only the member with this id counts.
 func (c *clinic) ask(ctx context.Context, p *patient) {
-	s, err := c.Connection.Status(ctx, c.client, p.Endpoint)
-	if err == nil && p.id != 0 && p.id != s.Header.MemberId {
+	var s *pb.StatusResponse
+	said, err := orWhy(ctx, c.Env, []string{p.Endpoint}, func() (err error) {
+		s, err = c.Connection.Status(ctx, c.client, p.Endpoint)
+		return err
+	})
+	if err != nil {
+		p.hear(said[0])
+	} else if p.id != 0 && p.id != s.Header.MemberId {
 		err = errOther
 	}
 	if p.err = err; err != nil {
@@ -182,7 +204,7 @@ func compareMembers(out io.Writer, members []*patient, width int) {
 		{"server", func(p *patient) string { return p.Server }},
 		{"keelson", func(p *patient) string { return p.Keelson }},
 		{"version", func(p *patient) string { return p.Version }},
-		{"role", func(p *patient) string { return p.Role }},
+		{"role", (*patient).shownRole},
 		{"revision", func(p *patient) string { return fmt.Sprint(p.Revision) }},
 		{"index", func(p *patient) string { return fmt.Sprint(p.Index) }},
 		{"size", func(p *patient) string { return humanize.IBytes(uint64(p.Size)) }},
@@ -203,6 +225,14 @@ func compareMembers(out io.Writer, members []*patient, width int) {
 		}
 		fmt.Fprintln(out)
 	}
+}
+
+// shownRole returns the role for people. In JSON a member that waits is down, for the programs that look for that.
+func (p *patient) shownRole() string {
+	if p.waits() {
+		return "waiting"
+	}
+	return p.Role
 }
 
 // hostOf returns the host of a URL or of an endpoint without a scheme.

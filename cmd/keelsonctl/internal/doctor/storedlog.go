@@ -5,17 +5,21 @@ package doctor
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"strconv"
 	"time"
 
 	"k8s.io/apimachinery/pkg/util/duration"
+
+	"keelson.io/keelson/metrics"
 )
 
 const (
-	storedLogCheck = "stored-log"
-	logMetric      = "keelson_snapshot_log_"
-	listPeriods    = "keelsonctl snapshot ls PLACE lists the periods."
+	storedLogCheck     = "stored-log"
+	secondClusterCheck = "second-cluster"
+	logMetric          = "keelson_snapshot_log_"
+	listPeriods        = "keelsonctl snapshot ls PLACE lists the periods."
 )
 
 // examineStoredLog judges the log that the leader stores beside the snapshots, by the metrics of the members.
@@ -31,7 +35,7 @@ func examineStoredLog(members []*patient, now time.Time) (found []finding) {
 	for _, p := range members {
 		switch {
 		case ships(p) && p.Role == roleLeader:
-			found = append(append(found, logAge(p, complete, now)), logPeriods(p)...)
+			found = slices.Concat(found, []finding{logAge(p, complete, now)}, logPeriods(p), otherTimelines(p, now))
 		case !ships(p) && (p.metrics != nil || p.Server == "etcd"):
 			f := finding{levelWarning, storedLogCheck, p.Name, "does not store the log while it leads",
 				"Run all members as keelson, with the same --snapshot-log-interval."}
@@ -62,7 +66,7 @@ func logAge(p *patient, complete float64, now time.Time) finding {
 	}
 	age := max(now.Sub(time.Unix(int64(complete), 0)), 0)
 	// The slack is for the clocks of two machines, and for the time that doctor takes.
-	usual := 30*time.Second + 3*time.Duration(p.metrics.value(logMetric+"interval_seconds")*float64(time.Second))
+	usual := 30*time.Second + 3*logInterval(p)
 	if age <= usual {
 		return finding{levelOK, storedLogCheck, p.Name, "all writes up to " + duration.HumanDuration(age) + " ago are stored", ""}
 	}
@@ -88,10 +92,37 @@ func logPeriods(p *patient) (found []finding) {
 				"Only snapshots can be restored in it. " + listPeriods})
 		}
 	}
-	if n := p.metrics.value(logMetric + "other_timelines"); n > 0 {
-		found = append(found, finding{levelWarning, storedLogCheck, p.Name, fmt.Sprintf("the place has the logs of other timelines (%.0f), with their Secrets", n),
-			"The log from before a restore goes by itself, after --snapshot-log-retention. " + listPeriods +
-				" snapshot prune --drop-log is only for a timeline that nobody needs: its moments are then lost."})
-	}
 	return found
+}
+
+// otherTimelines tells a second cluster that writes from one that has stopped, and both from a predecessor.
+func otherTimelines(p *patient, now time.Time) (found []finding) {
+	rivals := p.metrics.by(logMetric+"rival_timestamp_seconds", "timeline")
+	for _, id := range slices.Sorted(maps.Keys(rivals)) {
+		age := max(now.Sub(time.Unix(int64(rivals[id]), 0)), 0)
+		stored := fmt.Sprintf("the timeline %s has stored its log in this cluster's backup location %s ago", plain(id), duration.HumanDuration(age))
+		if age < metrics.RivalWritesWithin(logInterval(p)) {
+			found = append(found, finding{levelError, secondClusterCheck, "", "two clusters accept writes: " + stored,
+				"Stop the wrong cluster. If both are meant to run, give one a backup location of its own. " +
+					"The members of both are named by: keelsonctl snapshot ls PLACE"})
+			continue
+		}
+		found = append(found, finding{levelWarning, storedLogCheck, p.Name, `a restore of "latest" is refused, or takes another cluster: ` + stored,
+			"If nobody needs its writes, run: keelsonctl snapshot prune PLACE --drop-log " + plain(id) +
+				" (if it is of another store, also move its snapshots away). Until then, restore with --timeline. " + listPeriods})
+	}
+	n := p.metrics.value(logMetric + "other_timelines")
+	if n == 0 || len(found) > 0 {
+		return found
+	}
+	f := finding{levelOK, storedLogCheck, p.Name, fmt.Sprintf("the place has the logs of other timelines (%.0f), with their Secrets", n),
+		"The log from before a restore goes by itself, after --snapshot-log-retention."}
+	if p.metrics[logMetric+"rivals"] == nil { // its release does not tell which kind they are
+		f.Level, f.Do = levelWarning, f.Do+" "+listPeriods+" snapshot prune --drop-log is only for a timeline that nobody needs: its moments are then lost."
+	}
+	return []finding{f}
+}
+
+func logInterval(p *patient) time.Duration {
+	return time.Duration(p.metrics.value(logMetric+"interval_seconds") * float64(time.Second))
 }

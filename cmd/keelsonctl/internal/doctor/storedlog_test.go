@@ -38,6 +38,11 @@ func TestExamineStoredLog(t *testing.T) {
 			m.Periods.WithLabelValues(labels...).Set(float64(60 * i))
 		}
 	})
+	rival := func(age time.Duration) *patient {
+		return leader(func(m *shipping) { m.RivalWrites.WithLabelValues("8f").Set(float64(now.Add(-age).Unix())) })
+	}
+	earlierRelease := leader(func(m *shipping) { m.OtherTimelines.Set(1) })
+	delete(earlierRelease.metrics, logMetric+"rivals")
 	for _, test := range []struct {
 		members []*patient
 		level   level
@@ -49,7 +54,11 @@ func TestExamineStoredLog(t *testing.T) {
 		{[]*patient{leader(func(m *shipping) { m.Complete.Sub(600) })}, levelError, "late"},
 		{[]*patient{leader(func(m *shipping) { m.Forks.Inc() })}, levelError, "fork"},
 		{[]*patient{leader(func(m *shipping) { m.Gaps.Inc() })}, levelWarning, "gaps"},
-		{[]*patient{leader(func(m *shipping) { m.OtherTimelines.Set(1) })}, levelWarning, "other timelines"},
+		{[]*patient{leader(func(m *shipping) { m.OtherTimelines.Set(1) })}, levelOK, "other timelines"},
+		{[]*patient{earlierRelease}, levelWarning, "other timelines"},
+		{[]*patient{rival(time.Minute)}, levelError, "two clusters accept writes: the timeline 8f"},
+		{[]*patient{rival(-time.Hour)}, levelError, "two clusters accept writes"},
+		{[]*patient{rival(time.Hour)}, levelWarning, `"latest" is refused`},
 		{[]*patient{twoPeriods}, levelWarning, "gap from 1970-01-01T00:01:00Z to 1970-01-01T00:02:00Z"},
 		{[]*patient{twoPeriods}, levelOK, "from 1970-01-01T00:02:00Z to 1970-01-01T00:03:00Z can be restored"},
 		{[]*patient{twoPeriods, {Role: roleFollower, Server: "etcd"}}, levelWarning, "does not store"},

@@ -1,0 +1,137 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package doctor
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/dustin/go-humanize/english"
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+
+	"keelson.io/keelson/internal/start"
+)
+
+const initialCheck = "initial-cluster"
+
+// initialCluster returns the peer URLs in a member's --initial-cluster by name. Only a member with --auto-join tells
+// them: for the others, the list means nothing after the first start.
+func (p *patient) initialCluster() map[string][]string {
+	urls := map[string][]string{}
+	for _, series := range p.metrics["keelson_auto_join_initial_member"].GetMetric() {
+		name := plain(labelOf(series, "name"))
+		urls[name] = append(urls[name], plain(labelOf(series, "peer_url")))
+	}
+	return urls
+}
+
+// absentee is a name in --initial-cluster that the cluster lacks.
+type absentee struct {
+	name     string
+	urls     []string
+	listedBy []string
+	said     *start.Process
+}
+
+// absentees returns them in the order of their names. A member that has not started is known only by its URL.
+func absentees(members []*patient) []*absentee {
+	all := map[string]*absentee{}
+	for _, p := range members {
+		for name, urls := range p.initialCluster() {
+			if slices.ContainsFunc(members, func(m *patient) bool { return m.Name == name || overlap(m.peerURLs, urls) }) {
+				continue
+			}
+			if all[name] == nil {
+				all[name] = &absentee{name: name, urls: urls}
+			}
+			all[name].listedBy = append(all[name].listedBy, p.Name)
+		}
+	}
+	return slices.SortedFunc(maps.Values(all), func(a, b *absentee) int { return strings.Compare(a.name, b.name) })
+}
+
+func overlap(a, b []string) bool {
+	return slices.ContainsFunc(a, func(url string) bool { return slices.Contains(b, url) })
+}
+
+// checkInitialCluster compares the members with their --initial-cluster, and asks those that are missing.
+func (c *clinic) checkInitialCluster(ctx context.Context, clusterID uint64) {
+	missing := absentees(c.Members)
+	stale := make([][]finding, len(c.Members))
+	c.each(len(missing)+len(c.Members), func(i int) {
+		if i < len(c.Members) {
+			stale[i] = c.checkPeerURLs(ctx, c.Members[i])
+		} else {
+			a := missing[i-len(c.Members)]
+			a.said = c.askPeerPort(ctx, a.urls)
+		}
+	})
+	c.add(slices.Concat(stale...)...)
+	if len(missing) > 0 {
+		c.add(missingFinding(missing, len(c.Members)))
+	}
+	for _, a := range missing {
+		if a.said == nil || plain(a.said.Name) != a.name { // another server may have got the address
+			continue
+		}
+		told := slices.ContainsFunc(c.Findings, func(f finding) bool { return f.Check == startCheck && f.Of == a.name })
+		if reason := reasonOf(a.said); reason != nil && !told {
+			c.add(waitFinding(a.name, reason))
+		} else if c.servesApart(ctx, a.said, clusterID) {
+			c.add(finding{levelError, secondClusterCheck, a.name,
+				fmt.Sprintf("accepts writes at %s in another cluster, at revision %d", strings.Join(a.urls, ","), a.said.Revision),
+				"Stop the wrong cluster, move the data directories of its members away, and start them again: they then join. " +
+					"If both clusters are meant to run, remove " + a.name + " from --initial-cluster."})
+		}
+	}
+}
+
+// missingFinding counts the names that are no members. After a scale-down, the list is at fault, so it is no error.
+func missingFinding(missing []*absentee, members int) finding {
+	var names, listedBy []string
+	for _, a := range missing {
+		names, listedBy = append(names, a.name), append(listedBy, a.listedBy...)
+	}
+	slices.Sort(listedBy)
+	return finding{levelWarning, initialCheck, "",
+		fmt.Sprintf("the cluster has %s, and lacks %d of --initial-cluster: %s", english.Plural(members, "member", ""), len(missing), strings.Join(names, ", ")),
+		"Start what is missing with an empty data directory: it then joins. If a member is gone for good, remove it from --initial-cluster of " +
+			strings.Join(slices.Compact(listedBy), ", ") + ". That counts from the next restart."}
+}
+
+// servesApart says whether a process that was no member has a leader in another cluster. A recovery keeps the id of the
+// cluster, so with the same id only a second list tells that from a member that has just joined.
+func (c *clinic) servesApart(ctx context.Context, p *start.Process, clusterID uint64) bool {
+	if !p.Serves || p.ClusterID.IsClone() {
+		return false
+	}
+	if uint64(p.ClusterID) != clusterID {
+		return true
+	}
+	list, err := c.listMembers(ctx)
+	return err == nil && !slices.ContainsFunc(list.Members, func(m *pb.Member) bool { return m.ID == uint64(p.MemberID) })
+}
+
+// checkPeerURLs looks for a member that the cluster lists at an address that it has left. For a member that does not
+// answer, the flags of the others tell the new one.
+func (c *clinic) checkPeerURLs(ctx context.Context, p *patient) []finding {
+	urls := p.initialCluster()[p.Name]
+	for _, other := range c.Members {
+		if urls == nil && p.status == nil {
+			urls = other.initialCluster()[p.Name]
+		}
+	}
+	if urls == nil || overlap(urls, p.peerURLs) {
+		return nil
+	}
+	if said := c.askPeerPort(ctx, p.peerURLs); said != nil && plain(said.Name) == p.Name { // two names of one machine
+		return nil
+	}
+	listed, flagged := strings.Join(p.peerURLs, ","), strings.Join(urls, ",")
+	return []finding{{levelWarning, "peer URL", p.Name, fmt.Sprintf("the cluster lists it at %s, but --initial-cluster has %s", listed, flagged),
+		fmt.Sprintf("Run: etcdctl member update %s --peer-urls %s (or, if it has not moved, correct --initial-cluster).", p.ID, flagged)}}
+}

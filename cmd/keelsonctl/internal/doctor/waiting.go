@@ -1,0 +1,164 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package doctor
+
+import (
+	"context"
+	"net"
+	"net/http"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"keelson.io/keelson/cmd/keelsonctl/internal/cli"
+	"keelson.io/keelson/etcdapi/peerapi"
+	"keelson.io/keelson/internal/start"
+)
+
+// A member that waits at its start speaks no gRPC, and tells its reason over HTTP.
+
+const startCheck = "start"
+
+const (
+	// headStart is the time in which a healthy member answers by gRPC. It then gets no second question.
+	headStart = 500 * time.Millisecond
+	// lastWord is the time for the reason, after gRPC has failed at once.
+	lastWord = time.Second
+)
+
+// askStart returns what the server at a URL or an endpoint says of its start, or nil.
+func askStart(ctx context.Context, env *cli.Env, endpoint string) *start.Process {
+	config, err := env.Connection.ClientTLS()
+	if err != nil {
+		return nil // the connection by gRPC reports it
+	}
+	transport := &http.Transport{TLSClientConfig: config, DisableKeepAlives: true}
+	scheme, address, found := strings.Cut(endpoint, "://")
+	switch {
+	case !found && config != nil:
+		scheme, address = "https", endpoint
+	case !found:
+		scheme, address = "http", endpoint
+	case scheme == "unix" || scheme == "unixs":
+		socket := address
+		transport.DialContext = func(ctx context.Context, _, _ string) (net.Conn, error) {
+			return new(net.Dialer).DialContext(ctx, "unix", socket)
+		}
+		scheme, address = strings.Replace(scheme, "unix", "http", 1), "localhost"
+	}
+	p, err := start.Ask(ctx, peerapi.NewClient(transport), scheme+"://"+strings.TrimSuffix(address, "/"))
+	if err != nil || p.Phase == "" {
+		return nil
+	}
+	return &p
+}
+
+// askPeerPort is askStart for the first of some peer URLs that answers. The port may accept only members' certificates.
+func (c *clinic) askPeerPort(ctx context.Context, urls []string) *start.Process {
+	ctx, cancel := context.WithTimeout(ctx, c.Connection.DialTimeout)
+	defer cancel()
+	for _, url := range urls {
+		if p := askStart(ctx, c.Env, url); p != nil {
+			return p
+		}
+	}
+	return nil
+}
+
+// orWhy makes a call by gRPC. If that fails, it returns what each of the endpoints says of its start, or nil for it.
+// The questions run beside a slow call, so a dead endpoint costs its time limit once.
+func orWhy(ctx context.Context, env *cli.Env, endpoints []string, call func() error) ([]*start.Process, error) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	said := make([]*start.Process, len(endpoints))
+	var asking sync.WaitGroup
+	ask := sync.OnceFunc(func() {
+		for i, endpoint := range endpoints {
+			asking.Go(func() { said[i] = askStart(ctx, env, endpoint) })
+		}
+	})
+	began := time.Now()
+	defer time.AfterFunc(headStart, ask).Stop()
+	err := call()
+	if err == nil {
+		return nil, nil
+	}
+	ask()
+	defer time.AfterFunc(min(lastWord, headStart+lastWord-time.Since(began)), cancel).Stop()
+	asking.Wait()
+	return said, err
+}
+
+// reasonOf returns why a process does not serve yet, as plain text. It is nil for one that is silent, or has started.
+func reasonOf(p *start.Process) *start.Reason {
+	switch {
+	case p == nil || p.Phase == start.Started:
+		return nil
+	case p.Reason == nil:
+		return &start.Reason{What: "is starting", Cure: "Run doctor again in a moment."}
+	}
+	return &start.Reason{What: plain(p.Reason.What), Why: plain(p.Reason.Why), Cure: plain(p.Reason.Cure)}
+}
+
+// plain returns a server's text as one line that can't steer a terminal, also in JSON.
+func plain(text string) string { return cli.Printable(strings.Join(strings.Fields(text), " ")) }
+
+// hear takes what the process at a patient's address has said, unless that is another member.
+func (p *patient) hear(said *start.Process) {
+	reason := reasonOf(said)
+	if reason == nil {
+		return
+	}
+	if p.Name == "" || p.Name == unstarted {
+		p.Name = plain(said.Name)
+	}
+	if p.Name == plain(said.Name) {
+		p.Waits = reason
+	}
+}
+
+// waitFinding tells why a member waits. Without a cure, the cause has the advice.
+func waitFinding(name string, r *start.Reason) finding {
+	f := finding{levelError, startCheck, name, r.What, r.Cure}
+	if r.Why != "" {
+		f.Text += ": " + r.Why
+	}
+	return f
+}
+
+// connect returns a client of --endpoints. If none of them serves and one waits, it returns neither a client nor an
+// error, and the examination has what each one says.
+func (a *app) connect(ctx context.Context, e *examination) (client *clientv3.Client, err error) {
+	endpoints := slices.Clone(a.Connection.Endpoints)
+	said, err := orWhy(ctx, a.Env, endpoints, func() (err error) {
+		client, err = a.Connection.Connect(ctx)
+		return err
+	})
+	// A refused user or password is no fault of the endpoints, and one of them serves.
+	failures, ofEndpoints := err.(interface{ Unwrap() []error })
+	waits := slices.ContainsFunc(said, func(p *start.Process) bool { return reasonOf(p) != nil })
+	if !waits || !ofEndpoints || len(failures.Unwrap()) != len(endpoints) {
+		return client, err
+	}
+	for i, endpoint := range endpoints {
+		p := &patient{Endpoint: endpoint, Role: roleDown}
+		p.hear(said[i])
+		switch {
+		case !p.waits():
+			e.add(finding{Level: levelError, Check: "cluster", Text: failures.Unwrap()[i].Error()})
+		case !slices.ContainsFunc(e.Members, p.waitsLike):
+			e.Members = append(e.Members, p)
+			e.add(waitFinding(p.Name, p.Waits))
+		}
+	}
+	return nil, nil
+}
+
+func (p *patient) waits() bool { return p.Waits != nil }
+
+// waitsLike says whether another address has led to the same member that waits.
+func (p *patient) waitsLike(other *patient) bool { return other.waits() && other.Name == p.Name }
