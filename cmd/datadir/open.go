@@ -44,6 +44,8 @@ type Stopped struct {
 	scratch scratch
 	copied  bool
 	named   bool // see OpenStoppedStore
+
+	minLeaseTTL int64 // for Replay; 0 is the default
 }
 
 // OpenStopped opens the current store of a member for reading. It works on a read-only disk. keelson can't start before
@@ -239,7 +241,7 @@ func (s *Stopped) Replay(ctx context.Context, users sqlstore.Authority) (left in
 			cancel(err) // a member would wait for space on the disk
 		}
 	}}
-	store, err := sqlstore.Open(ctx, sqlstore.Options{DB: db, History: past.KeepAll, Authority: users, NoCompaction: true})
+	store, err := sqlstore.Open(ctx, sqlstore.Options{DB: db, History: past.KeepAll, Authority: users, NoCompaction: true, MinLeaseTTL: s.minLeaseTTL})
 	if err != nil {
 		return 0, err
 	}

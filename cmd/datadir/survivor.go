@@ -55,6 +55,8 @@ type Survivor struct {
 	// The caller sets both before Check. A member that is behind gets a raised revision even if it is the only one.
 	Highest int64
 	Behind  bool
+	// MinLeaseTTL is the cluster's sqlstore.Options.MinLeaseTTL, if the caller knows it.
+	MinLeaseTTL int64
 
 	stopped *Stopped
 	users   sqlstore.Authority
@@ -204,6 +206,7 @@ func (s *Survivor) build(ctx context.Context, removals []*raftpb.Entry, c *Conti
 	stopped, last := s.stopped, removals[len(removals)-1]
 	stopped.Entries = slices.Concat(stopped.Entries, removals)
 	stopped.log.HardState.Commit = new(last.GetIndex())
+	stopped.minLeaseTTL = s.MinLeaseTTL
 	if _, err := stopped.Replay(ctx, s.users); err != nil {
 		return nil, err
 	}

@@ -27,7 +27,7 @@ func (m *Member) Admit(ctx context.Context, id Identity, store *sqlstore.Store) 
 	data := &Data{Process: Process{Name: m.Cluster.Name, ClusterID: archive.ID(id.ClusterID), MemberID: archive.ID(id.MemberID)}}
 	if id.HasLog && m.Careful() {
 		// A log that can't be read is left to the log itself, which knows what is damage.
-		if read, err := ReadData(&m.Settings, disk.Identity{ClusterID: id.ClusterID, MemberID: id.MemberID}, store); err == nil {
+		if read, err := ReadData(&m.Settings, disk.Identity{ClusterID: id.ClusterID, MemberID: id.MemberID}, store, m.Clock.Now()); err == nil {
 			data = read
 			if err := m.awaitTurn(ctx, data, m.peersOf(store, id.MemberID)); err != nil {
 				return err

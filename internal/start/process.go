@@ -71,7 +71,7 @@ type Data struct {
 }
 
 // ReadData describes a member whose store is open, and whose log is not.
-func ReadData(s *Settings, id disk.Identity, store *sqlstore.Store) (*Data, error) {
+func ReadData(s *Settings, id disk.Identity, store *sqlstore.Store, now time.Time) (*Data, error) {
 	extent, err := disk.ReadExtent(s.Dir.WAL, ^uint64(0))
 	if err != nil {
 		return nil, err
@@ -79,9 +79,13 @@ func ReadData(s *Settings, id disk.Identity, store *sqlstore.Store) (*Data, erro
 	d := &Data{Process: Process{Name: s.Cluster.Name, ClusterID: archive.ID(id.ClusterID), MemberID: archive.ID(id.MemberID), Index: extent.Last}}
 	d.describe(store)
 	d.Since, d.Served = readServed(s.Dir)
+	if d.Served.After(now.Add(servedEvery)) { // a clock that was ahead proves nothing
+		d.Served = time.Time{}
+	}
 	timeline, _ := store.Timeline()
 	d.Stored = catalog.MemberOf(d.ClusterID, d.MemberID, timeline, store.Descent())
-	d.Stored.Index, d.Stored.Revision = d.Index, d.Revision
+	d.Stored.Index = d.Index
+	d.Stored.Applied, _, d.Stored.Revision = store.Position()
 	return d, nil
 }
 

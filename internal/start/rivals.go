@@ -64,7 +64,7 @@ func (f *Facts) amongRivals(served time.Time) (d Decision, waits bool) {
 		}
 		where := fmt.Sprintf("%q at %s", p.Name, p.url)
 		switch serves := p.mayServe(f.Peers); {
-		case serves && p.Revision < me.Revision && me.Served.IsZero():
+		case serves && p.Revision < me.Revision && me.Since.IsZero():
 			return Decision{Do: Wait, Yields: true, Reason: Reason{
 				What: waitingToStart, Why: fmt.Sprintf("the cluster that this member is to replace still runs: %s is of the cluster %s", where, p.ClusterID),
 				Cure: "Stop the members of that cluster, move their data directories away, and restart this member. " + overruleBy(id),
@@ -85,19 +85,15 @@ func (f *Facts) afterSuccessor(served time.Time) (d Decision, waits bool) {
 	if m.ClusterID.IsClone() {
 		return d, false
 	}
-	own := c.Timeline(c.Own(m))
 	for _, t := range c.Successors(m) {
-		id, began := t.Cluster(), t.Began()
+		id := t.Cluster()
 		if id == m.ClusterID {
 			id = t.ID
 		}
-		if own != nil && began.Before(own.End().Time.Add(-time.Second)) { // it began after that file, so a clock was wrong
-			began = time.Time{}
-		}
-		if keptRunning(served, began) || f.Settings.overrules(id) {
+		if keptRunning(served, t.Began()) || f.Settings.overrules(id) {
 			continue
 		}
-		why := fmt.Sprintf("another cluster has taken the place of this one: %s has the backups of %s, since %s", c.Place, t, catalog.ShowTime(t.Began()))
+		why := fmt.Sprintf("another cluster has taken the place of this one: %s has the backups of %s, up to %s", c.Place, t, catalog.ShowTime(t.End().Time))
 		return Decision{Do: Wait, Yields: true, Reason: Reason{What: waitingToStart, Why: why, Cure: f.Settings.joinOrOverrule(id)}}, true
 	}
 	return d, false

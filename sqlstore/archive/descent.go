@@ -33,15 +33,17 @@ type Descent struct {
 	Timeline  ID `json:"timeline,omitzero"`
 	// Parent is the state from which the store was made, as far as that is known.
 	Parent Parent `json:"parent,omitzero"`
+	// Root is the first timeline that the store has grown out of, or 0. It outlasts the backups of the parent.
+	Root ID `json:"root,omitzero"`
 	// Revision is the one at which the store was made to continue.
 	Revision int64 `json:"revision,omitempty"`
 	// Ends has the last stored entry of each timeline that this one took over from, as its first leader found it. A
 	// timeline that goes beyond that entry has run beside this one. No clock is needed to see that.
 	Ends map[ID]uint64 `json:"ends,omitempty"`
-	// Began is the time at which its first leader began the timeline.
+	// Began is the time at which its first leader began the timeline. It is zero if the location had a later time.
 	Began time.Time `json:"began,omitzero"`
-	// Known has the timelines that the location had when a command made the store, until the store has its own. Any
-	// other one has begun in the meantime.
+	// Known has the timelines that the location had when a command made the store, and from the store's first leader
+	// on those that it had then. Any other one has begun later.
 	Known []ID `json:"known,omitempty"`
 }
 

@@ -11,13 +11,11 @@ import (
 	"os"
 	"sync"
 	"sync/atomic"
-	"testing/synctest"
 	"time"
 
 	"github.com/jonboulle/clockwork"
 	"github.com/prometheus/client_golang/prometheus"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
-	"go.etcd.io/raft/v3"
 	"go.uber.org/zap"
 	"google.golang.org/protobuf/proto"
 
@@ -49,67 +47,65 @@ func (c *wallClock) Now() time.Time                  { return time.Now().Add(tim
 func (c *wallClock) Since(t time.Time) time.Duration { return c.Now().Sub(t) }
 func (c *wallClock) Until(t time.Time) time.Duration { return t.Sub(c.Now()) }
 
-// cluster is one member, and the ledger of its clients.
+// cluster is one member, and the ledger of its clients. A recovery makes a new one with the same ids.
 type cluster struct {
 	*life
+	*machine
 	ledger
-	name  string
-	id    archive.ID
-	dir   datadir.Dir
-	clock *wallClock
-	store *sqlstore.Store // nil after the end
-	log   *raftlog.Log
-	// link leads to the backup location, or during an outage to a plain file.
-	link       string
+	name string
+	// cause says what has made it, and first is the store with which it must begin.
+	cause      string
+	first      state
+	id, member archive.ID
+	dir        datadir.Dir
+	process    *process
+	store      *sqlstore.Store // nil unless it runs
+	log        *raftlog.Log
+	leave      func()
 	stopLeader func()
 	timeline   archive.ID // 0 until it has one
-	// dropped says that a person has removed its log.
-	dropped bool
+	older      *remnant   // an image of its disk, or nil
+	// dropped says that a person has removed its log, and beganLate that its clock was behind at its first start.
+	dropped, beganLate bool
 }
 
-// founding returns a new cluster of one member, which no peer can reach.
-func (l *life) founding() datadir.Founding {
-	return datadir.Founding{
-		Identity: disk.Identity{ClusterID: l.random.Uint64(), MemberID: 1},
-		Founders: []raft.Peer{{ID: 1, Context: []byte(`{"id":1,"name":"m","peerURLs":["http://localhost:0"]}`)}},
-	}
-}
-
-// open opens a member as cmd/keelson does, and compares its store with a state. It stores no backups before lead.
-func (l *life) open(dir datadir.Dir, f datadir.Founding, want state) *cluster {
-	c := &cluster{
-		life: l, name: fmt.Sprint("c", len(l.clusters)), id: archive.ID(f.ClusterID), dir: dir, link: l.path("link"),
-		clock: &wallClock{Clock: clockwork.NewRealClock()},
-	}
-	l.clusters = append(l.clusters, c)
-	l.check(os.MkdirAll(dir.Data, 0o700))
-	l.check(dir.Prepare(l.ctx, l.now, zap.NewNop()))
-	var err error
-	c.store, err = sqlstore.Open(l.ctx, sqlstore.Options{DB: dir.StoreOptions(l.now, zap.NewNop()), MinLeaseTTL: minTTL, CacheBytes: 1 << 20})
+// founding returns a new cluster of one machine.
+func (l *life) founding(m *machine) datadir.Founding {
+	id, err := m.flags(nil).Identity(l.ctx)
 	l.check(err)
-	c.log, err = raftlog.Open(raftlog.Options{
-		DataDir: dir.Data, MemberID: f.MemberID, ClusterID: f.ClusterID, Peers: f.Founders, TickInterval: 10 * time.Second,
-	}, replica.New(c.store, replica.Options{Clock: l.now, Logger: zap.NewNop()}))
-	l.check(err)
-	l.check(c.log.ReadIndex(l.ctx))
-	if diff := l.read(c.store).differs(want); diff != "" {
-		l.t.Fatalf("rule 1: %s begins with another store: %s", c.name, diff)
-	}
-	c.ledger = ledger{{state: want, revision: c.store.Revision(), time: time.Now()}}
-	c.connect(true)
-	return c
+	return datadir.Founding{Identity: disk.Identity{ClusterID: id.ClusterID, MemberID: id.MemberID}, Founders: id.Peers}
 }
 
-// connect begins or ends an outage of the location.
-func (c *cluster) connect(up bool) {
-	synctest.Wait()
-	target := c.location
-	if !up {
-		target = c.plainFile
-	}
-	c.check(os.Symlink(target, c.link+".new"))
-	c.check(os.Rename(c.link+".new", c.link))
+func (l *life) newCluster(cause string, m *machine, dir datadir.Dir, first state) *cluster {
+	l.made++
+	return &cluster{life: l, machine: m, name: fmt.Sprint("c", l.made-1), cause: cause, first: first, dir: dir}
 }
+
+// start opens a member that has no reason to wait, and compares its store with the ledger. It stores no backups before
+// lead.
+func (c *cluster) start() {
+	p := c.boot(c.machine, c.dir)
+	if !p.starts() || p.waited.Load() {
+		c.t.Fatalf("rule 5: %s is kept from starting: %+v\n%s", c.name, p.reason(), c.look())
+	}
+	log, err := raftlog.Open(raftlog.Options{
+		DataDir: c.dir.Data, MemberID: p.id.MemberID, ClusterID: p.id.ClusterID, Peers: p.id.Peers, TickInterval: 10 * time.Second,
+	}, replica.New(p.store, replica.Options{Clock: c.now, Logger: zap.NewNop()}))
+	c.check(err)
+	c.process, c.store, c.log, c.id, c.member = p, p.store, log, archive.ID(p.id.ClusterID), archive.ID(p.id.MemberID)
+	if c.ledger == nil {
+		c.ledger = ledger{{state: c.first, revision: c.store.Revision(), time: time.Now()}}
+		c.clusters, c.beganLate = append(c.clusters, c), c.clock.offset.Load() < 0
+	}
+	err = log.ReadIndex(c.ctx)
+	_, c.leave = p.Attend(nil, nil, func() bool { return log.Leader() != 0 })
+	c.check(err)
+	if diff := c.read(c.store).differs(c.last().state); diff != "" {
+		c.t.Fatalf("rule 1: %s begins with another store: %s", c.name, diff)
+	}
+}
+
+func (c *cluster) connect(up bool) { c.setLink(c.machine, up) }
 
 // lead starts a shipper and a schedule that know nothing, as those of a new leader. The schedule begins after a
 // delay, which stands for the time that a snapshot of a large store takes.
@@ -124,7 +120,8 @@ func (c *cluster) lead(delay time.Duration) {
 	options := schedule.Options{
 		Log: shipper, LogRetention: shipper.Retention, Clock: c.clock, Logger: logger,
 		Metrics: metrics.NewSnapshots(registry, archive.Reasons), Times: c.times, Location: location, Format: c.format,
-		Policy: c.policy, Origin: archive.Origin{ClusterID: c.id, MemberID: 1, KeelsonVersion: "1", Flags: flags},
+		Policy:  c.policy,
+		Origin:  archive.Origin{ClusterID: c.id, MemberID: c.member, KeelsonVersion: "1", Flags: flags, LogInterval: c.interval},
 		TempDir: c.dir.Snap(), FreeBytes: func() (uint64, error) { return 1 << 40, nil }, Store: c.store,
 		CatchUp: c.log.ReadIndex, Leads: func() bool { return c.log.Status().Lead }, LeaderChanged: c.log.LeaderChanged,
 	}
@@ -156,13 +153,11 @@ func (c *cluster) stop(killed bool) {
 		}
 		c.stopLeader()
 	}
-	var err error
 	c.noteTimeline()
-	if c.log != nil {
-		err = c.log.Stop(c.ctx)
-	}
-	err = errors.Join(err, c.store.Close(c.ctx))
-	c.store = nil
+	c.leave()
+	err := c.log.Stop(c.ctx)
+	c.store, c.stopLeader = nil, nil
+	c.process.end()
 	c.check(err)
 }
 
@@ -202,7 +197,7 @@ func (c *cluster) save(format archive.Format) {
 	data, err := io.ReadAll(s.Body)
 	path := c.path("saved")
 	c.check(errors.Join(err, s.Body.Close(), os.WriteFile(path, data, 0o600)))
-	_, err = archive.Save(c.ctx, c.place, path, archive.Origin{Time: time.Now(), ClusterID: c.id, MemberID: 1})
+	_, err = archive.Save(c.ctx, c.place, path, archive.Origin{Time: time.Now(), ClusterID: c.id, MemberID: c.member})
 	c.check(err)
 }
 

@@ -3,15 +3,18 @@
 
 // Package backups is the oracle of the backups. It has only tests.
 //
-// A seed draws the life of a cluster and its backup location (steps_test.go). A cluster is one real member with the
-// real shipper and schedule (cluster_test.go), in a bubble of testing/synctest, so minutes cost no time. A ledger of
-// the acknowledged writes, which shares no code with the store (ledger_test.go), judges each step (judge_test.go):
+// A seed draws the life of a cluster and its backup location (steps_test.go), with lost and reverted disks and old
+// members that return (starts_test.go). A cluster is one real member with the real start (machine_test.go), shipper and
+// schedule (cluster_test.go), in a bubble of testing/synctest, so minutes cost no time. A ledger of the acknowledged
+// writes, which shares no code with the store (ledger_test.go), judges each step (judge_test.go):
 //
 //  1. Every moment that is listed restores, to exactly the ledger's keys, values and leases. A time is exact, or is
 //     refused because of a clock. "latest" is production's, and needs no id unless the history has forked.
 //  2. A restore that succeeds names all stored writes that it leaves out.
 //  3. No revision that a client has seen is given to another write.
 //  4. A moment that could be restored stays so for the retention.
+//  5. Of two clusters that can see each other or one location, at most one begins to accept writes, unless one is a
+//     clone or a copy beside a cluster that runs. Production is never kept from a restart.
 //
 // Each step plans several moments, and some steps build them.
 //

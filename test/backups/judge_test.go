@@ -79,14 +79,15 @@ func (l *life) owner(id archive.ID) *cluster {
 	return l.find(func(c *cluster) bool { return c.timeline == id })
 }
 
+// maker returns the cluster of a snapshot. A recovery keeps the id, and raises the revision.
 func (l *life) maker(m *archive.Manifest) *cluster {
-	return l.find(func(c *cluster) bool { return c.id == m.ClusterID })
+	return l.find(func(c *cluster) bool { return c.id == m.ClusterID && m.Revision <= c.last().revision })
 }
 
 // stored returns the last entry of a cluster of which the location has a trace, or 0.
 func (v *view) stored(c *cluster) (index uint64) {
 	for _, m := range v.Snapshots {
-		if m.ClusterID == c.id {
+		if v.maker(m) == c {
 			index = max(index, m.RaftIndex)
 		}
 	}
@@ -155,7 +156,7 @@ func (v *view) judgeKept() {
 			})
 			// A timeline without a file is listed by its snapshots alone, once another one has followed.
 			listed = listed || r.listed && slices.ContainsFunc(v.Snapshots, func(m *archive.Manifest) bool {
-				return m.ClusterID == c.id && c.at(m.RaftIndex) == r
+				return v.maker(m) == c && c.at(m.RaftIndex) == r
 			})
 			switch age := time.Since(r.time); {
 			case !r.listed || c.dropped:
@@ -284,7 +285,7 @@ func (v *view) ask(q *question) bool {
 }
 
 func (v *view) hasSnapshot(c *cluster) bool {
-	return slices.ContainsFunc(v.Snapshots, func(m *archive.Manifest) bool { return m.ClusterID == c.id })
+	return slices.ContainsFunc(v.Snapshots, func(m *archive.Manifest) bool { return v.maker(m) == c })
 }
 
 // judgeLeftOut is rule 2. Later writes are those of the moment's cluster, and of each production after it.

@@ -37,7 +37,7 @@ var (
 
 const (
 	defaultSeeds = 50
-	stepsPerLife = 12
+	stepsPerLife = 13
 )
 
 // events must each happen in the default seeds, beside all steps. An oracle that never gets there proves nothing.
@@ -47,6 +47,12 @@ var events = []string{
 	"built entry", "built revision", "built time", "built latest", "built snapshot", "replay from a saved snapshot",
 	"left out writes", "left out a later cluster", "restore of a restore", "promoted",
 	"wrong clock after a restore", "stale --above", "refused for a log without a snapshot",
+	"restart after a kill", "restart without the location", "restart beside a clone", "restart beside a copy",
+	"restart after a copy has stored", "idle restart after a copy has stored", "copy stopped by a peer",
+	"stopped old directory", "stopped older disk", "stopped second restore", "stopped by a peer", "stopped after a restore",
+	"stopped after a promotion", "stopped after a recovery", "stopped generations later", "stopped in spite of a clock",
+	"return that nothing can stop", "overruled", "recover refused", "recovered", "lost disk with same names",
+	"lost disk with new names", "two restores at one moment", "refused beside a cluster that writes",
 }
 
 func TestOracle(t *testing.T) {
@@ -107,7 +113,7 @@ type life struct {
 	count  func(what string)
 
 	root, location, plainFile string
-	paths                     int
+	paths, made               int
 	place                     archive.Place
 
 	interval, retention time.Duration
@@ -115,7 +121,10 @@ type life struct {
 	policy              archive.Policy
 	format              archive.Format
 
-	clusters []*cluster
+	machines  []*machine
+	processes []*process
+	remnants  []*remnant
+	clusters  []*cluster // those that have run
 	// line has the clusters that were production, in their order. seen is the last revision that clients have seen.
 	line    []*cluster
 	seen    int64
@@ -155,7 +164,9 @@ func (l *life) live() {
 	defer l.end()
 	// A bubble begins in the year 2000. Files have the true times, and must not be in the future.
 	l.pass(time.Until(time.Date(2100, 1, 1, 12, 0, 0, 0, time.UTC)) + l.upTo(time.Hour))
-	l.line = []*cluster{l.open(datadir.New(l.path("member"), ""), l.founding(), state{map[string]version{}, map[int64]int64{}})}
+	empty := state{map[string]version{}, map[int64]int64{}}
+	l.line = []*cluster{l.newCluster("a founding", l.newMachine(nil), datadir.New(l.path("member"), ""), empty)}
+	l.production().start()
 	l.production().lead(0)
 	l.production().work(5 * time.Second)
 	for range stepsPerLife {
@@ -165,6 +176,9 @@ func (l *life) live() {
 		s.run(l)
 		l.judge()
 	}
+	for _, r := range l.remnants {
+		l.comeBack(r)
+	}
 	l.count("life")
 }
 
@@ -173,6 +187,9 @@ func (l *life) end() {
 	l.stopStandby()
 	for _, c := range l.clusters {
 		c.stop(true)
+	}
+	for _, p := range l.processes {
+		p.end()
 	}
 	l.pass(time.Minute)
 }

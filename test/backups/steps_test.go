@@ -29,18 +29,25 @@ type step struct {
 }
 
 var steps = []step{
-	{"work", 16, func(l *life) { l.production().work(l.upTo(40 * time.Second)) }},
+	{"work", 13, func(l *life) { l.production().work(l.upTo(40 * time.Second)) }},
 	{"idle", 6, func(l *life) { l.pass(l.upTo(100 * time.Second)) }},
 	{"save", 4, (*life).saveByHand},
 	{"change of leader", 6, (*life).changeLeader},
 	{"outage", 4, (*life).outage},
 	{"wrong clock", 3, (*life).wrongClock},
 	{"trial", 4, (*life).trial},
-	{"disaster", 5, (*life).disaster},
+	{"disaster", 3, (*life).disaster},
 	{"clone", 1, func(l *life) { l.runBeside(true) }},
-	{"copy", 1, func(l *life) { l.runBeside(false) }},
-	{"fork", 1, (*life).fork},
+	{"copy", 2, func(l *life) { l.runBeside(false) }},
+	{"fork", 2, (*life).fork},
 	{"standby", 4, (*life).useStandby},
+	{"restart", 4, (*life).restart},
+	{"return", 2, (*life).returns},
+	{"long absence", 1, (*life).longAbsence},
+	{"reverted disk", 3, (*life).revert},
+	{"lost disk", 1, (*life).loseDisk},
+	{"two restores", 2, (*life).restoreTwice},
+	{"early promotion", 1, (*life).promoteEarly},
 }
 
 func (l *life) draw() step {
@@ -184,6 +191,9 @@ func (l *life) workAndSetClock() {
 	c := l.production()
 	c.work(l.upTo(25 * time.Second))
 	l.pass(l.upTo(2 * l.interval))
+	if l.oneIn(2) {
+		l.keepImage()
+	}
 	c.clock.offset.Store(0)
 	l.say("the clock is right")
 	if l.oneIn(2) {
@@ -196,34 +206,50 @@ func (l *life) workAndSetClock() {
 // disaster loses production, and goes on with a restore of any moment.
 func (l *life) disaster() {
 	l.lose()
+	l.replace()
+}
+
+func (l *life) replace() {
 	v := l.look()
 	q := v.drawPlanned()
-	l.succeed(l.restore(v, q, false))
+	l.succeed(l.restore(v, q, false, l.nextMachine()))
 	if len(l.line) > 2 && q.cluster != l.line[0] {
 		l.count("restore of a restore")
 	}
 }
 
 func (l *life) lose() {
-	l.production().stop(!l.oneIn(3))
+	c := l.production()
+	c.halt(!l.oneIn(3))
+	if c.older != nil {
+		l.remnants = append(l.remnants, c.older)
+	}
+	l.remnants = append(l.remnants, &remnant{"old directory", c.machine, c.dir, len(l.line), c.last()})
 	l.pass(l.upTo(pick(l, time.Second, 20*time.Second, 2*time.Minute)))
 }
 
 // succeed makes a cluster production. It may be lost again before it has stored anything.
 func (l *life) succeed(c *cluster) {
+	wrong := l.oneIn(5)
+	if wrong {
+		c.skew()
+	}
+	c.start()
 	if revision := c.last().revision; revision <= l.seen {
 		l.t.Fatalf("rule 3: %s continues at revision %d, and clients have seen %d", c.name, revision, l.seen)
 	}
 	l.line = append(l.line, c)
-	if l.oneIn(5) {
+	if wrong {
 		l.count("wrong clock after a restore")
-		c.skew()
 		c.lead(0)
 		l.workAndSetClock()
 		return
 	}
 	c.lead(pick(l, 0, 20*time.Second))
 	c.work(l.upTo(pick(l, time.Millisecond, 15*time.Second)))
+	if l.oneIn(4) {
+		pick(l, l.restart, l.returns, l.keepImage)()
+	}
 	if l.oneIn(5) && l.standby == nil {
 		l.judge()
 		l.disaster()
@@ -238,11 +264,11 @@ func (l *life) unknown(v *view) int64 {
 	return 0
 }
 
-// restore starts a member of a moment.
-func (l *life) restore(v *view, q *question, clone bool) *cluster {
+// restore makes a member of a moment.
+func (l *life) restore(v *view, q *question, clone bool, m *machine) *cluster {
 	request := restore.Request{
 		Builder: restore.Builder{Plan: q.plan}, Dir: datadir.New(l.path("member"), ""), Clone: clone,
-		Cluster: func(*restore.Restored) (datadir.Founding, error) { return l.founding(), nil },
+		Cluster: func(*restore.Restored) (datadir.Founding, error) { return l.founding(m), nil },
 	}
 	seen := l.unknown(v)
 	if c := l.production(); seen == 0 && l.oneIn(3) && q.want.revision < c.at(v.stored(c)).revision {
@@ -258,8 +284,8 @@ func (l *life) restore(v *view, q *question, clone bool) *cluster {
 	if err != nil {
 		l.t.Fatalf("rule 1: %s is not restored: %v\n%s", q, err, v)
 	}
-	l.say("c%d is %s: entry %d, and continues at %d", len(l.clusters), q, r.Index, r.Continues())
-	return l.open(request.Dir, r.Founding, v.judgeBuilt(q, r.Built, r.LeftOut).state)
+	l.say("c%d is %s: entry %d, and continues at %d", l.made, q, r.Index, r.Continues())
+	return l.newCluster("a restore", m, request.Dir, v.judgeBuilt(q, r.Built, r.LeftOut).state)
 }
 
 // runBeside runs a restored cluster with production's location. A plain copy knows the original only by its files, so
@@ -269,7 +295,21 @@ func (l *life) runBeside(clone bool) {
 	original.put(0)
 	l.settle()
 	v := l.look()
-	c := l.restore(v, v.drawPlanned(), clone)
+	c := l.restore(v, v.drawPlanned(), clone, l.nextMachine())
+	if !clone && c.sees(original.machine) {
+		p := l.boot(c.machine, c.dir)
+		if p.starts() {
+			l.t.Fatalf("rule 5: %s starts, and sees that %s runs", c.name, original.name)
+		}
+		original.restart() // the copy that waits must not take its place
+		if p.starts() {
+			l.t.Fatalf("rule 5: %s starts during a restart of %s", c.name, original.name)
+		}
+		p.end()
+		l.count("copy stopped by a peer")
+		return
+	}
+	c.start()
 	c.lead(0)
 	for range 5 + l.random.IntN(15) {
 		if !clone {
@@ -278,23 +318,31 @@ func (l *life) runBeside(clone bool) {
 		c.request()
 		l.pass(l.interval)
 	}
-	c.stop(false)
 	if v = l.look(); v.stored(c) != 0 {
 		l.t.Fatalf("%s has stored backups beside production:\n%s", c.name, v)
 	}
+	l.restart()
+	l.count(map[bool]string{true: "restart beside a clone", false: "restart beside a copy"}[clone])
+	c.stop(false)
 }
 
-// fork lets a copy store its log while production can't. Then a person stops the copy, and drops its log.
+// fork lets a copy store its log while production can't, or is idle. Then a person stops the copy, and drops its log.
 func (l *life) fork() {
 	l.stopStandby()
 	original := l.production()
 	original.put(0)
 	l.settle()
-	original.connect(false)
+	idle := l.oneIn(2)
+	original.connect(idle)
 	v := l.look()
-	c := l.restore(v, v.drawPlanned(), false)
+	c := l.restore(v, v.drawPlanned(), false, l.newMachine(nil))
+	c.start()
 	c.lead(0)
 	c.work(20 * time.Second)
+	if !l.oneIn(3) && l.look().shows(c) {
+		l.restart()
+		l.count(map[bool]string{true: "idle restart after a copy has stored", false: "restart after a copy has stored"}[idle])
+	}
 	original.connect(true)
 	original.work(5 * time.Second)
 	l.settle()
@@ -349,9 +397,10 @@ func (l *life) stopStandby() {
 func (l *life) promote() {
 	l.lose()
 	v := l.look()
+	m := l.nextMachine()
 	var warnings []string
 	p := standby.Promotion{
-		Dir: l.standby.dir, Founding: l.founding(), Place: l.place, Clock: l.now,
+		Dir: l.standby.dir, Founding: l.founding(m), Place: l.place, Clock: l.now,
 		Warn: func(text string) { warnings = append(warnings, text) },
 	}
 	p.Founding.Above = l.unknown(v)
@@ -365,7 +414,7 @@ func (l *life) promote() {
 		l.t.Fatalf("the standby is not promoted: %v\n%s", err, v)
 	}
 	l.stopStandby()
-	l.say("c%d is promoted: %+v %q", len(l.clusters), *result, warnings)
+	l.say("c%d is promoted: %+v %q", l.made, *result, warnings)
 	l.count("promoted")
-	l.succeed(l.open(p.Dir, p.Founding, v.judgePromoted(p.Dir, result, warnings).state))
+	l.succeed(l.newCluster("a promotion", m, p.Dir, v.judgePromoted(p.Dir, result, warnings).state))
 }

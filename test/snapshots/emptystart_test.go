@@ -181,7 +181,7 @@ func TestEmptyMembersJoinTheRestoredOne(t *testing.T) {
 		m.Run()
 	}
 	for _, m := range l.members {
-		awaitLine(t, m, "its place has backups of its cluster")
+		awaitLine(t, m, "its backup location has backups")
 	}
 	first := l.members[0]
 	first.Stop()
@@ -195,17 +195,11 @@ func TestEmptyMembersJoinTheRestoredOne(t *testing.T) {
 // TestLateFounderFollows starts a founder after the others have stored backups of their new cluster.
 func TestLateFounderFollows(t *testing.T) {
 	l := lose(t, 3)
-	// The founder that reaches the other one first refuses and ends. The other one may then wait for it.
-	refuser, other := l.members[0], l.members[1]
-	before := map[*harness.Server]int{refuser: len(refuser.Log()), other: len(other.Log())}
-	refuser.Run()
-	other.Run()
-	eventually(t, "the end of a founder", func() bool { return !refuser.Running() || !other.Running() })
-	if refuser.Running() {
-		refuser, other = other, refuser
+	for _, m := range l.members[:2] {
+		m.Run()
+		awaitLine(t, m, "run on each")
 	}
-	l.wantRefused(refuser, before[refuser], "run on each")
-	other.Kill()
+	kill(l.members[:2]...)
 
 	l.place = t.TempDir()
 	for _, m := range l.members[:2] {

@@ -16,9 +16,9 @@ type Member struct {
 	// Timeline is the store's, or 0. Descent may be nil.
 	Timeline archive.ID
 	Descent  *archive.Descent
-	// Index is the last entry of the log. Revision is the store's, which may lack the last entries.
-	Index    uint64
-	Revision int64
+	// Index is the last entry of the log. Revision is that of the store, which has the entries up to Applied.
+	Index, Applied uint64
+	Revision       int64
 }
 
 // MemberOf returns a Member with the timeline and the descent that a store has as texts.
@@ -41,9 +41,10 @@ func (c *Catalog) IDs() []archive.ID {
 	return ids
 }
 
-// Began returns the time at which a timeline began, by the clock of its first leader.
+// Began returns the time at which a timeline began, by the clock of its first leader. It is zero if that clock was
+// behind the backups.
 func (t *Timeline) Began() time.Time {
-	if t.Descent != nil && !t.Descent.Began.IsZero() {
+	if t.Descent != nil {
 		return t.Descent.Began
 	}
 	return t.began()
@@ -87,9 +88,20 @@ func (t *Timeline) line(from archive.ID) (line []*Timeline) {
 	return nil
 }
 
-// leavesOut says whether a timeline goes on without a member: in another cluster, or after a recovery of another one.
+// leavesOut says whether a timeline goes on without a member: in another cluster, or after a recovery of another member
+// or another disk. A recovery raises the revision, and an entry adds at most one.
 func (t *Timeline) leavesOut(m *Member) bool {
-	return t.Cluster() != m.ClusterID || t.Cause() == archive.Recovered && !t.lists(m)
+	if t.Cluster() != m.ClusterID {
+		return true
+	}
+	unapplied := int64(max(m.Index, m.Applied) - m.Applied)
+	return t.Cause() == archive.Recovered && (!t.lists(m) || m.Revision+unapplied < t.Descent.Revision)
+}
+
+// isNewTo says whether a timeline is known to have begun after a member's store was made, or had begun its own.
+func (t *Timeline) isNewTo(m *Member) bool {
+	d := m.Descent
+	return d != nil && (d.Known != nil || d.Timeline != 0) && !slices.Contains(d.Known, t.ID)
 }
 
 // continues says whether a timeline is a member's own, or has come from that one with the member.
@@ -110,12 +122,12 @@ func (c *Catalog) Successors(m *Member) (all []*Timeline) {
 		var succeeds bool
 		switch mine := c.Timeline(own); {
 		case t.Cluster().IsClone():
-		case own == 0: // it was restored or promoted, and has not run yet
-			succeeds = m.Descent != nil && m.Descent.Known != nil && t.Cluster() != m.ClusterID && !slices.Contains(m.Descent.Known, t.ID)
-		case t.Cluster() != m.ClusterID && mine != nil:
-			succeeds = t.Related(mine)
-		default:
-			succeeds = t.line(own) != nil
+		case own != 0 && t.line(own) != nil:
+			succeeds = true
+		case mine != nil:
+			succeeds = t.leavesOut(m) && t.Related(mine)
+		default: // it has not run yet, or was lost before its first snapshot
+			succeeds = t.leavesOut(m) && t.isNewTo(m)
 		}
 		if succeeds {
 			all = append(all, t)

@@ -82,7 +82,26 @@ func (t *Timeline) tookOver(other *Timeline) (end uint64, noted bool) {
 }
 
 // Related says whether two timelines have grown out of one store.
-func (t *Timeline) Related(other *Timeline) bool { return t.root() == other.root() }
+func (t *Timeline) Related(other *Timeline) bool {
+	return t.root() == other.root() || t.rootID() != 0 && t.rootID() == other.rootID()
+}
+
+// rootID returns the first timeline of the store, whose backups may be gone. It is 0 if that is not known.
+func (t *Timeline) rootID() archive.ID {
+	root := t.root()
+	if root.Descent != nil && root.Descent.Root != 0 {
+		return root.Descent.Root
+	}
+	return root.ID
+}
+
+// RootOf returns the value for Descent.Root of a timeline that has a given parent, or 0.
+func (c *Catalog) RootOf(from archive.Parent) archive.ID {
+	if parent := c.statedParent(from); parent != nil {
+		return parent.rootID()
+	}
+	return 0
+}
 
 func (t *Timeline) root() *Timeline {
 	for t.Parent != nil {
@@ -153,7 +172,10 @@ func (c *Catalog) plant() {
 	}
 	slices.SortStableFunc(c.Timelines, func(a, b *Timeline) int { return a.began().Compare(b.began()) })
 	for _, t := range c.Timelines {
-		if parent := c.statedParent(t); parent != nil && parent.root() != t {
+		if t.Descent == nil {
+			continue
+		}
+		if parent := c.statedParent(t.Descent.Parent); parent != nil && parent.root() != t {
 			t.Parent = parent
 		}
 	}
@@ -163,8 +185,8 @@ func (c *Catalog) plant() {
 				t.Parent = logged
 			}
 		}
-		for _, earlier := range slices.Backward(c.Timelines[:i]) {
-			if t.Parent == nil && earlier.root() != t && t.sharesRows(earlier) {
+		for j, earlier := range slices.Backward(c.Timelines) {
+			if t.Parent == nil && (j < i || t.wasSavedAfter(earlier)) && earlier.root() != t && t.sharesRows(earlier) {
 				t.Parent = earlier
 			}
 		}
@@ -184,11 +206,7 @@ func (c *Catalog) addUnlogged(m *archive.Manifest) {
 }
 
 // statedParent returns the timeline that a descent names, or nil.
-func (c *Catalog) statedParent(t *Timeline) *Timeline {
-	if t.Descent == nil {
-		return nil
-	}
-	from := t.Descent.Parent
+func (c *Catalog) statedParent(from archive.Parent) *Timeline {
 	if from.Timeline != 0 {
 		return c.Timeline(from.Timeline)
 	}
@@ -211,6 +229,13 @@ func (t *Timeline) isAheadOf(logged *Timeline) bool {
 	}
 	writes := m.Revision - end.Revision // an entry adds at most one
 	return 0 <= writes && writes <= int64(m.RaftIndex-end.Index) && sameStore(m, logged.Newest())
+}
+
+// wasSavedAfter says whether a person has saved the snapshots of t after a timeline of their cluster began, whatever
+// the clocks say.
+func (t *Timeline) wasSavedAfter(logged *Timeline) bool {
+	m, first := t.Snapshots[0], logged.Snapshots[0]
+	return t.ID == 0 && logged.ID != 0 && m.ClusterID == first.ClusterID && m.RaftIndex >= first.RaftIndex && m.Revision >= first.Revision
 }
 
 // sharesRows says whether the oldest rows of the snapshots show one store in two timelines. The snapshots that are

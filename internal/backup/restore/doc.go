@@ -10,6 +10,7 @@
 //	Request.Run     makes a member of that store (restore.go), at a revision that no client has seen (revision.go),
 //	                and says what the world outside may not agree with (notes.go)
 //	Rehearse        runs it in a temporary folder, and opens the result as a member does (rehearse.go)
+//	Compare         says whether a recovery in place of a restore would lose stored writes (survivor.go)
 //
 // What always holds, and what the oracle in test/backups checks:
 //   - The store has exactly the keys, values and leases of the moment.

@@ -126,9 +126,7 @@ func Open(ctx context.Context, path string, o Options) (*Replayer, error) {
 
 // storeOptions returns the settings that the cluster had.
 func storeOptions(o Options) (sqlstore.Options, error) {
-	heartbeat := max(number(o.Base, "heartbeat-interval", 100), 1)
-	minLease := 3 * (number(o.Base, "election-timeout", 1000) / heartbeat) / 2 * heartbeat
-	options := sqlstore.Options{CacheBytes: cacheBytes, MinLeaseTTL: int64(minLease+999) / 1000}
+	options := sqlstore.Options{CacheBytes: cacheBytes, MinLeaseTTL: minLeaseTTL(o.Base)}
 	var err error
 	if o.History != nil {
 		options.History = *o.History
@@ -136,6 +134,13 @@ func storeOptions(o Options) (sqlstore.Options, error) {
 		err = fmt.Errorf("the manifest of %s: history-retention: %w", o.Base.Name, err)
 	}
 	return options, err
+}
+
+// minLeaseTTL returns the shortest lease that the cluster of a snapshot grants, in seconds.
+func minLeaseTTL(m *archive.Manifest) int64 {
+	heartbeat := max(number(m, "heartbeat-interval", 100), 1)
+	minLease := 3 * (number(m, "election-timeout", 1000) / heartbeat) / 2 * heartbeat
+	return int64(minLease+999) / 1000
 }
 
 // replayFlags are the flags of a cluster on which the result of a replay depends.

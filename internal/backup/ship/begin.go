@@ -4,11 +4,13 @@
 package ship
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"time"
 
 	"go.etcd.io/raft/v3/raftpb"
 	"go.uber.org/zap"
@@ -98,7 +100,10 @@ func (s *Shipper) choose(ctx context.Context, c *catalog.Catalog, ended archive.
 		d.Cause = archive.Restored
 	}
 	d.Timeline = archive.ID(rand.Uint64() | 1<<63) // always 16 digits
-	d.Began, d.Known = s.Clock.Now().UTC(), nil
+	d.Began, d.Known = s.Clock.Now().UTC(), c.IDs()
+	if d.Root = c.RootOf(d.Parent); d.Root == 0 && noted != nil { // the parent has no snapshot
+		d.Root = cmp.Or(noted.Root, c.RootOf(noted.Parent), noted.Timeline)
+	}
 	s.takeOver(c, d)
 	return d, nil
 }
@@ -113,6 +118,9 @@ func (s *Shipper) takeOver(c *catalog.Catalog, d *archive.Descent) {
 	for _, t := range c.Heads() {
 		if t.ID != 0 && (parent == nil || t.Related(parent)) {
 			d.Ends[t.ID] = t.End().Index
+			if t.End().Time.Sub(s.Clock.Now()) > time.Second { // the old members would seem to have run beside this one
+				d.Began = time.Time{}
+			}
 			if yields(d) { // also without files: the first one may follow the first snapshot
 				s.yield.watch(s.Clock.Now(), t.End().Time, s.Interval)
 				s.yield.watch(s.Clock.Now(), t.Newest().Time, s.Interval) // a snapshot is a sign of life, too
@@ -126,7 +134,7 @@ func (s *Shipper) takeOver(c *catalog.Catalog, d *archive.Descent) {
 
 // findOwn looks for the cluster's timeline in the location. A store lacks it if the member ran an older release or an
 // etcd when the timeline began, and after a forced new cluster. continues says that the log of the member goes on from
-// the last file, and no member was removed by force since. own is nil if the location has none, or has another log.
+// the last file, and it was not recovered or forced since. own is nil if the location has none, or has another log.
 func (s *Shipper) findOwn(ctx context.Context, c *catalog.Catalog) (own *catalog.Timeline, continues bool, err error) {
 	if err := s.Log.ReadIndex(ctx); err != nil { // what the location has was committed before this call
 		return nil, false, err
@@ -152,7 +160,8 @@ func (s *Shipper) findOwn(ctx context.Context, c *catalog.Catalog) (own *catalog
 		if err != nil && !isLost(err) {
 			return nil, false, err
 		}
-		return t, err == nil && !forced, nil
+		raised := to.revision-t.Newest().Revision > int64(to.index-t.Newest().RaftIndex) // an entry adds at most one
+		return t, err == nil && !forced && !raised, nil
 	}
 	return nil, false, nil
 }

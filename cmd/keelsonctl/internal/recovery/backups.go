@@ -13,6 +13,7 @@ import (
 	"keelson.io/keelson/cmd/datadir"
 	"keelson.io/keelson/cmd/keelsonctl/internal/cli"
 	"keelson.io/keelson/internal/backup/catalog"
+	"keelson.io/keelson/internal/backup/restore"
 	"keelson.io/keelson/internal/fsutil"
 	"keelson.io/keelson/sqlstore"
 	"keelson.io/keelson/sqlstore/archive"
@@ -33,10 +34,8 @@ func (c *command) compare(ctx context.Context, s *datadir.Survivor, args []strin
 	if !r.LastWrite.IsZero() && c.Output == cli.FormatTable {
 		_, _ = fmt.Fprintf(c.Out, "\nThe last write of this member is of %s, %s ago.\n", catalog.ShowTime(r.LastWrite), cli.Age(r.LastWrite))
 	}
-	m := catalog.MemberOf(archive.ID(s.ClusterID), archive.ID(s.MemberID), described.Timeline, described.Descent)
-	m.Index, m.Revision = s.LastIndex, s.State.Revision
 	if len(args) == 0 {
-		if m.Timeline != 0 {
+		if described.Timeline != "" {
 			c.Warn("name the backup location, as PLACE or by --settings: this cluster stores its log, and the backups may have later writes than this member")
 		}
 		return nil, nil
@@ -46,14 +45,9 @@ func (c *command) compare(ctx context.Context, s *datadir.Survivor, args []strin
 		c.Warn(fmt.Sprintf("the backups may have later writes than this member, and can't be read: %v", err))
 		return nil, ctx.Err()
 	}
-	s.Highest = backups.Highest()
-	later := backups.Ahead(m)
-	s.Behind = later != nil
-	if successors := backups.Successors(m); len(successors) > 0 {
-		later = successors[len(successors)-1]
-	}
+	later, err := restore.Compare(s, backups)
 	if later == nil {
-		return nil, nil
+		return nil, err
 	}
 	r.Stored = new(later.End())
 	why := fmt.Sprintf("the backups have later writes than this member, of %s, up to rev:%d (%s)", later, r.Stored.Revision, catalog.ShowTime(r.Stored.Time))

@@ -1,0 +1,186 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package start
+
+import (
+	"crypto/sha256"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/jonboulle/clockwork"
+
+	"keelson.io/keelson/cmd/keelson/bootstrap"
+	"keelson.io/keelson/internal/backup/catalog"
+	"keelson.io/keelson/sqlstore/archive"
+	"keelson.io/keelson/sqlstore/archive/timeline"
+)
+
+func atMinute(n int) time.Time { return time.Date(2026, 1, 1, 0, n, 0, 0, time.UTC) }
+
+// backup is a timeline that has one snapshot, of one member.
+type backup struct {
+	id, cluster, member archive.ID
+	index               uint64
+	revision            int64
+	minute              int
+	cause               archive.Cause // if it has taken over from the timeline 1
+}
+
+// locationWith looks at a folder that has some backups.
+func locationWith(t *testing.T, backups ...backup) Location {
+	dir := t.TempDir()
+	for _, b := range backups {
+		m := archive.Manifest{Version: 1, Format: archive.FormatNative, Size: 4, SHA256: fmt.Sprintf("%x", sha256.Sum256([]byte("data")))}
+		m.Time, m.ClusterID, m.Timeline, m.RaftIndex, m.Revision = atMinute(b.minute), b.cluster, b.id, b.index, b.revision
+		m.Name = fmt.Sprintf("%s-%016x-%08x", m.Time.Format("20060102T150405Z"), uint64(b.cluster), b.index)
+		m.Resources, m.Members = []archive.Resource{{Objects: b.revision - 1}}, []archive.Member{{ID: b.member}}
+		if b.cause != "" {
+			m.Descent = &archive.Descent{Cause: b.cause, Parent: archive.Parent{Timeline: 1}, Ends: map[archive.ID]uint64{1: 100}, Revision: b.revision}
+			if b.minute > production.minute {
+				m.Descent.Began = m.Time
+			}
+		}
+		text, err := json.Marshal(m)
+		path := filepath.Join(dir, m.Name)
+		if err := errors.Join(err, os.WriteFile(path+".db.zst", []byte("data"), 0o600), os.WriteFile(path+".json", text, 0o600)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	c, err := Look(t.Context(), clockwork.NewRealClock(), archive.Location{Dir: dir}, new(timeline.Surveyor))
+	if err != nil || len(c.Timelines) != len(backups) {
+		t.Fatalf("the location has %+v: %v", c, err)
+	}
+	return Location{Catalog: c}
+}
+
+// row is one case of the package's table.
+type row struct {
+	change func(f *Facts)
+	want   Action
+	says   string
+}
+
+// checkRows starts each row from the facts of the first of three members that store their log.
+func checkRows(t *testing.T, base func(f *Facts), rows map[string]row) {
+	for name, r := range rows {
+		f := &Facts{Settings: &Settings{
+			Cluster:  bootstrap.InitialCluster{Name: "a", Members: "a=http://a:1,b=http://b:1,c=http://c:1", AdvertisePeerURLs: []string{"http://a:1"}},
+			AutoJoin: true, Backups: &archive.Location{Dir: "/backups"}, LogInterval: time.Second, OnEmpty: OnEmptyAuto,
+		}}
+		base(f)
+		r.change(f)
+		if d := Decide(f); d.Do != r.want || !strings.Contains(d.Why+" "+d.Cure, r.says) {
+			t.Errorf("%s: got %+v, want %s and %q", name, d, r.want, r.says)
+		}
+	}
+}
+
+var production = backup{id: 1, cluster: 1, member: 1, index: 100, revision: 50, minute: 10}
+
+func TestWithoutData(t *testing.T) {
+	empty, full, down := locationWith(t), locationWith(t, production), Location{Err: errors.New("no such bucket")}
+	alone := func(f *Facts, mode string) {
+		f.Location, f.Settings.Cluster.Members, f.Settings.OnEmpty = full, "a=http://a:1", mode
+	}
+	checkRows(t, func(f *Facts) { f.Founders, f.Location = Founders{Blank: true}, empty }, map[string]row{
+		"all is empty":            {func(*Facts) {}, Found, ""},
+		"backups without a key":   {func(f *Facts) { f.Location = locationWith(t, backup{id: 1, cluster: 1, index: 5, revision: 1}) }, Found, ""},
+		"a cluster runs":          {func(f *Facts) { f.Founders, f.Location = Founders{Runs: true}, full }, Join, ""},
+		"backups of other names":  {func(f *Facts) { f.Location = full }, Wait, "run only there: keelsonctl snapshot restore /backups --at latest --alone --name a"},
+		"backups, no --auto-join": {func(f *Facts) { f.Location, f.Settings.AutoJoin = full, false }, Wait, "--initial-cluster a=http://a:1,b="},
+		"backups, nobody answers": {func(f *Facts) { f.Founders, f.Location = Founders{}, full }, Wait, "has backups"},
+		"an only founder":         {func(f *Facts) { alone(f, OnEmptyAuto) }, Refuse, "Run: keelsonctl snapshot restore"},
+		"one that restores":       {func(f *Facts) { alone(f, OnEmptyRestore) }, Restore, ""},
+		"one that founds":         {func(f *Facts) { alone(f, OnEmptyFound) }, Found, ""},
+		"three that restore":      {func(f *Facts) { f.Location, f.Settings.OnEmpty = full, OnEmptyRestore }, Wait, "has backups"},
+		"an error":                {func(f *Facts) { f.Location = down }, Wait, "no such bucket"},
+		"no answer yet":           {func(f *Facts) { f.Location = Location{} }, Wait, "has not answered"},
+		"a founder is silent":     {func(f *Facts) { f.Founders = Founders{Why: "b is silent"} }, Wait, "b is silent"},
+		"no stored log":           {func(f *Facts) { f.Location, f.Settings.LogInterval = full, 0 }, Found, ""},
+		"no log, but refuse":      {func(f *Facts) { f.Location, f.Settings.LogInterval, f.Settings.OnEmpty = down, 0, "refuse" }, Wait, ""},
+	})
+}
+
+// withProduction makes the facts those of a member of production that stopped in minute 20.
+func withProduction(l Location) func(*Facts) {
+	return func(f *Facts) {
+		f.Location, f.Data = l, &Data{
+			Process: Process{Name: "a", ClusterID: 1, MemberID: 1, Voters: 3, Revision: 50, Index: 100, Since: atMinute(0), Served: atMinute(20)},
+			Stored:  &catalog.Member{ClusterID: 1, ID: 1, Timeline: 1, Index: 100, Applied: 100, Revision: 50},
+		}
+	}
+}
+
+func TestAmongPeers(t *testing.T) {
+	colleague := Process{ClusterID: 1, MemberID: 2, Phase: Started, Voters: 3, Serves: true}
+	rival := func(change func(*Process), others ...Process) func(*Facts) {
+		return func(f *Facts) {
+			p := Process{Name: "b", listedAs: "b", ClusterID: 2, MemberID: 2, Phase: Started, Voters: 3, Serves: true, Revision: 1e9, Since: atMinute(30), Made: true}
+			change(&p)
+			f.Peers = append(others, p)
+		}
+	}
+	restored := func(change func(*Process)) func(*Facts) {
+		return func(f *Facts) {
+			rival(change)(f)
+			f.Data.Revision, f.Data.Since, f.Data.Served = 2e9, time.Time{}, time.Time{}
+		}
+	}
+	same := func(*Process) {}
+	checkRows(t, withProduction(locationWith(t, production)), map[string]row{
+		"nobody answers":           {func(*Facts) {}, Open, ""},
+		"a successor":              {rival(same), Wait, "--overrule-successor=2"},
+		"one without a leader":     {rival(func(p *Process) { p.Serves, p.Since = false, time.Time{} }), Wait, "has taken the place"},
+		"an overruled one":         {func(f *Facts) { rival(same)(f); f.Settings.Overruled = []string{"2"} }, Open, ""},
+		"another one is overruled": {func(f *Facts) { rival(same)(f); f.Settings.Overruled = []string{"3"} }, Wait, ""},
+		"its own cluster serves":   {rival(same, colleague), Open, ""},
+		"it has kept running":      {rival(func(p *Process) { p.Since = atMinute(15) }), Open, ""},
+		"a colleague has":          {rival(same, Process{ClusterID: 1, MemberID: 3, Served: atMinute(40)}), Open, ""},
+		"a clone":                  {rival(func(p *Process) { p.ClusterID = p.ClusterID.AsClone() }), Open, ""},
+		"a stranger":               {rival(func(p *Process) { p.Name, p.Made = "x", false }), Open, ""},
+		"a rival that yields":      {rival(func(p *Process) { p.Serves, p.Phase, p.Yields = false, Waiting, true }), Open, ""},
+		"a recovered member":       {rival(func(p *Process) { p.ClusterID, p.Removed = 1, []archive.ID{1, 3} }), Leave, ""},
+		"the old cluster serves":   {restored(same), Wait, "Stop the members of that cluster"},
+		"an old member is left":    {restored(func(p *Process) { p.Serves = false }), Open, ""},
+		"an old member decides":    {restored(func(p *Process) { p.Serves, p.Phase = false, Deciding }), Wait, "is starting"},
+		"an old one elects itself": {restored(func(p *Process) { p.Serves, p.Voters = false, 1 }), Wait, "still runs"},
+	})
+}
+
+func TestBesideLocation(t *testing.T) {
+	after := func(cause archive.Cause, cluster, member archive.ID, minute int) func(*Facts) {
+		return func(f *Facts) {
+			f.Location = locationWith(t, production, backup{2, cluster, member, 100, 1e9, minute, cause})
+		}
+	}
+	behind := func(peers ...Process) func(*Facts) {
+		return func(f *Facts) {
+			f.Data.Stored.Index, f.Data.Stored.Revision, f.Data.Served, f.Peers = 90, 40, atMinute(5), peers
+		}
+	}
+	current, lagging := Process{ClusterID: 1, MemberID: 2, Phase: Started}, Process{ClusterID: 1, MemberID: 3, Phase: Started, Behind: true}
+	checkRows(t, withProduction(locationWith(t, production)), map[string]row{
+		"restored":                {after(archive.Restored, 2, 1, 30), Wait, "--overrule-successor=2"},
+		"promoted":                {after(archive.Promoted, 2, 9, 30), Wait, "has taken the place"},
+		"another was recovered":   {after(archive.Recovered, 1, 3, 30), Wait, "has taken the place"},
+		"this one was recovered":  {func(f *Facts) { after(archive.Recovered, 1, 1, 30)(f); f.Data.Stored.Revision = 1e9 }, Open, ""},
+		"its other disk was":      {after(archive.Recovered, 1, 1, 30), Wait, "has taken the place"},
+		"a fork while it was off": {after(archive.Forked, 1, 3, 30), Open, ""},
+		"a clone":                 {after(archive.Cloned, archive.ID(2).AsClone(), 1, 30), Open, ""},
+		"a copy while it ran":     {after(archive.Restored, 2, 1, 15), Open, ""},
+		"a slow clock":            {after(archive.Restored, 2, 1, 1), Wait, "has taken the place"},
+		"no stored log":           {func(f *Facts) { after(archive.Restored, 2, 1, 30)(f); f.Settings.LogInterval = 0 }, Open, ""},
+		"the location is down":    {func(f *Facts) { f.Location = Location{Err: errors.New("down")} }, Open, ""},
+		"behind, and alone":       {behind(), Wait, "--lose-stored-writes"},
+		"behind a peer":           {behind(current), Open, ""},
+		"behind, with a second":   {behind(current, lagging), Wait, "later writes"},
+		"behind, and raised":      {func(f *Facts) { behind()(f); f.Data.Stored.Revision = 1e9 }, Open, ""},
+	})
+}

@@ -1,0 +1,369 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package snapshots
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"net"
+	"net/http"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"keelson.io/keelson/etcdapi/peerapi"
+	starts "keelson.io/keelson/internal/start"
+	"keelson.io/keelson/sqlstore/archive/timeline"
+	"keelson.io/keelson/test/harness"
+)
+
+// plane is a cluster that stores its log, and has compactions, snapshots and restarts behind it.
+type plane struct {
+	*lost
+	args []string
+}
+
+func startPlane(t *testing.T, n int, args ...string) *plane {
+	t.Parallel()
+	s := &plane{lost: &lost{T: t, place: t.TempDir()}}
+	s.args = append(args, harness.SnapshotEachMiB, "--snapshot-schedule=@every 1h", "--snapshot-log-interval=100ms", "--snapshot-dir="+s.place)
+	s.members = harness.StartMembers(t, harness.Keelson, n, harness.Options{Args: s.args}, nil)
+	s.members.Age(t, s.place)
+	s.store(s.members[0])
+	return s
+}
+
+// store writes the key "kept", and waits until the backups have it.
+func (s *plane) store(m *harness.Server) {
+	s.Helper()
+	put, err := m.Client(s).Put(s.Context(), "kept", "yes")
+	s.check(err)
+	s.revision = put.Header.Revision
+	eventually(s.T, "the write in the backups", func() bool {
+		out, _ := s.ctl("ls", s.place, "--log", "-o", "json")
+		var spans []timeline.Span
+		return json.Unmarshal([]byte(out), &spans) == nil && slices.ContainsFunc(spans, func(span timeline.Span) bool {
+			return span.State == timeline.Restorable && span.From.Revision <= s.revision && s.revision <= span.To.Revision
+		})
+	})
+}
+
+// kill ends members, and keeps their disks.
+func kill(members ...*harness.Server) {
+	for _, m := range members {
+		m.Kill()
+	}
+}
+
+// restart starts members together, and waits until they serve.
+func restart(members ...*harness.Server) {
+	for _, m := range members {
+		m.Run()
+	}
+	for _, m := range members {
+		m.WaitReady()
+	}
+}
+
+// wipe gives members new disks.
+func (s *plane) wipe(members ...*harness.Server) {
+	for _, m := range members {
+		s.check(os.RemoveAll(m.DataDir()))
+	}
+}
+
+// restoreAlone makes a stopped member the only one of a new cluster.
+func (s *plane) restoreAlone(m *harness.Server, flags ...string) {
+	s.Helper()
+	s.wipe(m)
+	s.wantCtl(true, "", append([]string{
+		"restore", s.place, "--at=latest", "--alone", "--name=" + m.Name(), "--data-dir=" + m.DataDir(), "--initial-advertise-peer-urls=" + m.PeerURL(),
+	}, flags...)...)
+}
+
+// waits returns the reason of a member, as its client port tells it, once that has a text.
+func (s *plane) waits(m *harness.Server, text string) (r starts.Reason) {
+	s.Helper()
+	eventually(s.T, fmt.Sprintf("%s waits with %q", m.Name(), text), func() bool {
+		ctx, cancel := context.WithTimeout(s.Context(), 5*time.Second)
+		defer cancel()
+		p, err := starts.Ask(ctx, peerapi.NewClient(&http.Transport{DisableKeepAlives: true}), m.URL())
+		if err == nil && p.Reason != nil {
+			r = *p.Reason
+		}
+		return strings.Contains(r.Why, text)
+	})
+	return r
+}
+
+func (s *plane) recover(m *harness.Server, args ...string) *exec.Cmd {
+	return exec.CommandContext(s.Context(), harness.Build(s, harness.Keelsonctl), append([]string{"recover", "--data-dir=" + m.DataDir()}, args...)...)
+}
+
+func (s *plane) mustRun(cmd *exec.Cmd, text string) {
+	s.Helper()
+	if out, err := cmd.CombinedOutput(); err != nil || !strings.Contains(string(out), text) {
+		s.Fatalf("%s should say %q: %v\n%s", cmd, text, err, out)
+	}
+}
+
+// TestOldMembersWait boots two old members after a restore. They know of it by a peer alone, and by the location alone.
+func TestOldMembersWait(t *testing.T) {
+	s := startPlane(t, 3, "--auto-join")
+	first, old := s.members[0], s.members[1:]
+	kill(s.members...)
+	s.restoreAlone(first)
+	first.Restart()
+	s.store(first)
+	for _, m := range old {
+		m.WithArgs("--snapshot-dir=" + t.TempDir()).Run()
+	}
+	s.waits(old[0], first.PeerURL())
+	first.Stop() // they must not take its restart for its end
+	s.waits(old[1], first.PeerURL())
+	s.waits(old[0], first.PeerURL())
+	kill(old...)
+
+	for _, m := range old {
+		m.WithArgs("--snapshot-dir=" + s.place).Run()
+	}
+	s.waits(old[0], "has the backups of")
+	overrule := regexp.MustCompile(`--overrule-successor=\w+`).FindString(s.waits(old[1], "has the backups of").Cure)
+	kill(old...)
+
+	first.Restart()
+	s.wipe(old[0])
+	old[0].Run()
+	s.revision--
+	s.wantKept(old[0])
+	old[1].WithArgs(overrule).Run()
+	eventually(t, "the overruled member starts", func() bool {
+		p, err := starts.Ask(t.Context(), peerapi.NewClient(nil), old[1].PeerURL())
+		return err == nil && p.Phase == starts.Started
+	})
+}
+
+// TestRestoredTwice starts two members at once that were each restored alone.
+func TestRestoredTwice(t *testing.T) {
+	s := startPlane(t, 3, "--auto-join")
+	kill(s.members...)
+	both := s.members[:2]
+	for _, m := range both {
+		s.restoreAlone(m)
+	}
+	for _, m := range both {
+		m.Run()
+	}
+	winner := -1
+	eventually(t, "one of them serves", func() bool {
+		winner = slices.IndexFunc(both, func(m *harness.Server) bool {
+			p, err := starts.Ask(t.Context(), peerapi.NewClient(nil), m.PeerURL())
+			return err == nil && p.Serves
+		})
+		return winner >= 0
+	})
+	s.waits(both[1-winner], "has taken the place")
+	s.store(both[winner])
+	s.waits(both[1-winner], "has taken the place")
+}
+
+// TestRestoredBesideItsCluster starts a restored member whose old colleagues still serve, also while they restart.
+func TestRestoredBesideItsCluster(t *testing.T) {
+	s := startPlane(t, 3, "--auto-join")
+	restored, old := s.members[0], s.members[1:]
+	restored.Kill()
+	s.restoreAlone(restored)
+	restored.Run()
+	s.waits(restored, "still runs")
+	kill(old...)
+	restart(old...)
+	s.store(old[0])
+	s.waits(restored, "still runs")
+}
+
+// TestProductionRestartsBesideCopies restarts the members one at a time and all at once, while a clone runs, and a
+// plain copy that has stored its backups because production was idle.
+func TestProductionRestartsBesideCopies(t *testing.T) {
+	s := startPlane(t, 3, "--auto-join")
+	for _, flags := range [][]string{{"--clone"}, nil} {
+		copied := harness.New(t, harness.Keelson, harness.Options{Name: "m1", Args: s.args})
+		s.restoreAlone(copied, flags...)
+		copied.Restart()
+		if flags == nil {
+			kept := s.revision
+			s.store(copied)
+			s.revision = kept
+		}
+		s.awaitServed(time.Now())
+		kill(s.members...)
+		restart(s.members...)
+		for _, m := range s.members {
+			m.Stop()
+			m.Restart()
+		}
+		s.store(s.members[0])
+		copied.Kill()
+	}
+}
+
+// awaitServed waits until each member has noted that it has served after a time.
+func (s *plane) awaitServed(after time.Time) {
+	for _, m := range s.members {
+		eventually(s.T, m.Name()+" has served", func() bool {
+			p, err := starts.Ask(s.Context(), peerapi.NewClient(nil), m.PeerURL())
+			return err == nil && p.Served.After(after)
+		})
+	}
+}
+
+// setBack stores writes, and then gives members the disks that they had before.
+func (s *plane) setBack(members ...*harness.Server) {
+	images := s.TempDir()
+	for _, m := range s.members {
+		m.Stop()
+	}
+	for _, m := range members {
+		s.check(os.CopyFS(filepath.Join(images, m.Name()), os.DirFS(m.DataDir())))
+	}
+	restart(s.members...)
+	for range 3 {
+		s.store(s.members[0])
+	}
+	kill(s.members...)
+	s.wipe(members...)
+	for _, m := range members {
+		s.check(os.Rename(filepath.Join(images, m.Name()), m.DataDir()))
+	}
+}
+
+// TestSetBack reverts all disks. No member serves before a person gives the stored writes up.
+func TestSetBack(t *testing.T) {
+	for _, n := range []int{1, 3} {
+		t.Run(fmt.Sprint(n), func(t *testing.T) {
+			s := startPlane(t, n)
+			s.setBack(s.members...)
+			for _, m := range s.members {
+				m.Run()
+			}
+			for _, m := range s.members {
+				s.waits(m, "the backups have later writes")
+			}
+			m := s.members[0]
+			s.wantCtl(false, "stop keelson first", "restore", s.place, "--at=latest", "--name="+m.Name(), "--data-dir="+m.DataDir())
+			kill(s.members...)
+			refused(t, s.recover(m, s.place), "--lose-stored-writes")
+			s.mustRun(s.recover(m, "--dry-run"), "name the backup location")
+			s.mustRun(s.recover(m, s.place, "--lose-stored-writes"), "The last write of this member is of 20")
+			s.mustRun(s.recover(m, s.place), "nothing was changed")
+			m.Restart()
+			s.wantKept(m)
+			s.store(m)
+			s.wantCtl(true, fmt.Sprintf("of revision %d ", s.revision), "restore", s.place, "--at=latest", "--dry-run")
+		})
+	}
+}
+
+// TestMostSetBack reverts two of three disks. The third must lead, or its writes would be lost.
+func TestMostSetBack(t *testing.T) {
+	s := startPlane(t, 3)
+	s.setBack(s.members[1:]...)
+	for _, m := range s.members[1:] {
+		m.Run()
+	}
+	s.waits(s.members[1], "Its disk was set back")
+	s.members[0].Run()
+	s.revision--
+	for _, m := range s.members {
+		s.wantKept(m)
+	}
+}
+
+// TestDeadLocationStopsNobody restarts a member whose S3 server accepts connections, and never answers.
+func TestDeadLocationStopsNobody(t *testing.T) {
+	s := startPlane(t, 1)
+	silent, err := new(net.ListenConfig).Listen(t.Context(), "tcp", "127.0.0.1:0")
+	s.check(err)
+	defer func() { s.check(silent.Close()) }()
+	keys := filepath.Join(t.TempDir(), "keys")
+	harness.WriteFile(t, keys, []byte("[default]\naws_access_key_id=a\naws_secret_access_key=b\n"))
+	m := s.members[0]
+	m.Kill()
+	m.WithArgs("--snapshot-dir=", "--snapshot-s3-endpoint=http://"+silent.Addr().String(), "--snapshot-s3-bucket=backups",
+		"--snapshot-s3-credentials-file="+keys).Restart()
+	awaitLine(t, m, "starting without a look at the backups")
+}
+
+// TestOneObjectionStopsAllFounders builds the machines anew, with other names. Only one has mounted the backups.
+func TestOneObjectionStopsAllFounders(t *testing.T) {
+	for _, flag := range []string{"--auto-join=true", "--auto-join=false"} {
+		t.Run(flag, func(t *testing.T) {
+			s := startPlane(t, 1)
+			kill(s.members...)
+			var anew harness.Members
+			for _, name := range []string{"x", "y", "z"} {
+				anew = append(anew, harness.New(t, harness.Keelson, harness.Options{Name: name, Args: append(slices.Clone(s.args), flag)}))
+			}
+			for i, m := range anew {
+				m.WithArgs("--initial-cluster=" + anew.Cluster())
+				if i > 0 {
+					m.WithArgs("--snapshot-dir=" + t.TempDir())
+				}
+				m.Run()
+				if i == 0 {
+					s.waits(m, "its backup location has backups")
+				}
+			}
+			for _, m := range anew[1:] {
+				s.waits(m, "object")
+			}
+			s.wantCtl(false, "stop keelson first", "restore", s.place, "--at=latest", "--data-dir="+anew[0].DataDir())
+		})
+	}
+}
+
+// TestNewAddresses recovers a member on a machine with another address. The others join it there.
+func TestNewAddresses(t *testing.T) {
+	s := startPlane(t, 3, "--auto-join")
+	for _, m := range s.members {
+		m.Stop()
+	}
+	var moved harness.Members
+	for i, m := range s.members {
+		o := harness.Options{Name: m.Name(), Args: s.args}
+		if i == 0 {
+			o.DataDir = m.DataDir()
+		}
+		moved = append(moved, harness.New(t, harness.Keelson, o))
+	}
+	s.mustRun(s.recover(moved[0], s.place), "is now the only one")
+	for _, m := range moved[:2] {
+		m.WithArgs("--initial-cluster=" + moved.Cluster()).Run()
+	}
+	s.wantKept(moved[1])
+}
+
+// TestPromotionWaits has a cluster that stores its log seldom, and whose standby has seen only one file.
+func TestPromotionWaits(t *testing.T) {
+	t.Parallel()
+	s := &plane{lost: &lost{T: t, place: t.TempDir()}}
+	args := []string{"--snapshot-schedule=@every 1h", "--snapshot-log-interval=8s", "--snapshot-dir=" + s.place}
+	s.members = harness.StartMembers(t, harness.Keelson, 2, harness.Options{Args: args}, nil)
+	command := func(verb string, args ...string) *exec.Cmd {
+		return exec.Command(harness.Build(t, harness.Keelsonctl), append([]string{"snapshot", verb, s.place}, args...)...)
+	}
+	member := harness.New(t, harness.Keelson, harness.Options{})
+	f := startFollower(t, command, member.DataDir(), "--poll-interval=100ms")
+	s.store(s.members[0])
+	f.await("following", s.revision)
+	_, err := s.members[0].Client(t).Put(t.Context(), "next", "")
+	s.check(err)
+	refused(t, command("promote", "--data-dir="+member.DataDir()), "give --name and --initial-advertise-peer-urls")
+	refused(t, command("promote", asMember(member)...), "the old cluster still ships")
+}
