@@ -118,7 +118,7 @@ test-storage-1.38: ## Run the storage tests of Kubernetes 1.38.
 QUICK_PACKAGES = ./test/guards ./test/conformance ./test/model ./test/backups $(UNITS:%=./%/...) ./test/lint
 QUICK_OTHERS = ./test/auth ./test/compat/rpc ./test/docs ./test/migrate ./test/objects ./test/restore ./test/security ./test/snapshots
 QUICK_TESTS = TestCallsAsEtcd TestMethods TestReadme TestTakeOver TestGiveBack TestUndeleteNamespace TestRestore TestRestoreAt TestRehearse TestRecover \
-	TestMixedClusterKnowsItsMembers TestContinuousBackup TestStandby TestOnlyMemberRestoresItself
+	TestMixedClusterKnowsItsMembers TestContinuousBackup TestStandby TestOnlyMemberRestoresItself TestOldMembersWait
 QUICK_FAULTS = TestKill TestPartitions TestPower
 QUICK_E2E = TestKubectl TestLeaderLoss TestUndoWithObstacles
 only = -run "^($$(echo $(1) | tr ' ' '|'))$$"

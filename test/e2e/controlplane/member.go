@@ -87,7 +87,8 @@ func (m *Member) Start(ctx context.Context) error {
 	return m.awaitHealthy(ctx)
 }
 
-func (m *Member) run() error {
+// Flags returns the command line with which the member starts.
+func (m *Member) Flags() []string {
 	args := []string{
 		"--name=" + m.name,
 		"--data-dir=" + m.dataDir,
@@ -100,8 +101,12 @@ func (m *Member) run() error {
 	if m.metricsURL != m.clientURL {
 		args = append(args, "--listen-metrics-urls="+m.metricsURL)
 	}
+	return append(args, m.args...)
+}
+
+func (m *Member) run() error {
 	process, err := proc.Start(proc.Spec{
-		Name: m.title(), Binary: m.binary, Args: append(args, m.args...),
+		Name: m.title(), Binary: m.binary, Args: m.Flags(),
 		LogPath: filepath.Join(m.logDir, string(m.kind)+"-"+m.name+".log"),
 	})
 	if err == nil {
