@@ -98,6 +98,8 @@ var layers = []layer{
 		why: "it reads a backup location, and makes no store"},
 	{folder: "internal/backup", may: []string{"cmd/datadir", "internal/fsutil", "etcdapi/authority", "raftlog", "sqlstore", "registry", "metrics"},
 		links: []string{"k8s.io"}, why: "the server and keelsonctl share it, so it knows neither"},
+	{folder: "internal/nature", never: []string{"google.golang.org/grpc", "go.etcd.io"},
+		why: "it judges objects by themselves, and reads no store"},
 	{folder: "internal/start", may: []string{"cmd/datadir", "cmd/keelson/bootstrap", "internal", "etcdapi", "raftlog", "sqlstore", "metrics"},
 		links: []string{"k8s.io"}, why: "it gets the flags as values, and opens no port"},
 	{folder: "etcdapi/autojoin", never: []string{"go.etcd.io", "google.golang.org", "k8s.io", "net", "os"},

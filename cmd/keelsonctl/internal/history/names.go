@@ -120,8 +120,8 @@ func (o *Reader) Selection(t Reference) versions.Selection {
 // It knows the custom resources that were defined since a moment. The next CheckHistory covers their definitions.
 func (o *Reader) InNamespace(ctx context.Context, namespace string, since versions.Moment) ([]versions.Selection, error) {
 	all := map[string]registry.Resource{} // by name
-	for _, r := range registry.Resources() {
-		all[cli.ResourceName(r.Group, r.Plural)] = r
+	for _, t := range manifest.Builtins() {
+		all[cli.ResourceName(t.Group, t.Plural)] = t.Resource
 	}
 	definitions := versions.Query{Selection: o.Selection(Reference{Type: manifest.Definitions}), Since: since}
 	_, err := o.Read(ctx, definitions, func(v versions.Version) error {
@@ -147,7 +147,7 @@ func (o *Reader) InNamespace(ctx context.Context, namespace string, since versio
 // Lasting leaves out Events and Leases, which say little later.
 func Lasting(selections []versions.Selection) []versions.Selection {
 	return slices.DeleteFunc(selections, func(s versions.Selection) bool {
-		return s.Resource != nil && slices.Contains([]string{"events", "leases", "leasecandidates"}, s.Resource.Plural)
+		return s.Resource != nil && slices.Contains([]string{"events", "leases", "leasecandidates", "masterleases", "peerserverleases"}, s.Resource.Plural)
 	})
 }
 

@@ -1,0 +1,83 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package undo
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+
+	"keelson.io/keelson/cmd/keelsonctl/internal/history"
+	"keelson.io/keelson/cmd/keelsonctl/internal/moment"
+	"keelson.io/keelson/cmd/keelsonctl/versions"
+	"keelson.io/keelson/registry/object/manifest"
+)
+
+// collect reads the versions since the moment.
+func (v *reverser) collect(ctx context.Context, args []string) error {
+	flag, text := "to", v.to
+	if v.by != "" {
+		flag, text = "since", v.since
+	}
+	since, err := moment.Parse(flag, text, versions.Moment{})
+	if err != nil {
+		return err
+	}
+	v.moment = since
+	selections, err := v.pool.Selections(ctx, args, since)
+	if err != nil {
+		return err
+	}
+	if len(args) == 0 {
+		selections = history.Lasting(selections)
+	}
+	for _, s := range selections {
+		if s.Name != "" && len(args) > 0 {
+			v.wanted, v.named = append(v.wanted, s), append(v.named, s)
+		}
+		read := map[*life]bool{}
+		q := versions.Query{Selection: s, Since: since, Changed: s.Name == "", Withheld: true}
+		period, err := v.pool.Read(ctx, q, func(w versions.Version) error {
+			l, err := v.add(w, nil)
+			read[l] = true
+			return err
+		})
+		if err != nil {
+			return err
+		}
+		for l := range read {
+			l.then = period.Since
+		}
+	}
+	short, err := v.pool.CheckHistory(ctx, since)
+	if err != nil {
+		return fmt.Errorf("--%s %s: %w", flag, text, err)
+	}
+	v.pool.WarnOfShort(short)
+	maps.DeleteFunc(v.lives, func(_ string, l *life) bool { return l.is(short...) }) // they would look new
+	for _, s := range v.named {
+		if !slices.ContainsFunc(slices.Collect(maps.Values(v.lives)), func(l *life) bool { return selects(s, l.object) }) {
+			r := history.Reference{Type: manifest.Type{Resource: *s.Resource}, Name: s.Name}
+			return fmt.Errorf("%s does not exist%s, and did not at %s", r, v.pool.Where(r), text)
+		}
+	}
+	return v.addLacking(ctx)
+}
+
+// addLacking takes the content that objects had at the moment from backups, if the history lacks it.
+func (v *reverser) addLacking(ctx context.Context) error {
+	f, err := openFallback(ctx, v.pool, &v.options)
+	for b := (&backup{}); err == nil && b != nil; {
+		var lacks []lack
+		for _, l := range v.lives {
+			if then := l.at(l.then); then != nil && then.withheld && then != l.last() {
+				next, _ := l.index(then.revision + 1)
+				lacks = append(lacks, lack{l, then.revision, l.versions[next].revision})
+			}
+		}
+		b, err = f.next(ctx, lacks, nil)
+	}
+	return err
+}

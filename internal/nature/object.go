@@ -1,0 +1,76 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package nature
+
+import (
+	"slices"
+	"strings"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+)
+
+// Of returns the nature of an object of a resource.
+func Of(group, resource string, o metav1.Object) Nature {
+	n := OfResource(group, resource)
+	switch {
+	case n == Record:
+		return Record
+	case metav1.GetControllerOfNoCopy(o) != nil, n == Declared && isKept(resource, o):
+		return Derived
+	case n == Declared && o.GetAnnotations()["control-plane.alpha.kubernetes.io/leader"] != "": // it serves as a Lease
+		return Record
+	case n == Declared, IsDeployed(o):
+		return Declared
+	case n == Derived:
+		return Derived
+	}
+	return Unproven
+}
+
+// isKept says whether a controller in kube-apiserver keeps an object up to date. Its roles and classes are not among
+// these: it makes them only when it starts.
+func isKept(resource string, o metav1.Object) bool {
+	switch resource {
+	case "apiservices":
+		return o.GetLabels()["kube-aggregator.kubernetes.io/automanaged"] != ""
+	case "configmaps":
+		entries := o.GetManagedFields()
+		return len(entries) > 0 && !slices.ContainsFunc(entries, func(e metav1.ManagedFieldsEntry) bool { return !IsKubernetes(e.Manager) })
+	}
+	return false
+}
+
+// IsKubernetes says whether a field manager is the control plane itself.
+func IsKubernetes(manager string) bool {
+	return manager == "kube-apiserver" || manager == "kube-controller-manager" || manager == "k3s"
+}
+
+// marks are annotations that tools put on what they deploy.
+var marks = []string{
+	"kubectl.kubernetes.io/last-applied-configuration", "meta.helm.sh/release-name", "helm.sh/hook", "argocd.argoproj.io/tracking-id",
+	"kapp.k14s.io/identity", "objectset.rio.cattle.io/owner-name",
+}
+
+// IsDeployed says whether an object shows that a person or a tool for deployments has written it.
+func IsDeployed(o metav1.Object) bool {
+	annotations := o.GetAnnotations()
+	if slices.ContainsFunc(marks, func(mark string) bool { return annotations[mark] != "" }) {
+		return true
+	}
+	return slices.ContainsFunc(o.GetManagedFields(), func(e metav1.ManagedFieldsEntry) bool {
+		return e.Subresource == "" && Deploys(e.Manager, string(e.Operation))
+	})
+}
+
+// deployers are the field managers of tools that deploy without a server-side apply. "kubectl edit" and the like are
+// not among them: a person may mend a record by hand.
+var deployers = []string{"kubectl-create", "kubectl-client-side-apply", "kubectl-replace", "kubectl-run", "kubectl-expose", "argocd-controller"}
+
+// Deploys says whether an entry of the managed fields is that of a deployment.
+func Deploys(manager, operation string) bool {
+	if operation == string(metav1.ManagedFieldsOperationApply) {
+		return !IsKubernetes(manager)
+	}
+	return slices.Contains(deployers, manager) || strings.HasPrefix(strings.ToLower(manager), "helm")
+}
