@@ -67,6 +67,7 @@ func TestPage(t *testing.T) {
 	step("keyboard", func(p *page) { testKeyboard(p, flags) })
 	step("filters", testFilters)
 	step("gaps", testGaps)
+	step("controllers, and long names", testDefinitions)
 	step("newer writes, and the end", func(p *page) {
 		s.write(object{"pods", "shop", "late", "kubelet", nil}.put())
 		p.click("#load")
@@ -101,7 +102,7 @@ func testMarkup(p *page, flags string) {
 	p.pick("by", "manager")
 	p.await("#legend", "-"+markup)
 	p.pick("manager", "-"+markup)
-	p.await("#undo", "keelsonctl revert -A '--by=-"+quoted+" --since rev:5"+flags)
+	p.await("#undo", "keelsonctl revert 'configmaps/"+quoted+" -n shop '--by=-"+quoted+" --since rev:5"+flags)
 	p.pick("axis", "revision")
 	p.await("#scale", "1 revision")
 	x, y := p.point(".u-over", 0.45)
@@ -130,7 +131,7 @@ func testSecrets(p *page, s *store) {
 func testDeletions(p *page, flags string) {
 	p.change(2)
 	line := "keelsonctl undelete configmaps/old -n attic" + flags
-	p.await("#change", "-  value: dust", line, "keelsonctl undelete ns/attic"+flags)
+	p.await("#change", "-  value: dust", line, "keelsonctl undelete namespaces/attic"+flags)
 	p.do(browser.SetPermission(&browser.PermissionDescriptor{Name: "clipboard-read"}, browser.PermissionSettingGranted))
 	p.click("#change .command button")
 	p.await("#change", "Copied")
@@ -142,7 +143,7 @@ func testDeletions(p *page, flags string) {
 		p.t.Errorf("the clipboard has %q, want %q", copied, line)
 	}
 	p.click("#begin")
-	p.await("#undo", "keelsonctl revert -A --to rev:", "keelsonctl undelete ns/attic")
+	p.await("#undo", "keelsonctl undelete namespaces/attic --since rev:")
 }
 
 func testKeyboard(p *page, flags string) {
@@ -151,7 +152,7 @@ func testKeyboard(p *page, flags string) {
 	p.do(chromedp.Focus("#chart"), chromedp.KeyEvent(kb.Home+kb.ArrowRight+kb.ArrowRight),
 		chromedp.KeyEvent(kb.ArrowRight+kb.ArrowRight, chromedp.KeyModifiers(input.ModifierShift)))
 	p.await("#changes", "revisions 4 – 6", "3 changes")
-	p.await("#undo", "keelsonctl revert -A --to rev:3"+flags, "up to the present")
+	p.await("#undo", " secrets/password -n shop --to rev:3"+flags, "up to the present")
 	// Three entries of the legend and one button come before the list.
 	p.do(chromedp.KeyEvent(strings.Repeat(kb.Tab, 5) + kb.ArrowDown))
 	p.await("#change", "secrets/password", "revision 5")
@@ -190,11 +191,46 @@ func testGaps(p *page) {
 	p.do(chromedp.Navigate(url))
 	p.await("#warnings", "do not keep older versions of")
 	p.change(1)
-	p.await("#change", "There is no diff", "not the content", "keelsonctl undelete secrets/gone -n shop")
+	p.await("#change", "There is no diff", "not the content", "keelsonctl undelete secrets/gone -n shop --fallback=BACKUP_LOCATION")
 	s.write(object{"pods", "shop", "late", "kubelet", nil}.put())
 	p.click("#load")
 	p.await("#rows", "pods/late")
 	p.await("#warnings", "do not keep older versions of")
+}
+
+// testDefinitions deletes definitions while controllers work.
+func testDefinitions(p *page) {
+	s := newStore(p.t)
+	var deletions []clientv3.Op
+	for _, name := range []string{"alertmanagerconfigs", "alertmanagers", "podmonitors", "probes", "prometheuses"} {
+		definition := object{"customresourcedefinitions", "", name + ".monitoring.coreos.com", "helm", nil}
+		s.write(definition.put())
+		deletions = append(deletions, definition.remove())
+	}
+	s.write(object{"masterleases", "", "10.0.0.1", "kube-apiserver", nil}.put())
+	s.write(object{"pods", "monitoring", "prometheus-operator-7c9d4b5f6-x2x9k", "kubelet", owned}.put()) // revision 8
+	s.write(deletions...)
+	url, _ := serve(p.t, "--endpoints", s.Endpoint())
+	p.do(chromedp.Navigate(url + "#axis=revision&from=7&to=9"))
+	p.await("#undo", "An undo leaves these changes alone")
+	p.do(chromedp.Navigate(url + "#axis=revision&from=7&to=10"))
+	p.await("#count", "6 changes")
+	p.await("#undo", "keelsonctl undelete customresourcedefinitions.apiextensions.k8s.io alertmanagerconfigs.monitoring.coreos.com ")
+	for _, width := range []int64{400, 1024, 1360} {
+		const hidden = `[...document.querySelectorAll("#rows .object :last-child")].filter(e =>
+			e.getBoundingClientRect().right > Math.min(e.parentElement.getBoundingClientRect().right + 1, innerWidth)).map(e => e.innerText)`
+		var names []string
+		p.do(chromedp.EmulateViewport(width, 800), chromedp.Evaluate(hidden, &names))
+		if len(names) > 0 {
+			p.t.Errorf("at a width of %d, the list cuts %q", width, names)
+		}
+	}
+	p.click("#controllers")
+	p.await("#count", "5 changes")
+	p.click("#controllers")
+	p.await("#count", "6 changes")
+	p.click("#routine")
+	p.await("#rows", "masterleases/10.0.0.1")
 }
 
 func TestManyChanges(t *testing.T) {
@@ -218,7 +254,7 @@ func TestManyChanges(t *testing.T) {
 	p.await("#legend", "manager-0 5,000", "others 65,000")
 	p.drag(0.755, 0.505)
 	p.await("#changes", "26,000 changes", "revisions 52 – 77")
-	p.await("#undo", "keelsonctl revert -A --to rev:51 ")
+	p.await("#undo", "keelsonctl revert configmaps -A --to rev:51 ")
 	p.click("#last")
 	p.await("#position", "Page 260 of 260")
 	p.change(100)

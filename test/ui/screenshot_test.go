@@ -58,6 +58,9 @@ func (s *store) incident() {
 		for range random.IntN(most + 1) {
 			name := fmt.Sprintf("%s-%x", apps[random.IntN(len(apps))], 0x7c9d4+random.IntN(3)*0x1b3f)
 			last = object{resource, spaces[random.IntN(len(spaces))], name, manager, nil}
+			if resource != "configmaps" {
+				last.content = owned
+			}
 			s.write(last.put())
 		}
 		return last

@@ -5,6 +5,7 @@ package ui
 
 import (
 	"encoding/json"
+	"maps"
 	"testing"
 	"time"
 
@@ -26,7 +27,9 @@ type object struct {
 var types = map[string][2]string{
 	"configmaps": {"", "ConfigMap"}, "secrets": {"", "Secret"}, "namespaces": {"", "Namespace"}, "pods": {"", "Pod"},
 	"events": {"", "Event"}, "deployments": {"apps", "Deployment"}, "replicasets": {"apps", "ReplicaSet"},
-	"endpointslices": {"discovery.k8s.io", "EndpointSlice"}, "jobs": {"batch", "Job"},
+	"endpointslices": {"discovery.k8s.io", "EndpointSlice"}, "jobs": {"batch", "Job"}, "services": {"", "Service"},
+	"nodes": {"", "Node"}, "masterleases": {"", "Endpoints"},
+	"customresourcedefinitions": {"apiextensions.k8s.io", "CustomResourceDefinition"},
 }
 
 func (o object) key() string {
@@ -42,18 +45,24 @@ func (o object) put() clientv3.Op {
 		version = group + "/v1"
 	}
 	entry := fields{"manager": o.manager, "operation": "Update", "time": time.Now().UTC().Format(time.RFC3339)}
-	all := fields{
-		"apiVersion": version, "kind": types[o.resource][1],
-		"metadata": fields{"name": o.name, "namespace": o.namespace, "managedFields": []fields{entry}},
-	}
-	for name, value := range o.content {
-		all[name] = value
-	}
+	metadata := fields{"name": o.name, "namespace": o.namespace, "managedFields": []fields{entry}}
+	all := fields{"apiVersion": version, "kind": types[o.resource][1]}
+	maps.Copy(all, o.content)
+	more, _ := all["metadata"].(fields)
+	maps.Copy(metadata, more)
+	all["metadata"] = metadata
 	value, _ := json.Marshal(all) // of maps, strings and numbers
 	return clientv3.OpPut(o.key(), string(value))
 }
 
 func data(value string) fields { return fields{"data": fields{"value": value}} }
+
+func labelled(state string) fields {
+	return fields{"metadata": fields{"labels": fields{"state": state}}}
+}
+
+// owned is the content of an object that a controller keeps.
+var owned = fields{"metadata": fields{"ownerReferences": []fields{{"kind": "Owner", "name": "owner", "controller": true}}}}
 
 // store is a member, and a client that writes as kube-apiserver does.
 type store struct {

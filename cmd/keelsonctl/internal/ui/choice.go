@@ -6,8 +6,11 @@ package ui
 import (
 	"fmt"
 	"net/url"
+	"slices"
 	"strconv"
 	"strings"
+
+	"keelson.io/keelson/cmd/keelsonctl/internal/writer"
 )
 
 // span is a part of the timeline's axis, in milliseconds or revisions. To is not in it. The zero span is everything.
@@ -23,6 +26,7 @@ type choice struct {
 	namespace, resource, manager, operation string
 	search                                  string // a part of the object's name, in lower case
 	routine                                 bool   // with Events and Leases
+	noControllers                           bool   // without the writes of controllers
 
 	byManager, byRevision bool // the colours and the axis of the timeline
 	window, period        span // what the timeline shows, and what the list shows
@@ -36,7 +40,7 @@ func parseChoice(q url.Values) (choice, error) {
 	c := choice{
 		namespace: original(q.Get("namespace")), resource: original(q.Get("resource")), manager: original(q.Get("manager")),
 		operation: q.Get("operation"), search: strings.ToLower(strings.TrimSpace(q.Get("search"))), routine: q.Get("routine") != "",
-		byManager: q.Get("by") == "manager", byRevision: q.Get("axis") == "revision",
+		byManager: q.Get("by") == "manager", byRevision: q.Get("axis") == "revision", noControllers: q.Get("controllers") == "hide",
 	}
 	for name, to := range map[string]*int64{
 		"start": &c.window.From, "end": &c.window.To, "from": &c.period.From, "to": &c.period.To, "page": &c.page,
@@ -65,10 +69,16 @@ func (c *choice) x(w *write) int64 {
 	return w.at
 }
 
+// hasManager says whether the filter names a manager. "(deletion)" and the like only stand for one.
+func (c *choice) hasManager() bool {
+	return !slices.Contains([]string{"", "(deletion)", "(encrypted)", writer.Unknown}, c.manager)
+}
+
 // passes says whether a write passes the filters.
 func (c *choice) passes(w *write) bool {
 	return (c.namespace == "" || w.home == c.namespace) &&
-		(w.resource == c.resource || c.resource == "" && (c.routine || !w.routine())) &&
+		(w.resource == c.resource || c.resource == "" && (c.routine || !w.routine)) &&
+		(!c.noControllers || !w.byController()) &&
 		(c.operation == "" || w.Operation == c.operation) &&
 		(c.manager == "" || w.Manager == c.manager || strings.Contains(w.Manager, c.manager) && w.MayBeBy(c.manager)) &&
 		(c.search == "" || strings.Contains(strings.ToLower(w.Object), c.search))

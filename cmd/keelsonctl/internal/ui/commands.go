@@ -13,7 +13,7 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"keelson.io/keelson/cmd/keelsonctl/internal/writer"
+	"keelson.io/keelson/sqlstore/archive"
 )
 
 // command is a command line that undoes a choice. The page never runs it.
@@ -27,162 +27,245 @@ type command struct {
 type speller struct {
 	flags    []string // quoted
 	snapshot string   // the flag, which only undelete takes
+	fallback []string // the flags that reach the backups, if their location is known
 	note     string   // what the flags lack
 }
 
 var (
-	// unrepeated are the flags that say nothing about the source, and the password.
-	unrepeated = []string{"since", "port", "namespace", "all-namespaces", "output", "password"}
+	// unrepeated are the flags that say nothing about the source, the password, and one that not all commands take.
+	unrepeated = []string{"since", "port", "namespace", "all-namespaces", "output", "password", "snapshot"}
 	// paths are the flags that name files.
 	paths = []string{
 		"data-dir", "wal-dir", "snapshot", "encryption-config", "temp-dir", "cacert", "cert", "key", "s3-ca-file", "s3-credentials-file",
+		"identity", "settings", "fallback",
 	}
 )
 
-// newSpeller takes the flags that are set. ui keeps its terminal busy, so the commands run in another shell. Therefore
-// they also get the flags that variables have set, and whole paths.
-func newSpeller(flags *pflag.FlagSet) speller {
-	var s speller
+// newSpeller takes the flags that are set. backups is cli.Env.Backups, and may be nil.
+func newSpeller(flags *pflag.FlagSet, backups func() (string, error)) speller {
+	s := speller{flags: repeated(flags)}
+	if flags.Changed("user") {
+		s.note = "It needs your password in ETCDCTL_PASSWORD."
+	}
+	snapshot := flags.Lookup("snapshot").Value.String()
+	switch {
+	case snapshot != "": // it may be of another cluster than this machine's member
+		s.snapshot = flagWord("snapshot", snapshot)
+		if place, ok := strings.CutSuffix(snapshot, "/"+archive.LatestName); ok {
+			s.fallback = []string{flagWord("fallback", place)}
+		}
+	case backups != nil:
+		// The page is of use without backups. Its commands then ask for their location.
+		if place, err := backups(); err == nil && place != "" {
+			filled := slices.DeleteFunc(repeated(flags), func(word string) bool { return slices.Contains(s.flags, word) })
+			s.fallback = append([]string{flagWord("fallback", place)}, filled...)
+		}
+	}
+	return s
+}
+
+// repeated returns the flags that are set, quoted. ui keeps its terminal busy, so the commands run in another shell.
+// Therefore they also get the flags that variables have set.
+func repeated(flags *pflag.FlagSet) (words []string) {
 	flags.VisitAll(func(f *pflag.Flag) {
 		if !f.Changed || slices.Contains(unrepeated, f.Name) {
 			return
 		}
-		value := f.Value.String()
+		values := []string{f.Value.String()}
 		if list, ok := f.Value.(pflag.SliceValue); ok {
-			value = strings.Join(list.GetSlice(), ",")
+			values = list.GetSlice()
 		}
-		if f.Name == "user" {
-			value, _, _ = strings.Cut(value, ":")
-			s.note = " It needs your password in ETCDCTL_PASSWORD."
+		if f.Value.Type() != "stringArray" { // which is not split at commas
+			values = []string{strings.Join(values, ",")}
 		}
-		if slices.Contains(paths, f.Name) && value != "" && !filepath.IsAbs(value) && !strings.Contains(value, "://") {
-			if dir, err := os.Getwd(); err == nil {
-				value = dir + string(filepath.Separator) + value // Join would resolve ".." without regard to links
+		for _, value := range values {
+			if f.Name == "user" {
+				value, _, _ = strings.Cut(value, ":")
 			}
-		}
-		if word := quote("--" + f.Name + "=" + value); f.Name != "snapshot" {
-			s.flags = append(s.flags, word)
-		} else if value != "" {
-			s.snapshot = word
+			words = append(words, flagWord(f.Name, value))
 		}
 	})
-	return s
+	return words
+}
+
+// flagWord returns a flag with its value, quoted. A path is made whole, since the other shell may be in another folder.
+func flagWord(name, value string) string {
+	if slices.Contains(paths, name) && value != "" && !filepath.IsAbs(value) && !strings.Contains(value, "://") {
+		if dir, err := os.Getwd(); err == nil {
+			value = dir + string(filepath.Separator) + value // Join would resolve ".." without regard to links
+		}
+	}
+	return quote("--" + name + "=" + value)
 }
 
 const (
+	revert   = "revert"
+	undelete = "undelete"
+
 	toPresent = "It undoes everything up to the present, also later writes."
-	// maxUndeletes limits the commands for the deletions in a period. The filter of resources leads to the others.
-	maxUndeletes = 2
+	// placeholder stands for the backup location if none is known.
+	placeholder = "BACKUP_LOCATION"
 )
 
-// forChange returns the commands that undo one write.
+// draft is a command before it is spelled.
+type draft struct {
+	title   string
+	notes   []string
+	verb    string
+	scope   scope
+	options []string
+	secrets []*write // whose earlier content it needs
+}
+
+// forChange returns the commands that undo one write. The user has chosen it, so they name any object.
 func (s speller) forChange(all *writes, w *write) []command {
-	var where []string
-	if w.Namespace != "" {
-		where = option("-n", w.Namespace)
-	}
-	if !w.deletes() {
-		note := toPresent
+	i := incident{since: all.from(w)}
+	d := draft{title: "Bring this object back", verb: undelete, scope: scopeOf(w), notes: []string{"It undoes the last deletion of the object."}}
+	switch {
+	case !w.deletes():
+		d.title, d.verb, d.options, d.notes = "Put this object back to before this write", revert, before("--to", w), []string{toPresent}
 		if w.Operation == "create" {
-			note = "The object did not exist then. Only --prune deletes it."
+			d.notes = []string{"The object did not exist then. Only --prune deletes it."}
+			return s.spell(d)
 		}
-		return s.spell(command{Title: "Put this object back to before this write", Note: note}, "revert", w.Object, where, before("--to", w))
+	case w.resource == namespaces:
+		return s.forNamespace(all, w)
 	}
-	if w.resource == "namespaces" {
-		return s.forNamespace(w.name)
-	}
-	commands := s.spell(command{Title: "Bring this object back", Note: "It undoes the last deletion of the object."}, "undelete", w.Object, where)
-	if slices.ContainsFunc(all.all, func(o write) bool {
-		return o.Revision >= w.Revision && o.deletes() && o.resource == "namespaces" && o.name == w.Namespace
-	}) {
-		commands = append(commands, s.forNamespace(w.Namespace)...)
+	d.secrets = i.secretsOf(d.verb, d.scope)
+	commands := s.spell(d)
+	k := slices.IndexFunc(i.since, func(o write) bool { return o.deletes() && o.resource == namespaces && o.name == w.Namespace })
+	if w.deletes() && k >= 0 {
+		commands = append(commands, s.forNamespace(all, &i.since[k])...)
 	}
 	return commands
 }
 
-func (s speller) forNamespace(name string) []command {
-	return s.spell(command{Title: "Bring the namespace " + visible(name) + " back, with its objects"}, "undelete", "ns/"+name)
+// forNamespace returns the command that undoes the deletion of a namespace.
+func (s speller) forNamespace(all *writes, deletion *write) []command {
+	d := draft{title: "Bring the namespace " + visible(deletion.name) + " back, with its objects", verb: undelete, scope: scopeOf(deletion)}
+	// Its objects go after it was marked. If the mark is not known, the command takes all that were deleted in it.
+	mark := slices.IndexFunc(all.all, func(w write) bool { return w.marked && w.Object == deletion.Object })
+	d.secrets = incident{since: all.all[max(mark, 0):]}.secretsOf(undelete, d.scope)
+	return s.spell(d)
 }
 
 // forPeriod returns the commands that undo the listed changes, which are in the order of their revisions.
-func (s speller) forPeriod(c *choice, changes []*write) []command {
+func (s speller) forPeriod(all *writes, c *choice, listed []*write) []command {
 	commands := []command{}
-	// "(deletion)", "(encrypted)" and "(unknown)" stand for a manager, and are none.
-	named := c.manager != "" && !slices.Contains([]string{"(deletion)", "(encrypted)", writer.Unknown}, c.manager)
-	if len(changes) == 0 || c.period == (span{}) && !named {
+	if c.period == (span{}) && !c.hasManager() {
 		return commands
 	}
-	first, where := changes[0], []string{"-A"}
-	if c.namespace != "" {
-		where = option("-n", c.namespace)
+	wanted := slices.DeleteFunc(slices.Clone(listed), func(w *write) bool { return !c.wants(w) })
+	if len(wanted) == 0 {
+		return commands
 	}
-	wider := ""
-	if c.search != "" || c.operation != "" || c.manager != "" && !named {
-		wider = " It also takes changes that your filters hide."
-	}
-	target := c.resource
-	if c.resource == "namespaces" && c.namespace != "" { // -n does not narrow a resource of the whole cluster
-		target, where = "ns/"+c.namespace, nil
-	}
-	if named {
-		title := fmt.Sprintf("Undo what %s wrote from revision %d on", visible(c.manager), first.Revision)
-		note := "It undoes this manager's writes up to the present, and keeps the edits of others." + wider
-		return append(commands, s.spell(command{Title: title, Note: note}, "revert", target, where, option("--by", c.manager), before("--since", first))...)
-	}
-	title := fmt.Sprintf("Put the objects back to before revision %d", first.Revision)
-	commands = append(commands, s.spell(command{Title: title, Note: toPresent + wider}, "revert", target, where, before("--to", first))...)
-	return append(commands, s.forDeletions(changes, where)...)
-}
-
-// forDeletions returns the commands for the deleted namespaces, or else for the resources with the most deletions.
-func (s speller) forDeletions(changes []*write, where []string) (commands []command) {
-	namespaces, resources := map[string]int{}, map[string]int{}
-	for _, w := range changes {
-		if w.deletes() && w.resource == "namespaces" {
-			namespaces[w.name]++
-		} else if w.deletes() {
-			resources[w.resource]++
+	i := incident{listed: listed, wanted: wanted, since: all.from(listed[0]), filtered: c.resource != ""}
+	for _, d := range i.drafts(c) {
+		hides := c.search != "" || c.operation != "" || c.manager != "" && !c.hasManager()
+		if hides && len(d.scope.objects) == 0 {
+			d.notes = append(d.notes, "It also takes changes that your filters hide.")
 		}
-	}
-	for _, name := range mostFirst(namespaces)[:min(len(namespaces), maxUndeletes)] {
-		commands = append(commands, s.forNamespace(name)...)
-	}
-	if len(commands) > 0 {
-		return commands
-	}
-	for _, resource := range mostFirst(resources)[:min(len(resources), maxUndeletes)] {
-		c := command{Title: "Bring only the deleted " + visible(resource) + " back", Note: "It takes all deletions up to the present."}
-		commands = append(commands, s.spell(c, "undelete", resource, where, before("--since", changes[0]))...)
+		if slices.ContainsFunc(listed, func(w *write) bool { return !c.wants(w) && w.mayBeRecord() && !w.byController() }) {
+			d.notes = append(d.notes, "It leaves records, such as nodes, and custom resources that no tool has deployed: filter for their resource.")
+		}
+		commands = append(commands, s.spell(d)...)
 	}
 	return commands
 }
 
-// spell gives a command its line. It returns none if no shell can pass an argument. target may be empty.
-func (s speller) spell(c command, verb, target string, options ...[]string) []command {
-	args := slices.Concat(options...)
-	var last []string
-	if strings.HasPrefix(target, "-") {
-		last = []string{"--", quote(target)}
-	} else if target != "" {
-		args = slices.Insert(args, 0, target)
+// drafts returns the narrowest command that covers an incident, and one for its deletions if they are only a part.
+func (i incident) drafts(c *choice) []draft {
+	first := i.listed[0]
+	if c.hasManager() {
+		d := draft{verb: revert, scope: i.narrowest(revert), options: append(option("--by", c.manager), before("--since", first)...)}
+		d.title = fmt.Sprintf("Undo what %s wrote to %s from revision %d on", visible(c.manager), d.scope, first.Revision)
+		d.notes = []string{"It undoes this manager's writes up to the present, and keeps the edits of others."}
+		return []draft{d}
 	}
-	if strings.Contains(target+strings.Join(args, ""), "\x00") {
+	deleted := i
+	deleted.wanted = slices.DeleteFunc(slices.Clone(i.wanted), func(w *write) bool { return !w.removes() })
+	switch len(deleted.wanted) {
+	case 0:
+		return []draft{i.reversal()}
+	case len(i.wanted):
+		return []draft{i.undeletion()}
+	}
+	whole, part := i.reversal(), deleted.undeletion()
+	part.title = "Only the deletions: " + part.title
+	if whole.scope.isEverything() { // people take the first command
+		return []draft{part, whole}
+	}
+	return []draft{whole, part}
+}
+
+func (i incident) reversal() draft {
+	d := draft{verb: revert, scope: i.narrowest(revert), options: before("--to", i.listed[0]), notes: []string{toPresent}}
+	d.title = fmt.Sprintf("Put %s back to before revision %d", d.scope, i.listed[0].Revision)
+	if slices.ContainsFunc(i.wanted, func(w *write) bool { return w.Operation == "create" }) {
+		d.notes = append(d.notes, "Only --prune deletes what was created since.")
+	}
+	d.secrets = i.secretsOf(revert, d.scope)
+	return d
+}
+
+func (i incident) undeletion() draft {
+	d := draft{verb: undelete, scope: i.narrowest(undelete), options: before("--since", i.listed[0])}
+	d.title = fmt.Sprintf("Bring %s back", d.scope)
+	d.notes = []string{"It takes the deletions up to the present. A namespace, a definition or an owner comes with its objects."}
+	d.secrets = i.secretsOf(undelete, d.scope)
+	return d
+}
+
+// spell gives a command its line. It returns none if no shell can pass an argument.
+func (s speller) spell(d draft) []command {
+	names, options := d.scope.arguments(), slices.Concat(d.scope.where(d.verb), d.options)
+	if strings.Contains(strings.Join(slices.Concat(names, options), ""), "\x00") {
 		return nil
 	}
-	for i := range args {
-		args[i] = quote(args[i])
+	dashed := slices.ContainsFunc(names, func(name string) bool { return strings.HasPrefix(name, "-") })
+	for _, words := range [][]string{names, options} {
+		for i := range words {
+			words[i] = quote(words[i])
+		}
 	}
+	notes := append([]string{"Without --apply it only shows what it would do."}, d.notes...)
 	switch {
 	case s.snapshot == "":
-	case verb == "undelete":
-		args = append(args, s.snapshot)
-		c.Note += " All objects of the snapshot count as deleted."
+	case d.verb == undelete:
+		options = append(options, s.snapshot)
+		notes = append(notes, "All objects of the snapshot count as deleted.")
 	default:
-		c.Note += " It asks a running member, because a snapshot does not tell what objects are now."
+		notes = append(notes, "It asks a running member, because a snapshot does not tell what objects are now.")
 	}
-	c.Line = strings.Join(slices.Concat([]string{"keelsonctl", verb}, args, s.flags, last), " ")
-	c.Note = strings.TrimSpace("Without --apply it only shows what it would do. " + strings.TrimSpace(c.Note+s.note))
-	return []command{c}
+	fallback, advice := s.forSecrets(d)
+	options = slices.Concat(options, fallback, s.flags)
+	args := slices.Concat(names, options)
+	if dashed {
+		args = slices.Concat(options, []string{"--"}, names)
+	}
+	notes = slices.DeleteFunc(append(notes, advice, s.note), func(note string) bool { return note == "" })
+	return []command{{Title: d.title, Line: "keelsonctl " + d.verb + " " + strings.Join(args, " "), Note: strings.Join(notes, " ")}}
+}
+
+// forSecrets returns the flags with which a command gets the content of Secrets, and what to say about them. A line
+// with the placeholder does not run, so it has one only if it would fail without.
+func (s speller) forSecrets(d draft) (flags []string, note string) {
+	if len(d.secrets) == 0 {
+		return nil, ""
+	}
+	switch {
+	case s.fallback != nil:
+		flags, note = s.fallback, "It takes the content of Secrets from the backups."
+	case slices.ContainsFunc(d.secrets, func(w *write) bool { return !w.kept }):
+		flags = []string{"--fallback=" + placeholder}
+		note = "The history has only the names of Secrets: replace " + placeholder + " with the folder or the s3:// URL of your backups."
+	default:
+		note = "Members soon forget the old content of Secrets: then add --fallback with the location of your backups."
+	}
+	if d.verb == undelete {
+		note += " It prints Secrets only with --reveal."
+	}
+	return flags, note
 }
 
 // before returns a flag with the revision before a write.

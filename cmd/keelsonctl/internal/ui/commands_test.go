@@ -48,17 +48,18 @@ func TestCommandsRepeatTheSourceWithoutPasswords(t *testing.T) {
 	t.Setenv("ETCDCTL_CACERT", "ca.crt")
 	a := &cli.Env{}
 	cmd := NewCommand(a)
-	args := "--endpoints a:1,b:2 --user me:hunter2 --password hunter3 --prefix /k8s --since -1h --port 1 -n shop"
+	args := "--endpoints a:1,b:2 --user me:hunter2 --password hunter3 --prefix /k8s --since -1h --port 1 -n shop --identity a --identity b"
 	if err := cmd.ParseFlags(strings.Fields(args)); err != nil {
 		t.Fatal(err)
 	}
 	if err := a.Connection.ReadEnvironment(); err != nil {
 		t.Fatal(err)
 	}
-	c := newSpeller(cmd.Flags()).forNamespace("shop")[0]
+	c := newSpeller(cmd.Flags(), nil).spell(draft{verb: undelete, scope: scope{objects: []string{"ns/shop"}, clusterOnly: true}})[0]
 	got := strings.Fields(c.Line)
 	slices.Sort(got[3:])
-	want := "keelsonctl undelete ns/shop --cacert=" + dir + "/ca.crt --endpoints=a:1,b:2 --prefix=/k8s --user=me"
+	want := "keelsonctl undelete ns/shop --cacert=" + dir + "/ca.crt --endpoints=a:1,b:2 --identity=" + dir + "/a --identity=" + dir +
+		"/b --prefix=/k8s --user=me"
 	if strings.Join(got, " ") != want || !strings.Contains(c.Note, "ETCDCTL_PASSWORD") {
 		t.Errorf("got %+v, want %s", c, want)
 	}
@@ -69,9 +70,9 @@ func TestOnlyUndeleteReadsASnapshot(t *testing.T) {
 	if err := cmd.ParseFlags([]string{"--snapshot", "s3://backups/latest"}); err != nil {
 		t.Fatal(err)
 	}
-	got := sample().view(choice{byRevision: true, period: span{7, 8}}, newSpeller(cmd.Flags())).Commands
-	if len(got) != 2 || got[0].Line != "keelsonctl revert -A --to rev:6" || !strings.Contains(got[0].Note, "running member") ||
-		got[1].Line != "keelsonctl undelete ns/attic --snapshot=s3://backups/latest" {
+	got := sample().view(choice{byRevision: true, period: span{5, 7}}, newSpeller(cmd.Flags(), nil)).Commands
+	if len(got) != 2 || got[0].Line != "keelsonctl revert pods/web -n shop --to rev:4" || !strings.Contains(got[0].Note, "running member") ||
+		got[1].Line != "keelsonctl undelete pods/web -n shop --since rev:4 --snapshot=s3://backups/latest" {
 		t.Errorf("got %+v", got)
 	}
 }
@@ -79,25 +80,27 @@ func TestOnlyUndeleteReadsASnapshot(t *testing.T) {
 func TestCommandsOfAPeriod(t *testing.T) {
 	all := sample()
 	for query, want := range map[string]string{
-		"":                                      "",
-		"from=100&to=200":                       "",
-		"from=3&to=5":                           "revert -A --to rev:2",
-		"from=2&to=9&namespace=shop":            "revert -n shop --to rev:2; undelete pods -n shop --since rev:2",
-		"from=2&to=9":                           "revert -A --to rev:1; undelete ns/attic",
-		"from=2&to=9&resource=-odd":             "revert -A --to rev:7 -- -odd",
-		"manager=hpa":                           "revert -A --by hpa --since rev:3",
-		"manager=hpa&from=5&to=6&resource=pods": "revert pods -A --by hpa --since rev:4",
-		"manager=(unknown)":                     "",
-		"manager=(deletion)&from=6&to=7":        "revert -A --to rev:5; undelete pods -A --since rev:5",
-		`manager="nul\x00"`:                     "",
-		"from=2&to=3&resource=namespaces&namespace=attic": "revert ns/attic --to rev:1",
+		"":                                "",
+		"from=100&to=200":                 "",
+		"from=3&to=5":                     "revert pods/web -n shop --to rev:2",
+		"from=2&to=9&namespace=shop":      "revert pods/web -n shop --to rev:2; undelete pods/web -n shop --since rev:2",
+		"from=2&to=9&resource=-odd":       "revert --to rev:7 -- -odd/one",
+		"manager=hpa":                     "revert pods/web -n shop --by hpa --since rev:3",
+		"manager=(unknown)":               "",
+		"manager=(deletion)&from=6&to=7":  "undelete pods/web -n shop --since rev:5",
+		`manager="nul\x00"&resource=-odd`: "",
+		"from=2&to=3&resource=namespaces&namespace=attic": "revert namespaces/attic --to rev:1",
 	} {
-		var lines []string
-		for _, c := range viewOf(t, all, "axis=revision&"+query).Commands {
-			lines = append(lines, strings.TrimPrefix(c.Line, "keelsonctl "))
-		}
-		if got := strings.Join(lines, "; "); got != want {
+		if got := linesOf(viewOf(t, all, "axis=revision&"+query).Commands); got != want {
 			t.Errorf("%s: got %q, want %q", query, got, want)
 		}
 	}
+}
+
+func linesOf(commands []command) string {
+	var lines []string
+	for _, c := range commands {
+		lines = append(lines, strings.TrimPrefix(c.Line, "keelsonctl "))
+	}
+	return strings.Join(lines, "; ")
 }

@@ -51,7 +51,7 @@ type reader struct {
 
 // newReader returns a reader without writes. Connections that it opens last until ctx ends.
 func newReader(ctx context.Context, o *history.Reader, flags *pflag.FlagSet, since versions.Moment) *reader {
-	r := &reader{history: o, since: since, speller: newSpeller(flags)}
+	r := &reader{history: o, since: since, speller: newSpeller(flags, o.Backups)}
 	r.open = func() (versions.Source, error) { return o.From.Open(ctx) }
 	r.about = about{Source: strings.Join(o.Connection.Endpoints, ", "), Live: true, Namespace: visible(o.Namespace), Revealed: o.Reveal}
 	for _, name := range []string{"data-dir", "snapshot"} {
@@ -115,19 +115,21 @@ func (r *reader) load(ctx context.Context) error {
 func (r *reader) read(ctx context.Context, o *history.Reader) (*writes, error) {
 	a := r.about
 	a.ReadAt = time.Now().UnixMilli()
+	seen := newObserver(o.Source)
+	o.Source = seen // o is made for this use
 	var edits []writer.Edit
 	var err error
 	if a.Newest, err = o.EachWrite(ctx, nil, r.since, func(e writer.Edit) { edits = append(edits, e) }); err != nil {
 		return nil, err
 	}
-	namespaces := versions.Selection{Prefix: o.Prefix, Resource: &manifest.Namespaces.Resource, Name: o.Namespace}
-	nothing := versions.Query{Selection: namespaces, Since: versions.Newest, Changed: true}
+	spaces := versions.Selection{Prefix: o.Prefix, Resource: &manifest.Namespaces.Resource, Name: o.Namespace}
+	nothing := versions.Query{Selection: spaces, Since: versions.Newest, Changed: true}
 	period, err := o.Source.Read(ctx, nothing, func(versions.Version) error { return nil })
 	if err != nil {
 		return nil, err
 	}
 	a.Oldest, a.OldestAt = period.Oldest, milliseconds(period.OldestTime)
-	w := newWrites(edits, a)
+	w := newWrites(edits, seen, a)
 	history.CheckClocks(o.Err, edits)
 	return w, nil
 }

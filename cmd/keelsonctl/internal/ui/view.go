@@ -72,7 +72,7 @@ func (w *writes) view(c choice, s speller) view {
 		shown = c.window
 	}
 	listed := slices.DeleteFunc(passed, func(one *write) bool { return !shown.has(c.x(one)) })
-	v.Commands = s.forPeriod(&c, listed)
+	v.Commands = s.forPeriod(w, &c, listed)
 	if c.period == (span{}) { // in a period people look for the first write, and otherwise for the last ones
 		slices.Reverse(listed)
 	}
@@ -99,10 +99,10 @@ func (v *view) list(c *choice, changes []*write) {
 
 // offer sets the values of the filters: all namespaces, and the resources and managers in the chosen one.
 func (w *writes) offer(v *view, namespace string) {
-	namespaces, resources, writers := map[string]bool{}, map[string]bool{}, map[string]bool{}
+	homes, resources, writers := map[string]bool{}, map[string]bool{}, map[string]bool{}
 	for i := range w.all {
 		one := &w.all[i]
-		namespaces[one.home] = true
+		homes[one.home] = true
 		if namespace == "" || one.home == namespace {
 			resources[one.resource], writers[one.Manager] = true, true
 		}
@@ -113,7 +113,7 @@ func (w *writes) offer(v *view, namespace string) {
 			managers[name] = true
 		}
 	}
-	v.Namespaces, v.Resources, v.Managers = options(namespaces), options(resources), options(managers)
+	v.Namespaces, v.Resources, v.Managers = options(homes), options(resources), options(managers)
 }
 
 func options(set map[string]bool) []string {

@@ -12,11 +12,14 @@ import (
 	"unicode/utf8"
 
 	"keelson.io/keelson/cmd/keelsonctl/internal/writer"
+	"keelson.io/keelson/internal/nature"
+	"keelson.io/keelson/registry"
 )
 
 // write is a write with what choices ask about it.
 type write struct {
 	writer.Edit
+	traits
 	resource, name string
 	// home is the namespace in which people look for the object. That of a Namespace is the Namespace itself.
 	home string
@@ -31,8 +34,8 @@ type writes struct {
 	about about
 }
 
-// newWrites sorts edits, and gives each its place in time.
-func newWrites(edits []writer.Edit, a about) *writes {
+// newWrites sorts edits, and gives each its place in time and its traits.
+func newWrites(edits []writer.Edit, seen *observer, a about) *writes {
 	slices.SortFunc(edits, compareEdits)
 	w := &writes{all: make([]write, 0, len(edits)), about: a}
 	at, timeless := int64(0), 0
@@ -49,9 +52,12 @@ func newWrites(edits []writer.Edit, a about) *writes {
 			at = max(at, e.Time.UnixMilli())
 		}
 		one := write{Edit: e, home: e.Namespace, at: at}
-		if one.resource, one.name, _ = strings.Cut(e.Object, "/"); one.resource == "namespaces" {
+		one.resource, one.name, _ = strings.Cut(e.Object, "/")
+		if one.resource == namespaces {
 			one.home = one.name
 		}
+		plural, group, _ := strings.Cut(one.resource, ".")
+		one.traits = seen.traitsOf(registry.Key{Group: group, Resource: plural, Namespace: e.Namespace, Name: one.name}, &e)
 		w.all = append(w.all, one)
 	}
 	if w.timed && timeless > 0 {
@@ -77,12 +83,24 @@ func (w *writes) find(e writer.Edit) *write {
 	return &w.all[i]
 }
 
+// from returns the writes from the revision of one on.
+func (w *writes) from(first *write) []write {
+	i, _ := slices.BinarySearchFunc(w.all, first.Revision, func(a write, revision int64) int { return cmp.Compare(a.Revision, revision) })
+	return w.all[i:]
+}
+
 func (w *write) deletes() bool { return w.Operation == "delete" }
 
-// routine says whether the object is one of those that are written all the time, and would hide the others.
-func (w *write) routine() bool {
-	plural, group, _ := strings.Cut(w.resource, ".")
-	return plural == "events" && (group == "" || group == "events.k8s.io") || group == "coordination.k8s.io"
+// removes says whether a write is a step of a deletion. With finalizers, that begins with an update.
+func (w *write) removes() bool { return w.deletes() || w.marked }
+
+func (w *write) mayBeRecord() bool { return w.nature == nature.Record || w.nature == nature.Unproven }
+
+func (w *write) byKubernetes() bool { return onlyBy(&w.Edit, nature.IsKubernetes) }
+
+// byController says whether a write is what controllers do all day. Nothing says who is one, so the write has to tell.
+func (w *write) byController() bool {
+	return w.nature == nature.Derived || w.report || w.byKubernetes()
 }
 
 // printable says whether a reader sees every character of a text.

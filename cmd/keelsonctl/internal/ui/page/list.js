@@ -47,7 +47,8 @@ function rowElement(row, timeline) {
   /** @param {string} text which the column may cut */
   const cell = (text) => Object.assign(element('td', '', text), {title: text});
   const made = element('tr', '', cell(timeOf(row)), element('td', 'quiet', String(row.revision)),
-    element('td', '', element('span', `tag ${row.operation}`, row.operation)), cell(row.namespace), cell(row.object), cell(row.manager));
+    element('td', '', element('span', `tag ${row.operation}`, row.operation)), cell(row.namespace), objectCell(row.object),
+    cell(row.manager));
   made.tabIndex = -1;
   made.onclick = () => {
     // Tab stops at one row only.
@@ -59,6 +60,17 @@ function rowElement(row, timeline) {
     byId('begin').onclick = () => choose({from: row.x, to: period()?.to ?? timeline.start + timeline.bars * timeline.step});
     showChange(row);
   };
+  return made;
+}
+
+/**
+ * The column may cut the resource, but never the name, which goes to a line of its own if it must.
+ * @param {string} object
+ */
+function objectCell(object) {
+  const name = object.indexOf('/') + 1;
+  const made = element('td', 'object', element('span', 'quiet', object.slice(0, name)), element('span', '', object.slice(name)));
+  made.title = object;
   return made;
 }
 

@@ -5,7 +5,7 @@
 // Asks for the view of each choice, and hands it to the parts of the page.
 
 import {ask} from './api.js';
-import {choose, current, noZoom} from './choice.js';
+import {choose, current, noZoom, period} from './choice.js';
 import {commandElement} from './commands.js';
 import {byId, control, element, warningElements} from './dom.js';
 import {showFilters} from './filters.js';
@@ -34,6 +34,16 @@ function showAbout(about) {
   byId('warnings').replaceChildren(...warningElements(about.warnings));
 }
 
+/** @param {import('./api.js').View} view */
+function showCommands(view) {
+  const hint = period() && view.total > 0
+    ? 'An undo leaves these changes alone: they are the work of controllers, records such as nodes, or runs that have ended. ' +
+      'For a command all the same, filter for a resource or choose a change.'
+    : 'Drag over the timeline to choose a period, or choose a manager, for the command that undoes it. ' +
+      'Choose a change for its diff. The arrow keys work in the timeline (also with Shift) and in the list.';
+  byId('period-commands').replaceChildren(...(view.commands.length > 0 ? view.commands.map(commandElement) : [element('p', 'empty', hint)]));
+}
+
 async function refresh() {
   try {
     /** @type {import('./api.js').View | null} */
@@ -45,9 +55,7 @@ async function refresh() {
     showTimeline(view.timeline);
     showLegend(view);
     showList(view);
-    const hint = element('p', 'empty', 'Drag over the timeline to choose a period, or choose a manager, for the command that undoes it. ' +
-      'Choose a change for its diff. The arrow keys work in the timeline (also with Shift) and in the list.');
-    byId('period-commands').replaceChildren(...(view.commands.length > 0 ? view.commands.map(commandElement) : [hint]));
+    showCommands(view);
   } catch (error) {
     showError(/** @type {Error} */ (error).message);
     // They belong to an earlier choice.

@@ -1,0 +1,184 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package ui
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"keelson.io/keelson/cmd/keelsonctl/internal/cli"
+	"keelson.io/keelson/cmd/keelsonctl/internal/writer"
+	"keelson.io/keelson/cmd/keelsonctl/versions"
+	"keelson.io/keelson/registry"
+)
+
+// script returns writes from revision 11 on. Each is "OPERATION NAMESPACE TYPE/NAME [WORD...]", with "-" for no
+// namespace. The words say what the object is like. Objects that the script does not create are older.
+func script(lines ...string) *writes {
+	seen := newObserver(nil)
+	var edits []writer.Edit
+	for i, line := range lines {
+		words := strings.Fields(line)
+		e := writer.Edit{Revision: int64(11 + i), Operation: words[0], Namespace: strings.Trim(words[1], "-"), Object: words[2], Manager: "tool"}
+		resource, name, _ := strings.Cut(e.Object, "/")
+		plural, group, _ := strings.Cut(resource, ".")
+		key := registry.Key{Prefix: "/registry", Group: group, Resource: plural, Namespace: e.Namespace, Name: name}
+		value := valueOf(&e, words[3:])
+		if e.Operation != "create" {
+			seen.note(versions.Version{Object: key, Revision: 1, Next: e.Revision, Value: value, Withheld: slices.Contains(words, "forgotten")})
+		}
+		seen.note(versions.Version{Object: key, Revision: e.Revision, Value: value, Deleted: e.Operation == "delete"})
+		edits = append(edits, e)
+	}
+	return newWrites(edits, seen, about{Newest: 1000})
+}
+
+func valueOf(e *writer.Edit, words []string) []byte {
+	type fields = map[string]any
+	entry, metadata := fields{"operation": "Update"}, fields{}
+	object := fields{"apiVersion": "v1", "kind": "Some", "metadata": metadata}
+	for _, word := range words {
+		switch word {
+		case "owned":
+			metadata["ownerReferences"] = []fields{{"controller": true}}
+		case "marked":
+			metadata["deletionTimestamp"] = "2026-01-01T00:00:00Z"
+		case "applied":
+			entry["operation"] = "Apply"
+		case "status":
+			entry["subresource"] = "status"
+		case "kubernetes":
+			e.Manager = "kube-controller-manager"
+		case "complete":
+			object["apiVersion"], object["kind"] = "batch/v1", "Job"
+			object["status"] = fields{"conditions": []fields{{"type": "Complete", "status": "True"}}}
+		}
+	}
+	entry["manager"], metadata["managedFields"] = e.Manager, []fields{entry}
+	if e.Operation == "delete" {
+		e.Manager = "(deletion)"
+	}
+	value, _ := json.Marshal(object) // of maps and strings
+	return value
+}
+
+// many returns more lines than a command names objects.
+func many(format string) (lines []string) {
+	for i := range maxObjects + 1 {
+		lines = append(lines, fmt.Sprintf(format, i))
+	}
+	return lines
+}
+
+// noise is what lies in each period of a cluster.
+var noise = []string{
+	"update - nodes/a status", "update - nodes/b", "delete - volumeattachments.storage.k8s.io/a", "delete other pods/a owned",
+	"update other deployments.apps/a status", "update other deployments.apps/b kubernetes", "delete other jobs.batch/a complete",
+	"update other endpoints/a", "delete other blocks.example.com/a", "update - masterleases/a",
+}
+
+func TestTheNarrowestCommandComesFirst(t *testing.T) {
+	edits, deletions := many("update shop configmaps/c%d"), many("delete shop configmaps/c%d")
+	types := func(operation string) (lines []string) {
+		for resource := range strings.FieldsSeq("configmaps limitranges pods podtemplates serviceaccounts services") {
+			lines = append(lines, many(operation+" shop "+resource+"/o%d")...)
+		}
+		return lines
+	}
+	const role, blocks = "- clusterroles.rbac.authorization.k8s.io/r", "blocks.example.com"
+	for _, c := range []struct {
+		lines []string
+		want  string
+	}{
+		{nil, ""},
+		{[]string{"update shop services/a", "update " + role}, "revert " + role[2:] + " services/a -n shop --to rev:10"},
+		{[]string{"update shop services/a", "update attic services/a"}, "revert services -A --to rev:10"},
+		{edits[:2], "revert configmaps c0 c1 -n shop --to rev:10"},
+		{edits, "revert configmaps -n shop --to rev:10"},
+		{append(edits, "update - namespaces/shop"), "revert -n shop --to rev:10"},
+		{types("update"), "revert -n shop --to rev:10"},
+		{append(types("update"), "update attic pods/a"), "revert configmaps,limitranges,pods,podtemplates,serviceaccounts,services -A --to rev:10"},
+		{[]string{"update shop persistentvolumeclaims/a"}, "revert persistentvolumeclaims -n shop --to rev:10"},
+		{[]string{"create - namespaces/shop"}, "revert -n shop --to rev:10"},
+		// The type would also take the noise's object, which nobody has deployed.
+		{many("update shop " + blocks + "/b%d applied"), "revert " + blocks + " -n shop --to rev:10"},
+		{many("update other " + blocks + "/b%d applied"), "revert -n other --to rev:10"},
+		{[]string{"update shop " + blocks + "/b applied", "delete attic pods/a"}, "undelete pods/a -n attic --since rev:10; revert -A --to rev:10"},
+
+		{[]string{"update shop services/a marked", "delete shop services/a"}, "undelete services/a -n shop --since rev:10"},
+		{[]string{"update shop jobs.batch/a", "update shop jobs.batch/a marked complete"}, "revert jobs.batch/a -n shop --to rev:10; " +
+			"undelete jobs.batch/a -n shop --since rev:10"},
+		{deletions, "undelete configmaps -n shop --since rev:10"},
+		{append(deletions, "delete - namespaces/shop"), "undelete namespaces/shop --since rev:10"},
+		{[]string{"delete shop " + blocks + "/b applied", "delete - " + definitions + "/" + blocks}, "undelete " + definitions + "/" + blocks + " --since rev:10"},
+		{types("delete"), "undelete -n shop --since rev:10"},
+		{append(types("delete"), "delete "+role), "undelete --since rev:10"},
+	} {
+		if got := linesOf(viewOf(t, script(slices.Concat(noise, c.lines)...), "from=11&to=999").Commands); got != c.want {
+			t.Errorf("%q:\n got %s\nwant %s", c.lines, got, c.want)
+		}
+	}
+}
+
+func TestOnlyAChoiceNamesRecords(t *testing.T) {
+	all := script(noise...)
+	for resource, want := range map[string]string{
+		"nodes":              "revert nodes/b --to rev:10",
+		"pods":               "undelete pods/a -n other --since rev:13",
+		"blocks.example.com": "undelete blocks.example.com/a -n other --since rev:18",
+		"jobs.batch":         "undelete jobs.batch -n other --since rev:16",
+	} {
+		if got := linesOf(viewOf(t, all, "from=11&to=999&resource="+resource).Commands); got != want {
+			t.Errorf("%s: got %q, want %q", resource, got, want)
+		}
+	}
+	if got := linesOf(speller{}.forChange(all, &all.all[1])); got != "revert nodes/b --to rev:11" {
+		t.Errorf("for a change: got %q", got)
+	}
+	if got := linesOf(viewOf(t, all, "manager=tool").Commands); got != "" {
+		t.Errorf("for a manager: got %q", got)
+	}
+}
+
+func TestFallbackWhereSecretsNeedIt(t *testing.T) {
+	spellerOf := func(place string, err error) speller {
+		flags := NewCommand(&cli.Env{}).Flags()
+		return newSpeller(flags, func() (string, error) { return place, errors.Join(err, flags.Set("s3-region", "moon")) })
+	}
+	known, unknown := spellerOf("s3://backups/a", nil), spellerOf("/backups", errors.New("they are encrypted"))
+	for lines, want := range map[string]string{
+		"update shop secrets/a":                                          "soon",
+		"update shop secrets/a forgotten":                                "now",
+		"create shop secrets/a":                                          "never",
+		"delete shop secrets/a forgotten; delete - namespaces/shop":      "now",
+		"delete shop services/a; delete shop secrets/a owned":            "soon",
+		"update shop services/a; update shop secrets/a owned":            "never",
+		"update shop pods/a; update attic pods/a; update a secrets/a":    "soon",
+		"update shop secrets/a kubernetes forgotten; update shop pods/a": "never",
+	} {
+		all, c := script(strings.Split(lines, "; ")...), choice{period: span{11, 999}}
+		with, without := all.view(c, known).Commands[0], all.view(c, unknown).Commands[0]
+		if strings.HasSuffix(with.Line, " --fallback=s3://backups/a --s3-region=moon") != (want != "never") ||
+			strings.HasSuffix(without.Line, " --fallback=BACKUP_LOCATION") != (want == "now") ||
+			strings.Contains(without.Note, "add --fallback") != (want == "soon") {
+			t.Errorf("%s: the backups are needed %s, but got %+v and %+v", lines, want, with, without)
+		}
+	}
+}
+
+func TestFiltersHideControllersAndLeases(t *testing.T) {
+	all := script(append(noise, "update - peerserverleases/a", "update shop leases.example.com/a", "update shop leases.coordination.k8s.io/a")...)
+	var got []string
+	for _, row := range viewOf(t, all, "from=11&to=999&controllers=hide").Rows {
+		got = append(got, row.Object)
+	}
+	want := []string{"nodes/b", "volumeattachments.storage.k8s.io/a", "jobs.batch/a", "blocks.example.com/a", "leases.example.com/a"}
+	if !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}

@@ -1,0 +1,153 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package ui
+
+import (
+	"context"
+	"slices"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"keelson.io/keelson/cmd/keelsonctl/internal/history"
+	"keelson.io/keelson/cmd/keelsonctl/internal/writer"
+	"keelson.io/keelson/cmd/keelsonctl/versions"
+	"keelson.io/keelson/internal/nature"
+	"keelson.io/keelson/registry"
+	"keelson.io/keelson/registry/object/manifest"
+)
+
+// traits are what a write is to an undo.
+type traits struct {
+	nature  nature.Nature // of the object
+	ended   bool          // the object has run, as a Job, and would run again
+	routine bool          // it is written all the time, and would hide the others
+	report  bool          // the write has changed only the status
+	marked  bool          // the deletion of the object has begun
+	kept    bool          // the source has the content of the Secret from before the write
+}
+
+// observer is a source that notes what the versions tell about their writes. The values are gone afterwards.
+type observer struct {
+	versions.Source
+	objects map[registry.Key]newest
+	writes  map[objectAt]seen
+}
+
+// newest is what the newest readable version says about an object. A deletion ends each Pod and each Job, so the
+// versions that it writes count only if there is no other.
+type newest struct {
+	revision int64
+	nature   nature.Nature
+	ended    bool
+}
+
+// objectAt is a write. The key has no prefix.
+type objectAt struct {
+	registry.Key
+	revision int64
+}
+
+// seen is what the versions before and after a write say.
+type seen struct {
+	reporters          []string // managers whose last write was one of the status
+	read, marked, kept bool
+}
+
+func newObserver(source versions.Source) *observer {
+	return &observer{Source: source, objects: map[registry.Key]newest{}, writes: map[objectAt]seen{}}
+}
+
+// Read is that of the source.
+func (o *observer) Read(ctx context.Context, q versions.Query, fn func(versions.Version) error) (versions.Period, error) {
+	return o.Source.Read(ctx, q, func(v versions.Version) error {
+		o.note(v)
+		return fn(v)
+	})
+}
+
+func (o *observer) note(v versions.Version) {
+	key := v.Object
+	key.Prefix = ""
+	if v.Deleted || v.Withheld || isRoutine(key) {
+		return
+	}
+	if next := (objectAt{key, v.Next}); v.Next != 0 && key.Resource == secrets {
+		s := o.writes[next]
+		s.kept = true
+		o.writes[next] = s
+	}
+	here := objectAt{key, v.Revision}
+	s := o.writes[here]
+	if s.read { // reads overlap
+		return
+	}
+	object, err := manifest.Metadata(v.Value)
+	if err != nil { // the resource decides then
+		return
+	}
+	s.read, s.reporters, s.marked = true, reporters(object.ManagedFields), object.DeletionTimestamp != nil
+	o.writes[here] = s
+	n := nature.Of(key.Group, key.Resource, object)
+	switch earlier, known := o.objects[key]; {
+	case !s.marked && v.Revision > earlier.revision:
+		o.objects[key] = newest{revision: v.Revision, nature: n, ended: n == nature.Declared && hasEnded(v)}
+	case !known:
+		o.objects[key] = newest{nature: n}
+	}
+}
+
+// hasEnded says whether an object has run to its end. That takes the whole object, so other types are not decoded.
+func hasEnded(v versions.Version) bool {
+	k := v.Object
+	if k.Resource != "jobs" && k.Resource != "pods" && nature.OfResource(k.Group, k.Resource) != nature.Custom {
+		return false
+	}
+	object, err := manifest.DecodeContent(v.Value)
+	if err != nil {
+		return false
+	}
+	reason := manifest.LeftOut(object)
+	return reason == manifest.Finished || reason == manifest.Taken
+}
+
+// reporters returns the managers that have written the status later than anything else.
+func reporters(entries []metav1.ManagedFieldsEntry) (managers []string) {
+	for _, e := range entries {
+		wroteLater := func(other metav1.ManagedFieldsEntry) bool {
+			return other.Manager == e.Manager && other.Subresource != "status" && !other.Time.Before(e.Time)
+		}
+		if e.Subresource == "status" && !slices.ContainsFunc(entries, wroteLater) {
+			managers = append(managers, e.Manager)
+		}
+	}
+	return managers
+}
+
+// traitsOf returns the traits of a write.
+func (o *observer) traitsOf(key registry.Key, e *writer.Edit) traits {
+	object, readable := o.objects[key]
+	if !readable {
+		object.nature = nature.OfResource(key.Group, key.Resource)
+	}
+	if object.nature == nature.Custom {
+		object.nature = nature.Unproven
+	}
+	s := o.writes[objectAt{key, e.Revision}]
+	t := traits{nature: object.nature, ended: object.ended, routine: isRoutine(key), marked: s.marked, kept: s.kept}
+	t.report = len(s.reporters) > 0 && onlyBy(e, func(manager string) bool { return slices.Contains(s.reporters, manager) })
+	return t
+}
+
+// onlyBy says whether all managers that may have written pass a test.
+func onlyBy(e *writer.Edit, passes func(manager string) bool) bool {
+	return !slices.ContainsFunc(e.Managers(), func(manager string) bool { return !passes(manager) })
+}
+
+// isRoutine says whether an object is an Event or a Lease. A custom resource may have such a name, too.
+func isRoutine(k registry.Key) bool {
+	if nature.OfResource(k.Group, k.Resource) != nature.Record {
+		return false
+	}
+	return len(history.Lasting([]versions.Selection{{Resource: &registry.Resource{Group: k.Group, Plural: k.Resource}}})) == 0
+}
