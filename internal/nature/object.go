@@ -22,7 +22,7 @@ func Of(group, resource string, o metav1.Object) Nature {
 		return Record
 	case n == Declared, IsDeployed(o):
 		return Declared
-	case n == Derived:
+	case n == Derived && byKubernetes(o):
 		return Derived
 	}
 	return Unproven
@@ -35,10 +35,15 @@ func isKept(resource string, o metav1.Object) bool {
 	case "apiservices":
 		return o.GetLabels()["kube-aggregator.kubernetes.io/automanaged"] != ""
 	case "configmaps":
-		entries := o.GetManagedFields()
-		return len(entries) > 0 && !slices.ContainsFunc(entries, func(e metav1.ManagedFieldsEntry) bool { return !IsKubernetes(e.Manager) })
+		return byKubernetes(o)
 	}
 	return false
+}
+
+// byKubernetes says whether nobody but the control plane has written an object.
+func byKubernetes(o metav1.Object) bool {
+	entries := o.GetManagedFields()
+	return len(entries) > 0 && !slices.ContainsFunc(entries, func(e metav1.ManagedFieldsEntry) bool { return !IsKubernetes(e.Manager) })
 }
 
 // IsKubernetes says whether a field manager is the control plane itself.

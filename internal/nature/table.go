@@ -14,7 +14,7 @@ const (
 	Declared
 	Record
 	Derived
-	// Unproven is a custom resource of which nothing shows that somebody has deployed it.
+	// Unproven is an object that may be a program's record: nothing shows that somebody has deployed it.
 	Unproven
 )
 

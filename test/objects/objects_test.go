@@ -146,7 +146,7 @@ metadata:
   namespace: attic
 spec:
   clusterIP: 10.96.0.7
-`, ""},
+`, "--since rev:18 --apply\" also brings back"},
 	{"undelete deploy/web -n shop", 1, "", "deployments.apps/web: the history has no deletion in the namespace shop: if it was earlier, give --fallback"},
 }
 

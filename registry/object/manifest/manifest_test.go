@@ -217,7 +217,7 @@ func TestServed(t *testing.T) {
 }
 
 func TestOrder(t *testing.T) {
-	for _, pair := range [][2]string{{"namespaces", "serviceaccounts"}, {"serviceaccounts", "secrets"}, {"secrets", "pods"}} {
+	for _, pair := range [][2]string{{"namespaces", "serviceaccounts"}, {"serviceaccounts", "secrets"}, {"secrets", "pods"}, {"pods", "limitranges"}} {
 		if Order("", pair[0]) >= Order("", pair[1]) {
 			t.Errorf("%s are not created before %s, which need them", pair[0], pair[1])
 		}

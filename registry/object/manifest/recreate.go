@@ -27,7 +27,7 @@ const (
 func Order(group, resource string) int {
 	order, known := orders[[2]string{group, resource}]
 	if !known {
-		return 3
+		return 5
 	}
 	return order
 }
@@ -36,14 +36,20 @@ var orders = map[[2]string]int{
 	{definitionsGroup, "customresourcedefinitions"}: 0, {"", "namespaces"}: 0,
 	{"", "persistentvolumes"}: 0, // a claim without its volume gets a new one
 	{"", "serviceaccounts"}:   1, {"", "configmaps"}: 1, {"", "persistentvolumeclaims"}: 1,
-	{"rbac.authorization.k8s.io", "roles"}: 1, {"", "limitranges"}: 1,
+	{"rbac.authorization.k8s.io", "roles"}: 1, {"rbac.authorization.k8s.io", "clusterroles"}: 1,
+	{"scheduling.k8s.io", "priorityclasses"}: 1, {"node.k8s.io", "runtimeclasses"}: 1,
 	{"", "secrets"}:  2, // a controller deletes the token of a ServiceAccount that does not exist
-	{"", "services"}: 2, {"rbac.authorization.k8s.io", "rolebindings"}: 2,
-	{"", "resourcequotas"}: 4, // kube-apiserver refuses objects until a new quota has been counted
-	// These refuse objects, or fail to be discovered, until the workloads behind them run.
-	{"admissionregistration.k8s.io", "mutatingwebhookconfigurations"}:   4,
-	{"admissionregistration.k8s.io", "validatingwebhookconfigurations"}: 4,
-	{"apiregistration.k8s.io", "apiservices"}:                           4,
+	{"", "services"}: 2, {"rbac.authorization.k8s.io", "rolebindings"}: 2, {"rbac.authorization.k8s.io", "clusterrolebindings"}: 2,
+	// A Pod has the defaults of its time already. Those that controllers make must get the present ones.
+	{"", "pods"}: 3, {"", "limitranges"}: 4,
+	{"", "resourcequotas"}: 6, // kube-apiserver refuses objects until a new quota has been counted
+	// These would change or refuse older objects. Some fail until the workloads behind them run.
+	{"networking.k8s.io", "ingressclasses"}:                               6,
+	{"admissionregistration.k8s.io", "mutatingadmissionpolicybindings"}:   6,
+	{"admissionregistration.k8s.io", "validatingadmissionpolicybindings"}: 6,
+	{"admissionregistration.k8s.io", "mutatingwebhookconfigurations"}:     6,
+	{"admissionregistration.k8s.io", "validatingwebhookconfigurations"}:   6,
+	{"apiregistration.k8s.io", "apiservices"}:                             6,
 }
 
 // Recreate removes the fields by which an object belongs to its former life, so that it can be created again. It

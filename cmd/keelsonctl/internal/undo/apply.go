@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/sync/errgroup"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/util/wait"
 
@@ -61,18 +62,26 @@ func (o *options) takeNamespace(cmd *cobra.Command, r *history.Reader) (err erro
 	return nil
 }
 
-// included returns what --include names, in all namespaces.
-func (o *options) included(ctx context.Context, r *history.Reader) (all []versions.Selection, err error) {
+// wishesOf returns what arguments and --include name. --include counts in all namespaces.
+func (o *options) wishesOf(ctx context.Context, r *history.Reader, args []string) (w wishes, err error) {
 	for _, arg := range o.include {
 		references, err := r.References(ctx, []string{arg})
 		if err != nil {
-			return nil, fmt.Errorf("--include: %w", err)
+			return w, fmt.Errorf("--include: %w", err)
 		}
 		for _, ref := range references {
-			all = append(all, versions.Selection{Resource: &ref.Resource, Name: ref.Name})
+			w.wanted = append(w.wanted, versions.Selection{Resource: &ref.Resource, Name: ref.Name})
 		}
 	}
-	return all, nil
+	references, err := r.References(ctx, args)
+	for _, ref := range references {
+		if ref.Name == "" {
+			w.listed = append(w.listed, r.Selection(ref))
+		} else {
+			w.wanted = append(w.wanted, r.Selection(ref))
+		}
+	}
+	return w, err
 }
 
 // connect reaches the cluster, and refuses one that does not run on this store. Operators have many contexts.
@@ -111,6 +120,8 @@ type applier struct {
 	wait time.Duration
 	// newer says that the server's objects may have fields that the decoded versions lack.
 	newer bool
+	// redefined has the custom resources whose definitions the command has changed.
+	redefined map[string]bool
 
 	mu       sync.Mutex
 	progress *cli.Progress
@@ -125,6 +136,23 @@ type task struct {
 
 // errAgain says that an object has changed between two requests.
 var errAgain = errors.New("it changes all the time")
+
+// resourceOf returns the resource of an object. kube-apiserver takes a changed definition up a moment later, and would
+// drop the fields that only this one has. So writes to its objects are strict, and awaitSchema has them repeated.
+func (a *applier) resourceOf(ctx context.Context, l *life, o *unstructured.Unstructured) (kube.Resource, error) {
+	r, err := a.Resource(ctx, o.GroupVersionKind())
+	r.Strict = a.redefined[l.resource()]
+	return r, err
+}
+
+var errOldSchema = errors.New("kube-apiserver still has the schema from before the revert")
+
+func awaitSchema(r kube.Resource, err error) error {
+	if r.Strict && kube.IsUnknownField(err) {
+		return fmt.Errorf("%w: %w", errOldSchema, err)
+	}
+	return err
+}
 
 // begin begins the report of progress.
 func (a *applier) begin(title string, objects int) {
@@ -187,7 +215,7 @@ func (a *applier) round(ctx context.Context, tasks []task, last bool) (again []t
 
 // mayPass says whether an error may end by itself.
 func mayPass(err error) bool {
-	return errors.Is(err, errAgain) || kube.MayPass(err) || apierrors.IsConflict(err)
+	return errors.Is(err, errAgain) || errors.Is(err, errOldSchema) || kube.MayPass(err) || apierrors.IsConflict(err)
 }
 
 // explain returns an error as the reason in a report.

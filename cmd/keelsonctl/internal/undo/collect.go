@@ -35,7 +35,7 @@ func (v *reverser) collect(ctx context.Context, args []string) error {
 	}
 	for _, s := range selections {
 		if s.Name != "" && len(args) > 0 {
-			v.wanted, v.named = append(v.wanted, s), append(v.named, s)
+			v.named = append(v.named, s)
 		}
 		read := map[*life]bool{}
 		q := versions.Query{Selection: s, Since: since, Changed: s.Name == "", Withheld: true}

@@ -9,9 +9,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"reflect"
 	"slices"
-	"strings"
 	"time"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -63,6 +61,16 @@ func (c *creator) createAll(ctx context.Context, all []*item) {
 	c.finish(ctx, c.tasks(all, unfinished)) // adds the references to later owners
 }
 
+// checks returns the work of reading the objects back.
+func (c *creator) checks(all []*item) (tasks []task) {
+	for _, i := range all {
+		if (i.result == created || i.result == existed) && i.known != nil && !c.DryRun() {
+			tasks = append(tasks, task{&i.verdict, func(ctx context.Context) error { return c.readBack(ctx, i) }})
+		}
+	}
+	return tasks
+}
+
 // tasks returns the work on those of some objects that have a result.
 func (c *creator) tasks(some []*item, with result) (all []task) {
 	for _, i := range some {
@@ -95,13 +103,17 @@ func (c *creator) create(ctx context.Context, i *item) error {
 		if err := c.awaitDefinition(ctx, live); err != nil {
 			return err
 		}
+	case i.rolling && i.is(statefulSets) && isUnfinished(live):
+		if err := c.resumeRollout(ctx, i, r, old); err != nil {
+			return err
+		}
 	}
 	return c.complete(ctx, i, r, old, live)
 }
 
 // resourceFor returns the resource in which an object can be created.
 func (c *creator) resourceFor(ctx context.Context, i *item, old *unstructured.Unstructured) (kube.Resource, error) {
-	r, err := c.Client.Resource(ctx, old.GroupVersionKind())
+	r, err := c.resourceOf(ctx, i.life, old)
 	if _, builtin := manifest.Find(i.resource()); err != nil || builtin || r.Version == old.GroupVersionKind().Version {
 		return r, err
 	}
@@ -136,8 +148,8 @@ func (c *creator) createOrGet(ctx context.Context, i *item, r kube.Resource, old
 			return c.existing(ctx, i, r, o, there)
 		}
 	}
-	if apierrors.IsInvalid(err) && i.is("services") && dropAddresses(old, o) {
-		i.note("with new addresses, because the old ones were refused")
+	for i.is("services") && giveUpAddress(old, o.Object, err) {
+		i.note(newAddresses)
 		live, err = c.Create(ctx, r, o, undeleter)
 	}
 	if apierrors.IsAlreadyExists(err) {
@@ -147,10 +159,12 @@ func (c *creator) createOrGet(ctx context.Context, i *item, r kube.Resource, old
 			return c.existing(ctx, i, r, o, live)
 		}
 	}
-	if err == nil {
-		i.result = created
+	if err != nil {
+		return nil, awaitSchema(r, err)
 	}
-	return live, err
+	i.result = created
+	c.noteAnswer(&i.verdict, old, live)
+	return live, nil
 }
 
 // getCreated returns an object that has existed a moment ago.
@@ -166,7 +180,7 @@ func (c *creator) getCreated(ctx context.Context, i *item, r kube.Resource) (*un
 func (c *creator) existing(ctx context.Context, i *item, r kube.Resource, o, live *unstructured.Unstructured) (*unstructured.Unstructured, error) {
 	switch {
 	case live.GetDeletionTimestamp() != nil:
-		return nil, terminating(live.GetFinalizers())
+		return nil, terminating(live)
 	case i.is("serviceaccounts") && manifest.LeftOut(live) != "" && manifest.LeftOut(o) == "" && len(live.GetOwnerReferences()) == 0:
 		live, err := c.Patch(ctx, r, live, o.Object, undeleter)
 		if apierrors.IsConflict(err) {
@@ -180,10 +194,6 @@ func (c *creator) existing(ctx context.Context, i *item, r kube.Resource, o, liv
 	default:
 		if i.result = existed; !i.is(claims) { // the notes are about an object that was not created
 			i.reason = ""
-		}
-		// An operator makes a new password if it misses the old one.
-		if data, ok := o.Object["data"]; ok && i.is(secrets, "configmaps") && !reflect.DeepEqual(data, live.Object["data"]) {
-			i.note(fmt.Sprintf("with other data than the deleted one: \"keelsonctl revert --to rev:%d\" with its name puts them back", i.wanted.revision))
 		}
 	}
 	return live, nil
@@ -289,35 +299,6 @@ func oldManagers(old, live *unstructured.Unstructured) []metav1.ManagedFieldsEnt
 
 func sameOwner(a, b metav1.OwnerReference) bool {
 	return kindOf(a).GroupKind() == kindOf(b).GroupKind() && a.Name == b.Name
-}
-
-// dropAddresses removes the addresses and ports that the cluster had chosen for a Service. Another one may have them.
-func dropAddresses(old, o *unstructured.Unstructured) (dropped bool) {
-	var chosen strings.Builder
-	for _, e := range fields.Entries(old) {
-		for path := range e.Fields.Paths() {
-			chosen.WriteString(path[len(path)-1] + " ")
-		}
-	}
-	drop := func(from any, names ...string) {
-		values, _ := from.(map[string]any)
-		for _, name := range names {
-			if _, ok := values[name]; ok && !strings.Contains(chosen.String(), "f:"+names[0]) {
-				delete(values, name)
-				dropped = true
-			}
-		}
-	}
-	spec, _ := o.Object["spec"].(map[string]any)
-	if spec["clusterIP"] != "None" {
-		drop(spec, "clusterIP", "clusterIPs")
-	}
-	drop(spec, "healthCheckNodePort")
-	ports, _ := spec["ports"].([]any)
-	for _, port := range ports {
-		drop(port, "nodePort")
-	}
-	return dropped
 }
 
 // awaitDefinition waits until the server has the resource of a definition.

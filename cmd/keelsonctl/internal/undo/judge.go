@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -17,7 +18,9 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/types"
 
+	"keelson.io/keelson/cmd/keelsonctl/internal/undo/internal/fields"
 	"keelson.io/keelson/cmd/keelsonctl/versions"
+	"keelson.io/keelson/internal/nature"
 	"keelson.io/keelson/registry"
 	"keelson.io/keelson/registry/object/manifest"
 )
@@ -30,6 +33,23 @@ type verdict struct {
 	stage int
 	// after are its owners among the deleted objects, by their old UIDs.
 	after map[types.UID]*item
+	// spared is set for an object that is left out because of its nature.
+	spared spared
+	// unmet says that the object is not as wanted, although nothing has failed.
+	unmet bool
+	// altered are the fields that kube-apiserver has stored differently, and fields all that differ in the end.
+	altered fields.Set
+	fields  []string
+}
+
+// spare leaves an object out because of its nature.
+func (v *verdict) spare(why spared) {
+	v.result, v.reason, v.spared = leftOut, string(why), why
+}
+
+// holdBack leaves out a step that would do harm.
+func (v *verdict) holdBack(why string) {
+	v.result, v.reason, v.unmet = leftOut, why, true
 }
 
 // settle ends the work on an object.
@@ -48,7 +68,7 @@ func (v *verdict) note(text string) {
 // judge decides which objects come back.
 type judge struct {
 	*search
-	included []versions.Selection
+	*wishes
 	fallback bool // was given
 	byUID    map[types.UID]*item
 }
@@ -72,7 +92,7 @@ func (j *judge) judge(i *item) {
 		return
 	}
 	i.judged, i.stage = true, i.order()*stagesPerOrder
-	i.asked = i.asked || includes(j.included, i.object)
+	i.asked = i.asked || includes(j.wanted, i.object)
 	switch {
 	case i.end == nil:
 		j.held(i)
@@ -92,21 +112,54 @@ func (j *judge) judge(i *item) {
 		i.settle(failed, err.Error())
 		return
 	}
-	for _, ref := range o.GetOwnerReferences() {
-		if owner := j.byUID[ref.UID]; owner != nil {
-			if j.judge(owner); i.after == nil {
-				i.after = map[types.UID]*item{}
-			}
-			if i.after[ref.UID] = owner; j.apply && !comesFirst(i, o) {
-				i.stage = max(i.stage, owner.stage+1)
-			}
-		}
+	i.rolling = isRolling(i.life, o)
+	j.place(i, o)
+	if why := j.reasonToSpare(i, o); why != "" && !i.asked {
+		i.spare(why)
+		return
 	}
 	if reason := j.reasonToLeaveOut(i, o); reason != "" && !i.asked {
 		i.settle(leftOut, reason)
 		return
 	}
+	if i.rolling && !i.existsAgain() {
+		i.note("with its unfinished rollout")
+	}
 	i.note(origin(i.wanted, i.known))
+}
+
+// place judges the owners of an object, and puts it after them, or before.
+func (j *judge) place(i *item, o *unstructured.Unstructured) {
+	for _, ref := range o.GetOwnerReferences() {
+		owner := j.byUID[ref.UID]
+		if owner == nil {
+			continue
+		}
+		j.judge(owner)
+		if i.after == nil {
+			i.after = map[types.UID]*item{}
+		}
+		i.after[ref.UID] = owner
+		switch {
+		case i.carriesRollout(owner):
+			i.stage = min(i.stage, owner.stage-1)
+		case j.apply && !comesFirst(i, o):
+			i.stage = max(i.stage, owner.stage+1)
+		}
+	}
+}
+
+// reasonToSpare says why a record stays deleted. One comes back if no controller has decided its end: if it went with
+// its namespace, its definition or its owner. So does a retained volume that a claim needs, or that was deployed.
+func (j *judge) reasonToSpare(i *item, o *unstructured.Unstructured) spared {
+	orphaned := len(i.after) > 0 && !slices.ContainsFunc(slices.Collect(maps.Values(i.after)), func(owner *item) bool { return owner.result != leftOut })
+	switch {
+	case i.is(volumes) && isRetained(o) && (i.needed || nature.IsDeployed(o)):
+		return ""
+	case (i.swept || j.since == versions.Moment{}) && !orphaned:
+		return ""
+	}
+	return j.spares(i.life, i.nature(o))
 }
 
 // lost is the reason for an object whose content is not known.
@@ -150,19 +203,54 @@ func (j *judge) held(i *item) {
 	case manifest.LeftOut(o) != "" && !i.asked:
 		i.settle(leftOut, string(manifest.LeftOut(o)))
 	default:
-		finalizers, _, _ := unstructured.NestedStringSlice(o.Object, "spec", "finalizers") // of a namespace
-		i.settle(failed, terminating(append(finalizers, o.GetFinalizers()...)).Error())
+		i.settle(failed, terminating(o).Error())
 	}
 }
 
 var errTerminating = errors.New("it is still being deleted")
 
 // terminating is the error for an object that can't be created yet. Kubernetes can't stop a deletion.
-func terminating(finalizers []string) error {
-	if len(finalizers) == 0 {
+func terminating(o *unstructured.Unstructured) error {
+	if services := deadServices(o); services != "" {
+		return fmt.Errorf("%w, and that never ends while an API is down: run \"kubectl delete %s\", and then \"keelsonctl undelete ns/%s %[2]s --apply\"",
+			errTerminating, services, o.GetName())
+	}
+	if o.GroupVersionKind() == claimKind {
+		return fmt.Errorf("%w: make sure that its volume has the reclaim policy Retain, end the Pods that use it, and repeat the command", errTerminating)
+	}
+	finalizers, _, _ := unstructured.NestedStringSlice(o.Object, "spec", "finalizers") // of a namespace
+	finalizers = append(finalizers, o.GetFinalizers()...)
+	switch remaining := condition(o, "NamespaceFinalizersRemaining"); {
+	case remaining != "":
+		return fmt.Errorf("%w (%s): repeat the command when it is gone", errTerminating, remaining)
+	case len(finalizers) == 0:
 		return fmt.Errorf("%w: repeat the command when it is gone", errTerminating)
 	}
 	return fmt.Errorf("%w, and the finalizer %s holds it: repeat the command when it is gone", errTerminating, strings.Join(finalizers, ", "))
+}
+
+// condition returns the message of a condition, if that is true.
+func condition(o *unstructured.Unstructured, name string) string {
+	all, _, _ := unstructured.NestedSlice(o.Object, "status", "conditions")
+	for _, element := range all {
+		if c, _ := element.(map[string]any); c["type"] == name && c["status"] == "True" {
+			message, _ := c["message"].(string)
+			return message
+		}
+	}
+	return ""
+}
+
+// groupVersion finds the APIs in the message of a failed discovery.
+var groupVersion = regexp.MustCompile(`([a-z0-9.-]+)/(v[a-z0-9]+): `)
+
+// deadServices returns, as arguments, the APIServices that keep a namespace from ending. Their server was often in it.
+func deadServices(namespace *unstructured.Unstructured) string {
+	var names []string
+	for _, found := range groupVersion.FindAllStringSubmatch(condition(namespace, "NamespaceDeletionDiscoveryFailure"), -1) {
+		names = append(names, "apiservice/"+found[2]+"."+found[1])
+	}
+	return strings.Join(slices.Compact(names), " ")
 }
 
 // reasonToLeaveOut adds to manifest.LeftOut what the other objects tell. Only Kubernetes' own controllers are known to
@@ -172,6 +260,14 @@ func (j *judge) reasonToLeaveOut(i *item, o *unstructured.Unstructured) string {
 	reason, controller := manifest.LeftOut(o), metav1.GetControllerOfNoCopy(o)
 	if j.apply && controller == nil && i.is("serviceaccounts") && i.object.Name == "default" {
 		return "" // kube-apiserver refuses Pods until it exists
+	}
+	switch {
+	case i.ended, i.passing && !i.swept && o.GetAnnotations()["helm.sh/hook"] != "":
+		return string(manifest.Finished)
+	case reason == "" && controller == nil && i.nature(o) == nature.Derived:
+		return string(manifest.Controlled)
+	case reason == manifest.Controlled && controller != nil && i.carriesRollout(i.after[controller.UID]):
+		return ""
 	}
 	if reason != manifest.Controlled || controller == nil || !j.apply || i.is("pods") {
 		return string(reason)

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
@@ -20,20 +21,60 @@ import (
 // reverter is the field manager of the fields that revert has put back, unless another one had applied them.
 const reverter = "keelsonctl-revert"
 
-// applyAll creates, patches and prunes, in this order: an object that is put back may need a deleted one, and no longer
-// needs a new one.
+// comesEarly says whether a change decides how kube-apiserver treats the other objects.
+func (c *change) comesEarly() bool {
+	limits := c.is("limitranges", "resourcequotas")
+	if c.planned == pruned {
+		return limits || c.object.Group == "admissionregistration.k8s.io"
+	}
+	return limits || c.is(definitions, namespaces) // an old webhook may need a deleted server
+}
+
+// applyAll makes the early changes. Then it creates, patches and prunes, in this order: an object that is put back may
+// need a deleted one, and no longer needs a new one. At last it reads all back.
 func (v *reverser) applyAll(ctx context.Context, cluster *applier, changes []*change, deleted []*item) error {
-	tasks := map[result][]task{}
+	var early, webhooks, patches, prunes []task
 	for _, c := range changes {
-		if c.result == "" {
-			tasks[c.planned] = append(tasks[c.planned], task{&c.verdict, func(ctx context.Context) error { return v.applyOne(ctx, cluster, c) }})
+		t := task{&c.verdict, func(ctx context.Context) error { return v.applyOne(ctx, cluster, c) }}
+		switch {
+		case c.result != "":
+		case c.comesEarly():
+			early = append(early, t)
+		case c.planned == pruned:
+			prunes = append(prunes, t)
+		case c.object.Group == "admissionregistration.k8s.io":
+			webhooks = append(webhooks, t)
+		default:
+			patches = append(patches, t)
 		}
 	}
-	cluster.begin("revert", countOpen(deleted)+len(tasks[reverted])+len(tasks[pruned]))
-	(&creator{pool: v.pool, applier: cluster}).createAll(ctx, deleted)
-	cluster.finish(ctx, tasks[reverted])
-	cluster.finish(ctx, tasks[pruned])
+	cluster.begin("revert", countOpen(deleted)+len(early)+len(webhooks)+len(patches)+len(prunes))
+	cluster.finish(ctx, early)
+	cluster.redefined = map[string]bool{}
+	for _, c := range changes {
+		if c.is(definitions) && c.result == reverted && !cluster.DryRun() {
+			_, group, _ := strings.Cut(c.object.Name, ".")
+			cluster.Forget(group)
+			cluster.redefined[c.object.Name] = true
+		}
+	}
+	creator := &creator{pool: v.pool, applier: cluster}
+	creator.createAll(ctx, deleted)
+	cluster.finish(ctx, webhooks)
+	cluster.finish(ctx, patches)
+	cluster.finish(ctx, prunes)
+	checks := creator.checks(deleted)
+	for _, c := range changes {
+		if (c.result == reverted || c.result == pruned) && !cluster.DryRun() {
+			checks = append(checks, task{&c.verdict, func(ctx context.Context) error { return v.readBack(ctx, cluster, c) }})
+		}
+	}
+	cluster.finish(ctx, checks)
 	cluster.end()
+	return v.report(ctx, changes, deleted)
+}
+
+func (v *reverser) report(ctx context.Context, changes []*change, deleted []*item) error {
 	var rows []row
 	for _, i := range deleted {
 		rows = append(rows, rowOf(i.life, i.verdict))
@@ -53,7 +94,7 @@ func (v *reverser) applyOne(ctx context.Context, cluster *applier, c *change) er
 	if err != nil {
 		return err
 	}
-	r, err := cluster.Resource(ctx, both[0].GroupVersionKind())
+	r, err := cluster.resourceOf(ctx, c.life, both[0])
 	if err != nil {
 		return err
 	}
@@ -67,19 +108,17 @@ func (v *reverser) applyOne(ctx context.Context, cluster *applier, c *change) er
 	}
 	shape := &fields.Shape{}
 	shape.Learn(fields.Entries(both[0]))
-	changed := shape.Changed(both[0].Object, both[1].Object)
 	var live *unstructured.Unstructured
 	if !cluster.newer { // a patch replaces whole lists, and would remove the unknown fields in them
-		live, err = cluster.Patch(ctx, r, both[0], fields.MergePatch(both[0].Object, both[1].Object), reverter)
+		live, err = v.send(ctx, cluster, r, c, both)
 	}
 	if cluster.newer || apierrors.IsConflict(err) {
-		live, err = rebase(ctx, cluster, r, shape, both)
+		if both, err = rebase(ctx, cluster, r, shape, both); err == nil {
+			live, err = v.send(ctx, cluster, r, c, both)
+		}
 	}
 	if err != nil {
-		return err
-	}
-	if stay := overlap(shape.Changed(both[1].Object, live.Object), changed); len(stay) > 0 && r.GroupVersion() == both[0].GroupVersionKind().GroupVersion() {
-		c.note("a default or a webhook has set " + stay.Names() + " to something else")
+		return awaitSchema(r, err)
 	}
 	if err := v.giveBack(ctx, cluster, r, c, live); err != nil {
 		return err
@@ -88,31 +127,38 @@ func (v *reverser) applyOne(ctx context.Context, cluster *applier, c *change) er
 	return nil
 }
 
-// rebase patches an object that was written after the store was read, as by a controller that reports its status. A
-// write to one of the fields that go back is not overwritten.
-func rebase(ctx context.Context, cluster *applier, r kube.Resource, shape *fields.Shape, both [2]*unstructured.Unstructured) (*unstructured.Unstructured, error) {
-	live, err := cluster.Get(ctx, r, both[0].GetNamespace(), both[0].GetName())
+// send patches the first of two objects to be the second.
+func (v *reverser) send(ctx context.Context, cluster *applier, r kube.Resource, c *change, both [2]*unstructured.Unstructured) (*unstructured.Unstructured, error) {
+	old, err := v.decode(c.life, c.base)
 	if err != nil {
 		return nil, err
-	} else if live == nil || live.GetUID() != both[0].GetUID() {
-		return nil, errors.New("it was deleted meanwhile")
 	}
-	open := overlap(shape.Changed(both[1].Object, live.Object), shape.Changed(both[0].Object, both[1].Object))
-	if written := overlap(shape.Changed(both[0].Object, live.Object), open); len(written) > 0 {
-		return nil, fmt.Errorf("somebody has changed %s meanwhile", written.Names())
+	target := both[1].DeepCopy().Object
+	live, err := cluster.Patch(ctx, r, both[0], fields.MergePatch(both[0].Object, target), reverter)
+	for c.is("services") && giveUpAddress(old, target, err) {
+		c.note(newAddresses)
+		live, err = cluster.Patch(ctx, r, both[0], fields.MergePatch(both[0].Object, target), reverter)
 	}
-	return cluster.Patch(ctx, r, live, fields.MergePatch(live.Object, shape.Restore(live.Object, both[1].Object, open)), reverter)
+	if err == nil {
+		cluster.noteAnswer(&c.verdict, both[1], live)
+	}
+	return live, err
 }
 
-// overlap returns those of some fields that a change touches.
-func overlap(change, some fields.Set) fields.Set {
-	both := fields.Set{}
-	for path := range some.Paths() {
-		if change.Touches(path) {
-			both.Add(path)
-		}
+// rebase returns both sides of the change of an object that was written after the store was read, as by a controller
+// that reports its status. A write to one of the fields that go back is not overwritten.
+func rebase(ctx context.Context, cluster *applier, r kube.Resource, shape *fields.Shape, both [2]*unstructured.Unstructured) ([2]*unstructured.Unstructured, error) {
+	live, err := cluster.Get(ctx, r, both[0].GetNamespace(), both[0].GetName())
+	if err != nil {
+		return both, err
+	} else if live == nil || live.GetUID() != both[0].GetUID() {
+		return both, errors.New("it was deleted meanwhile")
 	}
-	return both
+	open := shape.Changed(both[0].Object, both[1].Object).Where(shape.Changed(both[1].Object, live.Object).Touches)
+	if written := open.Where(shape.Changed(both[0].Object, live.Object).Touches); len(written) > 0 {
+		return both, fmt.Errorf("somebody has changed %s meanwhile", written.Names())
+	}
+	return [2]*unstructured.Unstructured{live, {Object: shape.Restore(live.Object, both[1].Object, open)}}, nil
 }
 
 // giveBack gives the fields back to the managers that had applied them, such as Helm.

@@ -15,7 +15,6 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
-	"k8s.io/apimachinery/pkg/runtime/schema"
 
 	"keelson.io/keelson/cmd/keelsonctl/internal/cli"
 	"keelson.io/keelson/cmd/keelsonctl/internal/render"
@@ -36,7 +35,7 @@ type printer struct {
 
 func newPrinter(p *pool, format render.Format) *printer {
 	return &printer{
-		stored: &stored{p, map[schema.GroupKind]*manifest.Type{}}, format: format,
+		stored: newStored(p), format: format,
 		definitions: map[string]*unstructured.Unstructured{}, defined: map[string]bool{}, limits: map[string]bool{},
 	}
 }
@@ -54,9 +53,9 @@ func (p *printer) print(ctx context.Context, all []*item) error {
 			}
 		}
 		switch {
-		case i.result == leftOut:
+		case i.result == leftOut && !i.unmet:
 			left[i.reason] = append(left[i.reason], i.where())
-		case i.result == failed:
+		case i.result == failed, i.unmet:
 			errs = append(errs, fmt.Errorf("%s: %s", i.where(), i.reason))
 		case i.reason != "":
 			p.Warn(i.where() + ": " + i.reason)
@@ -82,6 +81,12 @@ const includeHelp = "To get what is left out, name it, or give --include TYPE[/N
 // say prints a line for people. A command does not fail because nobody reads it.
 func say(out io.Writer, format string, args ...any) {
 	_, _ = fmt.Fprintln(out, cli.Printable(fmt.Sprintf(format, args...)))
+}
+
+func sayIfAny(out io.Writer, line string) {
+	if line != "" {
+		say(out, "%s", line)
+	}
 }
 
 // where returns the object as arguments name it.
@@ -135,6 +140,9 @@ func (p *printer) noteLimits(i *item, old *unstructured.Unstructured) {
 	}
 	if i.is(claims) && text(old, "spec", "volumeName") != "" {
 		p.limits["kubectl does not give a claim its released volume back"] = true
+	}
+	if i.rolling && i.is(statefulSets) {
+		p.limits["kubectl does not tell a StatefulSet the old revision of its rollout"] = true
 	}
 	if p.defined[i.resource()] {
 		p.limits["kubectl can't create custom resources in the same run as their definition"] = true

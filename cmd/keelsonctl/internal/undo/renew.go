@@ -27,6 +27,8 @@ type stored struct {
 	types map[schema.GroupKind]*manifest.Type // nil: there is no such type
 }
 
+func newStored(p *pool) *stored { return &stored{p, map[schema.GroupKind]*manifest.Type{}} }
+
 // Find implements finder. A snapshot does not tell what exists now, and neither does an object that can't be read.
 func (s *stored) Find(ctx context.Context, kind schema.GroupVersionKind, namespace, name string) (*unstructured.Unstructured, error) {
 	if s.From.Snapshot != "" {

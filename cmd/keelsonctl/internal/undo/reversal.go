@@ -10,7 +10,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -19,8 +18,8 @@ import (
 
 	"keelson.io/keelson/cmd/keelsonctl/internal/history"
 	"keelson.io/keelson/cmd/keelsonctl/internal/undo/internal/fields"
-	"keelson.io/keelson/cmd/keelsonctl/internal/writer"
 	"keelson.io/keelson/cmd/keelsonctl/versions"
+	"keelson.io/keelson/internal/nature"
 	"keelson.io/keelson/registry/object/manifest"
 )
 
@@ -28,11 +27,12 @@ import (
 type reverser struct {
 	*revert
 	*pool
-	now finder
+	now *stored
+	wishes
 	// moment is that of --to or --since.
 	moment versions.Moment
-	// named are the objects that arguments name. wanted has those of --include, too.
-	named, wanted []versions.Selection
+	// named are the objects that arguments name.
+	named []versions.Selection
 
 	writers       map[string]time.Time // when each manager has last written
 	unknownWrites int
@@ -61,11 +61,7 @@ func (v *reverser) plan(ctx context.Context) (changes []*change, deleted []*item
 		case l.last().deleted && v.by != "":
 			v.deletions++
 		case l.last().deleted || v.by == "" && then != nil && v.wasInterrupted(l):
-			i := &item{life: l, deletion: deletion{end: l.last()}, began: l.then + 1, wanted: then}
-			if !then.withheld {
-				i.known = then
-			}
-			s.items[l.key] = i
+			s.items[l.key] = deletedSince(l, then)
 		default:
 			c := &change{life: l, planned: reverted}
 			if err := v.reverse(ctx, c); err != nil {
@@ -76,24 +72,47 @@ func (v *reverser) plan(ctx context.Context) (changes []*change, deleted []*item
 			}
 		}
 	}
-	if len(s.items) > 0 {
-		chosen := maps.Clone(s.items)
-		s.since = v.moment
-		if err := s.addNeeded(ctx); err != nil {
-			return nil, nil, err
+	if err := v.chooseVersions(ctx, s); err != nil {
+		return nil, nil, err
+	}
+	deleted = (&judge{search: s, wishes: &v.wishes, fallback: v.fallback != ""}).all()
+	return changes, deleted, v.guard(ctx, changes, deleted)
+}
+
+// deletedSince returns the item for the end of the object that had a version. Later ones with its name don't count.
+func deletedSince(l *life, then *version) *item {
+	all := l.deletions()
+	d := all[slices.IndexFunc(all, func(d deletion) bool { return d.end.revision > then.revision })]
+	return &item{life: l, deletion: deletion{d.versions, l.last()}, began: d.began()}
+}
+
+// chooseVersions adds what deleted objects need, and gives each the version of the moment.
+func (v *reverser) chooseVersions(ctx context.Context, s *search) error {
+	if len(s.items) == 0 {
+		return nil
+	}
+	ofMoment := slices.Collect(maps.Values(s.items))
+	s.since = v.moment
+	if err := s.addNeeded(ctx); err != nil {
+		return err
+	}
+	s.choose()
+	for _, i := range ofMoment {
+		if i.known != nil {
+			last, err := v.decode(i.life, i.known)
+			i.ended = err == nil && manifest.LeftOut(last) == manifest.Finished
 		}
-		for key, i := range s.items {
-			if chosen[key] == nil {
-				i.wanted, i.known = i.before(i.began)
-			}
+		i.wanted, i.known = i.at(i.then), nil
+		if !i.wanted.withheld {
+			i.known = i.wanted
 		}
 	}
-	return changes, (&judge{search: s, included: v.wanted, fallback: v.fallback != ""}).all(), nil
+	return nil
 }
 
 // wasInterrupted says whether an earlier run has created a deleted object, and has not finished it.
 func (v *reverser) wasInterrupted(l *life) bool {
-	if len(l.present()) == len(l.versions) {
+	if !slices.ContainsFunc(l.versions, func(w *version) bool { return w.deleted && w.revision > l.then }) {
 		return false
 	}
 	now, err := v.decode(l, l.last())
@@ -103,24 +122,21 @@ func (v *reverser) wasInterrupted(l *life) bool {
 // reverse plans the change of an object.
 func (v *reverser) reverse(ctx context.Context, c *change) error {
 	now, err := v.decode(c.life, c.last())
-	if err != nil && v.by != "" { // nothing says that the manager has written it
+	why := v.reasonToSpare(c, now)
+	var target map[string]any
+	if err == nil {
+		target, err = v.aim(c, now)
+	}
+	switch {
+	case err == nil && target == nil && c.planned != pruned && c.result == "":
+		return nil
+	case why != "":
+		c.spare(why)
+		return nil
+	case now == nil && v.by != "": // nothing says that the manager has written it
 		c.settle(leftOut, err.Error())
 		return nil
-	} else if err != nil {
-		return err
-	}
-	var target map[string]any
-	switch then := c.at(c.then); {
-	case v.by != "":
-		target, err = v.undoWrites(c, now)
-	case then == nil:
-		c.planned = pruned
-	case now.GetDeletionTimestamp() != nil && !then.marked && manifest.LeftOut(now) == "":
-		return terminating(now.GetFinalizers()) // although no field may differ
-	default:
-		target, err = v.putBack(c, then, now)
-	}
-	if err != nil || target == nil && c.planned != pruned {
+	case err != nil || c.result != "":
 		return err
 	}
 	if reason := v.reasonToLeave(c, now); reason != "" {
@@ -144,46 +160,56 @@ func (v *reverser) reverse(ctx context.Context, c *change) error {
 	return err
 }
 
+// aim returns what an object should be, or nil if it is so, is to be pruned, or was settled.
+func (v *reverser) aim(c *change, now *unstructured.Unstructured) (map[string]any, error) {
+	switch then := c.at(c.then); {
+	case v.by != "":
+		return v.undoWrites(c, now)
+	case then == nil:
+		c.planned = pruned
+		return nil, nil
+	case now.GetDeletionTimestamp() != nil && !then.marked && manifest.LeftOut(now) == "":
+		return nil, terminating(now) // although no field may differ
+	default:
+		return v.putBack(c, then, now)
+	}
+}
+
+// reasonToSpare says why an object is changed only on request. now is nil if it can't be read. A bad write may have
+// removed the marks of a deployment, so those of the moment count, too.
+func (v *reverser) reasonToSpare(c *change, now *unstructured.Unstructured) spared {
+	if now == nil {
+		return v.spares(c.life, nature.OfResource(c.object.Group, c.object.Resource))
+	}
+	n := c.nature(now)
+	if then := c.at(c.then); n == nature.Unproven && then != nil && !then.withheld {
+		if old, err := v.decode(c.life, then); err == nil && c.nature(old) == nature.Declared {
+			return ""
+		}
+	}
+	return v.spares(c.life, n)
+}
+
 // reasonToLeave says why an object that differs is not changed.
 func (v *reverser) reasonToLeave(c *change, now *unstructured.Unstructured) string {
 	wanted := includes(v.wanted, c.object)
-	switch kept := metav1.GetControllerOfNoCopy(now) != nil || manifest.LeftOut(now) == manifest.Controlled; {
+	kept := c.nature(now) == nature.Derived || metav1.GetControllerOfNoCopy(now) != nil || manifest.LeftOut(now) == manifest.Controlled
+	switch {
 	case now.GetDeletionTimestamp() != nil:
-		return terminating(now.GetFinalizers()).Error()
+		return terminating(now).Error()
 	case kept && !wanted && (v.by == "" || c.planned == pruned):
 		return "its controller keeps it"
 	case c.planned == pruned && !v.prune:
 		return "it was created since: --prune deletes it"
 	case c.planned == pruned && !wanted && c.is(claims, volumes, namespaces, definitions, "nodes"):
 		return "it was created since, but data or other objects would go with it: --prune deletes it only with --include"
+	case c.planned == pruned || wanted || v.by != "":
+	case manifest.LeftOut(now) == manifest.Finished:
+		return "it has ended"
+	case isRenewed(c.life, now):
+		return "a program renews this certificate"
 	}
 	return ""
-}
-
-// authored returns the fields of an object that a revert may change. The others belong to this life of the object: an
-// old binding of a volume would release it, which may delete its disk. like has the UIDs of the owners.
-func authored(o, like *unstructured.Unstructured) map[string]any {
-	refs := o.GetOwnerReferences()
-	for k, ref := range refs {
-		for _, is := range like.GetOwnerReferences() {
-			if sameOwner(ref, is) {
-				refs[k].UID = is.UID
-			}
-		}
-	}
-	a := o.DeepCopy()
-	manifest.Renew(a)
-	a.SetOwnerReferences(refs)
-	delete(a.Object, "apiVersion")
-	switch spec, _ := a.Object["spec"].(map[string]any); {
-	case o.GroupVersionKind() == volumeKind:
-		delete(spec, "claimRef")
-	case o.GroupVersionKind() == claimKind:
-		delete(spec, "volumeName")
-	case o.GetAPIVersion() == "v1" && o.GetKind() == "Service":
-		dropAddresses(o, a)
-	}
-	return a.Object
 }
 
 // version returns the object of a version, if it can be compared with the one of today.
@@ -208,95 +234,22 @@ func (v *reverser) putBack(c *change, then *version, now *unstructured.Unstructu
 	shape, entries, was := &fields.Shape{}, fields.Entries(now), authored(old, now)
 	shape.Learn(entries)
 	shape.Learn(fields.Entries(old))
-	changed := shape.Changed(was, authored(now, now)).WithoutStatus(entries)
+	all := shape.Changed(was, authored(now, now))
+	changed := all.Where(func(p fields.Path) bool { return !followsWorld(now, entries, p) && !isFixedAddress(old, now, p) })
+	scaled := all.Touches(replicas) && !changed.Touches(replicas)
+	if scaled {
+		count, _, _ := unstructured.NestedInt64(was, "spec", "replicas")
+		c.note(fmt.Sprintf("an autoscaler seems to set its replicas, so they stay: they were %d", count))
+	}
 	if len(changed) == 0 {
+		if scaled {
+			c.result = leftOut
+		}
 		return nil, nil
 	}
 	c.base = then
 	c.note(origin(then, then))
 	return shape.Restore(now.Object, was, changed), nil
-}
-
-// undoWrites returns an object without the writes of the manager, or nil if it has none of them.
-func (v *reverser) undoWrites(c *change, now *unstructured.Unstructured) (map[string]any, error) {
-	all := c.present()
-	if slices.ContainsFunc(all, func(w *version) bool { return w.withheld }) {
-		c.settle(leftOut, "the history has only the times of its writes: \"revert --to\" with --fallback puts it back")
-		return nil, nil
-	}
-	u := fields.Undo{Shape: &fields.Shape{}, Force: v.force, Load: func(k int) (map[string]any, error) {
-		o, err := v.version(c, all[k], now)
-		if err != nil {
-			return nil, err
-		}
-		return authored(o, now), nil
-	}}
-	var unknown []string
-	var before map[string]any
-	var managers []fields.Entry
-	for k, w := range all {
-		o, err := v.version(c, w, now)
-		if err != nil {
-			return nil, err
-		}
-		after, entries := authored(o, now), fields.Entries(o)
-		u.Shape.Learn(entries)
-		changed := u.Shape.Changed(before, after)
-		if manager := u.Shape.Writer(managers, entries, after, changed); w.revision > c.then && len(changed) > 0 {
-			switch v.count(manager, w); {
-			case k == 0 && manager == v.by && c.at(c.then) != nil:
-				c.settle(leftOut, "it has replaced an older object: \"revert --to\" puts that back")
-				return nil, nil
-			case k == 0 && manager == v.by:
-				c.planned = pruned
-				return nil, nil
-			case k == 0:
-			case manager == v.by || manager == "" && v.unknown:
-				c.base = cmp.Or(c.base, all[k-1])
-				u.Add(k-1, changed)
-			default:
-				if manager == "" {
-					unknown = append(unknown, fmt.Sprintf("%s at revision %d", changed.Names(), w.revision))
-				}
-				if err := u.Keep(cmp.Or(manager, writer.Unknown), after, changed); err != nil {
-					return nil, err
-				}
-			}
-		}
-		before, managers = after, entries
-	}
-	return v.outcome(c, &u, now, unknown)
-}
-
-func (v *reverser) count(manager string, w *version) {
-	if manager == "" {
-		v.unknownWrites++
-	} else if last, known := v.writers[manager]; !known || w.seconds > last.Unix() {
-		v.writers[manager] = time.Unix(w.seconds, 0)
-	}
-}
-
-// outcome returns the object without the writes, and notes the fields that stay.
-func (v *reverser) outcome(c *change, u *fields.Undo, now *unstructured.Unstructured, unknown []string) (map[string]any, error) {
-	before := authored(now, now)
-	after, conflicts, err := u.Result(before)
-	if err != nil {
-		return nil, err
-	}
-	for _, manager := range slices.Sorted(maps.Keys(conflicts)) {
-		c.note(fmt.Sprintf("conflict: %s has changed %s later: --force puts it back", manager, conflicts[manager].Names()))
-	}
-	if len(unknown) > 0 {
-		c.note(fmt.Sprintf("no manager is known for %s: --include-unknown undoes that", strings.Join(unknown[:min(len(unknown), 3)], ", ")))
-	}
-	changed := u.Shape.Changed(after, before)
-	if len(changed) > 0 {
-		return u.Shape.Restore(now.Object, after, changed), nil
-	}
-	if c.reason != "" {
-		c.result = leftOut
-	}
-	return nil, nil
 }
 
 // checkOwners keeps only those of the references that come back whose owners exist.

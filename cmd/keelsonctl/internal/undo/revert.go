@@ -16,21 +16,21 @@ import (
 
 	"github.com/spf13/cobra"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
-	"k8s.io/apimachinery/pkg/runtime/schema"
 
 	"keelson.io/keelson/cmd/keelsonctl/internal/cli"
 	"keelson.io/keelson/cmd/keelsonctl/internal/history"
 	"keelson.io/keelson/cmd/keelsonctl/internal/moment"
-	"keelson.io/keelson/registry/object/manifest"
 )
 
-const revertHelp = `Put changed objects back. Without TYPE, that is everything in the namespace except
-Events and Leases. Without --apply, the command shows the differences that it would make.
+const revertHelp = `Put changed objects back. Without TYPE, that is all that people and their tools have
+declared in the namespace. Records of the world, such as Nodes, volumes and an operator's
+own custom resources, change only if an argument or --include names them. Without --apply,
+the command shows the differences that it would make.
 
 --to puts objects back as they were at a moment, without their status. Deleted objects
 come back as by undelete. Objects that were created since are listed, and deleted only
-with --prune. Objects that a controller keeps, such as the Pods of a Deployment, are left
-to it.
+with --prune. What a controller keeps is left to it, such as the Pods of a Deployment, or
+the replicas that an autoscaler sets.
 
 --by undoes only the fields that one field manager has changed since a moment. Later
 changes by others stay. If both have changed a field, it is listed, and left alone without
@@ -38,7 +38,9 @@ changes by others stay. If both have changed a field, it is listed, and left alo
 and undone with --include-unknown.
 
 Each object is patched with its resourceVersion as the precondition. A field that can't be
-changed is reported: no object is deleted to get around it.`
+changed is reported: no object is deleted to get around it. A step that could delete a disk
+is left out, unless the claim or the volume is named. In the end, each object is read back,
+and a difference gives the exit code 1.`
 
 // NewRevertCommand returns the command revert.
 func NewRevertCommand(a *cli.Env) *cobra.Command {
@@ -56,7 +58,7 @@ func NewRevertCommand(a *cli.Env) *cobra.Command {
 	f.StringVar(&r.to, "to", "", "Moment to go back to: "+moment.Help+".")
 	f.StringVar(&r.by, "by", "", "Field manager whose writes are undone. \"keelsonctl who\" lists the managers.")
 	f.StringVar(&r.since, "since", "", "Moment after which the writes of --by count.")
-	f.BoolVar(&r.unknown, "include-unknown", false, "With --by, also undo the writes without a manager.")
+	f.BoolVar(&r.unknown, "include-unknown", false, "With --by, also put back the fields that an unknown writer has removed.")
 	f.BoolVar(&r.force, "force", false, "With --by, also put back the fields that others have changed later.")
 	f.BoolVar(&r.prune, "prune", false, "Delete the objects that were created since.")
 	r.addFlags(cmd)
@@ -96,17 +98,20 @@ func (r *revert) check(cmd *cobra.Command) error {
 func (r *revert) run(ctx context.Context, args []string) (err error) {
 	p := newPool(r.Reader)
 	defer func() { err = errors.Join(err, p.spool.Close()) }()
-	v := &reverser{revert: r, pool: p, now: &stored{p, map[schema.GroupKind]*manifest.Type{}}, writers: map[string]time.Time{}}
+	v := &reverser{revert: r, pool: p, now: newStored(p), writers: map[string]time.Time{}}
 	var cluster *applier
 	if r.applies() {
 		if cluster, err = r.connect(ctx, r.Reader); err != nil {
 			return err
 		}
 	}
-	if v.wanted, err = r.included(ctx, r.Reader); err != nil {
+	if v.wishes, err = r.wishesOf(ctx, r.Reader, args); err != nil {
 		return err
 	}
 	if err := v.collect(ctx, args); err != nil {
+		return err
+	}
+	if err := v.now.adviseOnClaims(ctx); err != nil {
 		return err
 	}
 	changes, deleted, err := v.plan(ctx)
@@ -119,7 +124,11 @@ func (r *revert) run(ctx context.Context, args []string) (err error) {
 	case len(changes)+len(deleted) == 0 && r.Output == cli.FormatTable:
 		say(r.Err, "nothing to revert")
 		return nil
-	case cluster == nil:
+	}
+	if len(args) > 0 || !r.AllNamespaces {
+		defer sayIfAny(r.Err, p.tellOthers(ctx, deleted))
+	}
+	if cluster == nil {
 		return v.show(ctx, changes, deleted)
 	}
 	return v.applyAll(ctx, cluster, changes, deleted)

@@ -31,6 +31,12 @@ type item struct {
 	// wanted is the version from before. known is the same one, or an older one if the content of that is lost.
 	wanted, known *version
 	asked         bool // by its name, or by --include
+	// swept says that it went with its namespace, its definition or its owner, and needed that another object needs it.
+	swept, needed bool
+	// passing says that it was created after --since, and ended that it came to its end after the wanted version.
+	passing, ended bool
+	// rolling says that it is a workload in the middle of a rollout.
+	rolling bool
 	// chosen and judged say that a step has begun for the object. Owners can form a cycle.
 	chosen, judged bool
 	verdict
@@ -53,10 +59,15 @@ type search struct {
 	notes   []string
 }
 
-// find finds the objects that references name, and all that belong to them.
+// find finds the objects that references name, and all that belong to them. Without references, it finds all.
 func (s *search) find(ctx context.Context, references []history.Reference) error {
 	s.items, s.gaps, s.nothing, s.notes = map[string]*item{}, nil, nil, nil
 	s.unsure = map[string]*item{}
+	if len(references) == 0 {
+		if _, err := s.addNamespace(ctx, s.Namespace, s.since, nil); err != nil {
+			return err
+		}
+	}
 	var next []*item
 	for _, r := range references {
 		found, err := s.named(ctx, r)
@@ -130,6 +141,7 @@ func (s *search) add(ctx context.Context, sel versions.Selection, since versions
 		i := cmp.Or(s.items[l.key], &item{life: l, deletion: d, began: d.began()})
 		if (d.end == nil || d.end.revision > a.Since) && (wanted == nil || wanted(i)) {
 			s.items[l.key], found = i, append(found, i)
+			i.passing = i.passing || since == s.since && i.createdAt() > max(a.Since, 1) && since != versions.Moment{}
 		}
 	}
 	return found, a, nil
@@ -236,7 +248,7 @@ func (s *search) addDependents(ctx context.Context, owners []*item) (all []*item
 			for _, v := range i.deletion.versions {
 				for _, owner := range v.owners {
 					if at, ok := began[owner]; ok && s.items[i.key] == nil && (i.end == nil || i.end.revision >= at) {
-						i.began, more = min(i.began, at), true
+						i.began, i.swept, more = min(i.began, at), true, true
 						own(i)
 						return true
 					}
@@ -296,7 +308,8 @@ func (s *search) addNeeded(ctx context.Context) error {
 	}
 	for _, t := range kinds {
 		_, _, err := s.add(ctx, s.Selection(history.Reference{Type: t}), since, func(i *item) bool {
-			return needed[i.name()] && !i.existsAgain() && (!i.is(volumes) || s.isRetained(i))
+			i.needed = needed[i.name()] && !i.existsAgain() && (!i.is(volumes) || s.isRetained(i))
+			return i.needed
 		})
 		if err != nil {
 			return err
@@ -312,7 +325,7 @@ func (s *search) isRetained(volume *item) bool {
 		return false
 	}
 	o, err := s.decode(volume.life, known)
-	return err == nil && text(o, "spec", "persistentVolumeReclaimPolicy") == "Retain"
+	return err == nil && isRetained(o)
 }
 
 // owners returns the objects that others name as their owners, by UID.
@@ -362,6 +375,7 @@ func (s *search) choose() {
 			// A cause of an earlier object with the name is none.
 			if cause != nil && len(i.deletion.versions) > 0 && i.deletion.versions[0].revision < cause.began {
 				settle(cause)
+				i.swept = i.swept || cause.began <= i.began
 				i.began = min(i.began, cause.began)
 			}
 		}

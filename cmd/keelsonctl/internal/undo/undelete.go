@@ -23,16 +23,18 @@ import (
 
 const undeleteHelp = `Give deleted objects back, as they were before their deletion began. A namespace comes
 with what was in it, a definition with its objects, and an owner with its dependents.
-With --since, all objects count that were deleted after a moment.
+With --since, all objects count that were deleted after a moment. Without TYPE, that is all
+that people and their tools had declared: in the whole cluster, or in the namespace of -n.
 
 With --apply, the command creates the objects through kube-apiserver. Owners, field
 managers and the volumes of claims are as they were. It can be interrupted and repeated,
-and changes no object that exists. Without --apply, it prints manifests, which can't do
+and changes no object that exists. In the end, each object is read back, and a difference
+gives the exit code 1. Without --apply, the command prints manifests, which can't do
 all that; Secrets are then left out, unless --reveal is given.
 
 Objects that a controller creates again are left out, such as the Pods of a Deployment.
-So is what has ended and would run again, such as a Job. The command lists them. To get
-one, name it, or give --include.
+So is what has ended and would run again, such as a Job, and so are records of the world,
+such as Nodes. The command lists them. To get one, name it, or give --include.
 
 Members keep only the name of a deleted Secret. --fallback takes its content from the
 newest backup that has it. On a member's machine, --apply looks in that member's backups
@@ -42,13 +44,19 @@ by itself. With --snapshot, all objects of the snapshot count as deleted.`
 func NewUndeleteCommand(a *cli.Env) *cobra.Command {
 	u := &undelete{Reader: &history.Reader{Env: a}, format: render.Format{Format: cli.FormatYAML}}
 	cmd := &cobra.Command{
-		Use:   "undelete TYPE[/NAME]...",
+		Use:   "undelete (TYPE[/NAME]... | --since MOMENT)",
 		Short: "Give deleted objects back",
 		Long:  undeleteHelp + history.SourcesHelp,
 		Example: `  keelsonctl undelete ns/shop --apply --fallback /var/backups/keelson
+  keelsonctl undelete --since 14:05 --apply
   keelsonctl undelete deploy,svc -n shop --since 1h --dry-run
   keelsonctl undelete cm/settings -n shop`,
-		Args: cobra.MinimumNArgs(1),
+		Args: func(cmd *cobra.Command, args []string) error {
+			if u.since != "" {
+				return nil
+			}
+			return cobra.MinimumNArgs(1)(cmd, args)
+		},
 		RunE: func(cmd *cobra.Command, args []string) error { return u.run(cmd.Context(), args) },
 	}
 	cmd.Flags().StringVar(&u.since, "since", "", "Moment after which the objects were deleted: "+moment.Help+".")
@@ -57,6 +65,9 @@ func NewUndeleteCommand(a *cli.Env) *cobra.Command {
 	u.AddFlags(cmd)
 	read := cmd.RunE
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		if len(args) == 0 && !cmd.Flags().Changed("namespace") {
+			u.AllNamespaces = true
+		}
 		if err := u.prepare(cmd); err != nil {
 			return err
 		}
@@ -111,18 +122,27 @@ func (u *undelete) run(ctx context.Context, args []string) (err error) {
 	if err != nil {
 		return err
 	}
-	j := &judge{search: s, fallback: u.fallback != ""}
-	if j.included, err = u.included(ctx, u.Reader); err != nil {
+	w, err := u.wishesOf(ctx, u.Reader, args)
+	if err != nil {
 		return err
 	}
 	if err := u.search(ctx, s, references); err != nil {
 		return err
 	}
+	now := newStored(s.pool)
+	if !u.waited {
+		if err := now.adviseOnClaims(ctx); err != nil {
+			return err
+		}
+	}
 	incomplete, err := u.tellGaps(s)
 	if err != nil {
 		return err
 	}
-	all := j.all()
+	all := (&judge{search: s, wishes: &w, fallback: u.fallback != ""}).all()
+	if err := guardCreations(ctx, now, &w, all); err != nil {
+		return err
+	}
 	if u.apply && !u.waited {
 		if err := u.awaitDeletions(ctx, s.pool, cluster, all); err != nil {
 			return err
@@ -131,18 +151,27 @@ func (u *undelete) run(ctx context.Context, args []string) (err error) {
 	for _, note := range s.notes {
 		say(u.Err, "%s", note)
 	}
-	incomplete = errors.Join(incomplete, u.nothing(s))
+	if len(args) > 0 || !u.AllNamespaces {
+		defer sayIfAny(u.Err, s.tellOthers(ctx, all))
+	}
+	return errors.Join(u.give(ctx, s.pool, cluster, references, all), incomplete, u.nothing(s))
+}
+
+// give creates the objects, or prints them.
+func (u *undelete) give(ctx context.Context, p *pool, cluster *applier, references []history.Reference, all []*item) error {
 	switch {
+	case len(all) == 0 && len(references) == 0:
+		return fmt.Errorf("nothing was deleted since %s", u.since)
 	case len(all) == 0:
-		return incomplete
+		return nil
 	case cluster != nil:
-		return errors.Join(u.create(ctx, s.pool, cluster, all), incomplete)
+		return u.create(ctx, p, cluster, all)
 	}
-	p := newPrinter(s.pool, u.format)
-	if err = p.print(ctx, all); err == nil && p.printed == 0 {
-		err = u.nothingPrinted(references, all)
+	printer := newPrinter(p, u.format)
+	if err := printer.print(ctx, all); err != nil || printer.printed > 0 {
+		return err
 	}
-	return errors.Join(err, incomplete)
+	return u.nothingPrinted(references, all)
 }
 
 // search searches the history, and then as many backups as it takes.
@@ -220,6 +249,9 @@ func (u *undelete) nothingPrinted(references []history.Reference, all []*item) e
 			first, last = min(cmp.Or(first, i.end.revision), i.end.revision), max(last, i.end.revision)
 		}
 	}
+	if len(references) == 0 {
+		return errors.New("what was deleted exists again")
+	}
 	r := references[0]
 	what, namespace, at := r.String(), u.Namespace, last
 	if r.Resource == manifest.Namespaces.Resource && r.Name != "" {
@@ -241,7 +273,7 @@ func (u *undelete) awaitDeletions(ctx context.Context, p *pool, cluster *applier
 			continue
 		}
 		o, err := p.decode(i.life, i.last())
-		if err != nil {
+		if err != nil || deadServices(o) != "" {
 			continue // it is in the report
 		}
 		u.waited = true
@@ -264,14 +296,16 @@ func (u *undelete) awaitDeletions(ctx context.Context, p *pool, cluster *applier
 
 func (u *undelete) create(ctx context.Context, p *pool, cluster *applier, all []*item) error {
 	cluster.begin("undelete", countOpen(all))
-	(&creator{pool: p, applier: cluster}).createAll(ctx, all)
+	c := &creator{pool: p, applier: cluster}
+	c.createAll(ctx, all)
+	cluster.finish(ctx, c.checks(all))
 	cluster.end()
 	rows := make([]row, len(all))
 	for k, i := range all {
 		rows[k] = rowOf(i.life, i.verdict)
 	}
 	err := report(ctx, u.Env, rows, created, existed, leftOut, failed)
-	if slices.ContainsFunc(rows, func(r row) bool { return r.Result == leftOut }) {
+	if slices.ContainsFunc(rows, func(r row) bool { return r.Result == leftOut && r.spared == "" && !r.unmet }) {
 		say(u.Err, "%s", includeHelp)
 	}
 	return err

@@ -72,7 +72,7 @@ func (c *creator) giveVolume(ctx context.Context, i *item, old, o *unstructured.
 		}
 	}
 	i.note("with its volume " + name)
-	if text(volume, "spec", "persistentVolumeReclaimPolicy") != "Retain" {
+	if !isRetained(volume) {
 		i.note("check its data, which the reclaim policy may have deleted")
 	}
 	return unstructured.SetNestedField(o.Object, name, "spec", "volumeName")

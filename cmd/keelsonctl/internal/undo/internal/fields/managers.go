@@ -16,8 +16,8 @@ import (
 
 // Entry is an entry of an object's managed fields.
 type Entry struct {
-	Manager, Subresource string
-	Fields               Set
+	Manager, Operation, Subresource string
+	Fields                          Set
 	// write tells one write of the manager from another, if a second lies between them.
 	write [5]string
 }
@@ -34,7 +34,7 @@ func Entries(o *unstructured.Unstructured) []Entry {
 			return s
 		}
 		entries = append(entries, Entry{
-			Manager: text("manager"), Subresource: text("subresource"), Fields: setOf(e["fieldsV1"]),
+			Manager: text("manager"), Operation: text("operation"), Subresource: text("subresource"), Fields: setOf(e["fieldsV1"]),
 			write: [5]string{text("manager"), text("operation"), text("apiVersion"), text("subresource"), text("time")},
 		})
 	}
@@ -112,16 +112,19 @@ func (s *Shape) present(value any, fields Set) Set {
 	return found
 }
 
-// WithoutStatus returns the fields that no manager has written as a part of the status, such as the annotation in which
-// a Deployment counts its revisions.
-func (s Set) WithoutStatus(entries []Entry) Set {
-	rest := Set{}
-	for p := range s.Paths() {
-		if !slices.ContainsFunc(entries, func(e Entry) bool { return e.Subresource == "status" && e.Fields.has(p) }) {
-			rest.Add(p)
-		}
+// Removed returns those of some changed fields that an object lacks.
+func (s *Shape) Removed(object map[string]any, changed Set) Set {
+	present := s.present(object, changed)
+	return changed.Where(func(p Path) bool { return p[len(p)-1] != orderStep && !present.Touches(p) })
+}
+
+// Owners returns the entries that have a field, or else the map or list that it is a part of.
+func Owners(entries []Entry, p Path) []Entry {
+	owners := slices.DeleteFunc(slices.Clone(entries), func(e Entry) bool { return !e.Fields.has(p) })
+	if len(owners) > 0 {
+		return owners
 	}
-	return rest
+	return slices.DeleteFunc(slices.Clone(entries), func(e Entry) bool { return !e.Fields.Touches(p) })
 }
 
 // GiveBack moves the fields that a manager owns now to the managers that had applied them then. Otherwise their next

@@ -79,6 +79,17 @@ func (s Set) Add(p Path) {
 	s[p[len(p)-1]] = nil
 }
 
+// Where returns the paths that keep accepts.
+func (s Set) Where(keep func(Path) bool) Set {
+	kept := Set{}
+	for p := range s.Paths() {
+		if keep(p) {
+			kept.Add(p)
+		}
+	}
+	return kept
+}
+
 // Touches says whether the set has a path, or one above or below it.
 func (s Set) Touches(p Path) bool {
 	for _, step := range p {
@@ -102,15 +113,20 @@ func (s Set) has(p Path) bool {
 	return true
 }
 
+// All returns the paths as texts.
+func (s Set) All() (names []string) {
+	for p := range s.Paths() {
+		names = append(names, p.String())
+	}
+	return names
+}
+
 // Names returns the first few paths, for a message.
 func (s Set) Names() string {
-	const few = 3
-	var names []string
-	for p := range s.Paths() {
-		if len(names) == few {
-			return strings.Join(names, ", ") + " and more"
-		}
-		names = append(names, p.String())
+	const few = 5
+	names := s.All()
+	if len(names) > few {
+		return fmt.Sprintf("%s and %d more", strings.Join(names[:few], ", "), len(names)-few)
 	}
 	return strings.Join(names, ", ")
 }

@@ -8,6 +8,7 @@ import (
 	"encoding/json"
 	"errors"
 	"net"
+	"strings"
 	"sync"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -65,7 +66,7 @@ func (c *Client) Find(ctx context.Context, kind schema.GroupVersionKind, namespa
 // error, because the server would drop it.
 func (c *Client) Create(ctx context.Context, r Resource, o *unstructured.Unstructured, manager string) (*unstructured.Unstructured, error) {
 	options := metav1.CreateOptions{DryRun: c.dryRun, FieldManager: manager}
-	if version := r.GroupVersion().String(); o.GetAPIVersion() != version {
+	if version := r.GroupVersion().String(); o.GetAPIVersion() != version || r.Strict {
 		o, options.FieldValidation = o.DeepCopy(), metav1.FieldValidationStrict
 		o.SetAPIVersion(version)
 	}
@@ -83,10 +84,21 @@ func (c *Client) Patch(ctx context.Context, r Resource, o *unstructured.Unstruct
 		return nil, err
 	}
 	options := metav1.PatchOptions{DryRun: c.dryRun, FieldManager: manager}
-	if o.GetAPIVersion() != r.GroupVersion().String() {
+	if o.GetAPIVersion() != r.GroupVersion().String() || r.Strict {
 		options.FieldValidation = metav1.FieldValidationStrict
 	}
 	return c.in(r, o.GetNamespace()).Patch(ctx, o.GetName(), types.MergePatchType, data, options)
+}
+
+// PatchStatus sets fields of an object's status.
+func (c *Client) PatchStatus(ctx context.Context, r Resource, o *unstructured.Unstructured, status map[string]any, manager string) error {
+	data, err := json.Marshal(map[string]any{"status": status})
+	if err != nil {
+		return err
+	}
+	options := metav1.PatchOptions{DryRun: c.dryRun, FieldManager: manager}
+	_, err = c.in(r, o.GetNamespace()).Patch(ctx, o.GetName(), types.MergePatchType, data, options, "status")
+	return err
 }
 
 // Delete deletes an object, unless another one has taken its name.
@@ -104,6 +116,11 @@ func MayPass(err error) bool {
 	}
 	_, network := errors.AsType[net.Error](err)
 	return network
+}
+
+// IsUnknownField says whether a strict write was refused.
+func IsUnknownField(err error) bool {
+	return err != nil && strings.Contains(err.Error(), "strict decoding error")
 }
 
 // warnings passes each warning of the server once.

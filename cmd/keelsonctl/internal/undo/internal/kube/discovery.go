@@ -22,6 +22,8 @@ type Resource struct {
 	Namespaced bool
 	// Status says that the status is a subresource, and so no part of a new object.
 	Status bool
+	// Strict makes the server refuse a write with a field that it would drop.
+	Strict bool
 }
 
 // ErrNotServed says that the server has a kind in no version.

@@ -1,0 +1,78 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package undo
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+
+	"keelson.io/keelson/cmd/keelsonctl/internal/undo/internal/fields"
+)
+
+// A Service asks for the addresses and ports that the cluster had chosen for it, because the world outside knows them.
+// It gives up only those that are refused.
+
+// isAllocated says whether the cluster has chosen the fields of a Service that have some name.
+func isAllocated(old *unstructured.Unstructured, name string) bool {
+	for _, e := range fields.Entries(old) {
+		for path := range e.Fields.Paths() {
+			if strings.HasPrefix(path[len(path)-1], "f:"+name) {
+				return false
+			}
+		}
+	}
+	return true
+}
+
+// giveUpAddress removes from a Service what the cluster had chosen, and what a refusal names. It says whether it did.
+func giveUpAddress(old *unstructured.Unstructured, service map[string]any, refusal error) (dropped bool) {
+	status, ok := errors.AsType[*apierrors.StatusError](refusal)
+	if !ok || !apierrors.IsInvalid(refusal) || status.ErrStatus.Details == nil {
+		return false
+	}
+	drop := func(from map[string]any, names ...string) {
+		if from[names[0]] != nil && from[names[0]] != "None" && isAllocated(old, names[0]) {
+			for _, name := range names {
+				delete(from, name)
+			}
+			dropped = true
+		}
+	}
+	spec, _ := service["spec"].(map[string]any)
+	ports, _ := spec["ports"].([]any)
+	for _, cause := range status.ErrStatus.Details.Causes {
+		switch {
+		case strings.HasPrefix(cause.Field, "spec.clusterIP"):
+			drop(spec, "clusterIP", "clusterIPs")
+		case cause.Field == "spec.healthCheckNodePort":
+			drop(spec, "healthCheckNodePort")
+		}
+		for k, element := range ports {
+			if port, _ := element.(map[string]any); cause.Field == fmt.Sprintf("spec.ports[%d].nodePort", k) {
+				drop(port, "nodePort")
+			}
+		}
+	}
+	return dropped
+}
+
+const newAddresses = "with new addresses, because the old ones were refused"
+
+// isFixedAddress says whether a field is an address that a Service has got anew, and that can't be changed.
+func isFixedAddress(old, now *unstructured.Unstructured, p fields.Path) bool {
+	if old.GetKind() != "Service" || len(p) != 2 || !slices.Contains([]string{"f:clusterIP", "f:clusterIPs", "f:healthCheckNodePort"}, p[1]) {
+		return false
+	}
+	name := strings.TrimSuffix(p[1][2:], "s")
+	has := func(o *unstructured.Unstructured) bool {
+		value, _, _ := unstructured.NestedFieldNoCopy(o.Object, "spec", name)
+		return value != nil && value != "None"
+	}
+	return has(old) && has(now) && isAllocated(old, name)
+}

@@ -1,0 +1,143 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package undo
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"keelson.io/keelson/cmd/keelsonctl/versions"
+	"keelson.io/keelson/internal/nature"
+	"keelson.io/keelson/registry/object/manifest"
+)
+
+// One mistake often deletes more than the user has asked for: "kubectl delete -f" empties a namespace before it deletes
+// it, and a release has objects of cluster scope. The store does not know who deleted an object, so nearness in time
+// counts. That is enough for a hint, and not for a write.
+
+const (
+	// nearRelated is the distance for objects of the same namespace or release, and near for other deployed ones.
+	nearRelated, near = time.Minute, 5 * time.Second
+	// helmRelease and helmNamespace are the annotations that name a release.
+	helmRelease, helmNamespace = "meta.helm.sh/release-name", "meta.helm.sh/release-namespace"
+)
+
+// incident is the last deletion of the objects that a command gives back.
+type incident struct {
+	first, last time.Time
+	began       int64
+	// groups has the namespaces that come back, and the releases.
+	groups map[string]bool
+}
+
+func releaseOf(o metav1.Object) string {
+	if labels := o.GetLabels(); labels["owner"] == "helm" { // the record of a release
+		return o.GetNamespace() + "/" + labels["name"]
+	}
+	if annotations := o.GetAnnotations(); annotations[helmRelease] != "" {
+		return annotations[helmNamespace] + "/" + annotations[helmRelease]
+	}
+	return ""
+}
+
+// incidentOf returns nil if no object has a deletion with a known time.
+func (p *pool) incidentOf(all []*item) *incident {
+	var newest *item
+	groups := map[string]bool{}
+	for _, i := range all {
+		if i.result != "" || i.end == nil || !i.end.deleted || i.end.assumed || i.end.seconds <= 0 {
+			continue
+		}
+		if newest == nil || i.end.revision > newest.end.revision {
+			newest = i
+		}
+		if i.is(namespaces) {
+			groups[i.object.Name] = true
+		}
+		if value, err := p.spool.Get(i.known.value); err == nil { // create reports the error
+			if o, err := manifest.Metadata(value); err == nil {
+				groups[releaseOf(o)] = true
+			}
+		}
+	}
+	if newest == nil {
+		return nil
+	}
+	delete(groups, "")
+	began := cmp.Or(newest.mark(), newest.end)
+	return &incident{time.Unix(began.seconds, 0), time.Unix(newest.end.seconds+1, 0), began.revision, groups}
+}
+
+// has says whether an object, which may be nil if it can't be read, was probably deleted by the same mistake.
+func (n *incident) has(deletion versions.Version, o *metav1.PartialObjectMetadata) bool {
+	k := deletion.Object
+	if o == nil {
+		return n.groups[k.Namespace] && nature.OfResource(k.Group, k.Resource) == nature.Declared
+	}
+	if nature.Of(k.Group, k.Resource, o) != nature.Declared || o.Annotations["helm.sh/hook"] != "" {
+		return false
+	}
+	isNear := deletion.Time.After(n.first.Add(-near)) && deletion.Time.Before(n.last.Add(near))
+	return n.groups[k.Namespace] || n.groups[releaseOf(o)] || isNear && nature.IsDeployed(o)
+}
+
+// tellOthers returns a line that names what was deleted together with some objects, and is not among them. It is empty
+// if there is nothing, or if the history can't be asked: the command goes on without the hint.
+func (p *pool) tellOthers(ctx context.Context, all []*item) string {
+	n := p.incidentOf(all)
+	if n == nil {
+		return ""
+	}
+	q := versions.Query{
+		Selection: versions.Selection{Prefix: p.Prefix}, Changed: true, Withheld: true,
+		Since: versions.Moment{Time: n.first.Add(-nearRelated)}, Until: versions.Moment{Time: n.last.Add(nearRelated)},
+	}
+	deletions := map[string]versions.Version{}
+	_, err := p.Source.Read(ctx, q, func(v versions.Version) error {
+		if v.Deleted && v.Next == 0 && !v.Earlier && nature.OfResource(v.Object.Group, v.Object.Resource) != nature.Record {
+			deletions[v.Key] = v
+		}
+		return nil
+	})
+	for _, i := range all {
+		delete(deletions, i.key)
+	}
+	if err != nil || len(deletions) == 0 {
+		return ""
+	}
+	objects := map[string]*metav1.PartialObjectMetadata{}
+	_, err = p.Source.Read(ctx, q, func(v versions.Version) error {
+		if v.Next != 0 && v.Next == deletions[v.Key].Revision {
+			objects[v.Key], _ = manifest.Metadata(v.Value) // has knows nil
+		}
+		return nil
+	})
+	maps.DeleteFunc(deletions, func(key string, v versions.Version) bool { return !n.has(v, objects[key]) })
+	if err != nil || len(deletions) == 0 {
+		return ""
+	}
+	return n.describe(deletions)
+}
+
+func (n *incident) describe(deletions map[string]versions.Version) string {
+	const few = 10
+	var names []string
+	since := n.began
+	for _, key := range slices.Sorted(maps.Keys(deletions)) {
+		v := deletions[key]
+		names, since = append(names, newLife(key, v.Object).where()), min(since, v.Revision)
+	}
+	if len(names) > few {
+		names = append(names[:few], fmt.Sprintf("and %d more", len(names)-few))
+	}
+	return fmt.Sprintf("\"keelsonctl undelete --since rev:%d --apply\" also brings back what was deleted at about the same time, and is left out here: %s",
+		max(since-1, 1), strings.Join(names, ", "))
+}
