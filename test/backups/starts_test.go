@@ -15,6 +15,7 @@ import (
 	"keelson.io/keelson/internal/backup/catalog"
 	"keelson.io/keelson/internal/backup/restore"
 	"keelson.io/keelson/internal/backup/standby"
+	"keelson.io/keelson/internal/start"
 	"keelson.io/keelson/sqlstore/archive"
 )
 
@@ -103,7 +104,7 @@ func (l *life) comeBack(r *remnant) {
 		l.check(l.survivor(r).Close())
 	}
 	if r.kind != "older disk" { // that one also lacks stored writes, which no flag overrules
-		l.overrule(m, r.dir, why.Cure)
+		l.overrule(m, r.dir, why)
 	}
 }
 
@@ -123,17 +124,17 @@ func (l *life) countReturn(v *view, r *remnant, shown bool) {
 }
 
 // overrule does what the cures of a member say, until it starts.
-func (l *life) overrule(m *machine, dir datadir.Dir, cure string) {
+func (l *life) overrule(m *machine, dir datadir.Dir, why start.Reason) {
 	var ids []string
 	for {
-		_, id, found := strings.Cut(cure, "--overrule-successor=")
+		_, id, found := strings.Cut(why.Cure, "--overrule-successor=")
 		if !found || slices.Contains(ids, id) {
-			l.t.Fatalf("rule 5: %s waits with --overrule-successor=%s: %s\n%s", m.host, strings.Join(ids, ","), cure, l.look())
+			l.t.Fatalf("rule 5: %s waits with --overrule-successor=%s: %+v\n%s", m.host, strings.Join(ids, ","), why, l.look())
 		}
 		ids = append(ids, id)
 		p := l.boot(m, dir, ids...)
 		started := p.starts()
-		cure = p.reason().Cure
+		why = p.reason()
 		p.end()
 		if started {
 			l.count("overruled")

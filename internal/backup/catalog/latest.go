@@ -112,7 +112,20 @@ func (c *Catalog) succeeds(t, other *Timeline) bool {
 	if t.Cluster() == other.Cluster() && (t.ID == 0 || other.ID == 0) { // a person has saved snapshots beside the log
 		return end.Revision > ended.Revision && notAfter(end.Time) || end.Revision == ended.Revision && t.laterThan(other)
 	}
-	return notAfter(t.began()) && (end.Revision > ended.Revision || t.began().After(other.began()))
+	return notAfter(t.begunBy()) && (end.Revision > ended.Revision || t.began().After(other.began()))
+}
+
+// begunBy returns a time at which a timeline had begun. Its first snapshot does not tell if that clock was behind.
+func (t *Timeline) begunBy() time.Time {
+	switch {
+	case t.Descent == nil:
+		return t.began()
+	case t.Descent.Began.IsZero():
+		return t.End().Time
+	case t.Descent.Began.After(t.began()):
+		return t.Descent.Began
+	}
+	return t.began()
 }
 
 // laterThan orders two timelines of one cluster that end with the same revision.

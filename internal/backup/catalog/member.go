@@ -141,7 +141,9 @@ func (c *Catalog) Successors(m *Member) (all []*Timeline) {
 func (c *Catalog) Ahead(m *Member) *Timeline {
 	own := c.Own(m)
 	for _, t := range slices.Backward(c.Timelines) {
-		if end := t.End(); t.continues(m, own) && end.Index > m.Index && end.Revision > m.Revision {
+		end := t.End()
+		raised := t.ID == 0 && end.Revision-m.Revision > int64(end.Index-m.Applied) // a person has saved it from a successor
+		if t.continues(m, own) && end.Index > m.Index && end.Revision > m.Revision && !raised {
 			return t
 		}
 	}

@@ -243,7 +243,7 @@ func (t *Timeline) wasSavedAfter(logged *Timeline) bool {
 func (t *Timeline) sharesRows(earlier *Timeline) bool {
 	nearest := earlier.Snapshots[0]
 	for _, m := range earlier.Snapshots {
-		if !m.Time.After(t.began()) {
+		if !m.Time.After(t.began()) || nearest.Objects() == 0 {
 			nearest = m
 		}
 	}

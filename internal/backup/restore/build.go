@@ -135,7 +135,8 @@ func (b *Builder) replay(ctx context.Context, r *Replayer, base *archive.Manifes
 	// A snapshot has the time at which it was begun, in whole seconds.
 	low, high, err := r.store.RevisionsAt(ctx, []byte{0}, []byte{0}, b.Asked.Time.UnixMilli(), nil)
 	if err == nil && max(low, high) < base.Revision {
-		err = catalog.Offer(fmt.Errorf("%w: the snapshot %s has writes after %s", catalog.ErrNotCovered, base.Name, b.Asked), r.Position().choice())
+		err = fmt.Errorf("%w: the snapshot %s has writes after %s, by the clocks that have stamped them", catalog.ErrNotCovered, base.Name, b.Asked)
+		err = catalog.Offer(err, r.Position().choice())
 	}
 	return err
 }

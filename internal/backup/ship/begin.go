@@ -116,11 +116,14 @@ func (s *Shipper) takeOver(c *catalog.Catalog, d *archive.Descent) {
 	d.Ends = map[archive.ID]uint64{}
 	parent := c.Timeline(d.Parent.Timeline)
 	for _, t := range c.Heads() {
-		if t.ID != 0 && (parent == nil || t.Related(parent)) {
+		if parent != nil && !t.Related(parent) {
+			continue
+		}
+		if t.End().Time.Sub(s.Clock.Now()) > time.Second { // the old members would seem to have run beside this one
+			d.Began = time.Time{}
+		}
+		if t.ID != 0 {
 			d.Ends[t.ID] = t.End().Index
-			if t.End().Time.Sub(s.Clock.Now()) > time.Second { // the old members would seem to have run beside this one
-				d.Began = time.Time{}
-			}
 			if yields(d) { // also without files: the first one may follow the first snapshot
 				s.yield.watch(s.Clock.Now(), t.End().Time, s.Interval)
 				s.yield.watch(s.Clock.Now(), t.Newest().Time, s.Interval) // a snapshot is a sign of life, too

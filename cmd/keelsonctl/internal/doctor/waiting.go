@@ -88,7 +88,8 @@ func orWhy(ctx context.Context, env *cli.Env, endpoints []string, call func() er
 		return nil, nil
 	}
 	ask()
-	defer time.AfterFunc(min(lastWord, headStart+lastWord-time.Since(began)), cancel).Stop()
+	limit := time.AfterFunc(min(lastWord, headStart+lastWord-time.Since(began)), cancel)
+	defer limit.Stop()
 	asking.Wait()
 	return said, err
 }
