@@ -25,6 +25,9 @@ import (
 // Member is a Source: a member that runs. It can be an etcd, which only knows the state of its revisions. If the member
 // lacks a part of an answer, the member of its cluster that knows most takes its place.
 type Member struct {
+	// CertificateUser is the common name of the client's certificate. It is the user, unless the client has logged in.
+	CertificateUser string
+
 	client   *clientv3.Client
 	endpoint string             // of the first member
 	first    *pb.ResponseHeader // of the first member

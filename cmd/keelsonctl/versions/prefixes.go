@@ -4,6 +4,7 @@
 package versions
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -44,7 +45,7 @@ func (m *Member) Prefixes(ctx context.Context, expected string) ([]string, error
 // readable returns the ranges that the roles of the user may read, as far as the member tells them.
 func (m *Member) readable(ctx context.Context) (ranges []keyRange) {
 	auth := pb.NewAuthClient(m.conn)
-	user, _ := auth.UserGet(ctx, &pb.AuthUserGetRequest{Name: m.client.Username})
+	user, _ := auth.UserGet(ctx, &pb.AuthUserGetRequest{Name: cmp.Or(m.client.Username, m.CertificateUser)})
 	for _, name := range user.GetRoles() {
 		role, _ := auth.RoleGet(ctx, &pb.AuthRoleGetRequest{Role: name})
 		for _, p := range role.GetPerm() {

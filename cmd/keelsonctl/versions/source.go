@@ -75,6 +75,9 @@ type Period struct {
 	Restricted bool
 	// Ended is the time of the last write in a source that gets no further ones, if a time of the Query is after it.
 	Ended time.Time
+	// GapAfter and GapUntil are the revisions between which writes may be missing, because a stored log is interrupted
+	// there. Both are 0 if it is not.
+	GapAfter, GapUntil int64
 }
 
 // Covered says whether no version of the period is missing. The first revision has no write.
@@ -103,6 +106,8 @@ type Version struct {
 	Created bool
 	// Deleted says that the object does not exist after the write. Value is nil then.
 	Deleted bool
+	// Assumed marks a deletion in a gap of the Period. It was not before Revision, and its time is not known.
+	Assumed bool
 	// Withheld says that the object exists after the write, but that its content was not kept. Value is nil then.
 	Withheld bool
 	Value    []byte

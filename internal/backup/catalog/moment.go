@@ -123,14 +123,28 @@ func (c Choice) String() string {
 
 // Offer adds to an error the moments that can be restored instead.
 func Offer(err error, choices ...Choice) error {
+	if len(choices) == 0 {
+		return err
+	}
+	return &OfferError{Err: err, Choices: choices}
+}
+
+// OfferError is an error with at least one moment that can be restored instead.
+type OfferError struct {
+	Err     error
+	Choices []Choice
+}
+
+// Unwrap returns the error without the moments.
+func (o *OfferError) Unwrap() error { return o.Err }
+
+// Error implements error.
+func (o *OfferError) Error() string {
 	var lines []string
-	for _, c := range choices {
+	for _, c := range o.Choices {
 		if !slices.Contains(lines, c.String()) {
 			lines = append(lines, c.String())
 		}
 	}
-	if lines == nil {
-		return err
-	}
-	return fmt.Errorf("%w\nThe nearest moments that can be restored:\n  %s", err, strings.Join(lines, "\n  "))
+	return fmt.Sprintf("%v\nThe nearest moments that can be restored:\n  %s", o.Err, strings.Join(lines, "\n  "))
 }

@@ -35,18 +35,52 @@ func (c *Catalog) Window(since *Moment, until Moment, id archive.ID) (*Plan, err
 			end.Index = min(end.Index, f.Last())
 		}
 	}
-	first := until
-	if since != nil {
-		first = *since
-	}
 	p := c.plan(period, end)
-	if since != nil || !until.Latest() {
-		p.Bases = slices.DeleteFunc(p.Bases, func(m *archive.Manifest) bool {
-			early := m.Revision <= first.Revision || !first.Time.IsZero() && m.Time.Add(disorder).Before(first.Time)
-			return !early && m != period.Snapshots[0]
-		})
+	switch {
+	case since != nil:
+		p.beginBy(*since)
+	case !until.Latest():
+		p.beginBy(until)
 	}
 	return p, nil
+}
+
+// beginBy drops the bases that are later than a moment, except the first one of the period.
+func (p *Plan) beginBy(first Moment) {
+	p.Bases = slices.DeleteFunc(p.Bases, func(m *archive.Manifest) bool {
+		early := m.Revision <= first.Revision || !first.Time.IsZero() && m.Time.Add(disorder).Before(first.Time)
+		return !early && m != p.period.Snapshots[0]
+	})
+}
+
+// Before is Window for the last period with a log that has led to the plan's period, over a gap or a restore. It
+// returns nil if there is none, or if it ends before since. Until has a revision if a restore has dropped later ones.
+func (p *Plan) Before(since Moment) *Plan {
+	next := p.period.From()
+	for t := p.timeline; t != nil; t = t.Parent {
+		for _, period := range slices.Backward(t.periods) {
+			if period.Files == nil || period.From().Index >= next.Index {
+				continue
+			}
+			if since.Revision > next.Revision || !since.Latest() && side(period, since) > 0 {
+				return nil
+			}
+			end := Moment{Index: period.To().Index}
+			if next.Index < end.Index {
+				end = Moment{Revision: next.Revision}
+			}
+			before := p.Catalog.plan(period, end)
+			before.beginBy(since)
+			return before
+		}
+		switch {
+		case t.Descent != nil:
+			next = timeline.Edge{Index: t.Descent.Parent.Index, Revision: t.Descent.Parent.Revision}
+		case t.ID != 0 || t.Parent == nil || t.Parent.Cluster() != t.Cluster():
+			return nil // it is not known where the timeline has left its parent
+		}
+	}
+	return nil
 }
 
 // Includes says whether the store that was made by a plan, from a base up to an entry and its revision, has all that

@@ -6,6 +6,7 @@ package connect
 import (
 	"context"
 	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"math"
@@ -38,6 +39,9 @@ type Connection struct {
 	user, password              string
 	DialTimeout, CommandTimeout time.Duration
 	keepAliveTime, keepAliveTTL time.Duration
+
+	// CommonName is that of the client's certificate, once ClientTLS has read it.
+	CommonName string
 }
 
 const endpointsFlag = "endpoints"
@@ -264,6 +268,9 @@ func (c *Connection) ClientTLS() (*tls.Config, error) {
 		pair, err := pemfile.ReadKeyPair(c.TLS.CertFile, c.TLS.KeyFile)
 		if err != nil {
 			return nil, fmt.Errorf("TLS files: --cert, --key: %w", err)
+		}
+		if leaf, err := x509.ParseCertificate(pair.Certificate[0]); err == nil { // else the server refuses it
+			c.CommonName = leaf.Subject.CommonName
 		}
 		// With Certificates, a server that does not list the issuer would get none, and would not say what is wrong.
 		config.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return &pair, nil }

@@ -56,6 +56,7 @@ func denied(err error) bool { return errors.Is(err, rpctypes.ErrPermissionDenied
 func (o *Reader) findPrefix(ctx context.Context, from source.Source, given bool) error {
 	prefixes, err := from.Prefixes(ctx, o.Prefix)
 	if denied(err) || err == nil && slices.Contains(prefixes, o.Prefix) {
+		o.unsure = err != nil && !given
 		return nil // a denied read says so itself
 	}
 	if err != nil {
@@ -64,6 +65,7 @@ func (o *Reader) findPrefix(ctx context.Context, from source.Source, given bool)
 	// All objects below the prefix may be deleted.
 	v, _, err := o.anyVersion(ctx, versions.Selection{Prefix: o.Prefix})
 	if v.Key != "" || denied(err) && len(prefixes) == 0 {
+		o.unsure = v.Key == "" && !given
 		return nil
 	}
 	if err != nil && !denied(err) {

@@ -53,7 +53,7 @@ func (o *Reader) CheckHistory(ctx context.Context, since versions.Moment) (short
 		}
 	}
 	if since != (versions.Moment{}) && last.Oldest != 0 {
-		return nil, Uncovered(last.Period)
+		return nil, o.uncovered(last.Period)
 	}
 	if !inexact.Exact() {
 		return nil, Inexact(inexact.Period)
@@ -67,14 +67,14 @@ func (o *Reader) CheckHistory(ctx context.Context, since versions.Moment) (short
 	return short, nil
 }
 
-// Uncovered returns the error for a period that begins before the history does.
-func Uncovered(p versions.Period) error {
+// uncovered returns the error for a period that begins before the history does.
+func (o *Reader) uncovered(p versions.Period) error {
 	if p.Restricted {
 		return fmt.Errorf("the history does not go back that far for this user, who got the permission at %s: "+
 			"name a later moment, or ask as another user", Beginning(p))
 	}
-	return fmt.Errorf("the history does not go back that far: it begins at %s: "+
-		"name a later moment, or try a snapshot of that time with --snapshot", Beginning(p))
+	return fmt.Errorf("the history does not go back that far: it begins at %s: name a later moment, or %s",
+		Beginning(p), cmp.Or(o.ForOlder, "give --snapshot with a backup of that time"))
 }
 
 // Inexact returns the error for a period that is not exact.
@@ -107,6 +107,14 @@ func (o *Reader) WarnOfShort(resources []string) {
 func (o *Reader) warnOfEnd(p versions.Period) {
 	if !p.Ended.IsZero() {
 		o.warnOnce("the last write in this source was at " + p.Ended.Local().Format(time.DateTime) + ", before the moment: later writes are not known")
+	}
+}
+
+// WarnOfGap warns if a stored log is interrupted within a period.
+func (o *Reader) WarnOfGap(p versions.Period) {
+	if p.GapUntil != 0 && o.From.HasLog {
+		o.warnOnce(fmt.Sprintf("the stored log is interrupted between the revisions %d and %d, by a gap or a restore: writes there may be missing",
+			p.GapAfter, p.GapUntil))
 	}
 }
 

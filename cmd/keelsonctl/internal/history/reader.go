@@ -31,11 +31,16 @@ type Reader struct {
 	AllNamespaces     bool
 	Reveal            bool
 
+	// ForOlder tells how to reach a moment before the history, if the command does not take --snapshot for that.
+	ForOlder string
+
 	Source  versions.Source // once it is open
 	periods map[string]part // that were read since the last CheckHistory, by resource
 	// inhabited has the namespaces in which a read has found something.
 	inhabited map[string]bool
 	warned    []string
+	// unsure says that the prefix is only the default, because the user may not read enough to check it.
+	unsure bool
 }
 
 // part is a part of the history that was read.
@@ -78,7 +83,11 @@ func (o *Reader) AddFlagsForAll(cmd *cobra.Command) {
 			return err
 		}
 		defer func() { err = errors.Join(err, o.Source.Close()) }()
-		return o.repeat(func() error { return run(cmd, args) })
+		err = o.repeat(func() error { return run(cmd, args) })
+		if o.unsure && denied(err) {
+			return fmt.Errorf("%w: if kube-apiserver's --etcd-prefix is not %s, give it with --prefix", err, o.Prefix)
+		}
+		return err
 	}
 }
 
@@ -122,6 +131,7 @@ func (o *Reader) Read(ctx context.Context, q versions.Query, fn func(versions.Ve
 		return p, err
 	}
 	o.warnOfEnd(p)
+	o.WarnOfGap(p)
 	if o.periods == nil {
 		o.periods = map[string]part{}
 	}

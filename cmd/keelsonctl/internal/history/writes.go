@@ -166,7 +166,7 @@ func (p *pairing) add(v versions.Version) error {
 	before, known := p.before[here]
 	delete(p.before, here)
 	switch {
-	case v.Earlier:
+	case v.Earlier || v.Assumed:
 	case known || v.Created || v.Deleted && p.labels == nil:
 		p.pass(half{w, after}, before)
 	default:

@@ -63,6 +63,9 @@ func (c *changes) run(ctx context.Context, args []string) error {
 	if c.labels, err = history.ParseLabels(c.selector); err != nil {
 		return fmt.Errorf("--selector: %w", err)
 	}
+	if c.watch {
+		c.ForOlder = "leave out --watch and give --snapshot with a backup of that time"
+	}
 	if c.watch && c.since == "" {
 		since = versions.Newest
 	}

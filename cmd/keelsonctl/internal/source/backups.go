@@ -44,17 +44,28 @@ func (o *Flags) Backups(ctx context.Context, arg string) ([]Backup, error) {
 	var all []Backup
 	segments := found.Segments()
 	for _, m := range slices.Backward(found.Snapshots) {
+		if o.timeline != 0 && m.Timeline != o.timeline {
+			continue
+		}
 		if i := slices.IndexFunc(segments, func(s catalog.Segment) bool { return s.Base == m }); i >= 0 {
 			end := *m
 			end.Revision, end.Time = segments[i].Revision, segments[i].Time
 			all = append(all, Backup{Manifest: &end, Log: &segments[i], all: found})
 		}
-		all = append(all, Backup{Manifest: m, place: arg})
+		all = append(all, Backup{Manifest: m, place: arg, all: found})
 	}
-	if len(all) == 0 {
-		return nil, fmt.Errorf("%s has no snapshot with a manifest: name the folder of the backups, or read one file with --snapshot", arg)
+	switch {
+	case len(all) > 0:
+		return all, nil
+	case o.timeline != 0:
+		return nil, fmt.Errorf("%s has no snapshot of the timeline %s: \"keelsonctl snapshot list\" shows what it has", arg, o.timeline)
 	}
-	return all, nil
+	return nil, fmt.Errorf("%s has no snapshot with a manifest: name the folder of the backups", arg)
+}
+
+// OpenPlaceOf is Open for every moment of the place that a backup is in.
+func (o *Flags) OpenPlaceOf(b Backup) versions.Source {
+	return o.withKeys(&replayed{flags: o, backups: b.all})
 }
 
 // OpenBackup is Open for a backup, with the same keys and the same folder for temporary files.
@@ -64,16 +75,9 @@ func (o *Flags) OpenBackup(ctx context.Context, b Backup) (versions.Source, erro
 		other.dataDir, other.timeline, other.Snapshot = "", 0, b.place+"/"+b.Name
 		return other.Open(ctx)
 	}
-	keys, err := o.ReadKeys()
-	if err != nil {
-		return nil, err
-	}
 	w, err := o.openWindow(ctx, b.all.PlanOf(b.Log))
 	if err != nil {
 		return nil, err
 	}
-	if keys != nil {
-		return &decrypting{w, keys}, nil
-	}
-	return w, nil
+	return o.withKeys(w), nil
 }

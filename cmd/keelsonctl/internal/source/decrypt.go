@@ -35,6 +35,14 @@ func (o *Flags) ReadKeys() (*manifest.Keys, error) {
 	return keys, nil
 }
 
+// withKeys returns a source that decrypts, if there are keys.
+func (o *Flags) withKeys(s Source) Source {
+	if o.keys == nil {
+		return s
+	}
+	return &decrypting{s, o.keys}
+}
+
 // Read implements versions.Source.
 func (d *decrypting) Read(ctx context.Context, q versions.Query, fn func(versions.Version) error) (versions.Period, error) {
 	return d.Source.Read(ctx, q, d.decrypt(fn))

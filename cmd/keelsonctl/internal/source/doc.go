@@ -13,7 +13,9 @@
 //     it with its hash (snapshot.go).
 //
 // A file of etcd is then converted, and one of an older release upgraded. Flags.Open (open.go) returns the versions of
-// objects instead, and asks a running member for them without a copy.
+// objects instead, and asks a running member for them without a copy. In a backup location, it replays the part of the
+// log that a question needs (replayed.go). Joined continues a source with an earlier one: a member with its backups,
+// and the log with its part before a gap (joined.go).
 //
 // The package writes only temporary files, in a fsutil.Scratch, and removes them.
 package source

@@ -9,8 +9,10 @@ import (
 	"os"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"keelson.io/keelson/cmd/keelsonctl/internal/cli"
+	"keelson.io/keelson/registry/object/manifest"
 	"keelson.io/keelson/sqlstore/archive"
 	"keelson.io/keelson/sqlstore/space"
 )
@@ -22,6 +24,11 @@ type Flags struct {
 	dataDir, Snapshot, TempDir string
 	walDir, encryptionConfig   string
 	timeline                   archive.ID
+	fallback                   *pflag.Flag    // nil if the command has none
+	keys                       *manifest.Keys // read at the first Open, because the file may be a pipe
+
+	// HasLog says that the open source is a place with a stored log.
+	HasLog bool
 }
 
 // AddFlags gives a command the flags that say where it reads.
@@ -42,7 +49,8 @@ func (o *Flags) AddFlags(a *cli.Env, cmd *cobra.Command) {
 // AddTimeline is for the commands that call Open, which can read any moment of a place.
 func (o *Flags) AddTimeline(cmd *cobra.Command) {
 	cmd.Flags().Lookup("snapshot").Usage = "Read a snapshot: FILE, PLACE/NAME or PLACE/latest. With PLACE, read any moment of its log."
-	cmd.Flags().TextVar(&o.timeline, "timeline", archive.ID(0), "The timeline `ID` in --snapshot PLACE, if several have the moment.")
+	cmd.Flags().TextVar(&o.timeline, "timeline", archive.ID(0), "The timeline `ID` in a place of backups, if several have the moment.")
+	o.fallback = cmd.Flags().Lookup("fallback")
 }
 
 // AddTempDir adds the flag of commands that need room for a database file.

@@ -24,24 +24,27 @@ type Source interface {
 
 // Open returns the versions of objects in the source that the flags name.
 func (o *Flags) Open(ctx context.Context) (source Source, err error) {
-	keys, err := o.ReadKeys()
-	if err != nil {
-		return nil, err
+	if o.keys == nil {
+		if o.keys, err = o.ReadKeys(); err != nil {
+			return nil, err
+		}
 	}
 	switch {
 	case o.dataDir == "" && o.namesPlace(ctx):
 		source, err = o.openPlace(ctx)
-	case o.timeline != 0:
+	case o.timeline != 0 && o.fallback == nil:
 		err = errors.New("--timeline needs --snapshot with a place")
+	case o.timeline != 0 && !o.fallback.Changed:
+		err = errors.New("--timeline needs a place: give --fallback with the place of the backups")
 	case o.dataDir != "" || o.Snapshot != "":
 		source, err = o.openFile(ctx)
 	default:
 		source, err = o.openMember(ctx)
 	}
-	if err == nil && keys != nil {
-		source = &decrypting{source, keys}
+	if err != nil {
+		return nil, err
 	}
-	return source, err
+	return o.withKeys(source), nil
 }
 
 func (o *Flags) openMember(ctx context.Context) (Source, error) {
@@ -53,6 +56,7 @@ func (o *Flags) openMember(ctx context.Context) (Source, error) {
 	if err != nil {
 		return nil, errors.Join(err, client.Close())
 	}
+	member.CertificateUser = o.env.Connection.CommonName
 	return member, nil
 }
 

@@ -6,6 +6,7 @@ package source
 import (
 	"context"
 	"errors"
+	"fmt"
 	"os"
 	"slices"
 	"strings"
@@ -20,7 +21,8 @@ import (
 	"keelson.io/keelson/sqlstore/sqldb"
 )
 
-// maxWindows bounds the stores that a place keeps in temporary files. A difference needs two.
+// maxWindows bounds the stores that a place keeps in temporary files. A difference needs two. A question that
+// spans gaps of the log needs one more for each.
 const maxWindows = 3
 
 // replayed is the Source in a place. It replays the part of the log that a question needs.
@@ -28,6 +30,9 @@ type replayed struct {
 	flags   *Flags
 	backups *catalog.Catalog
 	windows []*window // the one that was used last is the last
+	gaps    int       // the most that a question has spanned
+	// broken has the first snapshots of the earlier parts of the log that can't be replayed.
+	broken []*archive.Manifest
 }
 
 // window is a store that was replayed.
@@ -58,6 +63,7 @@ func (o *Flags) openPlace(ctx context.Context) (Source, error) {
 	if err != nil {
 		return nil, err
 	}
+	o.HasLog = len(backups.Files) > 0
 	return &replayed{flags: o, backups: backups}, nil
 }
 
@@ -72,7 +78,7 @@ func (o *Flags) openWindow(ctx context.Context, plan *catalog.Plan) (*window, er
 		o.env.Warn(text)
 	}
 	if err != nil {
-		return nil, err
+		return nil, withMoments(err)
 	}
 	if w.Store, err = versions.OpenStore(ctx, sqldb.Options{Path: file.Path, Clock: clockwork.NewRealClock()}, file.Close); err != nil {
 		return nil, errors.Join(err, file.Close())
@@ -89,7 +95,7 @@ func (r *replayed) window(ctx context.Context, plan *catalog.Plan) (w *window, e
 	} else if w, err = r.flags.openWindow(ctx, plan); err != nil {
 		return nil, err
 	}
-	if r.windows = append(r.windows, w); len(r.windows) > maxWindows {
+	if r.windows = append(r.windows, w); len(r.windows) > maxWindows+r.gaps {
 		err, r.windows = r.windows[0].Close(), r.windows[1:]
 	}
 	return w, err
@@ -105,15 +111,81 @@ func (r *replayed) Read(ctx context.Context, q versions.Query, fn func(versions.
 	if q.Until != versions.Newest {
 		until = catalog.Moment{Revision: q.Until.Revision, Time: q.Until.Time}
 	}
+	var w *window
 	plan, err := r.backups.Window(since, until, r.flags.timeline)
+	if err == nil {
+		w, err = r.window(ctx, plan)
+	} else if w = r.snapshotAfter(ctx, q, err); w != nil {
+		err = nil
+	}
 	if err != nil {
-		return versions.Period{}, err
+		return versions.Period{}, withMoments(err)
+	}
+	return r.withEarlier(w, 0).Read(ctx, q, fn)
+}
+
+// snapshotAfter returns the snapshot that follows a moment without a log, if it has the moment among its versions since
+// the last compaction. refusal is the catalog's error for the moment.
+func (r *replayed) snapshotAfter(ctx context.Context, q versions.Query, refusal error) *window {
+	offer, ok := errors.AsType[*catalog.OfferError](refusal)
+	if !ok || q.Until == versions.Newest || q.Until == (versions.Moment{}) {
+		return nil
+	}
+	next := offer.Choices[len(offer.Choices)-1]
+	if next.Revision < q.Until.Revision || next.Time.Before(q.Until.Time) {
+		return nil
+	}
+	plan, err := r.backups.Window(nil, catalog.Moment{Revision: next.Revision}, next.Timeline)
+	if err != nil || q.Until.Revision != 0 && q.Until.Revision < plan.Bases[0].CompactRevision {
+		return nil
 	}
 	w, err := r.window(ctx, plan)
 	if err != nil {
-		return versions.Period{}, err
+		return nil
 	}
-	return w.Read(ctx, q, fn)
+	if p, err := PeriodAt(ctx, w, q, q.Until); err != nil || !p.Covered() {
+		return nil
+	}
+	return w
+}
+
+// withEarlier continues a window with the log before its gap or its restore. gaps is the number of those after it.
+func (r *replayed) withEarlier(w *window, gaps int) versions.Source {
+	earlier := func(ctx context.Context, q versions.Query, _ versions.Period) (_ versions.Source, end versions.Moment, _ error) {
+		plan := w.plan.Before(catalog.Moment{Revision: q.Since.Revision, Time: q.Since.Time})
+		if plan == nil || slices.Contains(r.broken, plan.Bases[0]) {
+			return nil, end, nil
+		}
+		r.gaps = max(r.gaps, gaps+1)
+		before, err := r.window(ctx, plan)
+		if err != nil && ctx.Err() == nil { // the later writes are still worth an answer
+			r.broken = append(r.broken, plan.Bases[0])
+			r.flags.env.Warn(fmt.Sprintf("an earlier part of the log is not used: %v", err))
+		}
+		if err != nil {
+			return nil, end, ctx.Err()
+		}
+		source := r.withEarlier(before, gaps+1)
+		// The moment may be before that part, too, or among the writes that a restore has dropped.
+		if p, err := PeriodAt(ctx, source, q, q.Since); err != nil || q.Since != (versions.Moment{}) && !p.Covered() {
+			return nil, end, ctx.Err()
+		}
+		return source, versions.Moment{Revision: plan.Until.Revision}, nil
+	}
+	return &Joined{Source: w, Earlier: earlier}
+}
+
+// withMoments rewords an error that offers moments to restore. Commands that read take no entries, and few take --at.
+func withMoments(err error) error {
+	offer, ok := errors.AsType[*catalog.OfferError](err)
+	if !ok {
+		return err
+	}
+	var moments []string
+	for _, c := range offer.Choices {
+		moments = append(moments, fmt.Sprintf("rev:%d (%s)", c.Revision, catalog.ShowTime(c.Time)))
+	}
+	return fmt.Errorf("name a moment that the backups have, such as %s: %w", strings.Join(slices.Compact(moments), " or "), withMoments(offer.Err))
 }
 
 // Prefixes implements Source. It asks the newest snapshot, which needs no replay. If that is empty or can't be read, it

@@ -79,7 +79,7 @@ func (r *reader) use(fn func(*history.Reader) error) (warnings []string, err err
 	}
 	var printed strings.Builder
 	o, env := r.history, &cli.Env{Streams: cli.Streams{Err: &printed}}
-	err = fn(&history.Reader{Env: env, Prefix: o.Prefix, Namespace: o.Namespace, AllNamespaces: o.AllNamespaces, Reveal: o.Reveal, Source: o.Source})
+	err = fn(&history.Reader{Env: env, From: o.From, Prefix: o.Prefix, Namespace: o.Namespace, AllNamespaces: o.AllNamespaces, Reveal: o.Reveal, Source: o.Source})
 	for line := range strings.Lines(printed.String()) {
 		if line = strings.TrimSpace(strings.TrimPrefix(line, "warning:")); line != "" && !slices.Contains(warnings, line) {
 			warnings = append(warnings, line)
@@ -123,8 +123,9 @@ func (r *reader) read(ctx context.Context, o *history.Reader) (*writes, error) {
 		return nil, err
 	}
 	spaces := versions.Selection{Prefix: o.Prefix, Resource: &manifest.Namespaces.Resource, Name: o.Namespace}
-	nothing := versions.Query{Selection: spaces, Since: versions.Newest, Changed: true}
-	period, err := o.Source.Read(ctx, nothing, func(versions.Version) error { return nil })
+	// A backup location reaches back only as far as it is asked to.
+	q := versions.Query{Selection: spaces, Since: r.since, Changed: true}
+	period, err := seen.Source.Read(ctx, q, func(versions.Version) error { return nil })
 	if err != nil {
 		return nil, err
 	}

@@ -101,6 +101,9 @@ func (o *options) connect(ctx context.Context, r *history.Reader) (*applier, err
 		switch uid, err := clusterOf(ctx, r.Source, r.Prefix); {
 		case err != nil:
 			return nil, err
+		case uid == "":
+			return nil, fmt.Errorf("check the source and --prefix, or give --other-cluster: the store has no namespace kube-system, "+
+				"so it is not known whether the cluster at %s runs on it", client.Server)
 		case uid != text(system, "metadata", "uid"):
 			return nil, fmt.Errorf("the cluster at %s does not run on this store, because its namespace kube-system has another UID: "+
 				"choose the right one with --context or --kubeconfig, or give --other-cluster if you mean it", client.Server)

@@ -15,17 +15,32 @@ import (
 	"keelson.io/keelson/registry/object/manifest"
 )
 
+// momentFlag returns the flag that names the moment, and its value.
+func (r *revert) momentFlag() (flag, text string) {
+	if r.by != "" {
+		return "since", r.since
+	}
+	return "to", r.to
+}
+
+// openMoment lets the source reach back to the moment. It comes before any name is read, because only the backups may
+// know the type.
+func (v *reverser) openMoment(ctx context.Context) (f *fallback, err error) {
+	flag, text := v.momentFlag()
+	if v.moment, err = moment.Parse(flag, text, versions.Moment{}); err != nil {
+		return nil, err
+	}
+	if f, err = openFallback(ctx, v.pool, &v.options); err != nil {
+		return nil, err
+	}
+	f.reachBack(v.moment, v.by != "")
+	return f, nil
+}
+
 // collect reads the versions since the moment.
-func (v *reverser) collect(ctx context.Context, args []string) error {
-	flag, text := "to", v.to
-	if v.by != "" {
-		flag, text = "since", v.since
-	}
-	since, err := moment.Parse(flag, text, versions.Moment{})
-	if err != nil {
-		return err
-	}
-	v.moment = since
+func (v *reverser) collect(ctx context.Context, f *fallback, args []string) error {
+	since := v.moment
+	flag, text := v.momentFlag()
 	selections, err := v.pool.Selections(ctx, args, since)
 	if err != nil {
 		return err
@@ -47,6 +62,10 @@ func (v *reverser) collect(ctx context.Context, args []string) error {
 		if err != nil {
 			return err
 		}
+		if v.by != "" && period.GapUntil != 0 {
+			return fmt.Errorf("name a later moment, or use --to: neither the history nor the backups have all writes between the revisions %d and %d",
+				period.GapAfter, period.GapUntil)
+		}
 		for l := range read {
 			l.then = period.Since
 		}
@@ -63,12 +82,11 @@ func (v *reverser) collect(ctx context.Context, args []string) error {
 			return fmt.Errorf("%s does not exist%s, and did not at %s", r, v.pool.Where(r), text)
 		}
 	}
-	return v.addLacking(ctx)
+	return v.addLacking(ctx, f)
 }
 
 // addLacking takes the content that objects had at the moment from backups, if the history lacks it.
-func (v *reverser) addLacking(ctx context.Context) error {
-	f, err := openFallback(ctx, v.pool, &v.options)
+func (v *reverser) addLacking(ctx context.Context, f *fallback) (err error) {
 	for b := (&backup{}); err == nil && b != nil; {
 		var lacks []lack
 		for _, l := range v.lives {

@@ -4,12 +4,14 @@
 package undo
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"slices"
 
+	"keelson.io/keelson/cmd/keelsonctl/internal/history"
 	"keelson.io/keelson/cmd/keelsonctl/internal/source"
 	"keelson.io/keelson/cmd/keelsonctl/versions"
 	"keelson.io/keelson/registry/object/manifest"
@@ -31,8 +33,9 @@ func (b *backup) precedes(m versions.Moment) bool {
 // join the pool.
 type fallback struct {
 	*pool
-	backups []source.Backup // from the newest
-	cluster string          // as in clusterOf
+	place   *string          // --fallback
+	backups []source.Backup  // from the newest
+	system  versions.Version // as in systemAt
 	foreign map[archive.ID]bool
 	broken  map[*backup]bool
 	unasked bool // the member's settings may still name a place
@@ -40,7 +43,7 @@ type fallback struct {
 
 // openFallback lists the backups in the place of --fallback. There are none without the flag.
 func openFallback(ctx context.Context, p *pool, o *options) (*fallback, error) {
-	f := &fallback{pool: p, foreign: map[archive.ID]bool{}, broken: map[*backup]bool{}}
+	f := &fallback{pool: p, place: &o.fallback, foreign: map[archive.ID]bool{}, broken: map[*backup]bool{}}
 	if o.fallback == "" {
 		f.unasked = o.applies() && p.Backups != nil
 		return f, nil
@@ -52,10 +55,14 @@ func openFallback(ctx context.Context, p *pool, o *options) (*fallback, error) {
 }
 
 func (f *fallback) list(ctx context.Context, place string) (err error) {
-	if f.cluster, err = clusterOf(ctx, f.Source, f.Prefix); err == nil {
-		f.backups, err = f.From.Backups(ctx, place)
+	if f.system, err = systemAt(ctx, f.Source, f.Prefix, versions.Newest); err != nil {
+		return err
 	}
-	return err
+	if f.backups, err = f.From.Backups(ctx, place); err != nil {
+		return err
+	}
+	*f.place = place // no message asks for the flag any more
+	return nil
 }
 
 // askSettings lists the backups of this machine's member. Nobody has asked for them, so the command goes on without.
@@ -70,17 +77,129 @@ func (f *fallback) askSettings(ctx context.Context) {
 	}
 }
 
-// clusterOf returns the UID of the namespace kube-system, which tells clusters of Kubernetes apart. It is empty if it
-// is not known.
-func clusterOf(ctx context.Context, from versions.Source, prefix string) (uid string, err error) {
+// systemAt returns the namespace kube-system, whose UID tells clusters of Kubernetes apart. Its Key is empty if there
+// is none.
+func systemAt(ctx context.Context, from versions.Source, prefix string, at versions.Moment) (system versions.Version, err error) {
 	s := versions.Selection{Prefix: prefix, Resource: &manifest.Namespaces.Resource, Name: "kube-system"}
-	_, err = from.Read(ctx, versions.Query{Selection: s, Since: versions.Newest}, func(v versions.Version) error {
-		if o, err := manifest.Metadata(v.Value); err == nil {
-			uid = string(o.UID)
-		}
+	_, err = from.Read(ctx, versions.Query{Selection: s, Since: at, Until: at}, func(v versions.Version) error {
+		system = v
 		return nil
 	})
-	return uid, err
+	return system, err
+}
+
+// uidOf returns the UID of what systemAt has returned, or "" if that is nothing.
+func uidOf(system versions.Version) (string, error) {
+	if system.Key == "" {
+		return "", nil
+	}
+	o, err := manifest.Metadata(system.Value)
+	if err != nil {
+		return "", history.Unreadable(system, err)
+	}
+	return string(o.UID), nil
+}
+
+// clusterOf returns the UID of the namespace kube-system, or "" if the source has none.
+func clusterOf(ctx context.Context, from versions.Source, prefix string) (string, error) {
+	system, err := systemAt(ctx, from, prefix, versions.Newest)
+	if err != nil {
+		return "", err
+	}
+	return uidOf(system)
+}
+
+// isForeign says whether a moment of a backup is of another cluster of Kubernetes than the source.
+func (f *fallback) isForeign(ctx context.Context, from versions.Source, at versions.Moment) (bool, error) {
+	system, err := systemAt(ctx, from, f.Prefix, at)
+	if err != nil || bytes.Equal(system.Value, f.system.Value) { // that needs no key
+		return false, err
+	}
+	ours, err := uidOf(f.system)
+	if err != nil {
+		return false, err
+	}
+	theirs, err := uidOf(system)
+	if err != nil {
+		return false, fmt.Errorf("in the backups, %w", err)
+	}
+	return ours != theirs, nil
+}
+
+// reaching is the source of revert. It takes the moment from the backups, if the history begins later.
+type reaching struct {
+	source.Joined
+	fallback *fallback
+	moment   versions.Moment
+	// writes says that each write since the moment is needed. Else the state at the moment is enough.
+	writes  bool
+	place   versions.Source // once it is needed
+	refusal error           // says why the place is of no use
+}
+
+// reachBack lets the pool's source reach back to a moment.
+func (f *fallback) reachBack(moment versions.Moment, writes bool) {
+	f.ForOlder = "give --fallback with the place of the backups"
+	if _, repeated := f.Source.(*reaching); repeated || !f.unasked && f.backups == nil {
+		return
+	}
+	r := &reaching{fallback: f, moment: moment, writes: writes}
+	r.Joined = source.Joined{Source: f.Source, Earlier: r.earlier}
+	f.Source = r
+}
+
+// Read implements versions.Source. A search for names asks for the whole history, which must not replay all backups.
+func (r *reaching) Read(ctx context.Context, q versions.Query, fn func(versions.Version) error) (versions.Period, error) {
+	if q.Since == (versions.Moment{}) {
+		covered, _, err := r.Covers(ctx, q, r.moment)
+		if covered || err != nil {
+			return r.Source.Read(ctx, q, fn)
+		}
+		q.Since = r.moment
+	}
+	return r.Joined.Read(ctx, q, fn)
+}
+
+// earlier is that of source.Joined.
+func (r *reaching) earlier(ctx context.Context, q versions.Query, has versions.Period) (_ versions.Source, end versions.Moment, _ error) {
+	f := r.fallback
+	if f.unasked {
+		f.askSettings(ctx)
+	}
+	if f.backups == nil {
+		return nil, end, nil
+	}
+	if r.place == nil {
+		r.refusal = r.open(ctx)
+	}
+	if r.refusal != nil && has.Shorter && q.Name == "" {
+		return nil, end, ctx.Err() // as without backups, a warning names the resource
+	}
+	if r.refusal != nil {
+		return nil, end, fmt.Errorf("%w\nThe backups in %s were asked, because the history begins at %s", r.refusal, *f.place, history.Beginning(has))
+	}
+	if !r.writes {
+		end = q.Since
+	}
+	return r.place, end, nil
+}
+
+// open opens the place, and checks that it has the moment of this cluster.
+func (r *reaching) open(ctx context.Context) error {
+	r.place = r.fallback.From.OpenPlaceOf(r.fallback.backups[0])
+	foreign, err := r.fallback.isForeign(ctx, r.place, r.moment)
+	if foreign {
+		return errors.New("give --fallback with the backups of this cluster: at that moment, these have another namespace kube-system, or none")
+	}
+	return err
+}
+
+// Close implements versions.Source.
+func (r *reaching) Close() error {
+	if r.place == nil {
+		return r.Source.Close()
+	}
+	return errors.Join(r.place.Close(), r.Source.Close())
 }
 
 // lack is an object of which the content is wanted, as it was before a revision.
@@ -92,7 +211,7 @@ type lack struct {
 // next adds the newest backup that may have something that lacks, or that is from before the end of a gap, and was not
 // asked for it yet. It returns the backup, or nil if there is no further one.
 func (f *fallback) next(ctx context.Context, allLacks []lack, allGaps []*answer) (*backup, error) {
-	if f.unasked && len(allLacks) > 0 {
+	if f.unasked && len(allLacks)+len(allGaps) > 0 {
 		f.askSettings(ctx)
 	}
 	for k := 0; k < len(f.backups) && ctx.Err() == nil; k++ {
@@ -119,8 +238,8 @@ func (f *fallback) next(ctx context.Context, allLacks []lack, allGaps []*answer)
 			f.Warn(fmt.Sprintf("--fallback: an older backup is tried: %v", err))
 			continue
 		}
-		cluster, err := clusterOf(ctx, from, f.Prefix)
-		if f.foreign[b.ClusterID] = cluster != f.cluster; err == nil && !f.foreign[b.ClusterID] {
+		f.foreign[b.ClusterID], err = f.isForeign(ctx, from, versions.Newest)
+		if err == nil && !f.foreign[b.ClusterID] {
 			err = cmp.Or(f.addLacking(ctx, from, b, lacks), f.fill(ctx, from, b, gaps))
 		}
 		if err = errors.Join(err, from.Close()); err != nil || !f.foreign[b.ClusterID] {

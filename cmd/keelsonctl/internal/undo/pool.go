@@ -26,6 +26,8 @@ type pool struct {
 	asked map[question]*answer
 	// newest is the source's last revision, once something was read.
 	newest int64
+	// onlyLogged says that only the deletions in a stored log count, and not the objects at its end.
+	onlyLogged bool
 }
 
 // question is a versions.Query that can be a key.
@@ -102,7 +104,7 @@ func (p *pool) deleted(ctx context.Context, s versions.Selection, since versions
 		return a, nil
 	}
 	a, keys := &answer{Selection: s, since: since, lives: map[string]*life{}}, map[string]bool{}
-	snapshot := p.From.Snapshot != "" // which does not tell what exists now
+	snapshot := p.From.Snapshot != "" && !p.onlyLogged // which does not tell what exists now
 	q := versions.Query{Selection: s, Since: since, Changed: !snapshot && s.Name == "", Withheld: true}
 	var err error
 	a.Period, err = p.Source.Read(ctx, q, func(v versions.Version) error {
@@ -111,6 +113,7 @@ func (p *pool) deleted(ctx context.Context, s versions.Selection, since versions
 		}
 		return nil
 	})
+	p.WarnOfGap(a.Period)
 	if err == nil && a.covered() && !a.Exact() {
 		err = history.Inexact(a.Period)
 	}

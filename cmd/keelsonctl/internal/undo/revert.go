@@ -40,7 +40,11 @@ and undone with --include-unknown.
 Each object is patched with its resourceVersion as the precondition. A field that can't be
 changed is reported: no object is deleted to get around it. A step that could delete a disk
 is left out, unless the claim or the volume is named. In the end, each object is read back,
-and a difference gives the exit code 1.`
+and a difference gives the exit code 1.
+
+The objects are those of a running member, or of --data-dir. --fallback takes Secrets, and
+moments before the history, from the backups. On a member's machine, --apply looks in that
+member's backups by itself. Secrets are masked, unless --reveal is given.`
 
 // NewRevertCommand returns the command revert.
 func NewRevertCommand(a *cli.Env) *cobra.Command {
@@ -48,7 +52,7 @@ func NewRevertCommand(a *cli.Env) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "revert [TYPE[/NAME]...] (--to MOMENT | --by MANAGER --since MOMENT)",
 		Short: "Put changed objects back",
-		Long:  revertHelp + history.SourcesHelp,
+		Long:  revertHelp,
 		Example: `  keelsonctl revert deploy/web -n shop --to -1h
   keelsonctl revert -n shop --to 14:05 --apply
   keelsonctl revert -A --by bad-controller --since 14:05`,
@@ -63,6 +67,7 @@ func NewRevertCommand(a *cli.Env) *cobra.Command {
 	f.BoolVar(&r.prune, "prune", false, "Delete the objects that were created since.")
 	r.addFlags(cmd)
 	r.AddFlags(cmd)
+	f.Lookup("snapshot").Hidden = true // check says what to give instead
 	read := cmd.RunE
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if err := cmp.Or(r.check(cmd), r.takeNamespace(cmd, r.Reader)); err != nil {
@@ -90,7 +95,7 @@ func (r *revert) check(cmd *cobra.Command) error {
 	case r.to != "" && (r.since != "" || r.unknown || r.force):
 		return errors.New("--since, --include-unknown and --force belong to --by: --to undoes the writes of everybody")
 	case cmd.Flags().Changed("snapshot"):
-		return errors.New("a snapshot does not tell what objects are now: ask a running member, and give --fallback for Secrets")
+		return errors.New("a snapshot does not tell what objects are now: ask a running member, and name the backups with --fallback")
 	}
 	return nil
 }
@@ -105,10 +110,14 @@ func (r *revert) run(ctx context.Context, args []string) (err error) {
 			return err
 		}
 	}
+	f, err := v.openMoment(ctx)
+	if err != nil {
+		return err
+	}
 	if v.wishes, err = r.wishesOf(ctx, r.Reader, args); err != nil {
 		return err
 	}
-	if err := v.collect(ctx, args); err != nil {
+	if err := v.collect(ctx, f, args); err != nil {
 		return err
 	}
 	if err := v.now.adviseOnClaims(ctx); err != nil {

@@ -102,7 +102,7 @@ func (s *search) find(ctx context.Context, references []history.Reference) error
 // named adds the objects that a reference names.
 func (s *search) named(ctx context.Context, r history.Reference) ([]*item, error) {
 	since := s.since
-	if since == (versions.Moment{}) && s.From.Snapshot != "" && r.Name == "" {
+	if since == (versions.Moment{}) && s.From.Snapshot != "" && !s.From.HasLog && r.Name == "" {
 		since = versions.Newest
 	}
 	found, a, err := s.add(ctx, s.Selection(r), since, nil)
@@ -303,7 +303,7 @@ func (s *search) addNeeded(ctx context.Context) error {
 		kinds = append(kinds, pv)
 	}
 	since, gaps := s.since, len(s.gaps)
-	if s.From.Snapshot != "" && since == (versions.Moment{}) {
+	if s.From.Snapshot != "" && !s.From.HasLog && since == (versions.Moment{}) {
 		since = versions.Newest
 	}
 	for _, t := range kinds {

@@ -38,7 +38,8 @@ such as Nodes. The command lists them. To get one, name it, or give --include.
 
 Members keep only the name of a deleted Secret. --fallback takes its content from the
 newest backup that has it. On a member's machine, --apply looks in that member's backups
-by itself. With --snapshot, all objects of the snapshot count as deleted.`
+by itself. With --snapshot, all objects of the snapshot count as deleted. With --snapshot
+PLACE, so do those that its log has deleted, and with --since only those.`
 
 // NewUndeleteCommand returns the command undelete.
 func NewUndeleteCommand(a *cli.Env) *cobra.Command {
@@ -112,6 +113,7 @@ func (u *undelete) run(ctx context.Context, args []string) (err error) {
 	if s.since, err = moment.Parse("since", u.since, versions.Moment{}); err != nil {
 		return err
 	}
+	s.onlyLogged = u.From.HasLog && u.since != ""
 	var cluster *applier
 	if u.applies() {
 		if cluster, err = u.connect(ctx, u.Reader); err != nil {
@@ -223,6 +225,8 @@ func (u *undelete) nothing(s *search) error {
 		}
 		var text string
 		switch gap := slices.IndexFunc(s.gaps, func(a *answer) bool { return *a.Resource == r.Resource && a.Name == r.Name }); {
+		case s.onlyLogged:
+			text = fmt.Sprintf("the stored log has no deletion%s since %s: without --since, the objects at its end count, too", u.Where(r), u.since)
 		case u.From.Snapshot != "":
 			text = "the snapshot has no such object" + u.Where(r)
 		case u.since != "":

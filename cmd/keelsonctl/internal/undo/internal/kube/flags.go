@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/pflag"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/dynamic"
+	_ "k8s.io/client-go/plugin/pkg/client/auth" // kubectl's providers: oidc, and the advice for gcp and azure
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/clientcmd"
 )

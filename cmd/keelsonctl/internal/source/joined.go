@@ -1,0 +1,147 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package source
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+
+	"keelson.io/keelson/cmd/keelsonctl/versions"
+)
+
+// Joined is a source whose history is continued into the past by another one, of the same store. There may be a gap
+// between the two. An object that has vanished in it gets an assumed deletion.
+type Joined struct {
+	versions.Source
+	// Earlier is asked for each query that the Source does not cover. has is what the Source has. It returns the other
+	// source and its last moment that counts, which is zero for its end. Without a source, the query stays uncovered.
+	Earlier func(ctx context.Context, q versions.Query, has versions.Period) (versions.Source, versions.Moment, error)
+}
+
+// PeriodAt returns what a source knows of a moment, and reads no version. The zero moment is the first revision.
+func PeriodAt(ctx context.Context, from versions.Source, q versions.Query, at versions.Moment) (versions.Period, error) {
+	at = cmp.Or(at, versions.Moment{Revision: 1})
+	q.Since, q.Until, q.Changed = at, at, true
+	return from.Read(ctx, q, func(versions.Version) error { return nil })
+}
+
+// Covers says whether the Source alone has a moment of a query.
+func (j *Joined) Covers(ctx context.Context, q versions.Query, at versions.Moment) (bool, versions.Period, error) {
+	if at == versions.Newest {
+		return true, versions.Period{}, nil
+	}
+	p, err := PeriodAt(ctx, j.Source, q, at)
+	if errors.Is(err, versions.ErrNoTimes) {
+		return false, p, nil
+	}
+	return p.Covered() || q.Withheld && max(p.Since, 1) >= p.Named, p, err
+}
+
+// Read implements versions.Source.
+func (j *Joined) Read(ctx context.Context, q versions.Query, fn func(versions.Version) error) (versions.Period, error) {
+	covered, has, err := j.Covers(ctx, q, q.Since)
+	var earlier versions.Source
+	var end versions.Moment
+	if err == nil && !covered {
+		earlier, end, err = j.Earlier(ctx, q, has)
+	}
+	if err != nil {
+		return has, err
+	}
+	if earlier == nil {
+		return j.Source.Read(ctx, q, fn)
+	}
+	if covered, _, err = j.Covers(ctx, q, cmp.Or(q.Until, versions.Newest)); err != nil {
+		return has, err
+	}
+	if !covered {
+		return earlier.Read(ctx, q, fn)
+	}
+	first, err := PeriodAt(ctx, earlier, q, q.Since)
+	if err != nil {
+		return has, err
+	}
+	last, err := PeriodAt(ctx, earlier, q, cmp.Or(end, versions.Newest))
+	if err != nil {
+		return has, err
+	}
+	s := &seam{revision: max(min(last.Since, has.Oldest), first.Since, 1), after: map[string]successor{}, query: q, fn: fn}
+	p, err := s.read(ctx, earlier, j.Source, first)
+	p.Ended = cmp.Or(p.Ended, first.Ended)
+	return p, err
+}
+
+// seam answers one query from two sources. The earlier one gives the writes up to a revision, the later one the rest.
+type seam struct {
+	revision int64
+	query    versions.Query
+	fn       func(versions.Version) error
+	after    map[string]successor // by key
+	named    int64                // as in the Period of the later source
+}
+
+// successor is the first version of a key that the later source has from the seam on.
+type successor struct {
+	revision, next int64
+	created        bool
+}
+
+// read passes the versions. first is the Period of the query's first moment.
+func (s *seam) read(ctx context.Context, earlier, later versions.Source, first versions.Period) (versions.Period, error) {
+	at := versions.Moment{Revision: s.revision}
+	// Unchanged objects are read, too: only so can they be told from those that have vanished.
+	p, err := later.Read(ctx, versions.Query{Selection: s.query.Selection, Since: at, Until: s.query.Until, Withheld: true}, s.passLater)
+	if err != nil {
+		return p, err
+	}
+	s.named = p.Named
+	q := versions.Query{Selection: s.query.Selection, Until: at, Withheld: s.query.Withheld}
+	p.Since, p.SinceMax = 0, 0
+	if s.query.Since != (versions.Moment{}) {
+		q.Since.Revision, p.Since, p.SinceMax = first.Since, first.Since, first.SinceMax
+	}
+	old, err := earlier.Read(ctx, q, s.passEarlier)
+	p.GapAfter, p.GapUntil = old.GapAfter, old.GapUntil
+	if s.revision < s.named {
+		p.GapAfter, p.GapUntil = cmp.Or(old.GapAfter, s.revision), s.named
+	}
+	p.Oldest, p.OldestTime, p.Named, p.Restricted = old.Oldest, old.OldestTime, old.Named, false
+	return p, err
+}
+
+func (s *seam) passLater(v versions.Version) error {
+	if old, ok := s.after[v.Key]; !ok || v.Revision < old.revision {
+		s.after[v.Key] = successor{v.Revision, v.Next, v.Created}
+	}
+	if v.Revision <= s.revision || v.Withheld && !s.query.Withheld {
+		return nil
+	}
+	return s.fn(v)
+}
+
+func (s *seam) passEarlier(v versions.Version) error {
+	if v.Deleted || v.Next != 0 && v.Next <= s.revision {
+		return s.fn(v)
+	}
+	next, known := s.after[v.Key]
+	switch {
+	case next.revision == v.Revision:
+		v.Next = next.next
+	case s.named <= s.revision || known && next.revision <= s.revision:
+		return fmt.Errorf("name the backups of this store: these have another version of %s at revision %d", v.Key, s.revision)
+	case known && !next.created:
+		v.Next = next.revision
+	default:
+		v.Next = s.revision + 1 // a search for what was deleted with it then begins before the gap
+		if err := s.fn(versions.Version{Key: v.Key, Object: v.Object, Revision: v.Next, Deleted: true, Assumed: true}); err != nil {
+			return err
+		}
+	}
+	if s.query.Changed && v.Earlier && v.Next == 0 {
+		return nil
+	}
+	return s.fn(v)
+}
