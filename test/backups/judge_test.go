@@ -279,8 +279,8 @@ func (v *view) ask(q *question) bool {
 	if v.maker(p.Bases[0]) != q.cluster || p.Until.Index != 0 && !q.accepts(p.Until.Index) {
 		v.t.Fatalf("rule 1: %s is planned as %s of %s:\n%s", q, p.Until, v.maker(p.Bases[0]).name, v)
 	}
-	if q.kind == "time" && p.Until.Index == p.Bases[0].RaftIndex && slices.ContainsFunc(q.cluster.between(0, p.Until.Index), func(r *record) bool { return r.wrong }) {
-		return false // only the snapshot's rows show that clock, so the build may refuse the time
+	if q.kind == "time" && p.Until.Index == p.Bases[0].RaftIndex && v.skews[true] {
+		return false // the snapshot may have rows of a clock that was ahead, and the build then refuses the time
 	}
 	v.count("planned " + q.kind)
 	v.judgeLeftOut(q, p.LeftOut(q.want.revision))
