@@ -164,7 +164,7 @@ func undeletePods(o operator) {
 	address := o.kubectl("get svc/a -n default -o jsonpath={.spec.clusterIP}")
 	o.kubectl("delete svc a -n default")
 	o.kubectl("create service clusterip b -n default --tcp=80 --clusterip=" + address)
-	o.keelsonctl("undelete svc/a --apply", 0, "with new addresses")
+	o.keelsonctl("undelete svc/a --apply", 1, "with new addresses", "stored something else for spec.clusterIP")
 }
 
 // undeleteInterrupted kills the command among its writes.
