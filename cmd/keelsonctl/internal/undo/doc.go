@@ -13,7 +13,8 @@
 //
 //   - pool.go collects the versions of objects, and fallback.go adds those that only backups have.
 //   - search.go finds the deleted objects, what was deleted with them, and their versions from before the deletion
-//     began. together.go names what else the same mistake may have deleted.
+//     began. together.go names what else the same mistake may have deleted, and terminating.go waits for a
+//     deletion that has not ended.
 //   - judge.go leaves out what should not come back, and puts the rest into order. guard.go holds back each step that
 //     could delete a disk (disks.go).
 //   - print.go prints manifests, or create.go creates the objects, with their volumes (volumes.go), addresses

@@ -5,10 +5,8 @@ package undo
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"maps"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -112,6 +110,10 @@ func (j *judge) judge(i *item) {
 		i.settle(failed, err.Error())
 		return
 	}
+	if i.is("apiservices.apiregistration.k8s.io") && j.isEnding(text(o, "spec", "service", "namespace")) {
+		i.settle(failed, "repeat the command when its server's namespace is gone: it would keep that deletion from ending")
+		return
+	}
 	i.rolling = isRolling(i.life, o)
 	j.place(i, o)
 	if why := j.reasonToSpare(i, o); why != "" && !i.asked {
@@ -126,6 +128,12 @@ func (j *judge) judge(i *item) {
 		i.note("with its unfinished rollout")
 	}
 	i.note(origin(i.wanted, i.known))
+}
+
+// isEnding says whether a namespace is among the objects, and is still being deleted.
+func (j *judge) isEnding(namespace string) bool {
+	i := j.items[registry.Key{Prefix: j.Prefix, Resource: namespaces, Name: namespace}.String()]
+	return i != nil && i.end == nil
 }
 
 // place judges the owners of an object, and puts it after them, or before.
@@ -205,52 +213,6 @@ func (j *judge) held(i *item) {
 	default:
 		i.settle(failed, terminating(o).Error())
 	}
-}
-
-var errTerminating = errors.New("it is still being deleted")
-
-// terminating is the error for an object that can't be created yet. Kubernetes can't stop a deletion.
-func terminating(o *unstructured.Unstructured) error {
-	if services := deadServices(o); services != "" {
-		return fmt.Errorf("%w, and that never ends while an API is down: run \"kubectl delete %s\", and then \"keelsonctl undelete ns/%s %[2]s --apply\"",
-			errTerminating, services, o.GetName())
-	}
-	if o.GroupVersionKind() == claimKind {
-		return fmt.Errorf("%w: make sure that its volume has the reclaim policy Retain, end the Pods that use it, and repeat the command", errTerminating)
-	}
-	finalizers, _, _ := unstructured.NestedStringSlice(o.Object, "spec", "finalizers") // of a namespace
-	finalizers = append(finalizers, o.GetFinalizers()...)
-	switch remaining := condition(o, "NamespaceFinalizersRemaining"); {
-	case remaining != "":
-		return fmt.Errorf("%w (%s): repeat the command when it is gone", errTerminating, remaining)
-	case len(finalizers) == 0:
-		return fmt.Errorf("%w: repeat the command when it is gone", errTerminating)
-	}
-	return fmt.Errorf("%w, and the finalizer %s holds it: repeat the command when it is gone", errTerminating, strings.Join(finalizers, ", "))
-}
-
-// condition returns the message of a condition, if that is true.
-func condition(o *unstructured.Unstructured, name string) string {
-	all, _, _ := unstructured.NestedSlice(o.Object, "status", "conditions")
-	for _, element := range all {
-		if c, _ := element.(map[string]any); c["type"] == name && c["status"] == "True" {
-			message, _ := c["message"].(string)
-			return message
-		}
-	}
-	return ""
-}
-
-// groupVersion finds the APIs in the message of a failed discovery.
-var groupVersion = regexp.MustCompile(`([a-z0-9.-]+)/(v[a-z0-9]+): `)
-
-// deadServices returns, as arguments, the APIServices that keep a namespace from ending. Their server was often in it.
-func deadServices(namespace *unstructured.Unstructured) string {
-	var names []string
-	for _, found := range groupVersion.FindAllStringSubmatch(condition(namespace, "NamespaceDeletionDiscoveryFailure"), -1) {
-		names = append(names, "apiservice/"+found[2]+"."+found[1])
-	}
-	return strings.Join(slices.Compact(names), " ")
 }
 
 // reasonToLeaveOut adds to manifest.LeftOut what the other objects tell. Only Kubernetes' own controllers are known to

@@ -5,9 +5,12 @@ package undo
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
+	"strconv"
 	"strings"
 
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
@@ -27,7 +30,7 @@ func (a *applier) differences(wanted, live *unstructured.Unstructured) fields.Se
 	for k, o := range []*unstructured.Unstructured{wanted, live} {
 		both[k] = authored(o, live)
 		unstructured.RemoveNestedField(both[k], "metadata", "ownerReferences")
-		dropEmpty(both[k])
+		normalize(both[k])
 	}
 	differ := shape.Changed(both[0], both[1])
 	if a.newer { // its defaults for unknown fields are no difference
@@ -37,24 +40,31 @@ func (a *applier) differences(wanted, live *unstructured.Unstructured) fields.Se
 	return differ
 }
 
-// dropEmpty removes the fields without content, which releases of Kubernetes print differently. It says whether the
-// value has none.
-func dropEmpty(value any) bool {
+// normalize removes what the store and the releases of Kubernetes print differently: fields without content, and the
+// type of whole numbers. It returns nil for a value without content.
+func normalize(value any) any {
 	switch v := value.(type) {
+	case int64:
+		return json.Number(strconv.FormatInt(v, 10))
+	case float64:
+		return json.Number(strconv.FormatFloat(v, 'f', -1, 64))
 	case map[string]any:
 		for name, field := range v {
-			if dropEmpty(field) {
-				delete(v, name)
-			}
+			v[name] = normalize(field)
 		}
-		return len(v) == 0
+		maps.DeleteFunc(v, func(_ string, field any) bool { return field == nil })
+		if len(v) == 0 {
+			return nil
+		}
 	case []any:
-		for _, element := range v {
-			dropEmpty(element)
+		for k, element := range v {
+			v[k] = normalize(element)
 		}
-		return len(v) == 0
+		if len(v) == 0 {
+			return nil
+		}
 	}
-	return value == nil
+	return value
 }
 
 // noteAnswer compares the answer to a write with what was wanted. A dry run has nothing else to compare.

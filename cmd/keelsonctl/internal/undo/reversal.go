@@ -195,10 +195,10 @@ func (v *reverser) reasonToLeave(c *change, now *unstructured.Unstructured) stri
 	wanted := includes(v.wanted, c.object)
 	kept := c.nature(now) == nature.Derived || metav1.GetControllerOfNoCopy(now) != nil || manifest.LeftOut(now) == manifest.Controlled
 	switch {
-	case now.GetDeletionTimestamp() != nil:
-		return terminating(now).Error()
 	case kept && !wanted && (v.by == "" || c.planned == pruned):
 		return "its controller keeps it"
+	case now.GetDeletionTimestamp() != nil:
+		return terminating(now).Error()
 	case c.planned == pruned && !v.prune:
 		return "it was created since: --prune deletes it"
 	case c.planned == pruned && !wanted && c.is(claims, volumes, namespaces, definitions, "nodes"):

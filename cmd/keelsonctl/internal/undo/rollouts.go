@@ -5,7 +5,6 @@ package undo
 
 import (
 	"context"
-	"errors"
 	"time"
 
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
@@ -45,29 +44,30 @@ func (i *item) carriesRollout(controller *item) bool {
 }
 
 // resumeRollout tells a new StatefulSet the revision of the Pods below its partition. Only its status has that. The
-// controller overwrites a status that it has not seen, so the field is set until it stays.
+// controller overwrites a status that it has not seen yet. So the observed generation is reset, too: if the controller
+// sets that and keeps the revision, it has seen it.
 func (c *creator) resumeRollout(ctx context.Context, i *item, r kube.Resource, old *unstructured.Unstructured) error {
-	const tries, settling = 10, 300 * time.Millisecond
+	if partition, _, _ := unstructured.NestedInt64(old.Object, "spec", "updateStrategy", "rollingUpdate", "partition"); partition == 0 {
+		return nil
+	}
 	revision := text(old, "status", "currentRevision")
-	for range tries {
-		if err := c.PatchStatus(ctx, r, old, map[string]any{"currentRevision": revision}, "keelsonctl"); err != nil {
-			return err
-		}
-		if err := pause(ctx, settling); err != nil {
-			return err
-		}
+	if err := c.PatchStatus(ctx, r, old, map[string]any{"currentRevision": revision, "observedGeneration": 0}, "keelsonctl"); err != nil {
+		return err
+	}
+	for deadline := time.Now().Add(c.wait); time.Now().Before(deadline); {
 		live, err := c.getCreated(ctx, i, r)
 		if err != nil {
 			return err
 		}
-		if text(live, "status", "currentRevision") == revision || !isPartitioned(live) {
+		if text(live, "status", "currentRevision") != revision {
+			return errAgain
+		}
+		if observed, _, _ := unstructured.NestedInt64(live.Object, "status", "observedGeneration"); observed > 0 {
 			return nil
 		}
+		if err := pause(ctx, 100*time.Millisecond); err != nil {
+			return err
+		}
 	}
-	return errors.New("its controller does not keep the old revision: Pods below the partition get the new template when they are replaced")
-}
-
-func isPartitioned(o *unstructured.Unstructured) bool {
-	partition, _, _ := unstructured.NestedInt64(o.Object, "spec", "updateStrategy", "rollingUpdate", "partition")
-	return partition > 0
+	return nil // a controller that starts later finds the revision
 }

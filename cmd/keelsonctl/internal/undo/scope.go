@@ -51,6 +51,7 @@ func (w *wishes) spares(l *life, n nature.Nature) spared {
 
 var (
 	clusterRoleKind = schema.GroupKind{Group: "rbac.authorization.k8s.io", Kind: "ClusterRole"}
+	statefulSetKind = schema.GroupKind{Group: "apps", Kind: "StatefulSet"}
 	daemonSetKind   = schema.GroupKind{Group: "apps", Kind: "DaemonSet"}
 )
 
@@ -75,6 +76,13 @@ func authored(o, like *unstructured.Unstructured) map[string]any {
 		delete(spec, "claimRef")
 	case claimKind.GroupKind():
 		delete(spec, "volumeName")
+	case statefulSetKind:
+		templates, _ := spec["volumeClaimTemplates"].([]any)
+		for _, element := range templates { // the store lacks the type, and kube-apiserver adds it
+			template, _ := element.(map[string]any)
+			delete(template, "apiVersion")
+			delete(template, "kind")
+		}
 	case daemonSetKind:
 		unstructured.RemoveNestedField(a.Object, "metadata", "annotations", "deprecated.daemonset.template.generation")
 	case clusterRoleKind:

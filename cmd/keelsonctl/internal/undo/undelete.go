@@ -9,7 +9,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"time"
 
 	"github.com/spf13/cobra"
 
@@ -263,39 +262,6 @@ func (u *undelete) nothingPrinted(references []history.Reference, all []*item) e
 	}
 	return fmt.Errorf("%s: what was deleted%s exists again: \"keelsonctl get %s --namespace=%s --at rev:%d\" shows it as it was",
 		r, u.Where(r), what, namespace, at-1)
-}
-
-// errEnded says that a deletion was under way when the source was read.
-var errEnded = errors.New("the deletion has gone on meanwhile: repeat the command")
-
-// awaitDeletions waits for the namespaces, definitions and named objects that are still being deleted. Kubernetes can't
-// stop a deletion, and the command is often typed seconds after it.
-func (u *undelete) awaitDeletions(ctx context.Context, p *pool, cluster *applier, all []*item) error {
-	deadline := time.Now().Add(u.wait)
-	for _, i := range all {
-		if i.end != nil || i.result != failed || !i.asked && !i.is(namespaces, definitions) {
-			continue
-		}
-		o, err := p.decode(i.life, i.last())
-		if err != nil || deadServices(o) != "" {
-			continue // it is in the report
-		}
-		u.waited = true
-		say(u.Err, "%s is still being deleted: waiting for up to %v", i.where(), time.Until(deadline).Round(time.Second))
-		for time.Now().Before(deadline) {
-			live, err := cluster.Find(ctx, o.GroupVersionKind(), i.object.Namespace, i.object.Name)
-			if err == nil && text(live, "metadata", "uid") != string(o.GetUID()) {
-				break
-			}
-			if err = errors.Join(err, pause(ctx, 250*time.Millisecond)); err != nil {
-				return err
-			}
-		}
-	}
-	if u.waited {
-		return errEnded
-	}
-	return nil
 }
 
 func (u *undelete) create(ctx context.Context, p *pool, cluster *applier, all []*item) error {
