@@ -98,16 +98,29 @@ func (v *reverser) chooseVersions(ctx context.Context, s *search) error {
 	}
 	s.choose()
 	for _, i := range ofMoment {
+		var last *unstructured.Unstructured
 		if i.known != nil {
-			last, err := v.decode(i.life, i.known)
-			i.ended = err == nil && manifest.LeftOut(last) == manifest.Finished
+			last, _ = v.decode(i.life, i.known) // judge reports an object that can't be read
 		}
-		i.wanted, i.known = i.at(i.then), nil
-		if !i.wanted.withheld {
-			i.known = i.wanted
+		i.ended = last != nil && manifest.LeftOut(last) == manifest.Finished
+		if then := i.at(i.then); last == nil || !v.hasSavedDisk(i, then, last) {
+			i.wanted, i.known = then, then
+		}
+		if i.known.withheld {
+			i.known = nil
 		}
 	}
 	return nil
+}
+
+// hasSavedDisk says whether only the last version of a deleted object leads to its data: a volume was retained since,
+// or a claim was bound since.
+func (v *reverser) hasSavedDisk(i *item, then *version, last *unstructured.Unstructured) bool {
+	if !i.is(claims) || then.withheld {
+		return i.is(volumes) && isRetained(last)
+	}
+	old, err := v.decode(i.life, then)
+	return err == nil && text(old, "spec", "volumeName") != text(last, "spec", "volumeName")
 }
 
 // wasInterrupted says whether an earlier run has created a deleted object, and has not finished it.
