@@ -74,6 +74,8 @@ func TestOfferedCommandsRun(t *testing.T) {
 		"undelete configmaps/a namespaces/attic -n shop --since": {
 			one("configmaps", "shop", "a"), one("configmaps", "attic", "b"), one("namespaces", "", "attic"),
 		},
+		"undelete -n shop --since":                             lots("shop", six...),
+		"undelete --since":                                     append(lots("shop", six...), one("configmaps", "attic", "b")),
 		"undelete configmaps,deployments.apps -n shop --since": lots("shop", "configmaps", "deployments"),
 	} {
 		t.Run(want, func(t *testing.T) {

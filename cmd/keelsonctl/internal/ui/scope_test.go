@@ -79,7 +79,7 @@ func many(format string) (lines []string) {
 var noise = []string{
 	"update - nodes/a status", "update - nodes/b", "delete - volumeattachments.storage.k8s.io/a", "delete other pods/a owned",
 	"update other deployments.apps/a status", "update other deployments.apps/b kubernetes", "delete other jobs.batch/a complete",
-	"update other endpoints/a", "delete other blocks.example.com/a", "update - masterleases/a",
+	"update other endpoints/a kubernetes", "delete other blocks.example.com/a", "update - masterleases/a",
 }
 
 func TestTheNarrowestCommandComesFirst(t *testing.T) {
