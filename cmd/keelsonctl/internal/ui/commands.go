@@ -28,6 +28,7 @@ type speller struct {
 	flags    []string // quoted
 	snapshot string   // the flag, which only undelete takes
 	fallback []string // the flags that reach the backups, if their location is known
+	log      string   // --fallback, if the page reads a stored log
 	note     string   // what the flags lack
 }
 
@@ -231,6 +232,11 @@ func (s speller) spell(d draft) []command {
 	notes := append([]string{"Without --apply it only shows what it would do."}, d.notes...)
 	switch {
 	case s.snapshot == "":
+	case s.log != "" && d.verb == revert: // the member's history may begin later
+		options, d.secrets = append(options, s.log), nil
+		notes = append(notes, "It asks a running member what objects are now.")
+	case s.log != "" && len(d.options) > 0: // with --since, only the log's deletions count
+		options, d.secrets = append(options, s.snapshot), nil
 	case d.verb == undelete:
 		options = append(options, s.snapshot)
 		notes = append(notes, "All objects of the snapshot count as deleted.")

@@ -10,7 +10,11 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/spf13/cobra"
+
 	"keelson.io/keelson/cmd/keelsonctl/internal/cli"
+	"keelson.io/keelson/cmd/keelsonctl/internal/history"
+	"keelson.io/keelson/cmd/keelsonctl/versions"
 )
 
 func TestShellReadsQuotedWords(t *testing.T) {
@@ -74,6 +78,22 @@ func TestOnlyUndeleteReadsASnapshot(t *testing.T) {
 	if len(got) != 2 || got[0].Line != "keelsonctl revert pods/web -n shop --to rev:4" || !strings.Contains(got[0].Note, "running member") ||
 		got[1].Line != "keelsonctl undelete pods/web -n shop --since rev:4 --snapshot=s3://backups/latest" {
 		t.Errorf("got %+v", got)
+	}
+}
+
+func TestRevertTakesAStoredLogAsFallback(t *testing.T) {
+	o := &history.Reader{Env: &cli.Env{}}
+	cmd := &cobra.Command{}
+	o.AddFlags(cmd)
+	if err := cmd.ParseFlags([]string{"--snapshot", "/backups"}); err != nil {
+		t.Fatal(err)
+	}
+	o.From.HasLog = true
+	s := newReader(t.Context(), o, cmd.Flags(), versions.Moment{}).speller
+	got := linesOf(script("update shop secrets/a", "delete shop secrets/b").view(choice{period: span{11, 13}}, s).Commands)
+	want := "revert secrets a b -n shop --to rev:10 --fallback=/backups; undelete secrets/b -n shop --since rev:10 --snapshot=/backups"
+	if got != want {
+		t.Errorf("got %s, want %s", got, want)
 	}
 }
 

@@ -52,6 +52,9 @@ type reader struct {
 // newReader returns a reader without writes. Connections that it opens last until ctx ends.
 func newReader(ctx context.Context, o *history.Reader, flags *pflag.FlagSet, since versions.Moment) *reader {
 	r := &reader{history: o, since: since, speller: newSpeller(flags, o.Backups)}
+	if o.From.HasLog {
+		r.speller.log = flagWord("fallback", o.From.Snapshot)
+	}
 	r.open = func() (versions.Source, error) { return o.From.Open(ctx) }
 	r.about = about{Source: strings.Join(o.Connection.Endpoints, ", "), Live: true, Namespace: visible(o.Namespace), Revealed: o.Reveal}
 	for _, name := range []string{"data-dir", "snapshot"} {
