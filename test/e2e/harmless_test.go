@@ -33,7 +33,7 @@ func TestUndoDoesNoHarm(t *testing.T) {
 			})
 		}
 	})
-	t.Run("dead API", func(t *testing.T) { undeleteDeadAPI(operator{t, cluster, ctl, flags}) }) // it holds all namespaces
+	t.Run("dead API", func(t *testing.T) { undeleteDeadAPI(operator{t, cluster, ctl, flags}) }) // alone: it holds all
 }
 
 // namespace creates one in which Pods can be created.

@@ -142,7 +142,7 @@ func (c *Catalog) Ahead(m *Member) *Timeline {
 	own := c.Own(m)
 	for _, t := range slices.Backward(c.Timelines) {
 		end := t.End()
-		raised := t.ID == 0 && end.Revision-m.Revision > int64(end.Index-m.Applied) // a person has saved it from a successor
+		raised := t.ID == 0 && end.Revision-m.Revision > int64(end.Index-m.Applied) // saved from a successor
 		if t.continues(m, own) && end.Index > m.Index && end.Revision > m.Revision && !raised {
 			return t
 		}

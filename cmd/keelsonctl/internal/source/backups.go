@@ -58,7 +58,7 @@ func (o *Flags) Backups(ctx context.Context, arg string) ([]Backup, error) {
 	case len(all) > 0:
 		return all, nil
 	case o.timeline != 0:
-		return nil, fmt.Errorf("%s has no snapshot of the timeline %s: \"keelsonctl snapshot list\" shows what it has", arg, o.timeline)
+		return nil, fmt.Errorf("%s has no snapshot of the timeline %s: \"keelsonctl snapshot ls\" shows what it has", arg, o.timeline)
 	}
 	return nil, fmt.Errorf("%s has no snapshot with a manifest: name the folder of the backups", arg)
 }
