@@ -122,11 +122,14 @@ func TestMomentBeforeTheHistory(t *testing.T) {
 	const definition, gear = "apiextensions.k8s.io/customresourcedefinitions/gears.example.com", "example.com/gears/shop/small"
 	f.put(definition, objectJSON("apiextensions.k8s.io/v1", "CustomResourceDefinition", "", "gears.example.com", "",
 		`,"spec":{"group":"example.com","scope":"Namespaced","names":{"plural":"gears","kind":"Gear"}}`))
-	f.put(gear, objectJSON("example.com/v1", "Gear", "shop", "small", `,"labels":{"app.kubernetes.io/managed-by":"Helm"}`, ""))
+	f.put(gear, objectJSON("example.com/v1", "Gear", "shop", "small", `,"annotations":{"meta.helm.sh/release-name":"shop"}`, ""))
 	f.put("secrets/shop/token", objectJSON("v1", "Secret", "shop", "token", "", `,"data":{"a":"b2xk"}`))
 	for _, name := range []string{"steady", "lost", "late"} {
 		f.set(name, "helm", name)
 	}
+	f.set("outdated", "helm", "outdated")
+	f.expect("snapshot save PLACE", 0)
+	f.remove("configmaps/shop/outdated")
 	then := fmt.Sprint("rev:", f.set("settings", "helm", "good"))
 	clock := time.Now().Format(time.RFC3339Nano)
 	harness.Members{f.Server}.Age(t, f.place)
@@ -152,6 +155,9 @@ func TestMomentBeforeTheHistory(t *testing.T) {
 
 	f.expect("undelete cm -n shop -o name --snapshot PLACE", 0, "configmap/lost", "configmap/late", "configmap/steady")
 	f.expect("undelete cm -n shop -o name --snapshot PLACE --since "+then, 0, "configmap/lost", "configmap/late", "!steady")
+	for _, flag := range []string{"--snapshot", "--fallback"} {
+		f.expect("undelete -A -o name --since "+then+" "+flag+" PLACE", 0, "configmap/lost", "configmap/late", "gear.example.com/small", "!steady", "!outdated")
+	}
 	f.expect("undelete cm/steady -n shop --snapshot PLACE --since "+then, 1, "without --since")
 	f.expect("undelete cm -o name --snapshot PLACE -n "+harness.DeletedNamespace, 0, "namespace/"+harness.DeletedNamespace, "configmap/settings")
 	f.expect("undelete -o name --snapshot PLACE ns/"+harness.DeletedNamespace, 0, "configmap/settings")

@@ -50,7 +50,14 @@ func (o *Flags) Backups(ctx context.Context, arg string) ([]Backup, error) {
 		if i := slices.IndexFunc(segments, func(s catalog.Segment) bool { return s.Base == m }); i >= 0 {
 			end := *m
 			end.Revision, end.Time = segments[i].Revision, segments[i].Time
-			all = append(all, Backup{Manifest: &end, Log: &segments[i], all: found})
+			// The log ends after the snapshots that a person has saved meanwhile.
+			at := slices.IndexFunc(all, func(b Backup) bool {
+				return b.Timeline == 0 && b.ClusterID == m.ClusterID && m.Revision <= b.Revision && b.Revision <= end.Revision
+			})
+			if at < 0 {
+				at = len(all)
+			}
+			all = slices.Insert(all, at, Backup{Manifest: &end, Log: &segments[i], all: found})
 		}
 		all = append(all, Backup{Manifest: m, place: arg, all: found})
 	}

@@ -10,10 +10,12 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"keelson.io/keelson/cmd/keelsonctl/internal/history"
 	"keelson.io/keelson/cmd/keelsonctl/internal/source"
 	"keelson.io/keelson/cmd/keelsonctl/versions"
+	"keelson.io/keelson/registry"
 	"keelson.io/keelson/registry/object/manifest"
 	"keelson.io/keelson/sqlstore/archive"
 )
@@ -21,12 +23,19 @@ import (
 // backup is a snapshot in the place of --fallback, or a part of the log there.
 type backup source.Backup
 
-// precedes says whether a backup, which may be nil, was taken by a moment.
+// precedes says whether a backup, which may be nil, begins by a moment.
 func (b *backup) precedes(m versions.Moment) bool {
-	if b == nil || m.Time.IsZero() {
-		return b != nil && b.Revision <= m.Revision
+	if b == nil {
+		return false
 	}
-	return !b.Time.After(m.Time)
+	first := b.Manifest
+	if b.Log != nil {
+		first = b.Log.Base
+	}
+	if m.Time.IsZero() {
+		return first.Revision <= m.Revision
+	}
+	return !first.Time.After(m.Time)
 }
 
 // fallback takes what the history lacks from backups. Their revisions are those of the store, so their versions simply
@@ -109,11 +118,25 @@ func clusterOf(ctx context.Context, from versions.Source, prefix string) (string
 	return uidOf(system)
 }
 
-// isForeign says whether a moment of a backup is of another cluster of Kubernetes than the source.
-func (f *fallback) isForeign(ctx context.Context, from versions.Source, at versions.Moment) (bool, error) {
-	system, err := systemAt(ctx, from, f.Prefix, at)
-	if err != nil || bytes.Equal(system.Value, f.system.Value) { // that needs no key
-		return false, err
+// recognize notes whether a backup is of another cluster of Kubernetes.
+func (f *fallback) recognize(ctx context.Context, from versions.Source, b *backup) error {
+	system, err := systemAt(ctx, from, f.Prefix, versions.Newest)
+	if err != nil {
+		return err
+	}
+	// A member takes its first snapshot before kube-apiserver has written the namespace.
+	_, recognized := f.foreign[b.ClusterID]
+	if system.Key == "" && (recognized || b.Log == nil && b.Objects() == 0) {
+		return nil
+	}
+	f.foreign[b.ClusterID], err = f.isForeign(system)
+	return err
+}
+
+// isForeign says whether the namespace kube-system of a backup is another one than that of the source.
+func (f *fallback) isForeign(system versions.Version) (bool, error) {
+	if bytes.Equal(system.Value, f.system.Value) { // that needs no key
+		return false, nil
 	}
 	ours, err := uidOf(f.system)
 	if err != nil {
@@ -187,7 +210,11 @@ func (r *reaching) earlier(ctx context.Context, q versions.Query, has versions.P
 // open opens the place, and checks that it has the moment of this cluster.
 func (r *reaching) open(ctx context.Context) error {
 	r.place = r.fallback.From.OpenPlaceOf(r.fallback.backups[0])
-	foreign, err := r.fallback.isForeign(ctx, r.place, r.moment)
+	system, err := systemAt(ctx, r.place, r.fallback.Prefix, r.moment)
+	if err != nil {
+		return err
+	}
+	foreign, err := r.fallback.isForeign(system)
 	if foreign {
 		return errors.New("give --fallback with the backups of this cluster: at that moment, these have another namespace kube-system, or none")
 	}
@@ -238,7 +265,7 @@ func (f *fallback) next(ctx context.Context, allLacks []lack, allGaps []*answer)
 			f.Warn(fmt.Sprintf("--fallback: an older backup is tried: %v", err))
 			continue
 		}
-		f.foreign[b.ClusterID], err = f.isForeign(ctx, from, versions.Newest)
+		err = f.recognize(ctx, from, b)
 		if err == nil && !f.foreign[b.ClusterID] {
 			err = cmp.Or(f.addLacking(ctx, from, b, lacks), f.fill(ctx, from, b, gaps))
 		}
@@ -296,7 +323,7 @@ func (f *fallback) fill(ctx context.Context, from versions.Source, b *backup, ga
 				return nil
 			}
 			l, err := f.add(v, b)
-			if a.lives[v.Key] = l; err == nil && gone {
+			if a.lives[v.Key] = l; err == nil && gone && !l.deletedWithin(v.Revision, a.Named) {
 				l.assumeDeleted(a.Named, next.Revision)
 			}
 			return err
@@ -329,6 +356,11 @@ func (f *fallback) fillFromLog(ctx context.Context, from versions.Source, b *bac
 	return err
 }
 
+// deletedWithin says whether a deletion is known after one revision and up to another, as from a later part of the log.
+func (l *life) deletedWithin(after, until int64) bool {
+	return slices.ContainsFunc(l.versions, func(v *version) bool { return v.deleted && v.revision > after && v.revision <= until })
+}
+
 // assumeDeleted adds a deletion that was before the history began. again is the revision at which another object took
 // the name, or 0.
 func (l *life) assumeDeleted(begins, again int64) {
@@ -337,6 +369,26 @@ func (l *life) assumeDeleted(begins, again int64) {
 		l.add(&version{revision: again, created: true, withheld: true})
 	}
 	l.add(&version{revision: begins, deleted: true, assumed: true})
+}
+
+// withForgotten adds the custom resources of a namespace whose definitions were deleted before the history began. Only
+// the backups know these.
+func (s *search) withForgotten(ctx context.Context, all []versions.Selection, namespace string, since versions.Moment) ([]versions.Selection, error) {
+	if s.From.Snapshot != "" {
+		return all, nil
+	}
+	_, a, err := s.add(ctx, s.Selection(history.Reference{Type: manifest.Definitions}), since, func(*item) bool { return false })
+	if err != nil || a.filled == nil {
+		return all, err
+	}
+	for _, l := range a.lives {
+		plural, group, _ := strings.Cut(l.object.Name, ".")
+		if !slices.ContainsFunc(all, func(sel versions.Selection) bool { return sel.Resource.Group == group && sel.Resource.Plural == plural }) {
+			r := &registry.Resource{Group: group, Plural: plural, Namespaced: true}
+			all = append(all, versions.Selection{Prefix: s.Prefix, Resource: r, Namespace: namespace})
+		}
+	}
+	return all, nil
 }
 
 // lacks returns the objects of which no content is known, or none from before their deletion.

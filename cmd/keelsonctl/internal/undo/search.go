@@ -153,6 +153,9 @@ func (s *search) addNamespace(ctx context.Context, name string, since versions.M
 	if err != nil {
 		return nil, err
 	}
+	if selections, err = s.withForgotten(ctx, selections, name, since); err != nil {
+		return nil, err
+	}
 	for _, sel := range history.Lasting(selections) {
 		found, _, err := s.add(ctx, sel, since, wanted)
 		if err != nil {
