@@ -216,6 +216,10 @@ func (l *life) survivor(r *remnant) *datadir.Survivor {
 
 // loseDisk starts a member without data in production's place. Only a restore may follow.
 func (l *life) loseDisk() {
+	if l.look().Highest() <= 1 { // backups without a key stop no founder
+		l.production().put(0)
+		l.settle()
+	}
 	l.lose()
 	m, names, up := l.production().machine, "same names", !l.oneIn(3)
 	if l.oneIn(2) {
