@@ -26,6 +26,8 @@ func TestUndeleteOnANode(t *testing.T) {
 	o := operator{T: t, cluster: cluster, ctl: build(t, env.builder.Keelsonctl)}
 	kubeconfig, err := os.ReadFile(cluster.Kubeconfig())
 	check(t, err)
+	identity := filepath.Join(t.TempDir(), "key.txt") // members don't have it
+	harness.WriteFile(t, identity, []byte(testIdentity))
 	member := cluster.Store().Members()[0]
 	for i, kind := range harness.SettingsFiles {
 		etc, name := t.TempDir(), "shop-"+string(kind)
@@ -39,7 +41,8 @@ func TestUndeleteOnANode(t *testing.T) {
 		o.kubectl("delete ns --timeout=120s " + name)
 		o.compact()
 		// The variable keeps the command from asking the default address, where another server may run.
-		out := o.must("", "env", "-u", "KUBECONFIG", "ETCDCTL_ENDPOINTS="+member.ClientURL(), harness.WithEtc(t, etc, o.ctl), "undelete", "ns/"+name, "--apply")
+		out := o.must("", "env", "-u", "KUBECONFIG", "ETCDCTL_ENDPOINTS="+member.ClientURL(), harness.WithEtc(t, etc, o.ctl),
+			"undelete", "ns/"+name, "--apply", "--identity", identity)
 		if strings.Count(out, "using the settings in /etc/") != 1 || !strings.Contains(out, "/etc"+strings.TrimPrefix(admin, etc)) {
 			t.Errorf("%s: the command does not say which files it takes:\n%s", kind, out)
 		}
