@@ -52,12 +52,15 @@ type change struct {
 // plan returns the changes of the objects that exist, and the deleted objects that come back.
 func (v *reverser) plan(ctx context.Context) (changes []*change, deleted []*item, err error) {
 	s := &search{pool: v.pool, apply: true, items: map[string]*item{}}
+	var passed []*life // created and deleted since
 	for _, l := range slices.SortedFunc(maps.Values(v.lives), func(a, b *life) int { return cmp.Compare(a.key, b.key) }) {
 		then := l.at(l.then)
 		switch {
 		case ctx.Err() != nil:
 			return nil, nil, ctx.Err()
-		case then == l.last() || then == nil && l.last().deleted:
+		case then == l.last():
+		case then == nil && l.last().deleted:
+			passed = append(passed, l)
 		case l.last().deleted && v.by != "":
 			v.deletions++
 		case l.last().deleted || v.by == "" && then != nil && v.wasInterrupted(l):
@@ -72,7 +75,7 @@ func (v *reverser) plan(ctx context.Context) (changes []*change, deleted []*item
 			}
 		}
 	}
-	if err := v.chooseVersions(ctx, s); err != nil {
+	if err := v.chooseVersions(ctx, s, passed); err != nil {
 		return nil, nil, err
 	}
 	deleted = (&judge{search: s, wishes: &v.wishes, fallback: v.fallback != ""}).all()
@@ -86,8 +89,9 @@ func deletedSince(l *life, then *version) *item {
 	return &item{life: l, deletion: deletion{d.versions, l.last()}, began: d.began()}
 }
 
-// chooseVersions adds what deleted objects need, and gives each the version of the moment.
-func (v *reverser) chooseVersions(ctx context.Context, s *search) error {
+// chooseVersions adds what deleted objects need, and gives each the version of the moment. A program's records
+// come back as they were last, because the world has moved on.
+func (v *reverser) chooseVersions(ctx context.Context, s *search, passed []*life) error {
 	if len(s.items) == 0 {
 		return nil
 	}
@@ -97,13 +101,14 @@ func (v *reverser) chooseVersions(ctx context.Context, s *search) error {
 		return err
 	}
 	s.choose()
+	v.addYoungerRecords(s, passed)
 	for _, i := range ofMoment {
 		var last *unstructured.Unstructured
 		if i.known != nil {
 			last, _ = v.decode(i.life, i.known) // judge reports an object that can't be read
 		}
 		i.ended = last != nil && manifest.LeftOut(last) == manifest.Finished
-		if then := i.at(i.then); last == nil || !v.hasSavedDisk(i, then, last) {
+		if then := i.at(i.then); last == nil || !v.hasSavedDisk(i, then, last) && !v.areUnproven(i.life, then, i.known) {
 			i.wanted, i.known = then, then
 		}
 		if i.known.withheld {
@@ -111,6 +116,42 @@ func (v *reverser) chooseVersions(ctx context.Context, s *search) error {
 		}
 	}
 	return nil
+}
+
+// addYoungerRecords adds the records that a program has written since, and that went with an object that comes back.
+// Without them, it would hand out an address twice.
+func (v *reverser) addYoungerRecords(s *search, passed []*life) {
+	causes := map[int64]bool{}
+	for _, i := range s.items {
+		causes[i.began] = true
+	}
+	var added []*item
+	for _, l := range passed {
+		all := l.deletions()
+		if len(all) == 0 || s.items[l.key] != nil || nature.OfResource(l.object.Group, l.object.Resource) != nature.Custom {
+			continue
+		}
+		d := all[len(all)-1]
+		s.items[l.key] = &item{life: l, deletion: d, began: d.began()}
+		added = append(added, s.items[l.key])
+	}
+	s.choose()
+	for _, i := range added {
+		if !i.swept || !causes[i.began] || !v.areUnproven(i.life, i.known) {
+			delete(s.items, i.key)
+		}
+	}
+}
+
+// areUnproven says whether versions of an object can be read, and none shows that somebody has deployed it.
+func (v *reverser) areUnproven(l *life, some ...*version) bool {
+	return !slices.ContainsFunc(some, func(w *version) bool {
+		if w == nil || w.withheld {
+			return true
+		}
+		o, err := v.decode(l, w)
+		return err != nil || l.nature(o) != nature.Unproven
+	})
 }
 
 // hasSavedDisk says whether only the last version of a deleted object leads to its data: a volume was retained since,
