@@ -137,6 +137,7 @@ quick-processes:
 	$(TEST) -short ./test/cluster $(call only,$(QUICK_FAULTS)) -rounds 1 -cluster-rounds 1 -power-cuts 1
 	$(TEST) -short ./test/sim -run '^TestSeeds$$' -seeds 25
 	cd test/e2e && KEELSON_E2E_KUBERNETES=installed $(TEST) -short -timeout 40m . $(call only,$(QUICK_E2E))
+	cd test/e2e && KEELSON_E2E_KUBERNETES=installed $(TEST) -short -timeout 40m ./undo -seeds 8
 
 .PHONY: test-race
 test-race: ## Run the packages' quick tests under the race detector.

@@ -33,6 +33,8 @@ type Options struct {
 	CompactionEvery time.Duration // between two compactions by kube-apiserver; 0: five minutes, its default
 	QuotaBytes      int64         // of the store; 0: its default
 	StoreArgs       string        // more flags of each member, one on each line
+	ControllerArgs  string        // more flags of kube-controller-manager, separated by blanks
+	ComponentEnv    string        // more variables of the programs above the store, separated by blanks
 	CompressionFile string        // kube-apiserver's --storage-compression-config; empty: none
 	EncryptionFile  string        // kube-apiserver's --encryption-provider-config; empty: none
 }
@@ -226,6 +228,7 @@ func (c *Cluster) startComponent(name, binary string, args ...string) (*proc.Pro
 		Name:    name,
 		Binary:  binary,
 		Args:    args,
+		Env:     strings.Fields(c.opts.ComponentEnv),
 		Dir:     c.opts.Dir,
 		LogPath: filepath.Join(c.LogDir(), name+".log"),
 	})

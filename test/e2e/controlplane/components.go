@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -123,7 +124,7 @@ func (c *Cluster) startControllerManager(ctx context.Context) error {
 	if err := c.forgetLeader(ctx, controllerManager); err != nil {
 		return err
 	}
-	p, err := c.startComponent(controllerManager, c.opts.Kubernetes.ControllerManager, append([]string{
+	p, err := c.startComponent(controllerManager, c.opts.Kubernetes.ControllerManager, slices.Concat([]string{
 		"--kubeconfig=" + kubeconfig,
 		"--secure-port=0", // nobody asks it anything
 		"--root-ca-file=" + c.pki.cert(caName),
@@ -131,7 +132,7 @@ func (c *Cluster) startControllerManager(ctx context.Context) error {
 		"--use-service-account-credentials=true",
 		"--kube-api-qps=100",
 		"--kube-api-burst=200",
-	}, leaderElection...)...)
+	}, leaderElection, strings.Fields(c.opts.ControllerArgs))...)
 	if err != nil {
 		return err
 	}

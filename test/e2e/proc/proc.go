@@ -28,6 +28,7 @@ type Spec struct {
 	Binary  string   // path of the program
 	Args    []string // without the program's name
 	Dir     string   // working directory; empty: the parent's
+	Env     []string // variables beside the parent's
 	LogPath string   // stdout and stderr are appended to this file
 }
 
@@ -54,6 +55,7 @@ func Start(spec Spec) (*Process, error) {
 
 	cmd := exec.Command(spec.Binary, spec.Args...)
 	cmd.Dir = spec.Dir
+	cmd.Env = append(cmd.Environ(), spec.Env...)
 	cmd.Stdout, cmd.Stderr = logFile, logFile
 	cmd.SysProcAttr = childAttributes()
 	if err := startOnLastingThread(cmd); err != nil {

@@ -1,0 +1,102 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package undo
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"fmt"
+	"os/exec"
+	"slices"
+	"strings"
+
+	"keelson.io/keelson/test/harness"
+)
+
+// verb is a command line. Its words in capitals are filled in.
+type verb string
+
+const (
+	none verb = ""
+
+	revertAll     verb = "revert -A --to MOMENT"
+	pruneAll      verb = "revert -A --to MOMENT --prune"
+	undeleteSince verb = "undelete --since MOMENT"
+
+	revertNamespace        verb = "revert -n NAME --to MOMENT"
+	pruneNamespace         verb = "revert -n NAME --to MOMENT --prune"
+	revertBy               verb = "revert -A --by MANAGER --since MOMENT"
+	undeleteNamespace      verb = "undelete ns/NAME"
+	undeleteNamespaceSince verb = "undelete ns/NAME --since MOMENT"
+)
+
+var wideVerbs = []verb{revertAll, pruneAll, undeleteSince}
+
+func (v verb) undeletes() bool { return strings.HasPrefix(string(v), "undelete") }
+func (v verb) prunes() bool    { return strings.HasSuffix(string(v), "--prune") }
+
+// command is one undo.
+type command struct {
+	verb verb
+	// seeds are those that it is meant for: all of the round, or one.
+	seeds []*seed
+
+	line           string
+	code           int
+	rows           []row
+	stdout, stderr bytes.Buffer
+}
+
+// row is an object in keelsonctl's report.
+type row struct{ Object, Namespace, Result, Reason string }
+
+func (r row) key() key {
+	resource, name, _ := strings.Cut(r.Object, "/")
+	return key{resource, r.Namespace, name}
+}
+
+// explains says whether the report has a row with a reason for an object.
+func (c *command) explains(k key) bool {
+	return slices.ContainsFunc(c.rows, func(r row) bool { return r.key() == k && r.Reason != "" })
+}
+
+// run runs the command as a person would, who has no patience with a deletion that a Pod holds up.
+func (c *command) run(r *round, wait string) {
+	r.t.Helper()
+	words := strings.NewReplacer("MOMENT", fmt.Sprint("rev:", r.moment), "NAME", c.seeds[0].name, "MANAGER", c.seeds[0].badManager())
+	c.line = words.Replace(string(c.verb)) + " --apply -o json"
+	if slices.ContainsFunc(c.seeds, func(s *seed) bool { return s.held }) {
+		c.line += " --wait " + wait
+	}
+	args := append(strings.Fields(c.line), "--endpoints", r.plane.cluster.Store().ClientURLs()[0], "--kubeconfig", r.plane.cluster.Kubeconfig())
+	if r.compacts {
+		args = append(args, "--fallback", r.plane.backups)
+	}
+	ctx, cancel := context.WithTimeout(r.t.Context(), patience)
+	defer cancel()
+	cmd := exec.CommandContext(ctx, r.plane.tool, args...)
+	c.rows = nil
+	c.stdout.Reset()
+	c.stderr.Reset()
+	cmd.Env, cmd.Stdout, cmd.Stderr = append(harness.CleanEnviron(), "HOME="+r.plane.dir), &c.stdout, &c.stderr
+	if err := cmd.Run(); cmd.ProcessState == nil {
+		must(r.t, err)
+	}
+	c.code = cmd.ProcessState.ExitCode()
+	if c.stdout.Len() > 0 {
+		if err := json.Unmarshal(c.stdout.Bytes(), &c.rows); err != nil {
+			r.t.Errorf("keelsonctl %s prints no report: %v\n%s", c.line, err, &c.stdout)
+		}
+	}
+}
+
+func (c *command) String() string {
+	var b strings.Builder
+	fmt.Fprintf(&b, "keelsonctl %s: exit code %d\n%s", c.line, c.code, &c.stderr)
+	for _, r := range c.rows {
+		fmt.Fprintf(&b, "  %s: %s: %s\n", r.key(), r.Result, r.Reason)
+	}
+	return b.String()
+}

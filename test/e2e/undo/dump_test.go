@@ -1,0 +1,273 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package undo
+
+import (
+	"fmt"
+	"maps"
+	"reflect"
+	"slices"
+	"strings"
+
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/apimachinery/pkg/types"
+)
+
+// dump has the objects of the cluster, as kube-apiserver lists them.
+type dump map[key]object
+
+func (r *round) list(resources ...schema.GroupVersionResource) dump {
+	r.t.Helper()
+	d := dump{}
+	for _, resource := range resources {
+		await(r.t, "the list of "+resource.Resource, func() error {
+			list, err := r.plane.client.Resource(resource).List(r.t.Context(), metav1.ListOptions{})
+			if apierrors.IsNotFound(err) { // its definition is deleted
+				return nil
+			} else if err != nil {
+				return err
+			}
+			for i, o := range list.Items {
+				d[key{resource.GroupResource().String(), o.GetNamespace(), o.GetName()}] = &list.Items[i]
+			}
+			return nil
+		})
+	}
+	return d
+}
+
+// judged returns the resources of all seeds, without those that follow Services and time.
+func (p *plane) judged() []schema.GroupVersionResource {
+	all := slices.DeleteFunc(slices.Clone(p.builtin), func(r schema.GroupVersionResource) bool {
+		return slices.Contains([]string{"events", "endpoints", "endpointslices", "ipaddresses"}, r.Resource)
+	})
+	return append(all, gvr(databases), gvr(allocations))
+}
+
+// dump waits until the controllers have nothing left to do, and lists everything.
+func (r *round) dump() dump {
+	r.t.Helper()
+	all := r.plane.judged()
+	for _, s := range r.seeds {
+		all = append(all, gvr(s.widgets))
+	}
+	// The short lists come first, because most of the waiting is for them.
+	stages := [][]schema.GroupVersionResource{
+		{gvr(namespaces), gvr(definitions)},
+		{gvr(deployments), gvr(replicaSets), gvr(statefulSets), gvr(jobs), gvr(pods), gvr(claims), gvr(volumes)},
+		all,
+	}
+	var d dump
+	await(r.t, "the controllers", func() error {
+		for _, resources := range stages {
+			d = r.list(resources...)
+			if err := d.atRest(); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+	return d
+}
+
+// atRest returns an error if a controller is going to do something.
+func (d dump) atRest() error {
+	exists := map[types.UID]bool{}
+	for _, o := range d {
+		exists[o.GetUID()] = true
+	}
+	for k, o := range d {
+		for _, owner := range o.GetOwnerReferences() {
+			if !exists[owner.UID] {
+				return fmt.Errorf("%s has lost its owner %s", k, owner.Name)
+			}
+		}
+		if o.GetDeletionTimestamp() != nil && (k.resource != claims || !d.isMounted(k)) {
+			return fmt.Errorf("%s is being deleted", k)
+		}
+		if d.isBusy(k, o) {
+			return fmt.Errorf("%s has the status %v", k, o.Object["status"])
+		}
+	}
+	return nil
+}
+
+func (d dump) isBusy(k key, o object) bool {
+	number := func(at string) int64 { return field[int64](o, at) }
+	replicas, phase := number("spec.replicas"), field[string](o, "status.phase")
+	behind := number("status.observedGeneration") != o.GetGeneration() || number("status.replicas") != replicas
+	switch k.resource {
+	case deployments:
+		return behind || number("status.updatedReplicas") != replicas || d.count(k) != replicas
+	case statefulSets:
+		updated := replicas - number("spec.updateStrategy.rollingUpdate.partition")
+		return behind || number("status.updatedReplicas") < updated || d.count(k) != replicas
+	case jobs:
+		return !hasEnded(o) && (number("status.active") != 1 || d.count(k) != 1)
+	case pods:
+		unbound := func(claim key) bool { return field[string](d[claim], "status.phase") != "Bound" }
+		return phase == "Pending" && !slices.ContainsFunc(claimsOf(o), unbound)
+	case volumes:
+		claim, uid := d[claimOf(o)], types.UID(field[string](o, "spec.claimRef.uid"))
+		if claim != nil && (uid == "" || uid == claim.GetUID()) {
+			return phase != "Bound" || field[string](claim, "status.phase") != "Bound"
+		}
+		return uid != "" && (phase != "Released" || !isRetained(o))
+	}
+	return false
+}
+
+// count returns how many Pods a workload has.
+func (d dump) count(workload key) int64 { return int64(len(d.podsOf(workload))) }
+
+func (d dump) podsOf(workload key) (found []object) {
+	for k, o := range d {
+		if k.resource == pods && k.namespace == workload.namespace && o.GetLabels()["app"] == workload.name {
+			found = append(found, o)
+		}
+	}
+	slices.SortFunc(found, func(a, b object) int { return strings.Compare(a.GetName(), b.GetName()) })
+	return found
+}
+
+func (d dump) isMounted(claim key) bool {
+	for k, o := range d {
+		if k.resource == pods && field[string](o, "spec.nodeName") != "" && slices.Contains(claimsOf(o), claim) {
+			return true
+		}
+	}
+	return false
+}
+
+// living returns an object, unless it is deleted or its deletion has begun.
+func (d dump) living(k key) object {
+	if o := d[k]; o != nil && o.GetDeletionTimestamp() == nil {
+		return o
+	}
+	return nil
+}
+
+func claimsOf(pod object) (keys []key) {
+	for _, volume := range field[[]any](pod, "spec.volumes") {
+		if name := field[string](item(volume), "persistentVolumeClaim.claimName"); name != "" {
+			keys = append(keys, key{claims, pod.GetNamespace(), name})
+		}
+	}
+	return keys
+}
+
+func claimOf(volume object) key {
+	return key{claims, field[string](volume, "spec.claimRef.namespace"), field[string](volume, "spec.claimRef.name")}
+}
+
+func isRetained(volume object) bool {
+	return field[string](volume, "spec.persistentVolumeReclaimPolicy") == "Retain"
+}
+
+func hasEnded(job object) bool { return field[string](job, "status.completionTime") != "" }
+
+// item makes the item of a list readable by field.
+func item(value any) object {
+	fields, _ := value.(map[string]any)
+	return &unstructured.Unstructured{Object: fields}
+}
+
+// isDerived says whether Kubernetes makes an object, or renews it all the time.
+func isDerived(k key, o object) bool {
+	switch k.resource {
+	case replicaSets, revisions, pods:
+		return metav1.GetControllerOf(o) != nil
+	case leases:
+		return strings.HasPrefix(k.namespace, "kube-")
+	case "apiservices.apiregistration.k8s.io":
+		return strings.HasSuffix(k.name, ".example.com")
+	}
+	return k.resource == configMaps && k.name == "kube-root-ca.crt" || k.resource == "serviceaccounts" && k.name == "default"
+}
+
+// fleeting are the fields that kube-apiserver and the controllers give an object anew.
+var fleeting = map[string][]string{
+	"":          {"status", "metadata uid", "metadata resourceVersion", "metadata generation", "metadata creationTimestamp", "metadata managedFields"},
+	deployments: {"metadata annotations deployment.kubernetes.io/revision"},
+	pods:        {"spec nodeName", "metadata labels topology.kubernetes.io/zone", "metadata labels topology.kubernetes.io/region"},
+	nodes:       {"spec taints", "metadata annotations node.alpha.kubernetes.io/ttl"},
+	volumes:     {"spec claimRef uid", "spec claimRef resourceVersion", "spec claimRef kind", "spec claimRef apiVersion"},
+	claims:      {"metadata annotations pv.kubernetes.io/bind-completed", "metadata annotations pv.kubernetes.io/bound-by-controller"},
+	jobs: {
+		"spec selector", "spec template metadata labels controller-uid", "spec template metadata labels batch.kubernetes.io/controller-uid",
+		"metadata labels controller-uid", "metadata labels batch.kubernetes.io/controller-uid",
+	},
+}
+
+// content returns the fields that count, by their paths. It is nil for an object that does not exist.
+func content(o object) map[string]any {
+	if o == nil {
+		return nil
+	}
+	resource, c := keyOf(o).resource, o.DeepCopy()
+	for _, at := range slices.Concat(fleeting[""], fleeting[resource]) {
+		unstructured.RemoveNestedField(c.Object, strings.Fields(at)...)
+	}
+	for _, owner := range field[[]any](c, "metadata.ownerReferences") {
+		delete(item(owner).Object, "uid") // atRest has seen that it is the owner's
+	}
+	fields := map[string]any{}
+	flatten(fields, "", c.Object)
+	for _, entry := range o.GetManagedFields() {
+		if entry.Operation == metav1.ManagedFieldsOperationApply && entry.Subresource == "" {
+			fields["applied by "+entry.Manager] = true // or its next apply would remove no field
+		}
+	}
+	if resource == claims {
+		fields["bound"] = field[string](o, "status.phase") == "Bound"
+	}
+	return fields
+}
+
+func flatten(into map[string]any, at string, value any) {
+	switch v := value.(type) {
+	case map[string]any:
+		for name, inner := range v {
+			flatten(into, strings.TrimPrefix(at+"."+name, "."), inner)
+		}
+	case []any:
+		for i, inner := range v {
+			flatten(into, fmt.Sprintf("%s[%d]", at, i), inner)
+		}
+	default:
+		into[at] = value
+	}
+}
+
+// difference describes how two contents differ, or returns "".
+func difference(got, want map[string]any) string {
+	switch {
+	case reflect.DeepEqual(got, want):
+		return ""
+	case got == nil:
+		return "it is missing"
+	case want == nil:
+		return "it exists"
+	}
+	both := maps.Clone(got)
+	maps.Copy(both, want)
+	var parts []string
+	for _, at := range slices.Sorted(maps.Keys(both)) {
+		if got[at] != want[at] {
+			parts = append(parts, fmt.Sprintf("%s is %v, want %v", at, got[at], want[at]))
+		}
+	}
+	return strings.Join(parts, "; ")
+}
+
+// change describes what has happened to an object between two dumps, or returns "".
+func change(got, was object) string {
+	if got != nil && was != nil && got.GetUID() != was.GetUID() {
+		return "it was created anew"
+	}
+	return difference(content(got), content(was))
+}

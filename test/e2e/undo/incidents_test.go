@@ -1,0 +1,212 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package undo
+
+import (
+	"maps"
+	"slices"
+	"strings"
+)
+
+// incident is a mistake.
+type incident struct {
+	name string
+	do   func(*seed)
+	// prepare gives the bundle what the incident needs. It may be nil.
+	prepare func(*seed)
+	// narrow are the commands that a person may try before the wide one.
+	narrow []verb
+	// gentle says that it leaves what the world's moves need, so that they can follow it.
+	gentle bool
+}
+
+// incidents can all be undone.
+var incidents = []incident{
+	{name: "delete -f", do: (*seed).deleteBundle, prepare: withOlderWidget, narrow: []verb{undeleteNamespace}},
+	{name: "delete the namespace", do: (*seed).deleteNamespace, narrow: []verb{undeleteNamespace}},
+	{name: "delete objects", do: (*seed).deleteObjects, narrow: []verb{revertNamespace, pruneNamespace}},
+	{name: "uninstall", do: (*seed).uninstall, prepare: withOlderWidget, narrow: []verb{revertNamespace, undeleteNamespaceSince}},
+	{name: "upgrade", do: (*seed).upgrade, narrow: []verb{revertNamespace, pruneNamespace}, gentle: true},
+	{name: "upgrade a definition", do: (*seed).upgradeDefinition, gentle: true},
+	{name: "bad controller", do: (*seed).badController, narrow: []verb{revertBy}, gentle: true},
+	{name: "rescued disk", do: (*seed).rescue, prepare: func(s *seed) { s.policy, s.limited = "Delete", false }, narrow: []verb{revertNamespace}},
+}
+
+// hardIncidents have an obstacle: something that no undo can put back, or not without harm.
+var hardIncidents = []incident{
+	{name: "claim in use", do: (*seed).deleteClaimInUse, prepare: func(s *seed) { s.policy = "Delete" }, gentle: true},
+	{name: "new owner of a claim", do: (*seed).addOwnerOfClaim, narrow: []verb{pruneNamespace}, gentle: true},
+	{name: "new replica with a claim", do: (*seed).addReplica, prepare: func(s *seed) { s.claimFate = "Delete" }, narrow: []verb{revertNamespace}, gentle: true},
+	{name: "Pod below a LimitRange", do: (*seed).deleteOlderPod, prepare: func(s *seed) { s.limited = true }, narrow: []verb{revertNamespace}, gentle: true},
+	{name: "widget below a webhook", do: (*seed).deleteOlderWidget, prepare: withOlderWidget, narrow: []verb{revertNamespace}, gentle: true},
+	{name: "immutable", do: (*seed).seal, narrow: []verb{revertNamespace}, gentle: true},
+}
+
+func withOlderWidget(s *seed) { s.olderWidget = true }
+
+// some returns at least half of the items, in any order.
+func some[T any](s *seed, items ...T) []T {
+	s.random.Shuffle(len(items), func(i, j int) { items[i], items[j] = items[j], items[i] })
+	return items[s.random.IntN(len(items)/2+1):]
+}
+
+// deleteBundle is kubectl delete -f. The namespace is first or last in the file, and some files have the volumes.
+func (s *seed) deleteBundle() {
+	tool := s.as(s.tool)
+	if s.oneIn(2) {
+		tool.delete(s.bundle...)
+	} else {
+		tool.delete(s.bundle[1:]...)
+		// Or chance would decide whether a dependent goes with its owner or with the namespace.
+		tool.awaitGone(s.in(secrets, "orders-login"), s.in(allocations, "orders-shard"))
+		if s.claimFate == "Delete" {
+			tool.awaitGone(s.in(claims, "data-db-0"), s.in(claims, "data-db-1"))
+		}
+		s.deleteNamespace()
+	}
+	if s.oneIn(2) {
+		tool.delete(slices.SortedFunc(maps.Keys(s.files), compareKeys)...)
+		s.count("incident: volumes are deleted")
+	}
+}
+
+func (s *seed) deleteNamespace() { s.as(s.tool).delete(key{namespaces, "", s.name}) }
+
+// uninstall leaves the namespace and the definition, as Helm does.
+func (s *seed) uninstall() {
+	for _, k := range slices.Backward(s.bundle) {
+		if k.resource != namespaces && k.resource != definitions {
+			s.as(s.tool).delete(k)
+		}
+	}
+}
+
+func (s *seed) deleteObjects() {
+	candidates := []key{
+		s.in(configMaps, "settings"), s.in(secrets, "password"), s.in(services, "web"), s.in(deployments, "web"), s.in(statefulSets, "db"),
+		s.in(jobs, "migrate"), s.in(databases, "orders"), s.in(s.widgets, "left"), s.global(clusterRoles, "reader"),
+	}
+	if s.narrow == none { // a command for one namespace can't bring it back
+		candidates = append(candidates, key{definitions, "", s.widgets})
+	}
+	s.as(s.tool).delete(some(s, candidates...)...)
+}
+
+// upgrade changes, removes and adds objects and fields.
+func (s *seed) upgrade() {
+	for _, step := range some(s,
+		func() { s.redeploy(s.in(configMaps, "settings"), "{data: {host: wrong, mode: null, debug: 'on'}}") },
+		func() { s.redeploy(s.in(secrets, "password"), "{data: {value: c2Vjb25k}}") },
+		func() { s.redeploy(s.in(deployments, "web"), "{spec: {%s}}", image("web:2")) },
+		func() { s.redeploy(s.in(deployments, "worker"), "{spec: {replicas: 1, %s}}", image("worker:2")) },
+		func() { s.redeploy(s.in(s.widgets, "left"), "{spec: {size: 9, colour: null}}") },
+		func() { s.redeploy(key{namespaces, "", s.name}, "{metadata: {labels: {team: red}}}") },
+		func() {
+			s.redeploy(s.global(clusterRoles, "reader"), "{rules: [{apiGroups: [''], resources: [secrets], verbs: [get]}]}")
+		},
+		s.changePorts,
+		func() {
+			if !s.canary { // the partition would keep the change from a Pod
+				s.redeploy(s.in(statefulSets, "db"), "{spec: {%s}}", image("db:3"))
+			}
+		},
+		func() { s.as(s.tool).delete(s.in(configMaps, "extra"), s.in(databases, "orders")) },
+	) {
+		step()
+	}
+	s.deploy(manifest("v1", "ConfigMap", s.in(configMaps, "added"), "data: {a: b}"))
+	s.deploy(manifest(rbac, "ClusterRole", s.global("", "added"), ""))
+	s.deploy(s.deployment("added", "replicas: 0"))
+	s.deploy(s.widget("added", "size: 5"))
+}
+
+// changePorts takes a node port away. A new port gets a number that Kubernetes does not hand out by itself, or it
+// might get one that another seed is going to want back.
+func (s *seed) changePorts() {
+	s.count("incident: a port is removed")
+	if s.oneIn(2) {
+		s.redeploy(s.in(services, "web"), "{spec: {ports: [%s]}}", http80)
+		return
+	}
+	s.redeploy(s.in(services, "web"), "{spec: {ports: [%s, {name: admin, port: 81, protocol: TCP, nodePort: %d}]}}", http80, 30000+s.number%roundSize)
+}
+
+// upgradeDefinition takes a field out of the schema, and so out of the objects that are written next.
+func (s *seed) upgradeDefinition() {
+	smaller := definition("Widget", s.name+".example.com", strings.Replace(widgetSchema, ", colour: {type: string}", "", 1))
+	text, err := smaller.MarshalJSON()
+	must(s.t, err)
+	s.redeploy(keyOf(smaller), "%s", text)
+	s.as("").awaitObject(s.in(s.widgets, "left"), func(o object) bool { return field[string](o, "spec.colour") == "" })
+	s.redeploy(s.in(s.widgets, "left"), "{spec: {size: 9, colour: null}}")
+	if s.round.wide != undeleteSince { // which leaves the definition as it is
+		s.as(s.tool).delete(s.in(s.widgets, "right"))
+	}
+}
+
+// badController changes fields, and then a person changes another one.
+func (s *seed) badController() {
+	type write struct {
+		key   key
+		patch string
+	}
+	writes := some(s,
+		write{s.in(deployments, "web"), "{spec: {" + image("web:bad") + "}}"},
+		write{s.in(deployments, "worker"), "{spec: {replicas: 1}}"},
+		write{s.in(s.widgets, "left"), "{spec: {size: 9, colour: null}}"},
+		write{s.in(services, "web"), "{spec: {selector: {app: none}}}"},
+		write{s.global(clusterRoles, "reader"), "{rules: [{apiGroups: [''], resources: [secrets], verbs: [get]}]}"},
+	)
+	for _, w := range append(writes, write{s.in(configMaps, "settings"), "{data: {host: wrong, mode: null, debug: 'on'}}"}) {
+		s.as(s.badManager()).patch(w.key, parse("%s", w.patch))
+	}
+	s.as("kubectl-edit").patch(s.in(configMaps, "settings"), parse("{data: {port: '6432'}}"))
+}
+
+func (s *seed) badManager() string { return "bad-" + s.name }
+
+// deleteClaimInUse deletes a claim that a Pod holds. A person saves its disk in the usual way.
+func (s *seed) deleteClaimInUse() {
+	s.obstacle, s.held = s.in(claims, "files"), true
+	s.as(s.tool).delete(s.in(claims, "files"))
+	s.as("kubectl-patch").patch(s.global(volumes, "files"), parse("{spec: {persistentVolumeReclaimPolicy: Retain}}"))
+}
+
+// rescue goes on until the claim is gone.
+func (s *seed) rescue() {
+	s.deleteClaimInUse()
+	s.obstacle, s.held = key{}, false
+	s.as(s.tool).delete(s.in(pods, "old"))
+}
+
+// addOwnerOfClaim adds a workload whose deletion would take a disk with it.
+func (s *seed) addOwnerOfClaim() {
+	s.obstacle = s.in(statefulSets, "cache")
+	s.provision("data-cache-0", "Delete")
+	s.deploy(s.statefulSet("cache", 1, "Delete"))
+	s.as("").awaitObject(s.in(claims, "data-cache-0"), func(o object) bool { return len(o.GetOwnerReferences()) > 0 })
+}
+
+// addReplica adds a Pod whose removal would take a disk with it.
+func (s *seed) addReplica() {
+	s.obstacle = s.in(statefulSets, "db")
+	s.provision("data-db-2", "Delete")
+	s.redeploy(s.obstacle, "{spec: {replicas: 3}}")
+	s.as("").awaitObject(s.in(claims, "data-db-2"), func(o object) bool { return len(o.GetOwnerReferences()) > 0 })
+}
+
+func (s *seed) deleteOlderPod() {
+	s.obstacle = s.in(pods, "old")
+	s.as(s.tool).delete(s.obstacle)
+}
+
+func (s *seed) deleteOlderWidget() {
+	s.obstacle = s.in(s.widgets, "older")
+	s.as(s.tool).delete(s.obstacle)
+}
+
+func (s *seed) seal() {
+	s.obstacle = s.in(configMaps, "extra")
+	s.redeploy(s.obstacle, "{data: {a: c}, immutable: true}")
+}

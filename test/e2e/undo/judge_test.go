@@ -1,0 +1,272 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package undo
+
+import (
+	"fmt"
+	"maps"
+	"os"
+	"slices"
+	"strings"
+)
+
+// trial compares the dumps from before and after some commands that ran at the same time.
+type trial struct {
+	*round
+	commands  []*command
+	pre, post dump
+
+	complaints []string
+	events     []string
+}
+
+func compareKeys(a, b key) int { return strings.Compare(a.String(), b.String()) }
+
+func (t *trial) complain(k key, format string, args ...any) {
+	t.complaints = append(t.complaints, fmt.Sprintf("%s: %s", k, fmt.Sprintf(format, args...)))
+}
+
+// keys returns all objects that are judged one by one.
+func (t *trial) keys() []key {
+	all := map[key]bool{}
+	for _, d := range []dump{t.before, t.eve, t.pre, t.post} {
+		for k, o := range d {
+			if !isDerived(k, o) {
+				all[k] = true
+			}
+		}
+	}
+	return slices.SortedFunc(maps.Keys(all), compareKeys)
+}
+
+// commandFor returns the seed of an object and its command. They are nil if no command is meant for it.
+func (t *trial) commandFor(k key) (*seed, *command) {
+	for _, c := range t.commands {
+		if i := slices.IndexFunc(c.seeds, func(s *seed) bool { return s.name == k.seed() }); i >= 0 {
+			return c.seeds[i], c
+		}
+	}
+	return nil, nil
+}
+
+// judgeFirst checks rules 1 and 2.
+func (t *trial) judgeFirst() {
+	for _, k := range t.keys() {
+		s, c := t.commandFor(k)
+		var wanted []map[string]any
+		if c != nil {
+			wanted = t.wanted(s, c.verb, k)
+		}
+		if wanted == nil {
+			if what := change(t.post[k], t.pre[k]); what != "" {
+				t.complain(k, "the undo has to leave it alone, but %s", what)
+			}
+			continue
+		}
+		got := t.comparable(k, t.post[k])
+		switch {
+		case slices.ContainsFunc(wanted, func(w map[string]any) bool { return difference(got, w) == "" }):
+			t.note(s, c.verb, k)
+		case c.code == 0 || !c.explains(k):
+			t.complain(k, "%s, and the exit code or the report hides that", difference(got, wanted[0]))
+		case !t.isObstructed(s, c.verb, k):
+			t.complain(k, "%s, although nothing stands in the way", difference(got, wanted[0]))
+		default:
+			t.events = append(t.events, "way out: "+s.incident.name)
+		}
+	}
+	for _, c := range t.commands {
+		t.judgeReport(c)
+		t.judgeHint(c)
+	}
+	t.judgePods()
+	t.judgeFiles()
+}
+
+// judgeSecond checks rule 3.
+func (t *trial) judgeSecond() {
+	for _, k := range t.keys() {
+		if what := change(t.post[k], t.pre[k]); what != "" {
+			t.complain(k, "after a second run, %s", what)
+		}
+	}
+	for _, c := range t.commands {
+		t.judgeReport(c)
+		for _, r := range c.rows {
+			if slices.Contains([]string{"created", "reverted", "pruned"}, r.Result) {
+				t.complain(r.key(), "a second run says that it is %s", r.Result)
+			}
+		}
+	}
+	t.judgePods()
+	t.judgeFiles()
+}
+
+// wanted returns the contents that an object may have after a command, or nil if it must not be touched.
+func (t *trial) wanted(s *seed, v verb, k key) []map[string]any {
+	contents := func(objects ...object) (all []map[string]any) {
+		for _, o := range objects {
+			all = append(all, t.comparable(k, o))
+		}
+		return all
+	}
+	before, eve, now := t.before[k], t.eve[k], t.pre[k]
+	deleted := eve != nil && t.pre.living(k) == nil
+	wide := slices.Contains(wideVerbs, v)
+	switch {
+	case v == revertBy:
+		return t.wantedBy(s, k)
+	case deleted && (k.resource == volumes && isRetained(eve) || k.resource == definitions):
+		if wide {
+			return contents(eve)
+		}
+		return contents(eve, nil) // the objects that need it tell whether it is missed
+	case s.roles[k] == record, !wide && k.namespace != s.name && k.resource != namespaces:
+		return nil
+	case deleted && v == undeleteNamespace && s.incident.name == "delete -f" && k.resource != namespaces:
+		return contents(eve, nil) // it may have gone before its namespace: see judgeHint
+	case deleted && s.scaled && k == s.in(deployments, "web"):
+		return contents(eve, before)
+	case deleted:
+		return contents(eve)
+	case s.roles[k] == kept, v.undeletes(), before == nil && (!v.prunes() || k.resource == claims):
+		return nil
+	}
+	wanted := contents(before)
+	if s.scaled && k == s.in(deployments, "web") {
+		wanted[0]["spec.replicas"] = field[int64](now, "spec.replicas")
+	}
+	return wanted
+}
+
+// wantedBy takes out the writes of the bad controller, and keeps those of the person and of the autoscaler.
+func (t *trial) wantedBy(s *seed, k key) []map[string]any {
+	if s.roles[k] != declared {
+		return nil
+	}
+	wanted := content(t.before[k])
+	switch k {
+	case s.in(configMaps, "settings"):
+		wanted["data.port"] = "6432"
+	case s.in(deployments, "web"):
+		wanted["spec.replicas"] = field[int64](t.pre[k], "spec.replicas")
+	}
+	return []map[string]any{wanted}
+}
+
+// isLost says whether the incident has destroyed a disk.
+func (t *trial) isLost(volume key) bool {
+	return t.eve[volume] != nil && !isRetained(t.eve[volume]) && t.pre[volume] == nil
+}
+
+// comparable is content. A claim whose disk is lost comes back without a volume.
+func (t *trial) comparable(k key, o object) map[string]any {
+	c := content(o)
+	if c != nil && k.resource == claims && t.isLost(key{volumes, "", k.namespace + "-" + k.name}) {
+		delete(c, "spec.volumeName")
+		delete(c, "bound")
+	}
+	return c
+}
+
+// isObstructed says whether a command has reason to fail for an object.
+func (t *trial) isObstructed(s *seed, v verb, k key) bool {
+	lacksDefinition := v == undeleteNamespace && k.resource == s.widgets && t.pre[key{definitions, "", s.widgets}] == nil
+	return k == s.obstacle || lacksDefinition
+}
+
+// judgeReport complains of a failure without a cause.
+func (t *trial) judgeReport(c *command) {
+	caused := false
+	for _, r := range c.rows {
+		s, meant := t.commandFor(r.key())
+		if meant == c && t.isObstructed(s, c.verb, r.key()) {
+			caused = true
+		} else if r.Result == "failed" {
+			t.complain(r.key(), "it has failed, although nothing stands in the way: %s", r.Reason)
+		}
+	}
+	if c.code != 0 && (c.code != 1 || !caused) {
+		t.complaints = append(t.complaints, fmt.Sprintf("%s: the exit code is %d, although nothing stands in the way", c.line, c.code))
+	}
+}
+
+// judgeHint wants a narrow command to point to the wide one if deleted objects are still missing.
+func (t *trial) judgeHint(c *command) {
+	if c.verb != undeleteNamespace && c.verb != undeleteNamespaceSince {
+		return
+	}
+	s := c.seeds[0]
+	missing := slices.IndexFunc(s.bundle, func(k key) bool { return s.roles[k] == declared && t.post[k] == nil })
+	switch {
+	case missing < 0:
+	case strings.Contains(c.stderr.String(), "--since"):
+		t.events = append(t.events, "undo: points to a wider command")
+	default:
+		t.complain(s.bundle[missing], "it is still deleted, and %q does not say how to get it", c.line)
+	}
+}
+
+// judgePods looks at what the controllers have made of the workloads. One that the undo has not changed keeps its
+// Pods. One that is as before has the images of before.
+func (t *trial) judgePods() {
+	describe := func(d dump, workload key, one func(object) string) string {
+		var all []string
+		for _, pod := range d.podsOf(workload) {
+			all = append(all, one(pod))
+		}
+		return strings.Join(all, " ")
+	}
+	uid := func(pod object) string { return pod.GetName() + "=" + string(pod.GetUID()) }
+	image := func(pod object) string { return field[string](item(field[[]any](pod, "spec.containers")[0]), "image") }
+	for k, o := range t.post {
+		if k.resource != deployments && k.resource != statefulSets && k.resource != jobs {
+			continue
+		}
+		if change(o, t.pre[k]) == "" {
+			if got, want := describe(t.post, k, uid), describe(t.pre, k, uid); got != want {
+				t.complain(k, "its Pods were %s, and are %s", want, got)
+			}
+		} else if difference(content(o), content(t.before[k])) == "" {
+			if got, want := describe(t.post, k, image), describe(t.before, k, image); got != want {
+				t.complain(k, "the images of its Pods were %s, and are %s", want, got)
+			}
+		}
+	}
+}
+
+func (t *trial) judgeFiles() {
+	for _, s := range t.seeds {
+		for volume, file := range s.files {
+			if _, err := os.Stat(file); err != nil && !t.isLost(volume) {
+				t.complain(volume, "its file is gone: %v", err)
+			}
+		}
+	}
+}
+
+// note counts what an undo has achieved for an object.
+func (t *trial) note(s *seed, v verb, k key) {
+	pre, post := t.pre[k], t.post[k]
+	resource := strings.Replace(k.resource, s.name+".", "", 1)
+	switch {
+	case pre == nil && post != nil && s.roles[k] == kept:
+		t.events = append(t.events, "back with its container: "+resource)
+		if t.before[k] == nil && !v.undeletes() {
+			t.events = append(t.events, "undo: revert brings a younger record back")
+		}
+	case pre == nil && post != nil:
+		t.events = append(t.events, "back: "+resource)
+		if k.resource == claims && field[string](post, "status.phase") == "Bound" {
+			t.events = append(t.events, "undo: a claim has its disk again")
+		}
+		if k.resource == secrets && t.compacts {
+			t.events = append(t.events, "undo: a Secret is back after a compaction")
+		}
+	case pre != nil && post == nil:
+		t.events = append(t.events, "pruned: "+resource)
+	case change(post, pre) != "":
+		t.events = append(t.events, "reverted: "+resource)
+	}
+}

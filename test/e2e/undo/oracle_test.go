@@ -1,0 +1,348 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package undo
+
+import (
+	"flag"
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"runtime/debug"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"keelson.io/keelson/internal/nature"
+)
+
+var (
+	seeds     = flag.Int("seeds", defaultSeeds, "Number of incidents to draw.")
+	firstSeed = flag.Uint64("first", 1, "The first of -seeds, so that several processes can share them.")
+	oneSeed   = flag.Uint64("seed", 0, "Draw only this incident, and print the reports.")
+)
+
+const (
+	defaultSeeds = 24
+	// roundSize is how many seeds run side by side, one for each of the incidents.
+	roundSize = 8
+	// seedStream is chosen so that the default seeds get to all events.
+	seedStream = 50
+	// grace is how long a complaint has to last. Caches of kube-apiserver show a write a moment late.
+	grace = 5 * time.Second
+)
+
+// events must each happen in the default seeds. An oracle that never gets there proves nothing.
+var events = []string{
+	"bundle: partition", "world: an ended Job is removed", "incident: a port is removed",
+	"back: " + namespaces, "back: " + definitions, "back: " + clusterRoles, "back: " + services, "back: " + statefulSets,
+	"back: " + jobs, "back: " + pods, "back: limitranges", "back: widgets.example.com",
+	"back: mutatingwebhookconfigurations.admissionregistration.k8s.io",
+	"back with its container: " + allocations, "back with its container: " + secrets, "back with its container: widgets.example.com",
+	"reverted: " + definitions, "reverted: " + services, "reverted: " + deployments, "reverted: " + clusterRoles,
+	"reverted: widgets.example.com", "pruned: " + deployments, "pruned: widgets.example.com",
+	"undo: a claim has its disk again", "undo: a Secret is back after a compaction", "undo: points to a wider command",
+	"undo: revert brings a younger record back",
+}
+
+// allEvents adds each move, incident, way out and command.
+func allEvents() []string {
+	all := slices.Clone(events)
+	for _, m := range moves {
+		all = append(all, "world: "+m.name)
+	}
+	for _, i := range slices.Concat(incidents, hardIncidents) {
+		all = append(all, "incident: "+i.name)
+		for _, v := range i.narrow {
+			all = append(all, "command: "+string(v))
+		}
+	}
+	for _, i := range hardIncidents {
+		all = append(all, "way out: "+i.name)
+	}
+	for _, v := range wideVerbs {
+		all = append(all, "command: "+string(v))
+	}
+	return all
+}
+
+func TestUndo(t *testing.T) {
+	defer debug.SetGCPercent(debug.SetGCPercent(800)) // for the dumps
+	p := startPlane(t)
+	t.Run("table", func(t *testing.T) {
+		if !slices.Contains(p.builtin, gvr(definitions)) {
+			t.Fatalf("discovery lacks the definitions: %v", p.builtin)
+		}
+		for _, r := range p.builtin {
+			if nature.OfResource(r.Group, r.Resource) == nature.Custom {
+				t.Errorf("kube-apiserver serves %s, and the table of internal/nature lacks it", r.GroupResource())
+			}
+		}
+	})
+	t.Run("seeds", func(t *testing.T) {
+		p.age(t)
+		first, last := *firstSeed, *firstSeed+uint64(*seeds)-1
+		if *oneSeed != 0 {
+			first, last = *oneSeed, *oneSeed
+		}
+		tally := &tally{counts: map[string]int{}}
+		var previous *round
+		for from := first; from <= last; {
+			to := min(last, (from-1)/roundSize*roundSize+roundSize)
+			t.Run(fmt.Sprintf("%d-%d", from, to), func(t *testing.T) {
+				r := newRound(t, p, tally, from, to)
+				r.clearAway(previous)
+				previous = r
+				r.play()
+			})
+			from = to + 1
+		}
+		t.Logf("the seeds did:\n%s", tally)
+		if first == 1 && last >= defaultSeeds {
+			for _, what := range allEvents() {
+				if tally.counts[what] == 0 {
+					t.Errorf("no seed got to %q", what)
+				}
+			}
+		}
+	})
+}
+
+// tally counts events.
+type tally struct {
+	mu     sync.Mutex
+	counts map[string]int
+}
+
+func (t *tally) count(what string) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.counts[what]++
+}
+
+func (t *tally) String() string {
+	var lines []string
+	for _, what := range slices.Sorted(maps.Keys(t.counts)) {
+		lines = append(lines, fmt.Sprintf("%7d %s", t.counts[what], what))
+	}
+	return strings.Join(lines, "\n")
+}
+
+// round is some seeds that have their incidents at the same time. They share the wide command, which sees them all.
+type round struct {
+	*tally
+	t     *testing.T
+	plane *plane
+	seeds []*seed
+
+	wide     verb
+	compacts bool
+
+	moment int64
+	// before is the dump of the moment, and eve the last one before the incidents.
+	before, eve dump
+}
+
+// newRound takes all from the numbers of the seeds, so that a seed does the same when it runs alone.
+func newRound(t *testing.T, p *plane, tally *tally, from, to uint64) *round {
+	t.Helper()
+	n := (from - 1) / roundSize
+	r := &round{tally: tally, t: t, plane: p, wide: wideVerbs[n%3], compacts: n%5%2 == 0}
+	// The incidents are dealt like cards, so that few seeds have them all. Only each fourth round has obstacles: in the
+	// others, nothing excuses an exit code.
+	deck, random := slices.Clone(incidents), newRandom(n, 0)
+	random.Shuffle(len(deck), func(i, j int) { deck[i], deck[j] = deck[j], deck[i] })
+	if n%4 == 1 {
+		copy(deck, hardIncidents)
+	}
+	for number := from; number <= to; number++ {
+		r.seeds = append(r.seeds, newSeed(r, number, deck[(number-1)%roundSize]))
+	}
+	return r
+}
+
+// seed is one bundle with its incident.
+type seed struct {
+	*round
+	number uint64
+	random *rand.Rand
+	// name is that of the namespace, and is part of the names of all objects outside of it.
+	name    string
+	widgets string // its own resource
+
+	tool                         string
+	policy, claimFate            string
+	limited, canary, olderWidget bool
+	incident                     incident
+	early, late                  []move
+	narrow                       verb
+
+	bundle    []key // in the order of the installation
+	manifests map[key]object
+	roles     map[key]role
+	files     map[key]string // by volume
+	scaled    bool
+	// obstacle is the one object that an undo may fail to put back. held says that it is being deleted for ever.
+	obstacle key
+	held     bool
+}
+
+func newSeed(r *round, number uint64, what incident) *seed {
+	s := &seed{
+		round: r, number: number, random: newRandom(number, seedStream), name: fmt.Sprint("s", number), incident: what,
+		manifests: map[key]object{}, roles: map[key]role{}, files: map[key]string{},
+	}
+	s.widgets = "widgets." + s.name + ".example.com"
+	s.tool, s.policy, s.claimFate = pick(s, applier, creator, helm), pick(s, "Retain", "Retain", "Delete"), pick(s, "Retain", "Delete")
+	s.limited, s.canary = s.oneIn(2), s.oneIn(3)
+	if s.incident.prepare != nil {
+		s.incident.prepare(s)
+	}
+	if len(s.incident.narrow) > 0 && !s.oneIn(3) {
+		s.narrow = pick(s, s.incident.narrow...)
+	}
+	if s.narrow.prunes() && r.wide.undeletes() { // which would bring the pruned objects back
+		s.narrow = revertNamespace
+	}
+	for _, m := range moves {
+		switch {
+		case s.oneIn(3):
+		case (m.outside || s.incident.gentle) && s.oneIn(2):
+			s.late = append(s.late, m)
+		default:
+			s.early = append(s.early, m)
+		}
+	}
+	return s
+}
+
+func newRandom(number, stream uint64) *rand.Rand { return rand.New(rand.NewPCG(number, stream)) }
+
+func (s *seed) oneIn(n int) bool { return s.random.IntN(n) == 0 }
+
+func pick[T any](s *seed, items ...T) T { return items[s.random.IntN(len(items))] }
+
+func (s *seed) String() string {
+	names := func(moves []move) (all []string) {
+		for _, m := range moves {
+			all = append(all, m.name)
+		}
+		return all
+	}
+	return fmt.Sprintf("-seed %d: deployed by %s; %q, then %q, then %q; undone by %q", s.number, s.tool,
+		names(s.early), s.incident.name, names(s.late), slices.DeleteFunc([]verb{s.narrow, s.wide}, func(v verb) bool { return v == none }))
+}
+
+func (s *seed) move(moves []move) {
+	for _, m := range moves {
+		m.do(s)
+		s.count("world: " + m.name)
+	}
+}
+
+// together runs a function for all items at the same time. It ends the round if one of them does not return.
+func together[T any](t *testing.T, items []T, do func(T)) {
+	t.Helper()
+	var group sync.WaitGroup
+	var returned atomic.Int64
+	for _, item := range items {
+		group.Go(func() {
+			do(item)
+			returned.Add(1)
+		})
+	}
+	if group.Wait(); int(returned.Load()) < len(items) {
+		t.FailNow()
+	}
+}
+
+func (r *round) play() {
+	for _, s := range r.seeds {
+		r.t.Log(s)
+	}
+	together(r.t, r.seeds, (*seed).install)
+	r.before = r.dump()
+	r.moment = r.plane.revision(r.t)
+	together(r.t, r.seeds, func(s *seed) { s.move(s.early) })
+	r.eve = r.dump()
+	together(r.t, r.seeds, func(s *seed) {
+		s.incident.do(s)
+		s.count("incident: " + s.incident.name)
+		s.move(s.late)
+	})
+	now := r.dump()
+	if r.compacts {
+		r.plane.compact(r.t)
+	}
+	var narrow []*command
+	for _, s := range r.seeds {
+		if s.narrow != none {
+			narrow = append(narrow, &command{verb: s.narrow, seeds: []*seed{s}})
+		}
+	}
+	if len(narrow) > 0 {
+		now = r.undo(now, narrow...)
+	}
+	r.undo(now, &command{verb: r.wide, seeds: r.seeds})
+}
+
+// undo runs commands twice, and judges both runs. It returns the last dump.
+func (r *round) undo(pre dump, commands ...*command) dump {
+	together(r.t, commands, func(c *command) {
+		c.run(r, "15s")
+		r.count("command: " + string(c.verb))
+	})
+	pre = r.try(pre, commands, (*trial).judgeFirst)
+	together(r.t, commands, func(c *command) { c.run(r, "1s") })
+	return r.try(pre, commands, (*trial).judgeSecond)
+}
+
+// try judges new dumps until there is no complaint, or until the complaints have lasted.
+func (r *round) try(pre dump, commands []*command, judge func(*trial)) dump {
+	var t *trial
+	for since := (time.Time{}); ; time.Sleep(pollEvery) {
+		last := !since.IsZero() && time.Since(since) > grace
+		t = &trial{round: r, commands: commands, pre: pre, post: r.dump()}
+		if judge(t); len(t.complaints) == 0 || last {
+			break
+		}
+		if since.IsZero() {
+			since = time.Now()
+		}
+	}
+	for _, what := range t.events {
+		r.count(what)
+	}
+	for _, complaint := range t.complaints {
+		r.t.Error(complaint)
+	}
+	if len(t.complaints) > 0 || *oneSeed != 0 {
+		for _, c := range commands {
+			r.t.Log(c)
+		}
+	}
+	return t.post
+}
+
+// clearAway deletes the objects of an earlier round. The first dump waits until they are gone.
+func (r *round) clearAway(earlier *round) {
+	if earlier == nil {
+		return
+	}
+	admin := &writer{t: r.t, plane: r.plane}
+	left := r.list(r.plane.judged()...)
+	together(r.t, earlier.seeds, func(s *seed) {
+		admin.delete(key{namespaces, "", s.name})
+		for k, o := range left {
+			// The namespace controller would need a second turn for Pods and claims.
+			if k.seed() == s.name && !isDerived(k, o) && (k.namespace != s.name || slices.Contains(slow, k.resource)) {
+				admin.delete(k)
+			}
+		}
+	})
+}
+
+var slow = []string{deployments, statefulSets, jobs, pods, claims}

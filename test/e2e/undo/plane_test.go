@@ -1,0 +1,195 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package undo
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"os"
+	"path/filepath"
+	"runtime"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+	"go.uber.org/zap"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/client-go/dynamic"
+	"k8s.io/client-go/rest"
+	"k8s.io/client-go/tools/clientcmd"
+
+	"keelson.io/keelson/test/e2e/binaries"
+	"keelson.io/keelson/test/e2e/controlplane"
+	"keelson.io/keelson/test/harness"
+)
+
+var otherTool = flag.String("keelsonctl", "", "Judge this program instead of a new build.")
+
+const (
+	patience  = 3 * time.Minute // for one step, on a busy machine
+	pollEvery = 250 * time.Millisecond
+)
+
+// plane is the control plane that all seeds share.
+type plane struct {
+	cluster *controlplane.Cluster
+	client  dynamic.Interface
+	store   *clientv3.Client
+	tool    string // keelsonctl
+	dir     string
+	backups string
+	hook    *hook
+	// builtin are the resources that kube-apiserver serves and stores, before there is any definition.
+	builtin []schema.GroupVersionResource
+}
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		// Most callers are not on the test's goroutine, where Fatal would have to be.
+		t.Error(err)
+		runtime.Goexit()
+	}
+}
+
+// await looks at a condition until it returns nil.
+func await(t *testing.T, what string, condition func() error) {
+	t.Helper()
+	for deadline := time.Now().Add(patience); ; time.Sleep(pollEvery) {
+		err := condition()
+		if err == nil {
+			return
+		}
+		if time.Now().After(deadline) {
+			must(t, fmt.Errorf("wait for %s: %w", what, err))
+		}
+	}
+}
+
+func startPlane(t *testing.T) *plane {
+	t.Helper()
+	p := &plane{tool: *otherTool}
+	if p.tool == "" {
+		p.tool = harness.Build(t, harness.Keelsonctl)
+	}
+	builder, err := binaries.New(t.Context(), func(line string) { t.Log(line) })
+	must(t, err)
+	kubernetes, err := builder.Kubernetes(t.Context())
+	must(t, err)
+	store := harness.Build(t, harness.KeelsonServer)
+	// Kubernetes deletes the folder of a hostPath volume only below /tmp.
+	p.dir, err = os.MkdirTemp("/tmp", "keelson-undo-") //nolint:usetesting // t.TempDir may be elsewhere
+	must(t, err)
+	t.Cleanup(func() {
+		if t.Failed() {
+			t.Logf("logs and data are kept in %s", p.dir)
+		} else if err := os.RemoveAll(p.dir); err != nil {
+			t.Error(err)
+		}
+	})
+	p.backups = filepath.Join(p.dir, "backups")
+	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	defer cancel()
+	p.cluster, err = controlplane.Start(ctx, controlplane.Options{
+		Dir: p.dir, Store: controlplane.StoreKeelson, StoreBinary: store, Kubernetes: kubernetes, Nodes: 2,
+		CompactionEvery: 24 * time.Hour, // a round says when
+		StoreArgs: strings.Join([]string{
+			"--snapshot-schedule=@daily", "--snapshot-dir=" + p.backups, "--snapshot-log-interval=1s", harness.SnapshotEachMiB,
+		}, "\n"),
+		ControllerArgs: "--pvclaimbinder-sync-period=1s --kube-api-qps=1000 --kube-api-burst=1000 --controllers=*,-resourcequota",
+		ComponentEnv:   "GOGC=400", // memory for time
+	})
+	must(t, err)
+	t.Cleanup(func() {
+		if err := p.cluster.Stop(context.WithoutCancel(t.Context())); err != nil {
+			t.Error(err)
+		}
+	})
+	p.connect(t)
+	return p
+}
+
+func (p *plane) connect(t *testing.T) {
+	t.Helper()
+	config, err := clientcmd.BuildConfigFromFlags("", p.cluster.Kubeconfig())
+	must(t, err)
+	config.QPS, config.Timeout, config.WarningHandler = -1, patience, rest.NoWarnings{}
+	p.client, err = dynamic.NewForConfig(config)
+	must(t, err)
+	p.store, err = clientv3.New(clientv3.Config{Endpoints: p.cluster.Store().ClientURLs(), Logger: zap.NewNop()})
+	must(t, err)
+	t.Cleanup(func() { _ = p.store.Close() }) // all requests were answered
+	lists, err := p.cluster.Client().Discovery().ServerPreferredResources()
+	must(t, err)
+	for _, list := range lists {
+		version, err := schema.ParseGroupVersion(list.GroupVersion)
+		must(t, err)
+		for _, r := range list.APIResources {
+			if slices.Contains(r.Verbs, "create") && slices.Contains(r.Verbs, "list") && slices.Contains(r.Verbs, "watch") {
+				p.builtin = append(p.builtin, version.WithResource(r.Name))
+			}
+		}
+	}
+}
+
+// age gives the cluster a past, and what all bundles rely on.
+func (p *plane) age(t *testing.T) {
+	t.Helper()
+	p.hook = serveHook(t, p)
+	admin := &writer{t: t, plane: p, manager: "kubectl-create"}
+	// The garbage collector looks for new resources at its start, and then twice a minute. So owners and dependents
+	// are of kinds that all seeds share.
+	must(t, p.cluster.StopControllers(t.Context()))
+	for _, kind := range []string{"Database", "Allocation"} {
+		made := admin.create(definition(kind, sharedGroup, "{type: object, x-kubernetes-preserve-unknown-fields: true}"))
+		admin.awaitObject(keyOf(made), func(o object) bool { return field[string](o, "status.acceptedNames.kind") == kind })
+	}
+	must(t, p.cluster.StartControllers(t.Context()))
+	member := p.cluster.Store().Members()[0]
+	harness.Age(t, harness.Aging{
+		Backups: []string{p.backups},
+		Members: []harness.AgingMember{{Endpoint: member.ClientURL(), Crash: func() {
+			must(t, member.Kill())
+			must(t, member.Start(t.Context()))
+		}}},
+		CreateNamespace: func(name string) {
+			admin.create(parse("{apiVersion: v1, kind: Namespace, metadata: {name: %s}}", name))
+			admin.create(parse("{apiVersion: v1, kind: ConfigMap, metadata: {name: settings, namespace: %s}, data: {a: b}}", name))
+		},
+		// The first round waits for the end.
+		DeleteNamespace: func(name string) { admin.delete(key{namespaces, "", name}) },
+	})
+	await(t, "kube-apiserver", func() error {
+		_, err := p.client.Resource(gvr(namespaces)).List(t.Context(), metav1.ListOptions{})
+		return errors.Join(err, p.cluster.Ready(t.Context()))
+	})
+}
+
+// revision returns the store's newest revision.
+func (p *plane) revision(t *testing.T) int64 {
+	t.Helper()
+	r, err := p.store.Get(t.Context(), "/")
+	must(t, err)
+	return r.Header.Revision
+}
+
+// compact takes the old versions out of the store. Those of Secrets are then only in the backups.
+func (p *plane) compact(t *testing.T) {
+	t.Helper()
+	now := float64(time.Now().UnixMilli()) / 1000
+	_, err := p.store.Compact(t.Context(), p.revision(t), clientv3.WithCompactPhysical())
+	must(t, err)
+	await(t, "the stored log", func() error {
+		samples, err := p.cluster.Store().Members()[0].Metrics(t.Context())
+		if err == nil && samples.Sum("keelson_snapshot_log_complete_timestamp_seconds", nil) < now {
+			err = errors.New("it lacks the newest writes")
+		}
+		return err
+	})
+}
