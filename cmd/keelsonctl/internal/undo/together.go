@@ -14,6 +14,7 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"keelson.io/keelson/cmd/keelsonctl/internal/source"
 	"keelson.io/keelson/cmd/keelsonctl/versions"
 	"keelson.io/keelson/internal/nature"
 	"keelson.io/keelson/registry/object/manifest"
@@ -99,6 +100,9 @@ func (p *pool) tellOthers(ctx context.Context, all []*item) string {
 	q := versions.Query{
 		Selection: versions.Selection{Prefix: p.Prefix}, Changed: true, Withheld: true,
 		Since: versions.Moment{Time: n.first.Add(-nearRelated)}, Until: versions.Moment{Time: n.last.Add(nearRelated)},
+	}
+	if _, err := source.PeriodAt(ctx, p.Source, q, q.Until); err != nil { // a file may end before that time
+		q.Until = versions.Moment{}
 	}
 	deletions := map[string]versions.Version{}
 	_, err := p.Source.Read(ctx, q, func(v versions.Version) error {
