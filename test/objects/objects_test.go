@@ -126,13 +126,8 @@ deployments.apps   1        1         404B   kube-controller-manager
 `, ""},
 }
 
-// undeletions are questions about a member and its data directory.
-var undeletions = []question{
-	{"undelete ns/attic -o name", 0, `customresourcedefinition.apiextensions.k8s.io/anchors.harbor.example.com
-namespace/attic
-service/old
-anchor.harbor.example.com/heavy
-`, "left out, because Secrets need --reveal: 1\n  secrets/token -n attic\nleft out, because controllers create them again: 1\n"},
+// hinted is a question whose hint needs the times of writes, which an etcd lacks.
+var hinted = []question{
 	{"undelete svc/old -n attic --since rev:16", 0, `apiVersion: v1
 kind: Namespace
 metadata:
@@ -147,6 +142,15 @@ metadata:
 spec:
   clusterIP: 10.96.0.7
 `, "--since rev:18 --apply\" also brings back"},
+}
+
+// undeletions are questions about a member and its data directory.
+var undeletions = []question{
+	{"undelete ns/attic -o name", 0, `customresourcedefinition.apiextensions.k8s.io/anchors.harbor.example.com
+namespace/attic
+service/old
+anchor.harbor.example.com/heavy
+`, "left out, because Secrets need --reveal: 1\n  secrets/token -n attic\nleft out, because controllers create them again: 1\n"},
 	{"undelete deploy/web -n shop", 1, "", "deployments.apps/web: the history has no deletion in the namespace shop: if it was earlier, give --fallback"},
 }
 
@@ -208,7 +212,7 @@ func TestSources(t *testing.T) {
 			if kind == harness.Etcd {
 				ask(t, "a running member", "--endpoints="+server.Endpoint(), states, etcds)
 			} else {
-				ask(t, "a running member", "--endpoints="+server.Endpoint(), states, histories, undeletions)
+				ask(t, "a running member", "--endpoints="+server.Endpoint(), states, histories, undeletions, hinted)
 			}
 			server.Stop()
 			ask(t, "a data directory", "--data-dir="+server.DataDir(), states, histories, undeletions)
@@ -216,6 +220,7 @@ func TestSources(t *testing.T) {
 			if kind == harness.Etcd {
 				return
 			}
+			ask(t, "a data directory with times", "--data-dir="+server.DataDir(), hinted)
 			server.Restart()
 			if _, err := client.Compact(t.Context(), 24, clientv3.WithCompactPhysical()); err != nil {
 				t.Fatal(err)
