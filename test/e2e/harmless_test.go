@@ -87,7 +87,7 @@ func revertOperator(o operator) {
 	o.keelsonctl("revert -n depot --prune --apply --to "+then, 1, "the claim depot/grown", "the claim depot/new", "it has adopted the older configmaps/older",
 		"1 silos.undo.example.com: --include silos.undo.example.com")
 	o.has("silos -n depot", "{.items[*].spec.size}", "1 2 1 2")
-	o.keelsonctl("revert -n depot --prune --apply --include silos,pvc --include cm/older --to "+then, 0)
+	o.keelsonctl("revert -n depot --prune --apply --include silos,pvc/grown,pvc/new,cm/older --to "+then, 0)
 	o.has("silos -n depot", "{.items[*].metadata.name},{.items[*].spec.size}", "grown record,1 1")
 	o.has("cm/older -n depot", "{.metadata.ownerReferences}", "")
 }
@@ -112,7 +112,7 @@ func revertHeldClaim(o operator) {
 	}
 	o.has("deploy/db -n held", "{.spec.replicas}", "1")
 	o.kubectl(`patch pv doomed -p {"spec":{"persistentVolumeReclaimPolicy":"Retain"}}`)
-	o.keelsonctl("revert pv --apply --to "+then, 1, "it could delete the data of the volume doomed")
+	o.keelsonctl("revert pv --include pv --apply --to "+then, 1, "it could delete the data of the volume doomed")
 	o.keelsonctl("revert deploy -n held --apply --to "+then, 0)
 	o.kubectl("wait pvc/data -n held --for=delete --timeout=120s")
 	o.keelsonctl("undelete pvc/data -n held --apply", 0, "with its volume doomed")

@@ -118,7 +118,7 @@ func readDisks(ctx context.Context, s *stored, w *wishes, moment versions.Moment
 }
 
 func (d *disks) isNamed(one *disk) bool {
-	return includes(d.wishes.wanted, one.key) || one.volume != "" && includes(d.wishes.wanted, registry.Key{Resource: volumes, Name: one.volume})
+	return d.wishes.names(one.key) || d.wishes.names(registry.Key{Resource: volumes, Name: one.volume})
 }
 
 // link notes a disk below its ancestors, and a deleted claim also below the Pods that hold it and their ancestors.
@@ -227,7 +227,7 @@ func (d *disks) danger(ctx context.Context, l *life, now, target *unstructured.U
 	switch {
 	case target == nil:
 		lost = d.below[uid]
-	case l.is(volumes) && now != nil && isRetained(now) && !isRetained(target) && !includes(d.wishes.wanted, l.object):
+	case l.is(volumes) && now != nil && isRetained(now) && !isRetained(target) && !d.wishes.names(l.object):
 		lost = []*disk{{key: l.object}}
 	case l.is(statefulSets):
 		lost = slices.DeleteFunc(slices.Clone(d.claims), func(claim *disk) bool { return !scalesAway(target, claim.key) })

@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -248,6 +249,7 @@ func (v *reverser) reasonToSpare(c *change, now *unstructured.Unstructured) spar
 func (v *reverser) reasonToLeave(c *change, now *unstructured.Unstructured) string {
 	wanted := includes(v.wanted, c.object)
 	kept := c.nature(now) == nature.Derived || metav1.GetControllerOfNoCopy(now) != nil || manifest.LeftOut(now) == manifest.Controlled
+	hasData := c.is(claims, volumes) || strings.HasSuffix(c.object.Group, "snapshot.storage.k8s.io") && !strings.HasSuffix(c.object.Resource, "classes")
 	switch {
 	case kept && !wanted && (v.by == "" || c.planned == pruned):
 		return "its controller keeps it"
@@ -255,8 +257,10 @@ func (v *reverser) reasonToLeave(c *change, now *unstructured.Unstructured) stri
 		return terminating(now).Error()
 	case c.planned == pruned && !v.prune:
 		return "it was created since: --prune deletes it"
-	case c.planned == pruned && !wanted && c.is(claims, volumes, namespaces, definitions, "nodes"):
-		return "it was created since, but data or other objects would go with it: --prune deletes it only with --include"
+	case c.planned == pruned && hasData && !v.names(c.object):
+		return "it was created since, but its data would go with it: --prune deletes it only with --include " + c.name()
+	case c.planned == pruned && !wanted && c.is(namespaces, definitions, "nodes"):
+		return "it was created since, but other objects would go with it: --prune deletes it only with --include"
 	case c.planned == pruned || wanted || v.by != "":
 	case manifest.LeftOut(now) == manifest.Finished:
 		return "it has ended"

@@ -13,6 +13,7 @@ import (
 	"keelson.io/keelson/cmd/keelsonctl/internal/undo/internal/fields"
 	"keelson.io/keelson/cmd/keelsonctl/versions"
 	"keelson.io/keelson/internal/nature"
+	"keelson.io/keelson/registry"
 	"keelson.io/keelson/registry/object/manifest"
 )
 
@@ -22,6 +23,12 @@ import (
 type wishes struct {
 	// wanted has the objects that arguments name, and all of --include. listed has the types that arguments name.
 	wanted, listed []versions.Selection
+}
+
+// names says whether the user has named an object itself. Only that lets a step delete a disk: a type may have been
+// given for the sake of other objects.
+func (w *wishes) names(k registry.Key) bool {
+	return slices.ContainsFunc(w.wanted, func(s versions.Selection) bool { return s.Name != "" && selects(s, k) })
 }
 
 // spared is why an object is changed only on request. A report counts such objects by resource.
