@@ -140,7 +140,7 @@ func (s *seed) upgradeDefinition() {
 	s.redeploy(keyOf(smaller), "%s", text)
 	s.as("").awaitObject(s.in(s.widgets, "left"), func(o object) bool { return field[string](o, "spec.colour") == "" })
 	s.redeploy(s.in(s.widgets, "left"), "{spec: {size: 9, colour: null}}")
-	if s.round.wide != undeleteSince { // which leaves the definition as it is
+	if s.wide != undeleteSince { // which leaves the definition as it is
 		s.as(s.tool).delete(s.in(s.widgets, "right"))
 	}
 }

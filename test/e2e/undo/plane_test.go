@@ -84,7 +84,7 @@ func startPlane(t *testing.T) *plane {
 	must(t, err)
 	store := harness.Build(t, harness.KeelsonServer)
 	// Kubernetes deletes the folder of a hostPath volume only below /tmp.
-	p.dir, err = os.MkdirTemp("/tmp", "keelson-undo-") //nolint:usetesting // t.TempDir may be elsewhere
+	p.dir, err = os.MkdirTemp("/tmp", "keelson-undo-")
 	must(t, err)
 	t.Cleanup(func() {
 		if t.Failed() {
