@@ -22,7 +22,7 @@
 //   - readback.go compares the cluster with what was wanted.
 //
 // revert collects versions in the same way (collect.go). reversal.go finds the fields to put back, for --by with
-// manager.go, and patch.go sends them. Deleted objects go through the steps of undelete.
+// manager.go, and patch.go sends them. Deleted objects go through the steps of undelete (deleted.go).
 //
 // What always holds, and what the oracle in test/e2e checks:
 //   - What was declared is as it was, or the report names it and the exit code is 1.
