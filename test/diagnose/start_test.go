@@ -256,7 +256,7 @@ func TestSilentEndpoint(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer silent.Close()
+	defer func() { _ = silent.Close() }()
 	took := func(command ...string) time.Duration {
 		run(t, "--help") // builds the program
 		began := time.Now()

@@ -110,8 +110,8 @@ func (j *judge) judge(i *item) {
 		i.settle(failed, err.Error())
 		return
 	}
-	if i.is("apiservices.apiregistration.k8s.io") && j.isEnding(text(o, "spec", "service", "namespace")) {
-		i.settle(failed, "repeat the command when its server's namespace is gone: it would keep that deletion from ending")
+	if slices.ContainsFunc(serverNamespaces(i.life, o), j.isEnding) {
+		i.settle(failed, "repeat the command when its server's namespace is gone: without the server, it could keep that deletion from ending")
 		return
 	}
 	i.rolling = isRolling(i.life, o)

@@ -79,6 +79,8 @@ func (v *reverser) plan(ctx context.Context) (changes []*change, deleted []*item
 	if err := v.chooseVersions(ctx, s, passed); err != nil {
 		return nil, nil, err
 	}
+	// A namespace that is still being deleted may be in both lists.
+	changes = slices.DeleteFunc(changes, func(c *change) bool { return s.items[c.key] != nil })
 	deleted = (&judge{search: s, wishes: &v.wishes, fallback: v.fallback != ""}).all()
 	return changes, deleted, v.guard(ctx, changes, deleted)
 }

@@ -101,3 +101,20 @@ func neverEnds(ctx context.Context, cluster *applier, namespace *unstructured.Un
 		return service != nil // after an error, the command just waits
 	})
 }
+
+// serverNamespaces returns where the servers of an APIService or of webhooks run.
+func serverNamespaces(l *life, o *unstructured.Unstructured) (all []string) {
+	if l.object.Group == "apiregistration.k8s.io" {
+		return []string{text(o, "spec", "service", "namespace")}
+	}
+	if l.object.Group != "admissionregistration.k8s.io" {
+		return nil
+	}
+	webhooks, _, _ := unstructured.NestedSlice(o.Object, "webhooks")
+	for _, element := range webhooks {
+		webhook, _ := element.(map[string]any)
+		namespace, _, _ := unstructured.NestedString(webhook, "clientConfig", "service", "namespace")
+		all = append(all, namespace)
+	}
+	return all
+}
