@@ -106,7 +106,7 @@ func wantMetric(t *testing.T, s *harness.Server, config *tls.Config, line string
 	for deadline := time.Now().Add(timeout); ; time.Sleep(100 * time.Millisecond) {
 		if response, err := client.Get(s.URL() + "/metrics"); err == nil {
 			text, _ := io.ReadAll(response.Body) // a part of it may do
-			response.Body.Close()
+			_ = response.Body.Close()
 			if strings.Contains(string(text), "\n"+line+"\n") {
 				return
 			}
