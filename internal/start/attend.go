@@ -56,11 +56,13 @@ func (m *Member) noteServing(ctx context.Context, hasLeader func() bool) {
 	if m.StoresLog() { // a copy begins to store its log after two intervals
 		every = min(every, max(m.LogInterval, time.Second))
 	}
+	served := &servedFile{dir: m.Dir}
+	defer served.close()
 	for warned := false; ; {
 		pause, last := askAgain, ctx.Err() != nil
 		if hasLeader() {
 			now := m.Clock.Now()
-			since, err := NoteServed(m.Dir, now)
+			since, err := served.note(now)
 			if err != nil && !warned {
 				m.Logger.Warn("cannot note that this member serves; after a restart it may take a copy for its successor", zap.Error(err))
 			}

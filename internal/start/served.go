@@ -4,8 +4,9 @@
 package start
 
 import (
-	"errors"
+	"bytes"
 	"fmt"
+	"io"
 	"os"
 	"time"
 
@@ -22,22 +23,42 @@ const servedEvery = 10 * time.Second
 // readServed returns the first and the last time at which a member had a leader. Both are zero if they are not known.
 func readServed(dir datadir.Dir) (since, last time.Time) {
 	text, _ := os.ReadFile(dir.Served()) // a missing file has no times
+	return parseServed(bytes.NewReader(text))
+}
+
+func parseServed(r io.Reader) (since, last time.Time) {
 	var first, latest int64
-	if _, err := fmt.Sscan(string(text), &first, &latest); err != nil {
+	if _, err := fmt.Fscan(r, &first, &latest); err != nil {
 		return since, last
 	}
 	return time.UnixMilli(first), time.UnixMilli(latest)
 }
 
-// NoteServed notes that a member has a leader at a time, and returns the first such time.
-func NoteServed(dir datadir.Dir, now time.Time) (since time.Time, err error) {
-	if since, _ = readServed(dir); since.IsZero() {
-		since = now
+// servedFile is the file while the member runs. It stays open: a file that is read again and again looks like a copy
+// of the data directory, for which the store puts off its checkpoints.
+type servedFile struct {
+	dir   datadir.Dir
+	file  *os.File // nil before the first note
+	since time.Time
+}
+
+// note notes that the member has a leader at a time, and returns the first such time.
+func (s *servedFile) note(now time.Time) (since time.Time, err error) {
+	if s.file == nil {
+		if s.file, err = os.OpenFile(s.dir.Served(), os.O_RDWR|os.O_CREATE, 0o600); err != nil {
+			return now, err
+		}
+		s.since, _ = parseServed(s.file)
 	}
-	f, err := os.OpenFile(dir.Served(), os.O_WRONLY|os.O_CREATE, 0o600)
-	if err != nil {
-		return since, err
+	if s.since.IsZero() {
+		s.since = now
 	}
-	_, err = fmt.Fprintf(f, "%20d %20d\n", since.UnixMilli(), now.UnixMilli())
-	return since, errors.Join(err, f.Close())
+	_, err = s.file.WriteAt(fmt.Appendf(nil, "%20d %20d\n", s.since.UnixMilli(), now.UnixMilli()), 0)
+	return s.since, err
+}
+
+func (s *servedFile) close() {
+	if s.file != nil {
+		_ = s.file.Close() // a lost note only makes the member more careful
+	}
 }

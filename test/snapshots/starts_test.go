@@ -18,6 +18,8 @@ import (
 	"testing"
 	"time"
 
+	clientv3 "go.etcd.io/etcd/client/v3"
+
 	"keelson.io/keelson/etcdapi/peerapi"
 	starts "keelson.io/keelson/internal/start"
 	"keelson.io/keelson/sqlstore/archive/timeline"
@@ -366,4 +368,25 @@ func TestPromotionWaits(t *testing.T) {
 	s.check(err)
 	refused(t, command("promote", "--data-dir="+member.DataDir()), "give --name and --initial-advertise-peer-urls")
 	refused(t, command("promote", asMember(member)...), "the old cluster still ships")
+}
+
+// TestServingIsNoCopy covers that the member's note of its time does not put off the erasure of deleted Secrets.
+func TestServingIsNoCopy(t *testing.T) {
+	s := startPlane(t, 1)
+	m, content := s.members[0], strings.Repeat("a deleted Secret ", 1000)
+	client := m.Client(t)
+	_, err := client.Put(t.Context(), "/registry/secrets/shop/key", content)
+	s.check(err)
+	deleted, err := client.Delete(t.Context(), "/registry/secrets/shop/key")
+	s.check(err)
+	_, err = client.Compact(t.Context(), deleted.Header.Revision, clientv3.WithCompactPhysical())
+	s.check(err)
+	for range 6 {
+		time.Sleep(15 * time.Second) // each look counts as a copy, too
+		log, _ := os.ReadFile(filepath.Join(m.DataDir(), "member", "snap", "keelson.db-wal"))
+		if !strings.Contains(string(log), content[:100]) {
+			return
+		}
+	}
+	t.Fatal("the -wal file keeps a deleted Secret")
 }
