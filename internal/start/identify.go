@@ -36,6 +36,9 @@ var errRestore = errors.New("the member restores itself")
 func (m *Member) Identify(ctx context.Context) (Identity, error) {
 	id, err := m.identify(ctx)
 	if !errors.Is(err, errRestore) && (err == nil || !m.restoreWasKilled()) {
+		if err != nil {
+			m.leaveDirectory()
+		}
 		return id, err
 	}
 	m.locked(func() {

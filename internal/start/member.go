@@ -74,6 +74,7 @@ type Member struct {
 	store    *sqlstore.Store // nil until the member has started
 	leads    func() bool     // says whether it has a leader; nil until Attend
 	hold     *os.File        // the lock of a member that waits
+	madeDir  bool            // for that lock
 
 	told        Reason // in the last line of the log
 	began, last time.Time
@@ -123,9 +124,11 @@ func (m *Member) update(change func(*Facts)) Decision {
 // holdDirectory keeps a restore out of the directory. A person may have removed it since the last call. A directory
 // that can't be locked is reported by the start itself. The caller holds mu.
 func (m *Member) holdDirectory() {
+	_, err := os.Stat(m.Dir.Data)
 	if os.MkdirAll(m.Dir.Data, 0o700) != nil {
 		return
 	}
+	m.madeDir = m.madeDir || err != nil
 	if hold, err := fsutil.Lock(m.Dir.Data, fsutil.Shared); err == nil {
 		m.releaseDirectory()
 		m.hold = hold
@@ -138,6 +141,16 @@ func (m *Member) releaseDirectory() {
 		_ = m.hold.Close() // nothing was written
 		m.hold = nil
 	}
+}
+
+// leaveDirectory removes the directory that holdDirectory has made, for a member that ends without data.
+func (m *Member) leaveDirectory() {
+	m.locked(func() {
+		m.releaseDirectory()
+		if m.madeDir {
+			_ = os.Remove(m.Dir.Data) // one with files stays
+		}
+	})
 }
 
 // report logs what the member waits for: every reportEvery, and each second while the reason changes. It is a warning
