@@ -60,7 +60,10 @@ func (kind SettingsFile) Write(t testing.TB, etc string, flags []string) {
 	t.Helper()
 	values := map[string]string{}
 	for _, flag := range flags {
-		name, value, _ := strings.Cut(strings.TrimPrefix(flag, "--"), "=")
+		name, value, hasValue := strings.Cut(strings.TrimPrefix(flag, "--"), "=")
+		if !hasValue {
+			value = "true"
+		}
 		values[name] = value
 	}
 	write := func(name, text string) {
