@@ -254,7 +254,8 @@ func together[T any](t *testing.T, items []T, do func(T)) {
 			returned.Add(1)
 		})
 	}
-	if group.Wait(); int(returned.Load()) < len(items) {
+	group.Wait()
+	if int(returned.Load()) < len(items) {
 		t.FailNow()
 	}
 }
@@ -306,7 +307,8 @@ func (r *round) try(pre dump, commands []*command, judge func(*trial)) dump {
 	for since := (time.Time{}); ; time.Sleep(pollEvery) {
 		last := !since.IsZero() && time.Since(since) > grace
 		t = &trial{round: r, commands: commands, pre: pre, post: r.dump()}
-		if judge(t); len(t.complaints) == 0 || last {
+		judge(t)
+		if len(t.complaints) == 0 || last {
 			break
 		}
 		if since.IsZero() {
