@@ -183,10 +183,12 @@ func TestContinuousBackup(t *testing.T) {
 	member := harness.New(t, harness.Keelson, harness.Options{})
 	latest := reached(t, s.command("restore", append(asMember(member), "--at=latest")...))
 	member.Restart()
-	s.load.checkHolds(t, rootClient(t, member.Endpoint()), latest, lost.Add(-2**logInterval))
+	promised := lost.Add(-2 * *logInterval)
+	s.load.checkHolds(t, rootClient(t, member.Endpoint()), latest, promised)
 	member.Stop()
 
-	hashes := slices.DeleteFunc(s.load.hashes, func(h liveHash) bool { return h.revision > latest })
+	// Not every revision up to the latest is promised: a snapshot may be newer than the last file of the log.
+	hashes := slices.DeleteFunc(s.load.hashes, func(h liveHash) bool { return h.at.After(promised) })
 	if len(hashes) < *restores {
 		t.Fatalf("only %d revisions were hashed", len(hashes))
 	}

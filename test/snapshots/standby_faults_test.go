@@ -87,7 +87,7 @@ func (s *site) hash() liveHash {
 	s.Helper()
 	h, err := s.client.HashKV(s.Context(), s.member.Endpoint(), 0)
 	must(s.T, err)
-	return liveHash{h.Header.Revision, h.CompactRevision, h.Hash}
+	return liveHash{time.Now(), h.Header.Revision, h.CompactRevision, h.Hash}
 }
 
 // TestStandbyStartsNoServer checks that neither keelson nor etcd founds a cluster in a standby, and that other commands

@@ -57,6 +57,7 @@ type acknowledged struct {
 
 // liveHash is the answer of the live cluster to HashKV.
 type liveHash struct {
+	at                  time.Time
 	revision, compacted int64
 	hash                uint32
 }
@@ -174,7 +175,7 @@ func (w *workload) hashAndCompact(ctx context.Context, n int) {
 	endpoints := w.client.Endpoints()
 	hash, err := w.client.HashKV(ctx, endpoints[n%len(endpoints)], put.Header.Revision)
 	if err == nil {
-		w.hashes = append(w.hashes, liveHash{put.Header.Revision, hash.CompactRevision, hash.Hash})
+		w.hashes = append(w.hashes, liveHash{time.Now(), put.Header.Revision, hash.CompactRevision, hash.Hash})
 	}
 }
 
