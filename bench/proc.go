@@ -4,13 +4,14 @@
 package main
 
 import (
-	"bytes"
 	"context"
 	"fmt"
 	"os"
 	"strconv"
 	"strings"
 	"time"
+
+	"golang.org/x/sys/unix"
 )
 
 // usage is what a process has used and holds.
@@ -20,37 +21,25 @@ type usage struct {
 	memoryBytes  int64         // without the pages of files, which the kernel can drop
 }
 
-// clockTick is the unit of times in /proc/<pid>/stat: USER_HZ is 100 on every Linux that Go runs on.
-const clockTick = 10 * time.Millisecond
-
 // proc returns the path of a file that describes the process.
 func (p *process) proc(file string) string {
 	return fmt.Sprintf("/proc/%d/%s", p.cmd.Process.Pid, file)
 }
 
-// usage reads /proc.
+// usage asks the kernel.
 func (p *process) usage() (usage, error) {
 	var (
 		u   usage
 		dir = p.proc("")
 	)
-	stat, err := os.ReadFile(dir + "stat")
+	// This is the clock of clock_getcpuclockid(3). The times in /proc have steps of 10 ms, too coarse for short work.
+	const schedulerClock = 2
+	var cpu unix.Timespec
+	err := unix.ClockGettime(int32(^p.cmd.Process.Pid<<3|schedulerClock), &cpu)
 	if err != nil {
-		return u, err
+		return u, fmt.Errorf("CPU time of process %d: %w", p.cmd.Process.Pid, err)
 	}
-	// The second field, the program's name in parentheses, may hold anything.
-	fields := strings.Fields(string(stat[bytes.LastIndexByte(stat, ')')+1:]))
-	const userTime, systemTime = 14 - 3, 15 - 3
-	if len(fields) <= systemTime {
-		return u, fmt.Errorf("%sstat has %d fields", dir, len(fields))
-	}
-	for _, i := range []int{userTime, systemTime} {
-		ticks, err := strconv.ParseInt(fields[i], 10, 64)
-		if err != nil {
-			return u, fmt.Errorf("%sstat: %w", dir, err)
-		}
-		u.cpu += time.Duration(ticks) * clockTick
-	}
+	u.cpu = time.Duration(cpu.Nano())
 	if u.writtenBytes, err = field(dir+"io", "write_bytes:"); err != nil {
 		return u, err
 	}
@@ -97,7 +86,7 @@ func (s *server) rest(ctx context.Context) (usage, error) {
 		}
 		var now usage
 		now, err = s.usage()
-		idle := now.cpu-last.cpu <= 2*clockTick && now.writtenBytes-last.writtenBytes < 64<<10
+		idle := now.cpu-last.cpu <= 25*time.Millisecond && now.writtenBytes-last.writtenBytes < 64<<10
 		last = now
 		if idle {
 			break
