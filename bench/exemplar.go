@@ -49,21 +49,24 @@ func readExemplar(ctx context.Context) (*corev1.Pod, error) {
 	return pod, yaml.Unmarshal(text, pod)
 }
 
-// realPods makes so many variations of the exemplar. Neighbours by number belong to different Deployments.
-func realPods(ctx context.Context, count int) (maker, error) {
-	exemplar, err := readExemplar(ctx)
-	if err != nil {
-		return nil, err
+// realPods makes variations of the exemplar, so many for each Deployment. Neighbours by number belong to different
+// Deployments.
+func realPods(each int) func(context.Context, int) (maker, error) {
+	return func(ctx context.Context, count int) (maker, error) {
+		exemplar, err := readExemplar(ctx)
+		if err != nil {
+			return nil, err
+		}
+		templates := make([]*corev1.Pod, max(count/each, 1))
+		for i := range templates {
+			templates[i] = deploymentOf(exemplar, i)
+		}
+		return func(buffer []byte, n, version int) ([]byte, []byte, error) {
+			pod := replicaOf(templates[n%len(templates)], n, version)
+			value, err := encodePod(buffer, &pod)
+			return []byte(podsStart + pod.Namespace + "/" + pod.Name), value, err
+		}, nil
 	}
-	templates := make([]*corev1.Pod, max(count/replicas, 1))
-	for i := range templates {
-		templates[i] = deploymentOf(exemplar, i)
-	}
-	return func(buffer []byte, n, version int) ([]byte, []byte, error) {
-		pod := replicaOf(templates[n%len(templates)], n, version)
-		value, err := encodePod(buffer, &pod)
-		return []byte(podsStart + pod.Namespace + "/" + pod.Name), value, err
-	}, nil
 }
 
 // deploymentOf returns what the Pods of Deployment i share: names, checksums, images and variables.

@@ -39,7 +39,7 @@ func TestObjects(t *testing.T) {
 }
 
 func TestRealPodDecodes(t *testing.T) {
-	object, err := realPods(t.Context(), 1000)
+	object, err := realPods(replicas)(t.Context(), 1000)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -64,7 +64,7 @@ func TestRealPodDecodes(t *testing.T) {
 
 // BenchmarkRealPod shows the client's cost of a Pod, which it takes from the server's processors.
 func BenchmarkRealPod(b *testing.B) {
-	object, err := realPods(b.Context(), 100_000)
+	object, err := realPods(replicas)(b.Context(), 100_000)
 	buffer := make([]byte, bufferBytes)
 	for n := 0; err == nil && b.Loop(); n++ {
 		_, _, err = object(buffer, n, 0)

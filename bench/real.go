@@ -12,11 +12,14 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 )
 
+// encrypted is how a value begins that kube-apiserver has encrypted.
+const encrypted = "k8s:enc:aesgcm:v1:key1:"
+
 // realRows are the workloads with objects of real size.
 func realRows(cfg config) []row {
 	var (
 		n      = cfg.realPods
-		pods   = &objects{count: n, bytes: realPodBytes, prepare: realPods}
+		pods   = &objects{count: n, bytes: realPodBytes, prepare: realPods(replicas)}
 		one    = setup{members: 1, objects: pods}
 		three  = setup{members: 3, objects: pods}
 		create = fmt.Sprintf("create %s Pods of 10.5 kB, %d clients, mutual TLS", thousands(n), objectWriters)
@@ -42,7 +45,10 @@ func realRows(cfg config) []row {
 	}{
 		{"custom", "custom resources in JSON", objects{count: n / 4, bytes: 3500, prepare: customResources}},
 		{"secrets", "encrypted Secrets of 0.5 to 8 kB",
-			objects{count: n / 4, bytes: 2700, prepare: randomValues("secrets", "k8s:enc:aesgcm:v1:key1:", 500, 8000)}},
+			objects{count: n / 4, bytes: 2700, prepare: randomValues("secrets", encrypted, 500, 8000)}},
+		// Just over half of a page of 32 KiB, and just over four pages of 4 KiB.
+		{"awkward", "encrypted Secrets of 16.5 kB",
+			objects{count: n / 10, bytes: 16_500, prepare: randomValues("secrets", encrypted, 16_500, 16_500)}},
 		{"random", "random values of 10.5 kB",
 			objects{count: n / 4, bytes: realPodBytes, prepare: randomValues("configmaps", "", realPodBytes, realPodBytes)}},
 		{"mixed", "random values of 1 to 100 kB",
@@ -63,7 +69,7 @@ func hugeRows(cfg config) []row {
 	if n == 0 {
 		return nil
 	}
-	huge := setup{members: 1, objects: &objects{count: n, bytes: realPodBytes, prepare: realPods}}
+	huge := setup{members: 1, objects: &objects{count: n, bytes: realPodBytes, prepare: realPods(replicas)}}
 	updated := max(n/10, 1)
 	return []row{
 		{"huge-load", fmt.Sprintf("create %s Pods of 10.5 kB, %d clients, mutual TLS", thousands(n), objectWriters),
