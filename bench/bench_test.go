@@ -40,7 +40,7 @@ func testRows(t *testing.T, peers string) {
 	t.Cleanup(func() { os.RemoveAll(dir) })
 	cfg, err := parse([]string{
 		"-rounds=1", "-duration=100ms", "-pods=600", "-many-pods=1200", "-nodes=10000", "-dir=" + dir,
-		"-real-pods=400", "-huge-pods=600", "-peers=" + peers,
+		"-real-pods=400", "-huge-pods=600", "-rest", "-rest-pods=300", "-rest-period=100ms", "-peers=" + peers,
 	}, io.Discard)
 	if err != nil {
 		t.Fatal(err)
@@ -114,7 +114,7 @@ func (w testWriter) Write(p []byte) (int, error) {
 func TestParseRefuses(t *testing.T) {
 	for _, args := range [][]string{
 		{"-rows=("}, {"-rounds=0"}, {"-duration=0s"}, {"-pods=-1"}, {"-nodes=1"}, {"surplus"}, {"-unknown"},
-		{"-real-pods=0"}, {"-huge-pods=-1"},
+		{"-real-pods=0"}, {"-huge-pods=-1"}, {"-rest-pods=0"}, {"-rest-period=0s"}, {"-wear=-1s"},
 	} {
 		if _, err := parse(args, io.Discard); err == nil {
 			t.Errorf("%v was taken", args)
@@ -125,6 +125,7 @@ func TestParseRefuses(t *testing.T) {
 func TestRunRefuses(t *testing.T) {
 	for name, args := range map[string][]string{
 		"no row is called":              {"-rows=nothing"},
+		`no row is called "^rest-"`:     {"-rows=^rest-"},
 		"no peer is called":             {"-peers=nobody"},
 		"needs another name":            {"-peers=etcd=keelson"},
 		"no such file":                  {"-peers=before=nowhere"},

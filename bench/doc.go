@@ -26,7 +26,15 @@
 // mapped, so etcd lists from what its start has read.
 //
 // The rows huge-* exist only with -huge-pods, as in "make bench-huge". Each peer is loaded once a round, and its data
-// is removed before the next one starts. The other rows have no TLS, and most have values of 1 KiB or less.
+// is removed before the next one starts.
+//
+// The rows rest-* exist only with -rest. They show a large cluster at rest, in one pass over one store: -rest-pods of
+// those Pods are created, 30 for each Deployment. Two compactions follow that have no Pod to remove; the second is
+// measured. Then come two periods of -rest-period, and the second is measured. Each begins with a compaction for
+// which nobody waits. Puts arrive at a fixed rate, whatever the server's speed: 5000 nodes renew a Lease of 450 bytes
+// every ten seconds, and 50 Pods a second are updated. Latency counts from the time that a put was due.
+//
+// The other rows have no TLS, and most have values of 1 KiB or less.
 //
 // Absolute figures drift with the machine and the hour. So the peers take turns, round by round, each
 // as a process of its own on free loopback ports with a data directory of its own. A figure is the
@@ -44,6 +52,11 @@
 //
 // Rows of three members run a cluster on loopback; the clients' connections are spread over its members, as those
 // of kube-apiservers are, and CPU, bytes and memory are those of all members together.
+//
+// With -wear 300s, it prints instead how many GB a day reach the device of a small cluster at rest, the journal of the
+// file system included. Six Leases of 416 bytes are renewed, with 2.5 and with 0.3 writes a second. A compaction comes
+// at four fifths of each five minutes, or of a shorter time. Each keelson also runs with --backend-batch-interval=15s.
+// All peers and rates run at once, each on an ext4 of its own on a loop device. That needs root and mkfs.ext4.
 //
 // With -soak 1h, it runs mixed requests for that time instead, with compactions as kube-apiserver makes them, and
 // prints speed, CPU, memory and disk of each server as a time line in CSV. With -plot FILE, it draws such a file.

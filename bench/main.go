@@ -19,18 +19,22 @@ import (
 
 // config is what the command line says.
 type config struct {
-	peers    []string
-	rows     *regexp.Regexp
-	rounds   int
-	duration time.Duration
-	realPods int // of the rows with Pods of real size
-	hugePods int // of the rows on a huge store
-	pods     int // of the rows on a usual store
-	manyPods int // of the rows on a big store
-	nodes    int // whose Leases are renewed every 10 seconds
-	soak     time.Duration
-	plot     string // file with the CSV of a soak
-	dir      string // below which everything is kept while the program runs
+	peers      []string
+	rows       *regexp.Regexp
+	rounds     int
+	duration   time.Duration
+	realPods   int  // of the rows with Pods of real size
+	hugePods   int  // of the rows on a huge store
+	pods       int  // of the rows on a usual store
+	manyPods   int  // of the rows on a big store
+	nodes      int  // whose Leases are renewed every 10 seconds
+	rest       bool // whether the rows of a cluster at rest exist
+	restPods   int
+	restPeriod time.Duration
+	wear       time.Duration
+	soak       time.Duration
+	plot       string // file with the CSV of a soak
+	dir        string // below which everything is kept while the program runs
 }
 
 func main() {
@@ -68,6 +72,11 @@ func parse(args []string, out io.Writer) (config, error) {
 	flags.IntVar(&cfg.pods, "pods", 20_000, "objects of 1 KiB in a usual store")
 	flags.IntVar(&cfg.manyPods, "many-pods", 300_000, "objects of 1 KiB in a big store")
 	flags.IntVar(&cfg.nodes, "nodes", 130_000, "nodes that renew their Leases every 10 seconds")
+	flags.BoolVar(&cfg.rest, "rest", false, "add the rows of a large cluster at rest, which take minutes for each peer")
+	flags.IntVar(&cfg.restPods, "rest-pods", 150_000, "Pods of 10.5 kB in that cluster")
+	flags.DurationVar(&cfg.restPeriod, "rest-period", 150*time.Second, "time between the compactions of that cluster")
+	flags.DurationVar(&cfg.wear, "wear", 0,
+		"instead of the rows, print what a small cluster at rest writes to its device in this time, such as 300s; needs root")
 	flags.DurationVar(&cfg.soak, "soak", 0,
 		"instead of the table, print a time line in CSV: each server under 60 % of the load that it can take, for this time")
 	flags.StringVar(&cfg.plot, "plot", "", "instead of measuring, print a picture, in SVG, of the CSV of a soak in this file")
@@ -94,6 +103,8 @@ func parse(args []string, out io.Writer) (config, error) {
 		return config{}, errors.New("-rounds, -duration, -pods and -many-pods must be positive")
 	case cfg.realPods < 1 || cfg.hugePods < 0:
 		return config{}, errors.New("-real-pods must be positive, and -huge-pods must not be negative")
+	case cfg.restPods < 1 || cfg.restPeriod <= 0 || cfg.wear < 0:
+		return config{}, errors.New("-rest-pods and -rest-period must be positive, and -wear must not be negative")
 	case cfg.nodes < leaseCallers:
 		return config{}, fmt.Errorf("-nodes must be at least %d", leaseCallers)
 	}
@@ -110,11 +121,14 @@ func run(ctx context.Context, cfg config, out, progress io.Writer) (err error) {
 		defer file.Close()
 		return plotSoak(file, out)
 	}
+	if cfg.wear > 0 && os.Geteuid() != 0 {
+		return errors.New("-wear needs root, to mount loop devices: nothing was measured")
+	}
 	rows := selectRows(cfg)
 	if len(rows) == 0 {
 		return fmt.Errorf("no row is called %q: -list prints all", cfg.rows)
 	}
-	if err := checkSpace(cfg.dir, rows); err != nil && cfg.soak == 0 {
+	if err := checkSpace(cfg.dir, rows); err != nil && cfg.soak == 0 && cfg.wear == 0 {
 		return err
 	}
 	dir, err := os.MkdirTemp(cfg.dir, "keelson-bench-")
@@ -129,6 +143,9 @@ func run(ctx context.Context, cfg config, out, progress io.Writer) (err error) {
 	}
 	if cfg.soak > 0 {
 		return soak(ctx, cfg, peers, dir, out)
+	}
+	if cfg.wear > 0 {
+		return wear(ctx, cfg.wear, peers, dir, out)
 	}
 	m := &measurer{cfg: cfg, dir: dir, progress: progress, results: make(results)}
 	err = m.measure(ctx, peers, rows)

@@ -43,6 +43,8 @@ type stock struct {
 	valueBytes int64       // of the load
 	load       measurement // of the load
 	updates    measurement // of all updates; zero before them
+	compaction measurement // that removes no object; zero before it
+	period     measurement // at rest; zero before it
 	restarted  bool
 }
 
