@@ -9,6 +9,7 @@ import (
 	"errors"
 	"hash/maphash"
 	"maps"
+	"slices"
 	"sync"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -17,53 +18,69 @@ import (
 	"keelson.io/keelson/registry/object"
 )
 
-// step is what an update does for the deletion of its object.
+// step says how surely a deletion needs an update. The kinds are counted apart, so that a loop that rewrites an object
+// does not use up what the object's deletion needs.
 type step int
 
 const (
-	// advances: it marks the object as deleted, ends its grace period, or removes a finalizer.
+	// advances: it marks the object as deleted, ends its grace period, or removes a finalizer. If the object is
+	// encrypted, its size changes as by one of these.
 	advances step = iota
-	// grows and shrinks: it is encrypted, and its size changes as by a mark or by the removal of a finalizer.
-	grows
-	shrinks
-	// doubtful: it is encrypted and keeps its size, which padding can explain, or it is another update of a marked
-	// object, such as a status that a controller writes before it removes its finalizer.
+	// accompanies: the object or its namespace is being deleted. Only the controllers know which of their updates the
+	// deletion waits for, so the content does not matter.
+	accompanies
+	// doubtful: encryption hides whether the object or its namespace is being deleted.
 	doubtful
 	steps
 )
 
-// allowed is how many updates of each kind an object gets until a compaction. The kinds are counted apart, so that a
-// loop that rewrites an object does not use up what the object's deletion needs.
-var allowed = [steps]uint8{advances: 16, grows: 3, shrinks: 4, doubtful: 3}
+// shares say what each kind of update gets until a compaction.
+var shares = [steps]struct {
+	// An object gets this many updates, and more until they have taken this many sixteenths of the room.
+	updates, sixteenths int64
+	// All objects together get the room divided by this. What they took is missing from the room, so 1 stands for half
+	// of the margin, 2 for a third, and 3 for a quarter.
+	divisor int64
+}{advances: {8, 0, 1}, accompanies: {3, 2, 2}, doubtful: {3, 0, 3}}
 
 const (
-	// maxStepBytes is how much an update may add to an object that is being deleted.
-	maxStepBytes = 1 << 10
-	// minStepBytes is less than a mark or a finalizer takes, and more than a counter's new digit.
-	minStepBytes = 4
-	// maxCleaned bounds the objects that a cleanup remembers, to about 20 MiB (invariant 7).
+	// maxStepBytes is how much an update may add to an object. A Job's status gains up to 20 kB for Pods that end.
+	maxStepBytes = 32 << 10
+	// A mark or a finalizer takes between these sizes, and a counter's new digit less.
+	minMarkBytes, maxMarkBytes = 4, 1 << 10
+	// lastShare is the part of the margin in which only an update that advances may enlarge an object. No compaction
+	// frees growth, so it would fill the margin in the end.
+	lastShare = 8
+	// maxCleaned bounds the objects that a cleanup remembers, to about 30 MiB (invariant 7).
 	maxCleaned = 1 << 18
 )
 
-// stepOf returns what an update does for a deletion, or false if it does nothing for one.
-func stepOf(before, after []byte) (step, bool) {
+// stepsOf returns the kinds as which an update may count, the surest first. namespace is the stored Namespace of the
+// object, or nil.
+func stepsOf(before, after, namespace []byte) (kinds []step) {
 	was, errBefore := object.DeletionOf(before)
 	is, errAfter := object.DeletionOf(after)
-	switch growth := len(after) - len(before); {
-	case errors.Is(errBefore, object.ErrEncrypted) || errors.Is(errAfter, object.ErrEncrypted):
-		if growth >= minStepBytes {
-			return grows, growth <= maxStepBytes
-		}
-		if growth <= -minStepBytes {
-			return shrinks, true
-		}
-		return doubtful, true
-	case errBefore != nil || errAfter != nil || is.Bytes > was.Bytes+maxStepBytes || was.Marked && !is.Marked:
-		return 0, false
-	case is.Marked && (!was.Marked || was.GraceSeconds > 0 && is.GraceSeconds == 0), is.Finalizers < was.Finalizers:
-		return advances, true
+	around, errAround := object.DeletionOf(namespace)
+	hidden := errors.Is(errBefore, object.ErrEncrypted) || errors.Is(errAfter, object.ErrEncrypted)
+	growth := is.Bytes - was.Bytes
+	advanced := is.Marked && (!was.Marked || was.GraceSeconds > 0 && is.GraceSeconds == 0) || is.Finalizers < was.Finalizers
+	if hidden {
+		growth = len(after) - len(before)
+		advanced = max(growth, -growth) >= minMarkBytes
 	}
-	return doubtful, is.Marked
+	if growth > maxStepBytes || !hidden && (errBefore != nil || errAfter != nil || was.Marked && !is.Marked) {
+		return nil
+	}
+	if advanced && growth <= maxMarkBytes {
+		kinds = append(kinds, advances)
+	}
+	switch {
+	case is.Marked || around.Marked:
+		return append(kinds, accompanies)
+	case hidden || errors.Is(errAround, object.ErrEncrypted):
+		return append(kinds, doubtful)
+	}
+	return kinds
 }
 
 // cleanup has the updates that passed for the sake of deletions, until a compaction frees the versions that they
@@ -77,7 +94,7 @@ type cleanup struct {
 
 // cleaned has the updates of one object.
 type cleaned struct {
-	steps [steps]uint8
+	steps [steps]int64
 	bytes int64
 	// replaced is the revision of the version that the last update replaces, and at is the store's revision then.
 	replaced, at int64
@@ -86,7 +103,7 @@ type cleaned struct {
 var keySeed = maphash.MakeSeed()
 
 // cleansUp reports whether a transaction passes as a part of a deletion. room is what is left of the margin.
-func (q *Quota) cleansUp(ctx context.Context, r *pb.TxnRequest, c *cleanup, room int64) (bool, error) {
+func (q *Quota) cleansUp(ctx context.Context, r *pb.TxnRequest, c *cleanup, margin, room int64) (bool, error) {
 	put, replaces := updateOf(r)
 	if put == nil || int64(PutCost(put)) >= room {
 		return false, nil
@@ -100,12 +117,26 @@ func (q *Quota) cleansUp(ctx context.Context, r *pb.TxnRequest, c *cleanup, room
 		// needs the answer to try again.
 		return true, nil
 	}
-	s, ok := stepOf(stored.Value, put.Value)
-	if !ok {
-		return false, nil
+	key := maphash.Bytes(keySeed, put.Key)
+	cost := int64(keyOverheadBytes + len(put.Key) + max(len(put.Value), len(stored.Value)))
+	mayGrow := len(put.Value) <= len(stored.Value) || room-cost > margin/lastShare
+	return slices.ContainsFunc(stepsOf(stored.Value, put.Value, q.namespaceOf(ctx, put.Key)), func(s step) bool {
+		return (s == advances || mayGrow) && c.take(key, s, cost, room, stored)
+	}), nil
+}
+
+// namespaceOf returns the stored Namespace of an object, or nil. Events get none, since no deletion waits for them.
+func (q *Quota) namespaceOf(ctx context.Context, key []byte) []byte {
+	k, _ := registry.Parse(string(key))
+	if k.Namespace == "" || isEvent(&k) {
+		return nil
 	}
-	cost := keyOverheadBytes + len(put.Key) + max(len(put.Value), len(stored.Value))
-	return c.take(maphash.Bytes(keySeed, put.Key), s, int64(cost), room, stored), nil
+	// A member that is behind misses a new mark, and the controller tries again.
+	stored, err := q.opts.Read(ctx, &pb.TxnRequest{Compare: []*pb.Compare{{Key: []byte(k.Prefix + "/namespaces/" + k.Namespace)}}}, 0)
+	if err != nil {
+		return nil // a client that may not read the Namespace can still delete its own objects
+	}
+	return stored.Value
 }
 
 // take counts an update, unless its object or the whole cleanup has had its share.
@@ -117,11 +148,9 @@ func (c *cleanup) take(key uint64, s step, cost, room int64, stored Stored) bool
 	if known && o.replaced == stored.ModRevision {
 		return true // only one update of a version can succeed, and one is counted
 	}
-	// What was taken is missing from room. So all updates take half of the margin at most, and doubtful ones a quarter.
-	if s == doubtful {
-		room /= 3
-	}
-	if o.steps[s] == allowed[s] || c.bytes > 0 && c.bytes+cost > room || !known && len(c.objects) == maxCleaned {
+	share := shares[s]
+	if o.steps[s] >= share.updates && o.bytes >= room/16*share.sixteenths ||
+		c.bytes > 0 && c.bytes+cost > room/share.divisor || !known && len(c.objects) == maxCleaned {
 		return false
 	}
 	o.steps[s]++

@@ -43,10 +43,14 @@
 //
 // # Cleaning up
 //
-// A culprit's update passes if it is a step of a deletion, which a comparison with the stored version shows. Of an
-// encrypted object only the size can be compared. Each step copies the object, so two bounds hold until a compaction
-// has freed the copies: a few steps of each kind for an object, and half of the margin for all of them. A limit has a
-// margin of a quarter for this purpose alone.
+// A culprit's update passes if it marks its object as deleted or removes a finalizer, which a comparison with the
+// stored version shows. Any other small update passes while the object or its namespace is marked, since a deletion may
+// wait for any controller. New objects never pass: Kubernetes creates none in such a namespace. Of an encrypted object
+// only the size can be compared, so it gets a few updates in any case.
+//
+// Each update copies the object, so two bounds hold until a compaction has freed the copies: a share of each kind of
+// update for an object, and half of the margin for all of them. In the last eighth of the margin, only what looks like
+// a mark may enlarge an object. A limit has a margin of a quarter for this purpose alone.
 //
 // # Guarantees
 //

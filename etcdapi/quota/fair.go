@@ -114,7 +114,7 @@ func (q *Quota) Admits(ctx context.Context, r *pb.TxnRequest) (bool, error) {
 	if !blamed {
 		return true, nil
 	}
-	return q.cleansUp(ctx, r, &q.cleanup, room)
+	return q.cleansUp(ctx, r, &q.cleanup, q.margin(), room)
 }
 
 // AdmitsLease is Admits for the grant of a lease. A grant has no key, so its length must tell what it is for.

@@ -104,7 +104,8 @@ func (q *Quota) exceed(ctx context.Context, r *pb.TxnRequest, l *limitAccount) e
 	if registry.Vital(r) && over < max(l.bytes/vitalShare, vitalBytes) {
 		return nil
 	}
-	if ok, err := q.cleansUp(ctx, r, &l.cleanup, l.bytes/marginShare-over); ok || err != nil {
+	margin := l.bytes / marginShare
+	if ok, err := q.cleansUp(ctx, r, &l.cleanup, margin, margin-over); ok || err != nil {
 		return err
 	}
 	l.refusals.Add(1)

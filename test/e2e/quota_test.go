@@ -4,6 +4,8 @@
 package e2e
 
 import (
+	"crypto/rand"
+	"encoding/base64"
 	"errors"
 	"fmt"
 	"path/filepath"
@@ -13,6 +15,7 @@ import (
 
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
+	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
@@ -86,6 +89,7 @@ func TestQuota(t *testing.T) {
 			o.kubectl("delete " + kind + " flood")
 		})
 	}
+	step("namespace", deleteFullNamespace)
 	checkComponents(t, cluster)
 
 	step("etcd", func(o operator) {
@@ -117,6 +121,35 @@ func TestQuota(t *testing.T) {
 			}
 		}
 	})
+}
+
+// deleteFullNamespace deletes a namespace whose Jobs fill the store. A namespace loses its Pods first, and a Job's Pods
+// stay until the Job's status counts them.
+func deleteFullNamespace(o operator) {
+	o.compactFull()
+	eventually(o.T, "the end of the alarm", func() error {
+		_, err := o.store().Put(o.Context(), "probe", "")
+		return err
+	})
+	o.kubectl("create namespace full")
+	o.kubectl("create job work -n full --image=registry.example.com/work:0")
+	o.kubectl("wait job/work -n full --for=jsonpath={.status.active}=1")
+	jobs := o.cluster.Client().BatchV1().Jobs("full")
+	work, err := jobs.Get(o.Context(), "work", metav1.GetOptions{})
+	check(o.T, err)
+	load := &batchv1.Job{
+		ObjectMeta: metav1.ObjectMeta{GenerateName: "load-", Annotations: map[string]string{}},
+		Spec:       batchv1.JobSpec{Suspend: new(true), Template: corev1.PodTemplateSpec{Spec: work.Spec.Template.Spec}},
+	}
+	for data := make([]byte, 100<<10); err == nil; {
+		_, _ = rand.Read(data) // it never fails
+		load.Annotations["data"] = base64.StdEncoding.EncodeToString(data)
+		_, err = jobs.Create(o.Context(), load, metav1.CreateOptions{})
+	}
+	if !strings.Contains(err.Error(), noSpace) {
+		o.Fatal(err)
+	}
+	o.kubectl("delete namespace full --timeout=90s")
 }
 
 // compactFull is compact without a write, which a full store would refuse.
