@@ -4,6 +4,8 @@
 // Package registry interprets kube-apiserver's keys and transactions: the resource, namespace and name in a key, which
 // transactions a cluster can't do without, and how many objects and bytes of each resource the store holds.
 //
+// It also reads the names of resources as people type them, for the flags and for keelsonctl: see Name.
+//
 // # Place on the request's path
 //
 // When the store applies a write, it reports the write to an Accountant, which parses the key. Prometheus scrapes the

@@ -3,7 +3,10 @@
 
 package registry
 
-import "strings"
+import (
+	"slices"
+	"strings"
+)
 
 // definitions are the CustomResourceDefinitions.
 var definitions = groupResource{"apiextensions.k8s.io", "customresourcedefinitions"}
@@ -16,6 +19,16 @@ var builtinNames = func() map[groupResource]bool {
 	}
 	return names
 }()
+
+// served has the result of Builtins.
+var served = slices.SortedFunc(slices.Values(append(Resources(),
+	Resource{Group: definitions.group, Plural: definitions.resource},
+	Resource{Group: "apiregistration.k8s.io", Plural: "apiservices"},
+)), func(a, b Resource) int { return strings.Compare(a.Plural, b.Plural) })
+
+// Builtins returns Resources and the two built-in resources whose keys have the API group, in the order of their
+// plurals.
+func Builtins() []Resource { return slices.Clone(served) }
 
 // shortNames are those of kube-apiserver's discovery.
 var shortNames = map[string][]string{

@@ -6,6 +6,7 @@ package quota
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"sync/atomic"
 
@@ -18,7 +19,7 @@ import (
 // Limit bounds the live bytes and the history of a resource, or of the keys below a prefix. ParseLimits makes it.
 type Limit struct {
 	prefix   string        // ends with a slash; "" for a resource
-	resource groupResource // in all control planes together
+	resource registry.Name // in all control planes together
 	bytes    int64
 }
 
@@ -40,7 +41,11 @@ func (l *Limit) covers(key string, k *registry.Key) bool {
 	if l.prefix != "" {
 		return strings.HasPrefix(key, l.prefix)
 	}
-	return k.Resource == l.resource.resource && k.Group == l.resource.group
+	if k.Group != l.resource.Group {
+		return false
+	}
+	words := registry.Words(k.Resource)
+	return slices.Contains(words[:], l.resource.Word)
 }
 
 // limitAccount is a Limit with its state.

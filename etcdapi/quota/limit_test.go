@@ -17,30 +17,31 @@ var limitTexts = map[string]string{
 	"deploy=1MiB,cm=1MiB,crd=1MiB":         "[deployments.apps=1MiB configmaps=1MiB customresourcedefinitions.apiextensions.k8s.io=1MiB]",
 	"jobs.v1.batch=1MiB,pods.v1=1MiB":      "[jobs.batch=1MiB pods=1MiB]",
 	"Widgets.v1beta1.Example.com=1048576":  "[widgets.example.com=1MiB]",
+	"roles.rbac.authorization=1MiB":        "[roles.rbac.authorization.k8s.io=1MiB]",
 	"services.serving.knative.dev=1MiB":    "[services.serving.knative.dev=1MiB]",
 }
 
 var badLimits = map[string]string{
-	"events":                        "RESOURCE=SIZE",
-	"events=1GiB pods=1GiB":         "commas",
-	"events=":                       "not one such as",
-	"events=-1GiB":                  "not one such as",
-	"events=9EiB":                   "not one such as",
-	"events=512":                    "unit",
-	"events=0":                      "unit",
-	"events=1,5GiB":                 "unit",
-	"=1GiB":                         "no built-in resource",
-	"widgets=1GiB":                  "kubectl get crd",
-	"deployments.app=1GiB":          "no built-in resource",
-	"ingres.networking.k8s.io=1GiB": "no built-in resource",
-	"*.example.com=1GiB":            "no built-in resource",
-	"tenant-a/=1GiB":                "begins with a slash",
-	"apps/deployments=1GiB":         "deployments.apps",
-	"/tenant-*/=1GiB":               "wildcard",
-	"/a//b=1GiB":                    "two slashes",
-	"/a\u200b/=1GiB":                "invisible",
-	"ev=1GiB,events=2GiB":           "has a limit already",
-	"/tenant=1GiB,/tenant/=1G":      "has a limit already",
+	"events":                          "RESOURCE=SIZE",
+	"events=1GiB pods=1GiB":           "commas",
+	"events=":                         "not one such as",
+	"events=-1GiB":                    "not one such as",
+	"events=9EiB":                     "not one such as",
+	"events=512":                      "unit",
+	"events=0":                        "unit",
+	"events=1,5GiB":                   "unit",
+	"=1GiB":                           "write one resource",
+	"widgets=1GiB":                    "kubectl get crd",
+	"gateways.networking.k8s.io=1GiB": "no built-in resource",
+	"ingres.networking.k8s.io=1GiB":   "write ingresses.networking.k8s.io",
+	"*.example.com=1GiB":              "write one resource",
+	"tenant-a/=1GiB":                  "begins with a slash",
+	"apps/deployments=1GiB":           "deployments.apps",
+	"/tenant-*/=1GiB":                 "wildcard",
+	"/a//b=1GiB":                      "two slashes",
+	"/a\u200b/=1GiB":                  "invisible",
+	"ev=1GiB,events=2GiB":             "has a limit already",
+	"/tenant=1GiB,/tenant/=1G":        "has a limit already",
 }
 
 func TestParseLimits(t *testing.T) {
@@ -92,6 +93,19 @@ func TestLimits(t *testing.T) {
 	m.compact()
 	if m.want(true, "/tenant-1/pods/a/hot"); m.space.alarmed {
 		t.Error("a limit has raised the alarm")
+	}
+}
+
+func TestALimitHoldsForEachSpelling(t *testing.T) {
+	for name, key := range map[string]string{
+		"roles.rbac.authorization": "/registry/roles/a/", "Widget.v1.example.com": widgets,
+		"Prometheus.monitoring.coreos.com": "/registry/monitoring.coreos.com/prometheuses/a/",
+	} {
+		m := newModel(t, name+"=64KiB")
+		if m.flood(key + "%d"); m.space.used > 64<<10 {
+			t.Errorf("%s: %d bytes are accepted", name, m.space.used)
+		}
+		m.want(true, gadgets+"x", "/registry/example.org/widgets/a/x")
 	}
 }
 

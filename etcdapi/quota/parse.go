@@ -6,7 +6,6 @@ package quota
 import (
 	"errors"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 	"unicode"
@@ -26,7 +25,8 @@ const (
 )
 
 // ParseLimits reads the value of --quota-limits, such as "events=512MiB,/tenant-a/=1GiB". A resource has one of the
-// names that kubectl takes; a custom one has its plural and its group. A prefix stands for whole segments of a key.
+// names that kubectl takes; a custom one has its plural or kind, and its whole group. A prefix stands for whole
+// segments of a key.
 func ParseLimits(text string) ([]Limit, error) {
 	var limits []Limit
 	for item := range strings.FieldsFuncSeq(text, func(r rune) bool { return r == ',' || r == '\n' }) {
@@ -63,7 +63,7 @@ func parseLimit(item string) (l Limit, err error) {
 	if name = strings.TrimSpace(name); strings.Contains(name, "/") {
 		l.prefix, err = parsePrefix(name)
 	} else {
-		l.resource, err = parseResource(strings.ToLower(name))
+		l.resource, err = parseResource(name)
 	}
 	return l, err
 }
@@ -82,37 +82,15 @@ func parsePrefix(name string) (string, error) {
 	return strings.TrimSuffix(name, "/") + "/", nil
 }
 
-// builtinResources are the resources that need no group in their names.
-var builtinResources = append(registry.Resources(),
-	registry.Resource{Group: "apiextensions.k8s.io", Plural: "customresourcedefinitions"},
-	registry.Resource{Group: "apiregistration.k8s.io", Plural: "apiservices"})
-
-var (
-	// customName is a plural and a group, which has a dot.
-	customName = regexp.MustCompile(`^[a-z]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?){2,}$`)
-	// apiVersion may stand between a resource and its group.
-	apiVersion = regexp.MustCompile(`^v[0-9]+((alpha|beta)[0-9]+)?(\.|$)`)
-)
-
-func parseResource(name string) (groupResource, error) {
-	plural, group, _ := strings.Cut(name, ".")
-	group = apiVersion.ReplaceAllString(group, "")
-	if group == "events.k8s.io" { // both groups of Events share their keys
-		group = ""
+// parseResource refuses a custom resource without a group of its own, which is more likely a mistake.
+func parseResource(text string) (registry.Name, error) {
+	n, err := registry.ParseName(text)
+	if _, builtin := n.Builtin(); err != nil || builtin {
+		return n, err
 	}
-	for _, r := range builtinResources {
-		if (group == "" || group == r.Group) && (plural == r.Plural || slices.Contains(r.Names(), plural)) {
-			return groupResource{r.Group, r.Plural}, nil
-		}
+	if slices.ContainsFunc(registry.Builtins(), func(r registry.Resource) bool { return r.Group == n.Group }) {
+		return n, errors.New("write a custom resource as 'kubectl get crd' lists it, such as widgets.example.com, " +
+			"and a prefix with a slash in front: no built-in resource has this name")
 	}
-	custom := groupResource{group, plural}
-	if slices.ContainsFunc(builtinResources, func(r registry.Resource) bool { return r.Group == group }) ||
-		!customName.MatchString(custom.String()) {
-		return groupResource{}, errors.New("no built-in resource has this name; write a custom resource as " +
-			"'kubectl get crd' lists it, such as widgets.example.com, and a prefix with a slash in front")
-	}
-	return custom, nil
+	return n, nil
 }
-
-// String returns the resource as kubectl names it.
-func (r groupResource) String() string { return strings.TrimSuffix(r.resource+"."+r.group, ".") }

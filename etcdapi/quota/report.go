@@ -40,7 +40,7 @@ func (c Consumer) String() string {
 	if c.Resource == "" {
 		return "other keys"
 	}
-	name := groupResource{c.Group, c.Resource}.String()
+	name := registry.Name{Word: c.Resource, Group: c.Group}.String()
 	if c.Namespace != "" {
 		name += " in namespace " + c.Namespace
 	}

@@ -62,10 +62,14 @@ func (r *Retention) add(item string) error {
 	case err == nil && d < 0, named && (err != nil || name == ""):
 		return fmt.Errorf("%q is not a resource with an age, such as pods=72h", item)
 	case named:
-		resource, err := resourceCalled(name)
+		n, err := registry.ParseName(name)
 		if err != nil {
 			return err
 		}
+		if registry.SplitName(name).Group == "" {
+			n.Group = "" // "secrets" also covers custom resources of that name
+		}
+		resource := n.String()
 		if before, twice := r.Resources[resource]; twice && before != d {
 			return fmt.Errorf("%s has two ages, %v and %v", resource, before, d)
 		}
@@ -94,15 +98,13 @@ func (r *Retention) Of(resource string) time.Duration {
 	if !r.On() || resource == "" {
 		return 0
 	}
-	if d, ok := r.Resources[resource]; ok {
-		return d
-	}
 	// Only the definition of a custom resource knows its plural, so the list may have its kind instead.
 	plural, _, _ := strings.Cut(resource, ".")
-	singular := registry.Resource{Plural: plural}.Singular()
-	for _, name := range [...]string{singular + resource[len(plural):], plural, singular} {
-		if d, ok := r.Resources[name]; ok {
-			return d
+	for _, group := range [...]string{resource[len(plural):], ""} {
+		for _, word := range registry.Words(plural) {
+			if d, ok := r.Resources[word+group]; ok {
+				return d
+			}
 		}
 	}
 	return r.Age
@@ -118,12 +120,7 @@ func ResourceOf(key string) string {
 	return nameOf(k)
 }
 
-func nameOf(k registry.Key) string {
-	if k.Group == "" {
-		return k.Resource
-	}
-	return k.Resource + "." + k.Group
-}
+func nameOf(k registry.Key) string { return registry.Name{Word: k.Resource, Group: k.Group}.String() }
 
 // ResourceOfRange returns the resource of a key, or of the keys that begin with the key of a resource or namespace,
 // which ends with a slash. If the keys belong to several resources, it returns the name of none of them, or "".

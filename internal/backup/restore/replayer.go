@@ -11,6 +11,7 @@ import (
 	"io"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/jonboulle/clockwork"
@@ -21,6 +22,7 @@ import (
 	"keelson.io/keelson/etcdapi/authority"
 	"keelson.io/keelson/internal/backup/catalog"
 	"keelson.io/keelson/raftlog"
+	"keelson.io/keelson/registry"
 	"keelson.io/keelson/sqlstore"
 	"keelson.io/keelson/sqlstore/archive"
 	"keelson.io/keelson/sqlstore/archive/timeline"
@@ -130,10 +132,21 @@ func storeOptions(o Options) (sqlstore.Options, error) {
 	var err error
 	if o.History != nil {
 		options.History = *o.History
-	} else if options.History, err = past.ParseRetention(cmp.Or(o.Base.Flags["history-retention"], past.DefaultRetention)); err != nil {
+	} else if options.History, err = retentionOf(o.Base.Flags["history-retention"]); err != nil {
 		err = fmt.Errorf("the manifest of %s: history-retention: %w", o.Base.Name, err)
 	}
 	return options, err
+}
+
+// retentionOf returns the retention of a snapshot's cluster. Its release may have started with names that match
+// nothing, and these must not stop a restore.
+func retentionOf(flag string) (past.Retention, error) {
+	items := strings.Split(cmp.Or(flag, past.DefaultRetention), ",")
+	return past.ParseRetention(strings.Join(slices.DeleteFunc(items, func(item string) bool {
+		name, _, named := strings.Cut(item, "=")
+		_, err := registry.ParseName(name)
+		return named && err != nil
+	}), ","))
 }
 
 // minLeaseTTL returns the shortest lease that the cluster of a snapshot grants, in seconds.

@@ -4,7 +4,6 @@
 package manifest
 
 import (
-	"regexp"
 	"slices"
 	"strings"
 
@@ -28,18 +27,13 @@ var Definitions = builtinType(registry.Resource{Group: definitionsGroup, Plural:
 // Namespaces are the namespaces.
 var Namespaces = builtinType(registry.Resource{Plural: "namespaces"})
 
-// builtins are all built-in resources.
-var builtins = func() []Type {
-	all := []Type{Definitions, builtinType(registry.Resource{Group: "apiregistration.k8s.io", Plural: "apiservices"})}
-	for _, r := range registry.Resources() {
+// Builtins returns the built-in types, in the order of their plurals.
+func Builtins() (all []Type) {
+	for _, r := range registry.Builtins() {
 		all = append(all, builtinType(r))
 	}
-	slices.SortFunc(all, func(a, b Type) int { return strings.Compare(a.Plural, b.Plural) })
 	return all
-}()
-
-// Builtins returns the built-in types, in the order of their plurals.
-func Builtins() []Type { return slices.Clone(builtins) }
+}
 
 // categories are those of kube-apiserver's discovery, each in the order in which kubectl lists it.
 var categories = map[string][]string{
@@ -79,35 +73,23 @@ func (t Type) Unstable() bool { return slices.Contains(unstable, t.Plural) }
 // Find returns the built-in type that a user calls name: by its plural, singular or short name, in any case, and
 // with or without the group, such as "deploy", "Deployment" or "deployments.apps".
 func Find(name string) (Type, bool) {
-	for _, r := range builtins {
-		if r.Called(name) {
-			return r, true
-		}
+	if r, ok := registry.SplitName(name).Builtin(); ok {
+		return builtinType(r), true
 	}
 	return Type{}, false
 }
 
-// versioned finds the version in a name such as "deployments.v1.apps".
-var versioned = regexp.MustCompile(`^([^.]*)\.v[0-9]+((alpha|beta)[0-9]+)?(\.|$)`)
-
 // SplitName returns the resource and the group in a name such as "Deployments.v1.apps", in lower case.
 func SplitName(name string) (resource, group string) {
-	resource, group, _ = strings.Cut(versioned.ReplaceAllString(strings.ToLower(name), "$1$4"), ".")
-	return resource, group
+	n := registry.SplitName(name)
+	return n.Word, n.Group
 }
 
 // Spellings returns the names of the type, without the group.
 func (t Type) Spellings() []string { return append([]string{t.Plural}, t.names...) }
 
 // Called says whether a user can mean this type by name. As with kubectl, the beginning of the group is enough.
-func (t Type) Called(name string) bool {
-	name, group := SplitName(name)
-	whole := t.Group
-	if t.Resource == (registry.Resource{Plural: "events", Namespaced: true}) {
-		whole = "events.k8s.io" // its Events are stored as those of the core group
-	}
-	return name != "" && strings.HasPrefix(whole, group) && slices.Contains(t.Spellings(), name)
-}
+func (t Type) Called(name string) bool { return registry.SplitName(name).Calls(t.Resource, t.names) }
 
 // Defined returns the type that a definition defines.
 func Defined(definition *unstructured.Unstructured) Type {

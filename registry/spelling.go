@@ -1,0 +1,119 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package registry
+
+import (
+	"cmp"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+// Name is a resource as people type it for kubectl, in lower case and without its version.
+type Name struct {
+	// Word is a plural, a singular, a kind or a short name.
+	Word string
+	// Group is the API group, its beginning, or "".
+	Group string
+}
+
+var (
+	// apiVersion may stand between a resource and its group.
+	apiVersion = regexp.MustCompile(`^v[0-9]+((alpha|beta)[0-9]+)?(\.|$)`)
+	// possibleName has only what Kubernetes allows in a resource and its group.
+	possibleName = regexp.MustCompile(`^[a-z]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$`)
+)
+
+// SplitName takes RESOURCE[.VERSION][.GROUP] apart, such as "Deployment.v1.apps".
+func SplitName(text string) Name {
+	word, group, _ := strings.Cut(strings.ToLower(strings.TrimSpace(text)), ".")
+	return Name{word, strings.TrimSuffix(apiVersion.ReplaceAllString(group, ""), ".")}
+}
+
+// String returns the name as kubectl prints it.
+func (n Name) String() string {
+	if n.Group == "" {
+		return n.Word
+	}
+	return n.Word + "." + n.Group
+}
+
+// Calls says whether the name can mean a resource that has some names besides its plural. As with kubectl, the
+// beginning of the group is enough.
+func (n Name) Calls(r Resource, names []string) bool {
+	group := r.Group
+	if group == "" && r.Plural == "events" {
+		group = "events.k8s.io" // its Events are stored as those of the core group
+	}
+	return n.Word != "" && strings.HasPrefix(group, n.Group) && (n.Word == r.Plural || slices.Contains(names, n.Word))
+}
+
+// Builtin returns the built-in resource that the name means.
+func (n Name) Builtin() (Resource, bool) {
+	for _, r := range served {
+		if n.Calls(r, r.Names()) {
+			return r, true
+		}
+	}
+	return Resource{}, false
+}
+
+// ParseName reads a name without the definitions of custom resources. The result has the plural and the whole group of
+// a built-in resource, or else what was typed; Words tells which resources that means. A setting for a name that
+// matches nothing would fail in silence. So a name is an error if no resource can have it, or if it is nearly that of a
+// built-in resource.
+func ParseName(text string) (Name, error) {
+	n := SplitName(text)
+	if r, ok := n.Builtin(); ok {
+		return Name{r.Plural, r.Group}, nil
+	}
+	if !possibleName.MatchString(n.String()) || n.Word == "all" {
+		return Name{}, fmt.Errorf("write one resource, such as secrets or widgets.example.com: %q is not the name of one", text)
+	}
+	if i := slices.IndexFunc(served, n.misses); i >= 0 {
+		return Name{}, fmt.Errorf("write %s, or a custom resource with its whole API group: %q is not a built-in resource",
+			Name{served[i].Plural, served[i].Group}, text)
+	}
+	if n.Group != "" && !isCustomGroup(n.Group) {
+		return Name{}, fmt.Errorf("write the whole API group, as 'kubectl get crd' lists it: no custom resource can have %q", n.Group)
+	}
+	return n, nil
+}
+
+// Words returns the words that may mean a plural, the plural first. Only its definition knows the kind of a custom
+// resource, so these are guesses by the rules of English.
+func Words(plural string) [3]string {
+	stem := strings.TrimSuffix(plural, "es")
+	if strings.HasSuffix(plural, "ies") {
+		stem = strings.TrimSuffix(plural, "ies") + "y"
+	}
+	return [...]string{plural, strings.TrimSuffix(plural, "s"), stem}
+}
+
+// misses says whether the name is a failed attempt at that of a built-in resource.
+func (n Name) misses(r Resource) bool {
+	if n.Word != r.Plural && !slices.Contains(r.Names(), n.Word) {
+		return strings.HasPrefix(r.Group, n.Group) && (nearly(n.Word, r.Plural) || nearly(n.Word, r.Singular()))
+	}
+	// A group such as rbac.k8s.io or batch.k8s.io has only parts of the right one.
+	parts := strings.Split(cmp.Or(r.Group, "core")+".k8s.io", ".")
+	foreign := slices.ContainsFunc(strings.Split(n.Group, "."), func(part string) bool { return !slices.Contains(parts, part) })
+	return !foreign || !isCustomGroup(n.Group) || nearly(n.Group, r.Group)
+}
+
+func isCustomGroup(group string) bool {
+	return strings.Contains(group, ".") && group != "k8s.io" && group != "core.k8s.io"
+}
+
+// nearly says whether one slip of the fingers turns a into b: a letter more, less or different, or two letters swapped.
+func nearly(a, b string) bool {
+	for a != "" && b != "" && a[0] == b[0] {
+		a, b = a[1:], b[1:]
+	}
+	for a != "" && b != "" && a[len(a)-1] == b[len(b)-1] {
+		a, b = a[:len(a)-1], b[:len(b)-1]
+	}
+	return len(a) <= 1 && len(b) <= 1 || len(a) == 2 && len(b) == 2 && a[0] == b[1] && a[1] == b[0]
+}
