@@ -55,7 +55,7 @@ type clusterTest struct {
 
 // newClusterTest starts a cluster. The members have their data in directories below dataDir, or below a temporary
 // directory if it is empty.
-func newClusterTest(t *testing.T, random *rand.Rand, dataDir string, network *harness.Network) *clusterTest {
+func newClusterTest(t *testing.T, random *rand.Rand, dataDir string, network *harness.Network, args ...string) *clusterTest {
 	c := &clusterTest{
 		t: t, random: random, network: network, start: emptyRevision,
 		conns: make(map[*harness.Server]*grpc.ClientConn),
@@ -63,7 +63,7 @@ func newClusterTest(t *testing.T, random *rand.Rand, dataDir string, network *ha
 	// The members keep so few entries that a stopped member needs a snapshot.
 	c.members = harness.StartMembers(t, serverKind(t), *nodes, harness.Options{
 		DataDir: dataDir,
-		Args:    []string{"--snapshot-count=500", "--snapshot-catchup-entries=50"},
+		Args:    append([]string{"--snapshot-count=500", "--snapshot-catchup-entries=50"}, args...),
 	}, network)
 	for _, m := range c.members {
 		c.follow(m, emptyRevision)

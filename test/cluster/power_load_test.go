@@ -16,10 +16,18 @@ import (
 
 // TestPower simulates losses of power of a server under load. Sometimes a sync of the log fails first, and the server
 // restarts with the data in the kernel's cache. An etcd does not survive that. The checks are those of TestKill.
-func TestPower(t *testing.T) {
+func TestPower(t *testing.T) { withEachInterval(t, cutPower) }
+
+// withEachInterval runs a test with the default commit interval, and with the long one of the files for k3s.
+func withEachInterval(t *testing.T, test func(t *testing.T, args ...string)) {
+	t.Run("default interval", func(t *testing.T) { test(t) })
+	t.Run("long interval", func(t *testing.T) { test(t, "--backend-batch-interval=15s") })
+}
+
+func cutPower(t *testing.T, args ...string) {
 	random := newRandom(t, "-power-cuts %d", *powerCuts)
 	p := newPowerDisk(t, random, filepath.Join(t.TempDir(), "disk"), fastSync)
-	k := newKillTest(t, random, harness.Options{DataDir: filepath.Join(p.dir, "data")})
+	k := newKillTest(t, random, harness.Options{DataDir: filepath.Join(p.dir, "data"), Args: args})
 	failed := false // the last stop was caused by a failed sync
 	k.end = func() {
 		if failed = !failed && k.server.Kind() == harness.Keelson && random.IntN(4) == 0; !failed {
@@ -52,7 +60,9 @@ func TestPower(t *testing.T) {
 
 // TestPowerMembers simulates losses of power of members of a cluster. One member has a slow disk. The checks are those
 // of TestMembers.
-func TestPowerMembers(t *testing.T) {
+func TestPowerMembers(t *testing.T) { withEachInterval(t, cutPowerOfMembers) }
+
+func cutPowerOfMembers(t *testing.T, args ...string) {
 	random := newRandom(t, "-power-cuts %d -nodes %d", *powerCuts, *nodes)
 	root := t.TempDir()
 	disks := map[string]*powerDisk{}
@@ -63,7 +73,7 @@ func TestPowerMembers(t *testing.T) {
 		}
 		disks[name] = newPowerDisk(t, random, filepath.Join(root, name), delay)
 	}
-	c := newClusterTest(t, random, root, nil)
+	c := newClusterTest(t, random, root, nil, args...)
 	cuts := 0
 	cut := func(m *harness.Server) {
 		disks[m.Name()].kill(m)
