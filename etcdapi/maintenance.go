@@ -42,7 +42,8 @@ type maintenanceService struct {
 // Status describes this member. It works without a leader. The version is that of the etcd release that keelson is
 // compatible with. The sizes count whole values, because clients compare them with the quota.
 func (s *maintenanceService) Status(context.Context, *pb.StatusRequest) (*pb.StatusResponse, error) {
-	log, db := s.log.Status(), s.store.Stats().DB
+	log, stats := s.log.Status(), s.store.Stats()
+	size, inUse := stats.Sizes()
 	resp := &pb.StatusResponse{
 		Header:           s.self.pbHeader(s.store.Revision()),
 		Version:          version.Version,
@@ -50,8 +51,8 @@ func (s *maintenanceService) Status(context.Context, *pb.StatusRequest) (*pb.Sta
 		RaftIndex:        log.CommitIndex,
 		RaftAppliedIndex: log.AppliedIndex,
 		RaftTerm:         log.Term,
-		DbSize:           db.TotalBytes + db.SavedBytes,
-		DbSizeInUse:      db.TotalBytes + db.SavedBytes - db.FreeBytes,
+		DbSize:           size,
+		DbSizeInUse:      inUse,
 		DbSizeQuota:      s.opts.QuotaBackendBytes,
 		IsLearner:        log.Learner,
 	}

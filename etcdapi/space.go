@@ -45,11 +45,7 @@ func (a *assembly) newQuota() *quota.Quota {
 		Bytes: a.opts.QuotaBackendBytes, AsEtcd: a.opts.QuotaAsEtcd, Reserve: a.reserve,
 		Ledger: a.Ledger, Read: a.readStored,
 		// Values count whole, because kube-apiserver's memory and the way back to etcd depend on their size.
-		Used: func() int64 {
-			s := a.Store.Stats().DB
-			return s.TotalBytes + s.SavedBytes - s.FreeBytes - s.EmptyBytes + s.BacklogBytes
-		},
-		Flush:    a.Store.Flush,
+		Used:     func() int64 { return a.Store.Stats().UsedBytes },
 		MemberID: a.self.memberID,
 		Alarms: func() (members []uint64) {
 			for _, alarm := range a.Store.Alarms(pb.AlarmType_NOSPACE) {

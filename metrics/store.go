@@ -16,8 +16,7 @@ type StoreStats struct {
 	// CompactedVersions counts versions of keys that compactions have removed.
 	CompactedVersions int64
 
-	// DBBytes is the size that the database's file would have with whole values, DBInUseBytes the part of it that is
-	// not free pages.
+	// DBInUseBytes is the size of an empty database, and of all versions with whole values. DBBytes adds the free pages.
 	DBBytes, DBInUseBytes int64
 	// FileBytes is the size of the file, in which similar values share their bytes.
 	FileBytes int64
@@ -44,6 +43,12 @@ type StoreStats struct {
 	// CacheBytes is the memory of cached values. CacheHits and CacheMisses count reads of values from memory and from
 	// SQLite.
 	CacheBytes, CacheHits, CacheMisses int64
+	// BaseCacheBytes is the memory of cached bases.
+	BaseCacheBytes int64
+
+	// Scrubbed is the end of the last scrub in Unix seconds, or 0. Damaged: it has found damage.
+	Scrubbed int64
+	Damaged  bool
 
 	// WatchStreams and Watchers are open. SlowWatchers is the number of watchers that lag behind and read history.
 	WatchStreams, Watchers, SlowWatchers int64
@@ -111,6 +116,14 @@ var storeFigures = []figure[StoreStats]{
 		func(s StoreStats) int64 { return s.CacheHits }),
 	storeCounter("keelson_store_cache_misses_total", "Values read from SQLite.",
 		func(s StoreStats) int64 { return s.CacheMisses }),
+	storeGauge("keelson_store_base_cache_bytes", "Memory of cached bases, from which similar values store their difference.",
+		func(s StoreStats) int64 { return s.BaseCacheBytes }),
+	storeGauge("keelson_store_scrub_timestamp_seconds", "Unix time at which the last scrub since the start has read the whole database.",
+		func(s StoreStats) int64 { return s.Scrubbed }),
+	{
+		"keelson_store_damaged", "1 if the last scrub has found damage in the database, 0 otherwise.", prometheus.GaugeValue,
+		func(s StoreStats) float64 { return truth(s.Damaged) },
+	},
 	storeGauge("keelson_watch_backlog_bytes", "Bytes of events that wait to be sent.",
 		func(s StoreStats) int64 { return s.WatchBacklogBytes }),
 }

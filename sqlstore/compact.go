@@ -148,6 +148,7 @@ func (c *compactor) stop() {
 func (c *compactor) run(ctx context.Context, s *Store) {
 	defer close(c.done)
 	defer s.compactHashes.settle(math.MaxInt64)
+	known := new(hashedRows) // a restore numbers the rows anew, and starts another goroutine
 	for {
 		select {
 		case <-ctx.Done():
@@ -159,7 +160,7 @@ func (c *compactor) run(ctx context.Context, s *Store) {
 		c.target, c.ordered = -1, nil
 		c.mu.Unlock()
 		p := newPace(s.opts.DB.Clock, s.competing)
-		s.hashCompactions(ctx, ordered, p)
+		s.hashCompactions(ctx, ordered, known, p)
 		if rev < 0 || ctx.Err() != nil {
 			continue
 		}
@@ -232,6 +233,8 @@ const (
 type rowSet map[int64]uint64
 
 func (s rowSet) add(seq int64) { s[seq>>6] |= 1 << (seq & 63) }
+
+func (s rowSet) has(seq int64) bool { return s[seq>>6]&(1<<(seq&63)) != 0 }
 
 // appendWord appends the numbers of a word to seqs, in their order.
 func (s rowSet) appendWord(seqs []int64, word int64) []int64 {
@@ -384,7 +387,7 @@ func (s *Store) removeObsolete(ctx context.Context, step []obsolete) error {
 		}
 		if bytes > 0 { // a revision mark has no size
 			size := int64(e.Last().Size)
-			s.opts.Observe(registry.Change{Op: registry.OpCompact, Key: e.Key, OldSize: size, NewSize: size, History: -bytes})
+			s.report(registry.Change{Op: registry.OpCompact, Key: e.Key, OldSize: size, NewSize: size, History: -bytes})
 		}
 		s.stats.replaced.Add(int64(-o.versions))
 		if left := e.Without(o.versions); left != nil {

@@ -11,6 +11,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"keelson.io/keelson/sqlstore/mvcc"
 	"keelson.io/keelson/sqlstore/sqldb"
 )
 
@@ -98,24 +99,61 @@ func (s *Store) CompactHashes() []HashResult {
 	return newest
 }
 
+// hashedRows are the digests of the rows that earlier hashes have read, and that later ones may cover. They take 16
+// bytes for each key. Only the goroutine that compacts uses them.
+type hashedRows struct {
+	digests []digest // in the order of rows
+	last    int64    // the last row that was read
+}
+
 // hashCompactions hashes compactions before their rows are deleted. If it fails, members are compared at the next
 // compaction.
-func (s *Store) hashCompactions(ctx context.Context, ordered []compaction, p *pace) {
+func (s *Store) hashCompactions(ctx context.Context, ordered []compaction, known *hashedRows, p *pace) {
 	if len(ordered) == 0 {
 		return
 	}
 	last := ordered[len(ordered)-1].at
 	defer s.compactHashes.settle(last)
-	hashes, err := s.hashAll(ctx, ordered, p)
+	if s.scrubs.damaged.Load() { // the other members must see what is on the disk
+		*known = hashedRows{}
+	}
+	hashes, err := s.hashAll(ctx, ordered, known, p)
 	if err != nil {
+		*known = hashedRows{}
 		if ctx.Err() == nil {
 			s.log.Warn("no hash of a compaction", zap.Int64("compact-revision", last), zap.Error(err))
 		}
 		return
 	}
 	for _, h := range hashes {
-		s.compactHashes.add(h)
+		s.compactHashes.add(h.HashResult)
 	}
+}
+
+// compactHash is the hash of a compaction while it is computed.
+type compactHash struct {
+	HashResult
+	// live are the rows that count although they are not newer than the compaction before.
+	live rowSet
+}
+
+// add adds the next row, of a revision, if it counts.
+func (h *compactHash) add(d digest, revision int64) {
+	if revision <= h.HashRevision && (revision > h.CompactRevision || h.live.has(d.seq)) {
+		h.Hash = concatenate(h.Hash, d.sum, d.size)
+	}
+}
+
+// liveRows returns the rows of the keys that exist at a revision.
+func liveRows(w *mvcc.View, rev int64) rowSet {
+	rows := rowSet{}
+	w.Tree.Ascend("", "", func(_ string, e *mvcc.Entry) bool {
+		if m := e.Latest(rev); m != nil && !m.Tombstone() {
+			rows.add(m.Seq)
+		}
+		return true
+	})
+	return rows
 }
 
 // errHashed ends a scan after the last relevant row.
@@ -123,42 +161,52 @@ var errHashed = errors.New("all is hashed")
 
 // hashAll returns the hashes that etcd computes while it compacts. Each covers the writes up to a compaction, without
 // those that the compaction before has removed. Compactions are hashed together if they were ordered while another one
-// ran, or while this member caught up. Then the rows are read only once for all of them.
-func (s *Store) hashAll(ctx context.Context, ordered []compaction, p *pace) ([]HashResult, error) {
+// ran, or while this member caught up. It reads only the rows that are not known, and brings known up to date.
+func (s *Store) hashAll(ctx context.Context, ordered []compaction, known *hashedRows, p *pace) ([]compactHash, error) {
 	s.mu.Lock() // waits until the batch that ordered the compactions is with the writer
-	now := *s.view.Load()
+	view := s.view.Load()
 	s.mu.Unlock()
-	hashes := make([]*kvHash, len(ordered))
+	hashes := make([]compactHash, len(ordered))
 	for i, c := range ordered {
-		w := now
-		w.CompactRevision = c.after
-		hashes[i] = &kvHash{view: &w, rev: c.at, nothingKept: !anyAt(&w, c.at, liveOrDeleted)}
+		at := c.at
+		if !anyAt(view, at, liveOrDeleted) { // as in HashKV
+			at = c.after
+		}
+		h := compactHash{HashResult{Hash: NewRowHash().Sum(), CompactRevision: c.after, HashRevision: c.at}, liveRows(view, at)}
+		for _, d := range known.digests {
+			h.add(d, c.after) // no known row is newer
+		}
+		hashes[i] = h
+		if err := p.rest(ctx); err != nil {
+			return nil, err
+		}
+	}
+	newest := &hashes[len(hashes)-1]
+	known.digests = slices.DeleteFunc(known.digests, func(d digest) bool { return !newest.live.has(d.seq) })
+	if cap(known.digests) > 4*len(known.digests) {
+		known.digests = slices.Clone(known.digests)
+	}
+	db, rows := s.db.now(), new(digester)
+	if err := db.FlushToRead(ctx); err != nil {
+		return nil, err
 	}
 	// The rows are read page by page, which is safe because only this goroutine deletes rows. A long read transaction
 	// would keep the -wal file from being emptied.
-	err := s.db.use(ctx, func(db *sqldb.DB) error {
-		for _, h := range hashes {
-			h.RowHash = NewRowHash()
+	err := db.ScanSums(ctx, known.last+1, p.rest, func(r *sqldb.RowSum) error {
+		if r.Revision > newest.HashRevision {
+			return errHashed
 		}
-		if err := db.FlushToRead(ctx); err != nil {
-			return err
+		d := rows.of(r)
+		for i := range hashes {
+			hashes[i].add(d, r.Revision)
 		}
-		return db.ScanWith(ctx, 1, new(sqldb.Arena), func(r sqldb.Row) error {
-			if r.Revision > ordered[len(ordered)-1].at {
-				return errHashed
-			}
-			for _, h := range hashes {
-				h.add(r)
-			}
-			return p.rest(ctx)
-		})
+		if known.last = r.Seq; newest.live.has(r.Seq) {
+			known.digests = append(known.digests, d)
+		}
+		return nil
 	})
 	if err != nil && !errors.Is(err, errHashed) {
 		return nil, err
 	}
-	out := make([]HashResult, len(ordered))
-	for i, c := range ordered {
-		out[i] = HashResult{Hash: hashes[i].Sum(), CompactRevision: c.after, HashRevision: c.at}
-	}
-	return out, nil
+	return hashes, nil
 }

@@ -7,6 +7,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"go.uber.org/zap"
@@ -58,6 +59,8 @@ type Options struct {
 	// NoCompaction leaves the rows of compacted revisions in the database, and adds nothing to the history. It is for
 	// tools that read a store, whose answers must not depend on how far a compaction has come meanwhile.
 	NoCompaction bool
+	// ScrubInterval is the time between two reads of the whole database, which find damage. 0: none.
+	ScrubInterval time.Duration
 	// ReserveBytes stay free on the database's disk when a snapshot for a slow reader is moved to a file there.
 	ReserveBytes uint64
 	// History says which versions of objects are kept after compactions. The zero value keeps none.
@@ -111,6 +114,7 @@ func (o *Options) Validate() error {
 	check("stream queue bytes", o.StreamQueueBytes)
 	check("stream queue items", int64(o.StreamQueueItems))
 	check("watch backlog", o.WatchBacklogBytes)
+	check("scrub interval", int64(o.ScrubInterval))
 	check("pinned views", int64(o.PinnedViews))
 	check("compaction batch", int64(o.CompactionBatch))
 	return errors.Join(faults...)

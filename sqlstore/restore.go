@@ -68,7 +68,7 @@ func (s *Store) loadDB(ctx context.Context, db *sqldb.DB) (*loaded, error) {
 	}
 	clock := s.opts.DB.Clock
 	told, read := clock.Now(), 0
-	m := merger{observe: s.opts.Observe}
+	m := merger{observe: s.report}
 	err = db.Load(ctx, func(rows []sqldb.RowMeta) error {
 		read += len(rows)
 		if err := m.add(rows); err != nil {
@@ -194,7 +194,7 @@ func (s *Store) replaceDatabase(ctx context.Context, file string) error {
 
 // show loads a database that Restore has put in place, and publishes its state.
 func (s *Store) show(ctx context.Context, db *sqldb.DB) error {
-	s.opts.Observe(registry.Change{Op: registry.OpReset})
+	s.report(registry.Change{Op: registry.OpReset})
 	l, err := s.loadDB(ctx, db)
 	if err != nil {
 		return err
@@ -207,6 +207,7 @@ func (s *Store) show(ctx context.Context, db *sqldb.DB) error {
 	}
 	s.db.set(s.ctx, db)
 	s.compactHashes.clear()
+	s.scrubs.damaged.Store(false)
 	s.restores++
 	s.hub.Restored(s.rev, s.publish)
 	s.recoverAuthority()

@@ -4,6 +4,7 @@
 package sqlstore
 
 import (
+	"keelson.io/keelson/registry"
 	"keelson.io/keelson/sqlstore/mvcc"
 	"keelson.io/keelson/sqlstore/sqldb"
 	"keelson.io/keelson/sqlstore/watch"
@@ -20,6 +21,31 @@ type Stats struct {
 	CompactedRows          int64
 	Leases                 int
 	Watch                  watch.Stats
+	// UsedBytes is what the quota counts: all versions with their whole values, and the leases. It does not depend on
+	// how SQLite lays them out, so it is equal on all members, and never more than etcd or an older release counts.
+	UsedBytes int64
+	// Scrubbed is the end of the last scrub in Unix seconds, or 0. Damaged says that it has found damage.
+	Scrubbed int64
+	Damaged  bool
+}
+
+// leaseBytes is the least space of a lease in any store.
+const leaseBytes = 16
+
+// Sizes returns the sizes of etcd's API, which clients compare with the quota. They differ by what a defragmentation
+// would return.
+func (s *Stats) Sizes() (total, inUse int64) {
+	inUse = s.DB.EmptyBytes + s.UsedBytes
+	return inUse + s.DB.FreeBytes, inUse
+}
+
+// report counts a change of the keyspace, and passes it to Options.Observe.
+func (s *Store) report(c registry.Change) {
+	if c.Op == registry.OpReset {
+		s.stats.bytes.Store(0)
+	}
+	s.stats.bytes.Add(c.NewSize - c.OldSize + c.History)
+	s.opts.Observe(c)
 }
 
 // PlainBytes returns the memory of cached values and of replaced writes. It has no pointers, so it costs Go's garbage
@@ -37,6 +63,7 @@ func (s *Store) Stats() Stats {
 		Compacting: s.compactor.unfinished(),
 		CacheBytes: s.cache.Bytes(), CacheHits: s.stats.hits.Load(), CacheMisses: s.stats.misses.Load(),
 		CompactedRows: s.stats.compacted.Load(), Leases: leases,
-		Watch: s.hub.Stats(),
+		Watch: s.hub.Stats(), UsedBytes: s.stats.bytes.Load() + int64(leases)*leaseBytes,
+		Scrubbed: s.scrubs.ended.Load(), Damaged: s.scrubs.damaged.Load(),
 	}
 }

@@ -51,6 +51,7 @@ type Store struct {
 	compactor     compactor
 	past          *past.Store
 	shortage      shortage
+	scrubs        scrubs
 
 	compactHashes compactHashes
 
@@ -75,6 +76,7 @@ type Store struct {
 type counters struct {
 	hits, misses atomic.Int64 // values found in memory or not
 	compacted    atomic.Int64 // rows deleted by compactions
+	bytes        atomic.Int64 // of the writes in the index
 	replaced     atomic.Int64 // writes in the index whose key was written again
 }
 
@@ -121,6 +123,9 @@ func Open(ctx context.Context, opts Options) (*Store, error) {
 	s.log.Info("opened the store", zap.Int("keys", s.tree.Live()), zap.Int64("revision", s.rev),
 		zap.Int64("compact-revision", s.compactRev), zap.Duration("took", opts.DB.Clock.Now().Sub(start)))
 	s.compactor.start(s)
+	if opts.ScrubInterval > 0 {
+		go s.scrubRegularly(s.ctx)
+	}
 	return s, nil
 }
 
@@ -173,7 +178,7 @@ func (s *Store) observe(e watch.Event, replaced *mvcc.Version) {
 		c.OldSize = int64(replaced.Size)
 		c.History += c.OldSize
 	}
-	s.opts.Observe(c)
+	s.report(c)
 }
 
 // Close stops compaction, writes the backlog and closes the database. If ctx ends first, the backlog is dropped, as
@@ -297,5 +302,6 @@ func (w *writing) take(lastSeq int64) []mvcc.Write {
 func (s *Store) committed(lastSeq int64, took time.Duration) {
 	s.opts.Metrics.CommitDuration.Observe(took.Seconds())
 	s.writing.lastSeq.Store(lastSeq)
+	s.cache.SetStoreBytes(s.stats.bytes.Load())
 	s.cache.Add(s.writing.take(lastSeq))
 }

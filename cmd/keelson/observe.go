@@ -43,15 +43,16 @@ func (o *observed) storeStats() metrics.StoreStats {
 		return metrics.StoreStats{}
 	}
 	s := store.Stats()
-	whole := s.DB.TotalBytes + s.DB.SavedBytes
+	size, inUse := s.Sizes()
 	return metrics.StoreStats{
 		Keys: s.Keys, Revision: s.Revision, CompactRevision: s.CompactRevision, CompactedVersions: s.CompactedRows,
-		DBBytes: whole, DBInUseBytes: whole - s.DB.FreeBytes, FileBytes: s.DB.TotalBytes, WALBytes: s.DB.WALBytes,
+		DBBytes: size, DBInUseBytes: inUse, FileBytes: s.DB.TotalBytes, WALBytes: s.DB.WALBytes,
 		WALReaders: int64(s.DB.WALReaders), WriterFailing: s.DB.Err != nil,
 		BacklogBytes: s.DB.BacklogBytes, BacklogRows: int64(s.DB.BacklogRows), BacklogLimitBytes: s.DB.BacklogLimitBytes,
 		CommittedRows: s.DB.CommittedRows, Checkpoints: s.DB.Checkpoints, PendingDeletes: s.DB.PendingDeletes,
 		Compacting: s.Compacting, VacuumedPages: s.DB.VacuumedPages,
-		CacheBytes: s.CacheBytes, CacheHits: s.CacheHits, CacheMisses: s.CacheMisses,
+		CacheBytes: s.CacheBytes, CacheHits: s.CacheHits, CacheMisses: s.CacheMisses, BaseCacheBytes: s.DB.CachedBaseBytes,
+		Scrubbed: s.Scrubbed, Damaged: s.Damaged,
 		WatchStreams: s.Watch.Streams, Watchers: s.Watch.Watchers, SlowWatchers: s.Watch.Lagging,
 		Events: s.Watch.Events, PendingEvents: s.Watch.PendingEvents, WatchBacklogBytes: s.Watch.BacklogBytes,
 	}

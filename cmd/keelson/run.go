@@ -291,17 +291,22 @@ func authorityOptions(c *config, logger *zap.Logger) authority.Options {
 	}
 }
 
+// maxCommitInterval bounds --backend-batch-interval, of which etcd accepts any value. A longer one saves nothing.
+const maxCommitInterval = time.Hour
+
 func storeOptions(c *config, clock clockwork.Clock, logger *zap.Logger) sqlstore.Options {
 	electionTicks := c.ElectionMillis / c.HeartbeatMillis
 	minLease := time.Duration(3*electionTicks/2) * time.Duration(c.HeartbeatMillis) * time.Millisecond
 	db := c.Dir().StoreOptions(clock, logger)
-	db.BacklogBytes = c.parts.Rows
+	db.BacklogBytes, db.BaseBytes = c.parts.Rows, c.parts.Bases
+	db.CommitInterval = min(max(c.BackendBatchInterval, 0), maxCommitInterval)
 	return sqlstore.Options{
 		DB:         db,
 		Logger:     logger,
 		CacheBytes: c.parts.Values, WatchBacklogBytes: c.parts.Watches,
 		MinLeaseTTL:     int64((minLease + time.Second - 1) / time.Second),
 		CompactionBatch: c.CompactionBatchLimit,
+		ScrubInterval:   c.ScrubInterval,
 		ReserveBytes:    c.snapshotReserve(),
 		History:         c.History,
 	}

@@ -14,7 +14,7 @@ import (
 func TestDivide(t *testing.T) {
 	for _, budget := range []int64{64 << 20, 512 << 20, 4 << 30, 1 << 40} {
 		p := Divide(budget)
-		sum := p.Values + p.Reads + p.Watches + p.Rows + p.Entries
+		sum := p.Values + p.Bases + p.Reads + p.Watches + p.Rows + p.Entries
 		if sum > budget/3*2 {
 			t.Errorf("the parts of %d may take %d", budget, sum)
 		}

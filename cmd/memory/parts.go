@@ -6,6 +6,7 @@ package memory
 // Parts are the bounds of the parts of a member, in bytes.
 type Parts struct {
 	Values  int64 // that SQLite has, too, and that clients may read again
+	Bases   int64 // from which similar values store their difference
 	Reads   int64 // responses that clients have not received yet
 	Watches int64 // events that clients have not received yet
 	Rows    int64 // that SQLite has not written yet
@@ -18,6 +19,7 @@ type Parts struct {
 func Divide(budget int64) Parts {
 	return Parts{
 		Values:  min(budget/8, 64<<20),
+		Bases:   min(budget/64, 8<<20),
 		Reads:   min(budget/4, 1<<30),
 		Watches: min(budget/8, 256<<20),
 		Rows:    min(budget/16, 64<<20),

@@ -36,10 +36,9 @@ type Options struct {
 	// than revision, if the cluster has reached that. A Ledger needs it.
 	Read func(ctx context.Context, r *pb.TxnRequest, revision int64) (Stored, error)
 
-	// Used returns the bytes that rows take, in the database and on their way there. Free pages of the file don't
-	// count, nor does what an empty database takes: users can't free it.
+	// Used returns the bytes that the store takes. Only what users can free counts.
 	Used func() int64
-	// Flush returns when no earlier rows are on their way. Their space is only an estimate until then.
+	// Flush is for a Used that estimates the newest writes. It returns when Used is exact.
 	Flush func(ctx context.Context) error
 	// MemberID is this member's id.
 	MemberID uint64

@@ -4,6 +4,7 @@
 package mvcc
 
 import (
+	"slices"
 	"sync"
 	"unsafe"
 )
@@ -11,12 +12,16 @@ import (
 // recentPart is the part of a Cache that new values may take, as a divisor of its limit.
 const recentPart = 8
 
+// crowdedFactor is the size of a store, in limits of its Cache, above which a value that nobody has read is not kept.
+// Few reads would find their value among them.
+const crowdedFactor = 8
+
 // Cache bounds the bytes of the values in memory that SQLite has, too. Only live values that are read are worth much
 // memory, so a value must prove itself, as in S3-FIFO (Yang et al. 2023):
 //
 //   - A value enters the queue of recent values, where watchers that are slightly behind find it.
 //   - At the end of that queue it is evicted if its key was written again. Otherwise it is kept if it was read or if
-//     there is room, and evicted if not.
+//     there is room and the store is not far larger than the cache.
 //   - Kept values form a ring. When the ring's hand passes a value, it keeps the value if it was read since the last
 //     pass, and evicts it otherwise. A kept value is evicted at once when its key is written again.
 //
@@ -29,6 +34,7 @@ type Cache struct {
 	kept                   []*Version // the ring
 	hand                   int        // in kept
 	recentBytes, keptBytes int64
+	crowded                bool // see crowdedFactor
 }
 
 // The places of a version in a Cache. A positive place is the index in the ring, plus 1.
@@ -65,6 +71,21 @@ func (c *Cache) Add(writes []Write) {
 	}
 }
 
+// SetStoreBytes tells the cache the size of all values in the store.
+func (c *Cache) SetStoreBytes(bytes int64) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	was := c.crowded
+	if c.crowded = bytes/crowdedFactor > c.recentLimit+c.keptLimit; was || !c.crowded {
+		return
+	}
+	for _, v := range slices.Backward(c.kept) { // remove moves only the last one
+		if v.flags.Load()&everTouched == 0 {
+			c.remove(v)
+		}
+	}
+}
+
 // Fill gives a version the bytes of its KeyValue back, as read from SQLite, if another reader may need them.
 func (c *Cache) Fill(v *Version, data []byte) {
 	if v.flags.Load()&private != 0 {
@@ -94,7 +115,7 @@ func (c *Cache) add(v *Version) {
 // choose keeps or evicts a version that leaves the queue.
 func (c *Cache) choose(v *Version) {
 	flags := v.flags.And(^uint32(touched))
-	if flags&replaced != 0 || flags&touched == 0 && c.keptBytes+int64(v.Size) > c.keptLimit {
+	if flags&replaced != 0 || flags&touched == 0 && (c.crowded || c.keptBytes+int64(v.Size) > c.keptLimit) {
 		v.evict()
 		return
 	}
@@ -131,9 +152,11 @@ func (c *Cache) remove(v *Version) {
 	v.evict()
 }
 
-// HasRoom says whether a value can be added without the eviction of another one.
+// HasRoom says whether a value that nobody has read is kept, without the eviction of another one.
 func (c *Cache) HasRoom(v *Version) bool {
-	return c.Bytes()+int64(v.Size) <= c.keptLimit
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return !c.crowded && c.recentBytes+c.keptBytes+int64(v.Size) <= c.keptLimit
 }
 
 // Bytes returns the size of the cached values.

@@ -104,3 +104,29 @@ func TestCacheCounts(t *testing.T) {
 		t.Errorf("after Clear, the cache counts %d bytes, and %d values are in memory", c.Bytes(), cached(all))
 	}
 }
+
+// TestCrowdedCache checks that a store which is far larger than the cache spends memory only on values that are read.
+func TestCrowdedCache(t *testing.T) {
+	const limit = 80 * valueBytes
+	c, read, unread := NewCache(limit), []*Version{}, []*Version{}
+	for i := range 200 {
+		c.SetStoreBytes(int64(i) * crowdedFactor * limit / 65)
+		v := newValue()
+		if i%20 == 0 {
+			v.Touch()
+			read = append(read, v)
+		} else {
+			unread = append(unread, v)
+		}
+		c.Add([]Write{{Version: v}})
+		if i == 60 && cached(unread) != int64(len(unread)) {
+			t.Errorf("a small store keeps %d of %d values", cached(unread), len(unread))
+		}
+	}
+	if n := cached(read); n != int64(len(read)) {
+		t.Errorf("%d of %d values that were read are in memory", n, len(read))
+	}
+	if n := cached(unread); n > limit/recentPart/valueBytes {
+		t.Errorf("%d values are in memory that nobody has read", n)
+	}
+}

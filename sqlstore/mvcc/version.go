@@ -34,9 +34,10 @@ type Version struct {
 
 // The flags of a version.
 const (
-	touched  = 1 << iota // read since the cache last looked at it
-	replaced             // SQLite has a newer write of the key
-	private              // only one reader has the version
+	touched     = 1 << iota // read since the cache last looked at it
+	everTouched             // read at any time
+	replaced                // SQLite has a newer write of the key
+	private                 // only one reader has the version
 )
 
 // earlierVersion returns a version for a reader of an earlier write.
@@ -61,7 +62,7 @@ func (v *Version) Encoded() []byte {
 // Touch tells the cache that a client has read the value. Watchers, which get each value once, don't call it.
 func (v *Version) Touch() {
 	if v.flags.Load()&touched == 0 {
-		v.flags.Or(touched)
+		v.flags.Or(touched | everTouched)
 	}
 }
 

@@ -5,17 +5,25 @@ package sqldb
 
 import (
 	"context"
+	"fmt"
 	"runtime"
 	"slices"
 	"time"
 )
 
-// Slices of background work end after sliceTime. The time is checked once for this many rows or pages.
+// A slice of background work ends after sliceTime, or when it has written sliceBytes to the -wal file. SQLite's cache
+// may hold as much again. So a slice needs little space on a disk that is nearly full.
 const (
-	sliceTime         = 5 * time.Millisecond
-	sliceRows         = 1000
-	vacuumPagesPerRun = "16"
+	sliceTime  = 5 * time.Millisecond
+	sliceBytes = 1 << 20
+	sliceRows  = 1000
+	// vacuumBytes are returned in one transaction.
+	vacuumBytes = 512 << 10
 )
+
+// quietTime returns the time without a transaction of rows after which background work does not wait for the next one.
+// A long CommitInterval must not keep deleted Secrets in the file.
+func (db *DB) quietTime() time.Duration { return min(db.opts.CommitInterval, DefaultCommitInterval) }
 
 // # When rows are deleted
 //
@@ -95,9 +103,9 @@ func (db *DB) deleteDue(now time.Time) bool {
 }
 
 // deleteAt returns the time at which the next deletion stops waiting for new rows: when none have come for
-// CommitInterval or, if the deletions are in a hurry, deleteEvery after the last slice.
+// quietTime or, if the deletions are in a hurry, deleteEvery after the last slice.
 func (db *DB) deleteAt() time.Time {
-	at := db.lastRows.Add(db.opts.CommitInterval)
+	at := db.lastRows.Add(db.quietTime())
 	if soon := db.lastDelete.Add(deleteEvery); soon.Before(at) && db.opts.Hurry() {
 		return soon
 	}
@@ -108,7 +116,7 @@ func (db *DB) deleteAt() time.Time {
 func (db *DB) deleteSlice() error {
 	n := 0
 	err := db.transact(func() (err error) {
-		n, err = db.deleteSome(sliceRows, sliceTime)
+		n, err = db.deleteSome(sliceRows, sliceTime, sliceBytes)
 		return err
 	})
 	db.lastDelete = db.opts.Clock.Now()
@@ -119,9 +127,9 @@ func (db *DB) deleteSlice() error {
 	return nil
 }
 
-// deleteSome deletes up to limit rows of the oldest deletion within the open transaction, for about the given time, and
-// returns their number.
-func (db *DB) deleteSome(limit int, bound time.Duration) (n int, err error) {
+// deleteSome deletes up to limit rows of the oldest deletion within the open transaction, for about the given time and
+// bytes of changed pages, and returns their number.
+func (db *DB) deleteSome(limit int, bound time.Duration, bytes int64) (n int, err error) {
 	db.mu.Lock()
 	if len(db.deletes) == 0 {
 		db.mu.Unlock()
@@ -130,8 +138,8 @@ func (db *DB) deleteSome(limit int, bound time.Duration) (n int, err error) {
 	seqs, uses := db.deletes[0].seqs, db.deletes[0].uses
 	db.mu.Unlock()
 	db.sweepFree()
-	start := db.opts.Clock.Now()
-	for looked := 0; n < len(seqs) && n < limit; {
+	start, written := db.opts.Clock.Now(), db.w.PagesWritten()
+	for looked := 0; n < len(seqs) && n < limit && int64(db.w.PagesWritten()-written)*db.pageSize < bytes; {
 		if n >= looked+rowsPerTurn {
 			runtime.Gosched()
 			if looked = n; db.opts.Clock.Now().Sub(start) > bound {
@@ -163,6 +171,7 @@ func (db *DB) deleted(n int) {
 	db.stats.PendingDeletes -= int64(n)
 	d := db.deletes[0]
 	if d.uses == nil {
+		db.noteThinned()
 		db.stats.DeletedRows += int64(n)
 	}
 	if d.seqs = d.seqs[n:]; len(d.seqs) == 0 {
@@ -249,7 +258,7 @@ func (db *DB) vacuumSlice() error {
 	for db.freePages > 0 && !stuck && db.opts.Clock.Now().Sub(start) < sliceTime {
 		was := db.freePages
 		err := db.transact(func() error {
-			return db.w.Exec("PRAGMA incremental_vacuum(" + vacuumPagesPerRun + ")")
+			return db.w.Exec(fmt.Sprintf("PRAGMA incremental_vacuum(%d)", vacuumBytes/db.pageSize))
 		})
 		if err != nil {
 			return checked(db.opts.Path, "vacuum", err)

@@ -34,7 +34,7 @@ import (
 //  5. clears the undo file and syncs it.
 //
 // The kernel is never asked to write the pages of the -wal file. They are usually gone before it would write them on
-// its own.
+// its own. With a long CommitInterval they stay longer, but are few.
 //
 // Why it is safe. Let S0 be the state in the database file before step 1, and S1 the state after the checkpoint.
 //

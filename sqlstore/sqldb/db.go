@@ -7,6 +7,7 @@ import (
 	"context"
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"keelson.io/keelson/sqlstore/sqldb/sqlite"
@@ -54,6 +55,7 @@ type DB struct {
 	waiters      []waiter
 	requests     []*request
 	deletes      []*deletion
+	thinning     thinning
 	vacuumed     chan struct{} // closed when all free pages are returned; nil without a vacuum
 
 	hurried  bool  // see StopWaiting
@@ -80,16 +82,18 @@ type waiter struct {
 
 // request is a job for the writer to run on its connection.
 type request struct {
-	run  func() error
-	done chan error // capacity 1
+	run   func() error
+	reads bool       // it writes nothing, so its result says nothing of the writer
+	done  chan error // capacity 1
 }
 
 func newDB(o Options, r recovered, w *sqlite.Conn) *DB {
+	o.cachedBases = new(atomic.Int64)
 	db := &DB{
 		opts:      o,
 		recovered: r,
 		w:         w,
-		sharer:    newSharer(w),
+		sharer:    newSharer(w, o),
 		readers:   newReaderPool(o, o.ReadConns),
 		views:     newReaderPool(o, viewConns),
 		copies:    newCopies(o.Copies),
@@ -207,8 +211,10 @@ func (db *DB) nextRequest() *request {
 }
 
 // do has the writer run a job between transactions and returns its error.
-func (db *DB) do(ctx context.Context, run func() error) error {
-	r := &request{run: run, done: make(chan error, 1)}
+func (db *DB) do(ctx context.Context, run func() error) error { return db.ask(ctx, &request{run: run}) }
+
+func (db *DB) ask(ctx context.Context, r *request) error {
+	r.done = make(chan error, 1)
 	db.mu.Lock()
 	if err := db.ended(); err != nil {
 		db.mu.Unlock()
@@ -226,6 +232,7 @@ func (db *DB) Stats() Stats {
 	defer db.mu.Unlock()
 	s := db.stats
 	s.BacklogBytes, s.BacklogRows, s.BacklogLimitBytes = db.backlogBytes, db.backlogRows, db.opts.BacklogBytes
+	s.CachedBaseBytes = db.opts.cachedBases.Load()
 	s.WALKept = db.walIsKept(s.WALBytes)
 	if db.fatal != nil {
 		s.Err = db.fatal

@@ -16,13 +16,15 @@
 //	   take it back.
 //	7  The backlog is bounded by Options.BacklogBytes, connections by ReadConns,
 //	   transactions by TxRows and TxBytes, SQLite's caches by CacheBytes, cached
-//	   bases and families by constants, open copies by Copies, and the -wal file
-//	   by CheckpointBytes unless a reader or copy holds it. A copy holds at most
-//	   256 MiB, or the database's size if that is more. Stats shows the sizes.
+//	   bases by BaseBytes, families by a constant, open copies by Copies, and the
+//	   -wal file by CheckpointBytes unless a reader or copy holds it. A copy holds at
+//	   most 256 MiB, or the database's size if that is more. Stats shows the sizes.
 //	8  A file that is not a keelson database, is newer, or is damaged is refused
 //	   before anything is written to it.
 //
 // A value may be stored as its difference from a base: see share.go and trim.go. All readers return whole values.
+//
+// Damage in a row that nobody reads is found by Scrub: see scrub.go.
 //
 // A deleted row leaves no bytes in a Copy, and soon none in the files: see erase.go.
 //

@@ -34,8 +34,8 @@ import (
 // erases all pages, and not only the free ones. So does the next sweep if the disk had no space for the second step.
 
 const (
-	// sweptPages is the most pages that one slice of a sweep reads.
-	sweptPages = 256
+	// sweptBytes is the most that one slice of a sweep reads.
+	sweptBytes = 8 << 20
 	// eraseTime is how long a call of Erase holds, and how long Close goes on with a sweep.
 	eraseTime = 2 * time.Second
 	// sweepPause is the time after which a sweep that has failed goes on. The store works without it.
@@ -142,7 +142,8 @@ func (db *DB) sweepDue(now time.Time) bool {
 		return false
 	}
 	s, asked := db.Stats(), db.erasure.asked.Load()
-	idle := now.Sub(db.lastRows) >= db.opts.CommitInterval && s.BacklogRows == 0
+	// Rows that wait for a long CommitInterval are no sign of a busy member.
+	idle := now.Sub(db.lastRows) >= db.quietTime() && (s.BacklogRows == 0 || db.opts.CommitInterval > db.quietTime())
 	return s.PendingDeletes == 0 && !s.Vacuuming && now.Sub(*asked) < eraseTime && (idle || asked != db.erasure.served)
 }
 
@@ -192,7 +193,7 @@ func (s sweep) slice(c *sqlite.Conn, more func() bool) (left sweep, err error) {
 		return s, err
 	}
 	n := min(s.free, e.count)
-	for read := 0; n > 0 && read < sweptPages; n-- {
+	for read := 0; n > 0 && read < sweptBytes/e.size; n-- {
 		role, _, err := e.role(n)
 		if err != nil {
 			return s, err

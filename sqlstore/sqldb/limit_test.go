@@ -54,7 +54,7 @@ func walSizeAfter(tb testing.TB, db *DB, b *Batch) int64 {
 	must(tb, err)
 	o := Options{Path: path, Clock: db.opts.Clock}
 	o.SetDefaults()
-	sharer := newSharer(c)
+	sharer := newSharer(c, o)
 	sharer.families = families{maps.Clone(db.sharer.families.young), maps.Clone(db.sharer.families.old)}
 	trial := &DB{opts: o, w: c, sharer: sharer, copies: newCopies(1), recovered: recovered{guard: &guard{path: path + "-shm"}}}
 	must(tb, trial.transact(func() error { return trial.apply([]*queued{{batch: b}}) }))

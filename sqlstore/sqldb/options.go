@@ -7,6 +7,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"sync/atomic"
 	"time"
 
 	"github.com/jonboulle/clockwork"
@@ -15,7 +16,7 @@ import (
 
 // Defaults and limits of Options.
 const (
-	DefaultPageSize        = 32768 // see "Shared values" in sqlstore/DESIGN.md
+	DefaultPageSize        = 8192 // see "Pages" in sqlstore/DESIGN.md
 	DefaultBacklogBytes    = 64 << 20
 	DefaultTxRows          = 8192
 	DefaultTxBytes         = 4 << 20
@@ -24,11 +25,15 @@ const (
 	DefaultCheckpointBytes = 8 << 20
 	DefaultCheckpointEvery = 20 * time.Second
 	DefaultCacheBytes      = 1 << 20
+	DefaultBaseBytes       = 8 << 20
 	DefaultVacuumMinBytes  = 8 << 20
 	DefaultVacuumPercent   = 20
 	DefaultSpareTime       = 10 * time.Minute // kube-apiserver compacts every five minutes
 	DefaultCopies          = 5                // two members, two clients, and the schedule
 )
+
+// commitsInCheckpoint is the least number of commit intervals between two checkpoints, by default.
+const commitsInCheckpoint = 8
 
 // copyWALBytes is by how much the -wal file may grow during a copy, if the database is not larger. Without it a slow
 // receiver could make the file grow without limit.
@@ -63,12 +68,14 @@ type Options struct {
 	Copies int
 	// CheckpointBytes is the size of the -wal file over which the writer
 	// copies it into the database file, and CheckpointEvery the longest time until
-	// it does. The time should be below what the kernel waits before it writes on
-	// its own, which is 30 seconds on Linux: see checkpoint.go.
+	// it does. The default time is below the 30 seconds after which Linux writes the -wal file on its own: see
+	// checkpoint.go. With a long CommitInterval that file gets few pages, and the time is eight such intervals.
 	CheckpointBytes int64
 	CheckpointEvery time.Duration
 	// CacheBytes bounds SQLite's page cache, for each connection.
 	CacheBytes int64
+	// BaseBytes bounds the bases that the writer and the readers keep in memory, together.
+	BaseBytes int64
 	// VacuumMinBytes, VacuumPercent and SpareTime: pages are returned to the file system, in slices, if they have been
 	// free for SpareTime and exceed both VacuumMinBytes and VacuumPercent of the file. Others are kept for new rows.
 	VacuumMinBytes int64
@@ -106,6 +113,8 @@ type Options struct {
 	afterStep func(step)
 	// copyWALBytes can be changed by tests.
 	copyWALBytes int64
+	// cachedBases counts the bytes of BaseBytes that are in use.
+	cachedBases *atomic.Int64
 	// copied: the database must be checked completely, see place.go.
 	copied bool
 }
@@ -121,8 +130,9 @@ func (o *Options) SetDefaults() {
 	o.Copies = cmp.Or(o.Copies, DefaultCopies)
 	o.copyWALBytes = cmp.Or(o.copyWALBytes, copyWALBytes)
 	o.CheckpointBytes = cmp.Or(o.CheckpointBytes, DefaultCheckpointBytes)
-	o.CheckpointEvery = cmp.Or(o.CheckpointEvery, DefaultCheckpointEvery)
+	o.CheckpointEvery = cmp.Or(o.CheckpointEvery, max(DefaultCheckpointEvery, commitsInCheckpoint*o.CommitInterval))
 	o.CacheBytes = cmp.Or(o.CacheBytes, DefaultCacheBytes)
+	o.BaseBytes = cmp.Or(o.BaseBytes, DefaultBaseBytes)
 	o.VacuumMinBytes = cmp.Or(o.VacuumMinBytes, DefaultVacuumMinBytes)
 	o.VacuumPercent = cmp.Or(o.VacuumPercent, DefaultVacuumPercent)
 	o.SpareTime = cmp.Or(o.SpareTime, DefaultSpareTime)
@@ -173,6 +183,7 @@ func (o *Options) Validate() error {
 	fault(o.CheckpointBytes < 0, "options: negative checkpoint bound %d", o.CheckpointBytes)
 	fault(o.CheckpointEvery < 0, "options: negative checkpoint interval %v", o.CheckpointEvery)
 	fault(o.CacheBytes < 0, "options: negative cache bound %d", o.CacheBytes)
+	fault(o.BaseBytes < 0, "options: negative bound %d of cached bases", o.BaseBytes)
 	fault(o.VacuumMinBytes < 0, "options: negative vacuum bound %d", o.VacuumMinBytes)
 	fault(o.VacuumPercent < 0 || o.VacuumPercent > 100, "options: vacuum share %d%% is not from 0 to 100", o.VacuumPercent)
 	fault(o.SpareTime < 0, "options: negative time %v before free pages are returned", o.SpareTime)

@@ -4,7 +4,6 @@
 package sqldb
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
 	"hash/crc32"
@@ -49,8 +48,9 @@ func layoutOf(c *sqlite.Conn) (layout, error) {
 // errBadValue says that a row and its base do not give the value that was written.
 var errBadValue = errors.New("a value does not have its checksum")
 
-// readerBaseBytes bounds the bases that a reader keeps. A base that is not among them costs as much as a whole row.
-const readerBaseBytes = 2 << 20
+// copyBaseBytes bounds the bases that a copy or a view keeps while it is open. A base that is not among them costs as
+// much as a whole row.
+const copyBaseBytes = 2 << 20
 
 // reader is a connection that gives rows with their whole values.
 //
@@ -63,15 +63,20 @@ type reader struct {
 }
 
 func newReader(c *sqlite.Conn) *reader {
-	return &reader{Conn: c, bases: baseCache[[]byte]{limit: readerBaseBytes}}
+	return &reader{Conn: c, bases: baseCache[[]byte]{limit: copyBaseBytes}}
+}
+
+// leadOf makes a Row without value and time of leadColumns, which the value follows. Its key is valid as long as c.
+func leadOf(c *sqlite.Row) Row {
+	return Row{
+		Seq: c.Int(0), Revision: c.Int(1), Sub: c.Int(2), Key: c.Bytes(3),
+		CreateRevision: c.Int(4), Version: c.Int(5), Lease: c.Int(6), Tombstone: c.Null(colValue),
+	}
 }
 
 // rowOf makes a Row of rowsFrom. Its bytes are valid as long as c.
 func (rd *reader) rowOf(c *sqlite.Row) (Row, error) {
-	r := Row{
-		Seq: c.Int(0), Revision: c.Int(1), Sub: c.Int(2), Key: c.Bytes(3),
-		CreateRevision: c.Int(4), Version: c.Int(5), Lease: c.Int(6), Tombstone: c.Null(colValue),
-	}
+	r := leadOf(c)
 	if !r.Tombstone {
 		r.Value = notNil(c.Bytes(colValue))
 	}
@@ -89,10 +94,10 @@ func (rd *reader) rowOf(c *sqlite.Row) (Row, error) {
 	base, ok := rd.bases.get(id)
 	if !ok {
 		var err error
-		if base, err = readBase(rd.Conn, id); err != nil {
+		if base, err = readBase(rd.Conn, id, rd.bases.reuse()); err != nil {
 			return Row{}, err
 		}
-		rd.bases.put(id, base, len(base))
+		rd.bases.put(id, base, cap(base))
 	}
 	value, err := d.Append(rd.value[:0], base, int(size))
 	if rd.value = value; err != nil || checksumOf(value) != checksum {
@@ -106,11 +111,14 @@ func (rd *reader) rowOf(c *sqlite.Row) (Row, error) {
 // checksumOf returns the CRC-32C of a value, with a sign, so that SQLite stores it in four bytes.
 func checksumOf(value []byte) int64 { return int64(int32(crc32.Checksum(value, castagnoli))) }
 
-// readBase returns a copy of a base, or nil if no base has this id.
-func readBase(c *sqlite.Conn, id int64) (base []byte, err error) {
-	err = c.Each("SELECT bytes FROM base WHERE id = ?", func(r *sqlite.Row) error {
-		base = bytes.Clone(r.Bytes(0))
+const selectBase = "SELECT bytes FROM base WHERE id = ?"
+
+// readBase returns a copy of a base, in the memory of buf if that has room. It is empty if no base has this id.
+func readBase(c *sqlite.Conn, id int64, buf []byte) ([]byte, error) {
+	buf = buf[:0]
+	err := c.Each(selectBase, func(r *sqlite.Row) error {
+		buf = append(buf, r.Bytes(0)...)
 		return nil
 	}, id)
-	return base, err
+	return buf, err
 }

@@ -51,7 +51,8 @@ func (p *readerPool) get(ctx context.Context) (*reader, error) {
 		p.slots <- nil
 		return nil, checked(p.opts.Path, "open a reading connection", err)
 	}
-	return newReader(conn), nil
+	share := p.opts.BaseBytes / 2 / int64(p.opts.ReadConns) // the writer has the other half
+	return &reader{Conn: conn, bases: baseCache[[]byte]{limit: int(share), total: p.opts.cachedBases}}, nil
 }
 
 // put takes a connection back.
@@ -71,6 +72,7 @@ func (p *readerPool) lend(ctx context.Context, fn func(c *reader) error) error {
 	defer func() { p.put(c) }()
 	if err = fn(c); mayPass(err) {
 		c.Close()
+		c.bases.clear()
 		c = nil
 	}
 	return err

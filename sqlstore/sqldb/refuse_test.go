@@ -112,7 +112,7 @@ func TestDamageWhileOpen(t *testing.T) {
 	_, err := db.Persist(t.Context())
 	must(t, err)
 	must(t, db.do(t.Context(), func() error {
-		_, err := db.file.WriteAt(bytes.Repeat([]byte{0xff}, 10*DefaultPageSize), 25*DefaultPageSize)
+		_, err := db.file.WriteAt(bytes.Repeat([]byte{0xff}, 320<<10), 800<<10)
 		return err
 	}))
 	var seqs []int64
@@ -120,7 +120,7 @@ func TestDamageWhileOpen(t *testing.T) {
 		seqs = append(seqs, seq)
 	}
 	if err := db.Read(t.Context(), seqs, func(int, Row) error { return nil }); !errors.Is(err, ErrCorrupt) {
-		t.Errorf("read: %v, want %v", err, ErrCorrupt)
+		t.Fatalf("read: %v, want %v", err, ErrCorrupt)
 	}
 	deleted := make(chan error, 1)
 	go func() { deleted <- db.Delete(t.Context(), seqs) }()

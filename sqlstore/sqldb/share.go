@@ -5,6 +5,7 @@ package sqldb
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 
 	"keelson.io/keelson/sqlstore/sqldb/internal/delta"
@@ -33,8 +34,6 @@ const (
 	restingLooks = 32
 	// followers is the number of keys that may leave a family after one for which that has paid off.
 	followers = 8
-	// writerBaseBytes bounds the bases that the writer keeps with their indexes.
-	writerBaseBytes = 4 << 20
 )
 
 // shareable says whether a row may have a base, or become one. No byte of a Secret may be anywhere but in its own row.
@@ -48,12 +47,14 @@ type sharer struct {
 	rows     *reader // on the writer's connection
 	bases    baseCache[*delta.Base]
 	families families
-	// delta is that of the last row that got a base. trial is for comparisons.
+	// delta is that of the last row that got a base. trial and last are for comparisons.
 	delta, trial delta.Delta
+	last         delta.Base
 }
 
-func newSharer(w *sqlite.Conn) *sharer {
-	return &sharer{rows: &reader{Conn: w}, bases: baseCache[*delta.Base]{limit: writerBaseBytes}}
+// newSharer returns a sharer that keeps bases, with their indexes, in half of Options.BaseBytes.
+func newSharer(w *sqlite.Conn, o Options) *sharer {
+	return &sharer{rows: &reader{Conn: w}, bases: baseCache[*delta.Base]{limit: int(o.BaseBytes / 2), total: o.cachedBases}}
 }
 
 // share returns the id of the base for a row that is about to be inserted, and leaves the difference in s.delta. It
@@ -100,11 +101,12 @@ func (s *sharer) base(id int64) (*delta.Base, error) {
 	if base, ok := s.bases.get(id); ok || id == 0 {
 		return base, nil
 	}
-	value, err := readBase(s.rows.Conn, id)
-	if err != nil || value == nil {
+	base := cmp.Or(s.bases.reuse(), new(delta.Base))
+	value, err := readBase(s.rows.Conn, id, base.Bytes())
+	if err != nil || len(value) == 0 {
 		return nil, err
 	}
-	base := delta.NewBase(value)
+	base.Reset(value)
 	s.bases.put(id, base, base.Size())
 	return base, nil
 }
@@ -113,8 +115,12 @@ func (s *sharer) base(id int64) (*delta.Base, error) {
 func (s *sharer) isCloser(seq int64, value []byte, limit int) (closer bool, err error) {
 	err = s.rows.Each(selectRow, func(c *sqlite.Row) error {
 		r, err := s.rows.rowOf(c)
-		closer = err == nil && s.trial.Diff(delta.NewBase(r.Value), value, limit)
-		return err
+		if err != nil {
+			return err
+		}
+		s.last.Reset(r.Value)
+		closer = s.trial.Diff(&s.last, value, limit)
+		return nil
 	}, seq)
 	if errors.Is(err, errBadValue) {
 		return false, nil // no reason to refuse writes; whoever needs that row reports the damage

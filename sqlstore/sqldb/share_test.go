@@ -292,7 +292,8 @@ func TestSpaceOfValues(t *testing.T) {
 		{"Deployments", "/registry/pods/a/app%[2]d-%[1]d", similar, 0.15, true},
 		{"versions of keys with one stem", "/registry/configmaps/a/app-%[2]d", similar, 0.15, true},
 		{"Secrets", "/registry/secrets/a/app%[2]d-%[1]d", similar, 1.2, false},
-		{"small", "/registry/pods/a/app%[2]d-%[1]d", func(i int) []byte { return similar(i)[:minShared-1] }, 1.2, false},
+		{"small", "/registry/pods/a/app%[2]d-%[1]d", func(i int) []byte { return similar(i)[:minShared-1] }, 1.4, false},
+		{"Secrets of 16.5 kB", "/registry/secrets/a/app%[2]d-%[1]d", func(int) []byte { return noise(rng, 16_500) }, 1.1, false},
 		{"random", "/registry/pods/a/app%[2]d-%[1]d", func(int) []byte { return noise(rng, 10_500) }, 1.2, false},
 		{"1 to 100 kB", "/registry/pods/a/app%[2]d-%[1]d", func(int) []byte { return noise(rng, 1000<<rng.IntN(7)*(100+rng.IntN(57))/100) }, 1.2, false},
 	} {

@@ -41,17 +41,22 @@ var unsummed = []string{settingContentSum, settingForeignWrite}
 // The table of rows, and its name before version 4 of the schema.
 const tableStored, tableHistory = "stored", "history"
 
+const tableBase = "base"
+
 // settingSavedBytes is contentSum.saved.
 const settingSavedBytes = "saved_bytes"
 
 // summed are keelson's tables. Other programs may have added tables to the file.
-var summed = []string{tableStored, tableHistory, "base", "lease", "alarm", "member", "setting", "auth_user", "auth_user_role", "auth_role", "auth_permission"}
+var summed = []string{tableStored, tableHistory, tableBase, "lease", "alarm", "member", "setting", "auth_user", "auth_user_role", "auth_role", "auth_permission"}
 
 // contentSum is the sum of a database's content, for the transaction that is open.
 type contentSum struct {
 	applied, total uint64
 	// saved is the bytes of all whole values, less those of their differences and bases. noted is the setting.
 	saved, noted int64
+
+	thinned []int64 // the bases of deleted rows, see trim.go
+	scrub   scrub
 
 	unknown bool   // a row that was changed or deleted could not be read
 	erased  bool   // see erasedMark
@@ -72,20 +77,29 @@ func (s *contentSum) String() string {
 
 // count adds a row. The columns are nil, int64, string or []byte each.
 func (s *contentSum) count(table string, cols []any) {
-	s.total += s.of(table, cols)
+	sum := s.of(table, cols)
+	s.total += sum
 	s.saved += savedBy(table, cols)
+	s.scrub.follow(table, cols, sum)
 }
 
 // discount takes a row away.
 func (s *contentSum) discount(table string, cols []any) {
-	s.total -= s.of(table, cols)
+	sum := s.of(table, cols)
+	s.total -= sum
 	s.saved -= savedBy(table, cols)
+	s.scrub.follow(table, cols, -sum)
+	if table == tableStored {
+		if base, shared := cols[colBase].(int64); shared {
+			s.thinned = append(s.thinned, base)
+		}
+	}
 }
 
 // savedBy returns the bytes that a row saves. Those of a base are negative.
 func savedBy(table string, cols []any) int64 {
 	switch table {
-	case "base":
+	case tableBase:
 		bytes, _ := cols[1].([]byte)
 		return -int64(len(bytes))
 	case tableStored:
@@ -157,12 +171,15 @@ func (s *contentSum) changed(ch *sqlite.Change, column func(i int) (any, error))
 }
 
 // add adds a row that has all columns of its table.
-func (s *contentSum) add(table string, r *sqlite.Row) {
+func (s *contentSum) add(table string, r *sqlite.Row) { s.count(table, s.columns(r)) }
+
+// columns returns the columns of a row, until the next call.
+func (s *contentSum) columns(r *sqlite.Row) []any {
 	s.cols = s.cols[:0]
 	for i := range r.Columns() {
 		s.cols = append(s.cols, r.Any(i))
 	}
-	s.count(table, s.cols)
+	return s.cols
 }
 
 // read computes the sum of all rows that c sees.
@@ -178,7 +195,7 @@ func (s *contentSum) addTables(ctx context.Context, c *sqlite.Conn, names []stri
 		return err
 	}
 	if version < 4 { // such tables are another program's
-		names = slices.DeleteFunc(slices.Clone(names), func(name string) bool { return name == tableStored || name == "base" })
+		names = slices.DeleteFunc(slices.Clone(names), func(name string) bool { return name == tableStored || name == tableBase })
 	}
 	var tables []string
 	err = c.Each("SELECT name FROM sqlite_schema WHERE type = 'table'", func(r *sqlite.Row) error {

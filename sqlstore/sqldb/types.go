@@ -38,7 +38,7 @@ func (r Row) Clone() Row {
 	return r
 }
 
-// Arena is memory for rows that are needed for a short time. A compaction reads every value of the store, and would
+// Arena is memory for rows that are needed for a short time. A compaction reads every value that it removes, and would
 // otherwise leave as much garbage. The zero value is ready.
 type Arena struct{ bytes []byte }
 
@@ -276,6 +276,8 @@ type Stats struct {
 	TotalBytes, FreeBytes, WALBytes int64
 	// SavedBytes is how much larger the database would be if all rows had their whole values.
 	SavedBytes int64
+	// CachedBaseBytes is the part of Options.BaseBytes that is in use.
+	CachedBaseBytes int64
 	// WALKept says that the -wal file has an unusual size, because somebody reads an old state or copies the files.
 	WALKept bool
 	// EmptyBytes is the part of TotalBytes that a database without any rows has too.

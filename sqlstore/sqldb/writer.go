@@ -118,7 +118,11 @@ func (db *DB) turn(now time.Time) bool {
 		busy = true
 	}
 	if r := db.nextRequest(); r != nil {
-		r.done <- db.attempt(&db.checkpoints.retry, r.run)
+		if r.reads {
+			r.done <- r.run()
+		} else {
+			r.done <- db.attempt(&db.checkpoints.retry, r.run)
+		}
 		busy = true
 	}
 	for _, work := range []struct {
@@ -262,7 +266,7 @@ func (db *DB) commit(batches []*queued) error {
 	err := db.transact(func() (err error) {
 		// After a failure, rows and deletions are tried alone.
 		if db.rowRetry.err == nil && db.deleteRetry.err == nil && !db.paused() {
-			if deleted, err = db.deleteSome(deletedBeside(done.rows), deleteTime); err != nil {
+			if deleted, err = db.deleteSome(deletedBeside(done.rows), deleteTime, sliceBytes+done.bytes); err != nil {
 				return err
 			}
 		}
@@ -362,8 +366,9 @@ func (db *DB) transact(fn func() error) error {
 		// After some errors SQLite has rolled back by itself, and says so here.
 		_ = db.w.Exec("ROLLBACK")
 		db.sum = before
-		db.sharer = newSharer(db.w) // it may know bases that were rolled back
-		db.changesKnown = false     // the disk may have failed after the change
+		db.sharer.bases.clear()
+		db.sharer = newSharer(db.w, db.opts) // it may know bases that were rolled back
+		db.changesKnown = false              // the disk may have failed after the change
 		return err
 	}
 	db.noteCommit()

@@ -89,6 +89,16 @@ func awaitErased(t *testing.T, server *harness.Server) {
 	})
 }
 
+// TestSecretsLeaveWithLongInterval checks that the erasure waits for no commit of rows, although rows wait for one.
+func TestSecretsLeaveWithLongInterval(t *testing.T) {
+	t.Parallel()
+	keelsonOnly(t)
+	server := harness.Start(t, harness.Keelson, harness.Options{Args: []string{"--backend-batch-interval=1h"}})
+	replaceSecrets(t, server)
+	mustPut(t, pb.NewKVClient(server.Conn(t)), "/registry/leases/kube-system/a", "waits")
+	awaitErased(t, server)
+}
+
 // TestSecretsLeaveTheFiles wants no plain text after a compaction, even without a defragmentation. What the last
 // release has left in a file must go, too.
 func TestSecretsLeaveTheFiles(t *testing.T) {

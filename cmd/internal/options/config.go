@@ -63,6 +63,8 @@ type Config struct {
 	KeepAliveInterval              time.Duration
 	KeepAliveTimeout               time.Duration
 	WatchProgressInterval          time.Duration
+	BackendBatchInterval           time.Duration
+	ScrubInterval                  time.Duration
 	CompactionBatchLimit           int
 	AutoCompactionMode             string
 	AutoCompactionRetention        string
@@ -255,6 +257,7 @@ func (c *Config) checkLimits() error {
 		faultIf(c.DiskReserveBytes < 0, "--disk-reserve-bytes=%d is negative", c.DiskReserveBytes),
 		faultIf(c.MaxRequestBytes == 0, "--max-request-bytes must be above 0"),
 		faultIf(c.MaxConcurrentStreams == 0, "--max-concurrent-streams must be above 0"),
+		faultIf(c.ScrubInterval < 0, "--scrub-interval=%s is negative", c.ScrubInterval),
 		faultIf(c.CompactionBatchLimit < 0, "--compaction-batch-limit=%d is negative", c.CompactionBatchLimit),
 		faultIf(c.Metrics != "basic" && c.Metrics != "extensive", "--metrics=%s: neither basic nor extensive", c.Metrics),
 	)

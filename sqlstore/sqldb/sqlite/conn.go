@@ -206,6 +206,13 @@ func (c *Conn) Int(sql string, args ...any) (n int64, err error) {
 	return n, err
 }
 
+// PagesWritten counts the pages that the connection has written, also within a transaction whose pages exceed the
+// cache. The count wraps around.
+func (c *Conn) PagesWritten() uint32 {
+	sqlite3.Xsqlite3_db_status(c.tls, c.db, sqlite3.SQLITE_DBSTATUS_CACHE_WRITE, c.result, c.result+uintptr(pointerSize), 0)
+	return *at[uint32](c.result)
+}
+
 // Snapshot runs fn in one read transaction. Its queries cost less and see the same state.
 func (c *Conn) Snapshot(fn func() error) error {
 	if err := c.Exec("BEGIN"); err != nil {

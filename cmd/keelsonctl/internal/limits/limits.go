@@ -7,7 +7,6 @@ import (
 	"fmt"
 
 	"keelson.io/keelson/etcdapi"
-	"keelson.io/keelson/sqlstore/sqldb"
 )
 
 const (
@@ -16,7 +15,8 @@ const (
 	rowBytes, requestBytes = 64, 1024
 	// spareBytes is the least room for new writes. They must fit until kube-apiserver's next compaction.
 	spareBytes = 64 * mib
-	// olderPageBytes is the page size of older releases. They take over the store on the way back from an upgrade.
+	// olderPageBytes is the page size of the release with schema 3. It takes over the store on the way back from an
+	// upgrade, and its quota counts pages.
 	olderPageBytes = 16 << 10
 )
 
@@ -62,17 +62,12 @@ func (m *Meter) Request(bytes int) {
 // EtcdBytes returns what the writes so far take at most in etcd's file. Package backend fills nine tenths of its pages.
 func (m *Meter) EtcdBytes() int64 { return m.rows + m.rows/8 }
 
-// space returns what a row takes at most in SQLite.
+// space returns what a row takes at most in the older release's SQLite. A row that is smaller than a page is never split.
 func space(row int64) int64 {
-	return max(spaceIn(sqldb.DefaultPageSize, row), spaceIn(olderPageBytes, row))
-}
-
-// spaceIn is space for one size of pages. A row that is smaller than a page is never split.
-func spaceIn(page, row int64) int64 {
-	if row > page {
-		return row + page/2
+	if row > olderPageBytes {
+		return row + olderPageBytes/2
 	}
-	return page / (page / max(row, 1))
+	return olderPageBytes / (olderPageBytes / max(row, 1))
 }
 
 // Limits are values that suffice for a store. None is below the default.

@@ -50,11 +50,11 @@ func TestFlags(t *testing.T) {
 	}
 }
 
-// TestSpace compares the estimate with real files, also of rows that fill their pages badly.
+// TestSpace compares the estimate with real files of the older release, also of rows that fill their pages badly.
 func TestSpace(t *testing.T) {
 	for _, size := range []int{500, 2700, 4100, 5500, 8200, 16_300, 16_400, 25_000, 100_000} {
 		var m Meter
-		o := sqldb.Options{Path: filepath.Join(t.TempDir(), "keelson.db"), Clock: clockwork.NewRealClock()}
+		o := sqldb.Options{Path: filepath.Join(t.TempDir(), "keelson.db"), Clock: clockwork.NewRealClock(), PageSize: olderPageBytes}
 		err := sqldb.Build(t.Context(), o, func(b *sqldb.Builder) error {
 			for i := range int64(4 * mib / size) {
 				value := []byte(harness.Noise(size))

@@ -35,20 +35,29 @@ type Base struct {
 
 // NewBase indexes a value, which must not change while the Base is in use.
 func NewBase(value []byte) *Base {
+	b := new(Base)
+	b.Reset(value)
+	return b
+}
+
+// Reset is NewBase in the memory of an earlier index.
+func (b *Base) Reset(value []byte) {
 	stride := minStride << bits.Len(uint(len(value)/minStride>>16))
 	width := bits.Len(uint(len(value) / stride))
-	b := &Base{bytes: value, places: make([]uint16, 1<<width), stride: stride, shift: uint8(64 - width)}
+	*b = Base{bytes: value, places: append(b.places[:0], make([]uint16, 1<<width)...), stride: stride, shift: uint8(64 - width)}
 	for i := 0; i*stride+window <= len(value); i++ {
 		b.places[b.hash(value[i*stride:])] = uint16(i)
 	}
-	return b
 }
+
+// Bytes returns the value.
+func (b *Base) Bytes() []byte { return b.bytes }
 
 // Len returns the length of the value.
 func (b *Base) Len() int { return len(b.bytes) }
 
 // Size returns the bytes of memory that the Base holds.
-func (b *Base) Size() int { return len(b.bytes) + 2*len(b.places) }
+func (b *Base) Size() int { return cap(b.bytes) + 2*cap(b.places) }
 
 func (b *Base) hash(text []byte) uint64 {
 	const odd1, odd2 = 0x9e3779b97f4a7c15, 0xc2b2ae3d27d4eb4f
