@@ -57,6 +57,15 @@ groups:
       summary: '{{ $labels.instance }} ({{ $labels.job }}) has moved damaged files aside.'
       runbook: docs/monitoring.md#keelsonmemberwasdamaged
 
+  - alert: KeelsonStoreDamaged
+    expr: keelson_store_damaged == 1
+    for: 1m
+    labels:
+      severity: critical
+    annotations:
+      summary: 'The store of {{ $labels.instance }} ({{ $labels.job }}) is damaged on its disk.'
+      runbook: docs/monitoring.md#keelsonstoredamaged
+
   - alert: KeelsonWritesRefused
     # The last part is for a disk that hangs: writes wait, and no sync ends.
     expr: |-

@@ -563,6 +563,23 @@ tests:
         runbook: docs/monitoring.md#keelsonmemberwasdamaged
   - {alertname: KeelsonMemberWasDamaged, eval_time: 8m}
 
+- name: the scrub finds damage on one member
+  interval: 1m
+  input_series:
+  - series: keelson_store_damaged{job="etcd",instance="a"}
+    values: 0+0x2 1+0x5
+  - series: keelson_store_damaged{job="etcd",instance="b"}
+    values: 0+0x8
+  alert_rule_test:
+  - {alertname: KeelsonStoreDamaged, eval_time: 2m}
+  - alertname: KeelsonStoreDamaged
+    eval_time: 5m
+    exp_alerts:
+    - exp_labels: {job: etcd, instance: a, severity: critical}
+      exp_annotations:
+        summary: The store of a (etcd) is damaged on its disk.
+        runbook: docs/monitoring.md#keelsonstoredamaged
+
 - name: a second cluster writes for ten minutes, and its log is dropped later; another place has only a predecessor's log
   interval: 1m
   input_series:
