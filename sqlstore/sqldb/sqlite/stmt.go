@@ -6,6 +6,7 @@ package sqlite
 import (
 	"errors"
 	"fmt"
+	"reflect"
 	"unsafe"
 
 	"modernc.org/libc"
@@ -68,7 +69,8 @@ func (s *Stmt) Start(args ...any) error {
 			free += uintptr(len(v))
 		}
 		if code != sqlite3.SQLITE_OK {
-			return fmt.Errorf("argument %d, a %T: %w", place, a, s.conn.failed(code))
+			// The argument itself must not go to Errorf, or each number of each call is allocated.
+			return fmt.Errorf("argument %d, a %v: %w", place, reflect.TypeOf(a), s.conn.failed(code))
 		}
 	}
 	return nil
