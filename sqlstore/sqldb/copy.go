@@ -187,10 +187,18 @@ func (cp *Copy) Next() (Row, error) {
 // rowOf is reader.rowOf, but copies the row's bytes out of SQLite's memory. The caller uses them without mu,
 // while another goroutine may close the connection.
 func (cp *Copy) rowOf(c *sqlite.Row) (Row, error) {
-	cp.sum.add(tableStored, c)
 	r, err := cp.c.rowOf(c)
+	if err != nil {
+		return Row{}, err
+	}
+	// Unlike contentSum.add, this reads few columns again, and allocates nothing for the others.
+	cols := []any{r.Seq, r.Revision, r.Sub, r.Key, r.CreateRevision, r.Version, r.Lease, nil, c.Any(colTime), nil, nil, nil, nil}
+	for _, i := range [...]int{colValue, colBase, colSize, colChecksum, colPieces} {
+		cols[i] = c.Any(i)
+	}
+	cp.sum.count(tableStored, cols)
 	cp.row.Reset()
-	return cp.row.Clone(r), err
+	return cp.row.Clone(r), nil
 }
 
 // NextMeta is Next without the values. It counts for itself: both give all rows.
