@@ -50,6 +50,7 @@ type DB struct {
 	backlog      []*queued
 	backlogBytes int64
 	backlogRows  int
+	blocked      int    // calls of Write that wait for room
 	enqueued     uint64 // batches ever enqueued
 	committed    uint64 // of those, committed
 	waiters      []waiter
@@ -117,7 +118,10 @@ func (db *DB) Write(b *Batch) error {
 		if db.hurried && db.stats.Err != nil {
 			return fmt.Errorf("%w: %w", ErrBehind, db.stats.Err)
 		}
+		db.blocked++ // the backlog must not wait for CommitInterval
+		db.wake()
 		db.room.Wait()
+		db.blocked--
 	}
 	if err := db.ended(); err != nil {
 		return err

@@ -58,8 +58,8 @@ type Options struct {
 	// TxRows and TxBytes bound the part of the backlog that one transaction writes. A single batch is never split.
 	TxRows  int
 	TxBytes int64
-	// CommitInterval is the longest time that a batch waits for further batches before its transaction begins. Flush
-	// and a backlog over TxBytes end the wait. Negative: no wait.
+	// CommitInterval is the longest time that a batch waits for further batches before its transaction begins. Flush,
+	// a backlog over TxBytes and a Write that finds no room end the wait. Negative: no wait.
 	CommitInterval time.Duration
 	// ReadConns bounds the connections that read, and thereby the concurrent calls of Read and Scan. Further calls
 	// wait. View has connections of its own.

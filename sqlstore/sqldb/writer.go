@@ -237,7 +237,7 @@ func (db *DB) rowsDue(now time.Time) bool {
 	if len(db.backlog) == 0 {
 		return false
 	}
-	full := db.backlogBytes >= db.opts.TxBytes || db.backlogRows >= db.opts.TxRows
+	full := db.backlogBytes >= db.opts.TxBytes || db.backlogRows >= db.opts.TxRows || db.blocked > 0
 	return full || len(db.waiters) > 0 || !now.Before(db.backlog[0].at.Add(db.opts.CommitInterval))
 }
 
