@@ -14,6 +14,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"syscall"
 	"testing"
@@ -244,8 +245,11 @@ func TestRemovedMemberStops(t *testing.T) {
 		}
 	}
 	const reason = "the member has been permanently removed from the cluster"
-	for start, want := range []string{"stopping: " + reason, "stopping: " + members[2].DataDir() + ": " + reason} {
+	// The others may tell the member before it has applied its removal. Its directory then does not know of it.
+	says := regexp.MustCompile("stopping: (" + regexp.QuoteMeta(members[2].DataDir()) + ": )?" + reason)
+	for start, before := 0, 0; start < 2; start++ {
 		if start > 0 {
+			before = len(members[2].Log())
 			members[2].Run()
 		}
 		select {
@@ -254,8 +258,8 @@ func TestRemovedMemberStops(t *testing.T) {
 			t.Fatal("a removed member runs on")
 		}
 		members[2].Expect(0)
-		if !strings.Contains(members[2].Log(), want) {
-			t.Errorf("a removed member does not say %q", want)
+		if !says.MatchString(members[2].Log()[before:]) {
+			t.Errorf("a removed member does not say %q", says)
 		}
 	}
 	if _, err := pb.NewKVClient(members[0].Conn(t)).Put(ctx, &pb.PutRequest{Key: []byte("k")}); err != nil {

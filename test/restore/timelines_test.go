@@ -172,7 +172,9 @@ func TestRehearse(t *testing.T) {
 	}
 	exports(1)
 
-	files, _ := filepath.Glob(filepath.Join(place, "log", fmt.Sprintf("*-%d-2*Z-*", stored(t, s, place, "damaged"))))
+	damaged := stored(t, s, place, "damaged")
+	stored(t, s, place, "later") // the member reads its newest file back, and would store it again
+	files, _ := filepath.Glob(filepath.Join(place, "log", fmt.Sprintf("*-%d-2*Z-*", damaged)))
 	harness.WriteFile(t, files[0], []byte("rot"))
 	wantRefusal(t, rehearse, "the rehearsal has failed", "damaged")
 	exports(0)
