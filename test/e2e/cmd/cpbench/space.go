@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"strings"
 	"syscall"
+	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
@@ -54,8 +55,18 @@ func compact(ctx context.Context, store *controlplane.Datastore) error {
 	if _, err := client.Compact(ctx, now.Header.Revision, clientv3.WithCompactPhysical()); err != nil {
 		return err
 	}
-	_, err = client.Defragment(ctx, store.ClientURLs()[0])
-	return err
+	if _, err := client.Defragment(ctx, store.ClientURLs()[0]); err != nil {
+		return err
+	}
+	// keelson answers at once, and returns the pages in the background. etcd keeps a few free ones.
+	const keptBytes = 64 << 10
+	for {
+		status, err := client.Status(ctx, store.ClientURLs()[0])
+		if err != nil || status.DbSize-status.DbSizeInUse <= keptBytes {
+			return err
+		}
+		time.Sleep(100 * time.Millisecond)
+	}
 }
 
 // valueBytes is the size of all versions of all values. A round ends before kube-apiserver has compacted any.
