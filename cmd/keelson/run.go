@@ -291,15 +291,17 @@ func authorityOptions(c *config, logger *zap.Logger) authority.Options {
 	}
 }
 
-// maxCommitInterval bounds --backend-batch-interval, of which etcd accepts any value. A longer one saves nothing.
-const maxCommitInterval = time.Hour
+// The bounds of --backend-batch-interval, of which etcd accepts any value. Beyond them, nothing is gained.
+const minCommitInterval, maxCommitInterval = 10 * time.Millisecond, time.Hour
 
 func storeOptions(c *config, clock clockwork.Clock, logger *zap.Logger) sqlstore.Options {
 	electionTicks := c.ElectionMillis / c.HeartbeatMillis
 	minLease := time.Duration(3*electionTicks/2) * time.Duration(c.HeartbeatMillis) * time.Millisecond
 	db := c.Dir().StoreOptions(clock, logger)
 	db.BacklogBytes, db.BaseBytes = c.parts.Rows, c.parts.Bases
-	db.CommitInterval = min(max(c.BackendBatchInterval, 0), maxCommitInterval)
+	if c.BackendBatchInterval > 0 {
+		db.CommitInterval = min(max(c.BackendBatchInterval, minCommitInterval), maxCommitInterval)
+	}
 	return sqlstore.Options{
 		DB:         db,
 		Logger:     logger,

@@ -175,7 +175,7 @@ func (l *commandLine) setFrom(o option, given any) error {
 		if !isNumber(given) || err != nil {
 			return fmt.Errorf("%q is not a whole number of nanoseconds, as etcd's file wants", text)
 		}
-		if n > 0 && n < int64(time.Millisecond) && !o.ignored {
+		if n > 0 && n < int64(time.Millisecond) && !o.ignored && !o.anyTime {
 			return fmt.Errorf("%d is less than a millisecond: etcd's file counts in nanoseconds, so a second is 1000000000", n)
 		}
 		text = time.Duration(n).String()

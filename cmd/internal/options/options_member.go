@@ -36,7 +36,7 @@ func (c *Config) memberOptions() []option {
 		{name: "memory-mlock", value: unused(false), ignored: true, help: "Keep bbolt's pages in memory."},
 		{name: "quota-backend-bytes", value: value(&c.QuotaBackendBytes, 0), help: "Size of the store, in bytes, at which writes are refused; 0: 2 GiB, negative: no limit."},
 		{name: "backend-bbolt-freelist-type", value: unused(""), ignored: true, help: "bbolt's list of free pages."},
-		{name: "backend-batch-interval", value: value(&c.BackendBatchInterval, 0), help: "Longest time for which a write waits in memory before SQLite gets it. The log makes it durable meanwhile. A longer time writes less to the disk. 0: 500ms."},
+		{name: "backend-batch-interval", value: value(&c.BackendBatchInterval, 0), anyTime: true, help: "Longest time for which a write waits in memory before SQLite gets it. The log makes it durable meanwhile. A longer time writes less to the disk. 0: 500ms."},
 		{name: "backend-batch-limit", value: unused(0), ignored: true, help: "Operations after which bbolt commits a transaction."},
 		{name: "memory-budget", value: value(&c.MemoryBudget, 0), help: "Memory, in bytes, that this member should not exceed. Caches and queues are smaller if it is small. 0: 80 % of what the container or the machine has. Not in etcd."},
 		{name: "history-retention", value: value(&c.HistoryRetention, past.DefaultRetention), help: "How long old versions of Kubernetes objects are kept after compactions, for 'keelsonctl history' and 'undelete': an age, a size of all together, and ages by resource. 0: not at all. docs/objects.md explains it. Not in etcd."},
