@@ -16,7 +16,7 @@ type StoreStats struct {
 	// CompactedVersions counts versions of keys that compactions have removed.
 	CompactedVersions int64
 
-	// DBInUseBytes is the size of an empty database, and of all versions with whole values. DBBytes adds the free pages.
+	// DBInUseBytes is the size of an empty database, and of all whole values. DBBytes adds the free pages.
 	DBBytes, DBInUseBytes int64
 	// FileBytes is the size of the file, in which similar values share their bytes.
 	FileBytes int64

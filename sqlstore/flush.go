@@ -9,8 +9,8 @@ import (
 	"keelson.io/keelson/sqlstore/sqldb"
 )
 
-// Flush returns when the rows of all applied entries are in the database, so that Stats has the real size of the file. Unlike
-// Persist, it waits for no checkpoint.
+// Flush returns when the rows of all applied entries are in the database, so that Stats has the file's size.
+// Unlike Persist, it waits for no checkpoint.
 func (s *Store) Flush(ctx context.Context) error {
 	return s.db.use(ctx, func(db *sqldb.DB) error { return db.Flush(ctx) })
 }

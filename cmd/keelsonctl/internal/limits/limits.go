@@ -62,7 +62,7 @@ func (m *Meter) Request(bytes int) {
 // EtcdBytes returns what the writes so far take at most in etcd's file. Package backend fills nine tenths of its pages.
 func (m *Meter) EtcdBytes() int64 { return m.rows + m.rows/8 }
 
-// space returns what a row takes at most in the older release's SQLite. A row that is smaller than a page is never split.
+// space returns what a row takes at most in the older release's SQLite. A row smaller than a page is not split.
 func space(row int64) int64 {
 	if row > olderPageBytes {
 		return row + olderPageBytes/2
