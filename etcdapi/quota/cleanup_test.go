@@ -143,7 +143,8 @@ func TestFalseStepsEndWithTheMargin(t *testing.T) {
 				m.write(key, form(sized(payload-10, twoFinalizers)))
 				passed = m.write(key, form(sized(payload+900, oneFinalizer))) || passed
 			}
-			if m.compact(); room() < 0 || round > 1000 {
+			m.compact()
+			if room() < 0 || round > 1000 {
 				t.Fatalf("%d bytes are left in round %d", room(), round)
 			}
 		}

@@ -102,7 +102,8 @@ func TestALimitHoldsForEachSpelling(t *testing.T) {
 		"Prometheus.monitoring.coreos.com": "/registry/monitoring.coreos.com/prometheuses/a/",
 	} {
 		m := newModel(t, name+"=64KiB")
-		if m.flood(key + "%d"); m.space.used > 64<<10 {
+		m.flood(key + "%d")
+		if m.space.used > 64<<10 {
 			t.Errorf("%s: %d bytes are accepted", name, m.space.used)
 		}
 		m.want(true, gadgets+"x", "/registry/example.org/widgets/a/x")

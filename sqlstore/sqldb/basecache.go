@@ -45,7 +45,8 @@ func (c *baseCache[T]) put(id int64, base T, bytes int) {
 		if c.bytes <= c.limit {
 			break
 		}
-		if c.drop(other); e.bytes <= reusedBytes {
+		c.drop(other)
+		if e.bytes <= reusedBytes {
 			c.evicted = e.base
 		}
 	}
