@@ -64,6 +64,18 @@ func (s *objectsService) Versions(r *objectspb.VersionsRequest, stream grpc.Serv
 		if err != nil {
 			return err
 		}
+		q := past.Query{
+			Key: r.Key, End: r.RangeEnd, From: r.FromKey, Since: period.Since, Until: period.Until, Changed: r.Changed,
+			Oldest: period.Oldest, Withheld: r.Withheld,
+		}
+		if period.Since >= floor { // the next key is the name of an object
+			admit, release := s.admitInTurn(ctx)
+			period.NextKey, err = s.store.CutPage(ctx, &q, int(r.Limit), admit)
+			release()
+			if err != nil {
+				return err
+			}
+		}
 		response, part := &objectspb.VersionsResponse{Period: period}, s.inFlight.answerTo(ctx)
 		defer func() { part.release() }()
 		send := func() error {
@@ -82,9 +94,6 @@ func (s *objectsService) Versions(r *objectspb.VersionsRequest, stream grpc.Serv
 				return err
 			}
 			return part.await(2 * bytes) // the versions, and the encoded response
-		}
-		q := past.Query{
-			Key: r.Key, End: r.RangeEnd, Since: period.Since, Until: period.Until, Changed: r.Changed, Oldest: period.Oldest, Withheld: r.Withheld,
 		}
 		readable := past.Query{Since: floor, Until: math.MaxInt64}
 		err = s.store.Versions(ctx, q, admit, func(v past.Version) error {
@@ -112,6 +121,11 @@ func (s *objectsService) period(ctx context.Context, r *objectspb.VersionsReques
 	} else if p.Until, p.UntilMax, err = s.revisionsAt(ctx, r, r.Until, s.store.Revision()); err != nil {
 		return nil, err
 	}
+	if p.Since == p.Until {
+		if p.Time, err = s.store.TimeOf(ctx, p.Until); err != nil {
+			return nil, err
+		}
+	}
 	named, err := s.store.Named(ctx, r.Key)
 	if err != nil {
 		return nil, err
@@ -136,15 +150,22 @@ func (s *objectsService) revisionsAt(ctx context.Context, r *objectspb.VersionsR
 	case *objectspb.Moment_Revision:
 		return at.Revision, at.Revision, nil
 	case *objectspb.Moment_Time:
-		part := s.inFlight.answerTo(ctx)
-		defer func() { part.release() }()
-		return s.store.RevisionsAt(ctx, r.Key, r.RangeEnd, at.Time, func(bytes int64) error {
-			part.release() // nothing is left of the last read
-			part = s.inFlight.answerTo(ctx)
-			return part.await(bytes)
-		})
+		admit, release := s.admitInTurn(ctx)
+		defer release()
+		return s.store.RevisionsAt(ctx, r.Key, r.RangeEnd, at.Time, admit)
 	}
 	return otherwise, otherwise, nil
+}
+
+// admitInTurn counts the memory of reads of which nothing is left when the next one begins.
+func (s *objectsService) admitInTurn(ctx context.Context) (admit sqlstore.Admit, release func()) {
+	part := s.inFlight.answerTo(ctx)
+	admit = func(bytes int64) error {
+		part.release()
+		part = s.inFlight.answerTo(ctx)
+		return part.await(bytes)
+	}
+	return admit, func() { part.release() }
 }
 
 func versionOf(v *past.Version) *objectspb.Version {

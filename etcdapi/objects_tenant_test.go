@@ -55,3 +55,28 @@ func TestVersionsOfFormerTenant(t *testing.T) {
 	want("new", false, "from 4 and 4, true: 6 of 2 bytes")
 	want("root", true, "from 0 and 0, false: 2 of 3 bytes, 3 of 0 bytes, 4 deleted, 5 of 0 bytes, 6 of 2 bytes")
 }
+
+// TestPageOfFormerTenant asks for a page of the former tenant's Pods. The key at its end is the name of one.
+func TestPageOfFormerTenant(t *testing.T) {
+	c, ctx := startNode(t, t.TempDir(), Options{}).client(), testContext(t)
+	if err := errors.Join(
+		second(c.Put(ctx, "/t1/pods/a/b", "")), second(c.Put(ctx, "/t1/pods/a/c", "")), second(c.Delete(ctx, "/t1/", clientv3.WithPrefix())),
+		second(c.RoleAdd(ctx, "r")), second(c.RoleGrantPermission(ctx, "r", "/t1/", "/t10", clientv3.PermissionType(clientv3.PermRead))),
+		second(c.UserAdd(ctx, "new", "new")), second(c.UserGrantRole(ctx, "new", "r")),
+		second(c.Compact(ctx, 4, clientv3.WithCompactPhysical())),
+	); err != nil {
+		t.Fatal(err)
+	}
+	enableAuth(t, c)
+	for user, want := range map[string]string{"new": "", "root": "/t1/pods/a/c"} {
+		login, err := c.Authenticate(ctx, user, user)
+		if err != nil {
+			t.Fatal(err)
+		}
+		p, _, err := versionsOf(metadata.AppendToOutgoingContext(ctx, "token", login.Token), objectspb.NewObjectsClient(c.ActiveConnection()),
+			&objectspb.VersionsRequest{Key: []byte("/t1/"), RangeEnd: []byte("/t10"), Since: revision(3), Until: revision(3), Limit: 1})
+		if err != nil || string(p.NextKey) != want {
+			t.Errorf("the page of %s ends before %q (%v), want %q", user, p.GetNextKey(), err, want)
+		}
+	}
+}

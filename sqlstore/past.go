@@ -160,6 +160,9 @@ func (s *Store) rowsOf(ctx context.Context, writes []write, a *sqldb.Arena) ([]s
 // admit is called before each read, unless it is nil. By then, the store holds nothing that it read earlier. Errors:
 // past.ErrDeleted, sqldb.ErrBehind, ctx's, admit's, fn's, and those of the databases.
 func (s *Store) Versions(ctx context.Context, q past.Query, admit Admit, fn func(v past.Version) error) error {
+	if q.Empty() {
+		return nil
+	}
 	if err := s.db.use(ctx, func(db *sqldb.DB) error { return db.FlushToRead(ctx) }); err != nil {
 		return err
 	}
@@ -184,10 +187,10 @@ func (s *Store) versionsIn(ctx context.Context, view *mvcc.View, q past.Query, a
 		found, size = found[:0], 0
 		return err
 	}
-	view.Entries(q.Key, q.End, func(e *mvcc.Entry) bool {
+	view.Entries(q.Start(), q.End, func(e *mvcc.Entry) bool {
 		for i := range e.Len() {
 			m, end := e.Meta(i), nextRevision(e, i)
-			if q.Selects(&past.Version{Row: sqldb.Row{Revision: m.Revision, Tombstone: m.Tombstone()}, End: end}) {
+			if selects(&q, m, end) {
 				found = append(found, write{Meta: *m, end: end})
 				size += rowBytes + int(m.Size)
 			}
@@ -204,6 +207,37 @@ func (s *Store) versionsIn(ctx context.Context, view *mvcc.View, q past.Query, a
 	}
 	return read()
 }
+
+// selects says whether a query selects a write, which the write at end has replaced.
+func selects(q *past.Query, m *mvcc.Meta, end int64) bool {
+	return q.Selects(&past.Version{Row: sqldb.Row{Revision: m.Revision, Tombstone: m.Tombstone()}, End: end})
+}
+
+// CutPage ends the range of a query after its first past.Page of a limit, and returns the first key of the next page.
+// That is nil if no key is left, or if the limit is not positive. It reads no value of the store. admit and the errors
+// are as for Versions.
+func (s *Store) CutPage(ctx context.Context, q *past.Query, limit int, admit Admit) (next []byte, err error) {
+	if limit <= 0 || len(q.End) == 0 || q.Empty() {
+		return nil, nil
+	}
+	page := past.Page{Limit: min(limit, maxPageKeys)}
+	s.view.Load().Entries(q.Start(), q.End, func(e *mvcc.Entry) bool {
+		for i := range e.Len() {
+			if m := e.Meta(i); selects(q, m, nextRevision(e, i)) {
+				page.Add(e.Key, int(m.Size))
+			}
+		}
+		return page.Next == ""
+	})
+	if err := s.past.Fill(ctx, *q, admit, &page); err != nil || page.Next == "" {
+		return nil, err
+	}
+	q.End = []byte(page.Next)
+	return q.End, nil
+}
+
+// maxPageKeys bounds the keys that CutPage holds.
+const maxPageKeys = 10000
 
 // RevisionAt returns the newest revision that was written by a time, in milliseconds since 1970, or 0 if none is known.
 // For compacted revisions, the time is rounded down to a second. If the clocks of the members differ, the answer is as

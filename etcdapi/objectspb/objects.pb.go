@@ -248,7 +248,11 @@ type VersionsRequest struct {
 	Changed bool `protobuf:"varint,5,opt,name=changed,proto3" json:"changed,omitempty"`
 	// Also send the versions of Secrets whose content is not kept. If a version comes both with and without its content,
 	// the one with the content comes first.
-	Withheld      bool `protobuf:"varint,6,opt,name=withheld,proto3" json:"withheld,omitempty"`
+	Withheld bool `protobuf:"varint,6,opt,name=withheld,proto3" json:"withheld,omitempty"`
+	// Ask for a page: only the keys from from_key on, and at most limit of them. A page of large values has fewer keys.
+	// The Period is still that of the whole range. An older member ignores both fields.
+	FromKey       []byte `protobuf:"bytes,7,opt,name=from_key,json=fromKey,proto3" json:"from_key,omitempty"`
+	Limit         int64  `protobuf:"varint,8,opt,name=limit,proto3" json:"limit,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -323,6 +327,20 @@ func (x *VersionsRequest) GetWithheld() bool {
 		return x.Withheld
 	}
 	return false
+}
+
+func (x *VersionsRequest) GetFromKey() []byte {
+	if x != nil {
+		return x.FromKey
+	}
+	return nil
+}
+
+func (x *VersionsRequest) GetLimit() int64 {
+	if x != nil {
+		return x.Limit
+	}
+	return 0
 }
 
 type Moment struct {
@@ -479,7 +497,11 @@ type Period struct {
 	SinceMax int64 `protobuf:"varint,7,opt,name=since_max,json=sinceMax,proto3" json:"since_max,omitempty"`
 	UntilMax int64 `protobuf:"varint,8,opt,name=until_max,json=untilMax,proto3" json:"until_max,omitempty"`
 	// The user got the permission to read the range later than the history begins, and oldest is higher for that reason.
-	Restricted    bool `protobuf:"varint,9,opt,name=restricted,proto3" json:"restricted,omitempty"`
+	Restricted bool `protobuf:"varint,9,opt,name=restricted,proto3" json:"restricted,omitempty"`
+	// The from_key of the next page. It is empty if the answer goes to the end of the range.
+	NextKey []byte `protobuf:"bytes,10,opt,name=next_key,json=nextKey,proto3" json:"next_key,omitempty"`
+	// If since and until are equal: the first time by which that revision is known to be written, as oldest_time.
+	Time          int64 `protobuf:"varint,11,opt,name=time,proto3" json:"time,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -575,6 +597,20 @@ func (x *Period) GetRestricted() bool {
 		return x.Restricted
 	}
 	return false
+}
+
+func (x *Period) GetNextKey() []byte {
+	if x != nil {
+		return x.NextKey
+	}
+	return nil
+}
+
+func (x *Period) GetTime() int64 {
+	if x != nil {
+		return x.Time
+	}
+	return 0
 }
 
 type Version struct {
@@ -726,21 +762,23 @@ const file_etcdapi_objectspb_objects_proto_rawDesc = "" +
 	"\aobjects\x18\x04 \x01(\x03R\aobjects\x12\x14\n" +
 	"\x05bytes\x18\x05 \x01(\x03R\x05bytes\x12#\n" +
 	"\rhistory_bytes\x18\x06 \x01(\x03R\fhistoryBytes\x12\x1a\n" +
-	"\bwatchers\x18\a \x01(\x03R\bwatchers\"\xda\x01\n" +
+	"\bwatchers\x18\a \x01(\x03R\bwatchers\"\x8b\x02\n" +
 	"\x0fVersionsRequest\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\fR\x03key\x12\x1b\n" +
 	"\trange_end\x18\x02 \x01(\fR\brangeEnd\x120\n" +
 	"\x05since\x18\x03 \x01(\v2\x1a.keelson.objects.v1.MomentR\x05since\x120\n" +
 	"\x05until\x18\x04 \x01(\v2\x1a.keelson.objects.v1.MomentR\x05until\x12\x18\n" +
 	"\achanged\x18\x05 \x01(\bR\achanged\x12\x1a\n" +
-	"\bwithheld\x18\x06 \x01(\bR\bwithheld\"B\n" +
+	"\bwithheld\x18\x06 \x01(\bR\bwithheld\x12\x19\n" +
+	"\bfrom_key\x18\a \x01(\fR\afromKey\x12\x14\n" +
+	"\x05limit\x18\b \x01(\x03R\x05limit\"B\n" +
 	"\x06Moment\x12\x1c\n" +
 	"\brevision\x18\x01 \x01(\x03H\x00R\brevision\x12\x14\n" +
 	"\x04time\x18\x02 \x01(\x03H\x00R\x04timeB\x04\n" +
 	"\x02at\"\x7f\n" +
 	"\x10VersionsResponse\x122\n" +
 	"\x06period\x18\x01 \x01(\v2\x1a.keelson.objects.v1.PeriodR\x06period\x127\n" +
-	"\bversions\x18\x02 \x03(\v2\x1b.keelson.objects.v1.VersionR\bversions\"\x86\x02\n" +
+	"\bversions\x18\x02 \x03(\v2\x1b.keelson.objects.v1.VersionR\bversions\"\xb5\x02\n" +
 	"\x06Period\x12\x14\n" +
 	"\x05since\x18\x01 \x01(\x03R\x05since\x12\x14\n" +
 	"\x05until\x18\x02 \x01(\x03R\x05until\x12\x16\n" +
@@ -753,7 +791,10 @@ const file_etcdapi_objectspb_objects_proto_rawDesc = "" +
 	"\tuntil_max\x18\b \x01(\x03R\buntilMax\x12\x1e\n" +
 	"\n" +
 	"restricted\x18\t \x01(\bR\n" +
-	"restrictedB\b\n" +
+	"restricted\x12\x19\n" +
+	"\bnext_key\x18\n" +
+	" \x01(\fR\anextKey\x12\x12\n" +
+	"\x04time\x18\v \x01(\x03R\x04timeB\b\n" +
 	"\x06_named\"\xb7\x02\n" +
 	"\aVersion\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\fR\x03key\x12\x1a\n" +

@@ -16,6 +16,8 @@ import (
 type Query struct {
 	// Key and End are the range, as in etcd's RangeRequest.
 	Key, End []byte
+	// From leaves out the keys of the range that are before it.
+	From []byte
 	// Since and Until are revisions. Versions that were current at one of them, or at a revision between them, are
 	// selected. A deletion is selected if it happened after Since.
 	Since, Until int64
@@ -44,15 +46,26 @@ func (q *Query) Selects(v *Version) bool {
 	return !q.Changed || v.Revision > q.Since || v.End != 0 && v.End <= q.Until
 }
 
+// Empty says whether no version can be selected. Such a query only asks what is known of a moment.
+func (q *Query) Empty() bool { return q.Changed && q.Since >= q.Until }
+
+// Start returns the first key that can be selected.
+func (q *Query) Start() []byte {
+	if len(q.End) > 0 && bytes.Compare(q.From, q.Key) > 0 {
+		return q.From
+	}
+	return q.Key
+}
+
 // covers says whether a key is in the range.
 func (q *Query) covers(key []byte) bool {
 	switch {
 	case len(q.End) == 0:
 		return bytes.Equal(key, q.Key)
 	case bytes.Equal(q.End, []byte{0}):
-		return bytes.Compare(key, q.Key) >= 0
+		return bytes.Compare(key, q.Start()) >= 0
 	}
-	return bytes.Compare(key, q.Key) >= 0 && bytes.Compare(key, q.End) < 0
+	return bytes.Compare(key, q.Start()) >= 0 && bytes.Compare(key, q.End) < 0
 }
 
 // end returns the first key after the range, nil if there is none.
@@ -74,30 +87,36 @@ func (q *Query) end() []byte {
 // Stubs come last, so that a version with its content comes before its stub.
 func (s *Store) Versions(ctx context.Context, q Query, admit func(bytes int64) error, fn func(v Version) error) error {
 	if !q.Withheld {
-		return s.kept(ctx, &q, admit, fn)
+		return s.kept(ctx, &q, byAge, admit, fn)
 	}
 	named, err := s.Named(ctx, q.Key)
 	if err != nil {
 		return err
 	}
-	if err := s.kept(ctx, &q, admit, fn); err != nil {
+	if err := s.kept(ctx, &q, byAge, admit, fn); err != nil {
 		return err
 	}
 	return s.withheld(ctx, &q, named, admit, fn)
 }
 
-// kept is Versions for the versions in blocks.
-func (s *Store) kept(ctx context.Context, q *Query, admit func(bytes int64) error, fn func(v Version) error) error {
+// The orders in which blocks are read.
+const (
+	byAge = "run, id"
+	byKey = "first_key"
+)
+
+// kept is Versions for the versions in blocks. fn may move the end of the range forward.
+func (s *Store) kept(ctx context.Context, q *Query, order string, admit func(bytes int64) error, fn func(v Version) error) error {
 	decoder, err := zstd.NewReader(nil, zstd.WithDecoderConcurrency(1), zstd.WithDecoderLowmem(true), zstd.WithDecoderMaxMemory(maxBlock))
 	if err != nil {
 		return err
 	}
 	defer decoder.Close()
 	var file *sql.DB // which has the blocks
-	var blocks []int64
+	var blocks []candidate
 	if err := s.read(ctx, func(db *sql.DB) (err error) {
 		file = db
-		blocks, err = q.blocks(ctx, db)
+		blocks, err = q.blocks(ctx, db, order)
 		return err
 	}); err != nil {
 		return err
@@ -122,11 +141,14 @@ func (s *Store) kept(ctx context.Context, q *Query, admit func(bytes int64) erro
 		}
 		return err
 	}
-	for _, id := range blocks {
+	for _, b := range blocks {
+		if end := q.end(); end != nil && bytes.Compare(b.first, end) >= 0 {
+			continue
+		}
 		if admit != nil {
 			var size int64
 			if err := readBlock(func() (err error) {
-				size, err = sizeOf(ctx, file, id)
+				size, err = sizeOf(ctx, file, b.id)
 				return err
 			}); err != nil {
 				return err
@@ -137,7 +159,7 @@ func (s *Store) kept(ctx context.Context, q *Query, admit func(bytes int64) erro
 		}
 		var found []Version
 		if err := readBlock(func() (err error) {
-			found, err = q.versions(ctx, file, decoder, id)
+			found, err = q.versions(ctx, file, decoder, b.id)
 			return err
 		}); err != nil {
 			return err
@@ -191,39 +213,48 @@ func (q *Query) versions(ctx context.Context, db *sql.DB, decoder *zstd.Decoder,
 	return found, err
 }
 
-// blocks returns the blocks that may have selected versions, from the oldest run to the newest.
+// candidate is a block that may have selected versions.
+type candidate struct {
+	id    int64
+	first []byte // key; only in the order byKey
+}
+
+// blocks returns the blocks that may have selected versions.
 //
 // The blocks of a run are in the order of their keys. In the range are thus those whose last key is, and the next one
 // if its first key is. The index finds both without a look at the others, of which there are thousands.
-func (q *Query) blocks(ctx context.Context, db *sql.DB) (ids []int64, err error) {
+func (q *Query) blocks(ctx context.Context, db *sql.DB, order string) (blocks []candidate, err error) {
 	hashes := "NULL" // those of a range's blocks would take memory for nothing
 	if len(q.End) == 0 {
 		hashes = "hashes"
 	}
 	// A run has versions that were replaced up to its revision.
-	found := "SELECT block.id, block.run, " + hashes + " AS hashes FROM run CROSS JOIN block ON block.run = run.id " +
+	found := "SELECT block.id, block.run, block.first_key, " + hashes + " AS hashes FROM run CROSS JOIN block ON block.run = run.id " +
 		"WHERE run.revision > ?1 AND block.oldest <= ?2"
 	const next = "(SELECT id FROM block WHERE block.run = run.id AND last_key >= ?4 ORDER BY last_key, first_key LIMIT 1)"
-	query, args := found+" AND last_key >= ?3", []any{q.Since, q.Until, q.Key}
+	query, args := found+" AND last_key >= ?3", []any{q.Since, q.Until, q.Start()}
 	if end := q.end(); end != nil {
 		query += " AND last_key < ?4 UNION ALL " + found + " AND block.id = " + next + " AND first_key < ?4"
 		args = append(args, end)
 	}
-	rows, err := db.QueryContext(ctx, "SELECT id, hashes FROM ("+query+") ORDER BY run, id", args...)
+	rows, err := db.QueryContext(ctx, "SELECT id, first_key, hashes FROM ("+query+") ORDER BY "+order, args...)
 	if err != nil {
 		return nil, err
 	}
 	for rows.Next() {
-		var id int64
-		var hashes sql.RawBytes
-		if err := rows.Scan(&id, &hashes); err != nil {
+		var b candidate
+		var first, hashes sql.RawBytes
+		if err := rows.Scan(&b.id, &first, &hashes); err != nil {
 			return nil, errors.Join(err, rows.Close())
 		}
+		if order == byKey {
+			b.first = bytes.Clone(first)
+		}
 		if len(q.End) > 0 || mayHave(hashes, q.Key) {
-			ids = append(ids, id)
+			blocks = append(blocks, b)
 		}
 	}
-	return ids, errors.Join(rows.Err(), rows.Close())
+	return blocks, errors.Join(rows.Err(), rows.Close())
 }
 
 // Oldest returns the revision from which on no version of a resource is missing, of those that compactions have

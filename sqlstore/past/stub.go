@@ -116,7 +116,7 @@ func (s *Store) withheld(ctx context.Context, q *Query, named int64, admit func(
 		return err
 	}
 	var after Version
-	after.Key = append([]byte{}, q.Key...) // nil would be NULL
+	after.Key = append([]byte{}, q.Start()...) // nil would be NULL
 	for more := true; more; {
 		if admit != nil {
 			if err := admit(pageBytes); err != nil {

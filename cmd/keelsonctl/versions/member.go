@@ -64,6 +64,28 @@ func NewMember(ctx context.Context, client *clientv3.Client, timeout time.Durati
 	return nil, errors.Join(errs...)
 }
 
+// Renew makes a Member as new, for a command that runs for long: it knows the later revisions, and turns to another
+// endpoint if its member does not answer within a timeout.
+func (m *Member) Renew(ctx context.Context, timeout time.Duration) error {
+	fresh := &Member{client: m.client, endpoint: m.endpoint, first: m.first, conn: m.dialed[0]}
+	request, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	_, err := pb.NewMaintenanceClient(fresh.conn).Status(request, &pb.StatusRequest{})
+	if err != nil {
+		if fresh, err = NewMember(ctx, m.client, timeout); err != nil {
+			return err
+		}
+	}
+	for _, conn := range m.dialed {
+		if conn != fresh.conn {
+			_ = conn.Close() // nothing is under way on it
+		}
+	}
+	fresh.CertificateUser, fresh.connections = m.CertificateUser, &connections{dialed: []*grpc.ClientConn{fresh.conn}}
+	*m = *fresh
+	return nil
+}
+
 // Read implements Source.
 func (m *Member) Read(ctx context.Context, q Query, fn func(Version) error) (p Period, err error) {
 	if q.Until == (Moment{}) {
@@ -116,7 +138,7 @@ func (m *Member) request(q *Query) *objectspb.VersionsRequest {
 	key, end := q.keys()
 	return &objectspb.VersionsRequest{
 		Key: []byte(key), RangeEnd: []byte(end), Since: m.moment(q.Since), Until: m.moment(q.Until), Changed: q.Changed,
-		Withheld: q.Withheld,
+		Withheld: q.Withheld, FromKey: []byte(q.from), Limit: int64(q.limit),
 	}
 }
 
@@ -163,14 +185,20 @@ func period(p *objectspb.Period) Period {
 	out := Period{
 		Since: p.Since, Until: p.Until, SinceMax: max(p.Since, p.SinceMax), UntilMax: max(p.Until, p.UntilMax),
 		Oldest: p.Oldest, Named: p.Oldest, Shorter: p.Shorter, Restricted: p.Restricted,
+		OldestTime: timeOf(p.OldestTime), Time: timeOf(p.Time), next: string(p.NextKey),
 	}
 	if p.Named != nil { // an older member does not tell it
 		out.Named = *p.Named
 	}
-	if p.OldestTime != 0 {
-		out.OldestTime = time.UnixMilli(p.OldestTime)
-	}
 	return out
+}
+
+// timeOf returns the time of milliseconds since 1970, of which 0 means none.
+func timeOf(milliseconds int64) time.Time {
+	if milliseconds == 0 {
+		return time.Time{}
+	}
+	return time.UnixMilli(milliseconds)
 }
 
 func version(v *objectspb.Version) *past.Version {
@@ -194,6 +222,9 @@ func (m *Member) list(ctx context.Context, q Query, pass func(*past.Version) err
 	}
 	revision := min(q.Since.Revision, m.newest)
 	key, end := q.keys()
+	if end != "" {
+		key = max(key, q.from)
+	}
 	for {
 		page, err := pb.NewKVClient(m.conn).Range(ctx, &pb.RangeRequest{
 			Key: []byte(key), RangeEnd: []byte(end), Revision: revision, Limit: pageKeys,
@@ -208,8 +239,12 @@ func (m *Member) list(ctx context.Context, q Query, pass func(*past.Version) err
 			}
 			key = string(kv.Key) + "\x00"
 		}
-		if !page.More {
-			return Period{Since: revision, Until: revision, SinceMax: revision, UntilMax: revision}, nil
+		if !page.More || q.limit > 0 {
+			p = Period{Since: revision, Until: revision, SinceMax: revision, UntilMax: revision}
+			if page.More {
+				p.next = key
+			}
+			return p, nil
 		}
 	}
 }

@@ -46,6 +46,10 @@ type Query struct {
 	Changed bool
 	// Withheld also asks for the versions whose content the members do not keep, which are those of Secrets.
 	Withheld bool
+
+	// from and limit ask for a page. Only ReadPage sets them, because an older member passes all versions.
+	from  string
+	limit int
 }
 
 // Moment is a revision, or else the newest revision that was written by a time.
@@ -78,6 +82,10 @@ type Period struct {
 	// GapAfter and GapUntil are the revisions between which writes may be missing, because a stored log is interrupted
 	// there. Both are 0 if it is not.
 	GapAfter, GapUntil int64
+	// Time is the first time by which the revision of a single moment is known to be written, or zero.
+	Time time.Time
+
+	next string // the first key after a page
 }
 
 // Covered says whether no version of the period is missing. The first revision has no write.
@@ -166,7 +174,7 @@ func (q *Query) once(p *Period, fn func(Version) error) func(*past.Version) erro
 			key      string
 			revision int64
 		}{found.Key, found.Revision})
-		if !ok || seen[id] {
+		if !ok || seen[id] || found.Key < q.from {
 			return nil
 		}
 		seen[id] = true

@@ -44,10 +44,16 @@ func (s *Store) Read(ctx context.Context, q Query, fn func(Version) error) (Peri
 	if err != nil {
 		return p, err
 	}
-	pass := q.once(&p, fn)
 	query := past.Query{
-		Key: []byte(key), End: []byte(end), Since: p.Since, Until: p.Until, Changed: q.Changed, Withheld: q.Withheld, Oldest: p.Oldest,
+		Key: []byte(key), End: []byte(end), From: []byte(q.from), Since: p.Since, Until: p.Until, Changed: q.Changed,
+		Withheld: q.Withheld, Oldest: p.Oldest,
 	}
+	next, err := s.store.CutPage(ctx, &query, q.limit, nil)
+	if err != nil {
+		return p, err
+	}
+	p.next = string(next)
+	pass := q.once(&p, fn)
 	return p, s.store.Versions(ctx, query, nil, func(v past.Version) error { return pass(&v) })
 }
 
@@ -116,9 +122,14 @@ func (s *Store) period(ctx context.Context, q *Query, key, end []byte) (p Period
 		return p, err
 	}
 	var at int64
-	if p.Oldest, at, err = s.store.Oldest(ctx, key); at != 0 {
-		p.OldestTime = time.UnixMilli(at)
+	if p.Since == p.Until {
+		if at, err = s.store.TimeOf(ctx, p.Until); err != nil {
+			return p, err
+		}
+		p.Time = timeOf(at)
 	}
+	p.Oldest, at, err = s.store.Oldest(ctx, key)
+	p.OldestTime = timeOf(at)
 	return p, err
 }
 
