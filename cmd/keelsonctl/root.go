@@ -16,6 +16,7 @@ import (
 	"keelson.io/keelson/cmd/keelsonctl/internal/migrate"
 	"keelson.io/keelson/cmd/keelsonctl/internal/objects"
 	"keelson.io/keelson/cmd/keelsonctl/internal/recovery"
+	"keelson.io/keelson/cmd/keelsonctl/internal/serve"
 	"keelson.io/keelson/cmd/keelsonctl/internal/snapshot"
 	"keelson.io/keelson/cmd/keelsonctl/internal/sql"
 	"keelson.io/keelson/cmd/keelsonctl/internal/top"
@@ -55,7 +56,7 @@ another file.`,
 		doctor.NewCommand(a), migrate.NewCommand(a), snapshot.NewCommand(a), sql.NewCommand(a), top.NewCommand(a), ui.NewCommand(a),
 		objects.NewChangesCommand(a), objects.NewCheckCommand(a), objects.NewDiffCommand(a), objects.NewGetCommand(a),
 		objects.NewHistoryCommand(a), undo.NewUndeleteCommand(a), undo.NewRevertCommand(a), objects.NewWhoCommand(a), versionCommand(a),
-		recovery.NewCommand(a),
+		recovery.NewCommand(a), serve.NewCommand(a),
 	)
 	root.InitDefaultCompletionCmd()
 	for _, cmd := range append(root.Commands(), root) {

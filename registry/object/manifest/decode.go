@@ -61,6 +61,34 @@ func DecodeContent(value []byte) (*unstructured.Unstructured, error) {
 	return o, nil
 }
 
+// DecodeTyped is Decode with the types of k8s.io/api, which is several times faster. An object of another type is an
+// *unstructured.Unstructured.
+func DecodeTyped(value []byte) (runtime.Object, error) {
+	value, err := plain(value)
+	if err != nil {
+		return nil, err
+	}
+	if bytes.HasPrefix(value, protobufPrefix) {
+		typed, _, err := builtin.Decode(value, nil, nil)
+		if err != nil {
+			return nil, fmt.Errorf("%w: %w", object.ErrNoObject, err)
+		}
+		return typed, nil
+	}
+	o, err := Decode(value)
+	if err != nil {
+		return nil, err
+	}
+	typed, err := builtinGroups.New(o.GroupVersionKind())
+	if err != nil {
+		return o, nil
+	}
+	if err := runtime.DefaultUnstructuredConverter.FromUnstructured(o.Object, typed); err != nil {
+		return nil, fmt.Errorf("%w: %w", object.ErrNoObject, err)
+	}
+	return typed, nil
+}
+
 // decodeObject is Decode. It may leave out the managed fields, which take half of the time.
 func decodeObject(value []byte, managedFields bool) (*unstructured.Unstructured, error) {
 	value, err := plain(value)

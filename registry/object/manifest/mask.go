@@ -7,6 +7,7 @@ import (
 	"reflect"
 	"slices"
 
+	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 )
 
@@ -23,6 +24,19 @@ func Mask(before, after *unstructured.Unstructured) {
 	}
 }
 
+// MaskSecret is Mask for a single Secret. Its data stays valid: JSON has the mask in base64.
+func MaskSecret(s *corev1.Secret) {
+	for key := range s.Data {
+		s.Data[key] = []byte(hidden)
+	}
+	for key := range s.Annotations {
+		s.Annotations[key] = hidden
+	}
+}
+
+// hidden stands for a value of a Secret.
+const hidden = "***"
+
 // secrets returns the values below a path of a Secret.
 func secrets(o *unstructured.Unstructured, path []string) map[string]any {
 	if o == nil || o.GetKind() != "Secret" || groupOf(o) != "" {
@@ -35,7 +49,7 @@ func secrets(o *unstructured.Unstructured, path []string) map[string]any {
 // mask replaces the values below a path. A value that is another one in the other version becomes differs.
 func mask(o *unstructured.Unstructured, path []string, values, other map[string]any, differs string) {
 	for key, value := range values {
-		masked := "***"
+		masked := hidden
 		if was, ok := other[key]; ok && !reflect.DeepEqual(was, value) {
 			masked = differs
 		}

@@ -24,6 +24,9 @@ func builtinType(r registry.Resource) Type { return Type{Resource: r, names: r.N
 // Definitions are the definitions of custom resources.
 var Definitions = builtinType(registry.Resource{Group: definitionsGroup, Plural: "customresourcedefinitions"})
 
+// APIServices name the versions of groups that kube-apiserver serves.
+var APIServices = builtinType(registry.Resource{Group: "apiregistration.k8s.io", Plural: "apiservices"})
+
 // Namespaces are the namespaces.
 var Namespaces = builtinType(registry.Resource{Plural: "namespaces"})
 
@@ -55,6 +58,16 @@ func Category(name string) (types []Type) {
 		types = append(types, t)
 	}
 	return types
+}
+
+// Categories returns the categories of a built-in type.
+func (t Type) Categories() (names []string) {
+	for name, plurals := range categories {
+		if slices.Contains(plurals, t.Plural) {
+			names = append(names, name)
+		}
+	}
+	return names
 }
 
 // In says whether the definition of a custom resource puts it into a category.

@@ -4,6 +4,8 @@
 package manifest
 
 import (
+	"slices"
+	"strings"
 	"sync"
 
 	admissionregistrationv1 "k8s.io/api/admissionregistration/v1"
@@ -63,6 +65,7 @@ import (
 	storagemigrationv1beta1 "k8s.io/api/storagemigration/v1beta1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/apimachinery/pkg/version"
 )
 
 // groups are the types of the built-in resources, by group and version. The types of a group are registered when its
@@ -77,13 +80,50 @@ type groups struct {
 func (g *groups) New(kind schema.GroupVersionKind) (runtime.Object, error) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if register := g.others[kind.GroupVersion()]; register != nil {
-		if err := register(g.known); err != nil {
-			return nil, err
-		}
-		delete(g.others, kind.GroupVersion())
+	if err := g.register(kind.GroupVersion()); err != nil {
+		return nil, err
 	}
 	return g.known.New(kind)
+}
+
+// register makes the types of a version known. The caller holds mu.
+func (g *groups) register(gv schema.GroupVersion) error {
+	if add := g.others[gv]; add != nil {
+		if err := add(g.known); err != nil {
+			return err
+		}
+		delete(g.others, gv)
+	}
+	return nil
+}
+
+// Kinds returns the kind of a built-in type in each version that has it, from the most stable and newest. The API does
+// not serve a type without one.
+func (t Type) Kinds() (kinds []schema.GroupVersionKind, err error) {
+	switch t.Resource {
+	case Definitions.Resource:
+		return []schema.GroupVersionKind{{Group: t.Group, Version: "v1", Kind: "CustomResourceDefinition"}}, nil
+	case APIServices.Resource:
+		return []schema.GroupVersionKind{{Group: t.Group, Version: "v1", Kind: "APIService"}}, nil
+	}
+	g := builtinGroups
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	for other := range g.others {
+		if err := g.register(other); err != nil {
+			return nil, err
+		}
+	}
+	singular := t.Singular()
+	for kind := range g.known.AllKnownTypes() {
+		if kind.Group == t.Group && strings.EqualFold(kind.Kind, singular) {
+			kinds = append(kinds, kind)
+		}
+	}
+	slices.SortFunc(kinds, func(a, b schema.GroupVersionKind) int {
+		return version.CompareKubeAwareVersionStrings(b.Version, a.Version)
+	})
+	return kinds, nil
 }
 
 var builtinGroups = &groups{known: runtime.NewScheme(), others: map[schema.GroupVersion]func(*runtime.Scheme) error{

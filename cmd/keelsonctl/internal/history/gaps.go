@@ -53,7 +53,7 @@ func (o *Reader) CheckHistory(ctx context.Context, since versions.Moment) (short
 		}
 	}
 	if since != (versions.Moment{}) && last.Oldest != 0 {
-		return nil, o.uncovered(last.Period)
+		return nil, o.Uncovered(last.Period)
 	}
 	if !inexact.Exact() {
 		return nil, Inexact(inexact.Period)
@@ -67,8 +67,8 @@ func (o *Reader) CheckHistory(ctx context.Context, since versions.Moment) (short
 	return short, nil
 }
 
-// uncovered returns the error for a period that begins before the history does.
-func (o *Reader) uncovered(p versions.Period) error {
+// Uncovered returns the error for a period that begins before the history does.
+func (o *Reader) Uncovered(p versions.Period) error {
 	if p.Restricted {
 		return fmt.Errorf("the history does not go back that far for this user, who got the permission at %s: "+
 			"name a later moment, or ask as another user", Beginning(p))

@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"keelson.io/keelson/cmd/keelsonctl/internal/cli"
+	"keelson.io/keelson/cmd/keelsonctl/versions"
 	"keelson.io/keelson/registry/object/manifest"
 	"keelson.io/keelson/sqlstore/archive"
 	"keelson.io/keelson/sqlstore/space"
@@ -24,8 +25,9 @@ type Flags struct {
 	dataDir, Snapshot, TempDir string
 	walDir, encryptionConfig   string
 	timeline                   archive.ID
-	fallback                   *pflag.Flag    // nil if the command has none
-	keys                       *manifest.Keys // read at the first Open, because the file may be a pipe
+	fallback                   *pflag.Flag      // nil if the command has none
+	keys                       *manifest.Keys   // read at the first Open, because the file may be a pipe
+	member                     *versions.Member // if one was opened
 
 	// HasLog says that the open source is a place with a stored log.
 	HasLog bool

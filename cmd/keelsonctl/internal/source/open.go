@@ -56,8 +56,19 @@ func (o *Flags) openMember(ctx context.Context) (Source, error) {
 	if err != nil {
 		return nil, errors.Join(err, client.Close())
 	}
-	member.CertificateUser = o.env.Connection.CommonName
+	member.CertificateUser, o.member = o.env.Connection.CommonName, member
 	return member, nil
+}
+
+// Runs says whether the open source is a running member.
+func (o *Flags) Runs() bool { return o.member != nil }
+
+// Renew lets the open source know the writes since it was opened, if it is a running member.
+func (o *Flags) Renew(ctx context.Context) error {
+	if !o.Runs() {
+		return nil
+	}
+	return o.member.Renew(ctx, o.env.Connection.CommandTimeout)
 }
 
 // openFile opens the store of a member that does not run, or of a snapshot.

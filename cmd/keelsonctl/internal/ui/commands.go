@@ -7,12 +7,12 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/spf13/pflag"
 
+	"keelson.io/keelson/cmd/keelsonctl/internal/cli"
 	"keelson.io/keelson/sqlstore/archive"
 )
 
@@ -96,7 +96,7 @@ func flagWord(name, value string) string {
 			value = dir + string(filepath.Separator) + value // Join would resolve ".." without regard to links
 		}
 	}
-	return quote("--" + name + "=" + value)
+	return cli.Quote("--" + name + "=" + value)
 }
 
 const (
@@ -226,7 +226,7 @@ func (s speller) spell(d draft) []command {
 	dashed := slices.ContainsFunc(names, func(name string) bool { return strings.HasPrefix(name, "-") })
 	for _, words := range [][]string{names, options} {
 		for i := range words {
-			words[i] = quote(words[i])
+			words[i] = cli.Quote(words[i])
 		}
 	}
 	notes := append([]string{"Without --apply it only shows what it would do."}, d.notes...)
@@ -283,26 +283,4 @@ func option(flag, value string) []string {
 		return []string{flag + "=" + value}
 	}
 	return []string{flag, value}
-}
-
-// plain matches the words that no shell changes. zsh expands an equals sign at the start.
-var plain = regexp.MustCompile(`^[\w@%+:,./-][\w@%+=:,./-]*$`)
-
-// quote returns a word as bash and zsh read it, on one line and without a character that acts on a terminal.
-func quote(word string) string {
-	if plain.MatchString(word) {
-		return word
-	}
-	if printable(word) {
-		return "'" + strings.ReplaceAll(word, "'", `'\''`) + "'"
-	}
-	text := []byte("$'")
-	for _, b := range []byte(word) {
-		if b < ' ' || b > '~' || strings.IndexByte(`'\!`, b) >= 0 {
-			text = fmt.Appendf(text, `\%03o`, b)
-		} else {
-			text = append(text, b)
-		}
-	}
-	return string(text) + "'"
 }

@@ -29,7 +29,7 @@ func TestShellReadsQuotedWords(t *testing.T) {
 		for range random.IntN(6) {
 			words[i] += parts[random.IntN(len(parts))]
 		}
-		line += " " + quote(words[i])
+		line += " " + cli.Quote(words[i])
 		if shown := visible(words[i]); original(shown) != words[i] || !printable(shown) {
 			t.Errorf("%q is shown as %q, which stands for %q", words[i], shown, original(shown))
 		}
@@ -41,7 +41,7 @@ func TestShellReadsQuotedWords(t *testing.T) {
 	got := strings.Split(string(out), "\x00")
 	for i, word := range words {
 		if got[i] != word {
-			t.Fatalf("bash reads %s as %q, want %q", quote(word), got[i], word)
+			t.Fatalf("bash reads %s as %q, want %q", cli.Quote(word), got[i], word)
 		}
 	}
 }

@@ -95,6 +95,6 @@ func announce(s cli.Streams, address, token string) error {
 	}
 	_, port, _ := net.SplitHostPort(address)
 	_, _ = fmt.Fprintf(s.Err, "Open this URL in a browser. On another machine, first run there:\n"+
-		"  ssh -N -L %s:%s %s\nCtrl-C ends the page.\n", port, address, quote(host))
+		"  ssh -N -L %s:%s %s\nCtrl-C ends the page.\n", port, address, cli.Quote(host))
 	return nil
 }

@@ -19,7 +19,7 @@ import (
 
 	"keelson.io/keelson/cmd/keelsonctl/internal/cli"
 	"keelson.io/keelson/cmd/keelsonctl/internal/history"
-	"keelson.io/keelson/cmd/keelsonctl/internal/undo/internal/kube"
+	"keelson.io/keelson/cmd/keelsonctl/internal/kube"
 	"keelson.io/keelson/cmd/keelsonctl/versions"
 )
 

@@ -17,8 +17,8 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/client-go/util/retry"
 
+	"keelson.io/keelson/cmd/keelsonctl/internal/kube"
 	"keelson.io/keelson/cmd/keelsonctl/internal/undo/internal/fields"
-	"keelson.io/keelson/cmd/keelsonctl/internal/undo/internal/kube"
 	"keelson.io/keelson/registry/object/manifest"
 )
 

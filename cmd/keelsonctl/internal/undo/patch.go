@@ -14,8 +14,8 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/client-go/util/retry"
 
+	"keelson.io/keelson/cmd/keelsonctl/internal/kube"
 	"keelson.io/keelson/cmd/keelsonctl/internal/undo/internal/fields"
-	"keelson.io/keelson/cmd/keelsonctl/internal/undo/internal/kube"
 )
 
 // reverter is the field manager of the fields that revert has put back, unless another one had applied them.

@@ -9,7 +9,7 @@ import (
 
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
-	"keelson.io/keelson/cmd/keelsonctl/internal/undo/internal/kube"
+	"keelson.io/keelson/cmd/keelsonctl/internal/kube"
 )
 
 // A controller makes dependents only from the newest template. So a workload whose rollout was not finished, such as a

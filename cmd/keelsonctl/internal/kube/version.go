@@ -19,14 +19,19 @@ func (c *Client) Newer(ctx context.Context) (bool, error) {
 	if err := c.ask(ctx, "/version", &server); err != nil {
 		return false, err
 	}
+	return laterMinor(server.GitVersion, Module()), nil
+}
+
+// Module returns the version of the types in this program, such as v0.37.3. It is empty if the build does not say it.
+func Module() string {
 	if info, ok := debug.ReadBuildInfo(); ok {
 		for _, module := range info.Deps {
 			if module.Path == "k8s.io/api" {
-				return laterMinor(server.GitVersion, module.Version), nil
+				return module.Version
 			}
 		}
 	}
-	return false, nil
+	return ""
 }
 
 // laterMinor compares a release of Kubernetes, such as v1.34.1+k3s1, with one of its modules, such as v0.34.0.

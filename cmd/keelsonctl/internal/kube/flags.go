@@ -31,6 +31,11 @@ type Flags struct {
 // AddFlags adds the flags.
 func (f *Flags) AddFlags(flags *pflag.FlagSet) {
 	flags.VarPF(&f.dryRun, "dry-run", "", "Let kube-apiserver check the changes, and make none.").NoOptDefVal = "server"
+	f.AddKubeconfig(flags)
+}
+
+// AddKubeconfig is AddFlags for a command that changes nothing.
+func (f *Flags) AddKubeconfig(flags *pflag.FlagSet) {
 	flags.StringVar(&f.kubeconfig, "kubeconfig", "", "Kubeconfig file. The default is kubectl's, or else that of kubeadm, k3s or RKE2.")
 	flags.StringVar(&f.context, "context", "", "Context in the kubeconfig.")
 }
@@ -91,8 +96,9 @@ func (f *Flags) findOnNode() bool {
 	return true
 }
 
-// Connect returns a client, which passes the warnings of the server to warn. It sends no request.
-func (f *Flags) Connect(warn func(string)) (*Client, error) {
+// Config returns how the server is reached. It passes the warnings of the server to warn. In a Pod without a
+// kubeconfig, it is that of the Pod's ServiceAccount.
+func (f *Flags) Config(warn func(string)) (*rest.Config, error) {
 	config, err := f.load().ClientConfig()
 	if clientcmd.IsEmptyConfig(err) && f.findOnNode() {
 		warn("there is no other kubeconfig, so " + f.kubeconfig + " is used")
@@ -104,10 +110,18 @@ func (f *Flags) Connect(warn func(string)) (*Client, error) {
 	} else if err != nil {
 		return nil, fmt.Errorf("kubeconfig: %w", err)
 	}
-	config = dynamic.ConfigFor(config)
 	config.UserAgent, config.Timeout, config.WarningHandler = "keelsonctl", requestTimeout, &warnings{warn: warn}
 	config.QPS = -1 // the caller bounds the requests in flight, and the server has its own fairness
-	client, err := rest.UnversionedRESTClientFor(config)
+	return config, nil
+}
+
+// Connect returns a client with the Config. It sends no request.
+func (f *Flags) Connect(warn func(string)) (*Client, error) {
+	config, err := f.Config(warn)
+	if err != nil {
+		return nil, err
+	}
+	client, err := rest.UnversionedRESTClientFor(dynamic.ConfigFor(config))
 	if err != nil {
 		return nil, fmt.Errorf("kubeconfig: %w", err)
 	}

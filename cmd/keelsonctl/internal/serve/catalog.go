@@ -1,0 +1,181 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package serve
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"strings"
+
+	"k8s.io/apiextensions-apiserver/pkg/apihelpers"
+	extensionsv1 "k8s.io/apiextensions-apiserver/pkg/apis/apiextensions/v1"
+	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+
+	"keelson.io/keelson/cmd/keelsonctl/internal/history"
+	"keelson.io/keelson/cmd/keelsonctl/internal/serve/internal/table"
+	"keelson.io/keelson/cmd/keelsonctl/versions"
+	"keelson.io/keelson/registry"
+	"keelson.io/keelson/registry/object/manifest"
+)
+
+// resource is a resource in one version of the API.
+type resource struct {
+	registry.Resource
+	kind                   schema.GroupVersionKind
+	singular, listKind     string
+	shortNames, categories []string
+
+	// fields are those that a selector may name, besides name and namespace.
+	fields []string
+	// custom says that a definition has made the resource. It has the columns, and stored the objects in a version.
+	custom  bool
+	columns []extensionsv1.CustomResourceColumnDefinition
+	stored  string
+}
+
+func (r *resource) table() table.Table {
+	if r.custom {
+		return table.Custom(r.columns)
+	}
+	return table.Builtin(r.Plural)
+}
+
+// catalog has the resources of a revision: the built-in ones first, as kube-apiserver prefers them.
+type catalog struct {
+	resources []resource
+	// lack says why custom resources may be missing, or is nil.
+	lack error
+}
+
+func (c *catalog) find(version schema.GroupVersion, plural string) *resource {
+	i := slices.IndexFunc(c.resources, func(r resource) bool { return r.Plural == plural && r.kind.GroupVersion() == version })
+	if i < 0 {
+		return nil
+	}
+	return &c.resources[i]
+}
+
+// catalog returns the catalog of an instant.
+func (p *past) catalog(ctx context.Context, at instant) (*catalog, error) {
+	if known, ok := p.catalogs.Get(at.Revision); ok {
+		return known.(*catalog), nil
+	}
+	served := map[string]bool{}
+	err := p.each(ctx, walk{at: at, resource: manifest.APIServices.Resource}, func(v versions.Version, _ bool) error {
+		served[v.Object.Name] = true
+		return nil
+	})
+	if err != nil && !errors.As(err, new(notKeptError)) {
+		return nil, err
+	}
+	builtin, err := builtins(served)
+	if err != nil {
+		return nil, err
+	}
+	c := &catalog{}
+	err = p.each(ctx, walk{at: at, resource: manifest.Definitions.Resource}, func(v versions.Version, _ bool) error {
+		defined, err := p.defined(v)
+		if err != nil {
+			c.lack = history.Unreadable(v, err)
+		}
+		c.resources = append(c.resources, defined...)
+		return nil
+	})
+	if errors.As(err, new(notKeptError)) {
+		c.lack = err
+	} else if err != nil {
+		return nil, err
+	}
+	slices.SortStableFunc(c.resources, byGroup)
+	c.resources = append(builtin, c.resources...)
+	p.catalogs.Add(at.Revision, c)
+	return c, nil
+}
+
+func byGroup(a, b resource) int { return cmp.Compare(a.Group, b.Group) }
+
+// builtins returns each built-in resource in one version: the best one that kube-apiserver has served, which is as a
+// rule the one in which it has stored. served has the names of its APIServices. Without any, the stable versions count.
+func builtins(served map[string]bool) (all []resource, _ error) {
+	for _, t := range manifest.Builtins() {
+		kinds, err := t.Kinds()
+		if err != nil {
+			return nil, err
+		}
+		i := slices.IndexFunc(kinds, func(k schema.GroupVersionKind) bool {
+			stable := !strings.Contains(k.Version, "alpha") && !strings.Contains(k.Version, "beta")
+			always := len(served) == 0 || k.Group == "" || t.Resource == manifest.APIServices.Resource
+			return served[k.Version+"."+k.Group] || stable && always
+		})
+		if i >= 0 {
+			all = append(all, resource{
+				Resource: t.Resource, kind: kinds[i], singular: t.Singular(), listKind: kinds[i].Kind + "List",
+				shortNames: t.Names()[1:], categories: t.Categories(), fields: selectable[t.Plural],
+			})
+		}
+	}
+	slices.SortStableFunc(all, byGroup)
+	return all, nil
+}
+
+// definitionID names a version of a definition.
+type definitionID struct {
+	key      string
+	revision int64
+}
+
+// defined returns the resources that a definition has made. Definitions are large, and most moments have the same ones.
+func (p *past) defined(v versions.Version) (all []resource, _ error) {
+	id := definitionID{v.Key, v.Revision}
+	if known, ok := p.definitions.Get(id); ok {
+		return known.([]resource), nil
+	}
+	d, err := decodeDefinition(v)
+	if err != nil {
+		return nil, err
+	}
+	stored := slices.IndexFunc(d.Spec.Versions, func(v extensionsv1.CustomResourceDefinitionVersion) bool { return v.Storage })
+	if stored < 0 {
+		return nil, errors.New("the definition has no version to store")
+	}
+	for _, version := range d.Spec.Versions {
+		if version.Served && apihelpers.IsCRDConditionTrue(d, extensionsv1.Established) {
+			all = append(all, customResource(d, version, d.Spec.Versions[stored]))
+		}
+	}
+	p.definitions.Add(id, all)
+	return all, nil
+}
+
+func decodeDefinition(v versions.Version) (*extensionsv1.CustomResourceDefinition, error) {
+	o, err := manifest.Decode(v.Value)
+	if err != nil {
+		return nil, err
+	}
+	d := new(extensionsv1.CustomResourceDefinition)
+	return d, runtime.DefaultUnstructuredConverter.FromUnstructured(o.Object, d)
+}
+
+// customResource returns the resource of a version of a definition.
+func customResource(d *extensionsv1.CustomResourceDefinition, version, stored extensionsv1.CustomResourceDefinitionVersion) resource {
+	names := d.Status.AcceptedNames
+	r := resource{
+		Resource: registry.Resource{Group: d.Spec.Group, Plural: d.Spec.Names.Plural, Namespaced: d.Spec.Scope == extensionsv1.NamespaceScoped},
+		kind:     schema.GroupVersionKind{Group: d.Spec.Group, Version: version.Name, Kind: names.Kind},
+		singular: names.Singular, listKind: names.ListKind, shortNames: names.ShortNames, categories: names.Categories,
+		custom: true, stored: stored.Name,
+	}
+	// A webhook gives each version other fields. Only the paths of the stored one fit the objects then.
+	if d.Spec.Conversion != nil && d.Spec.Conversion.Strategy == extensionsv1.WebhookConverter {
+		version = stored
+	}
+	r.columns = version.AdditionalPrinterColumns
+	for _, field := range version.SelectableFields {
+		r.fields = append(r.fields, strings.TrimPrefix(field.JSONPath, "."))
+	}
+	return r
+}

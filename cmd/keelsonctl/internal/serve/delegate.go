@@ -1,0 +1,287 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package serve
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net"
+	"net/http"
+	"sync/atomic"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/fields"
+	"k8s.io/apimachinery/pkg/util/wait"
+	"k8s.io/apiserver/pkg/authentication/authenticator"
+	"k8s.io/apiserver/pkg/authentication/authenticatorfactory"
+	"k8s.io/apiserver/pkg/authentication/user"
+	"k8s.io/apiserver/pkg/authorization/authorizer"
+	"k8s.io/apiserver/pkg/authorization/authorizerfactory"
+	"k8s.io/apiserver/pkg/server/dynamiccertificates"
+	"k8s.io/client-go/kubernetes"
+	"k8s.io/client-go/metadata"
+	"k8s.io/client-go/rest"
+
+	"keelson.io/keelson/sqlstore/archive/pemfile"
+)
+
+// The rights to the past are the verb get on these resources, which exist only in roles.
+const (
+	rightsGroup = "history.keelson.io"
+	// pastRight opens the past of a namespace since it was created.
+	pastRight = "past"
+	// wholeRight also opens the namespaces that were deleted. It counts only for the whole cluster.
+	wholeRight = "clusterpast"
+)
+
+// patience is how long kube-apiserver has for an answer.
+const patience = 10 * time.Second
+
+// once leaves retries to the user's program.
+var once = wait.Backoff{Steps: 1}
+
+// delegated is the gate that asks kube-apiserver.
+type delegated struct {
+	users      authenticator.Request
+	rights     authorizer.Authorizer
+	namespaces metadata.ResourceInterface
+	log        *slog.Logger
+}
+
+// openDelegated gives a server its gate. It refuses a cluster that does not run on the source.
+func (c *command) openDelegated(ctx context.Context, s *server, address *net.TCPAddr, first instant) (*tls.Config, error) {
+	s.log = slog.New(slog.NewTextHandler(c.Err, nil))
+	certificate, err := renewedPair(c.certFile, c.keyFile, s.log)
+	if err != nil {
+		return nil, err
+	}
+	config, err := c.cluster.Config(c.Warn)
+	if err != nil {
+		return nil, err
+	}
+	gate, err := newDelegated(ctx, config, s.log)
+	if err != nil {
+		return nil, fmt.Errorf("check that %s answers, and that this account has the roles of manifests/serve/serve.yaml: %w", config.Host, err)
+	}
+	// The administrators of another cluster would get the past of this one.
+	now, err := gate.present(ctx, metav1.NamespaceSystem)
+	if err != nil {
+		return nil, fmt.Errorf("give this account the roles of manifests/serve/serve.yaml: %w", err)
+	}
+	then, err := s.past.namespaces(ctx, first, metav1.NamespaceSystem)
+	if err != nil {
+		return nil, err
+	}
+	if !now.same(then, metav1.NamespaceSystem) {
+		return nil, fmt.Errorf("give --kubeconfig of the cluster that runs on this store: %s has another namespace kube-system", config.Host)
+	}
+	s.gate = gate
+	s.log.Info("serving", "address", address.String(), "moment", s.describe(first), "apiserver", config.Host)
+	// The authenticator verifies a client's certificate.
+	return &tls.Config{GetCertificate: certificate, ClientAuth: tls.RequestClientCert, MinVersion: tls.VersionTLS12}, nil
+}
+
+// renewedPair reads a certificate for each connection, so that a new one needs no restart.
+func renewedPair(certFile, keyFile string, log *slog.Logger) (func(*tls.ClientHelloInfo) (*tls.Certificate, error), error) {
+	first, err := pemfile.ReadKeyPair(certFile, keyFile)
+	if err != nil {
+		return nil, fmt.Errorf("--tls-cert-file and --tls-private-key-file: %w", err)
+	}
+	var usable atomic.Pointer[tls.Certificate]
+	usable.Store(&first)
+	return func(*tls.ClientHelloInfo) (*tls.Certificate, error) {
+		pair, err := pemfile.ReadKeyPair(certFile, keyFile)
+		if err != nil {
+			log.Warn("the last usable certificate stays in use", "error", err)
+		} else {
+			usable.Store(&pair)
+		}
+		return usable.Load(), nil
+	}, nil
+}
+
+// newDelegated returns the gate, which follows the cluster's authority for clients until ctx ends.
+func newDelegated(ctx context.Context, config *rest.Config, log *slog.Logger) (*delegated, error) {
+	config.Timeout = 0 // it would end the watch of the authority
+	client, err := kubernetes.NewForConfig(config)
+	if err != nil {
+		return nil, err
+	}
+	names, err := metadata.NewForConfig(config)
+	if err != nil {
+		return nil, err
+	}
+	d := &delegated{namespaces: names.Resource(corev1.SchemeGroupVersion.WithResource("namespaces")), log: log}
+	authority, err := followAuthority(ctx, client)
+	if err != nil {
+		return nil, err
+	}
+	config.Wrap(func(next http.RoundTripper) http.RoundTripper { return marking{next} })
+	reviews, err := kubernetes.NewForConfig(config)
+	if err != nil {
+		return nil, err
+	}
+	// It has no front proxy and no anonymous user, and caches nothing.
+	d.users, _, err = authenticatorfactory.DelegatingAuthenticatorConfig{
+		TokenAccessReviewClient: reviews.AuthenticationV1(), TokenAccessReviewTimeout: patience, WebhookRetryBackoff: &once,
+		ClientCertificateCAContentProvider: authority,
+	}.New()
+	if err != nil {
+		return nil, err
+	}
+	d.rights, err = authorizerfactory.DelegatingAuthorizerConfig{
+		SubjectAccessReviewClient: reviews.AuthorizationV1(), WebhookRetryBackoff: &once,
+	}.New()
+	if err != nil {
+		return nil, err
+	}
+	_, err = d.may(ctx, right(&user.DefaultInfo{Name: user.Anonymous}, pastRight, ""))
+	return d, err
+}
+
+// followAuthority returns the authority of clients' certificates, which kube-apiserver publishes in a ConfigMap.
+func followAuthority(ctx context.Context, client kubernetes.Interface) (dynamiccertificates.CAContentProvider, error) {
+	const name, key = "extension-apiserver-authentication", "client-ca-file"
+	start, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	published, err := client.CoreV1().ConfigMaps(metav1.NamespaceSystem).Get(start, name, metav1.GetOptions{})
+	if err != nil || published.Data[key] == "" { // a cluster may take only tokens
+		return nil, err
+	}
+	authority, err := dynamiccertificates.NewDynamicCAFromConfigMapController("client-ca", metav1.NamespaceSystem, name, key, client)
+	if err != nil {
+		return nil, err
+	}
+	go authority.Run(ctx, 1)
+	return authority, wait.PollUntilContextCancel(start, 10*time.Millisecond, true, func(context.Context) (bool, error) {
+		return len(authority.CurrentCABundleContent()) > 0, nil
+	})
+}
+
+var errNoReview = errors.New("kube-apiserver has made no review")
+
+// marking adds errNoReview to each failure. The authenticator's errors do not tell it from a token that is not valid.
+type marking struct{ next http.RoundTripper }
+
+// RoundTrip implements http.RoundTripper.
+func (m marking) RoundTrip(r *http.Request) (*http.Response, error) {
+	response, err := m.next.RoundTrip(r)
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w", errNoReview, err)
+	}
+	if response.StatusCode >= http.StatusBadRequest {
+		return nil, errors.Join(fmt.Errorf("%w: %s", errNoReview, response.Status), response.Body.Close())
+	}
+	return response, nil
+}
+
+// unanswered is the error for a user whose request kube-apiserver has not decided. Only the log has the cause.
+func (d *delegated) unanswered(err error) error {
+	d.log.Error("kube-apiserver does not answer", "error", err)
+	return apierrors.NewServiceUnavailable("try again later: the cluster's API server does not say what you may read")
+}
+
+func (d *delegated) authenticate(r *http.Request) (user.Info, error) {
+	found, ok, err := d.users.AuthenticateRequest(r)
+	switch {
+	case ok:
+		return found.User, nil
+	case errors.Is(err, errNoReview):
+		return nil, d.unanswered(err)
+	}
+	return nil, apierrors.NewUnauthorized("send a token or a certificate that the cluster's API server accepts")
+}
+
+// right returns the question whether a user has a right to the past.
+func right(who user.Info, resource, namespace string) authorizer.AttributesRecord {
+	return authorizer.AttributesRecord{
+		User: who, ResourceRequest: true, Verb: "get", APIGroup: rightsGroup, Resource: resource, Namespace: namespace,
+	}
+}
+
+func (d *delegated) may(ctx context.Context, a authorizer.AttributesRecord) (bool, error) {
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	decision, _, err := d.rights.Authorize(ctx, a)
+	return decision == authorizer.DecisionAllow, err
+}
+
+func (d *delegated) authorize(ctx context.Context, a authorizer.AttributesRecord) error {
+	needed := []authorizer.AttributesRecord{a}
+	if a.ResourceRequest {
+		if a.APIGroup == "" && a.Resource == "secrets" {
+			return refusal(http.StatusForbidden, "ask an administrator: the past of Secrets is never served here")
+		}
+		needed = append(needed, right(a.User, pastRight, a.Namespace))
+	}
+	for _, one := range needed {
+		allowed, err := d.may(ctx, one)
+		if err != nil {
+			return d.unanswered(err)
+		}
+		if !allowed {
+			return forbidden(one)
+		}
+	}
+	return nil
+}
+
+// forbidden says which right a user lacks.
+func forbidden(a authorizer.AttributesRecord) error {
+	what := fmt.Sprintf("%s resource %q in API group %q", a.Verb, a.Resource, a.APIGroup)
+	switch {
+	case !a.ResourceRequest:
+		what = fmt.Sprintf("%s path %q", a.Verb, a.Path)
+	case a.Namespace == "":
+		what += " at the cluster scope"
+	default:
+		what += fmt.Sprintf(" in the namespace %q", a.Namespace)
+	}
+	if a.APIGroup == rightsGroup {
+		return refusal(http.StatusForbidden, "ask for the ClusterRole keelson-past: User %q cannot %s", a.User.GetName(), what)
+	}
+	return refusal(http.StatusForbidden, "User %q cannot %s", a.User.GetName(), what)
+}
+
+func (d *delegated) confine(ctx context.Context, who user.Info, namespace string) (uids, error) {
+	whole, err := d.may(ctx, right(who, wholeRight, ""))
+	if whole && err == nil {
+		return nil, nil
+	}
+	var now uids
+	if err == nil {
+		now, err = d.present(ctx, namespace)
+	}
+	if err != nil {
+		return nil, d.unanswered(err)
+	}
+	return now, nil
+}
+
+// present returns the namespaces that exist: that of a name, or all.
+func (d *delegated) present(ctx context.Context, name string) (uids, error) {
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	var options metav1.ListOptions
+	if name != "" {
+		options.FieldSelector = fields.OneTermEqualSelector("metadata.name", name).String()
+	}
+	list, err := d.namespaces.List(ctx, options)
+	if err != nil {
+		return nil, err
+	}
+	found := uids{}
+	for _, namespace := range list.Items {
+		found[namespace.Name] = namespace.UID
+	}
+	return found, nil
+}
+
+func (d *delegated) close() {}

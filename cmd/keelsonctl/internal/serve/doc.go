@@ -1,0 +1,25 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+// Package serve is the command serve: a read-only Kubernetes API of a past moment, for kubectl and other programs.
+//
+// A request goes these steps (server.go):
+//
+//  1. A gate says who asks, and whether that user may. For an administrator it checks a token (local.go). With
+//     --delegate it asks kube-apiserver (delegate.go). No answer of a gate is cached.
+//  2. The request gets its turn (seats.go).
+//  3. Its moment becomes a revision (past.go): that of the continue token, of the path /at/MOMENT, or of --at.
+//  4. The catalog of that revision says which resources there were (catalog.go, discovery.go).
+//  5. The objects are read a page at a time (objects.go), given their defaults (defaults.go), filtered
+//     (selectors.go), and written in the form that the client has asked for (forms.go, internal/table).
+//
+// What always holds:
+//
+//   - An answer is complete, or it is an error. A list that fails after its beginning was sent is cut off.
+//   - The source reads one page at a time, so that the command is no more load for a member than one list.
+//   - No list is kept. A continue token has the revision and the last key that the user got. It grants nothing: a token
+//     that the user has made up passes the same checks.
+//   - With --delegate, no name and no error of a hidden object leaves the program.
+//
+// test/e2e compares the answers with records of a real kube-apiserver, and the refusals with its authorizer.
+package serve

@@ -1,0 +1,83 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package serve
+
+import (
+	"context"
+	"crypto/rand"
+	"crypto/subtle"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"path/filepath"
+
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apiserver/pkg/authentication/user"
+	"k8s.io/apiserver/pkg/authorization/authorizer"
+	"k8s.io/client-go/tools/clientcmd"
+	clientcmdapi "k8s.io/client-go/tools/clientcmd/api"
+	"k8s.io/client-go/util/cert"
+
+	"keelson.io/keelson/cmd/keelsonctl/internal/cli"
+	"keelson.io/keelson/internal/fsutil"
+)
+
+// local is the gate for the administrator who has started the command. The token keeps other users of the machine out.
+type local struct {
+	token  string
+	folder *fsutil.Scratch // has the kubeconfig
+}
+
+// openLocal gives a server its gate, and prints how it is reached.
+func (c *command) openLocal(_ context.Context, s *server, address *net.TCPAddr, first instant) (*tls.Config, error) {
+	certificate, key, err := cert.GenerateSelfSignedCertKey("localhost", []net.IP{address.IP}, nil)
+	if err != nil {
+		return nil, err
+	}
+	pair, err := tls.X509KeyPair(certificate, key)
+	if err != nil {
+		return nil, err
+	}
+	gate := &local{token: rand.Text()}
+	if gate.folder, err = fsutil.NewScratch(c.From.TempDir); err != nil {
+		return nil, fmt.Errorf("give --temp-dir a folder for the kubeconfig: %w", err)
+	}
+	const name = "keelson-past"
+	url := "https://" + address.String()
+	path, err := filepath.Abs(filepath.Join(gate.folder.Dir(), "kubeconfig"))
+	if err == nil {
+		err = clientcmd.WriteToFile(clientcmdapi.Config{
+			Clusters:       map[string]*clientcmdapi.Cluster{name: {Server: url, CertificateAuthorityData: certificate}},
+			AuthInfos:      map[string]*clientcmdapi.AuthInfo{name: {Token: gate.token}},
+			Contexts:       map[string]*clientcmdapi.Context{name: {Cluster: name, AuthInfo: name}},
+			CurrentContext: name,
+		}, path)
+	}
+	if err == nil {
+		_, _ = fmt.Fprintf(c.Err, "Serving %s until Ctrl-C. Any other moment: kubectl --server %s/at/MOMENT\n"+
+			"Run this line in another shell, and then kubectl or k9s:\n", s.describe(first), url)
+		_, err = fmt.Fprintf(c.Out, "export KUBECONFIG=%s\n", cli.Quote(path))
+	}
+	if err != nil {
+		return nil, errors.Join(err, gate.folder.Remove())
+	}
+	s.gate = gate
+	return &tls.Config{Certificates: []tls.Certificate{pair}, MinVersion: tls.VersionTLS12}, nil
+}
+
+func (l *local) authenticate(r *http.Request) (user.Info, error) {
+	if subtle.ConstantTimeCompare([]byte(r.Header.Get("Authorization")), []byte("Bearer "+l.token)) != 1 {
+		return nil, apierrors.NewUnauthorized("use the kubeconfig that keelsonctl serve has printed: each start has a new one")
+	}
+	return &user.DefaultInfo{Name: "administrator"}, nil
+}
+
+func (l *local) authorize(context.Context, authorizer.AttributesRecord) error { return nil }
+
+func (l *local) confine(context.Context, user.Info, string) (uids, error) { return nil, nil }
+
+// close removes the kubeconfig. If that fails, the next command sweeps it away, and its token opens nothing.
+func (l *local) close() { _ = l.folder.Remove() }

@@ -1,0 +1,215 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package serve
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"strconv"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/apiserver/pkg/endpoints/request"
+	"k8s.io/utils/ptr"
+
+	"keelson.io/keelson/cmd/keelsonctl/internal/history"
+	"keelson.io/keelson/cmd/keelsonctl/internal/serve/internal/table"
+	"keelson.io/keelson/cmd/keelsonctl/versions"
+	"keelson.io/keelson/registry/object/manifest"
+)
+
+// maxWatch is the time after which a watch ends, so that its user is checked again.
+const maxWatch = 30 * time.Minute
+
+// objects answers a request for objects of a resource.
+type objects struct {
+	*server
+	x        *exchange
+	query    query
+	resource *resource
+	form     *form
+	walk     walk
+	defaults defaults
+	// now and then are the namespaces of the present and of the moment. Both are nil if the user may see all.
+	now, then uids
+}
+
+// objectsOf prepares the answer to a request, or says why there is none.
+func (s *server) objectsOf(x *exchange, c *catalog, q query) (_ *objects, err error) {
+	i := x.info
+	r := c.find(schema.GroupVersion{Group: i.APIGroup, Version: i.APIVersion}, i.Resource)
+	switch {
+	case r == nil && c.lack != nil:
+		return nil, c.lack
+	case r == nil || !r.hasPath(i):
+		return nil, errNoPath
+	case q.ResourceVersionMatch == metav1.ResourceVersionMatchExact && q.ResourceVersion != fmt.Sprint(x.at.Revision):
+		return nil, refusal(http.StatusBadRequest, "name another revision in the path: /at/rev:%s", q.ResourceVersion)
+	}
+	o := &objects{server: s, x: x, query: q, resource: r, walk: walk{at: x.at, resource: r.Resource, name: i.Name}}
+	if r.Namespaced {
+		o.walk.namespace = i.Namespace
+	}
+	if err := r.checkFields(q.FieldSelector); err != nil {
+		return nil, err
+	}
+	if o.form, err = formOf(x, r); err != nil {
+		return nil, err
+	}
+	if o.defaults, err = s.past.defaultsOf(x.request.Context(), x.at, r); err != nil {
+		return nil, err
+	}
+	if r.custom && r.stored != r.kind.Version && !o.form.isTable() {
+		x.warn(fmt.Sprintf("%s are served as they were stored, in %s, and not converted to %s", r.Plural, r.stored, r.kind.Version))
+	}
+	return o, o.confine()
+}
+
+// hasPath says whether a request names a namespace just if the resource has them. A right in one namespace would
+// otherwise open the objects of the cluster.
+func (r *resource) hasPath(i *request.RequestInfo) bool {
+	switch {
+	case r.Namespaced:
+		return i.Namespace != "" || i.Verb != "get"
+	case r.Resource == manifest.Namespaces.Resource && i.Name == i.Namespace: // a namespace counts as being in itself
+		return true
+	}
+	return i.Namespace == ""
+}
+
+// confine finds out which namespaces the user may not see, and refuses a request for one of them.
+func (o *objects) confine() (err error) {
+	if !o.resource.Namespaced && o.resource.Resource != manifest.Namespaces.Resource {
+		return nil
+	}
+	ctx, name := o.x.request.Context(), o.x.info.Namespace
+	if o.now, err = o.gate.confine(ctx, o.x.user, name); err != nil || o.now == nil {
+		return err
+	}
+	if o.then, err = o.past.namespaces(ctx, o.x.at, name); err != nil {
+		return err
+	}
+	if name != "" && !o.now.same(o.then, name) {
+		return refusal(http.StatusForbidden,
+			"name a later moment, or ask for the ClusterRole keelson-past-cluster: the namespace %q was created after this moment, or does not exist", name)
+	}
+	for other := range o.then {
+		if !o.now.same(o.then, other) {
+			o.x.warn("namespaces that were deleted since the moment are left out: the ClusterRole keelson-past-cluster shows them")
+			break
+		}
+	}
+	return nil
+}
+
+// hides says whether an object is in a namespace that the user may not see, or is one.
+func (o *objects) hides(v versions.Version) bool {
+	return o.now != nil && !o.now.same(o.then, cmp.Or(v.Object.Namespace, v.Object.Name))
+}
+
+// decode returns an object as it is served.
+func (o *objects) decode(v versions.Version) (table.Object, error) {
+	decoded, err := manifest.DecodeTyped(v.Value)
+	if err != nil {
+		return nil, history.Unreadable(v, err)
+	}
+	object, ok := decoded.(table.Object)
+	if !ok {
+		return nil, history.Unreadable(v, errors.New("it has no metadata"))
+	}
+	object.SetResourceVersion(strconv.FormatInt(v.Revision, 10))
+	o.defaults.fill(object)
+	if secret, ok := object.(*corev1.Secret); ok && !o.reveal {
+		manifest.MaskSecret(secret)
+	}
+	return object, nil
+}
+
+func (o *objects) get() error {
+	var found table.Object
+	err := o.past.each(o.x.request.Context(), o.walk, func(v versions.Version, _ bool) (err error) {
+		found, err = o.decode(v)
+		return err
+	})
+	switch {
+	case err != nil:
+		return err
+	case found == nil:
+		return apierrors.NewNotFound(schema.GroupResource{Group: o.resource.Group, Resource: o.resource.Plural}, o.walk.name)
+	case !o.form.isTable():
+		element, err := o.form.element(found)
+		if err != nil {
+			return err
+		}
+		return o.x.send(http.StatusOK, element)
+	}
+	w, err := newListWriter(o.x, o.form)
+	if err != nil {
+		return err
+	}
+	if err := w.add(found); err != nil {
+		return err
+	}
+	return w.end(metav1.ListMeta{ResourceVersion: found.GetResourceVersion()})
+}
+
+func (o *objects) list() error {
+	w, err := newListWriter(o.x, o.form)
+	if err != nil {
+		return err
+	}
+	if t := o.query.token; t != nil {
+		o.walk.from = t.After + "\x00"
+	}
+	o.walk.first = int(min(max(o.query.Limit, 0), pageObjects))
+	metadata := metav1.ListMeta{ResourceVersion: strconv.FormatInt(o.x.at.Revision, 10)}
+	err = o.past.each(o.x.request.Context(), o.walk, func(v versions.Version, more bool) error {
+		if o.hides(v) {
+			return nil
+		}
+		object, err := o.decode(v)
+		if err != nil || !o.query.selects(object) {
+			return err
+		}
+		if err := w.add(object); err != nil || w.count != o.query.Limit || !more {
+			return err
+		}
+		metadata.Continue, err = token{At: o.x.at, After: v.Key}.encode()
+		return cmp.Or(err, errEnough)
+	})
+	if err != nil {
+		return err
+	}
+	return w.end(metadata)
+}
+
+// watch sends no event: nothing happens in a moment. It calls done when it begins to wait.
+func (o *objects) watch(done func()) error {
+	if ptr.Deref(o.query.SendInitialEvents, false) { // an informer then asks for a list, and would else wait for ever
+		return refusal(http.StatusBadRequest, "ask for a list: a watch of the past has no events")
+	}
+	// Silence must not pass for a resource without objects.
+	o.walk.first = 1
+	if err := o.past.each(o.x.request.Context(), o.walk, func(versions.Version, bool) error { return errEnough }); err != nil {
+		return err
+	}
+	done()
+	limit := maxWatch
+	if seconds := ptr.Deref(o.query.TimeoutSeconds, 0); seconds > 0 && seconds < int64(maxWatch/time.Second) {
+		limit = time.Duration(seconds) * time.Second
+	}
+	ctx, cancel := context.WithTimeout(o.x.request.Context(), limit)
+	defer cancel()
+	if err := o.x.write(http.StatusOK, nil); err != nil {
+		return err
+	}
+	<-ctx.Done()
+	return nil
+}

@@ -1,0 +1,219 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package serve
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"time"
+
+	"google.golang.org/grpc/status"
+	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/utils/lru"
+
+	"keelson.io/keelson/cmd/keelsonctl/internal/cli"
+	"keelson.io/keelson/cmd/keelsonctl/internal/history"
+	"keelson.io/keelson/cmd/keelsonctl/versions"
+	"keelson.io/keelson/registry"
+	"keelson.io/keelson/registry/object/manifest"
+)
+
+const (
+	// pageObjects is the most objects that are read at a time.
+	pageObjects = 500
+	// memberTimeout is how long a running member has for a page.
+	memberTimeout = time.Minute
+
+	// The bounds of the caches. None of them has an object's content.
+	maxInstants    = 256
+	maxCatalogs    = 16
+	maxDefinitions = 4096
+)
+
+// past reads the source for all requests.
+type past struct {
+	// ctx is that of the command. A read does not end with its request: the replay of a backup may take longer than
+	// kubectl waits, and would then never be finished.
+	ctx    context.Context
+	reader *history.Reader
+	turn   chan struct{} // is full while the source is read
+
+	instants    *lru.Cache // by versions.Moment
+	catalogs    *lru.Cache // by revision
+	definitions *lru.Cache // by definitionID
+}
+
+func newPast(ctx context.Context, reader *history.Reader) *past {
+	return &past{
+		ctx: ctx, reader: reader, turn: make(chan struct{}, 1),
+		instants: lru.New(maxInstants), catalogs: lru.New(maxCatalogs), definitions: lru.New(maxDefinitions),
+	}
+}
+
+// stop waits for the last read, so that the source can be closed. The command's context has ended.
+func (p *past) stop() { p.turn <- struct{}{} }
+
+// instant is a moment that the history covers.
+type instant struct {
+	Revision int64 `json:"revision"`
+	// Time is that from which ages count. It is zero if the source does not know it.
+	Time time.Time `json:"time"`
+	// warning is for each answer about the moment.
+	warning string
+}
+
+// resolve returns the instant of a moment, or says what the history covers.
+func (p *past) resolve(ctx context.Context, at versions.Moment) (instant, error) {
+	at.Time = at.Time.UTC() // each parsed zone would be another key
+	if known, ok := p.instants.Get(at); ok {
+		return known.(instant), nil
+	}
+	page, err := p.read(ctx, versions.PageQuery{Selection: versions.Selection{Prefix: p.reader.Prefix}, At: at, Limit: 1})
+	switch {
+	case err != nil:
+		return instant{}, err
+	case !page.Covered():
+		return instant{}, refusal(http.StatusGone, "%v", p.reader.Uncovered(page.Period))
+	case !at.Time.IsZero() && page.SinceMax <= 1: // an empty cluster would look like one that has lost everything
+		return instant{}, refusal(http.StatusGone, "name a later moment: the store had no write until %s", showTime(page.OldestTime))
+	case !page.Exact():
+		return instant{}, refusal(http.StatusGone, "%v", history.Inexact(page.Period))
+	}
+	found := instant{Revision: max(page.Since, 1), Time: at.Time}
+	if at.Time.IsZero() {
+		found.Time = page.Time
+	}
+	if found.Time.IsZero() {
+		found.warning = fmt.Sprintf("the time of revision %d is not known: ages count from the present", found.Revision)
+	} else if !page.Ended.IsZero() {
+		found.warning = "the last write in this source was at " + showTime(page.Ended) + ", before the moment: later writes are not known"
+	}
+	if at != versions.Newest {
+		p.instants.Add(at, found)
+	}
+	return found, nil
+}
+
+// showTime has the zone, because the user may be in another one.
+func showTime(t time.Time) string { return t.Local().Format(time.DateTime + " MST") }
+
+// read reads a page when it is the request's turn.
+func (p *past) read(ctx context.Context, q versions.PageQuery) (versions.Page, error) {
+	select {
+	case p.turn <- struct{}{}:
+		defer func() { <-p.turn }()
+	case <-ctx.Done():
+		return versions.Page{}, ctx.Err()
+	}
+	// A member knows only the revisions up to its last renewal. A second try may also reach another member.
+	fresh := q.At.Revision == 0 || q.At == versions.Newest
+	page, err := p.try(q, fresh)
+	if err != nil && p.reader.From.Runs() {
+		page, err = p.try(q, true)
+	}
+	if _, remote := status.FromError(err); err != nil && (remote || errors.Is(err, context.DeadlineExceeded)) {
+		return page, refusal(http.StatusServiceUnavailable, "try again later: the datastore does not answer: %v", err)
+	} else if err != nil {
+		return page, refusal(http.StatusGone, "%v", err)
+	}
+	return page, nil
+}
+
+func (p *past) try(q versions.PageQuery, renew bool) (versions.Page, error) {
+	ctx := p.ctx
+	if p.reader.From.Runs() {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, memberTimeout)
+		defer cancel()
+	}
+	if renew {
+		if err := p.reader.From.Renew(ctx); err != nil {
+			return versions.Page{}, err
+		}
+	}
+	return versions.ReadPage(ctx, p.reader.Source, q)
+}
+
+// walk says which objects are read.
+type walk struct {
+	at              instant
+	resource        registry.Resource
+	namespace, name string
+	// from is the first key, and first how many objects the first page needs. Both may be zero.
+	from  string
+	first int
+}
+
+// errEnough ends a walk before its last object.
+var errEnough = errors.New("enough objects")
+
+// each passes the objects of a walk to fn, in the order of their keys. more says that others may follow. It is an error
+// if the history may lack one.
+func (p *past) each(ctx context.Context, w walk, fn func(v versions.Version, more bool) error) error {
+	q := versions.PageQuery{
+		Selection: versions.Selection{Prefix: p.reader.Prefix, Resource: &w.resource, Namespace: w.namespace, Name: w.name},
+		At:        versions.Moment{Revision: w.at.Revision}, From: w.from, Limit: min(cmp.Or(w.first, pageObjects), pageObjects),
+	}
+	for {
+		page, err := p.read(ctx, q)
+		if err != nil {
+			return err
+		}
+		if !page.Covered() {
+			return p.notKept(w.resource, page.Period)
+		}
+		for i, v := range page.Objects {
+			err := fn(v, i < len(page.Objects)-1 || page.Next != "")
+			if errors.Is(err, errEnough) {
+				return nil
+			} else if err != nil {
+				return err
+			}
+		}
+		if page.Next == "" {
+			return nil
+		}
+		q.From, q.Limit = page.Next, pageObjects
+	}
+}
+
+// notKeptError says that the history has a moment, but not the objects of some resource in it.
+type notKeptError struct{ error }
+
+// Unwrap returns the refusal.
+func (e notKeptError) Unwrap() error { return e.error }
+
+// notKept returns the error for a resource whose history begins after the moment.
+func (p *past) notKept(r registry.Resource, period versions.Period) error {
+	if !period.Shorter {
+		return refusal(http.StatusGone, "%v", p.reader.Uncovered(period))
+	}
+	return notKeptError{refusal(http.StatusGone,
+		"name a later moment, or %s: the history of %s begins at %s, because --history-retention of the members keeps no more of them",
+		p.reader.ForOlder, cli.ResourceName(r.Group, r.Plural), history.Beginning(period))}
+}
+
+// uids are namespaces by their names.
+type uids map[string]types.UID
+
+// same says whether both have a namespace, and it was not created again between them.
+func (u uids) same(other uids, name string) bool { return u[name] != "" && u[name] == other[name] }
+
+// namespaces returns the namespaces of an instant: that of a name, or all. One that can't be read has no UID.
+func (p *past) namespaces(ctx context.Context, at instant, name string) (uids, error) {
+	found := uids{}
+	err := p.each(ctx, walk{at: at, resource: manifest.Namespaces.Resource, name: name}, func(v versions.Version, _ bool) error {
+		o, err := manifest.Metadata(v.Value)
+		if err == nil {
+			found[v.Object.Name] = o.UID
+		} else if name != "" {
+			return history.Unreadable(v, err)
+		}
+		return nil
+	})
+	return found, err
+}

@@ -1,0 +1,133 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package serve
+
+import (
+	"cmp"
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net"
+	"net/http"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"keelson.io/keelson/cmd/keelsonctl/internal/cli"
+	"keelson.io/keelson/cmd/keelsonctl/internal/history"
+	"keelson.io/keelson/cmd/keelsonctl/internal/kube"
+	"keelson.io/keelson/cmd/keelsonctl/internal/moment"
+	"keelson.io/keelson/cmd/keelsonctl/versions"
+)
+
+// command has the flags.
+type command struct {
+	*history.Reader
+	at, listen        string
+	delegate          bool
+	certFile, keyFile string
+	cluster           kube.Flags
+
+	moment versions.Moment // of --at
+}
+
+// NewCommand returns the command serve.
+func NewCommand(a *cli.Env) *cobra.Command {
+	c := &command{Reader: &history.Reader{Env: a, ForOlder: "serve a backup of that time with --snapshot"}}
+	cmd := &cobra.Command{
+		Use:   "serve",
+		Short: "Serve a past moment as a read-only Kubernetes API, for kubectl",
+		Long: `Serve a past moment as a read-only Kubernetes API until Ctrl-C, and print the line that
+points kubectl and k9s to it. Any other moment is a path: --server https://HOST/at/rev:495.
+
+With --delegate, users come with their own token or certificate. kube-apiserver says who
+they are and what they may read. Secrets are never served then.` + history.SourcesHelp,
+		Example: `  keelsonctl serve --at '2 hours ago'
+  keelsonctl serve --snapshot /backups --at 14:05
+  keelsonctl serve --delegate --listen :8443 --tls-cert-file tls.crt --tls-private-key-file tls.key`,
+		Args:              cobra.NoArgs,
+		ValidArgsFunction: cobra.NoFileCompletions,
+		PreRunE:           func(cmd *cobra.Command, _ []string) error { return c.check(cmd) },
+		RunE:              func(cmd *cobra.Command, _ []string) error { return c.run(cmd.Context()) },
+	}
+	f := cmd.Flags()
+	f.StringVar(&c.at, "at", "", "The moment of requests that name none: "+moment.Help+". Default: the newest.")
+	f.StringVar(&c.listen, "listen", "", "The `HOST:PORT` to listen on. Without --delegate, it is on loopback. Default: a free port.")
+	f.BoolVar(&c.delegate, "delegate", false, "Serve everybody whom kube-apiserver allows it.")
+	f.StringVar(&c.certFile, "tls-cert-file", "", "With --delegate: the certificate that users see.")
+	f.StringVar(&c.keyFile, "tls-private-key-file", "", "With --delegate: the key of that certificate.")
+	c.cluster.AddKubeconfig(f)
+	c.AddFlagsForAll(cmd)
+	return cmd
+}
+
+// check refuses flags that do not fit together. It runs before the source is opened, which may take long.
+func (c *command) check(cmd *cobra.Command) (err error) {
+	for _, name := range []string{"tls-cert-file", "tls-private-key-file", "kubeconfig", "context"} {
+		if cmd.Flags().Changed(name) && !c.delegate {
+			return fmt.Errorf("give --delegate, or leave --%s out: without it, serve needs no cluster and makes its own certificate", name)
+		}
+	}
+	switch {
+	case c.Output != cli.FormatTable:
+		return fmt.Errorf("leave out --output %s: give it to kubectl", c.Output)
+	case c.delegate && c.Reveal:
+		return errors.New("leave out --reveal: with --delegate, Secrets are never served")
+	case c.delegate && (c.listen == "" || c.certFile == "" || c.keyFile == ""):
+		return errors.New("give --listen, --tls-cert-file and --tls-private-key-file: with --delegate, users send their own credentials")
+	}
+	c.moment, err = moment.Parse("at", c.at, versions.Newest)
+	return err
+}
+
+func (c *command) run(ctx context.Context) error {
+	listener, err := new(net.ListenConfig).Listen(ctx, "tcp", cmp.Or(c.listen, "127.0.0.1:0"))
+	if err != nil {
+		return fmt.Errorf("give --listen a free HOST:PORT, such as 127.0.0.1:8443: %w", err)
+	}
+	defer func() { _ = listener.Close() }() // Serve has closed it, unless it was never called
+	address := listener.Addr().(*net.TCPAddr)
+	if !c.delegate && !address.IP.IsLoopback() {
+		return fmt.Errorf("give --listen an address on loopback, such as 127.0.0.1:%d, or serve other machines with --delegate", address.Port)
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	s := &server{past: newPast(ctx, c.Reader), seats: newSeats(), reveal: c.Reveal, log: slog.New(slog.DiscardHandler)}
+	defer func() {
+		cancel()
+		s.past.stop()
+	}()
+	first, err := s.past.resolve(ctx, c.moment)
+	if err != nil {
+		return err
+	}
+	if c.moment != versions.Newest {
+		s.fixed = &first
+	}
+	open := c.openLocal
+	if c.delegate {
+		open = c.openDelegated
+	}
+	secure, err := open(ctx, s, address, first)
+	if err != nil {
+		return err
+	}
+	defer s.gate.close()
+	return s.serve(ctx, listener, secure)
+}
+
+// serve answers requests until ctx ends.
+func (s *server) serve(ctx context.Context, listener net.Listener, secure *tls.Config) error {
+	web := &http.Server{
+		Handler: s, TLSConfig: secure, ReadHeaderTimeout: 10 * time.Second, IdleTimeout: 90 * time.Second,
+		BaseContext: func(net.Listener) context.Context { return ctx },
+		ErrorLog:    slog.NewLogLogger(s.log.Handler(), slog.LevelWarn),
+	}
+	defer context.AfterFunc(ctx, func() { _ = web.Close() })()
+	if err := web.ServeTLS(listener, "", ""); !errors.Is(err, http.ErrServerClosed) {
+		return err
+	}
+	return nil
+}
