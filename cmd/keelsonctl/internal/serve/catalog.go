@@ -31,10 +31,9 @@ type resource struct {
 
 	// fields are those that a selector may name, besides name and namespace.
 	fields []string
-	// custom says that a definition has made the resource. It has the columns, and stored the objects in a version.
-	custom  bool
-	columns []extensionsv1.CustomResourceColumnDefinition
-	stored  string
+	// custom says that a definition has made the resource, and webhook that its versions differ in their fields.
+	custom, webhook bool
+	columns         []extensionsv1.CustomResourceColumnDefinition
 }
 
 func (r *resource) table() table.Table {
@@ -98,24 +97,23 @@ func (p *past) catalog(ctx context.Context, at instant) (*catalog, error) {
 
 func byGroup(a, b resource) int { return cmp.Compare(a.Group, b.Group) }
 
-// builtins returns each built-in resource in one version: the best one that kube-apiserver has served, which is as a
-// rule the one in which it has stored. served has the names of its APIServices. Without any, the stable versions count.
+// builtins returns the built-in resources in the versions that kube-apiserver has served. served has the names of its
+// APIServices. Without any, the stable versions count.
 func builtins(served map[string]bool) (all []resource, _ error) {
 	for _, t := range manifest.Builtins() {
 		kinds, err := t.Kinds()
 		if err != nil {
 			return nil, err
 		}
-		i := slices.IndexFunc(kinds, func(k schema.GroupVersionKind) bool {
-			stable := !strings.Contains(k.Version, "alpha") && !strings.Contains(k.Version, "beta")
-			always := len(served) == 0 || k.Group == "" || t.Resource == manifest.APIServices.Resource
-			return served[k.Version+"."+k.Group] || stable && always
-		})
-		if i >= 0 {
-			all = append(all, resource{
-				Resource: t.Resource, kind: kinds[i], singular: t.Singular(), listKind: kinds[i].Kind + "List",
-				shortNames: t.Names()[1:], categories: t.Categories(), fields: selectable[t.Plural],
-			})
+		always := len(served) == 0 || t.Group == "" || t.Resource == manifest.APIServices.Resource
+		for _, kind := range kinds {
+			stable := !strings.Contains(kind.Version, "alpha") && !strings.Contains(kind.Version, "beta")
+			if served[kind.Version+"."+kind.Group] || stable && always {
+				all = append(all, resource{
+					Resource: t.Resource, kind: kind, singular: t.Singular(), listKind: kind.Kind + "List",
+					shortNames: t.Names()[1:], categories: t.Categories(), fields: selectable[t.Plural],
+				})
+			}
 		}
 	}
 	slices.SortStableFunc(all, byGroup)
@@ -143,8 +141,11 @@ func (p *past) defined(v versions.Version) (all []resource, _ error) {
 		return nil, errors.New("the definition has no version to store")
 	}
 	for _, version := range d.Spec.Versions {
-		if version.Served && apihelpers.IsCRDConditionTrue(d, extensionsv1.Established) {
-			all = append(all, customResource(d, version, d.Spec.Versions[stored]))
+		r := customResource(d, version, d.Spec.Versions[stored])
+		// kubectl refuses an object whose version is not in discovery.
+		needed := version.Served || r.webhook && slices.Contains(d.Status.StoredVersions, version.Name)
+		if needed && apihelpers.IsCRDConditionTrue(d, extensionsv1.Established) {
+			all = append(all, r)
 		}
 	}
 	p.definitions.Add(id, all)
@@ -167,10 +168,9 @@ func customResource(d *extensionsv1.CustomResourceDefinition, version, stored ex
 		Resource: registry.Resource{Group: d.Spec.Group, Plural: d.Spec.Names.Plural, Namespaced: d.Spec.Scope == extensionsv1.NamespaceScoped},
 		kind:     schema.GroupVersionKind{Group: d.Spec.Group, Version: version.Name, Kind: names.Kind},
 		singular: names.Singular, listKind: names.ListKind, shortNames: names.ShortNames, categories: names.Categories,
-		custom: true, stored: stored.Name,
+		custom: true, webhook: d.Spec.Conversion != nil && d.Spec.Conversion.Strategy == extensionsv1.WebhookConverter,
 	}
-	// A webhook gives each version other fields. Only the paths of the stored one fit the objects then.
-	if d.Spec.Conversion != nil && d.Spec.Conversion.Strategy == extensionsv1.WebhookConverter {
+	if r.webhook { // only the paths of the stored version fit the objects
 		version = stored
 	}
 	r.columns = version.AdditionalPrinterColumns

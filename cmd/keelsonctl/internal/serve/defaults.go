@@ -14,8 +14,8 @@ import (
 	"k8s.io/apiextensions-apiserver/pkg/apiserver/schema"
 	"k8s.io/apiextensions-apiserver/pkg/apiserver/schema/defaulting"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/runtime"
 
-	"keelson.io/keelson/cmd/keelsonctl/internal/serve/internal/table"
 	"keelson.io/keelson/cmd/keelsonctl/versions"
 	"keelson.io/keelson/registry/object/manifest"
 )
@@ -60,8 +60,20 @@ func structural(validation *extensionsv1.CustomResourceValidation) *schema.Struc
 	return s
 }
 
+// asAsked returns a stored object with its defaults. It is in the version of the resource if that changes no field.
+func (r *resource) asAsked(o runtime.Object, d defaults) runtime.Object {
+	d.fill(o)
+	if !r.custom {
+		return manifest.AsVersion(o, r.kind.Version)
+	}
+	if !r.webhook {
+		o.GetObjectKind().SetGroupVersionKind(r.kind)
+	}
+	return o
+}
+
 // fill gives an object its defaults.
-func (d defaults) fill(o table.Object) {
+func (d defaults) fill(o runtime.Object) {
 	switch o := o.(type) {
 	case *unstructured.Unstructured:
 		defaulting.Default(o.Object, d[o.GroupVersionKind().Version])

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -53,9 +54,10 @@ func refusal(code int, format string, args ...any) *apierrors.StatusError {
 
 var errNoPath = refusal(http.StatusNotFound, "the server could not find the requested resource")
 
-// warn adds a warning, which kubectl prints.
+// warn adds a warning, which kubectl prints. It has no effect once the answer has begun.
 func (x *exchange) warn(text string) {
-	if header, err := utilnet.NewWarningHeader(299, "-", cli.Printable(text)); err == nil {
+	header, err := utilnet.NewWarningHeader(299, "-", cli.Printable(text))
+	if err == nil && !slices.Contains(x.Header().Values("Warning"), header) {
 		x.Header().Add("Warning", header)
 	}
 }

@@ -66,9 +66,6 @@ func (s *server) objectsOf(x *exchange, c *catalog, q query) (_ *objects, err er
 	if o.defaults, err = s.past.defaultsOf(x.request.Context(), x.at, r); err != nil {
 		return nil, err
 	}
-	if r.custom && r.stored != r.kind.Version && !o.form.isTable() {
-		x.warn(fmt.Sprintf("%s are served as they were stored, in %s, and not converted to %s", r.Plural, r.stored, r.kind.Version))
-	}
 	return o, o.confine()
 }
 
@@ -120,12 +117,15 @@ func (o *objects) decode(v versions.Version) (table.Object, error) {
 	if err != nil {
 		return nil, history.Unreadable(v, err)
 	}
-	object, ok := decoded.(table.Object)
+	object, ok := o.resource.asAsked(decoded, o.defaults).(table.Object)
 	if !ok {
 		return nil, history.Unreadable(v, errors.New("it has no metadata"))
 	}
 	object.SetResourceVersion(strconv.FormatInt(v.Revision, 10))
-	o.defaults.fill(object)
+	if stored := object.GetObjectKind().GroupVersionKind().Version; stored != o.resource.kind.Version && !o.form.isTable() {
+		o.x.warn(fmt.Sprintf("%s are served as they were stored, in %s: only kube-apiserver can convert them to %s",
+			o.resource.Plural, stored, o.resource.kind.Version))
+	}
 	if secret, ok := object.(*corev1.Secret); ok && !o.reveal {
 		manifest.MaskSecret(secret)
 	}

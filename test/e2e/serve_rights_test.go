@@ -1,0 +1,434 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package e2e
+
+import (
+	"context"
+	"crypto/x509/pkix"
+	"encoding/base64"
+	"encoding/json"
+	"fmt"
+	"io"
+	"math/rand/v2"
+	"net"
+	"net/http"
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	authorizationv1 "k8s.io/api/authorization/v1"
+	rbacv1 "k8s.io/api/rbac/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/kubernetes"
+	clientcmdapi "k8s.io/client-go/tools/clientcmd/api"
+
+	"keelson.io/keelson/test/e2e/controlplane"
+)
+
+// tenants are the namespaces of TestDelegated.
+var tenants = []string{"north", "south"}
+
+// delegation is "keelsonctl serve --delegate" for the shared cluster.
+type delegation struct {
+	*controlplane.Past
+	wire *wire  // between the command and kube-apiserver
+	then string // the URL of a moment at which all tenants had their objects
+}
+
+// wire passes connections on to an address while it is not cut.
+type wire struct {
+	net.Listener
+	mu    sync.Mutex
+	cut   bool
+	conns []net.Conn
+}
+
+func newWire(t *testing.T, to string) *wire {
+	listener, err := new(net.ListenConfig).Listen(t.Context(), "tcp", "127.0.0.1:0")
+	check(t, err)
+	w := &wire{Listener: listener}
+	t.Cleanup(func() {
+		w.setCut(true)
+		check(t, w.Close())
+	})
+	go func() {
+		for in, err := w.Accept(); err == nil; in, err = w.Accept() {
+			w.pass(t.Context(), in, to)
+		}
+	}()
+	return w
+}
+
+func (w *wire) pass(ctx context.Context, in net.Conn, to string) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.cut {
+		_ = in.Close()
+		return
+	}
+	out, err := new(net.Dialer).DialContext(ctx, "tcp", to)
+	if err != nil {
+		_ = in.Close()
+		return
+	}
+	w.conns = append(w.conns, in, out)
+	go func() { _, _ = io.Copy(in, out) }()
+	go func() { _, _ = io.Copy(out, in) }()
+}
+
+func (w *wire) setCut(cut bool) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for _, conn := range w.conns {
+		_ = conn.Close()
+	}
+	w.cut, w.conns = cut, nil
+}
+
+// delegateFlags returns the command of the Deployment in manifests, with the files and addresses of this machine.
+func delegateFlags(t *testing.T, server string) (flags []string) {
+	here := map[string]string{"--listen": "127.0.0.1:0", "--tls-cert-file": pkiFile("apiserver.crt"), "--tls-private-key-file": pkiFile("apiserver.key")}
+	for _, flag := range env.cluster.Store().MemberFlags() {
+		name, value, _ := strings.Cut(flag, "=")
+		here[name] = value
+	}
+	command := kubectl(t, "get", "deployment", "keelson-past", "-n", "kube-system", "-o", "jsonpath={.spec.template.spec.containers[0].command[2:]}")
+	for flag := range strings.FieldsSeq(command) {
+		if name, _, valued := strings.Cut(flag, "="); valued {
+			flag = name + "=" + here[name]
+		}
+		flags = append(flags, flag)
+	}
+	token := kubectl(t, "create", "token", "keelson-past", "-n", "kube-system")
+	return append(flags, "--kubeconfig", newVisitor(t, "", server, &clientcmdapi.AuthInfo{Token: token}).kubeconfig)
+}
+
+// settle gives a namespace one object of each resource that the roles name. All have a word in a label.
+func settle(t *testing.T, namespace, word string) {
+	kubectl(t, "create", "namespace", namespace)
+	for _, name := range []string{"one", "two"} {
+		kubectl(t, "create", "configmap", name, "-n", namespace)
+	}
+	kubectl(t, "create", "configmap", word, "-n", namespace)
+	kubectl(t, "create", "secret", "generic", "one", "-n", namespace)
+	kubectl(t, "create", "deployment", "one", "-n", namespace, "--image=registry.example.com/one:1", "--replicas=0")
+	kubectl(t, "label", "-n", namespace, "configmap/one", "secret/one", "deployment/one", "namespace/"+namespace, "word="+word)
+}
+
+// TestDelegated runs the Deployment's command with its ServiceAccount, and judges its answers by kube-apiserver's.
+func TestDelegated(t *testing.T) {
+	needKeelson(t)
+	kubectl(t, "apply", "-f", "../../manifests/serve/serve.yaml")
+	d := &delegation{wire: newWire(t, strings.TrimPrefix(env.cluster.Server(), "https://"))}
+	d.Past = servePast(t, delegateFlags(t, "https://"+d.wire.Addr().String())...)
+	kubectl(t, "create", "priorityclass", "one")
+	for _, namespace := range tenants {
+		settle(t, namespace, "tenant")
+	}
+	for _, namespace := range []string{"again", "gone"} {
+		settle(t, namespace, "bygone")
+	}
+	revision := revisionOf(t, env.cluster)
+	d.then = d.URL + "/at/rev:" + revision
+	kubectl(t, "delete", "namespace", "again", "gone", "--timeout=120s")
+	settle(t, "again", "newcomer")
+	awaitCompaction(t, env.cluster, revision)
+
+	t.Run("random roles", d.checkRandomRoles)
+	t.Run("namespace created again", func(t *testing.T) { d.checkRecreated(t, revision) })
+	t.Run("credentials", d.checkCredentials)
+	t.Run("rights of the present", d.checkPresent)
+}
+
+// grant binds a ClusterRole to a user, in a namespace or in the cluster, and returns what takes it away.
+func grant(t *testing.T, v *visitor, role, namespace string) (revoke func()) {
+	t.Helper()
+	rbac, meta := env.cluster.Client().RbacV1(), metav1.ObjectMeta{GenerateName: "visitor-"}
+	ref, to := rbacv1.RoleRef{Kind: "ClusterRole", Name: role}, []rbacv1.Subject{{Kind: "User", Name: v.name}}
+	if namespace == "" {
+		b, err := rbac.ClusterRoleBindings().Create(t.Context(), &rbacv1.ClusterRoleBinding{ObjectMeta: meta, RoleRef: ref, Subjects: to}, metav1.CreateOptions{})
+		check(t, err)
+		return func() { kubectl(t, "delete", "clusterrolebinding", b.Name) }
+	}
+	b, err := rbac.RoleBindings(namespace).Create(t.Context(), &rbacv1.RoleBinding{ObjectMeta: meta, RoleRef: ref, Subjects: to}, metav1.CreateOptions{})
+	check(t, err)
+	return func() { kubectl(t, "delete", "rolebinding", b.Name, "-n", namespace) }
+}
+
+// awaitRoles returns when kube-apiserver's authorizer knows all roles and bindings so far. It learns of each of their
+// resources in order.
+func awaitRoles(t *testing.T) {
+	t.Helper()
+	v := &visitor{name: fmt.Sprint("last-", time.Now().UnixNano())}
+	for namespace, verb := range map[string]string{"": "list", "default": "get"} {
+		kubectl(t, "create", "clusterrole", v.name+verb, "--verb", verb, "--resource=pods")
+		grant(t, v, v.name+verb, namespace)
+		eventually(t, "the authorizer", func() error {
+			_, err := tryKubectl(t, "", "auth", "can-i", verb, "pods", "--as", v.name)
+			return err
+		})
+	}
+}
+
+// question is a request, as RBAC sees it.
+type question struct{ verb, group, resource, namespace, name string }
+
+func (q question) path() string {
+	path := strings.Replace("/apis/"+q.group+"/v1", "/apis//", "/api/", 1)
+	if q.namespace != "" && q.resource != "namespaces" {
+		path += "/namespaces/" + q.namespace
+	}
+	path += "/" + q.resource
+	if q.verb == "get" {
+		return path + "/" + q.name
+	}
+	path += "?limit=2"
+	if q.name != "" {
+		path += "&fieldSelector=metadata.name%3D" + q.name
+	}
+	if q.verb == "watch" {
+		path += "&watch=true"
+	}
+	return path
+}
+
+// questions returns each kind of request for the objects of the tenants, and for some of the cluster.
+func questions() (all []question) {
+	for _, verb := range []string{"get", "list", "watch"} {
+		for _, name := range []string{"one", ""} {
+			if verb == "get" && name == "" {
+				continue
+			}
+			for _, namespace := range append(slices.Clone(tenants), "") {
+				if verb != "get" || namespace != "" {
+					all = append(all, question{verb, "", "configmaps", namespace, name}, question{verb, "", "secrets", namespace, name},
+						question{verb, "apps", "deployments", namespace, name})
+				}
+			}
+			all = append(all, question{verb, "scheduling.k8s.io", "priorityclasses", "", name})
+		}
+	}
+	return append(all, question{"list", "", "namespaces", "", ""}, question{"get", "", "namespaces", tenants[0], tenants[0]})
+}
+
+// canI asks kube-apiserver with a user's credentials. kubectl does it for some questions, and sends the same review.
+func canI(t *testing.T, v *visitor, q question, cache string) bool {
+	t.Helper()
+	if q.namespace != "" && q.verb != "watch" && q.resource == "configmaps" || !testing.Short() {
+		scope := "--namespace=" + q.namespace
+		if q.namespace == "" {
+			scope = "--all-namespaces"
+		}
+		what := strings.TrimSuffix(strings.TrimSuffix(q.resource+"."+q.group, ".")+"/"+q.name, "/")
+		stdout, stderr, _ := runKubectl(t, cache, "auth", "can-i", q.verb, what, scope, "--kubeconfig", v.kubeconfig)
+		if stdout != "yes\n" && stdout != "no\n" {
+			t.Fatalf("kubectl auth can-i: %s%s", stdout, stderr)
+		}
+		return stdout == "yes\n"
+	}
+	client, err := kubernetes.NewForConfig(configOf(t, v.kubeconfig))
+	check(t, err)
+	review := &authorizationv1.SelfSubjectAccessReview{}
+	review.Spec.ResourceAttributes = &authorizationv1.ResourceAttributes{Verb: q.verb, Group: q.group, Resource: q.resource, Namespace: q.namespace, Name: q.name}
+	review, err = client.AuthorizationV1().SelfSubjectAccessReviews().Create(t.Context(), review, metav1.CreateOptions{})
+	check(t, err)
+	return review.Status.Allowed
+}
+
+// randomRole makes a ClusterRole, which never has a right to the past.
+func randomRole(t *testing.T, rng *rand.Rand) string {
+	some := func(all ...string) []string {
+		rng.Shuffle(len(all), func(i, j int) { all[i], all[j] = all[j], all[i] })
+		return all[:1+rng.IntN(len(all))]
+	}
+	role, err := env.cluster.Client().RbacV1().ClusterRoles().Create(t.Context(), &rbacv1.ClusterRole{
+		ObjectMeta: metav1.ObjectMeta{GenerateName: "random-"},
+		Rules: []rbacv1.PolicyRule{{
+			Verbs: some("get", "list", "watch", "update"), APIGroups: some("", "apps", "scheduling.k8s.io"),
+			Resources:     pick(rng, []string{"*"}, some("configmaps", "secrets", "deployments", "priorityclasses", "namespaces")),
+			ResourceNames: pick(rng, nil, nil, []string{"one"}, []string{"two"}),
+		}},
+	}, metav1.CreateOptions{})
+	check(t, err)
+	return role.Name
+}
+
+func (d *delegation) checkRandomRoles(t *testing.T) {
+	rng, scopes := rand.New(rand.NewPCG(*serveSeed, 1)), append(slices.Clone(tenants), "")
+	second := map[*visitor][]string{} // the scopes of the right to the past
+	for n := range 10 {
+		v := withAccount(t, fmt.Sprint("visitor-", n))
+		if n%2 == 0 {
+			v = withCertificate(t, pkix.Name{CommonName: fmt.Sprint("visitor-", n)}, "ca", time.Now().Add(time.Hour))
+		}
+		for range 1 + rng.IntN(4) {
+			grant(t, v, randomRole(t, rng), pick(rng, scopes...))
+		}
+		second[v] = pick(rng, nil, scopes[:1], scopes[1:2], scopes[:2], scopes[2:], scopes[2:])
+		for _, scope := range second[v] {
+			grant(t, v, pick(rng, "keelson-past", "keelson-past-cluster"), scope)
+		}
+	}
+	awaitRoles(t)
+	cache, outcomes := t.TempDir(), map[string]int{}
+	for v, scopes := range second {
+		for _, q := range questions() {
+			present, past := canI(t, v, q, cache), slices.Contains(scopes, "") || slices.Contains(scopes, q.namespace)
+			want := http.StatusForbidden
+			if present && past && q.resource != "secrets" {
+				want = http.StatusOK
+			}
+			if code, text := v.get(t, d.then+q.path()); code != want {
+				t.Errorf("%s, with the present right %v and that to the past %v: %s: %d, want %d\n%s", v.name, present, past, q.path(), code, want, text)
+			}
+			outcomes[fmt.Sprintf("present %v, past %v", present, past)]++
+		}
+		// A right in a namespace must not open what is in none.
+		for _, path := range []string{
+			"/apis/scheduling.k8s.io/v1/namespaces/north/priorityclasses/one", "/api/v1/namespaces/north/namespaces/south",
+			"/api/v1/namespaces/north/../south/configmaps", "/api/v1/namespaces//configmaps", "/api/v1/configmaps/one",
+		} {
+			if code, text := v.get(t, d.then+path); code != http.StatusForbidden && code != http.StatusNotFound {
+				t.Errorf("%s: %s: %d\n%s", v.name, path, code, text)
+			}
+		}
+	}
+	t.Log(outcomes)
+	if len(outcomes) < 4 {
+		t.Error("the roles have left a case out")
+	}
+}
+
+var continueToken = regexp.MustCompile(`"continue":"([^"]*)"`)
+
+// listAll returns all pages of a list, of one object each, with the content of their tokens.
+func listAll(t *testing.T, v *visitor, url string) (all string) {
+	t.Helper()
+	for token := ""; ; {
+		code, text := v.get(t, url+"?limit=1&continue="+token)
+		if code != http.StatusOK {
+			t.Fatalf("%s: %d\n%s", url, code, text)
+		}
+		all += text
+		found := continueToken.FindStringSubmatch(text)
+		if found == nil {
+			return all
+		}
+		token = found[1]
+		content, err := base64.RawURLEncoding.DecodeString(token)
+		check(t, err)
+		all += string(content)
+	}
+}
+
+func (d *delegation) checkRecreated(t *testing.T, revision string) {
+	tenant, viewer, keeper := withAccount(t, "tenant"), withAccount(t, "viewer"), withAccount(t, "keeper")
+	grant(t, tenant, "cluster-admin", "again")
+	grant(t, viewer, "keelson-past", "")
+	grant(t, keeper, "keelson-past-cluster", "")
+	kubectl(t, "create", "clusterrole", "looker", "--verb=get,list,watch", "--resource=configmaps,namespaces,deployments.apps")
+	grant(t, viewer, "looker", "")
+	grant(t, keeper, "looker", "")
+	awaitRoles(t)
+	madeUp, err := json.Marshal(map[string]any{"at": map[string]any{"revision": json.Number(revision)}})
+	check(t, err)
+	for _, url := range []string{
+		d.then + "/api/v1/namespaces/again", d.then + "/api/v1/namespaces/again/configmaps", d.then + "/api/v1/namespaces/again/configmaps/one",
+		d.then + "/apis/apps/v1/namespaces/again/deployments", d.then + "/api/v1/namespaces/gone/configmaps",
+		d.URL + "/api/v1/namespaces/again/configmaps?continue=" + base64.RawURLEncoding.EncodeToString(madeUp),
+	} {
+		for _, v := range []*visitor{tenant, viewer} {
+			if code, text := v.get(t, url); code != http.StatusForbidden || strings.Contains(text, "bygone") {
+				t.Errorf("%s: %s: %d\n%s", v.name, url, code, text)
+			}
+		}
+		if code, text := keeper.get(t, url); code != http.StatusOK || !strings.Contains(text, "bygone") {
+			t.Errorf("with the right to the whole past: %s: %d\n%s", url, code, text)
+		}
+	}
+	for _, path := range []string{"/api/v1/configmaps", "/api/v1/namespaces", "/apis/apps/v1/deployments"} {
+		text := listAll(t, viewer, d.then+path)
+		if strings.Contains(text, "gone") || strings.Contains(text, "again") || !strings.Contains(text, "tenant") || !strings.Contains(text, "are left out") {
+			t.Errorf("%s shows a former namespace, lacks a present one, or does not warn:\n%s", path, text)
+		}
+		if text := listAll(t, keeper, d.then+path); !strings.Contains(text, "bygone") {
+			t.Errorf("with the right to the whole past, %s lacks a former namespace", path)
+		}
+	}
+	// The present tenant has its own past, through kubectl.
+	stdout, stderr, err := runKubectl(t, t.TempDir(), "get", "configmaps", "-n", "again", "--kubeconfig", tenant.kubeconfig, "--server", d.URL+"/at/now")
+	if err != nil || !strings.Contains(stdout, "newcomer") {
+		t.Errorf("kubectl: %v\n%s%s", err, stdout, stderr)
+	}
+}
+
+func (d *delegation) checkCredentials(t *testing.T) {
+	reader, nobody, later := withAccount(t, "reader"), withAccount(t, "nobody"), time.Now().Add(time.Hour)
+	grant(t, reader, "cluster-admin", "north")
+	awaitRoles(t)
+	master := pkix.Name{CommonName: "root", Organization: []string{"system:masters"}}
+	anonymous := newVisitor(t, "", env.cluster.Server(), &clientcmdapi.AuthInfo{})
+	remote := []string{"X-Remote-User", reader.name, "X-Remote-Group", "system:masters"}
+	for _, c := range []struct {
+		name    string
+		v       *visitor
+		headers []string
+		want    int
+	}{
+		{"a token", withToken(t, "reader", later), nil, http.StatusOK},
+		{"an expired token", withToken(t, "reader", time.Now().Add(-2*time.Minute)), nil, http.StatusUnauthorized},
+		{"a certificate", withCertificate(t, master, "ca", later), nil, http.StatusOK},
+		{"an expired certificate", withCertificate(t, master, "ca", time.Now().Add(-time.Minute)), nil, http.StatusUnauthorized},
+		{"a certificate of another signer", withCertificate(t, master, "admin", later), nil, http.StatusUnauthorized},
+		{"no credentials", anonymous, nil, http.StatusUnauthorized},
+		{"a front proxy's headers alone", anonymous, remote, http.StatusUnauthorized},
+		{"a front proxy's headers", nobody, remote, http.StatusForbidden},
+		{"a front proxy's headers and a certificate", withCertificate(t, pkix.Name{CommonName: "front-proxy-client"}, "ca", later), remote, http.StatusForbidden},
+		{"impersonation of a user", nobody, []string{"Impersonate-User", reader.name}, http.StatusForbidden},
+		{"impersonation of a group", nobody, []string{"impersonate-group", "system:masters"}, http.StatusForbidden},
+	} {
+		code, text := c.v.get(t, d.then+"/api/v1/namespaces/north/configmaps", c.headers...)
+		if code != c.want || strings.Contains(text, "tenant") != (c.want == http.StatusOK) {
+			t.Errorf("%s: %d, want %d\n%s", c.name, code, c.want, text)
+		}
+	}
+	eventually(t, "the requests in the log", func() error {
+		log, err := os.ReadFile(d.LogPath)
+		if !regexp.MustCompile(`user=` + reader.name + ` .* url=/at/rev:\d+/api/v1/namespaces/north/configmaps .* code=200`).Match(log) {
+			return fmt.Errorf("the reader's is missing: %v", err)
+		}
+		return nil
+	})
+}
+
+// checkPresent takes rights away, and kube-apiserver. No earlier answer may count.
+func (d *delegation) checkPresent(t *testing.T) {
+	kubectl(t, "create", "clusterrole", "lister", "--verb=list", "--resource=configmaps")
+	url := d.then + "/api/v1/namespaces/south/configmaps"
+	for _, v := range []*visitor{withAccount(t, "leaver"), withCertificate(t, pkix.Name{CommonName: "leaver"}, "ca", time.Now().Add(time.Hour))} {
+		want := func(when string, want int) {
+			t.Helper()
+			if code, text := v.get(t, url); code != want {
+				t.Errorf("%s %s: %d, want %d\n%s", v.name, when, code, want, text)
+			}
+		}
+		for _, roles := range [][]string{{"lister", "keelson-past"}, {"keelson-past", "lister"}} {
+			first, second := grant(t, v, roles[0], "south"), grant(t, v, roles[1], "south")
+			awaitRoles(t)
+			want("with both roles", http.StatusOK)
+			d.wire.setCut(true)
+			want("without kube-apiserver", http.StatusServiceUnavailable)
+			d.wire.setCut(false)
+			want("when kube-apiserver is back", http.StatusOK)
+			first()
+			awaitRoles(t)
+			want("without "+roles[0], http.StatusForbidden)
+			second()
+		}
+	}
+}
