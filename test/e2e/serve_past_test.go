@@ -37,6 +37,7 @@ var selections = []string{
 	"pods --field-selector spec.nodeName=fake-node-1,spec.hostNetwork=false", "events --field-selector involvedObject.kind=Pod",
 	"events --field-selector source=default-scheduler,metadata.namespace!=attic", "nodes --field-selector spec.unschedulable=false",
 	"jobs --field-selector status.successful=0",
+	"events.events.k8s.io --field-selector regarding.kind=Pod,reportingController=default-scheduler",
 	"services --field-selector spec.type=ClusterIP", "secrets --field-selector type=Opaque",
 	"configmaps --field-selector metadata.name=kube-root-ca.crt", "namespaces --field-selector status.phase=Terminating",
 }
@@ -102,11 +103,11 @@ func pinningProxy(t *testing.T, cluster *controlplane.Cluster) string {
 	return proxy.URL
 }
 
-// listable returns the rows of api-resources for what can be listed, but for what is not stored under that name.
+// listable returns the rows of api-resources for what can be listed, but for what is not stored.
 func listable(table string) (rows []string) {
 	for line := range strings.Lines(table) {
 		row := strings.Join(strings.Fields(line), " ")
-		if !strings.HasPrefix(row, "componentstatuses ") && !strings.Contains(row, " events.k8s.io/") {
+		if !strings.HasPrefix(row, "componentstatuses ") {
 			rows = append(rows, row)
 		}
 	}

@@ -24,7 +24,7 @@ import (
 
 // resource is a resource in one version of the API.
 type resource struct {
-	registry.Resource
+	registry.Resource      // as it is stored
 	kind                   schema.GroupVersionKind
 	singular, listKind     string
 	shortNames, categories []string
@@ -95,7 +95,7 @@ func (p *past) catalog(ctx context.Context, at instant) (*catalog, error) {
 	return c, nil
 }
 
-func byGroup(a, b resource) int { return cmp.Compare(a.Group, b.Group) }
+func byGroup(a, b resource) int { return cmp.Compare(a.kind.Group, b.kind.Group) }
 
 // builtins returns the built-in resources in the versions that kube-apiserver has served. served has the names of its
 // APIServices. Without any, the stable versions count.
@@ -116,6 +116,8 @@ func builtins(served map[string]bool) (all []resource, _ error) {
 			}
 		}
 	}
+	events := slices.IndexFunc(all, func(r resource) bool { return r.Plural == "events" })
+	all = append(all, newerEvents(all[events]))
 	slices.SortStableFunc(all, byGroup)
 	return all, nil
 }

@@ -26,9 +26,9 @@ var aggregated = discoveryv2.SchemeGroupVersion.WithKind("APIGroupDiscoveryList"
 // groups returns the groups of a catalog, each with its preferred version first.
 func (c *catalog) groups() (all []discoveryv2.APIGroupDiscovery) {
 	for _, r := range c.resources {
-		g := slices.IndexFunc(all, func(g discoveryv2.APIGroupDiscovery) bool { return g.Name == r.Group })
+		g := slices.IndexFunc(all, func(g discoveryv2.APIGroupDiscovery) bool { return g.Name == r.kind.Group })
 		if g < 0 {
-			g, all = len(all), append(all, discoveryv2.APIGroupDiscovery{ObjectMeta: metav1.ObjectMeta{Name: r.Group}})
+			g, all = len(all), append(all, discoveryv2.APIGroupDiscovery{ObjectMeta: metav1.ObjectMeta{Name: r.kind.Group}})
 		}
 		group := &all[g]
 		v, known := slices.BinarySearchFunc(group.Versions, r.kind.Version, func(v discoveryv2.APIVersionDiscovery, name string) int {

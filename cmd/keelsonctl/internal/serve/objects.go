@@ -142,7 +142,7 @@ func (o *objects) get() error {
 	case err != nil:
 		return err
 	case found == nil:
-		return apierrors.NewNotFound(schema.GroupResource{Group: o.resource.Group, Resource: o.resource.Plural}, o.walk.name)
+		return apierrors.NewNotFound(schema.GroupResource{Group: o.resource.kind.Group, Resource: o.resource.Plural}, o.walk.name)
 	case !o.form.isTable():
 		element, err := o.form.element(found)
 		if err != nil {

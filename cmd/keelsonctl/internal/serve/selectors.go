@@ -75,6 +75,7 @@ func fieldOf(o table.Object, name string) string {
 		if name == "source" {
 			return cmp.Or(o.Source.Component, o.ReportingController)
 		}
+		name = coreFields.Replace(name)
 	case *batchv1.Job:
 		if name == "status.successful" {
 			return fmt.Sprint(o.Status.Succeeded)
