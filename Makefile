@@ -120,7 +120,7 @@ QUICK_OTHERS = ./test/auth ./test/compat/rpc ./test/docs ./test/migrate ./test/o
 QUICK_TESTS = TestCallsAsEtcd TestMethods TestReadme TestTakeOver TestGiveBack TestUndeleteNamespace TestRestore TestRestoreAt TestRehearse TestRecover \
 	TestMixedClusterKnowsItsMembers TestContinuousBackup TestStandby TestOnlyMemberRestoresItself TestOldMembersWait
 QUICK_FAULTS = TestKill TestPartitions TestPower
-QUICK_E2E = TestKubectl TestLeaderLoss TestUndoWithObstacles
+QUICK_E2E = TestKubectl TestLeaderLoss TestUndoWithObstacles TestServe TestDelegated
 only = -run "^($$(echo $(1) | tr ' ' '|'))$$"
 
 .PHONY: test

@@ -274,6 +274,7 @@ func TestControlPlanes(t *testing.T) {
 	f.checkPod(f.join(2, cp1, api))
 	f.checkPod(f.join(3, cp1, api))
 	f.backUp(cp1, api)
+	f.servePast(cp1)
 	f.upgrade(cp1, api)
 	f.external(cp1)
 }
