@@ -50,6 +50,22 @@ func TestValues(t *testing.T) {
 	}
 }
 
+// TestRetention wants the chart's retention only if the values have none. A member does not start with flag and variable.
+func TestRetention(t *testing.T) {
+	t.Parallel()
+	for values, want := range map[string][]string{
+		``:                                   {"--history-retention=24h,1GiB,leases=0,secrets=0"},
+		`extraArgs: [--history-retention=0]`: {"--history-retention=0"},
+		`env: [{name: ETCD_HISTORY_RETENTION, value: "0"}]`: nil,
+	} {
+		args := decode[appsv1.StatefulSet](t, render(t, "keelson", values), "StatefulSet")[0].Spec.Template.Spec.Containers[0].Args
+		got := slices.DeleteFunc(args, func(arg string) bool { return !strings.HasPrefix(arg, "--history-retention") })
+		if !slices.Equal(got, want) {
+			t.Errorf("%s: %q, want %q", values, got, want)
+		}
+	}
+}
+
 func TestWrongValues(t *testing.T) {
 	t.Parallel()
 	for values, want := range map[string]string{

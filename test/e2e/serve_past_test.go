@@ -82,6 +82,14 @@ func TestServedPast(t *testing.T) {
 	for _, r := range records {
 		r.compare(t, "the backups", backups)
 	}
+
+	// The administrators of the shared cluster must not get this past.
+	_, err := controlplane.ServePast(t.Context(), build(t, env.builder.Keelsonctl), t.TempDir(), append(cluster.Store().MemberFlags(), "--delegate",
+		"--listen=127.0.0.1:0", "--tls-cert-file", pkiFile("apiserver.crt"), "--tls-private-key-file", pkiFile("apiserver.key"),
+		"--kubeconfig", env.cluster.Kubeconfig())...)
+	if err == nil || !strings.Contains(err.Error(), "has another namespace kube-system") {
+		t.Errorf("with the kubeconfig of another cluster: %v", err)
+	}
 }
 
 // pinningProxy returns the URL of a proxy to kube-apiserver, below whose path /REVISION all lists are of that revision.

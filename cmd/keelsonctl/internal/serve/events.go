@@ -12,7 +12,8 @@ import (
 	"keelson.io/keelson/cmd/keelsonctl/internal/serve/internal/table"
 )
 
-// newerEvent is the second kind under which kube-apiserver serves the Events of the core group. k9s knows only this one.
+// newerEvent is the second kind under which kube-apiserver serves the Events of the core group. k9s knows only this
+// one.
 var newerEvent = eventsv1.SchemeGroupVersion.WithKind("Event")
 
 // newerEvents returns the resource of that kind. Its objects are selected, and get their rows, as those of core.

@@ -90,6 +90,7 @@ func (x *exchange) send(code int, value any) error {
 // fail sends an error. An answer that has begun is cut off, so that no client takes it for a whole one.
 func (x *exchange) fail(err error) {
 	if x.code != 0 {
+		// The server takes this for the order to end the stream.
 		panic(http.ErrAbortHandler)
 	}
 	known, ok := errors.AsType[*apierrors.StatusError](err)

@@ -189,12 +189,13 @@ func (e notKeptError) Unwrap() error { return e.error }
 
 // notKept returns the error for a resource whose history begins after the moment.
 func (p *past) notKept(r registry.Resource, period versions.Period) error {
+	name := cli.ResourceName(r.Group, r.Plural)
 	if !period.Shorter {
-		return refusal(http.StatusGone, "%v", p.reader.Uncovered(period))
+		return refusal(http.StatusGone, "%s: %v", name, p.reader.Uncovered(period))
 	}
 	return notKeptError{refusal(http.StatusGone,
 		"name a later moment, or %s: the history of %s begins at %s, because --history-retention of the members keeps no more of them",
-		p.reader.ForOlder, cli.ResourceName(r.Group, r.Plural), history.Beginning(period))}
+		p.reader.ForOlder, name, history.Beginning(period))}
 }
 
 // uids are namespaces by their names.
