@@ -50,7 +50,8 @@ func TestValues(t *testing.T) {
 	}
 }
 
-// TestRetention wants the chart's retention only if the values have none. A member does not start with flag and variable.
+// TestRetention wants the chart's retention only if the values have none. A member does not start with flag and
+// variable.
 func TestRetention(t *testing.T) {
 	t.Parallel()
 	for values, want := range map[string][]string{

@@ -77,8 +77,8 @@ func withCertificate(t *testing.T, subject pkix.Name, signer string, expires tim
 	return newVisitor(t, subject.CommonName, env.cluster.Server(), credentials)
 }
 
-// withToken returns a ServiceAccount of the namespace default. kube-apiserver issues no token for less than ten minutes,
-// so this one is signed here.
+// withToken returns a ServiceAccount of the namespace default. kube-apiserver issues no token for less than ten
+// minutes, so this one is signed here.
 func withToken(t *testing.T, name string, expires time.Time) *visitor {
 	file, err := os.ReadFile(pkiFile("service-accounts.key"))
 	check(t, err)

@@ -28,8 +28,8 @@ type PageQuery struct {
 	Limit int
 }
 
-// ReadPage reads a page, which has at most 8 MiB or one object. The source reads no value outside of it. An older member
-// sends the whole selection, which takes longer but no more memory. Errors: those of Read.
+// ReadPage reads a page, which has at most 8 MiB or one object. The source reads no value outside of it. An older
+// member sends the whole selection, which takes longer but no more memory. Errors: those of Read.
 func ReadPage(ctx context.Context, source Source, q PageQuery) (Page, error) {
 	keys, found := past.Page{Limit: q.Limit}, map[string]Version{}
 	query := Query{Selection: q.Selection, Since: q.At, Until: q.At, from: q.From, limit: q.Limit}

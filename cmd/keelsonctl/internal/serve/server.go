@@ -107,8 +107,9 @@ func (s *server) admit(x *exchange) (err error) {
 		return err
 	}
 	defer leave()
+	// To ignore such a header would answer for another user than the client expects.
 	for name := range x.request.Header {
-		if strings.HasPrefix(name, "Impersonate-") { // to ignore it would answer for another user than the client expects
+		if strings.HasPrefix(name, "Impersonate-") {
 			return refusal(http.StatusForbidden, "leave out --as: nobody can impersonate here")
 		}
 	}

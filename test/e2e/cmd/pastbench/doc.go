@@ -1,8 +1,8 @@
 // Copyright 2026 The keelson Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Command pastbench measures "keelsonctl serve" beside a real kube-apiserver on the same member, and what an Event takes
-// in the history of objects. It prints Markdown. Linux only.
+// Command pastbench measures "keelsonctl serve" beside a real kube-apiserver on the same member, and what an Event
+// takes in the history of objects. It prints Markdown. Linux only.
 //
 //	go run ./cmd/pastbench -pods 50000
 //
@@ -11,6 +11,6 @@
 //
 // The Pods are copies of the one that kube-apiserver's own benchmarks use. They go straight into the store. After the
 // moment, four of ten are updated and one of ten is replaced, in rounds that each end with a compaction (pods.go). So
-// half of each page comes from the history, out of several compactions. Both servers then list all Pods in turn, without
-// gzip, and kube-apiserver from its cache (lists.go).
+// half of each page comes from the history, out of several compactions. Both servers then list all Pods in turn,
+// without gzip, and kube-apiserver from its cache (lists.go).
 package main
