@@ -17,8 +17,8 @@
 //
 //   - An answer is complete, or it is an error. A list that fails after its beginning was sent is cut off.
 //   - The source reads one page at a time, so that the command is no more load for a member than one list.
-//   - No list is kept. A continue token has the revision and the last key that the user got. It grants nothing: a token
-//     that the user has made up passes the same checks.
+//   - No list is kept, only its next page (walk.go). A continue token has the revision and the last key that the user
+//     got. It grants nothing: a token that the user has made up passes the same checks.
 //   - With --delegate, no name and no error of a hidden object leaves the program.
 //
 // test/e2e compares the answers with records of a real kube-apiserver, and the refusals with its authorizer.

@@ -166,7 +166,7 @@ func (o *objects) list() error {
 		return err
 	}
 	if t := o.query.token; t != nil {
-		o.walk.from = t.After + "\x00"
+		o.walk.from = after(t.After)
 	}
 	o.walk.first = int(min(max(o.query.Limit, 0), pageObjects))
 	metadata := metav1.ListMeta{ResourceVersion: strconv.FormatInt(o.x.at.Revision, 10)}

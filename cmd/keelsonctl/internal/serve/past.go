@@ -4,7 +4,6 @@
 package serve
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -12,14 +11,10 @@ import (
 	"time"
 
 	"google.golang.org/grpc/status"
-	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/utils/lru"
 
-	"keelson.io/keelson/cmd/keelsonctl/internal/cli"
 	"keelson.io/keelson/cmd/keelsonctl/internal/history"
 	"keelson.io/keelson/cmd/keelsonctl/versions"
-	"keelson.io/keelson/registry"
-	"keelson.io/keelson/registry/object/manifest"
 )
 
 const (
@@ -28,7 +23,8 @@ const (
 	// memberTimeout is how long a running member has for a page.
 	memberTimeout = time.Minute
 
-	// The bounds of the caches. None of them has an object's content.
+	// The bounds of the caches. Only the pages that are read ahead have the content of objects.
+	maxAhead       = 4
 	maxInstants    = 256
 	maxCatalogs    = 16
 	maxDefinitions = 4096
@@ -45,12 +41,14 @@ type past struct {
 	instants    *lru.Cache // by versions.Moment
 	catalogs    *lru.Cache // by revision
 	definitions *lru.Cache // by definitionID
+	ahead       *lru.Cache // by pageID
 }
 
 func newPast(ctx context.Context, reader *history.Reader) *past {
 	return &past{
 		ctx: ctx, reader: reader, turn: make(chan struct{}, 1),
 		instants: lru.New(maxInstants), catalogs: lru.New(maxCatalogs), definitions: lru.New(maxDefinitions),
+		ahead: lru.New(maxAhead),
 	}
 }
 
@@ -136,85 +134,4 @@ func (p *past) try(q versions.PageQuery, renew bool) (versions.Page, error) {
 		}
 	}
 	return versions.ReadPage(ctx, p.reader.Source, q)
-}
-
-// walk says which objects are read.
-type walk struct {
-	at              instant
-	resource        registry.Resource
-	namespace, name string
-	// from is the first key, and first how many objects the first page needs. Both may be zero.
-	from  string
-	first int
-}
-
-// errEnough ends a walk before its last object.
-var errEnough = errors.New("enough objects")
-
-// each passes the objects of a walk to fn, in the order of their keys. more says that others may follow. It is an error
-// if the history may lack one.
-func (p *past) each(ctx context.Context, w walk, fn func(v versions.Version, more bool) error) error {
-	q := versions.PageQuery{
-		Selection: versions.Selection{Prefix: p.reader.Prefix, Resource: &w.resource, Namespace: w.namespace, Name: w.name},
-		At:        versions.Moment{Revision: w.at.Revision}, From: w.from, Limit: min(cmp.Or(w.first, pageObjects), pageObjects),
-	}
-	for {
-		page, err := p.read(ctx, q)
-		if err != nil {
-			return err
-		}
-		if !page.Covered() {
-			return p.notKept(w.resource, page.Period)
-		}
-		for i, v := range page.Objects {
-			err := fn(v, i < len(page.Objects)-1 || page.Next != "")
-			if errors.Is(err, errEnough) {
-				return nil
-			} else if err != nil {
-				return err
-			}
-		}
-		if page.Next == "" {
-			return nil
-		}
-		q.From, q.Limit = page.Next, pageObjects
-	}
-}
-
-// notKeptError says that the history has a moment, but not the objects of some resource in it.
-type notKeptError struct{ error }
-
-// Unwrap returns the refusal.
-func (e notKeptError) Unwrap() error { return e.error }
-
-// notKept returns the error for a resource whose history begins after the moment.
-func (p *past) notKept(r registry.Resource, period versions.Period) error {
-	name := cli.ResourceName(r.Group, r.Plural)
-	if !period.Shorter {
-		return refusal(http.StatusGone, "%s: %v", name, p.reader.Uncovered(period))
-	}
-	return notKeptError{refusal(http.StatusGone,
-		"name a later moment, or %s: the history of %s begins at %s, because --history-retention of the members keeps no more of them",
-		p.reader.ForOlder, name, history.Beginning(period))}
-}
-
-// uids are namespaces by their names.
-type uids map[string]types.UID
-
-// same says whether both have a namespace, and it was not created again between them.
-func (u uids) same(other uids, name string) bool { return u[name] != "" && u[name] == other[name] }
-
-// namespaces returns the namespaces of an instant: that of a name, or all. One that can't be read has no UID.
-func (p *past) namespaces(ctx context.Context, at instant, name string) (uids, error) {
-	found := uids{}
-	err := p.each(ctx, walk{at: at, resource: manifest.Namespaces.Resource, name: name}, func(v versions.Version, _ bool) error {
-		o, err := manifest.Metadata(v.Value)
-		if err == nil {
-			found[v.Object.Name] = o.UID
-		} else if name != "" {
-			return history.Unreadable(v, err)
-		}
-		return nil
-	})
-	return found, err
 }
