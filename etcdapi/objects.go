@@ -64,6 +64,10 @@ func (s *objectsService) Versions(r *objectspb.VersionsRequest, stream grpc.Serv
 		if err != nil {
 			return err
 		}
+		// A client that runs for long may know a revision from before this member's restart.
+		if r.Limit > 0 && period.Until > s.store.Revision() {
+			return sqlstore.ErrFutureRevision
+		}
 		q := past.Query{
 			Key: r.Key, End: r.RangeEnd, From: r.FromKey, Since: period.Since, Until: period.Until, Changed: r.Changed,
 			Oldest: period.Oldest, Withheld: r.Withheld,

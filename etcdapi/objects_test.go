@@ -130,6 +130,16 @@ func TestVersions(t *testing.T) {
 	}
 }
 
+// TestPageOfLaterRevision wants no page from a member that lacks its revision, which would be an older state.
+func TestPageOfLaterRevision(t *testing.T) {
+	c := startNode(t, t.TempDir(), Options{}).client()
+	_, _, err := versionsOf(testContext(t), objectspb.NewObjectsClient(c.ActiveConnection()),
+		&objectspb.VersionsRequest{Key: []byte("/a/"), RangeEnd: []byte("/a0"), Since: revision(9), Until: revision(9), Limit: 1})
+	if !errors.Is(rpctypes.Error(err), rpctypes.ErrFutureRev) {
+		t.Errorf("the error is %v", err)
+	}
+}
+
 // TestLargeVersionsAreCounted covers that a response counts with its size while the client does not read it.
 func TestLargeVersionsAreCounted(t *testing.T) {
 	n := startNode(t, t.TempDir(), Options{})
