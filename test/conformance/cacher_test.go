@@ -25,6 +25,7 @@ import (
 	"k8s.io/apiserver/pkg/storage"
 	"k8s.io/apiserver/pkg/storage/cacher"
 	"k8s.io/apiserver/pkg/storage/etcd3"
+	etcdfeature "k8s.io/apiserver/pkg/storage/feature"
 	storagetesting "k8s.io/apiserver/pkg/storage/testing"
 	"k8s.io/apiserver/pkg/storage/value"
 	"k8s.io/apiserver/pkg/storage/value/encrypt/identity"
@@ -85,6 +86,13 @@ func newCacherEnv(t *testing.T, endpoint string, opts cacherOptions) *cacherEnv 
 		codec:   opts.codec,
 	}
 	env.Interface = env.startCache(t)
+	// The store asks for the server's version in the background. Until then, consistent lists pass the cache by.
+	err := wait.PollUntilContextTimeout(t.Context(), time.Millisecond, time.Minute, true, func(context.Context) (bool, error) {
+		return etcdfeature.DefaultFeatureSupportChecker.Supports(storage.RequestWatchProgress), nil
+	})
+	if err != nil {
+		t.Fatalf("the store does not find that the server reports progress on request: %v", err)
+	}
 	return env
 }
 
