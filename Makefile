@@ -92,7 +92,7 @@ reference: ## Write the flags of keelson to docs/configuration.md.
 
 .PHONY: test-e2e
 test-e2e: ## Test against a real control plane. The first run builds it, which takes minutes.
-	cd test/e2e && $(TEST_GO) vet ./... && $(TEST) -timeout 40m ./...
+	cd test/e2e && $(TEST_GO) vet ./... && $(TEST) -timeout 50m ./...
 
 # Minors besides the one that test-e2e has.
 KUBERNETES ?= 1.35 1.36 1.38

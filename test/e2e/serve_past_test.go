@@ -103,7 +103,9 @@ func pinningProxy(t *testing.T, cluster *controlplane.Cluster) string {
 		revision, below, _ := strings.Cut(r.In.URL.Path[1:], "/")
 		r.Out.URL.Path = "/" + below
 		r.SetURL(target)
-		if q := r.Out.URL.Query(); q.Has("limit") && !q.Has("continue") {
+		q := r.Out.URL.Query()
+		list := q.Has("limit") || q.Has("includeObject") // to sort, kubectl asks for whole objects and no pages
+		if list && !q.Has("continue") {
 			r.Out.URL.RawQuery += "&resourceVersionMatch=Exact&resourceVersion=" + revision
 		}
 	}})
