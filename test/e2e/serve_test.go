@@ -132,7 +132,8 @@ func TestServe(t *testing.T) {
 		{"get namespace cellar --server URL/at/now", `"cellar" not found`, false},
 		{"get namespace cellar --server URL/at/rev:" + revision, `cellar +Active`, true},
 		{"get nodes --server URL/at/rev:999999999", `revision 999999999 is not written yet`, false},
-		{"get nodes --server URL/at/-30d", `name a later moment: the store had no write until 2\d+`, false},
+		// Another test may have restored the shared cluster.
+		{"get nodes --server URL/at/-30d", `the store had no write until 2\d+|it begins at revision \d+`, false},
 		{"get nodes --server URL/at/teatime", `/at/teatime: the moment must be like`, false},
 		{"get --raw /api/v1/namespaces/cellar/nodes", `NotFound`, false},
 		{"get --raw /api/v1/pods?continue=x", `begin the list again`, false},
