@@ -8,8 +8,8 @@ import (
 	"slices"
 )
 
-// pageValueBytes bounds the values of a Page. It is enough for kubectl's 500 Pods.
-const pageValueBytes = 8 << 20
+// maxPageBytes bounds the keys and values of a Page. It is enough for kubectl's 500 Pods.
+const maxPageBytes = 8 << 20
 
 // Page keeps the first keys of those that it gets in any order: at most Limit, and fewer if their values are large. The
 // first key always fits.
@@ -27,23 +27,21 @@ type Page struct {
 // Add offers a key whose value has a size. It returns the keys that do not fit any more, perhaps this one. A key that
 // the page has is not counted again.
 func (p *Page) Add(key string, size int) (dropped []string) {
-	if p.Ends(key) {
+	if p.Next != "" && key >= p.Next {
 		return []string{key}
 	}
 	i, has := slices.BinarySearch(p.Keys, key)
 	if has {
 		return nil
 	}
+	size += len(key) // a key may be as large as a request
 	p.Keys, p.sizes, p.bytes = slices.Insert(p.Keys, i, key), slices.Insert(p.sizes, i, size), p.bytes+size
-	for last := len(p.Keys) - 1; last > 0 && (last >= p.Limit || p.bytes > pageValueBytes); last-- {
+	for last := len(p.Keys) - 1; last > 0 && (last >= p.Limit || p.bytes > maxPageBytes); last-- {
 		p.Next, p.bytes = p.Keys[last], p.bytes-p.sizes[last]
 		p.Keys, p.sizes, dropped = p.Keys[:last], p.sizes[:last], append(dropped, p.Next)
 	}
 	return dropped
 }
-
-// Ends says whether the page ends before a key.
-func (p *Page) Ends(key string) bool { return p.Next != "" && key >= p.Next }
 
 // Fill offers the keys of the selected versions to a page. It reads no block that begins after the page. admit and the
 // errors are as for Versions.

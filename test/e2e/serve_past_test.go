@@ -113,7 +113,7 @@ func pinningProxy(t *testing.T, cluster *controlplane.Cluster) string {
 	return proxy.URL
 }
 
-// listable returns the rows of api-resources for what can be listed, but for what is not stored.
+// listable returns the rows of api-resources without componentstatuses, which are not stored.
 func listable(table string) (rows []string) {
 	for line := range strings.Lines(table) {
 		row := strings.Join(strings.Fields(line), " ")

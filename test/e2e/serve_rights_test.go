@@ -288,7 +288,7 @@ func (d *delegation) checkRandomRoles(t *testing.T) {
 			}
 			outcomes[fmt.Sprintf("present %v, past %v", present, past)]++
 		}
-		// A right in a namespace must not open what is in none.
+		// A right in a namespace must not open objects outside of it.
 		for _, path := range []string{
 			"/apis/scheduling.k8s.io/v1/namespaces/north/priorityclasses/one", "/api/v1/namespaces/north/namespaces/south",
 			"/api/v1/namespaces/north/../south/configmaps", "/api/v1/namespaces//configmaps", "/api/v1/configmaps/one",

@@ -11,7 +11,7 @@
 //
 // The types of the built-in objects are those of k8s.io/api. A value is in the version in which kube-apiserver has
 // stored it, which can be older than the one that kubectl asks for. Only definitions of custom resources are converted,
-// since kube-apiserver stores them in a version that it does not serve. AsVersion converts what needs no change.
+// since kube-apiserver stores them in a version that it does not serve. AsVersion changes only the apiVersion.
 //
 // Allowed imports: k8s.io packages, package object, and registry. The server must not link this package.
 package manifest

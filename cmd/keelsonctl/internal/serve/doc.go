@@ -5,7 +5,7 @@
 //
 // A request goes these steps (server.go):
 //
-//  1. A gate says who asks, and whether that user may. For an administrator it checks a token (local.go). With
+//  1. A gate authenticates and authorizes the request. For an administrator it checks a token (local.go). With
 //     --delegate it asks kube-apiserver (delegate.go). No answer of a gate is cached.
 //  2. The request gets its turn (seats.go).
 //  3. Its moment becomes a revision (past.go): that of the continue token, of the path /at/MOMENT, or of --at.

@@ -25,7 +25,7 @@ import (
 // transferTimeout is how long a client has to take a part of an answer, or to send a body. It holds a seat meanwhile.
 const transferTimeout = time.Minute
 
-// exchange is a request, what is known of it so far, and its answer.
+// exchange is a request with its user, its moment and its answer.
 type exchange struct {
 	http.ResponseWriter
 	request *http.Request

@@ -24,7 +24,7 @@ import (
 	"keelson.io/keelson/cmd/keelsonctl/versions"
 )
 
-// gate says who asks, and what that user may see. Its errors are for the user.
+// gate authenticates and authorizes requests. Its errors are for the user.
 type gate interface {
 	authenticate(*http.Request) (user.Info, error)
 	authorize(context.Context, authorizer.AttributesRecord) error
