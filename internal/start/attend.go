@@ -53,7 +53,7 @@ func (m *Member) Attend(server *etcdapi.Server, peers http.Handler, hasLeader fu
 // noteServing notes the time while the member has a leader, and once more when ctx ends.
 func (m *Member) noteServing(ctx context.Context, hasLeader func() bool) {
 	every := servedEvery
-	if m.StoresLog() { // a copy begins to store its log after two intervals
+	if m.StoresLog() { // a copy may be in the backups within one interval
 		every = min(every, max(m.LogInterval, time.Second))
 	}
 	served := &servedFile{dir: m.Dir}

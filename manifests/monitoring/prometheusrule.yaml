@@ -258,6 +258,9 @@ spec:
         severity: critical
       annotations:
         summary: 'Two clusters accept writes: another one stores its log in the backup location of {{ $labels.job }}.'
+        description: >-
+          Choose the cluster that counts, and stop the other one. If nobody needs its writes, run with its timeline:
+          keelsonctl snapshot prune PLACE --drop-log TIMELINE
         runbook: docs/monitoring.md#keelsonsecondcluster
 
     - alert: KeelsonBackupAmbiguous

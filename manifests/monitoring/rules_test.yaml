@@ -602,6 +602,9 @@ tests:
     - exp_labels: {job: etcd, severity: critical}
       exp_annotations:
         summary: 'Two clusters accept writes: another one stores its log in the backup location of etcd.'
+        description: >-
+          Choose the cluster that counts, and stop the other one. If nobody needs its writes, run with its timeline:
+          keelsonctl snapshot prune PLACE --drop-log TIMELINE
         runbook: docs/monitoring.md#keelsonsecondcluster
   - {alertname: KeelsonSecondCluster, eval_time: 16m}
   - {alertname: KeelsonBackupAmbiguous, eval_time: 29m}

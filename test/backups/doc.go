@@ -15,6 +15,8 @@
 //  4. A moment that could be restored stays so for the retention.
 //  5. Of two clusters that can see each other or one location, at most one begins to accept writes, unless one is a
 //     clone or a copy beside a cluster that runs. Production is never kept from a restart.
+//  6. A copy and its original both store all their writes, and "latest" is refused until a person chooses. Only a clone
+//     stores nothing.
 //
 // Each step plans several moments, and some steps build them.
 //

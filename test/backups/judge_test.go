@@ -143,6 +143,16 @@ func (l *life) judge() {
 	l.snapshots = v.Snapshots
 }
 
+// judgeRefusal is rule 6: "latest" is refused, and the error shows each side.
+func (v *view) judgeRefusal(sides ...*cluster) {
+	_, err := v.Plan(v.ctx, catalog.Moment{}, 0)
+	for _, c := range sides {
+		if !errors.Is(err, catalog.ErrAmbiguous) || !strings.Contains(err.Error(), "--timeline "+c.timeline.String()) {
+			v.t.Fatalf("rule 6: %s has run beside another cluster, and the answer to latest is: %v\n%s", c.name, err, v)
+		}
+	}
+}
+
 // judgeKept is rule 4.
 func (v *view) judgeKept() {
 	kept := v.retention - time.Second // a manifest has whole seconds

@@ -112,9 +112,11 @@ func (c *cluster) request() {
 	}
 }
 
-// settle waits until production must have stored all its writes. A restored one first watches the cluster before it.
-func (l *life) settle() {
-	c := l.production()
+// settle waits until production must have stored all its writes.
+func (l *life) settle() { l.production().awaitStored() }
+
+func (c *cluster) awaitStored() {
+	l := c.life
 	for begun := time.Now(); l.look().restorable(c) < c.last().index; l.pass(l.interval) {
 		if time.Since(begun) > 2*time.Minute {
 			l.t.Fatalf("%s does not store its log, although the location is up:\n%s", c.name, l.look())
@@ -288,8 +290,8 @@ func (l *life) restore(v *view, q *question, clone bool, m *machine) *cluster {
 	return l.newCluster("a restore", m, request.Dir, v.judgeBuilt(q, r.Built, r.LeftOut).state)
 }
 
-// runBeside runs a restored cluster with production's location. A plain copy knows the original only by its files, so
-// that one keeps writing. A clone must stay out even if the original is idle.
+// runBeside runs a restored cluster with production's location. A clone must stay out, even if the original is idle. A
+// plain copy and the original must both store all their writes.
 func (l *life) runBeside(clone bool) {
 	original := l.production()
 	original.put(0)
@@ -318,15 +320,22 @@ func (l *life) runBeside(clone bool) {
 		c.request()
 		l.pass(l.interval)
 	}
-	if v = l.look(); v.stored(c) != 0 {
-		l.t.Fatalf("%s has stored backups beside production:\n%s", c.name, v)
+	if clone && l.look().stored(c) != 0 {
+		l.t.Fatalf("the clone %s has stored backups beside production:\n%s", c.name, l.look())
+	}
+	if !clone {
+		c.awaitStored()
+		original.awaitStored()
 	}
 	l.restart()
 	l.count(map[bool]string{true: "restart beside a clone", false: "restart beside a copy"}[clone])
 	c.stop(false)
+	if !clone {
+		l.chooseProduction(c)
+	}
 }
 
-// fork lets a copy store its log while production can't, or is idle. Then a person stops the copy, and drops its log.
+// fork lets a copy store its log while production can't, or is idle. Then a person stops the copy.
 func (l *life) fork() {
 	l.stopStandby()
 	original := l.production()
@@ -347,8 +356,14 @@ func (l *life) fork() {
 	original.work(5 * time.Second)
 	l.settle()
 	c.stop(false)
+	l.chooseProduction(c)
+}
+
+// chooseProduction judges the location after a copy has run beside production. Then a person drops the copy's log.
+func (l *life) chooseProduction(c *cluster) {
 	l.forked, l.overlapped = true, true
 	l.judge()
+	l.look().judgeRefusal(c, l.production())
 	for _, t := range l.look().Timelines {
 		if t.Cluster() == c.id {
 			_, err := (&timeline.Keeper{Place: l.place, Clock: l.now, Timeline: t.ID}).Drop(l.ctx)

@@ -206,7 +206,7 @@ func TestMissingMemberServesApart(t *testing.T) {
 }
 
 // TestCopyBesideOriginal restores a copy while the original runs. The copy first takes the place of the idle original,
-// and then yields to it. Both go on, and each tells of the other.
+// which then writes again. Both go on, and each tells of the other.
 func TestCopyBesideOriginal(t *testing.T) {
 	t.Parallel()
 	place := t.TempDir()
@@ -220,7 +220,7 @@ func TestCopyBesideOriginal(t *testing.T) {
 	write(t, second)
 	awaitDoctor(t, at(original), "second-cluster", "error", "two clusters accept writes")
 	write(t, original)
-	awaitDoctor(t, at(second), "second-cluster", "error", "two clusters accept writes")
+	awaitDoctor(t, at(second), "second-cluster", "error", "two clusters accept writes", "--drop-log")
 	for _, s := range []*harness.Server{original, second} {
 		write(t, s)
 		if n := strings.Count(s.Log(), "a second cluster stores its log"); n != 1 {

@@ -4,7 +4,6 @@
 package restore
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -13,9 +12,6 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
-
-	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"keelson.io/keelson/test/harness"
 )
@@ -82,7 +78,32 @@ func TestSaveKeepsWhatTheLogNeeds(t *testing.T) {
 	mustCtl(t, restoreArgs(t, place, "--at", fmt.Sprint("rev:", at))...)
 }
 
-// TestCopiesBesideProduction runs a clone and a plain restore with the flags of a cluster that goes on.
+// timelinesOf returns the timelines of a backup location by their causes.
+func timelinesOf(t *testing.T, place string) map[string]string {
+	t.Helper()
+	var spans []struct{ Timeline, Cause string }
+	decode(t, mustCtl(t, "snapshot", "ls", place, "--log", "-o", "json"), &spans)
+	timelines := map[string]string{}
+	for _, s := range spans {
+		timelines[s.Cause] = s.Timeline
+	}
+	return timelines
+}
+
+// wantLatest restores the latest moment, which must have a revision.
+func wantLatest(t *testing.T, revision int64, place string, flags ...string) {
+	t.Helper()
+	var r struct {
+		Revision int64 `json:"snapshot_revision"`
+	}
+	decode(t, mustCtl(t, append(restoreArgs(t, place+"/latest", flags...), "-o", "json")...), &r)
+	if r.Revision != revision {
+		t.Errorf("with %q, the latest moment has revision %d, want %d", flags, r.Revision, revision)
+	}
+}
+
+// TestCopiesBesideProduction runs a clone and a plain restore with the flags of a cluster that goes on. The clone
+// stores nothing. The other two store all their writes, until a person chooses.
 func TestCopiesBesideProduction(t *testing.T) {
 	t.Parallel()
 	place := t.TempDir()
@@ -95,25 +116,29 @@ func TestCopiesBesideProduction(t *testing.T) {
 	clone := startOn(t, place, shipping(place), "--clone")
 	await(t, "the clone's refusal", func() bool { return strings.Contains(clone.Log(), "give this clone a backup location of its own") })
 	wantRefusal(t, []string{"snapshot", "save", place, "--endpoints", clone.Endpoint()}, "give this clone")
-	writing, stop := context.WithCancel(t.Context())
-	defer stop()
-	go func(c *clientv3.Client) {
-		for tick := time.Tick(50 * time.Millisecond); writing.Err() == nil; <-tick {
-			_, _ = c.Put(writing, pod("beside"), "") // the last one is cancelled
-		}
-	}(production.Client(t))
 	plain := startOn(t, place, shipping(place))
-	await(t, "the copy's refusal", func() bool {
-		return strings.Contains(plain.Log(), "stop that cluster, or give this one a backup location of its own")
+	var timelines map[string]string // by their causes
+	await(t, "a snapshot of the copy", func() bool {
+		timelines = timelinesOf(t, place)
+		return timelines["restored"] != ""
 	})
-	stop()
-
-	var spans []struct{ Timeline, Cause string }
-	decode(t, mustCtl(t, "snapshot", "ls", place, "--log", "-o", "json"), &spans)
-	wantRefusal(t, []string{"snapshot", "prune", place, "--drop-log", spans[0].Timeline}, "may still run")
-	if len(spans) != 1 || spans[0].Cause != "founded" {
-		t.Errorf("the periods are %+v", spans)
+	if len(timelines) != 2 || timelines["founded"] == "" {
+		t.Errorf("the timelines are %v", timelines)
 	}
+	// Each side writes after the other one has stored its log, and neither may pause for that.
+	last := map[string]int64{}
+	for range 2 {
+		last["founded"], last["restored"] = stored(t, production, place, "beside"), stored(t, plain, place, "beside")
+	}
+	wantRefusal(t, restoreArgs(t, place+"/latest"), "--timeline "+timelines["founded"], "--timeline "+timelines["restored"], "--drop-log")
+	for cause, id := range timelines {
+		wantLatest(t, last[cause], place, "--timeline", id)
+		wantRefusal(t, []string{"snapshot", "prune", place, "--drop-log", id}, "may still run")
+	}
+	plain.Stop()
+	mustCtl(t, "snapshot", "prune", place, "--drop-log", timelines["restored"])
+	wantLatest(t, last["founded"], place)
+
 	own := t.TempDir()
 	clone.Stop()
 	clone.WithArgs("--snapshot-dir=" + own).Restart()

@@ -124,10 +124,6 @@ func (s *Shipper) takeOver(c *catalog.Catalog, d *archive.Descent) {
 		}
 		if t.ID != 0 {
 			d.Ends[t.ID] = t.End().Index
-			if yields(d) { // also without files: the first one may follow the first snapshot
-				s.yield.watch(s.Clock.Now(), t.End().Time, s.Interval)
-				s.yield.watch(s.Clock.Now(), t.Newest().Time, s.Interval) // a snapshot is a sign of life, too
-			}
 		}
 	}
 	if d.Cause == archive.Forked { // the parent has entries that this log lacks

@@ -28,6 +28,9 @@ var errForked = errors.New("the backup location has another log under this timel
 func (t *term) resume(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, max(2*t.Interval, minResumeLimit))
 	defer cancel()
+	if err := t.checkClone(ctx, t.place); err != nil {
+		return err
+	}
 	for {
 		id, since, err := t.timeline(ctx, t.place)
 		if err != nil {
@@ -39,6 +42,21 @@ func (t *term) resume(ctx context.Context) error {
 			return err
 		}
 	}
+}
+
+// checkClone returns archive.ErrClone if this cluster is a clone, and the location has another cluster's backups.
+func (s *Shipper) checkClone(ctx context.Context, place archive.Place) error {
+	if !s.cluster().IsClone() {
+		return nil
+	}
+	snapshots, err := archive.List(ctx, place)
+	if err != nil {
+		return err
+	}
+	if err := archive.CheckClone(s.cluster(), place, snapshots); err != nil {
+		return fmt.Errorf("this cluster stores no backups: %w", err)
+	}
+	return nil
 }
 
 // leave gives up a timeline that has forked.
@@ -80,6 +98,9 @@ func (t *term) resumeTimeline(ctx context.Context, id archive.ID, since uint64) 
 
 // compare takes what a look at the location has shown.
 func (t *term) compare(ctx context.Context, seen *sighting) error {
+	if errors.Is(seen.err, archive.ErrClone) {
+		t.moveTo(timeline.Position{}) // nothing is stored before resume has checked again
+	}
 	if seen.err != nil || seen.before.Timeline != t.at.Timeline || seen.before.Origin != t.at.Origin {
 		return seen.err
 	}

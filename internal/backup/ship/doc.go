@@ -16,9 +16,9 @@
 //     or this one was set back. The leader begins a new timeline.
 //   - A gap: neither the location nor the segments have the next entries. The leader begins a new chain.
 //   - No snapshot that the files continue. The leader asks the schedule for one (base.go).
-//   - The location is another cluster's: this one is a clone, or the cluster from which it was restored still stores
-//     its log. The leader stores nothing (yield.go).
-//   - A rival: another timeline that is no clone, and has no successor. The leader only tells of it (rivals.go).
+//   - This cluster is a clone, and the location is another cluster's. The leader stores nothing.
+//   - A rival: another timeline that is no clone, and has no successor. The leader tells of it, and goes on storing:
+//     only a person knows which of the two counts (rivals.go).
 //
 // Invariants:
 //

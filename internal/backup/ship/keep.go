@@ -6,7 +6,6 @@ package ship
 import (
 	"cmp"
 	"context"
-	"errors"
 	"slices"
 	"strconv"
 	"time"
@@ -72,9 +71,6 @@ func (t *term) lookAround(ctx context.Context, known timeline.Files) bool {
 	known = known.Of(before.Timeline)
 	_, seen.fork = known.Fork()
 	seen.err = t.sight(ctx, seen, known)
-	if errors.Is(seen.err, errYields) {
-		return false // each step says so
-	}
 	select {
 	case t.sightings <- seen:
 		<-seen.compared
@@ -92,7 +88,7 @@ func (s *Shipper) sight(ctx context.Context, seen *sighting, known timeline.File
 	if err != nil {
 		return err
 	}
-	if err := s.lookForOthers(ctx, place); err != nil {
+	if err := s.checkClone(ctx, place); err != nil {
 		return err
 	}
 	log, err := timeline.In(place)

@@ -32,7 +32,7 @@ type rival struct {
 	looked time.Time // when it was last seen to be the end
 }
 
-// rivals is what the leader knows of them. The keeper, the shipper and the schedule share it.
+// rivals is what the leader knows of them. The keeper of a term may outlast that term.
 type rivals struct {
 	mu     sync.Mutex
 	known  map[archive.ID]rival // nil while another member leads

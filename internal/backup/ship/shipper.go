@@ -52,7 +52,6 @@ type Shipper struct {
 	// needed is the first entry that the place may lack, 0 while another member leads.
 	needed atomic.Uint64
 
-	yield  yield
 	rivals rivals
 
 	naming    turn       // guards NewTimeline and abandoned, and is held while a timeline is chosen
@@ -81,7 +80,7 @@ func New(o Options) *Shipper {
 	o.Metrics.Interval.Set(o.Interval.Seconds())
 	return &Shipper{
 		Options: o, base: base{wake: make(chan struct{}, 1)}, naming: make(turn, 1), surveying: make(turn, 1), surveyor: new(timeline.Surveyor),
-		yield: yield{seen: map[archive.ID]uint64{}}, rivals: rivals{logged: map[archive.ID]bool{}},
+		rivals: rivals{logged: map[archive.ID]bool{}},
 	}
 }
 
@@ -138,7 +137,6 @@ func (s *Shipper) lead(stop context.Context, changed <-chan struct{}, beside *sy
 	s.needed.Store(1)
 	defer s.base.forget()
 	defer s.watchRivals()()
-	s.yield.doubt()
 	t := &term{Shipper: s, look: make(chan struct{}, 1), sightings: make(chan *sighting)}
 	defer t.disconnect()
 	keeping, stopKeeping := context.WithCancel(stop)
@@ -156,7 +154,7 @@ func (s *Shipper) lead(stop context.Context, changed <-chan struct{}, beside *sy
 			close(seen.compared)
 		case <-ending:
 			stopKeeping()
-			if err := t.step(ctx); err != nil && !errors.Is(err, raftlog.ErrNotLeader) && !errors.Is(err, errYields) {
+			if err := t.step(ctx); err != nil && !errors.Is(err, raftlog.ErrNotLeader) && !errors.Is(err, archive.ErrClone) {
 				s.Logger.Warn("the newest entries of the log are not stored; the next leader stores them", zap.Error(err))
 			}
 			return
@@ -172,10 +170,8 @@ func (s *Shipper) Prepare(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if _, _, err := s.timeline(ctx, place); err != nil {
-		return err
-	}
-	return s.awaitTurn(ctx, place)
+	_, _, err = s.timeline(ctx, place)
+	return err
 }
 
 // open opens the location. Each call reads its files again, because keys and certificates may have been replaced.

@@ -83,11 +83,6 @@ func (t *term) step(ctx context.Context) error {
 			return err
 		}
 	}
-	looking, cancel := context.WithTimeout(ctx, minResumeLimit)
-	defer cancel()
-	if err := t.mayStore(looking, t.place); err != nil {
-		return err
-	}
 	err := t.ship(ctx)
 	if t.base.known() == 0 {
 		select {
@@ -283,7 +278,7 @@ func (t *term) checkSpace(more uint64) error {
 // report counts and logs the result of a step.
 func (t *term) report(ctx context.Context, err error) {
 	switch {
-	case ctx.Err() != nil, errors.Is(err, raftlog.ErrNotLeader), errors.Is(err, errWatching):
+	case ctx.Err() != nil, errors.Is(err, raftlog.ErrNotLeader):
 	case err != nil:
 		t.disconnect()
 		reason := archive.Reason(err)

@@ -103,8 +103,9 @@ func otherTimelines(p *patient, now time.Time) (found []finding) {
 		stored := fmt.Sprintf("the timeline %s has stored its log in this cluster's backup location %s ago", plain(id), duration.HumanDuration(age))
 		if age < metrics.RivalWritesWithin(logInterval(p)) {
 			found = append(found, finding{levelError, secondClusterCheck, "", "two clusters accept writes: " + stored,
-				"Stop the wrong cluster. If both are meant to run, give one a backup location of its own. " +
-					"The members of both are named by: keelsonctl snapshot ls PLACE"})
+				"Choose the cluster that counts: keelsonctl snapshot ls PLACE shows the members and the last writes of both. " +
+					"Stop the other one. If nobody needs its writes, run with its timeline: keelsonctl snapshot prune PLACE --drop-log TIMELINE. " +
+					"If both are meant to run, give one a backup location of its own."})
 			continue
 		}
 		found = append(found, finding{levelWarning, storedLogCheck, p.Name, `a restore of "latest" is refused, or takes another cluster: ` + stored,

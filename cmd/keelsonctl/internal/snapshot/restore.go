@@ -226,7 +226,7 @@ func (a *app) warnOfOthers(c *catalog.Catalog, done *restore.Restored, r *restor
 		}
 	}
 	if running, end := c.Running(); running != nil && !r.clone {
-		a.Warn(fmt.Sprintf("make sure that %s is stopped: it stored its log at %s. While it does, the restored cluster stores no backups there. "+
+		a.Warn(fmt.Sprintf("make sure that %s is stopped: it stored its log at %s. If it goes on, two clusters accept writes, and \"latest\" is refused. "+
 			"For a copy, restore with --clone. To add a node to a cluster that runs, let it join with an empty directory",
 			running, catalog.ShowTime(end.Time)))
 	}
