@@ -24,9 +24,11 @@ const testTimeout = 3 * time.Minute
 // if they are not cached.
 func limited(t *testing.T) context.Context {
 	t.Helper()
-	for _, b := range []harness.Binary{
-		harness.KeelsonServer, harness.EtcdServer, harness.Etcd36Server, harness.Etcd35Server, harness.Etcdutl, harness.Etcdutl36,
-	} {
+	programs := []harness.Binary{harness.KeelsonServer, harness.EtcdServer, harness.Etcdutl}
+	if !testing.Short() { // with -short, these would skip the tests of the current etcd, too
+		programs = append(programs, harness.Etcd36Server, harness.Etcd35Server, harness.Etcdutl36)
+	}
+	for _, b := range programs {
 		harness.Build(t, b)
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), testTimeout)

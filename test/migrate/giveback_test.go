@@ -22,12 +22,8 @@ import (
 // begin builds all programs, whatever time it takes, and returns a context that ends a test that hangs.
 func begin(t *testing.T) context.Context {
 	t.Helper()
-	for _, program := range []harness.Binary{harness.KeelsonServer, harness.Keelsonctl, harness.EtcdServer, harness.Etcd36Server, harness.Etcd35Server} {
-		harness.Build(t, program)
-	}
-	ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
-	t.Cleanup(cancel)
-	return ctx
+	harness.Build(t, harness.Keelsonctl)
+	return limited(t)
 }
 
 // keelsonctl runs the operator's tool, which must succeed.
