@@ -4,16 +4,15 @@
 package guards
 
 import (
-	"archive/zip"
-	"bytes"
-	"errors"
-	"io"
+	"maps"
 	"os"
 	"path"
 	"path/filepath"
-	"regexp"
+	"slices"
 	"strings"
 	"testing"
+
+	"github.com/google/go-cmp/cmp"
 
 	"keelson.io/keelson/test/harness"
 )
@@ -21,44 +20,69 @@ import (
 // libraries are the folders of the modules that have packages which others can import.
 var libraries = []string{".", "test/e2e"}
 
-// ofRelease matches a new value of a constant that describes this release, or the file that it writes. A program that
-// uses it needs the new value.
-var ofRelease = regexp.MustCompile(`- \./(sqlstore/sqldb\.(SchemaVersion|DefaultPageSize)|cmd/buildinfo\.Version): value changed from \S+ to \S+\n?`)
+// ofRelease are the constants that describe this release, or the file that it writes. A program that uses one needs
+// its new value.
+var ofRelease = []string{"sqlstore/sqldb.SchemaVersion", "sqlstore/sqldb.DefaultPageSize", "cmd/buildinfo.Version"}
 
-// TestAPI compares the checkout with the recorded API of the third release, which has all of the second one's.
+// listedRelease is the one whose API is in testdata. It has all of the earlier ones'.
+const listedRelease = harness.FourthRelease
+
+func listingPath(module string) string {
+	return filepath.Join("testdata", "api-"+path.Base(path.Join("keelson", module))+".txt")
+}
+
+// TestAPI compares the checkout with the listings in testdata.
 func TestAPI(t *testing.T) {
-	dir := unpack(t, "api")
+	t.Parallel()
 	for _, module := range libraries {
-		checkAPI(t, filepath.Join(dir, apiFile(module)), module, harness.ThirdRelease)
+		recorded := string(must(os.ReadFile(listingPath(module)))(t))
+		checkUnchanged(t, module, listedRelease, listAPI(t, filepath.Join(root(t), module)).lacks(recorded))
 	}
 }
 
-// TestAPIOfSources does not rely on the record. With -record, it writes that.
-func TestAPIOfSources(t *testing.T) {
+// TestAPIOfListedRelease does not rely on the listings, and checks them. With -record, it writes them.
+func TestAPIOfListedRelease(t *testing.T) {
+	for _, module := range libraries {
+		old := compareSources(t, listedRelease, module)
+		checkListing(t, listingPath(module), listAPI(t, old))
+	}
+}
+
+func TestAPIOfEarlierReleases(t *testing.T) {
 	for _, release := range []string{harness.SecondRelease, harness.ThirdRelease} {
-		source, dir := harness.Source(t, release), t.TempDir()
 		for _, module := range libraries {
-			old, file := filepath.Join(source, module), filepath.Join(dir, apiFile(module))
-			if module != "." { // the root's old dependencies are compiled anyway, for the old programs
-				old = withDependenciesOf(t, filepath.Join(root(t), module), old)
-			}
-			export(t, old, file)
-			blank(t, file, old, strings.TrimSpace(run(t, old, "go", "env", "GOMODCACHE")), strings.TrimSpace(run(t, old, "go", "env", "GOROOT")))
-			checkAPI(t, file, module, release)
-		}
-		if *record && release == harness.ThirdRelease {
-			pack(t, dir, "api")
+			compareSources(t, release, module)
 		}
 	}
 }
 
-func apiFile(module string) string { return path.Base(path.Join("keelson", module)) + ".api" }
-
-func checkAPI(t *testing.T, exported, module, release string) {
+// compareSources lets apidiff compare a module of a release with the checkout's, and returns the folder of the former.
+func compareSources(t *testing.T, release, module string) string {
 	t.Helper()
-	changes := incompatible(t, exported, filepath.Join(root(t), module))
-	if changes = ofRelease.ReplaceAllString(changes, ""); changes != "" {
-		t.Errorf("programs that import the module in %q would break since %s. Keep these names as they were:\n%s", module, release, changes)
+	old, current := filepath.Join(harness.Source(t, release), module), filepath.Join(root(t), module)
+	if module != "." { // the root's old dependencies are compiled anyway, for the old programs
+		old = withDependenciesOf(t, current, old)
+	}
+	checkUnchanged(t, module, release, incompatible(t, old, current))
+	return old
+}
+
+func checkUnchanged(t *testing.T, module, release string, changes []string) {
+	t.Helper()
+	if len(changes) > 0 {
+		t.Errorf("programs that import the module in %q would break since %s. Keep these names as they were:\n%s",
+			module, release, strings.Join(changes, "\n"))
+	}
+}
+
+// checkListing compares a file in testdata with the release that it describes.
+func checkListing(t *testing.T, file string, release *listing) {
+	t.Helper()
+	if *record {
+		check(t, os.WriteFile(file, []byte(release.String()), 0o644))
+	}
+	if diff := cmp.Diff(string(must(os.ReadFile(file))(t)), release.String()); diff != "" {
+		t.Errorf("run \"make record\": %s is not the API of %s (-file +release):\n%s", file, listedRelease, diff)
 	}
 }
 
@@ -75,38 +99,16 @@ func withDependenciesOf(t *testing.T, current, old string) string {
 	return dir
 }
 
-// export writes the API of the module in a folder to a file.
-func export(t *testing.T, dir, file string) {
+// incompatible returns the changes from one module to another that break its importers, as apidiff tells them.
+func incompatible(t *testing.T, old, current string) []string {
 	t.Helper()
-	run(t, dir, harness.Build(t, harness.Apidiff), "-m", "-w", file, moduleIn(t, dir))
-}
-
-// blank prepares an export, which is a zip archive, for the repository. It drops the internal packages, which apidiff
-// ignores, and takes some folders of this machine out of the positions; the strings have to keep their lengths. The
-// files have much in common, so their compression is left to pack.
-func blank(t *testing.T, file string, folders ...string) {
-	t.Helper()
-	var blanked bytes.Buffer
-	from, to := must(zip.OpenReader(file))(t), zip.NewWriter(&blanked)
-	for _, entry := range from.File {
-		if strings.Contains(entry.Name, "/internal/") {
-			continue
-		}
-		body := must(entry.Open())(t)
-		data := must(io.ReadAll(body))(t)
-		check(t, body.Close())
-		for _, folder := range folders {
-			data = bytes.ReplaceAll(data, []byte(folder), bytes.Repeat([]byte("_"), len(folder)))
-		}
-		must(must(to.CreateHeader(&zip.FileHeader{Name: entry.Name, Method: zip.Store}))(t).Write(data))(t)
-	}
-	check(t, errors.Join(from.Close(), to.Close(), os.WriteFile(file, blanked.Bytes(), 0o600)))
-}
-
-// incompatible returns the changes of a module since an export that break its importers, one in each line.
-func incompatible(t *testing.T, exported, dir string) string {
-	t.Helper()
-	return run(t, dir, harness.Build(t, harness.Apidiff), "-m", "-incompatible", exported, moduleIn(t, dir))
+	apidiff, exported := harness.Build(t, harness.Apidiff), filepath.Join(t.TempDir(), "api")
+	run(t, old, apidiff, "-m", "-w", exported, moduleIn(t, old))
+	changes := run(t, current, apidiff, "-m", "-incompatible", exported, moduleIn(t, current))
+	return slices.DeleteFunc(strings.Split(changes, "\n"), func(line string) bool {
+		newValue := func(name string) bool { return strings.HasPrefix(line, "- ./"+name+": value changed from ") }
+		return line == "" || slices.ContainsFunc(ofRelease, newValue)
+	})
 }
 
 func moduleIn(t *testing.T, dir string) string {
@@ -114,22 +116,47 @@ func moduleIn(t *testing.T, dir string) string {
 	return strings.TrimSpace(run(t, dir, "go", "list", "-m"))
 }
 
-// TestAPIGuard shows that the guard notices what it should, and nothing else.
+// apiChanges are two versions of a declaration. Each has its name in it, and only those with "Broken" break importers.
+var apiChanges = map[string][2]string{
+	"BrokenRemoved":    {"func BrokenRemoved() {}", ""},
+	"BrokenParameter":  {"func BrokenParameter(int) {}", "func BrokenParameter(string) {}"},
+	"BrokenVariadic":   {"func BrokenVariadic(...int) {}", "func BrokenVariadic([]int) {}"},
+	"BrokenConstant":   {"const BrokenConstant = 1", "const BrokenConstant = 2"},
+	"BrokenVariable":   {"var BrokenVariable chan int", "var BrokenVariable <-chan int"},
+	"BrokenField":      {"type BrokenField struct{ F int }", "type BrokenField struct{ F int64 }"},
+	"BrokenEmbedded":   {"type BrokenEmbedded struct{ *p }; type p struct{ F int }", "type BrokenEmbedded struct{ *p }; type p struct{}"},
+	"BrokenComparison": {"type BrokenComparison struct{}", "type BrokenComparison struct{ _ []int }"},
+	"BrokenInterface":  {"type BrokenInterface interface{ M() }", "type BrokenInterface interface{ M(); N() }"},
+	"BrokenReceiver":   {"type BrokenReceiver int; func (BrokenReceiver) M() {}", "type BrokenReceiver int; func (*BrokenReceiver) M() {}"},
+	"BrokenGeneric":    {"func BrokenGeneric[T any](T) {}", "func BrokenGeneric[T comparable](T) {}"},
+	"hiddenBroken":     {"var V hiddenBroken; type hiddenBroken struct{ F int }", "var V hiddenBroken; type hiddenBroken struct{}"},
+	"NewName":          {"", "func NewName() {}"},
+	"OtherSpelling":    {"func OtherSpelling(a []byte) {}", "func OtherSpelling(b []uint8) {}"},
+	"NewField":         {"type NewField struct{}", "type NewField struct{ F int }"},
+	"Sealed":           {"type Sealed interface{ m() }", "type Sealed interface{ m(); N() }"},
+}
+
+// TestAPIGuard shows that both guards notice what they should, and nothing else.
 func TestAPIGuard(t *testing.T) {
+	t.Parallel()
 	const module = "module example.com/m\n\ngo 1.26\n"
+	before, after := "package a\n", "package a\n"
+	for _, versions := range apiChanges {
+		before, after = before+versions[0]+"\n", after+versions[1]+"\n"
+	}
 	old := write(t, t.TempDir(), map[string]string{
-		"go.mod": module, "a/a.go": "package a\nfunc Removed() {}\nfunc Changed(int) {}\nfunc Kept() {}\n",
-		"gone/gone.go": "package gone\n", "a/internal/b/b.go": "package b\nfunc Hidden() {}\n",
+		"go.mod": module, "a/a.go": before, "a/internal/b/b.go": "package b\nfunc Hidden() {}\n", "goneBroken/gone.go": "package gone\n",
 	})
-	current := write(t, t.TempDir(), map[string]string{
-		"go.mod": module, "a/a.go": "package a\nfunc Added() {}\nfunc Changed(string) {}\nfunc Kept() {}\n",
-	})
-	exported := filepath.Join(t.TempDir(), "api")
-	export(t, old, exported)
-	changes := incompatible(t, exported, current)
-	for name, want := range map[string]bool{"Removed": true, "Changed": true, "m/gone": true, "Kept": false, "Added": false, "internal": false} {
-		if strings.Contains(changes, name) != want {
-			t.Errorf("%s is reported: %v, want %v:\n%s", name, !want, want, changes)
+	current := write(t, t.TempDir(), map[string]string{"go.mod": module, "a/a.go": after})
+	judge := func(t *testing.T, changes []string) {
+		report := strings.Join(changes, "\n")
+		for _, name := range slices.AppendSeq([]string{"goneBroken", "Hidden"}, maps.Keys(apiChanges)) {
+			want := strings.Contains(name, "Broken")
+			if strings.Contains(report, name) != want {
+				t.Errorf("%s is reported: %v, want %v:\n%s", name, !want, want, report)
+			}
 		}
 	}
+	t.Run("listing", func(t *testing.T) { judge(t, listAPI(t, current).lacks(listAPI(t, old).String())) })
+	t.Run("apidiff", func(t *testing.T) { judge(t, incompatible(t, old, current)) })
 }

@@ -24,6 +24,16 @@ func bounded(t *testing.T) context.Context {
 	return ctx
 }
 
+// await waits for a condition.
+func await(t *testing.T, what string, done func() bool) {
+	t.Helper()
+	for ctx := bounded(t); !done(); <-time.After(50 * time.Millisecond) {
+		if ctx.Err() != nil {
+			t.Fatalf("waited in vain for %s", what)
+		}
+	}
+}
+
 // must returns a response. A failed request ends the test, when the function is called with it.
 func must[T any](response T, err error) func(*testing.T) T {
 	return func(t *testing.T) T {

@@ -16,11 +16,12 @@ import (
 )
 
 var (
-	releases = []harness.Kind{harness.FirstKeelson, harness.SecondKeelson, harness.ThirdKeelson}
+	releases = []harness.Kind{harness.FirstKeelson, harness.SecondKeelson, harness.ThirdKeelson, harness.FourthKeelson}
 	endings  = map[string]func(*harness.Server){"stop": (*harness.Server).Stop, "kill": (*harness.Server).Kill}
 	// toolOf has the keelsonctl of each release. The first one had none.
 	toolOf = map[harness.Kind]harness.Binary{
 		harness.Keelson: harness.Keelsonctl, harness.SecondKeelson: harness.SecondKeelsonctl, harness.ThirdKeelson: harness.ThirdKeelsonctl,
+		harness.FourthKeelson: harness.FourthKeelsonctl,
 	}
 )
 
@@ -36,6 +37,7 @@ func become(t *testing.T, s *harness.Server, next harness.Kind) *harness.Server 
 
 // TestDirectory starts on the directory of each release, and then goes back. No way leads back to the first one.
 func TestDirectory(t *testing.T) {
+	harness.Long(t)
 	for _, release := range releases {
 		for name, end := range endings {
 			t.Run(release.String()+"/"+name, func(t *testing.T) {
@@ -56,6 +58,7 @@ func TestDirectory(t *testing.T) {
 
 // TestHistory reads versions that only the history of objects has, whichever release has put them there.
 func TestHistory(t *testing.T) {
+	harness.Long(t)
 	for _, release := range releases[1:] {
 		for name, end := range endings {
 			t.Run(release.String()+"/"+name, func(t *testing.T) {
@@ -101,16 +104,17 @@ func checkHistory(t *testing.T, tool harness.Binary, texts map[int64]string, sou
 // TestSnapshots verifies and restores snapshots with their manifests, in both directions. The second release
 // can't read a native snapshot of the current schema.
 func TestSnapshots(t *testing.T) {
+	harness.Long(t)
 	for name, test := range map[string]struct{ from, to harness.Kind }{
 		"from the second release": {harness.SecondKeelson, harness.Keelson}, "back to the second": {harness.Keelson, harness.SecondKeelson},
 		"from the third release": {harness.ThirdKeelson, harness.Keelson}, "back to the third": {harness.Keelson, harness.ThirdKeelson},
+		"from the fourth release": {harness.FourthKeelson, harness.Keelson}, "back to the fourth": {harness.Keelson, harness.FourthKeelson},
 	} {
 		for _, format := range []string{"etcd", "native"} {
 			if test.to == harness.SecondKeelson && format == "native" {
 				continue
 			}
 			t.Run(name+"/"+format, func(t *testing.T) {
-				harness.Long(t)
 				t.Parallel()
 				s, place := harness.Start(t, test.from, harness.Options{}), t.TempDir()
 				fill(t, s.Client(t), "saved")
@@ -159,12 +163,15 @@ func makeMember(t *testing.T, s *harness.Server, command ...string) []string {
 // TestRollingUpgrade replaces one member after the other. Each misses so many writes that it needs a snapshot from the
 // leader, which is of the older release at first.
 func TestRollingUpgrade(t *testing.T) {
+	harness.Long(t)
 	for name, test := range map[string]struct{ from, to harness.Kind }{
 		"from the first release":  {harness.FirstKeelson, harness.Keelson},
 		"from the second release": {harness.SecondKeelson, harness.Keelson},
 		"from the third release":  {harness.ThirdKeelson, harness.Keelson},
+		"from the fourth release": {harness.FourthKeelson, harness.Keelson},
 		"back to the second":      {harness.Keelson, harness.SecondKeelson},
 		"back to the third":       {harness.Keelson, harness.ThirdKeelson},
+		"back to the fourth":      {harness.Keelson, harness.FourthKeelson},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -25,6 +25,7 @@ const linterVersion = "2.12.2"
 
 // TestLint runs the default linters on the files that are new since the second release.
 func TestLint(t *testing.T) {
+	harness.Long(t)
 	files := newFiles(t, root(t), harness.SecondRelease)
 	for _, finding := range lint(t, root(t), files) {
 		t.Error(finding)
@@ -143,6 +144,7 @@ func linter(t *testing.T) string {
 
 // TestLintGuard gives every file the same fault. Only those in new files count.
 func TestLintGuard(t *testing.T) {
+	harness.Long(t)
 	faulty := func(name string) string {
 		return fmt.Sprintf("package a\n\nimport \"os\"\n\n// %[1]s forgets an error.\nfunc %[1]s() { os.Remove(%[2]q) }\n", name, strings.Repeat(name, 100))
 	}

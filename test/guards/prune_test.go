@@ -17,6 +17,7 @@ import (
 // TestSecondReleasePrunesNewerSnapshots lets the schedule of the second release prune native snapshots that it can't
 // read. It must remove only those that the retention does not keep.
 func TestSecondReleasePrunesNewerSnapshots(t *testing.T) {
+	harness.Long(t)
 	t.Parallel()
 	const keep = 8
 	place, tool := t.TempDir(), harness.Build(t, harness.Keelsonctl)

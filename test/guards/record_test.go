@@ -9,13 +9,12 @@ import (
 	"encoding/json"
 	"errors"
 	"flag"
-	"net/http"
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"syscall"
 	"testing"
-	"time"
 
 	"filippo.io/age"
 	"github.com/klauspost/compress/zstd"
@@ -68,10 +67,22 @@ type answers struct {
 	Earlier           int64
 	// History is for checkHistory.
 	History map[int64]string
+	// Succession is nil before the fourth release.
+	Succession *succession
 }
 
 // keepHistory is a flag with which a recorded history does not expire.
 const keepHistory = "--history-retention=876000h,1GiB"
+
+// backupFlags are those of a member that stores its log, encrypted for the key in a file.
+func backupFlags(t *testing.T, location, keyFile string) []string {
+	t.Helper()
+	key := must(age.ParseX25519Identity(string(must(os.ReadFile(keyFile))(t))))(t)
+	return []string{
+		keepHistory, "--snapshot-dir=" + location, "--snapshot-schedule=@every 1h", "--snapshot-format=native",
+		"--snapshot-log-interval=100ms", "--snapshot-encrypt-to=" + key.Recipient().String(), harness.SnapshotEachMiB,
+	}
+}
 
 // recordRelease lets a release store all that it can, and returns the folder.
 func recordRelease(t *testing.T, release harness.Kind) string {
@@ -79,15 +90,14 @@ func recordRelease(t *testing.T, release harness.Kind) string {
 	dir, tool := t.TempDir(), toolOf[release]
 	in := func(name string) string { return filepath.Join(dir, name) }
 	s, location := harness.New(t, release, harness.Options{}), t.TempDir()
-	if release >= harness.SecondKeelson {
+	if release == harness.SecondKeelson {
 		s.WithArgs(keepHistory)
 	}
 	if release >= harness.ThirdKeelson {
 		key := must(age.GenerateX25519Identity())(t)
 		harness.WriteFile(t, in(keyFile), []byte(key.String()))
 		location = in(locationDir)
-		s.WithArgs("--snapshot-dir="+location, "--snapshot-schedule=@every 1h", "--snapshot-format=native", "--snapshot-log-interval=100ms",
-			"--snapshot-encrypt-to="+key.Recipient().String(), harness.SnapshotEachMiB)
+		s.WithArgs(backupFlags(t, location, in(keyFile))...)
 	}
 	s.Restart()
 	harness.Members{s}.Age(t, location)
@@ -120,6 +130,9 @@ func recordRelease(t *testing.T, release harness.Kind) string {
 	}
 	s.Stop()
 	check(t, os.CopyFS(in(stoppedDir), os.DirFS(s.DataDir())))
+	if release >= harness.FourthKeelson {
+		a.Succession = recordSuccession(t, dir, s, &a)
+	}
 	harness.WriteFile(t, in(answersFile), must(json.MarshalIndent(a, "", " "))(t))
 	return dir
 }
@@ -137,16 +150,17 @@ func follow(t *testing.T, tool harness.Binary, recording, dataDir string, revisi
 		_ = cmd.Wait()                          // the signal may count as an error
 	}()
 	var health struct{ Revision int64 }
-	for ctx := bounded(t); health.Revision < revision; time.Sleep(50 * time.Millisecond) {
-		check(t, ctx.Err())
-		if response, err := http.Get("http://" + address + "/health"); err == nil {
-			check(t, errors.Join(json.NewDecoder(response.Body).Decode(&health), response.Body.Close()))
+	await(t, fmt.Sprint("the standby to reach revision ", revision), func() bool {
+		if answer := page(t, "http://"+address+"/health"); answer != "" {
+			check(t, json.Unmarshal([]byte(answer), &health))
 		}
-	}
+		return health.Revision >= revision
+	})
 }
 
 // TestRecording checks a new recording of each release. With -record, it writes that to testdata.
 func TestRecording(t *testing.T) {
+	harness.Long(t)
 	for _, release := range releases {
 		t.Run(release.String(), func(t *testing.T) {
 			t.Parallel()

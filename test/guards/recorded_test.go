@@ -34,6 +34,9 @@ func checkRecording(t *testing.T, release harness.Kind, dir string) {
 	check(t, json.Unmarshal(must(os.ReadFile(in(answersFile)))(t), &want))
 	store := filepath.Join(in(stoppedDir), "member", "snap", "keelson.db")
 
+	if release >= harness.FourthKeelson {
+		checkSuccession(t, dir, &want)
+	}
 	t.Run("copy", func(t *testing.T) { checkCopy(t, release, store, want.Data) })
 	snapshots := map[string]string{"store": store, "download": in(downloadFile)}
 	if release >= harness.SecondKeelson {

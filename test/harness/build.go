@@ -44,6 +44,8 @@ const (
 	SecondKeelsonctl    Binary = "keelsonctl-" + SecondRelease
 	ThirdKeelsonServer  Binary = "keelson-" + ThirdRelease
 	ThirdKeelsonctl     Binary = "keelsonctl-" + ThirdRelease
+	FourthKeelsonServer Binary = "keelson-" + FourthRelease
+	FourthKeelsonctl    Binary = "keelsonctl-" + FourthRelease
 )
 
 // source is a package, and the folder of the module that knows its version: empty for the repository's own. release
@@ -69,16 +71,18 @@ var sources = map[Binary]source{
 	SecondKeelsonctl:    {release: SecondRelease, path: "./cmd/keelsonctl"},
 	ThirdKeelsonServer:  {release: ThirdRelease, path: "./cmd/keelson"},
 	ThirdKeelsonctl:     {release: ThirdRelease, path: "./cmd/keelsonctl"},
+	FourthKeelsonServer: {release: FourthRelease, path: "./cmd/keelson"},
+	FourthKeelsonctl:    {release: FourthRelease, path: "./cmd/keelsonctl"},
 }
 
 // quick are the programs of the quick tests. Each of the others takes up to minutes to compile.
-var quick = []Binary{KeelsonServer, Keelsonctl, EtcdServer, Etcdctl, Etcdutl, Apidiff, S3Server}
+var quick = []Binary{KeelsonServer, Keelsonctl, EtcdServer, Etcdctl, Etcdutl, S3Server}
 
 // Long skips a test with -short, as "make test" gives it.
 func Long(t testing.TB) {
 	t.Helper()
 	if testing.Short() {
-		t.Skip(`only "make test-all" runs this`)
+		t.Skip(`takes long, or needs git or further programs: "make test-all" runs it`)
 	}
 }
 

@@ -12,12 +12,13 @@ import (
 	"testing"
 )
 
-// The commits that count as releases. Every later commit opens what they stored, and offers what the second and the
-// third offer. CHANGELOG.md has the same table.
+// The commits that count as releases. Every later commit opens what they stored, and offers what all but the first
+// offer. CHANGELOG.md has the same table.
 const (
 	FirstRelease  = "62ea2f1"
 	SecondRelease = "71c6e10"
 	ThirdRelease  = "65869388"
+	FourthRelease = "c9d76d80"
 )
 
 // Other names for the second release.

@@ -32,6 +32,7 @@ const (
 	FirstKeelson  // FirstRelease
 	SecondKeelson // SecondRelease
 	ThirdKeelson  // ThirdRelease
+	FourthKeelson // FourthRelease
 )
 
 // String returns the name that logs and subtests use.
@@ -41,6 +42,7 @@ func (k Kind) binary() Binary {
 	return [...]Binary{
 		Keelson: KeelsonServer, Etcd: EtcdServer, Etcd36: Etcd36Server, Etcd35: Etcd35Server, Etcd34: Etcd34Server,
 		FirstKeelson: FirstKeelsonServer, SecondKeelson: SecondKeelsonServer, ThirdKeelson: ThirdKeelsonServer,
+		FourthKeelson: FourthKeelsonServer,
 	}[k]
 }
 

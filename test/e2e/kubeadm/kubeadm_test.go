@@ -420,7 +420,7 @@ func (f *fixture) upgrade(n *node, api kubernetes.Interface) {
 	for _, test := range []struct{ tag, output string }{
 		{"latest", `failed to parse tag "latest" as a semantic version`},
 		{"3.7.5-0", "Skipping etcd upgrade"},
-		{"3.7.5-keelson.0.2.0", `Component "etcd" upgraded successfully!`},
+		{"3.7.5-keelson.0.3.0", `Component "etcd" upgraded successfully!`},
 	} {
 		config, err := maps.Get(f.t.Context(), "kubeadm-config", metav1.GetOptions{})
 		if err != nil {
@@ -437,7 +437,7 @@ func (f *fixture) upgrade(n *node, api kubernetes.Interface) {
 	}
 	f.ready(n, "etcd")
 	pod := n.read(f.t, manifests+"etcd.yaml")
-	if !strings.Contains(pod, keelsonImage+":3.7.5-keelson.0.2.0\n") || !strings.Contains(pod, "--snapshot-schedule=") {
+	if !strings.Contains(pod, keelsonImage+":3.7.5-keelson.0.3.0\n") || !strings.Contains(pod, "--snapshot-schedule=") {
 		f.t.Errorf("the Pod after the upgrade:\n%s", pod)
 	}
 	eventually(f.t, "the API server has its objects", func() error {
