@@ -104,39 +104,70 @@ test-kubernetes: $(if $(filter 1.38,$(KUBERNETES)),test-storage-1.38) ## Test ag
 
 # Kubernetes 1.38 needs a newer Go, and so a copy of go.mod. Only the test is compiled so: it builds keelson as always.
 NEXT = $(CURDIR)/bin/kubernetes-1.38
-NEXT_GO = GOTOOLCHAIN=go1.27.1 GOFLAGS="$$($(GO) env GOFLAGS) -modfile=$(NEXT)/go.mod -mod=mod" $(GO)
+NEXT_GO = GOTOOLCHAIN=go1.27.3 GOFLAGS="$$($(GO) env GOFLAGS) -modfile=$(NEXT)/go.mod -mod=mod" $(GO)
 
 .PHONY: test-storage-1.38
 test-storage-1.38: ## Run the storage tests of Kubernetes 1.38.
 	mkdir -p $(NEXT) && cp go.mod go.sum $(NEXT)
-	$(NEXT_GO) get k8s.io/apiserver@v0.38.0-rc.0
+	$(NEXT_GO) get k8s.io/apiserver@v0.38.0
 	$(NEXT_GO) test -c -overlay test/conformance/testdata/overlay138.json -o $(NEXT)/conformance ./test/conformance
 	cd test/conformance && $(NEXT)/conformance -test.timeout 20m
 
-# The quick tier. Of the packages in QUICK_PACKAGES, it has all tests that -short does not skip. Of those in QUICK_OTHERS and of
-# test/e2e, it has the named ones. test/lint checks the names.
-QUICK_PACKAGES = ./test/guards ./test/conformance ./test/model ./test/backups $(UNITS:%=./%/...) ./test/lint
-QUICK_OTHERS = ./test/auth ./test/compat/rpc ./test/docs ./test/migrate ./test/objects ./test/restore ./test/security ./test/snapshots
-QUICK_TESTS = TestCallsAsEtcd TestMethods TestReadme TestTakeOver TestGiveBack TestUndeleteNamespace TestRestore TestRestoreAt TestRehearse TestRecover \
-	TestMixedClusterKnowsItsMembers TestContinuousBackup TestStandby TestOnlyMemberRestoresItself TestOldMembersWait
-QUICK_FAULTS = TestKill TestPartitions TestPower
-QUICK_E2E = TestKubectl TestLeaderLoss TestUndoWithObstacles TestServe TestDelegated
+# The tests of processes have three tiers: make test, make test-integration, and make test-all. test/lint checks the names.
 only = -run "^($$(echo $(1) | tr ' ' '|'))$$"
 
-.PHONY: test
-test: ## Run the quick tests: one real run of all that a user relies on.
-	@$(TEST_GO) list -export -deps -test $(QUICK_PACKAGES) $(QUICK_OTHERS) ./test/cluster ./test/sim tool > /dev/null # compiles, once for both halves
-	$(MAKE) -j2 quick-packages quick-processes
+# make test has all tests of QUICK_PACKAGES that -short does not skip, and QUICK_TESTS of QUICK_OTHERS. The packages that
+# take longest come first.
+QUICK_PACKAGES = ./etcdapi ./sqlstore/sqldb ./test/conformance ./raftlog ./sqlstore ./test/guards ./test/model $(UNITS:%=./%/...) ./test/lint
+QUICK_OTHERS = ./test/migrate ./test/restore
+QUICK_TESTS = TestTakeOver TestRestoreAt
+QUICK_FAULTS = TestKill
 
-# One half keeps the processors busy, and the other one mostly waits: for servers, disks and elections.
+# Many tests wait for elections and disks, so more packages run at once than there are processors.
+AT_ONCE = $$(($$(getconf _NPROCESSORS_ONLN) + 3))
+
+# gotestsum makes one report of several go commands, and ends it with the tests that were skipped and those that have failed.
+REPORT = $(TEST_GO) tool -modfile=test/harness/gotestsum/go.mod -n gotestsum
+
+.PHONY: test
+test: ## Run the quick tests. They need nothing but Go and make.
+	@echo "make test: compiling. The first time, this takes about seven minutes on two cores: it includes SQLite, etcd and Kubernetes' libraries."
+	@$(TEST_GO) list -export -deps -test $(QUICK_PACKAGES) $(QUICK_OTHERS) ./test/cluster ./test/sim tool > /dev/null
+	@echo "make test: testing"
+	@"$$($(REPORT))" --format=standard-quiet --raw-command -- $(MAKE) -s --no-print-directory -j2 quick-packages quick-processes
+	@echo "Not run, because they need root, further programs or much time:"
+	@echo "  make test-integration   golangci-lint, a real control plane, S3, the oracle of the backups, partitions and power cuts"
+	@echo "  make test-race          the race detector, which needs a C compiler"
+	@echo "  make test-all           those in their long form, earlier releases of keelson and etcd, kubeadm, Helm, Prometheus, a browser"
+
 .PHONY: quick-packages quick-processes
 quick-packages:
-	$(TEST) -short -timeout 20m $(QUICK_PACKAGES)
+	$(TEST) -json -short -timeout 20m -p $(AT_ONCE) $(QUICK_PACKAGES)
 quick-processes:
-	$(TEST) -short -p 1 -parallel 4 $(QUICK_OTHERS) $(call only,$(QUICK_TESTS))
-	$(TEST) -short ./test/cluster $(call only,$(QUICK_FAULTS)) -rounds 1 -cluster-rounds 1 -power-cuts 1
-	$(TEST) -short ./test/sim -run '^TestSeeds$$' -seeds 25
-	cd test/e2e && KEELSON_E2E_KUBERNETES=installed $(TEST) -short -timeout 40m . $(call only,$(QUICK_E2E))
+	$(TEST) -json -short -p 1 $(QUICK_OTHERS) $(call only,$(QUICK_TESTS))
+	$(TEST) -json -short ./test/cluster $(call only,$(QUICK_FAULTS)) -rounds 1
+	$(TEST) -json -short ./test/sim -run '^TestSeeds$$' -seeds 25
+
+INTEGRATION_PACKAGES = ./test/auth ./test/compat/rpc ./test/docs ./test/migrate ./test/objects ./test/restore ./test/security ./test/snapshots
+INTEGRATION_TESTS = TestCallsAsEtcd TestMethods TestReadme TestGiveBack TestUndeleteNamespace TestRestore TestRehearse TestRecover \
+	TestCopiesBesideProduction TestMixedClusterKnowsItsMembers TestContinuousBackup TestStandby TestOnlyMemberRestoresItself TestOldMembersWait
+INTEGRATION_FAULTS = TestPartitions TestPower
+INTEGRATION_E2E = TestKubectl TestLeaderLoss TestUndoWithObstacles TestServe TestDelegated
+INTEGRATION_GUARDS = TestLint TestLintGuard TestAPIGuard TestAPIOfListedRelease
+
+.PHONY: test-integration
+test-integration: ## Run the linter, and one real run of all else that a user relies on. Needs root and git.
+	$(MAKE) -j2 integration-sources integration-processes
+
+# One half keeps the processors busy, and the other one mostly waits: for servers, disks and elections.
+.PHONY: integration-sources integration-processes
+integration-sources:
+	$(TEST) -short ./test/backups
+	$(TEST) -timeout 30m ./test/guards $(call only,$(INTEGRATION_GUARDS))
+integration-processes:
+	$(TEST) -short -p 1 -parallel 4 $(INTEGRATION_PACKAGES) $(call only,$(INTEGRATION_TESTS))
+	$(TEST) -short ./test/cluster $(call only,$(INTEGRATION_FAULTS)) -cluster-rounds 1 -power-cuts 1
+	cd test/e2e && KEELSON_E2E_KUBERNETES=installed $(TEST) -short -timeout 40m . $(call only,$(INTEGRATION_E2E))
 	cd test/e2e && KEELSON_E2E_KUBERNETES=installed $(TEST) -short -timeout 40m ./undo -seeds 8
 
 .PHONY: test-race
@@ -165,7 +196,7 @@ test-guards: ## Compare the Go API with the releases, lint the new files, and ru
 
 .PHONY: record
 record: ## Build the releases, and write their Go API and their data to test/guards/testdata.
-	$(TEST) -timeout 30m ./test/guards -run '^(TestAPIOfSources|TestRecording)$$' -record
+	$(TEST) -timeout 30m ./test/guards -run '^(TestAPIOfListedRelease|TestRecording)$$' -record
 
 .PHONY: test-unit
 test-unit: ## Vet everything and test the packages under the race detector.

@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -16,11 +17,11 @@ import (
 	"keelson.io/keelson/test/harness"
 )
 
-// TestReadme types the two minutes of README.md into a shell, in an empty folder, with keelson and etcdctl in the PATH.
+// TestReadme types the two minutes of README.md into a shell, in an empty folder, with the programs in the PATH.
 // It needs a network namespace, because the ports are the default ones.
 func TestReadme(t *testing.T) {
 	programs := t.TempDir()
-	for _, b := range []harness.Binary{harness.KeelsonServer, harness.Etcdctl} {
+	for _, b := range []harness.Binary{harness.KeelsonServer, harness.Keelsonctl, harness.Etcdctl} {
 		if err := os.Symlink(harness.Build(t, b), filepath.Join(programs, string(b))); err != nil {
 			t.Fatal(err)
 		}
@@ -38,7 +39,13 @@ func TestReadme(t *testing.T) {
 	start := time.Now()
 	output, err := cmd.CombinedOutput()
 	t.Logf("%v\n%s", time.Since(start), output)
-	if err != nil || strings.Count(string(output), "\nhello\n") != 2 {
-		t.Errorf("the commands of README.md do not work: %v", err)
+	if err != nil {
+		t.Fatalf("the commands of README.md do not work: %v", err)
+	}
+	// The shell prints each command before its output.
+	promised := regexp.MustCompile(`(?s)\+ keelsonctl history.*create.*update[^\n]*data\.color.*delete.*` +
+		`\+ keelsonctl get.*color: blue.*\+ keelsonctl undelete.*color: red.*\+ etcdctl get.*\nhello\n`)
+	if !promised.Match(output) {
+		t.Error("the commands of README.md do not print what it says")
 	}
 }

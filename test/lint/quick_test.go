@@ -34,7 +34,9 @@ func TestQuickTestsExist(t *testing.T) {
 		return strings.Fields(line[1])
 	}
 	for list, folders := range map[string][]string{
-		"QUICK_TESTS": variable("QUICK_OTHERS"), "QUICK_FAULTS": {"test/cluster"}, "QUICK_E2E": {"test/e2e"},
+		"QUICK_TESTS": variable("QUICK_OTHERS"), "QUICK_FAULTS": {"test/cluster"},
+		"INTEGRATION_TESTS": variable("INTEGRATION_PACKAGES"), "INTEGRATION_FAULTS": {"test/cluster"},
+		"INTEGRATION_E2E": {"test/e2e"}, "INTEGRATION_GUARDS": {"test/guards"},
 	} {
 		var sources []string
 		for _, folder := range folders {
