@@ -46,7 +46,7 @@ type Disk struct {
 func Mount(t testing.TB, dir string, opts Options) *Disk {
 	t.Helper()
 	disk, err := New(dir, 1, opts)
-	if errors.Is(err, syscall.EPERM) || errors.Is(err, fs.ErrNotExist) {
+	if errors.Is(err, fs.ErrPermission) || errors.Is(err, fs.ErrNotExist) {
 		t.Skipf("needs root and /dev/fuse: %v", err)
 	}
 	if err != nil {
