@@ -216,7 +216,9 @@ func TestUnreadResponseIsCollected(t *testing.T) {
 	n := startFull(t, Options{})
 	var gate stallGate
 	stalled, cut := n.stallable(&gate)
-	ctx, cancel := context.WithCancel(testContext(t))
+	// The requests have no deadline. The server's timer for one refers to the connection, and Go's runtime may keep a
+	// stopped timer until it is due.
+	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	if _, err := stalled.Get(ctx, "key/00"); err != nil {
 		t.Fatal(err)
