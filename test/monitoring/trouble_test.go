@@ -12,6 +12,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -140,7 +141,7 @@ func (f *fixture) testMembers(t *testing.T) {
 	last.Stop()
 	f.wantAlerts(t, job, "KeelsonQuorumAtRisk", "etcdMembersDown")
 
-	// The other members compact meanwhile. Otherwise the damaged one would notice the difference when it starts.
+	// The other members compact meanwhile: the leader compares the hashes of compactions.
 	execute(t, database(t, last), "UPDATE stored SET value = CAST('damaged' AS BLOB) WHERE key = CAST('"+kinds[5].key(0)+"' AS BLOB)",
 		"DELETE FROM setting WHERE name = 'content_sum'")
 	client := f.members[0].Client(t)
@@ -151,7 +152,16 @@ func (f *fixture) testMembers(t *testing.T) {
 	if _, err := client.Compact(t.Context(), response.Header.Revision, clientv3.WithCompactPhysical()); err != nil {
 		t.Fatal(err)
 	}
-	last.Restart()
+	// A member that finds a difference at its start does not serve. So nobody answers it until it has stopped asking.
+	// With backups that are ahead of it, it would wait for an answer.
+	f.members[0].Signal(syscall.SIGSTOP)
+	f.members[1].Signal(syscall.SIGSTOP)
+	earlier := len(last.Log())
+	last.WithArgs("--snapshot-schedule=", "--snapshot-dir=", "--snapshot-log-interval=0").Run()
+	eventually(t, "a start without the check", func() bool { return strings.Contains(last.Log()[earlier:], "no initial corruption check") })
+	f.members[0].Signal(syscall.SIGCONT)
+	f.members[1].Signal(syscall.SIGCONT)
+	last.WaitReady()
 	f.wantAlerts(t, job, "KeelsonMembersDiffer")
 
 	f.members[1].Kill()
