@@ -446,15 +446,28 @@ func fillDisk(t *testing.T, disk string) (ballast string) {
 	return ballast
 }
 
-// leaveFree writes a file until only so many bytes of the disk are free.
-func leaveFree(t *testing.T, disk string, free uint64) {
+// leaveFree writes a file until at most so many bytes of the disk are free. It measures before each block, because the
+// server may write meanwhile.
+func leaveFree(t *testing.T, disk string, free uint64) (ballast string) {
 	t.Helper()
-	var s syscall.Statfs_t
-	if err := syscall.Statfs(disk, &s); err != nil {
+	ballast = filepath.Join(disk, "ballast")
+	file, err := os.Create(ballast)
+	if err != nil {
 		t.Fatal(err)
 	}
-	if err := os.WriteFile(filepath.Join(disk, "ballast"), make([]byte, s.Bavail*uint64(s.Bsize)-free), 0o600); err != nil {
-		t.Fatal(err)
+	defer file.Close()
+	for {
+		var s syscall.Statfs_t
+		if err := syscall.Statfs(disk, &s); err != nil {
+			t.Fatal(err)
+		}
+		left := s.Bavail * uint64(s.Bsize)
+		if left <= free {
+			return ballast
+		}
+		if _, err := file.Write(make([]byte, min(left-free, ballastBlock))); err != nil && !errors.Is(err, syscall.ENOSPC) {
+			t.Fatalf("fill the disk: %v", err)
+		}
 	}
 }
 

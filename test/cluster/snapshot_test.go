@@ -15,7 +15,6 @@ import (
 	"path/filepath"
 	"sync"
 	"sync/atomic"
-	"syscall"
 	"testing"
 	"time"
 
@@ -188,14 +187,12 @@ func TestSnapshotOnFullDisk(t *testing.T) {
 		}
 	}
 	awaitNextSegment(t, server.DataDir())
-	var s syscall.Statfs_t
-	if err := syscall.Statfs(disk, &s); err != nil {
+	// A snapshot is read from the store's file, which must have all writes before the disk is full. A hash waits for that.
+	if _, err := client.HashKV(t.Context(), server.Endpoint(), 0); err != nil {
 		t.Fatal(err)
 	}
-	const left = 8 << 20
-	if err := os.WriteFile(filepath.Join(disk, "ballast"), make([]byte, int64(s.Bavail)*s.Bsize-left), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	ballast := leaveFree(t, disk, 8<<20)
+	t.Cleanup(func() { _ = os.Remove(ballast) }) // the server writes the rest of its store when it stops
 	path := filepath.Join(t.TempDir(), "snapshot.db")
 	if err := saveTo(t.Context(), client, path); err != nil {
 		t.Fatal(err)
