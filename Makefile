@@ -118,7 +118,7 @@ only = -run "^($$(echo $(1) | tr ' ' '|'))$$"
 
 # make test has all tests of QUICK_PACKAGES that -short does not skip, and QUICK_TESTS of QUICK_OTHERS. The packages that
 # take longest come first.
-QUICK_PACKAGES = ./etcdapi ./sqlstore/sqldb ./test/conformance ./raftlog ./sqlstore ./test/guards ./test/model $(UNITS:%=./%/...) ./test/lint
+QUICK_PACKAGES = ./etcdapi ./sqlstore/sqldb ./test/conformance ./raftlog ./sqlstore ./test/guards ./test/model $(UNITS:%=./%/...)
 QUICK_OTHERS = ./test/migrate ./test/restore
 QUICK_TESTS = TestTakeOver TestRestoreAt
 QUICK_FAULTS = TestKill
@@ -136,7 +136,7 @@ test: ## Run the quick tests. They need nothing but Go and make.
 	@echo "make test: testing"
 	@"$$($(REPORT))" --format=standard-quiet --raw-command -- $(MAKE) -s --no-print-directory -j2 quick-packages quick-processes
 	@echo "Not run, because they need root, further programs or much time:"
-	@echo "  make test-integration   golangci-lint, a real control plane, S3, the oracle of the backups, partitions and power cuts"
+	@echo "  make test-integration   the linters, a real control plane, S3, the oracle of the backups, partitions and power cuts"
 	@echo "  make test-race          the race detector, which needs a C compiler"
 	@echo "  make test-all           those in their long form, earlier releases of keelson and etcd, kubeadm, Helm, Prometheus, a browser"
 
@@ -155,6 +155,10 @@ INTEGRATION_FAULTS = TestPartitions TestPower
 INTEGRATION_E2E = TestKubectl TestLeaderLoss TestUndoWithObstacles TestServe TestDelegated
 INTEGRATION_GUARDS = TestLint TestLintGuard TestAPIGuard TestAPIOfListedRelease
 
+# With -short, these tests go through only a part of their random cases.
+SEARCH_PACKAGES = ./raftlog/disk ./sqlstore/sqldb
+SEARCHES = TestPowerLoss TestKill TestFlippedBit TestPurgeBesideTheWriter TestRandomHistories
+
 .PHONY: test-integration
 test-integration: ## Run the linter, and one real run of all else that a user relies on. Needs root and git.
 	$(MAKE) -j2 integration-sources integration-processes
@@ -162,7 +166,8 @@ test-integration: ## Run the linter, and one real run of all else that a user re
 # One half keeps the processors busy, and the other one mostly waits: for servers, disks and elections.
 .PHONY: integration-sources integration-processes
 integration-sources:
-	$(TEST) -short ./test/backups
+	$(TEST) -short ./test/lint ./test/backups
+	$(TEST) $(SEARCH_PACKAGES) $(call only,$(SEARCHES))
 	$(TEST) -timeout 30m ./test/guards $(call only,$(INTEGRATION_GUARDS))
 integration-processes:
 	$(TEST) -short -p 1 -parallel 4 $(INTEGRATION_PACKAGES) $(call only,$(INTEGRATION_TESTS))

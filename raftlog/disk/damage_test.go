@@ -19,6 +19,8 @@ import (
 	"go.uber.org/goleak"
 	"go.uber.org/zap"
 	"google.golang.org/protobuf/proto"
+
+	"keelson.io/keelson/internal/testcases"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -156,7 +158,7 @@ func write(t *testing.T, path string, content []byte) {
 // After a flipped bit, the log is either refused with the record's offset, or opened without a loss.
 func TestFlippedBit(t *testing.T) {
 	smallSegments(t, 64<<10)
-	for seed := range uint64(2) {
+	for seed := range testcases.Count(uint64(2)) {
 		rng := rand.New(rand.NewPCG(2, seed))
 		dir := t.TempDir()
 		w, _ := mustOpen(t, dir, 0)

@@ -13,6 +13,8 @@ import (
 	"go.uber.org/zap"
 	"go.uber.org/zap/zapcore"
 	"go.uber.org/zap/zaptest/observer"
+
+	"keelson.io/keelson/internal/testcases"
 )
 
 // afterEachRemoval has do called between the removals of a purge.
@@ -40,7 +42,7 @@ func unlockFiles(t *testing.T, w *WAL) {
 // A purge keeps what the log needs, whatever the writer does between two removals. No segment is kept as a spare, as on
 // an almost full disk. Snapshots lag behind the log's end, and entries are replaced.
 func TestPurgeBesideTheWriter(t *testing.T) {
-	for seed := range uint64(30) {
+	for seed := range testcases.Count(uint64(30)) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			e := &expected{rng: rand.New(rand.NewPCG(12, seed)), term: 1}
 			smallSegments(t, 8*int64(40+e.rng.IntN(40)))

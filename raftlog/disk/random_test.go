@@ -12,6 +12,8 @@ import (
 	"testing"
 
 	"go.etcd.io/raft/v3/raftpb"
+
+	"keelson.io/keelson/internal/testcases"
 )
 
 // histories is the number of random histories that are tested.
@@ -200,7 +202,7 @@ func outline(entries []*raftpb.Entry) (text string) {
 // Random sequences of saves, failures, own and received snapshots, restarts and losses of power, over several segments.
 // The log always has exactly the successful saves. -histories sets the number of sequences.
 func TestRandomHistories(t *testing.T) {
-	for seed := range *histories {
+	for seed := range testcases.Count(*histories) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			e := &expected{rng: rand.New(rand.NewPCG(11, seed)), term: 1}
 			// Segments end after complete records, and the rest is too small for the first records of the next segment.

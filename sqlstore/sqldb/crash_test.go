@@ -16,6 +16,8 @@ import (
 	"time"
 
 	"github.com/jonboulle/clockwork"
+
+	"keelson.io/keelson/internal/testcases"
 )
 
 // Roles of a child process, which runs this test binary again.
@@ -176,7 +178,7 @@ func TestKill(t *testing.T) {
 	path := testOptions(t).Path
 	rng := rand.New(rand.NewPCG(uint64(time.Now().UnixNano()), 0))
 	durable := uint64(0)
-	for round := range 12 {
+	for round := range testcases.Count(12) {
 		writer := start(t, roleWrite, path)
 		if applied := writer.until(t, "open"); applied < durable {
 			t.Fatalf("round %d: the writer found %d, durable was %d", round, applied, durable)

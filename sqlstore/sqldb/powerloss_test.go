@@ -23,6 +23,7 @@ import (
 
 	"github.com/jonboulle/clockwork"
 
+	"keelson.io/keelson/internal/testcases"
 	"keelson.io/keelson/sqlstore/sqldb/sqlite"
 	"keelson.io/keelson/test/forgetfs"
 )
@@ -161,7 +162,7 @@ func TestPowerLoss(t *testing.T) {
 		seed = uint64(time.Now().UnixNano())
 	}
 	t.Logf("-power-seed=%d", seed)
-	for i := range uint64(*powerRuns) {
+	for i := range testcases.Count(uint64(*powerRuns)) {
 		t.Run(fmt.Sprint(i), func(t *testing.T) { losePower(t, seed+i) })
 	}
 }

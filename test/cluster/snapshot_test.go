@@ -187,7 +187,7 @@ func TestSnapshotOnFullDisk(t *testing.T) {
 		}
 	}
 	awaitNextSegment(t, server.DataDir())
-	// A snapshot is read from the store's file, which must have all writes before the disk is full. A hash waits for that.
+	// A snapshot is read from the store's file, which needs all writes before the disk is full. HashKV waits for that.
 	if _, err := client.HashKV(t.Context(), server.Endpoint(), 0); err != nil {
 		t.Fatal(err)
 	}

@@ -96,6 +96,7 @@ var layers = []layer{
 		why: "programs wire the parts"},
 	{folder: "internal/fsutil", never: []string{"google.golang.org", "go.etcd.io", "k8s.io"},
 		why: "it knows files, whatever is in them"},
+	{folder: "internal/testcases", why: "only tests import it, so no arrow leads to it"},
 	{folder: "internal/backup/catalog", may: []string{"sqlstore"}, links: []string{"k8s.io"},
 		why: "it reads a backup location, and makes no store"},
 	{folder: "internal/backup", may: []string{"cmd/datadir", "internal/fsutil", "etcdapi/authority", "raftlog", "sqlstore", "registry", "metrics"},

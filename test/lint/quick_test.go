@@ -36,7 +36,7 @@ func TestQuickTestsExist(t *testing.T) {
 	for list, folders := range map[string][]string{
 		"QUICK_TESTS": variable("QUICK_OTHERS"), "QUICK_FAULTS": {"test/cluster"},
 		"INTEGRATION_TESTS": variable("INTEGRATION_PACKAGES"), "INTEGRATION_FAULTS": {"test/cluster"},
-		"INTEGRATION_E2E": {"test/e2e"}, "INTEGRATION_GUARDS": {"test/guards"},
+		"INTEGRATION_E2E": {"test/e2e"}, "INTEGRATION_GUARDS": {"test/guards"}, "SEARCHES": variable("SEARCH_PACKAGES"),
 	} {
 		var sources []string
 		for _, folder := range folders {

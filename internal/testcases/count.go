@@ -1,0 +1,15 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package testcases
+
+import "testing"
+
+// Count returns how many of all cases a test runs: a third with -short. Add such a test to SEARCHES in the Makefile, so
+// that "make test-integration" runs all of its cases.
+func Count[N int | uint64](all N) N {
+	if testing.Short() {
+		return (all + 2) / 3
+	}
+	return all
+}
