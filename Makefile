@@ -136,7 +136,8 @@ test: ## Run the quick tests. They need nothing but Go and make.
 	@echo "make test: testing"
 	@"$$($(REPORT))" --format=standard-quiet --raw-command -- $(MAKE) -s --no-print-directory -j2 quick-packages quick-processes
 	@echo "Not run, because they need root, further programs or much time:"
-	@echo "  make test-integration   the linters, a real control plane, S3, the oracle of the backups, partitions and power cuts"
+	@echo "  make test-integration   the linters, a real control plane, S3, the oracle of the backups, partitions, power cuts,"
+	@echo "                          and all cases of the random tests of crashes, which were shortened here"
 	@echo "  make test-race          the race detector, which needs a C compiler"
 	@echo "  make test-all           those in their long form, earlier releases of keelson and etcd, kubeadm, Helm, Prometheus, a browser"
 

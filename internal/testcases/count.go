@@ -5,8 +5,8 @@ package testcases
 
 import "testing"
 
-// Count returns how many of all cases a test runs: a third with -short. Add such a test to SEARCHES in the Makefile, so
-// that "make test-integration" runs all of its cases.
+// Count returns how many of all cases a test runs: with -short a third, rounded up. Add such a test to SEARCHES in the
+// Makefile, so that "make test-integration" runs all of its cases.
 func Count[N int | uint64](all N) N {
 	if testing.Short() {
 		return (all + 2) / 3
