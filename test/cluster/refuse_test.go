@@ -48,7 +48,6 @@ func memberArgs(t *testing.T, dir string) (args []string, peerURL string) {
 func TestFoundingIsRefused(t *testing.T) {
 	t.Parallel()
 	keelsonOnly(t)
-	harness.Build(t, harness.KeelsonServer) // takes longer than exitTimeout on a busy machine
 	nobody := "http://" + harness.Address(harness.FreePort(t))
 	for name, tc := range map[string]struct {
 		flags func(own string) []string

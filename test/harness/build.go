@@ -7,6 +7,7 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"errors"
+	"flag"
 	"fmt"
 	"io/fs"
 	"os"
@@ -105,13 +106,30 @@ func Build(t testing.TB, b Binary) string {
 	if !slices.Contains(quick, b) {
 		Long(t)
 	}
-	result, _ := builds.LoadOrStore(b, new(buildResult))
-	r := result.(*buildResult)
-	r.once.Do(func() { r.path, r.err = build(b) })
+	r := buildOnce(b)
 	if r.err != nil {
 		t.Fatalf("harness: build %s: %v", b, r.err)
 	}
 	return r.path
+}
+
+// Main builds programs, and then runs the tests of a package. A build may take minutes, so it must not begin within a
+// test's time limit. A failed build fails only the tests that need its program.
+func Main(m *testing.M, programs ...Binary) {
+	flag.Parse()
+	for _, b := range programs {
+		if !testing.Short() || slices.Contains(quick, b) {
+			buildOnce(b)
+		}
+	}
+	m.Run()
+}
+
+func buildOnce(b Binary) *buildResult {
+	result, _ := builds.LoadOrStore(b, new(buildResult))
+	r := result.(*buildResult)
+	r.once.Do(func() { r.path, r.err = build(b) })
+	return r
 }
 
 // Root returns the directory of the repository's go.mod.

@@ -14,7 +14,7 @@
 // Guarantees:
 //
 //   - A binary is built once for each test process, in a cache that all test processes of one checkout share under a
-//     file lock.
+//     file lock. The binaries that a package gives to Main are built before its first test.
 //   - A server's ports are reserved against all other test processes, and are outside of the kernel's ephemeral range.
 //     A killed server therefore finds its ports free when it restarts.
 //   - keelson runs without a temporary directory, as in its container.

@@ -20,17 +20,9 @@ import (
 // testTimeout ends a test that hangs.
 const testTimeout = 3 * time.Minute
 
-// limited returns the context of a test that must not hang. It first builds the servers and tools, which takes minutes
-// if they are not cached.
+// limited returns the context of a test that must not hang.
 func limited(t *testing.T) context.Context {
 	t.Helper()
-	programs := []harness.Binary{harness.KeelsonServer, harness.EtcdServer, harness.Etcdutl}
-	if !testing.Short() { // with -short, these would skip the tests of the current etcd, too
-		programs = append(programs, harness.Etcd36Server, harness.Etcd35Server, harness.Etcdutl36)
-	}
-	for _, b := range programs {
-		harness.Build(t, b)
-	}
 	ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
 	t.Cleanup(cancel)
 	return ctx

@@ -14,7 +14,7 @@ import (
 // log's last entry, which keelson's store has. keelson must go on from etcd's history, not from its own.
 func TestForcedBetween(t *testing.T) {
 	t.Parallel()
-	ctx := begin(t)
+	ctx := limited(t)
 	s := harness.Start(t, harness.Etcd, harness.Options{})
 	put := func(key string) {
 		t.Helper()

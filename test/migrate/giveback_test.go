@@ -19,13 +19,6 @@ import (
 	"keelson.io/keelson/test/harness"
 )
 
-// begin builds all programs, whatever time it takes, and returns a context that ends a test that hangs.
-func begin(t *testing.T) context.Context {
-	t.Helper()
-	harness.Build(t, harness.Keelsonctl)
-	return limited(t)
-}
-
 // keelsonctl runs the operator's tool, which must succeed.
 func keelsonctl(ctx context.Context, t *testing.T, args ...string) string {
 	t.Helper()
@@ -63,7 +56,7 @@ func TestGiveBack(t *testing.T) {
 	} {
 		t.Run(to.kind.String(), func(t *testing.T) {
 			t.Parallel()
-			ctx := begin(t)
+			ctx := limited(t)
 			wal := t.TempDir()
 			s := harness.New(t, harness.Keelson, harness.Options{Args: []string{"--bcrypt-cost=4", "--wal-dir=" + wal}})
 			s.Restart()
@@ -97,7 +90,7 @@ func wantCopy(ctx context.Context, t *testing.T, kind harness.Kind, name, dir st
 // TestMigrate takes a directory over by the tool, in place and into another directory.
 func TestMigrate(t *testing.T) {
 	t.Parallel()
-	ctx := begin(t)
+	ctx := limited(t)
 	s := harness.Start(t, harness.Etcd, harness.Options{Args: []string{"--bcrypt-cost=4"}})
 	fill(ctx, t, s)
 	want := contentOf(ctx, t, s)
@@ -121,7 +114,7 @@ func TestGiveBackMembers(t *testing.T) {
 	for _, kind := range []harness.Kind{harness.Etcd, harness.Etcd36} {
 		t.Run(kind.String(), func(t *testing.T) {
 			t.Parallel()
-			ctx := begin(t)
+			ctx := limited(t)
 			members := harness.StartMembers(t, harness.Keelson, 3, harness.Options{}, nil)
 			if kind == harness.Etcd36 {
 				downgrade(ctx, t, members[0])
@@ -173,7 +166,7 @@ func downgrade(ctx context.Context, t *testing.T, s *harness.Server) {
 // TestGiveBackKilled kills the command at random moments, and repeats it.
 func TestGiveBackKilled(t *testing.T) {
 	t.Parallel()
-	ctx := begin(t)
+	ctx := limited(t)
 	s := harness.Start(t, harness.Keelson, harness.Options{Args: []string{"--bcrypt-cost=4"}})
 	fill(ctx, t, s)
 	want := contentOf(ctx, t, s)

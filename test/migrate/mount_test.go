@@ -25,7 +25,7 @@ func runMounted(t *testing.T, dir, access string, args ...string) (output string
 	}
 	const mount = `mount --bind "$1" "$1" && mount -o "remount,bind,$0" "$1" && shift && exec "$@"`
 	args = append([]string{"--mount", "sh", "-c", mount, access, dir, harness.Build(t, harness.Keelsonctl)}, args...)
-	cmd := exec.CommandContext(begin(t), "unshare", args...)
+	cmd := exec.CommandContext(limited(t), "unshare", args...)
 	out, err := cmd.CombinedOutput()
 	if cmd.ProcessState == nil {
 		t.Fatal(err)

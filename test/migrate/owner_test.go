@@ -20,7 +20,7 @@ func TestOwner(t *testing.T) {
 	if os.Geteuid() != 0 {
 		t.Skip("only root can make files for other users")
 	}
-	ctx := begin(t)
+	ctx := limited(t)
 	wal, copied := filepath.Join(t.TempDir(), "wal"), t.TempDir()
 	s := harness.Start(t, harness.Etcd, harness.Options{Args: []string{"--wal-dir=" + wal}})
 	s.Stop()

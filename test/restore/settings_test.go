@@ -87,7 +87,6 @@ func (m machine) awaitStored(name string) {
 // another kind of file. The network is isolated, because doctor first asks the default address.
 func TestWholeCommands(t *testing.T) {
 	harness.Long(t)
-	harness.Build(t, harness.Keelsonctl)
 	if !harness.Isolated(t) {
 		return
 	}
@@ -166,7 +165,6 @@ func TestSettingsOfNewMachines(t *testing.T) {
 // TestWorkingCommandsTakeNoSettings gives a machine the settings of another member than that at the default address.
 func TestWorkingCommandsTakeNoSettings(t *testing.T) {
 	harness.Long(t)
-	harness.Build(t, harness.Keelsonctl)
 	if !harness.Isolated(t) {
 		return
 	}

@@ -43,7 +43,6 @@ type busyCluster struct {
 
 func startBusy(t *testing.T, schedule, interval time.Duration) *busyCluster {
 	t.Helper()
-	harness.Build(t, harness.Keelsonctl)
 	s := &busyCluster{s3: startStorage(t), credentials: filepath.Join(t.TempDir(), "credentials")}
 	s.s3.credentials(s.credentials, secret)
 	place, err := s.s3.location(s.credentials).Open(clockwork.NewRealClock())

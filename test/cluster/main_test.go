@@ -1,0 +1,15 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package cluster
+
+import (
+	"testing"
+
+	"keelson.io/keelson/test/harness"
+)
+
+func TestMain(m *testing.M) {
+	harness.Main(m, harness.KeelsonServer, harness.Keelsonctl, harness.EtcdServer, harness.Etcdutl,
+		harness.Etcd36Server, harness.Etcd35Server, harness.SecondKeelsonServer)
+}

@@ -1,0 +1,16 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package migrate
+
+import (
+	"testing"
+
+	"keelson.io/keelson/test/harness"
+)
+
+func TestMain(m *testing.M) {
+	harness.Main(m, harness.KeelsonServer, harness.Keelsonctl, harness.EtcdServer, harness.Etcdutl,
+		harness.Etcd36Server, harness.Etcdutl36, harness.Etcd35Server, harness.Etcd34Server,
+		harness.FirstKeelsonServer, harness.SecondKeelsonServer)
+}
