@@ -42,6 +42,9 @@ TEST_GO = GOFLAGS="$$($(GO) env GOFLAGS) -tags=$(TAGS) -gcflags=all=-dwarf=false
 # go test would check everything again, and its dependencies.
 TEST = $(TEST_GO) test -vet=off -count=1
 
+# The time limit of a package of long tests. With empty caches, one may compile and lint for half an hour on two cores.
+LONG = -timeout 60m
+
 # What "make build" builds, and where to. The tests and the benchmarks call it, too.
 PROGRAMS = ./cmd/keelson ./cmd/keelsonctl
 BIN = bin
@@ -92,7 +95,7 @@ reference: ## Write the flags of keelson to docs/configuration.md.
 
 .PHONY: test-e2e
 test-e2e: ## Test against a real control plane. The first run builds it, which takes minutes.
-	cd test/e2e && $(TEST_GO) vet ./... && $(TEST) -timeout 50m ./...
+	cd test/e2e && $(TEST_GO) vet ./... && $(TEST) $(LONG) ./...
 
 # Minors besides the one that test-e2e has.
 KUBERNETES ?= 1.35 1.36 1.38
@@ -100,7 +103,7 @@ KUBERNETES ?= 1.35 1.36 1.38
 .PHONY: test-kubernetes
 test-kubernetes: $(if $(filter 1.38,$(KUBERNETES)),test-storage-1.38) ## Test against other control planes too (KUBERNETES="1.35 1.38"). Builds each first, which takes minutes.
 	cd test/e2e && for minor in $(KUBERNETES); do \
-		KEELSON_E2E_KUBERNETES=$$minor $(GO) test -count=1 -timeout 60m . || exit 1; done
+		KEELSON_E2E_KUBERNETES=$$minor $(GO) test -count=1 $(LONG) . || exit 1; done
 
 # Kubernetes 1.38 needs a newer Go, and so a copy of go.mod. Only the test is compiled so: it builds keelson as always.
 NEXT = $(CURDIR)/bin/kubernetes-1.38
@@ -169,16 +172,17 @@ test-integration: ## Run the linter, and one real run of all else that a user re
 integration-sources:
 	$(TEST) -short ./test/lint ./test/backups
 	$(TEST) $(SEARCH_PACKAGES) $(call only,$(SEARCHES))
-	$(TEST) -timeout 30m ./test/guards $(call only,$(INTEGRATION_GUARDS))
+	$(TEST) $(LONG) ./test/guards $(call only,$(INTEGRATION_GUARDS))
 integration-processes:
 	$(TEST) -short -p 1 -parallel 4 $(INTEGRATION_PACKAGES) $(call only,$(INTEGRATION_TESTS))
 	$(TEST) -short ./test/cluster $(call only,$(INTEGRATION_FAULTS)) -cluster-rounds 1 -power-cuts 1
-	cd test/e2e && KEELSON_E2E_KUBERNETES=installed $(TEST) -short -timeout 40m . $(call only,$(INTEGRATION_E2E))
-	cd test/e2e && KEELSON_E2E_KUBERNETES=installed $(TEST) -short -timeout 40m ./undo -seeds 8
+	cd test/e2e && KEELSON_E2E_KUBERNETES=installed $(TEST) -short $(LONG) . $(call only,$(INTEGRATION_E2E))
+	cd test/e2e && KEELSON_E2E_KUBERNETES=installed $(TEST) -short $(LONG) ./undo -seeds 8
 
 .PHONY: test-race
 test-race: ## Run the packages' quick tests under the race detector.
 	$(TEST) $(RACE) -short -timeout 20m -skip '^($(NO_RACE))$$' $(UNITS:%=./%/...)
+	$(TEST) $(RACE) -skip '^($(NO_RACE))$$' $(SEARCH_PACKAGES) $(call only,$(SEARCHES))
 
 .PHONY: test-all
 test-all: ## Run all tests: what to do before a release.
@@ -198,28 +202,28 @@ check: ## Vet everything, and run the rules of the source and the packages' quic
 
 .PHONY: test-guards
 test-guards: ## Compare the Go API with the releases, lint the new files, and run the releases beside this version.
-	$(TEST) -timeout 30m ./test/guards
+	$(TEST) $(LONG) ./test/guards
 
 .PHONY: record
 record: ## Build the releases, and write their Go API and their data to test/guards/testdata.
-	$(TEST) -timeout 30m ./test/guards -run '^(TestAPIOfListedRelease|TestRecording)$$' -record
+	$(TEST) $(LONG) ./test/guards -run '^(TestAPIOfListedRelease|TestRecording)$$' -record
 
 .PHONY: test-unit
 test-unit: ## Vet everything and test the packages under the race detector.
 	$(TEST_GO) vet ./...
-	$(TEST_GO) test $(RACE) -vet=off -timeout 20m -skip '^($(NO_RACE))$$' $(UNITS:%=./%/...)
-	$(TEST_GO) test -vet=off -run '^($(NO_RACE))$$' $(NO_RACE_PACKAGES)
+	$(TEST_GO) test $(RACE) -vet=off $(LONG) -skip '^($(NO_RACE))$$' $(UNITS:%=./%/...)
+	$(TEST_GO) test -vet=off $(LONG) -run '^($(NO_RACE))$$' $(NO_RACE_PACKAGES)
 
 .PHONY: test-processes
 test-processes: ## Test server processes: conformance, model, etcdctl, crashes, and the rules of the source.
 	cd test/clients/flannel && $(TEST_GO) vet ./...
 	cd test/s3 && $(TEST_GO) vet ./...
-	cd manifests/release && $(TEST_GO) vet ./... && $(TEST_GO) test ./...
-	$(TEST) -timeout 40m -parallel 6 $$($(GO) list ./test/... | grep -v /guards$$) # they mostly wait: for servers, disks and elections
+	cd manifests/release && $(TEST_GO) vet ./... && $(TEST_GO) test $(LONG) ./...
+	$(TEST) $(LONG) -parallel 6 $$($(GO) list ./test/... | grep -v /guards$$) # they mostly wait: for servers, disks and elections
 
 .PHONY: test-bench
 test-bench: ## Run each row of the benchmark once with tiny sizes.
-	cd bench && $(TEST_GO) vet ./... && $(TEST) -timeout 20m -parallel 3 ./... # they mostly wait
+	cd bench && $(TEST_GO) vet ./... && $(TEST) $(LONG) -parallel 3 ./... # they mostly wait
 
 .PHONY: bench-million
 bench-million: ## Compare keelson with etcd when each has a million objects. Takes about 15 minutes, and 10 GB below /var/tmp.
