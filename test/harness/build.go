@@ -106,6 +106,9 @@ func Build(t testing.TB, b Binary) string {
 	if !slices.Contains(quick, b) {
 		Long(t)
 	}
+	if err := noteSourcesOnce(); err != nil {
+		t.Fatalf("harness: %v", err)
+	}
 	r := buildOnce(b)
 	if r.err != nil {
 		t.Fatalf("harness: build %s: %v", b, r.err)
@@ -162,9 +165,6 @@ func build(b Binary) (string, error) {
 	out := filepath.Join(cache, string(b))
 	cmd := exec.Command("go", "build", "-o", out, sources[b].path)
 	if b == KeelsonServer || b == Keelsonctl {
-		if err := noteSources(root); err != nil {
-			return "", err
-		}
 		flags := os.Getenv("GOFLAGS")
 		if os.Getenv("KEELSON_RACE") == "1" {
 			flags += " -race"
@@ -206,10 +206,17 @@ func cacheDir(root string) (string, error) {
 	return dir, nil
 }
 
+// noteSourcesOnce must be called from a test: the go command records nothing while Main builds.
+var noteSourcesOnce = sync.OnceValue(noteSources)
+
 // noteSources reads the checkout's directories. The go command records which files a test opens, and does not reuse a
 // cached result if one of them has changed. A test of a server process therefore runs again after a change of the
 // server's source.
-func noteSources(root string) error {
+func noteSources() error {
+	root, err := Root()
+	if err != nil {
+		return err
+	}
 	return filepath.WalkDir(root, func(path string, d fs.DirEntry, err error) error {
 		if err != nil {
 			// Another test may delete its temporary directory during the walk.
