@@ -10,7 +10,6 @@ import (
 	"log"
 	"os"
 	"os/exec"
-	"path"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -316,14 +315,15 @@ func TestMigration(t *testing.T) {
 	n.write(t, manifests+"etcd.yaml", regexp.MustCompile("image: .*").ReplaceAllLiteralString(pod, "image: "+keelsonImage+":"+version))
 	f.ready(n, "etcd")
 
+	const local = "  local:\n"
+	_, settings, _ := strings.Cut(f.manifest("kubeadm/local.yaml"), local)
 	maps := api.CoreV1().ConfigMaps(metav1.NamespaceSystem)
-	eventually(t, "kubeadm's configuration has the image", func() error {
+	eventually(t, "kubeadm's configuration has etcd.local of local.yaml", func() error {
 		config, err := maps.Get(t.Context(), "kubeadm-config", metav1.GetOptions{})
 		if err != nil {
 			return err
 		}
-		config.Data["ClusterConfiguration"] = strings.Replace(config.Data["ClusterConfiguration"], "  local:\n",
-			"  local:\n    imageRepository: "+path.Dir(keelsonImage)+"\n    "+tag+"\n", 1)
+		config.Data["ClusterConfiguration"] = strings.Replace(config.Data["ClusterConfiguration"], local, local+settings, 1)
 		_, err = maps.Update(t.Context(), config, metav1.UpdateOptions{})
 		return err
 	})
