@@ -134,7 +134,7 @@ REPORT = $(TEST_GO) tool -modfile=test/harness/gotestsum/go.mod -n gotestsum
 
 .PHONY: test
 test: ## Run the quick tests. They need nothing but Go and make.
-	@echo "make test: compiling. The first time, this takes about seven minutes on two cores: it includes SQLite, etcd and Kubernetes' libraries."
+	@echo "make test: compiling. The first time, this takes seven to ten minutes on two cores: it includes SQLite, etcd and Kubernetes' libraries."
 	@$(TEST_GO) list -export -deps -test $(QUICK_PACKAGES) $(QUICK_OTHERS) ./test/cluster ./test/sim tool > /dev/null
 	@echo "make test: testing"
 	@"$$($(REPORT))" --format=standard-quiet --raw-command -- $(MAKE) -s --no-print-directory -j2 quick-packages quick-processes
