@@ -119,6 +119,9 @@ func grpcError(err error) error {
 	if err == nil || errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded) {
 		return err
 	}
+	if errors.Is(err, sqldb.ErrCorrupt) {
+		return status.Error(codes.DataLoss, "keelson: the store of this member is corrupt: "+err.Error())
+	}
 	for _, row := range grpcErrors {
 		if errors.Is(err, row.err) {
 			return row.grpc

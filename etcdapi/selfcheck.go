@@ -6,6 +6,9 @@ package etcdapi
 import (
 	"context"
 
+	"go.etcd.io/etcd/client/pkg/v3/types"
+	"go.uber.org/zap"
+
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
 	"keelson.io/keelson/etcdapi/integrity"
@@ -31,4 +34,18 @@ func (a *assembly) newIntegrityChecker() *integrity.Checker {
 			return a.proposer.proposeAlarm(ctx, pb.AlarmRequest_ACTIVATE, pb.AlarmType_CORRUPT, member)
 		},
 	})
+}
+
+// withdrawAlarms disarms the CORRUPT alarms of removed members, if this member leads. Their data have left the cluster.
+// The alarm of id 0 is the whole cluster's, and only a person can tell when that is over.
+func (a *assembly) withdrawAlarms() {
+	for _, alarm := range a.Store.Alarms(pb.AlarmType_CORRUPT) {
+		if !a.leads() || alarm.MemberID == 0 || !a.neighbours.IsRemoved(alarm.MemberID) {
+			continue
+		}
+		// After an error, the next call tries again.
+		if a.proposer.proposeAlarm(a.stop, pb.AlarmRequest_DEACTIVATE, pb.AlarmType_CORRUPT, alarm.MemberID) == nil {
+			a.opts.Logger.Info("withdrew the CORRUPT alarm of a removed member", zap.Stringer("member-id", types.ID(alarm.MemberID)))
+		}
+	}
 }

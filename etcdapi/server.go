@@ -128,6 +128,11 @@ func (a *assembly) start() (*Server, error) {
 		func() { a.leases.followLeader(a.StateMachine.EmptyApplied(), promoted) },
 		func() { a.versions.lead(promoted) },
 		func() { s.integrity.Run(a.stop) },
+		func() {
+			for sleep(a.stop, a.opts.Clock, a.opts.ElectionTimeout) {
+				a.withdrawAlarms()
+			}
+		},
 		func() { a.quota.Run(a.stop) },
 		func() { a.reserve.Run(a.stop) },
 		func() { a.culprits.Run(a.stop) },

@@ -97,6 +97,14 @@ func (s *Store) applyEntry(e Entry, awaited func(id uint64) bool) (Outcome, erro
 	} else {
 		o.Response, o.Err = s.dispatch(r)
 	}
+	if s.halted != nil {
+		s.compactor.cancel() // it would publish the half of the entry, and delete rows that the next start needs
+		return o, fmt.Errorf("sqlstore: entry %d needs a value that can't be read: %w", e.Index, s.halted)
+	}
+	if s.unread != nil {
+		o.Response, o.Err = nil, fmt.Errorf("the request was applied, but its response can't be read: %w", s.unread)
+		s.unread = nil
+	}
 	o.Revision = s.rev
 	return o, nil
 }
@@ -177,6 +185,9 @@ func (s *Store) private(rev int64) *mvcc.View {
 // finishBatch ends a batch of entries. It passes the rows to the writer, publishes the state to readers, and sends
 // events to watchers, in this order, so that a client that learns of a revision can read it.
 func (s *Store) finishBatch() error {
+	if s.halted != nil {
+		return s.halted
+	}
 	s.dropStaleTimeline()
 	b := s.batch
 	b.AppliedIndex, b.AppliedTerm, b.Revision = s.applied.index, s.applied.term, s.rev

@@ -236,6 +236,13 @@ func (s rowSet) add(seq int64) { s[seq>>6] |= 1 << (seq & 63) }
 
 func (s rowSet) has(seq int64) bool { return s[seq>>6]&(1<<(seq&63)) != 0 }
 
+func (s rowSet) len() (n int) {
+	for _, word := range s {
+		n += bits.OnesCount64(word)
+	}
+	return n
+}
+
 // appendWord appends the numbers of a word to seqs, in their order.
 func (s rowSet) appendWord(seqs []int64, word int64) []int64 {
 	for left := s[word]; left != 0; left &= left - 1 {

@@ -90,8 +90,11 @@ func (c *compactHashes) clear() {
 
 // CompactHashes returns the hashes of the newest compactions, the newest first. HashRevision is the revision of the
 // compaction, CompactRevision that of the compaction before it. Members with the same log have the same hashes,
-// including etcd members, but may remember different numbers of them.
+// including etcd members, but may remember different numbers of them. A store with a Corruption has none.
 func (s *Store) CompactHashes() []HashResult {
+	if s.Corruption() != nil {
+		return nil
+	}
 	s.compactHashes.mu.Lock()
 	defer s.compactHashes.mu.Unlock()
 	newest := slices.Clone(s.compactHashes.hashes)
@@ -114,8 +117,9 @@ func (s *Store) hashCompactions(ctx context.Context, ordered []compaction, known
 	}
 	last := ordered[len(ordered)-1].at
 	defer s.compactHashes.settle(last)
-	if s.scrubs.damaged.Load() { // the other members must see what is on the disk
+	if s.Corruption() != nil {
 		*known = hashedRows{}
+		return
 	}
 	hashes, err := s.hashAll(ctx, ordered, known, p)
 	if err != nil {
@@ -192,7 +196,9 @@ func (s *Store) hashAll(ctx context.Context, ordered []compaction, known *hashed
 	}
 	// The rows are read page by page, which is safe because only this goroutine deletes rows. A long read transaction
 	// would keep the -wal file from being emptied.
+	recent := scanned{from: ordered[0].after + 1, committed: s.writing.committed()}
 	err := db.ScanSums(ctx, known.last+1, p.rest, func(r *sqldb.RowSum) error {
+		recent.add(&r.Row, r.Revision <= newest.HashRevision)
 		if r.Revision > newest.HashRevision {
 			return errHashed
 		}
@@ -208,5 +214,8 @@ func (s *Store) hashAll(ctx context.Context, ordered []compaction, known *hashed
 	if err != nil && !errors.Is(err, errHashed) {
 		return nil, err
 	}
-	return hashes, nil
+	if len(known.digests) < newest.live.len() {
+		return nil, s.missingRows(newest.CompactRevision)
+	}
+	return hashes, s.checkScan(&recent, newest.HashRevision+1)
 }

@@ -90,7 +90,7 @@ func (s *Store) readAll(ctx context.Context, fn func(ctx context.Context, v *sql
 		return o.View(ctx, func(v *sqldb.View) error { return fn(ctx, v) })
 	})
 	if !errors.Is(err, context.Canceled) || ctx.Err() != nil {
-		return err
+		return s.noted(err)
 	}
 	if s.ctx.Err() != nil {
 		return ErrClosed

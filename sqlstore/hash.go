@@ -31,8 +31,11 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 // write at all, they all count. A tombstone at the compacted revision never counts. If the store remembers a hash
 // from a compaction at rev (see CompactHashes), that hash is returned.
 //
-// Errors: ErrCompacted, ErrFutureRevision, sqldb.ErrBehind, ctx's, or another one of the database.
+// Errors: ErrCompacted, ErrFutureRevision, sqldb.ErrBehind, Corruption, ctx's, or another one of the database.
 func (s *Store) HashKV(ctx context.Context, rev int64) (HashResult, error) {
+	if err := s.Corruption(); err != nil {
+		return HashResult{}, err
+	}
 	start := s.opts.DB.Clock.Now()
 	defer func() { s.opts.Metrics.HashRevDuration.Observe(s.millisSince(start) / 1e3) }()
 	if rev > 0 { // 0 stands for the newest revision, even if the first compaction was at 0
@@ -155,6 +158,9 @@ func (h *kvHash) keeps(r sqldb.Row) bool {
 // Hash returns a hash of the whole history and its revision. It can only be compared with hashes of the same node.
 // HashKV compares members.
 func (s *Store) Hash(ctx context.Context) (uint32, int64, error) {
+	if err := s.Corruption(); err != nil {
+		return 0, 0, err
+	}
 	start := s.opts.DB.Clock.Now()
 	defer func() { s.opts.Metrics.HashDuration.Observe(s.millisSince(start) / 1e3) }()
 	w := s.view.Load()

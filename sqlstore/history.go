@@ -58,10 +58,19 @@ func (w watchedStore) Page(ctx context.Context, from watch.Position, end, room i
 				return err
 			}
 		}
-		if err = db.Scan(ctx, row, page.add); errors.Is(err, errPageFull) {
-			return nil
+		seen := scanned{from: from.Revision, committed: w.s.writing.committed()}
+		err = db.Scan(ctx, row, func(r sqldb.Row) error {
+			err := page.add(r)
+			seen.add(&r, err == nil)
+			return err
+		})
+		if err != nil && !errors.Is(err, errPageFull) {
+			return err
 		}
-		return err
+		if from.Revision < w.s.CompactRevision() {
+			return nil // the watcher is cancelled
+		}
+		return w.s.checkScan(&seen, page.Next.Revision)
 	})
 	return page.Page, err
 }

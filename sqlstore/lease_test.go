@@ -24,7 +24,7 @@ func TestLeaseOfOldKeys(t *testing.T) {
 			if err := f.store.Close(t.Context()); err != nil {
 				t.Fatal(err)
 			}
-			spoil(t, f.opts.DB.Path, "DELETE FROM lease")
+			spoil(t, f.opts.DB.Path, "DELETE FROM lease"+dropSums)
 			f.open()
 			f.must(grant)
 			during(f)

@@ -99,7 +99,7 @@ func (m *merger) write(r *sqldb.RowMeta) error {
 // equal if a transaction has deleted the key and put it again.
 func ascends(before int64, r *sqldb.RowMeta) error {
 	if before > r.Revision {
-		return fmt.Errorf("sqlstore: row %d: revision %d of a key after revision %d", r.Seq, r.Revision, before)
+		return fmt.Errorf("sqlstore: %w: row %d: revision %d of a key after revision %d", sqldb.ErrCorrupt, r.Seq, r.Revision, before)
 	}
 	return nil
 }

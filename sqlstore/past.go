@@ -20,6 +20,7 @@ import (
 // write is a write in the index, with the revision of the key's next write, 0 if there is none.
 type write struct {
 	mvcc.Meta
+	key      string
 	end      int64
 	resource string // for keepHistory; "" if the content is not kept
 	stub     bool   // for keepHistory
@@ -76,7 +77,7 @@ func (s *Store) keepHistory(ctx context.Context, run *past.Run, step []obsolete,
 	for _, o := range step {
 		if resource, stub := run.Resource(o.entry.Key), run.LeavesStub(o.entry.Key); resource != "" || stub {
 			for i := range o.versions {
-				todo = append(todo, write{*o.entry.Meta(i), nextRevision(o.entry, i), resource, stub})
+				todo = append(todo, write{*o.entry.Meta(i), o.entry.Key, nextRevision(o.entry, i), resource, stub})
 			}
 		}
 	}
@@ -144,12 +145,19 @@ func (s *Store) rowsOf(ctx context.Context, writes []write, a *sqldb.Arena) ([]s
 	}
 	rows := make([]sqldb.Row, len(writes))
 	err := s.db.use(ctx, func(db *sqldb.DB) error {
-		return db.Read(ctx, seqs, func(i int, r sqldb.Row) error {
+		committed := s.writing.committed()
+		err := db.Read(ctx, seqs, func(i int, r sqldb.Row) error {
 			if isOf(&writes[order[i]].Meta, r) {
 				rows[order[i]] = a.Clone(r)
 			}
 			return nil
 		})
+		for i := 0; i < len(rows) && err == nil; i++ {
+			if rows[i].Seq == 0 {
+				err = s.checkGone(writes[i].key, &writes[i].Meta, committed)
+			}
+		}
+		return err
 	})
 	return rows, err
 }
@@ -191,7 +199,7 @@ func (s *Store) versionsIn(ctx context.Context, view *mvcc.View, q past.Query, a
 		for i := range e.Len() {
 			m, end := e.Meta(i), nextRevision(e, i)
 			if selects(&q, m, end) {
-				found = append(found, write{Meta: *m, end: end})
+				found = append(found, write{Meta: *m, key: e.Key, end: end})
 				size += rowBytes + int(m.Size)
 			}
 			if size >= readBytes {

@@ -359,7 +359,7 @@ func TestUnreadableVersion(t *testing.T) {
 	if err := f.store.Close(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	spoil(t, f.opts.DB.Path, "UPDATE stored SET value = 'text' WHERE seq = 3")
+	spoil(t, f.opts.DB.Path, "UPDATE stored SET value = 'text' WHERE seq = 3"+dropSums)
 	f.open()
 	f.must(compactAt(f.store.Revision()))
 	until(t, "the index has no old versions", func() bool { return f.store.stats.replaced.Load() == 0 })
@@ -400,7 +400,7 @@ func TestInterruptedDeletion(t *testing.T) {
 			spoil(t, history, "PRAGMA user_version = 2")
 			want = last
 		}
-		spoil(t, f.opts.DB.Path, fmt.Sprintf("UPDATE setting SET value = %d WHERE name = 'compact_revision_finished'", first))
+		spoil(t, f.opts.DB.Path, fmt.Sprintf("UPDATE setting SET value = %d WHERE name = 'compact_revision_finished'", first)+dropSums)
 		f.open()
 		if oldest, err := f.store.past.Oldest(t.Context(), "pods"); err != nil || max(oldest, 0) != want {
 			t.Errorf("off: %v; the history begins at %d (%v), want %d", off, oldest, err, want)

@@ -9,6 +9,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sort"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -267,22 +268,25 @@ func (s *Store) loadEncoded(ctx context.Context, pairs []mvcc.Pair, encode func(
 	for i, c := range cold {
 		seqs[i] = pairs[c].Version.Seq
 	}
-	found := 0
 	err := s.db.use(ctx, func(db *sqldb.DB) error {
-		found = 0
-		return db.Read(ctx, seqs, func(i int, r sqldb.Row) error {
+		committed := s.writing.committed()
+		err := db.Read(ctx, seqs, func(i int, r sqldb.Row) error {
 			if v := pairs[cold[i]].Version; isOf(&v.Meta, r) {
 				out[cold[i]] = encode(v, r)
-				found++
 			}
 			return nil
 		})
+		missing := slices.IndexFunc(cold, func(c int) bool { return out[c] == nil })
+		if err != nil || missing < 0 {
+			return err
+		}
+		if p := pairs[cold[missing]]; p.Entry != nil { // without keys, the caller asks again by loadWrite
+			err = s.checkGone(p.Entry.Key, &p.Version.Meta, committed)
+		}
+		return cmp.Or(err, errRowGone)
 	})
 	if err != nil {
 		return nil, err
-	}
-	if found < len(cold) {
-		return nil, errRowGone
 	}
 	return out, nil
 }
@@ -308,11 +312,11 @@ func (s *Store) warm(v *mvcc.Version, r sqldb.Row) []byte {
 }
 
 // load returns the encoded KeyValue of a version. ErrCompacted: its row was deleted.
-func (s *Store) load(ctx context.Context, v *mvcc.Version) ([]byte, error) {
+func (s *Store) load(ctx context.Context, key string, v *mvcc.Version) ([]byte, error) {
 	if data := v.Encoded(); data != nil {
 		return data, nil
 	}
-	out, err := s.loadAll(ctx, []mvcc.Pair{{Version: v}})
+	out, err := s.loadAll(ctx, []mvcc.Pair{{Entry: mvcc.NewEntry(key, v), Version: v}})
 	if err != nil {
 		return nil, err
 	}
@@ -323,7 +327,7 @@ func (s *Store) load(ctx context.Context, v *mvcc.Version) ([]byte, error) {
 // the same write has another number.
 func (s *Store) loadWrite(ctx context.Context, key string, v *mvcc.Version) ([]byte, error) {
 	for {
-		data, err := s.load(ctx, v)
+		data, err := s.load(ctx, key, v)
 		if !errors.Is(err, errRowGone) {
 			return data, err
 		}

@@ -207,7 +207,8 @@ func (s *Store) show(ctx context.Context, db *sqldb.DB) error {
 	}
 	s.db.set(s.ctx, db)
 	s.compactHashes.clear()
-	s.scrubs.damaged.Store(false)
+	s.corruption.Store(nil)
+	s.requestChecksums()
 	s.restores++
 	s.hub.Restored(s.rev, s.publish)
 	s.recoverAuthority()

@@ -4,6 +4,7 @@
 package sqlstore
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"sync/atomic"
@@ -20,56 +21,96 @@ const (
 	// scrubPause follows each slice of at most 1 MiB or 5 ms. A scrub thus takes up to 5 MiB a second and 2.5 % of a
 	// core.
 	scrubPause = 200 * time.Millisecond
+	// hurriedPause takes its place after Suspect, and leaves the writer half of its time.
+	hurriedPause = 5 * time.Millisecond
 	// scrubTries is the number of scrubs that must fail in a row. A disk may fail to read a page once.
 	scrubTries = 2
 )
 
-// scrubs is the result of the last scrub.
+// scrubs is the state of the goroutine that scrubs.
 type scrubs struct {
-	ended   atomic.Int64 // in Unix seconds; 0 before the first
-	damaged atomic.Bool
+	ended     atomic.Int64              // of the last one, in Unix seconds; 0 before the first
+	wake      chan struct{}             // capacity 1
+	hurry     atomic.Bool               // see Suspect
+	suspected atomic.Pointer[time.Time] // the last call of it that has counted
 }
 
-// scrubRegularly scrubs the database once in each Options.ScrubInterval, until ctx ends.
+// request has a scrub begin before its time.
+func (s *scrubs) request() {
+	select {
+	case s.wake <- struct{}{}:
+	default:
+	}
+}
+
+// Suspect starts a quick scrub, if Options.SelfCheck is set. It is for a failure that corruption would explain:
+// only the receiver checks a copy of the pages, for example. Such a failure may repeat for other reasons, so only one
+// call in ten minutes counts.
+func (s *Store) Suspect() {
+	now, last := s.opts.DB.Clock.Now(), s.scrubs.suspected.Load()
+	if last == nil || now.Sub(*last) >= firstScrub {
+		s.scrubs.suspected.Store(&now)
+		s.scrubs.hurry.Store(true)
+		s.scrubs.request()
+	}
+}
+
+// scrubRegularly scrubs the database once in each Options.ScrubInterval, and on request, until ctx ends.
 func (s *Store) scrubRegularly(ctx context.Context) {
-	every, clock := s.opts.ScrubInterval, s.opts.DB.Clock
-	for wait := min(every, firstScrub); s.sleep(ctx, wait) == nil; {
+	const never = 100 * 365 * 24 * time.Hour
+	every, clock := cmp.Or(s.opts.ScrubInterval, never), s.opts.DB.Clock
+	soon := min(every, firstScrub)
+	wait := soon
+	if every == never {
+		wait = never
+	}
+	for {
+		select {
+		case <-clock.After(wait):
+		case <-s.scrubs.wake:
+		case <-ctx.Done():
+			return
+		}
 		start := clock.Now()
-		if s.scrub(ctx) {
+		if wait = soon; s.scrub() {
 			wait = every - clock.Since(start)
-		} else {
-			wait = min(every, firstScrub)
 		}
 	}
 }
 
-// scrub reads the whole database, and reports damage. It returns false if it has no result.
-func (s *Store) scrub(ctx context.Context) bool {
-	db, start := s.db.now(), s.opts.DB.Clock.Now()
+// scrub reads the whole database, and reports damage. It returns true if the database is sound.
+func (s *Store) scrub() bool {
+	db, start, known := s.db.ptr.Load(), s.opts.DB.Clock.Now(), s.corruption.Load()
+	defer s.scrubs.hurry.Store(false)
 	var err error
 	for range scrubTries {
-		err = db.Scrub(ctx, func(ctx context.Context) error { return s.sleep(ctx, scrubPause) })
-		if err == nil {
+		if err = db.Scrub(db.ctx, s.restInScrub); err == nil {
 			break
 		}
 	}
 	switch {
-	case ctx.Err() != nil, errors.Is(err, sqldb.ErrClosed), db != s.db.now(): // a restore has replaced it
+	case db.ctx.Err() != nil, errors.Is(err, sqldb.ErrClosed): // a restore may have replaced it
 		return false
 	case errors.Is(err, sqldb.ErrCorrupt):
 		s.log.Error("replace this member, or restore a backup if there is no other: the scrub has found damage in the store", zap.Error(err))
-		if s.opts.DB.OnDamage != nil {
-			s.opts.DB.OnDamage(err)
-		}
+		s.noteCorruption(err)
 	case err != nil:
 		s.log.Error("check the disk: the scrub can't read the store", zap.Error(err))
 		return false
 	default:
+		s.corruption.CompareAndSwap(known, nil) // what a read has found meanwhile may be newer
 		s.log.Info("the scrub has found no damage in the store", zap.Duration("took", s.opts.DB.Clock.Since(start)))
 	}
-	s.scrubs.damaged.Store(err != nil)
 	s.scrubs.ended.Store(s.opts.DB.Clock.Now().Unix())
-	return true
+	return s.Corruption() == nil
+}
+
+// restInScrub waits between two slices of a scrub. Errors: ctx's.
+func (s *Store) restInScrub(ctx context.Context) error {
+	if s.scrubs.hurry.Load() {
+		return s.sleep(ctx, hurriedPause)
+	}
+	return s.sleep(ctx, scrubPause)
 }
 
 // sleep waits for a time. Errors: ctx's.
@@ -79,5 +120,12 @@ func (s *Store) sleep(ctx context.Context, d time.Duration) error {
 		return nil
 	case <-ctx.Done():
 		return ctx.Err()
+	}
+}
+
+// requestChecksums requests the scrub that adds checksums, if an older release has written to the database.
+func (s *Store) requestChecksums() {
+	if !s.db.now().HasChecksums() {
+		s.scrubs.request()
 	}
 }

@@ -87,6 +87,9 @@ func (s *Store) disk() *backend.Disk {
 
 // openSnapshot returns a Body in etcd's form or in keelson's. Its rest may be moved to a disk, if there is one.
 func (s *Store) openSnapshot(ctx context.Context, etcd bool, disk *backend.Disk) (*Snapshot, error) {
+	if err := s.Corruption(); err != nil && !etcd { // rows are checked as they are read, but pages are not
+		return nil, err
+	}
 	start := s.opts.DB.Clock.Now()
 	for {
 		before := s.db.ptr.Load()
@@ -99,7 +102,7 @@ func (s *Store) openSnapshot(ctx context.Context, etcd bool, disk *backend.Disk)
 		case errors.Is(err, sqldb.ErrClosed) && s.ctx.Err() != nil:
 			return nil, fmt.Errorf("%w: %w", ErrClosed, err)
 		default:
-			return nil, err
+			return nil, s.noted(err)
 		}
 	}
 }
@@ -144,7 +147,7 @@ func (b *snapshotBody) Read(p []byte) (int, error) {
 	if errors.Is(err, sqldb.ErrClosed) {
 		err = fmt.Errorf("%w: %w", ErrClosed, err)
 	}
-	return n, err
+	return n, b.store.noted(err)
 }
 
 // Close implements io.Closer.

@@ -24,7 +24,7 @@ type Stats struct {
 	// UsedBytes is what the quota counts: all versions with their whole values, and the leases. It does not depend on
 	// how SQLite lays them out, so it is equal on all members, and never more than etcd or an older release counts.
 	UsedBytes int64
-	// Scrubbed is the end of the last scrub in Unix seconds, or 0. Damaged says that it has found damage.
+	// Scrubbed is the end of the last scrub in Unix seconds, or 0. Damaged says that there is a Corruption.
 	Scrubbed int64
 	Damaged  bool
 }
@@ -64,6 +64,6 @@ func (s *Store) Stats() Stats {
 		CacheBytes: s.cache.Bytes(), CacheHits: s.stats.hits.Load(), CacheMisses: s.stats.misses.Load(),
 		CompactedRows: s.stats.compacted.Load(), Leases: leases,
 		Watch: s.hub.Stats(), UsedBytes: s.stats.bytes.Load() + int64(leases)*leaseBytes,
-		Scrubbed: s.scrubs.ended.Load(), Damaged: s.scrubs.damaged.Load(),
+		Scrubbed: s.scrubs.ended.Load(), Damaged: s.Corruption() != nil,
 	}
 }

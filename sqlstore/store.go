@@ -52,6 +52,7 @@ type Store struct {
 	past          *past.Store
 	shortage      shortage
 	scrubs        scrubs
+	corruption    atomic.Pointer[error] // see Corruption
 
 	compactHashes compactHashes
 
@@ -68,6 +69,8 @@ type Store struct {
 	requestMemory wire.EntryMemory
 	now           int64 // the time of its writes, as in sqldb.Row
 	awaited       bool  // whether somebody waits for its response
+	unread        error // why its response lacks a value
+	halted        error // why it, or an earlier one, can't be applied
 	batch         *sqldb.Batch
 	events        [][]watch.Event // of the batch, by revision
 	leaseNews     []LeaseEvent
@@ -96,6 +99,7 @@ func Open(ctx context.Context, opts Options) (*Store, error) {
 		pins:      &pins{limit: opts.PinnedViews},
 		leases:    newLeaseSet(),
 		compactor: newCompactor(),
+		scrubs:    scrubs{wake: make(chan struct{}, 1)},
 		shortage:  shortage{begun: make(chan struct{})},
 	}
 	s.auth = &AuthTables{store: s}
@@ -123,7 +127,7 @@ func Open(ctx context.Context, opts Options) (*Store, error) {
 	s.log.Info("opened the store", zap.Int("keys", s.tree.Live()), zap.Int64("revision", s.rev),
 		zap.Int64("compact-revision", s.compactRev), zap.Duration("took", opts.DB.Clock.Now().Sub(start)))
 	s.compactor.start(s)
-	if opts.ScrubInterval > 0 {
+	if opts.ScrubInterval > 0 || opts.SelfCheck {
 		go s.scrubRegularly(s.ctx)
 	}
 	return s, nil
@@ -133,6 +137,7 @@ func Open(ctx context.Context, opts Options) (*Store, error) {
 func (s *Store) openDB(ctx context.Context) (*sqldb.DB, error) {
 	o := s.opts.DB
 	o.OnCommit, o.Hurry, o.DiskShort = s.committed, s.compactor.hurry.Load, s.shortage.lasts
+	o.OnDamage = s.noteCorruption
 	return sqldb.Open(ctx, o)
 }
 
@@ -154,6 +159,7 @@ func (s *Store) recover(ctx context.Context, db *sqldb.DB) error {
 	s.publish()
 	s.recoverAuthority()
 	s.resumeCompaction(ctx, l)
+	s.requestChecksums()
 	return nil
 }
 

@@ -8,7 +8,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
@@ -203,10 +202,7 @@ func (t *writeTxn) run(b *branch) *wire.TxnResponse {
 				continue
 			}
 			rr, err := t.s.rangeOn(t.s.ctx, t.s.private(t.rev()), r.RequestRange, nil)
-			if err != nil {
-				// A partly executed transaction can't be rolled back.
-				panic(fmt.Sprintf("sqlstore: range in a checked transaction: %v", err))
-			}
+			t.unanswered(err)
 			out.Range = rr
 		case *pb.RequestOp_RequestPut:
 			out.Put = t.execPut(r.RequestPut)
@@ -225,7 +221,11 @@ func (t *writeTxn) run(b *branch) *wire.TxnResponse {
 func (s *Store) applyTxn(r *pb.TxnRequest) (*wire.TxnResponse, error) {
 	t := s.begin()
 	w := s.private(s.rev)
-	b, err := decide(w, r, func(pairs []mvcc.Pair) ([][]byte, error) { return t.mustLoadAll(pairs), nil })
+	b, err := decide(w, r, func(pairs []mvcc.Pair) ([][]byte, error) {
+		values, err := s.loadAll(s.ctx, pairs)
+		t.halt(err)
+		return values, err
+	})
 	if err != nil {
 		return nil, err
 	}

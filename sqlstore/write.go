@@ -5,6 +5,8 @@ package sqlstore
 
 import (
 	"bytes"
+	"cmp"
+	"errors"
 	"fmt"
 	"slices"
 
@@ -125,23 +127,18 @@ func (t *writeTxn) note(e watch.Event, replaced *mvcc.Version) {
 	t.s.observe(e, replaced)
 }
 
-// mustLoad returns a value that apply depends on, and panics if the database can't return it. Without the value this
-// member would diverge from the others.
-func (t *writeTxn) mustLoad(v *mvcc.Version) []byte {
-	data, err := t.s.load(t.s.ctx, v)
-	if err != nil {
-		panic(fmt.Sprintf("sqlstore: row %d, which apply needs: %v", v.Seq, err)) // see above
-	}
-	return data
-}
+// halt ends all applying if a value that decides what the entry writes can't be read. Any result could make this member
+// differ from the others. Nothing of the batch is published or stored.
+func (t *writeTxn) halt(err error) { t.s.halted = cmp.Or(t.s.halted, err) }
 
-// mustLoadAll is mustLoad for several values.
-func (t *writeTxn) mustLoadAll(pairs []mvcc.Pair) [][]byte {
-	out, err := t.s.loadAll(t.s.ctx, pairs)
-	if err != nil {
-		panic(fmt.Sprintf("sqlstore: %d rows, which apply needs: %v", len(pairs), err)) // as in mustLoad
+// unanswered is halt for a value that only the response needs. If that is corrupt, the entry is applied as on all other
+// members, and its client gets the error.
+func (t *writeTxn) unanswered(err error) {
+	if errors.Is(err, sqldb.ErrCorrupt) {
+		t.s.unread = err
+	} else {
+		t.halt(err)
 	}
-	return out
 }
 
 // live returns the current version of a key at the transaction's revision.
@@ -183,13 +180,20 @@ func (t *writeTxn) execPut(r *pb.PutRequest) *wire.PutResponse {
 		prev = t.live(r.Key)
 	}
 	if prev != nil && r.PrevKv && t.s.awaited {
-		resp.PrevKV = t.mustLoad(prev)
+		data, err := t.s.load(t.s.ctx, mvcc.StringOf(r.Key), prev)
+		t.unanswered(err)
+		resp.PrevKV = data
 	}
 	if r.IgnoreLease { // the key exists, as checkPut has found
 		lease = prev.Lease
 	}
 	if r.IgnoreValue {
-		value = mustParse(t.mustLoad(prev)).Value
+		data, err := t.s.load(t.s.ctx, mvcc.StringOf(r.Key), prev)
+		if err != nil {
+			t.halt(err)
+			return resp
+		}
+		value = mustParse(data).Value
 	}
 	t.put(r.Key, value, lease)
 	t.s.opts.Metrics.Puts.Inc()
@@ -210,7 +214,9 @@ func (t *writeTxn) execDelete(r *pb.DeleteRangeRequest) *wire.DeleteRangeRespons
 	pairs := t.s.private(t.rev()).Collect(r.Key, r.RangeEnd, t.rev(), 0)
 	resp := &wire.DeleteRangeResponse{Deleted: int64(len(pairs))}
 	if r.PrevKv && t.s.awaited {
-		resp.PrevKVs = t.mustLoadAll(pairs)
+		values, err := t.s.loadAll(t.s.ctx, pairs)
+		t.unanswered(err)
+		resp.PrevKVs = values
 	}
 	t.reserve(len(pairs))
 	for _, p := range pairs {

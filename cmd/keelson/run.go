@@ -242,6 +242,7 @@ func (n *node) openLog(c *config, id start.Identity, seen *observed) (err error)
 	opts.Transport, opts.PutOffSnapshots = n.peers, n.beingCopied
 	opts.Events = logEvents(seen.raft)
 	opts.Events.SnapshotSaved = func(raftlog.SnapshotInfo) { c.Dir().SetAside(n.logger) }
+	opts.Events.SnapshotSendFailed = func(raftlog.TransferInfo) { n.store.Suspect() }
 	metrics.NewMembers(prometheus.DefaultRegisterer, seen.memberStats)
 	if n.log, err = raftlog.Open(opts, n.machine); err != nil {
 		return c.Dir().NameStore(err)
@@ -309,6 +310,7 @@ func storeOptions(c *config, clock clockwork.Clock, logger *zap.Logger) sqlstore
 		MinLeaseTTL:     int64((minLease + time.Second - 1) / time.Second),
 		CompactionBatch: c.CompactionBatchLimit,
 		ScrubInterval:   c.ScrubInterval,
+		SelfCheck:       true,
 		ReserveBytes:    c.snapshotReserve(),
 		History:         c.History,
 	}

@@ -4,7 +4,9 @@
 package sqldb
 
 import (
+	"encoding/binary"
 	"fmt"
+	"hash/crc32"
 	"runtime"
 	"strconv"
 
@@ -70,18 +72,22 @@ func (db *DB) apply(batches []*queued) error {
 
 func (db *DB) putRow(insert *sqlite.Stmt, r *Row) error {
 	var value, time any
+	row := RowSum{Row: *r}
 	if !r.Tombstone {
 		value = notNil(r.Value)
+		row.ValueSize, row.ValueSum = len(r.Value), crc32.Checksum(r.Value, castagnoli)
 	}
 	if r.Time != 0 {
 		time = r.Time
 	}
-	cols := []any{r.Seq, r.Revision, r.Sub, notNil(r.Key), r.CreateRevision, r.Version, r.Lease, value, time, nil, nil, nil, nil}
+	checksum := db.sum.sums.ofRow(&row)
+	cols := []any{r.Seq, r.Revision, r.Sub, notNil(r.Key), r.CreateRevision, r.Version, r.Lease, value, time, nil, nil, signed(checksum), nil}
 	if base, err := db.sharer.share(r); err != nil {
 		return err
 	} else if d := &db.sharer.delta; base != 0 {
-		cols[colValue], cols[colPieces] = notNil(d.Own), stringOf(d.Pieces)
-		cols[colBase], cols[colSize], cols[colChecksum] = base, int64(len(r.Value)), checksumOf(r.Value)
+		d.Own = binary.BigEndian.AppendUint32(d.Own, checksum)
+		cols[colValue], cols[colPieces] = d.Own, stringOf(d.Pieces)
+		cols[colBase], cols[colSize], cols[colChecksum] = base, int64(len(r.Value)), signed(row.ValueSum)
 	}
 	db.sum.count(tableStored, cols)
 	return insert.Exec(cols...)

@@ -5,6 +5,7 @@ package sqldb
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"runtime"
 	"slices"
@@ -83,7 +84,24 @@ func (db *DB) remove(ctx context.Context, d *deletion) error {
 	return db.await(ctx, d.done)
 }
 
-const deleteRows = "DELETE FROM stored WHERE seq BETWEEN ? AND ?"
+// SQLite trusts the tree to find the first row. The plus sign has it look at each one, so that a corrupt tree can't make
+// it delete others.
+const deleteRows = "DELETE FROM stored WHERE seq BETWEEN ?1 AND ?2 AND +seq >= ?1"
+
+// deleteRun deletes the rows from first to last. If a corrupt tree hid one, a later start could bring its key back.
+func (db *DB) deleteRun(first, last int64) error {
+	if err := db.w.Exec(deleteRows, first, last); err != nil {
+		return err
+	}
+	if int64(db.w.Changes()) == last-first+1 {
+		return nil
+	}
+	err := checkPages(context.Background(), db.w, tableStored)
+	if errors.Is(err, ErrCorrupt) {
+		return badRow(&Row{Seq: first}, "the tree does not lead to it")
+	}
+	return err
+}
 
 // neighbours returns how many of the first numbers follow each other without a
 // gap, at most limit.
@@ -151,7 +169,7 @@ func (db *DB) deleteSome(limit int, bound time.Duration, bytes int64) (n int, er
 			err = db.trimBase(seqs[n], uses)
 		} else {
 			run = neighbours(seqs[n:], rowsPerTurn)
-			err = db.w.Exec(deleteRows, seqs[n], seqs[n+run-1])
+			err = db.deleteRun(seqs[n], seqs[n+run-1])
 		}
 		if err != nil {
 			return n, err

@@ -6,7 +6,6 @@ package sqldb
 import (
 	"context"
 	"errors"
-	"hash/crc32"
 
 	"keelson.io/keelson/sqlstore/sqldb/sqlite"
 )
@@ -21,16 +20,20 @@ type RowSum struct {
 // ScanSums is Scan without values. It reads no base, because a row that has one has the checksum of its value. The row
 // is valid until fn returns. fn runs within a read transaction, and must be quick. rest is called between two of them.
 func (db *DB) ScanSums(ctx context.Context, from int64, rest func(context.Context) error, fn func(r *RowSum) error) error {
-	var r RowSum
+	var r storedRow
 	for {
 		err := db.readers.repeatedly(ctx, func(c *reader) error {
 			rows, bytes := 0, 0
-			return c.Each("SELECT "+leadColumns+"value, size, checksum FROM stored WHERE seq >= ? ORDER BY seq", func(row *sqlite.Row) error {
-				read, err := r.read(row)
-				if err == nil {
-					err = fn(&r)
+			return c.Each("SELECT "+rowsFrom+" WHERE seq >= ? ORDER BY seq", func(row *sqlite.Row) error {
+				if err := c.check(row, &r); err != nil {
+					return err
 				}
-				if err != nil {
+				if err := follows(&r.Row, from); err != nil {
+					return err
+				}
+				read := len(r.Key) + len(r.Value)
+				r.Value, r.Time = nil, 0
+				if err := fn(&r.RowSum); err != nil {
 					return err
 				}
 				from, rows, bytes = r.Seq+1, rows+1, bytes+read
@@ -47,20 +50,4 @@ func (db *DB) ScanSums(ctx context.Context, from int64, rest func(context.Contex
 			return err
 		}
 	}
-}
-
-// read takes the columns that ScanSums selects, and returns about how many bytes they have.
-func (r *RowSum) read(c *sqlite.Row) (bytes int, err error) {
-	const size, checksum = colValue + 1, colValue + 2
-	*r = RowSum{Row: leadOf(c)}
-	if r.Tombstone {
-		return len(r.Key), c.Err()
-	}
-	value := c.Bytes(colValue)
-	if c.Null(size) {
-		r.ValueSize, r.ValueSum = len(value), crc32.Checksum(value, castagnoli)
-	} else {
-		r.ValueSize, r.ValueSum = int(c.Int(size)), uint32(c.Int(checksum))
-	}
-	return len(r.Key) + len(value), c.Err()
 }

@@ -23,6 +23,8 @@ type DB struct {
 	views   *readerPool // for View
 	copies  *copies
 
+	checksummed atomic.Bool // see HasChecksums
+
 	// Owned by the writer goroutine.
 	recovered
 	w                *sqlite.Conn
@@ -84,7 +86,7 @@ type waiter struct {
 // request is a job for the writer to run on its connection.
 type request struct {
 	run   func() error
-	reads bool       // it writes nothing, so its result says nothing of the writer
+	aside bool       // its caller deals with a failure, which says nothing of the writer
 	done  chan error // capacity 1
 }
 

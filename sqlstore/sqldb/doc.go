@@ -24,7 +24,8 @@
 //
 // A value may be stored as its difference from a base: see share.go and trim.go. All readers return whole values.
 //
-// Damage in a row that nobody reads is found by Scrub: see scrub.go.
+// Each read checks the checksum of its rows (rowcheck.go), and Load the sum of what it delivers (keysum.go). Damage in
+// a row that nobody reads is found by Scrub: see scrub.go.
 //
 // A deleted row leaves no bytes in a Copy, and soon none in the files: see erase.go.
 //

@@ -219,7 +219,7 @@ func TestDeletedRowsAreErased(t *testing.T) {
 func TestSweep(t *testing.T) {
 	t.Parallel()
 	for _, secure := range []string{"OFF", "ON"} {
-		o, s := testOptions(t), newSecrets(1)
+		o, s := testOptions(t), newSecrets(2)
 		o.PageSize = 4096
 		for range 2 {
 			db := open(t, o)

@@ -62,7 +62,8 @@ func IsDamage(err error) bool {
 	case sqlite3.SQLITE_CORRUPT, sqlite3.SQLITE_NOTADB:
 		return true
 	}
-	return errors.Is(err, errBadValue)
+	// All statements are constant, so one that does not fit means that the schema has changed.
+	return isBadRow(err) || errors.Is(err, sqlite.ErrType) || errors.Is(err, sqlite.ErrStatement)
 }
 
 // ReadThrough reads a whole file. If it fails, what looks like damage of the file may be a failure of the disk. No
@@ -111,9 +112,6 @@ func isTransient(err error) bool {
 func checked(path, what string, err error) error {
 	if err == nil {
 		return nil
-	}
-	if errors.Is(err, sqlite.ErrType) {
-		err = fmt.Errorf("%w: %w", ErrCorrupt, err)
 	}
 	if IsDamage(err) {
 		err = fmt.Errorf("%w, or the disk failed to read it: %w", ErrCorrupt, err)

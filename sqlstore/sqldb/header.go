@@ -40,7 +40,7 @@ func checkHeader(f io.ReaderAt, path string) error {
 	}
 	number := func(off int) int64 { return int64(binary.BigEndian.Uint32(h[off:])) }
 	if id := number(offApplicationID); id != ApplicationID {
-		return fileError(path, "open", fmt.Errorf("%w: its application id is %#x, not %#x", ErrForeignFile, id, ApplicationID))
+		return fileError(path, "open", fmt.Errorf("%w: its application id is %#x, not %#x: it is another program's, or its header is corrupt", ErrForeignFile, id, ApplicationID))
 	}
 	if err := checkVersion(path, number(offUserVersion)); err != nil {
 		return err
@@ -70,10 +70,11 @@ func checkHeader(f io.ReaderAt, path string) error {
 func checkVersion(path string, version int64) error {
 	if version > SchemaVersion {
 		return fileError(path, "open", fmt.Errorf("%w: it is %d, the newest known is %d: "+
-			"use the newer version, or go back from an upgrade by its 'keelsonctl migrate undo'", ErrNewerSchema, version, SchemaVersion))
+			"use the newer version, or go back from an upgrade by its 'keelsonctl migrate undo'; "+
+			"if no newer version has run here, its header is corrupt", ErrNewerSchema, version, SchemaVersion))
 	}
 	if version < 1 {
-		return fileError(path, "open", fmt.Errorf("%w: its schema version is %d", ErrForeignFile, version))
+		return fileError(path, "open", fmt.Errorf("%w: its schema version is %d: it is another program's, or its header is corrupt", ErrForeignFile, version))
 	}
 	return nil
 }

@@ -4,7 +4,10 @@
 package sqldb
 
 import (
+	"cmp"
 	"context"
+	"errors"
+	"fmt"
 	"slices"
 	"sync"
 
@@ -27,6 +30,7 @@ const longKey = 1 << 10
 type chunk struct {
 	from, to int64 // sequence numbers: from <= seq < to
 	rows     []RowMeta
+	keys     uint64 // their part of the sum of the keys
 	err      error
 	done     chan struct{}
 }
@@ -67,8 +71,10 @@ func (db *DB) Load(ctx context.Context, fn func(rows []RowMeta) error) error {
 	}()
 	defer workers.Wait()
 	defer cancel()
+	var keys uint64
 	for k := range ordered {
 		<-k.done
+		keys += k.keys
 		switch {
 		case err != nil:
 		case k.err != nil:
@@ -80,15 +86,31 @@ func (db *DB) Load(ctx context.Context, fn func(rows []RowMeta) error) error {
 			cancel() // the running queries are waited for
 		}
 	}
-	if err == nil {
-		err = callers.Err()
+	if err := cmp.Or(err, callers.Err()); err != nil {
+		return err
 	}
-	return err
+	err = db.readers.with(ctx, func(c *sqlite.Conn) error { return checkKeys(ctx, c, keys) })
+	if errors.Is(err, ErrCorrupt) { // the operator needs to know the row, if there is one
+		if row := db.firstBadRow(ctx); row != nil {
+			err = fmt.Errorf("%w: row %d, with the key %q, does not have its checksum", err, row.Seq, row.Key)
+		}
+	}
+	return checked(db.opts.Path, "load", err)
+}
+
+// firstBadRow returns the first row that fails its check, or nil if it finds none.
+func (db *DB) firstBadRow(ctx context.Context) *RowError {
+	var r storedRow
+	row, _ := errors.AsType[*RowError](db.readers.lend(ctx, func(c *reader) error {
+		return c.EachUntil(ctx, selectWrites, func(row *sqlite.Row) error { return c.check(row, &r) })
+	}))
+	return row
 }
 
 // loadChunks reads chunks on one connection until todo is empty.
 func (db *DB) loadChunks(ctx context.Context, todo <-chan *chunk, long *sync.Map) {
 	expected := 0 // rows
+	var sums checksummer
 	for k := range todo {
 		k.rows = make([]RowMeta, 0, expected)
 		k.err = db.readers.with(ctx, func(c *sqlite.Conn) error {
@@ -99,6 +121,7 @@ func (db *DB) loadChunks(ctx context.Context, todo <-chan *chunk, long *sync.Map
 					m.Key = known.(string)
 				}
 				k.rows = append(k.rows, m)
+				k.keys += uint64(sums.ofMeta(&m))
 				return err
 			}, k.from, k.to)
 		})

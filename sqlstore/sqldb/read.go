@@ -146,6 +146,10 @@ func readPage(c *reader, from int64, page []Row, a *Arena) ([]Row, error) {
 		if err != nil {
 			return err
 		}
+		if err := follows(&r, from); err != nil {
+			return err
+		}
+		from = r.Seq + 1
 		page = append(page, a.Clone(r))
 		size += len(r.Key) + len(r.Value)
 		if len(page) >= scanPageRows || size >= scanPageBytes {
@@ -277,6 +281,8 @@ func firstSeq(c *sqlite.Conn, column string, want, wrong int64) (int64, error) {
 		switch {
 		case err != nil:
 			return 0, err
+		case found < mid:
+			return 0, follows(&Row{Seq: found}, mid)
 		case found < hi && has < want:
 			lo = found + 1
 		default:

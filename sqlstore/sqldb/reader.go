@@ -4,7 +4,6 @@
 package sqldb
 
 import (
-	"errors"
 	"fmt"
 	"hash/crc32"
 
@@ -38,15 +37,12 @@ func layoutOf(c *sqlite.Conn) (layout, error) {
 	version, err := c.Int("PRAGMA user_version")
 	switch {
 	case version < 3:
-		return layout{leadColumns + "value, NULL, NULL FROM history", oldMetas}, err
+		return layout{leadColumns + "value, NULL, NULL, NULL, NULL FROM history", oldMetas}, err
 	case version < 4:
-		return layout{leadColumns + "value, time, NULL FROM history", oldMetas}, err
+		return layout{leadColumns + "value, time, NULL, NULL, NULL FROM history", oldMetas}, err
 	}
 	return layout{rowsFrom, metasFrom}, err
 }
-
-// errBadValue says that a row and its base do not give the value that was written.
-var errBadValue = errors.New("a value does not have its checksum")
 
 // copyBaseBytes bounds the bases that a copy or a view keeps while it is open. A base that is not among them costs as
 // much as a whole row.
@@ -60,6 +56,7 @@ type reader struct {
 	*sqlite.Conn
 	bases baseCache[[]byte]
 	value []byte // of the last row that has a base
+	sums  checksummer
 }
 
 func newReader(c *sqlite.Conn) *reader {
@@ -74,42 +71,38 @@ func leadOf(c *sqlite.Row) Row {
 	}
 }
 
-// rowOf makes a Row of rowsFrom. Its bytes are valid as long as c.
+// rowOf makes a Row of rowsFrom, and checks it. Its bytes are valid as long as c.
 func (rd *reader) rowOf(c *sqlite.Row) (Row, error) {
-	r := leadOf(c)
-	if !r.Tombstone {
-		r.Value = notNil(c.Bytes(colValue))
-	}
-	if !c.Null(colTime) { // otherwise it is unknown
-		r.Time = c.Int(colTime)
-	}
-	if c.Null(colBase) {
-		return r, c.Err()
-	}
-	id, size, checksum := c.Int(colBase), c.Int(colSize), c.Int(colChecksum)
-	d := delta.Delta{Pieces: c.TextBytes(colPieces), Own: c.Bytes(colValue)}
-	if err := c.Err(); err != nil {
+	var r storedRow
+	if err := rd.check(c, &r); err != nil {
 		return Row{}, err
 	}
-	base, ok := rd.bases.get(id)
-	if !ok {
-		var err error
-		if base, err = readBase(rd.Conn, id, rd.bases.reuse()); err != nil {
-			return Row{}, err
-		}
-		rd.bases.put(id, base, cap(base))
-	}
-	value, err := d.Append(rd.value[:0], base, int(size))
-	if rd.value = value; err != nil || checksumOf(value) != checksum {
-		rd.bases.drop(id) // the next read from the disk may be right
-		return Row{}, fmt.Errorf("row %d with base %d: %w", r.Seq, id, errBadValue)
-	}
-	r.Value = value
-	return r, nil
+	return rd.whole(c, &r)
 }
 
-// checksumOf returns the CRC-32C of a value, with a sign, so that SQLite stores it in four bytes.
-func checksumOf(value []byte) int64 { return int64(int32(crc32.Checksum(value, castagnoli))) }
+// whole returns a row that check has read from c, with its whole value.
+func (rd *reader) whole(c *sqlite.Row, r *storedRow) (Row, error) {
+	if r.base == 0 {
+		return r.Row, nil
+	}
+	base, ok := rd.bases.get(r.base)
+	if !ok {
+		var err error
+		if base, err = readBase(rd.Conn, r.base, rd.bases.reuse()); err != nil {
+			return Row{}, err
+		}
+		rd.bases.put(r.base, base, cap(base))
+	}
+	d := delta.Delta{Pieces: c.TextBytes(colPieces), Own: r.Value}
+	value, err := d.Append(rd.value[:0], base, r.ValueSize)
+	if rd.value = value; err != nil || crc32.Checksum(value, castagnoli) != r.ValueSum {
+		rd.bases.drop(r.base) // the next read from the disk may be right
+		return Row{}, badRow(&r.Row, fmt.Sprintf("with base %d, a value does not have its checksum", r.base))
+	}
+	row := r.Row
+	row.Value = value
+	return row, nil
+}
 
 const selectBase = "SELECT bytes FROM base WHERE id = ?"
 

@@ -89,8 +89,14 @@ func (p *readerPool) repeatedly(ctx context.Context, fn func(c *reader) error) e
 		}
 		now := p.opts.Clock.Now()
 		r.failed(err, now)
-		if IsDamage(err) && r.tries == damageTries-2 { // after a second: few clients wait until it is hopeless
+		// The disk has delivered the bytes of a bad row, so a second look at them is enough.
+		certain := isBadRow(err) && r.tries >= 2
+		if certain || IsDamage(err) && r.tries == damageTries-2 { // after a second
 			p.opts.OnDamage(checked(p.opts.Path, "read", err))
+			// Few clients wait until it is hopeless, and a timeout would not tell them why.
+			if _, impatient := ctx.Deadline(); certain || impatient {
+				return err
+			}
 		}
 		if r.hopeless(now) {
 			return err

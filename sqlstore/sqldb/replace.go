@@ -117,8 +117,11 @@ func Recover(ctx context.Context, options Options) (state State, err error) {
 }
 
 // quickCheck has SQLite walk through all pages and rows.
-func quickCheck(ctx context.Context, c *sqlite.Conn) error {
-	return c.EachUntil(ctx, "PRAGMA quick_check(1)", func(r *sqlite.Row) error {
+func quickCheck(ctx context.Context, c *sqlite.Conn) error { return checkPages(ctx, c, "1") }
+
+// checkPages runs SQLite's quick_check. Its argument is a table, or the number of faults to look for in all tables.
+func checkPages(ctx context.Context, c *sqlite.Conn, argument string) error {
+	return c.EachUntil(ctx, "PRAGMA quick_check("+argument+")", func(r *sqlite.Row) error {
 		if says := r.Text(0); says != "ok" {
 			return fmt.Errorf("%w: %s", ErrCorrupt, says)
 		}

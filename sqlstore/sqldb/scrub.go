@@ -4,10 +4,10 @@
 package sqldb
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 
 	"keelson.io/keelson/sqlstore/sqldb/sqlite"
 )
@@ -18,18 +18,21 @@ import (
 // the transactions have kept (sum.go). It can't use one read transaction, because the -wal file would grow meanwhile.
 // So the writer reads in slices, between its transactions. A change of a row that the scrub has passed, or will never
 // come to, changes both sums alike. At the end, they differ only if a row on the disk is not what was written.
+//
+// Rows that are read in order say nothing of the keys in inner pages, by which a single row is found, nor of the list
+// of free pages. SQLite checks those first. That needs one read transaction, so it does not rest.
 
 // scrub is the state of a scrub. It is a part of the contentSum, so that a rollback sets it back.
 type scrub struct {
 	bases, rows unread
-	total       uint64 // of the bases and rows that are not unread
+	total, keys uint64 // of the bases and rows that are not unread
 }
 
 // unread are the rows of a table with a number in (after, last].
 type unread struct{ after, last int64 }
 
 // follow adds the checksum of a row that is inserted, or the negative one of a row that is deleted.
-func (s *scrub) follow(table string, cols []any, sum uint64) {
+func (s *scrub) follow(table string, cols []any, sum, keys uint64) {
 	left := s.rows
 	if table == tableBase {
 		left = s.bases
@@ -38,17 +41,35 @@ func (s *scrub) follow(table string, cols []any, sum uint64) {
 	}
 	if id, _ := cols[0].(int64); id <= left.after || id > left.last {
 		s.total += sum
+		s.keys += keys
 	}
 }
 
-// Scrub reads all rows and bases, and computes each shared value. It calls rest after each slice of sliceBytes or
-// sliceTime. Calls must not overlap. Errors: ErrCorrupt if the file is damaged or the disk has failed to read it,
-// ErrClosed, rest's, ctx's, and those of the database.
+// Scrub checks all pages, reads all rows and bases, and computes each shared value. If all is sound, it adds the
+// checksums that rows lack. It calls rest after each slice of sliceBytes or sliceTime. Calls must not overlap. Errors:
+// ErrCorrupt if the file is damaged or the disk has failed to read it, ErrDiskShort, ErrClosed, rest's, ctx's, and
+// those of the database.
 func (db *DB) Scrub(ctx context.Context, rest func(context.Context) error) error {
-	for run := db.beginScrub; ; run = db.scrubSlice {
-		err := db.ask(ctx, &request{run: run, reads: true})
-		if !errors.Is(err, errPageFull) {
-			return checked(db.opts.Path, "scrub", err)
+	if err := db.checkTree(ctx); err != nil {
+		return checked(db.opts.Path, "scrub", err)
+	}
+	var missing []rowChecksum
+	slice := db.beginScrub
+	err := db.inSlices(ctx, rest, func() error {
+		defer func() { slice = db.scrubSlice }()
+		return slice(&missing)
+	})
+	if err == nil && !db.HasChecksums() {
+		err = db.inSlices(ctx, rest, func() error { return db.backfillSlice(&missing) })
+	}
+	return checked(db.opts.Path, "scrub", err)
+}
+
+// inSlices has the writer run slice as long as that returns errPageFull.
+func (db *DB) inSlices(ctx context.Context, rest func(context.Context) error, slice func() error) error {
+	for {
+		if err := db.ask(ctx, &request{run: slice, aside: true}); !errors.Is(err, errPageFull) {
+			return err
 		}
 		if err := rest(ctx); err != nil {
 			return err
@@ -56,29 +77,75 @@ func (db *DB) Scrub(ctx context.Context, rest func(context.Context) error) error
 	}
 }
 
+// checkTree has SQLite check all pages, on a new connection: that has no cache, and reads the schema again.
+func (db *DB) checkTree(ctx context.Context) error {
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	go func() { cancel(db.awaitShortage(ctx)) }()
+	// Close must wait for the connection, as for those of the pool.
+	err := db.views.with(ctx, func(*sqlite.Conn) error {
+		c, err := openConn(db.opts.Path, modeUse, readerPragmas(db.opts)...)
+		if err != nil {
+			return err
+		}
+		defer c.Close()
+		if err := loadState(c, &State{Settings: map[string]Setting{}}); err != nil {
+			return err
+		}
+		_, rows := c.Prepare(selectRow)
+		_, bases := c.Prepare(selectBase)
+		return cmp.Or(rows, bases, quickCheck(ctx, c))
+	})
+	return cmp.Or(context.Cause(ctx), err)
+}
+
+// awaitShortage returns ErrDiskShort when a reader keeps a large -wal file on a disk that is short, or ctx's error.
+func (db *DB) awaitShortage(ctx context.Context) error {
+	for !db.Stats().WALKept || !db.opts.DiskShort() {
+		select {
+		case <-db.opts.Clock.After(putOff):
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+	return ErrDiskShort
+}
+
 // beginScrub makes all rows unread, and reads the first slice.
-func (db *DB) beginScrub() error {
+func (db *DB) beginScrub(missing *[]rowChecksum) error {
 	next, err := nextSeq(db.w)
 	if err != nil {
 		return err
 	}
 	all := unread{last: next - 1} // a base has the number of a row
 	db.sum.scrub = scrub{bases: all, rows: all}
-	return db.scrubSlice()
+	return db.scrubSlice(missing)
 }
 
-// scrubSlice reads some rows. It returns errPageFull if more are left.
-func (db *DB) scrubSlice() error {
+// scrubSlice reads some rows, and appends the checksums that they lack. It returns errPageFull if more are left.
+func (db *DB) scrubSlice(missing *[]rowChecksum) error {
+	if err := db.w.Exec("PRAGMA shrink_memory"); err != nil { // the cache may be right where the file is not
+		return err
+	}
 	s, start, bytes := &db.sum.scrub, db.opts.Clock.Now(), 0
 	values := &reader{Conn: db.w} // without bases from an earlier time
 	read := func(table string, left *unread, r *sqlite.Row) error {
 		if table == tableStored {
-			if _, err := values.rowOf(r); err != nil {
+			var row storedRow
+			if err := values.check(r, &row); err != nil {
 				return err
+			}
+			if _, err := values.whole(r, &row); err != nil {
+				return err
+			}
+			if !row.hasChecksum {
+				*missing = append(*missing, rowChecksum{row.Seq, row.checksum})
 			}
 		}
 		cols := db.sum.columns(r)
-		s.total += db.sum.of(table, cols)
+		sum := db.sum.of(table, cols)
+		s.total += sum
+		s.keys += db.sum.keysOf(table, cols, sum)
 		left.after, bytes = max(left.after, r.Int(0)), bytes+sizeOf(cols)
 		if bytes >= sliceBytes || db.opts.Clock.Since(start) >= sliceTime {
 			return errPageFull
@@ -99,15 +166,19 @@ func (db *DB) scrubSlice() error {
 	return db.endScrub()
 }
 
-// endScrub reads the small tables, and compares the sums.
+// endScrub reads the small tables, and compares the sums. If they are equal, the sum of the keys is known, too.
 func (db *DB) endScrub() error {
-	small := slices.DeleteFunc(slices.Clone(summed), func(table string) bool { return table == tableStored || table == tableBase })
-	var have contentSum
-	if err := have.addTables(context.Background(), db.w, small); err != nil || db.sum.unknown {
+	have := contentSum{total: db.sum.scrub.total, keys: db.sum.scrub.keys}
+	if err := have.addTables(context.Background(), db.w, smallTables); err != nil || db.sum.unknown {
 		return err
 	}
-	have.total += db.sum.scrub.total
-	return have.compare(&db.sum)
+	if err := have.compare(&db.sum); err != nil {
+		return err
+	}
+	if !db.sum.checksummed {
+		db.sum.keys = have.keys
+	}
+	return nil
 }
 
 // sizeOf returns about the bytes of a row's columns.

@@ -6,7 +6,6 @@ package sqldb
 import (
 	"bytes"
 	"cmp"
-	"errors"
 
 	"keelson.io/keelson/sqlstore/sqldb/internal/delta"
 	"keelson.io/keelson/sqlstore/sqldb/sqlite"
@@ -122,7 +121,7 @@ func (s *sharer) isCloser(seq int64, value []byte, limit int) (closer bool, err 
 		closer = s.trial.Diff(&s.last, value, limit)
 		return nil
 	}, seq)
-	if errors.Is(err, errBadValue) {
+	if isBadRow(err) {
 		return false, nil // no reason to refuse writes; whoever needs that row reports the damage
 	}
 	return closer, err

@@ -28,6 +28,9 @@ import (
 // and the next start computes the sum again.
 const settingContentSum = "content_sum"
 
+// seeWrongSums ends the errors of sums that differ.
+const seeWrongSums = `a disk or another program has changed them: see "Wrong sums" in docs/schema.md`
+
 // summedSince is the first version of the schema whose releases store the sum.
 const summedSince = 3
 
@@ -52,6 +55,10 @@ var summed = []string{tableStored, tableHistory, tableBase, "lease", "alarm", "m
 // contentSum is the sum of a database's content, for the transaction that is open.
 type contentSum struct {
 	applied, total uint64
+	// keys is the sum of the keys, see keysum.go. It counts if checksummed says that all rows have a checksum.
+	keys        uint64
+	checksummed bool
+	sums        checksummer
 	// saved is the bytes of all whole values, less those of their differences and bases. noted is the setting.
 	saved, noted int64
 
@@ -69,26 +76,40 @@ func (s *contentSum) String() string {
 		return "unknown"
 	}
 	text := fmt.Sprintf("%d %016x", s.applied, s.total)
+	if s.checksummed {
+		text += fmt.Sprintf(keysFormat, s.keys)
+	}
 	if s.erased {
 		text += erasedMark
 	}
 	return text
 }
 
+// parse reads the numbers of String. It returns false if the text has no sum.
+func (s *contentSum) parse(text string) bool {
+	numbers, err := fmt.Sscanf(text, "%d %x keys %x", &s.applied, &s.total, &s.keys)
+	s.checksummed = err == nil
+	return numbers >= 2
+}
+
 // count adds a row. The columns are nil, int64, string or []byte each.
 func (s *contentSum) count(table string, cols []any) {
 	sum := s.of(table, cols)
+	keys := s.keysOf(table, cols, sum)
 	s.total += sum
+	s.keys += keys
 	s.saved += savedBy(table, cols)
-	s.scrub.follow(table, cols, sum)
+	s.scrub.follow(table, cols, sum, keys)
 }
 
 // discount takes a row away.
 func (s *contentSum) discount(table string, cols []any) {
 	sum := s.of(table, cols)
+	keys := s.keysOf(table, cols, sum)
 	s.total -= sum
+	s.keys -= keys
 	s.saved -= savedBy(table, cols)
-	s.scrub.follow(table, cols, -sum)
+	s.scrub.follow(table, cols, -sum, -keys)
 	if table == tableStored {
 		if base, shared := cols[colBase].(int64); shared {
 			s.thinned = append(s.thinned, base)
@@ -112,8 +133,8 @@ func savedBy(table string, cols []any) int64 {
 	return 0
 }
 
-// of returns the checksum of a row. A row with its whole value has the same checksum as in version 3 of the schema, so
-// that an upgrade reads no row.
+// of returns the checksum of a row. A row from version 3 of the schema has the same one as it had there, so that an
+// upgrade reads no row.
 func (s *contentSum) of(table string, cols []any) uint64 {
 	if table == tableStored {
 		for table = tableHistory; len(cols) > colBase && cols[len(cols)-1] == nil; {
@@ -184,7 +205,7 @@ func (s *contentSum) columns(r *sqlite.Row) []any {
 
 // read computes the sum of all rows that c sees.
 func (s *contentSum) read(ctx context.Context, c *sqlite.Conn) error {
-	s.total, s.saved = 0, 0
+	s.total, s.keys, s.saved = 0, 0, 0
 	return s.addTables(ctx, c, summed)
 }
 
@@ -222,8 +243,7 @@ func (s *contentSum) addTables(ctx context.Context, c *sqlite.Conn, names []stri
 // storedSum returns the sum that the database names, and whether it counts.
 func storedSum(state *State) (s contentSum, counts bool) {
 	text := state.Settings[settingContentSum].Text
-	_, err := fmt.Sscanf(text, "%d %x", &s.applied, &s.total)
-	counts = err == nil && s.applied == state.AppliedIndex
+	counts = s.parse(text) && s.applied == state.AppliedIndex
 	s.noted = state.Settings[settingSavedBytes].Int
 	s.saved = s.noted
 	s.erased = counts && strings.HasSuffix(text, erasedMark)
@@ -294,7 +314,7 @@ func (cp *Copy) checkSum() error {
 		return checked(cp.path, "copy rows", err)
 	}
 	if err := have.compare(&want); err != nil {
-		return fileError(cp.path, "copy rows", fmt.Errorf(`%w: a disk or another program has changed them: see "Wrong sums" in docs/schema.md`, err))
+		return fileError(cp.path, "copy rows", fmt.Errorf("%w: %s", err, seeWrongSums))
 	}
 	return nil
 }
@@ -312,11 +332,19 @@ func (s *State) SavedBytes() int64 { return max(s.Settings[settingSavedBytes].In
 func (db *DB) startSum(ctx context.Context, state *State) error {
 	var counts bool
 	if db.sum, counts = storedSum(state); !counts {
+		// An older release would have dropped the sum of the keys. A foreign write has an error of its own.
+		if db.sum.checksummed && state.Settings[settingForeignWrite].Int == 0 {
+			return fmt.Errorf("%w: its settings are corrupt: %s", ErrCorrupt, seeWrongSums)
+		}
+		if err := checkPages(ctx, db.w, "setting"); err != nil { // the sum may be lost, with other settings
+			return err
+		}
 		if err := db.sum.read(ctx, db.w); err != nil {
 			return err
 		}
-		db.sum.applied = state.AppliedIndex
+		db.sum.applied, db.sum.checksummed = state.AppliedIndex, state.NextSeq == 1
 	}
+	db.checksummed.Store(db.sum.checksummed)
 	db.sum.follow(db.w)
 	return nil
 }

@@ -44,6 +44,8 @@ func (v *View) Scan(ctx context.Context, fn func(r Row) error) error {
 		return checked(v.path, "scan", err)
 	}
 	rows := newReader(v.c)
+	var keys uint64
+	var next int64
 	err = v.c.Each("SELECT "+l.rows+" ORDER BY seq", func(row *sqlite.Row) error {
 		if err := ctx.Err(); err != nil {
 			return err
@@ -52,7 +54,15 @@ func (v *View) Scan(ctx context.Context, fn func(r Row) error) error {
 		if err != nil {
 			return err
 		}
+		if err := follows(&r, next); err != nil {
+			return err
+		}
+		meta := r.meta(len(r.Value))
+		keys, next = keys+uint64(rows.sums.ofMeta(&meta)), r.Seq+1
 		return fn(r)
 	})
+	if err == nil {
+		err = checkKeys(ctx, v.c, keys) // a corrupt tree may hide rows
+	}
 	return checked(v.path, "scan", err)
 }

@@ -118,8 +118,8 @@ func (db *DB) turn(now time.Time) bool {
 		busy = true
 	}
 	if r := db.nextRequest(); r != nil {
-		if r.reads {
-			r.done <- r.run()
+		if r.aside {
+			r.done <- db.runAside(r.run)
 		} else {
 			r.done <- db.attempt(&db.checkpoints.retry, r.run)
 		}
@@ -217,6 +217,15 @@ func (db *DB) attempt(r *retry, run func() error) error {
 	} else if before != nil && after == nil {
 		db.opts.Logger.Info("database can be written again", zap.String("path", db.opts.Path))
 		db.opts.OnError(nil)
+	}
+	return err
+}
+
+// runAside runs work without which the store goes on. Only an error after which nothing may be written is recorded.
+func (db *DB) runAside(run func() error) error {
+	err := run()
+	if endsWriter(err) {
+		return db.attempt(new(retry), func() error { return err })
 	}
 	return err
 }

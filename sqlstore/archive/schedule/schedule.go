@@ -20,6 +20,7 @@ import (
 	"keelson.io/keelson/sqlstore/archive"
 	"keelson.io/keelson/sqlstore/archive/timeline"
 	"keelson.io/keelson/sqlstore/space"
+	"keelson.io/keelson/sqlstore/sqldb"
 )
 
 // The pause after a failure is minPause, and doubles with each further one up to maxPause, because an attempt may copy
@@ -257,6 +258,9 @@ func (r *runner) make(ctx context.Context, place archive.Place) error {
 	}
 	origin.Descent = r.descent
 	m, err := r.save(ctx, place, file, origin)
+	if errors.Is(err, sqldb.ErrCorrupt) {
+		r.Store.Suspect()
+	}
 	if err := errors.Join(err, os.Remove(file)); err != nil {
 		return err
 	}

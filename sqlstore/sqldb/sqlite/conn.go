@@ -5,6 +5,7 @@ package sqlite
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"sync"
 	"unsafe"
@@ -103,6 +104,9 @@ func (c *Conn) failed(code int32) error {
 	return &Error{code: code, text: text}
 }
 
+// ErrStatement says that SQLite can't make sense of a statement: it names a missing table or column, for example.
+var ErrStatement = errors.New("the statement does not fit the schema")
+
 // Prepare returns the statement for sql, which is prepared once and kept.
 func (c *Conn) Prepare(sql string) (*Stmt, error) {
 	if s, ok := c.stmts[sql]; ok {
@@ -114,7 +118,11 @@ func (c *Conn) Prepare(sql string) (*Stmt, error) {
 	}
 	defer libc.Xfree(c.tls, text)
 	end := c.result + uintptr(pointerSize) // of the statement in the text
-	if code := sqlite3.Xsqlite3_prepare_v2(c.tls, c.db, text, -1, c.result, end); code != sqlite3.SQLITE_OK {
+	code := sqlite3.Xsqlite3_prepare_v2(c.tls, c.db, text, -1, c.result, end)
+	if code == sqlite3.SQLITE_ERROR {
+		return nil, fmt.Errorf("prepare %q: %w: %w", sql, ErrStatement, c.failed(code))
+	}
+	if code != sqlite3.SQLITE_OK {
 		return nil, fmt.Errorf("prepare %q: %w", sql, c.failed(code))
 	}
 	handle := *at[uintptr](c.result)
@@ -212,6 +220,9 @@ func (c *Conn) PagesWritten() uint32 {
 	sqlite3.Xsqlite3_db_status(c.tls, c.db, sqlite3.SQLITE_DBSTATUS_CACHE_WRITE, c.result, c.result+uintptr(pointerSize), 0)
 	return *at[uint32](c.result)
 }
+
+// Changes returns the number of rows that the last INSERT, UPDATE or DELETE has changed.
+func (c *Conn) Changes() int { return int(sqlite3.Xsqlite3_changes(c.tls, c.db)) }
 
 // Snapshot runs fn in one read transaction. Its queries cost less and see the same state.
 func (c *Conn) Snapshot(fn func() error) error {

@@ -27,6 +27,17 @@ func (d *Delta) Append(to, base []byte, size int) ([]byte, error) {
 	return to, nil
 }
 
+// Spare returns the number of bytes of Own that the pieces leave over, with a base of a length. Diff leaves none.
+func (d *Delta) Spare(baseLength int) int {
+	spare := len(d.Own)
+	for p := (pieces{text: d.Pieces}); p.next(); {
+		if p.offset >= baseLength {
+			spare -= p.length
+		}
+	}
+	return spare
+}
+
 // maxDigits keeps numbers, and the sum of two, within an int of 32 bits. SQLite has no longer BLOB.
 const maxDigits = 9
 
