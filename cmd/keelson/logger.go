@@ -11,16 +11,20 @@ import (
 	"strings"
 
 	"github.com/coreos/go-systemd/v22/journal"
+	"github.com/jonboulle/clockwork"
+	"github.com/prometheus/client_golang/prometheus"
 	"go.etcd.io/etcd/client/pkg/v3/logutil"
 	"go.etcd.io/etcd/client/pkg/v3/systemd"
 	"go.uber.org/zap"
 	"go.uber.org/zap/zapcore"
 
+	"keelson.io/keelson/cmd/internal/logqueue"
 	"keelson.io/keelson/cmd/internal/options"
+	"keelson.io/keelson/metrics"
 )
 
 // newLogger returns the process's logger. Its lines have the field names of etcd's log.
-func newLogger(c *config) (*zap.Logger, error) {
+func newLogger(c *config, reg prometheus.Registerer) (*zap.Logger, error) {
 	level, err := zapcore.ParseLevel(c.LogLevel)
 	if err != nil {
 		return nil, err
@@ -29,17 +33,25 @@ func newLogger(c *config) (*zap.Logger, error) {
 	if c.LogFormat == logutil.ConsoleLogFormat {
 		encoder = zapcore.NewConsoleEncoder(logutil.DefaultZapLoggerConfig.EncoderConfig)
 	}
+	queue := logqueue.Options{
+		Clock: clockwork.NewRealClock(), Level: level, Encoder: encoder, Write: toJournal, Dropped: metrics.NewDroppedLogLines(reg).Inc,
+	}
 	if slices.Contains(c.LogOutputs, options.JournalOutput) {
 		if err := systemd.DialJournal(); err != nil {
 			return nil, fmt.Errorf("can't find journal (%w)", err)
 		}
-		return zap.New(bounded(journalCore{level, encoder}), zap.AddCaller()), nil
+		return zap.New(bounded(logqueue.New(queue)), zap.AddCaller()), nil
 	}
 	outputs, err := c.openLogs()
 	if err != nil {
 		return nil, fmt.Errorf("--log-outputs=%s: %w", strings.Join(c.LogOutputs, ","), err)
 	}
-	core := bounded(zapcore.NewCore(encoder, outputs, level))
+	queue.Write = func(_ zapcore.Entry, line []byte) {
+		if _, err := outputs.Write(line); err != nil {
+			queue.Dropped()
+		}
+	}
+	core := bounded(logqueue.New(queue))
 	return zap.New(core, zap.AddCaller(), zap.AddStacktrace(zap.ErrorLevel), zap.ErrorOutput(outputs)), nil
 }
 
@@ -72,49 +84,17 @@ func (c *config) openLogs() (zapcore.WriteSyncer, error) {
 	return zap.CombineWriteSyncers(append(rotated, opened)...), nil
 }
 
-// journalCore writes to systemd's journal, with the fields that etcd sets there. A line that can't be sent goes to
+// toJournal writes to systemd's journal, with the fields that etcd sets there. A line that can't be sent goes to
 // standard error.
-type journalCore struct {
-	zapcore.LevelEnabler
-	encoder zapcore.Encoder
-}
-
-// With implements zapcore.Core.
-func (j journalCore) With(fields []zapcore.Field) zapcore.Core {
-	encoder := j.encoder.Clone()
-	for _, f := range fields {
-		f.AddTo(encoder)
-	}
-	return journalCore{j.LevelEnabler, encoder}
-}
-
-// Check implements zapcore.Core.
-func (j journalCore) Check(entry zapcore.Entry, checked *zapcore.CheckedEntry) *zapcore.CheckedEntry {
-	if j.Enabled(entry.Level) {
-		return checked.AddCore(entry, j)
-	}
-	return checked
-}
-
-// Write implements zapcore.Core.
-func (j journalCore) Write(entry zapcore.Entry, fields []zapcore.Field) error {
-	line, err := j.encoder.EncodeEntry(entry, fields)
-	if err != nil {
-		return err
-	}
-	defer line.Free()
-	err = journal.Send(line.String(), priority(entry.Level), map[string]string{
+func toJournal(entry zapcore.Entry, line []byte) {
+	err := journal.Send(string(line), priority(entry.Level), map[string]string{
 		"PACKAGE":           filepath.Dir(entry.Caller.TrimmedPath()),
 		"SYSLOG_IDENTIFIER": filepath.Base(os.Args[0]),
 	})
 	if err != nil {
-		_, err = os.Stderr.Write(line.Bytes())
+		_, _ = os.Stderr.Write(line) // there is no third place
 	}
-	return err
 }
-
-// Sync implements zapcore.Core.
-func (journalCore) Sync() error { return nil }
 
 func priority(level zapcore.Level) journal.Priority {
 	switch level {

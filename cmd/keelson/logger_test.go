@@ -12,6 +12,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/prometheus/client_golang/prometheus"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.uber.org/zap"
 )
@@ -23,7 +24,7 @@ func TestLogLinesAreBounded(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	logger, err := newLogger(c)
+	logger, err := newLogger(c, prometheus.NewRegistry())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -59,7 +60,7 @@ func TestRepeatedLines(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	logger, err := newLogger(c)
+	logger, err := newLogger(c, prometheus.NewRegistry())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -87,7 +88,7 @@ func TestLogRotation(t *testing.T) {
 		t.Fatal(err)
 	}
 	c.LogOutputs = []string{path} // keeps the lines out of the test's standard error
-	logger, err := newLogger(c)
+	logger, err := newLogger(c, prometheus.NewRegistry())
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -14,6 +14,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus"
 	"go.etcd.io/etcd/server/v3/etcdserver/api/rafthttp"
 	"go.uber.org/zap"
 	"go.uber.org/zap/zapgrpc"
@@ -85,11 +86,11 @@ func launch(ctx context.Context, args []string) error {
 	if err != nil {
 		return err
 	}
-	logger, err := newLogger(c)
+	logger, err := newLogger(c, prometheus.DefaultRegisterer)
 	if err != nil {
 		return setting.HideError(err)
 	}
-	defer func() { _ = logger.Sync() }() // syncing a terminal is an error
+	defer func() { _ = logger.Sync() }() // it only waits for the last lines
 	for _, n := range c.Notes {
 		logger.Log(n.Level, n.Text, n.Fields...)
 	}

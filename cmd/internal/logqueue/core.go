@@ -1,0 +1,175 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package logqueue
+
+import (
+	"sync"
+	"time"
+
+	"github.com/jonboulle/clockwork"
+	"go.uber.org/zap"
+	"go.uber.org/zap/buffer"
+	"go.uber.org/zap/zapcore"
+)
+
+const (
+	// maxBytes bounds the lines that wait.
+	maxBytes = 1 << 20
+	// lineWait is how long a caller waits for a line that is the only one in the queue.
+	lineWait = 5 * time.Millisecond
+	// endWait is how long a process that ends waits for its last lines.
+	endWait = 5 * time.Second
+)
+
+// Options of a core. All are needed.
+type Options struct {
+	Clock   clockwork.Clock
+	Level   zapcore.LevelEnabler
+	Encoder zapcore.Encoder
+	// Write writes one line. It may block, and has nobody to tell of an error.
+	Write func(entry zapcore.Entry, line []byte)
+	// Dropped is called for each line that is lost.
+	Dropped func()
+}
+
+// New returns a core whose calls do not block for long.
+func New(o Options) zapcore.Core { return core{o.Level, o.Encoder, &queue{Options: o}} }
+
+// core encodes in the caller's goroutine, because fields may change after the call.
+type core struct {
+	zapcore.LevelEnabler
+	encoder zapcore.Encoder
+	queue   *queue
+}
+
+// With implements zapcore.Core.
+func (c core) With(fields []zapcore.Field) zapcore.Core {
+	c.encoder = c.encoder.Clone()
+	for _, f := range fields {
+		f.AddTo(c.encoder)
+	}
+	return c
+}
+
+// Check implements zapcore.Core.
+func (c core) Check(entry zapcore.Entry, checked *zapcore.CheckedEntry) *zapcore.CheckedEntry {
+	if c.Enabled(entry.Level) {
+		return checked.AddCore(entry, c)
+	}
+	return checked
+}
+
+// Write implements zapcore.Core.
+func (c core) Write(entry zapcore.Entry, fields []zapcore.Field) error {
+	text, err := c.encoder.EncodeEntry(entry, fields)
+	if err != nil {
+		return err
+	}
+	fatal := entry.Level > zapcore.ErrorLevel
+	if alone := c.queue.add(line{entry, text}); fatal {
+		c.queue.await(endWait)
+	} else if alone {
+		c.queue.await(lineWait)
+	}
+	return nil
+}
+
+// Sync implements zapcore.Core.
+func (c core) Sync() error {
+	c.queue.await(endWait)
+	return nil
+}
+
+type line struct {
+	entry zapcore.Entry
+	text  *buffer.Buffer
+}
+
+// queue has the lines that wait.
+type queue struct {
+	Options
+
+	mu      sync.Mutex
+	lines   []line
+	bytes   int
+	dropped int           // and not told of yet
+	drained chan struct{} // closed when all lines are written; nil while no goroutine writes
+}
+
+// hasRoom keeps room for errors, because the last one says why the process has ended. Holds mu.
+func (q *queue) hasRoom(level zapcore.Level) bool {
+	return q.bytes < maxBytes || level == zapcore.ErrorLevel && q.bytes < 2*maxBytes || level > zapcore.ErrorLevel
+}
+
+// add queues or drops a line. It returns true if no other line waits.
+func (q *queue) add(l line) (alone bool) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if !q.hasRoom(l.entry.Level) {
+		l.text.Free()
+		q.dropped++
+		q.Dropped()
+		return false
+	}
+	q.lines, q.bytes = append(q.lines, l), q.bytes+l.text.Cap()
+	if q.drained != nil {
+		return false
+	}
+	q.drained = make(chan struct{})
+	go q.drain()
+	return true
+}
+
+// drain writes lines until none is left.
+func (q *queue) drain() {
+	for {
+		lines, dropped := q.take()
+		if len(lines) == 0 {
+			return
+		}
+		for _, l := range lines {
+			q.Write(l.entry, l.text.Bytes())
+			l.text.Free()
+		}
+		if dropped > 0 {
+			q.tell(dropped)
+		}
+	}
+}
+
+// take empties the queue. If it is empty already, the caller must end.
+func (q *queue) take() (lines []line, dropped int) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	lines, dropped = q.lines, q.dropped
+	q.lines, q.bytes, q.dropped = nil, 0, 0
+	if len(lines) == 0 {
+		close(q.drained)
+		q.drained = nil
+	}
+	return lines, dropped
+}
+
+// tell writes a line in the place of those that were dropped.
+func (q *queue) tell(dropped int) {
+	entry := zapcore.Entry{Level: zapcore.WarnLevel, Time: q.Clock.Now(), Message: "check the reader of this server log: lines were dropped"}
+	if text, err := q.Encoder.EncodeEntry(entry, []zapcore.Field{zap.Int("lines", dropped)}); err == nil {
+		q.Write(entry, text.Bytes())
+		text.Free()
+	}
+}
+
+// await waits until all lines are written, or a time is over.
+func (q *queue) await(limit time.Duration) {
+	q.mu.Lock()
+	drained := q.drained
+	q.mu.Unlock()
+	if drained == nil {
+		return
+	}
+	select {
+	case <-drained:
+	case <-q.Clock.After(limit):
+	}
+}
