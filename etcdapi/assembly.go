@@ -31,6 +31,7 @@ type assembly struct {
 	ready  chan struct{} // closed when clients are served
 
 	self       identity
+	verdict    verdicts
 	metrics    *serverMetrics
 	spans      spans
 	neighbours *replica.Neighbours
@@ -69,7 +70,7 @@ func assemble(opts Options, parts Parts) (*assembly, error) {
 		opts: a.opts, log: a.Log, store: a.Store, neighbours: a.neighbours, memberID: a.self.memberID, stop: a.stop,
 	}
 	a.inFlight = newInFlight(a.opts, a.Store, a.Authority, a.metrics, a.stop)
-	a.reader = &reader{opts: a.opts, log: a.Log, store: a.Store, inFlight: a.inFlight, duration: a.metrics.rangeRead}
+	a.reader = &reader{opts: a.opts, log: a.Log, store: a.Store, inFlight: a.inFlight, verdict: &a.verdict, duration: a.metrics.rangeRead}
 	a.proposer = &proposer{
 		opts: a.opts, log: a.Log, auth: a.Authority, metrics: a.metrics, elections: a.elections, spans: a.spans,
 	}
@@ -126,7 +127,7 @@ func (a *assembly) newCluster() *clusterService {
 func (a *assembly) newMaintenance() *maintenanceService {
 	return &maintenanceService{
 		opts: a.opts, log: a.Log, store: a.Store, self: a.self, elections: a.elections, reader: a.reader,
-		proposer: a.proposer, versions: a.versions, disk: a.disk, quota: a.quota, stop: a.stop,
+		proposer: a.proposer, versions: a.versions, disk: a.disk, quota: a.quota, verdict: &a.verdict, stop: a.stop,
 		snapshots: make(chan struct{}, a.opts.SnapshotStreams),
 	}
 }
@@ -145,8 +146,16 @@ func (a *assembly) newGate() *gate {
 	return &gate{
 		opts: a.opts, log: a.Log, auth: a.Authority, metrics: a.metrics.rpc, stop: a.stop,
 		isLearner: a.neighbours.IsLearner, unary: counter("unary"), stream: counter("stream"),
-		calls:    runningCalls{limit: a.opts.MaxRunningCalls, refused: refusals{opts: a.opts, count: a.metrics.RefusedCalls}},
-		leaderly: make(map[*leaderStream]struct{}),
+		calls:   runningCalls{limit: a.opts.MaxRunningCalls, refused: refusals{opts: a.opts, count: a.metrics.RefusedCalls}},
+		streams: make(map[*openStream]struct{}),
+		verdict: &a.verdict, sentAway: a.metrics.health.SentAway, hasOthers: func() bool { return len(a.Store.Members()) > 1 },
+	}
+}
+
+func (a *assembly) newMonitor() *monitor {
+	return &monitor{
+		opts: a.opts, log: a.Log, store: a.Store, self: a.self, disk: a.disk, peers: a.peers, metrics: a.metrics.health,
+		ready: a.ready, stop: a.stop, verdict: &a.verdict,
 	}
 }
 
@@ -155,13 +164,16 @@ func (a *assembly) newEndpoints(gateway *gateway) *endpoints {
 	return &endpoints{
 		opts: a.opts, auth: a.Authority, versions: a.versions, gateway: gateway,
 		scrape: &stateGatherer{opts: a.opts, store: a.Store, self: a.self, metrics: a.metrics},
-		health: health{opts: a.opts, log: a.Log, store: a.Store, metrics: a.metrics, reader: a.reader, disk: a.disk, ready: a.ready},
+		health: probes{
+			opts: a.opts, log: a.Log, store: a.Store, metrics: a.metrics, reader: a.reader, disk: a.disk, ready: a.ready,
+			verdict: &a.verdict,
+		},
 	}
 }
 
 func (a *assembly) newPeerEndpoints() *peerEndpoints {
 	return &peerEndpoints{
 		opts: a.opts, store: a.Store, self: a.self, metrics: a.metrics, reader: a.reader, cluster: a.cluster,
-		leases: a.leases, versions: a.versions, stop: a.stop,
+		leases: a.leases, versions: a.versions, verdict: &a.verdict, stop: a.stop,
 	}
 }

@@ -14,19 +14,21 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.uber.org/zap"
 
+	"keelson.io/keelson/internal/health"
 	"keelson.io/keelson/sqlstore"
 )
 
-// health reports whether this member works, at etcd's three paths. /health answers in JSON. /livez (if it fails,
+// probes report whether this member works, at etcd's three paths. /health answers in JSON. /livez (if it fails,
 // restart the member) and /readyz (if it fails, send it no requests) answer with a list of checks. Each check also has
 // a path of its own.
-type health struct {
+type probes struct {
 	opts    *Options
 	log     Log
 	store   *sqlstore.Store
 	metrics *serverMetrics
 	reader  *reader
 	disk    disk
+	verdict *verdicts
 	ready   <-chan struct{} // closed when clients are served
 	failed  *refusals       // of the path that is served
 }
@@ -37,7 +39,7 @@ type check struct {
 	run  func(context.Context) error
 }
 
-func (h health) install(mux *http.ServeMux) {
+func (h probes) install(mux *http.ServeMux) {
 	h.failed = &refusals{opts: h.opts, count: h.metrics.HealthFailures}
 	mux.HandleFunc("/health", h.serveHealth)
 	local := check{"serializable_read", h.canReadLocally}
@@ -57,15 +59,15 @@ func probe() *pb.RangeRequest {
 	return &pb.RangeRequest{Key: []byte{0}, KeysOnly: true, Limit: 1}
 }
 
-func (h health) canReadLocally(ctx context.Context) error {
+func (h probes) canReadLocally(ctx context.Context) error {
 	r := probe()
 	r.Serializable = true
 	_, err := h.reader.readRange(ctx, r)
 	return plainError(err)
 }
 
-func (h health) canReadLinearizably(ctx context.Context) error {
-	err := h.reader.linearize(ctx)
+func (h probes) canReadLinearizably(ctx context.Context) error {
+	err := h.reader.linearizeOrLeave(ctx)
 	if err == nil {
 		_, err = h.reader.readRange(ctx, probe())
 	}
@@ -73,23 +75,30 @@ func (h health) canReadLinearizably(ctx context.Context) error {
 }
 
 // servesReads is canReadLinearizably for clients. The listener of metrics answers before clients are served.
-func (h health) servesReads(ctx context.Context) error {
+func (h probes) servesReads(ctx context.Context) error {
 	select {
 	case <-h.ready:
+		// An only member reads without its disk. etcd fails this check if that hangs.
+		if v := h.verdict.get(); v.Unready && v.Cause != health.Corrupt {
+			return errors.New(v.Cause.Message())
+		}
 		return h.canReadLinearizably(ctx)
 	default:
 		return errors.New("the member has started, and does not serve clients yet")
 	}
 }
 
-func (h health) notCorrupt(context.Context) error {
+func (h probes) notCorrupt(context.Context) error {
 	if len(h.store.Alarms(pb.AlarmType_CORRUPT)) > 0 {
 		return fmt.Errorf("alarm activated: %s", pb.AlarmType_CORRUPT)
+	}
+	if v := h.verdict.get(); v.Unready && v.Cause == health.Corrupt {
+		return errors.New(v.Cause.Message())
 	}
 	return nil
 }
 
-func (h health) votes(context.Context) error {
+func (h probes) votes(context.Context) error {
 	if h.log.Status().Learner {
 		return errors.New("not supported for learner")
 	}
@@ -102,11 +111,12 @@ type healthAnswer struct {
 	Reason string `json:"reason"`
 }
 
-// serveHealth serves /health, etcd's oldest check. The member is healthy if there is no alarm, a leader is known, and a
-// read succeeds. ?serializable=true skips the checks that need other members, and ?exclude=NOSPACE ignores an alarm.
+// serveHealth serves /health, etcd's oldest check. The member is healthy if there is no alarm, a leader is known, it is
+// not sick, and a read succeeds. ?serializable=true keeps only the alarms and a local read, and ?exclude=NOSPACE
+// ignores an alarm.
 // Too little disk space is reported as a reason, but the member stays healthy. Otherwise a startup probe would have it
 // killed, and nobody could delete keys.
-func (h health) serveHealth(w http.ResponseWriter, r *http.Request) {
+func (h probes) serveHealth(w http.ResponseWriter, r *http.Request) {
 	if !allow(w, r, http.MethodGet) {
 		return
 	}
@@ -132,7 +142,7 @@ func (h health) serveHealth(w http.ResponseWriter, r *http.Request) {
 }
 
 // unhealthy returns why the member is unhealthy, empty if it is healthy.
-func (h health) unhealthy(r *http.Request) string {
+func (h probes) unhealthy(r *http.Request) string {
 	excluded := excludedNames(r)
 	for _, a := range h.store.Alarms(pb.AlarmType_NONE) {
 		if !excluded[a.Alarm.String()] {
@@ -144,6 +154,8 @@ func (h health) unhealthy(r *http.Request) string {
 		read = h.canReadLocally
 	} else if h.log.Leader() == 0 {
 		return "RAFT NO LEADER"
+	} else if v := h.verdict.get(); v.Unready {
+		return v.Cause.Message()
 	}
 	if err := read(r.Context()); err != nil {
 		return "RANGE ERROR:" + err.Error()
@@ -152,7 +164,7 @@ func (h health) unhealthy(r *http.Request) string {
 }
 
 // installChecks serves all checks at /kind and each at /kind/name.
-func (h health) installChecks(mux *http.ServeMux, kind string, checks []check) {
+func (h probes) installChecks(mux *http.ServeMux, kind string, checks []check) {
 	h.failed = &refusals{opts: h.opts}
 	mux.HandleFunc("/"+kind, func(w http.ResponseWriter, r *http.Request) {
 		excluded := excludedNames(r)
@@ -170,7 +182,7 @@ func (h health) installChecks(mux *http.ServeMux, kind string, checks []check) {
 }
 
 // installCheck serves a check at /kind/name.
-func (h health) installCheck(mux *http.ServeMux, kind string, c check) {
+func (h probes) installCheck(mux *http.ServeMux, kind string, c check) {
 	h.failed = &refusals{opts: h.opts}
 	mux.HandleFunc("/"+kind+"/"+c.name, func(w http.ResponseWriter, r *http.Request) {
 		h.serveChecks(w, r, kind, []check{c})
@@ -179,7 +191,7 @@ func (h health) installCheck(mux *http.ServeMux, kind string, c check) {
 
 // serveChecks answers "ok" if all checks succeed, otherwise 503 and one line for each check. ?verbose adds these lines
 // to "ok".
-func (h health) serveChecks(w http.ResponseWriter, r *http.Request, kind string, checks []check) {
+func (h probes) serveChecks(w http.ResponseWriter, r *http.Request, kind string, checks []check) {
 	if !allow(w, r, http.MethodGet) {
 		return
 	}
@@ -209,7 +221,7 @@ func (h health) serveChecks(w http.ResponseWriter, r *http.Request, kind string,
 	h.write(w, lines.String()+"ok\n")
 }
 
-func (h health) record(kind, name, result string) {
+func (h probes) record(kind, name, result string) {
 	value := 0.0
 	if result == "success" {
 		value = 1
@@ -219,7 +231,7 @@ func (h health) record(kind, name, result string) {
 }
 
 // write sends an answer. An error means that the client has gone.
-func (h health) write(w http.ResponseWriter, text string) {
+func (h probes) write(w http.ResponseWriter, text string) {
 	if _, err := w.Write([]byte(text)); err != nil {
 		h.opts.Logger.Debug("failed to write a health response", zap.Error(err))
 	}

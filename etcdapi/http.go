@@ -22,7 +22,7 @@ type endpoints struct {
 	opts     *Options
 	auth     *authority.Authority
 	scrape   *stateGatherer
-	health   health
+	health   probes
 	versions versions
 	gateway  *gateway // nil when it is disabled
 }

@@ -26,7 +26,7 @@ import (
 
 // gate has the interceptors that every request passes. They count requests and client versions. They refuse requests
 // that need a leader while there is none, requests that a learner does not serve, and callers without permission for
-// the method.
+// the method. They send the clients of a sick member away: see sendaway.go.
 type gate struct {
 	opts          *Options
 	log           Log
@@ -34,11 +34,14 @@ type gate struct {
 	metrics       *rpcMetrics
 	stop          context.Context // ends when the server stops
 	isLearner     func() bool     // whether this member has no vote
+	hasOthers     func() bool     // whether the cluster has other members
+	verdict       *verdicts
+	sentAway      prometheus.Counter
 	calls         runningCalls
 	unary, stream versionCounter
 
-	mu       sync.Mutex
-	leaderly map[*leaderStream]struct{} // streams that end when there is no leader
+	mu      sync.Mutex
+	streams map[*openStream]struct{}
 }
 
 // interceptUnary is a grpc.UnaryServerInterceptor.
@@ -74,10 +77,17 @@ func (g *gate) serveUnary(ctx context.Context, req any, info *grpc.UnaryServerIn
 	if _, err := g.admit(ctx, &g.unary); err != nil {
 		return nil, err
 	}
+	if err := g.screen(ctx, info.FullMethod, req); err != nil {
+		return nil, err
+	}
 	if err := g.permit(ctx, info.FullMethod, req); err != nil {
 		return nil, err
 	}
-	return handler(ctx, req)
+	resp, err := handler(ctx, req)
+	if err != nil {
+		return nil, g.afterFailure(ctx, info.FullMethod, req, err)
+	}
+	return resp, nil
 }
 
 // interceptStream is a grpc.StreamServerInterceptor.
@@ -106,33 +116,37 @@ func (g *gate) interceptStream(srv any, stream grpc.ServerStream, info *grpc.Str
 	return err
 }
 
-// serveStream serves a stream. If the stream needs a leader, it ends with ErrGRPCNoLeader when there has been none for
-// leaderlessTicks election timeouts.
+// serveStream serves a stream, until endStreams ends it.
 func (g *gate) serveStream(srv any, stream grpc.ServerStream, info *grpc.StreamServerInfo, handler grpc.StreamHandler) error {
 	needsLeader, err := g.admit(stream.Context(), &g.stream)
 	if err != nil {
 		return err
 	}
+	if err := g.screen(stream.Context(), info.FullMethod, nil); err != nil {
+		return err
+	}
 	if err := g.permit(stream.Context(), info.FullMethod, nil); err != nil {
 		return err
 	}
-	if !needsLeader {
-		return handler(srv, stream)
-	}
 	ctx, cancel := context.WithCancelCause(stream.Context())
 	defer cancel(nil)
-	ls := &leaderStream{contextStream{ServerStream: stream, ctx: ctx}, cancel}
+	open := &openStream{contextStream{ServerStream: stream, ctx: ctx}, needsOf(info.FullMethod, nil), needsLeader, cancel}
 	g.mu.Lock()
-	g.leaderly[ls] = struct{}{}
+	g.streams[open] = struct{}{}
 	g.mu.Unlock()
-	err = handler(srv, ls)
+	err = handler(srv, open)
 	g.mu.Lock()
-	delete(g.leaderly, ls)
+	delete(g.streams, open)
 	g.mu.Unlock()
-	if errors.Is(context.Cause(ctx), rpctypes.ErrGRPCNoLeader) {
-		return rpctypes.ErrGRPCNoLeader
+	switch cause := context.Cause(ctx); {
+	case err == nil:
+		return nil
+	case errors.Is(cause, rpctypes.ErrGRPCNoLeader):
+		return cause
+	case errors.Is(cause, errSentAway):
+		return g.sendAway(ctx)
 	}
-	return err
+	return g.afterFailure(stream.Context(), info.FullMethod, nil, err)
 }
 
 // contextStream is a stream with a context of its own.
@@ -144,10 +158,12 @@ type contextStream struct {
 // Context implements grpc.ServerStream.
 func (s *contextStream) Context() context.Context { return s.ctx }
 
-// leaderStream is a stream that ends when there is no leader.
-type leaderStream struct {
+// openStream is a stream that endStreams can end.
+type openStream struct {
 	contextStream
-	cancel context.CancelCauseFunc
+	needs
+	needsLeader bool
+	cancel      context.CancelCauseFunc
 }
 
 // admit counts the client's version and reports whether the request needs a leader, both by its metadata. Errors:
@@ -169,35 +185,6 @@ func (g *gate) admit(ctx context.Context, counted *versionCounter) (needsLeader 
 		return true, rpctypes.ErrGRPCNoLeader
 	}
 	return true, nil
-}
-
-// leaderlessTicks is the number of election timeouts without a leader after which streams that need one are ended. A
-// normal election is shorter, and opening the streams again would cost more than waiting.
-const leaderlessTicks = 3
-
-// watchLeader ends the streams that need a leader when there is none. It runs until the server stops.
-func (g *gate) watchLeader() {
-	ticker := g.opts.Clock.NewTicker(g.opts.ElectionTimeout)
-	defer ticker.Stop()
-	for without := 0; ; {
-		select {
-		case <-g.stop.Done():
-			return
-		case <-ticker.Chan():
-		}
-		if g.log.Leader() != 0 {
-			without = 0
-			continue
-		}
-		if without++; without < leaderlessTicks {
-			continue
-		}
-		g.mu.Lock()
-		for s := range g.leaderly {
-			s.cancel(rpctypes.ErrGRPCNoLeader)
-		}
-		g.mu.Unlock()
-	}
 }
 
 // servedByLearner reports whether a learner serves a request.

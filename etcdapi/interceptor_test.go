@@ -26,6 +26,7 @@ import (
 
 	"keelson.io/keelson/etcdapi/authority"
 	"keelson.io/keelson/etcdapi/codec"
+	"keelson.io/keelson/internal/health"
 	"keelson.io/keelson/metrics"
 	"keelson.io/keelson/raftlog"
 	"keelson.io/keelson/sqlstore/wire"
@@ -176,47 +177,18 @@ type stubStream struct {
 func (s stubStream) Context() context.Context { return s.ctx }
 
 func TestStreamsEndWithoutLeader(t *testing.T) {
-	clock := clockwork.NewFakeClock()
-	log := &stubLog{status: raftlog.Status{Leader: 1}}
-	g, _ := testGate(t, log, clock)
-	stop, cancel := context.WithCancel(context.Background())
-	g.stop = stop
-	watching := make(chan struct{})
-	go func() {
-		defer close(watching)
-		g.watchLeader()
-	}()
-	started, ended := make(chan struct{}), make(chan error)
+	g, _ := testGate(t, &stubLog{status: raftlog.Status{Leader: 1}}, clockwork.NewFakeClock())
 	ctx := incoming(rpctypes.MetadataRequireLeaderKey, rpctypes.MetadataHasLeader)
-	go func() {
-		ended <- g.interceptStream(nil, stubStream{ctx: ctx}, &grpc.StreamServerInfo{}, func(_ any, stream grpc.ServerStream) error {
-			close(started)
-			<-stream.Context().Done()
-			return stream.Context().Err()
-		})
-	}()
-	<-started
-	log.set(raftlog.Status{})
-	for range leaderlessTicks {
-		if err := clock.BlockUntilContext(testContext(t), 1); err != nil {
-			t.Fatal(err)
+	err := g.interceptStream(nil, stubStream{ctx: ctx}, &grpc.StreamServerInfo{}, func(_ any, stream grpc.ServerStream) error {
+		if g.endStreams(health.Verdict{}); stream.Context().Err() != nil {
+			t.Error("the stream has ended on a member that is well")
 		}
-		clock.Advance(g.opts.ElectionTimeout)
-	}
-	eventually(t, "the stream ends", func() bool {
-		select {
-		case err := <-ended:
-			if !errors.Is(err, rpctypes.ErrGRPCNoLeader) {
-				t.Errorf("the stream ended with %v", err)
-			}
-			return true
-		default:
-			clock.Advance(g.opts.ElectionTimeout)
-			return false
-		}
+		g.endStreams(health.Verdict{Leaderless: true})
+		return stream.Context().Err()
 	})
-	cancel()
-	<-watching
+	if !errors.Is(err, rpctypes.ErrGRPCNoLeader) {
+		t.Errorf("the stream ended with %v", err)
+	}
 }
 
 // TestRPCMetricsAreThoseOfTheMiddleware compares the metrics with those of the library that etcd uses.

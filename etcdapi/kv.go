@@ -65,7 +65,7 @@ func (s *kvService) Range(ctx context.Context, r *codec.Range) (*wire.RangeRespo
 func (s *kvService) permittedRange(ctx context.Context, r *pb.RangeRequest) (resp *wire.RangeResponse, err error) {
 	// Permissions are checked after this, when users and roles are as recent as the rows.
 	if !r.Serializable {
-		if err := s.reader.linearize(ctx); err != nil {
+		if err := s.reader.linearizeOrLeave(ctx); err != nil {
 			return nil, err
 		}
 	}
@@ -105,7 +105,7 @@ func (s *kvService) RangeStream(r *codec.Range, stream grpc.ServerStream) error 
 	ctx, end := s.spans.begin(stream.Context(), "range_streaming", func() []attribute.KeyValue { return rangeAttributes(&r.Msg) })
 	defer end()
 	if !r.Msg.Serializable {
-		if err := s.reader.linearize(ctx); err != nil {
+		if err := s.reader.linearizeOrLeave(ctx); err != nil {
 			return grpcError(err)
 		}
 	}
@@ -245,7 +245,7 @@ func (s *kvService) readTxn(ctx context.Context, r *pb.TxnRequest) (*wire.TxnRes
 	var answer *answer
 	resp, err := func() (*wire.TxnResponse, error) {
 		if !serializable(r) {
-			if err := s.reader.linearize(ctx); err != nil {
+			if err := s.reader.linearizeOrLeave(ctx); err != nil {
 				return nil, err
 			}
 		}

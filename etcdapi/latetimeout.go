@@ -13,15 +13,18 @@ import (
 type lateTimeout struct {
 	context.Context
 	timeout time.Duration
+	sooner  context.Context // ends it before the timeout
 
 	begun  context.Context // nil before the first call of Done
 	cancel context.CancelFunc
+	detach func() bool // from sooner
 }
 
 // Done implements context.Context.
 func (c *lateTimeout) Done() <-chan struct{} {
 	if c.begun == nil {
 		c.begun, c.cancel = context.WithTimeout(c.Context, c.timeout)
+		c.detach = context.AfterFunc(c.sooner, c.cancel)
 	}
 	return c.begun.Done()
 }
@@ -37,6 +40,7 @@ func (c *lateTimeout) Err() error {
 // stop releases the timer, if there is one.
 func (c *lateTimeout) stop() {
 	if c.cancel != nil {
+		c.detach()
 		c.cancel()
 	}
 }

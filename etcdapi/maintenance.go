@@ -32,6 +32,7 @@ type maintenanceService struct {
 	proposer  *proposer
 	versions  versions
 	disk      disk
+	verdict   *verdicts
 	quota     *quota.Quota
 	stop      context.Context // ends when the server stops
 	// snapshots holds a token for each snapshot that is being made or sent.
@@ -63,6 +64,8 @@ func (s *maintenanceService) Status(context.Context, *pb.StatusRequest) (*pb.Sta
 	resp.DowngradeInfo = &pb.DowngradeInfo{Enabled: downgrade.Enabled, TargetVersion: downgrade.TargetVersion}
 	if log.Leader == 0 {
 		resp.Errors = append(resp.Errors, "etcdserver: no leader")
+	} else if v := s.verdict.get(); v.Unready {
+		resp.Errors = append(resp.Errors, v.Cause.Message())
 	}
 	if err := s.disk.fault(); err != nil {
 		resp.Errors = append(resp.Errors, err.Error())

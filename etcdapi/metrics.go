@@ -17,7 +17,8 @@ import (
 // serverMetrics are the metrics of requests. Those that every request updates are looked up once, here.
 type serverMetrics struct {
 	*metrics.Server
-	rpc *rpcMetrics
+	rpc    *rpcMetrics
+	health *metrics.Health
 
 	rangeRequest, readTxnRequest, rangeRead outcomes
 	proposals                               map[wire.Kind]outcomes
@@ -64,6 +65,7 @@ func newServerMetrics(o *Options, memberID uint64) *serverMetrics {
 			Version: o.Version, EtcdVersion: version.Version, MemberID: memberID, QuotaBytes: o.QuotaBackendBytes,
 		}),
 		rpc:       newRPCMetrics(o.Registerer, o.Metrics),
+		health:    metrics.NewHealth(o.Registerer),
 		proposals: make(map[wire.Kind]outcomes),
 		applies:   make(map[wire.Kind]outcomes),
 	}

@@ -108,6 +108,8 @@ type Options struct {
 	Gatherer   prometheus.Gatherer
 	// Version is keelson's version, for its metric. Default: unknown.
 	Version string
+	// ServeWhenSick keeps a sick member from sending its clients to the others.
+	ServeWhenSick bool
 	// DisableGateway turns off the JSON gateway.
 	DisableGateway bool
 	// CORS has the origins whose web pages may read answers. HostWhitelist has the hosts that HTTP requests without TLS

@@ -26,6 +26,7 @@ type peerEndpoints struct {
 	cluster  *clusterService
 	leases   *leaseService
 	versions versions
+	verdict  *verdicts
 	stop     context.Context // ends when the server stops
 }
 
@@ -44,6 +45,9 @@ func (e *peerEndpoints) handler(raft http.Handler) http.Handler {
 	mux.Handle(peerapi.LeasesInternalPath, e.patiently(http.HandlerFunc(e.serveTimeToLive)))
 	mux.Handle(peerapi.DowngradeEnabledPath, e.patiently(e.ofCluster(http.MethodGet, e.serveDowngradeEnabled)))
 	mux.Handle(peerapi.PositionPath, e.ofCluster(http.MethodGet, e.servePosition))
+	mux.Handle(peerapi.HealthPath, e.ofCluster(http.MethodGet, func(w http.ResponseWriter, r *http.Request) {
+		peerapi.WriteHealth(w, r, e.verdict.get().Report)
+	}))
 	mux.HandleFunc(peerapi.VersionPath, e.versions.serve)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		peer.Announce(w.Header(), e.opts.Version, sqldb.SchemaVersion)

@@ -20,15 +20,27 @@ type reader struct {
 	log      Log
 	store    *sqlstore.Store
 	inFlight *inFlight
+	verdict  *verdicts
 	duration outcomes // of readRange
 }
 
 // linearize returns when the local store has everything that was committed at the time of the call.
 func (r *reader) linearize(ctx context.Context) error {
-	patient := &lateTimeout{Context: ctx, timeout: r.opts.requestTimeout()}
+	return r.linearizeUntil(ctx, context.Background())
+}
+
+// linearizeOrLeave is linearize for a read that another member can answer. It times out as soon as this member refuses
+// requests.
+func (r *reader) linearizeOrLeave(ctx context.Context) error {
+	return r.linearizeUntil(ctx, r.verdict.accepting())
+}
+
+func (r *reader) linearizeUntil(ctx, sooner context.Context) error {
+	patient := &lateTimeout{Context: ctx, timeout: r.opts.requestTimeout(), sooner: sooner}
 	defer patient.stop()
 	err := r.log.ReadIndex(patient)
-	if errors.Is(err, context.DeadlineExceeded) && ctx.Err() == nil {
+	ended := errors.Is(err, context.DeadlineExceeded) || errors.Is(err, context.Canceled)
+	if ended && ctx.Err() == nil {
 		return errTimeout
 	}
 	return err

@@ -40,7 +40,7 @@ func TestFailedProbesAreLogged(t *testing.T) {
 	core, logs := observer.New(zapcore.WarnLevel)
 	clock := clockwork.NewFakeClock()
 	opts := &Options{Registerer: prometheus.NewRegistry(), Clock: clock, Logger: zap.New(core)}
-	h, mux := health{opts: opts, metrics: newServerMetrics(opts, 1)}, http.NewServeMux()
+	h, mux := probes{opts: opts, metrics: newServerMetrics(opts, 1)}, http.NewServeMux()
 	h.installChecks(mux, "readyz", []check{{"non_learner", func(context.Context) error { return errors.New("a learner") }}})
 	for want := 2; want <= 4; want += 2 {
 		for range 3 {

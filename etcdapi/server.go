@@ -29,6 +29,7 @@ import (
 	"keelson.io/keelson/etcdapi/lessor"
 	"keelson.io/keelson/etcdapi/objectspb"
 	"keelson.io/keelson/etcdapi/quota"
+	"keelson.io/keelson/internal/health"
 	"keelson.io/keelson/sqlstore"
 	"keelson.io/keelson/sqlstore/replica"
 )
@@ -124,8 +125,14 @@ func (a *assembly) start() (*Server, error) {
 	a.StateMachine.Observe(a.metrics.replicaEvents())
 	promoted := make(chan struct{}, 1)
 	for _, job := range []func(){
-		a.elections.watch, gate.watchLeader, a.autoCompact, a.versions.watchDowngrade,
+		a.elections.watch, a.autoCompact, a.versions.watchDowngrade,
 		func() { a.leases.followLeader(a.StateMachine.EmptyApplied(), promoted) },
+		func() {
+			a.newMonitor().run(func(v health.Verdict) {
+				gate.endStreams(v)
+				s.health.SetServingStatus("", servingStatus(v))
+			})
+		},
 		func() { a.versions.lead(promoted) },
 		func() { s.integrity.Run(a.stop) },
 		func() {
@@ -149,6 +156,14 @@ func (a *assembly) start() (*Server, error) {
 		s.background.Go(func() { gateway.serve(s.grpc, a.opts.Logger) })
 	}
 	return s, nil
+}
+
+// servingStatus is the answer of gRPC's health service. Clients that ask it avoid a member that is not serving.
+func servingStatus(v health.Verdict) healthpb.HealthCheckResponse_ServingStatus {
+	if v.SendsAway() {
+		return healthpb.HealthCheckResponse_NOT_SERVING
+	}
+	return healthpb.HealthCheckResponse_SERVING
 }
 
 // newGRPC returns the gRPC server, its health service, and the client that elections and locks use within the process.

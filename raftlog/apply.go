@@ -21,9 +21,7 @@ type applier struct {
 	run  []Entry           // consecutive proposals, which are applied together
 
 	// Guarded by Log.mu.
-	queue        []*raftpb.Message // raft's apply messages, in order
-	reached      uint64            // the applied index at the last tick
-	stalledTicks uint64            // ticks since it rose, while entries wait
+	queue []*raftpb.Message // raft's apply messages, in order
 }
 
 // takeLocked removes and returns what is queued.

@@ -93,7 +93,8 @@ func (l *Log) tick() {
 		return
 	}
 	// Before raft's tick, which periodically resets the record of active followers.
-	l.checkStallLocked()
+	l.countWaitsLocked()
+	l.handOverIfStalledLocked()
 	l.noteActiveLocked()
 	l.checkLateLocked()
 	l.rn.Tick()

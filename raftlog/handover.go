@@ -5,13 +5,11 @@ package raftlog
 
 import (
 	"context"
-	"fmt"
 	"maps"
 	"time"
 
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/tracker"
-	"go.uber.org/zap"
 )
 
 // TransferLeadership transfers leadership to the voter to, or to the best candidate if to is 0. It returns when that
@@ -133,33 +131,6 @@ func (l *Log) waitTransferred(ctx context.Context, to uint64) (bool, error) {
 		case <-ctx.Done():
 			return false, ctx.Err()
 		}
-	}
-}
-
-// checkStallLocked transfers leadership when a save has taken longer than an election timeout, or when entries wait and
-// none was applied for ProposalTimeout: a store that is only busy may take longer than an election timeout for a batch.
-// The other members can't notice a stalled disk, because this member keeps sending heartbeats.
-func (l *Log) checkStallLocked() {
-	w, a, applied := &l.writer, &l.applier, l.applied.Load()
-	if w.saving > 0 {
-		w.stalledTicks++
-	}
-	a.stalledTicks++
-	if applied != a.reached || l.committed.Load() <= applied {
-		a.reached, a.stalledTicks = applied, 0
-	}
-	if !l.leads.Load() || l.alone {
-		w.stalledTicks, a.stalledTicks = 0, 0
-	}
-	log, store := w.stalledTicks >= l.opts.ElectionTicks, a.stalledTicks >= l.props.maxTicks
-	if !log && !store {
-		return
-	}
-	if to, _ := l.bestFollowerLocked(recentlyActive); to != raft.None {
-		l.opts.Logger.Warn("a disk stalls; transferring leadership", zap.String("transferee-member-id", fmt.Sprintf("%x", to)),
-			zap.Bool("log", log), zap.Bool("store", store))
-		w.stalledTicks, a.stalledTicks = 0, 0 // the new leader has as long to take over
-		l.rn.TransferLeader(to)
 	}
 }
 

@@ -59,6 +59,7 @@ type Log struct {
 	active         map[uint64]int    // ticks until a member that is silent no longer counts as active
 	responses      map[uint64]uint64 // counts each member's responses to heartbeats
 	reads          readQueue
+	waits          waits
 	leaderChanged  chan struct{}
 	leaderAppeared bool // proposals that waited for a leader can proceed
 	refused        bool // raft refuses proposals at the moment; cleared by a tick

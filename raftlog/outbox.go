@@ -51,6 +51,7 @@ func (l *Log) queueOutboundLocked(m *raftpb.Message) {
 	case l.opts.Transport == nil:
 	case m.GetType() == raftpb.MsgSnap:
 		l.queueSnapshotLocked(m)
+	case l.waits.silent > 0 && !l.anotherLeads(): // see Resign
 	default:
 		l.outbox.addLocked(m, l.term.Load())
 	}

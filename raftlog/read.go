@@ -133,7 +133,7 @@ func (q *readQueue) confirmedLocked(l *Log, rs raft.ReadState) {
 	if q.asked == nil || q.confirmed || !q.contexts[string(rs.RequestCtx)] {
 		return
 	}
-	q.confirmed, q.index = true, rs.Index
+	q.confirmed, q.index, l.waits.read = true, rs.Index, 0
 	q.appliedLocked(l)
 }
 

@@ -39,10 +39,10 @@ type writer struct {
 	failure error
 
 	// Guarded by Log.mu.
-	queue        []queuedAppend    // raft's append messages, in order
-	held         *raftpb.HardState // newer than the last saved state, for the next batch; may be nil
-	saving       int               // number of messages in the batch that is being saved
-	stalledTicks int               // ticks since that save began
+	queue    []queuedAppend    // raft's append messages, in order
+	held     *raftpb.HardState // newer than the last saved state, for the next batch; may be nil
+	saving   int               // number of messages in the batch that is being saved
+	reported savedEntry        // the last one that raft was told of
 }
 
 // enqueueLocked queues an append message. A message that only moves the commit index needs no sync of its own: its
@@ -86,8 +86,20 @@ func (w *writer) takeLocked() batch {
 	return b
 }
 
-// savedLocked records that the current batch is durable.
-func (w *writer) savedLocked() { w.saving, w.stalledTicks = 0, 0 }
+// savedEntry is an entry that is durable, and the term in which raft has asked for that.
+type savedEntry struct{ index, term, askedIn uint64 }
+
+// repeatsLocked says whether a response tells raft of the same saved entry as the one before. While a sync runs, raft
+// adds such a response to every append message, also to one that only moves the commit index, in case the term changes
+// meanwhile. Within one term it has no use for it, and logs "missing from unstable log".
+func (w *writer) repeatsLocked(r *raftpb.Message) bool {
+	if r.GetType() != raftpb.MsgStorageAppendResp {
+		return false
+	}
+	before := w.reported
+	w.reported = savedEntry{r.GetIndex(), r.GetLogTerm(), r.GetTerm()}
+	return w.reported == before && r.Snapshot == nil
+}
 
 // idleLocked says that no message waits to be saved.
 func (w *writer) idleLocked() bool { return len(w.queue) == 0 && w.saving == 0 }
@@ -272,7 +284,7 @@ func (l *Log) tooLateLocked(p proposal) error {
 // stepSavedLocked delivers the responses of b's messages to raft and to other members. The responses of a snapshot wait
 // until the state machine is restored from it.
 func (l *Log) stepSavedLocked(b batch) {
-	l.writer.savedLocked()
+	l.writer.saving, l.waits.sync = 0, 0
 	if b.snapshot != nil {
 		l.restoreLaterLocked(b)
 		return
@@ -287,6 +299,7 @@ func (l *Log) stepResponsesLocked(m *raftpb.Message) {
 		switch {
 		case r.GetTo() != l.identity.MemberID:
 			l.queueOutboundLocked(r)
+		case l.writer.repeatsLocked(r):
 		case l.install.phase == installRestoring:
 			l.install.responses = append(l.install.responses, r)
 		default:

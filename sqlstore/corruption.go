@@ -46,8 +46,8 @@ func (s *Store) noted(err error) error {
 	return err
 }
 
-// A checksum can't tell that a corrupt tree hides a row. The index can: a compaction removes a version from it before it
-// deletes the row. The functions below must run while no Restore can replace the database, and after the read.
+// A checksum can't tell that a corrupt tree hides a row. The index can: a compaction removes a version from it before
+// it deletes the row. The functions below must run while no Restore can replace the database, and after the read.
 
 // missingRows records and returns the corruption that the database lacks rows of the index.
 func (s *Store) missingRows(revision int64) error {

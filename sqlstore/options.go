@@ -61,8 +61,8 @@ type Options struct {
 	NoCompaction bool
 	// ScrubInterval is the time between two reads of the whole database, which find damage. 0: none.
 	ScrubInterval time.Duration
-	// SelfCheck allows scrubs for a reason even without a ScrubInterval: to add the checksums that rows of older releases
-	// lack, after Suspect, and while corruption is known.
+	// SelfCheck allows scrubs for a reason even without a ScrubInterval: to add the checksums that rows of older
+	// releases lack, after Suspect, and while corruption is known.
 	SelfCheck bool
 	// ReserveBytes stay free on the database's disk when a snapshot for a slow reader is moved to a file there.
 	ReserveBytes uint64

@@ -358,7 +358,7 @@ func apiOptions(c *config, clock clockwork.Clock, logger *zap.Logger) etcdapi.Op
 		KeepAliveMinTime: c.KeepAliveMinTime, KeepAliveInterval: c.KeepAliveInterval, KeepAliveTimeout: c.KeepAliveTimeout,
 		WatchProgressInterval: c.WatchProgressInterval,
 		WarningApplyDuration:  c.WarningApplyDuration, WarningUnaryRequestDuration: c.WarningUnaryRequestDuration,
-		CORS: c.CORS, HostWhitelist: c.HostWhitelist,
+		CORS: c.CORS, HostWhitelist: c.HostWhitelist, ServeWhenSick: !c.RefuseWhenSick,
 		Metrics: c.Metrics, DisableGateway: !c.GRPCGateway, Profiling: c.Pprof || c.LogLevel == "debug", Version: buildinfo.Version,
 	}
 }

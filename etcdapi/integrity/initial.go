@@ -24,8 +24,8 @@ const initialAttempts = 3
 // before clients are served. If the error names members that differ, this member must not serve. If this member and
 // those that agree with it are a quorum, the members that differ are only logged. Members that can't be reached, are
 // behind, or have compacted at another revision are skipped. If this member's disk refuses writes, nothing is compared:
-// clients can read without them. Nor if its store knows that it is corrupt: that serves no wrong row, and the cluster may
-// need the vote. If ctx ends first, the error is ctx's.
+// clients can read without them. Nor if its store knows that it is corrupt: that serves no wrong row, and the cluster
+// may need the vote. If ctx ends first, the error is ctx's.
 func (c *Checker) Initial(ctx context.Context) error {
 	lg := c.opts.Logger.With(zap.Stringer("local-member-id", types.ID(c.opts.MemberID)))
 	lg.Info("starting initial corruption check", zap.Duration("timeout", c.opts.AskTimeout))

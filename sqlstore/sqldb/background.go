@@ -84,8 +84,8 @@ func (db *DB) remove(ctx context.Context, d *deletion) error {
 	return db.await(ctx, d.done)
 }
 
-// SQLite trusts the tree to find the first row. The plus sign has it look at each one, so that a corrupt tree can't make
-// it delete others.
+// SQLite trusts the tree to find the first row. The plus sign has it look at each one, so that a corrupt tree can't
+// make it delete others.
 const deleteRows = "DELETE FROM stored WHERE seq BETWEEN ?1 AND ?2 AND +seq >= ?1"
 
 // deleteRun deletes the rows from first to last. If a corrupt tree hid one, a later start could bring its key back.

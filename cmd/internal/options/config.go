@@ -65,6 +65,7 @@ type Config struct {
 	WatchProgressInterval          time.Duration
 	BackendBatchInterval           time.Duration
 	ScrubInterval                  time.Duration
+	RefuseWhenSick                 bool
 	CompactionBatchLimit           int
 	AutoCompactionMode             string
 	AutoCompactionRetention        string

@@ -6,7 +6,6 @@ package doctor
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -36,6 +35,7 @@ func (a *app) examineCluster(ctx context.Context, e *examination, dir datadir.Di
 	c.findMembers(ctx, list.Members)
 	c.readMetrics(ctx)
 	c.checkQuorum()
+	c.checkHealth(ctx)
 	c.checkIdentities(list.Header.ClusterId, dir)
 	c.checkInitialCluster(ctx, list.Header.ClusterId)
 	c.checkVersions()
@@ -194,12 +194,12 @@ func (c *clinic) checkLag() {
 const hashTime = time.Minute
 
 // compareHashes compares the content of the members at the newest revision that all of them have. It leaves out
-// learners and members that are far behind: the others have often compacted the revisions that these have.
+// learners and members that are sick or far behind: the others have often compacted the revisions that these have.
 func (c *clinic) compareHashes(ctx context.Context) {
 	revision := int64(0)
 	var asked []*patient
 	for _, p := range c.Members {
-		if p.status != nil && p.Role != roleLearner && !p.late {
+		if p.status != nil && p.Role != roleLearner && !p.late && !p.sick {
 			asked = append(asked, p)
 			if revision == 0 || p.Revision < revision {
 				revision = p.Revision
@@ -216,14 +216,12 @@ func (c *clinic) compareHashes(ctx context.Context) {
 			p.Hash, p.compacted = fmt.Sprintf("%08x", h.Hash), h.CompactRevision
 		}
 	})
-	if err := errors.Join(errs...); err != nil {
-		f := finding{levelWarning, "data", "", "the hashes were not compared: " + connect.Reason(err), "Run doctor again."}
-		if slices.ContainsFunc(errs, connect.Refused) {
-			f.Do = "Give a user with the role root by --user."
+	for i, err := range errs {
+		if err != nil {
+			c.add(hashFailure(asked[i], err))
 		}
-		c.add(f)
-		return
 	}
+	asked = slices.DeleteFunc(asked, func(p *patient) bool { return p.Hash == "" })
 	if len(asked) > 1 {
 		c.add(compareData(asked, revision))
 	}

@@ -65,6 +65,7 @@ func NewCommand(env *cli.Env) *cobra.Command {
 
 With --endpoints, doctor compares all members of the cluster: versions, revisions, hashes
 of the data, clocks, certificates, alarms, scheduled snapshots, and how far learners are.
+It sends each member a linearizable read, and tells which one is sick, and why.
 It names who fills the store, and objects that are rewritten without end. It asks a member
 that waits at its start for the reason, and looks for missing members and a second cluster.
 With --data-dir, it examines the machine that it runs on: how fast the disk syncs writes,

@@ -44,6 +44,7 @@ type patient struct {
 	peerURLs  []string // where other members connect
 	id        uint64
 	learner   bool
+	sick      bool // by its own verdict, or by a read
 	late      bool // far behind the leader
 	clusterID uint64
 	status    *pb.StatusResponse // nil if it does not answer

@@ -1,0 +1,90 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package doctor
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"keelson.io/keelson/cmd/keelsonctl/internal/connect"
+	"keelson.io/keelson/internal/health"
+)
+
+const healthCheck = "health"
+
+// checkHealth tells each member's verdict on itself. It sends a linearizable read to the voters that have none: an etcd
+// or an older keelson never has.
+func (c *clinic) checkHealth(ctx context.Context) {
+	found := make([]finding, len(c.Members))
+	c.each(len(c.Members), func(i int) {
+		p := c.Members[i]
+		switch cause := p.sickness(); {
+		case cause != health.Well:
+			found[i] = sickFinding(p, cause)
+		case p.status != nil && !p.learner:
+			found[i] = c.read(ctx, p)
+		}
+		p.sick = found[i].Level == levelError
+	})
+	c.add(slices.DeleteFunc(found, func(f finding) bool { return f.Check == "" })...)
+}
+
+// sickness returns what a member says of itself. Its status lacks a sickness with which it stays ready.
+func (p *patient) sickness() health.Cause {
+	if p.status == nil {
+		return health.Well
+	}
+	exported := p.metrics.by("keelson_member_sick", "cause")
+	for _, cause := range health.Causes {
+		if exported[string(cause)] == 1 || slices.Contains(p.status.Errors, cause.Message()) {
+			return cause
+		}
+	}
+	if p.metrics.value("keelson_store_damaged") == 1 {
+		return health.Corrupt
+	}
+	return health.Well
+}
+
+func sickFinding(p *patient, cause health.Cause) finding {
+	return finding{levelError, healthCheck, p.Name, "sick: " + cause.Reason(), cause.Advice()}
+}
+
+// read sends a linearizable read to one member.
+func (c *clinic) read(ctx context.Context, p *patient) finding {
+	_, err := connect.Within(ctx, c.Connection.CommandTimeout, func(ctx context.Context) (*pb.RangeResponse, error) {
+		conn, err := c.client.Dial(p.Endpoint)
+		if err != nil {
+			return nil, err
+		}
+		defer func() { _ = conn.Close() }() // it has only read
+		return pb.NewKVClient(conn).Range(ctx, &pb.RangeRequest{Key: []byte("health"), CountOnly: true})
+	})
+	// A member looks at permissions after the leader has confirmed the read.
+	if err == nil || connect.Refused(err) {
+		return finding{levelOK, healthCheck, p.Name, "answers a linearizable read", ""}
+	}
+	return finding{levelError, healthCheck, p.Name, "fails a linearizable read: " + connect.Reason(err),
+		"Check that most members run. Then look at this member's server log, its disk, and its network to the others."}
+}
+
+// hashFailure says why a member has given no hash.
+func hashFailure(p *patient, err error) finding {
+	f := finding{levelWarning, "data", p.Name, "the hashes were not compared: " + connect.Reason(err), "Run doctor again."}
+	switch {
+	case status.Code(err) == codes.DataLoss:
+		return sickFinding(p, health.Corrupt)
+	case connect.Refused(err):
+		f.Do = "Give a user with the role root by --user."
+	case !errors.Is(err, rpctypes.ErrCompacted):
+		f.Level, f.Do = levelError, "Look at the member's server log and its disk: it could not read its store."
+	}
+	return f
+}

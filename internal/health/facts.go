@@ -1,0 +1,82 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package health
+
+import "time"
+
+// Timeouts are the times of a member from which all thresholds follow.
+type Timeouts struct{ Election, Request time.Duration }
+
+// elections is the number of election timeouts that a healthy cluster may need for a new leader.
+const elections = 3
+
+// Patience is how long work may wait before the member is sick, if that is known to be its own fault.
+func (t Timeouts) Patience() time.Duration { return elections * t.Election }
+
+// Waits says for how long each kind of work has waited without any progress. It is 0 if no such work waits.
+type Waits struct {
+	// Sync is the age of the write to the WAL that is running.
+	Sync time.Duration
+	// Apply counts while committed entries are not applied.
+	Apply time.Duration
+	// Replication counts while a read is not confirmed, or entries that the member knows of are not committed.
+	Replication time.Duration
+}
+
+// Report is what a member tells the others.
+type Report struct {
+	// Well says that it can take their clients.
+	Well bool `json:"well"`
+	// Quick says that, besides, it has not been Slow of late.
+	Quick bool `json:"quick"`
+}
+
+// Others is what a member knows of the other voters.
+type Others struct {
+	Voters int
+	// Active counts those that answer the heartbeats of this member, if it leads.
+	Active int
+	// Asked says that the fields below are known.
+	Asked bool
+	// Reached counts those that exchange large packets with this member.
+	Reached int
+	// Report is the best that one of them has given.
+	Report
+}
+
+// Facts are the measurements of one member.
+type Facts struct {
+	Timeouts
+	Waits
+	// Leaderless is the time for which it has had no leader.
+	Leaderless time.Duration
+	// Read is the time that its last linearizable read took, or the age of one that takes longer.
+	Read time.Duration
+	// Calm is the time since it was last Slow.
+	Calm time.Duration
+
+	// Serves says that it has a vote, and accepts clients.
+	Serves bool
+	// Corrupt says that its store knows of corruption.
+	Corrupt bool
+	// DiskFull says that it refuses writes for want of space.
+	DiskFull bool
+	// Refused says that the last Verdict was to refuse requests.
+	Refused bool
+
+	Others Others
+}
+
+// Slow says that the member's own work has waited for an election timeout.
+func (f Facts) Slow() bool { return max(f.Sync, f.Apply) >= f.Election }
+
+// InDoubt says whether the verdict may depend on what the others say.
+func (f Facts) InDoubt() bool {
+	return f.Corrupt || f.Refused || f.Slow() || max(f.Replication, f.Leaderless) >= f.Election
+}
+
+func (o Others) quorum() int { return (o.Voters+1)/2 + 1 }
+
+// cutOff says that the network keeps the member from a quorum.
+func (o Others) cutOff() bool { return o.Asked && o.Reached+1 < o.quorum() }

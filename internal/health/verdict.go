@@ -1,0 +1,107 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package health
+
+// Cause is why a member is sick. It is a label of a metric.
+type Cause string
+
+// The causes. A member that has several is given the first.
+const (
+	Well        Cause = ""
+	Sync        Cause = "sync"
+	Apply       Cause = "apply"
+	NoLeader    Cause = "no_leader"
+	Replication Cause = "replication"
+	Corrupt     Cause = "corrupt"
+)
+
+// Causes are all but Well.
+var Causes = []Cause{Sync, Apply, NoLeader, Replication, Corrupt}
+
+var texts = map[Cause]struct{ reason, advice string }{
+	Sync:        {"a sync of its WAL does not finish", "Check the disk of its WAL, with dmesg, df and iostat."},
+	Apply:       {"it applies no committed entry", "Check the disk of its store, with dmesg, df and iostat."},
+	NoLeader:    {"it has no leader", "Check that most members run, and the network between their peer URLs."},
+	Replication: {"replication makes no progress", "Check the network between the peer URLs, with its MTU, and the disks of the others."},
+	Corrupt:     {"its store is corrupt", `Follow "The store is corrupt" in docs/operations.md.`},
+}
+
+// Reason says what is wrong with the member.
+func (c Cause) Reason() string { return texts[c].reason }
+
+// Advice says what to do about it.
+func (c Cause) Advice() string { return texts[c].advice }
+
+// Message is the text by which Status and the probes tell the cause.
+func (c Cause) Message() string { return "keelson: this member is sick: " + c.Reason() }
+
+// Verdict says whether a member is sick, and what it is to do. The zero value does nothing.
+type Verdict struct {
+	Cause Cause
+	// Unready fails /readyz and /health.
+	Unready bool
+	// Refuses sends away the requests that need the log.
+	Refuses bool
+	// Withholds sends away the requests for keys, also serializable ones. A leader hands over, too.
+	Withholds bool
+	// Leaderless ends the streams that require a leader.
+	Leaderless bool
+	// Resigns has a leader fall silent, so that the others elect one. A handover would need entries to reach them.
+	Resigns bool
+	// Report is for the other members.
+	Report Report
+}
+
+// SendsAway says whether the member leaves any requests to the others.
+func (v Verdict) SendsAway() bool { return v.Refuses || v.Withholds }
+
+// Judge returns the verdict on a member.
+func Judge(f Facts) Verdict {
+	stall := f.stall()
+	stalled := stall != Well
+	needsNetwork := stall == NoLeader || stall == Replication
+	isolated := needsNetwork && f.Others.cutOff()
+
+	v := Verdict{Cause: stall, Leaderless: f.Leaderless >= f.Patience()}
+	if f.Corrupt && !stalled {
+		v.Cause = Corrupt
+	}
+	v.Refuses = stalled && f.Others.Well || isolated
+	v.Withholds = f.Corrupt && f.Others.Well
+	v.Unready = stalled || v.Withholds
+	v.Resigns = isolated && f.Replication >= f.Patience() && f.Others.Active >= f.Others.quorum()
+
+	waitsForOthers := f.Leaderless > 0 || f.Replication >= f.Election
+	v.Report.Well = v.Cause == Well && f.Serves && !f.DiskFull && !waitsForOthers
+	v.Report.Quick = v.Report.Well && f.Calm >= f.Patience()
+	return v
+}
+
+// stall returns why requests would wait in vain, or Well.
+func (f Facts) stall() Cause {
+	// If all members are slow, a request may still succeed until it times out.
+	limit := f.Request
+	if f.Others.Quick || f.Others.cutOff() {
+		limit = min(limit, f.Patience())
+	}
+	// A full disk has errors of its own. Unless another member can take over, clients must go on to read and delete.
+	excused := f.DiskFull && !f.Others.Well
+	// Nobody should come back to a member that is far behind, or that would lose the next large write.
+	recovers := f.Refused && f.Others.Quick && (f.Read >= f.Election || f.Others.cutOff())
+	switch {
+	case !excused && f.Sync >= limit:
+		return Sync
+	case !excused && f.Apply >= f.Request: // a busy store may need seconds for one batch
+		return Apply
+	case f.Leaderless >= f.Patience():
+		return NoLeader
+	case !excused && f.Replication >= limit, recovers:
+		return Replication
+	}
+	return Well
+}
+
+// HandsOver says whether a leader is to transfer leadership, whatever the others say. That costs clients next to
+// nothing, so a sync may take less time than makes a member sick.
+func HandsOver(t Timeouts, w Waits) bool { return w.Sync >= t.Election || w.Apply >= t.Request }
