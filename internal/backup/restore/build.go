@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"path/filepath"
 	"slices"
+	"sync"
 
 	"github.com/jonboulle/clockwork"
 
@@ -25,6 +26,8 @@ type Builder struct {
 	*catalog.Plan
 	// History is as in Options.
 	History *past.Retention
+	// IgnoreCompactionHashes turns a hash of a compaction that differs into a warning.
+	IgnoreCompactionHashes bool
 	// Write writes a base as a keelson database to path, where there is no file. Nil: WriteSnapshot.
 	Write func(ctx context.Context, base *archive.Manifest, path string) error
 }
@@ -101,7 +104,7 @@ func (b *Builder) Build(ctx context.Context, path string) (*Built, error) {
 	if err != nil {
 		return nil, err
 	}
-	r, err := Open(ctx, path, Options{Base: base, History: b.History, Skipped: func(err error) {
+	r, err := Open(ctx, path, Options{Base: base, History: b.History, Overruled: b.overruled(), Skipped: func(err error) {
 		b.Warnings = append(b.Warnings, "another file is used instead of a damaged one: "+err.Error())
 	}})
 	if err != nil {
@@ -113,6 +116,17 @@ func (b *Builder) Build(ctx context.Context, path string) (*Built, error) {
 		return nil, err
 	}
 	return &Built{Base: base, Position: at, Hashes: r.checks.compared}, nil
+}
+
+// overruled returns Options.Overruled. It warns once, because a corrupt row spoils all later hashes.
+func (b *Builder) overruled() func(string) {
+	if !b.IgnoreCompactionHashes {
+		return nil
+	}
+	var first sync.Once
+	return func(difference string) {
+		first.Do(func() { b.Warnings = append(b.Warnings, "the store is restored although "+difference) })
+	}
 }
 
 // replay brings the store from its base to the moment.

@@ -22,10 +22,11 @@ const maxWaiting = 64
 
 // checks compares a store with the hashes that the cluster has recorded.
 type checks struct {
-	waiting  []timeline.Check
-	last     int64 // the highest revision that was added
-	compared int
-	err      error // the first difference, which is final
+	waiting   []timeline.Check
+	last      int64 // the highest revision that was added
+	compared  int
+	overruled func(difference string) // see Options.Overruled
+	err       error                   // the first difference, which is final
 }
 
 func (c *checks) add(check timeline.Check) error {
@@ -53,11 +54,27 @@ func (c *checks) compare(store *sqlstore.Store) error {
 		}
 		// A store that has never compacted says -1 or 0.
 		if w := c.waiting[i]; max(w.CompactRevision, 0) == max(h.CompactRevision, 0) {
-			if c.compared++; w.HashKV != h.Hash {
-				return c.differs("its hash at revision %d is %d, and the cluster's was %d", h.HashRevision, h.Hash, w.HashKV)
+			if err := c.compaction(h, w); err != nil {
+				return err
 			}
 		}
 		c.waiting = slices.Delete(c.waiting, i, i+1)
+	}
+	return c.err
+}
+
+// compaction compares the hashes of one compaction. A member computes that from its rows, which older releases did even
+// if they were corrupt. The snapshot and the log are then sound all the same, but only a person can know that.
+func (c *checks) compaction(own sqlstore.HashResult, recorded timeline.Check) error {
+	difference := fmt.Sprintf("its hash at revision %d is %d, and the cluster's was %d", own.HashRevision, own.Hash, recorded.HashKV)
+	switch {
+	case own.Hash == recorded.HashKV:
+		c.compared++
+	case c.overruled != nil:
+		c.overruled(difference)
+	default:
+		c.err = fmt.Errorf("%w. If the leader's store was corrupt, use 'keelsonctl snapshot restore' with --ignore-compaction-hashes",
+			c.differs("%s", difference))
 	}
 	return c.err
 }

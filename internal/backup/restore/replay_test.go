@@ -227,6 +227,24 @@ func TestMoments(t *testing.T) {
 	}
 }
 
+func TestHashOfCorruptMember(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, t.TempDir(), 1)
+	c.fill()
+	c.compact(1)
+	c.puts(1)
+	c.ship()
+	if _, err := c.restore(catalog.Moment{}, 0); !strings.Contains(fmt.Sprint(err), "--ignore-compaction-hashes") {
+		t.Fatalf("the error does not name the flag: %v", err)
+	}
+	plan := must(must(catalog.Read(t.Context(), c.place, time.Now())).Plan(t.Context(), catalog.Moment{}, 0))
+	b := &Builder{Plan: plan, IgnoreCompactionHashes: true}
+	built := must(b.Build(t.Context(), filepath.Join(t.TempDir(), "db")))
+	if built.Index != 52 || len(b.Warnings) != 1 {
+		t.Errorf("entry %d, with the warnings %q", built.Index, b.Warnings)
+	}
+}
+
 // TestLongLog continues a replay from a position that is older than the store, as after a kill.
 func TestLongLog(t *testing.T) {
 	t.Parallel()

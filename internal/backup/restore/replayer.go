@@ -70,6 +70,9 @@ type Options struct {
 	History *past.Retention
 	// Skipped is as in timeline.Reader.
 	Skipped func(error)
+	// Overruled is told of each hash of a compaction that differs, and the replay goes on. Nil: it ends with
+	// ErrDiffers.
+	Overruled func(difference string)
 }
 
 // Replayer applies the entries of one timeline to a store. One goroutine uses it.
@@ -117,7 +120,7 @@ func Open(ctx context.Context, path string, o Options) (*Replayer, error) {
 	context.AfterFunc(failed, store.StopWaiting)
 	r := &Replayer{
 		store: store, machine: replica.New(store, replica.Options{MaxLearners: number(o.Base, "max-learners", 0)}),
-		users: users, failed: failed, skipped: o.Skipped, at: o.From,
+		users: users, failed: failed, skipped: o.Skipped, at: o.From, checks: checks{overruled: o.Overruled},
 	}
 	r.applied, _ = store.Applied()
 	if o.From.Timeline != o.Base.Timeline || o.From.Index > r.applied || o.From.Index == 0 {

@@ -35,6 +35,7 @@ type restoration struct {
 	bumpRevision  uint64
 	markCompacted bool
 	dryRun, clone bool
+	ignoreHashes  bool
 	at            string
 	timeline      archive.ID
 	source.Reading
@@ -98,6 +99,7 @@ func (r *restoration) addFlags(f *pflag.FlagSet) {
 	f.Uint64Var(&r.bumpRevision, "bump-revision", 0, "As in etcdutl: continue this much above the snapshot's revision.")
 	f.BoolVar(&r.markCompacted, "mark-compacted", false, "As in etcdutl. History before the restored revision always counts as compacted.")
 	f.BoolVar(&r.dryRun, "dry-run", false, "Say what would be restored, and write nothing.")
+	f.BoolVar(&r.ignoreHashes, "ignore-compaction-hashes", false, "Go on if the hash of a compaction differs, as when a corrupt member has recorded it.")
 	r.RequireHash(f)
 }
 
@@ -134,7 +136,7 @@ func (a *app) restoreMoment(ctx context.Context, c *catalog.Catalog, at catalog.
 	if err != nil {
 		return err
 	}
-	b := restore.Builder{Plan: plan}
+	b := restore.Builder{Plan: plan, IgnoreCompactionHashes: r.ignoreHashes}
 	if r.flags.Changed("temp-dir") { // the disk of the data directory is more likely to have room than the default
 		b.Write = func(ctx context.Context, base *archive.Manifest, path string) error {
 			return restore.WriteSnapshot(ctx, c.Place, base, r.TempDir, path)
