@@ -155,7 +155,7 @@ quick-processes:
 INTEGRATION_PACKAGES = ./test/auth ./test/compat/rpc ./test/docs ./test/migrate ./test/objects ./test/restore ./test/security ./test/snapshots
 INTEGRATION_TESTS = TestCallsAsEtcd TestMethods TestReadme TestGiveBack TestUndeleteNamespace TestRestore TestRehearse TestRecover \
 	TestCopiesBesideProduction TestMixedClusterKnowsItsMembers TestContinuousBackup TestStandby TestOnlyMemberRestoresItself TestOldMembersWait
-INTEGRATION_FAULTS = TestPartitions TestPower
+INTEGRATION_FAULTS = TestPartitions TestPower TestSickMember
 INTEGRATION_E2E = TestKubectl TestLeaderLoss TestUndoWithObstacles TestServe TestDelegated
 INTEGRATION_GUARDS = TestLint TestLintGuard TestAPIGuard TestAPIOfListedRelease
 
@@ -175,7 +175,7 @@ integration-sources:
 	$(TEST) $(LONG) ./test/guards $(call only,$(INTEGRATION_GUARDS))
 integration-processes:
 	$(TEST) -short -p 1 -parallel 4 $(INTEGRATION_PACKAGES) $(call only,$(INTEGRATION_TESTS))
-	$(TEST) -short ./test/cluster $(call only,$(INTEGRATION_FAULTS)) -cluster-rounds 1 -power-cuts 1
+	$(TEST) -short ./test/cluster $(call only,$(INTEGRATION_FAULTS)) -cluster-rounds 1 -power-cuts 1 -sick-rounds 1
 	cd test/e2e && KEELSON_E2E_KUBERNETES=installed $(TEST) -short $(LONG) . $(call only,$(INTEGRATION_E2E))
 	cd test/e2e && KEELSON_E2E_KUBERNETES=installed $(TEST) -short $(LONG) ./undo -seeds 8
 

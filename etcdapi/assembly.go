@@ -14,6 +14,7 @@ import (
 	"go.etcd.io/etcd/pkg/v3/idutil"
 	"golang.org/x/sync/semaphore"
 
+	"keelson.io/keelson/etcdapi/autojoin"
 	"keelson.io/keelson/etcdapi/internal/culprit"
 	"keelson.io/keelson/etcdapi/lessor"
 	"keelson.io/keelson/etcdapi/peerapi"
@@ -148,6 +149,7 @@ func (a *assembly) newGate() *gate {
 		isLearner: a.neighbours.IsLearner, unary: counter("unary"), stream: counter("stream"),
 		calls:   runningCalls{limit: a.opts.MaxRunningCalls, refused: refusals{opts: a.opts, count: a.metrics.RefusedCalls}},
 		streams: make(map[*openStream]struct{}),
+		rejoins: autojoin.IsAutomatic(a.self.memberID),
 		verdict: &a.verdict, sentAway: a.metrics.health.SentAway, hasOthers: func() bool { return len(a.Store.Members()) > 1 },
 	}
 }

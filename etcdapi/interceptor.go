@@ -35,6 +35,7 @@ type gate struct {
 	stop          context.Context // ends when the server stops
 	isLearner     func() bool     // whether this member has no vote
 	hasOthers     func() bool     // whether the cluster has other members
+	rejoins       bool            // as a learner, it gets its vote by itself
 	verdict       *verdicts
 	sentAway      prometheus.Counter
 	calls         runningCalls
@@ -72,7 +73,7 @@ func (g *gate) serveUnary(ctx context.Context, req any, info *grpc.UnaryServerIn
 	}
 	defer end()
 	if g.isLearner() && !servedByLearner(req) {
-		return nil, rpctypes.ErrGRPCNotSupportedForLearner
+		return nil, g.refuseAsLearner(ctx, info.FullMethod, req)
 	}
 	if _, err := g.admit(ctx, &g.unary); err != nil {
 		return nil, err
@@ -105,7 +106,7 @@ func (g *gate) interceptStream(srv any, stream grpc.ServerStream, info *grpc.Str
 	}
 	var err error
 	if g.isLearner() && info.FullMethod != pb.Maintenance_Snapshot_FullMethodName {
-		err = rpctypes.ErrGRPCNotSupportedForLearner
+		err = g.refuseAsLearner(stream.Context(), info.FullMethod, nil)
 	} else {
 		err = g.serveStream(srv, &countedStream{ServerStream: stream, metrics: method}, info, handler)
 	}

@@ -111,6 +111,15 @@ func (g *gate) screen(ctx context.Context, method string, req any) error {
 	return g.sendAway(ctx)
 }
 
+// refuseAsLearner returns the error for a call that a learner does not serve. A member that heals is a learner for some
+// seconds, while clients have its endpoint. etcd's error would end their new watches, and fail older clients' requests.
+func (g *gate) refuseAsLearner(ctx context.Context, method string, req any) error {
+	if g.rejoins && !g.opts.ServeWhenSick && needsOf(method, req).keys {
+		return g.sendAway(ctx)
+	}
+	return rpctypes.ErrGRPCNotSupportedForLearner
+}
+
 // pause waits for one part in clientAttempts of a request's time. It returns false if ctx ends first.
 func (g *gate) pause(ctx context.Context) bool {
 	return sleep(ctx, g.opts.Clock, g.opts.requestTimeout()/clientAttempts)

@@ -67,7 +67,7 @@ func Judge(f Facts) Verdict {
 	if f.Corrupt && !stalled {
 		v.Cause = Corrupt
 	}
-	v.Refuses = stalled && f.Others.Well || isolated
+	v.Refuses = stalled && (f.Others.Well || f.stillAway()) || isolated
 	v.Withholds = f.Corrupt && f.Others.Well
 	v.Unready = stalled || v.Withholds
 	v.Resigns = isolated && f.Replication >= f.Patience() && f.Others.Active >= f.Others.quorum()
@@ -78,17 +78,22 @@ func Judge(f Facts) Verdict {
 	return v
 }
 
+// stillAway says that the member refuses requests, and that not even a read would work yet. While a network comes back,
+// one survey of the others may have only some of their answers.
+func (f Facts) stillAway() bool { return f.Refused && f.Others.Voters > 0 && f.Read >= f.Election }
+
 // stall returns why requests would wait in vain, or Well.
 func (f Facts) stall() Cause {
 	// If all members are slow, a request may still succeed until it times out.
 	limit := f.Request
-	if f.Others.Quick || f.Others.cutOff() {
+	if f.Others.Quick || f.Others.cutOff() || f.stillAway() {
 		limit = min(limit, f.Patience())
 	}
 	// A full disk has errors of its own. Unless another member can take over, clients must go on to read and delete.
 	excused := f.DiskFull && !f.Others.Well
 	// Nobody should come back to a member that is far behind, or that would lose the next large write.
-	recovers := f.Refused && f.Others.Quick && (f.Read >= f.Election || f.Others.cutOff())
+	behind := f.stillAway() && (f.Others.Quick || f.Others.cutOff())
+	losesPackets := f.Refused && f.Others.Quick && f.Others.cutOff()
 	switch {
 	case !excused && f.Sync >= limit:
 		return Sync
@@ -96,7 +101,7 @@ func (f Facts) stall() Cause {
 		return Apply
 	case f.Leaderless >= f.Patience():
 		return NoLeader
-	case !excused && f.Replication >= limit, recovers:
+	case !excused && f.Replication >= limit, behind, losesPackets:
 		return Replication
 	}
 	return Well

@@ -110,7 +110,7 @@ func (c *clusterTest) round(number int, b blow) {
 func (c *clusterTest) client(m *harness.Server, record *record, history *registerHistory) *registerClient {
 	c.serial++
 	return &registerClient{
-		id: c.serial, conn: c.conns[m], record: record, history: history, seen: make(map[string]string),
+		id: c.serial, kv: pb.NewKVClient(c.conns[m]), record: record, history: history, seen: make(map[string]string),
 		random: rand.New(rand.NewPCG(c.random.Uint64(), uint64(c.serial))),
 	}
 }

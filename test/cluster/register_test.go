@@ -16,7 +16,6 @@ import (
 
 	"github.com/anishathalye/porcupine"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
-	"google.golang.org/grpc"
 
 	"keelson.io/keelson/test/harness"
 )
@@ -51,6 +50,7 @@ const (
 // registerAnswer is the result of an operation.
 type registerAnswer struct {
 	unknown bool   // no response
+	err     error  // why
 	value   string // the value that a read or a failed swap has returned; empty: no such key
 	swapped bool
 }
@@ -97,10 +97,12 @@ var registerModel = porcupine.Model{
 type registerHistory struct {
 	began time.Time
 
-	mu      sync.Mutex
-	ops     []porcupine.Operation
-	failed  int
-	longest time.Duration // duration of the longest operation with a response
+	mu          sync.Mutex
+	ops         []porcupine.Operation
+	failed      int
+	lastFailure time.Duration // the latest beginning of an operation without a response
+	lastError   error         // of that one
+	longest     time.Duration // duration of the longest operation with a response
 }
 
 func (h *registerHistory) note(client int, op registerOp, answer registerAnswer, call, end time.Duration) {
@@ -109,6 +111,9 @@ func (h *registerHistory) note(client int, op registerOp, answer registerAnswer,
 	o := porcupine.Operation{ClientId: client, Input: op, Output: answer, Call: int64(call), Return: int64(end)}
 	if answer.unknown {
 		h.failed++
+		if call > h.lastFailure {
+			h.lastFailure, h.lastError = call, answer.err
+		}
 		if op.kind == readRegister {
 			return // a read without a response has no information
 		}
@@ -163,7 +168,8 @@ func (h *registerHistory) check(t *testing.T, did happened) {
 // registerClient uses the registers through one member, which may be replaced during the round.
 type registerClient struct {
 	id      int
-	conn    *grpc.ClientConn
+	kv      pb.KVClient
+	rest    time.Duration // between two operations
 	random  *rand.Rand
 	record  *record
 	history *registerHistory
@@ -188,6 +194,7 @@ func (c *registerClient) run(ctx context.Context) {
 			op.kind = deleteRegister
 		}
 		c.do(op)
+		pause(c.rest)
 	}
 }
 
@@ -195,7 +202,7 @@ func (c *registerClient) run(ctx context.Context) {
 func (c *registerClient) do(op registerOp) {
 	ctx, cancel := context.WithTimeout(context.Background(), registerTimeout)
 	defer cancel()
-	kv, start, call := pb.NewKVClient(c.conn), c.record.newest.Load(), time.Since(c.history.began)
+	kv, start, call := c.kv, c.record.newest.Load(), time.Since(c.history.began)
 	var answer registerAnswer
 	var header *pb.ResponseHeader
 	var err error
@@ -230,7 +237,7 @@ func (c *registerClient) do(op registerOp) {
 		}
 	}
 	end := time.Since(c.history.began)
-	if answer.unknown = err != nil; answer.unknown {
+	if answer.unknown, answer.err = err != nil, err; answer.unknown {
 		if op.kind != readRegister {
 			c.record.doubt(w)
 		}

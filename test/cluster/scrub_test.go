@@ -16,7 +16,7 @@ import (
 )
 
 // TestScrub flips a bit in a row of a running member, after a compaction has hashed that row. Nobody reads it. The
-// scrub must report it, and the next compaction must show it to the other members.
+// scrub must report it, and the other members must go on.
 func TestScrub(t *testing.T) {
 	t.Parallel()
 	keelsonOnly(t)
@@ -68,12 +68,9 @@ func TestScrub(t *testing.T) {
 	if !strings.Contains(victim.Log(), "the scrub has found damage") {
 		t.Error("the log does not tell of the damage")
 	}
+	giveLeadership(t, members, members[1])
+	kv = pb.NewKVClient(members[1].Conn(t))
 	compact()
-	wantSoon(t, "the alarm", func() error {
-		alarms, err := members[1].Client(t).AlarmList(t.Context())
-		if err == nil && (len(alarms.Alarms) != 1 || alarms.Alarms[0].Alarm != pb.AlarmType_CORRUPT) {
-			err = errors.New("no alarm CORRUPT")
-		}
-		return err
-	})
+	awaitSaid(t, members[1], "database is damaged") // in place of a hash
+	mustPut(t, kv, "/tick", "no alarm")
 }

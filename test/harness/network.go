@@ -46,8 +46,9 @@ func Isolated(t *testing.T) bool {
 // Network is a switch with hosts, in the namespace of an isolated test. The test itself is connected to the switch,
 // too.
 type Network struct {
-	hosts []*Host
-	cuts  [][2]*Host // from, to
+	hosts    []*Host
+	cuts     [][2]*Host // from, to
+	filtered []*Host    // by CutLarge
 }
 
 // Host is a network namespace with an address.
@@ -122,7 +123,10 @@ func (n *Network) Heal(t testing.TB) {
 	for _, c := range n.cuts {
 		ip(t, "-n", c[0].name, "neighbour", "delete", c[1].Address, "dev", "eth0")
 	}
-	n.cuts = nil
+	for _, h := range n.filtered {
+		ip(t, "netns", "exec", h.name, "nft", "flush", "ruleset")
+	}
+	n.cuts, n.filtered = nil, nil
 }
 
 // ip runs iproute2's ip. If it fails, the test fails.

@@ -1,0 +1,89 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package health
+
+import (
+	"math/rand/v2"
+	"testing"
+	"time"
+)
+
+const second = time.Second
+
+var usual = Timeouts{Election: second, Request: 7 * second}
+
+func TestJudge(t *testing.T) {
+	var (
+		quick   = Others{Voters: 2, Asked: true, Reached: 2, Report: Report{Well: true, Quick: true}}
+		slow    = Others{Voters: 2, Asked: true, Reached: 2, Report: Report{Well: true}}
+		sick    = Others{Voters: 2, Asked: true, Reached: 2, Active: 2}
+		silent  = Others{Voters: 2, Asked: true}
+		narrow  = Others{Voters: 2, Asked: true, Active: 2, Report: quick.Report}
+		serves  = func(c Cause) Verdict { return Verdict{Cause: c, Unready: true} }
+		refuses = func(c Cause) Verdict { return Verdict{Cause: c, Unready: true, Refuses: true} }
+	)
+	for name, test := range map[string]struct {
+		facts Facts
+		want  Verdict
+	}{
+		"idle":                     {Facts{}, Verdict{}},
+		"a slow sync":              {Facts{Waits: Waits{Sync: 2 * second}, Others: quick}, Verdict{}},
+		"a hung sync":              {Facts{Waits: Waits{Sync: 3 * second}, Others: quick}, refuses(Sync)},
+		"all are slow":             {Facts{Waits: Waits{Sync: 6 * second}, Others: slow}, Verdict{}},
+		"hung beside slow ones":    {Facts{Waits: Waits{Sync: 7 * second}, Others: slow}, refuses(Sync)},
+		"all hang":                 {Facts{Waits: Waits{Sync: time.Hour}, Others: sick}, serves(Sync)},
+		"the only member hangs":    {Facts{Waits: Waits{Sync: 7 * second}}, serves(Sync)},
+		"a large batch":            {Facts{Waits: Waits{Apply: 6 * second}, Others: quick}, Verdict{}},
+		"a hung store":             {Facts{Waits: Waits{Apply: 7 * second}, Others: quick}, refuses(Apply)},
+		"the only disk is full":    {Facts{Waits: Waits{Sync: time.Hour}, DiskFull: true}, Verdict{}},
+		"one disk is full":         {Facts{Waits: Waits{Sync: time.Hour}, DiskFull: true, Others: quick}, refuses(Sync)},
+		"an election":              {Facts{Leaderless: 2 * second, Others: sick}, Verdict{}},
+		"a long election":          {Facts{Leaderless: 9 * second, Others: sick}, Verdict{Cause: NoLeader, Unready: true, Leaderless: true}},
+		"a partition":              {Facts{Leaderless: 3 * second, Others: silent}, Verdict{Cause: NoLeader, Unready: true, Leaderless: true, Refuses: true}},
+		"its followers hang":       {Facts{Waits: Waits{Replication: time.Hour}, Others: sick}, serves(Replication)},
+		"its entries are lost":     {Facts{Waits: Waits{Replication: 3 * second}, Others: narrow}, Verdict{Cause: Replication, Unready: true, Refuses: true, Resigns: true}},
+		"only small packets again": {Facts{Refused: true, Others: narrow}, refuses(Replication)},
+		"half of a survey":         {Facts{Refused: true, Read: time.Hour, Waits: Waits{Replication: 4 * second}, Others: sick}, refuses(Replication)},
+		"it catches up":            {Facts{Refused: true, Read: 2 * second, Others: quick}, refuses(Replication)},
+		"well again":               {Facts{Refused: true, Others: quick}, Verdict{}},
+		"corrupt":                  {Facts{Corrupt: true, Others: slow}, Verdict{Cause: Corrupt, Unready: true, Withholds: true}},
+		"corrupt, and the last":    {Facts{Corrupt: true, Others: silent}, Verdict{Cause: Corrupt}},
+		"corrupt and alone":        {Facts{Corrupt: true}, Verdict{Cause: Corrupt}},
+	} {
+		test.facts.Timeouts = usual
+		if got := Judge(test.facts); got != test.want {
+			t.Errorf("%s: %+v, want %+v", name, got, test.want)
+		}
+	}
+}
+
+// TestLimits checks on random facts what no verdict may do.
+func TestLimits(t *testing.T) {
+	random := rand.New(rand.NewPCG(1, 1))
+	wait := func() time.Duration { return time.Duration(max(random.IntN(20)-10, 0)) * second }
+	coin := func() bool { return random.IntN(2) == 0 }
+	for range 20_000 {
+		f := Facts{
+			Timeouts: usual, Waits: Waits{wait(), wait(), wait()}, Leaderless: wait(), Read: wait(), Calm: wait(),
+			Serves: coin(), Corrupt: coin(), DiskFull: coin(), Refused: coin(),
+		}
+		if voters := random.IntN(5); voters > 0 {
+			well := coin()
+			f.Others = Others{voters, random.IntN(voters + 1), true, random.IntN(voters + 1), Report{well, well && coin()}}
+		}
+		v := Judge(f)
+		for rule, broken := range map[string]bool{
+			"an only member sends nobody away":       f.Others.Voters == 0 && v.SendsAway(),
+			"sound rows stay unless another is well": v.Withholds && !f.Others.Well,
+			"a member that is well does nothing":     v.Cause == Well && (v.Unready || v.SendsAway() || v.Resigns),
+			"a sick member invites nobody":           v.Cause != Well && v.Report.Well,
+			"a sick member has asked the others":     v.Cause != Well && !f.InDoubt(),
+			"the others can elect a leader":          v.Resigns && 2*f.Others.Active <= f.Others.Voters+1,
+		} {
+			if broken {
+				t.Fatalf("%s: %+v gives %+v", rule, f, v)
+			}
+		}
+	}
+}
