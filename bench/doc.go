@@ -58,6 +58,11 @@
 // at four fifths of each five minutes, or of a shorter time. Each keelson also runs with --backend-batch-interval=15s.
 // All peers and rates run at once, each on an ext4 of its own on a loop device. That needs root and mkfs.ext4.
 //
+// With -sick 60s, it prints instead how many requests fail while one of three members is sick for that time. etcd's
+// client has all three endpoints, and begins 20 requests a second with a timeout of 5 s: in turn a put of 2 kB, and a
+// get of the Secret in which a bit may flip. A wrong value is a failure. Each round makes a leader sick, and in another
+// cluster a follower; the figures are sums over all of them. That needs root, ip, nft and strace.
+//
 // With -soak 1h, it runs mixed requests for that time instead, with compactions as kube-apiserver makes them, and
 // prints speed, CPU, memory and disk of each server as a time line in CSV. With -plot FILE, it draws such a file.
 //

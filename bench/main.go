@@ -32,6 +32,7 @@ type config struct {
 	restPods   int
 	restPeriod time.Duration
 	wear       time.Duration
+	sick       time.Duration
 	soak       time.Duration
 	plot       string // file with the CSV of a soak
 	dir        string // below which everything is kept while the program runs
@@ -77,6 +78,8 @@ func parse(args []string, out io.Writer) (config, error) {
 	flags.DurationVar(&cfg.restPeriod, "rest-period", 150*time.Second, "time between the compactions of that cluster")
 	flags.DurationVar(&cfg.wear, "wear", 0,
 		"instead of the rows, print what a small cluster at rest writes to its device in this time, such as 300s; needs root")
+	flags.DurationVar(&cfg.sick, "sick", 0,
+		"instead of the rows, print the requests that fail while one of three members is sick for this time, such as 60s; needs root")
 	flags.DurationVar(&cfg.soak, "soak", 0,
 		"instead of the table, print a time line in CSV: each server under 60 % of the load that it can take, for this time")
 	flags.StringVar(&cfg.plot, "plot", "", "instead of measuring, print a picture, in SVG, of the CSV of a soak in this file")
@@ -124,11 +127,14 @@ func run(ctx context.Context, cfg config, out, progress io.Writer) (err error) {
 	if cfg.wear > 0 && os.Geteuid() != 0 {
 		return errors.New("-wear needs root, to mount loop devices: nothing was measured")
 	}
+	if err := canMakeSick(); cfg.sick > 0 && err != nil {
+		return err
+	}
 	rows := selectRows(cfg)
 	if len(rows) == 0 {
 		return fmt.Errorf("no row is called %q: -list prints all", cfg.rows)
 	}
-	if err := checkSpace(cfg.dir, rows); err != nil && cfg.soak == 0 && cfg.wear == 0 {
+	if err := checkSpace(cfg.dir, rows); err != nil && cfg.soak == 0 && cfg.wear == 0 && cfg.sick == 0 {
 		return err
 	}
 	dir, err := os.MkdirTemp(cfg.dir, "keelson-bench-")
@@ -146,6 +152,9 @@ func run(ctx context.Context, cfg config, out, progress io.Writer) (err error) {
 	}
 	if cfg.wear > 0 {
 		return wear(ctx, cfg.wear, peers, dir, out)
+	}
+	if cfg.sick > 0 {
+		return sick(ctx, cfg, peers, dir, out)
 	}
 	m := &measurer{cfg: cfg, dir: dir, progress: progress, results: make(results)}
 	err = m.measure(ctx, peers, rows)

@@ -1,0 +1,124 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+)
+
+// The load of -sick.
+const (
+	sickRate    = 20
+	sickTimeout = 5 * time.Second
+
+	secretKey, secretValue = "/registry/secrets/shop/db", "password=tangerine0"
+)
+
+var sickValue = strings.Repeat("v", 2000)
+
+type sickness struct {
+	name   string
+	strike func(*sickCluster) error
+}
+
+var sicknesses = []sickness{
+	{"hung disk", (*sickCluster).hangSyncs},
+	{"partition", func(c *sickCluster) error { return c.drop(0, toVictim, fromVictim) }},
+	{"one-way partition", func(c *sickCluster) error { return c.drop(0, fromVictim) }},
+	{"large packets are lost", func(c *sickCluster) error { return c.drop(1200, toVictim, fromVictim) }},
+	{"flipped bit", (*sickCluster).flipBit},
+}
+
+// failures counts the requests of one line of the table.
+type failures struct {
+	mu          sync.Mutex
+	all, failed int
+	last        time.Duration // the latest beginning of one that has failed
+}
+
+func (f *failures) add(began time.Duration, ok bool) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.all++; !ok {
+		f.failed++
+		f.last = max(f.last, began)
+	}
+}
+
+// sick prints the failed requests for each sickness. The clusters of one round run at once: they are nearly idle.
+func sick(ctx context.Context, cfg config, peers []*peer, dir string, out io.Writer) error {
+	peers = slices.DeleteFunc(peers, func(p *peer) bool { return !p.can(clustering) })
+	var b strings.Builder
+	fmt.Fprintf(&b, "%s\n\n| sickness | peer | failed requests | the last began after |\n| --- | --- | --- | --- |\n", machine())
+	for _, s := range sicknesses {
+		counts, clusters := make([]failures, len(peers)), 2*len(peers)
+		for range cfg.rounds {
+			err := forEach(ctx, clusters, clusters, func(ctx context.Context, _, i int) (err error) {
+				c := &sickCluster{peer: peers[i/2]}
+				if c.dir, err = os.MkdirTemp(dir, ""); err != nil {
+					return err
+				}
+				defer func() { err = errors.Join(err, c.close()) }()
+				if err := c.start(ctx, i%2 == 0); err != nil {
+					return fmt.Errorf("%s: %w", c.peer.name, err)
+				}
+				return c.measure(ctx, s, cfg.sick, &counts[i/2])
+			})
+			if err != nil {
+				return fmt.Errorf("%s: %w", s.name, err)
+			}
+		}
+		for i, p := range peers {
+			fmt.Fprintf(&b, "| %s | %s | %d of %d | %.1f s |\n", s.name, p.name, counts[i].failed, counts[i].all, counts[i].last.Seconds())
+		}
+	}
+	_, err := io.WriteString(out, b.String())
+	return err
+}
+
+// measure makes the first member sick, and begins requests at a fixed rate.
+func (c *sickCluster) measure(ctx context.Context, s sickness, period time.Duration, count *failures) error {
+	if err := s.strike(c); err != nil {
+		return err
+	}
+	var requests sync.WaitGroup
+	defer requests.Wait()
+	start := time.Now()
+	for n := range int(period * sickRate / time.Second) {
+		due := time.Duration(n) * time.Second / sickRate
+		if err := sleep(ctx, time.Until(start.Add(due))); err != nil {
+			return err
+		}
+		requests.Go(func() { count.add(due, c.request(ctx, n)) })
+	}
+	for _, p := range c.processes[1:] { // the first one was restarted
+		select {
+		case <-p.exited:
+			return p.logTail() // such as a strace that may not attach
+		default:
+		}
+	}
+	return nil
+}
+
+// request says whether request n gets the right answer.
+func (c *sickCluster) request(ctx context.Context, n int) bool {
+	ctx, cancel := context.WithTimeout(ctx, sickTimeout)
+	defer cancel()
+	if n%2 == 0 {
+		_, err := c.client.Put(ctx, "/registry/configmaps/shop/"+strconv.Itoa(n), sickValue)
+		return err == nil
+	}
+	got, err := c.client.Get(ctx, secretKey)
+	return err == nil && len(got.Kvs) == 1 && string(got.Kvs[0].Value) == secretValue
+}
