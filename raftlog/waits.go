@@ -20,6 +20,8 @@ type waits struct {
 
 	applied, committed uint64 // at the last tick
 	led                uint64 // ticks since this member came to lead others, or last tried to hand over
+	unsaved            uint64 // the last entry when the running sync began
+	outrun             bool   // see health.Leader
 	silent             uint64 // ticks that are left of a Resign
 }
 
@@ -69,8 +71,15 @@ func (l *Log) timeouts() health.Timeouts {
 // disk, because this member keeps sending heartbeats.
 func (l *Log) handOverIfStalledLocked() {
 	w := &l.waits
-	asLeader := health.Waits{Sync: l.duration(min(w.sync, w.led)), Apply: l.duration(min(w.apply, w.led))}
-	if !health.HandsOver(l.timeouts(), asLeader) {
+	syncing := min(w.sync, w.led)
+	if syncing <= 1 {
+		w.unsaved, w.outrun = l.lastIndex, false
+	} else if syncing <= uint64(l.opts.ElectionTicks) {
+		_, saved := l.bestFollowerLocked(recentlyActive)
+		w.outrun = w.outrun || saved >= w.unsaved
+	}
+	asLeader := health.Waits{Sync: l.duration(syncing), Apply: l.duration(min(w.apply, w.led))}
+	if leader := (health.Leader{Timeouts: l.timeouts(), Waits: asLeader, Outrun: w.outrun}); !leader.HandsOver() {
 		return
 	}
 	if to, _ := l.bestFollowerLocked(recentlyActive); to != raft.None {

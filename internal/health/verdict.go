@@ -107,6 +107,17 @@ func (f Facts) stall() Cause {
 	return Well
 }
 
-// HandsOver says whether a leader is to transfer leadership, whatever the others say. That costs clients next to
-// nothing, so a sync may take less time than makes a member sick.
-func HandsOver(t Timeouts, w Waits) bool { return w.Sync >= t.Election || w.Apply >= t.Request }
+// Leader is what the log of a leader knows by itself.
+type Leader struct {
+	Timeouts
+	Waits
+	// Outrun says that a follower has saved the entries of the waiting sync within an election timeout. If all disks
+	// are slower than that, no election can finish, and a slow leader is better than none.
+	Outrun bool
+}
+
+// HandsOver says whether it is to transfer leadership. It does so before it is sick, because that costs clients next to
+// nothing.
+func (l Leader) HandsOver() bool {
+	return l.Outrun && l.Sync >= l.Election || max(l.Sync, l.Apply) >= l.Request
+}
