@@ -13,7 +13,7 @@ import (
 type lateTimeout struct {
 	context.Context
 	timeout time.Duration
-	sooner  context.Context // ends it before the timeout
+	sooner  context.Context // ends it before the timeout; may be nil
 
 	begun  context.Context // nil before the first call of Done
 	cancel context.CancelFunc
@@ -24,7 +24,9 @@ type lateTimeout struct {
 func (c *lateTimeout) Done() <-chan struct{} {
 	if c.begun == nil {
 		c.begun, c.cancel = context.WithTimeout(c.Context, c.timeout)
-		c.detach = context.AfterFunc(c.sooner, c.cancel)
+		if c.sooner != nil {
+			c.detach = context.AfterFunc(c.sooner, c.cancel)
+		}
 	}
 	return c.begun.Done()
 }
@@ -39,8 +41,10 @@ func (c *lateTimeout) Err() error {
 
 // stop releases the timer, if there is one.
 func (c *lateTimeout) stop() {
-	if c.cancel != nil {
+	if c.detach != nil {
 		c.detach()
+	}
+	if c.cancel != nil {
 		c.cancel()
 	}
 }

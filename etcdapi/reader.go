@@ -26,7 +26,7 @@ type reader struct {
 
 // linearize returns when the local store has everything that was committed at the time of the call.
 func (r *reader) linearize(ctx context.Context) error {
-	return r.linearizeUntil(ctx, context.Background())
+	return r.linearizeUntil(ctx, nil)
 }
 
 // linearizeOrLeave is linearize for a read that another member can answer. It times out as soon as this member refuses

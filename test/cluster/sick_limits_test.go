@@ -22,7 +22,6 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
-	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
@@ -111,11 +110,16 @@ func TestSlowMembersServe(t *testing.T) {
 	t.Parallel()
 	members := harness.StartMembers(t, harness.Keelson, 3, harness.Options{}, nil)
 	for _, m := range members {
+		m.AwaitStorageVersion(t) // the last write of the start
+	}
+	for _, m := range members {
 		cure := harness.DelaySyncs(t, m.PID(), 4*time.Second)
 		defer cure()
 	}
 	for _, m := range members {
-		_ = putWithin(t, m.Client(t), 8*time.Second) // with such disks, it may time out
+		if err := putWithin(t, m.Client(t), serveTimeout); err != nil {
+			t.Errorf("%s: %v", m.Name(), err)
+		}
 	}
 	for _, m := range members {
 		awaitMetric(t, m, "keelson_member_sick_refusals_total 0")
@@ -168,7 +172,7 @@ func readSnapshot(t *testing.T, c *clientv3.Client) error {
 	return errors.Join(err, snapshot.Snapshot.Close())
 }
 
-// TestClientsLeaveSickMember checks that the clients of all versions know the refusal. etcd's proxy is such a client.
+// TestClientsLeaveSickMember checks that the clients of all versions know the refusal.
 // The other members are etcds, which give no report of their health.
 func TestClientsLeaveSickMember(t *testing.T) {
 	t.Parallel()
@@ -182,24 +186,18 @@ func TestClientsLeaveSickMember(t *testing.T) {
 	refusals := func() string {
 		return regexp.MustCompile(`\nkeelson_member_sick_refusals_total \d+`).FindString(mustAnswer(t, sick.URL()+"/metrics"))
 	}
-	for _, version := range []harness.Binary{harness.Etcd35Server, harness.Etcd36Server, harness.EtcdServer} {
-		front, before := harness.New(t, harness.Etcd, harness.Options{}), refusals() // only its address is used
-		proxy := exec.CommandContext(t.Context(), harness.Build(t, version), "grpc-proxy", "start", "--data-dir", t.TempDir(),
-			"--listen-addr", front.Endpoint(), "--advertise-client-url", front.Endpoint(), "--endpoints", strings.Join(members.Endpoints(), ","))
-		if err := proxy.Start(); err != nil {
-			t.Fatal(err)
-		}
-		t.Cleanup(func() { _ = proxy.Wait() }) // says that it was killed
-		kv := pb.NewKVClient(front.Conn(t))
-		for range 30 {
-			response, err := kv.Put(t.Context(), &pb.PutRequest{Key: []byte("k")}, grpc.WaitForReady(true))
-			if revision++; err != nil || response.Header.Revision != revision {
-				t.Fatalf("%s: %v, %v; want revision %d", version, response, err, revision)
+	for _, version := range []harness.Binary{harness.Put35, harness.Put36, harness.Put37} {
+		before := refusals()
+		wantSoon(t, "a put to meet the sick member", func() error {
+			said, err := exec.CommandContext(t.Context(), harness.Build(t, version), members.Endpoints()...).Output()
+			if revision += 30; err != nil || string(said) != fmt.Sprint(revision) {
+				t.Fatalf("%s has written up to revision %q, want %d: %v", version, said, revision, err)
 			}
-		}
-		if refusals() == before {
-			t.Errorf("%s has never met the sick member", version)
-		}
+			if refusals() == before {
+				return errors.New("it has refused none")
+			}
+			return nil
+		})
 	}
 }
 

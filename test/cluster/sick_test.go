@@ -99,10 +99,16 @@ func storeSecret(t *testing.T, s *harness.Server) (revision int64) {
 	kv := pb.NewKVClient(s.Conn(t))
 	mustPut(t, kv, secretKey, secretValue)
 	for i := range 10 {
-		revision = mustPut(t, kv, fmt.Sprint("/filler/", i), harness.Noise(4000))
+		mustPut(t, kv, fmt.Sprint("/filler/", i), harness.Noise(4000))
 	}
 	s.Stop()
 	s.Restart()
+	// SQLite's readers forget their pages after a commit, and a hash waits for that.
+	mustPut(t, pb.NewKVClient(s.Conn(t)), "/filler/0", "")
+	if _, err := s.Client(t).HashKV(t.Context(), s.Endpoint(), 0); err != nil {
+		t.Fatal(err)
+	}
+	revision = mustPut(t, pb.NewKVClient(s.Conn(t)), "/filler/0", "")
 	return revision
 }
 

@@ -39,6 +39,10 @@ const (
 	Jsonnet      Binary = "jsonnet"
 	Apidiff      Binary = "apidiff"
 	S3Server     Binary = "s3"
+	// One program with the client of each version.
+	Put35 Binary = "put-3.5"
+	Put36 Binary = "put-3.6"
+	Put37 Binary = "put-3.7"
 	// The releases are built from the repository's history. The first one had no keelsonctl.
 	FirstKeelsonServer  Binary = "keelson-" + FirstRelease
 	SecondKeelsonServer Binary = "keelson-" + SecondRelease
@@ -63,6 +67,9 @@ var sources = map[Binary]source{
 	Etcdutl36:     {module: "test/harness/etcd/3.6", path: "go.etcd.io/etcd/etcdutl/v3"},
 	Etcd35Server:  {module: "test/harness/etcd/3.5", path: "go.etcd.io/etcd/server/v3"},
 	Etcd34Server:  {module: "test/harness/etcd/3.4", path: "go.etcd.io/etcd"},
+	Put35:         {module: "test/harness/etcd/3.5", path: "../put/main.go"},
+	Put36:         {module: "test/harness/etcd/3.6", path: "../put/main.go"},
+	Put37:         {path: "./test/harness/etcd/put"},
 	Jsonnet:       {module: "test/harness/jsonnet", path: "github.com/google/go-jsonnet/cmd/jsonnet"},
 	Apidiff:       {module: "test/harness/apidiff", path: "golang.org/x/exp/cmd/apidiff"},
 	S3Server:      {module: "test/s3", path: "."},

@@ -28,6 +28,8 @@ type Options struct {
 	Kubernetes  binaries.Kubernetes
 
 	Secure          bool          // the store takes clients and members with certificates only, as kubeadm sets it up
+	Hosts           []Host        // on which the members of the store run, without Secure; none: this one
+	Impatient       bool          // the components have their default times of leader election
 	Members         int           // of the store; 0: one
 	Nodes           int           // fake nodes; 0: three
 	CompactionEvery time.Duration // between two compactions by kube-apiserver; 0: five minutes, its default
@@ -37,6 +39,12 @@ type Options struct {
 	ComponentEnv    string        // more variables of the programs above the store, separated by blanks
 	CompressionFile string        // kube-apiserver's --storage-compression-config; empty: none
 	EncryptionFile  string        // kube-apiserver's --encryption-provider-config; empty: none
+}
+
+// Host is a network namespace.
+type Host struct {
+	Address string
+	Enter   []string // the command that runs its arguments there
 }
 
 const (

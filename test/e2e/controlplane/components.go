@@ -109,11 +109,16 @@ func (c *Cluster) Ready(ctx context.Context) error {
 // leaderElection keeps the components' election on, since its Leases are part of
 // an idle control plane's writes, but with patience: the store may be stopped
 // for a while, and a component that loses its Lease exits.
-var leaderElection = []string{
-	"--leader-elect=true",
-	"--leader-elect-lease-duration=60s",
-	"--leader-elect-renew-deadline=40s",
-	"--leader-elect-retry-period=2s",
+func (c *Cluster) leaderElection() []string {
+	if c.opts.Impatient {
+		return nil
+	}
+	return []string{
+		"--leader-elect=true",
+		"--leader-elect-lease-duration=60s",
+		"--leader-elect-renew-deadline=40s",
+		"--leader-elect-retry-period=2s",
+	}
 }
 
 func (c *Cluster) startControllerManager(ctx context.Context) error {
@@ -132,7 +137,7 @@ func (c *Cluster) startControllerManager(ctx context.Context) error {
 		"--use-service-account-credentials=true",
 		"--kube-api-qps=100",
 		"--kube-api-burst=200",
-	}, leaderElection, strings.Fields(c.opts.ControllerArgs))...)
+	}, c.leaderElection(), strings.Fields(c.opts.ControllerArgs))...)
 	if err != nil {
 		return err
 	}
@@ -159,7 +164,7 @@ func (c *Cluster) startScheduler(ctx context.Context) error {
 		"--secure-port=0",
 		"--kube-api-qps=100",
 		"--kube-api-burst=200",
-	}, leaderElection...)...)
+	}, c.leaderElection()...)...)
 	if err != nil {
 		return err
 	}

@@ -43,6 +43,9 @@ func newDatastore(opts Options, p pki) (*Datastore, error) {
 	if err != nil {
 		return nil, err
 	}
+	for i, host := range opts.Hosts {
+		addresses[i] = memberAddress{Client: "http://" + host.Address + ":2379", Peer: "http://" + host.Address + ":2380"}
+	}
 	var cluster []string
 	for i, a := range addresses {
 		cluster = append(cluster, memberName(i)+"="+a.Peer)
@@ -62,6 +65,9 @@ func newDatastore(opts Options, p pki) (*Datastore, error) {
 	for i, a := range addresses {
 		m := newMember(opts, memberName(i), a, strings.Join(cluster, ","))
 		m.args = args
+		if opts.Hosts != nil {
+			m.enter = opts.Hosts[i].Enter
+		}
 		d.members = append(d.members, m)
 	}
 	return d, nil

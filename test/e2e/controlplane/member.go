@@ -12,6 +12,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -25,6 +26,7 @@ type Member struct {
 	kind      StoreKind
 	name      string
 	binary    string
+	enter     []string // see Host
 	dataDir   string
 	logDir    string
 	clientURL string
@@ -105,8 +107,9 @@ func (m *Member) Flags() []string {
 }
 
 func (m *Member) run() error {
+	command := slices.Concat(m.enter, []string{m.binary}, m.Flags())
 	process, err := proc.Start(proc.Spec{
-		Name: m.title(), Binary: m.binary, Args: m.Flags(),
+		Name: m.title(), Binary: command[0], Args: command[1:],
 		LogPath: filepath.Join(m.logDir, string(m.kind)+"-"+m.name+".log"),
 	})
 	if err == nil {
