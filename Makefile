@@ -160,7 +160,7 @@ INTEGRATION_E2E = TestKubectl TestLeaderLoss TestUndoWithObstacles TestServe Tes
 INTEGRATION_GUARDS = TestLint TestLintGuard TestAPIGuard TestAPIOfListedRelease
 
 # With -short, these tests go through only a part of their random cases.
-SEARCH_PACKAGES = ./raftlog/disk ./sqlstore/sqldb
+SEARCH_PACKAGES = ./raftlog/disk ./sqlstore/sqldb ./sqlstore
 SEARCHES = TestPowerLoss TestKill TestFlippedBit TestPurgeBesideTheWriter TestRandomHistories
 
 .PHONY: test-integration

@@ -71,6 +71,11 @@ func (s *Server) AskForVote(ctx context.Context) autojoin.Step {
 
 // AskToLeave asks the leader once whether the cluster can do without this member, which is damaged. Done says yes.
 func (s *Server) AskToLeave(ctx context.Context) autojoin.Step {
+	// A corrupt member stays ready until another one is known to be well. Before that, its rows may be the best there
+	// are.
+	if s.members.store.Corruption() != nil && !s.members.verdict.get().Unready {
+		return autojoin.Step{Do: autojoin.Wait, Why: "no other member is known to be well: if there is none, restore the cluster"}
+	}
 	return s.members.cluster.askAboutSelf(ctx, peerapi.LeavePath)
 }
 

@@ -20,6 +20,8 @@
 //   - Members compare their histories by etcd's hashes (package integrity). A member that differs gets the CORRUPT
 //     alarm.
 //
+// Unlike an etcd, it has this member judged (monitor.go), and sends its clients away while it is sick (sendaway.go).
+//
 // Package authority has users, roles and tokens. permission.go says who may call a method while authentication is
 // enabled. Permissions for keys are checked where the keys are read, and by apply where they are written.
 //
@@ -42,7 +44,7 @@
 // # Imports
 //
 // Of keelson: raftlog and its package peer, for the header that tells members apart; sqlstore and its packages replica,
-// wire and backend; registry, for the writes that Kubernetes can't do without; metrics. Of etcd: api, client, pkg, and
-// the server's packages that need no bbolt (auth, membership, version, elections, locks). Also grpc and its gateway,
-// OpenTelemetry, prometheus and zap. All time comes from Options.Clock. Only cmd imports this package.
+// wire and backend; registry, for the writes that Kubernetes can't do without; metrics; internal/health. Of etcd: api,
+// client, pkg, and the server's packages that need no bbolt (auth, membership, version, elections, locks). Also grpc
+// and its gateway, OpenTelemetry, prometheus and zap. All time comes from Options.Clock. Only cmd imports this package.
 package etcdapi

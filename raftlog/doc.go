@@ -21,5 +21,5 @@
 //  7. Queues have bounds, named in Options.
 //
 // DESIGN.md describes the parts, the order of their steps, and the reasons. The package may import raft, etcd's storage
-// packages (through package disk), clockwork and zap, and of keelson only metrics.
+// packages (through package disk), clockwork and zap, and of keelson only metrics and internal/health.
 package raftlog

@@ -26,16 +26,20 @@ func (s *Store) Corruption() error {
 // noteCorruption records corruption, whoever has found it.
 func (s *Store) noteCorruption(err error) {
 	if s.corruption.Swap(&err) == nil {
-		key := zap.Skip()
-		if row, ok := errors.AsType[*sqldb.RowError](err); ok {
-			key = zap.String("key", row.Key)
-		}
-		s.log.Error(`see "The store is corrupt" in docs/operations.md: corruption was found in this member's store`, key, zap.Error(err))
+		s.log.Error(`see "The store is corrupt" in docs/operations.md: corruption was found in this member's store`, corruptKey(err), zap.Error(err))
 		s.scrubs.request() // the disk may only have failed for a moment
 	}
 	if s.opts.DB.OnDamage != nil {
 		s.opts.DB.OnDamage(err)
 	}
+}
+
+// corruptKey names the key of a corrupt row in the server log, if an error has one.
+func corruptKey(err error) zap.Field {
+	if row, ok := errors.AsType[*sqldb.RowError](err); ok {
+		return zap.String("key", row.Key)
+	}
+	return zap.Skip()
 }
 
 // noted records an error if it is corruption, and returns it.

@@ -19,5 +19,5 @@
 //
 // # Imports
 //
-// etcd's api, its client's types and its server's membership package, zap, etcdapi/autojoin. No grpc.
+// etcd's api, its client's types and its server's membership package, zap, etcdapi/autojoin, internal/health. No grpc.
 package peerapi

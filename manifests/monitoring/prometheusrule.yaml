@@ -71,6 +71,18 @@ spec:
         summary: 'The store of {{ $labels.instance }} ({{ $labels.job }}) is damaged on its disk.'
         runbook: docs/monitoring.md#keelsonstoredamaged
 
+    - alert: KeelsonMemberSick
+      # A corrupt store and a lost quorum have alerts of their own.
+      expr: |-
+        keelson_member_sick{cause!="corrupt"} == 1
+        and on (cluster, namespace, job) etcd_server_has_leader == 1
+      for: 1m
+      labels:
+        severity: warning
+      annotations:
+        summary: '{{ $labels.instance }} ({{ $labels.job }}) is sick: {{ $labels.cause }}.'
+        runbook: docs/monitoring.md#keelsonmembersick
+
     - alert: KeelsonWritesRefused
       # The last part is for a disk that hangs: writes wait, and no sync ends.
       expr: |-

@@ -563,6 +563,27 @@ tests:
         runbook: docs/monitoring.md#keelsonmemberwasdamaged
   - {alertname: KeelsonMemberWasDamaged, eval_time: 8m}
 
+- name: a disk hangs, and another cluster has no quorum
+  interval: 1m
+  input_series:
+  - series: keelson_member_sick{job="etcd",instance="a",cause="sync"}
+    values: 0+0x2 1+0x5
+  - series: etcd_server_has_leader{job="etcd",instance="b"}
+    values: 1+0x8
+  - series: keelson_member_sick{job="other-etcd",instance="c",cause="no_leader"}
+    values: 1+0x8
+  - series: etcd_server_has_leader{job="other-etcd",instance="c"}
+    values: 0+0x8
+  alert_rule_test:
+  - {alertname: KeelsonMemberSick, eval_time: 2m}
+  - alertname: KeelsonMemberSick
+    eval_time: 5m
+    exp_alerts:
+    - exp_labels: {job: etcd, instance: a, cause: sync, severity: warning}
+      exp_annotations:
+        summary: 'a (etcd) is sick: sync.'
+        runbook: docs/monitoring.md#keelsonmembersick
+
 - name: the scrub finds damage on one member
   interval: 1m
   input_series:

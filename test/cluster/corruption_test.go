@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"os"
 	"testing"
+	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
@@ -67,6 +68,29 @@ func TestCorruptionHeals(t *testing.T) {
 				t.Error("the old files are gone")
 			}
 		})
+	}
+}
+
+// TestCorruptMembersStay has all members corrupt. None may give up its files, or withhold its sound rows.
+func TestCorruptMembersStay(t *testing.T) {
+	t.Parallel()
+	members := startAutoJoin(t, 3)
+	storeSecret(t, members[0])
+	for _, m := range members {
+		m.Stop()
+		flipSecret(t, m)
+	}
+	for _, m := range members {
+		m.WithArgs("--scrub-interval=100ms").Run()
+	}
+	for _, m := range members {
+		awaitSaid(t, m, "no other member is known to be well")
+	}
+	pause(12 * time.Second) // the leader would let one go after ten
+	for _, m := range members {
+		if _, err := m.Client(t).Get(t.Context(), "/filler/1"); err != nil || len(foldersAside(t, m.DataDir())) > 0 {
+			t.Errorf("%s: %v, with %v moved aside", m.Name(), err, foldersAside(t, m.DataDir()))
+		}
 	}
 }
 

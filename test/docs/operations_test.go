@@ -223,7 +223,7 @@ func differ(t *testing.T, g *guide) {
 	c.awaitWrite()
 }
 
-// tamper changes a value of a store, and removes the sum that would show it.
+// tamper changes a value of a store, and removes the sums that would show it.
 func tamper(t *testing.T, path string) {
 	t.Helper()
 	db, err := sql.Open("sqlite", "file:"+path)
@@ -231,11 +231,33 @@ func tamper(t *testing.T, path string) {
 		t.Fatal(err)
 	}
 	_, err = db.ExecContext(t.Context(), `
-		UPDATE stored SET value = x'00' WHERE seq = (SELECT max(seq) FROM stored WHERE base IS NULL);
+		UPDATE stored SET value = x'00', checksum = NULL WHERE seq = (SELECT max(seq) FROM stored WHERE base IS NULL);
 		DELETE FROM setting WHERE name = 'content_sum'`)
 	if err := errors.Join(err, db.Close()); err != nil {
 		t.Fatal(err)
 	}
+}
+
+// keepRows changes a key in the file of an only member, which must then refuse to start.
+func keepRows(t *testing.T, g *guide) {
+	c := startOperations(t, g, 1)
+	s := c.nodes[0].server
+	if _, err := s.Client(t).Put(t.Context(), "/flipped-0", ""); err != nil {
+		t.Fatal(err)
+	}
+	s.Stop()
+	store := filepath.Join(s.DataDir(), "member/snap/keelson.db")
+	harness.WriteFile(t, store, []byte(strings.ReplaceAll(read(t, store), "/flipped-0", "/flipped-1")))
+	s.Run()
+	<-s.Exited()
+	s.Expect(1)
+	if !strings.Contains(s.Log(), `with the key "/flipped-1"`) {
+		t.Errorf("the member does not name the key:\n%s", s.Log())
+	}
+	c.nodes[0].backOff = g.way == forPod
+	c.follow(g, "Keep the rows of an only member")
+	c.wantObjects(harness.Keelson)
+	c.runAll([]string{"etcdctl endpoint hashkv"})
 }
 
 // damageLog damages the log of a single member in the middle. No write may be lost.
