@@ -24,13 +24,14 @@ import (
 )
 
 // TestAnswersWithoutQuorum sends requests to a member that has lost all others: all requests that do not use keys, and
-// those for locks and elections. The responses and errors must equal those of an etcd member.
+// those for locks and elections. The responses and errors must equal those of an etcd member. TestSickWithoutQuorum has
+// the refusals, which are off here.
 func TestAnswersWithoutQuorum(t *testing.T) {
 	t.Parallel()
 	keelsonOnly(t)
 	var answers [2][]string
 	for i, kind := range []harness.Kind{harness.Etcd, harness.Keelson} {
-		members := harness.StartMembers(t, kind, 3, harness.Options{}, nil)
+		members := harness.StartMembers(t, kind, 3, harness.Options{KeelsonArgs: harness.NoRefusals}, nil)
 		members[0].AwaitStorageVersion(t)
 		for _, m := range members[1:] {
 			m.Kill()

@@ -370,6 +370,7 @@ func TestLaterClusterIsRefused(t *testing.T) {
 	mustPut(t, pb.NewKVClient(server.Conn(t)), "key", "value")
 	server.Stop()
 	execute(t, databasePath(server), "UPDATE setting SET value = '99.0.0' WHERE name = 'cluster_version'")
+	execute(t, databasePath(server), "DELETE FROM setting WHERE name = 'content_sum'")
 	lines := refusalOn(t, server)
 	wantOneLine(t, lines, "invalid downgrade; server version is lower than determined cluster version", server.DataDir())
 }

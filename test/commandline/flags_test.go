@@ -77,7 +77,7 @@ var ofThePast = []string{
 // keelsonsOwn are flags that etcd does not have.
 var keelsonsOwn = []string{
 	"client-snapshot-stall-timeout", "disk-reserve-bytes", "history-retention", "max-range-bytes-in-flight", "memory-budget", "quota-as-etcd",
-	"scrub-interval",
+	"scrub-interval", "refuse-when-sick",
 	"quota-limits", "auto-join", "overrule-successor",
 	"snapshot-log-interval", "snapshot-log-bytes", "snapshot-log-retention",
 	"snapshot-on-empty-start", "snapshot-restore-identity",

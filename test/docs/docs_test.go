@@ -31,7 +31,7 @@ var walks = map[string]map[string]func(*testing.T, *guide){
 	"docs/objects.md":    {"objects": askAboutObjects},
 	"docs/operations.md": {
 		"member": loseMember, "quorum": loseQuorum, "quota": reachQuota, "disk": fillDisk, "difference": differ, "certificate": expire,
-		"log": damageLog, "quorum that heals": healQuorum,
+		"log": damageLog, "corrupt key": keepRows, "corrupt key in a Pod": inPod(keepRows), "quorum that heals": healQuorum,
 
 		"member in a Pod": inPod(loseMember), "quorum in a Pod": inPod(loseQuorum), "quota in a Pod": inPod(reachQuota),
 		"difference in a Pod": inPod(differ), "log in a Pod": inPod(damageLog),

@@ -66,6 +66,8 @@ type Options struct {
 	Args []string
 	// EtcdArgs follow Args if the server is an etcd, of any version.
 	EtcdArgs []string
+	// KeelsonArgs follow Args if it is the keelson of this checkout.
+	KeelsonArgs []string
 	// Env has NAME=value pairs that are added to the test's environment, from which ETCD_* and ETCDCTL_* variables are
 	// removed.
 	Env []string
@@ -332,6 +334,9 @@ func (s *Server) args() []string {
 		"--initial-cluster=" + cluster,
 	}
 	args = append(args, s.opts.Args...)
+	if s.kind == Keelson {
+		args = append(args, s.opts.KeelsonArgs...)
+	}
 	switch s.kind {
 	case Etcd, Etcd36, Etcd35, Etcd34:
 		args = append(args, s.opts.EtcdArgs...)

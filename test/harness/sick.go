@@ -25,6 +25,9 @@ func need(t testing.TB, program, debianPackage string) {
 	}
 }
 
+// NoRefusals are the flags with which a keelson without a quorum answers as an etcd does.
+var NoRefusals = []string{"--refuse-when-sick=false"}
+
 // Hung is a delay of syncs that no test waits for.
 const Hung = time.Hour
 

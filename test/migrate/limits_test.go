@@ -176,8 +176,10 @@ func TestQuotaOfSharedValues(t *testing.T) {
 	s.Stop()
 	editOwnStore(t, datadir.New(s.DataDir(), ""), fmt.Sprintf(`WITH RECURSIVE n (i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT %d)
 		INSERT INTO stored (seq, revision, sub, key, create_revision, version, lease, value, base, size, checksum, pieces)
-		SELECT seq + i, revision, i, CAST(key || i AS BLOB), create_revision, version, lease, value, base, size, checksum, pieces
-		FROM stored, n WHERE base IS NOT NULL`, rows))
+		SELECT seq + i, revision, i, CAST(key || i AS BLOB), create_revision, version, lease,
+			substr(value, 1, length(value) - 4), base, size, checksum, pieces -- without the checksum of the row
+		FROM stored, n WHERE base IS NOT NULL;
+		DELETE FROM setting WHERE name = 'content_sum'`, rows))
 	plan := planUndo(t, s.DataDir())
 	if plan.From.Limits.QuotaBackendBytes < rows*size || plan.NeededBytes < rows*size || plan.From.StoreBytes > rows*size/20 {
 		t.Errorf("the plan for values of %d bytes is %+v", rows*size, plan)

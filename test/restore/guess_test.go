@@ -215,8 +215,8 @@ func TestRotIsNotBackedUp(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	const cause = "its rows have the sum"
-	wantRefusal(t, []string{"snapshot", "verify", store}, cause)
+	wantRefusal(t, []string{"snapshot", "verify", store}, "its rows have the sum")
+	const cause = "does not have its checksum"
 	s.Restart()
 	for _, format := range []string{"etcd", "native"} {
 		wantRefusal(t, []string{"snapshot", "save", place, "--keep", "1", "--format", format, "--endpoints", s.Endpoint()}, cause)

@@ -56,7 +56,7 @@ func newSession(t *testing.T, kind harness.Kind, args []string, seen *coverage) 
 	}
 	// An etcd that was slow to start records it seconds later.
 	s.server.AwaitStorageVersion(t)
-	s.two = harness.New(t, kind, harness.Options{Name: "two", Args: []string{"--log-level=error"}})
+	s.two = harness.New(t, kind, harness.Options{Name: "two", Args: []string{"--log-level=error"}, KeelsonArgs: harness.NoRefusals})
 	s.vars["peer2"] = s.two.PeerURL()
 	s.setSelf()
 	t.Cleanup(func() {
