@@ -21,7 +21,10 @@ import (
 // TestChangedByTheDisk changes one byte in each kind of row. A backend file has no sum of its rows, so its reader must
 // get an error before it has all bytes, and no file may be saved.
 func TestChangedByTheDisk(t *testing.T) {
-	for _, text := range []string{"the-key", "the-value", "the-overflow", "the-member", "the-user", "the-role"} {
+	const ofRow, ofAll = "does not have its checksum", "its rows have the sum"
+	for text, cause := range map[string]string{
+		"the-key": ofRow, "the-value": ofRow, "the-overflow": ofRow, "the-member": ofAll, "the-user": ofAll, "the-role": ofAll,
+	} {
 		t.Run(text, func(t *testing.T) {
 			t.Parallel()
 			db := open(t, rotten(t, text))
@@ -38,7 +41,7 @@ func TestChangedByTheDisk(t *testing.T) {
 				t.Fatal(err)
 			}
 			n, err := io.Copy(io.Discard, f)
-			if !errors.Is(err, sqldb.ErrCorrupt) || !strings.Contains(err.Error(), "its rows have the sum") || n >= f.Size {
+			if !errors.Is(err, sqldb.ErrCorrupt) || !strings.Contains(err.Error(), cause) || n >= f.Size {
 				t.Errorf("%d of %d bytes were read: %v", n, f.Size, err)
 			}
 			if err := cp.Close(); err != nil {

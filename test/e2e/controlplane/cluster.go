@@ -28,7 +28,7 @@ type Options struct {
 	Kubernetes  binaries.Kubernetes
 
 	Secure          bool          // the store takes clients and members with certificates only, as kubeadm sets it up
-	Hosts           []Host        // on which the members of the store run, without Secure; none: this one
+	Network         *Network      // in which the members of the store run, without Secure; nil: loopback
 	Impatient       bool          // the components have their default times of leader election
 	Members         int           // of the store; 0: one
 	Nodes           int           // fake nodes; 0: three
@@ -40,6 +40,9 @@ type Options struct {
 	CompressionFile string        // kube-apiserver's --storage-compression-config; empty: none
 	EncryptionFile  string        // kube-apiserver's --encryption-provider-config; empty: none
 }
+
+// Network has a host for each member of the store.
+type Network struct{ Hosts []Host }
 
 // Host is a network namespace.
 type Host struct {

@@ -43,7 +43,11 @@ func newDatastore(opts Options, p pki) (*Datastore, error) {
 	if err != nil {
 		return nil, err
 	}
-	for i, host := range opts.Hosts {
+	var hosts []Host
+	if opts.Network != nil {
+		hosts = opts.Network.Hosts
+	}
+	for i, host := range hosts {
 		addresses[i] = memberAddress{Client: "http://" + host.Address + ":2379", Peer: "http://" + host.Address + ":2380"}
 	}
 	var cluster []string
@@ -65,8 +69,8 @@ func newDatastore(opts Options, p pki) (*Datastore, error) {
 	for i, a := range addresses {
 		m := newMember(opts, memberName(i), a, strings.Join(cluster, ","))
 		m.args = args
-		if opts.Hosts != nil {
-			m.enter = opts.Hosts[i].Enter
+		if hosts != nil {
+			m.enter = hosts[i].Enter
 		}
 		d.members = append(d.members, m)
 	}
