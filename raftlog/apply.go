@@ -61,13 +61,13 @@ func (l *Log) applyAll() {
 }
 
 // applyOnce applies the committed entries in the goroutine of a proposer, which has acquired the applier's role.
-// Entries committed in the meantime are left to the applier goroutine.
+// Entries committed in the meantime, and an offered snapshot, are left to the applier goroutine.
 func (l *Log) applyOnce() {
 	if next := l.stepApplied(nil); len(next) > 0 {
 		l.apply(next)
 		l.applier.next = l.stepApplied(next)
 	}
-	if len(l.applier.next) > 0 || !l.applier.role.release() {
+	if len(l.applier.next) > 0 || l.hasOffer() || !l.applier.role.release() {
 		l.applier.wake <- struct{}{} // the role goes along
 	}
 }

@@ -35,6 +35,8 @@ type machine struct {
 	gate     chan struct{} // if set, each Apply waits for a token
 	persists int
 
+	persistHangs bool // until its context ends
+
 	term         uint64 // the term of index
 	received     map[uint64][]byte
 	openFault    error
@@ -129,10 +131,16 @@ func (m *machine) ApplyConfChange(change ConfChange, conf *raftpb.ConfState) err
 	return nil
 }
 
-func (m *machine) Persist(context.Context) (uint64, error) {
+func (m *machine) Persist(ctx context.Context) (uint64, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.persists++
+	if m.persistHangs {
+		m.mu.Unlock()
+		<-ctx.Done()
+		m.mu.Lock()
+		return 0, ctx.Err()
+	}
 	if m.lag > 0 {
 		return m.durable.index, errors.New("the machine's disk is slow")
 	}

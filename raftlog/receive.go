@@ -117,13 +117,28 @@ func (l *Log) withdraw(o *offer) bool {
 	return true
 }
 
+// hasOffer says whether a snapshot waits for takeOffered.
+func (l *Log) hasOffer() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.install.offered != nil
+}
+
 // takeOffered gives raft the offered snapshot, if there is one. The caller holds the applier's role and has applied all
 // entries that it took. If takeOffered returns true, the role belongs to the installation.
 func (l *Log) takeOffered() bool {
 	l.mu.Lock()
 	o := l.install.offered
-	// If a snapshot is being made, the snapshotter wakes the applier when it has finished.
-	if o == nil || l.dead || len(l.applier.queue) > 0 || !l.snapshots.role.acquire() {
+	if o == nil || l.dead || len(l.applier.queue) > 0 {
+		l.mu.Unlock()
+		return false
+	}
+	if !l.snapshots.role.acquire() {
+		// A snapshot is being made, and the state machine may need minutes for it while its files are copied. The
+		// snapshotter wakes the applier when it has ended.
+		if l.snapshots.giveUp != nil {
+			l.snapshots.giveUp()
+		}
 		l.mu.Unlock()
 		return false
 	}

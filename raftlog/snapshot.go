@@ -4,6 +4,7 @@
 package raftlog
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"sync/atomic"
@@ -21,6 +22,9 @@ type snapshotter struct {
 	// Guarded by the applier's role.
 	index uint64 // of the last snapshot that has begun
 	bytes uint64 // value of the counter applied when it began
+
+	// giveUp ends the wait for the state machine of the last snapshot that has begun. Guarded by Log.mu; may be nil.
+	giveUp context.CancelFunc
 
 	applied atomic.Uint64 // counts the payload of applied entries, from the log's first entry at the start on
 	saved   atomic.Uint64 // value of the counter applied at the last snapshot that was completed
@@ -50,14 +54,19 @@ func (l *Log) maybeSnapshot(bytes uint64) {
 		l.snapshotFailed(index, err)
 		return
 	}
+	ctx, giveUp := context.WithCancel(l.ctx)
 	l.mu.Lock()
 	conf := l.conf
+	l.snapshots.giveUp = giveUp
 	l.mu.Unlock()
 	s := &raftpb.Snapshot{
 		Data:     data,
 		Metadata: &raftpb.SnapshotMetadata{Index: new(index), Term: new(l.appliedTerm.Load()), ConfState: conf},
 	}
-	l.background(func() { l.snapshot(s, applied) })
+	l.background(func() {
+		defer giveUp()
+		l.snapshot(ctx, s, applied)
+	})
 }
 
 // ReplayBytes returns the payload of the entries that were applied since the last snapshot, in bytes. The next start
@@ -66,10 +75,13 @@ func (l *Log) ReplayBytes() uint64 { return l.snapshots.applied.Load() - l.snaps
 
 // snapshot makes the state machine durable and then releases the log before that point (invariant 3). applied is the
 // payload that was applied until then.
-func (l *Log) snapshot(s *raftpb.Snapshot, applied uint64) {
+func (l *Log) snapshot(ctx context.Context, s *raftpb.Snapshot, applied uint64) {
 	defer l.endSnapshot()
 	start, index := l.opts.Clock.Now(), s.GetMetadata().GetIndex()
-	durable, err := l.sm.Persist(l.ctx)
+	durable, err := l.sm.Persist(ctx)
+	if err != nil && ctx.Err() != nil {
+		return // a snapshot from another member takes its place, or the log stops
+	}
 	if err != nil {
 		err = fmt.Errorf("make the state machine durable: %w", err)
 	} else if durable < index {
@@ -106,10 +118,7 @@ func (l *Log) snapshot(s *raftpb.Snapshot, applied uint64) {
 func (l *Log) endSnapshot() {
 	for !l.snapshots.role.release() {
 	}
-	l.mu.Lock()
-	offered := l.install.offered != nil
-	l.mu.Unlock()
-	if offered {
+	if l.hasOffer() {
 		l.wakeApplier()
 	}
 }

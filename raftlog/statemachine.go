@@ -76,7 +76,7 @@ type StateMachine interface {
 	// store conf with the applied index and return it from Applied after a restart. An error stops the log.
 	ApplyConfChange(change ConfChange, conf *raftpb.ConfState) error
 	// Persist makes all entries applied before the call durable and returns the index of the last durable entry. It may
-	// run beside the other methods and must not block them.
+	// run beside the other methods and must not block them. ctx also ends if a snapshot from another member waits.
 	Persist(ctx context.Context) (index uint64, err error)
 	// SnapshotData returns the payload of an etcd .snap file for the current membership.
 	SnapshotData() ([]byte, error)
