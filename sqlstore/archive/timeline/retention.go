@@ -52,7 +52,15 @@ func (r Retention) Needs(ctx context.Context, place archive.Place, snapshots []*
 	if err != nil {
 		return nil, err
 	}
-	files, err := log.List(ctx)
+	// A listing beside a merge may miss both the parts and the merged file, and the snapshot before such a hole would
+	// go. A part is removed only after the merged file is stored, so the next listing has that one.
+	first, err := log.List(ctx)
+	if err != nil {
+		return nil, err
+	}
+	second, err := log.List(ctx)
+	files := slices.Concat(first, second)
+	files.sort()
 	return r.Needed(snapshots, files), err
 }
 
