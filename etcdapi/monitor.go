@@ -108,10 +108,12 @@ func (m *monitor) measure(tick time.Duration) {
 	if log, ok := m.log.(measuredLog); ok {
 		f.Waits = log.Waits()
 	}
-	if f.Leaderless += tick; status.Leader != 0 {
+	f.Leaderless += tick
+	if status.Leader != 0 {
 		f.Leaderless = 0
 	}
-	if f.Calm += tick; f.Slow() {
+	f.Calm += tick
+	if f.Slow() {
 		f.Calm = 0
 	}
 	select {

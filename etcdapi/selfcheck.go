@@ -6,10 +6,9 @@ package etcdapi
 import (
 	"context"
 
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/client/pkg/v3/types"
 	"go.uber.org/zap"
-
-	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
 	"keelson.io/keelson/etcdapi/integrity"
 )

@@ -72,8 +72,10 @@ func (s *Store) scrubRegularly(ctx context.Context) {
 			return
 		}
 		start := clock.Now()
-		if wait = soon; s.scrub() {
+		if s.scrub() {
 			wait = every - clock.Since(start)
+		} else {
+			wait = soon
 		}
 	}
 }

@@ -67,10 +67,12 @@ func Judge(f Facts) Verdict {
 	if f.Corrupt && !stalled {
 		v.Cause = Corrupt
 	}
-	v.Refuses = stalled && (f.Others.Well || f.stillAway()) || isolated
+	othersDoBetter := f.Others.Well || f.stillAway()
+	v.Refuses = isolated || stalled && othersDoBetter
 	v.Withholds = f.Corrupt && f.Others.Well
 	v.Unready = stalled || v.Withholds
-	v.Resigns = isolated && f.Replication >= f.Patience() && f.Others.Active >= f.Others.quorum()
+	othersCanElect := f.Others.Active >= f.Others.quorum()
+	v.Resigns = isolated && f.Replication >= f.Patience() && othersCanElect
 
 	waitsForOthers := f.Leaderless > 0 || f.Replication >= f.Election
 	v.Report.Well = v.Cause == Well && f.Serves && !f.DiskFull && !waitsForOthers
@@ -86,13 +88,14 @@ func (f Facts) stillAway() bool { return f.Refused && f.Others.Voters > 0 && f.R
 func (f Facts) stall() Cause {
 	// If all members are slow, a request may still succeed until it times out.
 	limit := f.Request
-	if f.Others.Quick || f.Others.cutOff() || f.stillAway() {
+	ownFault := f.Others.Quick || f.Others.cutOff()
+	if ownFault || f.stillAway() {
 		limit = min(limit, f.Patience())
 	}
 	// A full disk has errors of its own. Unless another member can take over, clients must go on to read and delete.
 	excused := f.DiskFull && !f.Others.Well
 	// Nobody should come back to a member that is far behind, or that would lose the next large write.
-	behind := f.stillAway() && (f.Others.Quick || f.Others.cutOff())
+	behind := f.stillAway() && ownFault
 	losesPackets := f.Refused && f.Others.Quick && f.Others.cutOff()
 	switch {
 	case !excused && f.Sync >= limit:
@@ -119,5 +122,7 @@ type Leader struct {
 // HandsOver says whether it is to transfer leadership. It does so before it is sick, because that costs clients next to
 // nothing.
 func (l Leader) HandsOver() bool {
-	return l.Outrun && l.Sync >= l.Election || max(l.Sync, l.Apply) >= l.Request
+	slowerThanFollower := l.Outrun && l.Sync >= l.Election
+	hangs := max(l.Sync, l.Apply) >= l.Request
+	return slowerThanFollower || hangs
 }

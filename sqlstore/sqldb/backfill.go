@@ -54,7 +54,8 @@ func (db *DB) backfillSlice(missing *[]rowChecksum) error {
 	if err != nil {
 		return err
 	}
-	if *missing = left; len(left) > 0 {
+	*missing = left
+	if len(left) > 0 {
 		return errPageFull
 	}
 	db.checksummed.Store(true)
@@ -70,7 +71,8 @@ func addChecksum(rows *reader, verified rowChecksum) (bytes int, err error) {
 		if err := rows.check(c, &r); err != nil {
 			return err
 		}
-		if bytes = len(r.Key) + len(r.Value); r.base != 0 {
+		bytes = len(r.Key) + len(r.Value)
+		if r.base != 0 {
 			update = "UPDATE stored SET value = ? WHERE seq = ?"
 			argument = binary.BigEndian.AppendUint32(slices.Clone(r.Value), verified.sum)
 		}

@@ -54,11 +54,10 @@ func (db *DB) Scrub(ctx context.Context, rest func(context.Context) error) error
 		return checked(db.opts.Path, "scrub", err)
 	}
 	var missing []rowChecksum
-	slice := db.beginScrub
-	err := db.inSlices(ctx, rest, func() error {
-		defer func() { slice = db.scrubSlice }()
-		return slice(&missing)
-	})
+	err := db.inSlices(ctx, rest, db.beginScrub)
+	if err == nil {
+		err = db.inSlices(ctx, rest, func() error { return db.scrubSlice(&missing) })
+	}
 	if err == nil && !db.HasChecksums() {
 		err = db.inSlices(ctx, rest, func() error { return db.backfillSlice(&missing) })
 	}
@@ -111,15 +110,15 @@ func (db *DB) awaitShortage(ctx context.Context) error {
 	return ErrDiskShort
 }
 
-// beginScrub makes all rows unread, and reads the first slice.
-func (db *DB) beginScrub(missing *[]rowChecksum) error {
+// beginScrub makes all rows unread.
+func (db *DB) beginScrub() error {
 	next, err := nextSeq(db.w)
 	if err != nil {
 		return err
 	}
 	all := unread{last: next - 1} // a base has the number of a row
 	db.sum.scrub = scrub{bases: all, rows: all}
-	return db.scrubSlice(missing)
+	return nil
 }
 
 // scrubSlice reads some rows, and appends the checksums that they lack. It returns errPageFull if more are left.

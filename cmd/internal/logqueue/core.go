@@ -67,7 +67,8 @@ func (c core) Write(entry zapcore.Entry, fields []zapcore.Field) error {
 		return err
 	}
 	fatal := entry.Level > zapcore.ErrorLevel
-	if alone := c.queue.add(line{entry, text}); fatal {
+	alone := c.queue.add(line{entry, text})
+	if fatal {
 		c.queue.await(endWait)
 	} else if alone {
 		c.queue.await(lineWait)
@@ -99,7 +100,13 @@ type queue struct {
 
 // hasRoom keeps room for errors, because the last one says why the process has ended. Holds mu.
 func (q *queue) hasRoom(level zapcore.Level) bool {
-	return q.bytes < maxBytes || level == zapcore.ErrorLevel && q.bytes < 2*maxBytes || level > zapcore.ErrorLevel
+	switch {
+	case level > zapcore.ErrorLevel:
+		return true
+	case level == zapcore.ErrorLevel:
+		return q.bytes < 2*maxBytes
+	}
+	return q.bytes < maxBytes
 }
 
 // add queues or drops a line. It returns true if no other line waits.
