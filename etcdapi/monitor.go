@@ -121,6 +121,7 @@ func (m *monitor) measure(tick time.Duration) {
 		f.Serves = !status.Learner
 	default:
 	}
+	f.MissesVoter = slices.ContainsFunc(m.log.Progress(), func(p raftlog.Progress) bool { return !p.RecentActive && !p.Learner })
 	f.Corrupt = m.store.Corruption() != nil
 	f.DiskFull = m.disk.fault() != nil || sqldb.IsDiskFull(m.store.Stats().DB.Err)
 
@@ -130,7 +131,7 @@ func (m *monitor) measure(tick time.Duration) {
 	if len(voters) > 0 && f.Serves {
 		m.measureRead()
 	}
-	m.measureOthers(voters)
+	m.measureOthers(voters, tick)
 }
 
 // measureRead makes a linearizable read in each election timeout. A member whose clients only watch would otherwise not
@@ -146,22 +147,20 @@ func (m *monitor) measureRead() {
 }
 
 // measureOthers asks the other voters, as long as this member is in doubt.
-func (m *monitor) measureOthers(voters []sqlstore.Member) {
+func (m *monitor) measureOthers(voters []sqlstore.Member, tick time.Duration) {
 	f := &m.facts
 	if s, ended := m.survey.take(); ended {
 		f.Others, m.successor = s.Others, s.well
+	}
+	f.SmallPackets += tick
+	if !f.Others.OnlySmallPackets() {
+		f.SmallPackets = 0
 	}
 	if !f.InDoubt() || len(voters) == 0 {
 		f.Others = health.Others{}
 		return
 	}
 	m.survey.start(m.now, m.opts.ElectionTimeout/2, func() survey { return m.ask(voters) })
-	f.Others.Active = 0
-	for _, p := range m.log.Progress() {
-		if p.RecentActive && !p.Learner && p.ID != m.self.memberID {
-			f.Others.Active++
-		}
-	}
 }
 
 // survey is what the other voters have answered.
@@ -177,15 +176,19 @@ func (o *Options) askTimeout() time.Duration { return max(o.ElectionTimeout, tim
 func (m *monitor) ask(voters []sqlstore.Member) survey {
 	ctx, cancel := context.WithTimeout(m.stop, m.opts.askTimeout())
 	defer cancel()
-	s, reached := survey{Others: health.Others{Voters: len(voters), Asked: true}}, map[uint64]bool{}
+	s := survey{Others: health.Others{Voters: len(voters), Asked: true}}
+	answered, reached := map[uint64]bool{}, map[uint64]bool{}
 	var mu sync.Mutex
 	var all sync.WaitGroup
 	for _, other := range voters {
 		for _, url := range other.PeerURLs {
 			all.Go(func() {
-				report := m.peers.Health(ctx, url, types.ID(m.self.clusterID).String())
+				report, answers := m.peers.Health(ctx, url, types.ID(m.self.clusterID).String())
 				mu.Lock()
 				defer mu.Unlock()
+				if answers {
+					answered[other.ID] = true
+				}
 				if report.Well && !s.Quick {
 					s.Report, s.well = report, other.ID
 				}
@@ -200,7 +203,7 @@ func (m *monitor) ask(voters []sqlstore.Member) survey {
 		}
 	}
 	all.Wait()
-	s.Reached = len(reached)
+	s.Answered, s.Reached = len(answered), len(reached)
 	return s
 }
 

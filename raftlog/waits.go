@@ -91,13 +91,13 @@ func (l *Log) handOverIfStalledLocked() {
 }
 
 // Resign has a leader send no messages until the others have had the time to elect another one. It is for a leader
-// whose heartbeats arrive while its entries do not: raft hands over only to a member that has all of them. To raft,
+// whose network carries heartbeats but loses entries: raft hands over only to a member that has all of them. To raft,
 // this is a network that loses messages.
 func (l *Log) Resign() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.leads.Load() && l.waits.silent == 0 {
-		l.opts.Logger.Warn("check the network and its MTU: entries do not reach the other members; leaving leadership to them")
+		l.opts.Logger.Warn("check the network and its MTU: large packets between this member and the others are lost; leaving leadership to them")
 		l.waits.silent = uint64(l.timeouts().Patience() / l.opts.TickInterval)
 	}
 }

@@ -41,22 +41,23 @@ func (c *Client) askHealth(ctx context.Context, url string, header http.Header) 
 	return c.Do(r, maxHealthBytes)
 }
 
-// Health returns the report of the member at a peer URL. It is empty if no member of the cluster answers there. An etcd
-// or an older keelson is well if it can make a linearizable read before ctx ends.
-func (c *Client) Health(ctx context.Context, url, clusterID string) (report health.Report) {
+// Health returns the report of the member at a peer URL, and whether anything answers there. The report is empty if that
+// is no member of the cluster. An etcd or an older keelson is well if it can make a linearizable read before ctx ends.
+func (c *Client) Health(ctx context.Context, url, clusterID string) (report health.Report, answers bool) {
 	got, err := c.askHealth(ctx, url, http.Header{})
-	switch {
-	case err != nil:
-	case got.Status == http.StatusNotFound:
+	if err != nil {
+		return health.Report{}, false
+	}
+	if got.Status == http.StatusNotFound {
 		got, err = c.get(ctx, url+DowngradeEnabledPath, MaxVersionBytes)
 		report = health.Report{Well: true, Quick: true}
-	default:
+	} else {
 		err = json.Unmarshal(got.Body, &report)
 	}
 	if err != nil || got.Header.Get(ClusterIDHeader) != clusterID {
-		return health.Report{}
+		return health.Report{}, true
 	}
-	return report
+	return report, true
 }
 
 // Reaches says whether the member at a peer URL gives any answer to a question that needs packets of the full size.

@@ -35,10 +35,10 @@ type Report struct {
 // Others is what a member knows of the other voters.
 type Others struct {
 	Voters int
-	// Active counts those that answer the heartbeats of this member, if it leads.
-	Active int
 	// Asked says that the fields below are known.
 	Asked bool
+	// Answered counts those that answer a small question.
+	Answered int
 	// Reached counts those that exchange large packets with this member.
 	Reached int
 	// Report is the best that one of them has given.
@@ -55,7 +55,12 @@ type Facts struct {
 	Read time.Duration
 	// Calm is the time since it was last Slow.
 	Calm time.Duration
+	// SmallPackets is the time for which Others.OnlySmallPackets has held.
+	SmallPackets time.Duration
 
+	// MissesVoter says that it leads, and that a voter does not answer its heartbeats. That is a leader's only sign of
+	// a lost write that a follower has forwarded: the write blocks their connection.
+	MissesVoter bool
 	// Serves says that it has a vote, and accepts clients.
 	Serves bool
 	// Corrupt says that its store knows of corruption.
@@ -73,10 +78,14 @@ func (f Facts) Slow() bool { return max(f.Sync, f.Apply) >= f.Election }
 
 // InDoubt says whether the verdict may depend on what the others say.
 func (f Facts) InDoubt() bool {
-	return f.Corrupt || f.Refused || f.Slow() || max(f.Replication, f.Leaderless) >= f.Election
+	waitsForOthers := max(f.Replication, f.Leaderless) >= f.Election
+	return f.Corrupt || f.Refused || f.Slow() || waitsForOthers || f.MissesVoter || f.SmallPackets > 0
 }
 
 func (o Others) quorum() int { return (o.Voters+1)/2 + 1 }
 
 // cutOff says that the network keeps the member from a quorum.
 func (o Others) cutOff() bool { return o.Asked && o.Reached+1 < o.quorum() }
+
+// OnlySmallPackets says that another member is known to be quick, although large packets reach no quorum.
+func (o Others) OnlySmallPackets() bool { return o.Quick && o.cutOff() }

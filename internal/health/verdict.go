@@ -47,7 +47,7 @@ type Verdict struct {
 	Withholds bool
 	// Leaderless ends the streams that require a leader.
 	Leaderless bool
-	// Resigns has a leader fall silent, so that the others elect one. A handover would need entries to reach them.
+	// Resigns has the member fall silent if it leads, so that the others elect one. A handover would need entries to reach them.
 	Resigns bool
 	// Report is for the other members.
 	Report Report
@@ -71,8 +71,8 @@ func Judge(f Facts) Verdict {
 	v.Refuses = isolated || stalled && othersDoBetter
 	v.Withholds = f.Corrupt && f.Others.Well
 	v.Unready = stalled || v.Withholds
-	othersCanElect := f.Others.Active >= f.Others.quorum()
-	v.Resigns = isolated && f.Replication >= f.Patience() && othersCanElect
+	othersCanElect := f.Others.Answered >= f.Others.quorum()
+	v.Resigns = isolated && max(f.Replication, f.SmallPackets) >= f.Patience() && othersCanElect
 
 	waitsForOthers := f.Leaderless > 0 || f.Replication >= f.Election
 	v.Report.Well = v.Cause == Well && f.Serves && !f.DiskFull && !waitsForOthers
@@ -96,7 +96,7 @@ func (f Facts) stall() Cause {
 	excused := f.DiskFull && !f.Others.Well
 	// Nobody should come back to a member that is far behind, or that would lose the next large write.
 	behind := f.stillAway() && ownFault
-	losesPackets := f.Refused && f.Others.Quick && f.Others.cutOff()
+	losesPackets := f.SmallPackets >= f.Patience() || f.Refused && f.Others.OnlySmallPackets()
 	switch {
 	case !excused && f.Sync >= limit:
 		return Sync

@@ -17,9 +17,9 @@ func TestJudge(t *testing.T) {
 	var (
 		quick   = Others{Voters: 2, Asked: true, Reached: 2, Report: Report{Well: true, Quick: true}}
 		slow    = Others{Voters: 2, Asked: true, Reached: 2, Report: Report{Well: true}}
-		sick    = Others{Voters: 2, Asked: true, Reached: 2, Active: 2}
+		sick    = Others{Voters: 2, Asked: true, Reached: 2, Answered: 2}
 		silent  = Others{Voters: 2, Asked: true}
-		narrow  = Others{Voters: 2, Asked: true, Active: 2, Report: quick.Report}
+		narrow  = Others{Voters: 2, Asked: true, Answered: 2, Report: quick.Report}
 		serves  = func(c Cause) Verdict { return Verdict{Cause: c, Unready: true} }
 		refuses = func(c Cause) Verdict { return Verdict{Cause: c, Unready: true, Refuses: true} }
 	)
@@ -43,6 +43,10 @@ func TestJudge(t *testing.T) {
 		"a partition":              {Facts{Leaderless: 3 * second, Others: silent}, Verdict{Cause: NoLeader, Unready: true, Leaderless: true, Refuses: true}},
 		"its followers hang":       {Facts{Waits: Waits{Replication: time.Hour}, Others: sick}, serves(Replication)},
 		"its entries are lost":     {Facts{Waits: Waits{Replication: 3 * second}, Others: narrow}, Verdict{Cause: Replication, Unready: true, Refuses: true, Resigns: true}},
+		"one large packet is late": {Facts{MissesVoter: true, SmallPackets: second, Others: narrow}, Verdict{}},
+		"forwarded ones are lost":  {Facts{MissesVoter: true, SmallPackets: 3 * second, Others: narrow}, Verdict{Cause: Replication, Unready: true, Refuses: true, Resigns: true}},
+		"a follower is down":       {Facts{MissesVoter: true, Others: Others{Voters: 2, Answered: 1, Asked: true, Reached: 1, Report: quick.Report}}, Verdict{}},
+		"nobody else could lead":   {Facts{MissesVoter: true, SmallPackets: 3 * second, Others: Others{Voters: 2, Asked: true, Answered: 1, Report: quick.Report}}, refuses(Replication)},
 		"only small packets again": {Facts{Refused: true, Others: narrow}, refuses(Replication)},
 		"half of a survey":         {Facts{Refused: true, Read: time.Hour, Waits: Waits{Replication: 4 * second}, Others: sick}, refuses(Replication)},
 		"it catches up":            {Facts{Refused: true, Read: 2 * second, Others: quick}, refuses(Replication)},
@@ -66,11 +70,14 @@ func TestLimits(t *testing.T) {
 	for range 20_000 {
 		f := Facts{
 			Timeouts: usual, Waits: Waits{wait(), wait(), wait()}, Leaderless: wait(), Read: wait(), Calm: wait(),
-			Serves: coin(), Corrupt: coin(), DiskFull: coin(), Refused: coin(),
+			MissesVoter: coin(), Serves: coin(), Corrupt: coin(), DiskFull: coin(), Refused: coin(),
 		}
 		if voters := random.IntN(5); voters > 0 {
 			well := coin()
-			f.Others = Others{voters, random.IntN(voters + 1), true, random.IntN(voters + 1), Report{well, well && coin()}}
+			f.Others = Others{voters, true, random.IntN(voters + 1), random.IntN(voters + 1), Report{well, well && coin()}}
+		}
+		if f.Others.OnlySmallPackets() {
+			f.SmallPackets = wait()
 		}
 		v := Judge(f)
 		for rule, broken := range map[string]bool{
@@ -79,7 +86,7 @@ func TestLimits(t *testing.T) {
 			"a member that is well does nothing":     v.Cause == Well && (v.Unready || v.SendsAway() || v.Resigns),
 			"a sick member invites nobody":           v.Cause != Well && v.Report.Well,
 			"a sick member has asked the others":     v.Cause != Well && !f.InDoubt(),
-			"the others can elect a leader":          v.Resigns && 2*f.Others.Active <= f.Others.Voters+1,
+			"the others can elect a leader":          v.Resigns && 2*f.Others.Answered <= f.Others.Voters+1,
 		} {
 			if broken {
 				t.Fatalf("%s: %+v gives %+v", rule, f, v)

@@ -126,6 +126,31 @@ func TestSlowMembersServe(t *testing.T) {
 	}
 }
 
+// TestLeaderLosesForwardedWrites drops the large packets on their way to the leader, and writes through one follower.
+// The leader keeps its quorum, and none of its own work waits.
+func TestLeaderLosesForwardedWrites(t *testing.T) {
+	t.Parallel()
+	if !harness.Isolated(t) {
+		return
+	}
+	network := harness.NewNetwork(t)
+	members := harness.StartMembers(t, harness.Keelson, 3, harness.Options{}, network)
+	leader, c := members[0], members[1].Client(t)
+	giveLeadership(t, members, leader)
+	for _, follower := range members[1:] {
+		network.CutLarge(t, follower.On(), leader.On())
+	}
+	wantSoon(t, "a large write", func() error {
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		_, err := c.Put(ctx, "k", harness.Noise(4000))
+		return err
+	})
+	awaitMetric(t, leader, `keelson_member_sick{cause="replication"} 1`)
+	network.Heal(t)
+	leader.WaitReady()
+}
+
 // TestSickWithoutQuorum checks what a member still does while it sends its clients away, and the flag that turns that
 // off.
 func TestSickWithoutQuorum(t *testing.T) {
