@@ -247,7 +247,10 @@ func keepRows(t *testing.T, g *guide) {
 	}
 	s.Stop()
 	store := filepath.Join(s.DataDir(), "member/snap/keelson.db")
-	harness.WriteFile(t, store, []byte(strings.ReplaceAll(read(t, store), "/flipped-0", "/flipped-1")))
+	flipped := strings.ReplaceAll(read(t, store), "/flipped-0", "/flipped-1")
+	if err := os.WriteFile(store, []byte(flipped), 0o600); err != nil { // in place: a new file would count as a copy
+		t.Fatal(err)
+	}
 	s.Run()
 	<-s.Exited()
 	s.Expect(1)
@@ -256,8 +259,8 @@ func keepRows(t *testing.T, g *guide) {
 	}
 	c.nodes[0].backOff = g.way == forPod
 	c.follow(g, "Keep the rows of an only member")
+	c.runAll([]string{"etcdctl del /flipped-1", "etcdctl endpoint hashkv"})
 	c.wantObjects(harness.Keelson)
-	c.runAll([]string{"etcdctl endpoint hashkv"})
 }
 
 // damageLog damages the log of a single member in the middle. No write may be lost.

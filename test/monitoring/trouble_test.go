@@ -142,7 +142,7 @@ func (f *fixture) testMembers(t *testing.T) {
 	f.wantAlerts(t, job, "KeelsonQuorumAtRisk", "etcdMembersDown")
 
 	// The other members compact meanwhile: the leader compares the hashes of compactions.
-	execute(t, database(t, last), "UPDATE stored SET value = CAST('damaged' AS BLOB) WHERE key = CAST('"+kinds[5].key(0)+"' AS BLOB)",
+	execute(t, database(t, last), "UPDATE stored SET value = CAST('damaged' AS BLOB), checksum = NULL WHERE key = CAST('"+kinds[5].key(0)+"' AS BLOB)",
 		"DELETE FROM setting WHERE name = 'content_sum'")
 	client := f.members[0].Client(t)
 	response, err := client.Put(t.Context(), "/registry/pods/default/new", "x")
@@ -161,7 +161,7 @@ func (f *fixture) testMembers(t *testing.T) {
 	eventually(t, "a start without the check", func() bool { return strings.Contains(last.Log()[earlier:], "no initial corruption check") })
 	f.members[0].Signal(syscall.SIGCONT)
 	f.members[1].Signal(syscall.SIGCONT)
-	last.WaitReady()
+	// The member may never be healthy: the alarm can come first.
 	f.wantAlerts(t, job, "KeelsonMembersDiffer")
 
 	f.members[1].Kill()
