@@ -41,8 +41,9 @@ func (c *Client) askHealth(ctx context.Context, url string, header http.Header) 
 	return c.Do(r, maxHealthBytes)
 }
 
-// Health returns the report of the member at a peer URL, and whether anything answers there. The report is empty if that
-// is no member of the cluster. An etcd or an older keelson is well if it can make a linearizable read before ctx ends.
+// Health returns the report of the member at a peer URL, and whether anything answers there. The report is empty if
+// that is no member of the cluster. An etcd or an older keelson is well if it can make a linearizable read before ctx
+// ends.
 func (c *Client) Health(ctx context.Context, url, clusterID string) (report health.Report, answers bool) {
 	got, err := c.askHealth(ctx, url, http.Header{})
 	if err != nil {

@@ -47,7 +47,8 @@ type Verdict struct {
 	Withholds bool
 	// Leaderless ends the streams that require a leader.
 	Leaderless bool
-	// Resigns has the member fall silent if it leads, so that the others elect one. A handover would need entries to reach them.
+	// Resigns has the member fall silent if it leads, so that the others elect a leader. A handover would need
+	// entries to reach them.
 	Resigns bool
 	// Report is for the other members.
 	Report Report
