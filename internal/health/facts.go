@@ -87,5 +87,8 @@ func (o Others) quorum() int { return (o.Voters+1)/2 + 1 }
 // cutOff says that the network keeps the member from a quorum.
 func (o Others) cutOff() bool { return o.Asked && o.Reached+1 < o.quorum() }
 
-// OnlySmallPackets says that another member is known to be quick, although large packets reach no quorum.
-func (o Others) OnlySmallPackets() bool { return o.Quick && o.cutOff() }
+// OnlySmallPackets says that small packets reach a quorum with a quick member, and large ones do not.
+func (o Others) OnlySmallPackets() bool {
+	quorumAnswers := o.Answered+1 >= o.quorum()
+	return quorumAnswers && o.Quick && o.cutOff()
+}

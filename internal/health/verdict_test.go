@@ -49,6 +49,7 @@ func TestJudge(t *testing.T) {
 		"nobody else could lead":   {Facts{MissesVoter: true, SmallPackets: 3 * second, Others: Others{Voters: 2, Asked: true, Answered: 1, Report: quick.Report}}, refuses(Replication)},
 		"only small packets again": {Facts{Refused: true, Others: narrow}, refuses(Replication)},
 		"half of a survey":         {Facts{Refused: true, Read: time.Hour, Waits: Waits{Replication: 4 * second}, Others: sick}, refuses(Replication)},
+		"only the leader is near":  {Facts{Refused: true, Others: Others{Voters: 4, Asked: true, Answered: 1, Reached: 1, Report: quick.Report}}, Verdict{}},
 		"it catches up":            {Facts{Refused: true, Read: 2 * second, Others: quick}, refuses(Replication)},
 		"well again":               {Facts{Refused: true, Others: quick}, Verdict{}},
 		"corrupt":                  {Facts{Corrupt: true, Others: slow}, Verdict{Cause: Corrupt, Unready: true, Withholds: true}},
