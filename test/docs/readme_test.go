@@ -42,9 +42,9 @@ func TestReadme(t *testing.T) {
 	if err != nil {
 		t.Fatalf("the commands of README.md do not work: %v", err)
 	}
-	// The shell prints each command before its output.
+	// The shell prints each command before its output. The line of one in the background may mix with the next.
 	promised := regexp.MustCompile(`(?s)\+ keelsonctl history.*create.*update[^\n]*data\.color.*delete.*` +
-		`\+ keelsonctl get.*color: blue.*\+ keelsonctl undelete.*color: red.*\+ etcdctl get.*\nhello\n`)
+		`\+ keelsonctl get.*color: blue.*\+ keelsonctl undelete.*color: red.*\+ kill -9.*\nhello\n`)
 	if !promised.Match(output) {
 		t.Error("the commands of README.md do not print what it says")
 	}
