@@ -140,8 +140,8 @@ func (g *gate) afterFailure(ctx context.Context, method string, req any, err err
 		return err
 	}
 	gaveUp := errors.Is(err, rpctypes.ErrGRPCTimeout) && g.verdict.get().Refuses
-	metCorruption := status.Code(err) == codes.DataLoss
-	if gaveUp || metCorruption && g.withholds(ctx) {
+	withheld := status.Code(err) == codes.DataLoss && g.withholds(ctx)
+	if gaveUp || withheld {
 		return g.sendAway(ctx)
 	}
 	return err

@@ -10,8 +10,9 @@
 //	sqlstore: whether it knows corruption  -> Judge -> probes, metric, doctor; refusals; a change of leader
 //	other members: their own Report       /
 //
-// A member is sick if its store is corrupt, if it has no leader, or if work waits and makes no progress. The length of
-// a queue or of a request never counts, so a member that is idle or busy is well.
+// A member is sick if its store is corrupt, if it has no leader, if work waits and makes no progress, or if its network
+// loses large packets and the others can do without it. The length of a queue or of a request never counts, so a member
+// that is idle or busy is well.
 //
 // # The verdict never makes things worse
 //

@@ -84,6 +84,9 @@ func (f Facts) InDoubt() bool {
 
 func (o Others) quorum() int { return (o.Voters+1)/2 + 1 }
 
+// canElect says that enough of the others run to have a leader without this member.
+func (o Others) canElect() bool { return o.Answered >= o.quorum() }
+
 // cutOff says that the network keeps the member from a quorum.
 func (o Others) cutOff() bool { return o.Asked && o.Reached+1 < o.quorum() }
 

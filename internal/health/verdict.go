@@ -69,11 +69,11 @@ func Judge(f Facts) Verdict {
 		v.Cause = Corrupt
 	}
 	othersDoBetter := f.Others.Well || f.stillAway()
-	v.Refuses = isolated || stalled && othersDoBetter
+	yields := stalled && othersDoBetter
+	v.Refuses = isolated || yields
 	v.Withholds = f.Corrupt && f.Others.Well
 	v.Unready = stalled || v.Withholds
-	othersCanElect := f.Others.Answered >= f.Others.quorum()
-	v.Resigns = isolated && max(f.Replication, f.SmallPackets) >= f.Patience() && othersCanElect
+	v.Resigns = isolated && max(f.Replication, f.SmallPackets) >= f.Patience() && f.Others.canElect()
 
 	waitsForOthers := f.Leaderless > 0 || f.Replication >= f.Election
 	v.Report.Well = v.Cause == Well && f.Serves && !f.DiskFull && !waitsForOthers
@@ -97,7 +97,10 @@ func (f Facts) stall() Cause {
 	excused := f.DiskFull && !f.Others.Well
 	// Nobody should come back to a member that is far behind, or that would lose the next large write.
 	behind := f.stillAway() && ownFault
-	losesPackets := f.SmallPackets >= f.Patience() || f.Refused && f.Others.OnlySmallPackets()
+	stillLosesPackets := f.Refused && f.Others.OnlySmallPackets()
+	// If the others need this member for a quorum, its small writes are better than none.
+	dispensable := f.SmallPackets >= f.Patience() && f.Others.canElect()
+	losesPackets := dispensable || stillLosesPackets
 	switch {
 	case !excused && f.Sync >= limit:
 		return Sync

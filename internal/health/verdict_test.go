@@ -46,7 +46,7 @@ func TestJudge(t *testing.T) {
 		"one large packet is late": {Facts{MissesVoter: true, SmallPackets: second, Others: narrow}, Verdict{}},
 		"forwarded ones are lost":  {Facts{MissesVoter: true, SmallPackets: 3 * second, Others: narrow}, Verdict{Cause: Replication, Unready: true, Refuses: true, Resigns: true}},
 		"a follower is down":       {Facts{MissesVoter: true, Others: Others{Voters: 2, Answered: 1, Asked: true, Reached: 1, Report: quick.Report}}, Verdict{}},
-		"nobody else could lead":   {Facts{MissesVoter: true, SmallPackets: 3 * second, Others: Others{Voters: 2, Asked: true, Answered: 1, Report: quick.Report}}, refuses(Replication)},
+		"nobody else could lead":   {Facts{MissesVoter: true, SmallPackets: 3 * second, Others: Others{Voters: 2, Asked: true, Answered: 1, Report: quick.Report}}, Verdict{}},
 		"only small packets again": {Facts{Refused: true, Others: narrow}, refuses(Replication)},
 		"half of a survey":         {Facts{Refused: true, Read: time.Hour, Waits: Waits{Replication: 4 * second}, Others: sick}, refuses(Replication)},
 		"only the leader is near":  {Facts{Refused: true, Others: Others{Voters: 4, Asked: true, Answered: 1, Reached: 1, Report: quick.Report}}, Verdict{}},
