@@ -31,12 +31,15 @@ type Shipping struct {
 	// has the time of the last file of each, in Unix seconds.
 	Rivals      prometheus.Gauge
 	RivalWrites *prometheus.GaugeVec
+	// Sides has the last stored revision of each side of a split brain.
+	Sides *prometheus.GaugeVec
 	// Files is the number of snapshots and files of the log whose names the leader has in memory.
 	Files prometheus.Gauge
 }
 
-// RivalWritesWithin returns the age in RivalWrites below which the other cluster counts as running. The leader looks
-// once a minute, and later while it merges files. The alert KeelsonSecondCluster has the same limit.
+// RivalWritesWithin returns an age in RivalWrites within which a leader sees the file of a cluster that writes.
+//
+// Deprecated: keelson does not judge by that age. Sides says that two clusters have served.
 func RivalWritesWithin(interval time.Duration) time.Duration { return 5*time.Minute + 3*interval }
 
 // NewShipping registers the metrics of the stored log with reg.
@@ -57,9 +60,44 @@ func NewShipping(reg prometheus.Registerer, reasons []string) *Shipping {
 		Rivals:         f.gauge("keelson_snapshot_log_rivals", "Other timelines in the place that are no clones, and that no timeline has succeeded."),
 		RivalWrites: f.gauges("keelson_snapshot_log_rival_timestamp_seconds",
 			"Time of the last file of another timeline that is no clone, and that no timeline has succeeded.", "timeline"),
+		Sides: f.gauges("keelson_snapshot_log_side_revision",
+			"Last stored revision of each of the clusters that have served side by side.", "side", "timeline", "members", "location"),
 	}
 	for _, r := range reasons {
 		s.Failures.WithLabelValues(r)
 	}
 	return s
+}
+
+// Rival is another timeline that makes "latest" ambiguous.
+type Rival struct {
+	Timeline string
+	// Stored is the time of its last file.
+	Stored time.Time
+	// Sides are the own cluster and the rival's. They are zero unless both have grown out of one store.
+	Sides [2]Side
+}
+
+// Side is one cluster of a split brain. Location has the arguments by which keelsonctl reaches the backups.
+type Side struct {
+	Timeline, Members, Location string
+	Revision                    int64
+}
+
+// maxRivals is how many rivals the metrics name.
+const maxRivals = 10
+
+// SetRivals replaces the rivals. The last ones are named.
+func (s *Shipping) SetRivals(rivals []Rival) {
+	s.Rivals.Set(float64(len(rivals)))
+	s.RivalWrites.Reset()
+	s.Sides.Reset()
+	for _, r := range rivals[max(len(rivals)-maxRivals, 0):] {
+		s.RivalWrites.WithLabelValues(r.Timeline).Set(float64(r.Stored.UnixMilli()) / 1000)
+		for i, name := range []string{"own", "other"} {
+			if side := r.Sides[i]; side.Timeline != "" {
+				s.Sides.WithLabelValues(name, side.Timeline, side.Members, side.Location).Set(float64(side.Revision))
+			}
+		}
+	}
 }

@@ -58,6 +58,7 @@ type clusterState struct {
 	timeline      timeline
 	staleTimeline bool // the database has a timeline that does not count
 	descent       string
+	beside        []string
 }
 
 type alarmKey struct {

@@ -5,6 +5,8 @@ package sqlstore
 
 import (
 	"encoding/json"
+	"slices"
+	"strings"
 
 	"keelson.io/keelson/sqlstore/sqldb"
 	"keelson.io/keelson/sqlstore/wire"
@@ -29,6 +31,7 @@ type timeline struct {
 // recoverTimeline reads the timeline of a state, after the members. The caller holds mu.
 func (c *clusterState) recoverTimeline(state *sqldb.State) {
 	c.descent = state.Settings[sqldb.SettingDescent].Text
+	c.beside = strings.Fields(state.Settings[sqldb.SettingBeside].Text)
 	var t timeline
 	text := state.Settings[sqldb.SettingTimeline].Text
 	holds := json.Unmarshal([]byte(text), &t) == nil && t.Index <= state.AppliedIndex && t.Term <= state.AppliedTerm &&
@@ -54,6 +57,16 @@ func (s *Store) Descent() string {
 	return s.cluster.descent
 }
 
+// maxBeside is how many clusters Beside names.
+const maxBeside = 16
+
+// Beside returns the last clusters beside which this one has had a leader, see wire.BesideEntry.
+func (s *Store) Beside() []string {
+	s.cluster.mu.RLock()
+	defer s.cluster.mu.RUnlock()
+	return slices.Clone(s.cluster.beside)
+}
+
 // Position returns the last applied entry, and the revision after it.
 func (s *Store) Position() (index, term uint64, revision int64) {
 	s.mu.Lock()
@@ -61,7 +74,7 @@ func (s *Store) Position() (index, term uint64, revision int64) {
 	return s.applied.index, s.applied.term, s.rev
 }
 
-// applyTimeline begins the timeline that an entry names, if it names one.
+// applyTimeline keeps what the header of an entry says about timelines and other clusters.
 func (s *Store) applyTimeline(e Entry) {
 	if id := wire.EntryTimeline(e.Data); id != "" {
 		s.setTimeline(timeline{ID: id, Index: e.Index, Term: e.Term, MadeFor: s.cluster.madeFor, Removed: len(s.cluster.removed)})
@@ -71,6 +84,13 @@ func (s *Store) applyTimeline(e Entry) {
 		s.cluster.descent = descent
 		s.cluster.mu.Unlock()
 		s.batch.Settings = append(s.batch.Settings, sqldb.Setting{Name: sqldb.SettingDescent, Text: descent})
+	}
+	if other := wire.EntryBeside(e.Data); other != "" {
+		s.cluster.mu.Lock()
+		all := append(s.cluster.beside, other)
+		s.cluster.beside = all[max(len(all)-maxBeside, 0):]
+		s.cluster.mu.Unlock()
+		s.batch.Settings = append(s.batch.Settings, sqldb.Setting{Name: sqldb.SettingBeside, Text: strings.Join(s.Beside(), " ")})
 	}
 }
 

@@ -40,6 +40,9 @@ func (d Dir) Store() string { return filepath.Join(d.Snap(), "keelson.db") }
 // Served returns the path of the file that says when the member has served. It may be missing.
 func (d Dir) Served() string { return filepath.Join(d.Snap(), "keelson.served") }
 
+// Rivals returns the path of the file with the other clusters that a waiting member has seen. It may be missing.
+func (d Dir) Rivals() string { return filepath.Join(d.Snap(), "keelson.rivals") }
+
 // Backend returns the path of etcd's bbolt file.
 func (d Dir) Backend() string { return filepath.Join(d.Snap(), "db") }
 

@@ -57,6 +57,8 @@ type Survivor struct {
 	Behind  bool
 	// MinLeaseTTL is the cluster's sqlstore.Options.MinLeaseTTL, if the caller knows it.
 	MinLeaseTTL int64
+	// Descent returns the text for sqlstore.Store.Descent, given the entry that the recovery writes. It may be nil.
+	Descent func(index uint64, c Continued) string
 
 	stopped *Stopped
 	users   sqlstore.Authority
@@ -213,6 +215,9 @@ func (s *Survivor) build(ctx context.Context, removals []*raftpb.Entry, c *Conti
 	err := sqldb.Amend(ctx, sqldb.Options{Path: stopped.Path, Clock: clockwork.NewRealClock()}, func(b *sqldb.Builder, old *sqldb.State) error {
 		c.Last, c.Revision = old.Revision, RaisedRevision(old.Revision, max(old.Revision, s.Highest)+Jump)
 		b.Batch.Settings = append(b.Batch.Settings, sqldb.Setting{Name: sqldb.SettingTimeline})
+		if s.Descent != nil {
+			b.Batch.Settings = append(b.Batch.Settings, sqldb.Setting{Name: sqldb.SettingDescent, Text: s.Descent(old.AppliedIndex, *c)})
+		}
 		b.Batch.AppliedIndex, b.Batch.AppliedTerm = old.AppliedIndex, old.AppliedTerm
 		return raise(b, c.Revision)
 	})
@@ -243,9 +248,6 @@ func (s *Survivor) install(snapshot *raftpb.Snapshot) error {
 	if err := errors.Join(os.WriteFile(d.recovering(), nil, 0o600), syncDir(d.member())); err != nil {
 		return err
 	}
-	if err := os.RemoveAll(d.Served()); err != nil { // the cluster that begins here has not served
-		return err
-	}
 	received := d.received(snapshot.GetMetadata().GetIndex())
 	if err := rename(s.stopped.Path, received); err != nil {
 		return err
@@ -268,7 +270,8 @@ func (d Dir) finishRecovery() error {
 		return nil
 	}
 	d.SetAside(zap.NewNop())
-	if err := d.Own(); err != nil {
+	// The cluster that begins here has not served, and is above the rivals.
+	if err := errors.Join(os.RemoveAll(d.Served()), os.RemoveAll(d.Rivals()), syncDir(d.Snap()), d.Own()); err != nil {
 		return err
 	}
 	return errors.Join(os.Remove(d.recovering()), syncDir(d.member()))

@@ -98,6 +98,9 @@ func TestLogRotation(t *testing.T) {
 		logger.Error(fmt.Sprint("line ", i), zap.String("padding", padding))
 		logger.Info("not at this level")
 	}
+	if err := logger.Sync(); err != nil { // on a busy machine, lines wait in memory
+		t.Fatal(err)
+	}
 	files, err := filepath.Glob(filepath.Join(dir, "keelson*.log"))
 	if err != nil || len(files) != 2 {
 		t.Fatalf("files %v, %v: want the log and one that is full", files, err)

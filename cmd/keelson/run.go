@@ -103,14 +103,15 @@ func run(ctx context.Context, c *config, logger *zap.Logger) (err error) {
 	if n.users.Enabled() {
 		c.warnOfUsers(logger)
 	}
-	peers, leave := member.Attend(n.server, n.server.PeerHandler(n.peers.Handler()), func() bool { return n.log.Leader() != 0 })
+	member.Links = n.peers
+	peers, leave := member.Attend(n.server, n.server.PeerHandler(n.peers.Handler()), n.log)
 	defer leave()
 	members.admit(peers)
 	serving, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer n.storeBackups(serving, c, id)()
 	go n.finishStart(serving, member, id, started)
-	return n.serve(serving, l)
+	return n.serve(serving, l, member)
 }
 
 // storeBackups starts the shipper and the schedule. stop ends the schedule, and node.close the shipper.
@@ -377,7 +378,7 @@ const removalDelay = time.Second
 
 // serve serves metrics and clients until ctx ends or a part fails. Clients are served after the initial corruption
 // check, unless it has found that this member's history differs from that of the other members.
-func (n *node) serve(ctx context.Context, l listeners) error {
+func (n *node) serve(ctx context.Context, l listeners, member *start.Member) error {
 	failed := make(chan error, len(l.clients)+len(l.scrapers))
 	for _, l := range l.scrapers {
 		go func() { failed <- n.serveMetrics(l) }()
@@ -402,9 +403,11 @@ func (n *node) serve(ctx context.Context, l listeners) error {
 				return err
 			}
 		case <-n.peers.Errors():
-			// The other members refuse this member's messages. It was removed while it was down, so its log does not
+			// Another member refuses this member's messages. If it was removed while it was down, its log does not
 			// have the removal.
-			return n.leave()
+			if !member.Outlives() {
+				return n.leave()
+			}
 		case <-n.machine.Neighbours().Removed():
 			return n.leave()
 		case <-ctx.Done():

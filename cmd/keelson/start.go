@@ -27,12 +27,12 @@ func (c *config) newMember(tls *tlsFiles, waits func(), logger *zap.Logger) *sta
 	o := start.Options{
 		Settings: start.Settings{
 			Dir: c.Dir(), Cluster: c.cluster(), AutoJoin: c.AutoJoin, LogInterval: c.Snapshots.Log.Interval,
-			OnEmpty: c.EmptyStart.Mode, Overruled: c.OverruleSuccessor,
+			OnEmpty: c.EmptyStart.Mode, Overruled: c.OverruleSuccessor, IdentityFile: c.EmptyStart.Identity,
 		},
 		Clock: clockwork.NewRealClock(), Logger: logger, Registry: prometheus.DefaultRegisterer,
 		Existing: c.InitialClusterState == options.ClusterExisting, ForceNewCluster: c.ForceNewCluster,
 		TokenGiven: c.Given["initial-cluster-token"], Reachable: slices.ContainsFunc(c.ListenPeerURLs, isRemote),
-		IdentityFile: c.EmptyStart.Identity, History: &c.History, AskTimeout: c.peerDialTimeout(), Waits: waits,
+		History: &c.History, AskTimeout: c.peerDialTimeout(), Waits: waits,
 	}
 	if c.Snapshots.Schedule != "" {
 		o.Backups = &c.Snapshots.Location

@@ -4,14 +4,16 @@
 package start
 
 import (
+	"cmp"
 	"context"
 	"errors"
-	"maps"
+	"net/http"
 	"slices"
 
 	"go.uber.org/zap"
 
 	"keelson.io/keelson/etcdapi/peerapi"
+	"keelson.io/keelson/internal/backup/catalog"
 	"keelson.io/keelson/raftlog/disk"
 	"keelson.io/keelson/sqlstore"
 	"keelson.io/keelson/sqlstore/archive"
@@ -25,25 +27,26 @@ var ErrRemoved = errors.New("the member has been permanently removed from the cl
 // ctx's, and those of the files.
 func (m *Member) Admit(ctx context.Context, id Identity, store *sqlstore.Store) error {
 	data := &Data{Process: Process{Name: m.Cluster.Name, ClusterID: archive.ID(id.ClusterID), MemberID: archive.ID(id.MemberID)}}
+	m.locked(func() { m.store = store })
 	if id.HasLog && m.Careful() {
 		// A log that can't be read is left to the log itself, which knows what is damage.
-		if read, err := ReadData(&m.Settings, disk.Identity{ClusterID: id.ClusterID, MemberID: id.MemberID}, store, m.Clock.Now()); err == nil {
+		if read, err := ReadData(ctx, &m.Settings, disk.Identity{ClusterID: id.ClusterID, MemberID: id.MemberID}, store, m.Clock.Now()); err == nil {
 			data = read
-			if err := m.awaitTurn(ctx, data, m.peersOf(store, id.MemberID)); err != nil {
+			if err := m.awaitTurn(ctx, data); err != nil {
 				return err
 			}
 		}
 	}
 	m.locked(func() {
 		m.releaseDirectory()
-		m.facts.Data, m.facts.Location, m.phase, m.store = data, Location{}, Started, store
+		m.facts.Data, m.facts.Location, m.phase = data, Location{}, Started
 		m.decision = Decision{Behind: m.decision.Behind}
 	})
 	return nil
 }
 
 // peersOf returns the names of the other members by their peer URLs, from the flags and from the store.
-func (m *Member) peersOf(store *sqlstore.Store, self uint64) map[string]string {
+func (m *Member) peersOf(self archive.ID) map[string]string {
 	names := map[string]string{}
 	for name, urls := range m.founders() {
 		for _, url := range urls.StringSlice() {
@@ -52,9 +55,9 @@ func (m *Member) peersOf(store *sqlstore.Store, self uint64) map[string]string {
 			}
 		}
 	}
-	for _, member := range store.Members() {
+	for _, member := range m.store.Members() {
 		for _, url := range member.PeerURLs {
-			if member.ID != self {
+			if archive.ID(member.ID) != self {
 				names[url] = member.Name
 			}
 		}
@@ -63,18 +66,18 @@ func (m *Member) peersOf(store *sqlstore.Store, self uint64) map[string]string {
 }
 
 // awaitTurn asks the peers until the decision is not Wait.
-func (m *Member) awaitTurn(ctx context.Context, data *Data, names map[string]string) error {
+func (m *Member) awaitTurn(ctx context.Context, data *Data) error {
 	rt, err := m.Transport()
 	if err != nil {
 		return err
 	}
+	me, names := data.Process, m.peersOf(data.MemberID)
 	m.locked(func() { m.facts = Facts{Settings: &m.Settings, Data: data} })
 	if m.StoresLog() {
 		defer m.watchLocation(ctx)()
 	}
-	round := asking{client: peerapi.NewClient(rt), names: names, me: data.Process, heard: map[string]Process{}}
 	for pause := askAgain / 16; ; pause = min(2*pause, askAgain) {
-		peers := round.ask(ctx, m)
+		peers := m.askPeers(ctx, rt, &me, names)
 		var location Location
 		d := m.update(func(f *Facts) { f.Peers, location = peers, f.Location })
 		switch {
@@ -87,8 +90,6 @@ func (m *Member) awaitTurn(ctx context.Context, data *Data, names map[string]str
 			return nil
 		case d.Do == Open:
 			return nil
-		case !d.Brief && data.Term == 0:
-			m.noteTerm(data)
 		}
 		if err := m.sleep(ctx, pause); err != nil {
 			return err
@@ -96,30 +97,39 @@ func (m *Member) awaitTurn(ctx context.Context, data *Data, names map[string]str
 	}
 }
 
-// noteTerm finds the term of the last entry, which "keelsonctl recover" asks of a member that waits.
-func (m *Member) noteTerm(data *Data) {
-	if log, err := disk.Read(m.Dir.WAL, data.Index); err == nil {
-		m.locked(func() { _, data.Term = log.Last() })
+// noteWaiting keeps the clusters that a member waits for. Once, it reads the end of its log: the reason shows the last
+// write, and "keelsonctl recover" asks for the last term. The caller holds mu.
+func (m *Member) noteWaiting(d Decision) {
+	data := m.facts.Data
+	if len(d.Seen) > len(data.Seen) {
+		m.keepRivals(d.Seen)
+	}
+	data.Seen = d.Seen
+	if d.Brief || data.Term != 0 {
+		return
+	}
+	log, err := disk.Read(m.Dir.WAL, data.Stored.Applied)
+	if err != nil {
+		return // the log itself tells of it when it is opened
+	}
+	_, data.Term = log.Last()
+	for _, e := range log.Entries {
+		if e.GetIndex() > data.Stored.Applied && catalog.Writes(e) {
+			data.Unapplied++
+			data.Written = cmp.Or(catalog.EntryTime(e), data.Written)
+		}
 	}
 }
 
-// asking is what a member with data remembers of its peers.
-type asking struct {
-	client *peerapi.Client
-	names  map[string]string
-	me     Process
-	heard  map[string]Process // by URL
-}
-
-// ask returns the answers of one round. It ends early if the member's own cluster serves. A rival that has served
-// still does so while it restarts: only another answer at its URL, or a restart of this member, ends that.
-func (a *asking) ask(ctx context.Context, m *Member) []Process {
+// askPeers returns the answers of one round. A member that has no leader asks no further once its own cluster serves.
+func (m *Member) askPeers(ctx context.Context, rt http.RoundTripper, me *Process, names map[string]string) []Process {
+	client := peerapi.NewClient(rt)
 	ctx, cancel := context.WithTimeout(ctx, m.AskTimeout)
 	defer cancel()
-	answers := make(chan Process, len(a.names))
-	for url, name := range a.names {
+	answers := make(chan Process, len(names))
+	for url, name := range names {
 		go func() {
-			p, err := askPeer(ctx, a.client, url)
+			p, err := askPeer(ctx, client, url)
 			if err != nil {
 				p = Process{}
 			}
@@ -127,26 +137,17 @@ func (a *asking) ask(ctx context.Context, m *Member) []Process {
 			answers <- p
 		}()
 	}
-	for range a.names {
+	peers := []Process{}
+	for range names {
 		p := <-answers
-		was := a.heard[p.url]
-		served := was.Serves && a.me.isRival(&was)
-		switch {
-		case served && p.ClusterID == was.ClusterID:
-			p.Serves = true
-		case served && p.ClusterID == 0 && p.Phase != Waiting: // it is silent, or has not opened its store yet
-			p = was
+		itself := p.ClusterID == me.ClusterID && p.MemberID == me.MemberID
+		if p.ClusterID != 0 && !itself {
+			peers = append(peers, p)
 		}
-		a.heard[p.url] = p
-		if p.Serves && a.me.sameCluster(&p) {
+		if !me.Serves && p.Serves && me.sameCluster(&p) {
 			break
 		}
 	}
-	peers := []Process{}
-	for _, url := range slices.Sorted(maps.Keys(a.heard)) {
-		if p := a.heard[url]; p.ClusterID != 0 && (p.ClusterID != a.me.ClusterID || p.MemberID != a.me.MemberID) {
-			peers = append(peers, p)
-		}
-	}
+	slices.SortFunc(peers, func(a, b Process) int { return cmp.Compare(a.url, b.url) })
 	return peers
 }

@@ -16,15 +16,17 @@ import (
 	"keelson.io/keelson/etcdapi"
 	"keelson.io/keelson/etcdapi/autojoin"
 	"keelson.io/keelson/etcdapi/peerapi"
+	"keelson.io/keelson/raftlog"
 )
 
-// Attend returns the handler for the peers of an open node: peers, with Path and the paths of --auto-join. hasLeader
-// says whether the member has a leader. Until stop is called, the member notes that it serves.
-func (m *Member) Attend(server *etcdapi.Server, peers http.Handler, hasLeader func() bool) (handler http.Handler, stop func()) {
+// Attend returns the handler for the peers of an open node: peers, with Path and the paths of --auto-join. Until stop
+// is called, the member keeps its records.
+func (m *Member) Attend(server *etcdapi.Server, peers http.Handler, log *raftlog.Log) (handler http.Handler, stop func()) {
+	var data *Data
+	m.locked(func() { m.log, data = log, m.facts.Data })
 	if !m.Careful() {
 		return peers, func() {}
 	}
-	m.locked(func() { m.leads = hasLeader })
 	if m.AutoJoin {
 		peers = server.WithAutoJoin(peers, m.ownAnswer(), m.token())
 	}
@@ -32,7 +34,7 @@ func (m *Member) Attend(server *etcdapi.Server, peers http.Handler, hasLeader fu
 	ended := make(chan struct{})
 	go func() {
 		defer close(ended)
-		m.noteServing(ctx, hasLeader)
+		m.keepRecords(ctx, data)
 	}()
 	handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path == Path {
@@ -47,32 +49,6 @@ func (m *Member) Attend(server *etcdapi.Server, peers http.Handler, hasLeader fu
 		case <-ended:
 		case <-m.Clock.After(time.Second): // a disk that hangs must not hold up the handover
 		}
-	}
-}
-
-// noteServing notes the time while the member has a leader, and once more when ctx ends.
-func (m *Member) noteServing(ctx context.Context, hasLeader func() bool) {
-	every := servedEvery
-	if m.StoresLog() { // a copy may be in the backups within one interval
-		every = min(every, max(m.LogInterval, time.Second))
-	}
-	served := &servedFile{dir: m.Dir}
-	defer served.close()
-	for warned := false; ; {
-		pause, last := askAgain, ctx.Err() != nil
-		if hasLeader() {
-			now := m.Clock.Now()
-			since, err := served.note(now)
-			if err != nil && !warned {
-				m.Logger.Warn("cannot note that this member serves; after a restart it may take a copy for its successor", zap.Error(err))
-			}
-			m.locked(func() { m.facts.Data.Since, m.facts.Data.Served, m.decision.Behind = since, now, false })
-			pause, warned = every, err != nil
-		}
-		if last {
-			return
-		}
-		_ = m.sleep(ctx, pause) // the next round is the last
 	}
 }
 

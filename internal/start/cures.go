@@ -4,97 +4,123 @@
 package start
 
 import (
+	"cmp"
 	"fmt"
-	"maps"
-	"slices"
 	"strings"
 
+	"keelson.io/keelson/cmd/datadir"
 	"keelson.io/keelson/internal/backup/catalog"
+	"keelson.io/keelson/internal/shell"
 	"keelson.io/keelson/sqlstore/archive"
 )
 
-const waitingToStart = "waiting to start"
-
-// place returns the arguments by which keelsonctl reaches the backup location.
-func (s *Settings) place() string {
-	l := s.Backups
-	if l.Dir != "" {
-		return l.Dir
-	}
-	place := fmt.Sprintf("s3://%s --s3-endpoint %s", strings.TrimSuffix(l.S3.Bucket+"/"+strings.Trim(l.S3.Folder, "/"), "/"), l.S3.Endpoint)
-	if l.S3.CredentialsFile != "" {
-		place += " --s3-credentials-file " + l.S3.CredentialsFile
-	}
-	return place
+// causes have the words that the manual lists.
+var causes = map[Cause]string{
+	LocationIsSlow: "the backup location has not answered yet",
+	RivalStarts:    "a member of another cluster is starting",
+	RivalElects:    "another cluster has a quorum, and is about to serve",
+	Succeeded:      "another cluster has taken the place of this one",
+	Overtaken:      "the cluster that this member is to replace still runs, or has run since this directory was made",
+	Reuses:         "this member would use revisions again that the backups show",
+	LacksWrites:    "the backups have later writes than this member. Its disk was set back, or it has fallen behind",
 }
 
-// restoreCure says how the cluster is restored. With --auto-join all members name one, so that only that is restored.
-func (s *Settings) restoreCure(c *catalog.Catalog) string {
-	command := "keelsonctl snapshot restore " + s.place()
+// Explain returns the text of a decision. It shows both sides wherever a way gives up one of them.
+func (f *Facts) Explain(d Decision) Reason {
+	if d.Cause == NoCause {
+		return d.Reason
+	}
+	r := Reason{What: "waiting to start", Why: causes[d.Cause]}
+	if d.Cause == LocationIsSlow {
+		return r
+	}
+	own := f.Data.side(0)
+	own.Revision += f.Data.Unapplied
+	r.Why += fmt.Sprintf(": this member is of %s. %s", own, f.describe(d.Other))
+	c := f.backups()
+	if t := c.Timeline(c.Own(f.Data.Stored)); t != nil && t.End().Revision < own.Revision && d.Cause == Succeeded {
+		r.Why += fmt.Sprintf(". The writes of this member after rev:%d are in no backup. They are listed by: keelsonctl changes %s --since rev:%[1]d",
+			t.End().Revision, f.Settings.directories())
+	}
+	var cures []string
+	for _, way := range d.Ways {
+		cures = append(cures, f.Settings.cure(way, d.Other))
+	}
+	r.Cure = strings.Join(cures, " ")
+	return r
+}
+
+// describe says where the other side was seen, and what it has.
+func (f *Facts) describe(other catalog.Side) string {
+	if other.Timeline != 0 {
+		return fmt.Sprintf("%s has the backups of %s", f.backups().Place, other)
+	}
+	for _, p := range f.Peers {
+		if f.Data.Stored.Name(p.Recovery, p.ClusterID, p.MemberID) == other.ID {
+			return fmt.Sprintf("%q at %s is of %s", p.Name, p.url, other)
+		}
+	}
+	return fmt.Sprint("A peer that no longer answers was of ", other)
+}
+
+// cure returns the steps of a way.
+func (s *Settings) cure(way Way, other catalog.Side) string {
+	switch way {
+	case StartOthers:
+		return "Start the other members."
+	case JoinOther:
+		return fmt.Sprintf("To keep the other cluster: stop this member, move %s away, and %s.", shell.Quote(s.Dir.Data), s.howToJoin("it"))
+	case RestoreOne:
+		return "To keep the writes of the backups, if no member has them: " + s.restoreOne(other.Timeline)
+	default:
+		place := ""
+		if s.StoresLog() {
+			place = catalog.Arguments(s.Backups) + " "
+		}
+		return fmt.Sprintf("To keep the data of this member, and give up the other writes: stop all members of both sides, and run only here: "+
+			"keelsonctl recover %s%s --lose-stored-writes. %s", place, s.directories(), s.thenJoin())
+	}
+}
+
+// restoreOne says how a timeline is restored, or for 0 the latest.
+func (s *Settings) restoreOne(timeline archive.ID) string {
+	command := "keelsonctl snapshot restore " + catalog.Arguments(s.Backups)
+	if timeline != 0 {
+		command += " --timeline " + timeline.String()
+	}
+	command += fmt.Sprintf(" --name %s --initial-advertise-peer-urls %s %s",
+		shell.Quote(s.Cluster.Name), shell.Quote(strings.Join(s.Cluster.AdvertisePeerURLs, ",")), s.directories())
 	if s.Backups.EncryptTo != "" {
-		command += " --identity KEY_FILE"
+		command += " --identity " + shell.Quote(cmp.Or(s.IdentityFile, "KEY_FILE"))
 	}
-	founders, name := s.founders(), s.Cluster.Name
-	if s.AutoJoin && len(founders) > 1 {
-		name = slices.Min(slices.Collect(maps.Keys(founders)))
-		return fmt.Sprintf("Stop %[1]s, and run only there: %[2]s --at latest --alone --name %[1]s --initial-advertise-peer-urls %[3]s --data-dir %[4]s. "+
-			"The others join it, once their directories are empty", name, command, founders[name], s.dirOf(name))
-	}
-	command += fmt.Sprintf(" --at latest --name %s --data-dir %s", name, s.Dir.Data)
-	if !slices.ContainsFunc(c.Snapshots, s.sameMembers) {
-		command += " --initial-cluster " + s.Cluster.Members
-	}
-	if len(founders) > 1 {
-		return "Stop all members, and run on each, with its own name and directory: " + command
-	}
-	return "Run: " + command
-}
-
-// dirOf returns the data directory of a member, as far as this one knows it.
-func (s *Settings) dirOf(name string) string {
-	if name != s.Cluster.Name {
-		return "ITS_DIRECTORY"
-	}
-	return s.Dir.Data
-}
-
-// sameMembers says whether a snapshot has this member, with its name and its address.
-func (s *Settings) sameMembers(m *archive.Manifest) bool {
-	return slices.ContainsFunc(m.Members, func(member archive.Member) bool {
-		return member.Name == s.Cluster.Name && slices.Equal(member.PeerURLs, s.Cluster.AdvertisePeerURLs)
-	})
+	return fmt.Sprintf("stop all members, move their data directories away, and run on one node only: %s --at latest --alone. %s", command, s.thenJoin())
 }
 
 // restoreOrFound is the cure for a founder that sees backups.
-func (s *Settings) restoreOrFound(c *catalog.Catalog) string {
-	return s.restoreCure(c) + " (docs/restore.md). For a new, empty cluster, use a folder of its own, or start once with --snapshot-on-empty-start=found"
+func (s *Settings) restoreOrFound() string {
+	return "To restore the backups (docs/restore.md): " + s.restoreOne(0) +
+		" For a new, empty cluster, use a folder of its own, or start once with --snapshot-on-empty-start=found"
 }
 
-// joinOrOverrule is the cure for a member that has a successor.
-func (s *Settings) joinOrOverrule(successor archive.ID) string {
-	how := "add it by etcdctl member add"
+func (s *Settings) thenJoin() string {
+	if len(s.founders()) <= 1 {
+		return "Then start this member."
+	}
+	return "Then start this member. Move the directories of the others away, and " + s.howToJoin("them") + "."
+}
+
+func (s *Settings) howToJoin(whom string) string {
 	if s.AutoJoin {
-		how = "start it again"
+		return "start " + whom + " again"
 	}
-	return fmt.Sprintf("To join that cluster, stop this member, move %s away, and %s. %s", s.Dir.Data, how, overruleBy(successor))
+	return "add " + whom + " by etcdctl member add"
 }
 
-func overruleBy(id archive.ID) string {
-	return fmt.Sprintf("To serve the data of this member all the same, start it with --overrule-successor=%s", id)
-}
-
-// behind is the reason of a member that lacks the stored writes of a timeline.
-func (f *Facts) behind(ahead *catalog.Timeline) Reason {
-	s, end := f.Settings, ahead.End()
-	cure := "Move the data directories away. " + s.restoreCure(f.Location.Catalog)
-	if f.Data.Voters > 1 {
-		cure = "Start the other members. If none has these writes, restore the cluster. " + cure
+// directories returns the flags by which keelsonctl finds the member's files.
+func (s *Settings) directories() string {
+	flags := "--data-dir " + shell.Quote(s.Dir.Data)
+	if s.Dir != datadir.New(s.Dir.Data, "") {
+		flags += " --wal-dir " + shell.Quote(s.Dir.WAL)
 	}
-	return Reason{
-		What: waitingToStart,
-		Why: fmt.Sprintf("the backups have later writes than this member: it has entry %d, and they have entry %d (rev:%d, %s). "+
-			"Its disk was set back, or it has fallen behind", f.Data.Index, end.Index, end.Revision, catalog.ShowTime(end.Time)),
-		Cure: fmt.Sprintf("%s. To give the writes up instead, stop this member, and run: keelsonctl recover %s --data-dir %s --lose-stored-writes",
-			cure, s.place(), s.Dir.Data),
-	}
+	return flags
 }

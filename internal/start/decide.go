@@ -5,7 +5,6 @@ package start
 
 import (
 	"fmt"
-	"slices"
 
 	"keelson.io/keelson/internal/backup/catalog"
 )
@@ -49,10 +48,52 @@ const (
 	Leave   Action = "leave"
 )
 
-// Decision is the result of Decide.
+// Cause says why a member with data waits.
+type Cause int
+
+// The causes. cures.go has their texts.
+const (
+	NoCause Cause = iota
+	// LocationIsSlow, RivalStarts and RivalElects pass by themselves.
+	LocationIsSlow
+	RivalStarts
+	RivalElects
+	// Succeeded: another cluster has served above this one.
+	Succeeded
+	// Overtaken: the directory has never served, and the cluster that it is to replace has gone on.
+	Overtaken
+	// Reuses: the member would give revisions that the backups show to new writes.
+	Reuses
+	// LacksWrites: the backups of its own cluster have later writes.
+	LacksWrites
+)
+
+// Way is one thing that a person can do for a member that waits.
+type Way int
+
+// The ways.
+const (
+	// StartOthers: start the other members of its cluster.
+	StartOthers Way = iota
+	// JoinOther: move the directory away, and start the member empty.
+	JoinOther
+	// RestoreOne: move all directories away, restore this node alone, and let the others join it.
+	RestoreOne
+	// RecoverThis: stop all members, recover this one, and let the others join it.
+	RecoverThis
+)
+
+// Decision is the result of Decide. Facts.Explain makes its text.
 type Decision struct {
 	Do Action
+	// Reason is set only for a member without data, and Cause only for one with data.
 	Reason
+	Cause Cause
+	// Other is the side that the member waits for, and Ways are what a person can choose from.
+	Other catalog.Side
+	Ways  []Way
+	// Seen replaces Data.Seen.
+	Seen []catalog.Side
 	// Brief says that the member only waits for an answer that will come in a moment.
 	Brief bool
 	// Objects says that no other founder may found the cluster.
@@ -90,9 +131,10 @@ func (f *Facts) withoutData() Decision {
 		d.Do = Join
 	case d.Objects && l.Catalog != nil:
 		d.Reason = Reason{
-			What: "waiting to found or join the cluster", Cure: s.restoreOrFound(l.Catalog),
+			What: "waiting to found or join the cluster", Cure: s.restoreOrFound(),
 			Why: fmt.Sprintf("this member has no data, and its backup location has backups: %s has %s", l.Catalog.Place, l.Catalog.Trace()),
 		}
+		d.Ways = []Way{RestoreOne}
 		if f.Founders.Blank && len(s.founders()) == 1 {
 			d.Do = Refuse
 		}
@@ -111,58 +153,4 @@ func (f *Facts) withoutData() Decision {
 		d.Do = Found
 	}
 	return d
-}
-
-func (f *Facts) withData() Decision {
-	me := &f.Data.Process
-	own := slices.DeleteFunc(slices.Clone(f.Peers), func(p Process) bool { return !me.sameCluster(&p) })
-	served := me.Served
-	for _, p := range own {
-		if slices.Contains(p.Removed, me.MemberID) {
-			return Decision{Do: Leave}
-		}
-		if p.Served.After(served) {
-			served = p.Served
-		}
-	}
-	if slices.ContainsFunc(own, func(p Process) bool { return p.Serves }) {
-		return Decision{Do: Open}
-	}
-	if d, waits := f.amongRivals(served); waits {
-		return d
-	}
-	c := f.Location.Catalog
-	switch {
-	case !f.Settings.StoresLog(), c == nil && f.Location.Err != nil:
-		return Decision{Do: Open}
-	case c == nil:
-		return Decision{Do: Wait, Brief: true, Reason: Reason{What: waitingToStart, Why: "the backup location has not answered yet"}}
-	}
-	if d, waits := f.afterSuccessor(served); waits {
-		return d
-	}
-	ahead := c.Ahead(f.Data.Stored)
-	if ahead == nil || served.After(ahead.End().Time) && me.Served.Equal(served) {
-		return Decision{Do: Open}
-	}
-	if me.mayFollow(own) {
-		return Decision{Do: Open, Behind: true}
-	}
-	return Decision{Do: Wait, Behind: true, Reason: f.behind(ahead)}
-}
-
-// mayFollow says whether a member that lacks stored writes may start. Raft gives it these writes if a peer has them,
-// unless so many members lack them that they can elect one of their own: then disks were set back.
-func (me *Process) mayFollow(own []Process) bool {
-	current, behind := false, 1
-	for _, p := range own {
-		switch {
-		case p.Learner:
-		case p.Phase == Started && !p.Behind:
-			current = true
-		case p.Phase == Started, p.Phase == Deciding, p.Behind && p.MemberID < me.MemberID:
-			behind++
-		}
-	}
-	return me.Learner || current && behind <= me.Voters/2
 }

@@ -16,6 +16,7 @@ import (
 
 	"github.com/jonboulle/clockwork"
 
+	"keelson.io/keelson/cmd/datadir"
 	"keelson.io/keelson/cmd/keelson/bootstrap"
 	"keelson.io/keelson/internal/backup/catalog"
 	"keelson.io/keelson/sqlstore/archive"
@@ -53,7 +54,7 @@ func locationWith(t *testing.T, backups ...backup) Location {
 			t.Fatal(err)
 		}
 	}
-	c, err := Look(t.Context(), clockwork.NewRealClock(), archive.Location{Dir: dir}, new(timeline.Surveyor))
+	c, err := Look(t.Context(), clockwork.NewRealClock(), archive.Location{Dir: dir}, new(timeline.Surveyor), false)
 	if err != nil || len(c.Timelines) != len(backups) {
 		t.Fatalf("the location has %+v: %v", c, err)
 	}
@@ -72,12 +73,14 @@ func checkRows(t *testing.T, base func(f *Facts), rows map[string]row) {
 	for name, r := range rows {
 		f := &Facts{Settings: &Settings{
 			Cluster:  bootstrap.InitialCluster{Name: "a", Members: "a=http://a:1,b=http://b:1,c=http://c:1", AdvertisePeerURLs: []string{"http://a:1"}},
+			Dir:      datadir.New("/my data", ""),
 			AutoJoin: true, Backups: &archive.Location{Dir: "/backups"}, LogInterval: time.Second, OnEmpty: OnEmptyAuto,
 		}}
 		base(f)
 		r.change(f)
-		if d := Decide(f); d.Do != r.want || !strings.Contains(d.Why+" "+d.Cure, r.says) {
-			t.Errorf("%s: got %+v, want %s and %q", name, d, r.want, r.says)
+		d := Decide(f)
+		if text := f.Explain(d); d.Do != r.want || !strings.Contains(text.Why+" "+text.Cure, r.says) {
+			t.Errorf("%s: got %s with %+v, want %s and %q", name, d.Do, text, r.want, r.says)
 		}
 	}
 }
@@ -93,10 +96,10 @@ func TestWithoutData(t *testing.T) {
 		"all is empty":            {func(*Facts) {}, Found, ""},
 		"backups without a key":   {func(f *Facts) { f.Location = locationWith(t, backup{id: 1, cluster: 1, index: 5, revision: 1}) }, Found, ""},
 		"a cluster runs":          {func(f *Facts) { f.Founders, f.Location = Founders{Runs: true}, full }, Join, ""},
-		"backups of other names":  {func(f *Facts) { f.Location = full }, Wait, "run only there: keelsonctl snapshot restore /backups --at latest --alone --name a"},
-		"backups, no --auto-join": {func(f *Facts) { f.Location, f.Settings.AutoJoin = full, false }, Wait, "--initial-cluster a=http://a:1,b="},
+		"backups of other names":  {func(f *Facts) { f.Location = full }, Wait, "restore /backups --name a --initial-advertise-peer-urls http://a:1 --data-dir '/my data' --at latest --alone"},
+		"backups, no --auto-join": {func(f *Facts) { f.Location, f.Settings.AutoJoin = full, false }, Wait, "etcdctl member add"},
 		"backups, nobody answers": {func(f *Facts) { f.Founders, f.Location = Founders{}, full }, Wait, "has backups"},
-		"an only founder":         {func(f *Facts) { alone(f, OnEmptyAuto) }, Refuse, "Run: keelsonctl snapshot restore"},
+		"an only founder":         {func(f *Facts) { alone(f, OnEmptyAuto) }, Refuse, "keelsonctl snapshot restore"},
 		"one that restores":       {func(f *Facts) { alone(f, OnEmptyRestore) }, Restore, ""},
 		"one that founds":         {func(f *Facts) { alone(f, OnEmptyFound) }, Found, ""},
 		"three that restore":      {func(f *Facts) { f.Location, f.Settings.OnEmpty = full, OnEmptyRestore }, Wait, "has backups"},
@@ -108,49 +111,109 @@ func TestWithoutData(t *testing.T) {
 	})
 }
 
+var three = map[archive.ID]string{1: "a", 2: "b", 3: "c"}
+
 // withProduction makes the facts those of a member of production that stopped in minute 20.
 func withProduction(l Location) func(*Facts) {
 	return func(f *Facts) {
 		f.Location, f.Data = l, &Data{
-			Process: Process{Name: "a", ClusterID: 1, MemberID: 1, Voters: 3, Revision: 50, Index: 100, Since: atMinute(0), Served: atMinute(20)},
+			Process: Process{Name: "a", ClusterID: 1, MemberID: 1, Voters: 3, Revision: 50, Index: 100, Members: three, Written: atMinute(20)},
 			Stored:  &catalog.Member{ClusterID: 1, ID: 1, Timeline: 1, Index: 100, Applied: 100, Revision: 50},
 		}
 	}
 }
 
+// rival adds the answer of a successor that serves.
+func rival(change func(*Process), others ...Process) func(*Facts) {
+	return func(f *Facts) {
+		p := Process{Name: "b", listedAs: "b", ClusterID: 2, MemberID: 2, Phase: Started, Voters: 3, Serves: true, Revision: 1e9, Since: atMinute(30), Made: true}
+		change(&p)
+		f.Peers = append(others, p)
+	}
+}
+
+func same(*Process) {}
+
+// both applies two changes.
+func both(first, second func(*Facts)) func(*Facts) {
+	return func(f *Facts) {
+		first(f)
+		second(f)
+	}
+}
+
+func overruled(id string) func(*Facts) { return func(f *Facts) { f.Settings.Overruled = []string{id} } }
+
+func recorded(id archive.ID) func(*Facts) { return func(f *Facts) { f.Data.Beside = []archive.ID{id} } }
+
+func servedUntil(minute int) func(*Facts) {
+	return func(f *Facts) { f.Data.Stored.ServedUntil = atMinute(minute) }
+}
+
 func TestAmongPeers(t *testing.T) {
 	colleague := Process{ClusterID: 1, MemberID: 2, Phase: Started, Voters: 3, Serves: true}
-	rival := func(change func(*Process), others ...Process) func(*Facts) {
-		return func(f *Facts) {
-			p := Process{Name: "b", listedAs: "b", ClusterID: 2, MemberID: 2, Phase: Started, Voters: 3, Serves: true, Revision: 1e9, Since: atMinute(30), Made: true}
-			change(&p)
-			f.Peers = append(others, p)
-		}
+	recovered := func(p *Process) { p.ClusterID, p.Recovery, p.Removed = 1, 7, []archive.ID{1, 3} }
+	unserved := func(phase Phase, voters int) func(*Process) {
+		return func(p *Process) { p.Serves, p.Unserved, p.Phase, p.Voters = false, true, phase, voters }
 	}
-	restored := func(change func(*Process)) func(*Facts) {
-		return func(f *Facts) {
-			rival(change)(f)
-			f.Data.Revision, f.Data.Since, f.Data.Served = 2e9, time.Time{}, time.Time{}
-		}
-	}
-	same := func(*Process) {}
 	checkRows(t, withProduction(locationWith(t, production)), map[string]row{
-		"nobody answers":           {func(*Facts) {}, Open, ""},
-		"a successor":              {rival(same), Wait, "--overrule-successor=2"},
-		"one without a leader":     {rival(func(p *Process) { p.Serves, p.Since = false, time.Time{} }), Wait, "has taken the place"},
-		"an overruled one":         {func(f *Facts) { rival(same)(f); f.Settings.Overruled = []string{"2"} }, Open, ""},
-		"another one is overruled": {func(f *Facts) { rival(same)(f); f.Settings.Overruled = []string{"3"} }, Wait, ""},
-		"its own cluster serves":   {rival(same, colleague), Open, ""},
-		"it has kept running":      {rival(func(p *Process) { p.Since = atMinute(15) }), Open, ""},
-		"a colleague has":          {rival(same, Process{ClusterID: 1, MemberID: 3, Served: atMinute(40)}), Open, ""},
-		"a clone":                  {rival(func(p *Process) { p.ClusterID = p.ClusterID.AsClone() }), Open, ""},
-		"a stranger":               {rival(func(p *Process) { p.Name, p.Made = "x", false }), Open, ""},
-		"a rival that yields":      {rival(func(p *Process) { p.Serves, p.Phase, p.Yields = false, Waiting, true }), Open, ""},
-		"a recovered member":       {rival(func(p *Process) { p.ClusterID, p.Removed = 1, []archive.ID{1, 3} }), Leave, ""},
-		"the old cluster serves":   {restored(same), Wait, "Stop the members of that cluster"},
-		"an old member is left":    {restored(func(p *Process) { p.Serves = false }), Open, ""},
-		"an old member decides":    {restored(func(p *Process) { p.Serves, p.Phase = false, Deciding }), Wait, "is starting"},
-		"an old one elects itself": {restored(func(p *Process) { p.Serves, p.Voters = false, 1 }), Wait, "still runs"},
+		"nobody answers":               {func(*Facts) {}, Open, ""},
+		"a successor":                  {rival(same), Wait, "recover /backups --data-dir '/my data' --lose-stored-writes"},
+		"its own side is shown":        {rival(same), Wait, "the cluster 1 of a, b, c, up to rev:50 (" + catalog.ShowTime(atMinute(20))},
+		"one without a leader":         {rival(func(p *Process) { p.Serves = false }), Wait, "has taken the place"},
+		"one that was seen":            {func(f *Facts) { f.Data.Seen = []catalog.Side{{ID: 2, Revision: 1e9}} }, Wait, "no longer answers"},
+		"an etcd":                      {rival(func(p *Process) { p.Serves, p.Revision, p.Voters = false, 0, 1 }), Wait, "has taken the place"},
+		"an overruled one":             {both(rival(same), overruled("2")), Open, ""},
+		"another one is overruled":     {both(rival(same), overruled("3")), Wait, ""},
+		"its own cluster serves":       {rival(same, colleague), Open, ""},
+		"it has gone on":               {both(rival(same), recorded(2)), Open, ""},
+		"beside another one":           {both(rival(same), recorded(3)), Wait, ""},
+		"a colleague knows that":       {rival(same, Process{ClusterID: 1, MemberID: 3, Beside: []archive.ID{2}}), Open, ""},
+		"an older release knows that":  {both(rival(same), servedUntil(40)), Open, ""},
+		"an older release has stopped": {both(rival(same), servedUntil(20)), Wait, ""},
+		"a predecessor that serves":    {rival(func(p *Process) { p.Revision = 40 }), Open, ""},
+		"a clone":                      {rival(func(p *Process) { p.ClusterID = p.ClusterID.AsClone() }), Open, ""},
+		"a stranger":                   {rival(func(p *Process) { p.Name, p.Made = "x", false }), Open, ""},
+		"a restore that waits":         {rival(unserved(Waiting, 1)), Open, ""},
+		"a restore without a quorum":   {rival(unserved(Started, 3)), Open, ""},
+		"a restore with a quorum":      {rival(unserved(Started, 1)), Wait, "about to serve"},
+		"a recovered member":           {rival(recovered), Wait, "has taken the place"},
+		"one beside which it went on":  {both(rival(recovered), recorded(7)), Open, ""},
+		"one that waits":               {rival(func(p *Process) { recovered(p); unserved(Waiting, 1)(p) }), Open, ""},
+		"its quorum has removed it":    {rival(func(p *Process) { p.ClusterID, p.Removed = 1, []archive.ID{1} }), Leave, ""},
+		"a single peer says so":        {rival(func(p *Process) { p.ClusterID, p.MemberID, p.Removed = 1, 3, []archive.ID{1} }, colleague), Open, ""},
+	})
+}
+
+// TestUnserved has a directory that was restored when production ended with entry 100.
+func TestUnserved(t *testing.T) {
+	restored := func(f *Facts) {
+		withProduction(locationWith(t, production))(f)
+		d := &archive.Descent{Cause: archive.Restored, ClusterID: 3, Parent: archive.Parent{Timeline: 1}}
+		f.Location.Catalog.Succeed(d)
+		f.Data.Stored = catalog.MemberOf(3, 1, 3, catalog.Stored{Descent: d.Text(), Applied: 3, Term: 1, Revision: 2e9})
+		f.Data.ClusterID, f.Data.Revision, f.Data.Made, f.Data.Unserved = 3, 2e9, true, f.Data.Stored.Unserved
+	}
+	byEtcdutl := func(revision int64) func(*Facts) {
+		return func(f *Facts) {
+			f.Data.Made, f.Data.Stored = false, catalog.MemberOf(3, 1, 3, catalog.Stored{Applied: 3, Term: 1, Revision: revision})
+		}
+	}
+	wentOn := production
+	wentOn.index++
+	idle := func(f *Facts) { f.Location = locationWith(t, wentOn) }
+	checkRows(t, restored, map[string]row{
+		"its parent has ended":      {func(*Facts) {}, Open, ""},
+		"its parent has gone on":    {idle, Wait, "has run since this directory was made"},
+		"which is overruled":        {both(idle, overruled("1")), Open, ""},
+		"the old cluster serves":    {rival(same), Wait, "still runs"},
+		"an old member is left":     {rival(func(p *Process) { p.Serves = false }), Open, ""},
+		"an old member decides":     {rival(func(p *Process) { p.Serves, p.Phase = false, Deciding }), Wait, "is starting"},
+		"an old one elects itself":  {rival(func(p *Process) { p.Serves, p.Voters = false, 1 }), Wait, "about to serve"},
+		"etcdutl without a bump":    {byEtcdutl(40), Wait, "would use revisions again"},
+		"which no flag overrules":   {both(byEtcdutl(40), overruled("1")), Wait, "keelsonctl recover"},
+		"etcdutl with a bump":       {byEtcdutl(1e9), Open, ""},
+		"etcdutl at the last write": {byEtcdutl(50), Open, ""},
 	})
 }
 
@@ -161,26 +224,26 @@ func TestBesideLocation(t *testing.T) {
 		}
 	}
 	behind := func(peers ...Process) func(*Facts) {
-		return func(f *Facts) {
-			f.Data.Stored.Index, f.Data.Stored.Revision, f.Data.Served, f.Peers = 90, 40, atMinute(5), peers
-		}
+		return func(f *Facts) { f.Data.Stored.Index, f.Data.Stored.Revision, f.Peers = 90, 40, peers }
 	}
+	raised := func(f *Facts) { f.Data.Stored.Revision = 1e9 }
+	restored := after(archive.Restored, 2, 1, 30)
 	current, lagging := Process{ClusterID: 1, MemberID: 2, Phase: Started}, Process{ClusterID: 1, MemberID: 3, Phase: Started, Behind: true}
 	checkRows(t, withProduction(locationWith(t, production)), map[string]row{
-		"restored":                {after(archive.Restored, 2, 1, 30), Wait, "--overrule-successor=2"},
+		"restored":                {restored, Wait, "restore /backups --timeline 2 --name a"},
+		"writes in no backup":     {both(restored, func(f *Facts) { f.Data.Unapplied = 2 }), Wait, "after rev:50 are in no backup"},
+		"overruled":               {both(restored, overruled("2")), Wait, "would use revisions again"},
 		"promoted":                {after(archive.Promoted, 2, 9, 30), Wait, "has taken the place"},
 		"another was recovered":   {after(archive.Recovered, 1, 3, 30), Wait, "has taken the place"},
-		"this one was recovered":  {func(f *Facts) { after(archive.Recovered, 1, 1, 30)(f); f.Data.Stored.Revision = 1e9 }, Open, ""},
+		"this one was recovered":  {both(after(archive.Recovered, 1, 1, 30), raised), Open, ""},
 		"its other disk was":      {after(archive.Recovered, 1, 1, 30), Wait, "has taken the place"},
 		"a fork while it was off": {after(archive.Forked, 1, 3, 30), Open, ""},
 		"a clone":                 {after(archive.Cloned, archive.ID(2).AsClone(), 1, 30), Open, ""},
-		"a copy while it ran":     {after(archive.Restored, 2, 1, 15), Open, ""},
 		"a slow clock":            {after(archive.Restored, 2, 1, 1), Wait, "has taken the place"},
-		"no stored log":           {func(f *Facts) { after(archive.Restored, 2, 1, 30)(f); f.Settings.LogInterval = 0 }, Open, ""},
 		"the location is down":    {func(f *Facts) { f.Location = Location{Err: errors.New("down")} }, Open, ""},
 		"behind, and alone":       {behind(), Wait, "--lose-stored-writes"},
 		"behind a peer":           {behind(current), Open, ""},
 		"behind, with a second":   {behind(current, lagging), Wait, "later writes"},
-		"behind, and raised":      {func(f *Facts) { behind()(f); f.Data.Stored.Revision = 1e9 }, Open, ""},
+		"behind, and raised":      {both(behind(), raised), Open, ""},
 	})
 }

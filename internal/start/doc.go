@@ -23,21 +23,37 @@
 //
 // # A member with data
 //
-//	the peers                        the location             the member
-//	its cluster has removed it       anything                 stops for good
-//	its cluster has a leader         anything                 starts
-//	another cluster has its place    anything                 waits (rivals.go)
-//	anything                         has a successor          waits
-//	none has the stored writes       has later writes         waits
-//	anything                         anything else, or fails  starts
+//	the member and its cluster      the peers, or the location                         the member
+//	anything                        its cluster has a leader                           starts
+//	anything                        its own quorum has removed it                      stops for good
+//	has never served                its parent has gone on, or another one has served  waits
+//	has served, and not gone on     a successor has served                             waits
+//	is overruled, or of etcdutl     the backups have higher revisions                  waits
+//	it or a peer has never served   that peer is about to serve                        waits until that is decided
+//	lacks stored writes             no peer has them                                   waits
+//	anything                        anything else, or a failure                        starts
 //
-// The peers count with --auto-join or --snapshot-log-interval, and the location only with the latter. Without both, a
-// member with data starts. A cluster that has served after the other one began has kept running, and neither that one
-// nor its backups stop it (served.go). A clone stops nobody.
+// rivals.go has these rules. The peers count with --auto-join or --snapshot-log-interval, and the location only with
+// the latter. Without both, a member with data starts. A clone stops nobody. A Decision has the Ways that a person can
+// take, and cures.go makes their text.
 //
-// What always holds:
-//   - Of two clusters that see each other or one location, at most one begins to accept writes. The exceptions are a
-//     clone, and a restored copy that has only the location in common with a cluster that runs.
-//   - A location that does not answer delays a member with data by lookLimit at most. Nothing stops a member that runs.
-//   - A member that waits has written nothing to its log, holds a lock on its directory, and tells its Reason at Path.
+// # The records
+//
+//	has served      the log has an entry of a leader, whom only a quorum elects; or a timeline has a snapshot
+//	is a successor  its Descent says so. Among peers, it has the higher revision, because each way to go on raises that
+//	has gone on     the stored log is beyond the end that the successor's command has recorded (catalog.Succeed); or a
+//	                leader has seen the successor, and committed an entry that names it (ship.RecordBeside)
+//	was seen        a member that waits keeps in a file what its peers have shown it (records.go)
+//
+// No clock decides, except for the time that older releases have left in keelson.served.
+//
+// What always holds, an earlier rule first. TestSearch tries all short sequences of events against it:
+//  1. A reason that advises to give data up shows both sides, and its commands name what they mean.
+//  2. A directory that has never served stops nobody. A member whose own cluster has a leader starts.
+//  3. Old members wait for a successor that has served, if they see it, unless their own cluster has gone on.
+//  4. If both have served, both go on, and "latest" is refused until a person chooses.
+//  5. A directory that begins, or is overruled, uses no revision again that the backups show.
+//
+// A location that does not answer delays a member with data by lookLimit at most. Nothing stops a member that runs. A
+// member that waits has written nothing to its log, holds a lock on its directory, and tells its Reason at Path.
 package start

@@ -23,8 +23,9 @@ const (
 	minLookPause, maxLookPause = 500 * time.Millisecond, 10 * time.Second
 )
 
-// Look reads what a decision needs of the backup location. It lists all of it only to prove that it is empty.
-func Look(ctx context.Context, clock clockwork.Clock, location archive.Location, surveyor *timeline.Surveyor) (*catalog.Catalog, error) {
+// Look reads what a decision needs of the backup location. It lists all of it only to prove that it is empty, or
+// if the cluster has gone on beside another one: a person may have dropped its log since.
+func Look(ctx context.Context, clock clockwork.Clock, location archive.Location, surveyor *timeline.Surveyor, wentOn bool) (*catalog.Catalog, error) {
 	place, err := location.OpenContext(ctx, clock)
 	if err != nil {
 		return nil, err
@@ -33,7 +34,7 @@ func Look(ctx context.Context, clock clockwork.Clock, location archive.Location,
 	if err != nil {
 		return nil, err
 	}
-	if len(snapshots.Snapshots) > 0 {
+	if len(snapshots.Snapshots) > 0 && !wentOn {
 		c, err := catalog.Recent(ctx, archive.Scheduled(place), snapshots, clock.Now())
 		if err != nil || c.Trace() != "" {
 			return c, err
@@ -45,7 +46,9 @@ func Look(ctx context.Context, clock clockwork.Clock, location archive.Location,
 // look is Look within a time.
 func (m *Member) look(ctx context.Context, limit time.Duration, surveyor *timeline.Surveyor) (*catalog.Catalog, error) {
 	return fsutil.Within(ctx, m.Clock, limit, func(ctx context.Context) (*catalog.Catalog, error) {
-		return Look(ctx, m.Clock, *m.Backups, surveyor)
+		var wentOn bool
+		m.locked(func() { wentOn = m.facts.Data != nil && len(m.facts.Data.Beside) > 0 })
+		return Look(ctx, m.Clock, *m.Backups, surveyor, wentOn)
 	})
 }
 

@@ -21,6 +21,7 @@ import (
 	"keelson.io/keelson/etcdapi/peerapi"
 	"keelson.io/keelson/internal/fsutil"
 	"keelson.io/keelson/metrics"
+	"keelson.io/keelson/raftlog"
 	"keelson.io/keelson/sqlstore"
 	"keelson.io/keelson/sqlstore/past"
 )
@@ -42,9 +43,8 @@ type Options struct {
 	Existing, ForceNewCluster, TokenGiven bool
 	// Reachable says that other machines can connect to the peer port.
 	Reachable bool
-	// IdentityFile and History are for a member that restores itself.
-	IdentityFile string
-	History      *past.Retention
+	// History is for a member that restores itself.
+	History *past.Retention
 	// Discover returns the founders of a new cluster. Secure makes the peer port ready for TLS, and may write files.
 	Discover func(context.Context) (bootstrap.InitialCluster, error)
 	Secure   func() error
@@ -53,6 +53,15 @@ type Options struct {
 	AskTimeout time.Duration
 	// Waits is called whenever the member finds that it must wait. It must not block.
 	Waits func()
+	// Links may be set until Attend. Without them, a leader asks all its peers by Transport.
+	Links Links
+}
+
+// Links are the connections of an open node, which follow changed certificates.
+type Links interface {
+	http.RoundTripper
+	// ActiveSince is zero unless a member takes raft's messages.
+	ActiveSince(member uint64) time.Time
 }
 
 // Member takes one process through its start: Identify, then Admit when the store is open, then Attend.
@@ -71,8 +80,8 @@ type Member struct {
 	phase    Phase
 	header   string          // for peerapi.StartHeader; empty: unknown, or the member joins a cluster
 	answer   autojoin.Answer // until the node is open
-	store    *sqlstore.Store // nil until the member has started
-	leads    func() bool     // says whether it has a leader; nil until Attend
+	store    *sqlstore.Store // nil until Admit
+	log      *raftlog.Log    // nil until Attend
 	hold     *os.File        // the lock of a member that waits
 	madeDir  bool            // for that lock
 
@@ -111,6 +120,10 @@ func (m *Member) update(change func(*Facts)) Decision {
 	if m.phase == Started {
 		return d
 	}
+	if m.facts.Data != nil && d.Do == Wait {
+		m.noteWaiting(d)
+	}
+	d.Reason = m.facts.Explain(d)
 	m.decision = d
 	if (d.Do == Wait || d.Do == Join) && d.Why != "" && !d.Brief && (m.facts.Data == nil || m.facts.Peers != nil) {
 		m.phase = Waiting
@@ -195,19 +208,26 @@ func (m *Member) sleep(ctx context.Context, d time.Duration) error {
 
 // Process returns what the member tells at Path.
 func (m *Member) Process() Process {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	p := Process{Name: m.Cluster.Name}
-	if m.facts.Data != nil {
-		p = m.facts.Data.Process
-	}
-	p.Phase, p.Yields, p.Behind = m.phase, m.decision.Yields, m.decision.Behind
-	if m.phase == Waiting && m.decision.Why != "" {
-		p.Reason = new(m.decision.Reason)
-	}
-	if m.leads != nil {
-		p.describe(m.store)
-		p.Serves = m.leads()
+	var p Process
+	var running bool
+	m.locked(func() {
+		p.Name = m.Cluster.Name
+		if m.facts.Data != nil {
+			p = m.facts.Data.Process
+		}
+		p.Phase, p.Yields, p.Behind = m.phase, m.decision.Yields, m.decision.Behind
+		if m.phase == Waiting && m.decision.Why != "" {
+			p.Reason = new(m.decision.Reason)
+		}
+		running = m.log != nil
+	})
+	if running {
+		ctx, cancel := context.WithTimeout(context.Background(), askAgain) // a disk that hangs must not hide the rest
+		defer cancel()
+		p.describe(ctx, m.store)
+		if m.log.Leader() != 0 {
+			p.Serves, p.Served, p.Unserved, p.Behind = true, m.Clock.Now(), false, false
+		}
 	}
 	return p
 }

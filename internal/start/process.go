@@ -8,6 +8,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"net/http"
 	"slices"
 	"time"
@@ -45,6 +46,13 @@ type Process struct {
 	Learner   bool         `json:"learner,omitempty"`
 	Voters    int          `json:"voters,omitempty"`
 	Removed   []archive.ID `json:"removed,omitempty"`
+	// Members are the names of the members by their ids. Older releases don't tell them, nor the next four fields.
+	Members map[archive.ID]string `json:"members,omitempty"`
+	// Unserved, Recovery and Beside are as in catalog.Member. Written is the time of the last write.
+	Unserved bool         `json:"unserved,omitempty"`
+	Recovery archive.ID   `json:"recovery,omitzero"`
+	Beside   []archive.ID `json:"beside,omitempty"`
+	Written  time.Time    `json:"written,omitzero"`
 	// Made says that a command has made the store for its cluster.
 	Made bool `json:"made,omitempty"`
 	// Revision is the store's. Term and Index are those of the last entry at the start; only a member that waits has
@@ -52,7 +60,7 @@ type Process struct {
 	Revision int64  `json:"revision,omitempty"`
 	Term     uint64 `json:"term,omitempty"`
 	Index    uint64 `json:"index,omitempty"`
-	// Serves says that it has a leader. Since and Served are the first and the last time at which it had one.
+	// Serves says that it has a leader. Since is the first time at which it had one, and Served the last one, if known.
 	Serves bool      `json:"serves,omitempty"`
 	Since  time.Time `json:"since,omitzero"`
 	Served time.Time `json:"served,omitzero"`
@@ -68,31 +76,36 @@ type Process struct {
 type Data struct {
 	Process
 	Stored *catalog.Member
+	// Seen are the clusters that the member has waited for, as its peers have shown them.
+	Seen []catalog.Side
+	// Unapplied counts the writes in the log that the store lacks. Only a member that waits knows them.
+	Unapplied int64
 }
 
 // ReadData describes a member whose store is open, and whose log is not.
-func ReadData(s *Settings, id disk.Identity, store *sqlstore.Store, now time.Time) (*Data, error) {
+func ReadData(ctx context.Context, s *Settings, id disk.Identity, store *sqlstore.Store, now time.Time) (*Data, error) {
 	extent, err := disk.ReadExtent(s.Dir.WAL, ^uint64(0))
 	if err != nil {
 		return nil, err
 	}
 	d := &Data{Process: Process{Name: s.Cluster.Name, ClusterID: archive.ID(id.ClusterID), MemberID: archive.ID(id.MemberID), Index: extent.Last}}
-	d.describe(store)
-	d.Since, d.Served = readServed(s.Dir)
-	if d.Served.After(now.Add(servedEvery)) { // a clock that was ahead proves nothing
-		d.Served = time.Time{}
-	}
-	timeline, _ := store.Timeline()
-	d.Stored = catalog.MemberOf(d.ClusterID, d.MemberID, timeline, store.Descent())
-	d.Stored.Index = d.Index
-	d.Stored.Applied, _, d.Stored.Revision = store.Position()
+	d.describe(ctx, store)
+	stored := catalog.Stored{Descent: store.Descent()}
+	stored.Timeline, _ = store.Timeline()
+	stored.Applied, stored.Term, stored.Revision = store.Position()
+	d.Stored = catalog.MemberOf(d.ClusterID, d.MemberID, d.Index, stored)
+	d.Unserved, d.Seen = d.Stored.Unserved, ReadRivals(s.Dir)
+	d.Since, d.Served = readServed(s.Dir, now)
+	d.Stored.ServedUntil = d.Served
 	return d, nil
 }
 
 // describe sets the fields that a store knows.
-func (me *Process) describe(store *sqlstore.Store) {
-	me.Revision, me.Made, me.Voters, me.Removed = store.Revision(), store.MadeFor() != "", 0, nil
+func (me *Process) describe(ctx context.Context, store *sqlstore.Store) {
+	me.Revision, me.Made = store.Revision(), store.MadeFor() != ""
+	me.Voters, me.Members, me.Removed, me.Beside = 0, map[archive.ID]string{}, nil, nil
 	for _, m := range store.Members() {
+		me.Members[archive.ID(m.ID)] = m.Name
 		if !m.IsLearner {
 			me.Voters++
 		}
@@ -103,6 +116,29 @@ func (me *Process) describe(store *sqlstore.Store) {
 	for _, id := range store.Removed() {
 		me.Removed = append(me.Removed, archive.ID(id))
 	}
+	for _, text := range store.Beside() {
+		if id := archive.ID(0); id.UnmarshalText([]byte(text)) == nil {
+			me.Beside = append(me.Beside, id)
+		}
+	}
+	if d := archive.ParseDescent(store.Descent(), me.ClusterID); d != nil {
+		me.Recovery = d.Recovery
+	}
+	if applied, _ := store.Applied(); applied > me.Index {
+		me.Unserved = false
+	}
+	if ms, _ := store.TimeOf(ctx, me.Revision); ms != 0 { // a message can do without it
+		me.Written = time.UnixMilli(ms)
+	}
+}
+
+// side returns a process as a side of a choice.
+func (me *Process) side(id archive.ID) catalog.Side {
+	names := slices.Sorted(maps.Values(me.Members))
+	if len(names) == 0 {
+		names = []string{me.Name}
+	}
+	return catalog.Side{ID: id, Cluster: me.ClusterID, Members: names, Revision: me.Revision, Written: me.Written, Began: me.Since}
 }
 
 // Ask returns what the member at a URL tells at Path.
@@ -131,9 +167,7 @@ func askPeer(ctx context.Context, client *peerapi.Client, url string) (Process, 
 		return p, err
 	}
 	view, err := client.Cluster(ctx, url)
-	if errors.As(err, new(*peerapi.StartingError)) {
-		return Process{Phase: Waiting}, nil
-	} else if err != nil {
+	if err != nil {
 		return p, err
 	}
 	p = Process{Phase: Started, ClusterID: archive.ID(view.ID()), Voters: len(view.VotingMembers())}

@@ -31,11 +31,9 @@ func (m *Member) restore(ctx context.Context) error {
 	c, err := m.readBackups(ctx)
 	if err == nil {
 		err = m.restoreFrom(ctx, c)
-	} else {
-		c = new(catalog.Catalog)
 	}
 	if err != nil {
-		return fmt.Errorf("this member has no data, and can't restore its backups by itself: %w\n%s", err, m.restoreOrFound(c))
+		return fmt.Errorf("this member has no data, and can't restore its backups by itself: %w\n%s", err, m.restoreOrFound())
 	}
 	return nil
 }

@@ -5,32 +5,170 @@ package start
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
-	"time"
 
 	"keelson.io/keelson/internal/backup/catalog"
 	"keelson.io/keelson/sqlstore/archive"
 )
 
-// # Which of two clusters begins
+// # When a member with data waits
 //
-// A rival is a member of another cluster at a peer URL of this one. A rival whose cluster serves keeps the place.
-// Otherwise the higher revision gets it, because a restore, a recovery and a promotion all raise the revision. Each
-// member answers before it asks, so of two that start together at least one sees the other.
+// This file has the rules, in the order of the package's table. catalog.Successors and catalog.Ahead read the records
+// of the backup location for them.
+
+func (f *Facts) withData() Decision {
+	me := &f.Data.Process
+	own := slices.DeleteFunc(slices.Clone(f.Peers), func(p Process) bool { return !me.sameCluster(&p) })
+	if slices.ContainsFunc(own, func(p Process) bool { return p.Serves }) {
+		return Decision{Do: Open}
+	}
+	c, cluster := f.backups(), f.cluster(own)
+	if slices.ContainsFunc(f.Peers, func(p Process) bool { return me.isRemovedBy(&p, cluster) }) {
+		return Decision{Do: Leave}
+	}
+	seen := catalog.MergeSides(f.Data.Seen, me.replacing(f.Peers, cluster))
+	if f.Settings.StoresLog() && f.Location.Catalog == nil && f.Location.Err == nil {
+		return Decision{Do: Wait, Cause: LocationIsSlow, Brief: true, Seen: seen}
+	}
+	d := f.amongClusters(c, cluster, seen)
+	if d.Do == Open {
+		d = f.amongStarting(cluster)
+	}
+	if d.Do == Open {
+		d = f.behindBackups(c, cluster, own)
+	}
+	d.Seen = seen
+	return d
+}
+
+// backups returns what the location has. It is empty if the location does not count, or has not answered.
+func (f *Facts) backups() *catalog.Catalog { return cmp.Or(f.Location.Catalog, new(catalog.Catalog)) }
+
+// cluster returns the member with what its own peers have recorded, because it may have missed entries.
+func (f *Facts) cluster(own []Process) *catalog.Member {
+	m := *f.Data.Stored
+	m.Beside = f.Data.Beside
+	for _, p := range own {
+		m.Unserved = m.Unserved && p.Unserved
+		m.Beside = slices.Concat(m.Beside, p.Beside)
+	}
+	return &m
+}
+
+// amongClusters makes a member wait for the clusters that have served in place of its own.
+func (f *Facts) amongClusters(c *catalog.Catalog, m *catalog.Member, seen []catalog.Side) Decision {
+	var stored []catalog.Side
+	for _, t := range c.Successors(m) {
+		stored = append(stored, m.SideOf(t))
+	}
+	settled := len(stored) > 0 && c.Dropped(m) // a person has chosen the other side
+	for _, other := range slices.Backward(catalog.MergeSides(seen, stored)) {
+		inBackups, above := other.Timeline != 0, other.Revision > m.Revision
+		overruled := f.Settings.overrules(other.ID)
+		reuses := inBackups && above
+		d := Decision{Do: Wait, Yields: true, Other: other, Ways: []Way{JoinOther, RecoverThis}}
+		if inBackups {
+			d.Ways = []Way{JoinOther, RestoreOne, RecoverThis}
+		}
+		switch byEtcdutl := m.Unserved && !f.Data.Made && m.Descent == nil; {
+		case m.WentOnBeside(other) && !settled, overruled && !reuses:
+			continue
+		case !m.Unserved && !inBackups && !above && other.Revision != 0: // seen before its cluster had served
+			continue
+		case reuses && (overruled || byEtcdutl):
+			d.Cause = Reuses
+		case m.Unserved && !above:
+			d.Cause = Overtaken
+		default:
+			d.Cause = Succeeded
+		}
+		return d
+	}
+	return Decision{Do: Open}
+}
+
+// amongStarting keeps two clusters from beginning together, if one of them has never served. Each member answers before
+// it asks, so at least one sees the other. The one that ranks lower yields, and the other waits to hear that.
+func (f *Facts) amongStarting(m *catalog.Member) Decision {
+	me, d := &f.Data.Process, Decision{Do: Open}
+	for _, p := range f.Peers {
+		other := p.side(m.Name(p.Recovery, p.ClusterID, p.MemberID))
+		bothServed := !m.Unserved && !p.Unserved
+		if !me.isRival(&p) || bothServed || f.Settings.overrules(other.ID) {
+			continue
+		}
+		ranksLower := m.Unserved && (!p.Unserved || p.outranks(me))
+		switch {
+		case p.mayServe(f.Peers):
+			return Decision{Do: Wait, Cause: RivalElects, Other: other, Yields: true}
+		case p.Phase == Deciding && ranksLower:
+			return Decision{Do: Wait, Cause: RivalStarts, Other: other, Brief: true, Yields: true}
+		case p.Phase == Deciding && !p.Yields:
+			d = Decision{Do: Wait, Cause: RivalStarts, Other: other, Brief: true}
+		}
+	}
+	return d
+}
+
+// behindBackups makes a member wait whose disk may have been set back.
+func (f *Facts) behindBackups(c *catalog.Catalog, m *catalog.Member, own []Process) Decision {
+	ahead := c.Ahead(m)
+	switch {
+	case ahead == nil:
+		return Decision{Do: Open}
+	case f.Data.mayFollow(own):
+		return Decision{Do: Open, Behind: true}
+	}
+	d := Decision{Do: Wait, Cause: LacksWrites, Behind: true, Other: m.SideOf(ahead), Ways: []Way{StartOthers, RestoreOne, RecoverThis}}
+	if f.Data.Voters <= 1 {
+		d.Ways = d.Ways[1:]
+	}
+	return d
+}
+
+// replacing returns the clusters among the peers that have served in place of a member's own. Each way to go on raises
+// the revision, so the higher one is the successor. A directory that has never served also yields to its parent.
+func (me *Process) replacing(peers []Process, m *catalog.Member) (sides []catalog.Side) {
+	for _, p := range peers {
+		untold := p.Revision == 0 && p.mayServe(peers) // an etcd tells no more
+		successor := !p.Unserved && p.Revision > me.Revision
+		goesOn := m.Unserved && p.Serves
+		if me.isRival(&p) && (successor || goesOn || untold) {
+			sides = append(sides, p.side(m.Name(p.Recovery, p.ClusterID, p.MemberID)))
+		}
+	}
+	return sides
+}
+
+// isRemovedBy says whether a peer shows that this member's own quorum has removed it. A recovery is no such thing.
+func (me *Process) isRemovedBy(p *Process, m *catalog.Member) bool {
+	ownQuorum := p.ClusterID == me.ClusterID && p.Recovery == me.Recovery && !slices.Contains(me.Removed, p.MemberID)
+	outlived := m.WentOnBeside(catalog.Side{ID: p.MemberID}) // --force-new-cluster records no recovery
+	return ownQuorum && !outlived && slices.Contains(p.Removed, me.MemberID)
+}
 
 // sameCluster says whether a peer is of this member's cluster. A recovery keeps the id, and removes the others.
 func (me *Process) sameCluster(p *Process) bool {
-	return p.ClusterID == me.ClusterID && !slices.Contains(me.Removed, p.MemberID)
+	removed := slices.Contains(me.Removed, p.MemberID) || slices.Contains(p.Removed, me.MemberID)
+	// A store that has come from an etcd lacks the record of the recovery.
+	colleagues := me.lists(p.MemberID) && p.lists(me.MemberID)
+	return p.ClusterID == me.ClusterID && !removed && (p.Recovery == me.Recovery || colleagues)
 }
 
-// isRival tells a rival from a clone, and from a stranger who has got the address of a former member.
+// lists says whether a member is in the cluster of a process, or that tells of none.
+func (me *Process) lists(id archive.ID) bool {
+	_, listed := me.Members[id]
+	return listed || len(me.Members) == 0
+}
+
+// isRival tells a member of another cluster from a clone, and from a stranger who has got a former member's address.
 func (me *Process) isRival(p *Process) bool {
 	clone := me.ClusterID.IsClone() || p.ClusterID.IsClone()
-	return p.ClusterID != 0 && !me.sameCluster(p) && !clone && (p.Name == p.listedAs || p.Made || me.Made)
+	stranger := p.Name != p.listedAs && !p.Made && !me.Made
+	return !me.sameCluster(p) && !clone && !stranger
 }
 
-// outranks says whether a process comes before another while neither serves.
+// outranks says whether a process comes before another while neither has served.
 func (me *Process) outranks(p *Process) bool {
 	return cmp.Or(cmp.Compare(me.Revision, p.Revision), cmp.Compare(me.ClusterID, p.ClusterID), cmp.Compare(me.MemberID, p.MemberID)) > 0
 }
@@ -39,62 +177,26 @@ func (me *Process) outranks(p *Process) bool {
 func (me *Process) mayServe(peers []Process) bool {
 	var started []archive.ID
 	for _, p := range peers {
-		if me.sameCluster(&p) && p.Phase == Started && !p.Learner && !slices.Contains(started, p.MemberID) {
+		votes := me.sameCluster(&p) && p.Phase == Started && !p.Learner
+		if votes && !slices.Contains(started, p.MemberID) {
 			started = append(started, p.MemberID)
 		}
 	}
 	return me.Serves || len(started) > me.Voters/2
 }
 
-// keptRunning says whether a cluster has served after another one began. An unknown time proves nothing.
-func keptRunning(served, otherBegan time.Time) bool {
-	return !otherBegan.IsZero() && served.After(otherBegan)
-}
-
-// amongRivals returns the decision of a member that must wait for a rival. served is the last time of its cluster.
-func (f *Facts) amongRivals(served time.Time) (d Decision, waits bool) {
-	me := &f.Data.Process
-	for _, p := range f.Peers {
-		id := p.ClusterID
-		if id == me.ClusterID {
-			id = p.MemberID
-		}
-		if !me.isRival(&p) || p.Yields || keptRunning(served, p.Since) || f.Settings.overrules(id) {
-			continue
-		}
-		where := fmt.Sprintf("%q at %s", p.Name, p.url)
-		switch serves := p.mayServe(f.Peers); {
-		case serves && p.Revision < me.Revision && me.Since.IsZero():
-			return Decision{Do: Wait, Yields: true, Reason: Reason{
-				What: waitingToStart, Why: fmt.Sprintf("the cluster that this member is to replace still runs: %s is of the cluster %s", where, p.ClusterID),
-				Cure: "Stop the members of that cluster, move their data directories away, and restart this member. " + overruleBy(id),
-			}}, true
-		case serves, p.outranks(me):
-			why := fmt.Sprintf("another cluster has taken the place of this one: %s is of the cluster %s, at revision %d", where, p.ClusterID, p.Revision)
-			return Decision{Do: Wait, Yields: serves, Reason: Reason{What: waitingToStart, Why: why, Cure: f.Settings.joinOrOverrule(id)}}, true
-		case p.Phase == Deciding: // it may have asked before this one could answer
-			d, waits = Decision{Do: Wait, Brief: true, Reason: Reason{What: waitingToStart, Why: where + " is of another cluster, and is starting"}}, true
+// mayFollow says whether a member that lacks stored writes may start. Raft gives it these writes if a peer has them,
+// unless so many members lack them that they can elect one of their own: then disks were set back.
+func (me *Process) mayFollow(own []Process) bool {
+	current, behind := false, 1
+	for _, p := range own {
+		switch {
+		case p.Learner:
+		case p.Phase == Started && !p.Behind:
+			current = true
+		case p.Phase == Started, p.Phase == Deciding, p.Behind && p.MemberID < me.MemberID:
+			behind++
 		}
 	}
-	return d, waits
-}
-
-// afterSuccessor returns the decision of a member whose cluster has a successor in the backup location.
-func (f *Facts) afterSuccessor(served time.Time) (d Decision, waits bool) {
-	c, m := f.Location.Catalog, f.Data.Stored
-	if m.ClusterID.IsClone() {
-		return d, false
-	}
-	for _, t := range c.Successors(m) {
-		id := t.Cluster()
-		if id == m.ClusterID {
-			id = t.ID
-		}
-		if keptRunning(served, t.Began()) || f.Settings.overrules(id) {
-			continue
-		}
-		why := fmt.Sprintf("another cluster has taken the place of this one: %s has the backups of %s, up to %s", c.Place, t, catalog.ShowTime(t.End().Time))
-		return Decision{Do: Wait, Yields: true, Reason: Reason{What: waitingToStart, Why: why, Cure: f.Settings.joinOrOverrule(id)}}, true
-	}
-	return d, false
+	return me.Learner || current && behind <= me.Voters/2
 }

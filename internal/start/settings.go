@@ -31,6 +31,8 @@ type Settings struct {
 	Backups     *archive.Location
 	LogInterval time.Duration
 	OnEmpty     string
+	// IdentityFile has the key with which the member restores itself. It may be empty.
+	IdentityFile string
 	// Overruled are the ids of --overrule-successor.
 	Overruled []string
 }

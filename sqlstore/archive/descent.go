@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 )
 
@@ -37,8 +38,12 @@ type Descent struct {
 	Root ID `json:"root,omitzero"`
 	// Revision is the one at which the store was made to continue.
 	Revision int64 `json:"revision,omitempty"`
-	// Ends has the last stored entry of each timeline that this one took over from, as its first leader found it. A
-	// timeline that goes beyond that entry has run beside this one. No clock is needed to see that.
+	// Recovery tells a recovered cluster from the one whose id it has kept. It is random, and 0 if there was none.
+	// Index is the entry that the recovery has written.
+	Recovery ID     `json:"recovery,omitzero"`
+	Index    uint64 `json:"index,omitempty"`
+	// Ends has the last stored entry of each timeline that this one took over from, as the command found it, or else
+	// the first leader. A timeline that goes beyond that entry has run beside this one. No clock is needed to see that.
 	Ends map[ID]uint64 `json:"ends,omitempty"`
 	// Began is the time at which its first leader began the timeline. It is zero if the location had a later time.
 	Began time.Time `json:"began,omitzero"`
@@ -53,6 +58,30 @@ type Parent struct {
 	Timeline  ID     `json:"timeline,omitzero"`
 	Index     uint64 `json:"index,omitempty"`
 	Revision  int64  `json:"revision,omitempty"`
+}
+
+// Knows says whether a timeline is recorded to have begun before this one. d may be nil.
+func (d *Descent) Knows(timeline ID) bool {
+	if d == nil {
+		return false
+	}
+	_, tookOver := d.Ends[timeline]
+	return tookOver || d.Parent.Timeline == timeline || slices.Contains(d.Known, timeline)
+}
+
+// RanBeside says whether a snapshot is of a cluster that has run beside that of a timeline and its descent, which may
+// be nil. After a recovery, both have one id.
+func (m *Manifest) RanBeside(timeline ID, d *Descent) bool {
+	switch {
+	case timeline == 0, m.Timeline == 0, m.Timeline == timeline:
+		return false
+	case m.Descent.Knows(timeline):
+		return true
+	case d == nil:
+		return false
+	}
+	end, tookOver := d.Ends[m.Timeline]
+	return tookOver && m.RaftIndex > end
 }
 
 // Text returns the form in which a store keeps a descent.

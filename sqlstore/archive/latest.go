@@ -128,7 +128,8 @@ func AppendOn(ctx context.Context, place Place, path string, o Origin, timeline 
 		})
 		var last *Manifest // with objects, and of this cluster if there is one
 		_, err = found.eachManifest(ctx, earlier, func(e *Manifest) bool {
-			if e.Objects() > 0 && (last == nil || e.ClusterID == m.ClusterID) {
+			counts := e.Objects() > 0 && !e.RanBeside(m.Timeline, m.Descent)
+			if counts && (last == nil || e.ClusterID == m.ClusterID) {
 				last = e
 			}
 			return last == nil || last.ClusterID != m.ClusterID

@@ -76,6 +76,7 @@ func PruneAndReport(ctx context.Context, place Place, o PruneOptions) (removed [
 			return nil, left, err
 		}
 	}
+	counted, manifests = o.ownSide(counted, manifests)
 	old, stay, err := o.choose(ctx, place, counted, manifests)
 	left = append(left, stay...)
 	if err != nil || o.DryRun {
@@ -87,6 +88,20 @@ func PruneAndReport(ctx context.Context, place Place, o PruneOptions) (removed [
 		}
 	}
 	return old, left, nil
+}
+
+// ownSide leaves out the snapshots of a cluster that has run beside that of the verified one, or else of the newest.
+func (o *PruneOptions) ownSide(all []Snapshot, manifests []*Manifest) (own []Snapshot, described []*Manifest) {
+	side := slices.IndexFunc(manifests, func(m *Manifest) bool { return m.Name == o.Verified })
+	if side < 0 {
+		side = len(manifests) - 1
+	}
+	for i, m := range manifests {
+		if !m.RanBeside(manifests[side].Timeline, manifests[side].Descent) {
+			own, described = append(own, all[i]), append(described, m)
+		}
+	}
+	return own, described
 }
 
 const unverified = "archive: nothing was pruned, because the newest snapshot can't be verified: %w"

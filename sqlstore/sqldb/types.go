@@ -189,6 +189,7 @@ const (
 	SettingHistoryOwner     = "history_owner"              // text, past.Owner's ID
 	SettingTimeline         = "timeline"                   // text, JSON; see sqlstore.Store.Timeline
 	SettingDescent          = "descent"                    // text, JSON; see sqlstore.Store.Descent
+	SettingBeside           = "beside"                     // text; see sqlstore.Store.Beside
 )
 
 // Setting is one named value: exactly one of Text, Blob and Int counts, in that

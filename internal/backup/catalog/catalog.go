@@ -99,15 +99,26 @@ func build(place archive.Place, contents timeline.Contents, now time.Time) (*Cat
 		return nil, err
 	}
 	log.Expect(contents.Files)
-	c := &Catalog{Place: place, Log: log, Contents: contents, now: now}
-	c.plant()
+	c := Of(contents, now)
+	c.Place, c.Log = place, log
 	return c, nil
+}
+
+// Of returns the catalog of what the caller has listed. It can't read a file.
+func Of(contents timeline.Contents, now time.Time) *Catalog {
+	c := &Catalog{Contents: contents, now: now}
+	c.plant()
+	return c
 }
 
 // Logged returns the catalog without the snapshots that name no timeline.
 func (c *Catalog) Logged() *Catalog {
+	unlogged := func(m *archive.Manifest) bool { return m.Timeline == 0 }
+	if !slices.ContainsFunc(c.Snapshots, unlogged) {
+		return c
+	}
 	logged := &Catalog{Place: c.Place, Log: c.Log, Contents: c.Contents, now: c.now}
-	logged.Snapshots = slices.DeleteFunc(slices.Clone(c.Snapshots), func(m *archive.Manifest) bool { return m.Timeline == 0 })
+	logged.Snapshots = slices.DeleteFunc(slices.Clone(c.Snapshots), unlogged)
 	logged.plant()
 	return logged
 }

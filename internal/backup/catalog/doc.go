@@ -9,7 +9,10 @@
 //	Latest             the timeline that "latest" means (latest.go)
 //	Highest            the highest revision that clients may have seen (catalog.go)
 //	Plan               the snapshots and the entries of a moment (plan.go), also of a time (clock.go)
+//	Succeed, Begin     record where the timelines end that a new store takes over from (succeed.go)
 //	Successors, Ahead  what the location has beyond a member's directory (member.go)
+//	Side               what a person must know to choose between two clusters (side.go)
+//	AwaitStopped       whether the old cluster still runs, for a command (running.go)
 //	LeftOut            the stored writes that a moment lacks (leftout.go)
 //
 // What always holds:

@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"keelson.io/keelson/sqlstore/archive"
-	"keelson.io/keelson/sqlstore/archive/timeline"
 )
 
 // # What "latest" means
@@ -20,7 +19,7 @@ import (
 // restore that write. Commands that read one snapshot take the newest one of that timeline.
 //
 // A timeline succeeds another if both have grown out of one store, and the other has stored nothing since this one
-// began. The first leader of a timeline notes where the others ended (archive.Descent), so no clock decides. Only for
+// began. The command that makes a store notes where the others ended (succeed.go), so no clock decides. Only for
 // backups without such a note do the times and the revisions of the snapshots count.
 //
 // Three kinds of timelines are passed over:
@@ -60,7 +59,7 @@ func (c *Catalog) eligible(id archive.ID) ([]*Timeline, error) {
 	if t := c.Timeline(id); t != nil {
 		return []*Timeline{t}, nil
 	} else if id != 0 {
-		return nil, fmt.Errorf("%w: no snapshot is of the timeline %s. The location has:%s", ErrNotCovered, id, describe(c.Timelines))
+		return nil, fmt.Errorf("%w: no snapshot is of the timeline %s. The location has:%s", ErrNotCovered, id, Describe(c.Timelines))
 	}
 	originals := slices.DeleteFunc(slices.Clone(c.Timelines), func(t *Timeline) bool { return t.Cluster().IsClone() })
 	if len(originals) == 0 {
@@ -176,11 +175,11 @@ func whySeveral(heads []*Timeline) string {
 }
 
 func ambiguous(why string, timelines []*Timeline) error {
-	return fmt.Errorf("%w: %s\nName one of these:%s", ErrAmbiguous, why, describe(timelines))
+	return fmt.Errorf("%w: %s\nName one of these:%s", ErrAmbiguous, why, Describe(timelines))
 }
 
-// describe returns a line for each of the last timelines, with the words that name it in a command.
-func describe(timelines []*Timeline) (lines string) {
+// Describe returns a line for each of the last timelines, with the words that name it in a command.
+func Describe(timelines []*Timeline) (lines string) {
 	const few = 10
 	for _, t := range timelines[max(len(timelines)-few, 0):] {
 		how, from, to := "--timeline "+t.ID.String(), t.Snapshots[0], t.End()
@@ -243,17 +242,4 @@ func (c *Catalog) Doubts(t *Timeline) (texts []string) {
 		}
 	}
 	return texts
-}
-
-// aliveWithin is the age of its last file below which a cluster may still run.
-const aliveWithin = time.Minute
-
-// Running returns a timeline whose cluster has stored its log a moment ago, or nil.
-func (c *Catalog) Running() (*Timeline, timeline.Edge) {
-	for _, t := range c.Heads() {
-		if end := t.End(); len(t.Files) > 0 && c.now.Sub(end.Time) < aliveWithin {
-			return t, end
-		}
-	}
-	return nil, timeline.Edge{}
 }

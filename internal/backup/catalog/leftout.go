@@ -38,7 +38,6 @@ func (p *Plan) LeftOut(revision int64) (all []LeftOut) {
 	if own == nil {
 		return nil
 	}
-	latest, _ := c.Latest(0)
 	later := []*Timeline{own}
 	for i := 0; i < len(later); i++ {
 		for _, t := range c.Timelines {
@@ -54,8 +53,6 @@ func (p *Plan) LeftOut(revision int64) (all []LeftOut) {
 		switch {
 		case left.Writes <= 0:
 			continue
-		case t == latest:
-			left.How = "the backup location with --at latest"
 		case t.ID == 0:
 			left.How = "the snapshot " + t.Newest().Name
 		default:

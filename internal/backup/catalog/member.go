@@ -19,35 +19,46 @@ type Member struct {
 	// Index is the last entry of the log. Revision is that of the store, which has the entries up to Applied.
 	Index, Applied uint64
 	Revision       int64
+	// Unserved says that a command has made the directory, and that it has not seen an election since.
+	Unserved bool
+	// Beside names the clusters beside which this one has had a leader. Releases without that record have noted the
+	// last time at which the member had one, which is ServedUntil.
+	Beside      []archive.ID
+	ServedUntil time.Time
 }
 
-// MemberOf returns a Member with the timeline and the descent that a store has as texts.
-func MemberOf(cluster, id archive.ID, timeline, descent string) *Member {
-	m := &Member{ClusterID: cluster, ID: id, Descent: archive.ParseDescent(descent, cluster)}
-	if m.Timeline.UnmarshalText([]byte(timeline)) != nil {
+// Stored is what a store says of itself.
+type Stored struct {
+	Timeline, Descent string
+	Applied, Term     uint64
+	Revision          int64
+}
+
+// MemberOf returns the member with a store, and with a log that ends at an index.
+func MemberOf(cluster, id archive.ID, index uint64, s Stored) *Member {
+	m := &Member{ClusterID: cluster, ID: id, Descent: archive.ParseDescent(s.Descent, cluster), Index: index, Applied: s.Applied, Revision: s.Revision}
+	if m.Timeline.UnmarshalText([]byte(s.Timeline)) != nil {
 		m.Timeline = 0
 	}
+	// Each leader writes an entry, and none leads in term 1. etcdutl's directories begin like those of a restore.
+	restored := s.Term == 1 && s.Revision > 1 && index <= s.Applied
+	recovered := m.Descent != nil && index == m.Descent.Index
+	m.Unserved = restored || recovered
 	return m
 }
 
-// IDs returns the ids of all timelines that have a snapshot or a file.
-func (c *Catalog) IDs() []archive.ID {
-	ids := c.Files.Timelines()
-	for _, t := range c.Timelines {
-		if t.ID != 0 && !slices.Contains(ids, t.ID) {
-			ids = append(ids, t.ID)
-		}
+// Recovery returns that of the member's descent, or 0.
+func (m *Member) Recovery() archive.ID {
+	if m.Descent == nil {
+		return 0
 	}
-	return ids
+	return m.Descent.Recovery
 }
 
-// Began returns the time at which a timeline began, by the clock of its first leader. It is zero if that clock was
-// behind the backups.
-func (t *Timeline) Began() time.Time {
-	if t.Descent != nil {
-		return t.Descent.Began
-	}
-	return t.began()
+// WentOnBeside says whether a member's cluster is recorded to have had a leader while another one served.
+func (m *Member) WentOnBeside(other Side) bool {
+	noted := !other.Began.IsZero() && m.ServedUntil.After(other.Began)
+	return !m.Unserved && (noted || slices.Contains(m.Beside, other.ID))
 }
 
 // lists says whether a timeline is of a member's cluster, and has had that member.
@@ -63,8 +74,8 @@ func (c *Catalog) Own(m *Member) archive.ID {
 	if m.Timeline != 0 {
 		return m.Timeline
 	}
-	if m.Descent != nil && m.Descent.Timeline != 0 {
-		return m.Descent.Timeline
+	if d := m.Descent; d != nil && (d.Timeline != 0 || d.Cause == archive.Recovered) {
+		return d.Timeline
 	}
 	for _, t := range slices.Backward(c.Timelines) {
 		if t.ID != 0 && t.lists(m) {
@@ -110,8 +121,20 @@ func (t *Timeline) continues(m *Member, own archive.ID) bool {
 	return own != 0 && (t.ID == own || line != nil && !slices.ContainsFunc(line, func(t *Timeline) bool { return t.leavesOut(m) }))
 }
 
-// Successors returns the timelines that have taken the place of a member's cluster. A clone is none, and neither is a
-// timeline beside which the member's own has gone on.
+// overtakes says whether a timeline has gone beyond what the command that made a directory has recorded, or has
+// revisions that the directory would use again.
+func (t *Timeline) overtakes(m *Member) bool {
+	end := t.End()
+	if m.Descent != nil {
+		if recorded, known := m.Descent.Ends[t.ID]; known && end.Index > recorded {
+			return true
+		}
+	}
+	return end.Revision > m.Revision
+}
+
+// Successors returns the timelines that have served in place of a member's cluster. A clone is none, and neither is a
+// timeline beside which the member's own has stored an entry.
 func (c *Catalog) Successors(m *Member) (all []*Timeline) {
 	c = c.Logged()
 	own, heads := c.Own(m), c.Heads()
@@ -121,12 +144,14 @@ func (c *Catalog) Successors(m *Member) (all []*Timeline) {
 	for _, t := range heads {
 		var succeeds bool
 		switch mine := c.Timeline(own); {
-		case t.Cluster().IsClone():
+		case t.Cluster().IsClone(), m.ClusterID.IsClone():
 		case own != 0 && t.line(own) != nil:
 			succeeds = true
 		case mine != nil:
-			succeeds = t.leavesOut(m) && t.Related(mine)
-		default: // it has not run yet, or was lost before its first snapshot
+			succeeds = t.Related(mine) && (t.leavesOut(m) || c.Dropped(m))
+		case m.Unserved:
+			succeeds = t.isNewTo(m) || t.overtakes(m)
+		default: // it was lost before its first snapshot
 			succeeds = t.leavesOut(m) && t.isNewTo(m)
 		}
 		if succeeds {
@@ -136,16 +161,39 @@ func (c *Catalog) Successors(m *Member) (all []*Timeline) {
 	return all
 }
 
+// Dropped says whether a member's timeline has snapshots and no log. That is how a person chooses the other side. Only
+// a catalog of Read knows it.
+func (c *Catalog) Dropped(m *Member) bool {
+	mine := c.Timeline(c.Own(m))
+	return mine != nil && len(mine.Files) == 0
+}
+
 // Ahead returns a timeline of a member's own cluster that has writes beyond the member's log, or nil. A store whose
-// revision was raised above them has given them up.
+// revision was raised above them has given them up. A fork beside which the cluster has gone on is another machine's.
 func (c *Catalog) Ahead(m *Member) *Timeline {
 	own := c.Own(m)
 	for _, t := range slices.Backward(c.Timelines) {
 		end := t.End()
+		later := end.Index > m.Index && end.Revision > m.Revision
 		raised := t.ID == 0 && end.Revision-m.Revision > int64(end.Index-m.Applied) // saved from a successor
-		if t.continues(m, own) && end.Index > m.Index && end.Revision > m.Revision && !raised {
+		foreign := t.ID != own && t.Cause() == archive.Forked && m.WentOnBeside(m.SideOf(t))
+		if t.continues(m, own) && later && !raised && !foreign {
 			return t
 		}
 	}
 	return nil
+}
+
+// Lacks returns the timelines whose stored writes are given up if a member goes on alone: its successors, its own if
+// that is ahead, and the other side of a split brain.
+func (c *Catalog) Lacks(m *Member) []*Timeline {
+	all, logged := c.Successors(m), c.Logged()
+	if ahead := c.Ahead(m); ahead != nil {
+		all = append(all, ahead)
+	}
+	mine := logged.Timeline(c.Own(m))
+	if len(all) > 0 || mine == nil {
+		return all
+	}
+	return slices.DeleteFunc(logged.Heads(), func(t *Timeline) bool { return !t.Related(mine) || t.continues(m, mine.ID) })
 }

@@ -98,7 +98,7 @@ func (s *stamper) read(ctx context.Context, p *timeline.Period, after, last uint
 		reached = e.GetIndex()
 		if proposed := EntryTime(e); !proposed.IsZero() {
 			s.add(stamp{Edge: timeline.Edge{Index: reached, Time: proposed}, period: p})
-		} else if writes(e) {
+		} else if Writes(e) {
 			s.untimed = true
 		}
 		if reached == in.Last() {
@@ -153,8 +153,8 @@ func EntryTime(e *raftpb.Entry) time.Time {
 	return time.Time{}
 }
 
-// writes says whether an entry may change keys, leases or users.
-func writes(e *raftpb.Entry) bool {
+// Writes says whether an entry may change keys, leases or users.
+func Writes(e *raftpb.Entry) bool {
 	r := new(pb.InternalRaftRequest)
 	if e.GetType() != raftpb.EntryNormal || len(e.GetData()) == 0 || proto.Unmarshal(e.GetData(), r) != nil {
 		return false

@@ -83,24 +83,16 @@ func (t *Timeline) tookOver(other *Timeline) (end uint64, noted bool) {
 
 // Related says whether two timelines have grown out of one store.
 func (t *Timeline) Related(other *Timeline) bool {
-	return t.root() == other.root() || t.rootID() != 0 && t.rootID() == other.rootID()
+	return t.root() == other.root() || t.RootID() != 0 && t.RootID() == other.RootID()
 }
 
-// rootID returns the first timeline of the store, whose backups may be gone. It is 0 if that is not known.
-func (t *Timeline) rootID() archive.ID {
+// RootID returns the first timeline of the store, whose backups may be gone. It is 0 if that is not known.
+func (t *Timeline) RootID() archive.ID {
 	root := t.root()
 	if root.Descent != nil && root.Descent.Root != 0 {
 		return root.Descent.Root
 	}
 	return root.ID
-}
-
-// RootOf returns the value for Descent.Root of a timeline that has a given parent, or 0.
-func (c *Catalog) RootOf(from archive.Parent) archive.ID {
-	if parent := c.statedParent(from); parent != nil {
-		return parent.rootID()
-	}
-	return 0
 }
 
 func (t *Timeline) root() *Timeline {

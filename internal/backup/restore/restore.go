@@ -124,8 +124,8 @@ func (q *Request) decide(ctx context.Context, r *Restored) error {
 	descent := archive.Descent{
 		Cause: archive.Restored, ClusterID: clusterID(f, r.Moment), Revision: datadir.RaisedRevision(r.Revision, f.Above),
 		Parent: archive.Parent{ClusterID: r.Base.ClusterID, Timeline: r.Timeline, Index: r.Index, Revision: r.Revision},
-		Known:  q.Catalog.IDs(),
 	}
+	q.Catalog.Succeed(&descent)
 	if q.Clone {
 		descent.Cause, descent.ClusterID = archive.Cloned, descent.ClusterID.AsClone()
 	}

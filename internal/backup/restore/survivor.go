@@ -4,28 +4,66 @@
 package restore
 
 import (
+	"cmp"
+	"math/rand/v2"
+
 	"keelson.io/keelson/cmd/datadir"
 	"keelson.io/keelson/internal/backup/catalog"
 	"keelson.io/keelson/sqlstore"
 	"keelson.io/keelson/sqlstore/archive"
 )
 
-// Compare tells a member that is to continue alone what its backups know. It returns a timeline whose stored writes
-// that would give up, or nil.
-func Compare(s *datadir.Survivor, backups *catalog.Catalog) (*catalog.Timeline, error) {
+// Compare prepares a member that is to continue alone, and returns the sides whose writes that would give up. backups
+// is the zero Catalog if they can't be read. seen are the clusters that the member has waited for.
+func Compare(s *datadir.Survivor, backups *catalog.Catalog, seen []catalog.Side) (later []catalog.Side, err error) {
 	described, err := sqlstore.Describe(&s.State)
 	if err != nil {
 		return nil, err
 	}
-	m := catalog.MemberOf(archive.ID(s.ClusterID), archive.ID(s.MemberID), described.Timeline, described.Descent)
-	m.Index, m.Applied, m.Revision = s.LastIndex, s.State.AppliedIndex, s.State.Revision
-	if own := backups.Timeline(backups.Own(m)); own != nil {
-		s.MinLeaseTTL = minLeaseTTL(&archive.Manifest{Origin: backups.OriginOf(own.Newest())})
+	m := catalog.MemberOf(archive.ID(s.ClusterID), archive.ID(s.MemberID), s.LastIndex, catalog.Stored{
+		Timeline: described.Timeline, Descent: described.Descent, Applied: s.State.AppliedIndex, Term: s.State.AppliedTerm, Revision: s.State.Revision,
+	})
+	own := backups.Own(m)
+	if t := backups.Timeline(own); t != nil {
+		s.MinLeaseTTL = minLeaseTTL(&archive.Manifest{Origin: backups.OriginOf(t.Newest())})
 	}
-	later := backups.Ahead(m)
-	s.Highest, s.Behind = backups.Highest(), later != nil
-	if successors := backups.Successors(m); len(successors) > 0 {
-		later = successors[len(successors)-1]
+	s.Highest = backups.Highest()
+	lacked := backups.Lacks(m)
+	for _, t := range lacked {
+		later = append(later, m.SideOf(t))
+	}
+	for _, side := range seen {
+		s.Highest = max(s.Highest, side.Revision)
+	}
+	later = catalog.MergeSides(seen, later)
+	s.Behind = len(later) > 0
+	s.Descent = func(index uint64, c datadir.Continued) string {
+		d := Recovery(m, backups, index, c)
+		d.Recovery = archive.ID(rand.Uint64() | 1<<63) // always 16 digits
+		return d.Text()
 	}
 	return later, nil
+}
+
+// Recovery returns the descent of a recovered member, without its id. index is the entry that the recovery writes.
+func Recovery(m *catalog.Member, backups *catalog.Catalog, index uint64, c datadir.Continued) *archive.Descent {
+	own := backups.Own(m)
+	d := &archive.Descent{
+		Cause: archive.Recovered, ClusterID: m.ClusterID, Revision: c.Revision, Index: index,
+		Parent: archive.Parent{ClusterID: m.ClusterID, Timeline: own, Index: m.Index, Revision: c.Last},
+	}
+	if old := m.Descent; old != nil {
+		d.Root = cmp.Or(old.Root, old.Timeline)
+		if own == 0 { // the cluster has no timeline, and its data are still those of its parent
+			d.Parent = old.Parent
+		}
+	}
+	if lacked := backups.Lacks(m); d.Root == 0 && len(lacked) > 0 { // as after etcdutl, which records no parent
+		d.Root = lacked[0].RootID()
+	}
+	backups.Succeed(d)
+	if own != 0 && backups.Timeline(own) == nil {
+		d.Ends[own] = max(d.Ends[own], m.Index)
+	}
+	return d
 }

@@ -82,6 +82,7 @@ func (s *Shipper) choose(ctx context.Context, c *catalog.Catalog, ended archive.
 			return &archive.Descent{Timeline: own.ID}, nil
 		case noted != nil && noted.Timeline != 0:
 			ended = noted.Timeline
+		case noted != nil && noted.Cause == archive.Recovered: // the command has written the descent
 		case own != nil:
 			ended = own.ID
 		}
@@ -99,36 +100,16 @@ func (s *Shipper) choose(ctx context.Context, c *catalog.Catalog, ended archive.
 	case s.Store.MadeFor() != "": // by a migration, or by a release that notes no descent
 		d.Cause = archive.Restored
 	}
+	if noted != nil { // the parent may have no snapshot
+		d.Recovery, d.Root = noted.Recovery, cmp.Or(noted.Root, noted.Timeline)
+	}
+	c.Begin(d, s.Overruled)
 	d.Timeline = archive.ID(rand.Uint64() | 1<<63) // always 16 digits
-	d.Began, d.Known = s.Clock.Now().UTC(), c.IDs()
-	if d.Root = c.RootOf(d.Parent); d.Root == 0 && noted != nil { // the parent has no snapshot
-		d.Root = cmp.Or(noted.Root, c.RootOf(noted.Parent), noted.Timeline)
+	d.Began = s.Clock.Now().UTC()
+	if slices.ContainsFunc(c.Heads(), func(t *catalog.Timeline) bool { return t.End().Time.Sub(d.Began) > time.Second }) {
+		d.Began = time.Time{} // this clock is behind
 	}
-	s.takeOver(c, d)
 	return d, nil
-}
-
-// takeOver notes in a descent where the timelines end that the new one succeeds.
-func (s *Shipper) takeOver(c *catalog.Catalog, d *archive.Descent) {
-	if d.Cause == archive.Founded {
-		return
-	}
-	d.Ends = map[archive.ID]uint64{}
-	parent := c.Timeline(d.Parent.Timeline)
-	for _, t := range c.Heads() {
-		if parent != nil && !t.Related(parent) {
-			continue
-		}
-		if t.End().Time.Sub(s.Clock.Now()) > time.Second { // the old members would seem to have run beside this one
-			d.Began = time.Time{}
-		}
-		if t.ID != 0 {
-			d.Ends[t.ID] = t.End().Index
-		}
-	}
-	if d.Cause == archive.Forked { // the parent has entries that this log lacks
-		d.Ends[d.Parent.Timeline] = 0
-	}
 }
 
 // findOwn looks for the cluster's timeline in the location. A store lacks it if the member ran an older release or an

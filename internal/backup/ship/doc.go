@@ -17,8 +17,8 @@
 //   - A gap: neither the location nor the segments have the next entries. The leader begins a new chain.
 //   - No snapshot that the files continue. The leader asks the schedule for one (base.go).
 //   - This cluster is a clone, and the location is another cluster's. The leader stores nothing.
-//   - A rival: another timeline that is no clone, and has no successor. The leader tells of it, and goes on storing:
-//     only a person knows which of the two counts (rivals.go).
+//   - A rival: another timeline that is no clone, and has no successor. The leader tells of it, records that
+//     its own cluster has gone on, and goes on storing: only a person knows which of the two counts (rivals.go).
 //
 // Invariants:
 //

@@ -36,6 +36,7 @@ func (t *term) keep(ctx context.Context) {
 	defer t.Metrics.Periods.Reset()
 	defer t.Metrics.OtherTimelines.Set(0)
 	defer t.Metrics.Files.Set(0)
+	defer t.Metrics.SetRivals(nil)
 	if t.surveying.take(ctx) != nil {
 		return
 	}
@@ -166,7 +167,7 @@ func (s *Shipper) tidyOnce(ctx context.Context, keeper *timeline.Keeper) (done t
 	}
 	s.Metrics.OtherTimelines.Set(float64(len(done.Others)))
 	s.Metrics.Files.Set(float64(len(done.Contents.Files) + len(done.Contents.Snapshots)))
-	return done, s.findRivals(ctx, keeper.Place, done.Contents, keeper.Timeline)
+	return done, s.findRivals(ctx, done.Contents, keeper.Timeline)
 }
 
 // Needs implements archive.LogNeeds for the schedule, without a listing of the whole log.

@@ -5,145 +5,94 @@ package ship
 
 import (
 	"context"
-	"maps"
+	"fmt"
+	"math/rand/v2"
 	"slices"
-	"sync"
+	"strings"
 	"time"
 
 	"go.uber.org/zap"
 
 	"keelson.io/keelson/internal/backup/catalog"
 	"keelson.io/keelson/metrics"
+	"keelson.io/keelson/raftlog"
+	"keelson.io/keelson/sqlstore"
 	"keelson.io/keelson/sqlstore/archive"
 	"keelson.io/keelson/sqlstore/archive/timeline"
+	"keelson.io/keelson/sqlstore/wire"
 )
 
-// A rival is another timeline in the location that is no clone, and that no timeline has succeeded. While it grows, two
-// clusters accept writes. Afterwards it still makes "latest" ambiguous or wrong. Only a person knows which side counts,
-// so the leader tells of a rival, and goes on.
+// A rival is another timeline in the location that is no clone, and that no timeline has succeeded. It makes "latest"
+// ambiguous or wrong. Only a person knows which side counts, so the leader tells of a rival, and goes on.
 
-// maxRivals is how many rivals the metrics name.
-const maxRivals = 10
-
-// rival is the end of such a timeline.
-type rival struct {
-	index  uint64
-	stored time.Time // when that entry was stored
-	looked time.Time // when it was last seen to be the end
+// RecordBeside records that the cluster has a leader while another one has served, unless that is recorded. Only a
+// quorum can commit the entry. It tells all members, and it takes the stored log beyond the end that the other cluster
+// has recorded, also if nobody writes.
+func RecordBeside(ctx context.Context, log *raftlog.Log, store *sqlstore.Store, now time.Time, other archive.ID) error {
+	if slices.Contains(store.Beside(), other.String()) {
+		return nil
+	}
+	request := rand.Uint64() | 1
+	_, err := log.ProposeInTerm(ctx, log.Term(), request, wire.BesideEntry(request, now.UnixMilli(), other.String()))
+	return err
 }
 
-// rivals is what the leader knows of them. The keeper of a term may outlast that term.
-type rivals struct {
-	mu     sync.Mutex
-	known  map[archive.ID]rival // nil while another member leads
-	logged map[archive.ID]bool
-}
-
-// watchRivals makes the metrics tell of rivals until stop is called.
-func (s *Shipper) watchRivals() (stop func()) {
-	begin := func(known map[archive.ID]rival) {
-		s.rivals.mu.Lock()
-		defer s.rivals.mu.Unlock()
-		s.rivals.known = known
-		s.Metrics.Rivals.Set(0)
-		s.Metrics.RivalWrites.Reset()
+// findRivals looks for rivals in what the keeper has listed. It sends no request to the location.
+func (s *Shipper) findRivals(ctx context.Context, contents timeline.Contents, id archive.ID) error {
+	c := catalog.Of(contents, s.Clock.Now()).Logged()
+	own := c.Timeline(id)
+	if own == nil { // until its first snapshot, nothing in the location says which timelines it has succeeded
+		return nil
 	}
-	begin(map[archive.ID]rival{})
-	return func() { begin(nil) }
-}
-
-// findRivals looks for rivals in what the keeper has listed. It sends no request.
-func (s *Shipper) findRivals(ctx context.Context, place archive.Place, contents timeline.Contents, id archive.ID) error {
-	c, err := catalog.Recent(ctx, place, timeline.Contents{}, s.Clock.Now()) // without snapshots, it lists nothing
-	if err != nil {
-		return err
+	me := &catalog.Member{ClusterID: own.Cluster(), Descent: own.Descent}
+	var rivals []metrics.Rival
+	for _, t := range c.Heads() {
+		// The store may have come by way of a snapshot that names no timeline, and the catalog lacks those.
+		if t == own || t.Cluster().IsClone() || tookOver(own, t.ID, t.End().Index) {
+			continue
+		}
+		side := me.SideOf(t)
+		rival := metrics.Rival{Timeline: t.ID.String(), Stored: side.Written}
+		if t.Related(own) {
+			rival.Sides = [2]metrics.Side{s.export(me.SideOf(own)), s.export(side)}
+			s.tell(me.SideOf(own), side)
+		}
+		rivals = append(rivals, rival)
+		if side.Revision > s.Store.Revision() {
+			if err := RecordBeside(ctx, s.Log, s.Store, s.Clock.Now(), side.ID); err != nil {
+				return err
+			}
+		}
 	}
-	c.Contents = contents
-	c = c.Logged()
-	// Until its first snapshot, nothing in the location says which timelines this one has succeeded.
-	if own := c.Timeline(id); own != nil {
-		ends := rivalsOf(c, own)
-		s.forgetRivalsBut(ends)
-		s.noteRivals(place, ends)
+	for _, f := range c.Orphans() {
+		hidesLatest := f.Time.After(own.End().Time) || f.Revision > own.End().Revision
+		if hidesLatest && !tookOver(own, f.After.Timeline, f.Last()) {
+			rivals = append(rivals, metrics.Rival{Timeline: f.After.Timeline.String(), Stored: f.Time})
+		}
 	}
+	s.Metrics.SetRivals(rivals)
 	return nil
 }
 
-// rivalsOf returns the ends of the rivals of a timeline.
-func rivalsOf(c *catalog.Catalog, own *catalog.Timeline) map[archive.ID]timeline.Edge {
-	ends := map[archive.ID]timeline.Edge{}
-	for _, t := range c.Heads() {
-		if t != own && !t.Cluster().IsClone() {
-			ends[t.ID] = t.End()
-		}
-	}
-	end := own.End()
-	for _, f := range c.Orphans() {
-		if f.Time.After(end.Time) || f.Revision > end.Revision { // "latest" is refused then
-			ends[f.After.Timeline] = edgeOf(f)
-		}
-	}
-	if own.Descent != nil {
-		// The store may have come by way of a snapshot that names no timeline, and the catalog lacks those.
-		maps.DeleteFunc(ends, func(id archive.ID, end timeline.Edge) bool { return end.Index <= own.Descent.Ends[id] })
-	}
-	return ends
+// tookOver says whether a timeline has recorded that it succeeds another one up to an entry.
+func tookOver(own *catalog.Timeline, other archive.ID, index uint64) bool {
+	return own.Descent != nil && index <= own.Descent.Ends[other]
 }
 
-func edgeOf(f timeline.File) timeline.Edge {
-	return timeline.Edge{Index: f.Last(), Revision: f.Revision, Time: f.Time}
-}
-
-// forgetRivalsBut forgets the rivals that a person has settled.
-func (s *Shipper) forgetRivalsBut(ends map[archive.ID]timeline.Edge) {
-	s.rivals.mu.Lock()
-	defer s.rivals.mu.Unlock()
-	for id := range s.rivals.known {
-		if _, stays := ends[id]; !stays {
-			delete(s.rivals.known, id)
-			s.Metrics.RivalWrites.DeleteLabelValues(id.String())
-		}
+func (s *Shipper) export(side catalog.Side) metrics.Side {
+	return metrics.Side{
+		Timeline: side.Timeline.String(), Members: strings.Join(side.Members, ","), Location: catalog.Arguments(&s.Location), Revision: side.Revision,
 	}
 }
 
-// noteRivals exports the ends of rivals, and logs each one that writes once.
-func (s *Shipper) noteRivals(place archive.Place, ends map[archive.ID]timeline.Edge) {
-	r, now := &s.rivals, s.Clock.Now()
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if r.known == nil {
+// tell logs a split brain once.
+func (s *Shipper) tell(own, other catalog.Side) {
+	if s.told[other.Timeline] {
 		return
 	}
-	for id, end := range ends {
-		r.known[id] = r.known[id].seenAt(end, now)
-		if stored := r.known[id].stored; !r.logged[id] && now.Sub(stored) < metrics.RivalWritesWithin(s.Interval) {
-			r.logged[id] = true
-			s.Logger.Error("a second cluster stores its log in the same place: stop the wrong one, or give it a place of its own",
-				zap.Stringer("place", place), zap.Stringer("its-timeline", id), zap.Time("its-last-file", stored))
-		}
-	}
-	newestFirst := slices.SortedFunc(maps.Keys(r.known), func(a, b archive.ID) int { return r.known[b].stored.Compare(r.known[a].stored) })
-	for i, id := range newestFirst {
-		if i < maxRivals {
-			s.Metrics.RivalWrites.WithLabelValues(id.String()).Set(seconds(r.known[id].stored.UnixMilli()))
-		} else {
-			s.Metrics.RivalWrites.DeleteLabelValues(id.String())
-		}
-	}
-	s.Metrics.Rivals.Set(float64(len(r.known)))
-}
-
-// seenAt returns the rival after a look. A new file was stored between two looks, whatever the other clock says.
-func (r rival) seenAt(end timeline.Edge, now time.Time) rival {
-	if end.Index > r.index {
-		r.index, r.stored = end.Index, end.Time
-		if r.stored.Before(r.looked) {
-			r.stored = r.looked
-		}
-	}
-	if r.stored.After(now) {
-		r.stored = now
-	}
-	r.looked = now
-	return r
+	s.told[other.Timeline] = true
+	cure := fmt.Sprintf("Choose one. To keep this one, stop the other, and run: keelsonctl snapshot prune %s --drop-log %s",
+		catalog.Arguments(&s.Location), other.Timeline)
+	s.Logger.Error("a second cluster stores its log in the same place: stop the wrong one, or give it a place of its own",
+		zap.Stringer("this", own), zap.Stringer("other", other), zap.Stringer("its-timeline", other.Timeline), zap.String("do", cure))
 }

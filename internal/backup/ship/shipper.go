@@ -38,8 +38,10 @@ type Options struct {
 	Flags   map[string]string
 	// NewTimeline says that the store's timeline must not be continued.
 	NewTimeline bool
-	Store       *sqlstore.Store
-	Log         *raftlog.Log
+	// Overruled says that a person has started the member in spite of another cluster.
+	Overruled bool
+	Store     *sqlstore.Store
+	Log       *raftlog.Log
 	// WALDir has the segments of Log, and DataDir the store. ReserveBytes of their disks stay free.
 	WALDir, DataDir string
 	ReserveBytes    uint64
@@ -52,7 +54,7 @@ type Shipper struct {
 	// needed is the first entry that the place may lack, 0 while another member leads.
 	needed atomic.Uint64
 
-	rivals rivals
+	told map[archive.ID]bool // the rivals in the server log; surveying guards it
 
 	naming    turn       // guards NewTimeline and abandoned, and is held while a timeline is chosen
 	abandoned archive.ID // a timeline that has forked
@@ -80,7 +82,7 @@ func New(o Options) *Shipper {
 	o.Metrics.Interval.Set(o.Interval.Seconds())
 	return &Shipper{
 		Options: o, base: base{wake: make(chan struct{}, 1)}, naming: make(turn, 1), surveying: make(turn, 1), surveyor: new(timeline.Surveyor),
-		rivals: rivals{logged: map[archive.ID]bool{}},
+		told: map[archive.ID]bool{},
 	}
 }
 
@@ -136,7 +138,6 @@ func (s *Shipper) lead(stop context.Context, changed <-chan struct{}, beside *sy
 	}()
 	s.needed.Store(1)
 	defer s.base.forget()
-	defer s.watchRivals()()
 	t := &term{Shipper: s, look: make(chan struct{}, 1), sightings: make(chan *sighting)}
 	defer t.disconnect()
 	keeping, stopKeeping := context.WithCancel(stop)

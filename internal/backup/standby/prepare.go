@@ -8,7 +8,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"time"
 
 	"keelson.io/keelson/internal/backup/catalog"
@@ -18,14 +17,9 @@ import (
 )
 
 const (
-	// answerTimeout is how long a promotion waits for a place that does not answer.
-	answerTimeout = 3 * time.Second
-	// surveyTimeout is how long it waits for all manifests of one that does.
+	// surveyTimeout is how long a promotion waits for all manifests of a place that answers.
 	surveyTimeout = 30 * time.Second
-	// usualInterval stands for the interval of a cluster that has told none, and has stored too few files to show it.
-	usualInterval = 30 * time.Second
-	watchPeriod   = 250 * time.Millisecond
-	// recent is the age of the last write below which a cluster may only be electing a leader.
+	// recent is how far a snapshot may be ahead of the log while that is on its way.
 	recent = time.Minute
 )
 
@@ -71,7 +65,7 @@ func (p *Promotion) consult(ctx context.Context, k *keeper) error {
 		c = new(catalog.Catalog)
 	}
 	defer p.tellUnfollowed(ctx, k, c)
-	k.Highest, p.known, c = max(k.Highest, c.Highest()), c.IDs(), c.Logged()
+	k.Highest, p.known, c = max(k.Highest, c.Highest()), c, c.Logged()
 	if len(own) == 0 && c.Timeline(k.At.Timeline) == nil {
 		p.Warn(fmt.Sprintf("%s has no log of the standby's timeline %s, so %s", p.Place, k.At.Timeline, unknown))
 	}
@@ -79,8 +73,8 @@ func (p *Promotion) consult(ctx context.Context, k *keeper) error {
 	if other := rival(c, &k.state); other != 0 {
 		objection = fmt.Errorf("the timeline %s has newer writes than the standby's, or has run beside it: "+
 			"a cluster may run that was restored, forced or founded anew", other)
-	} else if len(own) > 0 {
-		objection = p.watch(ctx, k, own.End(), intervalOf(c, k.At.Timeline))
+	} else if len(own) > 0 && !p.Force {
+		objection = p.awaitStopped(ctx, k, c, own.End())
 	}
 	if objection != nil && !p.Force {
 		return objection
@@ -105,13 +99,13 @@ func (p *Promotion) consult(ctx context.Context, k *keeper) error {
 // promotion does not wait long for that.
 func (p *Promotion) tellUnfollowed(ctx context.Context, k *keeper, c *catalog.Catalog) {
 	place := k.place
-	whole, err := fsutil.Within(ctx, p.Clock, answerTimeout, func(ctx context.Context) (*catalog.Catalog, error) {
+	whole, err := fsutil.Within(ctx, p.Clock, catalog.AnswerTimeout, func(ctx context.Context) (*catalog.Catalog, error) {
 		return catalog.Read(ctx, place, p.Clock.Now())
 	})
 	if err != nil {
 		p.Warn(fmt.Sprintf("not all of %s was listed, so a cluster may have been restored a moment ago: %v", p.Place, err))
 	} else {
-		k.Highest, p.known, c = max(k.Highest, whole.Highest()), whole.IDs(), whole
+		k.Highest, p.known, c = max(k.Highest, whole.Highest()), whole, whole
 	}
 	for _, f := range c.Orphans() {
 		if f.Revision > k.Revision {
@@ -127,62 +121,22 @@ func (p *Promotion) tellUnfollowed(ctx context.Context, k *keeper, c *catalog.Ca
 
 // ask lists the end of the standby's log.
 func (p *Promotion) ask(ctx context.Context, log *timeline.Log, at timeline.Position) (timeline.Files, error) {
-	return fsutil.Within(ctx, p.Clock, answerTimeout, func(ctx context.Context) (timeline.Files, error) {
+	return fsutil.Within(ctx, p.Clock, catalog.AnswerTimeout, func(ctx context.Context) (timeline.Files, error) {
 		return log.After(ctx, at.Timeline, at.Index)
 	})
 }
 
-// watch returns an error if the old cluster stores one more file before that is overdue. Only this machine's clock
-// counts, from the moment at which it saw the last file. So it takes no time if the follower has seen the cluster stop.
-func (p *Promotion) watch(ctx context.Context, k *keeper, end *timeline.File, interval time.Duration) error {
-	var age time.Duration
+// awaitStopped returns an error if the old cluster still runs. It takes no time if the follower has seen it stop.
+func (p *Promotion) awaitStopped(ctx context.Context, k *keeper, c *catalog.Catalog, end *timeline.File) error {
+	w := catalog.Watch{Log: k.log, Clock: p.Clock, End: end, Tell: p.Warn}
 	if end.Last() == k.At.Index {
-		age = max(p.Clock.Since(k.Arrived), 0)
+		w.Quiet = max(p.Clock.Since(k.Arrived), 0)
 	}
-	due := interval*3/2 + time.Second
-	if !p.Force && due-age > 10*time.Second {
-		p.Warn(fmt.Sprintf("waiting %s, until the next file of the old cluster is overdue; --force does not wait", (due - age).Round(time.Second)))
+	err := c.AwaitStopped(ctx, w)
+	if errors.Is(err, catalog.ErrRuns) {
+		return fmt.Errorf("%w, and two clusters would accept writes: stop it first", err)
 	}
-	for begun := p.Clock.Now(); !p.Force && p.Clock.Since(begun) < due-age; {
-		if err := pause(ctx, p.Clock, max(watchPeriod, interval/20)); err != nil {
-			return err
-		}
-		own, err := p.ask(ctx, k.log, end.After)
-		if err != nil {
-			return fmt.Errorf("repeat the command: the backup location has stopped answering, so the old cluster may still run: %w", err)
-		}
-		if now := own.End(); now != nil && now.Last() > end.Last() {
-			return errors.New("the old cluster still ships its log, and two clusters would accept writes: stop it first")
-		}
-	}
-	if age = max(min(age, p.Clock.Since(end.Time)), 0); age < max(recent, 2*due) {
-		p.Warn(fmt.Sprintf("the old cluster shipped its log %s before this command: make sure that it stays down", age.Round(time.Second)))
-	}
-	return nil
-}
-
-// intervalOf returns the interval at which a timeline stores its log. If its snapshots do not tell, the last files do:
-// their median leaves out elections and outages.
-func intervalOf(c *catalog.Catalog, id archive.ID) time.Duration {
-	if t := c.Timeline(id); t != nil {
-		for _, m := range slices.Backward(t.Snapshots) {
-			if m.LogInterval > 0 {
-				return m.LogInterval
-			}
-		}
-	}
-	var distances []time.Duration
-	own := c.Files.Of(id)
-	for i := max(1, len(own)-9); i < len(own); i++ {
-		if d := own[i].Time.Sub(own[i-1].Time); d > 0 && !own[i].Merged {
-			distances = append(distances, d)
-		}
-	}
-	if len(distances) == 0 {
-		return usualInterval
-	}
-	slices.Sort(distances)
-	return min(distances[len(distances)/2], recent)
+	return err
 }
 
 // catchUp applies the rest of the log, for as long as the place answers.

@@ -20,6 +20,7 @@ import (
 	"go.uber.org/zap"
 
 	"keelson.io/keelson/cmd/datadir"
+	"keelson.io/keelson/internal/backup/catalog"
 	"keelson.io/keelson/internal/backup/restore"
 	"keelson.io/keelson/internal/fsutil"
 	"keelson.io/keelson/sqlstore"
@@ -41,7 +42,7 @@ type Promotion struct {
 	// Unaddressed says that nobody has chosen the member's peer URL, so that it is localhost.
 	Unaddressed bool
 
-	known []archive.ID // the timelines of Place
+	known *catalog.Catalog // of Place; nil if that was not read
 }
 
 // Promoted is the result of a promotion.
@@ -179,7 +180,12 @@ func (p *Promotion) found(ctx context.Context, s *state) error {
 	}
 	descent := archive.Descent{
 		Cause: archive.Promoted, ClusterID: archive.ID(f.ClusterID), Revision: result.Revision,
-		Parent: archive.Parent{Timeline: s.At.Timeline, Index: s.At.Index, Revision: s.Revision}, Known: p.known,
+		Parent: archive.Parent{Timeline: s.At.Timeline, Index: s.At.Index, Revision: s.Revision},
+	}
+	cmp.Or(p.known, new(catalog.Catalog)).Succeed(&descent)
+	descent.Ends[s.At.Timeline] = max(descent.Ends[s.At.Timeline], s.At.Index)
+	if p.Force { // a person has chosen, whatever the old cluster does until the start
+		descent.Ends = nil
 	}
 	f.Descent = descent.Text()
 	if err := writeJSON(resultPath(from), &result); err != nil {

@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
 	"time"
 
 	"github.com/jonboulle/clockwork"
@@ -220,9 +221,10 @@ func (r *runner) newest(ctx context.Context, place archive.Place) (newest archiv
 		return newest, err
 	}
 	r.tellObjects(ctx, place, all)
-	for _, s := range all {
-		if s.ClusterID == r.Origin.ClusterID && s.Time.After(newest.Time) && !s.Time.After(r.Clock.Now()) {
+	for _, s := range slices.Backward(all) {
+		if s.ClusterID == r.Origin.ClusterID && !s.Time.After(r.Clock.Now()) && !r.ranBeside(ctx, place, s) {
 			newest = s
+			break
 		}
 	}
 	if newest.Name == "" {
@@ -235,6 +237,16 @@ func (r *runner) newest(ctx context.Context, place archive.Place) (newest archiv
 		return newest, err
 	}
 	return newest, nil
+}
+
+// ranBeside says whether a snapshot with this cluster's id is of the other side of a split brain.
+func (r *runner) ranBeside(ctx context.Context, place archive.Place, s archive.Snapshot) bool {
+	var own archive.ID
+	if text, _ := r.Store.Timeline(); own.UnmarshalText([]byte(text)) != nil {
+		return false
+	}
+	m, err := archive.ReadManifest(ctx, place, s.Name) // CheckStore judges an error
+	return err == nil && m.RanBeside(own, archive.ParseDescent(r.Store.Descent(), r.Origin.ClusterID))
 }
 
 // tell exports the time and size of the newest snapshot, and the time of the next.

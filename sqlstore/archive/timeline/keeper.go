@@ -181,7 +181,7 @@ func (k *Keeper) cameFrom(c *Contents, other archive.ID) bool {
 			return true
 		}
 	}
-	if d := DescentOf(earlier); d != nil && d.Parent.Timeline == k.Timeline {
+	if DescentOf(earlier).Knows(k.Timeline) {
 		return false
 	}
 	return slices.ContainsFunc(own, func(m *archive.Manifest) bool { return slices.ContainsFunc(earlier, m.GrewFrom) })

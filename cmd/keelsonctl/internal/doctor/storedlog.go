@@ -10,9 +10,8 @@ import (
 	"strconv"
 	"time"
 
+	dto "github.com/prometheus/client_model/go"
 	"k8s.io/apimachinery/pkg/util/duration"
-
-	"keelson.io/keelson/metrics"
 )
 
 const (
@@ -95,22 +94,47 @@ func logPeriods(p *patient) (found []finding) {
 	return found
 }
 
-// otherTimelines tells a second cluster that writes from one that has stopped, and both from a predecessor.
-func otherTimelines(p *patient, now time.Time) (found []finding) {
-	rivals := p.metrics.by(logMetric+"rival_timestamp_seconds", "timeline")
-	for _, id := range slices.Sorted(maps.Keys(rivals)) {
-		age := max(now.Sub(time.Unix(int64(rivals[id]), 0)), 0)
-		stored := fmt.Sprintf("the timeline %s has stored its log in this cluster's backup location %s ago", plain(id), duration.HumanDuration(age))
-		if age < metrics.RivalWritesWithin(logInterval(p)) {
-			found = append(found, finding{levelError, secondClusterCheck, "", "two clusters accept writes: " + stored,
-				"Choose the cluster that counts: keelsonctl snapshot ls PLACE shows the members and the last writes of both. " +
-					"Stop the other one. If nobody needs its writes, run with its timeline: keelsonctl snapshot prune PLACE --drop-log TIMELINE. " +
-					"If both are meant to run, give one a backup location of its own."})
+// splitBrain shows both sides of each pair of clusters that have served, by the timeline of the other one.
+func splitBrain(p *patient, stored map[string]float64) map[string]finding {
+	show := func(side *dto.Metric, written float64) string {
+		text := fmt.Sprintf("the timeline %s of %s, up to rev:%.0f", plain(labelOf(side, "timeline")), plain(labelOf(side, "members")), side.GetGauge().GetValue())
+		if written == 0 {
+			return text
+		}
+		return text + " (" + time.Unix(int64(written), 0).UTC().Format(time.RFC3339) + ")"
+	}
+	sides := p.metrics[logMetric+"side_revision"].GetMetric()
+	i := slices.IndexFunc(sides, func(side *dto.Metric) bool { return labelOf(side, "side") == "own" })
+	found := map[string]finding{}
+	for _, other := range sides {
+		if i < 0 || other == sides[i] {
 			continue
 		}
+		id, drop := labelOf(other, "timeline"), "keelsonctl snapshot prune "+plain(labelOf(other, "location"))+" --drop-log "
+		found[id] = finding{levelError, secondClusterCheck, "",
+			fmt.Sprintf("two clusters have served: this one is %s, and the other %s",
+				show(sides[i], p.metrics.value(logMetric+"last_write_timestamp_seconds")), show(other, stored[id])),
+			fmt.Sprintf("Choose the one that counts, and stop the other. To keep this one, run: %s%s. To keep the other, run: %[1]s%[3]s. "+
+				"If both are meant to run, first give one a backup location of its own.", drop, plain(id), plain(labelOf(sides[i], "timeline")))}
+	}
+	return found
+}
+
+// otherTimelines tells a split brain from the backups of another store, and both from a predecessor.
+func otherTimelines(p *patient, now time.Time) (found []finding) {
+	rivals := p.metrics.by(logMetric+"rival_timestamp_seconds", "timeline")
+	split := splitBrain(p, rivals)
+	for _, id := range slices.Sorted(maps.Keys(rivals)) {
+		if f, both := split[id]; both {
+			found = append(found, f)
+			continue
+		}
+		age := max(now.Sub(time.Unix(int64(rivals[id]), 0)), 0)
+		stored := fmt.Sprintf("the timeline %s has stored its log in this cluster's backup location %s ago", plain(id), duration.HumanDuration(age))
 		found = append(found, finding{levelWarning, storedLogCheck, p.Name, `a restore of "latest" is refused, or takes another cluster: ` + stored,
-			"If nobody needs its writes, run: keelsonctl snapshot prune PLACE --drop-log " + plain(id) +
-				" (if it is of another store, also move its snapshots away). Until then, restore with --timeline. " + listPeriods})
+			listPeriods + " If its cluster runs, give it a backup location of its own. If nobody needs its writes, run: " +
+				"keelsonctl snapshot prune PLACE --drop-log " + plain(id) + " (if it is of another store, also move its snapshots away). " +
+				"Until then, restore with --timeline."})
 	}
 	n := p.metrics.value(logMetric + "other_timelines")
 	if n == 0 || len(found) > 0 {

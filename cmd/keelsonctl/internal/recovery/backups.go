@@ -4,6 +4,7 @@
 package recovery
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"time"
@@ -15,6 +16,8 @@ import (
 	"keelson.io/keelson/internal/backup/catalog"
 	"keelson.io/keelson/internal/backup/restore"
 	"keelson.io/keelson/internal/fsutil"
+	"keelson.io/keelson/internal/shell"
+	"keelson.io/keelson/internal/start"
 	"keelson.io/keelson/sqlstore"
 	"keelson.io/keelson/sqlstore/archive"
 )
@@ -34,28 +37,45 @@ func (c *command) compare(ctx context.Context, s *datadir.Survivor, args []strin
 	if !r.LastWrite.IsZero() && c.Output == cli.FormatTable {
 		_, _ = fmt.Fprintf(c.Out, "\nThe last write of this member is of %s, %s ago.\n", catalog.ShowTime(r.LastWrite), cli.Age(r.LastWrite))
 	}
-	if len(args) == 0 {
-		if described.Timeline != "" {
-			c.Warn("name the backup location, as PLACE or by --settings: this cluster stores its log, and the backups may have later writes than this member")
+	backups := new(catalog.Catalog)
+	if len(args) == 0 && described.Timeline != "" {
+		c.Warn("name the backup location, as PLACE or by --settings: this cluster stores its log, and the backups may have later writes than this member")
+	} else if len(args) > 0 {
+		if read, err := c.survey(ctx, args[0]); err != nil {
+			c.Warn(fmt.Sprintf("the backups may have later writes than this member, and can't be read: %v", err))
+		} else {
+			backups = read
 		}
-		return nil, nil
 	}
-	backups, err := c.survey(ctx, args[0])
-	if err != nil {
-		c.Warn(fmt.Sprintf("the backups may have later writes than this member, and can't be read: %v", err))
-		return nil, ctx.Err()
+	later, err := restore.Compare(s, backups, start.ReadRivals(datadir.New(c.dataDir, c.walDir)))
+	if err != nil || len(later) == 0 {
+		return nil, cmp.Or(err, ctx.Err())
 	}
-	later, err := restore.Compare(s, backups)
-	if later == nil {
-		return nil, err
+	other := later[len(later)-1]
+	who, instead := "another cluster has", "move this directory away, and let the member join that cluster"
+	if t := backups.Timeline(other.Timeline); t != nil {
+		r.Stored = new(t.End())
+		who = "the backups have"
+		instead = fmt.Sprintf(`restore the cluster by "keelsonctl snapshot restore %s --timeline %s --at latest --alone" (docs/restore.md)`, shell.Quote(args[0]), t.ID)
 	}
-	r.Stored = new(later.End())
-	why := fmt.Sprintf("the backups have later writes than this member, of %s, up to rev:%d (%s)", later, r.Stored.Revision, catalog.ShowTime(r.Stored.Time))
+	why := fmt.Sprintf("%s later writes than this member. This one is of %s", who, sideOf(s, r))
+	for _, side := range later {
+		why += fmt.Sprint(". The other is ", side)
+	}
 	if c.loseWrites {
-		c.Warn(why + ": they are given up")
+		c.Warn(why + ". Those are given up")
 		return nil, nil
 	}
-	return fmt.Errorf(`restore the cluster by "keelsonctl snapshot restore --at latest" (docs/restore.md): %s. To give them up, add --lose-stored-writes`, why), nil
+	return fmt.Errorf("%s: %s. To give them up, add --lose-stored-writes", instead, why), nil
+}
+
+// sideOf describes the member's own cluster.
+func sideOf(s *datadir.Survivor, r *result) catalog.Side {
+	side := catalog.Side{Cluster: archive.ID(s.ClusterID), Revision: s.State.Revision + int64(s.LastIndex-s.State.AppliedIndex), Written: r.LastWrite}
+	for _, m := range r.Members {
+		side.Members = append(side.Members, m.String())
+	}
+	return side
 }
 
 // survey reads the ends of the timelines of a backup location.

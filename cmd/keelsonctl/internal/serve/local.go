@@ -21,8 +21,8 @@ import (
 	clientcmdapi "k8s.io/client-go/tools/clientcmd/api"
 	"k8s.io/client-go/util/cert"
 
-	"keelson.io/keelson/cmd/keelsonctl/internal/cli"
 	"keelson.io/keelson/internal/fsutil"
+	"keelson.io/keelson/internal/shell"
 )
 
 // local is the gate for the administrator who has started the command. The token keeps other users of the machine out.
@@ -59,7 +59,7 @@ func (c *command) openLocal(_ context.Context, s *server, address *net.TCPAddr, 
 	if err == nil {
 		_, _ = fmt.Fprintf(c.Err, "Serving %s until Ctrl-C. Any other moment: kubectl --server %s/at/MOMENT\n"+
 			"Run this line in another shell, and then kubectl or k9s:\n", s.describe(first), url)
-		_, err = fmt.Fprintf(c.Out, "export KUBECONFIG=%s\n", cli.Quote(path))
+		_, err = fmt.Fprintf(c.Out, "export KUBECONFIG=%s\n", shell.Quote(path))
 	}
 	if err != nil {
 		return nil, errors.Join(err, gate.folder.Remove())

@@ -48,14 +48,34 @@ func (a *app) dropLog(ctx context.Context, place archive.Place, o pruning) error
 		return fmt.Errorf("--drop-log: %s has no log of the timeline %q: keelsonctl snapshot ls lists the timelines", place, o.dropLog)
 	}
 	if !o.force {
-		if err := checkStopped(ctx, c, k.Timeline); err != nil {
+		if err := a.checkStopped(ctx, c, k.Timeline); err != nil {
 			return fmt.Errorf("stop the cluster of the timeline %s, or give --force if it is stopped: %w. "+
 				"Without the log, only its snapshots can be restored", k.Timeline, err)
+		}
+	}
+	for _, t := range c.Heads() {
+		if t.ID == k.Timeline && len(c.Heads()) > 1 {
+			a.Warn("this gives up the writes of one of these:" + catalog.Describe(c.Heads()))
 		}
 	}
 	removed, err := k.Drop(ctx)
 	a.reportRemoved(removed, o.dryRun)
 	return err
+}
+
+// checkStopped says why the cluster of a timeline that has files may still run. It does not if another one has taken
+// over.
+func (a *app) checkStopped(ctx context.Context, c *catalog.Catalog, id archive.ID) error {
+	if t := c.Timeline(id); t != nil {
+		if !t.Cluster().IsClone() && !slices.Contains(c.Heads(), t) {
+			return nil
+		}
+		if err := t.CheckClosed(ctx); err != nil {
+			return fmt.Errorf("it may still run: %w", err)
+		}
+	}
+	// A URL such as localhost means another machine here, so the files have the last word.
+	return c.AwaitStopped(ctx, catalog.Watch{Log: c.Log, Clock: clockwork.NewRealClock(), End: c.Files.Of(id).End(), Tell: a.Warn})
 }
 
 // reportRemoved writes to the standard error, because the output of prune is a list of snapshots.

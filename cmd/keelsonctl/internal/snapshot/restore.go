@@ -216,20 +216,10 @@ func (a *app) run(ctx context.Context, b restore.Builder, r *restoration) (err e
 	} else if err != nil {
 		return err
 	}
-	a.warnOfOthers(b.Catalog, done, r)
-	return a.printRestored(describe(done, &cluster, r), r)
-}
-
-// warnOfOthers names what the operator may not expect: writes that a snapshot lacks, and a cluster that runs.
-func (a *app) warnOfOthers(c *catalog.Catalog, done *restore.Restored, r *restoration) {
-	if !r.flags.Changed("at") {
+	if !r.flags.Changed("at") { // who names a snapshot may not expect later writes
 		for _, left := range done.LeftOut {
 			a.Warn(left.String())
 		}
 	}
-	if running, end := c.Running(); running != nil && !r.clone {
-		a.Warn(fmt.Sprintf("make sure that %s is stopped: it stored its log at %s. If it goes on, two clusters accept writes, and \"latest\" is refused. "+
-			"For a copy, restore with --clone. To add a node to a cluster that runs, let it join with an empty directory",
-			running, catalog.ShowTime(end.Time)))
-	}
+	return a.printRestored(describe(done, &cluster, r), r)
 }

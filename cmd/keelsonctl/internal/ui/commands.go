@@ -12,7 +12,7 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"keelson.io/keelson/cmd/keelsonctl/internal/cli"
+	"keelson.io/keelson/internal/shell"
 	"keelson.io/keelson/sqlstore/archive"
 )
 
@@ -96,7 +96,7 @@ func flagWord(name, value string) string {
 			value = dir + string(filepath.Separator) + value // Join would resolve ".." without regard to links
 		}
 	}
-	return cli.Quote("--" + name + "=" + value)
+	return shell.Quote("--" + name + "=" + value)
 }
 
 const (
@@ -226,7 +226,7 @@ func (s speller) spell(d draft) []command {
 	dashed := slices.ContainsFunc(names, func(name string) bool { return strings.HasPrefix(name, "-") })
 	for _, words := range [][]string{names, options} {
 		for i := range words {
-			words[i] = cli.Quote(words[i])
+			words[i] = shell.Quote(words[i])
 		}
 	}
 	notes := append([]string{"Without --apply it only shows what it would do."}, d.notes...)

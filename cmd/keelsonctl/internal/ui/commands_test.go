@@ -15,6 +15,7 @@ import (
 	"keelson.io/keelson/cmd/keelsonctl/internal/cli"
 	"keelson.io/keelson/cmd/keelsonctl/internal/history"
 	"keelson.io/keelson/cmd/keelsonctl/versions"
+	"keelson.io/keelson/internal/shell"
 )
 
 func TestShellReadsQuotedWords(t *testing.T) {
@@ -29,7 +30,7 @@ func TestShellReadsQuotedWords(t *testing.T) {
 		for range random.IntN(6) {
 			words[i] += parts[random.IntN(len(parts))]
 		}
-		line += " " + cli.Quote(words[i])
+		line += " " + shell.Quote(words[i])
 		if shown := visible(words[i]); original(shown) != words[i] || !printable(shown) {
 			t.Errorf("%q is shown as %q, which stands for %q", words[i], shown, original(shown))
 		}
@@ -41,7 +42,7 @@ func TestShellReadsQuotedWords(t *testing.T) {
 	got := strings.Split(string(out), "\x00")
 	for i, word := range words {
 		if got[i] != word {
-			t.Fatalf("bash reads %s as %q, want %q", cli.Quote(word), got[i], word)
+			t.Fatalf("bash reads %s as %q, want %q", shell.Quote(word), got[i], word)
 		}
 	}
 }

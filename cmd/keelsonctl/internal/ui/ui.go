@@ -20,6 +20,7 @@ import (
 	"keelson.io/keelson/cmd/keelsonctl/internal/history"
 	"keelson.io/keelson/cmd/keelsonctl/internal/moment"
 	"keelson.io/keelson/cmd/keelsonctl/versions"
+	"keelson.io/keelson/internal/shell"
 )
 
 // NewCommand returns the command ui.
@@ -95,6 +96,6 @@ func announce(s cli.Streams, address, token string) error {
 	}
 	_, port, _ := net.SplitHostPort(address)
 	_, _ = fmt.Fprintf(s.Err, "Open this URL in a browser. On another machine, first run there:\n"+
-		"  ssh -N -L %s:%s %s\nCtrl-C ends the page.\n", port, address, cli.Quote(host))
+		"  ssh -N -L %s:%s %s\nCtrl-C ends the page.\n", port, address, shell.Quote(host))
 	return nil
 }

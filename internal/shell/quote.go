@@ -1,12 +1,14 @@
 // Copyright 2026 The keelson Authors
 // SPDX-License-Identifier: Apache-2.0
 
-package cli
+package shell
 
 import (
 	"fmt"
 	"regexp"
 	"strings"
+	"unicode"
+	"unicode/utf8"
 )
 
 // plainWord matches the words that no shell changes. zsh expands an equals sign at the start.
@@ -17,7 +19,7 @@ func Quote(word string) string {
 	if plainWord.MatchString(word) {
 		return word
 	}
-	if Printable(word) == word {
+	if utf8.ValidString(word) && !strings.ContainsFunc(word, func(r rune) bool { return !unicode.IsPrint(r) }) {
 		return "'" + strings.ReplaceAll(word, "'", `'\''`) + "'"
 	}
 	text := []byte("$'")

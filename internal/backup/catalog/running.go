@@ -1,0 +1,122 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package catalog
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"net/url"
+	"slices"
+	"syscall"
+	"time"
+
+	"github.com/jonboulle/clockwork"
+
+	"keelson.io/keelson/internal/fsutil"
+	"keelson.io/keelson/sqlstore/archive"
+	"keelson.io/keelson/sqlstore/archive/timeline"
+)
+
+// # Does the old cluster still run?
+//
+// A member never guesses that: it reads records (member.go). A command that must know it beforehand watches the
+// cluster's log for one more file. No clock of another machine counts, and no time of a file.
+
+// ErrRuns says that a cluster has stored a file while a command watched.
+var ErrRuns = errors.New("the old cluster still ships its log")
+
+const (
+	// AnswerTimeout is how long a command waits for a location or a member that does not answer.
+	AnswerTimeout = 3 * time.Second
+	// usualInterval stands for the interval of a cluster that has told none, and has too few files to show it.
+	usualInterval = 30 * time.Second
+	watchPeriod   = 250 * time.Millisecond
+)
+
+// Watch says how a command waits for the next file of a timeline.
+type Watch struct {
+	Log   *timeline.Log
+	Clock clockwork.Clock
+	// End is the last file, and Quiet the time for which the caller has seen no other one.
+	End   *timeline.File
+	Quiet time.Duration
+	// Tell gets a sentence before a long wait.
+	Tell func(text string)
+}
+
+// AwaitStopped returns nil once the next file is overdue. An idle cluster stores none. Errors: ErrRuns, ctx's, or one
+// of the location.
+func (c *Catalog) AwaitStopped(ctx context.Context, w Watch) error {
+	id := w.End.After.Timeline
+	interval := c.intervalOf(id)
+	wait := interval*3/2 + time.Second - w.Quiet
+	if wait > 10*time.Second {
+		w.Tell(fmt.Sprintf("waiting %s, until the next file of the old cluster is overdue; --force does not wait", wait.Round(time.Second)))
+	}
+	for begun := w.Clock.Now(); w.Clock.Since(begun) < wait; {
+		select {
+		case <-w.Clock.After(max(watchPeriod, interval/20)):
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+		files, err := fsutil.Within(ctx, w.Clock, AnswerTimeout, func(ctx context.Context) (timeline.Files, error) {
+			return w.Log.After(ctx, id, w.End.Last())
+		})
+		if err != nil {
+			return fmt.Errorf("repeat the command: the backup location has stopped answering, so the old cluster may still run: %w", err)
+		}
+		if end := files.End(); end != nil && end.Last() > w.End.Last() {
+			return ErrRuns
+		}
+	}
+	return nil
+}
+
+// intervalOf returns the interval at which a timeline stores its log. If its snapshots do not tell, the last files do:
+// their median leaves out elections and outages.
+func (c *Catalog) intervalOf(id archive.ID) time.Duration {
+	if t := c.Timeline(id); t != nil {
+		for _, m := range slices.Backward(t.Snapshots) {
+			if m.LogInterval > 0 {
+				return m.LogInterval
+			}
+		}
+	}
+	var distances []time.Duration
+	own := c.Files.Of(id)
+	for i := max(1, len(own)-9); i < len(own); i++ {
+		if d := own[i].Time.Sub(own[i-1].Time); d > 0 && !own[i].Merged {
+			distances = append(distances, d)
+		}
+	}
+	if len(distances) == 0 {
+		return usualInterval
+	}
+	slices.Sort(distances)
+	return min(distances[len(distances)/2], time.Minute)
+}
+
+// CheckClosed returns nil if each client URL of a timeline's members refuses a connection. It is for a command that
+// destroys backups, because it also finds an idle cluster.
+func (t *Timeline) CheckClosed(ctx context.Context) error {
+	dialer := net.Dialer{Timeout: AnswerTimeout}
+	for _, m := range t.Newest().Members {
+		for _, text := range m.ClientURLs {
+			u, err := url.Parse(text)
+			if err != nil {
+				return fmt.Errorf("its member %q has the URL %q", m.Name, text)
+			}
+			conn, err := dialer.DialContext(ctx, "tcp", u.Host)
+			if err == nil {
+				_ = conn.Close() // nothing was sent
+				return fmt.Errorf("its member %q answers at %q", m.Name, text)
+			} else if !errors.Is(err, syscall.ECONNREFUSED) {
+				return fmt.Errorf("its member %q can't be asked at %q", m.Name, text)
+			}
+		}
+	}
+	return nil
+}

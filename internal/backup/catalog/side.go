@@ -1,0 +1,91 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package catalog
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"keelson.io/keelson/internal/shell"
+	"keelson.io/keelson/sqlstore/archive"
+)
+
+// Side is what a person must know of a cluster to choose between it and another one.
+type Side struct {
+	// ID is the result of Member.Name.
+	ID      archive.ID `json:"id"`
+	Cluster archive.ID `json:"cluster_id"`
+	// Timeline is 0 unless the backups show the side.
+	Timeline archive.ID `json:"timeline,omitzero"`
+	Members  []string   `json:"members"`
+	// Revision and Written are those of the last write, and Began is when it first had a leader. All may be unknown.
+	Revision int64     `json:"revision"`
+	Written  time.Time `json:"written,omitzero"`
+	Began    time.Time `json:"began,omitzero"`
+}
+
+// String describes a side for people.
+func (s Side) String() string {
+	text := fmt.Sprintf("the cluster %s of %s", s.Cluster, strings.Join(s.Members, ", "))
+	if s.Revision != 0 {
+		text += fmt.Sprint(", up to rev:", s.Revision)
+	}
+	if !s.Written.IsZero() {
+		text += " (" + ShowTime(s.Written) + ")"
+	}
+	return text
+}
+
+// MergeSides returns each side once. A later list knows better.
+func MergeSides(lists ...[]Side) (all []Side) {
+	for _, side := range slices.Concat(lists...) {
+		all = append(slices.DeleteFunc(all, func(s Side) bool { return s.ID == side.ID }), side)
+	}
+	return all
+}
+
+// Name returns the id by which a member's records and --overrule-successor name another cluster. A recovery keeps the
+// id of the cluster. If nothing has recorded it, a timeline or a member of that side names it.
+func (m *Member) Name(recovery, cluster, part archive.ID) archive.ID {
+	if recovery == m.Recovery() {
+		recovery = 0
+	}
+	if cluster == m.ClusterID {
+		cluster = 0
+	}
+	return cmp.Or(recovery, cluster, part)
+}
+
+// SideOf returns a timeline as a member sees it.
+func (m *Member) SideOf(t *Timeline) Side {
+	end, recovery, began := t.End(), archive.ID(0), t.began()
+	if t.Descent != nil {
+		recovery, began = t.Descent.Recovery, t.Descent.Began
+	}
+	return Side{
+		ID: m.Name(recovery, t.Cluster(), t.ID), Cluster: t.Cluster(), Timeline: t.ID, Members: t.Members(),
+		Revision: end.Revision, Written: end.Time, Began: began,
+	}
+}
+
+// Arguments returns the words by which keelsonctl reaches a backup location.
+func Arguments(l *archive.Location) string {
+	if l.Dir != "" {
+		return shell.Quote(l.Dir)
+	}
+	s := l.S3
+	text := shell.Quote("s3://" + strings.TrimSuffix(s.Bucket+"/"+strings.Trim(s.Folder, "/"), "/"))
+	for _, flag := range [][2]string{
+		{"endpoint", s.Endpoint}, {"region", s.Region}, {"ca-file", s.CAFile}, {"credentials-file", s.CredentialsFile},
+		{"role", s.Role}, {"role-endpoint", s.RoleEndpoint}, {"bucket-lookup-type", s.BucketLookup},
+	} {
+		if name, value := flag[0], flag[1]; value != "" && value != "auto" {
+			text += fmt.Sprintf(" --s3-%s %s", name, shell.Quote(value))
+		}
+	}
+	return text
+}

@@ -1,0 +1,61 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package catalog
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+
+	"keelson.io/keelson/sqlstore/archive"
+)
+
+// Succeed records in a descent where the timelines end that a new store takes over from. A restore, a promotion and a
+// recovery all do so. A timeline that stores an entry beyond that has gone on, and the new store waits. If none does,
+// "latest" is the new store from its first snapshot on.
+func (c *Catalog) Succeed(d *archive.Descent) {
+	d.Known, d.Ends = c.IDs(), map[archive.ID]uint64{}
+	if parent := c.statedParent(d.Parent); parent != nil {
+		d.Root = cmp.Or(parent.RootID(), d.Root)
+	}
+	logged := c.Logged()
+	parent := logged.Timeline(d.Parent.Timeline)
+	for _, t := range logged.Heads() {
+		if parent == nil || t.Related(parent) {
+			d.Ends[t.ID] = t.End().Index
+		}
+	}
+	for _, f := range c.Orphans() { // its first snapshot may be on its way
+		d.Ends[f.After.Timeline] = f.Last()
+	}
+}
+
+// Begin completes the descent with which a leader begins a timeline. What has been stored since the command is not
+// taken over, unless a person has overruled it. Without a record of the command, the present ends count.
+func (c *Catalog) Begin(d *archive.Descent, overruled bool) {
+	recorded := d.Ends
+	c.Succeed(d)
+	switch {
+	case d.Cause == archive.Founded:
+		d.Ends = nil
+	case d.Cause == archive.Forked: // the parent has entries that this log lacks
+		d.Ends[d.Parent.Timeline] = 0
+	case recorded != nil && !overruled:
+		for id := range d.Ends {
+			d.Ends[id] = 0
+		}
+		maps.Copy(d.Ends, recorded)
+	}
+}
+
+// IDs returns the ids of all timelines that have a snapshot or a file.
+func (c *Catalog) IDs() []archive.ID {
+	ids := c.Files.Timelines()
+	for _, t := range c.Timelines {
+		if t.ID != 0 && !slices.Contains(ids, t.ID) {
+			ids = append(ids, t.ID)
+		}
+	}
+	return ids
+}

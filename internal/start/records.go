@@ -1,0 +1,139 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package start
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"net/http"
+	"os"
+	"time"
+
+	"go.uber.org/zap"
+
+	"keelson.io/keelson/cmd/datadir"
+	"keelson.io/keelson/internal/backup/catalog"
+	"keelson.io/keelson/internal/backup/ship"
+	"keelson.io/keelson/internal/fsutil"
+	"keelson.io/keelson/sqlstore/archive"
+)
+
+// A start decides by records. This file writes those that the shipper does not: what a member has seen of its peers.
+
+// lookEvery is the time between two rounds in which a leader asks the peers that it does not lead.
+const lookEvery = 2 * time.Second
+
+// keepRecords makes a leader record the successors among its peers, until ctx ends.
+func (m *Member) keepRecords(ctx context.Context, data *Data) {
+	for noted := false; ; {
+		status := m.log.Status()
+		if status.Leader != 0 && !noted {
+			m.noteLeader()
+			noted = true
+		}
+		if status.Lead && data.Stored != nil {
+			if err := m.recordSuccessors(ctx, data.Stored); err != nil && ctx.Err() == nil {
+				m.Logger.Warn("cannot record that this cluster has gone on beside another one; trying again", zap.Error(err))
+			}
+		}
+		pause := lookEvery
+		if !noted {
+			pause = askAgain
+		}
+		if m.sleep(ctx, pause) != nil {
+			return
+		}
+	}
+}
+
+func (m *Member) recordSuccessors(ctx context.Context, stored *catalog.Member) error {
+	rt, names, err := m.unconnected(stored.ID)
+	if err != nil || len(names) == 0 {
+		return err
+	}
+	me, served := m.Process(), *stored
+	served.Unserved = false
+	for _, other := range me.replacing(m.askPeers(ctx, rt, &me, names), &served) {
+		if err := ship.RecordBeside(ctx, m.log, m.store, m.Clock.Now(), other.ID); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// unconnected is peersOf without the members that take raft's messages. So a healthy cluster asks nobody.
+func (m *Member) unconnected(self archive.ID) (rt http.RoundTripper, names map[string]string, err error) {
+	names = m.peersOf(self)
+	if m.Links == nil {
+		rt, err = m.Transport()
+		return rt, names, err
+	}
+	for _, member := range m.store.Members() {
+		if !m.Links.ActiveSince(member.ID).IsZero() {
+			maps.DeleteFunc(names, func(_, name string) bool { return name == member.Name })
+		}
+	}
+	return m.Links, names, nil
+}
+
+// Outlives says whether a member goes on although a peer refuses it as removed. One that its own quorum has removed has
+// no leader. A peer that was recovered refuses a healthy cluster, too.
+func (m *Member) Outlives() bool {
+	goesOn := m.log.Leader() != 0 || len(m.store.Beside()) > 0
+	if goesOn {
+		m.say("a peer refuses this member as removed, and it goes on", "its own cluster has had a leader since; that peer may have been recovered or forced")
+	}
+	return goesOn
+}
+
+// ReadRivals returns Data.Seen. A file that can't be read has none.
+func ReadRivals(dir datadir.Dir) (seen []catalog.Side) {
+	text, err := os.ReadFile(dir.Rivals())
+	if err != nil || json.Unmarshal(text, &seen) != nil {
+		return nil
+	}
+	return seen
+}
+
+// keepRivals saves Data.Seen, so that the member still waits when both sides have restarted.
+func (m *Member) keepRivals(seen []catalog.Side) {
+	text, err := json.Marshal(seen)
+	if err == nil {
+		err = fsutil.Replace(m.Dir.Rivals(), text, 0o600)
+	}
+	if err != nil {
+		m.Logger.Warn("cannot record the other cluster; after a restart, this member may not wait for it", zap.Error(err))
+	}
+}
+
+// readServed returns the first time at which a member had a leader. last is the last one under a release that has no
+// other record of having gone on. Both are zero if they are not known.
+func readServed(dir datadir.Dir, now time.Time) (since, last time.Time) {
+	text, _ := os.ReadFile(dir.Served()) // a missing file has no times
+	var first, latest int64
+	if _, err := fmt.Sscan(string(text), &first, &latest); err != nil {
+		return since, last
+	}
+	if 0 < latest && latest <= now.UnixMilli() { // a clock that was ahead proves nothing
+		last = time.UnixMilli(latest)
+	}
+	return time.UnixMilli(first), last
+}
+
+// noteLeader is for a member that has its first leader since the start. It no longer waits for anybody.
+func (m *Member) noteLeader() {
+	now, first := m.Clock.Now(), false
+	m.locked(func() {
+		if first = m.facts.Data.Since.IsZero(); first {
+			m.facts.Data.Since = now
+		}
+		m.decision.Behind = false
+	})
+	_ = os.Remove(m.Dir.Rivals()) // it is usually missing
+	if first {
+		_ = os.WriteFile(m.Dir.Served(), fmt.Appendf(nil, "%20d %20d\n", now.UnixMilli(), 0), 0o600) // no decision needs it
+	}
+}
