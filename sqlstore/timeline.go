@@ -85,7 +85,7 @@ func (s *Store) applyTimeline(e Entry) {
 		s.cluster.mu.Unlock()
 		s.batch.Settings = append(s.batch.Settings, sqldb.Setting{Name: sqldb.SettingDescent, Text: descent})
 	}
-	if other := wire.EntryBeside(e.Data); other != "" {
+	if other := wire.EntryBeside(e.Data); other != "" && !slices.Contains(s.Beside(), other) {
 		s.cluster.mu.Lock()
 		all := append(s.cluster.beside, other)
 		s.cluster.beside = all[max(len(all)-maxBeside, 0):]

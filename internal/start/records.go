@@ -10,6 +10,7 @@ import (
 	"maps"
 	"net/http"
 	"os"
+	"slices"
 	"time"
 
 	"go.uber.org/zap"
@@ -57,7 +58,10 @@ func (m *Member) recordSuccessors(ctx context.Context, stored *catalog.Member) e
 	me, served := m.Process(), *stored
 	served.Unserved = false
 	for _, other := range me.replacing(m.askPeers(ctx, rt, &me, names), &served) {
-		if err := ship.RecordBeside(ctx, m.log, m.store, m.Clock.Now(), other.ID); err != nil {
+		if slices.Contains(me.Beside, other.ID) {
+			continue
+		}
+		if err := ship.RecordBeside(ctx, m.log, m.Clock.Now(), other.ID); err != nil {
 			return err
 		}
 	}

@@ -44,10 +44,10 @@ func (f *Facts) withData() Decision {
 // backups returns what the location has. It is empty if the location does not count, or has not answered.
 func (f *Facts) backups() *catalog.Catalog { return cmp.Or(f.Location.Catalog, new(catalog.Catalog)) }
 
-// cluster returns the member with what its own peers have recorded, because it may have missed entries.
+// cluster returns the member with what its own peers and the location have recorded: it may have missed entries.
 func (f *Facts) cluster(own []Process) *catalog.Member {
 	m := *f.Data.Stored
-	m.Beside = f.Data.Beside
+	m.Beside = slices.Concat(f.Data.Beside, f.backups().Beside(&m))
 	for _, p := range own {
 		m.Unserved = m.Unserved && p.Unserved
 		m.Beside = slices.Concat(m.Beside, p.Beside)

@@ -112,7 +112,13 @@ func (t *Timeline) leavesOut(m *Member) bool {
 // isNewTo says whether a timeline is known to have begun after a member's store was made, or had begun its own.
 func (t *Timeline) isNewTo(m *Member) bool {
 	d := m.Descent
-	return d != nil && (d.Known != nil || d.Timeline != 0) && !slices.Contains(d.Known, t.ID)
+	switch {
+	case d == nil, d.Knows(t.ID):
+		return false
+	case d.Known != nil, d.Timeline != 0:
+		return true
+	}
+	return d.Ends != nil && t.End().Revision > m.Revision // the command has not read the location
 }
 
 // continues says whether a timeline is a member's own, or has come from that one with the member.
@@ -159,6 +165,22 @@ func (c *Catalog) Successors(m *Member) (all []*Timeline) {
 		}
 	}
 	return all
+}
+
+// Beside names all other clusters of the location, if none has succeeded a member's own. That one has then gone on
+// beside them, or has come after them.
+func (c *Catalog) Beside(m *Member) (names []archive.ID) {
+	c = c.Logged()
+	own, heads := c.Own(m), c.Heads()
+	if !slices.ContainsFunc(heads, func(t *Timeline) bool { return t.continues(m, own) }) {
+		return nil
+	}
+	for _, t := range c.Timelines {
+		if !t.continues(m, own) {
+			names = append(names, m.SideOf(t).ID)
+		}
+	}
+	return names
 }
 
 // Dropped says whether a member's timeline has snapshots and no log. That is how a person chooses the other side. Only

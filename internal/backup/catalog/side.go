@@ -51,13 +51,13 @@ func MergeSides(lists ...[]Side) (all []Side) {
 // Name returns the id by which a member's records and --overrule-successor name another cluster. A recovery keeps the
 // id of the cluster. If nothing has recorded it, a timeline or a member of that side names it.
 func (m *Member) Name(recovery, cluster, part archive.ID) archive.ID {
-	if recovery == m.Recovery() {
-		recovery = 0
+	switch {
+	case recovery != m.Recovery():
+		return cmp.Or(recovery, cluster)
+	case cluster != m.ClusterID:
+		return cluster
 	}
-	if cluster == m.ClusterID {
-		cluster = 0
-	}
-	return cmp.Or(recovery, cluster, part)
+	return part
 }
 
 // SideOf returns a timeline as a member sees it.

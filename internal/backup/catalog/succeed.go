@@ -21,14 +21,24 @@ func (c *Catalog) Succeed(d *archive.Descent) {
 	}
 	logged := c.Logged()
 	parent := logged.Timeline(d.Parent.Timeline)
-	for _, t := range logged.Heads() {
+	for _, t := range logged.Timelines {
 		if parent == nil || t.Related(parent) {
-			d.Ends[t.ID] = t.End().Index
+			d.Ends[t.ID] = logged.lastEntry(t)
 		}
 	}
 	for _, f := range c.Orphans() { // its first snapshot may be on its way
 		d.Ends[f.After.Timeline] = f.Last()
 	}
+}
+
+// lastEntry returns where a timeline ends. ReadRecent does not list the files that a successor has recorded.
+func (c *Catalog) lastEntry(t *Timeline) uint64 {
+	index := t.End().Index
+	for _, successor := range c.Timelines {
+		recorded, _ := successor.tookOver(t)
+		index = max(index, recorded)
+	}
+	return index
 }
 
 // Begin completes the descent with which a leader begins a timeline. What has been stored since the command is not

@@ -5,6 +5,7 @@ package restore
 
 import (
 	"cmp"
+	"maps"
 	"math/rand/v2"
 
 	"keelson.io/keelson/cmd/datadir"
@@ -52,18 +53,23 @@ func Recovery(m *catalog.Member, backups *catalog.Catalog, index uint64, c datad
 		Cause: archive.Recovered, ClusterID: m.ClusterID, Revision: c.Revision, Index: index,
 		Parent: archive.Parent{ClusterID: m.ClusterID, Timeline: own, Index: m.Index, Revision: c.Last},
 	}
-	if old := m.Descent; old != nil {
-		d.Root = cmp.Or(old.Root, old.Timeline)
-		if own == 0 { // the cluster has no timeline, and its data are still those of its parent
-			d.Parent = old.Parent
-		}
+	old := cmp.Or(m.Descent, new(archive.Descent))
+	d.Root = cmp.Or(old.Root, old.Timeline)
+	if own == 0 && m.Descent != nil { // the cluster has no timeline, and its data are still those of its parent
+		d.Parent = old.Parent
 	}
 	if lacked := backups.Lacks(m); d.Root == 0 && len(lacked) > 0 { // as after etcdutl, which records no parent
 		d.Root = lacked[0].RootID()
 	}
 	backups.Succeed(d)
-	if own != 0 && backups.Timeline(own) == nil {
-		d.Ends[own] = max(d.Ends[own], m.Index)
+	if len(backups.Timelines) > 0 {
+		return d
+	}
+	// Without the backups, the member gives up only what it knows of.
+	d.Known = old.Known
+	maps.Copy(d.Ends, old.Ends)
+	if own != 0 {
+		d.Ends[own] = m.Index
 	}
 	return d
 }

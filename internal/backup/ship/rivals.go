@@ -16,7 +16,6 @@ import (
 	"keelson.io/keelson/internal/backup/catalog"
 	"keelson.io/keelson/metrics"
 	"keelson.io/keelson/raftlog"
-	"keelson.io/keelson/sqlstore"
 	"keelson.io/keelson/sqlstore/archive"
 	"keelson.io/keelson/sqlstore/archive/timeline"
 	"keelson.io/keelson/sqlstore/wire"
@@ -25,13 +24,10 @@ import (
 // A rival is another timeline in the location that is no clone, and that no timeline has succeeded. It makes "latest"
 // ambiguous or wrong. Only a person knows which side counts, so the leader tells of a rival, and goes on.
 
-// RecordBeside records that the cluster has a leader while another one has served, unless that is recorded. Only a
-// quorum can commit the entry. It tells all members, and it takes the stored log beyond the end that the other cluster
-// has recorded, also if nobody writes.
-func RecordBeside(ctx context.Context, log *raftlog.Log, store *sqlstore.Store, now time.Time, other archive.ID) error {
-	if slices.Contains(store.Beside(), other.String()) {
-		return nil
-	}
+// RecordBeside records that the cluster has a leader while another one has served. Only a quorum can commit the entry.
+// It tells all members, and it takes the stored log beyond the end that the other cluster has recorded, also if nobody
+// writes.
+func RecordBeside(ctx context.Context, log *raftlog.Log, now time.Time, other archive.ID) error {
 	request := rand.Uint64() | 1
 	_, err := log.ProposeInTerm(ctx, log.Term(), request, wire.BesideEntry(request, now.UnixMilli(), other.String()))
 	return err
@@ -46,7 +42,8 @@ func (s *Shipper) findRivals(ctx context.Context, contents timeline.Contents, id
 	}
 	me := &catalog.Member{ClusterID: own.Cluster(), Descent: own.Descent}
 	var rivals []metrics.Rival
-	for _, t := range c.Heads() {
+	heads := c.Heads()
+	for _, t := range heads {
 		// The store may have come by way of a snapshot that names no timeline, and the catalog lacks those.
 		if t == own || t.Cluster().IsClone() || tookOver(own, t.ID, t.End().Index) {
 			continue
@@ -58,8 +55,9 @@ func (s *Shipper) findRivals(ctx context.Context, contents timeline.Contents, id
 			s.tell(me.SideOf(own), side)
 		}
 		rivals = append(rivals, rival)
-		if side.Revision > s.Store.Revision() {
-			if err := RecordBeside(ctx, s.Log, s.Store, s.Clock.Now(), side.ID); err != nil {
+		unrecorded := side.Revision > s.Store.Revision() && !slices.Contains(s.Store.Beside(), side.ID.String())
+		if unrecorded || !slices.Contains(heads, own) {
+			if err := RecordBeside(ctx, s.Log, s.Clock.Now(), side.ID); err != nil {
 				return err
 			}
 		}
