@@ -10,8 +10,6 @@ import (
 	"os"
 	"slices"
 	"strings"
-
-	"github.com/minio/minio-go/v7"
 )
 
 // maxStrangers bounds the objects of other programs that Others returns. A bucket may have millions.
@@ -62,18 +60,13 @@ func (f *folder) strangers(context.Context) (names []string, err error) {
 
 // strangers returns the names of the objects of other programs.
 func (b *bucket) strangers(ctx context.Context) (names []string, err error) {
-	for o := range b.core.ListObjectsIter(ctx, b.bucket, minio.ListObjectsOptions{Prefix: b.folder}) {
-		if o.Err != nil {
-			return nil, b.error(o.Err)
+	err = b.walk(ctx, part{}, 0, func(o Object) bool {
+		if o.Name != receiptName && !isOurs(o.Name) {
+			names = append(names, o.Name)
 		}
-		if name := strings.TrimPrefix(o.Key, b.folder); name != "" && name != receiptName && !isOurs(name) && !strings.Contains(name, "/") {
-			names = append(names, name)
-		}
-		if len(names) == maxStrangers {
-			break
-		}
-	}
-	return names, ctx.Err()
+		return len(names) < maxStrangers
+	})
+	return names, err
 }
 
 // Halves returns the names of the snapshots of which a place has only the data, and of those with only a manifest.

@@ -45,6 +45,9 @@ type bucket struct {
 	sse    encrypt.ServerSide // nil: the bucket's default
 	// encrypts is set when the server has shown that it obeys sse.
 	encrypts *atomic.Bool
+	// answered is set when the server has served a read.
+	answered *atomic.Bool
+	session  *Session
 	keyring
 }
 
@@ -99,67 +102,6 @@ func (b *bucket) removeLeftovers(ctx context.Context) error {
 		}
 	}
 	return nil
-}
-
-// Open implements Place.
-func (b *bucket) Open(ctx context.Context, name string) (io.ReadCloser, error) {
-	body, info, _, err := b.core.GetObject(ctx, b.bucket, b.folder+name, minio.GetObjectOptions{})
-	if err != nil {
-		return nil, fmt.Errorf("read %s: %w", name, b.error(err))
-	}
-	size := func() int64 {
-		if info.Size < 0 { // without a Content-Length, a cut connection may look like the end
-			info, _ = b.core.StatObject(ctx, b.bucket, b.folder+name, minio.StatObjectOptions{}) // else the hash tells
-		}
-		return info.Size
-	}
-	return &object{ReadCloser: body, bucket: b, name: name, size: size}, nil
-}
-
-// object gives the errors of reading their names.
-type object struct {
-	io.ReadCloser
-	bucket *bucket
-	name   string
-	size   func() int64
-	read   int64
-}
-
-// Read implements io.Reader. The error for a cut download does not wrap io.ErrUnexpectedEOF, which readers take for an
-// object that is too short.
-func (o *object) Read(p []byte) (int, error) {
-	n, err := o.ReadCloser.Read(p)
-	o.read += int64(n)
-	switch {
-	case errors.Is(err, io.ErrUnexpectedEOF), errors.Is(err, io.EOF) && o.read < o.size():
-		return n, fmt.Errorf("%w (%s): the download of %s was cut after %d bytes: unexpected EOF", ErrUnreachable, o.bucket.where, o.name, o.read)
-	case errors.Is(err, io.EOF):
-		return n, err
-	}
-	return n, o.bucket.error(err)
-}
-
-// List implements Place.
-func (b *bucket) List(ctx context.Context) ([]Object, error) {
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	only := minio.ListObjectsOptions{Prefix: b.folder + b.part.prefix}
-	if b.part.after != "" {
-		only.StartAfter = b.folder + b.part.after
-	}
-	var objects []Object
-	for o := range b.core.Client.ListObjects(ctx, b.bucket, only) {
-		if o.Err != nil {
-			return nil, b.error(o.Err)
-		}
-		if name := strings.TrimPrefix(o.Key, b.folder); (b.isLog || isOurs(name)) && b.part.has(name) && !strings.Contains(name, "/") {
-			objects = append(objects, Object{Name: name, Size: o.Size, Modified: o.LastModified})
-		}
-	}
-	if err := ctx.Err(); err != nil {
-		return nil, err // the client may end the list early without a word
-	}
-	return objects, nil
 }
 
 // Remove implements Place.

@@ -60,12 +60,14 @@ func openBucket(ctx context.Context, s S3, session *Session, clock clockwork.Clo
 	if err != nil {
 		return nil, err
 	}
-	transport := http.RoundTripper(newTransport(config, clock))
 	if session != nil {
 		session.keys.Share(source)
-		transport = &patient{next: transport, session: session, clock: clock}
 	}
-	return a.connect(&keys{ctx: ctx, source: source}, transport, clock)
+	b, err := a.connect(&keys{ctx: ctx, source: source}, newTransport(config, clock), clock)
+	if err == nil && session != nil {
+		b.session = session
+	}
+	return b, err
 }
 
 // connect returns the bucket. It fetches the keys, so that missing ones are an error at once.
@@ -86,7 +88,7 @@ func (a address) connect(k *keys, transport http.RoundTripper, clock clockwork.C
 	core.SetS3EnableDualstack(strings.Contains(a.endpoint.Host, "dualstack"))
 	return &bucket{
 		core: *core, bucket: a.bucket, folder: a.folder, where: a.String(), clock: clock, keys: k,
-		sse: a.sse, encrypts: new(atomic.Bool),
+		sse: a.sse, encrypts: new(atomic.Bool), answered: new(atomic.Bool), session: new(Session),
 	}, nil
 }
 

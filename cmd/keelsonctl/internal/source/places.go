@@ -39,7 +39,11 @@ func AddS3Flags(a *cli.Env, flags *pflag.FlagSet) *Places {
 	var told sync.Once
 	p.session.Patience = archive.DefaultPatience
 	p.session.Waiting = func(status string) {
-		told.Do(func() { a.Warn(fmt.Sprintf("waiting for the S3 server, which answers %q", status)) })
+		text := fmt.Sprintf("waiting for the S3 server, which answers %q", status)
+		if status == "" {
+			text = "waiting for the S3 server, whose connection has broken"
+		}
+		told.Do(func() { a.Warn(text) })
 	}
 	flags.StringVar(&p.s3.Endpoint, "s3-endpoint", "s3.amazonaws.com", "URL of the S3 server.")
 	flags.StringVar(&p.s3.Region, "s3-region", "", "Region of the bucket. Most servers other than Amazon's need none.")

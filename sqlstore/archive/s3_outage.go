@@ -1,0 +1,86 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package archive
+
+import (
+	"context"
+	"errors"
+	"io"
+	"net"
+	"net/http"
+	"slices"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/minio/minio-go/v7"
+)
+
+// The pause before a read is repeated doubles from the first value to the second.
+const minPause, maxPause = 100 * time.Millisecond, 5 * time.Second
+
+// busyCodes ask a client to try again. Amazon's SlowDown is 503.
+var busyCodes = []int{http.StatusTooManyRequests, http.StatusInternalServerError, http.StatusServiceUnavailable}
+
+// gatewayCodes are the answers of a proxy that has lost its connection to the server.
+var gatewayCodes = []int{http.StatusBadGateway, http.StatusGatewayTimeout}
+
+// cutErrors are those of a connection that has ended too early.
+var cutErrors = []error{io.EOF, io.ErrUnexpectedEOF, syscall.ECONNRESET, syscall.EPIPE}
+
+// cutTexts are in the errors of the client and of its XML decoder, which wrap none of cutErrors.
+var cutTexts = []string{"Connection closed by foreign host", "unexpected EOF"}
+
+// outage is a series of failures of one read, without progress between them. Its zero value has none.
+type outage struct {
+	begun    time.Time
+	failures int
+	pause    time.Duration
+}
+
+// await decides for every read of a bucket whether it is repeated after an error. It pauses and returns nil, or returns
+// the error with which the read ends.
+func (b *bucket) await(ctx context.Context, o *outage, err error) error {
+	if ctx.Err() != nil {
+		return err
+	}
+	if o.failures == 0 {
+		o.begun, o.pause = b.clock.Now(), minPause
+	}
+	o.failures++
+
+	var response minio.ErrorResponse
+	errors.As(err, &response)
+	interrupted := isCut(err) || slices.Contains(gatewayCodes, response.StatusCode)
+	busy := slices.Contains(busyCodes, response.StatusCode)
+	// A proxy that restarts refuses connections. An address that has never answered is more likely a wrong one.
+	away := errors.As(err, new(*net.OpError)) && b.answered.Load()
+	mayPass := interrupted || busy || away
+	waits := mayPass && b.clock.Since(o.begun) < attempts*b.session.Patience
+	// Also a program without patience repeats this: the server is not overloaded, and the next connection may work.
+	repeats := interrupted && o.failures < attempts
+	if !waits && !repeats {
+		return err
+	}
+
+	if o.failures == 1 && b.session.Waiting != nil {
+		b.session.Waiting(http.StatusText(response.StatusCode))
+	}
+	select {
+	case <-b.clock.After(o.pause):
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+	o.pause = min(2*o.pause, maxPause)
+	return nil
+}
+
+// isCut says whether a connection to the S3 server has ended before the answer was complete.
+func isCut(err error) bool {
+	if !errors.Is(err, ErrUnreachable) {
+		return false
+	}
+	wrapped := slices.ContainsFunc(cutErrors, func(cut error) bool { return errors.Is(err, cut) })
+	return wrapped || slices.ContainsFunc(cutTexts, func(text string) bool { return strings.Contains(err.Error(), text) })
+}
