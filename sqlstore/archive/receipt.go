@@ -10,12 +10,13 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"time"
 )
 
-// receiptName is that of the only Receipt in a place. A fixed name costs its readers no listing.
+// receiptName is that of the Receipt in a place. A bucket that refuses to replace it has amendments, too.
 const receiptName = "rehearsal.json"
 
 // Receipt is the result of the last rehearsal of a restore. It has no key or value of the store.
@@ -28,24 +29,69 @@ type Receipt struct {
 	Seconds  float64 `json:"seconds,omitempty"`
 }
 
-// Store replaces the receipt in a place. Errors: those of the place.
+// Store replaces the receipt in a place, or amends it in a locked bucket. Errors: those of the place.
 func (r *Receipt) Store(ctx context.Context, place Place) error {
-	text, err := json.MarshalIndent(r, "", "  ")
+	err := putJSON(ctx, place, receiptName, r)
+	switch p := place.(type) {
+	case *folder:
+		if err == nil { // root may rehearse, and the members must read the result
+			return fileError(os.Chmod(filepath.Join(p.dir, receiptName), 0o644))
+		}
+	case *bucket:
+		if IsDenied(err) {
+			return p.amendReceipt(ctx, r, err)
+		}
+	}
+	return err
+}
+
+// ReadReceipt returns the last receipt in a place. Errors: fs.ErrNotExist, ErrDamaged, or one of the place.
+func ReadReceipt(ctx context.Context, place Place) (*Receipt, error) {
+	first, err := readReceipt(ctx, place, receiptName)
+	if err != nil && !isLost(err) {
+		return nil, err
+	}
+	if b, ok := place.(*bucket); ok {
+		last, failed := b.lastAmendment(ctx)
+		if failed != nil {
+			return nil, failed
+		}
+		if last != nil && last.supersedes(first) {
+			return &last.Receipt, nil
+		}
+	}
+	if err != nil {
+		return nil, err
+	}
+	return &first.Receipt, nil
+}
+
+// storedReceipt is the content of receiptName, or of an amendment.
+type storedReceipt struct {
+	Receipt
+	// Amends is the Time of the receipt that the bucket has refused to replace.
+	Amends time.Time `json:"amends,omitzero"`
+}
+
+// supersedes says whether an amendment is later than the receipt of receiptName, which is nil if it is lost. The times
+// only name receipts: in a locked bucket, one from a wrong clock would hide all that follow.
+func (s *storedReceipt) supersedes(first *storedReceipt) bool {
+	return first == nil || first.Time.Equal(s.Amends)
+}
+
+// isLost says whether a receipt is missing or corrupt.
+func isLost(err error) bool { return errors.Is(err, fs.ErrNotExist) || errors.Is(err, ErrDamaged) }
+
+func putJSON(ctx context.Context, place Place, name string, value any) error {
+	text, err := json.MarshalIndent(value, "", "  ")
 	if err != nil {
 		return fmt.Errorf("archive: %w", err)
 	}
-	if err := place.Put(ctx, receiptName, bytes.NewReader(text)); err != nil {
-		return err
-	}
-	if f, ok := place.(*folder); ok { // root may rehearse, and the members must read the result
-		return fileError(os.Chmod(filepath.Join(f.dir, receiptName), 0o644))
-	}
-	return nil
+	return place.Put(ctx, name, bytes.NewReader(text))
 }
 
-// ReadReceipt returns the receipt in a place. Errors: fs.ErrNotExist, ErrDamaged, or one of the place.
-func ReadReceipt(ctx context.Context, place Place) (*Receipt, error) {
-	body, err := place.Open(ctx, receiptName)
+func readReceipt(ctx context.Context, place Place, name string) (*storedReceipt, error) {
+	body, err := place.Open(ctx, name)
 	if err != nil {
 		return nil, err
 	}
@@ -53,9 +99,9 @@ func ReadReceipt(ctx context.Context, place Place) (*Receipt, error) {
 	if err := errors.Join(err, body.Close()); err != nil {
 		return nil, err
 	}
-	r := new(Receipt)
+	r := new(storedReceipt)
 	if json.Unmarshal(text, r) != nil || r.Time.IsZero() {
-		return nil, fmt.Errorf("%w: %s in %s is no receipt of a rehearsal", ErrDamaged, receiptName, place)
+		return nil, fmt.Errorf("%w: %s in %s is no receipt of a rehearsal", ErrDamaged, name, place)
 	}
 	return r, nil
 }

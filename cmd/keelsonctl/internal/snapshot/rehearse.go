@@ -32,6 +32,7 @@ The command restores the latest moment and a random earlier one into --temp-dir,
 hashes that the cluster has recorded, and removes it.
 
 It leaves the result in the backup location, as rehearsal.json, if it may write there.
+If a locked bucket refuses to replace that file, the result goes below rehearsals/.
 The members export that result, so doctor and an alert name a rehearsal that has
 failed or is overdue. Run it daily, on a machine that has the private key.`,
 		Example: "  keelsonctl snapshot rehearse s3://backups/prod --identity /etc/backup/key.txt --temp-dir /var/tmp",

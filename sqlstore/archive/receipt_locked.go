@@ -1,0 +1,70 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package archive
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+)
+
+// An amendment is a receipt that a locked bucket takes as a new object. The numbers in the names count down, so that a
+// listing of one name finds the last one, however many there are.
+const (
+	amendmentPrefix = "rehearsals/receipt-"
+	amendmentName   = amendmentPrefix + "%09d.json"
+	amendmentsAbove = 1_000_000_000
+)
+
+// amendReceipt stores a receipt under a new name. refusal is the bucket's answer to the usual one.
+func (b *bucket) amendReceipt(ctx context.Context, r *Receipt, refusal error) error {
+	amendment := storedReceipt{Receipt: *r}
+	switch first, err := readReceipt(ctx, b, receiptName); {
+	case err == nil:
+		amendment.Amends = first.Time
+	case errors.Is(err, fs.ErrNotExist): // no lock is the cause
+		return refusal
+	case !errors.Is(err, ErrDamaged):
+		return err
+	}
+	last, err := b.lastAmendmentName(ctx)
+	if err != nil {
+		return err
+	}
+	number := amendmentsAbove
+	if last != "" {
+		if _, err := fmt.Sscanf(last, amendmentPrefix+"%d", &number); err != nil {
+			return fmt.Errorf("archive: remove %s from %s: it has no number of a receipt", last, b)
+		}
+	}
+	for range attempts { // a rehearsal on another machine may have taken the name
+		number--
+		if err = putJSON(ctx, b, fmt.Sprintf(amendmentName, number), amendment); !IsDenied(err) {
+			break
+		}
+	}
+	return err
+}
+
+// lastAmendment returns nil if there is none, or if the bucket may not be listed.
+func (b *bucket) lastAmendment(ctx context.Context) (*storedReceipt, error) {
+	name, err := b.lastAmendmentName(ctx)
+	switch {
+	case IsDenied(err), errors.Is(err, errDirectoryBucket):
+		return nil, nil
+	case err != nil, name == "":
+		return nil, err
+	}
+	return readReceipt(ctx, b, name)
+}
+
+// lastAmendmentName returns "" if there is none.
+func (b *bucket) lastAmendmentName(ctx context.Context) (name string, err error) {
+	err = b.walk(ctx, part{prefix: amendmentPrefix}, 1, func(o Object) bool {
+		name = o.Name
+		return false
+	})
+	return name, err
+}
