@@ -42,5 +42,5 @@
 //   - A moment within the retention stays restorable, wherever a Keeper or the pruning of snapshots is interrupted.
 //   - No entry of a file is passed on before the file's bytes are compared with SUM.
 //   - Read passes each index once, in order, without a hole, or ends with an error.
-//   - Memory is bounded by one .log file.
+//   - Memory is bounded by one .log file. A large one is held only after its SUM and its head were checked (load.go).
 package timeline

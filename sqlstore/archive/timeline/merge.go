@@ -5,7 +5,6 @@ package timeline
 
 import (
 	"archive/tar"
-	"bytes"
 	"context"
 	"crypto/sha256"
 	"errors"
@@ -45,14 +44,21 @@ func (l *Log) writeTar(ctx context.Context, w io.Writer, parts Files) error {
 	out := tar.NewWriter(w)
 	for _, f := range parts {
 		// The size comes first, and only bytes that match their name are worth keeping.
-		var data bytes.Buffer
-		err := l.each(ctx, &f, func(part *File, stored io.Reader) error { return copyChecked(&data, part, stored) })
-		if err == nil {
-			err = out.WriteHeader(&tar.Header{Name: f.Name(), Size: int64(data.Len()), Mode: 0o600, ModTime: f.Time})
-		}
-		if err == nil {
-			_, err = data.WriteTo(out)
-		}
+		err := l.each(ctx, &f, func(part *File, stored io.Reader) error {
+			d, err := load(part, stored)
+			if err != nil {
+				return err
+			}
+			data, err := l.whole(ctx, &f, part, d)
+			if err != nil {
+				return err
+			}
+			if err := out.WriteHeader(&tar.Header{Name: f.Name(), Size: int64(len(data)), Mode: 0o600, ModTime: f.Time}); err != nil {
+				return err
+			}
+			_, err = out.Write(data)
+			return err
+		})
 		if err != nil {
 			return err
 		}

@@ -138,6 +138,23 @@ type record struct {
 
 // unpack passes the records of a .log file to fn, after its head. fn may keep them.
 func unpack(f *File, content io.Reader, fn func(record) error) error {
+	return afterHead(f, content, func(r *bufio.Reader) error {
+		for {
+			rec, err := readRecord(r)
+			if errors.Is(err, io.EOF) {
+				return nil
+			} else if err != nil {
+				return damaged(f, err.Error())
+			}
+			if err := fn(rec); err != nil {
+				return err
+			}
+		}
+	})
+}
+
+// afterHead compares the head of a .log file with its name, and passes the rest to fn.
+func afterHead(f *File, content io.Reader, fn func(rest *bufio.Reader) error) error {
 	decoder, err := zstd.NewReader(content, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxWindow(window))
 	if err != nil {
 		return err
@@ -149,23 +166,16 @@ func unpack(f *File, content io.Reader, fn func(record) error) error {
 	} else if string(start) != magic {
 		return fmt.Errorf("%s has an unknown format: %w", f, archive.ErrNewer)
 	}
-	for first := true; ; first = false {
-		rec, err := readRecord(r)
-		switch b := f.Before; {
-		case errors.Is(err, io.EOF) && !first:
-			return nil
-		case err != nil:
-			return damaged(f, err.Error())
-		case !first:
-			if err := fn(rec); err != nil {
-				return err
-			}
-		case rec.kind != kindHead || rec.numbers[0] != uint64(b.Timeline):
-			return damaged(f, fmt.Sprintf("it is a file of the timeline %s", archive.ID(rec.numbers[0])))
-		case rec.numbers != [3]uint64{uint64(b.Timeline), b.Origin, b.Index} || !bytes.Equal(rec.data, b.Hash[:]):
-			return damaged(f, fmt.Sprintf("it is the file that follows entry %d", rec.numbers[2]))
-		}
+	rec, err := readRecord(r)
+	switch b := f.Before; {
+	case err != nil:
+		return damaged(f, err.Error())
+	case rec.kind != kindHead || rec.numbers[0] != uint64(b.Timeline):
+		return damaged(f, fmt.Sprintf("it is a file of the timeline %s", archive.ID(rec.numbers[0])))
+	case rec.numbers != [3]uint64{uint64(b.Timeline), b.Origin, b.Index} || !bytes.Equal(rec.data, b.Hash[:]):
+		return damaged(f, fmt.Sprintf("it is the file that follows entry %d", rec.numbers[2]))
 	}
+	return fn(r)
 }
 
 // readRecord returns io.EOF only between two records.

@@ -4,7 +4,6 @@
 package timeline
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -107,7 +106,7 @@ func (r *Reader) readFiles(ctx context.Context, all Files) error {
 			later := slices.IndexFunc(all, func(f File) bool { return f.First() > r.At.Index })
 			return fmt.Errorf("%w: no file has the entries %d to %d of the timeline %s", ErrGap, r.At.Index+1, all[later].First()-1, r.At.Timeline)
 		}
-		err := r.Log.each(ctx, &next[0], func(part *File, stored io.Reader) error { return r.readPart(ctx, part, stored, marks) })
+		err := r.Log.each(ctx, &next[0], func(part *File, stored io.Reader) error { return r.readPart(ctx, &next[0], part, stored, marks) })
 		if errors.Is(err, ErrDamaged) || errors.Is(err, fs.ErrNotExist) || errors.Is(err, archive.ErrCold) {
 			bad[next[0]], problems = true, append(problems, err)
 			continue
@@ -124,11 +123,11 @@ func (r *Reader) readFiles(ctx context.Context, all Files) error {
 	return nil
 }
 
-func (r *Reader) readPart(ctx context.Context, f *File, stored io.Reader, marks Marks) error {
+func (r *Reader) readPart(ctx context.Context, holder, f *File, stored io.Reader, marks Marks) error {
 	if f.Last() <= r.At.Index {
 		return nil
 	}
-	content, err := r.Log.content(f, stored)
+	content, err := r.Log.content(ctx, holder, f, stored)
 	if err != nil {
 		return err
 	}
@@ -169,22 +168,6 @@ func (r *Reader) readPart(ctx context.Context, f *File, stored io.Reader, marks 
 		err = damaged(f, fmt.Sprintf("it ends with entry %d", at.Index))
 	}
 	return err
-}
-
-// content returns the zstd stream of a .log file, whose bytes it has compared with the name.
-func (l *Log) content(f *File, stored io.Reader) (io.Reader, error) {
-	if f.Encrypted && l.Unseal == nil {
-		return nil, ErrSealed
-	}
-	data := new(bytes.Buffer)
-	if err := copyChecked(data, f, stored); err != nil || !f.Encrypted {
-		return data, err
-	}
-	plain, err := l.Unseal(data)
-	if err != nil {
-		return nil, fmt.Errorf("%s: %w", f, err)
-	}
-	return plain, nil
 }
 
 // Of returns the position from which on a snapshot needs the log.
