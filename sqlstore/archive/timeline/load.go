@@ -17,7 +17,7 @@ const trustedBytes = 2 * FullBytes
 
 // loaded is the beginning of a .log file whose bytes have the sum in its name.
 type loaded struct {
-	data []byte
+	data bytes.Buffer
 	size int // of the whole file
 }
 
@@ -29,18 +29,18 @@ func load(part *File, stored io.Reader) (*loaded, error) {
 
 // Write implements io.Writer.
 func (d *loaded) Write(p []byte) (int, error) {
-	room := trustedBytes - len(d.data)
-	d.data = append(d.data, p[:min(len(p), room)]...)
+	room := trustedBytes - d.data.Len()
+	d.data.Write(p[:min(len(p), room)])
 	d.size += len(p)
 	return len(p), nil
 }
 
-func (d *loaded) isWhole() bool { return len(d.data) == d.size }
+func (d *loaded) isWhole() bool { return d.data.Len() == d.size }
 
 // whole returns all bytes of a .log file. It reads a large one again, from the file that holds it, which may be itself.
 func (l *Log) whole(ctx context.Context, holder, part *File, d *loaded) ([]byte, error) {
 	if d.isWhole() {
-		return d.data, nil
+		return d.data.Bytes(), nil
 	}
 	data := bytes.NewBuffer(make([]byte, 0, d.size))
 	err := l.each(ctx, holder, func(other *File, stored io.Reader) error {
@@ -62,7 +62,7 @@ func (l *Log) content(ctx context.Context, holder, part *File, stored io.Reader)
 		return nil, err
 	}
 	if !d.isWhole() { // anything can be given a name with its sum
-		if err := l.checkHead(part, d.data); err != nil {
+		if err := l.checkHead(part, d.data.Bytes()); err != nil {
 			return nil, err
 		}
 	}

@@ -37,6 +37,8 @@ type Log struct {
 	Unseal Unseal
 	// seen are the files of the last listing. They tell After where to begin.
 	seen atomic.Pointer[Files]
+	// expected are those of Expect.
+	expected atomic.Pointer[Files]
 }
 
 // In returns the log in a place. It sends no request.
@@ -103,8 +105,12 @@ func (all Files) sort() {
 	})
 }
 
-// Expect tells the log of files that somebody has listed. That saves After its search.
-func (l *Log) Expect(files Files) { l.seen.Store(&files) }
+// Expect tells the log of files that somebody has listed. That saves After its search, and a Reader lists only what
+// follows them.
+func (l *Log) Expect(files Files) {
+	l.seen.Store(&files)
+	l.expected.Store(&files)
+}
 
 // Of returns the files of a timeline.
 func (all Files) Of(timeline archive.ID) Files {

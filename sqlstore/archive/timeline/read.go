@@ -67,14 +67,20 @@ type Reader struct {
 // Read passes on the entries after At, up to the end of the files. Errors: ErrGap, ErrDamaged, ErrForked, ErrSealed,
 // those of the callbacks, or one of the place.
 func (r *Reader) Read(ctx context.Context) error {
+	// A listing has all later files, and most readers need few of them.
+	if expected := r.Log.expected.Load(); expected != nil {
+		err := r.readFiles(ctx, expected.Of(r.At.Timeline))
+		if err != nil && !mayBeMerged(err) && !isAboutFile(err) {
+			return err
+		}
+	}
 	for {
 		all, err := r.Log.After(ctx, r.At.Timeline, r.At.Index)
 		if err != nil {
 			return err
 		}
-		// A leader merges files, and then removes them. It takes another listing to find their entries.
 		err = r.readFiles(ctx, all)
-		if !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, ErrGap) {
+		if !mayBeMerged(err) {
 			return err
 		}
 		again, failed := r.Log.After(ctx, r.At.Timeline, r.At.Index)
@@ -82,6 +88,14 @@ func (r *Reader) Read(ctx context.Context) error {
 			return err
 		}
 	}
+}
+
+// mayBeMerged says whether another listing may find missing entries. A leader merges files, and then removes them.
+func mayBeMerged(err error) bool { return errors.Is(err, fs.ErrNotExist) || errors.Is(err, ErrGap) }
+
+// isAboutFile says whether another file with the same entries may be read after an error.
+func isAboutFile(err error) bool {
+	return errors.Is(err, ErrDamaged) || errors.Is(err, fs.ErrNotExist) || errors.Is(err, archive.ErrCold)
 }
 
 // next returns the files that have the entry after an index, the one that reaches furthest first.
@@ -95,20 +109,34 @@ func (all Files) next(after uint64) (found Files) {
 	return found
 }
 
+// cursor walks through the files of one timeline. It looks at a file only while that may have the next entry.
+type cursor struct {
+	// current have the next entry, the one that reaches furthest first. later begin after it.
+	current, later Files
+}
+
+// advance moves the cursor to the entry after an index.
+func (c *cursor) advance(index uint64) {
+	for len(c.later) > 0 && c.later[0].First() <= index+1 {
+		c.current, c.later = append(c.current, c.later[0]), c.later[1:]
+	}
+	c.current = c.current.next(index)
+}
+
 func (r *Reader) readFiles(ctx context.Context, all Files) error {
-	marks, bad := all.Marks(), map[File]bool{}
+	marks, files := all.Marks(), cursor{later: all}
 	var problems []error // since the last file that was whole
 	for end := all.End(); end != nil && r.At.Index < end.Last(); {
-		next := slices.DeleteFunc(all.next(r.At.Index), func(f File) bool { return bad[f] })
-		if len(next) == 0 && problems != nil {
+		files.advance(r.At.Index)
+		if len(files.current) == 0 && problems != nil {
 			return problems[0]
-		} else if len(next) == 0 {
-			later := slices.IndexFunc(all, func(f File) bool { return f.First() > r.At.Index })
-			return fmt.Errorf("%w: no file has the entries %d to %d of the timeline %s", ErrGap, r.At.Index+1, all[later].First()-1, r.At.Timeline)
+		} else if len(files.current) == 0 {
+			return fmt.Errorf("%w: no file has the entries %d to %d of the timeline %s", ErrGap, r.At.Index+1, files.later[0].First()-1, r.At.Timeline)
 		}
-		err := r.Log.each(ctx, &next[0], func(part *File, stored io.Reader) error { return r.readPart(ctx, &next[0], part, stored, marks) })
-		if errors.Is(err, ErrDamaged) || errors.Is(err, fs.ErrNotExist) || errors.Is(err, archive.ErrCold) {
-			bad[next[0]], problems = true, append(problems, err)
+		next := &files.current[0]
+		err := r.Log.each(ctx, next, func(part *File, stored io.Reader) error { return r.readPart(ctx, next, part, stored, marks) })
+		if isAboutFile(err) {
+			files.current, problems = files.current[1:], append(problems, err)
 			continue
 		} else if err != nil {
 			return err
