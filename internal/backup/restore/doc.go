@@ -8,7 +8,7 @@
 //	Builder.Build   writes the snapshot of a catalog.Plan, and replays the log onto it (build.go)
 //	Replayer        applies entries to a store, with the users' authority and without a lessor (replayer.go)
 //	Request.Run     makes a member of that store (restore.go), at a revision that no client has seen (revision.go),
-//	                and says what the world outside may not agree with (notes.go)
+//	                and says what the world outside may not agree with (notes.go, later.go)
 //	Rehearse        runs it in a temporary folder, and opens the result as a member does (rehearse.go)
 //	Compare         says whether a recovery in place of a restore would lose stored writes (survivor.go)
 //
@@ -17,5 +17,6 @@
 //   - The result names all stored writes that it lacks.
 //   - The store is compared with each revision and hash that the cluster has recorded for the replayed entries.
 //   - Memory is that of the store, one file of the log, and the versions that one compaction lags behind.
-//   - The notes are advice. If they can't be read, they say so, and the restore goes on.
+//   - The notes are advice. They read later entries only when the directory is complete, and within a budget. If
+//     they lack some, they say so.
 package restore

@@ -6,7 +6,6 @@ package restore
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"maps"
 	"math"
@@ -16,11 +15,9 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
 
-	"keelson.io/keelson/internal/backup/catalog"
 	"keelson.io/keelson/registry"
 	"keelson.io/keelson/registry/object"
 	"keelson.io/keelson/sqlstore"
-	"keelson.io/keelson/sqlstore/archive/timeline"
 	"keelson.io/keelson/sqlstore/past"
 	"keelson.io/keelson/sqlstore/wire"
 )
@@ -30,12 +27,14 @@ import (
 type Notes struct {
 	// Changed are the nodes, volumes and CronJobs that were written after the moment.
 	Changed []Change `json:"changed"`
-	// Incomplete says why Changed may lack objects. It is empty if the rest of the timeline was read.
+	// Incomplete says why Changed may lack objects. It is empty only if the rest of the timeline was read.
 	Incomplete string `json:"incomplete,omitempty"`
 	// Terminating are the namespaces whose deletion had begun. Kubernetes will finish it.
 	Terminating []Terminating `json:"terminating"`
 	// Unchecked says why Terminating may lack namespaces. It is empty if all were read.
 	Unchecked string `json:"unchecked,omitempty"`
+
+	later *future // nil if the store could not be read
 }
 
 // Change is what became of an object after the moment.
@@ -65,10 +64,10 @@ type objects interface {
 	Versions(context.Context, past.Query, sqlstore.Admit, func(past.Version) error) error
 }
 
-// notesOf reads the store of a moment, and the log after it.
-func notesOf(ctx context.Context, p *catalog.Plan, store objects, at Position) *Notes {
+// notesOf reads the store of a moment. readLater completes its result.
+func notesOf(ctx context.Context, store objects, revision int64) *Notes {
 	n := &Notes{Changed: []Change{}, Terminating: []Terminating{}}
-	later := &future{moment: at.Revision, objects: map[string]*fate{}}
+	later := &future{moment: revision, objects: map[string]*fate{}}
 	namespaces, err := later.begin(ctx, store)
 	if err != nil {
 		n.Incomplete, n.Unchecked = err.Error(), err.Error()
@@ -79,25 +78,8 @@ func notesOf(ctx context.Context, p *catalog.Plan, store objects, at Position) *
 			n.Unchecked = cmp.Or(n.Unchecked, fmt.Sprintf("%q: %v", key, err))
 		}
 	}
-	if err := readAfter(ctx, p, at, later); err != nil {
-		n.Incomplete = err.Error()
-	}
-	n.Changed = append(n.Changed, later.changes()...)
+	n.later = later
 	return n
-}
-
-// readAfter passes the entries after a moment to a future. The error says why some may be missing.
-func readAfter(ctx context.Context, p *catalog.Plan, at Position, later *future) error {
-	reader := timeline.Reader{Log: p.Catalog.Log, At: at.Position, Entry: later.add}
-	if p.Catalog.Timeline(p.Timeline) != nil {
-		if err := reader.Read(ctx); err != nil {
-			return err
-		}
-	}
-	if p.GoesOnBeyond(reader.At.Index) {
-		return errors.New("the backup location has later backups that this log does not lead to")
-	}
-	return nil
 }
 
 // addNamespace notes a namespace if its deletion has begun.
@@ -163,10 +145,10 @@ func (f *future) of(key string) *fate {
 	return f.objects[key]
 }
 
-func (f *future) add(e *raftpb.Entry, _ *timeline.File) error {
+func (f *future) add(e *raftpb.Entry) {
 	r := new(pb.InternalRaftRequest)
 	if e.GetType() != raftpb.EntryNormal || proto.Unmarshal(e.GetData(), r) != nil {
-		return nil
+		return
 	}
 	f.write(r.Put, r.DeleteRange)
 	if !slices.ContainsFunc(r.GetTxn().GetCompare(), f.fails) {
@@ -174,7 +156,6 @@ func (f *future) add(e *raftpb.Entry, _ *timeline.File) error {
 			f.write(op.GetRequestPut(), op.GetRequestDeleteRange())
 		}
 	}
-	return nil
 }
 
 // fails says whether a comparison of kube-apiserver is known to fail. In doubt, an object counts as written.

@@ -10,7 +10,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
@@ -79,14 +78,12 @@ func TestNotesSayWhatTheyLack(t *testing.T) {
 	c.putNamespace("a", deleting)
 	c.putNamespace("b", deleting)
 	c.fill()
-	plan := must(must(catalog.Read(t.Context(), c.place, time.Now())).Plan(t.Context(), catalog.Moment{}, 0))
-	at := Position{Position: c.at, Revision: c.store.Revision()}
 
-	n := notesOf(t.Context(), plan, broken{c.store, "/registry/namespaces/a"}, at)
+	n := notesOf(t.Context(), broken{c.store, "/registry/namespaces/a"}, c.store.Revision())
 	if !slices.Equal(n.Terminating, []Terminating{{Name: "b"}}) || !strings.Contains(n.Unchecked, `namespaces/a": broken`) || n.Incomplete != "" {
 		t.Errorf("without one namespace, the notes are %+v", n)
 	}
-	n = notesOf(t.Context(), plan, broken{Store: c.store}, at)
+	n = notesOf(t.Context(), broken{Store: c.store}, c.store.Revision())
 	if n.Unchecked != "broken" || n.Incomplete != "broken" || n.Changed == nil || n.Terminating == nil {
 		t.Errorf("without the keys, the notes are %+v", n)
 	}

@@ -68,6 +68,9 @@ func (q *Request) Run(ctx context.Context) (r *Restored, err error) {
 		}
 		return q.Dir.Found(ctx, r.Founding, func(path string) error { return datadir.MoveStore(ctx, staged, path) }, zap.NewNop())
 	})
+	if err == nil { // the directory is complete, so the end of ctx only shortens the notes
+		r.Notes.readLater(ctx, q.Plan, r.Position, notesBudget)
+	}
 	return r, err
 }
 
@@ -84,7 +87,7 @@ func (b *Builder) prepare(ctx context.Context, path string) (r *Restored, err er
 	if err != nil {
 		return nil, err
 	}
-	r.Notes, r.LeftOut = notesOf(ctx, b.Plan, store, r.Position), b.LeftOut(r.Revision)
+	r.Notes, r.LeftOut = notesOf(ctx, store, r.Revision), b.LeftOut(r.Revision)
 	if err := errors.Join(ctx.Err(), store.Close(ctx)); err != nil {
 		return nil, err
 	}
