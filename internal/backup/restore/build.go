@@ -30,6 +30,8 @@ type Builder struct {
 	IgnoreCompactionHashes bool
 	// Write writes a base as a keelson database to path, where there is no file. Nil: WriteSnapshot.
 	Write func(ctx context.Context, base *archive.Manifest, path string) error
+	// Advise words catalog.LeftOut.How. Nil: as the catalog does.
+	Advise func(catalog.LeftOut) string
 }
 
 // Built is what Build has made.

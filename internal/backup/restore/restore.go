@@ -88,6 +88,11 @@ func (b *Builder) prepare(ctx context.Context, path string) (r *Restored, err er
 		return nil, err
 	}
 	r.Notes, r.LeftOut = notesOf(ctx, store, r.Revision), b.LeftOut(r.Revision)
+	if b.Advise != nil {
+		for i, left := range r.LeftOut {
+			r.LeftOut[i].How = b.Advise(left)
+		}
+	}
 	if err := errors.Join(ctx.Err(), store.Close(ctx)); err != nil {
 		return nil, err
 	}

@@ -163,7 +163,11 @@ func (a *app) restoreSnapshot(ctx context.Context, s *source.Snapshot, r *restor
 		a.Warn(m.Name + " is a snapshot of a clone")
 	}
 	write := func(ctx context.Context, _ *archive.Manifest, path string) error { return s.WriteStore(ctx, path) }
-	return a.run(ctx, restore.Builder{Plan: c.PlanSnapshot(m), Write: write}, r)
+	b := restore.Builder{Plan: c.PlanSnapshot(m), Write: write}
+	if !r.clone {
+		a.compareWithBackups(ctx, s, &b, r)
+	}
+	return a.run(ctx, b, r)
 }
 
 // run makes the member. A dry run does all of that in a temporary folder.

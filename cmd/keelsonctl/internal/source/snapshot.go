@@ -37,9 +37,10 @@ func (r *Reading) RequireHash(f *pflag.FlagSet) {
 type Snapshot struct {
 	*archive.Source
 	Reading
-	env  *cli.Env
-	Arg  string
-	file *archive.File // once it is open
+	env    *cli.Env
+	places *Places
+	Arg    string
+	file   *archive.File // once it is open
 }
 
 // WithSnapshot passes the snapshot that an argument names to fn. Every command that takes one goes through here.
@@ -48,7 +49,7 @@ func (p *Places) WithSnapshot(ctx context.Context, arg string, r Reading, fn fun
 	if err != nil {
 		return err
 	}
-	s := &Snapshot{Source: source, Reading: r, env: p.env, Arg: arg}
+	s := &Snapshot{Source: source, Reading: r, env: p.env, places: p, Arg: arg}
 	err = fn(s)
 	if s.file != nil {
 		err = errors.Join(err, s.file.Close())
