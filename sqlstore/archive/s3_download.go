@@ -15,16 +15,19 @@ import (
 // Open implements Place.
 func (b *bucket) Open(ctx context.Context, name string) (io.ReadCloser, error) {
 	d := &download{ctx: ctx, bucket: b, name: name}
-	var o outage
-	for {
-		err := d.connect()
-		if err == nil {
-			return d, nil
-		}
-		if err := b.await(ctx, &o, err); err != nil {
-			return nil, fmt.Errorf("read %s: %w", name, err)
-		}
+	if err := b.repeat(ctx, d.connect); err != nil {
+		return nil, fmt.Errorf("read %s: %w", name, err)
 	}
+	return d, nil
+}
+
+// stat describes an object.
+func (b *bucket) stat(ctx context.Context, name string) (info minio.ObjectInfo, err error) {
+	err = b.repeat(ctx, func() (err error) {
+		info, err = b.core.StatObject(ctx, b.bucket, b.folder+name, minio.StatObjectOptions{})
+		return b.error(err)
+	})
+	return info, err
 }
 
 // download reads an object. After a failure, it goes on from the byte that it has reached.
@@ -103,8 +106,8 @@ func (d *download) readOnce(p []byte) (int, error) {
 
 // isWhole says whether all bytes were read when a connection has ended with an error.
 func (d *download) isWhole(end error) bool {
-	if b := d.bucket; d.size < 0 { // without a Content-Length, a cut connection may look like the end
-		if info, err := b.core.StatObject(d.ctx, b.bucket, b.folder+d.name, minio.StatObjectOptions{}); err == nil {
+	if d.size < 0 { // without a Content-Length, a cut connection may look like the end
+		if info, err := d.bucket.stat(d.ctx, d.name); err == nil {
 			d.size = info.Size
 		}
 	}

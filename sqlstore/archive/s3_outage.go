@@ -76,6 +76,20 @@ func (b *bucket) await(ctx context.Context, o *outage, err error) error {
 	return nil
 }
 
+// repeat calls a read that has no progress to keep, until it passes or await gives up.
+func (b *bucket) repeat(ctx context.Context, read func() error) error {
+	var o outage
+	for {
+		err := read()
+		if err == nil {
+			return nil
+		}
+		if err := b.await(ctx, &o, err); err != nil {
+			return err
+		}
+	}
+}
+
 // isCut says whether a connection to the S3 server has ended before the answer was complete.
 func isCut(err error) bool {
 	if !errors.Is(err, ErrUnreachable) {

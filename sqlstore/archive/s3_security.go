@@ -10,7 +10,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/encrypt"
 
 	"keelson.io/keelson/sqlstore/archive/internal/s3auth"
@@ -63,9 +62,9 @@ func (b *bucket) confirmEncryption(ctx context.Context, name string) error {
 	if b.sse == nil || b.encrypts.Load() {
 		return nil
 	}
-	info, err := b.core.StatObject(ctx, b.bucket, b.folder+name, minio.StatObjectOptions{})
+	info, err := b.stat(ctx, name)
 	if err != nil {
-		return b.error(err)
+		return err
 	}
 	if info.Metadata.Get(encrypt.SseGenericHeader) == "" {
 		return errors.Join(fmt.Errorf("%w (%s): it ignores the request for server-side encryption: do without, and encrypt to a key of age", ErrRefused, b.where),
