@@ -29,7 +29,7 @@ UNITS = cmd etcdapi internal metrics raftlog registry sqlstore
 
 # Tests that run without the race detector. The first count allocations, to which it adds. The others go through many cases
 # one after the other, and would take four to ten times as long.
-NO_RACE = TestAllocations|TestValueIsAllocated.*|TestPowerLoss.*|TestFlippedBit|TestRandomHistories|TestManualIsDeterministic
+NO_RACE = TestAllocations|TestValueIsAllocated.*|TestPowerLoss.*|TestFlippedBit|TestRandomHistories|TestManualIsDeterministic|TestSearch
 NO_RACE_PACKAGES = $(sort $(dir $(shell grep -rlE --include='*_test.go' '^func ($(NO_RACE))\b' $(UNITS:%=./%))))
 
 # The go command for tests. All that it compiles, also from within a test, has the same flags, so nothing is compiled twice.

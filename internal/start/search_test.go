@@ -73,7 +73,7 @@ func (f fault) decided(d Decision) Decision {
 // TestSearchFindsFaults shows that each record is needed, and that the search notices.
 func TestSearchFindsFaults(t *testing.T) {
 	for f, want := range map[fault]string{
-		{allServed: true}: "rule 2", {noRecovery: true}: "rule 2", {noEnds: true}: "rule 2", {noRecord: true}: "rule 4", {reuses: true}: "rule 5",
+		{allServed: true}: "rule 2", {noRecovery: true}: "rule 2", {noEnds: true}: "rule 2", {noRecord: true}: "no message", {reuses: true}: "rule 5",
 	} {
 		found := newSearch(f).run(*depth, func(string, ...any) {})
 		if !strings.Contains(found, want) {

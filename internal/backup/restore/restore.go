@@ -33,6 +33,8 @@ type Request struct {
 	Seen func(ctx context.Context, moment *archive.Manifest) (*Seen, error)
 	// Clone makes a copy that is never taken for the original.
 	Clone bool
+	// HandOver gives the complete directory to its user. It may be nil.
+	HandOver func() error
 }
 
 // Restored describes a restore.
@@ -68,6 +70,9 @@ func (q *Request) Run(ctx context.Context) (r *Restored, err error) {
 		}
 		return q.Dir.Found(ctx, r.Founding, func(path string) error { return datadir.MoveStore(ctx, staged, path) }, zap.NewNop())
 	})
+	if err == nil && q.HandOver != nil {
+		err = q.HandOver()
+	}
 	if err == nil { // the directory is complete, so the end of ctx only shortens the notes
 		r.Notes.readLater(ctx, q.Plan, r.Position, notesBudget)
 	}

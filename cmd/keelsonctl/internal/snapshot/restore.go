@@ -39,6 +39,8 @@ type restoration struct {
 	at            string
 	timeline      archive.ID
 	source.Reading
+	// place is the backup location of the argument.
+	place string
 	flags *pflag.FlagSet
 }
 
@@ -112,6 +114,7 @@ func (a *app) restore(ctx context.Context, p *source.Places, arg string, r *rest
 	if err := r.checkAbove(); err != nil {
 		return err
 	}
+	r.place = placeOf(arg, !hasAt || source.NamesLatest(arg))
 	var at catalog.Moment
 	if hasAt {
 		if at, err = parseAt(r.at); err != nil {
@@ -186,6 +189,9 @@ func (a *app) run(ctx context.Context, b restore.Builder, r *restoration) (err e
 			return err
 		}
 	}
+	if b.Advise == nil {
+		b.Advise = func(left catalog.LeftOut) string { return r.adviceFor(left, b.Catalog, r.place) }
+	}
 	q := restore.Request{Builder: b, Dir: datadir.New(r.dataDir, r.walDir), Clone: r.clone}
 	q.Seen = func(ctx context.Context, m *archive.Manifest) (*restore.Seen, error) { return a.seen(ctx, r, m) }
 	q.Cluster = func(s *restore.Restored) (f datadir.Founding, err error) {
@@ -207,11 +213,8 @@ func (a *app) run(ctx context.Context, b restore.Builder, r *restoration) (err e
 		defer func() { err = errors.Join(source.SpaceError(err), scratch.Remove()) }()
 		q.Dir = datadir.New(filepath.Join(scratch.Dir(), "data"), "")
 	}
-	handOver := a.Settings.Handover(q.Dir)
+	q.HandOver = a.Settings.Handover(q.Dir)
 	done, err := q.Run(ctx)
-	if err == nil {
-		err = handOver()
-	}
 	for _, text := range b.Warnings {
 		a.Warn(text)
 	}

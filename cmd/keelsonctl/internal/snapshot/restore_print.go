@@ -125,7 +125,7 @@ func (a *app) printRestored(out *restored, r *restoration) error {
 		what, out.SnapshotRevision, verb, out.DataDir, out.Revision, out.Above, out.Reason)
 	for _, left := range out.LeftOut {
 		if r.flags.Changed("at") { // else it was a warning
-			text += left.String() + ".\n"
+			text += left.String() + "\n"
 		}
 	}
 	if _, err := io.WriteString(a.Out, text); err != nil || r.clone {
@@ -140,7 +140,8 @@ func (a *app) printRestored(out *restored, r *restoration) error {
 	}
 	_, err := fmt.Fprintf(a.Out, `
 Next:
-  - Stop all members of the old cluster that still run.
+  - The old cluster must be stopped. If it has gone on since this command, the member waits, and shows both sides.
+    A copy for tests needs --clone, and a new node of a cluster that runs joins it with an empty directory.
   - %s
   - Restart each kube-apiserver, kube-controller-manager and kube-scheduler, and then the kubelets.
 `, out.howToStart(r))
