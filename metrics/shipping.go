@@ -61,7 +61,7 @@ func NewShipping(reg prometheus.Registerer, reasons []string) *Shipping {
 		RivalWrites: f.gauges("keelson_snapshot_log_rival_timestamp_seconds",
 			"Time of the last file of another timeline that is no clone, and that no timeline has succeeded.", "timeline"),
 		Sides: f.gauges("keelson_snapshot_log_side_revision",
-			"Last stored revision of each of the clusters that have served side by side.", "side", "timeline", "members", "location"),
+			"Last stored revision of each of the clusters that have served side by side.", "side", "timeline", "members", "backups"),
 	}
 	for _, r := range reasons {
 		s.Failures.WithLabelValues(r)

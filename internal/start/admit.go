@@ -101,7 +101,7 @@ func (m *Member) awaitTurn(ctx context.Context, data *Data) error {
 // write, and "keelsonctl recover" asks for the last term. The caller holds mu.
 func (m *Member) noteWaiting(d Decision) {
 	data := m.facts.Data
-	if len(d.Seen) > len(data.Seen) {
+	if len(d.Seen) != len(data.Seen) {
 		m.keepRivals(d.Seen)
 	}
 	data.Seen = d.Seen

@@ -56,7 +56,7 @@ func (f *Facts) describe(other catalog.Side) string {
 		return fmt.Sprintf("%s has the backups of %s", f.backups().Place, other)
 	}
 	for _, p := range f.Peers {
-		if f.Data.Stored.Name(p.Recovery, p.ClusterID, p.MemberID) == other.ID {
+		if p.nameFor(f.Data.Stored) == other.ID {
 			return fmt.Sprintf("%q at %s is of %s", p.Name, p.url, other)
 		}
 	}

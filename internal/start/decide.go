@@ -7,6 +7,7 @@ import (
 	"fmt"
 
 	"keelson.io/keelson/internal/backup/catalog"
+	"keelson.io/keelson/sqlstore/archive"
 )
 
 // Facts are all that a start depends on.
@@ -92,6 +93,8 @@ type Decision struct {
 	// Other is the side that the member waits for, and Ways are what a person can choose from.
 	Other catalog.Side
 	Ways  []Way
+	// WaitsFor is the id of Other, if the backups show that it has taken this cluster's place.
+	WaitsFor archive.ID
 	// Seen replaces Data.Seen.
 	Seen []catalog.Side
 	// Brief says that the member only waits for an answer that will come in a moment.

@@ -55,7 +55,7 @@ func (w *world) all(do func(*world, uint8) bool) (changed bool) {
 func (w *world) stop(n uint8) bool {
 	me := &w.nodes[n]
 	ran := me.running != down
-	me.running, me.led, me.yields, me.behind = down, false, false, false
+	*me = node{side: me.side, replica: me.replica, seen: me.seen, overruled: me.overruled, cut: me.cut}
 	return ran
 }
 
@@ -300,13 +300,14 @@ func (x *search) decide(w *world, n uint8) {
 		f := x.facts(w, n)
 		d := x.fault.decided(Decide(f))
 		x.judgeDecision(w, n, f, d)
-		me.yields, me.behind = d.Yields, d.Behind
+		me.waitsFor, me.yields, me.behind = uint8(d.WaitsFor), d.Yields, d.Behind
 		switch {
 		case d.Do == Open:
 			me.running = started
 		case !d.Brief:
 			me.running = waiting
 		}
+		clear(me.seen[:])
 		for _, other := range d.Seen {
 			me.seen[sideOf(other.ID)] = uint8(other.Revision)
 		}

@@ -215,7 +215,8 @@ func (m *Member) Process() Process {
 		if m.facts.Data != nil {
 			p = m.facts.Data.Process
 		}
-		p.Phase, p.Yields, p.Behind = m.phase, m.decision.Yields, m.decision.Behind
+		p.Phase = m.phase
+		p.WaitsFor, p.Yields, p.Behind = m.decision.WaitsFor, m.decision.Yields, m.decision.Behind
 		if m.phase == Waiting && m.decision.Why != "" {
 			p.Reason = new(m.decision.Reason)
 		}

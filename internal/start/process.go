@@ -64,9 +64,10 @@ type Process struct {
 	Serves bool      `json:"serves,omitempty"`
 	Since  time.Time `json:"since,omitzero"`
 	Served time.Time `json:"served,omitzero"`
-	// Yields and Behind are those of its Decision.
-	Yields bool `json:"yields,omitempty"`
-	Behind bool `json:"behind,omitempty"`
+	// WaitsFor, Yields and Behind are those of its Decision.
+	WaitsFor archive.ID `json:"waits_for,omitzero"`
+	Yields   bool       `json:"yields,omitempty"`
+	Behind   bool       `json:"behind,omitempty"`
 
 	// url is where it was asked, and listedAs the name that the asker has for that URL.
 	url, listedAs string

@@ -27,6 +27,7 @@ func (f *Facts) withData() Decision {
 		return Decision{Do: Leave}
 	}
 	seen := catalog.MergeSides(f.Data.Seen, me.replacing(f.Peers, cluster))
+	seen = slices.DeleteFunc(seen, f.defers)
 	if f.Settings.StoresLog() && f.Location.Catalog == nil && f.Location.Err == nil {
 		return Decision{Do: Wait, Cause: LocationIsSlow, Brief: true, Seen: seen}
 	}
@@ -55,6 +56,19 @@ func (f *Facts) cluster(own []Process) *catalog.Member {
 	return &m
 }
 
+// defers says whether a side waits for this member's cluster, of which its backups tell. One of the two must start.
+func (f *Facts) defers(other catalog.Side) bool {
+	me := f.Data
+	return slices.ContainsFunc(f.Peers, func(p Process) bool {
+		return p.WaitsFor == cmp.Or(me.Recovery, me.ClusterID) && p.nameFor(me.Stored) == other.ID
+	})
+}
+
+// nameFor returns the id by which a member knows the cluster of a peer.
+func (me *Process) nameFor(m *catalog.Member) archive.ID {
+	return m.Name(me.Recovery, me.ClusterID, me.MemberID)
+}
+
 // amongClusters makes a member wait for the clusters that have served in place of its own.
 func (f *Facts) amongClusters(c *catalog.Catalog, m *catalog.Member, seen []catalog.Side) Decision {
 	var stored []catalog.Side
@@ -68,7 +82,7 @@ func (f *Facts) amongClusters(c *catalog.Catalog, m *catalog.Member, seen []cata
 		reuses := inBackups && above
 		d := Decision{Do: Wait, Yields: true, Other: other, Ways: []Way{JoinOther, RecoverThis}}
 		if inBackups {
-			d.Ways = []Way{JoinOther, RestoreOne, RecoverThis}
+			d.Ways, d.WaitsFor = []Way{JoinOther, RestoreOne, RecoverThis}, other.ID
 		}
 		switch byEtcdutl := m.Unserved && !f.Data.Made && m.Descent == nil; {
 		case m.WentOnBeside(other) && !settled, overruled && !reuses:
@@ -92,7 +106,7 @@ func (f *Facts) amongClusters(c *catalog.Catalog, m *catalog.Member, seen []cata
 func (f *Facts) amongStarting(m *catalog.Member) Decision {
 	me, d := &f.Data.Process, Decision{Do: Open}
 	for _, p := range f.Peers {
-		other := p.side(m.Name(p.Recovery, p.ClusterID, p.MemberID))
+		other := p.side(p.nameFor(m))
 		bothServed := !m.Unserved && !p.Unserved
 		if !me.isRival(&p) || bothServed || f.Settings.overrules(other.ID) {
 			continue
@@ -134,7 +148,7 @@ func (me *Process) replacing(peers []Process, m *catalog.Member) (sides []catalo
 		successor := !p.Unserved && p.Revision > me.Revision
 		goesOn := m.Unserved && p.Serves
 		if me.isRival(&p) && (successor || goesOn || untold) {
-			sides = append(sides, p.side(m.Name(p.Recovery, p.ClusterID, p.MemberID)))
+			sides = append(sides, p.side(p.nameFor(m)))
 		}
 	}
 	return sides

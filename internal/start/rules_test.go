@@ -106,7 +106,7 @@ func (x *search) judgeReturn(w *world, n uint8) {
 		for peer := range uint8(nodes) {
 			p := &w.nodes[peer]
 			shows := p.side == s && p.running != down && p.index != t.start && w.connected(n, peer)
-			if shows && me.overruled == 0 {
+			if defers := sideOf(archive.ID(p.waitsFor)) == me.side; shows && !defers && me.overruled == 0 {
 				x.fail("rule 3: %s starts, and sees its successor at %s", names[n], names[peer])
 			}
 		}

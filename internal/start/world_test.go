@@ -102,6 +102,7 @@ type node struct {
 	seen [maxSides]uint8
 	// overruled is the value of --overrule-successor, or 0.
 	overruled uint8
+	waitsFor  uint8
 
 	running             running
 	cut                 bool // from its peers and the location
@@ -139,7 +140,7 @@ func (r *record) descent(s uint8, of *stored) *archive.Descent {
 		Parent: archive.Parent{Timeline: archive.ID(r.parent)}, Root: archive.ID(r.root),
 	}
 	if of.origin == recovered {
-		d.Recovery = recoveryID(s)
+		d.Recovery, d.Index = recoveryID(s), 1
 	}
 	for t := range uint8(maxSides) {
 		if r.known.has(t) {
@@ -230,7 +231,8 @@ func (w *world) process(n uint8) Process {
 	p := Process{
 		Name: names[n], listedAs: names[n], url: names[n], Phase: phaseOf[me.running], ClusterID: clusterID(s.cluster), MemberID: w.memberID(me.side, n),
 		Members: map[archive.ID]string{}, Unserved: me.index == s.start, Made: w.sides[s.cluster].origin == restored,
-		Revision: int64(me.revision), Written: time.Unix(int64(me.revision), 0), Serves: me.led, Yields: me.yields, Behind: me.behind,
+		Revision: int64(me.revision), Written: time.Unix(int64(me.revision), 0), Serves: me.led,
+		WaitsFor: archive.ID(me.waitsFor), Yields: me.yields, Behind: me.behind,
 	}
 	for other := range uint8(nodes) {
 		if me.voters.has(other) {

@@ -262,17 +262,16 @@ spec:
         runbook: docs/monitoring.md#keelsonbackuplogforked
 
     - alert: KeelsonSecondCluster
-      # The leader looks once a minute, and later while it merges files. keelsonctl doctor has the same limit.
-      expr: |-
-        time() - max by (cluster, namespace, job) (keelson_snapshot_log_rival_timestamp_seconds)
-          < 300 + 3 * max by (cluster, namespace, job) (keelson_snapshot_log_interval_seconds)
+      # A new leader needs a minute to find the other cluster again.
+      expr: max by (cluster, namespace, job, timeline, members, backups) (max_over_time(keelson_snapshot_log_side_revision{side="other"}[5m]))
       labels:
         severity: critical
       annotations:
-        summary: 'Two clusters accept writes: another one stores its log in the backup location of {{ $labels.job }}.'
+        summary: 'Split brain: {{ $labels.job }} and another cluster have both served, and store their backups in one location.'
         description: >-
-          Choose the cluster that counts, and stop the other one. If nobody needs its writes, run with its timeline:
-          keelsonctl snapshot prune PLACE --drop-log TIMELINE
+          Choose the cluster that counts; keelsonctl doctor shows both. The other one has the members {{ $labels.members }}, and writes up to
+          revision {{ printf "%.0f" $value }}. To give these up, stop it, and run:
+          keelsonctl snapshot prune {{ $labels.backups }} --drop-log {{ $labels.timeline }}
         runbook: docs/monitoring.md#keelsonsecondcluster
 
     - alert: KeelsonBackupAmbiguous

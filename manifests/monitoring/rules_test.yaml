@@ -601,13 +601,13 @@ tests:
         summary: The store of a (etcd) is damaged on its disk.
         runbook: docs/monitoring.md#keelsonstoredamaged
 
-- name: a second cluster writes for ten minutes, and its log is dropped later; another place has only a predecessor's log
+- name: a second cluster has served, and its log is dropped later; another place has only a predecessor's log
   interval: 1m
   input_series:
-  - series: keelson_snapshot_log_interval_seconds{job="etcd",instance="a"}
-    values: 5+0x50
-  - series: keelson_snapshot_log_rival_timestamp_seconds{job="etcd",instance="a",timeline="8f"}
-    values: 0+60x10 600+0x29 stale
+  - series: keelson_snapshot_log_side_revision{job="etcd",instance="a",side="own",timeline="7e",members="a,b",backups="/backups"}
+    values: 50+0x40 stale
+  - series: keelson_snapshot_log_side_revision{job="etcd",instance="a",side="other",timeline="8f",members="c",backups="/backups"}
+    values: 1000001050+0x40 stale
   - series: keelson_snapshot_log_rivals{job="etcd",instance="a"}
     values: 1+0x34 0 1+0x4 0+0x9 # with a change of leader
   - series: keelson_snapshot_log_interval_seconds{job="other-etcd",instance="a"}
@@ -618,16 +618,17 @@ tests:
     values: 0+0x50
   alert_rule_test:
   - alertname: KeelsonSecondCluster
-    eval_time: 15m
+    eval_time: 40m
     exp_alerts:
-    - exp_labels: {job: etcd, severity: critical}
+    - exp_labels: {job: etcd, severity: critical, timeline: 8f, members: c, backups: /backups}
       exp_annotations:
-        summary: 'Two clusters accept writes: another one stores its log in the backup location of etcd.'
+        summary: 'Split brain: etcd and another cluster have both served, and store their backups in one location.'
         description: >-
-          Choose the cluster that counts, and stop the other one. If nobody needs its writes, run with its timeline:
-          keelsonctl snapshot prune PLACE --drop-log TIMELINE
+          Choose the cluster that counts; keelsonctl doctor shows both. The other one has the members c, and writes up to
+          revision 1000001050. To give these up, stop it, and run:
+          keelsonctl snapshot prune /backups --drop-log 8f
         runbook: docs/monitoring.md#keelsonsecondcluster
-  - {alertname: KeelsonSecondCluster, eval_time: 16m}
+  - {alertname: KeelsonSecondCluster, eval_time: 47m}
   - {alertname: KeelsonBackupAmbiguous, eval_time: 29m}
   - alertname: KeelsonBackupAmbiguous
     eval_time: 37m

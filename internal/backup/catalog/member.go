@@ -131,8 +131,10 @@ func (t *Timeline) continues(m *Member, own archive.ID) bool {
 // revisions that the directory would use again.
 func (t *Timeline) overtakes(m *Member) bool {
 	end := t.End()
-	if m.Descent != nil {
-		if recorded, known := m.Descent.Ends[t.ID]; known && end.Index > recorded {
+	if d := m.Descent; d != nil {
+		recorded, known := d.Ends[t.ID]
+		parent := d.Index != 0 && t.Cluster() == m.ClusterID // of a recovery, whether or not that knew it
+		if (known || parent) && end.Index > recorded {
 			return true
 		}
 	}

@@ -45,13 +45,14 @@ func (c *Catalog) lastEntry(t *Timeline) uint64 {
 // taken over, unless a person has overruled it. Without a record of the command, the present ends count.
 func (c *Catalog) Begin(d *archive.Descent, overruled bool) {
 	recorded := d.Ends
+	hasRecord := recorded != nil || d.Index != 0 // a recovery may have known no timeline
 	c.Succeed(d)
 	switch {
 	case d.Cause == archive.Founded:
 		d.Ends = nil
 	case d.Cause == archive.Forked: // the parent has entries that this log lacks
 		d.Ends[d.Parent.Timeline] = 0
-	case recorded != nil && !overruled:
+	case hasRecord && !overruled:
 		for id := range d.Ends {
 			d.Ends[id] = 0
 		}

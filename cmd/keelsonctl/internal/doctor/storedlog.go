@@ -110,7 +110,7 @@ func splitBrain(p *patient, stored map[string]float64) map[string]finding {
 		if i < 0 || other == sides[i] {
 			continue
 		}
-		id, drop := labelOf(other, "timeline"), "keelsonctl snapshot prune "+plain(labelOf(other, "location"))+" --drop-log "
+		id, drop := labelOf(other, "timeline"), "keelsonctl snapshot prune "+plain(labelOf(other, "backups"))+" --drop-log "
 		found[id] = finding{levelError, secondClusterCheck, "",
 			fmt.Sprintf("two clusters have served: this one is %s, and the other %s",
 				show(sides[i], p.metrics.value(logMetric+"last_write_timestamp_seconds")), show(other, stored[id])),

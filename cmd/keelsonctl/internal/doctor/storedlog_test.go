@@ -38,9 +38,10 @@ func TestExamineStoredLog(t *testing.T) {
 			m.Periods.WithLabelValues(labels...).Set(float64(60 * i))
 		}
 	})
-	rival := func(age time.Duration) *patient {
-		return leader(func(m *shipping) { m.RivalWrites.WithLabelValues("8f").Set(float64(now.Add(-age).Unix())) })
+	rival := func(sides [2]metrics.Side) *patient {
+		return leader(func(m *shipping) { m.SetRivals([]metrics.Rival{{Timeline: "8f", Stored: time.Unix(60, 0), Sides: sides}}) })
 	}
+	splitBrain := rival([2]metrics.Side{{Timeline: "7e", Members: "a,b", Revision: 50}, {Timeline: "8f", Members: "c", Revision: 1e9}})
 	earlierRelease := leader(func(m *shipping) { m.OtherTimelines.Set(1) })
 	delete(earlierRelease.metrics, logMetric+"rivals")
 	for _, test := range []struct {
@@ -56,9 +57,8 @@ func TestExamineStoredLog(t *testing.T) {
 		{[]*patient{leader(func(m *shipping) { m.Gaps.Inc() })}, levelWarning, "gaps"},
 		{[]*patient{leader(func(m *shipping) { m.OtherTimelines.Set(1) })}, levelOK, "other timelines"},
 		{[]*patient{earlierRelease}, levelWarning, "other timelines"},
-		{[]*patient{rival(time.Minute)}, levelError, "two clusters accept writes: the timeline 8f"},
-		{[]*patient{rival(-time.Hour)}, levelError, "two clusters accept writes"},
-		{[]*patient{rival(time.Hour)}, levelWarning, `"latest" is refused`},
+		{[]*patient{splitBrain}, levelError, "7e of a,b, up to rev:50, and the other the timeline 8f of c, up to rev:1000000000 (1970-01-01T00:01:00Z)"},
+		{[]*patient{rival([2]metrics.Side{})}, levelWarning, `"latest" is refused`},
 		{[]*patient{twoPeriods}, levelWarning, "gap from 1970-01-01T00:01:00Z to 1970-01-01T00:02:00Z"},
 		{[]*patient{twoPeriods}, levelOK, "from 1970-01-01T00:02:00Z to 1970-01-01T00:03:00Z can be restored"},
 		{[]*patient{twoPeriods, {Role: roleFollower, Server: "etcd"}}, levelWarning, "does not store"},
