@@ -218,9 +218,9 @@ func TestCopyBesideOriginal(t *testing.T) {
 		"--initial-cluster", "copy="+second.PeerURL(), "--initial-advertise-peer-urls", second.PeerURL())
 	second.Restart()
 	write(t, second)
-	awaitDoctor(t, at(original), "second-cluster", "error", "two clusters accept writes")
+	awaitDoctor(t, at(original), "second-cluster", "error", "two clusters have served")
 	write(t, original)
-	awaitDoctor(t, at(second), "second-cluster", "error", "two clusters accept writes", "--drop-log")
+	awaitDoctor(t, at(second), "second-cluster", "error", "of copy, up to rev:", "of original, up to rev:", "prune "+place+" --drop-log")
 	for _, s := range []*harness.Server{original, second} {
 		write(t, s)
 		if n := strings.Count(s.Log(), "a second cluster stores its log"); n != 1 {
@@ -229,7 +229,7 @@ func TestCopyBesideOriginal(t *testing.T) {
 	}
 
 	second.Stop()
-	_, id, _ := strings.Cut(examine(t, 1, at(original)...).find("second-cluster", "error"), "the timeline ")
+	_, id, _ := strings.Cut(examine(t, 1, at(original)...).find("second-cluster", "error"), "the other the timeline ")
 	mustRun(t, "snapshot", "prune", place, "--drop-log", strings.Fields(id)[0])
 	wantMetric(t, original, nil, "keelson_snapshot_log_rivals 0")
 	examine(t, 0, at(original)...)

@@ -22,7 +22,7 @@ var walks = map[string]map[string]func(*testing.T, *guide){
 	},
 	"docs/restore.md": {
 		"cluster": restoreCluster, "one node": restoreOne, "three nodes": restoreThree, "sites": changeSites,
-		"earlier": restoreEarlier, "by flags": restoreByFlags,
+		"earlier": restoreEarlier, "by flags": restoreByFlags, "every node": restoreEvery,
 
 		"cluster in Pods": inPod(restoreCluster), "one node in a Pod": inPod(restoreOne),
 		"three nodes in Pods": inPod(restoreThree), "earlier in Pods": inPod(restoreEarlier),

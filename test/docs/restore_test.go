@@ -76,12 +76,31 @@ func restoreCluster(t *testing.T, g *guide) {
 		n.loseDisk()
 		n.backOff = n.pod
 	}
-	c.follow(g, "Restore a cluster")
-	c.wantObjects(harness.Keelson)
+	c.restore(g, g.read(t, "Restore a cluster")[1])
 	c.nodes[0].putStored("restored", inBucket)
 }
 
-// restoreEarlier goes back to the moment before a mistake.
+// restore follows "Restore a cluster" with some commands for step 2. It takes the node that all others list.
+func (c *controlPlane) restore(g *guide, commands []string) {
+	c.Helper()
+	steps := g.read(c.T, "Restore a cluster")
+	c.runAll(steps[0])
+	c.only(c.nodes[len(c.nodes)-1]).runAll(commands)
+	c.runAll(slices.Concat(steps[2:]...))
+	c.awaitVoters()
+	c.wantObjects(harness.Keelson)
+}
+
+// restoreEvery restores all nodes, which have no --auto-join.
+func restoreEvery(t *testing.T, g *guide) {
+	c := startFor(t, g, 3)
+	c.ageInFolder()
+	steps := g.read(t, "Restore a cluster")
+	c.runAll(slices.Concat(steps[0], g.read(t, "Restore every node")[0], steps[2][1:], steps[3]))
+	c.wantObjects(harness.Keelson)
+}
+
+// restoreEarlier goes back to the moment before a mistake, and then regrets that.
 func restoreEarlier(t *testing.T, g *guide) {
 	c := startFor(t, g, 3)
 	c.ageInFolder()
@@ -94,8 +113,19 @@ func restoreEarlier(t *testing.T, g *guide) {
 	if timeline == nil || entry == nil {
 		t.Fatalf("the dry run names no moment: %s", out)
 	}
-	c.runAll(replaced(slices.Concat(g.read(t, "Restore a cluster")...), "--at latest", "--timeline "+timeline[1]+" --at "+entry[1]))
-	c.wantObjects(harness.Keelson)
+	latest, all := g.read(t, "Restore a cluster")[1], first.list()
+	c.restore(g, replaced(latest, "--at latest", "--timeline "+timeline[1]+" --at "+entry[1]))
+	first.put("/registry/configmaps/default/since", "the restore")
+
+	c.objects = all
+	if first.pod {
+		c.follow(g, "The wrong point in time")
+		c.restore(g, replaced(latest, "--at latest", "--timeline "+timeline[1]+" --at latest"))
+		return
+	}
+	undo := g.read(t, "Undo a restore")
+	c.runAll(undo[0])
+	c.restore(g, undo[1])
 }
 
 // restoreByFlags restores encrypted backups without the settings.
@@ -104,10 +134,7 @@ func restoreByFlags(t *testing.T, g *guide) {
 	c.age(c.reach(startBucket(t)), inBucket)
 	c.nodes[0].putStored("kept", inBucket)
 	c.objects = c.nodes[0].list()
-	steps := slices.Clone(g.read(t, "Restore a cluster"))
-	steps[1] = g.read(t, "Without the member's settings")[0]
-	c.runAll(slices.Concat(steps...))
-	c.wantObjects(harness.Keelson)
+	c.restore(g, g.read(t, "Without the member's settings")[0])
 }
 
 // restoreOne loses a write, and restores one node from a file.

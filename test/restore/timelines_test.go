@@ -110,8 +110,8 @@ func TestCopiesBesideProduction(t *testing.T) {
 	production := harness.Start(t, harness.Keelson, harness.Options{Args: shipping(place)})
 	harness.Members{production}.Age(t, place)
 	stored(t, production, place, "before")
-	if _, _, errs := ctl(t, restoreArgs(t, place+"/latest")...); !strings.Contains(errs, "--clone") {
-		t.Errorf("a restore beside the cluster says\n%s", errs)
+	if out := mustCtl(t, restoreArgs(t, place+"/latest")...); !strings.Contains(out, "--clone") {
+		t.Errorf("a restore beside the cluster says\n%s", out)
 	}
 	clone := startOn(t, place, shipping(place), "--clone")
 	await(t, "the clone's refusal", func() bool { return strings.Contains(clone.Log(), "give this clone a backup location of its own") })

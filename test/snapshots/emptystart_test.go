@@ -128,7 +128,7 @@ func TestOnlyMemberRestoresItself(t *testing.T) {
 	l.wantCtl(true, "The log is undamaged", "verify", l.place, "--log", "--identity", keyFile)
 
 	m := l.members[0]
-	l.wantRefusal(m, "keelsonctl snapshot restore "+l.place+" --identity KEY_FILE --at latest")
+	l.wantRefusal(m, "--data-dir "+m.DataDir()+" --identity KEY_FILE --at latest")
 	l.wantRefusal(m.WithArgs("--snapshot-on-empty-start=restore"), "encrypted")
 	l.check(os.MkdirAll(filepath.Join(m.DataDir(), "unfinished", "member"), 0o700)) // of a killed restore
 	m.WithArgs("--snapshot-restore-identity=" + keyFile).Run()

@@ -12,7 +12,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -113,115 +112,6 @@ func (s *plane) mustRun(cmd *exec.Cmd, text string) {
 	s.Helper()
 	if out, err := cmd.CombinedOutput(); err != nil || !strings.Contains(string(out), text) {
 		s.Fatalf("%s should say %q: %v\n%s", cmd, text, err, out)
-	}
-}
-
-// TestOldMembersWait boots two old members after a restore. They know of it by a peer alone, and by the location alone.
-func TestOldMembersWait(t *testing.T) {
-	s := startPlane(t, 3, "--auto-join")
-	first, old := s.members[0], s.members[1:]
-	kill(s.members...)
-	s.restoreAlone(first)
-	first.Restart()
-	s.store(first)
-	for _, m := range old {
-		m.WithArgs("--snapshot-dir=" + t.TempDir()).Run()
-	}
-	s.waits(old[0], first.PeerURL())
-	first.Stop() // they must not take its restart for its end
-	s.waits(old[1], first.PeerURL())
-	s.waits(old[0], first.PeerURL())
-	kill(old...)
-
-	for _, m := range old {
-		m.WithArgs("--snapshot-dir=" + s.place).Run()
-	}
-	s.waits(old[0], "has the backups of")
-	overrule := regexp.MustCompile(`--overrule-successor=\w+`).FindString(s.waits(old[1], "has the backups of").Cure)
-	kill(old...)
-
-	first.Restart()
-	s.wipe(old[0])
-	old[0].Run()
-	s.revision--
-	s.wantKept(old[0])
-	old[1].WithArgs(overrule).Run()
-	eventually(t, "the overruled member starts", func() bool {
-		p, err := starts.Ask(t.Context(), peerapi.NewClient(nil), old[1].PeerURL())
-		return err == nil && p.Phase == starts.Started
-	})
-}
-
-// TestRestoredTwice starts two members at once that were each restored alone.
-func TestRestoredTwice(t *testing.T) {
-	s := startPlane(t, 3, "--auto-join")
-	kill(s.members...)
-	both := s.members[:2]
-	for _, m := range both {
-		s.restoreAlone(m)
-	}
-	for _, m := range both {
-		m.Run()
-	}
-	winner := -1
-	eventually(t, "one of them serves", func() bool {
-		winner = slices.IndexFunc(both, func(m *harness.Server) bool {
-			p, err := starts.Ask(t.Context(), peerapi.NewClient(nil), m.PeerURL())
-			return err == nil && p.Serves
-		})
-		return winner >= 0
-	})
-	s.waits(both[1-winner], "has taken the place")
-	s.store(both[winner])
-	s.waits(both[1-winner], "has taken the place")
-}
-
-// TestRestoredBesideItsCluster starts a restored member whose old colleagues still serve, also while they restart.
-func TestRestoredBesideItsCluster(t *testing.T) {
-	s := startPlane(t, 3, "--auto-join")
-	restored, old := s.members[0], s.members[1:]
-	restored.Kill()
-	s.restoreAlone(restored)
-	restored.Run()
-	s.waits(restored, "still runs")
-	kill(old...)
-	restart(old...)
-	s.store(old[0])
-	s.waits(restored, "still runs")
-}
-
-// TestProductionRestartsBesideCopies restarts the members one at a time and all at once, while a clone runs, and a
-// plain copy that has stored its backups because production was idle.
-func TestProductionRestartsBesideCopies(t *testing.T) {
-	s := startPlane(t, 3, "--auto-join")
-	for _, flags := range [][]string{{"--clone"}, nil} {
-		copied := harness.New(t, harness.Keelson, harness.Options{Name: "m1", Args: s.args})
-		s.restoreAlone(copied, flags...)
-		copied.Restart()
-		if flags == nil {
-			kept := s.revision
-			s.store(copied)
-			s.revision = kept
-		}
-		s.awaitServed(time.Now())
-		kill(s.members...)
-		restart(s.members...)
-		for _, m := range s.members {
-			m.Stop()
-			m.Restart()
-		}
-		s.store(s.members[0])
-		copied.Kill()
-	}
-}
-
-// awaitServed waits until each member has noted that it has served after a time.
-func (s *plane) awaitServed(after time.Time) {
-	for _, m := range s.members {
-		eventually(s.T, m.Name()+" has served", func() bool {
-			p, err := starts.Ask(s.Context(), peerapi.NewClient(nil), m.PeerURL())
-			return err == nil && p.Served.After(after)
-		})
 	}
 }
 
@@ -370,7 +260,7 @@ func TestPromotionWaits(t *testing.T) {
 	refused(t, command("promote", asMember(member)...), "the old cluster still ships")
 }
 
-// TestServingIsNoCopy covers that the member's note of its time does not put off the erasure of deleted Secrets.
+// TestServingIsNoCopy covers that the member's records do not put off the erasure of deleted Secrets.
 func TestServingIsNoCopy(t *testing.T) {
 	s := startPlane(t, 1)
 	m, content := s.members[0], strings.Repeat("a deleted Secret ", 1000)

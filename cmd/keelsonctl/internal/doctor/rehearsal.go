@@ -40,7 +40,7 @@ func examineRehearsal(members []*patient, now time.Time) []finding {
 	if age > rehearsalOverdue {
 		return []finding{{levelWarning, rehearsalCheck, "", text + ", and the next one is overdue",
 			"Check the timer or the CronJob that runs keelsonctl snapshot rehearse, and that it may write to the " +
-				"backup location. If you have stopped the rehearsals, remove rehearsal.json there."}}
+				"backup location. If you have stopped the rehearsals, remove rehearsal.json and rehearsals/ there."}}
 	}
 	return []finding{{levelOK, rehearsalCheck, "", text, ""}}
 }

@@ -1,0 +1,265 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package snapshots
+
+import (
+	"encoding/json"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"keelson.io/keelson/etcdapi/peerapi"
+	starts "keelson.io/keelson/internal/start"
+	"keelson.io/keelson/test/harness"
+)
+
+// tells returns what a member says at its peer URL, or nothing.
+func (s *plane) tells(m *harness.Server) starts.Process {
+	p, _ := starts.Ask(s.Context(), peerapi.NewClient(nil), m.PeerURL()) // it may not listen yet
+	return p
+}
+
+// awaitGoneOn waits until members have the record that their cluster has gone on beside another one.
+func (s *plane) awaitGoneOn(members ...*harness.Server) {
+	for _, m := range members {
+		eventually(s.T, m.Name()+" has gone on", func() bool { return len(s.tells(m).Beside) > 0 })
+	}
+}
+
+// follow stops a member, and gives a shell the command of its cure that begins with some words.
+func (s *plane) follow(m *harness.Server, reason starts.Reason, words string) {
+	s.Helper()
+	command := regexp.MustCompile(`(keelsonctl ` + words + ` .*?)\. Then`).FindStringSubmatch(reason.Cure)
+	if command == nil {
+		s.Fatalf("the cure lacks %q: %+v", words, reason)
+	}
+	m.Stop()
+	cmd := exec.CommandContext(s.Context(), "sh", "-c", command[1])
+	cmd.Env = append(harness.CleanEnviron(), "PATH="+filepath.Dir(harness.Build(s, harness.Keelsonctl)))
+	s.mustRun(cmd, "")
+}
+
+// wantLatest checks that "latest" is the write that was stored last.
+func (s *plane) wantLatest() {
+	s.Helper()
+	s.wantCtl(true, fmt.Sprintf("of revision %d ", s.revision), "restore", s.place, "--at=latest", "--dry-run", "--clone")
+}
+
+// TestOldMembersWait boots two old members after a restore. They know of it by the location alone, and by a peer alone.
+func TestOldMembersWait(t *testing.T) {
+	s := startPlane(t, 3, "--auto-join")
+	first, old := s.members[0], s.members[1:]
+	kill(s.members...)
+	s.restoreAlone(first)
+	first.Restart()
+	s.store(first)
+	first.Stop()
+	for _, m := range old {
+		m.Run()
+		s.waits(m, "has the backups of")
+	}
+	kill(old...)
+
+	first.Restart()
+	for _, m := range old {
+		m.WithArgs("--snapshot-dir=" + t.TempDir()).Run()
+		s.waits(m, first.PeerURL())
+	}
+	kill(s.members...) // they must not take its restart for its end
+	for _, m := range old {
+		m.Run()
+		s.waits(m, "no longer answers")
+	}
+	kill(old...)
+
+	first.Restart()
+	s.wipe(old[0])
+	old[0].WithArgs("--snapshot-dir=" + s.place).Run()
+	s.revision--
+	s.wantKept(old[0])
+}
+
+// TestUndoRestore puts an old directory back, whose last write is in no backup, and does what the member says.
+func TestUndoRestore(t *testing.T) {
+	s := startPlane(t, 1)
+	m, old := s.members[0], filepath.Join(t.TempDir(), "old")
+	m.Stop()
+	m.WithArgs("--snapshot-log-interval=0").Restart()
+	unstored, err := m.Client(t).Put(t.Context(), "unstored", "yes")
+	s.check(err)
+	m.Kill()
+	s.check(os.Rename(m.DataDir(), old))
+	s.restoreAlone(m)
+	m.WithArgs("--snapshot-log-interval=100ms").Restart()
+	before := s.revision
+	s.store(m)
+	successor := s.tells(m).ClusterID
+	m.Stop()
+	s.wipe(m)
+	s.check(os.Rename(old, m.DataDir()))
+
+	m.WithArgs("--overrule-successor=" + successor.String()).Run()
+	reason := s.waits(m, "would use revisions again")
+	for _, side := range []string{"rev:%d (20", "after rev:%[2]d are in no backup", "rev:%[3]d (20"} {
+		want, _, _ := strings.Cut(fmt.Sprintf(side, unstored.Header.Revision, before, s.revision), "%!")
+		if !strings.Contains(reason.Why, want) {
+			t.Errorf("the reason lacks %q: %s", want, reason.Why)
+		}
+	}
+	s.follow(m, reason, "recover")
+	m.Restart()
+	s.wantKept(m)
+	if got, err := m.Client(t).Get(t.Context(), "unstored"); err != nil || got.Count != 1 {
+		t.Errorf("the last write is gone: %v, %v", got, err)
+	}
+	s.store(m)
+	s.wantLatest()
+}
+
+// TestEtcdutlWithoutBump restores an old snapshot by etcdutl, under the old token and under a new one.
+func TestEtcdutlWithoutBump(t *testing.T) {
+	for _, token := range []string{"etcd-cluster", "restored"} {
+		t.Run(token, func(t *testing.T) {
+			s := startPlane(t, 1)
+			m, file := s.members[0], filepath.Join(t.TempDir(), "nightly.db")
+			s.mustRun(exec.CommandContext(t.Context(), harness.Build(t, harness.Etcdctl), "--endpoints="+m.Endpoint(), "snapshot", "save", file), "")
+			s.store(m)
+			m.Stop()
+			s.wipe(m)
+			s.mustRun(exec.CommandContext(t.Context(), harness.Build(t, harness.Etcdutl), "snapshot", "restore", file, "--data-dir="+m.DataDir(),
+				"--name="+m.Name(), "--initial-cluster="+s.members.Cluster(), "--initial-advertise-peer-urls="+m.PeerURL(), "--initial-cluster-token="+token), "")
+			m.Run()
+			s.follow(m, s.waits(m, fmt.Sprint("rev:", s.revision)), "recover")
+			m.Restart()
+			s.wantKept(m)
+			s.store(m)
+			s.wantLatest()
+		})
+	}
+}
+
+// TestRestoredTwice starts two members at once that were each restored alone.
+func TestRestoredTwice(t *testing.T) {
+	s := startPlane(t, 3, "--auto-join")
+	kill(s.members...)
+	both := s.members[:2]
+	for _, m := range both {
+		s.restoreAlone(m)
+	}
+	for _, m := range both {
+		m.Run()
+	}
+	winner := -1
+	eventually(t, "one of them serves", func() bool {
+		winner = slices.IndexFunc(both, func(m *harness.Server) bool { return s.tells(m).Serves })
+		return winner >= 0
+	})
+	s.store(both[winner])
+	s.waits(both[1-winner], "has taken the place")
+}
+
+// TestRestoredBesideItsCluster starts a restored member whose idle colleagues serve. After a power cut it boots first.
+func TestRestoredBesideItsCluster(t *testing.T) {
+	s := startPlane(t, 3, "--auto-join")
+	restored, old := s.members[0], s.members[1:]
+	restored.Kill()
+	s.restoreAlone(restored)
+	restored.WithArgs("--snapshot-dir=" + t.TempDir()).Run()
+	s.waits(restored, "still runs")
+	kill(s.members...)
+	restored.Run()
+	s.waits(restored, "no longer answers")
+	restart(old...)
+	s.store(old[0])
+	s.waits(restored, old[0].PeerURL())
+}
+
+// TestRecoveredBesideItsCluster lets a recovered member serve where its colleagues don't see it, and then brings it back.
+// Both sides go on, store snapshots and restart, until a person chooses.
+func TestRecoveredBesideItsCluster(t *testing.T) {
+	s := startPlane(t, 3, "--auto-join")
+	alone, old := s.members[0], s.members[1:]
+	kill(s.members...)
+	s.mustRun(s.recover(alone, s.place), "is now the only one")
+	restart(old...)
+	s.store(old[0])
+	hidden := harness.New(t, harness.Keelson, harness.Options{Name: alone.Name(), DataDir: alone.DataDir()})
+	hidden.Restart()
+	hidden.Stop()
+
+	alone.Restart()
+	s.awaitGoneOn(old...)
+	for _, side := range [][]*harness.Server{{alone}, old} {
+		s.store(side[0])
+		kill(side...)
+		for _, m := range side {
+			m.WithArgs("--snapshot-schedule=@every 1s", "--snapshot-retention=1")
+		}
+		restart(side...)
+	}
+	for _, m := range []*harness.Server{alone, old[0]} {
+		s.store(m)
+		s.awaitSnapshot()
+	}
+	s.wantCtl(false, "the moment is ambiguous", "restore", s.place, "--at=latest", "--dry-run")
+
+	_, dropped, _ := strings.Cut(s.cureOf(old), "keelsonctl snapshot prune "+s.place+" --drop-log ")
+	alone.Stop()
+	s.wantCtl(true, "gives up the writes of one of these", "prune", s.place, "--drop-log", dropped)
+	s.wantLatest()
+	alone.Run()
+	s.waits(alone, "has taken the place")
+	kill(old...)
+	restart(old...)
+}
+
+// awaitSnapshot waits until a snapshot has the write that was stored last.
+func (s *plane) awaitSnapshot() {
+	eventually(s.T, fmt.Sprint("a snapshot of revision ", s.revision), func() bool {
+		out, _ := s.ctl("ls", s.place, "-o", "json")
+		var listed []struct{ Revision int64 }
+		return json.Unmarshal([]byte(out), &listed) == nil && slices.Contains(listed, struct{ Revision int64 }{s.revision})
+	})
+}
+
+// cureOf returns what the leader of a side has logged about a second cluster.
+func (s *plane) cureOf(side []*harness.Server) (cure string) {
+	eventually(s.T, "the second cluster in the log", func() bool {
+		for _, m := range side {
+			if found := regexp.MustCompile(`keelsonctl snapshot prune [^"]*`).FindString(m.Log()); found != "" {
+				cure = found
+			}
+		}
+		return cure != ""
+	})
+	return cure
+}
+
+// TestProductionRestartsBesideCopies restarts the members one at a time and all at once, while a clone runs, and a
+// plain copy that has stored its backups because production was idle.
+func TestProductionRestartsBesideCopies(t *testing.T) {
+	s := startPlane(t, 3, "--auto-join")
+	for _, flags := range [][]string{{"--clone"}, nil} {
+		copied := harness.New(t, harness.Keelson, harness.Options{Name: "m1", Args: s.args})
+		s.restoreAlone(copied, flags...)
+		copied.Restart()
+		if flags == nil {
+			s.store(copied)
+			s.awaitGoneOn(s.members...)
+		}
+		kill(s.members...)
+		restart(s.members...)
+		for _, m := range s.members {
+			m.Stop()
+			m.Restart()
+		}
+		s.store(s.members[0])
+		copied.Kill()
+	}
+}
