@@ -74,8 +74,10 @@ type Rival struct {
 	Timeline string
 	// Stored is the time of its last file.
 	Stored time.Time
-	// Sides are the own cluster and the rival's. They are zero unless both have grown out of one store.
+	// Sides are the own cluster and the rival's. They are zero if the rival has no snapshot.
 	Sides [2]Side
+	// Foreign says that the two have not grown out of one store.
+	Foreign bool
 }
 
 // Side is one cluster of a split brain. Location has the arguments by which keelsonctl reaches the backups.
@@ -94,7 +96,11 @@ func (s *Shipping) SetRivals(rivals []Rival) {
 	s.Sides.Reset()
 	for _, r := range rivals[max(len(rivals)-maxRivals, 0):] {
 		s.RivalWrites.WithLabelValues(r.Timeline).Set(float64(r.Stored.UnixMilli()) / 1000)
-		for i, name := range []string{"own", "other"} {
+		names := []string{"own", "other"}
+		if r.Foreign {
+			names[1] = "foreign"
+		}
+		for i, name := range names {
 			if side := r.Sides[i]; side.Timeline != "" {
 				s.Sides.WithLabelValues(name, side.Timeline, side.Members, side.Location).Set(float64(side.Revision))
 			}

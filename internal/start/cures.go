@@ -38,7 +38,7 @@ func (f *Facts) Explain(d Decision) Reason {
 	own.Revision += f.Data.Unapplied
 	r.Why += fmt.Sprintf(": this member is of %s. %s", own, f.describe(d.Other))
 	c := f.backups()
-	if t := c.Timeline(c.Own(f.Data.Stored)); t != nil && t.End().Revision < own.Revision && d.Cause != LacksWrites {
+	if t := c.Timeline(c.Own(f.Data.Stored)); t != nil && len(t.Files) > 0 && t.End().Revision < own.Revision {
 		r.Why += fmt.Sprintf(". The writes of this member after rev:%d are in no backup. They are listed by: keelsonctl changes %s --since rev:%[1]d",
 			t.End().Revision, f.Settings.directories())
 	}

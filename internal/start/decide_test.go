@@ -231,7 +231,6 @@ func TestBesideLocation(t *testing.T) {
 	current, lagging := Process{ClusterID: 1, MemberID: 2, Phase: Started}, Process{ClusterID: 1, MemberID: 3, Phase: Started, Behind: true}
 	checkRows(t, withProduction(locationWith(t, production)), map[string]row{
 		"restored":                {restored, Wait, "restore /backups --timeline 2 --name a"},
-		"writes in no backup":     {both(restored, func(f *Facts) { f.Data.Unapplied = 2 }), Wait, "after rev:50 are in no backup"},
 		"overruled":               {both(restored, overruled("2")), Wait, "would use revisions again"},
 		"promoted":                {after(archive.Promoted, 2, 9, 30), Wait, "has taken the place"},
 		"another was recovered":   {after(archive.Recovered, 1, 3, 30), Wait, "has taken the place"},

@@ -23,18 +23,27 @@ const (
 	minLookPause, maxLookPause = 500 * time.Millisecond, 10 * time.Second
 )
 
-// Look reads what a decision needs of the backup location. It lists all of it only to prove that it is empty, or
-// if the cluster has gone on beside another one: a person may have dropped its log since.
-func Look(ctx context.Context, clock clockwork.Clock, location archive.Location, surveyor *timeline.Surveyor, wentOn bool) (*catalog.Catalog, error) {
+// Look reads what a decision needs of the backup location. It lists the whole log only to prove that it is empty, or if
+// the caller needs the ends of the timelines that have been succeeded.
+func Look(ctx context.Context, clock clockwork.Clock, location archive.Location, surveyor *timeline.Surveyor, whole bool) (*catalog.Catalog, error) {
 	place, err := location.OpenContext(ctx, clock)
 	if err != nil {
 		return nil, err
+	}
+	if whole {
+		contents, err := surveyor.Survey(ctx, archive.Scheduled(place))
+		if err != nil {
+			return nil, err
+		}
+		c := catalog.Of(contents, clock.Now())
+		c.Place = place
+		return c, nil
 	}
 	snapshots, err := surveyor.Snapshots(ctx, archive.Scheduled(place))
 	if err != nil {
 		return nil, err
 	}
-	if len(snapshots.Snapshots) > 0 && !wentOn {
+	if len(snapshots.Snapshots) > 0 {
 		c, err := catalog.Recent(ctx, archive.Scheduled(place), snapshots, clock.Now())
 		if err != nil || c.Trace() != "" {
 			return c, err
@@ -46,9 +55,10 @@ func Look(ctx context.Context, clock clockwork.Clock, location archive.Location,
 // look is Look within a time.
 func (m *Member) look(ctx context.Context, limit time.Duration, surveyor *timeline.Surveyor) (*catalog.Catalog, error) {
 	return fsutil.Within(ctx, m.Clock, limit, func(ctx context.Context) (*catalog.Catalog, error) {
-		var wentOn bool
-		m.locked(func() { wentOn = m.facts.Data != nil && len(m.facts.Data.Beside) > 0 })
-		return Look(ctx, m.Clock, *m.Backups, surveyor, wentOn)
+		// A member that waits shows its writes that are in no backup. One that has gone on may have been dropped since.
+		var whole bool
+		m.locked(func() { whole = m.facts.Data != nil && (m.phase == Waiting || len(m.facts.Data.Beside) > 0) })
+		return Look(ctx, m.Clock, *m.Backups, surveyor, whole)
 	})
 }
 

@@ -170,6 +170,12 @@ func (x *search) judgeReboot(w world) {
 			continue
 		}
 		judged.add(healthy)
+		// No record can show that a cluster has gone on beside a successor that it has never been able to see.
+		for other, me := range after.nodes {
+			if s := &after.sides[me.side]; s.served && s.index == 0 {
+				after.start(uint8(other))
+			}
+		}
 		x.settle(&after)
 		after.all((*world).stop)
 		for other := range uint8(nodes) {

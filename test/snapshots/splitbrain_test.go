@@ -4,7 +4,6 @@
 package snapshots
 
 import (
-	"encoding/json"
 	"fmt"
 	"os"
 	"os/exec"
@@ -14,8 +13,12 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/jonboulle/clockwork"
+
 	"keelson.io/keelson/etcdapi/peerapi"
 	starts "keelson.io/keelson/internal/start"
+	"keelson.io/keelson/sqlstore/archive"
+	"keelson.io/keelson/sqlstore/archive/timeline"
 	"keelson.io/keelson/test/harness"
 )
 
@@ -105,9 +108,8 @@ func TestUndoRestore(t *testing.T) {
 	s.check(os.Rename(old, m.DataDir()))
 
 	m.WithArgs("--overrule-successor=" + successor.String()).Run()
-	reason := s.waits(m, "would use revisions again")
-	for _, side := range []string{"rev:%d (20", "after rev:%[2]d are in no backup", "rev:%[3]d (20"} {
-		want, _, _ := strings.Cut(fmt.Sprintf(side, unstored.Header.Revision, before, s.revision), "%!")
+	reason := s.waits(m, fmt.Sprintf("after rev:%d are in no backup", before))
+	for _, want := range []string{"would use revisions again", fmt.Sprintf("rev:%d (20", unstored.Header.Revision), fmt.Sprintf("rev:%d (20", s.revision)} {
 		if !strings.Contains(reason.Why, want) {
 			t.Errorf("the reason lacks %q: %s", want, reason.Why)
 		}
@@ -222,9 +224,11 @@ func TestRecoveredBesideItsCluster(t *testing.T) {
 // awaitSnapshot waits until a snapshot has the write that was stored last.
 func (s *plane) awaitSnapshot() {
 	eventually(s.T, fmt.Sprint("a snapshot of revision ", s.revision), func() bool {
-		out, _ := s.ctl("ls", s.place, "-o", "json")
-		var listed []struct{ Revision int64 }
-		return json.Unmarshal([]byte(out), &listed) == nil && slices.Contains(listed, struct{ Revision int64 }{s.revision})
+		place, err := archive.Location{Dir: s.place}.Open(clockwork.NewRealClock())
+		s.check(err)
+		contents, err := timeline.Survey(s.Context(), place)
+		s.check(err)
+		return slices.ContainsFunc(contents.Snapshots, func(m *archive.Manifest) bool { return m.Revision == s.revision })
 	})
 }
 

@@ -185,8 +185,8 @@ func (c *Catalog) Beside(m *Member) (names []archive.ID) {
 	return names
 }
 
-// Dropped says whether a member's timeline has snapshots and no log. That is how a person chooses the other side. Only
-// a catalog of Read knows it.
+// Dropped says whether a member's timeline has snapshots and no log. That is how a person chooses the other side. A
+// catalog of ReadRecent can't tell.
 func (c *Catalog) Dropped(m *Member) bool {
 	mine := c.Timeline(c.Own(m))
 	return mine != nil && len(mine.Files) == 0

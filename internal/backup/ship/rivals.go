@@ -49,12 +49,10 @@ func (s *Shipper) findRivals(ctx context.Context, contents timeline.Contents, id
 			continue
 		}
 		side := me.SideOf(t)
-		rival := metrics.Rival{Timeline: t.ID.String(), Stored: side.Written}
-		if t.Related(own) {
-			rival.Sides = [2]metrics.Side{s.export(me.SideOf(own)), s.export(side)}
-			s.tell(me.SideOf(own), side)
-		}
-		rivals = append(rivals, rival)
+		rivals = append(rivals, metrics.Rival{
+			Timeline: t.ID.String(), Stored: side.Written, Sides: [2]metrics.Side{s.export(me.SideOf(own)), s.export(side)}, Foreign: !t.Related(own),
+		})
+		s.tell(me.SideOf(own), side)
 		unrecorded := side.Revision > s.Store.Revision() && !slices.Contains(s.Store.Beside(), side.ID.String())
 		if unrecorded || !slices.Contains(heads, own) {
 			if err := RecordBeside(ctx, s.Log, s.Clock.Now(), side.ID); err != nil {
@@ -83,7 +81,7 @@ func (s *Shipper) export(side catalog.Side) metrics.Side {
 	}
 }
 
-// tell logs a split brain once.
+// tell logs a rival once.
 func (s *Shipper) tell(own, other catalog.Side) {
 	if s.told[other.Timeline] {
 		return

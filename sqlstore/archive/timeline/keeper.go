@@ -106,7 +106,7 @@ func (k *Keeper) expire(ctx context.Context, done *Tidied) error {
 		if id == k.Timeline {
 			continue
 		}
-		why := "nothing shows that this cluster has come from it: if nobody needs it, remove it by keelsonctl snapshot prune PLACE --drop-log " + id.String()
+		why := "nothing shows that this cluster has come from it: keelsonctl doctor and snapshot ls show both"
 		if k.cameFrom(c, id) {
 			why = "this cluster has come from it: it goes when the cluster has run for the retention"
 		}

@@ -111,16 +111,21 @@ func splitBrain(p *patient, stored map[string]float64) map[string]finding {
 			continue
 		}
 		id, drop := labelOf(other, "timeline"), "keelsonctl snapshot prune "+plain(labelOf(other, "backups"))+" --drop-log "
-		found[id] = finding{levelError, secondClusterCheck, "",
-			fmt.Sprintf("two clusters have served: this one is %s, and the other %s",
+		f := finding{levelError, secondClusterCheck, "",
+			fmt.Sprintf("two clusters have served, so \"latest\" is refused: this one is %s, and the other %s",
 				show(sides[i], p.metrics.value(logMetric+"last_write_timestamp_seconds")), show(other, stored[id])),
 			fmt.Sprintf("Choose the one that counts, and stop the other. To keep this one, run: %s%s. To keep the other, run: %[1]s%[3]s. "+
 				"If both are meant to run, first give one a backup location of its own.", drop, plain(id), plain(labelOf(sides[i], "timeline")))}
+		if labelOf(other, "side") == "foreign" {
+			f.Level, f.Check = levelWarning, storedLogCheck
+			f.Do += " They are of different stores, so also move the snapshots of the wrong one away."
+		}
+		found[id] = f
 	}
 	return found
 }
 
-// otherTimelines tells a split brain from the backups of another store, and both from a predecessor.
+// otherTimelines tells a second cluster from a predecessor. A log without a snapshot has no sides to show.
 func otherTimelines(p *patient, now time.Time) (found []finding) {
 	rivals := p.metrics.by(logMetric+"rival_timestamp_seconds", "timeline")
 	split := splitBrain(p, rivals)

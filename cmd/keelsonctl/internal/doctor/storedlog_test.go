@@ -39,7 +39,9 @@ func TestExamineStoredLog(t *testing.T) {
 		}
 	})
 	rival := func(sides [2]metrics.Side) *patient {
-		return leader(func(m *shipping) { m.SetRivals([]metrics.Rival{{Timeline: "8f", Stored: time.Unix(60, 0), Sides: sides}}) })
+		return leader(func(m *shipping) {
+			m.SetRivals([]metrics.Rival{{Timeline: "8f", Stored: time.Unix(60, 0), Sides: sides}})
+		})
 	}
 	splitBrain := rival([2]metrics.Side{{Timeline: "7e", Members: "a,b", Revision: 50}, {Timeline: "8f", Members: "c", Revision: 1e9}})
 	earlierRelease := leader(func(m *shipping) { m.OtherTimelines.Set(1) })
