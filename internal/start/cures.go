@@ -37,6 +37,9 @@ func (f *Facts) Explain(d Decision) Reason {
 	own := f.Data.side(0)
 	own.Revision += f.Data.Unapplied
 	r.Why += fmt.Sprintf(": this member is of %s. %s", own, f.describe(d.Other))
+	if n := f.Data.Unapplied; n > 0 { // only the store could tell which of them change a key
+		r.Why += fmt.Sprintf(". The revision of this member may be up to %d lower: its store lacks the end of its log", n)
+	}
 	c := f.backups()
 	if t := c.Timeline(c.Own(f.Data.Stored)); t != nil && len(t.Files) > 0 && t.End().Revision < own.Revision {
 		r.Why += fmt.Sprintf(". The writes of this member after rev:%d are in no backup. They are listed by: keelsonctl changes %s --since rev:%[1]d",

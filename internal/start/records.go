@@ -35,8 +35,8 @@ func (m *Member) keepRecords(ctx context.Context, data *Data) {
 			m.noteLeader()
 			noted = true
 		}
-		if status.Lead && data.Stored != nil {
-			if err := m.recordSuccessors(ctx, data.Stored); err != nil && ctx.Err() == nil {
+		if status.Lead {
+			if err := m.recordSuccessors(ctx, data.MemberID); err != nil && ctx.Err() == nil {
 				m.Logger.Warn("cannot record that this cluster has gone on beside another one; trying again", zap.Error(err))
 			}
 		}
@@ -50,13 +50,13 @@ func (m *Member) keepRecords(ctx context.Context, data *Data) {
 	}
 }
 
-func (m *Member) recordSuccessors(ctx context.Context, stored *catalog.Member) error {
-	rt, names, err := m.unconnected(stored.ID)
+func (m *Member) recordSuccessors(ctx context.Context, self archive.ID) error {
+	rt, names, err := m.unconnected(self)
 	if err != nil || len(names) == 0 {
 		return err
 	}
-	me, served := m.Process(), *stored
-	served.Unserved = false
+	me := m.Process() // a member that began without data has only its store to go by
+	served := catalog.Member{ClusterID: me.ClusterID, ID: self, Descent: &archive.Descent{Recovery: me.Recovery}}
 	for _, other := range me.replacing(m.askPeers(ctx, rt, &me, names), &served) {
 		if slices.Contains(me.Beside, other.ID) {
 			continue

@@ -80,6 +80,9 @@ func (m *Manifest) RanBeside(timeline ID, d *Descent) bool {
 	case d == nil:
 		return false
 	}
+	if d.Revision != 0 && m.Revision > d.Revision { // a store begins above all that it has taken over
+		return true
+	}
 	end, tookOver := d.Ends[m.Timeline]
 	return tookOver && m.RaftIndex > end
 }

@@ -41,7 +41,9 @@ func (p *Plan) LeftOut(revision int64) (all []LeftOut) {
 	later := []*Timeline{own}
 	for i := 0; i < len(later); i++ {
 		for _, t := range c.Timelines {
-			goesOn := t.Related(own) && !t.Cluster().IsClone() && (c.succeeds(t, later[i]) || slices.Contains(c.Heads(), t))
+			_, beganAfter := t.tookOver(later[i]) // also if that one has gone on beside it
+			isLater := beganAfter || c.succeeds(t, later[i]) || slices.Contains(c.Heads(), t)
+			goesOn := isLater && t.Related(own) && !t.Cluster().IsClone()
 			if goesOn && !slices.Contains(later, t) {
 				later = append(later, t)
 			}

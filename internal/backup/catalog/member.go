@@ -74,10 +74,15 @@ func (c *Catalog) Own(m *Member) archive.ID {
 	if m.Timeline != 0 {
 		return m.Timeline
 	}
-	if d := m.Descent; d != nil && (d.Timeline != 0 || d.Cause == archive.Recovered) {
-		return d.Timeline
+	if m.Descent != nil && m.Descent.Timeline != 0 {
+		return m.Descent.Timeline
 	}
+	recovered := m.Descent != nil && m.Descent.Cause == archive.Recovered
 	for _, t := range slices.Backward(c.Timelines) {
+		sameRecovery := t.Descent != nil && t.Descent.Recovery == m.Recovery()
+		if recovered && !sameRecovery { // it has the ids of the member, and was left behind
+			continue
+		}
 		if t.ID != 0 && t.lists(m) {
 			return t.ID
 		}

@@ -25,6 +25,8 @@ import (
 type stamp struct {
 	timeline.Edge
 	period *timeline.Period
+	// ofFile says that the time is that of a file whose entries were read.
+	ofFile bool
 	// untimed says that writes without a time came after the stamp before. An etcd proposes such writes.
 	untimed bool
 	// unread is why the entries after the stamp before could not be read.
@@ -103,7 +105,7 @@ func (s *stamper) read(ctx context.Context, p *timeline.Period, after, last uint
 		}
 		if reached == in.Last() {
 			s.stamps[len(s.stamps)-1].noteRevision(in)
-			s.add(stamp{Edge: timeline.Edge{Index: reached, Revision: in.Revision, Time: in.Time}, period: p})
+			s.add(stamp{Edge: timeline.Edge{Index: reached, Revision: in.Revision, Time: in.Time}, period: p, ofFile: true})
 		}
 		if reached == last {
 			return errEnough
@@ -127,6 +129,10 @@ func (s *stamp) noteRevision(f *timeline.File) {
 func (s *stamper) add(next stamp) {
 	next.untimed, s.untimed = s.untimed, false
 	last := &s.stamps[len(s.stamps)-1]
+	// A leader that is cut off may store its last file after the next one has accepted writes.
+	if late := last.Time.Sub(next.Time); last.ofFile && 0 < late && late <= disorder {
+		last.Time = next.Time
+	}
 	if len(s.stamps) > 1 && last.period == next.period && last.Revision == 0 && last.unread == nil &&
 		last.Time.Unix() == next.Time.Unix() && last.Time.After(s.at) == next.Time.After(s.at) {
 		next.untimed = last.untimed
