@@ -161,7 +161,7 @@ func TestAmongPeers(t *testing.T) {
 		"a successor":                  {rival(same), Wait, "recover /backups --data-dir '/my data' --lose-stored-writes"},
 		"its own side is shown":        {rival(same), Wait, "the cluster 1 of a, b, c, up to rev:50 (" + catalog.ShowTime(atMinute(20))},
 		"one without a leader":         {rival(func(p *Process) { p.Serves = false }), Wait, "has taken the place"},
-		"one that was seen":            {func(f *Facts) { f.Data.Seen = []catalog.Side{{ID: 2, Revision: 1e9}} }, Wait, "no longer answers"},
+		"one that was seen":            {func(f *Facts) { f.Data.Seen = []catalog.Side{{ID: 2, Revision: 1e9, Succeeds: true}} }, Wait, "no longer answers"},
 		"an etcd":                      {rival(func(p *Process) { p.Serves, p.Revision, p.Voters = false, 0, 1 }), Wait, "has taken the place"},
 		"an overruled one":             {both(rival(same), overruled("2")), Open, ""},
 		"another one is overruled":     {both(rival(same), overruled("3")), Wait, ""},

@@ -4,6 +4,7 @@
 package start
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -55,7 +56,7 @@ func (w *world) all(do func(*world, uint8) bool) (changed bool) {
 func (w *world) stop(n uint8) bool {
 	me := &w.nodes[n]
 	ran := me.running != down
-	*me = node{side: me.side, replica: me.replica, seen: me.seen, overruled: me.overruled, cut: me.cut}
+	*me = node{side: me.side, replica: me.replica, seen: me.seen, successors: me.successors, overruled: me.overruled, cut: me.cut}
 	return ran
 }
 
@@ -307,12 +308,17 @@ func (x *search) decide(w *world, n uint8) {
 		case !d.Brief:
 			me.running = waiting
 		}
-		clear(me.seen[:])
+		me.forget()
 		for _, other := range d.Seen {
 			me.seen[sideOf(other.ID)] = uint8(other.Revision)
+			if other.Succeeds {
+				me.successors.add(sideOf(other.ID))
+			}
 		}
 	}
 }
+
+func (n *node) forget() { n.seen, n.successors = [maxSides]uint8{}, 0 }
 
 // isRefused says whether a recovered peer refuses the messages of a node.
 func (x *search) isRefused(w *world, n uint8) bool {
@@ -369,7 +375,8 @@ func (x *search) lead(w *world, n uint8) {
 	for other := range uint8(nodes) {
 		if p := &w.nodes[other]; group.has(other) {
 			if p.led = quorum; quorum {
-				p.replica, p.seen, p.behind = newest, [maxSides]uint8{}, false
+				p.replica, p.behind = newest, false
+				p.forget()
 			}
 		}
 	}
@@ -392,11 +399,13 @@ func (x *search) record(w *world, n uint8, r *replica) {
 			r.index++
 		}
 	}
-	for other := range uint8(nodes) {
-		p := &w.nodes[other]
-		successor := p.side != id && p.side != 0 && p.index != w.sides[p.side].start && p.revision > r.revision
-		if successor && p.running != down && w.connected(n, other) && !r.beside.has(p.side) {
-			beside(p.side)
+	if peers := x.peers(w, n); slices.ContainsFunc(peers, func(p Process) bool { return sideOf(cmp.Or(p.Recovery, p.ClusterID)) != id }) {
+		me, m := w.process(n), w.member(n)
+		m.Unserved = false
+		for _, other := range me.replacing(peers, m) {
+			if !r.beside.has(sideOf(other.ID)) {
+				beside(sideOf(other.ID))
+			}
 		}
 	}
 	if !w.reaches(n) {

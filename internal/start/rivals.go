@@ -87,7 +87,7 @@ func (f *Facts) amongClusters(c *catalog.Catalog, m *catalog.Member, seen []cata
 		switch byEtcdutl := m.Unserved && !f.Data.Made && m.Descent == nil; {
 		case m.WentOnBeside(other) && !settled, overruled && !reuses:
 			continue
-		case !m.Unserved && !inBackups && !above && other.Revision != 0: // seen before its cluster had served
+		case !m.Unserved && !inBackups && !other.Succeeds: // seen before its cluster had served
 			continue
 		case reuses && (overruled || byEtcdutl):
 			d.Cause = Reuses
@@ -145,10 +145,11 @@ func (f *Facts) behindBackups(c *catalog.Catalog, m *catalog.Member, own []Proce
 func (me *Process) replacing(peers []Process, m *catalog.Member) (sides []catalog.Side) {
 	for _, p := range peers {
 		untold := p.Revision == 0 && p.mayServe(peers) // an etcd tells no more
-		successor := !p.Unserved && p.Revision > me.Revision
-		goesOn := m.Unserved && p.Serves
-		if me.isRival(&p) && (successor || goesOn || untold) {
-			sides = append(sides, p.side(p.nameFor(m)))
+		refuses := p.ClusterID == me.ClusterID && slices.Contains(p.Removed, me.MemberID) && !slices.Contains(me.Removed, p.MemberID)
+		side := p.side(p.nameFor(m))
+		side.Succeeds = !p.Unserved && (p.Revision > me.Revision || untold || refuses)
+		if goesOn := m.Unserved && p.Serves; me.isRival(&p) && (side.Succeeds || goesOn) {
+			sides = append(sides, side)
 		}
 	}
 	return sides

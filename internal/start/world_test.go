@@ -98,8 +98,9 @@ var phaseOf = [...]Phase{deciding: Deciding, waiting: Waiting, started: Started}
 type node struct {
 	side uint8 // 0: it has no data
 	replica
-	// seen has the revision of each side in Data.Seen.
-	seen [maxSides]uint8
+	// seen has the revision of each side in Data.Seen, and successors those that succeed.
+	seen       [maxSides]uint8
+	successors set
 	// overruled is the value of --overrule-successor, or 0.
 	overruled uint8
 	waitsFor  uint8
@@ -300,7 +301,7 @@ func (x *search) facts(w *world, n uint8) *Facts {
 	f.Data, f.Peers = &Data{Process: w.process(n), Stored: w.member(n)}, x.peers(w, n)
 	for s, revision := range me.seen {
 		if revision != 0 {
-			f.Data.Seen = append(f.Data.Seen, catalog.Side{ID: w.name(uint8(s)), Members: names[:], Revision: int64(revision)})
+			f.Data.Seen = append(f.Data.Seen, catalog.Side{ID: w.name(uint8(s)), Members: names[:], Revision: int64(revision), Succeeds: me.successors.has(uint8(s))})
 		}
 	}
 	return f

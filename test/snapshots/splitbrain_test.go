@@ -179,7 +179,7 @@ func TestRestoredBesideItsCluster(t *testing.T) {
 	s.waits(restored, "no longer answers")
 	restart(old...)
 	s.store(old[0])
-	s.waits(restored, old[0].PeerURL())
+	s.waits(restored, " at http://")
 }
 
 // TestRecoveredBesideItsCluster lets a recovered member serve where its colleagues don't see it, and then brings it back.

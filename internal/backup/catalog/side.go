@@ -26,6 +26,8 @@ type Side struct {
 	Revision int64     `json:"revision"`
 	Written  time.Time `json:"written,omitzero"`
 	Began    time.Time `json:"began,omitzero"`
+	// Succeeds says that a peer has shown the side as a successor.
+	Succeeds bool `json:"succeeds,omitempty"`
 }
 
 // String describes a side for people.
