@@ -7,12 +7,14 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/jonboulle/clockwork"
 
 	"keelson.io/keelson/cmd/datadir"
 	"keelson.io/keelson/cmd/keelsonctl/internal/cli"
+	"keelson.io/keelson/cmd/keelsonctl/internal/source"
 	"keelson.io/keelson/internal/backup/catalog"
 	"keelson.io/keelson/internal/backup/restore"
 	"keelson.io/keelson/internal/fsutil"
@@ -56,7 +58,7 @@ func (c *command) compare(ctx context.Context, s *datadir.Survivor, args []strin
 	if t := backups.Timeline(other.Timeline); t != nil {
 		r.Stored = new(t.End())
 		who = "the backups have"
-		instead = fmt.Sprintf(`restore the cluster by "keelsonctl snapshot restore %s --timeline %s --at latest --alone" (docs/restore.md)`, shell.Quote(args[0]), t.ID)
+		instead = "move the data directories away, and restore the cluster (docs/restore.md): " + c.restoreCommand(args[0], t.ID, r)
 	}
 	why := fmt.Sprintf("%s later writes than this member. This one is of %s", who, sideOf(s, r))
 	for _, side := range later {
@@ -66,7 +68,18 @@ func (c *command) compare(ctx context.Context, s *datadir.Survivor, args []strin
 		c.Warn(why + ". Those are given up")
 		return nil, nil
 	}
-	return fmt.Errorf("%s: %s. To give them up, add --lose-stored-writes", instead, why), nil
+	return fmt.Errorf("%s\nThe reason: %s. To give them up, add --lose-stored-writes", instead, why), nil
+}
+
+// restoreCommand returns the command that makes this member of the last write of a timeline.
+func (c *command) restoreCommand(place string, timeline archive.ID, r *result) string {
+	words := []string{"keelsonctl snapshot restore", shell.Quote(source.PlaceOf(place, false)), "--timeline", timeline.String(), "--at latest --alone"}
+	for _, m := range r.Members {
+		if m.State == stateSelf && m.Name != "" {
+			words = append(words, "--name", shell.Quote(m.Name), "--initial-advertise-peer-urls", shell.Quote(strings.Join(m.PeerURLs, ",")))
+		}
+	}
+	return strings.Join(append(words, source.RestoreFlags(c.flags)...), " ")
 }
 
 // sideOf describes the member's own cluster.

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/client/pkg/v3/transport"
 
@@ -37,6 +38,7 @@ type command struct {
 	timeout                  time.Duration
 	dryRun, loseWrites       bool
 	places                   *source.Places
+	flags                    *pflag.FlagSet
 }
 
 // NewCommand returns the command recover.
@@ -53,6 +55,8 @@ The member then starts with its usual flags. If the command is interrupted, repe
 
 PLACE is the backup location. If it has later writes than the member, the command
 refuses: a restore loses less. A location that does not answer only causes a warning.
+With --lose-stored-writes, it also keeps the data of a member that waits at its start,
+for example to undo a restore.
 
 The member keeps all writes of its log. Clients may have seen later ones, so the store
 continues 1,000,000,000 revisions higher, and controllers list their objects again.
@@ -76,7 +80,8 @@ certificates and PLACE: see --settings.`,
 	f.StringVar(&c.authority, "peer-trusted-ca-file", "", "File of the authority that signed the members' certificates.")
 	f.DurationVar(&c.timeout, "command-timeout", 5*time.Second, "Time limit to ask another member.")
 	f.BoolVar(&c.dryRun, "dry-run", false, "Show the last entries, and change nothing.")
-	f.BoolVar(&c.loseWrites, "lose-stored-writes", false, "Go on although the backups have later writes than the member.")
+	f.BoolVar(&c.loseWrites, "lose-stored-writes", false, "Go on although the backups or a successor have later writes than the member.")
+	c.flags = f
 	c.places = source.AddS3Flags(env, f)
 	return cmd
 }

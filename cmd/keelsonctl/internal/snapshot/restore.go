@@ -114,7 +114,7 @@ func (a *app) restore(ctx context.Context, p *source.Places, arg string, r *rest
 	if err := r.checkAbove(); err != nil {
 		return err
 	}
-	r.place = placeOf(arg, !hasAt || source.NamesLatest(arg))
+	r.place = source.PlaceOf(arg, !hasAt || source.NamesLatest(arg))
 	var at catalog.Moment
 	if hasAt {
 		if at, err = parseAt(r.at); err != nil {
