@@ -4,6 +4,8 @@
 package sqlstore
 
 import (
+	"slices"
+	"strconv"
 	"testing"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -21,6 +23,28 @@ func TestTimelineEntryIsEtcds(t *testing.T) {
 	}
 	if id, at := wire.EntryTimeline(data), wire.EntryTime(data); id != "abc" || at != 1234 {
 		t.Errorf("the entry has the timeline %q and the time %d", id, at)
+	}
+}
+
+// TestBeside covers that the record is an etcd's empty checkpoint, moves no revision, is bounded, and is durable.
+func TestBeside(t *testing.T) {
+	var r pb.InternalRaftRequest
+	if err := proto.Unmarshal(wire.BesideEntry(7, 1, "abc"), &r); err != nil || r.LeaseCheckpoint == nil || len(r.LeaseCheckpoint.Checkpoints) > 0 {
+		t.Errorf("etcd reads %v: %v", &r, err)
+	}
+	f := newFixture(t, nil)
+	var want []string
+	for i := range 2 * (maxBeside + 1) {
+		other := strconv.Itoa(i / 2)
+		f.index++
+		if _, err := f.store.Apply([]Entry{{Index: f.index, Term: 1, Data: wire.BesideEntry(1, 1, other)}}); err != nil {
+			t.Fatal(err)
+		}
+		want = slices.Compact(append(want, other))
+	}
+	f.reopen()
+	if id, _ := f.store.Timeline(); !slices.Equal(f.store.Beside(), want[1:]) || f.store.Revision() != 1 || id != "" {
+		t.Errorf("the store has %q, revision %d and the timeline %q", f.store.Beside(), f.store.Revision(), id)
 	}
 }
 

@@ -80,21 +80,22 @@ func (f *Facts) amongClusters(c *catalog.Catalog, m *catalog.Member, seen []cata
 		inBackups, above := other.Timeline != 0, other.Revision > m.Revision
 		overruled := f.Settings.overrules(other.ID)
 		reuses := inBackups && above
-		d := Decision{Do: Wait, Yields: true, Other: other, Ways: []Way{JoinOther, RecoverThis}}
+		wentOn := m.WentOnBeside(other) && !settled
+		// A directory also waits for its parent, but only until its own cluster has served.
+		counts := inBackups || other.Succeeds || m.Unserved
+		disregarded := overruled && !reuses
+		if wentOn || disregarded || !counts {
+			continue
+		}
+		d := Decision{Do: Wait, Cause: Succeeded, Yields: true, Other: other, Ways: []Way{JoinOther, RecoverThis}}
 		if inBackups {
 			d.Ways, d.WaitsFor = []Way{JoinOther, RestoreOne, RecoverThis}, other.ID
 		}
 		switch byEtcdutl := m.Unserved && !f.Data.Made && m.Descent == nil; {
-		case m.WentOnBeside(other) && !settled, overruled && !reuses:
-			continue
-		case !m.Unserved && !inBackups && !other.Succeeds: // seen before its cluster had served
-			continue
-		case reuses && (overruled || byEtcdutl):
+		case reuses && overruled, reuses && byEtcdutl:
 			d.Cause = Reuses
 		case m.Unserved && !above:
 			d.Cause = Overtaken
-		default:
-			d.Cause = Succeeded
 		}
 		return d
 	}
@@ -147,8 +148,11 @@ func (me *Process) replacing(peers []Process, m *catalog.Member) (sides []catalo
 		untold := p.Revision == 0 && p.mayServe(peers) // an etcd tells no more
 		refuses := p.ClusterID == me.ClusterID && slices.Contains(p.Removed, me.MemberID) && !slices.Contains(me.Removed, p.MemberID)
 		side := p.side(p.nameFor(m))
-		side.Succeeds = !p.Unserved && (p.Revision > me.Revision || untold || refuses)
-		if goesOn := m.Unserved && p.Serves; me.isRival(&p) && (side.Succeeds || goesOn) {
+		later := p.Revision > me.Revision || untold || refuses
+		side.Succeeds = later && !p.Unserved
+		goesOn := m.Unserved && p.Serves
+		stops := side.Succeeds || goesOn
+		if stops && me.isRival(&p) {
 			sides = append(sides, side)
 		}
 	}
