@@ -22,10 +22,10 @@ var walks = map[string]map[string]func(*testing.T, *guide){
 	},
 	"docs/restore.md": {
 		"cluster": restoreCluster, "one node": restoreOne, "three nodes": restoreThree, "sites": changeSites,
-		"earlier": restoreEarlier, "by flags": restoreByFlags, "every node": restoreEvery,
+		"wrong point": restoreAgain, "undo": undoRestore, "by flags": restoreByFlags, "every node": restoreEvery,
 
 		"cluster in Pods": inPod(restoreCluster), "one node in a Pod": inPod(restoreOne),
-		"three nodes in Pods": inPod(restoreThree), "earlier in Pods": inPod(restoreEarlier),
+		"three nodes in Pods": inPod(restoreThree), "undo in Pods": inPod(undoRestore),
 	},
 	"docs/keelsonctl.md": {"diagnose": diagnose},
 	"docs/objects.md":    {"objects": askAboutObjects},

@@ -100,8 +100,9 @@ func restoreEvery(t *testing.T, g *guide) {
 	c.wantObjects(harness.Keelson)
 }
 
-// restoreEarlier goes back to the moment before a mistake, and then regrets that.
-func restoreEarlier(t *testing.T, g *guide) {
+// restoreEarlier goes back to the moment before a mistake, and returns the old timeline. The control plane then wants
+// the objects from before that restore.
+func restoreEarlier(t *testing.T, g *guide) (*controlPlane, string) {
 	c := startFor(t, g, 3)
 	c.ageInFolder()
 	first, at := c.nodes[0], time.Now().Format(time.RFC3339Nano)
@@ -116,16 +117,21 @@ func restoreEarlier(t *testing.T, g *guide) {
 	latest, all := g.read(t, "Restore a cluster")[1], first.list()
 	c.restore(g, replaced(latest, "--at latest", "--timeline "+timeline[1]+" --at "+entry[1]))
 	first.put("/registry/configmaps/default/since", "the restore")
-
 	c.objects = all
-	if first.pod {
-		c.follow(g, "The wrong point in time")
-		c.restore(g, replaced(latest, "--at latest", "--timeline "+timeline[1]+" --at latest"))
-		return
-	}
-	undo := g.read(t, "Undo a restore")
-	c.runAll(undo[0])
-	c.restore(g, undo[1])
+	return c, timeline[1]
+}
+
+func restoreAgain(t *testing.T, g *guide) {
+	c, timeline := restoreEarlier(t, g)
+	c.follow(g, "The wrong point in time")
+	c.restore(g, replaced(g.read(t, "Restore a cluster")[1], "--at latest", "--timeline "+timeline+" --at latest"))
+}
+
+func undoRestore(t *testing.T, g *guide) {
+	c, _ := restoreEarlier(t, g)
+	steps := g.read(t, "Undo a restore")
+	c.runAll(steps[0])
+	c.restore(g, steps[1])
 }
 
 // restoreByFlags restores encrypted backups without the settings.
