@@ -54,7 +54,7 @@ func locationWith(t *testing.T, backups ...backup) Location {
 			t.Fatal(err)
 		}
 	}
-	c, err := Look(t.Context(), clockwork.NewRealClock(), archive.Location{Dir: dir}, new(timeline.Surveyor), false)
+	c, err := Look(t.Context(), clockwork.NewRealClock(), archive.Location{Dir: dir}, new(timeline.Surveyor))
 	if err != nil || len(c.Timelines) != len(backups) {
 		t.Fatalf("the location has %+v: %v", c, err)
 	}

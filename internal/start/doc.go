@@ -40,7 +40,7 @@
 // # The records
 //
 //	has served      the log has an entry of a leader, whom only a quorum elects; or a timeline has a snapshot
-//	is a successor  its Descent says so. Among peers, it has the higher revision, because each way to go on raises that
+//	is a successor  its Descent says so. Among peers, it has the higher revision, which each way to go on raises
 //	has gone on     the stored log is beyond the end that the successor's command has recorded (catalog.Succeed); or a
 //	                leader has seen the successor, and committed an entry that names it (ship.RecordBeside)
 //	was seen        a member that waits keeps in a file what its peers have shown it (records.go)

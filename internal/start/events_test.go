@@ -429,11 +429,12 @@ func (x *search) record(w *world, n uint8, r *replica) {
 func (x *search) beginTimeline(w *world, n uint8, r *replica) {
 	id := w.nodes[n].side
 	s, c := &w.sides[id], x.location(w)
-	d, overruled := s.command.descent(id, &s.stored), w.nodes[n].overruled != 0
-	c.Begin(d, overruled)
-	if overruled {
+	d := s.command.descent(id, &s.stored)
+	if w.nodes[n].overruled != 0 {
+		c.Succeed(d)
 		w.accept()
 	}
+	c.Begin(d)
 	r.index, r.named = r.index+1, true
 	s.begun, s.first, s.order = recordOf(d), r.index, uint8(len(c.Timelines))
 }

@@ -23,21 +23,11 @@ const (
 	minLookPause, maxLookPause = 500 * time.Millisecond, 10 * time.Second
 )
 
-// Look reads what a decision needs of the backup location. It lists the whole log only to prove that it is empty, or if
-// the caller needs the ends of the timelines that have been succeeded.
-func Look(ctx context.Context, clock clockwork.Clock, location archive.Location, surveyor *timeline.Surveyor, whole bool) (*catalog.Catalog, error) {
+// Look reads what a decision needs of the backup location. It lists all of it only to prove that it is empty.
+func Look(ctx context.Context, clock clockwork.Clock, location archive.Location, surveyor *timeline.Surveyor) (*catalog.Catalog, error) {
 	place, err := location.OpenContext(ctx, clock)
 	if err != nil {
 		return nil, err
-	}
-	if whole {
-		contents, err := surveyor.Survey(ctx, archive.Scheduled(place))
-		if err != nil {
-			return nil, err
-		}
-		c := catalog.Of(contents, clock.Now())
-		c.Place = place
-		return c, nil
 	}
 	snapshots, err := surveyor.Snapshots(ctx, archive.Scheduled(place))
 	if err != nil {
@@ -52,13 +42,31 @@ func Look(ctx context.Context, clock clockwork.Clock, location archive.Location,
 	return catalog.Read(ctx, place, clock.Now())
 }
 
+// lookWhole is Look with the whole log, and so with the ends of the timelines that have been succeeded.
+func (m *Member) lookWhole(ctx context.Context, surveyor *timeline.Surveyor) (*catalog.Catalog, error) {
+	place, err := m.Backups.OpenContext(ctx, m.Clock)
+	if err != nil {
+		return nil, err
+	}
+	contents, err := surveyor.Survey(ctx, archive.Scheduled(place))
+	if err != nil {
+		return nil, err
+	}
+	c := catalog.Of(contents, m.Clock.Now())
+	c.Place = place
+	return c, nil
+}
+
 // look is Look within a time.
 func (m *Member) look(ctx context.Context, limit time.Duration, surveyor *timeline.Surveyor) (*catalog.Catalog, error) {
 	return fsutil.Within(ctx, m.Clock, limit, func(ctx context.Context) (*catalog.Catalog, error) {
 		// A member that waits shows its writes that are in no backup. One that has gone on may have been dropped since.
 		var whole bool
 		m.locked(func() { whole = m.facts.Data != nil && (m.phase == Waiting || len(m.facts.Data.Beside) > 0) })
-		return Look(ctx, m.Clock, *m.Backups, surveyor, whole)
+		if whole {
+			return m.lookWhole(ctx, surveyor)
+		}
+		return Look(ctx, m.Clock, *m.Backups, surveyor)
 	})
 }
 

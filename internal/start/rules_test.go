@@ -100,7 +100,9 @@ func (x *search) judgeReturn(w *world, n uint8) {
 		if wentOn || t.base <= me.revision {
 			continue
 		}
-		if t.index != 0 && !t.dropped && w.reaches(n) && x.location(w).Timeline(archive.ID(s)).Related(x.location(w).Timelines[0]) {
+		// A cluster of etcdutl that has served and stored nothing has no record, like one that keelson has taken over.
+		unrecorded := w.sides[w.sides[me.side].cluster].origin == byEtcdutl && w.sides[me.side].index == 0
+		if t.index != 0 && !t.dropped && w.reaches(n) && !unrecorded {
 			x.fail("rule 3: %s starts, and the backups show its successor %d", names[n], s)
 		}
 		for peer := range uint8(nodes) {

@@ -182,8 +182,8 @@ func TestRestoredBesideItsCluster(t *testing.T) {
 	s.waits(restored, " at http://")
 }
 
-// TestRecoveredBesideItsCluster lets a recovered member serve where its colleagues don't see it, and then brings it back.
-// Both sides go on, store snapshots and restart, until a person chooses.
+// TestRecoveredBesideItsCluster lets a recovered member serve where its colleagues don't see it, and then brings it
+// back. Both sides go on, store snapshots and restart, until a person chooses.
 func TestRecoveredBesideItsCluster(t *testing.T) {
 	s := startPlane(t, 3, "--auto-join")
 	alone, old := s.members[0], s.members[1:]

@@ -42,8 +42,8 @@ func (c *Catalog) lastEntry(t *Timeline) uint64 {
 }
 
 // Begin completes the descent with which a leader begins a timeline. What has been stored since the command is not
-// taken over, unless a person has overruled it. Without a record of the command, the present ends count.
-func (c *Catalog) Begin(d *archive.Descent, overruled bool) {
+// taken over. Without a record of the command, the present ends count.
+func (c *Catalog) Begin(d *archive.Descent) {
 	recorded := d.Ends
 	hasRecord := recorded != nil || d.Index != 0 // a recovery may have known no timeline
 	c.Succeed(d)
@@ -52,7 +52,7 @@ func (c *Catalog) Begin(d *archive.Descent, overruled bool) {
 		d.Ends = nil
 	case d.Cause == archive.Forked: // the parent has entries that this log lacks
 		d.Ends[d.Parent.Timeline] = 0
-	case hasRecord && !overruled:
+	case hasRecord:
 		for id := range d.Ends {
 			d.Ends[id] = 0
 		}

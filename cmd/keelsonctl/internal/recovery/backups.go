@@ -73,7 +73,7 @@ func (c *command) compare(ctx context.Context, s *datadir.Survivor, args []strin
 
 // restoreCommand returns the command that makes this member of the last write of a timeline.
 func (c *command) restoreCommand(place string, timeline archive.ID, r *result) string {
-	words := []string{"keelsonctl snapshot restore", shell.Quote(source.PlaceOf(place, false)), "--timeline", timeline.String(), "--at latest --alone"}
+	words := []string{"keelsonctl snapshot restore", shell.Quote(source.WholePlace(place)), "--timeline", timeline.String(), "--at latest --alone"}
 	for _, m := range r.Members {
 		if m.State == stateSelf && m.Name != "" {
 			words = append(words, "--name", shell.Quote(m.Name), "--initial-advertise-peer-urls", shell.Quote(strings.Join(m.PeerURLs, ",")))

@@ -114,7 +114,10 @@ func (a *app) restore(ctx context.Context, p *source.Places, arg string, r *rest
 	if err := r.checkAbove(); err != nil {
 		return err
 	}
-	r.place = source.PlaceOf(arg, !hasAt || source.NamesLatest(arg))
+	r.place = source.WholePlace(arg)
+	if namesSnapshot := !hasAt || source.NamesLatest(arg); namesSnapshot {
+		r.place = r.place[:max(strings.LastIndex(r.place, "/"), 1)]
+	}
 	var at catalog.Moment
 	if hasAt {
 		if at, err = parseAt(r.at); err != nil {

@@ -53,13 +53,10 @@ func sharedValues(f *pflag.Flag) []string {
 	return values
 }
 
-// PlaceOf returns the backup location of an argument, as it reads in any working directory.
-func PlaceOf(arg string, namesSnapshot bool) string {
+// WholePlace returns a PLACE as it reads in any working directory.
+func WholePlace(arg string) string {
 	if whole, err := filepath.Abs(arg); err == nil && !strings.HasPrefix(strings.ToLower(arg), s3Scheme) {
-		arg = whole
-	}
-	if i := strings.LastIndex(arg, "/"); namesSnapshot && i > 0 {
-		return arg[:i]
+		return whole
 	}
 	return arg
 }
