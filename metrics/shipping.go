@@ -31,8 +31,8 @@ type Shipping struct {
 	// has the time of the last file of each, in Unix seconds.
 	Rivals      prometheus.Gauge
 	RivalWrites *prometheus.GaugeVec
-	// Sides has the last stored revision of each side of a split brain.
-	Sides *prometheus.GaugeVec
+	// Sides has the last stored revision of each side of a split brain, and SideWrites its time in Unix seconds.
+	Sides, SideWrites *prometheus.GaugeVec
 	// Files is the number of snapshots and files of the log whose names the leader has in memory.
 	Files prometheus.Gauge
 }
@@ -62,6 +62,7 @@ func NewShipping(reg prometheus.Registerer, reasons []string) *Shipping {
 			"Time of the last file of another timeline that is no clone, and that no timeline has succeeded.", "timeline"),
 		Sides: f.gauges("keelson_snapshot_log_side_revision",
 			"Last stored revision of each of the clusters that have served side by side.", "side", "timeline", "members", "backups"),
+		SideWrites: f.gauges("keelson_snapshot_log_side_timestamp_seconds", "Time at which that revision was stored.", "timeline"),
 	}
 	for _, r := range reasons {
 		s.Failures.WithLabelValues(r)
@@ -84,6 +85,7 @@ type Rival struct {
 type Side struct {
 	Timeline, Members, Location string
 	Revision                    int64
+	Written                     time.Time
 }
 
 // maxRivals is how many rivals the metrics name.
@@ -94,6 +96,7 @@ func (s *Shipping) SetRivals(rivals []Rival) {
 	s.Rivals.Set(float64(len(rivals)))
 	s.RivalWrites.Reset()
 	s.Sides.Reset()
+	s.SideWrites.Reset()
 	for _, r := range rivals[max(len(rivals)-maxRivals, 0):] {
 		s.RivalWrites.WithLabelValues(r.Timeline).Set(float64(r.Stored.UnixMilli()) / 1000)
 		names := []string{"own", "other"}
@@ -103,6 +106,7 @@ func (s *Shipping) SetRivals(rivals []Rival) {
 		for i, name := range names {
 			if side := r.Sides[i]; side.Timeline != "" {
 				s.Sides.WithLabelValues(name, side.Timeline, side.Members, side.Location).Set(float64(side.Revision))
+				s.SideWrites.WithLabelValues(side.Timeline).Set(float64(side.Written.Unix()))
 			}
 		}
 	}

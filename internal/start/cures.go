@@ -42,14 +42,15 @@ func (f *Facts) Explain(d Decision) Reason {
 	}
 	c := f.backups()
 	if t := c.Timeline(c.Own(f.Data.Stored)); t != nil && len(t.Files) > 0 && t.End().Revision < own.Revision {
-		r.Why += fmt.Sprintf(". The writes of this member after rev:%d are in no backup. They are listed by: keelsonctl changes %s --since rev:%[1]d",
+		r.Why += fmt.Sprintf(". The writes of this member after rev:%d are in no backup. To list them, stop it, and run: keelsonctl changes %s --since rev:%[1]d",
 			t.End().Revision, f.Settings.directories())
 	}
-	var cures []string
-	for _, way := range d.Ways {
-		cures = append(cures, f.Settings.cure(way, d.Other))
+	for i, way := range d.Ways {
+		r.Cure += fmt.Sprintf(" (%d) %s", i+1, f.Settings.cure(way, d.Other))
 	}
-	r.Cure = strings.Join(cures, " ")
+	if r.Cure != "" {
+		r.Cure = "Choose one." + r.Cure
+	}
 	return r
 }
 

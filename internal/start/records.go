@@ -137,7 +137,7 @@ func (m *Member) noteLeader() {
 		m.decision.Behind = false
 	})
 	_ = os.Remove(m.Dir.Rivals()) // it is usually missing
-	if first { // no decision needs the file
+	if first {                    // no decision needs the file
 		_ = os.WriteFile(m.Dir.Served(), fmt.Appendf(nil, "%20d %20d\n", now.UnixMilli(), 0), 0o600)
 	}
 }

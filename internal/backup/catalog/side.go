@@ -12,6 +12,7 @@ import (
 
 	"keelson.io/keelson/internal/shell"
 	"keelson.io/keelson/sqlstore/archive"
+	"keelson.io/keelson/sqlstore/archive/timeline"
 )
 
 // Side is what a person must know of a cluster to choose between it and another one.
@@ -70,8 +71,17 @@ func (m *Member) SideOf(t *Timeline) Side {
 	}
 	return Side{
 		ID: m.Name(recovery, t.Cluster(), t.ID), Cluster: t.Cluster(), Timeline: t.ID, Members: t.Members(),
-		Revision: end.Revision, Written: end.Time, Began: began,
+		Revision: end.Revision, Written: t.lastWrite(), Began: began,
 	}
+}
+
+// lastWrite returns the time at which a timeline's last revision was first stored. Later entries were no writes.
+func (t *Timeline) lastWrite() time.Time {
+	end := t.End()
+	if i := slices.IndexFunc(t.Files, func(f timeline.File) bool { return f.Revision == end.Revision }); i >= 0 {
+		return t.Files[i].Time
+	}
+	return end.Time
 }
 
 // Arguments returns the words by which keelsonctl reaches a backup location.

@@ -50,7 +50,7 @@ func (s *Shipper) findRivals(ctx context.Context, contents timeline.Contents, id
 		}
 		side := me.SideOf(t)
 		rivals = append(rivals, metrics.Rival{
-			Timeline: t.ID.String(), Stored: side.Written, Sides: [2]metrics.Side{s.export(me.SideOf(own)), s.export(side)}, Foreign: !t.Related(own),
+			Timeline: t.ID.String(), Stored: t.End().Time, Sides: [2]metrics.Side{s.export(me.SideOf(own)), s.export(side)}, Foreign: !t.Related(own),
 		})
 		s.tell(me.SideOf(own), side)
 		unrecorded := side.Revision > s.Store.Revision() && !slices.Contains(s.Store.Beside(), side.ID.String())
@@ -77,7 +77,8 @@ func tookOver(own *catalog.Timeline, other archive.ID, index uint64) bool {
 
 func (s *Shipper) export(side catalog.Side) metrics.Side {
 	return metrics.Side{
-		Timeline: side.Timeline.String(), Members: strings.Join(side.Members, ","), Location: catalog.Arguments(&s.Location), Revision: side.Revision,
+		Timeline: side.Timeline.String(), Members: strings.Join(side.Members, ","), Location: catalog.Arguments(&s.Location),
+		Revision: side.Revision, Written: side.Written,
 	}
 }
 

@@ -95,13 +95,12 @@ func logPeriods(p *patient) (found []finding) {
 }
 
 // splitBrain shows both sides of each pair of clusters that have served, by the timeline of the other one.
-func splitBrain(p *patient, stored map[string]float64) map[string]finding {
-	show := func(side *dto.Metric, written float64) string {
-		text := fmt.Sprintf("the timeline %s of %s, up to rev:%.0f", plain(labelOf(side, "timeline")), plain(labelOf(side, "members")), side.GetGauge().GetValue())
-		if written == 0 {
-			return text
-		}
-		return text + " (" + time.Unix(int64(written), 0).UTC().Format(time.RFC3339) + ")"
+func splitBrain(p *patient) map[string]finding {
+	written := p.metrics.by(logMetric+"side_timestamp_seconds", "timeline")
+	show := func(side *dto.Metric) string {
+		id := labelOf(side, "timeline")
+		return fmt.Sprintf("the timeline %s of %s, up to rev:%.0f (%s)", plain(id), plain(labelOf(side, "members")),
+			side.GetGauge().GetValue(), time.Unix(int64(written[id]), 0).UTC().Format(time.RFC3339))
 	}
 	sides := p.metrics[logMetric+"side_revision"].GetMetric()
 	i := slices.IndexFunc(sides, func(side *dto.Metric) bool { return labelOf(side, "side") == "own" })
@@ -113,7 +112,7 @@ func splitBrain(p *patient, stored map[string]float64) map[string]finding {
 		id, drop := labelOf(other, "timeline"), "keelsonctl snapshot prune "+plain(labelOf(other, "backups"))+" --drop-log "
 		f := finding{levelError, secondClusterCheck, "",
 			fmt.Sprintf("two clusters have served, so \"latest\" is refused: this one is %s, and the other %s",
-				show(sides[i], p.metrics.value(logMetric+"last_write_timestamp_seconds")), show(other, stored[id])),
+				show(sides[i]), show(other)),
 			fmt.Sprintf("Choose the one that counts, and stop the other. To keep this one, run: %s%s. To keep the other, run: %[1]s%[3]s. "+
 				"If both are meant to run, first give one a backup location of its own.", drop, plain(id), plain(labelOf(sides[i], "timeline")))}
 		if labelOf(other, "side") == "foreign" {
@@ -128,7 +127,7 @@ func splitBrain(p *patient, stored map[string]float64) map[string]finding {
 // otherTimelines tells a second cluster from a predecessor. A log without a snapshot has no sides to show.
 func otherTimelines(p *patient, now time.Time) (found []finding) {
 	rivals := p.metrics.by(logMetric+"rival_timestamp_seconds", "timeline")
-	split := splitBrain(p, rivals)
+	split := splitBrain(p)
 	for _, id := range slices.Sorted(maps.Keys(rivals)) {
 		if f, both := split[id]; both {
 			found = append(found, f)

@@ -43,7 +43,9 @@ func TestExamineStoredLog(t *testing.T) {
 			m.SetRivals([]metrics.Rival{{Timeline: "8f", Stored: time.Unix(60, 0), Sides: sides}})
 		})
 	}
-	splitBrain := rival([2]metrics.Side{{Timeline: "7e", Members: "a,b", Revision: 50}, {Timeline: "8f", Members: "c", Revision: 1e9}})
+	splitBrain := rival([2]metrics.Side{
+		{Timeline: "7e", Members: "a,b", Revision: 50, Written: time.Unix(0, 0)}, {Timeline: "8f", Members: "c", Revision: 1e9, Written: time.Unix(60, 0)},
+	})
 	earlierRelease := leader(func(m *shipping) { m.OtherTimelines.Set(1) })
 	delete(earlierRelease.metrics, logMetric+"rivals")
 	for _, test := range []struct {
@@ -59,7 +61,7 @@ func TestExamineStoredLog(t *testing.T) {
 		{[]*patient{leader(func(m *shipping) { m.Gaps.Inc() })}, levelWarning, "gaps"},
 		{[]*patient{leader(func(m *shipping) { m.OtherTimelines.Set(1) })}, levelOK, "other timelines"},
 		{[]*patient{earlierRelease}, levelWarning, "other timelines"},
-		{[]*patient{splitBrain}, levelError, "7e of a,b, up to rev:50, and the other the timeline 8f of c, up to rev:1000000000 (1970-01-01T00:01:00Z)"},
+		{[]*patient{splitBrain}, levelError, "7e of a,b, up to rev:50 (1970-01-01T00:00:00Z), and the other the timeline 8f of c, up to rev:1000000000 (1970-01-01T00:01:00Z)"},
 		{[]*patient{rival([2]metrics.Side{})}, levelWarning, `"latest" is refused`},
 		{[]*patient{twoPeriods}, levelWarning, "gap from 1970-01-01T00:01:00Z to 1970-01-01T00:02:00Z"},
 		{[]*patient{twoPeriods}, levelOK, "from 1970-01-01T00:02:00Z to 1970-01-01T00:03:00Z can be restored"},
