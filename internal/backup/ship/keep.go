@@ -12,6 +12,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"keelson.io/keelson/internal/backup/catalog"
 	"keelson.io/keelson/sqlstore/archive"
 	"keelson.io/keelson/sqlstore/archive/timeline"
 )
@@ -36,7 +37,7 @@ func (t *term) keep(ctx context.Context) {
 	defer t.Metrics.Periods.Reset()
 	defer t.Metrics.OtherTimelines.Set(0)
 	defer t.Metrics.Files.Set(0)
-	defer t.Metrics.SetRivals(nil)
+	defer t.exportRivals(catalog.Side{}, nil)
 	if t.surveying.take(ctx) != nil {
 		return
 	}

@@ -14,7 +14,6 @@ import (
 	"go.uber.org/zap"
 
 	"keelson.io/keelson/internal/backup/catalog"
-	"keelson.io/keelson/metrics"
 	"keelson.io/keelson/raftlog"
 	"keelson.io/keelson/sqlstore/archive"
 	"keelson.io/keelson/sqlstore/archive/timeline"
@@ -23,6 +22,16 @@ import (
 
 // A rival is another timeline in the location that is no clone, and that no timeline has succeeded. It makes "latest"
 // ambiguous or wrong. Only a person knows which side counts, so the leader tells of a rival, and goes on.
+
+type rival struct {
+	catalog.Side
+	// kind is the label "side" of the metrics. It is empty for a log without a snapshot.
+	kind   string
+	stored time.Time // of its last file
+}
+
+// maxRivals is how many rivals the metrics name.
+const maxRivals = 10
 
 // RecordBeside records that the cluster has a leader while another one has served. Only a quorum can commit the entry.
 // It tells all members, and it takes the stored log beyond the end that the other cluster has recorded, also if nobody
@@ -41,7 +50,7 @@ func (s *Shipper) findRivals(ctx context.Context, contents timeline.Contents, id
 		return nil
 	}
 	me := &catalog.Member{ClusterID: own.Cluster(), Descent: own.Descent}
-	var rivals []metrics.Rival
+	var rivals []rival
 	heads := c.Heads()
 	for _, t := range heads {
 		// The store may have come by way of a snapshot that names no timeline, and the catalog lacks those.
@@ -49,9 +58,11 @@ func (s *Shipper) findRivals(ctx context.Context, contents timeline.Contents, id
 			continue
 		}
 		side := me.SideOf(t)
-		rivals = append(rivals, metrics.Rival{
-			Timeline: t.ID.String(), Stored: t.End().Time, Sides: [2]metrics.Side{s.export(me.SideOf(own)), s.export(side)}, Foreign: !t.Related(own),
-		})
+		kind := "other"
+		if !t.Related(own) {
+			kind = "foreign"
+		}
+		rivals = append(rivals, rival{side, kind, t.End().Time})
 		s.tell(me.SideOf(own), side)
 		unrecorded := side.Revision > s.Store.Revision() && !slices.Contains(s.Store.Beside(), side.ID.String())
 		if unrecorded || !slices.Contains(heads, own) {
@@ -63,10 +74,10 @@ func (s *Shipper) findRivals(ctx context.Context, contents timeline.Contents, id
 	for _, f := range c.Orphans() {
 		hidesLatest := f.Time.After(own.End().Time) || f.Revision > own.End().Revision
 		if hidesLatest && !tookOver(own, f.After.Timeline, f.Last()) {
-			rivals = append(rivals, metrics.Rival{Timeline: f.After.Timeline.String(), Stored: f.Time})
+			rivals = append(rivals, rival{Side: catalog.Side{Timeline: f.After.Timeline}, stored: f.Time})
 		}
 	}
-	s.Metrics.SetRivals(rivals)
+	s.exportRivals(me.SideOf(own), rivals)
 	return nil
 }
 
@@ -75,10 +86,23 @@ func tookOver(own *catalog.Timeline, other archive.ID, index uint64) bool {
 	return own.Descent != nil && index <= own.Descent.Ends[other]
 }
 
-func (s *Shipper) export(side catalog.Side) metrics.Side {
-	return metrics.Side{
-		Timeline: side.Timeline.String(), Members: strings.Join(side.Members, ","), Location: catalog.Arguments(&s.Location),
-		Revision: side.Revision, Written: side.Written,
+// exportRivals replaces the rivals of the metrics. The last ones are named.
+func (s *Shipper) exportRivals(own catalog.Side, rivals []rival) {
+	s.Metrics.Rivals.Set(float64(len(rivals)))
+	s.Metrics.RivalWrites.Reset()
+	s.Metrics.Sides.Reset()
+	s.Metrics.SideWrites.Reset()
+	export := func(kind string, side catalog.Side) {
+		id, members := side.Timeline.String(), strings.Join(side.Members, ",")
+		s.Metrics.Sides.WithLabelValues(kind, id, members, catalog.Arguments(&s.Location)).Set(float64(side.Revision))
+		s.Metrics.SideWrites.WithLabelValues(id).Set(seconds(side.Written.UnixMilli()))
+	}
+	for _, r := range rivals[max(len(rivals)-maxRivals, 0):] {
+		s.Metrics.RivalWrites.WithLabelValues(r.Timeline.String()).Set(seconds(r.stored.UnixMilli()))
+		if r.kind != "" {
+			export("own", own)
+			export(r.kind, r.Side)
+		}
 	}
 }
 

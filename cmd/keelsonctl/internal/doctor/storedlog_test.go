@@ -38,14 +38,16 @@ func TestExamineStoredLog(t *testing.T) {
 			m.Periods.WithLabelValues(labels...).Set(float64(60 * i))
 		}
 	})
-	rival := func(sides [2]metrics.Side) *patient {
+	rival := func(kind string) *patient {
 		return leader(func(m *shipping) {
-			m.SetRivals([]metrics.Rival{{Timeline: "8f", Stored: time.Unix(60, 0), Sides: sides}})
+			m.RivalWrites.WithLabelValues("8f").Set(60)
+			if kind != "" {
+				m.Sides.WithLabelValues("own", "7e", "a,b", "/backups").Set(50)
+				m.Sides.WithLabelValues(kind, "8f", "c", "/backups").Set(1e9)
+				m.SideWrites.WithLabelValues("8f").Set(60)
+			}
 		})
 	}
-	splitBrain := rival([2]metrics.Side{
-		{Timeline: "7e", Members: "a,b", Revision: 50, Written: time.Unix(0, 0)}, {Timeline: "8f", Members: "c", Revision: 1e9, Written: time.Unix(60, 0)},
-	})
 	earlierRelease := leader(func(m *shipping) { m.OtherTimelines.Set(1) })
 	delete(earlierRelease.metrics, logMetric+"rivals")
 	for _, test := range []struct {
@@ -61,8 +63,9 @@ func TestExamineStoredLog(t *testing.T) {
 		{[]*patient{leader(func(m *shipping) { m.Gaps.Inc() })}, levelWarning, "gaps"},
 		{[]*patient{leader(func(m *shipping) { m.OtherTimelines.Set(1) })}, levelOK, "other timelines"},
 		{[]*patient{earlierRelease}, levelWarning, "other timelines"},
-		{[]*patient{splitBrain}, levelError, "7e of a,b, up to rev:50 (1970-01-01T00:00:00Z), and the other the timeline 8f of c, up to rev:1000000000 (1970-01-01T00:01:00Z)"},
-		{[]*patient{rival([2]metrics.Side{})}, levelWarning, `"latest" is refused`},
+		{[]*patient{rival("other")}, levelError, "7e of a,b, up to rev:50 (1970-01-01T00:00:00Z), and the other the timeline 8f of c, up to rev:1000000000 (1970-01-01T00:01:00Z)"},
+		{[]*patient{rival("foreign")}, levelWarning, "two clusters have served"},
+		{[]*patient{rival("")}, levelWarning, `"latest" is refused`},
 		{[]*patient{twoPeriods}, levelWarning, "gap from 1970-01-01T00:01:00Z to 1970-01-01T00:02:00Z"},
 		{[]*patient{twoPeriods}, levelOK, "from 1970-01-01T00:02:00Z to 1970-01-01T00:03:00Z can be restored"},
 		{[]*patient{twoPeriods, {Role: roleFollower, Server: "etcd"}}, levelWarning, "does not store"},
