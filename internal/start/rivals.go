@@ -112,7 +112,7 @@ func (f *Facts) amongStarting(m *catalog.Member) Decision {
 		if !me.isRival(&p) || bothServed || f.Settings.overrules(other.ID) {
 			continue
 		}
-		ranksLower := m.Unserved && (!p.Unserved || p.outranks(me))
+		ranksLower := me.Unserved && (!p.Unserved || p.outranks(me)) // by what both tell
 		switch {
 		case p.mayServe(f.Peers):
 			return Decision{Do: Wait, Cause: RivalElects, Other: other, Yields: true}
