@@ -104,6 +104,9 @@ func (c *Catalog) succeeds(t, other *Timeline) bool {
 	if _, noted := other.tookOver(t); noted || end.Revision < ended.Revision {
 		return false
 	}
+	if d := t.Descent; d != nil && d.Known != nil && other.ID != 0 && !d.Knows(other.ID) { // that one began later
+		return false
+	}
 	// A time in the future is that of a wrong clock. A manifest has whole seconds.
 	notAfter := func(limit time.Time) bool {
 		return ended.Time.After(c.now) || !ended.Time.After(limit.Add(time.Second))
