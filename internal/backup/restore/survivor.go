@@ -25,7 +25,11 @@ func Compare(s *datadir.Survivor, backups *catalog.Catalog, seen []catalog.Side)
 		Timeline: described.Timeline, Descent: described.Descent, Applied: s.State.AppliedIndex, Term: s.State.AppliedTerm, Revision: s.State.Revision,
 	})
 	own := backups.Own(m)
-	if t := backups.Timeline(own); t != nil {
+	t := backups.Timeline(own)
+	if n := len(backups.Timelines); t == nil && n > 0 { // it has no snapshot, and probably the flags of the others
+		t = backups.Timelines[n-1]
+	}
+	if t != nil {
 		s.MinLeaseTTL = minLeaseTTL(&archive.Manifest{Origin: backups.OriginOf(t.Newest())})
 	}
 	s.Highest = backups.Highest()
