@@ -98,6 +98,13 @@ func (c *command) survey(ctx context.Context, arg string) (*catalog.Catalog, err
 		if err != nil {
 			return nil, err
 		}
+		// Only a whole listing finds a successor that has stored its log, and no snapshot yet.
+		all, err := fsutil.Within(ctx, clockwork.NewRealClock(), surveyTimeout/2, func(ctx context.Context) (*catalog.Catalog, error) {
+			return catalog.Read(ctx, place, time.Now())
+		})
+		if err == nil {
+			return all, nil
+		}
 		return catalog.ReadRecent(ctx, archive.Scheduled(place), time.Now())
 	})
 }
