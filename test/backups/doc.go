@@ -4,9 +4,10 @@
 // Package backups is the oracle of the backups. It has only tests.
 //
 // A seed draws the life of a cluster and its backup location (steps_test.go), with lost and reverted disks and old
-// members that return (starts_test.go). A cluster is one real member with the real start (machine_test.go), shipper and
-// schedule (cluster_test.go), in a bubble of testing/synctest, so minutes cost no time. A ledger of the acknowledged
-// writes, which shares no code with the store (ledger_test.go), judges each step (judge_test.go):
+// members that return (starts_test.go), and with members of three that fail (three_test.go). A cluster is one real
+// member or three (cluster_test.go), each with the real start, store, log, shipper and schedule (process_test.go). They
+// talk through memory (network_test.go), in a bubble of testing/synctest, so minutes cost no time. A ledger of the
+// acknowledged writes, which shares no code with the store (ledger_test.go), judges each step (judge_test.go):
 //
 //  1. Every moment that is listed restores, to exactly the ledger's keys, values and leases. A time is exact, or is
 //     refused because of a clock. "latest" is production's, and needs no id unless the history has forked.
@@ -25,7 +26,7 @@
 //
 // A seed fixes the steps, but not the order of goroutines, so a failure may need -count.
 //
-// The oracle does not cover S3, encryption, damaged files, several members, a kill in the middle of a call to the
+// The oracle does not cover S3, encryption, damaged files, members that join, a kill in the middle of a call to the
 // location, a wrong clock that nothing contradicts, a restored cluster whose only snapshot a person has saved in etcd's
 // format, or keelsonctl's flags and output.
 package backups

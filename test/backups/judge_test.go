@@ -41,13 +41,14 @@ func (l *life) look() *view {
 	return &view{l, c, slices.DeleteFunc(c.Spans(), func(s timeline.Span) bool { return s.State != timeline.Restorable })}
 }
 
-// noteTimeline remembers the timeline of a member that runs. Nothing in a life is a reason to begin a second one.
+// noteTimeline remembers the timeline of a cluster that serves. Nothing in a life is a reason to begin a second one.
 func (c *cluster) noteTimeline() {
-	if c.store == nil {
+	leader := c.leader()
+	if leader == nil {
 		return
 	}
 	var id archive.ID
-	if text, _ := c.store.Timeline(); text != "" {
+	if text, _ := leader.process.store.Timeline(); text != "" {
 		c.check(id.UnmarshalText([]byte(text)))
 	}
 	was := c.timeline

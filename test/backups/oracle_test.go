@@ -24,7 +24,6 @@ import (
 	"go.uber.org/zap"
 	"go.uber.org/zap/zaptest"
 
-	"keelson.io/keelson/cmd/datadir"
 	"keelson.io/keelson/sqlstore/archive"
 	"keelson.io/keelson/sqlstore/archive/schedule"
 )
@@ -53,6 +52,8 @@ var events = []string{
 	"stopped after a promotion", "stopped after a recovery", "stopped generations later", "stopped in spite of a clock",
 	"return that nothing can stop", "overruled", "recover refused", "recovered", "lost disk with same names",
 	"lost disk with new names", "two restores at one moment", "refused beside a cluster that writes",
+	"one --above for three", "restored on every node", "handover", "killed leader", "leader cut off", "member catches up",
+	"restart of three", "stopped alone", "stopped as a quorum", "recovered from three",
 }
 
 func TestOracle(t *testing.T) {
@@ -79,7 +80,7 @@ func TestOracle(t *testing.T) {
 	}
 	t.Logf("the seeds did:\n%s", strings.Join(lines, "\n"))
 	wanted := slices.Clone(events)
-	for _, s := range steps {
+	for _, s := range slices.Concat(steps, stepsOfThree) {
 		wanted = append(wanted, "step: "+s.name)
 	}
 	for _, what := range wanted {
@@ -113,15 +114,15 @@ type life struct {
 	count  func(what string)
 
 	root, location, plainFile string
-	paths, made               int
+	paths, hosts, made        int
 	place                     archive.Place
 
+	size                int // of the first cluster, and of most that are restored
 	interval, retention time.Duration
 	times               schedule.Times
 	policy              archive.Policy
 	format              archive.Format
 
-	machines  []*machine
 	processes []*process
 	remnants  []*remnant
 	clusters  []*cluster // those that have run
@@ -148,6 +149,7 @@ func newLife(t *testing.T, seed uint64, root string, count func(string)) *life {
 	l.check(os.Mkdir(l.location, 0o700))
 	l.check(os.WriteFile(l.plainFile, nil, 0o600))
 	l.interval, l.retention = pick(l, time.Second, 2*time.Second), pick(l, 2*time.Minute, 3*time.Minute)
+	l.size = pick(l, 1, 3)
 	l.format = pick(l, archive.FormatNative, archive.FormatNative, archive.FormatEtcd)
 	var err error
 	l.place, err = archive.Location{Dir: l.location}.Open(l.now)
@@ -165,9 +167,9 @@ func (l *life) live() {
 	// A bubble begins in the year 2000. Files have the true times, and must not be in the future.
 	l.pass(time.Until(time.Date(2100, 1, 1, 12, 0, 0, 0, time.UTC)) + l.upTo(time.Hour))
 	empty := state{map[string]version{}, map[int64]int64{}}
-	l.line = []*cluster{l.newCluster("a founding", l.newMachine(nil), datadir.New(l.path("member"), ""), empty)}
+	l.line = []*cluster{l.newCluster("a founding", empty, l.emptyMembers(l.newMachines(new(network), l.size))...)}
 	l.production().start()
-	l.production().lead(0)
+	l.production().storeBackups(0)
 	l.production().work(5 * time.Second)
 	for range stepsPerLife {
 		s := l.draw()
@@ -185,9 +187,6 @@ func (l *life) live() {
 // end stops all goroutines, as a bubble demands.
 func (l *life) end() {
 	l.stopStandby()
-	for _, c := range l.clusters {
-		c.stop(true)
-	}
 	for _, p := range l.processes {
 		p.end()
 	}

@@ -5,7 +5,6 @@ package backups
 
 import (
 	"errors"
-	"os"
 	"slices"
 	"strings"
 	"time"
@@ -19,58 +18,46 @@ import (
 	"keelson.io/keelson/sqlstore/archive"
 )
 
-// remnant is a data directory that is not production's, and may come back.
+// remnant has data directories of a cluster that are not production's, and may come back.
 type remnant struct {
 	kind    string
-	machine *machine
-	dir     datadir.Dir
+	cluster *cluster
+	members []*member
 	// next is the place in life.line of the first production that came after it.
 	next int
-	// last is the last request that it has. It is nil if it has never run.
-	last *record
 }
 
-// image copies the directory of a member that runs. Nothing moves meanwhile, so it is what a kill leaves: the store may
-// lack the end of the log.
-func (c *cluster) image() datadir.Dir {
-	c.pass(0)
-	dir := datadir.New(c.path("member"), "")
-	c.check(os.CopyFS(dir.Data, os.DirFS(c.dir.Data)))
-	return dir
-}
-
-// keepImage gives production an older disk to come back to.
+// keepImage gives production older disks to come back to.
 func (l *life) keepImage() {
 	c := l.production()
-	c.older = &remnant{"older disk", c.machine, c.image(), len(l.line), c.last()}
-}
-
-// halt stops a member, or kills it.
-func (c *cluster) halt(killed bool) {
-	dir := c.dir
-	if killed {
-		c.connect(false)
-		dir = c.image()
+	c.older = &remnant{kind: "older disk", cluster: c, next: len(l.line)}
+	for _, m := range c.members {
+		c.older.members = append(c.older.members, l.image(m))
 	}
-	c.stop(killed)
-	c.dir = dir
 }
 
-// restart must never make production wait.
-func (l *life) restart() {
-	c, killed, up := l.production(), l.oneIn(2), !l.oneIn(4)
+// restart stops all members of production, and starts them again. It must never make them wait.
+func (l *life) restart() { l.production().restart() }
+
+func (c *cluster) restart() {
+	l := c.life
+	killed, up := l.oneIn(2), !l.oneIn(4)
 	l.say("%s restarts: killed %t, location up %t", c.name, killed, up)
+	members := c.running()
 	c.halt(killed)
 	l.pass(l.upTo(pick(l, time.Second, 30*time.Second)))
 	c.connect(up)
-	c.start()
+	c.startOnly(members)
 	c.connect(true)
-	c.lead(0)
+	c.storeBackups(0)
 	if killed {
 		l.count("restart after a kill")
 	}
 	if !up {
 		l.count("restart without the location")
+	}
+	if len(members) == 3 {
+		l.count("restart of three")
 	}
 }
 
@@ -79,32 +66,53 @@ func (v *view) shows(c *cluster) bool {
 	return c.timeline != 0 && slices.ContainsFunc(v.Snapshots, func(m *archive.Manifest) bool { return m.Timeline == c.timeline })
 }
 
+// bringBack draws some members of a remnant, and gives them machines with their old names and addresses. If one of
+// those is in use, they are in a network of their own.
+func (l *life) bringBack(r *remnant) []*member {
+	first, count := l.random.IntN(len(r.members)), 1+l.random.IntN(len(r.members))
+	members := slices.Concat(r.members, r.members)[first : first+count]
+	n := members[0].network
+	if slices.ContainsFunc(members, func(m *member) bool { return n.at(m.url) != nil }) {
+		n = new(network)
+	}
+	for _, m := range r.members {
+		m.machine = l.plug(n, m.host, m.url)
+	}
+	return members
+}
+
 // comeBack starts a remnant up to the point where it would accept writes. It is rule 5.
 func (l *life) comeBack(r *remnant) {
 	v, c, up := l.look(), l.production(), !l.oneIn(5)
-	m := &machine{host: r.machine.host, url: r.machine.url, network: r.machine.network, link: l.path("link"), clock: &wallClock{Clock: l.now}}
-	l.setLink(m, up)
-	shown, seen := up && slices.ContainsFunc(l.line[r.next:], v.shows), m.sees(c.machine)
-	l.say("the %s of %s returns: the location shows a successor %t, a peer %t", r.kind, m.host, shown, seen)
-	p := l.boot(m, r.dir)
-	started := p.starts()
-	why := p.reason()
-	p.end()
+	members := l.bringBack(r)
+	for _, m := range members {
+		l.setLink(m.machine, up)
+	}
+	m := members[0]
+	shown, seen := up && slices.ContainsFunc(l.line[r.next:], v.shows), m.network == c.network()
+	l.say("%d of the %s of %s return: the location shows a successor %t, a peer %t", len(members), r.kind, r.cluster.name, shown, seen)
+	l.bootAll(members)
+	started := len(starters(members))
+	why := m.process.reason()
+	endAll(members)
 	switch {
-	case started && (shown || seen && !c.beganLate):
+	case started > 0 && (shown || seen && !c.beganLate):
 		l.t.Fatalf("rule 5: the %s of %s starts, and %s has taken its place:\n%s", r.kind, m.host, c.name, v)
-	case !started && !up && !seen:
+	case started < len(members) && !up && !seen:
 		l.t.Fatalf("rule 5: a location that is down stops the %s of %s: %+v", r.kind, m.host, why)
-	case started:
+	case started > 0:
 		l.count("return that nothing can stop")
 		return
 	}
 	l.countReturn(v, r, shown)
-	if shown && r.last != nil && l.oneIn(3) {
-		l.check(l.survivor(r).Close())
+	if len(r.members) == 3 {
+		l.count(map[bool]string{true: "stopped alone", false: "stopped as a quorum"}[len(members) == 1])
 	}
-	if r.kind != "older disk" { // that one also lacks stored writes, which no flag overrules
-		l.overrule(m, r.dir, why)
+	if shown && r.cluster.ledger != nil && l.oneIn(3) {
+		l.check(l.survivor(m).Close())
+	}
+	if r.kind != "older disk" && len(r.members) == 1 { // the others may lack stored writes, which no flag overrules
+		l.overrule(m, why)
 	}
 }
 
@@ -115,7 +123,7 @@ func (l *life) countReturn(v *view, r *remnant, shown bool) {
 		return
 	}
 	l.count("stopped after " + l.line[r.next].cause)
-	if r.last != nil && !v.shows(l.line[r.next-1]) && !v.shows(l.line[r.next]) {
+	if r.cluster.ledger != nil && !v.shows(l.line[r.next-1]) && !v.shows(l.line[r.next]) {
 		l.count("stopped generations later")
 	}
 	if l.production().beganLate {
@@ -124,7 +132,7 @@ func (l *life) countReturn(v *view, r *remnant, shown bool) {
 }
 
 // overrule does what the cures of a member say, until it starts.
-func (l *life) overrule(m *machine, dir datadir.Dir, why start.Reason) {
+func (l *life) overrule(m *member, why start.Reason) {
 	var ids []string
 	for {
 		_, id, found := strings.Cut(why.Cure, "--overrule-successor=")
@@ -132,10 +140,10 @@ func (l *life) overrule(m *machine, dir datadir.Dir, why start.Reason) {
 			l.t.Fatalf("rule 5: %s waits with --overrule-successor=%s: %+v\n%s", m.host, strings.Join(ids, ","), why, l.look())
 		}
 		ids = append(ids, id)
-		p := l.boot(m, dir, ids...)
-		started := p.starts()
-		why = p.reason()
-		p.end()
+		l.bootAll([]*member{m}, ids...)
+		started := m.process.starts()
+		why = m.process.reason()
+		endAll([]*member{m})
 		if started {
 			l.count("overruled")
 			return
@@ -178,62 +186,71 @@ func (l *life) revert() {
 	c.older = nil
 	l.lose()
 	c.connect(true)
-	p := l.boot(c.machine, r.dir)
-	if p.starts() {
-		l.t.Fatalf("rule 3: %s starts at revision %d, and has stored later ones:\n%s", c.name, r.last.revision, l.look())
+	l.bootAll(r.members)
+	for _, m := range starters(r.members) {
+		l.t.Fatalf("rule 3: %s of %s starts at entry %d, and later writes are stored:\n%s", m.host, c.name, m.index, l.look())
 	}
-	p.end()
+	endAll(r.members)
 	if l.oneIn(3) {
 		l.replace()
 		return
 	}
-	s := l.survivor(r)
-	done, err := s.Continue(l.ctx, r.dir.Data)
+	m := pick(l, r.members...)
+	s := l.survivor(m)
+	done, err := s.Continue(l.ctx, m.dir.Data)
 	l.check(errors.Join(err, s.Close()))
 	l.count("recovered")
-	recovered := l.newCluster("a recovery", c.machine, r.dir, r.last.state)
+	if c.isThree() {
+		l.count("recovered from three")
+	}
+	recovered := l.newCluster("a recovery", c.at(m.index).state, m)
 	l.say("%s is recovered from revision %d, and continues at %d", recovered.name, done.Last, done.Revision)
 	l.succeed(recovered)
 }
 
 // survivor opens a directory that lacks stored writes, and compares it with the location as "keelsonctl recover" does.
-func (l *life) survivor(r *remnant) *datadir.Survivor {
+func (l *life) survivor(m *member) *datadir.Survivor {
 	users, err := authority.New(authority.Options{Token: authority.SimpleToken})
 	l.check(err)
 	l.t.Cleanup(users.Close)
-	s, err := r.dir.OpenSurvivor(l.ctx, users)
+	s, err := m.dir.OpenSurvivor(l.ctx, users)
 	l.check(err)
 	backups, err := catalog.ReadRecent(l.ctx, archive.Scheduled(l.place), time.Now())
 	l.check(err)
 	later, err := restore.Compare(s, backups)
 	l.check(err)
 	if later == nil {
-		l.t.Fatalf("rule 2: recover gives up stored writes without a word, for the %s of %s:\n%s", r.kind, r.machine.host, l.look())
+		l.t.Fatalf("rule 2: recover gives up stored writes without a word, on %s:\n%s", m.host, l.look())
 	}
 	l.count("recover refused")
 	return s
 }
 
-// loseDisk starts a member without data in production's place. Only a restore may follow.
+// loseDisk starts members without data in production's place. Only a restore may follow.
 func (l *life) loseDisk() {
 	if l.look().Highest() <= 1 { // backups without a key stop no founder
 		l.production().put(0)
 		l.settle()
 	}
 	l.lose()
-	m, names, up := l.production().machine, "same names", !l.oneIn(3)
+	machines, names, up := machinesOf(l.production().members), "same names", !l.oneIn(3)
 	if l.oneIn(2) {
-		m, names = l.nextMachine(), "new names"
+		machines, names = l.nextMachines(), "new names"
 	}
-	l.setLink(m, up)
-	p := l.boot(m, datadir.New(l.path("member"), ""))
-	if p.starts() {
-		l.t.Fatalf("rule 5: %s founds an empty cluster (location up: %t):\n%s", m.host, up, l.look())
+	members := l.emptyMembers(machines)
+	for _, m := range members {
+		l.setLink(m.machine, up)
 	}
-	if why := p.reason(); up && !strings.Contains(why.Why+why.Cure, "keelsonctl snapshot restore") {
-		l.t.Fatalf("%s has no data, and does not name the restore: %+v", m.host, why)
+	l.bootAll(members)
+	for _, m := range members {
+		if m.process.starts() {
+			l.t.Fatalf("rule 5: %s founds an empty cluster (location up: %t):\n%s", m.host, up, l.look())
+		}
+		if why := m.process.reason(); up && !strings.Contains(why.Why+why.Cure, "keelsonctl snapshot restore") {
+			l.t.Fatalf("%s has no data, and does not name the restore: %+v", m.host, why)
+		}
 	}
-	p.end()
+	endAll(members)
 	l.count("lost disk with " + names)
 	l.replace()
 }
@@ -243,23 +260,23 @@ func (l *life) loseDisk() {
 func (l *life) restoreTwice() {
 	l.lose()
 	v := l.look()
-	a := l.restore(v, v.drawPlanned(), false, l.nextMachine())
-	b := l.restore(v, v.drawPlanned(), false, l.newMachine(pick(l, a.machine, nil)))
+	a := l.restore(v, v.drawPlanned(), false, l.newMachines(l.nextNetwork(), 1))
+	b := l.restore(v, v.drawPlanned(), false, l.newMachines(pick(l, a.network(), new(network)), 1))
 	if l.oneIn(2) {
 		a, b = b, a
 	}
-	if a.sees(b.machine) && l.oneIn(2) {
-		p, q := l.boot(a.machine, a.dir), l.boot(b.machine, b.dir)
-		if first, second := p.starts(), q.starts(); first == second {
+	if a.network() == b.network() && l.oneIn(2) {
+		both := slices.Concat(a.members, b.members)
+		l.bootAll(both)
+		if first, second := both[0].process.starts(), both[1].process.starts(); first == second {
 			l.t.Fatalf("rule 5: %s and %s start together, and the answer to both is %t", a.name, b.name, first)
 		} else if second {
 			a, b = b, a
 		}
-		p.end()
-		q.end()
+		endAll(both)
 		l.count("two restores at one moment")
 	}
-	spare := &remnant{kind: "second restore", machine: b.machine, dir: b.dir, next: len(l.line)}
+	spare := &remnant{kind: "second restore", cluster: b, members: b.members, next: len(l.line)}
 	l.succeed(a)
 	l.remnants = append(l.remnants, spare)
 	if l.oneIn(2) {
@@ -276,7 +293,8 @@ func (l *life) promoteEarly() {
 	}
 	c.put(0)
 	l.settle()
-	p := standby.Promotion{Dir: l.standby.dir, Founding: l.founding(l.nextMachine()), Place: l.place, Clock: l.now, Warn: func(string) {}}
+	m := l.newMachines(l.nextNetwork(), 1)[0]
+	p := standby.Promotion{Dir: l.standby.dir, Founding: l.founding(m, nil), Place: l.place, Clock: l.now, Warn: func(string) {}}
 	refusal := make(chan error, 1)
 	go func() {
 		_, err := p.Run(l.ctx)

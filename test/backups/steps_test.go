@@ -6,20 +6,16 @@ package backups
 import (
 	"context"
 	"errors"
-	"fmt"
-	"maps"
+	"regexp"
 	"slices"
-	"strings"
+	"strconv"
 	"time"
-
-	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
 	"keelson.io/keelson/cmd/datadir"
 	"keelson.io/keelson/internal/backup/restore"
 	"keelson.io/keelson/internal/backup/standby"
 	"keelson.io/keelson/sqlstore/archive"
 	"keelson.io/keelson/sqlstore/archive/timeline"
-	"keelson.io/keelson/sqlstore/wire"
 )
 
 type step struct {
@@ -50,66 +46,17 @@ var steps = []step{
 	{"early promotion", 1, (*life).promoteEarly},
 }
 
+// draw returns a step that fits production.
 func (l *life) draw() step {
+	fitting := steps
+	if l.production().isThree() {
+		fitting = slices.Concat(steps, stepsOfThree)
+	}
 	var all []step
-	for _, s := range steps {
+	for _, s := range fitting {
 		all = append(all, slices.Repeat([]step{s}, s.weight)...)
 	}
 	return pick(l, all...)
-}
-
-// work sends requests for a while. The last ones are not stored yet when it returns.
-func (c *cluster) work(d time.Duration) {
-	for end := time.Now().Add(d); time.Now().Before(end); {
-		c.pass(c.upTo(4 * time.Second))
-		for range 1 + c.random.IntN(3) {
-			c.request()
-		}
-	}
-	c.put(0)
-}
-
-var folders = []string{
-	"/registry/pods/default/", "/registry/pods/kube-system/", "/registry/secrets/default/", "/registry/minions/",
-	"/registry/events/default/",
-}
-
-func (c *cluster) put(lease int64) {
-	key, value := fmt.Sprint(pick(c.life, folders...), "o", c.random.IntN(4)), fmt.Sprint(c.name, "-", len(c.ledger))
-	c.count("put")
-	c.propose(wire.KindPut, &pb.PutRequest{Key: []byte(key), Value: []byte(value), Lease: lease}, func(r *record) { r.put(key, value, lease) })
-}
-
-// request sends one request of any kind.
-func (c *cluster) request() {
-	leases := slices.Sorted(maps.Keys(c.last().leases))
-	switch n := c.random.IntN(20); {
-	case n < 2:
-		c.count("delete")
-		prefix := pick(c.life, folders...) + pick(c.life, "o", "o0", "o1", "o2", "o3")
-		c.propose(wire.KindDeleteRange, &pb.DeleteRangeRequest{Key: []byte(prefix), RangeEnd: []byte(prefix + "~")}, func(r *record) {
-			r.remove(func(key string, _ version) bool { return strings.HasPrefix(key, prefix) })
-		})
-	case n < 5:
-		c.count("grant")
-		id, ttl := 1+c.random.Int64N(1<<60), pick[int64](c.life, 5, 5, 3600)
-		c.propose(wire.KindLeaseGrant, &pb.LeaseGrantRequest{ID: id, TTL: ttl}, func(r *record) { r.leases[id] = max(ttl, minTTL) })
-	case n < 8 && len(leases) > 0:
-		c.count("attach")
-		c.put(pick(c.life, leases...))
-	case n < 10 && len(leases) > 0:
-		c.count("revoke")
-		id := pick(c.life, leases...)
-		c.propose(wire.KindLeaseRevoke, &pb.LeaseRevokeRequest{ID: id}, func(r *record) {
-			delete(r.leases, id)
-			r.remove(func(_ string, v version) bool { return v.lease == id })
-		})
-	case n == 10 && c.last().revision-3 > max(c.store.CompactRevision(), 0):
-		c.count("compact")
-		c.propose(wire.KindCompaction, &pb.CompactionRequest{Revision: c.last().revision - c.random.Int64N(4)}, func(*record) {})
-	default:
-		c.put(0)
-	}
 }
 
 // settle waits until production must have stored all its writes.
@@ -142,15 +89,21 @@ func (l *life) saveByHand() {
 	}
 }
 
+// changeLeader may leave the old leader no way to store its last entries. An only member gets a shipper and a schedule
+// that know nothing, as those of a new leader.
 func (l *life) changeLeader() {
 	c := l.production()
 	c.request()
 	c.connect(l.oneIn(2))
-	c.stopLeader()
+	if c.isThree() {
+		c.handOver()
+	} else {
+		c.stopBackups()
+	}
 	l.pass(l.upTo(3 * time.Second))
 	c.request()
 	c.connect(true)
-	c.lead(0)
+	c.storeBackups(0)
 }
 
 // outage may end with the loss of the cluster, whose last writes are then in no backup.
@@ -163,8 +116,8 @@ func (l *life) outage() {
 		return
 	}
 	if l.oneIn(3) {
-		c.stopLeader()
-		c.lead(0)
+		c.stopBackups()
+		c.storeBackups(0)
 	}
 	c.connect(true)
 	l.settle()
@@ -185,8 +138,14 @@ func (l *life) wrongClock() {
 func (c *cluster) skew() {
 	offset := pick[time.Duration](c.life, -1, 1) * (2*time.Hour + c.upTo(48*time.Hour))
 	c.skews[offset > 0] = true
-	c.say("the clock of %s is off by %s", c.name, offset)
-	c.clock.offset.Store(int64(offset))
+	c.say("the clocks of %s are off by %s", c.name, offset)
+	c.setClocks(offset)
+}
+
+func (c *cluster) setClocks(offset time.Duration) {
+	for _, m := range c.members {
+		m.clock.offset.Store(int64(offset))
+	}
 }
 
 func (l *life) workAndSetClock() {
@@ -196,7 +155,7 @@ func (l *life) workAndSetClock() {
 	if l.oneIn(2) {
 		l.keepImage()
 	}
-	c.clock.offset.Store(0)
+	c.setClocks(0)
 	l.say("the clock is right")
 	if l.oneIn(2) {
 		l.changeLeader()
@@ -214,7 +173,7 @@ func (l *life) disaster() {
 func (l *life) replace() {
 	v := l.look()
 	q := v.drawPlanned()
-	l.succeed(l.restore(v, q, false, l.nextMachine()))
+	l.succeed(l.restore(v, q, false, l.nextMachines()))
 	if len(l.line) > 2 && q.cluster != l.line[0] {
 		l.count("restore of a restore")
 	}
@@ -226,7 +185,7 @@ func (l *life) lose() {
 	if c.older != nil {
 		l.remnants = append(l.remnants, c.older)
 	}
-	l.remnants = append(l.remnants, &remnant{"old directory", c.machine, c.dir, len(l.line), c.last()})
+	l.remnants = append(l.remnants, &remnant{"old directory", c, c.members, len(l.line)})
 	l.pass(l.upTo(pick(l, time.Second, 20*time.Second, 2*time.Minute)))
 }
 
@@ -241,13 +200,16 @@ func (l *life) succeed(c *cluster) {
 		l.t.Fatalf("rule 3: %s continues at revision %d, and clients have seen %d", c.name, revision, l.seen)
 	}
 	l.line = append(l.line, c)
+	if c.isThree() {
+		l.count("restored on every node")
+	}
 	if wrong {
 		l.count("wrong clock after a restore")
-		c.lead(0)
+		c.storeBackups(0)
 		l.workAndSetClock()
 		return
 	}
-	c.lead(pick(l, 0, 20*time.Second))
+	c.storeBackups(pick(l, 0, 20*time.Second))
 	c.work(l.upTo(pick(l, time.Millisecond, 15*time.Second)))
 	if l.oneIn(4) {
 		pick(l, l.restart, l.returns, l.keepImage)()
@@ -266,28 +228,59 @@ func (l *life) unknown(v *view) int64 {
 	return 0
 }
 
-// restore makes a member of a moment.
-func (l *life) restore(v *view, q *question, clone bool, m *machine) *cluster {
-	request := restore.Request{
-		Builder: restore.Builder{Plan: q.plan}, Dir: datadir.New(l.path("member"), ""), Clone: clone,
-		Cluster: func(*restore.Restored) (datadir.Founding, error) { return l.founding(m), nil },
-	}
-	seen := l.unknown(v)
-	if c := l.production(); seen == 0 && l.oneIn(3) && q.want.revision < c.at(v.stored(c)).revision {
+// restore makes a cluster of a moment, by a restore on each of its machines.
+func (l *life) restore(v *view, q *question, clone bool, machines []*machine) *cluster {
+	above := l.unknown(v)
+	if c := l.production(); above == 0 && l.oneIn(3) && q.want.revision < c.at(v.stored(c)).revision {
 		l.count("stale --above") // the location knows better
-		seen = q.want.revision
+		above = q.want.revision
 	}
-	if seen != 0 {
+	c := l.newCluster("a restore", state{}, l.emptyMembers(machines)...)
+	for _, m := range c.members {
+		r, err := c.restoreMember(m, q, clone, above)
+		if named := namedHeight(err); named != 0 && m == c.members[0] {
+			l.count("one --above for three")
+			above = named
+			r, err = c.restoreMember(m, q, clone, above)
+		}
+		if err != nil {
+			l.t.Fatalf("rule 1: %s is not restored: %v\n%s", q, err, v)
+		}
+		l.say("%s of %s is %s: entry %d, and continues at %d", m.host, c.name, q, r.Index, r.Continues())
+		c.first = v.judgeBuilt(q, r.Built, r.LeftOut).state
+	}
+	return c
+}
+
+// restoreMember runs "keelsonctl snapshot restore" on one node. above is 0 without that flag.
+func (c *cluster) restoreMember(m *member, q *question, clone bool, above int64) (*restore.Restored, error) {
+	request := restore.Request{
+		Builder: restore.Builder{Plan: q.plan}, Dir: m.dir, Clone: clone,
+		Cluster: func(*restore.Restored) (datadir.Founding, error) {
+			return c.founding(m.machine, machinesOf(c.members)), nil
+		},
+	}
+	if above != 0 {
 		request.Seen = func(context.Context, *archive.Manifest) (*restore.Seen, error) {
-			return &restore.Seen{Revision: seen, Name: "--above"}, nil
+			return &restore.Seen{Revision: above, Name: "--above"}, nil
 		}
 	}
-	r, err := request.Run(l.ctx)
-	if err != nil {
-		l.t.Fatalf("rule 1: %s is not restored: %v\n%s", q, err, v)
+	return request.Run(c.ctx)
+}
+
+var heightAdvice = regexp.MustCompile(`restore each of them with --above (\d+)`)
+
+// namedHeight returns the number that a refused restore names for all founders, or 0.
+func namedHeight(refusal error) int64 {
+	if refusal == nil {
+		return 0
 	}
-	l.say("c%d is %s: entry %d, and continues at %d", l.made, q, r.Index, r.Continues())
-	return l.newCluster("a restore", m, request.Dir, v.judgeBuilt(q, r.Built, r.LeftOut).state)
+	found := heightAdvice.FindStringSubmatch(refusal.Error())
+	if found == nil {
+		return 0
+	}
+	height, _ := strconv.ParseInt(found[1], 10, 64) // it has only digits
+	return height
 }
 
 // runBeside runs a restored cluster with production's location. A clone must stay out, even if the original is idle. A
@@ -297,22 +290,22 @@ func (l *life) runBeside(clone bool) {
 	original.put(0)
 	l.settle()
 	v := l.look()
-	c := l.restore(v, v.drawPlanned(), clone, l.nextMachine())
-	if !clone && c.sees(original.machine) {
-		p := l.boot(c.machine, c.dir)
-		if p.starts() {
+	c := l.restore(v, v.drawPlanned(), clone, l.nextMachines())
+	if !clone && c.network() == original.network() {
+		l.bootAll(c.members)
+		if len(starters(c.members)) > 0 {
 			l.t.Fatalf("rule 5: %s starts, and sees that %s runs", c.name, original.name)
 		}
 		original.restart() // the copy that waits must not take its place
-		if p.starts() {
+		if len(starters(c.members)) > 0 {
 			l.t.Fatalf("rule 5: %s starts during a restart of %s", c.name, original.name)
 		}
-		p.end()
+		endAll(c.members)
 		l.count("copy stopped by a peer")
 		return
 	}
 	c.start()
-	c.lead(0)
+	c.storeBackups(0)
 	for range 5 + l.random.IntN(15) {
 		if !clone {
 			original.put(0)
@@ -329,7 +322,7 @@ func (l *life) runBeside(clone bool) {
 	}
 	l.restart()
 	l.count(map[bool]string{true: "restart beside a clone", false: "restart beside a copy"}[clone])
-	c.stop(false)
+	c.halt(false)
 	if !clone {
 		l.chooseProduction(c)
 	}
@@ -344,9 +337,9 @@ func (l *life) fork() {
 	idle := l.oneIn(2)
 	original.connect(idle)
 	v := l.look()
-	c := l.restore(v, v.drawPlanned(), false, l.newMachine(nil))
+	c := l.restore(v, v.drawPlanned(), false, l.newMachines(new(network), 1))
 	c.start()
-	c.lead(0)
+	c.storeBackups(0)
 	c.work(20 * time.Second)
 	if !l.oneIn(3) && l.look().shows(c) {
 		l.restart()
@@ -355,7 +348,7 @@ func (l *life) fork() {
 	original.connect(true)
 	original.work(5 * time.Second)
 	l.settle()
-	c.stop(false)
+	c.halt(false)
 	l.chooseProduction(c)
 }
 
@@ -412,10 +405,10 @@ func (l *life) stopStandby() {
 func (l *life) promote() {
 	l.lose()
 	v := l.look()
-	m := l.nextMachine()
+	m := l.newMachines(l.nextNetwork(), 1)[0]
 	var warnings []string
 	p := standby.Promotion{
-		Dir: l.standby.dir, Founding: l.founding(m), Place: l.place, Clock: l.now,
+		Dir: l.standby.dir, Founding: l.founding(m, nil), Place: l.place, Clock: l.now,
 		Warn: func(text string) { warnings = append(warnings, text) },
 	}
 	p.Founding.Above = l.unknown(v)
@@ -431,5 +424,5 @@ func (l *life) promote() {
 	l.stopStandby()
 	l.say("c%d is promoted: %+v %q", l.made, *result, warnings)
 	l.count("promoted")
-	l.succeed(l.newCluster("a promotion", m, p.Dir, v.judgePromoted(p.Dir, result, warnings).state))
+	l.succeed(l.newCluster("a promotion", v.judgePromoted(p.Dir, result, warnings).state, &member{machine: m, dir: p.Dir}))
 }

@@ -1,0 +1,223 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package backups
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"os"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"go.etcd.io/raft/v3/raftpb"
+	"go.uber.org/zap"
+
+	"keelson.io/keelson/cmd/datadir"
+	"keelson.io/keelson/cmd/keelson/bootstrap"
+	"keelson.io/keelson/internal/backup/ship"
+	"keelson.io/keelson/internal/start"
+	"keelson.io/keelson/metrics"
+	"keelson.io/keelson/raftlog"
+	"keelson.io/keelson/sqlstore"
+	"keelson.io/keelson/sqlstore/archive"
+	"keelson.io/keelson/sqlstore/archive/schedule"
+	"keelson.io/keelson/sqlstore/archive/timeline"
+	"keelson.io/keelson/sqlstore/replica"
+)
+
+const (
+	// minTTL follows from flags, and not from their defaults. So a replay without the cluster's flags has other leases.
+	minTTL    = 15
+	heartbeat = time.Second
+)
+
+var flags = map[string]string{"heartbeat-interval": "1000", "election-timeout": "10000", "history-retention": "1h,1MiB"}
+
+// process is one run of a member, in the three parts of cmd/keelson: boot, open, and storeBackups.
+type process struct {
+	*start.Member
+	life    *life
+	machine *machine
+	cancel  context.CancelFunc
+	// waited says that it has told a reason to wait.
+	waited atomic.Bool
+
+	decided chan struct{} // the next three fields are set then
+	id      start.Identity
+	store   *sqlstore.Store
+	err     error
+
+	log     *raftlog.Log // nil unless it is open
+	mailbox atomic.Pointer[mailbox]
+	leave   func()
+	// endBackups is nil unless the shipper and the schedule run.
+	endBackups func()
+}
+
+// boot begins a start, which ends before the log is opened. listed are the machines of --initial-cluster.
+func (l *life) boot(m *machine, dir datadir.Dir, listed []*machine, overruled []string) *process {
+	ctx, cancel := context.WithCancel(l.ctx)
+	p := &process{life: l, machine: m, cancel: cancel, decided: make(chan struct{})}
+	initial := m.flags(listed)
+	p.Member = start.New(start.Options{
+		Settings: start.Settings{
+			Dir: dir, Cluster: initial, Backups: &archive.Location{Dir: m.link}, LogInterval: l.interval,
+			OnEmpty: start.OnEmptyAuto, Overruled: overruled,
+		},
+		Clock: m.clock, Logger: l.logger.Named(m.host), AskTimeout: time.Second,
+		Discover:  func(context.Context) (bootstrap.InitialCluster, error) { return initial, nil },
+		Secure:    func() error { return nil },
+		Transport: func() (http.RoundTripper, error) { return m, nil },
+		Waits:     func() { p.waited.Store(true) },
+	})
+	l.processes = append(l.processes, p)
+	m.network.add(p)
+	go func() {
+		defer close(p.decided)
+		p.err = p.run(ctx)
+	}()
+	return p
+}
+
+func (p *process) run(ctx context.Context) (err error) {
+	if p.id, err = p.Identify(ctx); err != nil {
+		return err
+	}
+	now := p.life.now
+	if err := errors.Join(os.MkdirAll(p.Dir.Data, 0o700), p.Dir.Prepare(ctx, now, zap.NewNop())); err != nil {
+		return err
+	}
+	options := sqlstore.Options{DB: p.Dir.StoreOptions(now, zap.NewNop()), MinLeaseTTL: minTTL, CacheBytes: 1 << 20}
+	if p.store, err = sqlstore.Open(p.life.ctx, options); err != nil {
+		return err
+	}
+	return p.Admit(ctx, p.id, p.store)
+}
+
+func (p *process) hasDecided() bool {
+	select {
+	case <-p.decided:
+		return true
+	default:
+		return false
+	}
+}
+
+// starts says whether the process may open its log. One that waits has had the time for two looks at the location.
+func (p *process) starts() bool {
+	for range 20 {
+		if p.hasDecided() {
+			return p.err == nil
+		}
+		p.life.pass(40 * time.Millisecond)
+	}
+	return false
+}
+
+// reason returns why the process has not started.
+func (p *process) reason() start.Reason {
+	if r := p.Process().Reason; r != nil {
+		return *r
+	}
+	if p.hasDecided() {
+		return start.Reason{Why: fmt.Sprint(p.err)}
+	}
+	return start.Reason{}
+}
+
+// open opens the log of a process that starts. urls has the peer URLs of the other members.
+func (p *process) open(urls map[uint64]string) {
+	l := p.life
+	box := &mailbox{owner: p, messages: make(chan *raftpb.Message, 256), urls: urls}
+	log, err := raftlog.Open(raftlog.Options{
+		DataDir: p.Dir.Data, MemberID: p.id.MemberID, ClusterID: p.id.ClusterID, Peers: p.id.Peers,
+		Transport: box, TickInterval: heartbeat,
+	}, replica.New(p.store, replica.Options{Clock: l.now, Logger: zap.NewNop()}))
+	l.check(err)
+	p.log = log
+	p.mailbox.Store(box)
+	go box.deliver(log)
+	l.pass(0)
+	_, p.leave = p.Attend(nil, nil, func() bool { return log.Leader() != 0 })
+}
+
+// campaign ends the election timeout of a member. Raft would draw that time, and not from the seed.
+func (p *process) campaign() {
+	box := p.mailbox.Load()
+	for from := range box.urls {
+		box.messages <- &raftpb.Message{
+			Type: raftpb.MsgTimeoutNow.Enum(), From: new(from), To: new(p.id.MemberID), Term: new(p.log.Term()),
+		}
+		break
+	}
+	p.life.pass(0)
+}
+
+// storeBackups starts a shipper and a schedule that know nothing. The schedule begins after a delay, which stands for
+// the time that a snapshot of a large store takes.
+func (p *process) storeBackups(delay time.Duration) {
+	l, log := p.life, p.log
+	location, registry := archive.Location{Dir: p.machine.link, Session: new(archive.Session)}, prometheus.NewRegistry()
+	shipper := ship.New(ship.Options{
+		Clock: p.Clock, Logger: p.Logger, Metrics: metrics.NewShipping(registry, archive.Reasons), Interval: l.interval,
+		Location: location, SnapshotBytes: 1 << 30, Retention: timeline.Retention(l.retention), Version: "1", Flags: flags,
+		Store: p.store, Log: log, WALDir: p.Dir.WAL, DataDir: p.Dir.Snap(),
+	})
+	options := schedule.Options{
+		Log: shipper, LogRetention: shipper.Retention, Clock: p.Clock, Logger: p.Logger,
+		Metrics: metrics.NewSnapshots(registry, archive.Reasons), Times: l.times, Location: location, Format: l.format,
+		Policy: l.policy,
+		Origin: archive.Origin{
+			ClusterID: archive.ID(p.id.ClusterID), MemberID: archive.ID(p.id.MemberID), KeelsonVersion: "1", Flags: flags,
+			LogInterval: l.interval,
+		},
+		TempDir: p.Dir.Snap(), FreeBytes: func() (uint64, error) { return 1 << 40, nil }, Store: p.store,
+		CatchUp: log.ReadIndex, Leads: func() bool { return log.Status().Lead }, LeaderChanged: log.LeaderChanged,
+	}
+	ctx, cancel := context.WithCancel(l.ctx)
+	var running sync.WaitGroup
+	running.Go(func() { shipper.Run(ctx) })
+	running.Go(func() {
+		select {
+		case <-time.After(delay):
+			schedule.Run(ctx, options)
+		case <-ctx.Done():
+		}
+	})
+	p.endBackups = func() {
+		cancel()
+		running.Wait()
+	}
+}
+
+// stopBackups lets the shipper store the rest of the log, and ends it and the schedule.
+func (p *process) stopBackups() {
+	if p.endBackups != nil {
+		p.endBackups()
+		p.endBackups = nil
+	}
+}
+
+// end stops the process, however far it has come. It may be called again.
+func (p *process) end() {
+	p.stopBackups()
+	p.machine.network.remove(p)
+	p.cancel()
+	<-p.decided
+	var err error
+	if log := p.log; log != nil {
+		p.log = nil
+		p.leave()
+		err = log.Stop(p.life.ctx)
+	}
+	if store := p.store; store != nil {
+		p.store = nil
+		err = errors.Join(err, store.Close(p.life.ctx))
+	}
+	p.life.check(err)
+}
