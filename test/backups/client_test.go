@@ -90,6 +90,10 @@ func (c *cluster) propose(kind wire.Kind, request proto.Message, effect func(*re
 	before := c.last()
 	r := &record{state: before.clone(), index: applied + 1, revision: before.revision, time: time.Now(), wrong: clock.offset.Load() != 0}
 	effect(r)
+	r.written, r.requested = before.written, time.UnixMilli(header.Time)
+	if r.revision != before.revision {
+		r.written = r.requested
+	}
 	if got := store.Revision(); got != r.revision {
 		c.t.Fatalf("%s is at revision %d after %v, and the ledger at %d", c.name, got, request, r.revision)
 	}

@@ -20,6 +20,8 @@ type member struct {
 	// process is nil while the member is down, and index is then the last entry of its log.
 	process *process
 	index   uint64
+	// hasSeenRival says that it has waited for a peer, and has had no leader since.
+	hasSeenRival bool
 }
 
 func (m *member) runs() bool { return m.process != nil && m.process.log != nil }
@@ -30,19 +32,22 @@ type cluster struct {
 	ledger
 	name    string
 	members []*member
-	// cause says what has made it, and first is the store with which it must begin.
-	cause    string
-	first    state
-	id       archive.ID
+	// cause says what has made it, and first is the store with which it must begin, at the revision begins.
+	cause  string
+	first  state
+	begins int64
+	id     archive.ID
+	// names are the ids for --overrule-successor, but for the timeline.
+	names    []string
 	timeline archive.ID // 0 until it has one
 	older    *remnant   // an image of its disks, or nil
 	// dropped says that a person has removed its log, and beganLate that its clock was behind at its first start.
 	dropped, beganLate bool
 }
 
-func (l *life) newCluster(cause string, first state, members ...*member) *cluster {
+func (l *life) newCluster(cause string, first state, begins int64, members ...*member) *cluster {
 	l.made++
-	return &cluster{life: l, name: fmt.Sprint("c", l.made-1), members: members, cause: cause, first: first}
+	return &cluster{life: l, name: fmt.Sprint("c", l.made-1), members: members, cause: cause, first: first, begins: begins}
 }
 
 // emptyMembers returns a member without data for each machine.
@@ -129,7 +134,7 @@ func (c *cluster) startOnly(members []*member) {
 		needsPeers := m.index < end || founding
 		waitedInVain := m.process.waited.Load() && !needsPeers
 		if !started || waitedInVain {
-			c.t.Fatalf("rule 5: %s of %s is kept from starting: %+v\n%s", m.host, c.name, m.process.reason(), c.look())
+			c.t.Fatalf("rule 6: %s of %s is kept from starting: %+v\n%s", m.host, c.name, m.process.reason(), c.look())
 		}
 	}
 	c.serve(members)
@@ -151,10 +156,13 @@ func (c *cluster) serve(members []*member) {
 	if c.ledger == nil {
 		first := members[0].process
 		c.id = archive.ID(first.id.ClusterID)
-		c.ledger = ledger{{state: c.first, revision: first.store.Revision(), time: time.Now()}}
+		c.ledger = ledger{{state: c.first, revision: c.begins, time: time.Now()}}
 		c.clusters, c.beganLate = append(c.clusters, c), members[0].clock.offset.Load() < 0
 	}
 	for _, m := range members {
+		told := m.process.Process()
+		c.names = append(c.names, told.ClusterID.String(), told.MemberID.String(), told.Recovery.String())
+		m.hasSeenRival = false
 		m.process.open(c.peersOf(m))
 	}
 	c.agree()
@@ -179,6 +187,9 @@ func (c *cluster) agree() {
 		}
 	}
 	for _, m := range c.connected() {
+		if got := m.process.store.Revision(); got != c.last().revision {
+			c.t.Fatalf("rule 1: %s of %s is at revision %d, and the ledger at %d", m.host, c.name, got, c.last().revision)
+		}
 		if diff := c.read(m.process.store).differs(c.last().state); diff != "" {
 			c.t.Fatalf("rule 1: %s of %s has another store: %s", m.host, c.name, diff)
 		}

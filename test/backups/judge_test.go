@@ -108,6 +108,21 @@ func (v *view) restorable(c *cluster) (index uint64) {
 	return index
 }
 
+// shows says whether the location has a snapshot of a cluster's timeline.
+func (v *view) shows(c *cluster) bool {
+	return c.timeline != 0 && slices.ContainsFunc(v.Snapshots, func(m *archive.Manifest) bool { return m.Timeline == c.timeline })
+}
+
+// highest returns the highest revision of which the location has a trace.
+func (v *view) highest() (revision int64) {
+	for _, c := range v.clusters {
+		if index := v.stored(c); index != 0 {
+			revision = max(revision, c.at(index).revision)
+		}
+	}
+	return revision
+}
+
 // latest returns the last production that has stored anything.
 func (v *view) latest() *cluster {
 	for _, c := range slices.Backward(v.line) {
@@ -144,12 +159,12 @@ func (l *life) judge() {
 	l.snapshots = v.Snapshots
 }
 
-// judgeRefusal is rule 6: "latest" is refused, and the error shows each side.
+// judgeRefusal is rule 8: "latest" is refused, and the error shows each side.
 func (v *view) judgeRefusal(sides ...*cluster) {
 	_, err := v.Plan(v.ctx, catalog.Moment{}, 0)
 	for _, c := range sides {
 		if !errors.Is(err, catalog.ErrAmbiguous) || !strings.Contains(err.Error(), "--timeline "+c.timeline.String()) {
-			v.t.Fatalf("rule 6: %s has run beside another cluster, and the answer to latest is: %v\n%s", c.name, err, v)
+			v.t.Fatalf("rule 8: %s has run beside another cluster, and the answer to latest is: %v\n%s", c.name, err, v)
 		}
 	}
 }
@@ -211,6 +226,15 @@ func (q *question) accepts(index uint64) bool {
 func (v *view) askLatest() *question {
 	c := v.latest()
 	return &question{kind: "latest", cluster: c, want: c.at(v.stored(c))}
+}
+
+// askEnd plans the last stored write of a cluster, by the id of its timeline.
+func (v *view) askEnd(c *cluster) *question {
+	q := &question{kind: "latest", id: c.timeline, cluster: c, want: c.at(v.stored(c))}
+	if !v.ask(q) {
+		v.t.Fatalf("rule 8: %s is refused:\n%s", q, v)
+	}
+	return q
 }
 
 // drawQuestion draws a moment that is listed.
@@ -313,7 +337,8 @@ func (v *view) judgeLeftOut(q *question, named []catalog.LeftOut) {
 		if c == q.cluster {
 			from, event = q.want.revision, "left out writes"
 		}
-		if to <= from {
+		givenUp := c.dropped && c != q.cluster
+		if to <= from || givenUp {
 			continue
 		}
 		v.count(event)

@@ -46,6 +46,8 @@ type record struct {
 	// time is the true one. wrong says that the member's clock showed another.
 	time  time.Time
 	wrong bool
+	// written and requested are the times of its last change of a key and of its last request, by the member's clock.
+	written, requested time.Time
 	// listed says that the location has once called this moment restorable.
 	listed bool
 }

@@ -46,14 +46,20 @@ var events = []string{
 	"built entry", "built revision", "built time", "built latest", "built snapshot", "replay from a saved snapshot",
 	"left out writes", "left out a later cluster", "restore of a restore", "promoted",
 	"wrong clock after a restore", "stale --above", "refused for a log without a snapshot",
-	"restart after a kill", "restart without the location", "restart beside a clone", "restart beside a copy",
-	"restart after a copy has stored", "idle restart after a copy has stored", "copy stopped by a peer",
-	"stopped old directory", "stopped older disk", "stopped second restore", "stopped by a peer", "stopped after a restore",
-	"stopped after a promotion", "stopped after a recovery", "stopped generations later", "stopped in spite of a clock",
-	"return that nothing can stop", "overruled", "recover refused", "recovered", "lost disk with same names",
-	"lost disk with new names", "two restores at one moment", "refused beside a cluster that writes",
+	"restart after a kill", "restart without the location", "restart of three", "restart beside a clone",
+	"idle restart after a copy has stored", "restart beside a directory that never served",
+	"restart beside a node after a restore", "restart beside a node after a recovery",
+	"restart beside a founder without a quorum",
 	"one --above for three", "restored on every node", "handover", "killed leader", "leader cut off", "member catches up",
-	"restart of three", "stopped alone", "stopped as a quorum", "recovered from three",
+	"stopped old directory", "stopped older disk", "stopped second restore", "stopped late copy", "stopped dropped side",
+	"stopped alone", "stopped as a quorum", "stopped by a peer", "stopped by a peer that is gone",
+	"stopped after a restore", "stopped after a promotion", "stopped after a recovery", "stopped generations later",
+	"stopped in spite of a clock", "stopped with writes that are in no backup", "advice with both sides",
+	"return that nothing can stop", "returned and served", "served while production was down",
+	"overruled and stopped", "overruled and served", "cure of old directory", "cure of late copy",
+	"both restart", "both outlast the retention", "chose the copy", "recovered", "recovered from three",
+	"lost disk with same names", "lost disk with new names", "two restores at one moment",
+	"refused beside a cluster that writes",
 }
 
 func TestOracle(t *testing.T) {
@@ -167,7 +173,7 @@ func (l *life) live() {
 	// A bubble begins in the year 2000. Files have the true times, and must not be in the future.
 	l.pass(time.Until(time.Date(2100, 1, 1, 12, 0, 0, 0, time.UTC)) + l.upTo(time.Hour))
 	empty := state{map[string]version{}, map[int64]int64{}}
-	l.line = []*cluster{l.newCluster("a founding", empty, l.emptyMembers(l.newMachines(new(network), l.size))...)}
+	l.line = []*cluster{l.newCluster("a founding", empty, 1, l.emptyMembers(l.newMachines(new(network), l.size))...)}
 	l.production().start()
 	l.production().storeBackups(0)
 	l.production().work(5 * time.Second)

@@ -15,7 +15,6 @@ import (
 	"keelson.io/keelson/internal/backup/restore"
 	"keelson.io/keelson/internal/backup/standby"
 	"keelson.io/keelson/sqlstore/archive"
-	"keelson.io/keelson/sqlstore/archive/timeline"
 )
 
 type step struct {
@@ -33,14 +32,15 @@ var steps = []step{
 	{"wrong clock", 3, (*life).wrongClock},
 	{"trial", 4, (*life).trial},
 	{"disaster", 3, (*life).disaster},
-	{"clone", 1, func(l *life) { l.runBeside(true) }},
-	{"copy", 2, func(l *life) { l.runBeside(false) }},
+	{"clone", 1, (*life).runClone},
+	{"late copy", 3, (*life).lateCopy},
 	{"fork", 2, (*life).fork},
 	{"standby", 4, (*life).useStandby},
 	{"restart", 4, (*life).restart},
-	{"return", 2, (*life).returns},
+	{"return", 4, (*life).returns},
+	{"unnoticed return", 2, (*life).returnsUnnoticed},
 	{"long absence", 1, (*life).longAbsence},
-	{"reverted disk", 3, (*life).revert},
+	{"reverted disk", 3, func(l *life) { l.revert() }},
 	{"lost disk", 1, (*life).loseDisk},
 	{"two restores", 2, (*life).restoreTwice},
 	{"early promotion", 1, (*life).promoteEarly},
@@ -179,22 +179,26 @@ func (l *life) replace() {
 	}
 }
 
-func (l *life) lose() {
+// lose stops production for good, and returns what is left of it.
+func (l *life) lose() *remnant {
 	c := l.production()
 	c.halt(!l.oneIn(3))
-	if c.older != nil {
-		l.remnants = append(l.remnants, c.older)
-	}
-	l.remnants = append(l.remnants, &remnant{"old directory", c, c.members, len(l.line)})
+	l.keepOlder()
+	r := &remnant{"old directory", c, c.members, len(l.line)}
+	l.remnants = append(l.remnants, r)
 	l.pass(l.upTo(pick(l, time.Second, 20*time.Second, 2*time.Minute)))
+	return r
 }
 
-// succeed makes a cluster production. It may be lost again before it has stored anything.
-func (l *life) succeed(c *cluster) {
-	wrong := l.oneIn(5)
-	if wrong {
-		c.skew()
+// keepOlder lets the older disks of production come back, when that is given up.
+func (l *life) keepOlder() {
+	if c := l.production(); c.older != nil {
+		l.remnants, c.older = append(l.remnants, c.older), nil
 	}
+}
+
+// begin starts a new cluster as production.
+func (l *life) begin(c *cluster) {
 	c.start()
 	if revision := c.last().revision; revision <= l.seen {
 		l.t.Fatalf("rule 3: %s continues at revision %d, and clients have seen %d", c.name, revision, l.seen)
@@ -203,6 +207,29 @@ func (l *life) succeed(c *cluster) {
 	if c.isThree() {
 		l.count("restored on every node")
 	}
+}
+
+// takeOver makes a recovered cluster production. It is rule 9: that must settle "latest".
+func (l *life) takeOver(c *cluster) {
+	l.begin(c)
+	c.storeBackups(0)
+	c.work(l.upTo(5 * time.Second))
+	l.settle()
+	v := l.look()
+	q := v.askLatest()
+	if !v.ask(q) || q.cluster != c {
+		l.t.Fatalf("rule 9: latest is not the recovered %s:\n%s", c.name, v)
+	}
+	v.build(q)
+}
+
+// succeed makes a cluster production. It may be lost again before it has stored anything.
+func (l *life) succeed(c *cluster) {
+	wrong := l.oneIn(5)
+	if wrong {
+		c.skew()
+	}
+	l.begin(c)
 	if wrong {
 		l.count("wrong clock after a restore")
 		c.storeBackups(0)
@@ -230,15 +257,22 @@ func (l *life) unknown(v *view) int64 {
 
 // restore makes a cluster of a moment, by a restore on each of its machines.
 func (l *life) restore(v *view, q *question, clone bool, machines []*machine) *cluster {
+	c := l.newCluster("a restore", state{}, 0, l.emptyMembers(machines)...)
+	c.restoreOn(c.members, v, q, clone)
+	return c
+}
+
+// restoreOn restores some founders of a cluster.
+func (c *cluster) restoreOn(members []*member, v *view, q *question, clone bool) {
+	l := c.life
 	above := l.unknown(v)
-	if c := l.production(); above == 0 && l.oneIn(3) && q.want.revision < c.at(v.stored(c)).revision {
+	if old := l.production(); above == 0 && l.oneIn(3) && q.want.revision < old.at(v.stored(old)).revision {
 		l.count("stale --above") // the location knows better
 		above = q.want.revision
 	}
-	c := l.newCluster("a restore", state{}, l.emptyMembers(machines)...)
-	for _, m := range c.members {
+	for _, m := range members {
 		r, err := c.restoreMember(m, q, clone, above)
-		if named := namedHeight(err); named != 0 && m == c.members[0] {
+		if named := namedHeight(err); named != 0 && m == members[0] {
 			l.count("one --above for three")
 			above = named
 			r, err = c.restoreMember(m, q, clone, above)
@@ -247,9 +281,8 @@ func (l *life) restore(v *view, q *question, clone bool, machines []*machine) *c
 			l.t.Fatalf("rule 1: %s is not restored: %v\n%s", q, err, v)
 		}
 		l.say("%s of %s is %s: entry %d, and continues at %d", m.host, c.name, q, r.Index, r.Continues())
-		c.first = v.judgeBuilt(q, r.Built, r.LeftOut).state
+		c.first, c.begins = v.judgeBuilt(q, r.Built, r.LeftOut).state, r.Continues()
 	}
-	return c
 }
 
 // restoreMember runs "keelsonctl snapshot restore" on one node. above is 0 without that flag.
@@ -281,89 +314,6 @@ func namedHeight(refusal error) int64 {
 	}
 	height, _ := strconv.ParseInt(found[1], 10, 64) // it has only digits
 	return height
-}
-
-// runBeside runs a restored cluster with production's location. A clone must stay out, even if the original is idle. A
-// plain copy and the original must both store all their writes.
-func (l *life) runBeside(clone bool) {
-	original := l.production()
-	original.put(0)
-	l.settle()
-	v := l.look()
-	c := l.restore(v, v.drawPlanned(), clone, l.nextMachines())
-	if !clone && c.network() == original.network() {
-		l.bootAll(c.members)
-		if len(starters(c.members)) > 0 {
-			l.t.Fatalf("rule 5: %s starts, and sees that %s runs", c.name, original.name)
-		}
-		original.restart() // the copy that waits must not take its place
-		if len(starters(c.members)) > 0 {
-			l.t.Fatalf("rule 5: %s starts during a restart of %s", c.name, original.name)
-		}
-		endAll(c.members)
-		l.count("copy stopped by a peer")
-		return
-	}
-	c.start()
-	c.storeBackups(0)
-	for range 5 + l.random.IntN(15) {
-		if !clone {
-			original.put(0)
-		}
-		c.request()
-		l.pass(l.interval)
-	}
-	if clone && l.look().stored(c) != 0 {
-		l.t.Fatalf("the clone %s has stored backups beside production:\n%s", c.name, l.look())
-	}
-	if !clone {
-		c.awaitStored()
-		original.awaitStored()
-	}
-	l.restart()
-	l.count(map[bool]string{true: "restart beside a clone", false: "restart beside a copy"}[clone])
-	c.halt(false)
-	if !clone {
-		l.chooseProduction(c)
-	}
-}
-
-// fork lets a copy store its log while production can't, or is idle. Then a person stops the copy.
-func (l *life) fork() {
-	l.stopStandby()
-	original := l.production()
-	original.put(0)
-	l.settle()
-	idle := l.oneIn(2)
-	original.connect(idle)
-	v := l.look()
-	c := l.restore(v, v.drawPlanned(), false, l.newMachines(new(network), 1))
-	c.start()
-	c.storeBackups(0)
-	c.work(20 * time.Second)
-	if !l.oneIn(3) && l.look().shows(c) {
-		l.restart()
-		l.count(map[bool]string{true: "idle restart after a copy has stored", false: "restart after a copy has stored"}[idle])
-	}
-	original.connect(true)
-	original.work(5 * time.Second)
-	l.settle()
-	c.halt(false)
-	l.chooseProduction(c)
-}
-
-// chooseProduction judges the location after a copy has run beside production. Then a person drops the copy's log.
-func (l *life) chooseProduction(c *cluster) {
-	l.forked, l.overlapped = true, true
-	l.judge()
-	l.look().judgeRefusal(c, l.production())
-	for _, t := range l.look().Timelines {
-		if t.Cluster() == c.id {
-			_, err := (&timeline.Keeper{Place: l.place, Clock: l.now, Timeline: t.ID}).Drop(l.ctx)
-			l.check(err)
-		}
-	}
-	l.forked, c.dropped = false, true
 }
 
 // follower is a standby that runs.
@@ -424,5 +374,5 @@ func (l *life) promote() {
 	l.stopStandby()
 	l.say("c%d is promoted: %+v %q", l.made, *result, warnings)
 	l.count("promoted")
-	l.succeed(l.newCluster("a promotion", v.judgePromoted(p.Dir, result, warnings).state, &member{machine: m, dir: p.Dir}))
+	l.succeed(l.newCluster("a promotion", v.judgePromoted(p.Dir, result, warnings).state, result.Revision, &member{machine: m, dir: p.Dir}))
 }

@@ -12,6 +12,9 @@ import (
 var stepsOfThree = []step{
 	{"member down or up", 6, (*life).toggleMember},
 	{"lost leader", 5, (*life).loseLeader},
+	{"lost quorum", 2, (*life).loseQuorum},
+	{"restore on one node", 3, (*life).restoreOneNode},
+	{"recover on one node", 3, (*life).recoverOneNode},
 }
 
 // complete starts the member that is down, if there is one.
@@ -82,4 +85,84 @@ func (l *life) loseLeader() {
 	c.agree()
 	c.complete()
 	l.settle()
+}
+
+// loseQuorum loses two members for good, and recovers the third. That one may have been down, and lack stored writes.
+func (l *life) loseQuorum() {
+	c := l.production()
+	c.put(0)
+	l.settle()
+	c.work(l.upTo(3 * time.Second))
+	lost := l.lose()
+	m := pick(l, c.members...)
+	l.takeAway(lost, m)
+	lacks := c.recordOf(m).revision < c.at(l.look().stored(c)).revision
+	l.takeOver(l.recover(c, m, lacks))
+}
+
+// restoreOneNode stops a member, and restores its node: as one of three founders, or alone.
+func (l *life) restoreOneNode() {
+	c := l.production()
+	c.complete()
+	m := pick(l, c.members...)
+	c.takeOut(m, false)
+	c.put(0)
+	l.settle()
+	v := l.look()
+	machines := []*machine{m.machine}
+	if l.oneIn(2) {
+		machines = append(machines, machinesOf(c.running())...)
+	}
+	restored := l.newCluster("a restore", state{}, 0, l.emptyMembers(machines)...)
+	restored.restoreOn(restored.members[:1], v, v.drawPlanned(), false)
+	l.goOnWithout(m, restored)
+}
+
+// recoverOneNode recovers a member that is cut off, as a person does who takes the other two for lost.
+func (l *life) recoverOneNode() {
+	c := l.production()
+	c.complete()
+	c.put(0)
+	l.settle()
+	m := pick(l, c.members...)
+	m.cut.Store(true)
+	c.agree()
+	c.haltOnly([]*member{m}, l.oneIn(2))
+	m.cut.Store(false)
+	l.goOnWithout(m, l.recover(c, l.image(m), false))
+}
+
+// goOnWithout lets two members go on, while the node of the third has the first member of a new cluster. It is rule 6:
+// that one waits, and the two restart. Then a person puts the old directory back.
+func (l *life) goOnWithout(m *member, made *cluster) {
+	c, stray := l.production(), made.members[:1]
+	c.work(l.upTo(5 * time.Second))
+	l.settle()
+	// Either its peers or the location show that production has gone on. A founder of three may also see neither.
+	byPeers := l.oneIn(2)
+	blind := made.isThree() && l.oneIn(2)
+	stray[0].cut.Store(blind || !byPeers)
+	l.setLink(stray[0].machine, !blind && !byPeers)
+	v := l.look()
+	l.bootAll(stray)
+	switch started := stray[0].process.starts(); {
+	case started && !blind:
+		l.t.Fatalf("rule 6: %s starts after %s, and %s has gone on:\n%s", m.host, made.cause, c.name, v)
+	case !started && blind:
+		l.t.Fatalf("rule 7: a location that is down stops %s: %+v", m.host, stray[0].process.reason())
+	case blind:
+		stray[0].process.open(made.peersOf(stray[0]))
+		l.count("restart beside a founder without a quorum")
+	default:
+		v.judgeAdvice(made, stray[0])
+		l.count("restart beside a node after " + made.cause)
+	}
+	stray[0].cut.Store(false)
+	c.restart()
+	c.work(l.upTo(5 * time.Second))
+	if !blind && stray[0].process.starts() {
+		l.t.Fatalf("rule 6: %s starts after %s, during a restart of %s", m.host, made.cause, c.name)
+	}
+	endAll(stray)
+	c.complete()
 }

@@ -1,0 +1,136 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package backups
+
+import (
+	"fmt"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"keelson.io/keelson/internal/start"
+)
+
+// side is a cluster as a message shows it. written is zero if the message has no time.
+type side struct {
+	id, hosts string
+	revision  int64
+	written   time.Time
+}
+
+var sidePattern = regexp.MustCompile(`the cluster (\w+) of ((?:m\d+, )+)up to rev:(\d+)(?: \(([^)]+)\))?`)
+
+func (l *life) parseSides(text string) (sides []side) {
+	for _, found := range sidePattern.FindAllStringSubmatch(text, -1) {
+		s := side{id: found[1], hosts: strings.TrimSuffix(found[2], ", ")}
+		var err error
+		s.revision, err = strconv.ParseInt(found[3], 10, 64)
+		l.check(err)
+		if found[4] != "" {
+			s.written, err = time.Parse(time.RFC3339, found[4])
+			l.check(err)
+		}
+		sides = append(sides, s)
+	}
+	return sides
+}
+
+// hosts returns the names of the members, as a message lists them.
+func (c *cluster) hosts() string {
+	var names []string
+	for _, m := range c.members {
+		names = append(names, m.host)
+	}
+	slices.Sort(names)
+	return strings.Join(names, ", ")
+}
+
+// recordOf returns the last request that a member has. The member is down, or waits.
+func (c *cluster) recordOf(m *member) *record {
+	if c.ledger == nil {
+		return &record{state: c.first, revision: c.begins}
+	}
+	return c.at(m.index)
+}
+
+// judgeAdvice is rule 5, for a member of a cluster that waits for a person. The view is older than its start.
+func (v *view) judgeAdvice(c *cluster, m *member) {
+	why := m.process.reason()
+	fault := v.faultOfSides(c, m, why)
+	if fault == "" {
+		fault = faultOfCure(m, why)
+	}
+	if fault != "" {
+		c.t.Fatalf("rule 5: the advice to %s of %s %s: %+v\n%s", m.host, c.name, fault, why, v)
+	}
+	c.count("advice with both sides")
+}
+
+// faultOfCure says what is wrong with the commands in a reason, or returns "".
+func faultOfCure(m *member, why start.Reason) string {
+	recovery := fmt.Sprintf("keelsonctl recover %s --data-dir %s --lose-stored-writes", m.link, m.dir.Data)
+	restoresLatest := strings.Contains(why.Cure, "--at latest")
+	switch {
+	case !strings.Contains(why.Cure, recovery):
+		return "lacks the command that keeps its data"
+	case strings.Contains(why.Cure, "--overrule-successor"):
+		return "names a flag that can't raise the revision"
+	case restoresLatest && !strings.Contains(why.Cure, "--timeline "):
+		return "has a command that may mean another cluster in an hour"
+	}
+	return ""
+}
+
+// faultOfSides says what is wrong with the two sides in a reason, or returns "".
+func (v *view) faultOfSides(c *cluster, m *member, why start.Reason) string {
+	sides := v.parseSides(why.Why)
+	if len(sides) != 2 {
+		return "does not show two sides"
+	}
+	own, other, has := sides[0], sides[1], c.recordOf(m)
+	// A request that changes no key may count as a write, or not.
+	wrongTime := own.written.Before(has.written) || own.written.After(has.requested)
+	switch {
+	case own.hosts != c.hosts():
+		return "shows other members than " + c.hosts()
+	case own.revision < has.revision, own.revision > has.revision+v.admittedExcess(why):
+		return fmt.Sprint("shows another revision than its own, ", has.revision)
+	case !has.written.IsZero() && wrongTime:
+		return fmt.Sprint("shows another time than that of its last write, ", has.written)
+	}
+	i := slices.IndexFunc(v.clusters, func(c *cluster) bool { return c.hasBeen(other) })
+	if i < 0 {
+		return "shows a side that no cluster has been"
+	}
+	rival := v.clusters[i]
+	fromBackups := strings.Contains(why.Why, "has the backups of")
+	if stored := rival.at(v.stored(rival)).revision; fromBackups && other.revision < stored {
+		return fmt.Sprintf("hides stored writes of %s, up to revision %d", rival.name, stored)
+	}
+	if hasWritten := other.revision > rival.begins; hasWritten && other.written.IsZero() {
+		return "shows no time for " + rival.name
+	}
+	return ""
+}
+
+var excessPattern = regexp.MustCompile(`revision of this member may be up to (\d+) lower`)
+
+// admittedExcess returns by how much a reason says that it may overstate the member's revision.
+func (l *life) admittedExcess(why start.Reason) int64 {
+	found := excessPattern.FindStringSubmatch(why.Why)
+	if found == nil {
+		return 0
+	}
+	excess, err := strconv.ParseInt(found[1], 10, 64)
+	l.check(err)
+	return excess
+}
+
+// hasBeen says whether a side shows the cluster at some moment of its life.
+func (c *cluster) hasBeen(s side) bool {
+	hasRevision := c.begins <= s.revision && s.revision <= c.last().revision
+	return s.id == c.id.String() && s.hosts == c.hosts() && hasRevision
+}

@@ -1,0 +1,308 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package backups
+
+import (
+	"slices"
+	"time"
+)
+
+// remnant has data directories of a cluster that are not production's, and may come back.
+type remnant struct {
+	kind    string
+	cluster *cluster
+	members []*member
+	// next is the place in life.line of the first production that stops it.
+	next int
+}
+
+// olderDisk is the kind of a remnant that lacks writes of its own cluster. It never serves: no ledger has its course.
+const olderDisk = "older disk"
+
+// keepImage gives production older disks to come back to.
+func (l *life) keepImage() {
+	c := l.production()
+	c.older = &remnant{kind: olderDisk, cluster: c, next: len(l.line)}
+	for _, m := range c.members {
+		c.older.members = append(c.older.members, l.image(m))
+	}
+}
+
+// leaveBehind notes a cluster that the present production stops.
+func (l *life) leaveBehind(kind string, c *cluster, members []*member) *remnant {
+	r := &remnant{kind, c, members, len(l.line) - 1}
+	l.remnants = append(l.remnants, r)
+	return r
+}
+
+// takeAway removes members from a remnant, and forgets one that has none left.
+func (l *life) takeAway(r *remnant, members ...*member) {
+	r.members = without(r.members, members...)
+	l.remnants = slices.DeleteFunc(l.remnants, func(r *remnant) bool { return len(r.members) == 0 })
+}
+
+func without(all []*member, members ...*member) []*member {
+	return slices.DeleteFunc(slices.Clone(all), func(m *member) bool { return slices.Contains(members, m) })
+}
+
+// comeback is one start of some members of a remnant.
+type comeback struct {
+	*life
+	*remnant
+	returned, started []*member
+	// up says that they reach the location, shown that it has a successor, and seen that a peer is one.
+	up, shown, seen bool
+}
+
+// bringBack draws some members of a remnant, and gives them machines with their old names and addresses. If one of
+// those is production's, they are in a network of their own.
+func (l *life) bringBack(r *remnant, up bool) *comeback {
+	first, count := l.random.IntN(len(r.members)), 1+l.random.IntN(len(r.members))
+	b := &comeback{life: l, remnant: r, returned: slices.Concat(r.members, r.members)[first : first+count], up: up}
+	n := r.members[0].network
+	if slices.ContainsFunc(b.returned, l.production().usesAddressOf) {
+		n = &network{machines: machinesOf(r.cluster.members)}
+	}
+	for _, m := range r.members {
+		m.machine = l.plug(n, m.host, m.url)
+		l.setLink(m.machine, up)
+	}
+	return b
+}
+
+func (c *cluster) usesAddressOf(other *member) bool {
+	return c.network() == other.network && slices.ContainsFunc(c.members, func(m *member) bool { return m.url == other.url })
+}
+
+// boot starts the members up to the point where they would open their logs. It judges who waits, by rules 6 and 7.
+func (b *comeback) boot() {
+	v, c := b.look(), b.production()
+	near := b.returned[0].network == c.network() && c.leader() != nil
+	b.shown = b.up && slices.ContainsFunc(b.line[b.next:], v.shows)
+	b.seen = near && !b.cluster.dropped // only the location tells that a person has chosen
+	b.say("%d of the %s of %s return: the location is up %t, and shows a successor %t; a peer %t",
+		len(b.returned), b.kind, b.cluster.name, b.up, b.shown, near)
+	b.bootAll(b.returned)
+	b.started = starters(b.returned)
+	for _, m := range b.returned {
+		mustWait := b.shown || b.seen || m.hasSeenRival
+		mayWait := mustWait || b.up || near || b.cluster.dropped
+		switch started := slices.Contains(b.started, m); {
+		case started && mustWait:
+			b.t.Fatalf("rule 7: the %s of %s starts, and %s has taken its place:\n%s", b.kind, m.host, c.name, v)
+		case !started && !mayWait:
+			b.t.Fatalf("rule 7: a location that is down stops the %s of %s: %+v", b.kind, m.host, m.process.reason())
+		case started:
+			b.count("return that nothing can stop")
+		case mustWait:
+			v.judgeAdvice(b.cluster, m)
+			b.countStopped(v, m)
+			m.hasSeenRival = m.hasSeenRival || b.seen
+		}
+	}
+}
+
+func (b *comeback) countStopped(v *view, m *member) {
+	c := b.cluster
+	b.count("stopped " + b.kind)
+	if c.isThree() {
+		b.count(map[bool]string{true: "stopped alone", false: "stopped as a quorum"}[len(b.returned) == 1])
+	}
+	if !b.shown {
+		b.count(map[bool]string{true: "stopped by a peer", false: "stopped by a peer that is gone"}[b.seen])
+		return
+	}
+	b.count("stopped after " + b.line[b.next].cause)
+	if b.production().beganLate {
+		b.count("stopped in spite of a clock")
+	}
+	if c.ledger == nil {
+		return
+	}
+	if !v.shows(c) && !v.shows(b.line[b.next]) {
+		b.count("stopped generations later")
+	}
+	if v.shows(c) && c.recordOf(m).revision > c.at(v.stored(c)).revision {
+		b.count("stopped with writes that are in no backup")
+	}
+}
+
+// allWait says whether the members wait for a person.
+func (b *comeback) allWait() bool {
+	known := b.shown || b.seen
+	return known && len(b.started) == 0
+}
+
+// canServe says whether enough members have started to elect a leader, and the ledger can follow it.
+func (b *comeback) canServe() bool {
+	return len(b.started) > len(b.cluster.members)/2 && b.kind != olderDisk && !b.cluster.dropped
+}
+
+// comeBack starts a remnant, and stops it before it opens a log.
+func (l *life) comeBack(r *remnant) {
+	b := l.bringBack(r, !l.oneIn(5))
+	b.boot()
+	endAll(b.returned)
+}
+
+// drawRemnant returns one of the directories that the life has left behind.
+func (l *life) drawRemnant() *remnant {
+	if len(l.remnants) == 0 {
+		l.disaster()
+	}
+	return pick(l, l.remnants...)
+}
+
+// returns brings back a remnant. It serves if it can, and else a person may overrule it, or follow its cure.
+func (l *life) returns() { l.bringBack(l.drawRemnant(), !l.oneIn(3)).run() }
+
+func (b *comeback) run() {
+	b.boot()
+	switch {
+	case b.canServe():
+		b.count("returned and served")
+		b.serve()
+		b.serveBeside(b.cluster)
+	case b.allWait():
+		b.waitForPerson()
+	default:
+		endAll(b.returned)
+	}
+}
+
+// waitForPerson lets production restart beside members that wait. Then a person acts.
+func (b *comeback) waitForPerson() {
+	if b.oneIn(2) {
+		b.restart()
+		for _, m := range starters(b.returned) {
+			b.t.Fatalf("rule 7: the %s of %s starts during a restart of %s", b.kind, m.host, b.production().name)
+		}
+		if b.cluster.ledger == nil {
+			b.count("restart beside a directory that never served")
+		}
+	}
+	endAll(b.returned)
+	if b.seen && b.oneIn(2) {
+		b.bootBlind()
+	}
+	pick(b.life, b.overrule, b.followCure)()
+}
+
+// bootBlind starts members that have seen production again, while they reach neither that nor the location.
+func (b *comeback) bootBlind() {
+	v := b.look()
+	for _, m := range b.returned {
+		m.cut.Store(true)
+		b.setLink(m.machine, false)
+	}
+	b.bootAll(b.returned)
+	for _, m := range b.returned {
+		if m.process.starts() {
+			b.t.Fatalf("rule 7: the %s of %s has forgotten that it waits for %s", b.kind, m.host, b.production().name)
+		}
+		v.judgeAdvice(b.cluster, m)
+	}
+	endAll(b.returned)
+	for _, m := range b.returned {
+		m.cut.Store(false)
+		b.setLink(m.machine, b.up)
+	}
+	b.count("stopped by a peer that is gone")
+}
+
+// serve opens the logs of the members that have started. The others must follow their leader.
+func (b *comeback) serve() {
+	c := b.cluster
+	b.takeAway(b.remnant, b.members...)
+	c.serve(b.started)
+	for _, m := range without(b.returned, b.started...) {
+		b.pass(time.Second)
+		if !m.process.starts() {
+			b.t.Fatalf("rule 6: %s waits, and its own cluster has a leader: %+v", m.host, m.process.reason())
+		}
+		c.serve([]*member{m})
+	}
+}
+
+// returnsUnnoticed lets old members serve while production and their location are down. Production must start again.
+func (l *life) returnsUnnoticed() {
+	r := l.drawRemnant()
+	c, members := l.production(), l.production().running()
+	if r.cluster.ledger == nil || r.cluster.dropped { // it may have the higher revision, and would then be a successor
+		l.comeBack(r)
+		return
+	}
+	c.halt(l.oneIn(2))
+	b := l.bringBack(r, false)
+	b.boot()
+	serves := b.canServe()
+	if serves {
+		b.serve()
+		r.cluster.work(l.upTo(5 * time.Second))
+	}
+	c.connect(true)
+	c.startOnly(members)
+	c.storeBackups(0)
+	if !serves {
+		endAll(b.returned)
+		return
+	}
+	l.count("served while production was down")
+	l.serveBeside(r.cluster)
+}
+
+// overrule starts the members with --overrule-successor for all other clusters. It is rule 9.
+func (b *comeback) overrule() {
+	var ids []string
+	for _, c := range b.clusters {
+		ids = append(append(ids, c.names...), c.timeline.String())
+	}
+	v := b.look()
+	b.bootAll(b.returned, ids...)
+	b.started = starters(b.returned)
+	for _, m := range b.returned {
+		has, highest := b.cluster.recordOf(m).revision, v.highest()
+		reuses := b.up && has < highest
+		switch started := slices.Contains(b.started, m); {
+		case started && reuses && b.shown:
+			b.t.Fatalf("rule 9: %s is overruled, and starts at revision %d. The backups show %d:\n%s", m.host, has, highest, v)
+		case !started && !reuses:
+			b.t.Fatalf("rule 9: %s is overruled, and waits: %+v\n%s", m.host, m.process.reason(), v)
+		case !started && b.shown:
+			v.judgeAdvice(b.cluster, m)
+			b.count("overruled and stopped")
+		}
+	}
+	if !b.canServe() {
+		endAll(b.returned)
+		return
+	}
+	b.count("overruled and served")
+	b.serve()
+	b.serveBeside(b.cluster)
+}
+
+// followCure keeps the data of a member that waits: a person stops production, and recovers that member.
+func (b *comeback) followCure() {
+	m := b.returned[0]
+	b.settle() // nobody can tell "recover" of revisions that the location lacks
+	b.lose()
+	b.takeAway(b.remnant, m)
+	recovered := b.recover(b.cluster, m, true)
+	b.count("cure of " + b.kind)
+	b.takeOver(recovered)
+}
+
+// longAbsence lets the location forget a production and its successor. Snapshots are pruned within one cluster id.
+func (l *life) longAbsence() {
+	old := l.revert()
+	pick(l, l.disaster, func() { l.revert() })()
+	for range 5 {
+		l.production().put(0)
+		l.pass(l.retention / 2)
+	}
+	if len(old.members) > 0 { // it may have returned meanwhile
+		l.comeBack(old)
+	}
+}
