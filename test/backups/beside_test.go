@@ -4,6 +4,7 @@
 package backups
 
 import (
+	"strings"
 	"time"
 
 	"keelson.io/keelson/sqlstore/archive/timeline"
@@ -53,7 +54,7 @@ func (l *life) fork() {
 	c.work(l.upTo(10 * time.Second))
 	c.awaitStored()
 	if idle {
-		l.pass(14 * l.interval) // twelve until the leader looks, and two for its entry
+		l.awaitRecord()
 		l.restart()
 		l.count("idle restart after a copy has stored")
 		l.serveBeside(c)
@@ -88,6 +89,9 @@ func (l *life) serveBeside(c *cluster) {
 	}
 	l.awaitBoth(both)
 	if l.oneIn(2) {
+		if c.overlooks(l.production()) || l.production().overlooks(c) {
+			l.awaitRecord()
+		}
 		for _, side := range both {
 			side.restart()
 			side.put(0)
@@ -102,6 +106,15 @@ func (l *life) serveBeside(c *cluster) {
 	v.build(v.askEnd(c))
 	l.choose(c)
 }
+
+// overlooks says whether another cluster is at addresses that this one will have in its flags only after a restart.
+func (c *cluster) overlooks(other *cluster) bool {
+	flags := c.leader().process.Cluster.Members
+	return c.network() == other.network() && !strings.Contains(flags, other.leader().host+"=")
+}
+
+// awaitRecord lets a leader find a successor in the location, within twelve intervals, and store its record.
+func (l *life) awaitRecord() { l.pass(14 * l.interval) }
 
 // awaitBoth waits until both sides have stored all their writes, and judges the location.
 func (l *life) awaitBoth(both []*cluster) {

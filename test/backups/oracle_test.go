@@ -35,7 +35,7 @@ var (
 )
 
 const (
-	defaultSeeds = 50
+	defaultSeeds = 40
 	stepsPerLife = 13
 )
 

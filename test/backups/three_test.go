@@ -10,11 +10,11 @@ import (
 
 // stepsOfThree are drawn only while production has three members.
 var stepsOfThree = []step{
-	{"member down or up", 6, (*life).toggleMember},
-	{"lost leader", 5, (*life).loseLeader},
-	{"lost quorum", 2, (*life).loseQuorum},
-	{"restore on one node", 3, (*life).restoreOneNode},
-	{"recover on one node", 3, (*life).recoverOneNode},
+	{"member down or up", 10, (*life).toggleMember},
+	{"lost leader", 10, (*life).loseLeader},
+	{"lost quorum", 3, (*life).loseQuorum},
+	{"restore on one node", 6, (*life).restoreOneNode},
+	{"recover on one node", 6, (*life).recoverOneNode},
 }
 
 // complete starts the member that is down, if there is one.
