@@ -72,14 +72,11 @@ func (v *view) judgeAdvice(c *cluster, m *member) {
 // faultOfCure says what is wrong with the commands in a reason, or returns "".
 func faultOfCure(m *member, why start.Reason) string {
 	recovery := fmt.Sprintf("keelsonctl recover %s --data-dir %s --lose-stored-writes", m.link, m.dir.Data)
-	restoresLatest := strings.Contains(why.Cure, "--at latest")
 	switch {
 	case !strings.Contains(why.Cure, recovery):
 		return "lacks the command that keeps its data"
 	case strings.Contains(why.Cure, "--overrule-successor"):
 		return "names a flag that can't raise the revision"
-	case restoresLatest && !strings.Contains(why.Cure, "--timeline "):
-		return "has a command that may mean another cluster in an hour"
 	}
 	return ""
 }
@@ -109,6 +106,9 @@ func (v *view) faultOfSides(c *cluster, m *member, why start.Reason) string {
 	fromBackups := strings.Contains(why.Why, "has the backups of")
 	if stored := rival.at(v.stored(rival)).revision; fromBackups && other.revision < stored {
 		return fmt.Sprintf("hides stored writes of %s, up to revision %d", rival.name, stored)
+	}
+	if strings.Contains(why.Cure, "--at latest") && !strings.Contains(why.Cure, "--timeline "+rival.timeline.String()) {
+		return "has a restore that does not name the timeline of " + rival.name
 	}
 	if hasWritten := other.revision > rival.begins; hasWritten && other.written.IsZero() {
 		return "shows no time for " + rival.name

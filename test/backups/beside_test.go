@@ -89,15 +89,7 @@ func (l *life) serveBeside(c *cluster) {
 	}
 	l.awaitBoth(both)
 	if l.oneIn(2) {
-		if c.overlooks(l.production()) || l.production().overlooks(c) {
-			l.awaitRecord()
-		}
-		for _, side := range both {
-			side.restart()
-			side.put(0)
-		}
-		l.awaitBoth(both)
-		l.count("both restart")
+		l.restartBoth(both)
 	}
 	if l.oneIn(4) {
 		l.outlast(both)
@@ -105,6 +97,28 @@ func (l *life) serveBeside(c *cluster) {
 	v := l.look()
 	v.build(v.askEnd(c))
 	l.choose(c)
+}
+
+// restartBoth restarts one side after the other, or both after one power cut.
+func (l *life) restartBoth(both []*cluster) {
+	if both[0].overlooks(both[1]) || both[1].overlooks(both[0]) {
+		l.awaitRecord()
+	}
+	first := l.random.IntN(2)
+	a, b := both[first], both[1-first]
+	if l.oneIn(2) {
+		a.restart()
+		b.restart()
+	} else {
+		members := b.running()
+		b.halt(true)
+		a.restart()
+		b.resume(members, !l.oneIn(4))
+	}
+	a.put(0)
+	b.put(0)
+	l.awaitBoth(both)
+	l.count("both restart")
 }
 
 // overlooks says whether another cluster is at addresses that this one will have in its flags only after a restart.

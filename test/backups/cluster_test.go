@@ -69,6 +69,8 @@ func (c *cluster) network() *network { return c.members[0].network }
 
 func (c *cluster) isThree() bool { return len(c.members) == 3 }
 
+func (c *cluster) isQuorum(members []*member) bool { return len(members) > len(c.members)/2 }
+
 // running returns the members whose logs are open, and down the others.
 func (c *cluster) running() []*member {
 	return slices.DeleteFunc(slices.Clone(c.members), func(m *member) bool { return !m.runs() })
@@ -166,6 +168,14 @@ func (c *cluster) serve(members []*member) {
 		m.process.open(c.peersOf(m))
 	}
 	c.agree()
+}
+
+// follow opens the log of a member that may have waited until its own cluster had a leader.
+func (c *cluster) follow(m *member) {
+	if !m.process.starts() {
+		c.t.Fatalf("rule 6: %s of %s waits, and that has a leader: %+v", m.host, c.name, m.process.reason())
+	}
+	c.serve([]*member{m})
 }
 
 // peersOf returns the peer URLs of a member's peers by their ids.

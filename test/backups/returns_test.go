@@ -136,7 +136,7 @@ func (b *comeback) allWait() bool {
 
 // canServe says whether enough members have started to elect a leader, and the ledger can follow it.
 func (b *comeback) canServe() bool {
-	return len(b.started) > len(b.cluster.members)/2 && b.kind != olderDisk && !b.cluster.dropped
+	return b.cluster.isQuorum(b.started) && b.kind != olderDisk && !b.cluster.dropped
 }
 
 // comeBack starts a remnant, and stops it before it opens a log.
@@ -217,11 +217,7 @@ func (b *comeback) serve() {
 	b.takeAway(b.remnant, b.members...)
 	c.serve(b.started)
 	for _, m := range without(b.returned, b.started...) {
-		b.pass(time.Second)
-		if !m.process.starts() {
-			b.t.Fatalf("rule 6: %s waits, and its own cluster has a leader: %+v", m.host, m.process.reason())
-		}
-		c.serve([]*member{m})
+		c.follow(m)
 	}
 }
 
@@ -241,9 +237,7 @@ func (l *life) returnsUnnoticed() {
 		b.serve()
 		r.cluster.work(l.upTo(5 * time.Second))
 	}
-	c.connect(true)
-	c.startOnly(members)
-	c.storeBackups(0)
+	c.resume(members, true)
 	if !serves {
 		endAll(b.returned)
 		return
@@ -286,7 +280,9 @@ func (b *comeback) overrule() {
 // followCure keeps the data of a member that waits: a person stops production, and recovers that member.
 func (b *comeback) followCure() {
 	m := b.returned[0]
-	b.settle() // nobody can tell "recover" of revisions that the location lacks
+	if !b.seen { // only the location can tell "recover" of production's revisions
+		b.settle()
+	}
 	b.lose()
 	b.takeAway(b.remnant, m)
 	recovered := b.recover(b.cluster, m, true)

@@ -16,9 +16,9 @@ import (
 	"keelson.io/keelson/sqlstore/archive"
 )
 
-// restart stops all members of production, and starts them again. It must never make them wait.
 func (l *life) restart() { l.production().restart() }
 
+// restart stops the members that run, and starts them again. It must never make them wait.
 func (c *cluster) restart() {
 	l := c.life
 	killed, up := l.oneIn(2), !l.oneIn(4)
@@ -26,10 +26,7 @@ func (c *cluster) restart() {
 	members := c.running()
 	c.halt(killed)
 	l.pass(l.upTo(pick(l, time.Second, 30*time.Second)))
-	c.connect(up)
-	c.startOnly(members)
-	c.connect(true)
-	c.storeBackups(0)
+	c.resume(members, up)
 	if killed {
 		l.count("restart after a kill")
 	}
@@ -39,6 +36,14 @@ func (c *cluster) restart() {
 	if len(members) == 3 {
 		l.count("restart of three")
 	}
+}
+
+// resume starts members that must not wait. up says that they reach the location during their start.
+func (c *cluster) resume(members []*member, up bool) {
+	c.connect(up)
+	c.startOnly(members)
+	c.connect(true)
+	c.storeBackups(0)
 }
 
 // revert sets production's disk back, behind writes that are stored. It returns the directories that had them.
@@ -136,15 +141,15 @@ func (l *life) loseDisk() {
 func (l *life) restoreTwice() {
 	l.lose()
 	v := l.look()
-	a := l.restore(v, v.drawPlanned(), false, l.newMachines(l.nextNetwork(), 1))
-	b := l.restore(v, v.drawPlanned(), false, l.newMachines(pick(l, a.network(), new(network)), 1))
+	a := l.restore(v, v.drawPlanned(), false, l.nextMachines())
+	b := l.restore(v, v.drawPlanned(), false, l.newMachines(pick(l, a.network(), new(network)), pick(l, 1, l.size)))
 	if l.oneIn(2) {
 		a, b = b, a
 	}
 	if a.network() == b.network() && l.oneIn(2) {
 		both := slices.Concat(a.members, b.members)
 		l.bootAll(both)
-		if first, second := both[0].process.starts(), both[1].process.starts(); first == second {
+		if first, second := a.isQuorum(starters(a.members)), b.isQuorum(starters(b.members)); first == second {
 			l.t.Fatalf("rule 7: %s and %s start together, and the answer to both is %t", a.name, b.name, first)
 		} else if second {
 			a, b = b, a

@@ -199,7 +199,12 @@ func (l *life) keepOlder() {
 
 // begin starts a new cluster as production.
 func (l *life) begin(c *cluster) {
-	c.start()
+	members := c.members
+	if c.isThree() && l.oneIn(3) {
+		members = members[:2]
+		l.count("founder that starts late")
+	}
+	c.startOnly(members)
 	if revision := c.last().revision; revision <= l.seen {
 		l.t.Fatalf("rule 3: %s continues at revision %d, and clients have seen %d", c.name, revision, l.seen)
 	}

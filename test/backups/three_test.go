@@ -12,6 +12,7 @@ import (
 var stepsOfThree = []step{
 	{"member down or up", 10, (*life).toggleMember},
 	{"lost leader", 10, (*life).loseLeader},
+	{"power cut", 6, (*life).powerCut},
 	{"lost quorum", 3, (*life).loseQuorum},
 	{"restore on one node", 6, (*life).restoreOneNode},
 	{"recover on one node", 6, (*life).recoverOneNode},
@@ -87,6 +88,25 @@ func (l *life) loseLeader() {
 	l.settle()
 }
 
+// powerCut kills the members that run. Then all three start, and one that lags comes first.
+func (l *life) powerCut() {
+	c := l.production()
+	if len(c.down()) == 0 {
+		c.takeOut(pick(l, c.members...), l.oneIn(2))
+	}
+	c.work(l.upTo(5 * time.Second))
+	lagging, others := c.down(), c.running()
+	c.halt(true)
+	c.connect(true)
+	l.bootAll(lagging)
+	if !lagging[0].process.starts() {
+		l.count("lagging member waits for its peers")
+	}
+	c.resume(others, true)
+	c.follow(lagging[0])
+	c.storeBackups(0)
+}
+
 // loseQuorum loses two members for good, and recovers the third. That one may have been down, and lack stored writes.
 func (l *life) loseQuorum() {
 	c := l.production()
@@ -132,37 +152,40 @@ func (l *life) recoverOneNode() {
 	l.goOnWithout(m, l.recover(c, l.image(m), false))
 }
 
-// goOnWithout lets two members go on, while the node of the third has the first member of a new cluster. It is rule 6:
-// that one waits, and the two restart. Then a person puts the old directory back.
+// goOnWithout lets two members go on, while the node of the third has the first member of a new cluster.
 func (l *life) goOnWithout(m *member, made *cluster) {
-	c, stray := l.production(), made.members[:1]
+	c, stray := l.production(), made.members[0]
 	c.work(l.upTo(5 * time.Second))
 	l.settle()
-	// Either its peers or the location show that production has gone on. A founder of three may also see neither.
-	byPeers := l.oneIn(2)
-	blind := made.isThree() && l.oneIn(2)
-	stray[0].cut.Store(blind || !byPeers)
-	l.setLink(stray[0].machine, !blind && !byPeers)
+	sees := pick(l, "peers", "location", "nothing")
+	l.say("%s starts after %s, and sees: %s", m.host, made.cause, sees)
+	stray.cut.Store(sees != "peers")
+	l.setLink(stray.machine, sees == "location")
 	v := l.look()
-	l.bootAll(stray)
-	switch started := stray[0].process.starts(); {
-	case started && !blind:
-		l.t.Fatalf("rule 6: %s starts after %s, and %s has gone on:\n%s", m.host, made.cause, c.name, v)
-	case !started && blind:
-		l.t.Fatalf("rule 7: a location that is down stops %s: %+v", m.host, stray[0].process.reason())
-	case blind:
-		stray[0].process.open(made.peersOf(stray[0]))
+	l.bootAll([]*member{stray})
+	if started := stray.process.starts(); started != (sees == "nothing") {
+		l.t.Fatalf("rule 6: %s has gone on, and the start of %s is %t: %+v\n%s", c.name, m.host, started, stray.process.reason(), v)
+	}
+	stray.cut.Store(false)
+	switch {
+	case sees != "nothing":
+		v.judgeAdvice(made, stray)
+		l.restart()
+		if stray.process.starts() {
+			l.t.Fatalf("rule 6: %s starts after %s, during a restart of %s", m.host, made.cause, c.name)
+		}
+		l.count("restart beside a node after " + made.cause)
+	case made.isThree():
+		stray.process.open(made.peersOf(stray))
+		l.restart()
 		l.count("restart beside a founder without a quorum")
 	default:
-		v.judgeAdvice(made, stray[0])
-		l.count("restart beside a node after " + made.cause)
+		made.serve(made.members)
+		l.serveBeside(made)
+		l.count("one node served beside two")
+		return
 	}
-	stray[0].cut.Store(false)
-	c.restart()
+	endAll([]*member{stray})
 	c.work(l.upTo(5 * time.Second))
-	if !blind && stray[0].process.starts() {
-		l.t.Fatalf("rule 6: %s starts after %s, during a restart of %s", m.host, made.cause, c.name)
-	}
-	endAll(stray)
-	c.complete()
+	c.complete() // a person has put the old directory back
 }
