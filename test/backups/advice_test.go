@@ -131,6 +131,5 @@ func (l *life) admittedExcess(why start.Reason) int64 {
 
 // hasBeen says whether a side shows the cluster at some moment of its life.
 func (c *cluster) hasBeen(s side) bool {
-	hasRevision := c.begins <= s.revision && s.revision <= c.last().revision
-	return s.id == c.id.String() && s.hosts == c.hosts() && hasRevision
+	return s.id == c.id.String() && s.hosts == c.hosts() && c.hasHad(s.revision)
 }

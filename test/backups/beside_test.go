@@ -4,23 +4,33 @@
 package backups
 
 import (
+	"slices"
 	"strings"
 	"time"
 
 	"keelson.io/keelson/sqlstore/archive/timeline"
 )
 
-// restoreBeside restores a moment while production runs, and has stored all its entries.
-func (l *life) restoreBeside(clone bool, machines []*machine) *cluster {
+// restoreBeside restores some founders of a cluster while production runs, and has stored all its entries.
+func (l *life) restoreBeside(clone bool, machines []*machine, founders int) *cluster {
 	l.production().put(0)
 	l.settle()
+	l.production().connect(false) // a restore takes time, in which production could prune the moment
 	v := l.look()
-	return l.restore(v, v.drawPlanned(), clone, machines)
+	c := l.newCluster("a restore", state{}, 0, l.emptyMembers(machines)...)
+	c.restoreOn(c.members[:founders], v, v.drawPlanned(), clone)
+	l.production().connect(true)
+	return c
+}
+
+// copyTo restores each of some machines while production runs.
+func (l *life) copyTo(machines []*machine, clone bool) *cluster {
+	return l.restoreBeside(clone, machines, len(machines))
 }
 
 // runClone runs a clone with production's location. It must stay out, even if production is idle.
 func (l *life) runClone() {
-	c := l.restoreBeside(true, l.nextMachines())
+	c := l.copyTo(l.nextMachines(), true)
 	c.start()
 	c.storeBackups(0)
 	for range 5 + l.random.IntN(15) {
@@ -37,7 +47,7 @@ func (l *life) runClone() {
 
 // lateCopy restores a cluster that production leaves behind: that goes on writing before the copy starts.
 func (l *life) lateCopy() {
-	c := l.restoreBeside(false, l.nextMachines())
+	c := l.copyTo(l.nextMachines(), false)
 	l.production().put(0)
 	l.settle()
 	l.bringBack(l.leaveBehind("late copy", c, c.members), !l.oneIn(4)).run()
@@ -47,7 +57,7 @@ func (l *life) lateCopy() {
 func (l *life) fork() {
 	l.stopStandby()
 	original, idle := l.production(), l.oneIn(2)
-	c := l.restoreBeside(false, l.newMachines(new(network), pick(l, 1, l.size)))
+	c := l.copyTo(l.newMachines(new(network), pick(l, 1, l.size)), false)
 	original.connect(idle)
 	c.start()
 	c.storeBackups(0)
@@ -76,6 +86,7 @@ func (l *life) serveBeside(c *cluster) {
 	l.say("%s serves beside %s", c.name, l.production().name)
 	both := []*cluster{c, l.production()}
 	l.forked, l.overlapped = true, true
+	c.storedLate = slices.Contains(l.line, c) && l.look().stored(c) == 0
 	for _, side := range both {
 		side.connect(true)
 		side.storeBackups(0)

@@ -43,6 +43,8 @@ type cluster struct {
 	older    *remnant   // an image of its disks, or nil
 	// dropped says that a person has removed its log, and beganLate that its clock was behind at its first start.
 	dropped, beganLate bool
+	// storedLate says that it had stored nothing until other clusters had taken its place.
+	storedLate bool
 }
 
 func (l *life) newCluster(cause string, first state, begins int64, members ...*member) *cluster {
@@ -264,6 +266,7 @@ func (c *cluster) halt(killed bool) { c.haltOnly(c.running(), killed) }
 
 // haltOnly stops some members at one moment. One that is killed stores no more, and loses its way to the location.
 func (c *cluster) haltOnly(members []*member, killed bool) {
+	c.pass(0) // the last entry may be on its way to a follower
 	var images []*member
 	if killed {
 		for _, m := range members {

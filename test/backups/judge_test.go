@@ -82,7 +82,11 @@ func (l *life) owner(id archive.ID) *cluster {
 
 // maker returns the cluster of a snapshot. A recovery keeps the id, and raises the revision.
 func (l *life) maker(m *archive.Manifest) *cluster {
-	return l.find(func(c *cluster) bool { return c.id == m.ClusterID && m.Revision <= c.last().revision })
+	return l.find(func(c *cluster) bool { return c.id == m.ClusterID && c.hasHad(m.Revision) })
+}
+
+func (c *cluster) hasHad(revision int64) bool {
+	return c.begins <= revision && revision <= c.last().revision
 }
 
 // stored returns the last entry of a cluster of which the location has a trace, or 0.
@@ -329,7 +333,7 @@ func (v *view) hasSnapshot(c *cluster) bool {
 // judgeLeftOut is rule 2. Later writes are those of the moment's cluster, and of each production after it.
 func (v *view) judgeLeftOut(q *question, named []catalog.LeftOut) {
 	later := []*cluster{q.cluster}
-	if i := slices.Index(v.line, q.cluster); i >= 0 {
+	if i := slices.Index(v.line, q.cluster); i >= 0 && !q.cluster.storedLate {
 		later = v.line[i:]
 	}
 	for _, c := range later {

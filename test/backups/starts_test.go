@@ -141,8 +141,8 @@ func (l *life) loseDisk() {
 func (l *life) restoreTwice() {
 	l.lose()
 	v := l.look()
-	a := l.restore(v, v.drawPlanned(), false, l.nextMachines())
-	b := l.restore(v, v.drawPlanned(), false, l.newMachines(pick(l, a.network(), new(network)), pick(l, 1, l.size)))
+	a := l.restore(v, v.drawPlanned(), l.nextMachines())
+	b := l.restore(v, v.drawPlanned(), l.newMachines(pick(l, a.network(), new(network)), pick(l, 1, l.size)))
 	if l.oneIn(2) {
 		a, b = b, a
 	}

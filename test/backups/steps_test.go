@@ -173,7 +173,7 @@ func (l *life) disaster() {
 func (l *life) replace() {
 	v := l.look()
 	q := v.drawPlanned()
-	l.succeed(l.restore(v, q, false, l.nextMachines()))
+	l.succeed(l.restore(v, q, l.nextMachines()))
 	if len(l.line) > 2 && q.cluster != l.line[0] {
 		l.count("restore of a restore")
 	}
@@ -261,9 +261,9 @@ func (l *life) unknown(v *view) int64 {
 }
 
 // restore makes a cluster of a moment, by a restore on each of its machines.
-func (l *life) restore(v *view, q *question, clone bool, machines []*machine) *cluster {
+func (l *life) restore(v *view, q *question, machines []*machine) *cluster {
 	c := l.newCluster("a restore", state{}, 0, l.emptyMembers(machines)...)
-	c.restoreOn(c.members, v, q, clone)
+	c.restoreOn(c.members, v, q, false)
 	return c
 }
 

@@ -126,16 +126,11 @@ func (l *life) restoreOneNode() {
 	c.complete()
 	m := pick(l, c.members...)
 	c.takeOut(m, false)
-	c.put(0)
-	l.settle()
-	v := l.look()
 	machines := []*machine{m.machine}
 	if l.oneIn(2) {
 		machines = append(machines, machinesOf(c.running())...)
 	}
-	restored := l.newCluster("a restore", state{}, 0, l.emptyMembers(machines)...)
-	restored.restoreOn(restored.members[:1], v, v.drawPlanned(), false)
-	l.goOnWithout(m, restored)
+	l.goOnWithout(m, l.restoreBeside(false, machines, 1))
 }
 
 // recoverOneNode recovers a member that is cut off, as a person does who takes the other two for lost.
