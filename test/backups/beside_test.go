@@ -91,12 +91,22 @@ func (l *life) serveBeside(c *cluster) {
 		side.connect(true)
 		side.storeBackups(0)
 	}
+	writers, idle := both, l.oneIn(3)
+	if idle {
+		writers = both[:1]
+	}
 	for range 3 + l.random.IntN(5) {
-		for _, side := range both {
+		for _, side := range writers {
 			side.request()
 			side.put(0)
 		}
 		l.pass(l.interval)
+	}
+	if idle {
+		c.awaitStored()
+		l.settle()
+		l.awaitRecord()
+		l.count("served beside an idle production")
 	}
 	l.awaitBoth(both)
 	if l.oneIn(2) {

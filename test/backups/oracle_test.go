@@ -58,7 +58,7 @@ var events = []string{
 	"stopped in spite of a clock", "stopped with writes that are in no backup", "advice with both sides",
 	"return that nothing can stop", "returned and served", "served while production was down",
 	"overruled and stopped", "overruled and served", "cure of old directory", "cure of late copy",
-	"both restart", "both outlast the retention", "chose the copy", "recovered", "recovered from three",
+	"served beside an idle production", "both restart", "both outlast the retention", "chose the copy", "recovered", "recovered from three",
 	"lost disk with same names", "lost disk with new names", "two restores at one moment",
 	"refused beside a cluster that writes",
 }

@@ -13,7 +13,6 @@ import (
 	"keelson.io/keelson/internal/backup/restore"
 	"keelson.io/keelson/internal/backup/standby"
 	"keelson.io/keelson/internal/start"
-	"keelson.io/keelson/sqlstore/archive"
 )
 
 func (l *life) restart() { l.production().restart() }
@@ -86,7 +85,7 @@ func (l *life) recover(c *cluster, m *member, lacks bool) *cluster {
 	s, err := m.dir.OpenSurvivor(l.ctx, users)
 	l.check(err)
 	defer func() { l.check(s.Close()) }()
-	backups, err := catalog.ReadRecent(l.ctx, archive.Scheduled(l.place), time.Now())
+	backups, err := catalog.Read(l.ctx, l.place, time.Now())
 	l.check(err)
 	later, err := restore.Compare(s, backups, start.ReadRivals(m.dir))
 	l.check(err)

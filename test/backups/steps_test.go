@@ -186,7 +186,8 @@ func (l *life) lose() *remnant {
 	l.keepOlder()
 	r := &remnant{"old directory", c, c.members, len(l.line)}
 	l.remnants = append(l.remnants, r)
-	l.pass(l.upTo(pick(l, time.Second, 20*time.Second, 2*time.Minute)))
+	// A manifest has whole seconds, so a successor within one would seem to have run beside it.
+	l.pass(time.Second + l.upTo(pick(l, time.Second, 20*time.Second, 2*time.Minute)))
 	return r
 }
 
