@@ -149,7 +149,7 @@ func (p *process) open(urls map[uint64]string) {
 // campaign ends the election timeout of a member. Raft would draw that time, and not from the seed.
 func (p *process) campaign() {
 	box := p.mailbox.Load()
-	for from := range box.urls {
+	for from := range box.urls { // any peer will do, and an only member needs none
 		box.messages <- &raftpb.Message{
 			Type: raftpb.MsgTimeoutNow.Enum(), From: new(from), To: new(p.id.MemberID), Term: new(p.log.Term()),
 		}
@@ -166,7 +166,7 @@ func (p *process) storeBackups(delay time.Duration) {
 	shipper := ship.New(ship.Options{
 		Clock: p.Clock, Logger: p.Logger, Metrics: metrics.NewShipping(registry, archive.Reasons), Interval: l.interval,
 		Location: location, SnapshotBytes: 1 << 30, Retention: timeline.Retention(l.retention), Version: "1", Flags: flags,
-		Overruled: len(p.Overruled) > 0, Store: p.store, Log: log, WALDir: p.Dir.WAL, DataDir: p.Dir.Snap(),
+		Store: p.store, Log: log, WALDir: p.Dir.WAL, DataDir: p.Dir.Snap(),
 	})
 	options := schedule.Options{
 		Log: shipper, LogRetention: shipper.Retention, Clock: p.Clock, Logger: p.Logger,

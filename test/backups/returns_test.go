@@ -157,6 +157,7 @@ func (l *life) drawRemnant() *remnant {
 // returns brings back a remnant. It serves if it can, and else a person may overrule it, or follow its cure.
 func (l *life) returns() { l.bringBack(l.drawRemnant(), !l.oneIn(3)).run() }
 
+// run boots the members, and lets them go as far as they can.
 func (b *comeback) run() {
 	b.boot()
 	switch {
