@@ -35,7 +35,7 @@ var (
 )
 
 const (
-	defaultSeeds = 40
+	defaultSeeds = 36
 	stepsPerLife = 13
 )
 

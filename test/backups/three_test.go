@@ -13,9 +13,10 @@ var stepsOfThree = []step{
 	{"member down or up", 10, (*life).toggleMember},
 	{"lost leader", 10, (*life).loseLeader},
 	{"power cut", 6, (*life).powerCut},
-	{"lost quorum", 3, (*life).loseQuorum},
-	{"restore on one node", 6, (*life).restoreOneNode},
-	{"recover on one node", 6, (*life).recoverOneNode},
+	{"lost quorum", 5, (*life).loseQuorum},
+	{"restore on one node", 6, func(l *life) { l.restoreOneNode(1) }},
+	{"restore of one founder", 6, func(l *life) { l.restoreOneNode(3) }},
+	{"recover on one node", 7, (*life).recoverOneNode},
 }
 
 // complete starts the member that is down, if there is one.
@@ -120,17 +121,14 @@ func (l *life) loseQuorum() {
 	l.takeOver(l.recover(c, m, lacks))
 }
 
-// restoreOneNode stops a member, and restores its node: as one of three founders, or alone.
-func (l *life) restoreOneNode() {
+// restoreOneNode stops a member, and restores its node as one of some founders.
+func (l *life) restoreOneNode(founders int) {
 	c := l.production()
 	c.complete()
 	m := pick(l, c.members...)
 	c.takeOut(m, false)
-	machines := []*machine{m.machine}
-	if l.oneIn(2) {
-		machines = append(machines, machinesOf(c.running())...)
-	}
-	l.goOnWithout(m, l.restoreBeside(false, machines, 1))
+	machines := slices.Insert(machinesOf(c.running()), 0, m.machine)
+	l.goOnWithout(l.restoreBeside(false, machines[:founders], 1))
 }
 
 // recoverOneNode recovers a member that is cut off, as a person does who takes the other two for lost.
@@ -144,43 +142,60 @@ func (l *life) recoverOneNode() {
 	c.agree()
 	c.haltOnly([]*member{m}, l.oneIn(2))
 	m.cut.Store(false)
-	l.goOnWithout(m, l.recover(c, l.image(m), false))
+	l.goOnWithout(l.recover(c, l.image(m), false))
 }
 
 // goOnWithout lets two members go on, while the node of the third has the first member of a new cluster.
-func (l *life) goOnWithout(m *member, made *cluster) {
-	c, stray := l.production(), made.members[0]
-	c.work(l.upTo(5 * time.Second))
+func (l *life) goOnWithout(made *cluster) {
+	l.production().work(l.upTo(5 * time.Second))
 	l.settle()
-	sees := pick(l, "peers", "location", "nothing")
-	l.say("%s starts after %s, and sees: %s", m.host, made.cause, sees)
-	stray.cut.Store(sees != "peers")
-	l.setLink(stray.machine, sees == "location")
-	v := l.look()
+	waiting := l.image(made.members[0]) // a copy, because a member that waits remembers its rivals
+	l.bootStray(made, waiting)
+	l.bootBlindStray(made)
+}
+
+// bootStray is rule 6: a member that has never served sees that production has gone on. It waits, and stops nobody.
+func (l *life) bootStray(made *cluster, stray *member) {
+	v, c, byPeers := l.look(), l.production(), l.oneIn(2)
+	l.say("%s starts after %s: it reaches its peers %t, or else the location", stray.host, made.cause, byPeers)
+	stray.cut.Store(!byPeers)
+	l.setLink(stray.machine, !byPeers)
 	l.bootAll([]*member{stray})
-	if started := stray.process.starts(); started != (sees == "nothing") {
-		l.t.Fatalf("rule 6: %s has gone on, and the start of %s is %t: %+v\n%s", c.name, m.host, started, stray.process.reason(), v)
+	if stray.process.starts() {
+		l.t.Fatalf("rule 6: %s starts, and %s has gone on:\n%s", stray.host, c.name, v)
+	}
+	v.judgeAdvice(made, stray)
+	stray.cut.Store(false)
+	l.restart()
+	if stray.process.starts() {
+		l.t.Fatalf("rule 6: %s starts during a restart of %s", stray.host, c.name)
+	}
+	endAll([]*member{stray})
+	l.count("restart beside a node after " + made.cause)
+}
+
+// bootBlindStray starts such a member while it reaches nothing. An only member then serves. One of three has no quorum,
+// and must stop nobody.
+func (l *life) bootBlindStray(made *cluster) {
+	stray := made.members[0]
+	l.say("%s starts after %s, and reaches nothing", stray.host, made.cause)
+	stray.cut.Store(true)
+	l.setLink(stray.machine, false)
+	l.bootAll([]*member{stray})
+	if !stray.process.starts() {
+		l.t.Fatalf("rule 7: a location that is down stops %s: %+v", stray.host, stray.process.reason())
 	}
 	stray.cut.Store(false)
-	switch {
-	case sees != "nothing":
-		v.judgeAdvice(made, stray)
-		l.restart()
-		if stray.process.starts() {
-			l.t.Fatalf("rule 6: %s starts after %s, during a restart of %s", m.host, made.cause, c.name)
-		}
-		l.count("restart beside a node after " + made.cause)
-	case made.isThree():
-		stray.process.open(made.peersOf(stray))
-		l.restart()
-		l.count("restart beside a founder without a quorum")
-	default:
+	if !made.isThree() {
 		made.serve(made.members)
 		l.serveBeside(made)
 		l.count("one node served beside two")
 		return
 	}
+	stray.process.open(made.peersOf(stray))
+	l.restart()
+	l.production().put(0)
 	endAll([]*member{stray})
-	c.work(l.upTo(5 * time.Second))
-	c.complete() // a person has put the old directory back
+	l.production().complete() // a person has put the old directory back
+	l.count("restart beside a founder without a quorum")
 }
