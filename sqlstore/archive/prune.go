@@ -91,13 +91,20 @@ func PruneAndReport(ctx context.Context, place Place, o PruneOptions) (removed [
 }
 
 // ownSide leaves out the snapshots of a cluster that has run beside that of the verified one, or else of the newest.
+// It also leaves out the last one of each other timeline, by which its members know that they were left behind.
 func (o *PruneOptions) ownSide(all []Snapshot, manifests []*Manifest) (own []Snapshot, described []*Manifest) {
-	side := slices.IndexFunc(manifests, func(m *Manifest) bool { return m.Name == o.Verified })
-	if side < 0 {
-		side = len(manifests) - 1
+	last := map[ID]*Manifest{}
+	var side *Manifest
+	for _, m := range manifests {
+		last[m.Timeline] = m
+		if side == nil || side.Name != o.Verified {
+			side = m
+		}
 	}
 	for i, m := range manifests {
-		if !m.RanBeside(manifests[side].Timeline, manifests[side].Descent) {
+		otherTimeline := side.Timeline != 0 && m.Timeline != 0 && m.Timeline != side.Timeline
+		isLastTrace := otherTimeline && m == last[m.Timeline]
+		if !isLastTrace && !m.RanBeside(side.Timeline, side.Descent) {
 			own, described = append(own, all[i]), append(described, m)
 		}
 	}

@@ -36,7 +36,8 @@
 //   - The log of an earlier timeline: when the cluster that took over from it has run for the Retention. If the two
 //     have run side by side, or nothing shows that they are related, it stays until "snapshot prune --drop-log".
 //   - A snapshot: when archive.Policy does not keep it, the log does not need it (Retention.Needs), and a newer one of
-//     the same cluster and store was read back (archive.Prune). The other side of a split brain does not count.
+//     the same cluster and store was read back (archive.Prune). The other side of a split brain does not count,
+//     nor the last snapshot of an earlier timeline.
 //
 // What always holds:
 //   - A moment within the retention stays restorable, wherever a Keeper or the pruning of snapshots is interrupted.
