@@ -405,7 +405,7 @@ func (n *node) serve(ctx context.Context, l listeners, member *start.Member) err
 		case <-n.peers.Errors():
 			// Another member refuses this member's messages. If it was removed while it was down, its log does not
 			// have the removal.
-			if !member.Outlives() {
+			if !member.Outlives(ctx) {
 				return n.leave()
 			}
 		case <-n.machine.Neighbours().Removed():

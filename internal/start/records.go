@@ -85,8 +85,16 @@ func (m *Member) unconnected(self archive.ID) (rt http.RoundTripper, names map[s
 
 // Outlives says whether a member goes on although a peer refuses it as removed. One that its own quorum has removed has
 // no leader. A peer that was recovered refuses a healthy cluster, too.
-func (m *Member) Outlives() bool {
+func (m *Member) Outlives(ctx context.Context) bool {
 	goesOn := m.log.Leader() != 0 || len(m.store.Beside()) > 0
+	if !goesOn && m.Careful() && m.Links != nil { // it may have just started, and missed the record
+		me := m.Process()
+		goesOn = slices.ContainsFunc(m.askPeers(ctx, m.Links, &me, m.peersOf(me.MemberID)), func(p Process) bool {
+			_, listed := p.Members[me.MemberID]
+			wentOn := p.Serves || len(p.Beside) > 0
+			return listed && wentOn && me.sameCluster(&p)
+		})
+	}
 	if goesOn {
 		m.say("a peer refuses this member as removed, and it goes on", "its own cluster has had a leader since; that peer may have been recovered or forced")
 	}

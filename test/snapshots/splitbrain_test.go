@@ -191,10 +191,7 @@ func TestRecoveredBesideItsCluster(t *testing.T) {
 	s.mustRun(s.recover(alone, s.place), "is now the only one")
 	restart(old...)
 	s.store(old[0])
-	hidden := harness.New(t, harness.Keelson, harness.Options{Name: alone.Name(), DataDir: alone.DataDir()})
-	hidden.Restart()
-	hidden.Stop()
-
+	s.serveUnseen(alone)
 	alone.Restart()
 	s.awaitGoneOn(old...)
 	for _, side := range [][]*harness.Server{{alone}, old} {
@@ -219,6 +216,29 @@ func TestRecoveredBesideItsCluster(t *testing.T) {
 	s.waits(alone, "has taken the place")
 	kill(old...)
 	restart(old...)
+}
+
+// serveUnseen lets the directory of a member serve for a moment, at another address and without backups.
+func (s *plane) serveUnseen(m *harness.Server) {
+	unseen := harness.New(s.T, harness.Keelson, harness.Options{Name: m.Name(), DataDir: m.DataDir()})
+	unseen.Restart()
+	unseen.Stop()
+}
+
+// TestRefusedMemberFollowsItsLeader starts a member that was down while its cluster went on beside a recovered one.
+func TestRefusedMemberFollowsItsLeader(t *testing.T) {
+	s := startPlane(t, 5, "--auto-join")
+	alone, late, others := s.members[0], s.members[1], s.members[2:]
+	kill(s.members...)
+	s.mustRun(s.recover(alone, s.place), "is now the only one")
+	restart(others...)
+	s.serveUnseen(alone)
+	alone.Restart()
+	s.awaitGoneOn(others...)
+	late.Run()
+	s.awaitGoneOn(late)
+	others[0].Stop()
+	s.store(late) // the quorum needs it
 }
 
 // awaitSnapshot waits until a snapshot has the write that was stored last.
