@@ -83,7 +83,7 @@ func (f *Facts) amongClusters(c *catalog.Catalog, m *catalog.Member, seen []cata
 		wentOn := m.WentOnBeside(other) && !settled
 		// A directory also waits for its parent, but only until its own cluster has served.
 		counts := inBackups || other.Succeeds || m.Unserved
-		disregarded := overruled && !reuses
+		disregarded := overruled && !reuses && !settled
 		if wentOn || disregarded || !counts {
 			continue
 		}

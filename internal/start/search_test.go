@@ -83,6 +83,31 @@ func TestSearchFindsFaults(t *testing.T) {
 	}
 }
 
+// TestDroppedSideIsOverruled judges a sequence that is longer than those of "make test". The choice of a person counts
+// for more than a flag that was left behind.
+func TestDroppedSideIsOverruled(t *testing.T) {
+	const a, b, c = 0, 1, 2
+	x := newSearch(fault{})
+	w := x.healthy()
+	take := func(name string, node uint8) {
+		i := slices.IndexFunc(events, func(e event) bool { return e.name == name })
+		if !x.take(w, step{uint8(i), node}) {
+			t.Fatalf("%q can't happen in:\n%s", name, w)
+		}
+	}
+	take("power cut", a)
+	take("recover", a)
+	take("recover", b)
+	take("start", b)
+	take("start all", a)
+	take("overrule at", a)
+	take("follow JoinOther at", c)
+	take("choose the side of", b)
+	if x.judge(w); x.failure != "" {
+		t.Error(x.failure)
+	}
+}
+
 type search struct {
 	fault    fault
 	catalogs map[[maxSides]stored]*catalog.Catalog
