@@ -100,13 +100,15 @@ func (x *search) judgeReturn(w *world, n uint8) {
 		if wentOn || t.base <= me.revision {
 			continue
 		}
-		// A cluster of etcdutl that has served and stored nothing has no record, like one that keelson has taken over.
-		unrecorded := w.sides[w.sides[me.side].cluster].origin == byEtcdutl && w.sides[me.side].index == 0
-		// The backups tell no order of two stores. "latest" is refused, and a person chooses.
+		// The backups tell no order of two stores, and they count for more than peers. "latest" is refused.
 		c := x.location(w)
 		own, later := c.Timeline(archive.ID(me.side)), c.Timeline(archive.ID(s))
-		otherStore := own != nil && later != nil && !own.Related(later)
-		if t.index != 0 && !t.dropped && w.reaches(n) && !unrecorded && !otherStore {
+		if w.reaches(n) && own != nil && later != nil && !own.Related(later) {
+			continue
+		}
+		// A cluster of etcdutl that has served and stored nothing has no record, like one that keelson has taken over.
+		unrecorded := w.sides[w.sides[me.side].cluster].origin == byEtcdutl && w.sides[me.side].index == 0
+		if t.index != 0 && !t.dropped && w.reaches(n) && !unrecorded {
 			x.fail("rule 3: %s starts, and the backups show its successor %d", names[n], s)
 		}
 		for peer := range uint8(nodes) {
