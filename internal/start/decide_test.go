@@ -177,6 +177,7 @@ func TestAmongPeers(t *testing.T) {
 		"a restore that waits":         {rival(unserved(Waiting, 1)), Open, ""},
 		"a restore without a quorum":   {rival(unserved(Started, 3)), Open, ""},
 		"a restore with a quorum":      {rival(unserved(Started, 1)), Wait, "about to serve"},
+		"an earlier one with a quorum": {rival(func(p *Process) { unserved(Started, 1)(p); p.Revision = 40 }), Open, ""},
 		"a recovered member":           {rival(recovered), Wait, "has taken the place"},
 		"one beside which it went on":  {both(rival(recovered), recorded(7)), Open, ""},
 		"one that waits":               {rival(func(p *Process) { recovered(p); unserved(Waiting, 1)(p) }), Open, ""},
@@ -228,10 +229,14 @@ func TestBesideLocation(t *testing.T) {
 	}
 	raised := func(f *Facts) { f.Data.Stored.Revision = 1e9 }
 	restored := after(archive.Restored, 2, 1, 30)
+	saved := func(f *Facts) {
+		f.Location = locationWith(t, production, backup{2, 2, 1, 100, 1e9, 30, archive.Restored}, backup{0, 2, 1, 103, 1e9 + 3, 31, ""})
+	}
 	current, lagging := Process{ClusterID: 1, MemberID: 2, Phase: Started}, Process{ClusterID: 1, MemberID: 3, Phase: Started, Behind: true}
 	checkRows(t, withProduction(locationWith(t, production)), map[string]row{
 		"restored":                {restored, Wait, "restore /backups --timeline 2 --name a"},
 		"overruled":               {both(restored, overruled("2")), Wait, "would use revisions again"},
+		"saved beyond its log":    {saved, Wait, "up to rev:1000000003"},
 		"promoted":                {after(archive.Promoted, 2, 9, 30), Wait, "has taken the place"},
 		"another was recovered":   {after(archive.Recovered, 1, 3, 30), Wait, "has taken the place"},
 		"this one was recovered":  {both(after(archive.Recovered, 1, 1, 30), raised), Open, ""},

@@ -73,7 +73,7 @@ func (me *Process) nameFor(m *catalog.Member) archive.ID {
 func (f *Facts) amongClusters(c *catalog.Catalog, m *catalog.Member, seen []catalog.Side) Decision {
 	var stored []catalog.Side
 	for _, t := range c.Successors(m) {
-		stored = append(stored, m.SideOf(t))
+		stored = append(stored, c.WholeSide(m, t))
 	}
 	settled := len(stored) > 0 && c.Dropped(m) // a person has chosen the other side
 	for _, other := range slices.Backward(catalog.MergeSides(seen, stored)) {
@@ -113,8 +113,9 @@ func (f *Facts) amongStarting(m *catalog.Member) Decision {
 			continue
 		}
 		ranksLower := me.Unserved && (!p.Unserved || p.outranks(me)) // by what both tell
+		mayReplace := m.Unserved || p.Revision > me.Revision
 		switch {
-		case p.mayServe(f.Peers):
+		case mayReplace && p.mayServe(f.Peers):
 			return Decision{Do: Wait, Cause: RivalElects, Other: other, Yields: true}
 		case p.Phase == Deciding && ranksLower:
 			return Decision{Do: Wait, Cause: RivalStarts, Other: other, Brief: true, Yields: true}

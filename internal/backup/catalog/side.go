@@ -75,6 +75,17 @@ func (m *Member) SideOf(t *Timeline) Side {
 	}
 }
 
+// WholeSide is Member.SideOf with the writes that only a snapshot has, which a person has saved beyond the log.
+func (c *Catalog) WholeSide(m *Member, t *Timeline) Side {
+	side := m.SideOf(t)
+	for _, saved := range c.Timelines {
+		if end := saved.End(); saved.isAheadOf(t) && end.Revision > side.Revision {
+			side.Revision, side.Written = end.Revision, end.Time
+		}
+	}
+	return side
+}
+
 // lastWrite returns the time at which a timeline's last revision was first stored. Later entries were no writes.
 func (t *Timeline) lastWrite() time.Time {
 	end := t.End()

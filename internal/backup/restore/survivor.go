@@ -35,7 +35,7 @@ func Compare(s *datadir.Survivor, backups *catalog.Catalog, seen []catalog.Side)
 	s.Highest = backups.Highest()
 	lacked := backups.Lacks(m)
 	for _, t := range lacked {
-		later = append(later, m.SideOf(t))
+		later = append(later, backups.WholeSide(m, t))
 	}
 	for _, side := range seen {
 		s.Highest = max(s.Highest, side.Revision)
