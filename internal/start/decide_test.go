@@ -251,3 +251,33 @@ func TestBesideLocation(t *testing.T) {
 		"behind, and raised":      {both(behind(), raised), Open, ""},
 	})
 }
+
+func TestOutlives(t *testing.T) {
+	recovered := Process{ClusterID: 1, MemberID: 2, Recovery: 7, Removed: []archive.ID{1, 3}, Serves: true}
+	quorum := Process{ClusterID: 1, MemberID: 2, Removed: []archive.ID{1}, Serves: true}
+	colleague := Process{ClusterID: 1, MemberID: 3, Members: three, Serves: true}
+	for name, c := range map[string]struct {
+		peers             []Process
+		beside            archive.ID
+		serves, overruled bool
+		want              bool
+	}{
+		"it has a leader":             {peers: []Process{recovered}, serves: true, want: true},
+		"a colleague has one":         {peers: []Process{recovered, colleague}, want: true},
+		"it has gone on":              {peers: []Process{recovered}, beside: 7, want: true},
+		"beside a forced peer":        {peers: []Process{quorum}, beside: 2, want: true},
+		"it is overruled":             {peers: []Process{recovered}, overruled: true, want: true},
+		"it was left behind":          {peers: []Process{recovered}},
+		"its quorum has removed it":   {peers: []Process{quorum}},
+		"long after a split brain":    {peers: []Process{quorum}, beside: 7},
+		"in spite of a leftover flag": {peers: []Process{quorum}, overruled: true},
+	} {
+		me := Process{ClusterID: 1, MemberID: 1, Members: three, Serves: c.serves}
+		if c.beside != 0 {
+			me.Beside = []archive.ID{c.beside}
+		}
+		if got := me.outlives(c.peers, c.overruled); got != c.want {
+			t.Errorf("%s: got %t, want %t", name, got, c.want)
+		}
+	}
+}

@@ -83,20 +83,16 @@ func (m *Member) unconnected(self archive.ID) (rt http.RoundTripper, names map[s
 	return m.Links, names, nil
 }
 
-// Outlives says whether a member goes on although a peer refuses it as removed. One that its own quorum has removed has
-// no leader. A peer that was recovered refuses a healthy cluster, too.
+// Outlives says whether a member goes on although a peer refuses it as removed.
 func (m *Member) Outlives(ctx context.Context) bool {
-	goesOn := m.log.Leader() != 0 || len(m.store.Beside()) > 0
-	if !goesOn && m.Careful() && m.Links != nil { // it may have just started, and missed the record
-		me := m.Process()
-		goesOn = slices.ContainsFunc(m.askPeers(ctx, m.Links, &me, m.peersOf(me.MemberID)), func(p Process) bool {
-			_, listed := p.Members[me.MemberID]
-			wentOn := p.Serves || len(p.Beside) > 0
-			return listed && wentOn && me.sameCluster(&p)
-		})
+	me := m.Process()
+	var peers []Process
+	if !me.Serves && m.Careful() && m.Links != nil {
+		peers = m.askPeers(ctx, m.Links, &me, m.peersOf(me.MemberID))
 	}
+	goesOn := me.outlives(peers, len(m.Overruled) > 0)
 	if goesOn {
-		m.say("a peer refuses this member as removed, and it goes on", "its own cluster has had a leader since; that peer may have been recovered or forced")
+		m.say("a peer refuses this member as removed, and it goes on", "its own quorum has not removed it; that peer may have been recovered or forced")
 	}
 	return goesOn
 }

@@ -83,7 +83,7 @@ func (f *Facts) amongClusters(c *catalog.Catalog, m *catalog.Member, seen []cata
 		wentOn := m.WentOnBeside(other) && !settled
 		// A directory also waits for its parent, but only until its own cluster has served.
 		counts := inBackups || other.Succeeds || m.Unserved
-		disregarded := overruled && !reuses && !settled
+		disregarded := overruled && !reuses
 		if wentOn || disregarded || !counts {
 			continue
 		}
@@ -165,6 +165,22 @@ func (me *Process) isRemovedBy(p *Process, m *catalog.Member) bool {
 	ownQuorum := p.ClusterID == me.ClusterID && p.Recovery == me.Recovery && !slices.Contains(me.Removed, p.MemberID)
 	outlived := m.WentOnBeside(catalog.Side{ID: p.MemberID}) // --force-new-cluster records no recovery
 	return ownQuorum && !outlived && slices.Contains(p.Removed, me.MemberID)
+}
+
+// outlives says whether a member that runs goes on although a peer refuses it. One that its own quorum has removed has no
+// leader. A peer that was recovered refuses a healthy cluster, too.
+func (me *Process) outlives(peers []Process, overruled bool) bool {
+	vouched := slices.ContainsFunc(peers, func(p Process) bool { // it may have just started, and missed the record
+		_, listed := p.Members[me.MemberID]
+		wentOn := p.Serves || len(p.Beside) > 0
+		return listed && wentOn && me.sameCluster(&p)
+	})
+	if me.Serves || vouched {
+		return true
+	}
+	removed := slices.ContainsFunc(peers, func(p Process) bool { return me.isRemovedBy(&p, &catalog.Member{Beside: me.Beside}) })
+	knowsRival := overruled || len(me.Beside) > 0
+	return knowsRival && !removed
 }
 
 // sameCluster says whether a peer is of this member's cluster. A recovery keeps the id, and removes the others.

@@ -83,8 +83,8 @@ func TestSearchFindsFaults(t *testing.T) {
 	}
 }
 
-// TestDroppedSideIsOverruled judges a sequence that is longer than those of "make test". The choice of a person counts
-// for more than a flag that was left behind.
+// TestDroppedSideIsOverruled judges a sequence that is longer than those of "make test". An overruled member is left
+// without a quorum, and its former colleague refuses it.
 func TestDroppedSideIsOverruled(t *testing.T) {
 	const a, b, c = 0, 1, 2
 	x := newSearch(fault{})
