@@ -167,8 +167,8 @@ func (me *Process) isRemovedBy(p *Process, m *catalog.Member) bool {
 	return ownQuorum && !outlived && slices.Contains(p.Removed, me.MemberID)
 }
 
-// outlives says whether a member that runs goes on although a peer refuses it. One that its own quorum has removed has no
-// leader. A peer that was recovered refuses a healthy cluster, too.
+// outlives says whether a member that runs goes on although a peer refuses it. One that its own quorum has removed
+// has no leader. A peer that was recovered refuses a healthy cluster, too.
 func (me *Process) outlives(peers []Process, overruled bool) bool {
 	vouched := slices.ContainsFunc(peers, func(p Process) bool { // it may have just started, and missed the record
 		_, listed := p.Members[me.MemberID]
