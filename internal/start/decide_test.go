@@ -156,6 +156,12 @@ func TestAmongPeers(t *testing.T) {
 	unserved := func(phase Phase, voters int) func(*Process) {
 		return func(p *Process) { p.Serves, p.Unserved, p.Phase, p.Voters = false, true, phase, voters }
 	}
+	older := func(since time.Time) func(*Process) {
+		return func(p *Process) {
+			p.Serves, p.Phase, p.Recovery, p.Since = false, Waiting, 0, since
+			p.completeOlder()
+		}
+	}
 	checkRows(t, withProduction(locationWith(t, production)), map[string]row{
 		"nobody answers":               {func(*Facts) {}, Open, ""},
 		"a successor":                  {rival(same), Wait, "recover /backups --data-dir '/my data' --lose-stored-writes"},
@@ -181,6 +187,9 @@ func TestAmongPeers(t *testing.T) {
 		"a recovered member":           {rival(recovered), Wait, "has taken the place"},
 		"one beside which it went on":  {both(rival(recovered), recorded(7)), Open, ""},
 		"one that waits":               {rival(func(p *Process) { recovered(p); unserved(Waiting, 1)(p) }), Open, ""},
+		"a restore of 0.2.0 waits":     {rival(older(time.Time{})), Open, ""},
+		"a recovery of 0.2.0 waits":    {rival(func(p *Process) { recovered(p); older(time.Time{})(p) }), Open, ""},
+		"one of 0.2.0 has served":      {rival(older(atMinute(30))), Wait, "has taken the place"},
 		"its quorum has removed it":    {rival(func(p *Process) { p.ClusterID, p.Removed = 1, []archive.ID{1} }), Leave, ""},
 		"a single peer says so":        {rival(func(p *Process) { p.ClusterID, p.MemberID, p.Removed = 1, 3, []archive.ID{1} }, colleague), Open, ""},
 	})

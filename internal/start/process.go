@@ -95,9 +95,14 @@ func ReadData(ctx context.Context, s *Settings, id disk.Identity, store *sqlstor
 	stored.Timeline, _ = store.Timeline()
 	stored.Applied, stored.Term, stored.Revision = store.Position()
 	d.Stored = catalog.MemberOf(d.ClusterID, d.MemberID, d.Index, stored)
-	d.Unserved, d.Seen = d.Stored.Unserved, ReadRivals(s.Dir)
 	d.Since, d.Served = readServed(s.Dir, now)
 	d.Stored.ServedUntil = d.Served
+	// An older release records no recovery. But no leader sends a snapshot to the only member that is left.
+	isLeft := len(d.Members) == 1 && len(d.Removed) > 0
+	if isLeft && extent.Received && d.Since.IsZero() {
+		d.Stored.Unserved = true
+	}
+	d.Unserved, d.Seen = d.Stored.Unserved, ReadRivals(s.Dir)
 	return d, nil
 }
 
@@ -161,10 +166,18 @@ func Ask(ctx context.Context, client *peerapi.Client, url string) (p Process, er
 // errUntold says that a server has answered, and does not know Path.
 var errUntold = errors.New("the member does not tell how it starts")
 
+// completeOlder sets Unserved for a release that does not tell it. Its record of having served is Since.
+func (me *Process) completeOlder() {
+	if older := me.Members == nil; older {
+		me.Unserved = me.Since.IsZero() && !me.Serves
+	}
+}
+
 // askPeer is Ask, and takes what an etcd or another keelson tells in place of a Process.
 func askPeer(ctx context.Context, client *peerapi.Client, url string) (Process, error) {
 	p, err := Ask(ctx, client, url)
 	if !errors.Is(err, errUntold) {
+		p.completeOlder()
 		return p, err
 	}
 	view, err := client.Cluster(ctx, url)

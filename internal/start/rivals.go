@@ -164,7 +164,7 @@ func (me *Process) replacing(peers []Process, m *catalog.Member) (sides []catalo
 func (me *Process) isRemovedBy(p *Process, m *catalog.Member) bool {
 	ownQuorum := p.ClusterID == me.ClusterID && p.Recovery == me.Recovery && !slices.Contains(me.Removed, p.MemberID)
 	outlived := m.WentOnBeside(catalog.Side{ID: p.MemberID}) // --force-new-cluster records no recovery
-	return ownQuorum && !outlived && slices.Contains(p.Removed, me.MemberID)
+	return ownQuorum && !p.Unserved && !outlived && slices.Contains(p.Removed, me.MemberID)
 }
 
 // outlives says whether a member that runs goes on although a peer refuses it. One that its own quorum has removed

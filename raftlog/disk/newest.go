@@ -27,7 +27,11 @@ func NewestSnapshot(walDir string) (index uint64, ok bool, err error) {
 }
 
 // Extent says which entries a log can replay: those after Snapshot up to Last.
-type Extent struct{ Snapshot, Last uint64 }
+type Extent struct {
+	Snapshot, Last uint64
+	// Received says that the log ends with a snapshot whose entry it never had.
+	Received bool
+}
 
 // ReadExtent returns what Open would read for a state machine that holds entries up to applied. Snapshot is the newest
 // committed snapshot that is not newer than applied. ReadExtent changes nothing, and skips a torn end that Open would
@@ -38,7 +42,7 @@ func ReadExtent(walDir string, applied uint64) (Extent, error) {
 		return Extent{}, err
 	}
 	start := s.start.GetIndex()
-	return Extent{Snapshot: start, Last: max(start, s.last)}, nil
+	return Extent{Snapshot: start, Last: max(start, s.last), Received: start > s.last}, nil
 }
 
 // Read returns what Open would return for a state machine that holds entries up to applied, and changes nothing. Errors
