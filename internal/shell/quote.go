@@ -5,6 +5,7 @@ package shell
 
 import (
 	"fmt"
+	"path/filepath"
 	"regexp"
 	"strings"
 	"unicode"
@@ -31,4 +32,13 @@ func Quote(word string) string {
 		}
 	}
 	return string(text) + "'"
+}
+
+// Absolute returns a path as it reads in any working directory. An empty one stays empty.
+func Absolute(path string) string {
+	whole, err := filepath.Abs(path)
+	if err != nil || path == "" {
+		return path
+	}
+	return whole
 }

@@ -72,7 +72,7 @@ func (m *Member) awaitTurn(ctx context.Context, data *Data) error {
 		return err
 	}
 	me, names := data.Process, m.peersOf(data.MemberID)
-	m.locked(func() { m.facts = Facts{Settings: &m.Settings, Data: data} })
+	m.locked(func() { m.facts, m.kept = Facts{Settings: &m.Settings, Data: data}, data.Seen })
 	if m.StoresLog() {
 		defer m.watchLocation(ctx)()
 	}
@@ -101,9 +101,7 @@ func (m *Member) awaitTurn(ctx context.Context, data *Data) error {
 // write, and "keelsonctl recover" asks for the last term. The caller holds mu.
 func (m *Member) noteWaiting(d Decision) {
 	data := m.facts.Data
-	if len(d.Seen) != len(data.Seen) {
-		m.keepRivals(d.Seen)
-	}
+	m.keepRivals(d.Seen)
 	data.Seen = d.Seen
 	if d.Brief || data.Term != 0 {
 		return

@@ -36,7 +36,7 @@ func (f *Facts) Explain(d Decision) Reason {
 	}
 	own := f.Data.side(0)
 	own.Revision += f.Data.Unapplied
-	r.Why += fmt.Sprintf(": this member is of %s. %s", own, f.describe(d.Other))
+	r.Why += fmt.Sprintf(": this member is of %s. %s", own, f.describe(d))
 	if n := f.Data.Unapplied; n > 0 { // only the store could tell which of them change a key
 		r.Why += fmt.Sprintf(". The revision of this member may be up to %d lower: its store lacks the end of its log", n)
 	}
@@ -54,11 +54,21 @@ func (f *Facts) Explain(d Decision) Reason {
 	return r
 }
 
-// describe says where the other side was seen, and what it has.
-func (f *Facts) describe(other catalog.Side) string {
-	if other.Timeline != 0 {
-		return fmt.Sprintf("%s has the backups of %s", f.backups().Place, other)
+// describe says where the other side was seen, and what it has. Its members may have more than its backups.
+func (f *Facts) describe(d Decision) string {
+	if d.Other.Timeline == 0 {
+		return f.describePeer(d.Other)
 	}
+	text := fmt.Sprintf("%s has the backups of %s", f.backups().Place, d.Other)
+	for _, seen := range d.Seen {
+		if seen.ID == d.Other.ID && !d.Other.Covers(seen) {
+			text += ". " + f.describePeer(seen)
+		}
+	}
+	return text
+}
+
+func (f *Facts) describePeer(other catalog.Side) string {
 	for _, p := range f.Peers {
 		if p.nameFor(f.Data.Stored) == other.ID {
 			return fmt.Sprintf("%q at %s is of %s", p.Name, p.url, other)
@@ -73,7 +83,7 @@ func (s *Settings) cure(way Way, other catalog.Side) string {
 	case StartOthers:
 		return "Start the other members."
 	case JoinOther:
-		return fmt.Sprintf("To keep the other cluster: stop this member, move %s away, and %s.", shell.Quote(s.Dir.Data), s.howToJoin("it"))
+		return fmt.Sprintf("To keep the other cluster: stop this member, move %s away, and %s.", shell.Quote(shell.Absolute(s.Dir.Data)), s.howToJoin("it"))
 	case RestoreOne:
 		return "To keep the writes of the backups, if no member has them: " + s.restoreOne(other.Timeline)
 	default:
@@ -95,7 +105,7 @@ func (s *Settings) restoreOne(timeline archive.ID) string {
 	command += fmt.Sprintf(" --name %s --initial-advertise-peer-urls %s %s",
 		shell.Quote(s.Cluster.Name), shell.Quote(strings.Join(s.Cluster.AdvertisePeerURLs, ",")), s.directories())
 	if s.Backups.EncryptTo != "" {
-		command += " --identity " + shell.Quote(cmp.Or(s.IdentityFile, "KEY_FILE"))
+		command += " --identity " + shell.Quote(cmp.Or(shell.Absolute(s.IdentityFile), "KEY_FILE"))
 	}
 	return fmt.Sprintf("stop all members, move their data directories away, and run on one node only: %s --at latest --alone. %s", command, s.thenJoin())
 }
@@ -117,14 +127,14 @@ func (s *Settings) howToJoin(whom string) string {
 	if s.AutoJoin {
 		return "start " + whom + " again"
 	}
-	return "add " + whom + " by etcdctl member add"
+	return "add " + whom + " by etcdctl member add (docs/operations.md#add-the-others-by-hand)"
 }
 
 // directories returns the flags by which keelsonctl finds the member's files.
 func (s *Settings) directories() string {
-	flags := "--data-dir " + shell.Quote(s.Dir.Data)
+	flags := "--data-dir " + shell.Quote(shell.Absolute(s.Dir.Data))
 	if s.Dir != datadir.New(s.Dir.Data, "") {
-		flags += " --wal-dir " + shell.Quote(s.Dir.WAL)
+		flags += " --wal-dir " + shell.Quote(shell.Absolute(s.Dir.WAL))
 	}
 	return flags
 }

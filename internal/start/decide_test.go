@@ -241,11 +241,15 @@ func TestBesideLocation(t *testing.T) {
 	saved := func(f *Facts) {
 		f.Location = locationWith(t, production, backup{2, 2, 1, 100, 1e9, 30, archive.Restored}, backup{0, 2, 1, 103, 1e9 + 3, 31, ""})
 	}
+	t.Chdir("/")
+	relative := func(f *Facts) { f.Settings.Dir, f.Settings.Backups.Dir = datadir.New("data", "wal"), "backups" }
 	current, lagging := Process{ClusterID: 1, MemberID: 2, Phase: Started}, Process{ClusterID: 1, MemberID: 3, Phase: Started, Behind: true}
 	checkRows(t, withProduction(locationWith(t, production)), map[string]row{
 		"restored":                {restored, Wait, "restore /backups --timeline 2 --name a"},
 		"overruled":               {both(restored, overruled("2")), Wait, "would use revisions again"},
 		"saved beyond its log":    {saved, Wait, "up to rev:1000000003"},
+		"a peer has more":         {both(restored, rival(func(p *Process) { p.Revision += 7 })), Wait, "up to rev:1000000007"},
+		"relative paths":          {both(restored, relative), Wait, "recover /backups --data-dir /data --wal-dir /wal "},
 		"promoted":                {after(archive.Promoted, 2, 9, 30), Wait, "has taken the place"},
 		"another was recovered":   {after(archive.Recovered, 1, 3, 30), Wait, "has taken the place"},
 		"this one was recovered":  {both(after(archive.Recovered, 1, 1, 30), raised), Open, ""},

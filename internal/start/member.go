@@ -19,6 +19,7 @@ import (
 	"keelson.io/keelson/cmd/keelson/bootstrap"
 	"keelson.io/keelson/etcdapi/autojoin"
 	"keelson.io/keelson/etcdapi/peerapi"
+	"keelson.io/keelson/internal/backup/catalog"
 	"keelson.io/keelson/internal/fsutil"
 	"keelson.io/keelson/metrics"
 	"keelson.io/keelson/raftlog"
@@ -84,6 +85,8 @@ type Member struct {
 	log      *raftlog.Log    // nil until Attend
 	hold     *os.File        // the lock of a member that waits
 	madeDir  bool            // for that lock
+	kept     []catalog.Side  // in the file of Data.Seen
+	keptAt   time.Time
 
 	told        Reason // in the last line of the log
 	began, last time.Time

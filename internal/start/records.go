@@ -106,8 +106,15 @@ func ReadRivals(dir datadir.Dir) (seen []catalog.Side) {
 	return seen
 }
 
-// keepRivals saves Data.Seen, so that the member still waits when both sides have restarted.
+// keepRivals saves Data.Seen, so that the member still waits when both sides have restarted. "keelsonctl recover"
+// shows their last writes from that file, so those follow every reportEvery. The caller holds mu.
 func (m *Member) keepRivals(seen []catalog.Side) {
+	sameSides := slices.EqualFunc(m.kept, seen, func(a, b catalog.Side) bool { return a.ID == b.ID && a.Succeeds == b.Succeeds })
+	current := slices.EqualFunc(m.kept, seen, catalog.Side.Covers) || m.Clock.Since(m.keptAt) < reportEvery
+	if sameSides && current {
+		return
+	}
+	m.kept, m.keptAt = seen, m.Clock.Now()
 	text, err := json.Marshal(seen)
 	if err == nil {
 		err = fsutil.Replace(m.Dir.Rivals(), text, 0o600)

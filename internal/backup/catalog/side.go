@@ -43,6 +43,9 @@ func (s Side) String() string {
 	return text
 }
 
+// Covers says whether a side has all writes of another view of the same cluster.
+func (s Side) Covers(other Side) bool { return s.ID == other.ID && s.Revision >= other.Revision }
+
 // MergeSides returns each side once. A later list knows better.
 func MergeSides(lists ...[]Side) (all []Side) {
 	for _, side := range slices.Concat(lists...) {
@@ -98,12 +101,13 @@ func (t *Timeline) lastWrite() time.Time {
 // Arguments returns the words by which keelsonctl reaches a backup location.
 func Arguments(l *archive.Location) string {
 	if l.Dir != "" {
-		return shell.Quote(l.Dir)
+		return shell.Quote(shell.Absolute(l.Dir))
 	}
 	s := l.S3
 	text := shell.Quote("s3://" + strings.TrimSuffix(s.Bucket+"/"+strings.Trim(s.Folder, "/"), "/"))
 	for _, flag := range [][2]string{
-		{"endpoint", s.Endpoint}, {"region", s.Region}, {"ca-file", s.CAFile}, {"credentials-file", s.CredentialsFile},
+		{"endpoint", s.Endpoint}, {"region", s.Region},
+		{"ca-file", shell.Absolute(s.CAFile)}, {"credentials-file", shell.Absolute(s.CredentialsFile)},
 		{"role", s.Role}, {"role-endpoint", s.RoleEndpoint}, {"bucket-lookup-type", s.BucketLookup},
 	} {
 		if name, value := flag[0], flag[1]; value != "" && value != "auto" {

@@ -7,6 +7,7 @@ import (
 	"cmp"
 	"maps"
 	"math/rand/v2"
+	"slices"
 
 	"keelson.io/keelson/cmd/datadir"
 	"keelson.io/keelson/internal/backup/catalog"
@@ -15,7 +16,7 @@ import (
 )
 
 // Compare prepares a member that is to continue alone, and returns the sides whose writes that would give up. backups
-// is the zero Catalog if they can't be read. seen are the clusters that the member has waited for.
+// is the zero Catalog if they can't be read. seen are the clusters that peers or a person have shown.
 func Compare(s *datadir.Survivor, backups *catalog.Catalog, seen []catalog.Side) (later []catalog.Side, err error) {
 	described, err := sqlstore.Describe(&s.State)
 	if err != nil {
@@ -39,8 +40,10 @@ func Compare(s *datadir.Survivor, backups *catalog.Catalog, seen []catalog.Side)
 	}
 	for _, side := range seen {
 		s.Highest = max(s.Highest, side.Revision)
+		if !slices.ContainsFunc(later, func(known catalog.Side) bool { return known.Covers(side) }) {
+			later = slices.Insert(later, 0, side)
+		}
 	}
-	later = catalog.MergeSides(seen, later)
 	s.Behind = len(later) > 0
 	s.Descent = func(index uint64, c datadir.Continued) string {
 		d := Recovery(m, backups, index, c)

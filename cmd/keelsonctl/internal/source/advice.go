@@ -4,7 +4,6 @@
 package source
 
 import (
-	"path/filepath"
 	"slices"
 	"strings"
 
@@ -46,17 +45,15 @@ func sharedValues(f *pflag.Flag) []string {
 		return nil
 	}
 	for i, path := range values {
-		if whole, err := filepath.Abs(path); err == nil && path != "" {
-			values[i] = whole
-		}
+		values[i] = shell.Absolute(path)
 	}
 	return values
 }
 
 // WholePlace returns a PLACE as it reads in any working directory.
 func WholePlace(arg string) string {
-	if whole, err := filepath.Abs(arg); err == nil && !strings.HasPrefix(strings.ToLower(arg), s3Scheme) {
-		return whole
+	if strings.HasPrefix(strings.ToLower(arg), s3Scheme) {
+		return arg
 	}
-	return arg
+	return shell.Absolute(arg)
 }
