@@ -292,7 +292,7 @@ func (x *search) decide(w *world, n uint8) {
 	switch {
 	case me.running == down:
 	case me.running == started:
-		if outlives := me.led || me.beside != 0 || me.overruled != 0; !outlives && x.isRefused(w, n) {
+		if x.isRefused(w, n) && !new(w.process(n)).outlives(x.peers(w, n), me.overruled != 0) {
 			w.stop(n)
 		}
 	case me.side == 0:
