@@ -21,7 +21,9 @@ func TestUnservedOfFourthRelease(t *testing.T) {
 			check(t, os.RemoveAll(s.DataDir()))
 			run(t, "", tool, "snapshot", "restore", location, "--at=latest", "--name="+s.Name(), "--data-dir="+s.DataDir())
 		},
-		"recovered": func(t *testing.T, s *harness.Server, _ string) { run(t, "", tool, "recover", "--data-dir="+s.DataDir()) },
+		"recovered": func(t *testing.T, s *harness.Server, _ string) {
+			run(t, "", tool, "recover", "--data-dir="+s.DataDir())
+		},
 	}
 	for name, command := range commands {
 		t.Run(name, func(t *testing.T) {

@@ -33,9 +33,11 @@ func (c *command) compare(ctx context.Context, s *datadir.Survivor, args []strin
 	if err != nil || s.Kind != datadir.Keelson {
 		return nil, err
 	}
-	if r.LastWrite, err = s.LastWrite(ctx); err != nil {
+	own, err := sideOf(ctx, s)
+	if err != nil {
 		return nil, err
 	}
+	r.LastWrite = own.Written
 	if !r.LastWrite.IsZero() && c.Output == cli.FormatTable {
 		_, _ = fmt.Fprintf(c.Out, "\nThe last write of this member is of %s, %s ago.\n", catalog.ShowTime(r.LastWrite), cli.Age(r.LastWrite))
 	}
@@ -49,7 +51,7 @@ func (c *command) compare(ctx context.Context, s *datadir.Survivor, args []strin
 			backups = read
 		}
 	}
-	later, err := restore.Compare(s, backups, start.ReadRivals(datadir.New(c.dataDir, c.walDir)))
+	later, err := c.laterSides(ctx, s, own, backups)
 	if err != nil || len(later) == 0 {
 		return nil, cmp.Or(err, ctx.Err())
 	}
@@ -60,7 +62,7 @@ func (c *command) compare(ctx context.Context, s *datadir.Survivor, args []strin
 		who = "the backups have"
 		instead = "move the data directories away, and restore the cluster (docs/restore.md): " + c.restoreCommand(args[0], t.ID, r)
 	}
-	why := fmt.Sprintf("%s later writes than this member. This one is of %s", who, sideOf(s, r))
+	why := fmt.Sprintf("%s later writes than this member. This one is of %s", who, own)
 	for _, side := range later {
 		why += fmt.Sprint(". The other is ", side)
 	}
@@ -69,6 +71,25 @@ func (c *command) compare(ctx context.Context, s *datadir.Survivor, args []strin
 		return nil, nil
 	}
 	return fmt.Errorf("%s\nThe reason: %s. To give them up, add --lose-stored-writes", instead, why), nil
+}
+
+// laterSides tells the survivor all revisions that are known, and returns the sides whose writes it would give up.
+func (c *command) laterSides(ctx context.Context, s *datadir.Survivor, own catalog.Side, backups *catalog.Catalog) ([]catalog.Side, error) {
+	above, err := c.readAbove(ctx)
+	if err != nil {
+		return nil, err
+	}
+	seen := start.ReadRivals(datadir.New(c.dataDir, c.walDir))
+	if above.Cluster != 0 && above.Revision > own.Revision {
+		seen = append(seen, above)
+	}
+	later, err := restore.Compare(s, backups, seen)
+	s.Highest = max(s.Highest, above.Revision)
+	// A number, or a snapshot without a timeline, is no side. An only member must still get above it.
+	if chosen := c.loseWrites || c.above != ""; chosen && s.Highest > s.State.Revision {
+		s.Behind = true
+	}
+	return later, err
 }
 
 // restoreCommand returns the command that makes this member of the last write of a timeline.
@@ -80,15 +101,6 @@ func (c *command) restoreCommand(place string, timeline archive.ID, r *result) s
 		}
 	}
 	return strings.Join(append(words, source.RestoreFlags(c.flags)...), " ")
-}
-
-// sideOf describes the member's own cluster.
-func sideOf(s *datadir.Survivor, r *result) catalog.Side {
-	side := catalog.Side{Cluster: archive.ID(s.ClusterID), Revision: s.State.Revision + int64(s.LastIndex-s.State.AppliedIndex), Written: r.LastWrite}
-	for _, m := range r.Members {
-		side.Members = append(side.Members, m.String())
-	}
-	return side
 }
 
 // survey reads the ends of the timelines of a backup location.

@@ -35,6 +35,7 @@ type command struct {
 	*cli.Env
 	dataDir, walDir, copyDir string
 	cert, key, authority     string
+	above                    string
 	timeout                  time.Duration
 	dryRun, loseWrites       bool
 	places                   *source.Places
@@ -56,7 +57,7 @@ The member then starts with its usual flags. If the command is interrupted, repe
 PLACE is the backup location. If it has later writes than the member, the command
 refuses: a restore loses less. A location that does not answer only causes a warning.
 With --lose-stored-writes, it also keeps the data of a member that waits at its start,
-for example to undo a restore.
+for example to undo a restore. Then name the restored data directory by --above.
 
 The member keeps all writes of its log. Clients may have seen later ones, so the store
 continues 1,000,000,000 revisions higher, and controllers list their objects again.
@@ -81,6 +82,7 @@ certificates and PLACE: see --settings.`,
 	f.DurationVar(&c.timeout, "command-timeout", 5*time.Second, "Time limit to ask another member.")
 	f.BoolVar(&c.dryRun, "dry-run", false, "Show the last entries, and change nothing.")
 	f.BoolVar(&c.loseWrites, "lose-stored-writes", false, "Go on although the backups or a successor have later writes than the member.")
+	f.StringVar(&c.above, "above", "", "Continue above this revision, or above that of this data directory, as that of a restore that is undone.")
 	c.flags = f
 	c.places = source.AddS3Flags(env, f)
 	return cmd

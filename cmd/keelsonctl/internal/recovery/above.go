@@ -1,0 +1,59 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package recovery
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+
+	"keelson.io/keelson/cmd/datadir"
+	"keelson.io/keelson/internal/backup/catalog"
+	"keelson.io/keelson/internal/backup/restore"
+	"keelson.io/keelson/sqlstore/archive"
+)
+
+// readAbove returns what --above tells. Without a WAL archive, nothing else may show the cluster of a restore that is
+// undone. The side of a number has only a revision.
+func (c *command) readAbove(ctx context.Context) (catalog.Side, error) {
+	revision, err := strconv.ParseInt(cmp.Or(c.above, "0"), 10, 64)
+	if errors.Is(err, strconv.ErrSyntax) {
+		side, err := sideIn(ctx, c.above)
+		if err != nil { // it is not wrapped, because explain's advice is about the member's own directory
+			return side, fmt.Errorf("give --above the data directory of a stopped member, or the last revision that clients have seen: %s", err.Error())
+		}
+		return side, nil
+	}
+	if revision < 0 || revision > restore.MaxHeight {
+		return catalog.Side{}, fmt.Errorf("--above %s: the revision must be between 0 and %d", c.above, int64(restore.MaxHeight))
+	}
+	return catalog.Side{Revision: revision}, nil
+}
+
+// sideIn describes the cluster of a data directory.
+func sideIn(ctx context.Context, dir string) (side catalog.Side, err error) {
+	s, err := datadir.New(dir, "").OpenSurvivor(ctx, nil) // no entry is applied, so it needs no users
+	if err != nil {
+		return side, err
+	}
+	defer func() { err = errors.Join(err, s.Close()) }()
+	return sideOf(ctx, s)
+}
+
+// sideOf describes the cluster of a member. Each entry that its store lacks adds at most one revision.
+func sideOf(ctx context.Context, s *datadir.Survivor) (side catalog.Side, err error) {
+	side.ID, side.Cluster = archive.ID(s.ClusterID), archive.ID(s.ClusterID)
+	side.Revision = s.State.Revision + int64(s.LastIndex-s.State.AppliedIndex)
+	for _, m := range s.Members {
+		side.Members = append(side.Members, cmp.Or(m.Name, archive.ID(m.ID).String()))
+	}
+	slices.Sort(side.Members)
+	if s.Kind == datadir.Keelson {
+		side.Written, err = s.LastWrite(ctx)
+	}
+	return side, err
+}
