@@ -59,7 +59,7 @@ func (f *Facts) describe(d Decision) string {
 	if d.Other.Timeline == 0 {
 		return f.describePeer(d.Other)
 	}
-	text := fmt.Sprintf("%s has the backups of %s", f.backups().Place, d.Other)
+	text := fmt.Sprintf("%s has the backups of %s; its members are those of its last snapshot", f.backups().Place, d.Other)
 	for _, seen := range d.Seen {
 		if seen.ID == d.Other.ID && !d.Other.Covers(seen) {
 			text += ". " + f.describePeer(seen)
@@ -85,7 +85,8 @@ func (s *Settings) cure(way Way, other catalog.Side) string {
 	case JoinOther:
 		return fmt.Sprintf("To keep the other cluster: stop this member, move %s away, and %s.", shell.Quote(shell.Absolute(s.Dir.Data)), s.howToJoin("it"))
 	case RestoreOne:
-		return "To keep the writes of the backups, if no member has them: " + s.restoreOne(other.Timeline)
+		return fmt.Sprintf("To keep the writes of the backups, if no member has them: stop all members, move their data directories away, "+
+			"and run on one node only: %s. %s", s.restoreCommand(other.Timeline), s.thenJoin())
 	default:
 		place := ""
 		if s.StoresLog() {
@@ -96,8 +97,8 @@ func (s *Settings) cure(way Way, other catalog.Side) string {
 	}
 }
 
-// restoreOne says how a timeline is restored, or for 0 the latest.
-func (s *Settings) restoreOne(timeline archive.ID) string {
+// restoreCommand returns the command that makes this member of a timeline, or for 0 of the latest.
+func (s *Settings) restoreCommand(timeline archive.ID) string {
 	command := "keelsonctl snapshot restore " + catalog.Arguments(s.Backups)
 	if timeline != 0 {
 		command += " --timeline " + timeline.String()
@@ -107,13 +108,16 @@ func (s *Settings) restoreOne(timeline archive.ID) string {
 	if s.Backups.EncryptTo != "" {
 		command += " --identity " + shell.Quote(cmp.Or(shell.Absolute(s.IdentityFile), "KEY_FILE"))
 	}
-	return fmt.Sprintf("stop all members, move their data directories away, and run on one node only: %s --at latest --alone. %s", command, s.thenJoin())
+	return command + " --at latest --alone"
 }
 
-// restoreOrFound is the cure for a founder that sees backups.
+// restoreOrFound is the cure for a founder that sees backups. It can't show what the others have, so it gives up no
+// directory of theirs.
 func (s *Settings) restoreOrFound() string {
-	return "To restore the backups (docs/restore.md): " + s.restoreOne(0) +
-		" For a new, empty cluster, use a folder of its own, or start once with --snapshot-on-empty-start=found"
+	return fmt.Sprintf("If other members have their data, start them, or see docs/operations.md#the-quorum-is-lost. "+
+		"If no member has data, restore the backups (docs/restore.md): stop all members, and run on one node only: %s. Then start this member, and %s. "+
+		"For a new, empty cluster, use a folder of its own, or start once with --snapshot-on-empty-start=found",
+		s.restoreCommand(0), s.howToJoin("any others"))
 }
 
 func (s *Settings) thenJoin() string {

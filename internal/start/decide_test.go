@@ -111,6 +111,15 @@ func TestWithoutData(t *testing.T) {
 	})
 }
 
+// TestEmptyMemberGivesNothingUp has a member that has lost its disk while the others are down. They may have writes
+// that are in no backup.
+func TestEmptyMemberGivesNothingUp(t *testing.T) {
+	cure := Decide(&Facts{Settings: &searchSettings, Location: locationWith(t, production)}).Cure
+	if !strings.HasPrefix(cure, "If other members have their data, start them") || strings.Contains(cure, " away") {
+		t.Errorf("the cure is: %s", cure)
+	}
+}
+
 var three = map[archive.ID]string{1: "a", 2: "b", 3: "c"}
 
 // withProduction makes the facts those of a member of production that stopped in minute 20.

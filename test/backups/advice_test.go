@@ -84,6 +84,14 @@ func faultOfCure(m *member, why start.Reason) string {
 // faultOfSides says what is wrong with the two sides in a reason, or returns "".
 func (v *view) faultOfSides(c *cluster, m *member, why start.Reason) string {
 	sides := v.parseSides(why.Why)
+	if len(sides) == 3 { // a peer has more than the backups of its cluster
+		stored, peer := sides[1], sides[2]
+		isReal := slices.ContainsFunc(v.clusters, func(c *cluster) bool { return c.hasBeen(peer) })
+		if !isReal || peer.id != stored.id || peer.revision <= stored.revision {
+			return "shows a third side"
+		}
+		sides = sides[:2]
+	}
 	if len(sides) != 2 {
 		return "does not show two sides"
 	}

@@ -22,7 +22,7 @@ import (
 
 // # Does the old cluster still run?
 //
-// A member never guesses that: it reads records (member.go). A command that must know it beforehand watches the
+// A member never guesses that: it reads records (succeed.go). A command that must know it beforehand watches the
 // cluster's log for one more file. No clock of another machine counts, and no time of a file.
 
 // ErrRuns says that a cluster has stored a file while a command watched.

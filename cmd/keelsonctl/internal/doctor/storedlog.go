@@ -111,8 +111,8 @@ func splitBrain(p *patient) map[string]finding {
 		}
 		id, drop := labelOf(other, "timeline"), "keelsonctl snapshot prune "+plain(labelOf(other, "backups"))+" --drop-log "
 		f := finding{levelError, secondClusterCheck, "",
-			fmt.Sprintf("two clusters have served, so \"latest\" is refused: this one is %s, and the other %s",
-				show(sides[i]), show(other)),
+			fmt.Sprintf("two clusters have served, so \"latest\" is refused: this one is %s, and the other %s. "+
+				"The members are those of their last snapshots", show(sides[i]), show(other)),
 			fmt.Sprintf("Choose the one that counts, and stop the other. To keep this one, run: %s%s. To keep the other, run: %[1]s%[3]s. "+
 				"If both are meant to run, first give one a backup location of its own.", drop, plain(id), plain(labelOf(sides[i], "timeline")))}
 		if labelOf(other, "side") == "foreign" {
