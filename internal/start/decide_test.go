@@ -250,6 +250,11 @@ func TestBesideLocation(t *testing.T) {
 	saved := func(f *Facts) {
 		f.Location = locationWith(t, production, backup{2, 2, 1, 100, 1e9, 30, archive.Restored}, backup{0, 2, 1, 103, 1e9 + 3, 31, ""})
 	}
+	anew := func(index uint64, revision int64) func(*Facts) {
+		return func(f *Facts) {
+			f.Location = locationWith(t, production, backup{2, 1, 1, index, revision, 30, archive.Founded})
+		}
+	}
 	t.Chdir("/")
 	relative := func(f *Facts) { f.Settings.Dir, f.Settings.Backups.Dir = datadir.New("data", "wal"), "backups" }
 	current, lagging := Process{ClusterID: 1, MemberID: 2, Phase: Started}, Process{ClusterID: 1, MemberID: 3, Phase: Started, Behind: true}
@@ -259,6 +264,8 @@ func TestBesideLocation(t *testing.T) {
 		"saved beyond its log":    {saved, Wait, "up to rev:1000000003"},
 		"a peer has more":         {both(restored, rival(func(p *Process) { p.Revision += 7 })), Wait, "up to rev:1000000007"},
 		"relative paths":          {both(restored, relative), Wait, "recover /backups --data-dir /data --wal-dir /wal "},
+		"etcdutl kept the ids":    {anew(5, 1e9), Wait, "has taken the place"},
+		"its peers began anew":    {both(anew(120, 70), func(f *Facts) { f.Peers = []Process{current} }), Open, ""},
 		"promoted":                {after(archive.Promoted, 2, 9, 30), Wait, "has taken the place"},
 		"another was recovered":   {after(archive.Recovered, 1, 3, 30), Wait, "has taken the place"},
 		"this one was recovered":  {both(after(archive.Recovered, 1, 1, 30), raised), Open, ""},

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"keelson.io/keelson/sqlstore/archive"
+	"keelson.io/keelson/sqlstore/archive/timeline"
 )
 
 // Member is what a data directory says of its member. Its start and "keelsonctl recover" compare that with a catalog.
@@ -110,8 +111,17 @@ func (t *Timeline) leavesOut(m *Member) bool {
 	if t.Cluster() != m.ClusterID {
 		return true
 	}
+	if t.Cause() == archive.Founded { // etcdutl keeps all ids if it gets the same names and token
+		return m.cannotReach(ChoiceOf(t.Snapshots[0]).Edge)
+	}
 	unapplied := int64(max(m.Index, m.Applied) - m.Applied)
 	return t.Cause() == archive.Recovered && (!t.lists(m) || m.Revision+unapplied < t.Descent.Revision)
+}
+
+// cannotReach says whether a point has a higher revision than the entries up to it could give to a member's store.
+func (m *Member) cannotReach(point timeline.Edge) bool {
+	entries := max(point.Index, m.Applied) - m.Applied
+	return point.Revision > m.Revision+int64(entries)
 }
 
 // isNewTo says whether a timeline is known to have begun after a member's store was made, or had begun its own.
@@ -204,7 +214,7 @@ func (c *Catalog) Ahead(m *Member) *Timeline {
 	for _, t := range slices.Backward(c.Timelines) {
 		end := t.End()
 		later := end.Index > m.Index && end.Revision > m.Revision
-		raised := t.ID == 0 && end.Revision-m.Revision > int64(end.Index-m.Applied) // saved from a successor
+		raised := t.ID == 0 && m.cannotReach(end) // saved from a successor
 		foreign := t.ID != own && t.Cause() == archive.Forked && m.WentOnBeside(m.SideOf(t))
 		if t.continues(m, own) && later && !raised && !foreign {
 			return t
