@@ -197,7 +197,7 @@ func TestLateFounderFollows(t *testing.T) {
 	l := lose(t, 3)
 	for _, m := range l.members[:2] {
 		m.Run()
-		awaitLine(t, m, "add them by etcdctl member add")
+		awaitLine(t, m, "add any others by etcdctl member add")
 	}
 	kill(l.members[:2]...)
 
