@@ -86,7 +86,8 @@ func (c *command) laterSides(ctx context.Context, s *datadir.Survivor, own catal
 	later, err := restore.Compare(s, backups, seen)
 	s.Highest = max(s.Highest, above.Revision)
 	// A number, or a snapshot without a timeline, is no side. An only member must still get above it.
-	if chosen := c.loseWrites || c.above != ""; chosen && s.Highest > s.State.Revision {
+	chosen := c.loseWrites || c.above != ""
+	if chosen && s.Highest > s.State.Revision {
 		s.Behind = true
 	}
 	return later, err
