@@ -8,6 +8,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"path/filepath"
 	"slices"
 	"sync"
@@ -43,11 +44,16 @@ type Built struct {
 	Hashes int
 }
 
+// errPruned says that a snapshot was listed, and is gone.
+var errPruned = errors.New("it was removed after the backup location was listed")
+
 // WriteSnapshot writes a snapshot of a location as a keelson database to path, where there must be no file. It may need
 // a temporary file in tempDir, or else beside path.
 func WriteSnapshot(ctx context.Context, place archive.Place, m *archive.Manifest, tempDir, path string) error {
 	s, err := archive.Find(ctx, place, m.Name, m.Time) // somebody may have compressed it
-	if err != nil {
+	if errors.Is(err, fs.ErrNotExist) {
+		return fmt.Errorf("%w: %w", errPruned, err)
+	} else if err != nil {
 		return err
 	}
 	if s.Manifest != nil && m.Format == archive.FormatNative {
@@ -83,12 +89,17 @@ func (b *Builder) writeBase(ctx context.Context, path string) (*archive.Manifest
 			base.Origin, base.Timeline = b.Catalog.OriginOf(m), b.Timeline
 			return &base, nil
 		}
-		if !errors.Is(err, archive.ErrDamaged) && !errors.Is(err, archive.ErrCold) {
+		onlyThisOne := errors.Is(err, archive.ErrDamaged) || errors.Is(err, archive.ErrCold) || errors.Is(err, errPruned)
+		if !onlyThisOne {
 			return nil, fmt.Errorf("snapshot %s: %w", m.Name, err)
 		}
 		failed = append(failed, err)
 	}
-	return nil, catalog.Offer(errors.Join(failed...), append(b.EndBefore(), b.later(0)...)...)
+	err := errors.Join(failed...)
+	if errors.Is(err, errPruned) { // the listing knows no better choice
+		return nil, fmt.Errorf("repeat the command: a snapshot can't be read: %w", err)
+	}
+	return nil, catalog.Offer(err, append(b.EndBefore(), b.later(0)...)...)
 }
 
 // later returns the first snapshot after an entry that is not among the bases.

@@ -227,6 +227,27 @@ func TestMoments(t *testing.T) {
 	}
 }
 
+// TestPrunedBase removes snapshots after the plan was made, as the leader may at any time.
+func TestPrunedBase(t *testing.T) {
+	t.Parallel()
+	ctx, c := t.Context(), newCluster(t, t.TempDir(), 1)
+	c.fill()
+	backups := must(catalog.Read(ctx, c.place, time.Now()))
+	build := func() (*Built, error) {
+		b := &Builder{Plan: must(backups.Plan(ctx, catalog.Moment{}, 0))}
+		return b.Build(ctx, filepath.Join(t.TempDir(), "db"))
+	}
+	listed := must(archive.List(ctx, c.place))
+	c.check(archive.Remove(ctx, c.place, listed[1]))
+	if built, err := build(); err != nil || built.Base.RaftIndex != 10 || built.Index != 50 {
+		t.Errorf("the earlier snapshot leads to the same entry: got %+v, %v", built, err)
+	}
+	c.check(archive.Remove(ctx, c.place, listed[0]))
+	if _, err := build(); !strings.HasPrefix(fmt.Sprint(err), "repeat the command") {
+		t.Errorf("the error does not say what to do: %v", err)
+	}
+}
+
 func TestHashOfCorruptMember(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, t.TempDir(), 1)
