@@ -5,12 +5,16 @@ package snapshots
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"flag"
 	"fmt"
+	"net/http"
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
+	"sync/atomic"
 	"testing"
 
 	"github.com/jonboulle/clockwork"
@@ -179,8 +183,37 @@ func TestShippingAlone(t *testing.T) {
 		t.Errorf("the last write before a stop is not stored: %v", err)
 	}
 	if n := len(s.survey().Snapshots); n > 2 { // the second one names the longer interval
-		t.Errorf("there are %d snapshots", n)
+		t.Errorf("there are %d snapshots:\n%s", n, member.Log())
 	}
+}
+
+// TestSlowFirstSnapshot lets clients write while the first snapshot is on its way, as that of a large store is for minutes.
+func TestSlowFirstSnapshot(t *testing.T) {
+	t.Parallel()
+	held, release := context.WithCancel(t.Context())
+	var uploads atomic.Int32
+	s := startGated(t, func(w http.ResponseWriter, r *http.Request, server http.Handler) {
+		if r.Method == http.MethodPut && strings.Contains(r.URL.Path, ".db") {
+			uploads.Add(1)
+			<-held.Done()
+		}
+		server.ServeHTTP(w, r)
+	})
+	defer release()
+	s.found(1, s.gate)
+	eventually(t, "the upload of the snapshot", func() bool { return uploads.Load() > 0 })
+	var values []string
+	// The leader counts its files after each look at the location.
+	eventually(t, "a look at the location beside the upload", func() bool {
+		values = append(values, s.put(s.members[0], 0))
+		return s.metric("keelson_snapshot_log_files") > 3
+	})
+	release()
+	s.intervals(15)
+	if n := uploads.Load(); n != 1 {
+		t.Fatalf("%d snapshots were stored, and the log continues the first one", n)
+	}
+	s.await(s.after(nil), values...)
 }
 
 // TestShippingThroughElections loses one leader, stops the next, and then forces a new cluster.

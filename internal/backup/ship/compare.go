@@ -118,8 +118,12 @@ func (t *term) compare(ctx context.Context, seen *sighting) error {
 	} else if err != nil {
 		return err
 	}
+	last := seen.before.Index
+	if seen.snapshot == nil { // only the end was listed, and the first snapshot may be on its way with an earlier entry
+		last = t.resumed
+	}
 	was := t.base.continued()
-	t.base.set(t.at.Timeline, seen.snapshot, seen.files, seen.before.Index)
+	t.base.set(t.at.Timeline, seen.snapshot, seen.files, last)
 	if was && !t.base.continued() {
 		t.reportGap(zap.String("cause", "files or the snapshot before them were removed from the place"))
 	}

@@ -44,6 +44,7 @@ type term struct {
 	where      string // names the last open place
 
 	at      timeline.Position // of the last stored entry; zero until the place was compared
+	resumed uint64            // this term has stored all entries after this one, up to at
 	cursor  *disk.Cursor      // after at, or after pending
 	pending *packed
 	checked int64                      // the revision of the last hash that was packed
@@ -119,6 +120,7 @@ func (t *term) disconnect() {
 // moveTo makes the next file follow a position.
 func (t *term) moveTo(at timeline.Position) {
 	t.at, t.cursor, t.pending = at, disk.NewCursor(t.WALDir, at.Index+1), nil
+	t.resumed = at.Index
 	t.needed.Store(at.Index + 1)
 	t.position.Store(&at)
 }
