@@ -9,29 +9,25 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strconv"
 
 	"keelson.io/keelson/cmd/datadir"
+	"keelson.io/keelson/cmd/keelsonctl/internal/source"
 	"keelson.io/keelson/internal/backup/catalog"
-	"keelson.io/keelson/internal/backup/restore"
 	"keelson.io/keelson/sqlstore/archive"
 )
 
 // readAbove returns what --above tells. Without a WAL archive, nothing else may show the cluster of a restore that is
 // undone. The side of a number has only a revision.
 func (c *command) readAbove(ctx context.Context) (catalog.Side, error) {
-	revision, err := strconv.ParseInt(cmp.Or(c.above, "0"), 10, 64)
-	if errors.Is(err, strconv.ErrSyntax) {
-		side, err := sideIn(ctx, c.above)
-		if err != nil { // it is not wrapped, because explain's advice is about the member's own directory
-			return side, fmt.Errorf("give --above the data directory of a stopped member, or the last revision that clients have seen: %s", err.Error())
-		}
-		return side, nil
+	revision, isNumber, err := source.AboveNumber(c.above)
+	if isNumber || c.above == "" {
+		return catalog.Side{Revision: revision}, err
 	}
-	if revision < 0 || revision > restore.MaxHeight {
-		return catalog.Side{}, fmt.Errorf("--above %s: the revision must be between 0 and %d", c.above, int64(restore.MaxHeight))
+	side, err := sideIn(ctx, c.above)
+	if err != nil { // it is not wrapped, because explain's advice is about the member's own directory
+		return side, fmt.Errorf("give --above the data directory of a stopped member, or the last revision that clients have seen: %s", err.Error())
 	}
-	return catalog.Side{Revision: revision}, nil
+	return side, nil
 }
 
 // sideIn describes the cluster of a data directory.

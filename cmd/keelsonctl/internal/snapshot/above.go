@@ -8,7 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"strconv"
 	"strings"
 
 	"keelson.io/keelson/cmd/datadir"
@@ -19,15 +18,15 @@ import (
 
 // checkAbove returns the faults of --above and --bump-revision that show before the work begins.
 func (r *restoration) checkAbove() error {
-	above, err := strconv.ParseInt(r.above, 10, 64)
+	_, isNumber, err := source.AboveNumber(r.above)
 	switch {
 	case r.above != "" && r.bumpRevision > 0:
 		return errors.New("--above and --bump-revision exclude each other")
 	case r.bumpRevision > restore.MaxHeight:
 		return fmt.Errorf("--bump-revision %d: the store can't continue above revision %d", r.bumpRevision, int64(restore.MaxHeight))
-	case err == nil && (above < 0 || above > restore.MaxHeight):
-		return fmt.Errorf("--above %d: the revision must be between 0 and %d", above, int64(restore.MaxHeight))
-	case err != nil && r.above != "" && !isDirectory(r.above) && !strings.Contains(r.above, ":"):
+	case isNumber, r.above == "":
+		return err
+	case !isDirectory(r.above) && !strings.Contains(r.above, ":"):
 		return fmt.Errorf("--above %q is neither a revision, nor an endpoint, nor a directory", r.above)
 	}
 	return nil
@@ -40,14 +39,14 @@ func isDirectory(path string) bool {
 
 // seen returns what the flags tell of the revisions that clients have seen, or nil. m is the restored store.
 func (a *app) seen(ctx context.Context, r *restoration, m *archive.Manifest) (*restore.Seen, error) {
-	above, err := strconv.ParseInt(r.above, 10, 64)
+	above, isNumber, err := source.AboveNumber(r.above)
 	switch {
 	case r.bumpRevision > 0:
 		return &restore.Seen{Revision: m.Revision + int64(r.bumpRevision), Name: "--bump-revision"}, nil
 	case r.above == "":
 		return nil, nil
-	case err == nil:
-		return &restore.Seen{Revision: above, Name: "--above"}, nil
+	case isNumber:
+		return &restore.Seen{Revision: above, Name: "--above"}, err
 	case isDirectory(r.above):
 		return seenInDirectory(ctx, r.above, r.TempDir, m)
 	}
