@@ -11,7 +11,6 @@ import (
 	"keelson.io/keelson/cmd/datadir"
 	"keelson.io/keelson/internal/backup/catalog"
 	"keelson.io/keelson/internal/shell"
-	"keelson.io/keelson/sqlstore/archive"
 )
 
 // causes have the words that the manual lists.
@@ -56,7 +55,7 @@ func (f *Facts) Explain(d Decision) Reason {
 
 // describe says where the other side was seen, and what it has. Its members may have more than its backups.
 func (f *Facts) describe(d Decision) string {
-	if d.Other.Timeline == 0 {
+	if d.Other.Stored == nil {
 		return f.describePeer(d.Other)
 	}
 	text := fmt.Sprintf("%s has the backups of %s; its members are those of its last snapshot", f.backups().Place, d.Other)
@@ -86,7 +85,7 @@ func (s *Settings) cure(way Way, other catalog.Side) string {
 		return fmt.Sprintf("To keep the other cluster: stop this member, move %s away, and %s.", shell.Quote(shell.Absolute(s.Dir.Data)), s.howToJoin("it"))
 	case RestoreOne:
 		return fmt.Sprintf("To keep the writes of the backups, if no member has them: stop all members, move their data directories away, "+
-			"and run on one node only: %s. %s", s.restoreCommand(other.Timeline), s.thenJoin())
+			"and run on one node only: %s. %s", s.restoreCommand(other.Point()), s.thenJoin())
 	default:
 		place := ""
 		if s.StoresLog() {
@@ -97,18 +96,15 @@ func (s *Settings) cure(way Way, other catalog.Side) string {
 	}
 }
 
-// restoreCommand returns the command that makes this member of a timeline, or for 0 of the latest.
-func (s *Settings) restoreCommand(timeline archive.ID) string {
+// restoreCommand returns the command that makes this member of the point in time that some flags name.
+func (s *Settings) restoreCommand(point string) string {
 	command := "keelsonctl snapshot restore " + catalog.Arguments(s.Backups)
-	if timeline != 0 {
-		command += " --timeline " + timeline.String()
-	}
 	command += fmt.Sprintf(" --name %s --initial-advertise-peer-urls %s %s",
 		shell.Quote(s.Cluster.Name), shell.Quote(strings.Join(s.Cluster.AdvertisePeerURLs, ",")), s.directories())
 	if s.Backups.EncryptTo != "" {
 		command += " --identity " + shell.Quote(cmp.Or(shell.Absolute(s.IdentityFile), "KEY_FILE"))
 	}
-	return command + " --at latest --alone"
+	return command + " " + point + " --alone"
 }
 
 // restoreOrFound is the cure for a founder that sees backups. It can't show what the others have, so it gives up no
@@ -117,7 +113,7 @@ func (s *Settings) restoreOrFound() string {
 	return fmt.Sprintf("If other members have their data, start them, or see docs/operations.md#the-quorum-is-lost. "+
 		"If no member has data, restore the backups (docs/restore.md): stop all members, and run on one node only: %s. Then start this member, and %s. "+
 		"For a new, empty cluster, use a folder of its own, or start once with --snapshot-on-empty-start=found",
-		s.restoreCommand(0), s.howToJoin("any others"))
+		s.restoreCommand("--at latest"), s.howToJoin("any others"))
 }
 
 func (s *Settings) thenJoin() string {

@@ -250,6 +250,7 @@ func TestBesideLocation(t *testing.T) {
 	saved := func(f *Facts) {
 		f.Location = locationWith(t, production, backup{2, 2, 1, 100, 1e9, 30, archive.Restored}, backup{0, 2, 1, 103, 1e9 + 3, 31, ""})
 	}
+	savedAhead := func(f *Facts) { f.Location = locationWith(t, production, backup{0, 1, 1, 103, 53, 11, ""}) }
 	anew := func(index uint64, revision int64) func(*Facts) {
 		return func(f *Facts) {
 			f.Location = locationWith(t, production, backup{2, 1, 1, index, revision, 30, archive.Founded})
@@ -259,7 +260,7 @@ func TestBesideLocation(t *testing.T) {
 	relative := func(f *Facts) { f.Settings.Dir, f.Settings.Backups.Dir = datadir.New("data", "wal"), "backups" }
 	current, lagging := Process{ClusterID: 1, MemberID: 2, Phase: Started}, Process{ClusterID: 1, MemberID: 3, Phase: Started, Behind: true}
 	checkRows(t, withProduction(locationWith(t, production)), map[string]row{
-		"restored":                {restored, Wait, "restore /backups --timeline 2 --name a"},
+		"restored":                {restored, Wait, "'/my data' --timeline 2 --at latest --alone"},
 		"overruled":               {both(restored, overruled("2")), Wait, "would use revisions again"},
 		"saved beyond its log":    {saved, Wait, "up to rev:1000000003"},
 		"a peer has more":         {both(restored, rival(func(p *Process) { p.Revision += 7 })), Wait, "up to rev:1000000007"},
@@ -275,6 +276,8 @@ func TestBesideLocation(t *testing.T) {
 		"a slow clock":            {after(archive.Restored, 2, 1, 1), Wait, "has taken the place"},
 		"the location is down":    {func(f *Facts) { f.Location = Location{Err: errors.New("down")} }, Open, ""},
 		"behind, and alone":       {behind(), Wait, "--lose-stored-writes"},
+		"behind a saved snapshot": {savedAhead, Wait, "has the backups of the cluster 1 of 1, up to rev:53"},
+		"whose revision is named": {savedAhead, Wait, "--at rev:53 --alone"},
 		"behind a peer":           {behind(current), Open, ""},
 		"behind, with a second":   {behind(current, lagging), Wait, "later writes"},
 		"behind, and raised":      {both(behind(), raised), Open, ""},

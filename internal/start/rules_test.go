@@ -51,7 +51,7 @@ func (x *search) judgeText(f *Facts, d Decision) {
 	text := f.Explain(d)
 	want := []string{fmt.Sprint("rev:", f.Data.Revision, " ("), fmt.Sprint("rev:", d.Other.Revision), " of " + strings.Join(d.Other.Members, ", ")}
 	if slices.Contains(d.Ways, RestoreOne) {
-		want = append(want, "restore /backups --timeline "+d.Other.Timeline.String())
+		want = append(want, "--timeline "+d.Other.Timeline.String()+" --at latest")
 	}
 	for _, part := range want {
 		if !strings.Contains(text.Why+text.Cure, part) {

@@ -6,7 +6,9 @@ package restore
 import (
 	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
+	"regexp"
 	"testing"
 
 	"keelson.io/keelson/test/harness"
@@ -30,6 +32,7 @@ func TestUndoRestoreWithoutArchive(t *testing.T) {
 	s.Stop()
 
 	wantNoRecover(t, fmt.Sprintf("up to rev:%d (20", seen), before, "--above", s.DataDir())
+	wantNoRecover(t, fmt.Sprintf("--at rev:%d --alone", seen-1), before, place)
 	wantNoRecover(t, "of a stopped member", before, "--above", filepath.Join(place, "missing"))
 	wantNoRecover(t, "must be between", before, "--above", "99999999999999999999")
 	for name, flags := range map[string][]string{
@@ -48,4 +51,38 @@ func TestUndoRestoreWithoutArchive(t *testing.T) {
 			}
 		})
 	}
+}
+
+// TestRecoverBehindSnapshot has no WAL archive, and a survivor that was down while a snapshot was saved. The command of
+// the refusal gets the write that the survivor lacks. The snapshot of another store does not count.
+func TestRecoverBehindSnapshot(t *testing.T) {
+	t.Parallel()
+	m, place := harness.StartMembers(t, harness.Keelson, 3, harness.Options{Args: quick}, nil), t.TempDir()
+	m.Age(t, place)
+	survivor, stranger := m[0], harness.Start(t, harness.Keelson, harness.Options{})
+	known := putAt(t, survivor, "known")
+	saved(t, survivor, place)
+	write(t, stranger, pod("other"), int(known)+10)
+	saved(t, stranger, place)
+	for _, s := range m {
+		s.Kill()
+	}
+	wantRecover(t, "would become the only one", survivor.DataDir(), place, "--dry-run")
+
+	m[1].Run()
+	m[2].Restart()
+	missed := putAt(t, m[2], "missed")
+	saved(t, m[2], place)
+	m[1].Kill()
+	m[2].Kill()
+	wantNoRecover(t, fmt.Sprintf("up to rev:%d (20", missed), survivor.DataDir(), place)
+	refusal, _ := recoverCommand(t, survivor.DataDir(), place).CombinedOutput() // it has just failed
+	must(t, os.RemoveAll(survivor.DataDir()))
+	advised := exec.CommandContext(t.Context(), "sh", "-ec", string(regexp.MustCompile(`keelsonctl snapshot restore .*`).Find(refusal)))
+	advised.Env = append(harness.CleanEnviron(), "PATH="+filepath.Dir(harness.Build(t, harness.Keelsonctl)))
+	if out, err := advised.CombinedOutput(); err != nil {
+		t.Fatalf("%s: %v\n%s", advised, err, out)
+	}
+	survivor.Restart()
+	wantKey(t, survivor, "missed")
 }

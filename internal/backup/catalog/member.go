@@ -231,8 +231,19 @@ func (c *Catalog) Lacks(m *Member) []*Timeline {
 		all = append(all, ahead)
 	}
 	mine := logged.Timeline(c.Own(m))
-	if len(all) > 0 || mine == nil {
+	switch {
+	case len(all) > 0:
 		return all
+	case mine == nil:
+		return slices.DeleteFunc(c.Heads(), func(t *Timeline) bool { return !c.isLater(t, m) })
 	}
 	return slices.DeleteFunc(logged.Heads(), func(t *Timeline) bool { return !t.Related(mine) || t.continues(m, mine.ID) })
+}
+
+// isLater says whether a timeline has grown out of a member's store, and beyond it. Snapshots alone can show that.
+func (c *Catalog) isLater(t *Timeline, m *Member) bool {
+	end := t.End()
+	beyondLog := end.Index > m.Index || m.cannotReach(end)
+	ofStore := slices.ContainsFunc(c.Timelines, func(own *Timeline) bool { return own.Cluster() == m.ClusterID && own.Related(t) })
+	return ofStore && beyondLog && end.Revision > m.Revision
 }

@@ -20,9 +20,10 @@ type Side struct {
 	// ID is the result of Member.Name.
 	ID      archive.ID `json:"id"`
 	Cluster archive.ID `json:"cluster_id"`
-	// Timeline is 0 unless the backups show the side.
-	Timeline archive.ID `json:"timeline,omitzero"`
-	Members  []string   `json:"members"`
+	// Stored is where the backups of the side end, if they show it. Timeline is 0 unless a WAL archive does.
+	Stored   *timeline.Edge `json:"-"`
+	Timeline archive.ID     `json:"timeline,omitzero"`
+	Members  []string       `json:"members"`
 	// Revision and Written are those of the last write, and Began is when it first had a leader. All may be unknown.
 	Revision int64     `json:"revision"`
 	Written  time.Time `json:"written,omitzero"`
@@ -41,6 +42,14 @@ func (s Side) String() string {
 		text += " (" + ShowTime(s.Written) + ")"
 	}
 	return text
+}
+
+// Point returns the flags by which a restore gets the last write of a stored side. They never come to mean another side.
+func (s Side) Point() string {
+	if s.Timeline == 0 {
+		return fmt.Sprint("--at rev:", s.Revision)
+	}
+	return fmt.Sprintf("--timeline %s --at latest", s.Timeline)
 }
 
 // Covers says whether a side has all writes of another view of the same cluster.
@@ -73,7 +82,7 @@ func (m *Member) SideOf(t *Timeline) Side {
 		recovery, began = t.Descent.Recovery, t.Descent.Began
 	}
 	return Side{
-		ID: m.Name(recovery, t.Cluster(), t.ID), Cluster: t.Cluster(), Timeline: t.ID, Members: t.Members(),
+		ID: m.Name(recovery, t.Cluster(), t.ID), Cluster: t.Cluster(), Stored: &end, Timeline: t.ID, Members: t.Members(),
 		Revision: end.Revision, Written: t.lastWrite(), Began: began,
 	}
 }

@@ -57,10 +57,10 @@ func (c *command) compare(ctx context.Context, s *datadir.Survivor, args []strin
 	}
 	other := later[len(later)-1]
 	who, instead := "another cluster has", "move this directory away, and let the member join that cluster"
-	if t := backups.Timeline(other.Timeline); t != nil {
-		r.Stored = new(t.End())
+	if other.Stored != nil {
+		r.Stored = other.Stored
 		who = "the backups have"
-		instead = "move the data directories away, and restore the cluster (docs/restore.md): " + c.restoreCommand(args[0], t.ID, r)
+		instead = "move the data directories away, and restore the cluster (docs/restore.md): " + c.restoreCommand(args[0], other, r)
 	}
 	why := fmt.Sprintf("%s later writes than this member. This one is of %s", who, own)
 	for _, side := range later {
@@ -85,7 +85,7 @@ func (c *command) laterSides(ctx context.Context, s *datadir.Survivor, own catal
 	}
 	later, err := restore.Compare(s, backups, seen)
 	s.Highest = max(s.Highest, above.Revision)
-	// A number, or a snapshot without a timeline, is no side. An only member must still get above it.
+	// A number, or a snapshot of another store, is no side. An only member must still get above it.
 	chosen := c.loseWrites || c.above != ""
 	if chosen && s.Highest > s.State.Revision {
 		s.Behind = true
@@ -93,9 +93,9 @@ func (c *command) laterSides(ctx context.Context, s *datadir.Survivor, own catal
 	return later, err
 }
 
-// restoreCommand returns the command that makes this member of the last write of a timeline.
-func (c *command) restoreCommand(place string, timeline archive.ID, r *result) string {
-	words := []string{"keelsonctl snapshot restore", shell.Quote(source.WholePlace(place)), "--timeline", timeline.String(), "--at latest --alone"}
+// restoreCommand returns the command that makes this member of the last write of a stored side.
+func (c *command) restoreCommand(place string, side catalog.Side, r *result) string {
+	words := []string{"keelsonctl snapshot restore", shell.Quote(source.WholePlace(place)), side.Point(), "--alone"}
 	for _, m := range r.Members {
 		if m.State == stateSelf && m.Name != "" {
 			words = append(words, "--name", shell.Quote(m.Name), "--initial-advertise-peer-urls", shell.Quote(strings.Join(m.PeerURLs, ",")))
