@@ -66,7 +66,7 @@ func (n *node) shipLog(c *config) {
 		Clock: clockwork.NewRealClock(), Logger: n.logger, Metrics: metrics.NewShipping(prometheus.DefaultRegisterer, archive.Reasons),
 		Interval: s.Interval, Location: c.Snapshots.Location, SnapshotBytes: s.SnapshotBytes, Retention: s.Retention,
 		Version: buildinfo.Version, Flags: c.restoredFlags(), NewTimeline: c.ForceNewCluster, Store: n.store, Log: n.log,
-		Overruled: len(c.OverruleSuccessor) > 0, WALDir: c.Dir().WAL, DataDir: c.Dir().Snap(), ReserveBytes: c.snapshotReserve(),
+		Overruled: c.OverruleSuccessor, WALDir: c.Dir().WAL, DataDir: c.Dir().Snap(), ReserveBytes: c.snapshotReserve(),
 	})
 	ctx, cancel := context.WithCancel(context.Background())
 	ended := make(chan struct{})

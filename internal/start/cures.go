@@ -85,7 +85,7 @@ func (s *Settings) cure(way Way, other catalog.Side) string {
 		return fmt.Sprintf("To keep the other cluster: stop this member, move %s away, and %s.", shell.Quote(shell.Absolute(s.Dir.Data)), s.howToJoin("it"))
 	case RestoreOne:
 		return fmt.Sprintf("To keep the writes of the backups, if no member has them: stop all members, move their data directories away, "+
-			"and run on one node only: %s. %s", s.restoreCommand(other.Point()), s.thenJoin())
+			"and run on one node only: %s. %s", s.restoreCommand(catalog.LastWriteFlags(other.Timeline, other.Revision)), s.thenJoin())
 	default:
 		place := ""
 		if s.StoresLog() {

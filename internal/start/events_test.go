@@ -430,11 +430,11 @@ func (x *search) beginTimeline(w *world, n uint8, r *replica) {
 	id := w.nodes[n].side
 	s, c := &w.sides[id], x.location(w)
 	d := s.command.descent(id, &s.stored)
-	if w.nodes[n].overruled != 0 {
-		c.Succeed(d)
-		w.accept()
+	overruled := archive.ID(w.nodes[n].overruled)
+	if given := &w.sides[sideOf(overruled)]; overruled != 0 {
+		given.accepted = max(given.accepted, given.revision)
 	}
-	c.Begin(d)
+	c.Begin(d, catalog.Overruled{overruled.String()})
 	r.index, r.named = r.index+1, true
 	s.begun, s.first, s.order = recordOf(d), r.index, uint8(len(c.Timelines))
 }

@@ -78,7 +78,7 @@ func (f *Facts) amongClusters(c *catalog.Catalog, m *catalog.Member, seen []cata
 	settled := len(stored) > 0 && c.Dropped(m) // a person has chosen the other side
 	for _, other := range slices.Backward(catalog.MergeSides(seen, stored)) {
 		inBackups, above := other.Timeline != 0, other.Revision > m.Revision
-		overruled := f.Settings.overrules(other.ID)
+		overruled := f.Settings.Overruled.Has(other)
 		reuses := inBackups && above
 		wentOn := m.WentOnBeside(other) && !settled
 		// A directory also waits for its parent, but only until its own cluster has served.
@@ -109,7 +109,7 @@ func (f *Facts) amongStarting(m *catalog.Member) Decision {
 	for _, p := range f.Peers {
 		other := p.side(p.nameFor(m))
 		bothServed := !m.Unserved && !p.Unserved
-		if !me.isRival(&p) || bothServed || f.Settings.overrules(other.ID) {
+		if !me.isRival(&p) || bothServed || f.Settings.Overruled.Has(other) {
 			continue
 		}
 		ranksLower := me.Unserved && (!p.Unserved || p.outranks(me)) // by what both tell

@@ -4,14 +4,13 @@
 package start
 
 import (
-	"slices"
-	"strings"
 	"time"
 
 	"go.etcd.io/etcd/client/pkg/v3/types"
 
 	"keelson.io/keelson/cmd/datadir"
 	"keelson.io/keelson/cmd/keelson/bootstrap"
+	"keelson.io/keelson/internal/backup/catalog"
 	"keelson.io/keelson/sqlstore/archive"
 )
 
@@ -33,8 +32,7 @@ type Settings struct {
 	OnEmpty     string
 	// IdentityFile has the key with which the member restores itself. It may be empty.
 	IdentityFile string
-	// Overruled are the ids of --overrule-successor.
-	Overruled []string
+	Overruled    catalog.Overruled
 }
 
 // StoresLog says whether the cluster's log is in the backup location.
@@ -52,11 +50,4 @@ func (s *Settings) guardsFounding() bool {
 func (s *Settings) founders() types.URLsMap {
 	urls, _ := s.Cluster.URLs()
 	return urls
-}
-
-func (s *Settings) overrules(id archive.ID) bool {
-	return slices.ContainsFunc(s.Overruled, func(text string) bool {
-		var given archive.ID
-		return given.UnmarshalText([]byte(strings.TrimSpace(text))) == nil && given == id
-	})
 }

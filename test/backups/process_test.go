@@ -166,7 +166,7 @@ func (p *process) storeBackups(delay time.Duration) {
 	shipper := ship.New(ship.Options{
 		Clock: p.Clock, Logger: p.Logger, Metrics: metrics.NewShipping(registry, archive.Reasons), Interval: l.interval,
 		Location: location, SnapshotBytes: 1 << 30, Retention: timeline.Retention(l.retention), Version: "1", Flags: flags,
-		Overruled: len(p.Overruled) > 0, Store: p.store, Log: log, WALDir: p.Dir.WAL, DataDir: p.Dir.Snap(),
+		Overruled: p.Overruled, Store: p.store, Log: log, WALDir: p.Dir.WAL, DataDir: p.Dir.Snap(),
 	})
 	options := schedule.Options{
 		Log: shipper, LogRetention: shipper.Retention, Clock: p.Clock, Logger: p.Logger,

@@ -218,6 +218,32 @@ func TestRecoveredBesideItsCluster(t *testing.T) {
 	restart(old...)
 }
 
+// TestLeftoverFlag lets a restored member serve where it can't see that the old cluster has gone on. Only a flag that
+// names the old cluster gives up its later writes.
+func TestLeftoverFlag(t *testing.T) {
+	for name, namesOld := range map[string]bool{"of another cluster": false, "of the old cluster": true} {
+		t.Run(name, func(t *testing.T) {
+			s := startPlane(t, 1)
+			old, restored := s.members[0], harness.New(t, harness.Keelson, harness.Options{Name: "m1", Args: s.args})
+			s.restoreAlone(restored)
+			s.store(old)
+			overruled := archive.ID(7)
+			if namesOld {
+				overruled = s.tells(old).ClusterID
+			}
+			old.Stop()
+			s.serveUnseen(restored)
+			restored.WithArgs("--overrule-successor=" + overruled.String()).Restart()
+			s.store(restored)
+			if namesOld {
+				s.wantLatest()
+			} else {
+				s.wantCtl(false, "the moment is ambiguous", "restore", s.place, "--at=latest", "--dry-run")
+			}
+		})
+	}
+}
+
 // serveUnseen lets the directory of a member serve for a moment, at another address and without backups.
 func (s *plane) serveUnseen(m *harness.Server) {
 	unseen := harness.New(s.T, harness.Keelson, harness.Options{Name: m.Name(), DataDir: m.DataDir()})

@@ -44,14 +44,6 @@ func (s Side) String() string {
 	return text
 }
 
-// Point returns the flags by which a restore gets the last write of a stored side. They never come to mean another side.
-func (s Side) Point() string {
-	if s.Timeline == 0 {
-		return fmt.Sprint("--at rev:", s.Revision)
-	}
-	return fmt.Sprintf("--timeline %s --at latest", s.Timeline)
-}
-
 // Covers says whether a side has all writes of another view of the same cluster.
 func (s Side) Covers(other Side) bool { return s.ID == other.ID && s.Revision >= other.Revision }
 
@@ -105,6 +97,15 @@ func (t *Timeline) lastWrite() time.Time {
 		return t.Files[i].Time
 	}
 	return end.Time
+}
+
+// LastWriteFlags returns the flags by which a restore gets the last write of a timeline, or for 0 that of a snapshot.
+// Unlike "latest" alone, they keep their meaning when a restored cluster runs.
+func LastWriteFlags(timeline archive.ID, revision int64) string {
+	if timeline == 0 {
+		return fmt.Sprint("--at rev:", revision)
+	}
+	return fmt.Sprintf("--timeline %s --at latest", timeline)
 }
 
 // Arguments returns the words by which keelsonctl reaches a backup location.

@@ -7,6 +7,7 @@ import (
 	"cmp"
 	"maps"
 	"slices"
+	"strings"
 
 	"keelson.io/keelson/sqlstore/archive"
 )
@@ -41,9 +42,20 @@ func (c *Catalog) lastEntry(t *Timeline) uint64 {
 	return index
 }
 
-// Begin completes the descent with which a leader begins a timeline. What has been stored since the command is not
-// taken over. Without a record of the command, the present ends count.
-func (c *Catalog) Begin(d *archive.Descent) {
+// Overruled has the values of --overrule-successor: the clusters that a person has given up.
+type Overruled []string
+
+// Has says whether a value names a side.
+func (o Overruled) Has(side Side) bool {
+	return slices.ContainsFunc(o, func(text string) bool {
+		var given archive.ID
+		return given.UnmarshalText([]byte(strings.TrimSpace(text))) == nil && given == side.ID
+	})
+}
+
+// Begin completes the descent with which a leader begins a timeline. What a cluster has stored since the command is
+// not taken over, unless it is overruled. Without a record of the command, the present ends count.
+func (c *Catalog) Begin(d *archive.Descent, overruled Overruled) {
 	recorded := d.Ends
 	hasRecord := recorded != nil || d.Index != 0 // a recovery may have known no timeline
 	c.Succeed(d)
@@ -53,10 +65,16 @@ func (c *Catalog) Begin(d *archive.Descent) {
 	case d.Cause == archive.Forked: // the parent has entries that this log lacks
 		d.Ends[d.Parent.Timeline] = 0
 	case hasRecord:
+		me := &Member{ClusterID: d.ClusterID, Descent: d}
 		for id := range d.Ends {
 			d.Ends[id] = 0
 		}
 		maps.Copy(d.Ends, recorded)
+		for _, t := range c.Logged().Timelines {
+			if _, related := d.Ends[t.ID]; related && overruled.Has(me.SideOf(t)) {
+				d.Ends[t.ID] = c.lastEntry(t)
+			}
+		}
 	}
 }
 

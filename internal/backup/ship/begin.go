@@ -103,10 +103,7 @@ func (s *Shipper) choose(ctx context.Context, c *catalog.Catalog, ended archive.
 	if noted != nil { // the parent may have no snapshot
 		d.Recovery, d.Root = noted.Recovery, cmp.Or(noted.Root, noted.Timeline)
 	}
-	if s.Overruled { // a person has given up what was stored since the command
-		c.Succeed(d)
-	}
-	c.Begin(d)
+	c.Begin(d, s.Overruled)
 	d.Timeline = archive.ID(rand.Uint64() | 1<<63) // always 16 digits
 	d.Began = s.Clock.Now().UTC()
 	if slices.ContainsFunc(c.Heads(), func(t *catalog.Timeline) bool { return t.End().Time.Sub(d.Began) > time.Second }) {

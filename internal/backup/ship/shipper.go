@@ -13,6 +13,7 @@ import (
 	"github.com/jonboulle/clockwork"
 	"go.uber.org/zap"
 
+	"keelson.io/keelson/internal/backup/catalog"
 	"keelson.io/keelson/metrics"
 	"keelson.io/keelson/raftlog"
 	"keelson.io/keelson/sqlstore"
@@ -38,8 +39,8 @@ type Options struct {
 	Flags   map[string]string
 	// NewTimeline says that the store's timeline must not be continued.
 	NewTimeline bool
-	// Overruled says that a person has started the member in spite of another cluster.
-	Overruled bool
+	// Overruled are the clusters that a new timeline succeeds, although they have gone on. It may be empty.
+	Overruled catalog.Overruled
 	Store     *sqlstore.Store
 	Log       *raftlog.Log
 	// WALDir has the segments of Log, and DataDir the store. ReserveBytes of their disks stay free.

@@ -95,7 +95,7 @@ func (c *command) laterSides(ctx context.Context, s *datadir.Survivor, own catal
 
 // restoreCommand returns the command that makes this member of the last write of a stored side.
 func (c *command) restoreCommand(place string, side catalog.Side, r *result) string {
-	words := []string{"keelsonctl snapshot restore", shell.Quote(source.WholePlace(place)), side.Point(), "--alone"}
+	words := []string{"keelsonctl snapshot restore", shell.Quote(source.WholePlace(place)), catalog.LastWriteFlags(side.Timeline, side.Revision), "--alone"}
 	for _, m := range r.Members {
 		if m.State == stateSelf && m.Name != "" {
 			words = append(words, "--name", shell.Quote(m.Name), "--initial-advertise-peer-urls", shell.Quote(strings.Join(m.PeerURLs, ",")))

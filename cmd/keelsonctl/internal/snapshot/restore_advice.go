@@ -4,7 +4,6 @@
 package snapshot
 
 import (
-	"fmt"
 	"strings"
 
 	"keelson.io/keelson/cmd/keelsonctl/internal/source"
@@ -13,17 +12,13 @@ import (
 )
 
 // adviceFor returns catalog.LeftOut.How with a whole command. Without a place, that takes the backup location from the
-// settings. It names the timeline, because "latest" is the restored cluster as soon as that runs.
+// settings.
 func (r *restoration) adviceFor(left catalog.LeftOut, backups *catalog.Catalog, place string) string {
 	words := []string{"keelsonctl snapshot restore"}
 	if place != "" {
 		words = append(words, shell.Quote(place))
 	}
-	if left.Timeline == 0 {
-		words = append(words, fmt.Sprint("--at rev:", left.Revision))
-	} else {
-		words = append(words, fmt.Sprintf("--timeline %s --at latest", left.Timeline))
-	}
+	words = append(words, catalog.LastWriteFlags(left.Timeline, left.Revision))
 	words = append(words, source.RestoreFlags(r.flags)...)
 	if r.cluster.Alone {
 		words = append(words, "--alone")
