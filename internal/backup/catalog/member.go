@@ -84,11 +84,19 @@ func (c *Catalog) Own(m *Member) archive.ID {
 		if recovered && !sameRecovery { // it has the ids of the member, and was left behind
 			continue
 		}
-		if t.ID != 0 && t.lists(m) {
+		if t.ID != 0 && t.lists(m) && m.mayHaveBeenOn(t) {
 			return t.ID
 		}
 	}
 	return 0
+}
+
+// mayHaveBeenOn tells a member of a timeline from one that etcdutl has given the same ids. The revision of that one
+// may be higher than the entries since the last snapshot could make it.
+func (m *Member) mayHaveBeenOn(t *Timeline) bool {
+	last := t.Newest()
+	entries := max(m.Applied, last.RaftIndex) - last.RaftIndex
+	return m.Revision <= last.Revision+int64(entries)
 }
 
 // line returns a timeline and its ancestors that came after another one. It is empty if t has not come from that one.
