@@ -100,8 +100,12 @@ func (c *Catalog) intervalOf(id archive.ID) time.Duration {
 }
 
 // CheckClosed returns nil if each client URL of a timeline's members refuses a connection. It is for a command that
-// destroys backups, because it also finds an idle cluster.
-func (t *Timeline) CheckClosed(ctx context.Context) error {
+// destroys backups, because it also finds an idle cluster. If two sides have run on the same machines, an answer may
+// be the other side's, so nobody is asked.
+func (c *Catalog) CheckClosed(ctx context.Context, t *Timeline) error {
+	if slices.ContainsFunc(c.Logged().Heads(), t.sharesAddress) {
+		return nil
+	}
 	dialer := net.Dialer{Timeout: AnswerTimeout}
 	for _, m := range t.Newest().Members {
 		for _, text := range m.ClientURLs {
@@ -119,4 +123,18 @@ func (t *Timeline) CheckClosed(ctx context.Context) error {
 		}
 	}
 	return nil
+}
+
+// sharesAddress says whether the other side of a split brain has a member at a client URL of this one.
+func (t *Timeline) sharesAddress(other *Timeline) bool {
+	own := t.clientURLs()
+	shared := slices.ContainsFunc(other.clientURLs(), func(text string) bool { return slices.Contains(own, text) })
+	return shared && other.ID != t.ID
+}
+
+func (t *Timeline) clientURLs() (all []string) {
+	for _, m := range t.Newest().Members {
+		all = append(all, m.ClientURLs...)
+	}
+	return all
 }

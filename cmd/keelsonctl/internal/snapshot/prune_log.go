@@ -70,7 +70,7 @@ func (a *app) checkStopped(ctx context.Context, c *catalog.Catalog, id archive.I
 		if !t.Cluster().IsClone() && !slices.Contains(c.Heads(), t) {
 			return nil
 		}
-		if err := t.CheckClosed(ctx); err != nil {
+		if err := c.CheckClosed(ctx, t); err != nil {
 			return fmt.Errorf("it may still run: %w", err)
 		}
 	}
