@@ -11,6 +11,7 @@ import (
 	"keelson.io/keelson/cmd/datadir"
 	"keelson.io/keelson/internal/backup/catalog"
 	"keelson.io/keelson/internal/shell"
+	"keelson.io/keelson/sqlstore/archive"
 )
 
 // causes have the words that the manual lists.
@@ -33,11 +34,14 @@ func (f *Facts) Explain(d Decision) Reason {
 	if d.Cause == LocationIsSlow {
 		return r
 	}
-	own := f.Data.side(0)
+	own := f.Data.Side(0)
 	own.Revision += f.Data.Unapplied
 	r.Why += fmt.Sprintf(": this member is of %s. %s", own, f.describe(d))
 	if n := f.Data.Unapplied; n > 0 { // only the store could tell which of them change a key
 		r.Why += fmt.Sprintf(". The revision of this member may be up to %d lower: its store lacks the end of its log", n)
+	}
+	if f.Data.Unserved {
+		r.Why += ". This directory has never served: " + describeUnserved(f.Data.Stored.Descent)
 	}
 	c := f.backups()
 	if t := c.Timeline(c.Own(f.Data.Stored)); t != nil && len(t.Files) > 0 && t.End().Revision < own.Revision {
@@ -51,6 +55,14 @@ func (f *Facts) Explain(d Decision) Reason {
 		r.Cure = "Choose one." + r.Cure
 	}
 	return r
+}
+
+// describeUnserved keeps a person from taking a directory for the newer side because a command has raised its revision.
+func describeUnserved(d *archive.Descent) string {
+	if d == nil || d.Parent.Revision == 0 {
+		return "its revision may have been raised, and the time may be that of its first start"
+	}
+	return fmt.Sprintf("its last write is rev:%d of the cluster that it came from, and its revision was raised", d.Parent.Revision)
 }
 
 // describe says where the other side was seen, and what it has. Its members may have more than its backups.

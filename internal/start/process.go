@@ -4,11 +4,11 @@
 package start
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
-	"maps"
 	"net/http"
 	"slices"
 	"time"
@@ -127,20 +127,32 @@ func (me *Process) describe(ctx context.Context, store *sqlstore.Store) {
 			me.Beside = append(me.Beside, id)
 		}
 	}
-	if d := archive.ParseDescent(store.Descent(), me.ClusterID); d != nil {
+	d := archive.ParseDescent(store.Descent(), me.ClusterID)
+	if d != nil {
 		me.Recovery = d.Recovery
 	}
 	if applied, _ := store.Applied(); applied > me.Index {
 		me.Unserved = false
 	}
-	if ms, _ := store.TimeOf(ctx, me.Revision); ms != 0 { // a message can do without it
+	lastWrite := me.Revision
+	if raised := d != nil && d.Revision == me.Revision; raised { // that revision has the time of the first start
+		lastWrite = cmp.Or(d.Parent.Revision, lastWrite)
+	}
+	if ms, _ := store.TimeOf(ctx, lastWrite); ms != 0 { // a message can do without it
 		me.Written = time.UnixMilli(ms)
 	}
 }
 
-// side returns a process as a side of a choice.
-func (me *Process) side(id archive.ID) catalog.Side {
-	names := slices.Sorted(maps.Values(me.Members))
+// Side returns a process as a side of a choice. A member that has never served has told its name to nobody.
+func (me *Process) Side(id archive.ID) catalog.Side {
+	var names []string
+	for member, name := range me.Members {
+		if member == me.MemberID {
+			name = me.Name
+		}
+		names = append(names, cmp.Or(name, member.String()))
+	}
+	slices.Sort(names)
 	if len(names) == 0 {
 		names = []string{me.Name}
 	}

@@ -107,7 +107,7 @@ func (f *Facts) amongClusters(c *catalog.Catalog, m *catalog.Member, seen []cata
 func (f *Facts) amongStarting(m *catalog.Member) Decision {
 	me, d := &f.Data.Process, Decision{Do: Open}
 	for _, p := range f.Peers {
-		other := p.side(p.nameFor(m))
+		other := p.Side(p.nameFor(m))
 		bothServed := !m.Unserved && !p.Unserved
 		if !me.isRival(&p) || bothServed || f.Settings.Overruled.Has(other) {
 			continue
@@ -148,7 +148,7 @@ func (me *Process) replacing(peers []Process, m *catalog.Member) (sides []catalo
 	for _, p := range peers {
 		untold := p.Revision == 0 && p.mayServe(peers) // an etcd tells no more
 		refuses := p.ClusterID == me.ClusterID && slices.Contains(p.Removed, me.MemberID) && !slices.Contains(me.Removed, p.MemberID)
-		side := p.side(p.nameFor(m))
+		side := p.Side(p.nameFor(m))
 		later := p.Revision > me.Revision || untold || refuses
 		side.Succeeds = later && !p.Unserved
 		goesOn := m.Unserved && p.Serves

@@ -202,7 +202,24 @@ func TestMissingMemberServesApart(t *testing.T) {
 	other.Stop()
 	one.WithArgs("--initial-cluster=" + harness.Members{one, other}.Cluster()).Restart()
 	other.Restart()
-	awaitDoctor(t, at(one), "second-cluster", "error", "m2", other.PeerURL())
+	write(t, one)
+	write(t, other)
+	awaitDoctor(t, at(one), "second-cluster", "error", other.PeerURL(), "of m2, up to rev:2 (20", "of m1, up to rev:2 (20")
+}
+
+// TestRestoredMemberServesApart has a restored cluster at the address of a member, whose id it has.
+func TestRestoredMemberServesApart(t *testing.T) {
+	t.Parallel()
+	m, place := harness.StartMembers(t, harness.Keelson, 3, harness.Options{}, nil), t.TempDir()
+	write(t, m[0])
+	mustRun(t, "snapshot", "save", place, "--endpoints", m[0].Endpoint())
+	m[0].Stop()
+	if err := os.RemoveAll(m[0].DataDir()); err != nil {
+		t.Fatal(err)
+	}
+	mustRun(t, "snapshot", "restore", place, "--at", "latest", "--alone", "--name", "m1", "--data-dir", m[0].DataDir())
+	m[0].Restart()
+	awaitDoctor(t, at(m[1]), "cluster id", "error", "m1", "Split brain")
 }
 
 // TestCopyBesideOriginal restores a copy while the original runs. The copy first takes the place of the idle original,

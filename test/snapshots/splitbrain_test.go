@@ -133,9 +133,7 @@ func TestEtcdutlWithoutBump(t *testing.T) {
 			s.mustRun(exec.CommandContext(t.Context(), harness.Build(t, harness.Etcdctl), "--endpoints="+m.Endpoint(), "snapshot", "save", file), "")
 			s.store(m)
 			m.Stop()
-			s.wipe(m)
-			s.mustRun(exec.CommandContext(t.Context(), harness.Build(t, harness.Etcdutl), "snapshot", "restore", file, "--data-dir="+m.DataDir(),
-				"--name="+m.Name(), "--initial-cluster="+s.members.Cluster(), "--initial-advertise-peer-urls="+m.PeerURL(), "--initial-cluster-token="+token), "")
+			s.restoreByEtcdutl(m, file, "--initial-cluster-token="+token)
 			m.Run()
 			s.follow(m, s.waits(m, fmt.Sprint("rev:", s.revision)), "recover")
 			m.Restart()
@@ -144,6 +142,48 @@ func TestEtcdutlWithoutBump(t *testing.T) {
 			s.wantLatest()
 		})
 	}
+}
+
+// TestEtcdutlWithBump restores three members by etcdutl with the names and the token of a cluster that was restored
+// since. So they get the ids of a timeline that has a successor.
+func TestEtcdutlWithBump(t *testing.T) {
+	s, file := startPlane(t, 3, "--auto-join"), filepath.Join(t.TempDir(), "nightly.db")
+	first := s.members[0]
+	kill(s.members...)
+	s.restoreAlone(first)
+	first.Restart()
+	s.store(first)
+	s.mustRun(exec.CommandContext(t.Context(), harness.Build(t, harness.Etcdctl), "--endpoints="+first.Endpoint(), "snapshot", "save", file), "")
+	s.store(first)
+	first.Stop()
+
+	for _, m := range s.members {
+		s.restoreByEtcdutl(m, file)
+	}
+	first.Run()
+	if why := s.waits(first, "would use revisions again").Why; strings.Contains(why, "in no backup") || strings.Contains(why, ", ,") {
+		t.Errorf("the reason has writes that it never had, or members without names: %s", why)
+	}
+	first.Stop()
+
+	for _, m := range s.members {
+		s.restoreByEtcdutl(m, file, "--bump-revision=1000000000", "--mark-compacted")
+	}
+	for range 2 {
+		restart(s.members...)
+		s.store(first)
+		kill(s.members...)
+	}
+	s.wantLatest()
+}
+
+// restoreByEtcdutl replaces the directory of a stopped member.
+func (s *plane) restoreByEtcdutl(m *harness.Server, file string, flags ...string) {
+	s.wipe(m)
+	s.mustRun(exec.CommandContext(s.Context(), harness.Build(s, harness.Etcdutl), append([]string{
+		"snapshot", "restore", file, "--data-dir=" + m.DataDir(), "--name=" + m.Name(),
+		"--initial-cluster=" + s.members.Cluster(), "--initial-advertise-peer-urls=" + m.PeerURL(),
+	}, flags...)...), "")
 }
 
 // TestRestoredTwice starts two members at once that were each restored alone.
@@ -170,10 +210,15 @@ func TestRestoredTwice(t *testing.T) {
 func TestRestoredBesideItsCluster(t *testing.T) {
 	s := startPlane(t, 3, "--auto-join")
 	restored, old := s.members[0], s.members[1:]
+	written := s.tells(restored).Written
 	restored.Kill()
 	s.restoreAlone(restored)
 	restored.WithArgs("--snapshot-dir=" + t.TempDir()).Run()
 	s.waits(restored, "still runs")
+	s.waits(restored, fmt.Sprintf("never served: its last write is rev:%d of", s.revision))
+	if told := s.tells(restored).Written; told.IsZero() || told.After(written) {
+		t.Errorf("its last write is of %s, and it tells %s", written, told)
+	}
 	kill(s.members...)
 	restored.Run()
 	s.waits(restored, "no longer answers")
@@ -216,6 +261,34 @@ func TestRecoveredBesideItsCluster(t *testing.T) {
 	s.waits(alone, "has taken the place")
 	kill(old...)
 	restart(old...)
+}
+
+// TestSplitBrainOnSameMachines keeps a restored node, at whose address the other side has a member. The command of its
+// cure works after the others have joined. A mistake hides no side that runs.
+func TestSplitBrainOnSameMachines(t *testing.T) {
+	s := startPlane(t, 3, "--auto-join")
+	alone, old := s.members[0], s.members[1:]
+	kill(s.members...)
+	s.restoreAlone(alone)
+	restart(old...)
+	s.store(old[0])
+	s.serveUnseen(alone)
+	alone.Restart()
+	s.store(alone)
+	words := func(side ...*harness.Server) []string { return strings.Fields(s.cureOf(side))[2:] }
+
+	s.wantCtl(true, "gives up the writes of one of these", words(old...)...)
+	eventually(t, "the side that runs stores its log again", func() bool {
+		out, _ := s.ctl("restore", s.place, "--at=latest", "--dry-run") // the text tells
+		return strings.Contains(out, "the moment is ambiguous")
+	})
+
+	kill(old...)
+	s.wipe(old...)
+	restart(old...)
+	s.wantCtl(true, "gives up the writes of one of these", words(alone)...)
+	s.store(old[0])
+	s.wantLatest()
 }
 
 // TestLeftoverFlag lets a restored member serve where it can't see that the old cluster has gone on. Only a flag that

@@ -139,6 +139,13 @@ func (c *clinic) checkIdentities(clusterID uint64, dir datadir.Dir) {
 			"Correct --endpoints. If the server should be a member, add it to the cluster and start it with an empty directory."}
 		c.add(f)
 	}
+	for _, p := range c.Members {
+		if p.status != nil && p.clusterID != clusterID { // a restored member keeps its id
+			f = finding{levelError, "cluster id", p.Name, fmt.Sprintf("answers for cluster %x, the others for %x", p.clusterID, clusterID),
+				"Split brain: choose the cluster that counts (docs/monitoring.md#keelsonsecondcluster). Run doctor on that node, too."}
+			c.add(f)
+		}
+	}
 	if dir.Data != "" {
 		switch own, found, err := disk.ReadIdentity(dir.WAL); {
 		case err != nil:

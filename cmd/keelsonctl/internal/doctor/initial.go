@@ -83,11 +83,25 @@ func (c *clinic) checkInitialCluster(ctx context.Context, clusterID uint64) {
 			c.add(waitFinding(a.name, reason))
 		} else if c.servesApart(ctx, a.said, clusterID) {
 			c.add(finding{levelError, secondClusterCheck, a.name,
-				fmt.Sprintf("accepts writes at %s in another cluster, at revision %d", strings.Join(a.urls, ","), a.said.Revision),
+				fmt.Sprintf("accepts writes at %s in another cluster: %s. This one is %s",
+					strings.Join(a.urls, ","), plain(a.said.Side(0).String()), c.ownSide(ctx, a)),
 				"Stop the wrong cluster, move the data directories of its members away, and start them again: they then join. " +
 					"If both clusters are meant to run, remove " + a.name + " from --initial-cluster."})
 		}
 	}
+}
+
+// ownSide describes the examined cluster as a member tells it that lists an absentee.
+func (c *clinic) ownSide(ctx context.Context, a *absentee) string {
+	for _, p := range c.Members {
+		if !slices.Contains(a.listedBy, p.Name) {
+			continue
+		}
+		if said := c.askPeerPort(ctx, p.peerURLs); said != nil {
+			return plain(said.Side(0).String())
+		}
+	}
+	return "in the table of members"
 }
 
 // missingFinding counts the names that are no members. After a scale-down, the list is at fault, so it is no error.

@@ -109,12 +109,13 @@ func splitBrain(p *patient) map[string]finding {
 		if i < 0 || other == sides[i] {
 			continue
 		}
-		id, drop := labelOf(other, "timeline"), "keelsonctl snapshot prune "+plain(labelOf(other, "backups"))+" --drop-log "
+		own, id := plain(labelOf(sides[i], "timeline")), labelOf(other, "timeline")
+		drop := "keelsonctl snapshot prune " + plain(labelOf(other, "backups")) + " --drop-log "
 		f := finding{levelError, secondClusterCheck, "",
-			fmt.Sprintf("two clusters have served, so \"latest\" is refused: this one is %s, and the other %s. "+
-				"The members are those of their last snapshots", show(sides[i]), show(other)),
-			fmt.Sprintf("Choose the one that counts, and stop the other. To keep this one, run: %s%s. To keep the other, run: %[1]s%[3]s. "+
-				"If both are meant to run, first give one a backup location of its own.", drop, plain(id), plain(labelOf(sides[i], "timeline")))}
+			fmt.Sprintf("two clusters have served, so \"latest\" is refused: the one that %s leads is %s, and the other %s. "+
+				"The members are those of their last snapshots", p.Name, show(sides[i]), show(other)),
+			fmt.Sprintf("Choose the one that counts, and stop the other. To keep the timeline %[1]s, run: %[3]s%[2]s. "+
+				"To keep the timeline %[2]s, run: %[3]s%[1]s. If both are meant to run, first give one a backup location of its own.", own, plain(id), drop)}
 		if labelOf(other, "side") == "foreign" {
 			f.Level, f.Check = levelWarning, storedLogCheck
 			f.Do += " They are of different stores, so also move the snapshots of the wrong one away."
