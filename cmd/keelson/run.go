@@ -405,8 +405,10 @@ func (n *node) serve(ctx context.Context, l listeners, member *start.Member) err
 		case <-n.peers.Errors():
 			// Another member refuses this member's messages. If it was removed while it was down, its log does not
 			// have the removal.
-			if !member.Outlives(ctx) {
+			if err := member.Refused(ctx); errors.Is(err, start.ErrRemoved) {
 				return n.leave()
+			} else if err != nil {
+				return err
 			}
 		case <-n.machine.Neighbours().Removed():
 			return n.leave()

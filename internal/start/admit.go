@@ -23,6 +23,11 @@ import (
 // cases, by which supervisors know not to restart it.
 var ErrRemoved = errors.New("the member has been permanently removed from the cluster: it can only join again without its old data")
 
+// ErrRefused is why a member stops that has no leader, and that a recovered peer refuses. Its own quorum has not
+// removed it, so supervisors should restart it.
+var ErrRefused = errors.New("start this member again, with its data: it then goes on, or waits and shows both sides. " +
+	"It has no leader, and a peer that was recovered refuses it")
+
 // Admit returns when the member may open its log. Its store is open, and its directory is locked. Errors: ErrRemoved,
 // ctx's, and those of the files.
 func (m *Member) Admit(ctx context.Context, id Identity, store *sqlstore.Store) error {
@@ -39,7 +44,7 @@ func (m *Member) Admit(ctx context.Context, id Identity, store *sqlstore.Store) 
 	}
 	m.locked(func() {
 		m.releaseDirectory()
-		m.facts.Data, m.facts.Location, m.phase = data, Location{}, Started
+		m.facts.Data, m.phase = data, Started
 		m.decision = Decision{Behind: m.decision.Behind}
 	})
 	return nil

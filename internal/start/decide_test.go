@@ -182,6 +182,8 @@ func TestAmongPeers(t *testing.T) {
 		"another one is overruled":     {both(rival(same), overruled("3")), Wait, ""},
 		"its own cluster serves":       {rival(same, colleague), Open, ""},
 		"it has gone on":               {both(rival(same), recorded(2)), Open, ""},
+		"beyond the end that it tells": {rival(func(p *Process) { p.Ends = map[archive.ID]uint64{1: 99} }), Open, ""},
+		"up to that end":               {rival(func(p *Process) { p.Ends = map[archive.ID]uint64{1: 100} }), Wait, "has taken the place"},
 		"beside another one":           {both(rival(same), recorded(3)), Wait, ""},
 		"a colleague knows that":       {rival(same, Process{ClusterID: 1, MemberID: 3, Beside: []archive.ID{2}}), Open, ""},
 		"an older release knows that":  {both(rival(same), servedUntil(40)), Open, ""},
@@ -284,32 +286,38 @@ func TestBesideLocation(t *testing.T) {
 	})
 }
 
-func TestOutlives(t *testing.T) {
-	recovered := Process{ClusterID: 1, MemberID: 2, Recovery: 7, Removed: []archive.ID{1, 3}, Serves: true}
-	quorum := Process{ClusterID: 1, MemberID: 2, Removed: []archive.ID{1}, Serves: true}
-	colleague := Process{ClusterID: 1, MemberID: 3, Members: three, Serves: true}
-	for name, c := range map[string]struct {
-		peers             []Process
-		beside            archive.ID
-		serves, overruled bool
-		want              bool
+func TestAfterRefusal(t *testing.T) {
+	recovered := rival(func(p *Process) {
+		p.ClusterID, p.Recovery, p.Removed, p.Ends = 1, 7, []archive.ID{1, 3}, map[archive.ID]uint64{1: production.index}
+	})
+	quorum := rival(func(p *Process) { p.ClusterID, p.Removed = 1, []archive.ID{1} })
+	serves := func(f *Facts) { f.Data.Serves = true }
+	colleague := func(f *Facts) {
+		f.Peers = append(f.Peers, Process{ClusterID: 1, MemberID: 3, Members: three, Serves: true})
+	}
+	wentOn := production
+	wentOn.index++
+	stored := func(f *Facts) { f.Location = locationWith(t, wentOn) }
+	for name, r := range map[string]struct {
+		change func(*Facts)
+		want   Action
 	}{
-		"it has a leader":             {peers: []Process{recovered}, serves: true, want: true},
-		"a colleague has one":         {peers: []Process{recovered, colleague}, want: true},
-		"it has gone on":              {peers: []Process{recovered}, beside: 7, want: true},
-		"beside a forced peer":        {peers: []Process{quorum}, beside: 2, want: true},
-		"it is overruled":             {peers: []Process{recovered}, overruled: true, want: true},
-		"it was left behind":          {peers: []Process{recovered}},
-		"its quorum has removed it":   {peers: []Process{quorum}},
-		"long after a split brain":    {peers: []Process{quorum}, beside: 7},
-		"in spite of a leftover flag": {peers: []Process{quorum}, overruled: true},
+		"it has a leader":             {both(recovered, serves), Open},
+		"a colleague has one":         {both(recovered, colleague), Open},
+		"it has gone on":              {both(recovered, recorded(7)), Open},
+		"its backups show that":       {both(recovered, stored), Open},
+		"beside a forced peer":        {both(quorum, recorded(2)), Open},
+		"it is overruled":             {both(recovered, overruled("7")), Open},
+		"it was left behind":          {recovered, Wait},
+		"nobody says why":             {func(*Facts) {}, Leave},
+		"its quorum has removed it":   {both(quorum, stored), Leave},
+		"long after a split brain":    {both(quorum, recorded(7)), Leave},
+		"in spite of a leftover flag": {both(quorum, overruled("7")), Leave},
 	} {
-		me := Process{ClusterID: 1, MemberID: 1, Members: three, Serves: c.serves}
-		if c.beside != 0 {
-			me.Beside = []archive.ID{c.beside}
-		}
-		if got := me.outlives(c.peers, c.overruled); got != c.want {
-			t.Errorf("%s: got %t, want %t", name, got, c.want)
+		f := &Facts{Settings: new(Settings)}
+		both(withProduction(locationWith(t, production)), r.change)(f)
+		if got := f.afterRefusal(); got != r.want {
+			t.Errorf("%s: got %s, want %s", name, got, r.want)
 		}
 	}
 }

@@ -35,14 +35,16 @@
 //
 // rivals.go has these rules. The peers count with --auto-join or --snapshot-log-interval, and the location only with
 // the latter. Without both, a member with data starts. A clone stops nobody. A Decision has the Ways that a person can
-// take, and cures.go makes their text.
+// take, and cures.go makes their text. A member that has started, and has no leader, ends if a peer refuses it as
+// removed, as an etcd does. It goes on if its cluster is known to have gone on beside that peer (afterRefusal).
 //
 // # The records
 //
 //	has served      the log has an entry of a leader, whom only a quorum elects; or a timeline has a snapshot
 //	is a successor  its Descent says so. Among peers, it has the higher revision, which each way to go on raises
-//	has gone on     the stored log is beyond the end that the successor's command has recorded (catalog.Succeed); or a
-//	                leader has seen the successor, and committed an entry that names it (ship.RecordBeside)
+//	has gone on     the stored log is beyond the end that the successor's command has recorded (catalog.Succeed), as
+//	                its backups or its members tell; or a leader has seen the successor, and committed an entry that
+//	                names it (ship.RecordBeside)
 //	was seen        a member that waits keeps in a file what its peers have shown it (records.go)
 //
 // No clock decides, except for the time that older releases have left in keelson.served.
@@ -54,6 +56,6 @@
 //  4. If both have served, both go on, and "latest" is refused until a person chooses.
 //  5. A directory that begins, or is overruled, uses no revision again that the backups show.
 //
-// A location that does not answer delays a member with data by lookLimit at most. Nothing stops a member that runs. A
-// member that waits has written nothing to its log, holds a lock on its directory, and tells its Reason at Path.
+// A location that does not answer delays a member with data by lookLimit at most. Nothing stops a member that has a
+// leader. One that waits has written nothing to its log, holds a lock on its directory, and tells its Reason at Path.
 package start

@@ -292,8 +292,8 @@ func (x *search) decide(w *world, n uint8) {
 	switch {
 	case me.running == down:
 	case me.running == started:
-		if x.isRefused(w, n) && !new(w.process(n)).outlives(x.peers(w, n), me.overruled != 0) {
-			w.stop(n)
+		if x.isRefused(w, n) {
+			x.refuse(w, n)
 		}
 	case me.side == 0:
 		x.join(w, n)
@@ -315,6 +315,18 @@ func (x *search) decide(w *world, n uint8) {
 				me.successors.add(sideOf(other.ID))
 			}
 		}
+	}
+}
+
+// refuse ends a member that a peer refuses, unless it goes on. It knows the location as it is, because a supervisor
+// would restart it.
+func (x *search) refuse(w *world, n uint8) {
+	switch x.facts(w, n).afterRefusal() {
+	case Leave:
+		x.fail("rule 2: %s stops for good, and no quorum has removed it", names[n])
+	case Wait:
+		w.stop(n)
+		x.judgeStop(w, n)
 	}
 }
 

@@ -46,13 +46,15 @@ type Process struct {
 	Learner   bool         `json:"learner,omitempty"`
 	Voters    int          `json:"voters,omitempty"`
 	Removed   []archive.ID `json:"removed,omitempty"`
-	// Members are the names of the members by their ids. Older releases don't tell them, nor the next four fields.
+	// Members are the names of the members by their ids. Older releases don't tell them, nor the next five fields.
 	Members map[archive.ID]string `json:"members,omitempty"`
 	// Unserved, Recovery and Beside are as in catalog.Member. Written is the time of the last write.
 	Unserved bool         `json:"unserved,omitempty"`
 	Recovery archive.ID   `json:"recovery,omitzero"`
 	Beside   []archive.ID `json:"beside,omitempty"`
 	Written  time.Time    `json:"written,omitzero"`
+	// Ends is that of its archive.Descent.
+	Ends map[archive.ID]uint64 `json:"ends,omitempty"`
 	// Made says that a command has made the store for its cluster.
 	Made bool `json:"made,omitempty"`
 	// Revision is the store's. Term and Index are those of the last entry at the start; only a member that waits has
@@ -129,7 +131,7 @@ func (me *Process) describe(ctx context.Context, store *sqlstore.Store) {
 	}
 	d := archive.ParseDescent(store.Descent(), me.ClusterID)
 	if d != nil {
-		me.Recovery = d.Recovery
+		me.Recovery, me.Ends = d.Recovery, d.Ends
 	}
 	if applied, _ := store.Applied(); applied > me.Index {
 		me.Unserved = false
@@ -157,6 +159,11 @@ func (me *Process) Side(id archive.ID) catalog.Side {
 		names = []string{me.Name}
 	}
 	return catalog.Side{ID: id, Cluster: me.ClusterID, Members: names, Revision: me.Revision, Written: me.Written, Began: me.Since}
+}
+
+// served returns a member that runs. One that began without data has only its store to go by.
+func (me *Process) served() *catalog.Member {
+	return &catalog.Member{ClusterID: me.ClusterID, ID: me.MemberID, Descent: &archive.Descent{Recovery: me.Recovery}}
 }
 
 // Ask returns what the member at a URL tells at Path.

@@ -55,9 +55,8 @@ func (m *Member) recordSuccessors(ctx context.Context, self archive.ID) error {
 	if err != nil || len(names) == 0 {
 		return err
 	}
-	me := m.Process() // a member that began without data has only its store to go by
-	served := catalog.Member{ClusterID: me.ClusterID, ID: self, Descent: &archive.Descent{Recovery: me.Recovery}}
-	for _, other := range me.replacing(m.askPeers(ctx, rt, &me, names), &served) {
+	me := m.Process()
+	for _, other := range me.replacing(m.askPeers(ctx, rt, &me, names), me.served()) {
 		if slices.Contains(me.Beside, other.ID) {
 			continue
 		}
@@ -83,18 +82,27 @@ func (m *Member) unconnected(self archive.ID) (rt http.RoundTripper, names map[s
 	return m.Links, names, nil
 }
 
-// Outlives says whether a member goes on although a peer refuses it as removed.
-func (m *Member) Outlives(ctx context.Context) bool {
+// Refused is for a member that runs, and that a peer refuses as removed. It returns nil if the member goes on, and
+// otherwise ErrRemoved or ErrRefused.
+func (m *Member) Refused(ctx context.Context) error {
 	me := m.Process()
-	var peers []Process
+	f := Facts{Settings: &m.Settings, Data: &Data{Process: me, Stored: me.served()}}
+	m.locked(func() { // until its first leader, it has what its start has read
+		if m.facts.Location.Catalog != nil && m.facts.Data.Stored != nil {
+			f.Data.Stored, f.Location = m.facts.Data.Stored, m.facts.Location
+		}
+	})
 	if !me.Serves && m.Careful() && m.Links != nil {
-		peers = m.askPeers(ctx, m.Links, &me, m.peersOf(me.MemberID))
+		f.Peers = m.askPeers(ctx, m.Links, &me, m.peersOf(me.MemberID))
 	}
-	goesOn := me.outlives(peers, len(m.Overruled) > 0)
-	if goesOn {
-		m.say("a peer refuses this member as removed, and it goes on", "its own quorum has not removed it; that peer may have been recovered or forced")
+	switch f.afterRefusal() {
+	case Leave:
+		return ErrRemoved
+	case Wait:
+		return ErrRefused
 	}
-	return goesOn
+	m.say("a peer refuses this member as removed, and it goes on", "its own quorum has not removed it; that peer may have been recovered or forced")
+	return nil
 }
 
 // ReadRivals returns Data.Seen. A file that can't be read has none.
@@ -145,7 +153,7 @@ func (m *Member) noteLeader() {
 		if first = m.facts.Data.Since.IsZero(); first {
 			m.facts.Data.Since = now
 		}
-		m.decision.Behind = false
+		m.decision.Behind, m.facts.Location = false, Location{}
 	})
 	_ = os.Remove(m.Dir.Rivals()) // it is usually missing
 	if first {                    // no decision needs the file

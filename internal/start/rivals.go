@@ -45,10 +45,27 @@ func (f *Facts) withData() Decision {
 // backups returns what the location has. It is empty if the location does not count, or has not answered.
 func (f *Facts) backups() *catalog.Catalog { return cmp.Or(f.Location.Catalog, new(catalog.Catalog)) }
 
-// cluster returns the member with what its own peers and the location have recorded: it may have missed entries.
+// outrun names the peers' clusters that have recorded an earlier end of this one's WAL archive. So it has gone on
+// beside them, also if they have stored nothing.
+func (f *Facts) outrun() (names []archive.ID) {
+	c, me := f.backups(), f.Data
+	own := c.Timeline(c.Own(me.Stored))
+	if own == nil {
+		return nil
+	}
+	for _, p := range f.Peers {
+		end := p.Ends[own.ID] // 0 if its command did not know the timeline
+		if end != 0 && own.End().Index > end && me.isRival(&p) {
+			names = append(names, p.nameFor(me.Stored))
+		}
+	}
+	return names
+}
+
+// cluster returns the member with what its peers and the location have recorded: it may have missed entries.
 func (f *Facts) cluster(own []Process) *catalog.Member {
 	m := *f.Data.Stored
-	m.Beside = slices.Concat(f.Data.Beside, f.backups().Beside(&m))
+	m.Beside = slices.Concat(f.Data.Beside, f.backups().Beside(&m), f.outrun())
 	for _, p := range own {
 		m.Unserved = m.Unserved && p.Unserved
 		m.Beside = slices.Concat(m.Beside, p.Beside)
@@ -147,7 +164,7 @@ func (f *Facts) behindBackups(c *catalog.Catalog, m *catalog.Member, own []Proce
 func (me *Process) replacing(peers []Process, m *catalog.Member) (sides []catalog.Side) {
 	for _, p := range peers {
 		untold := p.Revision == 0 && p.mayServe(peers) // an etcd tells no more
-		refuses := p.ClusterID == me.ClusterID && slices.Contains(p.Removed, me.MemberID) && !slices.Contains(me.Removed, p.MemberID)
+		refuses := me.isRefusedBy(p) && !slices.Contains(me.Removed, p.MemberID)
 		side := p.Side(p.nameFor(m))
 		later := p.Revision > me.Revision || untold || refuses
 		side.Succeeds = later && !p.Unserved
@@ -167,20 +184,34 @@ func (me *Process) isRemovedBy(p *Process, m *catalog.Member) bool {
 	return ownQuorum && !p.Unserved && !outlived && slices.Contains(p.Removed, me.MemberID)
 }
 
-// outlives says whether a member that runs goes on although a peer refuses it. One that its own quorum has removed
-// has no leader. A peer that was recovered refuses a healthy cluster, too.
-func (me *Process) outlives(peers []Process, overruled bool) bool {
-	vouched := slices.ContainsFunc(peers, func(p Process) bool { // it may have just started, and missed the record
+// afterRefusal decides for a member that runs, and that a peer refuses as removed. One that its own quorum has removed
+// has no leader. A peer that was recovered refuses a healthy cluster, too. Wait means that the next start must decide:
+// until then, the member must not help to elect a leader.
+func (f *Facts) afterRefusal() Action {
+	me, m := &f.Data.Process, f.cluster(nil)
+	vouched := slices.ContainsFunc(f.Peers, func(p Process) bool { // it may have just started, and missed the record
 		_, listed := p.Members[me.MemberID]
 		wentOn := p.Serves || len(p.Beside) > 0
 		return listed && wentOn && me.sameCluster(&p)
 	})
-	if me.Serves || vouched {
-		return true
+	refusers := slices.DeleteFunc(slices.Clone(f.Peers), func(p Process) bool { return !me.isRefusedBy(p) })
+	wentOn := slices.ContainsFunc(refusers, func(p Process) bool { return m.WentOnBeside(p.Side(p.nameFor(m))) })
+	knowsRival := len(f.Settings.Overruled) > 0 || len(me.Beside) > 0
+	switch {
+	case me.Serves, vouched:
+		return Open
+	case slices.ContainsFunc(refusers, func(p Process) bool { return me.isRemovedBy(&p, m) }):
+		return Leave
+	case wentOn, knowsRival:
+		return Open
+	case len(refusers) > 0:
+		return Wait
 	}
-	removed := slices.ContainsFunc(peers, func(p Process) bool { return me.isRemovedBy(&p, &catalog.Member{Beside: me.Beside}) })
-	knowsRival := overruled || len(me.Beside) > 0
-	return knowsRival && !removed
+	return Leave
+}
+
+func (me *Process) isRefusedBy(p Process) bool {
+	return p.ClusterID == me.ClusterID && slices.Contains(p.Removed, me.MemberID)
 }
 
 // sameCluster says whether a peer is of this member's cluster. A recovery keeps the id, and removes the others.

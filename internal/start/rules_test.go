@@ -121,6 +121,13 @@ func (x *search) judgeReturn(w *world, n uint8) {
 	}
 }
 
+// judgeStop is rule 4 for a member that a refusal has ended. If its next start does not wait, it would end again.
+func (x *search) judgeStop(w *world, n uint8) {
+	if Decide(x.facts(w, n)).Do == Open {
+		x.fail("rule 4: a refusal ends %s, and no rule makes it wait", names[n])
+	}
+}
+
 // judge checks a world that is at rest.
 func (x *search) judge(w *world) {
 	c := x.location(w)

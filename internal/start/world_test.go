@@ -138,7 +138,7 @@ var names = [nodes]string{"a", "b", "c"}
 func (r *record) descent(s uint8, of *stored) *archive.Descent {
 	d := &archive.Descent{
 		Cause: causeOf[of.origin], ClusterID: clusterID(of.cluster), Revision: int64(of.base),
-		Parent: archive.Parent{Timeline: archive.ID(r.parent)}, Root: archive.ID(r.root),
+		Parent: archive.Parent{Timeline: archive.ID(r.parent)}, Root: archive.ID(r.root), Ends: r.endsByID(),
 	}
 	if of.origin == recovered {
 		d.Recovery, d.Index = recoveryID(s), 1
@@ -147,14 +147,22 @@ func (r *record) descent(s uint8, of *stored) *archive.Descent {
 		if r.known.has(t) {
 			d.Known = append(d.Known, archive.ID(t))
 		}
-		if r.noted.has(t) && d.Ends == nil {
-			d.Ends = map[archive.ID]uint64{}
-		}
-		if r.noted.has(t) {
-			d.Ends[archive.ID(t)] = uint64(r.ends[t])
-		}
 	}
 	return d
+}
+
+// endsByID returns archive.Descent.Ends.
+func (r *record) endsByID() map[archive.ID]uint64 {
+	if r.noted == 0 {
+		return nil
+	}
+	ends := map[archive.ID]uint64{}
+	for t := range uint8(maxSides) {
+		if r.noted.has(t) {
+			ends[archive.ID(t)] = uint64(r.ends[t])
+		}
+	}
+	return ends
 }
 
 func recordOf(d *archive.Descent) record {
@@ -246,7 +254,10 @@ func (w *world) process(n uint8) Process {
 			p.Beside = append(p.Beside, w.name(other))
 		}
 	}
-	p.Recovery = w.recovery(me.side)
+	p.Recovery, p.Ends = w.recovery(me.side), s.command.endsByID()
+	if me.named {
+		p.Ends = s.begun.endsByID()
+	}
 	for old := s.from; old != 0; old = w.sides[old].from {
 		for other := range uint8(nodes) {
 			if id := w.memberID(old, other); id != w.memberID(me.side, s.survivor) {

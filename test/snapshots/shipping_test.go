@@ -187,7 +187,7 @@ func TestShippingAlone(t *testing.T) {
 	}
 }
 
-// TestSlowFirstSnapshot lets clients write while the first snapshot is on its way, as that of a large store is for minutes.
+// TestSlowFirstSnapshot writes while the first snapshot is on its way, as that of a large store is for minutes.
 func TestSlowFirstSnapshot(t *testing.T) {
 	t.Parallel()
 	held, release := context.WithCancel(t.Context())

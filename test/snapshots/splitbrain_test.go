@@ -324,6 +324,52 @@ func (s *plane) serveUnseen(m *harness.Server) {
 	unseen.Stop()
 }
 
+// TestMajorityBootsBesideRecoveredMember has a cluster that has gone on, and never saw that a member was recovered and
+// has served. After a power cut they boot one after the other, so the first one is refused before it can have a leader.
+func TestMajorityBootsBesideRecoveredMember(t *testing.T) {
+	for name, recoveredFirst := range map[string]bool{"it boots first": true, "it boots second": false} {
+		t.Run(name, func(t *testing.T) {
+			s := startPlane(t, 3, "--auto-join")
+			alone, old := s.members[0], s.members[1:]
+			kill(s.members...)
+			s.mustRun(s.recover(alone), "is now the only one")
+			s.serveUnseen(alone)
+			restart(old...)
+			s.store(old[0])
+			kill(old...)
+
+			alone.WithArgs("--snapshot-dir=" + t.TempDir()) // it is still cut off from the backups
+			if recoveredFirst {
+				alone.Restart()
+			}
+			old[0].Run()
+			eventually(t, "the first one has started", func() bool { return s.tells(old[0]).Phase == starts.Started })
+			if !recoveredFirst {
+				alone.Restart()
+			}
+			awaitLine(t, old[0], "and it goes on")
+			old[1].Restart()
+			s.store(old[0])
+		})
+	}
+}
+
+// TestLeftBehindMemberEnds has an old member that runs without a leader when the recovered one begins.
+func TestLeftBehindMemberEnds(t *testing.T) {
+	s := startPlane(t, 3, "--auto-join")
+	alone, old := s.members[0], s.members[1]
+	kill(s.members...)
+	s.mustRun(s.recover(alone, s.place), "is now the only one")
+	old.Run()
+	eventually(t, "the old member has started", func() bool { return s.tells(old).Phase == starts.Started })
+	alone.Restart()
+	awaitLine(t, old, "start this member again, with its data")
+	<-old.Exited()
+	old.Expect(1)
+	old.Run()
+	s.waits(old, "has taken the place")
+}
+
 // TestRefusedMemberFollowsItsLeader starts a member that was down while its cluster went on beside a recovered one.
 func TestRefusedMemberFollowsItsLeader(t *testing.T) {
 	s := startPlane(t, 5, "--auto-join")
