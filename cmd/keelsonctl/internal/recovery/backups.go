@@ -60,7 +60,8 @@ func (c *command) compare(ctx context.Context, s *datadir.Survivor, args []strin
 	if other.Stored != nil {
 		r.Stored = other.Stored
 		who = "the backups have"
-		instead = "move the data directories away, and restore the cluster (docs/restore.md): " + c.restoreCommand(args[0], other, r)
+		instead = "if a member of the other side has its data, go on with that one, and let this member join it: it may have more than the backups\n" +
+			"Otherwise move the data directories away, and restore the cluster (docs/restore.md): " + c.restoreCommand(args[0], other, r)
 	}
 	why := fmt.Sprintf("%s later writes than this member. This one is of %s", who, own)
 	for _, side := range later {
