@@ -21,8 +21,10 @@ func TestLeaderThatLacksTheLastFile(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			var shut atomic.Bool
+			var denied atomic.Int32
 			s := startGated(t, func(w http.ResponseWriter, r *http.Request, server http.Handler) {
 				if shut.Load() && r.Method == http.MethodPut {
+					denied.Add(1)
 					deny(w, "AccessDenied")
 				} else {
 					server.ServeHTTP(w, r)
@@ -38,6 +40,8 @@ func TestLeaderThatLacksTheLastFile(t *testing.T) {
 			lacked := s.catchUpBySnapshot(late, leader)
 			other.Kill() // it misses a write, and so cannot win an election
 			values := []string{s.put(late, 0)}
+			before := denied.Load() // an attempt that began before the write would leave it to a file of its own
+			eventually(t, "an attempt after the write", func() bool { return denied.Load() > before+1 })
 			shut.Store(false)
 			s.await(first, values...)
 			if end := s.survey().Files.End(); end.First() > lacked {
