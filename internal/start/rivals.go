@@ -46,16 +46,17 @@ func (f *Facts) withData() Decision {
 func (f *Facts) backups() *catalog.Catalog { return cmp.Or(f.Location.Catalog, new(catalog.Catalog)) }
 
 // outrun names the peers' clusters that have recorded an earlier end of this one's WAL archive. So it has gone on
-// beside them, also if they have stored nothing.
+// beside them, also if they have stored nothing. That no longer counts once another one has succeeded it.
 func (f *Facts) outrun() (names []archive.ID) {
-	c, me := f.backups(), f.Data
+	c, me := f.backups().Logged(), f.Data
 	own := c.Timeline(c.Own(me.Stored))
 	if own == nil {
 		return nil
 	}
 	for _, p := range f.Peers {
 		end := p.Ends[own.ID] // 0 if its command did not know the timeline
-		if end != 0 && own.End().Index > end && me.isRival(&p) {
+		beyond := end != 0 && own.End().Index > end
+		if beyond && me.isRival(&p) && slices.Contains(c.Heads(), own) {
 			names = append(names, p.nameFor(me.Stored))
 		}
 	}
