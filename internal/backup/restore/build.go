@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"os"
 	"path/filepath"
 	"slices"
 	"sync"
@@ -67,6 +68,10 @@ func WriteSnapshot(ctx context.Context, place archive.Place, m *archive.Manifest
 		err = archive.CopyFile(ctx, file.Path, path)
 	} else {
 		err = backend.Import(ctx, file.Path, sqldb.Options{Path: path, Clock: clockwork.NewRealClock()})
+	}
+	// A snapshot in a folder is read where it lies.
+	if _, missing := os.Stat(file.Path); err != nil && errors.Is(missing, fs.ErrNotExist) {
+		err = fmt.Errorf("%w: %w", errPruned, err)
 	}
 	return errors.Join(err, file.Close())
 }

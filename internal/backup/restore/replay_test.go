@@ -4,6 +4,7 @@
 package restore
 
 import (
+	"context"
 	"encoding/json"
 	"errors"
 	"flag"
@@ -12,6 +13,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -99,8 +101,10 @@ func (c *cluster) ship() {
 	c.packer.Begin(c.at)
 }
 
-func (c *cluster) snapshot() {
-	s, path := must(c.store.OpenSnapshot(c.t.Context())), filepath.Join(c.t.TempDir(), "db")
+func (c *cluster) snapshot() { c.save(must(c.store.OpenSnapshot(c.t.Context()))) }
+
+func (c *cluster) save(s *sqlstore.Snapshot) {
+	path := filepath.Join(c.t.TempDir(), "db")
 	c.check(errors.Join(os.WriteFile(path, must(io.ReadAll(s.Body)), 0o600), s.Body.Close()))
 	m := must(archive.Save(c.t.Context(), c.place, path, archive.Origin{Time: second(int(c.at.Index)), ClusterID: 1}))
 	m.Timeline = c.at.Timeline
@@ -245,6 +249,43 @@ func TestPrunedBase(t *testing.T) {
 	c.check(archive.Remove(ctx, c.place, listed[0]))
 	if _, err := build(); !strings.HasPrefix(fmt.Sprint(err), "repeat the command") {
 		t.Errorf("the error does not say what to do: %v", err)
+	}
+}
+
+// interrupting calls a function at the nth look for its error, which readers take before each read.
+type interrupting struct {
+	context.Context
+	n  atomic.Int32
+	do func()
+}
+
+func (i *interrupting) Err() error {
+	if i.n.Add(-1) == 0 {
+		i.do()
+	}
+	return i.Context.Err()
+}
+
+// TestPrunedWhileItIsRead removes a snapshot of etcd's format at each point of a restore. It is read where it lies, so
+// it is opened once for its hash, and again for its keys.
+func TestPrunedWhileItIsRead(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, t.TempDir(), 1)
+	c.fill()
+	c.save(must(c.store.OpenBackend(t.Context())))
+	data, away := strings.TrimSuffix(c.data[2], ".zst"), filepath.Join(t.TempDir(), "away")
+	backups := must(catalog.Read(t.Context(), c.place, time.Now()))
+	for n, base := int32(1), uint64(0); base != 50; n++ {
+		ctx := &interrupting{Context: t.Context(), do: func() { c.check(os.Rename(data, away)) }}
+		ctx.n.Store(n)
+		b := &Builder{Plan: must(backups.Plan(t.Context(), catalog.Moment{}, 0))}
+		written, err := b.writeBase(ctx, filepath.Join(t.TempDir(), "db"))
+		if err != nil {
+			t.Fatalf("pruned at read %d: %v", n, err)
+		}
+		if base = written.RaftIndex; base != 50 {
+			c.check(os.Rename(away, data))
+		}
 	}
 }
 
