@@ -7,10 +7,11 @@ import (
 	"testing"
 
 	"keelson.io/keelson/test/harness"
+	"keelson.io/keelson/test/internal/guide"
 )
 
 // saveSnapshots makes backups without a stored log.
-func saveSnapshots(t *testing.T, g *guide) {
+func saveSnapshots(t *testing.T, g *guide.Page) {
 	c := startControlPlane(t, harness.Keelson, 1)
 	c.follow(g, "Save and look")
 	c.follow(g, "Rehearse a restore")

@@ -13,16 +13,17 @@ import (
 	"filippo.io/age"
 
 	"keelson.io/keelson/test/harness"
+	"keelson.io/keelson/test/internal/guide"
 )
 
 // backUpContinuously stores the log of three members. A standby follows it.
-func backUpContinuously(t *testing.T, g *guide) {
+func backUpContinuously(t *testing.T, g *guide.Page) {
 	c, place := startFor(t, g, 3), t.TempDir()
 	first := c.nodes[0]
 	for _, n := range c.nodes {
 		n.link(place, "/var/backups/keelson")
 	}
-	steps := g.read(t, "Back up continuously")
+	steps := g.Steps(t, "Back up continuously")
 	c.runAll(replaced(steps[0], "=5s", "=200ms"))
 	first.putStored("kept", "/var/backups/keelson")
 	c.only(first).runAll(steps[1])
@@ -31,7 +32,7 @@ func backUpContinuously(t *testing.T, g *guide) {
 
 	standby := newNode(t, first.server, t.TempDir())
 	standby.link(place, "/var/backups/keelson")
-	standby.startFollower(g.read(t, "Keep a standby")[0][0])
+	standby.startFollower(g.Steps(t, "Keep a standby")[0][0])
 }
 
 // putStored writes a ConfigMap, and waits until the backups have it. from has the arguments that name them.
@@ -66,14 +67,14 @@ func newKey(t *testing.T) (identity, recipient string) {
 }
 
 // encryptBackups reads backups with the key that the member lacks, and changes the key.
-func encryptBackups(t *testing.T, g *guide) {
+func encryptBackups(t *testing.T, g *guide.Page) {
 	c := startFor(t, g, 1)
 	n := c.nodes[0]
 	identity, recipient := newKey(t)
 	n.write("/etc/keelson/recipients.txt", recipient)
 	n.write("/etc/backup/key.txt", identity)
-	commands := g.read(t, "Encrypt the backups")[0]
-	c.runAll([]string{commands[0] + strings.TrimPrefix(replaced(g.read(t, "Back up continuously")[0], "=5s", "=200ms")[0], "keelson ...")})
+	commands := g.Steps(t, "Encrypt the backups")[0]
+	c.runAll([]string{commands[0] + strings.TrimPrefix(replaced(g.Steps(t, "Back up continuously")[0], "=5s", "=200ms")[0], "keelson ...")})
 	n.shell("until ls /var/backups/keelson/*.json; do sleep 0.2; done")
 	n.put("/registry/pods/default/late", "pod")
 	n.shell("until ls /var/backups/keelson/log/*.age; do sleep 0.2; done")
@@ -85,7 +86,7 @@ func encryptBackups(t *testing.T, g *guide) {
 	identity, recipient = newKey(t)
 	n.write("/etc/keelson/recipients.new", recipient)
 	n.write("/etc/backup/new-key.txt", identity)
-	steps := g.read(t, "Change the key")
+	steps := g.Steps(t, "Change the key")
 	c.runAll(steps[0])
 	n.server.Stop() // or the snapshot would take a minute
 	n.start(harness.Keelson)
@@ -96,7 +97,7 @@ func encryptBackups(t *testing.T, g *guide) {
 }
 
 // replaced returns commands with another text.
-func replaced(commands step, old, text string) (other step) {
+func replaced(commands guide.Step, old, text string) (other guide.Step) {
 	for _, command := range commands {
 		other = append(other, strings.ReplaceAll(command, old, text))
 	}

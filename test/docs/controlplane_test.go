@@ -16,6 +16,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"keelson.io/keelson/test/harness"
+	"keelson.io/keelson/test/internal/guide"
 )
 
 // controlPlane are the machines on which an operator runs commands.
@@ -113,9 +114,9 @@ func (c *controlPlane) only(n *node) *controlPlane {
 }
 
 // follow runs the commands under a heading, each on all nodes before the next.
-func (c *controlPlane) follow(g *guide, heading string) {
+func (c *controlPlane) follow(g *guide.Page, heading string) {
 	c.Helper()
-	c.runAll(slices.Concat(g.read(c.T, heading)...))
+	c.runAll(slices.Concat(g.Steps(c.T, heading)...))
 }
 
 // runAll runs each command on all nodes before the next.

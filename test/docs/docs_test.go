@@ -6,10 +6,12 @@ package docs
 import (
 	"sync/atomic"
 	"testing"
+
+	"keelson.io/keelson/test/internal/guide"
 )
 
 // walks are the procedures of each page, as an operator follows them.
-var walks = map[string]map[string]func(*testing.T, *guide){
+var walks = map[string]map[string]func(*testing.T, *guide.Page){
 	"docs/migrate.md": {
 		"one node": migrateOne, "three nodes": migrateThree, "copy": copyRunning, "another directory": moveToAnotherDirectory,
 	},
@@ -43,12 +45,12 @@ func TestDocs(t *testing.T) {
 	for page, procedures := range walks {
 		t.Run(page, func(t *testing.T) {
 			t.Parallel()
-			testPage(t, readGuide(t, page), procedures)
+			testPage(t, guide.Read(t, page), procedures)
 		})
 	}
 }
 
-func testPage(t *testing.T, g *guide, procedures map[string]func(*testing.T, *guide)) {
+func testPage(t *testing.T, g *guide.Page, procedures map[string]func(*testing.T, *guide.Page)) {
 	var done atomic.Int64
 	t.Run("walks", func(t *testing.T) {
 		for name, walk := range procedures {
@@ -62,7 +64,12 @@ func testPage(t *testing.T, g *guide, procedures map[string]func(*testing.T, *gu
 	if int(done.Load()) < len(procedures) {
 		return // -run chose some of them, or one has failed
 	}
-	for heading := range g.unread {
-		t.Errorf("%s: no walk runs the commands under %q", g.name, heading)
+	for _, heading := range g.Unread() {
+		t.Errorf("%s: no walk runs the commands under %q", g.Name, heading)
 	}
+}
+
+// inPod returns a walk that follows the commands for a Pod of kubeadm.
+func inPod(walk func(*testing.T, *guide.Page)) func(*testing.T, *guide.Page) {
+	return func(t *testing.T, g *guide.Page) { walk(t, guide.ReadFor(t, g.Name, guide.ForPod)) }
 }

@@ -11,10 +11,11 @@ import (
 	"time"
 
 	"keelson.io/keelson/test/harness"
+	"keelson.io/keelson/test/internal/guide"
 )
 
 // startHealing starts three members with the setting for --auto-join that the package's file has.
-func startHealing(t *testing.T, g *guide) *controlPlane {
+func startHealing(t *testing.T, g *guide.Page) *controlPlane {
 	t.Helper()
 	c := startOperations(t, g, 3)
 	line := regexp.MustCompile(`(?m)^#(ETCD_AUTO_JOIN=.*\n)`).FindStringSubmatch(read(t, "../../manifests/systemd/default"))
@@ -57,14 +58,14 @@ func (c *controlPlane) awaitVoters() {
 
 // healQuorum loses the data of two of three members with --auto-join. Both are started again before the survivor is
 // recovered, and must wait for it.
-func healQuorum(t *testing.T, g *guide) {
+func healQuorum(t *testing.T, g *guide.Page) {
 	c := startHealing(t, g)
 	c.ageInFolder()
 	for _, n := range c.nodes[1:] {
 		n.loseDisk()
 	}
 	for _, n := range c.nodes[1:] {
-		n.run(g.read(t, "Replace a member")[0][0])
+		n.run(g.Steps(t, "Replace a member")[0][0])
 	}
 	for _, n := range c.nodes[1:] {
 		for end := time.Now().Add(time.Minute); !strings.Contains(n.server.Log(), "waiting to found or join"); <-time.After(50 * time.Millisecond) {

@@ -15,12 +15,13 @@ import (
 
 	"keelson.io/keelson/cmd/buildinfo"
 	"keelson.io/keelson/test/harness"
+	"keelson.io/keelson/test/internal/guide"
 )
 
 // TestInstallByHand installs the service with the commands of docs/install.md, moves its data, and upgrades it, on a
 // machine on which nobody can create user namespaces.
 func TestInstallByHand(t *testing.T) {
-	steps := readGuide(t, "docs/install.md").read(t, "By hand")
+	steps := guide.Read(t, "docs/install.md").Steps(t, "By hand")
 	install := "cd /mnt\n" + strings.Join(steps[0], "\n") + "\n" + strings.Join(steps[1], "\n")
 	boot(t, strings.Join([]string{
 		"echo 0 > /proc/sys/user/max_user_namespaces",

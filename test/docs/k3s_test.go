@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"keelson.io/keelson/test/harness"
+	"keelson.io/keelson/test/internal/guide"
 )
 
 // Files of k3s.
@@ -23,7 +24,7 @@ const (
 )
 
 // k3sFromSQLite starts from the files of test/restore, where the whole content is compared.
-func k3sFromSQLite(t *testing.T, g *guide) {
+func k3sFromSQLite(t *testing.T, g *guide.Page) {
 	n := newNode(t, harness.New(t, harness.Keelson, harness.Options{}), t.TempDir())
 	for _, suffix := range []string{"", "-wal"} {
 		n.write(k3sSQLite+suffix, read(t, "../restore/testdata/kine.db"+suffix))
@@ -43,17 +44,17 @@ func k3sFromSQLite(t *testing.T, g *guide) {
 	if config := read(t, n.path(k3sConfig)); config != "datastore-endpoint: "+n.server.URL()+"\n" {
 		t.Errorf("k3s would start with %q", config)
 	}
-	back := slices.Concat(g.read(t, "Back to k3s's etcd")...)
+	back := slices.Concat(g.Steps(t, "Back to k3s's etcd")...)
 	c.runOnK3s(slices.DeleteFunc(back, func(command string) bool { return strings.HasPrefix(command, "cp ") }))
 	c.wantObjects(harness.Etcd36)
 }
 
 // k3sFromEtcd moves the members of k3s's etcd to keelson, where they have other names, and back.
-func k3sFromEtcd(servers int) func(*testing.T, *guide) {
-	return func(t *testing.T, g *guide) {
+func k3sFromEtcd(servers int) func(*testing.T, *guide.Page) {
+	return func(t *testing.T, g *guide.Page) {
 		c := startK3s(t, servers)
 		members := c.members()
-		c.runOnK3s(slices.Concat(g.read(t, "From k3s's etcd")...))
+		c.runOnK3s(slices.Concat(g.Steps(t, "From k3s's etcd")...))
 		c.nodes[0].put("/registry/pods/default/new", "since")
 		c.objects = c.nodes[0].list()
 		c.wantObjects(harness.Keelson)
@@ -61,11 +62,11 @@ func k3sFromEtcd(servers int) func(*testing.T, *guide) {
 			t.Errorf("keelson has the members %q, and etcd had %q", got, members)
 		}
 
-		back := g.read(t, "Back to k3s's etcd")
+		back := g.Steps(t, "Back to k3s's etcd")
 		c.runOnK3s(back[0])
 		if servers > 1 {
 			c.awaitStorageVersion("3.7.0")
-			c.only(c.nodes[0]).follow(readGuide(t, "docs/migrate.md"), "Three nodes back")
+			c.only(c.nodes[0]).follow(guide.Read(t, "docs/migrate.md"), "Three nodes back")
 			c.awaitStorageVersion("3.6.0")
 		}
 		c.runOnK3s(slices.Concat(back[1:]...))
@@ -149,8 +150,8 @@ func (c *controlPlane) members() (all []string) {
 }
 
 // k3sRestore restores a write that only the stored log has.
-func k3sRestore(servers int) func(*testing.T, *guide) {
-	return func(t *testing.T, g *guide) {
+func k3sRestore(servers int) func(*testing.T, *guide.Page) {
+	return func(t *testing.T, g *guide.Page) {
 		c, place := startControlPlane(t, harness.Keelson, servers), t.TempDir()
 		for _, n := range c.nodes {
 			if err := os.Remove(n.path("/bin/keelsonctl")); err != nil {

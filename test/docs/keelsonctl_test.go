@@ -7,9 +7,10 @@ import (
 	"testing"
 
 	"keelson.io/keelson/test/harness"
+	"keelson.io/keelson/test/internal/guide"
 )
 
-func diagnose(t *testing.T, g *guide) {
+func diagnose(t *testing.T, g *guide.Page) {
 	c := startControlPlane(t, harness.Keelson, 1)
 	c.follow(g, "Connect")
 	c.follow(g, "The member's settings")

@@ -10,9 +10,10 @@ import (
 	"time"
 
 	"keelson.io/keelson/test/harness"
+	"keelson.io/keelson/test/internal/guide"
 )
 
-func migrateOne(t *testing.T, g *guide) {
+func migrateOne(t *testing.T, g *guide.Page) {
 	c := startControlPlane(t, harness.Etcd36, 1)
 	c.follow(g, "Prepare")
 	c.follow(g, "One node")
@@ -45,7 +46,7 @@ func ownFlags(t *testing.T) string {
 	return flags
 }
 
-func migrateThree(t *testing.T, g *guide) {
+func migrateThree(t *testing.T, g *guide.Page) {
 	c := startControlPlane(t, harness.Etcd36, 3)
 	c.follow(g, "Prepare")
 	for _, n := range c.nodes {
@@ -62,7 +63,7 @@ func migrateThree(t *testing.T, g *guide) {
 	c.wantObjects(harness.Etcd36)
 }
 
-func moveToAnotherDirectory(t *testing.T, g *guide) {
+func moveToAnotherDirectory(t *testing.T, g *guide.Page) {
 	c := startControlPlane(t, harness.Keelson, 1)
 	c.follow(g, "Another directory")
 	n := c.nodes[0]
@@ -72,7 +73,7 @@ func moveToAnotherDirectory(t *testing.T, g *guide) {
 	c.wantObjects(harness.Etcd36)
 }
 
-func copyRunning(t *testing.T, g *guide) {
+func copyRunning(t *testing.T, g *guide.Page) {
 	c := startControlPlane(t, harness.Etcd36, 1)
 	c.follow(g, "Prepare")
 	c.follow(g, "A copy of a running cluster")

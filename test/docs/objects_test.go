@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"keelson.io/keelson/test/harness"
+	"keelson.io/keelson/test/internal/guide"
 	"keelson.io/keelson/test/objects"
 )
 
@@ -23,7 +24,7 @@ resources:
   - aescbc: {keys: [{name: new, secret: MDEyMzQ1Njc4OWFiY2RlZjAxMjM0NTY3ODlhYmNkZWY=}]}
 `
 
-func askAboutObjects(t *testing.T, g *guide) {
+func askAboutObjects(t *testing.T, g *guide.Page) {
 	c := startControlPlane(t, harness.Keelson, 1)
 	n := c.nodes[0]
 	objects.Fill(t, n.server.Client(t))

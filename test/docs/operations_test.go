@@ -21,10 +21,11 @@ import (
 	_ "modernc.org/sqlite" // to change a member's data
 
 	"keelson.io/keelson/test/harness"
+	"keelson.io/keelson/test/internal/guide"
 )
 
 // startOperations starts a cluster of keelson for an operator who has read the introduction.
-func startOperations(t *testing.T, g *guide, members int) *controlPlane {
+func startOperations(t *testing.T, g *guide.Page, members int) *controlPlane {
 	t.Helper()
 	c := startFor(t, g, members)
 	c.follow(g, "Operations")
@@ -32,14 +33,14 @@ func startOperations(t *testing.T, g *guide, members int) *controlPlane {
 }
 
 // loseMember loses the data of one of three members.
-func loseMember(t *testing.T, g *guide) {
+func loseMember(t *testing.T, g *guide.Page) {
 	c := startOperations(t, g, 3)
 	c.follow(g, "Something is wrong")
 	lost := c.nodes[2]
 	lost.server.Kill()
 	c.replace(g, lost)
 	c.wantObjects(harness.Keelson)
-	upgrade := g.read(t, "Upgrade")
+	upgrade := g.Steps(t, "Upgrade")
 	c.only(c.nodes[0]).runAll(upgrade[0])
 	for _, n := range c.nodes {
 		c.only(n).runAll(upgrade[1])
@@ -52,16 +53,16 @@ func loseMember(t *testing.T, g *guide) {
 }
 
 // replace follows "Replace a member by hand". The first node is the one that works.
-func (c *controlPlane) replace(g *guide, lost *node) {
+func (c *controlPlane) replace(g *guide.Page, lost *node) {
 	c.Helper()
-	steps := g.read(c.T, "Replace a member by hand")
+	steps := g.Steps(c.T, "Replace a member by hand")
 	c.only(c.nodes[0]).runAll(steps[0])
 	c.only(lost).runAll(steps[1])
 	c.join(steps[2:], lost)
 }
 
 // join lets a node join that the cluster already knows as a learner, and that has the list of members.
-func (c *controlPlane) join(steps []step, lost *node) {
+func (c *controlPlane) join(steps []guide.Step, lost *node) {
 	c.Helper()
 	for _, command := range steps[0] {
 		lost.run(command) // a learner is not healthy by itself
@@ -71,7 +72,7 @@ func (c *controlPlane) join(steps []step, lost *node) {
 }
 
 // loseQuorum loses two of three members for good, and adds the first new one.
-func loseQuorum(t *testing.T, g *guide) {
+func loseQuorum(t *testing.T, g *guide.Page) {
 	c := startOperations(t, g, 3)
 	c.ageInFolder()
 	survivor, added := c.only(c.nodes[0]), c.nodes[2]
@@ -79,27 +80,27 @@ func loseQuorum(t *testing.T, g *guide) {
 		n.server.Kill()
 	}
 	for i, answer := range []string{"1 of 3 voting members answer", "etcdserver: no leader"} {
-		command := g.read(t, "Something is wrong")[i][0] // fails, because two members do not answer
+		command := g.Steps(t, "Something is wrong")[i][0] // fails, because two members do not answer
 		if out, err := survivor.nodes[0].command(command).CombinedOutput(); !strings.Contains(string(out), answer) {
 			t.Errorf("%s: %v, %s", command, err, out)
 		}
 	}
 	survivor.follow(g, "The quorum is lost")
 	survivor.wantObjects(harness.Keelson)
-	steps := g.read(t, "Add the others by hand")
+	steps := g.Steps(t, "Add the others by hand")
 	survivor.runAll(steps[0])
 	c.only(added).runAll(steps[1])
 	c.nodes = []*node{c.nodes[0], added}
-	c.join(g.read(t, "Replace a member by hand")[2:], added)
+	c.join(g.Steps(t, "Replace a member by hand")[2:], added)
 	c.wantObjects(harness.Keelson)
 }
 
 // reachQuota writes Events until the quota is reached. The alarm must end by the documented steps, and by a higher
 // quota.
-func reachQuota(t *testing.T, g *guide) {
-	for name, remedy := range map[string]func(*controlPlane, []step){
-		"delete": func(c *controlPlane, steps []step) { c.runAll(slices.Concat(steps[:4]...)) },
-		"raise":  func(c *controlPlane, steps []step) { c.runAll(steps[4]) },
+func reachQuota(t *testing.T, g *guide.Page) {
+	for name, remedy := range map[string]func(*controlPlane, []guide.Step){
+		"delete": func(c *controlPlane, steps []guide.Step) { c.runAll(slices.Concat(steps[:4]...)) },
+		"raise":  func(c *controlPlane, steps []guide.Step) { c.runAll(steps[4]) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -107,7 +108,7 @@ func reachQuota(t *testing.T, g *guide) {
 			n := c.nodes[0]
 			c.restart("--quota-backend-bytes=4194304")
 			c.fillUntil("database space exceeded")
-			remedy(c, g.read(t, "The quota is reached"))
+			remedy(c, g.Steps(t, "The quota is reached"))
 			c.awaitWrite()
 			if alarms := n.shell("etcdctl alarm list"); alarms != "" {
 				t.Errorf("the alarm is still active: %s", alarms)
@@ -117,7 +118,7 @@ func reachQuota(t *testing.T, g *guide) {
 }
 
 // fillDisk fills the disk of a member beside its data.
-func fillDisk(t *testing.T, g *guide) {
+func fillDisk(t *testing.T, g *guide.Page) {
 	disk := smallDisk(t)
 	c := startIn(t, disk, harness.Keelson, 1)
 	c.follow(g, "Operations")
@@ -195,7 +196,7 @@ func (c *controlPlane) writeUntil(done func(error) bool) {
 
 // differ changes an object in the file of one member, which must refuse to start, and raises the alarm that a running
 // member gets.
-func differ(t *testing.T, g *guide) {
+func differ(t *testing.T, g *guide.Page) {
 	c := startOperations(t, g, 3)
 	wrong := c.nodes[2]
 	status, err := wrong.server.Client(t).Status(t.Context(), wrong.server.Endpoint())
@@ -206,7 +207,7 @@ func differ(t *testing.T, g *guide) {
 	if _, err := pb.NewMaintenanceClient(c.nodes[0].server.Conn(t)).Alarm(t.Context(), raise); err != nil {
 		t.Fatal(err)
 	}
-	steps := g.read(t, "A member differs")
+	steps := g.Steps(t, "A member differs")
 	c.only(c.nodes[0]).runAll(steps[0])
 	wrong.server.Stop()
 	tamper(t, filepath.Join(wrong.server.DataDir(), "member/snap/keelson.db"))
@@ -239,7 +240,7 @@ func tamper(t *testing.T, path string) {
 }
 
 // keepRows changes a key in the file of an only member, which must then refuse to start.
-func keepRows(t *testing.T, g *guide) {
+func keepRows(t *testing.T, g *guide.Page) {
 	c := startOperations(t, g, 1)
 	s := c.nodes[0].server
 	if _, err := s.Client(t).Put(t.Context(), "/flipped-0", ""); err != nil {
@@ -257,14 +258,14 @@ func keepRows(t *testing.T, g *guide) {
 	if !strings.Contains(s.Log(), `with the key "/flipped-1"`) {
 		t.Errorf("the member does not name the key:\n%s", s.Log())
 	}
-	c.nodes[0].backOff = g.way == forPod
+	c.nodes[0].backOff = g.Way == guide.ForPod
 	c.follow(g, "Keep the rows of an only member")
 	c.runAll([]string{"etcdctl del /flipped-1", "etcdctl endpoint hashkv"})
 	c.wantObjects(harness.Keelson)
 }
 
 // damageLog damages the log of a single member in the middle. No write may be lost.
-func damageLog(t *testing.T, g *guide) {
+func damageLog(t *testing.T, g *guide.Page) {
 	c := startOperations(t, g, 1)
 	s := c.nodes[0].server
 	s.Stop()
@@ -279,22 +280,22 @@ func damageLog(t *testing.T, g *guide) {
 	if !strings.Contains(s.Log(), `"The log is damaged" in docs/operations.md`) {
 		t.Errorf("the member did not end as described:\n%s", s.Log())
 	}
-	c.nodes[0].backOff = g.way == forPod
-	steps := readGuideFor(t, "docs/restore.md", g.way).read(t, "Restore one snapshot")
-	steps[1], steps[2] = slices.Concat(g.read(t, "The log is damaged")...), nil
+	c.nodes[0].backOff = g.Way == guide.ForPod
+	steps := guide.ReadFor(t, "docs/restore.md", g.Way).Steps(t, "Restore one snapshot")
+	steps[1], steps[2] = slices.Concat(g.Steps(t, "The log is damaged")...), nil
 	c.runAll(slices.Concat(steps...))
 	c.wantObjects(harness.Keelson)
 }
 
 // expire lets all certificates of kubeadm expire.
-func expire(t *testing.T, g *guide) {
+func expire(t *testing.T, g *guide.Page) {
 	c := startOperations(t, g, 1)
 	c.certificates.renew(t, "all", time.Now().Add(-time.Minute))
 	n := c.nodes[0]
 	if out, err := n.command("etcdctl endpoint health").CombinedOutput(); err == nil || !strings.Contains(string(out), "certificate has expired") {
 		t.Errorf("with an expired certificate: %v, %s", err, out)
 	}
-	steps := g.read(t, "A certificate has expired")
+	steps := g.Steps(t, "A certificate has expired")
 	c.runAll(steps[0])
 	c.certificates.renew(t, strings.TrimPrefix(steps[1][0], "kubeadm certs renew "), time.Now().Add(time.Hour))
 	c.runAll(slices.Concat(steps[1:]...))

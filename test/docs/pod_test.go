@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"keelson.io/keelson/test/harness"
+	"keelson.io/keelson/test/internal/guide"
 )
 
 // podHead is a manifest up to the member's flags. The Pod has the paths of the machine.
@@ -24,10 +25,10 @@ spec:
 `
 
 // startFor starts a cluster of keelson that runs as the guide's operator has it.
-func startFor(t *testing.T, g *guide, members int) *controlPlane {
+func startFor(t *testing.T, g *guide.Page, members int) *controlPlane {
 	t.Helper()
 	c := startControlPlane(t, harness.Keelson, members)
-	if g.way != forPod {
+	if g.Way != guide.ForPod {
 		return c
 	}
 	for _, n := range c.nodes {

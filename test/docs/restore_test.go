@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"keelson.io/keelson/test/harness"
+	"keelson.io/keelson/test/internal/guide"
 )
 
 // inBucket are the arguments that name the backups of restore.md.
@@ -66,7 +67,7 @@ func (c *controlPlane) reach(b bucket) []string {
 }
 
 // restoreCluster loses the disks of three members, and restores the writes after their last snapshot, too.
-func restoreCluster(t *testing.T, g *guide) {
+func restoreCluster(t *testing.T, g *guide.Page) {
 	c := startFor(t, g, 3)
 	encrypts := func(flag string) bool { return strings.HasPrefix(flag, "--snapshot-encrypt-to=") }
 	c.age(slices.DeleteFunc(c.reach(startBucket(t)), encrypts), inBucket)
@@ -76,14 +77,14 @@ func restoreCluster(t *testing.T, g *guide) {
 		n.loseDisk()
 		n.backOff = n.pod
 	}
-	c.restore(g, g.read(t, "Restore a cluster")[1])
+	c.restore(g, g.Steps(t, "Restore a cluster")[1])
 	c.nodes[0].putStored("restored", inBucket)
 }
 
 // restore follows "Restore a cluster" with some commands for step 2. It takes the node that all others list.
-func (c *controlPlane) restore(g *guide, commands []string) {
+func (c *controlPlane) restore(g *guide.Page, commands []string) {
 	c.Helper()
-	steps := g.read(c.T, "Restore a cluster")
+	steps := g.Steps(c.T, "Restore a cluster")
 	c.runAll(steps[0])
 	c.only(c.nodes[len(c.nodes)-1]).runAll(commands)
 	c.runAll(slices.Concat(steps[2:]...))
@@ -92,63 +93,63 @@ func (c *controlPlane) restore(g *guide, commands []string) {
 }
 
 // restoreEvery restores all nodes, which have no --auto-join.
-func restoreEvery(t *testing.T, g *guide) {
+func restoreEvery(t *testing.T, g *guide.Page) {
 	c := startFor(t, g, 3)
 	c.ageInFolder()
-	steps := g.read(t, "Restore a cluster")
-	c.runAll(slices.Concat(steps[0], g.read(t, "Restore every node")[0], steps[2][1:], steps[3]))
+	steps := g.Steps(t, "Restore a cluster")
+	c.runAll(slices.Concat(steps[0], g.Steps(t, "Restore every node")[0], steps[2][1:], steps[3]))
 	c.wantObjects(harness.Keelson)
 }
 
 // restoreEarlier goes back to the moment before a mistake, and returns the old timeline. The control plane then wants
 // the objects from before that restore.
-func restoreEarlier(t *testing.T, g *guide) (*controlPlane, string) {
+func restoreEarlier(t *testing.T, g *guide.Page) (*controlPlane, string) {
 	c := startFor(t, g, 3)
 	c.ageInFolder()
 	first, at := c.nodes[0], time.Now().Format(time.RFC3339Nano)
 	first.put("/registry/configmaps/default/mistake", "mistake")
-	look := replaced(g.read(t, "Choose an earlier moment")[0], "10 minutes ago", at)
+	look := replaced(g.Steps(t, "Choose an earlier moment")[0], "10 minutes ago", at)
 	first.shell(look[0])
 	out := first.shell("until " + look[1] + "; do sleep 0.2; done") // the log is stored a moment later
 	timeline, entry := regexp.MustCompile(`Timeline: +(\w+)`).FindStringSubmatch(out), regexp.MustCompile(`Moment:.*(entry:\d+)`).FindStringSubmatch(out)
 	if timeline == nil || entry == nil {
 		t.Fatalf("the dry run names no moment: %s", out)
 	}
-	latest, all := g.read(t, "Restore a cluster")[1], first.list()
+	latest, all := g.Steps(t, "Restore a cluster")[1], first.list()
 	c.restore(g, replaced(latest, "--at latest", "--timeline "+timeline[1]+" --at "+entry[1]))
 	first.put("/registry/configmaps/default/since", "the restore")
 	c.objects = all
 	return c, timeline[1]
 }
 
-func restoreAgain(t *testing.T, g *guide) {
+func restoreAgain(t *testing.T, g *guide.Page) {
 	c, timeline := restoreEarlier(t, g)
 	c.follow(g, "The wrong point in time")
-	c.restore(g, replaced(g.read(t, "Restore a cluster")[1], "--at latest", "--timeline "+timeline+" --at latest"))
+	c.restore(g, replaced(g.Steps(t, "Restore a cluster")[1], "--at latest", "--timeline "+timeline+" --at latest"))
 }
 
-func undoRestore(t *testing.T, g *guide) {
+func undoRestore(t *testing.T, g *guide.Page) {
 	c, _ := restoreEarlier(t, g)
-	steps := g.read(t, "Undo a restore")
+	steps := g.Steps(t, "Undo a restore")
 	c.runAll(steps[0])
 	c.restore(g, steps[1])
 }
 
 // restoreByFlags restores encrypted backups without the settings.
-func restoreByFlags(t *testing.T, g *guide) {
+func restoreByFlags(t *testing.T, g *guide.Page) {
 	c := startFor(t, g, 3)
 	c.age(c.reach(startBucket(t)), inBucket)
 	c.nodes[0].putStored("kept", inBucket)
 	c.objects = c.nodes[0].list()
-	c.restore(g, g.read(t, "Without the member's settings")[0])
+	c.restore(g, g.Steps(t, "Without the member's settings")[0])
 }
 
 // restoreOne loses a write, and restores one node from a file.
-func restoreOne(t *testing.T, g *guide) {
+func restoreOne(t *testing.T, g *guide.Page) {
 	c := startFor(t, g, 1)
-	c.follow(readGuide(t, "docs/backup.md"), "Save and look")
+	c.follow(guide.Read(t, "docs/backup.md"), "Save and look")
 	c.nodes[0].put("/registry/pods/default/late", "lost")
-	steps := g.read(t, "Restore one snapshot")
+	steps := g.Steps(t, "Restore one snapshot")
 	c.runAll(slices.Concat(steps[0], steps[1], steps[3], steps[4]))
 	c.wantObjects(harness.Keelson)
 	c.follow(g, "etcdutl")
@@ -156,8 +157,8 @@ func restoreOne(t *testing.T, g *guide) {
 }
 
 // restoreThree restores three nodes from one file.
-func restoreThree(t *testing.T, g *guide) {
-	c, backup := startFor(t, g, 3), readGuide(t, "docs/backup.md")
+func restoreThree(t *testing.T, g *guide.Page) {
+	c, backup := startFor(t, g, 3), guide.Read(t, "docs/backup.md")
 	c.only(c.nodes[0]).follow(backup, "Save and look")
 	c.only(c.nodes[0]).follow(backup, "A copy of the data directory")
 	saved := os.DirFS(c.nodes[0].path("/var/backups"))
@@ -166,16 +167,16 @@ func restoreThree(t *testing.T, g *guide) {
 			t.Fatal(err)
 		}
 	}
-	steps := g.read(t, "Restore one snapshot")
+	steps := g.Steps(t, "Restore one snapshot")
 	c.runAll(slices.Concat(steps[0], steps[2], steps[3], steps[4]))
 	c.wantObjects(harness.Keelson)
 }
 
 // changeSites promotes the standby at a second site, writes there, and goes back to the first.
-func changeSites(t *testing.T, g *guide) {
+func changeSites(t *testing.T, g *guide.Page) {
 	first, second, b := startFor(t, g, 1), startFor(t, g, 1), startBucket(t)
 	home, away := first.nodes[0], second.nodes[0]
-	back := g.read(t, "Go back to the first site")
+	back := g.Steps(t, "Go back to the first site")
 	first.restart(first.reach(b)...)
 	home.putStored("first", inBucket)
 
