@@ -69,6 +69,7 @@ require (
 	github.com/chromedp/chromedp v0.14.2
 	github.com/prometheus/common v0.72.0
 	gopkg.in/evanphx/json-patch.v4 v4.13.0
+	mvdan.cc/sh/v3 v3.15.0
 	sigs.k8s.io/structured-merge-diff/v6 v6.4.2
 )
 

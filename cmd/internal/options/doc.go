@@ -12,6 +12,7 @@
 //   - options.go reads flags and environment variables, file.go the configuration file. assign.go turns their texts
 //     into values.
 //   - config*.go check all settings, and report every fault at once.
+//   - inspect.go keeps the faults apart from the settings, for keelsonctl.
 //   - settings.go prepares the log's line with the settings.
 //   - earlier.go has the names that settings had in earlier versions of etcd.
 //

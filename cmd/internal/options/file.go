@@ -26,11 +26,12 @@ import (
 func (l *commandLine) parseFile(path string, environ []string, read func(path string) ([]byte, error)) *commandLine {
 	f := newCommandLine()
 	f.faults = l.faults
+	f.unread = l.unread
 	f.config.ConfigFile = path
 	f.inherit(l, environ)
 	settings, err := readSettings(path, read)
 	if err != nil {
-		f.fault(err)
+		f.giveUp(err)
 		return f
 	}
 	byKey := map[string]option{}
@@ -124,10 +125,10 @@ func (l *commandLine) take(section string, settings map[any]any, byKey map[strin
 		o, known := byKey[key]
 		switch below, isSection := given.(map[any]any); {
 		case known && seen[key]:
-			l.fault(fmt.Errorf("%s: %s is set twice", l.config.ConfigFile, key))
+			l.refuse(o, fmt.Errorf("%s: %s is set twice", l.config.ConfigFile, key))
 		case known && given != nil:
 			if err := l.setFrom(o, given); err != nil {
-				l.fault(fmt.Errorf("%s: %s: %w", l.config.ConfigFile, key, err))
+				l.refuse(o, fmt.Errorf("%s: %s: %w", l.config.ConfigFile, key, err))
 			}
 		case known: // nothing after the colon
 		case !hasSection(byKey, key):
@@ -135,7 +136,7 @@ func (l *commandLine) take(section string, settings map[any]any, byKey map[strin
 		case isSection:
 			l.take(key+".", below, byKey, seen)
 		case given != nil:
-			l.fault(fmt.Errorf("%s: invalid %s", l.config.ConfigFile, key))
+			l.giveUp(fmt.Errorf("%s: invalid %s", l.config.ConfigFile, key))
 		}
 		seen[key] = true
 	}

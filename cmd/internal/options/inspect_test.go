@@ -5,7 +5,10 @@ package options
 
 import (
 	"io"
+	"maps"
 	"os"
+	"slices"
+	"strings"
 	"testing"
 )
 
@@ -29,9 +32,27 @@ func TestInspect(t *testing.T) {
 	if c.Name != defaultName || c.InitialAdvertisePeerURLs.String() != defaultPeerURLs || !c.Given["data-dir"] || c.Given["name"] {
 		t.Errorf("parsed %+v", c)
 	}
-	for _, arg := range []string{"--help", "--version", "--max-txn-ops=0", "--config-file=/another"} {
+	for _, arg := range []string{"--help", "--version", "stray", "--config-file=/another"} {
 		if _, err := Inspect([]string{arg}, nil, read); err == nil {
 			t.Errorf("%s is accepted", arg)
 		}
+	}
+}
+
+// TestInspectKeepsFaultsApart gives settings with which keelson does not start, and of which some can be used.
+func TestInspectKeepsFaultsApart(t *testing.T) {
+	args := []string{"--of-another-etcd", "7", "--name=n1", "--listen-peer-urls=nowhere"}
+	found, err := Inspect(args, []string{"ETCD_MAX_WALS=many", "ETCD_DATA_DIR=/data"}, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if found.Name != "n1" || found.DataDir != "/data" || found.Texts["listen-peer-urls"] != "nowhere" {
+		t.Errorf("%s in %s, from %q", found.Name, found.DataDir, found.Texts)
+	}
+	if got := slices.Sorted(maps.Keys(found.Invalid)); !slices.Equal(got, []string{"listen-peer-urls", "max-wals"}) {
+		t.Errorf("invalid are %q", got)
+	}
+	if found.Fault == nil || !strings.Contains(found.Fault.Error(), "-of-another-etcd") {
+		t.Errorf("the fault is %v", found.Fault)
 	}
 }

@@ -73,13 +73,15 @@ type commandLine struct {
 	given   map[string]bool
 	written map[string]written // by the option's newest name
 	faults  []error
+	invalid map[string]error // the faults that concern one option, by its newest name
+	unread  error            // the fault that has kept a part of the settings from being read
 }
 
 // written is a setting as the user has spelled it.
 type written struct{ name, text string }
 
 func newCommandLine() *commandLine {
-	l := &commandLine{config: &Config{}, given: map[string]bool{}, written: map[string]written{}}
+	l := &commandLine{config: &Config{}, given: map[string]bool{}, written: map[string]written{}, invalid: map[string]error{}}
 	for _, s := range l.config.sections() {
 		l.options = append(l.options, s.options...)
 	}
@@ -113,22 +115,6 @@ func Parse(args, environ []string, out io.Writer) (*Config, error) {
 	return l.config, nil
 }
 
-// Inspect is Parse for the settings of another process, which may see other files and addresses. It does not ask for
-// the default host, and looks at no file but the configuration file, which it gets from read.
-func Inspect(args, environ []string, read func(path string) ([]byte, error)) (*Config, error) {
-	l := newCommandLine()
-	if err := l.parseArgs(args); err != nil || l.config.printVersion {
-		return nil, errors.New("remove --help and --version: a member with one of them does not start")
-	}
-	l = l.parseRest(environ, read)
-	l.config.foreign = true
-	l.fault(l.config.complete())
-	if err := errors.Join(l.faults...); err != nil {
-		return nil, setting.HideError(err)
-	}
-	return l.config, nil
-}
-
 // parseRest reads what follows the flags: the configuration file if one is named, and otherwise the variables.
 func (l *commandLine) parseRest(environ []string, read func(path string) ([]byte, error)) *commandLine {
 	path := cmp.Or(l.config.ConfigFile, setting.Clean(variables(environ)[variable("config-file")]))
@@ -143,6 +129,18 @@ func (l *commandLine) fault(err error) {
 	if err != nil {
 		l.faults = append(l.faults, err)
 	}
+}
+
+// refuse records a fault after which an option does not have the value that the user means.
+func (l *commandLine) refuse(o option, err error) {
+	l.invalid[o.id()] = err
+	l.fault(err)
+}
+
+// giveUp records a fault after which any option may lack its value.
+func (l *commandLine) giveUp(err error) {
+	l.unread = err
+	l.fault(err)
 }
 
 func (l *commandLine) parseArgs(args []string) error {
@@ -174,9 +172,9 @@ func (l *commandLine) parseArgs(args []string) error {
 	}
 	switch {
 	case fs.NArg() > 0 && slices.ContainsFunc(l.options, func(o option) bool { return o.secret && l.given[o.name] }):
-		l.fault(errors.New("an argument is not a valid flag: write flags as --name=value, and a password with spaces in quotes"))
+		l.giveUp(errors.New("an argument is not a valid flag: write flags as --name=value, and a password with spaces in quotes"))
 	case fs.NArg() > 0:
-		l.fault(fmt.Errorf("%q is not a valid flag: write flags as --name=value", setting.Name(fs.Arg(0))))
+		l.giveUp(fmt.Errorf("%q is not a valid flag: write flags as --name=value", setting.Name(fs.Arg(0))))
 	}
 	return nil
 }
@@ -196,9 +194,9 @@ func (a argument) Set(text string) error {
 		a.line.config.warn("flag is given more than once, and only the last value counts", zap.String("flag", a.name))
 	}
 	if err := a.line.set(a.option, text); err != nil && isBool(a.value) {
-		a.line.fault(fmt.Errorf("invalid boolean value %q for -%s: %w", a.show(text), a.name, err))
+		a.line.refuse(a.option, fmt.Errorf("invalid boolean value %q for -%s: %w", a.show(text), a.name, err))
 	} else if err != nil {
-		a.line.fault(fmt.Errorf("invalid value %q for flag -%s: %w", a.show(text), a.name, err))
+		a.line.refuse(a.option, fmt.Errorf("invalid value %q for flag -%s: %w", a.show(text), a.name, err))
 	}
 	return nil
 }
@@ -242,9 +240,9 @@ func (l *commandLine) parseEnv(environ []string) {
 			continue
 		}
 		if !o.secret && restOfFile.MatchString(o.clean(value)) { // the message shows none of it
-			l.fault(fmt.Errorf("%s has a comment or another variable in its value: give each of them a line of its own", name))
+			l.refuse(o, fmt.Errorf("%s has a comment or another variable in its value: give each of them a line of its own", name))
 		} else if err := l.set(o, value); err != nil {
-			l.fault(fmt.Errorf("invalid value %q for %s: %w", o.show(value), name, err))
+			l.refuse(o, fmt.Errorf("invalid value %q for %s: %w", o.show(value), name, err))
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(values)) {

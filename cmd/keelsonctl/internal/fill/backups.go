@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"keelson.io/keelson/cmd/internal/setting"
+	"keelson.io/keelson/cmd/keelsonctl/internal/settings"
 )
 
 const s3Scheme = "s3://"
@@ -19,6 +20,12 @@ const s3Scheme = "s3://"
 // location returns the member's backup location as a PLACE. It is empty if there is none.
 func (f *filler) location() (string, error) {
 	l := &f.m.Snapshots.Location
+	if err := f.m.Known("snapshot-dir", "snapshot-s3-bucket", "snapshot-s3-folder"); err != nil {
+		return "", fmt.Errorf("in %s, %w", f.m.File, err)
+	}
+	if l.S3.Bucket != "" && l.Dir != "" {
+		return "", fmt.Errorf("%s has both --snapshot-dir and --snapshot-s3-bucket", f.m.File)
+	}
 	if l.S3.Bucket != "" {
 		return s3Scheme + l.S3.Bucket + "/" + strings.ReplaceAll(strings.Trim(l.S3.Folder, "/"), "%", "%25"), nil
 	}
@@ -42,7 +49,7 @@ func (f *filler) placeArgument() ([]string, error) {
 	case err != nil:
 		return nil, fmt.Errorf("name the backups as an argument: %w", err)
 	case place == "" && f.place == requiredPlace:
-		return nil, fmt.Errorf("name the backups as an argument: the member of %s stores none", f.m.File)
+		return nil, fmt.Errorf("name the backups as an argument: as far as %s says, the member stores none", f.m.File)
 	case place == "":
 		return nil, nil
 	case f.has("at") && !f.given("at") && f.text("follow") != "true":
@@ -91,8 +98,16 @@ func (f *filler) reachBucket(args []string) error {
 	if !slices.Contains(buckets, s3.Bucket) || f.given("s3-endpoint") && server(f.text("s3-endpoint")) != server(s3.Endpoint) {
 		return f.identity()
 	}
-	return errors.Join(f.set("s3-endpoint", s3.Endpoint), f.set("s3-region", s3.Region), f.setPath("s3-ca-file", s3.CAFile),
-		f.set("s3-bucket-lookup-type", s3.BucketLookup), f.keys(), f.encryption(), f.identity())
+	if s3.Endpoint == "" && !f.given("s3-endpoint") { // the member's keys must not go to another server
+		return f.ask("s3-endpoint", cmp.Or(f.m.Known("snapshot-s3-endpoint"), errors.New("the bucket has no --snapshot-s3-endpoint")))
+	}
+	return errors.Join(f.takeS3("endpoint", s3.Endpoint), f.takeS3("region", s3.Region), f.takeS3("bucket-lookup-type", s3.BucketLookup),
+		f.takeFile("s3-ca-file", "snapshot-s3-ca-file", s3.CAFile), f.keys(), f.encryption(), f.identity())
+}
+
+// takeS3 fills --s3-NAME from --snapshot-s3-NAME.
+func (f *filler) takeS3(name, value string) error {
+	return f.take("s3-"+name, "snapshot-s3-"+name, value)
 }
 
 // server returns one spelling of the URL of an S3 server.
@@ -112,7 +127,8 @@ func (f *filler) keys() error {
 		return nil
 	}
 	s3 := &f.m.Snapshots.Location.S3
-	err := errors.Join(f.setPath("s3-credentials-file", s3.CredentialsFile), f.set("s3-role", s3.Role), f.set("s3-role-endpoint", s3.RoleEndpoint))
+	err := errors.Join(f.takeFile("s3-credentials-file", "snapshot-s3-credentials-file", s3.CredentialsFile),
+		f.takeS3("role", s3.Role), f.takeS3("role-endpoint", s3.RoleEndpoint))
 	for name, value := range f.m.Variables {
 		if !strings.HasPrefix(name, "AWS_") || exported(name) {
 			continue
@@ -120,6 +136,9 @@ func (f *filler) keys() error {
 		if strings.HasSuffix(name, "_FILE") {
 			path, _ := f.m.Path(value) // if the file is needed, its reader says that it is missing
 			value = cmp.Or(path, value)
+			if unfit := settings.CheckFile(value); unfit != nil {
+				return fmt.Errorf("set %s, or give --s3-credentials-file: in %s, %w", name, f.m.File, unfit)
+			}
 		}
 		err = errors.Join(err, os.Setenv(name, value)) // the client for S3 reads them itself
 	}
@@ -130,7 +149,10 @@ func (f *filler) keys() error {
 func (f *filler) encryption() (err error) {
 	l := &f.m.Snapshots.Location
 	if !f.given("s3-sse") {
-		err = errors.Join(f.set("s3-sse", l.S3.SSE), f.set("s3-sse-kms-key-id", l.S3.KMSKeyID))
+		err = errors.Join(f.takeS3("sse", l.S3.SSE), f.takeS3("sse-kms-key-id", l.S3.KMSKeyID))
+	}
+	if unknown := f.need("encrypt-to", "snapshot-encrypt-to"); unknown != nil {
+		return unknown
 	}
 	if !f.has("encrypt-to") || f.given("encrypt-to") || l.EncryptTo == "" {
 		return err
@@ -139,8 +161,8 @@ func (f *filler) encryption() (err error) {
 	for i, recipient := range recipients {
 		if strings.HasPrefix(recipient, "/") { // the others are keys
 			path, failed := f.m.Path(recipient)
-			if failed != nil {
-				return fmt.Errorf("give --encrypt-to: in %s, %w", f.m.File, failed)
+			if failed = cmp.Or(failed, settings.CheckFile(path)); failed != nil {
+				return f.ask("encrypt-to", failed)
 			}
 			recipients[i] = path
 		}
@@ -157,5 +179,5 @@ func (f *filler) identity() error {
 	if _, err := os.Stat(path); err != nil {
 		return nil
 	}
-	return f.set("identity", path)
+	return f.takeFile("identity", "snapshot-restore-identity", f.m.EmptyStart.Identity)
 }

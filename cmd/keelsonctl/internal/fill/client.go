@@ -18,6 +18,9 @@ func (f *filler) asksMember() bool {
 
 // connection fills --endpoints and the files for TLS.
 func (f *filler) connection() error {
+	for _, warning := range f.m.Warnings { // every command that has settings comes here once
+		f.env.Warn(warning)
+	}
 	if !f.has("cacert") {
 		return nil
 	}
@@ -35,8 +38,11 @@ func (f *filler) connection() error {
 	if err := c.ReadEnvironment(); err != nil { // the flags of its variables then count as given
 		return err
 	}
-	own := f.m.Endpoint()
+	own, unknown := f.m.FindEndpoint()
 	if f.has("endpoints") {
+		if unknown != nil && !f.given("endpoints") && f.asksMember() {
+			return f.ask("endpoints", unknown)
+		}
 		if err := f.set("endpoints", own); err != nil {
 			return err
 		}
@@ -56,7 +62,7 @@ func (f *filler) connection() error {
 }
 
 func (f *filler) certificates() error {
-	if err := f.setPath("cacert", f.m.ClientTLS.TrustedCAFile); err != nil || f.given("cert", "key") {
+	if err := f.takeFile("cacert", "trusted-ca-file", f.m.ClientTLS.TrustedCAFile); err != nil || f.given("cert", "key") {
 		return err
 	}
 	pair, err := f.m.ClientPair()

@@ -4,7 +4,9 @@
 package fill
 
 import (
+	"cmp"
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
@@ -13,9 +15,52 @@ import (
 	"keelson.io/keelson/cmd/keelsonctl/internal/settings"
 )
 
+// need returns an error if a flag is to come from some of the member's settings, and one of these is not known.
+func (f *filler) need(name string, from ...string) error {
+	if !f.has(name) || f.given(name) {
+		return nil
+	}
+	if err := f.m.Known(from...); err != nil {
+		return f.ask(name, err)
+	}
+	return nil
+}
+
+func (f *filler) ask(name string, cause error) error {
+	return fmt.Errorf("give --%s: in %s, %w", name, f.m.File, cause)
+}
+
+// take is set for the value of a setting, which must be known.
+func (f *filler) take(name, from, value string) error {
+	if err := f.need(name, from); err != nil {
+		return err
+	}
+	return f.set(name, value)
+}
+
+// takeFile is take for the path of a file that the command will read.
+func (f *filler) takeFile(name, from, path string) error {
+	if !f.has(name) || f.given(name) {
+		return nil
+	}
+	if err := f.need(name, from); err != nil {
+		return err
+	}
+	if err := f.setPath(name, path); err != nil {
+		return err
+	}
+	if err := settings.CheckFile(f.text(name)); err != nil {
+		return f.ask(name, err)
+	}
+	return nil
+}
+
 // directories fills --data-dir and --wal-dir. The log of another data directory never goes to the member's.
 func (f *filler) directories() error {
 	if err := f.setPath("data-dir", f.m.DataDir); err != nil || !f.m.HasDataDir(f.text("data-dir")) {
+		return err
+	}
+	if err := f.need("wal-dir", "wal-dir"); err != nil {
 		return err
 	}
 	return f.setPath("wal-dir", f.m.WALDir)
@@ -25,7 +70,8 @@ func (f *filler) directories() error {
 func (f *filler) examined() error {
 	if !f.given("data-dir") {
 		dir, err := f.m.Path(f.m.DataDir)
-		if err != nil {
+		if err = cmp.Or(err, f.need("wal-dir", "wal-dir")); err != nil {
+			f.env.Warn(fmt.Sprintf("give --data-dir to examine this machine, too: in %s, %v", f.m.File, err))
 			return nil
 		}
 		if _, err := os.Stat(filepath.Join(dir, "member")); err != nil {
@@ -39,15 +85,17 @@ func (f *filler) examined() error {
 func (f *filler) survivor() error {
 	tls := &f.m.PeerTLS
 	pair := settings.Pair{Cert: tls.CertFile, Key: tls.KeyFile}
+	from := "peer-"
 	if tls.ClientCertFile != "" {
+		from = "peer-client-"
 		pair = settings.Pair{Cert: tls.ClientCertFile, Key: tls.ClientKeyFile}
 	}
 	err := f.directories()
 	if !f.given("peer-cert-file", "peer-key-file") && !exported("ETCD_PEER_CERT_FILE", "ETCD_PEER_KEY_FILE") {
-		err = errors.Join(err, f.setPath("peer-cert-file", pair.Cert), f.setPath("peer-key-file", pair.Key))
+		err = errors.Join(err, f.takeFile("peer-cert-file", from+"cert-file", pair.Cert), f.takeFile("peer-key-file", from+"key-file", pair.Key))
 	}
 	if !exported("ETCD_PEER_TRUSTED_CA_FILE") {
-		err = errors.Join(err, f.setPath("peer-trusted-ca-file", tls.TrustedCAFile))
+		err = errors.Join(err, f.takeFile("peer-trusted-ca-file", "peer-trusted-ca-file", tls.TrustedCAFile))
 	}
 	return err
 }
@@ -70,17 +118,25 @@ func (f *filler) restored() error {
 // Some values only replace a flag's default, so that the backups come first. Nodes must agree on the token, and one
 // that has joined may have none. Settings without peer URLs may be those of a member that no longer needed them.
 func (f *filler) founder() error {
+	const urls = "initial-advertise-peer-urls"
 	err := errors.Join(f.directories(), f.setDefault("initial-cluster-token", f.m.InitialClusterToken), f.setDefault("name", f.m.Name))
-	if f.text("name") != f.m.Name || !f.m.Given["initial-advertise-peer-urls"] {
+	isAnother := f.m.Known("name") == nil && f.text("name") != f.m.Name
+	if isAnother {
 		return err
 	}
-	return errors.Join(err, f.set("name", f.m.Name), f.set("initial-advertise-peer-urls", f.m.InitialAdvertisePeerURLs.String()))
+	if !f.m.Given[urls] {
+		return errors.Join(err, f.need(urls, urls))
+	}
+	return errors.Join(err, f.set("name", f.text("name")), f.take(urls, urls, f.m.InitialAdvertisePeerURLs.String()))
 }
 
-// setDefault replaces the default of a flag.
+// setDefault replaces the default of a flag by the setting with the same name.
 func (f *filler) setDefault(name, value string) error {
 	if f.given(name) {
 		return nil
+	}
+	if err := f.need(name, name); err != nil {
+		return err
 	}
 	return f.flags.Lookup(name).Value.Set(value)
 }

@@ -19,15 +19,63 @@ import (
 	"keelson.io/keelson/sqlstore/archive/pemfile"
 )
 
-// Endpoint returns the URL at which a client on this machine reaches the member. It prefers an address on which the
-// member listens: an advertised one may be a load balancer, or out of date.
+// Endpoint returns the URL at which a client on this machine reaches the member. It is empty if the settings don't
+// say: FindEndpoint tells why.
 func (m *Member) Endpoint() string {
-	for _, u := range m.ListenClientURLs {
+	endpoint, _ := m.FindEndpoint()
+	return endpoint
+}
+
+// FindEndpoint is Endpoint with an error. It prefers an address on which the member listens: an advertised one may be a
+// load balancer, or out of date.
+func (m *Member) FindEndpoint() (string, error) {
+	const listen, advertise = "listen-client-urls", "advertise-client-urls"
+	listening := m.knownURLs(listen, m.ListenClientURLs)
+	advertised := m.knownURLs(advertise, m.AdvertiseClientURLs)
+	if m.partial && !m.Given[listen] {
+		listening = nil // the unit may have the flag
+	}
+	for _, u := range listening {
 		if local, ok := m.localURL(u); ok {
-			return local
+			return local, nil
 		}
 	}
-	return m.AdvertiseClientURLs[0].String()
+	switch {
+	case m.Given[advertise] && len(advertised) > 0:
+		return advertised[0].String(), nil
+	case len(listening) > 0 && m.sharesNetwork() && !options.IsSocket(listening[0]):
+		local, _ := m.localURL(listening[0]) // the handshake will say what is wrong with the certificate
+		return local, nil
+	}
+	if err := m.Known(listen, advertise); err != nil {
+		return "", err
+	}
+	if m.Given[listen] || m.ClientTLS.CertFile != "" {
+		return "", errors.New("no client URL is set that leads from this machine to the member")
+	}
+	return advertised[0].String(), nil
+}
+
+// knownURLs returns those URLs of a flag that the settings decide.
+func (m *Member) knownURLs(flag string, urls []url.URL) []url.URL {
+	if m.found.Invalid[flag] != nil {
+		return nil
+	}
+	return slices.DeleteFunc(slices.Clone(urls), func(u url.URL) bool { return isUnknown(u.Host + u.Path) })
+}
+
+func (m *Member) sharesNetwork() bool { return m.pod == nil || m.pod.hostNetwork }
+
+// HTTPEndpoints returns the URLs at which a client on this machine gets /metrics from a member that serves only gRPC at
+// its endpoint.
+func (m *Member) HTTPEndpoints() (endpoints []string) {
+	urls := slices.Concat(m.knownURLs("listen-client-http-urls", m.ListenClientHTTPURLs), m.knownURLs("listen-metrics-urls", m.ListenMetricsURLs))
+	for _, u := range urls {
+		if local, ok := m.localURL(u); ok {
+			endpoints = append(endpoints, local)
+		}
+	}
+	return endpoints
 }
 
 // localURL returns how this machine reaches a URL on which the member listens, if a client can.
@@ -36,7 +84,7 @@ func (m *Member) localURL(u url.URL) (string, bool) {
 		path, err := m.Path(u.Host + u.Path)
 		return "unix://" + path, err == nil && !options.IsSecure(u)
 	}
-	if m.pod != nil && !m.pod.hostNetwork {
+	if !m.sharesNetwork() {
 		return "", false
 	}
 	if address, err := netip.ParseAddr(u.Hostname()); err == nil && address.IsUnspecified() {
@@ -51,7 +99,7 @@ func (m *Member) certifies(host string) bool {
 	if err != nil {
 		return false
 	}
-	text, _ := os.ReadFile(path) // without a text there is no block
+	text, _ := readRegular(path) // without a text there is no block
 	block, _ := pem.Decode(text)
 	if block == nil {
 		return false
@@ -67,6 +115,9 @@ type Pair struct{ Cert, Key string }
 func (m *Member) ClientPair() (Pair, error) {
 	authority, err := m.Path(m.ClientTLS.TrustedCAFile)
 	if err != nil || authority == "" {
+		return Pair{}, err
+	}
+	if err := CheckFile(authority); err != nil {
 		return Pair{}, err
 	}
 	roots, err := pemfile.ReadPool(authority)
@@ -109,6 +160,9 @@ func (m *Member) pairs(dir string) (all []Pair) {
 
 // accepts returns why the member would refuse a client with a certificate, or nil.
 func (m *Member) accepts(p Pair, roots *x509.CertPool) error {
+	if err := errors.Join(CheckFile(p.Cert), CheckFile(p.Key)); err != nil {
+		return err
+	}
 	pair, err := pemfile.ReadKeyPair(p.Cert, p.Key)
 	if err != nil {
 		return err

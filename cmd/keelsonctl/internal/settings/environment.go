@@ -6,59 +6,94 @@ package settings
 import (
 	"errors"
 	"fmt"
-	"os"
 	"regexp"
+	"slices"
 	"strings"
+	"unicode/utf8"
 )
 
-// unitDataDir is the data directory in manifests/systemd/keelson.service.
-const unitDataDir = "/var/lib/keelson/data"
-
-// addUnit adds the variables that the packaged unit sets before it reads the file.
-func addUnit(variables map[string]string) (err error) {
-	if _, set := variables["ETCD_DATA_DIR"]; !set {
-		variables["ETCD_DATA_DIR"] = unitDataDir
-	}
-	if _, set := variables["ETCD_NAME"]; !set {
-		variables["ETCD_NAME"], err = os.Hostname()
-	}
-	return err
-}
+const byteOrderMark = "\ufeff"
 
 var (
 	variableName = regexp.MustCompile(`^[A-Za-z_]\w*$`)
-	exported     = regexp.MustCompile(`^export\s+(ETCD|AWS)_`)
+	exportWord   = regexp.MustCompile(`^export\s+`)
 )
 
-// parseEnvironment reads variables as systemd reads an EnvironmentFile. Like systemd, it skips lines that assign
-// nothing. Errors show no text of the file, which may have secrets.
-func parseEnvironment(file []byte) (map[string]string, error) {
-	text := strings.NewReplacer("\ufeff", "", "\r\n", "\n", "\r", "\n").Replace(string(file))
-	variables := map[string]string{}
-	for rest := text; rest != ""; {
-		fault := func(err error) error {
-			return fmt.Errorf("line %d: %w", 1+strings.Count(text[:len(text)-len(rest)], "\n"), err)
-		}
+// What to do about lines that systemd reads differently from a shell or an editor, and why.
+const (
+	doubtExport  = `remove the word "export": systemd skips such a line`
+	doubtMark    = "save the file without a byte order mark (BOM): systemd skips the variable behind it"
+	doubtComment = "remove the backslash at the end of the comment above: systemd before version 254 takes this line for a part of it"
+	doubtReturn  = "save the file with LF as line ends: systemd does not continue a line whose backslash stands before CRLF"
+)
+
+// maxWarnings is enough to show what is wrong with a file.
+const maxWarnings = 10
+
+// addEnvironment reads variables as systemd reads an EnvironmentFile. Like systemd, it skips lines that assign nothing.
+// If a variable's value depends on who reads the file, it is unknown. Messages show no value, which may be a secret.
+func (p *process) addEnvironment(file string, text []byte) error {
+	rest := strings.NewReplacer("\r\n", "\r\n", "\r", "\n").Replace(string(text)) // CR alone ends a line, too
+	inComment := false
+	for number := 1; rest != ""; {
 		line, next, _ := strings.Cut(rest, "\n")
 		before, _, assigns := strings.Cut(line, "=")
-		name := strings.TrimSpace(before)
-		if !assigns || strings.IndexAny(name, "#;") == 0 {
+		name := strings.TrimSpace(strings.ReplaceAll(before, byteOrderMark, ""))
+		if !assigns || isComment(name) {
+			inComment = inComment || isComment(line)
+			inComment = inComment && endsInEscape(line)
 			rest = next
+			number++
 			continue
-		}
-		if exported.MatchString(name) { // whether the member has the variable depends on who starts it
-			return nil, fault(errors.New(`remove the word "export": systemd skips such a line`))
 		}
 		value, next, err := cutValue(rest[len(before)+1:])
 		if err != nil {
-			return nil, fault(err)
+			return fmt.Errorf("line %d: %w", number, err)
 		}
-		if variableName.MatchString(name) {
-			variables[name] = value
+		written := rest[:len(rest)-len(next)]
+		if !utf8.ValidString(written) {
+			return fmt.Errorf("line %d: save the file as UTF-8: systemd takes no variable from it otherwise", number)
 		}
+		doubt := doubtAbout(name, written, inComment)
+		name = exportWord.ReplaceAllString(name, "")
+		switch {
+		case !variableName.MatchString(name):
+		case doubt != "":
+			p.doubt(name, fmt.Sprintf("%s, line %d: %s", file, number, doubt))
+		default:
+			p.variables[name] = value
+		}
+		inComment = inComment && endsInEscape(line)
 		rest = next
+		number += strings.Count(written, "\n")
 	}
-	return variables, nil
+	return nil
+}
+
+// doubtAbout returns why systemd may not take an assignment as it is meant. It is empty if there is no reason.
+func doubtAbout(name, written string, inComment bool) string {
+	before, _, _ := strings.Cut(written, "=")
+	lines := strings.Split(written, "\r\n")
+	switch {
+	case strings.Contains(before, byteOrderMark):
+		return doubtMark
+	case exportWord.MatchString(name):
+		return doubtExport
+	case inComment:
+		return doubtComment
+	case slices.ContainsFunc(lines[:len(lines)-1], endsInEscape):
+		return doubtReturn
+	}
+	return ""
+}
+
+// doubt makes a variable unknown.
+func (p *process) doubt(name, warning string) {
+	p.variables[name] = unknown
+	p.doubts[name] = warning
+	if len(p.warnings) < maxWarnings {
+		p.warnings = append(p.warnings, warning)
+	}
 }
 
 // cutValue returns the value at the start of a text, and the lines after it. Quotes count only before the first
@@ -75,7 +110,7 @@ func cutValue(text string) (value, rest string, err error) {
 		switch c := text[i]; c {
 		case '\n':
 			return b.String()[:kept], text[i+1:], nil
-		case ' ', '\t':
+		case ' ', '\t', '\r':
 			b.WriteByte(c)
 			continue
 		case '\\':

@@ -4,7 +4,6 @@
 package settings
 
 import (
-	"os"
 	"path/filepath"
 	"slices"
 )
@@ -17,24 +16,49 @@ const (
 	movedFile    = "/etc/kubernetes/etcd.yaml"
 )
 
-// Find returns the usual files that exist below a root: that of keelson's packages, and that of kubeadm.
+// The usual units. After a takeover, a drop-in makes that of etcd start keelson.
+const (
+	keelsonUnit    = "keelson.service"
+	etcdUnit       = "etcd.service"
+	takeoverDropIn = "/etc/systemd/system/etcd.service.d/keelson.conf"
+)
+
+// Find returns the usual files that exist below a root: that of keelson's packages, and that of kubeadm. Without
+// settings in either, it returns the unit of etcd if that is in use.
 func Find(root string) (files []string) {
-	missing := func(path string) bool {
-		_, err := os.Stat(path)
-		return err != nil
+	m := machine(root)
+	packaged := m.path(packagesFile)
+	if exists(packaged) && !onlyComments(packaged) {
+		files = append(files, packaged)
 	}
-	manifests := slices.DeleteFunc([]string{filepath.Join(root, kubeadmFile), filepath.Join(root, movedFile)}, missing)
-	// A node of kubeadm may have the package only for keelsonctl.
-	if file := filepath.Join(root, packagesFile); !missing(file) && (len(manifests) == 0 || !onlyComments(file)) {
-		files = append(files, file)
+	manifests := []string{m.path(kubeadmFile), m.path(movedFile)}
+	if i := slices.IndexFunc(manifests, exists); i >= 0 {
+		files = append(files, manifests[i])
 	}
-	if len(manifests) > 0 {
-		files = append(files, manifests[0])
+	etcd := m.unitFile(etcdUnit)
+	etcdInUse := m.isEnabled(etcdUnit) || exists(m.path(takeoverDropIn))
+	switch {
+	case len(files) > 0:
+		return files
+	case etcdInUse && etcd != "" && CheckFile(etcd) == nil: // a masked unit is a device
+		return []string{etcd}
+	case exists(packaged): // it comes last, because a node may have the package only for keelsonctl
+		return []string{packaged}
 	}
-	return files
+	return nil
 }
 
 func onlyComments(file string) bool {
-	text, err := readFile(file)
+	text, err := readRegular(file)
 	return err == nil && !firstLine.Match(text)
+}
+
+// isEnabled says whether another unit wants or requires a unit.
+func (root machine) isEnabled(name string) bool {
+	for _, kind := range []string{"*.wants", "*.requires"} {
+		if links, _ := filepath.Glob(filepath.Join(root.path("/etc/systemd/system"), kind, name)); len(links) > 0 {
+			return true
+		}
+	}
+	return false
 }

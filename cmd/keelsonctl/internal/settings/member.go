@@ -7,8 +7,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
-	"io"
-	"os"
+	"maps"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -17,75 +16,79 @@ import (
 	"go.yaml.in/yaml/v2"
 
 	"keelson.io/keelson/cmd/internal/options"
-	"keelson.io/keelson/cmd/internal/setting"
 )
 
-// Member has the settings of a member. Its paths are those that the member sees: Path translates them.
+// Member has the settings of a member. Its paths are those that the member sees: Path translates them. A setting has
+// the member's value only if Known says so.
 type Member struct {
 	*options.Config
 	// File is where the settings are.
 	File string
-	// Variables are the member's environment, as far as the file sets it.
+	// Variables are the member's environment, as far as the settings decide it.
 	Variables map[string]string
+	// Warnings name the lines of environment files that systemd does not read as they seem to be meant.
+	Warnings []string
 
-	pod *pod // nil if the member runs on the machine itself
+	process *process
+	found   *options.Inspection
+	pod     *pod  // nil if the member runs on the machine itself
+	unit    *Unit // nil if none is known
+	// partial says that File is an environment file, and that whatever starts the member may add to it.
+	partial bool
 }
 
-// maxBytes is far above any file of settings. A snapshot that is named by mistake must not fill the memory.
-const maxBytes = 1 << 20
+// IsPod says whether File is the manifest of a static Pod.
+func (m *Member) IsPod() bool { return m.pod != nil }
 
-// Read reads a file of any of the three kinds.
-func Read(file string) (*Member, error) {
+// Container returns the name of the member's container. It is empty if File is no Pod.
+func (m *Member) Container() string {
+	if m.pod == nil {
+		return ""
+	}
+	return m.pod.container
+}
+
+// Unit returns the unit that starts the member, or nil if none is known. File is that unit's, or one that it reads.
+func (m *Member) Unit() *Unit { return m.unit }
+
+// Read reads a unit, an environment file, a configuration file or a Pod. It does not ask whether keelson would start
+// with the settings: Validate does.
+func Read(file string) (*Member, error) { return machine("/").read(file) }
+
+// machine is the directory below which systemd's files are.
+type machine string
+
+func (root machine) read(file string) (*Member, error) {
 	text, err := readFile(file)
 	if err != nil {
 		return nil, err
 	}
-	return parse(file, text)
-}
-
-func readFile(path string) ([]byte, error) {
-	f, err := os.Open(path)
-	if err != nil {
-		return nil, err
-	}
-	defer func() { _ = f.Close() }() // it was only read
-	text, err := io.ReadAll(io.LimitReader(f, maxBytes+1))
-	if len(text) > maxBytes {
-		return nil, fmt.Errorf("%s is too large for settings", path)
-	}
-	return text, err
-}
-
-func parse(file string, text []byte) (m *Member, err error) {
-	m = &Member{File: file}
-	var args []string
-	read := m.readConfiguration
-	switch {
-	case bytes.IndexByte(text, 0) >= 0:
-		err = errors.New("name a file of settings, saved as UTF-8: this one has a zero byte")
-	case isEnvironment(file, text):
-		m.Variables, err = parseEnvironment(text)
-		if err == nil {
-			err = addUnit(m.Variables)
-		}
-	case isManifest(text):
-		if m.pod, err = parsePod(text); err == nil {
-			args, m.Variables = m.pod.args, m.pod.variables
-		}
-	default:
-		args, read = []string{"--config-file", file}, func(string) ([]byte, error) { return text, nil }
-	}
+	m, err := root.parse(file, text)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", file, err)
 	}
-	var environ []string
-	for name, value := range m.Variables {
-		environ = append(environ, name+"="+value)
-	}
-	if m.Config, err = options.Inspect(args, environ, read); err != nil {
-		return nil, fmt.Errorf("a member would not start with %s:\n%w", file, err)
-	}
+	m.File = file
 	return m, nil
+}
+
+func (root machine) parse(file string, text []byte) (*Member, error) {
+	switch {
+	case bytes.IndexByte(text, 0) >= 0:
+		return nil, errors.New("name a file of settings, saved as UTF-8: this one has a zero byte")
+	case isUnit(file, text):
+		return root.fromUnitFile(file, text)
+	case bytes.HasPrefix(text, []byte("#!")) && !isEnvironment(file, text):
+		return nil, errors.New(otherSource + ": this is a script")
+	case isManifest(text):
+		return fromPod(text)
+	}
+	if m, err := root.fromUnitThatReads(file); m != nil || err != nil {
+		return m, err
+	}
+	if isEnvironment(file, text) {
+		return fromEnvironment(file, text)
+	}
+	return fromConfiguration(file, text)
 }
 
 // firstLine matches the first line of a file that is neither empty nor a comment.
@@ -93,6 +96,14 @@ var firstLine = regexp.MustCompile(`(?m)^[\s\x{feff}]*([^\s\x{feff}#;].*)`)
 
 // assignment matches a line with an equals sign before any colon.
 var assignment = regexp.MustCompile(`^\w[\w \t]*=`)
+
+var unitSection = regexp.MustCompile(`^\[(Unit|Service|Install)\]`)
+
+func isUnit(file string, text []byte) bool {
+	line := firstLine.FindSubmatch(text)
+	hasSection := line != nil && unitSection.Match(line[1])
+	return hasSection || filepath.Ext(file) == serviceSuffix
+}
 
 // isEnvironment says whether a file has variables. The packages' file has only comments at first.
 func isEnvironment(file string, text []byte) bool {
@@ -108,28 +119,70 @@ func isManifest(text []byte) bool {
 	return yaml.Unmarshal(text, &object) == nil && object.Kind != ""
 }
 
+func fromEnvironment(file string, text []byte) (*Member, error) {
+	m := &Member{process: newProcess(), partial: true}
+	if err := m.process.addEnvironment(file, text); err != nil {
+		return nil, err
+	}
+	return m, m.inspect(m.readConfiguration)
+}
+
+func fromConfiguration(file string, text []byte) (*Member, error) {
+	m := &Member{process: newProcess()}
+	m.process.args = []string{"--config-file", file}
+	if err := m.inspect(func(string) ([]byte, error) { return text, checkAliases(text) }); err != nil {
+		return nil, err
+	}
+	if len(m.found.Texts) == 0 && m.found.Fault != nil {
+		return nil, fmt.Errorf("name the member's settings: this file has none of them: %w", m.found.Fault)
+	}
+	return m, nil
+}
+
+// inspect gives the process's arguments and variables their meaning.
+func (m *Member) inspect(read func(path string) ([]byte, error)) (err error) {
+	var environ []string
+	for name, value := range m.process.variables {
+		environ = append(environ, name+"="+value)
+	}
+	m.Warnings = m.process.warnings
+	if m.found, err = options.Inspect(m.process.args, environ, read); err != nil {
+		return fmt.Errorf("correct the settings, or give keelsonctl flags in their place: %w", err)
+	}
+	m.Config = m.found.Config
+	if m.Known("initial-cluster") != nil { // a restore must not take a part of the list for the whole
+		m.InitialCluster = ""
+	}
+	m.Variables = maps.Clone(m.process.variables)
+	maps.DeleteFunc(m.Variables, func(_, value string) bool { return isUnknown(value) })
+	return nil
+}
+
 // readConfiguration reads the configuration file that the member's flags or variables name.
 func (m *Member) readConfiguration(path string) ([]byte, error) {
-	path, err := m.Path(path)
+	if isUnknown(path) {
+		return nil, m.errUnknown("config-file")
+	}
+	path, err := m.process.hostPath(path)
 	if err != nil {
 		return nil, fmt.Errorf("--config-file: %w", err)
 	}
-	return readFile(path)
+	text, err := readRegular(path)
+	if err != nil {
+		return nil, err
+	}
+	return text, checkAliases(text)
 }
 
 // Path returns where this machine has a file of the member. The empty path stays empty.
 func (m *Member) Path(path string) (string, error) {
-	switch {
-	case path == "":
-		return "", nil
-	case m.pod != nil:
-		return m.pod.hostPath(path)
-	case !filepath.IsAbs(path):
-		return "", errRelative(path)
+	if path == m.DataDir {
+		if err := m.Known("data-dir"); err != nil {
+			return "", err
+		}
 	}
-	return path, nil
-}
-
-func errRelative(path string) error {
-	return fmt.Errorf("%s is relative to the member's working directory, which is not known", setting.Hide(path))
+	if path == "" {
+		return "", nil
+	}
+	return m.process.hostPath(path)
 }

@@ -4,6 +4,7 @@
 package settings
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -15,9 +16,6 @@ import (
 
 	"keelson.io/keelson/cmd/datadir"
 )
-
-// unitUser is the user in manifests/systemd/keelson.service.
-const unitUser = "keelson"
 
 // HasDataDir says whether a path of this machine is the member's data directory.
 func (m *Member) HasDataDir(path string) bool {
@@ -40,8 +38,11 @@ func (m *Member) Handover(dir datadir.Dir) func() error {
 	if dir != datadir.New(dir.Data, "") {
 		folders = append(folders, folderOf(dir.WAL))
 	}
-	uid, gid := m.owner(folderOf(filepath.Dir(filepath.Clean(dir.Data))).base)
+	uid, gid, err := m.owner(folderOf(filepath.Dir(filepath.Clean(dir.Data))).base)
 	return func() error {
+		if err != nil {
+			return fmt.Errorf("create the user and the group of %s, and give them the restored files by chown -R: %w", m.unit.Name, err)
+		}
 		for _, f := range folders {
 			if err := f.give(uid, gid); err != nil {
 				return fmt.Errorf("give the restored files to the member's user by chown -R: %w", err)
@@ -65,21 +66,55 @@ func folderOf(path string) folder {
 	return f
 }
 
-// owner returns the member's user and group: those of the Pod, or else the owner of the folder above its data, or else
-// those of the packaged unit.
-func (m *Member) owner(above string) (uid, gid int) {
-	if m.pod != nil {
-		return m.pod.user, m.pod.group
+// owner returns the member's user and group: those of the Pod or the unit, or else the owner of the folder above its
+// data.
+func (m *Member) owner(above string) (uid, gid int, err error) {
+	switch {
+	case m.pod != nil:
+		return m.pod.user, m.pod.group, nil
+	case m.unit != nil && !isUnknown(m.unit.user+m.unit.group):
+		return m.unit.owner()
 	}
-	if info, err := os.Stat(above); err == nil && !ofRoot(info) {
+	if info, err := os.Stat(above); err == nil {
 		s := info.Sys().(*syscall.Stat_t)
-		return int(s.Uid), int(s.Gid)
+		return int(s.Uid), int(s.Gid), nil
 	}
-	if u, err := user.Lookup(unitUser); err == nil {
-		uid, _ = strconv.Atoi(u.Uid) // they are numbers on Unix
-		gid, _ = strconv.Atoi(u.Gid)
+	return 0, 0, nil
+}
+
+// owner returns the numbers of User and Group. Without Group, it is the user's own.
+func (u *Unit) owner() (uid, gid int, err error) {
+	account, err := lookupUser(cmp.Or(u.user, "0"))
+	if err != nil {
+		return 0, 0, err
 	}
-	return uid, gid
+	group := cmp.Or(u.group, account.Gid)
+	if !isNumber(group) {
+		named, err := user.LookupGroup(group)
+		if err != nil {
+			return 0, 0, err
+		}
+		group = named.Gid
+	}
+	uid, _ = strconv.Atoi(account.Uid) // they are numbers on Unix
+	gid, _ = strconv.Atoi(group)
+	return uid, gid, nil
+}
+
+// lookupUser finds a user by name or by number. A number needs no account.
+func lookupUser(name string) (*user.User, error) {
+	if !isNumber(name) {
+		return user.Lookup(name)
+	}
+	if account, err := user.LookupId(name); err == nil {
+		return account, nil
+	}
+	return &user.User{Uid: name, Gid: name}, nil
+}
+
+func isNumber(text string) bool {
+	_, err := strconv.ParseUint(text, 10, 32)
+	return err == nil
 }
 
 func ofRoot(info fs.FileInfo) bool { return info.Sys().(*syscall.Stat_t).Uid == 0 }

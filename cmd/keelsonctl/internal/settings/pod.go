@@ -7,7 +7,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"maps"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -19,18 +18,17 @@ import (
 	"keelson.io/keelson/cmd/internal/setting"
 )
 
-// pod is what the kubelet makes of a manifest for the member's container.
+// pod has what a manifest says about the member's container, besides its process.
 type pod struct {
-	args        []string // without the program
-	variables   map[string]string
-	workingDir  string
+	container   string
 	hostNetwork bool
 	user, group int
-	// mounts has the path on this machine for each path in the container. It is empty for a volume that is no hostPath.
-	mounts map[string]string
 }
 
-func parsePod(text []byte) (*pod, error) {
+func fromPod(text []byte) (*Member, error) {
+	if err := checkAliases(text); err != nil {
+		return nil, err
+	}
 	var manifest corev1.Pod
 	if err := yaml.Unmarshal(text, &manifest); err != nil {
 		return nil, fmt.Errorf("correct the manifest: %w", setting.YAMLError(err))
@@ -39,107 +37,103 @@ func parsePod(text []byte) (*pod, error) {
 		return nil, fmt.Errorf("name the manifest of the member's Pod: this is a %.40q", manifest.Kind)
 	}
 	spec := &manifest.Spec
-	i := slices.IndexFunc(spec.Containers, runsMember)
-	if i < 0 {
-		return nil, errors.New("name the manifest of the member: no container here has etcd or keelson as its command")
+	c, p, err := findContainer(spec)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", otherSource, err)
 	}
-	c := &spec.Containers[i]
-	p := &pod{variables: map[string]string{}, workingDir: c.WorkingDir, hostNetwork: spec.HostNetwork, mounts: map[string]string{}}
-	if err := p.readCommand(c); err != nil {
+	ofPod := cmp.Or(spec.SecurityContext, &corev1.PodSecurityContext{})
+	own := cmp.Or(c.SecurityContext, &corev1.SecurityContext{})
+	m := &Member{process: p, pod: &pod{
+		container:   c.Name,
+		hostNetwork: spec.HostNetwork,
+		user:        int(*cmp.Or(own.RunAsUser, ofPod.RunAsUser, new(int64))),
+		group:       int(*cmp.Or(own.RunAsGroup, ofPod.RunAsGroup, new(int64))),
+	}}
+	return m, m.inspect(m.readConfiguration)
+}
+
+// maxContainers is far above the containers of any static Pod. Each may expand its variables up to the limit.
+const maxContainers = 32
+
+// findContainer returns the first container that starts the server.
+func findContainer(spec *corev1.PodSpec) (*corev1.Container, *process, error) {
+	if len(spec.Containers) == 0 || len(spec.Containers) > maxContainers {
+		return nil, nil, fmt.Errorf("the Pod has %d containers, and not 1 to %d", len(spec.Containers), maxContainers)
+	}
+	var faults []error
+	for i := range spec.Containers {
+		c := &spec.Containers[i]
+		p, err := startContainer(c, spec.Volumes)
+		if err == nil {
+			return c, p, nil
+		}
+		faults = append(faults, fmt.Errorf("in the container %.63q, %w", c.Name, err))
+	}
+	return nil, nil, errors.Join(faults...)
+}
+
+// startContainer returns what the kubelet makes of a container.
+func startContainer(c *corev1.Container, volumes []corev1.Volume) (*process, error) {
+	p := newProcess()
+	p.workingDir = c.WorkingDir
+	p.isServer = func(program string) bool { return serverName.MatchString(filepath.Base(program)) }
+	p.inherits = func(string) bool { return true } // the image may set any
+	for _, v := range c.Env {
+		p.variables[v.Name] = p.expandReferences(v.Value)
+		if v.ValueFrom != nil {
+			p.variables[v.Name] = unknown
+		}
+	}
+	p.mount(c.VolumeMounts, volumes)
+	var words []string
+	for _, word := range slices.Concat(c.Command, c.Args) {
+		words = append(words, p.expandReferences(word))
+	}
+	// If the manifest leaves the program to the image, the container's name decides. Both images have it as etcd.
+	if len(words) == 0 || strings.HasPrefix(words[0], "-") {
+		if !p.isServer(c.Name) {
+			return nil, errors.New("only the image knows the program")
+		}
+		words = slices.Insert(words, 0, "etcd")
+	}
+	if err := cmp.Or(p.check(), p.start(words)); err != nil {
 		return nil, err
 	}
-	for _, mount := range c.VolumeMounts {
-		host := ""
-		i := slices.IndexFunc(spec.Volumes, func(v corev1.Volume) bool { return v.Name == mount.Name })
-		if i >= 0 && spec.Volumes[i].HostPath != nil {
-			host = filepath.Join(spec.Volumes[i].HostPath.Path, mount.SubPath, p.expand(mount.SubPathExpr))
-		}
-		p.mounts[filepath.Join("/", mount.MountPath)] = host
+	if len(c.EnvFrom) > 0 {
+		return nil, errors.New("envFrom has variables that only the kubelet knows")
 	}
-	ofPod, own := cmp.Or(spec.SecurityContext, &corev1.PodSecurityContext{}), cmp.Or(c.SecurityContext, &corev1.SecurityContext{})
-	p.user = int(*cmp.Or(own.RunAsUser, ofPod.RunAsUser, new(int64)))
-	p.group = int(*cmp.Or(own.RunAsGroup, ofPod.RunAsGroup, new(int64)))
 	return p, nil
 }
 
-// runsMember says whether a container's program is the server. If the manifest leaves the program to the image, the
-// container's name decides.
-func runsMember(c corev1.Container) bool {
-	program := c.Name
-	if words := slices.Concat(c.Command, c.Args); len(words) > 0 && !strings.HasPrefix(words[0], "-") {
-		program = filepath.Base(words[0])
+// mount leaves the process only the directories of this machine that are volumes.
+func (p *process) mount(mounts []corev1.VolumeMount, volumes []corev1.Volume) {
+	hostPaths := map[string]string{}
+	for _, v := range volumes {
+		if v.HostPath != nil {
+			hostPaths[v.Name] = v.HostPath.Path
+		}
 	}
-	return program == "etcd" || program == "keelson"
+	clear(p.mounts)
+	for _, mount := range mounts {
+		host := p.spend(hostPaths[mount.Name])
+		if host != "" {
+			host = filepath.Join(host, mount.SubPath, p.expandReferences(mount.SubPathExpr))
+		}
+		p.mounts[filepath.Join("/", mount.MountPath)] = host
+	}
 }
 
-// unknown stands for a value that only the kubelet has. No real value has a zero byte.
-const unknown = "\x00"
+var reference = regexp.MustCompile(`\$\$|\$\([^)$]*\)`)
 
-// readCommand sets the arguments and the variables. It refuses those whose values are not in the manifest.
-func (p *pod) readCommand(c *corev1.Container) error {
-	const do = "give keelsonctl flags in place of the settings, or write the value into the manifest"
-	if len(c.EnvFrom) > 0 {
-		return errors.New(do + ": envFrom has variables that only the kubelet knows")
-	}
-	for _, v := range c.Env {
-		value := p.expand(v.Value)
-		if v.ValueFrom != nil {
-			value = unknown
-		}
-		if strings.Contains(value, unknown) && strings.HasPrefix(v.Name, "ETCD_") {
-			return fmt.Errorf("%s: only the kubelet knows %s", do, setting.Name(v.Name))
-		}
-		if len(value) > maxBytes { // each variable can double the one before it
-			return fmt.Errorf("shorten the variable %s", setting.Name(v.Name))
-		}
-		p.variables[v.Name] = value
-	}
-	for i, word := range slices.Concat(c.Command, c.Args) {
-		arg := p.expand(word)
-		if strings.Contains(arg, unknown) {
-			return fmt.Errorf("%s: only the kubelet knows the variable in %s", do, setting.Name(word))
-		}
-		if i > 0 || strings.HasPrefix(arg, "-") {
-			p.args = append(p.args, arg)
-		}
-	}
-	maps.DeleteFunc(p.variables, func(name, value string) bool {
-		return strings.HasPrefix(name, "AWS_") && strings.Contains(value, unknown)
-	})
-	return nil
-}
-
-var reference = regexp.MustCompile(`\$\$|\$\([^)]*\)`)
-
-// expand replaces $(NAME) as the kubelet does: $$ is one $, and a name without a variable stays.
-func (p *pod) expand(text string) string {
+// expandReferences replaces $(NAME) as the kubelet does: $$ is one $, and a name without a variable stays.
+func (p *process) expandReferences(text string) string {
 	return reference.ReplaceAllStringFunc(text, func(found string) string {
 		if found == "$$" {
 			return "$"
 		}
 		if value, ok := p.variables[found[2:len(found)-1]]; ok {
-			return value
+			return p.spend(value)
 		}
 		return found
 	})
-}
-
-// hostPath returns where this machine has a path of the container. The innermost mount counts.
-func (p *pod) hostPath(path string) (string, error) {
-	if !filepath.IsAbs(path) {
-		if !filepath.IsAbs(p.workingDir) {
-			return "", errRelative(path)
-		}
-		path = filepath.Join(p.workingDir, path)
-	}
-	path = filepath.Clean(path)
-	for dir := path; ; dir = filepath.Dir(dir) {
-		host, mounted := p.mounts[dir]
-		if filepath.IsAbs(host) && !strings.Contains(host, unknown) {
-			return filepath.Join(host, strings.TrimPrefix(path, dir)), nil
-		}
-		if mounted || dir == "/" {
-			return "", fmt.Errorf("%s is on no hostPath volume of the Pod", setting.Hide(path))
-		}
-	}
 }
