@@ -147,8 +147,9 @@ func lostQuorum(t *testing.T, k *kubernetes) {
 	r := k.install(t, chart, 3)
 	r.loseNodes(0, 2)
 	r.removePods(0, 2)
-	r.run(manual(t, "The quorum is lost")...)
-	r.run("kubectl -n keelson wait job/keelson-maintenance --for=condition=Complete")
+	steps := manual(t, "The quorum is lost")
+	r.run(steps[0], "kubectl -n keelson wait job/keelson-maintenance --for=condition=Complete")
+	r.run(steps[1:]...)
 	r.awaitReady()
 }
 

@@ -117,7 +117,7 @@ service:
 extraArgs: []
 env: []
 
-# The data directory in each volume. A restore goes to a new one, so the old data stays.
+# The data directory in each volume. Each restore needs a new one, so the old data stays.
 dataFolder: data
 
 # While a task is set, no member runs, and each "helm upgrade" runs the task on the volume of one member.

@@ -108,15 +108,11 @@ no cluster, and finds none.
 {{- end -}}
 {{- end -}}
 
-{{- /* Refuses a change of the StatefulSet that would give the members other data, and a task that has no volume. */ -}}
-{{- define "keelson.checkUpgrade" -}}
+{{- /* Refuses a task that has no volume. */ -}}
+{{- define "keelson.checkTaskVolume" -}}
 {{- $name := include "keelson.name" . -}}
 {{- $task := .Values.maintenance.task -}}
 {{- with lookup "apps/v1" "StatefulSet" .Release.Namespace $name -}}
-{{- $folder := dig "metadata" "annotations" "keelson.io/data-folder" $.Values.dataFolder . -}}
-{{- if and .spec.replicas (not $task) (ne $folder $.Values.dataFolder) -}}
-{{- fail (printf "the members run on the data in the folder %s: set dataFolder=%s. It can change only while maintenance.task is set" $folder $folder) -}}
-{{- end -}}
 {{- $claim := printf "data-%s-%d" $name (int $.Values.maintenance.member) -}}
 {{- if and $task (not (lookup "v1" "PersistentVolumeClaim" $.Release.Namespace $claim)) -}}
 {{- fail (printf "there is no volume %s: set maintenance.member to a member that has one" $claim) -}}

@@ -16,6 +16,7 @@ metadata:
   annotations:
     helm.sh/hook: post-upgrade
     helm.sh/hook-delete-policy: before-hook-creation
+    keelson.io/data-folder: {{ if include "keelson.dryRun" $ }}""{{ else }}{{ quote $.Values.dataFolder }}{{ end }}
 spec:
   backoffLimit: 0
   ttlSecondsAfterFinished: 3600

@@ -4,7 +4,9 @@ SPDX-License-Identifier: Apache-2.0
 */ -}}
 {{- include "keelson.checkValues" . -}}
 {{- include "keelson.checkVolumes" . -}}
-{{- include "keelson.checkUpgrade" . -}}
+{{- include "keelson.checkTaskVolume" . -}}
+{{- include "keelson.checkRestoreFolder" . -}}
+{{- include "keelson.checkStartFolder" . -}}
 {{- include "keelson.checkRollout" . -}}
 {{- include "keelson.checkStopped" . -}}
 apiVersion: apps/v1
@@ -12,7 +14,7 @@ kind: StatefulSet
 metadata:
   {{- include "keelson.metadata" (list . "") | nindent 2 }}
   annotations:
-    keelson.io/data-folder: {{ quote .Values.dataFolder }}
+    {{- include "keelson.folderRecords" . | nindent 4 }}
     keelson.io/rollout: {{ include "keelson.rollout" . | quote }}
 spec:
   replicas: {{ if .Values.maintenance.task }}0{{ else }}{{ .Values.replicas }}{{ end }}
