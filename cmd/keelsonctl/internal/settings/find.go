@@ -24,9 +24,12 @@ const (
 )
 
 // Find returns the usual files that exist below a root: that of keelson's packages, and that of kubeadm. Without
-// settings in either, it returns the unit of etcd if that is in use.
+// settings in either, it returns the unit of etcd if that is in use. In a member's container, it returns containerFile.
 func Find(root string) (files []string) {
 	m := machine(root)
+	if file := m.path(containerFile); isOwnContainer(file) {
+		return []string{file}
+	}
 	packaged := m.path(packagesFile)
 	if exists(packaged) && !onlyComments(packaged) {
 		files = append(files, packaged)

@@ -73,6 +73,8 @@ func (root machine) read(file string) (*Member, error) {
 
 func (root machine) parse(file string, text []byte) (*Member, error) {
 	switch {
+	case isOwnContainer(file):
+		return fromContainer(file, text)
 	case bytes.IndexByte(text, 0) >= 0:
 		return nil, errors.New("name a file of settings, saved as UTF-8: this one has a zero byte")
 	case isUnit(file, text):
