@@ -193,7 +193,7 @@ test-all: ## Run all tests: what to do before a release.
 prebuild-e2e:
 	cd test/e2e && nice -n 19 env $(TEST_GO) run ./cmd/prebuild
 test-in-turn:
-	$(MAKE) -j1 test-guards test-unit test-processes test-bench test-e2e
+	$(MAKE) -j1 test-guards test-unit test-processes test-bench test-e2e test-node
 
 .PHONY: check
 check: ## Vet everything, and run the rules of the source and the packages' quick tests: what to do before a commit.
@@ -219,7 +219,16 @@ test-processes: ## Test server processes: conformance, model, etcdctl, crashes, 
 	cd test/clients/flannel && $(TEST_GO) vet ./...
 	cd test/s3 && $(TEST_GO) vet ./...
 	cd manifests/release && $(TEST_GO) vet ./... && $(TEST_GO) test $(LONG) ./...
-	$(TEST) $(LONG) -parallel 6 $$($(GO) list ./test/... | grep -v /guards$$) # they mostly wait: for servers, disks and elections
+	$(TEST) $(LONG) -parallel 6 $$($(GO) list ./test/... | grep -vE '/(guards|node)$$') # they mostly wait: for servers, disks and elections
+
+.PHONY: test-node
+test-node: $(if $(KEELSON_DIST),,release) ## Install a release on nodes with systemd and kubeadm, and follow the manual. KEELSON_DIST names one that is built.
+	KEELSON_DIST=$(or $(KEELSON_DIST),dist) "$$($(REPORT))" --format=testname --raw-command -- \
+		$(MAKE) -s --no-print-directory node-tests
+
+.PHONY: node-tests
+node-tests:
+	$(TEST) -json -timeout 90m -parallel 2 ./test/node
 
 .PHONY: test-bench
 test-bench: ## Run each row of the benchmark once with tiny sizes.

@@ -166,6 +166,8 @@ var layers = []layer{
 		why: "it packs the programs and is part of none"},
 	{folder: "bench", may: []string{"etcdapi", "raftlog", "sqlstore", "registry", "metrics"},
 		why: "benchmarks look at everything from the outside"},
+	{folder: "test/internal/rig", may: []string{"test", "cmd/buildinfo"},
+		why: "nodes get the files of a release, whose names have its version"},
 	{folder: "test", may: []string{"etcdapi", "raftlog", "sqlstore", "registry", "metrics"},
 		why: "tests look at everything from the outside"},
 }
