@@ -172,14 +172,10 @@ func (l *commandLine) setFrom(o option, given any) error {
 			return fmt.Errorf("%q is neither true nor false", text)
 		}
 	case time.Duration:
-		n, err := strconv.ParseInt(text, 10, 64)
-		if !isNumber(given) || err != nil {
-			return fmt.Errorf("%q is not a whole number of nanoseconds, as etcd's file wants", text)
+		var err error
+		if text, err = o.durationText(given); err != nil {
+			return err
 		}
-		if n > 0 && n < int64(time.Millisecond) && !o.ignored && !o.anyTime {
-			return fmt.Errorf("%d is less than a millisecond: etcd's file counts in nanoseconds, so a second is 1000000000", n)
-		}
-		text = time.Duration(n).String()
 	case string:
 		if _, ok := given.(string); !ok {
 			return fmt.Errorf("%s is not a text: write it in quotes", o.show(text))
@@ -194,6 +190,22 @@ func (l *commandLine) setFrom(o option, given any) error {
 		return fmt.Errorf("unexpected clusterState %q", text) // as etcd says it for a file
 	}
 	return err
+}
+
+// durationText returns a time of the file as a flag has it. A text has its unit. A number counts nanoseconds, which is
+// all that etcd takes.
+func (o option) durationText(given any) (string, error) {
+	if text, isText := given.(string); isText {
+		return text, nil
+	}
+	n, err := strconv.ParseInt(plain(given), 10, 64)
+	if !isNumber(given) || err != nil {
+		return "", fmt.Errorf("write a unit, such as 30s: %q is not a whole number of nanoseconds", plain(given))
+	}
+	if n > 0 && n < int64(time.Millisecond) && !o.ignored && !o.anyTime {
+		return "", fmt.Errorf("write a unit, such as %ds: a plain number counts nanoseconds, and %d is less than a millisecond", n, n)
+	}
+	return time.Duration(n).String(), nil
 }
 
 func (l *commandLine) setList(o option, given any) error {

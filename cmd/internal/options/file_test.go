@@ -57,6 +57,13 @@ func TestFile(t *testing.T) {
 	}
 }
 
+func TestFileTakesUnits(t *testing.T) {
+	c, err := parse([]string{"--config-file", writeFile(t, "snapshot-log-interval: 1s\nsnapshot-schedule: '@daily'\nsnapshot-dir: /backups")}, nil)
+	if err != nil || c.Snapshots.Log.Interval != time.Second {
+		t.Errorf("%+v, %v", c, err)
+	}
+}
+
 func TestFileRefuses(t *testing.T) {
 	for _, test := range []struct{ text, want string }{
 		{"nmae: x", `unknown setting "nmae"`},
@@ -66,7 +73,8 @@ func TestFileRefuses(t *testing.T) {
 		{"snapshot-count: x", `snapshot-count: "x" is not a number`},
 		{"snapshot-count: -1", "snapshot-count: parse error"},
 		{`pre-vote: "true"`, `pre-vote: "true" is neither true nor false`},
-		{"grpc-keepalive-timeout: 3s", `grpc-keepalive-timeout: "3s" is not a whole number of nanoseconds`},
+		{"grpc-keepalive-timeout: 1.5", `"1.5" is not a whole number of nanoseconds`},
+		{"grpc-keepalive-timeout: 3 seconds", "a duration with a unit is needed"},
 		{"log-outputs: stderr", "log-outputs: stderr is not a list"},
 		{"name: [a]", "name: [a] is not a text: write it in quotes"},
 		{"name: 7", "name: 7 is not a text: write it in quotes"},
