@@ -4,6 +4,7 @@
 package doctor
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
@@ -70,15 +71,13 @@ const (
 // several answers within a second narrow the difference down.
 func checkClock(ctx context.Context, p *patient, config *tls.Config) finding {
 	f := finding{Level: levelOK, Check: "clock", Of: p.Name}
-	transport := &http.Transport{TLSClientConfig: config}
+	transport, base := reachHTTP(cmp.Or(p.httpURL, p.Endpoint), config)
 	defer transport.CloseIdleConnections()
-	url := p.httpURL("/version", config)
 	least, most := -time.Duration(1<<62), time.Duration(1<<62) // of the member's clock before this one's
 	for range clockSamples {
-		before, date, after, err := askDate(ctx, transport, url)
+		before, date, after, err := askDate(ctx, transport, base+"/version")
 		if err != nil {
-			f.Text = "was not read, because the client URL does not serve HTTP: " + err.Error()
-			return f
+			return finding{levelWarning, f.Check, p.Name, "was not read, because the client URL does not serve HTTP: " + err.Error(), nameHTTP}
 		}
 		least, most = max(least, date.Sub(after)), min(most, date.Add(time.Second).Sub(before))
 		select {
@@ -97,15 +96,6 @@ func checkClock(ctx context.Context, p *patient, config *tls.Config) finding {
 	}
 	f.Level, f.Do = levelWarning, "Synchronise the clocks of all machines, for example by chrony. Certificates and Kubernetes' leases depend on them."
 	return f
-}
-
-// httpURL returns the URL of a path at the member's endpoint.
-func (p *patient) httpURL(path string, config *tls.Config) string {
-	_, address, _ := hostOf(p.Endpoint)
-	if config != nil {
-		return "https://" + address + path
-	}
-	return "http://" + address + path
 }
 
 // askDate returns the date of an answer, and the times before and after it.

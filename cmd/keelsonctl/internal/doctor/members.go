@@ -50,6 +50,7 @@ type patient struct {
 	status    *pb.StatusResponse // nil if it does not answer
 	err       error              // why it does not
 	compacted int64              // the revision that Hash begins with
+	httpURL   string             // where it serves HTTP, if not at Endpoint
 	metrics   scrape             // nil if they were not read
 	unscraped error              // why they were not
 }

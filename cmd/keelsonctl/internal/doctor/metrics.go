@@ -26,16 +26,37 @@ func (c *clinic) readMetrics(ctx context.Context) {
 	}
 	c.each(len(c.Members), func(i int) {
 		p := c.Members[i]
-		if p.status == nil || p.Server == "etcd" {
+		if p.status == nil {
 			return
 		}
-		p.metrics, p.unscraped = connect.Within(ctx, c.Connection.CommandTimeout, func(ctx context.Context) (scrape, error) {
-			return scrapeAt(ctx, p.httpURL("/metrics", config), config)
-		})
+		metrics, err := c.scrapeMember(ctx, p, config)
+		if p.Server == "etcd" { // only its clock needs the URL
+			return
+		}
+		p.metrics, p.unscraped = metrics, err
 		for version := range p.metrics.by("keelson_build_info", "version") {
 			p.Keelson = version
 		}
 	})
+}
+
+// scrapeMember reads a member's metrics at its endpoint, or else finds the URL at which it serves HTTP.
+func (c *clinic) scrapeMember(ctx context.Context, p *patient, config *tls.Config) (scrape, error) {
+	read := func(url string, limit time.Duration) (scrape, error) {
+		return connect.Within(ctx, limit, func(ctx context.Context) (scrape, error) { return scrapeAt(ctx, url, config) })
+	}
+	metrics, err := read(p.Endpoint, c.Connection.CommandTimeout)
+	if err == nil {
+		return metrics, nil
+	}
+	for _, url := range c.otherURLs(p) {
+		metrics, _ := read(url, c.Connection.DialTimeout) // the endpoint's error is the one to show
+		if metrics.by("etcd_server_id", "server_id")[p.ID] == 1 {
+			p.httpURL = url
+			return metrics, nil
+		}
+	}
+	return nil, err
 }
 
 // checkMetrics examines what members tell only by their metrics: their snapshots, and how they were started.
@@ -43,7 +64,7 @@ func (c *clinic) checkMetrics() {
 	for _, p := range c.Members {
 		if p.unscraped != nil {
 			c.add(finding{levelWarning, snapshotsCheck, p.Name, "not examined, because the client URL serves no metrics: " + p.unscraped.Error(),
-				"Look at keelson_snapshot_failing and keelson_snapshot_due_timestamp_seconds in the member's metrics."})
+				nameHTTP + " Or look at keelson_snapshot_failing and keelson_snapshot_due_timestamp_seconds in the member's metrics."})
 		}
 		if p.metrics.value("keelson_force_new_cluster") == 1 {
 			c.add(forcedFinding(p.Name, "was started with it"))
@@ -60,10 +81,10 @@ type scrape map[string]*dto.MetricFamily
 // maxScrapeBytes is many times what a member exports.
 const maxScrapeBytes = 32 << 20
 
-func scrapeAt(ctx context.Context, url string, config *tls.Config) (scrape, error) {
-	transport := &http.Transport{TLSClientConfig: config}
+func scrapeAt(ctx context.Context, endpoint string, config *tls.Config) (scrape, error) {
+	transport, base := reachHTTP(endpoint, config)
 	defer transport.CloseIdleConnections()
-	request, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, base+"/metrics", nil)
 	if err != nil {
 		return nil, err
 	}

@@ -17,6 +17,7 @@ import (
 
 	"keelson.io/keelson/cmd/datadir"
 	"keelson.io/keelson/cmd/internal/setting"
+	"keelson.io/keelson/cmd/keelsonctl/internal/settings"
 	"keelson.io/keelson/sqlstore/space"
 )
 
@@ -47,15 +48,15 @@ func settingOf(p procfs.Proc, name string, takesValue bool) (value, where string
 
 // keyOf looks into a configuration file as it is at present, because the next start reads that.
 func keyOf(path, name string) string {
-	if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() {
-		return "" // to read a pipe might never end
-	}
-	var settings map[string]any
-	text, err := os.ReadFile(path)
-	if err != nil || yaml.Unmarshal(text, &settings) != nil {
+	if settings.CheckFile(path) != nil {
 		return ""
 	}
-	for key, value := range settings {
+	var values map[string]any
+	text, err := os.ReadFile(path)
+	if err != nil || yaml.Unmarshal(text, &values) != nil {
+		return ""
+	}
+	for key, value := range values {
 		if strings.EqualFold(key, name) {
 			return fmt.Sprint(value)
 		}

@@ -5,8 +5,6 @@ package doctor
 
 import (
 	"context"
-	"net"
-	"net/http"
 	"slices"
 	"strings"
 	"sync"
@@ -36,21 +34,9 @@ func askStart(ctx context.Context, env *cli.Env, endpoint string) *start.Process
 	if err != nil {
 		return nil // the connection by gRPC reports it
 	}
-	transport := &http.Transport{TLSClientConfig: config, DisableKeepAlives: true}
-	scheme, address, found := strings.Cut(endpoint, "://")
-	switch {
-	case !found && config != nil:
-		scheme, address = "https", endpoint
-	case !found:
-		scheme, address = "http", endpoint
-	case scheme == "unix" || scheme == "unixs":
-		socket := address
-		transport.DialContext = func(ctx context.Context, _, _ string) (net.Conn, error) {
-			return new(net.Dialer).DialContext(ctx, "unix", socket)
-		}
-		scheme, address = strings.Replace(scheme, "unix", "http", 1), "localhost"
-	}
-	p, err := start.Ask(ctx, peerapi.NewClient(transport), scheme+"://"+strings.TrimSuffix(address, "/"))
+	transport, base := reachHTTP(endpoint, config)
+	transport.DisableKeepAlives = true
+	p, err := start.Ask(ctx, peerapi.NewClient(transport), base)
 	if err != nil || p.Phase == "" {
 		return nil
 	}
