@@ -140,3 +140,41 @@ func TestSettingsAreNotGuessed(t *testing.T) {
 		}
 	}
 }
+
+// TestSettingsThatCommandsNeed gives settings of which some can't be used. Only a command that needs those fails.
+func TestSettingsThatCommandsNeed(t *testing.T) {
+	for _, name := range []string{"AWS_ACCESS_KEY_ID", "AWS_ACCESS_KEY", "ETCDCTL_ENDPOINTS"} {
+		t.Setenv(name, "")
+	}
+	const (
+		restore = "snapshot restore /backups --at latest"
+		bucket  = "ETCD_SNAPSHOT_S3_BUCKET=backups\n"
+		secure  = "ETCD_LISTEN_CLIENT_URLS=https://127.0.0.1:7\n"
+	)
+	for _, test := range []struct{ text, line, want string }{
+		{"ETCD_NAME=n1", restore, "error: give --data-dir"},
+		{"ETCD_DATA_DIR=/data", restore, "error: give --name"},
+		{"ETCD_DATA_DIR=/data\nETCD_INITIAL_ADVERTISE_PEER_URLS=http://n1:7", restore + " --name n1", "/backups data-dir=/data initial-advertise-peer-urls=[http://n1:7]"},
+		{"name: n1\ndata-dir: /data\ninitial-advertise-peer-urls: n1", restore, "error: give --initial-advertise-peer-urls"},
+		{"name: n1\ndata-dir: /data\nwal-dir: [a]", restore, "error: give --wal-dir"},
+		{"name: n1\ndata-dir: /data\nmax-wals: many\nlisten-client-urls: nowhere", restore, "/backups data-dir=/data"},
+		{"listen-client-urls: nowhere", "get pods", "error: give --endpoints"},
+		{"listen-client-urls: nowhere", "get pods --endpoints http://127.0.0.1:7", "pods"},
+		{secure, "get pods", "pods endpoints=[https://127.0.0.1:7]"},
+		{secure + "ETCD_TRUSTED_CA_FILE=/dev/zero", "get pods", "error: give --cacert"},
+		{bucket, "snapshot ls", "error: give --s3-endpoint"},
+		{bucket + "export ETCD_SNAPSHOT_S3_FOLDER=a", "snapshot ls", "error: name the backups"},
+		{bucket + "ETCD_SNAPSHOT_S3_CREDENTIALS_FILE=/dev/zero", "snapshot ls --s3-endpoint=", "error: give --s3-credentials-file"},
+	} {
+		machine := t.TempDir()
+		got, _ := filled(t, machine, test.line+" --settings "+writeBelow(t, machine, "/settings", test.text))
+		if advice, _, _ := strings.Cut(got, ": in "); strings.TrimSuffix(advice, " as an argument") != test.want {
+			t.Errorf("%s with %q:\n got %s\nwant %s", test.line, test.text, got, test.want)
+		}
+	}
+	machine := t.TempDir()
+	file := writeBelow(t, machine, "/settings", "# a \\\nETCD_NAME=n1")
+	if got, said := filled(t, machine, "get pods --settings "+file); !strings.HasPrefix(got, "pods") || !strings.Contains(said, "line 2: remove the backslash") {
+		t.Errorf("%s, and it says %q", got, said)
+	}
+}

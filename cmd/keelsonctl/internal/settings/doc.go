@@ -8,7 +8,7 @@
 //
 //   - find.go looks for the usual files of a machine. container.go reads the member's process, in its own container.
 //   - member.go tells the kinds of file apart. known.go says which settings can be used.
-//   - pod.go and unit.go make a process of a manifest or a unit. process.go and shell.go find the server in it.
+//   - pod.go and unit.go make a process of a manifest or a unit. process.go and shell*.go find the server in it.
 //   - unitfiles.go, words.go and environment.go read systemd's files. limits.go bounds all reading.
 //   - client.go chooses the address and the certificate with which a client on this machine reaches the member.
 //   - owner.go gives the directories that root makes to the member's user.

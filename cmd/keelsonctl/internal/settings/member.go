@@ -96,6 +96,9 @@ func (root machine) parse(file string, text []byte) (*Member, error) {
 // firstLine matches the first line of a file that is neither empty nor a comment.
 var firstLine = regexp.MustCompile(`(?m)^[\s\x{feff}]*([^\s\x{feff}#;].*)`)
 
+// firstSetting matches the first line that is no comment, and has an equals sign or a colon.
+var firstSetting = regexp.MustCompile(`(?m)^[\s\x{feff}]*([^\s\x{feff}#;].*[=:])`)
+
 // assignment matches a line with an equals sign before any colon.
 var assignment = regexp.MustCompile(`^\w[\w \t]*=`)
 
@@ -109,10 +112,10 @@ func isUnit(file string, text []byte) bool {
 
 // isEnvironment says whether a file has variables. The packages' file has only comments at first.
 func isEnvironment(file string, text []byte) bool {
-	if line := firstLine.FindSubmatch(text); line != nil {
+	if line := firstSetting.FindSubmatch(text); line != nil {
 		return assignment.Match(line[1])
 	}
-	return !slices.Contains([]string{".yaml", ".yml", ".json"}, strings.ToLower(filepath.Ext(file)))
+	return !firstLine.Match(text) && !slices.Contains([]string{".yaml", ".yml", ".json"}, strings.ToLower(filepath.Ext(file)))
 }
 
 // isManifest says whether a file has an object of Kubernetes. No setting is named kind.

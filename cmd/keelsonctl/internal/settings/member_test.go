@@ -58,6 +58,9 @@ var environments = map[string]string{
 	"\ufeff# c\r\nA=b\r\n":       "b",
 	"  A = b c \t\n":             "b c",
 	"# A=c\n; A='\nA=b\n#A=d":    "b",
+	"# c \\\r\nA=b":              "b",
+	"# c \\\n\nA=b":              "b",
+	"A=c\rA=b":                   "b",
 	"A=c\nA=b":                   "b",
 	"A=b # c":                    "b # c",
 	"A=b,\\\nc\r\n":              "b,c",
@@ -147,6 +150,23 @@ var refused = map[string]string{
 	"kind: Pod\nspec: " + secret:            "correct the manifest",
 	"kind: Pod\nspec: [" + secret:           "line 2",
 
+	"A=\xff":               "UTF-8",
+	"#!/bin/sh\nexec etcd": "this is a script",
+
+	"[Service]\nUser=a":                               "0 commands",
+	"[Service]\nExecStart=etcd '" + secret:            "quote",
+	"[Service]\nExecStart=etcd gateway start":         "not a valid flag",
+	"[Service]\nExecStart=/usr/bin/docker run etcd":   `"/usr/bin/docker" starts neither`,
+	"[Service]\nExecStart=etcd\nEnvironmentFile=/%m":  "specifier",
+	"[Service]\nExecStart=etcd\nEnvironmentFile=/env": "can't be read",
+
+	podWith("command: [sh, /start.sh]"):           "the shell reads a file",
+	podWithScript("/start.sh"):                    "starts neither",
+	podWithScript("etcd '" + secret):              "syntax error",
+	podWithScript("etcd $(cat /flags)"):           "which flags",
+	podWithScript(". /env; etcd"):                 `the command "."`,
+	podWithScript("[ -e /a ] && exec etcd; etcd"): "in several ways",
+	podWithScript("if true; then exec etcd; fi"):  "under a condition",
 	podWith("command: [etcd]\n    envFrom: [{}]"): "only the kubelet",
 }
 
@@ -184,6 +204,12 @@ func TestFind(t *testing.T) {
 func FuzzParse(f *testing.F) {
 	for _, text := range slices.Concat(slices.Collect(maps.Keys(environments)), slices.Collect(maps.Keys(refused))) {
 		f.Add([]byte(text))
+	}
+	for text := range nameless {
+		f.Add([]byte(text))
+	}
+	for text := range services {
+		f.Add([]byte("[Service]\n" + text))
 	}
 	f.Add([]byte(sample(f, "systemd/default")))
 	f.Add([]byte(sample(f, "kubeadm/pods/cp1.yaml")))

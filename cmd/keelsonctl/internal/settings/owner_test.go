@@ -24,12 +24,16 @@ func TestHandover(t *testing.T) {
 		t.Fatal(err)
 	}
 	inPod := strings.Replace(podWith("command: [etcd, --data-dir=/data]\n    securityContext: {runAsUser: 4711}"), "/srv/data", disk, 1)
+	unit := t.TempDir()
+	inUnit := "[Service]\nUser=4711\nGroup=root\nExecStart=etcd --data-dir=" + unit + "/data"
 	for _, test := range []struct {
 		settings, dir string
 		owners        map[string]uint32
 	}{
 		{"ETCD_DATA_DIR=" + home + "/new/data", home + "/new/data", map[string]uint32{"member/file": user, ".": user, "..": user}},
 		{inPod, disk, map[string]uint32{"member/file": user, ".": user, "..": 0}},
+		{inUnit, unit + "/data", map[string]uint32{"member/file": user, ".": user, "..": 0}},
+		{"[Service]\nExecStart=etcd --data-dir=" + home + "/root", home + "/root", map[string]uint32{".": 0}},
 		{inPod, other, map[string]uint32{"member/file": 0, ".": 0}},
 		{"ETCD_DATA_DIR=" + home + "/link", home + "/link", map[string]uint32{"member/file": 0, ".": 0}},
 	} {

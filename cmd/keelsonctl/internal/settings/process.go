@@ -46,7 +46,7 @@ var errNoServer = errors.New("starts neither etcd nor keelson itself")
 var shells = []string{"sh", "ash", "bash", "dash"}
 
 // launchers start a program with the same arguments, variables and files.
-var launchers = []string{"catatonit", "chrt", "dumb-init", "go-runner", "ionice", "nice", "nohup", "numactl", "taskset", "tini"}
+var launchers = []string{"catatonit", "chrt", "dumb-init", "exec", "go-runner", "ionice", "nice", "nohup", "numactl", "taskset", "tini"}
 
 // start finds the server in a command, and takes its arguments.
 func (p *process) start(words []string) error {

@@ -33,7 +33,7 @@ var shellOptions = regexp.MustCompile(`^[-+][cefuvx]*o?$|^(pipefail|errexit|noun
 func (p *process) startShell(args []string) error {
 	hasScript := false
 	for len(args) > 0 && (args[0] == "--" || shellOptions.MatchString(args[0])) {
-		hasScript = hasScript || strings.Contains(args[0], "c") && args[0][0] == '-'
+		hasScript = hasScript || strings.Contains(args[0], "c")
 		args = args[1:]
 	}
 	switch {
@@ -47,10 +47,25 @@ func (p *process) startShell(args []string) error {
 		return errors.New("the script of sh -c has a syntax error")
 	}
 	s := &script{process: p, local: map[string]string{}, parameters: args[1:]}
+	if s.countStarts(file) > 1 {
+		return errors.New("the script of sh -c starts the server in several ways, of which only the shell can choose")
+	}
 	if err := s.follow(file.Stmts...); err != nil || p.program != "" {
 		return err
 	}
-	return fmt.Errorf("the script of sh -c %w, or only under a condition", errNoServer)
+	return fmt.Errorf("the script of sh -c %w", errNoServer)
+}
+
+// countStarts counts the commands that start the server, whether they run or not.
+func (s *script) countStarts(file *syntax.File) (n int) {
+	syntax.Walk(file, func(node syntax.Node) bool {
+		if statement, isStatement := node.(*syntax.Stmt); isStatement && s.startsServer(statement) {
+			n++
+		}
+		_, isSubstitution := node.(*syntax.CmdSubst)
+		return !isSubstitution
+	})
+	return n
 }
 
 // follow follows statements until the server has started.
@@ -93,10 +108,24 @@ func (s *script) isCertain(and *syntax.BinaryCmd) bool {
 	return assigns || s.startsServer(and.Y) || slices.Contains([]string{"cd", "mkdir", "umask"}, commandName(and.X.Cmd))
 }
 
-// startsServer says whether a statement is one command that names the server.
+// startsServer says whether a statement is one command that starts the server.
 func (s *script) startsServer(statement *syntax.Stmt) bool {
 	call, isCall := statement.Cmd.(*syntax.CallExpr)
-	return isCall && slices.ContainsFunc(call.Args, func(word *syntax.Word) bool { return s.isServer(word.Lit()) })
+	if !isCall {
+		return false
+	}
+	var words []string
+	for _, word := range call.Args {
+		words = append(words, plainText(word.Parts))
+	}
+	return s.leadsToServer(words)
+}
+
+// leadsToServer says whether a command is the server's, also behind exec or a launcher. It sets no variable.
+func (s *script) leadsToServer(words []string) bool {
+	trial := process{variables: map[string]string{}, isServer: s.isServer}
+	command := trial.skipLaunchers(words)
+	return len(command) > 0 && s.isServer(command[0])
 }
 
 // commandName returns the first word of a simple command, if it is plain text.
@@ -124,8 +153,10 @@ func (s *script) skip(statement *syntax.Stmt) (err error) {
 			}
 		case *syntax.WordIter:
 			s.set(node.Name.Value, unknown, true)
+		case *syntax.ParamExp:
+			s.expand(node, false) // it may assign
 		case *syntax.Stmt:
-			if s.startsServer(node) && commandName(node.Cmd) == "exec" || s.isServer(commandName(node.Cmd)) {
+			if s.startsServer(node) {
 				err = errors.New("the script of sh -c starts the server under a condition, which only the shell can decide")
 			}
 		}
@@ -158,12 +189,7 @@ func (s *script) call(call *syntax.CallExpr) error {
 	case name == "cd":
 		s.changeDir(words[1:])
 		return nil
-	case name == "exec":
-		words = words[1:]
-	}
-	// A command for another program must leave no variable behind.
-	trial := process{variables: map[string]string{}, isServer: s.isServer}
-	if command := trial.skipLaunchers(words); len(command) == 0 || !s.isServer(command[0]) {
+	case !s.leadsToServer(words):
 		return nil
 	}
 	s.assign(call.Assigns, true)

@@ -4,6 +4,7 @@
 package settings
 
 import (
+	"cmp"
 	"regexp"
 	"slices"
 	"strconv"
@@ -88,6 +89,24 @@ func (s *script) text(parts []syntax.WordPart, quoted bool) string {
 	return b.String()
 }
 
+// plainText returns the parts of a word that are the same whenever the script runs. The others are unknown.
+func plainText(parts []syntax.WordPart) string {
+	var b strings.Builder
+	for _, part := range parts {
+		switch part := part.(type) {
+		case *syntax.Lit:
+			b.WriteString(part.Value)
+		case *syntax.SglQuoted:
+			b.WriteString(part.Value)
+		case *syntax.DblQuoted:
+			b.WriteString(plainText(part.Parts))
+		default:
+			b.WriteString(unknown)
+		}
+	}
+	return b.String()
+}
+
 func literal(text string, quoted bool) string {
 	switch {
 	case quoted:
@@ -108,6 +127,9 @@ func (s *script) expand(p *syntax.ParamExp, quoted bool) string {
 	switch {
 	case p.Exp == nil:
 		return value
+	case p.Exp.Op == syntax.AssignUnset || p.Exp.Op == syntax.AssignUnsetOrNull:
+		s.set(p.Param.Value, cmp.Or(value, unknown), false)
+		return cmp.Or(value, unknown)
 	case p.Exp.Op != syntax.DefaultUnsetOrNull:
 		return unknown
 	case value == "" && p.Exp.Word != nil:

@@ -140,8 +140,11 @@ func (root machine) installedUnit(name string) *Unit {
 func (root machine) prepare(u *Unit) (*Member, error) {
 	p := newProcess()
 	p.isServer = root.isServer
-	passed := u.words("PassEnvironment")
-	p.inherits = func(name string) bool { return setAtStart.MatchString(name) || slices.Contains(passed, name) }
+	passed := map[string]bool{}
+	for _, name := range u.words("PassEnvironment") {
+		passed[name] = true
+	}
+	p.inherits = func(name string) bool { return passed[name] || setAtStart.MatchString(name) }
 	p.workingDir = cmp.Or(strings.TrimPrefix(u.value("WorkingDirectory"), "-"), "/")
 	u.user = u.value("User")
 	u.group = u.value("Group")

@@ -130,8 +130,14 @@ func readService(name string, text []byte, dirs []string) (service, error) {
 			return nil, err
 		}
 	}
+	if len(s["EnvironmentFile"]) > maxEnvironmentFiles {
+		return nil, fmt.Errorf("remove some lines EnvironmentFile from the unit: the limit is %d", maxEnvironmentFiles)
+	}
 	return s, nil
 }
+
+// maxEnvironmentFiles is far above those of any unit. Each may be a pattern that searches many directories.
+const maxEnvironmentFiles = 100
 
 func (s service) add(text string) {
 	section := ""
