@@ -131,16 +131,20 @@ func (d Dir) checkEmpty() error {
 	return checkEmpty(d.WAL, disk.Unfinished, "lost+found")
 }
 
+// checkEmpty refuses other files because the path may be a mistake. A folder of a member's old files shows that it is
+// none, so only the files of a member count beside it.
 func checkEmpty(path string, except ...string) error {
 	files, err := os.ReadDir(path)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("datadir: %w", err)
 	}
+	hadMember := slices.ContainsFunc(files, func(f fs.DirEntry) bool { return f.IsDir() && disk.HoldsOldFiles(f.Name()) })
 	for _, f := range files {
 		switch {
 		case slices.Contains(except, f.Name()):
 		case f.Name() == "member":
 			return fmt.Errorf("%s: %w: it holds a member already", path, ErrNotEmpty)
+		case hadMember && !isOfLog(f.Name()):
 		default:
 			return fmt.Errorf("%s: %w: it holds %s", path, ErrNotEmpty, f.Name())
 		}

@@ -11,6 +11,7 @@
 //
 // Prepare makes the files ready for the start of a server.
 // MoveAside makes room for a new start after an error that IsDamage.
+// Keep makes room for a restore or a join, and PutBack undoes that.
 //
 // OpenStopped is the way into a member for everything that only reads. It writes nothing into the member's directories.
 //

@@ -18,9 +18,6 @@ import (
 	"keelson.io/keelson/sqlstore/space"
 )
 
-// keptPrefix begins the name of a copy that keepCopy makes. The time follows.
-const keptPrefix = "before-recover-"
-
 // spareBytes must stay free beside a copy: a log reserves its next segment when it is opened.
 const spareBytes = 64 << 20
 
@@ -61,7 +58,7 @@ func (d Dir) keepCopy(ctx context.Context, parent string) (path string, err erro
 	if err := errors.Join(d.share(to), syncDir(to.Snap()), syncDir(to.WAL), syncDir(to.member()), syncDir(to.Data)); err != nil {
 		return "", err
 	}
-	path = filepath.Join(parent, keptPrefix+clockwork.NewRealClock().Now().UTC().Format("20060102T150405.000Z"))
+	path = filepath.Join(parent, KeptName("recover", clockwork.NewRealClock().Now()))
 	return path, rename(to.Data, path)
 }
 

@@ -9,6 +9,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"go.etcd.io/etcd/client/pkg/v3/fileutil"
@@ -25,6 +26,15 @@ const Unfinished = "new.tmp"
 
 // AsidePrefix begins the name of a folder with damaged files. A log's directory may hold such folders.
 const AsidePrefix = "damaged-"
+
+// KeptPrefix begins the name of a folder with the files from before a restore, a recovery or a join. A log's directory
+// may hold such folders, too.
+const KeptPrefix = "before-"
+
+// HoldsOldFiles says whether a name is that of a folder with a member's earlier files.
+func HoldsOldFiles(name string) bool {
+	return strings.HasPrefix(name, AsidePrefix) || strings.HasPrefix(name, KeptPrefix)
+}
 
 // Create creates a log that belongs to id. The log holds the committed entries that found a cluster, or no entries if
 // the member joins a cluster. After a crash the log is complete or does not exist. Open must follow. The directory may
@@ -58,8 +68,11 @@ func (w *WAL) checkEmpty() error {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("create write-ahead log: %w", err)
 	}
+	// A folder with an earlier log shows that the path is no mistake, and that the other files are a person's.
+	hadLog := slices.ContainsFunc(files, func(f fs.DirEntry) bool { return strings.HasPrefix(f.Name(), KeptPrefix) })
 	for _, f := range files {
-		if name := f.Name(); name != Unfinished && name != "lost+found" && !strings.HasPrefix(name, AsidePrefix) {
+		ofPerson := hadLog && filepath.Ext(f.Name()) != ".wal"
+		if name := f.Name(); name != Unfinished && name != "lost+found" && !HoldsOldFiles(name) && !ofPerson {
 			return fmt.Errorf("%s holds %s and no write-ahead log: a new log needs an empty directory", w.opts.WALDir, name)
 		}
 	}
