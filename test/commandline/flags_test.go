@@ -21,7 +21,10 @@ import (
 )
 
 // flagOf is a flag in a help text.
-type flagOf struct{ def, help string }
+type flagOf struct {
+	def, help string
+	own       bool // the help says that etcd lacks it
+}
 
 var helpLine = regexp.MustCompile(`(?m)^  --([a-z0-9-]+)(?: '?(.*?)'?)?\n    (.*)$`)
 
@@ -35,8 +38,11 @@ func help(t *testing.T, b harness.Binary) map[string]flagOf {
 		t.Fatal(err)
 	}
 	found := map[string]flagOf{}
-	for _, m := range helpLine.FindAllStringSubmatch(string(text), -1) {
-		found[m[1]] = flagOf{m[2], m[3]}
+	for section := range strings.SplitSeq(string(text), "\n\n") {
+		for _, m := range helpLine.FindAllStringSubmatch(section, -1) {
+			own := strings.HasPrefix(section, "Snapshots:") || strings.HasSuffix(m[3], "Not in etcd.")
+			found[m[1]] = flagOf{m[2], m[3], own}
+		}
 	}
 	if len(found) < 50 {
 		t.Fatalf("%s --help shows %d flags:\n%s", b, len(found), text)
@@ -74,19 +80,6 @@ var ofThePast = []string{
 	"test.coverprofile", "test.outputdir",
 }
 
-// keelsonsOwn are flags that etcd does not have.
-var keelsonsOwn = []string{
-	"client-snapshot-stall-timeout", "disk-reserve-bytes", "history-retention", "max-range-bytes-in-flight", "memory-budget", "quota-as-etcd",
-	"scrub-interval", "refuse-when-sick",
-	"quota-limits", "auto-join", "overrule-successor",
-	"snapshot-log-interval", "snapshot-log-bytes", "snapshot-log-retention",
-	"snapshot-on-empty-start", "snapshot-restore-identity",
-	"snapshot-schedule", "snapshot-dir", "snapshot-s3-endpoint", "snapshot-s3-bucket", "snapshot-s3-folder",
-	"snapshot-s3-bucket-lookup-type", "snapshot-encrypt-to", "snapshot-s3-sse", "snapshot-s3-sse-kms-key-id",
-	"snapshot-s3-role", "snapshot-s3-role-endpoint",
-	"snapshot-s3-region", "snapshot-s3-ca-file", "snapshot-s3-credentials-file", "snapshot-retention", "snapshot-format",
-}
-
 // otherDefaults are the defaults that differ from etcd's.
 var otherDefaults = map[string]string{
 	"data-dir":        "an etcd must not find keelson's data where it looks for its own, nor keelson an etcd's",
@@ -107,9 +100,9 @@ func TestFlagsAreEtcds(t *testing.T) {
 			t.Errorf("--%s is %q by default, in etcd %q; it is expected to differ: %v", name, got.def, theirs[name], differs)
 		}
 	}
-	for name := range ours {
-		if _, ok := theirs[name]; !ok && !slices.Contains(keelsonsOwn, name) {
-			t.Errorf("keelson has --%s, etcd has not", name)
+	for name, f := range ours { // "migrate undo --restart" removes those that are marked as keelson's own
+		if _, ofEtcd := theirs[name]; ofEtcd == f.own {
+			t.Errorf("etcd has --%s: %v; the help says that it is keelson's own: %v", name, ofEtcd, f.own)
 		}
 	}
 }

@@ -55,7 +55,7 @@ func (c *Config) sections() []section {
 	return []section{
 		{"Member", c.memberOptions()},
 		{"Clustering", c.clusterOptions()},
-		{"Snapshots", append(c.Snapshots.options(), c.EmptyStart.options()...)},
+		{snapshotsTitle, append(c.Snapshots.options(), c.EmptyStart.options()...)},
 		{"Security", c.securityOptions()},
 		{"Auth", c.authOptions()},
 		{"Profiling and monitoring", c.monitoringOptions()},

@@ -79,7 +79,7 @@ func (c *Config) clusterOptions() []option {
 		{name: "initial-cluster-state", value: oneOf(&c.InitialClusterState, ClusterNew, ClusterExisting), help: "'new' to found the cluster, 'existing' to join it after 'etcdctl member add'."},
 		{name: "initial-cluster-token", value: value(&c.InitialClusterToken, "etcd-cluster"), help: "Name of the new cluster. It distinguishes clusters whose members have the same names and URLs."},
 		{name: "auto-join", value: value(&c.AutoJoin, false), help: "Without data, or with damaged data, found the cluster or join it without a command, whatever --initial-cluster-state says. Set it on all members. docs/cluster.md explains it. Not in etcd."},
-		{name: "overrule-successor", value: textList(&c.OverruleSuccessor), help: "Disregard the other cluster with this id at a start, unless the backups show it at a higher revision."},
+		{name: "overrule-successor", value: textList(&c.OverruleSuccessor), help: "Disregard the other cluster with this id at a start, unless the backups show it at a higher revision. Not in etcd."},
 		{name: "discovery-srv", value: value(&c.DiscoverySRV, ""), help: "DNS domain whose SRV records name the members."},
 		{name: "discovery-srv-name", value: value(&c.DiscoverySRVName, ""), help: "Suffix of the service name in the SRV records, if several clusters use one domain: _etcd-server-SUFFIX."},
 		{name: "strict-reconfig-check", value: value(&c.StrictCheck, true), help: "Refuse a membership change that could lose the quorum."},
