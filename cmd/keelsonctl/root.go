@@ -14,6 +14,7 @@ import (
 	"keelson.io/keelson/cmd/keelsonctl/internal/doctor"
 	"keelson.io/keelson/cmd/keelsonctl/internal/fill"
 	"keelson.io/keelson/cmd/keelsonctl/internal/migrate"
+	"keelson.io/keelson/cmd/keelsonctl/internal/node"
 	"keelson.io/keelson/cmd/keelsonctl/internal/objects"
 	"keelson.io/keelson/cmd/keelsonctl/internal/recovery"
 	"keelson.io/keelson/cmd/keelsonctl/internal/serve"
@@ -56,7 +57,7 @@ another file.`,
 		doctor.NewCommand(a), migrate.NewCommand(a), snapshot.NewCommand(a), sql.NewCommand(a), top.NewCommand(a), ui.NewCommand(a),
 		objects.NewChangesCommand(a), objects.NewCheckCommand(a), objects.NewDiffCommand(a), objects.NewGetCommand(a),
 		objects.NewHistoryCommand(a), undo.NewUndeleteCommand(a), undo.NewRevertCommand(a), objects.NewWhoCommand(a), versionCommand(a),
-		recovery.NewCommand(a), serve.NewCommand(a),
+		recovery.NewCommand(a), serve.NewCommand(a), node.NewCommand(a),
 	)
 	root.InitDefaultCompletionCmd()
 	for _, cmd := range append(root.Commands(), root) {

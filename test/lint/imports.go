@@ -38,7 +38,7 @@ var belowCommands = []string{
 	"cmd/keelsonctl/internal/cli", "cmd/keelsonctl/internal/connect", "cmd/keelsonctl/internal/founding", "cmd/keelsonctl/internal/limits",
 	"cmd/keelsonctl/internal/source", "cmd/keelsonctl/internal/writer", "cmd/keelsonctl/versions",
 	"cmd/keelsonctl/internal/history", "cmd/keelsonctl/internal/moment", "cmd/keelsonctl/internal/render", "cmd/keelsonctl/internal/settings",
-	"cmd/keelsonctl/internal/kube",
+	"cmd/keelsonctl/internal/kube", "cmd/keelsonctl/internal/host",
 	"cmd/buildinfo", "cmd/datadir", "cmd/internal", "cmd/memory", "internal", "etcdapi", "raftlog", "sqlstore", "registry", "metrics",
 }
 
@@ -79,6 +79,8 @@ var layers = []layer{
 	{folder: "cmd/keelsonctl/internal/source", may: belowCommands, why: whyCommands},
 	{folder: "cmd/keelsonctl/internal/doctor", may: belowCommands, why: whyCommands},
 	{folder: "cmd/keelsonctl/internal/migrate", may: belowCommands, why: whyCommands},
+	{folder: "cmd/keelsonctl/internal/host", may: belowCommands, why: whyCommands},
+	{folder: "cmd/keelsonctl/internal/node", may: belowCommands, why: whyCommands},
 	{folder: "cmd/keelsonctl/internal/objects", may: belowCommands, why: whyCommands},
 	{folder: "cmd/keelsonctl/internal/recovery", may: belowCommands, why: whyCommands},
 	{folder: "cmd/keelsonctl/internal/serve", may: belowCommands, why: whyCommands},

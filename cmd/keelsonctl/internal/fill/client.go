@@ -17,7 +17,7 @@ func (f *filler) asksMember() bool {
 }
 
 // connection fills --endpoints and the files for TLS.
-func (f *filler) connection() error {
+func (f *filler) connection(args []string) error {
 	for _, warning := range f.m.Warnings { // every command that has settings comes here once
 		f.env.Warn(warning)
 	}
@@ -27,6 +27,10 @@ func (f *filler) connection() error {
 	// A command without --endpoints may name a server in place of a directory.
 	servers := []string{cmp.Or(f.text("above"), f.text("from"))}
 	switch {
+	case f.onNode:
+		servers = args
+	case f.restarts() && f.has("from"):
+		servers = []string{f.m.Endpoint()}
 	case !f.has("endpoints"):
 		if !strings.HasPrefix(servers[0], "https://") {
 			return nil

@@ -22,6 +22,7 @@ type wants struct {
 	place    place
 	member   func(*filler) error
 	needsDir bool // it fails without --data-dir
+	onNode   bool // it stops or starts the member, as others do with --restart
 	compares bool // its exit code 1 is a result
 }
 
@@ -43,6 +44,9 @@ var commands = map[string]wants{
 	"snapshot rehearse": {place: requiredPlace},
 	"snapshot restore":  {place: requiredPlace, member: (*filler).restored},
 	"snapshot promote":  {place: optionalPlace, member: (*filler).founder, needsDir: true},
+	"node stop":         {onNode: true},
+	"node start":        {onNode: true},
+	"node join":         {onNode: true},
 	"diff":              {compares: true},
 	"snapshot diff":     {compares: true},
 	"migrate verify":    {compares: true},
@@ -108,7 +112,7 @@ func (f *filler) fill(ctx context.Context, args []string) (_ []string, err error
 	if f.member != nil {
 		err = f.member(f)
 	}
-	return args, errors.Join(err, f.connection(), f.reachBucket(args))
+	return args, errors.Join(err, f.connection(args), f.reachBucket(args))
 }
 
 // choose reads the settings that the command is to take, if any.
@@ -118,7 +122,7 @@ func (f *filler) choose(ctx context.Context, args []string) (err error) {
 		if f.text("settings") == "" { // a variable of the shell may be unset
 			return errors.New("name a file by --settings, or leave the flag out")
 		}
-		f.m, err = settings.Read(f.text("settings"))
+		f.m, err = settings.Read(settings.Locate(f.text("settings")))
 		if err != nil {
 			return fmt.Errorf("--settings: %w", err)
 		}
@@ -126,7 +130,7 @@ func (f *filler) choose(ctx context.Context, args []string) (err error) {
 		if err = f.find(); err == nil && f.m == nil {
 			return errors.New("name the backups as an argument, or the member's settings by --settings: this machine has no settings in the usual places")
 		}
-	case f.needsDir && !f.given("data-dir"):
+	case f.onNode, f.restarts(), f.needsDir && !f.given("data-dir"):
 		err = f.find()
 	case f.asksMember() && len(settings.Find(f.machine)) > 0 && f.env.Connection.Fails(ctx):
 		f.try()
@@ -156,6 +160,8 @@ func (f *filler) try() {
 		f.env.Warn(err.Error())
 	}
 }
+
+func (f *filler) restarts() bool { return f.text("restart") == "true" }
 
 func (f *filler) has(name string) bool { return f.flags.Lookup(name) != nil }
 

@@ -18,6 +18,7 @@ import (
 	"keelson.io/keelson/cmd/datadir"
 	"keelson.io/keelson/cmd/keelsonctl/internal/cli"
 	"keelson.io/keelson/cmd/keelsonctl/internal/founding"
+	"keelson.io/keelson/cmd/keelsonctl/internal/host"
 	"keelson.io/keelson/cmd/keelsonctl/internal/source"
 	"keelson.io/keelson/raftlog/disk"
 	"keelson.io/keelson/sqlstore/backend"
@@ -33,6 +34,8 @@ type migration struct {
 	dryRun           bool
 	cluster          founding.Cluster
 	idle             time.Duration
+	restart          bool
+	program          host.Program
 }
 
 // origin is where a migration comes from.
@@ -108,10 +111,17 @@ const (
 
 const migrateHelp = `Move a member from etcd to keelson, or back.
 
-The commands work on the data directory of a member that does not run. The member
-keeps its id, its cluster, its revisions and its log, so the members of a cluster
-can move one after the other. Either server can run on a directory at any time,
-but never both, and never two copies of one member.
+The member keeps its id, its cluster, its revisions and its log, so the members of a
+cluster can move one after the other. With --restart, the command checks what it can,
+stops the member of this machine, converts its store, and starts the other server in
+the same static Pod or unit. If it is interrupted, repeat it.
+
+  keelsonctl migrate run --restart --image IMAGE    from etcd to keelson
+  keelsonctl migrate undo --restart --image IMAGE   back to etcd, with all writes
+
+Without --restart, the commands work on the data directory of a member that does not
+run. Either server can run on a directory at any time, but never both, and never two
+copies of one member.
 
   keelsonctl migrate plan --from /var/lib/etcd      say what would happen
   keelsonctl migrate run --from /var/lib/etcd       from etcd to keelson
@@ -128,6 +138,28 @@ continues its revisions.
 A running cluster is copied and followed until its clients are stopped. "verify"
 compares kine's file with its copy, too.`
 
+// subcommand says what a command of migrate does, and which flags it has.
+type subcommand struct {
+	use, short string
+	run        func(m *migration, ctx context.Context) error
+	// to is the help of --to, if the command has the flag.
+	to string
+	// founds says that the command takes all sources, some of which found a cluster.
+	founds, back, dry bool
+	// kine says that the command takes kine's file, and writes that it may write to the target.
+	kine, writes bool
+	// starts is the server that --restart starts, if the command has the flag.
+	starts datadir.Kind
+}
+
+var subcommands = []subcommand{
+	{use: "plan", short: "Say what a migration would do", run: (*migration).plan, to: newMember, founds: true, back: true, kine: true},
+	{use: "run", short: "Migrate a member", run: (*migration).run, to: newMember, founds: true, back: true, dry: true, kine: true, writes: true, starts: datadir.Keelson},
+	{use: "verify", short: "Compare two stores of one history", run: (*migration).verify, to: copiedMember, kine: true},
+	{use: "undo", short: "Give a member back to etcd, with everything written since", run: (*migration).undo, back: true, dry: true, writes: true, starts: datadir.Etcd},
+	{use: "finish", short: "Remove etcd's store after a migration", run: (*migration).finish, dry: true},
+}
+
 // NewCommand returns the command migrate.
 func NewCommand(a *cli.Env) *cobra.Command {
 	group := &cobra.Command{
@@ -135,66 +167,65 @@ func NewCommand(a *cli.Env) *cobra.Command {
 		Short: "Move a member from etcd to keelson, or back",
 		Long:  migrateHelp,
 	}
-	for _, command := range []struct {
-		use, short string
-		run        func(m *migration, ctx context.Context) error
-		// to is the help of --to, if the command has the flag.
-		to string
-		// founds says that the command takes all sources, some of which found a cluster.
-		founds, back, dry bool
-		// kine says that the command takes kine's file, and writes that it may write to the target.
-		kine, writes bool
-	}{
-		{use: "plan", short: "Say what a migration would do", run: (*migration).plan, to: newMember, founds: true, back: true, kine: true},
-		{use: "run", short: "Migrate a member", run: (*migration).run, to: newMember, founds: true, back: true, dry: true, kine: true, writes: true},
-		{use: "verify", short: "Compare two stores of one history", run: (*migration).verify, to: copiedMember, kine: true},
-		{use: "undo", short: "Give a member back to etcd, with everything written since", run: (*migration).undo, back: true, dry: true, writes: true},
-		{use: "finish", short: "Remove etcd's store after a migration", run: (*migration).finish, dry: true},
-	} {
-		m := &migration{Env: a}
-		c := &cobra.Command{
-			Use: command.use, Short: command.short, Args: cobra.NoArgs,
-			RunE: func(cmd *cobra.Command, _ []string) error {
-				if err := m.checkFrom(command.use, command.founds, command.kine); err != nil {
-					return err
-				}
-				err := command.run(m, cmd.Context())
-				if command.writes && !m.dryRun {
-					err = errors.Join(err, m.target().Own())
-				}
-				return advise(err)
-			},
-		}
-		f := c.Flags()
-		from := "Data directory of a member that does not run."
-		if command.founds {
-			from = "Data directory of a member that does not run, kine:FILE, or the URL of a running member."
-		} else if command.kine {
-			from = "Data directory of a member that does not run, or kine:FILE."
-		}
-		f.StringVar(&m.from, "from", "", from)
-		f.StringVar(&m.walDir, "wal-dir", "", "Directory of the write-ahead log, if the member has --wal-dir.")
-		if command.to != "" {
-			f.StringVar(&m.to, "to", "", command.to)
-			f.StringVar(&m.toWALDir, "to-wal-dir", "", "Directory of the write-ahead log of --to, if that member has --wal-dir.")
-		}
-		if command.to != "" || command.back {
-			source.AddTempDir(c, &m.tempDir)
-		}
-		if command.founds {
-			m.cluster.AddFlags(f)
-			m.Connection.AddFlags(f)
-			f.DurationVar(&m.idle, "idle", 10*time.Second, "The copy of a running cluster is complete after this time without a write.")
-		}
-		if command.back {
-			f.StringVar(&m.etcdVersion, "etcd-version", "", "Minor version of the etcd to go back to, such as 3.6. Default: that of the cluster.")
-		}
-		if command.dry {
-			f.BoolVar(&m.dryRun, "dry-run", false, "Only say what would happen.")
-		}
-		group.AddCommand(c)
+	for _, command := range subcommands {
+		group.AddCommand(command.build(&migration{Env: a}))
 	}
 	return group
+}
+
+func (command subcommand) build(m *migration) *cobra.Command {
+	c := &cobra.Command{
+		Use: command.use, Short: command.short, Args: cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			if m.restart {
+				return m.runOnNode(cmd.Context(), command.use)
+			}
+			if m.program.String() != "" {
+				return errors.New("add --restart, or leave --image and --program out")
+			}
+			if err := m.checkFrom(command.use, command.founds, command.kine); err != nil {
+				return err
+			}
+			err := command.run(m, cmd.Context())
+			if command.writes && !m.dryRun {
+				err = errors.Join(err, m.target().Own())
+			}
+			return advise(err)
+		},
+	}
+	f := c.Flags()
+	from := "Data directory of a member that does not run."
+	if command.founds {
+		from = "Data directory of a member that does not run, kine:FILE, or the URL of a running member."
+	} else if command.kine {
+		from = "Data directory of a member that does not run, or kine:FILE."
+	}
+	f.StringVar(&m.from, "from", "", from)
+	f.StringVar(&m.walDir, "wal-dir", "", "Directory of the write-ahead log, if the member has --wal-dir.")
+	if command.to != "" {
+		f.StringVar(&m.to, "to", "", command.to)
+		f.StringVar(&m.toWALDir, "to-wal-dir", "", "Directory of the write-ahead log of --to, if that member has --wal-dir.")
+	}
+	if command.to != "" || command.back {
+		source.AddTempDir(c, &m.tempDir)
+	}
+	if command.founds || command.starts != "" {
+		m.Connection.AddFlags(f)
+	}
+	if command.founds {
+		m.cluster.AddFlags(f)
+		f.DurationVar(&m.idle, "idle", 10*time.Second, "The copy of a running cluster is complete after this time without a write.")
+	}
+	if command.back {
+		f.StringVar(&m.etcdVersion, "etcd-version", "", "Minor version of the etcd to go back to, such as 3.6. Default: that of the cluster, or with --restart that of the new etcd.")
+	}
+	if command.dry {
+		f.BoolVar(&m.dryRun, "dry-run", false, "Only say what would happen.")
+	}
+	if command.starts != "" {
+		m.addRestartFlags(f, command.starts)
+	}
+	return c
 }
 
 // checkFrom refuses a --from that a command does not take.

@@ -31,12 +31,16 @@ var (
 
 // Parse returns the moment that a flag names, or otherwise if the flag is not given.
 func Parse(flag, text string, otherwise versions.Moment) (versions.Moment, error) {
-	clean := strings.Join(strings.Fields(setting.Clean(text)), " ")
 	// The newest revision is exact, also if the member's clock is ahead of this one.
-	if text == "" || otherwise == versions.Newest && strings.EqualFold(clean, "now") {
+	if text == "" || otherwise == versions.Newest && strings.EqualFold(strings.TrimSpace(setting.Clean(text)), "now") {
 		return otherwise, nil
 	}
-	m, err := parse(clean, time.Now())
+	return ParseAt(flag, text, time.Now())
+}
+
+// ParseAt returns the moment that a flag has named at a time.
+func ParseAt(flag, text string, now time.Time) (versions.Moment, error) {
+	m, err := parse(strings.Join(strings.Fields(setting.Clean(text)), " "), now)
 	if err != nil {
 		return versions.Moment{}, fmt.Errorf("--%s %s: %w", flag, text, err)
 	}

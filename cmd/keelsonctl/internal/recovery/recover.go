@@ -22,6 +22,7 @@ import (
 	"keelson.io/keelson/cmd/datadir"
 	"keelson.io/keelson/cmd/internal/setting"
 	"keelson.io/keelson/cmd/keelsonctl/internal/cli"
+	"keelson.io/keelson/cmd/keelsonctl/internal/host"
 	"keelson.io/keelson/cmd/keelsonctl/internal/source"
 	"keelson.io/keelson/etcdapi/authority"
 	"keelson.io/keelson/raftlog/disk"
@@ -38,8 +39,11 @@ type command struct {
 	above                    string
 	timeout                  time.Duration
 	dryRun, loseWrites       bool
+	restart                  bool
 	places                   *source.Places
 	flags                    *pflag.FlagSet
+	// removed are the members that the cluster had, once they are known.
+	removed []host.Peer
 }
 
 // NewCommand returns the command recover.
@@ -49,10 +53,13 @@ func NewCommand(env *cli.Env) *cobra.Command {
 		Use: "recover [PLACE]", Short: "Let one member continue alone, after the quorum is lost for good", Args: cobra.MaximumNArgs(1),
 		Long: `Let one member continue alone, after the quorum is lost for good.
 
-Stop the member first. The command shows its last entry beside those of the members
-that it can reach. It refuses if they have a quorum, or one of them a newer log.
-Otherwise it keeps a copy of the member, and removes all others from the cluster.
-The member then starts with its usual flags. If the command is interrupted, repeat it.
+The command shows the member's last entry beside those of the members that it can
+reach. It refuses if they have a quorum, or one of them a newer log. Otherwise it keeps
+a copy of the member, and removes all others from the cluster. If the command is
+interrupted, repeat it.
+
+With --restart, it stops and starts the member of this machine and its control plane.
+Otherwise stop the member first, and then start it with its usual flags.
 
 PLACE is the backup location. If it has later writes than the member, the command
 refuses: a restore loses less. A location that does not answer only causes a warning.
@@ -68,9 +75,14 @@ and without those ETCDCTL_CERT, ETCDCTL_KEY and ETCDCTL_CACERT.
 
 Without --data-dir, the settings of this machine's member give the directories, its peer
 certificates and PLACE: see --settings.`,
-		Example: `  keelsonctl recover
+		Example: `  keelsonctl recover --restart
   keelsonctl recover s3://backups/prod --data-dir /var/lib/keelson/data`,
-		RunE: func(cmd *cobra.Command, args []string) error { return explain(c.run(cmd.Context(), args)) },
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if c.restart {
+				return c.runOnNode(cmd.Context(), args)
+			}
+			return explain(c.run(cmd.Context(), args))
+		},
 	}
 	f := cmd.Flags()
 	f.StringVar(&c.dataDir, "data-dir", "", "Data directory of the member.")
@@ -81,6 +93,7 @@ certificates and PLACE: see --settings.`,
 	f.StringVar(&c.authority, "peer-trusted-ca-file", "", "File of the authority that signed the members' certificates.")
 	f.DurationVar(&c.timeout, "command-timeout", 5*time.Second, "Time limit to ask another member.")
 	f.BoolVar(&c.dryRun, "dry-run", false, "Show the last entries, and change nothing.")
+	f.BoolVar(&c.restart, "restart", false, "Stop the member of this machine, and start it afterwards.")
 	f.BoolVar(&c.loseWrites, "lose-stored-writes", false, "Go on although the backups or a successor have later writes than the member.")
 	f.StringVar(&c.above, "above", "", "Continue above this revision, or above that of this data directory, as that of a restore that is undone.")
 	c.flags = f
@@ -92,7 +105,7 @@ certificates and PLACE: see --settings.`,
 func explain(err error) error {
 	switch {
 	case errors.Is(err, disk.ErrHeld):
-		return fmt.Errorf("%w: stop the member first, and any keelsonctl that reads its directory", err)
+		return fmt.Errorf("%w: stop the member first, and any keelsonctl that reads its directory, or add --restart", err)
 	case space.IsFull(err):
 		return fmt.Errorf("%w: make room, or put the copy on another disk with --copy-dir", err)
 	case errors.Is(err, sqldb.ErrCorrupt):
@@ -125,6 +138,9 @@ func (c *command) run(ctx context.Context, args []string) (err error) {
 	r := &result{DataDir: c.dataDir, DryRun: c.dryRun, Members: survey(ctx, s, peers, c.timeout)}
 	if err := errors.Join(ctx.Err(), c.printMembers(r.Members)); err != nil {
 		return err
+	}
+	for _, m := range r.Members {
+		c.removed = append(c.removed, host.Peer{Name: m.Name, URLs: m.PeerURLs})
 	}
 	loss, err := c.compare(ctx, s, args, r)
 	if err != nil {
@@ -214,18 +230,23 @@ func (c *command) printResult(r *result) error {
 	if c.Output != cli.FormatTable {
 		return c.Print(r, cli.Table{})
 	}
-	var text string
+	text, next := "", nextSteps
+	if c.restart {
+		next = ""
+	}
 	switch {
+	case !r.Needed && c.restart:
+		text = "\nThis member is the only one already, and nothing was changed.\n"
 	case !r.Needed:
 		text = "\nThis member is the only one already, and nothing was changed. Start it with its usual flags.\n"
 	case r.DryRun:
 		text = "\nNo member that answers speaks against it: without --dry-run, this member would become the only one.\n" +
 			"If one that does not answer has its data, compare: the highest term wins, then the highest entry.\n"
 	case r.Copy == "":
-		text = "\nThe interrupted recovery is finished: this member is the only one.\n" + nextSteps
+		text = "\nThe interrupted recovery is finished: this member is the only one.\n" + next
 	default:
 		text = fmt.Sprintf("\nThis member is now the only one. Its last write has revision %d, and it continues at %d.\n"+
-			"%s has the member as it was: delete it when the cluster works.\n", r.LastRevision, r.Revision, r.Copy) + nextSteps
+			"%s has the member as it was: delete it when the cluster works.\n", r.LastRevision, r.Revision, r.Copy) + next
 	}
 	_, err := fmt.Fprint(c.Out, text)
 	return err

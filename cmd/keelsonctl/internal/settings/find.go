@@ -8,8 +8,7 @@ import (
 	"slices"
 )
 
-// The usual files. During a restore or a recovery, kubeadm's manifest is beside its folder, so that the Pod does not
-// run.
+// The usual files. A person who stops kubeadm's Pod moves its manifest beside the kubelet's directory.
 const (
 	packagesFile = "/etc/default/keelson"
 	kubeadmFile  = "/etc/kubernetes/manifests/etcd.yaml"
@@ -20,7 +19,7 @@ const (
 const (
 	keelsonUnit    = "keelson.service"
 	etcdUnit       = "etcd.service"
-	takeoverDropIn = "/etc/systemd/system/etcd.service.d/keelson.conf"
+	takeoverDropIn = "/etc/systemd/system/etcd.service.d/" + ProgramDropIn
 )
 
 // Find returns the usual files that exist below a root: that of keelson's packages, and that of kubeadm. Without
@@ -34,7 +33,7 @@ func Find(root string) (files []string) {
 	if exists(packaged) && !onlyComments(packaged) {
 		files = append(files, packaged)
 	}
-	manifests := []string{m.path(kubeadmFile), m.path(movedFile)}
+	manifests := []string{Locate(m.path(kubeadmFile)), m.path(movedFile)}
 	if i := slices.IndexFunc(manifests, exists); i >= 0 {
 		files = append(files, manifests[i])
 	}

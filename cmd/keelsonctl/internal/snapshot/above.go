@@ -43,6 +43,8 @@ func (a *app) seen(ctx context.Context, r *restoration, m *archive.Manifest) (*r
 	switch {
 	case r.bumpRevision > 0:
 		return &restore.Seen{Revision: m.Revision + int64(r.bumpRevision), Name: "--bump-revision"}, nil
+	case r.above == "" && r.restart:
+		return seenInKept(ctx, r.node, m), nil
 	case r.above == "":
 		return nil, nil
 	case isNumber:

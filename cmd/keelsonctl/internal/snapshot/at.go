@@ -8,16 +8,16 @@ import (
 	"fmt"
 	"strconv"
 	"strings"
+	"time"
 
 	"keelson.io/keelson/cmd/internal/setting"
 	"keelson.io/keelson/cmd/keelsonctl/internal/moment"
-	"keelson.io/keelson/cmd/keelsonctl/versions"
 	"keelson.io/keelson/internal/backup/catalog"
 	"keelson.io/keelson/sqlstore/archive"
 )
 
-// parseAt reads the value of --at.
-func parseAt(text string) (catalog.Moment, error) {
+// parseAt reads the value of --at, which may count from now.
+func parseAt(text string, now time.Time) (catalog.Moment, error) {
 	clean := strings.ToLower(setting.Clean(text))
 	if number, ok := strings.CutPrefix(clean, "entry:"); ok {
 		index, err := strconv.ParseUint(strings.TrimSpace(number), 10, 63)
@@ -32,6 +32,6 @@ func parseAt(text string) (catalog.Moment, error) {
 	case archive.LatestName, "now":
 		return catalog.Moment{}, nil
 	}
-	m, err := moment.Parse("at", text, versions.Moment{})
+	m, err := moment.ParseAt("at", text, now)
 	return catalog.Moment{Revision: m.Revision, Time: m.Time}, err
 }

@@ -18,6 +18,7 @@ import (
 
 	"keelson.io/keelson/cmd/datadir"
 	"keelson.io/keelson/cmd/keelsonctl/internal/founding"
+	"keelson.io/keelson/cmd/keelsonctl/internal/host"
 	"keelson.io/keelson/cmd/keelsonctl/internal/moment"
 	"keelson.io/keelson/cmd/keelsonctl/internal/source"
 	"keelson.io/keelson/internal/backup/catalog"
@@ -42,6 +43,14 @@ type restoration struct {
 	// place is the backup location of the argument.
 	place string
 	flags *pflag.FlagSet
+	// now is the time from which --at counts.
+	now time.Time
+
+	restart bool
+	node    *host.Node // with --restart
+	// scratchDir is where a dry run makes the member, if not in --temp-dir.
+	scratchDir string
+	result     *restored // once the restore has succeeded
 }
 
 func (a *app) snapshotRestore(p *source.Places) *cobra.Command {
@@ -53,6 +62,10 @@ func (a *app) snapshotRestore(p *source.Places) *cobra.Command {
 With --at, the argument is a backup location, and its log is replayed up to the moment.
 The members are those of that moment, so --name is all that differs between nodes. With
 --alone, one node is restored, and the others join it by the server's --auto-join.
+
+With --restart, the command stops the member of this machine and its control plane, keeps
+the old data under a dated name, restores the member alone, and starts all again. On the
+other nodes, run "keelsonctl node stop" before, and "keelsonctl node join" afterwards.
 
 Without an argument, the member's settings give the location, the directories, the name
 and the peer URLs: see --settings. --clone and --follow take only the location.
@@ -74,11 +87,15 @@ Without --above, the restored revision plus 1,000,000,000 is taken. The same is 
 to a source that may be another store, and to the highest revision in the backup
 location, if that shows the choice to be too low. A second restore needs --above,
 unless the first one's cluster has stored a backup in the location.`,
-		Example: `  keelsonctl snapshot restore --at latest
+		Example: `  keelsonctl snapshot restore --at latest --restart
   keelsonctl snapshot restore s3://backups/prod --at '10 minutes ago' --name n1 --data-dir /var/lib/keelson/data
   keelsonctl snapshot restore /backups/latest --data-dir /var/lib/keelson/data --above /var/lib/keelson/old`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			r.flags = cmd.Flags()
+			r.now = time.Now()
+			if r.restart {
+				return a.restoreOnNode(cmd.Context(), p, args[0], &r)
+			}
 			return a.restore(cmd.Context(), p, args[0], &r)
 		},
 	}
@@ -93,6 +110,7 @@ func (r *restoration) addFlags(f *pflag.FlagSet) {
 	f.StringVar(&r.at, "at", "", "Moment to restore from a backup location: latest, entry:INDEX, "+moment.Help+".")
 	f.TextVar(&r.timeline, "timeline", archive.ID(0), "The timeline `ID` of --at, if several have the moment.")
 	f.BoolVar(&r.cluster.Alone, "alone", false, "With --at: make this member the only one. The others join it by --auto-join.")
+	f.BoolVar(&r.restart, "restart", false, "Stop the member of this machine, keep its data, restore it alone, and start it.")
 	f.BoolVar(&r.clone, "clone", false, "Make a copy that is never taken for the original, and has none of its members.")
 	f.StringVar(&r.dataDir, "data-dir", "", "Data directory to create. It must be empty or missing. Default: NAME.keelson.")
 	f.StringVar(&r.walDir, "wal-dir", "", "Directory of the write-ahead log, if it is to be elsewhere.")
@@ -120,7 +138,7 @@ func (a *app) restore(ctx context.Context, p *source.Places, arg string, r *rest
 	}
 	var at catalog.Moment
 	if hasAt {
-		if at, err = parseAt(r.at); err != nil {
+		if at, err = parseAt(r.at, r.now); err != nil {
 			return err
 		}
 	}
@@ -209,7 +227,7 @@ func (a *app) run(ctx context.Context, b restore.Builder, r *restoration) (err e
 		return cluster.Founding(ctx)
 	}
 	if r.dryRun {
-		scratch, failed := fsutil.NewScratch(r.TempDir)
+		scratch, failed := fsutil.NewScratch(cmp.Or(r.scratchDir, r.TempDir))
 		if failed != nil {
 			return failed
 		}
@@ -222,7 +240,7 @@ func (a *app) run(ctx context.Context, b restore.Builder, r *restoration) (err e
 		a.Warn(text)
 	}
 	if errors.Is(err, datadir.ErrNotEmpty) && a.Settings != nil {
-		return fmt.Errorf("stop the member and move its data away, or give another --data-dir: %w", err)
+		return fmt.Errorf("add --restart, or stop the member and move its data away, or give another --data-dir: %w", err)
 	} else if err != nil {
 		return err
 	}
@@ -231,5 +249,6 @@ func (a *app) run(ctx context.Context, b restore.Builder, r *restoration) (err e
 			a.Warn(left.String())
 		}
 	}
-	return a.printRestored(describe(done, &cluster, r), r)
+	r.result = describe(done, &cluster, r)
+	return a.printRestored(r.result, r)
 }

@@ -20,7 +20,9 @@ func (r *restoration) adviceFor(left catalog.LeftOut, backups *catalog.Catalog, 
 	}
 	words = append(words, catalog.LastWriteFlags(left.Timeline, left.Revision))
 	words = append(words, source.RestoreFlags(r.flags)...)
-	if r.cluster.Alone {
+	if r.restart {
+		words = append(words, "--restart")
+	} else if r.cluster.Alone {
 		words = append(words, "--alone")
 	}
 	if r.clone {

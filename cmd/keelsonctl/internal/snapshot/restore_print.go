@@ -42,6 +42,7 @@ type restored struct {
 	*restore.Notes
 
 	base    *archive.Manifest
+	members []archive.Member // of the moment
 	several bool
 }
 
@@ -71,7 +72,7 @@ func describe(s *restore.Restored, c *founding.Cluster, r *restoration) *restore
 		Moment:   reachedMoment{Timeline: s.Timeline, Index: s.Index, Revision: s.Revision, Time: s.Time.UTC(), HashKV: s.Moment.HashKV},
 		Replayed: s.Index - s.Base.RaftIndex, Hashes: s.Hashes, LeftOut: append([]catalog.LeftOut{}, s.LeftOut...),
 		ClusterID: archive.ID(s.Founding.ClusterID), InitialCluster: c.Members, Notes: s.Notes,
-		base: s.Base, several: len(s.Founding.Founders) > 1,
+		base: s.Base, members: s.Moment.Members, several: len(s.Founding.Founders) > 1,
 	}
 }
 
@@ -135,7 +136,7 @@ func (a *app) printRestored(out *restored, r *restoration) error {
 	if out.Moment.Timeline == 0 {
 		notes.Changed, notes.Incomplete = nil, "" // no log tells
 	}
-	if err := printNotes(a.Out, &notes); err != nil || out.DryRun {
+	if err := printNotes(a.Out, &notes); err != nil || out.DryRun || r.restart {
 		return err
 	}
 	_, err := fmt.Fprintf(a.Out, `

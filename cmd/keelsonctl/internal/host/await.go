@@ -1,0 +1,111 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package host
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+)
+
+const (
+	pollInterval = 100 * time.Millisecond
+	// kubeletLimit is above the time for which a kubelet waits for an API server that does not answer.
+	kubeletLimit = 5 * time.Minute
+	// startLimit is that of the startup probe in keelson's patch for kubeadm.
+	startLimit = 15 * time.Minute
+	// waitLimit is how long a member may say that it waits for a person. Its peers may still be starting.
+	waitLimit = 20 * time.Second
+)
+
+// final is an error after which await does not ask again.
+type final struct{ error }
+
+// await asks until the answer is nil or final. After the limit, it returns the last answer.
+func await(ctx context.Context, limit time.Duration, ask func(ctx context.Context) error) error {
+	for end := time.Now().Add(limit); ; {
+		err := ask(ctx)
+		if f, isFinal := errors.AsType[final](err); isFinal {
+			return f.error
+		}
+		if err == nil {
+			return nil
+		}
+		if time.Now().After(end) {
+			return fmt.Errorf("after %s: %w", limit, err)
+		}
+		select {
+		case <-ctx.Done():
+			return fmt.Errorf("%w: %w", context.Cause(ctx), err)
+		case <-time.After(pollInterval):
+		}
+	}
+}
+
+// awaitService waits until a service that was started at since is ready, or has failed.
+func awaitService(ctx context.Context, s service, since time.Time, ready func(context.Context) error) error {
+	return await(ctx, startLimit, func(ctx context.Context) error {
+		err := ready(ctx)
+		if err == nil {
+			return nil
+		}
+		if failure := s.failure(ctx, since); failure != nil {
+			return final{failure}
+		}
+		return fmt.Errorf("%s is not ready: %w", s, err)
+	})
+}
+
+// startMember starts the member, and returns when it serves. admit is Job.Admit.
+func (n *Node) startMember(ctx context.Context, admit func(context.Context) error) error {
+	since := time.Now()
+	if err := n.member.start(ctx); err != nil {
+		return err
+	}
+	lastFree := since // the last time at which the member did not wait for a person
+	return awaitService(ctx, n.member, since, func(ctx context.Context) error {
+		if reason := n.peers.waitsFor(ctx); reason == nil {
+			lastFree = time.Now()
+		} else if time.Since(lastFree) > waitLimit {
+			return final{fmt.Errorf("%s waits at its start: %s\n%s", n.member, reason.Why, reason.Cure)}
+		}
+		if admit != nil {
+			if err := admit(ctx); err != nil {
+				return err
+			}
+		}
+		return n.peers.serves(ctx)
+	})
+}
+
+// stopClients stops Pods of the control plane side by side.
+func stopClients(ctx context.Context, pods []*staticPod) error {
+	results := make(chan error, len(pods))
+	for _, p := range pods {
+		go func() { results <- p.stopClient(ctx) }()
+	}
+	var err error
+	for range pods {
+		err = errors.Join(err, <-results)
+	}
+	return err
+}
+
+// startClients starts Pods of the control plane, and waits until they are ready. They may end once or twice at first,
+// and the kubelet starts them again.
+func startClients(ctx context.Context, pods []*staticPod) error {
+	since := time.Now()
+	for _, p := range pods {
+		if err := p.start(ctx); err != nil {
+			return err
+		}
+	}
+	for _, p := range pods {
+		if err := await(ctx, kubeletLimit, p.ready); err != nil {
+			return errors.Join(fmt.Errorf("%s is not ready %w", p, err), p.failure(ctx, since))
+		}
+	}
+	return nil
+}

@@ -1,0 +1,277 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package host
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"net/url"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"go.etcd.io/etcd/client/pkg/v3/transport"
+	"go.etcd.io/etcd/client/pkg/v3/types"
+	"go.etcd.io/etcd/server/v3/etcdserver/api/membership"
+
+	"keelson.io/keelson/cmd/internal/setting"
+	"keelson.io/keelson/cmd/keelsonctl/internal/settings"
+	"keelson.io/keelson/etcdapi/peerapi"
+	"keelson.io/keelson/internal/start"
+)
+
+// askPeerLimit bounds a question to a member. It is above the time of an election.
+const askPeerLimit = 3 * time.Second
+
+// peers asks members as the member of this node would.
+type peers struct {
+	*peerapi.Client
+	own []string // the peer URLs of this node's member
+}
+
+func newPeers(m *settings.Member) (*peers, error) {
+	tls := &m.PeerTLS
+	cert, certErr := m.Path(cmp.Or(tls.ClientCertFile, tls.CertFile))
+	key, keyErr := m.Path(cmp.Or(tls.ClientKeyFile, tls.KeyFile))
+	authority, authorityErr := m.Path(tls.TrustedCAFile)
+	if err := cmp.Or(certErr, keyErr, authorityErr); err != nil {
+		return nil, fmt.Errorf("stop and start the member by hand: in %s, %w", m.File, err)
+	}
+	// Members with --peer-auto-tls have no certificate in their settings, and don't verify each other.
+	files := transport.TLSInfo{CertFile: cert, KeyFile: key, TrustedCAFile: authority, InsecureSkipVerify: cert == ""}
+	t, err := transport.NewTransport(files, askPeerLimit)
+	if err != nil {
+		return nil, fmt.Errorf("check the peer certificates in %s: %w", m.File, err)
+	}
+	t.Proxy = nil
+	p := &peers{Client: peerapi.NewClient(t)}
+	if m.Given["initial-advertise-peer-urls"] {
+		p.own = m.InitialAdvertisePeerURLs.StringSlice()
+	}
+	for _, u := range m.ListenPeerURLs {
+		if ip := net.ParseIP(u.Hostname()); ip.IsUnspecified() {
+			u.Host = net.JoinHostPort("127.0.0.1", u.Port())
+		}
+		if !slices.Contains(p.own, u.String()) {
+			p.own = append(p.own, u.String())
+		}
+	}
+	return p, nil
+}
+
+// firstAnswer asks one member at its URLs, until one answers.
+func firstAnswer[T any](ctx context.Context, urls []string, ask func(context.Context, string) (T, error)) (answer T, err error) {
+	err = errors.New("the member has no peer URL")
+	for _, url := range urls {
+		ctx, cancel := context.WithTimeout(ctx, askPeerLimit)
+		answer, err = ask(ctx, url)
+		cancel()
+		if err == nil {
+			break
+		}
+	}
+	return answer, err
+}
+
+// serves returns nil if this node's member has done a linearizable read.
+func (p *peers) serves(ctx context.Context) error {
+	_, err := firstAnswer(ctx, p.own, p.NewestCluster)
+	return err
+}
+
+// listens returns nil if this node's member has opened its peer port.
+func (p *peers) listens(ctx context.Context) error { return accepts(ctx, p.own) }
+
+func accepts(ctx context.Context, urls []string) error {
+	_, err := firstAnswer(ctx, urls, func(ctx context.Context, text string) (bool, error) {
+		u, err := url.Parse(text)
+		if err != nil {
+			return false, err
+		}
+		conn, err := new(net.Dialer).DialContext(ctx, "tcp", u.Host)
+		if err != nil {
+			return false, err
+		}
+		return true, conn.Close()
+	})
+	return err
+}
+
+// waitsFor returns why this node's member waits for a person at its start, or nil.
+func (p *peers) waitsFor(ctx context.Context) *start.Reason {
+	process, err := firstAnswer(ctx, p.own, func(ctx context.Context, url string) (start.Process, error) {
+		return start.Ask(ctx, p.Client, url)
+	})
+	if err != nil || process.Reason == nil || process.Reason.Cure == "" {
+		return nil
+	}
+	return process.Reason
+}
+
+// Serves says whether the member runs, and has a quorum.
+func (n *Node) Serves(ctx context.Context) bool { return n.peers.serves(ctx) == nil }
+
+// Running is the cluster as the member of this node sees it.
+type Running struct {
+	Members []*membership.Member
+	// Version is the one that the members have agreed on, such as 3.6.0. ServerVersion is this member's.
+	Version, ServerVersion string
+}
+
+// Running asks the member. It returns nil if that does not listen.
+func (n *Node) Running(ctx context.Context) (*Running, error) {
+	if n.peers.listens(ctx) != nil {
+		return nil, nil
+	}
+	view, viewErr := firstAnswer(ctx, n.peers.own, n.peers.Cluster)
+	versions, versionsErr := firstAnswer(ctx, n.peers.own, n.peers.Versions)
+	if err := cmp.Or(viewErr, versionsErr); err != nil {
+		return nil, fmt.Errorf("repeat the command when the member has started, or stop it by 'keelsonctl node stop': it can't be asked: %w", err)
+	}
+	return &Running{Members: view.Members(), Version: versions.Cluster, ServerVersion: versions.Server}, nil
+}
+
+// isOwn says whether peer URLs are those of this node's member.
+func (p *peers) isOwn(urls []string) bool {
+	return slices.ContainsFunc(urls, func(url string) bool { return slices.Contains(p.own, url) })
+}
+
+// CheckSpared returns an error if the cluster would lose its quorum without this member, unless that is its only voter.
+func (n *Node) CheckSpared(ctx context.Context, r *Running) error {
+	voters := slices.DeleteFunc(slices.Clone(r.Members), func(m *membership.Member) bool { return m.IsLearner })
+	isThis := func(m *membership.Member) bool { return m.Name == n.Settings.Name || n.peers.isOwn(m.PeerURLs) }
+	others := slices.DeleteFunc(slices.Clone(voters), isThis)
+	if len(others) == 0 || len(others) == len(voters) {
+		return nil
+	}
+	faults := make([]error, len(others))
+	var asking sync.WaitGroup
+	for i, m := range others {
+		asking.Go(func() {
+			if _, err := firstAnswer(ctx, m.PeerURLs, n.peers.NewestCluster); err != nil {
+				faults[i] = fmt.Errorf("%s does not serve: %w", cmp.Or(m.Name, m.ID.String()), err)
+			}
+		})
+	}
+	asking.Wait()
+	faults = slices.DeleteFunc(faults, func(err error) bool { return err == nil })
+	serving := len(others) - len(faults)
+	if serving > len(voters)/2 {
+		return nil
+	}
+	advice := "first repair the other members"
+	if len(faults) == 0 {
+		advice = "first add a third member, or accept the downtime by 'keelsonctl node stop'"
+	}
+	refusal := fmt.Errorf("%s: the quorum needs this one. Without it, %d of %d voters serve", advice, serving, len(voters))
+	return errors.Join(refusal, errors.Join(faults...))
+}
+
+// Peer is a member on another node.
+type Peer struct {
+	Name string
+	URLs []string
+	// Runs says that something listens at its peer URL.
+	Runs bool
+
+	view *peerapi.View // nil if it does not tell
+}
+
+// Others asks the members on other nodes: those that the caller knows, those of the settings, and those that any of
+// them lists. quorum says that enough of them run to serve without this node.
+func (n *Node) Others(ctx context.Context, known []Peer) (others []*Peer, quorum bool) {
+	add := func(name string, urls []string) {
+		listed := slices.ContainsFunc(others, func(p *Peer) bool { return slices.Equal(p.URLs, urls) })
+		if !listed && len(urls) > 0 && name != n.Settings.Name && !n.peers.isOwn(urls) {
+			others = append(others, &Peer{Name: cmp.Or(name, urls[0]), URLs: urls})
+		}
+	}
+	addListed := func(view *peerapi.View) {
+		for _, m := range view.Members() {
+			add(m.Name, m.PeerURLs)
+		}
+	}
+	if view, err := firstAnswer(ctx, n.peers.own, n.peers.Cluster); err == nil {
+		addListed(&view)
+	}
+	for _, p := range known {
+		add(p.Name, p.URLs)
+	}
+	initial, _ := types.NewURLsMap(strings.Join(setting.Split(n.Settings.InitialCluster), ",")) // a member with data ignores it
+	for name, urls := range initial {
+		add(name, urls.StringSlice())
+	}
+	for asked := 0; asked < len(others); {
+		round := others[asked:]
+		asked = len(others)
+		n.askAll(ctx, round)
+		for _, p := range round {
+			if p.view != nil {
+				addListed(p.view)
+			}
+		}
+	}
+	slices.SortFunc(others, func(a, b *Peer) int { return strings.Compare(a.Name, b.Name) })
+	return others, slices.ContainsFunc(others, func(p *Peer) bool { return hasQuorum(p.view, others) })
+}
+
+func (n *Node) askAll(ctx context.Context, all []*Peer) {
+	var asking sync.WaitGroup
+	for _, p := range all {
+		asking.Go(func() {
+			if p.Runs = accepts(ctx, p.URLs) == nil; !p.Runs {
+				return
+			}
+			if view, err := firstAnswer(ctx, p.URLs, n.peers.Cluster); err == nil {
+				p.view = &view
+			}
+		})
+	}
+	asking.Wait()
+}
+
+// hasQuorum says whether most voters of a view answer as members of its cluster.
+func hasQuorum(view *peerapi.View, others []*Peer) bool {
+	if view == nil {
+		return false
+	}
+	voters, answering := view.VotingMembers(), 0
+	for _, m := range voters {
+		isIt := func(p *Peer) bool {
+			return p.view != nil && p.view.ID() == view.ID() && slices.Equal(p.URLs, m.PeerURLs)
+		}
+		if slices.ContainsFunc(others, isIt) {
+			answering++
+		}
+	}
+	return answering > len(voters)/2
+}
+
+// Names lists some members.
+func Names(peers []*Peer) string {
+	var all []string
+	for _, p := range peers {
+		all = append(all, p.Name)
+	}
+	return strings.Join(all, ", ")
+}
+
+// SayNext says what is left to do after this node has become the only member of a cluster.
+func (n *Node) SayNext(others []*Peer) {
+	n.Say("\nNext:")
+	if len(others) > 0 {
+		n.Say("  - On each other node (%s), also on one that comes back later, run:\n      keelsonctl node join %s",
+			Names(others), n.Settings.AdvertiseClientURLs[0].String())
+	}
+	where := "that runs elsewhere"
+	if !n.HasAPIServer() {
+		where = "of this cluster: this node has none as a static Pod"
+	}
+	n.Say("  - Restart each kube-apiserver, kube-controller-manager and kube-scheduler %s.", where)
+	n.Say("  - Restart the kubelets, above all on machines that joined lately: a kubelet registers its Node only at its start.")
+}

@@ -1,0 +1,188 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package host
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"slices"
+	"time"
+
+	"keelson.io/keelson/cmd/datadir"
+	"keelson.io/keelson/cmd/keelsonctl/internal/cli"
+	"keelson.io/keelson/cmd/keelsonctl/internal/settings"
+	"keelson.io/keelson/internal/fsutil"
+)
+
+// service is a program that the kubelet or systemd runs.
+type service interface {
+	fmt.Stringer
+	// isOn says whether its supervisor is to run it.
+	isOn(ctx context.Context) bool
+	// stop returns when it has ended. It stays stopped until start, also after a reboot.
+	stop(ctx context.Context) error
+	// start tells the supervisor to run it, and does not wait.
+	start(ctx context.Context) error
+	// failure returns why it does not run, if it was started at since and has failed.
+	failure(ctx context.Context, since time.Time) error
+}
+
+// server is the service of the member.
+type server interface {
+	service
+	// definition returns the text that says which program runs, and define replaces it while the server is stopped.
+	definition() (string, error)
+	define(ctx context.Context, text string) error
+	// try runs a Program as the member would, but with --version.
+	try(ctx context.Context, p Program) (*Trial, error)
+}
+
+// Node is this machine, with one member.
+type Node struct {
+	// Settings and Dir are the member's.
+	Settings *settings.Member
+	Dir      datadir.Dir
+
+	env         *cli.Env
+	member      server
+	apiServers  []*staticPod
+	controllers []*staticPod
+	peers       *peers
+	record      *record // of the job that runs or was killed; nil if there is none
+	opened      time.Time
+	closers     []io.Closer
+}
+
+// Open finds the member of the settings, and the control plane beside it. No other keelsonctl can open the node before
+// Close.
+func Open(ctx context.Context, env *cli.Env) (_ *Node, err error) {
+	if env.Settings == nil {
+		return nil, errors.New("name the member's unit or static Pod by --settings: this machine has no settings in the usual places")
+	}
+	if os.Geteuid() != 0 {
+		return nil, errors.New("run the command as root: it stops and starts the member")
+	}
+	n := &Node{Settings: env.Settings, env: env, opened: time.Now()}
+	defer func() {
+		if err != nil {
+			n.Close()
+		}
+	}()
+	if n.Dir, err = directories(n.Settings); err != nil {
+		return nil, err
+	}
+	if n.peers, err = newPeers(n.Settings); err != nil {
+		return nil, err
+	}
+	if err := n.lock(); err != nil {
+		return nil, err
+	}
+	if err := n.findServices(ctx); err != nil {
+		return nil, err
+	}
+	if n.record, err = readRecord(); err != nil {
+		return nil, err
+	}
+	if r := n.record; r != nil && r.Member != n.member.String() {
+		return nil, fmt.Errorf("first repeat 'keelsonctl %s': it was interrupted while it worked on %s", r.Job, r.Member)
+	}
+	return n, nil
+}
+
+// Close releases the node.
+func (n *Node) Close() {
+	for _, c := range n.closers {
+		_ = c.Close() // a lock or a connection
+	}
+}
+
+func directories(m *settings.Member) (datadir.Dir, error) {
+	data, dataErr := m.Path(m.DataDir)
+	wal, walErr := m.Path(m.WALDir)
+	if err := cmp.Or(dataErr, walErr); err != nil {
+		return datadir.Dir{}, fmt.Errorf("stop and start the member by hand: in %s, %w", m.File, err)
+	}
+	return datadir.New(data, wal), nil
+}
+
+func (n *Node) lock() error {
+	if err := os.MkdirAll(stateDir, 0o700); err != nil {
+		return err
+	}
+	lock, err := fsutil.Lock(stateDir, fsutil.Exclusive)
+	if errors.Is(err, fsutil.ErrLocked) {
+		return errors.New("wait until the other keelsonctl on this node has ended: it stops or starts the member")
+	}
+	if err != nil {
+		return err
+	}
+	n.closers = append(n.closers, lock)
+	return nil
+}
+
+func (n *Node) findServices(ctx context.Context) error {
+	m := n.Settings
+	if !m.IsPod() && m.Unit() == nil {
+		return fmt.Errorf("name the member's unit or static Pod by --settings: %s does not say what runs the member", m.File)
+	}
+	if m.Unit() != nil {
+		u, err := openUnit(ctx, m)
+		if err != nil {
+			return err
+		}
+		n.member = u
+	}
+	k, err := findKubelet()
+	if errors.Is(err, errNoKubelet) && !m.IsPod() {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	pods, err := k.staticPods()
+	if err != nil {
+		return err
+	}
+	n.apiServers = withComponent(pods, "kube-apiserver")
+	n.controllers = withComponent(pods, "kube-controller-manager", "kube-scheduler")
+	if m.IsPod() {
+		if n.member, err = k.memberPod(m, pods); err != nil {
+			return err
+		}
+	} else if len(n.apiServers)+len(n.controllers) == 0 {
+		return nil
+	}
+	if err := k.connect(ctx); err != nil {
+		return err
+	}
+	n.closers = append(n.closers, k.runtime)
+	return nil
+}
+
+// services returns all services, in the order in which they start.
+func (n *Node) services() []service {
+	all := []service{n.member}
+	for _, p := range slices.Concat(n.apiServers, n.controllers) {
+		all = append(all, p)
+	}
+	return all
+}
+
+// Began returns the time from which a job counts a time such as "10 minutes ago". It stays if the job was killed.
+func (n *Node) Began(job string) time.Time {
+	if n.record != nil && n.record.Job == job {
+		return n.record.Began
+	}
+	return n.opened
+}
+
+// HasAPIServer says whether a static Pod of this node is an API server.
+func (n *Node) HasAPIServer() bool { return len(n.apiServers) > 0 }
+
+// Say prints a line about the progress. No job fails because nobody reads it.
+func (n *Node) Say(format string, args ...any) { _, _ = fmt.Fprintf(n.env.Err, format+"\n", args...) }

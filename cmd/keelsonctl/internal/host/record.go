@@ -1,0 +1,99 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package host
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"time"
+
+	"keelson.io/keelson/cmd/datadir"
+	"keelson.io/keelson/internal/fsutil"
+)
+
+// stateDir is root's alone. The data directory would not do: the member's user could write a manifest into the record.
+const (
+	stateDir   = "/var/lib/keelsonctl"
+	recordFile = stateDir + "/job.json"
+)
+
+// record says how far a job has come. It is written before each step that the next job must know of.
+type record struct {
+	Job    string    `json:"job"`
+	Member string    `json:"member"`
+	Began  time.Time `json:"began"`
+	// On has the services that were on before the job. Served says that the member had a quorum.
+	On     []string `json:"on"`
+	Served bool     `json:"served"`
+	// Kept is the name under which the old data stay. It is set before they move.
+	Kept string `json:"kept,omitempty"`
+	// Before and After are the member's definitions, if the job changes its program.
+	Before string `json:"before,omitempty"`
+	After  string `json:"after,omitempty"`
+	// Changed says that the data are ready for the new member. WAL describes the WAL's files as the job has left them.
+	Changed bool   `json:"changed"`
+	WAL     string `json:"wal,omitempty"`
+}
+
+func readRecord() (*record, error) {
+	text, err := os.ReadFile(recordFile)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	r := new(record)
+	if err := json.Unmarshal(text, r); err != nil {
+		return nil, fmt.Errorf("look at the data directory, and remove %s, which can't be read: %w", recordFile, err)
+	}
+	return r, nil
+}
+
+func (r *record) save() error {
+	text, err := json.MarshalIndent(r, "", "  ")
+	if err != nil {
+		return err
+	}
+	return fsutil.Replace(recordFile, text, 0o600)
+}
+
+// forget ends the job.
+func (n *Node) forget() error {
+	n.record = nil
+	if err := os.Remove(recordFile); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	return fsutil.Sync(stateDir)
+}
+
+// describeWAL returns a text that changes with each write to the WAL.
+func describeWAL(d datadir.Dir) (string, error) {
+	files, err := os.ReadDir(d.WAL)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return "", err
+	}
+	text := ""
+	for _, f := range files {
+		if filepath.Ext(f.Name()) != ".wal" {
+			continue
+		}
+		info, err := f.Info()
+		if err != nil {
+			return "", err
+		}
+		text += fmt.Sprintln(f.Name(), info.Size(), info.ModTime().UnixNano())
+	}
+	return text, nil
+}
+
+// wroteWAL says whether the new member may have written to its WAL.
+func (n *Node) wroteWAL() bool {
+	now, err := describeWAL(n.Dir)
+	return err != nil || now != n.record.WAL
+}

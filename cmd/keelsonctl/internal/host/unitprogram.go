@@ -1,0 +1,120 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package host
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+
+	"keelson.io/keelson/cmd/datadir"
+	"keelson.io/keelson/cmd/keelsonctl/internal/settings"
+)
+
+// The drop-in with another program notes the unit's own ExecStart, to which the way back returns.
+const (
+	ownCommand      = "# The unit's own command:"
+	programTemplate = "# Written by keelsonctl migrate.\n" + ownCommand + " %s\n[Service]\nExecStart=\nExecStart=%s\n"
+)
+
+func (u *unit) definition() (string, error) { return u.readDropIn(settings.ProgramDropIn) }
+
+func (u *unit) define(ctx context.Context, text string) error {
+	return u.writeDropIn(ctx, settings.ProgramDropIn, text)
+}
+
+func (u *unit) try(ctx context.Context, p Program) (*Trial, error) {
+	if p.Image != "" {
+		return nil, fmt.Errorf("leave --image out, or name a static Pod by --settings: the member is the unit %s", u)
+	}
+	before, err := u.definition()
+	if err != nil {
+		return nil, err
+	}
+	own := u.ExecStart
+	if before != "" {
+		own = noted(before, ownCommand)
+	}
+	if p.Path, err = findProgram(p, own); err != nil {
+		return nil, err
+	}
+	command, err := replaceProgram(u.ExecStart, p)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", u, err)
+	}
+	t := &Trial{Program: p, Unchanged: command == normalized(u.ExecStart)}
+	if command != normalized(own) {
+		t.definition = fmt.Sprintf(programTemplate, own, command)
+	}
+	var dropped []bool
+	dropped, t.Removed = p.drops(u.args)
+	_, visible := p.drops(commandWords(u.ExecStart))
+	if len(visible) != len(t.Removed) {
+		return nil, fmt.Errorf("first remove %s from the variables or quotes in the ExecStart of %s: etcd would not start", strings.Join(t.Removed, ", "), u)
+	}
+	output, err := exec.CommandContext(ctx, p.Path, slices.Concat([]string{"--version"}, without(u.args, dropped))...).CombinedOutput()
+	if err != nil {
+		return nil, errRefused(p.Path, fmt.Sprintf("%v\n%s", err, output))
+	}
+	return t, t.readVersions(string(output))
+}
+
+// plainPath matches the paths that need no quotes in a unit.
+var plainPath = regexp.MustCompile(`^/[\w./+-]+$`)
+
+// findProgram returns the path of a program. own is the unit's own ExecStart.
+func findProgram(p Program, own string) (string, error) {
+	name := p.Path
+	if name == "" {
+		name = string(p.Kind)
+		if _, program, _ := splitCommand(own); filepath.Base(program) == name {
+			name = program
+		}
+	}
+	path, err := exec.LookPath(name)
+	if err == nil {
+		path, err = filepath.Abs(path)
+	}
+	if err != nil {
+		return "", fmt.Errorf("install %s, or give its path by --program: %w", p.Kind, err)
+	}
+	if !plainPath.MatchString(path) {
+		return "", fmt.Errorf("put %s into a directory such as /usr/local/bin: a unit would need quotes for %q", p.Kind, path)
+	}
+	return path, nil
+}
+
+// commandWord matches a word of an ExecStart as it is written, with its quotes and backslashes.
+var commandWord = regexp.MustCompile(`(?:\\.|"(?:\\.|[^"\\])*"|'(?:\\.|[^'\\])*'|\S)+`)
+
+func commandWords(command string) []string { return commandWord.FindAllString(command, -1) }
+
+func normalized(command string) string { return strings.Join(commandWords(command), " ") }
+
+// splitCommand returns the parts of an ExecStart. The prefix has systemd's signs before the program.
+func splitCommand(command string) (prefix, program string, args []string) {
+	words := commandWords(command)
+	if len(words) == 0 {
+		return "", "", nil
+	}
+	program = strings.TrimLeft(words[0], "-+!:")
+	return strings.TrimSuffix(words[0], program), program, words[1:]
+}
+
+// replaceProgram returns an ExecStart with another program, and without the flags that this does not know.
+func replaceProgram(command string, p Program) (string, error) {
+	prefix, program, args := splitCommand(command)
+	kind := datadir.Kind(filepath.Base(program))
+	isServer := kind == datadir.Etcd || kind == datadir.Keelson
+	if !isServer || strings.HasPrefix(program, "@") {
+		return "", errors.New("change the program by hand: ExecStart does not begin with etcd or keelson")
+	}
+	dropped, _ := p.drops(args)
+	return strings.Join(slices.Concat([]string{prefix + p.Path}, without(args, dropped)), " "), nil
+}

@@ -1,0 +1,219 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package node
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/spf13/cobra"
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"keelson.io/keelson/cmd/keelsonctl/internal/cli"
+	"keelson.io/keelson/cmd/keelsonctl/internal/connect"
+	"keelson.io/keelson/cmd/keelsonctl/internal/host"
+	"keelson.io/keelson/raftlog/disk"
+)
+
+func joinCommand(env *cli.Env) *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "join URL", Short: "Give up the data of this machine's member, and let it join a cluster", Args: cobra.ExactArgs(1),
+		Long: `Give up the data of this machine's member, and let it join a cluster.
+
+URL is the client URL of a member that serves, such as the one that was restored. The old
+data stay under a dated name in the data directory. A member of that cluster with this
+machine's peer URL is replaced. No setting changes, and --auto-join is not needed.
+
+If the data belong to a member of that cluster, they stay, and the member only starts.
+If the command is interrupted, repeat it.`,
+		Example: "  keelsonctl node join https://10.0.0.1:2379",
+	}
+	env.Connection.AddFlags(cmd.Flags())
+	onNode(cmd, env, func(ctx context.Context, n *host.Node, args []string, dryRun bool) (*host.Result, error) {
+		j := &joiner{Env: env, node: n, url: args[0]}
+		defer j.close()
+		return n.Run(ctx, &host.Job{
+			Name: "node join " + j.url, DryRun: dryRun, Check: j.check, Replaces: "join",
+			Change: j.add, Does: "add the member to the cluster as a learner", Admit: j.promote, Withdraw: j.withdraw,
+			Stuck: "Correct the cause, and repeat the command.",
+		})
+	})
+	return cmd
+}
+
+// joiner makes the member of a node one of the cluster at a URL.
+type joiner struct {
+	*cli.Env
+	node   *host.Node
+	url    string
+	client *clientv3.Client // once it is needed
+}
+
+func (j *joiner) close() {
+	if j.client != nil {
+		_ = j.client.Close() // all answers have come
+	}
+}
+
+// members returns the members after a linearizable read.
+func (j *joiner) members(ctx context.Context) (list *clientv3.MemberListResponse, err error) {
+	if j.client == nil {
+		// The client outlives Ctrl-C, because the way back needs it.
+		if j.client, err = j.Connection.Connect(context.WithoutCancel(ctx), j.url); err != nil {
+			return nil, err
+		}
+	}
+	list, err = connect.Within(ctx, j.Connection.CommandTimeout, func(ctx context.Context) (*clientv3.MemberListResponse, error) {
+		return j.client.MemberList(ctx)
+	})
+	if err != nil {
+		return nil, j.Connection.Explain("ask "+j.url+" for its members", err)
+	}
+	return list, nil
+}
+
+// self returns the member of a list to which the node's WAL belongs, or nil.
+func (j *joiner) self(list *clientv3.MemberListResponse) *pb.Member {
+	id, found, err := disk.ReadIdentity(j.node.Dir.WAL)
+	if err != nil || !found || id.ClusterID != list.Header.ClusterId {
+		return nil // a WAL that can't be read is kept, like any other
+	}
+	i := slices.IndexFunc(list.Members, func(m *pb.Member) bool { return m.ID == id.MemberID })
+	if i < 0 {
+		return nil
+	}
+	return list.Members[i]
+}
+
+func (j *joiner) peerURLs() []string { return j.node.Settings.InitialAdvertisePeerURLs.StringSlice() }
+
+func (j *joiner) hasOwnURL(m *pb.Member) bool {
+	return slices.ContainsFunc(m.PeerURLs, func(url string) bool { return slices.Contains(j.peerURLs(), url) })
+}
+
+func (j *joiner) check(ctx context.Context) error {
+	own := j.node.Settings
+	if !own.Given["initial-advertise-peer-urls"] {
+		return fmt.Errorf("set --initial-advertise-peer-urls in %s: the other members need the address of this one", own.File)
+	}
+	if err := own.Validate(); err != nil {
+		return err
+	}
+	list, err := j.members(ctx)
+	if err != nil {
+		return err
+	}
+	if j.self(list) != nil {
+		j.node.Say("the data belong to a member of this cluster, and stay")
+		return host.ErrDone
+	}
+	if j.node.Serves(ctx) {
+		return fmt.Errorf("first run 'keelsonctl node stop', if you want to give up this member's cluster: it has a quorum, and is not that of %s", j.url)
+	}
+	for _, m := range list.Members {
+		if m.Name == own.Name && !j.hasOwnURL(m) {
+			return fmt.Errorf("give this member another name, or run 'etcdctl member remove %x': the cluster has a member %s at %s", m.ID, m.Name, m.PeerURLs)
+		}
+	}
+	return nil
+}
+
+// add replaces the member with this node's peer URL, which is known not to run, by a learner.
+func (j *joiner) add(ctx context.Context) error {
+	var added *clientv3.MemberAddResponse
+	err := j.retry(ctx, func(ctx context.Context) error {
+		list, err := j.members(ctx)
+		if err != nil {
+			return err
+		}
+		for _, m := range list.Members {
+			if j.hasOwnURL(m) {
+				if _, err := j.client.MemberRemove(ctx, m.ID); err != nil {
+					return err
+				}
+			}
+		}
+		added, err = j.client.MemberAddAsLearner(ctx, j.peerURLs())
+		return err
+	})
+	if err != nil {
+		return fmt.Errorf("add the member at %s: %w", j.url, err)
+	}
+	handOver := j.node.Settings.Handover(j.node.Dir)
+	if err := j.node.Dir.CreateJoining(disk.Identity{ClusterID: added.Header.ClusterId, MemberID: added.Member.ID}); err != nil {
+		return err
+	}
+	return handOver()
+}
+
+// withdraw removes the learner of a join that has failed. It would keep the next node from joining.
+func (j *joiner) withdraw(ctx context.Context) error {
+	if j.client == nil { // the cluster was never reached
+		return nil
+	}
+	return j.retry(ctx, func(ctx context.Context) error {
+		list, err := j.members(ctx)
+		if err != nil {
+			return err
+		}
+		for _, m := range list.Members {
+			if m.IsLearner && m.Name == "" && j.hasOwnURL(m) {
+				_, err = j.client.MemberRemove(ctx, m.ID)
+			}
+		}
+		return err
+	})
+}
+
+// turnLimit is how long a node waits while another one joins.
+const turnLimit = 15 * time.Minute
+
+// retry repeats a change of the members while the cluster refuses it for the moment.
+func (j *joiner) retry(ctx context.Context, change func(context.Context) error) error {
+	said := ""
+	for end := time.Now().Add(turnLimit); ; {
+		ask, cancel := context.WithTimeout(ctx, 2*j.Connection.CommandTimeout)
+		err := change(ask)
+		cancel()
+		passes := errors.Is(err, rpctypes.ErrUnhealthy) || errors.Is(err, rpctypes.ErrTooManyLearners)
+		if !passes || time.Now().After(end) {
+			return err
+		}
+		if err.Error() != said {
+			said = err.Error()
+			j.node.Say("waiting until the cluster takes another member (%s)", said)
+		}
+		select {
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		case <-time.After(time.Second):
+		}
+	}
+}
+
+// promote gives the member its vote. The cluster refuses that until the member has caught up.
+func (j *joiner) promote(ctx context.Context) error {
+	list, err := j.members(ctx)
+	if err != nil {
+		return err
+	}
+	m := j.self(list)
+	switch {
+	case m == nil:
+		return errors.New("the cluster does not list it")
+	case !m.IsLearner:
+		return nil
+	case m.Name == "": // a voter that fails at its start would cost a cluster of one its quorum
+		return errors.New("it has not told the cluster its name yet")
+	}
+	_, err = connect.Within(ctx, j.Connection.CommandTimeout, func(ctx context.Context) (*clientv3.MemberPromoteResponse, error) {
+		return j.client.MemberPromote(ctx, m.ID)
+	})
+	return err
+}
