@@ -149,7 +149,7 @@ func (n *Node) take(ctx context.Context, steps []step, dryRun bool) (*Result, er
 	}
 	if !dryRun {
 		result.Seconds = time.Since(began).Round(100 * time.Millisecond).Seconds()
-		n.Say("done in %.0f s", result.Seconds)
+		n.Say("done in %.1f s", result.Seconds)
 	}
 	return result, nil
 }

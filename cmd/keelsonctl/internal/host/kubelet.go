@@ -20,6 +20,7 @@ import (
 type kubelet struct {
 	kubeletConfig
 	nodeName string
+	rootDir  string
 	runtime  *runtime // after connect
 }
 
@@ -29,8 +30,11 @@ type kubeletConfig struct {
 	Endpoint      string `json:"containerRuntimeEndpoint"`
 }
 
-// defaultEndpoint is the kubelet's own default.
-const defaultEndpoint = "unix:///run/containerd/containerd.sock"
+// The kubelet's own defaults.
+const (
+	defaultEndpoint = "unix:///run/containerd/containerd.sock"
+	defaultRootDir  = "/var/lib/kubelet"
+)
 
 var errNoKubelet = errors.New("start the kubelet: only it can stop and start a static Pod")
 
@@ -79,6 +83,7 @@ func readKubelet(args []string) (*kubelet, error) {
 		return nil, err
 	}
 	k.nodeName = strings.ToLower(cmp.Or(flagValue(args, "hostname-override"), hostname))
+	k.rootDir = cmp.Or(flagValue(args, "root-dir"), defaultRootDir)
 	k.Endpoint = cmp.Or(flagValue(args, "container-runtime-endpoint"), k.Endpoint, defaultEndpoint)
 	if path := cmp.Or(flagValue(args, "pod-manifest-path"), k.StaticPodPath); path != "" {
 		k.StaticPodPath = filepath.Clean(path)

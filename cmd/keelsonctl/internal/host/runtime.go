@@ -6,6 +6,7 @@ package host
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -15,6 +16,7 @@ import (
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials/insecure"
+	"google.golang.org/grpc/status"
 	cri "k8s.io/cri-api/pkg/apis/runtime/v1"
 )
 
@@ -129,5 +131,8 @@ func (r *runtime) hasImage(ctx context.Context, image string) (bool, error) {
 
 func (r *runtime) pull(ctx context.Context, image string) error {
 	_, err := r.images.PullImage(ctx, &cri.PullImageRequest{Image: &cri.ImageSpec{Image: image}})
-	return err
+	if err != nil {
+		return errors.New(status.Convert(err).Message())
+	}
+	return nil
 }

@@ -31,6 +31,8 @@ type staticPod struct {
 	kubelet *kubelet
 	pod     *corev1.Pod
 	path    string // where the manifest is at the moment
+	// ranIn is the kubelet's directory for the Pod that this process has stopped.
+	ranIn string
 }
 
 // staticPods returns the Pods that are on, and those that keelsonctl has stopped. Like the kubelet, it takes each file
@@ -118,11 +120,36 @@ func (p *staticPod) moveTo(dir string) error {
 	return errors.Join(fsutil.Sync(dir), fsutil.Sync(from), fsutil.Sync(filepath.Dir(dir)))
 }
 
-func (p *staticPod) start(context.Context) error { return p.moveTo(p.kubelet.StaticPodPath) }
+// cleanupLimit is how long a kubelet puts a static Pod off if it has not cleaned up after the last one of that name.
+const cleanupLimit = 10 * time.Second
+
+// start waits for that cleanup, which takes about two seconds.
+func (p *staticPod) start(ctx context.Context) error {
+	_ = await(ctx, cleanupLimit, func(context.Context) error { // without it, the start is only slower
+		if _, err := os.Stat(p.ranIn); err == nil {
+			return fs.ErrExist
+		}
+		return nil
+	})
+	p.ranIn = ""
+	return p.moveTo(p.kubelet.StaticPodPath)
+}
+
+// turnOff tells the kubelet to stop the Pod.
+func (p *staticPod) turnOff(ctx context.Context) error {
+	sandboxes, err := p.kubelet.runtime.sandboxes(ctx, p.labels())
+	if err != nil {
+		return err
+	}
+	for _, s := range sandboxes {
+		p.ranIn = filepath.Join(p.kubelet.rootDir, "pods", s.GetMetadata().GetUid())
+	}
+	return p.moveTo(p.kubelet.stoppedDir())
+}
 
 // stop waits for the end of the sandbox, too. That shows that the kubelet has noticed, and starts no container again.
 func (p *staticPod) stop(ctx context.Context) error {
-	if err := p.moveTo(p.kubelet.stoppedDir()); err != nil {
+	if err := p.turnOff(ctx); err != nil {
 		return err
 	}
 	return await(ctx, kubeletLimit, func(ctx context.Context) error {
@@ -140,7 +167,7 @@ const clientGrace = 2 * time.Second
 
 // stopClient stops a Pod that has no state. It returns when the containers have ended.
 func (p *staticPod) stopClient(ctx context.Context) error {
-	if err := p.moveTo(p.kubelet.stoppedDir()); err != nil {
+	if err := p.turnOff(ctx); err != nil {
 		return err
 	}
 	c := &p.pod.Spec.Containers[0]
