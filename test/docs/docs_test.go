@@ -4,6 +4,7 @@
 package docs
 
 import (
+	"slices"
 	"sync/atomic"
 	"testing"
 
@@ -13,7 +14,7 @@ import (
 // walks are the procedures of each page, as an operator follows them.
 var walks = map[string]map[string]func(*testing.T, *guide.Page){
 	"docs/migrate.md": {
-		"one node": migrateOne, "three nodes": migrateThree, "copy": copyRunning, "another directory": moveToAnotherDirectory,
+		"by hand": migrateByHand, "copy": copyRunning, "another directory": moveToAnotherDirectory,
 	},
 	"docs/k3s.md": {
 		"SQLite": k3sFromSQLite, "one server": k3sFromEtcd(1), "three servers": k3sFromEtcd(3),
@@ -24,10 +25,10 @@ var walks = map[string]map[string]func(*testing.T, *guide.Page){
 	},
 	"docs/restore.md": {
 		"cluster": restoreCluster, "one node": restoreOne, "three nodes": restoreThree, "sites": changeSites,
-		"wrong point": restoreAgain, "undo": undoRestore, "by flags": restoreByFlags, "every node": restoreEvery,
+		"wrong point": restoreAgain, "by flags": restoreByFlags, "every node": restoreEvery,
 
 		"cluster in Pods": inPod(restoreCluster), "one node in a Pod": inPod(restoreOne),
-		"three nodes in Pods": inPod(restoreThree), "undo in Pods": inPod(undoRestore),
+		"three nodes in Pods": inPod(restoreThree),
 	},
 	"docs/keelsonctl.md": {"diagnose": diagnose},
 	"docs/objects.md":    {"objects": askAboutObjects},
@@ -38,6 +39,13 @@ var walks = map[string]map[string]func(*testing.T, *guide.Page){
 		"member in a Pod": inPod(loseMember), "quorum in a Pod": inPod(loseQuorum), "quota in a Pod": inPod(reachQuota),
 		"difference in a Pod": inPod(differ), "log in a Pod": inPod(damageLog),
 	},
+}
+
+// onRealNodes are the headings whose commands need systemd or a kubelet. test/node runs them.
+var onRealNodes = map[string][]string{
+	"docs/migrate.md":    {"One node", "Tell kubeadm", "etcd as a service", "Three nodes", "Back to etcd", "Three nodes back"},
+	"docs/restore.md":    {"Restore a cluster", "Undo a restore", "A lost machine", "Restore one snapshot"},
+	"docs/operations.md": {"The quorum is lost"},
 }
 
 // TestDocs runs each command of the pages on real servers, in the order in which an operator would.
@@ -65,7 +73,9 @@ func testPage(t *testing.T, g *guide.Page, procedures map[string]func(*testing.T
 		return // -run chose some of them, or one has failed
 	}
 	for _, heading := range g.Unread() {
-		t.Errorf("%s: no walk runs the commands under %q", g.Name, heading)
+		if !slices.Contains(onRealNodes[g.Name], heading) {
+			t.Errorf("%s: no walk runs the commands under %q", g.Name, heading)
+		}
 	}
 }
 

@@ -74,7 +74,7 @@ func healQuorum(t *testing.T, g *guide.Page) {
 			}
 		}
 	}
-	c.only(c.nodes[0]).follow(g, "The quorum is lost")
+	c.only(c.nodes[0]).recoverByHand()
 	c.awaitVoters()
 	c.wantObjects(harness.Keelson)
 }

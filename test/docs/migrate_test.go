@@ -4,8 +4,6 @@
 package docs
 
 import (
-	"os"
-	"strings"
 	"testing"
 	"time"
 
@@ -13,54 +11,24 @@ import (
 	"keelson.io/keelson/test/internal/guide"
 )
 
-func migrateOne(t *testing.T, g *guide.Page) {
+func migrateByHand(t *testing.T, g *guide.Page) {
 	c := startControlPlane(t, harness.Etcd36, 1)
+	n, steps := c.nodes[0], g.Steps(t, "By hand")
 	c.follow(g, "Prepare")
-	c.follow(g, "One node")
-	c.wantObjects(harness.Keelson)
-	n := c.nodes[0]
-	if err := os.Remove(n.path("/etc/kubernetes/etcd.yaml")); err != nil { // a node that began with keelson has none
-		t.Fatal(err)
-	}
-	n.write(etcdManifest, strings.Replace(read(t, n.path(etcdManifest)), "    - etcd\n", "    - etcd\n"+ownFlags(t), 1))
-	c.follow(g, "Back to etcd")
-	c.wantObjects(harness.Etcd36)
-}
-
-// ownFlags returns the lines of a manifest with all flags that etcd does not have.
-func ownFlags(t *testing.T) string {
-	t.Helper()
-	section, flags := "", ""
-	for line := range strings.Lines(read(t, "../../docs/configuration.md")) {
-		if strings.HasPrefix(line, "## ") {
-			section = line
+	convert := func(commands []string, to harness.Kind) {
+		n.server.Stop()
+		for _, command := range commands {
+			n.shell(command)
 		}
-		name, _, isFlag := strings.Cut(strings.TrimPrefix(line, "| `"), "`")
-		if isFlag && strings.HasPrefix(name, "--") && (section == "## Snapshots\n" || strings.Contains(line, "Not in etcd.")) {
-			flags += "    - " + name + "=1\n"
-		}
+		n.start(to)
+		n.await()
+		c.wantObjects(to)
 	}
-	if flags == "" {
-		t.Fatal("docs/configuration.md does not say which flags are keelson's own")
-	}
-	return flags
-}
-
-func migrateThree(t *testing.T, g *guide.Page) {
-	c := startControlPlane(t, harness.Etcd36, 3)
-	c.follow(g, "Prepare")
-	for _, n := range c.nodes {
-		c.only(n).follow(g, "One node")
-		c.only(n).follow(g, "Three nodes")
-	}
-	c.wantObjects(harness.Keelson)
-	c.awaitStorageVersion("3.7.0") // it rises some seconds after the last etcd has gone
-	c.only(c.nodes[0]).follow(g, "Three nodes back")
-	c.awaitStorageVersion("3.6.0")
-	for _, n := range c.nodes {
-		c.only(n).follow(g, "Back to etcd")
-	}
-	c.wantObjects(harness.Etcd36)
+	convert(steps[0], harness.Keelson)
+	c.follow(g, "Remove etcd's store")
+	n.put("/registry/pods/default/new", "since")
+	c.objects = n.list()
+	convert(steps[1], harness.Etcd36)
 }
 
 func moveToAnotherDirectory(t *testing.T, g *guide.Page) {
@@ -78,10 +46,6 @@ func copyRunning(t *testing.T, g *guide.Page) {
 	c.follow(g, "Prepare")
 	c.follow(g, "A copy of a running cluster")
 	c.wantObjects(harness.Keelson)
-	c.nodes[0].put("/registry/pods/default/new", "since")
-	c.objects = c.nodes[0].list()
-	c.follow(g, "Back to etcd")
-	c.wantObjects(harness.Etcd36)
 }
 
 // awaitStorageVersion waits for what the reader of a table waits for.

@@ -136,7 +136,8 @@ func (n *node) run(command string) {
 	words := strings.Fields(command)
 	switch words[0] {
 	case "export":
-		n.exports += "\n" + n.texts.Replace(command)
+		name, _, _ := strings.Cut(words[1], "=") // its value may be the time, which must stay
+		n.exports += fmt.Sprintf("\nexport %s='%s'", name, n.shell(command+`; printf %s "$`+name+`"`))
 	case "systemctl":
 		n.systemd(words[1], words[len(words)-1])
 	case "openssl", "kubeadm", "kubectl", "apt": // need not be installed; the walk does their work

@@ -85,7 +85,7 @@ func loseQuorum(t *testing.T, g *guide.Page) {
 			t.Errorf("%s: %v, %s", command, err, out)
 		}
 	}
-	survivor.follow(g, "The quorum is lost")
+	survivor.recoverByHand()
 	survivor.wantObjects(harness.Keelson)
 	steps := g.Steps(t, "Add the others by hand")
 	survivor.runAll(steps[0])
@@ -93,6 +93,17 @@ func loseQuorum(t *testing.T, g *guide.Page) {
 	c.nodes = []*node{c.nodes[0], added}
 	c.join(g.Steps(t, "Replace a member by hand")[2:], added)
 	c.wantObjects(harness.Keelson)
+}
+
+// recoverByHand recovers the only node without --restart.
+func (c *controlPlane) recoverByHand() {
+	c.Helper()
+	stop, start := "systemctl stop keelson", "systemctl start keelson"
+	if c.nodes[0].pod {
+		stop = "mv " + etcdManifest + " /etc/kubernetes/etcd.yaml"
+		start = "mv /etc/kubernetes/etcd.yaml " + etcdManifest
+	}
+	c.runAll([]string{stop, "keelsonctl recover", start})
 }
 
 // reachQuota writes Events until the quota is reached. The alarm must end by the documented steps, and by a higher
@@ -281,10 +292,7 @@ func damageLog(t *testing.T, g *guide.Page) {
 		t.Errorf("the member did not end as described:\n%s", s.Log())
 	}
 	c.nodes[0].backOff = g.Way == guide.ForPod
-	steps := guide.ReadFor(t, "docs/restore.md", g.Way).Steps(t, "Restore one snapshot")
-	steps[1], steps[2] = slices.Concat(g.Steps(t, "The log is damaged")...), nil
-	c.runAll(slices.Concat(steps...))
-	c.wantObjects(harness.Keelson)
+	c.restoreEach(guide.ReadFor(t, "docs/restore.md", g.Way), slices.Concat(g.Steps(t, "The log is damaged")...))
 }
 
 // expire lets all certificates of kubeadm expire.

@@ -77,14 +77,14 @@ func restoreCluster(t *testing.T, g *guide.Page) {
 		n.loseDisk()
 		n.backOff = n.pod
 	}
-	c.restore(g, g.Steps(t, "Restore a cluster")[1])
+	c.restore(g, g.Steps(t, "Restore by hand")[1])
 	c.nodes[0].putStored("restored", inBucket)
 }
 
-// restore follows "Restore a cluster" with some commands for step 2. It takes the node that all others list.
+// restore follows "Restore by hand" with some commands for step 2. It takes the node that all others list.
 func (c *controlPlane) restore(g *guide.Page, commands []string) {
 	c.Helper()
-	steps := g.Steps(c.T, "Restore a cluster")
+	steps := g.Steps(c.T, "Restore by hand")
 	c.runAll(steps[0])
 	c.only(c.nodes[len(c.nodes)-1]).runAll(commands)
 	c.runAll(slices.Concat(steps[2:]...))
@@ -96,8 +96,14 @@ func (c *controlPlane) restore(g *guide.Page, commands []string) {
 func restoreEvery(t *testing.T, g *guide.Page) {
 	c := startFor(t, g, 3)
 	c.ageInFolder()
-	steps := g.Steps(t, "Restore a cluster")
-	c.runAll(slices.Concat(steps[0], g.Steps(t, "Restore every node")[0], steps[2][1:], steps[3]))
+	c.restoreEach(g, g.Steps(t, "Restore every node")[0])
+}
+
+// restoreEach follows "Restore by hand" without --auto-join, with some commands for step 2 on each node.
+func (c *controlPlane) restoreEach(g *guide.Page, commands []string) {
+	c.Helper()
+	steps := g.Steps(c.T, "Restore by hand")
+	c.runAll(slices.Concat(steps[0], commands, steps[2][1:], steps[3]))
 	c.wantObjects(harness.Keelson)
 }
 
@@ -115,7 +121,7 @@ func restoreEarlier(t *testing.T, g *guide.Page) (*controlPlane, string) {
 	if timeline == nil || entry == nil {
 		t.Fatalf("the dry run names no moment: %s", out)
 	}
-	latest, all := g.Steps(t, "Restore a cluster")[1], first.list()
+	latest, all := g.Steps(t, "Restore by hand")[1], first.list()
 	c.restore(g, replaced(latest, "--at latest", "--timeline "+timeline[1]+" --at "+entry[1]))
 	first.put("/registry/configmaps/default/since", "the restore")
 	c.objects = all
@@ -124,15 +130,7 @@ func restoreEarlier(t *testing.T, g *guide.Page) (*controlPlane, string) {
 
 func restoreAgain(t *testing.T, g *guide.Page) {
 	c, timeline := restoreEarlier(t, g)
-	c.follow(g, "The wrong point in time")
-	c.restore(g, replaced(g.Steps(t, "Restore a cluster")[1], "--at latest", "--timeline "+timeline+" --at latest"))
-}
-
-func undoRestore(t *testing.T, g *guide.Page) {
-	c, _ := restoreEarlier(t, g)
-	steps := g.Steps(t, "Undo a restore")
-	c.runAll(steps[0])
-	c.restore(g, steps[1])
+	c.restore(g, replaced(g.Steps(t, "Restore by hand")[1], "--at latest", "--timeline "+timeline+" --at latest"))
 }
 
 // restoreByFlags restores encrypted backups without the settings.
@@ -149,9 +147,7 @@ func restoreOne(t *testing.T, g *guide.Page) {
 	c := startFor(t, g, 1)
 	c.follow(guide.Read(t, "docs/backup.md"), "Save and look")
 	c.nodes[0].put("/registry/pods/default/late", "lost")
-	steps := g.Steps(t, "Restore one snapshot")
-	c.runAll(slices.Concat(steps[0], steps[1], steps[3], steps[4]))
-	c.wantObjects(harness.Keelson)
+	c.restoreEach(g, g.Steps(t, "One snapshot by hand")[0])
 	c.follow(g, "etcdutl")
 	c.follow(g, "Restore for etcd")
 }
@@ -167,9 +163,7 @@ func restoreThree(t *testing.T, g *guide.Page) {
 			t.Fatal(err)
 		}
 	}
-	steps := g.Steps(t, "Restore one snapshot")
-	c.runAll(slices.Concat(steps[0], steps[2], steps[3], steps[4]))
-	c.wantObjects(harness.Keelson)
+	c.restoreEach(g, g.Steps(t, "One snapshot by hand")[1])
 }
 
 // changeSites promotes the standby at a second site, writes there, and goes back to the first.

@@ -202,7 +202,8 @@ func (n *Node) Others(ctx context.Context, known []Peer) (others []*Peer, quorum
 	for _, p := range known {
 		add(p.Name, p.URLs)
 	}
-	initial, _ := types.NewURLsMap(strings.Join(setting.Split(n.Settings.InitialCluster), ",")) // a member with data ignores it
+	// The list may be invalid, because a member with data ignores it.
+	initial, _ := types.NewURLsMap(strings.Join(setting.Split(n.Settings.InitialCluster), ","))
 	for name, urls := range initial {
 		add(name, urls.StringSlice())
 	}

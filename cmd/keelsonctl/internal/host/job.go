@@ -19,8 +19,7 @@ import (
 type Job struct {
 	// Name is the command without "keelsonctl", with the flags that say what is to be done. It tells whether a job that
 	// was killed is this one.
-	Name   string
-	DryRun bool
+	Name string
 	// Check returns an error if the job would fail or do harm. The member may still run. It may set the fields below.
 	Check func(ctx context.Context) error
 	// SameData says that clients notice no change of the data, so that the controllers run on.
@@ -65,10 +64,10 @@ func (n *Node) Run(ctx context.Context, job *Job) (*Result, error) {
 	steps, err := n.prepare(ctx, job)
 	var result *Result
 	if err == nil {
-		result, err = n.take(ctx, steps, job.DryRun)
+		result, err = n.take(ctx, steps)
 	}
 	switch {
-	case job.DryRun, n.record == nil:
+	case n.DryRun, n.record == nil:
 		return result, err
 	case err != nil:
 		return nil, n.fail(ctx, job, err)
@@ -87,7 +86,7 @@ func (n *Node) prepare(ctx context.Context, job *Job) ([]step, error) {
 		return n.startSteps(job), nil
 	}
 	began := n.Began(job.Name)
-	if !job.DryRun {
+	if !n.DryRun {
 		if err := n.settle(ctx); err != nil {
 			return nil, err
 		}
@@ -115,7 +114,7 @@ func (n *Node) prepare(ctx context.Context, job *Job) ([]step, error) {
 		r.After = job.Trial.definition
 	}
 	steps := slices.Concat(n.stopSteps(job), n.changeSteps(job), n.startSteps(job))
-	if job.DryRun {
+	if n.DryRun {
 		return steps, nil
 	}
 	n.record = r
@@ -132,22 +131,22 @@ func (n *Node) servicesOn(ctx context.Context) (names []string) {
 }
 
 // take shows each step, and takes it.
-func (n *Node) take(ctx context.Context, steps []step, dryRun bool) (*Result, error) {
-	result, began := &Result{Steps: []string{}, DryRun: dryRun}, time.Now()
-	if dryRun {
+func (n *Node) take(ctx context.Context, steps []step) (*Result, error) {
+	result, began := &Result{Steps: []string{}, DryRun: n.DryRun}, time.Now()
+	if n.DryRun {
 		n.Say("without --dry-run, these steps follow:")
 	}
 	for i, s := range steps {
 		result.Steps = append(result.Steps, s.text)
 		n.Say("%d/%d %s", i+1, len(steps), s.text)
-		if dryRun {
+		if n.DryRun {
 			continue
 		}
 		if err := s.run(ctx); err != nil {
 			return nil, err
 		}
 	}
-	if !dryRun {
+	if !n.DryRun {
 		result.Seconds = time.Since(began).Round(100 * time.Millisecond).Seconds()
 		n.Say("done in %.1f s", result.Seconds)
 	}
@@ -230,12 +229,12 @@ func names(pods []*staticPod) string {
 }
 
 // Stop stops the control plane of this node and its member, until a job or Start starts them.
-func (n *Node) Stop(ctx context.Context, dryRun bool) (*Result, error) {
-	return n.alone(ctx, n.stopSteps(new(Job)), dryRun)
+func (n *Node) Stop(ctx context.Context) (*Result, error) {
+	return n.alone(ctx, n.stopSteps(new(Job)))
 }
 
 // Start starts what Stop has stopped. It does not wait for a quorum, which may need other nodes.
-func (n *Node) Start(ctx context.Context, dryRun bool) (*Result, error) {
+func (n *Node) Start(ctx context.Context) (*Result, error) {
 	steps := []step{{"start " + n.member.String(), func(ctx context.Context) error {
 		since := time.Now()
 		if err := n.member.start(ctx); err != nil {
@@ -246,12 +245,12 @@ func (n *Node) Start(ctx context.Context, dryRun bool) (*Result, error) {
 	for _, p := range slices.Concat(n.apiServers, n.controllers) {
 		steps = append(steps, step{"start " + p.pod.Name, p.start})
 	}
-	return n.alone(ctx, steps, dryRun)
+	return n.alone(ctx, steps)
 }
 
 // alone takes steps that change no data, and so need no record.
-func (n *Node) alone(ctx context.Context, steps []step, dryRun bool) (*Result, error) {
-	if !dryRun {
+func (n *Node) alone(ctx context.Context, steps []step) (*Result, error) {
+	if !n.DryRun {
 		if err := n.settle(ctx); err != nil {
 			return nil, err
 		}
@@ -259,7 +258,7 @@ func (n *Node) alone(ctx context.Context, steps []step, dryRun bool) (*Result, e
 			return nil, err
 		}
 	}
-	result, err := n.take(ctx, steps, dryRun)
+	result, err := n.take(ctx, steps)
 	if err != nil {
 		return nil, fmt.Errorf("correct this, and repeat the command: %w", err)
 	}

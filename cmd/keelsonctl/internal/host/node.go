@@ -47,6 +47,8 @@ type Node struct {
 	// Settings and Dir are the member's.
 	Settings *settings.Member
 	Dir      datadir.Dir
+	// DryRun makes jobs check, and print their steps without taking them.
+	DryRun bool
 
 	env         *cli.Env
 	member      server

@@ -171,7 +171,8 @@ func (p *staticPod) stopClient(ctx context.Context) error {
 		return err
 	}
 	c := &p.pod.Spec.Containers[0]
-	delay, _ := time.ParseDuration(flagValue(slices.Concat(c.Command, c.Args), "shutdown-delay-duration")) // for a load balancer
+	// An API server may have a delay, in which a load balancer takes it out.
+	delay, _ := time.ParseDuration(flagValue(slices.Concat(c.Command, c.Args), "shutdown-delay-duration"))
 	return await(ctx, kubeletLimit, func(ctx context.Context) error {
 		containers, err := p.kubelet.runtime.containers(ctx, p.labels())
 		for _, c := range containers {

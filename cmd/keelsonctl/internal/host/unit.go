@@ -72,7 +72,7 @@ func (u *unit) show(ctx context.Context, properties ...string) (map[string]strin
 func (u *unit) isOn(ctx context.Context) bool { return isActive(ctx, u.Name) }
 
 func isActive(ctx context.Context, name string) bool {
-	state, _ := systemctl(ctx, "show", "--value", "--property=ActiveState", "--", name) // the next command reports a failure
+	state, _ := systemctl(ctx, "show", "--value", "--property=ActiveState", "--", name) // the next call fails, too
 	return slices.Contains([]string{"active", "activating", "reloading"}, strings.TrimSpace(state))
 }
 
@@ -144,7 +144,7 @@ func (u *unit) start(ctx context.Context) error {
 	if err := u.writeDropIn(ctx, stopDropIn, ""); err != nil {
 		return err
 	}
-	_, _ = systemctl(ctx, "reset-failed", "--", u.Name) // it fails for a unit that systemd has unloaded, which has not failed
+	_, _ = systemctl(ctx, "reset-failed", "--", u.Name) // a unit that is not loaded has not failed
 	_, err = systemctl(ctx, slices.Concat([]string{"start", "--no-block", "--", u.Name}, strings.Fields(noted(stopped, alsoStopped)))...)
 	return err
 }

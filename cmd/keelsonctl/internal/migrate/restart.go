@@ -44,6 +44,7 @@ func (m *migration) runOnNode(ctx context.Context, command string) error {
 		return err
 	}
 	defer node.Close()
+	node.DryRun = m.dryRun
 	if m.from != "" && !node.Settings.HasDataDir(m.from) {
 		return fmt.Errorf("leave --from out, or name its member by --settings: the member of %s has its data in %s", node.Settings.File, node.Dir.Data)
 	}
@@ -52,7 +53,7 @@ func (m *migration) runOnNode(ctx context.Context, command string) error {
 	}
 	s := &swap{migration: m, node: node}
 	s.job = &host.Job{
-		Name: strings.TrimSpace("migrate " + command + " --restart " + m.programFlag()), DryRun: m.dryRun, SameData: true,
+		Name: strings.TrimSpace("migrate " + command + " --restart " + m.programFlag()), SameData: true,
 		Check: s.check, Change: s.convert, Does: fmt.Sprintf("convert the store in %s for %s", node.Dir.Data, m.program.Kind),
 		Stuck: "Correct the cause, or go back by 'keelsonctl migrate undo --restart'.",
 	}

@@ -35,11 +35,11 @@ If the command is interrupted, repeat it.`,
 		Example: "  keelsonctl node join https://10.0.0.1:2379",
 	}
 	env.Connection.AddFlags(cmd.Flags())
-	onNode(cmd, env, func(ctx context.Context, n *host.Node, args []string, dryRun bool) (*host.Result, error) {
+	onNode(cmd, env, func(ctx context.Context, n *host.Node, args []string) (*host.Result, error) {
 		j := &joiner{Env: env, node: n, url: args[0]}
 		defer j.close()
 		return n.Run(ctx, &host.Job{
-			Name: "node join " + j.url, DryRun: dryRun, Check: j.check, Replaces: "join",
+			Name: "node join " + j.url, Check: j.check, Replaces: "join",
 			Change: j.add, Does: "add the member to the cluster as a learner", Admit: j.promote, Withdraw: j.withdraw,
 			Stuck: "Correct the cause, and repeat the command.",
 		})

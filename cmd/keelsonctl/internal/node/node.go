@@ -29,8 +29,8 @@ kube-controller-manager and kube-scheduler stop and start with it. Run them as r
 They stay stopped, also after a reboot, until "node start", "node join" or a command with
 --restart starts them. The command does not ask whether the quorum needs the member.`,
 	}
-	onNode(stop, env, func(ctx context.Context, n *host.Node, _ []string, dryRun bool) (*host.Result, error) {
-		return n.Stop(ctx, dryRun)
+	onNode(stop, env, func(ctx context.Context, n *host.Node, _ []string) (*host.Result, error) {
+		return n.Stop(ctx)
 	})
 	start := &cobra.Command{
 		Use: "start", Short: "Start what 'node stop' has stopped, with the data that it had", Args: cobra.NoArgs,
@@ -39,15 +39,15 @@ They stay stopped, also after a reboot, until "node start", "node join" or a com
 The command does not wait for a quorum. Check the cluster by "keelsonctl doctor".
 After a restore or a recovery on another node, run "node join" instead.`,
 	}
-	onNode(start, env, func(ctx context.Context, n *host.Node, _ []string, dryRun bool) (*host.Result, error) {
-		return n.Start(ctx, dryRun)
+	onNode(start, env, func(ctx context.Context, n *host.Node, _ []string) (*host.Result, error) {
+		return n.Start(ctx)
 	})
 	group.AddCommand(stop, start, joinCommand(env))
 	return group
 }
 
 // work is what a command does to the node.
-type work func(ctx context.Context, n *host.Node, args []string, dryRun bool) (*host.Result, error)
+type work func(ctx context.Context, n *host.Node, args []string) (*host.Result, error)
 
 // onNode makes a command open the node, do some work, and print the result.
 func onNode(cmd *cobra.Command, env *cli.Env, do work) {
@@ -58,7 +58,8 @@ func onNode(cmd *cobra.Command, env *cli.Env, do work) {
 			return err
 		}
 		defer n.Close()
-		result, err := do(cmd.Context(), n, args, *dryRun)
+		n.DryRun = *dryRun
+		result, err := do(cmd.Context(), n, args)
 		if err != nil || env.Output == cli.FormatTable {
 			return err
 		}

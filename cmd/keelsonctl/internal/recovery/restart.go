@@ -18,11 +18,12 @@ func (c *command) runOnNode(ctx context.Context, args []string) error {
 		return err
 	}
 	defer node.Close()
+	node.DryRun = c.dryRun
 	if !node.Settings.HasDataDir(c.dataDir) {
 		return fmt.Errorf("leave --data-dir out, or name its member by --settings: the member of %s has its data in %s", node.Settings.File, node.Dir.Data)
 	}
 	_, err = node.Run(ctx, &host.Job{
-		Name: "recover --restart", DryRun: c.dryRun, Final: true,
+		Name: "recover --restart", Final: true,
 		Check:  func(ctx context.Context) error { return c.checkOnNode(ctx, node, args) },
 		Change: func(ctx context.Context) error { return explain(c.run(ctx, args)) }, Does: "make the member the only one",
 		Stuck: "Correct the cause, and run 'keelsonctl node start'.",

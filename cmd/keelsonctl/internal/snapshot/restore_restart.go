@@ -37,6 +37,7 @@ func (a *app) restoreOnNode(ctx context.Context, p *source.Places, arg string, r
 		return err
 	}
 	defer r.node.Close()
+	r.node.DryRun = r.dryRun
 	if !a.Settings.HasDataDir(r.dataDir) {
 		return fmt.Errorf("leave --data-dir out, or name its member by --settings: the member of %s has its data in %s", a.Settings.File, r.node.Dir.Data)
 	}
@@ -44,7 +45,7 @@ func (a *app) restoreOnNode(ctx context.Context, p *source.Places, arg string, r
 	r.cluster.Alone = true
 	r.now = r.node.Began(n.name())
 	_, err = r.node.Run(ctx, &host.Job{
-		Name: n.name(), DryRun: r.dryRun, Check: n.check, Replaces: "restore",
+		Name: n.name(), Check: n.check, Replaces: "restore",
 		Change: n.change, Does: "restore the backups",
 		Stuck: "Correct the cause, and run 'keelsonctl node start', or restore again.",
 	})

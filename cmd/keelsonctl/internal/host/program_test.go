@@ -1,0 +1,86 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package host
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"keelson.io/keelson/cmd/datadir"
+)
+
+func TestReplaceProgram(t *testing.T) {
+	for command, want := range map[string]string{
+		`/usr/bin/keelson`:                  `/opt/etcd`,
+		`-/usr/bin/keelson  $DAEMON_ARGS`:   `-/opt/etcd $DAEMON_ARGS`,
+		`keelson --auto-join --name "a  b"`: `/opt/etcd --name "a  b"`,
+		`keelson --snapshot-schedule '0 * * * *' --name=%H --snapshot-dir=/a\ b`: `/opt/etcd --name=%H`,
+		`/bin/sh -c "keelson"`:    ``,
+		`@/usr/bin/keelson other`: ``,
+		``:                        ``,
+	} {
+		got, err := replaceProgram(command, Program{Kind: datadir.Etcd, Path: "/opt/etcd"})
+		if got != want || (err == nil) != (want != "") {
+			t.Errorf("%s: got %q and %v, want %q", command, got, err, want)
+		}
+	}
+}
+
+func FuzzCommandWords(f *testing.F) {
+	f.Add(`etcd --a "b \" c" 'd e'f g\ h "open`)
+	f.Fuzz(func(t *testing.T, command string) {
+		strip := strings.NewReplacer(" ", "", "\t", "", "\n", "", "\r", "", "\f", "")
+		if got := normalized(command); strip.Replace(got) != strip.Replace(command) {
+			t.Errorf("%q has become %q", command, got)
+		}
+	})
+}
+
+func TestReadVersions(t *testing.T) {
+	const etcd, keelson = "etcd Version: 3.6.5\nGit SHA: x\n", "keelson Version: 0.3.0\netcd Version: 3.7.5\n"
+	for _, test := range []struct {
+		kind         datadir.Kind
+		output, want string
+	}{
+		{datadir.Etcd, etcd, ""},
+		{datadir.Keelson, keelson, ""},
+		{datadir.Etcd, keelson, "name etcd: image is keelson"},
+		{datadir.Keelson, etcd, "name keelson: image is etcd"},
+		{datadir.Etcd, "hello", "name etcd: image prints no version of etcd:\nhello"},
+	} {
+		trial, got := &Trial{Program: Program{Kind: test.kind, Image: "image"}}, ""
+		if err := trial.readVersions(test.output); err != nil {
+			got = err.Error()
+		}
+		if got != test.want {
+			t.Errorf("%s, %q: got %q, want %q", test.kind, test.output, got, test.want)
+		}
+	}
+}
+
+func TestReadKubelet(t *testing.T) {
+	dir := t.TempDir()
+	for name, text := range map[string]string{
+		"config.yaml": "kind: KubeletConfiguration\nstaticPodPath: /a/\ncontainerRuntimeEndpoint: unix:///first\n",
+		"10-b.conf":   "containerRuntimeEndpoint: unix:///second\n",
+	} {
+		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	config := "--config=" + dir + "/config.yaml --hostname-override=N1 "
+	for args, want := range map[string]kubeletConfig{
+		"--hostname-override n1":       {"", defaultEndpoint},
+		config:                         {"/a", "unix:///first"},
+		config + "--config-dir " + dir: {"/a", "unix:///second"},
+		config + "--pod-manifest-path=/b --container-runtime-endpoint=/third": {"/b", "/third"},
+	} {
+		k, err := readKubelet(strings.Fields(args))
+		if err != nil || k.kubeletConfig != want || k.nodeName != "n1" {
+			t.Errorf("%s: got %+v and %v, want %+v", args, k, err, want)
+		}
+	}
+}
