@@ -219,7 +219,7 @@ test-processes: ## Test server processes: conformance, model, etcdctl, crashes, 
 	cd test/clients/flannel && $(TEST_GO) vet ./...
 	cd test/s3 && $(TEST_GO) vet ./...
 	cd manifests/release && $(TEST_GO) vet ./... && $(TEST_GO) test $(LONG) ./...
-	$(TEST) $(LONG) -parallel 6 $$($(GO) list ./test/... | grep -vE '/(guards|node)$$') # they mostly wait: for servers, disks and elections
+	$(TEST) $(LONG) -parallel 6 $$($(GO) list ./test/... | grep -vE '/(guards|node|rig)$$') # they mostly wait: for servers, disks and elections
 
 .PHONY: test-node
 test-node: $(if $(KEELSON_DIST),,release) ## Install a release on nodes with systemd and kubeadm, and follow the manual. KEELSON_DIST names one that is built.
@@ -228,7 +228,7 @@ test-node: $(if $(KEELSON_DIST),,release) ## Install a release on nodes with sys
 
 .PHONY: node-tests
 node-tests:
-	$(TEST) -json -timeout 90m -parallel 2 ./test/node
+	$(TEST) -json -timeout 90m -p 1 -parallel 2 ./test/internal/rig ./test/node
 
 .PHONY: test-bench
 test-bench: ## Run each row of the benchmark once with tiny sizes.

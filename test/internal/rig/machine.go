@@ -170,7 +170,7 @@ func findDist(t testing.TB) string {
 func buildBase(t testing.TB) string {
 	t.Helper()
 	inputs := fmt.Append(nil, programs)
-	for _, file := range []string{script("base"), filepath.Join(machine.checkout, "test/harness/etcd/3.6/go.mod")} {
+	for _, file := range []string{script("base"), script("image"), filepath.Join(machine.checkout, "test/harness/etcd/3.6/go.mod")} {
 		text, err := os.ReadFile(file)
 		must(t, err)
 		inputs = append(inputs, text...)
