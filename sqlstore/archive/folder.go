@@ -40,9 +40,9 @@ const unfinishedAge = time.Hour
 func (f *folder) String() string { return f.dir }
 
 // Put implements Place. It creates the folder if it does not exist. Folder and files are for the owner only, because
-// they hold all secrets of a cluster.
+// they hold all secrets of a cluster. What root creates gets the owner of the directory that it is in.
 func (f *folder) Put(ctx context.Context, name string, r io.Reader) error {
-	if err := os.MkdirAll(f.dir, 0o700); err != nil {
+	if err := makeDir(f.dir); err != nil {
 		return fileError(err)
 	}
 	if err := f.removeLeftovers(); err != nil {
@@ -52,6 +52,7 @@ func (f *folder) Put(ctx context.Context, name string, r io.Reader) error {
 	if err != nil {
 		return fileError(err)
 	}
+	inheritOwner(file, f.dir)
 	_, err = io.Copy(file, &reader{ctx: ctx, r: r})
 	if err == nil {
 		err = file.Sync()
@@ -77,12 +78,8 @@ func (f *folder) removeLeftovers() error {
 		if !strings.HasPrefix(e.Name(), unfinished) {
 			continue
 		}
-		info, err := e.Info()
-		if err == nil && f.clock.Since(info.ModTime()) > unfinishedAge {
-			err = os.Remove(filepath.Join(f.dir, e.Name()))
-		}
-		if err != nil && !errors.Is(err, fs.ErrNotExist) {
-			return fileError(err)
+		if info, err := e.Info(); err == nil && f.clock.Since(info.ModTime()) > unfinishedAge {
+			_ = os.Remove(filepath.Join(f.dir, e.Name())) // another user's file must not stop the backups
 		}
 	}
 	return nil
@@ -112,13 +109,16 @@ func (f *folder) List(context.Context) ([]Object, error) {
 			continue
 		}
 		info, err := os.Stat(filepath.Join(f.dir, e.Name())) // it may be a link
+		if IsUnreadable(err) && e.Type() == fs.ModeSymlink {
+			info, err = e.Info() // whoever opens it gets the error
+		}
 		if errors.Is(err, fs.ErrNotExist) {
 			continue // removed since
 		}
 		if err != nil {
 			return nil, fileError(err)
 		}
-		if info.Mode().IsRegular() {
+		if info.Mode().IsRegular() || info.Mode().Type() == fs.ModeSymlink {
 			objects = append(objects, Object{Name: e.Name(), Size: info.Size(), Modified: info.ModTime()})
 		}
 	}

@@ -147,12 +147,12 @@ var ErrOtherStore = errors.New("another cluster uses this place, or this cluster
 
 // CheckStore returns ErrOtherStore if the snapshot called name is of a later revision than a store of the same id. A
 // store never goes back, so the snapshot is of another one: clusters whose members have the same URLs have the same id,
-// and so has a cluster that lost its data and began anew. A manifest that is damaged or gone proves nothing. Other
-// errors: ErrNewer, ctx's, or one of the place.
+// and so has a cluster that lost its data and began anew. A manifest that is damaged, unreadable or gone proves
+// nothing. Other errors: ErrNewer, ctx's, or one of the place.
 func CheckStore(ctx context.Context, place Place, name string, revision int64) error {
 	m, err := ReadManifest(ctx, place, name)
 	switch {
-	case errors.Is(err, ErrDamaged), errors.Is(err, fs.ErrNotExist), errors.Is(err, ErrCold):
+	case errors.Is(err, ErrDamaged), errors.Is(err, fs.ErrNotExist), IsUnreadable(err), IsDenied(err):
 		return nil
 	case err != nil:
 		return err

@@ -107,7 +107,7 @@ func (c *contents) eachManifest(ctx context.Context, of []Snapshot, fn func(m *M
 
 // unusable says whether an error of ReadManifest is about this one manifest, and not about the place.
 func unusable(err error) bool {
-	return errors.Is(err, ErrDamaged) || errors.Is(err, ErrNewer) || errors.Is(err, fs.ErrPermission) || errors.Is(err, ErrCold)
+	return errors.Is(err, ErrDamaged) || errors.Is(err, ErrNewer) || IsUnreadable(err) || IsDenied(err)
 }
 
 // Remove removes a snapshot. A crash in the middle leaves the manifest, which is small.

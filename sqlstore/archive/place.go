@@ -8,8 +8,11 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"regexp"
+	"slices"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/jonboulle/clockwork"
@@ -62,6 +65,13 @@ var (
 	// errCredentials says that the keys for the S3 server, or the certificates of its authority, can't be had.
 	errCredentials = errors.New("archive: no S3 credentials")
 )
+
+// IsUnreadable says whether an error of a read leaves hope for the other objects of the place: this one is another
+// user's, on a bad sector, or in cold storage. It may be whole, so nothing may be removed in its place or because of it.
+func IsUnreadable(err error) bool {
+	causes := []error{ErrCold, fs.ErrPermission, syscall.EIO, syscall.ELOOP}
+	return slices.ContainsFunc(causes, func(cause error) bool { return errors.Is(err, cause) })
+}
 
 // Reasons are the values of Reason.
 var Reasons = []string{"damaged", "full", "no_space", "refused", "unreachable", "credentials", "other"}

@@ -60,7 +60,8 @@ func (b *base) find(ctx context.Context, place archive.Place, id archive.ID) (*a
 	}
 	for _, s := range slices.Backward(all[max(0, len(all)-maxManifests):]) {
 		switch m, err := archive.ReadManifest(ctx, place, s.Name); {
-		case errors.Is(err, fs.ErrNotExist), errors.Is(err, archive.ErrDamaged), errors.Is(err, archive.ErrNewer), errors.Is(err, archive.ErrCold):
+		case errors.Is(err, fs.ErrNotExist), errors.Is(err, archive.ErrDamaged), errors.Is(err, archive.ErrNewer):
+		case archive.IsUnreadable(err), archive.IsDenied(err):
 		case err != nil:
 			return nil, err
 		case m.Timeline == id:

@@ -145,7 +145,7 @@ func (k *Keeper) expired(ctx context.Context, done *Tidied) (Files, error) {
 		switch {
 		case err == nil:
 			return old, nil
-		case errors.Is(err, archive.ErrDamaged), errors.Is(err, archive.ErrCold):
+		case errors.Is(err, archive.ErrDamaged), archive.IsUnreadable(err):
 			done.Left = append(done.Left, fmt.Sprintf("the log before the snapshot %s stays: %v", base.Name, err))
 		case !errors.Is(err, fs.ErrNotExist): // else pruned since
 			return nil, err

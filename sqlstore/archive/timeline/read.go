@@ -95,7 +95,7 @@ func mayBeMerged(err error) bool { return errors.Is(err, fs.ErrNotExist) || erro
 
 // isAboutFile says whether another file with the same entries may be read after an error.
 func isAboutFile(err error) bool {
-	return errors.Is(err, ErrDamaged) || errors.Is(err, fs.ErrNotExist) || errors.Is(err, archive.ErrCold)
+	return errors.Is(err, ErrDamaged) || errors.Is(err, fs.ErrNotExist) || archive.IsUnreadable(err)
 }
 
 // next returns the files that have the entry after an index, the one that reaches furthest first.

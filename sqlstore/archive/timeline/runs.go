@@ -50,7 +50,7 @@ func (k *Keeper) merge(ctx context.Context, done *Tidied) error {
 			_, err = k.remove(ctx, run)
 		case errors.Is(err, fs.ErrNotExist): // another leader was faster
 			err = nil
-		case errors.Is(err, ErrDamaged), errors.Is(err, archive.ErrCold):
+		case errors.Is(err, ErrDamaged), archive.IsUnreadable(err):
 			err = k.findBroken(ctx, log, run, err)
 		}
 		if err != nil {
@@ -69,7 +69,7 @@ func (k *Keeper) merge(ctx context.Context, done *Tidied) error {
 // the error of the merge.
 func (k *Keeper) findBroken(ctx context.Context, log *Log, run Files, failure error) error {
 	for _, f := range run {
-		if err := log.Verify(ctx, f); errors.Is(err, ErrDamaged) || errors.Is(err, archive.ErrCold) {
+		if err := log.Verify(ctx, f); errors.Is(err, ErrDamaged) || archive.IsUnreadable(err) {
 			k.broken[f.Name()], failure = err, nil
 		}
 	}
@@ -96,7 +96,7 @@ func (k *Keeper) finishMerges(ctx context.Context, log *Log, all Files) (Files, 
 			held[part.Name()] = true
 			return copyChecked(io.Discard, part, stored)
 		})
-		if errors.Is(err, ErrDamaged) || errors.Is(err, fs.ErrNotExist) || errors.Is(err, archive.ErrCold) {
+		if errors.Is(err, ErrDamaged) || errors.Is(err, fs.ErrNotExist) || archive.IsUnreadable(err) {
 			continue // its parts are merged again
 		} else if err != nil {
 			return nil, err

@@ -69,7 +69,7 @@ func (s *Surveyor) Snapshots(ctx context.Context, place archive.Place) (c Conten
 
 // unusable says whether an error of a manifest is about this one, and will not pass by itself.
 func unusable(err error) bool {
-	return errors.Is(err, archive.ErrDamaged) || errors.Is(err, archive.ErrNewer) || errors.Is(err, fs.ErrPermission) || archive.IsDenied(err)
+	return errors.Is(err, archive.ErrDamaged) || errors.Is(err, archive.ErrNewer) || archive.IsUnreadable(err) || archive.IsDenied(err)
 }
 
 // Survey returns the contents of a place. Only the first call lists the whole log. Later ones list each timeline from

@@ -84,7 +84,7 @@ func (a *Audit) note(err error) error {
 	case errors.Is(err, ErrGap), errors.Is(err, fs.ErrNotExist):
 		a.Problems = append(a.Problems, fmt.Errorf("%w; if the retention has just removed it, check again", err))
 	case errors.Is(err, ErrDamaged), errors.Is(err, ErrForked), errors.Is(err, archive.ErrDamaged), errors.Is(err, archive.ErrNewer),
-		errors.Is(err, archive.ErrCold):
+		archive.IsUnreadable(err):
 		if !slices.ContainsFunc(a.Problems, func(known error) bool { return known.Error() == err.Error() }) {
 			a.Problems = append(a.Problems, err)
 		}
