@@ -106,9 +106,9 @@ func run(ctx context.Context, c *config, logger *zap.Logger) (err error) {
 	member.Links = n.peers
 	peers, leave := member.Attend(n.server, n.server.PeerHandler(n.peers.Handler()), n.log)
 	defer leave()
-	members.admit(peers)
 	serving, cancel := context.WithCancel(ctx)
 	defer cancel()
+	members.admit(n.checkLocation(serving, c, id, peers))
 	defer n.storeBackups(serving, c, id)()
 	go n.finishStart(serving, member, id, started)
 	return n.serve(serving, l, member)

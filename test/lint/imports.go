@@ -104,6 +104,8 @@ var layers = []layer{
 	{folder: "internal/testcases", why: "only tests import it, so no arrow leads to it"},
 	{folder: "internal/backup/catalog", may: []string{"internal/fsutil", "internal/shell", "sqlstore"}, links: []string{"k8s.io"},
 		why: "it reads a backup location, and makes no store"},
+	{folder: "internal/backup/locationcheck", may: []string{"etcdapi/peerapi", "internal/backup/catalog", "sqlstore/archive", "metrics"},
+		links: []string{"k8s.io"}, why: "it looks at a backup location, asks the leader, and makes no backup"},
 	{folder: "internal/backup", may: []string{"cmd/datadir", "internal/fsutil", "etcdapi/authority", "raftlog", "sqlstore", "registry", "metrics"},
 		links: []string{"k8s.io"}, why: "the server and keelsonctl share it, so it knows neither"},
 	{folder: "internal/nature", never: []string{"google.golang.org/grpc", "go.etcd.io"},

@@ -24,6 +24,7 @@ type Catalog struct {
 	// These are snapshots of which one half is lost. They can't be chosen, and still show what was there.
 	onlyData     []string
 	onlyManifest []*archive.Manifest
+	lag          Lag
 }
 
 // Read lists all of a location. now only tells which snapshots have times in the future.
@@ -45,6 +46,7 @@ func Read(ctx context.Context, place archive.Place, now time.Time) (*Catalog, er
 			c.onlyManifest = append(c.onlyManifest, m)
 		}
 	}
+	c.lag = ReadLag(ctx, place)
 	return c, ctx.Err()
 }
 

@@ -14,9 +14,10 @@
 //	Side               what a person must know to choose between two clusters (side.go)
 //	AwaitStopped       whether the old cluster still runs, for a command (running.go)
 //	LeftOut            the stored writes that a moment lacks (leftout.go)
+//	Lag                a follower's note that the leader stores the backups elsewhere (lag.go)
 //
 // What always holds:
 //   - A moment is reached exactly, or the error names the nearest ones that can be.
 //   - No clone is chosen, and no side of a fork, unless the caller names its timeline.
-//   - The package only reads, and needs a private key only to resolve a time.
+//   - The package writes nothing but a Lag, and needs a private key only to resolve a time.
 package catalog

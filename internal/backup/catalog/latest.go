@@ -226,6 +226,9 @@ func (c *Catalog) hidden(t *Timeline, id archive.ID) error {
 
 // Doubts returns what a person should know who takes a timeline for the latest.
 func (c *Catalog) Doubts(t *Timeline) (texts []string) {
+	if err := c.lag.Check(t.End().Revision); err != nil {
+		texts = append(texts, err.Error())
+	}
 	for _, err := range c.Unusable {
 		texts = append(texts, "a snapshot is not used: "+err.Error())
 	}

@@ -65,6 +65,7 @@ func NewCommand(env *cli.Env) *cobra.Command {
 
 With --endpoints, doctor compares all members of the cluster: versions, revisions, hashes
 of the data, clocks, certificates, alarms, scheduled snapshots, and how far learners are.
+It warns of missing backups, and of a backup directory that is temporary or not shared.
 It sends each member a linearizable read, and tells which one is sick, and why.
 It names who fills the store, and objects that are rewritten without end. It asks a member
 that waits at its start for the reason, and looks for missing members and a second cluster.
@@ -122,6 +123,7 @@ func (a *app) examine(ctx context.Context, dir datadir.Dir) (*examination, error
 	if err := ctx.Err(); err != nil {
 		return nil, err
 	}
+	e.distrustBackups()
 	slices.SortStableFunc(e.Findings, func(a, b finding) int {
 		return cmp.Compare(slices.Index(severity, a.Level), slices.Index(severity, b.Level))
 	})

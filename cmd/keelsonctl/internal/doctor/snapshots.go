@@ -24,7 +24,10 @@ func examineSnapshots(members []*patient, now time.Time) (found []finding) {
 	scheduled := func(p *patient) bool { return p.metrics[dueMetric] != nil }
 	if !slices.ContainsFunc(members, scheduled) {
 		if slices.ContainsFunc(members, func(p *patient) bool { return p.metrics != nil }) {
-			return []finding{{levelOK, snapshotsCheck, "", "none are scheduled, and doctor knows nothing of other backups", ""}}
+			return []finding{{levelWarning, snapshotsCheck, "",
+				"no backups are scheduled. Without backups, deleted Secrets can't come back, nor can a cluster that has lost its disks",
+				"Give all members --snapshot-schedule, --snapshot-log-interval and a backup location: see docs/backup.md. " +
+					"doctor does not know of snapshots that are saved from outside."}}
 		}
 		return nil
 	}
@@ -43,7 +46,7 @@ func examineSnapshots(members []*patient, now time.Time) (found []finding) {
 			}
 			found = append(found, f)
 		}
-		found = append(found, compareWithSnapshots(p)...)
+		found = slices.Concat(found, compareWithSnapshots(p), examineLocation(p))
 	}
 	return found
 }

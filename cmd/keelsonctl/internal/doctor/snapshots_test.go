@@ -55,7 +55,7 @@ func TestExamineSnapshots(t *testing.T) {
 		level   level
 		text    string
 	}{
-		{[]*patient{{metrics: scrape{}}}, levelOK, "none are scheduled"},
+		{[]*patient{{metrics: scrape{}}}, levelWarning, "deleted Secrets can't come back"},
 		{[]*patient{follower, well, {Role: roleDown}}, levelOK, "5h old"},
 		{[]*patient{late(10*time.Minute, 600)}, levelOK, "5h old"},
 		{[]*patient{late(10*time.Minute, 1)}, levelWarning, "overdue by 10m"},

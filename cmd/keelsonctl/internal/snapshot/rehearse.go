@@ -29,7 +29,8 @@ func (a *app) snapshotRehearse(p *source.Places) *cobra.Command {
 
 The command restores the latest moment and a random earlier one into --temp-dir, as
 "snapshot restore" does. It opens each store as a member does, compares it with the
-hashes that the cluster has recorded, and removes it.
+hashes that the cluster has recorded, and removes it. It fails in a directory that lacks
+the latest writes because the members do not share it.
 
 It leaves the result in the backup location, as rehearsal.json, if it may write there.
 If a locked bucket refuses to replace that file, the result goes below rehearsals/.
@@ -62,6 +63,9 @@ func (a *app) rehearse(ctx context.Context, h *restore.Rehearsal) error {
 	passed, failure := h.Run(ctx)
 	if ctx.Err() != nil { // an interruption says nothing of the backups
 		return ctx.Err()
+	}
+	if failure == nil && h.Timeline == 0 {
+		failure = catalog.ReadLag(ctx, h.Place).Check(passed[0].Revision)
 	}
 	receipt := archive.Receipt{Time: time.Now().UTC().Truncate(time.Second)}
 	if failure != nil {

@@ -1,0 +1,37 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package main
+
+import (
+	"context"
+	"net/http"
+
+	"github.com/jonboulle/clockwork"
+	"github.com/prometheus/client_golang/prometheus"
+
+	"keelson.io/keelson/etcdapi/peerapi"
+	"keelson.io/keelson/internal/backup/locationcheck"
+	"keelson.io/keelson/internal/start"
+	"keelson.io/keelson/metrics"
+)
+
+// checkLocation checks the backup location until ctx ends. It returns peers with the path at which followers ask.
+func (n *node) checkLocation(ctx context.Context, c *config, id start.Identity, peers http.Handler) http.Handler {
+	if c.Snapshots.Schedule == "" {
+		return peers
+	}
+	checker := locationcheck.New(locationcheck.Options{
+		Clock: clockwork.NewRealClock(), Logger: n.logger, Metrics: metrics.NewBackupLocation(prometheus.DefaultRegisterer),
+		Location: c.Snapshots.Location, Name: c.Name, MemberID: id.MemberID, DataDir: c.DataDir, Revision: n.store.Revision,
+		Peers: peerapi.NewClient(n.peers), Leader: n.leader, LeaderChanged: n.log.LeaderChanged,
+	})
+	go checker.Run(ctx)
+	return checker.Handler(peers)
+}
+
+// leader returns the member that leads, or the zero value.
+func (n *node) leader() locationcheck.Leader {
+	m, _ := n.store.Member(n.log.Status().Leader)
+	return locationcheck.Leader{ID: m.ID, Name: m.Name, PeerURLs: m.PeerURLs}
+}

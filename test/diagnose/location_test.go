@@ -1,0 +1,52 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package diagnose
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"keelson.io/keelson/test/harness"
+)
+
+func TestNoBackups(t *testing.T) {
+	t.Parallel()
+	server := harness.Start(t, harness.Keelson, harness.Options{})
+	if examined := examine(t, 0, at(server)...); !examined.has("snapshots", "warning", "deleted Secrets") {
+		t.Errorf("doctor has found %+v", examined.Findings)
+	}
+}
+
+// TestLostMount lets a member go on with a copy of the shared directory, as after the loss of a mount.
+func TestLostMount(t *testing.T) {
+	t.Parallel()
+	shared, copied := t.TempDir(), filepath.Join(t.TempDir(), "copy")
+	m := harness.StartMembers(t, harness.Keelson, 3, harness.Options{Args: storingLog(shared)}, nil)
+	write(t, m[0])
+	mustRun(t, "snapshot", "rehearse", shared)
+	m[2].Stop()
+	write(t, m[0])                                   // there is a leader again
+	for os.CopyFS(copied, os.DirFS(shared)) != nil { // a file was renamed meanwhile
+		if err := os.RemoveAll(copied); err != nil {
+			t.Fatal(err)
+		}
+	}
+	write(t, m[0])
+	m[2].ReplaceArgs(storingLog(copied)...).Restart()
+	examined := awaitDoctor(t, at(m...), "backup-location", "error", m[2].Name(), "do not share")
+	if examined.find("stored-log", "ok") != "" || !strings.Contains(m[2].Log(), "does not see the leader's backups") {
+		t.Errorf("doctor has found %+v, and the member has logged:\n%s", examined.Findings, m[2].Log())
+	}
+	if _, errs, code := run(t, "snapshot", "rehearse", copied); code == 0 || !strings.Contains(errs, "the rehearsal has failed: look for later backups") {
+		t.Errorf("the rehearsal ends with %d: %s", code, errs)
+	}
+	if _, errs, _ := run(t, "snapshot", "restore", copied, "--at", "latest", "--dry-run"); !strings.Contains(errs, "do not share") {
+		t.Errorf("a restore says: %s", errs)
+	}
+	m[2].Stop()
+	m[2].ReplaceArgs(storingLog(shared)...).Restart()
+	awaitDoctor(t, at(m...), "backup-location", "ok", m[2].Name())
+}
