@@ -13,7 +13,7 @@ license: Apache-2.0
 description: |-
   etcd v3 server for Kubernetes control planes that keeps its data in SQLite
   keelson serves kube-apiserver, etcdctl and Prometheus as etcd does.
-  This package has the server, its service for systemd, and the operator's
+  This package has the server, its units for systemd, and the operator's
   tool keelsonctl.
 
 # Its tools make the user and the folders; it need not run.
@@ -29,6 +29,9 @@ contents:
   - {src: "${BIN}/keelsonctl", dst: /usr/bin/keelsonctl, expand: true, file_info: {mode: 0755}}
   - {src: ../systemd/default, dst: /etc/default/keelson, type: config|noreplace, file_info: {mode: 0600}} # for passwords
   - {src: ../systemd/keelson.service, dst: /usr/lib/systemd/system/keelson.service, file_info: {mode: 0644}}
+  - {src: ../systemd/keelson-rehearse.service, dst: /usr/lib/systemd/system/keelson-rehearse.service, file_info: {mode: 0644}}
+  - {src: ../systemd/keelson-rehearse.timer, dst: /usr/lib/systemd/system/keelson-rehearse.timer, file_info: {mode: 0644}}
+  - {src: ../systemd/keelson-standby.service, dst: /usr/lib/systemd/system/keelson-standby.service, file_info: {mode: 0644}}
   - {src: ../systemd/sysusers.conf, dst: /usr/lib/sysusers.d/keelson.conf, file_info: {mode: 0644}}
   - {src: ../systemd/tmpfiles.conf, dst: /usr/lib/tmpfiles.d/keelson.conf, file_info: {mode: 0644}}
   - {src: ../../LICENSE, dst: /usr/share/doc/keelson/copyright, file_info: {mode: 0644}}

@@ -170,6 +170,8 @@ func TestDebianPackage(t *testing.T) {
 	}
 	for _, want := range []string{
 		"0755 0 usr/bin/keelson", "0755 0 usr/bin/keelsonctl", "0600 0 etc/default/keelson", "0644 0 usr/lib/systemd/system/keelson.service",
+		"0644 0 usr/lib/systemd/system/keelson-rehearse.service", "0644 0 usr/lib/systemd/system/keelson-rehearse.timer",
+		"0644 0 usr/lib/systemd/system/keelson-standby.service",
 		"0644 0 usr/lib/sysusers.d/keelson.conf", "0644 0 usr/lib/tmpfiles.d/keelson.conf",
 		"0644 0 usr/share/keelson/docs/operations.md", "0644 0 usr/share/keelson/docs/monitoring.md",
 		"0644 0 usr/share/man/man8/keelson.8", "0644 0 usr/share/man/man1/keelsonctl.1", "0644 0 usr/share/zsh/vendor-completions/_keelson",

@@ -14,3 +14,9 @@ spec:
     securityContext:
       allowPrivilegeEscalation: false
       readOnlyRootFilesystem: true
+    volumeMounts:
+    - name: tmp # for keelsonctl in "kubectl exec"
+      mountPath: /tmp
+  volumes:
+  - name: tmp
+    emptyDir: {}

@@ -77,6 +77,8 @@ spec:
       periodSeconds: 10
       timeoutSeconds: 15
     volumeMounts:
+    - mountPath: /tmp
+      name: tmp
     - mountPath: /var/lib/etcd
       name: etcd-data
     - mountPath: /etc/kubernetes/pki/etcd
@@ -88,6 +90,8 @@ spec:
     seccompProfile:
       type: RuntimeDefault
   volumes:
+  - emptyDir: {}
+    name: tmp
   - hostPath:
       path: /etc/kubernetes/pki/etcd
       type: DirectoryOrCreate

@@ -4,10 +4,16 @@ set -e
 
 systemd-sysusers keelson.conf
 systemd-tmpfiles --create keelson.conf
+# The directory of the commented settings. tmpfiles would also change the owner of one that exists, such as a mount.
+if ! [ -e /var/backups/keelson ] && ! [ -L /var/backups/keelson ]; then
+	install -d -m 700 -o keelson -g keelson /var/backups/keelson ||
+		echo "keelson: create /var/backups/keelson for the user keelson if the backups are to be there." >&2
+fi
 
 # A new installation is not started: it would found a cluster before the settings are made. One that runs is restarted.
 if [ -d /run/systemd/system ]; then
 	systemctl daemon-reload
+	systemctl try-restart --no-block keelson-standby.service || true # it fails if the unit is masked
 	# Without a quorum, the start lasts until the other members are back. It continues when the wait for it has ended.
 	timeout 90 systemctl try-restart keelson.service ||
 		echo "keelson is not ready yet after the upgrade. See: journalctl -u keelson" >&2
