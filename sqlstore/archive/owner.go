@@ -48,7 +48,7 @@ func inheritOwner(file *os.File, dir string) {
 		return
 	}
 	if owner, known := info.Sys().(*syscall.Stat_t); known && owner.Uid != 0 {
-		// NFS with root_squash refuses this. The backup is good all the same, and members pass over what they can't read.
+		// NFS with root_squash refuses this. The backup is still good, and members pass over what they can't read.
 		_ = file.Chown(int(owner.Uid), int(owner.Gid))
 	}
 }

@@ -67,7 +67,7 @@ var (
 )
 
 // IsUnreadable says whether an error of a read leaves hope for the other objects of the place: this one is another
-// user's, on a bad sector, or in cold storage. It may be whole, so nothing may be removed in its place or because of it.
+// user's, on a bad sector, or in cold storage. It may be whole, so it stays, and it replaces no other.
 func IsUnreadable(err error) bool {
 	causes := []error{ErrCold, fs.ErrPermission, syscall.EIO, syscall.ELOOP}
 	return slices.ContainsFunc(causes, func(cause error) bool { return errors.Is(err, cause) })
