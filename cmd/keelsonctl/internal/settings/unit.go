@@ -289,11 +289,14 @@ func (u *Unit) value(key string) string { return u.specify(u.service.last(key)) 
 // words returns the words of all values of a key.
 func (u *Unit) words(key string) (all []string) {
 	for _, value := range u.service[key] {
-		words, err := splitWords(value, asInC)
+		words, err := splitWords(value, strictlyAsInC)
 		if err != nil { // systemd takes the words before the open quote
 			words = words[:len(words)-1]
 		}
 		for _, word := range words {
+			if strings.Contains(word, badEscape) {
+				break
+			}
 			all = append(all, u.specify(word))
 		}
 	}

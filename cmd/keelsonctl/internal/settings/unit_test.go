@@ -72,6 +72,7 @@ var services = map[string]string{
 	"Environment=A=a\nEnvironment=\nExecStart=/usr/bin/etcd --name=b${A}":                                  "b",
 	"Environment=A=a B=b\nUnsetEnvironment=A\nExecStart=/usr/bin/etcd --name=${A}c":                        "c",
 	"Environment=A=\"a b\" B=$A\nExecStart=/usr/bin/etcd --name=${A}${B}":                                  "a b$A",
+	"Environment=A=a B=b\\.c A=d\nExecStart=/usr/bin/etcd --name=${A}${B}":                                 "a",
 	"ExecStart=/usr/bin/ionice -c2 -n0 /usr/bin/env A=b /usr/bin/etcd --name=a":                            "a",
 	"Environment=A=a\n" + `ExecStart=/bin/bash -c "GOMAXPROCS=$(nproc) /usr/bin/etcd --name=\"${A}\"$A$B"`: "aa",
 	"ExecStart=/usr/bin/etcd --initial-cluster-token=" + strings.Repeat("x", 5000) + " --name=a":           "a",

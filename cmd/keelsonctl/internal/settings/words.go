@@ -74,6 +74,18 @@ func asInC(text string) (value, rest string) {
 	return string([]byte{byte(r)}), rest
 }
 
+// strictlyAsInC is asInC for lists such as Environment, which end at an unknown escape.
+func strictlyAsInC(text string) (value, rest string) {
+	value, rest = asInC(text)
+	if staysAsItIs := len(value)+len(rest) == len(text); staysAsItIs {
+		return badEscape, rest
+	}
+	return value, rest
+}
+
+// badEscape is a byte that no file of settings has.
+const badEscape = "\x00"
+
 // nextCharacter reads the escapes in the value of $NAME.
 func nextCharacter(text string) (value, rest string) {
 	end := min(2, len(text))
