@@ -87,7 +87,7 @@ func (a *app) saveSnapshot(ctx context.Context, place archive.Place, format arch
 	}
 	temporary, err := fsutil.NewScratch(dir)
 	if err != nil {
-		return nil, err
+		return nil, fmt.Errorf("name a writable directory by --temp-dir: %w", err)
 	}
 	defer func() { err = errors.Join(err, temporary.Remove()) }()
 	path := filepath.Join(temporary.Dir(), "db")
