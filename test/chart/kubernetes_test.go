@@ -26,6 +26,8 @@ import (
 	"keelson.io/keelson/test/internal/tools"
 )
 
+const patience = 2 * time.Minute // for one step, on a busy machine
+
 const kubeconfig = `---
 {apiVersion: v1, kind: Config, current-context: c, contexts: [{name: c, context: {cluster: c, user: u}}],
  clusters: [{name: c, cluster: {server: %q, certificate-authority: %q}}], users: [{name: u, user: {token: admin}}]}`

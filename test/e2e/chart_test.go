@@ -16,7 +16,7 @@ const foreignKind = `{apiVersion: apiextensions.k8s.io/v1, kind: CustomResourceD
   schema: {openAPIV3Schema: {type: object, x-kubernetes-preserve-unknown-fields: true}}}]}}`
 
 // TestChart installs the Helm chart under the restricted Pod Security Standard, and covers the checks that ask the
-// cluster. No Pod runs here: test/chart runs them.
+// cluster. No Pod runs here: test/node runs them.
 func TestChart(t *testing.T) {
 	t.Parallel()
 	o := operator{T: t, cluster: env.cluster}
