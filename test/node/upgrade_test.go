@@ -1,0 +1,132 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package node
+
+import (
+	"strings"
+	"testing"
+
+	"keelson.io/keelson/test/internal/guide"
+	"keelson.io/keelson/test/internal/rig"
+)
+
+// checkRelease checks which version a node's member is, by the image's tag of that version.
+func checkRelease(t *testing.T, n *rig.Node, tag string) {
+	t.Helper()
+	_, version, _ := strings.Cut(tag, "-keelson.")
+	prints(t, n, "/proc/$(pgrep -x 'keelson|etcd')/exe --version | sed -n 's/^keelson Version: //p'", version)
+}
+
+// TestUpgradePackage upgrades three members from 0.2.0. They then become the external etcd of a control plane, and go
+// back to 0.2.0 below it.
+func TestUpgradePackage(t *testing.T) {
+	t.Parallel()
+	c := rig.Boot(t, 3)
+	members := c.Nodes
+	c.AddPreviousRelease(t)
+	for _, n := range members {
+		n.Run(t, "apt install ./"+rig.PreviousPackage)
+		c.Configure(t, n)
+		n.Connect(t)
+	}
+	c.StartUnits(t)
+	members[0].Run(t, putKept)
+
+	page := guide.Read(t, "docs/operations.md")
+	upgrade := page.Steps(t, "Upgrade")
+	members[0].Follow(t, upgrade[0])
+	for _, n := range members {
+		checkRelease(t, n, rig.PreviousTag)
+		n.Run(t, "apt install ./"+rig.Package)
+		checkRelease(t, n, rig.Tag) // the package has restarted it
+		n.Follow(t, upgrade[1])
+		prints(t, n, getKept, "yes")
+	}
+
+	controlPlane := c.Add(t)
+	members[0].Run(t, "cp /etc/keelson/server.{crt,key} /share/")
+	initOnExternal(t, controlPlane)
+
+	for _, n := range members {
+		n.Follow(t, page.Steps(t, "Back to the older version")...)
+		checkRelease(t, n, rig.PreviousTag)
+		prints(t, n, getKept, "yes")
+	}
+	controlPlane.Wait(t, "kubectl get node "+controlPlane.Name+"; kubectl create configmap after --dry-run=client -o yaml | kubectl apply -f -")
+}
+
+// initOnExternal follows "keelson on other machines", with the certificates in /share.
+func initOnExternal(t *testing.T, n *rig.Node) {
+	t.Helper()
+	n.Run(t, `install -D /share/ca.crt /etc/kubernetes/pki/etcd/ca.crt
+install /share/server.crt /etc/kubernetes/pki/apiserver-etcd-client.crt
+install /share/server.key /etc/kubernetes/pki/apiserver-etcd-client.key`)
+	const initConfiguration = "apiVersion: kubeadm.k8s.io/v1beta4\nkind: InitConfiguration\n---\n"
+	n.Write(t, "external.yaml", n.Adapt(initConfiguration+n.Run(t, "cat /manifests/kubeadm/external.yaml")))
+	n.Follow(t, guide.Read(t, "docs/kube-apiserver.md").Steps(t, "keelson on other machines")...)
+	n.AwaitKubernetes(t)
+	n.Run(t, "test ! -e /etc/kubernetes/manifests/etcd.yaml")
+}
+
+// TestUpgradeKubeadm upgrades a control plane from 0.2.0, and adds the patch for backups on the way. Then one node goes
+// back.
+func TestUpgradeKubeadm(t *testing.T) {
+	t.Parallel()
+	c := rig.Boot(t, 3)
+	c.AddPreviousRelease(t)
+	for _, n := range c.Nodes {
+		n.PrepareKubeadm(t, rig.Keelson)
+		n.Run(t, "ctr --namespace k8s.io images import "+rig.PreviousImageTar+"; sed -i s/"+rig.Tag+"/"+rig.PreviousTag+"/ local.yaml")
+		n.Connect(t)
+	}
+	initAndJoin(t, c)
+	first := c.Nodes[0]
+	first.Run(t, putKept)
+	checkRefusedTags(t, first)
+
+	page := guide.ReadFor(t, "docs/operations.md", guide.ForPod)
+	upgrade := page.Steps(t, "Upgrade")
+	first.Follow(t, upgrade[0])
+	commands := rig.Replace(upgrade[1], "v1.37.3", rig.KubernetesVersion+" --yes", "--patches", rig.UpgradeFlags+" --patches")
+	edit, onFirst, onOthers, check := commands[0], commands[1], commands[2], commands[3]
+	first.Follow(t, guide.Step{tagEditor(rig.Tag), edit})
+	withBucket := startBucket(t, first)
+	for _, n := range c.Nodes {
+		n.Write(t, "/etc/keelson/s3-credentials", "[default]\naws_access_key_id = minioadmin\naws_secret_access_key = minioadmin\n")
+		n.Run(t, withBucket+" /manifests/backup/etcd1+json.yaml > /etc/kubernetes/patches/etcd1+json.yaml")
+		checkRelease(t, n, rig.PreviousTag)
+		command := onOthers
+		if n == first {
+			command = onFirst
+		}
+		n.Follow(t, guide.Step{command, check})
+		checkRelease(t, n, rig.Tag)
+		n.Run(t, "pgrep -ax etcd | grep -e --snapshot-schedule=")
+		prints(t, n, getKept, "yes")
+	}
+
+	last := c.Nodes[2]
+	last.Follow(t, guide.Step{"export DATA=/var/lib/etcd"})
+	last.Follow(t, page.Steps(t, "Back to the older version")...)
+	checkRelease(t, last, rig.PreviousTag)
+	last.Wait(t, "kubectl -n kube-system get configmap kubeadm-config")
+}
+
+// tagEditor returns the command after which "kubectl edit" sets keelson's tag.
+func tagEditor(tag string) string {
+	return `export KUBE_EDITOR="sed -i 's/imageTag: .*/imageTag: ` + tag + `/'"`
+}
+
+// checkRefusedTags checks what docs/kube-apiserver.md says of the tags that kubeadm does not install.
+func checkRefusedTags(t *testing.T, n *rig.Node) {
+	t.Helper()
+	for tag, want := range map[string]string{"latest": `"latest"`, "3.7.5-0": "Skipping etcd upgrade"} {
+		n.Run(t, tagEditor(tag)+"; kubectl -n kube-system edit configmap kubeadm-config")
+		output, err := n.Try(t, "kubeadm upgrade apply phase control-plane "+rig.KubernetesVersion+
+			" --certificate-renewal=false --patches /etc/kubernetes/patches 2>&1")
+		if !strings.Contains(output, want) {
+			t.Errorf("kubeadm does not say %s of the tag %s: %v\n%s", want, tag, err, output)
+		}
+	}
+}
