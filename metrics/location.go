@@ -23,23 +23,26 @@ func NewBackupLocation(reg prometheus.Registerer) *BackupLocation {
 	}
 }
 
-// SetTemporary exports why the directory vanishes, or for an empty cause that it does not. withData says that the data
-// directory is on the same mount.
-func (l *BackupLocation) SetTemporary(cause string, withData bool) {
+// Temporary says why a backup directory vanishes. Its zero value says that it does not.
+type Temporary struct {
+	Cause string
+	// WithData says that the data directory is on the same mount.
+	WithData bool
+}
+
+// SetTemporary exports what the mount table shows.
+func (l *BackupLocation) SetTemporary(t Temporary) {
 	l.temporary.Reset()
-	if cause != "" {
-		l.temporary.WithLabelValues(cause, strconv.FormatBool(withData)).Set(1)
+	if t.Cause != "" {
+		l.temporary.WithLabelValues(t.Cause, strconv.FormatBool(t.WithData)).Set(1)
 	}
 }
 
-// SetShared exports the result of a comparison with the leader.
-func (l *BackupLocation) SetShared(shared bool) {
-	value := 0.0
-	if shared {
-		value = 1
-	}
-	l.shared.WithLabelValues().Set(value)
-}
+// SetShared exports that this member sees the leader's backups.
+func (l *BackupLocation) SetShared() { l.shared.WithLabelValues().Set(1) }
 
-// ResetShared removes that result.
+// SetNotShared exports that this member lacks the leader's backups.
+func (l *BackupLocation) SetNotShared() { l.shared.WithLabelValues().Set(0) }
+
+// ResetShared removes the result of the comparison with the leader.
 func (l *BackupLocation) ResetShared() { l.shared.Reset() }

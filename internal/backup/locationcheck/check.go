@@ -125,7 +125,7 @@ func (c *Checker) checkMount() {
 	}
 	c.temporary = why
 	data, _ := m.mountOf(c.DataDir) // nil is another mount
-	c.Metrics.SetTemporary(why.name, data == mount)
+	c.Metrics.SetTemporary(metrics.Temporary{Cause: why.name, WithData: data == mount})
 	if why.name != "" {
 		c.Logger.Warn("move --snapshot-dir to a persistent volume, or use S3: "+why.text, zap.String("snapshot-dir", c.Location.Dir))
 	}
@@ -186,7 +186,7 @@ func (c *Checker) tellShared(ctx context.Context) {
 		_ = catalog.RemoveLag(ctx, place) // one that stays ends when the backups pass its revision
 	}
 	c.verdict = shared
-	c.Metrics.SetShared(true)
+	c.Metrics.SetShared()
 }
 
 func (c *Checker) tellNotShared(ctx context.Context, leader Leader, facts ...zap.Field) {
@@ -199,7 +199,7 @@ func (c *Checker) tellNotShared(ctx context.Context, leader Leader, facts ...zap
 			zap.String("location", cmp.Or(c.Location.Dir, c.bucket())), zap.String("leader", leader.Name))
 	}
 	c.verdict = notShared
-	c.Metrics.SetShared(false)
+	c.Metrics.SetNotShared()
 }
 
 // noteLag tells those who restore from the directory how far the cluster has got.

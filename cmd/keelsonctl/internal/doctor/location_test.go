@@ -15,15 +15,16 @@ import (
 
 func TestExamineLocation(t *testing.T) {
 	type location = metrics.BackupLocation
+	type why = metrics.Temporary
 	for text, test := range map[string]struct {
 		set   func(*location)
 		level level
 	}{
-		"sees the leader's backups":    {func(m *location) { m.SetShared(true) }, levelOK},
-		"do not share":                 {func(m *location) { m.SetShared(false) }, levelError},
-		"vanish with the container":    {func(m *location) { m.SetTemporary("container", false) }, levelError},
-		"in a temporary directory":     {func(m *location) { m.SetTemporary("of a later release", false) }, levelError},
-		"and so is the data directory": {func(m *location) { m.SetTemporary("memory", true) }, levelWarning},
+		"sees the leader's backups":    {func(m *location) { m.SetShared() }, levelOK},
+		"do not share":                 {func(m *location) { m.SetNotShared() }, levelError},
+		"vanish with the container":    {func(m *location) { m.SetTemporary(why{Cause: "container"}) }, levelError},
+		"in a temporary directory":     {func(m *location) { m.SetTemporary(why{Cause: "of a later release"}) }, levelError},
+		"and so is the data directory": {func(m *location) { m.SetTemporary(why{Cause: "memory", WithData: true}) }, levelWarning},
 	} {
 		reg := prometheus.NewRegistry()
 		test.set(metrics.NewBackupLocation(reg))
