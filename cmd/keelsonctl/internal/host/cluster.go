@@ -8,110 +8,16 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
-	"net/url"
 	"slices"
 	"strings"
 	"sync"
-	"time"
 
-	"go.etcd.io/etcd/client/pkg/v3/transport"
 	"go.etcd.io/etcd/client/pkg/v3/types"
 	"go.etcd.io/etcd/server/v3/etcdserver/api/membership"
 
 	"keelson.io/keelson/cmd/internal/setting"
-	"keelson.io/keelson/cmd/keelsonctl/internal/settings"
 	"keelson.io/keelson/etcdapi/peerapi"
-	"keelson.io/keelson/internal/start"
 )
-
-// askPeerLimit bounds a question to a member. It is above the time of an election.
-const askPeerLimit = 3 * time.Second
-
-// peers asks members as the member of this node would.
-type peers struct {
-	*peerapi.Client
-	own []string // the peer URLs of this node's member
-}
-
-func newPeers(m *settings.Member) (*peers, error) {
-	tls := &m.PeerTLS
-	cert, certErr := m.Path(cmp.Or(tls.ClientCertFile, tls.CertFile))
-	key, keyErr := m.Path(cmp.Or(tls.ClientKeyFile, tls.KeyFile))
-	authority, authorityErr := m.Path(tls.TrustedCAFile)
-	if err := cmp.Or(certErr, keyErr, authorityErr); err != nil {
-		return nil, fmt.Errorf("stop and start the member by hand: in %s, %w", m.File, err)
-	}
-	// Members with --peer-auto-tls have no certificate in their settings, and don't verify each other.
-	files := transport.TLSInfo{CertFile: cert, KeyFile: key, TrustedCAFile: authority, InsecureSkipVerify: cert == ""}
-	t, err := transport.NewTransport(files, askPeerLimit)
-	if err != nil {
-		return nil, fmt.Errorf("check the peer certificates in %s: %w", m.File, err)
-	}
-	t.Proxy = nil
-	p := &peers{Client: peerapi.NewClient(t)}
-	if m.Given["initial-advertise-peer-urls"] {
-		p.own = m.InitialAdvertisePeerURLs.StringSlice()
-	}
-	for _, u := range m.ListenPeerURLs {
-		if ip := net.ParseIP(u.Hostname()); ip.IsUnspecified() {
-			u.Host = net.JoinHostPort("127.0.0.1", u.Port())
-		}
-		if !slices.Contains(p.own, u.String()) {
-			p.own = append(p.own, u.String())
-		}
-	}
-	return p, nil
-}
-
-// firstAnswer asks one member at its URLs, until one answers.
-func firstAnswer[T any](ctx context.Context, urls []string, ask func(context.Context, string) (T, error)) (answer T, err error) {
-	err = errors.New("the member has no peer URL")
-	for _, url := range urls {
-		ctx, cancel := context.WithTimeout(ctx, askPeerLimit)
-		answer, err = ask(ctx, url)
-		cancel()
-		if err == nil {
-			break
-		}
-	}
-	return answer, err
-}
-
-// serves returns nil if this node's member has done a linearizable read.
-func (p *peers) serves(ctx context.Context) error {
-	_, err := firstAnswer(ctx, p.own, p.NewestCluster)
-	return err
-}
-
-// listens returns nil if this node's member has opened its peer port.
-func (p *peers) listens(ctx context.Context) error { return accepts(ctx, p.own) }
-
-func accepts(ctx context.Context, urls []string) error {
-	_, err := firstAnswer(ctx, urls, func(ctx context.Context, text string) (bool, error) {
-		u, err := url.Parse(text)
-		if err != nil {
-			return false, err
-		}
-		conn, err := new(net.Dialer).DialContext(ctx, "tcp", u.Host)
-		if err != nil {
-			return false, err
-		}
-		return true, conn.Close()
-	})
-	return err
-}
-
-// waitsFor returns why this node's member waits for a person at its start, or nil.
-func (p *peers) waitsFor(ctx context.Context) *start.Reason {
-	process, err := firstAnswer(ctx, p.own, func(ctx context.Context, url string) (start.Process, error) {
-		return start.Ask(ctx, p.Client, url)
-	})
-	if err != nil || process.Reason == nil || process.Reason.Cure == "" {
-		return nil
-	}
-	return process.Reason
-}
 
 // Serves says whether the member runs, and has a quorum.
 func (n *Node) Serves(ctx context.Context) bool { return n.peers.serves(ctx) == nil }
@@ -225,7 +131,7 @@ func (n *Node) askAll(ctx context.Context, all []*Peer) {
 	var asking sync.WaitGroup
 	for _, p := range all {
 		asking.Go(func() {
-			if p.Runs = accepts(ctx, p.URLs) == nil; !p.Runs {
+			if p.Runs = Accepts(ctx, p.URLs) == nil; !p.Runs {
 				return
 			}
 			if view, err := firstAnswer(ctx, p.URLs, n.peers.Cluster); err == nil {
@@ -269,10 +175,6 @@ func (n *Node) SayNext(others []*Peer) {
 		n.Say("  - On each other node (%s), also on one that comes back later, run:\n      keelsonctl node join %s",
 			Names(others), n.Settings.AdvertiseClientURLs[0].String())
 	}
-	where := "that runs elsewhere"
-	if !n.HasAPIServer() {
-		where = "of this cluster: this node has none as a static Pod"
-	}
-	n.Say("  - Restart each kube-apiserver, kube-controller-manager and kube-scheduler %s.", where)
+	n.Say("  - Restart each kube-apiserver, kube-controller-manager and kube-scheduler that is no static Pod beside a member.")
 	n.Say("  - Restart the kubelets, above all on machines that joined lately: a kubelet registers its Node only at its start.")
 }

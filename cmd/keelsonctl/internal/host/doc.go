@@ -25,5 +25,5 @@
 //
 //   - kubelet.go finds the kubelet, runtime.go asks its container runtime, and manifest.go edits a Pod.
 //   - program.go runs the new program with --version before the member is stopped.
-//   - cluster.go asks this member and the others at their peer URLs, which need no user.
+//   - peers.go asks members at their peer URLs, which need no user, and cluster.go counts the quorum.
 package host

@@ -205,7 +205,7 @@ func (n *Node) startSteps(job *Job) []step {
 		}
 		return n.startMember(ctx, job.Admit)
 	}}}
-	if n.HasAPIServer() {
+	if len(n.apiServers) > 0 {
 		steps = append(steps, step{"start " + names(n.apiServers) + ", and wait until it is ready", func(ctx context.Context) error {
 			return startClients(ctx, n.apiServers)
 		}})

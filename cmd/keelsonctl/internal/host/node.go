@@ -183,8 +183,5 @@ func (n *Node) Began(job string) time.Time {
 	return n.opened
 }
 
-// HasAPIServer says whether a static Pod of this node is an API server.
-func (n *Node) HasAPIServer() bool { return len(n.apiServers) > 0 }
-
 // Say prints a line about the progress. No job fails because nobody reads it.
 func (n *Node) Say(format string, args ...any) { _, _ = fmt.Fprintf(n.env.Err, format+"\n", args...) }

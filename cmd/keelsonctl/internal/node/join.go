@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -117,15 +118,21 @@ func (j *joiner) check(ctx context.Context) error {
 		return fmt.Errorf("first run 'keelsonctl node stop', if you want to give up this member's cluster: it has a quorum, and is not that of %s", j.url)
 	}
 	for _, m := range list.Members {
-		if m.Name == own.Name && !j.hasOwnURL(m) {
-			return fmt.Errorf("give this member another name, or run 'etcdctl member remove %x': the cluster has a member %s at %s", m.ID, m.Name, m.PeerURLs)
+		hasStarted := m.Name != ""
+		halfTheSame := (m.Name == own.Name) != j.hasOwnURL(m)
+		if hasStarted && halfTheSame {
+			return fmt.Errorf("correct this member's name or peer URL, or run 'etcdctl member remove %x': the cluster has a member %s at %s",
+				m.ID, m.Name, strings.Join(m.PeerURLs, ","))
 		}
 	}
 	return nil
 }
 
-// add replaces the member with this node's peer URL, which is known not to run, by a learner.
+// add replaces the member with this node's peer URL by a learner.
 func (j *joiner) add(ctx context.Context) error {
+	if host.Accepts(ctx, j.peerURLs()) == nil { // settings that were copied from another node must not remove that
+		return fmt.Errorf("give this member its own --initial-advertise-peer-urls: it is stopped, and another one answers at %s", j.peerURLs()[0])
+	}
 	var added *clientv3.MemberAddResponse
 	err := j.retry(ctx, func(ctx context.Context) error {
 		list, err := j.members(ctx)

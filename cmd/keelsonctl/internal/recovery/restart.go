@@ -36,10 +36,10 @@ func (c *command) runOnNode(ctx context.Context, args []string) error {
 	return nil
 }
 
-// checkOnNode refuses a member that serves. One without a quorum serves nobody, so a later refusal costs no downtime.
+// checkOnNode refuses a cluster that serves. One without a quorum serves nobody, so a later refusal costs nothing.
 func (c *command) checkOnNode(ctx context.Context, node *host.Node, args []string) error {
-	if node.Serves(ctx) {
-		return errors.New("the member has its quorum, and needs no recovery. If its data are to replace those of the others, " +
+	if _, quorum := node.Others(ctx, nil); quorum || node.Serves(ctx) {
+		return errors.New("the cluster has its quorum, and needs no recovery. If the data of this member are to replace those of the others, " +
 			"first run 'keelsonctl node stop' on all nodes")
 	}
 	if !c.dryRun {

@@ -29,6 +29,9 @@ func (r *restoration) adviceFor(left catalog.LeftOut, backups *catalog.Catalog, 
 		words = append(words, "--clone")
 	}
 	how := "the backups into an empty data directory"
+	if r.restart {
+		how = "the backups"
+	}
 	encrypted := len(backups.Snapshots[len(backups.Snapshots)-1].Recipients) > 0
 	if encrypted && !r.flags.Changed("identity") {
 		how += ", and add their private key by --identity"
