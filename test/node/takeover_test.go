@@ -1,0 +1,214 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package node
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"keelson.io/keelson/test/internal/guide"
+	"keelson.io/keelson/test/internal/rig"
+)
+
+const (
+	takeOver = "keelsonctl migrate run --restart --image " + rig.KeelsonImage
+	giveBack = "keelsonctl migrate undo --restart --image " + rig.EtcdImage
+)
+
+// TestTakeover moves one node of kubeadm to keelson and back, as docs/migrate.md says, and with mistakes and kills.
+func TestTakeover(t *testing.T) {
+	t.Parallel()
+	c, page := rig.Kubeadm(t, 1, rig.Etcd), guide.Read(t, "docs/migrate.md")
+	n := c.Nodes[0]
+	startWorkload(t, n, "workload")
+	wantWorkload := undisturbed(t, n, "sleep")
+	n.Connect(t)
+	n.Follow(t, page.Steps(t, "Prepare")...)
+
+	mistakesCostNoDowntime(t, n)
+	failedStartGoesBack(t, n)
+
+	w := startWriter(t, n)
+	n.Follow(t, page.Steps(t, "One node")...)
+	pause, _ := w.stop(t)
+	t.Logf("the takeover has stopped writes for %s", pause)
+	wantServer(t, n, rig.Keelson)
+	n.Follow(t, page.Steps(t, "Remove etcd's store")...)
+
+	n.Run(t, `keelsonctl node stop
+sed -i 's/^    - etcd$/&\n    - --overrule-successor=ab\n    - --scrub-interval\n    - 1h/' /etc/kubernetes/manifests.stopped/etcd.yaml
+keelsonctl node start`)
+	n.Wait(t, "kubectl create configmap written-to-keelson")
+	w = startWriter(t, n)
+	n.Follow(t, page.Steps(t, "Back to etcd")[:2]...)
+	pause, _ = w.stop(t)
+	t.Logf("the way back has stopped writes for %s", pause)
+	wantServer(t, n, rig.Etcd)
+	n.Run(t, "kubectl get configmap written-to-keelson")
+
+	finishAfterKills(t, n)
+	wantWorkload()
+	tellKubeadm(t, c, page)
+}
+
+func mistakesCostNoDowntime(t *testing.T, n *rig.Node) {
+	t.Helper()
+	defer undisturbed(t, n, "etcd|kube-apiserver")()
+	const run = "keelsonctl migrate run --restart"
+	refused(t, n, run, "give --image")
+	refused(t, n, run+" --image registry.example.com/typo:1", "image registry.example.com/typo:1")
+	refused(t, n, run+" --image "+rig.EtcdImage, "is etcd")
+	refused(t, n, run+" --image "+rig.BusyboxImage, "does not run")
+	refused(t, n, "cp /etc/kubernetes/manifests/etcd.yaml .\n"+takeOver+" --settings etcd.yaml", "the kubelet does not run")
+	refused(t, n, "systemctl stop kubelet; trap 'systemctl start kubelet' EXIT\n"+takeOver, "start the kubelet")
+}
+
+// failedStartGoesBack gives keelson a flag that passes all checks, and with which it ends before it opens its WAL. etcd
+// only warns of the variable.
+func failedStartGoesBack(t *testing.T, n *rig.Node) {
+	t.Helper()
+	n.Run(t, `keelsonctl node stop
+cp /etc/kubernetes/manifests.stopped/etcd.yaml sound.yaml
+sed -i 's|^    name: etcd$|&\n    env: [{name: ETCD_SNAPSHOT_SCHEDULE, value: "@hourly"}, {name: ETCD_SNAPSHOT_DIR, value: /proc/none}]|' \
+  /etc/kubernetes/manifests.stopped/etcd.yaml
+cp /etc/kubernetes/manifests.stopped/etcd.yaml before.yaml
+keelsonctl node start`)
+	n.Wait(t, "kubectl get --raw /readyz")
+	refused(t, n, takeOver, "/proc/none", "The node runs what it ran before")
+	wantServer(t, n, rig.Etcd)
+	n.Run(t, `cmp before.yaml /etc/kubernetes/manifests/etcd.yaml
+kubectl create configmap after-the-failure
+keelsonctl node stop
+cp sound.yaml /etc/kubernetes/manifests.stopped/etcd.yaml
+keelsonctl node start`)
+	n.Wait(t, "kubectl get --raw /readyz")
+}
+
+// finishAfterKills kills each command at each step, and each time repeats it. It ends with keelson.
+func finishAfterKills(t *testing.T, n *rig.Node) {
+	t.Helper()
+	const steps = 5
+	const settings = " --settings /etc/kubernetes/manifests/etcd.yaml" // which is not there while the Pod is stopped
+	for step := 0; step <= steps; step++ {
+		n.Run(t, fmt.Sprint("kubectl create configmap before-kill-", step))
+		killAt(t, n, takeOver+settings, step)
+		n.Run(t, takeOver+settings)
+		wantServer(t, n, rig.Keelson)
+		if step < steps {
+			killAt(t, n, giveBack, step+1)
+			n.Run(t, giveBack)
+			wantServer(t, n, rig.Etcd)
+		}
+	}
+	prints(t, n, "kubectl get configmaps -o name | grep -c before-kill", fmt.Sprint(steps+1))
+	prints(t, n, "ls /etc/kubernetes/manifests | xargs", "etcd.yaml kube-apiserver.yaml kube-controller-manager.yaml kube-scheduler.yaml")
+}
+
+// tellKubeadm checks that the next node runs keelson, too.
+func tellKubeadm(t *testing.T, c *rig.Cluster, page *guide.Page) {
+	t.Helper()
+	first := c.Nodes[0]
+	_, local, _ := strings.Cut(first.Run(t, "cat /manifests/kubeadm/local.yaml"), "  local:\n")
+	first.Write(t, "local", local+"\n")
+	first.Write(t, "editor", `sed 's/^/    /' local | sed -i '/^      local:$/r /dev/stdin' "$1"`)
+	first.Follow(t, guide.Step{"export KUBE_EDITOR='bash editor'"}, page.Steps(t, "Tell kubeadm")[0])
+	second := c.Add(t)
+	second.PrepareKubeadm(t, rig.Keelson)
+	second.Run(t, "kubeadm join "+first.JoinArguments(t)+" --control-plane --patches /etc/kubernetes/patches")
+	wantServer(t, second, rig.Keelson)
+	refused(t, first, giveBack, "downgrade enable")
+}
+
+// TestTakeoverOfThree moves three nodes to keelson and back, while clients write through the two other API servers.
+func TestTakeoverOfThree(t *testing.T) {
+	t.Parallel()
+	c, page := rig.Kubeadm(t, 3, rig.Etcd), guide.Read(t, "docs/migrate.md")
+	for _, n := range c.Nodes {
+		n.Connect(t)
+		n.Follow(t, page.Steps(t, "Prepare")...)
+	}
+	first, last := c.Nodes[0], c.Nodes[2]
+	last.Run(t, "keelsonctl node stop")
+	wantFirst := undisturbed(t, first, "etcd|kube-apiserver")
+	refused(t, first, takeOver, "the quorum needs this one", "n3 does not serve")
+	wantFirst()
+	last.Run(t, "keelsonctl node start")
+	last.Wait(t, "kubectl get --raw /readyz")
+
+	for _, n := range c.Nodes {
+		besideWriters(t, c, n, page.Steps(t, "One node"))
+		wantServer(t, n, rig.Keelson)
+		n.Wait(t, strings.Join(page.Steps(t, "Three nodes")[0], "\n"))
+	}
+	storageVersions := "etcdctl endpoint status --cluster -w json | jq -e 'all(.Status.storageVersion == \"%s\")'"
+	first.Wait(t, fmt.Sprintf(storageVersions, "3.7.0"))
+	first.Follow(t, page.Steps(t, "Three nodes back")...)
+	first.Wait(t, fmt.Sprintf(storageVersions, "3.6.0"))
+	for _, n := range c.Nodes {
+		besideWriters(t, c, n, page.Steps(t, "Back to etcd")[:2])
+		wantServer(t, n, rig.Etcd)
+	}
+}
+
+// besideWriters follows steps on one node, and wants all writes through the others to succeed.
+func besideWriters(t *testing.T, c *rig.Cluster, n *rig.Node, steps []guide.Step) {
+	t.Helper()
+	writers := map[string]writer{}
+	for _, other := range c.Nodes {
+		if other != n {
+			writers[other.Name] = startWriter(t, other)
+		}
+	}
+	n.Follow(t, steps...)
+	for name, w := range writers {
+		pause, failures := w.stop(t)
+		t.Logf("while %s changes its server, the longest pause on %s is %s", n.Name, name, pause)
+		if len(failures) > 0 {
+			t.Errorf("writes through %s have failed: %q", name, failures)
+		}
+	}
+}
+
+// etcdUnit is like that of Debian's package.
+const etcdUnit = `[Service]
+Type=notify
+User=etcd
+StateDirectory=etcd
+Environment=ETCD_NAME=%H ETCD_DATA_DIR=/var/lib/etcd/default
+ExecStart=/usr/local/bin/etcd --listen-metrics-urls http://127.0.0.1:2381 $DAEMON_ARGS
+Restart=on-abnormal
+
+[Install]
+WantedBy=multi-user.target
+`
+
+// TestTakeoverOfUnit moves an etcd of systemd to keelson and back. Another unit requires it.
+func TestTakeoverOfUnit(t *testing.T) {
+	t.Parallel()
+	n := rig.Boot(t, 1).Nodes[0]
+	steps := guide.Read(t, "docs/migrate.md").Steps(t, "etcd as a service")
+	n.Write(t, "/etc/systemd/system/etcd.service", etcdUnit)
+	n.Write(t, "/etc/systemd/system/client.service", "[Unit]\nRequires=etcd.service\n[Service]\nExecStart=sleep infinity\n")
+	n.Run(t, `mkdir image; ctr --namespace k8s.io images mount `+rig.EtcdImage+` image
+cp image/usr/local/bin/etcd /dist/linux-amd64/etcdctl /usr/local/bin/
+useradd --system etcd
+systemctl enable --now etcd
+systemctl start client
+etcdctl put a 1
+apt install ./`+rig.Package)
+
+	killAt(t, n, steps[0][0], 2)
+	n.Crash(t)
+	n.Boot(t)
+	n.Run(t, "! systemctl start etcd")
+	n.Follow(t, steps[0])
+	wantServer(t, n, rig.Keelson)
+	prints(t, n, "ps -C keelson -o user=; systemctl is-active client", "etcd\nactive")
+	n.Run(t, "etcdctl put b 2")
+
+	n.Follow(t, steps[1])
+	wantServer(t, n, rig.Etcd)
+	prints(t, n, "etcdctl get a c --print-value-only; ls /etc/systemd/system/etcd.service.d", "1\n2")
+}
