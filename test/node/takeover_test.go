@@ -58,6 +58,7 @@ func mistakesCostNoDowntime(t *testing.T, n *rig.Node) {
 	defer undisturbed(t, n, "etcd|kube-apiserver")()
 	const run = "keelsonctl migrate run --restart"
 	refused(t, n, run, "give --image")
+	refused(t, n, "keelsonctl snapshot restore /var/backups/etcd/latest --restart", "is an etcd's")
 	refused(t, n, run+" --image registry.example.com/typo:1", "image registry.example.com/typo:1")
 	refused(t, n, run+" --image "+rig.EtcdImage, "is etcd")
 	refused(t, n, run+" --image "+rig.BusyboxImage, "does not run")
@@ -130,6 +131,9 @@ func TestTakeoverOfThree(t *testing.T) {
 		n.Follow(t, page.Steps(t, "Prepare")...)
 	}
 	first, last := c.Nodes[0], c.Nodes[2]
+	first.Run(t, "etcdctl user add root:secret; etcdctl user grant-role root root; etcdctl auth enable")
+	refused(t, first, takeOver, "authentication is enabled")
+	first.Run(t, "etcdctl --user root:secret auth disable")
 	last.Run(t, "keelsonctl node stop")
 	wantFirst := undisturbed(t, first, "etcd|kube-apiserver")
 	refused(t, first, takeOver, "the quorum needs this one", "n3 does not serve")

@@ -42,6 +42,17 @@ func (n *Node) Running(ctx context.Context) (*Running, error) {
 	return &Running{Members: view.Members(), Version: versions.Cluster, ServerVersion: versions.Server}, nil
 }
 
+// ServerVersions returns the version of each member that tells it.
+func (n *Node) ServerVersions(ctx context.Context, r *Running) map[string]string {
+	versions := map[string]string{}
+	for _, m := range r.Members {
+		if v, err := firstAnswer(ctx, m.PeerURLs, n.peers.Versions); err == nil {
+			versions[m.Name] = v.Server
+		}
+	}
+	return versions
+}
+
 // isOwn says whether peer URLs are those of this node's member.
 func (p *peers) isOwn(urls []string) bool {
 	return slices.ContainsFunc(urls, func(url string) bool { return slices.Contains(p.own, url) })

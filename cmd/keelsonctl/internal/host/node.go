@@ -183,5 +183,15 @@ func (n *Node) Began(job string) time.Time {
 	return n.opened
 }
 
+// CheckKeelson returns an error unless keelson would start with the settings, and the data, if there are any, are its.
+func (n *Node) CheckKeelson(ctx context.Context) error {
+	if _, err := os.Stat(n.Dir.Backend()); err == nil {
+		if found, _ := n.Dir.Inspect(ctx); found.Kind == datadir.Etcd { // it tells the kind also beside an error
+			return fmt.Errorf("first run 'keelsonctl migrate run --restart', or see \"Restore for etcd\" in docs/restore.md: %s is an etcd's", n.Dir.Data)
+		}
+	}
+	return n.Settings.Validate()
+}
+
 // Say prints a line about the progress. No job fails because nobody reads it.
 func (n *Node) Say(format string, args ...any) { _, _ = fmt.Fprintf(n.env.Err, format+"\n", args...) }

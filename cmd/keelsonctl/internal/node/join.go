@@ -103,7 +103,7 @@ func (j *joiner) check(ctx context.Context) error {
 	if !own.Given["initial-advertise-peer-urls"] {
 		return fmt.Errorf("set --initial-advertise-peer-urls in %s: the other members need the address of this one", own.File)
 	}
-	if err := own.Validate(); err != nil {
+	if err := j.node.CheckKeelson(ctx); err != nil {
 		return err
 	}
 	list, err := j.members(ctx)

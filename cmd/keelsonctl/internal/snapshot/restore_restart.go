@@ -72,7 +72,7 @@ func (n *nodeRestore) name() string {
 // check rehearses the restore while the cluster serves. If it does not, that would only prolong its downtime. The
 // rehearsal comes before the refusal, so that nobody stops the other nodes for a restore that can't work.
 func (n *nodeRestore) check(ctx context.Context) (err error) {
-	if err := n.Settings.Validate(); err != nil {
+	if err := n.node.CheckKeelson(ctx); err != nil {
 		return err
 	}
 	if n.node.Dir.IsStandby() {
