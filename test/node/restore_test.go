@@ -150,7 +150,12 @@ func TestRestoreOfOneNode(t *testing.T) {
 		prints(t, n, "ls -d /var/lib/etcd/before-restore-*/member | wc -l", fmt.Sprint(step+1))
 	}
 
+	// After the boot, the kubelet has reached no API server, and the member and the API server crash again and again.
 	createStored(t, n, "late")
+	n.Run(t, "pkill -STOP -x etcd; for file in /var/lib/etcd/member/{wal/*.wal,snap/keelson.db*}; do echo corrupt > $file; done")
+	n.Crash(t)
+	n.Boot(t)
+	n.Wait(t, "journalctl -u kubelet --since -10s | grep 'back-off 40s .*container=etcd'")
 	n.Follow(t, page.Steps(t, "Restore one snapshot")...)
 	wantConfigMaps(t, c, "kept")
 

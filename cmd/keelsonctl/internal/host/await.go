@@ -44,6 +44,17 @@ func await(ctx context.Context, limit time.Duration, ask func(ctx context.Contex
 	}
 }
 
+// within says whether a condition has become true within a time.
+func within(ctx context.Context, limit time.Duration, condition func() bool) bool {
+	err := await(ctx, limit, func(context.Context) error {
+		if !condition() {
+			return context.DeadlineExceeded
+		}
+		return nil
+	})
+	return err == nil
+}
+
 // awaitService waits until a service that was started at since is ready, or has failed.
 func awaitService(ctx context.Context, s service, since time.Time, ready func(context.Context) error) error {
 	return await(ctx, startLimit, func(ctx context.Context) error {
@@ -84,7 +95,7 @@ func (n *Node) startMember(ctx context.Context, admit func(context.Context) erro
 func stopClients(ctx context.Context, pods []*staticPod) error {
 	results := make(chan error, len(pods))
 	for _, p := range pods {
-		go func() { results <- p.stopClient(ctx) }()
+		go func() { results <- p.stop(ctx) }()
 	}
 	var err error
 	for range pods {

@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -21,6 +22,7 @@ type kubelet struct {
 	kubeletConfig
 	nodeName string
 	rootDir  string
+	unit     string // empty if systemd does not run it
 	runtime  *runtime // after connect
 }
 
@@ -35,6 +37,9 @@ const (
 	defaultEndpoint = "unix:///run/containerd/containerd.sock"
 	defaultRootDir  = "/var/lib/kubelet"
 )
+
+// kubeletUnit matches the unit in a process's cgroups, if it is the kubelet's own.
+var kubeletUnit = regexp.MustCompile(`[\w.@-]*kubelet[\w.@-]*\.service`)
 
 var errNoKubelet = errors.New("start the kubelet: only it can stop and start a static Pod")
 
@@ -51,9 +56,16 @@ func findKubelet() (*kubelet, error) {
 		if filepath.Base(args[0]) != "kubelet" {
 			continue
 		}
-		if its, err := os.Stat(process + "/root"); err == nil && os.SameFile(its, root) {
-			return readKubelet(args[1:])
+		if its, err := os.Stat(process + "/root"); err != nil || !os.SameFile(its, root) {
+			continue
 		}
+		k, err := readKubelet(args[1:])
+		if err != nil {
+			return nil, err
+		}
+		cgroups, _ := os.ReadFile(process + "/cgroup")
+		k.unit = kubeletUnit.FindString(string(cgroups))
+		return k, nil
 	}
 	return nil, errNoKubelet
 }

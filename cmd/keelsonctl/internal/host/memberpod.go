@@ -15,6 +15,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/utils/ptr"
 	"sigs.k8s.io/yaml"
 
 	"keelson.io/keelson/cmd/keelsonctl/internal/settings"
@@ -25,10 +26,11 @@ import (
 type memberPod struct {
 	*staticPod
 	container string
+	warn      func(text string)
 }
 
 // memberPod returns the Pod of the settings. pods are all static Pods.
-func (k *kubelet) memberPod(m *settings.Member, pods []*staticPod) (*memberPod, error) {
+func (k *kubelet) memberPod(m *settings.Member, pods []*staticPod, warn func(string)) (*memberPod, error) {
 	path, err := k.placeOf(m.File)
 	if err != nil {
 		return nil, err
@@ -42,7 +44,7 @@ func (k *kubelet) memberPod(m *settings.Member, pods []*staticPod) (*memberPod, 
 			return nil, fmt.Errorf("keep only one of %s and %s, and move the other one elsewhere: both define %s", path, other.path, p)
 		}
 	}
-	return &memberPod{p, m.Container()}, nil
+	return &memberPod{p, m.Container(), warn}, nil
 }
 
 // placeOf returns the path of a manifest that is on, or was stopped by keelsonctl or by hand.
@@ -60,6 +62,40 @@ func (k *kubelet) placeOf(file string) (string, error) {
 		}
 	}
 	return "", fmt.Errorf("name the member's manifest in %s by --settings: the kubelet does not run %s", k.StaticPodPath, file)
+}
+
+// noticeLimit is how long a kubelet may take to notice that a manifest is gone.
+const noticeLimit = 3 * time.Second
+
+// stop looks a second time, because the kubelet may have started the container again before it noticed.
+func (p *memberPod) stop(ctx context.Context) error {
+	grace := time.Duration(ptr.Deref(p.pod.Spec.TerminationGracePeriodSeconds, corev1.DefaultTerminationGracePeriodSeconds)) * time.Second
+	if err := p.stopWithin(ctx, grace); err != nil {
+		return err
+	}
+	within(ctx, noticeLimit, func() bool { return !p.isSetUp(ctx) })
+	return p.stopWithin(ctx, grace)
+}
+
+// setUpLimit is above the time for which a kubelet puts a static Pod off once.
+const setUpLimit = 2 * cleanupLimit
+
+// start restarts a kubelet that does not set the Pod up. One that has reached no API server since its start never
+// finishes with the Pod of the old manifest, and so never begins with that of a changed one. Workloads run on.
+func (p *memberPod) start(ctx context.Context) error {
+	if err := p.staticPod.start(ctx); err != nil {
+		return err
+	}
+	if within(ctx, setUpLimit, func() bool { return p.isSetUp(ctx) }) || ctx.Err() != nil {
+		return ctx.Err()
+	}
+	if p.kubelet.unit == "" {
+		p.warn(fmt.Sprintf("restart the kubelet: it does not start %s", p))
+		return nil
+	}
+	p.warn(fmt.Sprintf("restarting %s, because it does not start %s", p.kubelet.unit, p))
+	_, err := systemctl(ctx, "restart", "--", p.kubelet.unit)
+	return err
 }
 
 func (p *memberPod) failure(ctx context.Context, since time.Time) error {

@@ -153,7 +153,7 @@ func (n *Node) findServices(ctx context.Context) error {
 	n.apiServers = withComponent(pods, "kube-apiserver")
 	n.controllers = withComponent(pods, "kube-controller-manager", "kube-scheduler")
 	if m.IsPod() {
-		if n.member, err = k.memberPod(m, pods); err != nil {
+		if n.member, err = k.memberPod(m, pods, n.env.Warn); err != nil {
 			return err
 		}
 	} else if len(n.apiServers)+len(n.controllers) == 0 {

@@ -54,6 +54,19 @@ func (r *runtime) sandboxes(ctx context.Context, labels map[string]string) ([]*c
 	return answer.Items, nil
 }
 
+// remove removes the Pods with some labels, and their containers.
+func (r *runtime) remove(ctx context.Context, labels map[string]string) error {
+	ctx, cancel := context.WithTimeout(ctx, askLimit)
+	defer cancel()
+	answer, err := r.pods.ListPodSandbox(ctx, &cri.ListPodSandboxRequest{Filter: &cri.PodSandboxFilter{LabelSelector: labels}})
+	for _, s := range answer.GetItems() {
+		_, stopErr := r.pods.StopPodSandbox(ctx, &cri.StopPodSandboxRequest{PodSandboxId: s.Id})
+		_, removeErr := r.pods.RemovePodSandbox(ctx, &cri.RemovePodSandboxRequest{PodSandboxId: s.Id})
+		err = errors.Join(err, stopErr, removeErr)
+	}
+	return err
+}
+
 func (r *runtime) staticPodNames(ctx context.Context) (names []string, err error) {
 	all, err := r.sandboxes(ctx, nil)
 	for _, s := range all {

@@ -31,8 +31,9 @@ type staticPod struct {
 	kubelet *kubelet
 	pod     *corev1.Pod
 	path    string // where the manifest is at the moment
-	// ranIn is the kubelet's directory for the Pod that this process has stopped.
-	ranIn string
+	// ranIn is the kubelet's directory for the Pod that this process has stopped, and stopped is when it did.
+	ranIn   string
+	stopped time.Time
 }
 
 // staticPods returns the Pods that are on, and those that keelsonctl has stopped. Like the kubelet, it takes each file
@@ -123,20 +124,23 @@ func (p *staticPod) moveTo(dir string) error {
 // cleanupLimit is how long a kubelet puts a static Pod off if it has not cleaned up after the last one of that name.
 const cleanupLimit = 10 * time.Second
 
-// start waits for that cleanup, which takes about two seconds.
+// start waits for that cleanup, which takes about two seconds. It also removes the old containers: if they have
+// crashed often, the kubelet would wait for up to five minutes. Their logs stay.
 func (p *staticPod) start(ctx context.Context) error {
-	_ = await(ctx, cleanupLimit, func(context.Context) error { // without it, the start is only slower
-		if _, err := os.Stat(p.ranIn); err == nil {
-			return fs.ErrExist
-		}
+	if p.isInPlace() {
 		return nil
+	}
+	within(ctx, time.Until(p.stopped.Add(cleanupLimit)), func() bool {
+		_, err := os.Stat(p.ranIn)
+		return err != nil
 	})
-	p.ranIn = ""
+	_ = p.kubelet.runtime.remove(ctx, p.labels()) // without either, the start is only slower
 	return p.moveTo(p.kubelet.StaticPodPath)
 }
 
-// turnOff tells the kubelet to stop the Pod.
-func (p *staticPod) turnOff(ctx context.Context) error {
+// stopWithin ends the Pod's containers, by SIGKILL after a grace period. It does not leave that to the kubelet, which
+// stops no Pod unless it has reached an API server since its own start.
+func (p *staticPod) stopWithin(ctx context.Context, grace time.Duration) error {
 	sandboxes, err := p.kubelet.runtime.sandboxes(ctx, p.labels())
 	if err != nil {
 		return err
@@ -144,18 +148,14 @@ func (p *staticPod) turnOff(ctx context.Context) error {
 	for _, s := range sandboxes {
 		p.ranIn = filepath.Join(p.kubelet.rootDir, "pods", s.GetMetadata().GetUid())
 	}
-	return p.moveTo(p.kubelet.stoppedDir())
-}
-
-// stop waits for the end of the sandbox, too. That shows that the kubelet has noticed, and starts no container again.
-func (p *staticPod) stop(ctx context.Context) error {
-	if err := p.turnOff(ctx); err != nil {
+	if err := p.moveTo(p.kubelet.stoppedDir()); err != nil {
 		return err
 	}
+	defer func() { p.stopped = time.Now() }()
 	return await(ctx, kubeletLimit, func(ctx context.Context) error {
-		sandboxes, err := p.kubelet.runtime.sandboxes(ctx, p.labels())
-		if err == nil && len(sandboxes) > 0 {
-			return fmt.Errorf("look at the kubelet's log: it has not stopped %s", p)
+		containers, err := p.kubelet.runtime.containers(ctx, p.labels())
+		if i := slices.IndexFunc(containers, isRunning); i >= 0 {
+			return errors.Join(fmt.Errorf("%s still runs", p), p.kubelet.runtime.stopContainer(ctx, containers[i].Id, grace))
 		}
 		return err
 	})
@@ -165,23 +165,18 @@ func (p *staticPod) stop(ctx context.Context) error {
 // kubelet kills it after 30 seconds.
 const clientGrace = 2 * time.Second
 
-// stopClient stops a Pod that has no state. It returns when the containers have ended.
-func (p *staticPod) stopClient(ctx context.Context) error {
-	if err := p.turnOff(ctx); err != nil {
-		return err
-	}
+// stop stops a Pod that has no state.
+func (p *staticPod) stop(ctx context.Context) error {
 	c := &p.pod.Spec.Containers[0]
 	// An API server may have a delay, in which a load balancer takes it out.
 	delay, _ := time.ParseDuration(flagValue(slices.Concat(c.Command, c.Args), "shutdown-delay-duration"))
-	return await(ctx, kubeletLimit, func(ctx context.Context) error {
-		containers, err := p.kubelet.runtime.containers(ctx, p.labels())
-		for _, c := range containers {
-			if isRunning(c) {
-				return errors.Join(fmt.Errorf("%s still runs", p), p.kubelet.runtime.stopContainer(ctx, c.Id, delay+clientGrace))
-			}
-		}
-		return err
-	})
+	return p.stopWithin(ctx, delay+clientGrace)
+}
+
+// isSetUp says whether the Pod has a sandbox.
+func (p *staticPod) isSetUp(ctx context.Context) bool {
+	sandboxes, _ := p.kubelet.runtime.sandboxes(ctx, p.labels()) // the other questions report a failure
+	return len(sandboxes) > 0
 }
 
 func (p *staticPod) failure(ctx context.Context, since time.Time) error {
