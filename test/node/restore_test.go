@@ -136,7 +136,7 @@ func TestRestoreOfOneNode(t *testing.T) {
 	c, page := kubeadmWithBackups(t, 1), guide.Read(t, "docs/restore.md")
 	n := c.Nodes[0]
 	createStored(t, n, "kept")
-	n.Run(t, "keelsonctl snapshot save /var/backups/before-upgrade.db")
+	n.Run(t, "etcdctl snapshot save /var/backups/before-upgrade.db")
 
 	const steps = 7
 	for step := 0; step <= steps; step++ {

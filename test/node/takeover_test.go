@@ -66,18 +66,20 @@ func mistakesCostNoDowntime(t *testing.T, n *rig.Node) {
 	refused(t, n, "systemctl stop kubelet; trap 'systemctl start kubelet' EXIT\n"+takeOver, "start the kubelet")
 }
 
-// failedStartGoesBack gives keelson a flag that passes all checks, and with which it ends before it opens its WAL. etcd
-// only warns of the variable.
+// failedStartGoesBack gives keelson settings that pass all checks, and with which it ends before it opens its WAL. etcd
+// only warns of the variables.
 func failedStartGoesBack(t *testing.T, n *rig.Node) {
 	t.Helper()
 	n.Run(t, `keelsonctl node stop
 cp /etc/kubernetes/manifests.stopped/etcd.yaml sound.yaml
-sed -i 's|^    name: etcd$|&\n    env: [{name: ETCD_SNAPSHOT_SCHEDULE, value: "@hourly"}, {name: ETCD_SNAPSHOT_DIR, value: /proc/none}]|' \
-  /etc/kubernetes/manifests.stopped/etcd.yaml
+sed -i '/^    name: etcd$/a\    env:\
+    - {name: ETCD_SNAPSHOT_SCHEDULE, value: "@hourly"}\
+    - {name: ETCD_SNAPSHOT_DIR, value: /var/lib/etcd/backups}\
+    - {name: ETCD_SNAPSHOT_ENCRYPT_TO, value: /missing/recipients.txt}' /etc/kubernetes/manifests.stopped/etcd.yaml
 cp /etc/kubernetes/manifests.stopped/etcd.yaml before.yaml
 keelsonctl node start`)
 	n.Wait(t, "kubectl get --raw /readyz")
-	refused(t, n, takeOver, "/proc/none", "The node runs what it ran before")
+	refused(t, n, takeOver, "/missing/recipients.txt", "The node runs what it ran before")
 	wantServer(t, n, rig.Etcd)
 	n.Run(t, `cmp before.yaml /etc/kubernetes/manifests/etcd.yaml
 kubectl create configmap after-the-failure

@@ -67,14 +67,16 @@ func (k *kubelet) placeOf(file string) (string, error) {
 // noticeLimit is how long a kubelet may take to notice that a manifest is gone.
 const noticeLimit = 3 * time.Second
 
-// stop looks a second time, because the kubelet may have started the container again before it noticed.
+// stop ends the sandbox, too, so that no container starts there again.
 func (p *memberPod) stop(ctx context.Context) error {
 	grace := time.Duration(ptr.Deref(p.pod.Spec.TerminationGracePeriodSeconds, corev1.DefaultTerminationGracePeriodSeconds)) * time.Second
 	if err := p.stopWithin(ctx, grace); err != nil {
 		return err
 	}
-	within(ctx, noticeLimit, func() bool { return !p.isSetUp(ctx) })
-	return p.stopWithin(ctx, grace)
+	if within(ctx, noticeLimit, func() bool { return !p.isSetUp(ctx) }) {
+		return nil
+	}
+	return p.kubelet.runtime.stopSandboxes(ctx, p.labels())
 }
 
 // setUpLimit is above the time for which a kubelet puts a static Pod off once.

@@ -54,15 +54,15 @@ func (r *runtime) sandboxes(ctx context.Context, labels map[string]string) ([]*c
 	return answer.Items, nil
 }
 
-// remove removes the Pods with some labels, and their containers.
-func (r *runtime) remove(ctx context.Context, labels map[string]string) error {
+// stopSandboxes ends the Pods with some labels, and kills what still runs in them.
+func (r *runtime) stopSandboxes(ctx context.Context, labels map[string]string) error {
+	sandboxes, err := r.sandboxes(ctx, labels)
 	ctx, cancel := context.WithTimeout(ctx, askLimit)
 	defer cancel()
-	answer, err := r.pods.ListPodSandbox(ctx, &cri.ListPodSandboxRequest{Filter: &cri.PodSandboxFilter{LabelSelector: labels}})
-	for _, s := range answer.GetItems() {
-		_, stopErr := r.pods.StopPodSandbox(ctx, &cri.StopPodSandboxRequest{PodSandboxId: s.Id})
-		_, removeErr := r.pods.RemovePodSandbox(ctx, &cri.RemovePodSandboxRequest{PodSandboxId: s.Id})
-		err = errors.Join(err, stopErr, removeErr)
+	for _, s := range sandboxes {
+		if _, err := r.pods.StopPodSandbox(ctx, &cri.StopPodSandboxRequest{PodSandboxId: s.Id}); err != nil {
+			return r.failed(err)
+		}
 	}
 	return err
 }
@@ -99,6 +99,18 @@ func (r *runtime) stopContainer(ctx context.Context, id string, grace time.Durat
 	defer cancel()
 	_, err := r.pods.StopContainer(ctx, &cri.StopContainerRequest{ContainerId: id, Timeout: int64(grace.Seconds())})
 	return err
+}
+
+// removeEnded removes the containers with some labels that have ended, as far as it can.
+func (r *runtime) removeEnded(ctx context.Context, labels map[string]string) {
+	containers, _ := r.containers(ctx, labels)
+	ctx, cancel := context.WithTimeout(ctx, askLimit)
+	defer cancel()
+	for _, c := range containers {
+		if hasEnded(c) {
+			_, _ = r.pods.RemoveContainer(ctx, &cri.RemoveContainerRequest{ContainerId: c.Id})
+		}
+	}
 }
 
 // ending returns the exit code of a container, and the last lines of its output or else the runtime's message.

@@ -134,7 +134,7 @@ func (p *staticPod) start(ctx context.Context) error {
 		_, err := os.Stat(p.ranIn)
 		return err != nil
 	})
-	_ = p.kubelet.runtime.remove(ctx, p.labels()) // without either, the start is only slower
+	p.kubelet.runtime.removeEnded(ctx, p.labels())
 	return p.moveTo(p.kubelet.StaticPodPath)
 }
 
