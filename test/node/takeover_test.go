@@ -74,12 +74,13 @@ func failedStartGoesBack(t *testing.T, n *rig.Node) {
 cp /etc/kubernetes/manifests.stopped/etcd.yaml sound.yaml
 sed -i '/^    name: etcd$/a\    env:\
     - {name: ETCD_SNAPSHOT_SCHEDULE, value: "@hourly"}\
-    - {name: ETCD_SNAPSHOT_DIR, value: /var/lib/etcd/backups}\
-    - {name: ETCD_SNAPSHOT_ENCRYPT_TO, value: /missing/recipients.txt}' /etc/kubernetes/manifests.stopped/etcd.yaml
+    - {name: ETCD_SNAPSHOT_S3_BUCKET, value: backups}\
+    - {name: ETCD_SNAPSHOT_S3_ENDPOINT, value: "https://127.0.0.1:1"}\
+    - {name: ETCD_SNAPSHOT_S3_CREDENTIALS_FILE, value: /missing}' /etc/kubernetes/manifests.stopped/etcd.yaml
 cp /etc/kubernetes/manifests.stopped/etcd.yaml before.yaml
 keelsonctl node start`)
 	n.Wait(t, "kubectl get --raw /readyz")
-	refused(t, n, takeOver, "/missing/recipients.txt", "The node runs what it ran before")
+	refused(t, n, takeOver, "open /missing", "The node runs what it ran before")
 	wantServer(t, n, rig.Etcd)
 	n.Run(t, `cmp before.yaml /etc/kubernetes/manifests/etcd.yaml
 kubectl create configmap after-the-failure
