@@ -37,7 +37,11 @@ func TestTakeover(t *testing.T) {
 	wantServer(t, n, rig.Keelson)
 	n.Follow(t, page.Steps(t, "Remove etcd's store")...)
 
-	n.Run(t, `keelsonctl node stop
+	// A kubelet that has reached no API server since its start neither stops a Pod nor starts a changed one by itself.
+	n.Run(t, `pkill -STOP kube-apiserver
+systemctl restart kubelet
+until curl -fs http://127.0.0.1:10248/healthz; do sleep 0.2; done
+keelsonctl node stop
 sed -i 's/^    - etcd$/&\n    - --overrule-successor=ab\n    - --scrub-interval\n    - 1h/' /etc/kubernetes/manifests.stopped/etcd.yaml
 keelsonctl node start`)
 	n.Wait(t, "kubectl create configmap written-to-keelson")
@@ -66,28 +70,16 @@ func mistakesCostNoDowntime(t *testing.T, n *rig.Node) {
 	refused(t, n, "systemctl stop kubelet; trap 'systemctl start kubelet' EXIT\n"+takeOver, "start the kubelet")
 }
 
-// failedStartGoesBack gives keelson settings that pass all checks, and with which it ends before it opens its WAL. etcd
-// only warns of the variables.
+// failedStartGoesBack makes keelson end before it opens its WAL, by a lock that etcd does not need.
 func failedStartGoesBack(t *testing.T, n *rig.Node) {
 	t.Helper()
-	n.Run(t, `keelsonctl node stop
-cp /etc/kubernetes/manifests.stopped/etcd.yaml sound.yaml
-sed -i '/^    name: etcd$/a\    env:\
-    - {name: ETCD_SNAPSHOT_SCHEDULE, value: "@hourly"}\
-    - {name: ETCD_SNAPSHOT_S3_BUCKET, value: backups}\
-    - {name: ETCD_SNAPSHOT_S3_ENDPOINT, value: "https://127.0.0.1:1"}\
-    - {name: ETCD_SNAPSHOT_S3_CREDENTIALS_FILE, value: /missing}' /etc/kubernetes/manifests.stopped/etcd.yaml
-cp /etc/kubernetes/manifests.stopped/etcd.yaml before.yaml
-keelsonctl node start`)
-	n.Wait(t, "kubectl get --raw /readyz")
-	refused(t, n, takeOver, "open /missing", "The node runs what it ran before")
+	n.Run(t, "cp /etc/kubernetes/manifests/etcd.yaml before.yaml")
+	lock := n.Start(t, `until [ -e /var/lib/etcd/member/snap/keelson.db ]; do sleep 0.01; done
+flock /var/lib/etcd/member tail -f /dev/null`)
+	defer lock.Kill(t)
+	refused(t, n, takeOver, "the static Pod etcd has ended", "The node runs what it ran before")
 	wantServer(t, n, rig.Etcd)
-	n.Run(t, `cmp before.yaml /etc/kubernetes/manifests/etcd.yaml
-kubectl create configmap after-the-failure
-keelsonctl node stop
-cp sound.yaml /etc/kubernetes/manifests.stopped/etcd.yaml
-keelsonctl node start`)
-	n.Wait(t, "kubectl get --raw /readyz")
+	n.Run(t, "cmp before.yaml /etc/kubernetes/manifests/etcd.yaml; kubectl create configmap after-the-failure")
 }
 
 // finishAfterKills kills each command at each step, and each time repeats it. It ends with keelson.
