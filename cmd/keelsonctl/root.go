@@ -37,8 +37,8 @@ etcdctl works with keelson too. keelsonctl has the commands that etcdctl lacks.
 Commands that connect to a server take etcdctl's flags and ETCDCTL_ variables.
 
 A command that would fail for want of flags takes them from the settings of this
-machine's member: /etc/default/keelson, or kubeadm's etcd.yaml. --settings names
-another file.`,
+machine's member: /etc/default/keelson, kubeadm's etcd.yaml, or etcd.service.
+--settings names another file.`,
 		SilenceErrors: true, // execute prints them
 		SilenceUsage:  true,
 	}

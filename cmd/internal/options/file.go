@@ -192,18 +192,18 @@ func (l *commandLine) setFrom(o option, given any) error {
 	return err
 }
 
-// durationText returns a time of the file as a flag has it. A text has its unit. A number counts nanoseconds, which is
-// all that etcd takes.
+// durationText returns a time of the file as a flag has it. A number counts nanoseconds. Only keelson's own keys take a
+// unit: etcd would refuse the file after the way back.
 func (o option) durationText(given any) (string, error) {
-	if text, isText := given.(string); isText {
+	if text, isText := given.(string); isText && o.own {
 		return text, nil
 	}
 	n, err := strconv.ParseInt(plain(given), 10, 64)
 	if !isNumber(given) || err != nil {
-		return "", fmt.Errorf("write a unit, such as 30s: %q is not a whole number of nanoseconds", plain(given))
+		return "", fmt.Errorf("%q is not a whole number of nanoseconds, as etcd's file wants", plain(given))
 	}
 	if n > 0 && n < int64(time.Millisecond) && !o.ignored && !o.anyTime {
-		return "", fmt.Errorf("write a unit, such as %ds: a plain number counts nanoseconds, and %d is less than a millisecond", n, n)
+		return "", fmt.Errorf("%d is less than a millisecond: etcd's file counts in nanoseconds, so a second is 1000000000", n)
 	}
 	return time.Duration(n).String(), nil
 }

@@ -22,8 +22,8 @@ Usage:
 
   keelson --config-file FILE
     Take all settings from a file in etcd's format, YAML or JSON. Flags and
-    variables are then ignored. A time has a unit, as in 5s, or is a whole
-    number of nanoseconds.
+    variables are then ignored. Times are whole numbers of nanoseconds.
+    Those of keys that etcd lacks may have a unit, as in 5s.
 
 Flags have etcd's names and defaults. They start with one dash or two. Each flag
 can also be set by a variable: --data-dir by ETCD_DATA_DIR.

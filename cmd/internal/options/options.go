@@ -39,6 +39,7 @@ type option struct {
 	secret   bool   // a password: taken as it is, and in no message
 	address  bool   // a text with addresses
 	renamed  string // name of the option that has replaced this one, and has the same destination
+	own      bool   // etcd lacks it: see markOwn
 	shown    string // default in the help text, if it differs from the value's
 }
 
@@ -52,7 +53,7 @@ type section struct {
 
 // sections returns all options. They write to c. The call sets c to the defaults.
 func (c *Config) sections() []section {
-	return []section{
+	return markOwn([]section{
 		{"Member", c.memberOptions()},
 		{"Clustering", c.clusterOptions()},
 		{snapshotsTitle, append(c.Snapshots.options(), c.EmptyStart.options()...)},
@@ -63,7 +64,7 @@ func (c *Config) sections() []section {
 		{"Distributed tracing", c.Tracing.options()},
 		{"Features", c.featureOptions()},
 		{"Unsafe", c.unsafeOptions()},
-	}
+	})
 }
 
 // commandLine reads settings into a config. It continues after a fault, so that one run reports all faults.

@@ -11,14 +11,20 @@ const (
 	notInEtcd      = "Not in etcd."
 )
 
+func markOwn(sections []section) []section {
+	for _, s := range sections {
+		for i, o := range s.options {
+			s.options[i].own = s.title == snapshotsTitle || strings.HasSuffix(o.help, notInEtcd)
+		}
+	}
+	return sections
+}
+
 // OwnArguments says for each argument of a command line whether it is a flag that etcd lacks, or the value of one.
 func OwnArguments(args []string) []bool {
-	known, own := map[string]option{}, map[string]bool{}
-	for _, s := range new(Config).sections() {
-		for _, o := range s.options {
-			known[o.name] = o
-			own[o.name] = s.title == snapshotsTitle || strings.HasSuffix(o.help, notInEtcd)
-		}
+	known := map[string]option{}
+	for _, o := range newCommandLine().options {
+		known[o.name] = o
 	}
 	isOwn := make([]bool, len(args))
 	for i := 0; i < len(args); i++ {
@@ -27,11 +33,11 @@ func OwnArguments(args []string) []bool {
 		if !isKnown || !strings.HasPrefix(args[i], "-") {
 			continue
 		}
-		isOwn[i] = own[name]
+		isOwn[i] = o.own
 		valueFollows := !hasValue && !isBool(o.value) && i+1 < len(args)
 		if valueFollows {
 			i++
-			isOwn[i] = own[name]
+			isOwn[i] = o.own
 		}
 	}
 	return isOwn

@@ -18,9 +18,6 @@ func (f *filler) asksMember() bool {
 
 // connection fills --endpoints and the files for TLS.
 func (f *filler) connection(args []string) error {
-	for _, warning := range f.m.Warnings { // every command that has settings comes here once
-		f.env.Warn(warning)
-	}
 	if !f.has("cacert") {
 		return nil
 	}

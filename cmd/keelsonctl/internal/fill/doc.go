@@ -5,7 +5,8 @@
 // argument PLACE. A flag or a variable of the user always wins.
 //
 // The settings are those of --settings. Without that flag, they are those of the only usual file of this machine, but
-// only if the command would fail: it lacks its PLACE, its --data-dir or its keys for S3, or no server answers.
+// only if the command would fail: it lacks its PLACE, its --data-dir or its keys for S3, or no server answers. A
+// command that stops or starts the member always takes them.
 //
 //   - fill.go decides whether a command takes settings, and lists what each command takes.
 //   - member.go fills the member's directories and identity, client.go the connection, and backups.go the location.

@@ -55,7 +55,7 @@ var commands = map[string]wants{
 // Install adds --settings to the root command, and makes all commands below it take the settings. The usual files are
 // looked for below the folder machine.
 func Install(root *cobra.Command, env *cli.Env, machine string) {
-	root.PersistentFlags().String("settings", "", "Take what no flag says from a member's `FILE` of variables, configuration file or static Pod.")
+	root.PersistentFlags().String("settings", "", "Take what no flag says from a member's `FILE`: its unit, environment file, configuration file or static Pod.")
 	var install func(cmd *cobra.Command)
 	install = func(cmd *cobra.Command) {
 		for _, sub := range cmd.Commands() {
@@ -103,6 +103,9 @@ func (f *filler) fill(ctx context.Context, args []string) (_ []string, err error
 	}
 	if f.env.Settings = f.m; f.m == nil {
 		return args, f.reachBucket(args)
+	}
+	for _, warning := range f.m.Warnings {
+		f.env.Warn(warning)
 	}
 	if len(args) == 0 && f.place != noPlace {
 		if args, err = f.placeArgument(); err != nil {

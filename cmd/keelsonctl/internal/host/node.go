@@ -183,14 +183,17 @@ func (n *Node) Began(job string) time.Time {
 	return n.opened
 }
 
-// CheckKeelson returns an error unless keelson would start with the settings, and the data, if there are any, are its.
+// CheckKeelson returns an error if the data are an etcd's, or keelson would not start with the settings.
 func (n *Node) CheckKeelson(ctx context.Context) error {
 	if _, err := os.Stat(n.Dir.Backend()); err == nil {
 		if found, _ := n.Dir.Inspect(ctx); found.Kind == datadir.Etcd { // it tells the kind also beside an error
 			return fmt.Errorf("first run 'keelsonctl migrate run --restart', or see \"Restore for etcd\" in docs/restore.md: %s is an etcd's", n.Dir.Data)
 		}
 	}
-	return n.Settings.Validate()
+	if err := n.Settings.Validate(); !errors.Is(err, settings.ErrUnchecked) { // that is no reason to refuse a restore
+		return err
+	}
+	return nil
 }
 
 // Say prints a line about the progress. No job fails because nobody reads it.

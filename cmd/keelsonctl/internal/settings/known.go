@@ -4,6 +4,7 @@
 package settings
 
 import (
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -57,12 +58,15 @@ func (m *Member) errUnknown(flag string) error {
 	return fmt.Errorf("the value of --%s %s", flag, atStart)
 }
 
+// ErrUnchecked says that a value is not known, so that the settings may be valid.
+var ErrUnchecked = errors.New("the settings can't be checked")
+
 // Validate returns why keelson would not start with the settings, or why that can't be checked. It is nil if keelson
 // accepts them. Of the files that they name, it looks only at the configuration file.
 func (m *Member) Validate() error {
 	for _, flag := range slices.Sorted(maps.Keys(m.found.Texts)) {
 		if isUnknown(m.found.Texts[flag]) {
-			return fmt.Errorf("write the value into %s, so that the settings can be checked: %w", m.File, m.errUnknown(flag))
+			return fmt.Errorf("write the value into %s: %w: %w", m.File, ErrUnchecked, m.errUnknown(flag))
 		}
 	}
 	switch {

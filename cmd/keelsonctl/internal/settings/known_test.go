@@ -55,7 +55,7 @@ func TestValidate(t *testing.T) {
 		"ETCD_MAX_WALS=many":                               "name the member's unit",
 		"name: a\nof-another-etcd: 1":                      "unknown setting",
 		podWith("command: [etcd, --enable-v2, --name, a]"): "would not start",
-		podWithScript("etcd --name=$HOSTNAME"):             "so that the settings can be checked",
+		podWithScript("etcd --name=$HOSTNAME"):             "the settings can't be checked",
 	} {
 		if err := mustParse(t, text).Validate(); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%q: %v, want %q", text, err, want)
