@@ -57,10 +57,10 @@ func undisturbed(t *testing.T, n *rig.Node, programs string) func() {
 	}
 }
 
-// startWorkload starts a Pod whose process is named sleep.
+// startWorkload starts a Pod whose process is named httpd.
 func startWorkload(t *testing.T, n *rig.Node, name string) {
 	t.Helper()
-	n.Wait(t, "kubectl get pod "+name+" || kubectl run "+name+" --image="+rig.BusyboxImage+" --image-pull-policy=Never -- sleep 1000000")
+	n.Wait(t, "kubectl get pod "+name+" || kubectl run "+name+" --image="+rig.BusyboxImage+" --image-pull-policy=Never -- httpd -f")
 	n.Wait(t, "kubectl wait --for=condition=Ready pod/"+name)
 }
 

@@ -23,7 +23,7 @@ func TestTakeover(t *testing.T) {
 	c, page := rig.Kubeadm(t, 1, rig.Etcd), guide.Read(t, "docs/migrate.md")
 	n := c.Nodes[0]
 	startWorkload(t, n, "workload")
-	wantWorkload := undisturbed(t, n, "sleep")
+	wantWorkload := undisturbed(t, n, "httpd")
 	n.Connect(t)
 	n.Follow(t, page.Steps(t, "Prepare")...)
 

@@ -11,7 +11,6 @@ import (
 	"path/filepath"
 	"strings"
 
-	"keelson.io/keelson/cmd/keelsonctl/internal/cli"
 	"keelson.io/keelson/cmd/keelsonctl/internal/host"
 	"keelson.io/keelson/cmd/keelsonctl/internal/source"
 	"keelson.io/keelson/internal/backup/restore"
@@ -122,9 +121,9 @@ func (n *nodeRestore) rehearse(ctx context.Context) (*restored, error) {
 		rehearsal.scratchDir = filepath.Dir(rehearsal.scratchDir)
 	}
 	a := n.app
-	if !n.dryRun { // the restore itself prints the same
+	if !n.dryRun { // the restore itself prints the same result
 		quiet := *n.Env
-		quiet.Streams = cli.Streams{Out: io.Discard, Err: io.Discard}
+		quiet.Out = io.Discard
 		a = &app{&quiet}
 	}
 	err := a.restore(ctx, n.places, n.arg, &rehearsal)
