@@ -60,10 +60,12 @@ func (n *Node) fail(ctx context.Context, job *Job, cause error) error {
 		if err == nil && job.Withdraw != nil {
 			cause = errors.Join(cause, job.Withdraw(ctx))
 		}
-		if err == nil {
+		switch {
+		case err == nil && job.Final: // its own error says whether it has begun to change the data
+			return fmt.Errorf("%w\nWhat this command has stopped is started again", cause)
+		case err == nil:
 			return fmt.Errorf("%w\nThe node runs what it ran before", cause)
-		}
-		if !errors.Is(err, errWroteWAL) {
+		case !errors.Is(err, errWroteWAL):
 			return fmt.Errorf("%w\nCorrect that, and repeat the command, or run 'keelsonctl node start'. The way back has failed, too: %w", cause, err)
 		}
 	}
