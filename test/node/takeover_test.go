@@ -102,7 +102,7 @@ func finishAfterKills(t *testing.T, n *rig.Node) {
 	prints(t, n, "ls /etc/kubernetes/manifests | xargs", "etcd.yaml kube-apiserver.yaml kube-controller-manager.yaml kube-scheduler.yaml")
 }
 
-// tellKubeadm checks that the next node runs keelson, too.
+// tellKubeadm checks that the next node runs keelson, too, and that an upgrade keeps it.
 func tellKubeadm(t *testing.T, c *rig.Cluster, page *guide.Page) {
 	t.Helper()
 	first := c.Nodes[0]
@@ -115,6 +115,9 @@ func tellKubeadm(t *testing.T, c *rig.Cluster, page *guide.Page) {
 	second.Run(t, "kubeadm join "+first.JoinArguments(t)+" --control-plane --patches /etc/kubernetes/patches")
 	wantServer(t, second, rig.Keelson)
 	refused(t, first, giveBack, "downgrade enable")
+	first.Run(t, "cp /manifests/kubeadm/patches/* /etc/kubernetes/patches/")
+	first.Run(t, "kubeadm upgrade apply "+rig.KubernetesVersion+" --yes "+rig.UpgradeFlags+" --patches /etc/kubernetes/patches")
+	wantServer(t, first, rig.Keelson)
 }
 
 // TestTakeoverOfThree moves three nodes to keelson and back, while clients write through the two other API servers.
