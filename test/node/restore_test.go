@@ -55,6 +55,7 @@ func wantConfigMaps(t *testing.T, c *rig.Cluster, want string) {
 
 func wantVoters(t *testing.T, n *rig.Node, want int) {
 	t.Helper()
+	n.Connect(t)
 	prints(t, n, "etcdctl member list | cut -d, -f2,6 | sort | uniq -c | xargs", fmt.Sprint(want, " started, false"))
 }
 
@@ -136,6 +137,7 @@ func TestRestoreOfOneNode(t *testing.T) {
 	c, page := kubeadmWithBackups(t, 1), guide.Read(t, "docs/restore.md")
 	n := c.Nodes[0]
 	createStored(t, n, "kept")
+	n.Connect(t)
 	n.Run(t, "etcdctl snapshot save /var/backups/before-upgrade.db")
 
 	const steps = 7
