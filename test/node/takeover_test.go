@@ -211,6 +211,32 @@ apt install ./`+rig.Package)
 	n.Run(t, "etcdctl put b 2")
 
 	n.Follow(t, steps[1])
-	wantServer(t, n, rig.Etcd)
-	prints(t, n, "etcdctl get a c --print-value-only; ls /etc/systemd/system/etcd.service.d", "1\n2")
+	wantEtcd := func() {
+		wantServer(t, n, rig.Etcd)
+		prints(t, n, "etcdctl get a c --print-value-only; ls /etc/systemd/system/etcd.service.d", "1\n2")
+	}
+	wantEtcd()
+
+	// A keelson that never starts is interrupted, and has not touched its WAL.
+	beforeKeelson(t, n, "sleep 600")
+	refused(t, n, "timeout --preserve-status 10 "+steps[0][0], "The node runs what it ran before")
+	wantEtcd()
+
+	// One that has written to its WAL stays. Its other peer port keeps it from being seen to serve.
+	beforeKeelson(t, n, "timeout 5 /usr/bin/keelson --listen-peer-urls http://127.0.0.1:2390; exit 1")
+	refused(t, n, steps[0][0], "keeps its new data", "migrate undo")
+	n.Run(t, "systemctl cat etcd | grep ^ExecStart=/usr/bin/keelson")
+	n.Follow(t, steps[1])
+	wantEtcd()
+
+	n.Run(t, `printf '#!/bin/sh\nexec keelson "$@"\n' > /opt/keelson; chmod 755 /opt/keelson`)
+	refused(t, n, steps[0][0]+" --program /opt/keelson", "no script")
+}
+
+// beforeKeelson makes etcd's unit run a script before each start of keelson.
+func beforeKeelson(t *testing.T, n *rig.Node, script string) {
+	t.Helper()
+	pre := "ExecStartPre=sh -c 'if [ -e /etc/systemd/system/etcd.service.d/zz-keelson.conf ]; then " + script + "; fi'\n"
+	n.Write(t, "/etc/systemd/system/etcd.service", strings.Replace(etcdUnit, "Restart=", pre+"Restart=", 1))
+	n.Run(t, "systemctl daemon-reload")
 }

@@ -22,7 +22,7 @@ type kubelet struct {
 	kubeletConfig
 	nodeName string
 	rootDir  string
-	unit     string // empty if systemd does not run it
+	unit     string   // empty if systemd does not run it
 	runtime  *runtime // after connect
 }
 

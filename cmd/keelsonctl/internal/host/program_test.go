@@ -14,6 +14,7 @@ import (
 
 func TestReplaceProgram(t *testing.T) {
 	for command, want := range map[string]string{
+		`/usr/bin/keelson-0.3`:              `/opt/etcd`,
 		`/usr/bin/keelson`:                  `/opt/etcd`,
 		`-/usr/bin/keelson  $DAEMON_ARGS`:   `-/opt/etcd $DAEMON_ARGS`,
 		`keelson --auto-join --name "a  b"`: `/opt/etcd --name "a  b"`,

@@ -13,7 +13,6 @@ import (
 	"slices"
 	"strings"
 
-	"keelson.io/keelson/cmd/datadir"
 	"keelson.io/keelson/cmd/keelsonctl/internal/settings"
 )
 
@@ -73,7 +72,7 @@ func findProgram(p Program, own string) (string, error) {
 	name := p.Path
 	if name == "" {
 		name = string(p.Kind)
-		if _, program, _ := splitCommand(own); filepath.Base(program) == name {
+		if _, program, _ := splitCommand(own); strings.HasPrefix(filepath.Base(program), name) {
 			name = program
 		}
 	}
@@ -83,6 +82,9 @@ func findProgram(p Program, own string) (string, error) {
 	}
 	if err != nil {
 		return "", fmt.Errorf("install %s, or give its path by --program: %w", p.Kind, err)
+	}
+	if !settings.IsServer(path) { // later commands could not read the unit's settings
+		return "", fmt.Errorf("name a program that is no script, and whose name begins with %s: %s is none", p.Kind, path)
 	}
 	if !plainPath.MatchString(path) {
 		return "", fmt.Errorf("put %s into a directory such as /usr/local/bin: a unit would need quotes for %q", p.Kind, path)
@@ -110,9 +112,7 @@ func splitCommand(command string) (prefix, program string, args []string) {
 // replaceProgram returns an ExecStart with another program, and without the flags that this does not know.
 func replaceProgram(command string, p Program) (string, error) {
 	prefix, program, args := splitCommand(command)
-	kind := datadir.Kind(filepath.Base(program))
-	isServer := kind == datadir.Etcd || kind == datadir.Keelson
-	if !isServer || strings.HasPrefix(program, "@") {
+	if !settings.IsServer(program) || strings.HasPrefix(program, "@") {
 		return "", errors.New("change the program by hand: ExecStart does not begin with etcd or keelson")
 	}
 	dropped, _ := p.drops(args)

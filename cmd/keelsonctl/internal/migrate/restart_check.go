@@ -17,6 +17,7 @@ import (
 	"keelson.io/keelson/cmd/datadir"
 	"keelson.io/keelson/cmd/keelsonctl/internal/connect"
 	"keelson.io/keelson/cmd/keelsonctl/internal/host"
+	"keelson.io/keelson/raftlog/disk"
 	"keelson.io/keelson/sqlstore/sqldb"
 )
 
@@ -84,6 +85,10 @@ func isBefore(version, other string) bool {
 // checkStopped is the command plan.
 func (s *swap) checkStopped(ctx context.Context) error {
 	found, err := s.source().describe(ctx)
+	// A keelson that has its files and no peer port hangs or crashes at its start. That is when one needs the way back.
+	if errors.Is(err, disk.ErrHeld) && s.program.Kind == datadir.Etcd {
+		return nil
+	}
 	if err != nil {
 		return advise(err)
 	}

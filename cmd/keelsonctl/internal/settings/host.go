@@ -32,3 +32,6 @@ func ReadFile(path string) ([]byte, error) { return readRegular(path) }
 
 // Args returns the arguments that the member's program gets.
 func (m *Member) Args() []string { return m.process.args }
+
+// IsServer says whether the settings of a unit that starts a program can be read as the member's.
+func IsServer(program string) bool { return machine("/").isServer(program) }
