@@ -136,8 +136,11 @@ func (n *node) run(command string) {
 	words := strings.Fields(command)
 	switch words[0] {
 	case "export":
-		name, _, _ := strings.Cut(words[1], "=") // its value may be the time, which must stay
-		n.exports += fmt.Sprintf("\nexport %s='%s'", name, n.shell(command+`; printf %s "$`+name+`"`))
+		for _, word := range words[1:] { // a value may be the time, which must stay
+			if name, _, assigns := strings.Cut(word, "="); assigns {
+				n.exports += fmt.Sprintf("\nexport %s='%s'", name, n.shell(command+`; printf %s "$`+name+`"`))
+			}
+		}
 	case "systemctl":
 		n.systemd(words[1], words[len(words)-1])
 	case "openssl", "kubeadm", "kubectl", "apt": // need not be installed; the walk does their work
