@@ -50,8 +50,13 @@ func openUnit(ctx context.Context, m *settings.Member) (*unit, error) {
 // String implements fmt.Stringer.
 func (u *unit) String() string { return u.Name }
 
+// systemctl runs a command that may be repeated. A signal that interrupts a job often goes to the whole process group,
+// and comes twice. The second one must not end the job's way back.
 func systemctl(ctx context.Context, args ...string) (string, error) {
 	output, err := exec.CommandContext(ctx, "systemctl", args...).CombinedOutput()
+	if exit, ended := errors.AsType[*exec.ExitError](err); ended && !exit.Exited() && ctx.Err() == nil {
+		output, err = exec.CommandContext(ctx, "systemctl", args...).CombinedOutput()
+	}
 	if err != nil {
 		return "", fmt.Errorf("systemctl %s: %w: %s", strings.Join(args, " "), err, strings.TrimSpace(string(output)))
 	}
