@@ -181,6 +181,10 @@ func (j *joiner) withdraw(ctx context.Context) error {
 // turnLimit is how long a node waits while another one joins.
 const turnLimit = 15 * time.Minute
 
+// passing are the refusals after which another try may succeed. The last two come if the members have changed since
+// they were listed, as by the last request of a join that was killed.
+var passing = []error{rpctypes.ErrUnhealthy, rpctypes.ErrTooManyLearners, rpctypes.ErrMemberNotFound, rpctypes.ErrPeerURLExist}
+
 // retry repeats a change of the members while the cluster refuses it for the moment.
 func (j *joiner) retry(ctx context.Context, change func(context.Context) error) error {
 	said := ""
@@ -188,7 +192,7 @@ func (j *joiner) retry(ctx context.Context, change func(context.Context) error) 
 		ask, cancel := context.WithTimeout(ctx, 2*j.Connection.CommandTimeout)
 		err := change(ask)
 		cancel()
-		passes := errors.Is(err, rpctypes.ErrUnhealthy) || errors.Is(err, rpctypes.ErrTooManyLearners)
+		passes := slices.ContainsFunc(passing, func(refusal error) bool { return errors.Is(err, refusal) })
 		if !passes || time.Now().After(end) {
 			return err
 		}
