@@ -32,7 +32,9 @@ var (
 // Parse returns the moment that a flag names, or otherwise if the flag is not given.
 func Parse(flag, text string, otherwise versions.Moment) (versions.Moment, error) {
 	// The newest revision is exact, also if the member's clock is ahead of this one.
-	if text == "" || otherwise == versions.Newest && strings.EqualFold(strings.TrimSpace(setting.Clean(text)), "now") {
+	isNow := strings.EqualFold(strings.TrimSpace(setting.Clean(text)), "now")
+	namesNewest := isNow && otherwise == versions.Newest
+	if text == "" || namesNewest {
 		return otherwise, nil
 	}
 	return ParseAt(flag, text, time.Now())

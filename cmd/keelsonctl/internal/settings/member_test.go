@@ -161,6 +161,7 @@ var refused = map[string]string{
 	"[Service]\nExecStart=etcd\nEnvironmentFile=/env": "can't be read",
 
 	podWith("command: [sh, /start.sh]"):           "the shell reads a file",
+	podWith("command: [sh, -o, xtrace, /s.sh]"):   "the shell reads a file",
 	podWithScript("/start.sh"):                    "starts neither",
 	podWithScript("etcd '" + secret):              "syntax error",
 	podWithScript("etcd $(cat /flags)"):           "which flags",
@@ -218,7 +219,9 @@ func FuzzParse(f *testing.F) {
 		if err != nil {
 			return
 		}
-		if path, err := m.Path(m.DataDir); err == nil && !filepath.IsAbs(path) || isUnknown(m.Endpoint()) {
+		path, err := m.Path(m.DataDir)
+		isRelative := err == nil && !filepath.IsAbs(path)
+		if isRelative || isUnknown(m.Endpoint()) {
 			t.Errorf("the data are in %q, and the member is at %q", path, m.Endpoint())
 		}
 	})

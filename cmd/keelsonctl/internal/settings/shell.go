@@ -31,9 +31,11 @@ var shellOptions = regexp.MustCompile(`^[-+][cefuvx]*o?$|^(pipefail|errexit|noun
 
 // startShell finds the server in the arguments of a shell.
 func (p *process) startShell(args []string) error {
+	isOption := func(arg string) bool { return arg == "--" || shellOptions.MatchString(arg) }
 	hasScript := false
-	for len(args) > 0 && (args[0] == "--" || shellOptions.MatchString(args[0])) {
-		hasScript = hasScript || strings.Contains(args[0], "c")
+	for len(args) > 0 && isOption(args[0]) {
+		isOptionC := strings.HasPrefix(args[0], "-") && strings.Contains(args[0], "c")
+		hasScript = hasScript || isOptionC
 		args = args[1:]
 	}
 	switch {
