@@ -57,6 +57,21 @@ func undisturbed(t *testing.T, n *rig.Node, programs string) func() {
 	}
 }
 
+// age gives the store of a kubeadm node what time does: a raft snapshot, a compaction, a defragmentation and a restart.
+func age(t *testing.T, n *rig.Node) {
+	t.Helper()
+	n.Connect(t)
+	// These are 10,000 writes, which is kubeadm's --snapshot-count. The check reads the metrics without etcdctl's CA.
+	n.Run(t, "SSL_CERT_FILE=$ETCDCTL_CACERT etcdctl check datascale --load s --auto-compact --auto-defrag")
+	refusal := n.Run(t, "! etcdctl get / --rev 2 2>&1")
+	if !strings.Contains(refusal, "has been compacted") {
+		t.Fatalf("the store is not compacted: %s", refusal)
+	}
+	n.Wait(t, "ls /var/lib/etcd/member/snap/*.snap")
+	n.Run(t, "pkill -KILL -x etcd")
+	n.Wait(t, "etcdctl endpoint health --cluster; kubectl get --raw /readyz")
+}
+
 // startWorkload starts a Pod whose process is named httpd.
 func startWorkload(t *testing.T, n *rig.Node, name string) {
 	t.Helper()

@@ -82,7 +82,9 @@ func TestRestore(t *testing.T) {
 	steps := page.Steps(t, "Restore a cluster")
 	stop, join := steps[0], steps[2]
 	n := c.Nodes[1] // the first node's --initial-cluster lacks it
+	age(t, c.Nodes[0])
 	before := createStored(t, n, "kept")
+	age(t, c.Nodes[0])
 	createStored(t, n, "mistake")
 
 	wantServing := undisturbed(t, n, "etcd|kube-apiserver")

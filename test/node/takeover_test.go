@@ -139,6 +139,7 @@ func TestTakeoverOfThree(t *testing.T) {
 	last.Run(t, "keelsonctl node start")
 	last.Wait(t, "kubectl get --raw /readyz")
 
+	age(t, first)
 	for _, n := range c.Nodes {
 		besideWriters(t, c, n, page.Steps(t, "One node"))
 		wantServer(t, n, rig.Keelson)
@@ -146,6 +147,7 @@ func TestTakeoverOfThree(t *testing.T) {
 	}
 	storageVersions := "etcdctl endpoint status --cluster -w json | jq -e 'all(.Status.storageVersion == \"%s\")'"
 	first.Wait(t, fmt.Sprintf(storageVersions, "3.7.0"))
+	age(t, first)
 	first.Follow(t, page.Steps(t, "Three nodes back")...)
 	first.Wait(t, fmt.Sprintf(storageVersions, "3.6.0"))
 	for _, n := range c.Nodes {
