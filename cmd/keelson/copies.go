@@ -21,6 +21,13 @@ func (n *node) watchCopies(dir datadir.Dir, clock clockwork.Clock) {
 	n.copies.Store(w) // from now on, beingCopied uses n.log
 }
 
+// closingSegment keeps a read of the member's own WAL from looking like a copy.
+func (n *node) closingSegment(path string) {
+	if w := n.copies.Load(); w != nil {
+		w.ClosingSegment(path)
+	}
+}
+
 // beingCopied says whether the store and the log must leave their files as they are, because another process may be
 // copying them. Any reader looks like a copy, so it must not cost the member what its writes need. It ends when the log
 // has as many bytes since its last snapshot as a start may read into memory, and well before a disk is down to its

@@ -67,6 +67,7 @@ func (n *node) shipLog(c *config) {
 		Interval: s.Interval, Location: c.Snapshots.Location, SnapshotBytes: s.SnapshotBytes, Retention: s.Retention,
 		Version: buildinfo.Version, Flags: c.restoredFlags(), NewTimeline: c.ForceNewCluster, Store: n.store, Log: n.log,
 		Overruled: c.OverruleSuccessor, WALDir: c.Dir().WAL, DataDir: c.Dir().Snap(), ReserveBytes: c.snapshotReserve(),
+		ClosingSegment: n.closingSegment,
 	})
 	ctx, cancel := context.WithCancel(context.Background())
 	ended := make(chan struct{})

@@ -36,6 +36,9 @@ type Committed struct {
 // before it. So the cursor looks ahead for the first entry of the committed term. The log at that point has the term
 // of each earlier entry, and records of other terms are skipped.
 type Cursor struct {
+	// Closing is called before the cursor closes a segment that it has read. It may be nil.
+	Closing func(path string)
+
 	dir   string
 	next  uint64
 	at    readPoint // zero before the first call
@@ -63,7 +66,7 @@ func (c *Cursor) Read(last, term uint64, fn func(Committed) bool) error {
 		return c.explain(err)
 	}
 	gone := false
-	err := readRecords(c.dir, &c.at, func(r record) bool {
+	err := c.readRecords(&c.at, func(r record) bool {
 		if r.kind != recordEntry {
 			return true
 		}
@@ -111,7 +114,7 @@ func (c *Cursor) prepare(term uint64) error {
 	}
 	ahead, seen := c.at, segmentScan{records: 2}
 	var fault error
-	err := readRecords(c.dir, &ahead, func(r record) bool {
+	err := c.readRecords(&ahead, func(r record) bool {
 		switch r.kind {
 		case recordSnapshot:
 			fault = seen.note(r)
@@ -150,12 +153,12 @@ func parseCommitted(b []byte) (e Committed) {
 
 // readRecords passes the records from at on to fn until it returns false, and moves at behind them. The end of the log
 // is ErrGone.
-func readRecords(dir string, at *readPoint, fn func(record) bool) error {
+func (c *Cursor) readRecords(at *readPoint, fn func(record) bool) error {
 	for {
-		if more, err := at.readSegment(fn); err != nil || !more {
+		if more, err := c.readSegment(at, fn); err != nil || !more {
 			return err
 		}
-		all, err := segments(dir)
+		all, err := segments(c.dir)
 		if err != nil {
 			return err
 		}
@@ -168,12 +171,15 @@ func readRecords(dir string, at *readPoint, fn func(record) bool) error {
 }
 
 // readSegment is readRecords within one segment. more says that the segment has ended.
-func (at *readPoint) readSegment(fn func(record) bool) (more bool, err error) {
+func (c *Cursor) readSegment(at *readPoint, fn func(record) bool) (more bool, err error) {
 	f, err := os.Open(at.segment.path)
 	if err != nil {
 		return false, err
 	}
 	defer func() { _ = f.Close() }() // it was only read
+	if c.Closing != nil {
+		defer c.Closing(f.Name())
+	}
 	info, err := f.Stat()
 	if err != nil {
 		return false, err

@@ -187,6 +187,20 @@ func TestShippingAlone(t *testing.T) {
 	}
 }
 
+// TestShippingIsNoCopy wants raft snapshots of a member that reads its own WAL all the time.
+func TestShippingIsNoCopy(t *testing.T) {
+	t.Parallel()
+	s := startShipping(t, 1, "--snapshot-count=5")
+	member, first := s.members[0], s.after(nil)
+	s.await(first, s.put(member, 0))
+	saved := func() int { return strings.Count(member.Log(), "saved snapshot to disk") }
+	before := saved()
+	eventually(t, "three raft snapshots", func() bool {
+		s.await(first, s.put(member, 0))
+		return saved() >= before+3
+	})
+}
+
 // TestSlowFirstSnapshot writes while the first snapshot is on its way, as that of a large store is for minutes.
 func TestSlowFirstSnapshot(t *testing.T) {
 	t.Parallel()

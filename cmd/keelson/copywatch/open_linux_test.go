@@ -77,6 +77,36 @@ func TestSlowCopy(t *testing.T) {
 	}
 }
 
+// TestOwnReads wants an announced read to be no copy, and to hide none.
+func TestOwnReads(t *testing.T) {
+	f := watched(t)
+	segment := filepath.Join(f.log, "1.wal")
+	activeAfterReads := func(seconds int) (active int) {
+		for range seconds {
+			file, err := os.Open(segment)
+			check(t, err)
+			f.watch.ClosingSegment(segment)
+			check(t, file.Close())
+			active += f.activeFor(1)
+		}
+		return active
+	}
+	if active := activeAfterReads(60); active != 0 {
+		t.Errorf("own reads are a copy for %d s", active)
+	}
+	end := holdOpen(t, segment)
+	f.watch.Active() // reads the event, which the kernel would merge with the next one
+	if active := activeAfterReads(60); active != 60 {
+		t.Errorf("another process has the segment open for 60 s, and the copy lasts %d s", active)
+	}
+	end()
+	f.activeFor(60)
+	holdOpen(t, segment)()
+	if active := activeAfterReads(60); active != 5 {
+		t.Errorf("a quick read by another process is a copy for %d s", active)
+	}
+}
+
 // TestFileStaysOpen wants a file that is never closed to count once, and a later copy to count again.
 func TestFileStaysOpen(t *testing.T) {
 	f := watched(t)

@@ -45,6 +45,7 @@ type Watch struct {
 	mu          sync.Mutex
 	buf         []byte
 	open, own   map[string]int // how often each file is open: in all processes, and in this one at the last count
+	ownReads    map[string]int // how many reads of each segment this process has announced, and the kernel not reported
 	forgot      bool           // open may lack files of this process
 	first, last time.Time      // signs of the copy
 }
@@ -57,7 +58,7 @@ func New(o Options) (*Watch, error) {
 	}
 	w := &Watch{
 		now: o.Now, events: os.NewFile(uintptr(fd), "inotify"), dirs: map[int32]string{}, done: make(chan struct{}),
-		buf: make([]byte, 64<<10), open: map[string]int{},
+		buf: make([]byte, 64<<10), open: map[string]int{}, ownReads: map[string]int{},
 	}
 	snap, snapErr := w.add(fd, filepath.Dir(o.Store))
 	log, logErr := w.add(fd, o.LogDir)
@@ -98,6 +99,13 @@ func (w *Watch) Active() bool {
 	})
 	now := w.now()
 	return within(w.last, now, pause) && within(w.first, now, maxCopy)
+}
+
+// ClosingSegment announces that this process is about to close a segment that it has opened for reading.
+func (w *Watch) ClosingSegment(path string) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.ownReads[filepath.Join(w.log, filepath.Base(path))]++
 }
 
 // within says whether now is less than d after t. It is not if the clock was set back to before t.
@@ -209,10 +217,10 @@ func (w *Watch) handle(mask uint32, path string) {
 	case mask&unix.IN_OPEN != 0:
 		w.open[path]++
 	case mask&unix.IN_CLOSE_NOWRITE != 0:
-		if w.open[path]--; w.open[path] <= 0 {
-			delete(w.open, path)
-		}
-		if path != w.wal { // each checkpoint of this process reads it
+		isOwn := w.ownReads[path] > 0 || path == w.wal // each checkpoint of this process reads the -wal file
+		countDown(w.open, path)
+		countDown(w.ownReads, path)
+		if !isOwn {
 			w.sign()
 		}
 	default:
@@ -227,5 +235,11 @@ func (w *Watch) handle(mask uint32, path string) {
 		if err == nil {
 			_ = f.Close() // nothing was written
 		}
+	}
+}
+
+func countDown(counts map[string]int, path string) {
+	if counts[path]--; counts[path] <= 0 {
+		delete(counts, path)
 	}
 }

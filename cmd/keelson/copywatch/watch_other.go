@@ -16,5 +16,8 @@ func New(Options) (*Watch, error) { return nil, errors.New("copywatch: it needs 
 // Active returns false.
 func (*Watch) Active() bool { return false }
 
+// ClosingSegment does nothing.
+func (*Watch) ClosingSegment(string) {}
+
 // Close does nothing.
 func (*Watch) Close() error { return nil }

@@ -17,7 +17,6 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"keelson.io/keelson/internal/backup/catalog"
-	"keelson.io/keelson/raftlog/disk"
 	"keelson.io/keelson/sqlstore/archive"
 	"keelson.io/keelson/sqlstore/archive/timeline"
 	"keelson.io/keelson/sqlstore/wire"
@@ -133,7 +132,7 @@ func (s *Shipper) findOwn(ctx context.Context, c *catalog.Catalog) (own *catalog
 			return nil, false, err
 		}
 		forced := false
-		err = read(disk.NewCursor(s.WALDir, end.Last()+1), to, func(e *raftpb.Entry) bool {
+		err = read(s.newCursor(end.Last()+1), to, func(e *raftpb.Entry) bool {
 			forced = isForced(e)
 			return !forced
 		})
@@ -156,7 +155,7 @@ func isForced(e *raftpb.Entry) bool {
 // compareFile returns errForked if a file has other entries than this log. Other errors: those of disk.Cursor.
 func (s *Shipper) compareFile(f *timeline.File, to target) error {
 	at := f.Before
-	err := read(disk.NewCursor(s.WALDir, f.First()), to, func(e *raftpb.Entry) bool {
+	err := read(s.newCursor(f.First()), to, func(e *raftpb.Entry) bool {
 		at.Add(e)
 		return at.Index < f.Last()
 	})

@@ -46,6 +46,8 @@ type Options struct {
 	// WALDir has the segments of Log, and DataDir the store. ReserveBytes of their disks stay free.
 	WALDir, DataDir string
 	ReserveBytes    uint64
+	// ClosingSegment is disk.Cursor.Closing for all reads of WALDir.
+	ClosingSegment func(path string)
 }
 
 // Shipper ships the log. It implements schedule.Log.

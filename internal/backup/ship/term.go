@@ -119,7 +119,7 @@ func (t *term) disconnect() {
 
 // moveTo makes the next file follow a position.
 func (t *term) moveTo(at timeline.Position) {
-	t.at, t.cursor, t.pending = at, disk.NewCursor(t.WALDir, at.Index+1), nil
+	t.at, t.cursor, t.pending = at, t.newCursor(at.Index+1), nil
 	t.resumed = at.Index
 	t.needed.Store(at.Index + 1)
 	t.position.Store(&at)
@@ -231,6 +231,13 @@ func (t *term) pack(to target) (err error) {
 		t.pending = p
 	}
 	return err
+}
+
+// newCursor returns a cursor before an entry of the member's WAL.
+func (s *Shipper) newCursor(next uint64) *disk.Cursor {
+	c := disk.NewCursor(s.WALDir, next)
+	c.Closing = s.ClosingSegment
+	return c
 }
 
 // read passes the entries of a cursor to fn, up to a target, as disk.Cursor.Read does. fn must not keep them.
