@@ -181,9 +181,12 @@ func (j *joiner) withdraw(ctx context.Context) error {
 // turnLimit is how long a node waits while another one joins.
 const turnLimit = 15 * time.Minute
 
-// passing are the refusals after which another try may succeed. The last two come if the members have changed since
-// they were listed, as by the last request of a join that was killed.
-var passing = []error{rpctypes.ErrUnhealthy, rpctypes.ErrTooManyLearners, rpctypes.ErrMemberNotFound, rpctypes.ErrPeerURLExist}
+// passing are the refusals after which another try may succeed. The last three come if the members have changed
+// since they were listed, as by the last request of a join that was killed.
+var passing = []error{
+	rpctypes.ErrUnhealthy, rpctypes.ErrTooManyLearners,
+	rpctypes.ErrMemberNotFound, rpctypes.ErrMemberExist, rpctypes.ErrPeerURLExist,
+}
 
 // retry repeats a change of the members while the cluster refuses it for the moment.
 func (j *joiner) retry(ctx context.Context, change func(context.Context) error) error {
