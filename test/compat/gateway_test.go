@@ -100,7 +100,8 @@ var gatewayRequests = []exchange{
 	{path: "/v3/cluster/member/list", body: `{"linearizable":true}`},
 	{path: "/v3/cluster/member/add", body: `{"peerURLs":["nonsense"]}`},
 	{path: "/v3/cluster/member/add", body: `{"peerURLs":["http://127.0.0.1:1"],"isLearner":true}`},
-	{path: "/v3/cluster/member/add", body: `{"peerURLs":["http://127.0.0.1:1"]}`},
+	// An id is a hash of the URLs and the second. With the same URLs, the error would depend on the clock.
+	{path: "/v3/cluster/member/add", body: `{"peerURLs":["http://127.0.0.1:1","http://127.0.0.1:3"]}`},
 	{path: "/v3/cluster/member/list", body: `{}`},
 	{path: "/v3/cluster/member/update", body: `{"ID":"5","peerURLs":["http://127.0.0.1:2"]}`},
 	{path: "/v3/cluster/member/promote", body: `{"ID":"5"}`},
