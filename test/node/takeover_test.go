@@ -54,6 +54,8 @@ keelsonctl node start`)
 
 	finishAfterKills(t, n)
 	wantWorkload()
+	// After so many restarts of the API server, the kubelet may take a minute to watch its Pods again.
+	startWorkload(t, n, "after-the-takeover")
 	tellKubeadm(t, c, page)
 }
 
@@ -115,6 +117,8 @@ func tellKubeadm(t *testing.T, c *rig.Cluster, page *guide.Page) {
 	second.Run(t, "kubeadm join "+first.JoinArguments(t)+" --control-plane --patches /etc/kubernetes/patches")
 	wantServer(t, second, rig.Keelson)
 	refused(t, first, giveBack, "downgrade enable")
+	// While the store is stopped, the kubelet waits 34 s at each try to delete a mirror Pod, and kubeadm may give up.
+	first.Wait(t, "pods=$(kubectl get pods --all-namespaces); [[ $pods != *keelsonctl-check* ]]")
 	first.Run(t, "cp /manifests/kubeadm/patches/* /etc/kubernetes/patches/")
 	first.Run(t, "kubeadm upgrade apply "+rig.KubernetesVersion+" --yes "+rig.UpgradeFlags+" --patches /etc/kubernetes/patches")
 	wantServer(t, first, rig.Keelson)
