@@ -10,5 +10,6 @@
 //	Derived    a controller makes it from something else
 //
 // The table can't know a custom resource, which may be an operator's record. So such an object counts as declared only
-// if it shows that somebody has deployed it (object.go). The same holds for the objects of a derived resource.
+// if it shows that somebody has deployed it (object.go). The same holds for the objects of a derived resource,
+// and for a Secret or a ConfigMap that only programs have written.
 package nature

@@ -20,7 +20,11 @@ func Of(group, resource string, o metav1.Object) Nature {
 		return Derived
 	case n == Declared && o.GetAnnotations()["control-plane.alpha.kubernetes.io/leader"] != "": // it serves as a Lease
 		return Record
-	case n == Declared, IsDeployed(o):
+	case IsDeployed(o):
+		return Declared
+	case n == Declared && isProgramsData(resource, o):
+		return Unproven
+	case n == Declared:
 		return Declared
 	case n == Derived && byKubernetes(o):
 		return Derived
@@ -38,6 +42,20 @@ func isKept(resource string, o metav1.Object) bool {
 		return byKubernetes(o)
 	}
 	return false
+}
+
+// isProgramsData says whether only programs have written a Secret or a ConfigMap. They keep keys and state there.
+func isProgramsData(resource string, o metav1.Object) bool {
+	isData := resource == "secrets" || resource == "configmaps"
+	entries := o.GetManagedFields()
+	byPerson := slices.ContainsFunc(entries, func(e metav1.ManagedFieldsEntry) bool { return IsPerson(e.Manager, string(e.Operation)) })
+	return isData && len(entries) > 0 && !byPerson
+}
+
+// IsPerson says whether an entry of the managed fields is that of a person, or of a tool for deployments.
+func IsPerson(manager, operation string) bool {
+	isByHand := strings.HasPrefix(manager, "kubectl") || strings.HasPrefix(manager, "keelsonctl")
+	return isByHand || Deploys(manager, operation)
 }
 
 // byKubernetes says whether nobody but the control plane has written an object.

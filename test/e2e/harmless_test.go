@@ -105,7 +105,7 @@ func revertHeldClaim(o operator) {
 	o.kubectl("scale deploy/db -n held --replicas=1")
 	o.kubectl("rollout status deploy/db -n held --timeout=120s")
 	o.kubectl("delete pvc/data -n held --wait=false")
-	for _, command := range []string{"undelete pvc/data -n held --apply --wait 1s", "revert -n held --apply --to " + then} {
+	for _, command := range []string{"undelete pvc/data -n held --apply --wait 1s", "revert -n held --apply --wait 1s --to " + then} {
 		if out := o.keelsonctl(command, 1); !strings.HasPrefix(out, "first save the disk by: kubectl patch pv doomed ") {
 			o.Errorf("%s does not begin with the rescue:\n%s", command, out)
 		}

@@ -94,8 +94,9 @@ func TestObjects(t *testing.T) {
 	kubectl(t, bound...)
 
 	// The member itself knows what was deleted. kubectl can't create what exists.
+	since := fmt.Sprint("rev:", revisionOf(t, env.cluster))
 	kubectl(t, "delete", "deployment", "web", "-n", namespace)
-	manifests = keelsonctl(t, ctl, append([]string{"undelete", "deploy,cm", "-n", namespace, "--since", "5m"}, member...)...)
+	manifests = keelsonctl(t, ctl, append([]string{"undelete", "deploy,cm", "-n", namespace, "--since", since}, member...)...)
 	if _, err := tryKubectl(t, manifests, "create", "-f", "-"); err != nil {
 		t.Fatalf("%v\n%s", err, manifests)
 	}

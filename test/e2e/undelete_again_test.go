@@ -78,7 +78,9 @@ func undeleteHeldVolume(o operator) {
 	o.kubectl("wait pvc/data -n hold --for=jsonpath={.status.phase}=Bound --timeout=120s")
 	o.kubectl("delete pvc data -n hold")
 	o.kubectl("delete pv held --wait=false")
-	o.keelsonctl("undelete pvc/data -n hold --apply", 1, "it waits for its volume held")
+	o.keelsonctl("undelete pvc/data -n hold --apply --wait 1s", 1, "persistentvolumes/held waits for the finalizer example.com/hold", "nothing is written")
+	o.has("pvc -n hold", "{.items}", "[]")
+	o.keelsonctl("undelete pvc/data -n hold --apply --wait 1s --partial", 1, "it waits for its volume held")
 	o.has("pvc/data -n hold", "{.spec.volumeName}", "held")
 }
 
@@ -93,7 +95,7 @@ func revertUnfinished(o operator) {
 	o.kubectl("create cm half -n mooring --from-literal=a=b --field-manager=keelsonctl-undelete")
 	o.kubectl("create cm replaced -n mooring --from-literal=a=c --field-manager=bad")
 	o.keelsonctl("revert cm -n mooring --by bad --prune --apply --since "+then, 0, "it has replaced an older object")
-	o.keelsonctl("revert cm -n mooring --apply --to "+then, 1, "configmaps/held failed it is still being deleted")
+	o.keelsonctl("revert cm -n mooring --apply --wait 1s --partial --to "+then, 1, "configmaps/held failed it is still being deleted")
 	o.has("cm/half -n mooring --show-managed-fields", "{.metadata.managedFields[*].manager}", "kubectl-create")
 	o.has("cm/replaced -n mooring", "{.data.a}", "b")
 }

@@ -92,7 +92,7 @@ func undeleteNamespace(o operator) {
 	o.compact()
 	o.keelsonctl("undelete ns/shop --dry-run", 1, "secrets/password failed the history has only its name: give --fallback", "nothing is changed")
 	o.has("pv/first", "{.status.phase}", "Released")
-	o.keelsonctl("undelete ns/shop --apply --fallback "+place, 0, "pods/db-0 left out", "with its volume first", "secrets 4 0 0 0")
+	o.keelsonctl("undelete ns/shop --apply --fallback "+place, 0, "controllers keep them", "1 pods", "with its volume first", "secrets 4 0 0 0")
 
 	o.kubectl("wait pvc/data-db-0 -n shop --for=jsonpath={.status.phase}=Bound --timeout=120s")
 	o.has("pvc/data-db-0 -n shop", "{.spec.volumeName}", "first")

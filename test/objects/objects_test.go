@@ -150,7 +150,7 @@ var undeletions = []question{
 namespace/attic
 service/old
 anchor.harbor.example.com/heavy
-`, "left out, because Secrets need --reveal: 1\n  secrets/token -n attic\nleft out, because controllers create them again: 1\n"},
+`, "left out, because Secrets need --reveal: 1\n  secrets/token -n attic\nLeft out, because controllers keep them:\n  1 endpointslices.discovery.k8s.io\n"},
 	{"undelete deploy/web -n shop", 1, "", "deployments.apps/web: the history has no deletion in the namespace shop: if it was earlier, give --fallback"},
 }
 
@@ -161,7 +161,7 @@ namespace/attic
 secret/token
 service/old
 anchor.harbor.example.com/heavy
-`, "left out, because controllers create them again: 1\n"},
+`, "Left out, because controllers keep them:\n  1 endpointslices.discovery.k8s.io\n"},
 	{"undelete ct -n shop -o name", 0, `customresourcedefinition.apiextensions.k8s.io/crontabs.stable.example.com
 namespace/shop
 crontab.stable.example.com/nightly
@@ -253,7 +253,8 @@ func TestUndeleteNamespace(t *testing.T) {
 	}
 	ask(t, "a running member", "--endpoints="+server.Endpoint(), []question{
 		{"undelete ns/attic -o name", 0, "namespace/attic\nconfigmap/second\n", "namespaces/attic was also deleted earlier: with --since rev:6,"},
-		{"undelete ns/attic -o name --since rev:6", 0, "namespace/attic\nconfigmap/first\nconfigmap/outdated\nconfigmap/second\n", ""},
+		{"undelete ns/attic -o name --since rev:6", 0, "namespace/attic\nconfigmap/first\nconfigmap/second\n",
+			"they were created after the point in time: 1\n  configmaps/outdated -n attic\n"},
 	})
 }
 
@@ -407,7 +408,7 @@ func TestAccess(t *testing.T) {
 		denied("history deploy/web -n shop", web),
 		denied("changes -A", "/registry/apiextensions.k8s.io/customresourcedefinitions/"),
 		denied("check", "/registry/"),
-		denied("undelete pods -n shop", "/registry/namespaces/"),
+		denied("undelete ns/shop", "/registry/namespaces/shop"),
 	})
 }
 

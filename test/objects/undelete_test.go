@@ -124,6 +124,6 @@ func TestBeforeTheDeletion(t *testing.T) {
 		{"undelete ns/attic -o name --include cm", 1, "namespace/attic\nconfigmap/owned\nconfigmap/state\n", "its owner Deployment web, which is gone"},
 		{"undelete cm/owned -n attic -o name", 0, "namespace/attic\nconfigmap/owned\n", "its owner Deployment web, which is gone"},
 		{"undelete cm/state -n attic", 0, "apiVersion: v1\nkind: Namespace\nmetadata:\n  name: attic\nspec: {}\n---\n" +
-			"apiVersion: v1\ndata:\n  phase: running\nkind: ConfigMap\nmetadata:\n  name: state\n  namespace: attic\n", ""},
+			"apiVersion: v1\ndata:\n  phase: running\nkind: ConfigMap\nmetadata:\n  name: state\n  namespace: attic\n", "printed: 2\n  namespaces/attic\n  configmaps/state -n attic\n"},
 	})
 }

@@ -98,7 +98,7 @@ func TestOfferedCommandsRun(t *testing.T) {
 			revision := s.write(incident...)
 			url, _ := serve(t, "--endpoints", s.Endpoint())
 			line, short := offered(t, url, revision, revision)
-			if short != fmt.Sprint(want, " rev:", revision-1) {
+			if short != fmt.Sprint(want, " rev:", revision-1, " --until rev:", revision) {
 				t.Errorf("got %s", line)
 			}
 			if out := shell(t, line); strings.Count(out, "state: good") != len(objects) || strings.Contains(out, "worker") {

@@ -152,7 +152,7 @@ func testKeyboard(p *page, flags string) {
 	p.do(chromedp.Focus("#chart"), chromedp.KeyEvent(kb.Home+kb.ArrowRight+kb.ArrowRight),
 		chromedp.KeyEvent(kb.ArrowRight+kb.ArrowRight, chromedp.KeyModifiers(input.ModifierShift)))
 	p.await("#changes", "revisions 4 – 6", "3 changes")
-	p.await("#undo", " secrets/password -n shop --to rev:3"+flags, "up to the present")
+	p.await("#undo", " secrets/password -n shop --to rev:3 --until rev:6"+flags, "keelsonctl serve --at rev:3"+flags)
 	// Three entries of the legend and one button come before the list.
 	p.do(chromedp.KeyEvent(strings.Repeat(kb.Tab, 5) + kb.ArrowDown))
 	p.await("#change", "secrets/password", "revision 5")
@@ -254,7 +254,7 @@ func TestManyChanges(t *testing.T) {
 	p.await("#legend", "manager-0 5,000", "others 65,000")
 	p.drag(0.755, 0.505)
 	p.await("#changes", "26,000 changes", "revisions 52 – 77")
-	p.await("#undo", "keelsonctl revert configmaps -A --to rev:51 ")
+	p.await("#undo", "keelsonctl revert configmaps -A --to rev:51 --until rev:77 ")
 	p.click("#last")
 	p.await("#position", "Page 260 of 260")
 	p.change(100)

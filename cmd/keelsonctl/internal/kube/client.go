@@ -27,9 +27,20 @@ type Client struct {
 	rest    rest.Interface
 	objects dynamic.Interface
 	dryRun  []string
+	*discovery
+}
 
+// discovery is what the server has said about its resources.
+type discovery struct {
 	mu     sync.Mutex
 	groups map[string]group // by name
+}
+
+// ForDryRun returns a client whose writes the server only checks.
+func (c *Client) ForDryRun() *Client {
+	dry := *c
+	dry.dryRun = []string{metav1.DryRunAll}
+	return &dry
 }
 
 // DryRun says whether the server only checks the writes.
@@ -88,6 +99,17 @@ func (c *Client) Patch(ctx context.Context, r Resource, o *unstructured.Unstruct
 		options.FieldValidation = metav1.FieldValidationStrict
 	}
 	return c.in(r, o.GetNamespace()).Patch(ctx, o.GetName(), types.MergePatchType, data, options)
+}
+
+// Update replaces an object, if it still has the resource version of o. Another version than the object's own is
+// treated as in Create.
+func (c *Client) Update(ctx context.Context, r Resource, o *unstructured.Unstructured, manager string) (*unstructured.Unstructured, error) {
+	options := metav1.UpdateOptions{DryRun: c.dryRun, FieldManager: manager}
+	if version := r.GroupVersion().String(); o.GetAPIVersion() != version || r.Strict {
+		o, options.FieldValidation = o.DeepCopy(), metav1.FieldValidationStrict
+		o.SetAPIVersion(version)
+	}
+	return c.in(r, o.GetNamespace()).Update(ctx, o, options)
 }
 
 // PatchStatus sets fields of an object's status.

@@ -125,9 +125,9 @@ func (f *Flags) Connect(warn func(string)) (*Client, error) {
 	if err != nil {
 		return nil, fmt.Errorf("kubeconfig: %w", err)
 	}
-	c := &Client{Server: config.Host, rest: client, objects: dynamic.New(client), groups: map[string]group{}}
+	c := &Client{Server: config.Host, rest: client, objects: dynamic.New(client), discovery: &discovery{groups: map[string]group{}}}
 	if f.dryRun {
-		c.dryRun = []string{metav1.DryRunAll}
+		c = c.ForDryRun()
 	}
 	return c, nil
 }

@@ -128,6 +128,9 @@ func (o *objects) decode(v versions.Version) (table.Object, error) {
 	}
 	if secret, ok := object.(*corev1.Secret); ok && !o.reveal {
 		manifest.MaskSecret(secret)
+		if !o.form.isTable() { // which has no data
+			o.x.warn("Secrets are masked, so Helm finds no release: start \"keelsonctl serve\" with --reveal to see them")
+		}
 	}
 	return object, nil
 }

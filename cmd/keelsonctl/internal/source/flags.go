@@ -55,6 +55,9 @@ func (o *Flags) AddTimeline(cmd *cobra.Command) {
 	o.fallback = cmd.Flags().Lookup("fallback")
 }
 
+// IsRunning says whether the source is a member that runs, and so goes on compacting.
+func (o *Flags) IsRunning() bool { return o.dataDir == "" && o.Snapshot == "" }
+
 // AddTempDir adds the flag of commands that need room for a database file.
 func AddTempDir(cmd *cobra.Command, dir *string) {
 	cmd.Flags().StringVar(dir, "temp-dir", os.TempDir(), "Directory for temporary files, which are as large as the store.")

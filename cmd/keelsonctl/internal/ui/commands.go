@@ -5,13 +5,13 @@ package ui
 
 import (
 	"fmt"
-	"os"
-	"path/filepath"
 	"slices"
+	"sort"
 	"strings"
 
 	"github.com/spf13/pflag"
 
+	"keelson.io/keelson/cmd/keelsonctl/internal/cli"
 	"keelson.io/keelson/internal/shell"
 	"keelson.io/keelson/sqlstore/archive"
 )
@@ -32,15 +32,8 @@ type speller struct {
 	note     string   // what the flags lack
 }
 
-var (
-	// unrepeated are the flags that say nothing about the source, the password, and one that not all commands take.
-	unrepeated = []string{"since", "port", "namespace", "all-namespaces", "output", "password", "snapshot"}
-	// paths are the flags that name files.
-	paths = []string{
-		"data-dir", "wal-dir", "snapshot", "encryption-config", "temp-dir", "cacert", "cert", "key", "s3-ca-file", "s3-credentials-file",
-		"identity", "settings", "fallback",
-	}
-)
+// unrepeated are the flags that say nothing about the source, and one that not all commands take.
+var unrepeated = []string{"since", "port", "namespace", "all-namespaces", "output", "snapshot"}
 
 // newSpeller takes the flags that are set. backups is cli.Env.Backups, and may be nil.
 func newSpeller(flags *pflag.FlagSet, backups func() (string, error)) speller {
@@ -51,52 +44,23 @@ func newSpeller(flags *pflag.FlagSet, backups func() (string, error)) speller {
 	snapshot := flags.Lookup("snapshot").Value.String()
 	switch {
 	case snapshot != "": // it may be of another cluster than this machine's member
-		s.snapshot = flagWord("snapshot", snapshot)
+		s.snapshot = cli.FlagWord("snapshot", snapshot)
 		if place, ok := strings.CutSuffix(snapshot, "/"+archive.LatestName); ok {
-			s.fallback = []string{flagWord("fallback", place)}
+			s.fallback = []string{cli.FlagWord("fallback", place)}
 		}
 	case backups != nil:
 		// The page is of use without backups. Its commands then ask for their location.
 		if place, err := backups(); err == nil && place != "" {
 			filled := slices.DeleteFunc(repeated(flags), func(word string) bool { return slices.Contains(s.flags, word) })
-			s.fallback = append([]string{flagWord("fallback", place)}, filled...)
+			s.fallback = append([]string{cli.FlagWord("fallback", place)}, filled...)
 		}
 	}
 	return s
 }
 
 // repeated returns the flags that are set, quoted. ui keeps its terminal busy, so the commands run in another shell.
-// Therefore they also get the flags that variables have set.
-func repeated(flags *pflag.FlagSet) (words []string) {
-	flags.VisitAll(func(f *pflag.Flag) {
-		if !f.Changed || slices.Contains(unrepeated, f.Name) {
-			return
-		}
-		values := []string{f.Value.String()}
-		if list, ok := f.Value.(pflag.SliceValue); ok {
-			values = list.GetSlice()
-		}
-		if f.Value.Type() != "stringArray" { // which is not split at commas
-			values = []string{strings.Join(values, ",")}
-		}
-		for _, value := range values {
-			if f.Name == "user" {
-				value, _, _ = strings.Cut(value, ":")
-			}
-			words = append(words, flagWord(f.Name, value))
-		}
-	})
-	return words
-}
-
-// flagWord returns a flag with its value, quoted. A path is made whole, since the other shell may be in another folder.
-func flagWord(name, value string) string {
-	if slices.Contains(paths, name) && value != "" && !filepath.IsAbs(value) && !strings.Contains(value, "://") {
-		if dir, err := os.Getwd(); err == nil {
-			value = dir + string(filepath.Separator) + value // Join would resolve ".." without regard to links
-		}
-	}
-	return shell.Quote("--" + name + "=" + value)
+func repeated(flags *pflag.FlagSet) []string {
+	return cli.Repeat(flags, func(name string) bool { return !slices.Contains(unrepeated, name) })
 }
 
 const (
@@ -161,13 +125,17 @@ func (s speller) forPeriod(all *writes, c *choice, listed []*write) []command {
 		return commands
 	}
 	i := incident{listed: listed, wanted: wanted, since: all.from(listed[0]), filtered: c.resource != ""}
+	if period := all.within(c); len(period) > 0 {
+		i.until = period[len(period)-1].Revision
+		i.since = i.since[:sort.Search(len(i.since), func(k int) bool { return i.since[k].Revision > i.until })]
+	}
 	for _, d := range i.drafts(c) {
 		hides := c.search != "" || c.operation != "" || c.manager != "" && !c.hasManager()
-		if hides && len(d.scope.objects) == 0 {
+		if hides && !d.scope.namesObjects() {
 			d.notes = append(d.notes, "It also takes changes that your filters hide.")
 		}
-		if slices.ContainsFunc(listed, func(w *write) bool { return !c.wants(w) && w.mayBeRecord() && !w.byController() }) {
-			d.notes = append(d.notes, "It leaves records, such as nodes, and custom resources that no tool has deployed: filter for their resource.")
+		if slices.ContainsFunc(listed, func(w *write) bool { return !c.wants(w) && c.spares(w) && !w.byController() }) {
+			d.notes = append(d.notes, "It leaves records, such as nodes, and custom resources, Secrets and ConfigMaps that no tool has deployed: filter for their resource.")
 		}
 		commands = append(commands, s.spell(d)...)
 	}
@@ -178,18 +146,20 @@ func (s speller) forPeriod(all *writes, c *choice, listed []*write) []command {
 func (i incident) drafts(c *choice) []draft {
 	first := i.listed[0]
 	if c.hasManager() {
-		d := draft{verb: revert, scope: i.narrowest(revert), options: append(option("--by", c.manager), before("--since", first)...)}
+		d := draft{verb: revert, scope: i.narrowest(revert), options: append(option("--by", c.manager), i.period("--since")...)}
 		d.title = fmt.Sprintf("Undo what %s wrote to %s from revision %d on", visible(c.manager), d.scope, first.Revision)
-		d.notes = []string{"It undoes this manager's writes up to the present, and keeps the edits of others."}
+		d.notes = []string{"It undoes this manager's writes, and keeps the edits of others."}
 		return []draft{d}
 	}
 	deleted := i
 	deleted.wanted = slices.DeleteFunc(slices.Clone(i.wanted), func(w *write) bool { return !w.removes() })
-	switch len(deleted.wanted) {
-	case 0:
+	hasOnlyDeletions := len(deleted.wanted) == len(i.wanted)
+	deleted.wanted = i.withoutYounger(deleted.wanted)
+	switch {
+	case len(deleted.wanted) == 0:
 		return []draft{i.reversal()}
-	case len(i.wanted):
-		return []draft{i.undeletion()}
+	case hasOnlyDeletions:
+		return []draft{deleted.undeletion()}
 	}
 	whole, part := i.reversal(), deleted.undeletion()
 	part.title = "Only the deletions: " + part.title
@@ -200,7 +170,8 @@ func (i incident) drafts(c *choice) []draft {
 }
 
 func (i incident) reversal() draft {
-	d := draft{verb: revert, scope: i.narrowest(revert), options: before("--to", i.listed[0]), notes: []string{toPresent}}
+	d := draft{verb: revert, scope: i.narrowest(revert), options: i.period("--to")}
+	d.notes = []string{"It leaves an object alone that has changed again after the period."}
 	d.title = fmt.Sprintf("Put %s back to before revision %d", d.scope, i.listed[0].Revision)
 	if slices.ContainsFunc(i.wanted, func(w *write) bool { return w.Operation == "create" }) {
 		d.notes = append(d.notes, "Only --prune deletes what was created since.")
@@ -210,11 +181,34 @@ func (i incident) reversal() draft {
 }
 
 func (i incident) undeletion() draft {
-	d := draft{verb: undelete, scope: i.narrowest(undelete), options: before("--since", i.listed[0])}
+	d := draft{verb: undelete, scope: i.narrowest(undelete), options: i.period("--since")}
 	d.title = fmt.Sprintf("Bring %s back", d.scope)
-	d.notes = []string{"It takes the deletions up to the present. A namespace, a definition or an owner comes with its objects."}
+	d.notes = []string{"A namespace, a CRD or an owner comes with its objects. What was created in the period stays deleted."}
 	d.secrets = i.secretsOf(undelete, d.scope)
 	return d
+}
+
+// period returns the flags for the beginning and the end of an incident.
+func (i incident) period(flag string) []string {
+	options := before(flag, i.listed[0])
+	if i.until != 0 {
+		options = append(options, "--until", fmt.Sprint("rev:", i.until))
+	}
+	return options
+}
+
+// forStart returns the command that serves the cluster as it was before the chosen period, or nil.
+func (s speller) forStart(all *writes, c *choice) *command {
+	period := all.within(c)
+	if len(period) == 0 {
+		return nil
+	}
+	words := slices.Concat([]string{"keelsonctl serve"}, before("--at", &period[0]), []string{s.snapshot}, s.flags)
+	return &command{
+		Title: "Look at the cluster as it was before the period",
+		Line:  strings.Join(slices.DeleteFunc(words, func(word string) bool { return word == "" }), " "),
+		Note:  strings.TrimSpace("It prints a kubeconfig for kubectl and k9s, and changes nothing. " + s.note),
+	}
 }
 
 // spell gives a command its line. It returns none if no shell can pass an argument.

@@ -60,7 +60,7 @@ func TestCommandsRepeatTheSourceWithoutPasswords(t *testing.T) {
 	if err := a.Connection.ReadEnvironment(); err != nil {
 		t.Fatal(err)
 	}
-	c := newSpeller(cmd.Flags(), nil).spell(draft{verb: undelete, scope: scope{objects: []string{"ns/shop"}, clusterOnly: true}})[0]
+	c := newSpeller(cmd.Flags(), nil).spell(draft{verb: undelete, scope: scopeOf(&write{resource: "ns", name: "shop"})})[0]
 	got := strings.Fields(c.Line)
 	slices.Sort(got[3:])
 	want := "keelsonctl undelete ns/shop --cacert=" + dir + "/ca.crt --endpoints=a:1,b:2 --identity=" + dir + "/a --identity=" + dir +
@@ -76,8 +76,8 @@ func TestOnlyUndeleteReadsASnapshot(t *testing.T) {
 		t.Fatal(err)
 	}
 	got := sample().view(choice{byRevision: true, period: span{5, 7}}, newSpeller(cmd.Flags(), nil)).Commands
-	if len(got) != 2 || got[0].Line != "keelsonctl revert pods/web -n shop --to rev:4" || !strings.Contains(got[0].Note, "running member") ||
-		got[1].Line != "keelsonctl undelete pods/web -n shop --since rev:4 --snapshot=s3://backups/latest" {
+	if len(got) != 2 || got[0].Line != "keelsonctl revert pods/web -n shop --to rev:4 --until rev:6" || !strings.Contains(got[0].Note, "running member") ||
+		got[1].Line != "keelsonctl undelete pods/web -n shop --since rev:4 --until rev:6 --snapshot=s3://backups/latest" {
 		t.Errorf("got %+v", got)
 	}
 }
@@ -92,7 +92,8 @@ func TestRevertTakesAStoredLogAsFallback(t *testing.T) {
 	o.From.HasLog = true
 	s := newReader(t.Context(), o, cmd.Flags(), versions.Moment{}).speller
 	got := linesOf(script("update shop secrets/a", "delete shop secrets/b").view(choice{period: span{11, 13}}, s).Commands)
-	want := "revert secrets a b -n shop --to rev:10 --fallback=/backups; undelete secrets/b -n shop --since rev:10 --snapshot=/backups"
+	want := "revert secrets a b -n shop --to rev:10 --until rev:12 --fallback=/backups; " +
+		"undelete secrets/b -n shop --since rev:10 --until rev:12 --snapshot=/backups"
 	if got != want {
 		t.Errorf("got %s, want %s", got, want)
 	}
@@ -103,18 +104,30 @@ func TestCommandsOfAPeriod(t *testing.T) {
 	for query, want := range map[string]string{
 		"":                                "",
 		"from=100&to=200":                 "",
-		"from=3&to=5":                     "revert pods/web -n shop --to rev:2",
-		"from=2&to=9&namespace=shop":      "revert pods/web -n shop --to rev:2; undelete pods/web -n shop --since rev:2",
-		"from=2&to=9&resource=-odd":       "revert --to rev:7 -- -odd/one",
+		"from=3&to=5":                     "revert pods/web -n shop --to rev:2 --until rev:4",
+		"from=2&to=9&namespace=shop":      "revert pods/web -n shop --to rev:2 --until rev:8",
+		"from=4&to=7":                     "revert pods/web -n shop --to rev:3 --until rev:6; undelete pods/web -n shop --since rev:3 --until rev:6",
+		"from=2&to=9&resource=-odd":       "revert --to rev:7 --until rev:8 -- -odd/one",
 		"manager=hpa":                     "revert pods/web -n shop --by hpa --since rev:3",
 		"manager=(unknown)":               "",
-		"manager=(deletion)&from=6&to=7":  "undelete pods/web -n shop --since rev:5",
+		"manager=(deletion)&from=6&to=7":  "undelete pods/web -n shop --since rev:5 --until rev:6",
 		`manager="nul\x00"&resource=-odd`: "",
-		"from=2&to=3&resource=namespaces&namespace=attic": "revert namespaces/attic --to rev:1",
+		"from=2&to=3&resource=namespaces&namespace=attic": "revert namespaces/attic --to rev:1 --until rev:2",
 	} {
 		if got := linesOf(viewOf(t, all, "axis=revision&"+query).Commands); got != want {
 			t.Errorf("%s: got %q, want %q", query, got, want)
 		}
+	}
+}
+
+func TestServeIsOfferedForTheStartOfAPeriod(t *testing.T) {
+	all := sample()
+	if got := viewOf(t, all, "axis=revision").Serve; got != nil {
+		t.Errorf("without a period: got %+v", got)
+	}
+	// The filter hides the first write of the period.
+	if got := viewOf(t, all, "axis=revision&from=4&to=7&operation=delete").Serve; got == nil || got.Line != "keelsonctl serve --at rev:3" {
+		t.Errorf("got %+v", got)
 	}
 }
 

@@ -53,7 +53,7 @@ type reader struct {
 func newReader(ctx context.Context, o *history.Reader, flags *pflag.FlagSet, since versions.Moment) *reader {
 	r := &reader{history: o, since: since, speller: newSpeller(flags, o.Backups)}
 	if o.From.HasLog {
-		r.speller.log = flagWord("fallback", o.From.Snapshot)
+		r.speller.log = cli.FlagWord("fallback", o.From.Snapshot)
 	}
 	r.open = func() (versions.Source, error) { return o.From.Open(ctx) }
 	r.about = about{Source: strings.Join(o.Connection.Endpoints, ", "), Live: true, Namespace: visible(o.Namespace), Revealed: o.Reveal}
@@ -111,6 +111,10 @@ func (r *reader) load(ctx context.Context) error {
 		return err
 	}
 	w.about.Warnings = append(warnings, w.about.Warnings...)
+	if earlier := r.writes.Load(); earlier != nil {
+		w.colours = earlier.colours
+	}
+	w.colours = w.colours.with(w.all)
 	r.writes.Store(w)
 	return nil
 }

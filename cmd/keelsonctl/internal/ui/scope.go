@@ -9,59 +9,60 @@ import (
 	"strings"
 
 	"keelson.io/keelson/internal/nature"
+	"keelson.io/keelson/internal/undo"
 )
 
 const (
-	secrets     = "secrets"
-	namespaces  = "namespaces"
-	claims      = "persistentvolumeclaims"
-	definitions = "customresourcedefinitions.apiextensions.k8s.io"
+	secrets     = undo.Secrets
+	namespaces  = undo.Namespaces
+	claims      = undo.PVCs
+	definitions = undo.CRDs
 
 	// People should read a line before they run it, so it has only a few objects or types.
 	maxObjects = 12
 	maxTypes   = 5
 )
 
-// scope is what a command takes: some objects, or some types, or else everything.
+// scope is what a command takes: some objects, or some types, or else everything. The planner says what it covers.
 type scope struct {
-	objects, types []string
-	namespace      string // empty for all
-	clusterOnly    bool   // none of the objects or types is in a namespace
+	undo.Scope
+	clusterOnly bool // none of the objects or types is in a namespace
 }
 
 func scopeOf(w *write) scope {
-	return scope{objects: []string{w.Object}, namespace: w.Namespace, clusterOnly: w.Namespace == ""}
+	return scope{undo.Scope{Targets: []undo.Target{w.target()}, Namespace: w.Namespace}, w.Namespace == ""}
 }
 
 // isEverything says whether a scope is the whole cluster.
-func (s scope) isEverything() bool { return len(s.objects)+len(s.types) == 0 && s.namespace == "" }
+func (s scope) isEverything() bool { return s.IsWide() && s.Namespace == "" }
+
+// namesObjects says whether the targets are objects, and not types.
+func (s scope) namesObjects() bool { return !s.IsWide() && s.Targets[0].Name != "" }
 
 // arguments returns what a command names.
 func (s scope) arguments() []string {
-	if len(s.types) > 0 {
-		return []string{strings.Join(s.types, ",")}
+	var whole, names []string
+	isOneType := true
+	for _, t := range s.Targets {
+		whole, names = append(whole, t.String()), append(names, t.Name)
+		isOneType = isOneType && t.Resource == s.Targets[0].Resource
 	}
-	if len(s.objects) < 2 {
-		return slices.Clone(s.objects)
+	switch {
+	case len(whole) < 2:
+		return whole
+	case !s.namesObjects():
+		return []string{strings.Join(whole, ",")}
+	case isOneType: // the type can be longer than the names
+		return append([]string{s.Targets[0].Resource}, names...)
 	}
-	// Objects of one type share it, since it can be longer than their names.
-	resource, _, _ := strings.Cut(s.objects[0], "/")
-	words := []string{resource}
-	for _, object := range s.objects {
-		name, same := strings.CutPrefix(object, resource+"/")
-		if !same {
-			return slices.Clone(s.objects)
-		}
-		words = append(words, name)
-	}
-	return words
+	return whole
 }
 
 // where returns the flag for the namespace.
 func (s scope) where(verb string) []string {
 	switch {
-	case s.namespace != "":
-		return option("-n", s.namespace)
+	case s.Namespace != "":
+		return option("-n", s.Namespace)
 	case s.clusterOnly, verb == undelete && s.isEverything():
 		return nil
 	}
@@ -71,38 +72,33 @@ func (s scope) where(verb string) []string {
 // String is for a title.
 func (s scope) String() string {
 	switch {
-	case len(s.objects) == 1:
+	case s.namesObjects() && len(s.Targets) == 1:
 		return "this object"
-	case len(s.objects) > 1:
+	case s.namesObjects():
 		return "these objects"
-	case len(s.types) == 1:
+	case len(s.Targets) == 1:
 		return "the objects of this type"
-	case len(s.types) > 1:
+	case len(s.Targets) > 1:
 		return "the objects of these types"
-	case s.namespace != "":
-		return "the objects in " + visible(s.namespace)
+	case s.Namespace != "":
+		return "the objects in " + visible(s.Namespace)
 	}
 	return "the objects of the whole cluster"
 }
 
 // has says whether the object of a write is in the scope.
-func (s scope) has(w *write) bool {
-	switch {
-	case s.namespace != "" && w.Namespace != "" && w.Namespace != s.namespace:
-		return false
-	case len(s.objects) > 0:
-		return slices.Contains(s.objects, w.Object)
-	case len(s.types) > 0:
-		return slices.Contains(s.types, w.resource)
-	}
-	return s.namespace == "" || w.home == s.namespace
+func (s scope) has(w *write) bool { return s.Has(w.Namespace, w.target()) }
+
+func sorted(targets map[undo.Target]bool) []undo.Target {
+	return slices.SortedFunc(maps.Keys(targets), func(a, b undo.Target) int { return strings.Compare(a.String(), b.String()) })
 }
 
 // incident is what a command is to undo.
 type incident struct {
 	listed   []*write
 	wanted   []*write // those of them that the command is to undo
-	since    []write  // all writes from the first listed one on, since a command undoes up to the present
+	since    []write  // all writes from the first listed one on, up to the end of the period
+	until    int64    // the last revision of the period, or 0 if none is chosen
 	filtered bool     // for one resource, which may therefore be named
 }
 
@@ -115,7 +111,30 @@ func (c *choice) wants(w *write) bool {
 	case c.resource != "":
 		return true
 	}
-	return w.nature == nature.Declared && !w.ended && (c.hasManager() || !w.byKubernetes())
+	isByOthers := c.hasManager() || !w.byKubernetes()
+	return w.nature != nature.Derived && !c.spares(w) && !w.ended && isByOthers
+}
+
+// spares says whether a wide command for a choice leaves the object of a write alone, because it may be a record.
+func (c *choice) spares(w *write) bool {
+	planned, action := undo.Scope{}, undo.Revert
+	if c.hasManager() {
+		planned.Manager = c.manager
+	} else if w.removes() {
+		action = undo.Create
+	}
+	return planned.Spares(action, w.resource, w.nature)
+}
+
+// withoutYounger leaves out the writes of objects that were created in the period. They may be the mistake, and
+// undelete would bring them back for their names.
+func (i incident) withoutYounger(some []*write) []*write {
+	type object struct{ namespace, name string }
+	isYounger := map[object]bool{}
+	for _, w := range slices.Backward(i.since) { // the first write counts
+		isYounger[object{w.Namespace, w.Object}] = w.Operation == "create"
+	}
+	return slices.DeleteFunc(slices.Clone(some), func(w *write) bool { return isYounger[object{w.Namespace, w.Object}] })
 }
 
 // narrowest returns the smallest scope that has all wanted writes.
@@ -124,29 +143,30 @@ func (i incident) narrowest(verb string) scope {
 	if verb == undelete {
 		wanted = withoutContents(wanted)
 	}
-	objects, types, spaces, homes := map[string]bool{}, map[string]bool{}, map[string]bool{}, map[string]bool{}
+	objects, types := map[undo.Target]bool{}, map[undo.Target]bool{}
+	spaces, homes := map[string]bool{}, map[string]bool{}
 	nameable := true
 	for _, w := range wanted {
-		objects[w.Object], types[w.resource], homes[w.home] = true, true, true
+		objects[w.target()], types[undo.Target{Resource: w.resource}], homes[w.home] = true, true, true
 		if w.Namespace != "" {
 			spaces[w.Namespace] = true
 		}
 		nameable = nameable && i.mayName(verb, w)
 	}
-	s := scope{namespace: only(spaces), clusterOnly: len(spaces) == 0}
+	s := scope{undo.Scope{Namespace: only(spaces)}, len(spaces) == 0}
 	if nameable && len(objects) <= maxObjects && len(spaces) <= 1 {
-		s.objects = slices.Sorted(maps.Keys(objects))
+		s.Targets = sorted(objects)
 		return s
 	}
-	s.types = slices.Sorted(maps.Keys(types))
-	wide, few := scope{namespace: only(homes)}, len(types) <= maxTypes
+	s.Targets = sorted(types)
+	wide, few := scope{Scope: undo.Scope{Namespace: only(homes)}}, len(types) <= maxTypes
 	switch {
 	case i.filtered:
 		return s
-	case i.hasRecords(s):
+	case i.hasRecords(verb, s):
 		return wide
-	case wide.namespace != "" && types[namespaces]: // -n does not narrow a resource of the whole cluster
-		return wide
+	case wide.Namespace != "" && types[undo.Target{Resource: namespaces}]:
+		return wide // -n does not narrow a resource of the whole cluster
 	case few, verb == revert && wide.isEverything(): // a long line is better than a revert of everything
 		return s
 	}
@@ -168,8 +188,12 @@ func (i incident) mayName(verb string, w *write) bool {
 }
 
 // hasRecords says whether a command would change records, or objects that may be some, because it names their type.
-func (i incident) hasRecords(s scope) bool {
-	return slices.ContainsFunc(i.since, func(w write) bool { return w.mayBeRecord() && s.has(&w) })
+func (i incident) hasRecords(verb string, s scope) bool {
+	action := undo.Revert
+	if verb == undelete {
+		action = undo.Create
+	}
+	return slices.ContainsFunc(i.since, func(w write) bool { return s.Spares(action, w.resource, w.nature) && s.has(&w) })
 }
 
 // secretsOf returns the writes of Secrets whose earlier content a command needs.
@@ -179,7 +203,7 @@ func (i incident) secretsOf(verb string, s scope) (needed []*write) {
 		if w.resource != secrets || w.Operation == "create" || verb == undelete && !w.deletes() {
 			continue
 		}
-		withNamespace := slices.Contains(s.types, namespaces) || slices.Contains(s.objects, namespaces+"/"+w.Namespace)
+		withNamespace := !s.IsWide() && s.Has("", undo.Target{Resource: namespaces, Name: w.Namespace})
 		// A controller's Secret comes back with its owner.
 		withOwner := w.nature == nature.Derived && slices.Contains(i.listed, w)
 		if s.has(w) || verb == undelete && (withNamespace || withOwner) {

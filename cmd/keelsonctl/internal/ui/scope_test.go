@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -24,7 +25,7 @@ func script(lines ...string) *writes {
 	var edits []writer.Edit
 	for i, line := range lines {
 		words := strings.Fields(line)
-		e := writer.Edit{Revision: int64(11 + i), Operation: words[0], Namespace: strings.Trim(words[1], "-"), Object: words[2], Manager: "tool"}
+		e := writer.Edit{Revision: int64(11 + i), Operation: words[0], Namespace: strings.Trim(words[1], "-"), Object: words[2], Manager: "kubectl-edit"}
 		resource, name, _ := strings.Cut(e.Object, "/")
 		plural, group, _ := strings.Cut(resource, ".")
 		key := registry.Key{Prefix: "/registry", Group: group, Resource: plural, Namespace: e.Namespace, Name: name}
@@ -54,6 +55,8 @@ func valueOf(e *writer.Edit, words []string) []byte {
 			entry["subresource"] = "status"
 		case "kubernetes":
 			e.Manager = "kube-controller-manager"
+		case "program":
+			e.Manager = "sealer"
 		case "complete":
 			object["apiVersion"], object["kind"] = "batch/v1", "Job"
 			object["status"] = fields{"conditions": []fields{{"type": "Complete", "status": "True"}}}
@@ -80,6 +83,11 @@ var noise = []string{
 	"update - nodes/a status", "update - nodes/b", "delete - volumeattachments.storage.k8s.io/a", "delete other pods/a owned",
 	"update other deployments.apps/a status", "update other deployments.apps/b kubernetes", "delete other jobs.batch/a complete",
 	"update other endpoints/a kubernetes", "delete other blocks.example.com/a", "update - masterleases/a",
+}
+
+// scopesOf is linesOf without the end of the period.
+func scopesOf(commands []command) string {
+	return regexp.MustCompile(` --until rev:\d+`).ReplaceAllString(linesOf(commands), "")
 }
 
 func TestTheNarrowestCommandComesFirst(t *testing.T) {
@@ -110,6 +118,13 @@ func TestTheNarrowestCommandComesFirst(t *testing.T) {
 		{many("update other " + blocks + "/b%d applied"), "revert -n other --to rev:10"},
 		{[]string{"update shop " + blocks + "/b applied", "delete attic pods/a"}, "undelete pods/a -n attic --since rev:10; revert -A --to rev:10"},
 
+		// A program's Secret is not changed, but comes back.
+		{[]string{"update shop secrets/key program", "update shop services/a"}, "revert services/a -n shop --to rev:10"},
+		{[]string{"delete shop secrets/key program"}, "undelete secrets/key -n shop --since rev:10"},
+		// For its name, undelete would bring the culprit back.
+		{[]string{"create shop cronjobs.batch/tidy", "delete shop services/a", "delete shop cronjobs.batch/tidy"},
+			"revert cronjobs.batch/tidy services/a -n shop --to rev:10; undelete services/a -n shop --since rev:10"},
+
 		{[]string{"update shop services/a marked", "delete shop services/a"}, "undelete services/a -n shop --since rev:10"},
 		{[]string{"update shop jobs.batch/a", "update shop jobs.batch/a marked complete"}, "revert jobs.batch/a -n shop --to rev:10; " +
 			"undelete jobs.batch/a -n shop --since rev:10"},
@@ -119,7 +134,7 @@ func TestTheNarrowestCommandComesFirst(t *testing.T) {
 		{types("delete"), "undelete -n shop --since rev:10"},
 		{append(types("delete"), "delete "+role), "undelete --since rev:10"},
 	} {
-		if got := linesOf(viewOf(t, script(slices.Concat(noise, c.lines)...), "from=11&to=999").Commands); got != c.want {
+		if got := scopesOf(viewOf(t, script(slices.Concat(noise, c.lines)...), "from=11&to=999").Commands); got != c.want {
 			t.Errorf("%q:\n got %s\nwant %s", c.lines, got, c.want)
 		}
 	}
@@ -133,14 +148,14 @@ func TestOnlyAChoiceNamesRecords(t *testing.T) {
 		"blocks.example.com": "undelete blocks.example.com/a -n other --since rev:18",
 		"jobs.batch":         "undelete jobs.batch -n other --since rev:16",
 	} {
-		if got := linesOf(viewOf(t, all, "from=11&to=999&resource="+resource).Commands); got != want {
+		if got := scopesOf(viewOf(t, all, "from=11&to=999&resource="+resource).Commands); got != want {
 			t.Errorf("%s: got %q, want %q", resource, got, want)
 		}
 	}
 	if got := linesOf(speller{}.forChange(all, &all.all[1])); got != "revert nodes/b --to rev:11" {
 		t.Errorf("for a change: got %q", got)
 	}
-	if got := linesOf(viewOf(t, all, "manager=tool").Commands); got != "" {
+	if got := linesOf(viewOf(t, all, "manager=kubectl-edit").Commands); got != "" {
 		t.Errorf("for a manager: got %q", got)
 	}
 }

@@ -26,13 +26,14 @@ type timeline struct {
 // series is a resource or a manager. The last one may have no name, and then stands for all others.
 type series struct {
 	Name      string `json:"name"`
+	Colour    int    `json:"colour"` // a number that the name keeps; it means nothing for the others
 	Total     int    `json:"total"`
 	Writes    []int  `json:"writes"`
 	Deletions []int  `json:"deletions"`
 }
 
 // newTimeline counts those of the writes that are in a window, which is not zero.
-func newTimeline(c *choice, window span, writes []*write) timeline {
+func newTimeline(c *choice, window span, writes []*write, colours palette) timeline {
 	t := timeline{Axis: "time", Step: step(c, window), Series: []series{}}
 	if c.byRevision {
 		t.Axis = "revision"
@@ -40,11 +41,9 @@ func newTimeline(c *choice, window span, writes []*write) timeline {
 	t.Start = window.From - window.From%t.Step
 	t.Bars = (window.To - t.Start + t.Step - 1) / t.Step
 	window = span{t.Start, t.Start + t.Bars*t.Step}
-	nameOf := func(w *write) string {
-		if c.byManager {
-			return w.Manager
-		}
-		return w.resource
+	nameOf, numbers := resourceOf, colours.resources
+	if c.byManager {
+		nameOf, numbers = managerOf, colours.managers
 	}
 	totals := map[string]int{}
 	for _, w := range writes {
@@ -56,7 +55,7 @@ func newTimeline(c *choice, window span, writes []*write) timeline {
 	for i, name := range mostFirst(totals) {
 		places[name] = min(i, maxSeries)
 		if i < maxSeries {
-			t.Series = append(t.Series, series{Name: visible(name)})
+			t.Series = append(t.Series, series{Name: visible(name), Colour: numbers[name]})
 		} else if i == maxSeries {
 			t.Series = append(t.Series, series{})
 		}
@@ -75,6 +74,37 @@ func newTimeline(c *choice, window span, writes []*write) timeline {
 		}
 	}
 	return t
+}
+
+func resourceOf(w *write) string { return w.resource }
+
+func managerOf(w *write) string { return w.Manager }
+
+// palette numbers the names, so that each keeps its colour through filters, zooms and loads.
+type palette struct{ resources, managers map[string]int }
+
+// with returns a palette that also has the names of some writes.
+func (p palette) with(all []write) palette {
+	return palette{numbered(p.resources, all, resourceOf), numbered(p.managers, all, managerOf)}
+}
+
+// numbered gives new names the next numbers. The first colours differ most, so they go to the names that are seen most.
+func numbered(known map[string]int, all []write, nameOf func(*write) string) map[string]int {
+	numbers, totals := map[string]int{}, map[string]int{}
+	maps.Copy(numbers, known)
+	for i := range all {
+		shown := 1
+		if all[i].routine {
+			shown = 0
+		}
+		totals[nameOf(&all[i])] += shown
+	}
+	for _, name := range mostFirst(totals) {
+		if _, has := numbers[name]; !has {
+			numbers[name] = len(numbers)
+		}
+	}
+	return numbers
 }
 
 // step returns the smallest round width of a bar with which a window fits.

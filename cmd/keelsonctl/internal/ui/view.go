@@ -30,6 +30,7 @@ type view struct {
 	Pages     int       `json:"pages"`
 	Rows      []row     `json:"rows"`
 	Commands  []command `json:"commands"`
+	Serve     *command  `json:"serve"` // nil without a period
 }
 
 // row is a change in the list.
@@ -65,14 +66,14 @@ func (w *writes) view(c choice, s speller) view {
 			window = span{c.x(&w.all[0]), c.x(&w.all[len(w.all)-1]) + 1}
 		}
 	}
-	v.Timeline = newTimeline(&c, window, passed)
+	v.Timeline = newTimeline(&c, window, passed, w.colours)
 
 	shown := c.period
 	if shown == (span{}) {
 		shown = c.window
 	}
 	listed := slices.DeleteFunc(passed, func(one *write) bool { return !shown.has(c.x(one)) })
-	v.Commands = s.forPeriod(w, &c, listed)
+	v.Commands, v.Serve = s.forPeriod(w, &c, listed), s.forStart(w, &c)
 	if c.period == (span{}) { // in a period people look for the first write, and otherwise for the last ones
 		slices.Reverse(listed)
 	}

@@ -4,6 +4,7 @@
 package ui
 
 import (
+	"maps"
 	"net/url"
 	"testing"
 	"time"
@@ -81,4 +82,26 @@ func FuzzChoice(f *testing.F) {
 			t.Errorf("%d bars with %d writes, %d rows of %d changes", v.Timeline.Bars, drawn, len(v.Rows), v.Total)
 		}
 	})
+}
+
+func TestAResourceKeepsItsColour(t *testing.T) {
+	colours := func(all *writes, query string) map[string]int {
+		byName := map[string]int{}
+		for _, s := range viewOf(t, all, query).Timeline.Series {
+			byName[s.Name] = s.Colour
+		}
+		return byName
+	}
+	lines := []string{"update shop services/a", "update shop services/b", "update attic pods/a"}
+	first := script(lines...)
+	first.colours = palette{}.with(first.all)
+	later := script(append(lines, many("update attic limitranges/l%d")...)...)
+	later.colours = first.colours.with(later.all)
+	whole, filtered, loaded := colours(first, ""), colours(first, "namespace=attic"), colours(later, "")
+	if whole["pods"] == whole["services"] || filtered["pods"] != whole["pods"] {
+		t.Errorf("the colours are %v, and %v with a filter", whole, filtered)
+	}
+	if want := map[string]int{"services": whole["services"], "pods": whole["pods"], "limitranges": 2}; !maps.Equal(loaded, want) {
+		t.Errorf("after a load, the colours are %v, want %v", loaded, want)
+	}
 }

@@ -7,12 +7,14 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"sort"
 	"strconv"
 	"strings"
 	"unicode/utf8"
 
 	"keelson.io/keelson/cmd/keelsonctl/internal/writer"
 	"keelson.io/keelson/internal/nature"
+	"keelson.io/keelson/internal/undo"
 	"keelson.io/keelson/registry"
 )
 
@@ -32,6 +34,8 @@ type writes struct {
 	all   []write
 	timed bool // at least one has a time
 	about about
+	// colours has the number of each resource's and each manager's colour.
+	colours palette
 }
 
 // newWrites sorts edits, and gives each its place in time and its traits.
@@ -89,12 +93,18 @@ func (w *writes) from(first *write) []write {
 	return w.all[i:]
 }
 
+// within returns the writes of the chosen period, whatever the filters are.
+func (w *writes) within(c *choice) []write {
+	first := func(x int64) int { return sort.Search(len(w.all), func(i int) bool { return c.x(&w.all[i]) >= x }) }
+	return w.all[first(c.period.From):first(c.period.To)]
+}
+
 func (w *write) deletes() bool { return w.Operation == "delete" }
 
 // removes says whether a write is a step of a deletion. With finalizers, that begins with an update.
 func (w *write) removes() bool { return w.deletes() || w.marked }
 
-func (w *write) mayBeRecord() bool { return w.nature == nature.Record || w.nature == nature.Unproven }
+func (w *write) target() undo.Target { return undo.Target{Resource: w.resource, Name: w.name} }
 
 func (w *write) byKubernetes() bool { return onlyBy(&w.Edit, nature.IsKubernetes) }
 

@@ -6,29 +6,16 @@ package undo
 import (
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
-	"keelson.io/keelson/cmd/keelsonctl/internal/undo/internal/fields"
+	"keelson.io/keelson/internal/undo"
 )
 
 // A Service asks for the addresses and ports that the cluster had chosen for it, because the world outside knows them.
 // It gives up only those that are refused.
-
-// isAllocated says whether the cluster has chosen the fields of a Service that have some name.
-func isAllocated(old *unstructured.Unstructured, name string) bool {
-	for _, e := range fields.Entries(old) {
-		for path := range e.Fields.Paths() {
-			if strings.HasPrefix(path[len(path)-1], "f:"+name) {
-				return false
-			}
-		}
-	}
-	return true
-}
 
 // giveUpAddress removes from a Service what the cluster had chosen, and what a refusal names. It says whether it did.
 func giveUpAddress(old *unstructured.Unstructured, service map[string]any, refusal error) (dropped bool) {
@@ -37,7 +24,7 @@ func giveUpAddress(old *unstructured.Unstructured, service map[string]any, refus
 		return false
 	}
 	drop := func(from map[string]any, names ...string) {
-		if from[names[0]] != nil && from[names[0]] != "None" && isAllocated(old, names[0]) {
+		if from[names[0]] != nil && from[names[0]] != "None" && undo.IsAllocated(old, names[0]) {
 			for _, name := range names {
 				delete(from, name)
 			}
@@ -63,16 +50,3 @@ func giveUpAddress(old *unstructured.Unstructured, service map[string]any, refus
 }
 
 const newAddresses = "with new addresses, because the old ones were refused"
-
-// isFixedAddress says whether a field is an address that a Service has got anew, and that can't be changed.
-func isFixedAddress(old, now *unstructured.Unstructured, p fields.Path) bool {
-	if old.GetKind() != "Service" || len(p) != 2 || !slices.Contains([]string{"f:clusterIP", "f:clusterIPs", "f:healthCheckNodePort"}, p[1]) {
-		return false
-	}
-	name := strings.TrimSuffix(p[1][2:], "s")
-	has := func(o *unstructured.Unstructured) bool {
-		value, _, _ := unstructured.NestedFieldNoCopy(o.Object, "spec", name)
-		return value != nil && value != "None"
-	}
-	return has(old) && has(now) && isAllocated(old, name)
-}

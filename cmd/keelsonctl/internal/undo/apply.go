@@ -7,10 +7,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"sync"
 	"time"
 
-	"github.com/spf13/cobra"
 	"golang.org/x/sync/errgroup"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
@@ -20,7 +20,8 @@ import (
 	"keelson.io/keelson/cmd/keelsonctl/internal/cli"
 	"keelson.io/keelson/cmd/keelsonctl/internal/history"
 	"keelson.io/keelson/cmd/keelsonctl/internal/kube"
-	"keelson.io/keelson/cmd/keelsonctl/versions"
+	"keelson.io/keelson/internal/undo"
+	"keelson.io/keelson/internal/undo/fields"
 )
 
 // inFlight bounds the requests to kube-apiserver. A wider window gains little, and takes seats from the controllers.
@@ -28,61 +29,6 @@ const inFlight = 16
 
 // conflicts is the pace of a write that a controller's write has overtaken.
 var conflicts = wait.Backoff{Steps: 8, Duration: 10 * time.Millisecond, Factor: 2, Jitter: 0.5}
-
-// options are the flags that both commands have.
-type options struct {
-	kube         kube.Flags
-	apply        bool
-	otherCluster bool
-	wait         time.Duration
-	fallback     string
-	include      []string
-}
-
-func (o *options) addFlags(cmd *cobra.Command) {
-	f := cmd.Flags()
-	f.BoolVar(&o.apply, "apply", false, "Make the changes, through kube-apiserver.")
-	f.StringVar(&o.fallback, "fallback", "", "Take what the history lacks, such as Secrets, from the backups in this place.")
-	f.StringSliceVar(&o.include, "include", nil, "Objects that are wanted although they would be left out: TYPE or TYPE/NAME.")
-	f.DurationVar(&o.wait, "wait", time.Minute, "How long to wait for a deletion to end, for a definition, or for a webhook that is down.")
-	o.kube.AddFlags(f)
-	f.BoolVar(&o.otherCluster, "other-cluster", false, "The kubeconfig is meant to be of another cluster than the store.")
-}
-
-// applies says whether the command talks to kube-apiserver.
-func (o *options) applies() bool { return o.apply || o.kube.DryRun() }
-
-// takeNamespace takes the namespace of the kubeconfig's context, as kubectl does, unless a flag names one.
-func (o *options) takeNamespace(cmd *cobra.Command, r *history.Reader) (err error) {
-	if !cmd.Flags().Changed("namespace") && !r.AllNamespaces {
-		if r.Namespace, err = o.kube.Namespace(); err != nil {
-			return fmt.Errorf("kubeconfig: %w", err)
-		}
-	}
-	return nil
-}
-
-// wishesOf returns what arguments and --include name. --include counts in all namespaces.
-func (o *options) wishesOf(ctx context.Context, r *history.Reader, args []string) (w wishes, err error) {
-	for _, arg := range o.include {
-		references, err := r.References(ctx, []string{arg})
-		if err != nil {
-			return w, fmt.Errorf("--include: %w", err)
-		}
-		for _, ref := range references {
-			w.wanted = append(w.wanted, versions.Selection{Resource: &ref.Resource, Name: ref.Name})
-		}
-	}
-	references, err := r.References(ctx, args)
-	for _, ref := range references {
-		if ref.Name == "" {
-			w.listed = append(w.listed, r.Selection(ref))
-		} else {
-			w.wanted = append(w.wanted, r.Selection(ref))
-		}
-	}
-	return w, err
-}
 
 // connect reaches the cluster, and refuses one that does not run on this store. Operators have many contexts.
 func (o *options) connect(ctx context.Context, r *history.Reader) (*applier, error) {
@@ -104,7 +50,7 @@ func (o *options) connect(ctx context.Context, r *history.Reader) (*applier, err
 		case uid == "":
 			return nil, fmt.Errorf("check the source and --prefix, or give --other-cluster: the store has no namespace kube-system, "+
 				"so it is not known whether the cluster at %s runs on it", client.Server)
-		case uid != text(system, "metadata", "uid"):
+		case uid != undo.Text(system, "metadata", "uid"):
 			return nil, fmt.Errorf("the cluster at %s does not run on this store, because its namespace kube-system has another UID: "+
 				"choose the right one with --context or --kubeconfig, or give --other-cluster if you mean it", client.Server)
 		}
@@ -113,7 +59,7 @@ func (o *options) connect(ctx context.Context, r *history.Reader) (*applier, err
 	if newer {
 		r.Warn("kube-apiserver is newer than keelsonctl, so the newest fields of built-in objects are not restored: upgrade keelsonctl")
 	}
-	return &applier{Client: client, env: r.Env, wait: o.wait, newer: newer}, err
+	return &applier{Client: client, env: r.Env, wait: o.wait, newer: newer, redefined: map[string]bool{}}, err
 }
 
 // applier runs the writes of a command.
@@ -129,30 +75,42 @@ type applier struct {
 	mu       sync.Mutex
 	progress *cli.Progress
 	advanced time.Time // when a task last succeeded
+	// altered has the fields that kube-apiserver has stored differently.
+	altered map[*undo.Step]fields.Set
 }
 
 // task is the work on one object.
 type task struct {
-	*verdict
+	*undo.Step
 	do func(context.Context) error
 }
 
+func tasksOf(steps []*undo.Step, do func(context.Context, *undo.Step) error) (all []task) {
+	for _, s := range steps {
+		all = append(all, task{s, func(ctx context.Context) error { return do(ctx, s) }})
+	}
+	return all
+}
+
+// temporary is an error that may pass, although its kind does not say so.
+type temporary struct{ error }
+
+func (t temporary) Unwrap() error { return t.error }
+
 // errAgain says that an object has changed between two requests.
-var errAgain = errors.New("it changes all the time")
+var errAgain = temporary{errors.New("it changes all the time")}
 
 // resourceOf returns the resource of an object. kube-apiserver takes a changed definition up a moment later, and would
 // drop the fields that only this one has. So writes to its objects are strict, and awaitSchema has them repeated.
-func (a *applier) resourceOf(ctx context.Context, l *life, o *unstructured.Unstructured) (kube.Resource, error) {
+func (a *applier) resourceOf(ctx context.Context, s *undo.Step, o *unstructured.Unstructured) (kube.Resource, error) {
 	r, err := a.Resource(ctx, o.GroupVersionKind())
-	r.Strict = a.redefined[l.resource()]
+	r.Strict = s.Strict || a.redefined[s.Resource()]
 	return r, err
 }
 
-var errOldSchema = errors.New("kube-apiserver still has the schema from before the revert")
-
-func awaitSchema(r kube.Resource, err error) error {
-	if r.Strict && kube.IsUnknownField(err) {
-		return fmt.Errorf("%w: %w", errOldSchema, err)
+func (a *applier) awaitSchema(s *undo.Step, err error) error {
+	if a.redefined[s.Resource()] && kube.IsUnknownField(err) {
+		return temporary{fmt.Errorf("kube-apiserver still has the schema from before the revert: %w", err)}
 	}
 	return err
 }
@@ -160,14 +118,11 @@ func awaitSchema(r kube.Resource, err error) error {
 // begin begins the report of progress.
 func (a *applier) begin(title string, objects int) {
 	a.progress, a.advanced = a.env.NewCount(title, int64(objects)), time.Now()
+	a.altered = map[*undo.Step]fields.Set{}
 }
 
 // end ends it.
-func (a *applier) end() {
-	if a.progress.Finish(); a.DryRun() {
-		say(a.env.Err, "This is a dry run: nothing is changed.")
-	}
-}
+func (a *applier) end() { a.progress.Finish() }
 
 // try runs tasks at the same time. It repeats those whose errors may pass, until none has succeeded for the time of
 // --wait, and returns them.
@@ -193,7 +148,7 @@ func (a *applier) round(ctx context.Context, tasks []task, last bool) (again []t
 			break
 		}
 		group.Go(func() error {
-			fresh := t.result == ""
+			fresh := t.IsOpen()
 			err := t.do(ctx)
 			a.mu.Lock()
 			defer a.mu.Unlock()
@@ -204,9 +159,9 @@ func (a *applier) round(ctx context.Context, tasks []task, last bool) (again []t
 			case !last && mayPass(err):
 				again = append(again, t)
 			default:
-				t.settle(failed, explain(err))
+				t.Fail(explain(err))
 			}
-			if fresh && t.result != "" {
+			if fresh && !t.IsOpen() {
 				a.progress.Add(1)
 			}
 			return nil
@@ -218,13 +173,17 @@ func (a *applier) round(ctx context.Context, tasks []task, last bool) (again []t
 
 // mayPass says whether an error may end by itself.
 func mayPass(err error) bool {
-	return errors.Is(err, errAgain) || errors.Is(err, errOldSchema) || kube.MayPass(err) || apierrors.IsConflict(err)
+	_, isTemporary := errors.AsType[temporary](err)
+	return isTemporary || kube.MayPass(err) || apierrors.IsConflict(err)
 }
 
 // explain returns an error as the reason in a report.
 func explain(err error) string {
 	if apierrors.IsInvalid(err) {
 		return "kube-apiserver refuses it: " + err.Error()
+	}
+	if strings.Contains(err.Error(), "failed calling webhook") {
+		return "first mend or revert the server of this webhook: " + err.Error()
 	}
 	return err.Error()
 }

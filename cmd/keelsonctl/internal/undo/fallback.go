@@ -15,6 +15,7 @@ import (
 	"keelson.io/keelson/cmd/keelsonctl/internal/history"
 	"keelson.io/keelson/cmd/keelsonctl/internal/source"
 	"keelson.io/keelson/cmd/keelsonctl/versions"
+	"keelson.io/keelson/internal/undo"
 	"keelson.io/keelson/registry"
 	"keelson.io/keelson/registry/object/manifest"
 	"keelson.io/keelson/sqlstore/archive"
@@ -38,6 +39,11 @@ func (b *backup) precedes(m versions.Moment) bool {
 	return !first.Time.After(m.Time)
 }
 
+// origin returns what a plan says about a version from the backup.
+func (b *backup) origin() *undo.Backup {
+	return &undo.Backup{Time: b.Time, First: (*source.Backup)(b).Begins(), Last: b.Revision, IsWAL: b.Log != nil}
+}
+
 // fallback takes what the history lacks from backups. Their revisions are those of the store, so their versions simply
 // join the pool.
 type fallback struct {
@@ -47,12 +53,13 @@ type fallback struct {
 	system  versions.Version // as in systemAt
 	foreign map[archive.ID]bool
 	broken  map[*backup]bool
-	unasked bool // the member's settings may still name a place
+	tried   map[*undo.Life]int // how many backups were asked for its content
+	unasked bool               // the member's settings may still name a place
 }
 
 // openFallback lists the backups in the place of --fallback. There are none without the flag.
 func openFallback(ctx context.Context, p *pool, o *options) (*fallback, error) {
-	f := &fallback{pool: p, place: &o.fallback, foreign: map[archive.ID]bool{}, broken: map[*backup]bool{}}
+	f := &fallback{pool: p, place: &o.fallback, foreign: map[archive.ID]bool{}, broken: map[*backup]bool{}, tried: map[*undo.Life]int{}}
 	if o.fallback == "" {
 		f.unasked = o.applies() && p.Backups != nil
 		return f, nil
@@ -229,30 +236,24 @@ func (r *reaching) Close() error {
 	return errors.Join(r.place.Close(), r.Source.Close())
 }
 
-// lack is an object of which the content is wanted, as it was before a revision.
-type lack struct {
-	*life
-	first, before int64 // first is 0 if the creation is not known
-}
-
 // next adds the newest backup that may have something that lacks, or that is from before the end of a gap, and was not
 // asked for it yet. It returns the backup, or nil if there is no further one.
-func (f *fallback) next(ctx context.Context, allLacks []lack, allGaps []*answer) (*backup, error) {
+func (f *fallback) next(ctx context.Context, allLacks []undo.Lack, allGaps []*answer) (*backup, error) {
 	if f.unasked && len(allLacks)+len(allGaps) > 0 {
 		f.askSettings(ctx)
 	}
 	for k := 0; k < len(f.backups) && ctx.Err() == nil; k++ {
 		b := (*backup)(&f.backups[k])
 		// A snapshot also has the versions since its last compaction.
-		lacks := slices.DeleteFunc(slices.Clone(allLacks), func(l lack) bool {
-			return l.tried > k || b.Revision < l.first || b.CompactRevision >= l.before
+		lacks := slices.DeleteFunc(slices.Clone(allLacks), func(l undo.Lack) bool {
+			return f.tried[l.Life] > k || b.Revision < l.First || b.CompactRevision >= l.Before
 		})
 		gaps := slices.DeleteFunc(slices.Clone(allGaps), func(a *answer) bool { return a.tried > k || f.backups[k].Begins() >= a.Named })
 		if len(lacks)+len(gaps) == 0 || f.foreign[b.ClusterID] || f.broken[b] {
 			continue
 		}
 		for _, l := range lacks {
-			l.tried = k + 1
+			f.tried[l.Life] = k + 1
 		}
 		for _, a := range gaps {
 			a.tried = k + 1
@@ -277,12 +278,11 @@ func (f *fallback) next(ctx context.Context, allLacks []lack, allGaps []*answer)
 	return nil, ctx.Err()
 }
 
-func (f *fallback) addLacking(ctx context.Context, from versions.Source, b *backup, lacks []lack) error {
+func (f *fallback) addLacking(ctx context.Context, from versions.Source, b *backup, lacks []undo.Lack) error {
 	for _, l := range lacks {
-		s := versions.Selection{Prefix: f.Prefix, Resource: resourceOf(l.object), Namespace: l.object.Namespace, Name: l.object.Name}
-		_, err := from.Read(ctx, versions.Query{Selection: s}, func(v versions.Version) (err error) {
-			if v.Revision >= l.first && v.Revision < l.before && !v.Deleted {
-				_, err = f.add(v, b)
+		_, err := from.Read(ctx, versions.Query{Selection: f.selectionOf(l.Object)}, func(v versions.Version) (err error) {
+			if v.Revision >= l.First && v.Revision < l.Before && !v.Deleted {
+				_, err = f.add(v, b.origin())
 			}
 			return err
 		})
@@ -322,9 +322,9 @@ func (f *fallback) fill(ctx context.Context, from versions.Source, b *backup, ga
 			if !gone && a.lives[v.Key] == nil {
 				return nil
 			}
-			l, err := f.add(v, b)
-			if a.lives[v.Key] = l; err == nil && gone && !l.deletedWithin(v.Revision, a.Named) {
-				l.assumeDeleted(a.Named, next.Revision)
+			l, err := f.add(v, b.origin())
+			if a.lives[v.Key] = l; err == nil && gone && !isDeletedWithin(l, v.Revision, a.Named) {
+				assumeDeleted(l, a.Named, next.Revision)
 			}
 			return err
 		})
@@ -349,67 +349,45 @@ func (f *fallback) fillFromLog(ctx context.Context, from versions.Source, b *bac
 	}
 	_, err = from.Read(ctx, q, func(v versions.Version) (err error) {
 		if deleted[v.Key] {
-			a.lives[v.Key], err = f.add(v, b)
+			a.lives[v.Key], err = f.add(v, b.origin())
 		}
 		return err
 	})
 	return err
 }
 
-// deletedWithin says whether a deletion is known after one revision and up to another, as from a later part of the log.
-func (l *life) deletedWithin(after, until int64) bool {
-	return slices.ContainsFunc(l.versions, func(v *version) bool { return v.deleted && v.revision > after && v.revision <= until })
+// isDeletedWithin says whether a deletion is known after one revision and up to another, as from a later part of the
+// log.
+func isDeletedWithin(l *undo.Life, after, until int64) bool {
+	return slices.ContainsFunc(l.Versions, func(v *undo.Version) bool { return v.Deleted && v.Revision > after && v.Revision <= until })
 }
 
 // assumeDeleted adds a deletion that was before the history began. again is the revision at which another object took
 // the name, or 0.
-func (l *life) assumeDeleted(begins, again int64) {
+func assumeDeleted(l *undo.Life, begins, again int64) {
 	if again != 0 {
 		begins = min(begins, again-1)
-		l.add(&version{revision: again, created: true, withheld: true})
+		l.Add(&undo.Version{Revision: again, Created: true, Withheld: true})
 	}
-	l.add(&version{revision: begins, deleted: true, assumed: true})
+	l.Add(&undo.Version{Revision: begins, Deleted: true, Assumed: true})
 }
 
 // withForgotten adds the custom resources of a namespace whose definitions were deleted before the history began. Only
 // the backups know these.
-func (s *search) withForgotten(ctx context.Context, all []versions.Selection, namespace string, since versions.Moment) ([]versions.Selection, error) {
-	if s.From.Snapshot != "" {
+func (p *pool) withForgotten(ctx context.Context, all []versions.Selection, namespace string, since versions.Moment) ([]versions.Selection, error) {
+	if p.From.Snapshot != "" {
 		return all, nil
 	}
-	_, a, err := s.add(ctx, s.Selection(history.Reference{Type: manifest.Definitions}), since, func(*item) bool { return false })
+	a, err := p.readCounting(ctx, p.builtin(undo.CRDs, ""), since)
 	if err != nil || a.filled == nil {
 		return all, err
 	}
 	for _, l := range a.lives {
-		plural, group, _ := strings.Cut(l.object.Name, ".")
+		plural, group, _ := strings.Cut(l.Object.Name, ".")
 		if !slices.ContainsFunc(all, func(sel versions.Selection) bool { return sel.Resource.Group == group && sel.Resource.Plural == plural }) {
 			r := &registry.Resource{Group: group, Plural: plural, Namespaced: true}
-			all = append(all, versions.Selection{Prefix: s.Prefix, Resource: r, Namespace: namespace})
+			all = append(all, versions.Selection{Prefix: p.Prefix, Resource: r, Namespace: namespace})
 		}
 	}
 	return all, nil
-}
-
-// lacks returns the objects of which no content is known, or none from before their deletion.
-func (s *search) lacks() (all []lack) {
-	for _, i := range s.items {
-		if i.end != nil && i.known == nil && (s.apply || !i.existsAgain()) {
-			all = append(all, lack{i.life, i.createdAt(), i.end.revision})
-		}
-	}
-	for _, i := range s.unsure {
-		if _, known := i.before(i.began); i.end != nil && known == nil {
-			all = append(all, lack{i.life, i.createdAt(), i.end.revision})
-		}
-	}
-	return all
-}
-
-// createdAt returns a revision before which the versions of the key are those of other objects.
-func (i *item) createdAt() int64 {
-	if all := i.deletion.versions; len(all) > 0 && all[0].created {
-		return all[0].revision
-	}
-	return 0
 }

@@ -7,153 +7,129 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
-	"strings"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/client-go/util/retry"
 
 	"keelson.io/keelson/cmd/keelsonctl/internal/kube"
-	"keelson.io/keelson/cmd/keelsonctl/internal/undo/internal/fields"
+	"keelson.io/keelson/internal/undo"
+	"keelson.io/keelson/internal/undo/fields"
 )
 
 // reverter is the field manager of the fields that revert has put back, unless another one had applied them.
 const reverter = "keelsonctl-revert"
 
-// comesEarly says whether a change decides how kube-apiserver treats the other objects.
-func (c *change) comesEarly() bool {
-	limits := c.is("limitranges", "resourcequotas")
-	if c.planned == pruned {
-		return limits || c.object.Group == "admissionregistration.k8s.io"
-	}
-	return limits || c.is(definitions, namespaces) // an old webhook may need a deleted server
-}
-
-// applyAll makes the early changes. Then it creates, patches and prunes, in this order: an object that is put back may
-// need a deleted one, and no longer needs a new one. At last it reads all back.
-func (v *reverser) applyAll(ctx context.Context, cluster *applier, changes []*change, deleted []*item) error {
-	var early, webhooks, patches, prunes []task
-	for _, c := range changes {
-		t := task{&c.verdict, func(ctx context.Context) error { return v.applyOne(ctx, cluster, c) }}
-		switch {
-		case c.result != "":
-		case c.comesEarly():
-			early = append(early, t)
-		case c.planned == pruned:
-			prunes = append(prunes, t)
-		case c.object.Group == "admissionregistration.k8s.io":
-			webhooks = append(webhooks, t)
-		default:
-			patches = append(patches, t)
-		}
-	}
-	cluster.begin("revert", countOpen(deleted)+len(early)+len(webhooks)+len(patches)+len(prunes))
-	cluster.finish(ctx, early)
-	cluster.redefined = map[string]bool{}
-	for _, c := range changes {
-		if c.is(definitions) && c.result == reverted && !cluster.DryRun() {
-			_, group, _ := strings.Cut(c.object.Name, ".")
-			cluster.Forget(group)
-			cluster.redefined[c.object.Name] = true
-		}
-	}
-	creator := &creator{pool: v.pool, applier: cluster}
-	creator.createAll(ctx, deleted)
-	cluster.finish(ctx, webhooks)
-	cluster.finish(ctx, patches)
-	cluster.finish(ctx, prunes)
-	checks := creator.checks(deleted)
-	for _, c := range changes {
-		if (c.result == reverted || c.result == pruned) && !cluster.DryRun() {
-			checks = append(checks, task{&c.verdict, func(ctx context.Context) error { return v.readBack(ctx, cluster, c) }})
-		}
-	}
-	cluster.finish(ctx, checks)
-	cluster.end()
-	return v.report(ctx, changes, deleted)
-}
-
-func (v *reverser) report(ctx context.Context, changes []*change, deleted []*item) error {
-	var rows []row
-	for _, i := range deleted {
-		rows = append(rows, rowOf(i.life, i.verdict))
-	}
-	for _, c := range changes {
-		rows = append(rows, rowOf(c.life, c.verdict))
-	}
-	columns := []result{reverted, created, pruned, leftOut, failed}
-	if slices.ContainsFunc(rows, func(r row) bool { return r.Result == existed }) {
-		columns = slices.Insert(columns, 2, existed)
-	}
-	return report(ctx, v.pool.Env, rows, columns...)
-}
-
-func (v *reverser) applyOne(ctx context.Context, cluster *applier, c *change) error {
-	both, err := v.sides(c)
+// change patches or deletes the object of a step.
+func (a *applier) change(ctx context.Context, s *undo.Step) error {
+	now, err := s.Now()
 	if err != nil {
 		return err
 	}
-	r, err := cluster.resourceOf(ctx, c.life, both[0])
+	r, err := a.resourceOf(ctx, s, now)
 	if err != nil {
 		return err
 	}
-	if c.planned == pruned {
-		if err = cluster.Delete(ctx, r, both[0]); apierrors.IsConflict(err) {
-			return errors.New("another object has taken its name")
-		} else if err == nil || apierrors.IsNotFound(err) {
-			c.result, err = pruned, nil
-		}
+	if s.Action == undo.Prune {
+		err = a.prune(ctx, r, now)
+	} else {
+		err = a.revert(ctx, r, s, now)
+	}
+	if err == nil {
+		s.Result = s.Action.Done()
+	}
+	return err
+}
+
+func (a *applier) prune(ctx context.Context, r kube.Resource, o *unstructured.Unstructured) error {
+	switch err := a.Delete(ctx, r, o); {
+	case apierrors.IsConflict(err):
+		return errors.New("another object has taken its name")
+	case apierrors.IsNotFound(err):
+		return nil
+	default:
 		return err
 	}
-	shape := &fields.Shape{}
-	shape.Learn(fields.Entries(both[0]))
+}
+
+func (a *applier) revert(ctx context.Context, r kube.Resource, s *undo.Step, now *unstructured.Unstructured) error {
+	wanted, err := s.Wanted()
+	if err != nil {
+		return err
+	}
+	if err := a.renewOwners(ctx, s, now, wanted); err != nil {
+		return err
+	}
+	both := [2]*unstructured.Unstructured{now, wanted}
 	var live *unstructured.Unstructured
-	if !cluster.newer { // a patch replaces whole lists, and would remove the unknown fields in them
-		live, err = v.send(ctx, cluster, r, c, both)
+	if !a.newer { // a patch replaces whole lists, and would remove the unknown fields in them
+		live, err = a.send(ctx, r, s, both)
 	}
-	if cluster.newer || apierrors.IsConflict(err) {
-		if both, err = rebase(ctx, cluster, r, shape, both); err == nil {
-			live, err = v.send(ctx, cluster, r, c, both)
+	if a.newer || apierrors.IsConflict(err) {
+		if both, err = rebase(ctx, a, r, both); err == nil {
+			live, err = a.send(ctx, r, s, both)
 		}
 	}
 	if err != nil {
-		return awaitSchema(r, err)
+		return a.awaitSchema(s, err)
 	}
-	if err := v.giveBack(ctx, cluster, r, c, live); err != nil {
-		return err
-	}
-	c.result = reverted
-	return nil
+	return a.giveBack(ctx, r, s, live)
 }
 
-// send patches the first of two objects to be the second.
-func (v *reverser) send(ctx context.Context, cluster *applier, r kube.Resource, c *change, both [2]*unstructured.Unstructured) (*unstructured.Unstructured, error) {
-	old, err := v.decode(c.life, c.base)
+// renewOwners gives the references that come back the UIDs that their owners have by now.
+func (a *applier) renewOwners(ctx context.Context, s *undo.Step, now, wanted *unstructured.Unstructured) error {
+	var kept, back []metav1.OwnerReference
+	for _, ref := range wanted.GetOwnerReferences() {
+		if undo.HasOwner(now, ref) {
+			kept = append(kept, ref)
+		} else {
+			back = append(back, ref)
+		}
+	}
+	if len(back) == 0 {
+		return nil
+	}
+	back, err := livingOwners(ctx, a, s.Object.Namespace, back, &s.Verdict)
+	wanted.SetOwnerReferences(append(kept, back...))
+	return err
+}
+
+// send makes the first of two objects into the second.
+func (a *applier) send(ctx context.Context, r kube.Resource, s *undo.Step, both [2]*unstructured.Unstructured) (*unstructured.Unstructured, error) {
+	old, err := s.Old()
 	if err != nil {
 		return nil, err
 	}
-	target := both[1].DeepCopy().Object
-	live, err := cluster.Patch(ctx, r, both[0], fields.MergePatch(both[0].Object, target), reverter)
-	for c.is("services") && giveUpAddress(old, target, err) {
-		c.note(newAddresses)
-		live, err = cluster.Patch(ctx, r, both[0], fields.MergePatch(both[0].Object, target), reverter)
+	target := both[1].DeepCopy()
+	write := func() (*unstructured.Unstructured, error) {
+		if fields.SetsNull(both[0].Object, target.Object) { // in a merge patch, that would remove the field
+			return a.Update(ctx, r, target, reverter)
+		}
+		return a.Patch(ctx, r, both[0], fields.MergePatch(both[0].Object, target.Object), reverter)
 	}
-	if err == nil {
-		cluster.noteAnswer(&c.verdict, both[1], live)
+	live, err := write()
+	for s.Is("services") && giveUpAddress(old, target.Object, err) {
+		s.Note(newAddresses)
+		live, err = write()
 	}
-	return live, err
+	if err != nil {
+		return nil, err
+	}
+	return live, a.noteAnswer(s, both[1], live)
 }
 
 // rebase returns both sides of the change of an object that was written after the store was read, as by a controller
 // that reports its status. A write to one of the fields that go back is not overwritten.
-func rebase(ctx context.Context, cluster *applier, r kube.Resource, shape *fields.Shape, both [2]*unstructured.Unstructured) ([2]*unstructured.Unstructured, error) {
+func rebase(ctx context.Context, cluster *applier, r kube.Resource, both [2]*unstructured.Unstructured) ([2]*unstructured.Unstructured, error) {
 	live, err := cluster.Get(ctx, r, both[0].GetNamespace(), both[0].GetName())
 	if err != nil {
 		return both, err
 	} else if live == nil || live.GetUID() != both[0].GetUID() {
 		return both, errors.New("it was deleted meanwhile")
 	}
+	shape := &fields.Shape{}
+	shape.Learn(fields.Entries(both[0]))
 	open := shape.Changed(both[0].Object, both[1].Object).Where(shape.Changed(both[1].Object, live.Object).Touches)
 	if written := open.Where(shape.Changed(both[0].Object, live.Object).Touches); len(written) > 0 {
 		return both, fmt.Errorf("somebody has changed %s meanwhile", written.Names())
@@ -162,20 +138,20 @@ func rebase(ctx context.Context, cluster *applier, r kube.Resource, shape *field
 }
 
 // giveBack gives the fields back to the managers that had applied them, such as Helm.
-func (v *reverser) giveBack(ctx context.Context, cluster *applier, r kube.Resource, c *change, live *unstructured.Unstructured) error {
-	old, err := v.decode(c.life, c.base)
-	if err != nil || cluster.DryRun() {
+func (a *applier) giveBack(ctx context.Context, r kube.Resource, s *undo.Step, live *unstructured.Unstructured) error {
+	old, err := s.Old()
+	if err != nil || a.DryRun() {
 		return err
 	}
 	return retry.RetryOnConflict(conflicts, func() (err error) {
 		if live == nil {
-			if live, err = cluster.Get(ctx, r, c.object.Namespace, c.object.Name); live == nil {
+			if live, err = a.Get(ctx, r, s.Object.Namespace, s.Object.Name); live == nil {
 				return err
 			}
 		}
 		entries, moved, err := fields.GiveBack(live.GetManagedFields(), old.GetManagedFields(), reverter)
 		if moved && err == nil {
-			live, err = cluster.Patch(ctx, r, live, metadata("managedFields", entries), reverter)
+			live, err = a.Patch(ctx, r, live, metadata("managedFields", entries), reverter)
 		}
 		return err
 	})

@@ -9,7 +9,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"maps"
 	"slices"
 
@@ -18,6 +17,7 @@ import (
 
 	"keelson.io/keelson/cmd/keelsonctl/internal/cli"
 	"keelson.io/keelson/cmd/keelsonctl/internal/render"
+	"keelson.io/keelson/internal/undo"
 	"keelson.io/keelson/registry/object/manifest"
 )
 
@@ -41,71 +41,70 @@ func newPrinter(p *pool, format render.Format) *printer {
 }
 
 // print prints the objects that can be created again, and says which can't.
-func (p *printer) print(ctx context.Context, all []*item) error {
+func (p *printer) print(ctx context.Context, steps []*undo.Step) error {
 	var errs []error
+	var printed []*undo.Step
 	left := map[string][]string{} // by reason
-	for _, i := range all {
-		if i.result == "" {
-			if err := p.one(ctx, i); ctx.Err() != nil || p.broken != nil {
+	for _, s := range steps {
+		if s.IsOpen() {
+			if err := p.one(ctx, s); ctx.Err() != nil || p.broken != nil {
 				return cmp.Or(ctx.Err(), p.broken)
 			} else if err != nil {
-				i.settle(failed, err.Error())
+				s.Fail(err.Error())
+			} else {
+				printed = append(printed, s)
 			}
 		}
 		switch {
-		case i.result == leftOut && !i.unmet:
-			left[i.reason] = append(left[i.reason], i.where())
-		case i.result == failed, i.unmet:
-			errs = append(errs, fmt.Errorf("%s: %s", i.where(), i.reason))
-		case i.reason != "":
-			p.Warn(i.where() + ": " + i.reason)
+		case s.Result == undo.Failed, s.Unmet:
+			errs = append(errs, fmt.Errorf("%s: %s", s.Where(), s.Reason))
+		case s.Group != "":
+		case s.Result == undo.LeftOut:
+			left[s.Reason] = append(left[s.Reason], s.Where())
+		case s.Reason != "":
+			p.Warn(s.Where() + ": " + s.Reason)
 		}
 	}
+	p.tellPrinted(printed)
 	for _, reason := range slices.Sorted(maps.Keys(left)) {
-		say(p.Err, "left out, because %s: %d", reason, len(left[reason]))
-		for _, name := range left[reason] {
-			say(p.Err, "  %s", name)
-		}
+		p.list("left out, because "+reason, left[reason])
 	}
-	if len(left) > 0 {
-		say(p.Err, "%s", includeHelp)
-	}
+	tellGroups(p.Env, steps)
+	tellInclude(p.Env, steps)
 	for _, limit := range slices.Sorted(maps.Keys(p.limits)) {
 		p.Warn(limit + ": --apply does that")
 	}
 	return errors.Join(errs...)
 }
 
-const includeHelp = "To get what is left out, name it, or give --include TYPE[/NAME]."
-
-// say prints a line for people. A command does not fail because nobody reads it.
-func say(out io.Writer, format string, args ...any) {
-	_, _ = fmt.Fprintln(out, cli.Printable(fmt.Sprintf(format, args...)))
+// tellPrinted names the objects of several manifests, which are too long to read.
+func (p *printer) tellPrinted(printed []*undo.Step) {
+	if len(printed) < 2 || p.format.Format == render.FormatName {
+		return
+	}
+	var names []string
+	for _, s := range inReadingOrder(printed) {
+		names = append(names, s.Where())
+	}
+	p.list("printed", names)
 }
 
-func sayIfAny(out io.Writer, line string) {
-	if line != "" {
-		say(out, "%s", line)
+func (p *printer) list(title string, names []string) {
+	say(p.Err, "%s: %d", title, len(names))
+	for _, name := range names {
+		say(p.Err, "  %s", name)
 	}
 }
 
-// where returns the object as arguments name it.
-func (l *life) where() string {
-	if l.object.Namespace == "" {
-		return l.name()
-	}
-	return l.name() + " -n " + l.object.Namespace
-}
-
-func (p *printer) one(ctx context.Context, i *item) error {
-	old, err := p.decode(i.life, i.known)
+func (p *printer) one(ctx context.Context, s *undo.Step) error {
+	old, err := s.Wanted()
 	if err != nil {
 		return err
 	}
-	if i.is(definitions) {
-		p.definitions[i.object.Name], p.defined[i.object.Name] = old, true
+	if s.Is(undo.CRDs) {
+		p.definitions[s.Object.Name], p.defined[s.Object.Name] = old, true
 	}
-	definition, err := p.definitionOf(ctx, i)
+	definition, err := p.definitionOf(ctx, s)
 	if err != nil {
 		return err
 	}
@@ -118,33 +117,33 @@ func (p *printer) one(ctx context.Context, i *item) error {
 	}
 	// An owner that is printed, too, will get a UID that nobody knows yet.
 	refs := slices.DeleteFunc(old.GetOwnerReferences(), func(ref metav1.OwnerReference) bool {
-		owner := i.after[ref.UID]
-		return owner != nil && owner.result == ""
+		owner := s.Owners[ref.UID]
+		return owner != nil && owner.IsOpen()
 	})
 	if len(refs) < len(old.GetOwnerReferences()) {
 		p.limits["printed objects can't refer to printed owners"] = true
 	}
-	if refs, err = livingOwners(ctx, p, i.object.Namespace, refs, &i.verdict); err != nil {
+	if refs, err = livingOwners(ctx, p, s.Object.Namespace, refs, &s.Verdict); err != nil {
 		return err
 	}
 	o.SetOwnerReferences(refs)
-	p.noteLimits(i, old)
+	p.noteLimits(s, old)
 	return p.write(o)
 }
 
-func (p *printer) noteLimits(i *item, old *unstructured.Unstructured) {
+func (p *printer) noteLimits(s *undo.Step, old *unstructured.Unstructured) {
 	if slices.ContainsFunc(old.GetManagedFields(), func(e metav1.ManagedFieldsEntry) bool {
 		return e.Operation == metav1.ManagedFieldsOperationApply && e.Subresource == ""
 	}) {
 		p.limits["kubectl does not restore field managers, so the next server-side apply, such as that of Helm 4, will end in conflicts"] = true
 	}
-	if i.is(claims) && text(old, "spec", "volumeName") != "" {
+	if s.Is(undo.PVCs) && undo.Text(old, "spec", "volumeName") != "" {
 		p.limits["kubectl does not give a claim its released volume back"] = true
 	}
-	if i.rolling && i.is(statefulSets) {
+	if s.Rolling && s.Is(undo.StatefulSets) {
 		p.limits["kubectl does not tell a StatefulSet the old revision of its rollout"] = true
 	}
-	if p.defined[i.resource()] {
+	if p.defined[s.Resource()] {
 		p.limits["kubectl can't create custom resources in the same run as their definition"] = true
 	}
 }
@@ -163,15 +162,16 @@ func (p *printer) write(o *unstructured.Unstructured) error {
 }
 
 // definitionOf returns the definition of a custom resource: the one that was printed, or the existing one.
-func (p *printer) definitionOf(ctx context.Context, i *item) (*unstructured.Unstructured, error) {
-	definition, known := p.definitions[i.resource()]
-	if _, builtin := manifest.Find(i.resource()); known || builtin {
+func (p *printer) definitionOf(ctx context.Context, s *undo.Step) (*unstructured.Unstructured, error) {
+	definition, known := p.definitions[s.Resource()]
+	if _, builtin := manifest.Find(s.Resource()); known || builtin {
 		return definition, nil
 	}
-	definition, err := p.current(ctx, manifest.Definitions.Resource, "", i.resource())
-	if p.definitions[i.resource()] = definition; errors.Is(err, errUnreadable) {
-		return nil, nil
+	l, err := p.read(ctx, undo.Reference{Kind: undo.CRDKind.GroupKind(), Name: s.Resource()})
+	if l != nil {
+		definition, _ = p.load(l, l.Last()) // without one that can be read, the object is printed as it was stored
 	}
+	p.definitions[s.Resource()] = definition
 	return definition, err
 }
 

@@ -5,87 +5,150 @@ package undo
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
-	"strconv"
 	"strings"
 
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
-	"keelson.io/keelson/cmd/keelsonctl/internal/undo/internal/fields"
+	"keelson.io/keelson/internal/undo"
+	"keelson.io/keelson/internal/undo/fields"
 )
 
 // After all writes, each object is read from the cluster and compared with what was wanted. The answer to the write
 // tells what kube-apiserver has changed, and the field managers tell who has written later.
 
-// differences returns the fields in which an object of the cluster is not as wanted. Owners have their own notes.
-func (a *applier) differences(wanted, live *unstructured.Unstructured) fields.Set {
-	shape := &fields.Shape{}
-	shape.Learn(fields.Entries(wanted))
-	shape.Learn(fields.Entries(live))
-	var both [2]map[string]any
-	for k, o := range []*unstructured.Unstructured{wanted, live} {
-		both[k] = authored(o, live)
-		unstructured.RemoveNestedField(both[k], "metadata", "ownerReferences")
-		normalize(both[k])
-	}
-	differ := shape.Changed(both[0], both[1])
+// differences returns the fields in which an object of the cluster is not as wanted.
+func (a *applier) differences(wanted, live *unstructured.Unstructured) (fields.Set, error) {
+	c, err := undo.Compare(wanted, live)
 	if a.newer { // its defaults for unknown fields are no difference
-		added := shape.Removed(both[0], differ)
-		return differ.Where(func(p fields.Path) bool { return !added.Touches(p) })
+		return c.Differ.Where(func(p fields.Path) bool { return !c.Added.Touches(p) }), err
 	}
-	return differ
-}
-
-// normalize removes what the store and the releases of Kubernetes print differently: fields without content, and the
-// type of whole numbers. It returns nil for a value without content.
-func normalize(value any) any {
-	switch v := value.(type) {
-	case int64:
-		return json.Number(strconv.FormatInt(v, 10))
-	case float64:
-		return json.Number(strconv.FormatFloat(v, 'f', -1, 64))
-	case map[string]any:
-		for name, field := range v {
-			v[name] = normalize(field)
-		}
-		maps.DeleteFunc(v, func(_ string, field any) bool { return field == nil })
-		if len(v) == 0 {
-			return nil
-		}
-	case []any:
-		for k, element := range v {
-			v[k] = normalize(element)
-		}
-		if len(v) == 0 {
-			return nil
-		}
-	}
-	return value
+	return c.Differ, err
 }
 
 // noteAnswer compares the answer to a write with what was wanted. A dry run has nothing else to compare.
-func (a *applier) noteAnswer(v *verdict, wanted, answer *unstructured.Unstructured) {
-	v.altered = a.differences(wanted, answer)
-	if a.DryRun() && len(v.altered) > 0 {
-		v.note("kube-apiserver would store something else for " + v.altered.Names())
+func (a *applier) noteAnswer(s *undo.Step, wanted, answer *unstructured.Unstructured) error {
+	altered, err := a.differences(wanted, answer)
+	if len(altered) == 0 {
+		return err
 	}
+	if a.DryRun() {
+		s.Note("kube-apiserver would store something else for " + altered.Names())
+	}
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.altered[s] = altered
+	return nil
+}
+
+func (a *applier) alteredIn(s *undo.Step) fields.Set {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return a.altered[s]
+}
+
+// readBacks returns the work of reading the objects back.
+func (a *applier) readBacks(steps []*undo.Step) []task {
+	return tasksOf(slices.DeleteFunc(slices.Clone(steps), func(s *undo.Step) bool {
+		canCompare := s.Result == undo.Existed && s.Base != nil
+		return s.Result != s.Action.Done() && !canCompare
+	}), a.readBack)
+}
+
+func (a *applier) readBack(ctx context.Context, s *undo.Step) error {
+	wanted, err := s.Wanted()
+	if err != nil {
+		return err
+	}
+	kind := s.Last().Kind()
+	if wanted != nil {
+		kind = wanted.GroupVersionKind()
+	}
+	live, err := a.Find(ctx, kind, s.Object.Namespace, s.Object.Name)
+	if err != nil {
+		return fmt.Errorf("read it back: %w", err)
+	}
+	switch s.Action {
+	case undo.Create:
+		return a.checkCreated(s, wanted, live)
+	case undo.Revert:
+		return a.checkReverted(s, wanted, live)
+	}
+	return checkPruned(s, live)
+}
+
+// checkCreated checks an object that was created, or whose name was taken. Controllers may have added to it.
+func (a *applier) checkCreated(s *undo.Step, wanted, live *unstructured.Unstructured) error {
+	if live == nil || live.GetDeletionTimestamp() != nil {
+		return errors.New("it was deleted again")
+	}
+	all, err := a.differences(wanted, live)
+	if err != nil {
+		return err
+	}
+	declared, altered := undo.Declared(all, wanted, live), a.alteredIn(s)
+	differ := all.Where(func(p fields.Path) bool {
+		// An operator makes a new password if it misses the old one.
+		isData := p[0] == "f:data" || p[0] == "f:binaryData"
+		isOtherData := s.Is(undo.Secrets, undo.ConfigMaps) && isData && s.Result == undo.Existed
+		return altered.Touches(p) || declared.Touches(p) || isOtherData
+	})
+	if s.Result == undo.Created {
+		err = a.mismatch(s, differ, live)
+	} else if len(differ) > 0 {
+		s.Note(fmt.Sprintf("with other data than the deleted one, in %s: \"keelsonctl revert --to rev:%d\" with its name puts them back",
+			differ.Names(), s.Base.Revision))
+		// A snapshot has objects that were never deleted, and have changed since.
+		s.Fields, s.Unmet = differ.All(), !s.End.Assumed
+	}
+	if s.Is(undo.PVCs) {
+		undo.NoteVolume(&s.Verdict, wanted, live)
+	}
+	return err
+}
+
+func (a *applier) checkReverted(s *undo.Step, wanted, live *unstructured.Unstructured) error {
+	if live == nil {
+		return errors.New("it was deleted meanwhile")
+	}
+	before, err := s.Now()
+	if err != nil {
+		return err
+	}
+	changed, errChanged := a.differences(wanted, before)
+	all, errAll := a.differences(wanted, live)
+	if err := errors.Join(errChanged, errAll); err != nil {
+		return err
+	}
+	lost, altered := undo.NotKept(all.Where(changed.Touches), live), a.alteredIn(s)
+	return a.mismatch(s, all.Where(func(p fields.Path) bool { return altered.Touches(p) || lost.Touches(p) }), live)
+}
+
+func checkPruned(s *undo.Step, live *unstructured.Unstructured) error {
+	switch {
+	case live == nil:
+	case live.GetUID() != s.Last().UID():
+		return errors.New("somebody has created it again")
+	default:
+		s.Note("its deletion has not ended yet")
+	}
+	return nil
 }
 
 // mismatch returns the error for the fields of an object that are not as wanted, or nil.
-func (v *verdict) mismatch(differ fields.Set, live *unstructured.Unstructured) error {
+func (a *applier) mismatch(s *undo.Step, differ fields.Set, live *unstructured.Unstructured) error {
 	if len(differ) == 0 {
 		return nil
 	}
-	v.fields = differ.All()
+	s.Fields = differ.All()
+	altered := a.alteredIn(s)
 	var causes []string
-	if stored := differ.Where(v.altered.Touches); len(stored) > 0 {
+	if stored := differ.Where(altered.Touches); len(stored) > 0 {
 		causes = append(causes, "kube-apiserver has stored something else for "+stored.Names())
 	}
-	if later := differ.Where(func(p fields.Path) bool { return !v.altered.Touches(p) }); len(later) > 0 {
+	if later := differ.Where(func(p fields.Path) bool { return !altered.Touches(p) }); len(later) > 0 {
 		causes = append(causes, fmt.Sprintf("%s has changed %s since", writerOf(live, later), later.Names()))
 	}
 	return errors.New("it is not as it was: " + strings.Join(causes, ", and "))
@@ -99,63 +162,4 @@ func writerOf(live *unstructured.Unstructured, some fields.Set) string {
 		}
 	}
 	return "somebody"
-}
-
-// readBack checks an object that was created, or whose name was taken. Controllers may have added to it.
-func (c *creator) readBack(ctx context.Context, i *item) error {
-	old, err := c.decode(i.life, i.known)
-	if err != nil {
-		return err
-	}
-	live, err := c.Find(ctx, old.GroupVersionKind(), i.object.Namespace, i.object.Name)
-	if err != nil {
-		return fmt.Errorf("read it back: %w", err)
-	}
-	if live == nil || live.GetDeletionTimestamp() != nil {
-		return errors.New("it was deleted again")
-	}
-	was, is := fields.Entries(old), fields.Entries(live)
-	differ := c.differences(old, live).Where(func(p fields.Path) bool {
-		// An operator makes a new password if it misses the old one.
-		data := i.is(secrets, "configmaps") && (p[0] == "f:data" || p[0] == "f:binaryData")
-		declared := slices.ContainsFunc(fields.Owners(was, p), isPersons) && !followsWorld(live, is, p)
-		return i.altered.Touches(p) || data && i.result == existed || declared
-	})
-	if i.result == created {
-		return i.mismatch(differ, live)
-	}
-	if len(differ) > 0 {
-		i.note(fmt.Sprintf("with other data than the deleted one, in %s: \"keelsonctl revert --to rev:%d\" with its name puts them back",
-			differ.Names(), i.wanted.revision))
-		// A snapshot has objects that were never deleted, and have changed since.
-		i.fields, i.unmet = differ.All(), !i.end.assumed
-	}
-	return nil
-}
-
-// readBack checks an object that was patched or pruned.
-func (v *reverser) readBack(ctx context.Context, cluster *applier, c *change) error {
-	both, err := v.sides(c)
-	if err != nil {
-		return err
-	}
-	live, err := cluster.Find(ctx, both[0].GroupVersionKind(), c.object.Namespace, c.object.Name)
-	switch {
-	case err != nil:
-		return fmt.Errorf("read it back: %w", err)
-	case c.result == pruned && live == nil:
-		return nil
-	case c.result == pruned && live.GetUID() != both[0].GetUID():
-		return errors.New("somebody has created it again")
-	case c.result == pruned:
-		c.note("its deletion has not ended yet")
-		return nil
-	case live == nil:
-		return errors.New("it was deleted meanwhile")
-	}
-	changed, entries := cluster.differences(both[1], both[0]), fields.Entries(live)
-	differ := cluster.differences(both[1], live).Where(func(p fields.Path) bool {
-		return c.altered.Touches(p) || changed.Touches(p) && !followsWorld(live, entries, p)
-	})
-	return c.mismatch(differ, live)
 }

@@ -9,68 +9,116 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"path"
 	"slices"
 	"strconv"
 	"strings"
 
 	"keelson.io/keelson/cmd/keelsonctl/internal/cli"
-)
-
-// result is what has become of an object.
-type result string
-
-const (
-	created  result = "created"
-	existed  result = "existed"
-	reverted result = "reverted"
-	pruned   result = "pruned"
-	leftOut  result = "left out"
-	failed   result = "failed"
-	// unfinished is an object that exists, but lacks an owner or its field managers.
-	unfinished result = "unfinished"
+	"keelson.io/keelson/internal/undo"
 )
 
 // row is an object in a report.
 type row struct {
-	Object    string `json:"object"`
-	Namespace string `json:"namespace,omitempty"`
-	Result    result `json:"result"`
-	Reason    string `json:"reason,omitempty"`
+	Object    string      `json:"object"`
+	Namespace string      `json:"namespace,omitempty"`
+	Result    undo.Result `json:"result"`
+	Reason    string      `json:"reason,omitempty"`
 	// Fields are those that were read back with other values.
 	Fields []string `json:"fields,omitempty"`
-
-	spared spared
-	unmet  bool
 }
 
-func rowOf(l *life, v verdict) row {
-	if v.result == "" || v.result == unfinished {
-		v.settle(failed, "the command was interrupted")
-	}
-	return row{l.name(), l.object.Namespace, v.result, v.reason, v.fields, v.spared, v.unmet}
-}
-
-// report prints what has become of the objects: those with a reason by name, and then the numbers. The error says
-// whether something is still to do.
-func report(ctx context.Context, env *cli.Env, rows []row, columns ...result) error {
-	named := cli.Table{Header: []string{"NAMESPACE", "OBJECT", "RESULT", "REASON"}}
-	counts, totals := map[string]map[result]int{}, map[result]int{}
-	unmet := 0
-	for _, r := range rows {
-		resource, _, _ := strings.Cut(r.Object, "/")
-		if counts[resource] == nil {
-			counts[resource] = map[result]int{}
+// report prints what becomes of the objects: by name all that are written or need a look, and then the numbers. The
+// error says whether something is still to do.
+func report(ctx context.Context, env *cli.Env, steps []*undo.Step, columns ...undo.Result) error {
+	rows := make([]row, len(steps))
+	failed, unmet := 0, 0
+	for k, s := range steps {
+		if s.IsOpen() || s.Result == unfinished {
+			s.Fail("the command was interrupted")
 		}
-		counts[resource][r.Result]++
-		totals[r.Result]++
-		if r.unmet {
+		rows[k] = row{s.Name(), s.Object.Namespace, s.Result, s.Reason, s.Fields}
+		if s.Result == undo.Failed {
+			failed++
+		} else if s.Unmet {
 			unmet++
 		}
-		if r.Reason != "" && r.spared == "" && (ctx.Err() == nil || r.Result != failed) {
-			named.Rows = append(named.Rows, []string{cmp.Or(r.Namespace, "-"), r.Object, string(r.Result), r.Reason})
-		}
 	}
-	line := func(name string, numbers map[result]int) []string {
+	if named := namesOf(ctx, steps); env.Output == cli.FormatTable && len(named.Rows) > 0 {
+		if err := env.PrintWithin(nil, named); err != nil {
+			return err
+		}
+		say(env.Out, "")
+	}
+	err := env.Print(rows, sumsOf(steps, columns))
+	tellGroups(env, steps)
+	switch {
+	case err != nil:
+		return err
+	case ctx.Err() != nil:
+		return errors.New("interrupted: repeat the command to finish")
+	case failed > 0:
+		return fmt.Errorf("%d of %d objects have failed: mend the cause, and repeat the command", failed, len(rows))
+	case unmet > 0:
+		return fmt.Errorf("%d of %d objects are not as they were: the table says what to do", unmet, len(rows))
+	}
+	return nil
+}
+
+// namesOf returns the table of the objects that are written, or that have a reason of their own.
+func namesOf(ctx context.Context, steps []*undo.Step) cli.Table {
+	named := cli.Table{Header: []string{"NAMESPACE", "OBJECT", "RESULT", "REASON"}}
+	for _, s := range inReadingOrder(steps) {
+		isInterrupted := ctx.Err() != nil && s.Result == undo.Failed
+		isAsItWas := s.Result == undo.Existed && s.Reason == ""
+		if s.Group != "" || isInterrupted || isAsItWas {
+			continue
+		}
+		reason := s.Reason
+		if s.Result == undo.Reverted {
+			reason = strings.Trim(s.Changes+"; "+reason, "; ")
+		}
+		named.Rows = append(named.Rows, []string{cmp.Or(s.Object.Namespace, "-"), s.Name(), string(s.Result), cmp.Or(reason, "-")})
+	}
+	return named
+}
+
+// inReadingOrder puts first what can do most harm: deletions, and RBAC. What needs the user comes last, beside the
+// error.
+func inReadingOrder(steps []*undo.Step) []*undo.Step {
+	rank := func(s *undo.Step) int {
+		isWritten := s.IsOpen() || s.Result == s.Action.Done() || s.Reason == haltedReason(s)
+		switch {
+		case isWritten && s.Action == undo.Prune:
+			return 0
+		case isWritten && s.Object.Group == undo.RBACGroup:
+			return 1
+		case isWritten:
+			return 2
+		case s.Result != undo.Failed && !s.Unmet:
+			return 3
+		}
+		return 4
+	}
+	return slices.SortedFunc(slices.Values(steps), func(a, b *undo.Step) int {
+		return cmp.Or(cmp.Compare(rank(a), rank(b)), cmp.Compare(a.Object.Namespace, b.Object.Namespace), cmp.Compare(a.Key, b.Key))
+	})
+}
+
+// sumsOf returns the table of the results by resource. Objects that existed get a column if there are any.
+func sumsOf(steps []*undo.Step, columns []undo.Result) cli.Table {
+	counts, totals := map[string]map[undo.Result]int{}, map[undo.Result]int{}
+	for _, s := range steps {
+		if counts[s.Resource()] == nil {
+			counts[s.Resource()] = map[undo.Result]int{}
+		}
+		counts[s.Resource()][s.Result]++
+		totals[s.Result]++
+	}
+	if totals[undo.Existed] > 0 && !slices.Contains(columns, undo.Existed) {
+		columns = slices.Insert(columns, slices.Index(columns, undo.Created)+1, undo.Existed)
+	}
+	line := func(name string, numbers map[undo.Result]int) []string {
 		cells := []string{name}
 		for _, column := range columns {
 			cells = append(cells, strconv.Itoa(numbers[column]))
@@ -85,41 +133,39 @@ func report(ctx context.Context, env *cli.Env, rows []row, columns ...result) er
 		sums.Rows = append(sums.Rows, line(resource, counts[resource]))
 	}
 	sums.Rows = append(sums.Rows, line("total", totals))
-	if env.Output == cli.FormatTable && len(named.Rows) > 0 {
-		if err := env.PrintWithin(nil, named); err != nil {
-			return err
-		}
-		say(env.Out, "")
-	}
-	err := env.Print(rows, sums)
-	tellSpared(env, rows)
-	switch {
-	case err != nil:
-		return err
-	case ctx.Err() != nil:
-		return errors.New("interrupted: repeat the command to finish")
-	case totals[failed] > 0:
-		return fmt.Errorf("%d of %d objects have failed: mend the cause, and repeat the command", totals[failed], len(rows))
-	case unmet > 0:
-		return fmt.Errorf("%d of %d objects are not as they were: the table says what to do", unmet, len(rows))
-	}
-	return nil
+	return sums
 }
 
-// tellSpared counts the objects that were left out because of their nature, and says how to get them.
-func tellSpared(env *cli.Env, rows []row) {
-	for _, why := range []spared{isRecord, isUnproven} {
-		counts := map[string]int{}
-		for _, r := range rows {
-			if resource, _, _ := strings.Cut(r.Object, "/"); r.spared == why {
-				counts[resource]++
+// tellGroups counts the objects that are left to controllers and programs. Those that somebody may have deployed after
+// all get their names.
+func tellGroups(env *cli.Env, steps []*undo.Step) {
+	for _, group := range []undo.Group{undo.ToControllers, undo.Records, undo.Unproven} {
+		names := map[string][]string{} // by resource
+		for _, s := range steps {
+			if s.Group == group {
+				names[s.Resource()] = append(names[s.Resource()], path.Join(s.Object.Namespace, s.Object.Name))
 			}
 		}
-		if len(counts) > 0 {
-			say(env.Err, "Left out, because %s:", why)
+		if len(names) > 0 {
+			say(env.Err, "Left out, because %s:", group)
 		}
-		for _, resource := range slices.Sorted(maps.Keys(counts)) {
-			say(env.Err, "  %d %s: --include %[2]s takes them", counts[resource], resource)
+		for _, resource := range slices.Sorted(maps.Keys(names)) {
+			line := fmt.Sprintf("  %d %s", len(names[resource]), resource)
+			if group != undo.ToControllers {
+				line += fmt.Sprintf(": --include %s takes them", resource)
+			}
+			if group == undo.Unproven {
+				line += ": " + undo.Few(names[resource])
+			}
+			say(env.Err, "%s", line)
 		}
+	}
+}
+
+// tellInclude says how to get the deleted objects that are left out by name.
+func tellInclude(env *cli.Env, steps []*undo.Step) {
+	isNamed := func(s *undo.Step) bool { return s.Result == undo.LeftOut && s.Group == "" && !s.Unmet }
+	if slices.ContainsFunc(steps, isNamed) {
+		say(env.Err, "To get what is left out, name it, or give --include TYPE[/NAME].")
 	}
 }

@@ -4,12 +4,10 @@
 package undo
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -17,6 +15,7 @@ import (
 	"keelson.io/keelson/cmd/keelsonctl/internal/source"
 	"keelson.io/keelson/cmd/keelsonctl/versions"
 	"keelson.io/keelson/internal/nature"
+	"keelson.io/keelson/internal/undo"
 	"keelson.io/keelson/registry/object/manifest"
 )
 
@@ -50,31 +49,28 @@ func releaseOf(o metav1.Object) string {
 }
 
 // incidentOf returns nil if no object has a deletion with a known time.
-func (p *pool) incidentOf(all []*item) *incident {
-	var newest *item
+func incidentOf(steps []*undo.Step) *incident {
+	var newest *undo.Step
 	groups := map[string]bool{}
-	for _, i := range all {
-		if i.result != "" || i.end == nil || !i.end.deleted || i.end.assumed || i.end.seconds <= 0 {
+	for _, s := range steps {
+		if !s.IsOpen() || s.End == nil || s.End.Assumed || s.End.Seconds <= 0 {
 			continue
 		}
-		if newest == nil || i.end.revision > newest.end.revision {
-			newest = i
+		if newest == nil || s.End.Revision > newest.End.Revision {
+			newest = s
 		}
-		if i.is(namespaces) {
-			groups[i.object.Name] = true
+		if s.Is(undo.Namespaces) {
+			groups[s.Object.Name] = true
 		}
-		if value, err := p.spool.Get(i.known.value); err == nil { // create reports the error
-			if o, err := manifest.Metadata(value); err == nil {
-				groups[releaseOf(o)] = true
-			}
+		if o, err := s.Old(); err == nil { // the step reports the error
+			groups[releaseOf(o)] = true
 		}
 	}
 	if newest == nil {
 		return nil
 	}
 	delete(groups, "")
-	began := cmp.Or(newest.mark(), newest.end)
-	return &incident{time.Unix(began.seconds, 0), time.Unix(newest.end.seconds+1, 0), began.revision, groups}
+	return &incident{time.Unix(newest.First.Seconds, 0), time.Unix(newest.End.Seconds+1, 0), newest.First.Revision, groups}
 }
 
 // has says whether an object, which may be nil if it can't be read, was probably deleted by the same mistake.
@@ -90,10 +86,13 @@ func (n *incident) has(deletion versions.Version, o *metav1.PartialObjectMetadat
 	return n.groups[k.Namespace] || n.groups[releaseOf(o)] || isNear && nature.IsDeployed(o)
 }
 
-// tellOthers returns a line that names what was deleted together with some objects, and is not among them. It is empty
-// if there is nothing, or if the history can't be asked: the command goes on without the hint.
-func (p *pool) tellOthers(ctx context.Context, all []*item) string {
-	n := p.incidentOf(all)
+// others returns a line that names what was deleted together with the objects of some steps, and is not among them. It
+// is empty if there is nothing, or if the history can't be asked: the command goes on without the hint.
+func (p *pool) others(ctx context.Context, steps []*undo.Step) string {
+	if p.scope.IsWide() && p.scope.Namespace == "" {
+		return ""
+	}
+	n := incidentOf(steps)
 	if n == nil {
 		return ""
 	}
@@ -111,9 +110,10 @@ func (p *pool) tellOthers(ctx context.Context, all []*item) string {
 		}
 		return nil
 	})
-	for _, i := range all {
-		delete(deletions, i.key)
+	for _, s := range steps {
+		delete(deletions, s.Key)
 	}
+	maps.DeleteFunc(deletions, func(key string, v versions.Version) bool { return p.scope.Excludes(undo.NewLife(key, v.Object)) })
 	if err != nil || len(deletions) == 0 {
 		return ""
 	}
@@ -132,16 +132,12 @@ func (p *pool) tellOthers(ctx context.Context, all []*item) string {
 }
 
 func (n *incident) describe(deletions map[string]versions.Version) string {
-	const few = 10
 	var names []string
 	since := n.began
 	for _, key := range slices.Sorted(maps.Keys(deletions)) {
 		v := deletions[key]
-		names, since = append(names, newLife(key, v.Object).where()), min(since, v.Revision)
-	}
-	if len(names) > few {
-		names = append(names[:few], fmt.Sprintf("and %d more", len(names)-few))
+		names, since = append(names, undo.NewLife(key, v.Object).Where()), min(since, v.Revision)
 	}
 	return fmt.Sprintf("\"keelsonctl undelete --since rev:%d --apply\" also brings back what was deleted at about the same time, and is left out here: %s",
-		max(since-1, 1), strings.Join(names, ", "))
+		max(since-1, 1), undo.Few(names))
 }

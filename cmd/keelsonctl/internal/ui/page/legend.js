@@ -12,13 +12,21 @@ import {count, number, periodText} from './format.js';
 export const colour = (name) => getComputedStyle(document.documentElement).getPropertyValue(`--${name}`);
 
 /**
+ * The style sheet has the first colours. Steps of the golden angle keep the further hues apart.
  * @param {import('./api.js').Series} series
- * @param {number} index
+ */
+export function colourOf(series) {
+  if (!series.name) return colour('others');
+  return colour(`series-${series.colour}`) || `hsl(${Math.round(series.colour * 137.5) % 360} 55% ${series.colour % 2 ? 42 : 66}%)`;
+}
+
+/**
+ * @param {import('./api.js').Series} series
  * @param {string} figures
  */
-function entry(series, index, figures) {
+function entry(series, figures) {
   const swatch = element('span', 'swatch');
-  swatch.style.background = `var(--series-${index})`;
+  swatch.style.background = colourOf(series);
   return [swatch, series.name || 'others', element('span', 'quiet', ` ${figures}`)];
 }
 
@@ -26,8 +34,8 @@ function entry(series, index, figures) {
 export function showLegend(view) {
   const [filter, offered] = current().get('by') === 'manager' ? ['manager', view.managers] : ['resource', view.resources];
   const focused = byId('legend').contains(document.activeElement);
-  byId('legend').replaceChildren(...view.timeline.series.map((series, index) => {
-    const button = element('button', '', ...entry(series, index, number(series.total)));
+  byId('legend').replaceChildren(...view.timeline.series.map((series) => {
+    const button = element('button', '', ...entry(series, number(series.total)));
     const chosen = current().get(filter) === series.name;
     button.disabled = !offered.includes(series.name);
     if (!button.disabled) button.title = chosen ? 'Show all again' : `Show only ${series.name}`;
@@ -44,10 +52,10 @@ export function showLegend(view) {
  */
 export function showTip(timeline, bar, left) {
   const tip = byId('tip');
-  const lines = timeline.series.flatMap((series, index) => {
+  const lines = timeline.series.flatMap((series) => {
     const [writes, deletions] = [series.writes[bar], series.deletions[bar]];
     const figures = [writes && count(writes, 'write'), deletions && count(deletions, 'deletion')].filter(Boolean).join(', ');
-    return figures ? [element('p', '', ...entry(series, index, figures))] : [];
+    return figures ? [element('p', '', ...entry(series, figures))] : [];
   });
   const from = timeline.start + bar * timeline.step;
   tip.replaceChildren(element('h3', '', periodText(timeline, {from, to: from + timeline.step})), ...lines);

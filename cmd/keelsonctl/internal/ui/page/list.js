@@ -47,8 +47,8 @@ function rowElement(row, timeline) {
   /** @param {string} text which the column may cut */
   const cell = (text) => Object.assign(element('td', '', text), {title: text});
   const made = element('tr', '', cell(timeOf(row)), element('td', 'quiet', String(row.revision)),
-    element('td', '', element('span', `tag ${row.operation}`, row.operation)), cell(row.namespace), objectCell(row.object),
-    cell(row.manager));
+    element('td', '', element('span', `tag ${row.operation}`, row.operation)), element('td', 'namespace', row.namespace),
+    objectCell(row.object), cell(row.manager));
   made.tabIndex = -1;
   made.onclick = () => {
     // Tab stops at one row only.

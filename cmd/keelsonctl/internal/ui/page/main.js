@@ -41,7 +41,8 @@ function showCommands(view) {
       'For a command all the same, filter for a resource or choose a change.'
     : 'Drag over the timeline to choose a period, or choose a manager, for the command that undoes it. ' +
       'Choose a change for its diff. The arrow keys work in the timeline (also with Shift) and in the list.';
-  byId('period-commands').replaceChildren(...(view.commands.length > 0 ? view.commands.map(commandElement) : [element('p', 'empty', hint)]));
+  const undoing = view.commands.length > 0 ? view.commands.map(commandElement) : [element('p', 'empty', hint)];
+  byId('period-commands').replaceChildren(...undoing, ...(view.serve ? [commandElement(view.serve)] : []));
 }
 
 async function refresh() {

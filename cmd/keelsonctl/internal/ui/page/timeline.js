@@ -7,7 +7,7 @@
 import {choose, noPeriod, period, zoomToPeriod} from './choice.js';
 import {byId} from './dom.js';
 import {clock, day, number, stepText} from './format.js';
-import {colour, showTip} from './legend.js';
+import {colour, colourOf, showTip} from './legend.js';
 
 /** @type {any} */
 const uPlot = Reflect.get(window, 'uPlot');
@@ -48,9 +48,9 @@ export function showTimeline(timeline) {
  */
 function stack(kind, sign) {
   let sums = Array(shown.bars).fill(0);
-  return shown.series.map((series, index) => {
+  return shown.series.map((series) => {
     sums = sums.map((sum, bar) => sum + sign * series[kind][bar]);
-    return {fill: colour(`series-${index}`), values: sums.map((sum, bar) => (series[kind][bar] ? sum : null))};
+    return {fill: colourOf(series), values: sums.map((sum, bar) => (series[kind][bar] ? sum : null))};
   }).reverse();
 }
 

@@ -280,3 +280,32 @@ func MergePatch(from, to map[string]any) map[string]any {
 	}
 	return patch
 }
+
+// SetsNull says whether the change from one object to another writes a null, which a merge patch can't.
+func SetsNull(from, to map[string]any) bool {
+	for name, value := range to {
+		old, had := from[name]
+		oldFields, wasMap := old.(map[string]any)
+		fields, isMap := value.(map[string]any)
+		switch {
+		case isMap && wasMap:
+			if SetsNull(oldFields, fields) {
+				return true
+			}
+		case had && reflect.DeepEqual(old, value):
+		case hasNull(value):
+			return true
+		}
+	}
+	return false
+}
+
+func hasNull(value any) bool {
+	switch v := value.(type) {
+	case map[string]any:
+		return slices.ContainsFunc(slices.Collect(maps.Values(v)), hasNull)
+	case []any:
+		return slices.ContainsFunc(v, hasNull)
+	}
+	return value == nil
+}

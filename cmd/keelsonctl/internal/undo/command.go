@@ -1,0 +1,152 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package undo
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"keelson.io/keelson/cmd/keelsonctl/internal/cli"
+	"keelson.io/keelson/cmd/keelsonctl/internal/history"
+	"keelson.io/keelson/cmd/keelsonctl/internal/moment"
+	"keelson.io/keelson/cmd/keelsonctl/versions"
+	"keelson.io/keelson/internal/undo"
+)
+
+// command is what undelete and revert share.
+type command struct {
+	*history.Reader
+	options
+	flags *pflag.FlagSet
+
+	// contents outlive a wait for a deletion, during which a compaction may take Secrets.
+	contents *contents
+	waited   bool
+	told     map[string]bool
+}
+
+// addFlags adds the shared flags, and wraps the command's RunE. prepare checks the flags before the source is opened.
+func (c *command) addFlags(cmd *cobra.Command, prepare func(args []string) error) {
+	c.options.addFlags(cmd)
+	c.AddFlags(cmd)
+	c.flags = cmd.Flags()
+	run := cmd.RunE
+	cmd.RunE = func(cmd *cobra.Command, args []string) (err error) {
+		if err := prepare(args); err != nil {
+			return err
+		}
+		c.contents, c.told = newContents(c.Reader), map[string]bool{}
+		defer func() { err = errors.Join(err, c.contents.Close()) }()
+		// A source has one newest revision. So it is opened again to see the end of a deletion.
+		if err = run(cmd, args); errors.Is(err, errEnded) {
+			err = run(cmd, args)
+		}
+		return err
+	}
+}
+
+// point is a flag with a point in time. Its text may be empty.
+type point struct{ flag, text string }
+
+// work is a plan, with what was read for it.
+type work struct {
+	*undo.Plan
+	*pool
+	// cluster is nil without --apply and --dry-run.
+	cluster *applier
+	// incomplete says that the history and the backups may lack objects.
+	incomplete error
+}
+
+// makePlan reads the objects, and plans. scope has what only the one command knows.
+func (c *command) makePlan(ctx context.Context, args []string, since point, scope undo.Scope) (w *work, err error) {
+	w = &work{pool: newPool(c.Reader, c.contents)}
+	if w.since, err = moment.Parse(since.flag, since.text, versions.Moment{}); err != nil {
+		return nil, err
+	}
+	if w.until, err = moment.Parse("until", c.until, versions.Moment{}); err != nil {
+		return nil, err
+	}
+	if c.applies() {
+		if w.cluster, err = c.connect(ctx, c.Reader); err != nil {
+			return nil, err
+		}
+	}
+	backups, err := openFallback(ctx, w.pool, &c.options)
+	if err != nil {
+		return nil, err
+	}
+	if scope.Reverts { // before any name is read, because only the backups may know the type
+		backups.reachBack(w.since, scope.Manager != "")
+	}
+	if w.references, err = c.References(ctx, args); err != nil {
+		return nil, err
+	}
+	scope.HasPoint = since.text != ""
+	if err := c.narrow(ctx, c.Reader, w.references, &scope); err != nil {
+		return nil, err
+	}
+	w.scope = scope
+	if scope.Reverts {
+		if err := w.readChanges(ctx, args, since); err != nil {
+			return nil, err
+		}
+	}
+	if err := w.readPast(ctx, backups); err != nil {
+		return nil, err
+	}
+	w.objects.AskedBackups = c.fallback != ""
+	if w.incomplete, err = w.judgeGaps(); err != nil {
+		return nil, err
+	}
+	if err := w.readPresent(ctx, w.cluster); err != nil {
+		return nil, err
+	}
+	w.Plan = undo.Make(&w.objects, scope)
+	return w, nil
+}
+
+// carryOut writes the steps of a plan, or lets kube-apiserver check them, and reports.
+func (c *command) carryOut(ctx context.Context, w *work, title string, columns ...undo.Result) error {
+	if err := c.awaitDeletions(ctx, w); err != nil {
+		return err
+	}
+	// A plan that only creates goes on whatever fails, so it needs no dry run first.
+	mustCheck := w.Changes() && !c.partial && len(w.Pending()) == 0
+	var trials []*trial
+	if mustCheck || c.kube.DryRun() {
+		trials = w.cluster.check(ctx, w.Plan)
+	}
+	stops := c.stops(w)
+	c.tell(w)
+	switch {
+	case ctx.Err() != nil:
+	case c.kube.DryRun():
+		for _, t := range trials {
+			t.step.Verdict = t.Verdict
+		}
+		say(c.Err, "This is a dry run: nothing is changed.")
+	case stops:
+		halt(w.Open())
+	default:
+		s := &stages{applier: w.cluster, plan: w.Plan, trials: trials, partial: c.partial}
+		s.run(ctx, title)
+		c.tellRescue(w)
+	}
+	err := report(ctx, c.Env, w.Steps, columns...)
+	if stops && ctx.Err() == nil {
+		return c.stopError(w)
+	}
+	return err
+}
+
+// say prints a line for people. A command does not fail because nobody reads it.
+func say(out io.Writer, format string, args ...any) {
+	_, _ = fmt.Fprintln(out, cli.Printable(fmt.Sprintf(format, args...)))
+}

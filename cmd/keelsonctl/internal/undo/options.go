@@ -1,0 +1,96 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package undo
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+	"k8s.io/apimachinery/pkg/labels"
+
+	"keelson.io/keelson/cmd/keelsonctl/internal/cli"
+	"keelson.io/keelson/cmd/keelsonctl/internal/history"
+	"keelson.io/keelson/cmd/keelsonctl/internal/kube"
+	"keelson.io/keelson/internal/undo"
+)
+
+// options are the flags that both commands have.
+type options struct {
+	kube             kube.Flags
+	apply, partial   bool
+	otherCluster     bool
+	wait             time.Duration
+	fallback         string
+	until, selector  string
+	include, exclude []string
+}
+
+func (o *options) addFlags(cmd *cobra.Command) {
+	f := cmd.Flags()
+	f.StringVar(&o.until, "until", "", "Undo only what happened up to this point in time.")
+	f.StringVarP(&o.selector, "selector", "l", "", "Only objects with these labels, such as app=web,tier!=db.")
+	f.StringSliceVar(&o.exclude, "exclude", nil, "Objects that stay as they are: TYPE or TYPE/NAME.")
+	f.StringSliceVar(&o.include, "include", nil, "Objects that are wanted although they would be left out: TYPE or TYPE/NAME.")
+	f.BoolVar(&o.apply, "apply", false, "Make the changes, through kube-apiserver.")
+	f.BoolVar(&o.partial, "partial", false, "Do the steps that can be done, although others can't.")
+	f.StringVar(&o.fallback, "fallback", "", "Take what the history lacks, such as Secrets, from the backups in this place.")
+	f.DurationVar(&o.wait, "wait", time.Minute, "How long to wait for a deletion to end, for a definition, or for a webhook that is down.")
+	o.kube.AddFlags(f)
+	f.BoolVar(&o.otherCluster, "other-cluster", false, "The kubeconfig is meant to be of another cluster than the store.")
+}
+
+// applies says whether the command talks to kube-apiserver.
+func (o *options) applies() bool { return o.apply || o.kube.DryRun() }
+
+// takeNamespace takes the namespace of the kubeconfig's context, as kubectl does, unless a flag names one.
+func (o *options) takeNamespace(cmd *cobra.Command, r *history.Reader) (err error) {
+	if !cmd.Flags().Changed("namespace") && !r.AllNamespaces {
+		if r.Namespace, err = o.kube.Namespace(); err != nil {
+			return fmt.Errorf("kubeconfig: %w", err)
+		}
+	}
+	return nil
+}
+
+// narrow adds to a scope what the arguments and the shared flags say.
+func (o *options) narrow(ctx context.Context, r *history.Reader, references []history.Reference, scope *undo.Scope) (err error) {
+	scope.Namespace, scope.Reveal = r.Namespace, r.Reveal
+	for _, ref := range references {
+		scope.Targets = append(scope.Targets, targetOf(ref))
+	}
+	if scope.Include, err = targetsOf(ctx, r, o.include); err != nil {
+		return fmt.Errorf("--include: %w", err)
+	}
+	if scope.Exclude, err = targetsOf(ctx, r, o.exclude); err != nil {
+		return fmt.Errorf("--exclude: %w", err)
+	}
+	selector, err := labels.Parse(o.selector)
+	if err != nil {
+		return fmt.Errorf("--selector: %w", err)
+	}
+	if !selector.Empty() {
+		scope.Labels = selector
+	}
+	return nil
+}
+
+func targetsOf(ctx context.Context, r *history.Reader, values []string) (all []undo.Target, err error) {
+	for _, value := range values {
+		references, err := r.References(ctx, []string{strings.TrimSpace(value)})
+		if err != nil {
+			return nil, err
+		}
+		for _, ref := range references {
+			all = append(all, targetOf(ref))
+		}
+	}
+	return all, nil
+}
+
+func targetOf(ref history.Reference) undo.Target {
+	return undo.Target{Resource: cli.ResourceName(ref.Group, ref.Plural), Name: ref.Name}
+}

@@ -1,0 +1,219 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package undo
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
+
+	"keelson.io/keelson/cmd/keelsonctl/internal/history"
+	"keelson.io/keelson/cmd/keelsonctl/internal/kube"
+	"keelson.io/keelson/cmd/keelsonctl/versions"
+	"keelson.io/keelson/internal/nature"
+	"keelson.io/keelson/internal/undo"
+	"keelson.io/keelson/registry/object/manifest"
+)
+
+// readPresent reads what the planner asks for of the objects that exist. A snapshot does not tell that. cluster may be
+// nil.
+func (p *pool) readPresent(ctx context.Context, cluster *applier) error {
+	if p.From.Snapshot != "" {
+		return nil
+	}
+	needs, now := undo.PresentNeeds(&p.objects, p.scope), newStored(p)
+	if needs.Disks {
+		if err := now.readDisks(ctx); err != nil {
+			return fmt.Errorf("nothing is changed, because the claims can't be checked for a loss of data: %w", err)
+		}
+	}
+	for _, ref := range needs.Objects {
+		if _, err := now.read(ctx, ref); err != nil {
+			return err
+		}
+	}
+	err := p.readPending(ctx, needs.Incident)
+	if errors.Is(err, rpctypes.ErrPermissionDenied) {
+		p.notes = append(p.notes, fmt.Sprintf("other pending deletions are not looked for: %v", err))
+	} else if err != nil {
+		return err
+	}
+	if p.objects.AskedCluster = cluster != nil; cluster == nil {
+		return nil
+	}
+	for l, then := range needs.Converted {
+		if err := p.convert(ctx, cluster, l, then); err != nil {
+			return fmt.Errorf("%s: %w", l.Where(), err)
+		}
+	}
+	return nil
+}
+
+// readAround adds the selected objects that keep accepts, and returns them.
+func (p *pool) readAround(ctx context.Context, from versions.Source, q versions.Query, keep func(versions.Version) bool) ([]*undo.Life, error) {
+	found := map[*undo.Life]bool{}
+	period, err := from.Read(ctx, q, func(v versions.Version) error {
+		if !keep(v) {
+			return nil
+		}
+		l, err := p.addTo(p.objects.Around, v, nil)
+		found[l] = true
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	for l := range found {
+		if q.Since == p.since {
+			l.Then = period.Since
+		}
+	}
+	return slices.Collect(maps.Keys(found)), nil
+}
+
+func all(versions.Version) bool { return true }
+
+// readDisks reads the PVCs and PVs, the Pods beside a PVC that is being deleted, and what all these would go with.
+func (s *stored) readDisks(ctx context.Context) error {
+	since := versions.Newest
+	if s.scope.Reverts { // which asks which PVCs are new
+		since = s.since
+	}
+	queue, err := s.readAround(ctx, s.Source, versions.Query{Selection: s.builtin(undo.PVCs, ""), Since: since}, all)
+	if err != nil {
+		return err
+	}
+	selections := []versions.Selection{s.builtin(undo.PVs, "")}
+	for _, claim := range queue {
+		isListed := slices.ContainsFunc(selections, func(one versions.Selection) bool { return one.Namespace == claim.Object.Namespace })
+		if claim.IsPending() && !isListed {
+			selections = append(selections, s.builtin(undo.Pods, claim.Object.Namespace))
+		}
+	}
+	for _, selection := range selections {
+		found, err := s.readAround(ctx, s.Source, versions.Query{Selection: selection, Since: versions.Newest}, all)
+		if err != nil {
+			return err
+		}
+		queue = append(queue, found...)
+	}
+	return s.readAncestors(ctx, queue)
+}
+
+// readAncestors reads the owners, the namespaces and the CRDs of some objects, and theirs.
+func (s *stored) readAncestors(ctx context.Context, queue []*undo.Life) error {
+	seen := map[undo.Reference]bool{}
+	for i := 0; i < len(queue); i++ {
+		for _, ref := range s.objects.Parents(queue[i]) {
+			if seen[ref] {
+				continue
+			}
+			seen[ref] = true
+			parent, err := s.read(ctx, ref)
+			if err != nil {
+				return err
+			}
+			if parent != nil {
+				queue = append(queue, parent)
+			}
+		}
+	}
+	return nil
+}
+
+// readPending reads the deletions that have been pending since an incident, which may be nil. It also reads what the
+// objects of all pending deletions own, if a program's finalizer holds them.
+func (p *pool) readPending(ctx context.Context, incident *undo.Version) error {
+	if incident != nil {
+		since := versions.Moment{Revision: max(incident.Revision-1, 1)}
+		if incident.Seconds > 0 {
+			since = versions.Moment{Time: time.Unix(incident.Seconds, 0).Add(-undo.Nearby)}
+		}
+		selections, err := p.InNamespace(ctx, "", versions.Newest)
+		if err != nil {
+			return err
+		}
+		for _, s := range selections {
+			// Pods are most of the history, and few are deployed by themselves.
+			isDeployable := slices.Contains([]nature.Nature{nature.Declared, nature.Custom}, nature.OfResource(s.Resource.Group, s.Resource.Plural))
+			if !isDeployable || s.Resource.Plural == undo.Pods {
+				continue
+			}
+			if _, err := p.readAround(ctx, p.ownSource(), versions.Query{Selection: s, Since: since, Changed: true}, isPending); err != nil {
+				return err
+			}
+		}
+	}
+	return p.readDependents(ctx)
+}
+
+// ownSource is the source without the backups that revert has joined to it.
+func (p *pool) ownSource() versions.Source {
+	if joined, ok := p.Source.(*reaching); ok {
+		return joined.Source
+	}
+	return p.Source
+}
+
+func (p *pool) readDependents(ctx context.Context) error {
+	owners, namespaces := map[types.UID]bool{}, map[string]bool{}
+	for _, lives := range []map[string]*undo.Life{p.objects.Lives, p.objects.Around} {
+		for _, l := range lives {
+			if p.objects.WaitsForProgram(l) {
+				owners[l.Last().UID()], namespaces[l.Object.Namespace] = true, true
+			}
+		}
+	}
+	if namespaces[""] {
+		namespaces = map[string]bool{"": true}
+	}
+	isOwned := func(v versions.Version) bool {
+		o, err := manifest.Metadata(v.Value)
+		return err == nil && slices.ContainsFunc(o.OwnerReferences, func(ref metav1.OwnerReference) bool { return owners[ref.UID] })
+	}
+	for namespace := range namespaces {
+		selections, err := p.InNamespace(ctx, namespace, versions.Newest)
+		if err != nil {
+			return err
+		}
+		for _, s := range history.Lasting(selections) {
+			if _, err := p.readAround(ctx, p.Source, versions.Query{Selection: s, Since: versions.Newest}, isOwned); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// convert asks kube-apiserver for an object in the API version that it had. If that is not served, the plan says so.
+func (p *pool) convert(ctx context.Context, cluster *applier, l *undo.Life, then *undo.Version) error {
+	r, err := cluster.Resource(ctx, then.Kind())
+	if errors.Is(err, kube.ErrNotServed) {
+		return nil
+	}
+	if err != nil || r.Version != then.Kind().Version {
+		return err
+	}
+	live, err := cluster.Get(ctx, r, l.Object.Namespace, l.Object.Name)
+	if kube.MayPass(err) {
+		p.notes = append(p.notes, fmt.Sprintf("%s can't be converted: %v", l.Where(), err))
+		return nil
+	}
+	if live == nil {
+		return err
+	}
+	value, err := live.MarshalJSON()
+	if err != nil {
+		return err
+	}
+	l.Converted, err = p.versionOf(versions.Version{Object: l.Object, Revision: l.Last().Revision, Value: value})
+	return err
+}

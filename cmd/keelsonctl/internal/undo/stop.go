@@ -1,0 +1,227 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package undo
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/pflag"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+
+	"keelson.io/keelson/cmd/keelsonctl/internal/cli"
+	"keelson.io/keelson/cmd/keelsonctl/internal/connect"
+	"keelson.io/keelson/cmd/keelsonctl/internal/kube"
+	"keelson.io/keelson/internal/undo"
+)
+
+// This file tells the user what to do about a plan that can't be finished now. What is about to be lost comes first.
+
+// stops says whether the command writes nothing, or would not.
+func (c *command) stops(w *work) bool { return w.Stops() && !c.partial }
+
+// tell prints all that comes before the report.
+func (c *command) tell(w *work) {
+	c.tellRescue(w)
+	c.tellFinalizers(w.Pending())
+	c.WarnOfShort(w.short)
+	for _, note := range w.Notes {
+		say(c.Err, "%s", note)
+	}
+	for _, note := range w.notes {
+		say(c.Err, "%s", note)
+	}
+}
+
+// sayOnce prints some lines, unless the command has printed them before a wait.
+func (c *command) sayOnce(lines ...string) {
+	text := strings.Join(lines, "\n")
+	if c.told[text] {
+		return
+	}
+	c.told[text] = true
+	for _, line := range lines {
+		say(c.Err, "%s", line)
+	}
+}
+
+// rescueDirectory is where the advice puts a snapshot.
+const rescueDirectory = "keelson-rescue"
+
+// tellRescue says how to save what goes by itself: a disk with the last Pod that holds its PVC, and old Secrets with
+// the next compaction.
+func (c *command) tellRescue(w *work) {
+	var things, commands, reasons, volumes []string
+	for _, r := range w.Rescues {
+		volumes = append(volumes, r.Volume)
+		reasons = append(reasons, fmt.Sprintf("  %s is being deleted, and its reclaim policy then deletes the data", r.Claim.Where()))
+	}
+	if len(volumes) > 0 {
+		things, commands = append(things, "the disk"), append(commands, undo.RetainCommand(volumes...))
+	}
+	if secrets := c.endangeredSecrets(w); len(secrets) > 0 && !c.told[rescueDirectory] {
+		c.told[rescueDirectory] = true
+		things, commands = append(things, "the Secrets"), append(commands, c.saveCommand())
+		reasons = append(reasons,
+			"  the next compaction, within five minutes, may take the old content of "+undo.Few(secrets),
+			"  if this command does not finish, repeat it with --fallback "+rescueDirectory)
+	}
+	isNew := slices.ContainsFunc(reasons, func(reason string) bool { return !c.told[reason] })
+	if !isNew {
+		return
+	}
+	say(c.Err, "first save %s by: %s", strings.Join(things, " and "), strings.Join(commands, "; "))
+	for _, reason := range reasons {
+		c.sayOnce(reason)
+	}
+}
+
+// endangeredSecrets returns the Secrets that the command can't write now, and whose wanted content is only on the
+// member.
+func (c *command) endangeredSecrets(w *work) (names []string) {
+	if !w.forgetsSecrets || !c.From.IsRunning() {
+		return nil
+	}
+	stops := c.stops(w)
+	for _, s := range w.Steps {
+		isOnlyOnMember := s.Is(undo.Secrets) && s.Base != nil && s.Base.Backup == nil
+		isStopped := s.IsOpen() && stops
+		isHeldBack := s.Result == undo.LeftOut && s.Unmet
+		isUnwritten := isStopped || isHeldBack || s.Result == undo.Failed
+		if isOnlyOnMember && isUnwritten {
+			names = append(names, s.Where())
+		}
+	}
+	return names
+}
+
+// saveCommand returns the command that saves a snapshot, with the flags that reach the member. A snapshot has the
+// versions since the last compaction.
+func (c *command) saveCommand() string {
+	reaching := pflag.NewFlagSet("", pflag.ContinueOnError)
+	var connection connect.Connection
+	connection.AddFlags(reaching)
+	connection.AddEndpoints(reaching)
+	flags := cli.Repeat(c.flags, func(name string) bool { return reaching.Lookup(name) != nil })
+	return strings.Join(append([]string{"keelsonctl snapshot save", rescueDirectory}, flags...), " ")
+}
+
+// tellFinalizers explains the first pending deletions. Those that wait for a program come first: the others wait for
+// them.
+func (c *command) tellFinalizers(pending []*undo.Step) {
+	const few = 5
+	var first, rest []*undo.Step
+	for _, s := range pending {
+		if s.Pending.NeedsProgram {
+			first = append(first, s)
+		} else if len(s.Pending.Advice) > 0 {
+			rest = append(rest, s)
+		}
+	}
+	all := append(first, rest...)
+	for _, s := range all[:min(len(all), few)] {
+		c.sayOnce(s.Pending.Advice...)
+	}
+	if len(all) > few {
+		c.sayOnce(fmt.Sprintf("%d more objects wait for finalizers: the table names them", len(all)-few))
+	}
+}
+
+// stopError says why nothing is written, and what to do.
+func (c *command) stopError(w *work) error {
+	outcome := "nothing is written"
+	if !c.apply || c.kube.DryRun() {
+		outcome = "--apply would write nothing"
+	}
+	if pending := w.Pending(); len(pending) > 0 {
+		return fmt.Errorf("let the deletions end or remove their finalizers, and repeat the command: %s while %s still being deleted. "+
+			"--partial writes the rest, which may start the controller that finishes a deletion", outcome, count(len(pending), "object is", "objects are"))
+	}
+	troubles := slices.DeleteFunc(slices.Clone(w.Steps), func(s *undo.Step) bool { return !s.Trouble })
+	return fmt.Errorf("mend the cause in the table, or take objects out with --exclude, and repeat the command: %s, because %s be done. "+
+		"--partial does the other steps, also those that need the missing ones", outcome, count(len(troubles), "step can't", "steps can't"))
+}
+
+func count(n int, one, several string) string {
+	if n == 1 {
+		return "1 " + one
+	}
+	return fmt.Sprintf("%d %s", n, several)
+}
+
+// halt leaves out the steps of a plan that has stopped.
+func halt(steps []*undo.Step) {
+	for _, s := range steps {
+		if s.IsOpen() {
+			s.Verdict = undo.Verdict{Result: undo.LeftOut, Reason: haltedReason(s), Unmet: true}
+		}
+	}
+}
+
+func haltedReason(s *undo.Step) string {
+	return "not " + string(s.Action.Done()) + ", because the plan has stopped"
+}
+
+// errEnded says that a deletion was under way when the source was read.
+var errEnded = errors.New("the deletion has gone on meanwhile: repeat the command")
+
+// awaitDeletions waits once for the pending deletions, and then returns errEnded. Kubernetes can't stop a deletion, and
+// the command is often typed seconds after it.
+func (c *command) awaitDeletions(ctx context.Context, w *work) error {
+	pending := w.Pending()
+	if !c.apply || c.waited || len(pending) == 0 {
+		return nil
+	}
+	c.tellRescue(w)
+	c.tellFinalizers(slices.DeleteFunc(slices.Clone(pending), func(s *undo.Step) bool { return !s.Pending.NeedsProgram }))
+	deadline := time.Now().Add(c.wait)
+	for _, s := range pending {
+		o, err := w.objects.Load(s.Life, s.Last())
+		if err != nil || neverEnds(ctx, w.cluster, o) {
+			continue // it is in the report
+		}
+		if !c.waited {
+			say(c.Err, "%s is still being deleted: waiting for up to %v", s.Where(), c.wait)
+		}
+		c.waited = true
+		if err := awaitEnd(ctx, w.cluster, o, deadline); err != nil {
+			return err
+		}
+	}
+	if c.waited {
+		return errEnded
+	}
+	return nil
+}
+
+func awaitEnd(ctx context.Context, cluster *applier, o *unstructured.Unstructured, deadline time.Time) error {
+	for time.Now().Before(deadline) {
+		live, err := cluster.Find(ctx, o.GroupVersionKind(), o.GetNamespace(), o.GetName())
+		if err == nil && undo.Text(live, "metadata", "uid") != string(o.GetUID()) {
+			return nil
+		}
+		// A conversion webhook may have gone with the mistake. The store tells then, after the wait.
+		if err != nil && kube.MayPass(err) {
+			err = nil
+		}
+		if err = cmp.Or(err, pause(ctx, 250*time.Millisecond)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// neverEnds says whether an APIService still holds a namespace. The namespace goes on naming one that was removed.
+func neverEnds(ctx context.Context, cluster *applier, namespace *unstructured.Unstructured) bool {
+	return slices.ContainsFunc(undo.DeadServices(namespace), func(name string) bool {
+		service, _ := cluster.Find(ctx, schema.GroupVersionKind{Group: "apiregistration.k8s.io", Version: "v1", Kind: "APIService"}, "", name)
+		return service != nil // after an error, the command just waits
+	})
+}

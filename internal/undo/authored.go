@@ -1,0 +1,176 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package undo
+
+import (
+	"slices"
+	"strings"
+
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+
+	"keelson.io/keelson/internal/nature"
+	"keelson.io/keelson/internal/undo/fields"
+	"keelson.io/keelson/registry/object/manifest"
+)
+
+// This file says which fields of an object go back: those that somebody has declared.
+
+// The kinds with rules of their own.
+var (
+	PVKind  = schema.GroupVersionKind{Version: "v1", Kind: "PersistentVolume"}
+	PVCKind = schema.GroupVersionKind{Version: "v1", Kind: "PersistentVolumeClaim"}
+	CRDKind = schema.GroupVersionKind{Group: "apiextensions.k8s.io", Version: "v1", Kind: "CustomResourceDefinition"}
+
+	clusterRoleKind = schema.GroupKind{Group: RBACGroup, Kind: "ClusterRole"}
+	statefulSetKind = schema.GroupKind{Group: "apps", Kind: "StatefulSet"}
+	daemonSetKind   = schema.GroupKind{Group: "apps", Kind: "DaemonSet"}
+)
+
+// content returns the fields of an object without those that each life of it gets anew. like has the UIDs of the
+// owners.
+func content(o, like *unstructured.Unstructured) map[string]any {
+	refs := o.GetOwnerReferences()
+	for k, ref := range refs {
+		for _, is := range like.GetOwnerReferences() {
+			if SameOwner(ref, is) {
+				refs[k].UID = is.UID
+			}
+		}
+	}
+	a := o.DeepCopy()
+	manifest.Renew(a)
+	a.SetOwnerReferences(refs)
+	delete(a.Object, "apiVersion")
+	switch o.GroupVersionKind().GroupKind() {
+	case statefulSetKind:
+		// The store lacks the type, and kube-apiserver adds it.
+		for _, template := range items(a, "spec", "volumeClaimTemplates") {
+			delete(template, "apiVersion")
+			delete(template, "kind")
+		}
+	case daemonSetKind:
+		unstructured.RemoveNestedField(a.Object, "metadata", "annotations", "deprecated.daemonset.template.generation")
+	case clusterRoleKind:
+		if a.Object["aggregationRule"] != nil {
+			delete(a.Object, "rules")
+		}
+	}
+	return a.Object
+}
+
+// authored returns the content that a revert may change. An old binding of a PV would release it, which may delete its
+// disk.
+func authored(o, like *unstructured.Unstructured) map[string]any {
+	all := content(o, like)
+	switch o.GroupVersionKind() {
+	case PVKind:
+		unstructured.RemoveNestedField(all, "spec", "claimRef")
+	case PVCKind:
+		unstructured.RemoveNestedField(all, "spec", "volumeName")
+	}
+	return all
+}
+
+// difference is how an object has changed.
+type difference struct {
+	shape *fields.Shape
+	// was has the authored fields of the old version.
+	was map[string]any
+	// declared are the changed fields that go back. kept are those that a program keeps up to date, and renewed the
+	// part of them that are its keys.
+	declared, kept, renewed fields.Set
+}
+
+// compare finds the changed fields of an object.
+func (p *planner) compare(l *Life, old, now *unstructured.Unstructured) difference {
+	was, is := fields.Entries(old), fields.Entries(now)
+	d := difference{shape: &fields.Shape{}, was: authored(old, now)}
+	d.shape.Learn(is)
+	d.shape.Learn(was)
+	all := d.shape.Changed(d.was, authored(now, now))
+	// The user has asked for the keys of a program's object by its type, too.
+	isListed := p.lists(l) && nature.Of(l.Object.Group, l.Object.Resource, now) == nature.Unproven
+	if l.Is(Secrets, ConfigMaps) && !p.wants(l) && !isListed {
+		d.renewed = all.Where(func(path fields.Path) bool { return isRenewed(was, is, path) })
+	}
+	isKept := func(path fields.Path) bool {
+		return followsWorld(now, is, path) || isFixedAddress(old, now, path) || d.renewed.Touches(path)
+	}
+	d.kept = all.Where(isKept)
+	d.declared = all.Where(func(path fields.Path) bool { return !isKept(path) })
+	return d
+}
+
+// isRenewed says whether a field of a Secret or ConfigMap belongs to a program that had written its data already. A
+// chart often deploys an empty Secret, in which a webhook keeps its certificate.
+func isRenewed(was, is []fields.Entry, path fields.Path) bool {
+	if slices.ContainsFunc(fields.Owners(was, path), isPersons) {
+		return false
+	}
+	hadData := func(e fields.Entry) bool {
+		return slices.ContainsFunc(was, func(old fields.Entry) bool {
+			return old.Manager == e.Manager && len(old.Fields["f:data"])+len(old.Fields["f:binaryData"]) > 0
+		})
+	}
+	owners := fields.Owners(is, path)
+	return len(owners) > 0 && !slices.ContainsFunc(owners, func(e fields.Entry) bool { return isPersons(e) || !hadData(e) })
+}
+
+var replicas = fields.Path{"f:spec", "f:replicas"}
+
+// followsWorld says whether a field of a declared object is kept up to date by a controller. Its old value would be
+// wrong today. entries are those of the object.
+func followsWorld(now *unstructured.Unstructured, entries []fields.Entry, path fields.Path) bool {
+	owners := fields.Owners(entries, path)
+	if slices.Equal(path, replicas) {
+		return isAutoscaled(now, owners)
+	}
+	// A certificate is renewed, and a finalizer guards something outside the cluster.
+	isFinalizer := len(path) > 1 && path[0] == "f:metadata" && path[1] == "f:finalizers"
+	isForPrograms := path[len(path)-1] == "f:caBundle" || isFinalizer
+	keeps := func(e fields.Entry) bool {
+		isPrograms := isForPrograms && !isPersons(e)
+		return e.Subresource == "status" || nature.IsKubernetes(e.Manager) || isPrograms
+	}
+	return len(owners) > 0 && !slices.ContainsFunc(owners, func(e fields.Entry) bool { return !keeps(e) })
+}
+
+// isAutoscaled says whether an autoscaler has set the replicas. Kubernetes records no manager for a write to the scale
+// of an object that was applied without replicas. An autoscaler that scales to zero also scales up again.
+func isAutoscaled(now *unstructured.Unstructured, owners []fields.Entry) bool {
+	n, _, _ := unstructured.NestedInt64(now.Object, "spec", "replicas")
+	if n == 0 || len(now.GetManagedFields()) == 0 {
+		return false
+	}
+	return !slices.ContainsFunc(owners, func(e fields.Entry) bool { return e.Subresource != "scale" || isPersons(e) })
+}
+
+func isPersons(e fields.Entry) bool { return nature.IsPerson(e.Manager, e.Operation) }
+
+// IsAllocated says whether the cluster has chosen the fields of a Service that have some name.
+func IsAllocated(service *unstructured.Unstructured, name string) bool {
+	for _, e := range fields.Entries(service) {
+		for path := range e.Fields.Paths() {
+			if strings.HasPrefix(path[len(path)-1], "f:"+name) {
+				return false
+			}
+		}
+	}
+	return true
+}
+
+// isFixedAddress says whether a field is an address that a Service has got anew, and that can't be changed.
+func isFixedAddress(old, now *unstructured.Unstructured, path fields.Path) bool {
+	isAddress := len(path) == 2 && slices.Contains([]string{"f:clusterIP", "f:clusterIPs", "f:healthCheckNodePort"}, path[1])
+	if old.GetKind() != "Service" || !isAddress {
+		return false
+	}
+	name := strings.TrimSuffix(path[1][2:], "s")
+	has := func(o *unstructured.Unstructured) bool {
+		value, _, _ := unstructured.NestedFieldNoCopy(o.Object, "spec", name)
+		return value != nil && value != "None"
+	}
+	return has(old) && has(now) && IsAllocated(old, name)
+}

@@ -1,0 +1,88 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package undo
+
+import (
+	"encoding/json"
+	"fmt"
+	"slices"
+
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/runtime"
+
+	"keelson.io/keelson/internal/undo/fields"
+	"keelson.io/keelson/registry/object/manifest"
+)
+
+// Comparison is how an object of the cluster differs from the wanted one.
+type Comparison struct {
+	// Differ has all such fields, and Added those that only the object of the cluster has.
+	Differ, Added fields.Set
+}
+
+// Compare compares exactly: a null or an empty map is a value. The references to owners have new UIDs, and notes of
+// their own. So has the volume of a PVC: see NoteVolume.
+func Compare(wanted, live *unstructured.Unstructured) (Comparison, error) {
+	shape := &fields.Shape{}
+	var both [2]map[string]any
+	for k, o := range []*unstructured.Unstructured{wanted, live} {
+		shape.Learn(fields.Entries(o))
+		same, err := canonical(o)
+		if err != nil {
+			return Comparison{}, err
+		}
+		both[k] = content(same, live)
+		unstructured.RemoveNestedField(both[k], "metadata", "ownerReferences")
+		if o.GroupVersionKind() == PVCKind {
+			unstructured.RemoveNestedField(both[k], "spec", "volumeName")
+		}
+	}
+	differ := shape.Changed(both[0], both[1])
+	return Comparison{Differ: differ, Added: shape.Removed(both[0], differ)}, nil
+}
+
+// canonical prints an object in one way. Releases of Kubernetes print the empty fields of built-in types differently,
+// and JSON has several forms for a number.
+func canonical(o *unstructured.Unstructured) (*unstructured.Unstructured, error) {
+	data, err := json.Marshal(o.Object)
+	if err != nil {
+		return nil, err
+	}
+	typed, err := manifest.DecodeTyped(data)
+	if err != nil {
+		return nil, err
+	}
+	all, err := runtime.DefaultUnstructuredConverter.ToUnstructured(typed)
+	return &unstructured.Unstructured{Object: all}, err
+}
+
+// Declared returns those of some fields that a person had set in the old object, and that no controller keeps now.
+func Declared(some fields.Set, old, live *unstructured.Unstructured) fields.Set {
+	was := fields.Entries(old)
+	return NotKept(some, live).Where(func(path fields.Path) bool { return slices.ContainsFunc(fields.Owners(was, path), isPersons) })
+}
+
+// NotKept returns those of some fields that no controller keeps up to date.
+func NotKept(some fields.Set, live *unstructured.Unstructured) fields.Set {
+	entries := fields.Entries(live)
+	return some.Where(func(path fields.Path) bool { return !followsWorld(live, entries, path) })
+}
+
+// NoteVolume says so if a PVC is not bound to the volume that has its old data. That can't be changed.
+func NoteVolume(v *Verdict, old, live *unstructured.Unstructured) {
+	const field = "spec.volumeName"
+	was, is := Text(old, "spec", "volumeName"), Text(live, "spec", "volumeName")
+	if was == "" || was == is {
+		return
+	}
+	v.Unmet = true
+	if !slices.Contains(v.Fields, field) {
+		v.Fields = append(v.Fields, field)
+	}
+	if is == "" {
+		v.Note(fmt.Sprintf("it is not bound to its old volume %s", was))
+		return
+	}
+	v.Note(fmt.Sprintf("it has the volume %s, and its old data were in %s: to delete the claim could delete a disk", is, was))
+}

@@ -1,0 +1,91 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package undo
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+
+	"keelson.io/keelson/registry/object/manifest"
+)
+
+// This file deals with an upgrade that has changed the API version in which objects are stored. Without a conversion
+// webhook, the versions of a CRD differ only in their names. Otherwise kube-apiserver converts the present object to
+// the old version (Life.Converted), and takes the patch in that version.
+
+var errNeedsCluster = errors.New("give --dry-run or --apply: only kube-apiserver can convert it")
+
+// comparable returns the object of a version, in the API version of the present one.
+func (p *planner) comparable(c *change, v *Version) (*unstructured.Unstructured, error) {
+	if v.Withheld {
+		return nil, fmt.Errorf("revision %d: %s", v.Revision, p.lost())
+	}
+	o, err := p.Load(c.Life, v)
+	if err != nil || o.GetAPIVersion() == c.now.GetAPIVersion() {
+		return o, err
+	}
+	was, is := o.GetAPIVersion(), c.now.GetAPIVersion()
+	switch {
+	case p.differsOnlyInName(c, o):
+		o.SetAPIVersion(is)
+		c.Strict = true
+		return o, nil
+	case p.Manager != "":
+		return nil, fmt.Errorf("use --to: it was stored as %s and is stored as %s, so its writes can't be told apart", was, is)
+	case !p.AskedCluster:
+		return nil, fmt.Errorf("%w from %s to %s", errNeedsCluster, is, was)
+	case c.isCustom():
+		return nil, fmt.Errorf("let its CRD serve %s, check its conversion webhook, and repeat the command: it was stored so, and only the webhook can convert it from %s",
+			was, is)
+	}
+	return nil, fmt.Errorf("change it with kubectl, by what \"keelsonctl diff\" shows, and give --exclude %s: it was stored as %s, which kube-apiserver does not serve",
+		c.Name(), was)
+}
+
+// differsOnlyInName says whether the API version of an old object has the fields of the present one.
+func (p *planner) differsOnlyInName(c *change, old *unstructured.Unstructured) bool {
+	if !c.isCustom() {
+		stable := old.DeepCopy()
+		manifest.Renew(stable) // knows the beta versions that became stable as they were
+		return stable.GetAPIVersion() == c.now.GetAPIVersion()
+	}
+	crd, err := p.existing.load(CRDs + "/" + c.Resource())
+	return err == nil && crd != nil && !HasConversionWebhook(crd)
+}
+
+// HasConversionWebhook says whether the versions of a CRD may have different fields.
+func HasConversionWebhook(crd *unstructured.Unstructured) bool {
+	return Text(crd, "spec", "conversion", "strategy") == "Webhook"
+}
+
+// keepStoredVersions leaves a CRD the new versions in which objects may be stored. kube-apiserver refuses to drop them.
+func keepStoredVersions(c *change) error {
+	stored, _, _ := unstructured.NestedStringSlice(c.now.Object, "status", "storedVersions")
+	all, _, _ := unstructured.NestedSlice(c.target.Object, "spec", "versions")
+	old := items(c.target, "spec", "versions")
+	var kept []string
+	for _, version := range items(c.now.DeepCopy(), "spec", "versions") {
+		name, _ := version["name"].(string)
+		isNew := !slices.ContainsFunc(old, func(v map[string]any) bool { return v["name"] == name })
+		if isNew && slices.Contains(stored, name) {
+			version["storage"] = false
+			all, kept = append(all, version), append(kept, name)
+		}
+	}
+	if len(kept) == 0 {
+		return nil
+	}
+	names := strings.Join(kept, ", ")
+	if HasConversionWebhook(c.now) || HasConversionWebhook(c.target) { // the old webhook can't read the new objects
+		return fmt.Errorf("make its old version the storage version, write all its objects again, take %s out of status.storedVersions, "+
+			"and repeat the command: objects may be stored as %[1]s, which only the new webhook can convert", names)
+	}
+	c.Unmet = true
+	c.Note(fmt.Sprintf("it keeps the version %s, in which objects may be stored", names))
+	return unstructured.SetNestedSlice(c.target.Object, all, "spec", "versions")
+}

@@ -1,0 +1,316 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package undo
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"time"
+
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/types"
+
+	"keelson.io/keelson/internal/nature"
+	"keelson.io/keelson/internal/undo/fields"
+	"keelson.io/keelson/registry/object/manifest"
+)
+
+// Undeleter is the field manager of an object from its creation until it has its old managers again.
+const Undeleter = "keelsonctl-undelete"
+
+// IsUnfinished says whether an earlier command has created an object, and was interrupted.
+func IsUnfinished(live *unstructured.Unstructured) bool {
+	return slices.ContainsFunc(fields.Entries(live), func(e fields.Entry) bool { return e.Manager == Undeleter })
+}
+
+// creation is the work on the step of a deleted object.
+type creation struct {
+	*deletion
+	step *Step
+	// choice has the version that comes back, and object its content. That is nil if it is lost or err is set.
+	choice
+	object *unstructured.Unstructured
+	err    error
+	nature nature.Nature
+	// reason is why the object itself says that it should not come back.
+	reason manifest.Reason
+	// later names the declared fields that were changed between the point in time and the deletion.
+	later string
+}
+
+// planCreations adds the steps of the deleted objects, in the order in which they are created.
+func (p *planner) planCreations() {
+	for _, l := range p.lives {
+		s := p.planCreation(p.taken[l])
+		if s == nil || s.Result == LeftOut {
+			continue
+		}
+		for _, d := range p.takeNeeded(s) {
+			p.planNeeded(d)
+		}
+	}
+	for _, l := range p.lives {
+		if s := p.creations[l]; s != nil && p.isWorthALine(s) {
+			p.plan.Steps = append(p.plan.Steps, s)
+		}
+	}
+	slices.SortStableFunc(p.plan.Steps, func(a, b *Step) int { return cmp.Compare(a.Stage, b.Stage) })
+}
+
+// isWorthALine says whether a creation belongs in the plan. revert changes an object that exists again, and has
+// nothing to say about the Pods that have come and gone.
+func (p *planner) isWorthALine(s *Step) bool {
+	d := p.taken[s.Life]
+	isYounger := p.isYounger(d)
+	switch {
+	case isYounger && d.existsAgain() && s.Result == LeftOut:
+		return false
+	case !p.Reverts:
+		return true
+	case d.existsAgain():
+		isToFinish := s.IsOpen() && p.wasInterrupted(s)
+		return isToFinish || s.Pending != nil
+	}
+	return !isYounger || s.Group == ""
+}
+
+func (p *planner) wasInterrupted(s *Step) bool {
+	now, err := s.Now()
+	return err == nil && IsUnfinished(now)
+}
+
+// planCreation returns the step that undoes a deletion, or nil if the plan does not look at it. Owners can form a
+// cycle, so the step may still be in the making.
+func (p *planner) planCreation(d *deletion) *Step {
+	if d == nil || p.taken[d.Life] == nil {
+		return nil
+	}
+	if p.creations[d.Life] == nil {
+		p.creations[d.Life] = &Step{Life: d.Life, objects: p.Objects}
+		p.decideCreation(p.taken[d.Life])
+	}
+	return p.creations[d.Life]
+}
+
+// planNeeded is planCreation for an object that another one needs, and that must not be left out.
+func (p *planner) planNeeded(d *deletion) {
+	if s := p.planCreation(d); s.Result == LeftOut {
+		*s = Step{Life: d.Life, objects: p.Objects, needed: true}
+		p.decideCreation(d)
+	}
+}
+
+// stagesPerOrder leaves room for the generations of owners in one order.
+const stagesPerOrder = 1000
+
+func (p *planner) decideCreation(d *deletion) {
+	s := p.creations[d.Life]
+	s.First, s.End, s.Asked = d.start(), d.end, p.isAskedFor(d)
+	s.Stage = manifest.Order(d.Object.Group, d.Object.Resource) * stagesPerOrder
+	c := &creation{deletion: d, step: s}
+	p.chooseVersion(c)
+	if c.object != nil {
+		s.Rolling = isRolling(d.Life, c.object)
+		if d.Is(PVCs) {
+			s.volume = Text(c.object, "spec", "volumeName")
+		}
+		p.place(c)
+	}
+	isTaken := d.existsAgain() && !d.IsPending()
+	if isTaken && p.Manifests {
+		s.Result = Existed
+		return
+	}
+	if why := p.whyNotCreated(c); why != (skip{}) {
+		s.leaveOut(why)
+		return
+	}
+	switch {
+	case d.IsPending():
+		p.failAsPending(s)
+	case isTaken && c.known == nil:
+		s.Result = Existed
+	case c.known == nil:
+		s.Fail(p.lost())
+	case c.err != nil:
+		s.Fail(c.err.Error())
+	case slices.ContainsFunc(serverNamespaces(d.Life, c.object), p.isEnding):
+		s.Fail("repeat the command when its server's namespace is gone: without the server, it could keep that deletion from ending")
+	default:
+		p.noteVersion(c)
+	}
+}
+
+// choices returns the version of the point in time, and the last one before the deletion. They are equal if there is no
+// such point. They are also for a program's record, which comes back as it was last because the world has moved on.
+func (p *planner) choices(d *deletion) (then, last choice) {
+	last = d.lastChoice()
+	if !p.existedThen(d) {
+		return last, last
+	}
+	then = d.before(min(d.began, d.Then+1))
+	if d.isProgramsRecord(last.known) && d.isProgramsRecord(cmp.Or(then.known, last.known)) {
+		return last, last
+	}
+	return then, last
+}
+
+// isProgramsRecord says whether a version holds what only a program knows. A workload of a controller does not: it must
+// fit its owner.
+func (l *Life) isProgramsRecord(v *Version) bool {
+	n := l.natureOf(v)
+	holdsData := l.isCustom() || l.Is(Secrets, ConfigMaps)
+	isKeptData := n == nature.Derived && holdsData
+	return n == nature.Record || n == nature.Unproven || isKeptData
+}
+
+// chooseVersion gives an object the declared fields of the point in time, and the others as they were last. So it comes
+// back as a revert would have left it.
+func (p *planner) chooseVersion(c *creation) {
+	s := c.step
+	then, last := p.choices(c.deletion)
+	c.choice, c.nature = then, c.natureOf(then.known)
+	if then.known == nil {
+		return
+	}
+	isOnlyLater := then.known.Revision > then.wanted.Revision
+	if isOnlyLater {
+		c.known = last.known
+	}
+	s.Base, s.wanted = c.known, s.Old
+	if c.object, c.err = s.Old(); c.err != nil {
+		return
+	}
+	c.reason = manifest.LeftOut(c.object)
+	if c.known == last.known {
+		return
+	}
+	final, err := p.Load(c.Life, last.known)
+	if err != nil {
+		return // the version of the point in time is whole without it
+	}
+	if ended := manifest.LeftOut(final); ended == manifest.Finished || ended == manifest.Taken {
+		c.reason = ended
+	}
+	differ := p.compare(c.Life, c.object, final)
+	// Only the last version of a PVC that was bound since leads to its data.
+	wasBoundSince := c.Is(PVCs) && Text(c.object, "spec", "volumeName") != Text(final, "spec", "volumeName")
+	isSame := len(differ.declared) == 0 && then.known == then.wanted
+	if isSame || wasBoundSince {
+		c.choice, c.object, s.Base = last, final, last.known
+		return
+	}
+	c.later, s.isEarlier = differ.declared.Names(), true
+	if len(differ.kept) > 0 && c.object.GetAPIVersion() == final.GetAPIVersion() {
+		s.wanted = func() (*unstructured.Unstructured, error) { return p.withKeptFields(s, last.known) }
+	}
+}
+
+// withKeptFields returns the base of a step, with the fields that programs keep as they are in a later version.
+func (p *planner) withKeptFields(s *Step, later *Version) (*unstructured.Unstructured, error) {
+	old, err := s.Old()
+	if err != nil {
+		return nil, err
+	}
+	final, err := p.Load(s.Life, later)
+	if err != nil {
+		return nil, err
+	}
+	differ := p.compare(s.Life, old, final)
+	old.Object = differ.shape.Restore(old.Object, final.Object, differ.kept)
+	return old, nil
+}
+
+// noteVersion says what the user should know about the version that comes back.
+func (p *planner) noteVersion(c *creation) {
+	s := c.step
+	if s.Rolling && !c.existsAgain() {
+		s.Note("with its unfinished rollout")
+	}
+	s.Note(origin(c.known))
+	// The mark of a deletion changes no content.
+	isLater := c.known.Revision > c.wanted.Revision && c.wanted != c.lastChoice().wanted
+	isOlder := c.known.Revision < c.wanted.Revision
+	switch {
+	case isOlder:
+		s.Reason += fmt.Sprintf(", without its later write at revision %d", c.wanted.Revision)
+	case isLater:
+		s.Note(fmt.Sprintf("as it was at revision %d: for the point in time, %s", c.known.Revision, p.lost()))
+	}
+	if isOlder || isLater {
+		s.Trouble, s.Unmet = true, p.HasPoint
+	}
+	if c.later != "" && !p.Reverts {
+		s.Note("as it was at the point in time, without the later changes to " + c.later)
+	}
+}
+
+// origin says if a version is from a backup.
+func origin(v *Version) string {
+	switch {
+	case v.Backup == nil:
+		return ""
+	case v.Backup.IsWAL:
+		return "from the log in the backups"
+	}
+	return "from the backup of " + v.Backup.Time.Local().Format(time.DateTime)
+}
+
+// lost is the reason for an object whose content is not known.
+func (p *planner) lost() string {
+	if p.AskedBackups {
+		return "neither the history nor a backup has its content"
+	}
+	return "the history has only its name: give --fallback with the place of the backups"
+}
+
+// place plans the owners of an object, and puts it after them, or before.
+func (p *planner) place(c *creation) {
+	s := c.step
+	for _, ref := range c.object.GetOwnerReferences() {
+		owner := p.planCreation(p.byUID[ref.UID])
+		if owner == nil {
+			continue
+		}
+		if s.Owners == nil {
+			s.Owners = map[types.UID]*Step{}
+		}
+		s.Owners[ref.UID] = owner
+		switch {
+		case p.carriesRollout(c, owner):
+			s.Stage = min(s.Stage, owner.Stage-1)
+		case !p.Manifests && !comesFirst(c):
+			s.Stage = max(s.Stage, owner.Stage+1)
+		}
+	}
+}
+
+// comesFirst says whether an object is created before its owner, and gets the reference afterwards. An operator that
+// does not find its Secret or its PVC makes a new one at once, with another password or an empty volume. And other
+// objects need their namespace, CRD or PV.
+func comesFirst(c *creation) bool {
+	hasData := c.object.Object["data"] != nil || c.object.Object["binaryData"] != nil
+	isFilledConfigMap := c.Is(ConfigMaps) && hasData
+	return c.Is(Secrets, PVCs, Namespaces, CRDs, PVs) || isFilledConfigMap
+}
+
+// isEnding says whether a namespace is in the plan, and is still being deleted.
+func (p *planner) isEnding(namespace string) bool {
+	return slices.ContainsFunc(p.byName[Namespaces+"/"+namespace], func(d *deletion) bool { return d.end == nil && p.taken[d.Life] != nil })
+}
+
+// serverNamespaces returns where the servers of an APIService or of webhooks run.
+func serverNamespaces(l *Life, o *unstructured.Unstructured) (all []string) {
+	switch l.Object.Group {
+	case "apiregistration.k8s.io":
+		all = append(all, Text(o, "spec", "service", "namespace"))
+	case AdmissionGroup:
+		for _, webhook := range items(o, "webhooks") {
+			namespace, _, _ := unstructured.NestedString(webhook, "clientConfig", "service", "namespace")
+			all = append(all, namespace)
+		}
+	}
+	return all
+}

@@ -1,0 +1,273 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package undo
+
+import (
+	"fmt"
+	"math"
+	"reflect"
+	"slices"
+	"strconv"
+	"strings"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/types"
+
+	"keelson.io/keelson/internal/shell"
+	"keelson.io/keelson/registry"
+)
+
+// # No step loses the data of a volume
+//
+// Each step is checked for what Kubernetes does next. It is held back if it can end in a deleted disk, unless the user
+// has named the PVC or the PV:
+//
+//   - A deletion that the garbage collector, a namespace or a CRD passes on to a PVC or a PV.
+//   - A reclaim policy other than Retain.
+//   - A StatefulSet that would delete PVCs because it has fewer replicas.
+//   - A custom resource that has got PVCs since the point in time. Its operator may take them away again.
+//   - Any step that ends a Pod which still holds a deleted PVC.
+
+// Rescue is a PVC that is being deleted, and whose PV will then delete the disk.
+type Rescue struct {
+	Claim  *Life
+	Volume string
+}
+
+// RetainCommand returns the command that saves the disks of some PVs from their reclaim policy.
+func RetainCommand(volumes ...string) string {
+	words := make([]string, len(volumes))
+	for i, name := range volumes {
+		words[i] = shell.Quote(name)
+	}
+	return fmt.Sprintf(`kubectl patch pv %s -p '{"spec":{"persistentVolumeReclaimPolicy":"Retain"}}'`, strings.Join(words, " "))
+}
+
+// IsRetained says whether a PV, which may be nil, keeps its disk.
+func IsRetained(volume *unstructured.Unstructured) bool {
+	return Text(volume, "spec", "persistentVolumeReclaimPolicy") == "Retain"
+}
+
+// wasRetained says whether a deleted PV has kept its disk.
+func (p *planner) wasRetained(volume *deletion) bool {
+	last := volume.before(math.MaxInt64).known
+	if last == nil {
+		return false
+	}
+	o, err := p.Load(volume.Life, last)
+	return err == nil && IsRetained(o)
+}
+
+// disk is a PVC, or a PV.
+type disk struct {
+	*Life
+	volume string
+	// isEphemeral says that a PVC lives only as long as one Pod.
+	isEphemeral bool
+}
+
+func (d *disk) String() string {
+	if d.Is(PVs) {
+		return "the volume " + d.Object.Name
+	}
+	return fmt.Sprintf("the claim %s/%s", d.Object.Namespace, d.Object.Name)
+}
+
+// disks are the PVCs and PVs that exist, and that the user has not named.
+type disks struct {
+	*planner
+	claims []*disk
+	// below has the disks that go with an object, and held the deleted PVCs that a Pod of an object still holds.
+	below, held map[types.UID][]*disk
+}
+
+// guardDisks holds back the steps that could delete a disk, and finds the disks that are about to go.
+func (p *planner) guardDisks() {
+	d := &disks{planner: p, below: map[types.UID][]*disk{}, held: map[types.UID][]*disk{}}
+	unchecked := d.read()
+	for _, s := range p.plan.Open() {
+		// A StatefulSet may delete PVCs that have outlived it.
+		isNewStatefulSet := s.Action == Create && s.Is(StatefulSets) && s.Last().Deleted
+		if s.Action == Create && !isNewStatefulSet {
+			continue
+		}
+		danger, err := d.danger(s)
+		if err == nil {
+			err = unchecked
+		}
+		if err != nil {
+			s.Fail("the PVCs can't be checked for a loss of data: " + err.Error())
+		} else if danger != "" {
+			s.holdBack(danger)
+		}
+	}
+}
+
+// read finds the disks, and what each depends on.
+func (d *disks) read() error {
+	for _, l := range d.existing.all {
+		isOwnedVolume := l.Is(PVs) && len(l.Last().owners) > 0
+		if !l.Is(PVCs) && !isOwnedVolume {
+			continue
+		}
+		o, err := d.Load(l, l.Last())
+		if err != nil {
+			return err
+		}
+		if IsRetained(o) {
+			continue
+		}
+		one := &disk{Life: l, volume: l.Object.Name}
+		if l.Is(PVCs) {
+			owner := metav1.GetControllerOfNoCopy(o)
+			one.volume, one.isEphemeral = Text(o, "spec", "volumeName"), owner != nil && owner.Kind == "Pod"
+		}
+		if err := d.add(one); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// add notes a disk below its ancestors, and a deleted PVC also below the Pods that hold it and their ancestors.
+func (d *disks) add(one *disk) error {
+	isDoomed, err := d.isDoomed(one)
+	if err != nil {
+		return err
+	}
+	if isDoomed && d.Lives[one.Key] != nil {
+		d.plan.Rescues = append(d.plan.Rescues, Rescue{one.Life, one.volume})
+	}
+	if d.names(one.Life) || d.names(&Life{Object: registry.Key{Resource: PVs, Name: one.volume}}) {
+		return nil
+	}
+	if one.Is(PVCs) {
+		d.claims = append(d.claims, one)
+	}
+	for _, uid := range d.existing.ancestors(one.Life) {
+		d.below[uid] = append(d.below[uid], one)
+	}
+	if !isDoomed {
+		return nil
+	}
+	for _, l := range d.existing.all {
+		if l.Object.Namespace != one.Object.Namespace || !l.Is(Pods) {
+			continue
+		}
+		pod, err := d.Load(l, l.Last())
+		if err != nil {
+			return err
+		}
+		if mounts(pod, one.Object.Name) {
+			for _, uid := range append(d.existing.ancestors(l), l.Last().uid) {
+				d.held[uid] = append(d.held[uid], one)
+			}
+		}
+	}
+	return nil
+}
+
+// isDoomed says whether a PVC is being deleted, and its disk goes with it.
+func (d *disks) isDoomed(one *disk) (bool, error) {
+	if !one.Is(PVCs) || !one.IsPending() {
+		return false, nil
+	}
+	volume, err := d.existing.load(PVs + "/" + one.volume)
+	return volume != nil && !IsRetained(volume), err
+}
+
+func mounts(pod *unstructured.Unstructured, claim string) bool {
+	return slices.ContainsFunc(items(pod, "spec", "volumes"), func(volume map[string]any) bool {
+		name, _, _ := unstructured.NestedString(volume, "persistentVolumeClaim", "claimName")
+		return name == claim
+	})
+}
+
+// danger says how a step could end in a deleted disk, or nothing.
+func (d *disks) danger(s *Step) (string, error) {
+	uid := s.Last().uid
+	hasDisks := len(d.held[uid])+len(d.below[uid]) > 0
+	if !hasDisks && !s.Is(PVs, StatefulSets) {
+		return "", nil
+	}
+	target, err := s.Wanted()
+	if err != nil {
+		return "", err
+	}
+	var now *unstructured.Unstructured
+	if s.Action != Create {
+		if now, err = s.Now(); err != nil {
+			return "", err
+		}
+	}
+	changesSpec := s.Action == Revert && !reflect.DeepEqual(now.Object["spec"], target.Object["spec"])
+	changesPods := changesSpec && !s.Is(Pods, Namespaces, CRDs)
+	endsPods := s.Action == Prune || changesPods
+	if held := d.held[uid]; len(held) > 0 && endsPods {
+		return fmt.Sprintf("first save the disk by: %s: a Pod that this step may end is all that holds %s", RetainCommand(held[0].volume), held[0]), nil
+	}
+	var lost []*disk
+	switch {
+	case s.Action == Prune:
+		lost = d.below[uid]
+	case s.Is(PVs) && IsRetained(now) && !IsRetained(target) && !d.names(s.Life):
+		lost = []*disk{{Life: s.Life}}
+	case s.Is(StatefulSets):
+		lost = slices.DeleteFunc(slices.Clone(d.claims), func(claim *disk) bool { return !scalesAway(target, claim.Object) })
+	case endsPods && s.isCustom():
+		lost = slices.DeleteFunc(slices.Clone(d.below[uid]), func(one *disk) bool { return one.isOlder() || one.isEphemeral })
+	}
+	if len(lost) == 0 {
+		return "", nil
+	}
+	more := ""
+	if len(lost) > 1 {
+		more = fmt.Sprintf(" and %d more", len(lost)-1)
+	}
+	return fmt.Sprintf("it could delete the data of %s%s: to accept that, give --include %s", lost[0], more, lost[0].Name()), nil
+}
+
+// isOlder says whether the object that exists now existed at the point in time.
+func (l *Life) isOlder() bool {
+	then := l.at(l.Then)
+	return then != nil && then.uid == l.Last().uid
+}
+
+// scalesAway says whether a StatefulSet deletes a PVC, because the PVC's Pod is not among its replicas.
+func scalesAway(set *unstructured.Unstructured, claim registry.Key) bool {
+	if claim.Namespace != set.GetNamespace() || Text(set, "spec", "persistentVolumeClaimRetentionPolicy", "whenScaled") != "Delete" {
+		return false
+	}
+	first, _, _ := unstructured.NestedInt64(set.Object, "spec", "ordinals", "start")
+	count, _, _ := unstructured.NestedInt64(set.Object, "spec", "replicas")
+	return slices.ContainsFunc(items(set, "spec", "volumeClaimTemplates"), func(template map[string]any) bool {
+		name, _, _ := unstructured.NestedString(template, "metadata", "name")
+		digits, isOwn := strings.CutPrefix(claim.Name, name+"-"+set.GetName()+"-")
+		ordinal, err := strconv.ParseInt(digits, 10, 64)
+		isOutside := ordinal < first || ordinal >= first+count
+		return isOwn && err == nil && isOutside
+	})
+}
+
+// guardAdopted holds back the deletion of a new owner that would take an older object with it.
+func (p *planner) guardAdopted() {
+	doomed, freed := map[types.UID]*Step{}, map[*Life]bool{}
+	for _, s := range p.plan.Open() {
+		if s.Action == Prune {
+			doomed[s.Last().uid] = s
+		}
+		freed[s.Life] = true
+	}
+	for _, l := range p.lives {
+		if !l.isOlder() || freed[l] {
+			continue
+		}
+		for _, uid := range l.Last().owners {
+			if owner := doomed[uid]; owner != nil {
+				owner.holdBack(fmt.Sprintf("it has adopted the older %s, which would go with it: to take that back, give --include %[1]s", l.Name()))
+			}
+		}
+	}
+}

@@ -1,0 +1,31 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+// Package undo plans how a mistake is undone. undelete, revert and ui share it.
+//
+// Make is a pure function from the objects then, the objects now and a scope to a plan. It reads no store, asks no
+// cluster and has no clock. undelete is a plan that only creates. The caller reads what PastNeeds and PresentNeeds ask
+// for (needs.go), and carries the steps out.
+//
+// Two files say why an object is not written:
+//
+//   - scope.go: which objects a command looks at. The others are not in the plan.
+//   - skip.go: which of these are left out, and the reason that the report gives.
+//
+// The other files say what is written:
+//
+//   - objects.go has the versions of objects, and deletion.go finds what was deleted with what.
+//   - create.go chooses the version that comes back, and its place in the order (with rollouts.go).
+//   - change.go finds the fields to put back, for one field manager with manager.go. authored.go says which fields may
+//     go back, and convert.go deals with a new storage version.
+//   - disks.go holds back each step that could delete a disk, and pending.go finds deletions that have not ended.
+//   - compare.go compares a written object with the wanted one.
+//
+// What always holds, and what the oracle in test/e2e/undo checks:
+//   - What was declared is as it was, or the plan names it as unmet.
+//   - No record of the world changes, and no disk is deleted, unless the user names it.
+//   - Nothing that exists is deleted, except by a prune. No PVC is deleted to change it.
+//   - Known trouble stops the plan before its first write: see Plan.Stops.
+//
+// Allowed imports: internal/nature, internal/shell, registry, and the packages of k8s.io that reach no server.
+package undo

@@ -1,0 +1,215 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package undo
+
+import (
+	"cmp"
+	"math"
+	"slices"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+)
+
+// A plan is only as good as what was read for it. The caller reads the objects that the arguments cover, and then what
+// this file asks for.
+
+// Past is what a plan needs of the past. Its answer may raise new questions.
+type Past struct {
+	// Contents are where deleted namespaces and CRDs had their objects.
+	Contents []Area
+	// Dependents is where deleted owners may have had theirs, or nil.
+	Dependents *Area
+	// Containers says that objects were deleted, which may need their namespaces and CRDs. Volumes says that PVCs were.
+	Containers, Volumes bool
+	// Lacks are contents that only a backup can have.
+	Lacks []Lack
+}
+
+// Area asks for the deletions in a namespace, of a resource, or in the whole cluster if both are empty.
+type Area struct {
+	Namespace, Resource string
+	// After is the revision after which they count, unless there is a point in time. 0 asks for the whole history.
+	After int64
+}
+
+// Lack asks for the content that an object had from one revision on, and before another.
+type Lack struct {
+	*Life
+	First, Before int64 // First is 0 if the creation is not known
+}
+
+// PastNeeds returns what a plan needs of the past.
+func PastNeeds(objects *Objects, scope Scope) Past {
+	p := newPlanner(objects, scope)
+	past := Past{Containers: len(p.taken) > 0, Lacks: p.lacks()}
+	for _, d := range p.taken {
+		past.Volumes = past.Volumes || d.Is(PVCs)
+	}
+	if p.IsWide() { // it has all that its namespace had
+		return past
+	}
+	for _, t := range p.Targets {
+		if t.Resource == Namespaces && t.Name != "" && p.looksInto(t.Name) {
+			past.Contents = append(past.Contents, Area{Namespace: t.Name})
+		}
+	}
+	for _, d := range p.asked {
+		if d.Is(Namespaces) {
+			past.Contents = append(past.Contents, Area{Namespace: d.Object.Name, After: d.emptiedAfter()})
+		} else if d.Is(CRDs) {
+			past.Contents = append(past.Contents, Area{Resource: d.Object.Name, After: d.emptiedAfter()})
+		}
+	}
+	past.Dependents = p.areaOfDependents()
+	return past
+}
+
+func (p *planner) areaOfDependents() (area *Area) {
+	for _, d := range p.asked {
+		// Without the mark, the period in which the whole cluster would have to be searched is not known.
+		isUnmarkedNamespace := d.Is(Namespaces) && d.mark() == nil
+		if isUnmarkedNamespace || !d.hasUID() {
+			continue
+		}
+		if area == nil {
+			area = &Area{Namespace: d.Object.Namespace, After: math.MaxInt64}
+		}
+		if area.Namespace != d.Object.Namespace {
+			area.Namespace = ""
+		}
+		area.After = min(area.After, max(d.began-1, 1))
+	}
+	return area
+}
+
+func (p *planner) lacks() (all []Lack) {
+	for _, d := range p.taken {
+		// A younger object is only named, unless it may turn out to be a program's.
+		isOnlyNamed := p.isYounger(d) && !p.isAskedFor(d) && len(d.causes) == 0
+		leavesExisting := p.Manifests || p.Reverts
+		isNotCreated := d.existsAgain() && leavesExisting
+		if d.end == nil || isOnlyNamed || isNotCreated {
+			continue
+		}
+		then, last := p.choices(d)
+		isMissing := then.known == nil || then.known.Revision > then.wanted.Revision
+		if last.known == nil {
+			all = append(all, Lack{d.Life, d.createdAt(), d.end.Revision})
+		}
+		if isMissing && then.wanted != last.wanted {
+			all = append(all, Lack{d.Life, d.createdAt(), d.after(then.wanted.Revision).Revision})
+		}
+	}
+	for _, d := range p.unsure() {
+		if d.end != nil && d.lastChoice().known == nil {
+			all = append(all, Lack{d.Life, d.createdAt(), d.end.Revision})
+		}
+	}
+	for _, l := range p.changed() {
+		if then := l.at(l.Then); then != nil && then.Withheld {
+			all = append(all, Lack{l, then.Revision, l.after(then.Revision).Revision})
+		}
+	}
+	return all
+}
+
+// Present is what a plan needs in Objects.Around.
+type Present struct {
+	// Disks asks for all PVCs and PVs, for the Pods beside a PVC that is being deleted, and for what all these would go
+	// with: their owners, namespaces and CRDs.
+	Disks bool
+	// Objects asks for some by their names: owners that a revert would refer to, and CRDs.
+	Objects []Reference
+	// Converted asks kube-apiserver for some objects in an API version that they had.
+	Converted map[*Life]*Version
+	// Incident is the first write that the plan may undo, if a step may start a program. It asks for the objects whose
+	// deletions have been pending since Nearby before that.
+	Incident *Version
+}
+
+// PresentNeeds returns what a plan needs of the present. It also needs what the objects own that are being deleted.
+func PresentNeeds(objects *Objects, scope Scope) Present {
+	p := newPlanner(objects, scope)
+	changed := p.changed()
+	needs := Present{Disks: len(changed) > 0, Converted: map[*Life]*Version{}}
+	var firsts []*Version
+	mayStart := false
+	for _, d := range p.taken {
+		isHeldClaim := d.Is(PVCs) && d.IsPending()
+		needs.Disks = needs.Disks || d.Is(StatefulSets) || isHeldClaim
+		mayStart = mayStart || d.mayStartProgram()
+		firsts = append(firsts, d.start())
+	}
+	for _, l := range changed {
+		mayStart = mayStart || l.mayStartProgram()
+		firsts = append(firsts, l.after(l.Then))
+		needs.Objects = append(needs.Objects, p.formerOwners(l)...)
+		if !l.hasNewAPIVersion() {
+			continue
+		}
+		if l.isCustom() {
+			needs.Objects = append(needs.Objects, Reference{Kind: CRDKind.GroupKind(), Name: l.Resource()})
+		}
+		if then := l.at(l.Then); then != nil && then.readable && then.kind != l.Last().kind && p.Manager == "" {
+			needs.Converted[l] = then
+		}
+	}
+	if mayStart {
+		needs.Incident = slices.MinFunc(firsts, func(a, b *Version) int { return cmp.Compare(a.Revision, b.Revision) })
+	}
+	return needs
+}
+
+// hasNewAPIVersion says whether the storage version of an object has changed.
+func (l *Life) hasNewAPIVersion() bool {
+	last := l.Last()
+	return last.readable && slices.ContainsFunc(l.Versions, func(v *Version) bool { return v.readable && v.kind != last.kind })
+}
+
+// formerOwners returns the owners that an object has had, and has no more.
+func (p *planner) formerOwners(l *Life) (all []Reference) {
+	seen := slices.Clone(l.Last().owners)
+	for _, v := range l.Versions {
+		var refs []metav1.OwnerReference
+		for _, uid := range v.owners {
+			if slices.Contains(seen, uid) {
+				continue
+			}
+			seen = append(seen, uid)
+			if o, err := p.Load(l, v); err == nil { // the step reports the error
+				refs = o.GetOwnerReferences()
+			}
+		}
+		for _, ref := range refs {
+			all = append(all, Reference{KindOf(ref).GroupKind(), l.Object.Namespace, ref.Name})
+		}
+	}
+	return all
+}
+
+// Parents returns what an object that exists would go with: its owners, its namespace and its CRD.
+func (objects *Objects) Parents(l *Life) (all []Reference) {
+	last := l.Last()
+	if last.Deleted {
+		return nil
+	}
+	if l.Object.Namespace != "" {
+		all = append(all, Reference{Kind: schema.GroupKind{Kind: "Namespace"}, Name: l.Object.Namespace})
+	}
+	if l.isCustom() {
+		all = append(all, Reference{Kind: CRDKind.GroupKind(), Name: l.Resource()})
+	}
+	if len(last.owners) == 0 {
+		return all
+	}
+	o, err := objects.Load(l, last)
+	if err != nil {
+		return all // its owners still count by their UIDs
+	}
+	for _, ref := range o.GetOwnerReferences() {
+		all = append(all, Reference{KindOf(ref).GroupKind(), l.Object.Namespace, ref.Name})
+	}
+	return all
+}

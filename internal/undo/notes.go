@@ -1,0 +1,81 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package undo
+
+import (
+	"fmt"
+	"math"
+	"slices"
+)
+
+// notesOnEarlierDeletions points to what a namespace or a CRD has lost before its last deletion.
+func (p *planner) notesOnEarlierDeletions() (notes []string) {
+	for _, d := range p.asked {
+		all := p.byLife[d.Life]
+		if p.HasPoint || !d.isContainer() || len(all) < 2 {
+			continue
+		}
+		if mark := all[len(all)-2].mark(); mark != nil {
+			notes = append(notes, fmt.Sprintf("%s was also deleted earlier: with --since rev:%d, it comes back as it was then", d.Name(), mark.Revision))
+		}
+	}
+	return notes
+}
+
+// unsure returns the deleted objects that may be dependents of those in the plan, but whose owners can't be read.
+func (p *planner) unsure() (all []*deletion) {
+	if p.IsWide() {
+		return nil
+	}
+	first := int64(math.MaxInt64)
+	latest := map[string]int64{} // deletion of an owner that may have a Secret, by namespace
+	for _, d := range p.taken {
+		if d.hasUID() && !d.Is(Namespaces, CRDs, Secrets, Pods) {
+			first = min(first, d.began)
+			latest[d.Object.Namespace] = max(latest[d.Object.Namespace], d.began)
+		}
+	}
+	for _, l := range p.lives {
+		d := p.deletionOf(l)
+		if d == nil || len(d.own) == 0 || d.hasUID() || p.taken[l] != nil || p.Excludes(l) {
+			continue
+		}
+		isOldEnough := d.own[0].Revision < max(latest[l.Object.Namespace], latest[""])
+		if isOldEnough && d.endsAfter(first-1) {
+			all = append(all, d)
+		}
+	}
+	return all
+}
+
+func (d *deletion) hasUID() bool {
+	return slices.ContainsFunc(d.own, func(v *Version) bool { return v.uid != "" })
+}
+
+func (p *planner) notesOnUnsure() (notes []string) {
+	const few = 10
+	all := p.unsure()
+	for _, d := range all[:min(len(all), few)] {
+		help := "give --encryption-config"
+		if d.lastChoice().known == nil {
+			help = "--fallback looks for it in backups"
+		}
+		notes = append(notes, fmt.Sprintf("%s was deleted, too, and may be a dependent, but its owners can't be read: %s", d.Where(), help))
+	}
+	if len(all) > few {
+		notes = append(notes, fmt.Sprintf("and %d more such objects", len(all)-few))
+	}
+	return notes
+}
+
+// notesOnExclude finds a misspelt name, which would keep nothing out.
+func (p *planner) notesOnExclude() (notes []string) {
+	for _, t := range p.Exclude {
+		one := Scope{Exclude: []Target{t}}
+		if t.Name != "" && !slices.ContainsFunc(slices.Concat(p.lives, p.existing.all), one.Excludes) {
+			notes = append(notes, fmt.Sprintf("check --exclude %s: no such object was changed or deleted", t))
+		}
+	}
+	return notes
+}

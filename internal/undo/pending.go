@@ -1,0 +1,231 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package undo
+
+import (
+	"errors"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+
+	"keelson.io/keelson/internal/nature"
+	"keelson.io/keelson/internal/shell"
+)
+
+// Kubernetes can't stop a deletion. But one that waits for a finalizer whose controller is gone has done no harm yet.
+// A plan that brings the controller back would finish it, with all that the object stands for. No rule can know what a
+// finalizer does, so the plan stops, and a person chooses.
+
+// Nearby is how long before the first write of a plan a deletion may have begun, and still count as the same incident.
+const Nearby = time.Minute
+
+// Pending is a deletion that has begun.
+type Pending struct {
+	// NeedsProgram says that one of its finalizers is not Kubernetes' own.
+	NeedsProgram bool
+	// Advice has lines that say what each finalizer does, and how to remove it.
+	Advice []string
+}
+
+// effects say what a finalizer deletes if it runs, and what it means to remove it.
+type effects struct{ run, removed string }
+
+// kubernetesFinalizers are those that the control plane runs.
+var kubernetesFinalizers = map[string]effects{
+	"kubernetes": {"deletes all objects in the namespace", "keeps none of them usable: don't"},
+	"customresourcecleanup.apiextensions.k8s.io": {"deletes all objects of the CRD", "keeps none of them usable: don't"},
+	"foregroundDeletion":                         {"deletes the objects that this one owns", "keeps nothing: they go afterwards"},
+	"orphan":                                     {"deletes nothing else", "keeps nothing, and deletes the objects that this one owns: don't"},
+	"kubernetes.io/pvc-protection": {
+		"deletes the PVC when no Pod uses it, and then the disk, unless the PV has the reclaim policy Retain", "keeps nothing: the same happens at once",
+	},
+	"kubernetes.io/pv-protection":                 {"deletes the PV when no PVC is bound to it", "keeps nothing: the PV goes at once"},
+	"kubernetes.io/pv-controller":                 {"deletes the disk, unless the PV has the reclaim policy Retain", "keeps the disk"},
+	"batch.kubernetes.io/job-tracking":            {"deletes nothing else", "keeps nothing"},
+	"service.kubernetes.io/load-balancer-cleanup": {"deletes the load balancer", "keeps the load balancer, which nothing then deletes"},
+}
+
+func isProgramsFinalizer(name string) bool {
+	_, isKubernetes := kubernetesFinalizers[name]
+	return !isKubernetes
+}
+
+// finalizersOf also returns those in the spec of a namespace.
+func finalizersOf(o *unstructured.Unstructured) []string {
+	var ofNamespace []string
+	if o.GetAPIVersion() == "v1" && o.GetKind() == "Namespace" {
+		ofNamespace, _, _ = unstructured.NestedStringSlice(o.Object, "spec", "finalizers")
+	}
+	return append(o.GetFinalizers(), ofNamespace...)
+}
+
+// failAsPending ends the step of an object that is still being deleted.
+func (p *planner) failAsPending(s *Step) {
+	s.Pending = &Pending{}
+	o, err := p.Load(s.Life, s.Last())
+	if err != nil {
+		s.Fail(err.Error())
+		return
+	}
+	s.Fail(Terminating(o).Error())
+	for index, name := range finalizersOf(o) {
+		s.Pending.NeedsProgram = s.Pending.NeedsProgram || isProgramsFinalizer(name)
+		s.Pending.Advice = append(s.Pending.Advice, p.advise(s.Life, index, name)...)
+	}
+}
+
+// advise explains the finalizer at an index of an object's list.
+func (p *planner) advise(l *Life, index int, finalizer string) []string {
+	lines := []string{fmt.Sprintf("%s waits for the finalizer %s.", l.Where(), finalizer)}
+	if known, isKubernetes := kubernetesFinalizers[finalizer]; isKubernetes {
+		return append(lines, "  Letting it run "+known.run+".", "  Removing it "+known.removed+".")
+	}
+	object := shell.Quote(l.Name())
+	if l.Object.Namespace != "" {
+		object += " -n " + shell.Quote(l.Object.Namespace)
+	}
+	lines = append(lines,
+		"  Letting it run deletes what its controller manages for this object: perhaps workloads, PVCs, and data outside the cluster.",
+		"  Removing it keeps all that. Only the object goes, and can come back:")
+	if owned := p.dependents(l); len(owned) > 0 {
+		lines = append(lines, fmt.Sprintf("    kubectl delete %s --cascade=orphan --wait=false    # or these go with it: %s", object, Few(owned)))
+	}
+	// The test makes the command fail if the list has changed.
+	patch := fmt.Sprintf(`[{"op":"test","path":"/metadata/finalizers/%d","value":%q},{"op":"remove","path":"/metadata/finalizers/%[1]d"}]`, index, finalizer)
+	return append(lines, fmt.Sprintf("    kubectl patch %s --type=json -p %s", object, shell.Quote(patch)))
+}
+
+// dependents returns the names of the objects that an object owns.
+func (p *planner) dependents(owner *Life) (names []string) {
+	for _, l := range p.existing.byOwner[owner.Last().uid] {
+		names = append(names, l.Name())
+	}
+	return names
+}
+
+// Few joins the first names, and counts the others.
+func Few(names []string) string {
+	const few = 10
+	if len(names) > few {
+		return fmt.Sprintf("%s and %d more", strings.Join(names[:few], ", "), len(names)-few)
+	}
+	return strings.Join(names, ", ")
+}
+
+// mayStartProgram says whether a write of an object may let a controller run again.
+func (l *Life) mayStartProgram() bool {
+	isWorkload := l.Is(Pods, "deployments.apps", StatefulSets, "daemonsets.apps", "replicasets.apps", "jobs.batch", "cronjobs.batch")
+	return isWorkload || l.Object.Group == RBACGroup
+}
+
+// MayStartProgram says whether a step may let a controller run again.
+func (p *Plan) MayStartProgram() bool {
+	return slices.ContainsFunc(p.Steps, func(s *Step) bool { return s.IsOpen() && s.Action != Prune && s.mayStartProgram() })
+}
+
+// findPending adds the pending deletions that the plan does not undo, but that it may finish: those of the same
+// incident which wait for a program. The controller and its objects are often in different namespaces.
+func (p *planner) findPending() {
+	if !p.plan.MayStartProgram() {
+		return
+	}
+	steps := map[*Life]*Step{}
+	var began time.Time
+	for _, s := range p.plan.Steps {
+		steps[s.Life] = s
+		first := time.Unix(max(s.First.Seconds, 0), 0)
+		isEarliest := began.IsZero() || first.Before(began)
+		if s.IsOpen() && isEarliest {
+			began = first
+		}
+	}
+	for _, l := range p.existing.all {
+		s := steps[l]
+		isListed := s != nil && s.Pending != nil
+		if isListed || !p.isOfIncident(l, began.Add(-Nearby)) {
+			continue
+		}
+		if s == nil {
+			s = &Step{Life: l, objects: p.Objects, First: l.Last()}
+			p.plan.Steps = append(p.plan.Steps, s)
+		}
+		s.Verdict = Verdict{}
+		p.failAsPending(s)
+		s.Note("the plan does not bring it back, but may start its controller")
+	}
+}
+
+// WaitsForProgram says whether an object is being deleted, and a finalizer holds it that is not Kubernetes' own.
+func (objects *Objects) WaitsForProgram(l *Life) bool {
+	if !l.IsPending() {
+		return false
+	}
+	o, err := objects.Load(l, l.Last())
+	return err == nil && slices.ContainsFunc(o.GetFinalizers(), isProgramsFinalizer)
+}
+
+// isOfIncident says whether somebody has deleted an object since a time, and it waits for a program. What controllers
+// delete of their own accord does not count.
+func (p *planner) isOfIncident(l *Life, since time.Time) bool {
+	if !p.WaitsForProgram(l) || p.Excludes(l) {
+		return false
+	}
+	containers := l.containers()
+	losesContainer := slices.ContainsFunc(containers[:], func(name string) bool {
+		container := p.existing.byName[name]
+		return container != nil && container.IsPending() && !p.Excludes(container)
+	})
+	if l.natureOf(l.Last()) != nature.Declared && !losesContainer {
+		return false
+	}
+	o, err := p.Load(l, l.Last())
+	return err == nil && o.GetDeletionTimestamp().After(since)
+}
+
+var errTerminating = errors.New("it is still being deleted")
+
+// Terminating is the error for an object that can't be written, because it is being deleted.
+func Terminating(o *unstructured.Unstructured) error {
+	if services := DeadServices(o); len(services) > 0 {
+		return fmt.Errorf("%w, and that never ends while an API is down: run \"kubectl delete %s\", and then \"keelsonctl undelete ns/%s %[2]s --apply\"",
+			errTerminating, "apiservice/"+strings.Join(services, " apiservice/"), o.GetName())
+	}
+	if o.GroupVersionKind() == PVCKind {
+		return fmt.Errorf("%w: make sure that its volume has the reclaim policy Retain, end the Pods that use it, and repeat the command", errTerminating)
+	}
+	finalizers := finalizersOf(o)
+	switch remaining := condition(o, "NamespaceFinalizersRemaining"); {
+	case remaining != "":
+		return fmt.Errorf("%w (%s): repeat the command when it is gone", errTerminating, remaining)
+	case len(finalizers) == 0:
+		return fmt.Errorf("%w: repeat the command when it is gone", errTerminating)
+	}
+	return fmt.Errorf("%w, and the finalizer %s holds it: repeat the command when it is gone", errTerminating, strings.Join(finalizers, ", "))
+}
+
+// condition returns the message of a condition, if that is true.
+func condition(o *unstructured.Unstructured, name string) string {
+	for _, c := range items(o, "status", "conditions") {
+		if c["type"] == name && c["status"] == "True" {
+			message, _ := c["message"].(string)
+			return message
+		}
+	}
+	return ""
+}
+
+// groupVersion finds the APIs in the message of a failed discovery.
+var groupVersion = regexp.MustCompile(`([a-z0-9.-]+)/(v[a-z0-9]+): `)
+
+// DeadServices returns the APIServices that keep a namespace from ending. Their server was often in it.
+func DeadServices(namespace *unstructured.Unstructured) (names []string) {
+	for _, found := range groupVersion.FindAllStringSubmatch(condition(namespace, "NamespaceDeletionDiscoveryFailure"), -1) {
+		names = append(names, found[2]+"."+found[1])
+	}
+	return slices.Compact(names)
+}

@@ -1,0 +1,215 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package undo
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/types"
+)
+
+// Make returns the plan that undoes what has happened to the objects of a scope.
+func Make(objects *Objects, scope Scope) *Plan {
+	p := newPlanner(objects, scope)
+	p.existing = newExisting(objects)
+	p.planCreations()
+	p.planChanges()
+	p.guardDisks()
+	p.guardAdopted()
+	p.guardConflicts()
+	p.findPending()
+	p.plan.Unmatched = p.unmatched()
+	p.plan.Notes = slices.Concat(p.notesOnEarlierDeletions(), p.notesOnUnsure(), p.notesOnExclude())
+	return p.plan
+}
+
+// planner is the work on one plan.
+type planner struct {
+	*Objects
+	Scope
+	*deletions
+	plan *Plan
+
+	lives []*Life // in the order of their keys
+	// asked are the deletions that the arguments cover, and taken those that the plan looks at.
+	asked []*deletion
+	taken map[*Life]*deletion
+	// creations has the step of each taken deletion that was planned.
+	creations map[*Life]*Step
+	existing  *existing
+}
+
+func newPlanner(objects *Objects, scope Scope) *planner {
+	p := &planner{
+		Objects: objects, Scope: scope, plan: &Plan{Writers: map[string]time.Time{}},
+		lives: slices.SortedFunc(maps.Values(objects.Lives), byKey), taken: map[*Life]*deletion{}, creations: map[*Life]*Step{},
+	}
+	p.deletions = findDeletions(p.lives)
+	p.takeDeleted()
+	return p
+}
+
+// Plan says what becomes of each object.
+type Plan struct {
+	// Steps has the creations in their order, and then the other steps.
+	Steps []*Step
+	// Rescues are the disks that go unless the user acts at once.
+	Rescues []Rescue
+	// Unmatched are the arguments that cover no deleted object.
+	Unmatched []Target
+	// Notes are about no single step.
+	Notes []string
+
+	// A plan for one field manager also says when each manager has last written, how many writes have no manager, and
+	// how many objects were deleted.
+	Writers                  map[string]time.Time
+	UnknownWrites, Deletions int
+}
+
+// Stops says whether known trouble forbids the first write.
+//
+// A pending deletion stops every plan, because a step may start the controller that finishes it. Any other trouble
+// stops a plan that changes or deletes: the steps may need each other, as a Deployment needs its old Secret before the
+// new one can go. A plan that only creates takes nothing away, and goes on.
+func (p *Plan) Stops() bool {
+	hasTrouble := slices.ContainsFunc(p.Steps, func(s *Step) bool { return s.Trouble })
+	mayDoHarm := hasTrouble && p.Changes()
+	return len(p.Pending()) > 0 || mayDoHarm
+}
+
+// Changes says whether a step is to change or delete an object that exists.
+func (p *Plan) Changes() bool {
+	return slices.ContainsFunc(p.Steps, func(s *Step) bool { return s.IsOpen() && s.Action != Create })
+}
+
+// Pending returns the steps of the objects whose deletions stop the plan.
+func (p *Plan) Pending() []*Step {
+	return slices.DeleteFunc(slices.Clone(p.Steps), func(s *Step) bool { return s.Pending == nil })
+}
+
+// Open returns the steps that are still to be done.
+func (p *Plan) Open() []*Step {
+	return slices.DeleteFunc(slices.Clone(p.Steps), func(s *Step) bool { return !s.IsOpen() })
+}
+
+// Action is what a step does to its object.
+type Action int
+
+// The actions.
+const (
+	Create Action = iota
+	Revert
+	Prune
+)
+
+// Done returns the result of an action that has succeeded.
+func (a Action) Done() Result { return [...]Result{Created, Reverted, Pruned}[a] }
+
+// Result is what has become of an object.
+type Result string
+
+// The results.
+const (
+	Created  Result = "created"
+	Existed  Result = "existed"
+	Reverted Result = "reverted"
+	Pruned   Result = "pruned"
+	LeftOut  Result = "left out"
+	Failed   Result = "failed"
+)
+
+// Step is the plan for one object. Who carries it out completes its Verdict.
+type Step struct {
+	*Life
+	Verdict
+	Action Action
+	// Base is the version that comes back, with its field managers. It is nil for a prune, or if the content is lost.
+	Base *Version
+	// First is the first write that the step undoes, and End the removal of a deleted object.
+	First, End *Version
+	// Changes names the fields that a revert puts back.
+	Changes string
+	// Strict says that the object was stored in another API version, whose fields kube-apiserver must not drop.
+	Strict bool
+	// Asked says that the user wants the object, whatever it is.
+	Asked bool
+	// Pending is set if the object is still being deleted.
+	Pending *Pending
+
+	// Stage says when the object is created. Lower ones come first.
+	Stage int
+	// Owners are its owners among the deleted objects, by their old UIDs.
+	Owners map[types.UID]*Step
+	// Rolling says that it is a workload in the middle of a rollout.
+	Rolling bool
+
+	objects *Objects
+	wanted  func() (*unstructured.Unstructured, error)
+	volume  string // of a PVC
+	needed  bool   // another object can't exist without it
+	// isEarlier says that the object comes back without its last changes.
+	isEarlier bool
+	conflict  bool
+}
+
+// Now returns the object as it is, for a step that changes or deletes it.
+func (s *Step) Now() (*unstructured.Unstructured, error) {
+	return s.objects.Load(s.Life, cmp.Or(s.Converted, s.Last()))
+}
+
+// Old returns the object of Base.
+func (s *Step) Old() (*unstructured.Unstructured, error) { return s.objects.Load(s.Life, s.Base) }
+
+// Wanted returns the object as it should be, or nil for a prune. It is made anew, so that a plan takes little memory.
+func (s *Step) Wanted() (*unstructured.Unstructured, error) {
+	if s.Action == Prune {
+		return nil, nil
+	}
+	return s.wanted()
+}
+
+// Verdict is what becomes of an object.
+type Verdict struct {
+	Result Result // empty: the step is still to be done
+	Reason string
+	// Group is set for an object that a report only counts.
+	Group Group
+	// Unmet says that the object is not as it was, although nothing has failed.
+	Unmet bool
+	// Trouble says that other steps may be harmful without this one.
+	Trouble bool
+	// Fields are those that were read back with other values.
+	Fields []string
+}
+
+// IsOpen says whether the step is still to be done.
+func (v *Verdict) IsOpen() bool { return v.Result == "" }
+
+// Note adds something that the user should know about an object.
+func (v *Verdict) Note(text string) {
+	if text != "" && !strings.Contains(v.Reason, text) {
+		v.Reason = strings.TrimPrefix(v.Reason+"; "+text, "; ")
+	}
+}
+
+// Fail ends a step that can't be done.
+func (v *Verdict) Fail(reason string) {
+	v.Result, v.Trouble = Failed, true
+	v.Note(reason)
+}
+
+// holdBack leaves out a step that would do harm.
+func (v *Verdict) holdBack(reason string) {
+	*v = Verdict{Result: LeftOut, Reason: reason, Unmet: true, Trouble: true}
+}
+
+func (s *Step) leaveOut(why skip) {
+	s.Verdict = Verdict{Result: LeftOut, Reason: why.reason, Group: why.group, Unmet: why.conflict}
+	s.conflict = why.conflict
+}
