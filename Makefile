@@ -156,7 +156,7 @@ INTEGRATION_PACKAGES = ./test/auth ./test/compat/rpc ./test/docs ./test/migrate 
 INTEGRATION_TESTS = TestCallsAsEtcd TestMethods TestReadme TestGiveBack TestUndeleteNamespace TestRestore TestRehearse TestRecover \
 	TestCopiesBesideProduction TestMixedClusterKnowsItsMembers TestContinuousBackup TestStandby TestOnlyMemberRestoresItself TestOldMembersWait
 INTEGRATION_FAULTS = TestPartitions TestPower TestSickMember
-INTEGRATION_E2E = TestKubectl TestLeaderLoss TestUndoWithObstacles TestServe TestDelegated
+INTEGRATION_E2E = TestKubectl TestLeaderLoss TestUndoWithObstacles TestUndoPlan TestServe TestDelegated
 INTEGRATION_GUARDS = TestLint TestLintGuard TestAPIGuard TestAPIOfListedRelease
 
 # With -short, these tests go through only a part of their random cases.

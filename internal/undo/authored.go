@@ -4,6 +4,7 @@
 package undo
 
 import (
+	"maps"
 	"slices"
 	"strings"
 
@@ -28,9 +29,9 @@ var (
 	daemonSetKind   = schema.GroupKind{Group: "apps", Kind: "DaemonSet"}
 )
 
-// content returns the fields of an object without those that each life of it gets anew. like has the UIDs of the
+// content returns an object without the fields that each life of it gets anew. like has the UIDs of the
 // owners.
-func content(o, like *unstructured.Unstructured) map[string]any {
+func content(o, like *unstructured.Unstructured) *unstructured.Unstructured {
 	refs := o.GetOwnerReferences()
 	for k, ref := range refs {
 		for _, is := range like.GetOwnerReferences() {
@@ -42,7 +43,8 @@ func content(o, like *unstructured.Unstructured) map[string]any {
 	a := o.DeepCopy()
 	manifest.Renew(a)
 	a.SetOwnerReferences(refs)
-	delete(a.Object, "apiVersion")
+	metadata, _ := a.Object["metadata"].(map[string]any)
+	maps.DeleteFunc(metadata, func(_ string, value any) bool { return isEmpty(value) }) // kube-apiserver stores none
 	switch o.GroupVersionKind().GroupKind() {
 	case statefulSetKind:
 		// The store lacks the type, and kube-apiserver adds it.
@@ -57,13 +59,24 @@ func content(o, like *unstructured.Unstructured) map[string]any {
 			delete(a.Object, "rules")
 		}
 	}
-	return a.Object
+	return a
+}
+
+func isEmpty(value any) bool {
+	switch v := value.(type) {
+	case map[string]any:
+		return len(v) == 0
+	case []any:
+		return len(v) == 0
+	}
+	return value == nil
 }
 
 // authored returns the content that a revert may change. An old binding of a PV would release it, which may delete its
 // disk.
 func authored(o, like *unstructured.Unstructured) map[string]any {
-	all := content(o, like)
+	all := content(o, like).Object
+	delete(all, "apiVersion")
 	switch o.GroupVersionKind() {
 	case PVKind:
 		unstructured.RemoveNestedField(all, "spec", "claimRef")

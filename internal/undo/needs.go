@@ -124,8 +124,8 @@ type Present struct {
 	Objects []Reference
 	// Converted asks kube-apiserver for some objects in an API version that they had.
 	Converted map[*Life]*Version
-	// Incident is the first write that the plan may undo, if a step may start a program. It asks for the objects whose
-	// deletions have been pending since Nearby before that.
+	// Incident is the first write that the plan may undo, if a step may start a program. It asks for the custom
+	// resources, namespaces and CRDs whose deletions have been pending since Nearby before that.
 	Incident *Version
 }
 

@@ -4,6 +4,7 @@
 package undo
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"regexp"
@@ -117,37 +118,38 @@ func Few(names []string) string {
 	return strings.Join(names, ", ")
 }
 
-// mayStartProgram says whether a write of an object may let a controller run again.
+// mayStartProgram says whether a write of an object may let a controller work again.
 func (l *Life) mayStartProgram() bool {
 	isWorkload := l.Is(Pods, "deployments.apps", StatefulSets, "daemonsets.apps", "replicasets.apps", "jobs.batch", "cronjobs.batch")
-	return isWorkload || l.Object.Group == RBACGroup
+	return isWorkload || l.Is("rolebindings."+RBACGroup, "clusterrolebindings."+RBACGroup)
 }
 
-// MayStartProgram says whether a step may let a controller run again.
-func (p *Plan) MayStartProgram() bool {
-	return slices.ContainsFunc(p.Steps, func(s *Step) bool { return s.IsOpen() && s.Action != Prune && s.mayStartProgram() })
+// Starts returns the steps that may let a controller work again.
+func (p *Plan) Starts() []*Step {
+	return slices.DeleteFunc(p.Open(), func(s *Step) bool { return s.Action == Prune || !s.mayStartProgram() })
 }
 
 // findPending adds the pending deletions that the plan does not undo, but that it may finish: those of the same
-// incident which wait for a program. The controller and its objects are often in different namespaces.
+// incident which wait for a program. An operator is often in another namespace than its custom resources.
 func (p *planner) findPending() {
-	if !p.plan.MayStartProgram() {
+	namespaces := map[string]bool{}
+	for _, s := range p.plan.Starts() {
+		namespaces[s.Object.Namespace] = true
+	}
+	if len(namespaces) == 0 {
 		return
 	}
+	first := slices.MinFunc(p.plan.Open(), func(a, b *Step) int { return cmp.Compare(a.First.Revision, b.First.Revision) }).First
+	since := time.Unix(max(first.Seconds, 0), 0).Add(-Nearby)
 	steps := map[*Life]*Step{}
-	var began time.Time
 	for _, s := range p.plan.Steps {
 		steps[s.Life] = s
-		first := time.Unix(max(s.First.Seconds, 0), 0)
-		isEarliest := began.IsZero() || first.Before(began)
-		if s.IsOpen() && isEarliest {
-			began = first
-		}
 	}
 	for _, l := range p.existing.all {
 		s := steps[l]
 		isListed := s != nil && s.Pending != nil
-		if isListed || !p.isOfIncident(l, began.Add(-Nearby)) {
+		isInReach := l.isCustom() || namespaces[l.Object.Namespace]
+		if isListed || !isInReach || !p.isOfIncident(l, since) {
 			continue
 		}
 		if s == nil {
@@ -156,7 +158,7 @@ func (p *planner) findPending() {
 		}
 		s.Verdict = Verdict{}
 		p.failAsPending(s)
-		s.Note("the plan does not bring it back, but may start its controller")
+		s.Note("the plan does not bring it back, but may start its controller: if that is no harm, give --exclude " + l.Name())
 	}
 }
 

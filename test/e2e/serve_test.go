@@ -142,7 +142,7 @@ func TestServe(t *testing.T) {
 
 	// A snapshot has the Secret. It needs no cluster.
 	checkCommands(t, servePast(t, "--snapshot", snapshot+"/latest"), []kubectlCase{
-		{"get secret pin -n cellar -o jsonpath={.data}", `^{"pin":"Kioq"}`, true},
+		{"get secret pin -n cellar -o jsonpath={.data}", `(?s)^{"pin":"Kioq"}.*Warning: Secrets are masked, so Helm finds no release`, true},
 		{"describe secret pin -n cellar", `pin: +3 bytes`, true},
 		{"get nodes --server URL/at/rev:2", `the history does not go back that far: it begins at revision \d+`, false},
 	})

@@ -17,6 +17,7 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"keelson.io/keelson/sqlstore/archive/timeline"
 	"keelson.io/keelson/test/harness"
 )
 
@@ -168,6 +169,35 @@ func TestMomentBeforeTheHistory(t *testing.T) {
 
 }
 
+// logFiles returns the content of the stored log's files.
+func (f *forgetful) logFiles() map[timeline.File][]byte {
+	entries, err := os.ReadDir(filepath.Join(f.place, "log"))
+	must(f.t, err)
+	files := map[timeline.File][]byte{}
+	for _, entry := range entries {
+		if file, ok := timeline.ParseName(entry.Name()); ok {
+			files[file], err = os.ReadFile(filepath.Join(f.place, "log", entry.Name()))
+			must(f.t, err)
+		}
+	}
+	return files
+}
+
+// makeGapAfter removes the file that continues some earlier ones. The member may have merged them with it, so it puts
+// them back.
+func (f *forgetful) makeGapAfter(earlier map[timeline.File][]byte) {
+	var last uint64
+	for file, content := range earlier {
+		last = max(last, file.Last())
+		must(f.t, os.WriteFile(filepath.Join(f.place, "log", file.Name()), content, 0o600))
+	}
+	for file := range f.logFiles() {
+		if file.First() <= last+1 && last < file.Last() {
+			must(f.t, os.Remove(filepath.Join(f.place, "log", file.Name())))
+		}
+	}
+}
+
 // TestReadOverGap reads a place whose log has a gap, in which an object was changed and another one deleted.
 func TestReadOverGap(t *testing.T) {
 	t.Parallel()
@@ -179,8 +209,7 @@ func TestReadOverGap(t *testing.T) {
 	early := f.set("settings", "early", "bad")
 	f.awaitLog()
 	f.Stop()
-	before, err := filepath.Glob(filepath.Join(f.place, "log", "*"))
-	must(t, err)
+	before := f.logFiles()
 	f.Restart()
 	unknown := fmt.Sprint("rev:", f.set("settings", "unlogged", "worse"))
 	f.remove("configmaps/shop/lost")
@@ -190,9 +219,7 @@ func TestReadOverGap(t *testing.T) {
 	f.set("settings", "late", "last")
 	f.awaitLog()
 	f.Stop()
-	after, err := filepath.Glob(filepath.Join(f.place, "log", "*"))
-	must(t, err)
-	must(t, os.Remove(after[len(before)])) // the names are in the order of the log
+	f.makeGapAfter(before)
 	f.ReplaceArgs("--history-retention=0").Restart()
 	f.compact()
 

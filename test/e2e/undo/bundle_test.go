@@ -88,6 +88,7 @@ func (s *seed) install() {
 	s.installDatabase()
 	s.installWidgets()
 	s.installRecords()
+	s.installOperator()
 }
 
 const (
@@ -121,14 +122,18 @@ func (s *seed) installRights() {
 // provision makes the volume of a claim, with a file on it.
 func (s *seed) provision(claim, policy string) {
 	s.t.Helper()
-	k := s.global(volumes, claim)
+	s.provisionFor(s.in(claims, claim), s.global(volumes, claim), policy)
+}
+
+func (s *seed) provisionFor(claim, k key, policy string) {
+	s.t.Helper()
 	folder := filepath.Join(s.plane.dir, "disks", k.name)
 	must(s.t, os.MkdirAll(folder, 0o700))
 	s.files[k] = filepath.Join(folder, "orders")
 	must(s.t, os.WriteFile(s.files[k], []byte(k.name), 0o600))
-	s.roles[s.in(claims, claim)] = declared
+	s.roles[claim] = declared
 	s.as("provisioner").create(manifest("v1", "PersistentVolume", k, `spec: {capacity: {storage: 1Gi}, accessModes: [ReadWriteOnce],
-		persistentVolumeReclaimPolicy: %s, hostPath: {path: %q}, claimRef: {namespace: %s, name: %s}}`, policy, folder, s.name, claim))
+		persistentVolumeReclaimPolicy: %s, hostPath: {path: %q}, claimRef: {namespace: %s, name: %s}}`, policy, folder, claim.namespace, claim.name))
 }
 
 const claimSpec = "spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}}"
@@ -169,6 +174,8 @@ func (s *seed) installWorkloads() {
 	s.deploy(manifest("autoscaling/v1", "HorizontalPodAutoscaler", s.in("", "web"),
 		"spec: {scaleTargetRef: {apiVersion: apps/v1, kind: Deployment, name: web}, maxReplicas: 5}"))
 	s.deploy(s.deployment("worker", "replicas: 0"))
+	s.deploy(s.deployment("api", "replicas: 0"))
+	s.deployLogin("login-1")
 	s.deploy(manifest("batch/v1", "Job", s.in(jobs, "migrate"), "spec: {%s}", template("migrate", "Never")))
 	s.provision("data-db-0", s.policy)
 	s.provision("data-db-1", pick(s, "Retain", "Delete"))
@@ -179,6 +186,12 @@ func (s *seed) installWorkloads() {
 		s.redeploy(db, "{spec: {updateStrategy: {rollingUpdate: {partition: 1}}, %s}}", image("db:2"))
 		s.count("bundle: partition")
 	}
+}
+
+// deployLogin gives the Deployment api a new Secret, as kustomize does for each new content.
+func (s *seed) deployLogin(name string) {
+	s.deploy(manifest("v1", "Secret", s.in(secrets, name), "data: {value: bG9naW4=}"))
+	s.redeploy(s.in(deployments, "api"), "{spec: {template: {spec: {volumes: [{name: login, secret: {secretName: %s}}]}}}}", name)
 }
 
 // image is the part of a patch that sets a workload's image, and removes its variable.

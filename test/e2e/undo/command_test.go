@@ -42,6 +42,9 @@ type command struct {
 	verb verb
 	// seeds are those that it is meant for: all of the round, or one.
 	seeds []*seed
+	// flags are added after a stop. excluded are the objects that they take out, in any namespace.
+	flags    string
+	excluded []key
 
 	line           string
 	code           int
@@ -62,16 +65,26 @@ func (c *command) explains(k key) bool {
 	return slices.ContainsFunc(c.rows, func(r row) bool { return r.key() == k && r.Reason != "" })
 }
 
+// hasStopped says whether the command has left steps out because of others.
+func (c *command) hasStopped() bool {
+	return slices.ContainsFunc(c.rows, func(r row) bool { return strings.HasSuffix(r.Reason, "the plan has stopped") })
+}
+
+// wroteNothing says whether the command says so.
+func (c *command) wroteNothing() bool {
+	return strings.Contains(c.stderr.String(), "nothing is written")
+}
+
 // run runs the command as a person would, who has no patience with a deletion that a Pod holds up.
 func (c *command) run(r *round, wait string) {
 	r.t.Helper()
 	words := strings.NewReplacer("MOMENT", fmt.Sprint("rev:", r.moment), "NAME", c.seeds[0].name, "MANAGER", c.seeds[0].badManager())
-	c.line = words.Replace(string(c.verb)) + " --apply -o json"
-	if slices.ContainsFunc(c.seeds, func(s *seed) bool { return s.held }) {
+	c.line = words.Replace(string(c.verb)) + " --apply -o json" + c.flags
+	if slices.ContainsFunc(c.seeds, func(s *seed) bool { return s.held || s.waits }) {
 		c.line += " --wait " + wait
 	}
 	args := append(strings.Fields(c.line), "--endpoints", r.plane.cluster.Store().ClientURLs()[0], "--kubeconfig", r.plane.cluster.Kubeconfig())
-	if r.compacts {
+	if r.hasCompacted && !r.lacksBackups {
 		args = append(args, "--fallback", r.plane.backups)
 	}
 	ctx, cancel := context.WithTimeout(r.t.Context(), patience)

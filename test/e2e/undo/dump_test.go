@@ -45,7 +45,7 @@ func (p *plane) judged() []schema.GroupVersionResource {
 	all := slices.DeleteFunc(slices.Clone(p.builtin), func(r schema.GroupVersionResource) bool {
 		return slices.Contains([]string{"events", "endpoints", "endpointslices", "ipaddresses"}, r.Resource)
 	})
-	return append(all, gvr(databases), gvr(allocations))
+	return append(all, gvr(databases), gvr(allocations), gvr(releases))
 }
 
 // dump waits until the controllers have nothing left to do, and lists everything.
@@ -65,7 +65,7 @@ func (r *round) dump() dump {
 	await(r.t, "the controllers", func() error {
 		for _, resources := range stages {
 			d = r.list(resources...)
-			if err := d.atRest(); err != nil {
+			if err := d.atRest(r.waits); err != nil {
 				return err
 			}
 		}
@@ -74,8 +74,19 @@ func (r *round) dump() dump {
 	return d
 }
 
+// waits says whether an object is being deleted, and waits for an operator that is gone: a Release, or its namespace.
+func (r *round) waits(k key, o object) bool {
+	if !slices.ContainsFunc(r.seeds, func(s *seed) bool { return s.waits && s.name == k.seed() }) {
+		return false
+	}
+	isEmptied := slices.ContainsFunc(field[[]any](o, "status.conditions"), func(condition any) bool {
+		return strings.Contains(field[string](item(condition), "message"), finalizer)
+	})
+	return k.resource == releases || isEmptied
+}
+
 // atRest returns an error if a controller is going to do something.
-func (d dump) atRest() error {
+func (d dump) atRest(waits func(key, object) bool) error {
 	exists := map[types.UID]bool{}
 	for _, o := range d {
 		exists[o.GetUID()] = true
@@ -86,7 +97,8 @@ func (d dump) atRest() error {
 				return fmt.Errorf("%s has lost its owner %s", k, owner.Name)
 			}
 		}
-		if o.GetDeletionTimestamp() != nil && (k.resource != claims || !d.isMounted(k)) {
+		isHeld := k.resource == claims && d.isMounted(k)
+		if o.GetDeletionTimestamp() != nil && !isHeld && !waits(k, o) {
 			return fmt.Errorf("%s is being deleted", k)
 		}
 		if d.isBusy(k, o) {

@@ -54,6 +54,7 @@ func some[T any](s *seed, items ...T) []T {
 // deleteBundle is kubectl delete -f. The namespace is first or last in the file, and some files have the volumes.
 func (s *seed) deleteBundle() {
 	tool := s.as(s.tool)
+	s.waits = true // the operator comes before its Release
 	if s.oneIn(2) {
 		tool.delete(s.bundle...)
 	} else {
@@ -71,10 +72,21 @@ func (s *seed) deleteBundle() {
 	}
 }
 
-func (s *seed) deleteNamespace() { s.as(s.tool).delete(key{namespaces, "", s.name}) }
+func (s *seed) deleteNamespace() {
+	s.waits = true
+	s.as(s.tool).delete(key{namespaces, "", s.name})
+}
 
-// uninstall leaves the namespace and the definition, as Helm does.
+// uninstall leaves the namespace and the definition, as Helm does. The operator goes first, or runs its finalizer.
 func (s *seed) uninstall() {
+	if s.waits = s.operatorGoesFirst; s.waits {
+		s.as(s.tool).delete(s.in(deployments, "web"))
+		s.count("incident: the operator goes first")
+	} else {
+		s.as(s.tool).delete(s.release())
+		s.as("").awaitGone(s.release())
+		s.count("incident: the finalizer runs")
+	}
 	for _, k := range slices.Backward(s.bundle) {
 		if k.resource != namespaces && k.resource != definitions {
 			s.as(s.tool).delete(k)
@@ -115,6 +127,8 @@ func (s *seed) upgrade() {
 	) {
 		step()
 	}
+	s.deployLogin("login-2")
+	s.as(s.tool).delete(s.in(secrets, "login-1"))
 	s.deploy(manifest("v1", "ConfigMap", s.in(configMaps, "added"), "data: {a: b}"))
 	s.deploy(manifest(rbac, "ClusterRole", s.global("", "added"), ""))
 	s.deploy(s.deployment("added", "replicas: 0"))

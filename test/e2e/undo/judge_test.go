@@ -50,12 +50,49 @@ func (t *trial) commandFor(k key) (*seed, *command) {
 	return nil, nil
 }
 
-// judgeFirst checks rules 1 and 2.
+// judgeWaiting wants no write while a Release waits for its operator, and a message that names the finalizer.
+func (t *trial) judgeWaiting() {
+	for _, c := range t.commands {
+		if c.code != 1 || !c.wroteNothing() || !strings.Contains(c.stderr.String(), "waits for the finalizer "+finalizer) {
+			t.complaints = append(t.complaints, c.line+" does not stop at the finalizer")
+		}
+	}
+	for _, k := range t.keys() {
+		if what := change(t.post[k], t.pre[k]); what != "" {
+			t.complain(k, "a finalizer waits, but %s", what)
+		}
+	}
+	t.events = append(t.events, "stop: a finalizer waits")
+	t.judgeWorking()
+}
+
+// judgeStop wants a cause for each stop, and no write where the command says that it has made none.
+func (t *trial) judgeStop() {
+	for _, c := range t.commands {
+		t.judgeReport(c)
+		if c.code != 1 {
+			t.complaints = append(t.complaints, c.line+" has stopped, and the exit code hides that")
+		}
+	}
+	for _, k := range t.keys() {
+		if _, c := t.commandFor(k); c != nil && c.wroteNothing() && change(t.post[k], t.pre[k]) != "" {
+			t.complain(k, "the plan has stopped, but %s", change(t.post[k], t.pre[k]))
+		}
+	}
+	event := "stop: an obstacle"
+	if t.lacksBackups {
+		event = "stop: a Secret is lost"
+	}
+	t.events = append(t.events, event)
+	t.judgeWorking()
+}
+
+// judgeFirst checks rules 1, 2 and 4.
 func (t *trial) judgeFirst() {
 	for _, k := range t.keys() {
 		s, c := t.commandFor(k)
 		var wanted []map[string]any
-		if c != nil {
+		if c != nil && !slices.Contains(c.excluded, key{resource: k.resource, name: k.name}) {
 			wanted = t.wanted(s, c.verb, k)
 		}
 		if wanted == nil {
@@ -72,6 +109,10 @@ func (t *trial) judgeFirst() {
 			t.complain(k, "%s, and the exit code or the report hides that", difference(got, wanted[0]))
 		case !t.isObstructed(s, c.verb, k):
 			t.complain(k, "%s, although nothing stands in the way", difference(got, wanted[0]))
+		case slices.Contains(s.replaced, k):
+			t.events = append(t.events, "way out: a repair")
+		case k.resource == secrets:
+			t.events = append(t.events, "way out: a Secret is lost")
 		default:
 			t.events = append(t.events, "way out: "+s.incident.name)
 		}
@@ -82,6 +123,7 @@ func (t *trial) judgeFirst() {
 	}
 	t.judgePods()
 	t.judgeFiles()
+	t.judgeWorking()
 }
 
 // judgeSecond checks rule 3.
@@ -101,6 +143,7 @@ func (t *trial) judgeSecond() {
 	}
 	t.judgePods()
 	t.judgeFiles()
+	t.judgeWorking()
 }
 
 // wanted returns the contents that an object may have after a command, or nil if it must not be touched.
@@ -126,9 +169,7 @@ func (t *trial) wanted(s *seed, v verb, k key) []map[string]any {
 		return nil
 	case deleted && v == undeleteNamespace && s.incident.name == "delete -f" && k.resource != namespaces:
 		return contents(eve, nil) // it may have gone before its namespace: see judgeHint
-	case deleted && s.scaled && k == s.in(deployments, "web"):
-		return contents(eve, before)
-	case deleted:
+	case deleted, v == undeleteSince && slices.Contains(s.replaced, k):
 		return contents(eve)
 	case s.roles[k] == kept, v.undeletes(), before == nil && (!v.prunes() || k.resource == claims):
 		return nil
@@ -137,12 +178,15 @@ func (t *trial) wanted(s *seed, v verb, k key) []map[string]any {
 	if s.scaled && k == s.in(deployments, "web") {
 		wanted[0]["spec.replicas"] = field[int64](now, "spec.replicas")
 	}
+	if k == s.certificate() {
+		wanted[0]["data.cert"] = s.issued()
+	}
 	return wanted
 }
 
 // wantedBy takes out the writes of the bad controller, and keeps those of the person and of the autoscaler.
 func (t *trial) wantedBy(s *seed, k key) []map[string]any {
-	if s.roles[k] != declared {
+	if s.roles[k] != declared || k == s.certificate() {
 		return nil
 	}
 	wanted := content(t.before[k])
@@ -173,7 +217,9 @@ func (t *trial) comparable(k key, o object) map[string]any {
 // isObstructed says whether a command has reason to fail for an object.
 func (t *trial) isObstructed(s *seed, v verb, k key) bool {
 	lacksDefinition := v == undeleteNamespace && k.resource == s.widgets && t.pre[key{definitions, "", s.widgets}] == nil
-	return k == s.obstacle || lacksDefinition
+	isLost := t.lacksBackups && k.resource == secrets
+	isReplaced := v.undeletes() && slices.Contains(s.replaced, k) // which changes no object that exists
+	return k == s.obstacle || lacksDefinition || isLost || isReplaced
 }
 
 // judgeReport complains of a failure without a cause.
@@ -198,7 +244,10 @@ func (t *trial) judgeHint(c *command) {
 		return
 	}
 	s := c.seeds[0]
-	missing := slices.IndexFunc(s.bundle, func(k key) bool { return s.roles[k] == declared && t.post[k] == nil })
+	missing := slices.IndexFunc(s.bundle, func(k key) bool {
+		isMissing := s.roles[k] == declared && t.post[k] == nil
+		return isMissing && !t.isObstructed(s, c.verb, k)
+	})
 	switch {
 	case missing < 0:
 	case strings.Contains(c.stderr.String(), "--since"):

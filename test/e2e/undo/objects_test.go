@@ -49,6 +49,7 @@ const (
 	attachments  = "volumeattachments.storage.k8s.io"
 	databases    = "databases." + sharedGroup
 	allocations  = "allocations." + sharedGroup
+	releases     = "releases." + sharedGroup
 )
 
 func gvr(resource string) schema.GroupVersionResource {

@@ -31,6 +31,8 @@ const (
 	roundSize = 8
 	// seedStream is chosen so that the default seeds get to all events.
 	seedStream = 50
+	// personStream is the same for the operator's keys and the repairs.
+	personStream = 51
 	// grace is how long a complaint has to last. Caches of kube-apiserver show a write a moment late.
 	grace = 5 * time.Second
 )
@@ -45,7 +47,8 @@ var events = []string{
 	"reverted: " + definitions, "reverted: " + services, "reverted: " + deployments, "reverted: " + clusterRoles,
 	"reverted: widgets.example.com", "pruned: " + deployments, "pruned: widgets.example.com",
 	"undo: a claim has its disk again", "undo: a Secret is back after a compaction", "undo: points to a wider command",
-	"undo: revert brings a younger record back",
+	"undo: revert brings a younger record back", "world: " + renewal.name, "incident: the operator goes first", "incident: the finalizer runs",
+	"stop: a finalizer waits", "stop: a Secret is lost", "stop: an obstacle", "way out: a Secret is lost", "way out: a repair",
 }
 
 // allEvents adds each move, incident, way out and command.
@@ -62,6 +65,9 @@ func allEvents() []string {
 	}
 	for _, i := range hardIncidents {
 		all = append(all, "way out: "+i.name)
+	}
+	for _, r := range repairs {
+		all = append(all, "repair: "+r.name)
 	}
 	for _, v := range wideVerbs {
 		all = append(all, "command: "+string(v))
@@ -138,8 +144,9 @@ type round struct {
 	plane *plane
 	seeds []*seed
 
-	wide     verb
-	compacts bool
+	wide verb
+	// lacksBackups says that a compaction takes the old Secrets for good.
+	compacts, hasCompacted, lacksBackups bool
 
 	moment int64
 	// before is the dump of the moment, and eve the last one before the incidents.
@@ -150,7 +157,7 @@ type round struct {
 func newRound(t *testing.T, p *plane, tally *tally, from, to uint64) *round {
 	t.Helper()
 	n := (from - 1) / roundSize
-	r := &round{tally: tally, t: t, plane: p, wide: wideVerbs[n%3], compacts: n%5%2 == 0}
+	r := &round{tally: tally, t: t, plane: p, wide: wideVerbs[n%3], compacts: n%5%2 == 0, lacksBackups: n%5 == 2}
 	// The incidents are dealt like cards, so that few seeds have them all. Only each fourth round has obstacles: in the
 	// others, nothing excuses an exit code.
 	deck, random := slices.Clone(incidents), newRandom(n, 0)
@@ -179,6 +186,8 @@ type seed struct {
 	incident                     incident
 	early, late                  []move
 	narrow                       verb
+	operatorGoesFirst            bool
+	repair                       *repair // nil: none
 
 	bundle    []key // in the order of the installation
 	manifests map[key]object
@@ -188,6 +197,12 @@ type seed struct {
 	// obstacle is the one object that an undo may fail to put back. held says that it is being deleted for ever.
 	obstacle key
 	held     bool
+	// waits says that its Release is being deleted, and has no operator.
+	waits bool
+	// keys counts the operator's renewals.
+	keys int
+	// replaced are the objects that a repair has made anew.
+	replaced []key
 }
 
 func newSeed(r *round, number uint64, what incident) *seed {
@@ -204,8 +219,8 @@ func newSeed(r *round, number uint64, what incident) *seed {
 	if len(s.incident.narrow) > 0 && !s.oneIn(3) {
 		s.narrow = pick(s, s.incident.narrow...)
 	}
-	if s.narrow.prunes() && r.wide.undeletes() { // which would bring the pruned objects back
-		s.narrow = revertNamespace
+	if r.lacksBackups && slices.Contains(s.incident.narrow, pruneNamespace) { // which can do most harm then
+		s.narrow = pruneNamespace
 	}
 	for _, m := range moves {
 		switch {
@@ -216,7 +231,23 @@ func newSeed(r *round, number uint64, what incident) *seed {
 			s.early = append(s.early, m)
 		}
 	}
+	s.drawPeople(newRandom(number, personStream))
 	return s
+}
+
+// drawPeople draws what the operator and a hasty person do.
+func (s *seed) drawPeople(random *rand.Rand) {
+	s.operatorGoesFirst = random.IntN(2) == 0
+	switch when := random.IntN(3); {
+	case when == 1 && s.incident.gentle:
+		s.late = append(s.late, renewal)
+	case when > 0:
+		s.early = append(s.early, renewal)
+	}
+	// A revert of one manager keeps the repair, and is judged without one.
+	if k := random.IntN(len(repairs) + 1); k < len(repairs) && s.narrow != revertBy {
+		s.repair = &repairs[k]
+	}
 }
 
 func newRandom(number, stream uint64) *rand.Rand { return rand.New(rand.NewPCG(number, stream)) }
@@ -232,8 +263,12 @@ func (s *seed) String() string {
 		}
 		return all
 	}
+	late := names(s.late)
+	if s.repair != nil {
+		late = append(late, s.repair.name)
+	}
 	return fmt.Sprintf("-seed %d: deployed by %s; %q, then %q, then %q; undone by %q", s.number, s.tool,
-		names(s.early), s.incident.name, names(s.late), slices.DeleteFunc([]verb{s.narrow, s.wide}, func(v verb) bool { return v == none }))
+		names(s.early), s.incident.name, late, slices.DeleteFunc([]verb{s.narrow, s.wide}, func(v verb) bool { return v == none }))
 }
 
 func (s *seed) move(moves []move) {
@@ -274,8 +309,15 @@ func (r *round) play() {
 		s.count("incident: " + s.incident.name)
 		s.move(s.late)
 	})
+	broken := r.removeFinalizers(r.dump())
+	together(r.t, r.seeds, func(s *seed) {
+		if s.repair != nil {
+			s.repair.do(s, broken)
+			s.count("repair: " + s.repair.name)
+		}
+	})
 	now := r.dump()
-	if r.compacts {
+	if r.hasCompacted = r.compacts; r.compacts {
 		r.plane.compact(r.t)
 	}
 	var narrow []*command
@@ -290,12 +332,21 @@ func (r *round) play() {
 	r.undo(now, &command{verb: r.wide, seeds: r.seeds})
 }
 
-// undo runs commands twice, and judges both runs. It returns the last dump.
+// undo runs commands twice, and judges both runs. One that stops is judged, too, and then made to go on. It returns the
+// last dump.
 func (r *round) undo(pre dump, commands ...*command) dump {
 	together(r.t, commands, func(c *command) {
 		c.run(r, "15s")
 		r.count("command: " + string(c.verb))
 	})
+	stopped := slices.DeleteFunc(slices.Clone(commands), func(c *command) bool { return !c.hasStopped() && !c.wroteNothing() })
+	if len(stopped) > 0 {
+		r.try(pre, stopped, (*trial).judgeStop)
+		together(r.t, stopped, func(c *command) {
+			c.insist(r)
+			c.run(r, "15s")
+		})
+	}
 	pre = r.try(pre, commands, (*trial).judgeFirst)
 	together(r.t, commands, func(c *command) { c.run(r, "1s") })
 	return r.try(pre, commands, (*trial).judgeSecond)
@@ -334,6 +385,7 @@ func (r *round) clearAway(earlier *round) {
 	if earlier == nil {
 		return
 	}
+	r.plane.operator.first.Store(r.seeds[0].number)
 	admin := &writer{t: r.t, plane: r.plane}
 	left := r.list(r.plane.judged()...)
 	together(r.t, earlier.seeds, func(s *seed) {
@@ -347,4 +399,4 @@ func (r *round) clearAway(earlier *round) {
 	})
 }
 
-var slow = []string{deployments, statefulSets, jobs, pods, claims}
+var slow = []string{deployments, statefulSets, jobs, pods, claims, releases}

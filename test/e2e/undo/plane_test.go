@@ -38,13 +38,15 @@ const (
 
 // plane is the control plane that all seeds share.
 type plane struct {
-	cluster *controlplane.Cluster
-	client  dynamic.Interface
-	store   *clientv3.Client
-	tool    string // keelsonctl
-	dir     string
-	backups string
-	hook    *hook
+	cluster  *controlplane.Cluster
+	client   dynamic.Interface
+	store    *clientv3.Client
+	tool     string // keelsonctl
+	kubectl  string
+	dir      string
+	backups  string
+	hook     *hook
+	operator *operator
 	// builtin are the resources that kube-apiserver serves and stores, before there is any definition.
 	builtin []schema.GroupVersionResource
 }
@@ -82,6 +84,7 @@ func startPlane(t *testing.T) *plane {
 	must(t, err)
 	kubernetes, err := builder.Kubernetes(t.Context())
 	must(t, err)
+	p.kubectl = kubernetes.Kubectl
 	store := harness.Build(t, harness.KeelsonServer)
 	// Kubernetes deletes the folder of a hostPath volume only below /tmp.
 	p.dir, err = os.MkdirTemp("/tmp", "keelson-undo-")
@@ -146,7 +149,7 @@ func (p *plane) age(t *testing.T) {
 	// The garbage collector looks for new resources at its start, and then twice a minute. So owners and dependents
 	// are of kinds that all seeds share.
 	must(t, p.cluster.StopControllers(t.Context()))
-	for _, kind := range []string{"Database", "Allocation"} {
+	for _, kind := range []string{"Database", "Allocation", "Release"} {
 		made := admin.create(definition(kind, sharedGroup, "{type: object, x-kubernetes-preserve-unknown-fields: true}"))
 		admin.awaitObject(keyOf(made), func(o object) bool { return field[string](o, "status.acceptedNames.kind") == kind })
 	}
@@ -169,6 +172,7 @@ func (p *plane) age(t *testing.T) {
 		_, err := p.client.Resource(gvr(namespaces)).List(t.Context(), metav1.ListOptions{})
 		return errors.Join(err, p.cluster.Ready(t.Context()))
 	})
+	p.operator = startOperator(t, p)
 }
 
 // revision returns the store's newest revision.

@@ -26,6 +26,9 @@ var moves = []move{
 	{"records change", (*seed).changeRecords, false},
 }
 
+// renewal is drawn by itself.
+var renewal = move{"the operator renews its keys", (*seed).renewKeys, false}
+
 const kubeControllers = "kube-controller-manager"
 
 func (s *seed) allocation(name, address string) object {

@@ -51,7 +51,8 @@ func (p *pool) readChanges(ctx context.Context, args []string, since point) erro
 	if p.short, err = p.CheckHistory(ctx, p.since); err != nil {
 		return fmt.Errorf("--%s %s: %w", since.flag, since.text, err)
 	}
-	maps.DeleteFunc(p.objects.Lives, func(_ string, l *undo.Life) bool { return l.Is(p.short...) }) // they would look new
+	// These objects would look new.
+	maps.DeleteFunc(p.objects.Lives, func(_ string, l *undo.Life) bool { return l.Is(p.short...) })
 	lives := slices.Collect(maps.Values(p.objects.Lives))
 	for _, r := range p.references {
 		if r.Name != "" && !slices.ContainsFunc(lives, func(l *undo.Life) bool { return selects(p.Selection(r), l.Object) }) {

@@ -15,6 +15,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
+	"keelson.io/keelson/cmd/keelsonctl/internal/cli"
 	"keelson.io/keelson/cmd/keelsonctl/internal/history"
 	"keelson.io/keelson/cmd/keelsonctl/internal/kube"
 	"keelson.io/keelson/cmd/keelsonctl/versions"
@@ -142,9 +143,8 @@ func (p *pool) readPending(ctx context.Context, incident *undo.Version) error {
 			return err
 		}
 		for _, s := range selections {
-			// Pods are most of the history, and few are deployed by themselves.
-			isDeployable := slices.Contains([]nature.Nature{nature.Declared, nature.Custom}, nature.OfResource(s.Resource.Group, s.Resource.Plural))
-			if !isDeployable || s.Resource.Plural == undo.Pods {
+			isContainer := slices.Contains([]string{undo.Namespaces, undo.CRDs}, cli.ResourceName(s.Resource.Group, s.Resource.Plural))
+			if !isContainer && nature.OfResource(s.Resource.Group, s.Resource.Plural) != nature.Custom {
 				continue
 			}
 			if _, err := p.readAround(ctx, p.ownSource(), versions.Query{Selection: s, Since: since, Changed: true}, isPending); err != nil {

@@ -71,7 +71,7 @@ func (c *command) tellRescue(w *work) {
 		things, commands = append(things, "the Secrets"), append(commands, c.saveCommand())
 		reasons = append(reasons,
 			"  the next compaction, within five minutes, may take the old content of "+undo.Few(secrets),
-			"  if this command does not finish, repeat it with --fallback "+rescueDirectory)
+			"  if a later run misses it, give --fallback "+rescueDirectory)
 	}
 	isNew := slices.ContainsFunc(reasons, func(reason string) bool { return !c.told[reason] })
 	if !isNew {
@@ -141,7 +141,7 @@ func (c *command) stopError(w *work) error {
 		outcome = "--apply would write nothing"
 	}
 	if pending := w.Pending(); len(pending) > 0 {
-		return fmt.Errorf("let the deletions end or remove their finalizers, and repeat the command: %s while %s still being deleted. "+
+		return fmt.Errorf("do what is said above, and repeat the command: %s while %s still being deleted. "+
 			"--partial writes the rest, which may start the controller that finishes a deletion", outcome, count(len(pending), "object is", "objects are"))
 	}
 	troubles := slices.DeleteFunc(slices.Clone(w.Steps), func(s *undo.Step) bool { return !s.Trouble })

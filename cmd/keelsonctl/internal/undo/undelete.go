@@ -137,8 +137,8 @@ func (u *undelete) give(ctx context.Context, w *work) error {
 func (u *undelete) print(ctx context.Context, w *work) error {
 	// Manifests are often piped to kubectl, which knows of no trouble.
 	waitsForProgram := slices.ContainsFunc(w.Pending(), func(s *undo.Step) bool { return s.Pending.NeedsProgram })
-	if waitsForProgram && w.MayStartProgram() && !u.partial {
-		return errors.New("let the deletions end or remove their finalizers, and repeat the command: nothing is printed, " +
+	if waitsForProgram && len(w.Starts()) > 0 && !u.partial {
+		return errors.New("decide on the finalizers above, and repeat the command: nothing is printed, " +
 			"because the manifests may start the controller that finishes a deletion. --partial prints them all the same")
 	}
 	printer := newPrinter(w.pool, u.format)

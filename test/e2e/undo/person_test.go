@@ -1,0 +1,109 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package undo
+
+import (
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"keelson.io/keelson/test/harness"
+)
+
+// This file has what a person does between the incident and the end of the undo.
+
+// removeFinalizers tries the undo while Releases wait for operators that are gone, and does what the command says. It
+// returns the dump after that.
+func (r *round) removeFinalizers(pre dump) dump {
+	for {
+		waiting := slices.DeleteFunc(slices.Clone(r.seeds), func(s *seed) bool { return !s.waits })
+		if len(waiting) == 0 {
+			return pre
+		}
+		commands := []*command{{verb: r.wide, seeds: r.seeds}}
+		for _, s := range waiting {
+			if s.narrow != none {
+				commands = append(commands, &command{verb: s.narrow, seeds: []*seed{s}})
+			}
+		}
+		together(r.t, commands, func(c *command) { c.run(r, "1s") })
+		r.try(pre, commands, (*trial).judgeWaiting)
+		freed := 0
+		for _, s := range waiting {
+			if s.followAdvice(commands[0]) {
+				s.waits = false
+				freed++
+			}
+		}
+		if freed == 0 {
+			r.t.Fatalf("nothing says how to remove a finalizer:\n%s", commands[0])
+		}
+		pre = r.dump()
+	}
+}
+
+// followAdvice runs the lines of kubectl that a command has printed for the seed. It says whether there were any.
+func (s *seed) followAdvice(c *command) (followed bool) {
+	for line := range strings.Lines(c.stderr.String()) {
+		if !strings.HasPrefix(line, "    kubectl ") || !strings.Contains(line, " -n "+s.name+" ") {
+			continue
+		}
+		cmd := exec.CommandContext(s.t.Context(), "/bin/sh", "-c", line)
+		cmd.Env = append(harness.CleanEnviron(), "HOME="+s.plane.dir, "PATH="+filepath.Dir(s.plane.kubectl), "KUBECONFIG="+s.plane.cluster.Kubeconfig())
+		if out, err := cmd.CombinedOutput(); err != nil {
+			s.t.Fatalf("%s: %v\n%s", line, err, out)
+		}
+		followed = true
+	}
+	return followed
+}
+
+// insist makes a command that has stopped do the rest. The person has read the plan, and keeps the Deployment whose old
+// Secret is lost, with its new one.
+func (c *command) insist(r *round) {
+	c.flags = " --partial"
+	if r.lacksBackups {
+		c.excluded = []key{{resource: deployments, name: "api"}, {resource: secrets, name: "login-2"}}
+		c.flags += " --exclude deploy/api,secret/login-2"
+	}
+}
+
+// repair is a hasty attempt to mend the incident by hand.
+type repair struct {
+	name string
+	do   func(s *seed, now dump)
+}
+
+var repairs = []repair{
+	{"rights for a minute", (*seed).grantRights},
+	{"settings from memory", (*seed).guessSettings},
+	{"settings from memory, deleted again", func(s *seed, now dump) {
+		s.guessSettings(now)
+		s.as("kubectl").delete(s.in(configMaps, "settings"))
+		s.replaced = slices.DeleteFunc(s.replaced, func(k key) bool { return k.resource == configMaps })
+	}},
+}
+
+// grantRights leaves a deleted binding behind, which nothing may bring back.
+func (s *seed) grantRights(dump) {
+	made := s.as(creator).create(manifest(rbac, "ClusterRoleBinding", s.global("", "emergency"),
+		"roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: cluster-admin}, subjects: [{kind: User, name: on-call}]"))
+	s.as("kubectl").delete(keyOf(made))
+}
+
+// guessSettings writes wrong settings, and makes them and their namespace anew if they are gone.
+func (s *seed) guessSettings(now dump) {
+	home, settings := key{namespaces, "", s.name}, s.in(configMaps, "settings")
+	if now[settings] != nil {
+		s.as("kubectl-edit").patch(settings, parse("{data: {host: guessed}}"))
+		return
+	}
+	if now[home] == nil {
+		s.as(creator).create(manifest("v1", "Namespace", home, ""))
+		s.replaced = append(s.replaced, home)
+	}
+	s.as(creator).create(manifest("v1", "ConfigMap", settings, "data: {host: guessed}"))
+	s.replaced = append(s.replaced, settings)
+}
