@@ -129,7 +129,8 @@ type Present struct {
 	Incident *Version
 }
 
-// PresentNeeds returns what a plan needs of the present. It also needs what the objects own that are being deleted.
+// PresentNeeds returns what a plan needs of the present. For each pending deletion, it also needs what the object
+// owns, and the pending deletions in it.
 func PresentNeeds(objects *Objects, scope Scope) Present {
 	p := newPlanner(objects, scope)
 	changed := p.changed()

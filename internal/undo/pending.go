@@ -129,27 +129,29 @@ func (p *Plan) Starts() []*Step {
 	return slices.DeleteFunc(p.Open(), func(s *Step) bool { return s.Action == Prune || !s.mayStartProgram() })
 }
 
-// findPending adds the pending deletions that the plan does not undo, but that it may finish: those of the same
-// incident which wait for a program. An operator is often in another namespace than its custom resources.
+// findPending adds the pending deletions that the plan does not undo, but that wait for a program and matter to it.
 func (p *planner) findPending() {
-	namespaces := map[string]bool{}
-	for _, s := range p.plan.Starts() {
-		namespaces[s.Object.Namespace] = true
-	}
-	if len(namespaces) == 0 {
-		return
-	}
-	first := slices.MinFunc(p.plan.Open(), func(a, b *Step) int { return cmp.Compare(a.First.Revision, b.First.Revision) }).First
-	since := time.Unix(max(first.Seconds, 0), 0).Add(-Nearby)
-	steps := map[*Life]*Step{}
+	steps, ending := map[*Life]*Step{}, map[string]bool{}
 	for _, s := range p.plan.Steps {
 		steps[s.Life] = s
+		if s.Pending != nil {
+			ending[s.Name()] = true
+		}
 	}
+	mayFinish := p.mayFinish()
 	for _, l := range p.existing.all {
 		s := steps[l]
 		isListed := s != nil && s.Pending != nil
-		isInReach := l.isCustom() || namespaces[l.Object.Namespace]
-		if isListed || !isInReach || !p.isOfIncident(l, since) {
+		if isListed || !p.WaitsForProgram(l) || p.Excludes(l) {
+			continue
+		}
+		var note string
+		switch containers := l.containers(); {
+		case ending[containers[0]], ending[containers[1]]:
+			note = "it holds up the deletion of its namespace or its CRD"
+		case mayFinish(l):
+			note = "the plan does not bring it back, but may start its controller: if that is no harm, give --exclude " + l.Name()
+		default:
 			continue
 		}
 		if s == nil {
@@ -158,7 +160,25 @@ func (p *planner) findPending() {
 		}
 		s.Verdict = Verdict{}
 		p.failAsPending(s)
-		s.Note("the plan does not bring it back, but may start its controller: if that is no harm, give --exclude " + l.Name())
+		s.Note(note)
+	}
+}
+
+// mayFinish returns a test for whether the plan may finish a pending deletion of the same incident. An operator is
+// often in another namespace than its custom resources.
+func (p *planner) mayFinish() func(*Life) bool {
+	namespaces := map[string]bool{}
+	for _, s := range p.plan.Starts() {
+		namespaces[s.Object.Namespace] = true
+	}
+	if len(namespaces) == 0 {
+		return func(*Life) bool { return false }
+	}
+	first := slices.MinFunc(p.plan.Open(), func(a, b *Step) int { return cmp.Compare(a.First.Revision, b.First.Revision) }).First
+	since := time.Unix(max(first.Seconds, 0), 0).Add(-Nearby)
+	return func(l *Life) bool {
+		isInReach := l.isCustom() || namespaces[l.Object.Namespace]
+		return isInReach && p.isOfIncident(l, since)
 	}
 }
 
@@ -171,12 +191,9 @@ func (objects *Objects) WaitsForProgram(l *Life) bool {
 	return err == nil && slices.ContainsFunc(o.GetFinalizers(), isProgramsFinalizer)
 }
 
-// isOfIncident says whether somebody has deleted an object since a time, and it waits for a program. What controllers
-// delete of their own accord does not count.
+// isOfIncident says whether somebody has begun to delete an object since a time. What controllers delete of their own
+// accord does not count.
 func (p *planner) isOfIncident(l *Life, since time.Time) bool {
-	if !p.WaitsForProgram(l) || p.Excludes(l) {
-		return false
-	}
 	containers := l.containers()
 	losesContainer := slices.ContainsFunc(containers[:], func(name string) bool {
 		container := p.existing.byName[name]

@@ -205,6 +205,9 @@ func TestAPendingDeletionStopsThePlan(t *testing.T) {
 	})
 	longAgo := slices.Concat(begin, []string{"mark pool/shop"}, slices.Repeat([]string{"put cm/noise"}, 100))
 	check(t, append(longAgo, "point", "put pool/shop {status: {tries: 9}}", "del deploy/operator@gitops"), plans{"undelete": {operator}, "revert": {operator}})
+	check(t, slices.Concat([]string{"put ns/shop"}, longAgo, []string{"point", "mark ns/shop"}), plans{
+		"undelete ns/shop": {"failed ns/shop...", pending + "it holds up the deletion of its namespace or its CRD", "stops"},
+	})
 	check(t, []string{
 		"put deploy/web", "put rs/web owner=deploy/web", "put pod/web owner=rs/web", "put server/drained by=scaler finalizer=example.com/drain", "point",
 		"del deploy/web rs/web", "mark pod/web", "mark server/drained",

@@ -211,7 +211,8 @@ func (p *planner) whyNotChanged(c *change) skip {
 		return skip{}
 	}
 	isKept := c.nature == nature.Derived || metav1.GetControllerOfNoCopy(c.now) != nil || manifest.LeftOut(c.now) == manifest.Controlled
-	undoesManager := p.Manager != "" && c.Action == Revert
+	hasManagersWrite := c.target != nil || c.conflict
+	undoesManager := p.Manager != "" && hasManagersWrite
 	switch {
 	case isWanted, undoesManager:
 	case isKept:

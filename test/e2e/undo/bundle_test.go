@@ -112,7 +112,7 @@ func (s *seed) installRights() {
 	s.deploy(manifest(rbac, "RoleBinding", guest, binding, "Role", guest.name, s.name))
 	if s.oneIn(3) {
 		policy := s.global("", "policy")
-		s.deploy(manifest(admission, "ValidatingAdmissionPolicy", policy, `spec: {validations: [{expression: "size(object.data) < 9"}],
+		s.deploy(manifest(admission, "ValidatingAdmissionPolicy", policy, `spec: {validations: [{expression: "!has(object.data) || size(object.data) < 9"}],
 			matchConstraints: {resourceRules: [{apiGroups: [''], apiVersions: [v1], operations: [CREATE, UPDATE], resources: [secrets]}]}}`))
 		s.deploy(manifest(admission, "ValidatingAdmissionPolicyBinding", policy, `spec: {policyName: %s, validationActions: [Deny],
 			matchResources: {namespaceSelector: {matchLabels: {kubernetes.io/metadata.name: %s}}}}`, policy.name, s.name))

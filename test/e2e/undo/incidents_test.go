@@ -67,7 +67,8 @@ func (s *seed) deleteBundle() {
 		s.deleteNamespace()
 	}
 	if s.oneIn(2) {
-		tool.delete(slices.SortedFunc(maps.Keys(s.files), compareKeys)...)
+		ofOperator := func(k key) bool { return k == s.global(volumes, "shop") }
+		tool.delete(slices.DeleteFunc(slices.SortedFunc(maps.Keys(s.files), compareKeys), ofOperator)...)
 		s.count("incident: volumes are deleted")
 	}
 }

@@ -102,10 +102,14 @@ func (t *trial) judgeFirst() {
 			continue
 		}
 		got := t.comparable(k, t.post[k])
+		isEmptied := t.hasLostDisk(k) && t.pre[k] == nil && t.post[k] != nil
+		isTold := c.code == 1 && c.explains(k)
 		switch {
+		case isEmptied && !isTold:
+			t.complain(k, "it is back without its data, and the exit code or the report hides that")
 		case slices.ContainsFunc(wanted, func(w map[string]any) bool { return difference(got, w) == "" }):
 			t.note(s, c.verb, k)
-		case c.code == 0 || !c.explains(k):
+		case !isTold:
 			t.complain(k, "%s, and the exit code or the report hides that", difference(got, wanted[0]))
 		case !t.isObstructed(s, c.verb, k):
 			t.complain(k, "%s, although nothing stands in the way", difference(got, wanted[0]))
@@ -204,10 +208,14 @@ func (t *trial) isLost(volume key) bool {
 	return t.eve[volume] != nil && !isRetained(t.eve[volume]) && t.pre[volume] == nil
 }
 
+func (t *trial) hasLostDisk(k key) bool {
+	return k.resource == claims && t.isLost(key{volumes, "", k.namespace + "-" + k.name})
+}
+
 // comparable is content. A claim whose disk is lost comes back without a volume.
 func (t *trial) comparable(k key, o object) map[string]any {
 	c := content(o)
-	if c != nil && k.resource == claims && t.isLost(key{volumes, "", k.namespace + "-" + k.name}) {
+	if c != nil && t.hasLostDisk(k) {
 		delete(c, "spec.volumeName")
 		delete(c, "bound")
 	}
@@ -219,7 +227,7 @@ func (t *trial) isObstructed(s *seed, v verb, k key) bool {
 	lacksDefinition := v == undeleteNamespace && k.resource == s.widgets && t.pre[key{definitions, "", s.widgets}] == nil
 	isLost := t.lacksBackups && k.resource == secrets
 	isReplaced := v.undeletes() && slices.Contains(s.replaced, k) // which changes no object that exists
-	return k == s.obstacle || lacksDefinition || isLost || isReplaced
+	return k == s.obstacle || lacksDefinition || isLost || isReplaced || t.hasLostDisk(k)
 }
 
 // judgeReport complains of a failure without a cause.
@@ -227,9 +235,10 @@ func (t *trial) judgeReport(c *command) {
 	caused := false
 	for _, r := range c.rows {
 		s, meant := t.commandFor(r.key())
-		if meant == c && t.isObstructed(s, c.verb, r.key()) {
-			caused = true
-		} else if r.Result == "failed" {
+		isObstructed := meant == c && t.isObstructed(s, c.verb, r.key())
+		caused = caused || isObstructed
+		mayFail := isObstructed && !t.hasLostDisk(r.key())
+		if r.Result == "failed" && !mayFail {
 			t.complain(r.key(), "it has failed, although nothing stands in the way: %s", r.Reason)
 		}
 	}

@@ -103,7 +103,7 @@ func (s *seed) installOperator() {
 	s.as(applier).apply(manifest("v1", "PersistentVolumeClaim", managed[1], claimSpec))
 	s.deploy(manifest(sharedGroup+"/v1", "Release", s.release(), "spec: {chart: shop}"))
 	s.as("operator").patch(s.release(), parse("{metadata: {finalizers: [%s]}}", finalizer))
-	s.deploy(manifest("v1", "Secret", s.certificate(), ""))
+	s.deploy(manifest("v1", "Secret", s.certificate(), "type: Opaque"))
 	s.renewKeys()
 }
 

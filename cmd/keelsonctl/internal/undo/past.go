@@ -9,7 +9,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 
@@ -171,8 +170,7 @@ func (p *pool) readArea(ctx context.Context, area undo.Area) error {
 	if area.Resource == "" {
 		return p.readNamespace(ctx, area.Namespace, since)
 	}
-	plural, group, _ := strings.Cut(area.Resource, ".")
-	_, err := p.readCounting(ctx, versions.Selection{Prefix: p.Prefix, Resource: &registry.Resource{Group: group, Plural: plural}}, since)
+	_, err := p.readCounting(ctx, p.definedBy(area.Resource), since)
 	return err
 }
 

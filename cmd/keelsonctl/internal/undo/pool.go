@@ -6,6 +6,7 @@ package undo
 import (
 	"os"
 	"runtime/debug"
+	"strings"
 
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
@@ -143,4 +144,10 @@ func (p *pool) selectionOf(k registry.Key) versions.Selection {
 func (p *pool) builtin(resource, namespace string) versions.Selection {
 	t, _ := manifest.Find(resource)
 	return versions.Selection{Prefix: p.Prefix, Resource: &t.Resource, Namespace: namespace}
+}
+
+// definedBy selects all objects of a CRD.
+func (p *pool) definedBy(crd string) versions.Selection {
+	plural, group, _ := strings.Cut(crd, ".")
+	return versions.Selection{Prefix: p.Prefix, Resource: &registry.Resource{Group: group, Plural: plural}}
 }

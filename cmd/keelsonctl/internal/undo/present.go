@@ -130,29 +130,63 @@ func (s *stored) readAncestors(ctx context.Context, queue []*undo.Life) error {
 	return nil
 }
 
-// readPending reads the deletions that have been pending since an incident, which may be nil. It also reads what the
-// objects of all pending deletions own, if a program's finalizer holds them.
+// readPending reads the pending deletions that matter: those since an incident, which may be nil, and those that hold
+// up a namespace or a CRD. It also reads what their objects own.
 func (p *pool) readPending(ctx context.Context, incident *undo.Version) error {
 	if incident != nil {
-		since := versions.Moment{Revision: max(incident.Revision-1, 1)}
-		if incident.Seconds > 0 {
-			since = versions.Moment{Time: time.Unix(incident.Seconds, 0).Add(-undo.Nearby)}
+		if err := p.readPendingSince(ctx, incident); err != nil {
+			return err
 		}
-		selections, err := p.InNamespace(ctx, "", versions.Newest)
+	}
+	for _, l := range p.objects.Lives {
+		var err error
+		switch {
+		case !l.IsPending():
+		case l.Is(undo.Namespaces):
+			err = p.readAllIn(ctx, l.Object.Name, isPending)
+		case l.Is(undo.CRDs):
+			_, err = p.readAround(ctx, p.Source, versions.Query{Selection: p.definedBy(l.Object.Name), Since: versions.Newest}, isPending)
+		}
 		if err != nil {
 			return err
 		}
-		for _, s := range selections {
-			isContainer := slices.Contains([]string{undo.Namespaces, undo.CRDs}, cli.ResourceName(s.Resource.Group, s.Resource.Plural))
-			if !isContainer && nature.OfResource(s.Resource.Group, s.Resource.Plural) != nature.Custom {
-				continue
-			}
-			if _, err := p.readAround(ctx, p.ownSource(), versions.Query{Selection: s, Since: since, Changed: true}, isPending); err != nil {
-				return err
-			}
-		}
 	}
 	return p.readDependents(ctx)
+}
+
+func (p *pool) readPendingSince(ctx context.Context, incident *undo.Version) error {
+	since := versions.Moment{Revision: max(incident.Revision-1, 1)}
+	if incident.Seconds > 0 {
+		since = versions.Moment{Time: time.Unix(incident.Seconds, 0).Add(-undo.Nearby)}
+	}
+	selections, err := p.InNamespace(ctx, "", versions.Newest)
+	if err != nil {
+		return err
+	}
+	for _, s := range selections {
+		isContainer := slices.Contains([]string{undo.Namespaces, undo.CRDs}, cli.ResourceName(s.Resource.Group, s.Resource.Plural))
+		if !isContainer && nature.OfResource(s.Resource.Group, s.Resource.Plural) != nature.Custom {
+			continue
+		}
+		if _, err := p.readAround(ctx, p.ownSource(), versions.Query{Selection: s, Since: since, Changed: true}, isPending); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// readAllIn reads the present objects of a namespace, or of all, that keep accepts.
+func (p *pool) readAllIn(ctx context.Context, namespace string, keep func(versions.Version) bool) error {
+	selections, err := p.InNamespace(ctx, namespace, versions.Newest)
+	if err != nil {
+		return err
+	}
+	for _, s := range history.Lasting(selections) {
+		if _, err := p.readAround(ctx, p.Source, versions.Query{Selection: s, Since: versions.Newest}, keep); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // ownSource is the source without the backups that revert has joined to it.
@@ -180,14 +214,8 @@ func (p *pool) readDependents(ctx context.Context) error {
 		return err == nil && slices.ContainsFunc(o.OwnerReferences, func(ref metav1.OwnerReference) bool { return owners[ref.UID] })
 	}
 	for namespace := range namespaces {
-		selections, err := p.InNamespace(ctx, namespace, versions.Newest)
-		if err != nil {
+		if err := p.readAllIn(ctx, namespace, isOwned); err != nil {
 			return err
-		}
-		for _, s := range history.Lasting(selections) {
-			if _, err := p.readAround(ctx, p.Source, versions.Query{Selection: s, Since: versions.Newest}, isOwned); err != nil {
-				return err
-			}
 		}
 	}
 	return nil

@@ -72,7 +72,11 @@ func (a *applier) readBack(ctx context.Context, s *undo.Step) error {
 	}
 	switch s.Action {
 	case undo.Create:
-		return a.checkCreated(s, wanted, live)
+		err := a.checkCreated(s, wanted, live)
+		if s.Is(undo.PVCs) && live != nil {
+			err = errors.Join(err, a.checkVolume(ctx, s, wanted, live))
+		}
+		return err
 	case undo.Revert:
 		return a.checkReverted(s, wanted, live)
 	}
@@ -103,10 +107,26 @@ func (a *applier) checkCreated(s *undo.Step, wanted, live *unstructured.Unstruct
 		// A snapshot has objects that were never deleted, and have changed since.
 		s.Fields, s.Unmet = differ.All(), !s.End.Assumed
 	}
-	if s.Is(undo.PVCs) {
-		undo.NoteVolume(&s.Verdict, wanted, live)
-	}
 	return err
+}
+
+// checkVolume checks that a PVC has its old volume. One that a StatefulSet has made gets it a moment later, if it is
+// reserved.
+func (a *applier) checkVolume(ctx context.Context, s *undo.Step, wanted, live *unstructured.Unstructured) error {
+	if name := undo.Text(wanted, "spec", "volumeName"); name != "" && undo.Text(live, "spec", "volumeName") == "" {
+		volume, err := a.Find(ctx, undo.PVKind, "", name)
+		if err != nil {
+			return fmt.Errorf("read its volume back: %w", err)
+		}
+		ref := func(field string) string { return undo.Text(volume, "spec", "claimRef", field) }
+		isFree := ref("uid") == "" || ref("uid") == string(live.GetUID())
+		if isFree && ref("namespace") == s.Object.Namespace && ref("name") == s.Object.Name {
+			s.Note("its volume " + name + " is reserved for it")
+			return nil
+		}
+	}
+	undo.NoteVolume(&s.Verdict, wanted, live)
+	return nil
 }
 
 func (a *applier) checkReverted(s *undo.Step, wanted, live *unstructured.Unstructured) error {
