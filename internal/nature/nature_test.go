@@ -26,6 +26,8 @@ func TestOf(t *testing.T) {
 	const apply, update = metav1.ManagedFieldsOperationApply, metav1.ManagedFieldsOperationUpdate
 	owned := by("helm", apply, "")
 	owned.OwnerReferences = []metav1.OwnerReference{{Controller: new(true)}}
+	release := by("terraform-provider-helm", update, "")
+	release.Labels = map[string]string{"owner": "helm"}
 	for _, c := range []struct {
 		group, resource string
 		object          metav1.ObjectMeta
@@ -42,7 +44,7 @@ func TestOf(t *testing.T) {
 		{"", "secrets", by("sealer", update, ""), Unproven},
 		{"", "configmaps", by("kubeadm", update, ""), Unproven},
 		{"", "configmaps", by("kubectl-edit", update, ""), Declared},
-		{"", "secrets", by("Helm", update, ""), Declared},
+		{"", "secrets", release, Declared},
 		{"", "secrets", metav1.ObjectMeta{}, Declared},
 		{"rbac.authorization.k8s.io", "clusterroles", by("kube-apiserver", update, ""), Declared},
 		{"apiregistration.k8s.io", "apiservices", metav1.ObjectMeta{Labels: map[string]string{"kube-aggregator.kubernetes.io/automanaged": "true"}}, Derived},

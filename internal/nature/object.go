@@ -81,6 +81,9 @@ func IsDeployed(o metav1.Object) bool {
 	if slices.ContainsFunc(marks, func(mark string) bool { return annotations[mark] != "" }) {
 		return true
 	}
+	if o.GetLabels()["owner"] == "helm" { // the record of a release, whichever program has run Helm
+		return true
+	}
 	return slices.ContainsFunc(o.GetManagedFields(), func(e metav1.ManagedFieldsEntry) bool {
 		return e.Subresource == "" && Deploys(e.Manager, string(e.Operation))
 	})

@@ -78,7 +78,7 @@ func (p *planner) planChange(l *Life) *Step {
 	case isIdle:
 		s.Result = LeftOut
 	case l.IsPending():
-		p.failAsPending(s)
+		p.failAsPending(s, l)
 	case s.Action == Revert:
 		s.wanted = func() (*unstructured.Unstructured, error) {
 			again, err := p.aim(&Step{Life: l, objects: p.Objects, Action: Revert})
@@ -153,10 +153,7 @@ func (p *planner) putBack(c *change, then *Version) error {
 func (p *planner) dropLostOwners(c *change) {
 	refs := c.target.GetOwnerReferences()
 	kept := slices.DeleteFunc(slices.Clone(refs), func(ref metav1.OwnerReference) bool {
-		if HasOwner(c.now, ref) || p.existing.hasOwner(c.Object.Namespace, ref) {
-			return false
-		}
-		if d := p.byUID[ref.UID]; d != nil && p.creations[d.Life] != nil && p.creations[d.Life].Result != LeftOut {
+		if HasOwner(c.now, ref) || p.existing.hasOwner(c.Object.Namespace, ref) || p.returning[ref.UID] {
 			return false
 		}
 		c.Note(LostOwner(ref))

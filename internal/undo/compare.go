@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"slices"
+	"strings"
 
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime"
@@ -62,6 +63,13 @@ func canonical(o *unstructured.Unstructured) (*unstructured.Unstructured, error)
 func Declared(some fields.Set, old, live *unstructured.Unstructured) fields.Set {
 	was := fields.Entries(old)
 	return NotKept(some, live).Where(func(path fields.Path) bool { return slices.ContainsFunc(fields.Owners(was, path), isPersons) })
+}
+
+// ByHand returns those of some fields that a person has set in an object with kubectl.
+func ByHand(some fields.Set, live *unstructured.Unstructured) fields.Set {
+	entries := fields.Entries(live)
+	isByHand := func(e fields.Entry) bool { return strings.HasPrefix(e.Manager, "kubectl") }
+	return some.Where(func(path fields.Path) bool { return slices.ContainsFunc(fields.Owners(entries, path), isByHand) })
 }
 
 // NotKept returns those of some fields that no controller keeps up to date.

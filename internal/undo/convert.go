@@ -39,7 +39,7 @@ func (p *planner) comparable(c *change, v *Version) (*unstructured.Unstructured,
 		return nil, fmt.Errorf("use --to: it was stored as %s and is stored as %s, so its writes can't be told apart", was, is)
 	case !p.AskedCluster:
 		return nil, fmt.Errorf("%w from %s to %s", errNeedsCluster, is, was)
-	case c.isCustom():
+	case c.IsCustom():
 		return nil, fmt.Errorf("let its CRD serve %s, check its conversion webhook, and repeat the command: it was stored so, and only the webhook can convert it from %s",
 			was, is)
 	}
@@ -49,7 +49,7 @@ func (p *planner) comparable(c *change, v *Version) (*unstructured.Unstructured,
 
 // differsOnlyInName says whether the API version of an old object has the fields of the present one.
 func (p *planner) differsOnlyInName(c *change, old *unstructured.Unstructured) bool {
-	if !c.isCustom() {
+	if !c.IsCustom() {
 		stable := old.DeepCopy()
 		manifest.Renew(stable) // knows the beta versions that became stable as they were
 		return stable.GetAPIVersion() == c.now.GetAPIVersion()

@@ -51,9 +51,15 @@ func (p *planner) planCreations() {
 			p.planNeeded(d)
 		}
 	}
+	p.returning = map[types.UID]bool{}
 	for _, l := range p.lives {
-		if s := p.creations[l]; s != nil && p.isWorthALine(s) {
-			p.plan.Steps = append(p.plan.Steps, s)
+		s := p.creations[l]
+		if s == nil || !p.isWorthALine(s) {
+			continue
+		}
+		p.plan.Steps = append(p.plan.Steps, s)
+		if s.IsOpen() {
+			p.returning[s.Base.uid] = true
 		}
 	}
 	slices.SortStableFunc(p.plan.Steps, func(a, b *Step) int { return cmp.Compare(a.Stage, b.Stage) })
@@ -129,7 +135,9 @@ func (p *planner) decideCreation(d *deletion) {
 	}
 	switch {
 	case d.IsPending():
-		p.failAsPending(s)
+		p.failAsPending(s, d.Life)
+	case p.Around[d.Key] != nil && p.Around[d.Key].IsPending(): // which a snapshot does not tell
+		p.failAsPending(s, p.Around[d.Key])
 	case isTaken && c.known == nil:
 		s.Result = Existed
 	case c.known == nil:
@@ -161,7 +169,7 @@ func (p *planner) choices(d *deletion) (then, last choice) {
 // fit its owner.
 func (l *Life) isProgramsRecord(v *Version) bool {
 	n := l.natureOf(v)
-	holdsData := l.isCustom() || l.Is(Secrets, ConfigMaps)
+	holdsData := l.IsCustom() || l.Is(Secrets, ConfigMaps)
 	isKeptData := n == nature.Derived && holdsData
 	return n == nature.Record || n == nature.Unproven || isKeptData
 }

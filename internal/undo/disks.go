@@ -216,7 +216,7 @@ func (d *disks) danger(s *Step) (string, error) {
 		lost = []*disk{{Life: s.Life}}
 	case s.Is(StatefulSets):
 		lost = slices.DeleteFunc(slices.Clone(d.claims), func(claim *disk) bool { return !scalesAway(target, claim.Object) })
-	case endsPods && s.isCustom():
+	case endsPods && s.IsCustom():
 		lost = slices.DeleteFunc(slices.Clone(d.below[uid]), func(one *disk) bool { return one.isOlder() || one.isEphemeral })
 	}
 	if len(lost) == 0 {

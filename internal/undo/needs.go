@@ -124,6 +124,8 @@ type Present struct {
 	Objects []Reference
 	// Converted asks kube-apiserver for some objects in an API version that they had.
 	Converted map[*Life]*Version
+	// Deleted asks whether the cluster is still deleting some objects, if the source can't tell.
+	Deleted []*Life
 	// Incident is the first write that the plan may undo, if a step may start a program. It asks for the custom
 	// resources, namespaces and CRDs whose deletions have been pending since Nearby before that.
 	Incident *Version
@@ -137,7 +139,15 @@ func PresentNeeds(objects *Objects, scope Scope) Present {
 	needs := Present{Disks: len(changed) > 0, Converted: map[*Life]*Version{}}
 	var firsts []*Version
 	mayStart := false
+	containers := map[string]bool{}
 	for _, d := range p.taken {
+		needs.Deleted = append(needs.Deleted, d.Life)
+		for _, name := range d.containers() {
+			if all := p.byName[name]; len(all) > 0 && !containers[name] {
+				containers[name] = true
+				needs.Deleted = append(needs.Deleted, all[0].Life)
+			}
+		}
 		isHeldClaim := d.Is(PVCs) && d.IsPending()
 		needs.Disks = needs.Disks || d.Is(StatefulSets) || isHeldClaim
 		mayStart = mayStart || d.mayStartProgram()
@@ -150,7 +160,7 @@ func PresentNeeds(objects *Objects, scope Scope) Present {
 		if !l.hasNewAPIVersion() {
 			continue
 		}
-		if l.isCustom() {
+		if l.IsCustom() {
 			needs.Objects = append(needs.Objects, Reference{Kind: CRDKind.GroupKind(), Name: l.Resource()})
 		}
 		if then := l.at(l.Then); then != nil && then.readable && then.kind != l.Last().kind && p.Manager == "" {
@@ -199,7 +209,7 @@ func (objects *Objects) Parents(l *Life) (all []Reference) {
 	if l.Object.Namespace != "" {
 		all = append(all, Reference{Kind: schema.GroupKind{Kind: "Namespace"}, Name: l.Object.Namespace})
 	}
-	if l.isCustom() {
+	if l.IsCustom() {
 		all = append(all, Reference{Kind: CRDKind.GroupKind(), Name: l.Resource()})
 	}
 	if len(last.owners) == 0 {

@@ -191,7 +191,8 @@ func (l *Life) natureOf(v *Version) nature.Nature {
 	return nature.OfResource(l.Object.Group, l.Object.Resource)
 }
 
-func (l *Life) isCustom() bool { return l.natureOf(nil) == nature.Custom }
+// IsCustom says whether the object is a custom resource.
+func (l *Life) IsCustom() bool { return l.natureOf(nil) == nature.Custom }
 
 // Resource returns the resource as an argument names it.
 func (l *Life) Resource() string {

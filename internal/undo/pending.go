@@ -27,6 +27,8 @@ const Nearby = time.Minute
 
 // Pending is a deletion that has begun.
 type Pending struct {
+	// Object is as it is now, or nil if it can't be read.
+	Object *unstructured.Unstructured
 	// NeedsProgram says that one of its finalizers is not Kubernetes' own.
 	NeedsProgram bool
 	// Advice has lines that say what each finalizer does, and how to remove it.
@@ -65,23 +67,28 @@ func finalizersOf(o *unstructured.Unstructured) []string {
 	return append(o.GetFinalizers(), ofNamespace...)
 }
 
-// failAsPending ends the step of an object that is still being deleted.
-func (p *planner) failAsPending(s *Step) {
+// failAsPending ends the step of an object that is still being deleted. held has the object as it is now.
+func (p *planner) failAsPending(s *Step, held *Life) {
 	s.Pending = &Pending{}
-	o, err := p.Load(s.Life, s.Last())
+	o, err := p.Load(held, held.Last())
 	if err != nil {
 		s.Fail(err.Error())
 		return
 	}
+	s.Pending.Object = o
 	s.Fail(Terminating(o).Error())
+	owned := Few(p.dependents(held))
+	if held != s.Life {
+		owned = "all that it owns"
+	}
 	for index, name := range finalizersOf(o) {
 		s.Pending.NeedsProgram = s.Pending.NeedsProgram || isProgramsFinalizer(name)
-		s.Pending.Advice = append(s.Pending.Advice, p.advise(s.Life, index, name)...)
+		s.Pending.Advice = append(s.Pending.Advice, advise(held, index, name, owned)...)
 	}
 }
 
-// advise explains the finalizer at an index of an object's list.
-func (p *planner) advise(l *Life, index int, finalizer string) []string {
+// advise explains the finalizer at an index of an object's list. owned names the object's dependents.
+func advise(l *Life, index int, finalizer, owned string) []string {
 	lines := []string{fmt.Sprintf("%s waits for the finalizer %s.", l.Where(), finalizer)}
 	if known, isKubernetes := kubernetesFinalizers[finalizer]; isKubernetes {
 		return append(lines, "  Letting it run "+known.run+".", "  Removing it "+known.removed+".")
@@ -93,8 +100,8 @@ func (p *planner) advise(l *Life, index int, finalizer string) []string {
 	lines = append(lines,
 		"  Letting it run deletes what its controller manages for this object: perhaps workloads, PVCs, and data outside the cluster.",
 		"  Removing it keeps all that. Only the object goes, and can come back:")
-	if owned := p.dependents(l); len(owned) > 0 {
-		lines = append(lines, fmt.Sprintf("    kubectl delete %s --cascade=orphan --wait=false    # or these go with it: %s", object, Few(owned)))
+	if owned != "" {
+		lines = append(lines, fmt.Sprintf("    kubectl delete %s --cascade=orphan --wait=false    # or these go with it: %s", object, owned))
 	}
 	// The test makes the command fail if the list has changed.
 	patch := fmt.Sprintf(`[{"op":"test","path":"/metadata/finalizers/%d","value":%q},{"op":"remove","path":"/metadata/finalizers/%[1]d"}]`, index, finalizer)
@@ -159,7 +166,7 @@ func (p *planner) findPending() {
 			p.plan.Steps = append(p.plan.Steps, s)
 		}
 		s.Verdict = Verdict{}
-		p.failAsPending(s)
+		p.failAsPending(s, l)
 		s.Note(note)
 	}
 }
@@ -177,7 +184,7 @@ func (p *planner) mayFinish() func(*Life) bool {
 	first := slices.MinFunc(p.plan.Open(), func(a, b *Step) int { return cmp.Compare(a.First.Revision, b.First.Revision) }).First
 	since := time.Unix(max(first.Seconds, 0), 0).Add(-Nearby)
 	return func(l *Life) bool {
-		isInReach := l.isCustom() || namespaces[l.Object.Namespace]
+		isInReach := l.IsCustom() || namespaces[l.Object.Namespace]
 		return isInReach && p.isOfIncident(l, since)
 	}
 }
@@ -191,15 +198,17 @@ func (objects *Objects) WaitsForProgram(l *Life) bool {
 	return err == nil && slices.ContainsFunc(o.GetFinalizers(), isProgramsFinalizer)
 }
 
-// isOfIncident says whether somebody has begun to delete an object since a time. What controllers delete of their own
-// accord does not count.
+// isOfIncident says whether somebody has begun to delete an object since a time. Programs delete their own records
+// all the time, so these count only in the scope.
 func (p *planner) isOfIncident(l *Life, since time.Time) bool {
 	containers := l.containers()
 	losesContainer := slices.ContainsFunc(containers[:], func(name string) bool {
 		container := p.existing.byName[name]
 		return container != nil && container.IsPending() && !p.Excludes(container)
 	})
-	if l.natureOf(l.Last()) != nature.Declared && !losesContainer {
+	n := l.natureOf(l.Last())
+	isRecordInScope := n == nature.Unproven && p.taken[l] != nil
+	if n != nature.Declared && !losesContainer && !isRecordInScope {
 		return false
 	}
 	o, err := p.Load(l, l.Last())

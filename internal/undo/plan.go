@@ -42,6 +42,8 @@ type planner struct {
 	taken map[*Life]*deletion
 	// creations has the step of each taken deletion that was planned.
 	creations map[*Life]*Step
+	// returning has the old UIDs of the objects that come back. The steps themselves change as they are carried out.
+	returning map[types.UID]bool
 	existing  *existing
 }
 

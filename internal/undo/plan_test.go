@@ -211,7 +211,23 @@ func TestAPendingDeletionStopsThePlan(t *testing.T) {
 	check(t, []string{
 		"put deploy/web", "put rs/web owner=deploy/web", "put pod/web owner=rs/web", "put server/drained by=scaler finalizer=example.com/drain", "point",
 		"del deploy/web rs/web", "mark pod/web", "mark server/drained",
-	}, plans{"undelete": {"create deploy/web", "counted server/drained...", "counted rs/web...", "counted pod/web..."}})
+	}, plans{
+		"undelete deploy/web": {"create deploy/web", "counted rs/web...", "counted pod/web..."},
+		"undelete":            {"create deploy/web", "failed server/drained...", "counted rs/web...", "counted pod/web...", "stops"},
+	})
+}
+
+func TestTheClusterTellsOfADeletionThatASnapshotLacks(t *testing.T) {
+	story := []string{"put pool/shop finalizer=example.com/cleanup", "del pool/shop"}
+	objects := tell(story[0], "mark pool/shop", story[1])
+	for key, l := range objects.Lives {
+		objects.Around = map[string]*Life{key: {Key: key, Object: l.Object, Versions: l.Versions[1:2]}}
+		l.Versions = []*Version{l.Versions[0], l.Last()}
+	}
+	plan := Make(objects, scopeOf("undelete pool", story))
+	if !plan.Stops() || !strings.Contains(strings.Join(plan.Pending()[0].Pending.Advice, ""), "--cascade=orphan") {
+		t.Errorf("the plan is %s", describe(plan.Steps[0]))
+	}
 }
 
 func TestTheAdviceOnAFinalizer(t *testing.T) {

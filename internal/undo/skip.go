@@ -184,7 +184,7 @@ func (p *planner) whyLeftToController(c *creation, controller *metav1.OwnerRefer
 	switch {
 	case p.carriesRollout(c, owner):
 		return skip{}
-	case c.isCustom() && lostContainer && ownerLives:
+	case c.IsCustom() && lostContainer && ownerLives:
 		return skip{}
 	case isBuiltin, p.Manifests, c.Is(Pods):
 		return skip{reason: string(manifest.Controlled), group: ToControllers}

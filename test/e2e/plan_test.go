@@ -224,7 +224,8 @@ func planWithFinalizer(o operator) {
 	o.create("gitops", "{apiVersion: v1, kind: ConfigMap, metadata: {name: shop, finalizers: [example.com/cleanup]}}")
 	o.create("gitops", "{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {name: orders, "+o.plainOwner("v1", "ConfigMap", "shop", "gitops")+"}, "+claimSpec+"}")
 	claim := o.kubectl("get pvc/orders -n gitops -o jsonpath={.metadata.uid}")
-	then := o.now()
+	then, older := o.now(), filepath.Join(o.TempDir(), "older")
+	o.must("", o.ctl, append([]string{"snapshot", "save", older}, o.flags...)...)
 	o.kubectl("delete deploy/operator secret/token -n gitops")
 	o.kubectl("delete cm/shop -n gitops --wait=false")
 
@@ -237,6 +238,10 @@ func planWithFinalizer(o operator) {
 	}
 	dir := o.TempDir()
 	o.follow(dir, save)
+	if out := o.keelsonctl("undelete secret/token -n gitops --apply --context none", 1); !strings.HasPrefix(out, lines[0]) {
+		o.Errorf("without a cluster, the advice is not first:\n%s", out)
+	}
+	o.keelsonctl("undelete cm/shop -n gitops --apply --wait 1s --snapshot "+older+"/latest", 1, "waits for the finalizer example.com/cleanup", "nothing is written")
 	for _, line := range lines {
 		if strings.HasPrefix(line, "    kubectl ") {
 			o.follow(dir, line)

@@ -55,6 +55,9 @@ func (a *applier) checkAgain(ctx context.Context, plan *undo.Plan, trials []*tri
 			steps = append(steps, t.step)
 		}
 	}
+	if len(steps) == 0 {
+		return
+	}
 	began := time.Now()
 	a.dryRun(ctx, plan, steps, func(_ *trial, err error) error {
 		if time.Since(began) < cacheDelay {

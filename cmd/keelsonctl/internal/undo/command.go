@@ -60,6 +60,8 @@ type work struct {
 	*pool
 	// cluster is nil without --apply and --dry-run.
 	cluster *applier
+	// isUnreachable says that the plan is only made for its advice.
+	isUnreachable bool
 	// incomplete says that the history and the backups may lack objects.
 	incomplete error
 }
@@ -73,43 +75,54 @@ func (c *command) makePlan(ctx context.Context, args []string, since point, scop
 	if w.until, err = moment.Parse("until", c.until, versions.Moment{}); err != nil {
 		return nil, err
 	}
+	scope.HasPoint = since.text != ""
 	if c.applies() {
-		if w.cluster, err = c.connect(ctx, c.Reader); err != nil {
-			return nil, err
-		}
+		w.cluster, err = c.connect(ctx, c.Reader)
 	}
-	backups, err := openFallback(ctx, w.pool, &c.options)
+	if err == nil {
+		return w, c.read(ctx, w, &c.options, args, since, scope)
+	}
+	// The Secrets do not wait until the user has found the right kubeconfig. The backups are not needed to say so.
+	w.cluster, w.isUnreachable = nil, true
+	if c.From.IsRunning() && c.read(ctx, w, &options{}, args, since, scope) == nil {
+		c.tellRescue(w)
+	}
+	return nil, err
+}
+
+// read reads what the plan needs, and makes it. backupFlags say where the backups are.
+func (c *command) read(ctx context.Context, w *work, backupFlags *options, args []string, since point, scope undo.Scope) error {
+	backups, err := openFallback(ctx, w.pool, backupFlags)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	if scope.Reverts { // before any name is read, because only the backups may know the type
 		backups.reachBack(w.since, scope.Manager != "")
 	}
 	if w.references, err = c.References(ctx, args); err != nil {
-		return nil, err
+		return err
 	}
-	scope.HasPoint = since.text != ""
 	if err := c.narrow(ctx, c.Reader, w.references, &scope); err != nil {
-		return nil, err
+		return err
 	}
 	w.scope = scope
 	if scope.Reverts {
 		if err := w.readChanges(ctx, args, since); err != nil {
-			return nil, err
+			return err
 		}
 	}
 	if err := w.readPast(ctx, backups); err != nil {
-		return nil, err
+		return err
 	}
 	w.objects.AskedBackups = c.fallback != ""
 	if w.incomplete, err = w.judgeGaps(); err != nil {
-		return nil, err
+		return err
 	}
 	if err := w.readPresent(ctx, w.cluster); err != nil {
-		return nil, err
+		return err
 	}
 	w.Plan = undo.Make(&w.objects, scope)
-	return w, nil
+	return nil
 }
 
 // carryOut writes the steps of a plan, or lets kube-apiserver check them, and reports.
@@ -117,6 +130,7 @@ func (c *command) carryOut(ctx context.Context, w *work, title string, columns .
 	if err := c.awaitDeletions(ctx, w); err != nil {
 		return err
 	}
+	c.tellRescue(w)
 	// A plan that only creates goes on whatever fails, so it needs no dry run first.
 	mustCheck := w.Changes() && !c.partial && len(w.Pending()) == 0
 	var trials []*trial

@@ -4,6 +4,7 @@
 package undo
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -12,6 +13,7 @@ import (
 	"time"
 
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	"golang.org/x/sync/errgroup"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
@@ -24,13 +26,17 @@ import (
 	"keelson.io/keelson/registry/object/manifest"
 )
 
-// readPresent reads what the planner asks for of the objects that exist. A snapshot does not tell that. cluster may be
-// nil.
+// readPresent reads what the planner asks for of the objects that exist. cluster may be nil.
 func (p *pool) readPresent(ctx context.Context, cluster *applier) error {
-	if p.From.Snapshot != "" {
+	needs, now := undo.PresentNeeds(&p.objects, p.scope), newStored(p)
+	if cluster != nil && !p.From.IsRunning() {
+		if err := p.askForPending(ctx, cluster, needs.Deleted); err != nil {
+			return err
+		}
+	}
+	if p.From.Snapshot != "" { // which does not tell what exists
 		return nil
 	}
-	needs, now := undo.PresentNeeds(&p.objects, p.scope), newStored(p)
 	if needs.Disks {
 		if err := now.readDisks(ctx); err != nil {
 			return fmt.Errorf("nothing is changed, because the claims can't be checked for a loss of data: %w", err)
@@ -53,6 +59,39 @@ func (p *pool) readPresent(ctx context.Context, cluster *applier) error {
 	for l, then := range needs.Converted {
 		if err := p.convert(ctx, cluster, l, then); err != nil {
 			return fmt.Errorf("%s: %w", l.Where(), err)
+		}
+	}
+	return nil
+}
+
+// askForPending adds those of some objects that the cluster is still deleting. Their steps report any other error.
+func (p *pool) askForPending(ctx context.Context, cluster *applier, lives []*undo.Life) error {
+	var group errgroup.Group
+	group.SetLimit(inFlight)
+	values := make([][]byte, len(lives))
+	for i, l := range lives {
+		known := slices.IndexFunc(l.Versions, func(v *undo.Version) bool { return !v.Kind().Empty() })
+		if known < 0 {
+			continue
+		}
+		group.Go(func() (err error) {
+			live, _ := cluster.Find(ctx, l.Versions[known].Kind(), l.Object.Namespace, l.Object.Name)
+			if live != nil && live.GetDeletionTimestamp() != nil {
+				values[i], err = live.MarshalJSON()
+			}
+			return cmp.Or(err, ctx.Err())
+		})
+	}
+	if err := group.Wait(); err != nil {
+		return err
+	}
+	for i, l := range lives {
+		if values[i] == nil {
+			continue
+		}
+		now := versions.Version{Key: l.Key, Object: l.Object, Revision: l.Last().Revision + 1, Value: values[i]}
+		if _, err := p.addTo(p.objects.Around, now, nil); err != nil {
+			return err
 		}
 	}
 	return nil

@@ -93,11 +93,15 @@ func (a *applier) checkCreated(s *undo.Step, wanted, live *unstructured.Unstruct
 		return err
 	}
 	declared, altered := undo.Declared(all, wanted, live), a.alteredIn(s)
+	byHand := undo.ByHand(all, live)
 	differ := all.Where(func(p fields.Path) bool {
-		// An operator makes a new password if it misses the old one.
+		// An operator makes a new password if it misses the old one, and a record has all outside its metadata.
 		isData := p[0] == "f:data" || p[0] == "f:binaryData"
-		isOtherData := s.Is(undo.Secrets, undo.ConfigMaps) && isData && s.Result == undo.Existed
-		return altered.Touches(p) || declared.Touches(p) || isOtherData
+		isSecretData := s.Is(undo.Secrets, undo.ConfigMaps) && isData
+		isOfAskedRecord := s.Asked && s.IsCustom() && p[0] != "f:metadata"
+		isOther := isSecretData || isOfAskedRecord || byHand.Touches(p)
+		isOtherObject := s.Result == undo.Existed && isOther
+		return altered.Touches(p) || declared.Touches(p) || isOtherObject
 	})
 	if s.Result == undo.Created {
 		err = a.mismatch(s, differ, live)

@@ -89,10 +89,12 @@ func (c *command) endangeredSecrets(w *work) (names []string) {
 	if !w.forgetsSecrets || !c.From.IsRunning() {
 		return nil
 	}
-	stops := c.stops(w)
+	stops := c.stops(w) || w.isUnreachable
 	for _, s := range w.Steps {
 		isOnlyOnMember := s.Is(undo.Secrets) && s.Base != nil && s.Base.Backup == nil
-		isStopped := s.IsOpen() && stops
+		isUnprinted := w.scope.Manifests && s.Result == undo.LeftOut
+		isToDo := s.IsOpen() || isUnprinted
+		isStopped := isToDo && stops
 		isHeldBack := s.Result == undo.LeftOut && s.Unmet
 		isUnwritten := isStopped || isHeldBack || s.Result == undo.Failed
 		if isOnlyOnMember && isUnwritten {
@@ -183,8 +185,8 @@ func (c *command) awaitDeletions(ctx context.Context, w *work) error {
 	c.tellFinalizers(slices.DeleteFunc(slices.Clone(pending), func(s *undo.Step) bool { return !s.Pending.NeedsProgram }))
 	deadline := time.Now().Add(c.wait)
 	for _, s := range pending {
-		o, err := w.objects.Load(s.Life, s.Last())
-		if err != nil || neverEnds(ctx, w.cluster, o) {
+		o := s.Pending.Object
+		if o == nil || neverEnds(ctx, w.cluster, o) {
 			continue // it is in the report
 		}
 		if !c.waited {
