@@ -30,7 +30,7 @@ func (s *store) fill() {
 		object{"configmaps", "shop", markup, "kubectl", data("plain")}.put(),
 		object{"secrets", "shop", "password", "kubectl", data(encoded("hunter2"))}.put(),
 		object{"configmaps", "shop", markup, "-" + markup, data("<b id=made>bold</b>")}.put(),
-		object{"secrets", "shop", "password", "rotator", data(encoded("hunter3"))}.put(),
+		object{"secrets", "shop", "password", "kubectl-edit", data(encoded("hunter3"))}.put(),
 		object{"events", "shop", "noise", "kubelet", nil}.put(),
 		object{"configmaps", "shop", "red\x1b[31m\xff", "kubectl", data("odd")}.put(),
 		old.remove(),
@@ -208,7 +208,8 @@ func testDefinitions(p *page) {
 		deletions = append(deletions, definition.remove())
 	}
 	s.write(object{"masterleases", "", "10.0.0.1", "kube-apiserver", nil}.put())
-	s.write(object{"pods", "monitoring", "prometheus-operator-7c9d4b5f6-x2x9k", "kubelet", owned}.put()) // revision 8
+	// Revision 8.
+	s.write(object{"pods", "cattle-monitoring-system-of-team-blue", "prometheus-operator-7c9d4b5f6-x2x9k", "kubelet", owned}.put())
 	s.write(deletions...)
 	url, _ := serve(p.t, "--endpoints", s.Endpoint())
 	p.do(chromedp.Navigate(url + "#axis=revision&from=7&to=9"))
@@ -223,6 +224,10 @@ func testDefinitions(p *page) {
 		p.do(chromedp.EmulateViewport(width, 800), chromedp.Evaluate(hidden, &names))
 		if len(names) > 0 {
 			p.t.Errorf("at a width of %d, the list cuts %q", width, names)
+		}
+		const cut = `[...document.querySelectorAll("#rows td:nth-child(4)")].filter(e => e.scrollWidth > e.clientWidth).map(e => e.innerText)`
+		if p.do(chromedp.Evaluate(cut, &names)); len(names) > 0 {
+			p.t.Errorf("at a width of %d, the list cuts the namespaces %q", width, names)
 		}
 	}
 	p.click("#controllers")

@@ -174,7 +174,8 @@ func (i incident) narrowest(verb string) scope {
 }
 
 // mayName says whether a command may name an object. For a name, the commands also do what they otherwise refuse: they
-// run a Job again, risk the disk of a claim, and prune a namespace or a definition with all its objects.
+// run a Job again, risk the disk of a claim, undo a renewed key, and prune a namespace or a definition with all its
+// objects.
 func (i incident) mayName(verb string, w *write) bool {
 	switch {
 	case w.ended:
@@ -183,6 +184,8 @@ func (i incident) mayName(verb string, w *write) bool {
 		return true
 	case w.resource == namespaces, w.resource == definitions:
 		return w.Operation != "create"
+	case w.resource == secrets && !w.deletes():
+		return onlyBy(&w.Edit, func(manager string) bool { return nature.IsPerson(manager, "") })
 	}
 	return w.resource != claims
 }
