@@ -68,14 +68,3 @@ func (p *planner) notesOnUnsure() (notes []string) {
 	}
 	return notes
 }
-
-// notesOnExclude finds a misspelt name, which would keep nothing out.
-func (p *planner) notesOnExclude() (notes []string) {
-	for _, t := range p.Exclude {
-		one := Scope{Exclude: []Target{t}}
-		if t.Name != "" && !slices.ContainsFunc(slices.Concat(p.lives, p.existing.all), one.Excludes) {
-			notes = append(notes, fmt.Sprintf("check --exclude %s: no such object was changed or deleted", t))
-		}
-	}
-	return notes
-}

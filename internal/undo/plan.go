@@ -25,7 +25,7 @@ func Make(objects *Objects, scope Scope) *Plan {
 	p.guardConflicts()
 	p.findPending()
 	p.plan.Unmatched = p.unmatched()
-	p.plan.Notes = slices.Concat(p.notesOnEarlierDeletions(), p.notesOnUnsure(), p.notesOnExclude())
+	p.plan.Notes = slices.Concat(p.notesOnEarlierDeletions(), p.notesOnUnsure())
 	return p.plan
 }
 

@@ -323,10 +323,6 @@ func TestLabelsAndExclude(t *testing.T) {
 		"revert --exclude=ns/shop --exclude=cm/db": {"revert cm/relabelled"},
 		"revert cm --exclude=cm --include=cm":      nil,
 	})
-	plan := Make(tell(story...), scopeOf("revert --exclude=cm/bd --exclude=cm/db", story))
-	if want := []string{"check --exclude configmaps/bd: no such object was changed or deleted"}; !slices.Equal(plan.Notes, want) {
-		t.Errorf("the notes are %q", plan.Notes)
-	}
 }
 
 func TestAnUnfinishedRolloutComesBack(t *testing.T) {

@@ -144,7 +144,9 @@ func planUntil(o operator) {
 	command := "revert -n period -l app=web --apply --to " + then + " --until " + until
 	o.keelsonctl(command, 1, "configmaps/twice left out conflict: data.a has changed again after --until")
 	o.has("cm once twice later other -n period", "{.items[*].data.a}", "good new new bad")
-	o.keelsonctl(command+" --force", 0)
+	o.keelsonctl(command+" --force --exclude cm/twcie", 1, "check the name in --exclude configmaps/twcie")
+	o.keelsonctl(command+" --force --exclude cm/twice", 0, "nothing to revert")
+	o.keelsonctl(command+" --force --exclude cm/kube-root-ca.crt,ns/kube-system", 0)
 	o.has("cm once twice later other -n period", "{.items[*].data.a}", "good good new bad")
 	o.keelsonctl("revert -n period --to "+until+" --until "+then, 1, "--until is before the point in time")
 }

@@ -248,7 +248,7 @@ func TestManyChanges(t *testing.T) {
 	for round := range 100 { // the revisions 2 to 101
 		var ops []clientv3.Op
 		for i := range 1000 {
-			o := object{"configmaps", fmt.Sprint("team-", i%10), fmt.Sprint("c-", i), fmt.Sprint("manager-", round%20), data(fmt.Sprint("round ", round))}
+			o := object{"services", fmt.Sprint("team-", i%10), fmt.Sprint("c-", i), fmt.Sprint("manager-", round%20), data(fmt.Sprint("round ", round))}
 			ops = append(ops, o.put())
 		}
 		s.write(ops...)
@@ -259,11 +259,11 @@ func TestManyChanges(t *testing.T) {
 	p.await("#legend", "manager-0 5,000", "others 65,000")
 	p.drag(0.755, 0.505)
 	p.await("#changes", "26,000 changes", "revisions 52 – 77")
-	p.await("#undo", "keelsonctl revert configmaps -A --to rev:51 --until rev:77 ")
+	p.await("#undo", "keelsonctl revert services -A --to rev:51 --until rev:77 ")
 	p.click("#last")
 	p.await("#position", "Page 260 of 260")
 	p.change(100)
-	p.await("#change", "configmaps/c-999", "-  value: round 74", "+  value: round 75")
+	p.await("#change", "services/c-999", "-  value: round 74", "+  value: round 75")
 	p.click("#zoom")
 	p.await("#legend", "manager-10 2,000")
 	p.drag(0.01, 0.01)

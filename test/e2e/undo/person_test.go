@@ -64,7 +64,8 @@ func (s *seed) followAdvice(c *command) (followed bool) {
 // Secret is lost, with its new one.
 func (c *command) insist(r *round) {
 	c.flags = " --partial"
-	if r.lacksBackups {
+	hasUpgrade := slices.ContainsFunc(r.seeds, func(s *seed) bool { return s.roles[s.in(secrets, "login-2")] == declared })
+	if r.lacksBackups && hasUpgrade {
 		c.excluded = []key{{resource: deployments, name: "api"}, {resource: secrets, name: "login-2"}}
 		c.flags += " --exclude deploy/api,secret/login-2"
 	}

@@ -121,6 +121,9 @@ func (c *command) read(ctx context.Context, w *work, backupFlags *options, args 
 	if err := w.readPresent(ctx, w.cluster); err != nil {
 		return err
 	}
+	if err := w.checkExcluded(ctx); err != nil {
+		return err
+	}
 	w.Plan = undo.Make(&w.objects, scope)
 	return nil
 }

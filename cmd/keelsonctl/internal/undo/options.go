@@ -15,6 +15,7 @@ import (
 	"keelson.io/keelson/cmd/keelsonctl/internal/cli"
 	"keelson.io/keelson/cmd/keelsonctl/internal/history"
 	"keelson.io/keelson/cmd/keelsonctl/internal/kube"
+	"keelson.io/keelson/cmd/keelsonctl/versions"
 	"keelson.io/keelson/internal/undo"
 )
 
@@ -93,4 +94,37 @@ func targetsOf(ctx context.Context, r *history.Reader, values []string) (all []u
 
 func targetOf(ref history.Reference) undo.Target {
 	return undo.Target{Resource: cli.ResourceName(ref.Group, ref.Plural), Name: ref.Name}
+}
+
+// checkExcluded refuses a name of --exclude that no object has. A misspelt one would let the real object be written.
+func (p *pool) checkExcluded(ctx context.Context) error {
+	unread := map[undo.Target]bool{}
+	for _, t := range p.scope.Exclude {
+		unread[t] = t.Name != ""
+	}
+	for _, l := range p.objects.Lives {
+		delete(unread, undo.Target{Resource: l.Resource(), Name: l.Object.Name})
+	}
+	for _, t := range p.scope.Exclude {
+		if !unread[t] {
+			continue
+		}
+		references, err := p.References(ctx, []string{t.String()})
+		if err != nil {
+			return err
+		}
+		found := false
+		q := versions.Query{Selection: versions.Selection{Prefix: p.Prefix, Resource: &references[0].Resource, Name: t.Name}, Since: p.since, Withheld: true}
+		_, err = p.Source.Read(ctx, q, func(versions.Version) error {
+			found = true
+			return nil
+		})
+		if err != nil {
+			return fmt.Errorf("--exclude %s: %w", t, err)
+		}
+		if !found {
+			return fmt.Errorf("check the name in --exclude %s: no such object exists or was deleted, in any namespace", t)
+		}
+	}
+	return nil
 }

@@ -1,0 +1,148 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package undo
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
+
+	"keelson.io/keelson/cmd/keelsonctl/internal/cli"
+	"keelson.io/keelson/cmd/keelsonctl/internal/history"
+	"keelson.io/keelson/cmd/keelsonctl/versions"
+	"keelson.io/keelson/internal/nature"
+	"keelson.io/keelson/internal/undo"
+	"keelson.io/keelson/registry/object/manifest"
+)
+
+// This file reads the deletions that have begun and not ended.
+
+// askForPending adds those of some objects that the cluster is still deleting. Their steps report any other error.
+func (p *pool) askForPending(ctx context.Context, cluster *applier, lives []*undo.Life) error {
+	var group errgroup.Group
+	group.SetLimit(inFlight)
+	values := make([][]byte, len(lives))
+	for i, l := range lives {
+		known := slices.IndexFunc(l.Versions, func(v *undo.Version) bool { return !v.Kind().Empty() })
+		if known < 0 {
+			continue
+		}
+		group.Go(func() (err error) {
+			live, _ := cluster.Find(ctx, l.Versions[known].Kind(), l.Object.Namespace, l.Object.Name)
+			if live != nil && live.GetDeletionTimestamp() != nil {
+				values[i], err = live.MarshalJSON()
+			}
+			return cmp.Or(err, ctx.Err())
+		})
+	}
+	if err := group.Wait(); err != nil {
+		return err
+	}
+	for i, l := range lives {
+		if values[i] == nil {
+			continue
+		}
+		now := versions.Version{Key: l.Key, Object: l.Object, Revision: l.Last().Revision + 1, Value: values[i]}
+		if _, err := p.addTo(p.objects.Around, now, nil); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// readPending reads the pending deletions that matter: those since an incident, which may be nil, and those that hold
+// up a namespace or a CRD. It also reads what their objects own.
+func (p *pool) readPending(ctx context.Context, incident *undo.Version) error {
+	if incident != nil {
+		if err := p.readPendingSince(ctx, incident); err != nil {
+			return err
+		}
+	}
+	for _, l := range p.objects.Lives {
+		var err error
+		switch {
+		case !l.IsPending():
+		case l.Is(undo.Namespaces):
+			err = p.readAllIn(ctx, l.Object.Name, isPending)
+		case l.Is(undo.CRDs):
+			_, err = p.readAround(ctx, p.Source, versions.Query{Selection: p.definedBy(l.Object.Name), Since: versions.Newest}, isPending)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return p.readDependents(ctx)
+}
+
+func (p *pool) readPendingSince(ctx context.Context, incident *undo.Version) error {
+	since := versions.Moment{Revision: max(incident.Revision-1, 1)}
+	if incident.Seconds > 0 {
+		since = versions.Moment{Time: time.Unix(incident.Seconds, 0).Add(-undo.Nearby)}
+	}
+	selections, err := p.InNamespace(ctx, "", versions.Newest)
+	if err != nil {
+		return err
+	}
+	for _, s := range selections {
+		isContainer := slices.Contains([]string{undo.Namespaces, undo.CRDs}, cli.ResourceName(s.Resource.Group, s.Resource.Plural))
+		if !isContainer && nature.OfResource(s.Resource.Group, s.Resource.Plural) != nature.Custom {
+			continue
+		}
+		if _, err := p.readAround(ctx, p.ownSource(), versions.Query{Selection: s, Since: since, Changed: true}, isPending); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// readAllIn reads the present objects of a namespace, or of all, that keep accepts.
+func (p *pool) readAllIn(ctx context.Context, namespace string, keep func(versions.Version) bool) error {
+	selections, err := p.InNamespace(ctx, namespace, versions.Newest)
+	if err != nil {
+		return err
+	}
+	for _, s := range history.Lasting(selections) {
+		if _, err := p.readAround(ctx, p.Source, versions.Query{Selection: s, Since: versions.Newest}, keep); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// ownSource is the source without the backups that revert has joined to it.
+func (p *pool) ownSource() versions.Source {
+	if joined, ok := p.Source.(*reaching); ok {
+		return joined.Source
+	}
+	return p.Source
+}
+
+func (p *pool) readDependents(ctx context.Context) error {
+	owners, namespaces := map[types.UID]bool{}, map[string]bool{}
+	for _, lives := range []map[string]*undo.Life{p.objects.Lives, p.objects.Around} {
+		for _, l := range lives {
+			if p.objects.WaitsForProgram(l) {
+				owners[l.Last().UID()], namespaces[l.Object.Namespace] = true, true
+			}
+		}
+	}
+	if namespaces[""] {
+		namespaces = map[string]bool{"": true}
+	}
+	isOwned := func(v versions.Version) bool {
+		o, err := manifest.Metadata(v.Value)
+		return err == nil && slices.ContainsFunc(o.OwnerReferences, func(ref metav1.OwnerReference) bool { return owners[ref.UID] })
+	}
+	for namespace := range namespaces {
+		if err := p.readAllIn(ctx, namespace, isOwned); err != nil {
+			return err
+		}
+	}
+	return nil
+}
