@@ -81,7 +81,8 @@ func (p *planner) failAsPending(s *Step, held *Life) {
 	if held != s.Life {
 		owned = "all that it owns"
 	}
-	for index, name := range finalizersOf(o) {
+	// From the last one on, so that no removal moves the next one.
+	for index, name := range slices.Backward(finalizersOf(o)) {
 		s.Pending.NeedsProgram = s.Pending.NeedsProgram || isProgramsFinalizer(name)
 		s.Pending.Advice = append(s.Pending.Advice, advise(held, index, name, owned)...)
 	}
@@ -97,9 +98,13 @@ func advise(l *Life, index int, finalizer, owned string) []string {
 	if l.Object.Namespace != "" {
 		object += " -n " + shell.Quote(l.Object.Namespace)
 	}
+	goes := "Only the object goes, and can come back"
+	if l.Is(PVCs) {
+		goes = "The PVC goes, and so does its disk, unless the PV has the reclaim policy Retain"
+	}
 	lines = append(lines,
 		"  Letting it run deletes what its controller manages for this object: perhaps workloads, PVCs, and data outside the cluster.",
-		"  Removing it keeps all that. Only the object goes, and can come back:")
+		"  Removing it keeps all that. "+goes+":")
 	if owned != "" {
 		lines = append(lines, fmt.Sprintf("    kubectl delete %s --cascade=orphan --wait=false    # or these go with it: %s", object, owned))
 	}

@@ -4,6 +4,7 @@
 package undo
 
 import (
+	"reflect"
 	"regexp"
 	"slices"
 	"strings"
@@ -242,6 +243,11 @@ func TestTheAdviceOnAFinalizer(t *testing.T) {
 			t.Errorf("the advice lacks %q:\n%s", want, got)
 		}
 	}
+	story = []string{"put pvc/data {metadata: {finalizers: [example.com/a, example.com/b]}}", "mark pvc/data"}
+	got = strings.Join(Make(tell(story...), scopeOf("undelete pvc", story)).Pending()[0].Pending.Advice, " ")
+	if !regexp.MustCompile("so does its disk.*/finalizers/1.*/finalizers/0").MatchString(got) {
+		t.Errorf("the advice for two finalizers of a PVC is %s", got)
+	}
 }
 
 func TestALostVersionStopsAPlanThatChanges(t *testing.T) {
@@ -335,4 +341,30 @@ func TestOwnersInACycle(t *testing.T) {
 	check(t, []string{"put pool/a", "put pool/b owner=pool/a", "put pool/a owner=pool/b", "del pool/a pool/b"}, plans{
 		"undelete pool/a": {"create pool/...", "create pool/..."},
 	})
+}
+
+func TestAReferenceComesBackOnlyWithItsOwner(t *testing.T) {
+	story := []string{"put pool/a", "put secret/login owner=pool/a", "point", "put secret/login {metadata: {ownerReferences: null}}", "del pool/a"}
+	check(t, story, plans{
+		"revert":        {"create pool/a", "revert secret/login"},
+		"revert secret": {"left out secret/login: without the reference to its owner Pool a, which is gone"},
+	})
+	needs := PresentNeeds(tell(story...), scopeOf("revert secret", story))
+	if len(needs.Objects) != 1 || needs.Objects[0].Name != "a" {
+		t.Errorf("the plan asks for %v", needs.Objects)
+	}
+}
+
+func TestWhatAPlanAsksOfThePast(t *testing.T) {
+	// The revisions are 2 to 9.
+	story := []string{"put ns/shop", "put pool/a@attic", "put pvc/data", "mark ns/shop", "del pvc/data ns/shop", "put cm/noise@attic", "del pool/a@attic"}
+	for line, want := range map[string]Past{
+		"undelete ns/shop":         {Contents: []Area{{Namespace: "shop", After: 4}}, Dependents: &Area{After: 4}, Containers: true, Volumes: true},
+		"undelete pool/a -n=attic": {Dependents: &Area{Namespace: "attic", After: 8}, Containers: true},
+		"undelete cm -n=attic":     {},
+	} {
+		if got := PastNeeds(tell(story...), scopeOf(line, story)); !reflect.DeepEqual(got, want) {
+			t.Errorf("%s: got %+v, want %+v", line, got, want)
+		}
+	}
 }

@@ -148,6 +148,8 @@ func merge(target, changed map[string]any) {
 		inner, isMap := value.(map[string]any)
 		if old, wasMap := target[name].(map[string]any); isMap && wasMap {
 			merge(old, inner)
+		} else if value == nil {
+			delete(target, name)
 		} else {
 			target[name] = value
 		}

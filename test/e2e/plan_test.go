@@ -7,6 +7,7 @@ import (
 	"encoding/base64"
 	"encoding/json"
 	"encoding/pem"
+	"errors"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
@@ -39,7 +40,8 @@ func TestUndoPlan(t *testing.T) {
 			})
 		}
 	})
-	t.Run("finalizer", func(t *testing.T) { planWithFinalizer(operator{t, cluster, ctl, flags}) }) // alone: it stops all
+	// Alone, because it compacts, and undeletes in the whole cluster.
+	t.Run("finalizer", func(t *testing.T) { planWithFinalizer(operator{t, cluster, ctl, flags}) })
 }
 
 // follow runs a line of advice in a folder, as a person would paste it.
@@ -129,7 +131,12 @@ func planWithNull(o operator) {
 func planUntil(o operator) {
 	next := func() string {
 		at := time.Now().Truncate(time.Second).Add(time.Second)
-		time.Sleep(time.Until(at) + 10*time.Millisecond)
+		eventually(o.T, "the next second", func() error {
+			if time.Now().Before(at.Add(time.Millisecond)) {
+				return errors.New("it has not begun")
+			}
+			return nil
+		})
 		return at.Format(time.RFC3339)
 	}
 	o.kubectl("create ns period")

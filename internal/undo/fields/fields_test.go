@@ -90,6 +90,20 @@ func TestRestoreAll(t *testing.T) {
 	}
 }
 
+func TestSetsNull(t *testing.T) {
+	for versions, want := range map[[2]string]bool{
+		{`{"a": {"b": 1}}`, `{"a": {"b": null}}`}:                    true,
+		{`{}`, `{"a": {"b": null}}`}:                                 true,
+		{`{"a": [{"b": null}]}`, `{"a": [{"b": null}, 1]}`}:          true,
+		{`{"a": {"b": null, "c": 1}}`, `{"a": {"b": null, "c": 2}}`}: false,
+		{`{"a": {"b": null}}`, `{"a": {}}`}:                          false,
+	} {
+		if got := SetsNull(object(t, versions[0]), object(t, versions[1])); got != want {
+			t.Errorf("from %s to %s: got %v", versions[0], versions[1], got)
+		}
+	}
+}
+
 // TestUndo has the versions of an object. Those with a ! are by the manager whose writes are undone.
 func TestUndo(t *testing.T) {
 	for _, test := range []struct {

@@ -76,37 +76,37 @@ func (c *command) makePlan(ctx context.Context, args []string, since point, scop
 		return nil, err
 	}
 	scope.HasPoint = since.text != ""
+	w.scope = scope
 	if c.applies() {
 		w.cluster, err = c.connect(ctx, c.Reader)
 	}
 	if err == nil {
-		return w, c.read(ctx, w, &c.options, args, since, scope)
+		return w, c.read(ctx, w, &c.options, args, since)
 	}
 	// The Secrets do not wait until the user has found the right kubeconfig. The backups are not needed to say so.
 	w.cluster, w.isUnreachable = nil, true
-	if c.From.IsRunning() && c.read(ctx, w, &options{}, args, since, scope) == nil {
+	if c.From.IsRunning() && c.read(ctx, w, &options{}, args, since) == nil {
 		c.tellRescue(w)
 	}
 	return nil, err
 }
 
 // read reads what the plan needs, and makes it. backupFlags say where the backups are.
-func (c *command) read(ctx context.Context, w *work, backupFlags *options, args []string, since point, scope undo.Scope) error {
+func (c *command) read(ctx context.Context, w *work, backupFlags *options, args []string, since point) error {
 	backups, err := openFallback(ctx, w.pool, backupFlags)
 	if err != nil {
 		return err
 	}
-	if scope.Reverts { // before any name is read, because only the backups may know the type
-		backups.reachBack(w.since, scope.Manager != "")
+	if w.scope.Reverts { // before any name is read, because only the backups may know the type
+		backups.reachBack(w.since, w.scope.Manager != "")
 	}
 	if w.references, err = c.References(ctx, args); err != nil {
 		return err
 	}
-	if err := c.narrow(ctx, c.Reader, w.references, &scope); err != nil {
+	if err := c.narrow(ctx, c.Reader, w.references, &w.scope); err != nil {
 		return err
 	}
-	w.scope = scope
-	if scope.Reverts {
+	if w.scope.Reverts {
 		if err := w.readChanges(ctx, args, since); err != nil {
 			return err
 		}
@@ -124,7 +124,7 @@ func (c *command) read(ctx context.Context, w *work, backupFlags *options, args 
 	if err := w.checkExcluded(ctx); err != nil {
 		return err
 	}
-	w.Plan = undo.Make(&w.objects, scope)
+	w.Plan = undo.Make(&w.objects, w.scope)
 	return nil
 }
 

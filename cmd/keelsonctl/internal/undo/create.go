@@ -280,7 +280,7 @@ func (c *creator) awaitDefinition(ctx context.Context, definition *unstructured.
 	kind.Group, kind.Kind = undo.Text(definition, "spec", "group"), undo.Text(definition, "spec", "names", "kind")
 	for deadline := time.Now().Add(max(c.wait, time.Second)); ; {
 		c.Forget(kind.Group)
-		_, err := c.Client.Resource(ctx, kind)
+		_, err := c.Resource(ctx, kind)
 		if !errors.Is(err, kube.ErrNotServed) || time.Now().After(deadline) {
 			return err
 		}

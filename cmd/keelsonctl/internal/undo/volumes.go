@@ -56,7 +56,7 @@ func (c *creator) giveVolume(ctx context.Context, s *undo.Step, old, o *unstruct
 		return nil
 	}
 	if ref("uid") != "" {
-		r, err := c.Client.Resource(ctx, undo.PVKind)
+		r, err := c.Resource(ctx, undo.PVKind)
 		if err != nil {
 			return err
 		}
