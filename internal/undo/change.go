@@ -57,11 +57,11 @@ func (p *planner) planChange(l *Life) *Step {
 	s := &Step{Life: l, objects: p.Objects, Action: Revert, First: l.after(l.Then), Asked: p.wants(l)}
 	c, err := p.aim(s)
 	p.countWriters(c.writes)
-	isIdle := c.target == nil && s.Action != Prune
-	if err == nil && isIdle && s.Reason == "" {
+	isIdle := err == nil && c.target == nil && s.Action != Prune
+	if isIdle && s.Reason == "" {
 		return nil
 	}
-	if l.Until != 0 && p.Manager == "" {
+	if l.Until != 0 && p.Manager == "" && !isIdle {
 		c.later = p.changeBetween(l, l.at(l.Until), l.Last())
 	}
 	if why := p.whyNotChanged(c); why != (skip{}) {

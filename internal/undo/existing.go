@@ -35,7 +35,11 @@ func newExisting(objects *Objects) *existing {
 	}
 	lives := map[string]*Life{}
 	maps.Copy(lives, objects.Around)
-	maps.Copy(lives, objects.Lives)
+	for key, l := range objects.Lives {
+		if !l.Last().Withheld { // after a gap in the history, only the name of its successor may be known
+			lives[key] = l
+		}
+	}
 	for _, l := range slices.SortedFunc(maps.Values(lives), byKey) {
 		last := l.Last()
 		if last.Deleted {

@@ -7,7 +7,8 @@
 // order of their revisions (writes.go). While the values pass, it notes what each write is to an undo (traits.go). The
 // browser never gets all writes. For each choice (choice.go) it gets a view (view.go): the bars of the timeline
 // (timeline.go), one page of changes, and the commands that undo them (commands.go), with the narrowest scope that
-// covers them (scope.go). The versions for a diff are read when it is asked for.
+// covers them (scope.go). What a scope covers and spares is asked of the planner, internal/undo. The versions for a
+// diff are read when it is asked for.
 //
 // The server (server.go) listens on loopback. The token in the URL keeps other users of the machine out, and the check
 // of Host keeps other sites out.

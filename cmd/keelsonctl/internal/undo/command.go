@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
@@ -159,6 +160,9 @@ func (c *command) carryOut(ctx context.Context, w *work, title string, columns .
 	err := report(ctx, c.Env, w.Steps, columns...)
 	if stops && ctx.Err() == nil {
 		return c.stopError(w)
+	}
+	if slices.ContainsFunc(w.Steps, isHalted) && err != nil {
+		return fmt.Errorf("%w. --partial does the steps that were left out, also those that need the failed ones", err)
 	}
 	return err
 }

@@ -4,6 +4,7 @@
 package undo
 
 import (
+	"fmt"
 	"os"
 	"runtime/debug"
 	"strings"
@@ -119,6 +120,9 @@ func (p *pool) versionOf(v versions.Version) (*undo.Version, error) {
 
 // load is that of undo.Objects.
 func (p *pool) load(l *undo.Life, v *undo.Version) (*unstructured.Unstructured, error) {
+	if v.Withheld || v.Deleted {
+		return nil, fmt.Errorf("%s has no content at revision %d", l.Key, v.Revision)
+	}
 	value, err := p.contents.Get(p.contents.values[v.Content])
 	if err != nil {
 		return nil, err

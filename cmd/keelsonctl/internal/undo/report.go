@@ -87,7 +87,7 @@ func namesOf(ctx context.Context, steps []*undo.Step) cli.Table {
 // error.
 func inReadingOrder(steps []*undo.Step) []*undo.Step {
 	rank := func(s *undo.Step) int {
-		isWritten := s.IsOpen() || s.Result == s.Action.Done() || s.Reason == haltedReason(s)
+		isWritten := s.IsOpen() || s.Result == s.Action.Done() || isHalted(s)
 		switch {
 		case isWritten && s.Action == undo.Prune:
 			return 0

@@ -167,6 +167,8 @@ func halt(steps []*undo.Step) {
 	}
 }
 
+func isHalted(s *undo.Step) bool { return s.Reason == haltedReason(s) }
+
 func haltedReason(s *undo.Step) string {
 	return "not " + string(s.Action.Done()) + ", because the plan has stopped"
 }
