@@ -128,7 +128,8 @@ func isRenewed(was, is []fields.Entry, path fields.Path) bool {
 		})
 	}
 	owners := fields.Owners(is, path)
-	return len(owners) > 0 && !slices.ContainsFunc(owners, func(e fields.Entry) bool { return isPersons(e) || !hadData(e) })
+	isOtherWriter := func(e fields.Entry) bool { return isPersons(e) || !hadData(e) }
+	return len(owners) > 0 && !slices.ContainsFunc(owners, isOtherWriter)
 }
 
 var replicas = fields.Path{"f:spec", "f:replicas"}

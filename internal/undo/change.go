@@ -22,7 +22,7 @@ type change struct {
 	// now is the object, or nil if it can't be read. target is what it should be, or nil if it needs no write.
 	now, target *unstructured.Unstructured
 	nature      nature.Nature
-	// later names what has changed after --until.
+	// later names the fields that have changed after --until.
 	later string
 	// writes are those since the point in time, if the plan is for one field manager.
 	writes []write

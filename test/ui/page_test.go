@@ -226,7 +226,8 @@ func testDefinitions(p *page) {
 			p.t.Errorf("at a width of %d, the list cuts %q", width, names)
 		}
 		const cut = `[...document.querySelectorAll("#rows td:nth-child(4)")].filter(e => e.scrollWidth > e.clientWidth).map(e => e.innerText)`
-		if p.do(chromedp.Evaluate(cut, &names)); len(names) > 0 {
+		p.do(chromedp.Evaluate(cut, &names))
+		if len(names) > 0 {
 			p.t.Errorf("at a width of %d, the list cuts the namespaces %q", width, names)
 		}
 	}

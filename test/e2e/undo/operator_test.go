@@ -38,7 +38,7 @@ func startOperator(t *testing.T, p *plane) *operator {
 	ctx, cancel := context.WithCancel(t.Context())
 	var running sync.WaitGroup
 	running.Go(func() {
-		for ; ctx.Err() == nil; time.Sleep(pollEvery) {
+		for ; ctx.Err() == nil; time.Sleep(pollEvery) { // the operator's pace; no check waits for it
 			if err := o.reconcile(ctx); err != nil && ctx.Err() == nil {
 				t.Logf("the operator tries again: %v", err)
 			}

@@ -183,7 +183,7 @@ func explain(err error) string {
 		return "kube-apiserver refuses it: " + err.Error()
 	}
 	if strings.Contains(err.Error(), "failed calling webhook") {
-		return "first mend or revert the server of this webhook: " + err.Error()
+		return "first fix or revert the server of this webhook: " + err.Error()
 	}
 	return err.Error()
 }

@@ -55,7 +55,7 @@ func (c *command) addFlags(cmd *cobra.Command, prepare func(args []string) error
 // point is a flag with a point in time. Its text may be empty.
 type point struct{ flag, text string }
 
-// work is a plan, with what was read for it.
+// work is a plan, with the objects that it was made from.
 type work struct {
 	*undo.Plan
 	*pool

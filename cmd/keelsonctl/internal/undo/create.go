@@ -117,7 +117,8 @@ func (c *creator) createOrGet(ctx context.Context, s *undo.Step, r kube.Resource
 		return nil, err
 	}
 	refs, _, err := c.owners(ctx, s, old)
-	if o.SetOwnerReferences(refs); err == nil && s.Is(undo.PVCs) {
+	o.SetOwnerReferences(refs)
+	if err == nil && s.Is(undo.PVCs) {
 		err = c.giveVolume(ctx, s, old, o)
 	}
 	if err != nil {

@@ -75,7 +75,7 @@ func (s *stages) run(ctx context.Context, title string) {
 }
 
 // mustStop says whether an earlier step has failed. Nothing is deleted, either, if kube-apiserver has stored something
-// else for one: the object may still need what is new.
+// else for one: the object may still need the new ones.
 func (s *stages) mustStop(steps []*undo.Step, next stage) bool {
 	return !s.partial && slices.ContainsFunc(steps, func(step *undo.Step) bool {
 		isAltered := next == prunes && len(s.alteredIn(step)) > 0

@@ -71,7 +71,7 @@ func (c *command) tellRescue(w *work) {
 		things, commands = append(things, "the Secrets"), append(commands, c.saveCommand())
 		reasons = append(reasons,
 			"  the next compaction, within five minutes, may take the old content of "+undo.Few(secrets),
-			"  if a later run misses it, give --fallback "+rescueDirectory)
+			"  if a later run misses it, give --fallback "+rescueDirectory+", and then delete that directory: it has the whole store")
 	}
 	isNew := slices.ContainsFunc(reasons, func(reason string) bool { return !c.told[reason] })
 	if !isNew {
@@ -147,7 +147,7 @@ func (c *command) stopError(w *work) error {
 			"--partial writes the rest, which may start the controller that finishes a deletion", outcome, count(len(pending), "object is", "objects are"))
 	}
 	troubles := slices.DeleteFunc(slices.Clone(w.Steps), func(s *undo.Step) bool { return !s.Trouble })
-	return fmt.Errorf("mend the cause in the table, or take objects out with --exclude, and repeat the command: %s, because %s be done. "+
+	return fmt.Errorf("fix the cause in the table, or take objects out with --exclude, and repeat the command: %s, because %s be done. "+
 		"--partial does the other steps, also those that need the missing ones", outcome, count(len(troubles), "step can't", "steps can't"))
 }
 
@@ -161,9 +161,14 @@ func count(n int, one, several string) string {
 // halt leaves out the steps of a plan that has stopped.
 func halt(steps []*undo.Step) {
 	for _, s := range steps {
-		if s.IsOpen() {
-			s.Verdict = undo.Verdict{Result: undo.LeftOut, Reason: haltedReason(s), Unmet: true}
+		if !s.IsOpen() {
+			continue
 		}
+		if !s.Trouble { // otherwise the reason is why the plan stops
+			s.Reason = ""
+		}
+		s.Result, s.Unmet = undo.LeftOut, true
+		s.Note(haltedReason(s))
 	}
 }
 

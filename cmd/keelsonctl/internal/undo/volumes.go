@@ -31,8 +31,11 @@ func (c *creator) giveVolume(ctx context.Context, s *undo.Step, old, o *unstruct
 	}
 	ref := func(field string) string { return undo.Text(volume, "spec", "claimRef", field) }
 	isGone := volume == nil || volume.GetDeletionTimestamp() != nil
+	needsNoVolume := claim != nil && claim.GetDeletionTimestamp() != nil
+	hasVolume := claim != nil && undo.Text(claim, "metadata", "uid") == ref("uid")
+	namesThisClaim := ref("name") == s.Object.Name && ref("namespace") == s.Object.Namespace
 	switch bound := undo.Text(claim, "spec", "volumeName"); {
-	case claim != nil && (claim.GetDeletionTimestamp() != nil || undo.Text(claim, "metadata", "uid") == ref("uid")):
+	case needsNoVolume, hasVolume:
 		return nil
 	case bound != "" && bound != name: // the read-back says so
 		return nil
@@ -47,7 +50,7 @@ func (c *creator) giveVolume(ctx context.Context, s *undo.Step, old, o *unstruct
 			s.Note(fmt.Sprintf("it waits for its volume %s, which is gone", name))
 		}
 		return nil
-	case ref("name") != "" && (ref("name") != s.Object.Name || ref("namespace") != s.Object.Namespace):
+	case ref("name") != "" && !namesThisClaim:
 		taken := fmt.Sprintf("its volume %s belongs to the claim %s/%s", name, ref("namespace"), ref("name"))
 		if !s.Asked {
 			return fmt.Errorf("to get it without its data, give --include %s: %s", s.Name(), taken)
