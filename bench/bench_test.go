@@ -40,6 +40,7 @@ func testRows(t *testing.T, peers string) {
 	t.Cleanup(func() { os.RemoveAll(dir) })
 	cfg, err := parse([]string{
 		"-rounds=1", "-duration=100ms", "-pods=600", "-many-pods=1200", "-nodes=10000", "-dir=" + dir,
+		"-watched-pods=200",
 		"-real-pods=400", "-huge-pods=600", "-rest", "-rest-pods=300", "-rest-period=100ms", "-peers=" + peers,
 	}, io.Discard)
 	if err != nil {
@@ -114,7 +115,7 @@ func (w testWriter) Write(p []byte) (int, error) {
 func TestParseRefuses(t *testing.T) {
 	for _, args := range [][]string{
 		{"-rows=("}, {"-rounds=0"}, {"-duration=0s"}, {"-pods=-1"}, {"-nodes=1"}, {"surplus"}, {"-unknown"},
-		{"-real-pods=0"}, {"-huge-pods=-1"}, {"-rest-pods=0"}, {"-rest-period=0s"}, {"-wear=-1s"},
+		{"-real-pods=0"}, {"-watched-pods=0"}, {"-huge-pods=-1"}, {"-rest-pods=0"}, {"-rest-period=0s"}, {"-wear=-1s"},
 	} {
 		if _, err := parse(args, io.Discard); err == nil {
 			t.Errorf("%v was taken", args)
@@ -131,7 +132,7 @@ func TestRunRefuses(t *testing.T) {
 		"no such file":                  {"-peers=before=nowhere"},
 		"huge-load needs 33600000.0 GB": {"-huge-pods=1000000000000", "-rows=huge"},
 	} {
-		cfg, err := parse(append(args, "-real-pods=1", "-dir="+t.TempDir()), io.Discard)
+		cfg, err := parse(append(args, "-real-pods=1", "-watched-pods=1", "-dir="+t.TempDir()), io.Discard)
 		if err != nil {
 			t.Fatal(err)
 		}

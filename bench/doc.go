@@ -15,9 +15,13 @@
 //     part in the rows that it can do;
 //   - NAME=PATH, another binary of keelson, as in -peers etcd,before=/usr/bin/keelson,keelson.
 //
-// The first rows (real-*) write what a cluster writes: Pods of 10.5 kB, by transactions that compare the mod revision,
-// over mutual TLS. The Pods are variations of the exemplar in the module k8s.io/apiserver, 200 for each Deployment.
-// Pods of a real cluster have less in common. Custom resources, encrypted Secrets and random values follow.
+// The first rows (watched-*) are the work of a kube-apiserver: -watched-pods Pods are created, 12 for each Deployment,
+// and each is updated three times while a watch with prev_kv on the same connection gets all events. The servers of all
+// peers run at once, and take turns at the load and at each update. Each turn counts for the median.
+//
+// They and the rows real-* write what a cluster writes: Pods of 10.5 kB, by transactions that compare the mod revision,
+// over mutual TLS. The Pods are variations of the exemplar in the module k8s.io/apiserver, in real-* 200 for each
+// Deployment. Pods of a real cluster have less in common. Custom resources, encrypted Secrets and random values follow.
 // These rows take as long as their writes take; -real-pods sets their number. Rows of one store share a server, and
 // each does the work that it needs of earlier ones, so any of them can be selected alone.
 //

@@ -19,23 +19,24 @@ import (
 
 // config is what the command line says.
 type config struct {
-	peers      []string
-	rows       *regexp.Regexp
-	rounds     int
-	duration   time.Duration
-	realPods   int  // of the rows with Pods of real size
-	hugePods   int  // of the rows on a huge store
-	pods       int  // of the rows on a usual store
-	manyPods   int  // of the rows on a big store
-	nodes      int  // whose Leases are renewed every 10 seconds
-	rest       bool // whether the rows of a cluster at rest exist
-	restPods   int
-	restPeriod time.Duration
-	wear       time.Duration
-	sick       time.Duration
-	soak       time.Duration
-	plot       string // file with the CSV of a soak
-	dir        string // below which everything is kept while the program runs
+	peers       []string
+	rows        *regexp.Regexp
+	rounds      int
+	duration    time.Duration
+	realPods    int  // of the rows with Pods of real size
+	watchedPods int  // of the rows under a watch
+	hugePods    int  // of the rows on a huge store
+	pods        int  // of the rows on a usual store
+	manyPods    int  // of the rows on a big store
+	nodes       int  // whose Leases are renewed every 10 seconds
+	rest        bool // whether the rows of a cluster at rest exist
+	restPods    int
+	restPeriod  time.Duration
+	wear        time.Duration
+	sick        time.Duration
+	soak        time.Duration
+	plot        string // file with the CSV of a soak
+	dir         string // below which everything is kept while the program runs
 }
 
 func main() {
@@ -69,6 +70,7 @@ func parse(args []string, out io.Writer) (config, error) {
 	flags.IntVar(&cfg.rounds, "rounds", 3, "times that each row is measured on each peer")
 	flags.DurationVar(&cfg.duration, "duration", 10*time.Second, "time that each row is measured")
 	flags.IntVar(&cfg.realPods, "real-pods", 100_000, "Pods of 10.5 kB in a store; the numbers of other real objects follow from it")
+	flags.IntVar(&cfg.watchedPods, "watched-pods", 60_000, "Pods of 10.5 kB that are updated under a watch")
 	flags.IntVar(&cfg.hugePods, "huge-pods", 0, "Pods of 10.5 kB in a huge store; 0 leaves its rows out")
 	flags.IntVar(&cfg.pods, "pods", 20_000, "objects of 1 KiB in a usual store")
 	flags.IntVar(&cfg.manyPods, "many-pods", 300_000, "objects of 1 KiB in a big store")
@@ -104,8 +106,8 @@ func parse(args []string, out io.Writer) (config, error) {
 		return config{}, fmt.Errorf("unknown argument %q", flags.Arg(0))
 	case cfg.rounds < 1 || cfg.duration <= 0 || cfg.pods < 1 || cfg.manyPods < 1:
 		return config{}, errors.New("-rounds, -duration, -pods and -many-pods must be positive")
-	case cfg.realPods < 1 || cfg.hugePods < 0:
-		return config{}, errors.New("-real-pods must be positive, and -huge-pods must not be negative")
+	case cfg.realPods < 1 || cfg.watchedPods < 1 || cfg.hugePods < 0:
+		return config{}, errors.New("-real-pods and -watched-pods must be positive, and -huge-pods must not be negative")
 	case cfg.restPods < 1 || cfg.restPeriod <= 0 || cfg.wear < 0:
 		return config{}, errors.New("-rest-pods and -rest-period must be positive, and -wear must not be negative")
 	case cfg.nodes < leaseCallers:

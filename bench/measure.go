@@ -48,7 +48,7 @@ func (s *server) metered(ctx context.Context, run func() (value float64, all lat
 // cell names the measurements of a row on a peer.
 type cell struct{ row, peer string }
 
-// results are the measurements of each cell, by round.
+// results are the measurements of each cell: one for each round, or for each turn.
 type results map[cell][]measurement
 
 // measurer runs rows on peers.
@@ -67,11 +67,13 @@ func (m *measurer) measure(ctx context.Context, peers []*peer, rows []row) error
 			if round%2 == 1 { // a server may profit from the one before it
 				slices.Reverse(order)
 			}
+			together := 1
+			if group[0].turns > 0 {
+				together = len(order)
+			}
 			var errs []error // a store may be too much for one peer only
-			for _, p := range order {
-				if err := m.group(ctx, p, group, round); err != nil {
-					errs = append(errs, fmt.Errorf("%s: %w", p.name, err))
-				}
+			for some := range slices.Chunk(order, together) {
+				errs = append(errs, m.group(ctx, some, group, round))
 			}
 			if err := errors.Join(errs...); err != nil {
 				return err
@@ -85,7 +87,7 @@ func (m *measurer) measure(ctx context.Context, peers []*peer, rows []row) error
 func groups(rows []row) [][]row {
 	var all [][]row
 	for i, r := range rows {
-		if i > 0 && (r.pods > 0 || r.objects != nil) && r.setup == rows[i-1].setup {
+		if i > 0 && (r.pods > 0 || r.objects != nil) && r.sameStore(rows[i-1].setup) {
 			all[len(all)-1] = append(all[len(all)-1], r)
 		} else {
 			all = append(all, []row{r})
@@ -94,31 +96,53 @@ func groups(rows []row) [][]row {
 	return all
 }
 
-// group measures rows that share a server, on p.
-func (m *measurer) group(ctx context.Context, p *peer, rows []row, round int) (err error) {
-	rows = slices.DeleteFunc(slices.Clone(rows), func(r row) bool { return !p.can(r.needs) })
-	if len(rows) == 0 || ctx.Err() != nil {
-		return ctx.Err()
-	}
-	if o := rows[0].objects; o != nil && o.maker == nil {
-		if o.maker, err = o.prepare(ctx, o.count); err != nil {
-			return err
+// group measures rows that share a server, on some peers. Their servers run at the same time, and take turns.
+func (m *measurer) group(ctx context.Context, peers []*peer, rows []row, round int) (err error) {
+	var servers []*server
+	defer func() {
+		for _, s := range servers {
+			err = errors.Join(err, s.stop())
 		}
-	}
-	defer func() { err = errors.Join(err, os.RemoveAll(m.dataDir(p))) }() // the next peer may need the space
-	s, err := m.serverFor(ctx, p, rows[0])
-	if err != nil {
-		return err
+		for _, p := range peers {
+			err = errors.Join(err, os.RemoveAll(m.dataDir(p))) // the next peer may need the space
+		}
+	}()
+	for _, p := range peers {
+		first := slices.IndexFunc(rows, func(r row) bool { return p.can(r.needs) })
+		if first < 0 || ctx.Err() != nil {
+			continue
+		}
+		s, err := m.serverFor(ctx, p, rows[first])
+		if err != nil {
+			return fmt.Errorf("%s: %w", p.name, err)
+		}
+		servers = append(servers, s)
 	}
 	for _, r := range rows {
-		fmt.Fprintf(m.progress, "round %d: %s on %s\n", round+1, r.name, p.name)
+		for range max(r.turns, 1) {
+			if err := m.turn(ctx, servers, r, round); err != nil {
+				return err
+			}
+		}
+	}
+	return ctx.Err()
+}
+
+// turn measures a row once on each server that can do it.
+func (m *measurer) turn(ctx context.Context, servers []*server, r row, round int) error {
+	for _, s := range servers {
+		if !s.peer.can(r.needs) {
+			continue
+		}
+		fmt.Fprintf(m.progress, "round %d: %s on %s\n", round+1, r.name, s.peer.name)
 		result, err := r.run(ctx, s)
 		if err != nil {
-			return errors.Join(fmt.Errorf("%s: %w", r.name, err), s.stop(), s.logTail())
+			return errors.Join(fmt.Errorf("%s: %s: %w", s.peer.name, r.name, err), s.logTail())
 		}
-		m.results[cell{r.name, p.name}] = append(m.results[cell{r.name, p.name}], result)
+		at := cell{r.name, s.peer.name}
+		m.results[at] = append(m.results[at], result)
 	}
-	return s.stop()
+	return nil
 }
 
 // dataDir is where p has its data while it is measured.
@@ -126,7 +150,12 @@ func (m *measurer) dataDir(p *peer) string { return filepath.Join(m.dir, p.name+
 
 // serverFor starts p with the members and pods that r wants. What is loaded into a single member is kept
 // for the next rounds, if the peer can start with it: the members of a cluster have new addresses each time.
-func (m *measurer) serverFor(ctx context.Context, p *peer, r row) (*server, error) {
+func (m *measurer) serverFor(ctx context.Context, p *peer, r row) (_ *server, err error) {
+	if o := r.objects; o != nil && o.maker == nil {
+		if o.maker, err = o.prepare(ctx, o.count); err != nil {
+			return nil, err
+		}
+	}
 	data, pods := m.dataDir(p), r.pods
 	if pods == 0 || r.members > 1 || !p.can(restarting) {
 		s, err := startServer(ctx, p, data, r.setup)

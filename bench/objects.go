@@ -45,6 +45,7 @@ type stock struct {
 	updates    measurement // of all updates; zero before them
 	compaction measurement // that removes no object; zero before it
 	period     measurement // at rest; zero before it
+	version    int         // of the last update under a watch
 	restarted  bool
 }
 
@@ -61,30 +62,41 @@ func (s *server) withClient(conns int, use func(c *client) (measurement, error))
 // writeObjects writes some versions of the first count objects, one version after the other. The value is the number
 // of writes in a second. It also returns the size of all values.
 func (s *server) writeObjects(ctx context.Context, count int, versions ...int) (measurement, int64, error) {
-	var size atomic.Int64
-	buffers := make([][bufferBytes]byte, objectWriters)
+	var size int64
 	m, err := s.withClient(len(s.addresses), func(c *client) (measurement, error) {
 		return s.metered(ctx, func() (float64, latencies, error) {
-			all, began := make(latencies, count*len(versions)), time.Now()
-			for i, version := range versions {
-				if err := forEach(ctx, objectWriters, count, func(ctx context.Context, caller, n int) error {
-					key, value, err := s.stock.maker(buffers[caller][:], n, version)
-					if err != nil {
-						return err
-					}
-					size.Add(int64(len(value)))
-					start := time.Now()
-					s.stock.revisions[n], err = writeObject(ctx, c.kv(caller), key, value, s.stock.revisions[n])
-					all[i*count+n] = time.Since(start)
-					return err
-				}); err != nil {
+			var all latencies
+			began := time.Now()
+			for _, version := range versions {
+				some, bytes, err := s.stock.write(ctx, c, count, version)
+				if err != nil {
 					return 0, nil, err
 				}
+				all, size = append(all, some...), size+bytes
 			}
 			return float64(len(all)) / time.Since(began).Seconds(), all, nil
 		})
 	})
-	return m, size.Load(), err
+	return m, size, err
+}
+
+// write writes one version of the first count objects. It also returns the size of the values.
+func (s *stock) write(ctx context.Context, c *client, count, version int) (latencies, int64, error) {
+	var size atomic.Int64
+	buffers := make([][bufferBytes]byte, objectWriters)
+	all := make(latencies, count)
+	err := forEach(ctx, objectWriters, count, func(ctx context.Context, caller, n int) error {
+		key, value, err := s.maker(buffers[caller][:], n, version)
+		if err != nil {
+			return err
+		}
+		size.Add(int64(len(value)))
+		start := time.Now()
+		s.revisions[n], err = writeObject(ctx, c.kv(caller), key, value, s.revisions[n])
+		all[n] = time.Since(start)
+		return err
+	})
+	return all, size.Load(), err
 }
 
 // writeObject puts a value if the key's mod revision is expected, as kube-apiserver does, and returns the new one. A

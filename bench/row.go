@@ -38,6 +38,14 @@ type setup struct {
 	members int
 	pods    int      // of 1 KiB, which are in the store before
 	objects *objects // which the rows write themselves
+	// turns is how often a round measures the row while the servers of all peers run, on one after the other. If it is
+	// 0, a peer does all rows of the store before the next one starts.
+	turns int
+}
+
+// sameStore says whether two setups want the same server.
+func (s setup) sameStore(other setup) bool {
+	return s.members == other.members && s.pods == other.pods && s.objects == other.objects
 }
 
 // The setups of an empty store.
@@ -51,7 +59,7 @@ const fewPods = 1000
 
 // allRows are the workloads of a table, in its order.
 func allRows(cfg config) []row {
-	return slices.Concat(realRows(cfg), smallRows(cfg), logRows(cfg.manyPods), restRows(cfg), hugeRows(cfg))
+	return slices.Concat(watchedRows(cfg), realRows(cfg), smallRows(cfg), logRows(cfg.manyPods), restRows(cfg), hugeRows(cfg))
 }
 
 // smallRows are the workloads with values of up to 1 KiB, without TLS.
