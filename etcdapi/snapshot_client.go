@@ -8,12 +8,14 @@ import (
 	"crypto/sha256"
 	"errors"
 	"io"
+	"slices"
 	"sync/atomic"
 	"time"
 
 	"github.com/dustin/go-humanize"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.uber.org/zap"
+	"golang.org/x/sync/errgroup"
 	"google.golang.org/grpc/metadata"
 
 	"keelson.io/keelson/etcdapi/objectspb"
@@ -25,6 +27,8 @@ const (
 	// snapshotChunkBytes is the part of a snapshot in one message. With etcd's 32 KiB, etcdctl needs a third more CPU
 	// time.
 	snapshotChunkBytes = 128 << 10
+	// snapshotBlockBytes are read at a time. With single chunks, waking another core takes the time that it saves.
+	snapshotBlockBytes = 1 << 20
 	// A transfer is logged as slow if it is slower than this rate in bytes a second and takes longer than the minimum.
 	// Both values are etcd's.
 	snapshotSlowRate    = 100 << 20
@@ -137,29 +141,53 @@ func (t *snapshotTransfer) send() error {
 	log := t.opts.Logger
 	log.Info("sending database snapshot to client", zap.Int64("total-bytes", total), zap.String("size", t.size()),
 		zap.String("storage-version", version))
-	sum := sha256.New()
-	chunk := make([]byte, snapshotChunkBytes) // sending copies the chunk
-	for sent := int64(0); sent < total; {
-		n, err := io.ReadFull(t.snapshot.Body, chunk[:min(int64(len(chunk)), total-sent)])
-		if errors.Is(err, sqldb.ErrCorrupt) {
-			log.Error("cannot make a database snapshot of a damaged store", zap.Error(err))
-		}
-		if err != nil {
-			return err
-		}
-		sent += int64(n)
-		sum.Write(chunk[:n])
-		if err := t.message(chunk[:n], total-sent); err != nil {
-			return err
-		}
+	digest, err := t.sendFile()
+	if errors.Is(err, sqldb.ErrCorrupt) {
+		log.Error("cannot make a database snapshot of a damaged store", zap.Error(err))
 	}
-	digest := sum.Sum(nil)
+	if err != nil {
+		return err
+	}
 	log.Info("sending database sha256 checksum to client", zap.Int64("total-bytes", total), zap.Int("checksum-size", len(digest)))
 	if err := t.message(digest, 0); err != nil {
 		return err
 	}
 	log.Info("successfully sent database snapshot to client", zap.Int64("total-bytes", total), zap.String("size", t.size()),
 		zap.Duration("took", t.opts.Clock.Since(t.start)), zap.String("storage-version", version))
+	return nil
+}
+
+// sendFile sends the file, and returns its checksum. It reads one block while it hashes and sends the one before.
+func (t *snapshotTransfer) sendFile() ([]byte, error) {
+	sum := sha256.New()
+	size := min(snapshotBlockBytes, t.snapshot.Size)
+	ready, next := make([]byte, 0, size), make([]byte, 0, size)
+	for unsent := t.snapshot.Size; unsent > 0; {
+		var reading errgroup.Group
+		next = next[:min(size, unsent-int64(len(ready)))]
+		reading.Go(func() error {
+			_, err := io.ReadFull(t.snapshot.Body, next)
+			return err
+		})
+		sum.Write(ready)
+		err := t.sendBlock(ready, unsent)
+		if err := errors.Join(err, reading.Wait()); err != nil {
+			return nil, err
+		}
+		unsent -= int64(len(ready))
+		ready, next = next, ready
+	}
+	return sum.Sum(nil), nil
+}
+
+// sendBlock sends the first of the bytes that are unsent. Sending copies them.
+func (t *snapshotTransfer) sendBlock(block []byte, unsent int64) error {
+	for chunk := range slices.Chunk(block, snapshotChunkBytes) {
+		unsent -= int64(len(chunk))
+		if err := t.message(chunk, unsent); err != nil {
+			return err
+		}
+	}
 	return nil
 }
 
