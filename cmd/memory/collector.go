@@ -7,7 +7,6 @@ import (
 	"os"
 	"runtime"
 	"runtime/debug"
-	"runtime/metrics"
 	"time"
 
 	"github.com/jonboulle/clockwork"
@@ -21,13 +20,21 @@ const (
 	interval   = 250 * time.Millisecond
 )
 
+// A collection takes about 2.5 ms for each MiB of the heap that has pointers. Objects of real size make garbage so
+// quickly that a busy server would spend a sixth of its time on collections. So they may leave as much garbage as
+// pausePerMiB brings, up to maxValueGarbage. Small values don't count: for them, the same memory saves less time.
+const (
+	pausePerMiB     = 50 * time.Millisecond
+	maxValueGarbage = 96 << 20
+)
+
 // SetCollector sets the limit and the pace of Go's garbage collector. budget is in bytes. plain returns the bytes of
 // the heap's large part without pointers, and may be called at any time.
 //
 // By default, the heap may double between two collections, because the work of a collection grows with the live heap.
 // But memory without pointers costs a collection nearly nothing. The heap therefore grows by the size of the rest, or
-// by the garbage of a small heap if that is more. The variables GOGC and GOMEMLIMIT take precedence, as in every Go
-// program.
+// by the garbage of a small heap or of large values if that is more. The variables GOGC and GOMEMLIMIT take precedence,
+// as in every Go program.
 func SetCollector(clock clockwork.Clock, budget int64, plain func() int64) {
 	if os.Getenv("GOMEMLIMIT") == "" {
 		debug.SetMemoryLimit(budget)
@@ -41,11 +48,11 @@ func SetCollector(clock clockwork.Clock, budget int64, plain func() int64) {
 
 // pacer adapts the pace after each collection.
 type pacer struct {
-	clock     clockwork.Clock
-	plain     func() int64
-	percent   int64
-	at        time.Time // of the last collection
-	allocated uint64    // until then
+	clock   clockwork.Clock
+	plain   func() int64
+	percent int64
+	at      time.Time // of the last collection
+	heap    heap      // then
 }
 
 // wait has the pace set after the next collection, which finds that nobody refers to the object.
@@ -58,12 +65,14 @@ func (p *pacer) wait() {
 
 // set sets the pace, if it has changed by more than a tenth.
 func (p *pacer) set() {
-	sample := []metrics.Sample{{Name: "/gc/heap/live:bytes"}, {Name: "/gc/heap/allocs:bytes"}}
-	metrics.Read(sample)
-	live, allocated, now := int64(sample[0].Value.Uint64()), sample[1].Value.Uint64(), p.clock.Now()
-	garbage := garbageOf(int64(allocated-p.allocated), now.Sub(p.at))
-	p.allocated, p.at = allocated, now
-	percent := percentage(live, p.plain(), garbage)
+	h, now := readHeap(), p.clock.Now()
+	took := now.Sub(p.at)
+	garbage := max(
+		garbageOf(h.allocated-p.heap.allocated, took),
+		valueGarbageOf(h.values-p.heap.values, took, h.scanned),
+	)
+	p.heap, p.at = h, now
+	percent := percentage(h.live, p.plain(), garbage)
 	if 10*max(percent-p.percent, p.percent-percent) > p.percent {
 		debug.SetGCPercent(int(percent))
 		p.percent = percent
@@ -72,15 +81,26 @@ func (p *pacer) set() {
 
 // garbageOf returns the garbage that a small heap may have, if it has allocated some bytes in a time.
 func garbageOf(bytes int64, took time.Duration) int64 {
-	rate := float64(bytes) / max(took, time.Millisecond).Seconds()
-	return min(max(int64(rate*interval.Seconds()), minGarbage), maxGarbage)
+	return min(max(int64(rateOf(bytes, took)*interval.Seconds()), minGarbage), maxGarbage)
+}
+
+// valueGarbageOf returns the garbage that a heap may have, if it has allocated some bytes of large values in a time.
+// scanned is the size of its part with pointers.
+func valueGarbageOf(bytes int64, took time.Duration, scanned int64) int64 {
+	pause := pausePerMiB.Seconds() * float64(scanned) / (1 << 20)
+	return min(int64(rateOf(bytes, took)*pause), maxValueGarbage)
+}
+
+// rateOf returns bytes in a second.
+func rateOf(bytes int64, took time.Duration) float64 {
+	return float64(bytes) / max(took, time.Millisecond).Seconds()
 }
 
 // minLive is the least live heap that Go's collector calculates with.
 const minLive = 4 << 20
 
-// percentage returns the garbage that may be added to the live heap, in percent of it. garbage is what a small heap may
-// have.
+// percentage returns the garbage that may be added to the live heap, in percent of it. garbage is what it may have in
+// any case.
 func percentage(live, plain, garbage int64) int64 {
 	live = max(live, minLive)
 	return 100 * max(live-plain, garbage) / live

@@ -5,6 +5,7 @@ package memory
 
 import (
 	"os"
+	"runtime"
 	"testing"
 	"time"
 
@@ -51,6 +52,39 @@ func TestGarbageOfASmallHeap(t *testing.T) {
 	} {
 		if got := garbageOf(test.bytes, test.took); got != test.want {
 			t.Errorf("%d bytes in %v: %d bytes of garbage, not %d", test.bytes, test.took, got, test.want)
+		}
+	}
+}
+
+func TestGarbageOfLargeValues(t *testing.T) {
+	const mb = 1 << 20
+	for name, test := range map[string]struct{ perSecond, scanned, want int64 }{
+		"only small values":      {0, 30 * mb, 0},
+		"a large store at rest":  {2 * mb, 30 * mb, 3 * mb},
+		"a small store, busy":    {160 * mb, 1 * mb, 8 * mb},
+		"a large store, busy":    {160 * mb, 10 * mb, 80 * mb},
+		"a huge store, too busy": {1000 * mb, 1000 * mb, 96 * mb},
+	} {
+		if got := valueGarbageOf(2*test.perSecond, 2*time.Second, test.scanned); got != test.want {
+			t.Errorf("%s: %d bytes of garbage, not %d", name, got, test.want)
+		}
+	}
+}
+
+// allocated keeps the compiler from putting a slice on the stack.
+var allocated []byte
+
+func TestOnlyLargeAllocationsAreValues(t *testing.T) {
+	const total = 16 << 20
+	for size, want := range map[int]int64{8: 0, 1 << 10: 0, 2 << 10: 0, 4 << 10: total, 1 << 20: total} {
+		runtime.GC() // until then, the runtime counts some allocations late
+		before := readHeap()
+		for range total / size {
+			allocated = make([]byte, size)
+		}
+		runtime.GC()
+		if off := readHeap().values - before.values - want; max(off, -off) > total/16 {
+			t.Errorf("allocations of %d bytes: %d bytes of values, not about %d", size, want+off, want)
 		}
 	}
 }
