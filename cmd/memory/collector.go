@@ -22,7 +22,7 @@ const (
 
 // A collection takes about 2.5 ms for each MiB of the heap that has pointers. Objects of real size make garbage so
 // quickly that a busy server would spend a sixth of its time on collections. So they may leave as much garbage as
-// pausePerMiB brings, up to maxValueGarbage. Small values don't count: for them, the same memory saves less time.
+// pausePerMiB brings, up to maxValueGarbage. Small values don't count: a server of those should stay small.
 const (
 	pausePerMiB     = 50 * time.Millisecond
 	maxValueGarbage = 96 << 20
