@@ -4,6 +4,7 @@
 package sqlstore
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"flag"
@@ -13,6 +14,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"reflect"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -160,24 +162,16 @@ func drawPlace(random *rand.Rand, size int) int {
 // that names corruption. If an answer fails, the scrub must fail too.
 func TestFlippedBit(t *testing.T) {
 	t.Parallel()
-	f := agedStore(t)
-	clean, err := os.ReadFile(f.opts.DB.Path)
-	noError(t, err)
-	f.open()
-	want := map[string]any{}
-	for name, ask := range questions {
-		want[name], err = ask(t.Context(), f.store)
-		noError(t, err)
-	}
-	noError(t, f.store.Close(t.Context()))
-	f.opts.DB.Clock, f.opts.Logger = quickClock{clockwork.NewRealClock(), time.Now()}, nil
+	o, clean, want := storeToFlip(t)
 	seeds, noticed := *flips, 0
 	if testing.Short() {
 		seeds /= 10
 	}
 	for seed := range seeds {
 		t.Run(strconv.Itoa(seed), func(t *testing.T) {
-			if flipAndAsk(t, rand.New(rand.NewPCG(uint64(seed), 0)), f.opts, clean, want) {
+			random := rand.New(rand.NewPCG(uint64(seed), 0))
+			f := bitFlip{at: drawPlace(random, len(clean)), bit: 1 << random.IntN(8), running: random.IntN(2) == 0}
+			if flipAndAsk(t, f, o, clean, want) {
 				noticed++
 			}
 		})
@@ -185,8 +179,49 @@ func TestFlippedBit(t *testing.T) {
 	t.Logf("%d of %d flips were noticed, and the others changed no answer", noticed, seeds)
 }
 
-// flipAndAsk is one seed of TestFlippedBit. It says whether the flip was noticed.
-func flipAndAsk(t *testing.T, random *rand.Rand, o Options, clean []byte, want map[string]any) (noticed bool) {
+// TestFlippedSettingName puts the settings out of order. A search by name then misses some of them, perhaps the sum
+// that would show the flip.
+func TestFlippedSettingName(t *testing.T) {
+	t.Parallel()
+	o, clean, want := storeToFlip(t)
+	sum := bytes.Index(clean, []byte("content_sum"))
+	page := sum - sum%flipPageSize
+	names := regexp.MustCompile(`[a-z_]{8,}`).FindAllIndex(clean[page:page+flipPageSize], -1)
+	if len(names) < 8 {
+		t.Fatalf("only %d names of settings were found", len(names))
+	}
+	for _, name := range names {
+		for _, bit := range []byte{0x40, 0x80} { // the name sorts earlier, or later
+			flipAndAsk(t, bitFlip{at: page + name[0] + 1, bit: bit}, o, clean, want)
+		}
+	}
+}
+
+// storeToFlip returns the options of a closed store, its file, and its answers to the questions.
+func storeToFlip(t *testing.T) (o Options, clean []byte, want map[string]any) {
+	f := agedStore(t)
+	clean, err := os.ReadFile(f.opts.DB.Path)
+	noError(t, err)
+	f.open()
+	want = map[string]any{}
+	for name, ask := range questions {
+		want[name], err = ask(t.Context(), f.store)
+		noError(t, err)
+	}
+	noError(t, f.store.Close(t.Context()))
+	f.opts.DB.Clock, f.opts.Logger = quickClock{clockwork.NewRealClock(), time.Now()}, nil
+	return f.opts, clean, want
+}
+
+// bitFlip is a bit of the file that changes, before the start or while the store is running.
+type bitFlip struct {
+	at      int
+	bit     byte
+	running bool
+}
+
+// flipAndAsk asks all questions of a store with a flipped bit. It says whether the flip was noticed.
+func flipAndAsk(t *testing.T, f bitFlip, o Options, clean []byte, want map[string]any) (noticed bool) {
 	for _, suffix := range []string{"-wal", "-shm", "-undo"} {
 		noError(t, os.RemoveAll(o.DB.Path+suffix))
 	}
@@ -195,13 +230,12 @@ func flipAndAsk(t *testing.T, random *rand.Rand, o Options, clean []byte, want m
 	defer func() { noError(t, file.Close()) }() // not before the store: that would release SQLite's locks
 	_, err = file.Write(clean)
 	noError(t, err)
-	at, bit, running := drawPlace(random, len(clean)), byte(1)<<random.IntN(8), random.IntN(2) == 0
 	flip := func() {
-		_, err := file.WriteAt([]byte{clean[at] ^ bit}, int64(at))
+		_, err := file.WriteAt([]byte{clean[f.at] ^ f.bit}, int64(f.at))
 		noError(t, err)
 	}
-	where := fmt.Sprintf("page %d, byte %d, bit %#x, running %v", at/flipPageSize+1, at%flipPageSize, bit, running)
-	if !running {
+	where := fmt.Sprintf("page %d, byte %d, bit %#x, running %v", f.at/flipPageSize+1, f.at%flipPageSize, f.bit, f.running)
+	if !f.running {
 		flip()
 	}
 	s, err := Open(t.Context(), o)
@@ -212,7 +246,7 @@ func flipAndAsk(t *testing.T, random *rand.Rand, o Options, clean []byte, want m
 		return true
 	}
 	defer func() { _ = s.Close(t.Context()) }() // it may meet the corruption
-	if running {
+	if f.running {
 		flip()
 		emptyCaches(t, s)
 	}

@@ -55,7 +55,8 @@ func (s *contentSum) keysOf(table string, cols []any, sum uint64) uint64 {
 // sum of the keys. rows is the sum of their checksummer.ofMeta.
 func checkKeys(ctx context.Context, c *sqlite.Conn, rows uint64) error {
 	var want contentSum
-	err := c.Each("SELECT value FROM setting WHERE name = ?", func(r *sqlite.Row) error {
+	// The plus sign has SQLite look at each row. If a corrupt name is out of order, a search could miss the sum.
+	err := c.Each("SELECT value FROM setting WHERE +name = ?", func(r *sqlite.Row) error {
 		text, _ := r.Any(0).(string)
 		want.parse(text)
 		return nil
