@@ -87,7 +87,9 @@ func (m *measurer) measure(ctx context.Context, peers []*peer, rows []row) error
 func groups(rows []row) [][]row {
 	var all [][]row
 	for i, r := range rows {
-		if i > 0 && (r.pods > 0 || r.objects != nil) && r.sameStore(rows[i-1].setup) {
+		hasContent := r.pods > 0 || r.objects != nil
+		sharesServer := i > 0 && hasContent && r.sameStore(rows[i-1].setup)
+		if sharesServer {
 			all[len(all)-1] = append(all[len(all)-1], r)
 		} else {
 			all = append(all, []row{r})

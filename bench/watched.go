@@ -16,7 +16,7 @@ const (
 	watchedTurns = 3
 )
 
-// watchedRows are the writes of a kube-apiserver, whose watch cache gets each of them back.
+// watchedRows are the updates of a kube-apiserver, whose watch cache gets each of them back. The load has no watch.
 func watchedRows(cfg config) []row {
 	n := cfg.watchedPods
 	pods := &objects{count: n, bytes: realPodBytes, prepare: realPods(watchedReplicas)}
