@@ -14,10 +14,11 @@ import (
 	"unicode/utf8"
 )
 
-// Limits of size. A function or file that needs more is an exception with a reason.
+// Limits of size. Those of lines are wide, so that nobody saves lines by putting two ideas on one. A function or file
+// that needs more is an exception with a reason.
 const (
-	maxFunctionLines = 70
-	maxFileLines     = 600
+	maxFunctionLines = 150
+	maxFileLines     = 900
 	maxParameters    = 5
 )
 

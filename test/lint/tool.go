@@ -14,7 +14,7 @@ import (
 const toolFolder = "cmd/keelsonctl"
 
 // maxToolLines bounds the source of its package main.
-const maxToolLines = 300
+const maxToolLines = 450
 
 // checkStoppedMember keeps one way into a member that does not run. The calls that it finds write to the member's
 // files.
