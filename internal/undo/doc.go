@@ -26,6 +26,4 @@
 //   - No record of the world changes, and no disk is deleted, unless the user names it.
 //   - Nothing that exists is deleted, except by a prune. No PVC is deleted to change it.
 //   - Known trouble stops the plan before its first write: see Plan.Stops.
-//
-// Allowed imports: internal/nature, internal/shell, registry, and the packages of k8s.io that reach no server.
 package undo

@@ -2,6 +2,4 @@
 // SPDX-License-Identifier: Apache-2.0
 
 // Package ages reads a length of time as people write it, for the flags of keelson and keelsonctl.
-//
-// Allowed imports: the standard library.
 package ages

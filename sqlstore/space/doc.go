@@ -23,6 +23,4 @@
 //
 // The log has a rule of its own, because it imports nothing of the store: while less than four segments of 64 MB are
 // free, raftlog/disk keeps no segment that it does not need.
-//
-// Allowed imports: the standard library.
 package space

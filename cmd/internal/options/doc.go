@@ -15,6 +15,4 @@
 //   - inspect.go keeps the faults apart from the settings, for keelsonctl.
 //   - settings.go prepares the log's line with the settings.
 //   - earlier.go has the names that settings had in earlier versions of etcd.
-//
-// Allowed imports: the packages whose settings it checks, and no package that links k8s.io.
 package options

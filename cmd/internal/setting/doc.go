@@ -3,6 +3,4 @@
 
 // Package setting reads the text of a flag or a variable as people write it, and keeps secrets out of messages about
 // it. Both programs use it.
-//
-// Allowed imports: the standard library.
 package setting

@@ -8,6 +8,4 @@
 // list whose keys no version names is one field.
 //
 // What always holds: Restore(now, then, Changed(then, now)) is then.
-//
-// Allowed imports: k8s.io packages.
 package fields

@@ -12,6 +12,4 @@
 //     blocks without a line end between them.
 //   - Text between blocks is ignored, and so is a line that begins with #. The remains of a block are an error.
 //   - No error contains text of the file, which may be a private key.
-//
-// Allowed imports: the standard library. Both programs use this package; archive is the lowest layer that does.
 package pemfile

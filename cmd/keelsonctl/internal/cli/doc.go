@@ -8,6 +8,4 @@
 // print one, and guard.go replaces them in whatever else goes to standard error or to a terminal.
 //
 // Every width is in columns of a terminal, of which some characters take two.
-//
-// Allowed imports: connect and settings, and no command.
 package cli

@@ -2,6 +2,4 @@
 // SPDX-License-Identifier: Apache-2.0
 
 // Package connect makes a client from etcdctl's flags and variables, and explains why a request has failed.
-//
-// Allowed imports: etcd's client, and no other package of keelsonctl.
 package connect

@@ -2,6 +2,4 @@
 // SPDX-License-Identifier: Apache-2.0
 
 // Package doctor is the command that examines a cluster, its snapshots and this machine, and says what to do.
-//
-// Allowed imports: the shared packages of keelsonctl, and no other package of commands.
 package doctor

@@ -10,6 +10,4 @@
 //
 //   - fill.go decides whether a command takes settings, and lists what each command takes.
 //   - member.go fills the member's directories and identity, client.go the connection, and backups.go the location.
-//
-// Allowed imports: cli and settings, and no command.
 package fill

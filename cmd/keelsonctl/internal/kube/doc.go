@@ -5,6 +5,4 @@
 //
 // It asks only for the API groups that it needs. A full discovery would wait for aggregated API servers, which are
 // often down after the mistake that is to be undone.
-//
-// Allowed imports: k8s.io packages.
 package kube

@@ -6,6 +6,4 @@
 // It also estimates the size of the store in etcd's format.
 //
 // Place on the request's path: none. keelsonctl migrate names the values.
-//
-// Allowed imports: etcdapi, for its defaults; sqlstore/sqldb, for its size of pages.
 package limits

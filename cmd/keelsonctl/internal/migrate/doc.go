@@ -3,6 +3,4 @@
 
 // Package migrate has the commands that move a member from etcd or kine to keelson, and back. Package datadir changes
 // the files.
-//
-// Allowed imports: the shared packages of keelsonctl, and no other package of commands.
 package migrate

@@ -6,6 +6,4 @@
 // A time is read word by word (words.go), so that the orders of date, journalctl, kubectl, klog and keelsonctl need no
 // layout each. It is then placed in its zone (zone.go) and in the calendar (calendar.go). A text that names no moment,
 // two moments, or one in the future is refused with the cause.
-//
-// Allowed imports: the shared packages of keelsonctl, and no command.
 package moment

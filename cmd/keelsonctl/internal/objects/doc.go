@@ -3,6 +3,4 @@
 
 // Package objects has the commands about Kubernetes' objects and their history: get, history, diff, changes, who
 // and check.
-//
-// Allowed imports: the shared packages of keelsonctl, and no other package of commands.
 package objects

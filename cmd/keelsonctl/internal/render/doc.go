@@ -5,6 +5,4 @@
 //
 // A list is printed object by object (list.go, jsonpath.go), so that its length does not count for memory. The time for
 // a difference (diff.go, edits.go) is about linear in the lines.
-//
-// Allowed imports: the shared packages of keelsonctl, and no command.
 package render

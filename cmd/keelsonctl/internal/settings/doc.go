@@ -12,6 +12,4 @@
 //   - unitfiles.go, words.go and environment.go read systemd's files. limits.go bounds all reading.
 //   - client.go chooses the address and the certificate with which a client on this machine reaches the member.
 //   - owner.go gives the directories that root makes to the member's user.
-//
-// Allowed imports: the server's options, and no other package of keelsonctl.
 package settings

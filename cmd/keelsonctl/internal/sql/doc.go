@@ -2,6 +2,4 @@
 // SPDX-License-Identifier: Apache-2.0
 
 // Package sql is the command that runs a query on the store, with functions that decode objects.
-//
-// Allowed imports: the shared packages of keelsonctl, and no other package of commands.
 package sql

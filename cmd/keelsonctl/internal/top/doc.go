@@ -2,6 +2,4 @@
 // SPDX-License-Identifier: Apache-2.0
 
 // Package top is the command that shows which objects fill the store, and who writes them.
-//
-// Allowed imports: the shared packages of keelsonctl, and no other package of commands.
 package top

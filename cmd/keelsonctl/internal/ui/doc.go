@@ -20,6 +20,4 @@
 // The modules' types are checked by
 //
 //	npx -p typescript tsc --noEmit --allowJs --strict --target es2023 --module es2022 page/*.js
-//
-// Allowed imports: the shared packages of keelsonctl, and no command.
 package ui

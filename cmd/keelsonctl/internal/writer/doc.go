@@ -3,6 +3,4 @@
 
 // Package writer tells who wrote a version of an object, by its managed fields. All commands use it, so that they name
 // the same manager.
-//
-// Allowed imports: cli, versions, registry/object, and no command.
 package writer

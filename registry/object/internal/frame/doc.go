@@ -13,6 +13,4 @@
 //	the body; if it is compressed, the size of the content as a varint and a DEFLATE stream
 //
 // An encrypted value has the frame inside.
-//
-// Allowed imports: the standard library.
 package frame

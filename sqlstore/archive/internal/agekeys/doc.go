@@ -9,6 +9,4 @@
 //
 //   - No error has text of its input, which may be a private key.
 //   - A line that is not understood is an error. To skip it could drop a recipient.
-//
-// Allowed imports: filippo.io/age.
 package agekeys

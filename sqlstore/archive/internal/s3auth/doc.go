@@ -14,6 +14,4 @@
 //   - No error has text of the file or of a helper's output.
 //   - Each call ends with its context, and after Limit at the latest. A helper is then killed, with its children.
 //   - At most maxBytes are read from a file or a helper.
-//
-// Allowed imports: sqlstore/archive/pemfile, minio-go's credentials, clockwork.
 package s3auth
