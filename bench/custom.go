@@ -26,9 +26,11 @@ func customResources(_ context.Context, count int) (maker, error) {
 		{"pki.example.com", "Certificate", "certificates", certificate},
 		{"network.example.com", "Route", "routes", route},
 	}
-	keys, values := make([][]byte, count), make([][]byte, count)
+	keys := make([][]byte, count)
+	values := make([][]byte, count)
 	for n := range count {
-		rng, k := rand.New(rand.NewPCG(uint64(n), 1)), kinds[n%len(kinds)]
+		rng := rand.New(rand.NewPCG(uint64(n), 1))
+		k := kinds[n%len(kinds)]
 		namespace := fmt.Sprintf("team-%02d", rng.IntN(podNamespaces))
 		name := someName(rng) + "-" + strconv.Itoa(n)
 		spec, status := k.content(rng, name)

@@ -20,7 +20,8 @@ type device string
 
 // mount makes the folder, and the file system in a file beside it. It needs root.
 func (d device) mount() error {
-	dir, image := string(d), string(d)+".img"
+	dir := string(d)
+	image := string(d) + ".img"
 	if err := os.Mkdir(dir, 0o700); err != nil {
 		return err
 	}

@@ -71,7 +71,8 @@ func realPods(each int) func(context.Context, int) (maker, error) {
 
 // deploymentOf returns what the Pods of Deployment i share: names, checksums, images and variables.
 func deploymentOf(exemplar *corev1.Pod, i int) *corev1.Pod {
-	rng, pod := rand.New(rand.NewPCG(uint64(i), 1)), *exemplar
+	rng := rand.New(rand.NewPCG(uint64(i), 1))
+	pod := *exemplar
 	pod.Namespace = fmt.Sprintf("team-%02d", i%podNamespaces)
 	pod.GenerateName = fmt.Sprintf("app-%s-%s-", digits(rng, 6), digits(rng, 10))
 	pod.Annotations = map[string]string{"checksum/config": digits(rng, 64), "checksum/secret": digits(rng, 64)}
@@ -91,7 +92,8 @@ func deploymentOf(exemplar *corev1.Pod, i int) *corev1.Pod {
 // replicaOf returns Pod n after so many updates. A Pod has its own name, node and address. An update restarts its
 // containers.
 func replicaOf(template *corev1.Pod, n, version int) corev1.Pod {
-	rng, pod := rand.New(rand.NewPCG(uint64(n), 2)), *template
+	rng := rand.New(rand.NewPCG(uint64(n), 2))
+	pod := *template
 	pod.Name = pod.GenerateName + digits(rng, 5) + strconv.Itoa(n)
 	pod.UID, pod.CreationTimestamp = types.UID(digits(rng, 32)), someTime(rng)
 	pod.Spec.NodeName = "node-" + strconv.Itoa(rng.IntN(5000))
@@ -101,7 +103,8 @@ func replicaOf(template *corev1.Pod, n, version int) corev1.Pod {
 	pod.Status.ContainerStatuses = slices.Clone(pod.Status.ContainerStatuses)
 	for i := range pod.Status.ContainerStatuses {
 		status := &pod.Status.ContainerStatuses[i]
-		status.ContainerID, status.RestartCount = "containerd://"+digits(rng, 64), int32(version)
+		status.ContainerID = "containerd://" + digits(rng, 64)
+		status.RestartCount = int32(version)
 	}
 	pod.Status.Conditions = slices.Clone(pod.Status.Conditions)
 	for i := range pod.Status.Conditions {

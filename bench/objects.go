@@ -72,7 +72,8 @@ func (s *server) writeObjects(ctx context.Context, count int, versions ...int) (
 				if err != nil {
 					return 0, nil, err
 				}
-				all, size = append(all, some...), size+bytes
+				all = append(all, some...)
+				size = size + bytes
 			}
 			return float64(len(all)) / time.Since(began).Seconds(), all, nil
 		})

@@ -16,12 +16,15 @@ import (
 // and their format.
 func TestObjects(t *testing.T) {
 	for _, group := range groups(realRows(config{realPods: 4000})) {
-		name, o := group[0].name, group[0].objects
+		name := group[0].name
+		o := group[0].objects
 		object, err := o.prepare(t.Context(), o.count)
 		if err != nil {
 			t.Fatal(err)
 		}
-		size, seen, buffer := 0, map[string]bool{}, make([]byte, bufferBytes)
+		size := 0
+		seen := map[string]bool{}
+		buffer := make([]byte, bufferBytes)
 		for n := range o.count {
 			key, value, err := object(buffer, n, 0)
 			if err != nil || seen[string(key)] || seen[string(value)] {

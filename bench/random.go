@@ -19,7 +19,8 @@ func randomValues(resource, prefix string, least, most float64) func(context.Con
 			rng := rand.New(rand.NewPCG(uint64(n), 1))
 			key := fmt.Appendf(nil, "/registry/%s/team-%02d/app-%s-%d", resource, n%podNamespaces, digits(rng, 6), n)
 			size := len(prefix) + int(least*math.Pow(most/least, rng.Float64()))
-			value, source := append(buffer[:0], prefix...), rand.NewPCG(uint64(n), uint64(2+version))
+			value := append(buffer[:0], prefix...)
+			source := rand.NewPCG(uint64(n), uint64(2+version))
 			for len(value) < size {
 				value = binary.LittleEndian.AppendUint64(value, source.Uint64())
 			}

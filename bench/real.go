@@ -65,7 +65,8 @@ func realRows(cfg config) []row {
 
 // hugeRows are the workloads of a store that may be larger than the memory. They exist only if -huge-pods is set.
 func hugeRows(cfg config) []row {
-	n, d := cfg.hugePods, cfg.duration
+	n := cfg.hugePods
+	d := cfg.duration
 	if n == 0 {
 		return nil
 	}

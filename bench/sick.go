@@ -61,7 +61,8 @@ func sick(ctx context.Context, cfg config, peers []*peer, dir string, out io.Wri
 	var b strings.Builder
 	fmt.Fprintf(&b, "%s\n\n| sickness | peer | failed requests | the last began after |\n| --- | --- | --- | --- |\n", machine())
 	for _, s := range sicknesses {
-		counts, clusters := make([]failures, len(peers)), 2*len(peers)
+		counts := make([]failures, len(peers))
+		clusters := 2 * len(peers)
 		for range cfg.rounds {
 			err := forEach(ctx, clusters, clusters, func(ctx context.Context, _, i int) (err error) {
 				c := &sickCluster{peer: peers[i/2]}

@@ -65,7 +65,9 @@ func (c *sickCluster) connect() error {
 	hub := "-n " + c.namespaces[0]
 	lines := []string{hub + " link add hub up type bridge"}
 	for i, namespace := range c.namespaces[1:] {
-		name, address, host := fmt.Sprint("m", i+1), fmt.Sprint("10.213.0.", i+1), "-n "+namespace
+		name := fmt.Sprint("m", i+1)
+		address := fmt.Sprint("10.213.0.", i+1)
+		host := "-n " + namespace
 		lines = append(lines, hub+" link add "+name+" up master hub type veth peer name eth0 netns "+namespace,
 			host+" address add "+address+"/24 dev eth0", host+" link set eth0 up", host+" link set lo up")
 		dir := filepath.Join(c.dir, name)

@@ -123,7 +123,8 @@ func (r *wearRun) measure(ctx context.Context, period time.Duration) error {
 func (r *wearRun) write(ctx context.Context, c *client, period time.Duration) error {
 	ctx, cancel := context.WithTimeout(ctx, period+operationTimeout) // ends the wait for a server that has died
 	defer cancel()
-	began, cycle := time.Now(), min(period, wearCycle)
+	began := time.Now()
+	cycle := min(period, wearCycle)
 	for compaction, revision := cycle*4/5, int64(0); ; {
 		due := time.Duration(float64(r.writes) / r.rate * float64(time.Second))
 		next := min(due, compaction, period)

@@ -100,7 +100,8 @@ func (a *assembly) readStored(ctx context.Context, r *pb.TxnRequest, revision in
 	stored := quota.Stored{Revision: resp.Header.Revision, CompactRevision: a.Store.CompactRevision()}
 	if len(resp.KVs) > 0 {
 		kv, _ := wire.ParseKeyValue(resp.KVs[0]) // the store has encoded it
-		stored.Value, stored.ModRevision = kv.Value, kv.ModRevision
+		stored.Value = kv.Value
+		stored.ModRevision = kv.ModRevision
 	}
 	return stored, nil
 }

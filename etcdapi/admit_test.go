@@ -41,9 +41,11 @@ func loopOnWidget(ctx context.Context, c *clientv3.Client) (err error) {
 
 func TestFairQuota(t *testing.T) {
 	t.Parallel()
-	dir, opts := t.TempDir(), Options{QuotaBackendBytes: 2 << 20}
+	dir := t.TempDir()
+	opts := Options{QuotaBackendBytes: 2 << 20}
 	n := startNode(t, dir, opts)
-	c, ctx := n.client(), testContext(t)
+	c := n.client()
+	ctx := testContext(t)
 	if _, err := c.Put(ctx, "/registry/namespaces/default", objectOf(1, "")); err != nil {
 		t.Fatal(err)
 	}
@@ -111,7 +113,8 @@ func TestQuotaLimits(t *testing.T) {
 	}
 	n := newNode(t, t.TempDir(), Options{}, func(l *raftlog.Log) Log { return l }, limits...)
 	n.open()
-	c, ctx := n.client(), testContext(t)
+	c := n.client()
+	ctx := testContext(t)
 	var writers sync.WaitGroup
 	for range 8 {
 		writers.Go(func() {

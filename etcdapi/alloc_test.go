@@ -21,7 +21,8 @@ import (
 // returns when all members have applied a write. The cheapest write counts, because a pool may be empty at any time.
 func allocationsOf(t *testing.T, client *clientv3.Client, done func()) (put, txn int) {
 	t.Helper()
-	kv, ctx := pb.NewKVClient(client.ActiveConnection()), testContext(t)
+	kv := pb.NewKVClient(client.ActiveConnection())
+	ctx := testContext(t)
 	r := &pb.PutRequest{Key: []byte("/registry/pods/a/b"), Value: make([]byte, 120<<10)}
 	random := rand.NewChaCha8([32]byte{})
 	count := func(write func() error) int {

@@ -120,7 +120,9 @@ func (a *admission) members() []autojoin.Member {
 
 func (a *admission) serveProcess(w http.ResponseWriter, _ *http.Request) {
 	answer := a.own
-	answer.State, answer.Name, answer.ClusterID = autojoin.Running, a.opts.Name, a.self.clusterID
+	answer.State = autojoin.Running
+	answer.Name = a.opts.Name
+	answer.ClusterID = a.self.clusterID
 	answer.Leader, answer.Members = a.log.Leader(), a.members()
 	// A log that joins begins at term 0. A restored one begins at term 1 too, but with writes in its store.
 	if a.log.Term() == 1 && a.store.Revision() <= 1 && a.store.MadeFor() == "" {
@@ -224,10 +226,14 @@ func changeOf(step autojoin.Step, r autojoin.Request) (reconfiguration, bool) {
 		change.kind = raftpb.ConfChangeRemoveNode
 	case autojoin.Add:
 		// With its name, the learner can be replaced before it has ever run.
-		member.Name, member.PeerURLs, member.IsLearner = r.Name, r.PeerURLs, true
-		change.kind, change.payload = raftpb.ConfChangeAddLearnerNode, &member
+		member.Name = r.Name
+		member.PeerURLs = r.PeerURLs
+		member.IsLearner = true
+		change.kind = raftpb.ConfChangeAddLearnerNode
+		change.payload = &member
 	case autojoin.Promote:
-		change.kind, change.payload = raftpb.ConfChangeAddNode, &membership.ConfigChangeContext{Member: member, IsPromote: true}
+		change.kind = raftpb.ConfChangeAddNode
+		change.payload = &membership.ConfigChangeContext{Member: member, IsPromote: true}
 	default:
 		return change, false
 	}

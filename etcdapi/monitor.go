@@ -66,7 +66,8 @@ func (e *errand[T]) start(now, pause time.Duration, work func() T) {
 		return
 	}
 	result := make(chan T, 1)
-	e.result, e.began = result, now
+	e.result = result
+	e.began = now
 	go func() { result <- work() }()
 }
 
@@ -94,7 +95,8 @@ func (m *monitor) run(follow func(health.Verdict)) {
 		m.facts.Refused = v.Refuses
 		m.leaveLeadership(v)
 		if m.opts.ServeWhenSick {
-			v.Refuses, v.Withholds = false, false
+			v.Refuses = false
+			v.Withholds = false
 		}
 		m.tell(m.verdict.get(), v)
 		m.verdict.set(v)
@@ -150,7 +152,8 @@ func (m *monitor) measureRead() {
 func (m *monitor) measureOthers(voters []sqlstore.Member, tick time.Duration) {
 	f := &m.facts
 	if s, ended := m.survey.take(); ended {
-		f.Others, m.successor = s.Others, s.well
+		f.Others = s.Others
+		m.successor = s.well
 	}
 	f.SmallPackets += tick
 	if !f.Others.OnlySmallPackets() {
@@ -177,7 +180,8 @@ func (m *monitor) ask(voters []sqlstore.Member) survey {
 	ctx, cancel := context.WithTimeout(m.stop, m.opts.askTimeout())
 	defer cancel()
 	s := survey{Others: health.Others{Voters: len(voters), Asked: true}}
-	answered, reached := map[uint64]bool{}, map[uint64]bool{}
+	answered := map[uint64]bool{}
+	reached := map[uint64]bool{}
 	var mu sync.Mutex
 	var all sync.WaitGroup
 	for _, other := range voters {
@@ -190,7 +194,8 @@ func (m *monitor) ask(voters []sqlstore.Member) survey {
 					answered[other.ID] = true
 				}
 				if report.Well && !s.Quick {
-					s.Report, s.well = report, other.ID
+					s.Report = report
+					s.well = other.ID
 				}
 			})
 			all.Go(func() {

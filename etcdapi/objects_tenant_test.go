@@ -16,7 +16,8 @@ import (
 
 // TestVersionsOfFormerTenant gives a prefix to a new user, after a Pod and a Secret of the former one were deleted.
 func TestVersionsOfFormerTenant(t *testing.T) {
-	c, ctx := startNode(t, t.TempDir(), Options{}).client(), testContext(t)
+	c := startNode(t, t.TempDir(), Options{}).client()
+	ctx := testContext(t)
 	const pod, secret = "/t1/pods/a/b", "/t1/secrets/a/b"
 	if err := errors.Join(
 		second(c.Put(ctx, pod, "old")), second(c.Put(ctx, secret, "old")), second(c.Delete(ctx, "/t1/", clientv3.WithPrefix())),
@@ -58,7 +59,8 @@ func TestVersionsOfFormerTenant(t *testing.T) {
 
 // TestPageOfFormerTenant asks for a page of the former tenant's Pods. The key at its end is the name of one.
 func TestPageOfFormerTenant(t *testing.T) {
-	c, ctx := startNode(t, t.TempDir(), Options{}).client(), testContext(t)
+	c := startNode(t, t.TempDir(), Options{}).client()
+	ctx := testContext(t)
 	if err := errors.Join(
 		second(c.Put(ctx, "/t1/pods/a/b", "")), second(c.Put(ctx, "/t1/pods/a/c", "")), second(c.Delete(ctx, "/t1/", clientv3.WithPrefix())),
 		second(c.RoleAdd(ctx, "r")), second(c.RoleGrantPermission(ctx, "r", "/t1/", "/t10", clientv3.PermissionType(clientv3.PermRead))),

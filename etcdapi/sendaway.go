@@ -47,7 +47,8 @@ func (v *verdicts) get() health.Verdict {
 func (v *verdicts) set(to health.Verdict) {
 	next := &verdict{Verdict: to}
 	if last := v.last.Load(); last != nil && !last.Refuses {
-		next.accepts, next.refuse = last.accepts, last.refuse
+		next.accepts = last.accepts
+		next.refuse = last.refuse
 	} else {
 		next.accepts, next.refuse = context.WithCancel(context.Background())
 	}

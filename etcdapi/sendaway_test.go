@@ -39,7 +39,8 @@ func TestOnlyUntouchedWritesAreSentAway(t *testing.T) {
 		for _, failure := range []error{errTimeout, sqldb.ErrCorrupt} {
 			g, _ := testGate(t, &stubLog{}, clockwork.NewRealClock())
 			g.hasOthers = func() bool { return true }
-			info, handled := &grpc.UnaryServerInfo{FullMethod: call.method}, 0
+			info := &grpc.UnaryServerInfo{FullMethod: call.method}
+			handled := 0
 			handler := func(context.Context, any) (any, error) {
 				handled++
 				g.verdict.set(health.Verdict{Refuses: true, Withholds: true})

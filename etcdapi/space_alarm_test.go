@@ -17,7 +17,8 @@ import (
 func TestRefusalDoesNotRestOnWaitingRows(t *testing.T) {
 	t.Parallel()
 	n := startNode(t, t.TempDir(), Options{QuotaBackendBytes: 5 << 10})
-	c, ctx := n.client(), testContext(t)
+	c := n.client()
+	ctx := testContext(t)
 	var err error
 	for i := 0; err == nil; i++ {
 		n.quota.Refresh()

@@ -11,9 +11,11 @@ func TestOfferEndsOwnSnapshot(t *testing.T) {
 	c := newClusterOf(t, members, forgetful)
 	defer c.stopAll()
 	lagging := c.leader()%3 + 1
-	follower, want := c.machines[lagging], make(map[uint64]string)
+	follower := c.machines[lagging]
+	want := make(map[uint64]string)
 	fillUntilPersist := func() {
-		before, now := 0, 0
+		before := 0
+		now := 0
 		follower.set(func(m *machine) { before = m.persists })
 		eventually(t, "the follower begins a snapshot", func() bool {
 			c.fill(want, 100+uint64(len(want)), 1)

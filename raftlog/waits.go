@@ -36,7 +36,8 @@ func count(ticks *uint64, waiting bool) {
 
 // countWaitsLocked counts a tick.
 func (l *Log) countWaitsLocked() {
-	w, reads := &l.waits, &l.reads
+	w := &l.waits
+	reads := &l.reads
 	applied, committed := l.applied.Load(), l.committed.Load()
 	leadsOthers := l.leads.Load() && !l.alone
 	// Heartbeats do not tell a follower of the entries that it lacks. The answer to a read does.
@@ -48,7 +49,8 @@ func (l *Log) countWaitsLocked() {
 	count(&w.commit, awaitsCommit && committed == w.committed)
 	count(&w.read, reads.asked != nil && !reads.confirmed)
 	count(&w.led, leadsOthers)
-	w.applied, w.committed = applied, committed
+	w.applied = applied
+	w.committed = committed
 	w.silent = max(w.silent, 1) - 1
 }
 
@@ -73,7 +75,8 @@ func (l *Log) handOverIfStalledLocked() {
 	w := &l.waits
 	syncing := min(w.sync, w.led)
 	if syncing <= 1 {
-		w.unsaved, w.outrun = l.lastIndex, false
+		w.unsaved = l.lastIndex
+		w.outrun = false
 	} else if syncing <= uint64(l.opts.ElectionTicks) {
 		_, saved := l.bestFollowerLocked(recentlyActive)
 		w.outrun = w.outrun || saved >= w.unsaved

@@ -85,7 +85,8 @@ type scanned struct {
 // add takes the next row of the scan. wanted is false for the one that ends it.
 func (c *scanned) add(r *sqldb.Row, wanted bool) {
 	follows := r.Seq == c.last+1
-	c.last, c.ended = r.Seq, !wanted
+	c.last = r.Seq
+	c.ended = !wanted
 	if r.Revision < c.from {
 		return
 	}

@@ -33,7 +33,8 @@ func (d *digester) of(r *sqldb.RowSum) digest {
 	row := r.Row
 	row.Lease = 0 // it follows the value
 	b := backend.AppendValue(backend.AppendKey(d.buf[:0], &row), &row)
-	before, valueSize := len(b), 0
+	before := len(b)
+	valueSize := 0
 	if r.Version > 0 { // neither a tombstone nor a mark
 		if valueSize = r.ValueSize; valueSize > 0 {
 			b = protowire.AppendVarint(append(b, valueTag), uint64(valueSize))

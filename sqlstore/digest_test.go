@@ -16,7 +16,8 @@ func TestDigests(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 2))
 	noise := make([]byte, 17<<20) // a size has up to four bytes
 	_, _ = rand.NewChaCha8([32]byte{}).Read(noise)
-	want, rows := NewRowHash(), new(digester)
+	want := NewRowHash()
+	rows := new(digester)
 	got := want.Sum()
 	for i := range int64(300) {
 		r := sqldb.Row{Seq: i, Revision: i << random.IntN(40), Sub: random.Int64N(3), Key: noise[:1+random.IntN(200)]}
@@ -24,7 +25,8 @@ func TestDigests(t *testing.T) {
 		case 0:
 			r.Tombstone = true
 		case 1: // a revision mark
-			r.Key, r.Value = nil, []byte{}
+			r.Key = nil
+			r.Value = []byte{}
 		default:
 			r.CreateRevision, r.Version, r.Lease = i, 1+random.Int64N(300), random.Int64N(2)*int64(random.Uint64())
 			r.Value = noise[:random.IntN(1<<random.IntN(18))]

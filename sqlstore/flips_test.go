@@ -88,7 +88,8 @@ type question func(ctx context.Context, s *Store) (any, error)
 
 // list reads all keys at a revision.
 func list(ctx context.Context, s *Store, r *pb.RangeRequest) (any, error) {
-	r.Key, r.RangeEnd = []byte{0}, []byte{0}
+	r.Key = []byte{0}
+	r.RangeEnd = []byte{0}
 	resp, err := s.Range(ctx, r)
 	if err != nil {
 		return nil, err
@@ -163,7 +164,8 @@ func drawPlace(random *rand.Rand, size int) int {
 func TestFlippedBit(t *testing.T) {
 	t.Parallel()
 	o, clean, want := storeToFlip(t)
-	seeds, noticed := *flips, 0
+	seeds := *flips
+	noticed := 0
 	if testing.Short() {
 		seeds /= 10
 	}
@@ -209,7 +211,8 @@ func storeToFlip(t *testing.T) (o Options, clean []byte, want map[string]any) {
 		noError(t, err)
 	}
 	noError(t, f.store.Close(t.Context()))
-	f.opts.DB.Clock, f.opts.Logger = quickClock{clockwork.NewRealClock(), time.Now()}, nil
+	f.opts.DB.Clock = quickClock{clockwork.NewRealClock(), time.Now()}
+	f.opts.Logger = nil
 	return f.opts, clean, want
 }
 

@@ -49,7 +49,8 @@ type grantNote struct {
 // recoverGrants reads the notes of a loaded state. The caller is the goroutine that applies.
 func (t *AuthTables) recoverGrants(state sqldb.State, rev int64) {
 	t.Lock()
-	t.granted, t.noted = map[grant]int64{}, 0
+	t.granted = map[grant]int64{}
+	t.noted = 0
 	var notes grantNotes
 	if json.Unmarshal([]byte(state.Settings[settingGrants].Text), &notes) == nil && notes.AuthRevision == t.revision {
 		t.noted = notes.AuthRevision
@@ -70,7 +71,8 @@ func (t *AuthTables) noteGrants(rev int64) {
 		return
 	}
 	before := t.granted
-	t.granted, t.noted = make(map[grant]int64, len(before)), t.revision
+	t.granted = make(map[grant]int64, len(before))
+	t.noted = t.revision
 	note := func(g grant) { t.granted[g] = cmp.Or(before[g], rev) }
 	for name, user := range t.users {
 		for _, role := range user.Roles {

@@ -90,14 +90,16 @@ const (
 // must be within the bounds, and the bounds must be equal unless the key's writes through the etcd leave a doubt.
 func TestRevisionsAt(t *testing.T) {
 	for _, etcd := range []bool{false, true} {
-		f, rng := newTimed(t, keepDay), rand.New(rand.NewPCG(3, 4))
+		f := newTimed(t, keepDay)
+		rng := rand.New(rand.NewPCG(3, 4))
 		keys := []string{podKey, "/registry/pods/a/c", "/registry/secrets/a/b", leaseKey}
 		type written struct {
 			key            string
 			revision, time int64
 		}
 		var writes []written
-		start, doubts := f.after(0), 0
+		start := f.after(0)
+		doubts := 0
 		for step := range 150 {
 			key, now := keys[rng.IntN(len(keys))], f.after(time.Duration(rng.IntN(700))*time.Millisecond)
 			if etcd && rng.IntN(3) == 0 {
@@ -187,7 +189,8 @@ func TestHistoryOfNewDatabase(t *testing.T) {
 			}
 			before, opened := f.after(0), f.after(time.Minute)
 			f.open()
-			newest, idle := f.store.Revision(), f.after(time.Minute)
+			newest := f.store.Revision()
+			idle := f.after(time.Minute)
 			f.after(time.Minute)
 			f.propose(podKey)
 			for _, when := range []string{"before a compaction", "after a compaction"} {

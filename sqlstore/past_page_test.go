@@ -19,7 +19,8 @@ func (f *fixture) pagesAt(t *testing.T, revision int64, limit int) (pages []map[
 	t.Helper()
 	for from := []byte{}; from != nil; {
 		q := past.Query{Key: []byte("/registry/pods/"), End: []byte("/registry/pods0"), From: from, Since: revision, Until: revision}
-		page, size := map[string]string{}, int64(0)
+		page := map[string]string{}
+		size := int64(0)
 		admit := func(bytes int64) error {
 			size += bytes
 			return nil
@@ -35,7 +36,8 @@ func (f *fixture) pagesAt(t *testing.T, revision int64, limit int) (pages []map[
 		if err != nil {
 			t.Fatal(err)
 		}
-		pages, read = append(pages, page), append(read, size)
+		pages = append(pages, page)
+		read = append(read, size)
 	}
 	return pages, read
 }
@@ -44,7 +46,8 @@ func (f *fixture) pagesAt(t *testing.T, revision int64, limit int) (pages []map[
 // of their versions were compacted.
 func TestPages(t *testing.T) {
 	f := newFixture(t, func(o *Options) { o.History, o.CompactionBatch = keepDay, 10 })
-	rng, now := rand.New(rand.NewPCG(3, 4)), map[string]string{}
+	rng := rand.New(rand.NewPCG(3, 4))
+	now := map[string]string{}
 	states := map[int64]map[string]string{}
 	for step := range 1500 {
 		key := fmt.Sprintf("/registry/pods/%c/%d", 'a'+rng.IntN(3), rng.IntN(60))

@@ -47,7 +47,8 @@ func (s *scrubs) request() {
 // only the receiver checks a copy of the pages, for example. Such a failure may repeat for other reasons, so only one
 // call in ten minutes counts.
 func (s *Store) Suspect() {
-	now, last := s.opts.DB.Clock.Now(), s.scrubs.suspected.Load()
+	now := s.opts.DB.Clock.Now()
+	last := s.scrubs.suspected.Load()
 	if last == nil || now.Sub(*last) >= firstScrub {
 		s.scrubs.suspected.Store(&now)
 		s.scrubs.hurry.Store(true)
@@ -58,7 +59,8 @@ func (s *Store) Suspect() {
 // scrubRegularly scrubs the database once in each Options.ScrubInterval, and on request, until ctx ends.
 func (s *Store) scrubRegularly(ctx context.Context) {
 	const never = 100 * 365 * 24 * time.Hour
-	every, clock := cmp.Or(s.opts.ScrubInterval, never), s.opts.DB.Clock
+	every := cmp.Or(s.opts.ScrubInterval, never)
+	clock := s.opts.DB.Clock
 	soon := min(every, firstScrub)
 	wait := soon
 	if every == never {
@@ -82,7 +84,9 @@ func (s *Store) scrubRegularly(ctx context.Context) {
 
 // scrub reads the whole database, and reports damage. It returns true if the database is sound.
 func (s *Store) scrub() bool {
-	db, start, known := s.db.ptr.Load(), s.opts.DB.Clock.Now(), s.corruption.Load()
+	db := s.db.ptr.Load()
+	start := s.opts.DB.Clock.Now()
+	known := s.corruption.Load()
 	defer s.scrubs.hurry.Store(false)
 	var err error
 	for range scrubTries {

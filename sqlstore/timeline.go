@@ -123,7 +123,8 @@ func (s *Store) setTimeline(t timeline) {
 		setting.Text = string(text)
 	}
 	s.cluster.mu.Lock()
-	s.cluster.timeline, s.cluster.staleTimeline = t, false
+	s.cluster.timeline = t
+	s.cluster.staleTimeline = false
 	s.cluster.mu.Unlock()
 	s.batch.Settings = append(s.batch.Settings, setting)
 }

@@ -63,7 +63,8 @@ func TestTimelineEnds(t *testing.T) {
 				f.t.Fatal(err)
 			}
 			err := sqldb.Amend(t.Context(), f.opts.DB, func(b *sqldb.Builder, old *sqldb.State) error {
-				b.Batch.AppliedIndex, b.Batch.AppliedTerm = old.AppliedIndex, old.AppliedTerm
+				b.Batch.AppliedIndex = old.AppliedIndex
+				b.Batch.AppliedTerm = old.AppliedTerm
 				change(b.Batch)
 				return nil
 			})

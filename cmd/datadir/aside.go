@@ -77,7 +77,8 @@ func asideIn(dir string) []string {
 // moveInto moves the store first, and the newest segment last. So a server that knows nothing of the move finds a whole
 // log or a gap, and never a log without its end.
 func (d Dir) moveInto(folder string) error {
-	to, name := New(folder+moving, ""), filepath.Base(folder)
+	to := New(folder+moving, "")
+	name := filepath.Base(folder)
 	ofStore := func(file string) bool { return file != "lost+found" && !strings.HasPrefix(file, disk.AsidePrefix) }
 	err := moveFiles(d.Snap(), to.Snap(), name, ofStore)
 	if err == nil {

@@ -123,9 +123,11 @@ func (d Dir) undecided(ownErr, etcdErr error) error {
 		return fmt.Errorf("%s: %w: %s: %w; %s: %w: %s, or put back the store that belongs to this log",
 			d.Data, errUndecided, d.Store(), ownErr, d.Backend(), etcdErr, setLog)
 	}
-	path, cause := d.Store(), ownErr
+	path := d.Store()
+	cause := ownErr
 	if ownErr == nil {
-		path, cause = d.Backend(), etcdErr
+		path = d.Backend()
+		cause = etcdErr
 	}
 	return fmt.Errorf("%s: %w: %[3]s: %[4]w: %[5]s; if the directory was put back from a backup, and the later writes are to be dropped, move %[3]s away",
 		d.Data, errUndecided, path, cause, setLog)
@@ -155,7 +157,8 @@ func (d Dir) logAfter(store *sqldb.State) (*disk.Recovered, error) {
 	if err != nil {
 		return nil, err
 	}
-	last, term := log.Snapshot.GetIndex(), log.Snapshot.GetTerm()
+	last := log.Snapshot.GetIndex()
+	term := log.Snapshot.GetTerm()
 	if n := len(log.Entries); n > 0 {
 		last, term = log.Entries[n-1].GetIndex(), log.Entries[n-1].GetTerm()
 	}

@@ -116,13 +116,17 @@ func (s *Stopped) open(ctx context.Context) error {
 		if err != nil {
 			return d.explain(err)
 		}
-		s.State, s.StorageVersion, s.Path, s.copied = content.State, content.StorageVersion, path, false
+		s.State = content.State
+		s.StorageVersion = content.StorageVersion
+		s.Path = path
+		s.copied = false
 	}
 	info, err := os.Stat(path)
 	if err != nil {
 		return fmt.Errorf("datadir: %w", err)
 	}
-	s.StoreBytes, s.ClusterVersion = info.Size(), s.State.Settings[sqldb.SettingClusterVersion].Text
+	s.StoreBytes = info.Size()
+	s.ClusterVersion = s.State.Settings[sqldb.SettingClusterVersion].Text
 	if s.LogErr = s.measureLog(d); s.LogErr != nil {
 		return nil
 	}
@@ -178,7 +182,8 @@ func (s *Stopped) copyBy(write func(o sqldb.Options) error) error {
 	if err != nil {
 		return fmt.Errorf("read a temporary copy of %s: %w", s.Path, err)
 	}
-	s.Path, s.copied = path, true
+	s.Path = path
+	s.copied = true
 	return nil
 }
 
@@ -269,7 +274,8 @@ func OfStore(path string) (Dir, bool) {
 		if dir, _ := filepath.Split(path); !filepath.IsAbs(target) {
 			target = dir + target // Join would drop a link before ".."
 		}
-		path, names = target, append(names, target)
+		path = target
+		names = append(names, target)
 	}
 	if resolved, err := filepath.EvalSymlinks(path); err == nil {
 		names = append(names, resolved)

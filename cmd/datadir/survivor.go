@@ -89,7 +89,8 @@ func (d Dir) OpenSurvivor(ctx context.Context, users sqlstore.Authority) (_ *Sur
 }
 
 func (s *Survivor) open(ctx context.Context) error {
-	d, stopped := s.stopped.dir, s.stopped
+	d := s.stopped.dir
+	stopped := s.stopped
 	if s.Interrupted && d.isRestoring(ctx) {
 		if err := d.Prepare(ctx, clockwork.NewRealClock(), zap.NewNop()); err != nil {
 			return err
@@ -205,7 +206,8 @@ func (s *Survivor) Continue(ctx context.Context, copies string) (c Continued, er
 
 // build makes the private copy the store with which the member continues, and returns its place in the log.
 func (s *Survivor) build(ctx context.Context, removals []*raftpb.Entry, c *Continued) (*raftpb.Snapshot, error) {
-	stopped, last := s.stopped, removals[len(removals)-1]
+	stopped := s.stopped
+	last := removals[len(removals)-1]
 	stopped.Entries = slices.Concat(stopped.Entries, removals)
 	stopped.log.HardState.Commit = new(last.GetIndex())
 	stopped.minLeaseTTL = s.MinLeaseTTL
@@ -218,7 +220,8 @@ func (s *Survivor) build(ctx context.Context, removals []*raftpb.Entry, c *Conti
 		if s.Descent != nil {
 			b.Batch.Settings = append(b.Batch.Settings, sqldb.Setting{Name: sqldb.SettingDescent, Text: s.Descent(old.AppliedIndex, *c)})
 		}
-		b.Batch.AppliedIndex, b.Batch.AppliedTerm = old.AppliedIndex, old.AppliedTerm
+		b.Batch.AppliedIndex = old.AppliedIndex
+		b.Batch.AppliedTerm = old.AppliedTerm
 		return raise(b, c.Revision)
 	})
 	if err == nil {

@@ -123,7 +123,8 @@ type accepted struct {
 
 // share takes over a listener.
 func share(root net.Listener) *sharedListener {
-	all, closed := make(chan accepted), make(chan struct{})
+	all := make(chan accepted)
+	closed := make(chan struct{})
 	go func() {
 		for {
 			conn, err := root.Accept()

@@ -51,7 +51,8 @@ func memberWithRole(t *testing.T) string {
 // TestKeysSendNoCommands covers the commands that show keys and managers without decoding objects.
 func TestKeysSendNoCommands(t *testing.T) {
 	const commands = "\x1b[2J\u009b2J\x7f\r"
-	client, place := harness.Start(t, harness.Keelson, harness.Options{}).Client(t), t.TempDir()
+	client := harness.Start(t, harness.Keelson, harness.Options{}).Client(t)
+	place := t.TempDir()
 	endpoint := "--endpoints=" + client.Endpoints()[0]
 	runProgram(t, "snapshot", "save", place, endpoint)
 	first, _ := filepath.Glob(place + "/*.json")

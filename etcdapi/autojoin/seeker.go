@@ -39,7 +39,8 @@ func (s *Seeker) SawCluster() bool { return len(s.known) > 0 }
 // URL. The result is Wait, Refuse, Found, Adopt or Ask.
 func (s *Seeker) Next(answers []Answer) Step {
 	before := s.blank
-	s.blank, s.known = nil, nil
+	s.blank = nil
+	s.known = nil
 	served := s.Served || s.Request.Damage != nil
 	var running []Answer
 	for _, a := range answers {
@@ -165,7 +166,9 @@ func (s *Seeker) adopt(running, answers []Answer) (Step, bool) {
 		if slices.ContainsFunc(running, used) {
 			continue
 		}
-		voters, others, agree := 0, 0, 0
+		voters := 0
+		others := 0
+		agree := 0
 		for _, m := range view.Members {
 			if m.Learner {
 				continue

@@ -45,7 +45,9 @@ func (w *Watch) Observe(now time.Time, term, commit uint64, progress []Progress)
 	if term != w.term || now.Sub(w.now) > maxLag {
 		before = nil
 	}
-	w.term, w.now, w.members = term, now, make(map[uint64]watched, len(progress))
+	w.term = term
+	w.now = now
+	w.members = make(map[uint64]watched, len(progress))
 	for _, p := range progress {
 		m, known := before[p.ID]
 		if !known {
@@ -56,7 +58,9 @@ func (w *Watch) Observe(now time.Time, term, commit uint64, progress []Progress)
 		}
 		switch late := now.Sub(m.set) > maxLag; {
 		case !p.Active || late:
-			m.healthy, m.goal, m.set = time.Time{}, commit, now
+			m.healthy = time.Time{}
+			m.goal = commit
+			m.set = now
 		case p.Match >= m.goal:
 			if m.goal, m.set = commit, now; m.healthy.IsZero() {
 				m.healthy = now

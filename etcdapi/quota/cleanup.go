@@ -154,7 +154,9 @@ func (c *cleanup) take(key uint64, s step, cost, room int64, stored Stored) bool
 		return false
 	}
 	o.steps[s]++
-	o.bytes, o.replaced, o.at = o.bytes+cost, stored.ModRevision, stored.Revision
+	o.bytes = o.bytes + cost
+	o.replaced = stored.ModRevision
+	o.at = stored.Revision
 	if c.objects == nil {
 		c.objects = map[uint64]cleaned{}
 	}

@@ -26,7 +26,9 @@ var forms = map[string]func(string) string{"plain": plain, "encrypted": encrypte
 
 func TestStepsOfADeletion(t *testing.T) {
 	const grace = `,"deletionGracePeriodSeconds":30`
-	live, marked, ending := sized(9, oneFinalizer), sized(9, oneFinalizer+mark), sized(0, mark[1:])
+	live := sized(9, oneFinalizer)
+	marked := sized(9, oneFinalizer+mark)
+	ending := sized(0, mark[1:])
 	for name, test := range map[string]struct {
 		before, after, namespace string
 		want                     []step
@@ -194,7 +196,8 @@ func TestALoopDoesNotPreventItsDeletion(t *testing.T) {
 // All objects of a full store are marked and then deleted, which takes several compactions.
 func TestCleaningUpLeavesHalfOfTheMargin(t *testing.T) {
 	for name, form := range forms {
-		m, objects := newModel(t, ""), 0
+		m := newModel(t, "")
+		objects := 0
 		for m.write(numbered(widgets+"%d", objects), form(sized(2<<10, oneFinalizer))) {
 			objects++
 		}
@@ -202,7 +205,8 @@ func TestCleaningUpLeavesHalfOfTheMargin(t *testing.T) {
 			m.write(numbered(widgets+"%d", i), form(sized(2<<10, oneFinalizer)))
 		}
 		for i := range objects {
-			key, marked := numbered(widgets+"%d", i), form(sized(2<<10, oneFinalizer+mark))
+			key := numbered(widgets+"%d", i)
+			marked := form(sized(2<<10, oneFinalizer+mark))
 			if !m.write(key, marked) {
 				if room := m.room(m.space.used); room < m.margin()/2 || i < 20 {
 					t.Fatalf("%s: %d objects are deleted, and %d bytes are left", name, i, room)

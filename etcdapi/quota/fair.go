@@ -60,15 +60,19 @@ func (q *Quota) shortageAt(used int64, refused bool) (bars, bool) {
 	if q.margin() == 0 {
 		return bars{}, false
 	}
-	s, l := &q.shortage, q.opts.Ledger
+	s := &q.shortage
+	l := q.opts.Ledger
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	begins := !s.active && (refused || used >= q.opts.Bytes-q.opts.Bytes/nearShare) || s.relieved && q.tight(used)
 	if begins || s.active && s.loads != l.loads {
-		s.active, s.relieved, s.quiet = true, false, 0
-		s.bars, s.loads = l.bars(), l.loads
+		s.active = true
+		s.relieved = false
+		s.quiet = 0
+		s.bars = l.bars()
+		s.loads = l.loads
 		l.mark()
 	}
 	return s.bars, s.active
@@ -79,7 +83,8 @@ func (q *Quota) watchShortage() {
 	if q.margin() == 0 {
 		return
 	}
-	used, alarmed := q.opts.Used(), len(q.opts.Alarms()) > 0
+	used := q.opts.Used()
+	alarmed := len(q.opts.Alarms()) > 0
 	if alarmed {
 		q.shortageAt(used, false)
 	}

@@ -202,7 +202,8 @@ func TestTransactionsPassWhole(t *testing.T) {
 func TestLeasesInTheMargin(t *testing.T) {
 	m := newModel(t, "")
 	m.flood(widgets + "%d")
-	short, long := &pb.LeaseGrantRequest{TTL: 15}, &pb.LeaseGrantRequest{TTL: 3660}
+	short := &pb.LeaseGrantRequest{TTL: 15}
+	long := &pb.LeaseGrantRequest{TTL: 3660}
 	if m.AdmitsLease(short) {
 		t.Error("a store without a cluster grants a lease")
 	}
@@ -243,7 +244,8 @@ func TestReport(t *testing.T) {
 
 // The ledger's sums are the store's, and it keeps nothing of keys that are gone.
 func TestLedgerFollowsTheStore(t *testing.T) {
-	m, random := newModel(t, "/registry/=1GiB"), rand.New(rand.NewPCG(1, 2))
+	m := newModel(t, "/registry/=1GiB")
+	random := rand.New(rand.NewPCG(1, 2))
 	patterns := []string{"/registry/pods/n%d/p", "/registry/g%d.example.com/things/t", "/registry/ranges/serviceips", "/registry/%d",
 		"/registry/ranges/r%d", "/registry/pods/n%d/", "/registry/g%d.example.com/things/n/t"}
 	for range 2000 {
@@ -256,7 +258,8 @@ func TestLedgerFollowsTheStore(t *testing.T) {
 		default:
 			m.apply(key, sized(random.IntN(100), ""))
 		}
-		report, sum := m.Report(100), int64(0)
+		report := m.Report(100)
+		sum := int64(0)
 		for _, c := range report.Consumers {
 			sum += c.LiveBytes + c.HistoryBytes
 		}
@@ -280,7 +283,8 @@ func BenchmarkLedger(b *testing.B) {
 			if err != nil {
 				b.Fatal(err)
 			}
-			l, changes := NewLedger(parsed), make([]registry.Change, 1024)
+			l := NewLedger(parsed)
+			changes := make([]registry.Change, 1024)
 			for i := range changes {
 				changes[i] = registry.Change{Key: numbered("/registry/pods/namespace-%d/web-5d78c9869d-%d", i), OldSize: 9, NewSize: 9, History: 9}
 				l.Observe(changes[i])

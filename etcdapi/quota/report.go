@@ -99,7 +99,9 @@ func (q *Quota) Report(n int) Report {
 	for keys, r := range l.resources {
 		switch {
 		case !r.known:
-			other.objects, other.live, other.history = other.objects+r.objects, other.live+r.live, other.history+r.history
+			other.objects = other.objects + r.objects
+			other.live = other.live + r.live
+			other.history = other.history + r.history
 		case r.namespaces == nil:
 			add(keys, r, "", &r.account)
 		default:

@@ -62,7 +62,9 @@ func (m *model) apply(key, value string) {
 	c := registry.Change{Key: key, OldSize: int64(len(k.value)), NewSize: int64(len(value)), Foreign: !registry.IsObject([]byte(value))}
 	c.History = c.OldSize
 	m.revision++
-	k.value, k.mod, k.history = value, m.revision, k.history+c.History
+	k.value = value
+	k.mod = m.revision
+	k.history = k.history + c.History
 	m.space.used += c.NewSize
 	m.opts.Ledger.Observe(c)
 }
@@ -74,7 +76,8 @@ func (m *model) compactIndex() (freed int64) {
 		if size := int64(len(k.value)); k.history > 0 {
 			m.opts.Ledger.Observe(registry.Change{Op: registry.OpCompact, Key: key, OldSize: size, NewSize: size, History: -k.history})
 		}
-		freed, k.history = freed+k.history, 0
+		freed = freed + k.history
+		k.history = 0
 	}
 	return freed
 }

@@ -27,7 +27,9 @@ func TestSweep(t *testing.T) {
 		check(t, os.WriteFile(filepath.Join(s.Dir(), "db"), []byte("a Secret"), 0o600))
 		return s
 	}
-	living, killed, other := fill(), fill(), filepath.Join(parent, "other", "file")
+	living := fill()
+	killed := fill()
+	other := filepath.Join(parent, "other", "file")
 	check(t, os.MkdirAll(other, 0o700))
 	check(t, killed.lock.Close()) // as the kernel does
 	next := fill()

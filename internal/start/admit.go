@@ -44,7 +44,8 @@ func (m *Member) Admit(ctx context.Context, id Identity, store *sqlstore.Store) 
 	}
 	m.locked(func() {
 		m.releaseDirectory()
-		m.facts.Data, m.phase = data, Started
+		m.facts.Data = data
+		m.phase = Started
 		m.decision = Decision{Behind: m.decision.Behind}
 	})
 	return nil
@@ -136,7 +137,8 @@ func (m *Member) askPeers(ctx context.Context, rt http.RoundTripper, me *Process
 			if err != nil {
 				p = Process{}
 			}
-			p.url, p.listedAs = url, name
+			p.url = url
+			p.listedAs = name
 			answers <- p
 		}()
 	}

@@ -122,7 +122,8 @@ func Decide(f *Facts) Decision {
 }
 
 func (f *Facts) withoutData() Decision {
-	s, l := f.Settings, f.Location
+	s := f.Settings
+	l := f.Location
 	d := Decision{Do: Wait, Reason: Reason{What: "waiting to found or join the cluster", Why: f.Founders.Why}}
 	if !s.AutoJoin {
 		d.What = "waiting until most founders of the cluster run"
@@ -151,7 +152,8 @@ func (f *Facts) withoutData() Decision {
 		}
 	case !f.Founders.Blank:
 	case d.Objects:
-		d.Why, d.Brief = "the backup location has not answered yet", true
+		d.Why = "the backup location has not answered yet"
+		d.Brief = true
 	default:
 		d.Do = Found
 	}

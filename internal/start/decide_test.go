@@ -39,9 +39,14 @@ func locationWith(t *testing.T, backups ...backup) Location {
 	dir := t.TempDir()
 	for _, b := range backups {
 		m := archive.Manifest{Version: 1, Format: archive.FormatNative, Size: 4, SHA256: fmt.Sprintf("%x", sha256.Sum256([]byte("data")))}
-		m.Time, m.ClusterID, m.Timeline, m.RaftIndex, m.Revision = atMinute(b.minute), b.cluster, b.id, b.index, b.revision
+		m.Time = atMinute(b.minute)
+		m.ClusterID = b.cluster
+		m.Timeline = b.id
+		m.RaftIndex = b.index
+		m.Revision = b.revision
 		m.Name = fmt.Sprintf("%s-%016x-%08x", m.Time.Format("20060102T150405Z"), uint64(b.cluster), b.index)
-		m.Resources, m.Members = []archive.Resource{{Objects: b.revision - 1}}, []archive.Member{{ID: b.member}}
+		m.Resources = []archive.Resource{{Objects: b.revision - 1}}
+		m.Members = []archive.Member{{ID: b.member}}
 		if b.cause != "" {
 			m.Descent = &archive.Descent{Cause: b.cause, Parent: archive.Parent{Timeline: 1}, Ends: map[archive.ID]uint64{1: 100}, Revision: b.revision}
 			if b.minute > production.minute {
@@ -88,9 +93,13 @@ func checkRows(t *testing.T, base func(f *Facts), rows map[string]row) {
 var production = backup{id: 1, cluster: 1, member: 1, index: 100, revision: 50, minute: 10}
 
 func TestWithoutData(t *testing.T) {
-	empty, full, down := locationWith(t), locationWith(t, production), Location{Err: errors.New("no such bucket")}
+	empty := locationWith(t)
+	full := locationWith(t, production)
+	down := Location{Err: errors.New("no such bucket")}
 	alone := func(f *Facts, mode string) {
-		f.Location, f.Settings.Cluster.Members, f.Settings.OnEmpty = full, "a=http://a:1", mode
+		f.Location = full
+		f.Settings.Cluster.Members = "a=http://a:1"
+		f.Settings.OnEmpty = mode
 	}
 	checkRows(t, func(f *Facts) { f.Founders, f.Location = Founders{Blank: true}, empty }, map[string]row{
 		"all is empty":            {func(*Facts) {}, Found, ""},
@@ -167,7 +176,10 @@ func TestAmongPeers(t *testing.T) {
 	}
 	older := func(since time.Time) func(*Process) {
 		return func(p *Process) {
-			p.Serves, p.Phase, p.Recovery, p.Since = false, Waiting, 0, since
+			p.Serves = false
+			p.Phase = Waiting
+			p.Recovery = 0
+			p.Since = since
 			p.completeOlder()
 		}
 	}
@@ -213,7 +225,10 @@ func TestUnserved(t *testing.T) {
 		d := &archive.Descent{Cause: archive.Restored, ClusterID: 3, Parent: archive.Parent{Timeline: 1}}
 		f.Location.Catalog.Succeed(d)
 		f.Data.Stored = catalog.MemberOf(3, 1, 3, catalog.Stored{Descent: d.Text(), Applied: 3, Term: 1, Revision: 2e9})
-		f.Data.ClusterID, f.Data.Revision, f.Data.Made, f.Data.Unserved = 3, 2e9, true, f.Data.Stored.Unserved
+		f.Data.ClusterID = 3
+		f.Data.Revision = 2e9
+		f.Data.Made = true
+		f.Data.Unserved = f.Data.Stored.Unserved
 	}
 	byEtcdutl := func(revision int64) func(*Facts) {
 		return func(f *Facts) {
@@ -260,7 +275,8 @@ func TestBesideLocation(t *testing.T) {
 	}
 	t.Chdir("/")
 	relative := func(f *Facts) { f.Settings.Dir, f.Settings.Backups.Dir = datadir.New("data", "wal"), "backups" }
-	current, lagging := Process{ClusterID: 1, MemberID: 2, Phase: Started}, Process{ClusterID: 1, MemberID: 3, Phase: Started, Behind: true}
+	current := Process{ClusterID: 1, MemberID: 2, Phase: Started}
+	lagging := Process{ClusterID: 1, MemberID: 3, Phase: Started, Behind: true}
 	checkRows(t, withProduction(locationWith(t, production)), map[string]row{
 		"restored":                   {restored, Wait, "'/my data' --timeline 2 --at latest --alone"},
 		"overruled":                  {both(restored, overruled("2")), Wait, "would use revisions again"},
@@ -289,7 +305,10 @@ func TestBesideLocation(t *testing.T) {
 
 func TestAfterRefusal(t *testing.T) {
 	recovered := rival(func(p *Process) {
-		p.ClusterID, p.Recovery, p.Removed, p.Ends = 1, 7, []archive.ID{1, 3}, map[archive.ID]uint64{1: production.index}
+		p.ClusterID = 1
+		p.Recovery = 7
+		p.Removed = []archive.ID{1, 3}
+		p.Ends = map[archive.ID]uint64{1: production.index}
 	})
 	quorum := rival(func(p *Process) { p.ClusterID, p.Removed = 1, []archive.ID{1} })
 	serves := func(f *Facts) { f.Data.Serves = true }

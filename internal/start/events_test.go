@@ -106,10 +106,12 @@ func (w *world) found(n uint8, s side, voters set) {
 	if several := voters != 1<<n; several && w.sides[w.made] == twin {
 		id = w.made
 	} else {
-		w.made, w.sides[id] = id, s
+		w.made = id
+		w.sides[id] = s
 	}
 	w.wipe(n)
-	w.nodes[n].side, w.nodes[n].replica = id, replica{index: s.start, revision: s.base, voters: voters}
+	w.nodes[n].side = id
+	w.nodes[n].replica = replica{index: s.start, revision: s.base, voters: voters}
 }
 
 // accept notes that a command has shown a person the stored writes that it leaves out.
@@ -159,7 +161,8 @@ func (*search) etcdutl(w *world, n uint8) bool {
 		return false
 	}
 	s := side{start: 1}
-	s.origin, s.base = byEtcdutl, 2
+	s.origin = byEtcdutl
+	s.base = 2
 	w.found(n, s, 1<<n)
 	return true
 }
@@ -175,7 +178,8 @@ func (x *search) recover(w *world, n uint8) bool {
 			return false
 		}
 	}
-	m, backups := w.member(n), new(catalog.Catalog)
+	m := w.member(n)
+	backups := new(catalog.Catalog)
 	if w.reaches(n) {
 		backups = x.location(w)
 	}
@@ -187,7 +191,9 @@ func (x *search) recover(w *world, n uint8) bool {
 		w.accept()
 	}
 	s := side{from: me.side, start: me.index + 1}
-	s.origin, s.cluster, s.survivor = recovered, w.sides[me.side].cluster, n
+	s.origin = recovered
+	s.cluster = w.sides[me.side].cluster
+	s.survivor = n
 	s.base = max(me.revision, seen, uint8(backups.Highest())) + jump
 	s.command = x.fault.recorded(restore.Recovery(m, backups, uint64(s.start), datadir.Continued{Last: int64(me.revision), Revision: int64(s.base)}))
 	w.sides[me.side].accepted = max(w.sides[me.side].accepted, me.revision)
@@ -256,7 +262,8 @@ func (x *search) choose(w *world, kept uint8) bool {
 		if uint8(t.ID) == kept {
 			continue
 		}
-		lost.dropped, lost.accepted = true, lost.revision
+		lost.dropped = true
+		lost.accepted = lost.revision
 		if !t.Related(c.Timeline(archive.ID(kept))) { // "if it is of another store, also move its snapshots away"
 			lost.index = 0
 		}
@@ -301,7 +308,9 @@ func (x *search) decide(w *world, n uint8) {
 		f := x.facts(w, n)
 		d := x.fault.decided(Decide(f))
 		x.judgeDecision(w, n, f, d)
-		me.waitsFor, me.yields, me.behind = uint8(d.WaitsFor), d.Yields, d.Behind
+		me.waitsFor = uint8(d.WaitsFor)
+		me.yields = d.Yields
+		me.behind = d.Behind
 		switch {
 		case d.Do == Open:
 			me.running = started
@@ -352,7 +361,9 @@ func (x *search) join(w *world, n uint8) {
 		if leader := &w.nodes[other]; leader.led && w.connected(n, other) {
 			leader.index++
 			leader.voters.add(n)
-			me.side, me.replica, me.running = leader.side, leader.replica, started
+			me.side = leader.side
+			me.replica = leader.replica
+			me.running = started
 			return
 		}
 	}
@@ -365,7 +376,8 @@ func (x *search) lead(w *world, n uint8) {
 		return
 	}
 	var group set
-	newest, hasLeader := me.replica, false
+	newest := me.replica
+	hasLeader := false
 	for other := range uint8(nodes) {
 		if p := &w.nodes[other]; p.side == me.side && p.running == started && w.connected(n, other) {
 			group.add(other)
@@ -387,7 +399,8 @@ func (x *search) lead(w *world, n uint8) {
 	for other := range uint8(nodes) {
 		if p := &w.nodes[other]; group.has(other) {
 			if p.led = quorum; quorum {
-				p.replica, p.behind = newest, false
+				p.replica = newest
+				p.behind = false
 				p.forget()
 			}
 		}
@@ -412,7 +425,8 @@ func (x *search) record(w *world, n uint8, r *replica) {
 		}
 	}
 	if peers := x.peers(w, n); slices.ContainsFunc(peers, func(p Process) bool { return sideOf(cmp.Or(p.Recovery, p.ClusterID)) != id }) {
-		me, m := w.process(n), w.member(n)
+		me := w.process(n)
+		m := w.member(n)
 		m.Unserved = false
 		for _, other := range me.replacing(peers, m) {
 			if !r.beside.has(sideOf(other.ID)) {
@@ -426,7 +440,9 @@ func (x *search) record(w *world, n uint8, r *replica) {
 	if s.index == 0 {
 		x.beginTimeline(w, n, r)
 	}
-	s.index, s.revision, s.dropped = r.index, r.revision, false
+	s.index = r.index
+	s.revision = r.revision
+	s.dropped = false
 	c := x.location(w)
 	heads := c.Heads()
 	for _, t := range heads {
@@ -447,7 +463,8 @@ func (x *search) beginTimeline(w *world, n uint8, r *replica) {
 		given.accepted = max(given.accepted, given.revision)
 	}
 	c.Begin(d, catalog.Overruled{overruled.String()})
-	r.index, r.named = r.index+1, true
+	r.index = r.index + 1
+	r.named = true
 	s.begun, s.first, s.order = recordOf(d), r.index, uint8(len(c.Timelines))
 }
 

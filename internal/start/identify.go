@@ -43,7 +43,8 @@ func (m *Member) Identify(ctx context.Context) (Identity, error) {
 	}
 	m.locked(func() {
 		m.releaseDirectory()
-		m.phase, m.decision.Reason = Waiting, Reason{What: "restoring the backups", Why: "this member has no data"}
+		m.phase = Waiting
+		m.decision.Reason = Reason{What: "restoring the backups", Why: "this member has no data"}
 		m.answer = autojoin.Answer{State: autojoin.Starting}
 	})
 	m.Waits()

@@ -219,7 +219,9 @@ func (m *Member) Process() Process {
 			p = m.facts.Data.Process
 		}
 		p.Phase = m.phase
-		p.WaitsFor, p.Yields, p.Behind = m.decision.WaitsFor, m.decision.Yields, m.decision.Behind
+		p.WaitsFor = m.decision.WaitsFor
+		p.Yields = m.decision.Yields
+		p.Behind = m.decision.Behind
 		if m.phase == Waiting && m.decision.Why != "" {
 			p.Reason = new(m.decision.Reason)
 		}
@@ -272,7 +274,8 @@ func (m *Member) ownAnswer() autojoin.Answer {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	a := m.answer
-	a.Name, a.Process = m.Cluster.Name, m.process
+	a.Name = m.Cluster.Name
+	a.Process = m.process
 	if l := m.facts.Location; a.State == autojoin.Empty && m.decision.Objects {
 		a.Obstacle = "its backup location has not answered"
 		if l.Catalog != nil {

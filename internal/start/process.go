@@ -111,7 +111,10 @@ func ReadData(ctx context.Context, s *Settings, id disk.Identity, store *sqlstor
 // describe sets the fields that a store knows.
 func (me *Process) describe(ctx context.Context, store *sqlstore.Store) {
 	me.Revision, me.Made = store.Revision(), store.MadeFor() != ""
-	me.Voters, me.Members, me.Removed, me.Beside = 0, map[archive.ID]string{}, nil, nil
+	me.Voters = 0
+	me.Members = map[archive.ID]string{}
+	me.Removed = nil
+	me.Beside = nil
 	for _, m := range store.Members() {
 		me.Members[archive.ID(m.ID)] = m.Name
 		if !m.IsLearner {
@@ -131,7 +134,8 @@ func (me *Process) describe(ctx context.Context, store *sqlstore.Store) {
 	}
 	d := archive.ParseDescent(store.Descent(), me.ClusterID)
 	if d != nil {
-		me.Recovery, me.Ends = d.Recovery, d.Ends
+		me.Recovery = d.Recovery
+		me.Ends = d.Ends
 	}
 	if applied, _ := store.Applied(); applied > me.Index {
 		me.Unserved = false
@@ -210,7 +214,8 @@ func askPeer(ctx context.Context, client *peerapi.Client, url string) (Process, 
 		}
 	}
 	if at, err := client.Position(ctx, url); err == nil { // an etcd does not tell
-		p.MemberID, p.Serves = archive.ID(at.Member), at.Leader != 0
+		p.MemberID = archive.ID(at.Member)
+		p.Serves = at.Leader != 0
 	}
 	return p, nil
 }

@@ -89,7 +89,8 @@ func (m *Member) Refused(ctx context.Context) error {
 	f := Facts{Settings: &m.Settings, Data: &Data{Process: me, Stored: me.served()}}
 	m.locked(func() { // until its first leader, it has what its start has read
 		if m.facts.Location.Catalog != nil && m.facts.Data.Stored != nil {
-			f.Data.Stored, f.Location = m.facts.Data.Stored, m.facts.Location
+			f.Data.Stored = m.facts.Data.Stored
+			f.Location = m.facts.Location
 		}
 	})
 	if !me.Serves && m.Careful() && m.Links != nil {
@@ -148,12 +149,14 @@ func readServed(dir datadir.Dir, now time.Time) (since, last time.Time) {
 
 // noteLeader is for a member that has its first leader since the start. It no longer waits for anybody.
 func (m *Member) noteLeader() {
-	now, first := m.Clock.Now(), false
+	now := m.Clock.Now()
+	first := false
 	m.locked(func() {
 		if first = m.facts.Data.Since.IsZero(); first {
 			m.facts.Data.Since = now
 		}
-		m.decision.Behind, m.facts.Location = false, Location{}
+		m.decision.Behind = false
+		m.facts.Location = Location{}
 	})
 	_ = os.Remove(m.Dir.Rivals()) // it is usually missing
 	if first {                    // no decision needs the file

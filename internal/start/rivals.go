@@ -22,7 +22,8 @@ func (f *Facts) withData() Decision {
 	if slices.ContainsFunc(own, func(p Process) bool { return p.Serves }) {
 		return Decision{Do: Open}
 	}
-	c, cluster := f.backups(), f.cluster(own)
+	c := f.backups()
+	cluster := f.cluster(own)
 	if slices.ContainsFunc(f.Peers, func(p Process) bool { return me.isRemovedBy(&p, cluster) }) {
 		return Decision{Do: Leave}
 	}
@@ -48,7 +49,8 @@ func (f *Facts) backups() *catalog.Catalog { return cmp.Or(f.Location.Catalog, n
 // outrun names the peers' clusters that have recorded an earlier end of this one's WAL archive. So it has gone on
 // beside them, also if they have stored nothing. That no longer counts once another one has succeeded it.
 func (f *Facts) outrun() (names []archive.ID) {
-	c, me := f.backups().Logged(), f.Data
+	c := f.backups().Logged()
+	me := f.Data
 	own := c.Timeline(c.Own(me.Stored))
 	if own == nil {
 		return nil
@@ -95,7 +97,8 @@ func (f *Facts) amongClusters(c *catalog.Catalog, m *catalog.Member, seen []cata
 	}
 	settled := len(stored) > 0 && c.Dropped(m) // a person has chosen the other side
 	for _, other := range slices.Backward(catalog.MergeSides(seen, stored)) {
-		inBackups, above := other.Timeline != 0, other.Revision > m.Revision
+		inBackups := other.Timeline != 0
+		above := other.Revision > m.Revision
 		overruled := f.Settings.Overruled.Has(other)
 		reuses := inBackups && above
 		wentOn := m.WentOnBeside(other) && !settled
@@ -107,7 +110,8 @@ func (f *Facts) amongClusters(c *catalog.Catalog, m *catalog.Member, seen []cata
 		}
 		d := Decision{Do: Wait, Cause: Succeeded, Yields: true, Other: other, Ways: []Way{JoinOther, RecoverThis}}
 		if inBackups {
-			d.Ways, d.WaitsFor = []Way{JoinOther, RestoreOne, RecoverThis}, other.ID
+			d.Ways = []Way{JoinOther, RestoreOne, RecoverThis}
+			d.WaitsFor = other.ID
 		}
 		switch byEtcdutl := m.Unserved && !f.Data.Made && m.Descent == nil; {
 		case reuses && overruled, reuses && byEtcdutl:
@@ -123,7 +127,8 @@ func (f *Facts) amongClusters(c *catalog.Catalog, m *catalog.Member, seen []cata
 // amongStarting keeps two clusters from beginning together, if one of them has never served. Each member answers before
 // it asks, so at least one sees the other. The one that ranks lower yields, and the other waits to hear that.
 func (f *Facts) amongStarting(m *catalog.Member) Decision {
-	me, d := &f.Data.Process, Decision{Do: Open}
+	me := &f.Data.Process
+	d := Decision{Do: Open}
 	for _, p := range f.Peers {
 		other := p.Side(p.nameFor(m))
 		bothServed := !m.Unserved && !p.Unserved
@@ -256,7 +261,8 @@ func (me *Process) mayServe(peers []Process) bool {
 // mayFollow says whether a member that lacks stored writes may start. Raft gives it these writes if a peer has them,
 // unless so many members lack them that they can elect one of their own: then disks were set back.
 func (me *Process) mayFollow(own []Process) bool {
-	current, behind := false, 1
+	current := false
+	behind := 1
 	for _, p := range own {
 		switch {
 		case p.Learner:

@@ -17,7 +17,8 @@ import (
 func (x *search) judgeDecision(w *world, n uint8, f *Facts, d Decision) {
 	x.causes[d.Cause]++
 	me, other := &w.nodes[n], sideOf(d.Other.ID)
-	hasLeader, unserved := false, f.Data.Unserved
+	hasLeader := false
+	unserved := f.Data.Unserved
 	for peer := range uint8(nodes) {
 		if p := &w.nodes[peer]; p.side == me.side && p.running != down && w.connected(n, peer) {
 			hasLeader = hasLeader || p.led
@@ -179,7 +180,8 @@ func (x *search) judgeReboot(w world) {
 	x.rebooted[hash] = true
 	var judged set
 	for n := range uint8(nodes) {
-		healthy, after := w.nodes[n].side, w
+		healthy := w.nodes[n].side
+		after := w
 		overruled := slices.ContainsFunc(w.nodes[:], func(other node) bool { return sideOf(archive.ID(other.overruled)) == healthy })
 		if judged.has(healthy) || overruled || !x.write(&after, n) {
 			continue

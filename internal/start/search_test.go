@@ -158,7 +158,9 @@ func (p *path) String() string {
 
 func (x *search) healthy() *world {
 	w := &world{made: 1}
-	w.sides[1].origin, w.sides[1].cluster, w.sides[1].base = founded, 1, 3
+	w.sides[1].origin = founded
+	w.sides[1].cluster = 1
+	w.sides[1].base = 3
 	for n := range w.nodes {
 		w.nodes[n] = node{side: 1, replica: replica{index: nodes, revision: 3, voters: 1<<nodes - 1}, running: started}
 	}
@@ -178,7 +180,8 @@ func (x *search) take(w *world, s step) bool {
 
 // run returns the shortest sequence that breaks a rule, or nothing.
 func (x *search) run(depth int, logf func(string, ...any)) string {
-	first, level := x.healthy(), []path{{}}
+	first := x.healthy()
+	level := []path{{}}
 	x.visited[x.hash(first)] = true
 	for length := 1; length <= depth; length++ {
 		var next []path

@@ -141,7 +141,8 @@ func (r *record) descent(s uint8, of *stored) *archive.Descent {
 		Parent: archive.Parent{Timeline: archive.ID(r.parent)}, Root: archive.ID(r.root), Ends: r.endsByID(),
 	}
 	if of.origin == recovered {
-		d.Recovery, d.Index = recoveryID(s), 1
+		d.Recovery = recoveryID(s)
+		d.Index = 1
 	}
 	for t := range uint8(maxSides) {
 		if r.known.has(t) {
@@ -196,7 +197,9 @@ func (x *search) location(w *world) *catalog.Catalog {
 		}
 		m := &archive.Manifest{Name: fmt.Sprint(s), Timeline: id}
 		m.Time, m.ClusterID, m.Descent = atMinute(int(of.order)), clusterID(of.cluster), of.begun.descent(s, of)
-		m.RaftIndex, m.Revision, m.Resources = uint64(of.first), int64(of.base), []archive.Resource{{Objects: 1}}
+		m.RaftIndex = uint64(of.first)
+		m.Revision = int64(of.base)
+		m.Resources = []archive.Resource{{Objects: 1}}
 		for n := range uint8(nodes) {
 			m.Members = append(m.Members, archive.Member{ID: w.memberID(s, n), Name: names[n]})
 		}

@@ -74,7 +74,8 @@ func keepStoredVersions(c *change) error {
 		isNew := !slices.ContainsFunc(old, func(v map[string]any) bool { return v["name"] == name })
 		if isNew && slices.Contains(stored, name) {
 			version["storage"] = false
-			all, kept = append(all, version), append(kept, name)
+			all = append(all, version)
+			kept = append(kept, name)
 		}
 	}
 	if len(kept) == 0 {

@@ -187,7 +187,8 @@ func (p *planner) chooseVersion(c *creation) {
 	if isOnlyLater {
 		c.known = last.known
 	}
-	s.Base, s.wanted = c.known, s.Old
+	s.Base = c.known
+	s.wanted = s.Old
 	if c.object, c.err = s.Old(); c.err != nil {
 		return
 	}
@@ -207,10 +208,13 @@ func (p *planner) chooseVersion(c *creation) {
 	wasBoundSince := c.Is(PVCs) && Text(c.object, "spec", "volumeName") != Text(final, "spec", "volumeName")
 	isSame := len(differ.declared) == 0 && then.known == then.wanted
 	if isSame || wasBoundSince {
-		c.choice, c.object, s.Base = last, final, last.known
+		c.choice = last
+		c.object = final
+		s.Base = last.known
 		return
 	}
-	c.later, s.isEarlier = differ.declared.Names(), true
+	c.later = differ.declared.Names()
+	s.isEarlier = true
 	if len(differ.kept) > 0 && c.object.GetAPIVersion() == final.GetAPIVersion() {
 		s.wanted = func() (*unstructured.Unstructured, error) { return p.withKeptFields(s, last.known) }
 	}
@@ -248,7 +252,8 @@ func (p *planner) noteVersion(c *creation) {
 		s.Note(fmt.Sprintf("as it was at revision %d: for the point in time, %s", c.known.Revision, p.lost()))
 	}
 	if isOlder || isLater {
-		s.Trouble, s.Unmet = true, p.HasPoint
+		s.Trouble = true
+		s.Unmet = p.HasPoint
 	}
 	if c.later != "" && !p.Reverts {
 		s.Note("as it was at the point in time, without the later changes to " + c.later)

@@ -122,7 +122,8 @@ func (d *disks) read() error {
 		one := &disk{Life: l, volume: l.Object.Name}
 		if l.Is(PVCs) {
 			owner := metav1.GetControllerOfNoCopy(o)
-			one.volume, one.isEphemeral = Text(o, "spec", "volumeName"), owner != nil && owner.Kind == "Pod"
+			one.volume = Text(o, "spec", "volumeName")
+			one.isEphemeral = owner != nil && owner.Kind == "Pod"
 		}
 		if err := d.add(one); err != nil {
 			return err
@@ -253,7 +254,8 @@ func scalesAway(set *unstructured.Unstructured, claim registry.Key) bool {
 
 // guardAdopted holds back the deletion of a new owner that would take an older object with it.
 func (p *planner) guardAdopted() {
-	doomed, freed := map[types.UID]*Step{}, map[*Life]bool{}
+	doomed := map[types.UID]*Step{}
+	freed := map[*Life]bool{}
 	for _, s := range p.plan.Open() {
 		if s.Action == Prune {
 			doomed[s.Last().uid] = s

@@ -54,11 +54,13 @@ func (p *planner) undoWrites(c *change) error {
 		if err != nil {
 			return err
 		}
-		after, entries := authored(o, c.now), fields.Entries(o)
+		after := authored(o, c.now)
+		entries := fields.Entries(o)
 		r.undo.Shape.Learn(entries)
 		w := write{Version: v, index: k, changed: r.undo.Shape.Changed(before, after)}
 		w.manager = r.undo.Shape.Writer(managers, entries, after, w.changed)
-		before, managers = after, entries
+		before = after
+		managers = entries
 		if v.Revision <= c.Then || len(w.changed) == 0 {
 			continue
 		}

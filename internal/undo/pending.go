@@ -143,7 +143,8 @@ func (p *Plan) Starts() []*Step {
 
 // findPending adds the pending deletions that the plan does not undo, but that wait for a program and matter to it.
 func (p *planner) findPending() {
-	steps, ending := map[*Life]*Step{}, map[string]bool{}
+	steps := map[*Life]*Step{}
+	ending := map[string]bool{}
 	for _, s := range p.plan.Steps {
 		steps[s.Life] = s
 		if s.Pending != nil {

@@ -202,7 +202,8 @@ func (v *Verdict) Note(text string) {
 
 // Fail ends a step that can't be done.
 func (v *Verdict) Fail(reason string) {
-	v.Result, v.Trouble = Failed, true
+	v.Result = Failed
+	v.Trouble = true
 	v.Note(reason)
 }
 

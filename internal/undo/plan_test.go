@@ -178,7 +178,8 @@ func TestANewStorageVersion(t *testing.T) {
 		"revert": {"failed " + serverCRD + ": make its old version the storage version...", "left out server/a: give --dry-run or --apply..."},
 	})
 
-	objects, scope := tell(append(converted, "put server/copy {apiVersion: example.com/v1beta1, metadata: {name: a}, spec: {host: bad}}")...), scopeOf("revert server/a", converted)
+	objects := tell(append(converted, "put server/copy {apiVersion: example.com/v1beta1, metadata: {name: a}, spec: {host: bad}}")...)
+	scope := scopeOf("revert server/a", converted)
 	objects.AskedCluster = true
 	if got := describe(Make(objects, scope).Steps[0]); !strings.HasPrefix(got, "failed server/a: let its CRD serve example.com/v1beta1") {
 		t.Errorf("without a conversion: %s", got)

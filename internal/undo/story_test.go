@@ -104,7 +104,8 @@ func tell(lines ...string) *Objects {
 		}
 	}
 	for _, l := range s.lives {
-		l.Then, l.Until = s.then, s.until
+		l.Then = s.then
+		l.Until = s.until
 	}
 	return &Objects{Lives: s.lives, Load: func(_ *Life, v *Version) (*unstructured.Unstructured, error) {
 		return manifest.Decode(s.values[v.Content])
@@ -192,7 +193,8 @@ func (s *story) write(object string) {
 	s.lives[l.Key] = l
 	v := &Version{Revision: s.revision, Seconds: s.time().Unix(), Deleted: s.now[object] == nil}
 	if !v.Deleted {
-		v.Created, v.Content = len(l.Versions) == 0 || l.Last().Deleted, len(s.values)
+		v.Created = len(l.Versions) == 0 || l.Last().Deleted
+		v.Content = len(s.values)
 		s.values = append(s.values, must(s.now[object].MarshalJSON()))
 		v.Describe(k, must(manifest.Metadata(s.values[v.Content])))
 	}

@@ -112,7 +112,9 @@ func (a *appender) tail() *lockedSegment { return a.locked[len(a.locked)-1] }
 
 // prepareSpare takes the space for the next segment in the background.
 func (a *appender) prepareSpare() {
-	path, size, spare := filepath.Join(a.dirPath, "0.tmp"), wal.SegmentSizeBytes, make(chan spareFile, 1)
+	path := filepath.Join(a.dirPath, "0.tmp")
+	size := wal.SegmentSizeBytes
+	spare := make(chan spareFile, 1)
 	a.spare = spare
 	go func() {
 		file, err := fileutil.LockFile(path, os.O_WRONLY|os.O_CREATE, fileutil.PrivateFileMode)
@@ -263,7 +265,8 @@ func (a *appender) publish(s *lockedSegment) error {
 	if err != nil {
 		return err
 	}
-	s.file, a.locked = file, append(a.locked, s)
+	s.file = file
+	a.locked = append(a.locked, s)
 	_, err = file.Seek(s.off, io.SeekStart)
 	return err
 }

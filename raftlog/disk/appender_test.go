@@ -30,7 +30,8 @@ type recordWriter interface {
 // writeRecords writes the records of a seed after the entry last, and returns the new last entry.
 func writeRecords(t *testing.T, w recordWriter, seed, last uint64) uint64 {
 	t.Helper()
-	rng, term := rand.New(rand.NewPCG(29, seed)), 1+last
+	rng := rand.New(rand.NewPCG(29, seed))
+	term := 1 + last
 	for i := range 60 {
 		var entries []*raftpb.Entry
 		var hs *raftpb.HardState

@@ -112,7 +112,8 @@ func (c *Cursor) prepare(term uint64) error {
 	if c.terms.term(math.MaxUint64) == term {
 		return nil
 	}
-	ahead, seen := c.at, segmentScan{records: 2}
+	ahead := c.at
+	seen := segmentScan{records: 2}
 	var fault error
 	err := c.readRecords(&ahead, func(r record) bool {
 		switch r.kind {
@@ -212,7 +213,8 @@ func (c *Cursor) readSegment(at *readPoint, fn func(record) bool) (more bool, er
 		if crc32.Update(at.crc, castagnoli, r.data) != r.crc {
 			return false, at.corrupt("checksum does not match")
 		}
-		at.off, at.crc = at.off+size, r.crc
+		at.off = at.off + size
+		at.crc = r.crc
 		if !fn(r) {
 			return false, nil
 		}

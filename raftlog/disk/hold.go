@@ -48,7 +48,8 @@ func (w *WAL) hasRoomToHold() bool {
 
 // unheld returns the first of the unneeded segments that the hold does not keep. unneeded are the oldest ones.
 func (w *WAL) unheld(unneeded []string) []string {
-	from, n := w.hold.from.Load(), len(unneeded)
+	from := w.hold.from.Load()
+	n := len(unneeded)
 	if from > 0 && n > 0 && w.hasRoomToHold() {
 		if all, err := segments(w.opts.WALDir); err == nil && len(all) > n {
 			for n > 0 && all[n].index > from {

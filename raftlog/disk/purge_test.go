@@ -55,7 +55,8 @@ func TestPurgeBesideTheWriter(t *testing.T) {
 			}
 			removals := 0
 			for range 8 {
-				w.opts.MaxWALs, w.opts.MaxSnapshots = 0, -1
+				w.opts.MaxWALs = 0
+				w.opts.MaxSnapshots = -1
 				afterEachRemoval(w, func() {
 					removals++
 					if unlockFiles(t, w); e.rng.IntN(2) == 0 {
@@ -87,7 +88,8 @@ func TestPurgeKeepsOtherFiles(t *testing.T) {
 	smallSegments(t, 400)
 	w, _ := mustOpen(t, t.TempDir(), 0)
 	defer mustClose(t, w)
-	w.opts.MaxWALs, w.opts.MaxSnapshots = 1, 1
+	w.opts.MaxWALs = 1
+	w.opts.MaxSnapshots = 1
 	foreign := filepath.Join(w.opts.WALDir, "0-copy.wal")
 	write(t, foreign, nil)
 	// A crash has left the file of a received snapshot without a record. Its name comes last.

@@ -41,7 +41,8 @@ func Parse(text string) (time.Duration, error) {
 		if !ok || d > math.MaxInt64-sum {
 			return 0, fmt.Errorf("the age %q is more than 292 years", text)
 		}
-		sum, rest = sum+d, rest[len(found[0]):]
+		sum = sum + d
+		rest = rest[len(found[0]):]
 	}
 	if negative {
 		return -sum, nil
@@ -59,10 +60,12 @@ func unitOf(name string) time.Duration {
 
 // multiply returns a decimal number of units. A float would lose nanoseconds.
 func multiply(number string, unit time.Duration) (d time.Duration, ok bool) {
-	base, name := time.Nanosecond, "ns"
+	base := time.Nanosecond
+	name := "ns"
 	for _, larger := range []string{"us", "ms", "s"} {
 		if unit >= units[larger] {
-			base, name = units[larger], larger
+			base = units[larger]
+			name = larger
 		}
 	}
 	d, err := time.ParseDuration(number + name)

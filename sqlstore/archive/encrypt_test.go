@@ -51,7 +51,10 @@ func keyed(t *testing.T, dir, to string, files ...string) Place {
 
 func TestEncryptedSnapshot(t *testing.T) {
 	t.Parallel()
-	f, anna, ben, stranger := newFixture(t), newAgeKey(t), newAgeKey(t), newAgeKey(t)
+	f := newFixture(t)
+	anna := newAgeKey(t)
+	ben := newAgeKey(t)
+	stranger := newAgeKey(t)
 	f.fill()
 	list := filepath.Join(t.TempDir(), "age1.txt")
 	noError(t, os.WriteFile(list, []byte(ben.public+"\r\n"), 0o600))
@@ -128,12 +131,17 @@ func verifiedWith(t *testing.T, place Place, name, temp string) (*Manifest, erro
 // TestMembersNeedNoPrivateKey sets, changes and drops the recipients of one store, and then brings another store.
 func TestMembersNeedNoPrivateKey(t *testing.T) {
 	t.Parallel()
-	f, other, dir, anna, ben := newFixture(t), newFixture(t), t.TempDir(), newAgeKey(t), newAgeKey(t)
+	f := newFixture(t)
+	other := newFixture(t)
+	dir := t.TempDir()
+	anna := newAgeKey(t)
+	ben := newAgeKey(t)
 	f.fill()
 	for i := range 100 {
 		other.put(fmt.Sprint("/registry/pods/other/", i), "another store")
 	}
-	otherFile, at := other.file(FormatNative), time.Now().Add(-time.Hour)
+	otherFile := other.file(FormatNative)
+	at := time.Now().Add(-time.Hour)
 	var last *Manifest
 	for _, to := range []string{"", anna.public, ben.public + "," + anna.public, ""} {
 		place := keyed(t, dir, to)
@@ -163,11 +171,14 @@ func TestMembersNeedNoPrivateKey(t *testing.T) {
 
 func TestSeal(t *testing.T) {
 	t.Parallel()
-	dir, anna, ben := t.TempDir(), newAgeKey(t), newAgeKey(t)
+	dir := t.TempDir()
+	anna := newAgeKey(t)
+	ben := newAgeKey(t)
 	if Seal(keyed(t, dir, "", anna.file)) != nil {
 		t.Error("a place without recipients has a seal")
 	}
-	place, sealed := keyed(t, dir, anna.public), new(bytes.Buffer)
+	place := keyed(t, dir, anna.public)
+	sealed := new(bytes.Buffer)
 	_, err := Save(t.Context(), place, newFixture(t).file(FormatNative), origin(time.Now()))
 	noError(t, err)
 	w, err := Seal(place)(sealed)

@@ -67,7 +67,8 @@ type OpenOptions struct {
 func (s *Source) Open(ctx context.Context, o OpenOptions) (_ *File, err error) {
 	f := &File{source: s, remove: func() error { return nil }}
 	if m := s.Manifest; m != nil {
-		f.Format, f.Hash = m.Format, HashOfManifest
+		f.Format = m.Format
+		f.Hash = HashOfManifest
 		if f.Path, f.remove, err = m.Database(ctx, s.Place, o.TempDir); err != nil {
 			return nil, err
 		}
@@ -107,7 +108,8 @@ func (f *File) fetch(ctx context.Context, o OpenOptions) error {
 	if m := f.source.beside; m != nil {
 		u.recipients = m.Recipients
 	}
-	f.Path, f.remove = u.path(), dir.Remove
+	f.Path = u.path()
+	f.remove = dir.Remove
 	return u.unpack(object)
 }
 
@@ -128,7 +130,9 @@ func (f *File) inPlace(file *os.File, o OpenOptions) (plain bool, err error) {
 		if err != nil {
 			return false, err
 		}
-		f.original, f.Path, f.remove = f.Path, whole, release
+		f.original = f.Path
+		f.Path = whole
+		f.remove = release
 	}
 	return kindOf(head).isDatabase(), nil
 }
@@ -233,7 +237,8 @@ func (f *File) Describe(ctx context.Context) (*Manifest, error) {
 	case claimed != nil && !s.copied:
 		return nil, claimed.notAbout(m)
 	case claimed == nil && named:
-		m.Time, m.ClusterID = taken, cluster
+		m.Time = taken
+		m.ClusterID = cluster
 	default:
 		if claimed != nil {
 			s.warn("%s has other content than the snapshot %s", s.object, claimed.Name)

@@ -15,9 +15,12 @@ import (
 // TestSavesOfOneSecond has two nodes that save at the same minute. The one that began first ends last.
 func TestSavesOfOneSecond(t *testing.T) {
 	t.Parallel()
-	f, place := newFixture(t), openDir(t)
+	f := newFixture(t)
+	place := openDir(t)
 	f.objects(3, "old")
-	slow, first, second := f.file(FormatEtcd), origin(time.Now()), origin(time.Now())
+	slow := f.file(FormatEtcd)
+	first := origin(time.Now())
+	second := origin(time.Now())
 	f.put("more", "")
 	second.Time = first.Time.Add(300 * time.Millisecond)
 	want, err := Append(t.Context(), place, f.file(FormatEtcd), second)
@@ -50,9 +53,12 @@ func (f *fixture) bumped() string {
 // pruning go on, and the last snapshot of the incident stays.
 func TestRestoreAfterAllWasRewritten(t *testing.T) {
 	t.Parallel()
-	f, place, now := newFixture(t), openDir(t), time.Now()
+	f := newFixture(t)
+	place := openDir(t)
+	now := time.Now()
 	f.objects(40, "good")
-	before, restored := f.file(FormatEtcd), f.bumped()
+	before := f.file(FormatEtcd)
+	restored := f.bumped()
 	f.objects(40, "bad")
 	f.compact(f.store.Revision())
 	var names []string
@@ -76,7 +82,9 @@ func TestRestoreAfterAllWasRewritten(t *testing.T) {
 // manifest has a lineage.
 func TestRestoreBesideManifestsWithoutLineage(t *testing.T) {
 	t.Parallel()
-	f, place, now := newFixture(t), openDir(t), time.Now()
+	f := newFixture(t)
+	place := openDir(t)
+	now := time.Now()
 	f.objects(40, "old")
 	first, err := Append(t.Context(), place, f.file(FormatEtcd), origin(now.Add(-2*time.Hour)))
 	must(t, err)

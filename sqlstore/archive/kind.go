@@ -100,7 +100,8 @@ func statedSize(head []byte) int64 {
 	}
 	// bbolt writes its two headers in turns, and a file never shrinks.
 	const pageSizeAt, pagesAt = 24, 56
-	page, pages := uint64(binary.LittleEndian.Uint32(head[pageSizeAt:])), binary.LittleEndian.Uint64(head[pagesAt:])
+	page := uint64(binary.LittleEndian.Uint32(head[pageSizeAt:]))
+	pages := binary.LittleEndian.Uint64(head[pagesAt:])
 	if second := head[min(page, uint64(len(head))):]; len(second) >= headBytes && kindOf(second) == kindEtcd {
 		pages = max(pages, binary.LittleEndian.Uint64(second[pagesAt:]))
 	}

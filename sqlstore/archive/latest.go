@@ -39,7 +39,9 @@ func (c *contents) latest(ctx context.Context, now time.Time) (latest *Manifest,
 	if latest, err = c.newest(ctx, now); err != nil {
 		return nil, nil, err
 	}
-	candidates, listed, continued := []string{latest.summary()}, map[ID]bool{}, map[ID]bool{}
+	candidates := []string{latest.summary()}
+	listed := map[ID]bool{}
+	continued := map[ID]bool{}
 	skipped, err = c.eachManifest(ctx, c.snapshots, func(m *Manifest) bool {
 		switch {
 		case m.Name == latest.Name, m.Objects() == 0, listed[m.ClusterID]:
@@ -47,7 +49,8 @@ func (c *contents) latest(ctx context.Context, now time.Time) (latest *Manifest,
 			continued[m.ClusterID] = true
 		case continued[m.ClusterID] && latest.descent(m) != disproved: // a later snapshot of its cluster has the proof
 		default:
-			candidates, listed[m.ClusterID] = append(candidates, m.summary()), true
+			candidates = append(candidates, m.summary())
+			listed[m.ClusterID] = true
 		}
 		return true
 	})

@@ -30,7 +30,8 @@ func (f *fixture) described(format Format) *Manifest {
 func TestOneStoreIsNeverTwo(t *testing.T) {
 	t.Parallel()
 	for seed, keys := range []int{2, 10, 60, 200} {
-		f, rng := newFixture(t), rand.New(rand.NewPCG(uint64(seed), 7))
+		f := newFixture(t)
+		rng := rand.New(rand.NewPCG(uint64(seed), 7))
 		var earlier []*Manifest
 		compacted := int64(0)
 		for range 20 {
@@ -99,7 +100,9 @@ func TestStoreThatBeganAnew(t *testing.T) {
 		"everything was deleted":        {write: func(f *fixture) { f.objects(40, "old"); f.remove("/", "0") }, appended: true},
 	} {
 		t.Run(name, func(t *testing.T) {
-			f, place, now := newFixture(t), openDir(t), time.Now()
+			f := newFixture(t)
+			place := openDir(t)
+			now := time.Now()
 			first, err := Append(t.Context(), place, file, origin(now.Add(-time.Hour)))
 			must(t, err)
 			test.write(f)
@@ -139,7 +142,8 @@ func TestRestoredStore(t *testing.T) {
 	restored.busy(100)
 	restored.compact(100)
 	for _, other := range []ID{0, 1} {
-		place, now := openDir(t), time.Now()
+		place := openDir(t)
+		now := time.Now()
 		_, err := Append(t.Context(), place, old.file(FormatEtcd), origin(now.Add(-time.Hour)))
 		must(t, err)
 		o := origin(now)

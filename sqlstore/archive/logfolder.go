@@ -24,7 +24,9 @@ func LogOf(place Place) (Place, error) {
 		return &folder{dir: filepath.Join(p.dir, LogFolder), clock: p.clock, isLog: true, keyring: p.keyring}, nil
 	case *bucket:
 		log := *p
-		log.folder, log.isLog, log.part = p.folder+LogFolder+"/", true, part{}
+		log.folder = p.folder + LogFolder + "/"
+		log.isLog = true
+		log.part = part{}
 		return &log, nil
 	case interface{ Unwrap() Place }:
 		return LogOf(p.Unwrap())

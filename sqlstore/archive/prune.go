@@ -66,7 +66,8 @@ func PruneAndReport(ctx context.Context, place Place, o PruneOptions) (removed [
 		}
 		switch {
 		case err == nil:
-			counted, manifests = append(counted, s), append(manifests, m)
+			counted = append(counted, s)
+			manifests = append(manifests, m)
 		case errors.Is(err, fs.ErrNotExist): // pruned since
 		case unusable(err) && i == len(ours)-1 && slices.Contains(o.Policy.keep(ours), false):
 			return nil, left, fmt.Errorf(unverified, err)
@@ -105,7 +106,8 @@ func (o *PruneOptions) ownSide(all []Snapshot, manifests []*Manifest) (own []Sna
 		otherTimeline := side.Timeline != 0 && m.Timeline != 0 && m.Timeline != side.Timeline
 		isLastTrace := otherTimeline && m == last[m.Timeline]
 		if !isLastTrace && !m.RanBeside(side.Timeline, side.Descent) {
-			own, described = append(own, all[i]), append(described, m)
+			own = append(own, all[i])
+			described = append(described, m)
 		}
 	}
 	return own, described

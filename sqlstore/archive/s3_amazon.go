@@ -45,7 +45,8 @@ func (a *amazon) RoundTrip(r *http.Request) (*http.Response, error) {
 		return a.next.RoundTrip(r)
 	}
 	moved := r.Clone(r.Context())
-	moved.URL.Host, moved.Host = host, host
+	moved.URL.Host = host
+	moved.Host = host
 	k := a.keys.last.Load() // the signature covers the host
 	response, err := a.next.RoundTrip(signer.SignV4(*moved, k.AccessKeyID, k.SecretAccessKey, k.SessionToken, region[1]))
 	global := s3utils.GetRegionFromURL(a.endpoint) == ""

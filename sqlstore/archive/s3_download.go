@@ -56,7 +56,8 @@ func (d *download) connect() error {
 	b.answered.Store(true)
 	switch {
 	case d.read == 0:
-		d.etag, d.size = info.ETag, info.Size
+		d.etag = info.ETag
+		d.size = info.Size
 	case info.ETag != d.etag:
 		err = errors.New("the object was replaced meanwhile")
 	case header.Get("Content-Range") == "": // the server sends all of it again

@@ -44,7 +44,8 @@ func (b *bucket) walk(ctx context.Context, names part, pageSize int, visit func(
 			return ctx.Err() // the client may end the list early without a word
 		}
 		if reached != names.after {
-			names.after, o = reached, outage{}
+			names.after = reached
+			o = outage{}
 		}
 		err = b.await(ctx, &o, err)
 		if errors.Is(err, ErrRefused) && strings.HasSuffix(b.bucket, directorySuffix) {

@@ -46,7 +46,8 @@ func (b *bucket) await(ctx context.Context, o *outage, err error) error {
 		return err
 	}
 	if o.failures == 0 {
-		o.begun, o.pause = b.clock.Now(), minPause
+		o.begun = b.clock.Now()
+		o.pause = minPause
 	}
 	o.failures++
 

@@ -75,7 +75,8 @@ func (m *memoryBucket) list(w http.ResponseWriter, r *http.Request) {
 		case len(page.Contents) == size:
 			page.IsTruncated = true
 		default:
-			page.Contents, page.NextContinuationToken = append(page.Contents, object{name}), name
+			page.Contents = append(page.Contents, object{name})
+			page.NextContinuationToken = name
 		}
 	}
 	m.listed += len(page.Contents)

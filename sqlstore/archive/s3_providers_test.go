@@ -66,11 +66,13 @@ var authorization = regexp.MustCompile(`Credential=id/(.*?), ?SignedHeaders=(.*?
 
 // isSigned checks a request's signature, of version 4.
 func isSigned(r *http.Request) bool {
-	found, body := authorization.FindStringSubmatch(r.Header.Get("Authorization")), r.Header.Get("X-Amz-Content-Sha256")
+	found := authorization.FindStringSubmatch(r.Header.Get("Authorization"))
+	body := r.Header.Get("X-Amz-Content-Sha256")
 	if found == nil || strings.HasPrefix(body, "STREAMING") { // its pieces would be signed for the former host
 		return false
 	}
-	headers, text := r.Header.Clone(), ""
+	headers := r.Header.Clone()
+	text := ""
 	headers.Set("host", cmp.Or(r.Host, r.URL.Host))
 	for name := range strings.SplitSeq(found[2], ";") {
 		text += name + ":" + headers.Get(name) + "\n"
@@ -103,7 +105,8 @@ func TestHostsOfRequests(t *testing.T) {
 		{S3: S3{Endpoint: "s3.example.com"}, want: "s3.example.com"},
 		{S3: S3{Endpoint: "s3.example.com", BucketLookup: "dns"}, want: "bkt.s3.example.com"},
 	} {
-		s, clock := withKeys(t, filled(test.S3)), clockwork.NewRealClock()
+		s := withKeys(t, filled(test.S3))
+		clock := clockwork.NewRealClock()
 		a, err := s.address()
 		source, unread := s3auth.Load(t.Context(), clock, s.CredentialsFile)
 		if err := errors.Join(err, unread); err != nil {

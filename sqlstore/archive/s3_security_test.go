@@ -49,7 +49,8 @@ func record(t *testing.T, serve http.HandlerFunc) *recorder {
 func (rec *recorder) take() (requests []*http.Request, methods string) {
 	rec.mu.Lock()
 	defer rec.mu.Unlock()
-	requests, rec.requests = rec.requests, nil
+	requests = rec.requests
+	rec.requests = nil
 	for _, r := range requests {
 		methods += " " + r.Method
 	}
@@ -88,7 +89,8 @@ func TestSmallPutIsOneRequest(t *testing.T) {
 
 // TestSmallPutFollowsReferral has a bucket that Amazon's global endpoint does not serve. No network is used.
 func TestSmallPutFollowsReferral(t *testing.T) {
-	s, clock := withKeys(t, S3{Endpoint: "s3.amazonaws.com", Bucket: "bkt", Region: "eu-south-1"}), clockwork.NewRealClock()
+	s := withKeys(t, S3{Endpoint: "s3.amazonaws.com", Bucket: "bkt", Region: "eu-south-1"})
+	clock := clockwork.NewRealClock()
 	a, err := s.address()
 	source, unread := s3auth.Load(t.Context(), clock, s.CredentialsFile)
 	noError(t, errors.Join(err, unread))
@@ -157,7 +159,8 @@ func TestWrongSecuritySettings(t *testing.T) {
 		"no kind": {RoleEndpoint: "http://127.0.0.1:1"}, "choose one": {Role: "instance", CredentialsFile: "f"},
 		"endpoint of the S3 role": {Role: "instance", RoleEndpoint: "ftp://a"},
 	} {
-		s.Endpoint, s.Bucket = "127.0.0.1:1", "bkt"
+		s.Endpoint = "127.0.0.1:1"
+		s.Bucket = "bkt"
 		if err := (Location{S3: s}).Check(); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("want %q: %v", want, err)
 		}

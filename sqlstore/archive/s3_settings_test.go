@@ -11,7 +11,9 @@ import (
 
 // filled gives the settings that a test leaves out a good value.
 func filled(s S3) S3 {
-	s.Endpoint, s.Bucket, s.Folder = cmp.Or(s.Endpoint, "https://s3.example.com"), cmp.Or(s.Bucket, "bkt"), cmp.Or(s.Folder, "a/b")
+	s.Endpoint = cmp.Or(s.Endpoint, "https://s3.example.com")
+	s.Bucket = cmp.Or(s.Bucket, "bkt")
+	s.Folder = cmp.Or(s.Folder, "a/b")
 	return s
 }
 

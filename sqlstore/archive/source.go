@@ -70,7 +70,8 @@ func FindObject(ctx context.Context, place Place, object string) (*Source, error
 	case object == m.dataName():
 		s.describeBy(m, head)
 	default:
-		s.beside, s.copied = m, true
+		s.beside = m
+		s.copied = true
 	}
 	return s, nil
 }
@@ -127,7 +128,8 @@ func (s *Source) findData(ctx context.Context, name string, m *Manifest) error {
 	}
 	switch data, ok := found.data[name]; {
 	case ok:
-		s.object, s.beside = data.Name, m
+		s.object = data.Name
+		s.beside = m
 	case m != nil:
 		s.Manifest = m // Open says that the data is missing
 	default:

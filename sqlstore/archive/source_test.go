@@ -328,7 +328,8 @@ func TestBesideManifest(t *testing.T) {
 
 // FuzzUnpack checks that no object makes the unpacker panic, or write much more than the object's header states.
 func FuzzUnpack(f *testing.F) {
-	bolt, sqlite := make([]byte, 1024), make([]byte, 1024)
+	bolt := make([]byte, 1024)
+	sqlite := make([]byte, 1024)
 	copy(bolt[16:], "\xed\xda\x0c\xed\x02\x00\x00\x00\x00\x02")
 	copy(sqlite, "SQLite format 3\x00\x02")
 	for _, data := range [][]byte{bolt, sqlite} {
@@ -351,7 +352,8 @@ func FuzzUnpack(f *testing.F) {
 func TestLinkInFolder(t *testing.T) {
 	t.Parallel()
 	place, want, _ := newFixture(t).stored(FormatEtcd)
-	path, moved := filepath.Join(place.String(), want.dataName()), filepath.Join(t.TempDir(), "moved")
+	path := filepath.Join(place.String(), want.dataName())
+	moved := filepath.Join(t.TempDir(), "moved")
 	must(t, errors.Join(os.Rename(path, moved), os.Symlink(moved, path)))
 	if m, f, err := verified(t, place, LatestName, OpenOptions{}); err != nil || m.Name != want.Name || f.Hash != HashOfManifest {
 		t.Errorf("the latest is %+v: %v", m, err)
@@ -364,10 +366,12 @@ func TestNewerThanLatest(t *testing.T) {
 	t.Parallel()
 	file := newFixture(t).file(FormatEtcd)
 	for _, lost := range []string{manifestSuffix, ".db"} {
-		place, o := openDir(t), origin(time.Now())
+		place := openDir(t)
+		o := origin(time.Now())
 		var names []string
 		for range 3 {
-			o.Time, o.ClusterID = o.Time.Add(time.Millisecond), o.ClusterID-1
+			o.Time = o.Time.Add(time.Millisecond)
+			o.ClusterID = o.ClusterID - 1
 			m, err := Save(t.Context(), place, file, o)
 			must(t, err)
 			names = append(names, m.Name)

@@ -61,7 +61,8 @@ func rotten(t *testing.T, text string) string {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "keelson.db")
 	err := sqldb.Build(t.Context(), sqldb.Options{Path: path, Clock: clockwork.NewRealClock()}, func(b *sqldb.Builder) error {
-		b.Batch.AppliedIndex, b.Batch.AppliedTerm = 3, 1
+		b.Batch.AppliedIndex = 3
+		b.Batch.AppliedTerm = 1
 		b.Batch.Members = []sqldb.MemberChange{{Member: sqldb.Member{ID: 1, JSON: []byte(`{"id":1,"name":"the-member"}`)}}}
 		b.Batch.Users = []sqldb.UserChange{{User: sqldb.User{Name: "the-user"}}}
 		b.Batch.Roles = []sqldb.RoleChange{{Role: sqldb.Role{Name: "the-role"}}}

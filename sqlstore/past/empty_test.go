@@ -22,7 +22,8 @@ func TestEmptyValues(t *testing.T) {
 	run.Flush(t.Context())
 	run.Finish(t.Context())
 	for _, q := range []Query{{Key: key}, {Key: []byte("/"), End: []byte{0}}} {
-		q.Until, q.Oldest = 9, 9
+		q.Until = 9
+		q.Oldest = 9
 		var got string
 		err := f.Versions(t.Context(), q, nil, func(v Version) error {
 			got += fmt.Sprintf("%d %q %v, ", v.Revision, v.Value, v.Tombstone)

@@ -37,8 +37,11 @@ func (p *Page) Add(key string, size int) (dropped []string) {
 	size += len(key) // a key may be as large as a request
 	p.Keys, p.sizes, p.bytes = slices.Insert(p.Keys, i, key), slices.Insert(p.sizes, i, size), p.bytes+size
 	for last := len(p.Keys) - 1; last > 0 && (last >= p.Limit || p.bytes > maxPageBytes); last-- {
-		p.Next, p.bytes = p.Keys[last], p.bytes-p.sizes[last]
-		p.Keys, p.sizes, dropped = p.Keys[:last], p.sizes[:last], append(dropped, p.Next)
+		p.Next = p.Keys[last]
+		p.bytes = p.bytes - p.sizes[last]
+		p.Keys = p.Keys[:last]
+		p.sizes = p.sizes[:last]
+		dropped = append(dropped, p.Next)
 	}
 	return dropped
 }

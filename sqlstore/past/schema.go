@@ -108,7 +108,8 @@ func addHashes(ctx context.Context, tx *sql.Tx) error {
 				b.first = v.Key
 			}
 			if !bytes.Equal(v.Key, b.last) {
-				b.hashes, b.last = appendHash(b.hashes, v.Key), v.Key
+				b.hashes = appendHash(b.hashes, v.Key)
+				b.last = v.Key
 			}
 		})
 		if err != nil || b.first == nil {

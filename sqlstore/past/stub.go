@@ -132,7 +132,8 @@ func (s *Store) withheld(ctx context.Context, q *Query, named int64, admit func(
 			return err
 		}
 		for _, v := range page {
-			after.Key, after.Revision = bytes.Clone(v.Key), v.Revision
+			after.Key = bytes.Clone(v.Key)
+			after.Revision = v.Revision
 			if !q.Selects(&v) {
 				continue
 			}
@@ -155,7 +156,8 @@ func (q *Query) stubsAfter(ctx context.Context, db *sql.DB, after *Version, thro
 		WHERE (key, revision) > (?, ?) AND revision <= ? AND compaction > ? AND compaction <= ?`
 	args := []any{after.Key, after.Revision, q.Until, q.Since, through}
 	if end := q.end(); end != nil {
-		query, args = query+" AND key < ?", append(args, end)
+		query = query + " AND key < ?"
+		args = append(args, end)
 	}
 	rows, err := db.QueryContext(ctx, query+" ORDER BY key, revision", args...)
 	if err != nil {
@@ -167,8 +169,10 @@ func (q *Query) stubsAfter(ctx context.Context, db *sql.DB, after *Version, thro
 		if err := rows.Scan(&v.Key, &v.Revision, &v.End, &v.CreateRevision, &v.Version, &v.Time); err != nil {
 			return nil, false, errors.Join(err, rows.Close())
 		}
-		v.Tombstone, v.Withheld = v.Version == 0, v.Version != 0
-		page, size = append(page, v), size+len(v.Key)+stubBytes
+		v.Tombstone = v.Version == 0
+		v.Withheld = v.Version != 0
+		page = append(page, v)
+		size = size + len(v.Key) + stubBytes
 	}
 	return page, size >= pageBytes, errors.Join(rows.Err(), rows.Close())
 }

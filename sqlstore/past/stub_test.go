@@ -22,12 +22,15 @@ const (
 
 // compactSecrets removes one version of a Secret for each revision. Every tenth is a deletion.
 func (f *fixture) compactSecrets(from, to int64) {
-	ctx, run := f.t.Context(), f.Begin(to)
+	ctx := f.t.Context()
+	run := f.Begin(to)
 	for revision := from; revision < to; revision++ {
 		key := fmt.Sprintf("%sshop/%05d", secretKeys, revision)
 		v := &Version{End: revision + 1, Row: sqldb.Row{Key: []byte(key), Revision: revision, Tombstone: revision%10 == 0, Time: revision * 1000}}
 		if !v.Tombstone {
-			v.CreateRevision, v.Version, v.Value = 1, 2, []byte(content)
+			v.CreateRevision = 1
+			v.Version = 2
+			v.Value = []byte(content)
 		}
 		if resource := run.Resource(key); resource != "" {
 			run.Add(ctx, resource, v)

@@ -39,7 +39,8 @@ func (db *DB) backfillSlice(missing *[]rowChecksum) error {
 	left, start := *missing, db.opts.Clock.Now()
 	err := db.transact(func() error {
 		db.sweepFree() // a row that grows may move, and leave a copy
-		rows, thinned := &reader{Conn: db.w}, len(db.sum.thinned)
+		rows := &reader{Conn: db.w}
+		thinned := len(db.sum.thinned)
 		for bytes, late := 0, false; len(left) > 0 && bytes < sliceBytes && !late; left = left[1:] {
 			size, err := addChecksum(rows, left[0])
 			if err != nil {
@@ -65,7 +66,8 @@ func (db *DB) backfillSlice(missing *[]rowChecksum) error {
 
 // addChecksum writes the checksum of a row, unless a compaction has deleted that. It returns about the row's size.
 func addChecksum(rows *reader, verified rowChecksum) (bytes int, err error) {
-	update, argument := "UPDATE stored SET checksum = ? WHERE seq = ?", any(signed(verified.sum))
+	update := "UPDATE stored SET checksum = ? WHERE seq = ?"
+	argument := any(signed(verified.sum))
 	err = rows.Each(selectRow, func(c *sqlite.Row) error {
 		var r storedRow
 		if err := rows.check(c, &r); err != nil {

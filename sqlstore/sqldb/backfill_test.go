@@ -23,7 +23,8 @@ func withoutChecksums(t *testing.T, o *objects) (*DB, []byte) {
 		o.write(t, db, 20)
 		r := o.row()
 		r.Key, r.Value, r.Tombstone = []byte("/registry/secrets/a/b"), noise(o.rng, sliceBytes/2), false
-		o.rows[r.Seq], text = r, r.Value[:16]
+		o.rows[r.Seq] = r
+		text = r.Value[:16]
 		writeRows(t, db, []Row{r})
 	}
 	must(t, db.do(t.Context(), func() error {

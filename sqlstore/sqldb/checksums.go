@@ -23,7 +23,8 @@ func (db *DB) ScanSums(ctx context.Context, from int64, rest func(context.Contex
 	var r storedRow
 	for {
 		err := db.readers.repeatedly(ctx, func(c *reader) error {
-			rows, bytes := 0, 0
+			rows := 0
+			bytes := 0
 			return c.Each("SELECT "+rowsFrom+" WHERE seq >= ? ORDER BY seq", func(row *sqlite.Row) error {
 				if err := c.check(row, &r); err != nil {
 					return err
@@ -32,11 +33,14 @@ func (db *DB) ScanSums(ctx context.Context, from int64, rest func(context.Contex
 					return err
 				}
 				read := len(r.Key) + len(r.Value)
-				r.Value, r.Time = nil, 0
+				r.Value = nil
+				r.Time = 0
 				if err := fn(&r.RowSum); err != nil {
 					return err
 				}
-				from, rows, bytes = r.Seq+1, rows+1, bytes+read
+				from = r.Seq + 1
+				rows = rows + 1
+				bytes = bytes + read
 				if rows >= scanPageRows || bytes >= scanPageBytes {
 					return errPageFull
 				}

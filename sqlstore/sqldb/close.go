@@ -85,7 +85,8 @@ func (db *DB) Close(ctx context.Context) error {
 func (db *DB) Abandon() error {
 	db.mu.Lock()
 	again := db.closing
-	db.closing, db.stopping = true, true
+	db.closing = true
+	db.stopping = true
 	db.room.Broadcast()
 	db.wake()
 	db.mu.Unlock()

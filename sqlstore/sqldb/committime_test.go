@@ -22,7 +22,8 @@ type workClock struct {
 }
 
 func (c *workClock) Now() time.Time {
-	now, db := c.Clock.Now(), c.db.Load()
+	now := c.Clock.Now()
+	db := c.db.Load()
 	if db == nil {
 		return now
 	}

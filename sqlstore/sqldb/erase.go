@@ -67,7 +67,8 @@ func (db *DB) Erase() {
 
 // sweepFree notes that any free page may have bytes of deleted rows.
 func (db *DB) sweepFree() {
-	db.sum.erased, db.erasure.left.free = false, uint32(db.pages)
+	db.sum.erased = false
+	db.erasure.left.free = uint32(db.pages)
 	db.erasure.pending.Store(true)
 }
 
@@ -141,7 +142,8 @@ func (db *DB) sweepDue(now time.Time) bool {
 	if !db.maySweep(now) {
 		return false
 	}
-	s, asked := db.Stats(), db.erasure.asked.Load()
+	s := db.Stats()
+	asked := db.erasure.asked.Load()
 	// Rows that wait for a long CommitInterval are no sign of a busy member.
 	idle := now.Sub(db.lastRows) >= db.quietTime() && (s.BacklogRows == 0 || db.opts.CommitInterval > db.quietTime())
 	return s.PendingDeletes == 0 && !s.Vacuuming && now.Sub(*asked) < eraseTime && (idle || asked != db.erasure.served)

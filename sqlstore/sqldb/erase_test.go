@@ -49,7 +49,8 @@ func (s *secrets) write(t *testing.T, db *DB, n int) {
 	t.Helper()
 	b := &Batch{AppliedTerm: 1}
 	for range n {
-		b.Rows, b.AppliedIndex = append(b.Rows, secretAt(s.next)), uint64(s.next)
+		b.Rows = append(b.Rows, secretAt(s.next))
+		b.AppliedIndex = uint64(s.next)
 		s.live = append(s.live, s.next)
 		s.next++
 	}
@@ -61,7 +62,8 @@ func (s *secrets) write(t *testing.T, db *DB, n int) {
 func (s *secrets) choose(percent int) (seqs []int64) {
 	s.live = slices.DeleteFunc(s.live, func(seq int64) bool {
 		if s.rng.IntN(100) < percent {
-			seqs, s.gone[seq] = append(seqs, seq), true
+			seqs = append(seqs, seq)
+			s.gone[seq] = true
 		}
 		return s.gone[seq]
 	})
@@ -188,7 +190,8 @@ func deleteAsOlder(t *testing.T, path, secure string, seqs []int64) {
 func TestDeletedRowsAreErased(t *testing.T) {
 	t.Parallel()
 	for seed, pageSize := range []int{4096, DefaultPageSize, 65536} {
-		o, s := testOptions(t), newSecrets(uint64(seed))
+		o := testOptions(t)
+		s := newSecrets(uint64(seed))
 		o.PageSize = pageSize
 		db := open(t, o)
 		for round := range 6 {
@@ -219,7 +222,8 @@ func TestDeletedRowsAreErased(t *testing.T) {
 func TestSweep(t *testing.T) {
 	t.Parallel()
 	for _, secure := range []string{"OFF", "ON"} {
-		o, s := testOptions(t), newSecrets(2)
+		o := testOptions(t)
+		s := newSecrets(2)
 		o.PageSize = 4096
 		for range 2 {
 			db := open(t, o)
@@ -256,7 +260,8 @@ func TestSweep(t *testing.T) {
 // TestEraseAfterCrash ends the process between a deletion and the checkpoint. Recover copies the -wal file as it is.
 func TestEraseAfterCrash(t *testing.T) {
 	t.Parallel()
-	o, s := rareCheckpoints(t), newSecrets(2)
+	o := rareCheckpoints(t)
+	s := newSecrets(2)
 	db := open(t, o)
 	s.write(t, db, 3000)
 	for range 4 {
@@ -272,7 +277,8 @@ func TestEraseAfterCrash(t *testing.T) {
 // TestEraseOnAShortDisk wants the erasure to wait while the disk is short.
 func TestEraseOnAShortDisk(t *testing.T) {
 	t.Parallel()
-	o, s := rareCheckpoints(t), newSecrets(3)
+	o := rareCheckpoints(t)
+	s := newSecrets(3)
 	var short atomic.Bool
 	o.DiskShort = short.Load
 	db := open(t, o)
@@ -298,9 +304,11 @@ func TestEraseOnAShortDisk(t *testing.T) {
 // TestCloseErases closes the database directly after a deletion.
 func TestCloseErases(t *testing.T) {
 	t.Parallel()
-	o, s := testOptions(t), newSecrets(6)
+	o := testOptions(t)
+	s := newSecrets(6)
 	clock := clockwork.NewFakeClock()
-	o.Clock, o.CheckpointBytes = clock, 1<<20
+	o.Clock = clock
+	o.CheckpointBytes = 1 << 20
 	db := open(t, o)
 	s.write(t, db, 3000)
 	db.Erase()
@@ -315,7 +323,8 @@ func TestCloseErases(t *testing.T) {
 // TestEraseLeavesDamage changes a pointer map so that all pages have the same role. Their rows must stay.
 func TestEraseLeavesDamage(t *testing.T) {
 	t.Parallel()
-	o, s := testOptions(t), newSecrets(4)
+	o := testOptions(t)
+	s := newSecrets(4)
 	db := open(t, o)
 	s.write(t, db, 300)
 	must(t, db.Close(t.Context()))
@@ -341,7 +350,8 @@ func TestEraseLeavesDamage(t *testing.T) {
 // TestEraseWithoutPointerMap wants a file that another program has rebuilt to work, and not to count as erased.
 func TestEraseWithoutPointerMap(t *testing.T) {
 	t.Parallel()
-	o, s := testOptions(t), newSecrets(5)
+	o := testOptions(t)
+	s := newSecrets(5)
 	db := open(t, o)
 	s.write(t, db, 20)
 	must(t, db.Close(t.Context()))

@@ -29,7 +29,8 @@ func (f *family) due() bool {
 // looked records a comparison, and whether the value is far from both the base and the last one.
 func (f *family) looked(far bool) {
 	if f.spent = 0; far {
-		f.rest, f.leaving = restingLooks, max(f.leaving, 1)
+		f.rest = restingLooks
+		f.leaving = max(f.leaving, 1)
 	}
 }
 

@@ -17,7 +17,8 @@ func TestSyncWhileCopied(t *testing.T) {
 	o := rareCheckpoints(t)
 	var copying atomic.Bool
 	var steps []step
-	o.BeingCopied, o.afterStep = copying.Load, func(s step) { steps = append(steps, s) }
+	o.BeingCopied = copying.Load
+	o.afterStep = func(s step) { steps = append(steps, s) }
 	db := open(t, o)
 	content := func() []byte {
 		data, err := io.ReadAll(io.NewSectionReader(db.file, 0, 1<<30))

@@ -17,7 +17,8 @@ import (
 // TestScrubBesideChanges writes, deletes, trims and fails between the slices of scrubs. None may report damage.
 func TestScrubBesideChanges(t *testing.T) {
 	for seed := range uint64(3) {
-		db, o := open(t, testOptions(t)), newObjects(seed)
+		db := open(t, testOptions(t))
+		o := newObjects(seed)
 		whole := func() { // so that a scrub has several slices
 			r := o.row()
 			r.Key, r.Value, r.Tombstone = []byte("/registry/secrets/a/b"), noise(o.rng, sliceBytes/2), false
@@ -50,10 +51,14 @@ func TestScrubBesideChanges(t *testing.T) {
 
 // TestScrubFindsFlippedBit flips one bit of the file at a time, in each kind of row.
 func TestScrubFindsFlippedBit(t *testing.T) {
-	options, o := testOptions(t), newObjects(5)
-	db, rng := open(t, options), rand.New(rand.NewPCG(1, 7))
+	options := testOptions(t)
+	o := newObjects(5)
+	db := open(t, options)
+	rng := rand.New(rand.NewPCG(1, 7))
 	o.write(t, db, 60)
-	small, large, member := noise(rng, 100), noise(rng, 100_000), []byte(`{"name":"the only member"}`)
+	small := noise(rng, 100)
+	large := noise(rng, 100_000)
+	member := []byte(`{"name":"the only member"}`)
 	writeRows(t, db, []Row{
 		{Seq: o.next, Revision: o.next + 1, Version: 1, Key: []byte("a key that nobody reads"), Value: small},
 		{Seq: o.next + 1, Revision: o.next + 2, Version: 1, Key: []byte("/registry/secrets/a/b"), Value: large},

@@ -49,7 +49,9 @@ func (o *objects) row() Row {
 		r.Tombstone = true
 		return r
 	}
-	r.CreateRevision, r.Version, r.Value = 2, r.Seq, o.kinds[kind]
+	r.CreateRevision = 2
+	r.Version = r.Seq
+	r.Value = o.kinds[kind]
 	for range o.rng.IntN(3) {
 		at := o.rng.IntN(len(r.Value) - 20)
 		r.Value = slices.Concat(r.Value[:at], noise(o.rng, o.rng.IntN(20)), r.Value[at+o.rng.IntN(20):])
@@ -176,7 +178,8 @@ func noRest(context.Context) error { return nil }
 // that they use bytes which it has found unused. Go and SQL must return the bytes that were written.
 func TestSharedValues(t *testing.T) {
 	for seed := range uint64(4) {
-		options, o := testOptions(t), newObjects(seed)
+		options := testOptions(t)
+		o := newObjects(seed)
 		db := open(t, options)
 		for round := range 6 {
 			o.write(t, db, 60)
@@ -226,7 +229,8 @@ func inShell(t *testing.T, shell, path, sql string) string {
 // TestSharedValuesInShell reads the views with plain shells. Those before 3.37 take another way through the view. A
 // view without the first way stands in for them.
 func TestSharedValuesInShell(t *testing.T) {
-	options, o := testOptions(t), newObjects(7)
+	options := testOptions(t)
+	o := newObjects(7)
 	db := open(t, options)
 	o.write(t, db, 100)
 	o.delete(t, db, 60)
@@ -246,7 +250,8 @@ func TestSharedValuesInShell(t *testing.T) {
 
 // TestTrimLeavesNothing looks for the tokens of deleted values, some of which have become bases.
 func TestTrimLeavesNothing(t *testing.T) {
-	db, o := open(t, testOptions(t)), newObjects(11)
+	db := open(t, testOptions(t))
+	o := newObjects(11)
 	left := func() (n int) {
 		cp, err := db.Copy(t.Context())
 		must(t, err)
@@ -297,7 +302,8 @@ func TestSpaceOfValues(t *testing.T) {
 		{"random", "/registry/pods/a/app%[2]d-%[1]d", func(int) []byte { return noise(rng, 10_500) }, 1.2, false},
 		{"1 to 100 kB", "/registry/pods/a/app%[2]d-%[1]d", func(int) []byte { return noise(rng, 1000<<rng.IntN(7)*(100+rng.IntN(57))/100) }, 1.2, false},
 	} {
-		db, values := open(t, testOptions(t)), 0
+		db := open(t, testOptions(t))
+		values := 0
 		rows := make([]Row, 500)
 		for i := range rows {
 			rows[i] = Row{Seq: int64(i + 1), Revision: int64(i + 2), Version: 1, Key: fmt.Appendf(nil, test.key, i, i%10), Value: test.value(i)}
@@ -319,7 +325,8 @@ func TestSpaceOfValues(t *testing.T) {
 
 // TestSmallValueFreesLargeBase shrinks an object. Its old size must become free.
 func TestSmallValueFreesLargeBase(t *testing.T) {
-	db, large := open(t, testOptions(t)), noise(rand.New(rand.NewPCG(1, 6)), 100_000)
+	db := open(t, testOptions(t))
+	large := noise(rand.New(rand.NewPCG(1, 6)), 100_000)
 	var rows []Row
 	for i, value := range [][]byte{large, large, large, large[:minShared]} {
 		rows = append(rows, Row{Seq: int64(i + 1), Revision: int64(i + 2), Version: 1, Key: []byte("/registry/configmaps/a/b"), Value: value})
@@ -342,7 +349,8 @@ func TestDamagedBase(t *testing.T) {
 		"changed pieces": "UPDATE stored SET pieces = replace(pieces, '[0,', '[1,')",
 	} {
 		t.Run(name, func(t *testing.T) {
-			options, o := testOptions(t), newObjects(3)
+			options := testOptions(t)
+			o := newObjects(3)
 			db := open(t, options)
 			o.write(t, db, 50)
 			must(t, db.Close(t.Context()))
@@ -401,7 +409,9 @@ func TestViewOfMissingBase(t *testing.T) {
 
 // TestRolledBackBase checks that no row refers to a base of a transaction that has failed.
 func TestRolledBackBase(t *testing.T) {
-	db, lost, o := open(t, testOptions(t)), newObjects(5), newObjects(6)
+	db := open(t, testOptions(t))
+	lost := newObjects(5)
+	o := newObjects(6)
 	b := &Batch{}
 	for range 50 {
 		b.Rows = append(b.Rows, lost.row())

@@ -19,7 +19,8 @@ func staleBases(t *testing.T, db *DB) (stale int) {
 	t.Helper()
 	must(t, db.search(t.Context(), func(c *sqlite.Conn) error {
 		return c.Each("SELECT id, bytes FROM base", func(base *sqlite.Row) error {
-			use, rows := new(delta.Use), 0
+			use := new(delta.Use)
+			rows := 0
 			err := c.Each("SELECT pieces FROM stored WHERE base = ?", func(r *sqlite.Row) error {
 				use.Add(r.TextBytes(0))
 				rows++
@@ -37,8 +38,10 @@ func staleBases(t *testing.T, db *DB) (stale int) {
 // TestTrimRemembers checks that trims which look at few bases miss none: also after a trim that has failed, and after
 // a restart between a deletion and its trim.
 func TestTrimRemembers(t *testing.T) {
-	options, o := testOptions(t), newObjects(13)
-	db, found := open(t, options), 0
+	options := testOptions(t)
+	o := newObjects(13)
+	db := open(t, options)
+	found := 0
 	for round := range 40 {
 		o.write(t, db, o.rng.IntN(20)+1)
 		o.delete(t, db, o.rng.IntN(40))
@@ -67,14 +70,16 @@ func TestTrimRemembers(t *testing.T) {
 
 // TestTrimInSmallTransactions trims large bases. The -wal file must stay small, because the disk may be nearly full.
 func TestTrimInSmallTransactions(t *testing.T) {
-	options, rng := testOptions(t), rand.New(rand.NewPCG(1, 8))
+	options := testOptions(t)
+	rng := rand.New(rand.NewPCG(1, 8))
 	options.CheckpointBytes = sliceBytes
 	largest := int64(0)
 	options.afterStep = func(step) {
 		size, _ := fileSize(options.Path + "-wal")
 		largest = max(largest, size)
 	}
-	db, next := open(t, options), int64(1)
+	db := open(t, options)
+	next := int64(1)
 	var old []int64
 	for key := range 24 {
 		value := bytes.ReplaceAll(noise(rng, 600_000), []byte{delta.Erased}, []byte{0})

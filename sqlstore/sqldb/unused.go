@@ -67,7 +67,8 @@ func newEraser(c *sqlite.Conn) (*eraser, error) {
 	if binary.BigEndian.Uint32(header[offLargestRoot:]) == 0 {
 		return nil, errNoPointerMap
 	}
-	e.size, e.usable = len(header), len(header)-int(header[offReservedBytes])
+	e.size = len(header)
+	e.usable = len(header) - int(header[offReservedBytes])
 	e.firstFree = binary.BigEndian.Uint32(header[offFirstFree:])
 	return e, nil
 }
@@ -194,7 +195,8 @@ func (e *eraser) usedOfFree(n uint32) (int, error) {
 
 // readFreelist reads the list of free pages, as far as it is whole.
 func (e *eraser) readFreelist() (err error) {
-	free, trunks := make([]bool, e.count+1), map[uint32]int{}
+	free := make([]bool, e.count+1)
+	trunks := map[uint32]int{}
 	for n := e.firstFree; n != 0 && n <= e.count && trunks[n] == 0; n = binary.BigEndian.Uint32(e.other) {
 		if e.other, err = e.read(n, e.other); err != nil {
 			return err
@@ -210,7 +212,8 @@ func (e *eraser) readFreelist() (err error) {
 			}
 		}
 	}
-	e.free, e.trunks = free, trunks
+	e.free = free
+	e.trunks = trunks
 	return nil
 }
 
@@ -254,13 +257,15 @@ func (e *eraser) spans(page []byte) []span {
 	if head > content || content > len(page) {
 		return nil
 	}
-	used, filled := append(e.used[:0], span{to: head}, span{from: len(page), to: len(page)}), int(page[7])
+	used := append(e.used[:0], span{to: head}, span{from: len(page), to: len(page)})
+	filled := int(page[7])
 	for at := pointers; at < head; at += 2 {
 		cell, ok := cellAt(page, number(at))
 		if !ok || cell.from < content {
 			return nil
 		}
-		used, filled = append(used, cell), filled+cell.to-cell.from
+		used = append(used, cell)
+		filled = filled + cell.to - cell.from
 	}
 	const blockHeader = 4 // the offset of the next free block, and the size of this one
 	for at, least := number(1), content; at != 0; at = number(at) {
@@ -284,7 +289,9 @@ func (e *eraser) spans(page []byte) []span {
 
 // cellAt returns the cell that begins at an offset of a page. It returns false if the cell does not fit into the page.
 func cellAt(page []byte, from int) (cell span, ok bool) {
-	kind, usable, at := page[0], uint64(len(page)), from
+	kind := page[0]
+	usable := uint64(len(page))
+	at := from
 	if kind == indexInterior || kind == tableInterior {
 		at += 4 // the number of the child
 	}

@@ -56,7 +56,8 @@ func (l *life) lateCopy() {
 // fork starts a copy that only the location connects with production, while that is idle or can't store its writes.
 func (l *life) fork() {
 	l.stopStandby()
-	original, idle := l.production(), l.oneIn(2)
+	original := l.production()
+	idle := l.oneIn(2)
 	c := l.copyTo(l.newMachines(new(network), pick(l, 1, l.size)), false)
 	original.connect(idle)
 	c.start()
@@ -85,7 +86,8 @@ func (l *life) fork() {
 func (l *life) serveBeside(c *cluster) {
 	l.say("%s serves beside %s", c.name, l.production().name)
 	both := []*cluster{c, l.production()}
-	l.forked, l.overlapped = true, true
+	l.forked = true
+	l.overlapped = true
 	c.storedLate = slices.Contains(l.line, c) && l.look().stored(c) == 0
 	for _, side := range both {
 		side.connect(true)
@@ -190,7 +192,8 @@ func (l *life) choose(c *cluster) {
 	loser.halt(false)
 	_, err := (&timeline.Keeper{Place: l.place, Clock: l.now, Timeline: loser.timeline}).Drop(l.ctx)
 	l.check(err)
-	l.forked, loser.dropped = false, true
+	l.forked = false
+	loser.dropped = true
 	l.judge()
 	l.comeBack(l.leaveBehind("dropped side", loser, members))
 }

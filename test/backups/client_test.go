@@ -38,7 +38,8 @@ var folders = []string{
 }
 
 func (c *cluster) put(lease int64) {
-	key, value := fmt.Sprint(pick(c.life, folders...), "o", c.random.IntN(4)), fmt.Sprint(c.name, "-", len(c.ledger))
+	key := fmt.Sprint(pick(c.life, folders...), "o", c.random.IntN(4))
+	value := fmt.Sprint(c.name, "-", len(c.ledger))
 	c.count("put")
 	c.propose(wire.KindPut, &pb.PutRequest{Key: []byte(key), Value: []byte(value), Lease: lease}, func(r *record) { r.put(key, value, lease) })
 }
@@ -81,7 +82,8 @@ func (c *cluster) propose(kind wire.Kind, request proto.Message, effect func(*re
 	raw, err := proto.Marshal(request)
 	c.check(err)
 	leader := c.leader()
-	store, clock := leader.process.store, leader.clock
+	store := leader.process.store
+	clock := leader.clock
 	header := wire.EntryHeader{ID: c.random.Uint64() | 1, Time: clock.Now().UnixMilli()}
 	applied, _ := store.Applied()
 	outcome, err := leader.process.log.Propose(c.ctx, header.ID, wire.AppendInternal(nil, header, kind, raw))
@@ -90,7 +92,8 @@ func (c *cluster) propose(kind wire.Kind, request proto.Message, effect func(*re
 	before := c.last()
 	r := &record{state: before.clone(), index: applied + 1, revision: before.revision, time: time.Now(), wrong: clock.offset.Load() != 0}
 	effect(r)
-	r.written, r.requested = before.written, time.UnixMilli(header.Time)
+	r.written = before.written
+	r.requested = time.UnixMilli(header.Time)
 	if r.revision != before.revision {
 		r.written = r.requested
 	}

@@ -131,7 +131,8 @@ func (c *cluster) start() { c.startOnly(c.down()) }
 
 // startOnly starts members that have no reason to wait, but for other founders, or for entries that they lack.
 func (c *cluster) startOnly(members []*member) {
-	end, founding := c.lastIndex(), len(c.clusters) == 0
+	end := c.lastIndex()
+	founding := len(c.clusters) == 0
 	c.bootAll(members)
 	for _, m := range members {
 		started := m.process.starts()

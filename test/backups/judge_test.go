@@ -277,7 +277,9 @@ func (v *view) drawQuestion() *question {
 		}
 		q.want = c.when(q.moment.Time)
 	default:
-		q.kind, q.moment.Index, q.id = "entry", index, s.Timeline
+		q.kind = "entry"
+		q.moment.Index = index
+		q.id = s.Timeline
 	}
 	return q
 }
@@ -339,7 +341,8 @@ func (v *view) judgeLeftOut(q *question, named []catalog.LeftOut) {
 	for _, c := range later {
 		from, to, event := c.ledger[0].revision, c.at(v.stored(c)).revision, "left out a later cluster"
 		if c == q.cluster {
-			from, event = q.want.revision, "left out writes"
+			from = q.want.revision
+			event = "left out writes"
 		}
 		givenUp := c.dropped && c != q.cluster
 		if to <= from || givenUp {
@@ -349,7 +352,8 @@ func (v *view) judgeLeftOut(q *question, named []catalog.LeftOut) {
 		var writes, last int64 // a snapshot that a person has saved may have more than the log, and is named apart
 		for _, l := range named {
 			if from < l.Revision && l.Revision <= to {
-				writes, last = writes+l.Writes, max(last, l.Revision)
+				writes = writes + l.Writes
+				last = max(last, l.Revision)
 			}
 		}
 		warned := !v.hasSnapshot(c) && strings.Contains(strings.Join(q.plan.Warnings, "\n"), fmt.Sprintf("rev:%d ", to))
@@ -413,7 +417,8 @@ func (v *view) judgePromoted(dir datadir.Dir, result *standby.Promoted, warnings
 	if d == nil {
 		v.t.Fatal("the promoted member has no descent")
 	}
-	got, latest := v.owner(result.Timeline).at(d.Parent.Index), v.askLatest()
+	got := v.owner(result.Timeline).at(d.Parent.Index)
+	latest := v.askLatest()
 	told := slices.ContainsFunc(warnings, func(w string) bool { return strings.Contains(w, fmt.Sprint("revision ", latest.want.revision)) })
 	if got.revision != result.SnapshotRevision || got.revision != latest.want.revision && !told {
 		v.t.Fatalf("rule 2: the standby is promoted at revision %d, and the location has %s:\n%s", result.SnapshotRevision, latest, v)

@@ -66,7 +66,8 @@ var events = []string{
 func TestOracle(t *testing.T) {
 	wal.SegmentSizeBytes = 64 << 10 // each member reserves two segments
 	defer debug.SetGCPercent(debug.SetGCPercent(400))
-	first, last := *firstSeed, *firstSeed+uint64(*seeds)-1
+	first := *firstSeed
+	last := *firstSeed + uint64(*seeds) - 1
 	if *oneSeed != 0 {
 		first, last = *oneSeed, *oneSeed
 	}

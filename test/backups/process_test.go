@@ -161,8 +161,10 @@ func (p *process) campaign() {
 // storeBackups starts a shipper and a schedule that know nothing. The schedule begins after a delay, which stands for
 // the time that a snapshot of a large store takes.
 func (p *process) storeBackups(delay time.Duration) {
-	l, log := p.life, p.log
-	location, registry := archive.Location{Dir: p.machine.link, Session: new(archive.Session)}, prometheus.NewRegistry()
+	l := p.life
+	log := p.log
+	location := archive.Location{Dir: p.machine.link, Session: new(archive.Session)}
+	registry := prometheus.NewRegistry()
 	shipper := ship.New(ship.Options{
 		Clock: p.Clock, Logger: p.Logger, Metrics: metrics.NewShipping(registry, archive.Reasons), Interval: l.interval,
 		Location: location, SnapshotBytes: 1 << 30, Retention: timeline.Retention(l.retention), Version: "1", Flags: flags,

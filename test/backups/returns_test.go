@@ -58,7 +58,8 @@ type comeback struct {
 // bringBack draws some members of a remnant, and gives them machines with their old names and addresses. If one of
 // those is production's, they are in a network of their own.
 func (l *life) bringBack(r *remnant, up bool) *comeback {
-	first, count := l.random.IntN(len(r.members)), 1+l.random.IntN(len(r.members))
+	first := l.random.IntN(len(r.members))
+	count := 1 + l.random.IntN(len(r.members))
 	b := &comeback{life: l, remnant: r, returned: slices.Concat(r.members, r.members)[first : first+count], up: up}
 	n := r.members[0].network
 	if slices.ContainsFunc(b.returned, l.production().usesAddressOf) {
@@ -77,7 +78,8 @@ func (c *cluster) usesAddressOf(other *member) bool {
 
 // boot starts the members up to the point where they would open their logs. It judges who waits, by rules 6 and 7.
 func (b *comeback) boot() {
-	v, c := b.look(), b.production()
+	v := b.look()
+	c := b.production()
 	near := b.returned[0].network == c.network() && c.leader() != nil
 	b.shown = b.up && slices.ContainsFunc(b.line[b.next:], v.shows)
 	b.seen = near && !b.cluster.dropped // only the location tells that a person has chosen
@@ -225,7 +227,8 @@ func (b *comeback) serve() {
 // returnsUnnoticed lets old members serve while production and their location are down. Production must start again.
 func (l *life) returnsUnnoticed() {
 	r := l.drawRemnant()
-	c, members := l.production(), l.production().running()
+	c := l.production()
+	members := l.production().running()
 	if r.cluster.ledger == nil || r.cluster.dropped { // it may have the higher revision, and would then be a successor
 		l.comeBack(r)
 		return

@@ -20,7 +20,8 @@ func (l *life) restart() { l.production().restart() }
 // restart stops the members that run, and starts them again. It must never make them wait.
 func (c *cluster) restart() {
 	l := c.life
-	killed, up := l.oneIn(2), !l.oneIn(4)
+	killed := l.oneIn(2)
+	up := !l.oneIn(4)
 	l.say("%s restarts: killed %t, location up %t", c.name, killed, up)
 	members := c.running()
 	c.halt(killed)
@@ -78,7 +79,8 @@ func (l *life) revert() *remnant {
 // recover does to a member of a cluster what "keelsonctl recover PLACE --lose-stored-writes" does, and returns the
 // cluster that it makes. lacks says that the location has writes which that gives up.
 func (l *life) recover(c *cluster, m *member, lacks bool) *cluster {
-	v, has := l.look(), c.recordOf(m)
+	v := l.look()
+	has := c.recordOf(m)
 	users, err := authority.New(authority.Options{Token: authority.SimpleToken})
 	l.check(err)
 	defer users.Close()
@@ -113,9 +115,12 @@ func (l *life) loseDisk() {
 		l.settle()
 	}
 	l.lose()
-	machines, names, up := machinesOf(l.production().members), "same names", !l.oneIn(3)
+	machines := machinesOf(l.production().members)
+	names := "same names"
+	up := !l.oneIn(3)
 	if l.oneIn(2) {
-		machines, names = l.nextMachines(), "new names"
+		machines = l.nextMachines()
+		names = "new names"
 	}
 	members := l.emptyMembers(machines)
 	for _, m := range members {

@@ -194,7 +194,8 @@ func (l *life) lose() *remnant {
 // keepOlder lets the older disks of production come back, when that is given up.
 func (l *life) keepOlder() {
 	if c := l.production(); c.older != nil {
-		l.remnants, c.older = append(l.remnants, c.older), nil
+		l.remnants = append(l.remnants, c.older)
+		c.older = nil
 	}
 }
 

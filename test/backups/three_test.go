@@ -96,7 +96,8 @@ func (l *life) powerCut() {
 		c.takeOut(pick(l, c.members...), l.oneIn(2))
 	}
 	c.work(l.upTo(5 * time.Second))
-	lagging, others := c.down(), c.running()
+	lagging := c.down()
+	others := c.running()
 	c.halt(true)
 	c.connect(true)
 	l.bootAll(lagging)
@@ -156,7 +157,9 @@ func (l *life) goOnWithout(made *cluster) {
 
 // bootStray is rule 6: a member that has never served sees that production has gone on. It waits, and stops nobody.
 func (l *life) bootStray(made *cluster, stray *member) {
-	v, c, byPeers := l.look(), l.production(), l.oneIn(2)
+	v := l.look()
+	c := l.production()
+	byPeers := l.oneIn(2)
 	l.say("%s starts after %s: it reaches its peers %t, or else the location", stray.host, made.cause, byPeers)
 	stray.cut.Store(!byPeers)
 	l.setLink(stray.machine, !byPeers)

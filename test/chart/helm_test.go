@@ -34,7 +34,8 @@ func helm(t *testing.T, values string, command ...string) (string, error) {
 	cmd := exec.CommandContext(t.Context(), "helm", append(command, chart, "--namespace="+namespace, "--values=-")...)
 	cmd.Env = append(os.Environ(), "KUBECONFIG="+os.DevNull)
 	var stderr bytes.Buffer
-	cmd.Stdin, cmd.Stderr = strings.NewReader("{"+values+"}"), &stderr
+	cmd.Stdin = strings.NewReader("{" + values + "}")
+	cmd.Stderr = &stderr
 	out, err := cmd.Output()
 	if err != nil {
 		err = fmt.Errorf("%w\n%s%s", err, out, &stderr)

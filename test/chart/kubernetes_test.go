@@ -47,9 +47,14 @@ func startKubernetes(t *testing.T) *kubernetes {
 		t.Skip(err)
 	}
 	check(t, err)
-	apiServer, controllers, kubectl := programs[0], programs[1], programs[3]
-	store, dir, port := harness.Start(t, harness.Keelson, harness.Options{}), t.TempDir(), harness.FreePort(t)
-	authority, url := harness.NewAuthority(t, "kubernetes"), "https://"+harness.Address(port)
+	apiServer := programs[0]
+	controllers := programs[1]
+	kubectl := programs[3]
+	store := harness.Start(t, harness.Keelson, harness.Options{})
+	dir := t.TempDir()
+	port := harness.FreePort(t)
+	authority := harness.NewAuthority(t, "kubernetes")
+	url := "https://" + harness.Address(port)
 	pair := authority.Issue(harness.Leaf{CN: "kubernetes", Hosts: []string{"127.0.0.1"}})
 	harness.WriteFile(t, dir+"/tokens", []byte("admin,admin,admin,system:masters\n"))
 	harness.WriteFile(t, dir+"/kubeconfig", fmt.Appendf(nil, kubeconfig, url, authority.File()))
@@ -76,7 +81,8 @@ func serve(t *testing.T, program string, args ...string) {
 	t.Helper()
 	var log strings.Builder
 	cmd := exec.CommandContext(t.Context(), program, args...)
-	cmd.Stderr, cmd.SysProcAttr = &log, &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
+	cmd.Stderr = &log
+	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	check(t, cmd.Start())
 	t.Cleanup(func() {
 		if err := cmd.Wait(); cmd.ProcessState.Exited() {
@@ -124,7 +130,9 @@ func (r *release) try(line string) (out string, err error) {
 	defer cancel()
 	cmd := exec.CommandContext(ctx, "sh", "-c", "exec "+strings.ReplaceAll(line, "-n keelson", "-n "+r.namespace))
 	var text strings.Builder
-	cmd.Env, cmd.Stdout, cmd.Stderr = r.env, &text, &text
+	cmd.Env = r.env
+	cmd.Stdout = &text
+	cmd.Stderr = &text
 	ended := make(chan error, 1)
 	go func() { ended <- cmd.Run() }()
 	r.await(line, func() bool { return len(ended) > 0 })
@@ -203,7 +211,8 @@ func isReady(p *corev1.Pod) bool {
 
 // tend takes the next step in the life of a Pod. One that fails, because the Pod has changed, is taken again.
 func (r *release) tend(p *corev1.Pod, all map[string]*corev1.Pod) {
-	ctx, pods := r.t.Context(), r.client.Pods(r.namespace)
+	ctx := r.t.Context()
+	pods := r.client.Pods(r.namespace)
 	switch {
 	case p.DeletionTimestamp != nil:
 		for _, other := range all {
@@ -232,7 +241,8 @@ func (r *release) report(p *corev1.Pod, ready bool) error {
 	if ready {
 		condition.Status = corev1.ConditionTrue
 	}
-	p.Status.Phase, p.Status.Conditions = corev1.PodRunning, []corev1.PodCondition{condition}
+	p.Status.Phase = corev1.PodRunning
+	p.Status.Conditions = []corev1.PodCondition{condition}
 	_, err := r.client.Pods(r.namespace).UpdateStatus(r.t.Context(), p, metav1.UpdateOptions{})
 	return err
 }

@@ -94,7 +94,8 @@ func memberEnds(t *testing.T, k *kubernetes) {
 
 func repair(t *testing.T, k *kubernetes) {
 	for _, from := range []string{chart, releasedChart(t)} {
-		r, steps := k.install(t, from, 3), manual(t, "Upgrade while a member is down")
+		r := k.install(t, from, 3)
+		steps := manual(t, "Upgrade while a member is down")
 		r.fail(0)
 		old := r.pods()
 		r.refused(upgrade+"--set quota=4Gi", "set updateStrategy=OnDelete")
@@ -155,7 +156,8 @@ func lostQuorum(t *testing.T, k *kubernetes) {
 
 // taskWaits skips the manual's step for dead nodes, whose Pods Kubernetes has evicted. The chart names the command.
 func taskWaits(t *testing.T, k *kubernetes) {
-	r, steps := k.install(t, chart, 3), manual(t, "The quorum is lost")
+	r := k.install(t, chart, 3)
+	steps := manual(t, "The quorum is lost")
 	r.loseNodes(0, 2)
 	r.run("kubectl -n keelson delete pod keelson-0 keelson-2 --wait=false --grace-period=1")
 	r.await("the grace period is over", func() bool {

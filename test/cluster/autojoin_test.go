@@ -188,7 +188,8 @@ func TestHalfDirectoriesHeal(t *testing.T) {
 func TestDamageWhileRunningHeals(t *testing.T) {
 	t.Parallel()
 	members := startAutoJoin(t, 3)
-	m, value := members[2], strings.Repeat("precious", 8)
+	m := members[2]
+	value := strings.Repeat("precious", 8)
 	mustPut(t, pb.NewKVClient(m.Conn(t)), "victim", value)
 	old := membersNamed(t, members[0], "m3")[0].ID
 	m.Stop()
@@ -217,7 +218,8 @@ func TestDamageWhileRunningHeals(t *testing.T) {
 // TestDamagedDirectoryStays is for the cases in which nothing may be moved aside.
 func TestDamagedDirectoryStays(t *testing.T) {
 	t.Parallel()
-	members, stranger := startAutoJoin(t, 3), startAutoJoin(t, 1)[0]
+	members := startAutoJoin(t, 3)
+	stranger := startAutoJoin(t, 1)[0]
 	stranger.Stop()
 	damageStore(t, stranger)
 	stranger.Run()

@@ -81,7 +81,8 @@ func TestHealing(t *testing.T) {
 	for round := range *healRounds {
 		load := startLoad(t, clients)
 		i := random.IntN(len(members))
-		lost, through := members[i], clients[(i+1)%len(members)]
+		lost := members[i]
+		through := clients[(i+1)%len(members)]
 		old := voterAt(t, through, lost, 0)
 		pause(time.Duration(random.Int64N(int64(time.Second))))
 		story := strikeAtRandom(t, random, lost)
@@ -98,7 +99,8 @@ func TestHealing(t *testing.T) {
 		voterAt(t, through, lost, old)
 		voterAt(t, clients[i], lost, old) // it applies its promotion a moment after the others
 		took := time.Since(start)
-		times, joining = append(times, took), max(joining, took)
+		times = append(times, took)
+		joining = max(joining, took)
 		t.Logf("round %d: three voters after %v", round, took.Round(time.Millisecond))
 		load.stop(t)
 		ctx, cancel := context.WithTimeout(t.Context(), healTimeout)
@@ -129,7 +131,8 @@ func startHealing(t *testing.T) harness.Members {
 			"--cert-file=" + server.CertFile, "--key-file=" + server.KeyFile, "--trusted-ca-file=" + ca.File(), "--client-cert-auth",
 		},
 	}, nil)
-	ctx, c := t.Context(), members[0].Client(t)
+	ctx := t.Context()
+	c := members[0].Client(t)
 	const perMiB = 16
 	for i := range *healMiB * perMiB {
 		if _, err := c.Put(ctx, fmt.Sprint("ballast/", i), harness.Noise(1<<20/perMiB)); err != nil {

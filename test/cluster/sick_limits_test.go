@@ -250,7 +250,8 @@ func TestBusyIsNotSick(t *testing.T) {
 
 func busyFailures(t *testing.T, flag string) int64 {
 	members := harness.StartMembers(t, harness.Keelson, 3, harness.Options{Args: []string{flag, "--quota-backend-bytes=17179869184"}}, nil)
-	c, end := members.Client(t), time.Now().Add(*busyTime)
+	c := members.Client(t)
+	end := time.Now().Add(*busyTime)
 	var all, failed, revision atomic.Int64
 	count := func(err error) {
 		if all.Add(1); err != nil {

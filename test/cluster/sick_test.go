@@ -155,7 +155,8 @@ func sickRound(t *testing.T, random *rand.Rand) {
 	c.follow(c.members[0], c.start)
 	giveLeadership(t, c.members, leader)
 
-	record, history := newRecord(&c.newest), &registerHistory{began: time.Now()}
+	record := newRecord(&c.newest)
+	history := &registerHistory{began: time.Now()}
 	c.reset(record, history)
 	load := c.startLoad(record, history)
 	pause(loadBefore)
@@ -229,7 +230,8 @@ func (c *clusterTest) startLoad(record *record, history *registerHistory) *sickL
 	l.Go(func() {
 		for l.ctx.Err() == nil {
 			caller := c.client(c.members[0], record, history)
-			caller.kv, caller.rest = clientv3.RetryKVClient(l.all), 100*time.Millisecond
+			caller.kv = clientv3.RetryKVClient(l.all)
+			caller.rest = 100 * time.Millisecond
 			l.Go(func() {
 				ctx, cancel := context.WithTimeout(l.ctx, time.Second)
 				defer cancel()
@@ -249,7 +251,9 @@ func (l *sickLoad) stop() {
 
 // watch wants each revision once, and measures how long acknowledged ones are missing.
 func (l *sickLoad) watch(first *harness.Server, events clientv3.WatchChan) {
-	last, awaited, since := l.start, l.start, time.Now()
+	last := l.start
+	awaited := l.start
+	since := time.Now()
 	for open := true; open; {
 		var response clientv3.WatchResponse
 		response, open = <-events
@@ -267,7 +271,8 @@ func (l *sickLoad) watch(first *harness.Server, events clientv3.WatchChan) {
 		l.lag = max(l.lag, time.Since(since))
 		l.mu.Unlock()
 		if last >= awaited {
-			awaited, since = l.newest.Load(), time.Now()
+			awaited = l.newest.Load()
+			since = time.Now()
 		}
 	}
 }

@@ -177,7 +177,8 @@ func TestOnlyCanonicalBytesEnterTheLog(t *testing.T) {
 		for range 200 + 300*f.Message().Fields().Len() {
 			request := entry.NewField(f).Message().Interface()
 			s.fill(request.ProtoReflect(), s.IntN(7))
-			sent, kind := s.spell(request), wire.Kind(f.Number())
+			sent := s.spell(request)
+			kind := wire.Kind(f.Number())
 			canonical, err := proto.Marshal(request)
 			if err != nil {
 				t.Fatal(err)

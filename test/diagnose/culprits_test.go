@@ -17,7 +17,9 @@ import (
 func TestCulprit(t *testing.T) {
 	t.Parallel()
 	server := harness.Start(t, harness.Keelson, harness.Options{Args: []string{fmt.Sprint("--quota-backend-bytes=", 8<<20), "--bcrypt-cost=4"}})
-	client, ctx, endpoints := server.Client(t), t.Context(), "--endpoints="+server.Endpoint()
+	client := server.Client(t)
+	ctx := t.Context()
+	endpoints := "--endpoints=" + server.Endpoint()
 	value := `{"apiVersion":"v1","data":"` + strings.Repeat("x", 256<<10) + `","metadata":{"managedFields":[{"manager":"backup-job"}]}}`
 	written := 0
 	fill := func(objects int) (err error) {

@@ -23,7 +23,8 @@ func TestNoBackups(t *testing.T) {
 // TestLostMount lets a member go on with a copy of the shared directory, as after the loss of a mount.
 func TestLostMount(t *testing.T) {
 	t.Parallel()
-	shared, copied := t.TempDir(), filepath.Join(t.TempDir(), "copy")
+	shared := t.TempDir()
+	copied := filepath.Join(t.TempDir(), "copy")
 	m := harness.StartMembers(t, harness.Keelson, 3, harness.Options{Args: storingLog(shared)}, nil)
 	write(t, m[0])
 	mustRun(t, "snapshot", "rehearse", shared)

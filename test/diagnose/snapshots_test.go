@@ -77,7 +77,8 @@ func TestForcedMember(t *testing.T) {
 			t.Parallel()
 			first := harness.Start(t, harness.Keelson, harness.Options{})
 			first.Stop()
-			options, file := harness.Options{DataDir: first.DataDir()}, filepath.Join(t.TempDir(), "config.yaml")
+			options := harness.Options{DataDir: first.DataDir()}
+			file := filepath.Join(t.TempDir(), "config.yaml")
 			switch way {
 			case "flags":
 				options.Args = []string{"--force-new-cluster"}

@@ -210,7 +210,8 @@ func TestMissingMemberServesApart(t *testing.T) {
 // TestRestoredMemberServesApart has a restored cluster at the address of a member, whose id it has.
 func TestRestoredMemberServesApart(t *testing.T) {
 	t.Parallel()
-	m, place := harness.StartMembers(t, harness.Keelson, 3, harness.Options{}, nil), t.TempDir()
+	m := harness.StartMembers(t, harness.Keelson, 3, harness.Options{}, nil)
+	place := t.TempDir()
 	write(t, m[0])
 	mustRun(t, "snapshot", "save", place, "--endpoints", m[0].Endpoint())
 	m[0].Stop()

@@ -18,7 +18,8 @@ import (
 
 // backUpContinuously stores the log of three members. A standby follows it.
 func backUpContinuously(t *testing.T, g *guide.Page) {
-	c, place := startFor(t, g, 3), t.TempDir()
+	c := startFor(t, g, 3)
+	place := t.TempDir()
 	first := c.nodes[0]
 	for _, n := range c.nodes {
 		n.link(place, "/var/backups/keelson")

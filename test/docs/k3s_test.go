@@ -152,7 +152,8 @@ func (c *controlPlane) members() (all []string) {
 // k3sRestore restores a write that only the stored log has.
 func k3sRestore(servers int) func(*testing.T, *guide.Page) {
 	return func(t *testing.T, g *guide.Page) {
-		c, place := startControlPlane(t, harness.Keelson, servers), t.TempDir()
+		c := startControlPlane(t, harness.Keelson, servers)
+		place := t.TempDir()
 		for _, n := range c.nodes {
 			if err := os.Remove(n.path("/bin/keelsonctl")); err != nil {
 				t.Fatal(err)

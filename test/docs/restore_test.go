@@ -117,7 +117,8 @@ func restoreEarlier(t *testing.T, g *guide.Page) (*controlPlane, string) {
 	look := replaced(g.Steps(t, "Choose an earlier moment")[0], "10 minutes ago", at)
 	first.shell(look[0])
 	out := first.shell("until " + look[1] + "; do sleep 0.2; done") // the log is stored a moment later
-	timeline, entry := regexp.MustCompile(`Timeline: +(\w+)`).FindStringSubmatch(out), regexp.MustCompile(`Moment:.*(entry:\d+)`).FindStringSubmatch(out)
+	timeline := regexp.MustCompile(`Timeline: +(\w+)`).FindStringSubmatch(out)
+	entry := regexp.MustCompile(`Moment:.*(entry:\d+)`).FindStringSubmatch(out)
 	if timeline == nil || entry == nil {
 		t.Fatalf("the dry run names no moment: %s", out)
 	}
@@ -154,7 +155,8 @@ func restoreOne(t *testing.T, g *guide.Page) {
 
 // restoreThree restores three nodes from one file.
 func restoreThree(t *testing.T, g *guide.Page) {
-	c, backup := startFor(t, g, 3), guide.Read(t, "docs/backup.md")
+	c := startFor(t, g, 3)
+	backup := guide.Read(t, "docs/backup.md")
 	c.only(c.nodes[0]).follow(backup, "Save and look")
 	c.only(c.nodes[0]).follow(backup, "A copy of the data directory")
 	saved := os.DirFS(c.nodes[0].path("/var/backups"))
@@ -168,8 +170,11 @@ func restoreThree(t *testing.T, g *guide.Page) {
 
 // changeSites promotes the standby at a second site, writes there, and goes back to the first.
 func changeSites(t *testing.T, g *guide.Page) {
-	first, second, b := startFor(t, g, 1), startFor(t, g, 1), startBucket(t)
-	home, away := first.nodes[0], second.nodes[0]
+	first := startFor(t, g, 1)
+	second := startFor(t, g, 1)
+	b := startBucket(t)
+	home := first.nodes[0]
+	away := second.nodes[0]
 	back := g.Steps(t, "Go back to the first site")
 	first.restart(first.reach(b)...)
 	home.putStored("first", inBucket)

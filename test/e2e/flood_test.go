@@ -64,7 +64,8 @@ func (f *flood) awaitRefusal() {
 }
 
 func (f *flood) write(ctx context.Context, kind string, how floodKind) {
-	client, data := f.cluster.Client().CoreV1().RESTClient(), make([]byte, how.bytes)
+	client := f.cluster.Client().CoreV1().RESTClient()
+	data := make([]byte, how.bytes)
 	for n := 0; ctx.Err() == nil; {
 		_, _ = rand.Read(data) // it never fails
 		name := how.name(n)

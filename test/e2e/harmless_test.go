@@ -19,7 +19,8 @@ func TestUndoDoesNoHarm(t *testing.T) {
 	opts := env.options
 	opts.Nodes = 1
 	cluster := startAged(t, "harmless", opts)
-	ctl, store := build(t, env.builder.Keelsonctl), cluster.Store()
+	ctl := build(t, env.builder.Keelsonctl)
+	store := cluster.Store()
 	flags := append([]string{"--endpoints", store.Members()[0].ClientURL()}, store.ToolFlags()...)
 	t.Run("all", func(t *testing.T) {
 		for name, test := range map[string]func(operator){

@@ -40,7 +40,8 @@ func continuousBackup(place string) []string {
 func restoreToMoment(t *testing.T, cluster *controlplane.Cluster, place string) {
 	const namespace = "shop"
 	harness.Age(t, aging(t, cluster, place))
-	ctl, identity := build(t, env.builder.Keelsonctl), filepath.Join(t.TempDir(), "key.txt")
+	ctl := build(t, env.builder.Keelsonctl)
+	identity := filepath.Join(t.TempDir(), "key.txt")
 	check(t, os.WriteFile(identity, []byte(testIdentity), 0o600))
 	must(t, cluster, "create", "namespace", namespace)
 	must(t, cluster, "create", "deployment", "cart", "-n", namespace, "--image=registry.example.com/cart:1", "--replicas=3")

@@ -37,7 +37,9 @@ func (o operator) run(stdin, program string, args ...string) (out string, code i
 	home := filepath.Join(env.options.Dir, "home")
 	cmd.Env = append(os.Environ(), "KUBECONFIG="+o.cluster.Kubeconfig(), "HOME="+home, "XDG_CACHE_HOME="+home)
 	var text bytes.Buffer
-	cmd.Stdin, cmd.Stdout, cmd.Stderr = strings.NewReader(stdin), &text, &text
+	cmd.Stdin = strings.NewReader(stdin)
+	cmd.Stdout = &text
+	cmd.Stderr = &text
 	if err := cmd.Run(); err != nil && cmd.ProcessState == nil {
 		o.Fatal(err)
 	}

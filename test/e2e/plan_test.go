@@ -25,9 +25,11 @@ func TestUndoPlan(t *testing.T) {
 		t.Skip("etcd has no history beyond compactions")
 	}
 	opts := env.options
-	opts.CompactionEvery, opts.Nodes = time.Hour, 1
+	opts.CompactionEvery = time.Hour
+	opts.Nodes = 1
 	cluster := startAged(t, "plan", opts)
-	ctl, store := build(t, env.builder.Keelsonctl), cluster.Store()
+	ctl := build(t, env.builder.Keelsonctl)
+	store := cluster.Store()
 	flags := append([]string{"--endpoints", store.Members()[0].ClientURL()}, store.ToolFlags()...)
 	t.Run("all", func(t *testing.T) {
 		for name, test := range map[string]func(operator){
@@ -233,7 +235,8 @@ func planWithFinalizer(o operator) {
 	o.create("gitops", "{apiVersion: v1, kind: ConfigMap, metadata: {name: shop, finalizers: [example.com/cleanup]}}")
 	o.create("gitops", "{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {name: orders, "+o.plainOwner("v1", "ConfigMap", "shop", "gitops")+"}, "+claimSpec+"}")
 	claim := o.kubectl("get pvc/orders -n gitops -o jsonpath={.metadata.uid}")
-	then, older := o.now(), filepath.Join(o.TempDir(), "older")
+	then := o.now()
+	older := filepath.Join(o.TempDir(), "older")
 	o.must("", o.ctl, append([]string{"snapshot", "save", older}, o.flags...)...)
 	o.kubectl("delete deploy/operator secret/token -n gitops")
 	o.kubectl("delete cm/shop -n gitops --wait=false")

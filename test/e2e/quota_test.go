@@ -34,7 +34,8 @@ func TestQuota(t *testing.T) {
 	}
 	opts := env.options
 	// The test compacts. On a slow machine, kube-apiserver would free the history faster than a loop writes it.
-	opts.QuotaBytes, opts.CompactionEvery = 8<<20, time.Hour
+	opts.QuotaBytes = 8 << 20
+	opts.CompactionEvery = time.Hour
 	opts.EncryptionFile = filepath.Join(env.builder.RepoDir(), "test", "e2e", "testdata", "encryption-vaults.yaml")
 	cluster := startCluster(t, "quota", opts)
 	member := cluster.Store().Members()[0]

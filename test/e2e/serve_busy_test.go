@@ -92,7 +92,8 @@ func (b *busy) changeBuoys(n int) {
 
 // createPod creates a Pod that no scheduler takes, with a random status. Some outlive their deletion.
 func (b *busy) createPod(step, i int) {
-	rng, always := b.rng, corev1.ContainerRestartPolicyAlways
+	rng := b.rng
+	always := corev1.ContainerRestartPolicyAlways
 	pod := &corev1.Pod{
 		ObjectMeta: metav1.ObjectMeta{Name: fmt.Sprintf("odd-%d-%d", step, i), Labels: map[string]string{"step": fmt.Sprint("s", step)}},
 		Spec:       corev1.PodSpec{SchedulerName: "nobody", ReadinessGates: pick(rng, nil, []corev1.PodReadinessGate{{ConditionType: "example.com/open"}})},
@@ -120,7 +121,8 @@ func (b *busy) createPod(step, i int) {
 	pod, err := pods.Create(b.t.Context(), pod, metav1.CreateOptions{})
 	check(b.t, err)
 	status.QOSClass = pod.Status.QOSClass
-	pod.Status, pod.ResourceVersion = status, ""
+	pod.Status = status
+	pod.ResourceVersion = ""
 	_, err = pods.UpdateStatus(b.t.Context(), pod, metav1.UpdateOptions{})
 	check(b.t, err)
 }

@@ -59,8 +59,10 @@ func TestServedPast(t *testing.T) {
 	}
 	opts := env.options
 	opts.StoreArgs = "--history-retention=24h,1GiB"
-	cluster, rng := startAged(t, "served", opts), rand.New(rand.NewPCG(*serveSeed, 0))
-	b, pinned := startBusy(t, cluster, rng), pinningProxy(t, cluster)
+	cluster := startAged(t, "served", opts)
+	rng := rand.New(rand.NewPCG(*serveSeed, 0))
+	b := startBusy(t, cluster, rng)
+	pinned := pinningProxy(t, cluster)
 	var records []record
 	for n := range moments {
 		b.step(n)

@@ -87,7 +87,8 @@ func (w *wire) setCut(cut bool) {
 	for _, conn := range w.conns {
 		_ = conn.Close()
 	}
-	w.cut, w.conns = cut, nil
+	w.cut = cut
+	w.conns = nil
 }
 
 // delegateFlags returns the command of the Deployment in manifests, with the files and addresses of this machine.
@@ -148,8 +149,10 @@ func TestDelegated(t *testing.T) {
 // grant binds a ClusterRole to a user, in a namespace or in the cluster, and returns what takes it away.
 func grant(t *testing.T, v *visitor, role, namespace string) (revoke func()) {
 	t.Helper()
-	rbac, meta := env.cluster.Client().RbacV1(), metav1.ObjectMeta{GenerateName: "visitor-"}
-	ref, to := rbacv1.RoleRef{Kind: "ClusterRole", Name: role}, []rbacv1.Subject{{Kind: "User", Name: v.name}}
+	rbac := env.cluster.Client().RbacV1()
+	meta := metav1.ObjectMeta{GenerateName: "visitor-"}
+	ref := rbacv1.RoleRef{Kind: "ClusterRole", Name: role}
+	to := []rbacv1.Subject{{Kind: "User", Name: v.name}}
 	if namespace == "" {
 		b, err := rbac.ClusterRoleBindings().Create(t.Context(), &rbacv1.ClusterRoleBinding{ObjectMeta: meta, RoleRef: ref, Subjects: to}, metav1.CreateOptions{})
 		check(t, err)
@@ -259,7 +262,8 @@ func randomRole(t *testing.T, rng *rand.Rand) string {
 }
 
 func (d *delegation) checkRandomRoles(t *testing.T) {
-	rng, scopes := rand.New(rand.NewPCG(*serveSeed, 1)), append(slices.Clone(tenants), "")
+	rng := rand.New(rand.NewPCG(*serveSeed, 1))
+	scopes := append(slices.Clone(tenants), "")
 	second := map[*visitor][]string{} // the scopes of the right to the past
 	for n := range 10 {
 		v := withAccount(t, fmt.Sprint("visitor-", n))
@@ -275,10 +279,12 @@ func (d *delegation) checkRandomRoles(t *testing.T) {
 		}
 	}
 	awaitRoles(t)
-	cache, outcomes := t.TempDir(), map[string]int{}
+	cache := t.TempDir()
+	outcomes := map[string]int{}
 	for v, scopes := range second {
 		for _, q := range questions() {
-			present, past := canI(t, v, q, cache), slices.Contains(scopes, "") || slices.Contains(scopes, q.namespace)
+			present := canI(t, v, q, cache)
+			past := slices.Contains(scopes, "") || slices.Contains(scopes, q.namespace)
 			want := http.StatusForbidden
 			if present && past && q.resource != "secrets" {
 				want = http.StatusOK
@@ -327,7 +333,9 @@ func listAll(t *testing.T, v *visitor, url string) (all string) {
 }
 
 func (d *delegation) checkRecreated(t *testing.T, revision string) {
-	tenant, viewer, keeper := withAccount(t, "tenant"), withAccount(t, "viewer"), withAccount(t, "keeper")
+	tenant := withAccount(t, "tenant")
+	viewer := withAccount(t, "viewer")
+	keeper := withAccount(t, "keeper")
 	grant(t, tenant, "cluster-admin", "again")
 	grant(t, viewer, "keelson-past", "")
 	grant(t, keeper, "keelson-past-cluster", "")
@@ -368,7 +376,9 @@ func (d *delegation) checkRecreated(t *testing.T, revision string) {
 }
 
 func (d *delegation) checkCredentials(t *testing.T) {
-	reader, nobody, later := withAccount(t, "reader"), withAccount(t, "nobody"), time.Now().Add(time.Hour)
+	reader := withAccount(t, "reader")
+	nobody := withAccount(t, "nobody")
+	later := time.Now().Add(time.Hour)
 	grant(t, reader, "cluster-admin", "north")
 	awaitRoles(t)
 	master := pkix.Name{CommonName: "root", Organization: []string{"system:masters"}}

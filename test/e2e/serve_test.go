@@ -51,7 +51,8 @@ func runKubectl(t *testing.T, cache string, args ...string) (stdout, stderr stri
 	cmd := exec.CommandContext(ctx, env.options.Kubernetes.Kubectl, args...)
 	cmd.Env = append(os.Environ(), "KUBECACHEDIR="+cache)
 	var out, errs strings.Builder
-	cmd.Stdout, cmd.Stderr = &out, &errs
+	cmd.Stdout = &out
+	cmd.Stderr = &errs
 	err = cmd.Run()
 	return out.String(), errs.String(), err
 }
@@ -60,7 +61,8 @@ func configOf(t *testing.T, kubeconfig string) *rest.Config {
 	t.Helper()
 	config, err := clientcmd.BuildConfigFromFlags("", kubeconfig)
 	check(t, err)
-	config.QPS, config.WarningHandler = -1, rest.NoWarnings{}
+	config.QPS = -1
+	config.WarningHandler = rest.NoWarnings{}
 	return config
 }
 

@@ -85,7 +85,8 @@ func withToken(t *testing.T, name string, expires time.Time) *visitor {
 	key, err := keyutil.ParsePrivateKeyPEM(file)
 	check(t, err)
 	const issuer = "https://kubernetes.default.svc"
-	subject, encode := "system:serviceaccount:default:"+name, base64.RawURLEncoding.EncodeToString
+	subject := "system:serviceaccount:default:" + name
+	encode := base64.RawURLEncoding.EncodeToString
 	claims := fmt.Appendf(nil, `{"iss":%q,"aud":[%[1]q],"sub":%q,"exp":%d,"kubernetes.io":{"namespace":"default","serviceaccount":{"name":%q,"uid":%q}}}`,
 		issuer, subject, expires.Unix(), name, kubectl(t, "get", "serviceaccount", name, "-o", "jsonpath={.metadata.uid}"))
 	signed := encode([]byte(`{"alg":"ES256"}`)) + "." + encode(claims)

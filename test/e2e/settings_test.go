@@ -30,7 +30,8 @@ func TestUndeleteOnANode(t *testing.T) {
 	harness.WriteFile(t, identity, []byte(testIdentity))
 	member := cluster.Store().Members()[0]
 	for i, kind := range harness.SettingsFiles {
-		etc, name := t.TempDir(), "shop-"+string(kind)
+		etc := t.TempDir()
+		name := "shop-" + string(kind)
 		kind.Write(t, etc, member.Flags())
 		admin := filepath.Join(etc, []string{"rancher/k3s/k3s.yaml", "rancher/rke2/rke2.yaml", "kubernetes/admin.conf"}[i])
 		check(t, os.MkdirAll(filepath.Dir(admin), 0o700))

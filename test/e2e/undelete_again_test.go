@@ -16,7 +16,8 @@ func TestUndoWithObstacles(t *testing.T) {
 		t.Skip("etcd has no history beyond compactions")
 	}
 	cluster := startAged(t, "obstacles", env.options)
-	ctl, store := build(t, env.builder.Keelsonctl), cluster.Store()
+	ctl := build(t, env.builder.Keelsonctl)
+	store := cluster.Store()
 	flags := append([]string{"--endpoints", store.Members()[0].ClientURL()}, store.ToolFlags()...)
 	for name, test := range map[string]func(operator){
 		"tenant": undeleteTenant, "refused owner": undeleteRefusedOwner, "held volume": undeleteHeldVolume, "unfinished": revertUnfinished,

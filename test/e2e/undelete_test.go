@@ -24,7 +24,8 @@ func TestUndo(t *testing.T) {
 		t.Skip("etcd has no history beyond compactions")
 	}
 	opts := env.options
-	opts.CompactionEvery, opts.Nodes = time.Hour, 1
+	opts.CompactionEvery = time.Hour
+	opts.Nodes = 1
 	opts.EncryptionFile = filepath.Join(env.builder.RepoDir(), "test", "e2e", "testdata", "encryption.yaml")
 	cluster := startAged(t, "undo", opts)
 	o := operator{T: t, cluster: cluster, ctl: build(t, env.builder.Keelsonctl)}

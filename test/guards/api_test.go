@@ -59,7 +59,8 @@ func TestAPIOfEarlierReleases(t *testing.T) {
 // compareSources lets apidiff compare a module of a release with the checkout's, and returns the folder of the former.
 func compareSources(t *testing.T, release, module string) string {
 	t.Helper()
-	old, current := filepath.Join(harness.Source(t, release), module), filepath.Join(root(t), module)
+	old := filepath.Join(harness.Source(t, release), module)
+	current := filepath.Join(root(t), module)
 	if module != "." { // the root's old dependencies are compiled anyway, for the old programs
 		old = withDependenciesOf(t, current, old)
 	}
@@ -102,7 +103,8 @@ func withDependenciesOf(t *testing.T, current, old string) string {
 // incompatible returns the changes from one module to another that break its importers, as apidiff tells them.
 func incompatible(t *testing.T, old, current string) []string {
 	t.Helper()
-	apidiff, exported := harness.Build(t, harness.Apidiff), filepath.Join(t.TempDir(), "api")
+	apidiff := harness.Build(t, harness.Apidiff)
+	exported := filepath.Join(t.TempDir(), "api")
 	run(t, old, apidiff, "-m", "-w", exported, moduleIn(t, old))
 	changes := run(t, current, apidiff, "-m", "-incompatible", exported, moduleIn(t, current))
 	return slices.DeleteFunc(strings.Split(changes, "\n"), func(line string) bool {
@@ -140,9 +142,11 @@ var apiChanges = map[string][2]string{
 func TestAPIGuard(t *testing.T) {
 	t.Parallel()
 	const module = "module example.com/m\n\ngo 1.26\n"
-	before, after := "package a\n", "package a\n"
+	before := "package a\n"
+	after := "package a\n"
 	for _, versions := range apiChanges {
-		before, after = before+versions[0]+"\n", after+versions[1]+"\n"
+		before = before + versions[0] + "\n"
+		after = after + versions[1] + "\n"
 	}
 	old := write(t, t.TempDir(), map[string]string{
 		"go.mod": module, "a/a.go": before, "a/internal/b/b.go": "package b\nfunc Hidden() {}\n", "goneBroken/gone.go": "package gone\n",

@@ -20,7 +20,9 @@ func TestChecksumsAcrossReleases(t *testing.T) {
 	for i, next := range []harness.Kind{harness.Keelson, harness.FourthKeelson, harness.Keelson, harness.Keelson} {
 		fill(t, s.Client(t), fmt.Sprint("round", i))
 		s.AwaitSharing(t)
-		want, place, upgrade := content(t, s), t.TempDir(), s.Kind() == harness.FourthKeelson
+		want := content(t, s)
+		place := t.TempDir()
+		upgrade := s.Kind() == harness.FourthKeelson
 		run(t, "", harness.Build(t, toolOf[s.Kind()]), "snapshot", "save", place, "--format", "native", "--endpoints", s.Endpoint())
 		same(t, "the restored data", restore(t, next, place+"/latest"), data(t, s))
 		s.Stop()

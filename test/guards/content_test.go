@@ -75,7 +75,8 @@ func fill(t *testing.T, c *clientv3.Client, round string) {
 // data returns the keys, leases, users and roles of a member, as lines. A restore keeps these.
 func data(t *testing.T, s *harness.Server) (lines []string) {
 	t.Helper()
-	ctx, c := bounded(t), s.Client(t)
+	ctx := bounded(t)
+	c := s.Client(t)
 	for _, kv := range must(c.Get(ctx, "/", clientv3.WithPrefix()))(t).Kvs {
 		lines = append(lines, fmt.Sprintf("%q %d %d %d %x", kv.Key, kv.CreateRevision, kv.ModRevision, kv.Version, sha256.Sum256(kv.Value)))
 		if kv.Lease != 0 {
@@ -99,7 +100,8 @@ func data(t *testing.T, s *harness.Server) (lines []string) {
 func content(t *testing.T, s *harness.Server) []string {
 	t.Helper()
 	lines := data(t, s) // the member has caught up after this
-	ctx, c := bounded(t), s.Client(t)
+	ctx := bounded(t)
+	c := s.Client(t)
 	hash := must(c.HashKV(ctx, s.Endpoint(), 0))(t)
 	for _, m := range must(c.MemberList(ctx))(t).Members {
 		lines = append(lines, fmt.Sprint("member ", m.ID, m.PeerURLs))

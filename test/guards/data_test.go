@@ -73,7 +73,8 @@ func testHistory(t *testing.T, release harness.Kind, end func(*harness.Server)) 
 	s := harness.Start(t, release, harness.Options{})
 	texts := map[int64]string{}
 	for i, next := range []harness.Kind{harness.Keelson, release, harness.Keelson} {
-		c, round := s.Client(t), fmt.Sprint("round", i)
+		c := s.Client(t)
+		round := fmt.Sprint("round", i)
 		texts[putConfigMap(t, c, "old", round)] = round
 		putConfigMap(t, c, "old", "newer")
 		fill(t, c, round)
@@ -116,7 +117,8 @@ func TestSnapshots(t *testing.T) {
 			}
 			t.Run(name+"/"+format, func(t *testing.T) {
 				t.Parallel()
-				s, place := harness.Start(t, test.from, harness.Options{}), t.TempDir()
+				s := harness.Start(t, test.from, harness.Options{})
+				place := t.TempDir()
 				fill(t, s.Client(t), "saved")
 				s.AwaitSharing(t)
 				run(t, "", harness.Build(t, toolOf[test.from]), "snapshot", "save", place, "--format", format, "--endpoints", s.Endpoint())
@@ -126,7 +128,8 @@ func TestSnapshots(t *testing.T) {
 	}
 	t.Run("first release", func(t *testing.T) { // it knew only etcd's call
 		t.Parallel()
-		s, file := harness.Start(t, harness.FirstKeelson, harness.Options{}), filepath.Join(t.TempDir(), "snapshot.db")
+		s := harness.Start(t, harness.FirstKeelson, harness.Options{})
+		file := filepath.Join(t.TempDir(), "snapshot.db")
 		fill(t, s.Client(t), "saved")
 		download(t, s, file)
 		same(t, "the restored data", restore(t, harness.Keelson, file), data(t, s))

@@ -45,7 +45,10 @@ func listAPI(t *testing.T, dir string) *listing {
 	const format = `{{.ImportPath}} {{.Name}} {{.DepOnly}} {{.Export}}`
 	for line := range strings.Lines(run(t, dir, "go", "list", "-deps", "-export", "-f", format, "./...")) {
 		fields := strings.SplitN(strings.TrimSuffix(line, "\n"), " ", 4)
-		path, name, foreign, file := fields[0], fields[1], fields[2] == "true", fields[3]
+		path := fields[0]
+		name := fields[1]
+		foreign := fields[2] == "true"
+		file := fields[3]
 		compiled[path] = file
 		hidden := name == "main" || strings.Contains(path+"/", "/internal/")
 		if !foreign && !hidden && file != "" {
@@ -94,7 +97,8 @@ func (l *listing) addPackage(p *types.Package) {
 }
 
 func (l *listing) addObject(o types.Object) {
-	name, text := l.name(o), l.text(o.Type())
+	name := l.name(o)
+	text := l.text(o.Type())
 	switch o := o.(type) {
 	case *types.Const:
 		if slices.Contains(ofRelease, name) {

@@ -20,7 +20,8 @@ func TestSecondReleasePrunesNewerSnapshots(t *testing.T) {
 	harness.Long(t)
 	t.Parallel()
 	const keep = 8
-	place, tool := t.TempDir(), harness.Build(t, harness.Keelsonctl)
+	place := t.TempDir()
+	tool := harness.Build(t, harness.Keelsonctl)
 	s := harness.Start(t, harness.Keelson, harness.Options{})
 	s.PutSimilar(t, 20, harness.SharingBytes)
 	for range keep {

@@ -40,7 +40,8 @@ func unpack(t *testing.T, name string) string {
 	t.Helper()
 	compressed := must(zstd.NewReader(bytes.NewReader(must(os.ReadFile(archivePath(name)))(t))))(t)
 	defer compressed.Close()
-	dir, cmd := t.TempDir(), exec.CommandContext(t.Context(), "tar", "--extract", "--no-same-owner", "--touch", "--file=-")
+	dir := t.TempDir()
+	cmd := exec.CommandContext(t.Context(), "tar", "--extract", "--no-same-owner", "--touch", "--file=-")
 	cmd.Dir, cmd.Stdin, cmd.Stderr = dir, compressed, t.Output()
 	check(t, cmd.Run())
 	return dir
@@ -87,9 +88,11 @@ func backupFlags(t *testing.T, location, keyFile string) []string {
 // recordRelease lets a release store all that it can, and returns the folder.
 func recordRelease(t *testing.T, release harness.Kind) string {
 	t.Helper()
-	dir, tool := t.TempDir(), toolOf[release]
+	dir := t.TempDir()
+	tool := toolOf[release]
 	in := func(name string) string { return filepath.Join(dir, name) }
-	s, location := harness.New(t, release, harness.Options{}), t.TempDir()
+	s := harness.New(t, release, harness.Options{})
+	location := t.TempDir()
 	if release == harness.SecondKeelson {
 		s.WithArgs(keepHistory)
 	}

@@ -77,7 +77,8 @@ func checkCopy(t *testing.T, release harness.Kind, store string, want []string) 
 
 // checkLocation restores from encrypted snapshots and a stored log, and promotes a standby that is behind them.
 func checkLocation(t *testing.T, dir string, want *answers) {
-	location, key := filepath.Join(dir, locationDir), "--identity="+filepath.Join(dir, keyFile)
+	location := filepath.Join(dir, locationDir)
+	key := "--identity=" + filepath.Join(dir, keyFile)
 	t.Run("encrypted snapshots", func(t *testing.T) {
 		manifests := must(filepath.Glob(filepath.Join(location, "*.json")))(t)
 		if len(manifests) < 3 {

@@ -16,7 +16,8 @@ import (
 // TestSecondReleaseLeavesTheLog lets the server and the tool of the second release prune a place that has a stored log.
 func TestSecondReleaseLeavesTheLog(t *testing.T) {
 	t.Parallel()
-	place, tool := t.TempDir(), harness.Build(t, harness.SecondKeelsonctl)
+	place := t.TempDir()
+	tool := harness.Build(t, harness.SecondKeelsonctl)
 	args := []string{"--snapshot-schedule=@every 1s", "--snapshot-retention=1", "--snapshot-dir=" + place}
 	s := harness.Start(t, harness.Keelson, harness.Options{Args: append(args, "--snapshot-log-interval=100ms")})
 	files := func(pattern string) []string { return must(filepath.Glob(filepath.Join(place, pattern)))(t) }
@@ -30,7 +31,8 @@ func TestSecondReleaseLeavesTheLog(t *testing.T) {
 	}
 	writeUntil("log", func() bool { return len(files("log/[0-9a-f]*")) > 1 && len(files("*.json")) > 0 })
 	s.Stop()
-	log, first := files("log/*"), files("*.json")[0]
+	log := files("log/*")
+	first := files("*.json")[0]
 	run(t, "", tool, "snapshot", "verify", strings.TrimSuffix(first, ".json"))
 
 	become(t, s, harness.SecondKeelson).ReplaceArgs(args...).Restart()

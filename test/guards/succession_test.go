@@ -114,7 +114,8 @@ func servedPath(dataDir string) string {
 func recordSuccession(t *testing.T, dir string, first *harness.Server, a *answers) *succession {
 	t.Helper()
 	in, tool := func(name string) string { return filepath.Join(dir, name) }, toolOf[first.Kind()]
-	location, key := in(timelinesDir), "--identity="+in(keyFile)
+	location := in(timelinesDir)
+	key := "--identity=" + in(keyFile)
 	check(t, os.CopyFS(location, os.DirFS(in(locationDir))))
 	// The first cluster runs on with a location of its own, so only its keelson.served shows that.
 	first.WithArgs("--snapshot-dir=" + copyOf(t, location)).Restart()
@@ -136,7 +137,8 @@ func recordSuccession(t *testing.T, dir string, first *harness.Server, a *answer
 
 // checkSuccession changes none of the recording's files.
 func checkSuccession(t *testing.T, dir string, a *answers) {
-	in, want := func(name string) string { return filepath.Join(dir, name) }, a.Succession
+	in := func(name string) string { return filepath.Join(dir, name) }
+	want := a.Succession
 	// member returns a server for copies of a data directory and of the location.
 	member := func(t *testing.T, dataDir string) (s *harness.Server, location string) {
 		location = copyOf(t, in(timelinesDir))

@@ -66,7 +66,8 @@ func Age(t testing.TB, a Aging) {
 		g.clients = append(g.clients, c)
 	}
 	if a.CreateNamespace == nil {
-		g.CreateNamespace, g.DeleteNamespace = g.putNamespace, g.deleteNamespace
+		g.CreateNamespace = g.putNamespace
+		g.DeleteNamespace = g.deleteNamespace
 	}
 	if a.Save == nil {
 		g.await("the first snapshot", func() bool { return g.newestSnapshot() > 0 })
@@ -198,7 +199,8 @@ func (g *aging) newestSnapshot() int64 {
 func (g *aging) keelsonctl(args ...string) ([]byte, error) {
 	var stderr strings.Builder
 	cmd := exec.CommandContext(g.ctx, g.tool, slices.Concat([]string{"snapshot"}, args, g.Backups[1:])...)
-	cmd.Env, cmd.Stderr = CleanEnviron(), &stderr
+	cmd.Env = CleanEnviron()
+	cmd.Stderr = &stderr
 	out, err := cmd.Output()
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w: %s", cmd, err, &stderr)

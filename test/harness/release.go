@@ -62,7 +62,8 @@ func unpack(release string) (string, error) {
 	if _, err := os.Stat(dir); err == nil {
 		return dir, nil
 	}
-	archive, partial := dir+".tar", dir+".partial"
+	archive := dir + ".tar"
+	partial := dir + ".partial"
 	if text, err := exec.Command("git", "-c", "safe.directory="+root, "-C", root, "archive", "-o", archive, release).CombinedOutput(); err != nil {
 		return "", fmt.Errorf("the commit %s is needed; in a shallow clone, run 'git fetch --unshallow': %w\n%s", release, err, text)
 	}

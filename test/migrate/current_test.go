@@ -100,7 +100,8 @@ func TestStoreBeyondLog(t *testing.T) {
 	t.Parallel()
 	s, want, _ := rollBack(t, 20, 1)
 	d := datadir.New(s.DataDir(), "")
-	before, advice := filesOf(t, d.Data), "move "+d.Store()+" away"
+	before := filesOf(t, d.Data)
+	advice := "move " + d.Store() + " away"
 	for _, command := range []string{"plan", "run", "verify", "finish", "undo"} {
 		if out, code := try(t, "migrate", command, "--from", d.Data); code == 0 || !strings.Contains(out, advice) {
 			t.Errorf("%s: exit code %d\n%s", command, code, out)

@@ -69,7 +69,8 @@ func TestLargeObject(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			to, flag := t.TempDir(), ""
+			to := t.TempDir()
+			flag := ""
 			args := append(source(t), "--to="+to)
 			for _, command := range []string{"plan", "run"} {
 				out := keelsonctl(t.Context(), t, append([]string{"migrate", command}, args...)...)
@@ -88,11 +89,14 @@ func TestLargeObject(t *testing.T) {
 // TestKineBehindLink names kine's file by a link, beside which there is no -wal file.
 func TestKineBehindLink(t *testing.T) {
 	t.Parallel()
-	file, link, to := killedKine(t, "new"), filepath.Join(t.TempDir(), "state.db"), t.TempDir()
+	file := killedKine(t, "new")
+	link := filepath.Join(t.TempDir(), "state.db")
+	to := t.TempDir()
 	if err := os.Symlink(file, link); err != nil {
 		t.Fatal(err)
 	}
-	before, where := marksOf(t, filepath.Dir(file)), []string{"--from=kine:" + link, "--to=" + to}
+	before := marksOf(t, filepath.Dir(file))
+	where := []string{"--from=kine:" + link, "--to=" + to}
 	var plan struct {
 		From struct{ Revision, StoreBytes int }
 	}

@@ -109,7 +109,8 @@ func TestReadersOnlyRead(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			s := harness.Start(t, test.kind, harness.Options{})
-			d, secret := datadir.New(s.DataDir(), ""), object("Secret", "gone")
+			d := datadir.New(s.DataDir(), "")
+			secret := object("Secret", "gone")
 			write(t, s, object("Pod", "stays"))
 			write(t, s, secret)
 			if _, err := s.Client(t).Delete(t.Context(), string(secret.Key)); err != nil {
@@ -154,7 +155,8 @@ func TestReadersOnlyRead(t *testing.T) {
 			}...)
 			before := marksOf(t, d.Data)
 			for _, c := range commands {
-				args, run := append(strings.Fields(c[0]), "--temp-dir="+temp), try
+				args := append(strings.Fields(c[0]), "--temp-dir="+temp)
+				run := try
 				if test.readOnly && os.Geteuid() == 0 {
 					run = func(t *testing.T, args ...string) (string, int) { return runMounted(t, d.Data, "ro", args...) }
 				}
@@ -178,7 +180,8 @@ func TestReaderAppliesAsMember(t *testing.T) {
 	t.Run("without permission", func(t *testing.T) {
 		t.Parallel()
 		s := harness.Start(t, harness.Keelson, harness.Options{Args: []string{"--bcrypt-cost=4"}})
-		c, d := s.Client(t), datadir.New(s.DataDir(), "")
+		c := s.Client(t)
+		d := datadir.New(s.DataDir(), "")
 		_, added := c.UserAdd(t.Context(), "root", "secret")
 		_, granted := c.UserGrantRole(t.Context(), "root", "root")
 		_, enabled := c.AuthEnable(t.Context())

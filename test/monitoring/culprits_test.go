@@ -70,7 +70,8 @@ func (f *fixture) testCulprits(t *testing.T) {
 		f.wantAlerts(t, crowdedJob, name)
 	}
 	for _, alert := range f.alerts(t) {
-		name, text := alert.Labels["alertname"], alert.Annotations["summary"]+" "+alert.Annotations["description"]
+		name := alert.Labels["alertname"]
+		text := alert.Annotations["summary"] + " " + alert.Annotations["description"]
 		if alert.Labels["job"] != crowdedJob {
 			continue
 		}

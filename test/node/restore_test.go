@@ -78,7 +78,8 @@ func onOthers(t *testing.T, c *rig.Cluster, but *rig.Node, step guide.Step) {
 // TestRestore takes three nodes of kubeadm back in time, undoes that, and then recovers them from the loss of two.
 func TestRestore(t *testing.T) {
 	t.Parallel()
-	c, page := kubeadmWithBackups(t, 3), guide.Read(t, "docs/restore.md")
+	c := kubeadmWithBackups(t, 3)
+	page := guide.Read(t, "docs/restore.md")
 	steps := page.Steps(t, "Restore a cluster")
 	stop, join := steps[0], steps[2]
 	n := c.Nodes[1] // the first node's --initial-cluster lacks it
@@ -136,7 +137,8 @@ func recoverFromTwoLosses(t *testing.T, c *rig.Cluster) {
 // TestRestoreOfOneNode kills a restore at each step, restores a file, and then loses the machine.
 func TestRestoreOfOneNode(t *testing.T) {
 	t.Parallel()
-	c, page := kubeadmWithBackups(t, 1), guide.Read(t, "docs/restore.md")
+	c := kubeadmWithBackups(t, 1)
+	page := guide.Read(t, "docs/restore.md")
 	n := c.Nodes[0]
 	createStored(t, n, "kept")
 	n.Connect(t)

@@ -20,7 +20,8 @@ const (
 // TestTakeover moves one node of kubeadm to keelson and back, as docs/migrate.md says, and with mistakes and kills.
 func TestTakeover(t *testing.T) {
 	t.Parallel()
-	c, page := rig.Kubeadm(t, 1, rig.Etcd), guide.Read(t, "docs/migrate.md")
+	c := rig.Kubeadm(t, 1, rig.Etcd)
+	page := guide.Read(t, "docs/migrate.md")
 	n := c.Nodes[0]
 	startWorkload(t, n, "workload")
 	wantWorkload := undisturbed(t, n, "httpd")
@@ -127,7 +128,8 @@ func tellKubeadm(t *testing.T, c *rig.Cluster, page *guide.Page) {
 // TestTakeoverOfThree moves three nodes to keelson and back, while clients write through the two other API servers.
 func TestTakeoverOfThree(t *testing.T) {
 	t.Parallel()
-	c, page := rig.Kubeadm(t, 3, rig.Etcd), guide.Read(t, "docs/migrate.md")
+	c := rig.Kubeadm(t, 3, rig.Etcd)
+	page := guide.Read(t, "docs/migrate.md")
 	for _, n := range c.Nodes {
 		n.Connect(t)
 		n.Follow(t, page.Steps(t, "Prepare")...)

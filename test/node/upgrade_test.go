@@ -89,7 +89,10 @@ func TestUpgradeKubeadm(t *testing.T) {
 	upgrade := page.Steps(t, "Upgrade")
 	first.Follow(t, upgrade[0])
 	commands := rig.Replace(upgrade[1], "v1.37.3", rig.KubernetesVersion+" --yes", "--patches", rig.UpgradeFlags+" --patches")
-	edit, onFirst, onOthers, check := commands[0], commands[1], commands[2], commands[3]
+	edit := commands[0]
+	onFirst := commands[1]
+	onOthers := commands[2]
+	check := commands[3]
 	first.Follow(t, guide.Step{tagEditor(rig.Tag), edit})
 	withBucket := startBucket(t, first)
 	for _, n := range c.Nodes {

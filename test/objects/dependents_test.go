@@ -13,7 +13,8 @@ import (
 // TestDependentsOfDefinition deletes a definition, whose object owns a ConfigMap and a Secret.
 func TestDependentsOfDefinition(t *testing.T) {
 	t.Parallel()
-	m, place := startMistakes(t), filepath.Join(t.TempDir(), "backups")
+	m := startMistakes(t)
+	place := filepath.Join(t.TempDir(), "backups")
 	const definition, gear = definitions + "gears.example.com", "/registry/example.com/gears/attic/a"
 	define := func(metadata string) {
 		m.put(definition, "kubectl", "{apiVersion: apiextensions.k8s.io/v1, kind: CustomResourceDefinition, metadata: {name: gears.example.com"+
@@ -23,7 +24,8 @@ func TestDependentsOfDefinition(t *testing.T) {
 	define("")
 	m.put(gear, "kubectl", "{apiVersion: example.com/v1, kind: Gear, metadata: {name: a, namespace: attic}}")
 	owner := fmt.Sprintf(", ownerReferences: [{apiVersion: example.com/v1, kind: Gear, name: a, uid: %s}]", m.objects[gear].GetUID())
-	state, password := m.object("ConfigMap", "state", owner, ""), m.object("Secret", "password", owner, "a: MQ==")
+	state := m.object("ConfigMap", "state", owner, "")
+	password := m.object("Secret", "password", owner, "a: MQ==")
 	m.save(place)
 	define(marked)
 	for _, key := range []string{gear, state, password, definition} {

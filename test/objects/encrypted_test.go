@@ -15,7 +15,9 @@ import (
 // of a key.
 func TestEncryptedBackups(t *testing.T) {
 	t.Parallel()
-	m, place, file := startMistakes(t), filepath.Join(t.TempDir(), "backups"), filepath.Join(t.TempDir(), "key.txt")
+	m := startMistakes(t)
+	place := filepath.Join(t.TempDir(), "backups")
+	file := filepath.Join(t.TempDir(), "key.txt")
 	key, err := age.GenerateX25519Identity()
 	if err == nil {
 		err = os.WriteFile(file, []byte(key.String()), 0o600)

@@ -51,7 +51,8 @@ spec: {group: example.com, scope: Namespaced, names: {plural: gears, kind: Gear,
 func TestOtherPrefix(t *testing.T) {
 	t.Parallel()
 	server := harness.Start(t, harness.Keelson, harness.Options{Args: []string{"--bcrypt-cost=4"}})
-	client, flag := server.Client(t), "--endpoints="+server.Endpoint()
+	client := server.Client(t)
+	flag := "--endpoints=" + server.Endpoint()
 	s := &store{T: t, client: client, objects: map[string]*unstructured.Unstructured{}}
 	const object, readable = "{apiVersion: v1, kind: ConfigMap, metadata: {name: a, namespace: shop}}", "/kubernetes.io/configmaps/shop/"
 	s.put(readable+"a", "kubectl-create", object)
@@ -84,7 +85,9 @@ func TestOtherPrefix(t *testing.T) {
 func TestOtherMembers(t *testing.T) {
 	t.Parallel()
 	members := harness.StartMixed(t, []harness.Kind{harness.Etcd, harness.Keelson, harness.Keelson}, harness.Options{}, nil)
-	etcd, forgetful, knowing := members[0], members[1], members[2]
+	etcd := members[0]
+	forgetful := members[1]
+	knowing := members[2]
 	forgetful.Stop()
 	forgetful.WithArgs("--history-retention=0").Restart()
 	Fill(t, knowing.Client(t))

@@ -59,9 +59,11 @@ func (m mistakes) compact() {
 // TestFallbackForSecrets has Secrets that were written before, between and after backups.
 func TestFallbackForSecrets(t *testing.T) {
 	t.Parallel()
-	m, place := startMistakes(t), filepath.Join(t.TempDir(), "backups")
+	m := startMistakes(t)
+	place := filepath.Join(t.TempDir(), "backups")
 	m.namespace("")
-	early, changed := m.object("Secret", "early", "", "a: MQ=="), m.object("Secret", "changed", "", "a: MQ==")
+	early := m.object("Secret", "early", "", "a: MQ==")
+	changed := m.object("Secret", "changed", "", "a: MQ==")
 	m.save(place)
 	m.remove(early)
 	m.compact()
@@ -84,12 +86,14 @@ func TestFallbackForSecrets(t *testing.T) {
 func TestFallbackForGaps(t *testing.T) {
 	t.Parallel()
 	for name, during := range map[string]bool{"the history begins during the deletion": true, "after it": false} {
-		m, place := startMistakes(t, "--history-retention=0"), filepath.Join(t.TempDir(), "backups")
+		m := startMistakes(t, "--history-retention=0")
+		place := filepath.Join(t.TempDir(), "backups")
 		m.namespace("")
 		outdated := m.object("ConfigMap", "outdated", "", "")
 		m.save(place)
 		m.remove(outdated)
-		first, second := m.object("ConfigMap", "first", "", ""), m.object("ConfigMap", "second", "", "")
+		first := m.object("ConfigMap", "first", "", "")
+		second := m.object("ConfigMap", "second", "", "")
 		m.compact()
 		m.save(place)
 		m.namespace(marked)

@@ -16,7 +16,8 @@ import (
 func TestSecretsByName(t *testing.T) {
 	t.Parallel()
 	server := harness.Start(t, harness.Keelson, harness.Options{})
-	client, flag := server.Client(t), "--endpoints="+server.Endpoint()
+	client := server.Client(t)
+	flag := "--endpoints=" + server.Endpoint()
 	Fill(t, client)
 	if _, err := client.Compact(t.Context(), 24, clientv3.WithCompactPhysical()); err != nil {
 		t.Fatal(err)

@@ -59,7 +59,8 @@ const tokenUser = "{token: " + idToken + "}"
 // TestKubeconfigs logs in by each way that kubectl has.
 func TestKubeconfigs(t *testing.T) {
 	t.Parallel()
-	f, kubeconfig := startForgetful(t), serveAPI(t)
+	f := startForgetful(t)
+	kubeconfig := serveAPI(t)
 	harness.Members{f.Server}.Age(t, f.place)
 	revert := fmt.Sprint("revert cm/settings -n shop --apply --to rev:", f.set("settings", "helm", "good"))
 	const (
@@ -101,14 +102,16 @@ func TestRevertFindsTheMembersBackups(t *testing.T) {
 // TestEncryptedIsNotForeign has a namespace kube-system that can't be read, in the store or in the backups.
 func TestEncryptedIsNotForeign(t *testing.T) {
 	t.Parallel()
-	f, kubeconfig := startForgetful(t), serveAPI(t)(tokenUser)
+	f := startForgetful(t)
+	kubeconfig := serveAPI(t)(tokenUser)
 	f.put("namespaces/kube-system", "k8s:enc:aescbc:v1:old:sealed")
 	harness.Members{f.Server}.Age(t, f.place)
 	then := fmt.Sprint("rev:", f.set("settings", "helm", "good"))
 	f.remove("configmaps/shop/settings")
 	f.compact()
 	f.awaitLog()
-	undelete, revert := "undelete cm/settings -n shop --fallback PLACE", "revert cm -n shop --fallback PLACE --to "+then
+	undelete := "undelete cm/settings -n shop --fallback PLACE"
+	revert := "revert cm -n shop --fallback PLACE --to " + then
 	f.expect(undelete+" --apply"+kubeconfig, 1, "--encryption-config", "!--other-cluster")
 	f.expect(undelete, 0, "mode: good") // equal values need no key
 	f.expect(revert, 0, "mode: good")
@@ -126,7 +129,8 @@ func TestEncryptedIsNotForeign(t *testing.T) {
 // TestPrefixOfCertificateUser reads as users that only their certificates name, like the tenants of Kamaji.
 func TestPrefixOfCertificateUser(t *testing.T) {
 	t.Parallel()
-	ctx, authority := t.Context(), harness.NewAuthority(t, "ca")
+	ctx := t.Context()
+	authority := harness.NewAuthority(t, "ca")
 	root := authority.Issue(harness.Leaf{CN: "root", Hosts: []string{"127.0.0.1"}})
 	place := t.TempDir()
 	f := &forgetful{t: t, Server: harness.Start(t, harness.Keelson, harness.Options{TLS: authority.Client(root), Args: append(shipping(place),

@@ -71,7 +71,8 @@ func write(t *testing.T, s *harness.Server, key string, n int) (revision int64) 
 // it has caught up does it displace the snapshot, or tell which revision clients have seen.
 func TestMemberThatLostItsData(t *testing.T) {
 	t.Parallel()
-	s, place := harness.Start(t, harness.Keelson, harness.Options{}), t.TempDir()
+	s := harness.Start(t, harness.Keelson, harness.Options{})
+	place := t.TempDir()
 	write(t, s, pod("a"), 20)
 	name := saved(t, s, place)
 	seen := write(t, s, pod("b"), 10)
@@ -108,7 +109,8 @@ func TestMemberThatLostItsData(t *testing.T) {
 // TestSecondRestore restores a snapshot again, after the restored cluster has saved one in the same place.
 func TestSecondRestore(t *testing.T) {
 	t.Parallel()
-	old, place := harness.Start(t, harness.Keelson, harness.Options{}), t.TempDir()
+	old := harness.Start(t, harness.Keelson, harness.Options{})
+	place := t.TempDir()
 	write(t, old, pod("a"), 3)
 	first := saved(t, old, place)
 	old.Stop()
@@ -148,7 +150,9 @@ func TestSecondRestore(t *testing.T) {
 // TestFilesAsPeopleHaveThem gives each command a compressed snapshot, a link, a broken copy, and a file without a hash.
 func TestFilesAsPeopleHaveThem(t *testing.T) {
 	t.Parallel()
-	s, place, dir := harness.Start(t, harness.Keelson, harness.Options{}), t.TempDir(), t.TempDir()
+	s := harness.Start(t, harness.Keelson, harness.Options{})
+	place := t.TempDir()
+	dir := t.TempDir()
 	write(t, s, pod("a"), 1)
 	name := saved(t, s, place)
 	file := filepath.Join(place, name+".db")
@@ -203,7 +207,8 @@ func TestFilesAsPeopleHaveThem(t *testing.T) {
 // and the member goes on.
 func TestRotIsNotBackedUp(t *testing.T) {
 	t.Parallel()
-	s, place := harness.Start(t, harness.Keelson, harness.Options{}), t.TempDir()
+	s := harness.Start(t, harness.Keelson, harness.Options{})
+	place := t.TempDir()
 	put(t.Context(), t, s.Client(t), pod("a"), "replicas=1000")
 	name := saved(t, s, place)
 	s.Stop()

@@ -49,7 +49,8 @@ func objectJSON(api, kind, namespace, name, metadata, rest string) string {
 // TestRestoreAt loses three members, and brings a moment back with one command for each.
 func TestRestoreAt(t *testing.T) {
 	t.Parallel()
-	ctx, place := t.Context(), t.TempDir()
+	ctx := t.Context()
+	place := t.TempDir()
 	old := harness.StartMembers(t, harness.Keelson, 3, harness.Options{Args: shipping(place)}, nil)
 	old.Age(t, place)
 	c := old[0].Client(t)
@@ -126,7 +127,8 @@ func TestRestoreAt(t *testing.T) {
 // TestRestoreAlone restores one of two members. The other one only starts.
 func TestRestoreAlone(t *testing.T) {
 	t.Parallel()
-	ctx, place := t.Context(), t.TempDir()
+	ctx := t.Context()
+	place := t.TempDir()
 	old := harness.StartMembers(t, harness.Keelson, 2, harness.Options{Args: append(shipping(place), "--auto-join")}, nil)
 	old.Age(t, place)
 	seen := put(ctx, t, old[0].Client(t), pod("a"), "kept")

@@ -75,7 +75,8 @@ func (f *forgetful) awaitLog() {
 func (f *forgetful) expect(line string, code int, texts ...string) {
 	f.t.Helper()
 	got, out, errs := ctl(f.t, append(strings.Fields(strings.ReplaceAll(line, "PLACE", f.place)), "--endpoints="+f.Endpoint())...)
-	all, wrong := strings.Join(strings.Fields(out+errs), " "), []string{}
+	all := strings.Join(strings.Fields(out+errs), " ")
+	wrong := []string{}
 	for _, text := range texts {
 		if text, absent := strings.CutPrefix(text, "!"); strings.Contains(all, text) == absent {
 			wrong = append(wrong, text)

@@ -117,7 +117,9 @@ func TestRecover(t *testing.T) {
 	all := harness.StartMembers(t, harness.Keelson, 5, harness.Options{
 		PeerScheme: "https", Args: append(append([]string{"--peer-client-cert-auth"}, quick...), certs...),
 	}, nil)
-	older, newer, lost := all[0], all[1], all[2:]
+	older := all[0]
+	newer := all[1]
+	lost := all[2:]
 	if out, err := recoverCommand(t, older.DataDir()).CombinedOutput(); err == nil || !strings.Contains(string(out), "stop the member first") {
 		t.Errorf("a member that runs: %v, %s", err, out)
 	}
@@ -189,7 +191,8 @@ func survivorOfTwo(t *testing.T) *harness.Server {
 // release, and an etcd that joins gets the same store. The copy has the member as it was.
 func TestRecoverAndGrow(t *testing.T) {
 	t.Parallel()
-	s, log := survivorOfTwo(t), filepath.Join(t.TempDir(), "log")
+	s := survivorOfTwo(t)
+	log := filepath.Join(t.TempDir(), "log")
 	must(t, os.Rename(filepath.Join(s.DataDir(), "member/wal"), log))
 	wantNoRecover(t, "set --wal-dir", s.DataDir())
 	user := os.Geteuid()
@@ -290,7 +293,8 @@ func TestRecoverRefusesDisks(t *testing.T) {
 func TestRecoverKilled(t *testing.T) {
 	t.Parallel()
 	s := survivorOfTwo(t)
-	dir, original := s.DataDir(), filepath.Join(t.TempDir(), "original")
+	dir := s.DataDir()
+	original := filepath.Join(t.TempDir(), "original")
 	must(t, os.Rename(dir, original))
 	for _, sign := range []string{
 		"member/snap/keelson-reader-*/*", "keelson-reader-*/*/member/*/*", "member/recovering", "member/snap/*.snap.db", "member/snap/*.snap", "",

@@ -59,9 +59,11 @@ func (m machine) loseDisk() {
 // startSecure starts three aged members that ask everybody for a certificate. That of the server does not do for
 // a client.
 func startSecure(t *testing.T) harness.Members {
-	authority, place := harness.NewAuthority(t, "ca"), t.TempDir()
+	authority := harness.NewAuthority(t, "ca")
+	place := t.TempDir()
 	hosts := []string{"127.0.0.1"}
-	server, peer := authority.Issue(harness.Leaf{Hosts: hosts, OnlyServer: true}), authority.Issue(harness.Leaf{CN: "peer", Hosts: hosts})
+	server := authority.Issue(harness.Leaf{Hosts: hosts, OnlyServer: true})
+	peer := authority.Issue(harness.Leaf{CN: "peer", Hosts: hosts})
 	members := harness.StartMembers(t, harness.Keelson, 3, harness.Options{TLS: authority.Client(peer), PeerScheme: "https", Args: []string{
 		"--cert-file=" + server.CertFile, "--key-file=" + server.KeyFile, "--trusted-ca-file=" + authority.File(),
 		"--peer-cert-file=" + peer.CertFile, "--peer-key-file=" + peer.KeyFile, "--peer-trusted-ca-file=" + authority.File(),
@@ -98,7 +100,8 @@ func TestWholeCommands(t *testing.T) {
 		machines = append(machines, newMachine(t, members[i], kind, "--initial-cluster="+members[:i+1].Cluster()))
 	}
 	machines[0].awaitStored("kept")
-	want, at := list(t.Context(), t, members[0].Client(t)), time.Now().Format(time.RFC3339Nano)
+	want := list(t.Context(), t, members[0].Client(t))
+	at := time.Now().Format(time.RFC3339Nano)
 	machines[0].awaitStored("mistake")
 	for _, m := range machines {
 		m.run("doctor", "using the settings in /etc/", "equal on 3 voting members", m.DataDir())

@@ -18,7 +18,8 @@ import (
 func TestUndoRestoreWithoutArchive(t *testing.T) {
 	t.Parallel()
 	s := harness.Start(t, harness.Keelson, harness.Options{})
-	place, before := t.TempDir(), filepath.Join(t.TempDir(), "before")
+	place := t.TempDir()
+	before := filepath.Join(t.TempDir(), "before")
 	harness.Members{s}.Age(t, place)
 	putAt(t, s, "unsaved")
 	s.Kill()
@@ -57,7 +58,8 @@ func TestUndoRestoreWithoutArchive(t *testing.T) {
 // the refusal gets the write that the survivor lacks. The snapshot of another store does not count.
 func TestRecoverBehindSnapshot(t *testing.T) {
 	t.Parallel()
-	m, place := harness.StartMembers(t, harness.Keelson, 3, harness.Options{Args: quick}, nil), t.TempDir()
+	m := harness.StartMembers(t, harness.Keelson, 3, harness.Options{Args: quick}, nil)
+	place := t.TempDir()
 	m.Age(t, place)
 	survivor, stranger := m[0], harness.Start(t, harness.Keelson, harness.Options{})
 	known := putAt(t, survivor, "known")

@@ -72,8 +72,10 @@ func (f *fleet) install(n *node, name, url string, founders map[string][]string)
 		h.founders[name] = []string{url}
 		h.clusterID = mixBytes(clusterID, []byte(url))
 	}
-	n.id, n.host = 0, h
-	f.hosts, f.addresses[url] = append(f.hosts, h), h
+	n.id = 0
+	n.host = h
+	f.hosts = append(f.hosts, h)
+	f.addresses[url] = h
 	return h
 }
 
@@ -116,7 +118,8 @@ func (f *fleet) strike() {
 
 // victim returns a host, more often one that is no voter or that leads.
 func (f *fleet) victim() *host {
-	w, k := f.world, f.world.history.oracle
+	w := f.world
+	k := f.world.history.oracle
 	n := w.nodeWhere(func(n *node) bool { return !k.Members[n.id] || k.Learners[n.id] })
 	if w.rng.chance(0.3) {
 		n = w.leader()
@@ -129,7 +132,8 @@ func (f *fleet) victim() *host {
 
 // harm loses or damages a directory, if the world allows that.
 func (f *fleet) harm(h *host) bool {
-	w, n := f.world, h.node
+	w := f.world
+	n := h.node
 	if !f.leavesTrace(h) || !f.reckless && h.hasLog() && !f.quorumHasData(n) {
 		return false
 	}

@@ -41,7 +41,8 @@ func (f *fleet) checkID(h *host) {
 
 // checkChange checks a change that a leader is about to propose for a request.
 func (f *fleet) checkChange(leader *host, r autojoin.Request, step autojoin.Step) {
-	w, id := f.world, step.ID
+	w := f.world
+	id := step.ID
 	heardWithin := func(id uint64, d time.Duration) bool {
 		at, heard := leader.process.heard[id]
 		return id == leader.node.id || heard && w.now-at <= d

@@ -82,16 +82,20 @@ func (h *host) exit(why string) {
 
 // empty gives the host a new directory.
 func (h *host) empty() {
-	w, old := h.world, h.node
+	w := h.world
+	old := h.node
 	old.gone = true
-	h.node, h.damage, h.setAside = emptyNode(w, old.place), nil, false
+	h.node = emptyNode(w, old.place)
+	h.damage = nil
+	h.setAside = false
 	h.node.host = h
 	w.nodes[old.place-1] = h.node
 }
 
 // seek makes one round of questions and follows the decision.
 func (h *host) seek() {
-	w, s := h.world, h.process.seeker
+	w := h.world
+	s := h.process.seeker
 	h.probe(h.withCallers(s.URLs()), func(answers []autojoin.Answer) {
 		step := s.Next(w.plan.bug.seekerHears(h, answers))
 		if step.Do != autojoin.Ask {
@@ -119,7 +123,8 @@ func (h *host) withCallers(urls []string) []string {
 
 // follow does what the seeker or the leader has decided.
 func (h *host) follow(step autojoin.Step) {
-	w, p := h.world, h.process
+	w := h.world
+	p := h.process
 	switch {
 	case step.Do == autojoin.Refuse:
 		h.exit(step.Why)
@@ -136,7 +141,9 @@ func (h *host) follow(step autojoin.Step) {
 	case step.Do == autojoin.Done:
 		w.note(h.node.id, "set aside", h.url)
 		h.empty()
-		h.setAside, p.seeker.Served, p.seeker.Request.Damage = true, true, nil
+		h.setAside = true
+		p.seeker.Served = true
+		p.seeker.Request.Damage = nil
 		h.after(0, h.seek)
 	default:
 		w.note(0, "wait", h.url+": "+step.Why)
@@ -146,7 +153,8 @@ func (h *host) follow(step autojoin.Step) {
 
 // begin starts a member on an empty directory.
 func (h *host) begin(id uint64, joins bool) {
-	h.node.id, h.node.joins = id, joins
+	h.node.id = id
+	h.node.joins = joins
 	h.process.seeker = nil
 	h.world.fleet.began[id] = h.world.now
 	h.world.fleet.checkID(h)
@@ -175,7 +183,8 @@ func (h *host) keepWatch() {
 // advance publishes the name of a member that a person has added, and asks for the vote of a learner. Every learner
 // asks, so that the leader's decision alone must keep a person's learner from its vote.
 func (h *host) advance() {
-	w, n := h.world, h.node
+	w := h.world
+	n := h.node
 	if !n.up {
 		return
 	}
@@ -235,13 +244,16 @@ func (h *host) members() []autojoin.Member {
 
 // answer is what the process says about itself.
 func (h *host) answer() autojoin.Answer {
-	n, p := h.node, h.process
+	n := h.node
+	p := h.process
 	a := autojoin.Answer{Name: h.name, Process: p.id, ClusterID: clusterID, Witnessed: p.witnessed}
 	switch {
 	case h.damage != nil || h.setAside && p.seeker != nil:
-		a.State, a.ClusterID = autojoin.Damaged, 0
+		a.State = autojoin.Damaged
+		a.ClusterID = 0
 	case p.seeker != nil:
-		a.State, a.ClusterID = autojoin.Empty, h.clusterID
+		a.State = autojoin.Empty
+		a.ClusterID = h.clusterID
 	case !n.up:
 		a.State = autojoin.Starting
 	default:

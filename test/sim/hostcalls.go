@@ -18,7 +18,8 @@ const (
 // callPeer sends a request to the process at a URL. done is called once, with the zero value if no answer comes in
 // time. The request may still be served after that, and after the caller's end.
 func callPeer[T any](from *host, url string, timeout time.Duration, serve func(to *host, reply func(T)), done func(T)) {
-	w, ended := from.world, false
+	w := from.world
+	ended := false
 	end := func(answer T) {
 		if !ended {
 			ended = true
@@ -26,7 +27,8 @@ func callPeer[T any](from *host, url string, timeout time.Duration, serve func(t
 		}
 	}
 	var none T
-	p, place := from.process, from.node.place
+	p := from.process
+	place := from.node.place
 	from.after(timeout, func() { end(none) })
 	w.after(w.net.delay(), func() {
 		to := w.fleet.addresses[url]
@@ -48,7 +50,8 @@ func callPeer[T any](from *host, url string, timeout time.Duration, serve func(t
 
 // probe asks the processes at all URLs about themselves. The answers are of different moments.
 func (h *host) probe(urls []string, done func([]autojoin.Answer)) {
-	answers, missing := make([]autojoin.Answer, len(urls)), len(urls)
+	answers := make([]autojoin.Answer, len(urls))
+	missing := len(urls)
 	for i, url := range urls {
 		serve := func(to *host, reply func(autojoin.Answer)) { reply(to.answer()) }
 		callPeer(h, url, probeTimeout, serve, func(a autojoin.Answer) {

@@ -73,7 +73,8 @@ func (h *host) serve(r autojoin.Request, reply func(autojoin.Step), decide decis
 
 // change decides after a linearizable read, proposes the change if there is one, and decides again.
 func (h *host) change(r autojoin.Request, decide decision, reply func(autojoin.Step)) {
-	w, n := h.world, h.node
+	w := h.world
+	n := h.node
 	term := n.log.Log().Term()
 	deposed := func() bool { return !n.leads() || n.log.Log().Term() != term }
 	again := func(why string) { reply(autojoin.Step{Do: autojoin.Wait, Why: why}) }

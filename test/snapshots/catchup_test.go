@@ -31,7 +31,8 @@ func TestLeaderThatLacksTheLastFile(t *testing.T) {
 				}
 			})
 			s.found(3, s.gate, "--snapshot-catchup-entries=5")
-			first, leader := s.after(nil), s.leader()
+			first := s.after(nil)
+			leader := s.leader()
 			followers := slices.DeleteFunc(slices.Clone(s.members), func(m *harness.Server) bool { return m == leader })
 			late, other := followers[0], followers[1]
 			s.intervals(1)

@@ -160,7 +160,8 @@ func TestContinuousBackup(t *testing.T) {
 	t.Logf("seed %d", seed)
 	random := rand.New(rand.NewPCG(seed, 0))
 	phase := func() time.Duration { return time.Duration(random.Int64N(int64(*faultLength / 10))) }
-	kills, outages := 0, 0
+	kills := 0
+	outages := 0
 	for end := time.Now().Add(*faultLength); kills == 0 || time.Now().Before(end); kills++ {
 		outage := kills%3 == 0
 		s.runFor(phase())

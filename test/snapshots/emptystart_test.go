@@ -157,7 +157,8 @@ func TestYoungMemberRestoresItself(t *testing.T) {
 // TestFoundingOnPurpose also has a setup without the new flags, and a place that can't be listed.
 func TestFoundingOnPurpose(t *testing.T) {
 	l := lose(t, 1)
-	m, old := l.members[0], []string{"--snapshot-schedule=@every 1h", "--snapshot-dir=" + l.place}
+	m := l.members[0]
+	old := []string{"--snapshot-schedule=@every 1h", "--snapshot-dir=" + l.place}
 	for _, args := range [][]string{old, append(old, "--snapshot-log-interval=1s", "--snapshot-on-empty-start=found")} {
 		before := len(m.Log())
 		m.ReplaceArgs(args...).Restart()

@@ -21,7 +21,8 @@ import (
 // TestSnapshotOfAnotherTool stores the snapshot of an etcd in a bucket as k3s does: zipped, and without a manifest.
 func TestSnapshotOfAnotherTool(t *testing.T) {
 	t.Parallel()
-	s, credentials := startStorage(t), filepath.Join(t.TempDir(), "credentials")
+	s := startStorage(t)
+	credentials := filepath.Join(t.TempDir(), "credentials")
 	s.credentials(credentials, secret)
 	client := harness.Start(t, harness.Etcd, harness.Options{}).Client(t)
 	if _, err := client.Put(t.Context(), "/registry/pods/default/a", "pod"); err != nil {

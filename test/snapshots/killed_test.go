@@ -39,7 +39,8 @@ func plainCopies(dir string) (paths []string) {
 func killAtCopy(t *testing.T, cmd *exec.Cmd, dir string) {
 	t.Helper()
 	var out bytes.Buffer
-	cmd.Stdout, cmd.Stderr = &out, &out
+	cmd.Stdout = &out
+	cmd.Stderr = &out
 	must(t, cmd.Start())
 	ended := make(chan struct{})
 	go func() {

@@ -67,7 +67,9 @@ func (p *toll) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 func (p *toll) charge(query url.Values) time.Duration {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	prefix, after, n := query.Get("prefix"), cmp.Or(query.Get("start-after"), query.Get("marker")), 0
+	prefix := query.Get("prefix")
+	after := cmp.Or(query.Get("start-after"), query.Get("marker"))
+	n := 0
 	for _, key := range p.markers {
 		if strings.HasPrefix(key, prefix) && key > after {
 			n++
@@ -116,7 +118,8 @@ func startAged(t *testing.T, s *storage, markers int) *aged {
 		"--snapshot-s3-endpoint=" + front.URL, "--snapshot-s3-bucket=" + bucket, "--snapshot-s3-folder=" + folder,
 		"--snapshot-s3-credentials-file=" + keys,
 	}}, nil)
-	first, client := a.after(nil), a.members[0].Client(t)
+	first := a.after(nil)
+	client := a.members[0].Client(t)
 	store := func(entries int) {
 		value := ""
 		for range entries {
@@ -148,7 +151,10 @@ func (a *aged) changeLeader(cost time.Duration) (took time.Duration) {
 	a.leader().Kill()
 	killed := time.Now()
 	p.mu.Lock()
-	p.markers, p.cost, p.lists, p.stored = a.markers, cost, 0, time.Time{}
+	p.markers = a.markers
+	p.cost = cost
+	p.lists = 0
+	p.stored = time.Time{}
 	p.mu.Unlock()
 	a.leader()
 	elected := time.Since(killed)
@@ -188,7 +194,8 @@ func TestMarkersInMinIO(t *testing.T) {
 		})
 	}
 	must(t, group.Wait())
-	found, begun := 0, time.Now()
+	found := 0
+	begun := time.Now()
 	versions := minio.ListObjectsOptions{Prefix: logPrefix, WithVersions: true}
 	for o := range client.ListObjects(t.Context(), bucket, versions) {
 		must(t, o.Err)

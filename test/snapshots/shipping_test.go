@@ -399,7 +399,8 @@ var outageMB = flag.Int("outage-mb", 1, "megabytes that are written while the S3
 // TestShippingToS3 stops the S3 server for a while.
 func TestShippingToS3(t *testing.T) {
 	t.Parallel()
-	storage, credentials := startStorage(t), filepath.Join(t.TempDir(), "credentials")
+	storage := startStorage(t)
+	credentials := filepath.Join(t.TempDir(), "credentials")
 	storage.credentials(credentials, secret)
 	location := storage.location(credentials)
 	place, err := location.Open(clockwork.NewRealClock())
@@ -439,7 +440,8 @@ func TestShippingWhilePlaceIsDown(t *testing.T) {
 	value := s.put(member, 0)
 	failures := func() float64 { return s.metric(`keelson_snapshot_log_failures_total{reason="other"}`) }
 	eventually(t, "a failure", func() bool { return failures() > 1 })
-	before, failed := s.metric(complete), failures()
+	before := s.metric(complete)
+	failed := failures()
 	eventually(t, "more failures", func() bool { return failures() > failed+2 })
 	if now := s.metric(complete); now != before {
 		t.Errorf("the log counts as complete up to %f, and then %f", before, now)

@@ -147,7 +147,8 @@ func TestEtcdutlWithoutBump(t *testing.T) {
 // TestEtcdutlWithBump restores three members by etcdutl with the names and the token of a cluster that was restored
 // since. So they get the ids of a timeline that has a successor.
 func TestEtcdutlWithBump(t *testing.T) {
-	s, file := startPlane(t, 3, "--auto-join"), filepath.Join(t.TempDir(), "nightly.db")
+	s := startPlane(t, 3, "--auto-join")
+	file := filepath.Join(t.TempDir(), "nightly.db")
 	first := s.members[0]
 	kill(s.members...)
 	s.restoreAlone(first)
@@ -373,7 +374,9 @@ func TestLeftBehindMemberEnds(t *testing.T) {
 // TestRefusedMemberFollowsItsLeader starts a member that was down while its cluster went on beside a recovered one.
 func TestRefusedMemberFollowsItsLeader(t *testing.T) {
 	s := startPlane(t, 5, "--auto-join")
-	alone, late, others := s.members[0], s.members[1], s.members[2:]
+	alone := s.members[0]
+	late := s.members[1]
+	others := s.members[2:]
 	kill(s.members...)
 	s.mustRun(s.recover(alone, s.place), "is now the only one")
 	restart(others...)

@@ -184,7 +184,8 @@ func TestStandbyAtNewTimeline(t *testing.T) {
 // TestStandbyErasesSecrets deletes and compacts Secrets that are larger than a page.
 func TestStandbyErasesSecrets(t *testing.T) {
 	s := startSite(t)
-	dir, plain := t.TempDir(), "PLAINTEXT"
+	dir := t.TempDir()
+	plain := "PLAINTEXT"
 	f := s.follow(dir)
 	has := func() bool {
 		files, _ := filepath.Glob(filepath.Join(dir, "standby", "*", "member", "snap", "*"))
@@ -250,9 +251,11 @@ func TestStandbyAtFork(t *testing.T) {
 // TestStandbyPowerCuts checks that neither a follower nor a promotion loses the store when the power fails.
 func TestStandbyPowerCuts(t *testing.T) {
 	s := startSite(t)
-	mount, seed := t.TempDir(), rand.Uint64()
+	mount := t.TempDir()
+	seed := rand.Uint64()
 	t.Logf("seed %d", seed)
-	random, options := rand.New(rand.NewPCG(seed, 0)), forgetfs.Options{Names: forgetfs.Unordered, SyncDelay: time.Millisecond}
+	random := rand.New(rand.NewPCG(seed, 0))
+	options := forgetfs.Options{Names: forgetfs.Unordered, SyncDelay: time.Millisecond}
 	disk := forgetfs.Mount(t, mount, options)
 	member := harness.New(t, harness.Keelson, harness.Options{DataDir: filepath.Join(mount, "data")})
 	cut := func(process *exec.Cmd, after time.Duration) {

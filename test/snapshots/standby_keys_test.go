@@ -75,7 +75,8 @@ func TestStandbyTakesNewCredentials(t *testing.T) {
 // TestStandbyTakesNewIdentity gives a follower that runs the private key for a log that it can no longer decrypt.
 func TestStandbyTakesNewIdentity(t *testing.T) {
 	t.Parallel()
-	recipients, identities := filepath.Join(t.TempDir(), "recipients"), filepath.Join(t.TempDir(), "identities")
+	recipients := filepath.Join(t.TempDir(), "recipients")
+	identities := filepath.Join(t.TempDir(), "identities")
 	newKey := func() string {
 		key, err := age.GenerateX25519Identity()
 		must(t, err)

@@ -51,7 +51,8 @@ func (f *follower) start(args ...string) {
 	log, err := os.OpenFile(f.log, os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o600)
 	must(f.t, err)
 	f.process = f.command("restore", append(args, f.args...)...)
-	f.process.Stdout, f.process.Stderr = log, log
+	f.process.Stdout = log
+	f.process.Stderr = log
 	must(f.t, f.process.Start())
 	must(f.t, log.Close())
 }
@@ -112,7 +113,8 @@ func TestStandby(t *testing.T) {
 		s.s3.start()
 		f.await("following", s.load.newest())
 	}
-	lag, revision := 0.0, s.load.newest()
+	lag := 0.0
+	revision := s.load.newest()
 	eventually(t, "the standby goes on", func() bool {
 		h := f.health()
 		lag = max(lag, h.Lag)

@@ -263,7 +263,8 @@ func TestPromotionWaits(t *testing.T) {
 // TestServingIsNoCopy covers that the member's records do not put off the erasure of deleted Secrets.
 func TestServingIsNoCopy(t *testing.T) {
 	s := startPlane(t, 1)
-	m, content := s.members[0], strings.Repeat("a deleted Secret ", 1000)
+	m := s.members[0]
+	content := strings.Repeat("a deleted Secret ", 1000)
 	client := m.Client(t)
 	_, err := client.Put(t.Context(), "/registry/secrets/shop/key", content)
 	s.check(err)

@@ -42,7 +42,8 @@ func serve(t *testing.T, args ...string) (url string, stop func()) {
 	t.Helper()
 	cmd := exec.Command(harness.Build(t, harness.Keelsonctl), append([]string{"ui"}, args...)...)
 	var errs strings.Builder
-	cmd.Env, cmd.Stderr = harness.CleanEnviron(), &errs
+	cmd.Env = harness.CleanEnviron()
+	cmd.Stderr = &errs
 	out, err := cmd.StdoutPipe()
 	if err == nil {
 		err = cmd.Start()

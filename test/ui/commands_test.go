@@ -110,7 +110,8 @@ func TestOfferedCommandsRun(t *testing.T) {
 
 func TestOfferedCommandGetsASecretFromBackups(t *testing.T) {
 	t.Parallel()
-	s, backups := newStore(t), t.TempDir()
+	s := newStore(t)
+	backups := t.TempDir()
 	secret := object{"secrets", "shop", "password", "kubectl", data(encoded("hunter2"))}
 	s.write(secret.put())
 	shell(t, "keelsonctl snapshot save "+backups+" --endpoints "+s.Endpoint())

@@ -23,7 +23,8 @@ func encoded(text string) string { return base64.StdEncoding.EncodeToString([]by
 
 // fill writes the revisions 2 to 11.
 func (s *store) fill() {
-	attic, old := object{"namespaces", "", "attic", "kubectl", nil}, object{"configmaps", "attic", "old", "kubectl", data("dust")}
+	attic := object{"namespaces", "", "attic", "kubectl", nil}
+	old := object{"configmaps", "attic", "old", "kubectl", data("dust")}
 	for _, op := range []clientv3.Op{
 		attic.put(),
 		old.put(),
@@ -52,7 +53,8 @@ func TestPage(t *testing.T) {
 	s := newStore(t)
 	s.fill()
 	url, stop := serve(t, "--endpoints", s.Endpoint())
-	tab, flags := browse(t), " --endpoints="+s.Endpoint()
+	tab := browse(t)
+	flags := " --endpoints=" + s.Endpoint()
 	step := func(name string, test func(p *page)) {
 		t.Run(name, func(t *testing.T) {
 			p := &page{t, tab.ctx}
@@ -179,7 +181,8 @@ func testFilters(p *page) {
 
 // testGaps compacts a Secret, of which a member then keeps only the name.
 func testGaps(p *page) {
-	s, secret := newStore(p.t), object{"secrets", "shop", "gone", "kubectl", data(encoded("hunter2"))}
+	s := newStore(p.t)
+	secret := object{"secrets", "shop", "gone", "kubectl", data(encoded("hunter2"))}
 	s.write(secret.put())
 	s.write(secret.remove())
 	s.write(object{"events", "shop", "noise", "kubelet", nil}.put())

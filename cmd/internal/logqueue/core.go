@@ -149,8 +149,11 @@ func (q *queue) drain() {
 func (q *queue) take() (lines []line, dropped int) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	lines, dropped = q.lines, q.dropped
-	q.lines, q.bytes, q.dropped = nil, 0, 0
+	lines = q.lines
+	dropped = q.dropped
+	q.lines = nil
+	q.bytes = 0
+	q.dropped = 0
 	if len(lines) == 0 {
 		close(q.drained)
 		q.drained = nil

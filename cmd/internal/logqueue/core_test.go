@@ -17,7 +17,8 @@ import (
 func TestUnreadLog(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var written strings.Builder
-		reads, dropped := make(chan struct{}), 0
+		reads := make(chan struct{})
+		dropped := 0
 		logger := zap.New(New(Options{
 			Clock: clockwork.NewRealClock(), Level: zap.InfoLevel, Encoder: zapcore.NewJSONEncoder(zapcore.EncoderConfig{MessageKey: "msg"}),
 			Write: func(_ zapcore.Entry, line []byte) {

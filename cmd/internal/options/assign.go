@@ -52,7 +52,8 @@ func (l *commandLine) set(o option, text string) error {
 // its names, an empty text gives way, and other texts must agree.
 func (l *commandLine) assign(o option, text string, set func() error) error {
 	l.note(o)
-	name, other := cmp.Or(o.name, o.key), l.written[o.id()]
+	name := cmp.Or(o.name, o.key)
+	other := l.written[o.id()]
 	rival := other.name != name && o.clean(other.text) != ""
 	if rival && o.clean(text) == "" {
 		return nil

@@ -43,7 +43,8 @@ func (c *Config) readAuthToken() error {
 	if kind != authority.SimpleToken && kind != jwtToken && c.AuthToken != "" {
 		return fmt.Errorf("--auth-token=%s: the flag names a type of tokens, simple or jwt", showWord(items[0]))
 	}
-	clean, options := kind, map[string]string{}
+	clean := kind
+	options := map[string]string{}
 	for _, item := range items[1:] {
 		name, value, named := strings.Cut(item, "=")
 		name, value = strings.ToLower(setting.Clean(name)), setting.Clean(value)
@@ -56,7 +57,8 @@ func (c *Config) readAuthToken() error {
 		case twice:
 			return fmt.Errorf("--auth-token: %s is given twice", name)
 		}
-		clean, options[name] = clean+","+name+"="+value, value
+		clean = clean + "," + name + "=" + value
+		options[name] = value
 	}
 	c.AuthToken = clean
 	return c.checkJWT(options)

@@ -83,7 +83,9 @@ func (c *Config) checkProtocol() error {
 		return fmt.Errorf("--cipher-suites: %w", err)
 	}
 	for _, info := range []*transport.TLSInfo{&c.ClientTLS, &c.PeerTLS} {
-		info.MinVersion, info.MaxVersion, info.CipherSuites = lowest, highest, suites
+		info.MinVersion = lowest
+		info.MaxVersion = highest
+		info.CipherSuites = suites
 	}
 	return nil
 }

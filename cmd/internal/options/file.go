@@ -121,7 +121,8 @@ func (l *commandLine) take(section string, settings map[any]any, byKey map[strin
 		values[section+fmt.Sprint(name)] = given
 	}
 	for _, spelled := range slices.Sorted(maps.Keys(values)) {
-		given, key := values[spelled], strings.ToLower(spelled)
+		given := values[spelled]
+		key := strings.ToLower(spelled)
 		o, known := byKey[key]
 		switch below, isSection := given.(map[any]any); {
 		case known && seen[key]:

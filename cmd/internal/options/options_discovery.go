@@ -17,8 +17,11 @@ const discoveryProxy = "proxy"
 
 // discoveryOptions configure the discovery service, another cluster through which the founding members find each other.
 func (c *Config) discoveryOptions() []option {
-	c.Discovery.Secure, c.Discovery.Auth = &clientv3.SecureConfig{}, &clientv3.AuthConfig{}
-	d, secure, auth := &c.Discovery, c.Discovery.Secure, c.Discovery.Auth
+	c.Discovery.Secure = &clientv3.SecureConfig{}
+	c.Discovery.Auth = &clientv3.AuthConfig{}
+	d := &c.Discovery
+	secure := c.Discovery.Secure
+	auth := c.Discovery.Auth
 	const at = "discovery-config.client."
 	return []option{
 		{name: "discovery-token", key: "discovery-config.token", value: value(&d.Token, ""), help: "Token of the cluster in the discovery service."},

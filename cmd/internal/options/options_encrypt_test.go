@@ -23,7 +23,9 @@ func TestEncryptionSettings(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	first, second, private := keys[0].Recipient().String(), keys[1].Recipient().String(), keys[0].String()
+	first := keys[0].Recipient().String()
+	second := keys[1].Recipient().String()
+	private := keys[0].String()
 	write := func(text string) string {
 		path := filepath.Join(t.TempDir(), "file")
 		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {

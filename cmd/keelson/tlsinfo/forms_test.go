@@ -35,7 +35,8 @@ func TestEveryRevocationCounts(t *testing.T) {
 	server := ca.Issue(harness.Leaf{CN: "server", Hosts: []string{"server"}})
 	pairs := []harness.Pair{ca.Issue(harness.Leaf{CN: "good"}), ca.Issue(harness.Leaf{CN: "revoked"})}
 	good, revoked := ca.Client(pairs[0]), ca.Client(pairs[1])
-	good.ServerName, revoked.ServerName = "server", "server"
+	good.ServerName = "server"
+	revoked.ServerName = "server"
 	its, other := string(ca.RevokePEM(pairs[1])), string(ca.RevokePEM())
 	path := t.TempDir() + "/crl"
 	harness.WriteFile(t, path, []byte(bom+its+other))

@@ -49,12 +49,14 @@ func (m *Member) improve(ctx context.Context, q *Query, lack int64) (turned bool
 	}
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
-	lacks, failed := make([]int64, len(m.others)), make([]bool, len(m.others))
+	lacks := make([]int64, len(m.others))
+	failed := make([]bool, len(m.others))
 	var group sync.WaitGroup
 	for i, conn := range m.others {
 		group.Go(func() {
 			p, err := m.periodAt(ctx, conn, q)
-			lacks[i], failed[i] = q.lack(p), err != nil
+			lacks[i] = q.lack(p)
+			failed[i] = err != nil
 		})
 	}
 	group.Wait()
@@ -108,7 +110,8 @@ func (m *Member) findOthers(ctx context.Context, q *Query) (others []*grpc.Clien
 			mu.Lock()
 			defer mu.Unlock()
 			if err == nil && r.Header.ClusterId == m.first.ClusterId && !seen[r.Header.MemberId] {
-				seen[r.Header.MemberId], others = true, append(others, conn)
+				seen[r.Header.MemberId] = true
+				others = append(others, conn)
 			}
 			if len(seen) == members {
 				cancel() // the other endpoints are further addresses of these members

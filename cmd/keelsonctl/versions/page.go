@@ -31,7 +31,8 @@ type PageQuery struct {
 // ReadPage reads a page, which has at most 8 MiB or one object. The source reads no value outside of it. An older
 // member sends the whole selection, which takes longer but no more memory. Errors: those of Read.
 func ReadPage(ctx context.Context, source Source, q PageQuery) (Page, error) {
-	keys, found := past.Page{Limit: q.Limit}, map[string]Version{}
+	keys := past.Page{Limit: q.Limit}
+	found := map[string]Version{}
 	query := Query{Selection: q.Selection, Since: q.At, Until: q.At, from: q.From, limit: q.Limit}
 	period, err := source.Read(ctx, query, func(v Version) error {
 		found[v.Key] = v

@@ -63,7 +63,8 @@ func (c *Culprit) Managers() []string { return c.survey.managers }
 
 // Within says whether a range has all keys of the culprit. key and end are as in etcd's requests.
 func (c *Culprit) Within(key, end []byte) bool {
-	first, last := c.survey.first, c.survey.last
+	first := c.survey.first
+	last := c.survey.last
 	switch {
 	case first == "": // the keys are not known
 		return string(key) == "\x00" && string(end) == "\x00"

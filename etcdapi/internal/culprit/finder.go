@@ -90,7 +90,8 @@ func (f *Finder) Run(ctx context.Context) {
 func (f *Finder) Look(ctx context.Context) []Culprit {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	index, now := f.opts.Store.Index(), f.opts.Clock.Now()
+	index := f.opts.Store.Index()
+	now := f.opts.Clock.Now()
 	f.search(ctx, now, index)
 	all := f.crowding()
 	for _, l := range f.found {
@@ -145,7 +146,8 @@ func (f *Finder) crowding() (all []Culprit) {
 
 // outgrown says whether the culprit needs a new survey: the last one is old, or was of quite another size.
 func (c *Culprit) outgrown(now time.Time) bool {
-	age, change := now.Sub(c.survey.at), c.Bytes+c.HistoryBytes-c.survey.bytes
+	age := now.Sub(c.survey.at)
+	change := c.Bytes + c.HistoryBytes - c.survey.bytes
 	return age >= surveyEvery || c.Kind != Loop && age >= searchEvery && max(change, -change) > c.survey.bytes/4
 }
 

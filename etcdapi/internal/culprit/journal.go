@@ -50,7 +50,8 @@ func (j *journal) note(now time.Time, all []Culprit) {
 		if e.seen = now; now.Before(e.due) {
 			continue
 		}
-		e.due, e.logged = now.Add(repeatAfter), true
+		e.due = now.Add(repeatAfter)
+		e.logged = true
 		j.logger.Warn(messages[c.Kind], zap.String("culprit", c.Name), zap.Strings("managers", c.Managers()),
 			zap.String("detail", c.Text()), zap.String("advice", c.Advice()))
 	}

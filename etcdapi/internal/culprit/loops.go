@@ -81,7 +81,8 @@ func isLease(k registry.Key) bool { return k.Resource == "leases" || k.Resource 
 // any case, because a rate needs two periods.
 func (l *loops) mark(now time.Time, index *mvcc.View) {
 	if index.Restores != l.restores {
-		l.marks, l.restores = nil, index.Restores
+		l.marks = nil
+		l.restores = index.Restores
 	}
 	l.marks = append(l.marks, mark{now, index.Revision})
 	for len(l.marks) > 3 && (now.Sub(l.marks[0].at) > loopWindow || l.marks[0].revision < index.CompactRevision) {
@@ -100,7 +101,8 @@ func (l *loops) rate(e *mvcc.Entry) float64 {
 	if writes < 2 {
 		return 0
 	}
-	busiest, busyFor := 0, time.Duration(0)
+	busiest := 0
+	busyFor := time.Duration(0)
 	for i, m := range l.marks[1:] {
 		to := e.Since(m.revision + 1)
 		if to-from > busiest {

@@ -84,17 +84,23 @@ func (f *Finder) survey(ctx context.Context, index *mvcc.View, all keys) *survey
 	var rewritten string
 	all.each(index, func(e *mvcc.Entry) {
 		live, history := sizes(e)
-		s.bytes, s.history = s.bytes+live+history, s.history+history
+		s.bytes = s.bytes + live + history
+		s.history = s.history + history
 		if history > most {
-			most, rewritten = history, e.Key
+			most = history
+			rewritten = e.Key
 		}
-		s.first, s.last = cmp.Or(s.first, e.Key), e.Key
+		s.first = cmp.Or(s.first, e.Key)
+		s.last = e.Key
 	})
 	step := s.bytes/samples + 1
 	// Equal distances could meet only one of two managers that take turns. The seed is fixed, so that the names stay
 	// while the keys do.
 	random := rand.New(rand.NewPCG(1, 1))
-	votes, passed, taken, next := map[string]int{}, int64(0), int64(0), random.Int64N(step)
+	votes := map[string]int{}
+	passed := int64(0)
+	taken := int64(0)
+	next := random.Int64N(step)
 	all.each(index, func(e *mvcc.Entry) {
 		for i := range e.Len() {
 			count := 0

@@ -66,13 +66,15 @@ func Recent(ctx context.Context, place archive.Place, contents timeline.Contents
 	if err != nil {
 		return nil, err
 	}
-	newest, takenOver := map[archive.ID]uint64{}, map[archive.ID]uint64{}
+	newest := map[archive.ID]uint64{}
+	takenOver := map[archive.ID]uint64{}
 	var ids []archive.ID
 	for _, m := range contents.Snapshots {
 		if m.Timeline == 0 {
 			continue
 		}
-		ids, newest[m.Timeline] = append(ids, m.Timeline), max(newest[m.Timeline], m.RaftIndex)
+		ids = append(ids, m.Timeline)
+		newest[m.Timeline] = max(newest[m.Timeline], m.RaftIndex)
 		if m.Descent != nil && !m.ClusterID.IsClone() {
 			for id, end := range m.Descent.Ends {
 				takenOver[id] = max(takenOver[id], end)
@@ -102,7 +104,8 @@ func build(place archive.Place, contents timeline.Contents, now time.Time) (*Cat
 	}
 	log.Expect(contents.Files)
 	c := Of(contents, now)
-	c.Place, c.Log = place, log
+	c.Place = place
+	c.Log = log
 	return c, nil
 }
 
@@ -176,14 +179,16 @@ func (c *Catalog) Orphans() (ends timeline.Files) {
 // so a snapshot that a person has saved gets them from the scheduled one before it, or else from the one after it.
 // Until a restored cluster has one, its flags are taken to be those of its parent, which the restore has told to use.
 func (c *Catalog) OriginOf(m *archive.Manifest) archive.Origin {
-	origin, nearest := m.Origin, m
+	origin := m.Origin
+	nearest := m
 	for _, other := range c.Snapshots {
 		ofCluster := other.ClusterID == m.ClusterID && (m.Timeline == 0 || other.Timeline == m.Timeline)
 		if m.Flags == nil && other.Flags != nil && ofCluster && (nearest == m || other.RaftIndex <= m.RaftIndex) {
 			nearest = other
 		}
 	}
-	origin.ClusterName, origin.Flags = nearest.ClusterName, nearest.Flags
+	origin.ClusterName = nearest.ClusterName
+	origin.Flags = nearest.Flags
 	for t := c.Timeline(m.Timeline); origin.Flags == nil && t != nil; t = t.Parent {
 		for _, other := range t.Snapshots {
 			if other.Flags != nil {

@@ -78,7 +78,8 @@ func (t *Timeline) spans(at time.Time) (both bool) {
 	var early, late bool
 	for _, p := range t.periods {
 		if t.ID == 0 {
-			early, late = false, false
+			early = false
+			late = false
 		}
 		for _, s := range named(p) {
 			early, late = early || !s.Time.After(at), late || !s.Time.Before(at)
@@ -146,13 +147,15 @@ func (k *cut) late(i int) bool { return k.stamps[i].Time.After(k.at) }
 // contradictions says of each stamp whether one before it is later, and whether one after it is earlier.
 func (k *cut) contradictions() (lags, leads []bool) {
 	n := len(k.stamps)
-	lags, leads = make([]bool, n), make([]bool, n)
+	lags = make([]bool, n)
+	leads = make([]bool, n)
 	highest, lowest := k.stamps[0].Time, k.stamps[n-1].Time
 	for i, s := range k.stamps {
 		back := highest.Sub(s.Time)
 		lags[i] = back > disorder
 		if lags[i] && back > k.skew {
-			k.skew, k.stepped = back, s.Index
+			k.skew = back
+			k.stepped = s.Index
 		}
 		if back < 0 {
 			highest = s.Time

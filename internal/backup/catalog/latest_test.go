@@ -34,8 +34,13 @@ func catalogOf(t *testing.T, courses ...course) *Catalog {
 		if err := json.Unmarshal(fmt.Appendf(nil, `{"lineage": {"writes": ["2 %08x"]}}`, o.rows), m); err != nil {
 			t.Fatal(err)
 		}
-		m.Time, m.ClusterID, m.Descent, m.Resources = minute(o.from), o.cluster, o.descent, []archive.Resource{{Objects: 1}}
-		m.RaftIndex, m.Revision, m.CompactRevision = 10, o.revision, o.revision-1
+		m.Time = minute(o.from)
+		m.ClusterID = o.cluster
+		m.Descent = o.descent
+		m.Resources = []archive.Resource{{Objects: 1}}
+		m.RaftIndex = 10
+		m.Revision = o.revision
+		m.CompactRevision = o.revision - 1
 		c.Snapshots = append(c.Snapshots, m)
 		if o.id != 0 && !o.dropped {
 			c.Files = append(c.Files, timeline.File{
@@ -52,7 +57,8 @@ func TestLatest(t *testing.T) {
 		return &archive.Descent{Cause: archive.Restored, Parent: archive.Parent{Timeline: 1}, Ends: ends}
 	}
 	first := course{id: 1, cluster: 1, from: 100, to: 200, revision: 100}
-	after, beside := restored(map[archive.ID]uint64{1: 20}), restored(map[archive.ID]uint64{1: 15})
+	after := restored(map[archive.ID]uint64{1: 20})
+	beside := restored(map[archive.ID]uint64{1: 15})
 	for name, test := range map[string]struct {
 		others []course
 		want   archive.ID // a cluster; 0: refused

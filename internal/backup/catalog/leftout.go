@@ -34,7 +34,8 @@ func (l LeftOut) String() string {
 // LeftOut returns the writes that came after a revision of a plan's timeline: in it, and in the timelines that have
 // succeeded it or have run beside it. Writes that an earlier restore has left out do not count again.
 func (p *Plan) LeftOut(revision int64) (all []LeftOut) {
-	c, own := p.Catalog, p.timeline
+	c := p.Catalog
+	own := p.timeline
 	if own == nil {
 		return nil
 	}

@@ -168,7 +168,8 @@ func (t *Timeline) overtakes(m *Member) bool {
 // timeline beside which the member's own has stored an entry.
 func (c *Catalog) Successors(m *Member) (all []*Timeline) {
 	c = c.Logged()
-	own, heads := c.Own(m), c.Heads()
+	own := c.Own(m)
+	heads := c.Heads()
 	if slices.ContainsFunc(heads, func(t *Timeline) bool { return t.continues(m, own) }) {
 		return nil
 	}
@@ -196,7 +197,8 @@ func (c *Catalog) Successors(m *Member) (all []*Timeline) {
 // beside them, or has come after them.
 func (c *Catalog) Beside(m *Member) (names []archive.ID) {
 	c = c.Logged()
-	own, heads := c.Own(m), c.Heads()
+	own := c.Own(m)
+	heads := c.Heads()
 	if !slices.ContainsFunc(heads, func(t *Timeline) bool { return t.continues(m, own) }) {
 		return nil
 	}
@@ -234,7 +236,8 @@ func (c *Catalog) Ahead(m *Member) *Timeline {
 // Lacks returns the timelines whose stored writes are given up if a member goes on alone: its successors, its own if
 // that is ahead, and the other side of a split brain.
 func (c *Catalog) Lacks(m *Member) []*Timeline {
-	all, logged := c.Successors(m), c.Logged()
+	all := c.Successors(m)
+	logged := c.Logged()
 	if ahead := c.Ahead(m); ahead != nil {
 		all = append(all, ahead)
 	}

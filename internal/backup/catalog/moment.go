@@ -57,10 +57,12 @@ func ShowTime(t time.Time) string { return t.Local().Format("2006-01-02T15:04:05
 // lastRevision returns the highest revision that a period may have. An entry adds at most one.
 func lastRevision(p *timeline.Period) int64 {
 	last := p.Snapshots[len(p.Snapshots)-1]
-	index, revision := last.RaftIndex, last.Revision
+	index := last.RaftIndex
+	revision := last.Revision
 	for _, f := range p.Files {
 		if f.Revision != 0 && f.Last() > index {
-			index, revision = f.Last(), f.Revision
+			index = f.Last()
+			revision = f.Revision
 		}
 	}
 	return revision + int64(p.To().Index-index)
@@ -68,10 +70,13 @@ func lastRevision(p *timeline.Period) int64 {
 
 // side returns -1 for a moment before a period, 1 for one after it, and 0 for one in it.
 func side(p *timeline.Period, m Moment) int {
-	from, to := p.From(), p.To()
-	before, after := m.Time.Before(from.Time), m.Time.After(to.Time)
+	from := p.From()
+	to := p.To()
+	before := m.Time.Before(from.Time)
+	after := m.Time.After(to.Time)
 	if m.Index != 0 {
-		before, after = m.Index < from.Index, m.Index > to.Index
+		before = m.Index < from.Index
+		after = m.Index > to.Index
 	} else if m.Revision != 0 {
 		before, after = m.Revision < from.Revision, m.Revision > lastRevision(p)
 	}

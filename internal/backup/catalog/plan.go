@@ -114,7 +114,8 @@ func (p *Plan) Earlier(random *rand.Rand) *Plan {
 	period := periods[random.IntN(len(periods))]
 	from, to := period.From().Index, min(period.To().Index, p.Until.Index-1)
 	earlier := p.Catalog.plan(period, Moment{Index: from + random.Uint64N(to-from+1)})
-	earlier.Asked, earlier.Warnings = earlier.Until, nil
+	earlier.Asked = earlier.Until
+	earlier.Warnings = nil
 	return earlier
 }
 
@@ -169,7 +170,8 @@ func (c *Catalog) choose(m Moment, id archive.ID) (*timeline.Period, error) {
 	for _, t := range timelines {
 		// The snapshots of an idle store share a revision.
 		if i := slices.IndexFunc(t.periods, func(p *timeline.Period) bool { return covers(p, m) }); i >= 0 {
-			found, having = t.periods[i], append(having, t)
+			found = t.periods[i]
+			having = append(having, t)
 		}
 	}
 	switch len(having) {
@@ -188,7 +190,8 @@ func (c *Catalog) lastPeriod(id archive.ID) (*timeline.Period, error) {
 		return nil, err
 	}
 	last := t.periods[len(t.periods)-1]
-	to, end := last.To(), t.End()
+	to := last.To()
+	end := t.End()
 	if end.Index == to.Index {
 		return last, nil
 	}

@@ -69,9 +69,12 @@ func (m *Member) Name(recovery, cluster, part archive.ID) archive.ID {
 
 // SideOf returns a timeline as a member sees it.
 func (m *Member) SideOf(t *Timeline) Side {
-	end, recovery, began := t.End(), archive.ID(0), t.began()
+	end := t.End()
+	recovery := archive.ID(0)
+	began := t.began()
 	if t.Descent != nil {
-		recovery, began = t.Descent.Recovery, t.Descent.Began
+		recovery = t.Descent.Recovery
+		began = t.Descent.Began
 	}
 	return Side{
 		ID: m.Name(recovery, t.Cluster(), t.ID), Cluster: t.Cluster(), Stored: &end, Timeline: t.ID, Members: t.Members(),
@@ -84,7 +87,8 @@ func (c *Catalog) WholeSide(m *Member, t *Timeline) Side {
 	side := m.SideOf(t)
 	for _, saved := range c.Timelines {
 		if end := saved.End(); saved.isAheadOf(t) && end.Revision > side.Revision {
-			side.Revision, side.Written = end.Revision, end.Time
+			side.Revision = end.Revision
+			side.Written = end.Time
 		}
 	}
 	return side

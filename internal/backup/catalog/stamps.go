@@ -127,7 +127,8 @@ func (s *stamp) noteRevision(f *timeline.File) {
 
 // add adds a stamp. It replaces one of the same second on the same side of the time, which bounds the memory.
 func (s *stamper) add(next stamp) {
-	next.untimed, s.untimed = s.untimed, false
+	next.untimed = s.untimed
+	s.untimed = false
 	last := &s.stamps[len(s.stamps)-1]
 	// A leader that is cut off may store its last file after the next one has accepted writes.
 	if late := last.Time.Sub(next.Time); last.ofFile && 0 < late && late <= disorder {

@@ -16,7 +16,8 @@ import (
 // recovery all do so. A timeline that stores an entry beyond that has gone on, and the new store waits. If none does,
 // "latest" is the new store from its first snapshot on.
 func (c *Catalog) Succeed(d *archive.Descent) {
-	d.Known, d.Ends = c.IDs(), map[archive.ID]uint64{}
+	d.Known = c.IDs()
+	d.Ends = map[archive.ID]uint64{}
 	if parent := c.statedParent(d.Parent); parent != nil {
 		d.Root = cmp.Or(parent.RootID(), d.Root)
 	}

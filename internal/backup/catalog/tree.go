@@ -152,7 +152,8 @@ func (c *Catalog) plant() {
 			t = &Timeline{ID: p.Timeline(), Files: c.Files.Of(p.Timeline())}
 			c.Timelines = append(c.Timelines, t)
 		}
-		t.Snapshots, t.periods = append(t.Snapshots, p.Snapshots...), append(t.periods, &periods[i])
+		t.Snapshots = append(t.Snapshots, p.Snapshots...)
+		t.periods = append(t.periods, &periods[i])
 	}
 	for _, m := range c.Snapshots {
 		if m.Timeline == 0 && !slices.ContainsFunc(c.Timelines, func(t *Timeline) bool { return t.has(m) }) {
@@ -190,7 +191,8 @@ func (c *Catalog) addUnlogged(m *archive.Manifest) {
 	period := &timeline.Period{Snapshots: []*archive.Manifest{m}}
 	for _, t := range slices.Backward(c.Timelines) {
 		if t.ID == 0 && t.Cluster() == m.ClusterID && m.Supersedes(t.Newest()) {
-			t.Snapshots, t.periods = append(t.Snapshots, m), append(t.periods, period)
+			t.Snapshots = append(t.Snapshots, m)
+			t.periods = append(t.periods, period)
 			return
 		}
 	}
@@ -226,7 +228,8 @@ func (t *Timeline) isAheadOf(logged *Timeline) bool {
 // wasSavedAfter says whether a person has saved the snapshots of t after a timeline of their cluster began, whatever
 // the clocks say.
 func (t *Timeline) wasSavedAfter(logged *Timeline) bool {
-	m, first := t.Snapshots[0], logged.Snapshots[0]
+	m := t.Snapshots[0]
+	first := logged.Snapshots[0]
 	return t.ID == 0 && logged.ID != 0 && m.ClusterID == first.ClusterID && m.RaftIndex >= first.RaftIndex && m.Revision >= first.Revision
 }
 

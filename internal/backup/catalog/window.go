@@ -20,7 +20,8 @@ func (c *Catalog) Window(since *Moment, until Moment, id archive.ID) (*Plan, err
 	if errors.Is(err, ErrNotCovered) && !until.Time.IsZero() {
 		// The store says whether it ends too long before the time.
 		if last, failed := c.choose(Moment{}, id); failed == nil && side(last, until) > 0 {
-			period, err = last, nil
+			period = last
+			err = nil
 		}
 	}
 	if err != nil {
@@ -107,7 +108,9 @@ func (c *Catalog) Segments() (all []Segment) {
 			s := Segment{Base: m, Revision: lastRevision(p), Time: p.To().Time, period: p, last: p.To().Index}
 			if k+1 < len(p.Snapshots) {
 				next := p.Snapshots[k+1]
-				s.Revision, s.Time, s.last = next.Revision, next.Time, next.RaftIndex
+				s.Revision = next.Revision
+				s.Time = next.Time
+				s.last = next.RaftIndex
 			}
 			if s.Revision > m.Revision {
 				all = append(all, s)

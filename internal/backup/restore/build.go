@@ -91,7 +91,8 @@ func (b *Builder) writeBase(ctx context.Context, path string) (*archive.Manifest
 				b.Warnings = append(b.Warnings, fmt.Sprintf("the snapshot %s is used instead of one that can't be read: %v", m.Name, err))
 			}
 			base := *m
-			base.Origin, base.Timeline = b.Catalog.OriginOf(m), b.Timeline
+			base.Origin = b.Catalog.OriginOf(m)
+			base.Timeline = b.Timeline
 			return &base, nil
 		}
 		onlyThisOne := errors.Is(err, archive.ErrDamaged) || errors.Is(err, archive.ErrCold) || errors.Is(err, errPruned)

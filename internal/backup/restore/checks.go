@@ -31,7 +31,8 @@ type checks struct {
 
 func (c *checks) add(check timeline.Check) error {
 	if check.Revision > c.last {
-		c.last, c.waiting = check.Revision, append(c.waiting[max(len(c.waiting)-maxWaiting, 0):], check)
+		c.last = check.Revision
+		c.waiting = append(c.waiting[max(len(c.waiting)-maxWaiting, 0):], check)
 	}
 	return nil
 }

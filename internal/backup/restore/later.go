@@ -35,7 +35,9 @@ func (b budget) lastEntry(files timeline.Files, index uint64) uint64 {
 		if b.files <= 0 || b.bytes <= 0 {
 			return index
 		}
-		index, b.files, b.bytes = f.Last(), b.files-1, b.bytes-f.Size
+		index = f.Last()
+		b.files = b.files - 1
+		b.bytes = b.bytes - f.Size
 	}
 	return math.MaxUint64
 }

@@ -43,7 +43,8 @@ func bucketOf(c *cluster, seen func(name string)) archive.Place {
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		mu.Lock()
 		defer mu.Unlock()
-		name, prefix := strings.TrimPrefix(r.URL.Path, "/bkt/"), r.URL.Query().Get("prefix")
+		name := strings.TrimPrefix(r.URL.Path, "/bkt/")
+		prefix := r.URL.Query().Get("prefix")
 		if name != "" {
 			seen(name)
 			http.ServeFile(w, r, filepath.Join(c.dir, name))
@@ -116,7 +117,8 @@ func TestLaterFilesCostNoRequests(t *testing.T) {
 // TestInterruptedNotes ends the command at its first request for a later file.
 func TestInterruptedNotes(t *testing.T) {
 	t.Parallel()
-	c, dir := withNodes(t, 5), datadir.New(filepath.Join(t.TempDir(), "data"), "")
+	c := withNodes(t, 5)
+	dir := datadir.New(filepath.Join(t.TempDir(), "data"), "")
 	ctx, interrupt := context.WithCancel(t.Context())
 	defer interrupt()
 	place := bucketOf(c, func(name string) {

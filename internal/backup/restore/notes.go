@@ -90,7 +90,8 @@ func (n *Notes) addNamespace(ctx context.Context, store objects, key string) err
 	err := store.Versions(ctx, q, nil, func(v past.Version) error {
 		newest = max(newest, v.Revision)
 		if d, err := object.DeletionOf(v.Value); (err != nil || !d.Marked) && v.Revision > whole {
-			whole, next = v.Revision, v.End
+			whole = v.Revision
+			next = v.End
 		}
 		return nil
 	})
@@ -124,7 +125,8 @@ func (f *future) begin(ctx context.Context, store objects) (namespaces []string,
 			if k, ok := registry.Parse(key); ok && k.Group == "" && k.Resource == "namespaces" {
 				namespaces = append(namespaces, key)
 			} else if o := f.of(key); o != nil {
-				o.then, o.exists = kv.ModRevision, true
+				o.then = kv.ModRevision
+				o.exists = true
 			}
 		}
 		return nil
@@ -175,25 +177,29 @@ func (f *future) fails(c *pb.Compare) bool {
 
 func (f *future) write(put *pb.PutRequest, deletion *pb.DeleteRangeRequest) {
 	if o := f.of(string(put.GetKey())); o != nil {
-		o.exists, o.written = true, true
+		o.exists = true
+		o.written = true
 	}
 	first, end := string(deletion.GetKey()), string(deletion.GetRangeEnd())
 	if o := f.objects[first]; o != nil && o.exists {
-		o.exists, o.written = false, true
+		o.exists = false
+		o.written = true
 	}
 	if end == "" {
 		return
 	}
 	for key, o := range f.objects {
 		if o.exists && key >= first && (key < end || end == "\x00") {
-			o.exists, o.written = false, true
+			o.exists = false
+			o.written = true
 		}
 	}
 }
 
 func (f *future) changes() (all []Change) {
 	for _, key := range slices.Sorted(maps.Keys(f.objects)) {
-		o, what := f.objects[key], "changed"
+		o := f.objects[key]
+		what := "changed"
 		switch {
 		case !o.written:
 			continue

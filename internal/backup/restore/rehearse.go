@@ -96,7 +96,8 @@ func (h *Rehearsal) try(ctx context.Context, plan *catalog.Plan) (t Tried, err e
 		return t, err
 	}
 	defer func() { err = errors.Join(err, scratch.Remove()) }()
-	begun, checks := h.Clock.Now(), time.Duration(0)
+	begun := h.Clock.Now()
+	checks := time.Duration(0)
 	q := Request{Builder: Builder{Plan: plan}, Dir: datadir.New(filepath.Join(scratch.Dir(), "data"), ""), Cluster: alone, Clone: true}
 	q.Write = func(ctx context.Context, base *archive.Manifest, path string) error {
 		if err := WriteSnapshot(ctx, h.Place, base, "", path); err != nil {
@@ -111,7 +112,8 @@ func (h *Rehearsal) try(ctx context.Context, plan *catalog.Plan) (t Tried, err e
 	if err := h.open(ctx, q.Dir, t.Restored); err != nil {
 		return t, fmt.Errorf("a member can't start on it: %w", err)
 	}
-	t.Took, t.Warnings = h.Clock.Since(begun)-checks, plan.Warnings
+	t.Took = h.Clock.Since(begun) - checks
+	t.Warnings = plan.Warnings
 	t.Hashes++ // that of the snapshot
 	member, err := archive.Survey(ctx, q.Dir.Store())
 	if err == nil && !slices.Equal(member.Resources, t.Moment.Resources) {

@@ -234,7 +234,8 @@ func TestMoments(t *testing.T) {
 // TestPrunedBase removes snapshots after the plan was made, as the leader may at any time.
 func TestPrunedBase(t *testing.T) {
 	t.Parallel()
-	ctx, c := t.Context(), newCluster(t, t.TempDir(), 1)
+	ctx := t.Context()
+	c := newCluster(t, t.TempDir(), 1)
 	c.fill()
 	backups := must(catalog.Read(ctx, c.place, time.Now()))
 	build := func() (*Built, error) {
@@ -273,7 +274,8 @@ func TestPrunedWhileItIsRead(t *testing.T) {
 	c := newCluster(t, t.TempDir(), 1)
 	c.fill()
 	c.save(must(c.store.OpenBackend(t.Context())))
-	data, away := strings.TrimSuffix(c.data[2], ".zst"), filepath.Join(t.TempDir(), "away")
+	data := strings.TrimSuffix(c.data[2], ".zst")
+	away := filepath.Join(t.TempDir(), "away")
 	backups := must(catalog.Read(t.Context(), c.place, time.Now()))
 	for n, base := int32(1), uint64(0); base != 50; n++ {
 		ctx := &interrupting{Context: t.Context(), do: func() { c.check(os.Rename(data, away)) }}
@@ -310,7 +312,9 @@ func TestHashOfCorruptMember(t *testing.T) {
 // TestLongLog continues a replay from a position that is older than the store, as after a kill.
 func TestLongLog(t *testing.T) {
 	t.Parallel()
-	ctx, c, path := t.Context(), newCluster(t, t.TempDir(), 1), filepath.Join(t.TempDir(), "db")
+	ctx := t.Context()
+	c := newCluster(t, t.TempDir(), 1)
+	path := filepath.Join(t.TempDir(), "db")
 	c.puts(1)
 	c.snapshot()
 	for range *rounds {
@@ -318,7 +322,8 @@ func TestLongLog(t *testing.T) {
 		c.compact(0)
 		c.ship()
 	}
-	b, began := must(catalog.Read(ctx, c.place, time.Now())), time.Now()
+	b := must(catalog.Read(ctx, c.place, time.Now()))
+	began := time.Now()
 	o := Options{Base: must((&Builder{Plan: must(b.Plan(ctx, catalog.Moment{}, 0))}).writeBase(ctx, path))}
 	r := must(Open(ctx, path, o))
 	c.check(r.Advance(ctx, b.Log, catalog.Moment{Index: 300}, nil))

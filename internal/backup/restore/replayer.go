@@ -296,12 +296,15 @@ func (r *Replayer) flush(ctx context.Context) error {
 	if err != nil {
 		return cmp.Or(context.Cause(r.failed), err)
 	}
-	r.applied, r.lag = r.batch[len(r.batch)-1].Index, r.lag+len(r.batch)
+	r.applied = r.batch[len(r.batch)-1].Index
+	r.lag = r.lag + len(r.batch)
 	clear(r.batch)
-	r.batch, r.bytes = r.batch[:0], 0
+	r.batch = r.batch[:0]
+	r.bytes = 0
 	select {
 	case <-r.oldest:
-		r.oldest, r.lag = r.newest, 0
+		r.oldest = r.newest
+		r.lag = 0
 	default:
 	}
 	for _, result := range results {
@@ -310,7 +313,8 @@ func (r *Replayer) flush(ctx context.Context) error {
 		}
 	}
 	if r.oldest == nil {
-		r.oldest, r.lag = r.newest, 0
+		r.oldest = r.newest
+		r.lag = 0
 	}
 	if r.lag > lagEntries {
 		return r.settle(ctx)
@@ -328,7 +332,9 @@ func (r *Replayer) settle(ctx context.Context) error {
 			return ctx.Err()
 		}
 	}
-	r.oldest, r.newest, r.lag = nil, nil, 0
+	r.oldest = nil
+	r.newest = nil
+	r.lag = 0
 	return cmp.Or(context.Cause(r.failed), r.checks.compare(r.store))
 }
 

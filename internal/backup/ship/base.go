@@ -35,7 +35,10 @@ type base struct {
 func (b *base) forget() {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.timeline, b.snapshot, b.bytes, b.asked = 0, nil, 0, false
+	b.timeline = 0
+	b.snapshot = nil
+	b.bytes = 0
+	b.asked = false
 }
 
 // known returns the timeline, or 0 while the place is not known.
@@ -154,16 +157,19 @@ func (s *Shipper) Stored(m *archive.Manifest) {
 	b := &s.base
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.made, b.asked = m, false
+	b.made = m
+	b.asked = false
 	if b.timeline != 0 && m.Timeline == b.timeline {
-		b.snapshot, b.bytes = m, 0
+		b.snapshot = m
+		b.bytes = 0
 	}
 }
 
 // askForSnapshot wakes the schedule if a snapshot is due. It does so once, unless again is set: a schedule that fails
 // has its own pauses, because each attempt copies the store.
 func (s *Shipper) askForSnapshot(again bool) {
-	due, b := s.Due() != "", &s.base
+	due := s.Due() != ""
+	b := &s.base
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if due && (again || !b.asked) {

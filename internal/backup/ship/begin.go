@@ -91,16 +91,20 @@ func (s *Shipper) choose(ctx context.Context, c *catalog.Catalog, ended archive.
 	index, _, revision := s.Store.Position()
 	switch {
 	case ended != 0 && ended == s.abandoned:
-		d.Cause, d.Parent = archive.Forked, archive.Parent{ClusterID: cluster, Timeline: ended}
+		d.Cause = archive.Forked
+		d.Parent = archive.Parent{ClusterID: cluster, Timeline: ended}
 	case ended != 0:
-		d.Cause, d.Parent, d.Revision = archive.Recovered, archive.Parent{ClusterID: cluster, Timeline: ended, Index: index}, revision
+		d.Cause = archive.Recovered
+		d.Parent = archive.Parent{ClusterID: cluster, Timeline: ended, Index: index}
+		d.Revision = revision
 	case noted != nil:
 		d = noted
 	case s.Store.MadeFor() != "": // by a migration, or by a release that notes no descent
 		d.Cause = archive.Restored
 	}
 	if noted != nil { // the parent may have no snapshot
-		d.Recovery, d.Root = noted.Recovery, cmp.Or(noted.Root, noted.Timeline)
+		d.Recovery = noted.Recovery
+		d.Root = cmp.Or(noted.Root, noted.Timeline)
 	}
 	c.Begin(d, s.Overruled)
 	d.Timeline = archive.ID(rand.Uint64() | 1<<63) // always 16 digits

@@ -137,7 +137,8 @@ func (t *term) checkAgainst(ctx context.Context, files timeline.Files, snapshot 
 	if err := t.Log.ReadIndex(ctx); err != nil {
 		return err
 	}
-	to, end := t.target(), files.End()
+	to := t.target()
+	end := files.End()
 	if end != nil && end.Last() > to.index {
 		return fmt.Errorf("%w: this log ends at entry %d, and there is %s", errForked, to.index, end)
 	}
@@ -145,7 +146,8 @@ func (t *term) checkAgainst(ctx context.Context, files timeline.Files, snapshot 
 		return fmt.Errorf("%w: this log ends at entry %d, and the snapshot %s at %d", errForked, to.index, snapshot.Name, snapshot.RaftIndex)
 	}
 	// The hash at the end of a file covers all files that lead to it, so usually only the last one is computed.
-	known, agreed := t.agreed, map[timeline.Position]bool{t.at: true}
+	known := t.agreed
+	agreed := map[timeline.Position]bool{t.at: true}
 	for _, f := range slices.SortedStableFunc(slices.Values(files), func(a, b timeline.File) int { return cmp.Compare(b.Last(), a.Last()) }) {
 		if !agreed[f.After] && !known[f.After] {
 			if err := t.compareFile(&f, to); err != nil && !isLost(err) {

@@ -97,7 +97,8 @@ func (s *Shipper) sight(ctx context.Context, seen *sighting, known timeline.File
 	if err != nil {
 		return err
 	}
-	id, from := seen.before.Timeline, seen.before.Index
+	id := seen.before.Timeline
+	from := seen.before.Index
 	if seen.snapshot, err = s.base.find(ctx, place, id); err != nil {
 		return err
 	}

@@ -20,10 +20,12 @@ import (
 // backlog returns a leader whose segments have n entries of a size. Entry i is of the second i.
 func backlog(t testing.TB, n uint64, size int) (*term, target) {
 	t.Helper()
-	dir, id := t.TempDir(), disk.Identity{MemberID: 1, ClusterID: 1}
+	dir := t.TempDir()
+	id := disk.Identity{MemberID: 1, ClusterID: 1}
 	opts := disk.Options{WALDir: filepath.Join(dir, "wal"), SnapDir: filepath.Join(dir, "snap"), UnsafeNoFsync: true}
 	var entries []*raftpb.Entry
-	rng, value := rand.New(rand.NewPCG(1, 1)), make([]byte, size)
+	rng := rand.New(rand.NewPCG(1, 1))
+	value := make([]byte, size)
 	for i := uint64(1); i <= n; i++ {
 		for j := range value {
 			value[j] = byte('a' + rng.IntN(26))

@@ -93,7 +93,8 @@ func (s *Shipper) exportRivals(own catalog.Side, rivals []rival) {
 	s.Metrics.Sides.Reset()
 	s.Metrics.SideWrites.Reset()
 	export := func(kind string, side catalog.Side) {
-		id, members := side.Timeline.String(), strings.Join(side.Members, ",")
+		id := side.Timeline.String()
+		members := strings.Join(side.Members, ",")
 		s.Metrics.Sides.WithLabelValues(kind, id, members, catalog.Arguments(&s.Location)).Set(float64(side.Revision))
 		s.Metrics.SideWrites.WithLabelValues(id).Set(seconds(side.Written.UnixMilli()))
 	}

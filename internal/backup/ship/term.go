@@ -114,7 +114,8 @@ func (t *term) disconnect() {
 	if t.close != nil {
 		t.close()
 	}
-	t.place, t.packer = nil, nil
+	t.place = nil
+	t.packer = nil
 }
 
 // moveTo makes the next file follow a position.
@@ -203,10 +204,12 @@ func (t *term) pack(to target) (err error) {
 		t.packer = timeline.NewPacker(archive.Seal(t.place))
 	}
 	t.packer.Begin(t.at)
-	p, last := new(packed), uint64(0)
+	p := new(packed)
+	last := uint64(0)
 	err = read(t.cursor, to, func(e *raftpb.Entry) bool {
 		t.packer.Add(e)
-		last, p.bytes = e.GetIndex(), p.bytes+int64(len(e.Data))
+		last = e.GetIndex()
+		p.bytes = p.bytes + int64(len(e.Data))
 		if e.GetType() == raftpb.EntryNormal {
 			p.written = max(p.written, wire.EntryTime(e.Data))
 		}
@@ -216,7 +219,8 @@ func (t *term) pack(to target) (err error) {
 		return err
 	}
 	// The name's time says how far a restore gets, so a file of a backlog must not have the present.
-	revision, at := int64(0), t.Clock.Now()
+	revision := int64(0)
+	at := t.Clock.Now()
 	if last == to.index {
 		revision = to.revision
 		for _, c := range to.checks {
@@ -260,7 +264,10 @@ func (t *term) put(ctx context.Context) error {
 	if err := t.files.Put(ctx, p.File, p.data); err != nil {
 		return err
 	}
-	t.at, t.pending, t.agreed[p.After], t.answered = p.After, nil, true, true
+	t.at = p.After
+	t.pending = nil
+	t.agreed[p.After] = true
+	t.answered = true
 	t.position.Store(&p.After)
 	t.needed.Store(p.First()) // after a restart, the comparison reads this file's entries
 	t.base.add(p.Last(), p.bytes)

@@ -59,7 +59,8 @@ func rival(c *catalog.Catalog, s *state) archive.ID {
 	if id := successor(c, s); id != 0 {
 		return id
 	}
-	own, newest := c.Timeline(s.At.Timeline), s.Written
+	own := c.Timeline(s.At.Timeline)
+	newest := s.Written
 	if own != nil {
 		if original := c.Rival(own); original != nil {
 			return original.ID

@@ -106,7 +106,8 @@ func (f *Follower) untilPromotion(ctx context.Context) error {
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.condition, f.problem = Paused, "a promotion runs"
+	f.condition = Paused
+	f.problem = "a promotion runs"
 	return promotion
 }
 

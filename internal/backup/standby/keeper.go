@@ -69,7 +69,8 @@ func (k *keeper) adopt(r *restore.Replayer) {
 			}
 		}
 	})
-	k.replayer, k.lost = r, nil
+	k.replayer = r
+	k.lost = nil
 	k.stopErasing = func() {
 		cancel()
 		erasing.Wait()

@@ -105,7 +105,9 @@ func (p *Promotion) tellUnfollowed(ctx context.Context, k *keeper, c *catalog.Ca
 	if err != nil {
 		p.Warn(fmt.Sprintf("not all of %s was listed, so a cluster may have been restored a moment ago: %v", p.Place, err))
 	} else {
-		k.Highest, p.known, c = max(k.Highest, whole.Highest()), whole, whole
+		k.Highest = max(k.Highest, whole.Highest())
+		p.known = whole
+		c = whole
 	}
 	for _, f := range c.Orphans() {
 		if f.Revision > k.Revision {

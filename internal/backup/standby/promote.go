@@ -162,7 +162,8 @@ func (p *Promotion) found(ctx context.Context, s *state) error {
 		if stored.AppliedIndex < s.At.Index {
 			return fmt.Errorf("%w: %s ends at entry %d, and had reached %d", errLost, from.Store(), stored.AppliedIndex, s.At.Index)
 		}
-		s.Promoting, s.Revision = true, stored.Revision
+		s.Promoting = true
+		s.Revision = stored.Revision
 		if err := s.save(p.Dir); err != nil {
 			return err
 		}

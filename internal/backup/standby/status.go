@@ -82,7 +82,9 @@ func (f *Follower) Status() Status {
 func (f *Follower) show(s *state, c Condition, problem string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.shown, f.condition, f.problem = *s, c, problem
+	f.shown = *s
+	f.condition = c
+	f.problem = problem
 }
 
 var (

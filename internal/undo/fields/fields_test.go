@@ -74,7 +74,8 @@ func random(rng *rand.Rand, depth int) map[string]any {
 
 // TestRestoreAll is the package's invariant, and that the patch leads to the same object.
 func TestRestoreAll(t *testing.T) {
-	rng, s := rand.New(rand.NewPCG(1, 2)), shape(t)
+	rng := rand.New(rand.NewPCG(1, 2))
+	s := shape(t)
 	for range 1000 {
 		then, now := random(rng, 2), random(rng, 2)
 		from, _ := json.Marshal(now)
@@ -163,7 +164,8 @@ func TestWriter(t *testing.T) {
 		"no managed fields":   {"{a: 1}", "{a: 2}", nil, nil, ""},
 		"key with an escape":  {"{}", "{env: [{name: <}]}", nil, []string{"x@1", `{"f:env": {'k:{"name":"<"}': {}}}`, "z@1", "{}"}, "x"},
 	} {
-		s, after := shape(t), object(t, test.after)
+		s := shape(t)
+		after := object(t, test.after)
 		if got := s.Writer(managed(t, test.old...), managed(t, test.entries...), after, s.Changed(object(t, test.before), after)); got != test.want {
 			t.Errorf("%s: %q, want %q", name, got, test.want)
 		}

@@ -148,13 +148,15 @@ func GiveBack(now, then []metav1.ManagedFieldsEntry, manager string) (entries []
 		i := slices.IndexFunc(entries, func(e metav1.ManagedFieldsEntry) bool { return SameManager(e, old) })
 		if i < 0 {
 			old.FieldsV1 = nil
-			i, entries = len(entries), append(entries, old)
+			i = len(entries)
+			entries = append(entries, old)
 		}
 		var has *fieldpath.Set
 		if has, err = parse(entries[i]); err == nil {
 			entries[i].FieldsV1, err = encode(has.Union(had.Intersection(taken)))
 		}
-		left, moved = left.Difference(had), true
+		left = left.Difference(had)
+		moved = true
 	}
 	if err != nil || !moved {
 		return now, false, err

@@ -230,14 +230,17 @@ func (s *Shape) restore(now, then any, fields Set) any {
 // arrange returns the steps of two lists in the order of now. One that only then has follows the step that it followed
 // then. With reorder, those that both have are in the order of then.
 func arrange(now, then []string, reorder bool) []string {
-	present, common := map[string]any{}, map[string]any{}
+	present := map[string]any{}
+	common := map[string]any{}
 	for _, step := range now {
 		present[step] = nil
 	}
-	following, last := map[string][]string{}, ""
+	following := map[string][]string{}
+	last := ""
 	for _, step := range then {
 		if _, ok := present[step]; ok {
-			last, common[step] = step, nil
+			last = step
+			common[step] = nil
 		} else {
 			following[last] = append(following[last], step)
 		}

@@ -52,7 +52,9 @@ func (u *Undo) Add(base int, changed Set) {
 			m = m.below[p[i]]
 		}
 		if m.path == nil {
-			m.path, m.base, m.rival = slices.Clone(p), base, ""
+			m.path = slices.Clone(p)
+			m.base = base
+			m.rival = ""
 		}
 	}
 }
@@ -109,7 +111,8 @@ func (u *Undo) Result(now map[string]any) (map[string]any, Conflicts, error) {
 	u.root.each(func(m *mark) { all = append(all, m) })
 	conflicts := Conflicts{}
 	err := u.byBase(all, func(then map[string]any, marks []*mark) {
-		differ, undo := u.Shape.Changed(then, now), Set{}
+		differ := u.Shape.Changed(then, now)
+		undo := Set{}
 		for _, m := range marks {
 			switch {
 			case !differ.Touches(m.path):

@@ -12,7 +12,8 @@ import (
 )
 
 func TestFormsOfTheEncryptionFile(t *testing.T) {
-	key, nonce := [32]byte{0xff, 0xff, 0xff}, [24]byte{}
+	key := [32]byte{0xff, 0xff, 0xff}
+	nonce := [24]byte{}
 	secret := base64.StdEncoding.EncodeToString(key[:])
 	value := secretbox.Seal(append([]byte("k8s:enc:secretbox:v1:1:"), nonce[:]...), []byte("content"), &nonce, &key)
 	talos := `apiVersion: v1

@@ -15,7 +15,8 @@ import (
 
 // LeftOut says why a deleted object should not be created again, as far as the object itself tells.
 func LeftOut(o *unstructured.Unstructured) Reason {
-	group, kind := groupOf(o), o.GetKind()
+	group := groupOf(o)
+	kind := o.GetKind()
 	switch {
 	case group == "" && kind == "Event", group == "coordination.k8s.io":
 		return Transient

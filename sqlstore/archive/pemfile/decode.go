@@ -65,7 +65,8 @@ func (d *decoder) read(line string) error {
 		return nil
 	}
 	for text != "" {
-		before, mark := text, ""
+		before := text
+		mark := ""
 		if at := marker.FindStringIndex(text); at != nil {
 			before, mark = text[:at[0]], text[at[0]:at[1]]
 		}
@@ -82,7 +83,8 @@ func (d *decoder) take(text, mark string) error {
 	begins := strings.HasPrefix(mark, "-----BEGIN")
 	switch {
 	case d.begun == 0 && begins && text == "":
-		d.begun, d.open = d.line, []byte(mark+"\n")
+		d.begun = d.line
+		d.open = []byte(mark + "\n")
 	case d.begun == 0 && (mark != "" || remains.MatchString(text)):
 		return fmt.Errorf("line %d: a PEM block is damaged, or the data is not in PEM form", d.line)
 	case d.begun == 0: // an explanation, as openssl writes it
@@ -104,7 +106,8 @@ func (d *decoder) end(mark string) error {
 	if block == nil || len(rest) > 0 {
 		return fmt.Errorf("lines %d to %d: a PEM block is damaged", d.begun, d.line)
 	}
-	d.blocks, d.begun = append(d.blocks, block), 0
+	d.blocks = append(d.blocks, block)
+	d.begun = 0
 	return nil
 }
 

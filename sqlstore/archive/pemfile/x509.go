@@ -148,7 +148,8 @@ func cutLists(der []byte) (lists []*x509.RevocationList, rest []byte, err error)
 		if err != nil {
 			return lists, der, err
 		}
-		lists, der = append(lists, list), der[len(list.Raw):]
+		lists = append(lists, list)
+		der = der[len(list.Raw):]
 	}
 	return lists, nil, nil
 }

@@ -14,7 +14,8 @@ import (
 )
 
 func TestOtherRecipientsLeadToASnapshot(t *testing.T) {
-	f, file := newFixture(t), filepath.Join(t.TempDir(), "recipients")
+	f := newFixture(t)
+	file := filepath.Join(t.TempDir(), "recipients")
 	newKey := func() {
 		key, err := age.GenerateX25519Identity()
 		if err == nil {

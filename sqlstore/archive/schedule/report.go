@@ -87,7 +87,9 @@ const maxManifests = 50
 // new one. For each cluster id the newest snapshot that is not empty counts, because an empty cluster may have
 // added empty ones.
 func (r *runner) tellObjects(ctx context.Context, place archive.Place, all []archive.Snapshot) {
-	counted, found, read := map[string]int64{}, map[archive.ID]int64{}, 0
+	counted := map[string]int64{}
+	found := map[archive.ID]int64{}
+	read := 0
 	for _, s := range slices.Backward(all) {
 		objects, known := r.counted[s.Name]
 		if found[s.ClusterID] > 0 || !known && read >= maxManifests {
@@ -104,7 +106,8 @@ func (r *runner) tellObjects(ctx context.Context, place archive.Place, all []arc
 			}
 			objects = m.Objects()
 		}
-		counted[s.Name], found[s.ClusterID] = objects, objects
+		counted[s.Name] = objects
+		found[s.ClusterID] = objects
 	}
 	r.counted = counted
 	r.Metrics.Objects.WithLabelValues("own").Set(float64(found[r.Origin.ClusterID]))

@@ -41,7 +41,8 @@ func TestFailingEnds(t *testing.T) {
 	f.Location.Dir = filepath.Join(os.DevNull, "backups")
 	f.step(t.Context())
 	f.wantFailing("other", "NotWritable")
-	f.Location, f.free = good, 0
+	f.Location = good
+	f.free = 0
 	f.step(t.Context())
 	f.wantFailing("no_space", "")
 	f.free = 1 << 40
@@ -52,7 +53,8 @@ func TestFailingEnds(t *testing.T) {
 // TestEmptyBesideSnapshots has an empty cluster with a new id in the place of one that had objects.
 func TestEmptyBesideSnapshots(t *testing.T) {
 	f, lost := newFixture(t), newFixture(t)
-	lost.Location, lost.Origin.ClusterID = f.Location, 7
+	lost.Location = f.Location
+	lost.Origin.ClusterID = 7
 	lost.write()
 	lost.step(t.Context())
 	f.step(t.Context())
@@ -93,9 +95,11 @@ func (unremovable) Remove(context.Context, string) error { return archive.ErrRef
 // TestFollowerWithoutCredentials checks that a member tells of its credentials before it leads, until they are there.
 func TestFollowerWithoutCredentials(t *testing.T) {
 	t.Setenv("AWS_PROFILE", "")
-	f, file := newFixture(t), filepath.Join(t.TempDir(), "credentials")
+	f := newFixture(t)
+	file := filepath.Join(t.TempDir(), "credentials")
 	f.Location = archive.Location{S3: archive.S3{Endpoint: "http://127.0.0.1:1", Bucket: "bkt", CredentialsFile: file}}
-	changed, done := make(chan struct{}), make(chan struct{})
+	changed := make(chan struct{})
+	done := make(chan struct{})
 	go func() {
 		defer close(done)
 		f.follow(t.Context(), changed)
@@ -130,7 +134,9 @@ func (u unlisted) List(ctx context.Context) ([]archive.Object, error) {
 // TestReserveWhileListHangs fills the disk while the folder does not list its snapshots.
 func TestReserveWhileListHangs(t *testing.T) {
 	f := newFixture(t)
-	asked, answers, saved := make(chan struct{}), make(chan struct{}), make(chan error)
+	asked := make(chan struct{})
+	answers := make(chan struct{})
+	saved := make(chan error)
 	f.fillDisk(asked)
 	path, err := f.copyStore(t.Context())
 	if err != nil {
@@ -150,7 +156,8 @@ func TestReserveWhileListHangs(t *testing.T) {
 
 func TestFolderHangs(t *testing.T) {
 	f := newFixture(t)
-	answers, done := make(chan struct{}), make(chan error)
+	answers := make(chan struct{})
+	done := make(chan error)
 	go func() {
 		_, err := f.list(t.Context(), unlisted{asked: make(chan struct{}), answers: answers})
 		done <- err

@@ -86,7 +86,8 @@ func (k *Keeper) Expire(ctx context.Context) (Tidied, error) {
 
 func (k *Keeper) survey(ctx context.Context) (done Tidied, err error) {
 	if k.broken == nil {
-		k.broken, k.apart = map[string]error{}, map[File]bool{}
+		k.broken = map[string]error{}
+		k.apart = map[File]bool{}
 	}
 	done.Contents, err = k.surveyor().Survey(ctx, k.Place)
 	return done, err

@@ -69,7 +69,11 @@ func (c *cluster) ship(after time.Duration) File {
 func (c *cluster) snapshot() string {
 	name := fmt.Sprintf("%s-%016x-%08x", c.now.Format("20060102T150405Z"), uint64(c.id), c.at.Index)
 	m := archive.Manifest{Version: 1, Name: name, Format: archive.FormatNative, Size: 4, SHA256: fmt.Sprintf("%x", sha256.Sum256([]byte("data")))}
-	m.Time, m.ClusterID, m.Timeline, m.RaftIndex, m.Revision = c.now, c.id, c.at.Timeline, c.at.Index, int64(c.at.Index+1000*uint64(c.id))
+	m.Time = c.now
+	m.ClusterID = c.id
+	m.Timeline = c.at.Timeline
+	m.RaftIndex = c.at.Index
+	m.Revision = int64(c.at.Index + 1000*uint64(c.id))
 	c.check(json.Unmarshal(fmt.Appendf(nil, `{"lineage": {"writes": [%q]}}`, c.oldest), &m))
 	text, err := json.Marshal(m)
 	path := filepath.Join(filepath.Dir(c.dir), name)
@@ -143,8 +147,10 @@ func TestKeptMoments(t *testing.T) {
 	t.Parallel()
 	const retention = Retention(4 * time.Hour)
 	for seed := range uint64(*rounds) {
-		rng, c := rand.New(rand.NewPCG(seed, 1)), newCluster(t)
-		keepers, skew := []*Keeper{c.keeper(retention), c.keeper(retention)}, time.Duration(seed%2)*365*24*time.Hour
+		rng := rand.New(rand.NewPCG(seed, 1))
+		c := newCluster(t)
+		keepers := []*Keeper{c.keeper(retention), c.keeper(retention)}
+		skew := time.Duration(seed%2) * 365 * 24 * time.Hour
 		ran := []time.Duration{0} // by index
 		c.snapshot()
 		for range 40 {
@@ -179,7 +185,8 @@ func TestKeptMoments(t *testing.T) {
 				t.Fatalf("seed %d: the log reaches back only %v", seed, ran[c.at.Index]-ran[oldest])
 			}
 			if rng.IntN(8) == 0 {
-				c.now, skew = c.now.Add(skew), -skew
+				c.now = c.now.Add(skew)
+				skew = -skew
 			}
 		}
 		c.tidy(retention)
@@ -272,8 +279,12 @@ func TestWhatExpiryLeaves(t *testing.T) {
 func TestOtherTimelines(t *testing.T) {
 	t.Parallel()
 	old := newCluster(t)
-	stranger, original, restored := *old, *old, *old
-	stranger.at, stranger.id, stranger.oldest = Begin(8, 0), 2, "2 00000002"
+	stranger := *old
+	original := *old
+	restored := *old
+	stranger.at = Begin(8, 0)
+	stranger.id = 2
+	stranger.oldest = "2 00000002"
 	original.at, original.now = Begin(9, 0), noon.Add(time.Second)
 	restored.at, restored.id, restored.now = Begin(10, 0), 2, noon.AddDate(0, 1, 0)
 	old.run(3)
@@ -303,7 +314,8 @@ func TestSpans(t *testing.T) {
 		"restorable 0-4,gap 4-6,":                lose(5),
 		"restorable 0-5,late 5-6,":               func(c *cluster) { lose(6)(c); c.snapshot() },
 		"restorable 0-4,fork 4-6,": func(c *cluster) {
-			c.at, c.fork = c.contents().Files[4].Before, 5
+			c.at = c.contents().Files[4].Before
+			c.fork = 5
 			c.ship(time.Second)
 			if done := c.tidy(Retention(time.Second)); len(done.Removed)+len(done.Merged) > 0 || len(done.Left) == 0 {
 				t.Errorf("after a fork: %+v", done)

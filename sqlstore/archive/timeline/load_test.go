@@ -52,7 +52,8 @@ func TestForeignFiles(t *testing.T) {
 		}},
 		"verified": {replace, func(m machine, both Files) error { return m.Verify(m.Context(), both[1]) }},
 		"with its own sum": {func(m machine, f File) {
-			sum, zeros := sha256.New(), make([]byte, 1<<20)
+			sum := sha256.New()
+			zeros := make([]byte, 1<<20)
 			for range foreignBytes / len(zeros) {
 				sum.Write(zeros)
 			}
@@ -94,7 +95,8 @@ func TestHugeRequests(t *testing.T) {
 	} {
 		m := newMachine(t)
 		m.Unseal = func(r io.Reader) (io.Reader, error) { return age.Decrypt(r, key) }
-		first, p := m.put(1, 10), NewPacker(seal)
+		first := m.put(1, 10)
+		p := NewPacker(seal)
 		p.Begin(first.After)
 		p.Add(&raftpb.Entry{Index: new(uint64(11)), Data: huge})
 		second, data, err := p.End(11, noon)

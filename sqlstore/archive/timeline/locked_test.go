@@ -27,7 +27,9 @@ func TestLockedPlace(t *testing.T) {
 	c.ship(time.Hour)
 	var changes atomic.Int64
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		root, name, prefix := filepath.Dir(c.dir), strings.TrimPrefix(r.URL.Path, "/bucket/"), r.FormValue("prefix")
+		root := filepath.Dir(c.dir)
+		name := strings.TrimPrefix(r.URL.Path, "/bucket/")
+		prefix := r.FormValue("prefix")
 		switch {
 		case r.Method != http.MethodGet:
 			changes.Add(1)
@@ -46,7 +48,8 @@ func TestLockedPlace(t *testing.T) {
 	defer server.Close()
 	t.Setenv("AWS_ACCESS_KEY_ID", "key")
 	t.Setenv("AWS_SECRET_ACCESS_KEY", "secret")
-	k, clock := c.keeper(Retention(8*time.Hour)), clockwork.NewFakeClockAt(c.now)
+	k := c.keeper(Retention(8 * time.Hour))
+	clock := clockwork.NewFakeClockAt(c.now)
 	var err error
 	k.Clock = clock
 	k.Place, err = archive.Location{S3: archive.S3{Endpoint: server.URL, Bucket: "bucket", Region: "here"}}.Open(clockwork.NewRealClock())

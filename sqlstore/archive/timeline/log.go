@@ -145,10 +145,12 @@ func (all Files) End() (end *File) {
 
 // Stretches splits the files of one timeline at its gaps.
 func (all Files) Stretches() (stretches []Files) {
-	first, reach := 0, uint64(0)
+	first := 0
+	reach := uint64(0)
 	for i, f := range all {
 		if i > 0 && f.First() > reach+1 {
-			stretches, first = append(stretches, all[first:i:i]), i
+			stretches = append(stretches, all[first:i:i])
+			first = i
 		}
 		reach = max(reach, f.Last())
 	}

@@ -114,7 +114,8 @@ func ParseName(name string) (f File, ok bool) {
 	_, _ = hex.Decode(f.After.Hash[:], []byte(parts[6]))
 	_, _ = hex.Decode(f.Sum[:], []byte(parts[10]))
 	f.Time, _ = time.Parse(timeLayout, parts[8]+"."+parts[9])
-	f.Encrypted, f.Merged = parts[11] == "log.age", parts[11] == "tar"
+	f.Encrypted = parts[11] == "log.age"
+	f.Merged = parts[11] == "tar"
 	return f, f.Name() == name && 0 < f.After.Origin && f.After.Origin <= f.First() && f.First() <= f.Last()
 }
 

@@ -73,7 +73,10 @@ func NewPacker(seal Seal) *Packer {
 // Begin begins a file whose first entry follows a position. The bytes of the last file are overwritten.
 func (p *Packer) Begin(before Position) {
 	p.stored.Reset()
-	p.file, p.bytes, p.err, p.sealed = File{Before: before, After: before, Encrypted: p.seal != nil}, 0, nil, nil
+	p.file = File{Before: before, After: before, Encrypted: p.seal != nil}
+	p.bytes = 0
+	p.err = nil
+	p.sealed = nil
 	p.encoder.Reset(&p.stored)
 	if p.seal != nil {
 		if p.sealed, p.err = p.seal(&p.stored); p.err != nil {
@@ -160,7 +163,8 @@ func afterHead(f *File, content io.Reader, fn func(rest *bufio.Reader) error) er
 		return err
 	}
 	defer decoder.Close()
-	r, start := bufio.NewReader(decoder), make([]byte, len(magic))
+	r := bufio.NewReader(decoder)
+	start := make([]byte, len(magic))
 	if _, err := io.ReadFull(r, start); err != nil {
 		return damaged(f, err.Error())
 	} else if string(start) != magic {

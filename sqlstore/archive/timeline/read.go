@@ -118,13 +118,15 @@ type cursor struct {
 // advance moves the cursor to the entry after an index.
 func (c *cursor) advance(index uint64) {
 	for len(c.later) > 0 && c.later[0].First() <= index+1 {
-		c.current, c.later = append(c.current, c.later[0]), c.later[1:]
+		c.current = append(c.current, c.later[0])
+		c.later = c.later[1:]
 	}
 	c.current = c.current.next(index)
 }
 
 func (r *Reader) readFiles(ctx context.Context, all Files) error {
-	marks, files := all.Marks(), cursor{later: all}
+	marks := all.Marks()
+	files := cursor{later: all}
 	var problems []error // since the last file that was whole
 	for end := all.End(); end != nil && r.At.Index < end.Last(); {
 		files.advance(r.At.Index)
@@ -136,7 +138,8 @@ func (r *Reader) readFiles(ctx context.Context, all Files) error {
 		next := &files.current[0]
 		err := r.Log.each(ctx, next, func(part *File, stored io.Reader) error { return r.readPart(ctx, next, part, stored, marks) })
 		if isAboutFile(err) {
-			files.current, problems = files.current[1:], append(problems, err)
+			files.current = files.current[1:]
+			problems = append(problems, err)
 			continue
 		} else if err != nil {
 			return err

@@ -12,7 +12,8 @@ func TestCursorHoldsFewFiles(t *testing.T) {
 	for i := range uint64(count) { // each entry is in two files
 		all = append(all, File{Before: Position{Index: i}, After: Position{Index: i + 2}})
 	}
-	c, looked := cursor{later: all}, 0
+	c := cursor{later: all}
+	looked := 0
 	for i := range uint64(count) {
 		before := len(c.current) + len(c.later)
 		c.advance(i)

@@ -70,7 +70,8 @@ func (k *Keeper) merge(ctx context.Context, done *Tidied) error {
 func (k *Keeper) findBroken(ctx context.Context, log *Log, run Files, failure error) error {
 	for _, f := range run {
 		if err := log.Verify(ctx, f); errors.Is(err, ErrDamaged) || archive.IsUnreadable(err) {
-			k.broken[f.Name()], failure = err, nil
+			k.broken[f.Name()] = err
+			failure = nil
 		}
 	}
 	return failure
@@ -136,7 +137,9 @@ func (all Files) runs(span time.Duration) (runs []Files) {
 			found = append(found, r)
 		}
 		delete(open, f.Before)
-		r.files, r.bytes, open[f.After] = append(r.files, f), r.bytes+f.Size, r
+		r.files = append(r.files, f)
+		r.bytes = r.bytes + f.Size
+		open[f.After] = r
 	}
 	end := all.End()
 	for _, r := range found {

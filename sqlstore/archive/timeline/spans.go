@@ -49,7 +49,8 @@ func (all Files) Fork() (after uint64, err error) {
 // Spans returns the periods of the log, and what lies between them, as far as names tell. The timeline that ends last
 // comes last. Snapshots whose log has expired are left out.
 func (c *Contents) Spans() []Span {
-	ids, periods := c.Files.Timelines(), c.Periods()
+	ids := c.Files.Timelines()
+	periods := c.Periods()
 	if n := len(c.Snapshots); n > 0 && c.Snapshots[n-1].Timeline != 0 && !slices.Contains(ids, c.Snapshots[n-1].Timeline) {
 		ids = append(ids, c.Snapshots[n-1].Timeline)
 	}

@@ -38,7 +38,8 @@ func (s *Surveyor) Snapshots(ctx context.Context, place archive.Place) (c Conten
 	if err != nil {
 		return c, err
 	}
-	manifests, faults := make([]*archive.Manifest, len(listed)), make([]error, len(listed))
+	manifests := make([]*archive.Manifest, len(listed))
+	faults := make([]error, len(listed))
 	group, reading := errgroup.WithContext(ctx)
 	group.SetLimit(manifestReaders)
 	for i, snapshot := range listed {
@@ -59,9 +60,11 @@ func (s *Surveyor) Snapshots(ctx context.Context, place archive.Place) (c Conten
 	s.manifests = map[string]*archive.Manifest{}
 	for i, m := range manifests {
 		if m != nil {
-			c.Snapshots, s.manifests[m.Name] = append(c.Snapshots, m), m
+			c.Snapshots = append(c.Snapshots, m)
+			s.manifests[m.Name] = m
 		} else if unusable(faults[i]) { // else it was pruned since
-			c.Unusable, c.Unread = append(c.Unusable, faults[i]), append(c.Unread, listed[i])
+			c.Unusable = append(c.Unusable, faults[i])
+			c.Unread = append(c.Unread, listed[i])
 		}
 	}
 	return c, nil
@@ -106,7 +109,8 @@ func (s *Surveyor) listLog(ctx context.Context, place archive.Place, snapshots [
 	if err != nil {
 		return nil, err
 	}
-	s.files, s.newest = slices.Clone(files), newest
+	s.files = slices.Clone(files)
+	s.newest = newest
 	return files, nil
 }
 
@@ -115,7 +119,8 @@ func (all Files) update(ctx context.Context, log *Log, before, newest map[archiv
 	ids := slices.AppendSeq(all.Timelines(), maps.Keys(newest))
 	slices.Sort(ids)
 	for _, id := range slices.Compact(ids) {
-		known, first := all.Of(id), uint64(1)
+		known := all.Of(id)
+		first := uint64(1)
 		switch {
 		case len(known) == 0 && before[id] == newest[id]:
 			continue // its log has expired

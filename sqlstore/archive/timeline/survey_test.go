@@ -20,9 +20,11 @@ func names(files Files) (all []string) {
 
 // TestSurveyorRemembers compares what a keeper remembers through merges and removals with a whole listing.
 func TestSurveyorRemembers(t *testing.T) {
-	c, s := newCluster(t), new(Surveyor)
+	c := newCluster(t)
+	s := new(Surveyor)
 	k := &Keeper{Place: c.place, Timeline: c.at.Timeline, Retention: Retention(4 * time.Hour), Surveyor: s}
-	merged, removed := 0, 0
+	merged := 0
+	removed := 0
 	for i := range 60 {
 		if i%6 == 0 {
 			c.snapshot()
@@ -31,7 +33,8 @@ func TestSurveyorRemembers(t *testing.T) {
 		k.Clock = clockwork.NewFakeClockAt(c.now)
 		done, err := k.Tidy(t.Context())
 		c.check(err)
-		merged, removed = merged+len(done.Merged), removed+len(done.Removed)
+		merged = merged + len(done.Merged)
+		removed = removed + len(done.Removed)
 		got, err := s.Survey(t.Context(), c.place)
 		c.check(err)
 		if want := names(c.contents().Files); !slices.Equal(names(got.Files), want) {

@@ -47,7 +47,8 @@ func (m machine) entry(index uint64) *raftpb.Entry {
 }
 
 func (m machine) pack(timeline archive.ID, first, last uint64) (File, []byte) {
-	at, p := Begin(timeline, 0), NewPacker(nil)
+	at := Begin(timeline, 0)
+	p := NewPacker(nil)
 	for at.Index+1 < first {
 		at.Add(m.entry(at.Index + 1))
 	}
@@ -108,7 +109,8 @@ func (m machine) read(after uint64, during func(index uint64)) (uint64, error) {
 func TestOverlaps(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 1))
 	for range 10 {
-		m, reach := newMachine(t), uint64(0)
+		m := newMachine(t)
+		reach := uint64(0)
 		for reach < 40 {
 			first := reach + 1 - rng.Uint64N(min(reach, 5)+1)
 			middle := first + rng.Uint64N(5)
@@ -180,7 +182,8 @@ func TestMergeWhileReading(t *testing.T) {
 }
 
 func TestPeriods(t *testing.T) {
-	m, c := newMachine(t), Contents{}
+	m := newMachine(t)
+	c := Contents{}
 	for _, span := range [][2]uint64{{1, 10}, {11, 20}, {31, 40}, {51, 60}} {
 		f, _ := m.pack(7, span[0], span[1])
 		c.Files = append(c.Files, f)

@@ -41,7 +41,8 @@ func ServePast(ctx context.Context, keelsonctl, dir string, args ...string) (*Pa
 		if kubeconfig == nil {
 			return errors.Join(err, errors.New("it has not said where it listens"))
 		}
-		p.URL, p.Kubeconfig = "https://"+string(announcedAddress.FindSubmatch(log)[1]), string(kubeconfig[1])
+		p.URL = "https://" + string(announcedAddress.FindSubmatch(log)[1])
+		p.Kubeconfig = string(kubeconfig[1])
 		return nil
 	})
 	if err != nil {

@@ -95,7 +95,8 @@ func createAllTheTime(t *testing.T, cluster *controlplane.Cluster) {
 	var failed atomic.Int64
 	all := 0
 	for start := time.Now(); time.Since(start) < sickTime; all++ {
-		after, object := time.Since(start), &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: fmt.Sprint("c", all)}}
+		after := time.Since(start)
+		object := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: fmt.Sprint("c", all)}}
 		creates.Go(func() {
 			ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
 			defer cancel()

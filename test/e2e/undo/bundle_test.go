@@ -57,7 +57,9 @@ func (s *seed) deploy(o object) object {
 		o.SetAnnotations(map[string]string{"meta.helm.sh/release-name": s.name, "meta.helm.sh/release-namespace": s.name})
 	}
 	k := keyOf(o)
-	s.bundle, s.manifests[k], s.roles[k] = append(s.bundle, k), o, declared
+	s.bundle = append(s.bundle, k)
+	s.manifests[k] = o
+	s.roles[k] = declared
 	if s.tool == applier {
 		return s.as(s.tool).apply(o)
 	}

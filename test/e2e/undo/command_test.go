@@ -93,7 +93,9 @@ func (c *command) run(r *round, wait string) {
 	c.rows = nil
 	c.stdout.Reset()
 	c.stderr.Reset()
-	cmd.Env, cmd.Stdout, cmd.Stderr = append(harness.CleanEnviron(), "HOME="+r.plane.dir), &c.stdout, &c.stderr
+	cmd.Env = append(harness.CleanEnviron(), "HOME="+r.plane.dir)
+	cmd.Stdout = &c.stdout
+	cmd.Stderr = &c.stderr
 	if err := cmd.Run(); cmd.ProcessState == nil {
 		must(r.t, err)
 	}

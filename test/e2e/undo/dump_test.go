@@ -110,7 +110,8 @@ func (d dump) atRest(waits func(key, object) bool) error {
 
 func (d dump) isBusy(k key, o object) bool {
 	number := func(at string) int64 { return field[int64](o, at) }
-	replicas, phase := number("spec.replicas"), field[string](o, "status.phase")
+	replicas := number("spec.replicas")
+	phase := field[string](o, "status.phase")
 	behind := number("status.observedGeneration") != o.GetGeneration() || number("status.replicas") != replicas
 	switch k.resource {
 	case deployments:

@@ -183,7 +183,8 @@ func (s *seed) badManager() string { return "bad-" + s.name }
 
 // deleteClaimInUse deletes a claim that a Pod holds. A person saves its disk in the usual way.
 func (s *seed) deleteClaimInUse() {
-	s.obstacle, s.held = s.in(claims, "files"), true
+	s.obstacle = s.in(claims, "files")
+	s.held = true
 	s.as(s.tool).delete(s.in(claims, "files"))
 	s.as("kubectl-patch").patch(s.global(volumes, "files"), parse("{spec: {persistentVolumeReclaimPolicy: Retain}}"))
 }
@@ -191,7 +192,8 @@ func (s *seed) deleteClaimInUse() {
 // rescue goes on until the claim is gone.
 func (s *seed) rescue() {
 	s.deleteClaimInUse()
-	s.obstacle, s.held = key{}, false
+	s.obstacle = key{}
+	s.held = false
 	s.as(s.tool).delete(s.in(pods, "old"))
 }
 

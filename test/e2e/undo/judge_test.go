@@ -158,7 +158,9 @@ func (t *trial) wanted(s *seed, v verb, k key) []map[string]any {
 		}
 		return all
 	}
-	before, eve, now := t.before[k], t.eve[k], t.pre[k]
+	before := t.before[k]
+	eve := t.eve[k]
+	now := t.pre[k]
 	deleted := eve != nil && t.pre.living(k) == nil
 	wide := slices.Contains(wideVerbs, v)
 	switch {
@@ -306,7 +308,8 @@ func (t *trial) judgeFiles() {
 
 // note counts what an undo has achieved for an object.
 func (t *trial) note(s *seed, v verb, k key) {
-	pre, post := t.pre[k], t.post[k]
+	pre := t.pre[k]
+	post := t.post[k]
 	resource := strings.Replace(k.resource, s.name+".", "", 1)
 	switch {
 	case pre == nil && post != nil && s.roles[k] == kept:

@@ -90,7 +90,8 @@ func TestUndo(t *testing.T) {
 	})
 	t.Run("seeds", func(t *testing.T) {
 		p.age(t)
-		first, last := *firstSeed, *firstSeed+uint64(*seeds)-1
+		first := *firstSeed
+		last := *firstSeed + uint64(*seeds) - 1
 		if *oneSeed != 0 {
 			first, last = *oneSeed, *oneSeed
 		}
@@ -160,7 +161,8 @@ func newRound(t *testing.T, p *plane, tally *tally, from, to uint64) *round {
 	r := &round{tally: tally, t: t, plane: p, wide: wideVerbs[n%3], compacts: n%5%2 == 0, lacksBackups: n%5 == 2}
 	// The incidents are dealt like cards, so that few seeds have them all. Only each fourth round has obstacles: in the
 	// others, nothing excuses an exit code.
-	deck, random := slices.Clone(incidents), newRandom(n, 0)
+	deck := slices.Clone(incidents)
+	random := newRandom(n, 0)
 	random.Shuffle(len(deck), func(i, j int) { deck[i], deck[j] = deck[j], deck[i] })
 	if n%4 == 1 {
 		copy(deck, hardIncidents)

@@ -96,7 +96,8 @@ func (s *seed) grantRights(dump) {
 
 // guessSettings writes wrong settings, and makes them and their namespace anew if they are gone.
 func (s *seed) guessSettings(now dump) {
-	home, settings := key{namespaces, "", s.name}, s.in(configMaps, "settings")
+	home := key{namespaces, "", s.name}
+	settings := s.in(configMaps, "settings")
 	if now[settings] != nil {
 		s.as("kubectl-edit").patch(settings, parse("{data: {host: guessed}}"))
 		return

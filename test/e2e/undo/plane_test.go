@@ -122,7 +122,9 @@ func (p *plane) connect(t *testing.T) {
 	t.Helper()
 	config, err := clientcmd.BuildConfigFromFlags("", p.cluster.Kubeconfig())
 	must(t, err)
-	config.QPS, config.Timeout, config.WarningHandler = -1, patience, rest.NoWarnings{}
+	config.QPS = -1
+	config.Timeout = patience
+	config.WarningHandler = rest.NoWarnings{}
 	p.client, err = dynamic.NewForConfig(config)
 	must(t, err)
 	p.store, err = clientv3.New(clientv3.Config{Endpoints: p.cluster.Store().ClientURLs(), Logger: zap.NewNop()})

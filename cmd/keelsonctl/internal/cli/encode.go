@@ -101,7 +101,8 @@ func JSON(value any, prefix, indent string) ([]byte, error) {
 			return append(escaped, data...), nil
 		}
 		r, size := utf8.DecodeRune(data[i:])
-		escaped, data = fmt.Appendf(append(escaped, data[:i]...), `\u%04x`, r), data[i+size:]
+		escaped = fmt.Appendf(append(escaped, data[:i]...), `\u%04x`, r)
+		data = data[i+size:]
 	}
 }
 

@@ -81,7 +81,8 @@ func (w Widths) total(gap int) int {
 // WriteFitted writes a row in lines of at most width columns. A cell is broken only if no line can hold it.
 func (w Widths) WriteFitted(out io.Writer, row []string, width int) error {
 	var text strings.Builder
-	used, column := 0, 0
+	used := 0
+	column := 0
 	for i, cell := range row {
 		cell = Printable(cell)
 		at := 0
@@ -92,7 +93,8 @@ func (w Widths) WriteFitted(out io.Writer, row []string, width int) error {
 			}
 			if at+cellWidth(cell) > width {
 				text.WriteString("\n")
-				used, at = 0, len(rowIndent)
+				used = 0
+				at = len(rowIndent)
 			}
 		}
 		text.WriteString(strings.Repeat(" ", at-used))
@@ -104,7 +106,8 @@ func (w Widths) WriteFitted(out io.Writer, row []string, width int) error {
 			cell, left = cell[len(part):], left-runewidth.StringWidth(part)
 		}
 		text.WriteString(cell)
-		used, column = at+cellWidth(cell), column+w[i]+narrowGap
+		used = at + cellWidth(cell)
+		column = column + w[i] + narrowGap
 	}
 	_, err := io.WriteString(out, text.String()+"\n")
 	return err

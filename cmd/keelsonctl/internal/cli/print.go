@@ -100,7 +100,9 @@ func (f Format) marshal(value any) ([]byte, error) {
 
 // PrintWithin is Print for a table that may be too wide for a terminal. The last column is then below its row.
 func (a *Env) PrintWithin(value any, t Table) error {
-	w, width, last := t.Widths(), a.Width(), len(t.Header)-1
+	w := t.Widths()
+	width := a.Width()
+	last := len(t.Header) - 1
 	if a.Output != FormatTable || w.total(columnGap) <= width {
 		return a.Print(value, t)
 	}
@@ -123,7 +125,8 @@ func (a *Env) PrintWithin(value any, t Table) error {
 const columnGap = 3
 
 func (t Table) Write(out io.Writer) error {
-	w, lines := t.Widths(), bufio.NewWriter(out)
+	w := t.Widths()
+	lines := bufio.NewWriter(out)
 	for _, row := range t.withHeader() {
 		if err := w.Write(lines, row); err != nil {
 			return err

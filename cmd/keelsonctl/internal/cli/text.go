@@ -27,7 +27,8 @@ func Wrap(text string, width int) []string {
 				lines[len(lines)-1] += " " + part
 				used += 1 + columns
 			} else {
-				lines, used = append(lines, part), columns
+				lines = append(lines, part)
+				used = columns
 			}
 		}
 	}

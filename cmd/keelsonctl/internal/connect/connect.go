@@ -190,7 +190,8 @@ func (c *Connection) logIn(config clientv3.Config) (*clientv3.Client, error) {
 	if password == "" {
 		return nil, errors.New("--user needs a password: give --user name:password or --password")
 	}
-	config.Username, config.Password = name, password
+	config.Username = name
+	config.Password = password
 	client, err := clientv3.New(config)
 	if err != nil {
 		return nil, c.Explain("log in as "+name, err)

@@ -15,7 +15,8 @@ import (
 
 func TestVariablesAsFilesHaveThem(t *testing.T) {
 	ca, other := harness.NewAuthority(t, "ca"), harness.NewAuthority(t, "other")
-	pair, both := ca.Issue(harness.Leaf{CN: "client"}), ca.Pool()
+	pair := ca.Issue(harness.Leaf{CN: "client"})
+	both := ca.Pool()
 	both.AppendCertsFromPEM(other.PEM())
 	harness.WriteFile(t, ca.File(), slices.Concat([]byte("\ufeff"), ca.PEM(), []byte("\ufeff"), other.PEM()))
 	for name, value := range map[string]string{

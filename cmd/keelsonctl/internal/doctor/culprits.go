@@ -18,7 +18,8 @@ const culpritCheck = "culprit"
 // checkCulprits names who fills the store or a limit, and objects in a loop. It asks all members, because their quotas
 // and limits may differ, and names each culprit once.
 func (c *clinic) checkCulprits(ctx context.Context) {
-	answers, errs := make([]*objectspb.CulpritsResponse, len(c.Members)), make([]error, len(c.Members))
+	answers := make([]*objectspb.CulpritsResponse, len(c.Members))
+	errs := make([]error, len(c.Members))
 	c.each(len(c.Members), func(i int) {
 		if p := c.Members[i]; p.status != nil && p.Server != "etcd" {
 			answers[i], errs[i] = c.askCulprits(ctx, p.Endpoint)

@@ -108,7 +108,8 @@ func (c *clinic) ownSide(ctx context.Context, a *absentee) string {
 func missingFinding(missing []*absentee, members int) finding {
 	var names, listedBy []string
 	for _, a := range missing {
-		names, listedBy = append(names, a.name), append(listedBy, a.listedBy...)
+		names = append(names, a.name)
+		listedBy = append(listedBy, a.listedBy...)
 	}
 	slices.Sort(listedBy)
 	return finding{levelWarning, initialCheck, "",

@@ -29,7 +29,8 @@ func examineLocation(p *patient) (found []finding) {
 			"First save a snapshot elsewhere, because a restart may delete the backups: keelsonctl snapshot save PLACE. " +
 				"Then put --snapshot-dir on a persistent volume, or use S3: see docs/backup.md."}
 		if labelOf(series, "with_data") == "true" { // such a member is usually a trial
-			f.Level, f.Text = levelWarning, f.Text+", and so is the data directory"
+			f.Level = levelWarning
+			f.Text = f.Text + ", and so is the data directory"
 		}
 		found = append(found, f)
 	}

@@ -33,7 +33,8 @@ func (c *clinic) readMetrics(ctx context.Context) {
 		if p.Server == "etcd" { // only its clock needs the URL
 			return
 		}
-		p.metrics, p.unscraped = metrics, err
+		p.metrics = metrics
+		p.unscraped = err
 		for version := range p.metrics.by("keelson_build_info", "version") {
 			p.Keelson = version
 		}

@@ -28,7 +28,8 @@ func TestExamineRehearsal(t *testing.T) {
 		}
 		return p
 	}
-	down, unaware := &patient{Role: roleDown}, &patient{metrics: scrape{}}
+	down := &patient{Role: roleDown}
+	unaware := &patient{metrics: scrape{}}
 	if found := examineRehearsal([]*patient{down, unaware}, now); found != nil {
 		t.Errorf("without a rehearsal: %+v", found)
 	}

@@ -33,12 +33,15 @@ func settingOf(p procfs.Proc, name string, takesValue bool) (value, where string
 		if filepath.IsAbs(path) {
 			from = "root" // of the member's container
 		}
-		value, where = keyOf("/proc/"+strconv.Itoa(p.PID)+"/"+from+"/"+path, name), "its configuration file "+path
+		value = keyOf("/proc/"+strconv.Itoa(p.PID)+"/"+from+"/"+path, name)
+		where = "its configuration file " + path
 	} else if text, given := flagOf(args, name, takesValue); given {
-		value, where = text, "its flags"
+		value = text
+		where = "its flags"
 	} else {
 		variable := "ETCD_" + strings.ToUpper(strings.ReplaceAll(name, "-", "_"))
-		value, where = variableOf(environ, variable), "the variable "+variable
+		value = variableOf(environ, variable)
+		where = "the variable " + variable
 	}
 	if value = setting.Clean(value); value == "" {
 		return "", ""

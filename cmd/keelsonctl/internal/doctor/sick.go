@@ -84,7 +84,8 @@ func hashFailure(p *patient, err error) finding {
 	case connect.Refused(err):
 		f.Do = "Give a user with the role root by --user."
 	case !errors.Is(err, rpctypes.ErrCompacted):
-		f.Level, f.Do = levelError, "Look at the member's server log and its disk: it could not read its store."
+		f.Level = levelError
+		f.Do = "Look at the member's server log and its disk: it could not read its store."
 	}
 	return f
 }

@@ -97,7 +97,8 @@ func snapshotFailure(p *patient) (f finding, failing bool) {
 	}
 	f = finding{levelError, snapshotsCheck, p.Name, "the schedule fails: ", "The member's log has the whole error."}
 	if p.Role != roleLeader {
-		f.Level, f.Text = levelWarning, "the schedule will fail when this member leads: "
+		f.Level = levelWarning
+		f.Text = "the schedule will fail when this member leads: "
 	}
 	f.Text += cmp.Or(advice.text, "the cause is in the log")
 	if cause != "" {
@@ -133,7 +134,8 @@ func snapshotAge(p *patient, now time.Time) finding {
 // new id, and its API server writes some hundred objects at once.
 func compareWithSnapshots(p *patient) []finding {
 	stored := p.metrics.by("keelson_snapshot_objects", "origin")
-	keys, most := p.metrics.value("etcd_debugging_mvcc_keys_total"), max(stored["own"], stored["other"])
+	keys := p.metrics.value("etcd_debugging_mvcc_keys_total")
+	most := max(stored["own"], stored["other"])
 	const otherwise = " If the snapshots are of no use to this cluster, give it a folder of its own."
 	switch {
 	case keys == 0 && most > 0:

@@ -49,7 +49,8 @@ func TestExamineSnapshots(t *testing.T) {
 	stored := func(origin string, objects float64) *patient {
 		return leader(func(m *snapshots) { m.Objects.WithLabelValues(origin).Set(objects) })
 	}
-	well, follower := late(0, 0), scheduled(t, roleFollower, now, func(m *snapshots) { m.Due.Set(1) })
+	well := late(0, 0)
+	follower := scheduled(t, roleFollower, now, func(m *snapshots) { m.Due.Set(1) })
 	for _, test := range []struct {
 		members []*patient
 		level   level
@@ -94,7 +95,8 @@ func TestAdviceNeedsQuorum(t *testing.T) {
 	}{{2, 1, true}, {2, 0, false}, {1, 0, false}, {1, 1, false}} {
 		c := &clinic{examination: &examination{Members: []*patient{{Role: roleDown}, {Role: roleDown}, {Role: roleDown}}}}
 		for _, p := range c.Members[:test.alive] {
-			p.Role, p.status = roleFollower, &pb.StatusResponse{Leader: test.leader}
+			p.Role = roleFollower
+			p.status = &pb.StatusResponse{Leader: test.leader}
 		}
 		c.checkQuorum()
 		if text := c.text(cli.Unbroken); strings.Contains(text, "member remove") != test.remove || c.Findings[0].Check != "quorum" {

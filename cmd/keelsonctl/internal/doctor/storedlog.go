@@ -109,7 +109,8 @@ func splitBrain(p *patient) map[string]finding {
 		if i < 0 || other == sides[i] {
 			continue
 		}
-		own, id := plain(labelOf(sides[i], "timeline")), labelOf(other, "timeline")
+		own := plain(labelOf(sides[i], "timeline"))
+		id := labelOf(other, "timeline")
 		drop := "keelsonctl snapshot prune " + plain(labelOf(other, "backups")) + " --drop-log "
 		f := finding{levelError, secondClusterCheck, "",
 			fmt.Sprintf("two clusters have served, so \"latest\" is refused: the one that %s leads is %s, and the other %s. "+
@@ -117,7 +118,8 @@ func splitBrain(p *patient) map[string]finding {
 			fmt.Sprintf("Choose the one that counts, and stop the other. To keep the timeline %[1]s, run: %[3]s%[2]s. "+
 				"To keep the timeline %[2]s, run: %[3]s%[1]s. If both are meant to run, first give one a backup location of its own.", own, plain(id), drop)}
 		if labelOf(other, "side") == "foreign" {
-			f.Level, f.Check = levelWarning, storedLogCheck
+			f.Level = levelWarning
+			f.Check = storedLogCheck
 			f.Do += " They are of different stores, so also move the snapshots of the wrong one away."
 		}
 		found[id] = f
@@ -148,7 +150,8 @@ func otherTimelines(p *patient, now time.Time) (found []finding) {
 	f := finding{levelOK, storedLogCheck, p.Name, fmt.Sprintf("the place has the logs of other timelines (%.0f), with their Secrets", n),
 		"The log from before a restore goes by itself, after --snapshot-log-retention."}
 	if p.metrics[logMetric+"rivals"] == nil { // its release does not tell which kind they are
-		f.Level, f.Do = levelWarning, f.Do+" "+listPeriods+" snapshot prune --drop-log is only for a timeline that nobody needs: its moments are then lost."
+		f.Level = levelWarning
+		f.Do = f.Do + " " + listPeriods + " snapshot prune --drop-log is only for a timeline that nobody needs: its moments are then lost."
 	}
 	return []finding{f}
 }

@@ -84,7 +84,8 @@ func (f *filler) wrap(cmd *cobra.Command) {
 	}
 	run := cmd.RunE
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		f.flags, f.env.Backups = cmd.Flags(), f.lateLocation
+		f.flags = cmd.Flags()
+		f.env.Backups = f.lateLocation
 		args, err := f.fill(cmd.Context(), args)
 		switch {
 		case err == nil:

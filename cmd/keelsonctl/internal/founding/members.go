@@ -57,7 +57,8 @@ func (c Cluster) Inherit(flags *pflag.FlagSet, token string, members []archive.M
 		c.AdvertisePeerURLs = urls[c.Name]
 	}
 	if alone {
-		names, urls[c.Name] = []string{c.Name}, c.AdvertisePeerURLs
+		names = []string{c.Name}
+		urls[c.Name] = c.AdvertisePeerURLs
 	}
 	var all []string
 	for _, name := range names {

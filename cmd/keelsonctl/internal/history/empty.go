@@ -134,14 +134,16 @@ func unlessDenied(err error) error {
 // checkNames returns an error for a name that no object of the named types has had, if the history covers the time
 // since a moment. Otherwise the gap is the error, which the command finds.
 func (o *Reader) checkNames(ctx context.Context, references []Reference, since versions.Moment) error {
-	had, periods := map[string]bool{"": true}, map[string]versions.Period{}
+	had := map[string]bool{"": true}
+	periods := map[string]versions.Period{}
 	for _, r := range references {
 		if !had[r.Name] {
 			v, p, err := o.anyVersion(ctx, o.Selection(r))
 			if err != nil {
 				return err
 			}
-			had[r.Name], periods[r.Name] = v.Key != "", p
+			had[r.Name] = v.Key != ""
+			periods[r.Name] = p
 		}
 	}
 	for _, r := range references {
@@ -160,13 +162,15 @@ func (o *Reader) checkNames(ctx context.Context, references []Reference, since v
 
 // suggest returns the end of a message that offers the one of names that is nearest to a misspelt name, if one is near.
 func suggest(given string, names []string) string {
-	best, least := "", min(len(given)/3, 2)+1
+	best := ""
+	least := min(len(given)/3, 2) + 1
 	for _, name := range slices.Compact(slices.Sorted(slices.Values(names))) {
 		if max(len(name)-len(given), len(given)-len(name)) >= least {
 			continue
 		}
 		if d := distance(strings.ToLower(given), name); d < least {
-			best, least = name, d
+			best = name
+			least = d
 		}
 	}
 	if best == "" {

@@ -79,9 +79,11 @@ func (o *Reader) Uncovered(p versions.Period) error {
 
 // Inexact returns the error for a period that is not exact.
 func Inexact(p versions.Period) error {
-	low, high := p.Since, p.SinceMax
+	low := p.Since
+	high := p.SinceMax
 	if high <= low {
-		low, high = p.Until, p.UntilMax
+		low = p.Until
+		high = p.UntilMax
 	}
 	return fmt.Errorf("the time may mean any revision from %d to %d, because writes between them have no exact time, as those of an etcd: "+
 		"name a revision, such as rev:%d, which \"keelsonctl changes\" lists", max(low, 1), high, max(low, 1))

@@ -159,7 +159,8 @@ func (o *Reader) Read(ctx context.Context, q versions.Query, fn func(versions.Ve
 // byName returns a period for a reader that needs only the names of the written objects.
 func byName(p versions.Period) versions.Period {
 	if p.Named != p.Oldest {
-		p.Oldest, p.OldestTime = p.Named, time.Time{}
+		p.Oldest = p.Named
+		p.OldestTime = time.Time{}
 	}
 	return p
 }

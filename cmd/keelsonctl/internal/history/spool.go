@@ -52,7 +52,8 @@ func (s *Spool) Put(value []byte) (Spooled, error) {
 			return Spooled{}, fmt.Errorf("make a file in --temp-dir: %w", err)
 		}
 	}
-	at, sealed := Spooled{offset: spoolBytes + s.size, Size: len(value)}, make([]byte, len(value))
+	at := Spooled{offset: spoolBytes + s.size, Size: len(value)}
+	sealed := make([]byte, len(value))
 	s.stream(at).XORKeyStream(sealed, value)
 	if _, err := s.file.WriteAt(sealed, s.size); err != nil {
 		return Spooled{}, source.SpaceError(err)

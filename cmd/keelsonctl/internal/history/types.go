@@ -107,7 +107,8 @@ func defined(v versions.Version) (d definition, ok bool) {
 		return d, true
 	}
 	d.Plural, d.Group, _ = strings.Cut(v.Object.Name, ".")
-	d.Namespaced, d.sealed = true, true
+	d.Namespaced = true
+	d.sealed = true
 	return d, v.Withheld || errors.Is(err, metadata.ErrEncrypted)
 }
 

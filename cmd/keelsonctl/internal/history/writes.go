@@ -180,7 +180,8 @@ func (p *pairing) read(v versions.Version) (writer.Edit, state) {
 	after := state{entries: entries, match: p.labels.match(v.Value)}
 	if p.fields && entries != nil {
 		if content, err := manifest.DecodeContent(v.Value); err == nil {
-			after.content, after.value = content, v.Value
+			after.content = content
+			after.value = v.Value
 		}
 	}
 	return w, after

@@ -158,7 +158,8 @@ func hasQuorum(view *peerapi.View, others []*Peer) bool {
 	if view == nil {
 		return false
 	}
-	voters, answering := view.VotingMembers(), 0
+	voters := view.VotingMembers()
+	answering := 0
 	for _, m := range voters {
 		isIt := func(p *Peer) bool {
 			return p.view != nil && p.view.ID() == view.ID() && slices.Equal(p.URLs, m.PeerURLs)

@@ -132,7 +132,8 @@ func (n *Node) servicesOn(ctx context.Context) (names []string) {
 
 // take shows each step, and takes it.
 func (n *Node) take(ctx context.Context, steps []step) (*Result, error) {
-	result, began := &Result{Steps: []string{}, DryRun: n.DryRun}, time.Now()
+	result := &Result{Steps: []string{}, DryRun: n.DryRun}
+	began := time.Now()
 	if n.DryRun {
 		n.Say("without --dry-run, these steps follow:")
 	}

@@ -52,7 +52,8 @@ func TestReadVersions(t *testing.T) {
 		{datadir.Keelson, etcd, "name keelson: image is etcd"},
 		{datadir.Etcd, "hello", "name etcd: image prints no version of etcd:\nhello"},
 	} {
-		trial, got := &Trial{Program: Program{Kind: test.kind, Image: "image"}}, ""
+		trial := &Trial{Program: Program{Kind: test.kind, Image: "image"}}
+		got := ""
 		if err := trial.readVersions(test.output); err != nil {
 			got = err.Error()
 		}

@@ -78,7 +78,8 @@ func (c *Client) Find(ctx context.Context, kind schema.GroupVersionKind, namespa
 func (c *Client) Create(ctx context.Context, r Resource, o *unstructured.Unstructured, manager string) (*unstructured.Unstructured, error) {
 	options := metav1.CreateOptions{DryRun: c.dryRun, FieldManager: manager}
 	if version := r.GroupVersion().String(); o.GetAPIVersion() != version || r.Strict {
-		o, options.FieldValidation = o.DeepCopy(), metav1.FieldValidationStrict
+		o = o.DeepCopy()
+		options.FieldValidation = metav1.FieldValidationStrict
 		o.SetAPIVersion(version)
 	}
 	return c.in(r, o.GetNamespace()).Create(ctx, o, options)
@@ -106,7 +107,8 @@ func (c *Client) Patch(ctx context.Context, r Resource, o *unstructured.Unstruct
 func (c *Client) Update(ctx context.Context, r Resource, o *unstructured.Unstructured, manager string) (*unstructured.Unstructured, error) {
 	options := metav1.UpdateOptions{DryRun: c.dryRun, FieldManager: manager}
 	if version := r.GroupVersion().String(); o.GetAPIVersion() != version || r.Strict {
-		o, options.FieldValidation = o.DeepCopy(), metav1.FieldValidationStrict
+		o = o.DeepCopy()
+		options.FieldValidation = metav1.FieldValidationStrict
 		o.SetAPIVersion(version)
 	}
 	return c.in(r, o.GetNamespace()).Update(ctx, o, options)
@@ -125,7 +127,8 @@ func (c *Client) PatchStatus(ctx context.Context, r Resource, o *unstructured.Un
 
 // Delete deletes an object, unless another one has taken its name.
 func (c *Client) Delete(ctx context.Context, r Resource, o *unstructured.Unstructured) error {
-	uid, background := o.GetUID(), metav1.DeletePropagationBackground
+	uid := o.GetUID()
+	background := metav1.DeletePropagationBackground
 	return c.in(r, o.GetNamespace()).Delete(ctx, o.GetName(), metav1.DeleteOptions{
 		DryRun: c.dryRun, Preconditions: &metav1.Preconditions{UID: &uid}, PropagationPolicy: &background,
 	})

@@ -59,9 +59,11 @@ func (c *Client) Forget(name string) {
 }
 
 func (c *Client) discover(ctx context.Context, name string) (group, error) {
-	root, versions := "/api", metav1.APIGroup{Versions: []metav1.GroupVersionForDiscovery{{Version: "v1"}}}
+	root := "/api"
+	versions := metav1.APIGroup{Versions: []metav1.GroupVersionForDiscovery{{Version: "v1"}}}
 	if name != "" {
-		root, versions = "/apis/"+name, metav1.APIGroup{}
+		root = "/apis/" + name
+		versions = metav1.APIGroup{}
 		if err := c.ask(ctx, root, &versions); err != nil {
 			return nil, err
 		}

@@ -67,7 +67,8 @@ func (d *dryRun) Set(text string) error {
 
 func (f *Flags) load() clientcmd.ClientConfig {
 	rules := clientcmd.NewDefaultClientConfigLoadingRules()
-	rules.ExplicitPath, rules.MigrationRules = f.kubeconfig, nil
+	rules.ExplicitPath = f.kubeconfig
+	rules.MigrationRules = nil
 	return clientcmd.NewNonInteractiveDeferredLoadingClientConfig(rules, &clientcmd.ConfigOverrides{CurrentContext: f.context})
 }
 
@@ -110,7 +111,9 @@ func (f *Flags) Config(warn func(string)) (*rest.Config, error) {
 	} else if err != nil {
 		return nil, fmt.Errorf("kubeconfig: %w", err)
 	}
-	config.UserAgent, config.Timeout, config.WarningHandler = "keelsonctl", requestTimeout, &warnings{warn: warn}
+	config.UserAgent = "keelsonctl"
+	config.Timeout = requestTimeout
+	config.WarningHandler = &warnings{warn: warn}
 	config.QPS = -1 // the caller bounds the requests in flight, and the server has its own fairness
 	return config, nil
 }

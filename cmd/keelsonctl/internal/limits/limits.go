@@ -40,7 +40,8 @@ var defaults = func() (o etcdapi.Options) {
 // order.
 func (m *Meter) Write(key []byte, valueBytes int) {
 	row := int64(len(key) + valueBytes + rowBytes)
-	m.bytes, m.rows = m.bytes+space(row), m.rows+row
+	m.bytes = m.bytes + space(row)
+	m.rows = m.rows + row
 	// kube-apiserver names the key thrice: it compares, puts, or else gets.
 	update := int64(3*len(key) + valueBytes + requestBytes)
 	if update <= int64(defaults.MaxRequestBytes) {

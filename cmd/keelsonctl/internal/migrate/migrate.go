@@ -310,9 +310,11 @@ func (m *migration) undo(ctx context.Context) error {
 
 func (m *migration) finish(ctx context.Context) error {
 	dir := m.target()
-	finish, header := dir.Finish, "FREED"
+	finish := dir.Finish
+	header := "FREED"
 	if m.dryRun {
-		finish, header = dir.CanFinish, "WOULD BE FREED"
+		finish = dir.CanFinish
+		header = "WOULD BE FREED"
 	}
 	freed, err := finish(ctx)
 	if err != nil {

@@ -72,7 +72,8 @@ func (m *migration) compare(ctx context.Context) (err error) {
 				return source.SpaceError(err)
 			}
 		}
-		h.Store, h.Revision = s.name, s.revision
+		h.Store = s.name
+		h.Revision = s.revision
 		c.Stores = append(c.Stores, h)
 		rows = append(rows, []string{h.Store, fmt.Sprint(h.Revision), fmt.Sprint(c.Revision), fmt.Sprintf("%08x", h.Hash), fmt.Sprint(h.Keys)})
 	}
@@ -136,7 +137,10 @@ func (s *side) open(ctx context.Context, t target, tempDir string, current bool)
 	if current {
 		t.kind = s.member.Kind
 	}
-	s.name, s.kind, s.path, s.revision = t.String(), t.kind, s.member.Path, s.member.State.Revision
+	s.name = t.String()
+	s.kind = t.kind
+	s.path = s.member.Path
+	s.revision = s.member.State.Revision
 	switch t.kind {
 	case s.member.Kind:
 		return nil
@@ -192,7 +196,8 @@ func (s *side) close() error {
 // onlyLeasesEnded says whether all writes after a revision delete keys that had a lease. Until a cluster is stopped, it
 // ends leases and deletes their keys, also after a copy is complete. The copy has these leases, and ends them itself.
 func onlyLeasesEnded(ctx context.Context, path string, revision int64) (bool, error) {
-	leased, only := map[string]bool{}, true
+	leased := map[string]bool{}
+	only := true
 	err := archive.Scan(ctx, path, func(r sqldb.Row) error {
 		if r.Revision > revision && (!r.Tombstone || !leased[string(r.Key)]) {
 			only = false

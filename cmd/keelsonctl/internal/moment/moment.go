@@ -93,13 +93,15 @@ func parseDistance(text string) (distance time.Duration, ok bool) {
 	if strings.EqualFold(text, "now") {
 		return 0, true
 	}
-	text, direction := strings.TrimSuffix(text, " ago"), time.Duration(-1)
+	text = strings.TrimSuffix(text, " ago")
+	direction := time.Duration(-1)
 	for _, start := range []struct {
 		prefix    string
 		direction time.Duration
 	}{{"-", -1}, {"now-", -1}, {"+", 1}, {"now+", 1}, {"in ", 1}} {
 		if rest, ok := strings.CutPrefix(text, start.prefix); ok {
-			text, direction = rest, start.direction
+			text = rest
+			direction = start.direction
 			break
 		}
 	}

@@ -23,7 +23,8 @@ import (
 // NewDiffCommand returns the command diff.
 func NewDiffCommand(a *cli.Env) *cobra.Command {
 	o := &history.Reader{Env: a}
-	from, to := "", ""
+	from := ""
+	to := ""
 	cmd := &cobra.Command{
 		Use:   "diff [TYPE[/NAME]...] --from MOMENT [--to MOMENT]",
 		Short: "Compare objects with what they were",
@@ -124,7 +125,8 @@ func (c *comparison) read(ctx context.Context, selections []versions.Selection, 
 
 // print prints the differences, object by object.
 func (c *comparison) print(ctx context.Context) error {
-	equal, errs := true, []error(nil)
+	equal := true
+	errs := []error(nil)
 	for _, key := range slices.Sorted(maps.Keys(c.objects)) {
 		o := c.objects[key]
 		if o.revision[0] == o.revision[1] {

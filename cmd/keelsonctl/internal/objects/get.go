@@ -92,7 +92,8 @@ func (g *get) run(ctx context.Context, args []string) error {
 	var all []found
 	var errs, unread []error
 	for _, t := range references {
-		before, exists := len(all), false
+		before := len(all)
+		exists := false
 		_, err := g.Read(ctx, versions.Query{Selection: g.Selection(t), Since: at, Until: at}, func(v versions.Version) error {
 			exists = true
 			if !selector.Empty() {
@@ -210,7 +211,8 @@ func (g *get) table(all []found) cli.Table {
 }
 
 func rowOf(v versions.Version) []string {
-	age, change := "-", "-"
+	age := "-"
+	change := "-"
 	if o, err := manifest.Metadata(v.Value); err == nil {
 		age, change = ago(o.CreationTimestamp.Time), ago(changed(v, o))
 	}

@@ -24,7 +24,8 @@ import (
 // NewWhoCommand returns the command who.
 func NewWhoCommand(a *cli.Env) *cobra.Command {
 	o := &history.Reader{Env: a}
-	since, limit := "", 0
+	since := ""
+	limit := 0
 	cmd := &cobra.Command{
 		Use:   "who [TYPE[/NAME]...]",
 		Short: "Count who has written how much",
@@ -68,7 +69,8 @@ func runWho(ctx context.Context, o *history.Reader, args []string, since string,
 	if err != nil {
 		return err
 	}
-	shares, seen := map[[2]string]*share{}, map[[3]string]bool{}
+	shares := map[[2]string]*share{}
+	seen := map[[3]string]bool{}
 	_, err = o.EachWrite(ctx, args, after, func(w writer.Edit) {
 		resource, _, _ := strings.Cut(w.Object, "/")
 		by := [2]string{resource, w.Manager}

@@ -85,7 +85,8 @@ func survey(ctx context.Context, s *datadir.Survivor, transport http.RoundTrippe
 	for _, k := range known {
 		m := &member{Name: k.Name, ID: types.ID(k.ID).String(), PeerURLs: k.PeerURLs, Learner: k.IsLearner, State: stateSilent}
 		if all = append(all, m); k.ID == s.MemberID {
-			m.State, m.Last = stateSelf, &entry{s.LastTerm, s.LastIndex}
+			m.State = stateSelf
+			m.Last = &entry{s.LastTerm, s.LastIndex}
 			continue
 		}
 		asking.Go(func() {

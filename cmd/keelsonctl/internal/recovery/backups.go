@@ -56,7 +56,8 @@ func (c *command) compare(ctx context.Context, s *datadir.Survivor, args []strin
 		return nil, cmp.Or(err, ctx.Err())
 	}
 	other := later[len(later)-1]
-	who, instead := "another cluster has", "move this directory away, and let the member join that cluster"
+	who := "another cluster has"
+	instead := "move this directory away, and let the member join that cluster"
 	if other.Stored != nil {
 		r.Stored = other.Stored
 		who = "the backups have"

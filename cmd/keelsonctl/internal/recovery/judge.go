@@ -21,7 +21,8 @@ func judge(members []*member) error {
 		return fmt.Errorf("the cluster has its quorum: %s has a leader. Start this member, or replace it. "+
 			"If the data of this member are to replace those of the cluster, stop all others first", m)
 	}
-	voters, alive := 0, 0
+	voters := 0
+	alive := 0
 	for _, m := range members {
 		if !m.Learner {
 			voters++

@@ -159,7 +159,9 @@ func (c *command) run(ctx context.Context, args []string) (err error) {
 		if err != nil {
 			return err
 		}
-		r.Copy, r.LastRevision, r.Revision = done.Copy, done.Last, done.Revision
+		r.Copy = done.Copy
+		r.LastRevision = done.Last
+		r.Revision = done.Revision
 	}
 	return c.printResult(r)
 }
@@ -214,7 +216,9 @@ func (c *command) printMembers(members []*member) error {
 	}
 	t := cli.Table{Header: []string{"MEMBER", "PEER URL", "ROLE", "TERM", "LAST ENTRY", "STATE"}}
 	for _, m := range members {
-		role, term, index := "voter", "-", "-"
+		role := "voter"
+		term := "-"
+		index := "-"
 		if m.Learner {
 			role = "learner"
 		}
@@ -230,7 +234,8 @@ func (c *command) printResult(r *result) error {
 	if c.Output != cli.FormatTable {
 		return c.Print(r, cli.Table{})
 	}
-	text, next := "", nextSteps
+	text := ""
+	next := nextSteps
 	if c.restart {
 		next = ""
 	}

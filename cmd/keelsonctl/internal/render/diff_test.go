@@ -33,9 +33,11 @@ func TestDifferenceApplies(t *testing.T) {
 	rng := rand.New(rand.NewPCG(3, 4))
 	for range *rounds {
 		kinds := 1 << rng.IntN(12)
-		a, b := []string{"first"}, []string{"first"}
+		a := []string{"first"}
+		b := []string{"first"}
 		for n, rate := rng.IntN(400), 2+rng.IntN(40); n > 0; n-- {
-			line, side := fmt.Sprint("l", rng.IntN(kinds)), rng.IntN(rate)
+			line := fmt.Sprint("l", rng.IntN(kinds))
+			side := rng.IntN(rate)
 			if side != 0 {
 				a = append(a, line)
 			}
@@ -53,13 +55,16 @@ func TestDifferenceApplies(t *testing.T) {
 // applied returns a text after a diff. It checks the numbers and the context of each hunk.
 func applied(t *testing.T, diff, text string) string {
 	t.Helper()
-	old, result, at := slices.Collect(strings.Lines(text)), []string(nil), 0
+	old := slices.Collect(strings.Lines(text))
+	result := []string(nil)
+	at := 0
 	for _, hunk := range strings.Split(diff, "\n@@ ")[1:] {
 		var from, fromLines, to, toLines int
 		if _, err := fmt.Sscanf(hunk, "-%d,%d +%d,%d @@", &from, &fromLines, &to, &toLines); err != nil {
 			t.Fatal(err)
 		}
-		result, at = append(result, old[at:from-1]...), from-1
+		result = append(result, old[at:from-1]...)
+		at = from - 1
 		for _, line := range strings.Split(strings.TrimSuffix(hunk, "\n"), "\n")[1:] {
 			if line[0] != '-' {
 				result = append(result, line[1:]+"\n")

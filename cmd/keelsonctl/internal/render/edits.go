@@ -20,10 +20,12 @@ const maxRetries = 4096
 // change. So it gets the short stretches between lines that occur once on each side, and then each middle again.
 func edits(a, b []string) []lcs.Diff {
 	s := search{a: a, b: b, retries: maxRetries}
-	x, y := 0, 0
+	x := 0
+	y := 0
 	for _, anchor := range append(anchors(a, b), pair{len(a), len(b)}) {
 		s.compare(lcs.Diff{Start: x, End: anchor.a, ReplStart: y, ReplEnd: anchor.b})
-		x, y = anchor.a+1, anchor.b+1
+		x = anchor.a + 1
+		y = anchor.b + 1
 	}
 	return s.found
 }
@@ -37,7 +39,8 @@ type search struct {
 
 // compare adds the changes in a stretch.
 func (s *search) compare(in lcs.Diff) {
-	a, b := s.a[in.Start:in.End], s.b[in.ReplStart:in.ReplEnd]
+	a := s.a[in.Start:in.End]
+	b := s.b[in.ReplStart:in.ReplEnd]
 	if slices.Equal(a, b) {
 		return
 	}

@@ -74,7 +74,8 @@ func executeForList(out io.Writer, template string, items Items) error {
 }
 
 func executeForEach(out io.Writer, part string, items Items) error {
-	isRange, between := beginsRange.MatchString(part), ""
+	isRange := beginsRange.MatchString(part)
+	between := ""
 	return items(func(object map[string]any) error {
 		if isRange {
 			return execute(out, part, listOf(object))

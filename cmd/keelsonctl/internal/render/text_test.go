@@ -193,7 +193,8 @@ func TestNestingLimits(t *testing.T) {
 			nested(cli.MaxDepth+1, "x"), nested(200, make([]any, 100_000)), nested(200, strings.Repeat("a ", 100_000)), {"a": math.NaN()},
 		} {
 			var got, want strings.Builder
-			f, plain := format(t, name), nested(1, "x")
+			f := format(t, name)
+			plain := nested(1, "x")
 			if err := f.Print(&got, object); !errors.Is(err, ErrUnprintable) {
 				t.Fatalf("%s: %v", name, err)
 			}

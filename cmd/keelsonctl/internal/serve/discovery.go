@@ -28,7 +28,8 @@ func (c *catalog) groups() (all []discoveryv2.APIGroupDiscovery) {
 	for _, r := range c.resources {
 		g := slices.IndexFunc(all, func(g discoveryv2.APIGroupDiscovery) bool { return g.Name == r.kind.Group })
 		if g < 0 {
-			g, all = len(all), append(all, discoveryv2.APIGroupDiscovery{ObjectMeta: metav1.ObjectMeta{Name: r.kind.Group}})
+			g = len(all)
+			all = append(all, discoveryv2.APIGroupDiscovery{ObjectMeta: metav1.ObjectMeta{Name: r.kind.Group}})
 		}
 		group := &all[g]
 		v, known := slices.BinarySearchFunc(group.Versions, r.kind.Version, func(v discoveryv2.APIVersionDiscovery, name string) int {

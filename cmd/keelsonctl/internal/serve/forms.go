@@ -81,7 +81,8 @@ func formOf(x *exchange, r *resource) (*form, error) {
 	if !slices.Contains([]metav1.IncludeObjectPolicy{metav1.IncludeNone, metav1.IncludeMetadata, metav1.IncludeObject}, include) {
 		return nil, refusal(http.StatusBadRequest, "give includeObject the value None, Metadata or Object")
 	}
-	t, now := r.table(), x.at.Time
+	t := r.table()
+	now := x.at.Time
 	if now.IsZero() {
 		now = time.Now()
 	}

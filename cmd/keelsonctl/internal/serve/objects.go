@@ -86,7 +86,8 @@ func (o *objects) confine() (err error) {
 	if !o.resource.Namespaced && o.resource.Resource != manifest.Namespaces.Resource {
 		return nil
 	}
-	ctx, name := o.x.request.Context(), o.x.info.Namespace
+	ctx := o.x.request.Context()
+	name := o.x.info.Namespace
 	if o.now, err = o.gate.confine(ctx, o.x.user, name); err != nil || o.now == nil {
 		return err
 	}

@@ -38,10 +38,16 @@ func (s *server) review(x *exchange) error {
 	case err != nil:
 		return refusal(http.StatusBadRequest, "send a SelfSubjectAccessReview: %v", err)
 	case r != nil:
-		a.ResourceRequest, a.Verb, a.APIGroup, a.Resource, a.Subresource = true, r.Verb, r.Group, r.Resource, r.Subresource
-		a.Namespace, a.Name = r.Namespace, r.Name
+		a.ResourceRequest = true
+		a.Verb = r.Verb
+		a.APIGroup = r.Group
+		a.Resource = r.Resource
+		a.Subresource = r.Subresource
+		a.Namespace = r.Namespace
+		a.Name = r.Name
 	case other != nil:
-		a.Verb, a.Path = other.Verb, other.Path
+		a.Verb = other.Verb
+		a.Path = other.Path
 	default:
 		return refusal(http.StatusBadRequest, "send a SelfSubjectAccessReview with attributes")
 	}

@@ -53,7 +53,8 @@ func TestSeats(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		greedy, ends = mine, append(ends, leave)
+		greedy = mine
+		ends = append(ends, leave)
 	}
 	if _, _, err := s.enter("greedy"); !errors.Is(err, errBusy) {
 		t.Errorf("one request too many: %v", err)

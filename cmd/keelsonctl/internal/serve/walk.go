@@ -47,7 +47,8 @@ func (p *past) each(ctx context.Context, w walk, fn func(v versions.Version, mor
 			return p.notKept(w.resource, page.Period)
 		}
 		next := q
-		next.From, next.Limit = page.Next, pageObjects
+		next.From = page.Next
+		next.Limit = pageObjects
 		if n := len(page.Objects); n > 0 {
 			next.From = after(page.Objects[n-1].Key) // as the client's next request will have it
 		}

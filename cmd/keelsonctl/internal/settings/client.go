@@ -144,7 +144,8 @@ func (m *Member) pairs(dir string) (all []Pair) {
 			all = append(all, p)
 		}
 	}
-	client, peer := &m.ClientTLS, &m.PeerTLS
+	client := &m.ClientTLS
+	peer := &m.PeerTLS
 	for _, p := range []Pair{
 		{client.ClientCertFile, client.ClientKeyFile}, {client.CertFile, client.KeyFile},
 		{peer.ClientCertFile, peer.ClientKeyFile}, {peer.CertFile, peer.KeyFile},
@@ -179,7 +180,8 @@ func (m *Member) accepts(p Pair, roots *x509.CertPool) error {
 	if err != nil {
 		return err
 	}
-	names, hosts := m.ClientTLS.AllowedCNs, m.ClientTLS.AllowedHostnames
+	names := m.ClientTLS.AllowedCNs
+	hosts := m.ClientTLS.AllowedHostnames
 	has := func(host string) bool { return leaf.VerifyHostname(host) == nil }
 	if len(names)+len(hosts) > 0 && !slices.Contains(names, leaf.Subject.CommonName) && !slices.ContainsFunc(hosts, has) {
 		return errors.New("it has none of the allowed names")

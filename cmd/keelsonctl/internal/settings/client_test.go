@@ -49,7 +49,8 @@ func TestClientPair(t *testing.T) {
 	text += "\nETCD_PEER_CERT_FILE=" + peer.CertFile + "\nETCD_PEER_KEY_FILE=" + peer.KeyFile
 	want(peer.CertFile, "")
 
-	client, path := authority.Issue(harness.Leaf{CN: "client"}), filepath.Join(filepath.Dir(authority.File()), "healthcheck-client")
+	client := authority.Issue(harness.Leaf{CN: "client"})
+	path := filepath.Join(filepath.Dir(authority.File()), "healthcheck-client")
 	if err := errors.Join(os.Rename(client.CertFile, path+".crt"), os.Rename(client.KeyFile, path+".key")); err != nil {
 		t.Fatal(err)
 	}

@@ -83,7 +83,8 @@ func TestEndpointIsNotGuessed(t *testing.T) {
 
 // TestNamedFiles names files that must not be read to their end.
 func TestNamedFiles(t *testing.T) {
-	pipe, large := filepath.Join(t.TempDir(), "pipe"), write(t, filepath.Join(t.TempDir(), "large"), strings.Repeat("#", maxBytes+1))
+	pipe := filepath.Join(t.TempDir(), "pipe")
+	large := write(t, filepath.Join(t.TempDir(), "large"), strings.Repeat("#", maxBytes+1))
 	if err := syscall.Mkfifo(pipe, 0o600); err != nil {
 		t.Fatal(err)
 	}

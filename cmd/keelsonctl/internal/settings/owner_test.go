@@ -19,7 +19,10 @@ func TestHandover(t *testing.T) {
 		t.Skip("only root can give files away")
 	}
 	const user = 4711
-	home, other, disk, linked := t.TempDir(), t.TempDir(), t.TempDir(), t.TempDir()
+	home := t.TempDir()
+	other := t.TempDir()
+	disk := t.TempDir()
+	linked := t.TempDir()
 	if err := errors.Join(os.Chown(home, user, user), os.Symlink(linked, home+"/link"), os.Lchown(home+"/link", user, user)); err != nil {
 		t.Fatal(err)
 	}

@@ -34,7 +34,8 @@ func (a *app) listPlace(ctx context.Context, place archive.Place, onlyLog bool) 
 	for _, err := range c.Unusable {
 		a.Warn(err.Error())
 	}
-	spans, table := append([]timeline.Span{}, c.Spans()...), a.Output == cli.FormatTable
+	spans := append([]timeline.Span{}, c.Spans()...)
+	table := a.Output == cli.FormatTable
 	defer a.warnOfSpans(spans)
 	if onlyLog && table && len(spans) == 0 {
 		_, err := fmt.Fprintln(a.Err, "no log is stored in this place")

@@ -62,7 +62,8 @@ shown, so controllers list their objects again. An interrupted command can be re
 	f.StringVar(&o.walDir, "wal-dir", "", "Directory of the write-ahead log, if it is to be elsewhere.")
 	o.cluster.AddFlags(f)
 	members := f.Lookup("initial-cluster")
-	members.DefValue, members.Usage = "", "This member alone, as NAME=PEER_URL. Default: from --name and its peer URLs."
+	members.DefValue = ""
+	members.Usage = "This member alone, as NAME=PEER_URL. Default: from --name and its peer URLs."
 	f.Int64Var(&o.above, "above", 0, "Continue above this revision, if it is higher.")
 	f.BoolVar(&o.force, "force", false, "Promote the standby as it is, whatever the place shows.")
 	return cmd
@@ -84,7 +85,8 @@ func (a *app) promote(ctx context.Context, p *source.Places, args []string, o *p
 			"leave --initial-cluster out, and let the other members join")
 	}
 	// The old members, and another promoted standby, must refuse this one even if all flags are the same.
-	f.ClusterID, f.Above = founding.DerivedID(f.ClusterID, []byte(rand.Text())), o.above
+	f.ClusterID = founding.DerivedID(f.ClusterID, []byte(rand.Text()))
+	f.Above = o.above
 	run := standby.Promotion{Dir: datadir.New(o.dataDir, o.walDir), Founding: f, Force: o.force, Warn: a.Warn, Clock: clockwork.NewRealClock()}
 	run.Unaddressed = !o.addressed
 	if len(args) > 0 {

@@ -97,7 +97,8 @@ func (a *app) prune(ctx context.Context, p *source.Places, arg string, o pruning
 	if err != nil && len(removed) == 0 {
 		return err
 	}
-	title, none := "REMOVED", "nothing to remove"
+	title := "REMOVED"
+	none := "nothing to remove"
 	if o.dryRun {
 		title = "WOULD BE REMOVED"
 	}

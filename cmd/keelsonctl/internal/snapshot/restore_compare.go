@@ -15,7 +15,8 @@ import (
 // compareWithBackups says whether a snapshot or the member's backups are newer. The plan of b then has these backups,
 // so that the restore names the writes that it leaves out, and continues above their revisions.
 func (a *app) compareWithBackups(ctx context.Context, s *source.Snapshot, b *restore.Builder, r *restoration) {
-	beside, m := b.Catalog, b.Bases[0]
+	beside := b.Catalog
+	m := b.Bases[0]
 	if own := beside.TimelineOf(m); own != nil && len(own.Files) > 0 {
 		return // it lies in its backup location
 	}
@@ -30,7 +31,8 @@ func (a *app) compareWithBackups(ctx context.Context, s *source.Snapshot, b *res
 	if backups == nil {
 		return
 	}
-	plan, highest := backups.PlanSnapshot(m), backups.Highest()
+	plan := backups.PlanSnapshot(m)
+	highest := backups.Highest()
 	allRead := len(backups.Snapshots) > 0 && len(backups.Unusable) == 0
 	related := backups.TimelineOf(m) != nil
 	switch {

@@ -115,7 +115,8 @@ func (a *app) printRestored(out *restored, r *restoration) error {
 	if err := errors.Join(out.head().Write(a.Out), objects.Write(a.Out)); err != nil {
 		return err
 	}
-	what, verb := "snapshot", "was"
+	what := "snapshot"
+	verb := "was"
 	if r.flags.Changed("at") || out.Replayed > 0 {
 		what = "state"
 	}

@@ -19,7 +19,9 @@ import (
 )
 
 func (a *app) snapshotSave(p *source.Places) *cobra.Command {
-	format, keep, dir := string(archive.FormatEtcd), "all", ""
+	format := string(archive.FormatEtcd)
+	keep := "all"
+	dir := ""
 	cmd := &cobra.Command{
 		Use: "save PLACE", Short: "Save a snapshot of a running member", Args: cobra.ExactArgs(1),
 		Long: `Save a snapshot of a running member, keelson or etcd.

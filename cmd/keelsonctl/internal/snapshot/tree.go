@@ -17,14 +17,17 @@ import (
 
 // treeTable shows each timeline below the one from which it has come.
 func treeTable(c *catalog.Catalog) cli.Table {
-	table, heads := cli.Table{Header: []string{"TIMELINE", "CAUSE", "MEMBERS", "CLUSTER", "LATEST"}}, c.Heads()
+	table := cli.Table{Header: []string{"TIMELINE", "CAUSE", "MEMBERS", "CLUSTER", "LATEST"}}
+	heads := c.Heads()
 	var add func(parent *catalog.Timeline, indent string)
 	add = func(parent *catalog.Timeline, indent string) {
 		for _, t := range c.Timelines {
 			if t.Parent != parent {
 				continue
 			}
-			name, cause, latest := t.ID.String(), cmp.Or(string(t.Cause()), "unknown"), ""
+			name := t.ID.String()
+			cause := cmp.Or(string(t.Cause()), "unknown")
+			latest := ""
 			if t.ID == 0 {
 				name = "(no log)"
 			}

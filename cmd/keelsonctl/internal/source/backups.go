@@ -49,7 +49,8 @@ func (o *Flags) Backups(ctx context.Context, arg string) ([]Backup, error) {
 		}
 		if i := slices.IndexFunc(segments, func(s catalog.Segment) bool { return s.Base == m }); i >= 0 {
 			end := *m
-			end.Revision, end.Time = segments[i].Revision, segments[i].Time
+			end.Revision = segments[i].Revision
+			end.Time = segments[i].Time
 			// The log ends after the snapshots that a person has saved meanwhile.
 			at := slices.IndexFunc(all, func(b Backup) bool {
 				return b.Timeline == 0 && b.ClusterID == m.ClusterID && m.Revision <= b.Revision && b.Revision <= end.Revision
@@ -79,7 +80,9 @@ func (o *Flags) OpenPlaceOf(b Backup) versions.Source {
 func (o *Flags) OpenBackup(ctx context.Context, b Backup) (versions.Source, error) {
 	if b.Log == nil {
 		other := *o
-		other.dataDir, other.timeline, other.Snapshot = "", 0, b.place+"/"+b.Name
+		other.dataDir = ""
+		other.timeline = 0
+		other.Snapshot = b.place + "/" + b.Name
 		return other.Open(ctx)
 	}
 	w, err := o.openWindow(ctx, b.all.PlanOf(b.Log))

@@ -24,7 +24,9 @@ type Joined struct {
 // PeriodAt returns what a source knows of a moment, and reads no version. The zero moment is the first revision.
 func PeriodAt(ctx context.Context, from versions.Source, q versions.Query, at versions.Moment) (versions.Period, error) {
 	at = cmp.Or(at, versions.Moment{Revision: 1})
-	q.Since, q.Until, q.Changed = at, at, true
+	q.Since = at
+	q.Until = at
+	q.Changed = true
 	return from.Read(ctx, q, func(versions.Version) error { return nil })
 }
 
@@ -99,16 +101,24 @@ func (s *seam) read(ctx context.Context, earlier, later versions.Source, first v
 	}
 	s.named = p.Named
 	q := versions.Query{Selection: s.query.Selection, Until: at, Withheld: s.query.Withheld}
-	p.Since, p.SinceMax = 0, 0
+	p.Since = 0
+	p.SinceMax = 0
 	if s.query.Since != (versions.Moment{}) {
-		q.Since.Revision, p.Since, p.SinceMax = first.Since, first.Since, first.SinceMax
+		q.Since.Revision = first.Since
+		p.Since = first.Since
+		p.SinceMax = first.SinceMax
 	}
 	old, err := earlier.Read(ctx, q, s.passEarlier)
-	p.GapAfter, p.GapUntil = old.GapAfter, old.GapUntil
+	p.GapAfter = old.GapAfter
+	p.GapUntil = old.GapUntil
 	if s.revision < s.named {
-		p.GapAfter, p.GapUntil = cmp.Or(old.GapAfter, s.revision), s.named
+		p.GapAfter = cmp.Or(old.GapAfter, s.revision)
+		p.GapUntil = s.named
 	}
-	p.Oldest, p.OldestTime, p.Named, p.Restricted = old.Oldest, old.OldestTime, old.Named, false
+	p.Oldest = old.Oldest
+	p.OldestTime = old.OldestTime
+	p.Named = old.Named
+	p.Restricted = false
 	return p, err
 }
 

@@ -56,7 +56,8 @@ func (o *Flags) openMember(ctx context.Context) (Source, error) {
 	if err != nil {
 		return nil, errors.Join(err, client.Close())
 	}
-	member.CertificateUser, o.member = o.env.Connection.CommonName, member
+	member.CertificateUser = o.env.Connection.CommonName
+	o.member = member
 	return member, nil
 }
 

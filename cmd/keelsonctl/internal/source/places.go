@@ -72,7 +72,8 @@ func (p *Places) open(ctx context.Context, location archive.Location) (archive.P
 	if err := p.readIdentities(); err != nil {
 		return nil, fmt.Errorf("--identity: %w", err)
 	}
-	location.Identities, location.Session = p.identities, &p.session
+	location.Identities = p.identities
+	location.Session = &p.session
 	return location.OpenContext(ctx, clockwork.NewRealClock())
 }
 

@@ -96,7 +96,8 @@ func (r *replayed) window(ctx context.Context, plan *catalog.Plan) (w *window, e
 		return nil, err
 	}
 	if r.windows = append(r.windows, w); len(r.windows) > maxWindows+r.gaps {
-		err, r.windows = r.windows[0].Close(), r.windows[1:]
+		err = r.windows[0].Close()
+		r.windows = r.windows[1:]
 	}
 	return w, err
 }

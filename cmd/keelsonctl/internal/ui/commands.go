@@ -161,7 +161,8 @@ func (i incident) drafts(c *choice) []draft {
 	case hasOnlyDeletions:
 		return []draft{deleted.undeletion()}
 	}
-	whole, part := i.reversal(), deleted.undeletion()
+	whole := i.reversal()
+	part := deleted.undeletion()
 	part.title = "Only the deletions: " + part.title
 	if whole.scope.isEverything() { // people take the first command
 		return []draft{part, whole}
@@ -213,7 +214,8 @@ func (s speller) forStart(all *writes, c *choice) *command {
 
 // spell gives a command its line. It returns none if no shell can pass an argument.
 func (s speller) spell(d draft) []command {
-	names, options := d.scope.arguments(), slices.Concat(d.scope.where(d.verb), d.options)
+	names := d.scope.arguments()
+	options := slices.Concat(d.scope.where(d.verb), d.options)
 	if strings.Contains(strings.Join(slices.Concat(names, options), ""), "\x00") {
 		return nil
 	}
@@ -227,10 +229,12 @@ func (s speller) spell(d draft) []command {
 	switch {
 	case s.snapshot == "":
 	case s.log != "" && d.verb == revert: // the member's history may begin later
-		options, d.secrets = append(options, s.log), nil
+		options = append(options, s.log)
+		d.secrets = nil
 		notes = append(notes, "It asks a running member what objects are now.")
 	case s.log != "" && len(d.options) > 0: // with --since, only the log's deletions count
-		options, d.secrets = append(options, s.snapshot), nil
+		options = append(options, s.snapshot)
+		d.secrets = nil
 	case d.verb == undelete:
 		options = append(options, s.snapshot)
 		notes = append(notes, "All objects of the snapshot count as deleted.")
@@ -255,7 +259,8 @@ func (s speller) forSecrets(d draft) (flags []string, note string) {
 	}
 	switch {
 	case s.fallback != nil:
-		flags, note = s.fallback, "It takes the content of Secrets from the backups."
+		flags = s.fallback
+		note = "It takes the content of Secrets from the backups."
 	case slices.ContainsFunc(d.secrets, func(w *write) bool { return !w.kept }):
 		flags = []string{"--fallback=" + placeholder}
 		note = "The history has only the names of Secrets: replace " + placeholder + " with the folder or the s3:// URL of your backups."

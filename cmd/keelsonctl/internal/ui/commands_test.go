@@ -25,7 +25,8 @@ func TestShellReadsQuotedWords(t *testing.T) {
 	}
 	parts := []string{"a", "7", "-", "=", " ", "'", `"`, `\`, "$x", "`", "!", "*", "~", "#", ";", "{a,b}", "\n", "\x1b", "\xff", "ü", "\u202e"}
 	random := rand.New(rand.NewPCG(1, 2))
-	words, line := make([]string, 2000), `printf '%s\0'`
+	words := make([]string, 2000)
+	line := `printf '%s\0'`
 	for i := range words {
 		for range random.IntN(6) {
 			words[i] += parts[random.IntN(len(parts))]

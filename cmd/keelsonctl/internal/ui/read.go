@@ -59,7 +59,8 @@ func newReader(ctx context.Context, o *history.Reader, flags *pflag.FlagSet, sin
 	r.about = about{Source: strings.Join(o.Connection.Endpoints, ", "), Live: true, Namespace: visible(o.Namespace), Revealed: o.Reveal}
 	for _, name := range []string{"data-dir", "snapshot"} {
 		if place := flags.Lookup(name).Value.String(); place != "" {
-			r.about.Source, r.about.Live = visible(place), false
+			r.about.Source = visible(place)
+			r.about.Live = false
 		}
 	}
 	return r
@@ -81,7 +82,8 @@ func (r *reader) use(fn func(*history.Reader) error) (warnings []string, err err
 		return nil, errors.New("keelsonctl ui has ended")
 	}
 	var printed strings.Builder
-	o, env := r.history, &cli.Env{Streams: cli.Streams{Err: &printed}}
+	o := r.history
+	env := &cli.Env{Streams: cli.Streams{Err: &printed}}
 	err = fn(&history.Reader{Env: env, From: o.From, Prefix: o.Prefix, Namespace: o.Namespace, AllNamespaces: o.AllNamespaces, Reveal: o.Reveal, Source: o.Source})
 	for line := range strings.Lines(printed.String()) {
 		if line = strings.TrimSpace(strings.TrimPrefix(line, "warning:")); line != "" && !slices.Contains(warnings, line) {
@@ -102,7 +104,8 @@ func (r *reader) load(ctx context.Context) error {
 				return err
 			}
 			_ = o.Source.Close() // nothing was written to it
-			o.Source, r.history.Source = source, source
+			o.Source = source
+			r.history.Source = source
 		}
 		w, err = r.read(ctx, o)
 		return err

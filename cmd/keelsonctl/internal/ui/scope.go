@@ -44,7 +44,8 @@ func (s scope) arguments() []string {
 	var whole, names []string
 	isOneType := true
 	for _, t := range s.Targets {
-		whole, names = append(whole, t.String()), append(names, t.Name)
+		whole = append(whole, t.String())
+		names = append(names, t.Name)
 		isOneType = isOneType && t.Resource == s.Targets[0].Resource
 	}
 	switch {
@@ -117,7 +118,8 @@ func (c *choice) wants(w *write) bool {
 
 // spares says whether a wide command for a choice leaves the object of a write alone, because it may be a record.
 func (c *choice) spares(w *write) bool {
-	planned, action := undo.Scope{}, undo.Revert
+	planned := undo.Scope{}
+	action := undo.Revert
 	if c.hasManager() {
 		planned.Manager = c.manager
 	} else if w.removes() {
@@ -143,11 +145,15 @@ func (i incident) narrowest(verb string) scope {
 	if verb == undelete {
 		wanted = withoutContents(wanted)
 	}
-	objects, types := map[undo.Target]bool{}, map[undo.Target]bool{}
-	spaces, homes := map[string]bool{}, map[string]bool{}
+	objects := map[undo.Target]bool{}
+	types := map[undo.Target]bool{}
+	spaces := map[string]bool{}
+	homes := map[string]bool{}
 	nameable := true
 	for _, w := range wanted {
-		objects[w.target()], types[undo.Target{Resource: w.resource}], homes[w.home] = true, true, true
+		objects[w.target()] = true
+		types[undo.Target{Resource: w.resource}] = true
+		homes[w.home] = true
 		if w.Namespace != "" {
 			spaces[w.Namespace] = true
 		}
@@ -159,7 +165,8 @@ func (i incident) narrowest(verb string) scope {
 		return s
 	}
 	s.Targets = sorted(types)
-	wide, few := scope{Scope: undo.Scope{Namespace: only(homes)}}, len(types) <= maxTypes
+	wide := scope{Scope: undo.Scope{Namespace: only(homes)}}
+	few := len(types) <= maxTypes
 	switch {
 	case i.filtered:
 		return s
@@ -218,7 +225,8 @@ func (i incident) secretsOf(verb string, s scope) (needed []*write) {
 
 // withoutContents leaves out the deletions of objects that come back with their namespace or their definition.
 func withoutContents(deletions []*write) []*write {
-	spaces, types := map[string]bool{}, map[string]bool{}
+	spaces := map[string]bool{}
+	types := map[string]bool{}
 	for _, w := range deletions {
 		switch w.resource {
 		case namespaces:

@@ -41,7 +41,8 @@ func script(lines ...string) *writes {
 
 func valueOf(e *writer.Edit, words []string) []byte {
 	type fields = map[string]any
-	entry, metadata := fields{"operation": "Update"}, fields{}
+	entry := fields{"operation": "Update"}
+	metadata := fields{}
 	object := fields{"apiVersion": "v1", "kind": "Some", "metadata": metadata}
 	for _, word := range words {
 		switch word {
@@ -91,7 +92,8 @@ func scopesOf(commands []command) string {
 }
 
 func TestTheNarrowestCommandComesFirst(t *testing.T) {
-	edits, deletions := many("update shop configmaps/c%d"), many("delete shop configmaps/c%d")
+	edits := many("update shop configmaps/c%d")
+	deletions := many("delete shop configmaps/c%d")
 	types := func(operation string) (lines []string) {
 		for resource := range strings.FieldsSeq("configmaps limitranges pods podtemplates serviceaccounts services") {
 			lines = append(lines, many(operation+" shop "+resource+"/o%d")...)
@@ -166,7 +168,8 @@ func TestFallbackWhereSecretsNeedIt(t *testing.T) {
 		flags := NewCommand(&cli.Env{}).Flags()
 		return newSpeller(flags, func() (string, error) { return place, errors.Join(err, flags.Set("s3-region", "moon")) })
 	}
-	known, unknown := spellerOf("s3://backups/a", nil), spellerOf("/backups", errors.New("they are encrypted"))
+	known := spellerOf("s3://backups/a", nil)
+	unknown := spellerOf("/backups", errors.New("they are encrypted"))
 	for lines, want := range map[string]string{
 		"update shop secrets/a":                                          "soon",
 		"update shop secrets/a forgotten":                                "now",
@@ -177,7 +180,8 @@ func TestFallbackWhereSecretsNeedIt(t *testing.T) {
 		"update shop pods/a; update attic pods/a; update a secrets/a":    "soon",
 		"update shop secrets/a kubernetes forgotten; update shop pods/a": "never",
 	} {
-		all, c := script(strings.Split(lines, "; ")...), choice{period: span{11, 999}}
+		all := script(strings.Split(lines, "; ")...)
+		c := choice{period: span{11, 999}}
 		with, without := all.view(c, known).Commands[0], all.view(c, unknown).Commands[0]
 		if strings.HasSuffix(with.Line, " --fallback=s3://backups/a --s3-region=moon") != (want != "never") ||
 			strings.HasSuffix(without.Line, " --fallback=BACKUP_LOCATION") != (want == "now") ||

@@ -105,7 +105,8 @@ type change struct {
 }
 
 func serveChange(w http.ResponseWriter, r *http.Request, source *reader) {
-	q, all := r.URL.Query(), source.writes.Load()
+	q := r.URL.Query()
+	all := source.writes.Load()
 	revision, err := strconv.ParseInt(q.Get("revision"), 10, 64)
 	one := all.find(writer.Edit{Revision: revision, Namespace: original(q.Get("namespace")), Object: original(q.Get("object"))})
 	if err != nil || one == nil {

@@ -31,7 +31,8 @@ func TestOnlyReadsWithTokenAndLocalHostPass(t *testing.T) {
 		"GET localhost /TOKEN/api/change?revision=99999": http.StatusNotFound,
 	} {
 		parts := strings.Fields(request)
-		r, w := httptest.NewRequest(parts[0], parts[2], nil), httptest.NewRecorder()
+		r := httptest.NewRequest(parts[0], parts[2], nil)
+		w := httptest.NewRecorder()
 		r.Host = parts[1]
 		handler.ServeHTTP(w, r)
 		if body := w.Body.String(); w.Code != want || want == http.StatusForbidden && strings.Contains(body, "TOKEN") {

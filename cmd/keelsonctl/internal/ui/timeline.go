@@ -41,9 +41,11 @@ func newTimeline(c *choice, window span, writes []*write, colours palette) timel
 	t.Start = window.From - window.From%t.Step
 	t.Bars = (window.To - t.Start + t.Step - 1) / t.Step
 	window = span{t.Start, t.Start + t.Bars*t.Step}
-	nameOf, numbers := resourceOf, colours.resources
+	nameOf := resourceOf
+	numbers := colours.resources
 	if c.byManager {
-		nameOf, numbers = managerOf, colours.managers
+		nameOf = managerOf
+		numbers = colours.managers
 	}
 	totals := map[string]int{}
 	for _, w := range writes {
@@ -61,11 +63,13 @@ func newTimeline(c *choice, window span, writes []*write, colours palette) timel
 		}
 	}
 	for i := range t.Series {
-		t.Series[i].Writes, t.Series[i].Deletions = make([]int, t.Bars), make([]int, t.Bars)
+		t.Series[i].Writes = make([]int, t.Bars)
+		t.Series[i].Deletions = make([]int, t.Bars)
 	}
 	for _, w := range writes {
 		if x := c.x(w); window.has(x) {
-			s, bar := &t.Series[places[nameOf(w)]], (x-t.Start)/t.Step
+			s := &t.Series[places[nameOf(w)]]
+			bar := (x - t.Start) / t.Step
 			if s.Total++; w.deletes() {
 				s.Deletions[bar]++
 			} else {
@@ -90,7 +94,8 @@ func (p palette) with(all []write) palette {
 
 // numbered gives new names the next numbers. The first colours differ most, so they go to the names that are seen most.
 func numbered(known map[string]int, all []write, nameOf func(*write) string) map[string]int {
-	numbers, totals := map[string]int{}, map[string]int{}
+	numbers := map[string]int{}
+	totals := map[string]int{}
 	maps.Copy(numbers, known)
 	for i := range all {
 		shown := 1
@@ -110,7 +115,8 @@ func numbered(known map[string]int, all []write, nameOf func(*write) string) map
 // step returns the smallest round width of a bar with which a window fits.
 func step(c *choice, window span) int64 {
 	const second, minute, hour = 1000, 60_000, 3_600_000
-	least, unit := (window.To-window.From+maxBars-1)/maxBars, int64(1)
+	least := (window.To - window.From + maxBars - 1) / maxBars
+	unit := int64(1)
 	if !c.byRevision {
 		for _, s := range []int64{
 			10, 20, 50, 100, 200, 500, second, 2 * second, 5 * second, 10 * second, 30 * second,

@@ -26,7 +26,8 @@ import (
 // NewCommand returns the command ui.
 func NewCommand(a *cli.Env) *cobra.Command {
 	o := &history.Reader{Env: a}
-	since, port := "", uint16(0)
+	since := ""
+	port := uint16(0)
 	cmd := &cobra.Command{
 		Use:   "ui",
 		Short: "Pick the moment before an incident on a page in the browser",
@@ -46,7 +47,9 @@ and everybody who can connect there and knows its URL can read it.` + history.So
 	o.AddFlags(cmd)
 	// The page has a list of namespaces, and an incident seldom says in which one it began.
 	namespace := f.Lookup("namespace")
-	o.Namespace, namespace.DefValue, namespace.Usage = "", "", "Read only this namespace. Default: all."
+	o.Namespace = ""
+	namespace.DefValue = ""
+	namespace.Usage = "Read only this namespace. Default: all."
 	cmd.ValidArgsFunction = cobra.NoFileCompletions
 	return cmd
 }

@@ -83,7 +83,8 @@ func (w *writes) view(c choice, s speller) view {
 
 // list counts changes, and takes the rows of the chosen page.
 func (v *view) list(c *choice, changes []*write) {
-	v.Total, v.Pages = len(changes), max(1, (len(changes)+pageRows-1)/pageRows)
+	v.Total = len(changes)
+	v.Pages = max(1, (len(changes)+pageRows-1)/pageRows)
 	v.Page = int(min(c.page, int64(v.Pages-1)))
 	for i, w := range changes {
 		if w.deletes() {
@@ -100,12 +101,15 @@ func (v *view) list(c *choice, changes []*write) {
 
 // offer sets the values of the filters: all namespaces, and the resources and managers in the chosen one.
 func (w *writes) offer(v *view, namespace string) {
-	homes, resources, writers := map[string]bool{}, map[string]bool{}, map[string]bool{}
+	homes := map[string]bool{}
+	resources := map[string]bool{}
+	writers := map[string]bool{}
 	for i := range w.all {
 		one := &w.all[i]
 		homes[one.home] = true
 		if namespace == "" || one.home == namespace {
-			resources[one.resource], writers[one.Manager] = true, true
+			resources[one.resource] = true
+			writers[one.Manager] = true
 		}
 	}
 	managers := map[string]bool{}

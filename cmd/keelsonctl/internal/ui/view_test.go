@@ -72,7 +72,8 @@ func FuzzChoice(f *testing.F) {
 		if err != nil {
 			return
 		}
-		v, drawn := all.view(c, speller{}), 0
+		v := all.view(c, speller{})
+		drawn := 0
 		for _, s := range v.Timeline.Series {
 			for bar := range v.Timeline.Bars {
 				drawn += s.Writes[bar] + s.Deletions[bar]
@@ -97,7 +98,9 @@ func TestAResourceKeepsItsColour(t *testing.T) {
 	first.colours = palette{}.with(first.all)
 	later := script(append(lines, many("update attic limitranges/l%d")...)...)
 	later.colours = first.colours.with(later.all)
-	whole, filtered, loaded := colours(first, ""), colours(first, "namespace=attic"), colours(later, "")
+	whole := colours(first, "")
+	filtered := colours(first, "namespace=attic")
+	loaded := colours(later, "")
 	if whole["pods"] == whole["services"] || filtered["pods"] != whole["pods"] {
 		t.Errorf("the colours are %v, and %v with a filter", whole, filtered)
 	}

@@ -42,9 +42,11 @@ type writes struct {
 func newWrites(edits []writer.Edit, seen *observer, a about) *writes {
 	slices.SortFunc(edits, compareEdits)
 	w := &writes{all: make([]write, 0, len(edits)), about: a}
-	at, timeless := int64(0), 0
+	at := int64(0)
+	timeless := 0
 	if first := slices.IndexFunc(edits, func(e writer.Edit) bool { return !e.Time.IsZero() }); first >= 0 {
-		at, w.timed = edits[first].Time.UnixMilli(), true
+		at = edits[first].Time.UnixMilli()
+		w.timed = true
 	}
 	for i, e := range edits {
 		if e.Revision > a.Newest { // other writes of its time may be missing

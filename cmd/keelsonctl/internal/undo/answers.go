@@ -50,7 +50,8 @@ func (p *pool) deleted(ctx context.Context, s versions.Selection, since versions
 	if a := p.asked[id]; a != nil {
 		return a, nil
 	}
-	a, keys := &answer{Selection: s, since: since, lives: map[string]*undo.Life{}}, map[string]bool{}
+	a := &answer{Selection: s, since: since, lives: map[string]*undo.Life{}}
+	keys := map[string]bool{}
 	// A snapshot does not tell what exists now. With a point in time, only the deletions in a WAL archive count.
 	isLogged := p.From.HasLog && p.scope.HasPoint
 	assumesAll := p.From.Snapshot != "" && !isLogged

@@ -117,7 +117,8 @@ func (a *applier) awaitSchema(s *undo.Step, err error) error {
 
 // begin begins the report of progress.
 func (a *applier) begin(title string, objects int) {
-	a.progress, a.advanced = a.env.NewCount(title, int64(objects)), time.Now()
+	a.progress = a.env.NewCount(title, int64(objects))
+	a.advanced = time.Now()
 	a.altered = map[*undo.Step]fields.Set{}
 }
 

@@ -71,7 +71,8 @@ func (a *applier) checkAgain(ctx context.Context, plan *undo.Plan, trials []*tri
 func (a *applier) dryRun(ctx context.Context, plan *undo.Plan, steps []*undo.Step, judge func(*trial, error) error) []*trial {
 	dry := &applier{Client: a.ForDryRun(), env: a.env, wait: a.wait, newer: a.newer, redefined: a.redefined}
 	creator := newCreator(dry, plan)
-	trials, tasks := make([]*trial, len(steps)), make([]task, len(steps))
+	trials := make([]*trial, len(steps))
+	tasks := make([]task, len(steps))
 	for i, s := range steps {
 		t := &trial{Step: *s, step: s}
 		trials[i] = t

@@ -42,7 +42,8 @@ func (c *command) addFlags(cmd *cobra.Command, prepare func(args []string) error
 		if err := prepare(args); err != nil {
 			return err
 		}
-		c.contents, c.told = newContents(c.Reader), map[string]bool{}
+		c.contents = newContents(c.Reader)
+		c.told = map[string]bool{}
 		defer func() { err = errors.Join(err, c.contents.Close()) }()
 		// A source has one newest revision. So it is opened again to see the end of a deletion.
 		if err = run(cmd, args); errors.Is(err, errEnded) {
@@ -85,7 +86,8 @@ func (c *command) makePlan(ctx context.Context, args []string, since point, scop
 		return w, c.read(ctx, w, &c.options, args, since)
 	}
 	// The Secrets do not wait until the user has found the right kubeconfig. The backups are not needed to say so.
-	w.cluster, w.isUnreachable = nil, true
+	w.cluster = nil
+	w.isUnreachable = true
 	if c.From.IsRunning() && c.read(ctx, w, &options{}, args, since) == nil {
 		c.tellRescue(w)
 	}

@@ -54,7 +54,8 @@ func (c *creator) createAll(ctx context.Context, all []*undo.Step) {
 		for n < len(rest) && rest[n].Stage == rest[0].Stage {
 			n++
 		}
-		later, rest = append(later, c.try(ctx, tasksOf(rest[:n], c.create))...), rest[n:]
+		later = append(later, c.try(ctx, tasksOf(rest[:n], c.create))...)
+		rest = rest[n:]
 	}
 	c.finish(ctx, later) // the server of a webhook may be among the last objects
 	c.missed = map[*undo.Step]bool{}

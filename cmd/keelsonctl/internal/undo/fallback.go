@@ -309,7 +309,8 @@ func (f *fallback) fill(ctx context.Context, from versions.Source, b *backup, ga
 		q := versions.Query{Selection: a.Selection, Since: versions.Moment{Revision: a.Named}, Withheld: true}
 		_, err := f.Source.Read(ctx, q, func(v versions.Version) error {
 			if old, ok := first[v.Key]; !ok || v.Revision < old.Revision {
-				v.Value, first[v.Key] = nil, v
+				v.Value = nil
+				first[v.Key] = v
 			}
 			return nil
 		})
@@ -337,7 +338,8 @@ func (f *fallback) fill(ctx context.Context, from versions.Source, b *backup, ga
 
 // fillFromLog adds the objects that a part of the log has deleted before the history began.
 func (f *fallback) fillFromLog(ctx context.Context, from versions.Source, b *backup, a *answer) error {
-	q, deleted := versions.Query{Selection: a.Selection}, map[string]bool{}
+	q := versions.Query{Selection: a.Selection}
+	deleted := map[string]bool{}
 	_, err := from.Read(ctx, q, func(v versions.Version) error {
 		if v.Deleted && v.Revision <= a.Named && v.Revision > a.since.Revision && !v.Time.Before(a.since.Time) {
 			deleted[v.Key] = true

@@ -59,7 +59,8 @@ func (o *options) takeNamespace(cmd *cobra.Command, r *history.Reader) (err erro
 
 // narrow adds to a scope what the arguments and the shared flags say.
 func (o *options) narrow(ctx context.Context, r *history.Reader, references []history.Reference, scope *undo.Scope) (err error) {
-	scope.Namespace, scope.Reveal = r.Namespace, r.Reveal
+	scope.Namespace = r.Namespace
+	scope.Reveal = r.Reveal
 	for _, ref := range references {
 		scope.Targets = append(scope.Targets, targetOf(ref))
 	}

@@ -76,7 +76,8 @@ func (p *pool) readPast(ctx context.Context, backups *fallback) error {
 
 // readDeletions asks the history once. It returns what only a backup can have, and notes the gaps.
 func (p *pool) readDeletions(ctx context.Context) ([]undo.Lack, error) {
-	p.gaps, p.notes = nil, nil
+	p.gaps = nil
+	p.notes = nil
 	if !p.scope.Reverts {
 		if err := p.readArguments(ctx); err != nil {
 			return nil, err

@@ -124,11 +124,13 @@ func (p *pool) ownSource() versions.Source {
 }
 
 func (p *pool) readDependents(ctx context.Context) error {
-	owners, namespaces := map[types.UID]bool{}, map[string]bool{}
+	owners := map[types.UID]bool{}
+	namespaces := map[string]bool{}
 	for _, lives := range []map[string]*undo.Life{p.objects.Lives, p.objects.Around} {
 		for _, l := range lives {
 			if p.objects.WaitsForProgram(l) {
-				owners[l.Last().UID()], namespaces[l.Object.Namespace] = true, true
+				owners[l.Last().UID()] = true
+				namespaces[l.Object.Namespace] = true
 			}
 		}
 	}

@@ -19,7 +19,8 @@ import (
 
 // readPresent reads what the planner asks for of the objects that exist. cluster may be nil.
 func (p *pool) readPresent(ctx context.Context, cluster *applier) error {
-	needs, now := undo.PresentNeeds(&p.objects, p.scope), newStored(p)
+	needs := undo.PresentNeeds(&p.objects, p.scope)
+	now := newStored(p)
 	if cluster != nil && !p.From.IsRunning() {
 		if err := p.askForPending(ctx, cluster, needs.Deleted); err != nil {
 			return err

@@ -102,7 +102,8 @@ func (p *printer) one(ctx context.Context, s *undo.Step) error {
 		return err
 	}
 	if s.Is(undo.CRDs) {
-		p.definitions[s.Object.Name], p.defined[s.Object.Name] = old, true
+		p.definitions[s.Object.Name] = old
+		p.defined[s.Object.Name] = true
 	}
 	definition, err := p.definitionOf(ctx, s)
 	if err != nil {

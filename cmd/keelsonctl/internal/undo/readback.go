@@ -92,7 +92,8 @@ func (a *applier) checkCreated(s *undo.Step, wanted, live *unstructured.Unstruct
 	if err != nil {
 		return err
 	}
-	declared, altered := undo.Declared(all, wanted, live), a.alteredIn(s)
+	declared := undo.Declared(all, wanted, live)
+	altered := a.alteredIn(s)
 	byHand := undo.ByHand(all, live)
 	differ := all.Where(func(p fields.Path) bool {
 		// An operator makes a new password if it misses the old one, and a record has all outside its metadata.
@@ -109,7 +110,8 @@ func (a *applier) checkCreated(s *undo.Step, wanted, live *unstructured.Unstruct
 		s.Note(fmt.Sprintf("with other data than the deleted one, in %s: \"keelsonctl revert --to rev:%d\" with its name puts them back",
 			differ.Names(), s.Base.Revision))
 		// A snapshot has objects that were never deleted, and have changed since.
-		s.Fields, s.Unmet = differ.All(), !s.End.Assumed
+		s.Fields = differ.All()
+		s.Unmet = !s.End.Assumed
 	}
 	return err
 }
@@ -146,7 +148,8 @@ func (a *applier) checkReverted(s *undo.Step, wanted, live *unstructured.Unstruc
 	if err := errors.Join(errChanged, errAll); err != nil {
 		return err
 	}
-	lost, altered := undo.NotKept(all.Where(changed.Touches), live), a.alteredIn(s)
+	lost := undo.NotKept(all.Where(changed.Touches), live)
+	altered := a.alteredIn(s)
 	return a.mismatch(s, all.Where(func(p fields.Path) bool { return altered.Touches(p) || lost.Touches(p) }), live)
 }
 

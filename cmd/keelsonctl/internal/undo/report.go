@@ -32,7 +32,8 @@ type row struct {
 // error says whether something is still to do.
 func report(ctx context.Context, env *cli.Env, steps []*undo.Step, columns ...undo.Result) error {
 	rows := make([]row, len(steps))
-	failed, unmet := 0, 0
+	failed := 0
+	unmet := 0
 	for k, s := range steps {
 		if s.IsOpen() || s.Result == unfinished {
 			s.Fail("the command was interrupted")
@@ -107,7 +108,8 @@ func inReadingOrder(steps []*undo.Step) []*undo.Step {
 
 // sumsOf returns the table of the results by resource. Objects that existed get a column if there are any.
 func sumsOf(steps []*undo.Step, columns []undo.Result) cli.Table {
-	counts, totals := map[string]map[undo.Result]int{}, map[undo.Result]int{}
+	counts := map[string]map[undo.Result]int{}
+	totals := map[undo.Result]int{}
 	for _, s := range steps {
 		if counts[s.Resource()] == nil {
 			counts[s.Resource()] = map[undo.Result]int{}

@@ -167,7 +167,8 @@ func halt(steps []*undo.Step) {
 		if !s.Trouble { // otherwise the reason is why the plan stops
 			s.Reason = ""
 		}
-		s.Result, s.Unmet = undo.LeftOut, true
+		s.Result = undo.LeftOut
+		s.Unmet = true
 		s.Note(haltedReason(s))
 	}
 }

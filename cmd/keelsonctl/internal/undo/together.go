@@ -136,7 +136,8 @@ func (n *incident) describe(deletions map[string]versions.Version) string {
 	since := n.began
 	for _, key := range slices.Sorted(maps.Keys(deletions)) {
 		v := deletions[key]
-		names, since = append(names, undo.NewLife(key, v.Object).Where()), min(since, v.Revision)
+		names = append(names, undo.NewLife(key, v.Object).Where())
+		since = min(since, v.Revision)
 	}
 	return fmt.Sprintf("\"keelsonctl undelete --since rev:%d --apply\" also brings back what was deleted at about the same time, and is left out here: %s",
 		max(since-1, 1), undo.Few(names))

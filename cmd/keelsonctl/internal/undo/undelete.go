@@ -187,15 +187,20 @@ func (u *undelete) nothingPrinted(w *work) error {
 		if s.Result != undo.Existed {
 			return errors.New("all objects are left out")
 		}
-		first, last = min(cmp.Or(first, s.End.Revision), s.End.Revision), max(last, s.End.Revision)
+		first = min(cmp.Or(first, s.End.Revision), s.End.Revision)
+		last = max(last, s.End.Revision)
 	}
 	if len(w.references) == 0 {
 		return errors.New("what was deleted exists again")
 	}
 	r := w.references[0]
-	what, namespace, at := r.String(), u.Namespace, last
+	what := r.String()
+	namespace := u.Namespace
+	at := last
 	if r.Resource == manifest.Namespaces.Resource && r.Name != "" {
-		what, namespace, at = "TYPE", r.Name, first
+		what = "TYPE"
+		namespace = r.Name
+		at = first
 	}
 	return fmt.Errorf("%s: what was deleted%s exists again: \"keelsonctl get %s --namespace=%s --at rev:%d\" shows it as it was",
 		r, u.Where(r), what, namespace, at-1)

@@ -128,7 +128,8 @@ func entriesOf(value []byte) []metadata.Entry {
 
 // Clock returns the time in the local zone, with a date unless it is today's. An approximate time begins with a tilde.
 func (w *Edit) Clock() string {
-	t, tilde := w.Time.Local(), ""
+	t := w.Time.Local()
+	tilde := ""
 	if w.Approximate {
 		tilde = "~"
 	}

@@ -30,7 +30,8 @@ func TestFilesAsPeopleSaveThem(t *testing.T) {
 		"<1>\n\ufeff# second file\n<2>",
 	} {
 		for _, change := range []func(string) string{strings.ToLower, strings.ToUpper} {
-			to, with := Recipients{}, Identities{}
+			to := Recipients{}
+			with := Identities{}
 			err := to.Add(change(strings.NewReplacer("<1>", public1, "<2>", public2).Replace(form)))
 			if got := slices.Sorted(maps.Keys(to)); err != nil || !slices.Equal(got, want) {
 				t.Errorf("recipients like %q: %v, %v", form, got, err)

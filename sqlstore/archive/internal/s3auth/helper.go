@@ -77,18 +77,21 @@ func splitCommand(line string) ([]string, error) {
 	}
 	var words []string
 	var word strings.Builder
-	quote, begun := rune(0), false
+	quote := rune(0)
+	begun := false
 	for _, r := range line + " " {
 		switch {
 		case quote != 0 && r == quote:
 			quote = 0
 		case quote == 0 && (r == '"' || r == '\''):
-			quote, begun = r, true
+			quote = r
+			begun = true
 		case quote != 0 || !unicode.IsSpace(r):
 			word.WriteRune(r)
 			begun = true
 		case begun:
-			words, begun = append(words, word.String()), false
+			words = append(words, word.String())
+			begun = false
 			word.Reset()
 		}
 	}

@@ -142,7 +142,8 @@ func (k *Keys) replace(ctx context.Context) error {
 		k.renew = k.clock.Now().Add(min(retryPause, left))
 		return nil
 	}
-	k.value, k.renew = value, time.Time{}
+	k.value = value
+	k.renew = time.Time{}
 	k.temporary.Store(!value.Expiration.IsZero())
 	if !value.Expiration.IsZero() { // early, because a request takes time, and clocks differ
 		k.renew = value.Expiration.Add(-k.clock.Until(value.Expiration) / 5)

@@ -30,7 +30,8 @@ var (
 // parseProfile returns a profile of a credentials file. Values before the first section are those of the default
 // profile, so that a file of variables works too.
 func parseProfile(file []byte, name string) (profile, error) {
-	sections, section := map[string]profile{}, defaultProfile
+	sections := map[string]profile{}
+	section := defaultProfile
 	for i, line := range strings.Split(plainLines.Replace(Decode(file)), "\n") {
 		line = strings.TrimSpace(line)
 		if line == "" || line[0] == '#' || line[0] == ';' {

@@ -164,7 +164,8 @@ func TestHelperHangs(t *testing.T) {
 	for _, want := range []error{errLate, context.Canceled} {
 		helper := write(t, "helper", `trap '' TERM; sleep 600 & echo $! >"$0.pid"; wait`)
 		file := write(t, "credentials", "credential_process = /bin/sh "+helper)
-		clock, done := clockwork.NewFakeClock(), make(chan error)
+		clock := clockwork.NewFakeClock()
+		done := make(chan error)
 		ctx, cancel := context.WithCancel(t.Context())
 		go func() {
 			_, err := get(ctx, clock, file)

@@ -12,9 +12,11 @@ var ErrMalformed = errors.New("the pieces of a value are malformed")
 func (d *Delta) Append(to, base []byte, size int) ([]byte, error) {
 	p := pieces{text: d.Pieces}
 	for p.next() {
-		from, offset := base, p.offset
+		from := base
+		offset := p.offset
 		if offset >= len(base) {
-			from, offset = d.Own, offset-len(base)
+			from = d.Own
+			offset = offset - len(base)
 		}
 		if size -= p.length; size < 0 || p.length > len(from)-offset {
 			return to, ErrMalformed
@@ -73,7 +75,8 @@ func (p *pieces) take(c byte) bool {
 }
 
 func (p *pieces) number(to *int) bool {
-	n, end := 0, p.at
+	n := 0
+	end := p.at
 	for ; end < len(p.text) && p.text[end]-'0' <= 9; end++ {
 		n = 10*n + int(p.text[end]-'0')
 	}

@@ -62,7 +62,8 @@ func TestEditsTakeLittleSpace(t *testing.T) {
 		if seed%100 == 0 {
 			size *= 100 // has a longer stride
 		}
-		base, edits := bytes.ReplaceAll(noise(rng, size), []byte{Erased}, nil), rng.IntN(10)
+		base := bytes.ReplaceAll(noise(rng, size), []byte{Erased}, nil)
+		edits := rng.IntN(10)
 		if d := roundTrip(t, base, edited(rng, base, edits)); d.Size() > 30+200*edits {
 			t.Errorf("seed %d: %d edits take %d bytes: %s", seed, edits, d.Size(), d.Pieces)
 		}
@@ -97,7 +98,8 @@ func TestErasure(t *testing.T) {
 					wantValue(t, deltas[len(deltas)-1], older, value)
 				}
 			}
-			values, deltas = values[1:], deltas[1:]
+			values = values[1:]
+			deltas = deltas[1:]
 			eraseFor(t, base, deltas)
 			for i, d := range deltas {
 				wantValue(t, d, base, values[i])

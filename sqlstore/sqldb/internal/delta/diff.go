@@ -80,7 +80,8 @@ func (d *Delta) Size() int { return len(d.Pieces) + len(d.Own) }
 
 // Whole makes d the difference of a value from itself. The value must not be empty.
 func (d *Delta) Whole(value []byte) {
-	d.Pieces, d.Own = append(d.Pieces[:0], '['), d.Own[:0]
+	d.Pieces = append(d.Pieces[:0], '[')
+	d.Own = d.Own[:0]
 	d.piece(0, len(value))
 	d.Pieces = append(d.Pieces, ']')
 }
@@ -88,7 +89,8 @@ func (d *Delta) Whole(value []byte) {
 // Diff makes d the difference of a value from a base. If that takes more than limit bytes, Diff returns false, and d
 // means nothing. After maxMatches, the rest of the value counts as its own.
 func (d *Delta) Diff(b *Base, value []byte, limit int) bool {
-	d.Pieces, d.Own = append(d.Pieces[:0], '['), d.Own[:0]
+	d.Pieces = append(d.Pieces[:0], '[')
+	d.Own = d.Own[:0]
 	var (
 		done   int  // bytes of the value that the pieces have
 		next   int  // the place in the base after the last match
@@ -109,7 +111,8 @@ func (d *Delta) Diff(b *Base, value []byte, limit int) bool {
 		if erased < at {
 			erased = at + beforeErased(value[at:])
 		}
-		back, on := commonSuffix(b.bytes[:from], value[done:at]), commonPrefix(b.bytes[from:], value[at:erased])
+		back := commonSuffix(b.bytes[:from], value[done:at])
+		on := commonPrefix(b.bytes[from:], value[at:erased])
 		if back+on < minMatch {
 			at++
 			continue
@@ -117,7 +120,8 @@ func (d *Delta) Diff(b *Base, value []byte, limit int) bool {
 		d.own(b, value[done:at-back])
 		d.piece(from-back, back+on)
 		at += on
-		done, next = at, from+on
+		done = at
+		next = from + on
 		matches++
 	}
 	if d.Size()+len(value)-done > limit {
@@ -156,7 +160,8 @@ func beforeErased(text []byte) int {
 // commonPrefix returns the number of equal bytes at the beginnings of a and b.
 func commonPrefix(a, b []byte) int {
 	const block = 128 // that the processor compares with a few instructions
-	n, end := 0, min(len(a), len(b))
+	n := 0
+	end := min(len(a), len(b))
 	for n+block <= end && bytes.Equal(a[n:n+block], b[n:n+block]) {
 		n += block
 	}

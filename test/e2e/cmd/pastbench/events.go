@@ -59,7 +59,8 @@ func (b *bench) historyBytes(ctx context.Context) (float64, error) {
 
 // rollOut gives all Deployments a version, and waits for their Pods. The first version creates them.
 func (b *bench) rollOut(ctx context.Context, version int) (err error) {
-	deployments, replicas := b.cluster.Client().AppsV1().Deployments(metav1.NamespaceDefault), int32(3)
+	deployments := b.cluster.Client().AppsV1().Deployments(metav1.NamespaceDefault)
+	replicas := int32(3)
 	for n := range b.deployments {
 		meta := metav1.ObjectMeta{Name: fmt.Sprint("app-", n), Labels: map[string]string{"app": fmt.Sprint(n)}}
 		container := corev1.Container{Name: "app", Image: fmt.Sprint("registry.example.com/app:", version)}

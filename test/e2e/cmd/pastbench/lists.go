@@ -81,7 +81,8 @@ func (l *lister) pages(ctx context.Context, accept string, pods int) (times []ti
 		if err := errors.Join(err, json.Unmarshal(l.body.Bytes(), &page)); err != nil {
 			return nil, err
 		}
-		times, pods = append(times, took), pods-len(page.Items)-len(page.Rows)
+		times = append(times, took)
+		pods = pods - len(page.Items) - len(page.Rows)
 	}
 	if pods != 0 {
 		return nil, fmt.Errorf("the list of %s lacks %d Pods", l.name, pods)
@@ -131,7 +132,9 @@ func (b *bench) compare(ctx context.Context, name, accept string, listers ...*li
 				return err
 			}
 			m := &measured[i]
-			m.first, m.all, m.last = append(m.first, times[0]), append(m.all, times...), append(m.last, times[len(times)-1])
+			m.first = append(m.first, times[0])
+			m.all = append(m.all, times...)
+			m.last = append(m.last, times[len(times)-1])
 		}
 	}
 	for i, m := range measured {

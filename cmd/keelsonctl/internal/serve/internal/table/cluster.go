@@ -188,7 +188,8 @@ var events = of(
 	}),
 	wide(text("Subobject", func(e *corev1.Event) string { return e.InvolvedObject.FieldPath })),
 	wide(text("Source", func(e *corev1.Event) string {
-		program, host := cmp.Or(e.Source.Component, e.ReportingController), cmp.Or(e.Source.Host, e.ReportingInstance)
+		program := cmp.Or(e.Source.Component, e.ReportingController)
+		host := cmp.Or(e.Source.Host, e.ReportingInstance)
 		return strings.TrimSuffix(program+", "+host, ", ")
 	})),
 	text("Message", func(e *corev1.Event) string { return strings.TrimSpace(e.Message) }),
