@@ -24,6 +24,7 @@ func (a *app) snapshotList(p *source.Places) *cobra.Command {
 	var onlyLog bool
 	cmd := &cobra.Command{
 		Use: "ls [PLACE]", Short: "List the snapshots in a place, the oldest first", Args: cobra.ExactArgs(1),
+		Aliases: []string{"list"},
 		Long: `List the snapshots in a place, the oldest first.
 
 If there is a stored log, its timelines follow as a tree, and then its periods.
