@@ -23,7 +23,8 @@ func TestOf(t *testing.T) {
 	by := func(manager string, operation metav1.ManagedFieldsOperationType, subresource string) metav1.ObjectMeta {
 		return metav1.ObjectMeta{ManagedFields: []metav1.ManagedFieldsEntry{{Manager: manager, Operation: operation, Subresource: subresource}}}
 	}
-	const apply, update = metav1.ManagedFieldsOperationApply, metav1.ManagedFieldsOperationUpdate
+	const apply = metav1.ManagedFieldsOperationApply
+	const update = metav1.ManagedFieldsOperationUpdate
 	owned := by("helm", apply, "")
 	owned.OwnerReferences = []metav1.OwnerReference{{Controller: new(true)}}
 	release := by("terraform-provider-helm", update, "")

@@ -16,7 +16,9 @@ func Of(group, resource string, o metav1.Object) Nature {
 	switch {
 	case n == Record:
 		return Record
-	case metav1.GetControllerOfNoCopy(o) != nil, n == Declared && isKept(resource, o):
+	case metav1.GetControllerOfNoCopy(o) != nil:
+		return Derived
+	case n == Declared && isKept(resource, o):
 		return Derived
 	case n == Declared && o.GetAnnotations()["control-plane.alpha.kubernetes.io/leader"] != "": // it serves as a Lease
 		return Record

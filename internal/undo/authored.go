@@ -98,7 +98,8 @@ type difference struct {
 
 // compare finds the changed fields of an object.
 func (p *planner) compare(l *Life, old, now *unstructured.Unstructured) difference {
-	was, is := fields.Entries(old), fields.Entries(now)
+	was := fields.Entries(old)
+	is := fields.Entries(now)
 	d := difference{shape: &fields.Shape{}, was: authored(old, now)}
 	d.shape.Learn(is)
 	d.shape.Learn(was)

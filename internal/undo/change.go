@@ -141,7 +141,8 @@ func (p *planner) putBack(c *change, then *Version) error {
 		NoteVolume(&c.Verdict, old, c.now)
 	}
 	if len(differ.declared) > 0 {
-		c.Base, c.Changes = then, differ.declared.Names()
+		c.Base = then
+		c.Changes = differ.declared.Names()
 		c.target = &unstructured.Unstructured{Object: differ.shape.Restore(c.now.Object, differ.was, differ.declared)}
 		c.Note(origin(then))
 	}

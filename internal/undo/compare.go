@@ -81,7 +81,8 @@ func NotKept(some fields.Set, live *unstructured.Unstructured) fields.Set {
 // NoteVolume says so if a PVC is not bound to the volume that has its old data. That can't be changed.
 func NoteVolume(v *Verdict, old, live *unstructured.Unstructured) {
 	const field = "spec.volumeName"
-	was, is := Text(old, "spec", "volumeName"), Text(live, "spec", "volumeName")
+	was := Text(old, "spec", "volumeName")
+	is := Text(live, "spec", "volumeName")
 	if was == "" || was == is {
 		return
 	}

@@ -29,7 +29,8 @@ func (p *planner) comparable(c *change, v *Version) (*unstructured.Unstructured,
 	if err != nil || o.GetAPIVersion() == c.now.GetAPIVersion() {
 		return o, err
 	}
-	was, is := o.GetAPIVersion(), c.now.GetAPIVersion()
+	was := o.GetAPIVersion()
+	is := c.now.GetAPIVersion()
 	switch {
 	case p.differsOnlyInName(c, o):
 		o.SetAPIVersion(is)

@@ -113,7 +113,9 @@ const stagesPerOrder = 1000
 
 func (p *planner) decideCreation(d *deletion) {
 	s := p.creations[d.Life]
-	s.First, s.End, s.Asked = d.start(), d.end, p.isAskedFor(d)
+	s.First = d.start()
+	s.End = d.end
+	s.Asked = p.isAskedFor(d)
 	s.Stage = manifest.Order(d.Object.Group, d.Object.Resource) * stagesPerOrder
 	c := &creation{deletion: d, step: s}
 	p.chooseVersion(c)
@@ -179,7 +181,8 @@ func (l *Life) isProgramsRecord(v *Version) bool {
 func (p *planner) chooseVersion(c *creation) {
 	s := c.step
 	then, last := p.choices(c.deletion)
-	c.choice, c.nature = then, c.natureOf(then.known)
+	c.choice = then
+	c.nature = c.natureOf(then.known)
 	if then.known == nil {
 		return
 	}

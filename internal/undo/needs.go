@@ -163,7 +163,9 @@ func PresentNeeds(objects *Objects, scope Scope) Present {
 		if l.IsCustom() {
 			needs.Objects = append(needs.Objects, Reference{Kind: CRDKind.GroupKind(), Name: l.Resource()})
 		}
-		if then := l.at(l.Then); then != nil && then.readable && then.kind != l.Last().kind && p.Manager == "" {
+		then := l.at(l.Then)
+		hadOtherVersion := then != nil && then.readable && then.kind != l.Last().kind
+		if hadOtherVersion && p.Manager == "" {
 			needs.Converted[l] = then
 		}
 	}

@@ -38,7 +38,11 @@ func (p *planner) unsure() (all []*deletion) {
 	}
 	for _, l := range p.lives {
 		d := p.deletionOf(l)
-		if d == nil || len(d.own) == 0 || d.hasUID() || p.taken[l] != nil || p.Excludes(l) {
+		if d == nil || p.taken[l] != nil || p.Excludes(l) {
+			continue
+		}
+		isUnreadable := len(d.own) > 0 && !d.hasUID()
+		if !isUnreadable {
 			continue
 		}
 		isOldEnough := d.own[0].Revision < max(latest[l.Object.Namespace], latest[""])

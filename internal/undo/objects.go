@@ -104,7 +104,9 @@ type Backup struct {
 
 // Describe notes what the metadata of a version's object say.
 func (v *Version) Describe(k registry.Key, o *metav1.PartialObjectMetadata) {
-	v.readable, v.uid, v.kind = true, o.UID, unique.Make(o.TypeMeta)
+	v.readable = true
+	v.uid = o.UID
+	v.kind = unique.Make(o.TypeMeta)
 	v.nature = nature.Of(k.Group, k.Resource, o)
 	v.deleting = o.DeletionTimestamp != nil
 	v.marked = v.deleting || isUninstalled(o.Labels)

@@ -143,7 +143,8 @@ func TestAProgramKeepsItsKeys(t *testing.T) {
 		"put secret/own by=webhook {data: {cert: new}}", "put secret/added by=sealer", "put secret/gone by=sealer {data: {key: new}}", "del secret/gone",
 		"put secret/deployed by=webhook {data: {cert: new}}", "put secret/deployed {data: {user: bad}}", "put cm/dns by=kubectl-edit {data: {a: bad}}",
 	}
-	const gone, renews = "create secret/gone {key:new}", ": a program renews data.cert, which stays..."
+	const gone = "create secret/gone {key:new}"
+	const renews = ": a program renews data.cert, which stays..."
 	check(t, story, plans{
 		"revert --prune": {
 			gone, "revert cm/dns {a:good}", "counted secret/added...", "revert secret/deployed {cert:new,user:good}" + renews, "counted secret/own...",

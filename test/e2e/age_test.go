@@ -36,7 +36,8 @@ func aging(t *testing.T, cluster *controlplane.Cluster, place string) harness.Ag
 func startAged(t *testing.T, name string, opts controlplane.Options) *controlplane.Cluster {
 	t.Helper()
 	place := filepath.Join(opts.Dir, name+"-backups")
-	opts.Members, opts.StoreArgs = storeMembers, strings.Join(append(continuousBackup(place), strings.Fields(opts.StoreArgs)...), "\n")
+	opts.Members = storeMembers
+	opts.StoreArgs = strings.Join(append(continuousBackup(place), strings.Fields(opts.StoreArgs)...), "\n")
 	cluster := startCluster(t, name, opts)
 	harness.Age(t, aging(t, cluster, place))
 	return cluster

@@ -73,7 +73,8 @@ func (f *flood) write(ctx context.Context, kind string, how floodKind) {
 		object := map[string]any{"data": data}
 		if n == 0 || name != how.name(0) {
 			request = client.Post().AbsPath(f.path)
-			object["apiVersion"], object["kind"] = "undo.example.com/v1", kind
+			object["apiVersion"] = "undo.example.com/v1"
+			object["kind"] = kind
 			object["metadata"] = map[string]any{"name": name, "finalizers": []string{"example.com/flood"}}
 		}
 		body, _ := json.Marshal(object) // it has only texts

@@ -16,7 +16,8 @@ import (
 
 // revertThousand undoes what a controller has done to 1000 objects.
 func revertThousand(o operator) {
-	const objects, clients = 1000, 10
+	const objects = 1000
+	const clients = 10
 	o.kubectl("create ns fleet")
 	configMaps := o.cluster.Client().CoreV1().ConfigMaps("fleet")
 	each := func(n int, write func(name string, i int) error) time.Duration {

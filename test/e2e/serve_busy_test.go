@@ -104,11 +104,13 @@ func (b *busy) createPod(step, i int) {
 	status := corev1.PodStatus{Phase: pick(rng, corev1.PodPending, corev1.PodRunning, corev1.PodFailed), Reason: pick(rng, "", "", "Evicted", "NodeLost")}
 	for n := range rng.IntN(3) {
 		c := corev1.Container{Name: fmt.Sprint("init-", n), Image: "init", RestartPolicy: pick(rng, nil, &always)}
-		pod.Spec.InitContainers, status.InitContainerStatuses = append(pod.Spec.InitContainers, c), append(status.InitContainerStatuses, b.containerStatus(c))
+		pod.Spec.InitContainers = append(pod.Spec.InitContainers, c)
+		status.InitContainerStatuses = append(status.InitContainerStatuses, b.containerStatus(c))
 	}
 	for n := range 1 + rng.IntN(3) {
 		c := corev1.Container{Name: fmt.Sprint("main-", n), Image: "main"}
-		pod.Spec.Containers, status.ContainerStatuses = append(pod.Spec.Containers, c), append(status.ContainerStatuses, b.containerStatus(c))
+		pod.Spec.Containers = append(pod.Spec.Containers, c)
+		status.ContainerStatuses = append(status.ContainerStatuses, b.containerStatus(c))
 	}
 	for _, kind := range []corev1.PodConditionType{corev1.PodInitialized, corev1.PodReady, "example.com/open"} {
 		status.Conditions = append(status.Conditions, corev1.PodCondition{Type: kind, Status: pick(rng, corev1.ConditionTrue, corev1.ConditionFalse)})
@@ -128,7 +130,8 @@ func (b *busy) createPod(step, i int) {
 }
 
 func (b *busy) containerStatus(c corev1.Container) corev1.ContainerStatus {
-	rng, started := b.rng, b.rng.IntN(3) > 0
+	rng := b.rng
+	started := rng.IntN(3) > 0
 	s := corev1.ContainerStatus{Name: c.Name, Image: c.Image, Ready: rng.IntN(3) > 0, Started: &started, RestartCount: pick[int32](rng, 0, 0, 2)}
 	s.State = pick(rng,
 		corev1.ContainerState{Running: &corev1.ContainerStateRunning{}},

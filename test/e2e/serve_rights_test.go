@@ -222,7 +222,8 @@ func questions() (all []question) {
 // canI asks kube-apiserver with a user's credentials. kubectl does it for some questions, and sends the same review.
 func canI(t *testing.T, v *visitor, q question, cache string) bool {
 	t.Helper()
-	if q.namespace != "" && q.verb != "watch" && q.resource == "configmaps" || !testing.Short() {
+	readsConfigMaps := q.namespace != "" && q.verb != "watch" && q.resource == "configmaps"
+	if readsConfigMaps || !testing.Short() {
 		scope := "--namespace=" + q.namespace
 		if q.namespace == "" {
 			scope = "--all-namespaces"
@@ -264,7 +265,7 @@ func randomRole(t *testing.T, rng *rand.Rand) string {
 func (d *delegation) checkRandomRoles(t *testing.T) {
 	rng := rand.New(rand.NewPCG(*serveSeed, 1))
 	scopes := append(slices.Clone(tenants), "")
-	second := map[*visitor][]string{} // the scopes of the right to the past
+	pastScopes := map[*visitor][]string{} // the scopes of the right to the past
 	for n := range 10 {
 		v := withAccount(t, fmt.Sprint("visitor-", n))
 		if n%2 == 0 {
@@ -273,15 +274,15 @@ func (d *delegation) checkRandomRoles(t *testing.T) {
 		for range 1 + rng.IntN(4) {
 			grant(t, v, randomRole(t, rng), pick(rng, scopes...))
 		}
-		second[v] = pick(rng, nil, scopes[:1], scopes[1:2], scopes[:2], scopes[2:], scopes[2:])
-		for _, scope := range second[v] {
+		pastScopes[v] = pick(rng, nil, scopes[:1], scopes[1:2], scopes[:2], scopes[2:], scopes[2:])
+		for _, scope := range pastScopes[v] {
 			grant(t, v, pick(rng, "keelson-past", "keelson-past-cluster"), scope)
 		}
 	}
 	awaitRoles(t)
 	cache := t.TempDir()
 	outcomes := map[string]int{}
-	for v, scopes := range second {
+	for v, scopes := range pastScopes {
 		for _, q := range questions() {
 			present := canI(t, v, q, cache)
 			past := slices.Contains(scopes, "") || slices.Contains(scopes, q.namespace)
@@ -335,7 +336,7 @@ func listAll(t *testing.T, v *visitor, url string) (all string) {
 func (d *delegation) checkRecreated(t *testing.T, revision string) {
 	tenant := withAccount(t, "tenant")
 	viewer := withAccount(t, "viewer")
-	keeper := withAccount(t, "keeper")
+	keeper := withAccount(t, "auditor")
 	grant(t, tenant, "cluster-admin", "again")
 	grant(t, viewer, "keelson-past", "")
 	grant(t, keeper, "keelson-past-cluster", "")
@@ -361,7 +362,8 @@ func (d *delegation) checkRecreated(t *testing.T, revision string) {
 	}
 	for _, path := range []string{"/api/v1/configmaps", "/api/v1/namespaces", "/apis/apps/v1/deployments"} {
 		text := listAll(t, viewer, d.then+path)
-		if strings.Contains(text, "gone") || strings.Contains(text, "again") || !strings.Contains(text, "tenant") || !strings.Contains(text, "are left out") {
+		showsFormer := strings.Contains(text, "gone") || strings.Contains(text, "again")
+		if showsFormer || !strings.Contains(text, "tenant") || !strings.Contains(text, "are left out") {
 			t.Errorf("%s shows a former namespace, lacks a present one, or does not warn:\n%s", path, text)
 		}
 		if text := listAll(t, keeper, d.then+path); !strings.Contains(text, "bygone") {
@@ -428,17 +430,18 @@ func (d *delegation) checkPresent(t *testing.T) {
 			}
 		}
 		for _, roles := range [][]string{{"lister", "keelson-past"}, {"keelson-past", "lister"}} {
-			first, second := grant(t, v, roles[0], "south"), grant(t, v, roles[1], "south")
+			revokeFirst := grant(t, v, roles[0], "south")
+			revokeSecond := grant(t, v, roles[1], "south")
 			awaitRoles(t)
 			want("with both roles", http.StatusOK)
 			d.wire.setCut(true)
 			want("without kube-apiserver", http.StatusServiceUnavailable)
 			d.wire.setCut(false)
 			want("when kube-apiserver is back", http.StatusOK)
-			first()
+			revokeFirst()
 			awaitRoles(t)
 			want("without "+roles[0], http.StatusForbidden)
-			second()
+			revokeSecond()
 		}
 	}
 }

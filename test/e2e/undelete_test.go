@@ -190,7 +190,8 @@ func undeleteInterrupted(o operator) {
 	case <-time.After(stepTimeout):
 		o.Error("nothing is created")
 	}
-	_, _ = cmd.Process.Kill(), cmd.Wait() // it may have ended
+	_ = cmd.Process.Kill() // it may have ended
+	_ = cmd.Wait()
 	o.keelsonctl("undelete cm -n dock --apply", 0)
 	o.has("cm -n dock -l a --show-managed-fields", "{.items[*].metadata.managedFields[*].manager}", strings.TrimSpace(strings.Repeat("kubectl-create ", objects)))
 }

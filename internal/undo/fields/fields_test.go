@@ -144,7 +144,11 @@ func TestUndo(t *testing.T) {
 			t.Errorf("%v: %v with the conflicts %v: %v", test.versions, got, conflicts, err)
 		}
 		u.Force = true
-		if got, _, err = u.Result(now); test.forced != "" && (err != nil || !reflect.DeepEqual(got, object(t, test.forced))) {
+		got, _, err = u.Result(now)
+		if test.forced == "" {
+			continue
+		}
+		if err != nil || !reflect.DeepEqual(got, object(t, test.forced)) {
 			t.Errorf("%v by force: %v: %v", test.versions, got, err)
 		}
 	}

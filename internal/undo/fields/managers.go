@@ -46,12 +46,14 @@ func setOf(tree any) Set {
 	steps, _ := tree.(map[string]any)
 	set := make(Set, len(steps))
 	for step, below := range steps {
-		var value any
 		switch {
 		case isField(step):
 			set[step] = setOf(below)
-		case len(step) > 2 && (step[:2] == "k:" || step[:2] == "v:") && kjson.Unmarshal([]byte(step[2:]), &value) == nil:
-			set[encodeStep(step[:2], value)] = setOf(below)
+		case isElement(step):
+			var value any
+			if err := kjson.Unmarshal([]byte(step[2:]), &value); err == nil {
+				set[encodeStep(step[:2], value)] = setOf(below)
+			}
 		}
 	}
 	return set
@@ -167,8 +169,11 @@ func GiveBack(now, then []metav1.ManagedFieldsEntry, manager string) (entries []
 
 // SameManager says whether kube-apiserver takes two entries for those of one manager.
 func SameManager(a, b metav1.ManagedFieldsEntry) bool {
-	return a.Manager == b.Manager && a.Operation == b.Operation && a.Subresource == b.Subresource &&
-		(a.Operation == metav1.ManagedFieldsOperationApply || a.APIVersion == b.APIVersion)
+	if a.Manager != b.Manager || a.Operation != b.Operation || a.Subresource != b.Subresource {
+		return false
+	}
+	// A manager has one entry for its applies, and one for its updates in each API version.
+	return a.Operation == metav1.ManagedFieldsOperationApply || a.APIVersion == b.APIVersion
 }
 
 func parse(e metav1.ManagedFieldsEntry) (*fieldpath.Set, error) {

@@ -57,7 +57,11 @@ func (s Set) Paths() iter.Seq[Path] {
 func (s Set) walk(above Path, yield func(Path) bool) bool {
 	for _, step := range slices.Sorted(maps.Keys(s)) {
 		path := append(above, step)
-		if len(s[step]) == 0 && !yield(path) || !s[step].walk(path, yield) {
+		isLeaf := len(s[step]) == 0
+		if isLeaf && !yield(path) {
+			return false
+		}
+		if !s[step].walk(path, yield) {
 			return false
 		}
 	}

@@ -62,6 +62,11 @@ func slot(step string) string {
 
 func isField(step string) bool { return strings.HasPrefix(step, "f:") }
 
+// isElement says whether a step leads to an element of a list, by its keys or by its value.
+func isElement(step string) bool {
+	return strings.HasPrefix(step, "k:") || strings.HasPrefix(step, "v:")
+}
+
 func (s *Shape) at(step string) *Shape {
 	if below := s.below[slot(step)]; below != nil {
 		return below
@@ -101,7 +106,9 @@ func (s *Shape) split(value any) (p parts, ok bool) {
 			p.values[p.order[i]] = element
 		}
 		_, unnamed := p.values[""]
-		return p, (s.isSet || s.keys != nil) && !unnamed && len(p.values) == len(v)
+		isSetOrMap := s.isSet || s.keys != nil
+		areDistinct := !unnamed && len(p.values) == len(v)
+		return p, isSetOrMap && areDistinct
 	}
 	return p, false
 }
@@ -245,10 +252,12 @@ func arrange(now, then []string, reorder bool) []string {
 			following[last] = append(following[last], step)
 		}
 	}
-	all, old := following[""], among(then, common)
+	all := following[""]
+	old := among(then, common)
 	for _, step := range now {
 		if _, ok := common[step]; ok && reorder {
-			step, old = old[0], old[1:]
+			step = old[0]
+			old = old[1:]
 		}
 		all = append(append(all, step), following[step]...)
 	}

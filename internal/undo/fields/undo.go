@@ -77,7 +77,8 @@ func (u *Undo) Keep(manager string, after map[string]any, changed Set) error {
 	return u.byBase(slices.Collect(maps.Keys(touched)), func(then map[string]any, marks []*mark) {
 		differ := u.Shape.Changed(then, after)
 		for _, m := range marks {
-			if m.rival = manager; !differ.Touches(m.path) {
+			m.rival = manager
+			if !differ.Touches(m.path) {
 				m.path = nil
 			}
 		}

@@ -120,16 +120,21 @@ func (d dump) isBusy(k key, o object) bool {
 		updated := replicas - number("spec.updateStrategy.rollingUpdate.partition")
 		return behind || number("status.updatedReplicas") < updated || d.count(k) != replicas
 	case jobs:
-		return !hasEnded(o) && (number("status.active") != 1 || d.count(k) != 1)
+		isRunning := number("status.active") == 1 && d.count(k) == 1
+		return !hasEnded(o) && !isRunning
 	case pods:
 		unbound := func(claim key) bool { return field[string](d[claim], "status.phase") != "Bound" }
 		return phase == "Pending" && !slices.ContainsFunc(claimsOf(o), unbound)
 	case volumes:
-		claim, uid := d[claimOf(o)], types.UID(field[string](o, "spec.claimRef.uid"))
-		if claim != nil && (uid == "" || uid == claim.GetUID()) {
+		claim := d[claimOf(o)]
+		uid := types.UID(field[string](o, "spec.claimRef.uid"))
+		isReserved := claim != nil && uid == ""
+		refersToPVC := claim != nil && uid == claim.GetUID()
+		if isReserved || refersToPVC {
 			return phase != "Bound" || field[string](claim, "status.phase") != "Bound"
 		}
-		return uid != "" && (phase != "Released" || !isRetained(o))
+		staysReleased := phase == "Released" && isRetained(o)
+		return uid != "" && !staysReleased
 	}
 	return false
 }
@@ -198,8 +203,12 @@ func isDerived(k key, o object) bool {
 		return strings.HasPrefix(k.namespace, "kube-")
 	case "apiservices.apiregistration.k8s.io":
 		return strings.HasSuffix(k.name, ".example.com")
+	case configMaps:
+		return k.name == "kube-root-ca.crt"
+	case "serviceaccounts":
+		return k.name == "default"
 	}
-	return k.resource == configMaps && k.name == "kube-root-ca.crt" || k.resource == "serviceaccounts" && k.name == "default"
+	return false
 }
 
 // fleeting are the fields that kube-apiserver and the controllers give an object anew.
@@ -221,7 +230,8 @@ func content(o object) map[string]any {
 	if o == nil {
 		return nil
 	}
-	resource, c := keyOf(o).resource, o.DeepCopy()
+	resource := keyOf(o).resource
+	c := o.DeepCopy()
 	for _, at := range slices.Concat(fleeting[""], fleeting[resource]) {
 		unstructured.RemoveNestedField(c.Object, strings.Fields(at)...)
 	}

@@ -28,7 +28,8 @@ func serveHook(t *testing.T, p *plane) *hook {
 	server := httptest.NewTLSServer(h)
 	t.Cleanup(server.Close)
 	certificate := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw})
-	h.url, h.ca = server.URL, base64.StdEncoding.EncodeToString(certificate)
+	h.url = server.URL
+	h.ca = base64.StdEncoding.EncodeToString(certificate)
 	return h
 }
 
@@ -43,10 +44,11 @@ func (h *hook) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, err.Error(), http.StatusServiceUnavailable)
 		return
 	}
-	review.Request, review.Response = nil, &admissionv1.AdmissionResponse{
+	review.Response = &admissionv1.AdmissionResponse{
 		UID: review.Request.UID, Allowed: true, PatchType: new(admissionv1.PatchTypeJSONPatch),
 		Patch: []byte(`[{"op": "add", "path": "/spec/checked", "value": true}]`),
 	}
+	review.Request = nil
 	if err := json.NewEncoder(w).Encode(review); err != nil {
 		http.Error(w, err.Error(), http.StatusInternalServerError)
 	}

@@ -30,7 +30,7 @@ var incidents = []incident{
 	{name: "upgrade", do: (*seed).upgrade, narrow: []verb{revertNamespace, pruneNamespace}, gentle: true},
 	{name: "upgrade a definition", do: (*seed).upgradeDefinition, gentle: true},
 	{name: "bad controller", do: (*seed).badController, narrow: []verb{revertBy}, gentle: true},
-	{name: "rescued disk", do: (*seed).rescue, prepare: func(s *seed) { s.policy, s.limited = "Delete", false }, narrow: []verb{revertNamespace}},
+	{name: "rescued disk", do: (*seed).rescue, prepare: withUnretainedDisk, narrow: []verb{revertNamespace}},
 }
 
 // hardIncidents have an obstacle: something that no undo can put back, or not without harm.
@@ -44,6 +44,12 @@ var hardIncidents = []incident{
 }
 
 func withOlderWidget(s *seed) { s.olderWidget = true }
+
+// withUnretainedDisk also leaves out the LimitRange, which would change the Pod when it comes back.
+func withUnretainedDisk(s *seed) {
+	s.policy = "Delete"
+	s.limited = false
+}
 
 // some returns at least half of the items, in any order.
 func some[T any](s *seed, items ...T) []T {
@@ -80,7 +86,8 @@ func (s *seed) deleteNamespace() {
 
 // uninstall leaves the namespace and the definition, as Helm does. The operator goes first, or runs its finalizer.
 func (s *seed) uninstall() {
-	if s.waits = s.operatorGoesFirst; s.waits {
+	s.waits = s.operatorGoesFirst
+	if s.waits {
 		s.as(s.tool).delete(s.in(deployments, "web"))
 		s.count("incident: the operator goes first")
 	} else {

@@ -163,21 +163,28 @@ func (t *trial) wanted(s *seed, v verb, k key) []map[string]any {
 	now := t.pre[k]
 	deleted := eve != nil && t.pre.living(k) == nil
 	wide := slices.Contains(wideVerbs, v)
+	isRetainedVolume := k.resource == volumes && isRetained(eve)
+	isOutOfScope := !wide && k.namespace != s.name && k.resource != namespaces
+	isInDeletedFile := s.incident.name == "delete -f" && k.resource != namespaces
+	isReplaced := v == undeleteSince && slices.Contains(s.replaced, k)
+	isNeededByOthers := isRetainedVolume || k.resource == definitions
+	mayPrune := v.prunes() && k.resource != claims
+	isNewAndStays := before == nil && !mayPrune
 	switch {
 	case v == revertBy:
 		return t.wantedBy(s, k)
-	case deleted && (k.resource == volumes && isRetained(eve) || k.resource == definitions):
+	case deleted && isNeededByOthers:
 		if wide {
 			return contents(eve)
 		}
 		return contents(eve, nil) // the objects that need it tell whether it is missed
-	case s.roles[k] == record, !wide && k.namespace != s.name && k.resource != namespaces:
+	case s.roles[k] == record, isOutOfScope:
 		return nil
-	case deleted && v == undeleteNamespace && s.incident.name == "delete -f" && k.resource != namespaces:
+	case deleted && v == undeleteNamespace && isInDeletedFile:
 		return contents(eve, nil) // it may have gone before its namespace: see judgeHint
-	case deleted, v == undeleteSince && slices.Contains(s.replaced, k):
+	case deleted, isReplaced:
 		return contents(eve)
-	case s.roles[k] == kept, v.undeletes(), before == nil && (!v.prunes() || k.resource == claims):
+	case s.roles[k] == kept, v.undeletes(), isNewAndStays:
 		return nil
 	}
 	wanted := contents(before)
@@ -244,7 +251,8 @@ func (t *trial) judgeReport(c *command) {
 			t.complain(r.key(), "it has failed, although nothing stands in the way: %s", r.Reason)
 		}
 	}
-	if c.code != 0 && (c.code != 1 || !caused) {
+	isExpectedFailure := c.code == 1 && caused
+	if c.code != 0 && !isExpectedFailure {
 		t.complaints = append(t.complaints, fmt.Sprintf("%s: the exit code is %d, although nothing stands in the way", c.line, c.code))
 	}
 }

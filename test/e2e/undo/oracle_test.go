@@ -213,8 +213,11 @@ func newSeed(r *round, number uint64, what incident) *seed {
 		manifests: map[key]object{}, roles: map[key]role{}, files: map[key]string{},
 	}
 	s.widgets = "widgets." + s.name + ".example.com"
-	s.tool, s.policy, s.claimFate = pick(s, applier, creator, helm), pick(s, "Retain", "Retain", "Delete"), pick(s, "Retain", "Delete")
-	s.limited, s.canary = s.oneIn(2), s.oneIn(3)
+	s.tool = pick(s, applier, creator, helm)
+	s.policy = pick(s, "Retain", "Retain", "Delete")
+	s.claimFate = pick(s, "Retain", "Delete")
+	s.limited = s.oneIn(2)
+	s.canary = s.oneIn(3)
 	if s.incident.prepare != nil {
 		s.incident.prepare(s)
 	}
@@ -225,9 +228,10 @@ func newSeed(r *round, number uint64, what incident) *seed {
 		s.narrow = pruneNamespace
 	}
 	for _, m := range moves {
+		canFollowIncident := m.outside || s.incident.gentle
 		switch {
 		case s.oneIn(3):
-		case (m.outside || s.incident.gentle) && s.oneIn(2):
+		case canFollowIncident && s.oneIn(2):
 			s.late = append(s.late, m)
 		default:
 			s.early = append(s.early, m)
@@ -319,7 +323,8 @@ func (r *round) play() {
 		}
 	})
 	now := r.dump()
-	if r.hasCompacted = r.compacts; r.compacts {
+	r.hasCompacted = r.compacts
+	if r.compacts {
 		r.plane.compact(r.t)
 	}
 	var narrow []*command
@@ -394,7 +399,8 @@ func (r *round) clearAway(earlier *round) {
 		admin.delete(key{namespaces, "", s.name})
 		for k, o := range left {
 			// The namespace controller would need a second turn for Pods and claims.
-			if k.seed() == s.name && !isDerived(k, o) && (k.namespace != s.name || slices.Contains(slow, k.resource)) {
+			needsOwnDelete := k.namespace != s.name || slices.Contains(slow, k.resource)
+			if k.seed() == s.name && !isDerived(k, o) && needsOwnDelete {
 				admin.delete(k)
 			}
 		}

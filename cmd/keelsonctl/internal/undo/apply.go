@@ -37,13 +37,14 @@ func (o *options) connect(ctx context.Context, r *history.Reader) (*applier, err
 		return nil, err
 	}
 	system, err := client.Find(ctx, schema.GroupVersionKind{Version: "v1", Kind: "Namespace"}, "", "kube-system")
-	if err != nil && (!o.otherCluster || !apierrors.IsForbidden(err)) {
-		if apierrors.IsForbidden(err) {
-			err = fmt.Errorf("%w: so it is not known whether this cluster runs on the store: give --other-cluster to go on", err)
-		}
+	isForbidden := apierrors.IsForbidden(err)
+	if err != nil && !isForbidden {
 		return nil, err
 	}
 	if !o.otherCluster {
+		if isForbidden {
+			return nil, fmt.Errorf("%w: so it is not known whether this cluster runs on the store: give --other-cluster to go on", err)
+		}
 		switch uid, err := clusterOf(ctx, r.Source, r.Prefix); {
 		case err != nil:
 			return nil, err

@@ -164,7 +164,7 @@ func (c *creator) existing(ctx context.Context, s *undo.Step, r kube.Resource, o
 	switch {
 	case live.GetDeletionTimestamp() != nil:
 		return nil, undo.Terminating(live)
-	case s.Is("serviceaccounts") && manifest.LeftOut(live) != "" && manifest.LeftOut(o) == "" && len(live.GetOwnerReferences()) == 0:
+	case s.Is("serviceaccounts") && isPlainDefaultAccount(live) && manifest.LeftOut(o) == "":
 		live, err := c.Patch(ctx, r, live, o.Object, undo.Undeleter)
 		if apierrors.IsConflict(err) {
 			return nil, errAgain
@@ -178,6 +178,11 @@ func (c *creator) existing(ctx context.Context, s *undo.Step, r kube.Resource, o
 		s.Verdict = undo.Verdict{Result: undo.Existed} // the notes are about an object that was not created
 	}
 	return live, nil
+}
+
+// isPlainDefaultAccount says whether a ServiceAccount is as its controller creates it in each new namespace.
+func isPlainDefaultAccount(account *unstructured.Unstructured) bool {
+	return manifest.LeftOut(account) != "" && len(account.GetOwnerReferences()) == 0
 }
 
 // owners returns the references that an object can have by now. more says that another owner is still to come.
@@ -207,7 +212,8 @@ func (c *creator) complete(ctx context.Context, s *undo.Step, r kube.Resource, o
 		return nil
 	}
 	refs, more, err := c.owners(ctx, s, old)
-	if s.Result = unfinished; more && c.missed != nil {
+	s.Result = unfinished
+	if more && c.missed != nil {
 		// It keeps the field manager of undelete, so that the next run adds the reference.
 		return errors.New("it exists, but lacks the reference to an owner that has failed, and its field managers")
 	} else if err != nil || more {
@@ -279,7 +285,8 @@ func oldManagers(old, live *unstructured.Unstructured) []metav1.ManagedFieldsEnt
 // awaitDefinition waits until the server has the resource of a definition.
 func (c *creator) awaitDefinition(ctx context.Context, definition *unstructured.Unstructured) error {
 	kind := undo.CRDKind
-	kind.Group, kind.Kind = undo.Text(definition, "spec", "group"), undo.Text(definition, "spec", "names", "kind")
+	kind.Group = undo.Text(definition, "spec", "group")
+	kind.Kind = undo.Text(definition, "spec", "names", "kind")
 	for deadline := time.Now().Add(max(c.wait, time.Second)); ; {
 		c.Forget(kind.Group)
 		_, err := c.Resource(ctx, kind)

@@ -131,10 +131,15 @@ func (f *fallback) recognize(ctx context.Context, from versions.Source, b *backu
 	if err != nil {
 		return err
 	}
-	// A member takes its first snapshot before kube-apiserver has written the namespace.
-	_, recognized := f.foreign[b.ClusterID]
-	if system.Key == "" && (recognized || b.Log == nil && b.Objects() == 0) {
-		return nil
+	if system.Key == "" {
+		// Another backup with this cluster ID has decided already.
+		if _, recognized := f.foreign[b.ClusterID]; recognized {
+			return nil
+		}
+		// A member takes its first snapshot before kube-apiserver has written the namespace.
+		if b.Log == nil && b.Objects() == 0 {
+			return nil
+		}
 	}
 	f.foreign[b.ClusterID], err = f.isForeign(system)
 	return err
@@ -170,7 +175,9 @@ type reaching struct {
 // reachBack lets the pool's source reach back to a moment.
 func (f *fallback) reachBack(moment versions.Moment, writes bool) {
 	f.ForOlder = "give --fallback with the place of the backups"
-	if _, repeated := f.Source.(*reaching); repeated || !f.unasked && f.backups == nil {
+	_, isExtended := f.Source.(*reaching)
+	mayHaveBackups := f.unasked || f.backups != nil
+	if isExtended || !mayHaveBackups {
 		return
 	}
 	r := &reaching{fallback: f, moment: moment, writes: writes}
@@ -245,15 +252,16 @@ func (f *fallback) next(ctx context.Context, allLacks []undo.Lack, allGaps []*an
 	for k := 0; k < len(f.backups) && ctx.Err() == nil; k++ {
 		b := (*backup)(&f.backups[k])
 		// A snapshot also has the versions since its last compaction.
-		lacks := slices.DeleteFunc(slices.Clone(allLacks), func(l undo.Lack) bool {
-			return f.tried[l.Life] > k || b.Revision < l.First || b.CompactRevision >= l.Before
+		lacks := slices.DeleteFunc(slices.Clone(allLacks), func(m undo.Lack) bool {
+			mayHaveIt := b.Revision >= m.First && b.CompactRevision < m.Before
+			return f.tried[m.Life] > k || !mayHaveIt
 		})
 		gaps := slices.DeleteFunc(slices.Clone(allGaps), func(a *answer) bool { return a.tried > k || f.backups[k].Begins() >= a.Named })
 		if len(lacks)+len(gaps) == 0 || f.foreign[b.ClusterID] || f.broken[b] {
 			continue
 		}
-		for _, l := range lacks {
-			f.tried[l.Life] = k + 1
+		for _, m := range lacks {
+			f.tried[m.Life] = k + 1
 		}
 		for _, a := range gaps {
 			a.tried = k + 1
@@ -262,7 +270,8 @@ func (f *fallback) next(ctx context.Context, allLacks []undo.Lack, allGaps []*an
 		if errors.Is(err, archive.ErrNoKey) { // the backup is whole, and an older one would give older content
 			return nil, err
 		}
-		if f.broken[b] = err != nil; err != nil {
+		f.broken[b] = err != nil
+		if err != nil {
 			f.Warn(fmt.Sprintf("--fallback: an older backup is tried: %v", err))
 			continue
 		}
@@ -279,9 +288,9 @@ func (f *fallback) next(ctx context.Context, allLacks []undo.Lack, allGaps []*an
 }
 
 func (f *fallback) addLacking(ctx context.Context, from versions.Source, b *backup, lacks []undo.Lack) error {
-	for _, l := range lacks {
-		_, err := from.Read(ctx, versions.Query{Selection: f.selectionOf(l.Object)}, func(v versions.Version) (err error) {
-			if v.Revision >= l.First && v.Revision < l.Before && !v.Deleted {
+	for _, m := range lacks {
+		_, err := from.Read(ctx, versions.Query{Selection: f.selectionOf(m.Object)}, func(v versions.Version) (err error) {
+			if v.Revision >= m.First && v.Revision < m.Before && !v.Deleted {
 				_, err = f.add(v, b.origin())
 			}
 			return err
@@ -296,7 +305,8 @@ func (f *fallback) addLacking(ctx context.Context, from versions.Source, b *back
 // fill adds the objects that a backup has, and that were deleted between it and the beginning of the history.
 func (f *fallback) fill(ctx context.Context, from versions.Source, b *backup, gaps []*answer) error {
 	for _, a := range gaps {
-		if a.filled = b; b.Log != nil {
+		a.filled = b
+		if b.Log != nil {
 			if err := f.fillFromLog(ctx, from, b, a); err != nil {
 				return err
 			}
@@ -319,12 +329,14 @@ func (f *fallback) fill(ctx context.Context, from versions.Source, b *backup, ga
 		}
 		_, err = from.Read(ctx, versions.Query{Selection: a.Selection, Since: versions.Newest}, func(v versions.Version) error {
 			next, later := first[v.Key]
-			gone := !later || next.Created && next.Revision > b.Revision
+			isRecreated := next.Created && next.Revision > b.Revision
+			gone := !later || isRecreated
 			if !gone && a.lives[v.Key] == nil {
 				return nil
 			}
 			l, err := f.add(v, b.origin())
-			if a.lives[v.Key] = l; err == nil && gone && !isDeletedWithin(l, v.Revision, a.Named) {
+			a.lives[v.Key] = l
+			if err == nil && gone && !isDeletedWithin(l, v.Revision, a.Named) {
 				assumeDeleted(l, a.Named, next.Revision)
 			}
 			return err
@@ -341,7 +353,9 @@ func (f *fallback) fillFromLog(ctx context.Context, from versions.Source, b *bac
 	q := versions.Query{Selection: a.Selection}
 	deleted := map[string]bool{}
 	_, err := from.Read(ctx, q, func(v versions.Version) error {
-		if v.Deleted && v.Revision <= a.Named && v.Revision > a.since.Revision && !v.Time.Before(a.since.Time) {
+		isBeforeHistory := v.Revision <= a.Named
+		isInPeriod := v.Revision > a.since.Revision && !v.Time.Before(a.since.Time)
+		if v.Deleted && isBeforeHistory && isInPeriod {
 			deleted[v.Key] = true
 		}
 		return nil

@@ -45,7 +45,8 @@ func (p *pool) readPresent(ctx context.Context, cluster *applier) error {
 	} else if err != nil {
 		return err
 	}
-	if p.objects.AskedCluster = cluster != nil; cluster == nil {
+	p.objects.AskedCluster = cluster != nil
+	if cluster == nil {
 		return nil
 	}
 	for l, then := range needs.Converted {

@@ -82,12 +82,13 @@ type revert struct {
 }
 
 func (r *revert) check(cmd *cobra.Command) error {
+	hasFlagOfBy := r.since != "" || r.unknown
 	switch {
 	case (r.to == "") == (r.by == ""):
 		return errors.New("give either --to MOMENT, to put objects back as they were, or --by MANAGER --since MOMENT, to undo one manager's writes")
 	case r.by != "" && r.since == "":
 		return errors.New("--since is missing: say from when on the writes of --by are undone, such as --since 1h")
-	case r.to != "" && r.since != "", r.to != "" && r.unknown:
+	case r.to != "" && hasFlagOfBy:
 		return errors.New("--since and --include-unknown belong to --by: --to undoes the writes of everybody")
 	case r.to != "" && r.force && r.until == "":
 		return errors.New("--force belongs to --by or --until: --to alone undoes all writes up to the present")

@@ -27,10 +27,12 @@ const (
 func stageOf(s *undo.Step) stage {
 	isLimit := s.Is("limitranges", "resourcequotas")
 	isAdmission := s.Object.Group == undo.AdmissionGroup
+	deletesAdmission := s.Action == undo.Prune && isAdmission
+	revertsContainer := s.Action == undo.Revert && s.Is(undo.CRDs, undo.Namespaces)
 	switch {
 	case s.Action == undo.Create:
 		return creations
-	case isLimit, s.Action == undo.Prune && isAdmission, s.Action == undo.Revert && s.Is(undo.CRDs, undo.Namespaces):
+	case isLimit, deletesAdmission, revertsContainer:
 		return early
 	case s.Action == undo.Prune:
 		return prunes

@@ -64,11 +64,13 @@ func (c *command) tellRescue(w *work) {
 		reasons = append(reasons, fmt.Sprintf("  %s is being deleted, and its reclaim policy then deletes the data", r.Claim.Where()))
 	}
 	if len(volumes) > 0 {
-		things, commands = append(things, "the disk"), append(commands, undo.RetainCommand(volumes...))
+		things = append(things, "the disk")
+		commands = append(commands, undo.RetainCommand(volumes...))
 	}
 	if secrets := c.endangeredSecrets(w); len(secrets) > 0 && !c.told[rescueDirectory] {
 		c.told[rescueDirectory] = true
-		things, commands = append(things, "the Secrets"), append(commands, c.saveCommand())
+		things = append(things, "the Secrets")
+		commands = append(commands, c.saveCommand())
 		reasons = append(reasons,
 			"  the next compaction, within five minutes, may take the old content of "+undo.Few(secrets),
 			"  if a later run misses it, give --fallback "+rescueDirectory+", and then delete that directory: it has the whole store")

@@ -24,10 +24,13 @@ import (
 // counts. That is enough for a hint, and not for a write.
 
 const (
-	// nearRelated is the distance for objects of the same namespace or release, and near for other deployed ones.
-	nearRelated, near = time.Minute, 5 * time.Second
+	// nearRelated is the distance in time for objects of the same namespace or release.
+	nearRelated = time.Minute
+	// near is the distance for other deployed objects.
+	near = 5 * time.Second
 	// helmRelease and helmNamespace are the annotations that name a release.
-	helmRelease, helmNamespace = "meta.helm.sh/release-name", "meta.helm.sh/release-namespace"
+	helmRelease   = "meta.helm.sh/release-name"
+	helmNamespace = "meta.helm.sh/release-namespace"
 )
 
 // incident is the last deletion of the objects that a command gives back.
@@ -82,8 +85,11 @@ func (n *incident) has(deletion versions.Version, o *metav1.PartialObjectMetadat
 	if nature.Of(k.Group, k.Resource, o) != nature.Declared || o.Annotations["helm.sh/hook"] != "" {
 		return false
 	}
+	if n.groups[k.Namespace] || n.groups[releaseOf(o)] {
+		return true
+	}
 	isNear := deletion.Time.After(n.first.Add(-near)) && deletion.Time.Before(n.last.Add(near))
-	return n.groups[k.Namespace] || n.groups[releaseOf(o)] || isNear && nature.IsDeployed(o)
+	return isNear && nature.IsDeployed(o)
 }
 
 // others returns a line that names what was deleted together with the objects of some steps, and is not among them. It
@@ -105,7 +111,8 @@ func (p *pool) others(ctx context.Context, steps []*undo.Step) string {
 	}
 	deletions := map[string]versions.Version{}
 	_, err := p.Source.Read(ctx, q, func(v versions.Version) error {
-		if v.Deleted && v.Next == 0 && !v.Earlier && nature.OfResource(v.Object.Group, v.Object.Resource) != nature.Record {
+		isStillDeleted := v.Deleted && v.Next == 0
+		if isStillDeleted && !v.Earlier && nature.OfResource(v.Object.Group, v.Object.Resource) != nature.Record {
 			deletions[v.Key] = v
 		}
 		return nil

@@ -162,7 +162,7 @@ func (u *undelete) nothing(w *work) error {
 
 func (u *undelete) whyNothing(w *work, r history.Reference) string {
 	where := u.Where(r)
-	gap := slices.IndexFunc(w.gaps, func(a *answer) bool { return *a.Resource == r.Resource && a.Name == r.Name })
+	gap := slices.IndexFunc(w.gaps, func(res *answer) bool { return *res.Resource == r.Resource && res.Name == r.Name })
 	switch {
 	case u.until != "":
 		return fmt.Sprintf("nothing was deleted%s in the period up to %s", where, u.until)

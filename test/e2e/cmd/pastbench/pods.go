@@ -82,7 +82,10 @@ func podName(n int, suffix string) string { return fmt.Sprintf("app-%07d-%s", n,
 // putPod writes a version of a Pod, with identities of its own.
 func putPod(exemplar *corev1.Pod, n int, suffix string) ([]clientv3.Op, error) {
 	pod := exemplar.DeepCopy()
-	pod.Namespace, pod.Name, pod.UID, pod.ResourceVersion = podNamespace(n), podName(n, suffix), uuid.NewUUID(), ""
+	pod.Namespace = podNamespace(n)
+	pod.Name = podName(n, suffix)
+	pod.UID = uuid.NewUUID()
+	pod.ResourceVersion = ""
 	pod.Spec.NodeName = fmt.Sprint("node-", n%5000)
 	for i := range pod.Status.ContainerStatuses {
 		pod.Status.ContainerStatuses[i].ContainerID = "containerd://" + rand.Text() + rand.Text()
