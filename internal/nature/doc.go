@@ -5,7 +5,7 @@
 //
 // An undo changes only what was declared. One table has each built-in resource (table.go):
 //
-//	Declared   people and their tools have written it: workloads, configuration, RBAC, definitions, webhooks
+//	Declared   people and their tools have written it: workloads, configuration, RBAC, CRDs, webhooks
 //	Record     it describes the world, which has moved on: nodes, volumes, attachments, addresses, Leases
 //	Derived    a controller makes it from something else
 //

@@ -92,7 +92,7 @@ func IsDeployed(o metav1.Object) bool {
 }
 
 // deployers are the field managers of tools that deploy without a server-side apply. "kubectl edit" and the like are
-// not among them: a person may mend a record by hand.
+// not among them: a person may fix a record by hand.
 var deployers = []string{"kubectl-create", "kubectl-client-side-apply", "kubectl-replace", "kubectl-run", "kubectl-expose", "argocd-controller"}
 
 // Deploys says whether an entry of the managed fields is that of a deployment.

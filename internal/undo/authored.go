@@ -29,7 +29,7 @@ var (
 	daemonSetKind   = schema.GroupKind{Group: "apps", Kind: "DaemonSet"}
 )
 
-// content returns an object without the fields that each life of it gets anew. like has the UIDs of the
+// content returns an object without the fields that are set anew whenever it is created. like has the UIDs of the
 // owners.
 func content(o, like *unstructured.Unstructured) *unstructured.Unstructured {
 	refs := o.GetOwnerReferences()
@@ -97,7 +97,7 @@ type difference struct {
 }
 
 // compare finds the changed fields of an object.
-func (p *planner) compare(l *Life, old, now *unstructured.Unstructured) difference {
+func (p *planner) compare(h *KeyHistory, old, now *unstructured.Unstructured) difference {
 	was := fields.Entries(old)
 	is := fields.Entries(now)
 	d := difference{shape: &fields.Shape{}, was: authored(old, now)}
@@ -105,12 +105,12 @@ func (p *planner) compare(l *Life, old, now *unstructured.Unstructured) differen
 	d.shape.Learn(was)
 	all := d.shape.Changed(d.was, authored(now, now))
 	// The user has asked for the keys of a program's object by its type, too.
-	isListed := p.lists(l) && nature.Of(l.Object.Group, l.Object.Resource, now) == nature.Unproven
-	if l.Is(Secrets, ConfigMaps) && !p.wants(l) && !isListed {
+	isListed := p.lists(h) && nature.Of(h.Object.Group, h.Object.Resource, now) == nature.Unproven
+	if h.Is(Secrets, ConfigMaps) && !p.wants(h) && !isListed {
 		d.renewed = all.Where(func(path fields.Path) bool { return isRenewed(was, is, path) })
 	}
 	isKept := func(path fields.Path) bool {
-		return followsWorld(now, is, path) || isFixedAddress(old, now, path) || d.renewed.Touches(path)
+		return isKeptByController(now, is, path) || isFixedAddress(old, now, path) || d.renewed.Touches(path)
 	}
 	d.kept = all.Where(isKept)
 	d.declared = all.Where(func(path fields.Path) bool { return !isKept(path) })
@@ -120,7 +120,7 @@ func (p *planner) compare(l *Life, old, now *unstructured.Unstructured) differen
 // isRenewed says whether a field of a Secret or ConfigMap belongs to a program that had written its data already. A
 // chart often deploys an empty Secret, in which a webhook keeps its certificate.
 func isRenewed(was, is []fields.Entry, path fields.Path) bool {
-	if slices.ContainsFunc(fields.Owners(was, path), isPersons) {
+	if slices.ContainsFunc(fields.Owners(was, path), isByPerson) {
 		return false
 	}
 	hadData := func(e fields.Entry) bool {
@@ -129,15 +129,15 @@ func isRenewed(was, is []fields.Entry, path fields.Path) bool {
 		})
 	}
 	owners := fields.Owners(is, path)
-	isOtherWriter := func(e fields.Entry) bool { return isPersons(e) || !hadData(e) }
+	isOtherWriter := func(e fields.Entry) bool { return isByPerson(e) || !hadData(e) }
 	return len(owners) > 0 && !slices.ContainsFunc(owners, isOtherWriter)
 }
 
 var replicas = fields.Path{"f:spec", "f:replicas"}
 
-// followsWorld says whether a field of a declared object is kept up to date by a controller. Its old value would be
-// wrong today. entries are those of the object.
-func followsWorld(now *unstructured.Unstructured, entries []fields.Entry, path fields.Path) bool {
+// isKeptByController says whether a field of a declared object is kept up to date by a controller. Its old value would
+// be wrong today. entries are those of the object.
+func isKeptByController(now *unstructured.Unstructured, entries []fields.Entry, path fields.Path) bool {
 	owners := fields.Owners(entries, path)
 	if slices.Equal(path, replicas) {
 		return isAutoscaled(now, owners)
@@ -146,7 +146,7 @@ func followsWorld(now *unstructured.Unstructured, entries []fields.Entry, path f
 	isFinalizer := len(path) > 1 && path[0] == "f:metadata" && path[1] == "f:finalizers"
 	isForPrograms := path[len(path)-1] == "f:caBundle" || isFinalizer
 	keeps := func(e fields.Entry) bool {
-		isPrograms := isForPrograms && !isPersons(e)
+		isPrograms := isForPrograms && !isByPerson(e)
 		return e.Subresource == "status" || nature.IsKubernetes(e.Manager) || isPrograms
 	}
 	return len(owners) > 0 && !slices.ContainsFunc(owners, func(e fields.Entry) bool { return !keeps(e) })
@@ -159,10 +159,10 @@ func isAutoscaled(now *unstructured.Unstructured, owners []fields.Entry) bool {
 	if n == 0 || len(now.GetManagedFields()) == 0 {
 		return false
 	}
-	return !slices.ContainsFunc(owners, func(e fields.Entry) bool { return e.Subresource != "scale" || isPersons(e) })
+	return !slices.ContainsFunc(owners, func(e fields.Entry) bool { return e.Subresource != "scale" || isByPerson(e) })
 }
 
-func isPersons(e fields.Entry) bool { return nature.IsPerson(e.Manager, e.Operation) }
+func isByPerson(e fields.Entry) bool { return nature.IsPerson(e.Manager, e.Operation) }
 
 // IsAllocated says whether the cluster has chosen the fields of a Service that have some name.
 func IsAllocated(service *unstructured.Unstructured, name string) bool {

@@ -30,17 +30,17 @@ type change struct {
 
 // planChanges adds the steps of the objects that exist.
 func (p *planner) planChanges() {
-	planned := map[*Life]bool{}
+	planned := map[*KeyHistory]bool{}
 	for _, s := range p.plan.Steps {
-		planned[s.Life] = true
+		planned[s.KeyHistory] = true
 	}
-	for _, l := range p.changed() {
+	for _, h := range p.changed() {
 		// The creations have dealt with a deletion that is a part of the incident.
-		isEnding := l.IsPending() && p.Manager == ""
-		if planned[l] || isEnding {
+		isEnding := h.IsPending() && p.Manager == ""
+		if planned[h] || isEnding {
 			continue
 		}
-		if s := p.planChange(l); s != nil {
+		if s := p.planChange(h); s != nil {
 			p.plan.Steps = append(p.plan.Steps, s)
 		}
 	}
@@ -50,19 +50,19 @@ func (p *planner) planChanges() {
 }
 
 // planChange returns the step of an object, or nil if there is nothing to say.
-func (p *planner) planChange(l *Life) *Step {
-	if l.Until != 0 && !p.wasChangedInPeriod(l) {
+func (p *planner) planChange(h *KeyHistory) *Step {
+	if h.Until != 0 && !p.wasChangedInPeriod(h) {
 		return nil
 	}
-	s := &Step{Life: l, objects: p.Objects, Action: Revert, First: l.after(l.Then), Asked: p.wants(l)}
-	c, err := p.aim(s)
+	s := &Step{KeyHistory: h, objects: p.Objects, Action: Revert, First: h.after(h.Then), Asked: p.wants(h)}
+	c, err := p.findTarget(s)
 	p.countWriters(c.writes)
 	isIdle := err == nil && c.target == nil && s.Action != Prune
 	if isIdle && s.Reason == "" {
 		return nil
 	}
-	if l.Until != 0 && p.Manager == "" && !isIdle {
-		c.later = p.changeBetween(l, l.at(l.Until), l.Last())
+	if h.Until != 0 && p.Manager == "" && !isIdle {
+		c.later = p.changeBetween(h, h.at(h.Until), h.Last())
 	}
 	if why := p.whyNotChanged(c); why != (skip{}) {
 		s.leaveOut(why)
@@ -77,19 +77,19 @@ func (p *planner) planChange(l *Life) *Step {
 		s.Fail(err.Error())
 	case isIdle:
 		s.Result = LeftOut
-	case l.IsPending():
-		p.failAsPending(s, l)
+	case h.IsPending():
+		p.failAsPending(s, h)
 	case s.Action == Revert:
 		s.wanted = func() (*unstructured.Unstructured, error) {
-			again, err := p.aim(&Step{Life: l, objects: p.Objects, Action: Revert})
+			again, err := p.findTarget(&Step{KeyHistory: h, objects: p.Objects, Action: Revert})
 			return again.target, err
 		}
 	}
 	return s
 }
 
-// aim finds what an object should be. It changes only the step, so several goroutines may call it.
-func (p *planner) aim(s *Step) (c *change, err error) {
+// findTarget finds what an object should be. It changes only the step, so several goroutines may call it.
+func (p *planner) findTarget(s *Step) (c *change, err error) {
 	c = &change{Step: s, nature: s.natureOf(s.Last())}
 	then := s.at(s.Then)
 	// A bad write may have removed the marks of a deployment.
@@ -123,13 +123,13 @@ func (p *planner) aim(s *Step) (c *change, err error) {
 	return c, nil
 }
 
-// putBack aims at the declared fields of the point in time.
+// putBack sets the target to the object with its declared fields as they were at the point in time.
 func (p *planner) putBack(c *change, then *Version) error {
 	old, err := p.comparable(c, then)
 	if err != nil {
 		return err
 	}
-	differ := p.compare(c.Life, old, c.now)
+	differ := p.compare(c.KeyHistory, old, c.now)
 	if differ.kept.Touches(replicas) {
 		count, _, _ := unstructured.NestedInt64(differ.was, "spec", "replicas")
 		c.Note(fmt.Sprintf("an autoscaler seems to set its replicas, so they stay: they were %d", count))
@@ -138,7 +138,7 @@ func (p *planner) putBack(c *change, then *Version) error {
 		c.Note(fmt.Sprintf("a program renews %s, which stays: --include %s puts it back", differ.renewed.Names(), c.Name()))
 	}
 	if c.Is(PVCs) {
-		NoteVolume(&c.Verdict, old, c.now)
+		NoteVolume(&c.Outcome, old, c.now)
 	}
 	if len(differ.declared) > 0 {
 		c.Base = then
@@ -154,7 +154,7 @@ func (p *planner) putBack(c *change, then *Version) error {
 func (p *planner) dropLostOwners(c *change) {
 	refs := c.target.GetOwnerReferences()
 	kept := slices.DeleteFunc(slices.Clone(refs), func(ref metav1.OwnerReference) bool {
-		if HasOwner(c.now, ref) || p.existing.hasOwner(c.Object.Namespace, ref) || p.returning[ref.UID] {
+		if HasOwner(c.now, ref) || p.existing.hasOwner(c.Object.Namespace, ref) || p.restoredUIDs[ref.UID] {
 			return false
 		}
 		c.Note(LostOwner(ref))
@@ -180,16 +180,16 @@ func LostOwner(ref metav1.OwnerReference) string {
 
 // wasChangedInPeriod says whether a declared field has changed between the point in time and --until. For one field
 // manager, any write counts.
-func (p *planner) wasChangedInPeriod(l *Life) bool {
+func (p *planner) wasChangedInPeriod(h *KeyHistory) bool {
 	if p.Manager != "" {
-		return l.at(l.Then) != l.at(l.Until)
+		return h.at(h.Then) != h.at(h.Until)
 	}
-	return p.changeBetween(l, l.at(l.Then), l.at(l.Until)) != ""
+	return p.changeBetween(h, h.at(h.Then), h.at(h.Until)) != ""
 }
 
 // changeBetween names the declared fields in which two versions differ, each of which may be nil. If one can't be read,
 // all may differ.
-func (p *planner) changeBetween(l *Life, a, b *Version) string {
+func (p *planner) changeBetween(h *KeyHistory, a, b *Version) string {
 	const whole = "the object"
 	if a == b {
 		return ""
@@ -197,12 +197,12 @@ func (p *planner) changeBetween(l *Life, a, b *Version) string {
 	if a == nil || b == nil || !a.readable || !b.readable {
 		return whole
 	}
-	old, errOld := p.Load(l, a)
-	now, errNow := p.Load(l, b)
+	old, errOld := p.Load(h, a)
+	now, errNow := p.Load(h, b)
 	if cmp.Or(errOld, errNow) != nil {
 		return whole
 	}
-	return p.compare(l, old, now).declared.Names()
+	return p.compare(h, old, now).declared.Names()
 }
 
 // guardConflicts keeps the new objects that an object in conflict still names, as a Deployment names its Secret.

@@ -62,7 +62,7 @@ func canonical(o *unstructured.Unstructured) (*unstructured.Unstructured, error)
 // Declared returns those of some fields that a person had set in the old object, and that no controller keeps now.
 func Declared(some fields.Set, old, live *unstructured.Unstructured) fields.Set {
 	was := fields.Entries(old)
-	return NotKept(some, live).Where(func(path fields.Path) bool { return slices.ContainsFunc(fields.Owners(was, path), isPersons) })
+	return NotKept(some, live).Where(func(path fields.Path) bool { return slices.ContainsFunc(fields.Owners(was, path), isByPerson) })
 }
 
 // ByHand returns those of some fields that a person has set in an object with kubectl.
@@ -75,11 +75,11 @@ func ByHand(some fields.Set, live *unstructured.Unstructured) fields.Set {
 // NotKept returns those of some fields that no controller keeps up to date.
 func NotKept(some fields.Set, live *unstructured.Unstructured) fields.Set {
 	entries := fields.Entries(live)
-	return some.Where(func(path fields.Path) bool { return !followsWorld(live, entries, path) })
+	return some.Where(func(path fields.Path) bool { return !isKeptByController(live, entries, path) })
 }
 
 // NoteVolume says so if a PVC is not bound to the volume that has its old data. That can't be changed.
-func NoteVolume(v *Verdict, old, live *unstructured.Unstructured) {
+func NoteVolume(v *Outcome, old, live *unstructured.Unstructured) {
 	const field = "spec.volumeName"
 	was := Text(old, "spec", "volumeName")
 	is := Text(live, "spec", "volumeName")

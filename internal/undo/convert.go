@@ -16,7 +16,7 @@ import (
 
 // This file deals with an upgrade that has changed the API version in which objects are stored. Without a conversion
 // webhook, the versions of a CRD differ only in their names. Otherwise kube-apiserver converts the present object to
-// the old version (Life.Converted), and takes the patch in that version.
+// the old version (KeyHistory.Converted), and takes the patch in that version.
 
 var errNeedsCluster = errors.New("give --dry-run or --apply: only kube-apiserver can convert it")
 
@@ -25,7 +25,7 @@ func (p *planner) comparable(c *change, v *Version) (*unstructured.Unstructured,
 	if v.Withheld {
 		return nil, fmt.Errorf("revision %d: %s", v.Revision, p.lost())
 	}
-	o, err := p.Load(c.Life, v)
+	o, err := p.Load(c.KeyHistory, v)
 	if err != nil || o.GetAPIVersion() == c.now.GetAPIVersion() {
 		return o, err
 	}

@@ -42,33 +42,33 @@ type creation struct {
 
 // planCreations adds the steps of the deleted objects, in the order in which they are created.
 func (p *planner) planCreations() {
-	for _, l := range p.lives {
-		s := p.planCreation(p.taken[l])
+	for _, h := range p.histories {
+		s := p.planCreation(p.selected[h])
 		if s == nil || s.Result == LeftOut {
 			continue
 		}
-		for _, d := range p.takeNeeded(s) {
+		for _, d := range p.selectNeeded(s) {
 			p.planNeeded(d)
 		}
 	}
-	p.returning = map[types.UID]bool{}
-	for _, l := range p.lives {
-		s := p.creations[l]
-		if s == nil || !p.isWorthALine(s) {
+	p.restoredUIDs = map[types.UID]bool{}
+	for _, h := range p.histories {
+		s := p.creations[h]
+		if s == nil || !p.belongsInPlan(s) {
 			continue
 		}
 		p.plan.Steps = append(p.plan.Steps, s)
 		if s.IsOpen() {
-			p.returning[s.Base.uid] = true
+			p.restoredUIDs[s.Base.uid] = true
 		}
 	}
 	slices.SortStableFunc(p.plan.Steps, func(a, b *Step) int { return cmp.Compare(a.Stage, b.Stage) })
 }
 
-// isWorthALine says whether a creation belongs in the plan. revert changes an object that exists again, and has
+// belongsInPlan says whether a creation belongs in the plan. revert changes an object that exists again, and has
 // nothing to say about the Pods that have come and gone.
-func (p *planner) isWorthALine(s *Step) bool {
-	d := p.taken[s.Life]
+func (p *planner) belongsInPlan(s *Step) bool {
+	d := p.selected[s.KeyHistory]
 	isYounger := p.isYounger(d)
 	switch {
 	case isYounger && d.existsAgain() && s.Result == LeftOut:
@@ -90,20 +90,20 @@ func (p *planner) wasInterrupted(s *Step) bool {
 // planCreation returns the step that undoes a deletion, or nil if the plan does not look at it. Owners can form a
 // cycle, so the step may still be in the making.
 func (p *planner) planCreation(d *deletion) *Step {
-	if d == nil || p.taken[d.Life] == nil {
+	if d == nil || p.selected[d.KeyHistory] == nil {
 		return nil
 	}
-	if p.creations[d.Life] == nil {
-		p.creations[d.Life] = &Step{Life: d.Life, objects: p.Objects}
-		p.decideCreation(p.taken[d.Life])
+	if p.creations[d.KeyHistory] == nil {
+		p.creations[d.KeyHistory] = &Step{KeyHistory: d.KeyHistory, objects: p.Objects}
+		p.decideCreation(p.selected[d.KeyHistory])
 	}
-	return p.creations[d.Life]
+	return p.creations[d.KeyHistory]
 }
 
 // planNeeded is planCreation for an object that another one needs, and that must not be left out.
 func (p *planner) planNeeded(d *deletion) {
 	if s := p.planCreation(d); s.Result == LeftOut {
-		*s = Step{Life: d.Life, objects: p.Objects, needed: true}
+		*s = Step{KeyHistory: d.KeyHistory, objects: p.Objects, needed: true}
 		p.decideCreation(d)
 	}
 }
@@ -112,7 +112,7 @@ func (p *planner) planNeeded(d *deletion) {
 const stagesPerOrder = 1000
 
 func (p *planner) decideCreation(d *deletion) {
-	s := p.creations[d.Life]
+	s := p.creations[d.KeyHistory]
 	s.First = d.start()
 	s.End = d.end
 	s.Asked = p.isAskedFor(d)
@@ -120,14 +120,14 @@ func (p *planner) decideCreation(d *deletion) {
 	c := &creation{deletion: d, step: s}
 	p.chooseVersion(c)
 	if c.object != nil {
-		s.Rolling = isRolling(d.Life, c.object)
+		s.Rolling = isRolling(d.KeyHistory, c.object)
 		if d.Is(PVCs) {
 			s.volume = Text(c.object, "spec", "volumeName")
 		}
-		p.place(c)
+		p.orderByOwners(c)
 	}
-	isTaken := d.existsAgain() && !d.IsPending()
-	if isTaken && p.Manifests {
+	isNameTaken := d.existsAgain() && !d.IsPending()
+	if isNameTaken && p.Manifests {
 		s.Result = Existed
 		return
 	}
@@ -137,16 +137,16 @@ func (p *planner) decideCreation(d *deletion) {
 	}
 	switch {
 	case d.IsPending():
-		p.failAsPending(s, d.Life)
-	case p.Around[d.Key] != nil && p.Around[d.Key].IsPending(): // which a snapshot does not tell
-		p.failAsPending(s, p.Around[d.Key])
-	case isTaken && c.known == nil:
+		p.failAsPending(s, d.KeyHistory)
+	case p.Related[d.Key] != nil && p.Related[d.Key].IsPending(): // which a snapshot does not tell
+		p.failAsPending(s, p.Related[d.Key])
+	case isNameTaken && c.known == nil:
 		s.Result = Existed
 	case c.known == nil:
 		s.Fail(p.lost())
 	case c.err != nil:
 		s.Fail(c.err.Error())
-	case slices.ContainsFunc(serverNamespaces(d.Life, c.object), p.isEnding):
+	case slices.ContainsFunc(serverNamespaces(d.KeyHistory, c.object), p.isEnding):
 		s.Fail("repeat the command when its server's namespace is gone: without the server, it could keep that deletion from ending")
 	default:
 		p.noteVersion(c)
@@ -169,9 +169,9 @@ func (p *planner) choices(d *deletion) (then, last choice) {
 
 // isProgramsRecord says whether a version holds what only a program knows. A workload of a controller does not: it must
 // fit its owner.
-func (l *Life) isProgramsRecord(v *Version) bool {
-	n := l.natureOf(v)
-	holdsData := l.IsCustom() || l.Is(Secrets, ConfigMaps)
+func (h *KeyHistory) isProgramsRecord(v *Version) bool {
+	n := h.natureOf(v)
+	holdsData := h.IsCustom() || h.Is(Secrets, ConfigMaps)
 	isKeptData := n == nature.Derived && holdsData
 	return n == nature.Record || n == nature.Unproven || isKeptData
 }
@@ -199,14 +199,14 @@ func (p *planner) chooseVersion(c *creation) {
 	if c.known == last.known {
 		return
 	}
-	final, err := p.Load(c.Life, last.known)
+	final, err := p.Load(c.KeyHistory, last.known)
 	if err != nil {
 		return // the version of the point in time is whole without it
 	}
 	if ended := manifest.LeftOut(final); ended == manifest.Finished || ended == manifest.Taken {
 		c.reason = ended
 	}
-	differ := p.compare(c.Life, c.object, final)
+	differ := p.compare(c.KeyHistory, c.object, final)
 	// Only the last version of a PVC that was bound since leads to its data.
 	wasBoundSince := c.Is(PVCs) && Text(c.object, "spec", "volumeName") != Text(final, "spec", "volumeName")
 	isSame := len(differ.declared) == 0 && then.known == then.wanted
@@ -229,11 +229,11 @@ func (p *planner) withKeptFields(s *Step, later *Version) (*unstructured.Unstruc
 	if err != nil {
 		return nil, err
 	}
-	final, err := p.Load(s.Life, later)
+	final, err := p.Load(s.KeyHistory, later)
 	if err != nil {
 		return nil, err
 	}
-	differ := p.compare(s.Life, old, final)
+	differ := p.compare(s.KeyHistory, old, final)
 	old.Object = differ.shape.Restore(old.Object, final.Object, differ.kept)
 	return old, nil
 }
@@ -282,8 +282,8 @@ func (p *planner) lost() string {
 	return "the history has only its name: give --fallback with the place of the backups"
 }
 
-// place plans the owners of an object, and puts it after them, or before.
-func (p *planner) place(c *creation) {
+// orderByOwners plans the owners of an object, and puts it after them, or before.
+func (p *planner) orderByOwners(c *creation) {
 	s := c.step
 	for _, ref := range c.object.GetOwnerReferences() {
 		owner := p.planCreation(p.byUID[ref.UID])
@@ -314,12 +314,12 @@ func comesFirst(c *creation) bool {
 
 // isEnding says whether a namespace is in the plan, and is still being deleted.
 func (p *planner) isEnding(namespace string) bool {
-	return slices.ContainsFunc(p.byName[Namespaces+"/"+namespace], func(d *deletion) bool { return d.end == nil && p.taken[d.Life] != nil })
+	return slices.ContainsFunc(p.byName[Namespaces+"/"+namespace], func(d *deletion) bool { return d.end == nil && p.selected[d.KeyHistory] != nil })
 }
 
 // serverNamespaces returns where the servers of an APIService or of webhooks run.
-func serverNamespaces(l *Life, o *unstructured.Unstructured) (all []string) {
-	switch l.Object.Group {
+func serverNamespaces(h *KeyHistory, o *unstructured.Unstructured) (all []string) {
+	switch h.Object.Group {
 	case "apiregistration.k8s.io":
 		all = append(all, Text(o, "spec", "service", "namespace"))
 	case AdmissionGroup:

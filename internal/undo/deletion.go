@@ -12,7 +12,7 @@ import (
 
 // deletion is the end of one object. A key has several if objects have followed each other under its name.
 type deletion struct {
-	*Life
+	*KeyHistory
 	// own are the versions of this object, and not of another one with its name.
 	own []*Version
 	// end is the removal from the store. It is nil while the deletion is pending.
@@ -25,23 +25,23 @@ type deletion struct {
 	began int64
 }
 
-// deletions are all that some lives have.
+// deletions are all that some key histories have.
 type deletions struct {
-	byLife map[*Life][]*deletion // from the oldest
-	byUID  map[types.UID]*deletion
-	// byName has those of namespaces, CRDs and PVs, and contents the lives in a namespace or a CRD.
+	byHistory map[*KeyHistory][]*deletion // from the oldest
+	byUID     map[types.UID]*deletion
+	// byName has those of namespaces, CRDs and PVs, and contents the objects in a namespace or a CRD.
 	byName   map[string][]*deletion
-	contents map[string][]*Life
+	contents map[string][]*KeyHistory
 }
 
-// findDeletions finds the deletions of lives, which are in the order of their keys, and what was deleted with what.
-func findDeletions(lives []*Life) *deletions {
+// findDeletions finds the deletions in histories that are sorted by key, and what was deleted with what.
+func findDeletions(histories []*KeyHistory) *deletions {
 	all := &deletions{
-		byLife: map[*Life][]*deletion{}, byUID: map[types.UID]*deletion{}, byName: map[string][]*deletion{}, contents: map[string][]*Life{},
+		byHistory: map[*KeyHistory][]*deletion{}, byUID: map[types.UID]*deletion{}, byName: map[string][]*deletion{}, contents: map[string][]*KeyHistory{},
 	}
 	var list []*deletion
-	for _, l := range lives {
-		for _, d := range l.deletions() {
+	for _, h := range histories {
+		for _, d := range h.deletions() {
 			list = append(list, d)
 			all.add(d)
 		}
@@ -50,27 +50,27 @@ func findDeletions(lives []*Life) *deletions {
 		all.link(d)
 	}
 	for _, d := range list {
-		d.settle()
+		d.setBegan()
 	}
 	return all
 }
 
-func (l *Life) deletions() (all []*deletion) {
+func (h *KeyHistory) deletions() (all []*deletion) {
 	first := 0
-	for i, v := range l.Versions {
+	for i, v := range h.Versions {
 		if v.Deleted {
-			all = append(all, &deletion{Life: l, own: l.Versions[first:i], end: v})
+			all = append(all, &deletion{KeyHistory: h, own: h.Versions[first:i], end: v})
 			first = i + 1
 		}
 	}
-	if l.IsPending() {
-		all = append(all, &deletion{Life: l, own: l.Versions[first:]})
+	if h.IsPending() {
+		all = append(all, &deletion{KeyHistory: h, own: h.Versions[first:]})
 	}
 	return all
 }
 
 func (all *deletions) add(d *deletion) {
-	all.byLife[d.Life] = append(all.byLife[d.Life], d)
+	all.byHistory[d.KeyHistory] = append(all.byHistory[d.KeyHistory], d)
 	if d.Is(Namespaces, CRDs, PVs) {
 		all.byName[d.Name()] = append(all.byName[d.Name()], d)
 	}
@@ -90,8 +90,8 @@ func (all *deletions) link(d *deletion) {
 		}
 	}
 	for _, name := range d.containers() {
-		if len(all.byName[name]) > 0 && d == all.byLife[d.Life][0] {
-			all.contents[name] = append(all.contents[name], d.Life)
+		if len(all.byName[name]) > 0 && d == all.byHistory[d.KeyHistory][0] {
+			all.contents[name] = append(all.contents[name], d.KeyHistory)
 		}
 		for _, container := range all.byName[name] {
 			if container.hasEmptied(d) {
@@ -108,14 +108,14 @@ func (all *deletions) link(d *deletion) {
 	}
 }
 
-// settle sets began. Owners can form a cycle.
-func (d *deletion) settle() {
+// setBegan sets began. Owners can form a cycle.
+func (d *deletion) setBegan() {
 	if d.began != 0 {
 		return
 	}
 	d.began = d.start().Revision
 	for _, cause := range d.causes {
-		cause.settle()
+		cause.setBegan()
 		if len(d.own) > 0 && d.own[0].Revision < cause.began {
 			d.began = min(d.began, cause.began)
 		}
@@ -177,8 +177,8 @@ func (d *deletion) isContainer() bool { return d.Is(Namespaces, CRDs) }
 // wentWith says whether a cause came first. Otherwise somebody had deleted the object itself.
 func (d *deletion) wentWith(cause *deletion) bool { return cause.began <= d.start().Revision }
 
-// isSwept says whether the object went with a cause.
-func (d *deletion) isSwept() bool { return slices.ContainsFunc(d.causes, d.wentWith) }
+// isCascaded says whether the object went with a cause.
+func (d *deletion) isCascaded() bool { return slices.ContainsFunc(d.causes, d.wentWith) }
 
 // hasCause says whether a cause passes a test, or a cause of a cause.
 func (d *deletion) hasCause(passes func(*deletion) bool) bool {

@@ -30,9 +30,9 @@ import (
 //   - A custom resource that has got PVCs since the point in time. Its operator may take them away again.
 //   - Any step that ends a Pod which still holds a deleted PVC.
 
-// Rescue is a PVC that is being deleted, and whose PV will then delete the disk.
-type Rescue struct {
-	Claim  *Life
+// EndangeredDisk is a PVC that is being deleted, and whose PV will then delete the disk.
+type EndangeredDisk struct {
+	PVC    *KeyHistory
 	Volume string
 }
 
@@ -56,13 +56,13 @@ func (p *planner) wasRetained(volume *deletion) bool {
 	if last == nil {
 		return false
 	}
-	o, err := p.Load(volume.Life, last)
+	o, err := p.Load(volume.KeyHistory, last)
 	return err == nil && IsRetained(o)
 }
 
 // disk is a PVC, or a PV.
 type disk struct {
-	*Life
+	*KeyHistory
 	volume string
 	// isEphemeral says that a PVC lives only as long as one Pod.
 	isEphemeral bool
@@ -78,7 +78,7 @@ func (d *disk) String() string {
 // disks are the PVCs and PVs that exist, and that the user has not named.
 type disks struct {
 	*planner
-	claims []*disk
+	pvcs []*disk
 	// below has the disks that go with an object, and held the deleted PVCs that a Pod of an object still holds.
 	below, held map[types.UID][]*disk
 }
@@ -93,34 +93,34 @@ func (p *planner) guardDisks() {
 		if s.Action == Create && !isNewStatefulSet {
 			continue
 		}
-		danger, err := d.danger(s)
+		risk, err := d.dataLossRisk(s)
 		if err == nil {
 			err = unchecked
 		}
 		if err != nil {
 			s.Fail("the PVCs can't be checked for a loss of data: " + err.Error())
-		} else if danger != "" {
-			s.holdBack(danger)
+		} else if risk != "" {
+			s.holdBack(risk)
 		}
 	}
 }
 
 // read finds the disks, and what each depends on.
 func (d *disks) read() error {
-	for _, l := range d.existing.all {
-		isOwnedVolume := l.Is(PVs) && len(l.Last().owners) > 0
-		if !l.Is(PVCs) && !isOwnedVolume {
+	for _, h := range d.existing.all {
+		isOwnedVolume := h.Is(PVs) && len(h.Last().owners) > 0
+		if !h.Is(PVCs) && !isOwnedVolume {
 			continue
 		}
-		o, err := d.Load(l, l.Last())
+		o, err := d.Load(h, h.Last())
 		if err != nil {
 			return err
 		}
 		if IsRetained(o) {
 			continue
 		}
-		one := &disk{Life: l, volume: l.Object.Name}
-		if l.Is(PVCs) {
+		one := &disk{KeyHistory: h, volume: h.Object.Name}
+		if h.Is(PVCs) {
 			owner := metav1.GetControllerOfNoCopy(o)
 			one.volume = Text(o, "spec", "volumeName")
 			one.isEphemeral = owner != nil && owner.Kind == "Pod"
@@ -134,35 +134,35 @@ func (d *disks) read() error {
 
 // add notes a disk below its ancestors, and a deleted PVC also below the Pods that hold it and their ancestors.
 func (d *disks) add(one *disk) error {
-	isDoomed, err := d.isDoomed(one)
+	isEndangered, err := d.isEndangered(one)
 	if err != nil {
 		return err
 	}
-	if isDoomed && d.Lives[one.Key] != nil {
-		d.plan.Rescues = append(d.plan.Rescues, Rescue{one.Life, one.volume})
+	if isEndangered && d.Histories[one.Key] != nil {
+		d.plan.EndangeredDisks = append(d.plan.EndangeredDisks, EndangeredDisk{one.KeyHistory, one.volume})
 	}
-	if d.names(one.Life) || d.names(&Life{Object: registry.Key{Resource: PVs, Name: one.volume}}) {
+	if d.names(one.KeyHistory) || d.names(&KeyHistory{Object: registry.Key{Resource: PVs, Name: one.volume}}) {
 		return nil
 	}
 	if one.Is(PVCs) {
-		d.claims = append(d.claims, one)
+		d.pvcs = append(d.pvcs, one)
 	}
-	for _, uid := range d.existing.ancestors(one.Life) {
+	for _, uid := range d.existing.ancestors(one.KeyHistory) {
 		d.below[uid] = append(d.below[uid], one)
 	}
-	if !isDoomed {
+	if !isEndangered {
 		return nil
 	}
-	for _, l := range d.existing.all {
-		if l.Object.Namespace != one.Object.Namespace || !l.Is(Pods) {
+	for _, h := range d.existing.all {
+		if h.Object.Namespace != one.Object.Namespace || !h.Is(Pods) {
 			continue
 		}
-		pod, err := d.Load(l, l.Last())
+		pod, err := d.Load(h, h.Last())
 		if err != nil {
 			return err
 		}
 		if mounts(pod, one.Object.Name) {
-			for _, uid := range append(d.existing.ancestors(l), l.Last().uid) {
+			for _, uid := range append(d.existing.ancestors(h), h.Last().uid) {
 				d.held[uid] = append(d.held[uid], one)
 			}
 		}
@@ -170,8 +170,8 @@ func (d *disks) add(one *disk) error {
 	return nil
 }
 
-// isDoomed says whether a PVC is being deleted, and its disk goes with it.
-func (d *disks) isDoomed(one *disk) (bool, error) {
+// isEndangered says whether a PVC is being deleted, and its disk goes with it.
+func (d *disks) isEndangered(one *disk) (bool, error) {
 	if !one.Is(PVCs) || !one.IsPending() {
 		return false, nil
 	}
@@ -179,15 +179,15 @@ func (d *disks) isDoomed(one *disk) (bool, error) {
 	return volume != nil && !IsRetained(volume), err
 }
 
-func mounts(pod *unstructured.Unstructured, claim string) bool {
+func mounts(pod *unstructured.Unstructured, pvc string) bool {
 	return slices.ContainsFunc(items(pod, "spec", "volumes"), func(volume map[string]any) bool {
 		name, _, _ := unstructured.NestedString(volume, "persistentVolumeClaim", "claimName")
-		return name == claim
+		return name == pvc
 	})
 }
 
-// danger says how a step could end in a deleted disk, or nothing.
-func (d *disks) danger(s *Step) (string, error) {
+// dataLossRisk says how a step could end in a deleted disk, or nothing.
+func (d *disks) dataLossRisk(s *Step) (string, error) {
 	uid := s.Last().uid
 	hasDisks := len(d.held[uid])+len(d.below[uid]) > 0
 	if !hasDisks && !s.Is(PVs, StatefulSets) {
@@ -213,10 +213,10 @@ func (d *disks) danger(s *Step) (string, error) {
 	switch {
 	case s.Action == Prune:
 		lost = d.below[uid]
-	case s.Is(PVs) && IsRetained(now) && !IsRetained(target) && !d.names(s.Life):
-		lost = []*disk{{Life: s.Life}}
+	case s.Is(PVs) && IsRetained(now) && !IsRetained(target) && !d.names(s.KeyHistory):
+		lost = []*disk{{KeyHistory: s.KeyHistory}}
 	case s.Is(StatefulSets):
-		lost = slices.DeleteFunc(slices.Clone(d.claims), func(claim *disk) bool { return !scalesAway(target, claim.Object) })
+		lost = slices.DeleteFunc(slices.Clone(d.pvcs), func(pvc *disk) bool { return !scalesAway(target, pvc.Object) })
 	case endsPods && s.IsCustom():
 		lost = slices.DeleteFunc(slices.Clone(d.below[uid]), func(one *disk) bool { return one.isOlder() || one.isEphemeral })
 	}
@@ -231,21 +231,21 @@ func (d *disks) danger(s *Step) (string, error) {
 }
 
 // isOlder says whether the object that exists now existed at the point in time.
-func (l *Life) isOlder() bool {
-	then := l.at(l.Then)
-	return then != nil && then.uid == l.Last().uid
+func (h *KeyHistory) isOlder() bool {
+	then := h.at(h.Then)
+	return then != nil && then.uid == h.Last().uid
 }
 
 // scalesAway says whether a StatefulSet deletes a PVC, because the PVC's Pod is not among its replicas.
-func scalesAway(set *unstructured.Unstructured, claim registry.Key) bool {
-	if claim.Namespace != set.GetNamespace() || Text(set, "spec", "persistentVolumeClaimRetentionPolicy", "whenScaled") != "Delete" {
+func scalesAway(set *unstructured.Unstructured, pvc registry.Key) bool {
+	if pvc.Namespace != set.GetNamespace() || Text(set, "spec", "persistentVolumeClaimRetentionPolicy", "whenScaled") != "Delete" {
 		return false
 	}
 	first, _, _ := unstructured.NestedInt64(set.Object, "spec", "ordinals", "start")
 	count, _, _ := unstructured.NestedInt64(set.Object, "spec", "replicas")
 	return slices.ContainsFunc(items(set, "spec", "volumeClaimTemplates"), func(template map[string]any) bool {
 		name, _, _ := unstructured.NestedString(template, "metadata", "name")
-		digits, isOwn := strings.CutPrefix(claim.Name, name+"-"+set.GetName()+"-")
+		digits, isOwn := strings.CutPrefix(pvc.Name, name+"-"+set.GetName()+"-")
 		ordinal, err := strconv.ParseInt(digits, 10, 64)
 		isOutside := ordinal < first || ordinal >= first+count
 		return isOwn && err == nil && isOutside
@@ -254,21 +254,21 @@ func scalesAway(set *unstructured.Unstructured, claim registry.Key) bool {
 
 // guardAdopted holds back the deletion of a new owner that would take an older object with it.
 func (p *planner) guardAdopted() {
-	doomed := map[types.UID]*Step{}
-	freed := map[*Life]bool{}
+	pruned := map[types.UID]*Step{}
+	hasOpenStep := map[*KeyHistory]bool{}
 	for _, s := range p.plan.Open() {
 		if s.Action == Prune {
-			doomed[s.Last().uid] = s
+			pruned[s.Last().uid] = s
 		}
-		freed[s.Life] = true
+		hasOpenStep[s.KeyHistory] = true
 	}
-	for _, l := range p.lives {
-		if !l.isOlder() || freed[l] {
+	for _, h := range p.histories {
+		if !h.isOlder() || hasOpenStep[h] {
 			continue
 		}
-		for _, uid := range l.Last().owners {
-			if owner := doomed[uid]; owner != nil {
-				owner.holdBack(fmt.Sprintf("it has adopted the older %s, which would go with it: to take that back, give --include %[1]s", l.Name()))
+		for _, uid := range h.Last().owners {
+			if owner := pruned[uid]; owner != nil {
+				owner.holdBack(fmt.Sprintf("it has adopted the older %s, which would go with it: to take that back, give --include %[1]s", h.Name()))
 			}
 		}
 	}

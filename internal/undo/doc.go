@@ -15,7 +15,7 @@
 // The other files say what is written:
 //
 //   - objects.go has the versions of objects, and deletion.go finds what was deleted with what.
-//   - create.go chooses the version that comes back, and its place in the order (with rollouts.go).
+//   - create.go chooses the version that comes back, and its position in the order (with rollouts.go).
 //   - change.go finds the fields to put back, for one field manager with manager.go. authored.go says which fields may
 //     go back, and convert.go deals with a new storage version.
 //   - disks.go holds back each step that could delete a disk, and pending.go finds deletions that have not ended.

@@ -16,11 +16,11 @@ import (
 // existing are the known objects that exist now.
 type existing struct {
 	objects *Objects
-	all     []*Life // in the order of their keys
-	byUID   map[types.UID]*Life
-	byName  map[string]*Life // those without a namespace
-	byKind  map[Reference]*Life
-	byOwner map[types.UID][]*Life
+	all     []*KeyHistory // in the order of their keys
+	byUID   map[types.UID]*KeyHistory
+	byName  map[string]*KeyHistory // those without a namespace
+	byKind  map[Reference]*KeyHistory
+	byOwner map[types.UID][]*KeyHistory
 }
 
 // Reference names an object as an owner reference does.
@@ -31,30 +31,30 @@ type Reference struct {
 
 func newExisting(objects *Objects) *existing {
 	e := &existing{
-		objects: objects, byUID: map[types.UID]*Life{}, byName: map[string]*Life{}, byKind: map[Reference]*Life{}, byOwner: map[types.UID][]*Life{},
+		objects: objects, byUID: map[types.UID]*KeyHistory{}, byName: map[string]*KeyHistory{}, byKind: map[Reference]*KeyHistory{}, byOwner: map[types.UID][]*KeyHistory{},
 	}
-	lives := map[string]*Life{}
-	maps.Copy(lives, objects.Around)
-	for key, l := range objects.Lives {
-		if !l.Last().Withheld { // after a gap in the history, only the name of its successor may be known
-			lives[key] = l
+	histories := map[string]*KeyHistory{}
+	maps.Copy(histories, objects.Related)
+	for key, h := range objects.Histories {
+		if !h.Last().Withheld { // after a gap in the history, only the name of its successor may be known
+			histories[key] = h
 		}
 	}
-	for _, l := range slices.SortedFunc(maps.Values(lives), byKey) {
-		last := l.Last()
+	for _, h := range slices.SortedFunc(maps.Values(histories), byKey) {
+		last := h.Last()
 		if last.Deleted {
 			continue
 		}
-		e.all = append(e.all, l)
-		e.byKind[Reference{last.Kind().GroupKind(), l.Object.Namespace, l.Object.Name}] = l
+		e.all = append(e.all, h)
+		e.byKind[Reference{last.Kind().GroupKind(), h.Object.Namespace, h.Object.Name}] = h
 		if last.uid != "" {
-			e.byUID[last.uid] = l
+			e.byUID[last.uid] = h
 		}
 		for _, uid := range last.owners {
-			e.byOwner[uid] = append(e.byOwner[uid], l)
+			e.byOwner[uid] = append(e.byOwner[uid], h)
 		}
-		if l.Object.Namespace == "" {
-			e.byName[l.Name()] = l
+		if h.Object.Namespace == "" {
+			e.byName[h.Name()] = h
 		}
 	}
 	return e
@@ -62,39 +62,39 @@ func newExisting(objects *Objects) *existing {
 
 // load returns an object without a namespace, or nil if it does not exist.
 func (e *existing) load(name string) (*unstructured.Unstructured, error) {
-	l := e.byName[name]
-	if l == nil {
+	h := e.byName[name]
+	if h == nil {
 		return nil, nil
 	}
-	return e.objects.Load(l, l.Last())
+	return e.objects.Load(h, h.Last())
 }
 
 // hasOwner says whether an owner exists, perhaps with another UID, and is not being deleted.
 func (e *existing) hasOwner(namespace string, ref metav1.OwnerReference) bool {
 	return slices.ContainsFunc([]string{namespace, ""}, func(namespace string) bool {
-		l := e.byKind[Reference{KindOf(ref).GroupKind(), namespace, ref.Name}]
-		return l != nil && !l.IsPending()
+		h := e.byKind[Reference{KindOf(ref).GroupKind(), namespace, ref.Name}]
+		return h != nil && !h.IsPending()
 	})
 }
 
 // ancestors returns the objects that an object would go with: its owners, its namespace, its CRD, and theirs.
-func (e *existing) ancestors(l *Life) (all []types.UID) {
+func (e *existing) ancestors(h *KeyHistory) (all []types.UID) {
 	add := func(uid types.UID) {
 		if uid != "" && !slices.Contains(all, uid) { // owners can form a cycle
 			all = append(all, uid)
 		}
 	}
-	addParents := func(l *Life) {
-		for _, uid := range l.Last().owners {
+	addParents := func(h *KeyHistory) {
+		for _, uid := range h.Last().owners {
 			add(uid)
 		}
-		for _, name := range l.containers() {
+		for _, name := range h.containers() {
 			if container := e.byName[name]; container != nil {
 				add(container.Last().uid)
 			}
 		}
 	}
-	addParents(l)
+	addParents(h)
 	for i := 0; i < len(all); i++ {
 		if parent := e.byUID[all[i]]; parent != nil {
 			addParents(parent)

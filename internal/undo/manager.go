@@ -39,7 +39,7 @@ type replay struct {
 	unknown []string
 }
 
-// undoWrites aims at an object without the writes of the manager.
+// undoWrites sets the target to the object without the writes of the manager.
 func (p *planner) undoWrites(c *change) error {
 	r := &replay{planner: p, change: c, versions: c.present()}
 	if slices.ContainsFunc(r.versions, func(v *Version) bool { return v.Withheld }) {
@@ -99,7 +99,7 @@ func (r *replay) undoCreation() {
 	}
 	c.Action = Prune
 	if c.Until != 0 {
-		c.later = r.changeBetween(c.Life, c.at(c.Until), c.Last())
+		c.later = r.changeBetween(c.KeyHistory, c.at(c.Until), c.Last())
 	}
 }
 
@@ -166,8 +166,8 @@ func (p *planner) countWriters(writes []write) {
 
 // countDeletions counts the objects of the point in time that are gone. The store does not know who deleted them.
 func (p *planner) countDeletions() {
-	for _, l := range p.lives {
-		if l.Last().Deleted && l.at(l.Then) != nil && p.covers(l) {
+	for _, h := range p.histories {
+		if h.Last().Deleted && h.at(h.Then) != nil && p.covers(h) {
 			p.plan.Deletions++
 		}
 	}

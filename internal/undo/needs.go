@@ -15,7 +15,7 @@ import (
 // A plan is only as good as what was read for it. The caller reads the objects that the arguments cover, and then what
 // this file asks for.
 
-// Past is what a plan needs of the past. Its answer may raise new questions.
+// Past is what a plan needs of the past. Once that is read, the plan may need more.
 type Past struct {
 	// Contents are where deleted namespaces and CRDs had their objects.
 	Contents []Area
@@ -23,8 +23,8 @@ type Past struct {
 	Dependents *Area
 	// Containers says that objects were deleted, which may need their namespaces and CRDs. Volumes says that PVCs were.
 	Containers, Volumes bool
-	// Lacks are contents that only a backup can have.
-	Lacks []Lack
+	// Missing are contents that only a backup can have.
+	Missing []MissingContent
 }
 
 // Area asks for the deletions in a namespace, of a resource, or in the whole cluster if both are empty.
@@ -34,17 +34,17 @@ type Area struct {
 	After int64
 }
 
-// Lack asks for the content that an object had from one revision on, and before another.
-type Lack struct {
-	*Life
+// MissingContent is the content that an object had from one revision on, and before another.
+type MissingContent struct {
+	*KeyHistory
 	First, Before int64 // First is 0 if the creation is not known
 }
 
 // PastNeeds returns what a plan needs of the past.
 func PastNeeds(objects *Objects, scope Scope) Past {
 	p := newPlanner(objects, scope)
-	past := Past{Containers: len(p.taken) > 0, Lacks: p.lacks()}
-	for _, d := range p.taken {
+	past := Past{Containers: len(p.selected) > 0, Missing: p.missingContents()}
+	for _, d := range p.selected {
 		past.Volumes = past.Volumes || d.Is(PVCs)
 	}
 	if p.IsWide() { // it has all that its namespace had
@@ -84,8 +84,8 @@ func (p *planner) areaOfDependents() (area *Area) {
 	return area
 }
 
-func (p *planner) lacks() (all []Lack) {
-	for _, d := range p.taken {
+func (p *planner) missingContents() (all []MissingContent) {
+	for _, d := range p.selected {
 		// A younger object is only named, unless it may turn out to be a program's.
 		isOnlyNamed := p.isYounger(d) && !p.isAskedFor(d) && len(d.causes) == 0
 		leavesExisting := p.Manifests || p.Reverts
@@ -96,26 +96,26 @@ func (p *planner) lacks() (all []Lack) {
 		then, last := p.choices(d)
 		isMissing := then.known == nil || then.known.Revision > then.wanted.Revision
 		if last.known == nil {
-			all = append(all, Lack{d.Life, d.createdAt(), d.end.Revision})
+			all = append(all, MissingContent{d.KeyHistory, d.createdAt(), d.end.Revision})
 		}
 		if isMissing && then.wanted != last.wanted {
-			all = append(all, Lack{d.Life, d.createdAt(), d.after(then.wanted.Revision).Revision})
+			all = append(all, MissingContent{d.KeyHistory, d.createdAt(), d.after(then.wanted.Revision).Revision})
 		}
 	}
-	for _, d := range p.unsure() {
+	for _, d := range p.possibleDependents() {
 		if d.end != nil && d.lastChoice().known == nil {
-			all = append(all, Lack{d.Life, d.createdAt(), d.end.Revision})
+			all = append(all, MissingContent{d.KeyHistory, d.createdAt(), d.end.Revision})
 		}
 	}
-	for _, l := range p.changed() {
-		if then := l.at(l.Then); then != nil && then.Withheld {
-			all = append(all, Lack{l, then.Revision, l.after(then.Revision).Revision})
+	for _, h := range p.changed() {
+		if then := h.at(h.Then); then != nil && then.Withheld {
+			all = append(all, MissingContent{h, then.Revision, h.after(then.Revision).Revision})
 		}
 	}
 	return all
 }
 
-// Present is what a plan needs in Objects.Around.
+// Present is what a plan needs in Objects.Related.
 type Present struct {
 	// Disks asks for all PVCs and PVs, for the Pods beside a PVC that is being deleted, and for what all these would go
 	// with: their owners, namespaces and CRDs.
@@ -123,9 +123,9 @@ type Present struct {
 	// Objects asks for some by their names: owners that a revert would refer to, and CRDs.
 	Objects []Reference
 	// Converted asks kube-apiserver for some objects in an API version that they had.
-	Converted map[*Life]*Version
+	Converted map[*KeyHistory]*Version
 	// Deleted asks whether the cluster is still deleting some objects, if the source can't tell.
-	Deleted []*Life
+	Deleted []*KeyHistory
 	// Incident is the first write that the plan may undo, if a step may start a program. It asks for the custom
 	// resources, namespaces and CRDs whose deletions have been pending since Nearby before that.
 	Incident *Version
@@ -136,37 +136,37 @@ type Present struct {
 func PresentNeeds(objects *Objects, scope Scope) Present {
 	p := newPlanner(objects, scope)
 	changed := p.changed()
-	needs := Present{Disks: len(changed) > 0, Converted: map[*Life]*Version{}}
+	needs := Present{Disks: len(changed) > 0, Converted: map[*KeyHistory]*Version{}}
 	var firsts []*Version
 	mayStart := false
 	containers := map[string]bool{}
-	for _, d := range p.taken {
-		needs.Deleted = append(needs.Deleted, d.Life)
+	for _, d := range p.selected {
+		needs.Deleted = append(needs.Deleted, d.KeyHistory)
 		for _, name := range d.containers() {
 			if all := p.byName[name]; len(all) > 0 && !containers[name] {
 				containers[name] = true
-				needs.Deleted = append(needs.Deleted, all[0].Life)
+				needs.Deleted = append(needs.Deleted, all[0].KeyHistory)
 			}
 		}
-		isHeldClaim := d.Is(PVCs) && d.IsPending()
-		needs.Disks = needs.Disks || d.Is(StatefulSets) || isHeldClaim
+		isHeldPVC := d.Is(PVCs) && d.IsPending()
+		needs.Disks = needs.Disks || d.Is(StatefulSets) || isHeldPVC
 		mayStart = mayStart || d.mayStartProgram()
 		firsts = append(firsts, d.start())
 	}
-	for _, l := range changed {
-		mayStart = mayStart || l.mayStartProgram()
-		firsts = append(firsts, l.after(l.Then))
-		needs.Objects = append(needs.Objects, p.formerOwners(l)...)
-		if !l.hasNewAPIVersion() {
+	for _, h := range changed {
+		mayStart = mayStart || h.mayStartProgram()
+		firsts = append(firsts, h.after(h.Then))
+		needs.Objects = append(needs.Objects, p.formerOwners(h)...)
+		if !h.hasNewAPIVersion() {
 			continue
 		}
-		if l.IsCustom() {
-			needs.Objects = append(needs.Objects, Reference{Kind: CRDKind.GroupKind(), Name: l.Resource()})
+		if h.IsCustom() {
+			needs.Objects = append(needs.Objects, Reference{Kind: CRDKind.GroupKind(), Name: h.Resource()})
 		}
-		then := l.at(l.Then)
-		hadOtherVersion := then != nil && then.readable && then.kind != l.Last().kind
+		then := h.at(h.Then)
+		hadOtherVersion := then != nil && then.readable && then.kind != h.Last().kind
 		if hadOtherVersion && p.Manager == "" {
-			needs.Converted[l] = then
+			needs.Converted[h] = then
 		}
 	}
 	if mayStart {
@@ -176,53 +176,53 @@ func PresentNeeds(objects *Objects, scope Scope) Present {
 }
 
 // hasNewAPIVersion says whether the storage version of an object has changed.
-func (l *Life) hasNewAPIVersion() bool {
-	last := l.Last()
-	return last.readable && slices.ContainsFunc(l.Versions, func(v *Version) bool { return v.readable && v.kind != last.kind })
+func (h *KeyHistory) hasNewAPIVersion() bool {
+	last := h.Last()
+	return last.readable && slices.ContainsFunc(h.Versions, func(v *Version) bool { return v.readable && v.kind != last.kind })
 }
 
 // formerOwners returns the owners that an object has had, and has no more.
-func (p *planner) formerOwners(l *Life) (all []Reference) {
-	seen := slices.Clone(l.Last().owners)
-	for _, v := range l.Versions {
+func (p *planner) formerOwners(h *KeyHistory) (all []Reference) {
+	seen := slices.Clone(h.Last().owners)
+	for _, v := range h.Versions {
 		var refs []metav1.OwnerReference
 		for _, uid := range v.owners {
 			if slices.Contains(seen, uid) {
 				continue
 			}
 			seen = append(seen, uid)
-			if o, err := p.Load(l, v); err == nil { // the step reports the error
+			if o, err := p.Load(h, v); err == nil { // the step reports the error
 				refs = o.GetOwnerReferences()
 			}
 		}
 		for _, ref := range refs {
-			all = append(all, Reference{KindOf(ref).GroupKind(), l.Object.Namespace, ref.Name})
+			all = append(all, Reference{KindOf(ref).GroupKind(), h.Object.Namespace, ref.Name})
 		}
 	}
 	return all
 }
 
 // Parents returns what an object that exists would go with: its owners, its namespace and its CRD.
-func (objects *Objects) Parents(l *Life) (all []Reference) {
-	last := l.Last()
+func (objects *Objects) Parents(h *KeyHistory) (all []Reference) {
+	last := h.Last()
 	if last.Deleted {
 		return nil
 	}
-	if l.Object.Namespace != "" {
-		all = append(all, Reference{Kind: schema.GroupKind{Kind: "Namespace"}, Name: l.Object.Namespace})
+	if h.Object.Namespace != "" {
+		all = append(all, Reference{Kind: schema.GroupKind{Kind: "Namespace"}, Name: h.Object.Namespace})
 	}
-	if l.IsCustom() {
-		all = append(all, Reference{Kind: CRDKind.GroupKind(), Name: l.Resource()})
+	if h.IsCustom() {
+		all = append(all, Reference{Kind: CRDKind.GroupKind(), Name: h.Resource()})
 	}
 	if len(last.owners) == 0 {
 		return all
 	}
-	o, err := objects.Load(l, last)
+	o, err := objects.Load(h, last)
 	if err != nil {
 		return all // its owners still count by their UIDs
 	}
 	for _, ref := range o.GetOwnerReferences() {
-		all = append(all, Reference{KindOf(ref).GroupKind(), l.Object.Namespace, ref.Name})
+		all = append(all, Reference{KindOf(ref).GroupKind(), h.Object.Namespace, ref.Name})
 	}
 	return all
 }

@@ -12,7 +12,7 @@ import (
 // notesOnEarlierDeletions points to what a namespace or a CRD has lost before its last deletion.
 func (p *planner) notesOnEarlierDeletions() (notes []string) {
 	for _, d := range p.asked {
-		all := p.byLife[d.Life]
+		all := p.byHistory[d.KeyHistory]
 		if p.HasPoint || !d.isContainer() || len(all) < 2 {
 			continue
 		}
@@ -23,29 +23,30 @@ func (p *planner) notesOnEarlierDeletions() (notes []string) {
 	return notes
 }
 
-// unsure returns the deleted objects that may be dependents of those in the plan, but whose owners can't be read.
-func (p *planner) unsure() (all []*deletion) {
+// possibleDependents returns the deleted objects that may be dependents of those in the plan, but whose owners can't be
+// read.
+func (p *planner) possibleDependents() (all []*deletion) {
 	if p.IsWide() {
 		return nil
 	}
 	first := int64(math.MaxInt64)
 	latest := map[string]int64{} // deletion of an owner that may have a Secret, by namespace
-	for _, d := range p.taken {
+	for _, d := range p.selected {
 		if d.hasUID() && !d.Is(Namespaces, CRDs, Secrets, Pods) {
 			first = min(first, d.began)
 			latest[d.Object.Namespace] = max(latest[d.Object.Namespace], d.began)
 		}
 	}
-	for _, l := range p.lives {
-		d := p.deletionOf(l)
-		if d == nil || p.taken[l] != nil || p.Excludes(l) {
+	for _, h := range p.histories {
+		d := p.deletionOf(h)
+		if d == nil || p.selected[h] != nil || p.Excludes(h) {
 			continue
 		}
 		isUnreadable := len(d.own) > 0 && !d.hasUID()
 		if !isUnreadable {
 			continue
 		}
-		isOldEnough := d.own[0].Revision < max(latest[l.Object.Namespace], latest[""])
+		isOldEnough := d.own[0].Revision < max(latest[h.Object.Namespace], latest[""])
 		if isOldEnough && d.endsAfter(first-1) {
 			all = append(all, d)
 		}
@@ -57,9 +58,9 @@ func (d *deletion) hasUID() bool {
 	return slices.ContainsFunc(d.own, func(v *Version) bool { return v.uid != "" })
 }
 
-func (p *planner) notesOnUnsure() (notes []string) {
+func (p *planner) notesOnPossibleDependents() (notes []string) {
 	const few = 10
-	all := p.unsure()
+	all := p.possibleDependents()
 	for _, d := range all[:min(len(all), few)] {
 		help := "give --encryption-config"
 		if d.lastChoice().known == nil {

@@ -39,19 +39,19 @@ const (
 
 // Objects are the objects then and now. Both maps are by the key in the store.
 type Objects struct {
-	// Lives has the objects that were written or deleted, each with its versions from the point in time on.
-	Lives map[string]*Life
-	// Around has objects as they are now, which a step may affect although it does not write them.
-	Around map[string]*Life
+	// Histories has the objects that were written or deleted, each with its versions from the point in time on.
+	Histories map[string]*KeyHistory
+	// Related has objects as they are now, which a step may affect although it does not write them.
+	Related map[string]*KeyHistory
 	// Load returns the object of a version that has its content. The contents may not all fit into memory. Several
 	// goroutines may call it.
-	Load func(*Life, *Version) (*unstructured.Unstructured, error)
+	Load func(*KeyHistory, *Version) (*unstructured.Unstructured, error)
 	// AskedBackups and AskedCluster say where else was looked. A message asks for the flag that is missing.
 	AskedBackups, AskedCluster bool
 }
 
-// Life has the known versions of a key, from the oldest.
-type Life struct {
+// KeyHistory has the known versions of a key, from the oldest.
+type KeyHistory struct {
 	Key      string
 	Object   registry.Key
 	Versions []*Version
@@ -62,14 +62,14 @@ type Life struct {
 	Converted *Version
 }
 
-// NewLife returns a life whose names share the memory of its key. There may be very many.
-func NewLife(key string, object registry.Key) *Life {
+// NewKeyHistory returns a history whose names share the memory of its key. There may be very many.
+func NewKeyHistory(key string, object registry.Key) *KeyHistory {
 	for _, part := range []*string{&object.Group, &object.Resource, &object.Namespace, &object.Name} {
 		if at := strings.LastIndex(key, *part); at >= 0 {
 			*part = key[at : at+len(*part)]
 		}
 	}
-	return &Life{Key: key, Object: object}
+	return &KeyHistory{Key: key, Object: object}
 }
 
 // Version is what one write has made of an object.
@@ -133,94 +133,94 @@ func (v *Version) Kind() schema.GroupVersionKind {
 func (v *Version) UID() types.UID { return v.uid }
 
 // Add adds a version, unless it is known with its content.
-func (l *Life) Add(v *Version) {
-	i, known := l.index(v.Revision)
+func (h *KeyHistory) Add(v *Version) {
+	i, known := h.index(v.Revision)
 	if !known {
-		l.Versions = slices.Insert(l.Versions, i, v)
-	} else if l.Versions[i].Withheld {
-		l.Versions[i] = v
+		h.Versions = slices.Insert(h.Versions, i, v)
+	} else if h.Versions[i].Withheld {
+		h.Versions[i] = v
 	}
 }
 
 // Version returns the version that a revision has written, or nil.
-func (l *Life) Version(revision int64) *Version {
-	if i, known := l.index(revision); known {
-		return l.Versions[i]
+func (h *KeyHistory) Version(revision int64) *Version {
+	if i, known := h.index(revision); known {
+		return h.Versions[i]
 	}
 	return nil
 }
 
-func (l *Life) index(revision int64) (int, bool) {
-	return slices.BinarySearchFunc(l.Versions, revision, func(v *Version, r int64) int { return cmp.Compare(v.Revision, r) })
+func (h *KeyHistory) index(revision int64) (int, bool) {
+	return slices.BinarySearchFunc(h.Versions, revision, func(v *Version, r int64) int { return cmp.Compare(v.Revision, r) })
 }
 
 // Last returns the newest version, which may be a deletion.
-func (l *Life) Last() *Version { return l.Versions[len(l.Versions)-1] }
+func (h *KeyHistory) Last() *Version { return h.Versions[len(h.Versions)-1] }
 
 // at returns the version that was current at a revision, or nil if the object did not exist.
-func (l *Life) at(revision int64) *Version {
-	if i, _ := l.index(revision + 1); i > 0 && !l.Versions[i-1].Deleted {
-		return l.Versions[i-1]
+func (h *KeyHistory) at(revision int64) *Version {
+	if i, _ := h.index(revision + 1); i > 0 && !h.Versions[i-1].Deleted {
+		return h.Versions[i-1]
 	}
 	return nil
 }
 
 // after returns the first version after a revision, or nil.
-func (l *Life) after(revision int64) *Version {
-	if i, _ := l.index(revision + 1); i < len(l.Versions) {
-		return l.Versions[i]
+func (h *KeyHistory) after(revision int64) *Version {
+	if i, _ := h.index(revision + 1); i < len(h.Versions) {
+		return h.Versions[i]
 	}
 	return nil
 }
 
 // present returns the versions since the last deletion.
-func (l *Life) present() []*Version {
-	first := len(l.Versions)
-	for first > 0 && !l.Versions[first-1].Deleted {
+func (h *KeyHistory) present() []*Version {
+	first := len(h.Versions)
+	for first > 0 && !h.Versions[first-1].Deleted {
 		first--
 	}
-	return l.Versions[first:]
+	return h.Versions[first:]
 }
 
 // IsPending says whether the object is being deleted: a finalizer or a grace period holds it.
-func (l *Life) IsPending() bool { return l.Last().deleting }
+func (h *KeyHistory) IsPending() bool { return h.Last().deleting }
 
 // natureOf returns the nature of a version, which may be nil. If it can't be read, the resource decides.
-func (l *Life) natureOf(v *Version) nature.Nature {
+func (h *KeyHistory) natureOf(v *Version) nature.Nature {
 	if v != nil && v.readable {
 		return v.nature
 	}
-	return nature.OfResource(l.Object.Group, l.Object.Resource)
+	return nature.OfResource(h.Object.Group, h.Object.Resource)
 }
 
 // IsCustom says whether the object is a custom resource.
-func (l *Life) IsCustom() bool { return l.natureOf(nil) == nature.Custom }
+func (h *KeyHistory) IsCustom() bool { return h.natureOf(nil) == nature.Custom }
 
 // Resource returns the resource as an argument names it.
-func (l *Life) Resource() string {
-	return schema.GroupResource{Group: l.Object.Group, Resource: l.Object.Resource}.String()
+func (h *KeyHistory) Resource() string {
+	return schema.GroupResource{Group: h.Object.Group, Resource: h.Object.Resource}.String()
 }
 
 // Is says whether the object is of one of some resources.
-func (l *Life) Is(resources ...string) bool { return slices.Contains(resources, l.Resource()) }
+func (h *KeyHistory) Is(resources ...string) bool { return slices.Contains(resources, h.Resource()) }
 
 // Name returns the object as an argument names it.
-func (l *Life) Name() string { return l.Resource() + "/" + l.Object.Name }
+func (h *KeyHistory) Name() string { return h.Resource() + "/" + h.Object.Name }
 
 // Where is Name with the flag for the namespace.
-func (l *Life) Where() string {
-	if l.Object.Namespace == "" {
-		return l.Name()
+func (h *KeyHistory) Where() string {
+	if h.Object.Namespace == "" {
+		return h.Name()
 	}
-	return l.Name() + " -n " + l.Object.Namespace
+	return h.Name() + " -n " + h.Object.Namespace
 }
 
 // containers returns the names of the namespace and the CRD that an object would be in.
-func (l *Life) containers() [2]string {
-	return [2]string{Namespaces + "/" + l.Object.Namespace, CRDs + "/" + l.Resource()}
+func (h *KeyHistory) containers() [2]string {
+	return [2]string{Namespaces + "/" + h.Object.Namespace, CRDs + "/" + h.Resource()}
 }
 
-func byKey(a, b *Life) int { return cmp.Compare(a.Key, b.Key) }
+func byKey(a, b *KeyHistory) int { return cmp.Compare(a.Key, b.Key) }
 
 // Text returns a field, or "" if the object lacks it or is nil.
 func Text(o *unstructured.Unstructured, field ...string) string {

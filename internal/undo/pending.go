@@ -68,7 +68,7 @@ func finalizersOf(o *unstructured.Unstructured) []string {
 }
 
 // failAsPending ends the step of an object that is still being deleted. held has the object as it is now.
-func (p *planner) failAsPending(s *Step, held *Life) {
+func (p *planner) failAsPending(s *Step, held *KeyHistory) {
 	s.Pending = &Pending{}
 	o, err := p.Load(held, held.Last())
 	if err != nil {
@@ -78,7 +78,7 @@ func (p *planner) failAsPending(s *Step, held *Life) {
 	s.Pending.Object = o
 	s.Fail(Terminating(o).Error())
 	owned := Few(p.dependents(held))
-	if held != s.Life {
+	if held != s.KeyHistory {
 		owned = "all that it owns"
 	}
 	// From the last one on, so that no removal moves the next one.
@@ -89,17 +89,17 @@ func (p *planner) failAsPending(s *Step, held *Life) {
 }
 
 // advise explains the finalizer at an index of an object's list. owned names the object's dependents.
-func advise(l *Life, index int, finalizer, owned string) []string {
-	lines := []string{fmt.Sprintf("%s waits for the finalizer %s.", l.Where(), finalizer)}
+func advise(h *KeyHistory, index int, finalizer, owned string) []string {
+	lines := []string{fmt.Sprintf("%s waits for the finalizer %s.", h.Where(), finalizer)}
 	if known, isKubernetes := kubernetesFinalizers[finalizer]; isKubernetes {
 		return append(lines, "  Letting it run "+known.run+".", "  Removing it "+known.removed+".")
 	}
-	object := shell.Quote(l.Name())
-	if l.Object.Namespace != "" {
-		object += " -n " + shell.Quote(l.Object.Namespace)
+	object := shell.Quote(h.Name())
+	if h.Object.Namespace != "" {
+		object += " -n " + shell.Quote(h.Object.Namespace)
 	}
 	goes := "Only the object goes, and can come back"
-	if l.Is(PVCs) {
+	if h.Is(PVCs) {
 		goes = "The PVC goes, and so does its disk, unless the PV has the reclaim policy Retain"
 	}
 	lines = append(lines,
@@ -114,9 +114,9 @@ func advise(l *Life, index int, finalizer, owned string) []string {
 }
 
 // dependents returns the names of the objects that an object owns.
-func (p *planner) dependents(owner *Life) (names []string) {
-	for _, l := range p.existing.byOwner[owner.Last().uid] {
-		names = append(names, l.Name())
+func (p *planner) dependents(owner *KeyHistory) (names []string) {
+	for _, h := range p.existing.byOwner[owner.Last().uid] {
+		names = append(names, h.Name())
 	}
 	return names
 }
@@ -131,9 +131,9 @@ func Few(names []string) string {
 }
 
 // mayStartProgram says whether a write of an object may let a controller work again.
-func (l *Life) mayStartProgram() bool {
-	isWorkload := l.Is(Pods, "deployments.apps", StatefulSets, "daemonsets.apps", "replicasets.apps", "jobs.batch", "cronjobs.batch")
-	return isWorkload || l.Is("rolebindings."+RBACGroup, "clusterrolebindings."+RBACGroup)
+func (h *KeyHistory) mayStartProgram() bool {
+	isWorkload := h.Is(Pods, "deployments.apps", StatefulSets, "daemonsets.apps", "replicasets.apps", "jobs.batch", "cronjobs.batch")
+	return isWorkload || h.Is("rolebindings."+RBACGroup, "clusterrolebindings."+RBACGroup)
 }
 
 // Starts returns the steps that may let a controller work again.
@@ -143,81 +143,81 @@ func (p *Plan) Starts() []*Step {
 
 // findPending adds the pending deletions that the plan does not undo, but that wait for a program and matter to it.
 func (p *planner) findPending() {
-	steps := map[*Life]*Step{}
+	steps := map[*KeyHistory]*Step{}
 	ending := map[string]bool{}
 	for _, s := range p.plan.Steps {
-		steps[s.Life] = s
+		steps[s.KeyHistory] = s
 		if s.Pending != nil {
 			ending[s.Name()] = true
 		}
 	}
 	mayFinish := p.mayFinish()
-	for _, l := range p.existing.all {
-		s := steps[l]
+	for _, h := range p.existing.all {
+		s := steps[h]
 		isListed := s != nil && s.Pending != nil
-		if isListed || !p.WaitsForProgram(l) || p.Excludes(l) {
+		if isListed || !p.WaitsForProgram(h) || p.Excludes(h) {
 			continue
 		}
 		var note string
-		switch containers := l.containers(); {
+		switch containers := h.containers(); {
 		case ending[containers[0]], ending[containers[1]]:
 			note = "it holds up the deletion of its namespace or its CRD"
-		case mayFinish(l):
-			note = "the plan does not bring it back, but may start its controller: if that is no harm, give --exclude " + l.Name()
+		case mayFinish(h):
+			note = "the plan does not bring it back, but may start its controller: if that is no harm, give --exclude " + h.Name()
 		default:
 			continue
 		}
 		if s == nil {
-			s = &Step{Life: l, objects: p.Objects, First: l.Last()}
+			s = &Step{KeyHistory: h, objects: p.Objects, First: h.Last()}
 			p.plan.Steps = append(p.plan.Steps, s)
 		}
-		s.Verdict = Verdict{}
-		p.failAsPending(s, l)
+		s.Outcome = Outcome{}
+		p.failAsPending(s, h)
 		s.Note(note)
 	}
 }
 
 // mayFinish returns a test for whether the plan may finish a pending deletion of the same incident. An operator is
 // often in another namespace than its custom resources.
-func (p *planner) mayFinish() func(*Life) bool {
+func (p *planner) mayFinish() func(*KeyHistory) bool {
 	namespaces := map[string]bool{}
 	for _, s := range p.plan.Starts() {
 		namespaces[s.Object.Namespace] = true
 	}
 	if len(namespaces) == 0 {
-		return func(*Life) bool { return false }
+		return func(*KeyHistory) bool { return false }
 	}
 	first := slices.MinFunc(p.plan.Open(), func(a, b *Step) int { return cmp.Compare(a.First.Revision, b.First.Revision) }).First
 	since := time.Unix(max(first.Seconds, 0), 0).Add(-Nearby)
-	return func(l *Life) bool {
-		isInReach := l.IsCustom() || namespaces[l.Object.Namespace]
-		return isInReach && p.isOfIncident(l, since)
+	return func(h *KeyHistory) bool {
+		isInReach := h.IsCustom() || namespaces[h.Object.Namespace]
+		return isInReach && p.isOfIncident(h, since)
 	}
 }
 
 // WaitsForProgram says whether an object is being deleted, and a finalizer holds it that is not Kubernetes' own.
-func (objects *Objects) WaitsForProgram(l *Life) bool {
-	if !l.IsPending() {
+func (objects *Objects) WaitsForProgram(h *KeyHistory) bool {
+	if !h.IsPending() {
 		return false
 	}
-	o, err := objects.Load(l, l.Last())
+	o, err := objects.Load(h, h.Last())
 	return err == nil && slices.ContainsFunc(o.GetFinalizers(), isProgramsFinalizer)
 }
 
 // isOfIncident says whether somebody has begun to delete an object since a time. Programs delete their own records
 // all the time, so these count only in the scope.
-func (p *planner) isOfIncident(l *Life, since time.Time) bool {
-	containers := l.containers()
+func (p *planner) isOfIncident(h *KeyHistory, since time.Time) bool {
+	containers := h.containers()
 	losesContainer := slices.ContainsFunc(containers[:], func(name string) bool {
 		container := p.existing.byName[name]
 		return container != nil && container.IsPending() && !p.Excludes(container)
 	})
-	n := l.natureOf(l.Last())
-	isRecordInScope := n == nature.Unproven && p.taken[l] != nil
+	n := h.natureOf(h.Last())
+	isRecordInScope := n == nature.Unproven && p.selected[h] != nil
 	if n != nature.Declared && !losesContainer && !isRecordInScope {
 		return false
 	}
-	o, err := p.Load(l, l.Last())
+	o, err := p.Load(h, h.Last())
 	return err == nil && o.GetDeletionTimestamp().After(since)
 }
 
@@ -225,7 +225,7 @@ var errTerminating = errors.New("it is still being deleted")
 
 // Terminating is the error for an object that can't be written, because it is being deleted.
 func Terminating(o *unstructured.Unstructured) error {
-	if services := DeadServices(o); len(services) > 0 {
+	if services := UnavailableAPIServices(o); len(services) > 0 {
 		return fmt.Errorf("%w, and that never ends while an API is down: run \"kubectl delete %s\", and then \"keelsonctl undelete ns/%s %[2]s --apply\"",
 			errTerminating, "apiservice/"+strings.Join(services, " apiservice/"), o.GetName())
 	}
@@ -256,8 +256,8 @@ func condition(o *unstructured.Unstructured, name string) string {
 // groupVersion finds the APIs in the message of a failed discovery.
 var groupVersion = regexp.MustCompile(`([a-z0-9.-]+)/(v[a-z0-9]+): `)
 
-// DeadServices returns the APIServices that keep a namespace from ending. Their server was often in it.
-func DeadServices(namespace *unstructured.Unstructured) (names []string) {
+// UnavailableAPIServices returns the APIServices that keep a namespace from ending. Their server was often in it.
+func UnavailableAPIServices(namespace *unstructured.Unstructured) (names []string) {
 	for _, found := range groupVersion.FindAllStringSubmatch(condition(namespace, "NamespaceDeletionDiscoveryFailure"), -1) {
 		names = append(names, found[2]+"."+found[1])
 	}

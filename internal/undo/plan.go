@@ -25,7 +25,7 @@ func Make(objects *Objects, scope Scope) *Plan {
 	p.guardConflicts()
 	p.findPending()
 	p.plan.Unmatched = p.unmatched()
-	p.plan.Notes = slices.Concat(p.notesOnEarlierDeletions(), p.notesOnUnsure())
+	p.plan.Notes = slices.Concat(p.notesOnEarlierDeletions(), p.notesOnPossibleDependents())
 	return p.plan
 }
 
@@ -36,24 +36,24 @@ type planner struct {
 	*deletions
 	plan *Plan
 
-	lives []*Life // in the order of their keys
-	// asked are the deletions that the arguments cover, and taken those that the plan looks at.
-	asked []*deletion
-	taken map[*Life]*deletion
-	// creations has the step of each taken deletion that was planned.
-	creations map[*Life]*Step
-	// returning has the old UIDs of the objects that come back. The steps themselves change as they are carried out.
-	returning map[types.UID]bool
-	existing  *existing
+	histories []*KeyHistory // in the order of their keys
+	// asked are the deletions that the arguments cover, and selected those that the plan looks at.
+	asked    []*deletion
+	selected map[*KeyHistory]*deletion
+	// creations has the step of each selected deletion that was planned.
+	creations map[*KeyHistory]*Step
+	// restoredUIDs has the old UIDs of the objects that come back. The steps themselves change as they are carried out.
+	restoredUIDs map[types.UID]bool
+	existing     *existing
 }
 
 func newPlanner(objects *Objects, scope Scope) *planner {
 	p := &planner{
 		Objects: objects, Scope: scope, plan: &Plan{Writers: map[string]time.Time{}},
-		lives: slices.SortedFunc(maps.Values(objects.Lives), byKey), taken: map[*Life]*deletion{}, creations: map[*Life]*Step{},
+		histories: slices.SortedFunc(maps.Values(objects.Histories), byKey), selected: map[*KeyHistory]*deletion{}, creations: map[*KeyHistory]*Step{},
 	}
-	p.deletions = findDeletions(p.lives)
-	p.takeDeleted()
+	p.deletions = findDeletions(p.histories)
+	p.selectDeleted()
 	return p
 }
 
@@ -61,8 +61,8 @@ func newPlanner(objects *Objects, scope Scope) *planner {
 type Plan struct {
 	// Steps has the creations in their order, and then the other steps.
 	Steps []*Step
-	// Rescues are the disks that go unless the user acts at once.
-	Rescues []Rescue
+	// EndangeredDisks are the disks that go unless the user acts at once.
+	EndangeredDisks []EndangeredDisk
 	// Unmatched are the arguments that cover no deleted object.
 	Unmatched []Target
 	// Notes are about no single step.
@@ -126,10 +126,10 @@ const (
 	Failed   Result = "failed"
 )
 
-// Step is the plan for one object. Who carries it out completes its Verdict.
+// Step is the plan for one object. Who carries it out completes its Outcome.
 type Step struct {
-	*Life
-	Verdict
+	*KeyHistory
+	Outcome
 	Action Action
 	// Base is the version that comes back, with its field managers. It is nil for a prune, or if the content is lost.
 	Base *Version
@@ -162,11 +162,11 @@ type Step struct {
 
 // Now returns the object as it is, for a step that changes or deletes it.
 func (s *Step) Now() (*unstructured.Unstructured, error) {
-	return s.objects.Load(s.Life, cmp.Or(s.Converted, s.Last()))
+	return s.objects.Load(s.KeyHistory, cmp.Or(s.Converted, s.Last()))
 }
 
 // Old returns the object of Base.
-func (s *Step) Old() (*unstructured.Unstructured, error) { return s.objects.Load(s.Life, s.Base) }
+func (s *Step) Old() (*unstructured.Unstructured, error) { return s.objects.Load(s.KeyHistory, s.Base) }
 
 // Wanted returns the object as it should be, or nil for a prune. It is made anew, so that a plan takes little memory.
 func (s *Step) Wanted() (*unstructured.Unstructured, error) {
@@ -176,8 +176,8 @@ func (s *Step) Wanted() (*unstructured.Unstructured, error) {
 	return s.wanted()
 }
 
-// Verdict is what becomes of an object.
-type Verdict struct {
+// Outcome is what becomes of an object.
+type Outcome struct {
 	Result Result // empty: the step is still to be done
 	Reason string
 	// Group is set for an object that a report only counts.
@@ -191,28 +191,28 @@ type Verdict struct {
 }
 
 // IsOpen says whether the step is still to be done.
-func (v *Verdict) IsOpen() bool { return v.Result == "" }
+func (v *Outcome) IsOpen() bool { return v.Result == "" }
 
 // Note adds something that the user should know about an object.
-func (v *Verdict) Note(text string) {
+func (v *Outcome) Note(text string) {
 	if text != "" && !strings.Contains(v.Reason, text) {
 		v.Reason = strings.TrimPrefix(v.Reason+"; "+text, "; ")
 	}
 }
 
 // Fail ends a step that can't be done.
-func (v *Verdict) Fail(reason string) {
+func (v *Outcome) Fail(reason string) {
 	v.Result = Failed
 	v.Trouble = true
 	v.Note(reason)
 }
 
 // holdBack leaves out a step that would do harm.
-func (v *Verdict) holdBack(reason string) {
-	*v = Verdict{Result: LeftOut, Reason: reason, Unmet: true, Trouble: true}
+func (v *Outcome) holdBack(reason string) {
+	*v = Outcome{Result: LeftOut, Reason: reason, Unmet: true, Trouble: true}
 }
 
 func (s *Step) leaveOut(why skip) {
-	s.Verdict = Verdict{Result: LeftOut, Reason: why.reason, Group: why.group, Unmet: why.conflict}
+	s.Outcome = Outcome{Result: LeftOut, Reason: why.reason, Group: why.group, Unmet: why.conflict}
 	s.conflict = why.conflict
 }

@@ -11,14 +11,14 @@ import (
 	"testing"
 )
 
-// plans are the tests of one story: the steps that each command line gives, in their order. "..." stands for any text,
-// and "!" marks an object that is not as it was. A last line "stops" says that nothing is written.
+// plans are the tests of one scenario: the steps that each command line gives, in their order. "..." stands for any
+// text, and "!" marks an object that is not as it was. A last line "stops" says that nothing is written.
 type plans map[string][]string
 
-func check(t *testing.T, story []string, want plans) {
+func check(t *testing.T, scenario []string, want plans) {
 	t.Helper()
 	for line, patterns := range want {
-		plan := Make(tell(story...), scopeOf(line, story))
+		plan := Make(objectsOf(scenario...), scopeOf(line, scenario))
 		var got []string
 		for _, s := range plan.Steps {
 			got = append(got, describe(s))
@@ -43,12 +43,12 @@ const (
 )
 
 func TestWhatWasMadeLaterStaysDeleted(t *testing.T) {
-	story := []string{
+	scenario := []string{
 		"put cm/settings {data: {a: good}}", "point",
 		"put cronjob/tidy", "del cm/settings", "put binding/emergency", "del cronjob/tidy binding/emergency",
 	}
 	const settings = "create cm/settings {a:good}"
-	check(t, story, plans{
+	check(t, scenario, plans{
 		"undelete":                           {settings, "left out binding/emergency" + younger, "left out cronjob/tidy" + younger},
 		"undelete cronjob":                   {"left out cronjob/tidy" + younger},
 		"undelete cronjob/tidy":              {"create cronjob/tidy"},
@@ -80,13 +80,13 @@ func TestAnObjectComesBackAsTheOneOfThePointInTime(t *testing.T) {
 }
 
 func TestANamespaceComesWithItsObjects(t *testing.T) {
-	story := []string{
+	scenario := []string{
 		"put ns/shop", "put cm/outdated", "put cm/state {data: {phase: running}}", "put deploy/web", "put rs/web owner=deploy/web",
 		"put job/done " + hasEnded, "put cm/other@attic", "del cm/outdated cm/other@attic",
 		"mark ns/shop", "put cm/state {data: {phase: failed}}", "del cm/state deploy/web rs/web job/done ns/shop",
 	}
 	const state = "create cm/state {phase:running}"
-	check(t, story, plans{
+	check(t, scenario, plans{
 		"undelete ns/shop": {
 			"create ns/shop", state, "create deploy/web", "left out job/done: they have ended, and would run again", "counted rs/web...",
 		},
@@ -116,28 +116,28 @@ func TestACRDComesWithItsObjects(t *testing.T) {
 }
 
 func TestAnOwnerComesWithItsDependents(t *testing.T) {
-	story := []string{
+	scenario := []string{
 		"put pool/workers", "put secret/login by=operator owner=pool/workers {data: {a: old}}", "put server/a by=operator owner=pool/workers", "point",
 		"put secret/login by=operator {data: {a: new}}", "put server/b by=operator owner=pool/workers", "del pool/workers secret/login server/a server/b",
 	}
 	// The operator would make a new password if it missed the Secret. Its records come back as they were last.
 	all := []string{"create secret/login {a:new}", "create pool/workers", "create server/a", "create server/b"}
-	check(t, story, plans{"undelete pool/workers": all, "revert pool/workers": all, "revert": all, "undelete --exclude=pool": nil})
+	check(t, scenario, plans{"undelete pool/workers": all, "revert pool/workers": all, "revert": all, "undelete --exclude=pool": nil})
 }
 
 func TestRecordsStay(t *testing.T) {
-	story := []string{
+	scenario := []string{
 		"put node/a by=kubelet", "put server/moved by=operator {spec: {at: 1}}", "put server/freed by=operator", "point",
 		"del node/a server/freed", "put server/moved by=operator {spec: {at: 2}}", "put server/new by=operator",
 	}
-	check(t, story, plans{
+	check(t, scenario, plans{
 		"revert --prune":        {"counted server/freed...", "counted node/a...", "counted server/moved...", "counted server/new..."},
 		"revert server --prune": {"create server/freed", "revert server/moved {at:1}", "prune server/new"},
 	})
 }
 
 func TestAProgramKeepsItsKeys(t *testing.T) {
-	story := []string{
+	scenario := []string{
 		"put secret/own by=webhook {data: {cert: old}}", "put secret/gone by=sealer {data: {key: old}}",
 		"put secret/deployed {data: {user: good}}", "put secret/deployed by=webhook {data: {cert: old}}", "put cm/dns by=kubeadm {data: {a: good}}", "point",
 		"put secret/own by=webhook {data: {cert: new}}", "put secret/added by=sealer", "put secret/gone by=sealer {data: {key: new}}", "del secret/gone",
@@ -145,7 +145,7 @@ func TestAProgramKeepsItsKeys(t *testing.T) {
 	}
 	const gone = "create secret/gone {key:new}"
 	const renews = ": a program renews data.cert, which stays..."
-	check(t, story, plans{
+	check(t, scenario, plans{
 		"revert --prune": {
 			gone, "revert cm/dns {a:good}", "counted secret/added...", "revert secret/deployed {cert:new,user:good}" + renews, "counted secret/own...",
 		},
@@ -153,7 +153,7 @@ func TestAProgramKeepsItsKeys(t *testing.T) {
 		"revert secret/deployed": {"revert secret/deployed {cert:old,user:good}"},
 		"revert --by=webhook":    {"revert secret/deployed {cert:old,user:bad}", "revert secret/own {cert:old}"},
 	})
-	check(t, append(story, "del secret/deployed"), plans{"revert secret": {
+	check(t, append(scenario, "del secret/deployed"), plans{"revert secret": {
 		"create secret/deployed {cert:new,user:good}", gone, "left out secret/added...", "revert secret/own {cert:old}",
 	}})
 }
@@ -163,30 +163,30 @@ func TestANewStorageVersion(t *testing.T) {
 		beta = "{spec: {versions: [{name: v1beta1, storage: true}]}, status: {storedVersions: [v1beta1]}}"
 		both = "versions: [{name: v1beta1, storage: false}, {name: v1, storage: true}]}, status: {storedVersions: [v1beta1, v1]}}"
 	)
-	story := func(conversion string) []string {
+	scenario := func(conversion string) []string {
 		return []string{
 			"put " + serverCRD + " " + beta, "put server/a {apiVersion: example.com/v1beta1, spec: {host: good}}", "point",
 			"put " + serverCRD + " {spec: {" + conversion + both, "put server/a {apiVersion: example.com/v1, spec: {host: bad}}",
 		}
 	}
 	const server = "revert server/a {host:good}"
-	check(t, story(""), plans{
+	check(t, scenario(""), plans{
 		"revert":                            {"revert! " + serverCRD + " {versions:[{name:v1beta1,storage:true},{name:v1,storage:false}]}: it keeps the version v1...", server},
 		"revert --by=kubectl-create server": {server},
 	})
-	converted := story("conversion: {strategy: Webhook}, ")
+	converted := scenario("conversion: {strategy: Webhook}, ")
 	check(t, converted, plans{
 		"revert": {"failed " + serverCRD + ": make its old version the storage version...", "left out server/a: give --dry-run or --apply..."},
 	})
 
-	objects := tell(append(converted, "put server/copy {apiVersion: example.com/v1beta1, metadata: {name: a}, spec: {host: bad}}")...)
+	objects := objectsOf(append(converted, "put server/copy {apiVersion: example.com/v1beta1, metadata: {name: a}, spec: {host: bad}}")...)
 	scope := scopeOf("revert server/a", converted)
 	objects.AskedCluster = true
 	if got := describe(Make(objects, scope).Steps[0]); !strings.HasPrefix(got, "failed server/a: let its CRD serve example.com/v1beta1") {
 		t.Errorf("without a conversion: %s", got)
 	}
-	for l := range PresentNeeds(objects, scope).Converted {
-		l.Converted = objects.Lives[keyOf("server/copy").String()].Last()
+	for h := range PresentNeeds(objects, scope).Converted {
+		h.Converted = objects.Histories[keyOf("server/copy").String()].Last()
 	}
 	step := Make(objects, scope).Steps[0]
 	if got := describe(step); got != server || must(step.Wanted()).GetAPIVersion() != "example.com/v1beta1" {
@@ -221,21 +221,21 @@ func TestAPendingDeletionStopsThePlan(t *testing.T) {
 }
 
 func TestTheClusterTellsOfADeletionThatASnapshotLacks(t *testing.T) {
-	story := []string{"put pool/shop finalizer=example.com/cleanup", "del pool/shop"}
-	objects := tell(story[0], "mark pool/shop", story[1])
-	for key, l := range objects.Lives {
-		objects.Around = map[string]*Life{key: {Key: key, Object: l.Object, Versions: l.Versions[1:2]}}
-		l.Versions = []*Version{l.Versions[0], l.Last()}
+	scenario := []string{"put pool/shop finalizer=example.com/cleanup", "del pool/shop"}
+	objects := objectsOf(scenario[0], "mark pool/shop", scenario[1])
+	for key, h := range objects.Histories {
+		objects.Related = map[string]*KeyHistory{key: {Key: key, Object: h.Object, Versions: h.Versions[1:2]}}
+		h.Versions = []*Version{h.Versions[0], h.Last()}
 	}
-	plan := Make(objects, scopeOf("undelete pool", story))
+	plan := Make(objects, scopeOf("undelete pool", scenario))
 	if !plan.Stops() || !strings.Contains(strings.Join(plan.Pending()[0].Pending.Advice, ""), "--cascade=orphan") {
 		t.Errorf("the plan is %s", describe(plan.Steps[0]))
 	}
 }
 
 func TestTheAdviceOnAFinalizer(t *testing.T) {
-	story := []string{"put pool/shop finalizer=example.com/cleanup", "put pvc/data owner=pool/shop", "mark pool/shop"}
-	got := strings.Join(Make(tell(story...), scopeOf("undelete pool/shop", story)).Pending()[0].Pending.Advice, "\n")
+	scenario := []string{"put pool/shop finalizer=example.com/cleanup", "put pvc/data owner=pool/shop", "mark pool/shop"}
+	got := strings.Join(Make(objectsOf(scenario...), scopeOf("undelete pool/shop", scenario)).Pending()[0].Pending.Advice, "\n")
 	for _, want := range []string{
 		"pools.example.com/shop -n shop waits for the finalizer example.com/cleanup.", "Letting it run deletes", "Removing it keeps",
 		"kubectl delete pools.example.com/shop -n shop --cascade=orphan --wait=false    # or these go with it: persistentvolumeclaims/data",
@@ -245,27 +245,27 @@ func TestTheAdviceOnAFinalizer(t *testing.T) {
 			t.Errorf("the advice lacks %q:\n%s", want, got)
 		}
 	}
-	story = []string{"put pvc/data {metadata: {finalizers: [example.com/a, example.com/b]}}", "mark pvc/data"}
-	got = strings.Join(Make(tell(story...), scopeOf("undelete pvc", story)).Pending()[0].Pending.Advice, " ")
+	scenario = []string{"put pvc/data {metadata: {finalizers: [example.com/a, example.com/b]}}", "mark pvc/data"}
+	got = strings.Join(Make(objectsOf(scenario...), scopeOf("undelete pvc", scenario)).Pending()[0].Pending.Advice, " ")
 	if !regexp.MustCompile("so does its disk.*/finalizers/1.*/finalizers/0").MatchString(got) {
 		t.Errorf("the advice for two finalizers of a PVC is %s", got)
 	}
 }
 
 func TestALostVersionStopsAPlanThatChanges(t *testing.T) {
-	story := []string{
+	scenario := []string{
 		"put secret/old", "put deploy/web {spec: {secret: old}}", "put cm/notes", "point",
 		"put secret/new", "put deploy/web {spec: {secret: new}}", "del secret/old cm/notes", "forget secret/old",
 	}
 	const lost = "failed secret/old: the history has only its name..."
-	check(t, story, plans{
+	check(t, scenario, plans{
 		"revert --prune":              {"create cm/notes", lost, "revert deploy/web {secret:old}", "prune secret/new", "stops"},
 		"revert cm secret":            {"create cm/notes", lost, "left out secret/new: it was created since..."},
 		"undelete":                    {"create cm/notes", lost},
 		"revert --exclude=secret/old": {"create cm/notes", "revert deploy/web {secret:old}", "left out secret/new..."},
 	})
-	if lacks := PastNeeds(tell(story...), scopeOf("undelete", story)).Lacks; len(lacks) != 1 || lacks[0].Name() != "secrets/old" {
-		t.Errorf("the backups are asked for %v", lacks)
+	if missing := PastNeeds(objectsOf(scenario...), scopeOf("undelete", scenario)).Missing; len(missing) != 1 || missing[0].Name() != "secrets/old" {
+		t.Errorf("the backups are asked for %v", missing)
 	}
 	// What is left to a program can't be missed.
 	check(t, []string{"put secret/key by=sealer", "put cm/a", "point", "put secret/key by=sealer {data: {a: b}}", "forget secret/key", "put cm/a {data: {a: b}}"},
@@ -282,8 +282,8 @@ func TestNoStepDeletesADisk(t *testing.T) {
 		"revert pool --prune": {"left out! pool/adopter: it has adopted the older configmaps/older...", "left out! pool/new: it could delete the data..."},
 	})
 	held := []string{"put pv/a {spec: {persistentVolumeReclaimPolicy: Delete}}", "put pvc/data {spec: {volumeName: a}}", "mark pvc/data"}
-	if rescues := Make(tell(held...), scopeOf("undelete pvc/data", held)).Rescues; len(rescues) != 1 || rescues[0].Volume != "a" {
-		t.Errorf("the disks to save are %v", rescues)
+	if endangered := Make(objectsOf(held...), scopeOf("undelete pvc/data", held)).EndangeredDisks; len(endangered) != 1 || endangered[0].Volume != "a" {
+		t.Errorf("the disks to save are %v", endangered)
 	}
 }
 
@@ -296,14 +296,14 @@ func TestAPVCAndItsVolume(t *testing.T) {
 }
 
 func TestUntil(t *testing.T) {
-	story := []string{
+	scenario := []string{
 		"put cm/once {data: {a: good}}", "put cm/twice {data: {a: good}}", "put cm/later {data: {a: good}}", "put cm/gone", "put cm/retired",
 		"put cm/ended {data: {a: good}}", "put deploy/status {spec: {a: good}}", "point",
 		"put cm/once {data: {a: bad}}", "put cm/twice {data: {a: bad}}", "del cm/gone", "put cm/ended {data: {a: bad}}", "put deploy/status {spec: {a: bad}}",
 		"put cm/added", "put secret/used", "until",
 		"put cm/twice {data: {a: used}}", "put cm/later {data: {a: new}}", "del cm/retired cm/ended", "put deploy/status {status: {ready: 1}}", "put cm/newer",
 	}
-	check(t, story, plans{
+	check(t, scenario, plans{
 		"undelete": {"create cm/gone"},
 		"revert --prune": {
 			"left out! cm/ended: conflict: it was deleted after --until...", "create cm/gone", "prune cm/added", "revert cm/once {a:good}",
@@ -318,13 +318,13 @@ func TestUntil(t *testing.T) {
 
 func TestLabelsAndExclude(t *testing.T) {
 	const web = " {metadata: {labels: {app: web}}}"
-	story := []string{
+	scenario := []string{
 		"put ns/shop", "put pool/web" + web, "put secret/login by=operator owner=pool/web", "put cm/web" + web, "put cm/db", "put cm/relabelled@attic" + web,
 		"put cm/db@attic", "point", "put cm/relabelled@attic {metadata: {labels: {app: wrong}}}", "put cm/db@attic {data: {a: b}}",
 		"mark ns/shop", "del pool/web secret/login cm/web cm/db ns/shop",
 	}
 	deleted := []string{"create ns/shop", "create cm/web", "create secret/login", "create pool/web"}
-	check(t, story, plans{
+	check(t, scenario, plans{
 		"undelete -l=app=web":                      deleted,
 		"undelete ns/shop -l=app=web":              deleted,
 		"revert -l=app=web":                        append(deleted, "revert cm/relabelled"),
@@ -346,12 +346,12 @@ func TestOwnersInACycle(t *testing.T) {
 }
 
 func TestAReferenceComesBackOnlyWithItsOwner(t *testing.T) {
-	story := []string{"put pool/a", "put secret/login owner=pool/a", "point", "put secret/login {metadata: {ownerReferences: null}}", "del pool/a"}
-	check(t, story, plans{
+	scenario := []string{"put pool/a", "put secret/login owner=pool/a", "point", "put secret/login {metadata: {ownerReferences: null}}", "del pool/a"}
+	check(t, scenario, plans{
 		"revert":        {"create pool/a", "revert secret/login"},
 		"revert secret": {"left out secret/login: without the reference to its owner Pool a, which is gone"},
 	})
-	needs := PresentNeeds(tell(story...), scopeOf("revert secret", story))
+	needs := PresentNeeds(objectsOf(scenario...), scopeOf("revert secret", scenario))
 	if len(needs.Objects) != 1 || needs.Objects[0].Name != "a" {
 		t.Errorf("the plan asks for %v", needs.Objects)
 	}
@@ -359,13 +359,13 @@ func TestAReferenceComesBackOnlyWithItsOwner(t *testing.T) {
 
 func TestWhatAPlanAsksOfThePast(t *testing.T) {
 	// The revisions are 2 to 9.
-	story := []string{"put ns/shop", "put pool/a@attic", "put pvc/data", "mark ns/shop", "del pvc/data ns/shop", "put cm/noise@attic", "del pool/a@attic"}
+	scenario := []string{"put ns/shop", "put pool/a@attic", "put pvc/data", "mark ns/shop", "del pvc/data ns/shop", "put cm/noise@attic", "del pool/a@attic"}
 	for line, want := range map[string]Past{
 		"undelete ns/shop":         {Contents: []Area{{Namespace: "shop", After: 4}}, Dependents: &Area{After: 4}, Containers: true, Volumes: true},
 		"undelete pool/a -n=attic": {Dependents: &Area{Namespace: "attic", After: 8}, Containers: true},
 		"undelete cm -n=attic":     {},
 	} {
-		if got := PastNeeds(tell(story...), scopeOf(line, story)); !reflect.DeepEqual(got, want) {
+		if got := PastNeeds(objectsOf(scenario...), scopeOf(line, scenario)); !reflect.DeepEqual(got, want) {
 			t.Errorf("%s: got %+v, want %+v", line, got, want)
 		}
 	}

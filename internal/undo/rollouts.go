@@ -9,12 +9,12 @@ import "k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 // canary, would come back fully rolled out. Its dependents come back before it, and its controller adopts them.
 
 // isRolling says whether a workload had dependents of an older template.
-func isRolling(l *Life, o *unstructured.Unstructured) bool {
+func isRolling(h *KeyHistory, o *unstructured.Unstructured) bool {
 	count := func(name string) int64 {
 		n, _, _ := unstructured.NestedInt64(o.Object, "status", name)
 		return n
 	}
-	switch l.Resource() {
+	switch h.Resource() {
 	case "deployments.apps":
 		paused, _, _ := unstructured.NestedBool(o.Object, "spec", "paused")
 		return paused || count("updatedReplicas") < count("replicas")
@@ -37,5 +37,5 @@ func (p *planner) carriesRollout(c *creation, controller *Step) bool {
 	if controller.isEarlier && p.isYounger(c.deletion) { // it may be of the template that is undone
 		return false
 	}
-	return !p.taken[controller.Life].existsAgain() || c.existsAgain() // an earlier run may have been interrupted
+	return !p.selected[controller.KeyHistory].existsAgain() || c.existsAgain() // an earlier run may have been interrupted
 }

@@ -14,7 +14,7 @@ import (
 
 // This file says which objects a command looks at. An object is not in the plan if:
 //
-//   - no argument covers it, and it was not deleted with an object that one covers: Has, takeWithFollowers
+//   - no argument covers it, and it was not deleted with an object that one covers: Has, selectWithCascade
 //   - it was deleted before the point in time, or after --until: isInPeriod
 //   - it is the wrong one of several objects with its name: deletionOf
 //   - it lacks the labels of -l: hasLabels
@@ -74,102 +74,102 @@ func (s *Scope) Has(namespace string, object Target) bool {
 	return isAnywhere && anyHas(s.Targets, object)
 }
 
-func (l *Life) target() Target { return Target{l.Resource(), l.Object.Name} }
+func (h *KeyHistory) target() Target { return Target{h.Resource(), h.Object.Name} }
 
-func (s *Scope) covers(l *Life) bool { return s.Has(l.Object.Namespace, l.target()) }
+func (s *Scope) covers(h *KeyHistory) bool { return s.Has(h.Object.Namespace, h.target()) }
 
 // names says whether the user has named an object itself.
-func (s *Scope) names(l *Life) bool {
-	isArgument := s.covers(l) && slices.Contains(s.Targets, l.target())
-	return isArgument || slices.Contains(s.Include, l.target())
+func (s *Scope) names(h *KeyHistory) bool {
+	isArgument := s.covers(h) && slices.Contains(s.Targets, h.target())
+	return isArgument || slices.Contains(s.Include, h.target())
 }
 
 // wants says whether the user has named an object, or has included its type.
-func (s *Scope) wants(l *Life) bool { return s.names(l) || anyHas(s.Include, l.target()) }
+func (s *Scope) wants(h *KeyHistory) bool { return s.names(h) || anyHas(s.Include, h.target()) }
 
 // lists says whether an argument has the type of an object. That says less than --include: the type may have been given
 // for the sake of other objects.
-func (s *Scope) lists(l *Life) bool {
-	return s.covers(l) && slices.Contains(s.Targets, Target{Resource: l.Resource()})
+func (s *Scope) lists(h *KeyHistory) bool {
+	return s.covers(h) && slices.Contains(s.Targets, Target{Resource: h.Resource()})
 }
 
 // Excludes says whether --exclude names an object or its namespace.
-func (s *Scope) Excludes(l *Life) bool {
-	isInExcluded := l.Object.Namespace != "" && slices.Contains(s.Exclude, Target{Namespaces, l.Object.Namespace})
-	return anyHas(s.Exclude, l.target()) || isInExcluded
+func (s *Scope) Excludes(h *KeyHistory) bool {
+	isInExcluded := h.Object.Namespace != "" && slices.Contains(s.Exclude, Target{Namespaces, h.Object.Namespace})
+	return anyHas(s.Exclude, h.target()) || isInExcluded
 }
 
 func (p *planner) isExcluded(d *deletion) bool {
 	if len(p.Exclude) == 0 {
 		return false
 	}
-	return p.Excludes(d.Life) || d.hasCause(func(cause *deletion) bool { return p.Excludes(cause.Life) })
+	return p.Excludes(d.KeyHistory) || d.hasCause(func(cause *deletion) bool { return p.Excludes(cause.KeyHistory) })
 }
 
 // hasLabels says whether an object has the labels of -l, at the point in time or last. One that can't be read counts:
 // the plan then says that it is lost.
-func (p *planner) hasLabels(l *Life) bool {
+func (p *planner) hasLabels(h *KeyHistory) bool {
 	if p.Labels == nil {
 		return true
 	}
-	readable := slices.DeleteFunc(slices.Clone(l.Versions), func(v *Version) bool { return !v.readable })
+	readable := slices.DeleteFunc(slices.Clone(h.Versions), func(v *Version) bool { return !v.readable })
 	if len(readable) == 0 {
 		return true
 	}
-	return slices.ContainsFunc([]*Version{l.at(l.Then), readable[len(readable)-1]}, func(v *Version) bool {
+	return slices.ContainsFunc([]*Version{h.at(h.Then), readable[len(readable)-1]}, func(v *Version) bool {
 		if v == nil || !v.readable {
 			return false
 		}
-		o, err := p.Load(l, v)
+		o, err := p.Load(h, v)
 		return err != nil || p.Labels.Matches(labels.Set(o.GetLabels()))
 	})
 }
 
 // changed returns the objects that exist, and that revert looks at.
-func (p *planner) changed() (all []*Life) {
-	for _, l := range p.lives {
-		isChanged := !l.Last().Deleted && l.at(l.Then) != l.Last()
-		if p.Reverts && isChanged && p.covers(l) && p.passes(l) {
-			all = append(all, l)
+func (p *planner) changed() (all []*KeyHistory) {
+	for _, h := range p.histories {
+		isChanged := !h.Last().Deleted && h.at(h.Then) != h.Last()
+		if p.Reverts && isChanged && p.covers(h) && p.passes(h) {
+			all = append(all, h)
 		}
 	}
 	return all
 }
 
 // passes says whether neither -l nor --exclude takes an object out.
-func (p *planner) passes(l *Life) bool {
-	isSelected := p.names(l) || p.hasLabels(l)
-	return isSelected && !p.Excludes(l)
+func (p *planner) passes(h *KeyHistory) bool {
+	isSelected := p.names(h) || p.hasLabels(h)
+	return isSelected && !p.Excludes(h)
 }
 
-// takeDeleted finds the deleted objects that the command looks at. The store does not know who deleted an object, so
+// selectDeleted finds the deleted objects that the command looks at. The store does not know who deleted an object, so
 // the plan for one field manager has none.
-func (p *planner) takeDeleted() {
+func (p *planner) selectDeleted() {
 	if p.Manager != "" {
 		return
 	}
 	var roots []*deletion
-	for _, l := range p.lives {
-		if !p.covers(l) && !p.isInNamedNamespace(l) {
+	for _, h := range p.histories {
+		if !p.covers(h) && !p.isInNamedNamespace(h) {
 			continue
 		}
-		if d := p.deletionOf(l); d != nil {
+		if d := p.deletionOf(h); d != nil {
 			p.asked = append(p.asked, d)
-			if p.passes(l) && !p.isExcluded(d) {
+			if p.passes(h) && !p.isExcluded(d) {
 				roots = append(roots, d)
-				p.taken[l] = d
+				p.selected[h] = d
 			}
 		}
 	}
 	for _, d := range roots {
-		p.takeWithFollowers(d)
+		p.selectWithCascade(d)
 	}
 }
 
 // isInNamedNamespace says whether an object counts because undelete was given its namespace, which need not have been
 // deleted.
-func (p *planner) isInNamedNamespace(l *Life) bool {
-	namespace := l.Object.Namespace
+func (p *planner) isInNamedNamespace(h *KeyHistory) bool {
+	namespace := h.Object.Namespace
 	return namespace != "" && slices.Contains(p.Targets, Target{Namespaces, namespace}) && p.looksInto(namespace)
 }
 
@@ -182,41 +182,41 @@ func (p *planner) looksInto(namespace string) bool {
 	return p.Manifests && !wasDeleted
 }
 
-// takeWithFollowers takes what was deleted with an object: the contents of a namespace or a CRD, and the dependents of
-// an owner. They need the labels of -l only if the object lacks them.
-func (p *planner) takeWithFollowers(d *deletion) {
-	isOnlyNamed := p.names(d.Life) && !p.hasLabels(d.Life)
-	for _, follower := range slices.Backward(p.followers(d)) { // of two with one name, the later one counts
-		if follower == nil || p.taken[follower.Life] != nil || p.isExcluded(follower) {
+// selectWithCascade selects what was deleted with an object: the contents of a namespace or a CRD, and the dependents
+// of an owner. They need the labels of -l only if the object lacks them.
+func (p *planner) selectWithCascade(d *deletion) {
+	isOnlyNamed := p.names(d.KeyHistory) && !p.hasLabels(d.KeyHistory)
+	for _, cascaded := range slices.Backward(p.cascadeOf(d)) { // of two with one name, the later one counts
+		if cascaded == nil || p.selected[cascaded.KeyHistory] != nil || p.isExcluded(cascaded) {
 			continue
 		}
-		if isOnlyNamed && !p.hasLabels(follower.Life) {
+		if isOnlyNamed && !p.hasLabels(cascaded.KeyHistory) {
 			continue
 		}
-		p.taken[follower.Life] = follower
-		p.takeWithFollowers(follower)
+		p.selected[cascaded.KeyHistory] = cascaded
+		p.selectWithCascade(cascaded)
 	}
 }
 
-// followers returns the effects of a deletion. With a point in time, it returns the objects that had their names then,
+// cascadeOf returns the effects of a deletion. With a point in time, it returns the objects that had their names then,
 // and all that a namespace or a CRD has lost since. Some may be nil.
-func (p *planner) followers(d *deletion) (all []*deletion) {
+func (p *planner) cascadeOf(d *deletion) (all []*deletion) {
 	if !p.HasPoint {
 		return d.effects
 	}
 	for _, effect := range d.effects {
-		all = append(all, p.deletionOf(effect.Life))
+		all = append(all, p.deletionOf(effect.KeyHistory))
 	}
-	for _, l := range p.contents[d.Name()] {
-		all = append(all, p.deletionOf(l))
+	for _, h := range p.contents[d.Name()] {
+		all = append(all, p.deletionOf(h))
 	}
 	return all
 }
 
 // deletionOf returns the deletion of a key that is undone, or nil: that of the object which existed at the point in
 // time, and otherwise the last one.
-func (p *planner) deletionOf(l *Life) *deletion {
-	all := slices.DeleteFunc(slices.Clone(p.byLife[l]), func(d *deletion) bool { return !p.isInPeriod(d) })
+func (p *planner) deletionOf(h *KeyHistory) *deletion {
+	all := slices.DeleteFunc(slices.Clone(p.byHistory[h]), func(d *deletion) bool { return !p.isInPeriod(d) })
 	if len(all) == 0 {
 		return nil
 	}
@@ -225,8 +225,8 @@ func (p *planner) deletionOf(l *Life) *deletion {
 		return last
 	}
 	// A program has replaced its record before the mistake, which has taken the new one.
-	isRecord := l.natureOf(first.lastChoice().known) != nature.Declared && !l.Is(PVCs)
-	if isRecord && !first.isSwept() && last.isSwept() {
+	isRecord := h.natureOf(first.lastChoice().known) != nature.Declared && !h.Is(PVCs)
+	if isRecord && !first.isCascaded() && last.isCascaded() {
 		return last
 	}
 	return first
@@ -244,7 +244,7 @@ func (p *planner) isInPeriod(d *deletion) bool {
 	if !d.beganAfterUntil() {
 		return true
 	}
-	return p.Reverts && p.existedThen(d) && p.wasChangedInPeriod(d.Life) // skip.go calls that a conflict
+	return p.Reverts && p.existedThen(d) && p.wasChangedInPeriod(d.KeyHistory) // skip.go calls that a conflict
 }
 
 // beganAfterUntil says whether it is known that the object was still there at --until.
@@ -261,9 +261,9 @@ func (p *planner) existedThen(d *deletion) bool {
 // isYounger says whether the deleted object was created after the point in time.
 func (p *planner) isYounger(d *deletion) bool { return p.HasPoint && !p.existedThen(d) }
 
-// takeNeeded takes what an object needs to exist: its namespace, its CRD, and the PV of a PVC. It returns the deletions
-// of these.
-func (p *planner) takeNeeded(s *Step) (needed []*deletion) {
+// selectNeeded selects what an object needs to exist: its namespace, its CRD, and the PV of a PVC. It returns the
+// deletions of these.
+func (p *planner) selectNeeded(s *Step) (needed []*deletion) {
 	containers := s.containers()
 	names := containers[:]
 	if s.volume != "" && !p.Manifests {
@@ -281,13 +281,13 @@ func (p *planner) takeNeeded(s *Step) (needed []*deletion) {
 		if last.Is(PVs) && !p.wasRetained(last) { // its disk is gone
 			continue
 		}
-		if p.taken[last.Life] == nil {
-			p.taken[last.Life] = last
-			if inPeriod := p.deletionOf(last.Life); inPeriod != nil {
-				p.taken[last.Life] = inPeriod
+		if p.selected[last.KeyHistory] == nil {
+			p.selected[last.KeyHistory] = last
+			if inPeriod := p.deletionOf(last.KeyHistory); inPeriod != nil {
+				p.selected[last.KeyHistory] = inPeriod
 			}
 		}
-		needed = append(needed, p.taken[last.Life])
+		needed = append(needed, p.selected[last.KeyHistory])
 	}
 	return needed
 }
@@ -298,7 +298,7 @@ func (p *planner) unmatched() []Target {
 	for _, d := range p.asked {
 		matched[d.target()] = true
 		matched[Target{Resource: d.Resource()}] = true
-		if p.isInNamedNamespace(d.Life) {
+		if p.isInNamedNamespace(d.KeyHistory) {
 			matched[Target{Namespaces, d.Object.Namespace}] = true
 		}
 	}

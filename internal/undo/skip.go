@@ -78,7 +78,7 @@ func (p *planner) whyNotCreated(c *creation) skip {
 // at the point in time: a second run would undo the first one's prune.
 func (p *planner) isAskedFor(d *deletion) bool {
 	wouldUndoPrune := p.Reverts && p.isYounger(d)
-	return p.wants(d.Life) && !wouldUndoPrune
+	return p.wants(d.KeyHistory) && !wouldUndoPrune
 }
 
 // whyOnlyOnRequest has the reasons that a name or --include overrules.
@@ -101,19 +101,19 @@ func (p *planner) whyOnlyOnRequest(c *creation) skip {
 // staysDeletedRecord says whether an object is a record whose end a controller may have decided. None has if it went
 // with its namespace, its CRD or an owner that comes back. A retained PV comes back if somebody has deployed it.
 func (p *planner) staysDeletedRecord(c *creation) bool {
-	if !p.Spares(Create, c.Resource(), c.nature) || p.lists(c.Life) {
+	if !p.Spares(Create, c.Resource(), c.nature) || p.lists(c.KeyHistory) {
 		return false
 	}
 	if c.Is(PVs) && IsRetained(c.object) && nature.IsDeployed(c.object) {
 		return false
 	}
-	wasSwept := !p.HasPoint || p.wentWithWhatReturns(c.deletion)
-	return !wasSwept || c.step.isOrphaned()
+	wasCascaded := !p.HasPoint || p.wentWithRestored(c.deletion)
+	return !wasCascaded || c.step.isOrphaned()
 }
 
-// wentWithWhatReturns says whether an object went with a namespace or a CRD that the user has not given up, or with an
+// wentWithRestored says whether an object went with a namespace or a CRD that the user has not given up, or with an
 // owner that comes back.
-func (p *planner) wentWithWhatReturns(d *deletion) bool {
+func (p *planner) wentWithRestored(d *deletion) bool {
 	return slices.ContainsFunc(d.causes, func(cause *deletion) bool {
 		if !d.wentWith(cause) {
 			return false
@@ -141,7 +141,7 @@ func (s *Step) isOrphaned() bool {
 // without them, the program would hand out an address twice. And a named object comes with its contents.
 func (p *planner) comesAlthoughYounger(c *creation) bool {
 	isPrograms := c.object != nil && c.nature != nature.Declared
-	if isPrograms && p.wentWithWhatReturns(c.deletion) {
+	if isPrograms && p.wentWithRestored(c.deletion) {
 		return true
 	}
 	return c.hasCause(func(cause *deletion) bool { return p.isYounger(cause) && p.isAskedFor(cause) })
@@ -178,13 +178,13 @@ func (p *planner) whyNotByItself(c *creation) skip {
 func (p *planner) whyLeftToController(c *creation, controller *metav1.OwnerReference) skip {
 	owner := c.step.Owners[controller.UID]
 	ownerEnd := p.byUID[controller.UID]
-	ownerLives := ownerEnd == nil || ownerEnd.existsAgain() || ownerEnd.start().Assumed
+	ownerMayExist := ownerEnd == nil || ownerEnd.existsAgain() || ownerEnd.start().Assumed
 	lostContainer := slices.ContainsFunc(c.causes, func(cause *deletion) bool { return cause.isContainer() && c.wentWith(cause) })
 	_, isBuiltin := manifest.Find(controller.Kind + "." + KindOf(*controller).Group)
 	switch {
 	case p.carriesRollout(c, owner):
 		return skip{}
-	case c.IsCustom() && lostContainer && ownerLives:
+	case c.IsCustom() && lostContainer && ownerMayExist:
 		return skip{}
 	case isBuiltin, p.Manifests, c.Is(Pods):
 		return skip{reason: string(manifest.Controlled), group: ToControllers}
@@ -196,15 +196,15 @@ func (p *planner) whyLeftToController(c *creation, controller *metav1.OwnerRefer
 
 // isDeletedAgainLater says whether the last deletion under an object's name began after --until.
 func (p *planner) isDeletedAgainLater(d *deletion) bool {
-	all := p.byLife[d.Life]
+	all := p.byHistory[d.KeyHistory]
 	last := all[len(all)-1]
 	return !last.existsAgain() && last.beganAfterUntil()
 }
 
 // whyNotChanged says why an object that differs from the point in time stays as it is.
 func (p *planner) whyNotChanged(c *change) skip {
-	isWanted := p.wants(c.Life)
-	if !isWanted && !p.lists(c.Life) && p.Spares(c.Action, c.Resource(), c.nature) {
+	isWanted := p.wants(c.KeyHistory)
+	if !isWanted && !p.lists(c.KeyHistory) && p.Spares(c.Action, c.Resource(), c.nature) {
 		return spared(c.nature)
 	}
 	if c.now == nil {
@@ -244,9 +244,9 @@ func (p *planner) whyNotPruned(c *change) skip {
 	switch {
 	case !p.Prunes:
 		return skip{reason: "it was created since: --prune deletes it"}
-	case hasData && !p.names(c.Life):
+	case hasData && !p.names(c.KeyHistory):
 		return skip{reason: "it was created since, but its data would go with it: --prune deletes it only with --include " + c.Name()}
-	case c.Is(Namespaces, CRDs, "nodes") && !p.wants(c.Life):
+	case c.Is(Namespaces, CRDs, "nodes") && !p.wants(c.KeyHistory):
 		return skip{reason: "it was created since, but other objects would go with it: --prune deletes it only with --include"}
 	}
 	return skip{}

@@ -12,11 +12,11 @@ import (
 	"keelson.io/keelson/test/harness"
 )
 
-// aging describes a control plane for harness.Age. Its members store their log in a place.
-func aging(t *testing.T, cluster *controlplane.Cluster, place string) harness.Aging {
+// aging describes a control plane for harness.Age. Its members archive their WAL in a backup location.
+func aging(t *testing.T, cluster *controlplane.Cluster, location string) harness.Aging {
 	a := harness.Aging{
 		TLS:     cluster.Store().ClientTLS(),
-		Backups: []string{place},
+		Backups: []string{location},
 		CreateNamespace: func(name string) {
 			must(t, cluster, "create", "namespace", name)
 			must(t, cluster, "create", "configmap", "settings", "-n", name, "--from-literal=a=b")
@@ -35,10 +35,10 @@ func aging(t *testing.T, cluster *controlplane.Cluster, place string) harness.Ag
 // startAged is startCluster for a control plane on three members, with a past.
 func startAged(t *testing.T, name string, opts controlplane.Options) *controlplane.Cluster {
 	t.Helper()
-	place := filepath.Join(opts.Dir, name+"-backups")
+	location := filepath.Join(opts.Dir, name+"-backups")
 	opts.Members = storeMembers
-	opts.StoreArgs = strings.Join(append(continuousBackup(place), strings.Fields(opts.StoreArgs)...), "\n")
+	opts.StoreArgs = strings.Join(append(continuousBackup(location), strings.Fields(opts.StoreArgs)...), "\n")
 	cluster := startCluster(t, name, opts)
-	harness.Age(t, aging(t, cluster, place))
+	harness.Age(t, aging(t, cluster, location))
 	return cluster
 }

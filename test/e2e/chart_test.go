@@ -10,8 +10,8 @@ import (
 	"testing"
 )
 
-// foreignKind defines a kind of another project, with any content.
-const foreignKind = `{apiVersion: apiextensions.k8s.io/v1, kind: CustomResourceDefinition, metadata: {name: %[2]ss.%[3]s},
+// thirdPartyCRD defines a kind of another project, with any content.
+const thirdPartyCRD = `{apiVersion: apiextensions.k8s.io/v1, kind: CustomResourceDefinition, metadata: {name: %[2]ss.%[3]s},
   spec: {group: %[3]s, scope: Namespaced, names: {kind: %[1]s, plural: %[2]ss}, versions: [{name: v1, served: true, storage: true,
   schema: {openAPIV3Schema: {type: object, x-kubernetes-preserve-unknown-fields: true}}}]}}`
 
@@ -25,7 +25,7 @@ func TestChart(t *testing.T) {
 		"Issuer": "cert-manager.io", "Certificate": "cert-manager.io",
 		"PodMonitor": "monitoring.coreos.com", "PrometheusRule": "monitoring.coreos.com",
 	} {
-		o.create("default", fmt.Sprintf(foreignKind, kind, strings.ToLower(kind), group))
+		o.create("default", fmt.Sprintf(thirdPartyCRD, kind, strings.ToLower(kind), group))
 		o.kubectl("wait --for=condition=Established crd/" + strings.ToLower(kind) + "s." + group)
 	}
 	o.kubectl("create namespace chart")

@@ -24,7 +24,7 @@ func TestUndoDoesNoHarm(t *testing.T) {
 	flags := append([]string{"--endpoints", store.Members()[0].ClientURL()}, store.ToolFlags()...)
 	t.Run("all", func(t *testing.T) {
 		for name, test := range map[string]func(operator){
-			"scale down": revertScaleDown, "operator": revertOperator, "held claim": revertHeldClaim, "canary": undeleteCanary,
+			"scale down": revertScaleDown, "operator": revertOperator, "held claim": revertHeldPVC, "canary": undeleteCanary,
 			"stuck rollout": undeleteStuckRollout, "admission": undeleteAdmitted, "node ports": revertNodePorts, "kept fields": revertKeptFields,
 			"release": undeleteRelease,
 		} {
@@ -49,12 +49,12 @@ func workload(kind, name, spec, pod string) string {
   template: {metadata: {labels: {app: %[2]s}}, spec: {containers: [{name: c, image: "i:1"}], %[4]s}}, %[3]s}}`, kind, name, spec, pod)
 }
 
-const claimSpec = "spec: {storageClassName: none, accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}}"
+const pvcSpec = "spec: {storageClassName: none, accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}}"
 
 func revertScaleDown(o operator) {
 	o.namespace("scale")
 	o.create("scale", workload("StatefulSet", "db", `replicas: 1, podManagementPolicy: Parallel, persistentVolumeClaimRetentionPolicy: {whenScaled: Delete},
-  volumeClaimTemplates: [{metadata: {name: data}, `+claimSpec+`}]`, ""))
+  volumeClaimTemplates: [{metadata: {name: data}, `+pvcSpec+`}]`, ""))
 	then := o.now()
 	o.kubectl("scale sts/db -n scale --replicas=2")
 	o.kubectl("wait pvc/data-db-1 -n scale --for=create --timeout=120s")
@@ -64,24 +64,24 @@ func revertScaleDown(o operator) {
 	o.has("sts/db -n scale", "{.spec.replicas}", "1")
 }
 
-// revertOperator has custom resources with claims, an operator's record, and a new owner of an older object.
+// revertOperator has custom resources with PVCs, an operator's record, and a new owner of an older object.
 func revertOperator(o operator) {
 	o.kubectl("create ns depot")
-	o.create("depot", definition("Silo"))
+	o.create("depot", crdManifest("Silo"))
 	o.kubectl("wait --for=condition=Established crd/silos.undo.example.com")
 	silo := func(name string) string {
 		return "{apiVersion: undo.example.com/v1, kind: Silo, metadata: {name: " + name + "}, spec: {size: 1}}"
 	}
-	claim := func(name string) {
-		o.create("depot", "{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {name: "+name+", "+o.owner("undo.example.com/v1", "Silo", name, "depot")+"}, "+claimSpec+"}")
+	pvc := func(name string) {
+		o.create("depot", "{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {name: "+name+", "+o.owner("undo.example.com/v1", "Silo", name, "depot")+"}, "+pvcSpec+"}")
 	}
 	o.create("depot", silo("grown")+"\n---\n{apiVersion: v1, kind: ConfigMap, metadata: {name: older}}")
 	o.must("# YAML\n"+silo("record"), env.options.Kubernetes.Kubectl, "create", "-n", "depot", "--field-manager=operator", "-f", "-")
 	then := o.now()
 	o.kubectl(`patch silo grown record -n depot --type=merge -p {"spec":{"size":2}}`)
 	o.create("depot", silo("new")+"\n---\n"+silo("adopter"))
-	claim("grown")
-	claim("new")
+	pvc("grown")
+	pvc("new")
 	o.must("", env.options.Kubernetes.Kubectl, "patch", "cm/older", "-n", "depot", "--type=merge", "-p",
 		"metadata: {"+o.owner("undo.example.com/v1", "Silo", "adopter", "depot")+"}")
 
@@ -93,13 +93,13 @@ func revertOperator(o operator) {
 	o.has("cm/older -n depot", "{.metadata.ownerReferences}", "")
 }
 
-// revertHeldClaim has a deleted claim that only the Pod of a changed Deployment holds.
-func revertHeldClaim(o operator) {
+// revertHeldPVC has a deleted PVC that only the Pod of a changed Deployment holds.
+func revertHeldPVC(o operator) {
 	o.namespace("held")
 	o.create("held", `{apiVersion: v1, kind: PersistentVolume, metadata: {name: doomed}, spec: {storageClassName: none, claimRef: {namespace: held, name: data},
   capacity: {storage: 1Gi}, accessModes: [ReadWriteOnce], hostPath: {path: /doomed}, persistentVolumeReclaimPolicy: Delete}}
 ---
-{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {name: data}, `+claimSpec+"}\n---\n"+
+{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {name: data}, `+pvcSpec+"}\n---\n"+
 		workload("Deployment", "db", "replicas: 0", "volumes: [{name: d, persistentVolumeClaim: {claimName: data}}]"))
 	o.kubectl("wait pvc/data -n held --for=jsonpath={.status.phase}=Bound --timeout=120s")
 	then := o.now()

@@ -84,7 +84,7 @@ func TestLeaderLoss(t *testing.T) {
 	checkSameRevision(t, cluster)
 	checkComponents(t, cluster)
 	if env.store == controlplane.StoreKeelson {
-		t.Run("restore to a moment", func(t *testing.T) { restoreToMoment(t, cluster, place) })
+		t.Run("restore to a moment", func(t *testing.T) { restoreToPointInTime(t, cluster, place) })
 	}
 }
 

@@ -101,7 +101,7 @@ func (o operator) store() *clientv3.Client {
 	return client
 }
 
-// now returns the newest revision as a moment.
+// now returns the newest revision as a point in time.
 func (o operator) now() string {
 	o.Helper()
 	r, err := o.store().Get(o.Context(), "/")

@@ -46,7 +46,7 @@ func TestUndoPlan(t *testing.T) {
 	t.Run("finalizer", func(t *testing.T) { planWithFinalizer(operator{t, cluster, ctl, flags}) })
 }
 
-// follow runs a line of advice in a folder, as a person would paste it.
+// follow runs a line of advice in a directory, as a person would paste it.
 func (o operator) follow(dir, line string) {
 	o.Helper()
 	const script = `cd "$0" && k=$1 && c=$2 && kubectl() { "$k" "$@"; } && keelsonctl() { "$c" "$@"; } && `
@@ -92,7 +92,7 @@ func planWithPolicy(o operator) {
 	o.keelsonctl("revert cm/frozen deploy/web validatingadmissionpolicybinding/freeze -n policy --prune --apply --to "+then, 0, "total 2 0 1 0 0")
 }
 
-// planWithDeadWebhook has a refusal that a creation might have mended, and has not.
+// planWithDeadWebhook has a refusal that a creation might have fixed, and has not.
 func planWithDeadWebhook(o operator) {
 	o.kubectl("create ns deaf")
 	o.kubectl("create cm checked -n deaf --from-literal=a=good")
@@ -120,7 +120,7 @@ func planWithDeadWebhook(o operator) {
 func planWithNull(o operator) {
 	const values = `{"limits":null,"list":[{"a":null}],"replicas":1}`
 	o.kubectl("create ns nulls")
-	o.create("nulls", definition("Chart"))
+	o.create("nulls", crdManifest("Chart"))
 	o.kubectl("wait --for=condition=Established crd/charts.undo.example.com")
 	o.create("nulls", "{apiVersion: undo.example.com/v1, kind: Chart, metadata: {name: web}, values: "+values+"}")
 	then := o.now()
@@ -233,8 +233,8 @@ func planWithFinalizer(o operator) {
 	o.kubectl("create deployment operator -n gitops --image=i --replicas=0")
 	o.kubectl("create secret generic token -n gitops --from-literal=a=b")
 	o.create("gitops", "{apiVersion: v1, kind: ConfigMap, metadata: {name: shop, finalizers: [example.com/cleanup]}}")
-	o.create("gitops", "{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {name: orders, "+o.plainOwner("v1", "ConfigMap", "shop", "gitops")+"}, "+claimSpec+"}")
-	claim := o.kubectl("get pvc/orders -n gitops -o jsonpath={.metadata.uid}")
+	o.create("gitops", "{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {name: orders, "+o.plainOwner("v1", "ConfigMap", "shop", "gitops")+"}, "+pvcSpec+"}")
+	pvc := o.kubectl("get pvc/orders -n gitops -o jsonpath={.metadata.uid}")
 	then := o.now()
 	older := filepath.Join(o.TempDir(), "older")
 	o.must("", o.ctl, append([]string{"snapshot", "save", older}, o.flags...)...)
@@ -263,7 +263,7 @@ func planWithFinalizer(o operator) {
 	o.compact()
 	o.keelsonctl("undelete --apply --since "+then+" --fallback "+filepath.Join(dir, "keelson-rescue"), 0, "total 3 0")
 	o.has("secret/token -n gitops", "{.data.a}", "Yg==")
-	o.has("pvc/orders -n gitops", "{.metadata.uid}{.metadata.deletionTimestamp}", claim)
+	o.has("pvc/orders -n gitops", "{.metadata.uid}{.metadata.deletionTimestamp}", pvc)
 	o.keelsonctl("revert pvc -n gitops --apply --to "+then, 0)
 	o.has("pvc/orders -n gitops", "{.metadata.ownerReferences[0].uid}", o.kubectl("get cm/shop -n gitops -o jsonpath={.metadata.uid}"))
 }

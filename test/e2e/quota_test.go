@@ -41,7 +41,7 @@ func TestQuota(t *testing.T) {
 	member := cluster.Store().Members()[0]
 	o := operator{T: t, cluster: cluster, ctl: build(t, env.builder.Keelsonctl)}
 	o.flags = append([]string{"--endpoints", member.ClientURL()}, cluster.Store().ToolFlags()...)
-	o.create("default", definition("Report")+"\n---\n"+definition("Vault"))
+	o.create("default", crdManifest("Report")+"\n---\n"+crdManifest("Vault"))
 	o.kubectl("wait --for=condition=Established crd --all")
 	o.kubectl("create deployment web --image=registry.example.com/web:0 --replicas=3")
 	step := func(name string, test func(operator)) {

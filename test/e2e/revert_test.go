@@ -81,7 +81,7 @@ func revertTo(o operator) {
 	o.create("pier", "{apiVersion: v1, kind: ConfigMap, metadata: {name: sealed}, data: {a: b}}")
 	o.kubectl("rollout status deploy/web -n pier --timeout=120s")
 	then := o.now()
-	place := o.save()
+	location := o.save()
 	o.kubectl("set image deploy/web -n pier web=web:2")
 	o.kubectl("set env deploy/web -n pier DEBUG=1")
 	o.kubectl("delete cm old -n pier")
@@ -91,14 +91,14 @@ func revertTo(o operator) {
 	o.compact()
 
 	o.keelsonctl("revert -n pier --to "+then, 1, "+ - image: web:1", "secrets/key failed", "--prune deletes it", "without --apply")
-	o.keelsonctl("revert secrets -n pier --fallback "+place+" --to "+then, 0, "*** (after)")
+	o.keelsonctl("revert secrets -n pier --fallback "+location+" --to "+then, 0, "*** (after)")
 	o.keelsonctl("revert deploy/web -n pier --dry-run --to "+then, 0, "total 1 0 0 0 0")
 	o.has("deploy/web -n pier", "{..containers[0].image}", "web:2")
-	o.keelsonctl("revert -n pier --apply --fallback "+place+" --to "+then, 1, "configmaps/sealed failed kube-apiserver refuses it", "immutable",
+	o.keelsonctl("revert -n pier --apply --fallback "+location+" --to "+then, 1, "configmaps/sealed failed kube-apiserver refuses it", "immutable",
 		"deployments.apps/web left out not reverted, because the plan has stopped")
 	o.has("deploy/web -n pier", "{..containers[0].image}", "web:2")
 	o.has("cm -n pier", "{.items[*].metadata.name}", "kube-root-ca.crt new sealed")
-	o.keelsonctl("revert -n pier --apply --partial --fallback "+place+" --to "+then, 1, "configmaps/sealed failed kube-apiserver refuses it")
+	o.keelsonctl("revert -n pier --apply --partial --fallback "+location+" --to "+then, 1, "configmaps/sealed failed kube-apiserver refuses it")
 	o.has("deploy/web -n pier", "{..containers[0].image}{..containers[0].env}", "web:1")
 	o.has("secret/key -n pier", "{.data.a}", "Zmlyc3Q=")
 	o.has("cm -n pier", "{.items[*].metadata.name}", "kube-root-ca.crt new old sealed")

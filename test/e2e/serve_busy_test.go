@@ -16,7 +16,8 @@ import (
 	"keelson.io/keelson/test/e2e/controlplane"
 )
 
-// busy changes a cluster at random. No step waits for the controllers, so a moment finds them at work.
+// busy changes a cluster at random. No step waits for the controllers, so they are at work at the recorded points in
+// time.
 type busy struct {
 	t       *testing.T
 	cluster *controlplane.Cluster
@@ -40,7 +41,7 @@ func startBusy(t *testing.T, cluster *controlplane.Cluster, rng *rand.Rand) *bus
 	return b
 }
 
-// step makes the changes before a moment.
+// step makes the changes before a point in time is recorded.
 func (b *busy) step(n int) {
 	node := fmt.Sprint("fake-node-", b.rng.IntN(3))
 	pick(b.rng,
@@ -69,7 +70,7 @@ func (b *busy) step(n int) {
 	b.run("set image deployment/web -n attic web=registry.example.com/web:%d", n+2)
 }
 
-// changeBuoys creates or deletes a definition, and waits for discovery, which has no revision.
+// changeBuoys creates or deletes a CRD, and waits for discovery, which has no revision.
 func (b *busy) changeBuoys(n int) {
 	b.defined = !b.defined
 	if b.defined {

@@ -24,12 +24,12 @@ import (
 )
 
 var (
-	serveSeed    = flag.Uint64("serve-seed", 1, "seed of the tests of keelsonctl serve")
-	serveMoments = flag.Int("serve-moments", 50, "moments that TestServedPast records")
+	serveSeed   = flag.Uint64("serve-seed", 1, "seed of the tests of keelsonctl serve")
+	servePoints = flag.Int("serve-moments", 50, "moments that TestServedPast records")
 )
 
-// tabled are the resources whose tables have kubectl's usual columns.
-const tabled = "pods,deployments,replicasets,statefulsets,daemonsets,jobs,cronjobs,services,nodes,pvc,pv,events,namespaces,configmaps,secrets,anchors"
+// tableResources are the resources whose tables have kubectl's usual columns.
+const tableResources = "pods,deployments,replicasets,statefulsets,daemonsets,jobs,cronjobs,services,nodes,pvc,pv,events,namespaces,configmaps,secrets,anchors"
 
 // selections are lists with selectors. Their pages are small, so that tokens are needed.
 var selections = []string{
@@ -49,13 +49,13 @@ type record struct {
 	outputs   map[string]string // by the arguments
 }
 
-// TestServedPast records what kubectl gets from kube-apiserver at many moments. After compactions, it must get the same
-// from keelsonctl serve.
+// TestServedPast records what kubectl gets from kube-apiserver at many points in time. After compactions, it must get
+// the same from keelsonctl serve.
 func TestServedPast(t *testing.T) {
 	needKeelson(t)
-	moments := *serveMoments
+	points := *servePoints
 	if testing.Short() {
-		moments = 2
+		points = 2
 	}
 	opts := env.options
 	opts.StoreArgs = "--history-retention=24h,1GiB"
@@ -64,9 +64,9 @@ func TestServedPast(t *testing.T) {
 	b := startBusy(t, cluster, rng)
 	pinned := pinningProxy(t, cluster)
 	var records []record
-	for n := range moments {
+	for n := range points {
 		b.step(n)
-		records = append(records, recordMoment(t, cluster, pinned, b))
+		records = append(records, recordNow(t, cluster, pinned, b))
 	}
 	awaitCompaction(t, cluster, revisionOf(t, cluster))
 
@@ -128,7 +128,7 @@ func listable(table string) (rows []string) {
 
 var listResources = []string{"api-resources", "--verbs=list", "--no-headers"}
 
-func recordMoment(t *testing.T, cluster *controlplane.Cluster, proxy string, b *busy) record {
+func recordNow(t *testing.T, cluster *controlplane.Cluster, proxy string, b *busy) record {
 	r := record{resources: listable(must(t, cluster, listResources...)), outputs: map[string]string{}}
 	var all []string
 	for _, row := range r.resources {
@@ -138,7 +138,7 @@ func recordMoment(t *testing.T, cluster *controlplane.Cluster, proxy string, b *
 	}
 	commands := []string{
 		"get -A -o json --show-managed-fields " + strings.Join(all, ","),
-		"get -A " + pick(b.rng, "-o wide ", "-o wide ", "--show-labels ") + tabled,
+		"get -A " + pick(b.rng, "-o wide ", "-o wide ", "--show-labels ") + tableResources,
 		"get -A --chunk-size=7 " + pick(b.rng, "", "-o name ") + pick(b.rng, selections...),
 	}
 	if b.rng.IntN(5) == 0 {

@@ -36,38 +36,38 @@ var tenants = []string{"north", "south"}
 // delegation is "keelsonctl serve --delegate" for the shared cluster.
 type delegation struct {
 	*controlplane.Past
-	wire *wire  // between the command and kube-apiserver
-	then string // the URL of a moment at which all tenants had their objects
+	proxy *tcpProxy // between the command and kube-apiserver
+	then  string    // the URL of a point in time at which all tenants had their objects
 }
 
-// wire passes connections on to an address while it is not cut.
-type wire struct {
+// tcpProxy passes connections on to an address while it is not cut.
+type tcpProxy struct {
 	net.Listener
 	mu    sync.Mutex
 	cut   bool
 	conns []net.Conn
 }
 
-func newWire(t *testing.T, to string) *wire {
+func newTCPProxy(t *testing.T, to string) *tcpProxy {
 	listener, err := new(net.ListenConfig).Listen(t.Context(), "tcp", "127.0.0.1:0")
 	check(t, err)
-	w := &wire{Listener: listener}
+	p := &tcpProxy{Listener: listener}
 	t.Cleanup(func() {
-		w.setCut(true)
-		check(t, w.Close())
+		p.setCut(true)
+		check(t, p.Close())
 	})
 	go func() {
-		for in, err := w.Accept(); err == nil; in, err = w.Accept() {
-			w.pass(t.Context(), in, to)
+		for in, err := p.Accept(); err == nil; in, err = p.Accept() {
+			p.pass(t.Context(), in, to)
 		}
 	}()
-	return w
+	return p
 }
 
-func (w *wire) pass(ctx context.Context, in net.Conn, to string) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if w.cut {
+func (p *tcpProxy) pass(ctx context.Context, in net.Conn, to string) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.cut {
 		_ = in.Close()
 		return
 	}
@@ -76,19 +76,19 @@ func (w *wire) pass(ctx context.Context, in net.Conn, to string) {
 		_ = in.Close()
 		return
 	}
-	w.conns = append(w.conns, in, out)
+	p.conns = append(p.conns, in, out)
 	go func() { _, _ = io.Copy(in, out) }()
 	go func() { _, _ = io.Copy(out, in) }()
 }
 
-func (w *wire) setCut(cut bool) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	for _, conn := range w.conns {
+func (p *tcpProxy) setCut(cut bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for _, conn := range p.conns {
 		_ = conn.Close()
 	}
-	w.cut = cut
-	w.conns = nil
+	p.cut = cut
+	p.conns = nil
 }
 
 // delegateFlags returns the command of the Deployment in manifests, with the files and addresses of this machine.
@@ -106,11 +106,11 @@ func delegateFlags(t *testing.T, server string) (flags []string) {
 		flags = append(flags, flag)
 	}
 	token := kubectl(t, "create", "token", "keelson-past", "-n", "kube-system")
-	return append(flags, "--kubeconfig", newVisitor(t, "", server, &clientcmdapi.AuthInfo{Token: token}).kubeconfig)
+	return append(flags, "--kubeconfig", newAPIUser(t, "", server, &clientcmdapi.AuthInfo{Token: token}).kubeconfig)
 }
 
-// settle gives a namespace one object of each resource that the roles name. All have a word in a label.
-func settle(t *testing.T, namespace, word string) {
+// populateNamespace gives a namespace one object of each resource that the roles name. All have a word in a label.
+func populateNamespace(t *testing.T, namespace, word string) {
 	kubectl(t, "create", "namespace", namespace)
 	for _, name := range []string{"one", "two"} {
 		kubectl(t, "create", "configmap", name, "-n", namespace)
@@ -121,23 +121,23 @@ func settle(t *testing.T, namespace, word string) {
 	kubectl(t, "label", "-n", namespace, "configmap/one", "secret/one", "deployment/one", "namespace/"+namespace, "word="+word)
 }
 
-// TestDelegated runs the Deployment's command with its ServiceAccount, and judges its answers by kube-apiserver's.
+// TestDelegated runs the Deployment's command with its ServiceAccount, and compares its answers with kube-apiserver's.
 func TestDelegated(t *testing.T) {
 	needKeelson(t)
 	kubectl(t, "apply", "-f", "../../manifests/serve/serve.yaml")
-	d := &delegation{wire: newWire(t, strings.TrimPrefix(env.cluster.Server(), "https://"))}
-	d.Past = servePast(t, delegateFlags(t, "https://"+d.wire.Addr().String())...)
+	d := &delegation{proxy: newTCPProxy(t, strings.TrimPrefix(env.cluster.Server(), "https://"))}
+	d.Past = servePast(t, delegateFlags(t, "https://"+d.proxy.Addr().String())...)
 	kubectl(t, "create", "priorityclass", "one")
 	for _, namespace := range tenants {
-		settle(t, namespace, "tenant")
+		populateNamespace(t, namespace, "tenant")
 	}
 	for _, namespace := range []string{"again", "gone"} {
-		settle(t, namespace, "bygone")
+		populateNamespace(t, namespace, "bygone")
 	}
 	revision := revisionOf(t, env.cluster)
 	d.then = d.URL + "/at/rev:" + revision
 	kubectl(t, "delete", "namespace", "again", "gone", "--timeout=120s")
-	settle(t, "again", "newcomer")
+	populateNamespace(t, "again", "newcomer")
 	awaitCompaction(t, env.cluster, revision)
 
 	t.Run("random roles", d.checkRandomRoles)
@@ -147,12 +147,12 @@ func TestDelegated(t *testing.T) {
 }
 
 // grant binds a ClusterRole to a user, in a namespace or in the cluster, and returns what takes it away.
-func grant(t *testing.T, v *visitor, role, namespace string) (revoke func()) {
+func grant(t *testing.T, u *apiUser, role, namespace string) (revoke func()) {
 	t.Helper()
 	rbac := env.cluster.Client().RbacV1()
 	meta := metav1.ObjectMeta{GenerateName: "visitor-"}
 	ref := rbacv1.RoleRef{Kind: "ClusterRole", Name: role}
-	to := []rbacv1.Subject{{Kind: "User", Name: v.name}}
+	to := []rbacv1.Subject{{Kind: "User", Name: u.name}}
 	if namespace == "" {
 		b, err := rbac.ClusterRoleBindings().Create(t.Context(), &rbacv1.ClusterRoleBinding{ObjectMeta: meta, RoleRef: ref, Subjects: to}, metav1.CreateOptions{})
 		check(t, err)
@@ -167,21 +167,21 @@ func grant(t *testing.T, v *visitor, role, namespace string) (revoke func()) {
 // resources in order.
 func awaitRoles(t *testing.T) {
 	t.Helper()
-	v := &visitor{name: fmt.Sprint("last-", time.Now().UnixNano())}
+	u := &apiUser{name: fmt.Sprint("last-", time.Now().UnixNano())}
 	for namespace, verb := range map[string]string{"": "list", "default": "get"} {
-		kubectl(t, "create", "clusterrole", v.name+verb, "--verb", verb, "--resource=pods")
-		grant(t, v, v.name+verb, namespace)
+		kubectl(t, "create", "clusterrole", u.name+verb, "--verb", verb, "--resource=pods")
+		grant(t, u, u.name+verb, namespace)
 		eventually(t, "the authorizer", func() error {
-			_, err := tryKubectl(t, "", "auth", "can-i", verb, "pods", "--as", v.name)
+			_, err := tryKubectl(t, "", "auth", "can-i", verb, "pods", "--as", u.name)
 			return err
 		})
 	}
 }
 
-// question is a request, as RBAC sees it.
-type question struct{ verb, group, resource, namespace, name string }
+// accessRequest is a request, as RBAC sees it.
+type accessRequest struct{ verb, group, resource, namespace, name string }
 
-func (q question) path() string {
+func (q accessRequest) path() string {
 	path := strings.Replace("/apis/"+q.group+"/v1", "/apis//", "/api/", 1)
 	if q.namespace != "" && q.resource != "namespaces" {
 		path += "/namespaces/" + q.namespace
@@ -200,8 +200,8 @@ func (q question) path() string {
 	return path
 }
 
-// questions returns each kind of request for the objects of the tenants, and for some of the cluster.
-func questions() (all []question) {
+// accessRequests returns each kind of request for the objects of the tenants, and for some of the cluster.
+func accessRequests() (all []accessRequest) {
 	for _, verb := range []string{"get", "list", "watch"} {
 		for _, name := range []string{"one", ""} {
 			if verb == "get" && name == "" {
@@ -209,18 +209,18 @@ func questions() (all []question) {
 			}
 			for _, namespace := range append(slices.Clone(tenants), "") {
 				if verb != "get" || namespace != "" {
-					all = append(all, question{verb, "", "configmaps", namespace, name}, question{verb, "", "secrets", namespace, name},
-						question{verb, "apps", "deployments", namespace, name})
+					all = append(all, accessRequest{verb, "", "configmaps", namespace, name}, accessRequest{verb, "", "secrets", namespace, name},
+						accessRequest{verb, "apps", "deployments", namespace, name})
 				}
 			}
-			all = append(all, question{verb, "scheduling.k8s.io", "priorityclasses", "", name})
+			all = append(all, accessRequest{verb, "scheduling.k8s.io", "priorityclasses", "", name})
 		}
 	}
-	return append(all, question{"list", "", "namespaces", "", ""}, question{"get", "", "namespaces", tenants[0], tenants[0]})
+	return append(all, accessRequest{"list", "", "namespaces", "", ""}, accessRequest{"get", "", "namespaces", tenants[0], tenants[0]})
 }
 
-// canI asks kube-apiserver with a user's credentials. kubectl does it for some questions, and sends the same review.
-func canI(t *testing.T, v *visitor, q question, cache string) bool {
+// canI asks kube-apiserver with a user's credentials. kubectl does it for some requests, and sends the same review.
+func canI(t *testing.T, u *apiUser, q accessRequest, cache string) bool {
 	t.Helper()
 	readsConfigMaps := q.namespace != "" && q.verb != "watch" && q.resource == "configmaps"
 	if readsConfigMaps || !testing.Short() {
@@ -229,13 +229,13 @@ func canI(t *testing.T, v *visitor, q question, cache string) bool {
 			scope = "--all-namespaces"
 		}
 		what := strings.TrimSuffix(strings.TrimSuffix(q.resource+"."+q.group, ".")+"/"+q.name, "/")
-		stdout, stderr, _ := runKubectl(t, cache, "auth", "can-i", q.verb, what, scope, "--kubeconfig", v.kubeconfig)
+		stdout, stderr, _ := runKubectl(t, cache, "auth", "can-i", q.verb, what, scope, "--kubeconfig", u.kubeconfig)
 		if stdout != "yes\n" && stdout != "no\n" {
 			t.Fatalf("kubectl auth can-i: %s%s", stdout, stderr)
 		}
 		return stdout == "yes\n"
 	}
-	client, err := kubernetes.NewForConfig(configOf(t, v.kubeconfig))
+	client, err := kubernetes.NewForConfig(configOf(t, u.kubeconfig))
 	check(t, err)
 	review := &authorizationv1.SelfSubjectAccessReview{}
 	review.Spec.ResourceAttributes = &authorizationv1.ResourceAttributes{Verb: q.verb, Group: q.group, Resource: q.resource, Namespace: q.namespace, Name: q.name}
@@ -265,33 +265,33 @@ func randomRole(t *testing.T, rng *rand.Rand) string {
 func (d *delegation) checkRandomRoles(t *testing.T) {
 	rng := rand.New(rand.NewPCG(*serveSeed, 1))
 	scopes := append(slices.Clone(tenants), "")
-	pastScopes := map[*visitor][]string{} // the scopes of the right to the past
+	pastScopes := map[*apiUser][]string{} // the scopes of the right to the past
 	for n := range 10 {
-		v := withAccount(t, fmt.Sprint("visitor-", n))
+		u := withAccount(t, fmt.Sprint("visitor-", n))
 		if n%2 == 0 {
-			v = withCertificate(t, pkix.Name{CommonName: fmt.Sprint("visitor-", n)}, "ca", time.Now().Add(time.Hour))
+			u = withCertificate(t, pkix.Name{CommonName: fmt.Sprint("visitor-", n)}, "ca", time.Now().Add(time.Hour))
 		}
 		for range 1 + rng.IntN(4) {
-			grant(t, v, randomRole(t, rng), pick(rng, scopes...))
+			grant(t, u, randomRole(t, rng), pick(rng, scopes...))
 		}
-		pastScopes[v] = pick(rng, nil, scopes[:1], scopes[1:2], scopes[:2], scopes[2:], scopes[2:])
-		for _, scope := range pastScopes[v] {
-			grant(t, v, pick(rng, "keelson-past", "keelson-past-cluster"), scope)
+		pastScopes[u] = pick(rng, nil, scopes[:1], scopes[1:2], scopes[:2], scopes[2:], scopes[2:])
+		for _, scope := range pastScopes[u] {
+			grant(t, u, pick(rng, "keelson-past", "keelson-past-cluster"), scope)
 		}
 	}
 	awaitRoles(t)
 	cache := t.TempDir()
 	outcomes := map[string]int{}
-	for v, scopes := range pastScopes {
-		for _, q := range questions() {
-			present := canI(t, v, q, cache)
+	for u, scopes := range pastScopes {
+		for _, q := range accessRequests() {
+			present := canI(t, u, q, cache)
 			past := slices.Contains(scopes, "") || slices.Contains(scopes, q.namespace)
 			want := http.StatusForbidden
 			if present && past && q.resource != "secrets" {
 				want = http.StatusOK
 			}
-			if code, text := v.get(t, d.then+q.path()); code != want {
-				t.Errorf("%s, with the present right %v and that to the past %v: %s: %d, want %d\n%s", v.name, present, past, q.path(), code, want, text)
+			if code, text := u.get(t, d.then+q.path()); code != want {
+				t.Errorf("%s, with the present right %v and that to the past %v: %s: %d, want %d\n%s", u.name, present, past, q.path(), code, want, text)
 			}
 			outcomes[fmt.Sprintf("present %v, past %v", present, past)]++
 		}
@@ -300,8 +300,8 @@ func (d *delegation) checkRandomRoles(t *testing.T) {
 			"/apis/scheduling.k8s.io/v1/namespaces/north/priorityclasses/one", "/api/v1/namespaces/north/namespaces/south",
 			"/api/v1/namespaces/north/../south/configmaps", "/api/v1/namespaces//configmaps", "/api/v1/configmaps/one",
 		} {
-			if code, text := v.get(t, d.then+path); code != http.StatusForbidden && code != http.StatusNotFound {
-				t.Errorf("%s: %s: %d\n%s", v.name, path, code, text)
+			if code, text := u.get(t, d.then+path); code != http.StatusForbidden && code != http.StatusNotFound {
+				t.Errorf("%s: %s: %d\n%s", u.name, path, code, text)
 			}
 		}
 	}
@@ -314,10 +314,10 @@ func (d *delegation) checkRandomRoles(t *testing.T) {
 var continueToken = regexp.MustCompile(`"continue":"([^"]*)"`)
 
 // listAll returns all pages of a list, of one object each, with the content of their tokens.
-func listAll(t *testing.T, v *visitor, url string) (all string) {
+func listAll(t *testing.T, u *apiUser, url string) (all string) {
 	t.Helper()
 	for token := ""; ; {
-		code, text := v.get(t, url+"?limit=1&continue="+token)
+		code, text := u.get(t, url+"?limit=1&continue="+token)
 		if code != http.StatusOK {
 			t.Fatalf("%s: %d\n%s", url, code, text)
 		}
@@ -336,13 +336,13 @@ func listAll(t *testing.T, v *visitor, url string) (all string) {
 func (d *delegation) checkRecreated(t *testing.T, revision string) {
 	tenant := withAccount(t, "tenant")
 	viewer := withAccount(t, "viewer")
-	keeper := withAccount(t, "auditor")
+	auditor := withAccount(t, "auditor")
 	grant(t, tenant, "cluster-admin", "again")
 	grant(t, viewer, "keelson-past", "")
-	grant(t, keeper, "keelson-past-cluster", "")
+	grant(t, auditor, "keelson-past-cluster", "")
 	kubectl(t, "create", "clusterrole", "looker", "--verb=get,list,watch", "--resource=configmaps,namespaces,deployments.apps")
 	grant(t, viewer, "looker", "")
-	grant(t, keeper, "looker", "")
+	grant(t, auditor, "looker", "")
 	awaitRoles(t)
 	madeUp, err := json.Marshal(map[string]any{"at": map[string]any{"revision": json.Number(revision)}})
 	check(t, err)
@@ -351,12 +351,12 @@ func (d *delegation) checkRecreated(t *testing.T, revision string) {
 		d.then + "/apis/apps/v1/namespaces/again/deployments", d.then + "/api/v1/namespaces/gone/configmaps",
 		d.URL + "/api/v1/namespaces/again/configmaps?continue=" + base64.RawURLEncoding.EncodeToString(madeUp),
 	} {
-		for _, v := range []*visitor{tenant, viewer} {
-			if code, text := v.get(t, url); code != http.StatusForbidden || strings.Contains(text, "bygone") {
-				t.Errorf("%s: %s: %d\n%s", v.name, url, code, text)
+		for _, u := range []*apiUser{tenant, viewer} {
+			if code, text := u.get(t, url); code != http.StatusForbidden || strings.Contains(text, "bygone") {
+				t.Errorf("%s: %s: %d\n%s", u.name, url, code, text)
 			}
 		}
-		if code, text := keeper.get(t, url); code != http.StatusOK || !strings.Contains(text, "bygone") {
+		if code, text := auditor.get(t, url); code != http.StatusOK || !strings.Contains(text, "bygone") {
 			t.Errorf("with the right to the whole past: %s: %d\n%s", url, code, text)
 		}
 	}
@@ -366,7 +366,7 @@ func (d *delegation) checkRecreated(t *testing.T, revision string) {
 		if showsFormer || !strings.Contains(text, "tenant") || !strings.Contains(text, "are left out") {
 			t.Errorf("%s shows a former namespace, lacks a present one, or does not warn:\n%s", path, text)
 		}
-		if text := listAll(t, keeper, d.then+path); !strings.Contains(text, "bygone") {
+		if text := listAll(t, auditor, d.then+path); !strings.Contains(text, "bygone") {
 			t.Errorf("with the right to the whole past, %s lacks a former namespace", path)
 		}
 	}
@@ -384,11 +384,11 @@ func (d *delegation) checkCredentials(t *testing.T) {
 	grant(t, reader, "cluster-admin", "north")
 	awaitRoles(t)
 	master := pkix.Name{CommonName: "root", Organization: []string{"system:masters"}}
-	anonymous := newVisitor(t, "", env.cluster.Server(), &clientcmdapi.AuthInfo{})
+	anonymous := newAPIUser(t, "", env.cluster.Server(), &clientcmdapi.AuthInfo{})
 	remote := []string{"X-Remote-User", reader.name, "X-Remote-Group", "system:masters"}
 	for _, c := range []struct {
 		name    string
-		v       *visitor
+		u       *apiUser
 		headers []string
 		want    int
 	}{
@@ -404,7 +404,7 @@ func (d *delegation) checkCredentials(t *testing.T) {
 		{"impersonation of a user", nobody, []string{"Impersonate-User", reader.name}, http.StatusForbidden},
 		{"impersonation of a group", nobody, []string{"impersonate-group", "system:masters"}, http.StatusForbidden},
 	} {
-		code, text := c.v.get(t, d.then+"/api/v1/namespaces/north/configmaps", c.headers...)
+		code, text := c.u.get(t, d.then+"/api/v1/namespaces/north/configmaps", c.headers...)
 		if code != c.want || strings.Contains(text, "tenant") != (c.want == http.StatusOK) {
 			t.Errorf("%s: %d, want %d\n%s", c.name, code, c.want, text)
 		}
@@ -422,21 +422,21 @@ func (d *delegation) checkCredentials(t *testing.T) {
 func (d *delegation) checkPresent(t *testing.T) {
 	kubectl(t, "create", "clusterrole", "lister", "--verb=list", "--resource=configmaps")
 	url := d.then + "/api/v1/namespaces/south/configmaps"
-	for _, v := range []*visitor{withAccount(t, "leaver"), withCertificate(t, pkix.Name{CommonName: "leaver"}, "ca", time.Now().Add(time.Hour))} {
+	for _, u := range []*apiUser{withAccount(t, "leaver"), withCertificate(t, pkix.Name{CommonName: "leaver"}, "ca", time.Now().Add(time.Hour))} {
 		want := func(when string, want int) {
 			t.Helper()
-			if code, text := v.get(t, url); code != want {
-				t.Errorf("%s %s: %d, want %d\n%s", v.name, when, code, want, text)
+			if code, text := u.get(t, url); code != want {
+				t.Errorf("%s %s: %d, want %d\n%s", u.name, when, code, want, text)
 			}
 		}
 		for _, roles := range [][]string{{"lister", "keelson-past"}, {"keelson-past", "lister"}} {
-			revokeFirst := grant(t, v, roles[0], "south")
-			revokeSecond := grant(t, v, roles[1], "south")
+			revokeFirst := grant(t, u, roles[0], "south")
+			revokeSecond := grant(t, u, roles[1], "south")
 			awaitRoles(t)
 			want("with both roles", http.StatusOK)
-			d.wire.setCut(true)
+			d.proxy.setCut(true)
 			want("without kube-apiserver", http.StatusServiceUnavailable)
-			d.wire.setCut(false)
+			d.proxy.setCut(false)
 			want("when kube-apiserver is back", http.StatusOK)
 			revokeFirst()
 			awaitRoles(t)

@@ -44,7 +44,7 @@ func servePast(t *testing.T, args ...string) *controlplane.Past {
 	return past
 }
 
-// runKubectl returns what kubectl prints on both streams. Its cache of discovery is in a folder.
+// runKubectl returns what kubectl prints on both streams. Its cache of discovery is in a directory.
 func runKubectl(t *testing.T, cache string, args ...string) (stdout, stderr string, err error) {
 	ctx, cancel := context.WithTimeout(t.Context(), stepTimeout)
 	defer cancel()

@@ -32,54 +32,54 @@ import (
 // pkiFile returns the path of a key or certificate of the shared cluster.
 func pkiFile(name string) string { return filepath.Join(env.options.Dir, "pki", name) }
 
-// visitor is a user of the shared cluster.
-type visitor struct {
+// apiUser is a user of the shared cluster.
+type apiUser struct {
 	name       string // as RBAC knows it
 	kubeconfig string
 	client     *http.Client
 }
 
-func newVisitor(t *testing.T, name, server string, credentials *clientcmdapi.AuthInfo) *visitor {
+func newAPIUser(t *testing.T, name, server string, credentials *clientcmdapi.AuthInfo) *apiUser {
 	t.Helper()
-	v := &visitor{name: name, kubeconfig: filepath.Join(t.TempDir(), "kubeconfig")}
+	u := &apiUser{name: name, kubeconfig: filepath.Join(t.TempDir(), "kubeconfig")}
 	check(t, clientcmd.WriteToFile(clientcmdapi.Config{
 		Clusters:       map[string]*clientcmdapi.Cluster{"c": {Server: server, CertificateAuthority: pkiFile("ca.crt")}},
 		AuthInfos:      map[string]*clientcmdapi.AuthInfo{"c": credentials},
 		Contexts:       map[string]*clientcmdapi.Context{"c": {Cluster: "c", AuthInfo: "c"}},
 		CurrentContext: "c",
-	}, v.kubeconfig))
+	}, u.kubeconfig))
 	var err error
-	v.client, err = rest.HTTPClientFor(configOf(t, v.kubeconfig))
+	u.client, err = rest.HTTPClientFor(configOf(t, u.kubeconfig))
 	check(t, err)
-	return v
+	return u
 }
 
 // withAccount returns a new ServiceAccount of the namespace default.
-func withAccount(t *testing.T, name string) *visitor {
+func withAccount(t *testing.T, name string) *apiUser {
 	kubectl(t, "create", "serviceaccount", name)
-	return newVisitor(t, "system:serviceaccount:default:"+name, env.cluster.Server(), &clientcmdapi.AuthInfo{Token: kubectl(t, "create", "token", name)})
+	return newAPIUser(t, "system:serviceaccount:default:"+name, env.cluster.Server(), &clientcmdapi.AuthInfo{Token: kubectl(t, "create", "token", name)})
 }
 
 // withCertificate returns a user whose certificate is signed by the pair of files with a name, such as "ca".
-func withCertificate(t *testing.T, subject pkix.Name, signer string, expires time.Time) *visitor {
-	authority, err := tls.LoadX509KeyPair(pkiFile(signer+".crt"), pkiFile(signer+".key"))
+func withCertificate(t *testing.T, subject pkix.Name, signer string, expires time.Time) *apiUser {
+	ca, err := tls.LoadX509KeyPair(pkiFile(signer+".crt"), pkiFile(signer+".key"))
 	check(t, err)
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	check(t, err)
 	der, err := x509.CreateCertificate(rand.Reader, &x509.Certificate{
 		SerialNumber: big.NewInt(1), Subject: subject, NotBefore: time.Now().Add(-time.Hour), NotAfter: expires,
 		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth},
-	}, authority.Leaf, key.Public(), authority.PrivateKey)
+	}, ca.Leaf, key.Public(), ca.PrivateKey)
 	check(t, err)
 	credentials := &clientcmdapi.AuthInfo{ClientCertificateData: pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})}
 	credentials.ClientKeyData, err = keyutil.MarshalPrivateKeyToPEM(key)
 	check(t, err)
-	return newVisitor(t, subject.CommonName, env.cluster.Server(), credentials)
+	return newAPIUser(t, subject.CommonName, env.cluster.Server(), credentials)
 }
 
 // withToken returns a ServiceAccount of the namespace default. kube-apiserver issues no token for less than ten
 // minutes, so this one is signed here.
-func withToken(t *testing.T, name string, expires time.Time) *visitor {
+func withToken(t *testing.T, name string, expires time.Time) *apiUser {
 	file, err := os.ReadFile(pkiFile("service-accounts.key"))
 	check(t, err)
 	key, err := keyutil.ParsePrivateKeyPEM(file)
@@ -94,18 +94,18 @@ func withToken(t *testing.T, name string, expires time.Time) *visitor {
 	r, s, err := ecdsa.Sign(rand.Reader, key.(*ecdsa.PrivateKey), sum[:])
 	check(t, err)
 	signature := append(r.FillBytes(make([]byte, 32)), s.FillBytes(make([]byte, 32))...)
-	return newVisitor(t, subject, env.cluster.Server(), &clientcmdapi.AuthInfo{Token: signed + "." + encode(signature)})
+	return newAPIUser(t, subject, env.cluster.Server(), &clientcmdapi.AuthInfo{Token: signed + "." + encode(signature)})
 }
 
 // get returns the code and the text of an answer, with its headers. Of a watch it takes only those.
-func (v *visitor) get(t *testing.T, url string, headers ...string) (code int, text string) {
+func (u *apiUser) get(t *testing.T, url string, headers ...string) (code int, text string) {
 	t.Helper()
 	request, err := http.NewRequestWithContext(t.Context(), http.MethodGet, url, nil)
 	check(t, err)
 	for pair := range slices.Chunk(headers, 2) {
 		request.Header.Add(pair[0], pair[1])
 	}
-	response, err := v.client.Do(request)
+	response, err := u.client.Do(request)
 	check(t, err)
 	defer func() { check(t, response.Body.Close()) }()
 	var body []byte

@@ -41,7 +41,7 @@ func TestUndeleteOnANode(t *testing.T) {
 		o.kubectl("create secret generic password --from-literal=value=hunter2 -n " + name)
 		o.kubectl("delete ns --timeout=120s " + name)
 		o.compact()
-		// The variable keeps the command from asking the default address, where another server may run.
+		// The environment variable keeps the command from asking the default address, where another server may run.
 		out := o.must("", "env", "-u", "KUBECONFIG", "ETCDCTL_ENDPOINTS="+member.ClientURL(), harness.WithEtc(t, etc, o.ctl),
 			"undelete", "ns/"+name, "--apply", "--identity", identity)
 		if strings.Count(out, "using the settings in /etc/") != 1 || !strings.Contains(out, "/etc"+strings.TrimPrefix(admin, etc)) {

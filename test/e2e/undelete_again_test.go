@@ -69,7 +69,7 @@ func undeleteRefusedOwner(o operator) {
 	o.has("cm/seed -n berth", "{.data.a}", "old")
 }
 
-// undeleteHeldVolume has a claim whose volume can't come back yet.
+// undeleteHeldVolume has a PVC whose volume can't come back yet.
 func undeleteHeldVolume(o operator) {
 	o.kubectl("create ns hold")
 	o.create("hold", `{apiVersion: v1, kind: PersistentVolume, metadata: {name: held, finalizers: [example.com/hold]}, spec: {storageClassName: held,

@@ -38,7 +38,7 @@ func TestUndo(t *testing.T) {
 	t.Run("thousand", with(revertThousand)) // alone, because it logs times
 	t.Run("all", func(t *testing.T) {
 		for name, test := range map[string]func(operator){
-			"namespace": undeleteNamespace, "definition": undeleteDefinition, "pods": undeletePods, "interrupted": undeleteInterrupted,
+			"namespace": undeleteNamespace, "definition": undeleteCRD, "pods": undeletePods, "interrupted": undeleteInterrupted,
 			"refusals": undoRefusals, "to": revertTo, "by": revertBy, "release": revertRelease, "long ago": undeleteLongAgo,
 		} {
 			t.Run(name, func(t *testing.T) {
@@ -49,11 +49,11 @@ func TestUndo(t *testing.T) {
 	})
 }
 
-// save takes a snapshot, and returns its place.
+// save takes a snapshot, and returns its backup location.
 func (o operator) save() string {
-	place := filepath.Join(o.TempDir(), "backups")
-	o.must("", o.ctl, append([]string{"snapshot", "save", place}, o.flags[2:]...)...)
-	return place
+	location := filepath.Join(o.TempDir(), "backups")
+	o.must("", o.ctl, append([]string{"snapshot", "save", location}, o.flags[2:]...)...)
+	return location
 }
 
 // owner returns a reference to the controller of an object.
@@ -62,8 +62,8 @@ func (o operator) owner(version, kind, name, namespace string) string {
 	return fmt.Sprintf("ownerReferences: [{apiVersion: %s, kind: %s, name: %s, uid: %s, controller: true}]", version, kind, name, uid)
 }
 
-// definition is that of a kind whose status is no subresource.
-func definition(kind string) string {
+// crdManifest returns the CRD of a kind whose status is no subresource.
+func crdManifest(kind string) string {
 	return fmt.Sprintf(`{apiVersion: apiextensions.k8s.io/v1, kind: CustomResourceDefinition, metadata: {name: %[2]ss.undo.example.com},
   spec: {group: undo.example.com, scope: Namespaced, names: {kind: %[1]s, plural: %[2]ss},
     versions: [{name: v1, served: true, storage: true, schema: {openAPIV3Schema: {type: object, x-kubernetes-preserve-unknown-fields: true}}}]}}`,
@@ -74,7 +74,7 @@ func undeleteNamespace(o operator) {
 	o.kubectl("create -f testdata/volumes.yaml")
 	o.helm("install shop testdata/shop -n shop --create-namespace")
 	o.helm("upgrade shop testdata/shop -n shop --set release=2")
-	o.create("shop", definition("Crane"))
+	o.create("shop", crdManifest("Crane"))
 	o.kubectl("wait --for=condition=Established crd/cranes.undo.example.com")
 	o.create("shop", "{apiVersion: undo.example.com/v1, kind: Crane, metadata: {name: tower}}")
 	tower := o.owner("undo.example.com/v1", "Crane", "tower", "shop")
@@ -84,7 +84,7 @@ func undeleteNamespace(o operator) {
 	o.kubectl("rollout status sts/db -n shop --timeout=120s")
 	o.has("pvc/data-db-0 -n shop", "{.spec.volumeName}", "first")
 	address := o.kubectl("get svc/db -n shop -o jsonpath={.spec.clusterIP}:{.spec.ports[0].nodePort}")
-	place := o.save()
+	location := o.save()
 	o.create("shop", "{apiVersion: v1, kind: Secret, metadata: {name: late}, stringData: {a: b}}")
 	o.kubectl("delete secret late -n shop") // and stays deleted
 
@@ -93,7 +93,7 @@ func undeleteNamespace(o operator) {
 	o.compact()
 	o.keelsonctl("undelete ns/shop --dry-run", 1, "secrets/password failed the history has only its name: give --fallback", "nothing is changed")
 	o.has("pv/first", "{.status.phase}", "Released")
-	o.keelsonctl("undelete ns/shop --apply --fallback "+place, 0, "controllers keep them", "1 pods", "with its volume first", "secrets 4 0 0 0")
+	o.keelsonctl("undelete ns/shop --apply --fallback "+location, 0, "controllers keep them", "1 pods", "with its volume first", "secrets 4 0 0 0")
 
 	o.kubectl("wait pvc/data-db-0 -n shop --for=jsonpath={.status.phase}=Bound --timeout=120s")
 	o.has("pvc/data-db-0 -n shop", "{.spec.volumeName}", "first")
@@ -104,7 +104,7 @@ func undeleteNamespace(o operator) {
 	for dependent, owner := range map[string]string{"crane/jib": "crane/tower", "secret/hook": "crane/jib"} {
 		o.has(dependent+" -n shop", "{.metadata.ownerReferences[0].uid}", o.kubectl("get "+owner+" -n shop -o jsonpath={.metadata.uid}"))
 	}
-	o.keelsonctl("undelete ns/shop --apply --fallback "+place, 0, "total 0 ")
+	o.keelsonctl("undelete ns/shop --apply --fallback "+location, 0, "total 0 ")
 	o.helm("upgrade shop testdata/shop -n shop --set release=3")
 	o.has("cm/settings -n shop", "{.data.release}", "3")
 	o.helm("rollback shop 1 -n shop")
@@ -123,8 +123,8 @@ func undeleteLongAgo(o operator) {
 	o.has("cm/settings -n "+harness.DeletedNamespace, "{.data.a}", "b")
 }
 
-func undeleteDefinition(o operator) {
-	o.create("default", definition("Buoy"))
+func undeleteCRD(o operator) {
+	o.create("default", crdManifest("Buoy"))
 	o.kubectl("wait --for=condition=Established crd/buoys.undo.example.com")
 	for _, namespace := range []string{"default", "kube-public"} {
 		o.create(namespace, "{apiVersion: undo.example.com/v1, kind: Buoy, metadata: {name: red}, status: {id: b-17}}")

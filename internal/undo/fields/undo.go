@@ -22,10 +22,10 @@ type Undo struct {
 
 // mark is a field that is to be undone, or a step to such fields.
 type mark struct {
-	below map[string]*mark
-	path  Path   // nil for a mere step
-	base  int    // the version before the first write
-	rival string // who has changed the field since
+	below     map[string]*mark
+	path      Path   // nil for a mere step
+	base      int    // the version before the first write
+	changedBy string // who has changed the field since
 }
 
 // each passes the marks at and below m to fn.
@@ -54,7 +54,7 @@ func (u *Undo) Add(base int, changed Set) {
 		if m.path == nil {
 			m.path = slices.Clone(p)
 			m.base = base
-			m.rival = ""
+			m.changedBy = ""
 		}
 	}
 }
@@ -77,7 +77,7 @@ func (u *Undo) Keep(manager string, after map[string]any, changed Set) error {
 	return u.byBase(slices.Collect(maps.Keys(touched)), func(then map[string]any, marks []*mark) {
 		differ := u.Shape.Changed(then, after)
 		for _, m := range marks {
-			m.rival = manager
+			m.changedBy = manager
 			if !differ.Touches(m.path) {
 				m.path = nil
 			}
@@ -117,13 +117,13 @@ func (u *Undo) Result(now map[string]any) (map[string]any, Conflicts, error) {
 		for _, m := range marks {
 			switch {
 			case !differ.Touches(m.path):
-			case m.rival == "" || u.Force:
+			case m.changedBy == "" || u.Force:
 				undo.Add(m.path)
 			default:
-				if conflicts[m.rival] == nil {
-					conflicts[m.rival] = Set{}
+				if conflicts[m.changedBy] == nil {
+					conflicts[m.changedBy] = Set{}
 				}
-				conflicts[m.rival].Add(m.path)
+				conflicts[m.changedBy].Add(m.path)
 			}
 		}
 		now = u.Shape.Restore(now, then, undo)

@@ -27,7 +27,7 @@ var (
 	announcedKubeconfig = regexp.MustCompile(`export KUBECONFIG=(.*)\n|msg=serving .*\n`)
 )
 
-// ServePast runs "keelsonctl serve" with its log in a folder, and returns when it listens. The caller stops it.
+// ServePast runs "keelsonctl serve" with its log file in a directory, and returns when it listens. The caller stops it.
 func ServePast(ctx context.Context, keelsonctl, dir string, args ...string) (*Past, error) {
 	p := &Past{LogPath: filepath.Join(dir, "serve.log")}
 	var err error

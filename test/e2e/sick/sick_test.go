@@ -71,13 +71,13 @@ func outlive(t *testing.T, opts controlplane.Options, disk, leads bool) {
 	leader, err := cluster.Store().Leader(t.Context())
 	check(t, err)
 	members := cluster.Store().Members()
-	victim := slices.IndexFunc(members, func(m *controlplane.Member) bool { return (m == leader) == leads })
+	faulty := slices.IndexFunc(members, func(m *controlplane.Member) bool { return (m == leader) == leads })
 	if disk {
-		defer harness.DelaySyncs(t, members[victim].Process().PID(), harness.Hung)()
+		defer harness.DelaySyncs(t, members[faulty].Process().PID(), harness.Hung)()
 	} else {
-		for _, other := range slices.Concat(hosts[:victim], hosts[victim+1:]) {
-			network.Cut(t, hosts[victim], other)
-			network.Cut(t, other, hosts[victim])
+		for _, other := range slices.Concat(hosts[:faulty], hosts[faulty+1:]) {
+			network.Cut(t, hosts[faulty], other)
+			network.Cut(t, other, hosts[faulty])
 		}
 		defer network.Heal(t)
 	}

@@ -22,7 +22,7 @@ const (
 	record role = iota
 	// declared was deployed.
 	declared
-	// kept is an operator's record. It comes back only with its namespace, its definition or its owner.
+	// kept is an operator's record. It comes back only with its namespace, its CRD or its owner.
 	kept
 )
 
@@ -79,7 +79,7 @@ func (s *seed) redeploy(k key, patch string, args ...any) {
 
 func (s *seed) install() {
 	s.deploy(parse("{apiVersion: v1, kind: Namespace, metadata: {name: %s, labels: {team: blue}}}", s.name))
-	s.deploy(definition("Widget", s.name+".example.com", widgetSchema))
+	s.deploy(newCRD("Widget", s.name+".example.com", widgetSchema))
 	s.installRights()
 	s.deploy(manifest("v1", "ConfigMap", s.in(configMaps, "settings"), "data: {host: db, port: '5432', mode: safe}"))
 	s.deploy(manifest("v1", "ConfigMap", s.in(configMaps, "extra"), "data: {a: b}"))
@@ -106,12 +106,12 @@ func (s *seed) installRights() {
 	const binding = "roleRef: {apiGroup: rbac.authorization.k8s.io, kind: %s, name: %s}, subjects: [{kind: ServiceAccount, name: app, namespace: %s}]"
 	reader := s.global("", "reader")
 	// As many bundles do, this one has rights in another namespace.
-	guest := key{namespace: harness.LivingNamespace, name: s.name + "-guest"}
+	elsewhere := key{namespace: harness.LivingNamespace, name: s.name + "-guest"}
 	s.deploy(manifest("v1", "ServiceAccount", s.in("", "app"), ""))
 	s.deploy(manifest(rbac, "ClusterRole", reader, rules))
 	s.deploy(manifest(rbac, "ClusterRoleBinding", reader, binding, "ClusterRole", reader.name, s.name))
-	s.deploy(manifest(rbac, "Role", guest, rules))
-	s.deploy(manifest(rbac, "RoleBinding", guest, binding, "Role", guest.name, s.name))
+	s.deploy(manifest(rbac, "Role", elsewhere, rules))
+	s.deploy(manifest(rbac, "RoleBinding", elsewhere, binding, "Role", elsewhere.name, s.name))
 	if s.oneIn(3) {
 		policy := s.global("", "policy")
 		s.deploy(manifest(admission, "ValidatingAdmissionPolicy", policy, `spec: {validations: [{expression: "!has(object.data) || size(object.data) < 9"}],
@@ -121,30 +121,30 @@ func (s *seed) installRights() {
 	}
 }
 
-// provision makes the volume of a claim, with a file on it.
-func (s *seed) provision(claim, policy string) {
+// provision makes the volume of a PVC, with a file on it.
+func (s *seed) provision(pvc, policy string) {
 	s.t.Helper()
-	s.provisionFor(s.in(claims, claim), s.global(volumes, claim), policy)
+	s.provisionFor(s.in(pvcs, pvc), s.global(volumes, pvc), policy)
 }
 
-func (s *seed) provisionFor(claim, k key, policy string) {
+func (s *seed) provisionFor(pvc, k key, policy string) {
 	s.t.Helper()
-	folder := filepath.Join(s.plane.dir, "disks", k.name)
-	must(s.t, os.MkdirAll(folder, 0o700))
-	s.files[k] = filepath.Join(folder, "orders")
+	dir := filepath.Join(s.plane.dir, "disks", k.name)
+	must(s.t, os.MkdirAll(dir, 0o700))
+	s.files[k] = filepath.Join(dir, "orders")
 	must(s.t, os.WriteFile(s.files[k], []byte(k.name), 0o600))
-	s.roles[claim] = declared
+	s.roles[pvc] = declared
 	s.as("provisioner").create(manifest("v1", "PersistentVolume", k, `spec: {capacity: {storage: 1Gi}, accessModes: [ReadWriteOnce],
-		persistentVolumeReclaimPolicy: %s, hostPath: {path: %q}, claimRef: {namespace: %s, name: %s}}`, policy, folder, claim.namespace, claim.name))
+		persistentVolumeReclaimPolicy: %s, hostPath: {path: %q}, claimRef: {namespace: %s, name: %s}}`, policy, dir, pvc.namespace, pvc.name))
 }
 
-const claimSpec = "spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}}"
+const pvcSpec = "spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}}"
 
 // installPod makes a Pod without a controller. A LimitRange is younger, and would change it.
 func (s *seed) installPod() {
 	s.provision("files", s.policy)
-	s.deploy(manifest("v1", "PersistentVolumeClaim", s.in(claims, "files"), claimSpec))
-	s.as("").awaitObject(s.in(claims, "files"), func(o object) bool { return field[string](o, "status.phase") == "Bound" })
+	s.deploy(manifest("v1", "PersistentVolumeClaim", s.in(pvcs, "files"), pvcSpec))
+	s.as("").awaitObject(s.in(pvcs, "files"), func(o object) bool { return field[string](o, "status.phase") == "Bound" })
 	s.deploy(manifest("v1", "Pod", s.in(pods, "old"), `spec: {serviceAccountName: app, terminationGracePeriodSeconds: 1,
 		containers: [{name: c, image: 'old:1'}], volumes: [{name: files, persistentVolumeClaim: {claimName: files}}]}`))
 	if s.limited {
@@ -163,11 +163,11 @@ func (s *seed) deployment(name, more string) object {
 		name, template(name, "Always"), more)
 }
 
-// statefulSet has a claim for each Pod. fate is Retain or Delete, for the claims of Pods that it no longer has.
-func (s *seed) statefulSet(name string, replicas int, fate string) object {
+// statefulSet has a PVC for each Pod. retention is Retain or Delete, for the PVCs of Pods that it no longer has.
+func (s *seed) statefulSet(name string, replicas int, retention string) object {
 	return manifest("apps/v1", "StatefulSet", s.in(statefulSets, name), `spec: {replicas: %d, podManagementPolicy: Parallel,
 		persistentVolumeClaimRetentionPolicy: {whenDeleted: %s, whenScaled: %[2]s}, selector: {matchLabels: {app: %s}}, %s,
-		volumeClaimTemplates: [{metadata: {name: data}, %s}]}`, replicas, fate, name, template(name, "Always"), claimSpec)
+		volumeClaimTemplates: [{metadata: {name: data}, %s}]}`, replicas, retention, name, template(name, "Always"), pvcSpec)
 }
 
 func (s *seed) installWorkloads() {
@@ -181,7 +181,7 @@ func (s *seed) installWorkloads() {
 	s.deploy(manifest("batch/v1", "Job", s.in(jobs, "migrate"), "spec: {%s}", template("migrate", "Never")))
 	s.provision("data-db-0", s.policy)
 	s.provision("data-db-1", pick(s, "Retain", "Delete"))
-	s.deploy(s.statefulSet("db", 2, s.claimFate))
+	s.deploy(s.statefulSet("db", 2, s.pvcRetention))
 	if s.canary {
 		db := s.in(statefulSets, "db")
 		s.as("").awaitObject(db, func(o object) bool { return field[int64](o, "status.readyReplicas") == 2 })
@@ -196,13 +196,13 @@ func (s *seed) deployLogin(name string) {
 	s.redeploy(s.in(deployments, "api"), "{spec: {template: {spec: {volumes: [{name: login, secret: {secretName: %s}}]}}}}", name)
 }
 
-// image is the part of a patch that sets a workload's image, and removes its variable.
+// image is the part of a patch that sets a workload's image, and removes its environment variable.
 func image(name string) string {
 	return fmt.Sprintf("template: {spec: {containers: [{name: c, image: %q}]}}", name)
 }
 
-// operate writes a record of the operator.
-func (s *seed) operate(o object) {
+// createAsOperator writes a record of the operator.
+func (s *seed) createAsOperator(o object) {
 	s.t.Helper()
 	s.roles[keyOf(o)] = kept
 	s.as("operator").create(o)
@@ -216,7 +216,7 @@ func (s *seed) installDatabase() {
 		manifest(sharedGroup+"/v1", "Allocation", s.in(allocations, "orders-shard"), "spec: {address: 192.0.2.1}"),
 	} {
 		o.SetOwnerReferences([]metav1.OwnerReference{*metav1.NewControllerRef(owner, owner.GroupVersionKind())})
-		s.operate(o)
+		s.createAsOperator(o)
 	}
 }
 
@@ -244,5 +244,5 @@ func (s *seed) installWidgets() {
 	})
 	s.deploy(s.widget("left", "size: 1, colour: red"))
 	s.deploy(s.widget("right", "size: 2, colour: green"))
-	s.operate(s.widget("spare", "size: 3"))
+	s.createAsOperator(s.widget("spare", "size: 3"))
 }

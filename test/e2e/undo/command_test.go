@@ -75,10 +75,10 @@ func (c *command) wroteNothing() bool {
 	return strings.Contains(c.stderr.String(), "nothing is written")
 }
 
-// run runs the command as a person would, who has no patience with a deletion that a Pod holds up.
+// run runs the command as a person would, who does not wait long for a deletion that a Pod holds up.
 func (c *command) run(r *round, wait string) {
 	r.t.Helper()
-	words := strings.NewReplacer("MOMENT", fmt.Sprint("rev:", r.moment), "NAME", c.seeds[0].name, "MANAGER", c.seeds[0].badManager())
+	words := strings.NewReplacer("MOMENT", fmt.Sprint("rev:", r.pointInTime), "NAME", c.seeds[0].name, "MANAGER", c.seeds[0].badManager())
 	c.line = words.Replace(string(c.verb)) + " --apply -o json" + c.flags
 	if slices.ContainsFunc(c.seeds, func(s *seed) bool { return s.held || s.waits }) {
 		c.line += " --wait " + wait
@@ -87,7 +87,7 @@ func (c *command) run(r *round, wait string) {
 	if r.hasCompacted && !r.lacksBackups {
 		args = append(args, "--fallback", r.plane.backups)
 	}
-	ctx, cancel := context.WithTimeout(r.t.Context(), patience)
+	ctx, cancel := context.WithTimeout(r.t.Context(), stepTimeout)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, r.plane.tool, args...)
 	c.rows = nil

@@ -5,18 +5,18 @@
 //
 // One real control plane runs on an aged store (plane_test.go). A seed installs a bundle (bundle_test.go) with a
 // webhook (hook_test.go), files on its volumes, and an operator that runs throughout (operator_test.go). That renews
-// keys, and has a finalizer that deletes what it manages. The seed draws an incident (incidents_test.go), and the world
-// moves on before and after it (world_test.go). Then keelsonctl runs (command_test.go): often a narrow command, and
-// always a wide one. Each runs twice.
+// keys, and has a finalizer that deletes what it manages. The seed draws an incident (incidents_test.go), and unrelated
+// activities happen before and after it (activities_test.go). Then keelsonctl runs (command_test.go): often a narrow
+// command, and always a wide one. Each runs twice.
 //
 // A person stands between them (person_test.go). They remove a finalizer as the command advises, make a hasty repair,
 // and give --partial after a stop. In some rounds, they have no backups.
 //
 // The test knows what it has declared and what the world has done, and asks no code of the undo. It compares dumps that
-// are taken when the controllers are at rest (dump_test.go), by four rules (judge_test.go):
+// are taken when the controllers are in a steady state (dump_test.go), by four rules (rules_test.go):
 //
 //  1. What was declared is as before, or the report names it and the exit code is 1. That way out is open only for the
-//     obstacle that the seed has put there. An operator's objects come back with their namespace, definition or owner.
+//     obstacle that the seed has put there. An operator's objects come back with their namespace, CRD or owner.
 //  2. All else is untouched: records of the world, Jobs that have ended, the autoscaler's replicas, the Pods of a
 //     workload that is not changed, and the objects of others. No file on a volume is gone, except by the incident.
 //  3. A second run changes nothing. Neither does a command that stops before its first write.
@@ -25,7 +25,7 @@
 // Kubernetes takes ten seconds to delete a namespace. So eight seeds run side by side, as a round (oracle_test.go).
 // They share the wide command, and the compaction before it. Both follow from a seed's number.
 //
-//	go test ./undo -timeout 0 -seeds 200    in the folder test/e2e
+//	go test ./undo -timeout 0 -seeds 200    in the directory test/e2e
 //	go test ./undo -seed 17 -v              prints the reports; 17 is in the names of the seed's objects, as s17
 //
 // A seed fixes the steps, but not the order of the controllers' writes. A failure may need its whole round.

@@ -26,7 +26,7 @@ func (r *round) list(resources ...schema.GroupVersionResource) dump {
 	for _, resource := range resources {
 		await(r.t, "the list of "+resource.Resource, func() error {
 			list, err := r.plane.client.Resource(resource).List(r.t.Context(), metav1.ListOptions{})
-			if apierrors.IsNotFound(err) { // its definition is deleted
+			if apierrors.IsNotFound(err) { // its CRD is deleted
 				return nil
 			} else if err != nil {
 				return err
@@ -40,8 +40,8 @@ func (r *round) list(resources ...schema.GroupVersionResource) dump {
 	return d
 }
 
-// judged returns the resources of all seeds, without those that follow Services and time.
-func (p *plane) judged() []schema.GroupVersionResource {
+// checkedResources returns the resources of all seeds, without those that follow Services and time.
+func (p *plane) checkedResources() []schema.GroupVersionResource {
 	all := slices.DeleteFunc(slices.Clone(p.builtin), func(r schema.GroupVersionResource) bool {
 		return slices.Contains([]string{"events", "endpoints", "endpointslices", "ipaddresses"}, r.Resource)
 	})
@@ -51,21 +51,21 @@ func (p *plane) judged() []schema.GroupVersionResource {
 // dump waits until the controllers have nothing left to do, and lists everything.
 func (r *round) dump() dump {
 	r.t.Helper()
-	all := r.plane.judged()
+	all := r.plane.checkedResources()
 	for _, s := range r.seeds {
 		all = append(all, gvr(s.widgets))
 	}
 	// The short lists come first, because most of the waiting is for them.
 	stages := [][]schema.GroupVersionResource{
-		{gvr(namespaces), gvr(definitions)},
-		{gvr(deployments), gvr(replicaSets), gvr(statefulSets), gvr(jobs), gvr(pods), gvr(claims), gvr(volumes)},
+		{gvr(namespaces), gvr(crds)},
+		{gvr(deployments), gvr(replicaSets), gvr(statefulSets), gvr(jobs), gvr(pods), gvr(pvcs), gvr(volumes)},
 		all,
 	}
 	var d dump
 	await(r.t, "the controllers", func() error {
 		for _, resources := range stages {
 			d = r.list(resources...)
-			if err := d.atRest(r.waits); err != nil {
+			if err := d.checkSteadyState(r.waits); err != nil {
 				return err
 			}
 		}
@@ -85,8 +85,8 @@ func (r *round) waits(k key, o object) bool {
 	return k.resource == releases || isEmptied
 }
 
-// atRest returns an error if a controller is going to do something.
-func (d dump) atRest(waits func(key, object) bool) error {
+// checkSteadyState returns an error if a controller is going to do something.
+func (d dump) checkSteadyState(waits func(key, object) bool) error {
 	exists := map[types.UID]bool{}
 	for _, o := range d {
 		exists[o.GetUID()] = true
@@ -97,7 +97,7 @@ func (d dump) atRest(waits func(key, object) bool) error {
 				return fmt.Errorf("%s has lost its owner %s", k, owner.Name)
 			}
 		}
-		isHeld := k.resource == claims && d.isMounted(k)
+		isHeld := k.resource == pvcs && d.isMounted(k)
 		if o.GetDeletionTimestamp() != nil && !isHeld && !waits(k, o) {
 			return fmt.Errorf("%s is being deleted", k)
 		}
@@ -123,15 +123,15 @@ func (d dump) isBusy(k key, o object) bool {
 		isRunning := number("status.active") == 1 && d.count(k) == 1
 		return !hasEnded(o) && !isRunning
 	case pods:
-		unbound := func(claim key) bool { return field[string](d[claim], "status.phase") != "Bound" }
-		return phase == "Pending" && !slices.ContainsFunc(claimsOf(o), unbound)
+		unbound := func(pvc key) bool { return field[string](d[pvc], "status.phase") != "Bound" }
+		return phase == "Pending" && !slices.ContainsFunc(pvcsOf(o), unbound)
 	case volumes:
-		claim := d[claimOf(o)]
+		pvc := d[pvcOf(o)]
 		uid := types.UID(field[string](o, "spec.claimRef.uid"))
-		isReserved := claim != nil && uid == ""
-		refersToPVC := claim != nil && uid == claim.GetUID()
+		isReserved := pvc != nil && uid == ""
+		refersToPVC := pvc != nil && uid == pvc.GetUID()
 		if isReserved || refersToPVC {
-			return phase != "Bound" || field[string](claim, "status.phase") != "Bound"
+			return phase != "Bound" || field[string](pvc, "status.phase") != "Bound"
 		}
 		staysReleased := phase == "Released" && isRetained(o)
 		return uid != "" && !staysReleased
@@ -152,34 +152,34 @@ func (d dump) podsOf(workload key) (found []object) {
 	return found
 }
 
-func (d dump) isMounted(claim key) bool {
+func (d dump) isMounted(pvc key) bool {
 	for k, o := range d {
-		if k.resource == pods && field[string](o, "spec.nodeName") != "" && slices.Contains(claimsOf(o), claim) {
+		if k.resource == pods && field[string](o, "spec.nodeName") != "" && slices.Contains(pvcsOf(o), pvc) {
 			return true
 		}
 	}
 	return false
 }
 
-// living returns an object, unless it is deleted or its deletion has begun.
-func (d dump) living(k key) object {
+// existing returns an object, unless it is deleted or its deletion has begun.
+func (d dump) existing(k key) object {
 	if o := d[k]; o != nil && o.GetDeletionTimestamp() == nil {
 		return o
 	}
 	return nil
 }
 
-func claimsOf(pod object) (keys []key) {
+func pvcsOf(pod object) (keys []key) {
 	for _, volume := range field[[]any](pod, "spec.volumes") {
 		if name := field[string](item(volume), "persistentVolumeClaim.claimName"); name != "" {
-			keys = append(keys, key{claims, pod.GetNamespace(), name})
+			keys = append(keys, key{pvcs, pod.GetNamespace(), name})
 		}
 	}
 	return keys
 }
 
-func claimOf(volume object) key {
-	return key{claims, field[string](volume, "spec.claimRef.namespace"), field[string](volume, "spec.claimRef.name")}
+func pvcOf(volume object) key {
+	return key{pvcs, field[string](volume, "spec.claimRef.namespace"), field[string](volume, "spec.claimRef.name")}
 }
 
 func isRetained(volume object) bool {
@@ -211,14 +211,14 @@ func isDerived(k key, o object) bool {
 	return false
 }
 
-// fleeting are the fields that kube-apiserver and the controllers give an object anew.
-var fleeting = map[string][]string{
+// volatileFields are the fields that kube-apiserver and the controllers give an object anew.
+var volatileFields = map[string][]string{
 	"":          {"status", "metadata uid", "metadata resourceVersion", "metadata generation", "metadata creationTimestamp", "metadata managedFields"},
 	deployments: {"metadata annotations deployment.kubernetes.io/revision"},
 	pods:        {"spec nodeName", "metadata labels topology.kubernetes.io/zone", "metadata labels topology.kubernetes.io/region"},
 	nodes:       {"spec taints", "metadata annotations node.alpha.kubernetes.io/ttl"},
 	volumes:     {"spec claimRef uid", "spec claimRef resourceVersion", "spec claimRef kind", "spec claimRef apiVersion"},
-	claims:      {"metadata annotations pv.kubernetes.io/bind-completed", "metadata annotations pv.kubernetes.io/bound-by-controller"},
+	pvcs:        {"metadata annotations pv.kubernetes.io/bind-completed", "metadata annotations pv.kubernetes.io/bound-by-controller"},
 	jobs: {
 		"spec selector", "spec template metadata labels controller-uid", "spec template metadata labels batch.kubernetes.io/controller-uid",
 		"metadata labels controller-uid", "metadata labels batch.kubernetes.io/controller-uid",
@@ -232,11 +232,11 @@ func content(o object) map[string]any {
 	}
 	resource := keyOf(o).resource
 	c := o.DeepCopy()
-	for _, at := range slices.Concat(fleeting[""], fleeting[resource]) {
+	for _, at := range slices.Concat(volatileFields[""], volatileFields[resource]) {
 		unstructured.RemoveNestedField(c.Object, strings.Fields(at)...)
 	}
 	for _, owner := range field[[]any](c, "metadata.ownerReferences") {
-		delete(item(owner).Object, "uid") // atRest has seen that it is the owner's
+		delete(item(owner).Object, "uid") // checkSteadyState has seen that it is the owner's
 	}
 	fields := map[string]any{}
 	flatten(fields, "", c.Object)
@@ -245,7 +245,7 @@ func content(o object) map[string]any {
 			fields["applied by "+entry.Manager] = true // or its next apply would remove no field
 		}
 	}
-	if resource == claims {
+	if resource == pvcs {
 		fields["bound"] = field[string](o, "status.phase") == "Bound"
 	}
 	return fields

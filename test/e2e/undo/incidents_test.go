@@ -17,8 +17,8 @@ type incident struct {
 	prepare func(*seed)
 	// narrow are the commands that a person may try before the wide one.
 	narrow []verb
-	// gentle says that it leaves what the world's moves need, so that they can follow it.
-	gentle bool
+	// keepsBundle says that it leaves what the activities need, so that they can follow it.
+	keepsBundle bool
 }
 
 // incidents can all be undone.
@@ -27,20 +27,20 @@ var incidents = []incident{
 	{name: "delete the namespace", do: (*seed).deleteNamespace, narrow: []verb{undeleteNamespace}},
 	{name: "delete objects", do: (*seed).deleteObjects, narrow: []verb{revertNamespace, pruneNamespace}},
 	{name: "uninstall", do: (*seed).uninstall, prepare: withOlderWidget, narrow: []verb{revertNamespace, undeleteNamespaceSince}},
-	{name: "upgrade", do: (*seed).upgrade, narrow: []verb{revertNamespace, pruneNamespace}, gentle: true},
-	{name: "upgrade a definition", do: (*seed).upgradeDefinition, gentle: true},
-	{name: "bad controller", do: (*seed).badController, narrow: []verb{revertBy}, gentle: true},
+	{name: "upgrade", do: (*seed).upgrade, narrow: []verb{revertNamespace, pruneNamespace}, keepsBundle: true},
+	{name: "upgrade a definition", do: (*seed).upgradeCRD, keepsBundle: true},
+	{name: "bad controller", do: (*seed).badController, narrow: []verb{revertBy}, keepsBundle: true},
 	{name: "rescued disk", do: (*seed).rescue, prepare: withUnretainedDisk, narrow: []verb{revertNamespace}},
 }
 
 // hardIncidents have an obstacle: something that no undo can put back, or not without harm.
 var hardIncidents = []incident{
-	{name: "claim in use", do: (*seed).deleteClaimInUse, prepare: func(s *seed) { s.policy = "Delete" }, gentle: true},
-	{name: "new owner of a claim", do: (*seed).addOwnerOfClaim, narrow: []verb{pruneNamespace}, gentle: true},
-	{name: "new replica with a claim", do: (*seed).addReplica, prepare: func(s *seed) { s.claimFate = "Delete" }, narrow: []verb{revertNamespace}, gentle: true},
-	{name: "Pod below a LimitRange", do: (*seed).deleteOlderPod, prepare: func(s *seed) { s.limited = true }, narrow: []verb{revertNamespace}, gentle: true},
-	{name: "widget below a webhook", do: (*seed).deleteOlderWidget, prepare: withOlderWidget, narrow: []verb{revertNamespace}, gentle: true},
-	{name: "immutable", do: (*seed).seal, narrow: []verb{revertNamespace}, gentle: true},
+	{name: "claim in use", do: (*seed).deletePVCInUse, prepare: func(s *seed) { s.policy = "Delete" }, keepsBundle: true},
+	{name: "new owner of a claim", do: (*seed).addOwnerOfPVC, narrow: []verb{pruneNamespace}, keepsBundle: true},
+	{name: "new replica with a claim", do: (*seed).addReplica, prepare: func(s *seed) { s.pvcRetention = "Delete" }, narrow: []verb{revertNamespace}, keepsBundle: true},
+	{name: "Pod below a LimitRange", do: (*seed).deleteOlderPod, prepare: func(s *seed) { s.limited = true }, narrow: []verb{revertNamespace}, keepsBundle: true},
+	{name: "widget below a webhook", do: (*seed).deleteOlderWidget, prepare: withOlderWidget, narrow: []verb{revertNamespace}, keepsBundle: true},
+	{name: "immutable", do: (*seed).makeImmutable, narrow: []verb{revertNamespace}, keepsBundle: true},
 }
 
 func withOlderWidget(s *seed) { s.olderWidget = true }
@@ -67,8 +67,8 @@ func (s *seed) deleteBundle() {
 		tool.delete(s.bundle[1:]...)
 		// Or chance would decide whether a dependent goes with its owner or with the namespace.
 		tool.awaitGone(s.in(secrets, "orders-login"), s.in(allocations, "orders-shard"))
-		if s.claimFate == "Delete" {
-			tool.awaitGone(s.in(claims, "data-db-0"), s.in(claims, "data-db-1"))
+		if s.pvcRetention == "Delete" {
+			tool.awaitGone(s.in(pvcs, "data-db-0"), s.in(pvcs, "data-db-1"))
 		}
 		s.deleteNamespace()
 	}
@@ -84,7 +84,7 @@ func (s *seed) deleteNamespace() {
 	s.as(s.tool).delete(key{namespaces, "", s.name})
 }
 
-// uninstall leaves the namespace and the definition, as Helm does. The operator goes first, or runs its finalizer.
+// uninstall leaves the namespace and the CRD, as Helm does. The operator goes first, or runs its finalizer.
 func (s *seed) uninstall() {
 	s.waits = s.operatorGoesFirst
 	if s.waits {
@@ -96,7 +96,7 @@ func (s *seed) uninstall() {
 		s.count("incident: the finalizer runs")
 	}
 	for _, k := range slices.Backward(s.bundle) {
-		if k.resource != namespaces && k.resource != definitions {
+		if k.resource != namespaces && k.resource != crds {
 			s.as(s.tool).delete(k)
 		}
 	}
@@ -108,7 +108,7 @@ func (s *seed) deleteObjects() {
 		s.in(jobs, "migrate"), s.in(databases, "orders"), s.in(s.widgets, "left"), s.global(clusterRoles, "reader"),
 	}
 	if s.narrow == none { // a command for one namespace can't bring it back
-		candidates = append(candidates, key{definitions, "", s.widgets})
+		candidates = append(candidates, key{crds, "", s.widgets})
 	}
 	s.as(s.tool).delete(some(s, candidates...)...)
 }
@@ -154,9 +154,9 @@ func (s *seed) changePorts() {
 	s.redeploy(s.in(services, "web"), "{spec: {ports: [%s, {name: admin, port: 81, protocol: TCP, nodePort: %d}]}}", http80, 30000+s.number%roundSize)
 }
 
-// upgradeDefinition takes a field out of the schema, and so out of the objects that are written next.
-func (s *seed) upgradeDefinition() {
-	smaller := definition("Widget", s.name+".example.com", strings.Replace(widgetSchema, ", colour: {type: string}", "", 1))
+// upgradeCRD takes a field out of the schema, and so out of the objects that are written next.
+func (s *seed) upgradeCRD() {
+	smaller := newCRD("Widget", s.name+".example.com", strings.Replace(widgetSchema, ", colour: {type: string}", "", 1))
 	text, err := smaller.MarshalJSON()
 	must(s.t, err)
 	s.redeploy(keyOf(smaller), "%s", text)
@@ -188,28 +188,28 @@ func (s *seed) badController() {
 
 func (s *seed) badManager() string { return "bad-" + s.name }
 
-// deleteClaimInUse deletes a claim that a Pod holds. A person saves its disk in the usual way.
-func (s *seed) deleteClaimInUse() {
-	s.obstacle = s.in(claims, "files")
+// deletePVCInUse deletes a PVC that a Pod holds. A person saves its disk in the usual way.
+func (s *seed) deletePVCInUse() {
+	s.obstacle = s.in(pvcs, "files")
 	s.held = true
-	s.as(s.tool).delete(s.in(claims, "files"))
+	s.as(s.tool).delete(s.in(pvcs, "files"))
 	s.as("kubectl-patch").patch(s.global(volumes, "files"), parse("{spec: {persistentVolumeReclaimPolicy: Retain}}"))
 }
 
-// rescue goes on until the claim is gone.
+// rescue goes on until the PVC is gone.
 func (s *seed) rescue() {
-	s.deleteClaimInUse()
+	s.deletePVCInUse()
 	s.obstacle = key{}
 	s.held = false
 	s.as(s.tool).delete(s.in(pods, "old"))
 }
 
-// addOwnerOfClaim adds a workload whose deletion would take a disk with it.
-func (s *seed) addOwnerOfClaim() {
+// addOwnerOfPVC adds a workload whose deletion would take a disk with it.
+func (s *seed) addOwnerOfPVC() {
 	s.obstacle = s.in(statefulSets, "cache")
 	s.provision("data-cache-0", "Delete")
 	s.deploy(s.statefulSet("cache", 1, "Delete"))
-	s.as("").awaitObject(s.in(claims, "data-cache-0"), func(o object) bool { return len(o.GetOwnerReferences()) > 0 })
+	s.as("").awaitObject(s.in(pvcs, "data-cache-0"), func(o object) bool { return len(o.GetOwnerReferences()) > 0 })
 }
 
 // addReplica adds a Pod whose removal would take a disk with it.
@@ -217,7 +217,7 @@ func (s *seed) addReplica() {
 	s.obstacle = s.in(statefulSets, "db")
 	s.provision("data-db-2", "Delete")
 	s.redeploy(s.obstacle, "{spec: {replicas: 3}}")
-	s.as("").awaitObject(s.in(claims, "data-db-2"), func(o object) bool { return len(o.GetOwnerReferences()) > 0 })
+	s.as("").awaitObject(s.in(pvcs, "data-db-2"), func(o object) bool { return len(o.GetOwnerReferences()) > 0 })
 }
 
 func (s *seed) deleteOlderPod() {
@@ -230,7 +230,7 @@ func (s *seed) deleteOlderWidget() {
 	s.as(s.tool).delete(s.obstacle)
 }
 
-func (s *seed) seal() {
+func (s *seed) makeImmutable() {
 	s.obstacle = s.in(configMaps, "extra")
 	s.redeploy(s.obstacle, "{data: {a: c}, immutable: true}")
 }

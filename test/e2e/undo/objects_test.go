@@ -34,7 +34,7 @@ const (
 	secrets      = "secrets"
 	services     = "services"
 	pods         = "pods"
-	claims       = "persistentvolumeclaims"
+	pvcs         = "persistentvolumeclaims"
 	volumes      = "persistentvolumes"
 	nodes        = "nodes"
 	deployments  = "deployments.apps"
@@ -44,7 +44,7 @@ const (
 	jobs         = "jobs.batch"
 	leases       = "leases.coordination.k8s.io"
 	clusterRoles = "clusterroles.rbac.authorization.k8s.io"
-	definitions  = "customresourcedefinitions.apiextensions.k8s.io"
+	crds         = "customresourcedefinitions.apiextensions.k8s.io"
 	csiNodes     = "csinodes.storage.k8s.io"
 	attachments  = "volumeattachments.storage.k8s.io"
 	databases    = "databases." + sharedGroup
@@ -110,7 +110,7 @@ func field[T any](o object, at string) T {
 	return typed
 }
 
-func definition(kind, group, spec string) object {
+func newCRD(kind, group, spec string) object {
 	return parse(`{apiVersion: apiextensions.k8s.io/v1, kind: CustomResourceDefinition, metadata: {name: %[1]ss.%[2]s},
 		spec: {group: %[2]s, scope: Namespaced, names: {kind: %[3]s, plural: %[1]ss}, versions: [{name: v1, served: true,
 		storage: true, schema: {openAPIV3Schema: {type: object, properties: {spec: %[4]s}}}}]}}`,
@@ -128,7 +128,7 @@ func (w *writer) resource(k key) dynamic.ResourceInterface {
 	return w.plane.client.Resource(gvr(k.resource)).Namespace(k.namespace)
 }
 
-// create repeats the request, because definitions and admission need a moment to see a write.
+// create repeats the request, because CRDs and admission need a moment to see a write.
 func (w *writer) create(o object) (made object) {
 	w.t.Helper()
 	await(w.t, "the creation of "+keyOf(o).String(), func() (err error) {

@@ -28,7 +28,7 @@ const finalizer = "example.com/remove-what-was-deployed"
 // web of that bundle exists.
 type operator struct {
 	plane *plane
-	// first is the number of the first seed that is still judged. The Releases of earlier ones just go.
+	// first is the number of the first seed that is still checked. The Releases of earlier ones just go.
 	first atomic.Uint64
 }
 
@@ -80,8 +80,8 @@ func (o *operator) runsIn(ctx context.Context, namespace string) bool {
 		return true
 	}
 	client := o.plane.cluster.Client()
-	home, err := client.CoreV1().Namespaces().Get(ctx, namespace, metav1.GetOptions{})
-	if err != nil || home.DeletionTimestamp != nil {
+	ns, err := client.CoreV1().Namespaces().Get(ctx, namespace, metav1.GetOptions{})
+	if err != nil || ns.DeletionTimestamp != nil {
 		return false
 	}
 	_, err = client.AppsV1().Deployments(namespace).Get(ctx, "web", metav1.GetOptions{})
@@ -90,7 +90,7 @@ func (o *operator) runsIn(ctx context.Context, namespace string) bool {
 
 // managedBy returns what the Release of a seed has deployed: a ConfigMap and a PVC, in another namespace.
 func managedBy(seed string) [2]key {
-	return [2]key{{configMaps, harness.LivingNamespace, seed + "-shop"}, {claims, harness.LivingNamespace, seed + "-shop"}}
+	return [2]key{{configMaps, harness.LivingNamespace, seed + "-shop"}, {pvcs, harness.LivingNamespace, seed + "-shop"}}
 }
 
 // installOperator makes a Release with what it manages, and the operator's first keys. The bundle has an empty Secret
@@ -100,7 +100,7 @@ func (s *seed) installOperator() {
 	s.provisionFor(managed[1], s.global(volumes, "shop"), "Retain")
 	s.roles[managed[0]] = declared
 	s.as(applier).apply(manifest("v1", "ConfigMap", managed[0], "data: {open: 'yes'}"))
-	s.as(applier).apply(manifest("v1", "PersistentVolumeClaim", managed[1], claimSpec))
+	s.as(applier).apply(manifest("v1", "PersistentVolumeClaim", managed[1], pvcSpec))
 	s.deploy(manifest(sharedGroup+"/v1", "Release", s.release(), "spec: {chart: shop}"))
 	s.as("operator").patch(s.release(), parse("{metadata: {finalizers: [%s]}}", finalizer))
 	s.deploy(manifest("v1", "Secret", s.certificate(), "type: Opaque"))
@@ -121,6 +121,6 @@ func (s *seed) issued() string {
 // renewKeys adds a key for sealing, and replaces the certificate.
 func (s *seed) renewKeys() {
 	s.keys++
-	s.operate(manifest("v1", "Secret", s.sealingKey(), "data: {key: %s}", s.issued()))
+	s.createAsOperator(manifest("v1", "Secret", s.sealingKey(), "data: {key: %s}", s.issued()))
 	s.as("operator").patch(s.certificate(), parse("{data: {cert: %s}}", s.issued()))
 }

@@ -33,28 +33,28 @@ const (
 	seedStream = 50
 	// personStream is the same for the operator's keys and the repairs.
 	personStream = 51
-	// grace is how long a complaint has to last. Caches of kube-apiserver show a write a moment late.
+	// grace is how long a violation has to last. Caches of kube-apiserver show a write a moment late.
 	grace = 5 * time.Second
 )
 
 // events must each happen in the default seeds. An oracle that never gets there proves nothing.
 var events = []string{
 	"bundle: partition", "world: an ended Job is removed", "incident: a port is removed",
-	"back: " + namespaces, "back: " + definitions, "back: " + clusterRoles, "back: " + services, "back: " + statefulSets,
+	"back: " + namespaces, "back: " + crds, "back: " + clusterRoles, "back: " + services, "back: " + statefulSets,
 	"back: " + jobs, "back: " + pods, "back: limitranges", "back: widgets.example.com",
 	"back: mutatingwebhookconfigurations.admissionregistration.k8s.io",
 	"back with its container: " + allocations, "back with its container: " + secrets, "back with its container: widgets.example.com",
-	"reverted: " + definitions, "reverted: " + services, "reverted: " + deployments, "reverted: " + clusterRoles,
+	"reverted: " + crds, "reverted: " + services, "reverted: " + deployments, "reverted: " + clusterRoles,
 	"reverted: widgets.example.com", "pruned: " + deployments, "pruned: widgets.example.com",
 	"undo: a claim has its disk again", "undo: a Secret is back after a compaction", "undo: points to a wider command",
 	"undo: revert brings a younger record back", "world: " + renewal.name, "incident: the operator goes first", "incident: the finalizer runs",
 	"stop: a finalizer waits", "stop: a Secret is lost", "stop: an obstacle", "way out: a Secret is lost", "way out: a repair",
 }
 
-// allEvents adds each move, incident, way out and command.
+// allEvents adds each activity, incident, way out and command.
 func allEvents() []string {
 	all := slices.Clone(events)
-	for _, m := range moves {
+	for _, m := range activities {
 		all = append(all, "world: "+m.name)
 	}
 	for _, i := range slices.Concat(incidents, hardIncidents) {
@@ -79,7 +79,7 @@ func TestUndo(t *testing.T) {
 	defer debug.SetGCPercent(debug.SetGCPercent(800)) // for the dumps
 	p := startPlane(t)
 	t.Run("table", func(t *testing.T) {
-		if !slices.Contains(p.builtin, gvr(definitions)) {
+		if !slices.Contains(p.builtin, gvr(crds)) {
 			t.Fatalf("discovery lacks the definitions: %v", p.builtin)
 		}
 		for _, r := range p.builtin {
@@ -101,9 +101,9 @@ func TestUndo(t *testing.T) {
 			to := min(last, (from-1)/roundSize*roundSize+roundSize)
 			t.Run(fmt.Sprintf("%d-%d", from, to), func(t *testing.T) {
 				r := newRound(t, p, tally, from, to)
-				r.clearAway(previous)
+				r.cleanUp(previous)
 				previous = r
-				r.play()
+				r.run()
 			})
 			from = to + 1
 		}
@@ -149,9 +149,9 @@ type round struct {
 	// lacksBackups says that a compaction takes the old Secrets for good.
 	compacts, hasCompacted, lacksBackups bool
 
-	moment int64
-	// before is the dump of the moment, and eve the last one before the incidents.
-	before, eve dump
+	pointInTime int64
+	// before is the dump at the point in time, and beforeIncident the last one before the incidents.
+	before, beforeIncident dump
 }
 
 // newRound takes all from the numbers of the seeds, so that a seed does the same when it runs alone.
@@ -159,16 +159,16 @@ func newRound(t *testing.T, p *plane, tally *tally, from, to uint64) *round {
 	t.Helper()
 	n := (from - 1) / roundSize
 	r := &round{tally: tally, t: t, plane: p, wide: wideVerbs[n%3], compacts: n%5%2 == 0, lacksBackups: n%5 == 2}
-	// The incidents are dealt like cards, so that few seeds have them all. Only each fourth round has obstacles: in the
-	// others, nothing excuses an exit code.
-	deck := slices.Clone(incidents)
+	// The incidents are shuffled, and each seed gets another one, so that few seeds cover them all. Only each fourth
+	// round has obstacles: in the others, nothing excuses an exit code.
+	shuffled := slices.Clone(incidents)
 	random := newRandom(n, 0)
-	random.Shuffle(len(deck), func(i, j int) { deck[i], deck[j] = deck[j], deck[i] })
+	random.Shuffle(len(shuffled), func(i, j int) { shuffled[i], shuffled[j] = shuffled[j], shuffled[i] })
 	if n%4 == 1 {
-		copy(deck, hardIncidents)
+		copy(shuffled, hardIncidents)
 	}
 	for number := from; number <= to; number++ {
-		r.seeds = append(r.seeds, newSeed(r, number, deck[(number-1)%roundSize]))
+		r.seeds = append(r.seeds, newSeed(r, number, shuffled[(number-1)%roundSize]))
 	}
 	return r
 }
@@ -183,10 +183,10 @@ type seed struct {
 	widgets string // its own resource
 
 	tool                         string
-	policy, claimFate            string
+	policy, pvcRetention         string
 	limited, canary, olderWidget bool
 	incident                     incident
-	early, late                  []move
+	early, late                  []activity
 	narrow                       verb
 	operatorGoesFirst            bool
 	repair                       *repair // nil: none
@@ -215,7 +215,7 @@ func newSeed(r *round, number uint64, what incident) *seed {
 	s.widgets = "widgets." + s.name + ".example.com"
 	s.tool = pick(s, applier, creator, helm)
 	s.policy = pick(s, "Retain", "Retain", "Delete")
-	s.claimFate = pick(s, "Retain", "Delete")
+	s.pvcRetention = pick(s, "Retain", "Delete")
 	s.limited = s.oneIn(2)
 	s.canary = s.oneIn(3)
 	if s.incident.prepare != nil {
@@ -227,8 +227,8 @@ func newSeed(r *round, number uint64, what incident) *seed {
 	if r.lacksBackups && slices.Contains(s.incident.narrow, pruneNamespace) { // which can do most harm then
 		s.narrow = pruneNamespace
 	}
-	for _, m := range moves {
-		canFollowIncident := m.outside || s.incident.gentle
+	for _, m := range activities {
+		canFollowIncident := m.outside || s.incident.keepsBundle
 		switch {
 		case s.oneIn(3):
 		case canFollowIncident && s.oneIn(2):
@@ -237,20 +237,20 @@ func newSeed(r *round, number uint64, what incident) *seed {
 			s.early = append(s.early, m)
 		}
 	}
-	s.drawPeople(newRandom(number, personStream))
+	s.drawRenewalAndRepair(newRandom(number, personStream))
 	return s
 }
 
-// drawPeople draws what the operator and a hasty person do.
-func (s *seed) drawPeople(random *rand.Rand) {
+// drawRenewalAndRepair draws what the operator and a hasty person do.
+func (s *seed) drawRenewalAndRepair(random *rand.Rand) {
 	s.operatorGoesFirst = random.IntN(2) == 0
 	switch when := random.IntN(3); {
-	case when == 1 && s.incident.gentle:
+	case when == 1 && s.incident.keepsBundle:
 		s.late = append(s.late, renewal)
 	case when > 0:
 		s.early = append(s.early, renewal)
 	}
-	// A revert of one manager keeps the repair, and is judged without one.
+	// A revert of one manager keeps the repair, and is checked without one.
 	if k := random.IntN(len(repairs) + 1); k < len(repairs) && s.narrow != revertBy {
 		s.repair = &repairs[k]
 	}
@@ -263,8 +263,8 @@ func (s *seed) oneIn(n int) bool { return s.random.IntN(n) == 0 }
 func pick[T any](s *seed, items ...T) T { return items[s.random.IntN(len(items))] }
 
 func (s *seed) String() string {
-	names := func(moves []move) (all []string) {
-		for _, m := range moves {
+	names := func(activities []activity) (all []string) {
+		for _, m := range activities {
 			all = append(all, m.name)
 		}
 		return all
@@ -277,8 +277,8 @@ func (s *seed) String() string {
 		names(s.early), s.incident.name, late, slices.DeleteFunc([]verb{s.narrow, s.wide}, func(v verb) bool { return v == none }))
 }
 
-func (s *seed) move(moves []move) {
-	for _, m := range moves {
+func (s *seed) perform(activities []activity) {
+	for _, m := range activities {
 		m.do(s)
 		s.count("world: " + m.name)
 	}
@@ -301,19 +301,19 @@ func together[T any](t *testing.T, items []T, do func(T)) {
 	}
 }
 
-func (r *round) play() {
+func (r *round) run() {
 	for _, s := range r.seeds {
 		r.t.Log(s)
 	}
 	together(r.t, r.seeds, (*seed).install)
 	r.before = r.dump()
-	r.moment = r.plane.revision(r.t)
-	together(r.t, r.seeds, func(s *seed) { s.move(s.early) })
-	r.eve = r.dump()
+	r.pointInTime = r.plane.revision(r.t)
+	together(r.t, r.seeds, func(s *seed) { s.perform(s.early) })
+	r.beforeIncident = r.dump()
 	together(r.t, r.seeds, func(s *seed) {
 		s.incident.do(s)
 		s.count("incident: " + s.incident.name)
-		s.move(s.late)
+		s.perform(s.late)
 	})
 	broken := r.removeFinalizers(r.dump())
 	together(r.t, r.seeds, func(s *seed) {
@@ -339,8 +339,8 @@ func (r *round) play() {
 	r.undo(now, &command{verb: r.wide, seeds: r.seeds})
 }
 
-// undo runs commands twice, and judges both runs. One that stops is judged, too, and then made to go on. It returns the
-// last dump.
+// undo runs commands twice, and checks both runs. One that stops is checked, too, and then made to go on. It returns
+// the last dump.
 func (r *round) undo(pre dump, commands ...*command) dump {
 	together(r.t, commands, func(c *command) {
 		c.run(r, "15s")
@@ -348,25 +348,25 @@ func (r *round) undo(pre dump, commands ...*command) dump {
 	})
 	stopped := slices.DeleteFunc(slices.Clone(commands), func(c *command) bool { return !c.hasStopped() && !c.wroteNothing() })
 	if len(stopped) > 0 {
-		r.try(pre, stopped, (*trial).judgeStop)
+		r.try(pre, stopped, (*comparison).checkStop)
 		together(r.t, stopped, func(c *command) {
-			c.insist(r)
+			c.addPartial(r)
 			c.run(r, "15s")
 		})
 	}
-	pre = r.try(pre, commands, (*trial).judgeFirst)
+	pre = r.try(pre, commands, (*comparison).checkFirstRun)
 	together(r.t, commands, func(c *command) { c.run(r, "1s") })
-	return r.try(pre, commands, (*trial).judgeSecond)
+	return r.try(pre, commands, (*comparison).checkSecondRun)
 }
 
-// try judges new dumps until there is no complaint, or until the complaints have lasted.
-func (r *round) try(pre dump, commands []*command, judge func(*trial)) dump {
-	var t *trial
+// try checks new dumps until there is no violation, or until the violations have lasted.
+func (r *round) try(pre dump, commands []*command, check func(*comparison)) dump {
+	var t *comparison
 	for since := (time.Time{}); ; time.Sleep(pollEvery) {
 		last := !since.IsZero() && time.Since(since) > grace
-		t = &trial{round: r, commands: commands, pre: pre, post: r.dump()}
-		judge(t)
-		if len(t.complaints) == 0 || last {
+		t = &comparison{round: r, commands: commands, pre: pre, post: r.dump()}
+		check(t)
+		if len(t.violations) == 0 || last {
 			break
 		}
 		if since.IsZero() {
@@ -376,10 +376,10 @@ func (r *round) try(pre dump, commands []*command, judge func(*trial)) dump {
 	for _, what := range t.events {
 		r.count(what)
 	}
-	for _, complaint := range t.complaints {
-		r.t.Error(complaint)
+	for _, violation := range t.violations {
+		r.t.Error(violation)
 	}
-	if len(t.complaints) > 0 || *oneSeed != 0 {
+	if len(t.violations) > 0 || *oneSeed != 0 {
 		for _, c := range commands {
 			r.t.Log(c)
 		}
@@ -387,18 +387,18 @@ func (r *round) try(pre dump, commands []*command, judge func(*trial)) dump {
 	return t.post
 }
 
-// clearAway deletes the objects of an earlier round. The first dump waits until they are gone.
-func (r *round) clearAway(earlier *round) {
+// cleanUp deletes the objects of an earlier round. The first dump waits until they are gone.
+func (r *round) cleanUp(earlier *round) {
 	if earlier == nil {
 		return
 	}
 	r.plane.operator.first.Store(r.seeds[0].number)
 	admin := &writer{t: r.t, plane: r.plane}
-	left := r.list(r.plane.judged()...)
+	left := r.list(r.plane.checkedResources()...)
 	together(r.t, earlier.seeds, func(s *seed) {
 		admin.delete(key{namespaces, "", s.name})
 		for k, o := range left {
-			// The namespace controller would need a second turn for Pods and claims.
+			// The namespace controller would need a second turn for Pods and PVCs.
 			needsOwnDelete := k.namespace != s.name || slices.Contains(slow, k.resource)
 			if k.seed() == s.name && !isDerived(k, o) && needsOwnDelete {
 				admin.delete(k)
@@ -407,4 +407,4 @@ func (r *round) clearAway(earlier *round) {
 	})
 }
 
-var slow = []string{deployments, statefulSets, jobs, pods, claims, releases}
+var slow = []string{deployments, statefulSets, jobs, pods, pvcs, releases}

@@ -29,7 +29,7 @@ func (r *round) removeFinalizers(pre dump) dump {
 			}
 		}
 		together(r.t, commands, func(c *command) { c.run(r, "1s") })
-		r.try(pre, commands, (*trial).judgeWaiting)
+		r.try(pre, commands, (*comparison).checkWaiting)
 		freed := 0
 		for _, s := range waiting {
 			if s.followAdvice(commands[0]) {
@@ -60,9 +60,9 @@ func (s *seed) followAdvice(c *command) (followed bool) {
 	return followed
 }
 
-// insist makes a command that has stopped do the rest. The person has read the plan, and keeps the Deployment whose old
-// Secret is lost, with its new one.
-func (c *command) insist(r *round) {
+// addPartial makes a command that has stopped do the rest. The person has read the plan, and keeps the Deployment whose
+// old Secret is lost, with its new one.
+func (c *command) addPartial(r *round) {
 	c.flags = " --partial"
 	hasUpgrade := slices.ContainsFunc(r.seeds, func(s *seed) bool { return s.roles[s.in(secrets, "login-2")] == declared })
 	if r.lacksBackups && hasUpgrade {
@@ -71,7 +71,7 @@ func (c *command) insist(r *round) {
 	}
 }
 
-// repair is a hasty attempt to mend the incident by hand.
+// repair is a hasty attempt to fix the incident by hand.
 type repair struct {
 	name string
 	do   func(s *seed, now dump)
@@ -96,15 +96,15 @@ func (s *seed) grantRights(dump) {
 
 // guessSettings writes wrong settings, and makes them and their namespace anew if they are gone.
 func (s *seed) guessSettings(now dump) {
-	home := key{namespaces, "", s.name}
+	ns := key{namespaces, "", s.name}
 	settings := s.in(configMaps, "settings")
 	if now[settings] != nil {
 		s.as("kubectl-edit").patch(settings, parse("{data: {host: guessed}}"))
 		return
 	}
-	if now[home] == nil {
-		s.as(creator).create(manifest("v1", "Namespace", home, ""))
-		s.replaced = append(s.replaced, home)
+	if now[ns] == nil {
+		s.as(creator).create(manifest("v1", "Namespace", ns, ""))
+		s.replaced = append(s.replaced, ns)
 	}
 	s.as(creator).create(manifest("v1", "ConfigMap", settings, "data: {host: guessed}"))
 	s.replaced = append(s.replaced, settings)

@@ -32,8 +32,8 @@ import (
 var otherTool = flag.String("keelsonctl", "", "Judge this program instead of a new build.")
 
 const (
-	patience  = 3 * time.Minute // for one step, on a busy machine
-	pollEvery = 250 * time.Millisecond
+	stepTimeout = 3 * time.Minute // for one step, on a busy machine
+	pollEvery   = 250 * time.Millisecond
 )
 
 // plane is the control plane that all seeds share.
@@ -47,7 +47,7 @@ type plane struct {
 	backups  string
 	hook     *hook
 	operator *operator
-	// builtin are the resources that kube-apiserver serves and stores, before there is any definition.
+	// builtin are the resources that kube-apiserver serves and stores, before there is any CRD.
 	builtin []schema.GroupVersionResource
 }
 
@@ -63,7 +63,7 @@ func must(t *testing.T, err error) {
 // await looks at a condition until it returns nil.
 func await(t *testing.T, what string, condition func() error) {
 	t.Helper()
-	for deadline := time.Now().Add(patience); ; time.Sleep(pollEvery) {
+	for deadline := time.Now().Add(stepTimeout); ; time.Sleep(pollEvery) {
 		err := condition()
 		if err == nil {
 			return
@@ -86,7 +86,7 @@ func startPlane(t *testing.T) *plane {
 	must(t, err)
 	p.kubectl = kubernetes.Kubectl
 	store := harness.Build(t, harness.KeelsonServer)
-	// Kubernetes deletes the folder of a hostPath volume only below /tmp.
+	// Kubernetes deletes the directory of a hostPath volume only below /tmp.
 	p.dir, err = os.MkdirTemp("/tmp", "keelson-undo-")
 	must(t, err)
 	t.Cleanup(func() {
@@ -97,7 +97,7 @@ func startPlane(t *testing.T) *plane {
 		}
 	})
 	p.backups = filepath.Join(p.dir, "backups")
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), stepTimeout)
 	defer cancel()
 	p.cluster, err = controlplane.Start(ctx, controlplane.Options{
 		Dir: p.dir, Store: controlplane.StoreKeelson, StoreBinary: store, Kubernetes: kubernetes, Nodes: 2,
@@ -123,7 +123,7 @@ func (p *plane) connect(t *testing.T) {
 	config, err := clientcmd.BuildConfigFromFlags("", p.cluster.Kubeconfig())
 	must(t, err)
 	config.QPS = -1
-	config.Timeout = patience
+	config.Timeout = stepTimeout
 	config.WarningHandler = rest.NoWarnings{}
 	p.client, err = dynamic.NewForConfig(config)
 	must(t, err)
@@ -152,7 +152,7 @@ func (p *plane) age(t *testing.T) {
 	// are of kinds that all seeds share.
 	must(t, p.cluster.StopControllers(t.Context()))
 	for _, kind := range []string{"Database", "Allocation", "Release"} {
-		made := admin.create(definition(kind, sharedGroup, "{type: object, x-kubernetes-preserve-unknown-fields: true}"))
+		made := admin.create(newCRD(kind, sharedGroup, "{type: object, x-kubernetes-preserve-unknown-fields: true}"))
 		admin.awaitObject(keyOf(made), func(o object) bool { return field[string](o, "status.acceptedNames.kind") == kind })
 	}
 	must(t, p.cluster.StartControllers(t.Context()))

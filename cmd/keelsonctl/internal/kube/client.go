@@ -134,8 +134,8 @@ func (c *Client) Delete(ctx context.Context, r Resource, o *unstructured.Unstruc
 	})
 }
 
-// MayPass says whether an error may end by itself: a server or a webhook is down or busy.
-func MayPass(err error) bool {
+// IsTransient says whether an error may end by itself: a server or a webhook is down or busy.
+func IsTransient(err error) bool {
 	if status, ok := errors.AsType[*apierrors.StatusError](err); ok {
 		return status.ErrStatus.Code >= 500 || apierrors.IsTooManyRequests(err)
 	}

@@ -51,7 +51,7 @@ func (c *Client) Resource(ctx context.Context, kind schema.GroupVersionKind) (Re
 	return all[max(slices.IndexFunc(all, func(r Resource) bool { return r.Version == kind.Version }), 0)], nil
 }
 
-// Forget makes Resource ask the server again for a group, in which a definition is new.
+// Forget makes Resource ask the server again for a group, in which a CRD is new.
 func (c *Client) Forget(name string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -60,7 +60,7 @@ func (o *options) connect(ctx context.Context, r *history.Reader) (*applier, err
 	if newer {
 		r.Warn("kube-apiserver is newer than keelsonctl, so the newest fields of built-in objects are not restored: upgrade keelsonctl")
 	}
-	return &applier{Client: client, env: r.Env, wait: o.wait, newer: newer, redefined: map[string]bool{}}, err
+	return &applier{Client: client, env: r.Env, wait: o.wait, newer: newer, changedCRDs: map[string]bool{}}, err
 }
 
 // applier runs the writes of a command.
@@ -70,8 +70,8 @@ type applier struct {
 	wait time.Duration
 	// newer says that the server's objects may have fields that the decoded versions lack.
 	newer bool
-	// redefined has the custom resources whose definitions the command has changed.
-	redefined map[string]bool
+	// changedCRDs has the custom resources whose CRDs the command has changed.
+	changedCRDs map[string]bool
 
 	mu       sync.Mutex
 	progress *cli.Progress
@@ -93,7 +93,7 @@ func tasksOf(steps []*undo.Step, do func(context.Context, *undo.Step) error) (al
 	return all
 }
 
-// temporary is an error that may pass, although its kind does not say so.
+// temporary is a transient error, although its kind does not say so.
 type temporary struct{ error }
 
 func (t temporary) Unwrap() error { return t.error }
@@ -101,16 +101,16 @@ func (t temporary) Unwrap() error { return t.error }
 // errAgain says that an object has changed between two requests.
 var errAgain = temporary{errors.New("it changes all the time")}
 
-// resourceOf returns the resource of an object. kube-apiserver takes a changed definition up a moment later, and would
-// drop the fields that only this one has. So writes to its objects are strict, and awaitSchema has them repeated.
+// resourceOf returns the resource of an object. kube-apiserver loads a changed CRD with a delay, and would drop the
+// fields that only this one has. So writes to its objects are strict, and awaitSchema has them repeated.
 func (a *applier) resourceOf(ctx context.Context, s *undo.Step, o *unstructured.Unstructured) (kube.Resource, error) {
 	r, err := a.Resource(ctx, o.GroupVersionKind())
-	r.Strict = s.Strict || a.redefined[s.Resource()]
+	r.Strict = s.Strict || a.changedCRDs[s.Resource()]
 	return r, err
 }
 
 func (a *applier) awaitSchema(s *undo.Step, err error) error {
-	if a.redefined[s.Resource()] && kube.IsUnknownField(err) {
+	if a.changedCRDs[s.Resource()] && kube.IsUnknownField(err) {
 		return temporary{fmt.Errorf("kube-apiserver still has the schema from before the revert: %w", err)}
 	}
 	return err
@@ -126,8 +126,8 @@ func (a *applier) begin(title string, objects int) {
 // end ends it.
 func (a *applier) end() { a.progress.Finish() }
 
-// try runs tasks at the same time. It repeats those whose errors may pass, until none has succeeded for the time of
-// --wait, and returns them.
+// try runs tasks at the same time. It repeats those whose errors are transient, until none has succeeded for the time
+// of --wait, and returns them.
 func (a *applier) try(ctx context.Context, tasks []task) []task {
 	for delay := 50 * time.Millisecond; ; delay = min(2*delay, 2*time.Second) {
 		tasks = a.round(ctx, tasks, false)
@@ -158,7 +158,7 @@ func (a *applier) round(ctx context.Context, tasks []task, last bool) (again []t
 			case err == nil:
 				a.advanced = time.Now()
 			case ctx.Err() != nil:
-			case !last && mayPass(err):
+			case !last && isTransient(err):
 				again = append(again, t)
 			default:
 				t.Fail(explain(err))
@@ -169,14 +169,14 @@ func (a *applier) round(ctx context.Context, tasks []task, last bool) (again []t
 			return nil
 		})
 	}
-	_ = group.Wait() // the errors are in the verdicts
+	_ = group.Wait() // the errors are in the outcomes
 	return again
 }
 
-// mayPass says whether an error may end by itself.
-func mayPass(err error) bool {
+// isTransient says whether an error may end by itself.
+func isTransient(err error) bool {
 	_, isTemporary := errors.AsType[temporary](err)
-	return isTemporary || kube.MayPass(err) || apierrors.IsConflict(err)
+	return isTemporary || kube.IsTransient(err) || apierrors.IsConflict(err)
 }
 
 // explain returns an error as the reason in a report.

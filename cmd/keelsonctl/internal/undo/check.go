@@ -18,28 +18,28 @@ import (
 )
 
 // kube-apiserver checks a step against the cluster as it is, and earlier steps of the plan may change the answer: they
-// create the namespace, or the server of a webhook. A refusal that they may mend is no failure yet. Such a change is
+// create the namespace, or the server of a webhook. A refusal that they may fix is no failure yet. Such a change is
 // checked again when they are done, and still before the first of its stage is written.
 
-// trial is the dry run of a step, on a copy of it.
-type trial struct {
+// dryRunStep is the dry run of a step, on a copy of it.
+type dryRunStep struct {
 	undo.Step
 	step *undo.Step
-	// unsure says that earlier steps may mend the refusal.
-	unsure bool
+	// needsRecheck says that earlier steps may fix the cause of the refusal.
+	needsRecheck bool
 }
 
 // check lets kube-apiserver check the open steps, and fails those that it will refuse.
-func (a *applier) check(ctx context.Context, plan *undo.Plan) []*trial {
+func (a *applier) check(ctx context.Context, plan *undo.Plan) []*dryRunStep {
 	steps := plan.Open()
 	earlier := preparationOf(steps)
-	return a.dryRun(ctx, plan, steps, func(t *trial, err error) error {
-		if !earlier.mayMend(t.step, err) {
+	return a.dryRun(ctx, plan, steps, func(d *dryRunStep, err error) error {
+		if !earlier.mayFix(d.step, err) {
 			return err
 		}
-		t.unsure = true
-		t.Result = t.Action.Done()
-		t.Note("not checked: it depends on earlier steps, which a dry run does not take")
+		d.needsRecheck = true
+		d.Result = d.Action.Done()
+		d.Note("not checked: it depends on earlier steps, which a dry run does not take")
 		return nil
 	})
 }
@@ -47,19 +47,19 @@ func (a *applier) check(ctx context.Context, plan *undo.Plan) []*trial {
 // cacheDelay is how long admission may take to see a write.
 const cacheDelay = 5 * time.Second
 
-// checkAgain checks the changes that were unsure. Nothing can mend a refusal any more.
-func (a *applier) checkAgain(ctx context.Context, plan *undo.Plan, trials []*trial) {
+// checkAgain checks the changes whose dry runs depended on earlier steps. These are done, so a refusal is final.
+func (a *applier) checkAgain(ctx context.Context, plan *undo.Plan, dryRuns []*dryRunStep) {
 	var steps []*undo.Step
-	for _, t := range trials {
-		if t.unsure && t.step.IsOpen() {
-			steps = append(steps, t.step)
+	for _, d := range dryRuns {
+		if d.needsRecheck && d.step.IsOpen() {
+			steps = append(steps, d.step)
 		}
 	}
 	if len(steps) == 0 {
 		return
 	}
 	began := time.Now()
-	a.dryRun(ctx, plan, steps, func(_ *trial, err error) error {
+	a.dryRun(ctx, plan, steps, func(_ *dryRunStep, err error) error {
 		if time.Since(began) < cacheDelay {
 			return temporary{err}
 		}
@@ -67,22 +67,22 @@ func (a *applier) checkAgain(ctx context.Context, plan *undo.Plan, trials []*tri
 	})
 }
 
-// dryRun tries some steps. judge gets each error, and returns the one that counts.
-func (a *applier) dryRun(ctx context.Context, plan *undo.Plan, steps []*undo.Step, judge func(*trial, error) error) []*trial {
-	dry := &applier{Client: a.ForDryRun(), env: a.env, wait: a.wait, newer: a.newer, redefined: a.redefined}
+// dryRun tries some steps. filter gets each error, and returns the one that counts.
+func (a *applier) dryRun(ctx context.Context, plan *undo.Plan, steps []*undo.Step, filter func(*dryRunStep, error) error) []*dryRunStep {
+	dry := &applier{Client: a.ForDryRun(), env: a.env, wait: a.wait, newer: a.newer, changedCRDs: a.changedCRDs}
 	creator := newCreator(dry, plan)
-	trials := make([]*trial, len(steps))
+	dryRuns := make([]*dryRunStep, len(steps))
 	tasks := make([]task, len(steps))
 	for i, s := range steps {
-		t := &trial{Step: *s, step: s}
-		trials[i] = t
-		tasks[i] = task{&t.Step, func(ctx context.Context) error {
+		d := &dryRunStep{Step: *s, step: s}
+		dryRuns[i] = d
+		tasks[i] = task{&d.Step, func(ctx context.Context) error {
 			write := dry.change
-			if t.Action == undo.Create {
+			if d.Action == undo.Create {
 				write = creator.create
 			}
-			if err := write(ctx, &t.Step); err != nil {
-				return judge(t, err)
+			if err := write(ctx, &d.Step); err != nil {
+				return filter(d, err)
 			}
 			return nil
 		}}
@@ -90,12 +90,12 @@ func (a *applier) dryRun(ctx context.Context, plan *undo.Plan, steps []*undo.Ste
 	dry.begin("dry run", len(tasks))
 	dry.finish(ctx, tasks)
 	dry.end()
-	for _, t := range trials {
-		if t.Result == undo.Failed {
-			t.step.Verdict = t.Verdict
+	for _, d := range dryRuns {
+		if d.Result == undo.Failed {
+			d.step.Outcome = d.Outcome
 		}
 	}
-	return trials
+	return dryRuns
 }
 
 // preparation is what the steps before the patches will have done.
@@ -103,14 +103,14 @@ type preparation struct {
 	// created has the names of the objects that come back, and containers the namespaces and CRDs among them.
 	created    []string
 	containers map[string]bool
-	// redefined has the resources whose CRDs change, and limited the namespaces whose labels or limits do.
-	redefined, limited map[string]bool
+	// changedCRDs has the resources whose CRDs change, and limited the namespaces whose labels or limits do.
+	changedCRDs, limited map[string]bool
 	// admission says that a webhook or a policy is changed or deleted.
 	admission bool
 }
 
 func preparationOf(steps []*undo.Step) *preparation {
-	p := &preparation{containers: map[string]bool{}, redefined: map[string]bool{}, limited: map[string]bool{}}
+	p := &preparation{containers: map[string]bool{}, changedCRDs: map[string]bool{}, limited: map[string]bool{}}
 	for _, s := range steps {
 		switch {
 		case s.Action == undo.Create:
@@ -120,7 +120,7 @@ func preparationOf(steps []*undo.Step) *preparation {
 			p.admission = true
 		case stageOf(s) != early:
 		case s.Is(undo.CRDs):
-			p.redefined[s.Object.Name] = true
+			p.changedCRDs[s.Object.Name] = true
 		case s.Is(undo.Namespaces):
 			p.limited[s.Object.Name] = true
 		default:
@@ -130,18 +130,18 @@ func preparationOf(steps []*undo.Step) *preparation {
 	return p
 }
 
-// mayMend says whether the earlier steps may end the refusal of a step.
-func (p *preparation) mayMend(s *undo.Step, refusal error) bool {
+// mayFix says whether the earlier steps may end the refusal of a step.
+func (p *preparation) mayFix(s *undo.Step, refusal error) bool {
 	message := refusal.Error()
 	lacksCRD := errors.Is(refusal, kube.ErrNotServed) && p.containers[undo.CRDs+"/"+s.Resource()]
 	lacksNamespace := apierrors.IsNotFound(refusal) && p.containers[undo.Namespaces+"/"+s.Object.Namespace]
 	isByAdmission := strings.Contains(message, "webhook") || strings.Contains(message, "AdmissionPolicy")
 	switch {
-	case lacksCRD, lacksNamespace, p.redefined[s.Resource()]:
+	case lacksCRD, lacksNamespace, p.changedCRDs[s.Resource()]:
 		return true
 	case isByAdmission && p.admission && s.Object.Group != undo.AdmissionGroup:
 		return true
-	case kube.MayPass(refusal): // a server is down, and may come back
+	case kube.IsTransient(refusal): // a server is down, and may come back
 		return slices.ContainsFunc(p.created, func(name string) bool { return name != s.Object.Name })
 	case apierrors.IsInvalid(refusal) && !isByAdmission:
 		return false

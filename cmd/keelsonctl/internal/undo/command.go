@@ -59,7 +59,7 @@ type point struct{ flag, text string }
 // work is a plan, with the objects that it was made from.
 type work struct {
 	*undo.Plan
-	*pool
+	*planInput
 	// cluster is nil without --apply and --dry-run.
 	cluster *applier
 	// isUnreachable says that the plan is only made for its advice.
@@ -70,7 +70,7 @@ type work struct {
 
 // makePlan reads the objects, and plans. scope has what only the one command knows.
 func (c *command) makePlan(ctx context.Context, args []string, since point, scope undo.Scope) (w *work, err error) {
-	w = &work{pool: newPool(c.Reader, c.contents)}
+	w = &work{planInput: newPlanInput(c.Reader, c.contents)}
 	if w.since, err = moment.Parse(since.flag, since.text, versions.Moment{}); err != nil {
 		return nil, err
 	}
@@ -89,19 +89,19 @@ func (c *command) makePlan(ctx context.Context, args []string, since point, scop
 	w.cluster = nil
 	w.isUnreachable = true
 	if c.From.IsRunning() && c.read(ctx, w, &options{}, args, since) == nil {
-		c.tellRescue(w)
+		c.tellWhatToSave(w)
 	}
 	return nil, err
 }
 
 // read reads what the plan needs, and makes it. backupFlags say where the backups are.
 func (c *command) read(ctx context.Context, w *work, backupFlags *options, args []string, since point) error {
-	backups, err := openFallback(ctx, w.pool, backupFlags)
+	backups, err := openFallback(ctx, w.planInput, backupFlags)
 	if err != nil {
 		return err
 	}
 	if w.scope.Reverts { // before any name is read, because only the backups may know the type
-		backups.reachBack(w.since, w.scope.Manager != "")
+		backups.extendSource(w.since, w.scope.Manager != "")
 	}
 	if w.references, err = c.References(ctx, args); err != nil {
 		return err
@@ -118,7 +118,7 @@ func (c *command) read(ctx context.Context, w *work, backupFlags *options, args 
 		return err
 	}
 	w.objects.AskedBackups = c.fallback != ""
-	if w.incomplete, err = w.judgeGaps(); err != nil {
+	if w.incomplete, err = w.checkGaps(); err != nil {
 		return err
 	}
 	if err := w.readPresent(ctx, w.cluster); err != nil {
@@ -136,28 +136,28 @@ func (c *command) carryOut(ctx context.Context, w *work, title string, columns .
 	if err := c.awaitDeletions(ctx, w); err != nil {
 		return err
 	}
-	c.tellRescue(w)
+	c.tellWhatToSave(w)
 	// A plan that only creates goes on whatever fails, so it needs no dry run first.
 	mustCheck := w.Changes() && !c.partial && len(w.Pending()) == 0
-	var trials []*trial
+	var dryRuns []*dryRunStep
 	if mustCheck || c.kube.DryRun() {
-		trials = w.cluster.check(ctx, w.Plan)
+		dryRuns = w.cluster.check(ctx, w.Plan)
 	}
 	stops := c.stops(w)
 	c.tell(w)
 	switch {
 	case ctx.Err() != nil:
 	case c.kube.DryRun():
-		for _, t := range trials {
-			t.step.Verdict = t.Verdict
+		for _, d := range dryRuns {
+			d.step.Outcome = d.Outcome
 		}
 		say(c.Err, "This is a dry run: nothing is changed.")
 	case stops:
 		halt(w.Open())
 	default:
-		s := &stages{applier: w.cluster, plan: w.Plan, trials: trials, partial: c.partial}
+		s := &stages{applier: w.cluster, plan: w.Plan, dryRuns: dryRuns, partial: c.partial}
 		s.run(ctx, title)
-		c.tellRescue(w)
+		c.tellWhatToSave(w)
 	}
 	err := report(ctx, c.Env, w.Steps, columns...)
 	if stops && ctx.Err() == nil {

@@ -29,18 +29,18 @@ const unfinished undo.Result = "unfinished"
 // creator creates deleted objects through kube-apiserver.
 type creator struct {
 	*applier
-	// coming are the PVs that should come back, by name.
-	coming map[string]bool
-	// missed are the objects that have failed. It is nil until every object has had its last try.
-	missed map[*undo.Step]bool
+	// wantedPVs are the PVs that should come back, by name.
+	wantedPVs map[string]bool
+	// failedOwners are the owners that could not be created. It is nil until every object has had its last try.
+	failedOwners map[*undo.Step]bool
 }
 
 func newCreator(a *applier, plan *undo.Plan) *creator {
-	c := &creator{applier: a, coming: map[string]bool{}}
+	c := &creator{applier: a, wantedPVs: map[string]bool{}}
 	for _, s := range plan.Steps {
 		isWanted := s.IsOpen() || s.Result == undo.Failed
 		if s.Action == undo.Create && s.Is(undo.PVs) && isWanted {
-			c.coming[s.Object.Name] = true
+			c.wantedPVs[s.Object.Name] = true
 		}
 	}
 	return c
@@ -58,10 +58,10 @@ func (c *creator) createAll(ctx context.Context, all []*undo.Step) {
 		rest = rest[n:]
 	}
 	c.finish(ctx, later) // the server of a webhook may be among the last objects
-	c.missed = map[*undo.Step]bool{}
+	c.failedOwners = map[*undo.Step]bool{}
 	for _, s := range all {
 		for _, owner := range s.Owners {
-			c.missed[owner] = owner.Result == undo.Failed
+			c.failedOwners[owner] = owner.Result == undo.Failed
 		}
 	}
 	lackOwners := slices.DeleteFunc(slices.Clone(all), func(s *undo.Step) bool { return s.Result != unfinished })
@@ -83,7 +83,7 @@ func (c *creator) create(ctx context.Context, s *undo.Step) error {
 	case err != nil || c.DryRun():
 		return err
 	case s.Is(undo.CRDs):
-		if err := c.awaitDefinition(ctx, live); err != nil {
+		if err := c.awaitCRD(ctx, live); err != nil {
 			return err
 		}
 	case s.Rolling && s.Is(undo.StatefulSets) && undo.IsUnfinished(live):
@@ -100,8 +100,8 @@ func (c *creator) resourceFor(ctx context.Context, s *undo.Step, old *unstructur
 	if _, builtin := manifest.Find(s.Resource()); err != nil || builtin || r.Version == old.GroupVersionKind().Version {
 		return r, err
 	}
-	definition, err := c.Find(ctx, undo.CRDKind, "", s.Resource())
-	if err == nil && definition != nil && undo.HasConversionWebhook(definition) {
+	crd, err := c.Find(ctx, undo.CRDKind, "", s.Resource())
+	if err == nil && crd != nil && undo.HasConversionWebhook(crd) {
 		err = fmt.Errorf("it is stored as %s, which is not served, and only a webhook can convert it: serve that version for a moment", old.GetAPIVersion())
 	}
 	return r, err
@@ -120,7 +120,7 @@ func (c *creator) createOrGet(ctx context.Context, s *undo.Step, r kube.Resource
 	refs, _, err := c.owners(ctx, s, old)
 	o.SetOwnerReferences(refs)
 	if err == nil && s.Is(undo.PVCs) {
-		err = c.giveVolume(ctx, s, old, o)
+		err = c.reserveVolume(ctx, s, old, o)
 	}
 	if err != nil {
 		return nil, err
@@ -147,7 +147,7 @@ func (c *creator) createOrGet(ctx context.Context, s *undo.Step, r kube.Resource
 		return nil, c.awaitSchema(s, err)
 	}
 	s.Result = undo.Created
-	return live, c.noteAnswer(s, old, live)
+	return live, c.noteResponse(s, old, live)
 }
 
 // getCreated returns an object that has existed a moment ago.
@@ -159,7 +159,7 @@ func (c *creator) getCreated(ctx context.Context, s *undo.Step, r kube.Resource)
 	return live, err
 }
 
-// existing settles an object whose name is taken. It changes only the ServiceAccount that a new namespace has got.
+// existing handles an object whose name is taken. It changes only the ServiceAccount that a new namespace has got.
 func (c *creator) existing(ctx context.Context, s *undo.Step, r kube.Resource, o, live *unstructured.Unstructured) (*unstructured.Unstructured, error) {
 	switch {
 	case live.GetDeletionTimestamp() != nil:
@@ -175,7 +175,7 @@ func (c *creator) existing(ctx context.Context, s *undo.Step, r kube.Resource, o
 	case undo.IsUnfinished(live):
 		s.Result = undo.Created
 	default:
-		s.Verdict = undo.Verdict{Result: undo.Existed} // the notes are about an object that was not created
+		s.Outcome = undo.Outcome{Result: undo.Existed} // the notes are about an object that was not created
 	}
 	return live, nil
 }
@@ -188,17 +188,17 @@ func isPlainDefaultAccount(account *unstructured.Unstructured) bool {
 // owners returns the references that an object can have by now. more says that another owner is still to come.
 func (c *creator) owners(ctx context.Context, s *undo.Step, old *unstructured.Unstructured) (refs []metav1.OwnerReference, more bool, err error) {
 	for _, ref := range old.GetOwnerReferences() {
-		var notes undo.Verdict
-		living, err := livingOwners(ctx, c, s.Object.Namespace, []metav1.OwnerReference{ref}, &notes)
+		var notes undo.Outcome
+		found, err := existingOwners(ctx, c, s.Object.Namespace, []metav1.OwnerReference{ref}, &notes)
 		if err != nil {
 			return nil, false, err
 		}
 		owner := s.Owners[ref.UID]
-		mayStillCome := c.missed == nil || c.missed[owner]
-		if len(living) == 0 && owner != nil && mayStillCome {
+		mayStillCome := c.failedOwners == nil || c.failedOwners[owner]
+		if len(found) == 0 && owner != nil && mayStillCome {
 			more = true
 		} else {
-			refs = append(refs, living...)
+			refs = append(refs, found...)
 			s.Note(notes.Reason)
 		}
 	}
@@ -213,7 +213,7 @@ func (c *creator) complete(ctx context.Context, s *undo.Step, r kube.Resource, o
 	}
 	refs, more, err := c.owners(ctx, s, old)
 	s.Result = unfinished
-	if more && c.missed != nil {
+	if more && c.failedOwners != nil {
 		// It keeps the field manager of undelete, so that the next run adds the reference.
 		return errors.New("it exists, but lacks the reference to an owner that has failed, and its field managers")
 	} else if err != nil || more {
@@ -282,11 +282,11 @@ func oldManagers(old, live *unstructured.Unstructured) []metav1.ManagedFieldsEnt
 	return entries
 }
 
-// awaitDefinition waits until the server has the resource of a definition.
-func (c *creator) awaitDefinition(ctx context.Context, definition *unstructured.Unstructured) error {
+// awaitCRD waits until the server has the resource of a CRD.
+func (c *creator) awaitCRD(ctx context.Context, crd *unstructured.Unstructured) error {
 	kind := undo.CRDKind
-	kind.Group = undo.Text(definition, "spec", "group")
-	kind.Kind = undo.Text(definition, "spec", "names", "kind")
+	kind.Group = undo.Text(crd, "spec", "group")
+	kind.Kind = undo.Text(crd, "spec", "names", "kind")
 	for deadline := time.Now().Add(max(c.wait, time.Second)); ; {
 		c.Forget(kind.Group)
 		_, err := c.Resource(ctx, kind)

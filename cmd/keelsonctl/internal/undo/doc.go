@@ -7,8 +7,8 @@
 // Both commands read the past from the store, and write only through kube-apiserver. A write to the store would skip
 // admission, and the garbage collector remembers that an owner's UID is gone. Both take the same steps (command.go):
 //
-//  1. Read. pool.go holds the versions of objects. past.go reads those that the plan needs (with answers.go), and
-//     fallback.go adds what only backups have. present.go adds what exists around them (with pending.go).
+//  1. Read. input.go holds the versions of objects. past.go reads those that the plan needs (with query.go), and
+//     fallback.go adds what only backups have. present.go adds related objects of the present (with pending.go).
 //  2. Plan, by a pure function.
 //  3. Stop at known trouble. stop.go waits for pending deletions, and says what to do. check.go asks kube-apiserver for
 //     a dry run of each step.

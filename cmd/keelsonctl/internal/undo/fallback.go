@@ -21,10 +21,10 @@ import (
 	"keelson.io/keelson/sqlstore/archive"
 )
 
-// backup is a snapshot in the place of --fallback, or a part of the log there.
+// backup is a snapshot in the backup location of --fallback, or a part of the WAL archive there.
 type backup source.Backup
 
-// precedes says whether a backup, which may be nil, begins by a moment.
+// precedes says whether a backup, which may be nil, begins no later than a point in time.
 func (b *backup) precedes(m versions.Moment) bool {
 	if b == nil {
 		return false
@@ -45,21 +45,21 @@ func (b *backup) origin() *undo.Backup {
 }
 
 // fallback takes what the history lacks from backups. Their revisions are those of the store, so their versions simply
-// join the pool.
+// join the input of the plan.
 type fallback struct {
-	*pool
-	place   *string          // --fallback
-	backups []source.Backup  // from the newest
-	system  versions.Version // as in systemAt
-	foreign map[archive.ID]bool
-	broken  map[*backup]bool
-	tried   map[*undo.Life]int // how many backups were asked for its content
-	unasked bool               // the member's settings may still name a place
+	*planInput
+	location *string          // --fallback
+	backups  []source.Backup  // from the newest
+	system   versions.Version // as in systemAt
+	foreign  map[archive.ID]bool
+	broken   map[*backup]bool
+	tried    map[*undo.KeyHistory]int // how many backups were asked for its content
+	unasked  bool                     // the member's settings may still name a backup location
 }
 
-// openFallback lists the backups in the place of --fallback. There are none without the flag.
-func openFallback(ctx context.Context, p *pool, o *options) (*fallback, error) {
-	f := &fallback{pool: p, place: &o.fallback, foreign: map[archive.ID]bool{}, broken: map[*backup]bool{}, tried: map[*undo.Life]int{}}
+// openFallback lists the backups in the location of --fallback. There are none without the flag.
+func openFallback(ctx context.Context, p *planInput, o *options) (*fallback, error) {
+	f := &fallback{planInput: p, location: &o.fallback, foreign: map[archive.ID]bool{}, broken: map[*backup]bool{}, tried: map[*undo.KeyHistory]int{}}
 	if o.fallback == "" {
 		f.unasked = o.applies() && p.Backups != nil
 		return f, nil
@@ -70,23 +70,23 @@ func openFallback(ctx context.Context, p *pool, o *options) (*fallback, error) {
 	return f, nil
 }
 
-func (f *fallback) list(ctx context.Context, place string) (err error) {
+func (f *fallback) list(ctx context.Context, location string) (err error) {
 	if f.system, err = systemAt(ctx, f.Source, f.Prefix, versions.Newest); err != nil {
 		return err
 	}
-	if f.backups, err = f.From.Backups(ctx, place); err != nil {
+	if f.backups, err = f.From.Backups(ctx, location); err != nil {
 		return err
 	}
-	*f.place = place // no message asks for the flag any more
+	*f.location = location // no message asks for the flag any more
 	return nil
 }
 
 // askSettings lists the backups of this machine's member. Nobody has asked for them, so the command goes on without.
 func (f *fallback) askSettings(ctx context.Context) {
 	f.unasked = false
-	place, err := f.Backups()
-	if err == nil && place != "" {
-		err = f.list(ctx, place)
+	location, err := f.Backups()
+	if err == nil && location != "" {
+		err = f.list(ctx, location)
 	}
 	if err != nil {
 		f.Warn(fmt.Sprintf("the member's backups are not used: %v", err))
@@ -161,44 +161,44 @@ func (f *fallback) isForeign(system versions.Version) (bool, error) {
 	return ours != theirs, nil
 }
 
-// reaching is the source of revert. It takes the moment from the backups, if the history begins later.
-type reaching struct {
+// extendedSource is the source of revert. It reads from the backups if the history begins after the point in time.
+type extendedSource struct {
 	source.Joined
 	fallback *fallback
-	moment   versions.Moment
-	// writes says that each write since the moment is needed. Else the state at the moment is enough.
-	writes  bool
-	place   versions.Source // once it is needed
-	refusal error           // says why the place is of no use
+	at       versions.Moment
+	// writes says that each write since the point in time is needed. Otherwise the state at that point is enough.
+	writes   bool
+	location versions.Source // once it is needed
+	refusal  error           // says why the location is of no use
 }
 
-// reachBack lets the pool's source reach back to a moment.
-func (f *fallback) reachBack(moment versions.Moment, writes bool) {
+// extendSource joins the backups to the source, so that it goes back to a point in time.
+func (f *fallback) extendSource(at versions.Moment, writes bool) {
 	f.ForOlder = "give --fallback with the place of the backups"
-	_, isExtended := f.Source.(*reaching)
+	_, isExtended := f.Source.(*extendedSource)
 	mayHaveBackups := f.unasked || f.backups != nil
 	if isExtended || !mayHaveBackups {
 		return
 	}
-	r := &reaching{fallback: f, moment: moment, writes: writes}
+	r := &extendedSource{fallback: f, at: at, writes: writes}
 	r.Joined = source.Joined{Source: f.Source, Earlier: r.earlier}
 	f.Source = r
 }
 
 // Read implements versions.Source. A search for names asks for the whole history, which must not replay all backups.
-func (r *reaching) Read(ctx context.Context, q versions.Query, fn func(versions.Version) error) (versions.Period, error) {
+func (r *extendedSource) Read(ctx context.Context, q versions.Query, fn func(versions.Version) error) (versions.Period, error) {
 	if q.Since == (versions.Moment{}) {
-		covered, _, err := r.Covers(ctx, q, r.moment)
+		covered, _, err := r.Covers(ctx, q, r.at)
 		if covered || err != nil {
 			return r.Source.Read(ctx, q, fn)
 		}
-		q.Since = r.moment
+		q.Since = r.at
 	}
 	return r.Joined.Read(ctx, q, fn)
 }
 
 // earlier is that of source.Joined.
-func (r *reaching) earlier(ctx context.Context, q versions.Query, has versions.Period) (_ versions.Source, end versions.Moment, _ error) {
+func (r *extendedSource) earlier(ctx context.Context, q versions.Query, has versions.Period) (_ versions.Source, end versions.Moment, _ error) {
 	f := r.fallback
 	if f.unasked {
 		f.askSettings(ctx)
@@ -206,25 +206,25 @@ func (r *reaching) earlier(ctx context.Context, q versions.Query, has versions.P
 	if f.backups == nil {
 		return nil, end, nil
 	}
-	if r.place == nil {
+	if r.location == nil {
 		r.refusal = r.open(ctx)
 	}
 	if r.refusal != nil && has.Shorter && q.Name == "" {
 		return nil, end, ctx.Err() // as without backups, a warning names the resource
 	}
 	if r.refusal != nil {
-		return nil, end, fmt.Errorf("%w\nThe backups in %s were asked, because the history begins at %s", r.refusal, *f.place, history.Beginning(has))
+		return nil, end, fmt.Errorf("%w\nThe backups in %s were asked, because the history begins at %s", r.refusal, *f.location, history.Beginning(has))
 	}
 	if !r.writes {
 		end = q.Since
 	}
-	return r.place, end, nil
+	return r.location, end, nil
 }
 
-// open opens the place, and checks that it has the moment of this cluster.
-func (r *reaching) open(ctx context.Context) error {
-	r.place = r.fallback.From.OpenPlaceOf(r.fallback.backups[0])
-	system, err := systemAt(ctx, r.place, r.fallback.Prefix, r.moment)
+// open opens the backup location, and checks that it has this cluster at the point in time.
+func (r *extendedSource) open(ctx context.Context) error {
+	r.location = r.fallback.From.OpenPlaceOf(r.fallback.backups[0])
+	system, err := systemAt(ctx, r.location, r.fallback.Prefix, r.at)
 	if err != nil {
 		return err
 	}
@@ -236,35 +236,35 @@ func (r *reaching) open(ctx context.Context) error {
 }
 
 // Close implements versions.Source.
-func (r *reaching) Close() error {
-	if r.place == nil {
+func (r *extendedSource) Close() error {
+	if r.location == nil {
 		return r.Source.Close()
 	}
-	return errors.Join(r.place.Close(), r.Source.Close())
+	return errors.Join(r.location.Close(), r.Source.Close())
 }
 
-// next adds the newest backup that may have something that lacks, or that is from before the end of a gap, and was not
+// next adds the newest backup that may have some missing content, or that is from before the end of a gap, and was not
 // asked for it yet. It returns the backup, or nil if there is no further one.
-func (f *fallback) next(ctx context.Context, allLacks []undo.Lack, allGaps []*answer) (*backup, error) {
-	if f.unasked && len(allLacks)+len(allGaps) > 0 {
+func (f *fallback) next(ctx context.Context, allMissing []undo.MissingContent, allGaps []*queryResult) (*backup, error) {
+	if f.unasked && len(allMissing)+len(allGaps) > 0 {
 		f.askSettings(ctx)
 	}
 	for k := 0; k < len(f.backups) && ctx.Err() == nil; k++ {
 		b := (*backup)(&f.backups[k])
 		// A snapshot also has the versions since its last compaction.
-		lacks := slices.DeleteFunc(slices.Clone(allLacks), func(m undo.Lack) bool {
+		missing := slices.DeleteFunc(slices.Clone(allMissing), func(m undo.MissingContent) bool {
 			mayHaveIt := b.Revision >= m.First && b.CompactRevision < m.Before
-			return f.tried[m.Life] > k || !mayHaveIt
+			return f.tried[m.KeyHistory] > k || !mayHaveIt
 		})
-		gaps := slices.DeleteFunc(slices.Clone(allGaps), func(a *answer) bool { return a.tried > k || f.backups[k].Begins() >= a.Named })
-		if len(lacks)+len(gaps) == 0 || f.foreign[b.ClusterID] || f.broken[b] {
+		gaps := slices.DeleteFunc(slices.Clone(allGaps), func(res *queryResult) bool { return res.tried > k || f.backups[k].Begins() >= res.Named })
+		if len(missing)+len(gaps) == 0 || f.foreign[b.ClusterID] || f.broken[b] {
 			continue
 		}
-		for _, m := range lacks {
-			f.tried[m.Life] = k + 1
+		for _, m := range missing {
+			f.tried[m.KeyHistory] = k + 1
 		}
-		for _, a := range gaps {
-			a.tried = k + 1
+		for _, res := range gaps {
+			res.tried = k + 1
 		}
 		from, err := f.From.OpenBackup(ctx, source.Backup(*b))
 		if errors.Is(err, archive.ErrNoKey) { // the backup is whole, and an older one would give older content
@@ -277,7 +277,7 @@ func (f *fallback) next(ctx context.Context, allLacks []undo.Lack, allGaps []*an
 		}
 		err = f.recognize(ctx, from, b)
 		if err == nil && !f.foreign[b.ClusterID] {
-			err = cmp.Or(f.addLacking(ctx, from, b, lacks), f.fill(ctx, from, b, gaps))
+			err = cmp.Or(f.addMissing(ctx, from, b, missing), f.fill(ctx, from, b, gaps))
 		}
 		if err = errors.Join(err, from.Close()); err != nil || !f.foreign[b.ClusterID] {
 			return b, err
@@ -287,8 +287,8 @@ func (f *fallback) next(ctx context.Context, allLacks []undo.Lack, allGaps []*an
 	return nil, ctx.Err()
 }
 
-func (f *fallback) addLacking(ctx context.Context, from versions.Source, b *backup, lacks []undo.Lack) error {
-	for _, m := range lacks {
+func (f *fallback) addMissing(ctx context.Context, from versions.Source, b *backup, missing []undo.MissingContent) error {
+	for _, m := range missing {
 		_, err := from.Read(ctx, versions.Query{Selection: f.selectionOf(m.Object)}, func(v versions.Version) (err error) {
 			if v.Revision >= m.First && v.Revision < m.Before && !v.Deleted {
 				_, err = f.add(v, b.origin())
@@ -303,20 +303,20 @@ func (f *fallback) addLacking(ctx context.Context, from versions.Source, b *back
 }
 
 // fill adds the objects that a backup has, and that were deleted between it and the beginning of the history.
-func (f *fallback) fill(ctx context.Context, from versions.Source, b *backup, gaps []*answer) error {
-	for _, a := range gaps {
-		a.filled = b
+func (f *fallback) fill(ctx context.Context, from versions.Source, b *backup, gaps []*queryResult) error {
+	for _, res := range gaps {
+		res.filled = b
 		if b.Log != nil {
-			if err := f.fillFromLog(ctx, from, b, a); err != nil {
+			if err := f.fillFromWAL(ctx, from, b, res); err != nil {
 				return err
 			}
-			if b.Revision >= a.Named {
+			if b.Revision >= res.Named {
 				continue
 			}
 		}
 		// The history has these objects, unless they were deleted before it began.
 		first := map[string]versions.Version{}
-		q := versions.Query{Selection: a.Selection, Since: versions.Moment{Revision: a.Named}, Withheld: true}
+		q := versions.Query{Selection: res.Selection, Since: versions.Moment{Revision: res.Named}, Withheld: true}
 		_, err := f.Source.Read(ctx, q, func(v versions.Version) error {
 			if old, ok := first[v.Key]; !ok || v.Revision < old.Revision {
 				v.Value = nil
@@ -327,17 +327,17 @@ func (f *fallback) fill(ctx context.Context, from versions.Source, b *backup, ga
 		if err != nil {
 			return err
 		}
-		_, err = from.Read(ctx, versions.Query{Selection: a.Selection, Since: versions.Newest}, func(v versions.Version) error {
+		_, err = from.Read(ctx, versions.Query{Selection: res.Selection, Since: versions.Newest}, func(v versions.Version) error {
 			next, later := first[v.Key]
 			isRecreated := next.Created && next.Revision > b.Revision
 			gone := !later || isRecreated
-			if !gone && a.lives[v.Key] == nil {
+			if !gone && res.histories[v.Key] == nil {
 				return nil
 			}
-			l, err := f.add(v, b.origin())
-			a.lives[v.Key] = l
-			if err == nil && gone && !isDeletedWithin(l, v.Revision, a.Named) {
-				assumeDeleted(l, a.Named, next.Revision)
+			h, err := f.add(v, b.origin())
+			res.histories[v.Key] = h
+			if err == nil && gone && !isDeletedWithin(h, v.Revision, res.Named) {
+				assumeDeleted(h, res.Named, next.Revision)
 			}
 			return err
 		})
@@ -348,13 +348,13 @@ func (f *fallback) fill(ctx context.Context, from versions.Source, b *backup, ga
 	return nil
 }
 
-// fillFromLog adds the objects that a part of the log has deleted before the history began.
-func (f *fallback) fillFromLog(ctx context.Context, from versions.Source, b *backup, a *answer) error {
-	q := versions.Query{Selection: a.Selection}
+// fillFromWAL adds the objects that were deleted before the history began, from a part of the WAL archive.
+func (f *fallback) fillFromWAL(ctx context.Context, from versions.Source, b *backup, res *queryResult) error {
+	q := versions.Query{Selection: res.Selection}
 	deleted := map[string]bool{}
 	_, err := from.Read(ctx, q, func(v versions.Version) error {
-		isBeforeHistory := v.Revision <= a.Named
-		isInPeriod := v.Revision > a.since.Revision && !v.Time.Before(a.since.Time)
+		isBeforeHistory := v.Revision <= res.Named
+		isInPeriod := v.Revision > res.since.Revision && !v.Time.Before(res.since.Time)
 		if v.Deleted && isBeforeHistory && isInPeriod {
 			deleted[v.Key] = true
 		}
@@ -365,7 +365,7 @@ func (f *fallback) fillFromLog(ctx context.Context, from versions.Source, b *bac
 	}
 	_, err = from.Read(ctx, q, func(v versions.Version) (err error) {
 		if deleted[v.Key] {
-			a.lives[v.Key], err = f.add(v, b.origin())
+			res.histories[v.Key], err = f.add(v, b.origin())
 		}
 		return err
 	})
@@ -373,33 +373,33 @@ func (f *fallback) fillFromLog(ctx context.Context, from versions.Source, b *bac
 }
 
 // isDeletedWithin says whether a deletion is known after one revision and up to another, as from a later part of the
-// log.
-func isDeletedWithin(l *undo.Life, after, until int64) bool {
-	return slices.ContainsFunc(l.Versions, func(v *undo.Version) bool { return v.Deleted && v.Revision > after && v.Revision <= until })
+// WAL archive.
+func isDeletedWithin(h *undo.KeyHistory, after, until int64) bool {
+	return slices.ContainsFunc(h.Versions, func(v *undo.Version) bool { return v.Deleted && v.Revision > after && v.Revision <= until })
 }
 
 // assumeDeleted adds a deletion that was before the history began. again is the revision at which another object took
 // the name, or 0.
-func assumeDeleted(l *undo.Life, begins, again int64) {
+func assumeDeleted(h *undo.KeyHistory, begins, again int64) {
 	if again != 0 {
 		begins = min(begins, again-1)
-		l.Add(&undo.Version{Revision: again, Created: true, Withheld: true})
+		h.Add(&undo.Version{Revision: again, Created: true, Withheld: true})
 	}
-	l.Add(&undo.Version{Revision: begins, Deleted: true, Assumed: true})
+	h.Add(&undo.Version{Revision: begins, Deleted: true, Assumed: true})
 }
 
-// withForgotten adds the custom resources of a namespace whose definitions were deleted before the history began. Only
-// the backups know these.
-func (p *pool) withForgotten(ctx context.Context, all []versions.Selection, namespace string, since versions.Moment) ([]versions.Selection, error) {
+// withDeletedCRDs adds the custom resources of a namespace whose CRDs were deleted before the history began. Only the
+// backups know these.
+func (p *planInput) withDeletedCRDs(ctx context.Context, all []versions.Selection, namespace string, since versions.Moment) ([]versions.Selection, error) {
 	if p.From.Snapshot != "" {
 		return all, nil
 	}
-	a, err := p.readCounting(ctx, p.builtin(undo.CRDs, ""), since)
-	if err != nil || a.filled == nil {
+	res, err := p.readCounting(ctx, p.builtin(undo.CRDs, ""), since)
+	if err != nil || res.filled == nil {
 		return all, err
 	}
-	for _, l := range a.lives {
-		plural, group, _ := strings.Cut(l.Object.Name, ".")
+	for _, h := range res.histories {
+		plural, group, _ := strings.Cut(h.Object.Name, ".")
 		if !slices.ContainsFunc(all, func(sel versions.Selection) bool { return sel.Resource.Group == group && sel.Resource.Plural == plural }) {
 			r := &registry.Resource{Group: group, Plural: plural, Namespaced: true}
 			all = append(all, versions.Selection{Prefix: p.Prefix, Resource: r, Namespace: namespace})

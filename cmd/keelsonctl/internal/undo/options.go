@@ -98,13 +98,13 @@ func targetOf(ref history.Reference) undo.Target {
 }
 
 // checkExcluded refuses a name of --exclude that no object has. A misspelt one would let the real object be written.
-func (p *pool) checkExcluded(ctx context.Context) error {
+func (p *planInput) checkExcluded(ctx context.Context) error {
 	unread := map[undo.Target]bool{}
 	for _, t := range p.scope.Exclude {
 		unread[t] = t.Name != ""
 	}
-	for _, l := range p.objects.Lives {
-		delete(unread, undo.Target{Resource: l.Resource(), Name: l.Object.Name})
+	for _, h := range p.objects.Histories {
+		delete(unread, undo.Target{Resource: h.Resource(), Name: h.Object.Name})
 	}
 	for _, t := range p.scope.Exclude {
 		if !unread[t] {

@@ -21,7 +21,7 @@ import (
 // This file reads the past: what the arguments cover, and then what the planner asks for. It decides nothing.
 
 // readChanges reads all versions that the arguments of revert have had since the point in time.
-func (p *pool) readChanges(ctx context.Context, args []string, since point) error {
+func (p *planInput) readChanges(ctx context.Context, args []string, since point) error {
 	selections, err := p.Selections(ctx, args, p.since)
 	if err != nil {
 		return err
@@ -30,17 +30,17 @@ func (p *pool) readChanges(ctx context.Context, args []string, since point) erro
 		selections = history.Lasting(selections)
 	}
 	for _, s := range selections {
-		a := &answer{Selection: s, since: p.since, lives: map[string]*undo.Life{}}
+		res := &queryResult{Selection: s, since: p.since, histories: map[string]*undo.KeyHistory{}}
 		q := versions.Query{Selection: s, Since: p.since, Changed: s.Name == "", Withheld: true}
-		a.Period, err = p.Read(ctx, q, func(v versions.Version) error { return p.addToAnswer(a, v) })
+		res.Period, err = p.Read(ctx, q, func(v versions.Version) error { return p.addToResult(res, v) })
 		if err != nil {
 			return err
 		}
-		if p.scope.Manager != "" && a.GapUntil != 0 {
+		if p.scope.Manager != "" && res.GapUntil != 0 {
 			return fmt.Errorf("name a later moment, or use --to: neither the history nor the backups have all writes between the revisions %d and %d",
-				a.GapAfter, a.GapUntil)
+				res.GapAfter, res.GapUntil)
 		}
-		if err := p.finishAnswer(ctx, a); err != nil {
+		if err := p.finishResult(ctx, res); err != nil {
 			return err
 		}
 	}
@@ -48,10 +48,10 @@ func (p *pool) readChanges(ctx context.Context, args []string, since point) erro
 		return fmt.Errorf("--%s %s: %w", since.flag, since.text, err)
 	}
 	// These objects would look new.
-	maps.DeleteFunc(p.objects.Lives, func(_ string, l *undo.Life) bool { return l.Is(p.short...) })
-	lives := slices.Collect(maps.Values(p.objects.Lives))
+	maps.DeleteFunc(p.objects.Histories, func(_ string, h *undo.KeyHistory) bool { return h.Is(p.short...) })
+	histories := slices.Collect(maps.Values(p.objects.Histories))
 	for _, r := range p.references {
-		if r.Name != "" && !slices.ContainsFunc(lives, func(l *undo.Life) bool { return selects(p.Selection(r), l.Object) }) {
+		if r.Name != "" && !slices.ContainsFunc(histories, func(h *undo.KeyHistory) bool { return selects(p.Selection(r), h.Object) }) {
 			return fmt.Errorf("%s does not exist%s, and did not at %s", r, p.Where(r), since.text)
 		}
 	}
@@ -59,23 +59,23 @@ func (p *pool) readChanges(ctx context.Context, args []string, since point) erro
 }
 
 // readPast reads deletions from the history, and then from as many backups as it takes.
-func (p *pool) readPast(ctx context.Context, backups *fallback) error {
+func (p *planInput) readPast(ctx context.Context, backups *fallback) error {
 	for {
-		lacks, err := p.readDeletions(ctx)
+		missing, err := p.readDeletions(ctx)
 		if err != nil {
 			return err
 		}
-		if b, err := backups.next(ctx, lacks, p.gaps); b == nil || err != nil {
+		if b, err := backups.next(ctx, missing, p.gaps); b == nil || err != nil {
 			return err
 		}
-		for _, a := range p.asked {
-			a.setPeriod()
+		for _, res := range p.results {
+			res.setPeriod()
 		}
 	}
 }
 
 // readDeletions asks the history once. It returns what only a backup can have, and notes the gaps.
-func (p *pool) readDeletions(ctx context.Context) ([]undo.Lack, error) {
+func (p *planInput) readDeletions(ctx context.Context) ([]undo.MissingContent, error) {
 	p.gaps = nil
 	p.notes = nil
 	if !p.scope.Reverts {
@@ -111,11 +111,11 @@ func (p *pool) readDeletions(ctx context.Context) ([]undo.Lack, error) {
 	if needs.Volumes && !p.scope.Manifests {
 		needed = append(needed, undo.PVs)
 	}
-	return needs.Lacks, p.readNeeded(ctx, needed...)
+	return needs.Missing, p.readNeeded(ctx, needed...)
 }
 
 // readArguments reads the deletions that the arguments of undelete cover.
-func (p *pool) readArguments(ctx context.Context) error {
+func (p *planInput) readArguments(ctx context.Context) error {
 	if p.scope.IsWide() {
 		return p.readNamespace(ctx, p.Namespace, p.since)
 	}
@@ -124,21 +124,21 @@ func (p *pool) readArguments(ctx context.Context) error {
 		if r.Name == "" {
 			since = p.sinceForTypes()
 		}
-		a, err := p.readCounting(ctx, p.Selection(r), since)
+		res, err := p.readCounting(ctx, p.Selection(r), since)
 		if err != nil {
 			return err
 		}
 		// An object may have been deleted before the history began.
 		mayBeOlder := r.Name != "" && !p.scope.HasPoint && p.From.Snapshot == ""
-		if mayBeOlder && len(a.lives) == 0 && !a.covered() {
-			p.gaps = append(p.gaps, a)
+		if mayBeOlder && len(res.histories) == 0 && !res.covered() {
+			p.gaps = append(p.gaps, res)
 		}
 	}
 	return nil
 }
 
 // sinceForTypes leaves out the few old deletions that a snapshot happens to have.
-func (p *pool) sinceForTypes() versions.Moment {
+func (p *planInput) sinceForTypes() versions.Moment {
 	if !p.scope.HasPoint && p.From.Snapshot != "" && !p.From.HasLog {
 		return versions.Newest
 	}
@@ -147,7 +147,7 @@ func (p *pool) sinceForTypes() versions.Moment {
 
 // readNeeded reads the deletions of resources that objects need. A gap is no loss here: an object is deleted before its
 // namespace and its CRD.
-func (p *pool) readNeeded(ctx context.Context, resources ...string) error {
+func (p *planInput) readNeeded(ctx context.Context, resources ...string) error {
 	for _, resource := range resources {
 		if _, err := p.deleted(ctx, p.builtin(resource, ""), p.sinceForTypes()); err != nil {
 			return err
@@ -156,7 +156,7 @@ func (p *pool) readNeeded(ctx context.Context, resources ...string) error {
 	return nil
 }
 
-func (p *pool) readArea(ctx context.Context, area undo.Area) error {
+func (p *planInput) readArea(ctx context.Context, area undo.Area) error {
 	since := p.since
 	switch {
 	case p.scope.HasPoint:
@@ -168,17 +168,17 @@ func (p *pool) readArea(ctx context.Context, area undo.Area) error {
 	if area.Resource == "" {
 		return p.readNamespace(ctx, area.Namespace, since)
 	}
-	_, err := p.readCounting(ctx, p.definedBy(area.Resource), since)
+	_, err := p.readCounting(ctx, p.objectsOfCRD(area.Resource), since)
 	return err
 }
 
-// readNamespace reads what was deleted in a namespace after a moment, or in all if the name is empty.
-func (p *pool) readNamespace(ctx context.Context, name string, since versions.Moment) error {
+// readNamespace reads what was deleted in a namespace after a point in time, or in all if the name is empty.
+func (p *planInput) readNamespace(ctx context.Context, name string, since versions.Moment) error {
 	selections, err := p.InNamespace(ctx, name, since)
 	if err != nil {
 		return err
 	}
-	if selections, err = p.withForgotten(ctx, selections, name, since); err != nil {
+	if selections, err = p.withDeletedCRDs(ctx, selections, name, since); err != nil {
 		return err
 	}
 	for _, s := range history.Lasting(selections) {
@@ -190,28 +190,28 @@ func (p *pool) readNamespace(ctx context.Context, name string, since versions.Mo
 }
 
 // readCounting is deleted for a selection in which a gap of the history counts.
-func (p *pool) readCounting(ctx context.Context, s versions.Selection, since versions.Moment) (*answer, error) {
-	a, err := p.deleted(ctx, s, since)
+func (p *planInput) readCounting(ctx context.Context, s versions.Selection, since versions.Moment) (*queryResult, error) {
+	res, err := p.deleted(ctx, s, since)
 	if err != nil {
 		return nil, err
 	}
-	if since != (versions.Moment{}) && !a.covered() && !a.filled.precedes(since) {
-		p.gaps = append(p.gaps, a)
+	if since != (versions.Moment{}) && !res.covered() && !res.filled.precedes(since) {
+		p.gaps = append(p.gaps, res)
 	}
-	return a, nil
+	return res, nil
 }
 
-// judgeGaps refuses a search that the history does not cover. If backups were asked, too, there is nothing more to try:
+// checkGaps refuses a search that the history does not cover. If backups were asked, too, there is nothing more to try:
 // what was found comes back, and the error is incomplete.
-func (p *pool) judgeGaps() (incomplete, err error) {
-	var widest *answer
-	for _, a := range p.gaps {
+func (p *planInput) checkGaps() (incomplete, err error) {
+	var widest *queryResult
+	for _, res := range p.gaps {
 		switch {
-		case a.since == versions.Moment{}: // nothing says that the object has ever existed
-		case a.Shorter && a.Name == "":
-			p.short = append(p.short, cli.ResourceName(a.Resource.Group, a.Resource.Plural))
-		case widest == nil || a.Named > widest.Named:
-			widest = a
+		case res.since == versions.Moment{}: // nothing says that the object has ever existed
+		case res.Shorter && res.Name == "":
+			p.short = append(p.short, cli.ResourceName(res.Resource.Group, res.Resource.Plural))
+		case widest == nil || res.Named > widest.Named:
+			widest = res
 		}
 	}
 	slices.Sort(p.short)

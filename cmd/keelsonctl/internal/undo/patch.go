@@ -90,7 +90,7 @@ func (a *applier) renewOwners(ctx context.Context, s *undo.Step, now, wanted *un
 	if len(back) == 0 {
 		return nil
 	}
-	back, err := livingOwners(ctx, a, s.Object.Namespace, back, &s.Verdict)
+	back, err := existingOwners(ctx, a, s.Object.Namespace, back, &s.Outcome)
 	wanted.SetOwnerReferences(append(kept, back...))
 	return err
 }
@@ -116,7 +116,7 @@ func (a *applier) send(ctx context.Context, r kube.Resource, s *undo.Step, both 
 	if err != nil {
 		return nil, err
 	}
-	return live, a.noteAnswer(s, both[1], live)
+	return live, a.noteResponse(s, both[1], live)
 }
 
 // rebase returns both sides of the change of an object that was written after the store was read, as by a controller

@@ -24,17 +24,17 @@ import (
 // This file reads the deletions that have begun and not ended.
 
 // askForPending adds those of some objects that the cluster is still deleting. Their steps report any other error.
-func (p *pool) askForPending(ctx context.Context, cluster *applier, lives []*undo.Life) error {
+func (p *planInput) askForPending(ctx context.Context, cluster *applier, histories []*undo.KeyHistory) error {
 	var group errgroup.Group
 	group.SetLimit(inFlight)
-	values := make([][]byte, len(lives))
-	for i, l := range lives {
-		known := slices.IndexFunc(l.Versions, func(v *undo.Version) bool { return !v.Kind().Empty() })
+	values := make([][]byte, len(histories))
+	for i, h := range histories {
+		known := slices.IndexFunc(h.Versions, func(v *undo.Version) bool { return !v.Kind().Empty() })
 		if known < 0 {
 			continue
 		}
 		group.Go(func() (err error) {
-			live, _ := cluster.Find(ctx, l.Versions[known].Kind(), l.Object.Namespace, l.Object.Name)
+			live, _ := cluster.Find(ctx, h.Versions[known].Kind(), h.Object.Namespace, h.Object.Name)
 			if live != nil && live.GetDeletionTimestamp() != nil {
 				values[i], err = live.MarshalJSON()
 			}
@@ -44,12 +44,12 @@ func (p *pool) askForPending(ctx context.Context, cluster *applier, lives []*und
 	if err := group.Wait(); err != nil {
 		return err
 	}
-	for i, l := range lives {
+	for i, h := range histories {
 		if values[i] == nil {
 			continue
 		}
-		now := versions.Version{Key: l.Key, Object: l.Object, Revision: l.Last().Revision + 1, Value: values[i]}
-		if _, err := p.addTo(p.objects.Around, now, nil); err != nil {
+		now := versions.Version{Key: h.Key, Object: h.Object, Revision: h.Last().Revision + 1, Value: values[i]}
+		if _, err := p.addTo(p.objects.Related, now, nil); err != nil {
 			return err
 		}
 	}
@@ -58,20 +58,20 @@ func (p *pool) askForPending(ctx context.Context, cluster *applier, lives []*und
 
 // readPending reads the pending deletions that matter: those since an incident, which may be nil, and those that hold
 // up a namespace or a CRD. It also reads what their objects own.
-func (p *pool) readPending(ctx context.Context, incident *undo.Version) error {
+func (p *planInput) readPending(ctx context.Context, incident *undo.Version) error {
 	if incident != nil {
 		if err := p.readPendingSince(ctx, incident); err != nil {
 			return err
 		}
 	}
-	for _, l := range p.objects.Lives {
+	for _, h := range p.objects.Histories {
 		var err error
 		switch {
-		case !l.IsPending():
-		case l.Is(undo.Namespaces):
-			err = p.readAllIn(ctx, l.Object.Name, isPending)
-		case l.Is(undo.CRDs):
-			_, err = p.readAround(ctx, p.Source, versions.Query{Selection: p.definedBy(l.Object.Name), Since: versions.Newest}, isPending)
+		case !h.IsPending():
+		case h.Is(undo.Namespaces):
+			err = p.readAllIn(ctx, h.Object.Name, isPending)
+		case h.Is(undo.CRDs):
+			_, err = p.readRelated(ctx, p.Source, versions.Query{Selection: p.objectsOfCRD(h.Object.Name), Since: versions.Newest}, isPending)
 		}
 		if err != nil {
 			return err
@@ -80,7 +80,7 @@ func (p *pool) readPending(ctx context.Context, incident *undo.Version) error {
 	return p.readDependents(ctx)
 }
 
-func (p *pool) readPendingSince(ctx context.Context, incident *undo.Version) error {
+func (p *planInput) readPendingSince(ctx context.Context, incident *undo.Version) error {
 	since := versions.Moment{Revision: max(incident.Revision-1, 1)}
 	if incident.Seconds > 0 {
 		since = versions.Moment{Time: time.Unix(incident.Seconds, 0).Add(-undo.Nearby)}
@@ -94,7 +94,7 @@ func (p *pool) readPendingSince(ctx context.Context, incident *undo.Version) err
 		if !isContainer && nature.OfResource(s.Resource.Group, s.Resource.Plural) != nature.Custom {
 			continue
 		}
-		if _, err := p.readAround(ctx, p.ownSource(), versions.Query{Selection: s, Since: since, Changed: true}, isPending); err != nil {
+		if _, err := p.readRelated(ctx, p.ownSource(), versions.Query{Selection: s, Since: since, Changed: true}, isPending); err != nil {
 			return err
 		}
 	}
@@ -102,13 +102,13 @@ func (p *pool) readPendingSince(ctx context.Context, incident *undo.Version) err
 }
 
 // readAllIn reads the present objects of a namespace, or of all, that keep accepts.
-func (p *pool) readAllIn(ctx context.Context, namespace string, keep func(versions.Version) bool) error {
+func (p *planInput) readAllIn(ctx context.Context, namespace string, keep func(versions.Version) bool) error {
 	selections, err := p.InNamespace(ctx, namespace, versions.Newest)
 	if err != nil {
 		return err
 	}
 	for _, s := range history.Lasting(selections) {
-		if _, err := p.readAround(ctx, p.Source, versions.Query{Selection: s, Since: versions.Newest}, keep); err != nil {
+		if _, err := p.readRelated(ctx, p.Source, versions.Query{Selection: s, Since: versions.Newest}, keep); err != nil {
 			return err
 		}
 	}
@@ -116,21 +116,21 @@ func (p *pool) readAllIn(ctx context.Context, namespace string, keep func(versio
 }
 
 // ownSource is the source without the backups that revert has joined to it.
-func (p *pool) ownSource() versions.Source {
-	if joined, ok := p.Source.(*reaching); ok {
+func (p *planInput) ownSource() versions.Source {
+	if joined, ok := p.Source.(*extendedSource); ok {
 		return joined.Source
 	}
 	return p.Source
 }
 
-func (p *pool) readDependents(ctx context.Context) error {
+func (p *planInput) readDependents(ctx context.Context) error {
 	owners := map[types.UID]bool{}
 	namespaces := map[string]bool{}
-	for _, lives := range []map[string]*undo.Life{p.objects.Lives, p.objects.Around} {
-		for _, l := range lives {
-			if p.objects.WaitsForProgram(l) {
-				owners[l.Last().UID()] = true
-				namespaces[l.Object.Namespace] = true
+	for _, histories := range []map[string]*undo.KeyHistory{p.objects.Histories, p.objects.Related} {
+		for _, h := range histories {
+			if p.objects.WaitsForProgram(h) {
+				owners[h.Last().UID()] = true
+				namespaces[h.Object.Namespace] = true
 			}
 		}
 	}

@@ -18,9 +18,9 @@ import (
 )
 
 // readPresent reads what the planner asks for of the objects that exist. cluster may be nil.
-func (p *pool) readPresent(ctx context.Context, cluster *applier) error {
+func (p *planInput) readPresent(ctx context.Context, cluster *applier) error {
 	needs := undo.PresentNeeds(&p.objects, p.scope)
-	now := newStored(p)
+	now := newStoreFinder(p)
 	if cluster != nil && !p.From.IsRunning() {
 		if err := p.askForPending(ctx, cluster, needs.Deleted); err != nil {
 			return err
@@ -49,31 +49,31 @@ func (p *pool) readPresent(ctx context.Context, cluster *applier) error {
 	if cluster == nil {
 		return nil
 	}
-	for l, then := range needs.Converted {
-		if err := p.convert(ctx, cluster, l, then); err != nil {
-			return fmt.Errorf("%s: %w", l.Where(), err)
+	for h, then := range needs.Converted {
+		if err := p.convert(ctx, cluster, h, then); err != nil {
+			return fmt.Errorf("%s: %w", h.Where(), err)
 		}
 	}
 	return nil
 }
 
-// readAround adds the selected objects that keep accepts, and returns them.
-func (p *pool) readAround(ctx context.Context, from versions.Source, q versions.Query, keep func(versions.Version) bool) ([]*undo.Life, error) {
-	found := map[*undo.Life]bool{}
+// readRelated adds the selected objects that keep accepts, and returns them.
+func (p *planInput) readRelated(ctx context.Context, from versions.Source, q versions.Query, keep func(versions.Version) bool) ([]*undo.KeyHistory, error) {
+	found := map[*undo.KeyHistory]bool{}
 	period, err := from.Read(ctx, q, func(v versions.Version) error {
 		if !keep(v) {
 			return nil
 		}
-		l, err := p.addTo(p.objects.Around, v, nil)
-		found[l] = true
+		h, err := p.addTo(p.objects.Related, v, nil)
+		found[h] = true
 		return err
 	})
 	if err != nil {
 		return nil, err
 	}
-	for l := range found {
+	for h := range found {
 		if q.Since == p.since {
-			l.Then = period.Since
+			h.Then = period.Since
 		}
 	}
 	return slices.Collect(maps.Keys(found)), nil
@@ -82,24 +82,24 @@ func (p *pool) readAround(ctx context.Context, from versions.Source, q versions.
 func all(versions.Version) bool { return true }
 
 // readDisks reads the PVCs and PVs, the Pods beside a PVC that is being deleted, and what all these would go with.
-func (s *stored) readDisks(ctx context.Context) error {
+func (s *storeFinder) readDisks(ctx context.Context) error {
 	since := versions.Newest
 	if s.scope.Reverts { // which asks which PVCs are new
 		since = s.since
 	}
-	queue, err := s.readAround(ctx, s.Source, versions.Query{Selection: s.builtin(undo.PVCs, ""), Since: since}, all)
+	queue, err := s.readRelated(ctx, s.Source, versions.Query{Selection: s.builtin(undo.PVCs, ""), Since: since}, all)
 	if err != nil {
 		return err
 	}
 	selections := []versions.Selection{s.builtin(undo.PVs, "")}
-	for _, claim := range queue {
-		isListed := slices.ContainsFunc(selections, func(one versions.Selection) bool { return one.Namespace == claim.Object.Namespace })
-		if claim.IsPending() && !isListed {
-			selections = append(selections, s.builtin(undo.Pods, claim.Object.Namespace))
+	for _, pvc := range queue {
+		isListed := slices.ContainsFunc(selections, func(one versions.Selection) bool { return one.Namespace == pvc.Object.Namespace })
+		if pvc.IsPending() && !isListed {
+			selections = append(selections, s.builtin(undo.Pods, pvc.Object.Namespace))
 		}
 	}
 	for _, selection := range selections {
-		found, err := s.readAround(ctx, s.Source, versions.Query{Selection: selection, Since: versions.Newest}, all)
+		found, err := s.readRelated(ctx, s.Source, versions.Query{Selection: selection, Since: versions.Newest}, all)
 		if err != nil {
 			return err
 		}
@@ -109,7 +109,7 @@ func (s *stored) readDisks(ctx context.Context) error {
 }
 
 // readAncestors reads the owners, the namespaces and the CRDs of some objects, and theirs.
-func (s *stored) readAncestors(ctx context.Context, queue []*undo.Life) error {
+func (s *storeFinder) readAncestors(ctx context.Context, queue []*undo.KeyHistory) error {
 	seen := map[undo.Reference]bool{}
 	for i := 0; i < len(queue); i++ {
 		for _, ref := range s.objects.Parents(queue[i]) {
@@ -130,7 +130,7 @@ func (s *stored) readAncestors(ctx context.Context, queue []*undo.Life) error {
 }
 
 // convert asks kube-apiserver for an object in the API version that it had. If that is not served, the plan says so.
-func (p *pool) convert(ctx context.Context, cluster *applier, l *undo.Life, then *undo.Version) error {
+func (p *planInput) convert(ctx context.Context, cluster *applier, h *undo.KeyHistory, then *undo.Version) error {
 	r, err := cluster.Resource(ctx, then.Kind())
 	if errors.Is(err, kube.ErrNotServed) {
 		return nil
@@ -138,9 +138,9 @@ func (p *pool) convert(ctx context.Context, cluster *applier, l *undo.Life, then
 	if err != nil || r.Version != then.Kind().Version {
 		return err
 	}
-	live, err := cluster.Get(ctx, r, l.Object.Namespace, l.Object.Name)
-	if kube.MayPass(err) {
-		p.notes = append(p.notes, fmt.Sprintf("%s can't be converted: %v", l.Where(), err))
+	live, err := cluster.Get(ctx, r, h.Object.Namespace, h.Object.Name)
+	if kube.IsTransient(err) {
+		p.notes = append(p.notes, fmt.Sprintf("%s can't be converted: %v", h.Where(), err))
 		return nil
 	}
 	if live == nil {
@@ -150,6 +150,6 @@ func (p *pool) convert(ctx context.Context, cluster *applier, l *undo.Life, then
 	if err != nil {
 		return err
 	}
-	l.Converted, err = p.versionOf(versions.Version{Object: l.Object, Revision: l.Last().Revision, Value: value})
+	h.Converted, err = p.versionOf(versions.Version{Object: h.Object, Revision: h.Last().Revision, Value: value})
 	return err
 }

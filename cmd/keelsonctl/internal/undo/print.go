@@ -23,20 +23,20 @@ import (
 
 // printer prints manifests. It has only the store to ask.
 type printer struct {
-	*stored
+	*storeFinder
 	format      render.Format
-	definitions map[string]*unstructured.Unstructured // by resource; nil: there is none
-	defined     map[string]bool                       // whether the definition was printed
+	crds        map[string]*unstructured.Unstructured // by resource; nil: there is none
+	printedCRDs map[string]bool                       // by resource
 	printed     int
 	broken      error // of the output
 	// limits are what kubectl can't do with these manifests.
 	limits map[string]bool
 }
 
-func newPrinter(p *pool, format render.Format) *printer {
+func newPrinter(p *planInput, format render.Format) *printer {
 	return &printer{
-		stored: newStored(p), format: format,
-		definitions: map[string]*unstructured.Unstructured{}, defined: map[string]bool{}, limits: map[string]bool{},
+		storeFinder: newStoreFinder(p), format: format,
+		crds: map[string]*unstructured.Unstructured{}, printedCRDs: map[string]bool{}, limits: map[string]bool{},
 	}
 }
 
@@ -102,17 +102,17 @@ func (p *printer) one(ctx context.Context, s *undo.Step) error {
 		return err
 	}
 	if s.Is(undo.CRDs) {
-		p.definitions[s.Object.Name] = old
-		p.defined[s.Object.Name] = true
+		p.crds[s.Object.Name] = old
+		p.printedCRDs[s.Object.Name] = true
 	}
-	definition, err := p.definitionOf(ctx, s)
+	crd, err := p.crdOf(ctx, s)
 	if err != nil {
 		return err
 	}
-	if definition != nil && manifest.Served(definition) != "" {
-		old.SetAPIVersion(manifest.Served(definition)) // the stored version may not be served any more
+	if crd != nil && manifest.Served(crd) != "" {
+		old.SetAPIVersion(manifest.Served(crd)) // the stored version may not be served any more
 	}
-	o, err := renew(ctx, p, old, definition != nil && !hasStatus(definition, old.GroupVersionKind().Version))
+	o, err := renew(ctx, p, old, crd != nil && !hasStatus(crd, old.GroupVersionKind().Version))
 	if err != nil {
 		return err
 	}
@@ -124,7 +124,7 @@ func (p *printer) one(ctx context.Context, s *undo.Step) error {
 	if len(refs) < len(old.GetOwnerReferences()) {
 		p.limits["printed objects can't refer to printed owners"] = true
 	}
-	if refs, err = livingOwners(ctx, p, s.Object.Namespace, refs, &s.Verdict); err != nil {
+	if refs, err = existingOwners(ctx, p, s.Object.Namespace, refs, &s.Outcome); err != nil {
 		return err
 	}
 	o.SetOwnerReferences(refs)
@@ -144,7 +144,7 @@ func (p *printer) noteLimits(s *undo.Step, old *unstructured.Unstructured) {
 	if s.Rolling && s.Is(undo.StatefulSets) {
 		p.limits["kubectl does not tell a StatefulSet the old revision of its rollout"] = true
 	}
-	if p.defined[s.Resource()] {
+	if p.printedCRDs[s.Resource()] {
 		p.limits["kubectl can't create custom resources in the same run as their definition"] = true
 	}
 }
@@ -162,23 +162,23 @@ func (p *printer) write(o *unstructured.Unstructured) error {
 	return nil
 }
 
-// definitionOf returns the definition of a custom resource: the one that was printed, or the existing one.
-func (p *printer) definitionOf(ctx context.Context, s *undo.Step) (*unstructured.Unstructured, error) {
-	definition, known := p.definitions[s.Resource()]
+// crdOf returns the CRD of a custom resource: the one that was printed, or the existing one.
+func (p *printer) crdOf(ctx context.Context, s *undo.Step) (*unstructured.Unstructured, error) {
+	crd, known := p.crds[s.Resource()]
 	if _, builtin := manifest.Find(s.Resource()); known || builtin {
-		return definition, nil
+		return crd, nil
 	}
-	l, err := p.read(ctx, undo.Reference{Kind: undo.CRDKind.GroupKind(), Name: s.Resource()})
-	if l != nil {
-		definition, _ = p.load(l, l.Last()) // without one that can be read, the object is printed as it was stored
+	h, err := p.read(ctx, undo.Reference{Kind: undo.CRDKind.GroupKind(), Name: s.Resource()})
+	if h != nil {
+		crd, _ = p.load(h, h.Last()) // without one that can be read, the object is printed as it was stored
 	}
-	p.definitions[s.Resource()] = definition
-	return definition, err
+	p.crds[s.Resource()] = crd
+	return crd, err
 }
 
-// hasStatus says whether the status is a subresource in a version of a definition.
-func hasStatus(definition *unstructured.Unstructured, name string) bool {
-	all, _, _ := unstructured.NestedSlice(definition.Object, "spec", "versions")
+// hasStatus says whether the status is a subresource in a version of a CRD.
+func hasStatus(crd *unstructured.Unstructured, name string) bool {
+	all, _, _ := unstructured.NestedSlice(crd.Object, "spec", "versions")
 	return slices.ContainsFunc(all, func(element any) bool {
 		v, _ := element.(map[string]any)
 		_, has, _ := unstructured.NestedFieldNoCopy(v, "subresources", "status")

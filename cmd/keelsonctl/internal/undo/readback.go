@@ -16,7 +16,7 @@ import (
 	"keelson.io/keelson/internal/undo/fields"
 )
 
-// After all writes, each object is read from the cluster and compared with what was wanted. The answer to the write
+// After all writes, each object is read from the cluster and compared with what was wanted. The response to the write
 // tells what kube-apiserver has changed, and the field managers tell who has written later.
 
 // differences returns the fields in which an object of the cluster is not as wanted.
@@ -28,9 +28,9 @@ func (a *applier) differences(wanted, live *unstructured.Unstructured) (fields.S
 	return c.Differ, err
 }
 
-// noteAnswer compares the answer to a write with what was wanted. A dry run has nothing else to compare.
-func (a *applier) noteAnswer(s *undo.Step, wanted, answer *unstructured.Unstructured) error {
-	altered, err := a.differences(wanted, answer)
+// noteResponse compares the response to a write with what was wanted. A dry run has nothing else to compare.
+func (a *applier) noteResponse(s *undo.Step, wanted, response *unstructured.Unstructured) error {
+	altered, err := a.differences(wanted, response)
 	if len(altered) == 0 {
 		return err
 	}
@@ -131,7 +131,7 @@ func (a *applier) checkVolume(ctx context.Context, s *undo.Step, wanted, live *u
 			return nil
 		}
 	}
-	undo.NoteVolume(&s.Verdict, wanted, live)
+	undo.NoteVolume(&s.Outcome, wanted, live)
 	return nil
 }
 

@@ -29,21 +29,21 @@ func renew(ctx context.Context, now finder, old *unstructured.Unstructured, plai
 	if status, ok := old.Object["status"]; ok && plainStatus {
 		o.Object["status"] = status
 	}
-	// A claim that has lost its volume takes it again only if the volume names its UID.
+	// A PVC that has lost its volume takes it again only if the volume names its UID.
 	if uid := undo.Text(old, "spec", "claimRef", "uid"); uid != "" && old.GroupVersionKind() == undo.PVKind {
-		claim, err := now.Find(ctx, undo.PVCKind, undo.Text(old, "spec", "claimRef", "namespace"), undo.Text(old, "spec", "claimRef", "name"))
+		pvc, err := now.Find(ctx, undo.PVCKind, undo.Text(old, "spec", "claimRef", "namespace"), undo.Text(old, "spec", "claimRef", "name"))
 		if err != nil {
 			return nil, err
 		}
-		if undo.Text(claim, "metadata", "uid") == uid {
+		if undo.Text(pvc, "metadata", "uid") == uid {
 			return o, unstructured.SetNestedField(o.Object, uid, "spec", "claimRef", "uid")
 		}
 	}
 	return o, nil
 }
 
-// livingOwners returns the references whose owners exist, with the UIDs that these have now. It notes the others.
-func livingOwners(ctx context.Context, now finder, namespace string, refs []metav1.OwnerReference, v *undo.Verdict) (living []metav1.OwnerReference, err error) {
+// existingOwners returns the references whose owners exist, with the UIDs that these have now. It notes the others.
+func existingOwners(ctx context.Context, now finder, namespace string, refs []metav1.OwnerReference, v *undo.Outcome) (found []metav1.OwnerReference, err error) {
 	for _, ref := range refs {
 		owner, err := now.Find(ctx, undo.KindOf(ref), namespace, ref.Name)
 		if err != nil {
@@ -54,7 +54,7 @@ func livingOwners(ctx context.Context, now finder, namespace string, refs []meta
 			continue
 		}
 		ref.UID = owner.GetUID()
-		living = append(living, ref)
+		found = append(found, ref)
 	}
-	return living, nil
+	return found, nil
 }

@@ -113,7 +113,7 @@ func (r *revert) run(ctx context.Context, args []string) error {
 	if err := r.noteWriters(w); err != nil {
 		return err
 	}
-	others := w.others(ctx, w.Steps)
+	hint := w.hintOnOthers(ctx, w.Steps)
 	switch {
 	case len(w.Steps) == 0 && r.Output == cli.FormatTable:
 		r.tell(w)
@@ -123,8 +123,8 @@ func (r *revert) run(ctx context.Context, args []string) error {
 	default:
 		err = r.carryOut(ctx, w, "revert", revertColumns...)
 	}
-	if others != "" && !errors.Is(err, errEnded) {
-		say(r.Err, "%s", others)
+	if hint != "" && !errors.Is(err, errEnded) {
+		say(r.Err, "%s", hint)
 	}
 	return errors.Join(err, w.incomplete)
 }

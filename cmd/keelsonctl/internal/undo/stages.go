@@ -46,7 +46,7 @@ func stageOf(s *undo.Step) stage {
 type stages struct {
 	*applier
 	plan    *undo.Plan
-	trials  []*trial
+	dryRuns []*dryRunStep
 	partial bool
 }
 
@@ -59,7 +59,7 @@ func (s *stages) run(ctx context.Context, title string) {
 	for now := early; now <= prunes; now++ {
 		steps := slices.DeleteFunc(slices.Clone(open), func(step *undo.Step) bool { return stageOf(step) != now })
 		if now == patches && !s.mustStop(open, now) {
-			s.checkAgain(ctx, s.plan, s.trials)
+			s.checkAgain(ctx, s.plan, s.dryRuns)
 		}
 		switch {
 		case ctx.Err() != nil:
@@ -69,7 +69,7 @@ func (s *stages) run(ctx context.Context, title string) {
 			creator.createAll(ctx, steps)
 		default:
 			s.finish(ctx, tasksOf(steps, s.change))
-			s.noteRedefined(steps)
+			s.noteChangedCRDs(steps)
 		}
 	}
 	s.finish(ctx, s.readBacks(s.plan.Steps))
@@ -85,13 +85,13 @@ func (s *stages) mustStop(steps []*undo.Step, next stage) bool {
 	})
 }
 
-// noteRedefined notes the CRDs that have changed.
-func (s *stages) noteRedefined(steps []*undo.Step) {
+// noteChangedCRDs notes the CRDs that have changed.
+func (s *stages) noteChangedCRDs(steps []*undo.Step) {
 	for _, step := range steps {
 		if step.Is(undo.CRDs) && step.Result == undo.Reverted {
 			_, group, _ := strings.Cut(step.Object.Name, ".")
 			s.Forget(group)
-			s.redefined[step.Object.Name] = true
+			s.changedCRDs[step.Object.Name] = true
 		}
 	}
 }

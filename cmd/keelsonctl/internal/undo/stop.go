@@ -29,7 +29,7 @@ func (c *command) stops(w *work) bool { return w.Stops() && !c.partial }
 
 // tell prints all that comes before the report.
 func (c *command) tell(w *work) {
-	c.tellRescue(w)
+	c.tellWhatToSave(w)
 	c.tellFinalizers(w.Pending())
 	c.WarnOfShort(w.short)
 	for _, note := range w.Notes {
@@ -55,13 +55,13 @@ func (c *command) sayOnce(lines ...string) {
 // rescueDirectory is where the advice puts a snapshot.
 const rescueDirectory = "keelson-rescue"
 
-// tellRescue says how to save what goes by itself: a disk with the last Pod that holds its PVC, and old Secrets with
-// the next compaction.
-func (c *command) tellRescue(w *work) {
+// tellWhatToSave says how to save what goes by itself: a disk with the last Pod that holds its PVC, and old Secrets
+// with the next compaction.
+func (c *command) tellWhatToSave(w *work) {
 	var things, commands, reasons, volumes []string
-	for _, r := range w.Rescues {
+	for _, r := range w.EndangeredDisks {
 		volumes = append(volumes, r.Volume)
-		reasons = append(reasons, fmt.Sprintf("  %s is being deleted, and its reclaim policy then deletes the data", r.Claim.Where()))
+		reasons = append(reasons, fmt.Sprintf("  %s is being deleted, and its reclaim policy then deletes the data", r.PVC.Where()))
 	}
 	if len(volumes) > 0 {
 		things = append(things, "the disk")
@@ -88,7 +88,7 @@ func (c *command) tellRescue(w *work) {
 // endangeredSecrets returns the Secrets that the command can't write now, and whose wanted content is only on the
 // member.
 func (c *command) endangeredSecrets(w *work) (names []string) {
-	if !w.forgetsSecrets || !c.From.IsRunning() {
+	if !w.dropsSecretsEarly || !c.From.IsRunning() {
 		return nil
 	}
 	stops := c.stops(w) || w.isUnreachable
@@ -109,11 +109,11 @@ func (c *command) endangeredSecrets(w *work) (names []string) {
 // saveCommand returns the command that saves a snapshot, with the flags that reach the member. A snapshot has the
 // versions since the last compaction.
 func (c *command) saveCommand() string {
-	reaching := pflag.NewFlagSet("", pflag.ContinueOnError)
+	connectionFlags := pflag.NewFlagSet("", pflag.ContinueOnError)
 	var connection connect.Connection
-	connection.AddFlags(reaching)
-	connection.AddEndpoints(reaching)
-	flags := cli.Repeat(c.flags, func(name string) bool { return reaching.Lookup(name) != nil })
+	connection.AddFlags(connectionFlags)
+	connection.AddEndpoints(connectionFlags)
+	flags := cli.Repeat(c.flags, func(name string) bool { return connectionFlags.Lookup(name) != nil })
 	return strings.Join(append([]string{"keelsonctl snapshot save", rescueDirectory}, flags...), " ")
 }
 
@@ -191,7 +191,7 @@ func (c *command) awaitDeletions(ctx context.Context, w *work) error {
 	if !c.apply || c.waited || len(pending) == 0 {
 		return nil
 	}
-	c.tellRescue(w)
+	c.tellWhatToSave(w)
 	c.tellFinalizers(slices.DeleteFunc(slices.Clone(pending), func(s *undo.Step) bool { return !s.Pending.NeedsProgram }))
 	deadline := time.Now().Add(c.wait)
 	for _, s := range pending {
@@ -220,7 +220,7 @@ func awaitEnd(ctx context.Context, cluster *applier, o *unstructured.Unstructure
 			return nil
 		}
 		// A conversion webhook may have gone with the mistake. The store tells then, after the wait.
-		if err != nil && kube.MayPass(err) {
+		if err != nil && kube.IsTransient(err) {
 			err = nil
 		}
 		if err = cmp.Or(err, pause(ctx, 250*time.Millisecond)); err != nil {
@@ -232,7 +232,7 @@ func awaitEnd(ctx context.Context, cluster *applier, o *unstructured.Unstructure
 
 // neverEnds says whether an APIService still holds a namespace. The namespace goes on naming one that was removed.
 func neverEnds(ctx context.Context, cluster *applier, namespace *unstructured.Unstructured) bool {
-	return slices.ContainsFunc(undo.DeadServices(namespace), func(name string) bool {
+	return slices.ContainsFunc(undo.UnavailableAPIServices(namespace), func(name string) bool {
 		service, _ := cluster.Find(ctx, schema.GroupVersionKind{Group: "apiregistration.k8s.io", Version: "v1", Kind: "APIService"}, "", name)
 		return service != nil // after an error, the command just waits
 	})

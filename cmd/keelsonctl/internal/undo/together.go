@@ -92,9 +92,9 @@ func (n *incident) has(deletion versions.Version, o *metav1.PartialObjectMetadat
 	return isNear && nature.IsDeployed(o)
 }
 
-// others returns a line that names what was deleted together with the objects of some steps, and is not among them. It
-// is empty if there is nothing, or if the history can't be asked: the command goes on without the hint.
-func (p *pool) others(ctx context.Context, steps []*undo.Step) string {
+// hintOnOthers returns a line that names what was deleted together with the objects of some steps, and is not among
+// them. It is empty if there is nothing, or if the history can't be asked: the command goes on without the hint.
+func (p *planInput) hintOnOthers(ctx context.Context, steps []*undo.Step) string {
 	if p.scope.IsWide() && p.scope.Namespace == "" {
 		return ""
 	}
@@ -120,7 +120,7 @@ func (p *pool) others(ctx context.Context, steps []*undo.Step) string {
 	for _, s := range steps {
 		delete(deletions, s.Key)
 	}
-	maps.DeleteFunc(deletions, func(key string, v versions.Version) bool { return p.scope.Excludes(undo.NewLife(key, v.Object)) })
+	maps.DeleteFunc(deletions, func(key string, v versions.Version) bool { return p.scope.Excludes(undo.NewKeyHistory(key, v.Object)) })
 	if err != nil || len(deletions) == 0 {
 		return ""
 	}
@@ -143,7 +143,7 @@ func (n *incident) describe(deletions map[string]versions.Version) string {
 	since := n.began
 	for _, key := range slices.Sorted(maps.Keys(deletions)) {
 		v := deletions[key]
-		names = append(names, undo.NewLife(key, v.Object).Where())
+		names = append(names, undo.NewKeyHistory(key, v.Object).Where())
 		since = min(since, v.Revision)
 	}
 	return fmt.Sprintf("\"keelsonctl undelete --since rev:%d --apply\" also brings back what was deleted at about the same time, and is left out here: %s",

@@ -102,18 +102,18 @@ func (u *undelete) run(ctx context.Context, args []string) error {
 	if err != nil {
 		return err
 	}
-	others := w.others(ctx, w.Steps)
-	if err = u.give(ctx, w); errors.Is(err, errEnded) {
+	hint := w.hintOnOthers(ctx, w.Steps)
+	if err = u.createOrPrint(ctx, w); errors.Is(err, errEnded) {
 		return err
 	}
-	if others != "" {
-		say(u.Err, "%s", others)
+	if hint != "" {
+		say(u.Err, "%s", hint)
 	}
 	return errors.Join(err, w.incomplete, u.nothing(w))
 }
 
-// give creates the objects, or prints them.
-func (u *undelete) give(ctx context.Context, w *work) error {
+// createOrPrint creates the objects, or prints them.
+func (u *undelete) createOrPrint(ctx context.Context, w *work) error {
 	if len(w.Steps) > 0 && w.cluster != nil {
 		err := u.carryOut(ctx, w, "undelete", undo.Created, undo.Existed, undo.LeftOut, undo.Failed)
 		if !errors.Is(err, errEnded) {
@@ -141,7 +141,7 @@ func (u *undelete) print(ctx context.Context, w *work) error {
 		return errors.New("decide on the finalizers above, and repeat the command: nothing is printed, " +
 			"because the manifests may start the controller that finishes a deletion. --partial prints them all the same")
 	}
-	printer := newPrinter(w.pool, u.format)
+	printer := newPrinter(w.planInput, u.format)
 	if err := printer.print(ctx, w.Steps); err != nil || printer.printed > 0 {
 		return err
 	}
@@ -152,8 +152,8 @@ func (u *undelete) print(ctx context.Context, w *work) error {
 func (u *undelete) nothing(w *work) error {
 	var errs []error
 	for _, r := range w.references {
-		isSpareType := r.Name == "" && len(w.Steps) > 0 // as in "deploy,svc"
-		if slices.Contains(w.Unmatched, targetOf(r)) && !isSpareType {
+		isOptionalType := r.Name == "" && len(w.Steps) > 0 // as in "deploy,svc"
+		if slices.Contains(w.Unmatched, targetOf(r)) && !isOptionalType {
 			errs = append(errs, fmt.Errorf("%s: %s", r, u.whyNothing(w, r)))
 		}
 	}
@@ -162,7 +162,7 @@ func (u *undelete) nothing(w *work) error {
 
 func (u *undelete) whyNothing(w *work, r history.Reference) string {
 	where := u.Where(r)
-	gap := slices.IndexFunc(w.gaps, func(res *answer) bool { return *res.Resource == r.Resource && res.Name == r.Name })
+	gap := slices.IndexFunc(w.gaps, func(res *queryResult) bool { return *res.Resource == r.Resource && res.Name == r.Name })
 	switch {
 	case u.until != "":
 		return fmt.Sprintf("nothing was deleted%s in the period up to %s", where, u.until)

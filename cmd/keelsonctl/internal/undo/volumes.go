@@ -13,10 +13,10 @@ import (
 	"keelson.io/keelson/internal/undo"
 )
 
-// giveVolume reserves the old volume of a claim for it, and names it in o. A released volume still has the UID of the
-// old claim, and is never bound again. Without the UID, it waits for a claim of that name. So it is safe before the
-// claim exists, and a StatefulSet that is faster gets it, too.
-func (c *creator) giveVolume(ctx context.Context, s *undo.Step, old, o *unstructured.Unstructured) error {
+// reserveVolume reserves the old volume of a PVC for it, and names it in o. A released volume still has the UID of the
+// old PVC, and is never bound again. Without the UID, it waits for a PVC of that name. So it is safe before the PVC
+// exists, and a StatefulSet that is faster gets it, too.
+func (c *creator) reserveVolume(ctx context.Context, s *undo.Step, old, o *unstructured.Unstructured) error {
 	name := undo.Text(old, "spec", "volumeName")
 	if name == "" {
 		return nil
@@ -25,22 +25,22 @@ func (c *creator) giveVolume(ctx context.Context, s *undo.Step, old, o *unstruct
 	if err != nil {
 		return err
 	}
-	claim, err := c.Find(ctx, undo.PVCKind, s.Object.Namespace, s.Object.Name)
+	pvc, err := c.Find(ctx, undo.PVCKind, s.Object.Namespace, s.Object.Name)
 	if err != nil {
 		return err
 	}
 	ref := func(field string) string { return undo.Text(volume, "spec", "claimRef", field) }
 	isGone := volume == nil || volume.GetDeletionTimestamp() != nil
-	needsNoVolume := claim != nil && claim.GetDeletionTimestamp() != nil
-	hasVolume := claim != nil && undo.Text(claim, "metadata", "uid") == ref("uid")
-	namesThisClaim := ref("name") == s.Object.Name && ref("namespace") == s.Object.Namespace
-	switch bound := undo.Text(claim, "spec", "volumeName"); {
+	needsNoVolume := pvc != nil && pvc.GetDeletionTimestamp() != nil
+	hasVolume := pvc != nil && undo.Text(pvc, "metadata", "uid") == ref("uid")
+	namesThisPVC := ref("name") == s.Object.Name && ref("namespace") == s.Object.Namespace
+	switch bound := undo.Text(pvc, "spec", "volumeName"); {
 	case needsNoVolume, hasVolume:
 		return nil
 	case bound != "" && bound != name: // the read-back says so
 		return nil
-	case isGone && c.coming[name]:
-		// With a new, empty volume, the claim could never get the old one.
+	case isGone && c.wantedPVs[name]:
+		// With a new, empty volume, the PVC could never get the old one.
 		s.Note("it waits for its volume " + name)
 		return unstructured.SetNestedField(o.Object, name, "spec", "volumeName")
 	case isGone:
@@ -50,7 +50,7 @@ func (c *creator) giveVolume(ctx context.Context, s *undo.Step, old, o *unstruct
 			s.Note(fmt.Sprintf("it waits for its volume %s, which is gone", name))
 		}
 		return nil
-	case ref("name") != "" && !namesThisClaim:
+	case ref("name") != "" && !namesThisPVC:
 		taken := fmt.Sprintf("its volume %s belongs to the claim %s/%s", name, ref("namespace"), ref("name"))
 		if !s.Asked {
 			return fmt.Errorf("to get it without its data, give --include %s: %s", s.Name(), taken)

@@ -15,7 +15,7 @@ import (
 	"keelson.io/keelson/test/e2e/controlplane"
 )
 
-// install applies the files and folders in dir in the order of their names, and waits until all Deployments are
+// install applies the files and directories in dir in the order of their names, and waits until all Deployments are
 // available.
 func install(ctx context.Context, cluster *controlplane.Cluster, kubectl, dir string) error {
 	entries, err := os.ReadDir(dir)
@@ -32,7 +32,7 @@ func install(ctx context.Context, cluster *controlplane.Cluster, kubectl, dir st
 		if out, err := cmd.CombinedOutput(); err != nil {
 			return fmt.Errorf("%s: %w\n%s", cmd, err, out)
 		}
-		// The next manifests may need these definitions, which are served a moment later.
+		// The next manifests may need these CRDs, which are served a moment later.
 		if err := pause(ctx, settleTime); err != nil {
 			return err
 		}

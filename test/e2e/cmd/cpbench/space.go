@@ -94,7 +94,7 @@ func valueBytes(ctx context.Context, store *controlplane.Datastore) (size int64,
 	return 0, fmt.Errorf("read all versions: %w", ctx.Err())
 }
 
-// storeBytes is the allocated space of a member's store, without the log. The member must have stopped: until then,
+// storeBytes is the allocated space of a member's store, without the WAL. The member must have stopped: until then,
 // SQLite's -wal file has whatever has come since the last checkpoint. Only files with the prefix count.
 func storeBytes(dataDir, prefix string) (size int64, err error) {
 	err = filepath.WalkDir(filepath.Join(dataDir, "member", "snap"), func(path string, entry fs.DirEntry, err error) error {

@@ -10,7 +10,7 @@
 // as the end of their lease would do, and compacted (events.go).
 //
 // The Pods are copies of the one that kube-apiserver's own benchmarks use. They go straight into the store. After the
-// moment, four of ten are updated and one of ten is replaced, in rounds that each end with a compaction (pods.go). So
-// half of each page comes from the history, out of several compactions. Both servers then list all Pods in turn,
-// without gzip, and kube-apiserver from its cache (lists.go).
+// point in time, four of ten are updated and one of ten is replaced, in rounds that each end with a compaction
+// (pods.go). So half of each page comes from the history, out of several compactions. Both servers then list all Pods
+// in turn, without gzip, and kube-apiserver from its cache (lists.go).
 package main

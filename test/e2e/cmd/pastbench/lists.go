@@ -90,8 +90,8 @@ func (l *lister) pages(ctx context.Context, accept string, pods int) (times []ti
 	return times, nil
 }
 
-func (b *bench) measureLists(ctx context.Context, moment int64) (err error) {
-	past, err := controlplane.ServePast(ctx, b.keelsonctl, b.dir, append(b.cluster.Store().MemberFlags(), fmt.Sprint("--at=rev:", moment))...)
+func (b *bench) measureLists(ctx context.Context, pointInTime int64) (err error) {
+	past, err := controlplane.ServePast(ctx, b.keelsonctl, b.dir, append(b.cluster.Store().MemberFlags(), fmt.Sprint("--at=rev:", pointInTime))...)
 	if err != nil {
 		return err
 	}

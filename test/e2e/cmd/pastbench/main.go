@@ -66,11 +66,11 @@ func (b *bench) run(ctx context.Context) (err error) {
 	if err := b.measureEvents(ctx); err != nil {
 		return err
 	}
-	moment, err := b.writePods(ctx)
+	pointInTime, err := b.writePods(ctx)
 	if err != nil {
 		return err
 	}
-	return b.measureLists(ctx, moment)
+	return b.measureLists(ctx, pointInTime)
 }
 
 func (b *bench) start(ctx context.Context) error {

@@ -22,7 +22,7 @@ import (
 )
 
 // writePods writes the Pods and their later changes, and returns the revision between the two.
-func (b *bench) writePods(ctx context.Context) (moment int64, _ error) {
+func (b *bench) writePods(ctx context.Context) (pointInTime int64, _ error) {
 	exemplar, err := readExemplar(ctx)
 	if err != nil {
 		return 0, err
@@ -32,7 +32,7 @@ func (b *bench) writePods(ctx context.Context) (moment int64, _ error) {
 		all = append(all, n)
 	}
 	say("writing %d Pods", b.pods)
-	moment, err = b.write(ctx, all, func(n int) ([]clientv3.Op, error) { return putPod(exemplar, n, "a") })
+	pointInTime, err = b.write(ctx, all, func(n int) ([]clientv3.Op, error) { return putPod(exemplar, n, "a") })
 	if err != nil {
 		return 0, err
 	}
@@ -53,7 +53,7 @@ func (b *bench) writePods(ctx context.Context) (moment int64, _ error) {
 			return 0, err
 		}
 	}
-	return moment, nil
+	return pointInTime, nil
 }
 
 // write makes the operations for some Pods, and returns the last revision.

@@ -14,21 +14,21 @@ import (
 	"keelson.io/keelson/registry/object/manifest"
 )
 
-// stored finds single objects in the store, as they are now.
-type stored struct {
-	*pool
+// storeFinder finds single objects in the store, as they are now.
+type storeFinder struct {
+	*planInput
 	types map[schema.GroupKind]*manifest.Type // nil: there is no such type
-	found map[undo.Reference]*undo.Life       // nil: there is no such object
+	found map[undo.Reference]*undo.KeyHistory // nil: there is no such object
 }
 
-func newStored(p *pool) *stored {
-	return &stored{pool: p, types: map[schema.GroupKind]*manifest.Type{}, found: map[undo.Reference]*undo.Life{}}
+func newStoreFinder(p *planInput) *storeFinder {
+	return &storeFinder{planInput: p, types: map[schema.GroupKind]*manifest.Type{}, found: map[undo.Reference]*undo.KeyHistory{}}
 }
 
-// read adds an object to those around the plan, and returns it. It is nil if it does not exist.
-func (s *stored) read(ctx context.Context, ref undo.Reference) (*undo.Life, error) {
-	if l, known := s.found[ref]; known {
-		return l, nil
+// read adds an object to the related objects of the plan, and returns it. It is nil if it does not exist.
+func (s *storeFinder) read(ctx context.Context, ref undo.Reference) (*undo.KeyHistory, error) {
+	if h, known := s.found[ref]; known {
+		return h, nil
 	}
 	t, known := s.types[ref.Kind]
 	if !known {
@@ -44,7 +44,7 @@ func (s *stored) read(ctx context.Context, ref undo.Reference) (*undo.Life, erro
 	if t.Namespaced {
 		selection.Namespace = ref.Namespace
 	}
-	found, err := s.readAround(ctx, s.Source, versions.Query{Selection: selection, Since: versions.Newest}, all)
+	found, err := s.readRelated(ctx, s.Source, versions.Query{Selection: selection, Since: versions.Newest}, all)
 	if err != nil {
 		return nil, err
 	}
@@ -56,13 +56,13 @@ func (s *stored) read(ctx context.Context, ref undo.Reference) (*undo.Life, erro
 }
 
 // Find implements finder. A snapshot does not tell what exists now, and neither does an object that can't be read.
-func (s *stored) Find(ctx context.Context, kind schema.GroupVersionKind, namespace, name string) (*unstructured.Unstructured, error) {
+func (s *storeFinder) Find(ctx context.Context, kind schema.GroupVersionKind, namespace, name string) (*unstructured.Unstructured, error) {
 	if s.From.Snapshot != "" {
 		return nil, nil
 	}
-	l, err := s.read(ctx, undo.Reference{Kind: kind.GroupKind(), Namespace: namespace, Name: name})
-	if l == nil || l.Last().Kind().Empty() {
+	h, err := s.read(ctx, undo.Reference{Kind: kind.GroupKind(), Namespace: namespace, Name: name})
+	if h == nil || h.Last().Kind().Empty() {
 		return nil, err
 	}
-	return s.load(l, l.Last())
+	return s.load(h, h.Last())
 }

@@ -11,26 +11,26 @@ import (
 	"strings"
 )
 
-// trial compares the dumps from before and after some commands that ran at the same time.
-type trial struct {
+// comparison compares the dumps from before and after some commands that ran at the same time.
+type comparison struct {
 	*round
 	commands  []*command
 	pre, post dump
 
-	complaints []string
+	violations []string
 	events     []string
 }
 
 func compareKeys(a, b key) int { return strings.Compare(a.String(), b.String()) }
 
-func (t *trial) complain(k key, format string, args ...any) {
-	t.complaints = append(t.complaints, fmt.Sprintf("%s: %s", k, fmt.Sprintf(format, args...)))
+func (t *comparison) addViolation(k key, format string, args ...any) {
+	t.violations = append(t.violations, fmt.Sprintf("%s: %s", k, fmt.Sprintf(format, args...)))
 }
 
-// keys returns all objects that are judged one by one.
-func (t *trial) keys() []key {
+// keys returns all objects that are checked one by one.
+func (t *comparison) keys() []key {
 	all := map[key]bool{}
-	for _, d := range []dump{t.before, t.eve, t.pre, t.post} {
+	for _, d := range []dump{t.before, t.beforeIncident, t.pre, t.post} {
 		for k, o := range d {
 			if !isDerived(k, o) {
 				all[k] = true
@@ -41,7 +41,7 @@ func (t *trial) keys() []key {
 }
 
 // commandFor returns the seed of an object and its command. They are nil if no command is meant for it.
-func (t *trial) commandFor(k key) (*seed, *command) {
+func (t *comparison) commandFor(k key) (*seed, *command) {
 	for _, c := range t.commands {
 		if i := slices.IndexFunc(c.seeds, func(s *seed) bool { return s.name == k.seed() }); i >= 0 {
 			return c.seeds[i], c
@@ -50,33 +50,33 @@ func (t *trial) commandFor(k key) (*seed, *command) {
 	return nil, nil
 }
 
-// judgeWaiting wants no write while a Release waits for its operator, and a message that names the finalizer.
-func (t *trial) judgeWaiting() {
+// checkWaiting wants no write while a Release waits for its operator, and a message that names the finalizer.
+func (t *comparison) checkWaiting() {
 	for _, c := range t.commands {
 		if c.code != 1 || !c.wroteNothing() || !strings.Contains(c.stderr.String(), "waits for the finalizer "+finalizer) {
-			t.complaints = append(t.complaints, c.line+" does not stop at the finalizer")
+			t.violations = append(t.violations, c.line+" does not stop at the finalizer")
 		}
 	}
 	for _, k := range t.keys() {
 		if what := change(t.post[k], t.pre[k]); what != "" {
-			t.complain(k, "a finalizer waits, but %s", what)
+			t.addViolation(k, "a finalizer waits, but %s", what)
 		}
 	}
 	t.events = append(t.events, "stop: a finalizer waits")
-	t.judgeWorking()
+	t.checkWorking()
 }
 
-// judgeStop wants a cause for each stop, and no write where the command says that it has made none.
-func (t *trial) judgeStop() {
+// checkStop wants a cause for each stop, and no write where the command says that it has made none.
+func (t *comparison) checkStop() {
 	for _, c := range t.commands {
-		t.judgeReport(c)
+		t.checkReport(c)
 		if c.code != 1 {
-			t.complaints = append(t.complaints, c.line+" has stopped, and the exit code hides that")
+			t.violations = append(t.violations, c.line+" has stopped, and the exit code hides that")
 		}
 	}
 	for _, k := range t.keys() {
 		if _, c := t.commandFor(k); c != nil && c.wroteNothing() && change(t.post[k], t.pre[k]) != "" {
-			t.complain(k, "the plan has stopped, but %s", change(t.post[k], t.pre[k]))
+			t.addViolation(k, "the plan has stopped, but %s", change(t.post[k], t.pre[k]))
 		}
 	}
 	event := "stop: an obstacle"
@@ -84,11 +84,11 @@ func (t *trial) judgeStop() {
 		event = "stop: a Secret is lost"
 	}
 	t.events = append(t.events, event)
-	t.judgeWorking()
+	t.checkWorking()
 }
 
-// judgeFirst checks rules 1, 2 and 4.
-func (t *trial) judgeFirst() {
+// checkFirstRun checks rules 1, 2 and 4.
+func (t *comparison) checkFirstRun() {
 	for _, k := range t.keys() {
 		s, c := t.commandFor(k)
 		var wanted []map[string]any
@@ -97,7 +97,7 @@ func (t *trial) judgeFirst() {
 		}
 		if wanted == nil {
 			if what := change(t.post[k], t.pre[k]); what != "" {
-				t.complain(k, "the undo has to leave it alone, but %s", what)
+				t.addViolation(k, "the undo has to leave it alone, but %s", what)
 			}
 			continue
 		}
@@ -106,13 +106,13 @@ func (t *trial) judgeFirst() {
 		isTold := c.code == 1 && c.explains(k)
 		switch {
 		case isEmptied && !isTold:
-			t.complain(k, "it is back without its data, and the exit code or the report hides that")
+			t.addViolation(k, "it is back without its data, and the exit code or the report hides that")
 		case slices.ContainsFunc(wanted, func(w map[string]any) bool { return difference(got, w) == "" }):
 			t.note(s, c.verb, k)
 		case !isTold:
-			t.complain(k, "%s, and the exit code or the report hides that", difference(got, wanted[0]))
+			t.addViolation(k, "%s, and the exit code or the report hides that", difference(got, wanted[0]))
 		case !t.isObstructed(s, c.verb, k):
-			t.complain(k, "%s, although nothing stands in the way", difference(got, wanted[0]))
+			t.addViolation(k, "%s, although nothing stands in the way", difference(got, wanted[0]))
 		case slices.Contains(s.replaced, k):
 			t.events = append(t.events, "way out: a repair")
 		case k.resource == secrets:
@@ -122,36 +122,36 @@ func (t *trial) judgeFirst() {
 		}
 	}
 	for _, c := range t.commands {
-		t.judgeReport(c)
-		t.judgeHint(c)
+		t.checkReport(c)
+		t.checkHint(c)
 	}
-	t.judgePods()
-	t.judgeFiles()
-	t.judgeWorking()
+	t.checkPods()
+	t.checkFiles()
+	t.checkWorking()
 }
 
-// judgeSecond checks rule 3.
-func (t *trial) judgeSecond() {
+// checkSecondRun checks rule 3.
+func (t *comparison) checkSecondRun() {
 	for _, k := range t.keys() {
 		if what := change(t.post[k], t.pre[k]); what != "" {
-			t.complain(k, "after a second run, %s", what)
+			t.addViolation(k, "after a second run, %s", what)
 		}
 	}
 	for _, c := range t.commands {
-		t.judgeReport(c)
+		t.checkReport(c)
 		for _, r := range c.rows {
 			if slices.Contains([]string{"created", "reverted", "pruned"}, r.Result) {
-				t.complain(r.key(), "a second run says that it is %s", r.Result)
+				t.addViolation(r.key(), "a second run says that it is %s", r.Result)
 			}
 		}
 	}
-	t.judgePods()
-	t.judgeFiles()
-	t.judgeWorking()
+	t.checkPods()
+	t.checkFiles()
+	t.checkWorking()
 }
 
 // wanted returns the contents that an object may have after a command, or nil if it must not be touched.
-func (t *trial) wanted(s *seed, v verb, k key) []map[string]any {
+func (t *comparison) wanted(s *seed, v verb, k key) []map[string]any {
 	contents := func(objects ...object) (all []map[string]any) {
 		for _, o := range objects {
 			all = append(all, t.comparable(k, o))
@@ -159,31 +159,31 @@ func (t *trial) wanted(s *seed, v verb, k key) []map[string]any {
 		return all
 	}
 	before := t.before[k]
-	eve := t.eve[k]
+	beforeIncident := t.beforeIncident[k]
 	now := t.pre[k]
-	deleted := eve != nil && t.pre.living(k) == nil
+	deleted := beforeIncident != nil && t.pre.existing(k) == nil
 	wide := slices.Contains(wideVerbs, v)
-	isRetainedVolume := k.resource == volumes && isRetained(eve)
+	isRetainedVolume := k.resource == volumes && isRetained(beforeIncident)
 	isOutOfScope := !wide && k.namespace != s.name && k.resource != namespaces
 	isInDeletedFile := s.incident.name == "delete -f" && k.resource != namespaces
 	isReplaced := v == undeleteSince && slices.Contains(s.replaced, k)
-	isNeededByOthers := isRetainedVolume || k.resource == definitions
-	mayPrune := v.prunes() && k.resource != claims
+	isNeededByOthers := isRetainedVolume || k.resource == crds
+	mayPrune := v.prunes() && k.resource != pvcs
 	isNewAndStays := before == nil && !mayPrune
 	switch {
 	case v == revertBy:
 		return t.wantedBy(s, k)
 	case deleted && isNeededByOthers:
 		if wide {
-			return contents(eve)
+			return contents(beforeIncident)
 		}
-		return contents(eve, nil) // the objects that need it tell whether it is missed
+		return contents(beforeIncident, nil) // the objects that need it tell whether it is missed
 	case s.roles[k] == record, isOutOfScope:
 		return nil
 	case deleted && v == undeleteNamespace && isInDeletedFile:
-		return contents(eve, nil) // it may have gone before its namespace: see judgeHint
+		return contents(beforeIncident, nil) // it may have gone before its namespace: see checkHint
 	case deleted, isReplaced:
-		return contents(eve)
+		return contents(beforeIncident)
 	case s.roles[k] == kept, v.undeletes(), isNewAndStays:
 		return nil
 	}
@@ -198,7 +198,7 @@ func (t *trial) wanted(s *seed, v verb, k key) []map[string]any {
 }
 
 // wantedBy takes out the writes of the bad controller, and keeps those of the person and of the autoscaler.
-func (t *trial) wantedBy(s *seed, k key) []map[string]any {
+func (t *comparison) wantedBy(s *seed, k key) []map[string]any {
 	if s.roles[k] != declared || k == s.certificate() {
 		return nil
 	}
@@ -213,16 +213,16 @@ func (t *trial) wantedBy(s *seed, k key) []map[string]any {
 }
 
 // isLost says whether the incident has destroyed a disk.
-func (t *trial) isLost(volume key) bool {
-	return t.eve[volume] != nil && !isRetained(t.eve[volume]) && t.pre[volume] == nil
+func (t *comparison) isLost(volume key) bool {
+	return t.beforeIncident[volume] != nil && !isRetained(t.beforeIncident[volume]) && t.pre[volume] == nil
 }
 
-func (t *trial) hasLostDisk(k key) bool {
-	return k.resource == claims && t.isLost(key{volumes, "", k.namespace + "-" + k.name})
+func (t *comparison) hasLostDisk(k key) bool {
+	return k.resource == pvcs && t.isLost(key{volumes, "", k.namespace + "-" + k.name})
 }
 
-// comparable is content. A claim whose disk is lost comes back without a volume.
-func (t *trial) comparable(k key, o object) map[string]any {
+// comparable is content. A PVC whose disk is lost comes back without a volume.
+func (t *comparison) comparable(k key, o object) map[string]any {
 	c := content(o)
 	if c != nil && t.hasLostDisk(k) {
 		delete(c, "spec.volumeName")
@@ -232,15 +232,15 @@ func (t *trial) comparable(k key, o object) map[string]any {
 }
 
 // isObstructed says whether a command has reason to fail for an object.
-func (t *trial) isObstructed(s *seed, v verb, k key) bool {
-	lacksDefinition := v == undeleteNamespace && k.resource == s.widgets && t.pre[key{definitions, "", s.widgets}] == nil
+func (t *comparison) isObstructed(s *seed, v verb, k key) bool {
+	lacksCRD := v == undeleteNamespace && k.resource == s.widgets && t.pre[key{crds, "", s.widgets}] == nil
 	isLost := t.lacksBackups && k.resource == secrets
 	isReplaced := v.undeletes() && slices.Contains(s.replaced, k) // which changes no object that exists
-	return k == s.obstacle || lacksDefinition || isLost || isReplaced || t.hasLostDisk(k)
+	return k == s.obstacle || lacksCRD || isLost || isReplaced || t.hasLostDisk(k)
 }
 
-// judgeReport complains of a failure without a cause.
-func (t *trial) judgeReport(c *command) {
+// checkReport reports a failure without a cause.
+func (t *comparison) checkReport(c *command) {
 	caused := false
 	for _, r := range c.rows {
 		s, meant := t.commandFor(r.key())
@@ -248,17 +248,17 @@ func (t *trial) judgeReport(c *command) {
 		caused = caused || isObstructed
 		mayFail := isObstructed && !t.hasLostDisk(r.key())
 		if r.Result == "failed" && !mayFail {
-			t.complain(r.key(), "it has failed, although nothing stands in the way: %s", r.Reason)
+			t.addViolation(r.key(), "it has failed, although nothing stands in the way: %s", r.Reason)
 		}
 	}
 	isExpectedFailure := c.code == 1 && caused
 	if c.code != 0 && !isExpectedFailure {
-		t.complaints = append(t.complaints, fmt.Sprintf("%s: the exit code is %d, although nothing stands in the way", c.line, c.code))
+		t.violations = append(t.violations, fmt.Sprintf("%s: the exit code is %d, although nothing stands in the way", c.line, c.code))
 	}
 }
 
-// judgeHint wants a narrow command to point to the wide one if deleted objects are still missing.
-func (t *trial) judgeHint(c *command) {
+// checkHint wants a narrow command to point to the wide one if deleted objects are still missing.
+func (t *comparison) checkHint(c *command) {
 	if c.verb != undeleteNamespace && c.verb != undeleteNamespaceSince {
 		return
 	}
@@ -272,13 +272,13 @@ func (t *trial) judgeHint(c *command) {
 	case strings.Contains(c.stderr.String(), "--since"):
 		t.events = append(t.events, "undo: points to a wider command")
 	default:
-		t.complain(s.bundle[missing], "it is still deleted, and %q does not say how to get it", c.line)
+		t.addViolation(s.bundle[missing], "it is still deleted, and %q does not say how to get it", c.line)
 	}
 }
 
-// judgePods looks at what the controllers have made of the workloads. One that the undo has not changed keeps its
+// checkPods looks at what the controllers have made of the workloads. One that the undo has not changed keeps its
 // Pods. One that is as before has the images of before.
-func (t *trial) judgePods() {
+func (t *comparison) checkPods() {
 	describe := func(d dump, workload key, one func(object) string) string {
 		var all []string
 		for _, pod := range d.podsOf(workload) {
@@ -294,28 +294,28 @@ func (t *trial) judgePods() {
 		}
 		if change(o, t.pre[k]) == "" {
 			if got, want := describe(t.post, k, uid), describe(t.pre, k, uid); got != want {
-				t.complain(k, "its Pods were %s, and are %s", want, got)
+				t.addViolation(k, "its Pods were %s, and are %s", want, got)
 			}
 		} else if difference(content(o), content(t.before[k])) == "" {
 			if got, want := describe(t.post, k, image), describe(t.before, k, image); got != want {
-				t.complain(k, "the images of its Pods were %s, and are %s", want, got)
+				t.addViolation(k, "the images of its Pods were %s, and are %s", want, got)
 			}
 		}
 	}
 }
 
-func (t *trial) judgeFiles() {
+func (t *comparison) checkFiles() {
 	for _, s := range t.seeds {
 		for volume, file := range s.files {
 			if _, err := os.Stat(file); err != nil && !t.isLost(volume) {
-				t.complain(volume, "its file is gone: %v", err)
+				t.addViolation(volume, "its file is gone: %v", err)
 			}
 		}
 	}
 }
 
 // note counts what an undo has achieved for an object.
-func (t *trial) note(s *seed, v verb, k key) {
+func (t *comparison) note(s *seed, v verb, k key) {
 	pre := t.pre[k]
 	post := t.post[k]
 	resource := strings.Replace(k.resource, s.name+".", "", 1)
@@ -327,7 +327,7 @@ func (t *trial) note(s *seed, v verb, k key) {
 		}
 	case pre == nil && post != nil:
 		t.events = append(t.events, "back: "+resource)
-		if k.resource == claims && field[string](post, "status.phase") == "Bound" {
+		if k.resource == pvcs && field[string](post, "status.phase") == "Bound" {
 			t.events = append(t.events, "undo: a claim has its disk again")
 		}
 		if k.resource == secrets && t.compacts {

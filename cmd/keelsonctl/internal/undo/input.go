@@ -36,8 +36,8 @@ func newContents(r *history.Reader) *contents {
 	return &contents{Spool: r.NewSpool(), secrets: map[written]*undo.Version{}}
 }
 
-// pool collects the objects for one plan, from the source and from backups.
-type pool struct {
+// planInput has the objects that were read for one plan, from the source and from backups.
+type planInput struct {
 	*history.Reader
 	contents *contents
 	objects  undo.Objects
@@ -47,61 +47,61 @@ type pool struct {
 	// since is the point in time, and until the end of the incident. Each may be zero.
 	since, until versions.Moment
 
-	asked map[question]*answer
-	// gaps are the answers that the history does not cover, and short the resources of which it keeps too little.
-	gaps  []*answer
+	results map[queryKey]*queryResult
+	// gaps are the results that the history does not cover, and short the resources of which it keeps too little.
+	gaps  []*queryResult
 	short []string
 	// newest is the source's last revision, once something was read.
 	newest int64
-	// forgetsSecrets says that the members keep old Secrets for a shorter time than other objects.
-	forgetsSecrets bool
-	notes          []string
+	// dropsSecretsEarly says that the members keep old Secrets for a shorter time than other objects.
+	dropsSecretsEarly bool
+	notes             []string
 }
 
-func newPool(r *history.Reader, kept *contents) *pool {
-	p := &pool{Reader: r, contents: kept, asked: map[question]*answer{}}
-	p.objects = undo.Objects{Lives: map[string]*undo.Life{}, Around: map[string]*undo.Life{}, Load: p.load}
+func newPlanInput(r *history.Reader, kept *contents) *planInput {
+	p := &planInput{Reader: r, contents: kept, results: map[queryKey]*queryResult{}}
+	p.objects = undo.Objects{Histories: map[string]*undo.KeyHistory{}, Related: map[string]*undo.KeyHistory{}, Load: p.load}
 	return p
 }
 
-// manyLives is the size from which a pool is most of the heap, which should then not double between two collections.
-const manyLives = 30_000
+// manyKeys is the size from which the input is most of the heap, which should then not double between two collections.
+const manyKeys = 30_000
 
-// add adds a version to the lives of the past. from is nil if it is the source's.
-func (p *pool) add(v versions.Version, from *undo.Backup) (*undo.Life, error) {
-	return p.addTo(p.objects.Lives, v, from)
+// add adds a version to the key histories of the plan. from is nil if it is the source's.
+func (p *planInput) add(v versions.Version, from *undo.Backup) (*undo.KeyHistory, error) {
+	return p.addTo(p.objects.Histories, v, from)
 }
 
-func (p *pool) addTo(lives map[string]*undo.Life, v versions.Version, from *undo.Backup) (*undo.Life, error) {
-	l := lives[v.Key]
-	if l == nil {
-		l = undo.NewLife(v.Key, v.Object)
-		lives[v.Key] = l
-		if len(lives) == manyLives && os.Getenv("GOGC") == "" {
+func (p *planInput) addTo(histories map[string]*undo.KeyHistory, v versions.Version, from *undo.Backup) (*undo.KeyHistory, error) {
+	h := histories[v.Key]
+	if h == nil {
+		h = undo.NewKeyHistory(v.Key, v.Object)
+		histories[v.Key] = h
+		if len(histories) == manyKeys && os.Getenv("GOGC") == "" {
 			debug.SetGCPercent(30)
 		}
 	}
-	if known := l.Version(v.Revision); known != nil && !known.Withheld {
-		return l, nil
+	if known := h.Version(v.Revision); known != nil && !known.Withheld {
+		return h, nil
 	}
-	if earlier := p.contents.secrets[written{l.Key, v.Revision}]; earlier != nil {
-		l.Add(earlier)
-		return l, nil
+	if earlier := p.contents.secrets[written{h.Key, v.Revision}]; earlier != nil {
+		h.Add(earlier)
+		return h, nil
 	}
 	added, err := p.versionOf(v)
 	if err != nil {
 		return nil, err
 	}
 	added.Backup = from
-	if l.Is(undo.Secrets) && from == nil && v.Value != nil {
-		p.contents.secrets[written{l.Key, v.Revision}] = added
+	if h.Is(undo.Secrets) && from == nil && v.Value != nil {
+		p.contents.secrets[written{h.Key, v.Revision}] = added
 	}
-	l.Add(added)
-	return l, nil
+	h.Add(added)
+	return h, nil
 }
 
 // versionOf keeps the value of a version, and returns what a plan needs of it.
-func (p *pool) versionOf(v versions.Version) (*undo.Version, error) {
+func (p *planInput) versionOf(v versions.Version) (*undo.Version, error) {
 	made := &undo.Version{Revision: v.Revision, Seconds: v.Time.Unix(), Created: v.Created, Deleted: v.Deleted, Withheld: v.Withheld}
 	if v.Deleted || v.Withheld {
 		return made, nil
@@ -119,15 +119,15 @@ func (p *pool) versionOf(v versions.Version) (*undo.Version, error) {
 }
 
 // load is that of undo.Objects.
-func (p *pool) load(l *undo.Life, v *undo.Version) (*unstructured.Unstructured, error) {
+func (p *planInput) load(h *undo.KeyHistory, v *undo.Version) (*unstructured.Unstructured, error) {
 	if v.Withheld || v.Deleted {
-		return nil, fmt.Errorf("%s has no content at revision %d", l.Key, v.Revision)
+		return nil, fmt.Errorf("%s has no content at revision %d", h.Key, v.Revision)
 	}
 	value, err := p.contents.Get(p.contents.values[v.Content])
 	if err != nil {
 		return nil, err
 	}
-	return p.Decode(versions.Version{Key: l.Key, Object: l.Object, Revision: v.Revision, Value: value})
+	return p.Decode(versions.Version{Key: h.Key, Object: h.Object, Revision: v.Revision, Value: value})
 }
 
 // selects says whether a selection has an object.
@@ -139,19 +139,19 @@ func selects(s versions.Selection, k registry.Key) bool {
 }
 
 // selectionOf selects one object.
-func (p *pool) selectionOf(k registry.Key) versions.Selection {
+func (p *planInput) selectionOf(k registry.Key) versions.Selection {
 	r := &registry.Resource{Group: k.Group, Plural: k.Resource, Namespaced: k.Namespace != ""}
 	return versions.Selection{Prefix: p.Prefix, Resource: r, Namespace: k.Namespace, Name: k.Name}
 }
 
 // builtin selects all objects of a built-in resource in a namespace, or in all.
-func (p *pool) builtin(resource, namespace string) versions.Selection {
+func (p *planInput) builtin(resource, namespace string) versions.Selection {
 	t, _ := manifest.Find(resource)
 	return versions.Selection{Prefix: p.Prefix, Resource: &t.Resource, Namespace: namespace}
 }
 
-// definedBy selects all objects of a CRD.
-func (p *pool) definedBy(crd string) versions.Selection {
+// objectsOfCRD selects all objects of a CRD.
+func (p *planInput) objectsOfCRD(crd string) versions.Selection {
 	plural, group, _ := strings.Cut(crd, ".")
 	return versions.Selection{Prefix: p.Prefix, Resource: &registry.Resource{Group: group, Plural: plural}}
 }

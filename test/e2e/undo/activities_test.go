@@ -9,15 +9,15 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// move is something that happens in a cluster whether there is an incident or not.
-type move struct {
+// activity is something that happens in a cluster whether there is an incident or not.
+type activity struct {
 	name string
 	do   func(*seed)
 	// outside says that it needs nothing of the bundle, and so can follow any incident.
 	outside bool
 }
 
-var moves = []move{
+var activities = []activity{
 	{"a node replaces another", (*seed).replaceNode, true},
 	{"a node is cordoned", (*seed).cordon, true},
 	{"a Pod moves", (*seed).movePod, false},
@@ -27,7 +27,7 @@ var moves = []move{
 }
 
 // renewal is drawn by itself.
-var renewal = move{"the operator renews its keys", (*seed).renewKeys, false}
+var renewal = activity{"the operator renews its keys", (*seed).renewKeys, false}
 
 const kubeControllers = "kube-controller-manager"
 
@@ -38,8 +38,8 @@ func (s *seed) allocation(name, address string) object {
 func (s *seed) installRecords() {
 	s.addNode("first")
 	s.as("kubelet").create(manifest("v1", "Node", s.global(nodes, "steady"), ""))
-	s.operate(s.allocation("moving", "192.0.2.2"))
-	s.operate(s.allocation("freed", "192.0.2.3"))
+	s.createAsOperator(s.allocation("moving", "192.0.2.2"))
+	s.createAsOperator(s.allocation("freed", "192.0.2.3"))
 	s.as("operator").create(manifest("coordination.k8s.io/v1", "Lease", s.in(leases, "operator"), "spec: {holderIdentity: first}"))
 }
 
@@ -107,5 +107,5 @@ func (s *seed) changeRecords() {
 	operator.patch(s.in(leases, "operator"), parse("{spec: {holderIdentity: second}}"))
 	s.roles[s.in(allocations, "freed")] = record // nothing may bring it back
 	operator.delete(s.in(allocations, "freed"))
-	s.operate(s.allocation("new", "192.0.2.3"))
+	s.createAsOperator(s.allocation("new", "192.0.2.3"))
 }

@@ -27,19 +27,20 @@ const (
 	testIdentity  = "AGE-SECRET-KEY-1GWSHX3J74JG0VFLNNLTZHQUD30MF8FX9UFA3WMMRK26W56Q8X74S4UUMJH"
 )
 
-// continuousBackup returns the flags with which a store keeps encrypted snapshots and its log in a folder.
-func continuousBackup(place string) []string {
+// continuousBackup returns the flags with which a store keeps encrypted snapshots and an encrypted WAL archive in a
+// directory.
+func continuousBackup(location string) []string {
 	return []string{
-		"--snapshot-schedule=@daily", "--snapshot-dir=" + place, "--snapshot-log-interval=1s", "--snapshot-encrypt-to=" + testRecipient,
+		"--snapshot-schedule=@daily", "--snapshot-dir=" + location, "--snapshot-log-interval=1s", "--snapshot-encrypt-to=" + testRecipient,
 		harness.SnapshotEachMiB,
 	}
 }
 
-// restoreToMoment ages the cluster, deletes a namespace and loses all members. One command for each member then brings
-// the cluster back to the second before the deletion, for new requests as for informers that ran all the time.
-func restoreToMoment(t *testing.T, cluster *controlplane.Cluster, place string) {
+// restoreToPointInTime ages the cluster, deletes a namespace and loses all members. One command for each member then
+// brings the cluster back to the second before the deletion, for new requests as for informers that ran all the time.
+func restoreToPointInTime(t *testing.T, cluster *controlplane.Cluster, location string) {
 	const namespace = "shop"
-	harness.Age(t, aging(t, cluster, place))
+	harness.Age(t, aging(t, cluster, location))
 	ctl := build(t, env.builder.Keelsonctl)
 	identity := filepath.Join(t.TempDir(), "key.txt")
 	check(t, os.WriteFile(identity, []byte(testIdentity), 0o600))
@@ -65,8 +66,8 @@ func restoreToMoment(t *testing.T, cluster *controlplane.Cluster, place string) 
 	for name, i := range informers {
 		saved[name] = i.check(t)
 	}
-	moment := time.Now().Truncate(time.Second).Add(time.Second)
-	<-time.After(time.Until(moment.Add(time.Second))) // the deletion is to be in the next second
+	pointInTime := time.Now().Truncate(time.Second).Add(time.Second)
+	<-time.After(time.Until(pointInTime.Add(time.Second))) // the deletion is to be in the next second
 
 	must(t, cluster, "delete", "namespace", namespace, "--wait=false")
 	must(t, cluster, "delete", "configmap", "probe")
@@ -84,7 +85,7 @@ func restoreToMoment(t *testing.T, cluster *controlplane.Cluster, place string) 
 	newest := createMap("late")
 	informers["ConfigMaps"].check(t)
 	restore := func(at string, m *controlplane.Member, dir string) []string {
-		return []string{"snapshot", "restore", place, "--at", at, "--identity", identity, "--name", m.Name(), "--data-dir", dir}
+		return []string{"snapshot", "restore", location, "--at", at, "--identity", identity, "--name", m.Name(), "--data-dir", dir}
 	}
 	members := cluster.Store().Members()
 	eventually(t, "a backup that has the deletion", func() error {
@@ -100,7 +101,7 @@ func restoreToMoment(t *testing.T, cluster *controlplane.Cluster, place string) 
 	}
 	check(t, cluster.StopControllers(t.Context()))
 	for _, m := range members {
-		t.Log(keelsonctl(t, ctl, restore(moment.Format(time.RFC3339), m, m.DataDir())...))
+		t.Log(keelsonctl(t, ctl, restore(pointInTime.Format(time.RFC3339), m, m.DataDir())...))
 	}
 	check(t, cluster.Store().Start(t.Context()))
 
@@ -121,14 +122,14 @@ func restoreToMoment(t *testing.T, cluster *controlplane.Cluster, place string) 
 	}
 	checkSameRevision(t, cluster)
 	checkComponents(t, cluster)
-	checkEncrypted(t, place)
+	checkEncrypted(t, location)
 }
 
-// checkEncrypted wants snapshots and files of the log in a place, and none that is plain.
-func checkEncrypted(t *testing.T, place string) {
+// checkEncrypted wants snapshots and files of the WAL archive in a backup location, and none that is plain.
+func checkEncrypted(t *testing.T, location string) {
 	t.Helper()
 	for _, pattern := range []string{"*.db*", "log/*.log*"} {
-		files, err := filepath.Glob(filepath.Join(place, pattern))
+		files, err := filepath.Glob(filepath.Join(location, pattern))
 		if err != nil || len(files) == 0 {
 			t.Errorf("no file %s: %v", pattern, err)
 		}

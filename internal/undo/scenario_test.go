@@ -21,7 +21,7 @@ import (
 	"keelson.io/keelson/registry/object/manifest"
 )
 
-// A story is the history of a cluster, with a write on each line and one second between them:
+// A scenario is the history of a cluster, with a write on each line and one second between them:
 //
 //	put OBJECT [WORD...] [YAML]   creates an object or changes it. YAML has the fields that change.
 //	mark OBJECT                   begins its deletion
@@ -31,16 +31,16 @@ import (
 //
 // An OBJECT is TYPE/NAME, in the namespace shop unless it ends in @NAMESPACE. A WORD is by=MANAGER for the writer,
 // owner=OBJECT for a controller, or finalizer=NAME. Without by=, kubectl has created the object.
-type story struct {
-	lives       map[string]*Life
+type scenario struct {
+	histories   map[string]*KeyHistory
 	values      [][]byte
 	now         map[string]*unstructured.Unstructured
 	revision    int64
 	then, until int64
 }
 
-// storyTypes has the resource, the API version and the kind of each TYPE.
-var storyTypes = map[string][3]string{
+// scenarioTypes has the resource, the API version and the kind of each TYPE.
+var scenarioTypes = map[string][3]string{
 	"ns": {Namespaces, "v1", "Namespace"}, "node": {"nodes", "v1", "Node"}, "pv": {PVs, "v1", "PersistentVolume"},
 	"crd":     {CRDs, "apiextensions.k8s.io/v1", "CustomResourceDefinition"},
 	"binding": {"clusterrolebindings." + RBACGroup, RBACGroup + "/v1", "ClusterRoleBinding"},
@@ -51,7 +51,7 @@ var storyTypes = map[string][3]string{
 	"pool": {"pools.example.com", "example.com/v1", "Pool"}, "server": {"servers.example.com", "example.com/v1", "Server"},
 }
 
-var storyBegins = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
+var scenarioBegins = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 
 func must[T any](value T, err error) T {
 	if err != nil {
@@ -63,7 +63,7 @@ func must[T any](value T, err error) T {
 func keyOf(object string) registry.Key {
 	object, namespace, _ := strings.Cut(object, "@")
 	short, name, _ := strings.Cut(object, "/")
-	plural, group, _ := strings.Cut(storyTypes[short][0], ".")
+	plural, group, _ := strings.Cut(scenarioTypes[short][0], ".")
 	k := registry.Key{Prefix: "/registry", Group: group, Resource: plural, Namespace: cmp.Or(namespace, "shop"), Name: name}
 	if slices.Contains([]string{"ns", "node", "pv", "crd", "binding"}, short) {
 		k.Namespace = ""
@@ -71,8 +71,8 @@ func keyOf(object string) registry.Key {
 	return k
 }
 
-func tell(lines ...string) *Objects {
-	s := &story{lives: map[string]*Life{}, now: map[string]*unstructured.Unstructured{}, revision: 1}
+func objectsOf(lines ...string) *Objects {
+	s := &scenario{histories: map[string]*KeyHistory{}, now: map[string]*unstructured.Unstructured{}, revision: 1}
 	for _, line := range lines {
 		line, fields, hasFields := strings.Cut(line, " {")
 		words := strings.Fields(line)
@@ -95,30 +95,32 @@ func tell(lines ...string) *Objects {
 				s.write(object)
 			}
 		case "forget":
-			l := s.lives[keyOf(words[1]).String()]
-			for i, v := range l.Versions[:len(l.Versions)-1] {
-				l.Versions[i] = &Version{Revision: v.Revision, Created: v.Created, Deleted: v.Deleted, Withheld: !v.Deleted}
+			h := s.histories[keyOf(words[1]).String()]
+			for i, v := range h.Versions[:len(h.Versions)-1] {
+				h.Versions[i] = &Version{Revision: v.Revision, Created: v.Created, Deleted: v.Deleted, Withheld: !v.Deleted}
 			}
 		default:
 			panic(line)
 		}
 	}
-	for _, l := range s.lives {
-		l.Then = s.then
-		l.Until = s.until
+	for _, h := range s.histories {
+		h.Then = s.then
+		h.Until = s.until
 	}
-	return &Objects{Lives: s.lives, Load: func(_ *Life, v *Version) (*unstructured.Unstructured, error) {
+	return &Objects{Histories: s.histories, Load: func(_ *KeyHistory, v *Version) (*unstructured.Unstructured, error) {
 		return manifest.Decode(s.values[v.Content])
 	}}
 }
 
-func (s *story) time() time.Time { return storyBegins.Add(time.Duration(s.revision) * time.Second) }
+func (s *scenario) time() time.Time {
+	return scenarioBegins.Add(time.Duration(s.revision) * time.Second)
+}
 
-func (s *story) put(object string, words []string, fields string) {
+func (s *scenario) put(object string, words []string, fields string) {
 	short, _, _ := strings.Cut(object, "/")
 	o := s.now[object]
 	if o == nil {
-		o = &unstructured.Unstructured{Object: map[string]any{"apiVersion": storyTypes[short][1], "kind": storyTypes[short][2]}}
+		o = &unstructured.Unstructured{Object: map[string]any{"apiVersion": scenarioTypes[short][1], "kind": scenarioTypes[short][2]}}
 		o.SetNamespace(keyOf(object).Namespace)
 		o.SetName(keyOf(object).Name)
 		o.SetUID(types.UID(fmt.Sprint("uid-", s.revision)))
@@ -186,29 +188,29 @@ func takeFields(o *unstructured.Unstructured, manager string, changed map[string
 }
 
 // write adds the present state of an object as a version.
-func (s *story) write(object string) {
+func (s *scenario) write(object string) {
 	s.revision++
 	k := keyOf(object)
-	l := cmp.Or(s.lives[k.String()], NewLife(k.String(), k))
-	s.lives[l.Key] = l
+	h := cmp.Or(s.histories[k.String()], NewKeyHistory(k.String(), k))
+	s.histories[h.Key] = h
 	v := &Version{Revision: s.revision, Seconds: s.time().Unix(), Deleted: s.now[object] == nil}
 	if !v.Deleted {
-		v.Created = len(l.Versions) == 0 || l.Last().Deleted
+		v.Created = len(h.Versions) == 0 || h.Last().Deleted
 		v.Content = len(s.values)
 		s.values = append(s.values, must(s.now[object].MarshalJSON()))
 		v.Describe(k, must(manifest.Metadata(s.values[v.Content])))
 	}
-	l.Add(v)
+	h.Add(v)
 }
 
-// scopeOf reads a command line whose flags have their values after "=". The story says whether there is a point in
+// scopeOf reads a command line whose flags have their values after "=". The scenario says whether there is a point in
 // time.
-func scopeOf(line string, story []string) Scope {
+func scopeOf(line string, scenario []string) Scope {
 	words := strings.Fields(line)
-	scope := Scope{Reverts: words[0] == "revert", Manifests: words[0] == "print", HasPoint: slices.Contains(story, "point")}
+	scope := Scope{Reverts: words[0] == "revert", Manifests: words[0] == "print", HasPoint: slices.Contains(scenario, "point")}
 	target := func(word string) Target {
 		short, name, _ := strings.Cut(word, "/")
-		return Target{storyTypes[short][0], name}
+		return Target{scenarioTypes[short][0], name}
 	}
 	for _, word := range words[1:] {
 		switch flag, value, _ := strings.Cut(word, "="); flag {
@@ -246,7 +248,7 @@ func describe(s *Step) string {
 		outcome += "!"
 	}
 	var text string
-	for short, t := range storyTypes {
+	for short, t := range scenarioTypes {
 		if t[0] == s.Resource() {
 			text = outcome + " " + short + "/" + s.Object.Name
 		}
