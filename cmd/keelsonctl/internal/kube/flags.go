@@ -30,14 +30,14 @@ type Flags struct {
 
 // AddFlags adds the flags.
 func (f *Flags) AddFlags(flags *pflag.FlagSet) {
-	flags.VarPF(&f.dryRun, "dry-run", "", "Let kube-apiserver check the changes, and make none.").NoOptDefVal = "server"
+	flags.VarPF(&f.dryRun, "dry-run", "", "Send the changes to kube-apiserver as a server-side dry run, which stores nothing.").NoOptDefVal = "server"
 	f.AddKubeconfig(flags)
 }
 
 // AddKubeconfig is AddFlags for a command that changes nothing.
 func (f *Flags) AddKubeconfig(flags *pflag.FlagSet) {
-	flags.StringVar(&f.kubeconfig, "kubeconfig", "", "Kubeconfig file. The default is kubectl's, or else that of kubeadm, k3s or RKE2.")
-	flags.StringVar(&f.context, "context", "", "Context in the kubeconfig.")
+	flags.StringVar(&f.kubeconfig, "kubeconfig", "", "Path to the kubeconfig file. The default is kubectl's, or else that of kubeadm, k3s or RKE2.")
+	flags.StringVar(&f.context, "context", "", "Name of the kubeconfig context to use.")
 }
 
 // DryRun says whether --dry-run is given.

@@ -33,15 +33,15 @@ type options struct {
 func (o *options) addFlags(cmd *cobra.Command) {
 	f := cmd.Flags()
 	f.StringVar(&o.until, "until", "", "Undo only what happened up to this point in time.")
-	f.StringVarP(&o.selector, "selector", "l", "", "Only objects with these labels, such as app=web,tier!=db.")
-	f.StringSliceVar(&o.exclude, "exclude", nil, "Objects that stay as they are: TYPE or TYPE/NAME.")
-	f.StringSliceVar(&o.include, "include", nil, "Objects that are wanted although they would be left out: TYPE or TYPE/NAME.")
+	f.StringVarP(&o.selector, "selector", "l", "", "Label selector to filter on, such as app=web,tier!=db.")
+	f.StringSliceVar(&o.exclude, "exclude", nil, "Objects to skip: TYPE or TYPE/NAME.")
+	f.StringSliceVar(&o.include, "include", nil, "Objects to include that are skipped by default: TYPE or TYPE/NAME.")
 	f.BoolVar(&o.apply, "apply", false, "Make the changes, through kube-apiserver.")
-	f.BoolVar(&o.partial, "partial", false, "Do the steps that can be done, although others can't.")
-	f.StringVar(&o.fallback, "fallback", "", "Take what the history lacks, such as Secrets, from the backups in this place.")
-	f.DurationVar(&o.wait, "wait", time.Minute, "How long to wait for a deletion to end, for a definition, or for a webhook that is down.")
+	f.BoolVar(&o.partial, "partial", false, "Do the remaining steps even if some are blocked or fail.")
+	f.StringVar(&o.fallback, "fallback", "", "Backup location from which to read what the history lacks, such as Secrets.")
+	f.DurationVar(&o.wait, "wait", time.Minute, "How long to wait for a deletion to finish, for a CRD to be served, or for a webhook that is down.")
 	o.kube.AddFlags(f)
-	f.BoolVar(&o.otherCluster, "other-cluster", false, "The kubeconfig is meant to be of another cluster than the store.")
+	f.BoolVar(&o.otherCluster, "other-cluster", false, "Skip the check that the kubeconfig's cluster runs on this store.")
 }
 
 // applies says whether the command talks to kube-apiserver.

@@ -23,52 +23,62 @@ import (
 	"keelson.io/keelson/internal/undo"
 )
 
-const revertHelp = `Put changed objects back. Without TYPE, that is all that people and their tools have
-declared in the namespace. Records of the world, such as Nodes, volumes and an operator's
-own custom resources and Secrets, change only if an argument or --include names them.
---until, -l and --exclude narrow the plan to one incident. Without --apply, the command
-shows the plan, and the differences that it would make.
+const revertHelp = `Roll objects back to a point in time, or undo the writes of one field manager. Without --apply or
+--dry-run, the command shows the plan and the differences that it would make.
 
---to puts objects back as they were at a point in time, without their status. Deleted
-objects come back as by undelete. Objects that were created since are listed, and deleted
-only with --prune. What a controller keeps is left to it, such as the Pods of a Deployment,
-or the replicas that an autoscaler sets. An object that has changed again after --until is
-listed, and left alone without --force.
+Without TYPE, it covers what people and deployment tools have created in the namespace. Objects that
+record outside state, such as Nodes, PVs and an operator's own custom resources, change only if an
+argument or --include names them. Narrow the plan to one incident with --until, -l and --exclude.
 
---by undoes only the fields that one field manager has changed since a point in time. Later
-changes by others stay. If both have changed a field, it is listed, and left alone without
---force. Kubernetes does not record who has only removed fields: such writes are listed,
-and undone with --include-unknown.
+--to rolls objects back to a point in time, except their status. Deleted objects are restored as by
+undelete. Objects that were created since are listed, and deleted only with --prune. What a
+controller manages is skipped, such as the Pods of a Deployment or the replicas that an autoscaler
+sets. An object that has changed again after --until is listed, and reverted only with --force.
 
-The command writes nothing if it knows of trouble: an object is still being deleted, an old
-version is lost, kube-apiserver refuses a step in a dry run, or a step could delete a disk
-whose PVC or PV is not named. --partial then does the other steps. No object is deleted to
-change it. In the end, each object is read back, and a difference gives the exit code 1.
+--by undoes only the changes that one field manager has made after --since, and keeps later changes
+by others. A field that both have changed is listed, and reverted only with --force. Kubernetes
+often records no manager for a write that only removes fields: such writes are listed, and undone
+with --include-unknown.
 
-The objects are those of a running member, or of --data-dir. --fallback takes Secrets, and
-moments before the history, from the backups. On a member's machine, --apply looks in that
-member's backups by itself. Secrets are masked, unless --reveal is given.`
+The command writes nothing while an object is still being deleted. If the plan changes or deletes
+objects, it also writes nothing if an old version is lost, if kube-apiserver refuses a step in a dry
+run, or if a step could delete the data of a PVC or PV that you have not named. --partial then does
+the other steps. No object is deleted in order to change it. At the end, the command reads each
+object back, and exits with 1 if one differs.
+
+The objects are read from a running member, or from --data-dir. --fallback reads Secrets, and points
+in time before the history begins, from a backup location. On a member's machine, --apply and
+--dry-run find that member's backup location automatically. Secrets are masked without --reveal.
+
+See docs/objects.md for the steps, and docs/reference/undo.md for what is reverted or skipped.`
 
 // NewRevertCommand returns the command revert.
 func NewRevertCommand(a *cli.Env) *cobra.Command {
 	r := &revert{command: command{Reader: &history.Reader{Env: a}}}
 	cmd := &cobra.Command{
 		Use:   "revert [TYPE[/NAME]...] (--to MOMENT | --by MANAGER --since MOMENT)",
-		Short: "Put changed objects back",
+		Short: "Roll objects back to a point in time, or undo one manager's writes",
 		Long:  revertHelp,
-		Example: `  keelsonctl revert deploy/web -n shop --to -1h
+		Example: `  # Show what would change if a Deployment were rolled back by one hour
+  keelsonctl revert deploy/web -n shop --to -1h
+
+  # Roll the objects of a namespace back to 14:05
   keelsonctl revert -n shop --to 14:05 --apply
+
+  # Show the plan that undoes the changes to one application between 14:05 and 14:10, except Secrets
   keelsonctl revert -A --to 14:05 --until 14:10 -l app=web --exclude secrets
-  keelsonctl revert -A --by bad-controller --since 14:05`,
+
+  # Undo what one controller has written since 14:05, and keep the writes of others
+  keelsonctl revert -A --by bad-controller --since 14:05 --apply`,
 		RunE: func(cmd *cobra.Command, args []string) error { return r.run(cmd.Context(), args) },
 	}
 	f := cmd.Flags()
-	f.StringVar(&r.to, "to", "", "Point in time to go back to: "+moment.Help+".")
+	f.StringVar(&r.to, "to", "", "Point in time to roll back to: "+moment.Help+".")
 	f.StringVar(&r.by, "by", "", "Field manager whose writes are undone. \"keelsonctl who\" lists the managers.")
-	f.StringVar(&r.since, "since", "", "Point in time after which the writes of --by count.")
-	f.BoolVar(&r.unknown, "include-unknown", false, "With --by, also put back the fields that an unknown writer has removed.")
-	f.BoolVar(&r.force, "force", false, "With --by or --until, also put back what has changed again later.")
-	f.BoolVar(&r.prune, "prune", false, "Delete the objects that were created since.")
+	f.StringVar(&r.since, "since", "", "With --by, undo the writes after this point in time.")
+	f.BoolVar(&r.unknown, "include-unknown", false, "With --by, also restore the fields that an unknown manager has removed.")
+	f.BoolVar(&r.force, "force", false, "With --by or --until, also overwrite conflicting later changes.")
+	f.BoolVar(&r.prune, "prune", false, "Delete the objects that were created after the point in time.")
 	r.addFlags(cmd, func([]string) error { return cmp.Or(r.check(cmd), r.takeNamespace(cmd, r.Reader)) })
 	f.Lookup("snapshot").Hidden = true // check says what to give instead
 	return cmd

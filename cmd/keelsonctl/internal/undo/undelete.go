@@ -20,41 +20,51 @@ import (
 	"keelson.io/keelson/registry/object/manifest"
 )
 
-const undeleteHelp = `Give deleted objects back, as they were before their deletion began. A namespace comes
-with what was in it, a CRD with its objects, and an owner with its dependents.
+const undeleteHelp = `Restore deleted objects as they were before their deletion began. A namespace is restored with its
+contents, a CRD with its custom resources, and an owner with its dependents.
 
-With --since, all objects count that were deleted after a point in time, and each comes
-back as it was then. What was created later is listed, and comes back if you name it.
-Without TYPE, that is all that people and their tools had declared: in the whole cluster,
-or in the namespace of -n. --until, -l and --exclude narrow that to one incident.
+--since restores the objects that were deleted after a point in time, as they were at that point.
+Objects that were created later are listed, and restored if you name them. Without TYPE, it covers
+what people and deployment tools have created, in the whole cluster or in the namespace of -n.
+Narrow it to one incident with --until, -l and --exclude.
 
-With --apply, the command creates the objects through kube-apiserver. --dry-run shows that
-plan. Owners, field managers and the volumes of PVCs are as they were. It can be interrupted
-and repeated, and changes no object that exists. While an object is still being deleted, it
-writes nothing, unless --partial is given. In the end, each object is read back, and a
-difference gives the exit code 1. Without --apply, the command prints manifests, which
-can't do all that; Secrets are then left out, unless --reveal is given.
+--apply creates the objects through kube-apiserver, with their owner references, their field
+managers and the PVs of their PVCs. It does not overwrite an existing object, and you can interrupt
+and repeat it. It writes nothing while an object is still being deleted, unless you give --partial.
+At the end, it reads each object back, and exits with 1 if one differs. --dry-run shows the plan.
+Without either flag, the command prints manifests, and skips Secrets unless you give --reveal.
 
-Objects that a controller creates again are left out, such as the Pods of a Deployment.
-So is what has ended and would run again, such as a Job, and so are records of the world,
-such as Nodes. To get one, name it, or give --include.
+The command skips objects that a controller recreates, such as the Pods of a Deployment; objects
+that have finished and would run again, such as a completed Job; and objects that record outside
+state, such as Nodes. To restore one of them, name it or give --include.
 
-Members keep only the name of a deleted Secret. --fallback takes its content from the
-newest backup that has it. On a member's machine, --apply looks in that member's backups
-by itself. With --snapshot, all objects of the snapshot count as deleted. With --snapshot
-PLACE, so do those that its log has deleted, and with --since only those.`
+By default, members keep only the name of a deleted Secret after a compaction. --fallback reads its
+content from the newest backup that has it. On a member's machine, --apply and --dry-run find that
+member's backup location automatically.
+
+With --snapshot, all objects in the snapshot count as deleted. With --snapshot LOCATION, so do those
+whose deletion is in the WAL archive; with --since, only those count.
+
+See docs/objects.md for the steps, and docs/reference/undo.md for what is restored or skipped.`
 
 // NewUndeleteCommand returns the command undelete.
 func NewUndeleteCommand(a *cli.Env) *cobra.Command {
 	u := &undelete{command: command{Reader: &history.Reader{Env: a}}, format: render.Format{Format: cli.FormatYAML}}
 	cmd := &cobra.Command{
 		Use:   "undelete (TYPE[/NAME]... | --since MOMENT)",
-		Short: "Give deleted objects back",
+		Short: "Restore deleted objects from the history or from backups",
 		Long:  undeleteHelp + history.SourcesHelp,
-		Example: `  keelsonctl undelete ns/shop --apply --fallback /var/backups/keelson
+		Example: `  # Print the manifest of a deleted ConfigMap
+  keelsonctl undelete cm/settings -n shop
+
+  # Restore a namespace with its contents, and take its Secrets from the backups
+  keelsonctl undelete ns/shop --apply --fallback /var/backups/keelson
+
+  # Restore what was deleted after 14:05, in the whole cluster
   keelsonctl undelete --since 14:05 --apply
-  keelsonctl undelete --since 14:05 --until 14:10 --exclude cronjob/tidy --dry-run
-  keelsonctl undelete cm/settings -n shop`,
+
+  # Show the plan for the deletions between 14:05 and 14:10, except one CronJob
+  keelsonctl undelete --since 14:05 --until 14:10 --exclude cronjob/tidy --dry-run`,
 		Args: func(cmd *cobra.Command, args []string) error {
 			if u.since != "" {
 				return nil
@@ -63,8 +73,8 @@ func NewUndeleteCommand(a *cli.Env) *cobra.Command {
 		},
 		RunE: func(cmd *cobra.Command, args []string) error { return u.run(cmd.Context(), args) },
 	}
-	cmd.Flags().StringVar(&u.since, "since", "", "Point in time after which the objects were deleted: "+moment.Help+".")
-	cmd.Flags().VarP(&u.format, "output", "o", "Output format: yaml, json or name. With --apply: table, json or yaml.")
+	cmd.Flags().StringVar(&u.since, "since", "", "Restore the objects that were deleted after this point in time:  "+moment.Help+".")
+	cmd.Flags().VarP(&u.format, "output", "o", "Output format: yaml, json or name. With --apply or --dry-run: table, json or yaml.")
 	u.addFlags(cmd, func(args []string) error {
 		if len(args) == 0 && !cmd.Flags().Changed("namespace") {
 			u.AllNamespaces = true
