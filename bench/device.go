@@ -61,7 +61,10 @@ func (d device) written() (int64, error) {
 	if err != nil {
 		return 0, err
 	}
-	const writtenSectors, sectorBytes = 6, 512 // whatever the device's own size of a sector
+	const (
+		writtenSectors = 6   // the index of the field
+		sectorBytes    = 512 // whatever the device's own size of a sector
+	)
 	fields := strings.Fields(string(data))
 	if len(fields) <= writtenSectors {
 		return 0, fmt.Errorf("%s has %d fields", path, len(fields))

@@ -95,7 +95,8 @@ func replicaOf(template *corev1.Pod, n, version int) corev1.Pod {
 	rng := rand.New(rand.NewPCG(uint64(n), 2))
 	pod := *template
 	pod.Name = pod.GenerateName + digits(rng, 5) + strconv.Itoa(n)
-	pod.UID, pod.CreationTimestamp = types.UID(digits(rng, 32)), someTime(rng)
+	pod.UID = types.UID(digits(rng, 32))
+	pod.CreationTimestamp = someTime(rng)
 	pod.Spec.NodeName = "node-" + strconv.Itoa(rng.IntN(5000))
 	pod.Status.PodIP = fmt.Sprintf("10.%d.%d.%d", rng.IntN(256), rng.IntN(256), rng.IntN(256))
 
@@ -117,7 +118,8 @@ func replicaOf(template *corev1.Pod, n, version int) corev1.Pod {
 // saves the pass that counts the bytes.
 func encodePod(buffer []byte, pod *corev1.Pod) ([]byte, error) {
 	const magic = "k8s\x00"
-	inner, outer := buffer[:2*realPodBytes], buffer[2*realPodBytes:4*realPodBytes]
+	inner := buffer[:2*realPodBytes]
+	outer := buffer[2*realPodBytes : 4*realPodBytes]
 	size, err := pod.MarshalToSizedBuffer(inner)
 	if err != nil {
 		return nil, err
@@ -134,8 +136,10 @@ func digits(rng *rand.Rand, n int) string {
 	var b strings.Builder
 	b.Grow(n)
 	for b.Len() < n {
-		for bits, left := rng.Uint64(), min(16, n-b.Len()); left > 0; bits, left = bits>>4, left-1 {
+		bits := rng.Uint64()
+		for range min(16, n-b.Len()) {
 			b.WriteByte("0123456789abcdef"[bits&15])
+			bits >>= 4
 		}
 	}
 	return b.String()

@@ -73,7 +73,7 @@ func (s *server) writeObjects(ctx context.Context, count int, versions ...int) (
 					return 0, nil, err
 				}
 				all = append(all, some...)
-				size = size + bytes
+				size += bytes
 			}
 			return float64(len(all)) / time.Since(began).Seconds(), all, nil
 		})

@@ -33,7 +33,9 @@ func TestObjects(t *testing.T) {
 			if name == "custom-load" && !json.Valid(value) {
 				t.Fatalf("%s is no JSON: %s", key, value)
 			}
-			size, seen[string(key)], seen[string(value)] = size+len(value), true, true
+			size += len(value)
+			seen[string(key)] = true
+			seen[string(value)] = true
 		}
 		if ratio := float64(size) / float64(o.volume()); ratio < .9 || ratio > 1.1 {
 			t.Errorf("%s: an object has %d bytes, not %d", name, size/o.count, o.bytes)

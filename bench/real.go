@@ -160,7 +160,8 @@ func listInPages(ctx context.Context, kv pb.KVClient) (int, error) {
 		if err != nil {
 			return 0, err
 		}
-		if got += len(resp.Kvs); !resp.More {
+		got += len(resp.Kvs)
+		if !resp.More {
 			return got, nil
 		}
 		r.Key = slices.Concat(resp.Kvs[len(resp.Kvs)-1].Key, []byte{0})

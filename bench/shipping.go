@@ -53,7 +53,8 @@ func replaySpeed(n int) func(context.Context, *server) (measurement, error) {
 		}
 		accepted, err := loadRate(n)(ctx, s)
 		if err == nil {
-			err, s.members = s.stop(), nil // a stop stores the rest
+			err = s.stop() // archives the rest of the WAL
+			s.members = nil
 		}
 		if err != nil {
 			return measurement{}, err

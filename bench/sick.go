@@ -21,7 +21,8 @@ const (
 	sickRate    = 20
 	sickTimeout = 5 * time.Second
 
-	secretKey, secretValue = "/registry/secrets/shop/db", "password=tangerine0"
+	secretKey   = "/registry/secrets/shop/db"
+	secretValue = "password=tangerine0"
 )
 
 var sickValue = strings.Repeat("v", 2000)
@@ -49,7 +50,8 @@ type failures struct {
 func (f *failures) add(began time.Duration, ok bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if f.all++; !ok {
+	f.all++
+	if !ok {
 		f.failed++
 		f.last = max(f.last, began)
 	}

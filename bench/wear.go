@@ -125,7 +125,9 @@ func (r *wearRun) write(ctx context.Context, c *client, period time.Duration) er
 	defer cancel()
 	began := time.Now()
 	cycle := min(period, wearCycle)
-	for compaction, revision := cycle*4/5, int64(0); ; {
+	compaction := cycle * 4 / 5
+	var revision int64
+	for {
 		due := time.Duration(float64(r.writes) / r.rate * float64(time.Second))
 		next := min(due, compaction, period)
 		err := sleep(ctx, time.Until(began.Add(next)))

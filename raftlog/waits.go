@@ -38,11 +38,13 @@ func count(ticks *uint64, waiting bool) {
 func (l *Log) countWaitsLocked() {
 	w := &l.waits
 	reads := &l.reads
-	applied, committed := l.applied.Load(), l.committed.Load()
+	applied := l.applied.Load()
+	committed := l.committed.Load()
 	leadsOthers := l.leads.Load() && !l.alone
 	// Heartbeats do not tell a follower of the entries that it lacks. The answer to a read does.
 	lacksEntries := reads.asked != nil && reads.confirmed && reads.index > committed
-	awaitsCommit := lacksEntries || leadsOthers && l.lastIndex > committed
+	awaitsFollowers := leadsOthers && l.lastIndex > committed
+	awaitsCommit := lacksEntries || awaitsFollowers
 
 	count(&w.sync, l.writer.saving > 0)
 	count(&w.apply, committed > applied && applied == w.applied)
@@ -82,10 +84,12 @@ func (l *Log) handOverIfStalledLocked() {
 		w.outrun = w.outrun || saved >= w.unsaved
 	}
 	asLeader := health.Waits{Sync: l.duration(syncing), Apply: l.duration(min(w.apply, w.led))}
-	if leader := (health.Leader{Timeouts: l.timeouts(), Waits: asLeader, Outrun: w.outrun}); !leader.HandsOver() {
+	leader := health.Leader{Timeouts: l.timeouts(), Waits: asLeader, Outrun: w.outrun}
+	if !leader.HandsOver() {
 		return
 	}
-	if to, _ := l.bestFollowerLocked(recentlyActive); to != raft.None {
+	to, _ := l.bestFollowerLocked(recentlyActive)
+	if to != raft.None {
 		l.opts.Logger.Warn("a disk stalls; transferring leadership", zap.String("transferee-member-id", fmt.Sprintf("%x", to)),
 			zap.Bool("log", w.sync >= uint64(l.opts.ElectionTicks)), zap.Bool("store", w.apply >= l.props.maxTicks))
 		w.led = 0 // the new leader has as long to take over

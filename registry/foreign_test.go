@@ -68,7 +68,8 @@ func TestResourcesBecomeKnown(t *testing.T) {
 		// The resource of an aggregated API server has no definition.
 		a.Observe(Change{Op: OpDelete, Key: prefix + "/wardle.example.com/flunders/shop/f", OldSize: 1})
 		a.Observe(Change{Op: OpPut, Key: prefix + "/wardle.example.com/flunders/shop/g", NewSize: 1})
-		want["other."], want["flunders.wardle.example.com"] = 0, 1
+		want["other."] = 0
+		want["flunders.wardle.example.com"] = 1
 		if got := shown(t, a, "keelson_registry_objects"); !maps.Equal(got, want) {
 			t.Errorf("%s, after a put: %v", prefix, got)
 		}

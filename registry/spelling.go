@@ -47,7 +47,10 @@ func (n Name) Calls(r Resource, names []string) bool {
 	if group == "" && r.Plural == "events" {
 		group = "events.k8s.io" // its Events are stored as those of the core group
 	}
-	return n.Word != "" && strings.HasPrefix(group, n.Group) && (n.Word == r.Plural || slices.Contains(names, n.Word))
+	if n.Word == "" || !strings.HasPrefix(group, n.Group) {
+		return false
+	}
+	return n.Word == r.Plural || slices.Contains(names, n.Word)
 }
 
 // Builtin returns the built-in resource that the name means.
@@ -95,7 +98,10 @@ func Words(plural string) [3]string {
 // misses says whether the name is a failed attempt at that of a built-in resource.
 func (n Name) misses(r Resource) bool {
 	if n.Word != r.Plural && !slices.Contains(r.Names(), n.Word) {
-		return strings.HasPrefix(r.Group, n.Group) && (nearly(n.Word, r.Plural) || nearly(n.Word, r.Singular()))
+		if !strings.HasPrefix(r.Group, n.Group) {
+			return false
+		}
+		return nearly(n.Word, r.Plural) || nearly(n.Word, r.Singular())
 	}
 	// A group such as rbac.k8s.io or batch.k8s.io has only parts of the right one.
 	parts := strings.Split(cmp.Or(r.Group, "core")+".k8s.io", ".")
@@ -117,5 +123,7 @@ func nearly(a, b string) bool {
 		a = a[:len(a)-1]
 		b = b[:len(b)-1]
 	}
-	return len(a) <= 1 && len(b) <= 1 || len(a) == 2 && len(b) == 2 && a[0] == b[1] && a[1] == b[0]
+	oneLetter := len(a) <= 1 && len(b) <= 1
+	swapped := len(a) == 2 && len(b) == 2 && a[0] == b[1] && a[1] == b[0]
+	return oneLetter || swapped
 }

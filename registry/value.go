@@ -18,6 +18,9 @@ func IsObject(value []byte) bool {
 			return true
 		}
 	}
-	return bytes.HasPrefix(value, []byte(`{"apiVersion":"`)) ||
-		bytes.HasPrefix(value, []byte(`{"kind":"`)) && bytes.Contains(value[:min(len(value), typeBytes)], []byte(`","apiVersion":"`))
+	if bytes.HasPrefix(value, []byte(`{"apiVersion":"`)) {
+		return true
+	}
+	head := value[:min(len(value), typeBytes)]
+	return bytes.HasPrefix(head, []byte(`{"kind":"`)) && bytes.Contains(head, []byte(`","apiVersion":"`))
 }

@@ -223,7 +223,8 @@ func (a *appender) cut() error {
 	}
 	next := &lockedSegment{segment: segment{seq: full.seq + 1, index: a.last + 1}, file: file}
 	next.path = filepath.Join(a.dirPath, fmt.Sprintf(segmentName, next.seq, next.index))
-	a.locked, a.enc = append(a.locked, next), newEncoder(next, 0, a.enc.crc)
+	a.locked = append(a.locked, next)
+	a.enc = newEncoder(next, 0, a.enc.crc)
 	if err := a.writeHead(); err != nil {
 		return err
 	}

@@ -72,7 +72,8 @@ func TestFilesAreThoseOfEtcd(t *testing.T) {
 		if err := newWAL(theirs).Create(testIdentity, nil); err != nil {
 			t.Fatal(err)
 		}
-		for run, last := uint64(0), uint64(0); run < 2; run++ {
+		var last uint64
+		for run := range uint64(2) {
 			w, _ := mustOpen(t, own, 0)
 			writeRecords(t, w.wal, 2*seed+run, last)
 			mustClose(t, w)

@@ -74,7 +74,8 @@ func (c *Cursor) Read(last, term uint64, fn func(Committed) bool) error {
 		if e.Index < c.next || e.Term != c.terms.term(e.Index) {
 			return true
 		}
-		if gone = e.Index > c.next; gone {
+		if e.Index > c.next {
+			gone = true
 			return false
 		}
 		c.next++
@@ -189,10 +190,14 @@ func (c *Cursor) readSegment(at *readPoint, fn func(record) bool) (more bool, er
 	var frame []byte
 	for {
 		header, err := in.Peek(frameHeaderBytes)
-		if errors.Is(err, io.EOF) || err == nil && isZero(header) {
+		if errors.Is(err, io.EOF) {
 			return true, nil
-		} else if err != nil {
+		}
+		if err != nil {
 			return false, err
+		}
+		if isZero(header) { // the rest of the segment is preallocated space
+			return true, nil
 		}
 		length, padding := frameExtent(binary.LittleEndian.Uint64(header))
 		size := frameHeaderBytes + length + padding
@@ -213,7 +218,7 @@ func (c *Cursor) readSegment(at *readPoint, fn func(record) bool) (more bool, er
 		if crc32.Update(at.crc, castagnoli, r.data) != r.crc {
 			return false, at.corrupt("checksum does not match")
 		}
-		at.off = at.off + size
+		at.off += size
 		at.crc = r.crc
 		if !fn(r) {
 			return false, nil

@@ -30,7 +30,8 @@ func freeBytes(dir string, s *syscall.Statfs_t, err error) (uint64, error) {
 		return 0, fmt.Errorf("space left in %s: %w", dir, err)
 	}
 	unit := blockBytes(s)
-	if s.Blocks == 0 && s.Bavail == 0 || unit == 0 || s.Bavail > Unbounded/unit {
+	reportsNoSize := s.Blocks == 0 && s.Bavail == 0
+	if reportsNoSize || unit == 0 || s.Bavail > Unbounded/unit {
 		return Unbounded, nil
 	}
 	return s.Bavail * unit, nil

@@ -18,8 +18,12 @@ func ReadTerm(walDir string, index uint64) (uint64, error) {
 		if next, _, err = checkSegment(file, next); err != nil {
 			return 0, err
 		}
-		if held.prepend(next); file.index <= index || i > 0 && all[i-1].seq+1 != file.seq {
-			break
+		held.prepend(next)
+		if file.index <= index {
+			break // older segments end before the entry
+		}
+		if i > 0 && all[i-1].seq+1 != file.seq {
+			break // the segment before this one is missing
 		}
 	}
 	_, log := held.places()

@@ -73,7 +73,9 @@ func FuzzDeletionOf(f *testing.F) {
 		f.Add(value)
 	}
 	f.Fuzz(func(t *testing.T, value []byte) {
-		if d, err := DeletionOf(value); d.Finalizers > d.Bytes || err != nil && d != (Deletion{}) {
+		d, err := DeletionOf(value)
+		resultWithError := err != nil && d != (Deletion{})
+		if d.Finalizers > d.Bytes || resultWithError {
 			t.Errorf("%+v, %v", d, err)
 		}
 	})

@@ -20,7 +20,9 @@ func TestNamesOfKeys(t *testing.T) {
 				data := make([]byte, 64)
 				_, _ = random.Read(data) // never fails
 				e, ok := EncryptionOf(append([]byte("k8s:enc:"+provider+":v1:"+name+":"), data...))
-				if !ok || e.Key != name && (!e.Cut || !strings.HasPrefix(name, e.Key+":")) {
+				cutAtColon := e.Cut && strings.HasPrefix(name, e.Key+":")
+				rightKey := e.Key == name || cutAtColon
+				if !ok || !rightKey {
 					t.Fatalf("%s of %s before %q is read as %+v", name, provider, data, e)
 				}
 				if e.Key == name && !e.Cut {

@@ -41,7 +41,7 @@ func Parse(text string) (time.Duration, error) {
 		if !ok || d > math.MaxInt64-sum {
 			return 0, fmt.Errorf("the age %q is more than 292 years", text)
 		}
-		sum = sum + d
+		sum += d
 		rest = rest[len(found[0]):]
 	}
 	if negative {

@@ -21,7 +21,10 @@ import (
 // TestChangedByTheDisk changes one byte in each kind of row. A backend file has no sum of its rows, so its reader must
 // get an error before it has all bytes, and no file may be saved.
 func TestChangedByTheDisk(t *testing.T) {
-	const ofRow, ofAll = "does not have its checksum", "its rows have the sum"
+	const (
+		ofRow = "does not have its checksum"
+		ofAll = "its rows have the sum"
+	)
 	for text, cause := range map[string]string{
 		"the-key": ofRow, "the-value": ofRow, "the-overflow": ofRow, "the-member": ofAll, "the-user": ofAll, "the-role": ofAll,
 	} {

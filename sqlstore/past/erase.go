@@ -41,7 +41,8 @@ func (s *Store) erase(ctx context.Context) {
 		return
 	}
 	err := sqldb.EraseFile(ctx, s.opts.Path)
-	if s.erased.Store(err == nil); err != nil && ctx.Err() == nil {
+	s.erased.Store(err == nil)
+	if err != nil && ctx.Err() == nil {
 		s.opts.Logger.Warn("cannot erase what deleted versions have left in the history of objects", zap.Error(err))
 	}
 }

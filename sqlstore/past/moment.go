@@ -24,7 +24,10 @@ func (m moments) add(revision, time int64) {
 		return
 	}
 	m.highest[second] = max(m.highest[second], revision)
-	if lowest, ok := m.lowest[second]; time > 0 && (!ok || revision < lowest) {
+	if time < 0 {
+		return // the revision may have been proposed earlier
+	}
+	if lowest, ok := m.lowest[second]; !ok || revision < lowest {
 		m.lowest[second] = revision
 	}
 }

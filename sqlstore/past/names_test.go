@@ -63,8 +63,11 @@ func FuzzRetention(f *testing.F) {
 	f.Add("1h, 1MB, Deploy.v1.apps = 3m, a.b.c=0,")
 	f.Fuzz(func(t *testing.T, text string) {
 		r, err := ParseRetention(text)
+		if err != nil {
+			return
+		}
 		for name, age := range r.Resources {
-			if err == nil && (r.Of(name) != age || name != strings.ToLower(strings.TrimSpace(name))) {
+			if r.Of(name) != age || name != strings.ToLower(strings.TrimSpace(name)) {
 				t.Errorf("%q: %q is kept for %v", text, name, r.Of(name))
 			}
 		}

@@ -35,16 +35,21 @@ func (p *Page) Add(key string, size int) (dropped []string) {
 		return nil
 	}
 	size += len(key) // a key may be as large as a request
-	p.Keys, p.sizes, p.bytes = slices.Insert(p.Keys, i, key), slices.Insert(p.sizes, i, size), p.bytes+size
-	for last := len(p.Keys) - 1; last > 0 && (last >= p.Limit || p.bytes > maxPageBytes); last-- {
+	p.Keys = slices.Insert(p.Keys, i, key)
+	p.sizes = slices.Insert(p.sizes, i, size)
+	p.bytes += size
+	for len(p.Keys) > 1 && p.overLimit() {
+		last := len(p.Keys) - 1
 		p.Next = p.Keys[last]
-		p.bytes = p.bytes - p.sizes[last]
+		p.bytes -= p.sizes[last]
 		p.Keys = p.Keys[:last]
 		p.sizes = p.sizes[:last]
 		dropped = append(dropped, p.Next)
 	}
 	return dropped
 }
+
+func (p *Page) overLimit() bool { return len(p.Keys) > p.Limit || p.bytes > maxPageBytes }
 
 // Fill offers the keys of the selected versions to a page. It reads no block that begins after the page. admit and the
 // errors are as for Versions.

@@ -62,7 +62,9 @@ func TestUpgrade(t *testing.T) {
 				t.Errorf("the file has\n%q\nwant\n%q", got, want)
 			}
 			f.compact("pods", 200, 300)
-			if n, oldest := f.count("pods"), f.oldest("pods"); n != 300 || oldest > 0 || f.logs.Len() > 0 {
+			n := f.count("pods")
+			oldest := f.oldest("pods")
+			if n != 300 || oldest > 0 || f.logs.Len() > 0 {
 				t.Errorf("%d versions from revision %d on, want all 300; logged: %v", n, oldest, f.logs.All())
 			}
 		})
@@ -86,7 +88,9 @@ func TestHopelessUpgrade(t *testing.T) {
 
 			f.open(Compactions{200, 200})
 			f.compact("pods", 200, 300)
-			if n, oldest := f.count("pods"), f.oldest("pods"); n != 100 || oldest != 200 || f.logs.Len() != 1 {
+			n := f.count("pods")
+			oldest := f.oldest("pods")
+			if n != 100 || oldest != 200 || f.logs.Len() != 1 {
 				t.Errorf("%d versions from revision %d on, want 100 from 200 on; logged: %v", n, oldest, f.logs.All())
 			}
 		})

@@ -35,7 +35,8 @@ func (r *Run) AddStub(ctx context.Context, v *Version) {
 	stub.Value = nil
 	r.stubs = append(r.stubs, stub)
 	r.moments.add(v.Revision, v.Time)
-	if r.waiting += len(v.Key) + stubBytes; r.waiting >= waitBytes {
+	r.waiting += len(v.Key) + stubBytes
+	if r.waiting >= waitBytes {
 		r.write(ctx)
 	}
 }
@@ -93,9 +94,12 @@ func dropStubs(ctx context.Context, tx *sql.Tx, revision int64) error {
 // first key.
 func (s *Store) Named(ctx context.Context, key []byte) (int64, error) {
 	oldest, err := s.OldestOfRange(ctx, key)
-	several := hasSeveral(key)
-	if err != nil || !several && ResourceOfRange(key) != secrets {
+	if err != nil {
 		return oldest, err
+	}
+	several := hasSeveral(key)
+	if !several && ResourceOfRange(key) != secrets {
+		return oldest, nil // only Secrets leave stubs
 	}
 	content, err := s.Oldest(ctx, secrets)
 	if err != nil {
@@ -156,7 +160,7 @@ func (q *Query) stubsAfter(ctx context.Context, db *sql.DB, after *Version, thro
 		WHERE (key, revision) > (?, ?) AND revision <= ? AND compaction > ? AND compaction <= ?`
 	args := []any{after.Key, after.Revision, q.Until, q.Since, through}
 	if end := q.end(); end != nil {
-		query = query + " AND key < ?"
+		query += " AND key < ?"
 		args = append(args, end)
 	}
 	rows, err := db.QueryContext(ctx, query+" ORDER BY key, revision", args...)
@@ -172,7 +176,7 @@ func (q *Query) stubsAfter(ctx context.Context, db *sql.DB, after *Version, thro
 		v.Tombstone = v.Version == 0
 		v.Withheld = v.Version != 0
 		page = append(page, v)
-		size = size + len(v.Key) + stubBytes
+		size += len(v.Key) + stubBytes
 	}
 	return page, size >= pageBytes, errors.Join(rows.Err(), rows.Close())
 }

@@ -49,8 +49,10 @@ func (f *fixture) secrets(withheld bool) (whole, stubs, deletions int) {
 	seen := map[int64]bool{}
 	q := Query{Key: []byte(secretKeys), End: []byte("/registry/secrets0"), Until: math.MaxInt64, Oldest: math.MaxInt64, Withheld: withheld}
 	err := f.Versions(f.t.Context(), q, nil, func(v Version) error {
+		asWritten := v.Time == v.Revision*1000 && v.End == v.Revision+1 && v.Tombstone == (v.Revision%10 == 0)
+		isStub := v.Value == nil && !v.Tombstone
 		switch {
-		case v.Time != v.Revision*1000, v.End != v.Revision+1, v.Tombstone != (v.Revision%10 == 0), v.Withheld && (v.Value != nil || v.Tombstone):
+		case !asWritten, v.Withheld && !isStub:
 			return fmt.Errorf("not what was written: %+v", v)
 		case seen[v.Revision]:
 		case v.Tombstone:

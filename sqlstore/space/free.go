@@ -26,7 +26,8 @@ func Free(path string) (int64, error) {
 // free interprets the result of statfs, in which a field that the file system does not define is 0.
 func free(s *syscall.Statfs_t) int64 {
 	unit := blockBytes(s)
-	if s.Blocks == 0 && s.Bavail == 0 || unit == 0 || s.Bavail > Unbounded/unit {
+	reportsNoSize := s.Blocks == 0 && s.Bavail == 0
+	if reportsNoSize || unit == 0 || s.Bavail > Unbounded/unit {
 		return Unbounded
 	}
 	return int64(s.Bavail * unit)

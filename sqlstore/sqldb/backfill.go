@@ -36,17 +36,24 @@ func (db *DB) backfillSlice(missing *[]rowChecksum) error {
 	if db.walIsKept(db.walBytes) {
 		return errPageFull // each changed page would stay in the -wal file
 	}
-	left, start := *missing, db.opts.Clock.Now()
+	left := *missing
+	start := db.opts.Clock.Now()
 	err := db.transact(func() error {
 		db.sweepFree() // a row that grows may move, and leave a copy
 		rows := &reader{Conn: db.w}
 		thinned := len(db.sum.thinned)
-		for bytes, late := 0, false; len(left) > 0 && bytes < sliceBytes && !late; left = left[1:] {
+		bytes := 0
+		for len(left) > 0 {
 			size, err := addChecksum(rows, left[0])
 			if err != nil {
 				return err
 			}
-			bytes, late = bytes+size, db.opts.Clock.Since(start) >= sliceTime
+			left = left[1:]
+			bytes += size
+			late := db.opts.Clock.Since(start) >= sliceTime
+			if late || bytes >= sliceBytes {
+				break
+			}
 		}
 		db.sum.thinned = db.sum.thinned[:thinned] // no base has lost a row
 		db.sum.checksummed = len(left) == 0

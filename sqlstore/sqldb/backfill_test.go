@@ -22,7 +22,9 @@ func withoutChecksums(t *testing.T, o *objects) (*DB, []byte) {
 	for range 6 { // so that there are several slices
 		o.write(t, db, 20)
 		r := o.row()
-		r.Key, r.Value, r.Tombstone = []byte("/registry/secrets/a/b"), noise(o.rng, sliceBytes/2), false
+		r.Key = []byte("/registry/secrets/a/b")
+		r.Value = noise(o.rng, sliceBytes/2)
+		r.Tombstone = false
 		o.rows[r.Seq] = r
 		text = r.Value[:16]
 		writeRows(t, db, []Row{r})

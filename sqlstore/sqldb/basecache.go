@@ -33,8 +33,10 @@ func (c *baseCache[T]) get(id int64) (T, bool) {
 
 // reuse gives away a base that was evicted, or the zero value. With more bases than the cache has room for, each row
 // would otherwise leave one as garbage.
-func (c *baseCache[T]) reuse() (base T) {
-	base, c.evicted = c.evicted, base
+func (c *baseCache[T]) reuse() T {
+	var none T
+	base := c.evicted
+	c.evicted = none
 	return base
 }
 
@@ -67,7 +69,8 @@ func (c *baseCache[T]) clear() {
 }
 
 func (c *baseCache[T]) grow(bytes int) {
-	if c.bytes += bytes; c.total != nil {
+	c.bytes += bytes
+	if c.total != nil {
 		c.total.Add(int64(bytes))
 	}
 }

@@ -39,8 +39,8 @@ func (db *DB) ScanSums(ctx context.Context, from int64, rest func(context.Contex
 					return err
 				}
 				from = r.Seq + 1
-				rows = rows + 1
-				bytes = bytes + read
+				rows++
+				bytes += read
 				if rows >= scanPageRows || bytes >= scanPageBytes {
 					return errPageFull
 				}

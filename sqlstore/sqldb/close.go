@@ -22,7 +22,8 @@ func (db *DB) closeWriter() error {
 	if !isSyncFailure(err) {
 		// SQLite checkpoints once more as it closes.
 		syncErr := db.w.Exec(fullSync)
-		if err = errors.Join(err, syncErr); syncErr == nil {
+		err = errors.Join(err, syncErr)
+		if syncErr == nil {
 			db.w.Close()
 			return errors.Join(err, db.close())
 		}

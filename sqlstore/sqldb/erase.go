@@ -99,9 +99,12 @@ func (db *DB) eraseAndCheckpoint() error {
 // eraseWAL erases the pages in the -wal file that it has not seen yet.
 func (db *DB) eraseWAL() error {
 	wal, err := db.readWALAfter(db.erasure.frames)
-	swept := !db.erasure.pending.Load()
-	if err != nil || len(wal.pages) == 0 && !swept {
+	if err != nil {
 		return err
+	}
+	swept := !db.erasure.pending.Load()
+	if len(wal.pages) == 0 && !swept {
+		return nil // there is no page to erase, and erasedMark can't be set yet
 	}
 	if db.noSpaceToErase() {
 		return ErrDiskShort
@@ -134,7 +137,11 @@ func (db *DB) eraseWAL() error {
 // maySweep says whether there is something to sweep, and the space for it.
 func (db *DB) maySweep(now time.Time) bool {
 	e := &db.erasure
-	return e.pending.Load() && e.asked.Load() != nil && !now.Before(e.retryAt) && !db.walIsKept(db.walBytes) && !db.noSpaceToErase()
+	wanted := e.pending.Load() && e.asked.Load() != nil
+	if !wanted || now.Before(e.retryAt) {
+		return false
+	}
+	return !db.walIsKept(db.walBytes) && !db.noSpaceToErase()
 }
 
 // sweepDue says whether a slice of the sweep is due. Deletions would free more pages, and a vacuum cuts them off.
@@ -143,16 +150,26 @@ func (db *DB) sweepDue(now time.Time) bool {
 		return false
 	}
 	s := db.Stats()
+	if s.PendingDeletes != 0 || s.Vacuuming {
+		return false
+	}
 	asked := db.erasure.asked.Load()
+	if now.Sub(*asked) >= eraseTime {
+		return false // the disk may no longer have the space
+	}
+	if asked != db.erasure.served {
+		return true // each call of Erase gets a slice, also on a busy member
+	}
 	// Rows that wait for a long CommitInterval are no sign of a busy member.
-	idle := now.Sub(db.lastRows) >= db.quietTime() && (s.BacklogRows == 0 || db.opts.CommitInterval > db.quietTime())
-	return s.PendingDeletes == 0 && !s.Vacuuming && now.Sub(*asked) < eraseTime && (idle || asked != db.erasure.served)
+	busy := s.BacklogRows != 0 && db.opts.CommitInterval <= db.quietTime()
+	return !busy && now.Sub(db.lastRows) >= db.quietTime()
 }
 
 // sweepSlice erases some pages. Rows that move meanwhile do so through the -wal file. Errors: those that end the
 // writer.
 func (db *DB) sweepSlice() error {
-	e, start := &db.erasure, db.opts.Clock.Now()
+	e := &db.erasure
+	start := db.opts.Clock.Now()
 	e.served = e.asked.Load()
 	var left sweep
 	err := db.transact(func() (err error) {
@@ -170,7 +187,8 @@ func (db *DB) sweepSlice() error {
 	if e.left.all > 0 && left.all == 0 {
 		db.opts.Logger.Info("erased the unused bytes of all pages of the database", zap.String("path", db.opts.Path))
 	}
-	if e.left = left; left.free == 0 {
+	e.left = left
+	if left.free == 0 {
 		e.pending.Store(false)
 		db.checkpoints.hurry() // the file still has the old pages
 	}
@@ -203,7 +221,8 @@ func (s sweep) slice(c *sqlite.Conn, more func() bool) (left sweep, err error) {
 		if role != roleFree && n > s.all {
 			continue
 		}
-		if read++; read%rowsPerTurn == 0 && !more() {
+		read++
+		if read%rowsPerTurn == 0 && !more() {
 			break
 		}
 		if err := e.rewrite(n); err != nil {

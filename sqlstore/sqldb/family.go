@@ -28,7 +28,8 @@ func (f *family) due() bool {
 
 // looked records a comparison, and whether the value is far from both the base and the last one.
 func (f *family) looked(far bool) {
-	if f.spent = 0; far {
+	f.spent = 0
+	if far {
 		f.rest = restingLooks
 		f.leaving = max(f.leaving, 1)
 	}
@@ -84,7 +85,9 @@ func (fs *families) save(k kin, f family, far bool) {
 	}
 	stem := f
 	if k.known > byStem {
-		stem.rest, stem.leaving = 0, 0 // comparisons with other stems say nothing about this one
+		// Comparisons with other stems say nothing about this one.
+		stem.rest = 0
+		stem.leaving = 0
 	}
 	fs.put(k.hashes[byStem], stem)
 	fs.put(k.hashes[byFolder], f)
@@ -109,7 +112,8 @@ func (fs *families) get(name uint32) (family, bool) {
 
 func (fs *families) put(name uint32, f family) {
 	if fs.young == nil || len(fs.young) == maxFamilies {
-		fs.young, fs.old = map[uint32]family{}, fs.young
+		fs.old = fs.young
+		fs.young = map[uint32]family{}
 	}
 	fs.young[name] = f
 }

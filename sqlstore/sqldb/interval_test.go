@@ -14,7 +14,9 @@ import (
 // backlog is smaller than a transaction. The clock stands still.
 func TestFullBacklogEndsInterval(t *testing.T) {
 	o := testOptions(t)
-	o.Clock, o.CommitInterval, o.BacklogBytes = clockwork.NewFakeClock(), time.Hour, batchOf(1, 15).Size()
+	o.Clock = clockwork.NewFakeClock()
+	o.CommitInterval = time.Hour
+	o.BacklogBytes = batchOf(1, 15).Size()
 	db := open(t, o)
 	written := make(chan error, 1)
 	go func() {

@@ -95,7 +95,8 @@ func (rd *reader) whole(c *sqlite.Row, r *storedRow) (Row, error) {
 	}
 	d := delta.Delta{Pieces: c.TextBytes(colPieces), Own: r.Value}
 	value, err := d.Append(rd.value[:0], base, r.ValueSize)
-	if rd.value = value; err != nil || crc32.Checksum(value, castagnoli) != r.ValueSum {
+	rd.value = value
+	if err != nil || crc32.Checksum(value, castagnoli) != r.ValueSum {
 		rd.bases.drop(r.base) // the next read from the disk may be right
 		return Row{}, badRow(&r.Row, fmt.Sprintf("with base %d, a value does not have its checksum", r.base))
 	}

@@ -106,8 +106,10 @@ func (rd *reader) check(c *sqlite.Row, r *storedRow) error {
 	if !c.Null(colBase) {
 		return rd.checkShared(c, r)
 	}
-	r.ValueSize, r.ValueSum = len(r.Value), crc32.Checksum(r.Value, castagnoli)
-	r.checksum, r.hasChecksum = rd.sums.ofRow(&r.RowSum), !c.Null(colChecksum)
+	r.ValueSize = len(r.Value)
+	r.ValueSum = crc32.Checksum(r.Value, castagnoli)
+	r.checksum = rd.sums.ofRow(&r.RowSum)
+	r.hasChecksum = !c.Null(colChecksum)
 	if r.hasChecksum && c.Int(colChecksum) != signed(r.checksum) {
 		return badRow(&r.Row, "it does not have its checksum")
 	}
@@ -116,7 +118,9 @@ func (rd *reader) check(c *sqlite.Row, r *storedRow) error {
 
 // checkShared is the part of check for a row with a base.
 func (rd *reader) checkShared(c *sqlite.Row, r *storedRow) error {
-	r.base, r.ValueSize, r.ValueSum = c.Int(colBase), int(c.Int(colSize)), uint32(c.Int(colChecksum))
+	r.base = c.Int(colBase)
+	r.ValueSize = int(c.Int(colSize))
+	r.ValueSum = uint32(c.Int(colChecksum))
 	if r.base == 0 || c.Err() != nil {
 		return badRow(&r.Row, "it does not name its base")
 	}

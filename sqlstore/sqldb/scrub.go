@@ -126,7 +126,9 @@ func (db *DB) scrubSlice(missing *[]rowChecksum) error {
 	if err := db.w.Exec("PRAGMA shrink_memory"); err != nil { // the cache may be right where the file is not
 		return err
 	}
-	s, start, bytes := &db.sum.scrub, db.opts.Clock.Now(), 0
+	s := &db.sum.scrub
+	start := db.opts.Clock.Now()
+	bytes := 0
 	values := &reader{Conn: db.w} // without bases from an earlier time
 	read := func(table string, left *unread, r *sqlite.Row) error {
 		if table == tableStored {
@@ -145,7 +147,8 @@ func (db *DB) scrubSlice(missing *[]rowChecksum) error {
 		sum := db.sum.of(table, cols)
 		s.total += sum
 		s.keys += db.sum.keysOf(table, cols, sum)
-		left.after, bytes = max(left.after, r.Int(0)), bytes+sizeOf(cols)
+		left.after = max(left.after, r.Int(0))
+		bytes += sizeOf(cols)
 		if bytes >= sliceBytes || db.opts.Clock.Since(start) >= sliceTime {
 			return errPageFull
 		}

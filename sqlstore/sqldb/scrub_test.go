@@ -21,7 +21,9 @@ func TestScrubBesideChanges(t *testing.T) {
 		o := newObjects(seed)
 		whole := func() { // so that a scrub has several slices
 			r := o.row()
-			r.Key, r.Value, r.Tombstone = []byte("/registry/secrets/a/b"), noise(o.rng, sliceBytes/2), false
+			r.Key = []byte("/registry/secrets/a/b")
+			r.Value = noise(o.rng, sliceBytes/2)
+			r.Tombstone = false
 			o.rows[r.Seq] = r
 			writeRows(t, db, []Row{r})
 		}

@@ -63,7 +63,8 @@ func (s *sharer) share(r *Row) (id int64, err error) {
 		return 0, nil
 	}
 	kin, f := s.families.find(r.Key)
-	size, cost := len(r.Value), len(r.Value)
+	size := len(r.Value)
+	cost := size
 	base, err := s.base(f.base)
 	if err != nil {
 		return 0, err
@@ -72,17 +73,20 @@ func (s *sharer) share(r *Row) (id int64, err error) {
 	if base == nil {
 		f.base = 0
 	} else if base.Len() <= 2*size && s.delta.Diff(base, r.Value, size*3/4) {
-		id, cost = f.base, s.delta.Size()
+		id = f.base
+		cost = s.delta.Size()
 	}
 	far := cost > size/4
-	if f.spent += int64(cost); f.spent >= 2*int64(size) && f.due() {
+	f.spent += int64(cost)
+	if f.spent >= 2*int64(size) && f.due() {
 		closer, err := s.isCloser(f.last, r.Value, cost*2/3)
 		if err != nil {
 			return 0, err
 		}
 		f.looked(far && !closer)
 		if closer {
-			id, f.base = r.Seq, r.Seq
+			id = r.Seq
+			f.base = r.Seq
 			s.delta.Whole(r.Value)
 			s.families.paidOff(kin)
 			if err := s.rows.Exec("INSERT INTO base (id, bytes) VALUES (?, ?)", id, r.Value); err != nil {

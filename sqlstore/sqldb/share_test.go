@@ -153,7 +153,9 @@ func (o *objects) wantViews(t *testing.T, run func(sql string) string) {
 	for sql, all := range views {
 		var want strings.Builder
 		for _, seq := range o.seqs() {
-			if r := o.rows[seq]; !r.Tombstone && (all || newest[string(r.Key)] == seq) {
+			r := o.rows[seq]
+			inView := all || newest[string(r.Key)] == seq
+			if inView && !r.Tombstone {
 				fmt.Fprintln(&want, seq, len(r.Value), strings.ToUpper(hex.EncodeToString(r.Value)))
 			}
 		}
@@ -275,7 +277,8 @@ func TestTrimLeavesNothing(t *testing.T) {
 	}
 	o.delete(t, db, 100)
 	must(t, db.TrimBases(t.Context(), noRest))
-	if bases, saved := count(t, db, "SELECT count(*) FROM base"), db.sum.saved; bases != 0 || saved != 0 {
+	bases := count(t, db, "SELECT count(*) FROM base")
+	if saved := db.sum.saved; bases != 0 || saved != 0 {
 		t.Errorf("without rows, there are %d bases and %d saved bytes", bases, saved)
 	}
 }

@@ -57,7 +57,8 @@ func (db *DB) noteThinned() {
 	for _, id := range db.sum.thinned {
 		db.thinning.bases[id] = true
 	}
-	if db.sum.thinned = db.sum.thinned[:0]; db.sum.unknown {
+	db.sum.thinned = db.sum.thinned[:0]
+	if db.sum.unknown {
 		db.thinning.uses = nil
 	}
 }
@@ -66,7 +67,8 @@ func (db *DB) noteThinned() {
 // between small pieces of work. Calls must not overlap. Errors: rest's, and those of Delete.
 func (db *DB) TrimBases(ctx context.Context, rest func(context.Context) error) (err error) {
 	db.mu.Lock()
-	uses, ids := db.thinning.uses, slices.Sorted(maps.Keys(db.thinning.bases))
+	uses := db.thinning.uses
+	ids := slices.Sorted(maps.Keys(db.thinning.bases))
 	db.thinning = thinning{}
 	db.mu.Unlock()
 	if uses == nil {
@@ -89,8 +91,9 @@ func (db *DB) TrimBases(ctx context.Context, rest func(context.Context) error) (
 
 // allBases returns the ids of all bases, in their order.
 func (db *DB) allBases(ctx context.Context, rest func(context.Context) error) (ids []int64, err error) {
-	for last, before := int64(0), int64(-1); last > before && err == nil; {
-		before = last
+	var last int64
+	for {
+		before := last
 		err = db.searchAndRest(ctx, rest, func(c *sqlite.Conn) error {
 			return c.Each("SELECT id FROM base WHERE id > ? ORDER BY id LIMIT ?", func(r *sqlite.Row) error {
 				last = r.Int(0)
@@ -98,8 +101,10 @@ func (db *DB) allBases(ctx context.Context, rest func(context.Context) error) (i
 				return nil
 			}, last, int64(trimPageRows))
 		})
+		if err != nil || last <= before {
+			return ids, err
+		}
 	}
-	return ids, err
 }
 
 // searchAndRest runs one read transaction of a trim. fn may be called again after a fault of the disk.
@@ -178,7 +183,8 @@ func (u *baseUses) lookUp(c *sqlite.Conn, seqs []int64) error {
 
 // readUses adds the new rows that are committed at its beginning.
 func (db *DB) readUses(ctx context.Context, uses *baseUses, rest func(context.Context) error) error {
-	for end, more := db.Stats().CommittedSeq, true; more && uses.seq < end; {
+	end := db.Stats().CommittedSeq
+	for more := true; more && uses.seq < end; {
 		err := db.searchAndRest(ctx, rest, func(c *sqlite.Conn) (err error) {
 			more, err = uses.read(c, trimPageRows)
 			return err

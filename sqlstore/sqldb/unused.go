@@ -19,11 +19,18 @@ const (
 	offLargestRoot   = 52 // in the file's header: 0 if the file has no pointer map
 
 	// The roles of pages in the pointer map. An entry has a role and the number of the page's parent.
-	roleRoot, roleFree, roleFirstOverflow, roleLaterOverflow, roleBranch = 1, 2, 3, 4, 5
-	mapEntrySize                                                         = 5
+	roleRoot          = 1
+	roleFree          = 2
+	roleFirstOverflow = 3
+	roleLaterOverflow = 4
+	roleBranch        = 5
+	mapEntrySize      = 5
 
 	// The first byte of a page of a B-tree.
-	indexInterior, tableInterior, indexLeaf, tableLeaf = 2, 5, 10, 13
+	indexInterior = 2
+	tableInterior = 5
+	indexLeaf     = 10
+	tableLeaf     = 13
 )
 
 // errNoPointerMap says that the roles of the pages are not known. Only another program can make such a file.
@@ -234,7 +241,8 @@ func (e *eraser) usedOfLastOverflow(n uint32) (int, error) {
 	}
 	const link = 4 // each overflow page begins with the number of the next one
 	for _, cell := range e.spans(e.other[:e.usable]) {
-		if rest := cell.spilled - before*(e.usable-link); cell.overflow == n && 0 < rest && rest <= e.usable-link {
+		rest := cell.spilled - before*(e.usable-link)
+		if cell.overflow == n && 0 < rest && rest <= e.usable-link {
 			return link + rest, nil
 		}
 	}
@@ -253,7 +261,8 @@ func (e *eraser) spans(page []byte) []span {
 	default:
 		return nil
 	}
-	head, content := pointers+2*number(3), cmp.Or(number(5), 65536)
+	head := pointers + 2*number(3)
+	content := cmp.Or(number(5), 65536)
 	if head > content || content > len(page) {
 		return nil
 	}
@@ -265,14 +274,17 @@ func (e *eraser) spans(page []byte) []span {
 			return nil
 		}
 		used = append(used, cell)
-		filled = filled + cell.to - cell.from
+		filled += cell.to - cell.from
 	}
 	const blockHeader = 4 // the offset of the next free block, and the size of this one
-	for at, least := number(1), content; at != 0; at = number(at) {
+	least := content
+	for at := number(1); at != 0; at = number(at) {
 		if at < least || at+blockHeader > len(page) || number(at+2) < blockHeader {
 			return nil
 		}
-		used, filled, least = append(used, span{from: at, to: at + blockHeader}), filled+number(at+2), at+number(at+2)
+		used = append(used, span{from: at, to: at + blockHeader})
+		filled += number(at + 2)
+		least = at + number(at+2)
 	}
 	e.used = used
 	slices.SortFunc(used, func(a, b span) int { return cmp.Compare(a.from, b.from) })
@@ -299,14 +311,17 @@ func cellAt(page []byte, from int) (cell span, ok bool) {
 	if kind != tableInterior {
 		payload, at = varint(page, at)
 	}
-	most, least := (usable-12)*64/255-23, (usable-12)*32/255-23 // of the payload on this page
+	// The bounds of the payload on this page.
+	most := (usable-12)*64/255 - 23
+	least := (usable-12)*32/255 - 23
 	if kind == tableInterior || kind == tableLeaf {
 		_, at = varint(page, at) // the row's id
 		most = usable - 35
 	}
 	local := payload
 	if payload > most {
-		if local = least + (payload-least)%(usable-4); local > most {
+		local = least + (payload-least)%(usable-4)
+		if local > most {
 			local = least
 		}
 		at += 4 // the number of the first overflow page, after the payload
@@ -329,7 +344,8 @@ func varint(page []byte, at int) (n uint64, next int) {
 		if i == 8 {
 			return n<<8 | uint64(b), at + 9
 		}
-		if n = n<<7 | uint64(b&0x7f); b < 0x80 {
+		n = n<<7 | uint64(b&0x7f)
+		if b < 0x80 {
 			return n, at + i + 1
 		}
 	}

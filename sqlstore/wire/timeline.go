@@ -6,7 +6,11 @@ package wire
 import "google.golang.org/protobuf/encoding/protowire"
 
 // These are keelson's own fields of etcd's RequestHeader, like timeField.
-const timelineField, descentField, besideField = 1001, 1002, 1003
+const (
+	timelineField = 1001
+	descentField  = 1002
+	besideField   = 1003
+)
 
 // TimelineEntry returns the entry that begins a timeline. Its request is a checkpoint of no lease, and its header has
 // the timeline's id. So it changes nothing in an etcd, or in a keelson that knows no timelines. at is the time in

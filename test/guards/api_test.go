@@ -145,8 +145,8 @@ func TestAPIGuard(t *testing.T) {
 	before := "package a\n"
 	after := "package a\n"
 	for _, versions := range apiChanges {
-		before = before + versions[0] + "\n"
-		after = after + versions[1] + "\n"
+		before += versions[0] + "\n"
+		after += versions[1] + "\n"
 	}
 	old := write(t, t.TempDir(), map[string]string{
 		"go.mod": module, "a/a.go": before, "a/internal/b/b.go": "package b\nfunc Hidden() {}\n", "goneBroken/gone.go": "package gone\n",

@@ -24,7 +24,9 @@ func runWith(t *testing.T, dir string, env, command []string) string {
 	t.Helper()
 	var stderr bytes.Buffer
 	cmd := exec.CommandContext(t.Context(), command[0], command[1:]...)
-	cmd.Dir, cmd.Env, cmd.Stderr = dir, append(harness.CleanEnviron(), env...), &stderr
+	cmd.Dir = dir
+	cmd.Env = append(harness.CleanEnviron(), env...)
+	cmd.Stderr = &stderr
 	out, err := cmd.Output()
 	if err != nil {
 		t.Fatalf("%q in %q: %v\n%s%s", command, dir, err, out, &stderr)

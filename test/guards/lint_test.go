@@ -89,7 +89,8 @@ func systemOf(t *testing.T, path string) string {
 		context.GOOS = system
 		match, err := context.MatchFile(filepath.Split(path))
 		check(t, err)
-		if match && (system == "linux" || !strings.HasSuffix(path, "_test.go")) {
+		compiled := system == "linux" || !strings.HasSuffix(path, "_test.go")
+		if match && compiled {
 			return system
 		}
 	}

@@ -42,7 +42,9 @@ func unpack(t *testing.T, name string) string {
 	defer compressed.Close()
 	dir := t.TempDir()
 	cmd := exec.CommandContext(t.Context(), "tar", "--extract", "--no-same-owner", "--touch", "--file=-")
-	cmd.Dir, cmd.Stdin, cmd.Stderr = dir, compressed, t.Output()
+	cmd.Dir = dir
+	cmd.Stdin = compressed
+	cmd.Stderr = t.Output()
 	check(t, cmd.Run())
 	return dir
 }
@@ -110,7 +112,8 @@ func recordRelease(t *testing.T, release harness.Kind) string {
 	putConfigMap(t, c, "old", "second")
 	fill(t, c, "killed")
 	a.Earlier = putConfigMap(t, c, "mark", "earlier")
-	a.EarlierData, a.Content[killedDir] = data(t, s), content(t, s)
+	a.EarlierData = data(t, s)
+	a.Content[killedDir] = content(t, s)
 	s.AwaitSharing(t)
 	if release >= harness.ThirdKeelson {
 		follow(t, tool, dir, in(standbyDir), a.Earlier)
@@ -121,7 +124,8 @@ func recordRelease(t *testing.T, release harness.Kind) string {
 	s.Restart()
 	fill(t, c, "stopped")
 	last := putConfigMap(t, c, "mark", "last")
-	a.Data, a.Content[stoppedDir] = data(t, s), content(t, s)
+	a.Data = data(t, s)
+	a.Content[stoppedDir] = content(t, s)
 	download(t, s, in(downloadFile))
 	if release >= harness.SecondKeelson {
 		for _, format := range []string{"etcd", "native"} {
@@ -146,7 +150,8 @@ func follow(t *testing.T, tool harness.Binary, recording, dataDir string, revisi
 	address := harness.Address(harness.FreePort(t))
 	cmd := exec.CommandContext(t.Context(), harness.Build(t, tool), "snapshot", "restore", filepath.Join(recording, locationDir), "--follow",
 		"--identity", filepath.Join(recording, keyFile), "--data-dir", dataDir, "--poll-interval=100ms", "--listen-metrics", address)
-	cmd.Env, cmd.Stderr = harness.CleanEnviron(), t.Output()
+	cmd.Env = harness.CleanEnviron()
+	cmd.Stderr = t.Output()
 	check(t, cmd.Start())
 	defer func() {
 		_ = cmd.Process.Signal(syscall.SIGTERM) // it may have ended

@@ -40,7 +40,8 @@ func checkRecording(t *testing.T, release harness.Kind, dir string) {
 	t.Run("copy", func(t *testing.T) { checkCopy(t, release, store, want.Data) })
 	snapshots := map[string]string{"store": store, "download": in(downloadFile)}
 	if release >= harness.SecondKeelson {
-		snapshots["etcd"], snapshots["native"] = in(savedDir+"etcd/latest"), in(savedDir+"native/latest")
+		snapshots["etcd"] = in(savedDir + "etcd/latest")
+		snapshots["native"] = in(savedDir + "native/latest")
 	}
 	for name, snapshot := range snapshots {
 		t.Run(name, func(t *testing.T) { same(t, "the restored data", restore(t, harness.Keelson, snapshot), want.Data) })

@@ -113,7 +113,8 @@ func servedPath(dataDir string) string {
 // recordSuccession restores the revision Earlier of a recording, whose server has stopped, and rehearses the result.
 func recordSuccession(t *testing.T, dir string, first *harness.Server, a *answers) *succession {
 	t.Helper()
-	in, tool := func(name string) string { return filepath.Join(dir, name) }, toolOf[first.Kind()]
+	in := func(name string) string { return filepath.Join(dir, name) }
+	tool := toolOf[first.Kind()]
 	location := in(timelinesDir)
 	key := "--identity=" + in(keyFile)
 	check(t, os.CopyFS(location, os.DirFS(in(locationDir))))
@@ -126,7 +127,8 @@ func recordSuccession(t *testing.T, dir string, first *harness.Server, a *answer
 	s.Restart()
 	awaitStored(t, tool, location, putConfigMap(t, s.Client(t), "mark", "restored"))
 	run(t, "", harness.Build(t, tool), "snapshot", "rehearse", location, key, "--temp-dir", t.TempDir())
-	want.Data, want.Rehearsed = data(t, s), passedRehearsal(t, s)
+	want.Data = data(t, s)
+	want.Rehearsed = passedRehearsal(t, s)
 	s.Stop()
 	first.Stop()
 	want.Periods = periods(t, tool, location)

@@ -30,7 +30,8 @@ func TestUnservedOfFourthRelease(t *testing.T) {
 			location := t.TempDir()
 			args := []string{"--auto-join", "--snapshot-schedule=@hourly", "--snapshot-log-interval=100ms", "--snapshot-dir=" + location}
 			members := harness.StartMembers(t, harness.FourthKeelson, 3, harness.Options{Args: args}, nil)
-			stray, healthy := members[0], members[1:]
+			stray := members[0]
+			healthy := members[1:]
 			awaitStored(t, harness.Keelsonctl, location, putConfigMap(t, stray.Client(t), "mark", "first"))
 			for _, s := range members {
 				s.Stop()

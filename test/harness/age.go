@@ -171,7 +171,8 @@ func (g *aging) compactAndSave() {
 	var again time.Time
 	g.await("a scheduled snapshot", func() bool {
 		if time.Now().After(again) {
-			revision, again = g.churn(1<<20), time.Now().Add(10*time.Second)
+			revision = g.churn(1 << 20)
+			again = time.Now().Add(10 * time.Second)
 		}
 		return g.newestSnapshot() >= revision
 	})

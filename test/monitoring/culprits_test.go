@@ -47,7 +47,8 @@ func startCrowded(t *testing.T, opts harness.Options) *harness.Server {
 	var loop sync.WaitGroup
 	t.Cleanup(loop.Wait)
 	loop.Go(func() {
-		for ctx, ticks := t.Context(), time.Tick(200*time.Millisecond); ctx.Err() == nil; <-ticks {
+		ctx := t.Context()
+		for ticks := time.Tick(200 * time.Millisecond); ctx.Err() == nil; <-ticks {
 			for key, value := range map[string]string{
 				"/registry/configmaps/shop/state": customObject("operator", 1), "/registry/leases/shop/lock": customObject("operator", 1),
 				"/registry/configmaps/private/token": "no object",

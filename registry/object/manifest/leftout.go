@@ -20,15 +20,22 @@ func LeftOut(o *unstructured.Unstructured) Reason {
 	switch {
 	case group == "" && kind == "Event", group == "coordination.k8s.io":
 		return Transient
-	case group == "" && kind == "Pod" && podHasEnded(o), group == "batch" && kind == "Job" && jobHasEnded(o), runHasEnded(o):
+	case group == "" && kind == "Pod" && podHasEnded(o):
+		return Finished
+	case group == "batch" && kind == "Job" && jobHasEnded(o):
+		return Finished
+	case runHasEnded(o):
 		return Finished
 	case strings.HasSuffix(group, "snapshot.storage.k8s.io") && snapshotIsTaken(o):
 		return Taken // of a volume or, in the group groupsnapshot.storage.k8s.io, of several
 	}
 	owner := metav1.GetControllerOfNoCopy(o)
+	ownedByPod := owner != nil && owner.Kind == "Pod"
 	switch {
-	case group == "" && kind == "Secret", group == "" && kind == "PersistentVolumeClaim" && (owner == nil || owner.Kind != "Pod"):
-		return "" // controllers would create them with other content, except the claims for a Pod's ephemeral volumes
+	case group == "" && kind == "Secret":
+		return "" // a controller would create it with other content
+	case group == "" && kind == "PersistentVolumeClaim" && !ownedByPod:
+		return "" // a controller would create it with an empty volume, which is right only for a Pod's ephemeral one
 	case owner != nil:
 		return Controlled
 	}
@@ -55,14 +62,19 @@ func isBlankAccount(o *unstructured.Unstructured) bool {
 // deletion. kube-apiserver gives only running Pods time for that.
 func podHasEnded(o *unstructured.Unstructured) bool {
 	grace := o.GetDeletionGracePeriodSeconds()
-	return slices.Contains([]string{"Succeeded", "Failed"}, text(o, "status", "phase")) && (grace == nil || *grace == 0)
+	if grace != nil && *grace != 0 {
+		return false
+	}
+	phase := text(o, "status", "phase")
+	return phase == "Succeeded" || phase == "Failed"
 }
 
 func jobHasEnded(o *unstructured.Unstructured) bool {
 	conditions, _, _ := unstructured.NestedSlice(o.Object, "status", "conditions")
 	return slices.ContainsFunc(conditions, func(condition any) bool {
 		c, _ := condition.(map[string]any)
-		return (c["type"] == "Complete" || c["type"] == "Failed") && c["status"] == "True"
+		terminal := c["type"] == "Complete" || c["type"] == "Failed"
+		return terminal && c["status"] == "True"
 	})
 }
 
@@ -102,13 +114,18 @@ func runHasEnded(o *unstructured.Unstructured) bool {
 			}
 		}
 	}
-	return runs.MatchString(o.GetKind()) && strings.Contains(groupOf(o), ".") && (stateHasEnded(status) || jobHasEnded(o))
+	isCustomRun := runs.MatchString(o.GetKind()) && strings.Contains(groupOf(o), ".")
+	if !isCustomRun {
+		return false
+	}
+	return stateHasEnded(status) || jobHasEnded(o)
 }
 
 // stateHasEnded looks at the fields whose names end in phase or state.
 func stateHasEnded(status map[string]any) bool {
 	for name, value := range status {
-		if name = strings.ToLower(name); !strings.HasSuffix(name, "phase") && !strings.HasSuffix(name, "state") {
+		name = strings.ToLower(name)
+		if !strings.HasSuffix(name, "phase") && !strings.HasSuffix(name, "state") {
 			continue
 		}
 		word, _ := value.(string)

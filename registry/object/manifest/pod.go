@@ -55,7 +55,8 @@ func dropExpression(selector map[string]any, key any, operator string) {
 	for i, element := range slices.Backward(all) {
 		e, _ := element.(map[string]any)
 		if values, _ := e["values"].([]any); e["key"] == name && e["operator"] == operator && len(values) == 1 {
-			if selector["matchExpressions"] = slices.Delete(all, i, i+1); len(all) == 1 {
+			selector["matchExpressions"] = slices.Delete(all, i, i+1)
+			if len(all) == 1 {
 				delete(selector, "matchExpressions")
 			}
 			return

@@ -57,10 +57,12 @@ func TestContent(t *testing.T) {
 		"another algorithm":   {framed(2, body), "needs a newer release"},
 	} {
 		got, err := Content(test.value)
-		if test.err == "" && (err != nil || !bytes.Equal(got, content)) {
+		unpacked := err == nil && bytes.Equal(got, content)
+		if test.err == "" && !unpacked {
 			t.Errorf("%s: %d bytes, %v; want the content", name, len(got), err)
 		}
-		if test.err != "" && (got != nil || err == nil || !strings.Contains(err.Error(), test.err)) {
+		refused := got == nil && err != nil && strings.Contains(err.Error(), test.err)
+		if test.err != "" && !refused {
 			t.Errorf("%s: %d bytes, %v; want an error with %q", name, len(got), err, test.err)
 		}
 	}
@@ -82,7 +84,11 @@ func FuzzContent(f *testing.F) {
 	f.Add(compressed(f, []byte("a Pod"), 5))
 	f.Fuzz(func(t *testing.T, body []byte) {
 		content, err := Content(framed(deflated, body))
-		if size, _ := binary.Uvarint(body); err == nil && (uint64(len(content)) != size || size > maxContentBytes) {
+		if err != nil {
+			return
+		}
+		size, _ := binary.Uvarint(body)
+		if uint64(len(content)) != size || size > maxContentBytes {
 			t.Errorf("%d bytes from a frame that claims %d", len(content), size)
 		}
 	})

@@ -16,9 +16,10 @@ func (d *Delta) Append(to, base []byte, size int) ([]byte, error) {
 		offset := p.offset
 		if offset >= len(base) {
 			from = d.Own
-			offset = offset - len(base)
+			offset -= len(base)
 		}
-		if size -= p.length; size < 0 || p.length > len(from)-offset {
+		size -= p.length
+		if size < 0 || p.length > len(from)-offset {
 			return to, ErrMalformed
 		}
 		to = append(to, from[offset:offset+p.length]...)
@@ -62,8 +63,11 @@ func (p *pieces) next() bool {
 		p.ended = p.at == len(p.text)
 		return false
 	}
-	return (first || p.take(',')) && p.take('[') && p.number(&p.offset) && p.take(',') && p.number(&p.length) &&
-		p.take(']') && p.length > 0
+	if !first && !p.take(',') {
+		return false
+	}
+	isPair := p.take('[') && p.number(&p.offset) && p.take(',') && p.number(&p.length) && p.take(']')
+	return isPair && p.length > 0
 }
 
 func (p *pieces) take(c byte) bool {
@@ -81,7 +85,8 @@ func (p *pieces) number(to *int) bool {
 		n = 10*n + int(p.text[end]-'0')
 	}
 	digits := end - p.at
-	ok := digits == 1 || digits > 1 && digits <= maxDigits && p.text[p.at] != '0'
-	*to, p.at = n, end
-	return ok
+	leadingZero := digits > 1 && p.text[p.at] == '0'
+	*to = n
+	p.at = end
+	return digits > 0 && digits <= maxDigits && !leadingZero
 }

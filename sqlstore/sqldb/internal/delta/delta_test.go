@@ -93,7 +93,8 @@ func TestErasure(t *testing.T) {
 		for range 6 {
 			for range 2 {
 				value := edited(rng, copies[rng.IntN(len(copies))], 8) // may have the erased bytes at their places
-				values, deltas = append(values, value), append(deltas, roundTrip(t, base, value))
+				values = append(values, value)
+				deltas = append(deltas, roundTrip(t, base, value))
 				for _, older := range copies {
 					wantValue(t, deltas[len(deltas)-1], older, value)
 				}

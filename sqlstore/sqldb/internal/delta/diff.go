@@ -60,7 +60,10 @@ func (b *Base) Len() int { return len(b.bytes) }
 func (b *Base) Size() int { return cap(b.bytes) + 2*cap(b.places) }
 
 func (b *Base) hash(text []byte) uint64 {
-	const odd1, odd2 = 0x9e3779b97f4a7c15, 0xc2b2ae3d27d4eb4f
+	const (
+		odd1 = 0x9e3779b97f4a7c15
+		odd2 = 0xc2b2ae3d27d4eb4f
+	)
 	return (binary.LittleEndian.Uint64(text)*odd1 + binary.LittleEndian.Uint64(text[8:])*odd2) >> b.shift
 }
 
@@ -96,14 +99,16 @@ func (d *Delta) Diff(b *Base, value []byte, limit int) bool {
 		next   int  // the place in the base after the last match
 		erased = -1 // the first place in the value, from at on, that no match may include
 	)
-	for at, matches := 0, 0; at+window <= len(value) && matches < maxMatches; {
+	matches := 0
+	for at := 0; at+window <= len(value) && matches < maxMatches; {
 		if d.Size()+at-done > limit {
 			return false
 		}
 		// Most changes keep the length of a field, so the base goes on as the value does.
 		from := next + at - done
 		if !b.has(from, value[at:]) {
-			if from = b.stride * int(b.places[b.hash(value[at:])]); !b.has(from, value[at:]) {
+			from = b.stride * int(b.places[b.hash(value[at:])])
+			if !b.has(from, value[at:]) {
 				at += (at-done)/patience | 1 // an even step could miss all indexed places
 				continue
 			}
