@@ -39,7 +39,7 @@ type Shipping struct {
 
 // RivalWritesWithin returns an age in RivalWrites within which a leader sees the file of a cluster that writes.
 //
-// Deprecated: keelson does not judge by that age. Sides says that two clusters have served.
+// Deprecated: keelson does not judge by that age. Use Shipping.Sides, which reports a split brain.
 func RivalWritesWithin(interval time.Duration) time.Duration { return 5*time.Minute + 3*interval }
 
 // NewShipping registers the metrics of the stored log with reg.

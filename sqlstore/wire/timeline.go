@@ -12,14 +12,16 @@ const (
 	besideField   = 1003
 )
 
-// TimelineEntry returns the entry that begins a timeline. Its request is a checkpoint of no lease, and its header has
-// the timeline's id. So it changes nothing in an etcd, or in a keelson that knows no timelines. at is the time in
-// milliseconds since 1970.
+// TimelineEntry returns the entry that begins a timeline, without its origin.
+//
+// Deprecated: Use DescentEntry, whose descent may be empty.
 func TimelineEntry(request uint64, at int64, timeline string) []byte {
 	return DescentEntry(request, at, timeline, "")
 }
 
-// DescentEntry is TimelineEntry with a text that says where the timeline has come from.
+// DescentEntry returns the entry that begins a timeline. Its request is a checkpoint of no lease, and its header has
+// the timeline's id. So it changes nothing in an etcd, or in a keelson that knows no timelines. at is the time in
+// milliseconds since 1970. descent says where the timeline has come from, and may be empty.
 func DescentEntry(request uint64, at int64, timeline, descent string) []byte {
 	fields := appendText(nil, timelineField, timeline)
 	if descent != "" {
@@ -29,7 +31,7 @@ func DescentEntry(request uint64, at int64, timeline, descent string) []byte {
 }
 
 // BesideEntry returns the entry by which a cluster records that it has a leader beside another one. It is as harmless
-// as a TimelineEntry.
+// as a DescentEntry.
 func BesideEntry(request uint64, at int64, other string) []byte {
 	return harmlessEntry(request, at, appendText(nil, besideField, other))
 }

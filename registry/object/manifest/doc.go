@@ -5,7 +5,7 @@
 //
 // Place on the request's path: none. keelsonctl reads objects with it.
 //
-// Decode returns the content of a value. Changes and Author compare two versions of an object, Recreate makes an object
+// Decode returns the content of a value. Changes and Author compare two versions of an object, Renew makes an object
 // fit to be created again, and Mask hides the content of a Secret. Find knows the names by which kubectl's users call
 // the built-in types.
 //

@@ -52,8 +52,9 @@ var orders = map[[2]string]int{
 	{"apiregistration.k8s.io", "apiservices"}:                             6,
 }
 
-// Recreate removes the fields by which an object belongs to its former life, so that it can be created again. It
-// changes o. A reason says that the object should not be created at all.
+// Recreate calls Renew, unless LeftOut has a reason why the object should not be created at all. It returns that.
+//
+// Deprecated: Use LeftOut, and Renew for an object that is to be created.
 func Recreate(o *unstructured.Unstructured) Reason {
 	reason := LeftOut(o)
 	if reason == "" {
@@ -62,7 +63,8 @@ func Recreate(o *unstructured.Unstructured) Reason {
 	return reason
 }
 
-// Renew is Recreate for an object that is wanted, whatever LeftOut says.
+// Renew removes the fields that the cluster has set in a deleted object, so that it can be created again. It changes o,
+// whatever LeftOut says.
 func Renew(o *unstructured.Unstructured) {
 	setStable(o)
 	if clean := cleaners[o.GetKind()]; clean != nil && !strings.Contains(groupOf(o), ".") {

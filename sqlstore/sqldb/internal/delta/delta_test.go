@@ -33,16 +33,22 @@ func edited(rng *rand.Rand, value []byte, edits int) []byte {
 	return value
 }
 
+func newBase(value []byte) *Base {
+	b := new(Base)
+	b.Reset(value)
+	return b
+}
+
 // roundTrip returns the difference of a value, after it has checked that the difference gives the value back.
 func roundTrip(t *testing.T, base, value []byte) Delta {
 	t.Helper()
 	var d Delta
-	if !d.Diff(NewBase(base), value, math.MaxInt) {
+	if !d.Diff(newBase(base), value, math.MaxInt) {
 		t.Fatal("no difference without a limit")
 	}
 	wantValue(t, d, base, value)
 	var other Delta
-	if !other.Diff(NewBase(base), value, d.Size()+window*patience) || other.Diff(NewBase(base), value, d.Size()-1) {
+	if !other.Diff(newBase(base), value, d.Size()+window*patience) || other.Diff(newBase(base), value, d.Size()-1) {
 		t.Fatalf("the limit does not decide about a difference of %d bytes", d.Size())
 	}
 	return d

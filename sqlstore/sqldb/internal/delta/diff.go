@@ -33,14 +33,7 @@ type Base struct {
 	shift  uint8 // makes an index of places from a hash
 }
 
-// NewBase indexes a value, which must not change while the Base is in use.
-func NewBase(value []byte) *Base {
-	b := new(Base)
-	b.Reset(value)
-	return b
-}
-
-// Reset is NewBase in the memory of an earlier index.
+// Reset indexes a value, which must not change while the Base is in use. It reuses the memory of an earlier index.
 func (b *Base) Reset(value []byte) {
 	stride := minStride << bits.Len(uint(len(value)/minStride>>16))
 	width := bits.Len(uint(len(value) / stride))
