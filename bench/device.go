@@ -14,11 +14,11 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// device is the folder where an ext4 on a loop device is mounted. Unlike the counters of a process, those of a device
-// include the file system's journal.
+// device is the directory where an ext4 on a loop device is mounted. Unlike the counters of a process, those of a
+// device include the file system's journal.
 type device string
 
-// mount makes the folder, and the file system in a file beside it. It needs root.
+// mount makes the directory, and the file system in a file beside it. It needs root.
 func (d device) mount() error {
 	dir := string(d)
 	image := string(d) + ".img"
@@ -39,7 +39,7 @@ func (d device) mount() error {
 
 // unmount frees the loop device, too. It may follow a mount that has failed.
 func (d device) unmount() error {
-	err := unix.Unmount(string(d), unix.MNT_DETACH) // also if somebody looks into the folder
+	err := unix.Unmount(string(d), unix.MNT_DETACH) // also if somebody looks into the directory
 	if err == nil || errors.Is(err, unix.EINVAL) || errors.Is(err, unix.ENOENT) {
 		return nil
 	}

@@ -69,7 +69,7 @@ func realPods(each int) func(context.Context, int) (maker, error) {
 	}
 }
 
-// deploymentOf returns what the Pods of Deployment i share: names, checksums, images and variables.
+// deploymentOf returns what the Pods of Deployment i share: names, checksums, images and environment variables.
 func deploymentOf(exemplar *corev1.Pod, i int) *corev1.Pod {
 	rng := rand.New(rand.NewPCG(uint64(i), 1))
 	pod := *exemplar

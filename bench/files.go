@@ -13,7 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// eachStoreFile visits the files of all members, except for those of the log.
+// eachStoreFile visits the files of all members, except for those of the WAL.
 func (s *server) eachStoreFile(visit func(path string) error) error {
 	for _, m := range s.places {
 		if err := filepath.WalkDir(m.dataDir, func(path string, entry fs.DirEntry, err error) error {
@@ -57,7 +57,7 @@ func (s *server) dropCache() error {
 	})
 }
 
-// checkSpace refuses rows whose objects may not fit below dir. A member's store and log take up to 1.6 times the size
+// checkSpace refuses rows whose objects may not fit below dir. A member's store and WAL take up to 1.6 times the size
 // of the values. A single member counts twice, for its updates and for a member that joins, or once for each version.
 func checkSpace(dir string, rows []row) error {
 	var disk unix.Statfs_t

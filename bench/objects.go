@@ -36,15 +36,15 @@ type objects struct {
 // volume is about the size of all values.
 func (o *objects) volume() int64 { return int64(o.count) * int64(o.bytes) }
 
-// stock is what a server has of its objects.
-type stock struct {
+// dataset is what a server has of its objects.
+type dataset struct {
 	*objects
 	revisions  []int64     // of each object; nil before the load
 	valueBytes int64       // of the load
 	load       measurement // of the load
 	updates    measurement // of all updates; zero before them
 	compaction measurement // that removes no object; zero before it
-	period     measurement // at rest; zero before it
+	period     measurement // of the steady state; zero before it
 	version    int         // of the last update under a watch
 	restarted  bool
 }
@@ -68,7 +68,7 @@ func (s *server) writeObjects(ctx context.Context, count int, versions ...int) (
 			var all latencies
 			began := time.Now()
 			for _, version := range versions {
-				some, bytes, err := s.stock.write(ctx, c, count, version)
+				some, bytes, err := s.dataset.write(ctx, c, count, version)
 				if err != nil {
 					return 0, nil, err
 				}
@@ -82,7 +82,7 @@ func (s *server) writeObjects(ctx context.Context, count int, versions ...int) (
 }
 
 // write writes one version of the first count objects. It also returns the size of the values.
-func (s *stock) write(ctx context.Context, c *client, count, version int) (latencies, int64, error) {
+func (s *dataset) write(ctx context.Context, c *client, count, version int) (latencies, int64, error) {
 	var size atomic.Int64
 	buffers := make([][bufferBytes]byte, objectWriters)
 	all := make(latencies, count)
@@ -133,11 +133,11 @@ func writeObject(ctx context.Context, kv pb.KVClient, key, value []byte, expecte
 
 // loadObjects creates the objects, unless an earlier row has. The value is the number of writes in a second.
 func loadObjects(ctx context.Context, s *server) (_ measurement, err error) {
-	if s.stock.revisions == nil {
-		s.stock.revisions = make([]int64, s.stock.count)
-		s.stock.load, s.stock.valueBytes, err = s.writeObjects(ctx, s.stock.count, 0)
+	if s.dataset.revisions == nil {
+		s.dataset.revisions = make([]int64, s.dataset.count)
+		s.dataset.load, s.dataset.valueBytes, err = s.writeObjects(ctx, s.dataset.count, 0)
 	}
-	return s.stock.load, err
+	return s.dataset.load, err
 }
 
 // runner measures a row.
@@ -164,9 +164,9 @@ func updateObjects(count int, versions ...int) runner {
 		return m, err
 	})
 	return func(ctx context.Context, s *server) (_ measurement, err error) {
-		if s.stock.updates == (measurement{}) {
-			s.stock.updates, err = write(ctx, s)
+		if s.dataset.updates == (measurement{}) {
+			s.dataset.updates, err = write(ctx, s)
 		}
-		return s.stock.updates, err
+		return s.dataset.updates, err
 	}
 }

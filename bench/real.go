@@ -89,7 +89,7 @@ func hugeRows(cfg config) []row {
 // loadBytes is what the load has written to the disk, in megabytes.
 func loadBytes(ctx context.Context, s *server) (measurement, error) {
 	m, err := loadObjects(ctx, s)
-	return measurement{value: m.writtenBytes * float64(s.stock.count) / 1e6}, err
+	return measurement{value: m.writtenBytes * float64(s.dataset.count) / 1e6}, err
 }
 
 // sizeAfter is the size of the members' stores after some writes, in megabytes. It stops the server: while one runs,
@@ -110,16 +110,16 @@ func sizeAfter(writes runner) runner {
 // storeRatio is the size of the store after the load, divided by that of the values.
 func storeRatio(ctx context.Context, s *server) (measurement, error) {
 	m, err := sizeAfter(loadObjects)(ctx, s)
-	m.value *= 1e6 / float64(s.stock.valueBytes)
+	m.value *= 1e6 / float64(s.dataset.valueBytes)
 	return m, err
 }
 
 // restartOnce starts the loaded server again as after a boot, unless an earlier row has.
 func restartOnce(ctx context.Context, s *server) (measurement, error) {
-	if _, err := loadObjects(ctx, s); err != nil || s.stock.restarted {
+	if _, err := loadObjects(ctx, s); err != nil || s.dataset.restarted {
 		return measurement{}, err
 	}
-	s.stock.restarted = true
+	s.dataset.restarted = true
 	err := s.pause()
 	if err == nil {
 		err = s.dropCache()
@@ -143,8 +143,8 @@ func coldList(ctx context.Context, s *server) (measurement, error) {
 		return s.metered(ctx, func() (float64, latencies, error) {
 			start := time.Now()
 			got, err := listInPages(ctx, c.kv(0))
-			if err == nil && got != s.stock.count {
-				err = fmt.Errorf("a list of %d pods out of %d", got, s.stock.count)
+			if err == nil && got != s.dataset.count {
+				err = fmt.Errorf("a list of %d pods out of %d", got, s.dataset.count)
 			}
 			return inMilliseconds(time.Since(start)), nil, err
 		})
@@ -178,7 +178,7 @@ func compactObjects(d time.Duration) runner {
 			if _, err := s.rest(ctx); err != nil {
 				return measurement{}, err
 			}
-			return compactionLoss(ctx, s, c, slices.Max(s.stock.revisions), d)
+			return compactionLoss(ctx, s, c, slices.Max(s.dataset.revisions), d)
 		})
 	}
 }

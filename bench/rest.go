@@ -13,7 +13,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 )
 
-// A large cluster at rest.
+// A large cluster in its steady state.
 const (
 	restReplicas   = 30 // Pods of a Deployment
 	restNodes      = 5000
@@ -23,7 +23,7 @@ const (
 	restWrites     = restRenewals + restUpdates
 )
 
-// restRows are the workloads of a large cluster at rest. They exist only if -rest is set.
+// restRows are the workloads of a large cluster in its steady state. They exist only if -rest is set.
 func restRows(cfg config) []row {
 	if !cfg.rest {
 		return nil
@@ -67,8 +67,8 @@ func compactAll(ctx context.Context, c *client, physical bool) error {
 // idleCompaction compacts the loaded store twice, unless an earlier row has. The value is the CPU time of the second
 // compaction: the first may do work that is not repeated.
 func idleCompaction(ctx context.Context, s *server) (measurement, error) {
-	if _, err := loadObjects(ctx, s); err != nil || s.stock.compaction != (measurement{}) {
-		return s.stock.compaction, err
+	if _, err := loadObjects(ctx, s); err != nil || s.dataset.compaction != (measurement{}) {
+		return s.dataset.compaction, err
 	}
 	return s.withClient(1, func(c *client) (m measurement, err error) {
 		for range 2 {
@@ -78,17 +78,17 @@ func idleCompaction(ctx context.Context, s *server) (measurement, error) {
 			}
 		}
 		m.value = inMilliseconds(m.cpu)
-		s.stock.compaction = m
+		s.dataset.compaction = m
 		return m, nil
 	})
 }
 
-// secondPeriod runs two periods at rest, unless an earlier row has. It measures the second one, whose compaction has
-// the writes of a period to remove, as all later ones would. The value is the number of writes.
+// secondPeriod runs two periods of the steady state, unless an earlier row has. It measures the second one, whose
+// compaction has the writes of a period to remove, as all later ones would. The value is the number of writes.
 func secondPeriod(d time.Duration) runner {
 	periods := after(idleCompaction, func(ctx context.Context, s *server) (measurement, error) {
 		return s.withClient(1, func(c *client) (measurement, error) {
-			writes := writesAtRest(c, s.stock.objects)
+			writes := steadyWrites(c, s.dataset.objects)
 			period := func() (float64, latencies, error) {
 				out, err := writes.during(ctx, func(ctx context.Context) error {
 					end := time.Now().Add(d)
@@ -106,16 +106,16 @@ func secondPeriod(d time.Duration) runner {
 		})
 	})
 	return func(ctx context.Context, s *server) (_ measurement, err error) {
-		if s.stock.period == (measurement{}) {
-			s.stock.period, err = periods(ctx, s)
+		if s.dataset.period == (measurement{}) {
+			s.dataset.period, err = periods(ctx, s)
 		}
-		return s.stock.period, err
+		return s.dataset.period, err
 	}
 }
 
-// writesAtRest renews the nodes' Leases and updates Pods. Each caller writes once a second, so a slow answer does not
+// steadyWrites renews the nodes' Leases and updates Pods. Each caller writes once a second, so a slow answer does not
 // hold back other writes.
-func writesAtRest(c *client, pods *objects) load {
+func steadyWrites(c *client, pods *objects) load {
 	const (
 		podEvery = restWrites / restUpdates
 		stride   = 7919 // a prime, so that the updates are spread over all Pods

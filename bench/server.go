@@ -36,12 +36,12 @@ type server struct {
 	timeout  time.Duration
 	identity *identity // for mutual TLS, or nil
 	quota    int64
-	stock    stock
+	dataset  dataset
 }
 
 // startServer starts p with the members of a setup, on data directories below dataDir, and returns when all answer.
 func startServer(ctx context.Context, p *peer, dataDir string, want setup) (_ *server, err error) {
-	s := &server{peer: p, dataDir: dataDir, timeout: healthyTimeout, quota: quotaBytes, stock: stock{objects: want.objects}}
+	s := &server{peer: p, dataDir: dataDir, timeout: healthyTimeout, quota: quotaBytes, dataset: dataset{objects: want.objects}}
 	if err := os.MkdirAll(dataDir, 0o700); err != nil {
 		return nil, err
 	}

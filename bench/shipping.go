@@ -13,7 +13,7 @@ import (
 	"time"
 )
 
-// logRows are the workloads of a stored log.
+// logRows are the workloads of WAL archiving.
 func logRows(pods int) []row {
 	return []row{
 		{"log-load", "load " + thousands(pods) + " pods, with or without a stored log", perSecond, backingUp, single, loadRate(pods)},
@@ -22,11 +22,11 @@ func logRows(pods int) []row {
 	}
 }
 
-// backups is the place of the cluster that has a member.
+// backups is the backup location of a member's cluster.
 func backups(m place) string { return filepath.Join(filepath.Dir(m.dataDir), "backups") }
 
-// shippingArgs are those of a keelson that stores its log in a folder. The interval is short, because the work for the
-// last one comes after the measurement.
+// shippingArgs are those of a keelson that archives its WAL in a directory. The interval is short, because the work for
+// the last one comes after the measurement.
 func shippingArgs(cluster []place, i int) []string {
 	return append(etcdArgs(cluster, i), "--snapshot-schedule=@every 24h", "--snapshot-dir="+backups(cluster[i]), "--snapshot-log-interval=1s")
 }
@@ -74,7 +74,7 @@ func replaySpeed(n int) func(context.Context, *server) (measurement, error) {
 	}
 }
 
-// awaitSnapshot returns when a folder has a snapshot.
+// awaitSnapshot returns when a directory has a snapshot.
 func awaitSnapshot(ctx context.Context, dir string) error {
 	ctx, cancel := context.WithTimeout(ctx, healthyTimeout)
 	defer cancel()

@@ -27,16 +27,16 @@ const (
 
 var sickValue = strings.Repeat("v", 2000)
 
-type sickness struct {
+type fault struct {
 	name   string
-	strike func(*sickCluster) error
+	inject func(*sickCluster) error
 }
 
-var sicknesses = []sickness{
+var faults = []fault{
 	{"hung disk", (*sickCluster).hangSyncs},
-	{"partition", func(c *sickCluster) error { return c.drop(0, toVictim, fromVictim) }},
-	{"one-way partition", func(c *sickCluster) error { return c.drop(0, fromVictim) }},
-	{"large packets are lost", func(c *sickCluster) error { return c.drop(1200, toVictim, fromVictim) }},
+	{"partition", func(c *sickCluster) error { return c.drop(0, toFirstMember, fromFirstMember) }},
+	{"one-way partition", func(c *sickCluster) error { return c.drop(0, fromFirstMember) }},
+	{"large packets are lost", func(c *sickCluster) error { return c.drop(1200, toFirstMember, fromFirstMember) }},
 	{"flipped bit", (*sickCluster).flipBit},
 }
 
@@ -57,12 +57,12 @@ func (f *failures) add(began time.Duration, ok bool) {
 	}
 }
 
-// sick prints the failed requests for each sickness. The clusters of one round run at once: they are nearly idle.
+// sick prints the failed requests for each fault. The clusters of one round run at once: they are nearly idle.
 func sick(ctx context.Context, cfg config, peers []*peer, dir string, out io.Writer) error {
 	peers = slices.DeleteFunc(peers, func(p *peer) bool { return !p.can(clustering) })
 	var b strings.Builder
 	fmt.Fprintf(&b, "%s\n\n| sickness | peer | failed requests | the last began after |\n| --- | --- | --- | --- |\n", machine())
-	for _, s := range sicknesses {
+	for _, f := range faults {
 		counts := make([]failures, len(peers))
 		clusters := 2 * len(peers)
 		for range cfg.rounds {
@@ -75,14 +75,14 @@ func sick(ctx context.Context, cfg config, peers []*peer, dir string, out io.Wri
 				if err := c.start(ctx, i%2 == 0); err != nil {
 					return fmt.Errorf("%s: %w", c.peer.name, err)
 				}
-				return c.measure(ctx, s, cfg.sick, &counts[i/2])
+				return c.measure(ctx, f, cfg.sick, &counts[i/2])
 			})
 			if err != nil {
-				return fmt.Errorf("%s: %w", s.name, err)
+				return fmt.Errorf("%s: %w", f.name, err)
 			}
 		}
 		for i, p := range peers {
-			fmt.Fprintf(&b, "| %s | %s | %d of %d | %.1f s |\n", s.name, p.name, counts[i].failed, counts[i].all, counts[i].last.Seconds())
+			fmt.Fprintf(&b, "| %s | %s | %d of %d | %.1f s |\n", f.name, p.name, counts[i].failed, counts[i].all, counts[i].last.Seconds())
 		}
 	}
 	_, err := io.WriteString(out, b.String())
@@ -90,8 +90,8 @@ func sick(ctx context.Context, cfg config, peers []*peer, dir string, out io.Wri
 }
 
 // measure makes the first member sick, and begins requests at a fixed rate.
-func (c *sickCluster) measure(ctx context.Context, s sickness, period time.Duration, count *failures) error {
-	if err := s.strike(c); err != nil {
+func (c *sickCluster) measure(ctx context.Context, f fault, period time.Duration, count *failures) error {
+	if err := f.inject(c); err != nil {
 		return err
 	}
 	var requests sync.WaitGroup

@@ -22,7 +22,7 @@ func TestSick(t *testing.T) {
 	if err := run(t.Context(), cfg, &table, testWriter{t}); err != nil {
 		t.Fatal(err)
 	}
-	if lines := strings.Count(table.String(), " of 20 |"); lines != 2*len(sicknesses) {
+	if lines := strings.Count(table.String(), " of 20 |"); lines != 2*len(faults) {
 		t.Errorf("%d lines have all requests:\n%s", lines, &table)
 	}
 }

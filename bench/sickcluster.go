@@ -165,8 +165,8 @@ func (c *sickCluster) hangSyncs() error {
 
 // Matches of nft for the packets of the first member.
 const (
-	toVictim   = "ip daddr 10.213.0.1"
-	fromVictim = "ip saddr 10.213.0.1"
+	toFirstMember   = "ip daddr 10.213.0.1"
+	fromFirstMember = "ip saddr 10.213.0.1"
 )
 
 // drop has all members drop the packets that match and are longer than some bytes. Their senders do not notice it.

@@ -34,7 +34,7 @@ func watchedRows(cfg config) []row {
 func updateWatched(ctx context.Context, s *server) (measurement, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	s.stock.version++
+	s.dataset.version++
 	return s.withClient(1, func(c *client) (measurement, error) {
 		w, err := startWatcher(ctx, c, 0, podsStart, podsEnd)
 		if err != nil {
@@ -43,8 +43,8 @@ func updateWatched(ctx context.Context, s *server) (measurement, error) {
 		return s.metered(ctx, func() (float64, latencies, error) {
 			began := time.Now()
 			received := make(chan error, 1)
-			go func() { received <- w.updates(s.stock.count) }()
-			all, _, err := s.stock.write(ctx, c, s.stock.count, s.stock.version)
+			go func() { received <- w.updates(s.dataset.count) }()
+			all, _, err := s.dataset.write(ctx, c, s.dataset.count, s.dataset.version)
 			if err != nil {
 				return 0, nil, err
 			}

@@ -15,7 +15,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 )
 
-// A small cluster at rest.
+// A small cluster in its steady state.
 const (
 	wearLeases     = 6
 	wearLeaseBytes = 416

@@ -7,17 +7,17 @@ import "github.com/prometheus/client_golang/prometheus"
 
 // AutoJoin has the metrics of a member with --auto-join.
 type AutoJoin struct {
-	// Waiting is 1 while the member waits for its place in the cluster, or for its vote.
+	// Waiting is 1 while the member waits to bootstrap or join its cluster, or to be promoted to a voting member.
 	Waiting prometheus.Gauge
 
 	initial *prometheus.GaugeVec
 }
 
-// NewAutoJoin registers the metrics with reg. damaged counts the folders with damaged files at each scrape.
-func NewAutoJoin(reg prometheus.Registerer, damaged func() int) *AutoJoin {
+// NewAutoJoin registers the metrics with reg. corrupt counts the directories with corrupt files at each scrape.
+func NewAutoJoin(reg prometheus.Registerer, corrupt func() int) *AutoJoin {
 	f := newFactory(reg)
 	f.gaugeFunc("keelson_damaged_directories", "Folders with damaged files that --auto-join has moved aside, and nobody has deleted.",
-		func() float64 { return float64(damaged()) })
+		func() float64 { return float64(corrupt()) })
 	return &AutoJoin{
 		Waiting: f.gauge("keelson_auto_join_waiting", "1 while this member waits to found or join its cluster, or for its vote."),
 		initial: f.gauges("keelson_auto_join_initial_member", "1 for each name and peer URL in this member's --initial-cluster.", "name", "peer_url"),

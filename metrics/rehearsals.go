@@ -23,7 +23,7 @@ func NewRehearsals(reg prometheus.Registerer) *Rehearsals {
 	}
 }
 
-// Set exports a result. failure is empty if it has passed. seconds is 0 if the latest moment was not restored.
+// Set exports a result. failure is empty if it has passed. seconds is 0 if the latest point in time was not restored.
 func (r *Rehearsals) Set(at time.Time, failure string, seconds float64) {
 	success := 0.0
 	if failure == "" {

@@ -9,13 +9,13 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// Shipping are the metrics of the log that is stored beside the snapshots. Every member with the flag has them, and the
-// leader updates them. So the cluster's value of a time is the maximum, which stands still if no member ships.
+// Shipping are the metrics of WAL archiving. Every member with --snapshot-log-interval has them, and the leader updates
+// them. So the cluster's value of a time is the maximum, which stands still if no member archives.
 type Shipping struct {
 	// Interval is the flag's, in seconds.
 	Interval prometheus.Gauge
-	// Complete is the time up to which every write can be restored, and LastWrite the time of the newest stored entry.
-	// Both are in Unix seconds, and 0 until this member knows.
+	// Complete is the time up to which every write can be restored, and LastWrite the time of the newest archived
+	// entry. Both are in Unix seconds, and 0 until this member knows.
 	Complete, LastWrite prometheus.Gauge
 	// StoredBytes counts the bytes of the files as they are stored.
 	StoredBytes prometheus.Counter
@@ -25,15 +25,15 @@ type Shipping struct {
 	Failures *prometheus.CounterVec
 	// Periods has the ends of the newest periods that can be restored, in Unix seconds. Period 0 is the newest.
 	Periods *prometheus.GaugeVec
-	// OtherTimelines is the number of other timelines whose log is in the place.
+	// OtherTimelines is the number of other timelines that have a WAL archive in the backup location.
 	OtherTimelines prometheus.Gauge
 	// Rivals is the number of other timelines that are no clones, and that no timeline has succeeded. RivalWrites
 	// has the time of the last file of each, in Unix seconds.
 	Rivals      prometheus.Gauge
 	RivalWrites *prometheus.GaugeVec
-	// Sides has the last stored revision of each side of a split brain, and SideWrites its time in Unix seconds.
+	// Sides has the last archived revision of each side of a split brain, and SideWrites its time in Unix seconds.
 	Sides, SideWrites *prometheus.GaugeVec
-	// Files is the number of snapshots and files of the log whose names the leader has in memory.
+	// Files is the number of snapshots and WAL archive files whose names the leader has in memory.
 	Files prometheus.Gauge
 }
 
@@ -42,7 +42,7 @@ type Shipping struct {
 // Deprecated: keelson does not judge by that age. Use Shipping.Sides, which reports a split brain.
 func RivalWritesWithin(interval time.Duration) time.Duration { return 5*time.Minute + 3*interval }
 
-// NewShipping registers the metrics of the stored log with reg.
+// NewShipping registers the metrics of WAL archiving with reg.
 func NewShipping(reg prometheus.Registerer, reasons []string) *Shipping {
 	f := newFactory(reg)
 	s := &Shipping{

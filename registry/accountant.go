@@ -148,7 +148,7 @@ func (a *Accountant) accountOf(c Change) *account {
 		return a.other
 	}
 	name := groupResource{k.Group, k.Resource}
-	if name == definitions {
+	if name == crds {
 		a.define(k.Name, c.NewSize != 0)
 	}
 	acc := a.account(name)

@@ -65,7 +65,7 @@ func TestResourcesBecomeKnown(t *testing.T) {
 		if got := shown(t, a, "keelson_registry_objects"); !maps.Equal(got, want) {
 			t.Errorf("%s: %v", prefix, got)
 		}
-		// The resource of an aggregated API server has no definition.
+		// The resource of an aggregated API server has no CRD.
 		a.Observe(Change{Op: OpDelete, Key: prefix + "/wardle.example.com/flunders/shop/f", OldSize: 1})
 		a.Observe(Change{Op: OpPut, Key: prefix + "/wardle.example.com/flunders/shop/g", NewSize: 1})
 		want["other."] = 0
@@ -90,7 +90,7 @@ func TestForeignKeysDisplaceNoBuiltinResource(t *testing.T) {
 	}
 }
 
-func TestUnusedDefinitionsDisplaceNoResource(t *testing.T) {
+func TestUnusedCRDsDisplaceNoResource(t *testing.T) {
 	const prefix = "/registry/apiextensions.k8s.io/customresourcedefinitions/"
 	a := NewAccountant(2)
 	for i := range 5 {
@@ -105,7 +105,7 @@ func TestUnusedDefinitionsDisplaceNoResource(t *testing.T) {
 		a.Observe(Change{Op: OpDelete, Key: fmt.Sprintf("%skind%ds.cloud.example.com", prefix, i), OldSize: 1})
 	}
 	if len(a.defined) != 0 {
-		t.Errorf("deleted definitions are kept: %v", a.defined)
+		t.Errorf("deleted CRDs are kept: %v", a.defined)
 	}
 }
 

@@ -8,27 +8,27 @@ import (
 	"strings"
 )
 
-// definitions are the CustomResourceDefinitions.
-var definitions = groupResource{"apiextensions.k8s.io", "customresourcedefinitions"}
+// crds is the resource of the CustomResourceDefinitions.
+var crds = groupResource{"apiextensions.k8s.io", "customresourcedefinitions"}
 
 // builtinNames has all resources that kube-apiserver serves itself, also the two whose keys have the API group.
 var builtinNames = func() map[groupResource]bool {
-	names := map[groupResource]bool{definitions: true, {"apiregistration.k8s.io", "apiservices"}: true}
+	names := map[groupResource]bool{crds: true, {"apiregistration.k8s.io", "apiservices"}: true}
 	for _, b := range builtins {
 		names[groupResource{b.group, b.resource}] = true
 	}
 	return names
 }()
 
-// served has the result of Builtins.
-var served = slices.SortedFunc(slices.Values(append(Resources(),
-	Resource{Group: definitions.group, Plural: definitions.resource},
+// builtinResources has the result of Builtins.
+var builtinResources = slices.SortedFunc(slices.Values(append(Resources(),
+	Resource{Group: crds.group, Plural: crds.resource},
 	Resource{Group: "apiregistration.k8s.io", Plural: "apiservices"},
 )), func(a, b Resource) int { return strings.Compare(a.Plural, b.Plural) })
 
 // Builtins returns Resources and the two built-in resources whose keys have the API group, in the order of their
 // plurals.
-func Builtins() []Resource { return slices.Clone(served) }
+func Builtins() []Resource { return slices.Clone(builtinResources) }
 
 // shortNames are those of kube-apiserver's discovery.
 var shortNames = map[string][]string{

@@ -55,7 +55,7 @@ func (n Name) Calls(r Resource, names []string) bool {
 
 // Builtin returns the built-in resource that the name means.
 func (n Name) Builtin() (Resource, bool) {
-	for _, r := range served {
+	for _, r := range builtinResources {
 		if n.Calls(r, r.Names()) {
 			return r, true
 		}
@@ -63,10 +63,10 @@ func (n Name) Builtin() (Resource, bool) {
 	return Resource{}, false
 }
 
-// ParseName reads a name without the definitions of custom resources. The result has the plural and the whole group of
-// a built-in resource, or else what was typed; Words tells which resources that means. A setting for a name that
-// matches nothing would fail in silence. So a name is an error if no resource can have it, or if it is nearly that of a
-// built-in resource.
+// ParseName reads a name without knowing the CRDs. The result has the plural and the whole group of a built-in
+// resource, or else what was typed; Words tells which resources that means. A setting for a name that matches nothing
+// would fail in silence. So a name is an error if no resource can have it, or if it is nearly that of a built-in
+// resource.
 func ParseName(text string) (Name, error) {
 	n := SplitName(text)
 	if r, ok := n.Builtin(); ok {
@@ -75,9 +75,9 @@ func ParseName(text string) (Name, error) {
 	if !possibleName.MatchString(n.String()) || n.Word == "all" {
 		return Name{}, fmt.Errorf("write one resource, such as secrets or widgets.example.com: %q is not the name of one", text)
 	}
-	if i := slices.IndexFunc(served, n.misses); i >= 0 {
+	if i := slices.IndexFunc(builtinResources, n.misspells); i >= 0 {
 		return Name{}, fmt.Errorf("write %s, or a custom resource with its whole API group: %q is not a built-in resource",
-			Name{served[i].Plural, served[i].Group}, text)
+			Name{builtinResources[i].Plural, builtinResources[i].Group}, text)
 	}
 	if n.Group != "" && !isCustomGroup(n.Group) {
 		return Name{}, fmt.Errorf("write the whole API group, as 'kubectl get crd' lists it: no custom resource can have %q", n.Group)
@@ -85,7 +85,7 @@ func ParseName(text string) (Name, error) {
 	return n, nil
 }
 
-// Words returns the words that may mean a plural, the plural first. Only its definition knows the kind of a custom
+// Words returns the words that may mean a plural, the plural first. Only the CRD has the kind of a custom
 // resource, so these are guesses by the rules of English.
 func Words(plural string) [3]string {
 	stem := strings.TrimSuffix(plural, "es")
@@ -95,26 +95,26 @@ func Words(plural string) [3]string {
 	return [...]string{plural, strings.TrimSuffix(plural, "s"), stem}
 }
 
-// misses says whether the name is a failed attempt at that of a built-in resource.
-func (n Name) misses(r Resource) bool {
+// misspells says whether the name is a failed attempt at that of a built-in resource.
+func (n Name) misspells(r Resource) bool {
 	if n.Word != r.Plural && !slices.Contains(r.Names(), n.Word) {
 		if !strings.HasPrefix(r.Group, n.Group) {
 			return false
 		}
-		return nearly(n.Word, r.Plural) || nearly(n.Word, r.Singular())
+		return withinOneTypo(n.Word, r.Plural) || withinOneTypo(n.Word, r.Singular())
 	}
 	// A group such as rbac.k8s.io or batch.k8s.io has only parts of the right one.
 	parts := strings.Split(cmp.Or(r.Group, "core")+".k8s.io", ".")
 	foreign := slices.ContainsFunc(strings.Split(n.Group, "."), func(part string) bool { return !slices.Contains(parts, part) })
-	return !foreign || !isCustomGroup(n.Group) || nearly(n.Group, r.Group)
+	return !foreign || !isCustomGroup(n.Group) || withinOneTypo(n.Group, r.Group)
 }
 
 func isCustomGroup(group string) bool {
 	return strings.Contains(group, ".") && group != "k8s.io" && group != "core.k8s.io"
 }
 
-// nearly says whether one slip of the fingers turns a into b: a letter more, less or different, or two letters swapped.
-func nearly(a, b string) bool {
+// withinOneTypo says whether a and b differ at most by a letter more, less or different, or by two swapped letters.
+func withinOneTypo(a, b string) bool {
 	for a != "" && b != "" && a[0] == b[0] {
 		a = a[1:]
 		b = b[1:]

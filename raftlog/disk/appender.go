@@ -23,7 +23,7 @@ import (
 // slowSync is the time from which a sync is logged.
 const slowSync = time.Second
 
-// appender appends records to a log and begins its segments. It writes the files that the wal package would write, and
+// appender appends records to a WAL and begins its segments. It writes the files that the wal package would write, and
 // syncs at the same records. After an error it can only be closed.
 type appender struct {
 	dirPath string
@@ -38,7 +38,7 @@ type appender struct {
 	synced fileEnd // the end at the last sync
 
 	metadata []byte            // the identity, for the head of a segment
-	state    *raftpb.HardState // the last one written since the log was opened; may be nil
+	state    *raftpb.HardState // the last one written since the WAL was opened; may be nil
 	last     uint64            // index of the last entry, or of a newer snapshot
 }
 
@@ -65,7 +65,7 @@ type spareFile struct {
 	err  error
 }
 
-// openAppender continues a log at the end that a scan has found. rec is the log's content.
+// openAppender continues a WAL at the end that a scan has found. rec is the WAL's content.
 func (w *WAL) openAppender(s *scanned, rec *Recovered) (*appender, error) {
 	metadata, err := encodeIdentity(rec.Identity)
 	if err != nil {

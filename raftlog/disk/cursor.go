@@ -18,7 +18,7 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 )
 
-// ErrGone says that the log does not have an entry: its segment was removed, or a snapshot from another member stands
+// ErrGone says that the WAL does not have an entry: its segment was removed, or a snapshot from another member stands
 // for it.
 var ErrGone = errors.New("the write-ahead log does not have the entry")
 
@@ -29,7 +29,7 @@ type Committed struct {
 	Data        []byte
 }
 
-// Cursor reads committed entries from the segments, while the log is written. It takes no lock, and has no file open
+// Cursor reads committed entries from the segments, while the WAL is written. It takes no lock, and has no file open
 // between two calls.
 //
 // The segments also hold entries that a later leader has replaced. An index and a term identify an entry and all
@@ -52,7 +52,7 @@ type readPoint struct {
 	crc     uint32
 }
 
-// NewCursor returns a cursor before the entry next of the log in dir. It touches no file.
+// NewCursor returns a cursor before the entry next of the WAL in dir. It touches no file.
 func NewCursor(dir string, next uint64) *Cursor { return &Cursor{dir: dir, next: next} }
 
 // Read passes the next entries to fn, until fn returns false or has got the entry last. That entry must be committed

@@ -96,7 +96,7 @@ func (e *electing) read(t *testing.T, c *Cursor) bool {
 	return true
 }
 
-func TestCursorNoticesDamage(t *testing.T) {
+func TestCursorNoticesCorruption(t *testing.T) {
 	dir := t.TempDir()
 	smallSegments(t, 8<<10)
 	w, _ := mustOpen(t, dir, 0)

@@ -21,8 +21,8 @@ type hold struct {
 }
 
 // Hold keeps the segments with the entries from an index on, for a Cursor; 0 keeps none. It keeps at most
-// maxHeldSegments more than the log would, and none that the disk needs to have reserve bytes and spareSegments free.
-// The holder calls it regularly, because others may fill the disk while the log is idle. Errors: those of a removal.
+// maxHeldSegments more than the WAL would, and none that the disk needs to have reserve bytes and spareSegments free.
+// The holder calls it regularly, because others may fill the disk while the WAL is idle. Errors: those of a removal.
 func (w *WAL) Hold(from, reserve uint64) error {
 	w.hold.from.Store(from)
 	w.hold.reserve.Store(reserve)

@@ -10,7 +10,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// The metrics of the log's files are those of the wal package, which registers them when it is linked.
+// The metrics of the WAL's files are those of the wal package, which registers them when it is linked.
 var (
 	syncSeconds  = existingHistogram("fsync")
 	writeSeconds = existingHistogram("write")

@@ -21,11 +21,11 @@ type Run struct {
 	left     map[string]bool // resources whose versions are not kept; "" stands for all from now on
 	recorded int             // how many of them are in the file
 
-	open    block
-	blocks  []block   // complete, and not written yet
-	stubs   []Version // not written yet
-	waiting int       // sum of the sizes of both
-	moments moments
+	open       block
+	blocks     []block   // complete, and not written yet
+	stubs      []Version // not written yet
+	waiting    int       // sum of the sizes of both
+	timeBounds timeBounds
 }
 
 // block is a row of the table of the same name.
@@ -51,7 +51,7 @@ func (s *Store) Begin(revision int64) *Run {
 	if !keeps {
 		return nil
 	}
-	return &Run{s: s, revision: revision, previous: previous, packer: newPacker(), left: map[string]bool{}, moments: newMoments()}
+	return &Run{s: s, revision: revision, previous: previous, packer: newPacker(), left: map[string]bool{}, timeBounds: newTimeBounds()}
 }
 
 // Resource returns the resource of a key whose versions are kept, and "" for other keys.
@@ -82,7 +82,7 @@ func (r *Run) Add(ctx context.Context, resource string, v *Version) {
 	}
 	r.open.last = v.Key
 	r.open.oldest = min(r.open.oldest, v.Revision)
-	r.moments.add(v.Revision, v.Time)
+	r.timeBounds.add(v.Revision, v.Time)
 	if r.packer.add(v); r.packer.full() {
 		r.complete(ctx)
 	}
@@ -151,21 +151,21 @@ func (r *Run) write(ctx context.Context) {
 				return err
 			}
 		}
-		return errors.Join(r.writeStubs(ctx, tx), r.moments.write(ctx, tx))
+		return errors.Join(r.writeStubs(ctx, tx), r.timeBounds.write(ctx, tx))
 	})
 	r.size += int64(r.waiting)
 	if !ok || deleted || r.size > r.s.opts.Retention.Bytes {
 		r.left[""] = true
 	}
 	r.blocks, r.stubs, r.waiting = nil, nil, 0
-	r.moments = newMoments()
+	r.timeBounds = newTimeBounds()
 }
 
 // Finish ends the run before the compaction deletes the versions from the store. It records that they are here, and
 // deletes what Retention does not keep any longer.
 func (r *Run) Finish(ctx context.Context) {
 	r.s.write(ctx, "finish a compaction", func(tx *sql.Tx) error {
-		return errors.Join(setOwner(ctx, tx, r.s.owner), setThrough(ctx, tx, r.revision), r.moments.write(ctx, tx),
+		return errors.Join(setOwner(ctx, tx, r.s.owner), setThrough(ctx, tx, r.revision), r.timeBounds.write(ctx, tx),
 			r.s.noteSecrets(ctx, tx, r.s.prune))
 	})
 	r.s.erase(ctx)
@@ -204,7 +204,7 @@ func (s *Store) prune(ctx context.Context, tx *sql.Tx) error {
 	if _, err := tx.ExecContext(ctx, "DELETE FROM run WHERE id NOT IN (SELECT run FROM block)"); err != nil {
 		return err
 	}
-	return pruneMoments(ctx, tx, now.Add(-longest).Unix())
+	return pruneTimeBounds(ctx, tx, now.Add(-longest).Unix())
 }
 
 // dropExcess deletes the blocks and stubs of the oldest compactions until the rest is small enough.

@@ -71,8 +71,8 @@ func TestUpgrade(t *testing.T) {
 	}
 }
 
-// TestHopelessUpgrade wants a new history in place of a file that no start could upgrade, and the gap to be known.
-func TestHopelessUpgrade(t *testing.T) {
+// TestImpossibleUpgrade wants a new history in place of a file that no start could upgrade, and the gap to be known.
+func TestImpossibleUpgrade(t *testing.T) {
 	for name, statements := range map[string]string{
 		"tables without a version": "PRAGMA user_version = 0",
 		"a negative version":       "PRAGMA user_version = -1",

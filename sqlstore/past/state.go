@@ -14,18 +14,18 @@ const (
 	// absent: nothing is kept, and no file takes space. The retention is 0, the file could not be made again after its
 	// deletion, or the Store is closed.
 	absent state = iota
-	// parked: nothing is kept because of an error, until the next start. The file is still there, and gives way if the
-	// disk is full.
-	parked
+	// suspended: nothing is kept because of an error, until the next start. The file is still there, and is deleted if
+	// the disk is full.
+	suspended
 	// keeping: the file is open.
 	keeping
-	// spared: the file is open again although SQLite has reported damage, because it was found whole. The next such
+	// reopened: SQLite has reported corruption, but a check has found none, so the file is open again. The next such
 	// report deletes it: a part of it may stay unreadable.
-	spared
+	reopened
 )
 
 // keeps says whether the file is open.
-func (s state) keeps() bool { return s == keeping || s == spared }
+func (s state) keeps() bool { return s == keeping || s == reopened }
 
 // gap is a revision before which versions are missing because a write has failed. The Store knows it until the next
 // write has recorded it in the file.

@@ -122,7 +122,7 @@ func (s *Store) shut() error {
 // off notes that nothing is kept because of an error, and whether the file was deleted. Holds mu, unless the Store is
 // not in use yet.
 func (s *Store) off(err error, deleted bool) {
-	if s.state = parked; deleted {
+	if s.state = suspended; deleted {
 		s.state = absent
 	}
 	s.opts.Failures.Inc()
@@ -400,7 +400,7 @@ func (s *Store) GiveWay(ctx context.Context) bool {
 	})
 	if db == nil {
 		s.mu.RLock()
-		some = s.state == parked
+		some = s.state == suspended
 		s.mu.RUnlock()
 	}
 	if some || err != nil {
@@ -444,11 +444,11 @@ func (s *Store) restart(ctx context.Context, db *sql.DB, while string, cause err
 }
 
 // renew deletes the file, which is closed, and opens a new one. If only the disk has failed to read the file, it opens
-// the same one again, unless its state was spared already.
+// the same one again, unless its state was reopened already.
 func (s *Store) renew(ctx context.Context, was state, while string, cause error) (deleted bool, err error) {
-	if was != spared && sqldb.IsDamage(cause) && !isDamaged(ctx, s.opts.Path) {
+	if was != reopened && sqldb.IsDamage(cause) && !isDamaged(ctx, s.opts.Path) {
 		if err = s.open(ctx); err == nil {
-			s.state = spared
+			s.state = reopened
 		}
 		return false, err
 	}

@@ -34,7 +34,7 @@ func (r *Run) AddStub(ctx context.Context, v *Version) {
 	stub := *v
 	stub.Value = nil
 	r.stubs = append(r.stubs, stub)
-	r.moments.add(v.Revision, v.Time)
+	r.timeBounds.add(v.Revision, v.Time)
 	r.waiting += len(v.Key) + stubBytes
 	if r.waiting >= waitBytes {
 		r.write(ctx)

@@ -18,9 +18,9 @@
 //	R                  refuses writes, but for deletions and vital ones         etcdapi/quota.Reserve
 //	1 MiB, at a start  deletes the history of objects, to open the store        datadir.Dir.Prepare
 //
-// So writes give way last. The disk of the store counts, and for R and for copies of the directory also that of the
-// log.
+// So writes are refused last. The disk of the store counts, and for R and for copies of the directory also that of the
+// WAL.
 //
-// The log has a rule of its own, because it imports nothing of the store: while less than four segments of 64 MB are
+// The WAL has a rule of its own, because it imports nothing of the store: while less than four segments of 64 MB are
 // free, raftlog/disk keeps no segment that it does not need.
 package space

@@ -48,7 +48,7 @@ func TestFree(t *testing.T) {
 		}
 	}
 	if _, err := Free(t.TempDir() + "/missing"); err == nil {
-		t.Error("a missing folder has free space")
+		t.Error("a missing directory has free space")
 	}
 }
 

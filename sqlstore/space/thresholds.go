@@ -3,7 +3,7 @@
 
 package space
 
-// DefaultReserve is the default of --disk-reserve-bytes. The log's next segment takes half of it at once, and the store
+// DefaultReserve is the default of --disk-reserve-bytes. The WAL's next segment takes half of it at once, and the store
 // needs the rest for the deletions that free space.
 const DefaultReserve = 128 << 20
 
@@ -13,7 +13,7 @@ const (
 	HurryFactor = 2
 	// CopyMargin above History is Copy. Writes then still pass for a while, and the history of objects stays.
 	CopyMargin = 128 << 20
-	// OthersShare below Copy is Snapshot. The log needs as much for its next segment.
+	// OthersShare below Copy is Snapshot. The WAL needs as much for its next segment.
 	OthersShare = 64 << 20
 	// EraseMargin above History is Erase. It is more than an erasure adds to the -wal file and to the undo file.
 	EraseMargin = 48 << 20
@@ -30,7 +30,7 @@ type Thresholds struct {
 	Start    int64 // at a start, delete the history of objects; SQLite needs less to open the store
 }
 
-// For returns the thresholds for a value of --disk-reserve-bytes. Without a reserve no write is refused, but the log
+// For returns the thresholds for a value of --disk-reserve-bytes. Without a reserve no write is refused, but the WAL
 // and the store need space all the same.
 func For(reserve int64) Thresholds {
 	history := max(reserve, DefaultReserve)

@@ -28,7 +28,7 @@ type rowChecksum struct {
 func (db *DB) HasChecksums() bool { return db.checksummed.Load() }
 
 // backfillSlice writes some checksums and takes them from the list. It returns errPageFull if more are left. It leaves
-// them to the next scrub if there is no space, or no sum that has vouched for them.
+// them to the next scrub if there is no space, or no sum that has verified them.
 func (db *DB) backfillSlice(missing *[]rowChecksum) error {
 	if db.sum.unknown || db.noSpaceToErase() {
 		return nil
@@ -41,7 +41,7 @@ func (db *DB) backfillSlice(missing *[]rowChecksum) error {
 	err := db.transact(func() error {
 		db.sweepFree() // a row that grows may move, and leave a copy
 		rows := &reader{Conn: db.w}
-		thinned := len(db.sum.thinned)
+		untrimmed := len(db.sum.untrimmed)
 		bytes := 0
 		for len(left) > 0 {
 			size, err := addChecksum(rows, left[0])
@@ -55,7 +55,7 @@ func (db *DB) backfillSlice(missing *[]rowChecksum) error {
 				break
 			}
 		}
-		db.sum.thinned = db.sum.thinned[:thinned] // no base has lost a row
+		db.sum.untrimmed = db.sum.untrimmed[:untrimmed] // no base has lost a row
 		db.sum.checksummed = len(left) == 0
 		return nil
 	})

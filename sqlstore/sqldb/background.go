@@ -189,7 +189,7 @@ func (db *DB) deleted(n int) {
 	db.stats.PendingDeletes -= int64(n)
 	d := db.deletes[0]
 	if d.uses == nil {
-		db.noteThinned()
+		db.noteUntrimmed()
 		db.stats.DeletedRows += int64(n)
 	}
 	if d.seqs = d.seqs[n:]; len(d.seqs) == 0 {

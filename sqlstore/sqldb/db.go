@@ -58,7 +58,7 @@ type DB struct {
 	waiters      []waiter
 	requests     []*request
 	deletes      []*deletion
-	thinning     thinning
+	trimState    trimState
 	vacuumed     chan struct{} // closed when all free pages are returned; nil without a vacuum
 
 	hurried  bool  // see StopWaiting

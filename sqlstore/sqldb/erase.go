@@ -90,7 +90,7 @@ func (db *DB) eraseAndCheckpoint() error {
 		if err := db.eraseWAL(); endsWriter(err) {
 			return checked(db.opts.Path, "erase", err)
 		} else if err != nil {
-			db.sweepAll() // the checkpoint may be the remedy
+			db.sweepAll() // the checkpoint still runs, because it may remove the cause
 		}
 	}
 	return db.checkpoints.run()

@@ -320,8 +320,8 @@ func TestCloseErases(t *testing.T) {
 	}
 }
 
-// TestEraseLeavesDamage changes a pointer map so that all pages have the same role. Their rows must stay.
-func TestEraseLeavesDamage(t *testing.T) {
+// TestEraseLeavesCorruptPages changes a pointer map so that all pages have the same role. Their rows must stay.
+func TestEraseLeavesCorruptPages(t *testing.T) {
 	t.Parallel()
 	o := testOptions(t)
 	s := newSecrets(4)

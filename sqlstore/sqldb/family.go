@@ -13,25 +13,25 @@ import (
 type family struct {
 	base, last int64 // the id of the base or 0, and the seq of the last row
 	spent      int64 // bytes that rows have taken since the last comparison
-	rest       uint8 // comparisons that are still left out
-	leaving    uint8 // keys of a stem that may still become families of their own
+	skip       uint8 // comparisons that are still left out
+	splits     uint8 // keys of a stem that may still become families of their own
 }
 
 // due says whether a comparison that the spent bytes call for takes place.
 func (f *family) due() bool {
-	if f.rest > 0 {
-		f.rest--
+	if f.skip > 0 {
+		f.skip--
 		return false
 	}
 	return true
 }
 
-// looked records a comparison, and whether the value is far from both the base and the last one.
-func (f *family) looked(far bool) {
+// compared records a comparison, and whether the value is far from both the base and the last one.
+func (f *family) compared(far bool) {
 	f.spent = 0
 	if far {
-		f.rest = restingLooks
-		f.leaving = max(f.leaving, 1)
+		f.skip = skippedComparisons
+		f.splits = max(f.splits, 1)
 	}
 }
 
@@ -46,26 +46,26 @@ type families struct{ young, old map[uint32]family }
 const (
 	byKey = iota
 	byStem
-	byFolder
-	byFolderAbove
-	names
+	byDir
+	byParentDir
+	nameCount
 )
 
-// kin is the place of a key among the families.
-type kin struct {
-	hashes [names]uint32
-	known  int // the narrowest name that has a family, or names
+// keyNames has the hashes of the names under which a key may have a family.
+type keyNames struct {
+	hashes [nameCount]uint32
+	known  int // the narrowest name that has a family, or nameCount
 }
 
 // find returns the narrowest family that is known for a key, or an empty one.
-func (fs *families) find(key []byte) (k kin, f family) {
+func (fs *families) find(key []byte) (k keyNames, f family) {
 	stem := key[:bytes.LastIndexAny(key, "-./")+1]
-	folder := stem[:bytes.LastIndexByte(stem, '/')+1]
-	above := folder[:bytes.LastIndexByte(folder[:max(len(folder)-1, 0)], '/')+1]
-	for i, name := range [names][]byte{key, stem, folder, above} {
+	dir := stem[:bytes.LastIndexByte(stem, '/')+1]
+	parentDir := dir[:bytes.LastIndexByte(dir[:max(len(dir)-1, 0)], '/')+1]
+	for i, name := range [nameCount][]byte{key, stem, dir, parentDir} {
 		k.hashes[i] = crc32.Checksum(name, castagnoli)
 	}
-	for ; k.known < names; k.known++ {
+	for ; k.known < nameCount; k.known++ {
 		if f, ok := fs.get(k.hashes[k.known]); ok {
 			return k, f
 		}
@@ -74,30 +74,30 @@ func (fs *families) find(key []byte) (k kin, f family) {
 }
 
 // save records the family of a key after its write. far says that the value is far from the family's base.
-func (fs *families) save(k kin, f family, far bool) {
+func (fs *families) save(k keyNames, f family, far bool) {
 	if k.known == byKey {
 		fs.put(k.hashes[byKey], f)
 		return
 	}
-	if far && k.known == byStem && f.leaving > 0 {
-		f.leaving--
+	if far && k.known == byStem && f.splits > 0 {
+		f.splits--
 		fs.put(k.hashes[byKey], family{base: f.base, last: f.last, spent: math.MaxInt32}) // its next value is compared
 	}
 	stem := f
 	if k.known > byStem {
 		// Comparisons with other stems say nothing about this one.
-		stem.rest = 0
-		stem.leaving = 0
+		stem.skip = 0
+		stem.splits = 0
 	}
 	fs.put(k.hashes[byStem], stem)
-	fs.put(k.hashes[byFolder], f)
-	fs.put(k.hashes[byFolderAbove], f)
+	fs.put(k.hashes[byDir], f)
+	fs.put(k.hashes[byParentDir], f)
 }
 
-// paidOff lets more keys leave the stem of a key that has got a base of its own.
-func (fs *families) paidOff(k kin) {
+// allowMoreSplits is for a key that has got a base of its own. More keys of its stem may then become families.
+func (fs *families) allowMoreSplits(k keyNames) {
 	if stem, ok := fs.get(k.hashes[byStem]); ok && k.known == byKey {
-		stem.leaving += min(followers, math.MaxUint8-stem.leaving)
+		stem.splits += min(splitsPerSuccess, math.MaxUint8-stem.splits)
 		fs.put(k.hashes[byStem], stem)
 	}
 }

@@ -14,7 +14,7 @@ import (
 
 // # The scrub
 //
-// A row that nobody reads may be damaged for years. A scrub reads all rows, and compares their sum with the one that
+// A row that nobody reads may be corrupt for years. A scrub reads all rows, and compares their sum with the one that
 // the transactions have kept (sum.go). It can't use one read transaction, because the -wal file would grow meanwhile.
 // So the writer reads in slices, between its transactions. A change of a row that the scrub has passed, or will never
 // come to, changes both sums alike. At the end, they differ only if a row on the disk is not what was written.
@@ -47,7 +47,7 @@ func (s *scrub) follow(table string, cols []any, sum, keys uint64) {
 
 // Scrub checks all pages, reads all rows and bases, and computes each shared value. If all is sound, it adds the
 // checksums that rows lack. It calls rest after each slice of sliceBytes or sliceTime. Calls must not overlap. Errors:
-// ErrCorrupt if the file is damaged or the disk has failed to read it, ErrDiskShort, ErrClosed, rest's, ctx's, and
+// ErrCorrupt if the file is corrupt or the disk has failed to read it, ErrDiskShort, ErrClosed, rest's, ctx's, and
 // those of the database.
 func (db *DB) Scrub(ctx context.Context, rest func(context.Context) error) error {
 	if err := db.checkTree(ctx); err != nil {

@@ -14,7 +14,7 @@ import (
 	"keelson.io/keelson/sqlstore/sqldb/sqlite"
 )
 
-// TestScrubBesideChanges writes, deletes, trims and fails between the slices of scrubs. None may report damage.
+// TestScrubBesideChanges writes, deletes, trims and fails between the slices of scrubs. None may report corruption.
 func TestScrubBesideChanges(t *testing.T) {
 	for seed := range uint64(3) {
 		db := open(t, testOptions(t))

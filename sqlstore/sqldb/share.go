@@ -19,7 +19,7 @@ import (
 // its base, the value becomes the new base. So there is no base without two similar values, and a family follows
 // values that drift.
 //
-// A new family begins as the last one in its folder, or in the folder above. If the keys of a family turn out not to be
+// A new family begins as the last one in its directory, or in the parent. If the keys of a family turn out not to be
 // similar, the versions of a key may still be. So one key becomes a family of its own, and more follow if that pays
 // off. Values that are never similar then cost only one comparison for many rows.
 //
@@ -29,10 +29,10 @@ const (
 	// minShared is the size below which a difference saves too little. The search for one doubles the writer's time
 	// for rows of 1 KiB. At full speed, their backlog would grow to its bound and double the member's memory.
 	minShared = 2048
-	// restingLooks is the number of comparisons that a family leaves out after one that found no similar value.
-	restingLooks = 32
-	// followers is the number of keys that may leave a family after one for which that has paid off.
-	followers = 8
+	// skippedComparisons is the number of comparisons that a family leaves out after one that found no similar value.
+	skippedComparisons = 32
+	// splitsPerSuccess is the number of keys that may leave a family after one for which that has paid off.
+	splitsPerSuccess = 8
 )
 
 // shareable says whether a row may have a base, or become one. No byte of a Secret may be anywhere but in its own row.
@@ -62,7 +62,7 @@ func (s *sharer) share(r *Row) (id int64, err error) {
 	if !shareable(r) {
 		return 0, nil
 	}
-	kin, f := s.families.find(r.Key)
+	names, f := s.families.find(r.Key)
 	size := len(r.Value)
 	cost := size
 	base, err := s.base(f.base)
@@ -83,19 +83,19 @@ func (s *sharer) share(r *Row) (id int64, err error) {
 		if err != nil {
 			return 0, err
 		}
-		f.looked(far && !closer)
+		f.compared(far && !closer)
 		if closer {
 			id = r.Seq
 			f.base = r.Seq
 			s.delta.Whole(r.Value)
-			s.families.paidOff(kin)
+			s.families.allowMoreSplits(names)
 			if err := s.rows.Exec("INSERT INTO base (id, bytes) VALUES (?, ?)", id, r.Value); err != nil {
 				return 0, err
 			}
 		}
 	}
 	f.last = r.Seq
-	s.families.save(kin, f, far)
+	s.families.save(names, f, far)
 	return id, nil
 }
 
@@ -126,7 +126,7 @@ func (s *sharer) isCloser(seq int64, value []byte, limit int) (closer bool, err 
 		return nil
 	}, seq)
 	if isBadRow(err) {
-		return false, nil // no reason to refuse writes; whoever needs that row reports the damage
+		return false, nil // no reason to refuse writes; whoever needs that row reports the corruption
 	}
 	return closer, err
 }

@@ -343,8 +343,8 @@ func TestSmallValueFreesLargeBase(t *testing.T) {
 	}
 }
 
-// TestDamagedBase checks that no reader gets a wrong value, and that writes go on.
-func TestDamagedBase(t *testing.T) {
+// TestCorruptBase checks that no reader gets a wrong value, and that writes go on.
+func TestCorruptBase(t *testing.T) {
 	for name, script := range map[string]string{
 		"changed bytes":  "UPDATE base SET bytes = CAST(substr(bytes, 1, 200) || zeroblob(100) || substr(bytes, 301) AS BLOB)",
 		"a short base":   "UPDATE base SET bytes = substr(bytes, 1, 100)",

@@ -29,7 +29,7 @@ func CopyStopped(ctx context.Context, path string, o Options) error {
 	if err := CopyFiles(ctx, path, o.Path); err != nil {
 		return err
 	}
-	if inPlace(path) { // the files are of one moment, and need no complete check
+	if inPlace(path) { // the files are of one point in time, and need no complete check
 		if err := notePlace(o.Path); err != nil {
 			return err
 		}

@@ -62,8 +62,8 @@ type contentSum struct {
 	// saved is the bytes of all whole values, less those of their differences and bases. noted is the setting.
 	saved, noted int64
 
-	thinned []int64 // the bases of deleted rows, see trim.go
-	scrub   scrub
+	untrimmed []int64 // the bases of deleted rows, see trim.go
+	scrub     scrub
 
 	unknown bool   // a row that was changed or deleted could not be read
 	erased  bool   // see erasedMark
@@ -112,7 +112,7 @@ func (s *contentSum) discount(table string, cols []any) {
 	s.scrub.follow(table, cols, -sum, -keys)
 	if table == tableStored {
 		if base, shared := cols[colBase].(int64); shared {
-			s.thinned = append(s.thinned, base)
+			s.untrimmed = append(s.untrimmed, base)
 		}
 	}
 }

@@ -43,23 +43,23 @@ type baseUses struct {
 	byID map[int64]*delta.Use // the bases of the running trim
 }
 
-// thinning is what one trim leaves to the next. DB.mu guards it.
-type thinning struct {
+// trimState is what one trim leaves to the next. DB.mu guards it.
+type trimState struct {
 	uses  *baseUses      // nil before the first trim, during one, and after one that has failed
 	bases map[int64]bool // that have lost a row since the last trim began
 }
 
-// noteThinned hands the bases of the deleted rows to the next trim, after the commit. Holds mu.
-func (db *DB) noteThinned() {
-	if db.thinning.bases == nil {
-		db.thinning.bases = map[int64]bool{}
+// noteUntrimmed hands the bases of the deleted rows to the next trim, after the commit. Holds mu.
+func (db *DB) noteUntrimmed() {
+	if db.trimState.bases == nil {
+		db.trimState.bases = map[int64]bool{}
 	}
-	for _, id := range db.sum.thinned {
-		db.thinning.bases[id] = true
+	for _, id := range db.sum.untrimmed {
+		db.trimState.bases[id] = true
 	}
-	db.sum.thinned = db.sum.thinned[:0]
+	db.sum.untrimmed = db.sum.untrimmed[:0]
 	if db.sum.unknown {
-		db.thinning.uses = nil
+		db.trimState.uses = nil
 	}
 }
 
@@ -67,9 +67,9 @@ func (db *DB) noteThinned() {
 // between small pieces of work. Calls must not overlap. Errors: rest's, and those of Delete.
 func (db *DB) TrimBases(ctx context.Context, rest func(context.Context) error) (err error) {
 	db.mu.Lock()
-	uses := db.thinning.uses
-	ids := slices.Sorted(maps.Keys(db.thinning.bases))
-	db.thinning = thinning{}
+	uses := db.trimState.uses
+	ids := slices.Sorted(maps.Keys(db.trimState.bases))
+	db.trimState = trimState{}
 	db.mu.Unlock()
 	if uses == nil {
 		uses = &baseUses{rows: map[int64][]int64{}}
@@ -85,7 +85,7 @@ func (db *DB) TrimBases(ctx context.Context, rest func(context.Context) error) (
 	uses.byID = nil
 	db.mu.Lock()
 	defer db.mu.Unlock()
-	db.thinning.uses = uses
+	db.trimState.uses = uses
 	return nil
 }
 

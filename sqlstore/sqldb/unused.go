@@ -37,7 +37,7 @@ const (
 var errNoPointerMap = errors.New("auto_vacuum is off in the file: stop the member, and run 'PRAGMA auto_vacuum=INCREMENTAL; VACUUM' on the file")
 
 // eraser sets the unused bytes of pages to zero, within one transaction of a connection. A byte counts as unused only
-// if two parts of the file agree on it, so that a damaged page stays as it is.
+// if two parts of the file agree on it, so that a corrupt page stays as it is.
 type eraser struct {
 	c            *sqlite.Conn
 	size, usable int    // bytes of a page, and those of them that SQLite uses

@@ -17,7 +17,7 @@ import (
 	"keelson.io/keelson/test/harness"
 )
 
-// libraries are the folders of the modules that have packages which others can import.
+// libraries are the directories of the modules that have packages which others can import.
 var libraries = []string{".", "test/e2e"}
 
 // ofRelease are the constants that describe this release, or the file that it writes. A program that uses one needs
@@ -56,7 +56,7 @@ func TestAPIOfEarlierReleases(t *testing.T) {
 	}
 }
 
-// compareSources lets apidiff compare a module of a release with the checkout's, and returns the folder of the former.
+// compareSources lets apidiff compare a module of a release with the checkout's, and returns the former's directory.
 func compareSources(t *testing.T, release, module string) string {
 	t.Helper()
 	old := filepath.Join(harness.Source(t, release), module)

@@ -11,7 +11,7 @@ import (
 	"keelson.io/keelson/test/harness"
 )
 
-// TestChecksumsAcrossReleases upgrades, goes back, and upgrades again, with writes and compactions in each release.
+// TestChecksumsAcrossReleases upgrades, downgrades, and upgrades again, with writes and compactions in each release.
 // Each upgrade must give all rows a checksum, and neither release may take the other's rows or snapshots for corrupt.
 func TestChecksumsAcrossReleases(t *testing.T) {
 	harness.Long(t)
@@ -21,10 +21,10 @@ func TestChecksumsAcrossReleases(t *testing.T) {
 		fill(t, s.Client(t), fmt.Sprint("round", i))
 		s.AwaitSharing(t)
 		want := content(t, s)
-		place := t.TempDir()
+		location := t.TempDir()
 		upgrade := s.Kind() == harness.FourthKeelson
-		run(t, "", harness.Build(t, toolOf[s.Kind()]), "snapshot", "save", place, "--format", "native", "--endpoints", s.Endpoint())
-		same(t, "the restored data", restore(t, next, place+"/latest"), data(t, s))
+		run(t, "", harness.Build(t, toolOf[s.Kind()]), "snapshot", "save", location, "--format", "native", "--endpoints", s.Endpoint())
+		same(t, "the restored data", restore(t, next, location+"/latest"), data(t, s))
 		s.Stop()
 		before := len(s.Log())
 		s.Become(next).Restart()

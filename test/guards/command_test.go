@@ -13,7 +13,7 @@ import (
 	"keelson.io/keelson/test/harness"
 )
 
-// run runs a program in a folder and returns its standard output. A failure ends the test.
+// run runs a program in a directory and returns its standard output. A failure ends the test.
 func run(t *testing.T, dir, program string, args ...string) string {
 	t.Helper()
 	return runWith(t, dir, nil, append([]string{program}, args...))
@@ -41,7 +41,7 @@ func root(t *testing.T) string {
 	return dir
 }
 
-// write writes files below a folder, and returns the folder.
+// write writes files below a directory, and returns the directory.
 func write(t *testing.T, dir string, files map[string]string) string {
 	t.Helper()
 	for name, text := range files {

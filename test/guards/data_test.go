@@ -26,7 +26,7 @@ var (
 )
 
 // become changes the release of a stopped member as docs/operations.md says. The second release does not know the
-// current schema, so the way back leads through etcd's store.
+// current schema, so a downgrade leads through etcd's store.
 func become(t *testing.T, s *harness.Server, next harness.Kind) *harness.Server {
 	t.Helper()
 	if s.Kind() == harness.Keelson && next == harness.SecondKeelson {
@@ -35,7 +35,7 @@ func become(t *testing.T, s *harness.Server, next harness.Kind) *harness.Server 
 	return s.Become(next)
 }
 
-// TestDirectory starts on the directory of each release, and then goes back. No way leads back to the first one.
+// TestDirectory starts on the directory of each release, and then downgrades. There is no downgrade to the first one.
 func TestDirectory(t *testing.T) {
 	harness.Long(t)
 	for _, release := range releases {
@@ -84,7 +84,7 @@ func testHistory(t *testing.T, release harness.Kind, end func(*harness.Server)) 
 		case harness.Keelson:
 			checkHistory(t, toolOf[next], texts, "--data-dir", s.DataDir())
 		case harness.SecondKeelson:
-			clear(texts) // the way back deletes the history
+			clear(texts) // the downgrade deletes the history
 		}
 		s.Restart()
 		checkHistory(t, toolOf[next], texts, "--endpoints", s.Endpoint())
@@ -118,11 +118,11 @@ func TestSnapshots(t *testing.T) {
 			t.Run(name+"/"+format, func(t *testing.T) {
 				t.Parallel()
 				s := harness.Start(t, test.from, harness.Options{})
-				place := t.TempDir()
+				location := t.TempDir()
 				fill(t, s.Client(t), "saved")
 				s.AwaitSharing(t)
-				run(t, "", harness.Build(t, toolOf[test.from]), "snapshot", "save", place, "--format", format, "--endpoints", s.Endpoint())
-				same(t, "the restored data", restore(t, test.to, place+"/latest"), data(t, s))
+				run(t, "", harness.Build(t, toolOf[test.from]), "snapshot", "save", location, "--format", format, "--endpoints", s.Endpoint())
+				same(t, "the restored data", restore(t, test.to, location+"/latest"), data(t, s))
 			})
 		}
 	}

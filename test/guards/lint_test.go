@@ -50,17 +50,17 @@ type pass struct{ module, system string }
 // lint returns the findings in some files of a repository.
 func lint(t *testing.T, repository string, files []string) (findings []string) {
 	t.Helper()
-	folders := map[pass][]string{}
+	dirs := map[pass][]string{}
 	for _, file := range files {
 		path := filepath.Join(repository, file)
 		p := pass{moduleOf(filepath.Dir(path)), systemOf(t, path)}
 		if p.system == "" {
 			findings = append(findings, file+": no build has this file, so the linter does not see it")
-		} else if !slices.Contains(folders[p], filepath.Dir(path)) {
-			folders[p] = append(folders[p], filepath.Dir(path))
+		} else if !slices.Contains(dirs[p], filepath.Dir(path)) {
+			dirs[p] = append(dirs[p], filepath.Dir(path))
 		}
 	}
-	for p, all := range folders {
+	for p, all := range dirs {
 		for _, issue := range p.issues(t, repository, all) {
 			file, _ := strings.CutPrefix(issue.Pos.Filename, repository+"/")
 			// An error of types ends the analysis, in whichever file it is.
@@ -73,7 +73,7 @@ func lint(t *testing.T, repository string, files []string) (findings []string) {
 	return slices.Compact(findings)
 }
 
-// moduleOf returns the nearest folder with a go.mod.
+// moduleOf returns the nearest directory with a go.mod.
 func moduleOf(dir string) string {
 	if _, err := os.Stat(filepath.Join(dir, "go.mod")); err == nil || dir == filepath.Dir(dir) {
 		return dir
@@ -103,9 +103,9 @@ type issue struct {
 	Pos              token.Position
 }
 
-// issues runs the linter on the packages in some folders. Its limits are off, because the findings in older files would
-// use them up.
-func (p pass) issues(t *testing.T, repository string, folders []string) []issue {
+// issues runs the linter on the packages in some directories. Its limits are off, because the findings in older files
+// would use them up.
+func (p pass) issues(t *testing.T, repository string, dirs []string) []issue {
 	t.Helper()
 	report := filepath.Join(t.TempDir(), "report.json")
 	// From a cache that checkouts share, the findings would come with the paths of another checkout. The modules of
@@ -115,7 +115,7 @@ func (p pass) issues(t *testing.T, repository string, folders []string) []issue 
 	runWith(t, p.module, []string{"GOOS=" + p.system, "GOLANGCI_LINT_CACHE=" + cache, "GOGC=300", "GOMEMLIMIT=6GiB"}, append([]string{
 		linter(t), "run", "--no-config", "--allow-parallel-runners", "--max-issues-per-linter=0", "--max-same-issues=0",
 		"--issues-exit-code=0", "--path-mode=abs", "--output.json.path=" + report, fmt.Sprint("--tests=", p.system == "linux"),
-	}, folders...))
+	}, dirs...))
 	text, err := os.ReadFile(report)
 	check(t, err)
 	var result struct{ Issues []issue }

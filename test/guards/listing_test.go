@@ -37,7 +37,7 @@ type listing struct {
 	listed map[*types.TypeName]bool
 }
 
-// listAPI returns the listing of the module in a folder.
+// listAPI returns the listing of the module in a directory.
 func listAPI(t *testing.T, dir string) *listing {
 	t.Helper()
 	compiled := map[string]string{}

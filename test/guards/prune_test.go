@@ -20,19 +20,19 @@ func TestSecondReleasePrunesNewerSnapshots(t *testing.T) {
 	harness.Long(t)
 	t.Parallel()
 	const keep = 8
-	place := t.TempDir()
+	location := t.TempDir()
 	tool := harness.Build(t, harness.Keelsonctl)
 	s := harness.Start(t, harness.Keelson, harness.Options{})
 	s.PutSimilar(t, 20, harness.SharingBytes)
 	for range keep {
-		run(t, "", tool, "snapshot", "save", place, "--format=native", "--endpoints", s.Endpoint())
+		run(t, "", tool, "snapshot", "save", location, "--format=native", "--endpoints", s.Endpoint())
 	}
-	manifests := func() []string { return must(filepath.Glob(filepath.Join(place, "*.json")))(t) }
+	manifests := func() []string { return must(filepath.Glob(filepath.Join(location, "*.json")))(t) }
 	saved := manifests()
 	s.Stop()
 
 	become(t, s, harness.SecondKeelson).WithArgs("--snapshot-schedule=@every 1s", "--snapshot-format=native",
-		fmt.Sprint("--snapshot-retention=", keep), "--snapshot-dir="+place).Restart()
+		fmt.Sprint("--snapshot-retention=", keep), "--snapshot-dir="+location).Restart()
 	c := s.Client(t)
 	for deadline := time.Now().Add(time.Minute); slices.Contains(manifests(), saved[0]); must(c.Put(bounded(t), "key", ""))(t) {
 		if time.Now().After(deadline) {

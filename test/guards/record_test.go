@@ -26,7 +26,7 @@ var record = flag.Bool("record", false, "write the files in testdata anew, with 
 
 func archivePath(name string) string { return filepath.Join("testdata", name+".tar.zst") }
 
-// pack writes a folder to an archive in testdata.
+// pack writes a directory to an archive in testdata.
 func pack(t *testing.T, dir, name string) {
 	t.Helper()
 	file := must(os.Create(archivePath(name)))(t)
@@ -35,7 +35,7 @@ func pack(t *testing.T, dir, name string) {
 	check(t, errors.Join(archive.AddFS(os.DirFS(dir)), archive.Close(), compressed.Close(), file.Close()))
 }
 
-// unpack returns a new folder with the files of an archive in testdata.
+// unpack returns a new directory with the files of an archive in testdata.
 func unpack(t *testing.T, name string) string {
 	t.Helper()
 	compressed := must(zstd.NewReader(bytes.NewReader(must(os.ReadFile(archivePath(name)))(t))))(t)
@@ -49,7 +49,7 @@ func unpack(t *testing.T, name string) string {
 	return dir
 }
 
-// The files and folders of a recording. Those that a release can't make are missing.
+// The files and directories of a recording. Those that a release can't make are missing.
 const (
 	killedDir    = "killed"      // a data directory after kill -9
 	stoppedDir   = "stopped"     // the same one later, after a clean stop. The snapshots below have its data
@@ -77,7 +77,7 @@ type answers struct {
 // keepHistory is a flag with which a recorded history does not expire.
 const keepHistory = "--history-retention=876000h,1GiB"
 
-// backupFlags are those of a member that stores its log, encrypted for the key in a file.
+// backupFlags are those of a member that archives its WAL, encrypted for the key in a file.
 func backupFlags(t *testing.T, location, keyFile string) []string {
 	t.Helper()
 	key := must(age.ParseX25519Identity(string(must(os.ReadFile(keyFile))(t))))(t)
@@ -87,7 +87,7 @@ func backupFlags(t *testing.T, location, keyFile string) []string {
 	}
 }
 
-// recordRelease lets a release store all that it can, and returns the folder.
+// recordRelease lets a release store all that it can, and returns the directory.
 func recordRelease(t *testing.T, release harness.Kind) string {
 	t.Helper()
 	dir := t.TempDir()

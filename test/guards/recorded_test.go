@@ -76,7 +76,7 @@ func checkCopy(t *testing.T, release harness.Kind, store string, want []string) 
 	}
 }
 
-// checkLocation restores from encrypted snapshots and a stored log, and promotes a standby that is behind them.
+// checkLocation restores from encrypted snapshots and a WAL archive, and promotes a standby that is behind them.
 func checkLocation(t *testing.T, dir string, want *answers) {
 	location := filepath.Join(dir, locationDir)
 	key := "--identity=" + filepath.Join(dir, keyFile)

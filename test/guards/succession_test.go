@@ -54,8 +54,8 @@ func periods(t *testing.T, tool harness.Binary, location string) (all []period) 
 	return all
 }
 
-// awaitStored returns the period that can restore a revision.
-func awaitStored(t *testing.T, tool harness.Binary, location string, revision int64) (found period) {
+// awaitArchived returns the period that can restore a revision.
+func awaitArchived(t *testing.T, tool harness.Binary, location string, revision int64) (found period) {
 	t.Helper()
 	await(t, fmt.Sprint("the revision ", revision, " in the backups"), func() bool {
 		for _, found = range periods(t, tool, location) {
@@ -125,7 +125,7 @@ func recordSuccession(t *testing.T, dir string, first *harness.Server, a *answer
 	s := harness.New(t, first.Kind(), harness.Options{Name: restoredDir, Args: backupFlags(t, location, in(keyFile))})
 	makeMember(t, s, "restore", location, key, "--at", fmt.Sprint("rev:", a.Earlier))
 	s.Restart()
-	awaitStored(t, tool, location, putConfigMap(t, s.Client(t), "mark", "restored"))
+	awaitArchived(t, tool, location, putConfigMap(t, s.Client(t), "mark", "restored"))
 	run(t, "", harness.Build(t, tool), "snapshot", "rehearse", location, key, "--temp-dir", t.TempDir())
 	want.Data = data(t, s)
 	want.Rehearsed = passedRehearsal(t, s)
@@ -168,7 +168,7 @@ func checkSuccession(t *testing.T, dir string, a *answers) {
 		if got := passedRehearsal(t, s); got != want.Rehearsed {
 			t.Errorf("the rehearsal was at %f, want %f", got, want.Rehearsed)
 		}
-		got := awaitStored(t, harness.Keelsonctl, location, putConfigMap(t, s.Client(t), "mark", "upgraded"))
+		got := awaitArchived(t, harness.Keelsonctl, location, putConfigMap(t, s.Client(t), "mark", "upgraded"))
 		if was := want.Periods[i]; got.Timeline != was.Timeline || got.Parent != was.Parent || got.Cause != was.Cause {
 			t.Errorf("the member goes on in %+v, want %+v", got, was)
 		}
@@ -188,7 +188,7 @@ func checkSuccession(t *testing.T, dir string, a *answers) {
 	})
 }
 
-// copyOf returns a new folder with the files of another.
+// copyOf returns a new directory with the files of another.
 func copyOf(t *testing.T, dir string) string {
 	t.Helper()
 	copied := filepath.Join(t.TempDir(), filepath.Base(dir))

@@ -32,7 +32,7 @@ func TestUnservedOfFourthRelease(t *testing.T) {
 			members := harness.StartMembers(t, harness.FourthKeelson, 3, harness.Options{Args: args}, nil)
 			stray := members[0]
 			healthy := members[1:]
-			awaitStored(t, harness.Keelsonctl, location, putConfigMap(t, stray.Client(t), "mark", "first"))
+			awaitArchived(t, harness.Keelsonctl, location, putConfigMap(t, stray.Client(t), "mark", "first"))
 			for _, s := range members {
 				s.Stop()
 			}

@@ -20,7 +20,7 @@ import (
 	"go.uber.org/zap"
 )
 
-// SnapshotEachMiB is a flag for members that store their log. With it, Age can make their schedule store a snapshot.
+// SnapshotEachMiB is a flag for members that archive their WAL. With it, Age can make their schedule store a snapshot.
 const SnapshotEachMiB = "--snapshot-log-bytes=1048576"
 
 // The namespaces that Age makes. Each has a ConfigMap "settings".
@@ -37,7 +37,7 @@ type Aging struct {
 	// Backups is the backup location, followed by the flags that keelsonctl needs for it.
 	Backups []string
 	// Save has the connection flags with which keelsonctl saves the snapshots. If it is nil, the members' schedule
-	// makes them: the members must store their log in the location, with SnapshotEachMiB.
+	// makes them: the members must archive their WAL in the location, with SnapshotEachMiB.
 	Save []string
 	// CreateNamespace and DeleteNamespace go through a control plane. If they are nil, Age writes the keys itself.
 	CreateNamespace, DeleteNamespace func(name string)

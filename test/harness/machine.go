@@ -15,7 +15,7 @@ import (
 	"time"
 )
 
-// WithEtc returns a script that runs a program on a machine whose /etc is a folder of the test. It skips the test if
+// WithEtc returns a script that runs a program on a machine whose /etc is a directory of the test. It skips the test if
 // there are no mount namespaces.
 func WithEtc(t testing.TB, etc, program string) string {
 	t.Helper()
@@ -54,7 +54,7 @@ const (
 // SettingsFiles lists them.
 var SettingsFiles = []SettingsFile{Variables, Configuration, StaticPod}
 
-// Write writes flags of the form --name=value to the usual place below a folder for /etc. The Pod sees the files of
+// Write writes flags of the form --name=value to the usual place below a directory for /etc. The Pod sees the files of
 // this machine below /host.
 func (kind SettingsFile) Write(t testing.TB, etc string, flags []string) {
 	t.Helper()

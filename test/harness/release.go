@@ -31,7 +31,7 @@ const (
 	LastKeelsonctl    = SecondKeelsonctl
 )
 
-// Source returns a folder with the files of a release. Tests share it, and must not change it.
+// Source returns a directory with the files of a release. Tests share it, and must not change it.
 func Source(t testing.TB, release string) string {
 	t.Helper()
 	Long(t) // the quick tests compile no release
@@ -48,7 +48,7 @@ func unpack(release string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	// The checkouts share the folder, because the go command compiles files again that are in another place.
+	// The checkouts share the directory, because the go command compiles files again that are in another place.
 	cache, err := cacheDir("")
 	if err != nil {
 		return "", err

@@ -31,8 +31,8 @@ var NoRefusals = []string{"--refuse-when-sick=false"}
 // Hung is a delay of syncs that no test waits for.
 const Hung = time.Hour
 
-// DelaySyncs makes each fsync and fdatasync of a process take longer, until cure is called or the test ends.
-func DelaySyncs(t testing.TB, pid int, delay time.Duration) (cure func()) {
+// DelaySyncs makes each fsync and fdatasync of a process take longer, until stop is called or the test ends.
+func DelaySyncs(t testing.TB, pid int, delay time.Duration) (stop func()) {
 	t.Helper()
 	need(t, "strace", "strace")
 	cmd := exec.CommandContext(t.Context(), "strace", "-o", os.DevNull, "-f", "-p", strconv.Itoa(pid), "-e", "trace=fsync,fdatasync",
@@ -44,15 +44,15 @@ func DelaySyncs(t testing.TB, pid int, delay time.Duration) (cure func()) {
 	if err != nil {
 		t.Fatalf("harness: strace: %v", err)
 	}
-	cure = sync.OnceFunc(func() {
+	stop = sync.OnceFunc(func() {
 		_ = cmd.Process.Kill() // it may have ended with the process
 		_ = cmd.Wait()         // says that it was killed
 	})
-	t.Cleanup(cure)
+	t.Cleanup(stop)
 	if line, err := bufio.NewReader(said).ReadString('\n'); !strings.Contains(line, " attached") {
 		t.Fatalf("harness: strace: %s %v", line, err)
 	}
-	return cure
+	return stop
 }
 
 // CutLarge drops the packets of more than 1200 bytes from one host to another, as a tunnel with a small MTU does.

@@ -37,7 +37,7 @@ func compress(t *testing.T, value string) []byte {
 
 // TestCompressed covers each reader of values. CBC has to recognize an object to know that its key was the right one.
 func TestCompressed(t *testing.T) {
-	const definition = `{"apiVersion": "apiextensions.k8s.io/v1beta1", "kind": "CustomResourceDefinition",
+	const crd = `{"apiVersion": "apiextensions.k8s.io/v1beta1", "kind": "CustomResourceDefinition",
 		"metadata": {"name": "anchors.example.com", "managedFields": [{"manager": "helm"}]}}`
 	keys, err := ReadKeys([]byte(configuration("EncryptionConfiguration")))
 	if err != nil {
@@ -47,7 +47,7 @@ func TestCompressed(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	encrypted, err := aesvalue.NewCBCTransformer(block).TransformToStorage(t.Context(), compress(t, definition), nil)
+	encrypted, err := aesvalue.NewCBCTransformer(block).TransformToStorage(t.Context(), compress(t, crd), nil)
 	if err != nil {
 		t.Fatal(err)
 	}

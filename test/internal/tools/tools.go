@@ -16,7 +16,7 @@ import (
 
 // Package is a package of conda-forge, and the programs that the tests need of it.
 type Package struct {
-	// Specs are what micromamba installs. The first one is NAME=VERSION, and names the folder.
+	// Specs are what micromamba installs. The first one is NAME=VERSION, and names the directory.
 	Specs    []string
 	Programs []string
 }
@@ -41,7 +41,7 @@ func (p Package) Find(ctx context.Context) ([]string, error) {
 	return p.Install(ctx)
 }
 
-// in returns the programs in a folder, or in the PATH if the folder is empty.
+// in returns the programs in a directory, or in the PATH if the directory is empty.
 func (p Package) in(dir string) (paths []string, err error) {
 	for _, program := range p.Programs {
 		path, err := exec.LookPath(filepath.Join(dir, program))

@@ -29,7 +29,7 @@ const (
 )
 
 var (
-	errDamaged = errors.New("its compressed form is damaged")
+	errCorrupt = errors.New("its compressed form is damaged")
 	castagnoli = crc32.MakeTable(crc32.Castagnoli)
 	// inflaters are kept because each has a window of 32 KiB, which is more than most objects have.
 	inflaters = sync.Pool{New: func() any { return flate.NewReader(nil) }}
@@ -44,11 +44,11 @@ func Content(value []byte) ([]byte, error) {
 		return value, nil
 	}
 	if len(value) < headerBytes {
-		return nil, errDamaged
+		return nil, errCorrupt
 	}
 	body := value[headerBytes:]
 	if crc32.Update(crc32.Checksum(value[:sumAt], castagnoli), castagnoli, body) != binary.LittleEndian.Uint32(value[sumAt:]) {
-		return nil, errDamaged
+		return nil, errCorrupt
 	}
 	switch method := value[methodAt]; method {
 	case stored:
@@ -64,7 +64,7 @@ func Content(value []byte) ([]byte, error) {
 func inflate(body []byte) ([]byte, error) {
 	size, n := binary.Uvarint(body)
 	if n <= 0 {
-		return nil, errDamaged
+		return nil, errCorrupt
 	}
 	if size > maxContentBytes {
 		return nil, fmt.Errorf("it would unpack to %d bytes, and the limit is %d", size, maxContentBytes)
@@ -77,10 +77,10 @@ func inflate(body []byte) ([]byte, error) {
 	}
 	content := make([]byte, size)
 	if _, err := io.ReadFull(inflater, content); err != nil {
-		return nil, errDamaged
+		return nil, errCorrupt
 	}
 	if more, err := inflater.Read(make([]byte, 1)); more > 0 || !errors.Is(err, io.EOF) || stream.Len() > 0 {
-		return nil, errDamaged
+		return nil, errCorrupt
 	}
 	return content, nil
 }

@@ -48,7 +48,7 @@ func roundTrip(t *testing.T, base, value []byte) Delta {
 	}
 	wantValue(t, d, base, value)
 	var other Delta
-	if !other.Diff(newBase(base), value, d.Size()+window*patience) || other.Diff(newBase(base), value, d.Size()-1) {
+	if !other.Diff(newBase(base), value, d.Size()+window*longerStepBytes) || other.Diff(newBase(base), value, d.Size()-1) {
 		t.Fatalf("the limit does not decide about a difference of %d bytes", d.Size())
 	}
 	return d

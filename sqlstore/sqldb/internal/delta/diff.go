@@ -18,9 +18,9 @@ const (
 	minStride = 8
 	// minMatch is the shortest match that takes less space as a piece.
 	minMatch = 24
-	// patience is the number of bytes without a match after which the search takes a longer step. So it passes quickly
-	// over a value that is not similar.
-	patience = 128
+	// longerStepBytes is the number of bytes without a match after which the search takes a longer step. So it passes
+	// quickly over a value that is not similar.
+	longerStepBytes = 128
 	// maxMatches bounds the pieces, because SQL takes time for the whole base with each of them.
 	maxMatches = 512
 )
@@ -102,7 +102,7 @@ func (d *Delta) Diff(b *Base, value []byte, limit int) bool {
 		if !b.has(from, value[at:]) {
 			from = b.stride * int(b.places[b.hash(value[at:])])
 			if !b.has(from, value[at:]) {
-				at += (at-done)/patience | 1 // an even step could miss all indexed places
+				at += (at-done)/longerStepBytes | 1 // an even step could miss all indexed places
 				continue
 			}
 		}

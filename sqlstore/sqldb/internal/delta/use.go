@@ -21,7 +21,7 @@ type Use struct {
 // span is the bytes in [from, to).
 type span struct{ from, to int32 }
 
-// Add notes the pieces of one more value. Malformed pieces use all bytes: damage must not spread.
+// Add notes the pieces of one more value. Malformed pieces use all bytes: corruption must not spread.
 func (u *Use) Add(text []byte) {
 	p := pieces{text: text}
 	for p.next() {

@@ -13,14 +13,15 @@ import (
 	"keelson.io/keelson/test/harness"
 )
 
-// TestSecondReleaseLeavesTheLog lets the server and the tool of the second release prune a place that has a stored log.
-func TestSecondReleaseLeavesTheLog(t *testing.T) {
+// TestSecondReleaseLeavesTheWALArchive lets the server and the tool of the second release prune a backup location that
+// has a WAL archive.
+func TestSecondReleaseLeavesTheWALArchive(t *testing.T) {
 	t.Parallel()
-	place := t.TempDir()
+	location := t.TempDir()
 	tool := harness.Build(t, harness.SecondKeelsonctl)
-	args := []string{"--snapshot-schedule=@every 1s", "--snapshot-retention=1", "--snapshot-dir=" + place}
+	args := []string{"--snapshot-schedule=@every 1s", "--snapshot-retention=1", "--snapshot-dir=" + location}
 	s := harness.Start(t, harness.Keelson, harness.Options{Args: append(args, "--snapshot-log-interval=100ms")})
-	files := func(pattern string) []string { return must(filepath.Glob(filepath.Join(place, pattern)))(t) }
+	files := func(pattern string) []string { return must(filepath.Glob(filepath.Join(location, pattern)))(t) }
 	writeUntil := func(what string, done func() bool) {
 		c := s.Client(t)
 		for deadline := time.Now().Add(time.Minute); !done(); must(c.Put(bounded(t), "key", what))(t) {
@@ -38,7 +39,7 @@ func TestSecondReleaseLeavesTheLog(t *testing.T) {
 	become(t, s, harness.SecondKeelson).ReplaceArgs(args...).Restart()
 	writeUntil("pruning", func() bool { return !slices.Contains(files("*.json"), first) })
 	s.Stop()
-	run(t, "", tool, "snapshot", "prune", place, "--keep=1")
+	run(t, "", tool, "snapshot", "prune", location, "--keep=1")
 	if left := files("log/*"); !slices.Equal(left, log) {
 		t.Errorf("of the files %q, %q are left", log, left)
 	}

@@ -30,7 +30,7 @@ func TestChangedByTheDisk(t *testing.T) {
 	} {
 		t.Run(text, func(t *testing.T) {
 			t.Parallel()
-			db := open(t, rotten(t, text))
+			db := open(t, corruptDatabase(t, text))
 			copied := func() *sqldb.Copy {
 				cp, err := db.Copy(t.Context()) // the database closes it
 				if err != nil {
@@ -59,8 +59,8 @@ func TestChangedByTheDisk(t *testing.T) {
 	}
 }
 
-// rotten returns the path of a database in which the last byte of a text has changed.
-func rotten(t *testing.T, text string) string {
+// corruptDatabase returns the path of a database in which the last byte of a text has changed.
+func corruptDatabase(t *testing.T, text string) string {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "keelson.db")
 	err := sqldb.Build(t.Context(), sqldb.Options{Path: path, Clock: clockwork.NewRealClock()}, func(b *sqldb.Builder) error {

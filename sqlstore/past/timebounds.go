@@ -12,30 +12,30 @@ import (
 // The tables moment and proposed bound the revision of a time from below and from above. Every row is true by itself,
 // so a missing row only widens the bounds.
 
-// moments are rows for both tables, by second.
-type moments struct{ highest, lowest map[int64]int64 }
+// timeBounds are rows for both tables, by second.
+type timeBounds struct{ highest, lowest map[int64]int64 }
 
-func newMoments() moments { return moments{map[int64]int64{}, map[int64]int64{}} }
+func newTimeBounds() timeBounds { return timeBounds{map[int64]int64{}, map[int64]int64{}} }
 
 // add notes a write. Its time is as in sqldb.Row.
-func (m moments) add(revision, time int64) {
+func (b timeBounds) add(revision, time int64) {
 	second := max(time, -time) / 1000
 	if second == 0 {
 		return
 	}
-	m.highest[second] = max(m.highest[second], revision)
+	b.highest[second] = max(b.highest[second], revision)
 	if time < 0 {
 		return // the revision may have been proposed earlier
 	}
-	if lowest, ok := m.lowest[second]; !ok || revision < lowest {
-		m.lowest[second] = revision
+	if lowest, ok := b.lowest[second]; !ok || revision < lowest {
+		b.lowest[second] = revision
 	}
 }
 
-func (m moments) write(ctx context.Context, tx *sql.Tx) error {
+func (b timeBounds) write(ctx context.Context, tx *sql.Tx) error {
 	for statement, rows := range map[string]map[int64]int64{
-		"INSERT INTO moment VALUES (?, ?) ON CONFLICT DO UPDATE SET revision = max(revision, excluded.revision)":   m.highest,
-		"INSERT INTO proposed VALUES (?, ?) ON CONFLICT DO UPDATE SET revision = min(revision, excluded.revision)": m.lowest,
+		"INSERT INTO moment VALUES (?, ?) ON CONFLICT DO UPDATE SET revision = max(revision, excluded.revision)":   b.highest,
+		"INSERT INTO proposed VALUES (?, ?) ON CONFLICT DO UPDATE SET revision = min(revision, excluded.revision)": b.lowest,
 	} {
 		if len(rows) == 0 {
 			continue
@@ -53,9 +53,9 @@ func (m moments) write(ctx context.Context, tx *sql.Tx) error {
 	return nil
 }
 
-// pruneMoments deletes the moments before a second, except for the time of each revision at which the history of a
+// pruneTimeBounds deletes the rows before a second, except for the time of each revision at which the history of a
 // resource begins, or may begin later.
-func pruneMoments(ctx context.Context, tx *sql.Tx, second int64) error {
+func pruneTimeBounds(ctx context.Context, tx *sql.Tx, second int64) error {
 	_, err := tx.ExecContext(ctx, `DELETE FROM proposed WHERE second < ?1;
 		DELETE FROM moment WHERE second < ?1 AND second NOT IN (
 			SELECT (SELECT min(second) FROM moment WHERE second < ?1 AND moment.revision >= start.revision)
@@ -71,38 +71,39 @@ func pruneMoments(ctx context.Context, tx *sql.Tx, second int64) error {
 func (r *Run) Date(timeOf func(revision int64) int64) {
 	for _, revision := range []int64{r.previous, r.revision} {
 		if revision > 0 {
-			r.moments.add(revision, -timeOf(revision))
+			r.timeBounds.add(revision, -timeOf(revision))
 		}
 	}
 }
 
 // Witness records that a revision has been written by now. It is for a revision whose own time is unknown.
 func (s *Store) Witness(ctx context.Context, revision int64) {
-	m := newMoments()
-	m.add(revision, -s.opts.Clock.Now().UnixMilli())
-	s.write(ctx, "record the time", func(tx *sql.Tx) error { return m.write(ctx, tx) })
+	b := newTimeBounds()
+	b.add(revision, -s.opts.Clock.Now().UnixMilli())
+	s.write(ctx, "record the time", func(tx *sql.Tx) error { return b.write(ctx, tx) })
 }
 
 // RevisionAt returns the newest revision that is known to be written before a time. The time is in milliseconds since
 // 1970, and rounded down to a second. The result is 0 if there is no such revision.
 func (s *Store) RevisionAt(ctx context.Context, time int64) (int64, error) {
-	return s.moment(ctx, "SELECT revision FROM moment WHERE second < ? ORDER BY second DESC LIMIT 1", time/1000)
+	return s.queryInt(ctx, "SELECT revision FROM moment WHERE second < ? ORDER BY second DESC LIMIT 1", time/1000)
 }
 
 // RevisionAfter returns the oldest revision that is known to be proposed in a later second than a time. The result is 0
 // if there is no such revision.
 func (s *Store) RevisionAfter(ctx context.Context, time int64) (int64, error) {
-	return s.moment(ctx, "SELECT revision FROM proposed WHERE second > ? ORDER BY second LIMIT 1", time/1000)
+	return s.queryInt(ctx, "SELECT revision FROM proposed WHERE second > ? ORDER BY second LIMIT 1", time/1000)
 }
 
 // TimeOf returns the first second, in milliseconds since 1970, by whose end a revision is known to be written. It is 0
 // if there is none.
 func (s *Store) TimeOf(ctx context.Context, revision int64) (int64, error) {
-	second, err := s.moment(ctx, "SELECT second FROM moment WHERE revision >= ? ORDER BY second LIMIT 1", revision)
+	second, err := s.queryInt(ctx, "SELECT second FROM moment WHERE revision >= ? ORDER BY second LIMIT 1", revision)
 	return second * 1000, err
 }
 
-func (s *Store) moment(ctx context.Context, query string, arg int64) (n int64, err error) {
+// queryInt returns the number that a query selects, or 0 if it selects no row.
+func (s *Store) queryInt(ctx context.Context, query string, arg int64) (n int64, err error) {
 	err = s.read(ctx, func(db *sql.DB) error {
 		err := db.QueryRowContext(ctx, query, arg).Scan(&n)
 		if errors.Is(err, sql.ErrNoRows) {
