@@ -56,7 +56,7 @@ See docs/objects.md for the steps, and docs/reference/undo.md for what is revert
 func NewRevertCommand(a *cli.Env) *cobra.Command {
 	r := &revert{command: command{Reader: &history.Reader{Env: a}}}
 	cmd := &cobra.Command{
-		Use:   "revert [TYPE[/NAME]...] (--to MOMENT | --by MANAGER --since MOMENT)",
+		Use:   "revert [TYPE[/NAME]...] (--to TIME | --by MANAGER --since TIME)",
 		Short: "Roll objects back to a point in time, or undo one manager's writes",
 		Long:  revertHelp,
 		Example: `  # Show what would change if a Deployment were rolled back by one hour

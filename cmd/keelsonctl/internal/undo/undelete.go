@@ -51,7 +51,7 @@ See docs/objects.md for the steps, and docs/reference/undo.md for what is restor
 func NewUndeleteCommand(a *cli.Env) *cobra.Command {
 	u := &undelete{command: command{Reader: &history.Reader{Env: a}}, format: render.Format{Format: cli.FormatYAML}}
 	cmd := &cobra.Command{
-		Use:   "undelete (TYPE[/NAME]... | --since MOMENT)",
+		Use:   "undelete (TYPE[/NAME]... | --since TIME)",
 		Short: "Restore deleted objects from the history or from backups",
 		Long:  undeleteHelp + history.SourcesHelp,
 		Example: `  # Print the manifest of a deleted ConfigMap
