@@ -40,7 +40,8 @@ func TestCulprit(t *testing.T) {
 	}
 
 	must(nil, fill(27))
-	const name, manager = "configmaps in namespace shop", "backup-job"
+	const name = "configmaps in namespace shop"
+	const manager = "backup-job"
 	_, warnings, _ := run(t, "top", "--interval=100ms", endpoints)
 	for of, text := range map[string]string{"doctor": examine(t, 0, endpoints).find("culprit", "warning"), "top": warnings, "the log": server.Log()} {
 		if !strings.Contains(text, name) || !strings.Contains(text, "written by "+manager) || strings.Contains(text, "is refused") {

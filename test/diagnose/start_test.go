@@ -158,7 +158,8 @@ func TestAllDisksLost(t *testing.T) {
 // TestOtherPorts asks a member that waits on a socket, and one without --auto-join on its port for metrics.
 func TestOtherPorts(t *testing.T) {
 	t.Parallel()
-	socket, metrics := "unix://"+filepath.Join(t.TempDir(), "s"), "http://"+harness.Address(harness.FreePort(t))
+	socket := "unix://" + filepath.Join(t.TempDir(), "s")
+	metrics := "http://" + harness.Address(harness.FreePort(t))
 	for endpoint, args := range map[string][]string{
 		socket:  {"--auto-join", "--listen-client-urls=" + socket},
 		metrics: {"--listen-metrics-urls=" + metrics},

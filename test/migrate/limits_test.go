@@ -152,7 +152,7 @@ func planUndo(t *testing.T, dir string) (plan undoPlan) {
 	return plan
 }
 
-// TestUndoOfSharedValues plans the way back for a store whose file is much smaller than its values. The space must
+// TestUndoOfSharedValues plans a rollback for a store whose file is much smaller than its values. The space must
 // suffice for etcd's file.
 func TestUndoOfSharedValues(t *testing.T) {
 	t.Parallel()
@@ -170,11 +170,12 @@ func TestUndoOfSharedValues(t *testing.T) {
 	}
 }
 
-// TestQuotaOfSharedValues plans the way back for a small file whose values exceed the default quota. SQL repeats a row,
+// TestQuotaOfSharedValues plans a rollback for a small file whose values exceed the default quota. SQL repeats a row,
 // because that many puts would take minutes.
 func TestQuotaOfSharedValues(t *testing.T) {
 	t.Parallel()
-	const rows, size = 22_000, 100_000
+	const rows = 22_000
+	const size = 100_000
 	s := harness.Start(t, harness.Keelson, harness.Options{})
 	s.PutSimilar(t, 2, size)
 	s.Stop()

@@ -200,7 +200,8 @@ func TestReaderAppliesAsMember(t *testing.T) {
 	t.Run("without a quorum", func(t *testing.T) {
 		t.Parallel()
 		members := harness.StartMembers(t, harness.Keelson, 2, harness.Options{}, nil)
-		s, d := members[0], datadir.New(members[0].DataDir(), "")
+		s := members[0]
+		d := datadir.New(members[0].DataDir(), "")
 		write(t, s, object("ConfigMap", "agreed"))
 		s.Stop()
 		members[1].Kill()

@@ -59,7 +59,7 @@ const tokenUser = "{token: " + idToken + "}"
 // TestKubeconfigs logs in by each way that kubectl has.
 func TestKubeconfigs(t *testing.T) {
 	t.Parallel()
-	f := startForgetful(t)
+	f := startCompactingMember(t)
 	kubeconfig := serveAPI(t)
 	harness.Members{f.Server}.Age(t, f.place)
 	revert := fmt.Sprint("revert cm/settings -n shop --apply --to rev:", f.set("settings", "helm", "good"))
@@ -86,7 +86,7 @@ func TestKubeconfigs(t *testing.T) {
 // TestRevertFindsTheMembersBackups gives no --fallback on a member's machine.
 func TestRevertFindsTheMembersBackups(t *testing.T) {
 	t.Parallel()
-	f := startForgetful(t)
+	f := startCompactingMember(t)
 	harness.Members{f.Server}.Age(t, f.place)
 	then := f.set("settings", "helm", "good")
 	f.set("settings", "robot", "bad")
@@ -102,7 +102,7 @@ func TestRevertFindsTheMembersBackups(t *testing.T) {
 // TestEncryptedIsNotForeign has a namespace kube-system that can't be read, in the store or in the backups.
 func TestEncryptedIsNotForeign(t *testing.T) {
 	t.Parallel()
-	f := startForgetful(t)
+	f := startCompactingMember(t)
 	kubeconfig := serveAPI(t)(tokenUser)
 	f.put("namespaces/kube-system", "k8s:enc:aescbc:v1:old:sealed")
 	harness.Members{f.Server}.Age(t, f.place)
@@ -133,7 +133,7 @@ func TestPrefixOfCertificateUser(t *testing.T) {
 	authority := harness.NewAuthority(t, "ca")
 	root := authority.Issue(harness.Leaf{CN: "root", Hosts: []string{"127.0.0.1"}})
 	place := t.TempDir()
-	f := &forgetful{t: t, Server: harness.Start(t, harness.Keelson, harness.Options{TLS: authority.Client(root), Args: append(shipping(place),
+	f := &compactingMember{t: t, Server: harness.Start(t, harness.Keelson, harness.Options{TLS: authority.Client(root), Args: append(shipping(place),
 		"--cert-file="+root.CertFile, "--key-file="+root.KeyFile, "--trusted-ca-file="+authority.File(), "--client-cert-auth")})}
 	harness.Members{f.Server}.Age(t, place)
 	c := f.Client(t)

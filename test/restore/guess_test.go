@@ -106,7 +106,7 @@ func TestMemberThatLostItsData(t *testing.T) {
 	}
 }
 
-// TestSecondRestore restores a snapshot again, after the restored cluster has saved one in the same place.
+// TestSecondRestore restores a snapshot again, after the restored cluster has saved one in the same location.
 func TestSecondRestore(t *testing.T) {
 	t.Parallel()
 	old := harness.Start(t, harness.Keelson, harness.Options{})
@@ -134,7 +134,7 @@ func TestSecondRestore(t *testing.T) {
 			t.Errorf("with %v after revision %d: %+v", flags, seen, r)
 		}
 	}
-	// Another node may have only the first snapshot, so the place must not change the result.
+	// Another node may have only the first snapshot, so the backup location must not change the result.
 	several := []string{"--name", "a", "--initial-cluster", "a=http://localhost:2380,b=http://localhost:2381"}
 	wantRefusal(t, restoreArgs(t, place+"/"+first, several...), second, fmt.Sprint("restore each of them with --above ", want))
 	if r := mustRestore(t, place+"/"+first, append(several, "--above", fmt.Sprint(want))...); r.Above != want {
@@ -203,9 +203,9 @@ func TestFilesAsPeopleHaveThem(t *testing.T) {
 	}
 }
 
-// TestRotIsNotBackedUp changes a value in the store of a member. No snapshot of it is made, the last good one stays,
+// TestCorruptionIsNotBackedUp changes a value in the store of a member. No snapshot of it is made, the last good one stays,
 // and the member goes on.
-func TestRotIsNotBackedUp(t *testing.T) {
+func TestCorruptionIsNotBackedUp(t *testing.T) {
 	t.Parallel()
 	s := harness.Start(t, harness.Keelson, harness.Options{})
 	place := t.TempDir()

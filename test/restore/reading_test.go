@@ -21,16 +21,16 @@ import (
 	"keelson.io/keelson/test/harness"
 )
 
-// forgetful is a member that stores its log, and whose history ends at each compaction.
-type forgetful struct {
+// compactingMember has a WAL archive, and a history that ends at each compaction.
+type compactingMember struct {
 	*harness.Server
 	t      *testing.T
 	client *clientv3.Client
 	place  string
 }
 
-func startForgetful(t *testing.T) *forgetful {
-	f := &forgetful{t: t, place: t.TempDir()}
+func startCompactingMember(t *testing.T) *compactingMember {
+	f := &compactingMember{t: t, place: t.TempDir()}
 	f.Server = harness.Start(t, harness.Keelson, harness.Options{Args: append(shipping(f.place), "--history-retention=0")})
 	f.client = f.Client(t)
 	f.put("namespaces/kube-system", objectJSON("v1", "Namespace", "", "kube-system", "", ""))
@@ -38,31 +38,31 @@ func startForgetful(t *testing.T) *forgetful {
 	return f
 }
 
-func (f *forgetful) put(key, value string) int64 {
+func (f *compactingMember) put(key, value string) int64 {
 	return put(f.t.Context(), f.t, f.client, "/registry/"+key, value)
 }
 
 // set writes a ConfigMap of the namespace shop as a field manager.
-func (f *forgetful) set(name, manager, mode string) int64 {
+func (f *compactingMember) set(name, manager, mode string) int64 {
 	managed := fmt.Sprintf(`,"managedFields":[{"manager":%q,"operation":"Update","apiVersion":"v1","time":%q,`+
 		`"fieldsType":"FieldsV1","fieldsV1":{"f:data":{"f:mode":{}}}}]`, manager, time.Now().UTC().Format(time.RFC3339))
 	return f.put("configmaps/shop/"+name, objectJSON("v1", "ConfigMap", "shop", name, managed, `,"data":{"mode":"`+mode+`"}`))
 }
 
-func (f *forgetful) remove(keys ...string) {
+func (f *compactingMember) remove(keys ...string) {
 	for _, key := range keys {
 		_, err := f.client.Delete(f.t.Context(), "/registry/"+key)
 		must(f.t, err)
 	}
 }
 
-func (f *forgetful) compact() {
+func (f *compactingMember) compact() {
 	_, err := f.client.Compact(f.t.Context(), put(f.t.Context(), f.t, f.client, "compacted", ""), clientv3.WithCompactPhysical())
 	must(f.t, err)
 }
 
-// awaitLog waits until the place has all writes.
-func (f *forgetful) awaitLog() {
+// awaitLog waits until the backup location has all writes.
+func (f *compactingMember) awaitLog() {
 	revision := put(f.t.Context(), f.t, f.client, "stored", "")
 	await(f.t, "the stored log", func() bool {
 		code, _, _ := ctl(f.t, "get", "ns", "--snapshot", f.place, "--at", fmt.Sprint("rev:", revision))
@@ -72,7 +72,7 @@ func (f *forgetful) awaitLog() {
 
 // expect runs keelsonctl. Its output must have the texts, except those that begin with "!". A space in a text stands
 // for any white space.
-func (f *forgetful) expect(line string, code int, texts ...string) {
+func (f *compactingMember) expect(line string, code int, texts ...string) {
 	f.t.Helper()
 	got, out, errs := ctl(f.t, append(strings.Fields(strings.ReplaceAll(line, "PLACE", f.place)), "--endpoints="+f.Endpoint())...)
 	all := strings.Join(strings.Fields(out+errs), " ")
@@ -87,8 +87,8 @@ func (f *forgetful) expect(line string, code int, texts ...string) {
 	}
 }
 
-// page starts ui on the place, and returns a function that asks it.
-func (f *forgetful) page() func(path string) string {
+// page starts ui on the backup location, and returns a function that asks it.
+func (f *compactingMember) page() func(path string) string {
 	cmd := exec.CommandContext(f.t.Context(), harness.Build(f.t, harness.Keelsonctl), "ui", "--snapshot", f.place, "--temp-dir", f.t.TempDir())
 	cmd.Env = harness.CleanEnviron()
 	out, err := cmd.StdoutPipe()
@@ -110,19 +110,20 @@ func (f *forgetful) page() func(path string) string {
 }
 
 // expectDifference asks ui what a write has changed in the ConfigMap settings.
-func (f *forgetful) expectDifference(revision int64, text string) {
+func (f *compactingMember) expectDifference(revision int64, text string) {
 	f.t.Helper()
 	if answer := f.page()(fmt.Sprint("api/change?namespace=shop&object=configmaps/settings&revision=", revision)); !strings.Contains(answer, text) {
 		f.t.Errorf("ui lacks %q at revision %d: %s", text, revision, answer)
 	}
 }
 
-// TestMomentBeforeTheHistory reads an incident that lies before three snapshots and compactions.
-func TestMomentBeforeTheHistory(t *testing.T) {
+// TestReadBeforeTheHistory reads an incident that lies before three snapshots and compactions.
+func TestReadBeforeTheHistory(t *testing.T) {
 	t.Parallel()
-	f := startForgetful(t)
-	const definition, gear = "apiextensions.k8s.io/customresourcedefinitions/gears.example.com", "example.com/gears/shop/small"
-	f.put(definition, objectJSON("apiextensions.k8s.io/v1", "CustomResourceDefinition", "", "gears.example.com", "",
+	f := startCompactingMember(t)
+	const crd = "apiextensions.k8s.io/customresourcedefinitions/gears.example.com"
+	const gear = "example.com/gears/shop/small"
+	f.put(crd, objectJSON("apiextensions.k8s.io/v1", "CustomResourceDefinition", "", "gears.example.com", "",
 		`,"spec":{"group":"example.com","scope":"Namespaced","names":{"plural":"gears","kind":"Gear"}}`))
 	f.put(gear, objectJSON("example.com/v1", "Gear", "shop", "small", `,"annotations":{"meta.helm.sh/release-name":"shop"}`, ""))
 	f.put("secrets/shop/token", objectJSON("v1", "Secret", "shop", "token", "", `,"data":{"a":"b2xk"}`))
@@ -138,7 +139,7 @@ func TestMomentBeforeTheHistory(t *testing.T) {
 	bad := f.set("settings", "robot", "bad")
 	f.put("secrets/shop/token", objectJSON("v1", "Secret", "shop", "token", "", `,"data":{"a":"bmV3"}`))
 	f.set("added", "helm", "new")
-	f.remove("configmaps/shop/lost", gear, definition)
+	f.remove("configmaps/shop/lost", gear, crd)
 	f.compact()
 	f.remove("configmaps/shop/late")
 	f.awaitLog()
@@ -170,8 +171,8 @@ func TestMomentBeforeTheHistory(t *testing.T) {
 
 }
 
-// logFiles returns the content of the stored log's files.
-func (f *forgetful) logFiles() map[timeline.File][]byte {
+// logFiles returns the content of the WAL archive's files.
+func (f *compactingMember) logFiles() map[timeline.File][]byte {
 	entries, err := os.ReadDir(filepath.Join(f.place, "log"))
 	must(f.t, err)
 	files := map[timeline.File][]byte{}
@@ -186,7 +187,7 @@ func (f *forgetful) logFiles() map[timeline.File][]byte {
 
 // makeGapAfter removes the file that continues some earlier ones. The member may have merged them with it, so it puts
 // them back.
-func (f *forgetful) makeGapAfter(earlier map[timeline.File][]byte) {
+func (f *compactingMember) makeGapAfter(earlier map[timeline.File][]byte) {
 	var last uint64
 	for file, content := range earlier {
 		last = max(last, file.Last())
@@ -199,10 +200,10 @@ func (f *forgetful) makeGapAfter(earlier map[timeline.File][]byte) {
 	}
 }
 
-// TestReadOverGap reads a place whose log has a gap, in which an object was changed and another one deleted.
+// TestReadOverGap reads a WAL archive with a gap, in which an object was changed and another one deleted.
 func TestReadOverGap(t *testing.T) {
 	t.Parallel()
-	f := startForgetful(t)
+	f := startCompactingMember(t)
 	harness.Members{f.Server}.Age(t, f.place)
 	f.set("lost", "helm", "lost")
 	f.set("steady", "helm", "steady")
@@ -237,7 +238,7 @@ func TestReadOverGap(t *testing.T) {
 // TestReadOverRestore reads the writes that have led to a restored cluster, and not those that the restore has dropped.
 func TestReadOverRestore(t *testing.T) {
 	t.Parallel()
-	f := startForgetful(t)
+	f := startCompactingMember(t)
 	harness.Members{f.Server}.Age(t, f.place)
 	then := fmt.Sprint("rev:", f.set("settings", "helm", "good"))
 	kept := f.set("settings", "early", "bad")
@@ -258,10 +259,10 @@ func TestReadOverRestore(t *testing.T) {
 	f.expectDifference(kept, "mode: good")
 }
 
-// TestRevertWithoutLog has only snapshots. Each has the moments since its last compaction.
+// TestRevertWithoutLog has only snapshots. Each has the revisions since its last compaction.
 func TestRevertWithoutLog(t *testing.T) {
 	t.Parallel()
-	f := &forgetful{t: t, place: t.TempDir(), Server: harness.Start(t, harness.Keelson, harness.Options{Args: []string{"--history-retention=0"}})}
+	f := &compactingMember{t: t, place: t.TempDir(), Server: harness.Start(t, harness.Keelson, harness.Options{Args: []string{"--history-retention=0"}})}
 	f.client = f.Client(t)
 	harness.Members{f.Server}.Age(t, f.place)
 	within, saved := f.set("settings", "helm", "good"), f.set("settings", "helm", "better")

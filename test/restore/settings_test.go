@@ -37,7 +37,8 @@ func newMachine(t *testing.T, s *harness.Server, kind harness.SettingsFile, flag
 func (m machine) run(line string, texts ...string) string {
 	m.t.Helper()
 	cmd := exec.CommandContext(m.t.Context(), m.tool, strings.Fields(line)...)
-	cmd.Env, cmd.Dir = harness.CleanEnviron(), m.t.TempDir()
+	cmd.Env = harness.CleanEnviron()
+	cmd.Dir = m.t.TempDir()
 	out, err := cmd.CombinedOutput()
 	all := fmt.Sprint(string(out), err)
 	if err != nil && !strings.Contains(strings.Join(texts, ""), "exit status") {

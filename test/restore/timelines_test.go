@@ -24,7 +24,7 @@ func stored(t *testing.T, s *harness.Server, place, key string) int64 {
 	return revision
 }
 
-// startOn restores the latest moment for a new server with flags, and starts it.
+// startOn restores the latest point in time for a new server with flags, and starts it.
 func startOn(t *testing.T, place string, args []string, flags ...string) *harness.Server {
 	t.Helper()
 	s := harness.New(t, harness.Keelson, harness.Options{Args: args})
@@ -90,7 +90,7 @@ func timelinesOf(t *testing.T, place string) map[string]string {
 	return timelines
 }
 
-// wantLatest restores the latest moment, which must have a revision.
+// wantLatest restores the latest point in time, which must have a revision.
 func wantLatest(t *testing.T, revision int64, place string, flags ...string) {
 	t.Helper()
 	var r struct {
@@ -98,7 +98,7 @@ func wantLatest(t *testing.T, revision int64, place string, flags ...string) {
 	}
 	decode(t, mustCtl(t, append(restoreArgs(t, place+"/latest", flags...), "-o", "json")...), &r)
 	if r.Revision != revision {
-		t.Errorf("with %q, the latest moment has revision %d, want %d", flags, r.Revision, revision)
+		t.Errorf("with %q, the latest point in time has revision %d, want %d", flags, r.Revision, revision)
 	}
 }
 
@@ -125,7 +125,7 @@ func TestCopiesBesideProduction(t *testing.T) {
 	if len(timelines) != 2 || timelines["founded"] == "" {
 		t.Errorf("the timelines are %v", timelines)
 	}
-	// Each side writes after the other one has stored its log, and neither may pause for that.
+	// Each side writes after the other one has archived its WAL, and neither may pause for that.
 	last := map[string]int64{}
 	for range 2 {
 		last["founded"], last["restored"] = stored(t, production, place, "beside"), stored(t, plain, place, "beside")
@@ -173,10 +173,11 @@ func TestMemberRestoredLate(t *testing.T) {
 	})
 }
 
-// TestRehearse rehearses an aged location, and again after a file of its log was damaged.
+// TestRehearse rehearses an aged location, and again after a file of its WAL archive was corrupted.
 func TestRehearse(t *testing.T) {
 	t.Parallel()
-	place, temp := t.TempDir(), t.TempDir()
+	place := t.TempDir()
+	temp := t.TempDir()
 	s := harness.Start(t, harness.Keelson, harness.Options{Args: shipping(place)})
 	harness.Members{s}.Age(t, place)
 	last := stored(t, s, place, "last")

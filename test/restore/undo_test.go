@@ -61,11 +61,12 @@ func TestRecoverBehindSnapshot(t *testing.T) {
 	m := harness.StartMembers(t, harness.Keelson, 3, harness.Options{Args: quick}, nil)
 	place := t.TempDir()
 	m.Age(t, place)
-	survivor, stranger := m[0], harness.Start(t, harness.Keelson, harness.Options{})
+	survivor := m[0]
+	unrelated := harness.Start(t, harness.Keelson, harness.Options{})
 	known := putAt(t, survivor, "known")
 	saved(t, survivor, place)
-	write(t, stranger, pod("other"), int(known)+10)
-	saved(t, stranger, place)
+	write(t, unrelated, pod("other"), int(known)+10)
+	saved(t, unrelated, place)
 	for _, s := range m {
 		s.Kill()
 	}

@@ -14,7 +14,7 @@ import (
 )
 
 // TestLeaderThatLacksTheLastFile lets a member lead whose own log begins within the last stored file, because it has
-// caught up by a snapshot. It has all later entries, so the stored log goes on without a gap.
+// caught up by a snapshot. It has all later entries, so the WAL archive goes on without a gap.
 func TestLeaderThatLacksTheLastFile(t *testing.T) {
 	t.Parallel()
 	for name, dies := range map[string]bool{"the leader dies": true, "the leader hands over": false} {
@@ -30,7 +30,7 @@ func TestLeaderThatLacksTheLastFile(t *testing.T) {
 					server.ServeHTTP(w, r)
 				}
 			})
-			s.found(3, s.gate, "--snapshot-catchup-entries=5")
+			s.bootstrap(3, s.gate, "--snapshot-catchup-entries=5")
 			first := s.after(nil)
 			leader := s.leader()
 			followers := slices.DeleteFunc(slices.Clone(s.members), func(m *harness.Server) bool { return m == leader })

@@ -32,7 +32,7 @@ var (
 	logInterval = flag.Duration("interval", 2*time.Second, "the members' --snapshot-log-interval")
 )
 
-// busyCluster is a cluster of three members under load, which ships its log to an S3 server.
+// busyCluster is a cluster of three members under load, which ships its WAL to an S3 server.
 type busyCluster struct {
 	*fixture
 	s3          *storage
@@ -59,7 +59,7 @@ func startBusy(t *testing.T, schedule, interval time.Duration) *busyCluster {
 	return s
 }
 
-// command returns a command of keelsonctl snapshot on the place.
+// command returns a command of keelsonctl snapshot on the backup location.
 func (s *busyCluster) command(verb string, args ...string) *exec.Cmd {
 	args = slices.Concat([]string{"snapshot", verb}, s.s3.arguments(s.credentials), args)
 	cmd := exec.CommandContext(s.Context(), harness.Build(s.T, harness.Keelsonctl), args...)

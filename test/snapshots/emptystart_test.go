@@ -20,18 +20,18 @@ import (
 	"keelson.io/keelson/test/harness"
 )
 
-// lost is a cluster whose members are stopped and have no data. Only its log has the key "kept". Its only
-// snapshot is empty, unless the members have the flag harness.SnapshotEachMiB: the cluster is then aged.
-type lost struct {
+// lostCluster is a cluster whose members are stopped and have no data. Only its WAL archive has the key "kept". Its
+// only snapshot is empty, unless the members have the flag harness.SnapshotEachMiB: the cluster is then aged.
+type lostCluster struct {
 	*testing.T
 	members  harness.Members
 	place    string
 	revision int64
 }
 
-func lose(t *testing.T, n int, args ...string) *lost {
+func lose(t *testing.T, n int, args ...string) *lostCluster {
 	t.Parallel()
-	l := &lost{T: t, place: t.TempDir()}
+	l := &lostCluster{T: t, place: t.TempDir()}
 	args = append(args, "--snapshot-schedule=@every 1h", "--snapshot-log-interval=100ms", "--snapshot-dir="+l.place)
 	l.members = harness.StartMembers(t, harness.Keelson, n, harness.Options{Args: args}, nil)
 	reaches := func() bool {
@@ -56,7 +56,7 @@ func lose(t *testing.T, n int, args ...string) *lost {
 	return l
 }
 
-func (l *lost) check(err error) {
+func (l *lostCluster) check(err error) {
 	l.Helper()
 	if err != nil {
 		l.Fatal(err)
@@ -64,12 +64,12 @@ func (l *lost) check(err error) {
 }
 
 // ctl runs keelsonctl snapshot.
-func (l *lost) ctl(args ...string) (string, error) {
+func (l *lostCluster) ctl(args ...string) (string, error) {
 	out, err := exec.CommandContext(l.Context(), harness.Build(l, harness.Keelsonctl), append([]string{"snapshot"}, args...)...).CombinedOutput()
 	return string(out), err
 }
 
-func (l *lost) wantCtl(succeeds bool, text string, args ...string) {
+func (l *lostCluster) wantCtl(succeeds bool, text string, args ...string) {
 	l.Helper()
 	if out, err := l.ctl(args...); (err == nil) != succeeds || !strings.Contains(out, text) {
 		l.Fatalf("%q should say %q: %v\n%s", args, text, err, out)
@@ -77,7 +77,7 @@ func (l *lost) wantCtl(succeeds bool, text string, args ...string) {
 }
 
 // wantRefusal starts a member, which must end and leave no log.
-func (l *lost) wantRefusal(m *harness.Server, text string) {
+func (l *lostCluster) wantRefusal(m *harness.Server, text string) {
 	l.Helper()
 	before := len(m.Log())
 	m.Run()
@@ -88,8 +88,8 @@ func (l *lost) wantRefusal(m *harness.Server, text string) {
 	l.wantRefused(m, before, text)
 }
 
-// wantRefused checks how a member has ended, by its log from the offset before on.
-func (l *lost) wantRefused(m *harness.Server, before int, text string) {
+// wantRefused checks how a member has ended, by its server log from the offset before on.
+func (l *lostCluster) wantRefused(m *harness.Server, before int, text string) {
 	l.Helper()
 	m.Expect(1)
 	if _, err := os.Stat(filepath.Join(m.DataDir(), "member", "wal")); !errors.Is(err, os.ErrNotExist) || !strings.Contains(m.Log()[before:], text) {
@@ -97,16 +97,19 @@ func (l *lost) wantRefused(m *harness.Server, before int, text string) {
 	}
 }
 
-func (l *lost) wantKept(m *harness.Server) {
+func (l *lostCluster) wantKept(m *harness.Server) {
 	l.Helper()
 	m.WaitReady()
 	client := m.Client(l)
 	eventually(l.T, "the key on "+m.Name(), func() bool {
 		got, err := client.Get(l.Context(), "kept") // a learner answers with an error
-		if err == nil && (got.Count != 1 || got.Header.Revision <= l.revision) {
+		if err != nil {
+			return false
+		}
+		if got.Count != 1 || got.Header.Revision <= l.revision {
 			l.Fatalf("%s has %v", m.Name(), got)
 		}
-		return err == nil
+		return true
 	})
 }
 
@@ -154,8 +157,8 @@ func TestYoungMemberRestoresItself(t *testing.T) {
 	l.wantKept(l.members[0])
 }
 
-// TestFoundingOnPurpose also has a setup without the new flags, and a place that can't be listed.
-func TestFoundingOnPurpose(t *testing.T) {
+// TestBootstrapOnPurpose also has a setup without the new flags, and a backup location that can't be listed.
+func TestBootstrapOnPurpose(t *testing.T) {
 	l := lose(t, 1)
 	m := l.members[0]
 	old := []string{"--snapshot-schedule=@every 1h", "--snapshot-dir=" + l.place}
@@ -175,7 +178,7 @@ func TestFoundingOnPurpose(t *testing.T) {
 	m.WaitReady()
 }
 
-// TestEmptyMembersJoinTheRestoredOne starts three empty members, of which none may found or restore.
+// TestEmptyMembersJoinTheRestoredOne starts three empty members, of which none may bootstrap or restore.
 func TestEmptyMembersJoinTheRestoredOne(t *testing.T) {
 	l := lose(t, 3, "--auto-join", "--snapshot-on-empty-start=restore")
 	for _, m := range l.members {
@@ -193,8 +196,8 @@ func TestEmptyMembersJoinTheRestoredOne(t *testing.T) {
 	}
 }
 
-// TestLateFounderFollows starts a founder after the others have stored backups of their new cluster.
-func TestLateFounderFollows(t *testing.T) {
+// TestLateInitialMemberFollows starts an initial member after the others have backed up their new cluster.
+func TestLateInitialMemberFollows(t *testing.T) {
 	l := lose(t, 3)
 	for _, m := range l.members[:2] {
 		m.Run()
@@ -218,8 +221,8 @@ func TestLateFounderFollows(t *testing.T) {
 	l.wantKept(l.members[2])
 }
 
-// TestCommandsOnSpoiledLog damages the last file of a log, and then drops the log.
-func TestCommandsOnSpoiledLog(t *testing.T) {
+// TestCommandsOnCorruptArchive corrupts the last file of a WAL archive, and then drops the archive.
+func TestCommandsOnCorruptArchive(t *testing.T) {
 	l := lose(t, 1)
 	files, err := filepath.Glob(filepath.Join(l.place, "log", "[0-9a-f]*"))
 	l.check(err)

@@ -43,7 +43,8 @@ func TestEncryptedShipping(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	member, first := s.members[0], s.after(nil)
+	member := s.members[0]
+	first := s.after(nil)
 	readWith(old)
 	s.await(first, s.put(member, 0))
 

@@ -44,7 +44,7 @@ func startGated(t *testing.T, rule func(w http.ResponseWriter, r *http.Request, 
 // direct returns the URL of the server behind the proxy.
 func (g *gated) direct() string { return "http://" + harness.Address(g.s3.port) }
 
-// flags make a member store its snapshots and its log at a URL.
+// flags make a member store its snapshots and its WAL archive at a URL.
 func (g *gated) flags(endpoint string) []string {
 	return []string{
 		"--snapshot-schedule=@every 24h", "--snapshot-log-interval=100ms", "--snapshot-s3-endpoint=" + endpoint,
@@ -52,8 +52,8 @@ func (g *gated) flags(endpoint string) []string {
 	}
 }
 
-// found starts the members with flags.
-func (g *gated) found(members int, endpoint string, args ...string) {
+// bootstrap starts the members with flags.
+func (g *gated) bootstrap(members int, endpoint string, args ...string) {
 	g.Helper()
 	g.members = harness.StartMembers(g.T, harness.Keelson, members, harness.Options{Args: append(g.flags(endpoint), args...)}, nil)
 }

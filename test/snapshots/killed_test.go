@@ -24,7 +24,7 @@ import (
 
 const plainSecret = "a value that only the key may show"
 
-// plainCopies returns the files below a folder that have plainSecret. Files may come and go meanwhile.
+// plainCopies returns the files below a directory that have plainSecret. Files may come and go meanwhile.
 func plainCopies(dir string) (paths []string) {
 	_ = filepath.WalkDir(dir, func(path string, _ fs.DirEntry, _ error) error { // it returns no error
 		if data, _ := os.ReadFile(path); bytes.Contains(data, []byte(plainSecret)) {
@@ -35,7 +35,7 @@ func plainCopies(dir string) (paths []string) {
 	return paths
 }
 
-// killAtCopy kills a command as soon as it has a Secret in a folder.
+// killAtCopy kills a command as soon as it has a Secret in a directory.
 func killAtCopy(t *testing.T, cmd *exec.Cmd, dir string) {
 	t.Helper()
 	var out bytes.Buffer
@@ -73,7 +73,7 @@ func stall(w http.ResponseWriter, r *http.Request, server http.Handler) {
 }
 
 // TestKilledReadersOfEncryptedBackups kills commands that have decrypted a Secret into --temp-dir. The next command
-// must leave that folder empty.
+// must leave that directory empty.
 func TestKilledReadersOfEncryptedBackups(t *testing.T) {
 	t.Parallel()
 	harness.Build(t, harness.Keelsonctl) // a failed build must end this test, not a subtest

@@ -38,8 +38,8 @@ const (
 	markerCost = 50 * time.Microsecond
 )
 
-// toll is a proxy before an S3 server. It charges each listing for the delete markers in its range.
-type toll struct {
+// markerProxy is a proxy before an S3 server. It delays each listing for the delete markers in its range.
+type markerProxy struct {
 	next http.Handler
 
 	mu      sync.Mutex
@@ -47,14 +47,14 @@ type toll struct {
 	cost    time.Duration // of one marker
 	walked  []string      // the listings that have met a marker before stored
 	lists   int           // all listings before stored
-	stored  time.Time     // when the first PUT of a file of the log was answered
+	stored  time.Time     // when the first PUT of a file of the WAL archive was answered
 }
 
-func (p *toll) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+func (p *markerProxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if query := r.URL.Query(); r.Method == http.MethodGet && strings.Trim(r.URL.Path, "/") == bucket &&
 		!query.Has("uploads") && !query.Has("location") {
 		select {
-		case <-time.After(p.charge(query)):
+		case <-time.After(p.delay(query)):
 		case <-r.Context().Done():
 			return
 		}
@@ -62,9 +62,9 @@ func (p *toll) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	p.next.ServeHTTP(w, r)
 }
 
-// charge returns the time of a listing. A delimiter saves nothing: to learn whether a folder has an object, S3 walks
+// delay returns the time of a listing. A delimiter saves nothing: to learn whether a prefix has an object, S3 walks
 // through the markers before it.
-func (p *toll) charge(query url.Values) time.Duration {
+func (p *markerProxy) delay(query url.Values) time.Duration {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	prefix := query.Get("prefix")
@@ -84,7 +84,7 @@ func (p *toll) charge(query url.Values) time.Duration {
 }
 
 // note looks at an answer before the member does, so no listing that follows a PUT counts as one before it.
-func (p *toll) note(answer *http.Response) error {
+func (p *markerProxy) note(answer *http.Response) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if r := answer.Request; p.stored.IsZero() && r.Method == http.MethodPut && answer.StatusCode == http.StatusOK &&
@@ -94,24 +94,25 @@ func (p *toll) note(answer *http.Response) error {
 	return nil
 }
 
-// aged is a cluster behind a toll, with the names of the markers that a long life would have left.
-type aged struct {
+// agedCluster is behind a markerProxy, and has the names of the markers that a long time in service would have left.
+type agedCluster struct {
 	*shipping
-	toll    *toll
+	proxy   *markerProxy
 	markers []string
 }
 
-// startAged stores old entries, over which the markers are spread, and then recent ones.
-func startAged(t *testing.T, s *storage, markers int) *aged {
+// startAgedCluster stores old entries, over which the markers are spread, and then recent ones.
+func startAgedCluster(t *testing.T, s *storage, markers int) *agedCluster {
 	t.Helper()
 	keys := filepath.Join(t.TempDir(), "credentials")
 	s.credentials(keys, secret)
 	place, err := s.location(keys).Open(clockwork.NewRealClock())
 	must(t, err)
 	proxy := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: harness.Address(s.port)})
-	a := &aged{shipping: &shipping{fixture: &fixture{T: t, place: place}}, toll: &toll{next: proxy}}
-	proxy.ModifyResponse, proxy.ErrorLog = a.toll.note, log.New(t.Output(), "", 0)
-	front := httptest.NewServer(a.toll)
+	a := &agedCluster{shipping: &shipping{fixture: &fixture{T: t, place: place}}, proxy: &markerProxy{next: proxy}}
+	proxy.ModifyResponse = a.proxy.note
+	proxy.ErrorLog = log.New(t.Output(), "", 0)
+	front := httptest.NewServer(a.proxy)
 	t.Cleanup(front.Close)
 	a.members = harness.StartMembers(t, harness.Keelson, 3, harness.Options{Args: []string{
 		"--snapshot-schedule=@every 24h", "--snapshot-log-interval=" + markersInterval.String(),
@@ -145,9 +146,9 @@ func startAged(t *testing.T, s *storage, markers int) *aged {
 
 // changeLeader returns the time from the death of the leader to the first file of the next one. No listing may meet a
 // marker before that file.
-func (a *aged) changeLeader(cost time.Duration) (took time.Duration) {
+func (a *agedCluster) changeLeader(cost time.Duration) (took time.Duration) {
 	a.Helper()
-	p := a.toll
+	p := a.proxy
 	a.leader().Kill()
 	killed := time.Now()
 	p.mu.Lock()
@@ -177,14 +178,14 @@ func (a *aged) changeLeader(cost time.Duration) (took time.Duration) {
 // TestMarkersInMock changes the leader over the markers of five weeks. It counts, so a slow machine does not fail it.
 func TestMarkersInMock(t *testing.T) {
 	harness.Long(t)
-	startAged(t, startStorage(t), 600_000).changeLeader(markerCost)
+	startAgedCluster(t, startStorage(t), 600_000).changeLeader(markerCost)
 }
 
 // TestMarkersInMinIO changes the leader over real markers. With -markers=20000, they are those of more than a day.
 func TestMarkersInMinIO(t *testing.T) {
 	harness.Long(t)
 	s, client := startVersioned(t)
-	a := startAged(t, s, *realMarkers)
+	a := startAgedCluster(t, s, *realMarkers)
 	var group errgroup.Group
 	group.SetLimit(8)
 	for _, key := range a.markers {

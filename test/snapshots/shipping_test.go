@@ -25,7 +25,7 @@ import (
 	"keelson.io/keelson/test/harness"
 )
 
-// shipping is a cluster that stores its log in a folder. Its schedule is never due a second time.
+// shipping is a cluster with a WAL archive in a directory. Its schedule is never due a second time.
 type shipping struct {
 	*fixture
 	dir  string
@@ -111,7 +111,10 @@ func (s *shipping) after(than *archive.Manifest) (m *archive.Manifest) {
 	s.Helper()
 	eventually(s.T, "another snapshot", func() bool {
 		m = s.newest()
-		return m != nil && (than == nil || m.Name != than.Name)
+		if m == nil {
+			return false
+		}
+		return than == nil || m.Name != than.Name
 	})
 	if m.Timeline == 0 {
 		s.Fatalf("%s names no timeline", m.Name)
@@ -142,11 +145,11 @@ func (s *shipping) quiet() {
 
 const complete = "keelson_snapshot_log_complete_timestamp_seconds"
 
-// intervals waits for so many intervals after which the stored log is complete.
+// intervals waits for so many intervals after which the WAL archive is complete.
 func (s *shipping) intervals(n float64) {
 	s.Helper()
 	from := 0.0
-	eventually(s.T, "the stored log is complete", func() bool { from = s.metric(complete); return from > 0 })
+	eventually(s.T, "the WAL archive is complete", func() bool { from = s.metric(complete); return from > 0 })
 	eventually(s.T, "it stays so", func() bool { return s.metric(complete) >= from+n/10 })
 }
 
@@ -154,7 +157,8 @@ func (s *shipping) intervals(n float64) {
 func TestShippingAlone(t *testing.T) {
 	t.Parallel()
 	s := startShipping(t, 1)
-	member, first := s.members[0], s.after(nil)
+	member := s.members[0]
+	first := s.after(nil)
 	values := []string{s.put(member, 0), s.put(member, 0)}
 	if _, err := member.Client(t).Compact(t.Context(), 3); err != nil {
 		t.Fatal(err)
@@ -191,7 +195,8 @@ func TestShippingAlone(t *testing.T) {
 func TestShippingIsNoCopy(t *testing.T) {
 	t.Parallel()
 	s := startShipping(t, 1, "--snapshot-count=5")
-	member, first := s.members[0], s.after(nil)
+	member := s.members[0]
+	first := s.after(nil)
 	s.await(first, s.put(member, 0))
 	saved := func() int { return strings.Count(member.Log(), "saved snapshot to disk") }
 	before := saved()
@@ -214,7 +219,7 @@ func TestSlowFirstSnapshot(t *testing.T) {
 		server.ServeHTTP(w, r)
 	})
 	defer release()
-	s.found(1, s.gate)
+	s.bootstrap(1, s.gate)
 	eventually(t, "the upload of the snapshot", func() bool { return uploads.Load() > 0 })
 	var values []string
 	// The leader counts its files after each look at the location.
@@ -257,11 +262,12 @@ func TestShippingThroughElections(t *testing.T) {
 	s.quiet()
 }
 
-// TestShippingAfterGap lets the place lose files while the member runs, and the member lose the entries that follow.
+// TestShippingAfterGap lets the archive lose files while the member runs, and the member lose the entries that follow.
 func TestShippingAfterGap(t *testing.T) {
 	t.Parallel()
 	s := startShipping(t, 1)
-	member, first := s.members[0], s.after(nil)
+	member := s.members[0]
+	first := s.after(nil)
 	s.await(first, s.put(member, 0))
 	s.intervals(13)
 	if err := os.RemoveAll(filepath.Join(s.dir, archive.LogFolder)); err != nil {
@@ -292,7 +298,7 @@ func TestShippingAfterGap(t *testing.T) {
 	}
 }
 
-// TestShippingNoticesClones starts a copy of a member's directory: one that is behind the place, and one beside its
+// TestShippingNoticesClones starts a copy of a member's directory: one that is behind the archive, and one beside its
 // original.
 func TestShippingNoticesClones(t *testing.T) {
 	t.Parallel()
@@ -300,7 +306,8 @@ func TestShippingNoticesClones(t *testing.T) {
 		t.Run(fmt.Sprint("beside=", beside), func(t *testing.T) {
 			t.Parallel()
 			s := startShipping(t, 1)
-			member, first := s.members[0], s.after(nil)
+			member := s.members[0]
+			first := s.after(nil)
 			member.Stop()
 			dir := filepath.Join(t.TempDir(), "clone")
 			if err := os.CopyFS(dir, os.DirFS(member.DataDir())); err != nil {
@@ -311,7 +318,7 @@ func TestShippingNoticesClones(t *testing.T) {
 			member.Restart()
 			s.await(first, s.put(member, 0))
 			if beside {
-				// The clone writes unseen, as if both had listed the place before either stored a file.
+				// The clone writes unseen, as if both had listed the archive before either stored a file.
 				hidden := filepath.Join(t.TempDir(), "hidden")
 				clone.WithArgs("--snapshot-dir=" + hidden).Restart()
 				eventually(t, "the clone stores a file", func() bool {
@@ -345,11 +352,12 @@ func TestShippingNoticesClones(t *testing.T) {
 	}
 }
 
-// TestShippingNoticesOldFork adds a file that contradicts one from before the newest snapshot. Only the keeper sees it.
+// TestShippingNoticesOldFork adds a file that contradicts one from before the newest snapshot. Only retention sees it.
 func TestShippingNoticesOldFork(t *testing.T) {
 	t.Parallel()
 	s := startShipping(t, 1)
-	member, first := s.members[0], s.after(nil)
+	member := s.members[0]
+	first := s.after(nil)
 	s.await(first, s.put(member, 0))
 	f := *s.survey().Files.End()
 	s.await(first, s.put(member, 0))
@@ -427,11 +435,12 @@ func TestShippingToS3(t *testing.T) {
 	s.quiet()
 }
 
-// TestShippingWhilePlaceIsDown makes the folder unusable for a while, and then writes enough for a snapshot.
-func TestShippingWhilePlaceIsDown(t *testing.T) {
+// TestShippingWhileLocationIsDown makes the directory unusable for a while, and then writes enough for a snapshot.
+func TestShippingWhileLocationIsDown(t *testing.T) {
 	t.Parallel()
 	s := startShipping(t, 1, "--snapshot-log-bytes=1000000")
-	member, first := s.members[0], s.after(nil)
+	member := s.members[0]
+	first := s.after(nil)
 	s.intervals(1)
 	if err := os.Rename(s.dir, s.dir+".away"); err != nil {
 		t.Fatal(err)

@@ -23,24 +23,24 @@ import (
 )
 
 // tells returns what a member says at its peer URL, or nothing.
-func (s *plane) tells(m *harness.Server) starts.Process {
+func (s *archivingCluster) tells(m *harness.Server) starts.Process {
 	p, _ := starts.Ask(s.Context(), peerapi.NewClient(nil), m.PeerURL()) // it may not listen yet
 	return p
 }
 
 // awaitGoneOn waits until members have the record that their cluster has gone on beside another one.
-func (s *plane) awaitGoneOn(members ...*harness.Server) {
+func (s *archivingCluster) awaitGoneOn(members ...*harness.Server) {
 	for _, m := range members {
 		eventually(s.T, m.Name()+" has gone on", func() bool { return len(s.tells(m).Beside) > 0 })
 	}
 }
 
-// follow stops a member, and gives a shell the command of its cure that begins with some words.
-func (s *plane) follow(m *harness.Server, reason starts.Reason, words string) {
+// follow stops a member, and gives a shell the command of its advice that begins with some words.
+func (s *archivingCluster) follow(m *harness.Server, reason starts.Reason, words string) {
 	s.Helper()
 	command := regexp.MustCompile(`(keelsonctl ` + words + ` .*?)\. Then`).FindStringSubmatch(reason.Cure)
 	if command == nil {
-		s.Fatalf("the cure lacks %q: %+v", words, reason)
+		s.Fatalf("the advice lacks %q: %+v", words, reason)
 	}
 	m.Stop()
 	cmd := exec.CommandContext(s.Context(), "sh", "-c", command[1])
@@ -49,14 +49,14 @@ func (s *plane) follow(m *harness.Server, reason starts.Reason, words string) {
 }
 
 // wantLatest checks that "latest" is the write that was stored last.
-func (s *plane) wantLatest() {
+func (s *archivingCluster) wantLatest() {
 	s.Helper()
 	s.wantCtl(true, fmt.Sprintf("of revision %d ", s.revision), "restore", s.place, "--at=latest", "--dry-run", "--clone")
 }
 
 // TestOldMembersWait boots two old members after a restore. They know of it by the location alone, and by a peer alone.
 func TestOldMembersWait(t *testing.T) {
-	s := startPlane(t, 3, "--auto-join")
+	s := startArchivingCluster(t, 3, "--auto-join")
 	first, old := s.members[0], s.members[1:]
 	kill(s.members...)
 	s.restoreAlone(first)
@@ -90,8 +90,9 @@ func TestOldMembersWait(t *testing.T) {
 
 // TestUndoRestore puts an old directory back, whose last write is in no backup, and does what the member says.
 func TestUndoRestore(t *testing.T) {
-	s := startPlane(t, 1)
-	m, old := s.members[0], filepath.Join(t.TempDir(), "old")
+	s := startArchivingCluster(t, 1)
+	m := s.members[0]
+	old := filepath.Join(t.TempDir(), "old")
 	m.Stop()
 	m.WithArgs("--snapshot-log-interval=0").Restart()
 	unstored, err := m.Client(t).Put(t.Context(), "unstored", "yes")
@@ -128,8 +129,9 @@ func TestUndoRestore(t *testing.T) {
 func TestEtcdutlWithoutBump(t *testing.T) {
 	for _, token := range []string{"etcd-cluster", "restored"} {
 		t.Run(token, func(t *testing.T) {
-			s := startPlane(t, 1)
-			m, file := s.members[0], filepath.Join(t.TempDir(), "nightly.db")
+			s := startArchivingCluster(t, 1)
+			m := s.members[0]
+			file := filepath.Join(t.TempDir(), "nightly.db")
 			s.mustRun(exec.CommandContext(t.Context(), harness.Build(t, harness.Etcdctl), "--endpoints="+m.Endpoint(), "snapshot", "save", file), "")
 			s.store(m)
 			m.Stop()
@@ -147,7 +149,7 @@ func TestEtcdutlWithoutBump(t *testing.T) {
 // TestEtcdutlWithBump restores three members by etcdutl with the names and the token of a cluster that was restored
 // since. So they get the ids of a timeline that has a successor.
 func TestEtcdutlWithBump(t *testing.T) {
-	s := startPlane(t, 3, "--auto-join")
+	s := startArchivingCluster(t, 3, "--auto-join")
 	file := filepath.Join(t.TempDir(), "nightly.db")
 	first := s.members[0]
 	kill(s.members...)
@@ -179,7 +181,7 @@ func TestEtcdutlWithBump(t *testing.T) {
 }
 
 // restoreByEtcdutl replaces the directory of a stopped member.
-func (s *plane) restoreByEtcdutl(m *harness.Server, file string, flags ...string) {
+func (s *archivingCluster) restoreByEtcdutl(m *harness.Server, file string, flags ...string) {
 	s.wipe(m)
 	s.mustRun(exec.CommandContext(s.Context(), harness.Build(s, harness.Etcdutl), append([]string{
 		"snapshot", "restore", file, "--data-dir=" + m.DataDir(), "--name=" + m.Name(),
@@ -189,7 +191,7 @@ func (s *plane) restoreByEtcdutl(m *harness.Server, file string, flags ...string
 
 // TestRestoredTwice starts two members at once that were each restored alone.
 func TestRestoredTwice(t *testing.T) {
-	s := startPlane(t, 3, "--auto-join")
+	s := startArchivingCluster(t, 3, "--auto-join")
 	kill(s.members...)
 	both := s.members[:2]
 	for _, m := range both {
@@ -209,7 +211,7 @@ func TestRestoredTwice(t *testing.T) {
 
 // TestRestoredBesideItsCluster starts a restored member whose idle colleagues serve. After a power cut it boots first.
 func TestRestoredBesideItsCluster(t *testing.T) {
-	s := startPlane(t, 3, "--auto-join")
+	s := startArchivingCluster(t, 3, "--auto-join")
 	restored, old := s.members[0], s.members[1:]
 	written := s.tells(restored).Written
 	restored.Kill()
@@ -231,7 +233,7 @@ func TestRestoredBesideItsCluster(t *testing.T) {
 // TestRecoveredBesideItsCluster lets a recovered member serve where its colleagues don't see it, and then brings it
 // back. Both sides go on, store snapshots and restart, until a person chooses.
 func TestRecoveredBesideItsCluster(t *testing.T) {
-	s := startPlane(t, 3, "--auto-join")
+	s := startArchivingCluster(t, 3, "--auto-join")
 	alone, old := s.members[0], s.members[1:]
 	kill(s.members...)
 	s.mustRun(s.recover(alone, s.place), "is now the only one")
@@ -254,7 +256,7 @@ func TestRecoveredBesideItsCluster(t *testing.T) {
 	}
 	s.wantCtl(false, "the moment is ambiguous", "restore", s.place, "--at=latest", "--dry-run")
 
-	_, dropped, _ := strings.Cut(s.cureOf(old), "keelsonctl snapshot prune "+s.place+" --drop-log ")
+	_, dropped, _ := strings.Cut(s.adviceOf(old), "keelsonctl snapshot prune "+s.place+" --drop-log ")
 	alone.Stop()
 	s.wantCtl(true, "gives up the writes of one of these", "prune", s.place, "--drop-log", dropped)
 	s.wantLatest()
@@ -265,9 +267,9 @@ func TestRecoveredBesideItsCluster(t *testing.T) {
 }
 
 // TestSplitBrainOnSameMachines keeps a restored node, at whose address the other side has a member. The command of its
-// cure works after the others have joined. A mistake hides no side that runs.
+// advice works after the others have joined. A mistake hides no side that runs.
 func TestSplitBrainOnSameMachines(t *testing.T) {
-	s := startPlane(t, 3, "--auto-join")
+	s := startArchivingCluster(t, 3, "--auto-join")
 	alone, old := s.members[0], s.members[1:]
 	kill(s.members...)
 	s.restoreAlone(alone)
@@ -276,7 +278,7 @@ func TestSplitBrainOnSameMachines(t *testing.T) {
 	s.serveUnseen(alone)
 	alone.Restart()
 	s.store(alone)
-	words := func(side ...*harness.Server) []string { return strings.Fields(s.cureOf(side))[2:] }
+	words := func(side ...*harness.Server) []string { return strings.Fields(s.adviceOf(side))[2:] }
 
 	s.wantCtl(true, "gives up the writes of one of these", words(old...)...)
 	eventually(t, "the side that runs stores its log again", func() bool {
@@ -297,8 +299,9 @@ func TestSplitBrainOnSameMachines(t *testing.T) {
 func TestLeftoverFlag(t *testing.T) {
 	for name, namesOld := range map[string]bool{"of another cluster": false, "of the old cluster": true} {
 		t.Run(name, func(t *testing.T) {
-			s := startPlane(t, 1)
-			old, restored := s.members[0], harness.New(t, harness.Keelson, harness.Options{Name: "m1", Args: s.args})
+			s := startArchivingCluster(t, 1)
+			old := s.members[0]
+			restored := harness.New(t, harness.Keelson, harness.Options{Name: "m1", Args: s.args})
 			s.restoreAlone(restored)
 			s.store(old)
 			overruled := archive.ID(7)
@@ -319,7 +322,7 @@ func TestLeftoverFlag(t *testing.T) {
 }
 
 // serveUnseen lets the directory of a member serve for a moment, at another address and without backups.
-func (s *plane) serveUnseen(m *harness.Server) {
+func (s *archivingCluster) serveUnseen(m *harness.Server) {
 	unseen := harness.New(s.T, harness.Keelson, harness.Options{Name: m.Name(), DataDir: m.DataDir()})
 	unseen.Restart()
 	unseen.Stop()
@@ -330,7 +333,7 @@ func (s *plane) serveUnseen(m *harness.Server) {
 func TestMajorityBootsBesideRecoveredMember(t *testing.T) {
 	for name, recoveredFirst := range map[string]bool{"it boots first": true, "it boots second": false} {
 		t.Run(name, func(t *testing.T) {
-			s := startPlane(t, 3, "--auto-join")
+			s := startArchivingCluster(t, 3, "--auto-join")
 			alone, old := s.members[0], s.members[1:]
 			kill(s.members...)
 			s.mustRun(s.recover(alone), "is now the only one")
@@ -357,7 +360,7 @@ func TestMajorityBootsBesideRecoveredMember(t *testing.T) {
 
 // TestLeftBehindMemberEnds has an old member that runs without a leader when the recovered one begins.
 func TestLeftBehindMemberEnds(t *testing.T) {
-	s := startPlane(t, 3, "--auto-join")
+	s := startArchivingCluster(t, 3, "--auto-join")
 	alone, old := s.members[0], s.members[1]
 	kill(s.members...)
 	s.mustRun(s.recover(alone, s.place), "is now the only one")
@@ -373,7 +376,7 @@ func TestLeftBehindMemberEnds(t *testing.T) {
 
 // TestRefusedMemberFollowsItsLeader starts a member that was down while its cluster went on beside a recovered one.
 func TestRefusedMemberFollowsItsLeader(t *testing.T) {
-	s := startPlane(t, 5, "--auto-join")
+	s := startArchivingCluster(t, 5, "--auto-join")
 	alone := s.members[0]
 	late := s.members[1]
 	others := s.members[2:]
@@ -390,7 +393,7 @@ func TestRefusedMemberFollowsItsLeader(t *testing.T) {
 }
 
 // awaitSnapshot waits until a snapshot has the write that was stored last.
-func (s *plane) awaitSnapshot() {
+func (s *archivingCluster) awaitSnapshot() {
 	eventually(s.T, fmt.Sprint("a snapshot of revision ", s.revision), func() bool {
 		place, err := archive.Location{Dir: s.place}.Open(clockwork.NewRealClock())
 		s.check(err)
@@ -400,23 +403,23 @@ func (s *plane) awaitSnapshot() {
 	})
 }
 
-// cureOf returns what the leader of a side has logged about a second cluster.
-func (s *plane) cureOf(side []*harness.Server) (cure string) {
+// adviceOf returns what the leader of a side has logged about a split brain.
+func (s *archivingCluster) adviceOf(side []*harness.Server) (advice string) {
 	eventually(s.T, "the second cluster in the log", func() bool {
 		for _, m := range side {
 			if found := regexp.MustCompile(`keelsonctl snapshot prune [^"]*`).FindString(m.Log()); found != "" {
-				cure = found
+				advice = found
 			}
 		}
-		return cure != ""
+		return advice != ""
 	})
-	return cure
+	return advice
 }
 
 // TestProductionRestartsBesideCopies restarts the members one at a time and all at once, while a clone runs, and a
 // plain copy that has stored its backups because production was idle.
 func TestProductionRestartsBesideCopies(t *testing.T) {
-	s := startPlane(t, 3, "--auto-join")
+	s := startArchivingCluster(t, 3, "--auto-join")
 	for _, flags := range [][]string{{"--clone"}, nil} {
 		copied := harness.New(t, harness.Keelson, harness.Options{Name: "m1", Args: s.args})
 		s.restoreAlone(copied, flags...)

@@ -27,17 +27,17 @@ import (
 	"keelson.io/keelson/test/harness"
 )
 
-// site is one member that ships its log to a folder.
-type site struct {
+// primary is one member that ships its WAL to a directory.
+type primary struct {
 	*testing.T
 	dir    string
 	member *harness.Server
 	client *clientv3.Client
 }
 
-func startSite(t *testing.T) *site {
+func startPrimary(t *testing.T) *primary {
 	t.Parallel()
-	s := &site{T: t, dir: t.TempDir()}
+	s := &primary{T: t, dir: t.TempDir()}
 	s.member = harness.Start(t, harness.Keelson, harness.Options{Args: []string{
 		"--snapshot-dir=" + s.dir, "--snapshot-schedule=@every 1h", "--snapshot-log-interval=" + shortInterval, harness.SnapshotEachMiB,
 	}})
@@ -49,26 +49,26 @@ func startSite(t *testing.T) *site {
 
 const shortInterval = "200ms"
 
-func (s *site) command(verb string, args ...string) *exec.Cmd {
+func (s *primary) command(verb string, args ...string) *exec.Cmd {
 	cmd := exec.CommandContext(s.Context(), harness.Build(s.T, harness.Keelsonctl), append([]string{"snapshot", verb, s.dir}, args...)...)
 	cmd.Env = harness.CleanEnviron()
 	return cmd
 }
 
-func (s *site) follow(dataDir string, args ...string) *follower {
+func (s *primary) follow(dataDir string, args ...string) *follower {
 	return startFollower(s.T, s.command, dataDir, append(args, "--poll-interval=100ms")...)
 }
 
 // put writes a key, and returns the revision.
-func (s *site) put(key string) int64 {
+func (s *primary) put(key string) int64 {
 	s.Helper()
 	put, err := s.client.Put(s.Context(), key, strings.Repeat(key, 100))
 	must(s.T, err)
 	return put.Header.Revision
 }
 
-// write is put, and waits until the place has the write.
-func (s *site) write(key string) int64 {
+// write is put, and waits until the backup location has the write.
+func (s *primary) write(key string) int64 {
 	s.Helper()
 	revision := s.put(key)
 	place, err := archive.Location{Dir: s.dir}.Open(clockwork.NewRealClock())
@@ -83,17 +83,17 @@ func (s *site) write(key string) int64 {
 }
 
 // hash returns the hash of the newest revision.
-func (s *site) hash() liveHash {
+func (s *primary) hash() liveHash {
 	s.Helper()
 	h, err := s.client.HashKV(s.Context(), s.member.Endpoint(), 0)
 	must(s.T, err)
 	return liveHash{time.Now(), h.Header.Revision, h.CompactRevision, h.Hash}
 }
 
-// TestStandbyStartsNoServer checks that neither keelson nor etcd founds a cluster in a standby, and that other commands
-// leave it alone.
+// TestStandbyStartsNoServer checks that neither keelson nor etcd bootstraps a cluster in a standby, and that other
+// commands leave it alone.
 func TestStandbyStartsNoServer(t *testing.T) {
-	s := startSite(t)
+	s := startPrimary(t)
 	dir := filepath.Join(t.TempDir(), "data")
 	f := s.follow(dir, "--max-lag=1s")
 	before := f.await("stalled", 2)
@@ -127,7 +127,7 @@ func TestStandbyStartsNoServer(t *testing.T) {
 
 // TestStandbyAtGap checks that a standby keeps its state at a gap, and goes on from a newer snapshot.
 func TestStandbyAtGap(t *testing.T) {
-	s := startSite(t)
+	s := startPrimary(t)
 	member := harness.New(t, harness.Keelson, harness.Options{})
 	f := s.follow(member.DataDir())
 	before := f.await("following", s.write("before"))
@@ -153,7 +153,7 @@ func TestStandbyAtGap(t *testing.T) {
 	if stores, _ := filepath.Glob(filepath.Join(member.DataDir(), "standby", "store-*")); len(stores) != 1 {
 		t.Errorf("the standby keeps %v", stores)
 	}
-	must(t, os.RemoveAll(s.dir)) // the place is lost, too
+	must(t, os.RemoveAll(s.dir)) // the backup location is lost, too
 	reached(t, s.command("promote", asMember(member)...))
 	checkHash(t, member.DataDir(), want)
 }
@@ -161,7 +161,7 @@ func TestStandbyAtGap(t *testing.T) {
 // TestStandbyAtNewTimeline checks that a standby follows into a restored cluster, unless the operator has named its
 // timeline.
 func TestStandbyAtNewTimeline(t *testing.T) {
-	s := startSite(t)
+	s := startPrimary(t)
 	member := harness.New(t, harness.Keelson, harness.Options{})
 	free := s.follow(t.TempDir())
 	before := free.await("following", s.write("before"))
@@ -183,7 +183,7 @@ func TestStandbyAtNewTimeline(t *testing.T) {
 
 // TestStandbyErasesSecrets deletes and compacts Secrets that are larger than a page.
 func TestStandbyErasesSecrets(t *testing.T) {
-	s := startSite(t)
+	s := startPrimary(t)
 	dir := t.TempDir()
 	plain := "PLAINTEXT"
 	f := s.follow(dir)
@@ -211,12 +211,13 @@ func TestStandbyErasesSecrets(t *testing.T) {
 
 // TestStandbyAtFork checks that a standby stops for good at the files of a cloned machine.
 func TestStandbyAtFork(t *testing.T) {
-	s := startSite(t)
+	s := startPrimary(t)
 	s.member.Stop()
-	data, place := t.TempDir(), t.TempDir()
+	data := t.TempDir()
+	place := t.TempDir()
 	must(t, os.CopyFS(data, os.DirFS(s.member.DataDir())))
 	must(t, os.CopyFS(place, os.DirFS(s.dir)))
-	clone := &site{T: t, dir: place, member: harness.Start(t, harness.Keelson, harness.Options{DataDir: data, Args: []string{
+	clone := &primary{T: t, dir: place, member: harness.Start(t, harness.Keelson, harness.Options{DataDir: data, Args: []string{
 		"--snapshot-dir=" + place, "--snapshot-schedule=@every 1h", "--snapshot-log-interval=" + shortInterval,
 	}})}
 	clone.client = clone.member.Client(t)
@@ -250,7 +251,7 @@ func TestStandbyAtFork(t *testing.T) {
 
 // TestStandbyPowerCuts checks that neither a follower nor a promotion loses the store when the power fails.
 func TestStandbyPowerCuts(t *testing.T) {
-	s := startSite(t)
+	s := startPrimary(t)
 	mount := t.TempDir()
 	seed := rand.Uint64()
 	t.Logf("seed %d", seed)

@@ -44,7 +44,7 @@ func TestStandbyTakesNewCredentials(t *testing.T) {
 		}
 		server.ServeHTTP(w, signer.SignV4(*r, "keelson", secret, "", "us-east-1")) // the server has only one user
 	})
-	s.found(1, s.direct())
+	s.bootstrap(1, s.direct())
 	file := filepath.Join(t.TempDir(), "credentials")
 	issue := func(id string) {
 		swapFile(t, file, "[default]\naws_access_key_id = "+id+"\naws_secret_access_key = "+secret+"\n")
@@ -87,7 +87,7 @@ func TestStandbyTakesNewIdentity(t *testing.T) {
 	swapFile(t, identities, old)
 	s := startShipping(t, 1, "--snapshot-encrypt-to="+recipients)
 	s.after(nil)
-	place := &site{T: t, dir: s.dir}
+	place := &primary{T: t, dir: s.dir}
 	f := place.follow(filepath.Join(t.TempDir(), "standby"), "--identity="+identities)
 	f.await("following", s.nextRevision())
 

@@ -25,15 +25,15 @@ import (
 	"keelson.io/keelson/test/harness"
 )
 
-// plane is a cluster that stores its log, and has compactions, snapshots and restarts behind it.
-type plane struct {
-	*lost
+// archivingCluster has a WAL archive, and has compactions, snapshots and restarts behind it.
+type archivingCluster struct {
+	*lostCluster
 	args []string
 }
 
-func startPlane(t *testing.T, n int, args ...string) *plane {
+func startArchivingCluster(t *testing.T, n int, args ...string) *archivingCluster {
 	t.Parallel()
-	s := &plane{lost: &lost{T: t, place: t.TempDir()}}
+	s := &archivingCluster{lostCluster: &lostCluster{T: t, place: t.TempDir()}}
 	s.args = append(args, harness.SnapshotEachMiB, "--snapshot-schedule=@every 1h", "--snapshot-log-interval=100ms", "--snapshot-dir="+s.place)
 	s.members = harness.StartMembers(t, harness.Keelson, n, harness.Options{Args: s.args}, nil)
 	s.members.Age(t, s.place)
@@ -42,7 +42,7 @@ func startPlane(t *testing.T, n int, args ...string) *plane {
 }
 
 // store writes the key "kept", and waits until the backups have it.
-func (s *plane) store(m *harness.Server) {
+func (s *archivingCluster) store(m *harness.Server) {
 	s.Helper()
 	put, err := m.Client(s).Put(s.Context(), "kept", "yes")
 	s.check(err)
@@ -74,14 +74,14 @@ func restart(members ...*harness.Server) {
 }
 
 // wipe gives members new disks.
-func (s *plane) wipe(members ...*harness.Server) {
+func (s *archivingCluster) wipe(members ...*harness.Server) {
 	for _, m := range members {
 		s.check(os.RemoveAll(m.DataDir()))
 	}
 }
 
 // restoreAlone makes a stopped member the only one of a new cluster.
-func (s *plane) restoreAlone(m *harness.Server, flags ...string) {
+func (s *archivingCluster) restoreAlone(m *harness.Server, flags ...string) {
 	s.Helper()
 	s.wipe(m)
 	s.wantCtl(true, "", append([]string{
@@ -90,7 +90,7 @@ func (s *plane) restoreAlone(m *harness.Server, flags ...string) {
 }
 
 // waits returns the reason of a member, as its client port tells it, once that has a text.
-func (s *plane) waits(m *harness.Server, text string) (r starts.Reason) {
+func (s *archivingCluster) waits(m *harness.Server, text string) (r starts.Reason) {
 	s.Helper()
 	eventually(s.T, fmt.Sprintf("%s waits with %q", m.Name(), text), func() bool {
 		ctx, cancel := context.WithTimeout(s.Context(), 5*time.Second)
@@ -104,11 +104,11 @@ func (s *plane) waits(m *harness.Server, text string) (r starts.Reason) {
 	return r
 }
 
-func (s *plane) recover(m *harness.Server, args ...string) *exec.Cmd {
+func (s *archivingCluster) recover(m *harness.Server, args ...string) *exec.Cmd {
 	return exec.CommandContext(s.Context(), harness.Build(s, harness.Keelsonctl), append([]string{"recover", "--data-dir=" + m.DataDir()}, args...)...)
 }
 
-func (s *plane) mustRun(cmd *exec.Cmd, text string) {
+func (s *archivingCluster) mustRun(cmd *exec.Cmd, text string) {
 	s.Helper()
 	if out, err := cmd.CombinedOutput(); err != nil || !strings.Contains(string(out), text) {
 		s.Fatalf("%s should say %q: %v\n%s", cmd, text, err, out)
@@ -116,7 +116,7 @@ func (s *plane) mustRun(cmd *exec.Cmd, text string) {
 }
 
 // setBack stores writes, and then gives members the disks that they had before.
-func (s *plane) setBack(members ...*harness.Server) {
+func (s *archivingCluster) setBack(members ...*harness.Server) {
 	images := s.TempDir()
 	for _, m := range s.members {
 		m.Stop()
@@ -139,7 +139,7 @@ func (s *plane) setBack(members ...*harness.Server) {
 func TestSetBack(t *testing.T) {
 	for _, n := range []int{1, 3} {
 		t.Run(fmt.Sprint(n), func(t *testing.T) {
-			s := startPlane(t, n)
+			s := startArchivingCluster(t, n)
 			s.setBack(s.members...)
 			for _, m := range s.members {
 				m.Run()
@@ -164,7 +164,7 @@ func TestSetBack(t *testing.T) {
 
 // TestMostSetBack reverts two of three disks. The third must lead, or its writes would be lost.
 func TestMostSetBack(t *testing.T) {
-	s := startPlane(t, 3)
+	s := startArchivingCluster(t, 3)
 	s.setBack(s.members[1:]...)
 	for _, m := range s.members[1:] {
 		m.Run()
@@ -179,7 +179,7 @@ func TestMostSetBack(t *testing.T) {
 
 // TestDeadLocationStopsNobody restarts a member whose S3 server accepts connections, and never answers.
 func TestDeadLocationStopsNobody(t *testing.T) {
-	s := startPlane(t, 1)
+	s := startArchivingCluster(t, 1)
 	silent, err := new(net.ListenConfig).Listen(t.Context(), "tcp", "127.0.0.1:0")
 	s.check(err)
 	defer func() { s.check(silent.Close()) }()
@@ -192,11 +192,11 @@ func TestDeadLocationStopsNobody(t *testing.T) {
 	awaitLine(t, m, "starting without a look at the backups")
 }
 
-// TestOneObjectionStopsAllFounders builds the machines anew, with other names. Only one has mounted the backups.
-func TestOneObjectionStopsAllFounders(t *testing.T) {
+// TestOneObjectionStopsBootstrap builds the machines anew, with other names. Only one has mounted the backups.
+func TestOneObjectionStopsBootstrap(t *testing.T) {
 	for _, flag := range []string{"--auto-join=true", "--auto-join=false"} {
 		t.Run(flag, func(t *testing.T) {
-			s := startPlane(t, 1)
+			s := startArchivingCluster(t, 1)
 			kill(s.members...)
 			var anew harness.Members
 			for _, name := range []string{"x", "y", "z"} {
@@ -222,7 +222,7 @@ func TestOneObjectionStopsAllFounders(t *testing.T) {
 
 // TestNewAddresses recovers a member on a machine with another address. The others join it there.
 func TestNewAddresses(t *testing.T) {
-	s := startPlane(t, 3, "--auto-join")
+	s := startArchivingCluster(t, 3, "--auto-join")
 	for _, m := range s.members {
 		m.Stop()
 	}
@@ -241,10 +241,10 @@ func TestNewAddresses(t *testing.T) {
 	s.wantKept(moved[1])
 }
 
-// TestPromotionWaits has a cluster that stores its log seldom, and whose standby has seen only one file.
+// TestPromotionWaits has a cluster that archives its WAL seldom, and whose standby has seen only one file.
 func TestPromotionWaits(t *testing.T) {
 	t.Parallel()
-	s := &plane{lost: &lost{T: t, place: t.TempDir()}}
+	s := &archivingCluster{lostCluster: &lostCluster{T: t, place: t.TempDir()}}
 	args := []string{"--snapshot-schedule=@every 1h", "--snapshot-log-interval=8s", "--snapshot-dir=" + s.place}
 	s.members = harness.StartMembers(t, harness.Keelson, 2, harness.Options{Args: args}, nil)
 	command := func(verb string, args ...string) *exec.Cmd {
@@ -262,7 +262,7 @@ func TestPromotionWaits(t *testing.T) {
 
 // TestServingIsNoCopy covers that the member's records do not put off the erasure of deleted Secrets.
 func TestServingIsNoCopy(t *testing.T) {
-	s := startPlane(t, 1)
+	s := startArchivingCluster(t, 1)
 	m := s.members[0]
 	content := strings.Repeat("a deleted Secret ", 1000)
 	client := m.Client(t)

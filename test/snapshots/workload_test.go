@@ -214,7 +214,8 @@ func (w *workload) checkHolds(t *testing.T, c *clientv3.Client, revision int64, 
 		if write.revision > revision {
 			lost = max(lost, w.writes[len(w.writes)-1].at.Sub(write.at))
 		}
-		if write.at.Before(before) && (write.revision > revision || !has[write.user] || !has[write.lease]) {
+		restored := write.revision <= revision && has[write.user] && has[write.lease]
+		if write.at.Before(before) && !restored {
 			t.Fatalf("the state of revision %d lacks %+v, which was acknowledged %s before the limit", revision, write, before.Sub(write.at))
 		}
 	}

@@ -29,29 +29,29 @@ func (p *patient) initialCluster() map[string][]string {
 	return urls
 }
 
-// absentee is a name in --initial-cluster that the cluster lacks.
-type absentee struct {
+// missingMember is a name in --initial-cluster that the cluster lacks.
+type missingMember struct {
 	name     string
 	urls     []string
 	listedBy []string
-	said     *start.Process
+	answer   *start.Process // nil if there is none
 }
 
-// absentees returns them in the order of their names. A member that has not started is known only by its URL.
-func absentees(members []*patient) []*absentee {
-	all := map[string]*absentee{}
+// missingMembers returns them in the order of their names. A member that has not started is known only by its URL.
+func missingMembers(members []*patient) []*missingMember {
+	all := map[string]*missingMember{}
 	for _, p := range members {
 		for name, urls := range p.initialCluster() {
 			if slices.ContainsFunc(members, func(m *patient) bool { return m.Name == name || overlap(m.peerURLs, urls) }) {
 				continue
 			}
 			if all[name] == nil {
-				all[name] = &absentee{name: name, urls: urls}
+				all[name] = &missingMember{name: name, urls: urls}
 			}
 			all[name].listedBy = append(all[name].listedBy, p.Name)
 		}
 	}
-	return slices.SortedFunc(maps.Values(all), func(a, b *absentee) int { return strings.Compare(a.name, b.name) })
+	return slices.SortedFunc(maps.Values(all), func(a, b *missingMember) int { return strings.Compare(a.name, b.name) })
 }
 
 func overlap(a, b []string) bool {
@@ -60,41 +60,41 @@ func overlap(a, b []string) bool {
 
 // checkInitialCluster compares the members with their --initial-cluster, and asks those that are missing.
 func (c *clinic) checkInitialCluster(ctx context.Context, clusterID uint64) {
-	missing := absentees(c.Members)
+	missing := missingMembers(c.Members)
 	stale := make([][]finding, len(c.Members))
 	c.each(len(missing)+len(c.Members), func(i int) {
 		if i < len(c.Members) {
 			stale[i] = c.checkPeerURLs(ctx, c.Members[i])
 		} else {
-			a := missing[i-len(c.Members)]
-			a.said = c.askPeerPort(ctx, a.urls)
+			m := missing[i-len(c.Members)]
+			m.answer = c.askPeerPort(ctx, m.urls)
 		}
 	})
 	c.add(slices.Concat(stale...)...)
 	if len(missing) > 0 {
 		c.add(missingFinding(missing, len(c.Members)))
 	}
-	for _, a := range missing {
-		if a.said == nil || plain(a.said.Name) != a.name { // another server may have got the address
+	for _, m := range missing {
+		if m.answer == nil || plain(m.answer.Name) != m.name { // another server may have got the address
 			continue
 		}
-		told := slices.ContainsFunc(c.Findings, func(f finding) bool { return f.Check == startCheck && f.Of == a.name })
-		if reason := reasonOf(a.said); reason != nil && !told {
-			c.add(waitFinding(a.name, reason))
-		} else if c.servesApart(ctx, a.said, clusterID) {
-			c.add(finding{levelError, secondClusterCheck, a.name,
+		told := slices.ContainsFunc(c.Findings, func(f finding) bool { return f.Check == startCheck && f.Of == m.name })
+		if reason := reasonOf(m.answer); reason != nil && !told {
+			c.add(waitFinding(m.name, reason))
+		} else if c.servesOtherCluster(ctx, m.answer, clusterID) {
+			c.add(finding{levelError, secondClusterCheck, m.name,
 				fmt.Sprintf("accepts writes at %s in another cluster: %s. This one is %s",
-					strings.Join(a.urls, ","), plain(a.said.Side(0).String()), c.ownSide(ctx, a)),
+					strings.Join(m.urls, ","), plain(m.answer.Side(0).String()), c.ownSide(ctx, m)),
 				"Stop the wrong cluster, move the data directories of its members away, and start them again: they then join. " +
-					"If both clusters are meant to run, remove " + a.name + " from --initial-cluster."})
+					"If both clusters are meant to run, remove " + m.name + " from --initial-cluster."})
 		}
 	}
 }
 
-// ownSide describes the examined cluster as a member tells it that lists an absentee.
-func (c *clinic) ownSide(ctx context.Context, a *absentee) string {
+// ownSide describes the examined cluster as a member tells it that lists a missing one.
+func (c *clinic) ownSide(ctx context.Context, m *missingMember) string {
 	for _, p := range c.Members {
-		if !slices.Contains(a.listedBy, p.Name) {
+		if !slices.Contains(m.listedBy, p.Name) {
 			continue
 		}
 		if said := c.askPeerPort(ctx, p.peerURLs); said != nil {
@@ -105,11 +105,11 @@ func (c *clinic) ownSide(ctx context.Context, a *absentee) string {
 }
 
 // missingFinding counts the names that are no members. After a scale-down, the list is at fault, so it is no error.
-func missingFinding(missing []*absentee, members int) finding {
+func missingFinding(missing []*missingMember, members int) finding {
 	var names, listedBy []string
-	for _, a := range missing {
-		names = append(names, a.name)
-		listedBy = append(listedBy, a.listedBy...)
+	for _, m := range missing {
+		names = append(names, m.name)
+		listedBy = append(listedBy, m.listedBy...)
 	}
 	slices.Sort(listedBy)
 	return finding{levelWarning, initialCheck, "",
@@ -118,9 +118,9 @@ func missingFinding(missing []*absentee, members int) finding {
 			strings.Join(slices.Compact(listedBy), ", ") + ". That counts from the next restart."}
 }
 
-// servesApart says whether a process that was no member has a leader in another cluster. A recovery keeps the id of the
-// cluster, so with the same id only a second list tells that from a member that has just joined.
-func (c *clinic) servesApart(ctx context.Context, p *start.Process, clusterID uint64) bool {
+// servesOtherCluster says whether a process that was no member has a leader in another cluster. A recovery keeps the
+// id of the cluster, so with the same id only a second list tells that from a member that has just joined.
+func (c *clinic) servesOtherCluster(ctx context.Context, p *start.Process, clusterID uint64) bool {
 	if !p.Serves || p.ClusterID.IsClone() {
 		return false
 	}
@@ -146,7 +146,8 @@ func (c *clinic) checkPeerURLs(ctx context.Context, p *patient) []finding {
 	if said := c.askPeerPort(ctx, p.peerURLs); said != nil && plain(said.Name) == p.Name { // two names of one machine
 		return nil
 	}
-	listed, flagged := strings.Join(p.peerURLs, ","), strings.Join(urls, ",")
+	listed := strings.Join(p.peerURLs, ",")
+	flagged := strings.Join(urls, ",")
 	return []finding{{levelWarning, "peer URL", p.Name, fmt.Sprintf("the cluster lists it at %s, but --initial-cluster has %s", listed, flagged),
 		fmt.Sprintf("Run: etcdctl member update %s --peer-urls %s (or, if it has not moved, correct --initial-cluster).", p.ID, flagged)}}
 }

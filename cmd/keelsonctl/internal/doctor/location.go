@@ -30,7 +30,7 @@ func examineLocation(p *patient) (found []finding) {
 				"Then put --snapshot-dir on a persistent volume, or use S3: see docs/backup.md."}
 		if labelOf(series, "with_data") == "true" { // such a member is usually a trial
 			f.Level = levelWarning
-			f.Text = f.Text + ", and so is the data directory"
+			f.Text += ", and so is the data directory"
 		}
 		found = append(found, f)
 	}
@@ -53,6 +53,6 @@ func (e *examination) distrustBackups() {
 		return
 	}
 	e.Findings = slices.DeleteFunc(e.Findings, func(f finding) bool {
-		return f.Level == levelOK && slices.Contains([]string{snapshotsCheck, storedLogCheck, rehearsalCheck}, f.Check)
+		return f.Level == levelOK && slices.Contains([]string{snapshotsCheck, walArchiveCheck, rehearsalCheck}, f.Check)
 	})
 }

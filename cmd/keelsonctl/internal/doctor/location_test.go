@@ -37,7 +37,7 @@ func TestExamineLocation(t *testing.T) {
 		if len(e.Findings) != 1 || e.Findings[0].Level != test.level || !strings.Contains(e.Findings[0].Text, text) {
 			t.Errorf("want %s, %s: %+v", test.level, text, e.Findings)
 		}
-		stored := finding{Level: levelOK, Check: storedLogCheck}
+		stored := finding{Level: levelOK, Check: walArchiveCheck}
 		e.add(stored)
 		e.distrustBackups()
 		if trusted := slices.Contains(e.Findings, stored); trusted != (test.level != levelError) {

@@ -72,9 +72,12 @@ func (c *clinic) checkMetrics() {
 		}
 	}
 	c.add(examineSnapshots(c.Members, time.Now())...)
-	c.add(examineStoredLog(c.Members, time.Now())...)
+	c.add(examineWALArchive(c.Members, time.Now())...)
 	c.add(examineRehearsal(c.Members, time.Now())...)
 }
+
+// featuresKnown says whether a missing metric means that the member lacks the feature. An etcd has none of keelson's.
+func (p *patient) featuresKnown() bool { return p.metrics != nil || p.Server == "etcd" }
 
 // scrape has the metrics of a member by name.
 type scrape map[string]*dto.MetricFamily

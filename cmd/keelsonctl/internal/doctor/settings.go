@@ -28,7 +28,7 @@ func settingOf(p procfs.Proc, name string, takesValue bool) (value, where string
 	args, _ := p.CmdLine() // what can't be read shows no flag
 	environ, _ := p.Environ()
 	path, _ := flagOf(args, "config-file", true)
-	if path = cmp.Or(path, variableOf(environ, "ETCD_CONFIG_FILE")); path != "" {
+	if path = cmp.Or(path, envOf(environ, "ETCD_CONFIG_FILE")); path != "" {
 		from := "cwd"
 		if filepath.IsAbs(path) {
 			from = "root" // of the member's container
@@ -40,7 +40,7 @@ func settingOf(p procfs.Proc, name string, takesValue bool) (value, where string
 		where = "its flags"
 	} else {
 		variable := "ETCD_" + strings.ToUpper(strings.ReplaceAll(name, "-", "_"))
-		value = variableOf(environ, variable)
+		value = envOf(environ, variable)
 		where = "the variable " + variable
 	}
 	if value = setting.Clean(value); value == "" {
@@ -100,7 +100,7 @@ func flagOf(args []string, name string, takesValue bool) (value string, given bo
 	return value, given
 }
 
-func variableOf(environ []string, name string) string {
+func envOf(environ []string, name string) string {
 	if i := slices.IndexFunc(environ, func(v string) bool { return strings.HasPrefix(v, name+"=") }); i >= 0 {
 		return environ[i][len(name)+1:]
 	}

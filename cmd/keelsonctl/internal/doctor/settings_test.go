@@ -25,7 +25,8 @@ func TestReserveOfMember(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			e, member := &examination{}, harness.Start(t, harness.Keelson, test.options)
+			e := &examination{}
+			member := harness.Start(t, harness.Keelson, test.options)
 			e.machine(t.Context(), datadir.New(member.DataDir(), ""))
 			found := e.find("free space")
 			if len(found) != 1 || found[0].Level != test.want || strings.Contains(found[0].Do, "1.0 PiB") != (test.want == levelError) {
@@ -38,7 +39,8 @@ func TestReserveOfMember(t *testing.T) {
 // TestWholeBytes wants the size of a snapshot for a store whose file is much smaller.
 func TestWholeBytes(t *testing.T) {
 	t.Parallel()
-	const count, size = 100, 10_000
+	const count = 100
+	const size = 10_000
 	member := harness.Start(t, harness.Keelson, harness.Options{})
 	member.PutSimilar(t, count, size)
 	member.Stop()

@@ -19,8 +19,8 @@ import (
 
 const healthCheck = "health"
 
-// checkHealth tells each member's verdict on itself. It sends a linearizable read to the voters that have none: an etcd
-// or an older keelson never has.
+// checkHealth reports the members that say that they are sick. It sends a linearizable read to the other voters: an
+// etcd or an older keelson never says so.
 func (c *clinic) checkHealth(ctx context.Context) {
 	found := make([]finding, len(c.Members))
 	c.each(len(c.Members), func(i int) {

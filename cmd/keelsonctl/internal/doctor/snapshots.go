@@ -18,8 +18,8 @@ const (
 	dueMetric      = "keelson_snapshot_due_timestamp_seconds" // every member with a schedule has it
 )
 
-// examineSnapshots judges the schedule by the metrics of the members. They know the place and its keys, and doctor does
-// not.
+// examineSnapshots judges the schedule by the metrics of the members. They know the backup location and its keys, and
+// doctor does not.
 func examineSnapshots(members []*patient, now time.Time) (found []finding) {
 	scheduled := func(p *patient) bool { return p.metrics[dueMetric] != nil }
 	if !slices.ContainsFunc(members, scheduled) {
@@ -38,7 +38,7 @@ func examineSnapshots(members []*patient, now time.Time) (found []finding) {
 			found = append(found, failure)
 		case scheduled(p) && p.Role == roleLeader:
 			found = append(found, snapshotAge(p, now))
-		case !scheduled(p) && (p.metrics != nil || p.Server == "etcd"):
+		case !scheduled(p) && p.featuresKnown():
 			f := finding{levelWarning, snapshotsCheck, p.Name, "has no schedule, so no snapshots are made while it leads",
 				"Run all members as keelson, with the same --snapshot-* flags."}
 			if p.Role == roleLeader {
@@ -122,7 +122,9 @@ func snapshotAge(p *patient, now time.Time) finding {
 	// A snapshot that is being made is not overdue.
 	usual := time.Minute + 2*time.Duration(p.metrics.value("keelson_snapshot_duration_seconds")*float64(time.Second))
 	if late := now.Sub(at(dueMetric)); late > usual {
-		f.Level, f.Text, f.Do = levelWarning, f.Text+", and the next one is overdue by "+duration.HumanDuration(late), look
+		f.Level = levelWarning
+		f.Text += ", and the next one is overdue by " + duration.HumanDuration(late)
+		f.Do = look
 		if late > time.Hour { // as for the alert KeelsonBackupOverdue
 			f.Level = levelError
 		}

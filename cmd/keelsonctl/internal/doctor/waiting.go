@@ -22,10 +22,10 @@ import (
 const startCheck = "start"
 
 const (
-	// headStart is the time in which a healthy member answers by gRPC. It then gets no second question.
-	headStart = 500 * time.Millisecond
-	// lastWord is the time for the reason, after gRPC has failed at once.
-	lastWord = time.Second
+	// askStartDelay is the time in which a healthy member answers by gRPC. It then gets no second question.
+	askStartDelay = 500 * time.Millisecond
+	// askStartLimit is the time for the reason, after gRPC has failed at once.
+	askStartLimit = time.Second
 )
 
 // askStart returns what the server at a URL or an endpoint says of its start, or nil.
@@ -55,7 +55,7 @@ func (c *clinic) askPeerPort(ctx context.Context, urls []string) *start.Process 
 	return nil
 }
 
-// orWhy makes a call by gRPC. If that fails, it returns what each of the endpoints says of its start, or nil for it.
+// orWhy makes a call by gRPC. If that fails, it returns what each endpoint says of its start, or nil for it.
 // The questions run beside a slow call, so a dead endpoint costs its time limit once.
 func orWhy(ctx context.Context, env *cli.Env, endpoints []string, call func() error) ([]*start.Process, error) {
 	ctx, cancel := context.WithCancel(ctx)
@@ -68,13 +68,13 @@ func orWhy(ctx context.Context, env *cli.Env, endpoints []string, call func() er
 		}
 	})
 	began := time.Now()
-	defer time.AfterFunc(headStart, ask).Stop()
+	defer time.AfterFunc(askStartDelay, ask).Stop()
 	err := call()
 	if err == nil {
 		return nil, nil
 	}
 	ask()
-	limit := time.AfterFunc(min(lastWord, headStart+lastWord-time.Since(began)), cancel)
+	limit := time.AfterFunc(min(askStartLimit, askStartDelay+askStartLimit-time.Since(began)), cancel)
 	defer limit.Stop()
 	asking.Wait()
 	return said, err
@@ -94,7 +94,7 @@ func reasonOf(p *start.Process) *start.Reason {
 // plain returns a server's text as one line that can't steer a terminal, also in JSON.
 func plain(text string) string { return cli.Printable(strings.Join(strings.Fields(text), " ")) }
 
-// hear takes what the process at a patient's address has said, unless that is another member.
+// hear takes the reason of the process at a member's address, unless that is another member.
 func (p *patient) hear(said *start.Process) {
 	reason := reasonOf(said)
 	if reason == nil {
@@ -108,7 +108,7 @@ func (p *patient) hear(said *start.Process) {
 	}
 }
 
-// waitFinding tells why a member waits. Without a cure, the cause has the advice.
+// waitFinding tells why a member waits. If the reason has no advice of its own, its cause does.
 func waitFinding(name string, r *start.Reason) finding {
 	f := finding{levelError, startCheck, name, r.What, r.Cure}
 	if r.Why != "" {

@@ -58,8 +58,9 @@ func (p *peers) isOwn(urls []string) bool {
 	return slices.ContainsFunc(urls, func(url string) bool { return slices.Contains(p.own, url) })
 }
 
-// CheckSpared returns an error if the cluster would lose its quorum without this member, unless that is its only voter.
-func (n *Node) CheckSpared(ctx context.Context, r *Running) error {
+// CheckQuorumWithoutMember returns an error if the cluster would lose its quorum without this node's member, unless
+// that is its only voter.
+func (n *Node) CheckQuorumWithoutMember(ctx context.Context, r *Running) error {
 	voters := slices.DeleteFunc(slices.Clone(r.Members), func(m *membership.Member) bool { return m.IsLearner })
 	isThis := func(m *membership.Member) bool { return m.Name == n.Settings.Name || n.peers.isOwn(m.PeerURLs) }
 	others := slices.DeleteFunc(slices.Clone(voters), isThis)
@@ -104,7 +105,8 @@ type Peer struct {
 func (n *Node) Others(ctx context.Context, known []Peer) (others []*Peer, quorum bool) {
 	add := func(name string, urls []string) {
 		listed := slices.ContainsFunc(others, func(p *Peer) bool { return slices.Equal(p.URLs, urls) })
-		if !listed && len(urls) > 0 && name != n.Settings.Name && !n.peers.isOwn(urls) {
+		isThis := name == n.Settings.Name || n.peers.isOwn(urls)
+		if !listed && !isThis && len(urls) > 0 {
 			others = append(others, &Peer{Name: cmp.Or(name, urls[0]), URLs: urls})
 		}
 	}

@@ -37,8 +37,8 @@ type Job struct {
 	Admit func(ctx context.Context) error
 	// Withdraw undoes what Change has done outside of this node, if the job is taken back. It may be nil.
 	Withdraw func(ctx context.Context) error
-	// Stuck says what to do if the new member has written to its WAL, and then fails.
-	Stuck string
+	// FailureAdvice says what to do if the new member has written to its WAL, and then fails.
+	FailureAdvice string
 }
 
 // ErrDone is returned by Check if the data need no change, so that the job only starts the node.
@@ -64,7 +64,7 @@ func (n *Node) Run(ctx context.Context, job *Job) (*Result, error) {
 	steps, err := n.prepare(ctx, job)
 	var result *Result
 	if err == nil {
-		result, err = n.take(ctx, steps)
+		result, err = n.runSteps(ctx, steps)
 	}
 	switch {
 	case n.DryRun, n.record == nil:
@@ -76,7 +76,7 @@ func (n *Node) Run(ctx context.Context, job *Job) (*Result, error) {
 		result.Kept = n.Dir.Kept(kept).Data
 		n.Say("The old data are in %s. They have all Secrets: delete them when the cluster works.", result.Kept)
 	}
-	return result, n.forget()
+	return result, n.removeRecord()
 }
 
 // prepare checks a job, records it, and returns its steps.
@@ -87,7 +87,7 @@ func (n *Node) prepare(ctx context.Context, job *Job) ([]step, error) {
 	}
 	began := n.Began(job.Name)
 	if !n.DryRun {
-		if err := n.settle(ctx); err != nil {
+		if err := n.resolveInterrupted(ctx); err != nil {
 			return nil, err
 		}
 	}
@@ -130,8 +130,8 @@ func (n *Node) servicesOn(ctx context.Context) (names []string) {
 	return names
 }
 
-// take shows each step, and takes it.
-func (n *Node) take(ctx context.Context, steps []step) (*Result, error) {
+// runSteps shows each step, and takes it.
+func (n *Node) runSteps(ctx context.Context, steps []step) (*Result, error) {
 	result := &Result{Steps: []string{}, DryRun: n.DryRun}
 	began := time.Now()
 	if n.DryRun {
@@ -231,7 +231,7 @@ func names(pods []*staticPod) string {
 
 // Stop stops the control plane of this node and its member, until a job or Start starts them.
 func (n *Node) Stop(ctx context.Context) (*Result, error) {
-	return n.alone(ctx, n.stopSteps(new(Job)))
+	return n.runUnrecorded(ctx, n.stopSteps(new(Job)))
 }
 
 // Start starts what Stop has stopped. It does not wait for a quorum, which may need other nodes.
@@ -246,20 +246,20 @@ func (n *Node) Start(ctx context.Context) (*Result, error) {
 	for _, p := range slices.Concat(n.apiServers, n.controllers) {
 		steps = append(steps, step{"start " + p.pod.Name, p.start})
 	}
-	return n.alone(ctx, steps)
+	return n.runUnrecorded(ctx, steps)
 }
 
-// alone takes steps that change no data, and so need no record.
-func (n *Node) alone(ctx context.Context, steps []step) (*Result, error) {
+// runUnrecorded takes steps that change no data, and so need no record.
+func (n *Node) runUnrecorded(ctx context.Context, steps []step) (*Result, error) {
 	if !n.DryRun {
-		if err := n.settle(ctx); err != nil {
+		if err := n.resolveInterrupted(ctx); err != nil {
 			return nil, err
 		}
-		if err := n.forget(); err != nil {
+		if err := n.removeRecord(); err != nil {
 			return nil, err
 		}
 	}
-	result, err := n.take(ctx, steps)
+	result, err := n.runSteps(ctx, steps)
 	if err != nil {
 		return nil, fmt.Errorf("correct this, and repeat the command: %w", err)
 	}

@@ -41,7 +41,8 @@ func editManifest(text, container string, p Program) (*editedManifest, error) {
 		return nil, errors.New("write the member's command as a list of etcd and its flags: both images have that program, and no shell")
 	}
 	dropped, removed := p.drops(words)
-	ofCommand, ofArgs := dropped[:len(c.Command)], dropped[len(c.Command):]
+	ofCommand := dropped[:len(c.Command)]
+	ofArgs := dropped[len(c.Command):]
 	c.Image = p.Image
 	c.Command = without(c.Command, ofCommand)
 	c.Args = without(c.Args, ofArgs)

@@ -31,7 +31,7 @@ type memberPod struct {
 
 // memberPod returns the Pod of the settings. pods are all static Pods.
 func (k *kubelet) memberPod(m *settings.Member, pods []*staticPod, warn func(string)) (*memberPod, error) {
-	path, err := k.placeOf(m.File)
+	path, err := k.manifestPath(m.File)
 	if err != nil {
 		return nil, err
 	}
@@ -47,8 +47,8 @@ func (k *kubelet) memberPod(m *settings.Member, pods []*staticPod, warn func(str
 	return &memberPod{p, m.Container(), warn}, nil
 }
 
-// placeOf returns the path of a manifest that is on, or was stopped by keelsonctl or by hand.
-func (k *kubelet) placeOf(file string) (string, error) {
+// manifestPath returns the path of a manifest that is on, or was stopped by keelsonctl or by hand.
+func (k *kubelet) manifestPath(file string) (string, error) {
 	if k.StaticPodPath == "" {
 		return "", errors.New("stop and start the member by hand: the kubelet has no staticPodPath")
 	}

@@ -33,12 +33,12 @@ func newPeers(m *settings.Member) (*peers, error) {
 	tls := &m.PeerTLS
 	cert, certErr := m.Path(cmp.Or(tls.ClientCertFile, tls.CertFile))
 	key, keyErr := m.Path(cmp.Or(tls.ClientKeyFile, tls.KeyFile))
-	authority, authorityErr := m.Path(tls.TrustedCAFile)
-	if err := cmp.Or(certErr, keyErr, authorityErr); err != nil {
+	caFile, caErr := m.Path(tls.TrustedCAFile)
+	if err := cmp.Or(certErr, keyErr, caErr); err != nil {
 		return nil, fmt.Errorf("stop and start the member by hand: in %s, %w", m.File, err)
 	}
 	// Members with --peer-auto-tls have no certificate in their settings, and don't verify each other.
-	files := transport.TLSInfo{CertFile: cert, KeyFile: key, TrustedCAFile: authority, InsecureSkipVerify: cert == ""}
+	files := transport.TLSInfo{CertFile: cert, KeyFile: key, TrustedCAFile: caFile, InsecureSkipVerify: cert == ""}
 	t, err := transport.NewTransport(files, askPeerLimit)
 	if err != nil {
 		return nil, fmt.Errorf("check the peer certificates in %s: %w", m.File, err)

@@ -25,8 +25,8 @@ type Program struct {
 // String implements fmt.Stringer.
 func (p Program) String() string { return cmp.Or(p.Image, p.Path) }
 
-// drops says which words of a command line the program would not know, and returns the names of those flags. Variables
-// and a configuration file can stay: etcd ignores what it does not know there.
+// drops says which words of a command line the program would not know, and returns the names of those flags.
+// Environment variables and a configuration file can stay: etcd ignores what it does not know there.
 func (p Program) drops(words []string) (dropped []bool, flags []string) {
 	if p.Kind != datadir.Etcd {
 		return make([]bool, len(words)), nil

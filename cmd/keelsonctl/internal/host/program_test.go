@@ -41,7 +41,8 @@ func FuzzCommandWords(f *testing.F) {
 }
 
 func TestReadVersions(t *testing.T) {
-	const etcd, keelson = "etcd Version: 3.6.5\nGit SHA: x\n", "keelson Version: 0.3.0\netcd Version: 3.7.5\n"
+	const etcd = "etcd Version: 3.6.5\nGit SHA: x\n"
+	const keelson = "keelson Version: 0.3.0\netcd Version: 3.7.5\n"
 	for _, test := range []struct {
 		kind         datadir.Kind
 		output, want string

@@ -63,8 +63,8 @@ func (r *record) save() error {
 	return fsutil.Replace(recordFile, text, 0o600)
 }
 
-// forget ends the job.
-func (n *Node) forget() error {
+// removeRecord ends the job.
+func (n *Node) removeRecord() error {
 	n.record = nil
 	if err := os.Remove(recordFile); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err

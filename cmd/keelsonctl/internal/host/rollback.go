@@ -14,18 +14,18 @@ import (
 	"keelson.io/keelson/cmd/keelsonctl/internal/cli"
 )
 
-// settle leaves whole data behind a job that was killed: the old ones, unless the new ones were complete.
-func (n *Node) settle(ctx context.Context) error {
+// resolveInterrupted leaves consistent data after a killed job: the old ones, unless the new ones were complete.
+func (n *Node) resolveInterrupted(ctx context.Context) error {
 	r := n.record
 	switch {
 	case r == nil:
 		return nil
 	case r.Changed:
 		n.Say("'keelsonctl %s' was interrupted %s ago, after it had changed the data", r.Job, cli.Age(r.Began))
-		return n.forget()
+		return n.removeRecord()
 	case r.Kept != "" && n.member.isOn(ctx):
 		n.Say("'keelsonctl %s' was interrupted %s ago, and somebody has started the member since", r.Job, cli.Age(r.Began))
-		return n.forget()
+		return n.removeRecord()
 	}
 	n.Say("'keelsonctl %s' was interrupted %s ago: beginning with the data from before it", r.Job, cli.Age(r.Began))
 	return n.putBack()
@@ -77,7 +77,7 @@ func (n *Node) fail(ctx context.Context, job *Job, cause error) error {
 	if interrupted {
 		return errors.Join(fmt.Errorf("repeat the command to finish it: %w", cause), err)
 	}
-	return errors.Join(fmt.Errorf("%w\nThe member keeps its new data. %s", cause, job.Stuck), err, n.forget())
+	return errors.Join(fmt.Errorf("%w\nThe member keeps its new data. %s", cause, job.FailureAdvice), err, n.removeRecord())
 }
 
 // rollBack gives the member its old data and program, and starts what was on.
@@ -109,7 +109,7 @@ func (n *Node) rollBack(ctx context.Context) error {
 	if r.Served {
 		err = startClients(ctx, slices.DeleteFunc(slices.Clone(n.apiServers), func(p *staticPod) bool { return !p.isInPlace() }))
 	}
-	return errors.Join(err, n.forget())
+	return errors.Join(err, n.removeRecord())
 }
 
 // takeBackStart stops the new member, and gives it its old program, unless it has written to its WAL.

@@ -51,7 +51,7 @@ func openUnit(ctx context.Context, m *settings.Member) (*unit, error) {
 func (u *unit) String() string { return u.Name }
 
 // systemctl runs a command that may be repeated. A signal that interrupts a job often goes to the whole process group,
-// and comes twice. The second one must not end the job's way back.
+// and comes twice. The second one must not end the job's rollback.
 func systemctl(ctx context.Context, args ...string) (string, error) {
 	output, err := exec.CommandContext(ctx, "systemctl", args...).CombinedOutput()
 	if exit, ended := errors.AsType[*exec.ExitError](err); ended && !exit.Exited() && ctx.Err() == nil {

@@ -16,7 +16,7 @@ import (
 	"keelson.io/keelson/cmd/keelsonctl/internal/settings"
 )
 
-// The drop-in with another program notes the unit's own ExecStart, to which the way back returns.
+// The drop-in with another program notes the unit's own ExecStart, to which a rollback returns.
 const (
 	ownCommand      = "# The unit's own command:"
 	programTemplate = "# Written by keelsonctl migrate.\n" + ownCommand + " %s\n[Service]\nExecStart=\nExecStart=%s\n"

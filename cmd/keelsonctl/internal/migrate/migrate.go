@@ -63,7 +63,7 @@ func (m *migration) source() (origin, error) {
 	return &directory{target: parseTarget(m.from, m.walDir), etcdVersion: m.etcdVersion, tempDir: m.tempDir, logger: warnings(m.Env)}, nil
 }
 
-// warnings returns a logger that prints warnings, such as that of a torn end of the log.
+// warnings returns a logger that prints warnings, such as that of a torn end of the WAL.
 func warnings(a *cli.Env) *zap.Logger {
 	encoder := zapcore.NewConsoleEncoder(zapcore.EncoderConfig{MessageKey: "msg", LineEnding: zapcore.DefaultLineEnding})
 	return zap.New(zapcore.NewCore(encoder, zapcore.AddSync(a.Err), zap.WarnLevel))
@@ -183,7 +183,7 @@ func (command subcommand) build(m *migration) *cobra.Command {
 			if m.program.String() != "" {
 				return errors.New("add --restart, or leave --image and --program out")
 			}
-			if err := m.checkFrom(command.use, command.founds, command.kine); err != nil {
+			if err := m.checkFrom(command.use, command.bootstraps, command.kine); err != nil {
 				return err
 			}
 			err := command.run(m, cmd.Context())
@@ -195,7 +195,7 @@ func (command subcommand) build(m *migration) *cobra.Command {
 	}
 	f := c.Flags()
 	from := "Data directory of a member that does not run."
-	if command.founds {
+	if command.bootstraps {
 		from = "Data directory of a member that does not run, kine:FILE, or the URL of a running member."
 	} else if command.kine {
 		from = "Data directory of a member that does not run, or kine:FILE."
@@ -206,17 +206,17 @@ func (command subcommand) build(m *migration) *cobra.Command {
 		f.StringVar(&m.to, "to", "", command.to)
 		f.StringVar(&m.toWALDir, "to-wal-dir", "", "Directory of the write-ahead log of --to, if that member has --wal-dir.")
 	}
-	if command.to != "" || command.back {
+	if command.to != "" || command.rollsBack {
 		source.AddTempDir(c, &m.tempDir)
 	}
-	if command.founds || command.starts != "" {
+	if command.bootstraps || command.starts != "" {
 		m.Connection.AddFlags(f)
 	}
-	if command.founds {
+	if command.bootstraps {
 		m.cluster.AddFlags(f)
 		f.DurationVar(&m.idle, "idle", 10*time.Second, "The copy of a running cluster is complete after this time without a write.")
 	}
-	if command.back {
+	if command.rollsBack {
 		f.StringVar(&m.etcdVersion, "etcd-version", "", "Minor version of the etcd to go back to, such as 3.6. Default: that of the cluster, or with --restart that of the new etcd.")
 	}
 	if command.dry {
@@ -233,7 +233,9 @@ func (m *migration) checkFrom(command string, takesURL, takesKine bool) error {
 	if m.from == "" {
 		return errNoSource
 	}
-	if isEndpoint(m.from) && !takesURL || strings.HasPrefix(m.from, kinePrefix) && !takesKine {
+	refusedURL := isEndpoint(m.from) && !takesURL
+	refusedKine := strings.HasPrefix(m.from, kinePrefix) && !takesKine
+	if refusedURL || refusedKine {
 		err := fmt.Errorf("--from %s: 'migrate %s' takes the data directory of a member that does not run", m.from, command)
 		if command == "verify" {
 			return cli.ComparisonError(err)
@@ -278,7 +280,7 @@ func (m *migration) run(ctx context.Context) error {
 	}
 	to := m.target()
 	err = from.migrate(ctx, to)
-	if errors.Is(err, datadir.ErrNotEmpty) && m.isFounded(ctx, from, to) {
+	if errors.Is(err, datadir.ErrNotEmpty) && m.isBootstrapped(ctx, from, to) {
 		err = nil
 	}
 	if err != nil {
@@ -287,9 +289,9 @@ func (m *migration) run(ctx context.Context) error {
 	return m.report(ctx, to)
 }
 
-// isFounded says whether an earlier run has founded the cluster at the target, perhaps killed just afterwards, and the
-// source has no newer revision.
-func (m *migration) isFounded(ctx context.Context, from origin, to target) bool {
+// isBootstrapped says whether an earlier run has bootstrapped the cluster at the target, perhaps killed just
+// afterwards, and the source has no newer revision.
+func (m *migration) isBootstrapped(ctx context.Context, from origin, to target) bool {
 	s, err := from.describe(ctx)
 	if err != nil || !s.Founds {
 		return false
@@ -299,7 +301,11 @@ func (m *migration) isFounded(ctx context.Context, from origin, to target) bool 
 		return false
 	}
 	there, err := to.Inspect(ctx)
-	return err == nil && there.Kind == to.kind && there.Identity == founding.Identity && there.State.Revision == s.Revision
+	if err != nil {
+		return false
+	}
+	sameMember := there.Kind == to.kind && there.Identity == founding.Identity
+	return sameMember && there.State.Revision == s.Revision
 }
 
 func (m *migration) undo(ctx context.Context) error {

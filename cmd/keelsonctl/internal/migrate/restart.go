@@ -51,10 +51,10 @@ func (m *migration) runOnNode(ctx context.Context, command string) error {
 	s.job = &host.Job{
 		Name: strings.TrimSpace("migrate " + command + " --restart " + m.programFlag()), SameData: true,
 		Check: s.check, Change: s.convert, Does: fmt.Sprintf("convert the store in %s for %s", node.Dir.Data, m.program.Kind),
-		Stuck: "Correct the cause, or go back by 'keelsonctl migrate undo --restart'.",
+		FailureAdvice: "Correct the cause, or go back by 'keelsonctl migrate undo --restart'.",
 	}
 	if m.program.Kind == datadir.Etcd {
-		s.job.Stuck = "Correct the cause, or return to keelson by 'keelsonctl migrate run --restart'."
+		s.job.FailureAdvice = "Correct the cause, or return to keelson by 'keelsonctl migrate run --restart'."
 	}
 	result, err := node.Run(ctx, s.job)
 	if err != nil {

@@ -85,7 +85,7 @@ func isBefore(version, other string) bool {
 // checkStopped is the command plan.
 func (s *swap) checkStopped(ctx context.Context) error {
 	found, err := s.source().describe(ctx)
-	// A keelson that has its files and no peer port hangs or crashes at its start. That is when one needs the way back.
+	// A keelson that has its files and no peer port hangs or crashes at its start. That is when one needs to roll back.
 	if errors.Is(err, disk.ErrHeld) && s.program.Kind == datadir.Etcd {
 		return nil
 	}
@@ -121,7 +121,7 @@ func (s *swap) checkRunning(ctx context.Context, running *host.Running) error {
 	if err := s.checkSpace(summary{Directory: s.node.Dir.Data, StoreBytes: size}); err != nil {
 		return err
 	}
-	if err := s.node.CheckSpared(ctx, running); err != nil {
+	if err := s.node.CheckQuorumWithoutMember(ctx, running); err != nil {
 		return err
 	}
 	return s.checkAuthentication(ctx, running)

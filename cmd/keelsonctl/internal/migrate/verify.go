@@ -48,8 +48,8 @@ type comparison struct {
 }
 
 // verify compares two stores at the newest revision that both have. Without --to, they are etcd's and keelson's in one
-// directory. With --to, --from may be kine's file, and
-// the copy must not lack any write, except for the ends of leases.
+// directory. With --to, --from may be kine's file, and the copy must not lack any write, except for the ends of
+// leases.
 func (m *migration) verify(ctx context.Context) error {
 	return cli.ComparisonError(m.compare(ctx))
 }
@@ -67,7 +67,7 @@ func (m *migration) compare(ctx context.Context) (err error) {
 		if err != nil {
 			return fmt.Errorf("%s at revision %d: %w", s.name, c.Revision, source.SpaceError(err))
 		}
-		if m.to != "" { // two stores in one directory share their log
+		if m.to != "" { // two stores in one directory share their WAL
 			if err := s.replay(ctx, m.Err); err != nil {
 				return source.SpaceError(err)
 			}
@@ -85,14 +85,15 @@ func (m *migration) compare(ctx context.Context) (err error) {
 		}
 		incomplete = from.member == nil || !ended // kine does not run after its copy
 	}
-	c.Equal = !incomplete && c.Stores[0].Hash == c.Stores[1].Hash && c.Stores[0].Keys == c.Stores[1].Keys
+	a, b := c.Stores[0], c.Stores[1]
+	c.Equal = !incomplete && a.Hash == b.Hash && a.Keys == b.Keys
 	if err := m.Print(c, cli.Table{Header: []string{"STORE", "REVISION", "COMPARED AT", "HASH", "KEYS"}, Rows: rows}); err != nil || c.Equal {
 		return err
 	}
 	if incomplete {
 		_, _ = fmt.Fprintf(m.Err, "the copy ends at revision %d, and its source at %d: copy it again\n", to.revision, from.revision)
 	}
-	if a, b := c.Stores[0], c.Stores[1]; a.Hash != b.Hash && a.CompactRevision != b.CompactRevision {
+	if a.Hash != b.Hash && a.CompactRevision != b.CompactRevision {
 		_, _ = fmt.Fprintf(m.Err, "the stores are compacted at revisions %d and %d, which alone can make the hashes differ\n", a.CompactRevision, b.CompactRevision)
 	}
 	return cli.ErrDifferent
@@ -161,14 +162,16 @@ func (s *side) importKine(ctx context.Context, file, tempDir string) (err error)
 	if s.temp, err = fsutil.NewScratch(tempDir); err != nil {
 		return err
 	}
-	s.name, s.kind, s.path = kinePrefix+file, datadir.Keelson, filepath.Join(s.temp.Dir(), "keelson.db")
+	s.name = kinePrefix + file
+	s.kind = datadir.Keelson
+	s.path = filepath.Join(s.temp.Dir(), "keelson.db")
 	if err := kine.Import(ctx, file, sqldb.Options{Path: s.path, Clock: clockwork.NewRealClock()}); err != nil {
 		return err
 	}
 	return s.readRevision(ctx)
 }
 
-// replay adds the writes that only the log has, if the store is the current one of its directory.
+// replay adds the writes that only the WAL has, if the store is the current one of its directory.
 func (s *side) replay(ctx context.Context, warnings io.Writer) error {
 	if s.member == nil || s.member.Kind != s.kind {
 		return nil
@@ -199,7 +202,8 @@ func onlyLeasesEnded(ctx context.Context, path string, revision int64) (bool, er
 	leased := map[string]bool{}
 	only := true
 	err := archive.Scan(ctx, path, func(r sqldb.Row) error {
-		if r.Revision > revision && (!r.Tombstone || !leased[string(r.Key)]) {
+		deletesLeasedKey := r.Tombstone && leased[string(r.Key)]
+		if r.Revision > revision && !deletesLeasedKey {
 			only = false
 		}
 		if r.Lease != 0 {

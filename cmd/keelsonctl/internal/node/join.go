@@ -42,7 +42,7 @@ If the command is interrupted, repeat it.`,
 		return n.Run(ctx, &host.Job{
 			Name: "node join " + j.url, Check: j.check, Replaces: "join",
 			Change: j.add, Does: "add the member to the cluster as a learner", Admit: j.promote, Withdraw: j.withdraw,
-			Stuck: "Correct the cause, and repeat the command.",
+			FailureAdvice: "Correct the cause, and repeat the command.",
 		})
 	})
 	return cmd
@@ -65,7 +65,7 @@ func (j *joiner) close() {
 // members returns the members after a linearizable read.
 func (j *joiner) members(ctx context.Context) (list *clientv3.MemberListResponse, err error) {
 	if j.client == nil {
-		// The client outlives Ctrl-C, because the way back needs it.
+		// The client outlives Ctrl-C, because a rollback needs it.
 		if j.client, err = j.Connection.Connect(context.WithoutCancel(ctx), j.url); err != nil {
 			return nil, err
 		}
@@ -181,9 +181,9 @@ func (j *joiner) withdraw(ctx context.Context) error {
 // turnLimit is how long a node waits while another one joins.
 const turnLimit = 15 * time.Minute
 
-// passing are the refusals after which another try may succeed. The last three come if the members have changed
-// since they were listed, as by the last request of a join that was killed.
-var passing = []error{
+// temporaryRefusals are the refusals after which another try may succeed. The last three come if the members have
+// changed since they were listed, as by the last request of a join that was killed.
+var temporaryRefusals = []error{
 	rpctypes.ErrUnhealthy, rpctypes.ErrTooManyLearners,
 	rpctypes.ErrMemberNotFound, rpctypes.ErrMemberExist, rpctypes.ErrPeerURLExist,
 }
@@ -195,8 +195,8 @@ func (j *joiner) retry(ctx context.Context, change func(context.Context) error) 
 		ask, cancel := context.WithTimeout(ctx, 2*j.Connection.CommandTimeout)
 		err := change(ask)
 		cancel()
-		passes := slices.ContainsFunc(passing, func(refusal error) bool { return errors.Is(err, refusal) })
-		if !passes || time.Now().After(end) {
+		temporary := slices.ContainsFunc(temporaryRefusals, func(refusal error) bool { return errors.Is(err, refusal) })
+		if !temporary || time.Now().After(end) {
 			return err
 		}
 		if err.Error() != said {

@@ -42,7 +42,8 @@ func sideIn(ctx context.Context, dir string) (side catalog.Side, err error) {
 
 // sideOf describes the cluster of a member. Each entry that its store lacks adds at most one revision.
 func sideOf(ctx context.Context, s *datadir.Survivor) (side catalog.Side, err error) {
-	side.ID, side.Cluster = archive.ID(s.ClusterID), archive.ID(s.ClusterID)
+	side.ID = archive.ID(s.ClusterID)
+	side.Cluster = archive.ID(s.ClusterID)
 	side.Revision = s.State.Revision + int64(s.LastIndex-s.State.AppliedIndex)
 	for _, m := range s.Members {
 		side.Members = append(side.Members, cmp.Or(m.Name, archive.ID(m.ID).String()))

@@ -29,25 +29,25 @@ import (
 type state string
 
 const (
-	stateSelf     state = "this member"
-	stateSilent   state = "not reachable"
-	stateEmpty    state = "has no data"
-	stateDamaged  state = "has damaged data"
-	stateForeign  state = "of another cluster"
-	stateStarting state = "starting"
-	stateUnknown  state = "can't be asked" // something accepts connections at its address
-	stateRuns     state = "runs without a leader"
-	stateWaits    state = "waits at its start"
-	stateLed      state = "has a leader"
+	stateSelf         state = "this member"
+	stateUnreachable  state = "not reachable"
+	stateEmpty        state = "has no data"
+	stateCorrupt      state = "has damaged data"
+	stateOtherCluster state = "of another cluster"
+	stateStarting     state = "starting"
+	stateUnknown      state = "can't be asked" // something accepts connections at its address
+	stateNoLeader     state = "runs without a leader"
+	stateWaits        state = "waits at its start"
+	stateHasLeader    state = "has a leader"
 )
 
-// entry is the last entry of a log.
+// entry is the last entry of a raft log.
 type entry struct {
 	Term  uint64 `json:"term"`
 	Index uint64 `json:"index"`
 }
 
-// after compares two logs as an election does.
+// after compares two raft logs as an election does.
 func (e *entry) after(other *entry) bool {
 	return cmp.Or(cmp.Compare(e.Term, other.Term), cmp.Compare(e.Index, other.Index)) > 0
 }
@@ -60,7 +60,7 @@ type member struct {
 	Learner  bool     `json:"learner"`
 	State    state    `json:"state"`
 	Last     *entry   `json:"last_entry,omitempty"`
-	// Error says why the member is silent, or can't be asked.
+	// Error says why the member is unreachable, or can't be asked.
 	Error string `json:"error,omitempty"`
 }
 
@@ -73,8 +73,8 @@ type asker struct {
 	timeout time.Duration
 }
 
-// survey returns all members with their answers, in the order of their names.
-func survey(ctx context.Context, s *datadir.Survivor, transport http.RoundTripper, timeout time.Duration) []*member {
+// askMembers returns all members with their answers, in the order of their names.
+func askMembers(ctx context.Context, s *datadir.Survivor, transport http.RoundTripper, timeout time.Duration) []*member {
 	a := asker{peerapi.NewClient(transport), types.ID(s.ClusterID), timeout}
 	known := s.Members
 	if !slices.ContainsFunc(known, func(m sqlstore.Member) bool { return m.ID == s.MemberID }) {
@@ -83,8 +83,9 @@ func survey(ctx context.Context, s *datadir.Survivor, transport http.RoundTrippe
 	var all []*member
 	var asking sync.WaitGroup
 	for _, k := range known {
-		m := &member{Name: k.Name, ID: types.ID(k.ID).String(), PeerURLs: k.PeerURLs, Learner: k.IsLearner, State: stateSilent}
-		if all = append(all, m); k.ID == s.MemberID {
+		m := &member{Name: k.Name, ID: types.ID(k.ID).String(), PeerURLs: k.PeerURLs, Learner: k.IsLearner, State: stateUnreachable}
+		all = append(all, m)
+		if k.ID == s.MemberID {
 			m.State = stateSelf
 			m.Last = &entry{s.LastTerm, s.LastIndex}
 			continue
@@ -92,10 +93,13 @@ func survey(ctx context.Context, s *datadir.Survivor, transport http.RoundTrippe
 		asking.Go(func() {
 			for _, url := range m.PeerURLs {
 				state, last, err := a.ask(ctx, url)
-				if m.State, m.Last, m.Error = state, last, ""; err != nil {
+				m.State = state
+				m.Last = last
+				m.Error = ""
+				if err != nil {
 					m.Error = err.Error()
 				}
-				if m.State != stateSilent {
+				if m.State != stateUnreachable {
 					return
 				}
 			}
@@ -106,8 +110,8 @@ func survey(ctx context.Context, s *datadir.Survivor, transport http.RoundTrippe
 	return all
 }
 
-// ask asks the member at a peer URL. Only a member to which no connection can be made counts as silent: a failed
-// handshake or a late answer is a sign of life.
+// ask asks the member at a peer URL. Only a member to which no connection can be made counts as unreachable: a
+// failed handshake or a late answer shows that something runs there.
 func (a asker) ask(ctx context.Context, url string) (state, *entry, error) {
 	ctx, cancel := context.WithTimeout(ctx, a.timeout)
 	defer cancel()
@@ -118,7 +122,7 @@ func (a asker) ask(ctx context.Context, url string) (state, *entry, error) {
 	if err != nil && connected.Load() { // a member may wait at its start, with or without data
 		if p, err := start.Ask(ctx, a.peers, url); err == nil && p.Phase == start.Waiting && p.ClusterID != 0 {
 			if types.ID(p.ClusterID) != a.cluster {
-				return stateForeign, nil, nil
+				return stateOtherCluster, nil, nil
 			}
 			return stateWaits, &entry{p.Term, p.Index}, nil
 		}
@@ -126,7 +130,7 @@ func (a asker) ask(ctx context.Context, url string) (state, *entry, error) {
 		case autojoin.Empty:
 			return stateEmpty, nil, nil
 		case autojoin.Damaged:
-			return stateDamaged, nil, nil
+			return stateCorrupt, nil, nil
 		case autojoin.Starting:
 			return stateStarting, nil, nil
 		}
@@ -138,21 +142,21 @@ func (a asker) ask(ctx context.Context, url string) (state, *entry, error) {
 	case errors.As(err, &starting):
 		return stateEmpty, nil, nil
 	case err != nil && !connected.Load():
-		return stateSilent, nil, err
+		return stateUnreachable, nil, err
 	case err != nil:
 		return stateUnknown, nil, err
 	case view.ID() != a.cluster:
-		return stateForeign, nil, nil
+		return stateOtherCluster, nil, nil
 	}
 	at, err := a.peers.Position(ctx, url)
 	switch {
 	case err == nil && at.Leader != 0:
-		return stateLed, &entry{at.Term, at.Index}, nil
+		return stateHasLeader, &entry{at.Term, at.Index}, nil
 	case err == nil:
-		return stateRuns, &entry{at.Term, at.Index}, nil
+		return stateNoLeader, &entry{at.Term, at.Index}, nil
 	}
 	if _, err := a.peers.NewestCluster(ctx, url); err == nil { // which needs a quorum
-		return stateLed, nil, nil
+		return stateHasLeader, nil, nil
 	}
-	return stateRuns, nil, fmt.Errorf("it may be an etcd or an older keelson: %w", err)
+	return stateNoLeader, nil, fmt.Errorf("it may be an etcd or an older keelson: %w", err)
 }

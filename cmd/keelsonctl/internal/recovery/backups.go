@@ -24,10 +24,10 @@ import (
 	"keelson.io/keelson/sqlstore/archive"
 )
 
-// surveyTimeout bounds the look at the backup location, which may have been lost with the cluster.
-const surveyTimeout = 30 * time.Second
+// backupsTimeout bounds the look at the backup location, which may have been lost with the cluster.
+const backupsTimeout = 30 * time.Second
 
-// compare tells the survivor and the result what the backups have. loss is the refusal to lose stored writes, or nil.
+// compare notes in s and r what the backups have. loss is the refusal to lose writes that are backed up, or nil.
 func (c *command) compare(ctx context.Context, s *datadir.Survivor, args []string, r *result) (loss, err error) {
 	described, err := sqlstore.Describe(&s.State)
 	if err != nil || s.Kind != datadir.Keelson {
@@ -45,7 +45,7 @@ func (c *command) compare(ctx context.Context, s *datadir.Survivor, args []strin
 	if len(args) == 0 && described.Timeline != "" {
 		c.Warn("name the backup location, as PLACE or by --settings: this cluster stores its log, and the backups may have later writes than this member")
 	} else if len(args) > 0 {
-		if read, err := c.survey(ctx, args[0]); err != nil {
+		if read, err := c.readBackups(ctx, args[0]); err != nil {
 			c.Warn(fmt.Sprintf("the backups may have later writes than this member, and can't be read: %v", err))
 		} else {
 			backups = read
@@ -75,7 +75,7 @@ func (c *command) compare(ctx context.Context, s *datadir.Survivor, args []strin
 	return fmt.Errorf("%s\nThe reason: %s. To give them up, add --lose-stored-writes", instead, why), nil
 }
 
-// laterSides tells the survivor all revisions that are known, and returns the sides whose writes it would give up.
+// laterSides notes in s the highest known revision, and returns the sides whose writes a recovery would give up.
 func (c *command) laterSides(ctx context.Context, s *datadir.Survivor, own catalog.Side, backups *catalog.Catalog) ([]catalog.Side, error) {
 	above, err := c.readAbove(ctx)
 	if err != nil {
@@ -106,15 +106,15 @@ func (c *command) restoreCommand(place string, side catalog.Side, r *result) str
 	return strings.Join(append(words, source.RestoreFlags(c.flags)...), " ")
 }
 
-// survey reads the ends of the timelines of a backup location.
-func (c *command) survey(ctx context.Context, arg string) (*catalog.Catalog, error) {
-	return fsutil.Within(ctx, clockwork.NewRealClock(), surveyTimeout, func(ctx context.Context) (*catalog.Catalog, error) {
+// readBackups reads the ends of the timelines of a backup location.
+func (c *command) readBackups(ctx context.Context, arg string) (*catalog.Catalog, error) {
+	return fsutil.Within(ctx, clockwork.NewRealClock(), backupsTimeout, func(ctx context.Context) (*catalog.Catalog, error) {
 		place, err := c.places.OpenLocation(ctx, arg)
 		if err != nil {
 			return nil, err
 		}
-		// Only a whole listing finds a successor that has stored its log, and no snapshot yet.
-		all, err := fsutil.Within(ctx, clockwork.NewRealClock(), surveyTimeout/2, func(ctx context.Context) (*catalog.Catalog, error) {
+		// Only a whole listing finds a successor that has a WAL archive, and no snapshot yet.
+		all, err := fsutil.Within(ctx, clockwork.NewRealClock(), backupsTimeout/2, func(ctx context.Context) (*catalog.Catalog, error) {
 			return catalog.Read(ctx, place, time.Now())
 		})
 		if err == nil {

@@ -4,6 +4,6 @@
 // Package recovery is the command recover: one member continues alone, after its cluster has lost the quorum for good.
 //
 // The command asks the other members at their peer URLs, because a member that was started without a quorum does not
-// answer clients (ask.go). It goes on only if no answer speaks against it (judge.go). No flag overrules an answer: the
+// answer clients (ask.go). It goes on only if no answer speaks against it (check.go). No flag overrules an answer: the
 // operator stops that member instead, which is needed anyway. Package datadir changes the files.
 package recovery

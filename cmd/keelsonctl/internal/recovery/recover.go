@@ -35,7 +35,7 @@ import (
 type command struct {
 	*cli.Env
 	dataDir, walDir, copyDir string
-	cert, key, authority     string
+	cert, key, caFile        string
 	above                    string
 	timeout                  time.Duration
 	dryRun, loseWrites       bool
@@ -90,7 +90,7 @@ certificates and PLACE: see --settings.`,
 	f.StringVar(&c.copyDir, "copy-dir", "", "Directory in which the copy is made. Default: the data directory.")
 	f.StringVar(&c.cert, "peer-cert-file", "", "File of a certificate that the members accept from each other.")
 	f.StringVar(&c.key, "peer-key-file", "", "File of that certificate's key.")
-	f.StringVar(&c.authority, "peer-trusted-ca-file", "", "File of the authority that signed the members' certificates.")
+	f.StringVar(&c.caFile, "peer-trusted-ca-file", "", "File of the authority that signed the members' certificates.")
 	f.DurationVar(&c.timeout, "command-timeout", 5*time.Second, "Time limit to ask another member.")
 	f.BoolVar(&c.dryRun, "dry-run", false, "Show the last entries, and change nothing.")
 	f.BoolVar(&c.restart, "restart", false, "Stop the member of this machine, and start it afterwards.")
@@ -135,7 +135,7 @@ func (c *command) run(ctx context.Context, args []string) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, s.Close()) }()
-	r := &result{DataDir: c.dataDir, DryRun: c.dryRun, Members: survey(ctx, s, peers, c.timeout)}
+	r := &result{DataDir: c.dataDir, DryRun: c.dryRun, Members: askMembers(ctx, s, peers, c.timeout)}
 	if err := errors.Join(ctx.Err(), c.printMembers(r.Members)); err != nil {
 		return err
 	}
@@ -148,7 +148,7 @@ func (c *command) run(ctx context.Context, args []string) (err error) {
 	}
 	alone, err := s.Check()
 	if err == nil && !alone {
-		err = cmp.Or(judge(r.Members), checkAlarms(s), loss)
+		err = cmp.Or(checkMembers(r.Members), checkAlarms(s), loss)
 	}
 	if err != nil {
 		return err
@@ -183,7 +183,7 @@ func (c *command) transport() (http.RoundTripper, error) {
 	}
 	files := transport.TLSInfo{
 		CertFile: file(c.cert, "CERT_FILE", "CERT"), KeyFile: file(c.key, "KEY_FILE", "KEY"),
-		TrustedCAFile: file(c.authority, "TRUSTED_CA_FILE", "CACERT"),
+		TrustedCAFile: file(c.caFile, "TRUSTED_CA_FILE", "CACERT"),
 	}
 	t, err := transport.NewTransport(files, c.timeout)
 	if err != nil {
@@ -201,7 +201,7 @@ type result struct {
 	Needed bool   `json:"needed"`
 	DryRun bool   `json:"dry_run,omitempty"`
 	Copy   string `json:"copy,omitempty"`
-	// LastRevision is that of the last write in the log. The store continues at Revision.
+	// LastRevision is that of the last write in the WAL. The store continues at Revision.
 	LastRevision int64 `json:"last_revision,omitempty"`
 	Revision     int64 `json:"revision,omitempty"`
 	// LastWrite is the time of that write, if it is known.
@@ -217,13 +217,14 @@ func (c *command) printMembers(members []*member) error {
 	t := cli.Table{Header: []string{"MEMBER", "PEER URL", "ROLE", "TERM", "LAST ENTRY", "STATE"}}
 	for _, m := range members {
 		role := "voter"
-		term := "-"
-		index := "-"
 		if m.Learner {
 			role = "learner"
 		}
+		term := "-"
+		index := "-"
 		if m.Last != nil {
-			term, index = fmt.Sprint(m.Last.Term), fmt.Sprint(m.Last.Index)
+			term = fmt.Sprint(m.Last.Term)
+			index = fmt.Sprint(m.Last.Index)
 		}
 		t.Rows = append(t.Rows, []string{m.String(), strings.Join(m.PeerURLs, ","), role, term, index, string(m.State)})
 	}

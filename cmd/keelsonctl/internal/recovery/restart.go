@@ -26,7 +26,7 @@ func (c *command) runOnNode(ctx context.Context, args []string) error {
 		Name: "recover --restart", Final: true,
 		Check:  func(ctx context.Context) error { return c.checkOnNode(ctx, node, args) },
 		Change: func(ctx context.Context) error { return explain(c.run(ctx, args)) }, Does: "make the member the only one",
-		Stuck: "Correct the cause, and run 'keelsonctl node start'.",
+		FailureAdvice: "Correct the cause, and run 'keelsonctl node start'.",
 	})
 	if err != nil || c.dryRun {
 		return err

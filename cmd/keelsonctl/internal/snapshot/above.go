@@ -65,7 +65,7 @@ func seenInDirectory(ctx context.Context, dir, tempDir string, m *archive.Manife
 	if member.LogErr != nil {
 		return s, fmt.Errorf("--above %s: %w", dir, member.LogErr)
 	}
-	// Each entry in the log after the store's adds at most one revision.
+	// Each entry in the WAL after the store's adds at most one revision.
 	s = &restore.Seen{Revision: member.State.Revision + int64(len(member.Entries)), Name: dir, InStore: true}
 	s.Continues, _ = m.ContinuedIn(ctx, member.Path) // an error is no proof
 	return s, ctx.Err()

@@ -27,7 +27,7 @@ func parseAt(text string, now time.Time) (catalog.Moment, error) {
 		return catalog.Moment{Index: index}, nil
 	}
 	switch clean {
-	case "": // a variable of the shell may be unset
+	case "": // a shell variable may be unset
 		return catalog.Moment{}, errors.New("--at is empty: give latest, or a moment like " + moment.Help)
 	case archive.LatestName, "now":
 		return catalog.Moment{}, nil

@@ -22,8 +22,8 @@ import (
 	"keelson.io/keelson/sqlstore/archive"
 )
 
-// following has the flags of snapshot restore --follow.
-type following struct {
+// followFlags has the flags of snapshot restore --follow.
+type followFlags struct {
 	on           bool
 	poll, maxLag time.Duration
 	listen       string
@@ -31,7 +31,7 @@ type following struct {
 
 // addFollow adds --follow to the command restore.
 func (a *app) addFollow(cmd *cobra.Command, p *source.Places, r *restoration) {
-	var f following
+	var f followFlags
 	flags := cmd.Flags()
 	flags.BoolVar(&f.on, "follow", false, "Keep --data-dir up to date from a PLACE, as a standby for \"snapshot promote\".")
 	flags.DurationVar(&f.poll, "poll-interval", standby.DefaultPoll, "With --follow: time between two listings of the log.")
@@ -69,7 +69,7 @@ func firstChanged(cmd *cobra.Command, names ...string) string {
 	return ""
 }
 
-func (a *app) follow(ctx context.Context, p *source.Places, arg string, r *restoration, f *following) error {
+func (a *app) follow(ctx context.Context, p *source.Places, arg string, r *restoration, f *followFlags) error {
 	if r.dataDir == "" {
 		return errors.New("--follow needs --data-dir")
 	}
@@ -104,7 +104,7 @@ func (a *app) follow(ctx context.Context, p *source.Places, arg string, r *resto
 	return nil
 }
 
-// printStatus prints one line. A follower does not fail because its log does.
+// printStatus prints one line. A follower goes on even if its output fails.
 func (a *app) printStatus(s standby.Status) {
 	if a.Output == cli.FormatTable {
 		_, _ = fmt.Fprintln(a.Out, cli.Printable(s.String()))

@@ -14,9 +14,9 @@ import (
 	"keelson.io/keelson/sqlstore/archive"
 )
 
-// moveMembers sets --initial-cluster to the list in the member's settings, if the moment lacks this member: the cluster
-// is restored on new machines. Otherwise the moment knows better. Each node of kubeadm lists only those that have come
-// before it, and such lists would found several clusters.
+// moveMembers sets --initial-cluster to the list in the member's settings, if the restored members lack this one: the
+// cluster is restored on new machines. Otherwise the restored members count. Each node of kubeadm lists only those that
+// have come before it, and such lists would bootstrap several clusters.
 func (a *app) moveMembers(r *restoration, members []archive.Member) error {
 	c := &r.cluster
 	if a.Settings == nil || c.Alone || r.flags.Changed("initial-cluster") {
@@ -24,14 +24,22 @@ func (a *app) moveMembers(r *restoration, members []archive.Member) error {
 	}
 	addressed := r.flags.Changed("initial-advertise-peer-urls")
 	isThis := func(name string, urls []string) bool {
-		return name == c.Name && (!addressed || slices.Equal(slices.Sorted(slices.Values(urls)), slices.Sorted(slices.Values(c.AdvertisePeerURLs))))
+		if name != c.Name {
+			return false
+		}
+		if !addressed { // the flag's default says nothing of this member
+			return true
+		}
+		return slices.Equal(slices.Sorted(slices.Values(urls)), slices.Sorted(slices.Values(c.AdvertisePeerURLs)))
 	}
 	voters := slices.DeleteFunc(slices.Clone(members), func(m archive.Member) bool { return m.Name == "" || m.Learner })
 	if slices.ContainsFunc(voters, func(m archive.Member) bool { return isThis(m.Name, m.PeerURLs) }) {
 		return nil
 	}
 	list, err := types.NewURLsMap(strings.Join(setting.Split(a.Settings.InitialCluster), ","))
-	if own := list[c.Name]; err == nil && own != nil && isThis(c.Name, own.StringSlice()) && len(list) >= len(voters) {
+	own := list[c.Name]
+	listsThis := err == nil && own != nil && isThis(c.Name, own.StringSlice())
+	if listsThis && len(list) >= len(voters) {
 		if len(list) > 1 {
 			a.Warn(fmt.Sprintf("give --initial-cluster to each node that prints other members: the backups lack %s with its address, "+
 				"so the members are those of %s", c.Name, a.Settings.File))

@@ -18,8 +18,8 @@ import (
 	"keelson.io/keelson/sqlstore/archive/timeline"
 )
 
-// listPlace prints the snapshots of a place, and the periods of its log.
-func (a *app) listPlace(ctx context.Context, place archive.Place, onlyLog bool) error {
+// listLocation prints the snapshots of a backup location, and the periods of its WAL archive.
+func (a *app) listLocation(ctx context.Context, place archive.Place, onlyLog bool) error {
 	all, err := archive.List(ctx, place)
 	if err != nil {
 		return err
@@ -41,7 +41,7 @@ func (a *app) listPlace(ctx context.Context, place archive.Place, onlyLog bool) 
 		_, err := fmt.Fprintln(a.Err, "no log is stored in this place")
 		return err
 	} else if onlyLog {
-		return a.Print(withDescents(c, spans), spanTable(spans))
+		return a.Print(describeSpans(c, spans), spanTable(spans))
 	}
 	defer a.reportOthers(ctx, place, "These files have no manifest of their own. If one is a snapshot, name it as PLACE/FILE:")
 	if err := a.printSnapshots(all, c.Snapshots, spans, "NAME", "no snapshots with a manifest"); err != nil || !table {
@@ -59,8 +59,8 @@ func (a *app) listPlace(ctx context.Context, place archive.Place, onlyLog bool) 
 	return spanTable(spans).Write(a.Out)
 }
 
-// reach returns the last moment to which the log leads from a snapshot, or the zero value.
-func reach(m *archive.Manifest, spans []timeline.Span) timeline.Edge {
+// restorableTo returns the last point in time to which the WAL archive leads from a snapshot, or the zero value.
+func restorableTo(m *archive.Manifest, spans []timeline.Span) timeline.Edge {
 	for _, s := range spans {
 		if s.State == timeline.Restorable && s.Timeline == m.Timeline && s.From.Index <= m.RaftIndex && m.RaftIndex <= s.To.Index {
 			return s.To
@@ -94,7 +94,7 @@ func (a *app) warnOfSpans(spans []timeline.Span) {
 	}
 }
 
-// usualLag is the time for which a snapshot may be ahead of the log without a fault.
+// usualLag is the time for which a snapshot may be ahead of the WAL archive without a fault.
 const usualLag = time.Minute
 
 // verifiedLog is the result of snapshot verify --log.
@@ -108,7 +108,7 @@ type verifiedLog struct {
 	Problems  []string `json:"problems"`
 }
 
-// verifyLog checks the log of a place, and says no more than the checks have shown.
+// verifyLog checks the WAL archive of a backup location, and says no more than the checks have shown.
 func (a *app) verifyLog(ctx context.Context, place archive.Place, hasKey bool) error {
 	audit, err := timeline.Examine(ctx, place)
 	if err != nil {
@@ -138,7 +138,7 @@ func (a *app) verifyLog(ctx context.Context, place archive.Place, hasKey bool) e
 	}
 	if a.Output != cli.FormatTable {
 		return errors.Join(append(problems, a.Print(v, cli.Table{}))...)
-	} else if len(problems) > 0 { // the table would call a damaged period restorable
+	} else if len(problems) > 0 { // the table would call a corrupt period restorable
 		return errors.Join(problems...)
 	}
 	files := fmt.Sprintf("%d files (%s)", v.Files, humanize.IBytes(uint64(v.Size)))

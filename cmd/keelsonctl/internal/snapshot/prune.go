@@ -55,7 +55,7 @@ its cluster may still run.`,
 	return cmd
 }
 
-// parse returns the policy, which keeps all without --keep, and the retention of the log.
+// parse returns the policy, which keeps all without --keep, and the retention of the WAL archive.
 func (o *pruning) parse() (policy archive.Policy, log timeline.Retention, err error) {
 	switch {
 	case o.dropLog != "" && o.keep+o.keepLog+o.cluster != "":
@@ -98,10 +98,10 @@ func (a *app) prune(ctx context.Context, p *source.Places, arg string, o pruning
 		return err
 	}
 	title := "REMOVED"
-	none := "nothing to remove"
 	if o.dryRun {
 		title = "WOULD BE REMOVED"
 	}
+	none := "nothing to remove"
 	if o.keepLog != "" {
 		none = "no snapshot to remove"
 	}
@@ -133,7 +133,7 @@ func (a *app) reportOthers(ctx context.Context, place archive.Place, title strin
 	_, _ = fmt.Fprintf(a.Err, "%s\n  %s\n", title, strings.Join(others, "\n  "))
 }
 
-// chooseCluster returns the cluster that --cluster names, or the only one of a place.
+// chooseCluster returns the cluster that --cluster names, or the only one in a backup location.
 func chooseCluster(ctx context.Context, place archive.Place, cluster string) (id archive.ID, found bool, left []string, err error) {
 	all, err := archive.List(ctx, place)
 	if err != nil || len(all) == 0 {

@@ -16,8 +16,8 @@ import (
 	"keelson.io/keelson/sqlstore/archive/timeline"
 )
 
-// expireLog applies a retention to the log of a cluster, whose present timeline is that of its newest snapshot with
-// one.
+// expireLog applies a retention to the WAL archive of a cluster. The cluster's present timeline is that of its newest
+// snapshot with one.
 func (a *app) expireLog(ctx context.Context, place archive.Place, cluster archive.ID, r timeline.Retention, dryRun bool) error {
 	c, err := timeline.Survey(ctx, place)
 	if err != nil {
@@ -37,7 +37,7 @@ func (a *app) expireLog(ctx context.Context, place archive.Place, cluster archiv
 	return err
 }
 
-// dropLog removes the whole log of a timeline.
+// dropLog removes the whole WAL archive of a timeline.
 func (a *app) dropLog(ctx context.Context, place archive.Place, o pruning) error {
 	k := timeline.Keeper{Place: place, Clock: clockwork.NewRealClock(), DryRun: o.dryRun}
 	c, err := catalog.Read(ctx, place, time.Now())
@@ -74,7 +74,7 @@ func (a *app) checkStopped(ctx context.Context, c *catalog.Catalog, id archive.I
 			return fmt.Errorf("it may still run: %w", err)
 		}
 	}
-	// A URL such as localhost means another machine here, so the files have the last word.
+	// A URL such as localhost means another machine here, so the files decide.
 	return c.AwaitStopped(ctx, catalog.Watch{Log: c.Log, Clock: clockwork.NewRealClock(), End: c.Files.Of(id).End(), Tell: a.Warn})
 }
 

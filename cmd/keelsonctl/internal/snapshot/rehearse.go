@@ -51,7 +51,7 @@ failed or is overdue. Run it daily, on a machine that has the private key.`,
 
 // rehearsed is one restore in the result of snapshot rehearse.
 type rehearsed struct {
-	Moment   reachedMoment `json:"moment"`
+	Moment   restoredPoint `json:"moment"`
 	Snapshot string        `json:"snapshot"`
 	Replayed uint64        `json:"replayed_entries"`
 	Hashes   int           `json:"compared_hashes"`
@@ -73,7 +73,8 @@ func (a *app) rehearse(ctx context.Context, h *restore.Rehearsal) error {
 		receipt.Error = failure.Error()
 	}
 	if len(passed) > 0 {
-		receipt.Revision, receipt.Seconds = passed[0].Revision, passed[0].Took.Round(time.Millisecond).Seconds()
+		receipt.Revision = passed[0].Revision
+		receipt.Seconds = passed[0].Took.Round(time.Millisecond).Seconds()
 	}
 	if h.Timeline == 0 { // the receipt is about what a restore would choose
 		if err := receipt.Store(ctx, h.Place); err != nil {
@@ -95,7 +96,7 @@ func (a *app) printRehearsed(passed []restore.Tried) error {
 		}
 		took := s.Took.Round(time.Millisecond)
 		r := rehearsed{
-			Moment:   reachedMoment{Timeline: s.Timeline, Index: s.Index, Revision: s.Revision, Time: s.Time.UTC(), HashKV: s.Moment.HashKV},
+			Moment:   restoredPoint{Timeline: s.Timeline, Index: s.Index, Revision: s.Revision, Time: s.Time.UTC(), HashKV: s.Moment.HashKV},
 			Snapshot: s.Base.Name, Replayed: s.Index - s.Base.RaftIndex, Hashes: s.Hashes, Objects: s.Moment.Objects(), Seconds: took.Seconds(),
 		}
 		all = append(all, r)

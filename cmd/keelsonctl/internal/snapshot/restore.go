@@ -40,9 +40,9 @@ type restoration struct {
 	at            string
 	timeline      archive.ID
 	source.Reading
-	// place is the backup location of the argument.
-	place string
-	flags *pflag.FlagSet
+	// location is the backup location of the argument.
+	location string
+	flags    *pflag.FlagSet
 	// now is the time from which --at counts.
 	now time.Time
 
@@ -126,15 +126,17 @@ func (r *restoration) addFlags(f *pflag.FlagSet) {
 // restore finds the plan that the argument and the flags name, and follows it.
 func (a *app) restore(ctx context.Context, p *source.Places, arg string, r *restoration) (err error) {
 	hasAt := r.flags.Changed("at")
-	if !hasAt && (r.flags.Changed("alone") || r.flags.Changed("timeline") && !source.NamesLatest(arg)) {
+	timelineNeedsAt := r.flags.Changed("timeline") && !source.NamesLatest(arg)
+	needsAt := r.flags.Changed("alone") || timelineNeedsAt
+	if needsAt && !hasAt {
 		return errors.New("--alone and --timeline need --at, such as --at latest")
 	}
 	if err := r.checkAbove(); err != nil {
 		return err
 	}
-	r.place = source.WholePlace(arg)
+	r.location = source.WholePlace(arg)
 	if namesSnapshot := !hasAt || source.NamesLatest(arg); namesSnapshot {
-		r.place = r.place[:max(strings.LastIndex(r.place, "/"), 1)]
+		r.location = r.location[:max(strings.LastIndex(r.location, "/"), 1)]
 	}
 	var at catalog.Moment
 	if hasAt {
@@ -148,14 +150,14 @@ func (a *app) restore(ctx context.Context, p *source.Places, arg string, r *rest
 			return err
 		}
 		if hasAt || len(c.Timelines) > 0 { // else the search for a snapshot says what there is
-			return a.restoreMoment(ctx, c, at, r)
+			return a.restorePointInTime(ctx, c, at, r)
 		}
 	}
 	return p.WithSnapshot(ctx, arg, r.Reading, func(s *source.Snapshot) error { return a.restoreSnapshot(ctx, s, r) })
 }
 
-// restoreMoment restores a moment of a backup location.
-func (a *app) restoreMoment(ctx context.Context, c *catalog.Catalog, at catalog.Moment, r *restoration) error {
+// restorePointInTime restores a point in time from a backup location.
+func (a *app) restorePointInTime(ctx context.Context, c *catalog.Catalog, at catalog.Moment, r *restoration) error {
 	plan, err := c.Plan(ctx, at, r.timeline)
 	if err != nil {
 		return err
@@ -176,10 +178,12 @@ func (a *app) restoreSnapshot(ctx context.Context, s *source.Snapshot, r *restor
 		return err
 	}
 	c, err := catalog.Read(ctx, s.Place, time.Now())
-	tolerated := m.ClusterID == 0 || errors.Is(err, fs.ErrPermission) || errors.Is(err, archive.ErrRefused)
-	if err != nil && (ctx.Err() != nil || !tolerated) {
-		return s.Failed(err)
-	} else if err != nil {
+	if err != nil {
+		denied := errors.Is(err, fs.ErrPermission) || errors.Is(err, archive.ErrRefused)
+		tolerated := denied || m.ClusterID == 0 // only a manifest has the id
+		if ctx.Err() != nil || !tolerated {
+			return s.Failed(err)
+		}
 		a.Warn(fmt.Sprint("later backups may have higher revisions, but the backup location can't be listed: ", err))
 		c = new(catalog.Catalog)
 	}
@@ -194,7 +198,7 @@ func (a *app) restoreSnapshot(ctx context.Context, s *source.Snapshot, r *restor
 	return a.run(ctx, b, r)
 }
 
-// run makes the member. A dry run does all of that in a temporary folder.
+// run makes the member. A dry run does all of that in a temporary directory.
 func (a *app) run(ctx context.Context, b restore.Builder, r *restoration) (err error) {
 	r.dataDir = cmp.Or(r.dataDir, r.cluster.Name+".keelson")
 	if r.clone && !r.flags.Changed("initial-cluster") {
@@ -211,7 +215,7 @@ func (a *app) run(ctx context.Context, b restore.Builder, r *restoration) (err e
 		}
 	}
 	if b.Advise == nil {
-		b.Advise = func(left catalog.LeftOut) string { return r.adviceFor(left, b.Catalog, r.place) }
+		b.Advise = func(left catalog.LeftOut) string { return r.adviceFor(left, b.Catalog, r.location) }
 	}
 	q := restore.Request{Builder: b, Dir: datadir.New(r.dataDir, r.walDir), Clone: r.clone}
 	q.Seen = func(ctx context.Context, m *archive.Manifest) (*restore.Seen, error) { return a.seen(ctx, r, m) }

@@ -11,12 +11,12 @@ import (
 	"keelson.io/keelson/internal/shell"
 )
 
-// adviceFor returns catalog.LeftOut.How with a whole command. Without a place, that takes the backup location from the
+// adviceFor returns catalog.LeftOut.How with a whole command. Without a location, that command takes the one in the
 // settings.
-func (r *restoration) adviceFor(left catalog.LeftOut, backups *catalog.Catalog, place string) string {
+func (r *restoration) adviceFor(left catalog.LeftOut, backups *catalog.Catalog, location string) string {
 	words := []string{"keelsonctl snapshot restore"}
-	if place != "" {
-		words = append(words, shell.Quote(place))
+	if location != "" {
+		words = append(words, shell.Quote(location))
 	}
 	words = append(words, catalog.LastWriteFlags(left.Timeline, left.Revision))
 	words = append(words, source.RestoreFlags(r.flags)...)

@@ -24,7 +24,7 @@ import (
 // restored is the result of snapshot restore.
 type restored struct {
 	DataDir string `json:"data_dir"`
-	// Revision is the restored store's, and SnapshotRevision that of the moment.
+	// Revision is the restored store's, and SnapshotRevision that of the restored point in time.
 	Revision         int64              `json:"revision"`
 	SnapshotRevision int64              `json:"snapshot_revision"`
 	Above            int64              `json:"above"`
@@ -32,7 +32,7 @@ type restored struct {
 	DryRun           bool               `json:"dry_run,omitempty"`
 	Resources        []archive.Resource `json:"resources"`
 	Snapshot         restoredFrom       `json:"snapshot"`
-	Moment           reachedMoment      `json:"moment"`
+	Moment           restoredPoint      `json:"moment"`
 	Replayed         uint64             `json:"replayed_entries"`
 	Hashes           int                `json:"compared_hashes"`
 	LeftOut          []catalog.LeftOut  `json:"left_out"`
@@ -42,8 +42,8 @@ type restored struct {
 	*restore.Notes
 
 	base    *archive.Manifest
-	members []archive.Member // of the moment
-	several bool
+	members []archive.Member // at the restored point in time
+	several bool             // the new cluster has more than one member
 }
 
 // restoredFrom names the snapshot of a restore. What is not known of a file without a manifest is left out.
@@ -54,8 +54,8 @@ type restoredFrom struct {
 	Objects   int64      `json:"objects"`
 }
 
-// reachedMoment is the last entry of a restored store.
-type reachedMoment struct {
+// restoredPoint is the last entry of a restored store.
+type restoredPoint struct {
 	Timeline archive.ID `json:"timeline,omitzero"`
 	Index    uint64     `json:"index"`
 	Revision int64      `json:"revision"`
@@ -69,7 +69,7 @@ func describe(s *restore.Restored, c *founding.Cluster, r *restoration) *restore
 		DataDir: r.dataDir, Revision: s.Continues(), SnapshotRevision: s.Revision, Above: s.Height.Revision, Reason: s.Height.Reason,
 		DryRun: r.dryRun, Resources: s.Moment.Resources,
 		Snapshot: restoredFrom{Name: s.Base.Name, Time: s.Base.Time, ClusterID: s.Base.ClusterID, Objects: s.Base.Objects()},
-		Moment:   reachedMoment{Timeline: s.Timeline, Index: s.Index, Revision: s.Revision, Time: s.Time.UTC(), HashKV: s.Moment.HashKV},
+		Moment:   restoredPoint{Timeline: s.Timeline, Index: s.Index, Revision: s.Revision, Time: s.Time.UTC(), HashKV: s.Moment.HashKV},
 		Replayed: s.Index - s.Base.RaftIndex, Hashes: s.Hashes, LeftOut: append([]catalog.LeftOut{}, s.LeftOut...),
 		ClusterID: archive.ID(s.Founding.ClusterID), InitialCluster: c.Members, Notes: s.Notes,
 		base: s.Base, members: s.Moment.Members, several: len(s.Founding.Founders) > 1,
@@ -84,7 +84,8 @@ func (out *restored) head() cli.Table {
 		}
 		return ", " + cli.Age(t) + " ago"
 	}
-	m, cluster := out.Moment, clusterOf(out.base)
+	m := out.Moment
+	cluster := clusterOf(out.base)
 	for _, member := range out.base.Members {
 		cluster += ", member " + cmp.Or(member.Name, member.ID.String())
 	}
@@ -116,10 +117,10 @@ func (a *app) printRestored(out *restored, r *restoration) error {
 		return err
 	}
 	what := "snapshot"
-	verb := "was"
-	if r.flags.Changed("at") || out.Replayed > 0 {
+	if out.isPointInTime(r) {
 		what = "state"
 	}
+	verb := "was"
 	if out.DryRun {
 		verb = "would be"
 	}
@@ -134,8 +135,9 @@ func (a *app) printRestored(out *restored, r *restoration) error {
 		return err
 	}
 	notes := *out.Notes
-	if out.Moment.Timeline == 0 {
-		notes.Changed, notes.Incomplete = nil, "" // no log tells
+	if out.Moment.Timeline == 0 { // only a WAL archive shows later changes
+		notes.Changed = nil
+		notes.Incomplete = ""
 	}
 	if err := printNotes(a.Out, &notes); err != nil || out.DryRun || r.restart {
 		return err
@@ -150,11 +152,17 @@ Next:
 	return err
 }
 
+// isPointInTime says whether a point in time was restored, and not just a snapshot that the user has named.
+func (out *restored) isPointInTime(r *restoration) bool {
+	return r.flags.Changed("at") || out.Replayed > 0
+}
+
 // howToStart says what the other members need.
 func (out *restored) howToStart(r *restoration) string {
 	const same = "    Each must print the cluster %s: members of different moments refuse each other."
-	switch m := out.Moment; {
-	case out.several && m.Timeline != 0 && (r.flags.Changed("at") || out.Replayed > 0):
+	m := out.Moment
+	switch {
+	case out.several && m.Timeline != 0 && out.isPointInTime(r):
 		return fmt.Sprintf("Restore each other member with --timeline %s --at entry:%d, then start all.\n"+same, m.Timeline, m.Index, out.ClusterID)
 	case out.several:
 		return fmt.Sprintf("Restore each other member from the snapshot %s, then start all.\n"+same, out.base.Name, out.ClusterID)

@@ -46,7 +46,7 @@ func (a *app) restoreOnNode(ctx context.Context, p *source.Places, arg string, r
 	_, err = r.node.Run(ctx, &host.Job{
 		Name: n.name(), Check: n.check, Replaces: "restore",
 		Change: n.change, Does: "restore the backups",
-		Stuck: "Correct the cause, and run 'keelsonctl node start', or restore again.",
+		FailureAdvice: "Correct the cause, and run 'keelsonctl node start', or restore again.",
 	})
 	if err != nil || r.dryRun {
 		return err

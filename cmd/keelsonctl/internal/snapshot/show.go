@@ -36,7 +36,7 @@ The periods come from the names of files: "snapshot verify --log" reads them.`,
 			if err != nil {
 				return err
 			}
-			return a.listPlace(cmd.Context(), place, onlyLog)
+			return a.listLocation(cmd.Context(), place, onlyLog)
 		},
 	}
 	cmd.Flags().BoolVar(&onlyLog, "log", false, "List only the periods of the log.")
@@ -50,7 +50,7 @@ type listed struct {
 	ClusterID archive.ID     `json:"cluster_id"`
 	Format    archive.Format `json:"format"`
 	Size      int64          `json:"size"`
-	// Timeline is that of the snapshot's log, and RestorableTo the last moment to which the log leads from it.
+	// Timeline is the snapshot's, and RestorableTo the last point in time to which the WAL archive leads from it.
 	Timeline     archive.ID    `json:"timeline,omitzero"`
 	RestorableTo timeline.Edge `json:"restorable_to,omitzero"`
 }
@@ -70,7 +70,8 @@ func (a *app) printSnapshots(all []archive.Snapshot, manifests []*archive.Manife
 	for i, s := range all {
 		items[i] = listed{Name: s.Name, Time: s.Time, ClusterID: s.ClusterID, Format: s.Format, Size: s.Size}
 		if m := byName[s.Name]; m != nil {
-			items[i].Timeline, items[i].RestorableTo = m.Timeline, reach(m, spans)
+			items[i].Timeline = m.Timeline
+			items[i].RestorableTo = restorableTo(m, spans)
 		}
 		t.Rows = append(t.Rows, []string{
 			s.Name, cli.Age(s.Time), s.ClusterID.String(), string(s.Format), humanize.IBytes(uint64(s.Size)),

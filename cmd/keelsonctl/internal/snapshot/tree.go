@@ -26,14 +26,14 @@ func treeTable(c *catalog.Catalog) cli.Table {
 				continue
 			}
 			name := t.ID.String()
-			cause := cmp.Or(string(t.Cause()), "unknown")
-			latest := ""
 			if t.ID == 0 {
 				name = "(no log)"
 			}
+			cause := cmp.Or(string(t.Cause()), "unknown")
 			if t.Descent != nil && t.Descent.Parent.Revision != 0 {
 				cause += fmt.Sprint(" from rev:", t.Descent.Parent.Revision)
 			}
+			latest := ""
 			if slices.Contains(heads, t) && len(heads) > 1 {
 				latest = "ambiguous"
 			} else if slices.Contains(heads, t) {
@@ -55,12 +55,13 @@ type describedSpan struct {
 	Members []string      `json:"members,omitempty"`
 }
 
-func withDescents(c *catalog.Catalog, spans []timeline.Span) []describedSpan {
+func describeSpans(c *catalog.Catalog, spans []timeline.Span) []describedSpan {
 	all := make([]describedSpan, len(spans))
 	for i, s := range spans {
 		all[i].Span = s
 		if t := c.Timeline(s.Timeline); t != nil {
-			all[i].Cause, all[i].Members = t.Cause(), t.Members()
+			all[i].Cause = t.Cause()
+			all[i].Members = t.Members()
 			if t.Parent != nil {
 				all[i].Parent = t.Parent.ID
 			}

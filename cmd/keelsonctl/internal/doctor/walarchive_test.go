@@ -14,7 +14,7 @@ import (
 	"keelson.io/keelson/metrics"
 )
 
-func TestExamineStoredLog(t *testing.T) {
+func TestExamineWALArchive(t *testing.T) {
 	now := time.Unix(1e9, 0)
 	type shipping = metrics.Shipping
 	leader := func(change func(*shipping)) *patient {
@@ -70,7 +70,7 @@ func TestExamineStoredLog(t *testing.T) {
 		{[]*patient{twoPeriods}, levelOK, "from 1970-01-01T00:02:00Z to 1970-01-01T00:03:00Z can be restored"},
 		{[]*patient{twoPeriods, {Role: roleFollower, Server: "etcd"}}, levelWarning, "does not store"},
 	} {
-		found := examineStoredLog(test.members, now)
+		found := examineWALArchive(test.members, now)
 		if !slices.ContainsFunc(found, func(f finding) bool { return f.Level == test.level && strings.Contains(f.Text, test.text) }) {
 			t.Errorf("want %s, %s: %+v", test.level, test.text, found)
 		}

@@ -17,7 +17,7 @@ import (
 	"keelson.io/keelson/test/harness"
 )
 
-// shipping returns the flags of a member that stores its log in a place.
+// shipping returns the flags of a member with a WAL archive in a backup location.
 func shipping(place string) []string {
 	return []string{"--snapshot-dir=" + place, "--snapshot-schedule=@every 1h", "--snapshot-log-interval=100ms", harness.SnapshotEachMiB}
 }
@@ -46,7 +46,7 @@ func objectJSON(api, kind, namespace, name, metadata, rest string) string {
 	return fmt.Sprintf(`{"apiVersion":%q,"kind":%q,"metadata":{"namespace":%q,"name":%q,"uid":"%s-1"%s}%s}`, api, kind, namespace, name, name, metadata, rest)
 }
 
-// TestRestoreAt loses three members, and brings a moment back with one command for each.
+// TestRestoreAt loses three members, and restores a point in time with one command for each.
 func TestRestoreAt(t *testing.T) {
 	t.Parallel()
 	ctx := t.Context()
@@ -54,7 +54,8 @@ func TestRestoreAt(t *testing.T) {
 	old := harness.StartMembers(t, harness.Keelson, 3, harness.Options{Args: shipping(place)}, nil)
 	old.Age(t, place)
 	c := old[0].Client(t)
-	const secret, settings = "/registry/secrets/default/brief", "/registry/configmaps/default/settings"
+	const secret = "/registry/secrets/default/brief"
+	const settings = "/registry/configmaps/default/settings"
 	first := put(ctx, t, c, settings, objectJSON("v1", "ConfigMap", "default", "settings", "", `,"data":{"a":"first"}`))
 	put(ctx, t, c, settings, objectJSON("v1", "ConfigMap", "default", "settings", "", `,"data":{"a":"second"}`))
 	existed := put(ctx, t, c, secret, objectJSON("v1", "Secret", "default", "brief", "", `,"data":{"value":"aHVudGVyMg=="}`))

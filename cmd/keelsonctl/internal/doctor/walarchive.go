@@ -15,78 +15,78 @@ import (
 )
 
 const (
-	storedLogCheck     = "stored-log"
+	walArchiveCheck    = "stored-log"
 	secondClusterCheck = "second-cluster"
-	logMetric          = "keelson_snapshot_log_"
+	archiveMetric      = "keelson_snapshot_log_"
 	listPeriods        = "keelsonctl snapshot ls PLACE lists the periods."
 )
 
-// examineStoredLog judges the log that the leader stores beside the snapshots, by the metrics of the members.
-func examineStoredLog(members []*patient, now time.Time) (found []finding) {
-	ships := func(p *patient) bool { return p.metrics[logMetric+"interval_seconds"] != nil }
-	if !slices.ContainsFunc(members, ships) {
+// examineWALArchive checks the WAL archive, which the leader writes, by the metrics of the members.
+func examineWALArchive(members []*patient, now time.Time) (found []finding) {
+	archives := func(p *patient) bool { return p.metrics[archiveMetric+"interval_seconds"] != nil }
+	if !slices.ContainsFunc(members, archives) {
 		return nil
 	}
 	var complete float64 // a new leader may not know it yet
 	for _, p := range members {
-		complete = max(complete, p.metrics.value(logMetric+"complete_timestamp_seconds"))
+		complete = max(complete, p.metrics.value(archiveMetric+"complete_timestamp_seconds"))
 	}
 	for _, p := range members {
 		switch {
-		case ships(p) && p.Role == roleLeader:
-			found = slices.Concat(found, []finding{logAge(p, complete, now)}, logPeriods(p), otherTimelines(p, now))
-		case !ships(p) && (p.metrics != nil || p.Server == "etcd"):
-			f := finding{levelWarning, storedLogCheck, p.Name, "does not store the log while it leads",
+		case archives(p) && p.Role == roleLeader:
+			found = slices.Concat(found, []finding{archiveAge(p, complete, now)}, archivePeriods(p), otherTimelines(p, now))
+		case !archives(p) && p.featuresKnown():
+			f := finding{levelWarning, walArchiveCheck, p.Name, "does not store the log while it leads",
 				"Run all members as keelson, with the same --snapshot-log-interval."}
 			if p.Role == roleLeader {
 				f.Level = levelError
 			}
 			found = append(found, f)
 		}
-		if p.metrics.value(logMetric+"forks_total") > 0 {
-			found = append(found, finding{levelError, storedLogCheck, p.Name,
+		if p.metrics.value(archiveMetric+"forks_total") > 0 {
+			found = append(found, finding{levelError, walArchiveCheck, p.Name,
 				"has found a fork since its start: another machine has stored a log under this cluster's timeline",
 				"Stop the cloned machine, or give it a place of its own. " + listPeriods})
 		}
-		if n := p.metrics.value(logMetric + "gaps_total"); n > 0 {
-			found = append(found, finding{levelWarning, storedLogCheck, p.Name, fmt.Sprintf("has noticed gaps in the log since its start (%.0f)", n),
+		if n := p.metrics.value(archiveMetric + "gaps_total"); n > 0 {
+			found = append(found, finding{levelWarning, walArchiveCheck, p.Name, fmt.Sprintf("has noticed gaps in the log since its start (%.0f)", n),
 				"The member's log says why. " + listPeriods})
 		}
 	}
 	return found
 }
 
-// logAge says how much would be lost with all members.
-func logAge(p *patient, complete float64, now time.Time) finding {
+// archiveAge says how much would be lost with all members.
+func archiveAge(p *patient, complete float64, now time.Time) finding {
 	const look = "The member's log says why. Until the log is stored, make snapshots by hand: keelsonctl snapshot save PLACE"
 	if complete == 0 {
-		return finding{levelWarning, storedLogCheck, p.Name,
+		return finding{levelWarning, walArchiveCheck, p.Name,
 			"no write is known to be stored yet: the first snapshot is being made, or the place does not answer", look}
 	}
 	age := max(now.Sub(time.Unix(int64(complete), 0)), 0)
 	// The slack is for the clocks of two machines, and for the time that doctor takes.
-	usual := 30*time.Second + 3*logInterval(p)
+	usual := 30*time.Second + 3*archiveInterval(p)
 	if age <= usual {
-		return finding{levelOK, storedLogCheck, p.Name, "all writes up to " + duration.HumanDuration(age) + " ago are stored", ""}
+		return finding{levelOK, walArchiveCheck, p.Name, "all writes up to " + duration.HumanDuration(age) + " ago are stored", ""}
 	}
-	f := finding{levelWarning, storedLogCheck, p.Name, "the log is late: the writes of the last " + duration.HumanDuration(age) + " are not stored", look}
+	f := finding{levelWarning, walArchiveCheck, p.Name, "the log is late: the writes of the last " + duration.HumanDuration(age) + " are not stored", look}
 	if age > usual+5*time.Minute {
 		f.Level = levelError
 	}
 	return f
 }
 
-// logPeriods names the periods that can be restored, and the gaps between them.
-func logPeriods(p *patient) (found []finding) {
+// archivePeriods names the periods that can be restored, and the gaps between them.
+func archivePeriods(p *patient) (found []finding) {
 	edges := map[string]string{}
-	for _, series := range p.metrics[logMetric+"period_timestamp_seconds"].GetMetric() {
+	for _, series := range p.metrics[archiveMetric+"period_timestamp_seconds"].GetMetric() {
 		edges[labelOf(series, "period")+labelOf(series, "edge")] = time.Unix(int64(series.GetGauge().GetValue()), 0).UTC().Format(time.RFC3339)
 	}
 	for i := len(edges)/2 - 1; i >= 0; i-- { // 0 is the newest
 		from, to := edges[strconv.Itoa(i)+"from"], edges[strconv.Itoa(i)+"to"]
-		found = append(found, finding{levelOK, storedLogCheck, p.Name, fmt.Sprintf("every moment from %s to %s can be restored", from, to), ""})
+		found = append(found, finding{levelOK, walArchiveCheck, p.Name, fmt.Sprintf("every moment from %s to %s can be restored", from, to), ""})
 		if i > 0 {
-			found = append(found, finding{levelWarning, storedLogCheck, p.Name,
+			found = append(found, finding{levelWarning, walArchiveCheck, p.Name,
 				fmt.Sprintf("the log has a gap from %s to %s", to, edges[strconv.Itoa(i-1)+"from"]),
 				"Only snapshots can be restored in it. " + listPeriods})
 		}
@@ -96,13 +96,13 @@ func logPeriods(p *patient) (found []finding) {
 
 // splitBrain shows both sides of each pair of clusters that have served, by the timeline of the other one.
 func splitBrain(p *patient) map[string]finding {
-	written := p.metrics.by(logMetric+"side_timestamp_seconds", "timeline")
+	written := p.metrics.by(archiveMetric+"side_timestamp_seconds", "timeline")
 	show := func(side *dto.Metric) string {
 		id := labelOf(side, "timeline")
 		return fmt.Sprintf("the timeline %s of %s, up to rev:%.0f (%s)", plain(id), plain(labelOf(side, "members")),
 			side.GetGauge().GetValue(), time.Unix(int64(written[id]), 0).UTC().Format(time.RFC3339))
 	}
-	sides := p.metrics[logMetric+"side_revision"].GetMetric()
+	sides := p.metrics[archiveMetric+"side_revision"].GetMetric()
 	i := slices.IndexFunc(sides, func(side *dto.Metric) bool { return labelOf(side, "side") == "own" })
 	found := map[string]finding{}
 	for _, other := range sides {
@@ -119,7 +119,7 @@ func splitBrain(p *patient) map[string]finding {
 				"To keep the timeline %[2]s, run: %[3]s%[1]s. If both are meant to run, first give one a backup location of its own.", own, plain(id), drop)}
 		if labelOf(other, "side") == "foreign" {
 			f.Level = levelWarning
-			f.Check = storedLogCheck
+			f.Check = walArchiveCheck
 			f.Do += " They are of different stores, so also move the snapshots of the wrong one away."
 		}
 		found[id] = f
@@ -127,35 +127,35 @@ func splitBrain(p *patient) map[string]finding {
 	return found
 }
 
-// otherTimelines tells a second cluster from a predecessor. A log without a snapshot has no sides to show.
+// otherTimelines tells a split brain from a predecessor. A WAL archive without a snapshot has no sides to show.
 func otherTimelines(p *patient, now time.Time) (found []finding) {
-	rivals := p.metrics.by(logMetric+"rival_timestamp_seconds", "timeline")
+	lastArchived := p.metrics.by(archiveMetric+"rival_timestamp_seconds", "timeline")
 	split := splitBrain(p)
-	for _, id := range slices.Sorted(maps.Keys(rivals)) {
+	for _, id := range slices.Sorted(maps.Keys(lastArchived)) {
 		if f, both := split[id]; both {
 			found = append(found, f)
 			continue
 		}
-		age := max(now.Sub(time.Unix(int64(rivals[id]), 0)), 0)
+		age := max(now.Sub(time.Unix(int64(lastArchived[id]), 0)), 0)
 		stored := fmt.Sprintf("the timeline %s has stored its log in this cluster's backup location %s ago", plain(id), duration.HumanDuration(age))
-		found = append(found, finding{levelWarning, storedLogCheck, p.Name, `a restore of "latest" is refused, or takes another cluster: ` + stored,
+		found = append(found, finding{levelWarning, walArchiveCheck, p.Name, `a restore of "latest" is refused, or takes another cluster: ` + stored,
 			listPeriods + " If its cluster runs, give it a backup location of its own. If nobody needs its writes, run: " +
 				"keelsonctl snapshot prune PLACE --drop-log " + plain(id) + " (if it is of another store, also move its snapshots away). " +
 				"Until then, restore with --timeline."})
 	}
-	n := p.metrics.value(logMetric + "other_timelines")
+	n := p.metrics.value(archiveMetric + "other_timelines")
 	if n == 0 || len(found) > 0 {
 		return found
 	}
-	f := finding{levelOK, storedLogCheck, p.Name, fmt.Sprintf("the place has the logs of other timelines (%.0f), with their Secrets", n),
+	f := finding{levelOK, walArchiveCheck, p.Name, fmt.Sprintf("the place has the logs of other timelines (%.0f), with their Secrets", n),
 		"The log from before a restore goes by itself, after --snapshot-log-retention."}
-	if p.metrics[logMetric+"rivals"] == nil { // its release does not tell which kind they are
+	if p.metrics[archiveMetric+"rivals"] == nil { // its release does not tell which kind they are
 		f.Level = levelWarning
-		f.Do = f.Do + " " + listPeriods + " snapshot prune --drop-log is only for a timeline that nobody needs: its moments are then lost."
+		f.Do += " " + listPeriods + " snapshot prune --drop-log is only for a timeline that nobody needs: its moments are then lost."
 	}
 	return []finding{f}
 }
 
-func logInterval(p *patient) time.Duration {
-	return time.Duration(p.metrics.value(logMetric+"interval_seconds") * float64(time.Second))
+func archiveInterval(p *patient) time.Duration {
+	return time.Duration(p.metrics.value(archiveMetric+"interval_seconds") * float64(time.Second))
 }

@@ -8,8 +8,8 @@ import (
 	"slices"
 )
 
-// judge returns why this member must not continue alone, or nil.
-func judge(members []*member) error {
+// checkMembers returns why this member must not continue alone, or nil.
+func checkMembers(members []*member) error {
 	find := func(is func(*member) bool) *member {
 		if i := slices.IndexFunc(members, is); i >= 0 {
 			return members[i]
@@ -17,17 +17,17 @@ func judge(members []*member) error {
 		return nil
 	}
 	in := func(s state) *member { return find(func(m *member) bool { return m.State == s }) }
-	if m := in(stateLed); m != nil {
+	if m := in(stateHasLeader); m != nil {
 		return fmt.Errorf("the cluster has its quorum: %s has a leader. Start this member, or replace it. "+
 			"If the data of this member are to replace those of the cluster, stop all others first", m)
 	}
-	voters := 0
-	alive := 0
+	var voters, alive int
 	for _, m := range members {
-		if !m.Learner {
-			voters++
+		if m.Learner {
+			continue
 		}
-		if !m.Learner && (m.State == stateSelf || m.State == stateRuns) {
+		voters++
+		if m.State == stateSelf || m.State == stateNoLeader {
 			alive++
 		}
 	}
@@ -41,12 +41,12 @@ func judge(members []*member) error {
 		return fmt.Errorf("%s accepts connections, and may have a quorum or a newer log, but can't be asked: %s. "+
 			"Set --peer-cert-file, --peer-key-file and --peer-trusted-ca-file as the member has them, or stop %[1]s", m, m.Error)
 	}
-	if m := find(func(m *member) bool { return m.State == stateRuns && m.Last == nil }); m != nil {
+	if m := find(func(m *member) bool { return m.State == stateNoLeader && m.Last == nil }); m != nil {
 		return fmt.Errorf("%s runs, but does not tell its last entry (%s). Stop it, and run this command there with --dry-run, which shows the entry", m, m.Error)
 	}
 	newest := in(stateSelf)
 	for _, m := range members {
-		if m.Last != nil && (m.Last.after(newest.Last) || !newest.Last.after(m.Last) && newest.Learner && !m.Learner) {
+		if m.isPreferredTo(newest) {
 			newest = m
 		}
 	}
@@ -58,4 +58,18 @@ func judge(members []*member) error {
 			"To give them up, stop %[1]s and repeat the command", newest)
 	}
 	return fmt.Errorf("%[1]s has a newer log, with writes that would be lost. Stop %[1]s, and run the command there", newest)
+}
+
+// isPreferredTo says whether m should continue rather than other, whose last entry must be known.
+func (m *member) isPreferredTo(other *member) bool {
+	switch {
+	case m.Last == nil:
+		return false
+	case m.Last.after(other.Last):
+		return true
+	case other.Last.after(m.Last):
+		return false
+	}
+	// The logs are equal, and only a voter can continue.
+	return other.Learner && !m.Learner
 }
