@@ -60,25 +60,32 @@ func NewCommand(env *cli.Env) *cobra.Command {
 	dataDir, walDir := "", ""
 	cmd := &cobra.Command{
 		Use:   "doctor",
-		Short: "Look for problems of a cluster and of its machines",
-		Long: `Look for problems of a cluster and of its machines, and say what to do about them.
+		Short: "Diagnose a cluster and this machine, and say what to do",
+		Long: `With --endpoints, doctor compares all members of the cluster: versions, revisions, hashes of the
+data, clocks, certificates, alarms, backups, and the progress of learners. It also reports:
+  - missing backups, and a backup directory that is temporary or not shared
+  - a member that is sick or fails a linearizable read, and why
+  - who fills the store, and objects that are rewritten in a loop
+  - why a member waits at its start, missing members, and a split brain
 
-With --endpoints, doctor compares all members of the cluster: versions, revisions, hashes
-of the data, clocks, certificates, alarms, scheduled snapshots, and how far learners are.
-It warns of missing backups, and of a backup directory that is temporary or not shared.
-It sends each member a linearizable read, and tells which one is sick, and why.
-It names who fills the store, and objects that are rewritten without end. It asks a member
-that waits at its start for the reason, and looks for missing members and a second cluster.
-With --data-dir, it examines the machine that it runs on: how fast the disk syncs writes,
-free space, access rights, and the limits of the member that runs on the directory.
-Without either, it examines the cluster at 127.0.0.1:2379.
+With --data-dir, it examines the machine that it runs on: how fast the disk syncs writes, free
+space, permissions, and the limits of the member that runs on the directory.
 
-Doctor changes nothing. To measure the disk, it writes at most 2.3 MB within two seconds
-to a file without a name, which vanishes with the process.
+Without either, it examines the cluster at 127.0.0.1:2379. If that fails, it takes the settings of
+this machine's member: see --settings.
 
-The exit code is 0 if there are at most warnings, 1 if there are errors, and 2 if doctor
-could not examine anything.`,
-		Example: `  keelsonctl doctor --data-dir /var/lib/keelson/data
+Doctor changes nothing. To measure the disk, it writes at most 2.3 MB within two seconds to a file
+without a name, which vanishes with the process.
+
+The exit code is 0 if there are at most warnings, 1 if there are errors, and 2 if doctor could not
+examine anything. See docs/troubleshooting.md.`,
+		Example: `  # Examine the cluster of this machine's member
+  keelsonctl doctor
+
+  # Examine only this machine and its disk
+  keelsonctl doctor --data-dir /var/lib/keelson/data
+
+  # Examine a cluster and this machine
   keelsonctl doctor --endpoints https://10.0.0.1:2379 --data-dir /var/lib/keelson/data`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -92,7 +99,7 @@ could not examine anything.`,
 	f := cmd.Flags()
 	f.SortFlags = false
 	f.StringVar(&dataDir, "data-dir", "", "Data directory of a member on this machine.")
-	f.StringVar(&walDir, "wal-dir", "", "Directory of the write-ahead log, if the member has --wal-dir.")
+	f.StringVar(&walDir, "wal-dir", "", "Directory of the WAL, if the member has --wal-dir.")
 	a.Connection.AddFlags(f)
 	a.Connection.AddEndpoints(f)
 	return cmd

@@ -103,69 +103,57 @@ func (t target) String() string {
 	return t.Data
 }
 
-// Help of --to.
-const (
-	newMember    = "Empty data directory for keelson, or etcd:DIRECTORY for etcd. Default: the same directory, for keelson."
-	copiedMember = "Data directory of the copy, or etcd:DIRECTORY if it is etcd's. Default: compare the two stores in --from."
-)
-
-const migrateHelp = `Move a member from etcd to keelson, or back.
-
-The member keeps its id, its cluster, its revisions and its log, so the members of a
-cluster can move one after the other. With --restart, the command checks what it can,
-stops the member of this machine, converts its store, and starts the other server in
-the same static Pod or unit. If it is interrupted, repeat it.
-
-  keelsonctl migrate run --restart --image IMAGE    from etcd to keelson
-  keelsonctl migrate undo --restart --image IMAGE   back to etcd, with all writes
-
-Without --restart, the commands work on the data directory of a member that does not
-run. Either server can run on a directory at any time, but never both, and never two
-copies of one member.
-
-  keelsonctl migrate plan --from /var/lib/etcd      say what would happen
-  keelsonctl migrate run --from /var/lib/etcd       from etcd to keelson
-  keelsonctl migrate verify --from /var/lib/etcd    compare the two stores
-  keelsonctl migrate undo --from /var/lib/etcd      back to etcd, with all writes
-  keelsonctl migrate finish --from /var/lib/etcd    remove etcd's old store
-
-"plan" and "run" can also copy one of these sources into a new cluster, which
-continues its revisions.
-
-  --from kine:/var/lib/rancher/k3s/server/db/state.db   the datastore of k3s, stopped
-  --from https://10.0.0.1:2379                          a cluster that serves writes
-
-A running cluster is copied and followed until its clients are stopped. "verify"
-compares kine's file with its copy, too.`
-
 // subcommand says what a command of migrate does, and which flags it has.
 type subcommand struct {
-	use, short string
-	run        func(m *migration, ctx context.Context) error
+	use  string
+	help help
+	run  func(m *migration, ctx context.Context) error
 	// to is the help of --to, if the command has the flag.
 	to string
-	// founds says that the command takes all sources, some of which found a cluster.
-	founds, back, dry bool
-	// kine says that the command takes kine's file, and writes that it may write to the target.
-	kine, writes bool
+	// bootstraps says that the command takes all sources, some of which bootstrap a cluster.
+	bootstraps bool
+	// kine says that the command takes kine's file.
+	kine bool
+	// rollsBack says that the target may be etcd.
+	rollsBack bool
+	// writes says that the command may write to the target.
+	writes bool
+	// dry says that the command has --dry-run.
+	dry bool
 	// starts is the server that --restart starts, if the command has the flag.
 	starts datadir.Kind
 }
 
 var subcommands = []subcommand{
-	{use: "plan", short: "Say what a migration would do", run: (*migration).plan, to: newMember, founds: true, back: true, kine: true},
-	{use: "run", short: "Migrate a member", run: (*migration).run, to: newMember, founds: true, back: true, dry: true, kine: true, writes: true, starts: datadir.Keelson},
-	{use: "verify", short: "Compare two stores of one history", run: (*migration).verify, to: copiedMember, kine: true},
-	{use: "undo", short: "Give a member back to etcd, with everything written since", run: (*migration).undo, back: true, dry: true, writes: true, starts: datadir.Etcd},
-	{use: "finish", short: "Remove etcd's store after a migration", run: (*migration).finish, dry: true},
+	{
+		use: "plan", help: planHelp, run: (*migration).plan, to: newMember,
+		bootstraps: true, kine: true, rollsBack: true,
+	},
+	{
+		use: "run", help: runHelp, run: (*migration).run, to: newMember,
+		bootstraps: true, kine: true, rollsBack: true, writes: true, dry: true, starts: datadir.Keelson,
+	},
+	{
+		use: "verify", help: verifyHelp, run: (*migration).verify, to: copiedMember,
+		kine: true,
+	},
+	{
+		use: "undo", help: undoHelp, run: (*migration).undo,
+		rollsBack: true, writes: true, dry: true, starts: datadir.Etcd,
+	},
+	{
+		use: "finish", help: finishHelp, run: (*migration).finish,
+		dry: true,
+	},
 }
 
 // NewCommand returns the command migrate.
 func NewCommand(a *cli.Env) *cobra.Command {
 	group := &cobra.Command{
-		Use:   "migrate",
-		Short: "Move a member from etcd to keelson, or back",
-		Long:  migrateHelp,
+		Use:     "migrate",
+		Short:   migrateHelp.short,
+		Long:    migrateHelp.long,
+		Example: migrateHelp.example,
 	}
 	for _, command := range subcommands {
 		group.AddCommand(command.build(&migration{Env: a}))
@@ -175,7 +163,11 @@ func NewCommand(a *cli.Env) *cobra.Command {
 
 func (command subcommand) build(m *migration) *cobra.Command {
 	c := &cobra.Command{
-		Use: command.use, Short: command.short, Args: cobra.NoArgs,
+		Use:     command.use,
+		Short:   command.help.short,
+		Long:    command.help.long,
+		Example: command.help.example,
+		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if m.restart {
 				return m.runOnNode(cmd.Context(), command.use)
@@ -194,17 +186,20 @@ func (command subcommand) build(m *migration) *cobra.Command {
 		},
 	}
 	f := c.Flags()
-	from := "Data directory of a member that does not run."
-	if command.bootstraps {
-		from = "Data directory of a member that does not run, kine:FILE, or the URL of a running member."
-	} else if command.kine {
-		from = "Data directory of a member that does not run, or kine:FILE."
+	from := "Data directory of the member."
+	switch {
+	case command.bootstraps:
+		from = "Data directory of a stopped member, kine:FILE, or the URL of a running member."
+	case command.kine:
+		from = "Data directory of a stopped member, or kine:FILE."
+	case command.writes:
+		from = "Data directory of a stopped member."
 	}
 	f.StringVar(&m.from, "from", "", from)
-	f.StringVar(&m.walDir, "wal-dir", "", "Directory of the write-ahead log, if the member has --wal-dir.")
+	f.StringVar(&m.walDir, "wal-dir", "", "Directory of the WAL, if the member has --wal-dir.")
 	if command.to != "" {
 		f.StringVar(&m.to, "to", "", command.to)
-		f.StringVar(&m.toWALDir, "to-wal-dir", "", "Directory of the write-ahead log of --to, if that member has --wal-dir.")
+		f.StringVar(&m.toWALDir, "to-wal-dir", "", "Directory of the WAL of --to, if that member has --wal-dir.")
 	}
 	if command.to != "" || command.rollsBack {
 		source.AddTempDir(c, &m.tempDir)
@@ -217,10 +212,10 @@ func (command subcommand) build(m *migration) *cobra.Command {
 		f.DurationVar(&m.idle, "idle", 10*time.Second, "The copy of a running cluster is complete after this time without a write.")
 	}
 	if command.rollsBack {
-		f.StringVar(&m.etcdVersion, "etcd-version", "", "Minor version of the etcd to go back to, such as 3.6. Default: that of the cluster, or with --restart that of the new etcd.")
+		f.StringVar(&m.etcdVersion, "etcd-version", "", "Minor version of the etcd to roll back to, such as 3.6. Default: that of the cluster, or with --restart that of the new etcd.")
 	}
 	if command.dry {
-		f.BoolVar(&m.dryRun, "dry-run", false, "Only say what would happen.")
+		f.BoolVar(&m.dryRun, "dry-run", false, "Show what would happen, and change nothing.")
 	}
 	if command.starts != "" {
 		m.addRestartFlags(f, command.starts)

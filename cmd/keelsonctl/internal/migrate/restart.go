@@ -20,7 +20,7 @@ func (m *migration) addRestartFlags(f *pflag.FlagSet, kind datadir.Kind) {
 	m.program.Kind = kind
 	f.BoolVar(&m.restart, "restart", false, fmt.Sprintf("Stop the member of this machine, and start %s in its static Pod or unit.", kind))
 	f.StringVar(&m.program.Image, "image", "", fmt.Sprintf("With --restart: the image of %s, for a static Pod.", kind))
-	f.StringVar(&m.program.Path, "program", "", fmt.Sprintf("With --restart: the path of %s, for a unit. Default: the one in PATH.", kind))
+	f.StringVar(&m.program.Path, "program", "", fmt.Sprintf("With --restart: the path of %s, for a systemd unit. Default: the one in PATH.", kind))
 }
 
 // swap replaces the server of this machine's member by the other one.

@@ -24,16 +24,20 @@ import (
 
 func joinCommand(env *cli.Env) *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "join URL", Short: "Give up the data of this machine's member, and let it join a cluster", Args: cobra.ExactArgs(1),
-		Long: `Give up the data of this machine's member, and let it join a cluster.
+		Use:   "join URL",
+		Short: "Set this member's data aside, and let it join a cluster",
+		Long: `URL is the client URL of a member that serves, such as the one that was restored. The old data stay
+under a dated name in the data directory. A member of that cluster with this machine's peer URL is
+replaced. No setting changes, and --auto-join is not needed.
 
-URL is the client URL of a member that serves, such as the one that was restored. The old
-data stay under a dated name in the data directory. A member of that cluster with this
-machine's peer URL is replaced. No setting changes, and --auto-join is not needed.
+If the data belong to a member of that cluster, they stay, and the member only starts. If the
+command is interrupted, repeat it.`,
+		Example: `  # Join the member that was restored on 10.0.0.1
+  keelsonctl node join https://10.0.0.1:2379
 
-If the data belong to a member of that cluster, they stay, and the member only starts.
-If the command is interrupted, repeat it.`,
-		Example: "  keelsonctl node join https://10.0.0.1:2379",
+  # Check that the member can join, and show the steps
+  keelsonctl node join https://10.0.0.1:2379 --dry-run`,
+		Args: cobra.ExactArgs(1),
 	}
 	env.Connection.AddFlags(cmd.Flags())
 	onNode(cmd, env, func(ctx context.Context, n *host.Node, args []string) (*host.Result, error) {

@@ -15,29 +15,39 @@ import (
 // NewCommand returns the command node.
 func NewCommand(env *cli.Env) *cobra.Command {
 	group := &cobra.Command{
-		Use: "node", Short: "Stop and start the member of this machine, or let it join a cluster",
-		Long: `Stop and start the member of this machine, or let it join a cluster.
-
-These are the commands for the other nodes of a restore or a recovery. The member is a
-unit of systemd or a static Pod: see --settings. The static Pods of kube-apiserver,
-kube-controller-manager and kube-scheduler stop and start with it. Run them as root.`,
+		Use:   "node",
+		Short: "Stop or start this machine's member, or let it join a cluster",
+		Long: `Run these commands as root, on the other nodes of a restore or a recovery. The member is a systemd
+unit or a static Pod: see --settings. The static Pods of kube-apiserver, kube-controller-manager
+and kube-scheduler stop and start with it. See docs/restore.md.`,
 	}
 	stop := &cobra.Command{
-		Use: "stop", Short: "Stop the member and the control plane of this machine", Args: cobra.NoArgs,
-		Long: `Stop the member and the control plane of this machine. Workloads run on.
+		Use:   "stop",
+		Short: "Stop the member and the control plane of this machine",
+		Long: `Workloads keep running. The member and the control plane stay stopped, also after a reboot, until
+"node start", "node join" or a command with --restart starts them.
 
-They stay stopped, also after a reboot, until "node start", "node join" or a command with
---restart starts them. The command does not ask whether the quorum needs the member.`,
+The command does not check whether the quorum needs the member.`,
+		Example: `  # Stop this node before a restore on another one
+  keelsonctl node stop
+
+  # Show what would be stopped
+  keelsonctl node stop --dry-run`,
+		Args: cobra.NoArgs,
 	}
 	onNode(stop, env, func(ctx context.Context, n *host.Node, _ []string) (*host.Result, error) {
 		return n.Stop(ctx)
 	})
 	start := &cobra.Command{
-		Use: "start", Short: "Start what 'node stop' has stopped, with the data that it had", Args: cobra.NoArgs,
-		Long: `Start what "node stop" has stopped, with the data that it had.
+		Use:   "start",
+		Short: "Start the member and the control plane of this machine",
+		Long: `The command starts what "node stop" has stopped, with the data that it had. It does not wait for a
+quorum: check the cluster with "keelsonctl doctor".
 
-The command does not wait for a quorum. Check the cluster by "keelsonctl doctor".
 After a restore or a recovery on another node, run "node join" instead.`,
+		Example: `  # Undo "node stop"
+  keelsonctl node start`,
+		Args: cobra.NoArgs,
 	}
 	onNode(start, env, func(ctx context.Context, n *host.Node, _ []string) (*host.Result, error) {
 		return n.Start(ctx)

@@ -50,33 +50,39 @@ type command struct {
 func NewCommand(env *cli.Env) *cobra.Command {
 	c := &command{Env: env}
 	cmd := &cobra.Command{
-		Use: "recover [PLACE]", Short: "Let one member continue alone, after the quorum is lost for good", Args: cobra.MaximumNArgs(1),
-		Long: `Let one member continue alone, after the quorum is lost for good.
+		Use:   "recover [LOCATION]",
+		Short: "Recover from a permanent loss of quorum with one member",
+		Long: `The command makes one member the only one of its cluster, without a backup. It shows the member's
+last WAL entry beside those of the members that it can reach, and refuses if they have a quorum or
+one of them has a newer WAL. Otherwise it keeps a copy of the member, and removes all others from
+the cluster. If the command is interrupted, repeat it. See docs/troubleshooting.md.
 
-The command shows the member's last entry beside those of the members that it can
-reach. It refuses if they have a quorum, or one of them a newer log. Otherwise it keeps
-a copy of the member, and removes all others from the cluster. If the command is
-interrupted, repeat it.
+With --restart, it stops and starts the member of this machine and its control plane. Otherwise
+stop the member first, and start it with its usual flags afterwards.
 
-With --restart, it stops and starts the member of this machine and its control plane.
-Otherwise stop the member first, and then start it with its usual flags.
+If the backup location has later writes than the member, the command refuses, because a restore
+loses less. A backup location that does not answer only causes a warning. --lose-stored-writes
+gives those writes up. It also keeps the data of a member that waits at its start, for example to
+undo a restore. Then name the restored data directory by --above.
 
-PLACE is the backup location. If it has later writes than the member, the command
-refuses: a restore loses less. A location that does not answer only causes a warning.
-With --lose-stored-writes, it also keeps the data of a member that waits at its start,
-for example to undo a restore. Then name the restored data directory by --above.
+The member keeps all writes in its WAL. Clients may have seen later ones, so the store continues
+1,000,000,000 revisions higher, and controllers list their objects again.
 
-The member keeps all writes of its log. Clients may have seen later ones, so the store
-continues 1,000,000,000 revisions higher, and controllers list their objects again.
+The other members are asked at their peer URLs. The certificate flags default to the environment
+variables ETCD_PEER_CERT_FILE, ETCD_PEER_KEY_FILE and ETCD_PEER_TRUSTED_CA_FILE, and then to
+ETCDCTL_CERT, ETCDCTL_KEY and ETCDCTL_CACERT.
 
-The others are asked at their peer URLs. Without the flags for certificates, the
-variables ETCD_PEER_CERT_FILE, ETCD_PEER_KEY_FILE and ETCD_PEER_TRUSTED_CA_FILE count,
-and without those ETCDCTL_CERT, ETCDCTL_KEY and ETCDCTL_CACERT.
+Without --data-dir, the settings of this machine's member give the directories, the peer
+certificates and LOCATION: see --settings.`,
+		Example: `  # Let this machine's member continue alone, and restart it
+  keelsonctl recover --restart
 
-Without --data-dir, the settings of this machine's member give the directories, its peer
-certificates and PLACE: see --settings.`,
-		Example: `  keelsonctl recover --restart
+  # Compare a stopped member with the other members and the backups, and change nothing
+  keelsonctl recover s3://backups/prod --data-dir /var/lib/keelson/data --dry-run
+
+  # Let that member continue alone
   keelsonctl recover s3://backups/prod --data-dir /var/lib/keelson/data`,
+		Args: cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if c.restart {
 				return c.runOnNode(cmd.Context(), args)
@@ -86,16 +92,16 @@ certificates and PLACE: see --settings.`,
 	}
 	f := cmd.Flags()
 	f.StringVar(&c.dataDir, "data-dir", "", "Data directory of the member.")
-	f.StringVar(&c.walDir, "wal-dir", "", "Directory of its write-ahead log, if that is elsewhere.")
-	f.StringVar(&c.copyDir, "copy-dir", "", "Directory in which the copy is made. Default: the data directory.")
-	f.StringVar(&c.cert, "peer-cert-file", "", "File of a certificate that the members accept from each other.")
-	f.StringVar(&c.key, "peer-key-file", "", "File of that certificate's key.")
-	f.StringVar(&c.caFile, "peer-trusted-ca-file", "", "File of the authority that signed the members' certificates.")
-	f.DurationVar(&c.timeout, "command-timeout", 5*time.Second, "Time limit to ask another member.")
-	f.BoolVar(&c.dryRun, "dry-run", false, "Show the last entries, and change nothing.")
+	f.StringVar(&c.walDir, "wal-dir", "", "Directory of the WAL, if the member has --wal-dir.")
+	f.StringVar(&c.copyDir, "copy-dir", "", "Directory for the copy of the member. Default: the data directory.")
+	f.StringVar(&c.cert, "peer-cert-file", "", "Peer certificate that the other members accept.")
+	f.StringVar(&c.key, "peer-key-file", "", "Private key of the peer certificate.")
+	f.StringVar(&c.caFile, "peer-trusted-ca-file", "", "Certificate of the CA that signed the peer certificates.")
+	f.DurationVar(&c.timeout, "command-timeout", 5*time.Second, "Timeout for a request to another member.")
+	f.BoolVar(&c.dryRun, "dry-run", false, "Show the last WAL entries, and change nothing.")
 	f.BoolVar(&c.restart, "restart", false, "Stop the member of this machine, and start it afterwards.")
-	f.BoolVar(&c.loseWrites, "lose-stored-writes", false, "Go on although the backups or a successor have later writes than the member.")
-	f.StringVar(&c.above, "above", "", "Continue above this revision, or above that of this data directory, as that of a restore that is undone.")
+	f.BoolVar(&c.loseWrites, "lose-stored-writes", false, "Continue although the backups or a successor have later writes than the member.")
+	f.StringVar(&c.above, "above", "", "Revision or data directory above which the store continues, such as that of a restore to undo.")
 	c.flags = f
 	c.places = source.AddS3Flags(env, f)
 	return cmd

@@ -24,13 +24,15 @@ import (
 func (a *app) snapshotDiff(p *source.Places) *cobra.Command {
 	dir := ""
 	cmd := &cobra.Command{
-		Use: "diff SNAPSHOT SNAPSHOT", Short: "Count the objects that differ between two snapshots", Args: cobra.ExactArgs(2),
-		Long: `Count, by resource, the objects that were added, changed and removed from the first
+		Use:   "diff SNAPSHOT SNAPSHOT",
+		Short: "Count the objects that differ between two snapshots",
+		Long: `The output counts, by resource, the objects that were added, changed and removed from the first
 snapshot to the second.
 
-The exit code is 0 if the snapshots have the same objects, 1 if they differ, and 2
-after an error.`,
-		Example: "  keelsonctl snapshot diff /backups/20261218T120000Z-cdf818194e3a8c32-9f3a01bc /backups/latest",
+The exit code is 0 if the snapshots have the same objects, 1 if they differ, and 2 after an error.`,
+		Example: `  # Compare an older snapshot with the newest one
+  keelsonctl snapshot diff /backups/20261218T120000Z-cdf818194e3a8c32-9f3a01bc /backups/latest`,
+		Args: cobra.ExactArgs(2),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			changes, err := a.diffSnapshots(cmd.Context(), p, dir, args[0], args[1])
 			if err == nil {

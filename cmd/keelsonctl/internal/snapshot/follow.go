@@ -33,15 +33,15 @@ type followFlags struct {
 func (a *app) addFollow(cmd *cobra.Command, p *source.Places, r *restoration) {
 	var f followFlags
 	flags := cmd.Flags()
-	flags.BoolVar(&f.on, "follow", false, "Keep --data-dir up to date from a PLACE, as a standby for \"snapshot promote\".")
-	flags.DurationVar(&f.poll, "poll-interval", standby.DefaultPoll, "With --follow: time between two listings of the log.")
-	flags.DurationVar(&f.maxLag, "max-lag", time.Minute, "With --follow: lag from which on the standby counts as stalled.")
+	flags.BoolVar(&f.on, "follow", false, "Keep --data-dir up to date from a backup location, as a standby for \"snapshot promote\".")
+	flags.DurationVar(&f.poll, "poll-interval", standby.DefaultPoll, "With --follow: time between two listings of the WAL archive.")
+	flags.DurationVar(&f.maxLag, "max-lag", time.Minute, "With --follow: lag at which the standby counts as stalled.")
 	flags.StringVar(&f.listen, "listen-metrics", "", "With --follow: HOST:PORT on which /metrics and /health are served.")
 	cmd.Long += `
 
-With --follow, the argument is a PLACE, and the command keeps the directory up to date
-until "snapshot promote" makes it a member. It may be killed and started again. It
-follows the latest cluster, also after a restore, unless --timeline names one.`
+With --follow, the argument is a backup location, and the command keeps a standby up to date until
+"snapshot promote" makes it a member. It may be killed and started again. It follows the latest
+cluster, also after a restore, unless --timeline names one. See docs/standby.md.`
 	restore := cmd.RunE
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if !f.on {

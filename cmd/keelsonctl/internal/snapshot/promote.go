@@ -33,22 +33,28 @@ type promotion struct {
 func (a *app) snapshotPromote(p *source.Places) *cobra.Command {
 	var o promotion
 	cmd := &cobra.Command{
-		Use: "promote [PLACE]", Short: "Make a standby the first member of a new cluster", Args: cobra.MaximumNArgs(1),
-		Long: `Make a standby the first member of a new cluster.
+		Use:   "promote [LOCATION]",
+		Short: "Fail over to a standby: make it the first member of a new cluster",
+		Long: `A standby is the directory of "snapshot restore --follow". Its follower may still run, and then
+exits. After the failover, start keelson on the directory, and let the other members join it.
+Without --data-dir, the settings of this machine's member give the directory, the name, the peer
+URLs and LOCATION: see --settings.
 
-A standby is the directory of "snapshot restore --follow". Its follower may still
-run, and then ends. Start keelson on the directory afterwards; other members join it.
-Without --data-dir, the settings of this machine's member give the directory, the name,
-the peer URLs and PLACE: see --settings.
+The command takes the last writes from LOCATION. To prevent a split brain, it waits until the next
+file of the old cluster's WAL archive is overdue. It refuses if that file arrives, if another
+timeline has newer writes, or if the standby can't reach the newest write. A backup location that
+does not answer at all only causes a warning.
 
-The command takes the last writes from PLACE, and waits until the old cluster's next
-file is overdue. It refuses if that file arrives, if another timeline has newer
-writes, or if the standby can't reach the newest write. A place that does not answer
-at all only causes a warning.
+The store continues 1,000,000,000 revisions above the highest that the backup location has shown,
+so controllers list their objects again. If the command is interrupted, repeat it.
+See docs/standby.md.`,
+		Example: `  # Fail over to this machine, with its member's settings
+  keelsonctl snapshot promote
 
-The store continues 1,000,000,000 revisions above the highest that the place has
-shown, so controllers list their objects again. An interrupted command can be repeated.`,
-		Example: `  keelsonctl snapshot promote /backups --data-dir /var/lib/keelson/data --name dr1 --initial-advertise-peer-urls https://10.1.0.1:2380`,
+  # Fail over, and name the new member by flags
+  keelsonctl snapshot promote /backups --data-dir /var/lib/keelson/data --name dr1 \
+    --initial-advertise-peer-urls https://10.1.0.1:2380`,
+		Args: cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if c := &o.cluster; !cmd.Flags().Changed("initial-cluster") {
 				c.Members = c.Name + "=" + strings.Join(c.AdvertisePeerURLs, ","+c.Name+"=")
@@ -59,13 +65,13 @@ shown, so controllers list their objects again. An interrupted command can be re
 	}
 	f := cmd.Flags()
 	f.StringVar(&o.dataDir, "data-dir", "", "Directory of the standby.")
-	f.StringVar(&o.walDir, "wal-dir", "", "Directory of the write-ahead log, if it is to be elsewhere.")
+	f.StringVar(&o.walDir, "wal-dir", "", "Directory of the WAL, if it is not to be in the data directory.")
 	o.cluster.AddFlags(f)
 	members := f.Lookup("initial-cluster")
 	members.DefValue = ""
 	members.Usage = "This member alone, as NAME=PEER_URL. Default: from --name and its peer URLs."
 	f.Int64Var(&o.above, "above", 0, "Continue above this revision, if it is higher.")
-	f.BoolVar(&o.force, "force", false, "Promote the standby as it is, whatever the place shows.")
+	f.BoolVar(&o.force, "force", false, "Promote the standby as it is, whatever the backup location shows.")
 	return cmd
 }
 

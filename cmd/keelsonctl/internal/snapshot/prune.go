@@ -30,28 +30,31 @@ type pruning struct {
 func (a *app) snapshotPrune(p *source.Places) *cobra.Command {
 	var o pruning
 	cmd := &cobra.Command{
-		Use: "prune PLACE", Short: "Remove old snapshots", Args: cobra.ExactArgs(1),
-		Long: `Remove the snapshots that a retention policy does not keep, and list them.
+		Use:   "prune LOCATION",
+		Short: "Remove the backups that a retention policy does not keep",
+		Long: `The policy 24h,7d,4w keeps the newest snapshot of each of the last 24 hours, 7 days and 4 weeks
+that have one. A number alone keeps that many of the newest. The newest snapshot always stays, and
+nothing is removed unless it can be read back.
 
-The policy 24h,7d,4w keeps the newest snapshot of each of the last 24 hours, 7 days
-and 4 weeks that have one. A number alone keeps that many of the newest. The newest
-snapshot always stays, and nothing is removed unless it can be read back.
+Only manifests and the files that they name are removed. Other files are reported, and stay.
 
-Only manifests and the files that they name are removed. All other files are
-reported, and stay.
+The WAL archive stays, and so do the snapshots that it needs. --keep-log shortens it, as the
+members do by --snapshot-log-retention. --drop-log removes the archive of one timeline, unless its
+cluster may still run. See docs/reference/backups.md.`,
+		Example: `  # List the snapshots that a policy would remove
+  keelsonctl snapshot prune /backups --keep 24h,7d,4w --dry-run
 
-The log stays, and so do the snapshots that it needs. --keep-log shortens it as the
-members do by --snapshot-log-retention. --drop-log removes all of one timeline, unless
-its cluster may still run.`,
-		Example: "  keelsonctl snapshot prune /backups --keep 24h,7d,4w --dry-run",
-		RunE:    func(cmd *cobra.Command, args []string) error { return a.prune(cmd.Context(), p, args[0], o) },
+  # Keep the 10 newest snapshots, and two days of the WAL archive
+  keelsonctl snapshot prune /backups --keep 10 --keep-log 48h`,
+		Args: cobra.ExactArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error { return a.prune(cmd.Context(), p, args[0], o) },
 	}
-	cmd.Flags().StringVar(&o.keep, "keep", "", "Retention policy, such as 24h,7d,4w.")
-	cmd.Flags().StringVar(&o.keepLog, "keep-log", "", "Time for which the log is kept, such as 48h or 7d.")
-	cmd.Flags().StringVar(&o.dropLog, "drop-log", "", "Timeline whose whole log is removed.")
-	cmd.Flags().StringVar(&o.cluster, "cluster", "", "Id of the cluster. Needed if the place has snapshots of several clusters.")
+	cmd.Flags().StringVar(&o.keep, "keep", "", "Retention policy for snapshots, such as 24h,7d,4w.")
+	cmd.Flags().StringVar(&o.keepLog, "keep-log", "", "Retention period of the WAL archive, such as 48h or 7d.")
+	cmd.Flags().StringVar(&o.dropLog, "drop-log", "", "Timeline whose whole WAL archive is removed.")
+	cmd.Flags().StringVar(&o.cluster, "cluster", "", "ID of the cluster. Required if the backup location has snapshots of several clusters.")
 	cmd.Flags().BoolVar(&o.dryRun, "dry-run", false, "List what would be removed, and remove nothing.")
-	cmd.Flags().BoolVar(&o.force, "force", false, "With --drop-log: the cluster is stopped, although the command cannot see that.")
+	cmd.Flags().BoolVar(&o.force, "force", false, "With --drop-log: skip the check that the timeline's cluster is stopped.")
 	return cmd
 }
 

@@ -24,19 +24,24 @@ import (
 func (a *app) snapshotRehearse(p *source.Places) *cobra.Command {
 	h := restore.Rehearsal{Clock: clockwork.NewRealClock(), Random: rand.New(rand.NewPCG(rand.Uint64(), 0))}
 	cmd := &cobra.Command{
-		Use: "rehearse [PLACE]", Short: "Prove that the backups can be restored, and measure how long that takes", Args: cobra.ExactArgs(1),
-		Long: `Prove that the backups can be restored, and measure how long that takes.
+		Use:   "rehearse [LOCATION]",
+		Short: "Test that the backups can be restored, and time the restore",
+		Long: `The command restores the latest point in time and a random earlier one into --temp-dir, as
+"snapshot restore" does. It opens each store as a member does, compares it with the hashes that the
+cluster has recorded, and removes it. It fails if a backup directory lacks the latest writes
+because the members do not share it.
 
-The command restores the latest moment and a random earlier one into --temp-dir, as
-"snapshot restore" does. It opens each store as a member does, compares it with the
-hashes that the cluster has recorded, and removes it. It fails in a directory that lacks
-the latest writes because the members do not share it.
+The result is stored in the backup location as rehearsal.json, if the command may write there. If a
+locked bucket refuses to replace that file, the result goes below rehearsals/. The members export
+it, so doctor and an alert report a rehearsal that has failed or is overdue.
 
-It leaves the result in the backup location, as rehearsal.json, if it may write there.
-If a locked bucket refuses to replace that file, the result goes below rehearsals/.
-The members export that result, so doctor and an alert name a rehearsal that has
-failed or is overdue. Run it daily, on a machine that has the private key.`,
-		Example: "  keelsonctl snapshot rehearse s3://backups/prod --identity /etc/backup/key.txt --temp-dir /var/tmp",
+Run it daily, on a machine that has the private key. See docs/backup.md.`,
+		Example: `  # Test the backups of this machine's member
+  keelsonctl snapshot rehearse
+
+  # Test encrypted backups, on a disk that has room for the store
+  keelsonctl snapshot rehearse s3://backups/prod --identity /etc/backup/key.txt --temp-dir /var/tmp`,
+		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
 			if h.Place, err = p.OpenLocation(cmd.Context(), args[0]); err != nil {
 				return err
@@ -44,7 +49,7 @@ failed or is overdue. Run it daily, on a machine that has the private key.`,
 			return a.rehearse(cmd.Context(), &h)
 		},
 	}
-	cmd.Flags().TextVar(&h.Timeline, "timeline", archive.ID(0), "The timeline `ID` to restore, in place of the latest. No result is left then.")
+	cmd.Flags().TextVar(&h.Timeline, "timeline", archive.ID(0), "The timeline `ID` to restore, instead of the latest. No result is stored then.")
 	source.AddTempDir(cmd, &h.TempDir)
 	return cmd
 }

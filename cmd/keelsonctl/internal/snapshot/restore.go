@@ -56,40 +56,52 @@ type restoration struct {
 func (a *app) snapshotRestore(p *source.Places) *cobra.Command {
 	var r restoration
 	cmd := &cobra.Command{
-		Use: "restore SNAPSHOT | [PLACE] --at MOMENT", Short: "Make the data directory of a new cluster from a snapshot, or for any moment", Args: cobra.ExactArgs(1),
-		Long: `Make the data directory of a new cluster from backups.
+		Use:   "restore SNAPSHOT | [LOCATION] --at TIME",
+		Short: "Restore a cluster from a snapshot, or to a point in time (PITR)",
+		Long: `The command creates the data directory of a new cluster from backups, for disaster recovery or
+point-in-time recovery (PITR). See docs/restore.md.
 
-With --at, the argument is a backup location, and its log is replayed up to the moment.
-The members are those of that moment, so --name is all that differs between nodes. With
---alone, one node is restored, and the others join it by the server's --auto-join.
+With --at, the argument is a backup location, and its WAL archive is replayed up to that point in
+time. The members are those of that time, so only --name differs between nodes. With --alone, one
+node is restored, and the others join it by the server's --auto-join.
 
-With --restart, the command stops the member of this machine and its control plane, keeps
-the old data under a dated name, restores the member alone, and starts all again. On the
-other nodes, run "keelsonctl node stop" before, and "keelsonctl node join" afterwards.
+With --restart, the command stops the member of this machine and its control plane, keeps the old
+data under a dated name, restores the member alone, and starts everything again. On the other
+nodes, run "keelsonctl node stop" before, and "keelsonctl node join" afterwards.
 
-Without an argument, the member's settings give the location, the directories, the name
-and the peer URLs: see --settings. --clone and --follow take only the location.
+Without an argument, the member's settings give the backup location, the directories, the name and
+the peer URLs: see --settings. --clone and --follow take only the backup location from them.
 
-Without --at, the flags name the members, as in etcdutl. PLACE/latest restores the last
-stored write, and any other SNAPSHOT only itself. Run the command once for each member,
-with the same backup, the same --initial-cluster, and the same REVISION for --above.
+Without --at, the flags name the members, as in etcdutl. LOCATION/latest restores the last archived
+write, and any other SNAPSHOT only itself. Run the command once for each member, with the same
+backup, the same --initial-cluster, and the same REVISION for --above.
 
 --clone makes a copy for tests. It never stores its backups beside the original's.
 
-Revisions never go back: clients would miss changes without noticing. The restored
-store continues above every revision that a client may have seen, and its history
-before counts as compacted, so controllers list their objects again. --above says
-which revision that is:
+Revisions never go back, or clients would miss changes without noticing. The restored store
+continues above every revision that a client may have seen. Its earlier history counts as
+compacted, so controllers list their objects again. --above names that revision:
   REVISION   the number itself
   ENDPOINT   the revision of a running member, such as https://10.0.0.1:2379
   DIR        the revision in the old data directory
-Without --above, the restored revision plus 1,000,000,000 is taken. The same is added
-to a source that may be another store, and to the highest revision in the backup
-location, if that shows the choice to be too low. A second restore needs --above,
-unless the first one's cluster has stored a backup in the location.`,
-		Example: `  keelsonctl snapshot restore --at latest --restart
-  keelsonctl snapshot restore s3://backups/prod --at '10 minutes ago' --name n1 --data-dir /var/lib/keelson/data
-  keelsonctl snapshot restore /backups/latest --data-dir /var/lib/keelson/data --above /var/lib/keelson/old`,
+The default is the restored revision plus 1,000,000,000. The same is added to a source that may be
+another store, and to the highest revision in the backup location, if that shows the choice to be
+too low. A second restore needs --above, unless the cluster of the first one has stored a backup
+in the backup location.`,
+		Example: `  # Restore this machine's member to the last archived write, and restart it
+  keelsonctl snapshot restore --at latest --restart
+
+  # Restore the member n1 to a point in time
+  keelsonctl snapshot restore s3://backups/prod --at '10 minutes ago' --name n1 \
+    --data-dir /var/lib/keelson/data
+
+  # Restore the latest backup, and continue above the revision of the old data
+  keelsonctl snapshot restore /backups/latest --data-dir /var/lib/keelson/data \
+    --above /var/lib/keelson/old
+
+  # Keep a standby up to date, for a failover
+  keelsonctl snapshot restore s3://backups/prod --follow --data-dir /var/lib/keelson/data`,
+		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			r.flags = cmd.Flags()
 			r.now = time.Now()
@@ -107,19 +119,19 @@ unless the first one's cluster has stored a backup in the location.`,
 }
 
 func (r *restoration) addFlags(f *pflag.FlagSet) {
-	f.StringVar(&r.at, "at", "", "Moment to restore from a backup location: latest, entry:INDEX, "+moment.Help+".")
-	f.TextVar(&r.timeline, "timeline", archive.ID(0), "The timeline `ID` of --at, if several have the moment.")
+	f.StringVar(&r.at, "at", "", "Point in time to restore from a backup location: latest, entry:INDEX, "+moment.Help+".")
+	f.TextVar(&r.timeline, "timeline", archive.ID(0), "The timeline `ID` of --at, if several have that point in time.")
 	f.BoolVar(&r.cluster.Alone, "alone", false, "With --at: make this member the only one. The others join it by --auto-join.")
 	f.BoolVar(&r.restart, "restart", false, "Stop the member of this machine, keep its data, restore it alone, and start it.")
 	f.BoolVar(&r.clone, "clone", false, "Make a copy that is never taken for the original, and has none of its members.")
 	f.StringVar(&r.dataDir, "data-dir", "", "Data directory to create. It must be empty or missing. Default: NAME.keelson.")
-	f.StringVar(&r.walDir, "wal-dir", "", "Directory of the write-ahead log, if it is to be elsewhere.")
+	f.StringVar(&r.walDir, "wal-dir", "", "Directory of the WAL, if it is not to be in the data directory.")
 	r.cluster.AddFlags(f)
 	f.StringVar(&r.above, "above", "", "Revision above which the store continues: REVISION, ENDPOINT or DIR.")
 	f.Uint64Var(&r.bumpRevision, "bump-revision", 0, "As in etcdutl: continue this much above the snapshot's revision.")
 	f.BoolVar(&r.markCompacted, "mark-compacted", false, "As in etcdutl. History before the restored revision always counts as compacted.")
-	f.BoolVar(&r.dryRun, "dry-run", false, "Say what would be restored, and write nothing.")
-	f.BoolVar(&r.ignoreHashes, "ignore-compaction-hashes", false, "Go on if the hash of a compaction differs, as when a corrupt member has recorded it.")
+	f.BoolVar(&r.dryRun, "dry-run", false, "Show what would be restored, and write nothing.")
+	f.BoolVar(&r.ignoreHashes, "ignore-compaction-hashes", false, "Continue if the hash of a compaction differs, as when a corrupt member has recorded it.")
 	r.RequireHash(f)
 }
 

@@ -23,19 +23,26 @@ func (a *app) snapshotSave(p *source.Places) *cobra.Command {
 	keep := "all"
 	dir := ""
 	cmd := &cobra.Command{
-		Use: "save PLACE", Short: "Save a snapshot of a running member", Args: cobra.ExactArgs(1),
-		Long: `Save a snapshot of a running member, keelson or etcd.
-
-The member goes on serving writes. The snapshot gets its name when it is complete
-and was read back. A manifest beside it says what it contains. With --keep, the old
+		Use:   "save LOCATION",
+		Short: "Back up a running member as a snapshot",
+		Long: `The member may be keelson or etcd, and keeps serving writes. The snapshot gets its name once it is
+complete and has been read back. A manifest beside it describes its content. With --keep, old
 snapshots of the same cluster are then pruned, as by "snapshot prune".
 
-Nothing is saved if the member's store does not continue the snapshots of the place,
-as after a start without its data.`,
-		Example: `  keelsonctl snapshot save /backups
+Nothing is saved if the member's store does not continue the snapshots in the backup location, as
+after a start without its data.`,
+		Example: `  # Save a snapshot in a directory
+  keelsonctl snapshot save /backups
+
+  # Save a snapshot, and prune the old ones
   keelsonctl snapshot save /backups --keep 24h,7d,4w
+
+  # Encrypt the snapshot for the public keys in a file
   keelsonctl snapshot save /backups --encrypt-to recipients.txt
-  keelsonctl snapshot save s3://backups/prod --s3-endpoint https://minio.example.com --format native`,
+
+  # Save a snapshot in keelson's own format to S3
+  keelsonctl snapshot save s3://backups/prod --s3-endpoint https://s3.example.com --format native`,
+		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			policy, err := archive.ParsePolicy(keep)
 			if err != nil {
@@ -65,7 +72,7 @@ as after a start without its data.`,
 	a.Connection.AddFlags(cmd.Flags())
 	a.Connection.AddEndpoints(cmd.Flags())
 	cmd.Flags().StringVar(&format, "format", format,
-		"Form of the data: etcd (what etcdctl, etcdutl and etcd take) or native (a compressed keelson database).")
+		"Snapshot format: etcd (for etcdctl, etcdutl and etcd) or native (a compressed keelson database).")
 	cmd.Flags().StringVar(&keep, "keep", keep, "Retention policy for the snapshots of this cluster, such as 24h,7d,4w.")
 	p.AddWriteFlags(cmd.Flags())
 	source.AddTempDir(cmd, &dir)

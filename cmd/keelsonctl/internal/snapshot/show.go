@@ -23,14 +23,23 @@ import (
 func (a *app) snapshotList(p *source.Places) *cobra.Command {
 	var onlyLog bool
 	cmd := &cobra.Command{
-		Use: "ls [PLACE]", Short: "List the snapshots in a place, the oldest first", Args: cobra.ExactArgs(1),
+		Use:     "ls [LOCATION]",
 		Aliases: []string{"list"},
-		Long: `List the snapshots in a place, the oldest first.
+		Short:   "List the backups in a backup location",
+		Long: `Snapshots are listed oldest first. If there is a WAL archive, its timelines follow as a tree, and
+then its periods. Any point in time of a restorable period can be restored. In a gap, after a fork,
+and where the archive is late, only snapshots can.
 
-If there is a stored log, its timelines follow as a tree, and then its periods.
-Every moment of a restorable period can
-be restored. In a gap, after a fork, and where the log is late, only snapshots can.
-The periods come from the names of files: "snapshot verify --log" reads them.`,
+The periods are derived from file names. "snapshot verify --log" reads the files themselves.`,
+		Example: `  # List the backups of this machine's member
+  keelsonctl snapshot ls
+
+  # List the backups in a directory
+  keelsonctl snapshot ls /backups
+
+  # Show which periods point-in-time recovery (PITR) can reach
+  keelsonctl snapshot ls s3://backups/prod --log`,
+		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			place, err := p.OpenExisting(cmd.Context(), args[0])
 			if err != nil {
@@ -39,7 +48,7 @@ The periods come from the names of files: "snapshot verify --log" reads them.`,
 			return a.listLocation(cmd.Context(), place, onlyLog)
 		},
 	}
-	cmd.Flags().BoolVar(&onlyLog, "log", false, "List only the periods of the log.")
+	cmd.Flags().BoolVar(&onlyLog, "log", false, "List only the periods of the WAL archive.")
 	return cmd
 }
 
@@ -83,11 +92,16 @@ func (a *app) printSnapshots(all []archive.Snapshot, manifests []*archive.Manife
 func (a *app) snapshotStatus(p *source.Places) *cobra.Command {
 	var r source.Reading
 	cmd := &cobra.Command{
-		Use: "status SNAPSHOT", Short: "Say what a snapshot contains", Args: cobra.ExactArgs(1),
-		Long: `Say what a snapshot contains: revision, hash, members, and objects by resource.
+		Use:   "status SNAPSHOT",
+		Short: "Show what a snapshot contains",
+		Long: `The output has the revision, the hash, the members, and the objects by resource. It comes from the
+manifest, if there is one. "snapshot verify" compares the manifest with the data.`,
+		Example: `  # Describe the newest snapshot
+  keelsonctl snapshot status /backups/latest
 
-The answer comes from the manifest, if there is one. "snapshot verify" compares it
-with the data.`,
+  # Describe a file from "etcdctl snapshot save" as JSON
+  keelsonctl snapshot status etcd.db -o json`,
+		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return p.WithSnapshot(cmd.Context(), args[0], r, func(s *source.Snapshot) error {
 				m, err := s.Describe(cmd.Context())
@@ -166,14 +180,21 @@ func (a *app) snapshotVerify(p *source.Places) *cobra.Command {
 	var r source.Reading
 	var log bool
 	cmd := &cobra.Command{
-		Use: "verify SNAPSHOT", Short: "Read a snapshot back and check all of it", Args: cobra.ExactArgs(1),
-		Long: `Read a snapshot back and check all of it: its hash, that the database opens, every
-row, and that the manifest describes this data. A file without a hash is refused,
-because a changed value in it would not be noticed.
+		Use:   "verify SNAPSHOT | --log LOCATION",
+		Short: "Check a snapshot or a WAL archive for corruption",
+		Long: `For a snapshot, the command checks its hash, that the database opens, every row, and that the
+manifest describes this data. A file without a hash is refused unless --skip-hash-check is given,
+because a changed value in it would go unnoticed.
 
-With --log the argument is a place. All files of its log are read, and the snapshots
-with which its periods begin. Damage, a gap, a fork or a late log is an error. Of an
-encrypted log the stored bytes are checked, and with --identity the entries, too.`,
+With --log, it reads all files of the WAL archive, and the snapshots with which its periods begin.
+Corruption, a gap, a fork or a late archive is an error. If the archive is encrypted, the stored
+bytes are checked, and with --identity the entries, too.`,
+		Example: `  # Check the newest snapshot
+  keelsonctl snapshot verify /backups/latest
+
+  # Check an encrypted WAL archive
+  keelsonctl snapshot verify --log s3://backups/prod --identity key.txt`,
+		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if log {
 				place, err := p.OpenExisting(cmd.Context(), args[0])
@@ -187,7 +208,7 @@ encrypted log the stored bytes are checked, and with --identity the entries, too
 	}
 	source.AddTempDir(cmd, &r.TempDir)
 	r.RequireHash(cmd.Flags())
-	cmd.Flags().BoolVar(&log, "log", false, "Check the log of a place.")
+	cmd.Flags().BoolVar(&log, "log", false, "Check the WAL archive of a backup location.")
 	return cmd
 }
 

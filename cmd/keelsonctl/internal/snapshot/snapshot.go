@@ -18,19 +18,22 @@ func NewCommand(env *cli.Env) *cobra.Command {
 	a := &app{env}
 	cmd := &cobra.Command{
 		Use:   "snapshot",
-		Short: "Save, check, compare and restore snapshots",
-		Long: `Save, check, compare and restore snapshots.
+		Short: "Save, list, verify and restore backups",
+		Long: `A backup is a snapshot, and the WAL archive that continues it if WAL archiving is on.
 
-PLACE is a backup location: a directory, or a folder of an S3 bucket as s3://BUCKET/FOLDER.
+LOCATION is a backup location: a directory, or an S3 bucket and prefix as s3://BUCKET/PREFIX.
 SNAPSHOT is one of:
-  PLACE/NAME     a name that "snapshot ls PLACE" prints
-  PLACE/latest   the newest snapshot of the latest cluster; "restore" adds the stored log
-  FILE           a file or an S3 object from "etcdctl snapshot save" or VACUUM INTO,
-                 also compressed by gzip, zstd or zip
+  LOCATION/NAME     a name that "snapshot ls LOCATION" prints
+  LOCATION/latest   the newest snapshot of the latest cluster; "restore" replays the WAL archive
+  FILE              a file or an S3 object from "etcdctl snapshot save" or VACUUM INTO,
+                    also compressed by gzip, zstd or zip
 
-The credentials for S3 are those of --s3-credentials-file, or else the variables
-AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY. On a member's machine, a PLACE that is left
-out and the credentials come from its settings: see --settings.`,
+On a member's machine, "ls", "rehearse", "restore" and "promote" can take LOCATION from the
+member's settings: see --settings. The other commands always need their argument.
+
+S3 credentials come from --s3-credentials-file, --s3-role, or the environment variables
+AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY. Without these, the member's own credentials are used
+for its own bucket. See docs/backup.md.`,
 	}
 	p := source.AddS3Flags(a.Env, cmd.PersistentFlags())
 	cmd.AddCommand(a.snapshotSave(p), a.snapshotList(p), a.snapshotStatus(p), a.snapshotVerify(p), a.snapshotDiff(p),
