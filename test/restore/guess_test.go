@@ -203,8 +203,8 @@ func TestFilesAsPeopleHaveThem(t *testing.T) {
 	}
 }
 
-// TestCorruptionIsNotBackedUp changes a value in the store of a member. No snapshot of it is made, the last good one stays,
-// and the member goes on.
+// TestCorruptionIsNotBackedUp changes a value in the store of a member. No snapshot of it is made, the last good one
+// stays, and the member goes on.
 func TestCorruptionIsNotBackedUp(t *testing.T) {
 	t.Parallel()
 	s := harness.Start(t, harness.Keelson, harness.Options{})

@@ -27,7 +27,7 @@ func (a *app) examineCluster(ctx context.Context, e *examination, dir datadir.Di
 		return err
 	}
 	defer client.Close()
-	c := &clinic{Env: a.Env, examination: e, client: client}
+	c := &clusterChecker{Env: a.Env, examination: e, client: client}
 	list, err := c.listMembers(ctx)
 	if err != nil {
 		return a.Connection.Explain("list the members", err)
@@ -50,25 +50,25 @@ func (a *app) examineCluster(ctx context.Context, e *examination, dir datadir.Di
 	return nil
 }
 
-// clinic examines a cluster.
-type clinic struct {
+// clusterChecker examines a cluster.
+type clusterChecker struct {
 	*cli.Env
 	*examination
 	client    *clientv3.Client
-	strangers []*patient // answer at --endpoints, and are no members
-	waiting   []*patient // wait at --endpoints, and are no members
-	stopped   bool       // the cluster accepts no writes, and no change of its members
+	strangers []*probedMember // answer at --endpoints, and are no members
+	waiting   []*probedMember // wait at --endpoints, and are no members
+	stopped   bool            // the cluster accepts no writes, and no change of its members
 }
 
 // listMembers needs no quorum: every member that is not too far behind knows the others.
-func (c *clinic) listMembers(ctx context.Context) (*clientv3.MemberListResponse, error) {
+func (c *clusterChecker) listMembers(ctx context.Context) (*clientv3.MemberListResponse, error) {
 	return connect.Within(ctx, c.Connection.CommandTimeout, func(ctx context.Context) (*clientv3.MemberListResponse, error) {
 		return c.client.MemberList(ctx, clientv3.WithSerializable())
 	})
 }
 
 // checkQuorum looks for members that do not answer, and for a leader that all others know.
-func (c *clinic) checkQuorum() {
+func (c *clusterChecker) checkQuorum() {
 	voters, alive, unknown, leaders := 0, 0, 0, map[uint64]bool{}
 	for _, p := range c.Members {
 		if p.status != nil && p.status.Leader != 0 {
@@ -88,7 +88,7 @@ func (c *clinic) checkQuorum() {
 	switch {
 	case unknown > 0 && alive+unknown >= quorum:
 		f.Level, f.Do = levelWarning, "The others may run, but doctor can't reach them. Correct their addresses first."
-	case alive < quorum && slices.ContainsFunc(c.Members, (*patient).waits):
+	case alive < quorum && slices.ContainsFunc(c.Members, (*probedMember).waits):
 		f.Level, f.Do = levelError, "The cluster accepts no writes. Begin with the members that wait at their start: each says why."
 	case alive < quorum:
 		lost := "restore a snapshot."
@@ -114,7 +114,7 @@ func (c *clinic) checkQuorum() {
 }
 
 // checkAnswers looks for members that do not answer. It comes after the quorum, which the advice depends on.
-func (c *clinic) checkAnswers() {
+func (c *clusterChecker) checkAnswers() {
 	for _, p := range slices.Concat(c.Members, c.waiting) {
 		if p.waits() {
 			c.add(waitFinding(p.Name, p.Waits))
@@ -132,7 +132,7 @@ func (c *clinic) checkAnswers() {
 }
 
 // checkIdentities looks for servers of other clusters, also in the data directory.
-func (c *clinic) checkIdentities(clusterID uint64, dir datadir.Dir) {
+func (c *clusterChecker) checkIdentities(clusterID uint64, dir datadir.Dir) {
 	f := finding{Level: levelOK, Check: "cluster id", Text: fmt.Sprintf("%x everywhere", clusterID)}
 	for _, p := range c.strangers {
 		f = finding{levelError, "cluster id", p.Name, fmt.Sprintf("belongs to cluster %x, the others to %x", p.clusterID, clusterID),
@@ -162,7 +162,7 @@ func (c *clinic) checkIdentities(clusterID uint64, dir datadir.Dir) {
 	}
 }
 
-func (c *clinic) checkVersions() {
+func (c *clusterChecker) checkVersions() {
 	versions, releases := map[string]bool{}, map[string]bool{}
 	for _, p := range c.Members {
 		if p.status != nil {
@@ -181,7 +181,7 @@ func (c *clinic) checkVersions() {
 const maxLag = 5000
 
 // checkLag looks for voting members that are far behind the leader, although they answer.
-func (c *clinic) checkLag() {
+func (c *clusterChecker) checkLag() {
 	var last uint64
 	for _, p := range c.Members {
 		if p.Role == roleLeader {
@@ -202,9 +202,9 @@ const hashTime = time.Minute
 
 // compareHashes compares the content of the members at the newest revision that all of them have. It leaves out
 // learners and members that are sick or far behind: the others have often compacted the revisions that these have.
-func (c *clinic) compareHashes(ctx context.Context) {
+func (c *clusterChecker) compareHashes(ctx context.Context) {
 	revision := int64(0)
-	var asked []*patient
+	var asked []*probedMember
 	for _, p := range c.Members {
 		if p.status != nil && p.Role != roleLearner && !p.late && !p.sick {
 			asked = append(asked, p)
@@ -228,7 +228,7 @@ func (c *clinic) compareHashes(ctx context.Context) {
 			c.add(hashFailure(asked[i], err))
 		}
 	}
-	asked = slices.DeleteFunc(asked, func(p *patient) bool { return p.Hash == "" })
+	asked = slices.DeleteFunc(asked, func(p *probedMember) bool { return p.Hash == "" })
 	if len(asked) > 1 {
 		c.add(compareData(asked, revision))
 	}
@@ -236,8 +236,8 @@ func (c *clinic) compareHashes(ctx context.Context) {
 
 // compareData compares the hashes of members at a revision. A hash covers the history since the last compaction. So the
 // members must have compacted up to the same revision.
-func compareData(members []*patient, revision int64) finding {
-	first := map[int64]*patient{} // by the compacted revision
+func compareData(members []*probedMember, revision int64) finding {
+	first := map[int64]*probedMember{} // by the compacted revision
 	for _, p := range members {
 		other, found := first[p.compacted]
 		if !found {
@@ -263,7 +263,7 @@ func compareData(members []*patient, revision int64) finding {
 const learnerWatch = 2 * time.Second
 
 // checkLearners says how far learners are, and when they will have caught up.
-func (c *clinic) checkLearners(ctx context.Context) {
+func (c *clusterChecker) checkLearners(ctx context.Context) {
 	for _, p := range c.Members {
 		if p.Role != roleLearner || c.stopped { // without a leader there is no progress, and no promotion
 			continue
@@ -288,7 +288,7 @@ func (c *clinic) checkLearners(ctx context.Context) {
 
 // progressOf describes a learner that has got to its index from another one within learnerWatch. The goal is the end of
 // the leader's log.
-func progressOf(p *patient, from, goal uint64) finding {
+func progressOf(p *probedMember, from, goal uint64) finding {
 	f := finding{Level: levelOK, Check: roleLearner, Of: p.Name, Text: fmt.Sprintf("has %.0f%% of the log", 100*float64(p.Index)/float64(max(goal, 1)))}
 	switch missing := goal - p.Index; {
 	case missing <= min(goal/10, maxLag):
@@ -304,7 +304,7 @@ func progressOf(p *patient, from, goal uint64) finding {
 }
 
 // checkQuota compares the size of the stores with the quota. An etcd counts free pages as well.
-func (c *clinic) checkQuota() {
+func (c *clusterChecker) checkQuota() {
 	for _, p := range c.Members {
 		if p.status == nil || p.status.DbSizeQuota <= 0 {
 			continue
@@ -332,7 +332,7 @@ var alarmAdvice = map[pb.AlarmType]string{
 		"Stop the member. Then run on another node: etcdctl alarm disarm. Writes continue, and you can replace the member.",
 }
 
-func (c *clinic) checkAlarms(ctx context.Context) {
+func (c *clusterChecker) checkAlarms(ctx context.Context) {
 	alarms, err := connect.Within(ctx, c.Connection.CommandTimeout, c.client.AlarmList)
 	if err != nil {
 		c.add(finding{levelWarning, "alarm", "", "the alarms were not read: " + connect.Reason(err), ""})

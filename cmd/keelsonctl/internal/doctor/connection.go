@@ -19,7 +19,7 @@ import (
 )
 
 // checkConnections examines the clocks and the certificates of the members, and the client's certificate.
-func (c *clinic) checkConnections(ctx context.Context) {
+func (c *clusterChecker) checkConnections(ctx context.Context) {
 	config, err := c.Connection.ClientTLS()
 	if err != nil {
 		c.add(finding{levelError, "certificate", "", err.Error(), "Correct --cacert, --cert and --key."})
@@ -69,7 +69,7 @@ const (
 
 // checkClock compares a member's clock with this machine's by the dates of HTTP answers. They have whole seconds, so
 // several answers within a second narrow the difference down.
-func checkClock(ctx context.Context, p *patient, config *tls.Config) finding {
+func checkClock(ctx context.Context, p *probedMember, config *tls.Config) finding {
 	f := finding{Level: levelOK, Check: "clock", Of: p.Name}
 	transport, base := reachHTTP(cmp.Or(p.httpURL, p.Endpoint), config)
 	defer transport.CloseIdleConnections()
@@ -120,7 +120,7 @@ func askDate(ctx context.Context, transport *http.Transport, url string) (before
 }
 
 // presented returns the certificates that a server presents, its own first, whether they are valid or not.
-func (c *clinic) presented(ctx context.Context, config *tls.Config, address string) ([]*x509.Certificate, error) {
+func (c *clusterChecker) presented(ctx context.Context, config *tls.Config, address string) ([]*x509.Certificate, error) {
 	config = config.Clone()
 	config.InsecureSkipVerify = true
 	ctx, cancel := context.WithTimeout(ctx, c.Connection.DialTimeout)

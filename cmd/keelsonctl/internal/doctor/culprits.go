@@ -17,7 +17,7 @@ const culpritCheck = "culprit"
 
 // checkCulprits names who fills the store or a limit, and objects in a loop. It asks all members, because their quotas
 // and limits may differ, and names each culprit once.
-func (c *clinic) checkCulprits(ctx context.Context) {
+func (c *clusterChecker) checkCulprits(ctx context.Context) {
 	answers := make([]*objectspb.CulpritsResponse, len(c.Members))
 	errs := make([]error, len(c.Members))
 	c.each(len(c.Members), func(i int) {
@@ -47,7 +47,7 @@ func (c *clinic) checkCulprits(ctx context.Context) {
 	}
 }
 
-func (c *clinic) askCulprits(ctx context.Context, endpoint string) (*objectspb.CulpritsResponse, error) {
+func (c *clusterChecker) askCulprits(ctx context.Context, endpoint string) (*objectspb.CulpritsResponse, error) {
 	conn, err := c.client.Dial(endpoint)
 	if err != nil {
 		return nil, err

@@ -45,8 +45,8 @@ type finding struct {
 
 // examination is the result of doctor.
 type examination struct {
-	Members  []*patient `json:"members,omitempty"`
-	Findings []finding  `json:"findings"`
+	Members  []*probedMember `json:"members,omitempty"`
+	Findings []finding       `json:"findings"`
 }
 
 func (e *examination) add(found ...finding) { e.Findings = append(e.Findings, found...) }
@@ -130,7 +130,7 @@ func (a *app) examine(ctx context.Context, dir datadir.Dir) (*examination, error
 	if err := ctx.Err(); err != nil {
 		return nil, err
 	}
-	e.distrustBackups()
+	e.dropFalseOKs()
 	slices.SortStableFunc(e.Findings, func(a, b finding) int {
 		return cmp.Compare(slices.Index(severity, a.Level), slices.Index(severity, b.Level))
 	})

@@ -28,7 +28,7 @@ func TestProgressOfLearners(t *testing.T) {
 		{0, 0, 0, levelOK, "has 0% of the log", ""},
 		{1e7 - 50000, 1e7 - 10000, 1e7, levelOK, "has 100% of the log, the rest takes about 1s", ""},
 	} {
-		f := progressOf(&patient{Name: "n4", Index: test.to}, test.from, test.goal)
+		f := progressOf(&probedMember{Name: "n4", Index: test.to}, test.from, test.goal)
 		if f.Level != test.level || f.Text != test.text || !strings.Contains(f.Do, test.do) {
 			t.Errorf("from %d to %d of %d: %+v", test.from, test.to, test.goal, f)
 		}
@@ -70,7 +70,7 @@ func TestExamineChain(t *testing.T) {
 func TestVersionsOfKeelson(t *testing.T) {
 	for other, warnings := range map[string]int{"0.1.0": 1, "0.2.0": 0, "": 0} {
 		up := &pb.StatusResponse{}
-		c := &clinic{examination: &examination{Members: []*patient{
+		c := &clusterChecker{examination: &examination{Members: []*probedMember{
 			{Version: "3.7.5", Keelson: "0.2.0", status: up}, {Version: "3.7.5", Keelson: other, status: up},
 		}}}
 		c.checkVersions()
@@ -84,7 +84,7 @@ func TestVersionsOfKeelson(t *testing.T) {
 func TestDoctorText(t *testing.T) {
 	up := &pb.StatusResponse{}
 	e := &examination{
-		Members: []*patient{
+		Members: []*probedMember{
 			{Name: "n1", Server: "keelson", Keelson: "0.2.0", Version: "3.7.5", Role: roleLeader, Revision: 18234, Hash: "5d0c1f3a", status: up},
 			{Name: "a-long-name", Server: "etcd", Version: "3.6.12", Role: roleFollower, Revision: 18234, Hash: "5d0c1f3a", status: up},
 			{Name: "n3", Role: roleDown},

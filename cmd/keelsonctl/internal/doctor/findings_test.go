@@ -45,7 +45,7 @@ func TestSharedAddress(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer client.Close()
-	c := &clinic{Env: &a, examination: &examination{}, client: client}
+	c := &clusterChecker{Env: &a, examination: &examination{}, client: client}
 	c.findMembers(t.Context(), []*pb.Member{
 		list.Members[0],
 		{ID: 7, Name: "x-lost", ClientURLs: []string{"http://127.0.0.1:1", server.URL()}},
@@ -82,12 +82,12 @@ func TestQuorum(t *testing.T) {
 		{0, 3, 0, levelError, "restore a snapshot"},
 		{1, 0, 2, levelWarning, "The others may run"},
 	} {
-		c := &clinic{examination: &examination{}}
+		c := &clusterChecker{examination: &examination{}}
 		for range test.alive {
-			c.Members = append(c.Members, &patient{Role: roleFollower, status: &pb.StatusResponse{Leader: 1}})
+			c.Members = append(c.Members, &probedMember{Role: roleFollower, status: &pb.StatusResponse{Leader: 1}})
 		}
-		c.Members = append(c.Members, slices.Repeat([]*patient{{Role: roleDown}}, test.down)...)
-		c.Members = append(c.Members, slices.Repeat([]*patient{{Role: roleUnknown}}, test.unknown)...)
+		c.Members = append(c.Members, slices.Repeat([]*probedMember{{Role: roleDown}}, test.down)...)
+		c.Members = append(c.Members, slices.Repeat([]*probedMember{{Role: roleUnknown}}, test.unknown)...)
 		c.checkQuorum()
 		if f := c.find("quorum")[0]; f.Level != test.level || !strings.Contains(f.Do, test.do) {
 			t.Errorf("%d alive, %d down, %d unknown: %+v", test.alive, test.down, test.unknown, f)
@@ -96,7 +96,7 @@ func TestQuorum(t *testing.T) {
 }
 
 func TestLag(t *testing.T) {
-	c := &clinic{examination: &examination{Members: []*patient{
+	c := &clusterChecker{examination: &examination{Members: []*probedMember{
 		{Name: "n1", Role: roleFollower, Index: 1e7 - maxLag}, {Name: "n2", Role: roleLeader, Index: 1e7},
 		{Name: "n3", Role: roleFollower, Index: 9e6}, {Name: "n4", Role: roleLearner}, {Name: "n5", Role: roleDown},
 	}}}
@@ -107,18 +107,18 @@ func TestLag(t *testing.T) {
 }
 
 func TestCompareData(t *testing.T) {
-	early, late := &patient{Name: "n1", Hash: "a", compacted: 10}, &patient{Name: "n2", Hash: "b", compacted: 20}
-	wrong := &patient{Name: "n3", Hash: "c", compacted: 20}
-	restarted := &patient{Name: "n4", Hash: "d", compacted: 30}
+	early, late := &probedMember{Name: "n1", Hash: "a", compacted: 10}, &probedMember{Name: "n2", Hash: "b", compacted: 20}
+	wrong := &probedMember{Name: "n3", Hash: "c", compacted: 20}
+	restarted := &probedMember{Name: "n4", Hash: "d", compacted: 30}
 	for _, test := range []struct {
-		members []*patient
+		members []*probedMember
 		level   level
 		text    string
 	}{
-		{[]*patient{late, late, late}, levelOK, "equal on 3 voting members at revision 30"},
-		{[]*patient{early, late, late}, levelWarning, "they have compacted up to different revisions"},
-		{[]*patient{late, late, restarted}, levelWarning, "revision 30, the newest one, is compacted"},
-		{[]*patient{early, late, wrong}, levelError, "n2 and n3 have different data"},
+		{[]*probedMember{late, late, late}, levelOK, "equal on 3 voting members at revision 30"},
+		{[]*probedMember{early, late, late}, levelWarning, "they have compacted up to different revisions"},
+		{[]*probedMember{late, late, restarted}, levelWarning, "revision 30, the newest one, is compacted"},
+		{[]*probedMember{early, late, wrong}, levelError, "n2 and n3 have different data"},
 	} {
 		if f := compareData(test.members, 30); f.Level != test.level || !strings.Contains(f.Text, test.text) {
 			t.Errorf("want %s: %+v", test.text, f)

@@ -41,7 +41,7 @@ const nameHTTP = "If the member has --listen-client-http-urls, run doctor as roo
 
 // otherURLs returns where a member may serve HTTP if its endpoint serves only gRPC. No request tells that, so they come
 // from this machine. Members of other machines are asked at the same ports. Their metrics show who has answered.
-func (c *clinic) otherURLs(p *patient) []string {
+func (c *clusterChecker) otherURLs(p *probedMember) []string {
 	local := localURLs(p)
 	if local != nil {
 		return local
@@ -73,7 +73,7 @@ func withHost(text, host string) string {
 }
 
 // localURLs returns the URLs for HTTP of the process on this machine that has a member's endpoint.
-func localURLs(p *patient) (urls []string) {
+func localURLs(p *probedMember) (urls []string) {
 	processes, _ := procfs.AllProcs() // without /proc there is none
 	i := slices.IndexFunc(processes, func(process procfs.Proc) bool { return hasEndpoint(process, p.Endpoint) })
 	if i < 0 {

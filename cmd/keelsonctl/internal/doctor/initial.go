@@ -20,7 +20,7 @@ const initialCheck = "initial-cluster"
 
 // initialCluster returns the peer URLs in a member's --initial-cluster by name. Only a member with --auto-join tells
 // them: for the others, the list means nothing after the first start.
-func (p *patient) initialCluster() map[string][]string {
+func (p *probedMember) initialCluster() map[string][]string {
 	urls := map[string][]string{}
 	for _, series := range p.metrics["keelson_auto_join_initial_member"].GetMetric() {
 		name := plain(labelOf(series, "name"))
@@ -38,11 +38,11 @@ type missingMember struct {
 }
 
 // missingMembers returns them in the order of their names. A member that has not started is known only by its URL.
-func missingMembers(members []*patient) []*missingMember {
+func missingMembers(members []*probedMember) []*missingMember {
 	all := map[string]*missingMember{}
 	for _, p := range members {
 		for name, urls := range p.initialCluster() {
-			if slices.ContainsFunc(members, func(m *patient) bool { return m.Name == name || overlap(m.peerURLs, urls) }) {
+			if slices.ContainsFunc(members, func(m *probedMember) bool { return m.Name == name || overlap(m.peerURLs, urls) }) {
 				continue
 			}
 			if all[name] == nil {
@@ -59,7 +59,7 @@ func overlap(a, b []string) bool {
 }
 
 // checkInitialCluster compares the members with their --initial-cluster, and asks those that are missing.
-func (c *clinic) checkInitialCluster(ctx context.Context, clusterID uint64) {
+func (c *clusterChecker) checkInitialCluster(ctx context.Context, clusterID uint64) {
 	missing := missingMembers(c.Members)
 	stale := make([][]finding, len(c.Members))
 	c.each(len(missing)+len(c.Members), func(i int) {
@@ -92,7 +92,7 @@ func (c *clinic) checkInitialCluster(ctx context.Context, clusterID uint64) {
 }
 
 // ownSide describes the examined cluster as a member tells it that lists a missing one.
-func (c *clinic) ownSide(ctx context.Context, m *missingMember) string {
+func (c *clusterChecker) ownSide(ctx context.Context, m *missingMember) string {
 	for _, p := range c.Members {
 		if !slices.Contains(m.listedBy, p.Name) {
 			continue
@@ -120,7 +120,7 @@ func missingFinding(missing []*missingMember, members int) finding {
 
 // servesOtherCluster says whether a process that was no member has a leader in another cluster. A recovery keeps the
 // id of the cluster, so with the same id only a second list tells that from a member that has just joined.
-func (c *clinic) servesOtherCluster(ctx context.Context, p *start.Process, clusterID uint64) bool {
+func (c *clusterChecker) servesOtherCluster(ctx context.Context, p *start.Process, clusterID uint64) bool {
 	if !p.Serves || p.ClusterID.IsClone() {
 		return false
 	}
@@ -133,7 +133,7 @@ func (c *clinic) servesOtherCluster(ctx context.Context, p *start.Process, clust
 
 // checkPeerURLs looks for a member that the cluster lists at an address that it has left. For a member that does not
 // answer, the flags of the others tell the new one.
-func (c *clinic) checkPeerURLs(ctx context.Context, p *patient) []finding {
+func (c *clusterChecker) checkPeerURLs(ctx context.Context, p *probedMember) []finding {
 	urls := p.initialCluster()[p.Name]
 	for _, other := range c.Members {
 		if urls == nil && p.status == nil {

@@ -23,7 +23,7 @@ var temporaryCauses = map[string]string{
 }
 
 // examineLocation says whether a restore would find the backups of a member. Only the member sees its mounts.
-func examineLocation(p *patient) (found []finding) {
+func examineLocation(p *probedMember) (found []finding) {
 	for _, series := range p.metrics[temporaryMetric].GetMetric() {
 		f := finding{levelError, locationCheck, p.Name, cmp.Or(temporaryCauses[labelOf(series, "cause")], "the backups are in a temporary directory"),
 			"First save a snapshot elsewhere, because a restart may delete the backups: keelsonctl snapshot save PLACE. " +
@@ -46,8 +46,8 @@ func examineLocation(p *patient) (found []finding) {
 	return found
 }
 
-// distrustBackups removes what is ok about backups that a restore would not find.
-func (e *examination) distrustBackups() {
+// dropFalseOKs removes what is ok about backups that a restore would not find.
+func (e *examination) dropFalseOKs() {
 	isLost := func(f finding) bool { return f.Check == locationCheck && f.Level == levelError }
 	if !slices.ContainsFunc(e.Findings, isLost) {
 		return

@@ -32,14 +32,14 @@ func TestExamineLocation(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		p := &patient{metrics: scrape{families[0].GetName(): families[0]}}
+		p := &probedMember{metrics: scrape{families[0].GetName(): families[0]}}
 		e := &examination{Findings: examineLocation(p)}
 		if len(e.Findings) != 1 || e.Findings[0].Level != test.level || !strings.Contains(e.Findings[0].Text, text) {
 			t.Errorf("want %s, %s: %+v", test.level, text, e.Findings)
 		}
 		stored := finding{Level: levelOK, Check: walArchiveCheck}
 		e.add(stored)
-		e.distrustBackups()
+		e.dropFalseOKs()
 		if trusted := slices.Contains(e.Findings, stored); trusted != (test.level != levelError) {
 			t.Errorf("%s: the findings are %+v", text, e.Findings)
 		}

@@ -25,8 +25,8 @@ import (
 	"keelson.io/keelson/internal/start"
 )
 
-// patient is a member of the cluster.
-type patient struct {
+// probedMember is a member of the cluster.
+type probedMember struct {
 	Name     string `json:"name"`
 	ID       string `json:"id"`
 	Endpoint string `json:"endpoint"`
@@ -71,16 +71,16 @@ const unstarted = "unstarted"
 var errOther = errors.New("another member answers at this address")
 
 // findMembers asks every member for its state, at an endpoint of --endpoints or else at the URLs that it advertises.
-func (c *clinic) findMembers(ctx context.Context, members []*pb.Member) {
+func (c *clusterChecker) findMembers(ctx context.Context, members []*pb.Member) {
 	endpoints := c.client.Endpoints()
-	given := make([]*patient, len(endpoints))
+	given := make([]*probedMember, len(endpoints))
 	c.each(len(given), func(i int) {
-		given[i] = &patient{Endpoint: endpoints[i], Role: roleDown}
+		given[i] = &probedMember{Endpoint: endpoints[i], Role: roleDown}
 		c.ask(ctx, given[i])
 	})
 	for _, m := range members {
-		p := &patient{Role: roleDown}
-		if at := slices.IndexFunc(given, func(g *patient) bool { return g.status != nil && g.id == m.ID }); at >= 0 {
+		p := &probedMember{Role: roleDown}
+		if at := slices.IndexFunc(given, func(g *probedMember) bool { return g.status != nil && g.id == m.ID }); at >= 0 {
 			p = given[at]
 		}
 		p.id, p.ID, p.Name, p.peerURLs = m.ID, fmt.Sprintf("%x", m.ID), cmp.Or(m.Name, unstarted), m.PeerURLs
@@ -99,15 +99,15 @@ func (c *clinic) findMembers(ctx context.Context, members []*pb.Member) {
 			}
 		}
 		if p.status == nil && len(members[i].ClientURLs) == 0 {
-			p.hear(c.askPeerPort(ctx, p.peerURLs))
+			p.noteWaitReason(c.askPeerPort(ctx, p.peerURLs))
 		}
 		if errors.Is(p.err, errOther) {
 			p.Role = roleUnknown
 		}
 	})
-	slices.SortFunc(c.Members, func(a, b *patient) int { return cmp.Compare(a.Name, b.Name) })
+	slices.SortFunc(c.Members, func(a, b *probedMember) int { return cmp.Compare(a.Name, b.Name) })
 	for _, g := range given {
-		if g.status != nil && !slices.ContainsFunc(c.Members, func(p *patient) bool { return p.id == g.id }) {
+		if g.status != nil && !slices.ContainsFunc(c.Members, func(p *probedMember) bool { return p.id == g.id }) {
 			g.Name = g.Endpoint
 			c.strangers = append(c.strangers, g)
 		}
@@ -118,7 +118,7 @@ func (c *clinic) findMembers(ctx context.Context, members []*pb.Member) {
 }
 
 // each calls fn for n numbers at the same time.
-func (c *clinic) each(n int, fn func(i int)) {
+func (c *clusterChecker) each(n int, fn func(i int)) {
 	var all sync.WaitGroup
 	for i := range n {
 		all.Go(func() { fn(i) })
@@ -128,7 +128,7 @@ func (c *clinic) each(n int, fn func(i int)) {
 
 // askAt asks a member for its state at a URL that it advertises. If the member does not answer at one URL, and another
 // member answers at the next, then the first error says more.
-func (c *clinic) askAt(ctx context.Context, p *patient, url string) {
+func (c *clusterChecker) askAt(ctx context.Context, p *probedMember, url string) {
 	endpoint, err := p.Endpoint, p.err
 	p.Endpoint = url
 	c.ask(ctx, p)
@@ -137,15 +137,15 @@ func (c *clinic) askAt(ctx context.Context, p *patient, url string) {
 	}
 }
 
-// ask asks the server at an endpoint for its state. If the patient has an id, only the member with this id counts.
-func (c *clinic) ask(ctx context.Context, p *patient) {
+// ask asks the server at an endpoint for its state. If p has an id, only the member with this id counts.
+func (c *clusterChecker) ask(ctx context.Context, p *probedMember) {
 	var s *pb.StatusResponse
-	said, err := orWhy(ctx, c.Env, []string{p.Endpoint}, func() (err error) {
+	said, err := callOrAskStart(ctx, c.Env, []string{p.Endpoint}, func() (err error) {
 		s, err = c.Connection.Status(ctx, c.client, p.Endpoint)
 		return err
 	})
 	if err != nil {
-		p.hear(said[0])
+		p.noteWaitReason(said[0])
 	} else if p.id != 0 && p.id != s.Header.MemberId {
 		err = errOther
 	}
@@ -167,7 +167,7 @@ func (c *clinic) ask(ctx context.Context, p *patient) {
 }
 
 // failure says why a member does not answer.
-func (p *patient) failure() string {
+func (p *probedMember) failure() string {
 	if p.err == nil {
 		return ", and has no client URL" // it has not started yet
 	}
@@ -175,7 +175,7 @@ func (p *patient) failure() string {
 }
 
 // serverAt tells keelson from etcd by a service that etcd lacks.
-func (c *clinic) serverAt(ctx context.Context, endpoint string) string {
+func (c *clusterChecker) serverAt(ctx context.Context, endpoint string) string {
 	conn, err := c.client.Dial(endpoint)
 	if err != nil {
 		return ""
@@ -197,20 +197,20 @@ const (
 )
 
 // compareMembers writes the members side by side, as many as there is room for.
-func compareMembers(out io.Writer, members []*patient, width int) {
+func compareMembers(out io.Writer, members []*probedMember, width int) {
 	rows := []struct {
 		title string
-		cell  func(*patient) string
+		cell  func(*probedMember) string
 	}{
-		{"member", func(p *patient) string { return p.Name }},
-		{"server", func(p *patient) string { return p.Server }},
-		{"keelson", func(p *patient) string { return p.Keelson }},
-		{"version", func(p *patient) string { return p.Version }},
-		{"role", (*patient).shownRole},
-		{"revision", func(p *patient) string { return fmt.Sprint(p.Revision) }},
-		{"index", func(p *patient) string { return fmt.Sprint(p.Index) }},
-		{"size", func(p *patient) string { return humanize.IBytes(uint64(p.Size)) }},
-		{"hash", func(p *patient) string { return p.Hash }},
+		{"member", func(p *probedMember) string { return p.Name }},
+		{"server", func(p *probedMember) string { return p.Server }},
+		{"keelson", func(p *probedMember) string { return p.Keelson }},
+		{"version", func(p *probedMember) string { return p.Version }},
+		{"role", (*probedMember).shownRole},
+		{"revision", func(p *probedMember) string { return fmt.Sprint(p.Revision) }},
+		{"index", func(p *probedMember) string { return fmt.Sprint(p.Index) }},
+		{"size", func(p *probedMember) string { return humanize.IBytes(uint64(p.Size)) }},
+		{"hash", func(p *probedMember) string { return p.Hash }},
 	}
 	column := max(min((width-titleWidth)/max(len(members), 1), widestMember), leastMember)
 	for together := range slices.Chunk(members, max((width-titleWidth)/column, 1)) {
@@ -230,7 +230,7 @@ func compareMembers(out io.Writer, members []*patient, width int) {
 }
 
 // shownRole returns the role for people. In JSON a member that waits is down, for the programs that look for that.
-func (p *patient) shownRole() string {
+func (p *probedMember) shownRole() string {
 	if p.waits() {
 		return "waiting"
 	}

@@ -19,7 +19,7 @@ import (
 )
 
 // readMetrics reads the metrics of the members that are keelsons. Only these tell keelson's own version.
-func (c *clinic) readMetrics(ctx context.Context) {
+func (c *clusterChecker) readMetrics(ctx context.Context) {
 	config, err := c.Connection.ClientTLS()
 	if err != nil {
 		return // checkConnections reports it
@@ -42,7 +42,7 @@ func (c *clinic) readMetrics(ctx context.Context) {
 }
 
 // scrapeMember reads a member's metrics at its endpoint, or else finds the URL at which it serves HTTP.
-func (c *clinic) scrapeMember(ctx context.Context, p *patient, config *tls.Config) (scrape, error) {
+func (c *clusterChecker) scrapeMember(ctx context.Context, p *probedMember, config *tls.Config) (scrape, error) {
 	read := func(url string, limit time.Duration) (scrape, error) {
 		return connect.Within(ctx, limit, func(ctx context.Context) (scrape, error) { return scrapeAt(ctx, url, config) })
 	}
@@ -61,7 +61,7 @@ func (c *clinic) scrapeMember(ctx context.Context, p *patient, config *tls.Confi
 }
 
 // checkMetrics examines what members tell only by their metrics: their snapshots, and how they were started.
-func (c *clinic) checkMetrics() {
+func (c *clusterChecker) checkMetrics() {
 	for _, p := range c.Members {
 		if p.unscraped != nil {
 			c.add(finding{levelWarning, snapshotsCheck, p.Name, "not examined, because the client URL serves no metrics: " + p.unscraped.Error(),
@@ -77,7 +77,7 @@ func (c *clinic) checkMetrics() {
 }
 
 // featuresKnown says whether a missing metric means that the member lacks the feature. An etcd has none of keelson's.
-func (p *patient) featuresKnown() bool { return p.metrics != nil || p.Server == "etcd" }
+func (p *probedMember) featuresKnown() bool { return p.metrics != nil || p.Server == "etcd" }
 
 // scrape has the metrics of a member by name.
 type scrape map[string]*dto.MetricFamily

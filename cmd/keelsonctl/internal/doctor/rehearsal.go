@@ -19,7 +19,7 @@ const (
 
 // examineRehearsal names the last rehearsal of a restore, if a member has seen one. The newest result counts: a member
 // that can't read the backup location keeps an old one.
-func examineRehearsal(members []*patient, now time.Time) []finding {
+func examineRehearsal(members []*probedMember, now time.Time) []finding {
 	const stamp = rehearsalMetric + "timestamp_seconds"
 	var last scrape
 	for _, p := range members {

@@ -21,7 +21,7 @@ const healthCheck = "health"
 
 // checkHealth reports the members that say that they are sick. It sends a linearizable read to the other voters: an
 // etcd or an older keelson never says so.
-func (c *clinic) checkHealth(ctx context.Context) {
+func (c *clusterChecker) checkHealth(ctx context.Context) {
 	found := make([]finding, len(c.Members))
 	c.each(len(c.Members), func(i int) {
 		p := c.Members[i]
@@ -37,7 +37,7 @@ func (c *clinic) checkHealth(ctx context.Context) {
 }
 
 // sickness returns what a member says of itself. Its status lacks a sickness with which it stays ready.
-func (p *patient) sickness() health.Cause {
+func (p *probedMember) sickness() health.Cause {
 	if p.status == nil {
 		return health.Well
 	}
@@ -53,12 +53,12 @@ func (p *patient) sickness() health.Cause {
 	return health.Well
 }
 
-func sickFinding(p *patient, cause health.Cause) finding {
+func sickFinding(p *probedMember, cause health.Cause) finding {
 	return finding{levelError, healthCheck, p.Name, "sick: " + cause.Reason(), cause.Advice()}
 }
 
 // read sends a linearizable read to one member.
-func (c *clinic) read(ctx context.Context, p *patient) finding {
+func (c *clusterChecker) read(ctx context.Context, p *probedMember) finding {
 	_, err := connect.Within(ctx, c.Connection.CommandTimeout, func(ctx context.Context) (*pb.RangeResponse, error) {
 		conn, err := c.client.Dial(p.Endpoint)
 		if err != nil {
@@ -76,7 +76,7 @@ func (c *clinic) read(ctx context.Context, p *patient) finding {
 }
 
 // hashFailure says why a member has given no hash.
-func hashFailure(p *patient, err error) finding {
+func hashFailure(p *probedMember, err error) finding {
 	f := finding{levelWarning, "data", p.Name, "the hashes were not compared: " + connect.Reason(err), "Run doctor again."}
 	switch {
 	case status.Code(err) == codes.DataLoss:

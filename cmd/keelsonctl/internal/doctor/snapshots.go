@@ -20,10 +20,10 @@ const (
 
 // examineSnapshots judges the schedule by the metrics of the members. They know the backup location and its keys, and
 // doctor does not.
-func examineSnapshots(members []*patient, now time.Time) (found []finding) {
-	scheduled := func(p *patient) bool { return p.metrics[dueMetric] != nil }
+func examineSnapshots(members []*probedMember, now time.Time) (found []finding) {
+	scheduled := func(p *probedMember) bool { return p.metrics[dueMetric] != nil }
 	if !slices.ContainsFunc(members, scheduled) {
-		if slices.ContainsFunc(members, func(p *patient) bool { return p.metrics != nil }) {
+		if slices.ContainsFunc(members, func(p *probedMember) bool { return p.metrics != nil }) {
 			return []finding{{levelWarning, snapshotsCheck, "",
 				"no backups are scheduled. Without backups, deleted Secrets can't come back, nor can a cluster that has lost its disks",
 				"Give all members --snapshot-schedule, --snapshot-log-interval and a backup location: see docs/backup.md. " +
@@ -85,7 +85,7 @@ var snapshotAdvice = map[string]struct{ text, do string }{
 }
 
 // snapshotFailure says why the last attempt of a member has failed, if it has.
-func snapshotFailure(p *patient) (f finding, failing bool) {
+func snapshotFailure(p *probedMember) (f finding, failing bool) {
 	series := p.metrics["keelson_snapshot_failing"].GetMetric()
 	if len(series) == 0 {
 		return f, false
@@ -111,7 +111,7 @@ func snapshotFailure(p *patient) (f finding, failing bool) {
 }
 
 // snapshotAge says whether the leader's newest snapshot is as recent as the schedule wants it.
-func snapshotAge(p *patient, now time.Time) finding {
+func snapshotAge(p *probedMember, now time.Time) finding {
 	const look = "Look for \"scheduled snapshot\" in the member's log. Until snapshots are stored, make one by hand: keelsonctl snapshot save PLACE"
 	at := func(metric string) time.Time { return time.Unix(int64(p.metrics.value(metric)), 0) }
 	if p.metrics.value(dueMetric) == 0 {
@@ -134,7 +134,7 @@ func snapshotAge(p *patient, now time.Time) finding {
 
 // compareWithSnapshots looks for a store that has lost what the snapshots have. A cluster that begins anew may get a
 // new id, and its API server writes some hundred objects at once.
-func compareWithSnapshots(p *patient) []finding {
+func compareWithSnapshots(p *probedMember) []finding {
 	stored := p.metrics.by("keelson_snapshot_objects", "origin")
 	keys := p.metrics.value("etcd_debugging_mvcc_keys_total")
 	most := max(stored["own"], stored["other"])

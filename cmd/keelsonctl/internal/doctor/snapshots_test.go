@@ -17,7 +17,7 @@ import (
 )
 
 // scheduled returns a member with 100 keys whose schedule is well, except for a change.
-func scheduled(t *testing.T, role string, now time.Time, change func(*metrics.Snapshots)) *patient {
+func scheduled(t *testing.T, role string, now time.Time, change func(*metrics.Snapshots)) *probedMember {
 	t.Helper()
 	reg := prometheus.NewRegistry()
 	metrics.NewStore(reg, func() metrics.StoreStats { return metrics.StoreStats{Keys: 100} })
@@ -29,7 +29,7 @@ func scheduled(t *testing.T, role string, now time.Time, change func(*metrics.Sn
 	if err != nil {
 		t.Fatal(err)
 	}
-	p := &patient{Role: role, metrics: scrape{}}
+	p := &probedMember{Role: role, metrics: scrape{}}
 	for _, family := range families {
 		p.metrics[family.GetName()] = family
 	}
@@ -39,39 +39,39 @@ func scheduled(t *testing.T, role string, now time.Time, change func(*metrics.Sn
 func TestExamineSnapshots(t *testing.T) {
 	now := time.Now()
 	type snapshots = metrics.Snapshots
-	leader := func(change func(*snapshots)) *patient { return scheduled(t, roleLeader, now, change) }
-	late := func(by time.Duration, took float64) *patient {
+	leader := func(change func(*snapshots)) *probedMember { return scheduled(t, roleLeader, now, change) }
+	late := func(by time.Duration, took float64) *probedMember {
 		return leader(func(m *snapshots) { m.Due.Sub(by.Seconds()); m.LastDuration.Set(took) })
 	}
-	failing := func(role, reason, cause string) *patient {
+	failing := func(role, reason, cause string) *probedMember {
 		return scheduled(t, role, now, func(m *snapshots) { m.Failing.WithLabelValues(reason, cause).Set(1) })
 	}
-	stored := func(origin string, objects float64) *patient {
+	stored := func(origin string, objects float64) *probedMember {
 		return leader(func(m *snapshots) { m.Objects.WithLabelValues(origin).Set(objects) })
 	}
 	well := late(0, 0)
 	follower := scheduled(t, roleFollower, now, func(m *snapshots) { m.Due.Set(1) })
 	for _, test := range []struct {
-		members []*patient
+		members []*probedMember
 		level   level
 		text    string
 	}{
-		{[]*patient{{metrics: scrape{}}}, levelWarning, "deleted Secrets can't come back"},
-		{[]*patient{follower, well, {Role: roleDown}}, levelOK, "5h old"},
-		{[]*patient{late(10*time.Minute, 600)}, levelOK, "5h old"},
-		{[]*patient{late(10*time.Minute, 1)}, levelWarning, "overdue by 10m"},
-		{[]*patient{late(2*time.Hour, 1)}, levelError, "overdue"},
-		{[]*patient{leader(func(m *snapshots) { m.Due.Set(0) })}, levelWarning, "no snapshot is known"},
-		{[]*patient{failing(roleLeader, "refused", "NoSuchBucket")}, levelError, "the bucket does not exist"},
-		{[]*patient{failing(roleLeader, "refused", "SlowDown")}, levelError, "refuses the requests (SlowDown)"},
-		{[]*patient{failing(roleLeader, "other", "Clone")}, levelError, "is a clone"},
-		{[]*patient{failing(roleLeader, "other", "")}, levelError, "in the log"},
-		{[]*patient{well, failing(roleFollower, "credentials", "")}, levelWarning, "when this member leads"},
-		{[]*patient{well, {Role: roleFollower, metrics: scrape{}}}, levelWarning, "has no schedule"},
-		{[]*patient{follower, {Role: roleLeader, Server: "etcd"}}, levelError, "has no schedule"},
-		{[]*patient{stored("own", 5000)}, levelOK, "old"},
-		{[]*patient{stored("other", 150)}, levelOK, "old"},
-		{[]*patient{stored("other", 5000)}, levelWarning, "has 100 objects, and a snapshot of another cluster id in its place has 5,000"},
+		{[]*probedMember{{metrics: scrape{}}}, levelWarning, "deleted Secrets can't come back"},
+		{[]*probedMember{follower, well, {Role: roleDown}}, levelOK, "5h old"},
+		{[]*probedMember{late(10*time.Minute, 600)}, levelOK, "5h old"},
+		{[]*probedMember{late(10*time.Minute, 1)}, levelWarning, "overdue by 10m"},
+		{[]*probedMember{late(2*time.Hour, 1)}, levelError, "overdue"},
+		{[]*probedMember{leader(func(m *snapshots) { m.Due.Set(0) })}, levelWarning, "no snapshot is known"},
+		{[]*probedMember{failing(roleLeader, "refused", "NoSuchBucket")}, levelError, "the bucket does not exist"},
+		{[]*probedMember{failing(roleLeader, "refused", "SlowDown")}, levelError, "refuses the requests (SlowDown)"},
+		{[]*probedMember{failing(roleLeader, "other", "Clone")}, levelError, "is a clone"},
+		{[]*probedMember{failing(roleLeader, "other", "")}, levelError, "in the log"},
+		{[]*probedMember{well, failing(roleFollower, "credentials", "")}, levelWarning, "when this member leads"},
+		{[]*probedMember{well, {Role: roleFollower, metrics: scrape{}}}, levelWarning, "has no schedule"},
+		{[]*probedMember{follower, {Role: roleLeader, Server: "etcd"}}, levelError, "has no schedule"},
+		{[]*probedMember{stored("own", 5000)}, levelOK, "old"},
+		{[]*probedMember{stored("other", 150)}, levelOK, "old"},
+		{[]*probedMember{stored("other", 5000)}, levelWarning, "has 100 objects, and a snapshot of another cluster id in its place has 5,000"},
 	} {
 		found := examineSnapshots(test.members, now)
 		if f := found[len(found)-1]; f.Level != test.level || !strings.Contains(f.Text, test.text) || (f.Do == "") != (f.Level == levelOK) {
@@ -93,7 +93,7 @@ func TestAdviceNeedsQuorum(t *testing.T) {
 		leader uint64
 		remove bool
 	}{{2, 1, true}, {2, 0, false}, {1, 0, false}, {1, 1, false}} {
-		c := &clinic{examination: &examination{Members: []*patient{{Role: roleDown}, {Role: roleDown}, {Role: roleDown}}}}
+		c := &clusterChecker{examination: &examination{Members: []*probedMember{{Role: roleDown}, {Role: roleDown}, {Role: roleDown}}}}
 		for _, p := range c.Members[:test.alive] {
 			p.Role = roleFollower
 			p.status = &pb.StatusResponse{Leader: test.leader}

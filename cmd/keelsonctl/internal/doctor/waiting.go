@@ -44,7 +44,7 @@ func askStart(ctx context.Context, env *cli.Env, endpoint string) *start.Process
 }
 
 // askPeerPort is askStart for the first of some peer URLs that answers. The port may accept only members' certificates.
-func (c *clinic) askPeerPort(ctx context.Context, urls []string) *start.Process {
+func (c *clusterChecker) askPeerPort(ctx context.Context, urls []string) *start.Process {
 	ctx, cancel := context.WithTimeout(ctx, c.Connection.DialTimeout)
 	defer cancel()
 	for _, url := range urls {
@@ -55,9 +55,9 @@ func (c *clinic) askPeerPort(ctx context.Context, urls []string) *start.Process 
 	return nil
 }
 
-// orWhy makes a call by gRPC. If that fails, it returns what each endpoint says of its start, or nil for it.
+// callOrAskStart makes a call by gRPC. If that fails, it returns what each endpoint says of its start, or nil for it.
 // The questions run beside a slow call, so a dead endpoint costs its time limit once.
-func orWhy(ctx context.Context, env *cli.Env, endpoints []string, call func() error) ([]*start.Process, error) {
+func callOrAskStart(ctx context.Context, env *cli.Env, endpoints []string, call func() error) ([]*start.Process, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	said := make([]*start.Process, len(endpoints))
@@ -94,8 +94,8 @@ func reasonOf(p *start.Process) *start.Reason {
 // plain returns a server's text as one line that can't steer a terminal, also in JSON.
 func plain(text string) string { return cli.Printable(strings.Join(strings.Fields(text), " ")) }
 
-// hear takes the reason of the process at a member's address, unless that is another member.
-func (p *patient) hear(said *start.Process) {
+// noteWaitReason takes the reason of the process at a member's address, unless that is another member.
+func (p *probedMember) noteWaitReason(said *start.Process) {
 	reason := reasonOf(said)
 	if reason == nil {
 		return
@@ -121,7 +121,7 @@ func waitFinding(name string, r *start.Reason) finding {
 // error, and the examination has what each one says.
 func (a *app) connect(ctx context.Context, e *examination) (client *clientv3.Client, err error) {
 	endpoints := slices.Clone(a.Connection.Endpoints)
-	said, err := orWhy(ctx, a.Env, endpoints, func() (err error) {
+	said, err := callOrAskStart(ctx, a.Env, endpoints, func() (err error) {
 		client, err = a.Connection.Connect(ctx)
 		return err
 	})
@@ -132,8 +132,8 @@ func (a *app) connect(ctx context.Context, e *examination) (client *clientv3.Cli
 		return client, err
 	}
 	for i, endpoint := range endpoints {
-		p := &patient{Endpoint: endpoint, Role: roleDown}
-		p.hear(said[i])
+		p := &probedMember{Endpoint: endpoint, Role: roleDown}
+		p.noteWaitReason(said[i])
 		switch {
 		case !p.waits():
 			e.add(finding{Level: levelError, Check: "cluster", Text: failures.Unwrap()[i].Error()})
@@ -145,7 +145,9 @@ func (a *app) connect(ctx context.Context, e *examination) (client *clientv3.Cli
 	return nil, nil
 }
 
-func (p *patient) waits() bool { return p.Waits != nil }
+func (p *probedMember) waits() bool { return p.Waits != nil }
 
 // waitsLike says whether another address has led to the same member that waits.
-func (p *patient) waitsLike(other *patient) bool { return other.waits() && other.Name == p.Name }
+func (p *probedMember) waitsLike(other *probedMember) bool {
+	return other.waits() && other.Name == p.Name
+}

@@ -22,8 +22,8 @@ const (
 )
 
 // examineWALArchive checks the WAL archive, which the leader writes, by the metrics of the members.
-func examineWALArchive(members []*patient, now time.Time) (found []finding) {
-	archives := func(p *patient) bool { return p.metrics[archiveMetric+"interval_seconds"] != nil }
+func examineWALArchive(members []*probedMember, now time.Time) (found []finding) {
+	archives := func(p *probedMember) bool { return p.metrics[archiveMetric+"interval_seconds"] != nil }
 	if !slices.ContainsFunc(members, archives) {
 		return nil
 	}
@@ -57,7 +57,7 @@ func examineWALArchive(members []*patient, now time.Time) (found []finding) {
 }
 
 // archiveAge says how much would be lost with all members.
-func archiveAge(p *patient, complete float64, now time.Time) finding {
+func archiveAge(p *probedMember, complete float64, now time.Time) finding {
 	const look = "The member's log says why. Until the log is stored, make snapshots by hand: keelsonctl snapshot save PLACE"
 	if complete == 0 {
 		return finding{levelWarning, walArchiveCheck, p.Name,
@@ -77,7 +77,7 @@ func archiveAge(p *patient, complete float64, now time.Time) finding {
 }
 
 // archivePeriods names the periods that can be restored, and the gaps between them.
-func archivePeriods(p *patient) (found []finding) {
+func archivePeriods(p *probedMember) (found []finding) {
 	edges := map[string]string{}
 	for _, series := range p.metrics[archiveMetric+"period_timestamp_seconds"].GetMetric() {
 		edges[labelOf(series, "period")+labelOf(series, "edge")] = time.Unix(int64(series.GetGauge().GetValue()), 0).UTC().Format(time.RFC3339)
@@ -95,7 +95,7 @@ func archivePeriods(p *patient) (found []finding) {
 }
 
 // splitBrain shows both sides of each pair of clusters that have served, by the timeline of the other one.
-func splitBrain(p *patient) map[string]finding {
+func splitBrain(p *probedMember) map[string]finding {
 	written := p.metrics.by(archiveMetric+"side_timestamp_seconds", "timeline")
 	show := func(side *dto.Metric) string {
 		id := labelOf(side, "timeline")
@@ -128,7 +128,7 @@ func splitBrain(p *patient) map[string]finding {
 }
 
 // otherTimelines tells a split brain from a predecessor. A WAL archive without a snapshot has no sides to show.
-func otherTimelines(p *patient, now time.Time) (found []finding) {
+func otherTimelines(p *probedMember, now time.Time) (found []finding) {
 	lastArchived := p.metrics.by(archiveMetric+"rival_timestamp_seconds", "timeline")
 	split := splitBrain(p)
 	for _, id := range slices.Sorted(maps.Keys(lastArchived)) {
@@ -156,6 +156,6 @@ func otherTimelines(p *patient, now time.Time) (found []finding) {
 	return []finding{f}
 }
 
-func archiveInterval(p *patient) time.Duration {
+func archiveInterval(p *probedMember) time.Duration {
 	return time.Duration(p.metrics.value(archiveMetric+"interval_seconds") * float64(time.Second))
 }

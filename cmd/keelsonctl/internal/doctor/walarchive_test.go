@@ -17,7 +17,7 @@ import (
 func TestExamineWALArchive(t *testing.T) {
 	now := time.Unix(1e9, 0)
 	type shipping = metrics.Shipping
-	leader := func(change func(*shipping)) *patient {
+	leader := func(change func(*shipping)) *probedMember {
 		reg := prometheus.NewRegistry()
 		m := metrics.NewShipping(reg, nil)
 		m.Interval.Set(5)
@@ -27,7 +27,7 @@ func TestExamineWALArchive(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		p := &patient{Role: roleLeader, metrics: scrape{}}
+		p := &probedMember{Role: roleLeader, metrics: scrape{}}
 		for _, family := range families {
 			p.metrics[family.GetName()] = family
 		}
@@ -38,7 +38,7 @@ func TestExamineWALArchive(t *testing.T) {
 			m.Periods.WithLabelValues(labels...).Set(float64(60 * i))
 		}
 	})
-	rival := func(kind string) *patient {
+	rival := func(kind string) *probedMember {
 		return leader(func(m *shipping) {
 			m.RivalWrites.WithLabelValues("8f").Set(60)
 			if kind != "" {
@@ -49,26 +49,26 @@ func TestExamineWALArchive(t *testing.T) {
 		})
 	}
 	earlierRelease := leader(func(m *shipping) { m.OtherTimelines.Set(1) })
-	delete(earlierRelease.metrics, logMetric+"rivals")
+	delete(earlierRelease.metrics, archiveMetric+"rivals")
 	for _, test := range []struct {
-		members []*patient
+		members []*probedMember
 		level   level
 		text    string
 	}{
-		{[]*patient{leader(func(*shipping) {})}, levelOK, "up to 3s ago"},
-		{[]*patient{leader(func(m *shipping) { m.Complete.Set(0) })}, levelWarning, "no write is known"},
-		{[]*patient{leader(func(m *shipping) { m.Complete.Sub(60) })}, levelWarning, "late"},
-		{[]*patient{leader(func(m *shipping) { m.Complete.Sub(600) })}, levelError, "late"},
-		{[]*patient{leader(func(m *shipping) { m.Forks.Inc() })}, levelError, "fork"},
-		{[]*patient{leader(func(m *shipping) { m.Gaps.Inc() })}, levelWarning, "gaps"},
-		{[]*patient{leader(func(m *shipping) { m.OtherTimelines.Set(1) })}, levelOK, "other timelines"},
-		{[]*patient{earlierRelease}, levelWarning, "other timelines"},
-		{[]*patient{rival("other")}, levelError, "7e of a,b, up to rev:50 (1970-01-01T00:00:00Z), and the other the timeline 8f of c, up to rev:1000000000 (1970-01-01T00:01:00Z)"},
-		{[]*patient{rival("foreign")}, levelWarning, "two clusters have served"},
-		{[]*patient{rival("")}, levelWarning, `"latest" is refused`},
-		{[]*patient{twoPeriods}, levelWarning, "gap from 1970-01-01T00:01:00Z to 1970-01-01T00:02:00Z"},
-		{[]*patient{twoPeriods}, levelOK, "from 1970-01-01T00:02:00Z to 1970-01-01T00:03:00Z can be restored"},
-		{[]*patient{twoPeriods, {Role: roleFollower, Server: "etcd"}}, levelWarning, "does not store"},
+		{[]*probedMember{leader(func(*shipping) {})}, levelOK, "up to 3s ago"},
+		{[]*probedMember{leader(func(m *shipping) { m.Complete.Set(0) })}, levelWarning, "no write is known"},
+		{[]*probedMember{leader(func(m *shipping) { m.Complete.Sub(60) })}, levelWarning, "late"},
+		{[]*probedMember{leader(func(m *shipping) { m.Complete.Sub(600) })}, levelError, "late"},
+		{[]*probedMember{leader(func(m *shipping) { m.Forks.Inc() })}, levelError, "fork"},
+		{[]*probedMember{leader(func(m *shipping) { m.Gaps.Inc() })}, levelWarning, "gaps"},
+		{[]*probedMember{leader(func(m *shipping) { m.OtherTimelines.Set(1) })}, levelOK, "other timelines"},
+		{[]*probedMember{earlierRelease}, levelWarning, "other timelines"},
+		{[]*probedMember{rival("other")}, levelError, "7e of a,b, up to rev:50 (1970-01-01T00:00:00Z), and the other the timeline 8f of c, up to rev:1000000000 (1970-01-01T00:01:00Z)"},
+		{[]*probedMember{rival("foreign")}, levelWarning, "two clusters have served"},
+		{[]*probedMember{rival("")}, levelWarning, `"latest" is refused`},
+		{[]*probedMember{twoPeriods}, levelWarning, "gap from 1970-01-01T00:01:00Z to 1970-01-01T00:02:00Z"},
+		{[]*probedMember{twoPeriods}, levelOK, "from 1970-01-01T00:02:00Z to 1970-01-01T00:03:00Z can be restored"},
+		{[]*probedMember{twoPeriods, {Role: roleFollower, Server: "etcd"}}, levelWarning, "does not store"},
 	} {
 		found := examineWALArchive(test.members, now)
 		if !slices.ContainsFunc(found, func(f finding) bool { return f.Level == test.level && strings.Contains(f.Text, test.text) }) {

@@ -66,7 +66,7 @@ var verifyHelp = help{
 	short: "Compare a migrated store with its source",
 	long: `The hashes and the numbers of keys are compared at the newest revision that both stores have.
 Without --to, these are the stores of etcd and of keelson in --from. With --to, the copy must also
-have every write of its source, except for the deletion of keys with a lease.
+have every write of its source, except that a source cluster may since have deleted leased keys.
 
 The exit code is 0 if the stores are equal, 1 if they differ, and 2 after an error.`,
 	example: `  # Compare etcd's store with keelson's in one data directory
