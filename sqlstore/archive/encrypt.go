@@ -215,7 +215,8 @@ func (m *Manifest) encrypted() bool { return len(m.Recipients) > 0 }
 // encryptTo makes the manifest that of encrypted data, if there are recipients.
 func (m *Manifest) encryptTo(k keyring) {
 	if m.Recipients = k.names(); m.encrypted() {
-		m.Version, m.Lineage = encryptedVersion, m.Lineage.blurred()
+		m.Version = encryptedVersion
+		m.Lineage = m.Lineage.blurred()
 	}
 }
 

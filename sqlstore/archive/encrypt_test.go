@@ -78,8 +78,12 @@ func TestEncryptedSnapshot(t *testing.T) {
 			}
 			for want, files := range map[string][]string{"give a private key": nil, stranger.public: {stranger.file}} {
 				_, err := verifiedWith(t, keyed(t, dir, "", files...), name, temp)
-				if text := fmt.Sprint(err); !errors.Is(err, ErrNoKey) || errors.Is(err, ErrDamaged) || !strings.Contains(text, want) ||
-					name != "copy" && (!strings.Contains(text, anna.public) || !strings.Contains(text, ben.public)) {
+				text := fmt.Sprint(err)
+				if !errors.Is(err, ErrNoKey) || errors.Is(err, ErrDamaged) || !strings.Contains(text, want) {
+					t.Errorf("%s, %s, with %v: %v", format, name, files, err)
+				}
+				namesRecipients := strings.Contains(text, anna.public) && strings.Contains(text, ben.public)
+				if name != "copy" && !namesRecipients {
 					t.Errorf("%s, %s, with %v: %v", format, name, files, err)
 				}
 			}
@@ -120,8 +124,13 @@ func verifiedWith(t *testing.T, place Place, name, temp string) (*Manifest, erro
 		return nil, err
 	}
 	for _, path := range []string{f.Path, filepath.Dir(f.Path)} {
-		if info, err := os.Stat(path); err != nil || strings.HasPrefix(path, temp) && info.Mode()&0o077 != 0 {
-			t.Errorf("%s is not private: %v", path, err)
+		info, err := os.Stat(path)
+		if err != nil {
+			t.Error(err)
+			continue
+		}
+		if strings.HasPrefix(path, temp) && info.Mode()&0o077 != 0 {
+			t.Errorf("%s is not private: %v", path, info.Mode())
 		}
 	}
 	m, err := f.Verify(t.Context())
@@ -152,7 +161,9 @@ func TestMembersNeedNoPrivateKey(t *testing.T) {
 		at = at.Add(time.Minute)
 		m, err := Append(t.Context(), place, f.file(FormatNative), origin(at))
 		noError(t, err)
-		if !m.EncryptedAsIn(place) || to == "" && m.Version != 1 || last != nil && m.descent(last) != proved {
+		wrongVersion := to == "" && m.Version != 1
+		wrongDescent := last != nil && m.descent(last) != proved
+		if !m.EncryptedAsIn(place) || wrongVersion || wrongDescent {
 			t.Errorf("to %q: %+v", to, m)
 		}
 		if to != "" && slices.ContainsFunc(m.Lineage.Writes, func(m mark) bool { return m.Sum > 0xff }) {
@@ -162,7 +173,8 @@ func TestMembersNeedNoPrivateKey(t *testing.T) {
 			t.Errorf("another store, to %q: %v", to, err)
 		}
 		removed, err := Prune(t.Context(), place, PruneOptions{ClusterID: m.ClusterID, Policy: Policy{Last: 1}, Clock: clockwork.NewRealClock()})
-		if err != nil || last != nil && len(removed) != 1 {
+		wrongCount := last != nil && len(removed) != 1
+		if err != nil || wrongCount {
 			t.Errorf("to %q: pruned %v, %v", to, removed, err)
 		}
 		last = m

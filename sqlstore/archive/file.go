@@ -119,7 +119,8 @@ func (f *File) inPlace(file *os.File, o OpenOptions) (plain bool, err error) {
 	if err != nil {
 		return false, fileError(err)
 	}
-	f.size, f.modified = info.Size(), info.ModTime()
+	f.size = info.Size()
+	f.modified = info.ModTime()
 	head, err := io.ReadAll(io.NewSectionReader(file, 0, headBytes))
 	if err != nil {
 		return false, fileError(err)
@@ -155,7 +156,8 @@ func (f *File) check(ctx context.Context, o OpenOptions) error {
 	db, err := openDatabase(ctx, f.Path)
 	if errors.Is(err, errWrongHash) && o.IgnoreWrongHash {
 		if etcd, _ := backend.IsBackend(f.Path); etcd {
-			f.Format, f.Doubt = FormatEtcd, errWrongHash.Error()
+			f.Format = FormatEtcd
+			f.Doubt = errWrongHash.Error()
 			return nil
 		}
 	}

@@ -99,7 +99,10 @@ func statedSize(head []byte) int64 {
 		return page * int64(binary.BigEndian.Uint32(head[28:]))
 	}
 	// bbolt writes its two headers in turns, and a file never shrinks.
-	const pageSizeAt, pagesAt = 24, 56
+	const (
+		pageSizeAt = 24
+		pagesAt    = 56
+	)
 	page := uint64(binary.LittleEndian.Uint32(head[pageSizeAt:]))
 	pages := binary.LittleEndian.Uint64(head[pagesAt:])
 	if second := head[min(page, uint64(len(head))):]; len(second) >= headBytes && kindOf(second) == kindEtcd {

@@ -125,20 +125,27 @@ func AppendOn(ctx context.Context, place Place, path string, o Origin, timeline 
 			return err
 		}
 		// A store that a person has restored from an empty moment has not lost its data, and its log needs a snapshot.
-		maybeLost := m.Objects() == 0 && (m.Descent == nil || m.Descent.Parent.Timeline == 0)
+		restored := m.Descent != nil && m.Descent.Parent.Timeline != 0
+		maybeLost := m.Objects() == 0 && !restored
 		earlier := slices.DeleteFunc(found.snapshots, func(s Snapshot) bool {
-			return takenAfter(s.Name, m.Name) || s.ClusterID != m.ClusterID && !maybeLost
+			comparesWith := s.ClusterID == m.ClusterID || maybeLost
+			return takenAfter(s.Name, m.Name) || !comparesWith
 		})
 		var last *Manifest // with objects, and of this cluster if there is one
 		_, err = found.eachManifest(ctx, earlier, func(e *Manifest) bool {
 			counts := e.Objects() > 0 && !e.RanBeside(m.Timeline, m.Descent)
-			if counts && (last == nil || e.ClusterID == m.ClusterID) {
+			preferred := last == nil || e.ClusterID == m.ClusterID
+			if counts && preferred {
 				last = e
 			}
 			return last == nil || last.ClusterID != m.ClusterID
 		})
-		if err != nil || last == nil || last.ClusterID == m.ClusterID && (m.descent(last) != disproved || m.bumpedAbove(last)) {
+		if err != nil || last == nil {
 			return err
+		}
+		continues := m.descent(last) != disproved || m.bumpedAbove(last)
+		if last.ClusterID == m.ClusterID && continues {
+			return nil
 		}
 		return fmt.Errorf("archive: no snapshot was stored: %s has the snapshot %s, and this store (revision %d, %d objects) does not continue it: %w",
 			place, last.summary(), m.Revision, m.Objects(), ErrOtherStore)

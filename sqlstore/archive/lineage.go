@@ -82,10 +82,13 @@ func (all marks) find(later marks, revision int64, blurred bool) (found, missing
 		revision = all[maxMarks-1].Revision - 1
 	}
 	for _, m := range later {
-		switch {
-		case slices.Contains(all, m):
+		if slices.Contains(all, m) {
 			found++
-		case m.Revision <= revision && (len(all) < maxMarks || m.compare(all[len(all)-1]) < 0):
+			continue
+		}
+		// A full list says nothing about the marks above its last one.
+		inRange := len(all) < maxMarks || m.compare(all[len(all)-1]) < 0
+		if m.Revision <= revision && inRange {
 			missing++
 		}
 	}

@@ -33,7 +33,8 @@ func Others(ctx context.Context, place Place) ([]string, error) {
 	}
 	listed := map[string]bool{}
 	for _, s := range found.snapshots {
-		listed[s.Name+manifestSuffix], listed[found.data[s.Name].Name] = true, true
+		listed[s.Name+manifestSuffix] = true
+		listed[found.data[s.Name].Name] = true
 	}
 	for _, o := range found.objects {
 		if !listed[o.Name] {
@@ -51,7 +52,9 @@ func (f *folder) strangers(context.Context) (names []string, err error) {
 		return nil, nil // Put creates it
 	}
 	for _, e := range entries {
-		if name := e.Name(); !isOurs(name) && name != receiptName && !e.IsDir() && !strings.HasPrefix(name, unfinished) && len(names) < maxStrangers {
+		name := e.Name()
+		ours := isOurs(name) || name == receiptName || strings.HasPrefix(name, unfinished)
+		if !ours && !e.IsDir() && len(names) < maxStrangers {
 			names = append(names, name)
 		}
 	}

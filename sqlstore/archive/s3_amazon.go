@@ -50,8 +50,11 @@ func (a *amazon) RoundTrip(r *http.Request) (*http.Response, error) {
 	k := a.keys.last.Load() // the signature covers the host
 	response, err := a.next.RoundTrip(signer.SignV4(*moved, k.AccessKeyID, k.SecretAccessKey, k.SessionToken, region[1]))
 	global := s3utils.GetRegionFromURL(a.endpoint) == ""
-	if err != nil || !global || r.Body != nil && a.served.Load() {
+	if err != nil || !global {
 		return response, err
+	}
+	if r.Body != nil && a.served.Load() { // the endpoint serves the bucket, so a refusal is about this upload
+		return response, nil
 	}
 	if !slices.Contains(referrals, response.StatusCode) {
 		a.served.Store(true)

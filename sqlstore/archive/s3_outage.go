@@ -17,8 +17,11 @@ import (
 	"github.com/minio/minio-go/v7"
 )
 
-// The pause before a read is repeated doubles from the first value to the second.
-const minPause, maxPause = 100 * time.Millisecond, 5 * time.Second
+// The pause before a read is repeated doubles from minPause to maxPause.
+const (
+	minPause = 100 * time.Millisecond
+	maxPause = 5 * time.Second
+)
 
 // busyCodes ask a client to try again. Amazon's SlowDown is 503.
 var busyCodes = []int{http.StatusTooManyRequests, http.StatusInternalServerError, http.StatusServiceUnavailable}

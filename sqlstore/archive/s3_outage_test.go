@@ -268,7 +268,8 @@ func TestDownloadAfterOneCut(t *testing.T) {
 // TestRefusedConnections waits for a server that has gone away, and not for an address that has never answered.
 func TestRefusedConnections(t *testing.T) {
 	server := httptest.NewServer(fiveObjects())
-	known, unknown := openAt(t, server.URL, DefaultPatience).(*bucket), openAt(t, server.URL, DefaultPatience).(*bucket)
+	known := openAt(t, server.URL, DefaultPatience).(*bucket)
+	unknown := openAt(t, server.URL, DefaultPatience).(*bucket)
 	if err := listAndRead(t, known); err != nil {
 		t.Fatal(err)
 	}

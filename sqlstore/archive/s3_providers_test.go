@@ -27,7 +27,10 @@ import (
 	"keelson.io/keelson/sqlstore/archive/internal/s3auth"
 )
 
-const providerSecret, providerToken = "long-pa#ss;word", "the-session-token"
+const (
+	providerSecret = "long-pa#ss;word"
+	providerToken  = "the-session-token"
+)
 
 // withKeys adds a credentials file to settings.
 func withKeys(t *testing.T, s S3) S3 {
@@ -134,7 +137,8 @@ func TestHostsOfRequests(t *testing.T) {
 
 // TestUploadsWithoutTime has a server that does not say when uploads began, or gives the beginning of its time.
 func TestUploadsWithoutTime(t *testing.T) {
-	running, old := newName(Origin{Time: time.Now()})+".db", newName(Origin{Time: time.Now().Add(-2 * leftoverAge)})+".db"
+	running := newName(Origin{Time: time.Now()}) + ".db"
+	old := newName(Origin{Time: time.Now().Add(-2 * leftoverAge)}) + ".db"
 	for _, initiated := range []string{"", "<Initiated>1970-01-01T00:00:00Z</Initiated>"} {
 		var ended []string
 		place := provider(t, func(w http.ResponseWriter, r *http.Request) {

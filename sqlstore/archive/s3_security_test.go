@@ -169,7 +169,12 @@ func TestWrongSecuritySettings(t *testing.T) {
 
 // TestRoles has one mock for all services. Each case names it, so that no default address is used.
 func TestRoles(t *testing.T) {
-	const token, webVariable, relative, full = "the-web-token", "AWS_WEB_IDENTITY_TOKEN_FILE", "AWS_CONTAINER_CREDENTIALS_RELATIVE_URI", "AWS_CONTAINER_CREDENTIALS_FULL_URI"
+	const (
+		token       = "the-web-token"
+		webVariable = "AWS_WEB_IDENTITY_TOKEN_FILE"
+		relative    = "AWS_CONTAINER_CREDENTIALS_RELATIVE_URI"
+		full        = "AWS_CONTAINER_CREDENTIALS_FULL_URI"
+	)
 	tokenFile := filepath.Join(t.TempDir(), "token")
 	noError(t, os.WriteFile(tokenFile, []byte(token), 0o600))
 	expires := time.Now().Add(time.Hour).UTC().Format(time.RFC3339)

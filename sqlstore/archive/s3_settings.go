@@ -69,16 +69,26 @@ func parseEndpoint(text string) (url.URL, error) {
 	const form = "archive: the S3 endpoint is not like https://s3.example.com or https://s3.example.com:9000"
 	u, err := url.Parse(text)
 	switch {
-	case err != nil || u.Hostname() == "" || strings.HasSuffix(u.Host, ":") || u.Scheme != "https" && u.Scheme != "http":
+	case err != nil || u.Hostname() == "" || strings.HasSuffix(u.Host, ":"):
+		return url.URL{}, errors.New(form)
+	case u.Scheme != "https" && u.Scheme != "http":
 		return url.URL{}, errors.New(form)
 	case strings.Trim(u.Path, "/") != "" || u.RawQuery != "" || u.Fragment != "":
 		return url.URL{}, errors.New(form + ": it must end after the host, because bucket and folder are given apart from it")
 	}
 	host := strings.ToLower(u.Host)
-	if port := u.Port(); u.Scheme == "https" && port == "443" || u.Scheme == "http" && port == "80" {
+	defaultPort := "443"
+	if u.Scheme == "http" {
+		defaultPort = "80"
+	}
+	switch port := u.Port(); port {
+	case "":
+	case defaultPort:
 		host = strings.TrimSuffix(host, ":"+port)
-	} else if n, err := strconv.ParseUint(port, 10, 16); port != "" && (err != nil || n == 0) {
-		return url.URL{}, errors.New(form + ": its port is not between 1 and 65535")
+	default:
+		if n, err := strconv.ParseUint(port, 10, 16); err != nil || n == 0 {
+			return url.URL{}, errors.New(form + ": its port is not between 1 and 65535")
+		}
 	}
 	// The client has more rules for hosts, and would tell of them only when the place is opened.
 	if _, err := minio.New(host, &minio.Options{}); err != nil {
@@ -116,7 +126,10 @@ func parseFolder(text string) (string, error) {
 
 // checkHost returns an error if the bucket is to be a part of the host's name, and can't be one.
 func (a address) checkHost() error {
-	if a.lookup == minio.BucketLookupPath || a.lookup == minio.BucketLookupAuto && !s3utils.IsVirtualHostSupported(a.endpoint, a.bucket) {
+	if a.lookup == minio.BucketLookupPath {
+		return nil
+	}
+	if a.lookup == minio.BucketLookupAuto && !s3utils.IsVirtualHostSupported(a.endpoint, a.bucket) {
 		return nil
 	}
 	name := a.bucket

@@ -168,7 +168,9 @@ func (s *Source) head(ctx context.Context) ([]byte, error) {
 // none. Clients may have seen this revision. Errors: ctx's, or one of the place.
 func (s *Source) Highest(ctx context.Context) (highest *Manifest, err error) {
 	found, err := list(ctx, s.Place)
-	if err != nil && ctx.Err() == nil && (!isOurs(s.object) || errors.Is(err, fs.ErrPermission) || errors.Is(err, ErrRefused)) {
+	denied := errors.Is(err, fs.ErrPermission) || errors.Is(err, ErrRefused)
+	listingIsOptional := denied || !isOurs(s.object)
+	if err != nil && ctx.Err() == nil && listingIsOptional {
 		s.warn("later snapshots may have higher revisions, but the place can't be listed: %v", err)
 		return nil, nil
 	}

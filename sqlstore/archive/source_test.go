@@ -273,8 +273,13 @@ func TestHashes(t *testing.T) {
 		place := openDir(t)
 		putObject(t, place, name, test.object)
 		_, file, err := verified(t, place, name, OpenOptions{IgnoreWrongHash: test.ignore})
-		if test.doubt == "" && !errors.Is(err, ErrDamaged) ||
-			test.doubt != "" && (err != nil || file.Hash != HashNone || !strings.Contains(file.Doubt, test.doubt)) {
+		if test.doubt == "" {
+			if !errors.Is(err, ErrDamaged) {
+				t.Errorf("%s is %+v: %v", name, file, err)
+			}
+			continue
+		}
+		if err != nil || file.Hash != HashNone || !strings.Contains(file.Doubt, test.doubt) {
 			t.Errorf("%s is %+v: %v", name, file, err)
 		}
 	}

@@ -56,7 +56,8 @@ func (u *unpacker) unpack(object io.Reader) error {
 		} else if err != nil {
 			return cmp.Or(u.failed, fmt.Errorf("%w: it can't be decrypted: %w", ErrDamaged, err))
 		}
-		object, r = plain, bufio.NewReaderSize(plain, headerBytes)
+		object = plain
+		r = bufio.NewReaderSize(plain, headerBytes)
 		if head, err = r.Peek(headBytes); err != nil && !errors.Is(err, io.EOF) {
 			return cmp.Or(u.failed, unreadable(err))
 		}
@@ -131,7 +132,10 @@ func (u *unpacker) unzip(object, r io.Reader) error {
 		if f, err = os.Open(path); err != nil {
 			return fileError(err)
 		}
-		defer func() { _, _ = f.Close(), os.Remove(path) }() // it was only read, and goes with the folder at the latest
+		defer func() {
+			_ = f.Close()       // it was only read
+			_ = os.Remove(path) // it goes with the directory at the latest
+		}()
 	}
 	info, err := f.Stat()
 	if err != nil {

@@ -95,7 +95,8 @@ func (v *view) faultOfSides(c *cluster, m *member, why start.Reason) string {
 	if len(sides) != 2 {
 		return "does not show two sides"
 	}
-	own, other, has := sides[0], sides[1], c.recordOf(m)
+	own, other := sides[0], sides[1]
+	has := c.recordOf(m)
 	// A request that changes no key may count as a write, or not.
 	wrongTime := own.written.Before(has.written) || own.written.After(has.requested)
 	switch {

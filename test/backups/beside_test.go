@@ -78,7 +78,8 @@ func (l *life) fork() {
 	}
 	// It stops before it could store anything, so it has not gone on.
 	lost := l.lose()
-	l.line, l.seen = append(l.line, c), c.last().revision
+	l.line = append(l.line, c)
+	l.seen = c.last().revision
 	l.bringBack(lost, true).run()
 }
 
@@ -93,7 +94,8 @@ func (l *life) serveBeside(c *cluster) {
 		side.connect(true)
 		side.storeBackups(0)
 	}
-	writers, idle := both, l.oneIn(3)
+	idle := l.oneIn(3)
+	writers := both
 	if idle {
 		writers = both[:1]
 	}
@@ -184,7 +186,8 @@ func (l *life) choose(c *cluster) {
 		loser = l.production()
 		l.stopStandby() // it follows the side that is given up
 		l.keepOlder()
-		l.line, l.seen = append(l.line, c), c.last().revision
+		l.line = append(l.line, c)
+		l.seen = c.last().revision
 		l.count("chose the copy")
 	}
 	l.say("a person drops the log of %s", loser.name)

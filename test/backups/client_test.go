@@ -56,7 +56,8 @@ func (c *cluster) request() {
 		})
 	case n < 5:
 		c.count("grant")
-		id, ttl := 1+c.random.Int64N(1<<60), pick[int64](c.life, 5, 5, 3600)
+		id := 1 + c.random.Int64N(1<<60)
+		ttl := pick[int64](c.life, 5, 5, 3600)
 		c.propose(wire.KindLeaseGrant, &pb.LeaseGrantRequest{ID: id, TTL: ttl}, func(r *record) { r.leases[id] = max(ttl, minTTL) })
 	case n < 8 && len(leases) > 0:
 		c.count("attach")

@@ -162,7 +162,8 @@ func (c *cluster) serve(members []*member) {
 		first := members[0].process
 		c.id = archive.ID(first.id.ClusterID)
 		c.ledger = ledger{{state: c.first, revision: c.begins, time: time.Now()}}
-		c.clusters, c.beganLate = append(c.clusters, c), members[0].clock.offset.Load() < 0
+		c.clusters = append(c.clusters, c)
+		c.beganLate = members[0].clock.offset.Load() < 0
 	}
 	for _, m := range members {
 		told := m.process.Process()
@@ -221,7 +222,8 @@ func (c *cluster) elect() bool {
 
 // lags says whether a member lacks the leader, or some of its entries.
 func (c *cluster) lags(m *member) bool {
-	leader, own := c.leader().process.log.Status(), m.process.log.Status()
+	leader := c.leader().process.log.Status()
+	own := m.process.log.Status()
 	return own.Leader != leader.MemberID || own.AppliedIndex < leader.CommitIndex
 }
 

@@ -185,9 +185,11 @@ func (v *view) judgeKept() {
 				return s.Timeline == c.timeline && s.From.Index <= r.index && r.index <= s.To.Index
 			})
 			// A timeline without a file is listed by its snapshots alone, once another one has followed.
-			listed = listed || r.listed && slices.ContainsFunc(v.Snapshots, func(m *archive.Manifest) bool {
-				return v.maker(m) == c && c.at(m.RaftIndex) == r
-			})
+			if !listed && r.listed {
+				listed = slices.ContainsFunc(v.Snapshots, func(m *archive.Manifest) bool {
+					return v.maker(m) == c && c.at(m.RaftIndex) == r
+				})
+			}
 			switch age := time.Since(r.time); {
 			case !r.listed || c.dropped:
 			case listed:
@@ -224,7 +226,10 @@ func (q *question) String() string {
 // accepts says whether the store after an entry answers the question. Entries of leases share a revision.
 func (q *question) accepts(index uint64) bool {
 	got := q.cluster.at(index)
-	return got == q.want || q.moment.Revision != 0 && got.revision == q.want.revision
+	if q.moment.Revision != 0 {
+		return got.revision == q.want.revision
+	}
+	return got == q.want
 }
 
 func (v *view) askLatest() *question {
@@ -317,7 +322,8 @@ func (v *view) ask(q *question) bool {
 		v.t.Fatalf("rule 1: %s is refused: %v\n%s", q, err, v)
 	}
 	p := q.plan
-	if v.maker(p.Bases[0]) != q.cluster || p.Until.Index != 0 && !q.accepts(p.Until.Index) {
+	wrongEntry := p.Until.Index != 0 && !q.accepts(p.Until.Index)
+	if v.maker(p.Bases[0]) != q.cluster || wrongEntry {
 		v.t.Fatalf("rule 1: %s is planned as %s of %s:\n%s", q, p.Until, v.maker(p.Bases[0]).name, v)
 	}
 	if q.kind == "time" && p.Until.Index == p.Bases[0].RaftIndex && v.skews[true] {
@@ -339,7 +345,9 @@ func (v *view) judgeLeftOut(q *question, named []catalog.LeftOut) {
 		later = v.line[i:]
 	}
 	for _, c := range later {
-		from, to, event := c.ledger[0].revision, c.at(v.stored(c)).revision, "left out a later cluster"
+		from := c.ledger[0].revision
+		to := c.at(v.stored(c)).revision
+		event := "left out a later cluster"
 		if c == q.cluster {
 			from = q.want.revision
 			event = "left out writes"
@@ -350,14 +358,15 @@ func (v *view) judgeLeftOut(q *question, named []catalog.LeftOut) {
 		}
 		v.count(event)
 		var writes, last int64 // a snapshot that a person has saved may have more than the log, and is named apart
-		for _, l := range named {
-			if from < l.Revision && l.Revision <= to {
-				writes = writes + l.Writes
-				last = max(last, l.Revision)
+		for _, left := range named {
+			if from < left.Revision && left.Revision <= to {
+				writes += left.Writes
+				last = max(last, left.Revision)
 			}
 		}
 		warned := !v.hasSnapshot(c) && strings.Contains(strings.Join(q.plan.Warnings, "\n"), fmt.Sprintf("rev:%d ", to))
-		if (last != to || writes < to-from) && !warned {
+		namesAll := last == to && writes >= to-from
+		if !namesAll && !warned {
 			v.t.Fatalf("rule 2: %s lacks the revisions %d to %d of %s, and names %+v\n%s", q, from+1, to, c.name, named, v)
 		}
 	}
@@ -420,7 +429,8 @@ func (v *view) judgePromoted(dir datadir.Dir, result *standby.Promoted, warnings
 	got := v.owner(result.Timeline).at(d.Parent.Index)
 	latest := v.askLatest()
 	told := slices.ContainsFunc(warnings, func(w string) bool { return strings.Contains(w, fmt.Sprint("revision ", latest.want.revision)) })
-	if got.revision != result.SnapshotRevision || got.revision != latest.want.revision && !told {
+	silentLoss := got.revision != latest.want.revision && !told
+	if got.revision != result.SnapshotRevision || silentLoss {
 		v.t.Fatalf("rule 2: the standby is promoted at revision %d, and the location has %s:\n%s", result.SnapshotRevision, latest, v)
 	}
 	return got

@@ -153,10 +153,12 @@ func newLife(t *testing.T, seed uint64, root string, count func(string)) *life {
 	if *oneSeed != 0 {
 		l.logger = zaptest.NewLogger(t)
 	}
-	l.location, l.plainFile = l.path("location"), l.path("file")
+	l.location = l.path("location")
+	l.plainFile = l.path("file")
 	l.check(os.Mkdir(l.location, 0o700))
 	l.check(os.WriteFile(l.plainFile, nil, 0o600))
-	l.interval, l.retention = pick(l, time.Second, 2*time.Second), pick(l, 2*time.Minute, 3*time.Minute)
+	l.interval = pick(l, time.Second, 2*time.Second)
+	l.retention = pick(l, 2*time.Minute, 3*time.Minute)
 	l.size = pick(l, 1, 3)
 	l.format = pick(l, archive.FormatNative, archive.FormatNative, archive.FormatEtcd)
 	var err error

@@ -260,7 +260,8 @@ func (b *comeback) overrule() {
 	b.bootAll(b.returned, ids...)
 	b.started = starters(b.returned)
 	for _, m := range b.returned {
-		has, highest := b.cluster.recordOf(m).revision, v.highest()
+		has := b.cluster.recordOf(m).revision
+		highest := v.highest()
 		reuses := b.up && has < highest
 		switch started := slices.Contains(b.started, m); {
 		case started && reuses && b.shown:

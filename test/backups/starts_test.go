@@ -153,9 +153,12 @@ func (l *life) restoreTwice() {
 	if a.network() == b.network() && l.oneIn(2) {
 		both := slices.Concat(a.members, b.members)
 		l.bootAll(both)
-		if first, second := a.isQuorum(starters(a.members)), b.isQuorum(starters(b.members)); first == second {
-			l.t.Fatalf("rule 7: %s and %s start together, and the answer to both is %t", a.name, b.name, first)
-		} else if second {
+		aStarts := a.isQuorum(starters(a.members))
+		bStarts := b.isQuorum(starters(b.members))
+		if aStarts == bStarts {
+			l.t.Fatalf("rule 7: %s and %s start together, and the answer to both is %t", a.name, b.name, aStarts)
+		}
+		if bStarts {
 			a, b = b, a
 		}
 		endAll(both)

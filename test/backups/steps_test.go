@@ -288,7 +288,8 @@ func (c *cluster) restoreOn(members []*member, v *view, q *question, clone bool)
 			l.t.Fatalf("rule 1: %s is not restored: %v\n%s", q, err, v)
 		}
 		l.say("%s of %s is %s: entry %d, and continues at %d", m.host, c.name, q, r.Index, r.Continues())
-		c.first, c.begins = v.judgeBuilt(q, r.Built, r.LeftOut).state, r.Continues()
+		c.first = v.judgeBuilt(q, r.Built, r.LeftOut).state
+		c.begins = r.Continues()
 	}
 }
 

@@ -182,8 +182,13 @@ func (c *Catalog) OriginOf(m *archive.Manifest) archive.Origin {
 	origin := m.Origin
 	nearest := m
 	for _, other := range c.Snapshots {
-		ofCluster := other.ClusterID == m.ClusterID && (m.Timeline == 0 || other.Timeline == m.Timeline)
-		if m.Flags == nil && other.Flags != nil && ofCluster && (nearest == m || other.RaftIndex <= m.RaftIndex) {
+		if m.Flags != nil || other.Flags == nil || other.ClusterID != m.ClusterID {
+			continue
+		}
+		if m.Timeline != 0 && other.Timeline != m.Timeline {
+			continue
+		}
+		if nearest == m || other.RaftIndex <= m.RaftIndex {
 			nearest = other
 		}
 	}

@@ -74,7 +74,7 @@ func (c *Catalog) planTime(ctx context.Context, at time.Time, id archive.ID) (*P
 }
 
 // spans says whether a timeline has stamps on both sides of a time. Without a log, it only has those of snapshots.
-func (t *Timeline) spans(at time.Time) (both bool) {
+func (t *Timeline) spans(at time.Time) bool {
 	var early, late bool
 	for _, p := range t.periods {
 		if t.ID == 0 {
@@ -82,11 +82,14 @@ func (t *Timeline) spans(at time.Time) (both bool) {
 			late = false
 		}
 		for _, s := range named(p) {
-			early, late = early || !s.Time.After(at), late || !s.Time.Before(at)
+			early = early || !s.Time.After(at)
+			late = late || !s.Time.Before(at)
 		}
-		both = both || early && late
+		if early && late {
+			return true
+		}
 	}
-	return both
+	return false
 }
 
 // wentBackNear says whether a clock of a timeline was set back to a little after a time. The entries before that stamp
@@ -149,7 +152,7 @@ func (k *cut) contradictions() (lags, leads []bool) {
 	n := len(k.stamps)
 	lags = make([]bool, n)
 	leads = make([]bool, n)
-	highest, lowest := k.stamps[0].Time, k.stamps[n-1].Time
+	highest := k.stamps[0].Time
 	for i, s := range k.stamps {
 		back := highest.Sub(s.Time)
 		lags[i] = back > disorder
@@ -161,6 +164,7 @@ func (k *cut) contradictions() (lags, leads []bool) {
 			highest = s.Time
 		}
 	}
+	lowest := k.stamps[n-1].Time
 	for i, s := range slices.Backward(k.stamps) {
 		leads[i] = s.Time.Sub(lowest) > disorder
 		if s.Time.Before(lowest) {
@@ -172,7 +176,10 @@ func (k *cut) contradictions() (lags, leads []bool) {
 
 // doubtful says whether the clocks leave a choice of entries.
 func (k *cut) doubtful() bool {
-	return k.sure < k.maybe && (k.sure < 0 || k.stamps[k.sure].Index != k.stamps[k.maybe].Index)
+	if k.sure >= k.maybe {
+		return false
+	}
+	return k.sure < 0 || k.stamps[k.sure].Index != k.stamps[k.maybe].Index
 }
 
 // check returns nil if the time means the entry of the stamp sure, and that entry can be restored.
@@ -195,7 +202,8 @@ func (k *cut) check(t *Timeline) error {
 	if k.maybe+1 == len(k.stamps) {
 		return nil
 	}
-	last, next := k.stamps[k.sure], k.stamps[k.maybe+1]
+	last := k.stamps[k.sure]
+	next := k.stamps[k.maybe+1]
 	switch {
 	case last.Index == next.Index, last.Time.Equal(k.at):
 	case last.period != next.period:

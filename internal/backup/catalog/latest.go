@@ -85,7 +85,11 @@ func (c *Catalog) Heads() []*Timeline {
 func (c *Catalog) replaces(t, other *Timeline) bool {
 	switch {
 	case other.IsEmpty() && !t.Related(other):
-		return !t.IsEmpty() && !other.began().After(t.End().Time) || t.IsEmpty() && t.began().After(other.began())
+		if t.IsEmpty() { // of two empty stores, the later one counts
+			return t.began().After(other.began())
+		}
+		// An empty store that began after the end of t may be a cluster that has lost its data, so it stays a head.
+		return !other.began().After(t.End().Time)
 	case !t.Related(other):
 		return false
 	case c.succeeds(t, other):
@@ -97,24 +101,40 @@ func (c *Catalog) replaces(t, other *Timeline) bool {
 
 // succeeds says whether a timeline came after a related one, which has stored nothing since.
 func (c *Catalog) succeeds(t, other *Timeline) bool {
-	end, ended := t.End(), other.End()
+	end := t.End()
+	otherEnd := other.End()
 	if last, noted := t.tookOver(other); noted {
-		return ended.Index <= last
+		return otherEnd.Index <= last
 	}
-	if _, noted := other.tookOver(t); noted || end.Revision < ended.Revision {
+	if _, noted := other.tookOver(t); noted || end.Revision < otherEnd.Revision {
 		return false
 	}
 	if d := t.Descent; d != nil && d.Known != nil && other.ID != 0 && !d.Knows(other.ID) { // that one began later
 		return false
 	}
 	// A time in the future is that of a wrong clock. A manifest has whole seconds.
-	notAfter := func(limit time.Time) bool {
-		return ended.Time.After(c.now) || !ended.Time.After(limit.Add(time.Second))
+	otherEndedBy := func(limit time.Time) bool {
+		return otherEnd.Time.After(c.now) || !otherEnd.Time.After(limit.Add(time.Second))
 	}
-	if t.Cluster() == other.Cluster() && (t.ID == 0 || other.ID == 0) { // a person has saved snapshots beside the log
-		return end.Revision > ended.Revision && notAfter(end.Time) || end.Revision == ended.Revision && t.laterThan(other)
+	if t.mayShareWAL(other) {
+		if end.Revision == otherEnd.Revision {
+			return t.laterThan(other)
+		}
+		return otherEndedBy(end.Time)
 	}
-	return notAfter(t.begunBy()) && (end.Revision > ended.Revision || t.began().After(other.began()))
+	if !otherEndedBy(t.begunBy()) { // the two have run side by side
+		return false
+	}
+	return end.Revision > otherEnd.Revision || t.began().After(other.began())
+}
+
+// mayShareWAL says whether two timelines are of one cluster, and at least one has only snapshots that name no timeline.
+// A person may have saved those while the cluster archived its WAL under the other.
+func (t *Timeline) mayShareWAL(other *Timeline) bool {
+	if t.Cluster() != other.Cluster() {
+		return false
+	}
+	return t.ID == 0 || other.ID == 0
 }
 
 // begunBy returns a time at which a timeline had begun. Its first snapshot does not tell if that clock was behind.
@@ -132,19 +152,29 @@ func (t *Timeline) begunBy() time.Time {
 
 // laterThan orders two timelines of one cluster that end with the same revision.
 func (t *Timeline) laterThan(other *Timeline) bool {
-	if a, b := t.End().Index, other.End().Index; a != b {
-		return a > b
+	index := t.End().Index
+	otherIndex := other.End().Index
+	if index != otherIndex {
+		return index > otherIndex
 	}
-	return t.ID > other.ID || t.ID == other.ID && t.Newest().Name > other.Newest().Name
+	if t.ID != other.ID {
+		return t.ID > other.ID
+	}
+	return t.Newest().Name > other.Newest().Name
 }
 
 // Rival returns a timeline that ran before t and went on beside it, or nil. Then t may be a copy that nobody has
 // declared.
 func (c *Catalog) Rival(t *Timeline) *Timeline {
 	for _, head := range c.Heads() {
-		_, before := t.tookOver(head)
-		after := c.cameAfter(head, t)
-		if head != t && head.Related(t) && !c.succeeds(head, t) && (before || !after && head.began().Before(t.began())) {
+		if head == t || !head.Related(t) || c.succeeds(head, t) {
+			continue
+		}
+		if _, noted := t.tookOver(head); noted {
+			return head
+		}
+		// The clocks count only if no record says that the head is the later one.
+		if !c.cameAfter(head, t) && head.began().Before(t.began()) {
 			return head
 		}
 	}
@@ -185,7 +215,9 @@ func ambiguous(why string, timelines []*Timeline) error {
 func Describe(timelines []*Timeline) (lines string) {
 	const few = 10
 	for _, t := range timelines[max(len(timelines)-few, 0):] {
-		how, from, to := "--timeline "+t.ID.String(), t.Snapshots[0], t.End()
+		from := t.Snapshots[0]
+		to := t.End()
+		how := "--timeline " + t.ID.String()
 		if t.ID == 0 {
 			how = "the snapshot " + t.Newest().Name
 		}
@@ -211,13 +243,16 @@ func (t *Timeline) String() string {
 func (c *Catalog) hidden(t *Timeline, id archive.ID) error {
 	end := t.End()
 	for _, f := range c.Orphans() {
-		if id == 0 && (f.Time.After(end.Time) || f.Revision > end.Revision) {
+		isLater := f.Time.After(end.Time) || f.Revision > end.Revision
+		if id == 0 && isLater {
 			return fmt.Errorf("%w: the timeline %s has later entries, up to %s, and no snapshot that they continue",
 				ErrNotCovered, f.After.Timeline, ShowTime(f.Time))
 		}
 	}
 	for i, s := range c.Unread {
-		if s.Time.After(end.Time) || s.Name > t.Newest().Name && len(t.Files) == 0 {
+		// Without a WAL archive, the timeline ends with its newest snapshot, and names order those of one second.
+		laterByName := len(t.Files) == 0 && s.Name > t.Newest().Name
+		if s.Time.After(end.Time) || laterByName {
 			return fmt.Errorf("%w: the snapshot %s is later than all that can be read: %w", ErrNotCovered, s.Name, c.Unusable[i])
 		}
 	}
@@ -243,7 +278,8 @@ func (c *Catalog) Doubts(t *Timeline) (texts []string) {
 		}
 	}
 	for _, other := range c.Timelines {
-		if other != t && other.End().Time.After(t.End().Time) && !c.succeeds(t, other) && !slices.Contains(c.Heads(), other) {
+		endsLater := other != t && other.End().Time.After(t.End().Time)
+		if endsLater && !c.succeeds(t, other) && !slices.Contains(c.Heads(), other) {
 			texts = append(texts, fmt.Sprintf("newer backups are passed over: those of %s", other))
 		}
 	}

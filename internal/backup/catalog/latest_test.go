@@ -82,10 +82,12 @@ func TestLatest(t *testing.T) {
 		"begun anew":                  {others: []course{{id: 2, cluster: 1, from: 300, to: 400, revision: 500, rows: 7}}, why: "another store"},
 	} {
 		got, err := catalogOf(t, append([]course{first}, test.others...)...).Latest(0)
+		refused := errors.Is(err, ErrAmbiguous) && strings.Contains(err.Error(), test.why)
+		found := err == nil && got.Cluster() == test.want
 		switch {
-		case test.want == 0 && (!errors.Is(err, ErrAmbiguous) || !strings.Contains(err.Error(), test.why)):
+		case test.want == 0 && !refused:
 			t.Errorf("%s: got %v and %v, want a refusal with %q", name, got, err, test.why)
-		case test.want != 0 && (err != nil || got.Cluster() != test.want):
+		case test.want != 0 && !found:
 			t.Errorf("%s: got %v and %v, want the cluster %s", name, got, err, test.want)
 		}
 	}

@@ -69,7 +69,7 @@ func (p *Plan) LeftOut(revision int64) (all []LeftOut) {
 // sharedWith returns the revision after which the writes of t are missing in the store of a revision of own.
 func (t *Timeline) sharedWith(own *Timeline, revision int64) int64 {
 	switch {
-	case t == own, t.Cluster() == own.Cluster() && (t.ID == 0 || own.ID == 0):
+	case t == own, t.mayShareWAL(own):
 		return revision
 	case t == own.Parent && own.Descent != nil && own.Descent.Parent.Revision != 0:
 		return own.Descent.Parent.Revision

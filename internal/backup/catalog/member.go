@@ -58,8 +58,11 @@ func (m *Member) Recovery() archive.ID {
 
 // WentOnBeside says whether a member's cluster is recorded to have had a leader while another one served.
 func (m *Member) WentOnBeside(other Side) bool {
-	noted := !other.Began.IsZero() && m.ServedUntil.After(other.Began)
-	return !m.Unserved && (noted || slices.Contains(m.Beside, other.ID))
+	if m.Unserved {
+		return false
+	}
+	servedSince := !other.Began.IsZero() && m.ServedUntil.After(other.Began)
+	return servedSince || slices.Contains(m.Beside, other.ID)
 }
 
 // lists says whether a timeline is of a member's cluster, and has had that member.
@@ -106,7 +109,10 @@ func (t *Timeline) line(from archive.ID) (line []*Timeline) {
 		if t.Parent != nil && t.Parent.ID == from {
 			return line
 		}
-		if d := t.Descent; d != nil && (d.Parent.Timeline == from || d.Ends[from] != 0) {
+		if t.Descent == nil {
+			continue
+		}
+		if t.Descent.Parent.Timeline == from || t.Descent.Ends[from] != 0 {
 			return line
 		}
 	}
@@ -122,8 +128,11 @@ func (t *Timeline) leavesOut(m *Member) bool {
 	if t.Cause() == archive.Founded { // etcdutl keeps all ids if it gets the same names and token
 		return m.cannotReach(ChoiceOf(t.Snapshots[0]).Edge)
 	}
+	if t.Cause() != archive.Recovered {
+		return false
+	}
 	unapplied := int64(max(m.Index, m.Applied) - m.Applied)
-	return t.Cause() == archive.Recovered && (!t.lists(m) || m.Revision+unapplied < t.Descent.Revision)
+	return !t.lists(m) || m.Revision+unapplied < t.Descent.Revision
 }
 
 // cannotReach says whether a point has a higher revision than the entries up to it could give to a member's store.
@@ -146,8 +155,14 @@ func (t *Timeline) isNewTo(m *Member) bool {
 
 // continues says whether a timeline is a member's own, or has come from that one with the member.
 func (t *Timeline) continues(m *Member, own archive.ID) bool {
+	if own == 0 {
+		return false
+	}
+	if t.ID == own {
+		return true
+	}
 	line := t.line(own)
-	return own != 0 && (t.ID == own || line != nil && !slices.ContainsFunc(line, func(t *Timeline) bool { return t.leavesOut(m) }))
+	return line != nil && !slices.ContainsFunc(line, func(t *Timeline) bool { return t.leavesOut(m) })
 }
 
 // overtakes says whether a timeline has gone beyond what the command that made a directory has recorded, or has
@@ -157,7 +172,8 @@ func (t *Timeline) overtakes(m *Member) bool {
 	if d := m.Descent; d != nil {
 		recorded, known := d.Ends[t.ID]
 		parent := d.Index != 0 && t.Cluster() == m.ClusterID // of a recovery, whether or not that knew it
-		if (known || parent) && end.Index > recorded {
+		takenOver := known || parent
+		if takenOver && end.Index > recorded {
 			return true
 		}
 	}
@@ -180,7 +196,9 @@ func (c *Catalog) Successors(m *Member) (all []*Timeline) {
 		case own != 0 && t.line(own) != nil:
 			succeeds = true
 		case mine != nil:
-			succeeds = t.Related(mine) && (t.leavesOut(m) || c.Dropped(m))
+			if t.Related(mine) {
+				succeeds = t.leavesOut(m) || c.Dropped(m)
+			}
 		case m.Unserved:
 			succeeds = t.isNewTo(m) || t.overtakes(m)
 		default: // it was lost before its first snapshot

@@ -35,7 +35,9 @@ func (m Moment) Latest() bool { return m.Index == 0 && m.Revision == 0 && m.Time
 
 // ReachedBy says whether a store at an entry and a revision has come to the index or the revision of the moment.
 func (m Moment) ReachedBy(index uint64, revision int64) bool {
-	return m.Index != 0 && index >= m.Index || m.Revision != 0 && revision >= m.Revision
+	reachedIndex := m.Index != 0 && index >= m.Index
+	reachedRevision := m.Revision != 0 && revision >= m.Revision
+	return reachedIndex || reachedRevision
 }
 
 // String returns the moment as --at takes it.
@@ -78,7 +80,8 @@ func side(p *timeline.Period, m Moment) int {
 		before = m.Index < from.Index
 		after = m.Index > to.Index
 	} else if m.Revision != 0 {
-		before, after = m.Revision < from.Revision, m.Revision > lastRevision(p)
+		before = m.Revision < from.Revision
+		after = m.Revision > lastRevision(p)
 	}
 	switch {
 	case before:

@@ -45,7 +45,8 @@ func (c *Catalog) Plan(ctx context.Context, m Moment, id archive.ID) (p *Plan, e
 	if rival := c.Rival(p.timeline); rival != nil && id == 0 {
 		return nil, ambiguous(fmt.Sprintf("%s is in a cluster that has run beside an older one, and may be a copy", m), []*Timeline{rival, p.timeline})
 	}
-	p.Asked, p.Warnings = m, append(p.Warnings, c.stranded(p.period.Snapshots[0])...)
+	p.Asked = m
+	p.Warnings = append(p.Warnings, c.stranded(p.period.Snapshots[0])...)
 	return p, nil
 }
 
@@ -112,7 +113,8 @@ func (p *Plan) Earlier(random *rand.Rand) *Plan {
 		return nil
 	}
 	period := periods[random.IntN(len(periods))]
-	from, to := period.From().Index, min(period.To().Index, p.Until.Index-1)
+	from := period.From().Index
+	to := min(period.To().Index, p.Until.Index-1)
 	earlier := p.Catalog.plan(period, Moment{Index: from + random.Uint64N(to-from+1)})
 	earlier.Asked = earlier.Until
 	earlier.Warnings = nil
@@ -153,7 +155,10 @@ func (p *Plan) EndBefore() []Choice {
 
 // GoesOnBeyond says whether the location has later backups than an entry of the plan's timeline.
 func (p *Plan) GoesOnBeyond(index uint64) bool {
-	return p.timeline != nil && (p.timeline.End().Index > index || !slices.Equal(p.Catalog.Heads(), []*Timeline{p.timeline}))
+	if p.timeline == nil {
+		return false
+	}
+	return p.timeline.End().Index > index || !slices.Equal(p.Catalog.Heads(), []*Timeline{p.timeline})
 }
 
 // choose returns the only period that has a moment.
@@ -212,10 +217,15 @@ func notCovered(all []*timeline.Period, m Moment) error {
 	}
 	var before, after *timeline.Period
 	for _, p := range all {
-		if side(p, m) > 0 && (before == nil || order(p.To(), before.To()) >= 0) {
-			before = p
-		} else if side(p, m) < 0 && (after == nil || order(p.From(), after.From()) < 0) {
-			after = p
+		switch side(p, m) {
+		case 1:
+			if before == nil || order(p.To(), before.To()) >= 0 {
+				before = p
+			}
+		case -1:
+			if after == nil || order(p.From(), after.From()) < 0 {
+				after = p
+			}
 		}
 	}
 	switch {

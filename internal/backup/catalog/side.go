@@ -119,13 +119,13 @@ func Arguments(l *archive.Location) string {
 	}
 	s := l.S3
 	text := shell.Quote("s3://" + strings.TrimSuffix(s.Bucket+"/"+strings.Trim(s.Folder, "/"), "/"))
-	for _, flag := range [][2]string{
+	for _, flag := range []struct{ name, value string }{
 		{"endpoint", s.Endpoint}, {"region", s.Region},
 		{"ca-file", shell.Absolute(s.CAFile)}, {"credentials-file", shell.Absolute(s.CredentialsFile)},
 		{"role", s.Role}, {"role-endpoint", s.RoleEndpoint}, {"bucket-lookup-type", s.BucketLookup},
 	} {
-		if name, value := flag[0], flag[1]; value != "" && value != "auto" {
-			text += fmt.Sprintf(" --s3-%s %s", name, shell.Quote(value))
+		if flag.value != "" && flag.value != "auto" {
+			text += fmt.Sprintf(" --s3-%s %s", flag.name, shell.Quote(flag.value))
 		}
 	}
 	return text

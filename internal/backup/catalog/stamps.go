@@ -55,7 +55,8 @@ type stamper struct {
 
 // wants says whether the entries between two stamps of names may decide.
 func (s *stamper) wants(before, after stamp) bool {
-	return before.Time.After(s.at) != after.Time.After(s.at) || before.Time.Sub(s.at).Abs() <= s.near || after.Time.Sub(s.at).Abs() <= s.near
+	crosses := before.Time.After(s.at) != after.Time.After(s.at)
+	return crosses || before.Time.Sub(s.at).Abs() <= s.near || after.Time.Sub(s.at).Abs() <= s.near
 }
 
 // addPeriod adds the stamps of the next period. Errors: those of a timeline.Reader that are not about one file.
@@ -134,8 +135,10 @@ func (s *stamper) add(next stamp) {
 	if late := last.Time.Sub(next.Time); last.ofFile && 0 < late && late <= disorder {
 		last.Time = next.Time
 	}
-	if len(s.stamps) > 1 && last.period == next.period && last.Revision == 0 && last.unread == nil &&
-		last.Time.Unix() == next.Time.Unix() && last.Time.After(s.at) == next.Time.After(s.at) {
+	replaceable := len(s.stamps) > 1 && last.Revision == 0 && last.unread == nil
+	sameSecond := last.period == next.period && last.Time.Unix() == next.Time.Unix()
+	sameSide := last.Time.After(s.at) == next.Time.After(s.at)
+	if replaceable && sameSecond && sameSide {
 		next.untimed = last.untimed
 		*last = next
 		return

@@ -83,7 +83,10 @@ func (t *Timeline) tookOver(other *Timeline) (end uint64, noted bool) {
 
 // Related says whether two timelines have grown out of one store.
 func (t *Timeline) Related(other *Timeline) bool {
-	return t.root() == other.root() || t.RootID() != 0 && t.RootID() == other.RootID()
+	if t.root() == other.root() {
+		return true
+	}
+	return t.RootID() != 0 && t.RootID() == other.RootID()
 }
 
 // RootID returns the first timeline of the store, whose backups may be gone. It is 0 if that is not known.
@@ -124,9 +127,13 @@ func (c *Catalog) TimelineOf(m *archive.Manifest) *Timeline {
 
 // has says whether the log of a timeline leads through the state of a snapshot that names no timeline.
 func (t *Timeline) has(m *archive.Manifest) bool {
-	return t.ID != 0 && t.Cluster() == m.ClusterID && slices.ContainsFunc(t.periods, func(p *timeline.Period) bool {
+	if t.ID == 0 || t.Cluster() != m.ClusterID {
+		return false
+	}
+	inPeriod := slices.ContainsFunc(t.periods, func(p *timeline.Period) bool {
 		return covers(p, Moment{Index: m.RaftIndex}) && covers(p, Moment{Revision: m.Revision})
-	}) && slices.ContainsFunc(t.Snapshots, func(own *archive.Manifest) bool { return sameStore(own, m) })
+	})
+	return inPeriod && slices.ContainsFunc(t.Snapshots, func(own *archive.Manifest) bool { return sameStore(own, m) })
 }
 
 // sameStore says whether the rows of two snapshots allow that the one has grown out of the other.
@@ -179,7 +186,11 @@ func (c *Catalog) plant() {
 			}
 		}
 		for j, earlier := range slices.Backward(c.Timelines) {
-			if t.Parent == nil && (j < i || t.wasSavedAfter(earlier)) && earlier.root() != t && t.sharesRows(earlier) {
+			if t.Parent != nil {
+				break
+			}
+			beganBefore := j < i || t.wasSavedAfter(earlier)
+			if beganBefore && earlier.root() != t && t.sharesRows(earlier) {
 				t.Parent = earlier
 			}
 		}
@@ -217,8 +228,12 @@ func (c *Catalog) statedParent(from archive.Parent) *Timeline {
 // isAheadOf says whether a person has saved the snapshots of t when the log of a timeline had not got that far. As for
 // has, the log vouches for them even if the timeline's snapshots are too old to share a row.
 func (t *Timeline) isAheadOf(logged *Timeline) bool {
-	m, end := t.Snapshots[0], logged.End()
-	if t.ID != 0 || logged.ID == 0 || t.Cluster() != logged.Cluster() || m.RaftIndex <= end.Index || m.Time.Add(time.Second).Before(end.Time) {
+	if t.ID != 0 || logged.ID == 0 || t.Cluster() != logged.Cluster() {
+		return false
+	}
+	m := t.Snapshots[0]
+	end := logged.End()
+	if m.RaftIndex <= end.Index || m.Time.Add(time.Second).Before(end.Time) {
 		return false
 	}
 	writes := m.Revision - end.Revision // an entry adds at most one
@@ -228,9 +243,12 @@ func (t *Timeline) isAheadOf(logged *Timeline) bool {
 // wasSavedAfter says whether a person has saved the snapshots of t after a timeline of their cluster began, whatever
 // the clocks say.
 func (t *Timeline) wasSavedAfter(logged *Timeline) bool {
+	if t.ID != 0 || logged.ID == 0 {
+		return false
+	}
 	m := t.Snapshots[0]
 	first := logged.Snapshots[0]
-	return t.ID == 0 && logged.ID != 0 && m.ClusterID == first.ClusterID && m.RaftIndex >= first.RaftIndex && m.Revision >= first.Revision
+	return m.ClusterID == first.ClusterID && m.RaftIndex >= first.RaftIndex && m.Revision >= first.Revision
 }
 
 // sharesRows says whether the oldest rows of the snapshots show one store in two timelines. The snapshots that are

@@ -49,7 +49,8 @@ func (c *Catalog) Window(since *Moment, until Moment, id archive.ID) (*Plan, err
 // beginBy drops the bases that are later than a moment, except the first one of the period.
 func (p *Plan) beginBy(first Moment) {
 	p.Bases = slices.DeleteFunc(p.Bases, func(m *archive.Manifest) bool {
-		early := m.Revision <= first.Revision || !first.Time.IsZero() && m.Time.Add(disorder).Before(first.Time)
+		earlyByTime := !first.Time.IsZero() && m.Time.Add(disorder).Before(first.Time)
+		early := m.Revision <= first.Revision || earlyByTime
 		return !early && m != p.period.Snapshots[0]
 	})
 }
@@ -63,7 +64,10 @@ func (p *Plan) Before(since Moment) *Plan {
 			if period.Files == nil || period.From().Index >= next.Index {
 				continue
 			}
-			if since.Revision > next.Revision || !since.Latest() && side(period, since) > 0 {
+			if since.Revision > next.Revision {
+				return nil
+			}
+			if !since.Latest() && side(period, since) > 0 {
 				return nil
 			}
 			end := Moment{Index: period.To().Index}

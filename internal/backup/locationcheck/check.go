@@ -166,7 +166,8 @@ func (c *Checker) compareWith(ctx context.Context, leader Leader, theirs answer)
 		c.tellShared(ctx)
 	case theirs.File != c.awaited:
 		// The leader may have removed the file since its answer. The next answer shows that.
-		c.awaited, c.since = theirs.File, c.Clock.Now()
+		c.awaited = theirs.File
+		c.since = c.Clock.Now()
 	case c.Clock.Since(c.since) >= c.patience:
 		c.tellNotShared(ctx, leader, zap.String("missing-file", theirs.File), zap.Error(err))
 	}

@@ -81,7 +81,9 @@ func (b *base) set(id archive.ID, found *archive.Manifest, files timeline.Files,
 	if b.made != nil && b.made.Timeline == id {
 		found = b.made
 	}
-	b.timeline, b.snapshot, b.first = id, found, firstBefore(files, last)
+	b.timeline = id
+	b.snapshot = found
+	b.first = firstBefore(files, last)
 	// A name does not say how large the entries are. What other leaders have stored counts by its compressed size.
 	listed := int64(0)
 	for _, f := range files {
@@ -172,7 +174,8 @@ func (s *Shipper) askForSnapshot(again bool) {
 	b := &s.base
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if due && (again || !b.asked) {
+	mayAsk := again || !b.asked
+	if due && mayAsk {
 		select {
 		case b.wake <- struct{}{}:
 		default:

@@ -45,7 +45,8 @@ func (s *Shipper) timeline(ctx context.Context, place archive.Place) (id archive
 	if err != nil {
 		return 0, 0, err
 	}
-	request, text := rand.Uint64()|1, d.Text()
+	request := rand.Uint64() | 1
+	text := d.Text()
 	if d.Cause == "" { // the release that began the timeline has noted none
 		text = ""
 	}

@@ -154,7 +154,8 @@ func (t *term) checkAgainst(ctx context.Context, files timeline.Files, snapshot 
 				return err
 			}
 		}
-		agreed[f.Before], agreed[f.After] = true, true
+		agreed[f.Before] = true
+		agreed[f.After] = true
 	}
 	t.agreed = agreed
 	return nil

@@ -105,7 +105,8 @@ func (t *term) connect(ctx context.Context) (err error) {
 		t.files, err = timeline.In(place)
 	}
 	if err == nil {
-		t.place, t.where = place, place.String()
+		t.place = place
+		t.where = place.String()
 	}
 	return err
 }
@@ -120,7 +121,9 @@ func (t *term) disconnect() {
 
 // moveTo makes the next file follow a position.
 func (t *term) moveTo(at timeline.Position) {
-	t.at, t.cursor, t.pending = at, t.newCursor(at.Index+1), nil
+	t.at = at
+	t.cursor = t.newCursor(at.Index + 1)
+	t.pending = nil
 	t.resumed = at.Index
 	t.needed.Store(at.Index + 1)
 	t.position.Store(&at)
@@ -209,7 +212,7 @@ func (t *term) pack(to target) (err error) {
 	err = read(t.cursor, to, func(e *raftpb.Entry) bool {
 		t.packer.Add(e)
 		last = e.GetIndex()
-		p.bytes = p.bytes + int64(len(e.Data))
+		p.bytes += int64(len(e.Data))
 		if e.GetType() == raftpb.EntryNormal {
 			p.written = max(p.written, wire.EntryTime(e.Data))
 		}
@@ -248,7 +251,10 @@ func (s *Shipper) newCursor(next uint64) *disk.Cursor {
 func read(c *disk.Cursor, to target, fn func(*raftpb.Entry) bool) error {
 	e := &raftpb.Entry{Index: new(uint64), Term: new(uint64), Type: new(raftpb.EntryType)}
 	return c.Read(to.index, to.term, func(got disk.Committed) bool {
-		*e.Index, *e.Term, *e.Type, e.Data = got.Index, got.Term, raftpb.EntryType(got.Type), got.Data
+		*e.Index = got.Index
+		*e.Term = got.Term
+		*e.Type = raftpb.EntryType(got.Type)
+		e.Data = got.Data
 		return fn(e)
 	})
 }

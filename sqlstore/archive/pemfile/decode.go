@@ -68,7 +68,8 @@ func (d *decoder) read(line string) error {
 		before := text
 		mark := ""
 		if at := marker.FindStringIndex(text); at != nil {
-			before, mark = text[:at[0]], text[at[0]:at[1]]
+			before = text[:at[0]]
+			mark = text[at[0]:at[1]]
 		}
 		if err := d.take(strings.TrimSpace(before), mark); err != nil {
 			return err
@@ -85,9 +86,11 @@ func (d *decoder) take(text, mark string) error {
 	case d.begun == 0 && begins && text == "":
 		d.begun = d.line
 		d.open = []byte(mark + "\n")
-	case d.begun == 0 && (mark != "" || remains.MatchString(text)):
-		return fmt.Errorf("line %d: a PEM block is damaged, or the data is not in PEM form", d.line)
-	case d.begun == 0: // an explanation, as openssl writes it
+	case d.begun == 0:
+		if mark != "" || remains.MatchString(text) {
+			return fmt.Errorf("line %d: a PEM block is damaged, or the data is not in PEM form", d.line)
+		}
+		// Other text outside a block is an explanation, as openssl writes it.
 	case begins:
 		return d.incomplete()
 	default:

@@ -123,7 +123,8 @@ func TestDamageIsNeverSkipped(t *testing.T) {
 
 func TestBundleOfASystem(t *testing.T) {
 	block := must(decode([]byte(two.cert)))[0]
-	const version, serial = "\xa0\x03\x02\x01\x02", "\x02\x01"
+	const version = "\xa0\x03\x02\x01\x02"
+	const serial = "\x02\x01"
 	block.Bytes = bytes.Replace(block.Bytes, []byte(version+serial+"\x01"), []byte(version+serial+"\xff"), 1)
 	negative := string(encode([]*pem.Block{block}))
 	if pool, err := Pool([]byte(negative + one.cert)); err != nil || !pool.Equal(must(Pool([]byte(one.cert)))) {

@@ -47,6 +47,11 @@ func certificatesOf(file []byte, dispensable func(*pem.Block) bool) ([]*x509.Cer
 
 func isKey(block *pem.Block) bool { return strings.HasSuffix(block.Type, "PRIVATE KEY") }
 
+// hasPassphrase says whether a key is encrypted, as PKCS #8 or in OpenSSL's older form.
+func hasPassphrase(key *pem.Block) bool {
+	return key.Type == "ENCRYPTED PRIVATE KEY" || key.Headers["DEK-Info"] != ""
+}
+
 // Pool returns the authorities of a bundle that verifies servers. It may be a whole system's, and these have old
 // certificates that crypto/x509 refuses, such as one with a negative serial number. Such a certificate can verify
 // nothing, so it is left out. One that has lost a part is an error.
@@ -88,7 +93,7 @@ func KeyPair(certFile, keyFile []byte) (tls.Certificate, error) {
 	if err != nil {
 		return tls.Certificate{}, fmt.Errorf("the key: %w", err)
 	}
-	if i := slices.IndexFunc(keys, isKey); i >= 0 && (keys[i].Type == "ENCRYPTED PRIVATE KEY" || keys[i].Headers["DEK-Info"] != "") {
+	if i := slices.IndexFunc(keys, isKey); i >= 0 && hasPassphrase(keys[i]) {
 		return tls.Certificate{}, errors.New("the key has a passphrase: remove it with 'openssl pkey'")
 	}
 	return tls.X509KeyPair(encode(chain), encode(keys))

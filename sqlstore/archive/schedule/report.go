@@ -58,10 +58,14 @@ func cause(err error) string {
 		return "Certificate"
 	case errors.As(err, &response) && s3Code.MatchString(response.Code):
 		return response.Code
-	case archive.Reason(err) == "other" && (errors.Is(err, fs.ErrPermission) || errors.Is(err, syscall.EROFS) || errors.Is(err, syscall.ENOTDIR)):
+	case archive.Reason(err) == "other" && isNotWritable(err):
 		return "NotWritable"
 	}
 	return ""
+}
+
+func isNotWritable(err error) bool {
+	return errors.Is(err, fs.ErrPermission) || errors.Is(err, syscall.EROFS) || errors.Is(err, syscall.ENOTDIR)
 }
 
 // listLimit is how long a folder may take to list its files.
@@ -91,8 +95,11 @@ func (r *runner) tellObjects(ctx context.Context, place archive.Place, all []arc
 	found := map[archive.ID]int64{}
 	read := 0
 	for _, s := range slices.Backward(all) {
+		if found[s.ClusterID] > 0 {
+			continue
+		}
 		objects, known := r.counted[s.Name]
-		if found[s.ClusterID] > 0 || !known && read >= maxManifests {
+		if !known && read >= maxManifests {
 			continue
 		}
 		if !known {

@@ -26,10 +26,12 @@ func TestSpellingsOfTimes(t *testing.T) {
 				t.Error(err)
 				continue
 			}
-			for at, n := time.Date(2027, time.March, 1, 5, 7, 0, 0, time.Local), 0; n < 50; at, n = want.Next(at), n+1 {
+			at := time.Date(2027, time.March, 1, 5, 7, 0, 0, time.Local)
+			for range 50 {
 				if !got.Next(at).Equal(want.Next(at)) {
 					t.Fatalf("%q: after %v comes %v, want %v", text, at, got.Next(at), want.Next(at))
 				}
+				at = want.Next(at)
 			}
 		}
 	}

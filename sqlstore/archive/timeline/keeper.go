@@ -111,7 +111,8 @@ func (k *Keeper) expire(ctx context.Context, done *Tidied) error {
 		if k.cameFrom(c, id) {
 			why = "this cluster has come from it: it goes when the cluster has run for the retention"
 		}
-		done.Others, done.Left = append(done.Others, id), append(done.Left, fmt.Sprintf("the log of the timeline %s stays, with its Secrets; %s", id, why))
+		done.Others = append(done.Others, id)
+		done.Left = append(done.Left, fmt.Sprintf("the log of the timeline %s stays, with its Secrets; %s", id, why))
 	}
 	return err
 }
@@ -172,7 +173,8 @@ func (k *Keeper) readBack(ctx context.Context, m *archive.Manifest) error {
 // cameFrom says whether the cluster has taken over from another timeline. That is not so if the two have run side by
 // side: then only a person knows which one counts.
 func (k *Keeper) cameFrom(c *Contents, other archive.ID) bool {
-	own, earlier := c.of(k.Timeline), c.of(other)
+	own := c.of(k.Timeline)
+	earlier := c.of(other)
 	if d := DescentOf(own); d != nil {
 		last, tookOver := d.Ends[other]
 		if tookOver && c.Files.Of(other).End().Last() > last {
@@ -213,7 +215,8 @@ func (k *Keeper) remove(ctx context.Context, files Files) (Files, error) {
 			err = log.Remove(ctx, files[i])
 		}
 		if errors.Is(err, fs.ErrPermission) || archive.IsDenied(err) {
-			k.refusal, k.refused = err, k.Clock.Now()
+			k.refusal = err
+			k.refused = k.Clock.Now()
 		}
 		if err != nil {
 			k.surveyor().note(nil, files[:i])

@@ -174,7 +174,7 @@ func TestKeptMoments(t *testing.T) {
 					ended <- err
 				}()
 			}
-			_, err := archive.Prune(t.Context(), c.place, archive.PruneOptions{ClusterID: c.id, Policy: archive.Policy{Last: 1}, Clock: clockwork.NewFakeClockAt(c.now), Log: retention})
+			_, _, err := archive.PruneAndReport(t.Context(), c.place, archive.PruneOptions{ClusterID: c.id, Policy: archive.Policy{Last: 1}, Clock: clockwork.NewFakeClockAt(c.now), Log: retention})
 			for _, err := range []error{err, <-ended, <-ended} {
 				if err != nil && !errors.Is(err, context.Canceled) {
 					t.Fatalf("seed %d: %v", seed, err)
@@ -190,7 +190,12 @@ func TestKeptMoments(t *testing.T) {
 			}
 		}
 		c.tidy(retention)
-		if oldest, files := c.oldestMoment(), c.contents().Files; skew == 0 && (ran[c.at.Index]-ran[oldest] > 2*time.Duration(retention) || uint64(len(files)) >= c.at.Index-oldest) {
+		oldest := c.oldestMoment()
+		files := c.contents().Files
+		keptTooLong := ran[c.at.Index]-ran[oldest] > 2*time.Duration(retention)
+		nothingMerged := uint64(len(files)) >= c.at.Index-oldest
+		untidy := keptTooLong || nothingMerged
+		if skew == 0 && untidy {
 			t.Errorf("seed %d: %d files have %d entries of %v", seed, len(files), c.at.Index-oldest, ran[c.at.Index]-ran[oldest])
 		}
 	}
@@ -285,8 +290,11 @@ func TestOtherTimelines(t *testing.T) {
 	stranger.at = Begin(8, 0)
 	stranger.id = 2
 	stranger.oldest = "2 00000002"
-	original.at, original.now = Begin(9, 0), noon.Add(time.Second)
-	restored.at, restored.id, restored.now = Begin(10, 0), 2, noon.AddDate(0, 1, 0)
+	original.at = Begin(9, 0)
+	original.now = noon.Add(time.Second)
+	restored.at = Begin(10, 0)
+	restored.id = 2
+	restored.now = noon.AddDate(0, 1, 0)
 	old.run(3)
 	stranger.run(3)
 	original.run(3)
@@ -371,7 +379,9 @@ func TestNeededAtTheEnd(t *testing.T) {
 
 func TestParseRetention(t *testing.T) {
 	for text, want := range map[string]Retention{"48h": DefaultRetention, " 2d\r": DefaultRetention, "All": 0, "": -1, "0": -1, "0s": -1, "-1h": -1, "48": -1} {
-		if got, err := ParseRetention(text); (err != nil) != (want < 0) || err == nil && got != want {
+		got, err := ParseRetention(text)
+		wrongValue := err == nil && got != want
+		if (err != nil) != (want < 0) || wrongValue {
 			t.Errorf("%q is %v: %v", text, got, err)
 		}
 	}

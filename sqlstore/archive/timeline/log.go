@@ -80,7 +80,10 @@ func (l *Log) After(ctx context.Context, timeline archive.ID, index uint64) (Fil
 
 // leadFrom says whether files have the entry after an index, or all end before it.
 func (all Files) leadFrom(index uint64) bool {
-	return len(all) > 0 && (all.End().Last() <= index || len(all.next(index)) > 0)
+	if len(all) == 0 {
+		return false
+	}
+	return all.End().Last() <= index || len(all.next(index)) > 0
 }
 
 func (l *Log) list(ctx context.Context, part archive.Place) (Files, error) {

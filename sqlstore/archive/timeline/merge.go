@@ -14,15 +14,23 @@ import (
 
 // Merge stores .log files as one, and verifies it. Each must begin where the one before ends. It removes nothing.
 func (l *Log) Merge(ctx context.Context, parts Files) (File, error) {
-	merged, names := parts[len(parts)-1], sha256.New()
+	names := sha256.New()
 	for i, part := range parts {
-		if part.Merged || i > 0 && part.Before != parts[i-1].After {
+		follows := i == 0 || part.Before == parts[i-1].After
+		if part.Merged || !follows {
 			return File{}, fmt.Errorf("timeline: %s does not continue the files to merge", &part)
 		}
 		_, _ = io.WriteString(names, part.Name()) // a hash never fails
 	}
-	merged.Before, merged.Merged, merged.Encrypted, merged.Sum = parts[0].Before, true, false, [8]byte(names.Sum(nil))
-	merged.Size = 0
+	last := parts[len(parts)-1]
+	merged := File{
+		Before:   parts[0].Before,
+		After:    last.After,
+		Revision: last.Revision,
+		Time:     last.Time,
+		Sum:      [8]byte(names.Sum(nil)),
+		Merged:   true,
+	}
 	r, w := io.Pipe()
 	written := make(chan error, 1)
 	go func() {
@@ -76,7 +84,9 @@ func (l *Log) each(ctx context.Context, f *File, fn func(part *File, stored io.R
 	if !f.Merged {
 		return fn(f, body)
 	}
-	in, at, names := tar.NewReader(body), f.Before, sha256.New()
+	in := tar.NewReader(body)
+	at := f.Before
+	names := sha256.New()
 	for {
 		header, err := in.Next()
 		switch {

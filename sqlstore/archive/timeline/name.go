@@ -50,7 +50,10 @@ func Begin(timeline archive.ID, after uint64) Position {
 }
 
 // Add moves the position over the next entry.
-func (p *Position) Add(e *raftpb.Entry) { p.Index, p.Hash = e.GetIndex(), p.Hash.Next(e) }
+func (p *Position) Add(e *raftpb.Entry) {
+	p.Index = e.GetIndex()
+	p.Hash = p.Hash.Next(e)
+}
 
 // File is a file of the log, as its name describes it.
 type File struct {
@@ -109,14 +112,17 @@ func ParseName(name string) (f File, ok bool) {
 	_ = f.After.Timeline.UnmarshalText([]byte(parts[1]))
 	f.After.Origin = number(4)
 	f.Before = f.After
-	f.Before.Index, f.After.Index, f.Revision = number(2)-1, number(3), int64(number(7))
+	f.Before.Index = number(2) - 1
+	f.After.Index = number(3)
+	f.Revision = int64(number(7))
 	_, _ = hex.Decode(f.Before.Hash[:], []byte(parts[5]))
 	_, _ = hex.Decode(f.After.Hash[:], []byte(parts[6]))
 	_, _ = hex.Decode(f.Sum[:], []byte(parts[10]))
 	f.Time, _ = time.Parse(timeLayout, parts[8]+"."+parts[9])
 	f.Encrypted = parts[11] == "log.age"
 	f.Merged = parts[11] == "tar"
-	return f, f.Name() == name && 0 < f.After.Origin && f.After.Origin <= f.First() && f.First() <= f.Last()
+	inOrder := 0 < f.After.Origin && f.After.Origin <= f.First() && f.First() <= f.Last()
+	return f, inOrder && f.Name() == name
 }
 
 func sumOf(data []byte) (sum [8]byte) {

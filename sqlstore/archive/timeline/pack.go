@@ -127,8 +127,10 @@ func (p *Packer) End(revision int64, at time.Time) (File, []byte, error) {
 	if err == nil && p.file.Last() < p.file.First() {
 		err = errors.New("timeline: a file needs an entry")
 	}
-	p.file.Revision, p.file.Time = revision, at.UTC().Truncate(time.Millisecond)
-	p.file.Sum, p.file.Size = sumOf(p.stored.Bytes()), int64(p.stored.Len())
+	p.file.Revision = revision
+	p.file.Time = at.UTC().Truncate(time.Millisecond)
+	p.file.Sum = sumOf(p.stored.Bytes())
+	p.file.Size = int64(p.stored.Len())
 	return p.file, p.stored.Bytes(), err
 }
 

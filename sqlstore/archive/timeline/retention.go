@@ -70,13 +70,20 @@ func (r Retention) Needed(snapshots []*archive.Manifest, files Files) (names []s
 	quarter := func(m *archive.Manifest) time.Time { return m.Time.Truncate(time.Duration(r) / 4) }
 	awaited := map[archive.ID]bool{}
 	for _, p := range c.Periods() {
-		// The entries after a snapshot at the end of the log may be on their way, and then its period goes on.
-		if end := files.Of(p.Timeline()).End(); p.Files == nil && end != nil && p.From().Index >= end.Last() && !awaited[p.Timeline()] {
-			names, awaited[p.Timeline()] = append(names, p.Snapshots[0].Name), true
+		end := files.Of(p.Timeline()).End()
+		if p.Files == nil {
+			// The entries after a snapshot at the end of the WAL archive may be on their way, and then its period goes on.
+			atEnd := end != nil && p.From().Index >= end.Last()
+			if atEnd && !awaited[p.Timeline()] {
+				names = append(names, p.Snapshots[0].Name)
+				awaited[p.Timeline()] = true
+			}
+			continue
 		}
-		for i, m := range p.Snapshots {
-			if p.Files != nil && (i == 0 || r > 0 && !quarter(m).Equal(quarter(p.Snapshots[i-1]))) {
-				names = append(names, m.Name)
+		names = append(names, p.Snapshots[0].Name)
+		for i := 1; i < len(p.Snapshots); i++ {
+			if r > 0 && !quarter(p.Snapshots[i]).Equal(quarter(p.Snapshots[i-1])) {
+				names = append(names, p.Snapshots[i].Name)
 			}
 		}
 	}

@@ -19,8 +19,10 @@ import (
 const (
 	// mergeSpan is the time whose files become one. Two days are then one page of an S3 listing.
 	mergeSpan = 30 * time.Minute
-	// smallBytes is the size up to which a file is merged, and mergedBytes bounds the files that become one.
-	smallBytes, mergedBytes = 4 << 20, 64 << 20
+	// smallBytes is the size up to which a file is merged.
+	smallBytes = 4 << 20
+	// mergedBytes bounds the files that become one.
+	mergedBytes = 64 << 20
 )
 
 // merge merges the small files of the timeline, except those of the last span.
@@ -87,7 +89,8 @@ func (k *Keeper) finishMerges(ctx context.Context, log *Log, all Files) (Files, 
 			continue
 		}
 		within := slices.DeleteFunc(slices.Clone(all), func(f File) bool {
-			return f.Merged || f.First() < merged.First() || f.Last() > merged.Last() || !left[f] || k.apart[f]
+			outside := f.First() < merged.First() || f.Last() > merged.Last()
+			return f.Merged || outside || !left[f] || k.apart[f]
 		})
 		if len(within) == 0 {
 			continue
@@ -103,8 +106,10 @@ func (k *Keeper) finishMerges(ctx context.Context, log *Log, all Files) (Files, 
 			return nil, err
 		}
 		within = slices.DeleteFunc(within, func(f File) bool {
-			k.apart[f], left[f] = !held[f.Name()], !held[f.Name()]
-			return left[f]
+			stays := !held[f.Name()]
+			k.apart[f] = stays
+			left[f] = stays
+			return stays
 		})
 		if _, err := k.remove(ctx, within); err != nil {
 			return nil, fmt.Errorf("remove the parts of %s: %w", &merged, err)
@@ -138,12 +143,13 @@ func (all Files) runs(span time.Duration) (runs []Files) {
 		}
 		delete(open, f.Before)
 		r.files = append(r.files, f)
-		r.bytes = r.bytes + f.Size
+		r.bytes += f.Size
 		open[f.After] = r
 	}
 	end := all.End()
 	for _, r := range found {
-		if len(r.files) > 1 && (r.full || !spanOf(&r.files[0]).Equal(spanOf(end))) {
+		complete := r.full || !spanOf(&r.files[0]).Equal(spanOf(end))
+		if complete && len(r.files) > 1 {
 			runs = append(runs, r.files)
 		}
 	}

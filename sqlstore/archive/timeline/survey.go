@@ -84,7 +84,8 @@ func (s *Surveyor) Survey(ctx context.Context, place archive.Place) (Contents, e
 	}
 	c.Files, err = s.listLog(ctx, place, c.Snapshots)
 	hasLog := slices.ContainsFunc(c.Snapshots, func(m *archive.Manifest) bool { return m.Timeline != 0 })
-	if !hasLog && (archive.IsDenied(err) || errors.Is(err, fs.ErrPermission) || errors.Is(err, syscall.ENOTDIR)) {
+	inaccessible := archive.IsDenied(err) || errors.Is(err, fs.ErrPermission) || errors.Is(err, syscall.ENOTDIR)
+	if !hasLog && inaccessible {
 		return c, nil // the user of a place without a log may have no right to its folder
 	}
 	return c, err

@@ -59,7 +59,9 @@ func TestAfter(t *testing.T) {
 		c.check(err)
 		files, err := log.After(t.Context(), c.at.Timeline, index)
 		c.check(err)
-		if files.End().Last() != c.at.Index || index < c.at.Index && len(files.next(index)) == 0 || index == c.at.Index && len(files) != 1 {
+		lacksNext := index < c.at.Index && len(files.next(index)) == 0
+		notOnlyLast := index == c.at.Index && len(files) != 1
+		if files.End().Last() != c.at.Index || lacksNext || notOnlyLast {
 			t.Fatalf("after entry %d there are %q", index, names(files))
 		}
 	}

@@ -114,7 +114,8 @@ func TestOverlaps(t *testing.T) {
 		for reach < 40 {
 			first := reach + 1 - rng.Uint64N(min(reach, 5)+1)
 			middle := first + rng.Uint64N(5)
-			a, b := m.put(first, middle), m.put(middle+1, max(reach, middle)+1+rng.Uint64N(5))
+			a := m.put(first, middle)
+			b := m.put(middle+1, max(reach, middle)+1+rng.Uint64N(5))
 			if reach = b.Last(); rng.IntN(2) == 0 {
 				m.merge(a, b)
 			}
@@ -190,7 +191,8 @@ func TestPeriods(t *testing.T) {
 	}
 	for _, index := range []uint64{5, 15, 25, 30} {
 		s := &archive.Manifest{Timeline: 7}
-		s.RaftIndex, s.Time = index, noon.Add(time.Duration(index)*time.Second)
+		s.RaftIndex = index
+		s.Time = noon.Add(time.Duration(index) * time.Second)
 		c.Snapshots = append(c.Snapshots, s)
 	}
 	var got []uint64

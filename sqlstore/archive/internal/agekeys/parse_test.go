@@ -53,7 +53,8 @@ func TestErrorsNameTheCauseAndShowNoKey(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	to, with := func(s string) error { return Recipients{}.Add(s) }, func(s string) error { return Identities{}.Add(s) }
+	to := func(s string) error { return Recipients{}.Add(s) }
+	with := func(s string) error { return Identities{}.Add(s) }
 	for _, c := range []struct {
 		add        func(string) error
 		text, want string

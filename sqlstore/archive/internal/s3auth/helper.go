@@ -24,7 +24,8 @@ import (
 func runHelper(ctx context.Context, command []string) (credentials.Value, error) {
 	cmd := exec.CommandContext(ctx, command[0], command[1:]...)
 	var out output
-	cmd.Stdout, cmd.SysProcAttr = &out, helperAttributes()
+	cmd.Stdout = &out
+	cmd.SysProcAttr = helperAttributes()
 	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }
 	cmd.WaitDelay = time.Second // a child that the helper leaves behind may keep the output open
 	runtime.LockOSThread()      // the signal of helperAttributes comes when this thread ends
@@ -80,10 +81,11 @@ func splitCommand(line string) ([]string, error) {
 	quote := rune(0)
 	begun := false
 	for _, r := range line + " " {
+		isQuote := r == '"' || r == '\''
 		switch {
 		case quote != 0 && r == quote:
 			quote = 0
-		case quote == 0 && (r == '"' || r == '\''):
+		case quote == 0 && isQuote:
 			quote = r
 			begun = true
 		case quote != 0 || !unicode.IsSpace(r):

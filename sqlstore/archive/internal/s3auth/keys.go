@@ -88,7 +88,8 @@ func Load(ctx context.Context, clock clockwork.Clock, path string) (*Keys, error
 // use takes the keys of a profile, or the way to them, in the order of Amazon's SDK for Go.
 func (k *Keys) use(p profile, path, name string) error {
 	k.from = fmt.Sprint(path, name, p["sso_account_id"], p["sso_role_name"], p["credential_process"])
-	id, secret := p["aws_access_key_id"], p["aws_secret_access_key"]
+	id := p["aws_access_key_id"]
+	secret := p["aws_secret_access_key"]
 	switch {
 	case id != "" && secret != "":
 		k.value = credentials.Value{AccessKeyID: id, SecretAccessKey: secret, SessionToken: p["aws_session_token"]}
@@ -120,7 +121,8 @@ func (k *Keys) Get(ctx context.Context) (credentials.Value, error) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	rejected := k.rejected.Swap(false) && k.fetch != nil
-	if rejected || k.value.AccessKeyID == "" || !k.renew.IsZero() && !k.clock.Now().Before(k.renew) {
+	renewalDue := !k.renew.IsZero() && !k.clock.Now().Before(k.renew)
+	if rejected || k.value.AccessKeyID == "" || renewalDue {
 		if err := k.replace(ctx); err != nil {
 			return credentials.Value{}, err
 		}

@@ -61,7 +61,8 @@ func (r Role) Load(clock clockwork.Clock) (*Keys, error) {
 		if refusal, ok := errors.AsType[credentials.ErrorResponse](err); ok { // its message may repeat the token
 			err = fmt.Errorf("the token service refuses with %.64q: check AWS_ROLE_ARN, and that the role trusts this token", refusal.STSError.Code)
 		}
-		if err == nil && (value.AccessKeyID == "" || value.SecretAccessKey == "") {
+		incomplete := value.AccessKeyID == "" || value.SecretAccessKey == ""
+		if err == nil && incomplete {
 			err = errors.New("the answer has none")
 		}
 		if err != nil {
@@ -74,10 +75,12 @@ func (r Role) Load(clock clockwork.Clock) (*Keys, error) {
 // endpoint returns the address for minio-go's provider. That provider chooses the kind by the variables, so it is an
 // error if they would lead it to another kind.
 func (r Role) endpoint() (string, error) {
-	offered, by := Instance, "" // the last of the variables counts
-	for _, v := range [][2]string{{fullURI, Container}, {relativeURI, Container}, {tokenFile, WebIdentity}} {
-		if os.Getenv(v[0]) != "" {
-			by, offered = v[0], v[1]
+	offered := Instance
+	by := "" // the last environment variable that is set counts
+	for _, v := range []struct{ name, kind string }{{fullURI, Container}, {relativeURI, Container}, {tokenFile, WebIdentity}} {
+		if os.Getenv(v.name) != "" {
+			offered = v.kind
+			by = v.name
 		}
 	}
 	switch {
