@@ -58,7 +58,7 @@ func useOlderSnapshot(t *testing.T, store string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	saved, err := archive.Save(t.Context(), place, store, archive.Origin{})
+	saved, err := archive.Append(t.Context(), place, store, archive.Origin{})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -22,7 +22,7 @@ const (
 	Shared    Mode = syscall.LOCK_SH
 )
 
-// Lock locks a folder until the result is closed or the process ends. It does not wait, and creates nothing. Errors:
+// Lock locks a directory until the result is closed or the process ends. It does not wait, and creates nothing. Errors:
 // ErrLocked, and those of the file system.
 func Lock(folder string, mode Mode) (*os.File, error) {
 	f, err := os.Open(folder)

@@ -12,13 +12,14 @@ import (
 	"syscall"
 )
 
-// scratchPrefix begins the name of each Scratch. Released programs sweep folders of this name, too.
+// scratchPrefix begins the name of each Scratch. Released programs sweep directories of this name, too.
 const scratchPrefix = "keelson-reader-"
 
-// Scratch is a temporary folder that only its owner can read. Its lock shows that its process lives.
+// Scratch is a temporary directory that only its owner can read. Its lock shows that its process lives.
 type Scratch struct{ lock *os.File }
 
-// NewScratch sweeps a folder, and makes a Scratch in it. An empty parent is the system's folder for temporary files.
+// NewScratch sweeps a directory, and makes a Scratch in it. An empty parent is the system's directory for temporary
+// files.
 func NewScratch(parent string) (*Scratch, error) {
 	parent = cmp.Or(parent, os.TempDir())
 	Sweep(parent)
@@ -33,10 +34,10 @@ func NewScratch(parent string) (*Scratch, error) {
 	return &Scratch{lock}, nil
 }
 
-// Dir returns the path of the folder.
+// Dir returns the path of the directory.
 func (s *Scratch) Dir() string { return s.lock.Name() }
 
-// Remove removes the folder with all its files. It does nothing on a nil Scratch, and may be called again.
+// Remove removes the directory with all its files. It does nothing on a nil Scratch, and may be called again.
 func (s *Scratch) Remove() error {
 	if s == nil {
 		return nil

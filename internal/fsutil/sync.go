@@ -10,7 +10,7 @@ import (
 	"path/filepath"
 )
 
-// Sync makes a file, or the names in a folder, durable.
+// Sync makes a file, or the names in a directory, durable.
 func Sync(path string) error {
 	f, err := os.Open(path)
 	if err != nil {

@@ -115,10 +115,10 @@ func (id ID) AsClone() ID { return cloneMark<<32 | id&0xffffffff }
 // IsClone says whether a cluster was made by "snapshot restore --clone".
 func (id ID) IsClone() bool { return id>>32 == cloneMark }
 
-// ErrClone says that a clone must not store its backups in a place.
+// ErrClone says that a clone must not store its backups in a location.
 var ErrClone = errors.New("give this clone a backup location of its own")
 
-// CheckClone returns ErrClone for a clone if the place has a snapshot of a cluster that is none.
+// CheckClone returns ErrClone for a clone if the location has a snapshot of a cluster that is none.
 func CheckClone(cluster ID, place Place, snapshots []Snapshot) error {
 	for _, s := range snapshots {
 		if cluster.IsClone() && !s.ClusterID.IsClone() {

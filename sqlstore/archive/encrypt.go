@@ -20,7 +20,7 @@ import (
 	"keelson.io/keelson/sqlstore/archive/internal/s3auth"
 )
 
-// ErrNoKey says that data is encrypted, and that the place has no identity for it. The data may be whole.
+// ErrNoKey says that data is encrypted, and that the location has no identity for it. The data may be whole.
 var ErrNoKey = errors.New("the backup is encrypted")
 
 // errRecipients says that Location.EncryptTo can't be used. Nothing is stored then.
@@ -78,7 +78,7 @@ func splitRecipients(list string) (all agekeys.Recipients, files []string, err e
 	return all, files, nil
 }
 
-// keyring has the keys of age that a place was opened with.
+// keyring has the keys of age that a location was opened with.
 type keyring struct {
 	recipients agekeys.Recipients
 	identities agekeys.Identities
@@ -114,10 +114,10 @@ func (l Location) Recipients(ctx context.Context, clock clockwork.Clock) ([]stri
 // names returns the recipients in ascending order.
 func (k keyring) names() []string { return slices.Sorted(maps.Keys(k.recipients)) }
 
-// ring is promoted to the places, which embed a keyring.
+// ring is promoted to the implementations of Place, which embed a keyring.
 func (k keyring) ring() keyring { return k }
 
-// keyringOf returns the keys of a place, or of the one that it wraps. Other implementations of Place have none.
+// keyringOf returns the keys of a Place, or of the one that it wraps. Other implementations of Place have none.
 func keyringOf(place Place) keyring {
 	switch p := place.(type) {
 	case interface{ ring() keyring }:
@@ -167,13 +167,14 @@ func keyList(keys []string) string {
 	return strings.Join(keys, ", ")
 }
 
-// EncryptedAsIn says whether the snapshot has the recipients that a new one in the place would get, which may be none.
+// EncryptedAsIn says whether the snapshot has the recipients that a new one in the location would get, which may be
+// none.
 func (m *Manifest) EncryptedAsIn(place Place) bool {
 	return slices.Equal(m.Recipients, keyringOf(place).names())
 }
 
-// Seal returns the function that encrypts other data for the place, such as the log, or nil if the place has no
-// recipients.
+// Seal returns the function that encrypts other data for the location, such as the WAL archive, or nil if the location
+// has no recipients.
 func Seal(place Place) func(io.Writer) (io.WriteCloser, error) {
 	if k := keyringOf(place); len(k.recipients) > 0 {
 		return k.recipients.Encrypt
@@ -193,8 +194,8 @@ func Unseal(place Place) func(io.Reader) (io.Reader, error) {
 	}
 }
 
-// missing returns the recipients of the place's snapshots that no identity opens. A file of age does not name its own.
-// They only add to an error, so a failure or a slow place ends the search.
+// missing returns the recipients of the location's snapshots that no identity opens. A file of age does not name its
+// own. They only add to an error, so a failure or a slow location ends the search.
 func (k keyring) missing(place Place) (recipients []string) {
 	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
 	defer cancel()

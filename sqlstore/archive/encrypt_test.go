@@ -54,7 +54,7 @@ func TestEncryptedSnapshot(t *testing.T) {
 	f := newFixture(t)
 	anna := newAgeKey(t)
 	ben := newAgeKey(t)
-	stranger := newAgeKey(t)
+	otherKey := newAgeKey(t)
 	f.fill()
 	list := filepath.Join(t.TempDir(), "age1.txt")
 	noError(t, os.WriteFile(list, []byte(ben.public+"\r\n"), 0o600))
@@ -70,13 +70,13 @@ func TestEncryptedSnapshot(t *testing.T) {
 		}
 		noError(t, os.WriteFile(filepath.Join(dir, "copy"), data, 0o600))
 		for _, name := range []string{LatestName, m.dataName(), "copy"} {
-			for _, files := range [][]string{{anna.file}, {stranger.file, ben.file}} {
+			for _, files := range [][]string{{anna.file}, {otherKey.file, ben.file}} {
 				found, err := verifiedWith(t, keyed(t, dir, "", files...), name, temp)
 				if err != nil || found.HashKV != m.HashKV {
 					t.Errorf("%s, %s: %v", format, name, err)
 				}
 			}
-			for want, files := range map[string][]string{"give a private key": nil, stranger.public: {stranger.file}} {
+			for want, files := range map[string][]string{"give a private key": nil, otherKey.public: {otherKey.file}} {
 				_, err := verifiedWith(t, keyed(t, dir, "", files...), name, temp)
 				text := fmt.Sprint(err)
 				if !errors.Is(err, ErrNoKey) || errors.Is(err, ErrDamaged) || !strings.Contains(text, want) {

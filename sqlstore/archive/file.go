@@ -62,8 +62,8 @@ type OpenOptions struct {
 
 // Open returns the database of the snapshot, compared with the best hash that it has. What the object is, its first
 // bytes decide: a database, plain or compressed by gzip, zstd or zip, and perhaps encrypted by age. The caller must
-// close the file. Errors: ErrDamaged, ErrNoKey, ErrNoSpace, ctx's, one of the place, or one that says why the object is
-// no snapshot.
+// close the file. Errors: ErrDamaged, ErrNoKey, ErrNoSpace, ctx's, one of the location, or one that says why the object
+// is no snapshot.
 func (s *Source) Open(ctx context.Context, o OpenOptions) (_ *File, err error) {
 	f := &File{source: s, remove: func() error { return nil }}
 	if m := s.Manifest; m != nil {

@@ -13,18 +13,20 @@ import (
 	"time"
 )
 
-// ErrAmbiguous says that the newest snapshot of a place may not be the one that is wanted.
+// ErrAmbiguous says that the newest snapshot of a location may not be the one that is wanted.
 var ErrAmbiguous = errors.New("the latest snapshot is ambiguous")
 
-// Latest returns the manifest of a place's newest snapshot. If some snapshots have times after now, the clock was wrong
-// when they were made, or now is wrong. Of these and the last one before now, the one with the highest revision then
-// counts as the newest.
+// Latest returns the manifest of a location's newest snapshot. If some snapshots have times after now, the clock was
+// wrong when they were made, or now is wrong. Of these and the last one before now, the one with the highest revision
+// then counts as the newest.
 //
-// The error is ErrAmbiguous, and lists the candidates, if the place has objects that the newest snapshot does not
+// The error is ErrAmbiguous, and lists the candidates, if the location has objects that the newest snapshot does not
 // supersede: it is empty, or of another store than they are. A cluster that was restored from another one supersedes
 // it. Other errors: as those of ReadManifest.
 //
-// Latest knows neither the stored log nor a Descent. keelson's programs ask internal/backup/catalog instead.
+// Latest knows neither the WAL archive nor a Descent. keelson's programs ask internal/backup/catalog instead.
+//
+// Deprecated: Use Find with LatestName, which chooses the same snapshot and warns of newer ones that are incomplete.
 func Latest(ctx context.Context, place Place, now time.Time) (*Manifest, error) {
 	found, err := list(ctx, place)
 	if err != nil {
@@ -98,12 +100,16 @@ func (c *contents) newest(ctx context.Context, now time.Time) (*Manifest, error)
 	return newest, nil
 }
 
-// Append is Save for a place that must stay the backup of one store. It stores nothing if the snapshot would displace
-// good ones: if the place has a snapshot of another store with the same cluster id, or if the store is empty and only
-// other clusters have objects there. A cluster that has lost its data and began anew is one or the other. A store that
-// etcdutl has restored with a bump keeps its id, and is stored even if it brings back other rows than the last snapshot
-// has: Prune leaves that snapshot alone.
-// Errors: ErrOtherStore, and Save's.
+// Append stores the database file at path, in the format that the file has, and returns its manifest. Nothing may write
+// the file meanwhile. Append reads the stored data back, and compares its SHA-256 with that of the bytes sent.
+//
+// A backup location must stay the backup of one store. So Append stores nothing if the location has a snapshot of
+// another store with the same cluster id, or if the store is empty and only other clusters have objects there. A
+// cluster that has lost its data and was bootstrapped again is one or the other. A store that etcdutl has restored with
+// a bump keeps its id, and is stored even if it brings back other rows than the last snapshot has: pruning leaves that
+// snapshot alone.
+//
+// Errors: ErrOtherStore, ErrClone, ErrDamaged for the file or for what is read back, ctx's, or one of the location.
 func Append(ctx context.Context, place Place, path string, o Origin) (*Manifest, error) {
 	return AppendOn(ctx, place, path, o, 0)
 }
@@ -124,7 +130,8 @@ func AppendOn(ctx context.Context, place Place, path string, o Origin, timeline 
 		if err := CheckClone(m.ClusterID, place, found.described); err != nil {
 			return err
 		}
-		// A store that a person has restored from an empty moment has not lost its data, and its log needs a snapshot.
+		// A store that a person has restored to a time at which it was empty has lost nothing, and its WAL archive
+		// needs a snapshot.
 		restored := m.Descent != nil && m.Descent.Parent.Timeline != 0
 		maybeLost := m.Objects() == 0 && !restored
 		earlier := slices.DeleteFunc(found.snapshots, func(s Snapshot) bool {
@@ -152,13 +159,13 @@ func AppendOn(ctx context.Context, place Place, path string, o Origin, timeline 
 	})
 }
 
-// ErrOtherStore says that a store does not continue the snapshots of a place.
+// ErrOtherStore says that a store does not continue the snapshots of a location.
 var ErrOtherStore = errors.New("another cluster uses this place, or this cluster has lost its data: set another folder, or restore the snapshot")
 
 // CheckStore returns ErrOtherStore if the snapshot called name is of a later revision than a store of the same id. A
 // store never goes back, so the snapshot is of another one: clusters whose members have the same URLs have the same id,
-// and so has a cluster that lost its data and began anew. A manifest that is damaged, unreadable or gone proves
-// nothing. Other errors: ErrNewer, ctx's, or one of the place.
+// and so has a cluster that lost its data and began anew. A manifest that is corrupt, unreadable or gone proves
+// nothing. Other errors: ErrNewer, ctx's, or one of the location.
 func CheckStore(ctx context.Context, place Place, name string, revision int64) error {
 	m, err := ReadManifest(ctx, place, name)
 	switch {

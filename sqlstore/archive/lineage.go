@@ -133,7 +133,7 @@ func (m *Manifest) descent(earlier *Manifest) descent {
 func (m *Manifest) raisedAbove(earlier *Manifest) bool { return m.CompactRevision > earlier.Revision }
 
 // bumpedAbove says whether the store of m has objects, and got its revision by a restore after an earlier snapshot. An
-// entry of the log adds at most one revision, so a store that began anew can't get this far.
+// entry of the WAL adds at most one revision, so a store that began anew can't get this far.
 func (m *Manifest) bumpedAbove(earlier *Manifest) bool {
 	return m.Objects() > 0 && m.raisedAbove(earlier) && m.Revision-int64(m.RaftIndex) > earlier.Revision+1
 }

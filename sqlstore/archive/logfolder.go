@@ -14,10 +14,10 @@ import (
 	"github.com/minio/minio-go/v7"
 )
 
-// LogFolder is the folder of a place that has the shipped log. Package timeline knows its files.
+// LogFolder is the directory or S3 prefix of the WAL archive in a backup location. Package timeline knows its files.
 const LogFolder = "log"
 
-// LogOf returns the LogFolder of a place that a Location has opened. Its List returns all objects in it.
+// LogOf returns the LogFolder of a Place that a Location has opened. Its List returns all objects in it.
 func LogOf(place Place) (Place, error) {
 	switch p := place.(type) {
 	case *folder:
@@ -39,9 +39,9 @@ type part struct{ prefix, after string }
 
 func (p part) has(name string) bool { return strings.HasPrefix(name, p.prefix) && name > p.after }
 
-// Part returns a place whose List has only the names that have a prefix, and that sort after another name. A bucket
+// Part returns a Place whose List has only the names that have a prefix, and that sort after another name. A bucket
 // with versions keeps a marker for each object that was removed, and S3 walks through those in the range of a listing.
-// A place that no Location has opened is returned as it is.
+// A Place that no Location has opened is returned as it is.
 func Part(place Place, prefix, after string) Place {
 	switch p := place.(type) {
 	case *folder:
@@ -56,7 +56,7 @@ func Part(place Place, prefix, after string) Place {
 	return place
 }
 
-// Scheduled returns a place for those who list its snapshots every minute. To learn that the LogFolder is not empty, S3
+// Scheduled returns a Place for those who list its snapshots every minute. To learn that the LogFolder is not empty, S3
 // would walk through its markers. The names of snapshots begin with the year, and S3 accepts nothing from a member
 // whose clock is in another millennium.
 func Scheduled(place Place) Place {
@@ -67,7 +67,7 @@ func Scheduled(place Place) Place {
 }
 
 // ReadBack compares the stored bytes of a snapshot with its manifest. It needs no key. Errors: ErrDamaged, ctx's, or
-// one of the place.
+// one of the location.
 func (m *Manifest) ReadBack(ctx context.Context, place Place) error { return m.check(ctx, place) }
 
 // GrewFrom says whether the manifests prove that the store of m has grown out of that of an earlier snapshot.
@@ -86,6 +86,8 @@ func IsDenied(err error) bool {
 }
 
 // IsNoBucket says whether an S3 server has answered that the bucket does not exist.
+//
+// Deprecated: Use errors.As with a minio.ErrorResponse, and compare its Code with minio.NoSuchBucket.
 func IsNoBucket(err error) bool {
 	var response minio.ErrorResponse
 	return errors.As(err, &response) && response.Code == minio.NoSuchBucket

@@ -12,12 +12,12 @@ import (
 	"strings"
 )
 
-// maxStrangers bounds the objects of other programs that Others returns. A bucket may have millions.
-const maxStrangers = 1000
+// maxForeignNames bounds the objects of other programs that Others returns. A bucket may have millions.
+const maxForeignNames = 1000
 
-// Others returns the names of the objects of a place that belong to no snapshot of List, in ascending order: data
+// Others returns the names of the objects of a location that belong to no snapshot of List, in ascending order: data
 // without a manifest, manifests without data, copies, and up to 1000 objects of other programs. Some of them may be
-// snapshots that Find can read. Prune never removes them.
+// snapshots that Find can read. They are never pruned.
 func Others(ctx context.Context, place Place) ([]string, error) {
 	found, err := list(ctx, place)
 	if err != nil {
@@ -25,9 +25,9 @@ func Others(ctx context.Context, place Place) ([]string, error) {
 	}
 	var names []string
 	if p, ok := place.(interface {
-		strangers(context.Context) ([]string, error)
+		foreignNames(context.Context) ([]string, error)
 	}); ok {
-		if names, err = p.strangers(ctx); err != nil {
+		if names, err = p.foreignNames(ctx); err != nil {
 			return nil, err
 		}
 	}
@@ -45,8 +45,8 @@ func Others(ctx context.Context, place Place) ([]string, error) {
 	return names, nil
 }
 
-// strangers returns the names of the files of other programs.
-func (f *folder) strangers(context.Context) (names []string, err error) {
+// foreignNames returns the names of the files of other programs.
+func (f *folder) foreignNames(context.Context) (names []string, err error) {
 	entries, err := os.ReadDir(f.dir)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil // Put creates it
@@ -54,25 +54,25 @@ func (f *folder) strangers(context.Context) (names []string, err error) {
 	for _, e := range entries {
 		name := e.Name()
 		ours := isOurs(name) || name == receiptName || strings.HasPrefix(name, unfinished)
-		if !ours && !e.IsDir() && len(names) < maxStrangers {
+		if !ours && !e.IsDir() && len(names) < maxForeignNames {
 			names = append(names, name)
 		}
 	}
 	return names, fileError(err)
 }
 
-// strangers returns the names of the objects of other programs.
-func (b *bucket) strangers(ctx context.Context) (names []string, err error) {
+// foreignNames returns the names of the objects of other programs.
+func (b *bucket) foreignNames(ctx context.Context) (names []string, err error) {
 	err = b.walk(ctx, part{}, 0, func(o Object) bool {
 		if o.Name != receiptName && !isOurs(o.Name) {
 			names = append(names, o.Name)
 		}
-		return len(names) < maxStrangers
+		return len(names) < maxForeignNames
 	})
 	return names, err
 }
 
-// Halves returns the names of the snapshots of which a place has only the data, and of those with only a manifest.
+// Halves returns the names of the snapshots of which a location has only the data, and of those with only a manifest.
 func Halves(ctx context.Context, place Place) (onlyData, onlyManifest []string, err error) {
 	found, err := list(ctx, place)
 	for _, d := range found.described {

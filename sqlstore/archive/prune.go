@@ -13,7 +13,7 @@ import (
 	"github.com/jonboulle/clockwork"
 )
 
-// PruneOptions say what Prune removes.
+// PruneOptions say what PruneAndReport removes.
 type PruneOptions struct {
 	// ClusterID of the cluster whose snapshots count. Those of others stay.
 	ClusterID ID
@@ -24,21 +24,19 @@ type PruneOptions struct {
 	Clock clockwork.Clock
 	// DryRun makes all checks and returns the same snapshots, but removes nothing.
 	DryRun bool
-	// Log names snapshots that stay whatever the policy says. It is nil only for a place without a LogFolder.
+	// Log names snapshots that stay whatever the policy says. It is nil only for a location without a LogFolder.
 	Log LogNeeds
 }
 
-// LogNeeds tells which snapshots the shipped log needs. timeline.Retention implements it.
+// LogNeeds tells which snapshots the WAL archive needs. timeline.Retention implements it.
 type LogNeeds interface {
 	// Needs returns the names of some of a cluster's snapshots, which are given the oldest first.
 	Needs(ctx context.Context, place Place, snapshots []*Manifest) ([]string, error)
 }
 
-// Prune removes the snapshots of a cluster that the policy does not keep, and returns them. It removes a manifest and
-// the one object that the manifest names, and nothing else. It first reads the newest snapshot back, and removes
-// nothing if that is damaged, or if it does not supersede one of the others: it is of another store, or empty. If a
-// restore with a bump lies between the two, only the other one stays. Errors: ErrDamaged, ErrOtherStore, ctx's, or one
-// of the place.
+// Prune is PruneAndReport without the report. It reads nothing if the policy keeps all snapshots.
+//
+// Deprecated: Use PruneAndReport, which also says why snapshots stay.
 func Prune(ctx context.Context, place Place, o PruneOptions) ([]Snapshot, error) {
 	if o.Policy == (Policy{}) {
 		return nil, nil // there may be thousands of manifests
@@ -47,8 +45,13 @@ func Prune(ctx context.Context, place Place, o PruneOptions) ([]Snapshot, error)
 	return removed, err
 }
 
-// PruneAndReport is Prune, and says of each snapshot that the policy does not count why it stays. Others has the
-// objects that belong to no snapshot.
+// PruneAndReport removes the snapshots of a cluster that the policy does not keep, and returns them. It removes a
+// manifest and the one object that the manifest names, and nothing else. It first reads the newest snapshot back, and
+// removes nothing if that is corrupt, or if it does not supersede one of the others: it is of another store, or empty.
+// If a restore with a bump lies between the two, only the other one stays.
+//
+// left says of each snapshot that the policy does not count why it stays. Others has the objects that belong to no
+// snapshot. Errors: ErrDamaged, ErrOtherStore, ctx's, or one of the location.
 func PruneAndReport(ctx context.Context, place Place, o PruneOptions) (removed []Snapshot, left []string, err error) {
 	found, err := list(ctx, place)
 	if err != nil {

@@ -16,7 +16,7 @@ import (
 	"time"
 )
 
-// receiptName is that of the Receipt in a place. A bucket that refuses to replace it has amendments, too.
+// receiptName is that of the Receipt in a location. A bucket that refuses to replace it has amendments, too.
 const receiptName = "rehearsal.json"
 
 // Receipt is the result of the last rehearsal of a restore. It has no key or value of the store.
@@ -29,7 +29,7 @@ type Receipt struct {
 	Seconds  float64 `json:"seconds,omitempty"`
 }
 
-// Store replaces the receipt in a place, or amends it in a locked bucket. Errors: those of the place.
+// Store replaces the receipt in a location, or amends it in a locked bucket. Errors: those of the location.
 func (r *Receipt) Store(ctx context.Context, place Place) error {
 	err := putJSON(ctx, place, receiptName, r)
 	switch p := place.(type) {
@@ -45,7 +45,7 @@ func (r *Receipt) Store(ctx context.Context, place Place) error {
 	return err
 }
 
-// ReadReceipt returns the last receipt in a place. Errors: fs.ErrNotExist, ErrDamaged, or one of the place.
+// ReadReceipt returns the last receipt in a location. Errors: fs.ErrNotExist, ErrDamaged, or one of the location.
 func ReadReceipt(ctx context.Context, place Place) (*Receipt, error) {
 	first, err := readReceipt(ctx, place, receiptName)
 	if err != nil && !isLost(err) {

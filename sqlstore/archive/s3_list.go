@@ -34,8 +34,8 @@ func (b *bucket) List(ctx context.Context) ([]Object, error) {
 	return objects, nil
 }
 
-// walk passes the objects in a range of names to visit, until that returns false. It leaves out those in further
-// folders. After a failure, it goes on from the name that it has reached. A pageSize of 0 is the server's.
+// walk passes the objects in a range of names to visit, until that returns false. It leaves out those below further
+// prefixes. After a failure, it goes on from the name that it has reached. A pageSize of 0 is the server's.
 func (b *bucket) walk(ctx context.Context, names part, pageSize int, visit func(Object) bool) error {
 	var o outage
 	for {

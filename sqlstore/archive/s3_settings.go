@@ -90,7 +90,7 @@ func parseEndpoint(text string) (url.URL, error) {
 			return url.URL{}, errors.New(form + ": its port is not between 1 and 65535")
 		}
 	}
-	// The client has more rules for hosts, and would tell of them only when the place is opened.
+	// The client has more rules for hosts, and would tell of them only when the location is opened.
 	if _, err := minio.New(host, &minio.Options{}); err != nil {
 		return url.URL{}, fmt.Errorf("%s: %w", form, err)
 	}
@@ -112,7 +112,8 @@ func parseBucket(text string) (string, error) {
 	return name, nil
 }
 
-// parseFolder reads a folder as a file system would. S3 takes "./a" and "a//b" literally, or refuses them.
+// parseFolder reads an S3 prefix as a file system would read a path. S3 takes "./a" and "a//b" literally, or refuses
+// them.
 func parseFolder(text string) (string, error) {
 	text = strings.TrimSpace(text)
 	switch {
@@ -145,7 +146,7 @@ func (a address) checkHost() error {
 	return nil
 }
 
-// String names the place for people.
+// String names the location for people.
 func (a address) String() string {
 	return strings.TrimSuffix("s3://"+a.bucket+"/"+a.folder, "/") + " at " + a.endpoint.Host
 }

@@ -92,6 +92,9 @@ func (db *database) checkRows(ctx context.Context) error {
 
 // CheckFile compares a database file with the sums that it has: an etcd snapshot with the SHA-256 at its end, and a
 // keelson database with the stored sum of its rows. Errors: ErrDamaged, ctx's, or one of the file system.
+//
+// Deprecated: Use FindObject and Source.Open. They also read compressed and encrypted files, and say which hash
+// matched.
 func CheckFile(ctx context.Context, path string) error {
 	db, err := openDatabase(ctx, path)
 	if err != nil {
@@ -157,6 +160,8 @@ const windowBytes = 4 << 20
 // may write the file meanwhile. Save reads the stored data back and compares its SHA-256 with that of the bytes sent.
 // Errors: ErrDamaged, for the file or for what the place returns, ctx's, or one of the place. There is no snapshot
 // then.
+//
+// Deprecated: Use Append, which refuses a snapshot that would displace those of another store.
 func Save(ctx context.Context, place Place, path string, o Origin) (*Manifest, error) {
 	return save(ctx, place, path, o, func(*Manifest) error { return nil })
 }

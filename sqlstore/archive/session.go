@@ -9,8 +9,8 @@ import (
 	"keelson.io/keelson/sqlstore/archive/internal/s3auth"
 )
 
-// Session is what all places of one program share. A program opens its Location again and again, to read files that
-// may have been replaced. With a Session, temporary keys stay in use for as long as they are valid.
+// Session is what each Place of one program shares with the others. A program opens its Location again and again, to
+// read files that may have been replaced. With a Session, temporary keys stay in use for as long as they are valid.
 type Session struct {
 	// Patience is how long each of the three attempts to read waits for a server that is overloaded, or whose
 	// connections break. It is 0 for programs that have a schedule of their own for the next attempt.

@@ -31,7 +31,7 @@ type Source struct {
 	copied bool      // the object may be any copy, and need not have the content that beside describes
 }
 
-// Find returns the snapshot that has a name in a place. The name is LatestName, one of List, or that of any object.
+// Find returns the snapshot that has a name in a location. The name is LatestName, one of List, or that of any object.
 // Errors: fs.ErrNotExist, and those of Latest.
 func Find(ctx context.Context, place Place, name string, now time.Time) (*Source, error) {
 	s := &Source{Place: place, object: name}
@@ -112,8 +112,8 @@ func (s *Source) findSnapshot(ctx context.Context, name string) error {
 	return s.findData(ctx, name, m)
 }
 
-// findData finds the data of the snapshot called name. Its manifest m may be nil. The place is listed only if the data
-// was renamed, because a key may lack this right.
+// findData finds the data of the snapshot called name. Its manifest m may be nil. The location is listed only if the
+// data was renamed, because a key may lack this right.
 func (s *Source) findData(ctx context.Context, name string, m *Manifest) error {
 	if m != nil {
 		s.object = m.dataName()
@@ -164,8 +164,8 @@ func (s *Source) head(ctx context.Context) ([]byte, error) {
 	return head, errors.Join(err, body.Close())
 }
 
-// Highest returns the manifest with the highest revision in the snapshot's place, of any cluster, or nil if there is
-// none. Clients may have seen this revision. Errors: ctx's, or one of the place.
+// Highest returns the manifest with the highest revision in the snapshot's location, of any cluster, or nil if there is
+// none. Clients may have seen this revision. Errors: ctx's, or one of the location.
 func (s *Source) Highest(ctx context.Context) (highest *Manifest, err error) {
 	found, err := list(ctx, s.Place)
 	denied := errors.Is(err, fs.ErrPermission) || errors.Is(err, ErrRefused)

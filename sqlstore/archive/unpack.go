@@ -31,7 +31,7 @@ const (
 	maxWindowBytes = 128 << 20
 )
 
-// unpacker writes the database that an object holds to a file in a folder of its own.
+// unpacker writes the database that an object holds to a file in a directory of its own.
 type unpacker struct {
 	ctx  context.Context
 	dir  string
@@ -47,7 +47,7 @@ func (u *unpacker) path() string { return filepath.Join(u.dir, "db") }
 // unpack takes an object that is a database, plain or compressed once. A native snapshot is compressed already, so one
 // more layer of zstd is taken, too. Any of these may be encrypted.
 func (u *unpacker) unpack(object io.Reader) error {
-	r := bufio.NewReaderSize(&watched{object, u}, headerBytes)
+	r := bufio.NewReaderSize(&errorRecorder{object, u}, headerBytes)
 	head, _ := r.Peek(headBytes) // see failed
 	if kindOf(head) == kindAge {
 		plain, err := u.ring.decrypt(r, u.recipients)
@@ -84,14 +84,14 @@ func (u *unpacker) unpack(object io.Reader) error {
 	return errors.Join(u.ctx.Err(), err)
 }
 
-// watched notes the errors of an object. A decompressor would report them as damage.
-type watched struct {
+// errorRecorder notes the errors of an object. A decompressor would report them as corruption.
+type errorRecorder struct {
 	io.Reader
 	u *unpacker
 }
 
 // Read implements io.Reader.
-func (w *watched) Read(p []byte) (int, error) {
+func (w *errorRecorder) Read(p []byte) (int, error) {
 	n, err := w.Reader.Read(p)
 	if err != nil && !errors.Is(err, io.EOF) {
 		w.u.failed = err
@@ -156,7 +156,7 @@ func (u *unpacker) unzip(object, r io.Reader) error {
 	return errors.Join(u.content(content, true), content.Close())
 }
 
-// onlyFile returns the file of an archive that has one, beside folders and the notes that macOS adds.
+// onlyFile returns the file of an archive that has one, beside directories and the notes that macOS adds.
 func onlyFile(z *zip.Reader) (*zip.File, error) {
 	var files []*zip.File
 	for _, f := range z.File {

@@ -23,15 +23,15 @@ type side struct {
 
 var sidePattern = regexp.MustCompile(`the cluster (\w+) of ((?:m\d+, )+)up to rev:(\d+)(?: \(([^)]+)\))?`)
 
-func (l *life) parseSides(text string) (sides []side) {
+func (sc *scenario) parseSides(text string) (sides []side) {
 	for _, found := range sidePattern.FindAllStringSubmatch(text, -1) {
 		s := side{id: found[1], hosts: strings.TrimSuffix(found[2], ", ")}
 		var err error
 		s.revision, err = strconv.ParseInt(found[3], 10, 64)
-		l.check(err)
+		sc.check(err)
 		if found[4] != "" {
 			s.written, err = time.Parse(time.RFC3339, found[4])
-			l.check(err)
+			sc.check(err)
 		}
 		sides = append(sides, s)
 	}
@@ -56,12 +56,12 @@ func (c *cluster) recordOf(m *member) *record {
 	return c.at(m.index)
 }
 
-// judgeAdvice is rule 5, for a member of a cluster that waits for a person. The view is older than its start.
-func (v *view) judgeAdvice(c *cluster, m *member) {
+// verifyAdvice is rule 5, for a member of a cluster that waits for a person. The view is older than its start.
+func (v *view) verifyAdvice(c *cluster, m *member) {
 	why := m.process.reason()
 	fault := v.faultOfSides(c, m, why)
 	if fault == "" {
-		fault = faultOfCure(m, why)
+		fault = faultOfCommands(m, why)
 	}
 	if fault != "" {
 		c.t.Fatalf("rule 5: the advice to %s of %s %s: %+v\n%s", m.host, c.name, fault, why, v)
@@ -69,8 +69,8 @@ func (v *view) judgeAdvice(c *cluster, m *member) {
 	c.count("advice with both sides")
 }
 
-// faultOfCure says what is wrong with the commands in a reason, or returns "".
-func faultOfCure(m *member, why start.Reason) string {
+// faultOfCommands says what is wrong with the commands in a reason, or returns "".
+func faultOfCommands(m *member, why start.Reason) string {
 	recovery := fmt.Sprintf("keelsonctl recover %s --data-dir %s --lose-stored-writes", m.link, m.dir.Data)
 	switch {
 	case !strings.Contains(why.Cure, recovery):
@@ -111,16 +111,16 @@ func (v *view) faultOfSides(c *cluster, m *member, why start.Reason) string {
 	if i < 0 {
 		return "shows a side that no cluster has been"
 	}
-	rival := v.clusters[i]
+	otherCluster := v.clusters[i]
 	fromBackups := strings.Contains(why.Why, "has the backups of")
-	if stored := rival.at(v.stored(rival)).revision; fromBackups && other.revision < stored {
-		return fmt.Sprintf("hides stored writes of %s, up to revision %d", rival.name, stored)
+	if stored := otherCluster.at(v.stored(otherCluster)).revision; fromBackups && other.revision < stored {
+		return fmt.Sprintf("hides stored writes of %s, up to revision %d", otherCluster.name, stored)
 	}
-	if strings.Contains(why.Cure, "--at latest") && !strings.Contains(why.Cure, "--timeline "+rival.timeline.String()) {
-		return "has a restore that does not name the timeline of " + rival.name
+	if strings.Contains(why.Cure, "--at latest") && !strings.Contains(why.Cure, "--timeline "+otherCluster.timeline.String()) {
+		return "has a restore that does not name the timeline of " + otherCluster.name
 	}
-	if hasWritten := other.revision > rival.begins; hasWritten && other.written.IsZero() {
-		return "shows no time for " + rival.name
+	if hasWritten := other.revision > otherCluster.begins; hasWritten && other.written.IsZero() {
+		return "shows no time for " + otherCluster.name
 	}
 	return ""
 }
@@ -128,17 +128,17 @@ func (v *view) faultOfSides(c *cluster, m *member, why start.Reason) string {
 var excessPattern = regexp.MustCompile(`revision of this member may be up to (\d+) lower`)
 
 // admittedExcess returns by how much a reason says that it may overstate the member's revision.
-func (l *life) admittedExcess(why start.Reason) int64 {
+func (sc *scenario) admittedExcess(why start.Reason) int64 {
 	found := excessPattern.FindStringSubmatch(why.Why)
 	if found == nil {
 		return 0
 	}
 	excess, err := strconv.ParseInt(found[1], 10, 64)
-	l.check(err)
+	sc.check(err)
 	return excess
 }
 
-// hasBeen says whether a side shows the cluster at some moment of its life.
+// hasBeen says whether a side shows the cluster as it was at some time.
 func (c *cluster) hasBeen(s side) bool {
 	return s.id == c.id.String() && s.hosts == c.hosts() && c.hasHad(s.revision)
 }

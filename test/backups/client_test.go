@@ -32,13 +32,13 @@ func (c *cluster) work(d time.Duration) {
 	c.put(0)
 }
 
-var folders = []string{
+var prefixes = []string{
 	"/registry/pods/default/", "/registry/pods/kube-system/", "/registry/secrets/default/", "/registry/minions/",
 	"/registry/events/default/",
 }
 
 func (c *cluster) put(lease int64) {
-	key := fmt.Sprint(pick(c.life, folders...), "o", c.random.IntN(4))
+	key := fmt.Sprint(pick(c.scenario, prefixes...), "o", c.random.IntN(4))
 	value := fmt.Sprint(c.name, "-", len(c.ledger))
 	c.count("put")
 	c.propose(wire.KindPut, &pb.PutRequest{Key: []byte(key), Value: []byte(value), Lease: lease}, func(r *record) { r.put(key, value, lease) })
@@ -50,21 +50,21 @@ func (c *cluster) request() {
 	switch n := c.random.IntN(20); {
 	case n < 2:
 		c.count("delete")
-		prefix := pick(c.life, folders...) + pick(c.life, "o", "o0", "o1", "o2", "o3")
+		prefix := pick(c.scenario, prefixes...) + pick(c.scenario, "o", "o0", "o1", "o2", "o3")
 		c.propose(wire.KindDeleteRange, &pb.DeleteRangeRequest{Key: []byte(prefix), RangeEnd: []byte(prefix + "~")}, func(r *record) {
 			r.remove(func(key string, _ version) bool { return strings.HasPrefix(key, prefix) })
 		})
 	case n < 5:
 		c.count("grant")
 		id := 1 + c.random.Int64N(1<<60)
-		ttl := pick[int64](c.life, 5, 5, 3600)
+		ttl := pick[int64](c.scenario, 5, 5, 3600)
 		c.propose(wire.KindLeaseGrant, &pb.LeaseGrantRequest{ID: id, TTL: ttl}, func(r *record) { r.leases[id] = max(ttl, minTTL) })
 	case n < 8 && len(leases) > 0:
 		c.count("attach")
-		c.put(pick(c.life, leases...))
+		c.put(pick(c.scenario, leases...))
 	case n < 10 && len(leases) > 0:
 		c.count("revoke")
-		id := pick(c.life, leases...)
+		id := pick(c.scenario, leases...)
 		c.propose(wire.KindLeaseRevoke, &pb.LeaseRevokeRequest{ID: id}, func(r *record) {
 			delete(r.leases, id)
 			r.remove(func(_ string, v version) bool { return v.lease == id })
@@ -122,18 +122,19 @@ func (c *cluster) save(format archive.Format) {
 	data, err := io.ReadAll(s.Body)
 	path := c.path("saved")
 	c.check(errors.Join(err, s.Body.Close(), os.WriteFile(path, data, 0o600)))
+	//nolint:staticcheck // the ledger has no rule for the snapshots that Append refuses
 	_, err = archive.Save(c.ctx, c.place, path, archive.Origin{Time: time.Now(), ClusterID: c.id, MemberID: archive.ID(p.id.MemberID)})
 	c.check(err)
 }
 
 // read returns the content of a store.
-func (l *life) read(store *sqlstore.Store) state {
+func (sc *scenario) read(store *sqlstore.Store) state {
 	s := state{map[string]version{}, map[int64]int64{}}
-	all, err := store.Range(l.ctx, &pb.RangeRequest{Key: []byte{0}, RangeEnd: []byte{0}})
-	l.check(err)
+	all, err := store.Range(sc.ctx, &pb.RangeRequest{Key: []byte{0}, RangeEnd: []byte{0}})
+	sc.check(err)
 	for _, encoded := range all.KVs {
 		kv, err := wire.ParseKeyValue(encoded)
-		l.check(err)
+		sc.check(err)
 		s.keys[string(kv.Key)] = version{string(kv.Value), kv.Lease, kv.CreateRevision, kv.ModRevision}
 	}
 	for _, lease := range store.Leases() {

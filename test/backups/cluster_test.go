@@ -20,15 +20,15 @@ type member struct {
 	// process is nil while the member is down, and index is then the last entry of its log.
 	process *process
 	index   uint64
-	// hasSeenRival says that it has waited for a peer, and has had no leader since.
-	hasSeenRival bool
+	// hasSeenSuccessor says that it has waited for a peer, and has had no leader since.
+	hasSeenSuccessor bool
 }
 
 func (m *member) runs() bool { return m.process != nil && m.process.log != nil }
 
 // cluster is one member or three, and the ledger of their clients. A recovery makes a new one with the same ids.
 type cluster struct {
-	*life
+	*scenario
 	ledger
 	name    string
 	members []*member
@@ -40,22 +40,22 @@ type cluster struct {
 	// names are the ids for --overrule-successor, but for the timeline.
 	names    []string
 	timeline archive.ID // 0 until it has one
-	older    *remnant   // an image of its disks, or nil
+	older    *oldDirs   // an image of its disks, or nil
 	// dropped says that a person has removed its log, and beganLate that its clock was behind at its first start.
 	dropped, beganLate bool
 	// storedLate says that it had stored nothing until other clusters had taken its place.
 	storedLate bool
 }
 
-func (l *life) newCluster(cause string, first state, begins int64, members ...*member) *cluster {
-	l.made++
-	return &cluster{life: l, name: fmt.Sprint("c", l.made-1), members: members, cause: cause, first: first, begins: begins}
+func (sc *scenario) newCluster(cause string, first state, begins int64, members ...*member) *cluster {
+	sc.made++
+	return &cluster{scenario: sc, name: fmt.Sprint("c", sc.made-1), members: members, cause: cause, first: first, begins: begins}
 }
 
 // emptyMembers returns a member without data for each machine.
-func (l *life) emptyMembers(machines []*machine) (members []*member) {
+func (sc *scenario) emptyMembers(machines []*machine) (members []*member) {
 	for _, m := range machines {
-		members = append(members, &member{machine: m, dir: datadir.New(l.path("member"), "")})
+		members = append(members, &member{machine: m, dir: datadir.New(sc.path("member"), "")})
 	}
 	return members
 }
@@ -95,14 +95,14 @@ func (c *cluster) leader() *member {
 	return nil
 }
 
-// bootAll begins the start of some members at one moment. Those without data are each other's founders.
-func (l *life) bootAll(members []*member, overruled ...string) {
+// bootAll begins the start of some members at one moment. Those without data bootstrap a cluster together.
+func (sc *scenario) bootAll(members []*member, overruled ...string) {
 	for _, m := range members {
 		listed := m.network.machines
 		if _, err := os.Stat(m.dir.WAL); err != nil {
 			listed = machinesOf(members)
 		}
-		m.process = l.boot(m.machine, m.dir, listed, overruled)
+		m.process = sc.boot(m.machine, m.dir, listed, overruled)
 	}
 }
 
@@ -117,7 +117,7 @@ func endAll(members []*member) {
 		if m.runs() {
 			var err error
 			m.index, _, err = m.process.log.LastEntry()
-			m.process.life.check(err)
+			m.process.scenario.check(err)
 		}
 		if m.process != nil {
 			m.process.end()
@@ -129,14 +129,14 @@ func endAll(members []*member) {
 // start starts the members that are down. They store no backups before storeBackups.
 func (c *cluster) start() { c.startOnly(c.down()) }
 
-// startOnly starts members that have no reason to wait, but for other founders, or for entries that they lack.
+// startOnly starts members that have no reason to wait, but for other initial members, or for entries that they lack.
 func (c *cluster) startOnly(members []*member) {
 	end := c.lastIndex()
-	founding := len(c.clusters) == 0
+	bootstrapping := len(c.clusters) == 0
 	c.bootAll(members)
 	for _, m := range members {
 		started := m.process.starts()
-		needsPeers := m.index < end || founding
+		needsPeers := m.index < end || bootstrapping
 		waitedInVain := m.process.waited.Load() && !needsPeers
 		if !started || waitedInVain {
 			c.t.Fatalf("rule 6: %s of %s is kept from starting: %+v\n%s", m.host, c.name, m.process.reason(), c.look())
@@ -168,7 +168,7 @@ func (c *cluster) serve(members []*member) {
 	for _, m := range members {
 		told := m.process.Process()
 		c.names = append(c.names, told.ClusterID.String(), told.MemberID.String(), told.Recovery.String())
-		m.hasSeenRival = false
+		m.hasSeenSuccessor = false
 		m.process.open(c.peersOf(m))
 	}
 	c.agree()
@@ -187,7 +187,7 @@ func (c *cluster) peersOf(m *member) map[uint64]string {
 	urls := map[uint64]string{}
 	for _, other := range c.members {
 		if other != m {
-			urls[c.founding(other.machine, machinesOf(c.members)).MemberID] = other.url
+			urls[c.initialCluster(other.machine, machinesOf(c.members)).MemberID] = other.url
 		}
 	}
 	return urls
@@ -252,14 +252,14 @@ func (c *cluster) stopBackups() {
 
 // image copies the directory of a member. Nothing moves meanwhile, so it is what a kill leaves: the store may lack the
 // end of the log.
-func (l *life) image(m *member) *member {
-	l.pass(0)
-	image := &member{machine: m.machine, dir: datadir.New(l.path("member"), ""), index: m.index}
-	l.check(os.CopyFS(image.dir.Data, os.DirFS(m.dir.Data)))
+func (sc *scenario) image(m *member) *member {
+	sc.pass(0)
+	image := &member{machine: m.machine, dir: datadir.New(sc.path("member"), ""), index: m.index}
+	sc.check(os.CopyFS(image.dir.Data, os.DirFS(m.dir.Data)))
 	if m.runs() {
 		var err error
 		image.index, _, err = m.process.log.LastEntry()
-		l.check(err)
+		sc.check(err)
 	}
 	return image
 }

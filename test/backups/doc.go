@@ -3,18 +3,18 @@
 
 // Package backups is the oracle of the backups. It has only tests.
 //
-// A seed draws the life of a cluster and its backup location (steps_test.go): lost and reverted disks (starts_test.go),
-// members of three that fail (three_test.go), old directories that return, are overruled or follow their cure
-// (returns_test.go), and a second cluster that serves beside production (beside_test.go).
+// A seed draws a scenario for a cluster and its backup location (steps_test.go): lost and reverted disks
+// (starts_test.go), members of three that fail (three_test.go), old data directories that return and are overruled or
+// recovered (returns_test.go), and a split brain with a second cluster (splitbrain_test.go).
 //
-// A cluster is one real member or three (cluster_test.go), each with the real start, store, log, shipper and schedule
+// A cluster is one real member or three (cluster_test.go), each with the real start, store, WAL, shipper and schedule
 // (process_test.go). They talk through memory (network_test.go), in a bubble of testing/synctest, so minutes cost no
-// time. A ledger of the acknowledged writes, which shares no code with the store (ledger_test.go), judges each step
-// (judge_test.go) and each advice (advice_test.go). The rules of a restore:
+// time. Each step (verify_test.go) and each advice to the operator (advice_test.go) is compared with a ledger of the
+// acknowledged writes, which shares no code with the store (ledger_test.go). The rules of a restore:
 //
 //  1. Every moment that is listed restores, to exactly the ledger's keys, values and leases. A time is exact, or is
 //     refused because of a clock. "latest" is production's, and needs no id unless the history has forked.
-//  2. A restore that succeeds names all stored writes that it leaves out, unless a person has dropped their log.
+//  2. A restore that succeeds names all stored writes that it leaves out, unless a person has dropped their WAL archive.
 //  3. No revision that a client of production has seen is given to another write.
 //  4. A moment that could be restored stays so for the retention.
 //
@@ -38,7 +38,7 @@
 //
 // A seed fixes the steps and the elections, but not the order of goroutines, so a failure may need -count.
 //
-// The oracle does not cover S3, encryption, damaged files, members that join, the refusals of raft's real transport, a
+// The oracle does not cover S3, encryption, corrupt files, members that join, the refusals of raft's real transport, a
 // kill in the middle of a call to the location, a wrong clock that nothing contradicts, a restored cluster whose only
 // snapshot a person has saved in etcd's format, directories of etcdutl, or keelsonctl's flags and output.
 package backups

@@ -40,39 +40,39 @@ type machine struct {
 }
 
 // newMachines adds machines to a network.
-func (l *life) newMachines(n *network, count int) (added []*machine) {
+func (sc *scenario) newMachines(n *network, count int) (added []*machine) {
 	for range count {
-		l.hosts++
-		added = append(added, l.plug(n, fmt.Sprint("m", l.hosts), fmt.Sprint("http://127.0.0.1:", l.hosts)))
+		sc.hosts++
+		added = append(added, sc.newMachine(n, fmt.Sprint("m", sc.hosts), fmt.Sprint("http://127.0.0.1:", sc.hosts)))
 	}
 	n.machines = append(n.machines, added...)
 	return added
 }
 
-// plug returns a machine that reaches the location, and whose clock is right.
-func (l *life) plug(n *network, host, url string) *machine {
-	m := &machine{host: host, url: url, network: n, link: l.path("link"), clock: &wallClock{Clock: l.now}}
-	l.setLink(m, true)
+// newMachine returns a machine that reaches the location, and whose clock is right.
+func (sc *scenario) newMachine(n *network, host, url string) *machine {
+	m := &machine{host: host, url: url, network: n, link: sc.path("link"), clock: &wallClock{Clock: sc.now}}
+	sc.setLink(m, true)
 	return m
 }
 
 // nextNetwork draws the network of a cluster that is to replace production.
-func (l *life) nextNetwork() *network { return pick(l, l.production().network(), new(network)) }
+func (sc *scenario) nextNetwork() *network { return pick(sc, sc.production().network(), new(network)) }
 
 // nextMachines draws the machines of such a cluster.
-func (l *life) nextMachines() []*machine {
-	return l.newMachines(l.nextNetwork(), pick(l, 1, l.size, l.size))
+func (sc *scenario) nextMachines() []*machine {
+	return sc.newMachines(sc.nextNetwork(), pick(sc, 1, sc.size, sc.size))
 }
 
 // setLink begins or ends an outage of the location.
-func (l *life) setLink(m *machine, up bool) {
+func (sc *scenario) setLink(m *machine, up bool) {
 	synctest.Wait()
-	target := l.location
+	target := sc.location
 	if !up {
-		target = l.plainFile
+		target = sc.plainFile
 	}
-	l.check(os.Symlink(target, m.link+".new"))
-	l.check(os.Rename(m.link+".new", m.link))
+	sc.check(os.Symlink(target, m.link+".new"))
+	sc.check(os.Rename(m.link+".new", m.link))
 }
 
 // flags returns those of a cluster of some machines. This one is always among them.
@@ -86,9 +86,9 @@ func (m *machine) flags(all []*machine) bootstrap.InitialCluster {
 	return bootstrap.InitialCluster{Name: m.host, Members: strings.Join(members, ","), AdvertisePeerURLs: []string{m.url}}
 }
 
-// founding returns a new cluster of some machines, for one of them.
-func (l *life) founding(m *machine, all []*machine) datadir.Founding {
-	id, err := m.flags(all).Identity(l.ctx)
-	l.check(err)
+// initialCluster returns a new cluster of some machines, for one of them.
+func (sc *scenario) initialCluster(m *machine, all []*machine) datadir.Founding {
+	id, err := m.flags(all).Identity(sc.ctx)
+	sc.check(err)
 	return datadir.Founding{Identity: disk.Identity{ClusterID: id.ClusterID, MemberID: id.MemberID}, Founders: id.Peers}
 }

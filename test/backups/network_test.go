@@ -78,7 +78,7 @@ func (m *machine) RoundTrip(r *http.Request) (*http.Response, error) {
 type mailbox struct {
 	owner    *process
 	messages chan *raftpb.Message
-	// urls has the other members. It is complete: no life changes the members of a cluster that runs.
+	// urls has the other members. It is complete: no scenario changes the members of a cluster that runs.
 	urls map[uint64]string
 }
 
@@ -103,17 +103,17 @@ func (b *mailbox) Send(messages []*raftpb.Message) {
 
 // SendSnapshot implements raftlog.Transport.
 func (b *mailbox) SendSnapshot(m *raftpb.Message, s *raftlog.StateSnapshot) {
-	b.owner.life.t.Errorf("member %x needs a snapshot, and no life is long enough for that (%v)", m.GetTo(), s.Body.Close())
+	b.owner.scenario.t.Errorf("member %x needs a snapshot, and no scenario is long enough for that (%v)", m.GetTo(), s.Body.Close())
 }
 
 // deliver passes the messages to a log, until that stops.
 func (b *mailbox) deliver(log *raftlog.Log) {
-	l := b.owner.life
+	sc := b.owner.scenario
 	for {
 		select {
 		case m := <-b.messages:
-			if err := log.Step(l.ctx, m); err != nil && !errors.Is(err, raftlog.ErrStopped) {
-				l.t.Errorf("%s refuses a %s: %v", b.owner.machine.host, m.GetType(), err)
+			if err := log.Step(sc.ctx, m); err != nil && !errors.Is(err, raftlog.ErrStopped) {
+				sc.t.Errorf("%s refuses a %s: %v", b.owner.machine.host, m.GetType(), err)
 			}
 		case <-log.Done():
 			return

@@ -29,14 +29,14 @@ import (
 )
 
 var (
-	seeds     = flag.Int("seeds", defaultSeeds, "Number of lives to draw.")
+	seeds     = flag.Int("seeds", defaultSeeds, "Number of scenarios to draw.")
 	firstSeed = flag.Uint64("first", 1, "The first of -seeds, so that several processes can share them.")
-	oneSeed   = flag.Uint64("seed", 0, "Draw only this life, with the log of its members.")
+	oneSeed   = flag.Uint64("seed", 0, "Draw only this scenario, with the server logs of its members.")
 )
 
 const (
-	defaultSeeds = 36
-	stepsPerLife = 13
+	defaultSeeds     = 36
+	stepsPerScenario = 13
 )
 
 // events must each happen in the default seeds, beside all steps. An oracle that never gets there proves nothing.
@@ -57,7 +57,7 @@ var events = []string{
 	"stopped after a restore", "stopped after a promotion", "stopped after a recovery", "stopped generations later",
 	"stopped in spite of a clock", "stopped with writes that are in no backup", "advice with both sides",
 	"return that nothing can stop", "returned and served", "served while production was down",
-	"overruled and stopped", "overruled and served", "cure of old directory", "cure of late copy",
+	"overruled and stopped", "overruled and served", "followed advice to old directory", "followed advice to late copy",
 	"served beside an idle production", "both restart", "both outlast the retention", "chose the copy", "recovered", "recovered from three",
 	"lost disk with same names", "lost disk with new names", "two restores at one moment",
 	"refused beside a cluster that writes",
@@ -73,13 +73,13 @@ func TestOracle(t *testing.T) {
 	}
 	counts := map[string]int{}
 	for seed := first; seed <= last; seed++ {
-		// The log keeps channels in a sync.Pool, and no bubble may use those of another. So one life runs at a time,
-		// and two collections empty the pools before it.
+		// The log keeps channels in a sync.Pool, and no bubble may use those of another. So one scenario runs at a
+		// time, and two collections empty the pools before it.
 		runtime.GC()
 		runtime.GC()
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			root := folder(t)
-			synctest.Test(t, func(t *testing.T) { newLife(t, seed, root, func(what string) { counts[what]++ }).live() })
+			root := tempDir(t)
+			synctest.Test(t, func(t *testing.T) { newScenario(t, seed, root, func(what string) { counts[what]++ }).runSteps() })
 		})
 	}
 	var lines []string
@@ -92,14 +92,14 @@ func TestOracle(t *testing.T) {
 		wanted = append(wanted, "step: "+s.name)
 	}
 	for _, what := range wanted {
-		if counts[what] == 0 && counts["life"] >= defaultSeeds {
+		if counts[what] == 0 && counts["scenario"] >= defaultSeeds {
 			t.Errorf("no seed got to %q", what)
 		}
 	}
 }
 
-// folder returns a temporary folder, in memory if possible: syncs would take most of the time.
-func folder(t *testing.T) string {
+// tempDir returns a temporary directory, in memory if possible: syncs would take most of the time.
+func tempDir(t *testing.T) string {
 	dir, err := os.MkdirTemp("/dev/shm", "keelson-oracle-")
 	if err != nil {
 		return t.TempDir()
@@ -112,8 +112,8 @@ func folder(t *testing.T) string {
 	return dir
 }
 
-// life is one backup location, and all clusters that have used it.
-type life struct {
+// scenario is one backup location, and all clusters that have used it.
+type scenario struct {
 	t      *testing.T
 	ctx    context.Context
 	random *rand.Rand
@@ -131,13 +131,14 @@ type life struct {
 	policy              archive.Policy
 	format              archive.Format
 
-	processes []*process
-	remnants  []*remnant
-	clusters  []*cluster // those that have run
-	// line has the clusters that were production, in their order. seen is the last revision that clients have seen.
-	line    []*cluster
-	seen    int64
-	standby *follower
+	processes  []*process
+	leftBehind []*oldDirs
+	clusters   []*cluster // those that have run
+	// productions has the clusters that were production, in their order. seen is the last revision that clients have
+	// seen.
+	productions []*cluster
+	seen        int64
+	standby     *follower
 	// skews has true if a clock has been ahead, and false if one has been behind.
 	skews map[bool]bool
 	// forked says that the log of a copy is beside production's, and overlapped that it ever was.
@@ -145,95 +146,95 @@ type life struct {
 	snapshots          []*archive.Manifest // of the last look
 }
 
-func newLife(t *testing.T, seed uint64, root string, count func(string)) *life {
-	l := &life{
+func newScenario(t *testing.T, seed uint64, root string, count func(string)) *scenario {
+	sc := &scenario{
 		t: t, ctx: context.WithoutCancel(t.Context()), random: rand.New(rand.NewPCG(seed, 0)), logger: zap.NewNop(),
 		now: clockwork.NewRealClock(), count: count, root: root, skews: map[bool]bool{},
 	}
 	if *oneSeed != 0 {
-		l.logger = zaptest.NewLogger(t)
+		sc.logger = zaptest.NewLogger(t)
 	}
-	l.location = l.path("location")
-	l.plainFile = l.path("file")
-	l.check(os.Mkdir(l.location, 0o700))
-	l.check(os.WriteFile(l.plainFile, nil, 0o600))
-	l.interval = pick(l, time.Second, 2*time.Second)
-	l.retention = pick(l, 2*time.Minute, 3*time.Minute)
-	l.size = pick(l, 1, 3)
-	l.format = pick(l, archive.FormatNative, archive.FormatNative, archive.FormatEtcd)
+	sc.location = sc.path("location")
+	sc.plainFile = sc.path("file")
+	sc.check(os.Mkdir(sc.location, 0o700))
+	sc.check(os.WriteFile(sc.plainFile, nil, 0o600))
+	sc.interval = pick(sc, time.Second, 2*time.Second)
+	sc.retention = pick(sc, 2*time.Minute, 3*time.Minute)
+	sc.size = pick(sc, 1, 3)
+	sc.format = pick(sc, archive.FormatNative, archive.FormatNative, archive.FormatEtcd)
 	var err error
-	l.place, err = archive.Location{Dir: l.location}.Open(l.now)
-	l.check(err)
-	l.times, err = schedule.ParseTimes(pick(l, "@every 60s", "@every 90s"))
-	l.check(err)
-	l.policy, err = archive.ParsePolicy(pick(l, "1", "2"))
-	l.check(err)
-	return l
+	sc.place, err = archive.Location{Dir: sc.location}.Open(sc.now)
+	sc.check(err)
+	sc.times, err = schedule.ParseTimes(pick(sc, "@every 60s", "@every 90s"))
+	sc.check(err)
+	sc.policy, err = archive.ParsePolicy(pick(sc, "1", "2"))
+	sc.check(err)
+	return sc
 }
 
-// live founds a cluster, and judges the location after each step.
-func (l *life) live() {
-	defer l.end()
+// runSteps bootstraps a cluster, and verifies the location after each step.
+func (sc *scenario) runSteps() {
+	defer sc.end()
 	// A bubble begins in the year 2000. Files have the true times, and must not be in the future.
-	l.pass(time.Until(time.Date(2100, 1, 1, 12, 0, 0, 0, time.UTC)) + l.upTo(time.Hour))
+	sc.pass(time.Until(time.Date(2100, 1, 1, 12, 0, 0, 0, time.UTC)) + sc.upTo(time.Hour))
 	empty := state{map[string]version{}, map[int64]int64{}}
-	l.line = []*cluster{l.newCluster("a founding", empty, 1, l.emptyMembers(l.newMachines(new(network), l.size))...)}
-	l.production().start()
-	l.production().storeBackups(0)
-	l.production().work(5 * time.Second)
-	for range stepsPerLife {
-		s := l.draw()
-		l.say("%s", s.name)
-		l.count("step: " + s.name)
-		s.run(l)
-		l.judge()
+	sc.productions = []*cluster{sc.newCluster("a bootstrap", empty, 1, sc.emptyMembers(sc.newMachines(new(network), sc.size))...)}
+	sc.production().start()
+	sc.production().storeBackups(0)
+	sc.production().work(5 * time.Second)
+	for range stepsPerScenario {
+		s := sc.draw()
+		sc.say("%s", s.name)
+		sc.count("step: " + s.name)
+		s.run(sc)
+		sc.verify()
 	}
-	for _, r := range l.remnants {
-		l.comeBack(r)
+	for _, r := range sc.leftBehind {
+		sc.comeBack(r)
 	}
-	l.count("life")
+	sc.count("scenario")
 }
 
 // end stops all goroutines, as a bubble demands.
-func (l *life) end() {
-	l.stopStandby()
-	for _, p := range l.processes {
+func (sc *scenario) end() {
+	sc.stopStandby()
+	for _, p := range sc.processes {
 		p.end()
 	}
-	l.pass(time.Minute)
+	sc.pass(time.Minute)
 }
 
-func (l *life) production() *cluster { return l.line[len(l.line)-1] }
+func (sc *scenario) production() *cluster { return sc.productions[len(sc.productions)-1] }
 
 // pass lets time pass, and returns when all members have done what was due.
-func (l *life) pass(d time.Duration) {
+func (sc *scenario) pass(d time.Duration) {
 	<-time.After(d)
 	synctest.Wait()
 }
 
 // upTo draws a time in whole milliseconds, as entries have them.
-func (l *life) upTo(d time.Duration) time.Duration {
-	return time.Duration(l.random.Int64N(d.Milliseconds()+1)) * time.Millisecond
+func (sc *scenario) upTo(d time.Duration) time.Duration {
+	return time.Duration(sc.random.Int64N(d.Milliseconds()+1)) * time.Millisecond
 }
 
-func (l *life) oneIn(n int) bool { return l.random.IntN(n) == 0 }
+func (sc *scenario) oneIn(n int) bool { return sc.random.IntN(n) == 0 }
 
-func pick[T any](l *life, all ...T) T { return all[l.random.IntN(len(all))] }
+func pick[T any](sc *scenario, all ...T) T { return all[sc.random.IntN(len(all))] }
 
-// path returns a new name in the folder of the life.
-func (l *life) path(kind string) string {
-	l.paths++
-	return filepath.Join(l.root, fmt.Sprint(kind, l.paths))
+// path returns a new name in the directory of the scenario.
+func (sc *scenario) path(kind string) string {
+	sc.paths++
+	return filepath.Join(sc.root, fmt.Sprint(kind, sc.paths))
 }
 
-func (l *life) say(format string, args ...any) {
-	l.t.Helper()
-	l.t.Logf("%s %s", time.Now().UTC().Format("15:04:05.000"), fmt.Sprintf(format, args...))
+func (sc *scenario) say(format string, args ...any) {
+	sc.t.Helper()
+	sc.t.Logf("%s %s", time.Now().UTC().Format("15:04:05.000"), fmt.Sprintf(format, args...))
 }
 
-func (l *life) check(err error) {
-	l.t.Helper()
+func (sc *scenario) check(err error) {
+	sc.t.Helper()
 	if err != nil {
-		l.t.Fatal(err)
+		sc.t.Fatal(err)
 	}
 }

@@ -41,9 +41,9 @@ var flags = map[string]string{"heartbeat-interval": "1000", "election-timeout": 
 // process is one run of a member, in the three parts of cmd/keelson: boot, open, and storeBackups.
 type process struct {
 	*start.Member
-	life    *life
-	machine *machine
-	cancel  context.CancelFunc
+	scenario *scenario
+	machine  *machine
+	cancel   context.CancelFunc
 	// waited says that it has told a reason to wait.
 	waited atomic.Bool
 
@@ -60,22 +60,22 @@ type process struct {
 }
 
 // boot begins a start, which ends before the log is opened. listed are the machines of --initial-cluster.
-func (l *life) boot(m *machine, dir datadir.Dir, listed []*machine, overruled []string) *process {
-	ctx, cancel := context.WithCancel(l.ctx)
-	p := &process{life: l, machine: m, cancel: cancel, decided: make(chan struct{})}
+func (sc *scenario) boot(m *machine, dir datadir.Dir, listed []*machine, overruled []string) *process {
+	ctx, cancel := context.WithCancel(sc.ctx)
+	p := &process{scenario: sc, machine: m, cancel: cancel, decided: make(chan struct{})}
 	initial := m.flags(listed)
 	p.Member = start.New(start.Options{
 		Settings: start.Settings{
-			Dir: dir, Cluster: initial, Backups: &archive.Location{Dir: m.link}, LogInterval: l.interval,
+			Dir: dir, Cluster: initial, Backups: &archive.Location{Dir: m.link}, LogInterval: sc.interval,
 			OnEmpty: start.OnEmptyAuto, Overruled: overruled,
 		},
-		Clock: m.clock, Logger: l.logger.Named(m.host), AskTimeout: time.Second,
+		Clock: m.clock, Logger: sc.logger.Named(m.host), AskTimeout: time.Second,
 		Discover:  func(context.Context) (bootstrap.InitialCluster, error) { return initial, nil },
 		Secure:    func() error { return nil },
 		Transport: func() (http.RoundTripper, error) { return m, nil },
 		Waits:     func() { p.waited.Store(true) },
 	})
-	l.processes = append(l.processes, p)
+	sc.processes = append(sc.processes, p)
 	m.network.add(p)
 	go func() {
 		defer close(p.decided)
@@ -88,12 +88,12 @@ func (p *process) run(ctx context.Context) (err error) {
 	if p.id, err = p.Identify(ctx); err != nil {
 		return err
 	}
-	now := p.life.now
+	now := p.scenario.now
 	if err := errors.Join(os.MkdirAll(p.Dir.Data, 0o700), p.Dir.Prepare(ctx, now, zap.NewNop())); err != nil {
 		return err
 	}
 	options := sqlstore.Options{DB: p.Dir.StoreOptions(now, zap.NewNop()), MinLeaseTTL: minTTL, CacheBytes: 1 << 20}
-	if p.store, err = sqlstore.Open(p.life.ctx, options); err != nil {
+	if p.store, err = sqlstore.Open(p.scenario.ctx, options); err != nil {
 		return err
 	}
 	return p.Admit(ctx, p.id, p.store)
@@ -114,7 +114,7 @@ func (p *process) starts() bool {
 		if p.hasDecided() {
 			return p.err == nil
 		}
-		p.life.pass(40 * time.Millisecond)
+		p.scenario.pass(40 * time.Millisecond)
 	}
 	return false
 }
@@ -132,17 +132,17 @@ func (p *process) reason() start.Reason {
 
 // open opens the log of a process that starts. urls has the peer URLs of the other members.
 func (p *process) open(urls map[uint64]string) {
-	l := p.life
+	sc := p.scenario
 	box := &mailbox{owner: p, messages: make(chan *raftpb.Message, 256), urls: urls}
 	log, err := raftlog.Open(raftlog.Options{
 		DataDir: p.Dir.Data, MemberID: p.id.MemberID, ClusterID: p.id.ClusterID, Peers: p.id.Peers,
 		Transport: box, TickInterval: heartbeat,
-	}, replica.New(p.store, replica.Options{Clock: l.now, Logger: zap.NewNop()}))
-	l.check(err)
+	}, replica.New(p.store, replica.Options{Clock: sc.now, Logger: zap.NewNop()}))
+	sc.check(err)
 	p.log = log
 	p.mailbox.Store(box)
 	go box.deliver(log)
-	l.pass(0)
+	sc.pass(0)
 	_, p.leave = p.Attend(nil, nil, log)
 }
 
@@ -155,33 +155,33 @@ func (p *process) campaign() {
 		}
 		break
 	}
-	p.life.pass(0)
+	p.scenario.pass(0)
 }
 
 // storeBackups starts a shipper and a schedule that know nothing. The schedule begins after a delay, which stands for
 // the time that a snapshot of a large store takes.
 func (p *process) storeBackups(delay time.Duration) {
-	l := p.life
+	sc := p.scenario
 	log := p.log
 	location := archive.Location{Dir: p.machine.link, Session: new(archive.Session)}
 	registry := prometheus.NewRegistry()
 	shipper := ship.New(ship.Options{
-		Clock: p.Clock, Logger: p.Logger, Metrics: metrics.NewShipping(registry, archive.Reasons), Interval: l.interval,
-		Location: location, SnapshotBytes: 1 << 30, Retention: timeline.Retention(l.retention), Version: "1", Flags: flags,
+		Clock: p.Clock, Logger: p.Logger, Metrics: metrics.NewShipping(registry, archive.Reasons), Interval: sc.interval,
+		Location: location, SnapshotBytes: 1 << 30, Retention: timeline.Retention(sc.retention), Version: "1", Flags: flags,
 		Overruled: p.Overruled, Store: p.store, Log: log, WALDir: p.Dir.WAL, DataDir: p.Dir.Snap(),
 	})
 	options := schedule.Options{
 		Log: shipper, LogRetention: shipper.Retention, Clock: p.Clock, Logger: p.Logger,
-		Metrics: metrics.NewSnapshots(registry, archive.Reasons), Times: l.times, Location: location, Format: l.format,
-		Policy: l.policy,
+		Metrics: metrics.NewSnapshots(registry, archive.Reasons), Times: sc.times, Location: location, Format: sc.format,
+		Policy: sc.policy,
 		Origin: archive.Origin{
 			ClusterID: archive.ID(p.id.ClusterID), MemberID: archive.ID(p.id.MemberID), KeelsonVersion: "1", Flags: flags,
-			LogInterval: l.interval,
+			LogInterval: sc.interval,
 		},
 		TempDir: p.Dir.Snap(), FreeBytes: func() (uint64, error) { return 1 << 40, nil }, Store: p.store,
 		CatchUp: log.ReadIndex, Leads: func() bool { return log.Status().Lead }, LeaderChanged: log.LeaderChanged,
 	}
-	ctx, cancel := context.WithCancel(l.ctx)
+	ctx, cancel := context.WithCancel(sc.ctx)
 	var running sync.WaitGroup
 	running.Go(func() { shipper.Run(ctx) })
 	running.Go(func() {
@@ -215,11 +215,11 @@ func (p *process) end() {
 	if log := p.log; log != nil {
 		p.log = nil
 		p.leave()
-		err = log.Stop(p.life.ctx)
+		err = log.Stop(p.scenario.ctx)
 	}
 	if store := p.store; store != nil {
 		p.store = nil
-		err = errors.Join(err, store.Close(p.life.ctx))
+		err = errors.Join(err, store.Close(p.scenario.ctx))
 	}
-	p.life.check(err)
+	p.scenario.check(err)
 }

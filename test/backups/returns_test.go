@@ -8,66 +8,67 @@ import (
 	"time"
 )
 
-// remnant has data directories of a cluster that are not production's, and may come back.
-type remnant struct {
+// oldDirs are data directories of a cluster that are not production's, and may come back.
+type oldDirs struct {
 	kind    string
 	cluster *cluster
 	members []*member
-	// next is the place in life.line of the first production that stops it.
+	// next is the index in scenario.productions of the first production that stops it.
 	next int
 }
 
-// olderDisk is the kind of a remnant that lacks writes of its own cluster. It never serves: no ledger has its course.
+// olderDisk is the kind of oldDirs that lack writes of their own cluster. They never serve: no ledger has their
+// history.
 const olderDisk = "older disk"
 
 // keepImage gives production older disks to come back to.
-func (l *life) keepImage() {
-	c := l.production()
-	c.older = &remnant{kind: olderDisk, cluster: c, next: len(l.line)}
+func (sc *scenario) keepImage() {
+	c := sc.production()
+	c.older = &oldDirs{kind: olderDisk, cluster: c, next: len(sc.productions)}
 	for _, m := range c.members {
-		c.older.members = append(c.older.members, l.image(m))
+		c.older.members = append(c.older.members, sc.image(m))
 	}
 }
 
 // leaveBehind notes a cluster that the present production stops.
-func (l *life) leaveBehind(kind string, c *cluster, members []*member) *remnant {
-	r := &remnant{kind, c, members, len(l.line) - 1}
-	l.remnants = append(l.remnants, r)
+func (sc *scenario) leaveBehind(kind string, c *cluster, members []*member) *oldDirs {
+	r := &oldDirs{kind, c, members, len(sc.productions) - 1}
+	sc.leftBehind = append(sc.leftBehind, r)
 	return r
 }
 
-// takeAway removes members from a remnant, and forgets one that has none left.
-func (l *life) takeAway(r *remnant, members ...*member) {
+// takeAway removes members from r, and forgets r if it has none left.
+func (sc *scenario) takeAway(r *oldDirs, members ...*member) {
 	r.members = without(r.members, members...)
-	l.remnants = slices.DeleteFunc(l.remnants, func(r *remnant) bool { return len(r.members) == 0 })
+	sc.leftBehind = slices.DeleteFunc(sc.leftBehind, func(r *oldDirs) bool { return len(r.members) == 0 })
 }
 
 func without(all []*member, members ...*member) []*member {
 	return slices.DeleteFunc(slices.Clone(all), func(m *member) bool { return slices.Contains(members, m) })
 }
 
-// comeback is one start of some members of a remnant.
-type comeback struct {
-	*life
-	*remnant
+// oldStart is one start of some members on old data directories.
+type oldStart struct {
+	*scenario
+	*oldDirs
 	returned, started []*member
 	// up says that they reach the location, shown that it has a successor, and seen that a peer is one.
 	up, shown, seen bool
 }
 
-// bringBack draws some members of a remnant, and gives them machines with their old names and addresses. If one of
+// bringBack draws some members of r, and gives them machines with their old names and addresses. If one of
 // those is production's, they are in a network of their own.
-func (l *life) bringBack(r *remnant, up bool) *comeback {
-	first := l.random.IntN(len(r.members))
-	count := 1 + l.random.IntN(len(r.members))
-	b := &comeback{life: l, remnant: r, returned: slices.Concat(r.members, r.members)[first : first+count], up: up}
+func (sc *scenario) bringBack(r *oldDirs, up bool) *oldStart {
+	first := sc.random.IntN(len(r.members))
+	count := 1 + sc.random.IntN(len(r.members))
+	b := &oldStart{scenario: sc, oldDirs: r, returned: slices.Concat(r.members, r.members)[first : first+count], up: up}
 	n := r.members[0].network
-	if slices.ContainsFunc(b.returned, l.production().usesAddressOf) {
+	if slices.ContainsFunc(b.returned, sc.production().usesAddressOf) {
 		n = &network{machines: machinesOf(r.cluster.members)}
 	}
 	for _, m := range r.members {
-		m.machine = l.plug(n, m.host, m.url)
-		l.setLink(m.machine, up)
+		m.machine = sc.newMachine(n, m.host, m.url)
+		sc.setLink(m.machine, up)
 	}
 	return b
 }
@@ -76,19 +77,19 @@ func (c *cluster) usesAddressOf(other *member) bool {
 	return c.network() == other.network && slices.ContainsFunc(c.members, func(m *member) bool { return m.url == other.url })
 }
 
-// boot starts the members up to the point where they would open their logs. It judges who waits, by rules 6 and 7.
-func (b *comeback) boot() {
+// boot starts the members up to the point where they would open their logs. It verifies who waits, by rules 6 and 7.
+func (b *oldStart) boot() {
 	v := b.look()
 	c := b.production()
 	near := b.returned[0].network == c.network() && c.leader() != nil
-	b.shown = b.up && slices.ContainsFunc(b.line[b.next:], v.shows)
+	b.shown = b.up && slices.ContainsFunc(b.productions[b.next:], v.shows)
 	b.seen = near && !b.cluster.dropped // only the location tells that a person has chosen
 	b.say("%d of the %s of %s return: the location is up %t, and shows a successor %t; a peer %t",
 		len(b.returned), b.kind, b.cluster.name, b.up, b.shown, near)
 	b.bootAll(b.returned)
 	b.started = starters(b.returned)
 	for _, m := range b.returned {
-		mustWait := b.shown || b.seen || m.hasSeenRival
+		mustWait := b.shown || b.seen || m.hasSeenSuccessor
 		mayWait := mustWait || b.up || near || b.cluster.dropped
 		switch started := slices.Contains(b.started, m); {
 		case started && mustWait:
@@ -98,14 +99,14 @@ func (b *comeback) boot() {
 		case started:
 			b.count("return that nothing can stop")
 		case mustWait:
-			v.judgeAdvice(b.cluster, m)
+			v.verifyAdvice(b.cluster, m)
 			b.countStopped(v, m)
-			m.hasSeenRival = m.hasSeenRival || b.seen
+			m.hasSeenSuccessor = m.hasSeenSuccessor || b.seen
 		}
 	}
 }
 
-func (b *comeback) countStopped(v *view, m *member) {
+func (b *oldStart) countStopped(v *view, m *member) {
 	c := b.cluster
 	b.count("stopped " + b.kind)
 	if c.isThree() {
@@ -115,14 +116,14 @@ func (b *comeback) countStopped(v *view, m *member) {
 		b.count(map[bool]string{true: "stopped by a peer", false: "stopped by a peer that is gone"}[b.seen])
 		return
 	}
-	b.count("stopped after " + b.line[b.next].cause)
+	b.count("stopped after " + b.productions[b.next].cause)
 	if b.production().beganLate {
 		b.count("stopped in spite of a clock")
 	}
 	if c.ledger == nil {
 		return
 	}
-	if !v.shows(c) && !v.shows(b.line[b.next]) {
+	if !v.shows(c) && !v.shows(b.productions[b.next]) {
 		b.count("stopped generations later")
 	}
 	if v.shows(c) && c.recordOf(m).revision > c.at(v.stored(c)).revision {
@@ -131,36 +132,36 @@ func (b *comeback) countStopped(v *view, m *member) {
 }
 
 // allWait says whether the members wait for a person.
-func (b *comeback) allWait() bool {
+func (b *oldStart) allWait() bool {
 	known := b.shown || b.seen
 	return known && len(b.started) == 0
 }
 
 // canServe says whether enough members have started to elect a leader, and the ledger can follow it.
-func (b *comeback) canServe() bool {
+func (b *oldStart) canServe() bool {
 	return b.cluster.isQuorum(b.started) && b.kind != olderDisk && !b.cluster.dropped
 }
 
-// comeBack starts a remnant, and stops it before it opens a log.
-func (l *life) comeBack(r *remnant) {
-	b := l.bringBack(r, !l.oneIn(5))
+// comeBack starts members on old data directories, and stops them before they open a WAL.
+func (sc *scenario) comeBack(r *oldDirs) {
+	b := sc.bringBack(r, !sc.oneIn(5))
 	b.boot()
 	endAll(b.returned)
 }
 
-// drawRemnant returns one of the directories that the life has left behind.
-func (l *life) drawRemnant() *remnant {
-	if len(l.remnants) == 0 {
-		l.disaster()
+// drawOldDirs returns one of the directories that the scenario has left behind.
+func (sc *scenario) drawOldDirs() *oldDirs {
+	if len(sc.leftBehind) == 0 {
+		sc.disaster()
 	}
-	return pick(l, l.remnants...)
+	return pick(sc, sc.leftBehind...)
 }
 
-// returns brings back a remnant. It serves if it can, and else a person may overrule it, or follow its cure.
-func (l *life) returns() { l.bringBack(l.drawRemnant(), !l.oneIn(3)).run() }
+// returns brings back old members. They serve if they can, and else a person may overrule them, or follow the advice.
+func (sc *scenario) returns() { sc.bringBack(sc.drawOldDirs(), !sc.oneIn(3)).run() }
 
 // run boots the members, and lets them go as far as they can.
-func (b *comeback) run() {
+func (b *oldStart) run() {
 	b.boot()
 	switch {
 	case b.canServe():
@@ -175,7 +176,7 @@ func (b *comeback) run() {
 }
 
 // waitForPerson lets production restart beside members that wait. Then a person acts.
-func (b *comeback) waitForPerson() {
+func (b *oldStart) waitForPerson() {
 	if b.oneIn(2) {
 		b.restart()
 		for _, m := range starters(b.returned) {
@@ -187,13 +188,13 @@ func (b *comeback) waitForPerson() {
 	}
 	endAll(b.returned)
 	if b.seen && b.oneIn(2) {
-		b.bootBlind()
+		b.bootIsolated()
 	}
-	pick(b.life, b.overrule, b.followCure)()
+	pick(b.scenario, b.overrule, b.followAdvice)()
 }
 
-// bootBlind starts members that have seen production again, while they reach neither that nor the location.
-func (b *comeback) bootBlind() {
+// bootIsolated starts members that have seen production again, while they reach neither that nor the location.
+func (b *oldStart) bootIsolated() {
 	v := b.look()
 	for _, m := range b.returned {
 		m.cut.Store(true)
@@ -204,7 +205,7 @@ func (b *comeback) bootBlind() {
 		if m.process.starts() {
 			b.t.Fatalf("rule 7: the %s of %s has forgotten that it waits for %s", b.kind, m.host, b.production().name)
 		}
-		v.judgeAdvice(b.cluster, m)
+		v.verifyAdvice(b.cluster, m)
 	}
 	endAll(b.returned)
 	for _, m := range b.returned {
@@ -215,9 +216,9 @@ func (b *comeback) bootBlind() {
 }
 
 // serve opens the logs of the members that have started. The others must follow their leader.
-func (b *comeback) serve() {
+func (b *oldStart) serve() {
 	c := b.cluster
-	b.takeAway(b.remnant, b.members...)
+	b.takeAway(b.oldDirs, b.members...)
 	c.serve(b.started)
 	for _, m := range without(b.returned, b.started...) {
 		c.follow(m)
@@ -225,33 +226,33 @@ func (b *comeback) serve() {
 }
 
 // returnsUnnoticed lets old members serve while production and their location are down. Production must start again.
-func (l *life) returnsUnnoticed() {
-	r := l.drawRemnant()
-	c := l.production()
-	members := l.production().running()
+func (sc *scenario) returnsUnnoticed() {
+	r := sc.drawOldDirs()
+	c := sc.production()
+	members := sc.production().running()
 	if r.cluster.ledger == nil || r.cluster.dropped { // it may have the higher revision, and would then be a successor
-		l.comeBack(r)
+		sc.comeBack(r)
 		return
 	}
-	c.halt(l.oneIn(2))
-	b := l.bringBack(r, false)
+	c.halt(sc.oneIn(2))
+	b := sc.bringBack(r, false)
 	b.boot()
 	serves := b.canServe()
 	if serves {
 		b.serve()
-		r.cluster.work(l.upTo(5 * time.Second))
+		r.cluster.work(sc.upTo(5 * time.Second))
 	}
 	c.resume(members, true)
 	if !serves {
 		endAll(b.returned)
 		return
 	}
-	l.count("served while production was down")
-	l.serveBeside(r.cluster)
+	sc.count("served while production was down")
+	sc.serveBeside(r.cluster)
 }
 
 // overrule starts the members with --overrule-successor for all other clusters. It is rule 9.
-func (b *comeback) overrule() {
+func (b *oldStart) overrule() {
 	var ids []string
 	for _, c := range b.clusters {
 		ids = append(append(ids, c.names...), c.timeline.String())
@@ -269,7 +270,7 @@ func (b *comeback) overrule() {
 		case !started && !reuses:
 			b.t.Fatalf("rule 9: %s is overruled, and waits: %+v\n%s", m.host, m.process.reason(), v)
 		case !started && b.shown:
-			v.judgeAdvice(b.cluster, m)
+			v.verifyAdvice(b.cluster, m)
 			b.count("overruled and stopped")
 		}
 	}
@@ -282,28 +283,28 @@ func (b *comeback) overrule() {
 	b.serveBeside(b.cluster)
 }
 
-// followCure keeps the data of a member that waits: a person stops production, and recovers that member.
-func (b *comeback) followCure() {
+// followAdvice keeps the data of a member that waits: a person stops production, and recovers that member.
+func (b *oldStart) followAdvice() {
 	m := b.returned[0]
 	if !b.seen { // only the location can tell "recover" of production's revisions
 		b.settle()
 	}
 	b.lose()
-	b.takeAway(b.remnant, m)
+	b.takeAway(b.oldDirs, m)
 	recovered := b.recover(b.cluster, m, true)
-	b.count("cure of " + b.kind)
+	b.count("followed advice to " + b.kind)
 	b.takeOver(recovered)
 }
 
 // longAbsence lets the location forget a production and its successor. Snapshots are pruned within one cluster id.
-func (l *life) longAbsence() {
-	old := l.revert()
-	pick(l, l.disaster, func() { l.revert() })()
+func (sc *scenario) longAbsence() {
+	old := sc.revert()
+	pick(sc, sc.disaster, func() { sc.revert() })()
 	for range 5 {
-		l.production().put(0)
-		l.pass(l.retention / 2)
+		sc.production().put(0)
+		sc.pass(sc.retention / 2)
 	}
 	if len(old.members) > 0 { // it may have returned meanwhile
-		l.comeBack(old)
+		sc.comeBack(old)
 	}
 }

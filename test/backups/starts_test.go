@@ -15,26 +15,26 @@ import (
 	"keelson.io/keelson/internal/start"
 )
 
-func (l *life) restart() { l.production().restart() }
+func (sc *scenario) restart() { sc.production().restart() }
 
 // restart stops the members that run, and starts them again. It must never make them wait.
 func (c *cluster) restart() {
-	l := c.life
-	killed := l.oneIn(2)
-	up := !l.oneIn(4)
-	l.say("%s restarts: killed %t, location up %t", c.name, killed, up)
+	sc := c.scenario
+	killed := sc.oneIn(2)
+	up := !sc.oneIn(4)
+	sc.say("%s restarts: killed %t, location up %t", c.name, killed, up)
 	members := c.running()
 	c.halt(killed)
-	l.pass(l.upTo(pick(l, time.Second, 30*time.Second)))
+	sc.pass(sc.upTo(pick(sc, time.Second, 30*time.Second)))
 	c.resume(members, up)
 	if killed {
-		l.count("restart after a kill")
+		sc.count("restart after a kill")
 	}
 	if !up {
-		l.count("restart without the location")
+		sc.count("restart without the location")
 	}
 	if len(members) == 3 {
-		l.count("restart of three")
+		sc.count("restart of three")
 	}
 }
 
@@ -47,157 +47,157 @@ func (c *cluster) resume(members []*member, up bool) {
 }
 
 // revert sets production's disk back, behind writes that are stored. It returns the directories that had them.
-func (l *life) revert() *remnant {
-	c := l.production()
+func (sc *scenario) revert() *oldDirs {
+	c := sc.production()
 	if c.older == nil {
-		l.keepImage()
+		sc.keepImage()
 	}
-	c.work(l.upTo(10 * time.Second))
-	l.settle()
-	c.work(l.upTo(2 * time.Second))
+	c.work(sc.upTo(10 * time.Second))
+	sc.settle()
+	c.work(sc.upTo(2 * time.Second))
 	r := c.older
 	c.older = nil
-	lost := l.lose()
+	lost := sc.lose()
 	c.connect(true)
-	v := l.look()
-	l.bootAll(r.members)
+	v := sc.look()
+	sc.bootAll(r.members)
 	for _, m := range starters(r.members) {
-		l.t.Fatalf("rule 3: %s of %s starts at entry %d, and later writes are stored:\n%s", m.host, c.name, m.index, v)
+		sc.t.Fatalf("rule 3: %s of %s starts at entry %d, and later writes are stored:\n%s", m.host, c.name, m.index, v)
 	}
 	for _, m := range r.members {
-		v.judgeAdvice(c, m)
+		v.verifyAdvice(c, m)
 	}
 	endAll(r.members)
-	if l.oneIn(3) {
-		l.replace()
+	if sc.oneIn(3) {
+		sc.replace()
 	} else {
-		l.succeed(l.recover(c, pick(l, r.members...), true))
+		sc.succeed(sc.recover(c, pick(sc, r.members...), true))
 	}
 	return lost
 }
 
 // recover does to a member of a cluster what "keelsonctl recover PLACE --lose-stored-writes" does, and returns the
 // cluster that it makes. lacks says that the location has writes which that gives up.
-func (l *life) recover(c *cluster, m *member, lacks bool) *cluster {
-	v := l.look()
+func (sc *scenario) recover(c *cluster, m *member, lacks bool) *cluster {
+	v := sc.look()
 	has := c.recordOf(m)
 	users, err := authority.New(authority.Options{Token: authority.SimpleToken})
-	l.check(err)
+	sc.check(err)
 	defer users.Close()
-	s, err := m.dir.OpenSurvivor(l.ctx, users)
-	l.check(err)
-	defer func() { l.check(s.Close()) }()
-	backups, err := catalog.Read(l.ctx, l.place, time.Now())
-	l.check(err)
+	s, err := m.dir.OpenSurvivor(sc.ctx, users)
+	sc.check(err)
+	defer func() { sc.check(s.Close()) }()
+	backups, err := catalog.Read(sc.ctx, sc.place, time.Now())
+	sc.check(err)
 	later, err := restore.Compare(s, backups, start.ReadRivals(m.dir))
-	l.check(err)
+	sc.check(err)
 	if lacks && len(later) == 0 {
-		l.t.Fatalf("rule 5: recover gives up stored writes without a word, on %s of %s:\n%s", m.host, c.name, v)
+		sc.t.Fatalf("rule 5: recover gives up stored writes without a word, on %s of %s:\n%s", m.host, c.name, v)
 	}
-	done, err := s.Continue(l.ctx, l.root)
-	l.check(err)
+	done, err := s.Continue(sc.ctx, sc.root)
+	sc.check(err)
 	if done.Last != has.revision || done.Revision <= v.highest() {
-		l.t.Fatalf("rule 9: %s of %s has revision %d, and is recovered as %+v:\n%s", m.host, c.name, has.revision, done, v)
+		sc.t.Fatalf("rule 9: %s of %s has revision %d, and is recovered as %+v:\n%s", m.host, c.name, has.revision, done, v)
 	}
-	l.count("recovered")
+	sc.count("recovered")
 	if c.isThree() {
-		l.count("recovered from three")
+		sc.count("recovered from three")
 	}
-	recovered := l.newCluster("a recovery", has.state, done.Revision, &member{machine: l.plug(m.network, m.host, m.url), dir: m.dir})
-	l.say("%s is %s of %s, recovered from revision %d, and continues at %d", recovered.name, m.host, c.name, done.Last, done.Revision)
+	recovered := sc.newCluster("a recovery", has.state, done.Revision, &member{machine: sc.newMachine(m.network, m.host, m.url), dir: m.dir})
+	sc.say("%s is %s of %s, recovered from revision %d, and continues at %d", recovered.name, m.host, c.name, done.Last, done.Revision)
 	return recovered
 }
 
 // loseDisk starts members without data in production's place. Only a restore may follow.
-func (l *life) loseDisk() {
-	if l.look().Highest() <= 1 { // backups without a key stop no founder
-		l.production().put(0)
-		l.settle()
+func (sc *scenario) loseDisk() {
+	if sc.look().Highest() <= 1 { // backups without a key stop no bootstrap
+		sc.production().put(0)
+		sc.settle()
 	}
-	l.lose()
-	machines := machinesOf(l.production().members)
+	sc.lose()
+	machines := machinesOf(sc.production().members)
 	names := "same names"
-	up := !l.oneIn(3)
-	if l.oneIn(2) {
-		machines = l.nextMachines()
+	up := !sc.oneIn(3)
+	if sc.oneIn(2) {
+		machines = sc.nextMachines()
 		names = "new names"
 	}
-	members := l.emptyMembers(machines)
+	members := sc.emptyMembers(machines)
 	for _, m := range members {
-		l.setLink(m.machine, up)
+		sc.setLink(m.machine, up)
 	}
-	l.bootAll(members)
+	sc.bootAll(members)
 	for _, m := range members {
 		if m.process.starts() {
-			l.t.Fatalf("rule 3: %s founds an empty cluster (location up: %t):\n%s", m.host, up, l.look())
+			sc.t.Fatalf("rule 3: %s founds an empty cluster (location up: %t):\n%s", m.host, up, sc.look())
 		}
 		if why := m.process.reason(); up && !strings.Contains(why.Why+why.Cure, "keelsonctl snapshot restore") {
-			l.t.Fatalf("%s has no data, and does not name the restore: %+v", m.host, why)
+			sc.t.Fatalf("%s has no data, and does not name the restore: %+v", m.host, why)
 		}
 	}
 	endAll(members)
-	l.count("lost disk with " + names)
-	l.replace()
+	sc.count("lost disk with " + names)
+	sc.replace()
 }
 
 // restoreTwice has two people restore production, and start their members in any order. Those that see each other may
 // start at one moment.
-func (l *life) restoreTwice() {
-	l.lose()
-	v := l.look()
-	a := l.restore(v, v.drawPlanned(), l.nextMachines())
-	b := l.restore(v, v.drawPlanned(), l.newMachines(pick(l, a.network(), new(network)), pick(l, 1, l.size)))
-	if l.oneIn(2) {
+func (sc *scenario) restoreTwice() {
+	sc.lose()
+	v := sc.look()
+	a := sc.restore(v, v.drawPlanned(), sc.nextMachines())
+	b := sc.restore(v, v.drawPlanned(), sc.newMachines(pick(sc, a.network(), new(network)), pick(sc, 1, sc.size)))
+	if sc.oneIn(2) {
 		a, b = b, a
 	}
-	if a.network() == b.network() && l.oneIn(2) {
+	if a.network() == b.network() && sc.oneIn(2) {
 		both := slices.Concat(a.members, b.members)
-		l.bootAll(both)
+		sc.bootAll(both)
 		aStarts := a.isQuorum(starters(a.members))
 		bStarts := b.isQuorum(starters(b.members))
 		if aStarts == bStarts {
-			l.t.Fatalf("rule 7: %s and %s start together, and the answer to both is %t", a.name, b.name, aStarts)
+			sc.t.Fatalf("rule 7: %s and %s start together, and the answer to both is %t", a.name, b.name, aStarts)
 		}
 		if bStarts {
 			a, b = b, a
 		}
 		endAll(both)
-		l.count("two restores at one moment")
+		sc.count("two restores at one moment")
 	}
-	spare := &remnant{kind: "second restore", cluster: b, members: b.members, next: len(l.line)}
-	l.succeed(a)
-	l.remnants = append(l.remnants, spare)
-	if l.oneIn(2) {
-		l.settle()
+	spare := &oldDirs{kind: "second restore", cluster: b, members: b.members, next: len(sc.productions)}
+	sc.succeed(a)
+	sc.leftBehind = append(sc.leftBehind, spare)
+	if sc.oneIn(2) {
+		sc.settle()
 	}
-	l.comeBack(spare)
+	sc.comeBack(spare)
 }
 
 // promoteEarly promotes the standby while production writes.
-func (l *life) promoteEarly() {
-	c := l.production()
-	if l.standby == nil {
-		l.useStandby()
+func (sc *scenario) promoteEarly() {
+	c := sc.production()
+	if sc.standby == nil {
+		sc.useStandby()
 	}
 	c.put(0)
-	l.settle()
-	m := l.newMachines(l.nextNetwork(), 1)[0]
-	p := standby.Promotion{Dir: l.standby.dir, Founding: l.founding(m, nil), Place: l.place, Clock: l.now, Warn: func(string) {}}
+	sc.settle()
+	m := sc.newMachines(sc.nextNetwork(), 1)[0]
+	p := standby.Promotion{Dir: sc.standby.dir, Founding: sc.initialCluster(m, nil), Place: sc.place, Clock: sc.now, Warn: func(string) {}}
 	refusal := make(chan error, 1)
 	go func() {
-		_, err := p.Run(l.ctx)
+		_, err := p.Run(sc.ctx)
 		refusal <- err
 	}()
 	for len(refusal) == 0 {
 		c.put(0)
-		l.pass(l.upTo(l.interval * 3 / 4))
+		sc.pass(sc.upTo(sc.interval * 3 / 4))
 	}
 	err := <-refusal
 	if err == nil {
-		l.t.Fatalf("rule 6: the standby is promoted while %s writes:\n%s", c.name, l.look())
+		sc.t.Fatalf("rule 6: the standby is promoted while %s writes:\n%s", c.name, sc.look())
 	}
-	l.say("the promotion is refused: %v", err)
+	sc.say("the promotion is refused: %v", err)
 	if strings.Contains(err.Error(), "still ships") {
-		l.count("refused beside a cluster that writes")
+		sc.count("refused beside a cluster that writes")
 	}
 }

@@ -20,70 +20,70 @@ import (
 type step struct {
 	name   string
 	weight int
-	run    func(*life)
+	run    func(*scenario)
 }
 
 var steps = []step{
-	{"work", 13, func(l *life) { l.production().work(l.upTo(40 * time.Second)) }},
-	{"idle", 6, func(l *life) { l.pass(l.upTo(100 * time.Second)) }},
-	{"save", 4, (*life).saveByHand},
-	{"change of leader", 6, (*life).changeLeader},
-	{"outage", 4, (*life).outage},
-	{"wrong clock", 3, (*life).wrongClock},
-	{"trial", 4, (*life).trial},
-	{"disaster", 2, (*life).disaster},
-	{"clone", 1, (*life).runClone},
-	{"late copy", 3, (*life).lateCopy},
-	{"fork", 2, (*life).fork},
-	{"standby", 4, (*life).useStandby},
-	{"restart", 4, (*life).restart},
-	{"return", 4, (*life).returns},
-	{"unnoticed return", 2, (*life).returnsUnnoticed},
-	{"long absence", 2, (*life).longAbsence},
-	{"reverted disk", 3, func(l *life) { l.revert() }},
-	{"lost disk", 3, (*life).loseDisk},
-	{"two restores", 2, (*life).restoreTwice},
-	{"early promotion", 1, (*life).promoteEarly},
+	{"work", 13, func(sc *scenario) { sc.production().work(sc.upTo(40 * time.Second)) }},
+	{"idle", 6, func(sc *scenario) { sc.pass(sc.upTo(100 * time.Second)) }},
+	{"save", 4, (*scenario).saveByHand},
+	{"change of leader", 6, (*scenario).changeLeader},
+	{"outage", 4, (*scenario).outage},
+	{"wrong clock", 3, (*scenario).wrongClock},
+	{"trial", 4, (*scenario).tryRestore},
+	{"disaster", 2, (*scenario).disaster},
+	{"clone", 1, (*scenario).runClone},
+	{"late copy", 3, (*scenario).lateCopy},
+	{"fork", 2, (*scenario).fork},
+	{"standby", 4, (*scenario).useStandby},
+	{"restart", 4, (*scenario).restart},
+	{"return", 4, (*scenario).returns},
+	{"unnoticed return", 2, (*scenario).returnsUnnoticed},
+	{"long absence", 2, (*scenario).longAbsence},
+	{"reverted disk", 3, func(sc *scenario) { sc.revert() }},
+	{"lost disk", 3, (*scenario).loseDisk},
+	{"two restores", 2, (*scenario).restoreTwice},
+	{"early promotion", 1, (*scenario).promoteEarly},
 }
 
 // draw returns a step that fits production.
-func (l *life) draw() step {
+func (sc *scenario) draw() step {
 	fitting := steps
-	if l.production().isThree() {
+	if sc.production().isThree() {
 		fitting = slices.Concat(steps, stepsOfThree)
 	}
 	var all []step
 	for _, s := range fitting {
 		all = append(all, slices.Repeat([]step{s}, s.weight)...)
 	}
-	return pick(l, all...)
+	return pick(sc, all...)
 }
 
 // settle waits until production must have stored all its writes.
-func (l *life) settle() { l.production().awaitStored() }
+func (sc *scenario) settle() { sc.production().awaitStored() }
 
 func (c *cluster) awaitStored() {
-	l := c.life
-	for begun := time.Now(); l.look().restorable(c) < c.last().index; l.pass(l.interval) {
+	sc := c.scenario
+	for begun := time.Now(); sc.look().restorable(c) < c.last().index; sc.pass(sc.interval) {
 		if time.Since(begun) > 2*time.Minute {
-			l.t.Fatalf("%s does not store its log, although the location is up:\n%s", c.name, l.look())
+			sc.t.Fatalf("%s does not store its log, although the location is up:\n%s", c.name, sc.look())
 		}
 	}
 }
 
 // saveByHand often restores the writes after the snapshot at once, before a scheduled one takes its place as the base.
-func (l *life) saveByHand() {
-	c := l.production()
-	format := pick(l, archive.FormatNative, archive.FormatNative, archive.FormatEtcd)
-	if !l.look().hasSnapshot(c) {
+func (sc *scenario) saveByHand() {
+	c := sc.production()
+	format := pick(sc, archive.FormatNative, archive.FormatNative, archive.FormatEtcd)
+	if !sc.look().hasSnapshot(c) {
 		format = archive.FormatNative // etcd's has no descent, so nothing would show which store the cluster continues
 	}
 	c.save(format)
-	if l.oneIn(2) {
+	if sc.oneIn(2) {
 		c.work(5 * time.Second)
-		l.settle()
-		v := l.look()
-		if q := v.askLatest(); v.ask(q) {
+		sc.settle()
+		v := sc.look()
+		if q := v.latestTarget(); v.planTarget(q) {
 			v.build(q)
 		}
 	}
@@ -91,52 +91,52 @@ func (l *life) saveByHand() {
 
 // changeLeader may leave the old leader no way to store its last entries. An only member gets a shipper and a schedule
 // that know nothing, as those of a new leader.
-func (l *life) changeLeader() {
-	c := l.production()
+func (sc *scenario) changeLeader() {
+	c := sc.production()
 	c.request()
-	c.connect(l.oneIn(2))
+	c.connect(sc.oneIn(2))
 	if c.isThree() {
 		c.handOver()
 	} else {
 		c.stopBackups()
 	}
-	l.pass(l.upTo(3 * time.Second))
+	sc.pass(sc.upTo(3 * time.Second))
 	c.request()
 	c.connect(true)
 	c.storeBackups(0)
 }
 
 // outage may end with the loss of the cluster, whose last writes are then in no backup.
-func (l *life) outage() {
-	c := l.production()
+func (sc *scenario) outage() {
+	c := sc.production()
 	c.connect(false)
-	c.work(l.upTo(70 * time.Second))
-	if l.oneIn(4) {
-		l.disaster()
+	c.work(sc.upTo(70 * time.Second))
+	if sc.oneIn(4) {
+		sc.disaster()
 		return
 	}
-	if l.oneIn(3) {
+	if sc.oneIn(3) {
 		c.stopBackups()
 		c.storeBackups(0)
 	}
 	c.connect(true)
-	l.settle()
+	sc.settle()
 }
 
 // wrongClock lies between stored writes with right times. No backup shows a wrong clock that nothing contradicts.
-func (l *life) wrongClock() {
-	c := l.production()
+func (sc *scenario) wrongClock() {
+	c := sc.production()
 	c.put(0)
-	l.settle()
+	sc.settle()
 	c.skew()
-	if l.oneIn(2) { // it is the clock of a new leader
-		l.changeLeader()
+	if sc.oneIn(2) { // it is the clock of a new leader
+		sc.changeLeader()
 	}
-	l.workAndSetClock()
+	sc.workAndSetClock()
 }
 
 func (c *cluster) skew() {
-	offset := pick[time.Duration](c.life, -1, 1) * (2*time.Hour + c.upTo(48*time.Hour))
+	offset := pick[time.Duration](c.scenario, -1, 1) * (2*time.Hour + c.upTo(48*time.Hour))
 	c.skews[offset > 0] = true
 	c.say("the clocks of %s are off by %s", c.name, offset)
 	c.setClocks(offset)
@@ -148,157 +148,157 @@ func (c *cluster) setClocks(offset time.Duration) {
 	}
 }
 
-func (l *life) workAndSetClock() {
-	c := l.production()
-	c.work(l.upTo(25 * time.Second))
-	l.pass(l.upTo(2 * l.interval))
-	if l.oneIn(2) {
-		l.keepImage()
+func (sc *scenario) workAndSetClock() {
+	c := sc.production()
+	c.work(sc.upTo(25 * time.Second))
+	sc.pass(sc.upTo(2 * sc.interval))
+	if sc.oneIn(2) {
+		sc.keepImage()
 	}
 	c.setClocks(0)
-	l.say("the clock is right")
-	if l.oneIn(2) {
-		l.changeLeader()
+	sc.say("the clock is right")
+	if sc.oneIn(2) {
+		sc.changeLeader()
 	}
 	c.put(0)
-	l.settle()
+	sc.settle()
 }
 
 // disaster loses production, and goes on with a restore of any moment.
-func (l *life) disaster() {
-	l.lose()
-	l.replace()
+func (sc *scenario) disaster() {
+	sc.lose()
+	sc.replace()
 }
 
-func (l *life) replace() {
-	v := l.look()
+func (sc *scenario) replace() {
+	v := sc.look()
 	q := v.drawPlanned()
-	l.succeed(l.restore(v, q, l.nextMachines()))
-	if len(l.line) > 2 && q.cluster != l.line[0] {
-		l.count("restore of a restore")
+	sc.succeed(sc.restore(v, q, sc.nextMachines()))
+	if len(sc.productions) > 2 && q.cluster != sc.productions[0] {
+		sc.count("restore of a restore")
 	}
 }
 
 // lose stops production for good, and returns what is left of it.
-func (l *life) lose() *remnant {
-	c := l.production()
-	c.halt(!l.oneIn(3))
-	l.keepOlder()
-	r := &remnant{"old directory", c, c.members, len(l.line)}
-	l.remnants = append(l.remnants, r)
+func (sc *scenario) lose() *oldDirs {
+	c := sc.production()
+	c.halt(!sc.oneIn(3))
+	sc.keepOlder()
+	r := &oldDirs{"old directory", c, c.members, len(sc.productions)}
+	sc.leftBehind = append(sc.leftBehind, r)
 	// A manifest has whole seconds, so a successor within one would seem to have run beside it.
-	l.pass(time.Second + l.upTo(pick(l, time.Second, 20*time.Second, 2*time.Minute)))
+	sc.pass(time.Second + sc.upTo(pick(sc, time.Second, 20*time.Second, 2*time.Minute)))
 	return r
 }
 
 // keepOlder lets the older disks of production come back, when that is given up.
-func (l *life) keepOlder() {
-	if c := l.production(); c.older != nil {
-		l.remnants = append(l.remnants, c.older)
+func (sc *scenario) keepOlder() {
+	if c := sc.production(); c.older != nil {
+		sc.leftBehind = append(sc.leftBehind, c.older)
 		c.older = nil
 	}
 }
 
 // begin starts a new cluster as production.
-func (l *life) begin(c *cluster) {
+func (sc *scenario) begin(c *cluster) {
 	members := c.members
-	if c.isThree() && l.oneIn(3) {
+	if c.isThree() && sc.oneIn(3) {
 		members = members[:2]
-		l.count("founder that starts late")
+		sc.count("founder that starts late")
 	}
 	c.startOnly(members)
-	if revision := c.last().revision; revision <= l.seen {
-		l.t.Fatalf("rule 3: %s continues at revision %d, and clients have seen %d", c.name, revision, l.seen)
+	if revision := c.last().revision; revision <= sc.seen {
+		sc.t.Fatalf("rule 3: %s continues at revision %d, and clients have seen %d", c.name, revision, sc.seen)
 	}
-	l.line = append(l.line, c)
+	sc.productions = append(sc.productions, c)
 	if c.isThree() {
-		l.count("restored on every node")
+		sc.count("restored on every node")
 	}
 }
 
 // takeOver makes a recovered cluster production. It is rule 9: that must settle "latest".
-func (l *life) takeOver(c *cluster) {
-	l.begin(c)
+func (sc *scenario) takeOver(c *cluster) {
+	sc.begin(c)
 	c.storeBackups(0)
-	c.work(l.upTo(5 * time.Second))
-	l.settle()
-	v := l.look()
-	q := v.askLatest()
-	if !v.ask(q) || q.cluster != c {
-		l.t.Fatalf("rule 9: latest is not the recovered %s:\n%s", c.name, v)
+	c.work(sc.upTo(5 * time.Second))
+	sc.settle()
+	v := sc.look()
+	q := v.latestTarget()
+	if !v.planTarget(q) || q.cluster != c {
+		sc.t.Fatalf("rule 9: latest is not the recovered %s:\n%s", c.name, v)
 	}
 	v.build(q)
 }
 
 // succeed makes a cluster production. It may be lost again before it has stored anything.
-func (l *life) succeed(c *cluster) {
-	wrong := l.oneIn(5)
+func (sc *scenario) succeed(c *cluster) {
+	wrong := sc.oneIn(5)
 	if wrong {
 		c.skew()
 	}
-	l.begin(c)
+	sc.begin(c)
 	if wrong {
-		l.count("wrong clock after a restore")
+		sc.count("wrong clock after a restore")
 		c.storeBackups(0)
-		l.workAndSetClock()
+		sc.workAndSetClock()
 		return
 	}
-	c.storeBackups(pick(l, 0, 20*time.Second))
-	c.work(l.upTo(pick(l, time.Millisecond, 15*time.Second)))
-	if l.oneIn(4) {
-		pick(l, l.restart, l.returns, l.keepImage)()
+	c.storeBackups(pick(sc, 0, 20*time.Second))
+	c.work(sc.upTo(pick(sc, time.Millisecond, 15*time.Second)))
+	if sc.oneIn(4) {
+		pick(sc, sc.restart, sc.returns, sc.keepImage)()
 	}
-	if l.oneIn(5) && l.standby == nil {
-		l.judge()
-		l.disaster()
+	if sc.oneIn(5) && sc.standby == nil {
+		sc.verify()
+		sc.disaster()
 	}
 }
 
 // unknown returns the last revision of production if the location has no trace of it. Only the operator can tell it.
-func (l *life) unknown(v *view) int64 {
-	if v.stored(l.production()) == 0 {
-		return l.seen
+func (sc *scenario) unknown(v *view) int64 {
+	if v.stored(sc.production()) == 0 {
+		return sc.seen
 	}
 	return 0
 }
 
 // restore makes a cluster of a moment, by a restore on each of its machines.
-func (l *life) restore(v *view, q *question, machines []*machine) *cluster {
-	c := l.newCluster("a restore", state{}, 0, l.emptyMembers(machines)...)
+func (sc *scenario) restore(v *view, q *target, machines []*machine) *cluster {
+	c := sc.newCluster("a restore", state{}, 0, sc.emptyMembers(machines)...)
 	c.restoreOn(c.members, v, q, false)
 	return c
 }
 
-// restoreOn restores some founders of a cluster.
-func (c *cluster) restoreOn(members []*member, v *view, q *question, clone bool) {
-	l := c.life
-	above := l.unknown(v)
-	if old := l.production(); above == 0 && l.oneIn(3) && q.want.revision < old.at(v.stored(old)).revision {
-		l.count("stale --above") // the location knows better
+// restoreOn restores some initial members of a cluster.
+func (c *cluster) restoreOn(members []*member, v *view, q *target, clone bool) {
+	sc := c.scenario
+	above := sc.unknown(v)
+	if old := sc.production(); above == 0 && sc.oneIn(3) && q.want.revision < old.at(v.stored(old)).revision {
+		sc.count("stale --above") // the location knows better
 		above = q.want.revision
 	}
 	for _, m := range members {
 		r, err := c.restoreMember(m, q, clone, above)
-		if named := namedHeight(err); named != 0 && m == members[0] {
-			l.count("one --above for three")
+		if named := advisedAbove(err); named != 0 && m == members[0] {
+			sc.count("one --above for three")
 			above = named
 			r, err = c.restoreMember(m, q, clone, above)
 		}
 		if err != nil {
-			l.t.Fatalf("rule 1: %s is not restored: %v\n%s", q, err, v)
+			sc.t.Fatalf("rule 1: %s is not restored: %v\n%s", q, err, v)
 		}
-		l.say("%s of %s is %s: entry %d, and continues at %d", m.host, c.name, q, r.Index, r.Continues())
-		c.first = v.judgeBuilt(q, r.Built, r.LeftOut).state
+		sc.say("%s of %s is %s: entry %d, and continues at %d", m.host, c.name, q, r.Index, r.Continues())
+		c.first = v.verifyBuilt(q, r.Built, r.LeftOut).state
 		c.begins = r.Continues()
 	}
 }
 
 // restoreMember runs "keelsonctl snapshot restore" on one node. above is 0 without that flag.
-func (c *cluster) restoreMember(m *member, q *question, clone bool, above int64) (*restore.Restored, error) {
+func (c *cluster) restoreMember(m *member, q *target, clone bool, above int64) (*restore.Restored, error) {
 	request := restore.Request{
 		Builder: restore.Builder{Plan: q.plan}, Dir: m.dir, Clone: clone,
 		Cluster: func(*restore.Restored) (datadir.Founding, error) {
-			return c.founding(m.machine, machinesOf(c.members)), nil
+			return c.initialCluster(m.machine, machinesOf(c.members)), nil
 		},
 	}
 	if above != 0 {
@@ -309,19 +309,19 @@ func (c *cluster) restoreMember(m *member, q *question, clone bool, above int64)
 	return request.Run(c.ctx)
 }
 
-var heightAdvice = regexp.MustCompile(`restore each of them with --above (\d+)`)
+var aboveAdvice = regexp.MustCompile(`restore each of them with --above (\d+)`)
 
-// namedHeight returns the number that a refused restore names for all founders, or 0.
-func namedHeight(refusal error) int64 {
+// advisedAbove returns the number that a refused restore names for all initial members, or 0.
+func advisedAbove(refusal error) int64 {
 	if refusal == nil {
 		return 0
 	}
-	found := heightAdvice.FindStringSubmatch(refusal.Error())
+	found := aboveAdvice.FindStringSubmatch(refusal.Error())
 	if found == nil {
 		return 0
 	}
-	height, _ := strconv.ParseInt(found[1], 10, 64) // it has only digits
-	return height
+	revision, _ := strconv.ParseInt(found[1], 10, 64) // it has only digits
+	return revision
 }
 
 // follower is a standby that runs.
@@ -332,55 +332,55 @@ type follower struct {
 }
 
 // useStandby starts a standby, or loses production and promotes the standby.
-func (l *life) useStandby() {
-	if l.standby != nil {
-		l.promote()
+func (sc *scenario) useStandby() {
+	if sc.standby != nil {
+		sc.promote()
 		return
 	}
-	ctx, cancel := context.WithCancel(l.ctx)
-	s := &follower{datadir.New(l.path("standby"), ""), cancel, make(chan error, 1)}
+	ctx, cancel := context.WithCancel(sc.ctx)
+	s := &follower{datadir.New(sc.path("standby"), ""), cancel, make(chan error, 1)}
 	f := standby.NewFollower(standby.Options{
-		Dir: s.dir, Poll: 5 * time.Second, MaxLag: time.Minute, Clock: l.now,
-		Open: func(context.Context) (archive.Place, error) { return l.place, nil },
+		Dir: s.dir, Poll: 5 * time.Second, MaxLag: time.Minute, Clock: sc.now,
+		Open: func(context.Context) (archive.Place, error) { return sc.place, nil },
 	})
 	go func() { s.ended <- f.Run(ctx) }()
-	l.standby = s
-	l.pass(time.Second)
+	sc.standby = s
+	sc.pass(time.Second)
 }
 
-func (l *life) stopStandby() {
-	s := l.standby
+func (sc *scenario) stopStandby() {
+	s := sc.standby
 	if s == nil {
 		return
 	}
-	l.standby = nil
+	sc.standby = nil
 	s.cancel()
 	if err := <-s.ended; !errors.Is(err, context.Canceled) && !errors.Is(err, standby.ErrPromoted) {
-		l.t.Errorf("the standby has given up: %v", err)
+		sc.t.Errorf("the standby has given up: %v", err)
 	}
 }
 
-func (l *life) promote() {
-	l.lose()
-	v := l.look()
-	m := l.newMachines(l.nextNetwork(), 1)[0]
+func (sc *scenario) promote() {
+	sc.lose()
+	v := sc.look()
+	m := sc.newMachines(sc.nextNetwork(), 1)[0]
 	var warnings []string
 	p := standby.Promotion{
-		Dir: l.standby.dir, Founding: l.founding(m, nil), Place: l.place, Clock: l.now,
+		Dir: sc.standby.dir, Founding: sc.initialCluster(m, nil), Place: sc.place, Clock: sc.now,
 		Warn: func(text string) { warnings = append(warnings, text) },
 	}
-	p.Founding.Above = l.unknown(v)
-	result, err := p.Run(l.ctx)
+	p.Founding.Above = sc.unknown(v)
+	result, err := p.Run(sc.ctx)
 	if err != nil { // it may not have seen the last restore yet
-		l.say("the promotion is refused: %v", err)
-		l.pass(90 * time.Second)
-		result, err = p.Run(l.ctx)
+		sc.say("the promotion is refused: %v", err)
+		sc.pass(90 * time.Second)
+		result, err = p.Run(sc.ctx)
 	}
 	if err != nil {
-		l.t.Fatalf("the standby is not promoted: %v\n%s", err, v)
+		sc.t.Fatalf("the standby is not promoted: %v\n%s", err, v)
 	}
-	l.stopStandby()
-	l.say("c%d is promoted: %+v %q", l.made, *result, warnings)
-	l.count("promoted")
-	l.succeed(l.newCluster("a promotion", v.judgePromoted(p.Dir, result, warnings).state, result.Revision, &member{machine: m, dir: p.Dir}))
+	sc.stopStandby()
+	sc.say("c%d is promoted: %+v %q", sc.made, *result, warnings)
+	sc.count("promoted")
+	sc.succeed(sc.newCluster("a promotion", v.verifyPromoted(p.Dir, result, warnings).state, result.Revision, &member{machine: m, dir: p.Dir}))
 }

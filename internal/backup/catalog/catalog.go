@@ -112,7 +112,7 @@ func build(place archive.Place, contents timeline.Contents, now time.Time) (*Cat
 // Of returns the catalog of what the caller has listed. It can't read a file.
 func Of(contents timeline.Contents, now time.Time) *Catalog {
 	c := &Catalog{Contents: contents, now: now}
-	c.plant()
+	c.buildTree()
 	return c
 }
 
@@ -124,7 +124,7 @@ func (c *Catalog) Logged() *Catalog {
 	}
 	logged := &Catalog{Place: c.Place, Log: c.Log, Contents: c.Contents, now: c.now}
 	logged.Snapshots = slices.DeleteFunc(slices.Clone(c.Snapshots), unlogged)
-	logged.plant()
+	logged.buildTree()
 	return logged
 }
 

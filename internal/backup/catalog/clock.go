@@ -14,8 +14,8 @@ import (
 
 // # When a time can be resolved
 //
-// The log has an order, and its stamps (stamps.go) should follow it. A time means the last entry before the first
-// stamp that is later. That is refused if the order contradicts the stamps there:
+// WAL entries have an order, and their timestamps (stamps.go) should follow it. A time means the last entry before the
+// first stamp that is later. That is refused if the order contradicts the stamps there:
 //
 //   - A stamp further on is not later than the time, so the clocks have passed it twice.
 //   - The stamp before is earlier than one that precedes it, or the stamp after is later than one that follows it. One
@@ -24,12 +24,12 @@ import (
 // A clock that was wrong elsewhere in the timeline causes a warning. One that nothing contradicts is believed.
 
 const (
-	// disorder is how far stamps may be out of order with equal clocks: a proposal waits for a leader until its request
-	// times out.
-	disorder = 10 * time.Second
+	// maxDisorder is how far stamps may be out of order with equal clocks: a proposal waits for a leader until its
+	// request times out.
+	maxDisorder = 10 * time.Second
 	// usualSkew is how far from a time the entries are read, unless they show that the clocks differ by more.
 	usualSkew = 15 * time.Minute
-	// maxChoices bounds the moments that a refusal offers.
+	// maxChoices bounds the targets that a refusal offers.
 	maxChoices = 10
 )
 
@@ -55,8 +55,8 @@ func (c *Catalog) planTime(ctx context.Context, at time.Time, id archive.ID) (*P
 		}
 	}
 	k, err := c.cut(ctx, t, at, usualSkew)
-	if err == nil && k.doubtful() && k.skew > usualSkew {
-		k, err = c.cut(ctx, t, at, k.skew+usualSkew) // to offer the moment of each clock
+	if err == nil && k.isAmbiguous() && k.skew > usualSkew {
+		k, err = c.cut(ctx, t, at, k.skew+usualSkew) // to offer the entry that each clock means
 	}
 	if err == nil {
 		err = k.check(t)
@@ -73,7 +73,8 @@ func (c *Catalog) planTime(ctx context.Context, at time.Time, id archive.ID) (*P
 	return p, nil
 }
 
-// spans says whether a timeline has stamps on both sides of a time. Without a log, it only has those of snapshots.
+// spans says whether a timeline has stamps on both sides of a time. Without a WAL archive, it only has those of
+// snapshots.
 func (t *Timeline) spans(at time.Time) bool {
 	var early, late bool
 	for _, p := range t.periods {
@@ -81,7 +82,7 @@ func (t *Timeline) spans(at time.Time) bool {
 			early = false
 			late = false
 		}
-		for _, s := range named(p) {
+		for _, s := range nameStamps(p) {
 			early = early || !s.Time.After(at)
 			late = late || !s.Time.Before(at)
 		}
@@ -96,9 +97,9 @@ func (t *Timeline) spans(at time.Time) bool {
 // may then be of that time, although all names are later.
 func (t *Timeline) wentBackNear(at time.Time) bool {
 	for _, p := range t.periods {
-		names := named(p)
+		names := nameStamps(p)
 		for i, s := range names[1:] {
-			if names[i].Time.Sub(s.Time) > disorder && s.Time.After(at) && s.Time.Sub(at) <= usualSkew {
+			if names[i].Time.Sub(s.Time) > maxDisorder && s.Time.After(at) && s.Time.Sub(at) <= usualSkew {
 				return true
 			}
 		}
@@ -106,7 +107,7 @@ func (t *Timeline) wentBackNear(at time.Time) bool {
 	return false
 }
 
-// cut is the place of a time among the stamps of a timeline.
+// cut is the position of a time among the stamps of a timeline.
 type cut struct {
 	at     time.Time
 	stamps []stamp
@@ -117,7 +118,7 @@ type cut struct {
 	stepped uint64
 }
 
-// cut reads the entries near a time, and finds its place.
+// cut reads the entries near a time, and finds the position of that time among them.
 func (c *Catalog) cut(ctx context.Context, t *Timeline, at time.Time, near time.Duration) (*cut, error) {
 	s := stamper{log: c.Log, at: at, near: near}
 	for _, p := range t.periods {
@@ -155,7 +156,7 @@ func (k *cut) contradictions() (lags, leads []bool) {
 	highest := k.stamps[0].Time
 	for i, s := range k.stamps {
 		back := highest.Sub(s.Time)
-		lags[i] = back > disorder
+		lags[i] = back > maxDisorder
 		if lags[i] && back > k.skew {
 			k.skew = back
 			k.stepped = s.Index
@@ -166,7 +167,7 @@ func (k *cut) contradictions() (lags, leads []bool) {
 	}
 	lowest := k.stamps[n-1].Time
 	for i, s := range slices.Backward(k.stamps) {
-		leads[i] = s.Time.Sub(lowest) > disorder
+		leads[i] = s.Time.Sub(lowest) > maxDisorder
 		if s.Time.Before(lowest) {
 			lowest = s.Time
 		}
@@ -174,8 +175,8 @@ func (k *cut) contradictions() (lags, leads []bool) {
 	return lags, leads
 }
 
-// doubtful says whether the clocks leave a choice of entries.
-func (k *cut) doubtful() bool {
+// isAmbiguous says whether the clocks leave a choice of entries.
+func (k *cut) isAmbiguous() bool {
 	if k.sure >= k.maybe {
 		return false
 	}
@@ -185,7 +186,7 @@ func (k *cut) doubtful() bool {
 // check returns nil if the time means the entry of the stamp sure, and that entry can be restored.
 func (k *cut) check(t *Timeline) error {
 	choice := func(i int) Choice { return Choice{t.ID, k.stamps[i].Edge, k.stamps[i].period.Snapshots[0].Name} }
-	if k.doubtful() {
+	if k.isAmbiguous() {
 		first := max(k.sure, 0)
 		choices := []Choice{choice(first)}
 		for i := first + 1; i < k.maybe && len(choices) < maxChoices-1; i++ {

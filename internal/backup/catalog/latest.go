@@ -15,8 +15,8 @@ import (
 
 // # What "latest" means
 //
-// "latest" is the last stored write of the only timeline that no other one has succeeded. PLACE/latest and --at latest
-// restore that write. Commands that read one snapshot take the newest one of that timeline.
+// "latest" is the last stored write of the only timeline that no other one has succeeded. LOCATION/latest and --at
+// latest restore that write. Commands that read one snapshot take the newest one of that timeline.
 //
 // A timeline succeeds another if both have grown out of one store, and the other has stored nothing since this one
 // began. The command that makes a store notes where the others ended (succeed.go), so no clock decides. Only for
@@ -26,10 +26,10 @@ import (
 //
 //   - A clone, unless the location has nothing else.
 //   - A store that never had a key, if one with keys came after it.
-//   - The side of a fork whose log a person has dropped.
+//   - The side of a split brain whose WAL archive an operator has dropped.
 //
-// "latest" is refused if several timelines are left: two clusters have run side by side, or one began anew without its
-// data. It is also refused if the location has a trace of something later that can't be restored.
+// "latest" is refused if several timelines are left: there was a split brain, or a cluster was bootstrapped again
+// without its data. It is also refused if the location has a trace of something later that can't be restored.
 
 // Latest returns the timeline that "latest" means, or the one that id names. Errors: ErrNotCovered, ErrAmbiguous.
 func (c *Catalog) Latest(id archive.ID) (*Timeline, error) {
@@ -44,7 +44,7 @@ func (c *Catalog) Latest(id archive.ID) (*Timeline, error) {
 		return nil, ambiguous(whySeveral(heads), heads)
 	}
 	t := heads[0]
-	if err := c.hidden(t, id); err != nil {
+	if err := c.checkNothingLater(t, id); err != nil {
 		return nil, Offer(err, endOf(t.periods[len(t.periods)-1]))
 	}
 	return t, nil
@@ -239,8 +239,8 @@ func (t *Timeline) String() string {
 	return text
 }
 
-// hidden returns an error if files or snapshots that can't be used are later than a timeline.
-func (c *Catalog) hidden(t *Timeline, id archive.ID) error {
+// checkNothingLater returns an error if files or snapshots that can't be used are later than a timeline.
+func (c *Catalog) checkNothingLater(t *Timeline, id archive.ID) error {
 	end := t.End()
 	for _, f := range c.Orphans() {
 		isLater := f.Time.After(end.Time) || f.Revision > end.Revision

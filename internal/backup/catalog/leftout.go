@@ -81,9 +81,9 @@ func (t *Timeline) sharedWith(own *Timeline, revision int64) int64 {
 	return t.Snapshots[0].Revision
 }
 
-// stranded returns a warning for each log that is later than a snapshot, and has no snapshot of its own. No restore
-// gets its writes, so they are no LeftOut.
-func (c *Catalog) stranded(base *archive.Manifest) (texts []string) {
+// orphanWarnings returns a warning for each WAL archive that is later than a snapshot, and has no snapshot of its own.
+// No restore gets its writes, so they are no LeftOut.
+func (c *Catalog) orphanWarnings(base *archive.Manifest) (texts []string) {
 	for _, f := range c.Orphans() {
 		if f.Revision > base.Revision {
 			texts = append(texts, fmt.Sprintf("the timeline %s has later writes, up to rev:%d (%s), and no snapshot: they can't be restored",

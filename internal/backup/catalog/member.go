@@ -17,7 +17,7 @@ type Member struct {
 	// Timeline is the store's, or 0. Descent may be nil.
 	Timeline archive.ID
 	Descent  *archive.Descent
-	// Index is the last entry of the log. Revision is that of the store, which has the entries up to Applied.
+	// Index is the last entry of the WAL. Revision is that of the store, which has the entries up to Applied.
 	Index, Applied uint64
 	Revision       int64
 	// Unserved says that a command has made the directory, and that it has not seen an election since.
@@ -35,7 +35,7 @@ type Stored struct {
 	Revision          int64
 }
 
-// MemberOf returns the member with a store, and with a log that ends at an index.
+// MemberOf returns the member with a store, and with a WAL that ends at an index.
 func MemberOf(cluster, id archive.ID, index uint64, s Stored) *Member {
 	m := &Member{ClusterID: cluster, ID: id, Descent: archive.ParseDescent(s.Descent, cluster), Index: index, Applied: s.Applied, Revision: s.Revision}
 	if m.Timeline.UnmarshalText([]byte(s.Timeline)) != nil {
@@ -102,8 +102,9 @@ func (m *Member) mayHaveBeenOn(t *Timeline) bool {
 	return m.Revision <= last.Revision+int64(entries)
 }
 
-// line returns a timeline and its ancestors that came after another one. It is empty if t has not come from that one.
-func (t *Timeline) line(from archive.ID) (line []*Timeline) {
+// pathFrom returns a timeline and its ancestors that came after another one. It is empty if t has not come from that
+// one.
+func (t *Timeline) pathFrom(from archive.ID) (line []*Timeline) {
 	for ; t != nil && t.ID != from; t = t.Parent {
 		line = append(line, t)
 		if t.Parent != nil && t.Parent.ID == from {
@@ -161,7 +162,7 @@ func (t *Timeline) continues(m *Member, own archive.ID) bool {
 	if t.ID == own {
 		return true
 	}
-	line := t.line(own)
+	line := t.pathFrom(own)
 	return line != nil && !slices.ContainsFunc(line, func(t *Timeline) bool { return t.leavesOut(m) })
 }
 
@@ -193,7 +194,7 @@ func (c *Catalog) Successors(m *Member) (all []*Timeline) {
 		var succeeds bool
 		switch mine := c.Timeline(own); {
 		case t.Cluster().IsClone(), m.ClusterID.IsClone():
-		case own != 0 && t.line(own) != nil:
+		case own != 0 && t.pathFrom(own) != nil:
 			succeeds = true
 		case mine != nil:
 			if t.Related(mine) {
@@ -228,14 +229,14 @@ func (c *Catalog) Beside(m *Member) (names []archive.ID) {
 	return names
 }
 
-// Dropped says whether a member's timeline has snapshots and no log. That is how a person chooses the other side. A
-// catalog of ReadRecent can't tell.
+// Dropped says whether a member's timeline has snapshots and no WAL archive. That is how a person chooses the other
+// side. A catalog of ReadRecent can't tell.
 func (c *Catalog) Dropped(m *Member) bool {
 	mine := c.Timeline(c.Own(m))
 	return mine != nil && len(mine.Files) == 0
 }
 
-// Ahead returns a timeline of a member's own cluster that has writes beyond the member's log, or nil. A store whose
+// Ahead returns a timeline of a member's own cluster that has writes beyond the member's WAL, or nil. A store whose
 // revision was raised above them has given them up. A fork beside which the cluster has gone on is another machine's.
 func (c *Catalog) Ahead(m *Member) *Timeline {
 	own := c.Own(m)

@@ -22,7 +22,7 @@ var (
 	ErrAmbiguous = errors.New("the moment is ambiguous")
 )
 
-// Moment names a state by one of its fields. The zero value is the latest one.
+// Moment is a point in time to restore or to read, named by one of its fields. The zero value is the latest one.
 type Moment struct {
 	// Index is that of the last entry.
 	Index    uint64
@@ -33,7 +33,7 @@ type Moment struct {
 // Latest says whether no field is set.
 func (m Moment) Latest() bool { return m.Index == 0 && m.Revision == 0 && m.Time.IsZero() }
 
-// ReachedBy says whether a store at an entry and a revision has come to the index or the revision of the moment.
+// ReachedBy says whether a store at an entry and a revision has come to the index or the revision of m.
 func (m Moment) ReachedBy(index uint64, revision int64) bool {
 	reachedIndex := m.Index != 0 && index >= m.Index
 	reachedRevision := m.Revision != 0 && revision >= m.Revision
@@ -70,8 +70,8 @@ func lastRevision(p *timeline.Period) int64 {
 	return revision + int64(p.To().Index-index)
 }
 
-// side returns -1 for a moment before a period, 1 for one after it, and 0 for one in it.
-func side(p *timeline.Period, m Moment) int {
+// locate returns -1 for a moment before a period, 1 for one after it, and 0 for one in it.
+func locate(p *timeline.Period, m Moment) int {
 	from := p.From()
 	to := p.To()
 	before := m.Time.Before(from.Time)
@@ -92,7 +92,7 @@ func side(p *timeline.Period, m Moment) int {
 	return 0
 }
 
-func covers(p *timeline.Period, m Moment) bool { return side(p, m) == 0 }
+func covers(p *timeline.Period, m Moment) bool { return locate(p, m) == 0 }
 
 // Choice is a moment that an error offers.
 type Choice struct {

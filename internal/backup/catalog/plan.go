@@ -42,11 +42,11 @@ func (c *Catalog) Plan(ctx context.Context, m Moment, id archive.ID) (p *Plan, e
 	if err != nil {
 		return nil, err
 	}
-	if rival := c.Rival(p.timeline); rival != nil && id == 0 {
-		return nil, ambiguous(fmt.Sprintf("%s is in a cluster that has run beside an older one, and may be a copy", m), []*Timeline{rival, p.timeline})
+	if original := c.Rival(p.timeline); original != nil && id == 0 {
+		return nil, ambiguous(fmt.Sprintf("%s is in a cluster that has run beside an older one, and may be a copy", m), []*Timeline{original, p.timeline})
 	}
 	p.Asked = m
-	p.Warnings = append(p.Warnings, c.stranded(p.period.Snapshots[0])...)
+	p.Warnings = append(p.Warnings, c.orphanWarnings(p.period.Snapshots[0])...)
 	return p, nil
 }
 
@@ -75,7 +75,7 @@ func (c *Catalog) PlanSnapshot(m *archive.Manifest) *Plan {
 	if p.timeline != nil {
 		p.Timeline = p.timeline.ID
 	}
-	p.Warnings = c.stranded(m)
+	p.Warnings = c.orphanWarnings(m)
 	for _, err := range c.Unusable {
 		p.Warnings = append(p.Warnings, "a manifest of the backup location is ignored: "+err.Error())
 	}
@@ -103,7 +103,7 @@ func (c *Catalog) plan(period *timeline.Period, until Moment) *Plan {
 }
 
 // Earlier returns the plan of a random moment of the same timeline before that of p, or nil if there is none. It takes
-// a moment that needs the log if there is one, and else a snapshot.
+// a moment that needs the WAL archive if there is one, and else a snapshot.
 func (p *Plan) Earlier(random *rand.Rand) *Plan {
 	periods := slices.DeleteFunc(slices.Clone(p.timeline.periods), func(o *timeline.Period) bool { return o.From().Index >= p.Until.Index })
 	if logged := slices.DeleteFunc(slices.Clone(periods), func(o *timeline.Period) bool { return o.Files == nil }); len(logged) > 0 {
@@ -121,7 +121,7 @@ func (p *Plan) Earlier(random *rand.Rand) *Plan {
 	return earlier
 }
 
-// FromLog says whether the plan was chosen in a stored log. A snapshot may be a copy, in a folder of one node.
+// FromLog says whether the plan was chosen in a WAL archive. A snapshot may be a copy, in a directory of one node.
 func (p *Plan) FromLog() bool { return !p.named && p.Timeline != 0 }
 
 // Passed returns the snapshots that a replay of the plan may pass.
@@ -217,7 +217,7 @@ func notCovered(all []*timeline.Period, m Moment) error {
 	}
 	var before, after *timeline.Period
 	for _, p := range all {
-		switch side(p, m) {
+		switch locate(p, m) {
 		case 1:
 			if before == nil || order(p.To(), before.To()) >= 0 {
 				before = p

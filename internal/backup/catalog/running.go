@@ -23,7 +23,7 @@ import (
 // # Does the old cluster still run?
 //
 // A member never guesses that: it reads records (succeed.go). A command that must know it beforehand watches the
-// cluster's log for one more file. No clock of another machine counts, and no time of a file.
+// cluster's WAL archive for one more file. No clock of another machine counts, and no time of a file.
 
 // ErrRuns says that a cluster has stored a file while a command watched.
 var ErrRuns = errors.New("the old cluster still ships its log")
@@ -75,8 +75,8 @@ func (c *Catalog) AwaitStopped(ctx context.Context, w Watch) error {
 	return nil
 }
 
-// intervalOf returns the interval at which a timeline stores its log. If its snapshots do not tell, the last files do:
-// their median leaves out elections and outages.
+// intervalOf returns the interval at which a timeline archives its WAL. If its snapshots do not tell, the last files
+// do: their median leaves out elections and outages.
 func (c *Catalog) intervalOf(id archive.ID) time.Duration {
 	if t := c.Timeline(id); t != nil {
 		for _, m := range slices.Backward(t.Snapshots) {

@@ -20,7 +20,7 @@ import (
 	"keelson.io/keelson/sqlstore/wire"
 )
 
-// stamp says that a clock showed a time when the log had reached an entry. The member that proposes an entry stamps
+// stamp says that a clock showed a time when the WAL had reached an entry. The member that proposes an entry stamps
 // it, and the leader stamps each file and snapshot. Revision is 0 if it is not known.
 type stamp struct {
 	timeline.Edge
@@ -33,8 +33,8 @@ type stamp struct {
 	unread error
 }
 
-// named returns the stamps that the names of a period's snapshot and files have.
-func named(p *timeline.Period) []stamp {
+// nameStamps returns the stamps that the names of a period's snapshot and files have.
+func nameStamps(p *timeline.Period) []stamp {
 	stamps := []stamp{{Edge: p.From(), period: p}}
 	for _, f := range p.Files {
 		stamps = append(stamps, stamp{Edge: timeline.Edge{Index: f.Last(), Revision: f.Revision, Time: f.Time}, period: p})
@@ -61,7 +61,7 @@ func (s *stamper) wants(before, after stamp) bool {
 
 // addPeriod adds the stamps of the next period. Errors: those of a timeline.Reader that are not about one file.
 func (s *stamper) addPeriod(ctx context.Context, p *timeline.Period) error {
-	names := named(p)
+	names := nameStamps(p)
 	s.stamps = append(s.stamps, names[0])
 	for i := 1; i < len(names); {
 		last := i
@@ -90,7 +90,7 @@ func (s *stamper) addPeriod(ctx context.Context, p *timeline.Period) error {
 	return nil
 }
 
-// errEnough ends a read of the log.
+// errEnough ends a read of the WAL archive.
 var errEnough = errors.New("enough was read")
 
 // read adds the stamps of the entries after one index, up to another. It returns the last index that it has read.
@@ -132,7 +132,7 @@ func (s *stamper) add(next stamp) {
 	s.untimed = false
 	last := &s.stamps[len(s.stamps)-1]
 	// A leader that is cut off may store its last file after the next one has accepted writes.
-	if late := last.Time.Sub(next.Time); last.ofFile && 0 < late && late <= disorder {
+	if late := last.Time.Sub(next.Time); last.ofFile && 0 < late && late <= maxDisorder {
 		last.Time = next.Time
 	}
 	replaceable := len(s.stamps) > 1 && last.Revision == 0 && last.unread == nil
@@ -146,7 +146,8 @@ func (s *stamper) add(next stamp) {
 	s.stamps = append(s.stamps, next)
 }
 
-// Unreadable says whether an error of a read is about the log itself, so that another try would end at the same entry.
+// Unreadable says whether an error of a read is about the WAL archive itself, so that another try would end at the same
+// entry.
 func Unreadable(err error) bool {
 	return errors.Is(err, timeline.ErrDamaged) || errors.Is(err, timeline.ErrGap) || errors.Is(err, timeline.ErrForked) ||
 		errors.Is(err, fs.ErrNotExist) || errors.Is(err, archive.ErrCold)

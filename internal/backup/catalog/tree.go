@@ -12,19 +12,19 @@ import (
 	"keelson.io/keelson/sqlstore/archive/timeline"
 )
 
-// Timeline is one course of one cluster's store.
+// Timeline is one history of one cluster's store. As in PostgreSQL, each restore begins a new one.
 type Timeline struct {
-	// ID is 0 for snapshots that name no timeline: a person has saved them, or a cluster that stores no log.
+	// ID is 0 for snapshots that name no timeline: a person has saved them, or a cluster without WAL archiving.
 	ID archive.ID
 	// Parent is the timeline from which the store has come. It is nil if the location has none.
 	Parent *Timeline
 	// Descent is nil if no snapshot states it. The parent is then told by the rows that the snapshots share.
 	Descent *archive.Descent
-	// Snapshots and Files are in the order of the log. There is at least one snapshot.
+	// Snapshots and Files are in the order of the WAL. There is at least one snapshot.
 	Snapshots []*archive.Manifest
 	Files     timeline.Files
 
-	periods []*timeline.Period // in the order of the log
+	periods []*timeline.Period // in the order of the WAL
 }
 
 // Newest returns the last snapshot.
@@ -125,7 +125,7 @@ func (c *Catalog) TimelineOf(m *archive.Manifest) *Timeline {
 	return c.Timeline(m.Timeline)
 }
 
-// has says whether the log of a timeline leads through the state of a snapshot that names no timeline.
+// has says whether the WAL archive of a timeline leads through the state of a snapshot that names no timeline.
 func (t *Timeline) has(m *archive.Manifest) bool {
 	if t.ID == 0 || t.Cluster() != m.ClusterID {
 		return false
@@ -146,8 +146,8 @@ func periodsOf(timelines []*Timeline) (all []*timeline.Period) {
 	return all
 }
 
-// plant sorts the snapshots and the files into timelines, and finds their parents.
-func (c *Catalog) plant() {
+// buildTree sorts the snapshots and the files into timelines, and finds their parents.
+func (c *Catalog) buildTree() {
 	periods := c.Periods()
 	slices.SortStableFunc(periods, func(a, b timeline.Period) int { return cmp.Compare(a.From().Index, b.From().Index) })
 	for i, p := range periods {
@@ -225,8 +225,8 @@ func (c *Catalog) statedParent(from archive.Parent) *Timeline {
 	return nil
 }
 
-// isAheadOf says whether a person has saved the snapshots of t when the log of a timeline had not got that far. As for
-// has, the log vouches for them even if the timeline's snapshots are too old to share a row.
+// isAheadOf says whether a person has saved the snapshots of t when the WAL archive of a timeline had not got that far.
+// As for has, the archive vouches for them even if the timeline's snapshots are too old to share a row.
 func (t *Timeline) isAheadOf(logged *Timeline) bool {
 	if t.ID != 0 || logged.ID == 0 || t.Cluster() != logged.Cluster() {
 		return false

@@ -19,7 +19,7 @@ func (c *Catalog) Window(since *Moment, until Moment, id archive.ID) (*Plan, err
 	period, err := c.choose(until, id)
 	if errors.Is(err, ErrNotCovered) && !until.Time.IsZero() {
 		// The store says whether it ends too long before the time.
-		if last, failed := c.choose(Moment{}, id); failed == nil && side(last, until) > 0 {
+		if last, failed := c.choose(Moment{}, id); failed == nil && locate(last, until) > 0 {
 			period = last
 			err = nil
 		}
@@ -32,7 +32,7 @@ func (c *Catalog) Window(since *Moment, until Moment, id archive.ID) (*Plan, err
 		end.Index = period.To().Index
 	}
 	for _, f := range period.Files {
-		if !until.Time.IsZero() && f.Time.After(until.Time.Add(disorder)) {
+		if !until.Time.IsZero() && f.Time.After(until.Time.Add(maxDisorder)) {
 			end.Index = min(end.Index, f.Last())
 		}
 	}
@@ -49,14 +49,15 @@ func (c *Catalog) Window(since *Moment, until Moment, id archive.ID) (*Plan, err
 // beginBy drops the bases that are later than a moment, except the first one of the period.
 func (p *Plan) beginBy(first Moment) {
 	p.Bases = slices.DeleteFunc(p.Bases, func(m *archive.Manifest) bool {
-		earlyByTime := !first.Time.IsZero() && m.Time.Add(disorder).Before(first.Time)
+		earlyByTime := !first.Time.IsZero() && m.Time.Add(maxDisorder).Before(first.Time)
 		early := m.Revision <= first.Revision || earlyByTime
 		return !early && m != p.period.Snapshots[0]
 	})
 }
 
-// Before is Window for the last period with a log that has led to the plan's period, over a gap or a restore. It
-// returns nil if there is none, or if it ends before since. Until has a revision if a restore has dropped later ones.
+// Before is Window for the last period with a WAL archive that has led to the plan's period, over a gap or a restore.
+// It returns nil if there is none, or if it ends before since. Until has a revision if a restore has dropped later
+// ones.
 func (p *Plan) Before(since Moment) *Plan {
 	next := p.period.From()
 	for t := p.timeline; t != nil; t = t.Parent {
@@ -67,7 +68,7 @@ func (p *Plan) Before(since Moment) *Plan {
 			if since.Revision > next.Revision {
 				return nil
 			}
-			if !since.Latest() && side(period, since) > 0 {
+			if !since.Latest() && locate(period, since) > 0 {
 				return nil
 			}
 			end := Moment{Index: period.To().Index}
@@ -94,7 +95,7 @@ func (p *Plan) Includes(other *Plan, base *archive.Manifest, index uint64, revis
 	return p.period == other.period && base.RaftIndex <= other.Bases[0].RaftIndex && other.Until.ReachedBy(index, revision)
 }
 
-// Segment is the log from a snapshot to the next one, or to the end of its period.
+// Segment is the WAL archive from a snapshot to the next one, or to the end of its period.
 type Segment struct {
 	Base *archive.Manifest
 	// Revision is the highest one that the segment may have.

@@ -57,10 +57,10 @@ type Checker struct {
 	Options
 	listing chan struct{} // holds a token while an answer is made
 
-	temporary temporary
-	patience  time.Duration // for a file to appear
-	leader    uint64        // whom verdict and awaited are about
-	verdict   verdict
+	temporary   temporary
+	gracePeriod time.Duration // for a file to appear
+	leader      uint64        // whom verdict and awaited are about
+	verdict     verdict
 	// awaited is a file of the leader that this member's directory has lacked since a time.
 	awaited string
 	since   time.Time
@@ -77,7 +77,7 @@ const (
 
 // New returns a Checker that does not run yet.
 func New(o Options) *Checker {
-	return &Checker{Options: o, listing: make(chan struct{}, 1), patience: cacheTime}
+	return &Checker{Options: o, listing: make(chan struct{}, 1), gracePeriod: cacheTime}
 }
 
 // Run checks until ctx ends. A directory that hangs keeps it from returning.
@@ -88,7 +88,7 @@ func (c *Checker) Run(ctx context.Context) {
 		c.checkMount()
 		before := c.awaited
 		c.compare(ctx)
-		if newlyMissed := c.awaited != "" && c.awaited != before; newlyMissed && c.patience == 0 {
+		if newlyMissed := c.awaited != "" && c.awaited != before; newlyMissed && c.gracePeriod == 0 {
 			pause = minPause // the next check decides
 		}
 		select {
@@ -115,9 +115,9 @@ func (c *Checker) checkMount() {
 	if err != nil {
 		return // the schedule reports a directory that can't be opened
 	}
-	c.patience = cacheTime
+	c.gracePeriod = cacheTime
 	if isLocal(mount) {
-		c.patience = 0
+		c.gracePeriod = 0
 	}
 	why := m.whyTemporary(mount)
 	if why == c.temporary {
@@ -152,7 +152,7 @@ func (c *Checker) compare(ctx context.Context) {
 func (c *Checker) compareWith(ctx context.Context, leader Leader, theirs answer) {
 	switch {
 	case theirs.Bucket != c.bucket():
-		c.tellNotShared(ctx, leader, zap.String("leader-stores-in", cmp.Or(theirs.Bucket, "a directory")))
+		c.reportNotShared(ctx, leader, zap.String("leader-stores-in", cmp.Or(theirs.Bucket, "a directory")))
 		return
 	case theirs.File == "": // one bucket, or a leader without backups
 		c.forget()
@@ -163,13 +163,13 @@ func (c *Checker) compareWith(ctx context.Context, leader Leader, theirs answer)
 	switch {
 	case found:
 		c.awaited = ""
-		c.tellShared(ctx)
+		c.reportShared(ctx)
 	case theirs.File != c.awaited:
 		// The leader may have removed the file since its answer. The next answer shows that.
 		c.awaited = theirs.File
 		c.since = c.Clock.Now()
-	case c.Clock.Since(c.since) >= c.patience:
-		c.tellNotShared(ctx, leader, zap.String("missing-file", theirs.File), zap.Error(err))
+	case c.Clock.Since(c.since) >= c.gracePeriod:
+		c.reportNotShared(ctx, leader, zap.String("missing-file", theirs.File), zap.Error(err))
 	}
 }
 
@@ -179,7 +179,7 @@ func (c *Checker) forget() {
 	c.Metrics.ResetShared()
 }
 
-func (c *Checker) tellShared(ctx context.Context) {
+func (c *Checker) reportShared(ctx context.Context) {
 	if c.verdict == notShared {
 		c.Logger.Info("the backup directory has the leader's backups again", zap.String("snapshot-dir", c.Location.Dir))
 	}
@@ -190,7 +190,7 @@ func (c *Checker) tellShared(ctx context.Context) {
 	c.Metrics.SetShared()
 }
 
-func (c *Checker) tellNotShared(ctx context.Context, leader Leader, facts ...zap.Field) {
+func (c *Checker) reportNotShared(ctx context.Context, leader Leader, facts ...zap.Field) {
 	if c.Location.Dir != "" {
 		facts = append(facts, zap.NamedError("note-error", c.noteLag(ctx, leader)))
 	}

@@ -99,7 +99,7 @@ func TestCachedNames(t *testing.T) {
 // TestPrunedFile removes the file that a follower has missed. That proves nothing.
 func TestPrunedFile(t *testing.T) {
 	p := newPair(t)
-	p.follower.patience = 0
+	p.follower.gracePeriod = 0
 	p.store(p.leader, firstFile)
 	p.want(0, notCompared)
 	if err := os.Remove(filepath.Join(p.leader.Location.Dir, firstFile)); err != nil {

@@ -106,7 +106,7 @@ func (c *cluster) snapshot() { c.save(must(c.store.OpenSnapshot(c.t.Context())))
 func (c *cluster) save(s *sqlstore.Snapshot) {
 	path := filepath.Join(c.t.TempDir(), "db")
 	c.check(errors.Join(os.WriteFile(path, must(io.ReadAll(s.Body)), 0o600), s.Body.Close()))
-	m := must(archive.Save(c.t.Context(), c.place, path, archive.Origin{Time: second(int(c.at.Index)), ClusterID: 1}))
+	m := must(archive.Append(c.t.Context(), c.place, path, archive.Origin{Time: second(int(c.at.Index)), ClusterID: 1}))
 	m.Timeline = c.at.Timeline
 	c.check(os.WriteFile(filepath.Join(c.dir, m.Name+".json"), must(json.Marshal(m)), 0o600))
 	c.data = append(c.data, filepath.Join(c.dir, m.Name+".db.zst"))

@@ -23,7 +23,7 @@ type base struct {
 	wake chan struct{}
 
 	mu       sync.Mutex
-	timeline archive.ID        // 0 while the place is not known
+	timeline archive.ID        // 0 while the location is not known
 	snapshot *archive.Manifest // nil if there is none
 	first    uint64            // the files have every entry from this one on
 	bytes    int64             // of the entries after the snapshot
@@ -31,7 +31,7 @@ type base struct {
 	asked    bool              // the schedule was woken for the snapshot that is due
 }
 
-// forget makes the place unknown.
+// forget makes the location unknown.
 func (b *base) forget() {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -41,14 +41,14 @@ func (b *base) forget() {
 	b.asked = false
 }
 
-// known returns the timeline, or 0 while the place is not known.
+// known returns the timeline, or 0 while the location is not known.
 func (b *base) known() archive.ID {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return b.timeline
 }
 
-// find returns the newest snapshot of a timeline in a place, or nil.
+// find returns the newest snapshot of a timeline in a location, or nil.
 func (b *base) find(ctx context.Context, place archive.Place, id archive.ID) (*archive.Manifest, error) {
 	b.mu.Lock()
 	known := b.snapshot

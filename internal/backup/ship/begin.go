@@ -25,10 +25,10 @@ import (
 // timeline returns the cluster's timeline, and the entry that named it last. If the store has none to continue, the
 // leader chooses one, and tells all members by an entry.
 func (s *Shipper) timeline(ctx context.Context, place archive.Place) (id archive.ID, since uint64, err error) {
-	if err := s.naming.take(ctx); err != nil {
+	if err := s.naming.lock(ctx); err != nil {
 		return 0, 0, err
 	}
-	defer s.naming.end()
+	defer s.naming.unlock()
 	term := s.Log.Term()
 	if err := s.Log.ReadIndex(ctx); err != nil { // an entry that is not applied yet may end the timeline
 		return 0, 0, err
@@ -117,8 +117,8 @@ func (s *Shipper) choose(ctx context.Context, c *catalog.Catalog, ended archive.
 }
 
 // findOwn looks for the cluster's timeline in the location. A store lacks it if the member ran an older release or an
-// etcd when the timeline began, and after a forced new cluster. continues says that the log of the member goes on from
-// the last file, and it was not recovered or forced since. own is nil if the location has none, or has another log.
+// etcd when the timeline began, and after a forced new cluster. continues says that the WAL of the member goes on from
+// the last file, and it was not recovered or forced since. own is nil if the location has none, or has other entries.
 func (s *Shipper) findOwn(ctx context.Context, c *catalog.Catalog) (own *catalog.Timeline, continues bool, err error) {
 	if err := s.Log.ReadIndex(ctx); err != nil { // what the location has was committed before this call
 		return nil, false, err
@@ -157,7 +157,7 @@ func isForced(e *raftpb.Entry) bool {
 		change.GetType() == raftpb.ConfChangeRemoveNode && change.GetId() == 0
 }
 
-// compareFile returns errForked if a file has other entries than this log. Other errors: those of disk.Cursor.
+// compareFile returns errForked if a file has other entries than this WAL. Other errors: those of disk.Cursor.
 func (s *Shipper) compareFile(f *timeline.File, to target) error {
 	at := f.Before
 	err := read(s.newCursor(f.First()), to, func(e *raftpb.Entry) bool {
@@ -183,10 +183,10 @@ func (s *Shipper) stored() (id archive.ID, since uint64) {
 
 // abandon makes the next call of timeline begin a new one.
 func (s *Shipper) abandon(ctx context.Context, id archive.ID) error {
-	if err := s.naming.take(ctx); err != nil {
+	if err := s.naming.lock(ctx); err != nil {
 		return err
 	}
-	defer s.naming.end()
+	defer s.naming.unlock()
 	s.abandoned = id
 	s.base.forget()
 	return nil

@@ -17,14 +17,14 @@ import (
 	"keelson.io/keelson/sqlstore/archive/timeline"
 )
 
-// minResumeLimit is the least time that a leader may take to find the end of the stored log. That needs several
+// minResumeLimit is the least time that a leader may take to find the end of the WAL archive. That needs several
 // requests.
 const minResumeLimit = 20 * time.Second
 
-// errForked says that the location has entries of this timeline that are not this log's.
+// errForked says that the location has entries of this timeline that are not in this member's WAL.
 var errForked = errors.New("the backup location has another log under this timeline")
 
-// resume finds the position from which the log goes on. After a fork it does so for a new timeline.
+// resume finds the position from which archiving goes on. After a fork it does so for a new timeline.
 func (t *term) resume(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, max(2*t.Interval, minResumeLimit))
 	defer cancel()
@@ -96,8 +96,8 @@ func (t *term) resumeTimeline(ctx context.Context, id archive.ID, since uint64) 
 	return nil
 }
 
-// compare takes what a look at the location has shown.
-func (t *term) compare(ctx context.Context, seen *sighting) error {
+// compare acts on an inspection of the location.
+func (t *term) compare(ctx context.Context, seen *inspection) error {
 	if errors.Is(seen.err, archive.ErrClone) {
 		t.moveTo(timeline.Position{}) // nothing is stored before resume has checked again
 	}
@@ -127,11 +127,12 @@ func (t *term) compare(ctx context.Context, seen *sighting) error {
 	if was && !t.base.continued() {
 		t.reportGap(zap.String("cause", "files or the snapshot before them were removed from the place"))
 	}
-	t.tellComplete()
+	t.exportComplete()
 	return nil
 }
 
-// checkAgainst returns errForked unless this log has all entries of some files and of a snapshot, which may be nil.
+// checkAgainst returns errForked unless this member's WAL has all entries of some files and of a snapshot, which may be
+// nil.
 func (t *term) checkAgainst(ctx context.Context, files timeline.Files, snapshot *archive.Manifest) error {
 	// What any leader of this cluster has stored by now was committed before this call.
 	if err := t.Log.ReadIndex(ctx); err != nil {

@@ -50,49 +50,49 @@ type Options struct {
 	ClosingSegment func(path string)
 }
 
-// Shipper ships the log. It implements schedule.Log.
+// Shipper archives the WAL. It implements schedule.Log.
 type Shipper struct {
 	Options
 	base base
-	// needed is the first entry that the place may lack, 0 while another member leads.
+	// needed is the first entry that the location may lack, 0 while another member leads.
 	needed atomic.Uint64
 
-	told map[archive.ID]bool // the rivals in the server log; surveying guards it
+	logged map[archive.ID]bool // the other sides that the server log has named; surveying guards it
 
-	naming    turn       // guards NewTimeline and abandoned, and is held while a timeline is chosen
-	abandoned archive.ID // a timeline that has forked
+	naming    contextLock // guards NewTimeline and abandoned, and is held while a timeline is chosen
+	abandoned archive.ID  // a timeline that has forked
 
-	surveying turn // guards surveyor, which is new in each term
+	surveying contextLock // guards surveyor, which is new in each term
 	surveyor  *timeline.Surveyor
 }
 
-// turn is a lock whose holder waits for the location, so the others must be able to give up.
-type turn chan struct{}
+// contextLock is a mutex whose holder waits for the location, so the others must be able to give up.
+type contextLock chan struct{}
 
-func (t turn) take(ctx context.Context) error {
+func (l contextLock) lock(ctx context.Context) error {
 	select {
-	case t <- struct{}{}:
+	case l <- struct{}{}:
 		return nil
 	case <-ctx.Done():
 		return ctx.Err()
 	}
 }
 
-func (t turn) end() { <-t }
+func (l contextLock) unlock() { <-l }
 
 // New returns a Shipper that does not run yet.
 func New(o Options) *Shipper {
 	o.Metrics.Interval.Set(o.Interval.Seconds())
 	return &Shipper{
-		Options: o, base: base{wake: make(chan struct{}, 1)}, naming: make(turn, 1), surveying: make(turn, 1), surveyor: new(timeline.Surveyor),
-		told: map[archive.ID]bool{},
+		Options: o, base: base{wake: make(chan struct{}, 1)}, naming: make(contextLock, 1), surveying: make(contextLock, 1), surveyor: new(timeline.Surveyor),
+		logged: map[archive.ID]bool{},
 	}
 }
 
 // Run ships whenever this member leads, until ctx ends. Then it ships the rest. The log and the store must be open
 // until it returns.
 func (s *Shipper) Run(ctx context.Context) {
-	s.needed.Store(1) // the place may have been down before this start
+	s.needed.Store(1) // the location may have been down before this start
 	var beside sync.WaitGroup
 	defer beside.Wait()
 	beside.Go(func() { s.hold(ctx) })
@@ -110,7 +110,7 @@ func (s *Shipper) Run(ctx context.Context) {
 	}
 }
 
-// hold keeps the segments that are not shipped. It has a goroutine of its own, because a call to a folder may hang.
+// hold keeps the segments that are not shipped. It has a goroutine of its own, because a call to a directory may hang.
 func (s *Shipper) hold(ctx context.Context) {
 	ticker := s.Clock.NewTicker(200 * time.Millisecond)
 	defer ticker.Stop()
@@ -141,11 +141,11 @@ func (s *Shipper) lead(stop context.Context, changed <-chan struct{}, beside *sy
 	}()
 	s.needed.Store(1)
 	defer s.base.forget()
-	t := &term{Shipper: s, look: make(chan struct{}, 1), sightings: make(chan *sighting)}
+	t := &term{Shipper: s, inspectNow: make(chan struct{}, 1), inspections: make(chan *inspection)}
 	defer t.disconnect()
-	keeping, stopKeeping := context.WithCancel(stop)
-	defer stopKeeping()
-	beside.Go(func() { t.keep(keeping) })
+	maintaining, stopMaintaining := context.WithCancel(stop)
+	defer stopMaintaining()
+	beside.Go(func() { t.maintain(maintaining) })
 	ticker := s.Clock.NewTicker(s.Interval)
 	defer ticker.Stop()
 	t.report(ctx, t.step(ctx))
@@ -153,11 +153,11 @@ func (s *Shipper) lead(stop context.Context, changed <-chan struct{}, beside *sy
 		select {
 		case <-ticker.Chan():
 			t.report(ctx, t.step(ctx))
-		case seen := <-t.sightings:
+		case seen := <-t.inspections:
 			t.report(ctx, t.compare(ctx, seen))
 			close(seen.compared)
 		case <-ending:
-			stopKeeping()
+			stopMaintaining()
 			if err := t.step(ctx); err != nil && !errors.Is(err, raftlog.ErrNotLeader) && !errors.Is(err, archive.ErrClone) {
 				s.Logger.Warn("the newest entries of the log are not stored; the next leader stores them", zap.Error(err))
 			}

@@ -21,7 +21,7 @@ import (
 )
 
 const (
-	// compareEvery is the number of intervals between two looks at the location.
+	// compareEvery is the number of intervals between two inspections of the location.
 	compareEvery = 12
 	// A file may take two intervals, at least minPutLimit, and the time that it needs on a link of slowestRate bytes a
 	// second. A connection that has died silently must not cost minutes.
@@ -35,29 +35,29 @@ const (
 type term struct {
 	*Shipper
 
-	// The open place; nil after a failure.
+	// The open location; nil after a failure.
 	place      archive.Place
 	files      *timeline.Log
-	recipients []string // of place, see rekey
+	recipients []string // of the open location, see rekey
 	packer     *timeline.Packer
 	close      context.CancelFunc
-	where      string // names the last open place
+	where      string // names the last open location
 
-	at      timeline.Position // of the last stored entry; zero until the place was compared
+	at      timeline.Position // of the last stored entry; zero until the location was compared
 	resumed uint64            // this term has stored all entries after this one, up to at
 	cursor  *disk.Cursor      // after at, or after pending
 	pending *packed
 	checked int64                      // the revision of the last hash that was packed
-	agreed  map[timeline.Position]bool // positions in the place that need no comparison
+	agreed  map[timeline.Position]bool // positions in the location that need no comparison
 	shipped target                     // the last one that is stored with all before it
 	failed  time.Time                  // when a failure was last logged; zero after a success
-	// answered says that the place has served a request of this step. An idle step sends none.
+	// answered says that the location has served a request of this step. An idle step sends none.
 	answered bool
 
-	// These connect the term with its goroutine keep. position is a copy of at.
-	position  atomic.Pointer[timeline.Position]
-	look      chan struct{}
-	sightings chan *sighting
+	// These connect the term with its goroutine maintain. position is a copy of at.
+	position    atomic.Pointer[timeline.Position]
+	inspectNow  chan struct{}
+	inspections chan *inspection
 }
 
 // packed is a file that is not stored yet.
@@ -87,14 +87,14 @@ func (t *term) step(ctx context.Context) error {
 	err := t.ship(ctx)
 	if t.base.known() == 0 {
 		select {
-		case t.look <- struct{}{}:
+		case t.inspectNow <- struct{}{}:
 		default:
 		}
 	}
 	return err
 }
 
-// connect opens the place. A failure closes it, because its credentials may have been replaced.
+// connect opens the location. A failure closes it, because its credentials may have been replaced.
 func (t *term) connect(ctx context.Context) (err error) {
 	if t.place != nil {
 		return nil
@@ -129,7 +129,7 @@ func (t *term) moveTo(at timeline.Position) {
 	t.position.Store(&at)
 }
 
-// target is the store at one moment.
+// target is the position of the store at one time.
 type target struct {
 	time        time.Time
 	checks      []timeline.Check // the oldest first
@@ -170,12 +170,12 @@ func (t *term) ship(ctx context.Context) error {
 		}
 	}
 	t.shipped = to
-	t.tellComplete()
+	t.exportComplete()
 	return nil
 }
 
-// tellComplete exports the time up to which all writes can be restored, or asks for the snapshot that this needs.
-func (t *term) tellComplete() {
+// exportComplete exports the time up to which all writes can be restored, or asks for the snapshot that this needs.
+func (t *term) exportComplete() {
 	if t.Log.Status().Lead && t.base.continued() && !t.shipped.time.IsZero() {
 		t.Metrics.Complete.Set(seconds(t.shipped.time.UnixMilli()))
 	}
@@ -284,14 +284,14 @@ func (t *term) put(ctx context.Context) error {
 	return nil
 }
 
-// checkSpace keeps a folder on the data's disk from taking of its reserve. A folder with room is on another disk.
+// checkSpace keeps a directory on the data's disk from taking of its reserve. A directory with room is on another disk.
 func (t *term) checkSpace(more uint64) error {
 	if t.Location.Dir == "" {
 		return nil
 	}
 	for _, dir := range []string{t.DataDir, t.Location.Dir} {
 		if free, err := disk.FreeBytes(dir); err != nil || free >= more+t.ReserveBytes {
-			return nil // Put creates a folder that is missing, and reports other faults
+			return nil // Put creates a directory that is missing, and reports other faults
 		}
 	}
 	return fmt.Errorf("%w: the disk of %s must keep %d bytes free for the store", archive.ErrNoSpace, t.Location.Dir, t.ReserveBytes)

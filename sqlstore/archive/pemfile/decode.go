@@ -20,7 +20,7 @@ var (
 	lineEnds = strings.NewReplacer("\r\n", "\n", "\r", "\n", "\u00a0", " ")
 
 	marker = regexp.MustCompile(`-----(BEGIN|END) [A-Za-z0-9 #]+-----`)
-	// remains matches a damaged marker, the first line of a block's contents, and binary data. Without its dashes, a
+	// remains matches a corrupt marker, the first line of a block's contents, and binary data. Without its dashes, a
 	// marker must begin the line: the subject in openssl's explanation may have the same words.
 	remains = regexp.MustCompile(`--(BEGIN|END)|^\W*(BEGIN|END) [A-Z0-9 ]*(CERTIFICATE|CRL|KEY)|^MI[A-Za-z0-9+/]{58}|[\x01-\x08]`)
 )

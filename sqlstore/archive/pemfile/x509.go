@@ -52,7 +52,7 @@ func hasPassphrase(key *pem.Block) bool {
 	return key.Type == "ENCRYPTED PRIVATE KEY" || key.Headers["DEK-Info"] != ""
 }
 
-// Pool returns the authorities of a bundle that verifies servers. It may be a whole system's, and these have old
+// Pool returns the CAs of a bundle that verifies servers. It may be a whole system's, and these have old
 // certificates that crypto/x509 refuses, such as one with a negative serial number. Such a certificate can verify
 // nothing, so it is left out. One that has lost a part is an error.
 func Pool(file []byte) (*x509.CertPool, error) {

@@ -9,7 +9,7 @@ import (
 	"keelson.io/keelson/sqlstore/archive"
 )
 
-// Log is the log that is stored beside the snapshots. It needs snapshots between the schedule's times.
+// Log is the WAL archive beside the snapshots. It needs snapshots between the schedule's times.
 type Log interface {
 	// Prepare returns when the store is on the timeline that the next snapshot must name.
 	Prepare(ctx context.Context) error

@@ -68,10 +68,10 @@ func isNotWritable(err error) bool {
 	return errors.Is(err, fs.ErrPermission) || errors.Is(err, syscall.EROFS) || errors.Is(err, syscall.ENOTDIR)
 }
 
-// listLimit is how long a folder may take to list its files.
+// listLimit is how long a directory may take to list its files.
 const listLimit = 15 * time.Second
 
-// list is archive.List, and reports a folder that does not answer. It goes on waiting: nothing can end a call to a
+// list is archive.List, and reports a directory that does not answer. It goes on waiting: nothing can end a call to a
 // network file system whose server is gone, and each further call would take another thread. A bucket has its own time
 // limits.
 func (r *runner) list(ctx context.Context, place archive.Place) ([]archive.Snapshot, error) {

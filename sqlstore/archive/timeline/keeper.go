@@ -17,12 +17,12 @@ import (
 	"keelson.io/keelson/sqlstore/archive"
 )
 
-// lockedPause is the time for which nothing is removed or merged after the place has refused a removal.
+// lockedPause is the time for which nothing is removed or merged after the location has refused a removal.
 const lockedPause = time.Hour
 
-// Keeper merges and removes the files of a cluster. It may be interrupted anywhere, and several may work in one place:
-// a file goes only if a merged file that was just read has it, or if a snapshot that was read back is past it. One
-// goroutine uses a Keeper. It remembers what it has read, so one should be kept for all calls.
+// Keeper merges and removes the files of a cluster. It may be interrupted anywhere, and several may work in one
+// location: a file goes only if a merged file that was just read has it, or if a snapshot that was read back is past
+// it. One goroutine uses a Keeper. It remembers what it has read, so one should be kept for all calls.
 type Keeper struct {
 	Place archive.Place
 	Clock clockwork.Clock
@@ -31,14 +31,14 @@ type Keeper struct {
 	Retention Retention
 	// DryRun makes Expire remove nothing.
 	DryRun bool
-	// Surveyor remembers the files between two calls. Without it, each call lists the whole log.
+	// Surveyor remembers the files between two calls. Without it, each call lists the whole WAL archive.
 	Surveyor *Surveyor
 
-	whole   string           // the snapshot that was read back last
-	broken  map[string]error // by name: snapshots and files that were found damaged
-	apart   map[File]bool    // files that overlap a merged one, and are not in it
-	refusal error            // of the last removal
-	refused time.Time
+	verified  string           // the snapshot that was read back last
+	corrupt   map[string]error // by name: snapshots and files that were found corrupt
+	notMerged map[File]bool    // files that overlap a merged one, and are not in it
+	refusal   error            // of the last removal
+	refused   time.Time
 }
 
 // Tidied says what a Keeper has done.
@@ -47,13 +47,13 @@ type Tidied struct {
 	Merged, Removed Files
 	// Left says why something stays that a person should know of.
 	Left []string
-	// Others are the other timelines whose log stays in the place.
+	// Others are the other timelines whose WAL archive stays in the location.
 	Others []archive.ID
-	// Contents are those of the place, without Removed. They are from before the merges.
+	// Contents are those of the location, without Removed. They are from before the merges.
 	Contents Contents
 }
 
-// Tidy is Expire, and then merges small files. Errors: ctx's, or one of the place. The result is valid with them.
+// Tidy is Expire, and then merges small files. Errors: ctx's, or one of the location. The result is valid with them.
 func (k *Keeper) Tidy(ctx context.Context) (Tidied, error) {
 	done, err := k.survey(ctx)
 	if err != nil {
@@ -64,7 +64,7 @@ func (k *Keeper) Tidy(ctx context.Context) (Tidied, error) {
 		err = cmp.Or(err, k.merge(ctx, &done))
 	}
 	if k.locked() {
-		// A place with object lock is healthy. To merge there would only store everything twice.
+		// A location with object lock is healthy. To merge there would only store everything twice.
 		done.Left = append(done.Left, fmt.Sprintf("the log is neither merged nor shortened, because the place refuses to remove a file: %v", k.refusal))
 		if errors.Is(err, k.refusal) {
 			err = nil
@@ -74,8 +74,8 @@ func (k *Keeper) Tidy(ctx context.Context) (Tidied, error) {
 }
 
 // Expire removes the files that the retention does not keep. These are the timeline's up to its newest snapshot that is
-// older than the retention, and all files of a timeline that the cluster had left before that snapshot. The log of
-// other clusters stays.
+// older than the retention, and all files of a timeline that the cluster had left before that snapshot. The WAL archive
+// of other clusters stays.
 func (k *Keeper) Expire(ctx context.Context) (Tidied, error) {
 	done, err := k.survey(ctx)
 	if err == nil {
@@ -85,9 +85,9 @@ func (k *Keeper) Expire(ctx context.Context) (Tidied, error) {
 }
 
 func (k *Keeper) survey(ctx context.Context) (done Tidied, err error) {
-	if k.broken == nil {
-		k.broken = map[string]error{}
-		k.apart = map[File]bool{}
+	if k.corrupt == nil {
+		k.corrupt = map[string]error{}
+		k.notMerged = map[File]bool{}
 	}
 	done.Contents, err = k.surveyor().Survey(ctx, k.Place)
 	return done, err
@@ -124,7 +124,7 @@ func (k *Keeper) expired(ctx context.Context, done *Tidied) (Files, error) {
 		done.Left = append(done.Left, fmt.Sprintf("the log is neither merged nor shortened: %v", err))
 		return nil, nil
 	}
-	for _, base := range k.Retention.outlived(c, k.Timeline, k.Clock.Now()) {
+	for _, base := range k.Retention.expiredSnapshots(c, k.Timeline, k.Clock.Now()) {
 		old := c.Files.Of(k.Timeline)
 		if end := old.End(); end != nil { // a new leader continues the chain from the last file
 			last := min(base.RaftIndex, end.Last()-1)
@@ -132,7 +132,7 @@ func (k *Keeper) expired(ctx context.Context, done *Tidied) (Files, error) {
 		}
 		for _, id := range c.Files.Timelines() {
 			// A timeline that is still written is that of the original, and this cluster is a copy.
-			if files := c.Files.Of(id); id != k.Timeline && k.cameFrom(c, id) && c.lastSign(id).Before(base.Time) {
+			if files := c.Files.Of(id); id != k.Timeline && k.cameFrom(c, id) && c.lastTime(id).Before(base.Time) {
 				old = append(old, files...)
 			}
 		}
@@ -141,7 +141,7 @@ func (k *Keeper) expired(ctx context.Context, done *Tidied) (Files, error) {
 		}
 		err := k.readBack(ctx, base)
 		if own := c.of(k.Timeline); errors.Is(err, archive.ErrCold) {
-			// The log after it stays, since S3 can bring it back. The log before it goes if a newer one is whole.
+			// The files after it stay, since S3 can bring it back. Those before it go if a newer one is whole.
 			err = k.readBack(ctx, own[len(own)-1])
 		}
 		switch {
@@ -158,14 +158,14 @@ func (k *Keeper) expired(ctx context.Context, done *Tidied) (Files, error) {
 
 // readBack compares a snapshot with its manifest, unless the result is known.
 func (k *Keeper) readBack(ctx context.Context, m *archive.Manifest) error {
-	if err := k.broken[m.Name]; err != nil || k.whole == m.Name {
+	if err := k.corrupt[m.Name]; err != nil || k.verified == m.Name {
 		return err
 	}
 	err := m.ReadBack(ctx, k.Place)
 	if err == nil {
-		k.whole = m.Name
+		k.verified = m.Name
 	} else if errors.Is(err, archive.ErrDamaged) {
-		k.broken[m.Name] = err
+		k.corrupt[m.Name] = err
 	}
 	return err
 }
@@ -229,7 +229,7 @@ func (k *Keeper) remove(ctx context.Context, files Files) (Files, error) {
 	return files, nil
 }
 
-// Drop removes the whole log of the timeline, and returns the files that are gone. Its snapshots stay.
+// Drop removes the whole WAL archive of the timeline, and returns the files that are gone. Its snapshots stay.
 func (k *Keeper) Drop(ctx context.Context) (Files, error) {
 	log, err := In(k.Place)
 	if err != nil {

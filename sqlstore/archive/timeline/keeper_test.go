@@ -279,24 +279,24 @@ func TestWhatExpiryLeaves(t *testing.T) {
 	}
 }
 
-// TestOtherTimelines has a restored cluster in a place with the log that it came from, with that of a stranger of the
-// same id, and with that of its original, which goes on.
+// TestOtherTimelines has a restored cluster in a place with the log that it came from, with that of an unrelated
+// cluster of the same id, and with that of its original, which goes on.
 func TestOtherTimelines(t *testing.T) {
 	t.Parallel()
 	old := newCluster(t)
-	stranger := *old
+	unrelated := *old
 	original := *old
 	restored := *old
-	stranger.at = Begin(8, 0)
-	stranger.id = 2
-	stranger.oldest = "2 00000002"
+	unrelated.at = Begin(8, 0)
+	unrelated.id = 2
+	unrelated.oldest = "2 00000002"
 	original.at = Begin(9, 0)
 	original.now = noon.Add(time.Second)
 	restored.at = Begin(10, 0)
 	restored.id = 2
 	restored.now = noon.AddDate(0, 1, 0)
 	old.run(3)
-	stranger.run(3)
+	unrelated.run(3)
 	original.run(3)
 	for _, step := range []struct {
 		hours int

@@ -16,7 +16,7 @@ import (
 	"keelson.io/keelson/sqlstore/archive"
 )
 
-// Errors of the log in a place. The text of an error says more.
+// Errors of the WAL archive. The text of an error says more.
 var (
 	// ErrDamaged says that a file is not what its name says: it is cut, changed, or another one.
 	ErrDamaged = errors.New("the stored log is damaged")
@@ -30,10 +30,10 @@ var (
 
 func damaged(f *File, why string) error { return fmt.Errorf("%w: %s: %s", ErrDamaged, f, why) }
 
-// Log is the folder of a place that has the files.
+// Log is the WAL archive of a backup location.
 type Log struct {
 	folder archive.Place
-	// Unseal decrypts files. In sets it to the keys of the place.
+	// Unseal decrypts files. In sets it to the keys of the location.
 	Unseal Unseal
 	// seen are the files of the last listing. They tell After where to begin.
 	seen atomic.Pointer[Files]
@@ -41,7 +41,7 @@ type Log struct {
 	expected atomic.Pointer[Files]
 }
 
-// In returns the log in a place. It sends no request.
+// In returns the WAL archive in a location. It sends no request.
 func In(place archive.Place) (*Log, error) {
 	folder, err := archive.LogOf(place)
 	return &Log{folder: folder, Unseal: archive.Unseal(place)}, err
@@ -108,7 +108,7 @@ func (all Files) sort() {
 	})
 }
 
-// Expect tells the log of files that somebody has listed. That saves After its search, and a Reader lists only what
+// Expect tells l of files that somebody has listed. That saves After its search, and a Reader lists only what
 // follows them.
 func (l *Log) Expect(files Files) {
 	l.seen.Store(&files)
@@ -171,7 +171,8 @@ func (l *Log) Put(ctx context.Context, f File, data []byte) error {
 	return l.Verify(ctx, f)
 }
 
-// Verify compares the stored bytes of a file with its name. It needs no key. Errors: ErrDamaged, or one of the place.
+// Verify compares the stored bytes of a file with its name. It needs no key. Errors: ErrDamaged, or one of the
+// location.
 func (l *Log) Verify(ctx context.Context, f File) error {
 	return l.each(ctx, &f, func(part *File, stored io.Reader) error { return copyChecked(io.Discard, part, stored) })
 }

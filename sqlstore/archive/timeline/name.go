@@ -36,7 +36,7 @@ func (h Hash) Next(e *raftpb.Entry) (next Hash) {
 	return next
 }
 
-// Position is a place in a chain.
+// Position is a point in a chain.
 type Position struct {
 	Timeline archive.ID
 	// Origin is the index of the chain's first entry, and Index that of the last one so far.
@@ -55,7 +55,7 @@ func (p *Position) Add(e *raftpb.Entry) {
 	p.Hash = p.Hash.Next(e)
 }
 
-// File is a file of the log, as its name describes it.
+// File is a file of the WAL archive, as its name describes it.
 type File struct {
 	// Before is the position before its first entry, and After that at its last one.
 	Before, After Position

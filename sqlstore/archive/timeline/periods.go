@@ -13,7 +13,7 @@ import (
 
 // Period is a part of a timeline in which every moment can be restored.
 type Period struct {
-	// Snapshots are those that the files continue, in the order of the log. The period begins with the first.
+	// Snapshots are those that the files continue, in the order of the WAL. The period begins with the first.
 	Snapshots []*archive.Manifest
 	// Files follow the first snapshot without a gap. There are none if the period is the moment of one snapshot.
 	Files Files
@@ -48,7 +48,7 @@ func edgeOf(m *archive.Manifest) Edge { return Edge{m.RaftIndex, m.Revision, m.T
 
 func (f *File) edge() Edge { return Edge{f.Last(), f.Revision, f.Time} }
 
-// Contents are the snapshots and the log of a place.
+// Contents are the snapshots and the WAL archive of a location.
 type Contents struct {
 	Snapshots []*archive.Manifest // the oldest first
 	Files     Files
@@ -62,8 +62,8 @@ func (c *Contents) of(timeline archive.ID) []*archive.Manifest {
 	return slices.DeleteFunc(slices.Clone(c.Snapshots), func(m *archive.Manifest) bool { return m.Timeline != timeline || timeline == 0 })
 }
 
-// lastSign returns the latest time of a timeline's files and snapshots.
-func (c *Contents) lastSign(timeline archive.ID) time.Time {
+// lastTime returns the latest time of a timeline's files and snapshots.
+func (c *Contents) lastTime(timeline archive.ID) time.Time {
 	times := []time.Time{{}}
 	for _, f := range c.Files.Of(timeline) {
 		times = append(times, f.Time)

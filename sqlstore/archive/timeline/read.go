@@ -65,7 +65,7 @@ type Reader struct {
 }
 
 // Read passes on the entries after At, up to the end of the files. Errors: ErrGap, ErrDamaged, ErrForked, ErrSealed,
-// those of the callbacks, or one of the place.
+// those of the callbacks, or one of the location.
 func (r *Reader) Read(ctx context.Context) error {
 	// A listing has all later files, and most readers need few of them.
 	if expected := r.Log.expected.Load(); expected != nil {
@@ -201,5 +201,5 @@ func (r *Reader) readPart(ctx context.Context, holder, f *File, stored io.Reader
 	return err
 }
 
-// Of returns the position from which on a snapshot needs the log.
+// Of returns the position from which on a snapshot needs the WAL archive.
 func Of(m *archive.Manifest) Position { return Position{Timeline: m.Timeline, Index: m.RaftIndex} }

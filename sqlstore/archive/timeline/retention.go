@@ -15,11 +15,11 @@ import (
 	"keelson.io/keelson/sqlstore/archive"
 )
 
-// Retention is the time for which the log is kept at least. The zero value keeps all.
+// Retention is the time for which the WAL archive is kept at least. The zero value keeps all.
 //
 // It is time in which the cluster ran. A long pause between two files or snapshots counts as an eighth of the
-// retention, and so does a jump of a clock. So a cluster that was stopped for a month still has the log of its last
-// hours, and a leader whose clock is a year ahead does not remove it.
+// retention, and so does a jump of a clock. So a cluster that was stopped for a month still has the WAL archive of its
+// last hours, and a leader whose clock is a year ahead does not remove it.
 type Retention time.Duration
 
 // DefaultRetention is the retention if nobody has chosen one.
@@ -42,11 +42,11 @@ func (r Retention) maxStep() time.Duration {
 	return max(time.Duration(r)/8, min(time.Duration(r)/2, time.Minute))
 }
 
-// Needs implements archive.LogNeeds. The log needs the snapshot with which a period begins. It can only be shortened
-// up to a later one, so the first snapshot of each quarter of the retention stays, too.
+// Needs implements archive.LogNeeds. The WAL archive needs the snapshot with which a period begins. It can only be
+// shortened up to a later one, so the first snapshot of each quarter of the retention stays, too.
 func (r Retention) Needs(ctx context.Context, place archive.Place, snapshots []*archive.Manifest) ([]string, error) {
 	if !slices.ContainsFunc(snapshots, func(m *archive.Manifest) bool { return m.Timeline != 0 }) {
-		return nil, nil // the keys of a cluster without a log may have no right to its folder
+		return nil, nil // the keys of a cluster without a WAL archive may have no right to its directory
 	}
 	log, err := In(place)
 	if err != nil {
@@ -72,7 +72,8 @@ func (r Retention) Needed(snapshots []*archive.Manifest, files Files) (names []s
 	for _, p := range c.Periods() {
 		end := files.Of(p.Timeline()).End()
 		if p.Files == nil {
-			// The entries after a snapshot at the end of the WAL archive may be on their way, and then its period goes on.
+			// The entries after a snapshot at the end of the WAL archive may be on their way, and then its period goes
+			// on.
 			atEnd := end != nil && p.From().Index >= end.Last()
 			if atEnd && !awaited[p.Timeline()] {
 				names = append(names, p.Snapshots[0].Name)
@@ -90,8 +91,8 @@ func (r Retention) Needed(snapshots []*archive.Manifest, files Files) (names []s
 	return names
 }
 
-// outlived returns the snapshots of a timeline that are older than the retention, the newest first.
-func (r Retention) outlived(c *Contents, timeline archive.ID, now time.Time) (old []*archive.Manifest) {
+// expiredSnapshots returns the snapshots of a timeline that are older than the retention, the newest first.
+func (r Retention) expiredSnapshots(c *Contents, timeline archive.ID, now time.Time) (old []*archive.Manifest) {
 	type moment struct {
 		Edge
 		snapshot *archive.Manifest

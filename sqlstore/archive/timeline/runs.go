@@ -42,7 +42,7 @@ func (k *Keeper) merge(ctx context.Context, done *Tidied) error {
 	if k.Retention > 0 {
 		span = min(span, k.Retention.maxStep())
 	}
-	whole := slices.DeleteFunc(slices.Clone(files), func(f File) bool { return k.broken[f.Name()] != nil })
+	whole := slices.DeleteFunc(slices.Clone(files), func(f File) bool { return k.corrupt[f.Name()] != nil })
 	for _, run := range whole.runs(span) {
 		merged, err := log.Merge(ctx, run)
 		switch {
@@ -53,26 +53,26 @@ func (k *Keeper) merge(ctx context.Context, done *Tidied) error {
 		case errors.Is(err, fs.ErrNotExist): // another leader was faster
 			err = nil
 		case errors.Is(err, ErrDamaged), archive.IsUnreadable(err):
-			err = k.findBroken(ctx, log, run, err)
+			err = k.findCorrupt(ctx, log, run, err)
 		}
 		if err != nil {
 			return err
 		}
 	}
 	for _, f := range files {
-		if err := k.broken[f.Name()]; err != nil {
+		if err := k.corrupt[f.Name()]; err != nil {
 			done.Left = append(done.Left, err.Error())
 		}
 	}
 	return nil
 }
 
-// findBroken notes the damaged files of a run, so that the next call merges around them. If there is none, it returns
+// findCorrupt notes the corrupt files of a run, so that the next call merges around them. If there is none, it returns
 // the error of the merge.
-func (k *Keeper) findBroken(ctx context.Context, log *Log, run Files, failure error) error {
+func (k *Keeper) findCorrupt(ctx context.Context, log *Log, run Files, failure error) error {
 	for _, f := range run {
 		if err := log.Verify(ctx, f); errors.Is(err, ErrDamaged) || archive.IsUnreadable(err) {
-			k.broken[f.Name()] = err
+			k.corrupt[f.Name()] = err
 			failure = nil
 		}
 	}
@@ -83,14 +83,14 @@ func (k *Keeper) findBroken(ctx context.Context, log *Log, run Files, failure er
 // merged file is read.
 func (k *Keeper) finishMerges(ctx context.Context, log *Log, all Files) (Files, error) {
 	left := all.set()
-	maps.DeleteFunc(k.apart, func(f File, _ bool) bool { return !left[f] })
+	maps.DeleteFunc(k.notMerged, func(f File, _ bool) bool { return !left[f] })
 	for _, merged := range all {
 		if !merged.Merged {
 			continue
 		}
 		within := slices.DeleteFunc(slices.Clone(all), func(f File) bool {
 			outside := f.First() < merged.First() || f.Last() > merged.Last()
-			return f.Merged || outside || !left[f] || k.apart[f]
+			return f.Merged || outside || !left[f] || k.notMerged[f]
 		})
 		if len(within) == 0 {
 			continue
@@ -107,7 +107,7 @@ func (k *Keeper) finishMerges(ctx context.Context, log *Log, all Files) (Files, 
 		}
 		within = slices.DeleteFunc(within, func(f File) bool {
 			stays := !held[f.Name()]
-			k.apart[f] = stays
+			k.notMerged[f] = stays
 			left[f] = stays
 			return stays
 		})

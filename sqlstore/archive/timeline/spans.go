@@ -21,7 +21,7 @@ const (
 	Gap State = "gap"
 	// Forked: two machines have written different entries.
 	Forked State = "fork"
-	// Late: a snapshot has entries that the log has not got yet.
+	// Late: a snapshot has entries that the WAL archive has not got yet.
 	Late State = "late"
 )
 
@@ -46,15 +46,15 @@ func (all Files) Fork() (after uint64, err error) {
 	return 0, nil
 }
 
-// Spans returns the periods of the log, and what lies between them, as far as names tell. The timeline that ends last
-// comes last. Snapshots whose log has expired are left out.
+// Spans returns the periods of the WAL archive, and what lies between them, as far as names tell. The timeline that
+// ends last comes last. Snapshots whose WAL archive has expired are left out.
 func (c *Contents) Spans() []Span {
 	ids := c.Files.Timelines()
 	periods := c.Periods()
 	if n := len(c.Snapshots); n > 0 && c.Snapshots[n-1].Timeline != 0 && !slices.Contains(ids, c.Snapshots[n-1].Timeline) {
 		ids = append(ids, c.Snapshots[n-1].Timeline)
 	}
-	slices.SortStableFunc(ids, func(a, b archive.ID) int { return c.lastSign(a).Compare(c.lastSign(b)) })
+	slices.SortStableFunc(ids, func(a, b archive.ID) int { return c.lastTime(a).Compare(c.lastTime(b)) })
 	var all []Span
 	for _, id := range ids {
 		own := slices.DeleteFunc(slices.Clone(periods), func(p Period) bool { return p.Timeline() != id })
@@ -65,13 +65,13 @@ func (c *Contents) Spans() []Span {
 	return all
 }
 
-// spans returns those of one timeline. The periods are in the order of the log.
+// spans returns those of one timeline. The periods are in the order of the WAL.
 func (all Files) spans(id archive.ID, periods []Period) (spans []Span) {
 	end := all.End()
 	if len(periods) == 0 {
 		return []Span{{id, Gap, all[0].edge(), end.edge(), "no snapshot of this timeline is in the place"}}
 	}
-	// Only the last snapshot before the first file can have had a log that is missed.
+	// Only the last snapshot before the first file can have had a WAL archive that is missed.
 	for len(periods) > 1 && periods[0].Files == nil && end != nil && periods[1].From().Index <= all[0].Last() {
 		periods = periods[1:]
 	}

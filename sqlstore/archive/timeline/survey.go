@@ -16,23 +16,23 @@ import (
 	"keelson.io/keelson/sqlstore/archive"
 )
 
-// Survey lists a place, and reads its manifests.
+// Survey lists a location, and reads its manifests.
 func Survey(ctx context.Context, place archive.Place) (Contents, error) {
 	return new(Surveyor).Survey(ctx, place)
 }
 
-// Surveyor surveys one place again and again. It remembers what it has read, so that the cost of a further call does
-// not depend on the past of the place. Its zero value is ready. One goroutine uses it at a time.
+// Surveyor surveys one location again and again. It remembers what it has read, so that the cost of a further call does
+// not depend on the past of the location. Its zero value is ready. One goroutine uses it at a time.
 type Surveyor struct {
 	manifests map[string]*archive.Manifest // by name
 	files     Files
 	newest    map[archive.ID]string // the snapshot of each timeline at its last listing; nil before the first
 }
 
-// manifestReaders is how many manifests are read at once. A place without retention may have many thousands.
+// manifestReaders is how many manifests are read at once. A location without retention may have many thousands.
 const manifestReaders = 16
 
-// Snapshots returns the contents of a place without its log.
+// Snapshots returns the contents of a location without its WAL archive.
 func (s *Surveyor) Snapshots(ctx context.Context, place archive.Place) (c Contents, err error) {
 	listed, err := archive.List(ctx, place)
 	if err != nil {
@@ -75,8 +75,8 @@ func unusable(err error) bool {
 	return errors.Is(err, archive.ErrDamaged) || errors.Is(err, archive.ErrNewer) || archive.IsUnreadable(err) || archive.IsDenied(err)
 }
 
-// Survey returns the contents of a place. Only the first call lists the whole log. Later ones list each timeline from
-// its last file on, and from its first one if it has a new snapshot.
+// Survey returns the contents of a location. Only the first call lists the whole WAL archive. Later ones list each
+// timeline from its last file on, and from its first one if it has a new snapshot.
 func (s *Surveyor) Survey(ctx context.Context, place archive.Place) (Contents, error) {
 	c, err := s.Snapshots(ctx, place)
 	if err != nil {
@@ -86,7 +86,7 @@ func (s *Surveyor) Survey(ctx context.Context, place archive.Place) (Contents, e
 	hasLog := slices.ContainsFunc(c.Snapshots, func(m *archive.Manifest) bool { return m.Timeline != 0 })
 	inaccessible := archive.IsDenied(err) || errors.Is(err, fs.ErrPermission) || errors.Is(err, syscall.ENOTDIR)
 	if !hasLog && inaccessible {
-		return c, nil // the user of a place without a log may have no right to its folder
+		return c, nil // the user of a location without a WAL archive may have no right to its directory
 	}
 	return c, err
 }
@@ -124,7 +124,7 @@ func (all Files) update(ctx context.Context, log *Log, before, newest map[archiv
 		first := uint64(1)
 		switch {
 		case len(known) == 0 && before[id] == newest[id]:
-			continue // its log has expired
+			continue // its WAL archive has expired
 		case len(known) == 0:
 		case before[id] == newest[id]:
 			first = known.End().First()

@@ -22,12 +22,12 @@ type Audit struct {
 	Entries uint64
 	// NoKey is archive.ErrNoKey if of some files only the stored bytes could be checked.
 	NoKey error
-	// Problems are damaged files and snapshots, and forks that names do not show. Contents.Spans has the others.
+	// Problems are corrupt files and snapshots, and forks that names do not show. Contents.Spans has the others.
 	Problems []error
 }
 
-// Examine reads the whole log of a place, and the snapshots with which its periods begin. A Keeper may work meanwhile.
-// Errors: ctx's, or one of the place.
+// Examine reads the whole WAL archive of a location, and the snapshots with which its periods begin. A Keeper may work
+// meanwhile. Errors: ctx's, or one of the location.
 func Examine(ctx context.Context, place archive.Place) (a Audit, err error) {
 	log, err := In(place)
 	if err != nil {

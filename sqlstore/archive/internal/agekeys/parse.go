@@ -21,7 +21,7 @@ type Recipients map[string]age.Recipient
 // Identities are private keys, by the text of their public keys.
 type Identities map[string]age.Identity
 
-// maxRecipients keeps the header of each file small. Each file of the log has one.
+// maxRecipients keeps the header of each file small. Each file of the WAL archive has one.
 const maxRecipients = 32
 
 var (
@@ -152,7 +152,7 @@ func (all Identities) add(word string) bool {
 // ErrNoMatch says that a file is for none of the identities.
 var ErrNoMatch = errors.New("no identity matches")
 
-// Decrypt returns the content of a file. Errors: ErrNoMatch, r's, or one that says how the header is damaged.
+// Decrypt returns the content of a file. Errors: ErrNoMatch, r's, or one that says how the header is corrupt.
 func (all Identities) Decrypt(r io.Reader) (io.Reader, error) {
 	var with []age.Identity
 	for _, i := range all {

@@ -53,7 +53,7 @@ func (c *Cache) Share(k *Keys) {
 	c.last = k
 }
 
-// Load reads a credentials file, or the variables if the path is empty. It runs no helper.
+// Load reads a credentials file, or the environment variables if the path is empty. It runs no helper.
 func Load(ctx context.Context, clock clockwork.Clock, path string) (*Keys, error) {
 	k := &Keys{clock: clock, held: new(held)}
 	if path == "" {

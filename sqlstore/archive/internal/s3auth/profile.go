@@ -28,7 +28,7 @@ var (
 )
 
 // parseProfile returns a profile of a credentials file. Values before the first section are those of the default
-// profile, so that a file of variables works too.
+// profile, so that a file of environment variables works too.
 func parseProfile(file []byte, name string) (profile, error) {
 	sections := map[string]profile{}
 	section := defaultProfile

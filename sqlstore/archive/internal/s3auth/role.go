@@ -23,7 +23,7 @@ const (
 	Instance    = "instance"
 )
 
-// The variables by which a platform offers a role.
+// The environment variables by which a platform offers a role.
 const (
 	tokenFile   = "AWS_WEB_IDENTITY_TOKEN_FILE"
 	relativeURI = "AWS_CONTAINER_CREDENTIALS_RELATIVE_URI"
@@ -34,7 +34,7 @@ const (
 type Role struct {
 	// Kind is WebIdentity, Container or Instance.
 	Kind string
-	// Endpoint is the scheme and host of the service; empty: that of the variables, or else Amazon's.
+	// Endpoint is the scheme and host of the service; empty: that of the environment variables, or else Amazon's.
 	Endpoint string
 	// Region chooses Amazon's token service, unless AWS_REGION does.
 	Region    string
@@ -72,8 +72,8 @@ func (r Role) Load(clock clockwork.Clock) (*Keys, error) {
 	}}, nil
 }
 
-// endpoint returns the address for minio-go's provider. That provider chooses the kind by the variables, so it is an
-// error if they would lead it to another kind.
+// endpoint returns the address for minio-go's provider. That provider chooses the kind by the environment variables, so
+// it is an error if they would lead it to another kind.
 func (r Role) endpoint() (string, error) {
 	offered := Instance
 	by := "" // the last environment variable that is set counts

@@ -25,23 +25,24 @@ import (
 
 // view is the location at one time. What it has is taken from the names and manifests, not from the catalog's tree.
 type view struct {
-	*life
+	*scenario
 	*catalog.Catalog
 	// spans are those that are listed as restorable.
 	spans []timeline.Span
 }
 
-func (l *life) look() *view {
-	l.pass(0)
-	for _, c := range l.clusters {
+func (sc *scenario) look() *view {
+	sc.pass(0)
+	for _, c := range sc.clusters {
 		c.noteTimeline()
 	}
-	c, err := catalog.Read(l.ctx, l.place, time.Now())
-	l.check(err)
-	return &view{l, c, slices.DeleteFunc(c.Spans(), func(s timeline.Span) bool { return s.State != timeline.Restorable })}
+	c, err := catalog.Read(sc.ctx, sc.place, time.Now())
+	sc.check(err)
+	return &view{sc, c, slices.DeleteFunc(c.Spans(), func(s timeline.Span) bool { return s.State != timeline.Restorable })}
 }
 
-// noteTimeline remembers the timeline of a cluster that serves. Nothing in a life is a reason to begin a second one.
+// noteTimeline remembers the timeline of a cluster that serves. Nothing in a scenario is a reason to begin a second
+// one.
 func (c *cluster) noteTimeline() {
 	leader := c.leader()
 	if leader == nil {
@@ -68,21 +69,21 @@ func (v *view) String() string {
 	return strings.Join(lines, "\n")
 }
 
-func (l *life) find(is func(*cluster) bool) *cluster {
-	i := slices.IndexFunc(l.clusters, is)
+func (sc *scenario) find(is func(*cluster) bool) *cluster {
+	i := slices.IndexFunc(sc.clusters, is)
 	if i < 0 {
-		l.t.Fatal("the location has backups of no known cluster")
+		sc.t.Fatal("the location has backups of no known cluster")
 	}
-	return l.clusters[i]
+	return sc.clusters[i]
 }
 
-func (l *life) owner(id archive.ID) *cluster {
-	return l.find(func(c *cluster) bool { return c.timeline == id })
+func (sc *scenario) owner(id archive.ID) *cluster {
+	return sc.find(func(c *cluster) bool { return c.timeline == id })
 }
 
 // maker returns the cluster of a snapshot. A recovery keeps the id, and raises the revision.
-func (l *life) maker(m *archive.Manifest) *cluster {
-	return l.find(func(c *cluster) bool { return c.id == m.ClusterID && c.hasHad(m.Revision) })
+func (sc *scenario) maker(m *archive.Manifest) *cluster {
+	return sc.find(func(c *cluster) bool { return c.id == m.ClusterID && c.hasHad(m.Revision) })
 }
 
 func (c *cluster) hasHad(revision int64) bool {
@@ -129,7 +130,7 @@ func (v *view) highest() (revision int64) {
 
 // latest returns the last production that has stored anything.
 func (v *view) latest() *cluster {
-	for _, c := range slices.Backward(v.line) {
+	for _, c := range slices.Backward(v.productions) {
 		if v.stored(c) != 0 {
 			return c
 		}
@@ -138,33 +139,33 @@ func (v *view) latest() *cluster {
 	return nil
 }
 
-// judge checks what needs no store to be built.
-func (l *life) judge() {
-	v := l.look()
+// verify checks what needs no store to be built.
+func (sc *scenario) verify() {
+	v := sc.look()
 	for _, s := range v.Spans() {
 		// The log of a cluster may arrive before its first snapshot, and a snapshot before its log.
 		if s.State != timeline.Restorable && s.State != timeline.Late && v.Timeline(s.Timeline) != nil {
-			l.t.Fatalf("rule 4: nobody has touched the log of %s, and it has a %s:\n%s", l.owner(s.Timeline).name, s.State, v)
+			sc.t.Fatalf("rule 4: nobody has touched the log of %s, and it has a %s:\n%s", sc.owner(s.Timeline).name, s.State, v)
 		}
 	}
-	v.judgeKept()
-	v.ask(v.askLatest())
+	v.verifyKept()
+	v.planTarget(v.latestTarget())
 	for range 3 {
-		v.ask(v.drawQuestion())
+		v.planTarget(v.drawTarget())
 	}
 	if slices.ContainsFunc(v.Files, func(f timeline.File) bool { return f.Merged }) {
-		l.count("merged file")
+		sc.count("merged file")
 	}
-	for _, old := range l.snapshots {
+	for _, old := range sc.snapshots {
 		if !slices.ContainsFunc(v.Snapshots, func(m *archive.Manifest) bool { return m.Name == old.Name }) {
-			l.count("pruned snapshot")
+			sc.count("pruned snapshot")
 		}
 	}
-	l.snapshots = v.Snapshots
+	sc.snapshots = v.Snapshots
 }
 
-// judgeRefusal is rule 8: "latest" is refused, and the error shows each side.
-func (v *view) judgeRefusal(sides ...*cluster) {
+// verifyRefusal is rule 8: "latest" is refused, and the error shows each side.
+func (v *view) verifyRefusal(sides ...*cluster) {
 	_, err := v.Plan(v.ctx, catalog.Moment{}, 0)
 	for _, c := range sides {
 		if !errors.Is(err, catalog.ErrAmbiguous) || !strings.Contains(err.Error(), "--timeline "+c.timeline.String()) {
@@ -173,8 +174,8 @@ func (v *view) judgeRefusal(sides ...*cluster) {
 	}
 }
 
-// judgeKept is rule 4.
-func (v *view) judgeKept() {
+// verifyKept is rule 4.
+func (v *view) verifyKept() {
 	kept := v.retention - time.Second // a manifest has whole seconds
 	// timeline.Retention counts a jump of a clock as a pause, here of a minute, and a jump back takes that off again.
 	// So a clock that is ahead costs a minute while it lasts, and a snapshot of a slow one looks a minute older.
@@ -204,8 +205,8 @@ func (v *view) judgeKept() {
 	}
 }
 
-// question is a moment that a person asks for, and the ledger's answer.
-type question struct {
+// target is a point in time that a person asks for, and the ledger's answer.
+type target struct {
 	kind     string
 	moment   catalog.Moment
 	id       archive.ID
@@ -215,7 +216,7 @@ type question struct {
 	plan     *catalog.Plan // nil if it was refused for a good reason
 }
 
-func (q *question) String() string {
+func (q *target) String() string {
 	text := q.moment.String()
 	if q.snapshot != nil {
 		text = q.snapshot.Name
@@ -223,8 +224,8 @@ func (q *question) String() string {
 	return fmt.Sprintf("%s of %s (timeline %s, entry %d, rev %d)", text, q.cluster.name, q.id, q.want.index, q.want.revision)
 }
 
-// accepts says whether the store after an entry answers the question. Entries of leases share a revision.
-func (q *question) accepts(index uint64) bool {
+// accepts says whether the store after an entry is the one that was asked for. Entries of leases share a revision.
+func (q *target) accepts(index uint64) bool {
 	got := q.cluster.at(index)
 	if q.moment.Revision != 0 {
 		return got.revision == q.want.revision
@@ -232,37 +233,37 @@ func (q *question) accepts(index uint64) bool {
 	return got == q.want
 }
 
-func (v *view) askLatest() *question {
+func (v *view) latestTarget() *target {
 	c := v.latest()
-	return &question{kind: "latest", cluster: c, want: c.at(v.stored(c))}
+	return &target{kind: "latest", cluster: c, want: c.at(v.stored(c))}
 }
 
-// askEnd plans the last stored write of a cluster, by the id of its timeline.
-func (v *view) askEnd(c *cluster) *question {
-	q := &question{kind: "latest", id: c.timeline, cluster: c, want: c.at(v.stored(c))}
-	if !v.ask(q) {
+// planEnd plans the last stored write of a cluster, by the id of its timeline.
+func (v *view) planEnd(c *cluster) *target {
+	q := &target{kind: "latest", id: c.timeline, cluster: c, want: c.at(v.stored(c))}
+	if !v.planTarget(q) {
 		v.t.Fatalf("rule 8: %s is refused:\n%s", q, v)
 	}
 	return q
 }
 
-// drawQuestion draws a moment that is listed.
-func (v *view) drawQuestion() *question {
-	kind := pick(v.life, "latest", "snapshot", "entry", "revision", "revision", "time", "time", "time")
+// drawTarget draws a moment that is listed.
+func (v *view) drawTarget() *target {
+	kind := pick(v.scenario, "latest", "snapshot", "entry", "revision", "revision", "time", "time", "time")
 	if kind == "latest" {
-		return v.askLatest()
+		return v.latestTarget()
 	}
 	if kind == "snapshot" || len(v.spans) == 0 {
-		m := pick(v.life, v.Snapshots...)
-		return &question{kind: "snapshot", snapshot: m, cluster: v.maker(m), want: v.maker(m).at(m.RaftIndex)}
+		m := pick(v.scenario, v.Snapshots...)
+		return &target{kind: "snapshot", snapshot: m, cluster: v.maker(m), want: v.maker(m).at(m.RaftIndex)}
 	}
-	s := pick(v.life, v.spans...)
+	s := pick(v.scenario, v.spans...)
 	c := v.owner(s.Timeline)
-	index := pick(v.life, s.From.Index, s.To.Index)
+	index := pick(v.scenario, s.From.Index, s.To.Index)
 	if !v.oneIn(4) {
 		index = s.From.Index + v.random.Uint64N(s.To.Index-s.From.Index+1)
 	}
-	q := &question{kind: kind, cluster: c, want: c.at(index)}
+	q := &target{kind: kind, cluster: c, want: c.at(index)}
 	if v.overlapped || v.oneIn(4) { // a copy has the same times, and may have the same revisions
 		q.id = s.Timeline
 	}
@@ -278,7 +279,7 @@ func (v *view) drawQuestion() *question {
 	case kind == "time" && len(records) > 0:
 		q.moment.Time = records[0].time.Add(v.upTo(records.last().time.Sub(records[0].time)))
 		if v.oneIn(3) {
-			q.moment.Time = pick(v.life, records...).time
+			q.moment.Time = pick(v.scenario, records...).time
 		}
 		q.want = c.when(q.moment.Time)
 	default:
@@ -289,17 +290,17 @@ func (v *view) drawQuestion() *question {
 	return q
 }
 
-// drawPlanned draws questions until one is not refused.
-func (v *view) drawPlanned() *question {
+// drawPlanned draws targets until one is not refused.
+func (v *view) drawPlanned() *target {
 	for {
-		if q := v.drawQuestion(); v.ask(q) {
+		if q := v.drawTarget(); v.planTarget(q) {
 			return q
 		}
 	}
 }
 
-// ask plans a moment, and says whether there is a plan. It is rule 1 as far as a plan shows it.
-func (v *view) ask(q *question) bool {
+// planTarget plans a moment, and says whether there is a plan. It is rule 1 as far as a plan shows it.
+func (v *view) planTarget(q *target) bool {
 	var err error
 	if q.snapshot != nil {
 		q.plan = v.PlanSnapshot(q.snapshot)
@@ -330,7 +331,7 @@ func (v *view) ask(q *question) bool {
 		return false // the snapshot may have rows of a clock that was ahead, and the build then refuses the time
 	}
 	v.count("planned " + q.kind)
-	v.judgeLeftOut(q, p.LeftOut(q.want.revision))
+	v.verifyLeftOut(q, p.LeftOut(q.want.revision))
 	return true
 }
 
@@ -338,11 +339,11 @@ func (v *view) hasSnapshot(c *cluster) bool {
 	return slices.ContainsFunc(v.Snapshots, func(m *archive.Manifest) bool { return v.maker(m) == c })
 }
 
-// judgeLeftOut is rule 2. Later writes are those of the moment's cluster, and of each production after it.
-func (v *view) judgeLeftOut(q *question, named []catalog.LeftOut) {
+// verifyLeftOut is rule 2. Later writes are those of the moment's cluster, and of each production after it.
+func (v *view) verifyLeftOut(q *target, named []catalog.LeftOut) {
 	later := []*cluster{q.cluster}
-	if i := slices.Index(v.line, q.cluster); i >= 0 && !q.cluster.storedLate {
-		later = v.line[i:]
+	if i := slices.Index(v.productions, q.cluster); i >= 0 && !q.cluster.storedLate {
+		later = v.productions[i:]
 	}
 	for _, c := range later {
 		from := c.ledger[0].revision
@@ -372,12 +373,12 @@ func (v *view) judgeLeftOut(q *question, named []catalog.LeftOut) {
 	}
 }
 
-// judgeBuilt returns the record that a store must equal.
-func (v *view) judgeBuilt(q *question, b *restore.Built, named []catalog.LeftOut) *record {
+// verifyBuilt returns the record that a store must equal.
+func (v *view) verifyBuilt(q *target, b *restore.Built, named []catalog.LeftOut) *record {
 	if v.maker(b.Base) != q.cluster || !q.accepts(b.Index) || b.Revision != q.want.revision {
 		v.t.Fatalf("rule 1: %s is restored as entry %d, rev %d of %s:\n%s", q, b.Index, b.Revision, v.maker(b.Base).name, v)
 	}
-	v.judgeLeftOut(q, named)
+	v.verifyLeftOut(q, named)
 	v.count("built " + q.kind)
 	if b.Base.KeelsonVersion == "" && b.Index > b.Base.RaftIndex {
 		v.count("replay from a saved snapshot")
@@ -385,39 +386,39 @@ func (v *view) judgeBuilt(q *question, b *restore.Built, named []catalog.LeftOut
 	return q.cluster.at(b.Index)
 }
 
-func (l *life) trial() {
-	v := l.look()
+func (sc *scenario) tryRestore() {
+	v := sc.look()
 	v.build(v.drawPlanned())
 }
 
 // build makes the store of a moment, and compares it with the ledger.
-func (v *view) build(q *question) {
-	l := v.life
-	path := filepath.Join(l.path("trial"), "db")
-	l.check(os.Mkdir(filepath.Dir(path), 0o700))
-	b, err := (&restore.Builder{Plan: q.plan}).Build(l.ctx, path)
+func (v *view) build(q *target) {
+	sc := v.scenario
+	path := filepath.Join(sc.path("trial"), "db")
+	sc.check(os.Mkdir(filepath.Dir(path), 0o700))
+	b, err := (&restore.Builder{Plan: q.plan}).Build(sc.ctx, path)
 	if err != nil {
-		l.t.Fatalf("rule 1: %s is not restored: %v\n%s", q, err, v)
+		sc.t.Fatalf("rule 1: %s is not restored: %v\n%s", q, err, v)
 	}
-	want := v.judgeBuilt(q, b, q.plan.LeftOut(b.Revision))
-	store := l.openStore(path)
-	got := l.read(store)
-	l.check(store.Close(l.ctx))
+	want := v.verifyBuilt(q, b, q.plan.LeftOut(b.Revision))
+	store := sc.openStore(path)
+	got := sc.read(store)
+	sc.check(store.Close(sc.ctx))
 	if diff := got.differs(want.state); diff != "" {
-		l.t.Fatalf("rule 1: in %s, from %s: %s\n%s", q, b.Base.Name, diff, v)
+		sc.t.Fatalf("rule 1: in %s, from %s: %s\n%s", q, b.Base.Name, diff, v)
 	}
 }
 
-func (l *life) openStore(path string) *sqlstore.Store {
-	store, err := sqlstore.Open(l.ctx, sqlstore.Options{
-		DB: sqldb.Options{Path: path, Clock: l.now}, History: past.KeepAll, NoCompaction: true, CacheBytes: 1 << 20,
+func (sc *scenario) openStore(path string) *sqlstore.Store {
+	store, err := sqlstore.Open(sc.ctx, sqlstore.Options{
+		DB: sqldb.Options{Path: path, Clock: sc.now}, History: past.KeepAll, NoCompaction: true, CacheBytes: 1 << 20,
 	})
-	l.check(err)
+	sc.check(err)
 	return store
 }
 
-// judgePromoted returns the record that a promoted standby must equal. It has all stored writes, or a warning.
-func (v *view) judgePromoted(dir datadir.Dir, result *standby.Promoted, warnings []string) *record {
+// verifyPromoted returns the record that a promoted standby must equal. It has all stored writes, or a warning.
+func (v *view) verifyPromoted(dir datadir.Dir, result *standby.Promoted, warnings []string) *record {
 	store := v.openStore(dir.Store())
 	var id archive.ID
 	err := id.UnmarshalText([]byte(store.MadeFor()))
@@ -427,7 +428,7 @@ func (v *view) judgePromoted(dir datadir.Dir, result *standby.Promoted, warnings
 		v.t.Fatal("the promoted member has no descent")
 	}
 	got := v.owner(result.Timeline).at(d.Parent.Index)
-	latest := v.askLatest()
+	latest := v.latestTarget()
 	told := slices.ContainsFunc(warnings, func(w string) bool { return strings.Contains(w, fmt.Sprint("revision ", latest.want.revision)) })
 	silentLoss := got.revision != latest.want.revision && !told
 	if got.revision != result.SnapshotRevision || silentLoss {

@@ -20,21 +20,22 @@ import (
 	"keelson.io/keelson/sqlstore/wire"
 )
 
-// A rival is another timeline in the location that is no clone, and that no timeline has succeeded. It makes "latest"
-// ambiguous or wrong. Only a person knows which side counts, so the leader tells of a rival, and goes on.
+// otherSide is the other side of a split brain: a timeline in the location that is no clone, and that no timeline has
+// succeeded. It makes "latest" ambiguous or wrong. Only an operator knows which side counts, so the leader reports it,
+// and goes on.
 
-type rival struct {
+type otherSide struct {
 	catalog.Side
-	// kind is the label "side" of the metrics. It is empty for a log without a snapshot.
+	// kind is the label "side" of the metrics. It is empty for a WAL archive without a snapshot.
 	kind   string
 	stored time.Time // of its last file
 }
 
-// maxRivals is how many rivals the metrics name.
-const maxRivals = 10
+// maxOtherSides is how many other sides the metrics name.
+const maxOtherSides = 10
 
 // RecordBeside records that the cluster has a leader while another one has served. Only a quorum can commit the entry.
-// It tells all members, and it takes the stored log beyond the end that the other cluster has recorded, also if nobody
+// It tells all members, and it takes the WAL archive beyond the end that the other cluster has recorded, also if nobody
 // writes.
 func RecordBeside(ctx context.Context, log *raftlog.Log, now time.Time, other archive.ID) error {
 	request := rand.Uint64() | 1
@@ -42,15 +43,15 @@ func RecordBeside(ctx context.Context, log *raftlog.Log, now time.Time, other ar
 	return err
 }
 
-// findRivals looks for rivals in what the keeper has listed. It sends no request to the location.
-func (s *Shipper) findRivals(ctx context.Context, contents timeline.Contents, id archive.ID) error {
+// findOtherSides looks for other sides in what the keeper has listed. It sends no request to the location.
+func (s *Shipper) findOtherSides(ctx context.Context, contents timeline.Contents, id archive.ID) error {
 	c := catalog.Of(contents, s.Clock.Now()).Logged()
 	own := c.Timeline(id)
 	if own == nil { // until its first snapshot, nothing in the location says which timelines it has succeeded
 		return nil
 	}
 	me := &catalog.Member{ClusterID: own.Cluster(), Descent: own.Descent}
-	var rivals []rival
+	var others []otherSide
 	heads := c.Heads()
 	for _, t := range heads {
 		// The store may have come by way of a snapshot that names no timeline, and the catalog lacks those.
@@ -62,8 +63,8 @@ func (s *Shipper) findRivals(ctx context.Context, contents timeline.Contents, id
 		if !t.Related(own) {
 			kind = "foreign"
 		}
-		rivals = append(rivals, rival{side, kind, t.End().Time})
-		s.tell(me.SideOf(own), side)
+		others = append(others, otherSide{side, kind, t.End().Time})
+		s.logSplitBrain(me.SideOf(own), side)
 		unrecorded := side.Revision > s.Store.Revision() && !slices.Contains(s.Store.Beside(), side.ID.String())
 		if unrecorded || !slices.Contains(heads, own) {
 			if err := RecordBeside(ctx, s.Log, s.Clock.Now(), side.ID); err != nil {
@@ -74,10 +75,10 @@ func (s *Shipper) findRivals(ctx context.Context, contents timeline.Contents, id
 	for _, f := range c.Orphans() {
 		hidesLatest := f.Time.After(own.End().Time) || f.Revision > own.End().Revision
 		if hidesLatest && !tookOver(own, f.After.Timeline, f.Last()) {
-			rivals = append(rivals, rival{Side: catalog.Side{Timeline: f.After.Timeline}, stored: f.Time})
+			others = append(others, otherSide{Side: catalog.Side{Timeline: f.After.Timeline}, stored: f.Time})
 		}
 	}
-	s.exportRivals(me.SideOf(own), rivals)
+	s.exportOtherSides(me.SideOf(own), others)
 	return nil
 }
 
@@ -86,9 +87,9 @@ func tookOver(own *catalog.Timeline, other archive.ID, index uint64) bool {
 	return own.Descent != nil && index <= own.Descent.Ends[other]
 }
 
-// exportRivals replaces the rivals of the metrics. The last ones are named.
-func (s *Shipper) exportRivals(own catalog.Side, rivals []rival) {
-	s.Metrics.Rivals.Set(float64(len(rivals)))
+// exportOtherSides replaces the other sides in the metrics. The last ones are named.
+func (s *Shipper) exportOtherSides(own catalog.Side, others []otherSide) {
+	s.Metrics.Rivals.Set(float64(len(others)))
 	s.Metrics.RivalWrites.Reset()
 	s.Metrics.Sides.Reset()
 	s.Metrics.SideWrites.Reset()
@@ -98,7 +99,7 @@ func (s *Shipper) exportRivals(own catalog.Side, rivals []rival) {
 		s.Metrics.Sides.WithLabelValues(kind, id, members, catalog.Arguments(&s.Location)).Set(float64(side.Revision))
 		s.Metrics.SideWrites.WithLabelValues(id).Set(seconds(side.Written.UnixMilli()))
 	}
-	for _, r := range rivals[max(len(rivals)-maxRivals, 0):] {
+	for _, r := range others[max(len(others)-maxOtherSides, 0):] {
 		s.Metrics.RivalWrites.WithLabelValues(r.Timeline.String()).Set(seconds(r.stored.UnixMilli()))
 		if r.kind != "" {
 			export("own", own)
@@ -107,14 +108,14 @@ func (s *Shipper) exportRivals(own catalog.Side, rivals []rival) {
 	}
 }
 
-// tell logs a rival once.
-func (s *Shipper) tell(own, other catalog.Side) {
-	if s.told[other.Timeline] {
+// logSplitBrain writes to the server log, once for each other side.
+func (s *Shipper) logSplitBrain(own, other catalog.Side) {
+	if s.logged[other.Timeline] {
 		return
 	}
-	s.told[other.Timeline] = true
-	cure := fmt.Sprintf("Choose one. To keep this one, stop the other, and run: keelsonctl snapshot prune %s --drop-log %s",
+	s.logged[other.Timeline] = true
+	advice := fmt.Sprintf("Choose one. To keep this one, stop the other, and run: keelsonctl snapshot prune %s --drop-log %s",
 		catalog.Arguments(&s.Location), other.Timeline)
 	s.Logger.Error("a second cluster stores its log in the same place: stop the wrong one, or give it a place of its own",
-		zap.Stringer("this", own), zap.Stringer("other", other), zap.Stringer("its-timeline", other.Timeline), zap.String("do", cure))
+		zap.Stringer("this", own), zap.Stringer("other", other), zap.Stringer("its-timeline", other.Timeline), zap.String("do", advice))
 }

@@ -20,9 +20,9 @@ import (
 // maxPeriods is how many periods the metrics tell.
 const maxPeriods = 10
 
-// sighting is what a look at the location has shown of the cluster's timeline.
-type sighting struct {
-	// before is the position that was stored when the look began.
+// inspection is what a listing of the location has shown of the cluster's timeline.
+type inspection struct {
+	// before is the position that was stored when the inspection began.
 	before   timeline.Position
 	snapshot *archive.Manifest // the newest one, or nil
 	files    timeline.Files    // from the snapshot on
@@ -31,50 +31,50 @@ type sighting struct {
 	compared chan struct{}
 }
 
-// keep looks at the location, and merges and removes files, until ctx ends. Either may take minutes, so it runs beside
-// the shipping. Of the term it uses only the fields that connect the two.
-func (t *term) keep(ctx context.Context) {
+// maintain inspects the location, and merges and removes files, until ctx ends. Either may take minutes, so it runs
+// beside the shipping. Of the term it uses only the fields that connect the two.
+func (t *term) maintain(ctx context.Context) {
 	defer t.Metrics.Periods.Reset()
 	defer t.Metrics.OtherTimelines.Set(0)
 	defer t.Metrics.Files.Set(0)
-	defer t.exportRivals(catalog.Side{}, nil)
-	if t.surveying.take(ctx) != nil {
+	defer t.exportOtherSides(catalog.Side{}, nil)
+	if t.surveying.lock(ctx) != nil {
 		return
 	}
 	t.surveyor = new(timeline.Surveyor) // another leader may have changed the files
 	keeper := &timeline.Keeper{Clock: t.Clock, Retention: t.Retention, Surveyor: t.surveyor}
-	t.surveying.end()
+	t.surveying.unlock()
 	ticker := t.Clock.NewTicker(min(compareEvery*t.Interval, time.Minute))
 	defer ticker.Stop()
 	var last timeline.Tidied
 	for {
 		select {
 		case <-ticker.Chan():
-			// Only a leader that has compared the location with its log may remove files.
-			if t.lookAround(ctx, last.Contents.Files) {
+			// Only a leader that has compared the location with its WAL may remove files.
+			if t.inspectAndCompare(ctx, last.Contents.Files) {
 				last = t.tidy(ctx, keeper, last)
 			}
-		case <-t.look:
-			t.lookAround(ctx, last.Contents.Files)
+		case <-t.inspectNow:
+			t.inspectAndCompare(ctx, last.Contents.Files)
 		case <-ctx.Done():
 			return
 		}
 	}
 }
 
-// lookAround hands a sighting to the term, and says whether the location agrees with the log. known are the files
-// that the keeper has seen.
-func (t *term) lookAround(ctx context.Context, known timeline.Files) bool {
+// inspectAndCompare hands an inspection to the term, and says whether the location agrees with the WAL. known are the
+// files that the keeper has seen.
+func (t *term) inspectAndCompare(ctx context.Context, known timeline.Files) bool {
 	before := t.position.Load()
 	if before == nil || before.Timeline == 0 {
 		return false
 	}
-	seen := &sighting{before: *before, compared: make(chan struct{})}
+	seen := &inspection{before: *before, compared: make(chan struct{})}
 	known = known.Of(before.Timeline)
 	_, seen.fork = known.Fork()
-	seen.err = t.sight(ctx, seen, known)
+	seen.err = t.inspect(ctx, seen, known)
 	select {
-	case t.sightings <- seen:
+	case t.inspections <- seen:
 		<-seen.compared
 	case <-ctx.Done():
 		return false
@@ -82,8 +82,8 @@ func (t *term) lookAround(ctx context.Context, known timeline.Files) bool {
 	return seen.err == nil && t.base.known() == before.Timeline
 }
 
-// sight fills a sighting.
-func (s *Shipper) sight(ctx context.Context, seen *sighting, known timeline.Files) error {
+// inspect fills an inspection.
+func (s *Shipper) inspect(ctx context.Context, seen *inspection, known timeline.Files) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel() // ends the renewal of credentials
 	place, err := s.open(ctx)
@@ -141,10 +141,10 @@ func (s *Shipper) tidy(ctx context.Context, keeper *timeline.Keeper, last timeli
 }
 
 func (s *Shipper) tidyOnce(ctx context.Context, keeper *timeline.Keeper) (done timeline.Tidied, err error) {
-	if err := s.surveying.take(ctx); err != nil {
+	if err := s.surveying.lock(ctx); err != nil {
 		return done, err
 	}
-	defer s.surveying.end()
+	defer s.surveying.unlock()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel() // ends the renewal of credentials
 	if keeper.Place, err = s.open(ctx); err != nil {
@@ -169,15 +169,15 @@ func (s *Shipper) tidyOnce(ctx context.Context, keeper *timeline.Keeper) (done t
 	}
 	s.Metrics.OtherTimelines.Set(float64(len(done.Others)))
 	s.Metrics.Files.Set(float64(len(done.Contents.Files) + len(done.Contents.Snapshots)))
-	return done, s.findRivals(ctx, done.Contents, keeper.Timeline)
+	return done, s.findOtherSides(ctx, done.Contents, keeper.Timeline)
 }
 
-// Needs implements archive.LogNeeds for the schedule, without a listing of the whole log.
+// Needs implements archive.LogNeeds for the schedule, without a listing of the whole WAL archive.
 func (s *Shipper) Needs(ctx context.Context, place archive.Place, snapshots []*archive.Manifest) ([]string, error) {
-	if err := s.surveying.take(ctx); err != nil {
+	if err := s.surveying.lock(ctx); err != nil {
 		return nil, err
 	}
-	defer s.surveying.end()
+	defer s.surveying.unlock()
 	contents, err := s.surveyor.Survey(ctx, place)
 	return s.Retention.Needed(snapshots, contents.Files), err
 }
