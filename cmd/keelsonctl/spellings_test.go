@@ -43,11 +43,11 @@ func TestErrorsShowNoSecret(t *testing.T) {
 	}
 }
 
-// TestMistypedPlaces checks that no command takes a mistyped URL for a directory, or shows a password in it.
-func TestMistypedPlaces(t *testing.T) {
+// TestMistypedLocations checks that no command takes a mistyped URL for a directory, or shows a password in it.
+func TestMistypedLocations(t *testing.T) {
 	t.Chdir(t.TempDir())
-	for _, place := range []string{"s3:/typo/prod", "s3:typo", "s3//typo", "gs://bkt", "https://k:HUSH@host/bkt", "s3://k:HUSH/x@bkt", "s3:/k:HUSH@bkt"} {
-		for _, args := range [][]string{{"save", place, "--endpoints=127.0.0.1:1"}, {"ls", place}, {"prune", place, "--keep=1"}, {"verify", place + "/latest"}} {
+	for _, location := range []string{"s3:/typo/prod", "s3:typo", "s3//typo", "gs://bkt", "https://k:HUSH@host/bkt", "s3://k:HUSH/x@bkt", "s3:/k:HUSH@bkt"} {
+		for _, args := range [][]string{{"save", location, "--endpoints=127.0.0.1:1"}, {"ls", location}, {"prune", location, "--keep=1"}, {"verify", location + "/latest"}} {
 			code, _, errs := run(t, append([]string{"snapshot", "--s3-endpoint=127.0.0.1:1"}, args...)...)
 			if code != 1 || !strings.Contains(errs, "s3://BUCKET/FOLDER") || strings.Contains(errs, "HUSH") {
 				t.Errorf("%v: exit code %d: %s", args, code, errs)

@@ -21,11 +21,11 @@ func usageError(cmd *cobra.Command, err error) error {
 	return fmt.Errorf("%w\n%s", err, hint)
 }
 
-// tilde matches a flag whose folder begins with ~. A shell does not expand it after the equals sign.
+// tilde matches a flag whose directory begins with ~. A shell does not expand it after the equals sign.
 var tilde = regexp.MustCompile(`^(--(?:[a-z-]+-dir|to))=~(/|$)`)
 
 // cleanArguments returns the arguments without the carriage return that a script from Windows adds to the last one. It
-// refuses those that would create a folder with the name ~.
+// refuses those that would create a directory with the name ~.
 func cleanArguments(args []string) ([]string, error) {
 	clean := make([]string, len(args))
 	for i, arg := range args {

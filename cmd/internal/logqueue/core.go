@@ -27,7 +27,7 @@ type Options struct {
 	Clock   clockwork.Clock
 	Level   zapcore.LevelEnabler
 	Encoder zapcore.Encoder
-	// Write writes one line. It may block, and has nobody to tell of an error.
+	// Write writes one line. It may block, and can't report an error.
 	Write func(entry zapcore.Entry, line []byte)
 	// Dropped is called for each line that is lost.
 	Dropped func()
@@ -94,7 +94,7 @@ type queue struct {
 	mu      sync.Mutex
 	lines   []line
 	bytes   int
-	dropped int           // and not told of yet
+	dropped int           // and not reported yet
 	drained chan struct{} // closed when all lines are written; nil while no goroutine writes
 }
 
@@ -119,7 +119,8 @@ func (q *queue) add(l line) (alone bool) {
 		q.Dropped()
 		return false
 	}
-	q.lines, q.bytes = append(q.lines, l), q.bytes+l.text.Cap()
+	q.lines = append(q.lines, l)
+	q.bytes += l.text.Cap()
 	if q.drained != nil {
 		return false
 	}
@@ -140,7 +141,7 @@ func (q *queue) drain() {
 			l.text.Free()
 		}
 		if dropped > 0 {
-			q.tell(dropped)
+			q.reportDropped(dropped)
 		}
 	}
 }
@@ -161,8 +162,8 @@ func (q *queue) take() (lines []line, dropped int) {
 	return lines, dropped
 }
 
-// tell writes a line in the place of those that were dropped.
-func (q *queue) tell(dropped int) {
+// reportDropped writes a line in the place of those that were dropped.
+func (q *queue) reportDropped(dropped int) {
 	entry := zapcore.Entry{Level: zapcore.WarnLevel, Time: q.Clock.Now(), Message: "check the reader of this server log: lines were dropped"}
 	if text, err := q.Encoder.EncodeEntry(entry, []zapcore.Field{zap.Int("lines", dropped)}); err == nil {
 		q.Write(entry, text.Bytes())

@@ -7,8 +7,4 @@
 // writes. While the output keeps up, a caller waits for its line, so that a crash loses none. Otherwise lines wait in
 // memory, and those past a bound are dropped and counted (invariant 7 of ARCHITECTURE.md). The line with which the
 // process ends is never dropped.
-//
-// # Imports
-//
-// zap and clockwork.
 package logqueue

@@ -54,8 +54,8 @@ func (l *commandLine) assign(o option, text string, set func() error) error {
 	l.note(o)
 	name := cmp.Or(o.name, o.key)
 	other := l.written[o.id()]
-	rival := other.name != name && o.clean(other.text) != ""
-	if rival && o.clean(text) == "" {
+	setByOtherName := other.name != name && o.clean(other.text) != ""
+	if setByOtherName && o.clean(text) == "" {
 		return nil
 	}
 	before := o.value.String()
@@ -66,7 +66,7 @@ func (l *commandLine) assign(o option, text string, set func() error) error {
 	if err := set(); err != nil {
 		return err
 	}
-	return faultIf(rival && o.value.String() != before, "%s is the same setting and has another value: remove one of them", other.name)
+	return faultIf(setByOtherName && o.value.String() != before, "%s is the same setting and has another value: remove one of them", other.name)
 }
 
 // checkText returns an error for a text that is not meant as a value.

@@ -113,10 +113,10 @@ type Config struct {
 	Given map[string]bool // names of the options that the user has set
 	Notes []Note
 
-	foreign bool // the settings are those of another process: see Inspect
+	inspected bool // the settings are those of another process: see Inspect
 }
 
-// Note is a line for the log. It is written once the logger exists.
+// Note is a line for the server log. It is written once the logger exists.
 type Note struct {
 	Level  zapcore.Level
 	Text   string
@@ -136,8 +136,8 @@ func (c *Config) complete() error {
 	if c.DataDir == "" {
 		c.DataDir = c.Name + ".keelson"
 	}
-	if !c.foreign {
-		c.adviseHost()
+	if !c.inspected {
+		c.advertiseDefaultHost()
 	}
 	if !c.Given["initial-cluster"] {
 		c.InitialCluster = c.Name + "=" + strings.Join(c.InitialAdvertisePeerURLs.StringSlice(), ","+c.Name+"=")
@@ -187,15 +187,15 @@ func (c *Config) readHistory() (err error) {
 	return nil
 }
 
-// adviseHost advertises this machine's default address, as etcd does, if the member listens on 0.0.0.0 and no
+// advertiseDefaultHost advertises this machine's default address, as etcd does, if the member listens on 0.0.0.0 and no
 // advertised URL is set.
-func (c *Config) adviseHost() {
+func (c *Config) advertiseDefaultHost() {
 	for _, on := range []struct {
-		listen types.URLs
-		advise *types.URLs
-		def    string
+		listen    types.URLs
+		advertise *types.URLs
+		def       string
 	}{{c.ListenPeerURLs, &c.InitialAdvertisePeerURLs, defaultPeerURLs}, {c.ListenClientURLs, &c.AdvertiseClientURLs, defaultClientURLs}} {
-		if on.listen[0].Hostname() != "0.0.0.0" || on.advise.String() != on.def {
+		if on.listen[0].Hostname() != "0.0.0.0" || on.advertise.String() != on.def {
 			continue
 		}
 		host, err := netutil.GetDefaultHost()
@@ -204,7 +204,7 @@ func (c *Config) adviseHost() {
 			return
 		}
 		c.note("detected default host for advertise", zap.String("host", host))
-		*on.advise = types.URLs{{Scheme: (*on.advise)[0].Scheme, Host: net.JoinHostPort(host, on.listen[0].Port())}}
+		*on.advertise = types.URLs{{Scheme: (*on.advertise)[0].Scheme, Host: net.JoinHostPort(host, on.listen[0].Port())}}
 	}
 }
 
@@ -217,10 +217,11 @@ func faultIf(wrong bool, format string, args ...any) error {
 }
 
 func (c *Config) checkBootstrap() error {
+	usesDiscovery := c.DiscoverySRV != "" || len(c.Discovery.Endpoints) > 0
 	return errors.Join(
 		faultIf(c.Name == "", "--name is empty"),
 		c.checkDiscovery(),
-		faultIf(c.AutoJoin && (c.DiscoverySRV != "" || len(c.Discovery.Endpoints) > 0), "--auto-join needs the members in --initial-cluster, and no discovery"),
+		faultIf(c.AutoJoin && usesDiscovery, "--auto-join needs the members in --initial-cluster, and no discovery"),
 		faultIf(c.AutoJoin && !c.PreVote, "--auto-join needs --pre-vote: without it, a founder that is alone can't be told from one that has served"),
 		faultIf(c.MaxLearners <= 0 || c.MaxLearners > math.MaxInt32, "--max-learners=%d is not between 1 and %d", c.MaxLearners, math.MaxInt32),
 	)
@@ -289,7 +290,8 @@ func (c *Config) checkURLs() error {
 	for _, u := range c.InitialAdvertisePeerURLs {
 		// Members connect to a socket through rafthttp. It takes the URL's "host:port" for a file in the working
 		// directory.
-		faults = append(faults, faultIf(IsSocket(u) && (u.Port() == "" || u.Path != ""),
+		isHostAndPort := u.Port() != "" && u.Path == ""
+		faults = append(faults, faultIf(IsSocket(u) && !isHostAndPort,
 			"--initial-advertise-peer-urls: members can connect to a socket only as %s://host:port (%s)", u.Scheme, u.String()))
 	}
 	faults = append(faults,

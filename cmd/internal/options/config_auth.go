@@ -27,9 +27,10 @@ const jwtToken = "jwt"
 var jwtOptions = []string{"sign-method", "pub-key", "priv-key", "ttl"}
 
 func (c *Config) checkAuth() error {
+	costInRange := c.BcryptCost >= uint(bcrypt.MinCost) && c.BcryptCost <= uint(bcrypt.MaxCost)
 	return errors.Join(
 		c.readAuthToken(),
-		faultIf(c.BcryptCost != 0 && (c.BcryptCost < uint(bcrypt.MinCost) || c.BcryptCost > uint(bcrypt.MaxCost)),
+		faultIf(c.BcryptCost != 0 && !costInRange,
 			"--bcrypt-cost=%d is not between %d and %d", c.BcryptCost, bcrypt.MinCost, bcrypt.MaxCost),
 		faultIf(uint64(c.AuthTokenTTL) > uint64(math.MaxInt64/time.Second), "--auth-token-ttl=%d is too long", c.AuthTokenTTL),
 	)
@@ -47,7 +48,8 @@ func (c *Config) readAuthToken() error {
 	options := map[string]string{}
 	for _, item := range items[1:] {
 		name, value, named := strings.Cut(item, "=")
-		name, value = strings.ToLower(setting.Clean(name)), setting.Clean(value)
+		name = strings.ToLower(setting.Clean(name))
+		value = setting.Clean(value)
 		_, twice := options[name]
 		switch {
 		case kind != jwtToken:
@@ -70,16 +72,17 @@ func (c *Config) checkJWT(options map[string]string) error {
 		d, err := time.ParseDuration(ttl)
 		faults = append(faults, faultIf(err != nil || d <= 0, "--auth-token: ttl=%s is not a duration above 0, such as 5m", ttl))
 	}
-	if c.foreign {
+	if c.inspected {
 		return errors.Join(faults...)
 	}
 	shared := strings.HasPrefix(options["sign-method"], "HS") // the file's bytes are the key
 	for _, name := range []string{"pub-key", "priv-key"} {
 		path := options[name]
 		_, err := os.Stat(path)
+		mayBeKey := shared || !filepath.IsAbs(path) // the error of etcd's package would show it
 		switch {
 		case path == "":
-		case err != nil && (shared || !filepath.IsAbs(path)):
+		case err != nil && mayBeKey:
 			return fmt.Errorf("--auth-token: %s must be the path of a file: %w", name, errors.Unwrap(err))
 		case !shared:
 			faults = append(faults, CheckPlainPEM("--auth-token: "+name, path))

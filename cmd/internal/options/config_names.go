@@ -45,7 +45,8 @@ func (c *Config) checkNames() error {
 				"%s: %q is not a host: write names or addresses without scheme and port, separated by commas", list.flag, name))
 		}
 	}
-	c.HostWhitelist, c.CORS = asBrowsersSend(c.HostWhitelist), asBrowsersSend(c.CORS)
+	c.HostWhitelist = asBrowsersSend(c.HostWhitelist)
+	c.CORS = asBrowsersSend(c.CORS)
 	return errors.Join(faults...)
 }
 
@@ -60,15 +61,15 @@ func asBrowsersSend(names []string) []string {
 	return names
 }
 
-// checkFolders returns an error if the member would create its data in a folder that the user does not mean.
-func (l *commandLine) checkFolders() error {
+// checkDirs returns an error if the member would create its data in a directory that the user does not mean.
+func (l *commandLine) checkDirs() error {
 	data := cmp.Or(l.written["data-dir"].text, cmp.Or(l.written["name"].text, defaultName)+".keelson")
-	return errors.Join(checkFolder("data-dir", data, l.config.DataDir), checkFolder("wal-dir", l.written["wal-dir"].text, l.config.WALDir))
+	return errors.Join(checkDir("data-dir", data, l.config.DataDir), checkDir("wal-dir", l.written["wal-dir"].text, l.config.WALDir))
 }
 
-// checkFolder checks a path as the user has written it, and as it is used. etcd takes spaces and quotes around a path
+// checkDir checks a path as the user has written it, and as it is used. etcd takes spaces and quotes around a path
 // for a part of it. So a member's data can be there, and the member must not start empty beside it.
-func checkFolder(flag, written, used string) error {
+func checkDir(flag, written, used string) error {
 	exists := func(path string) bool {
 		_, err := os.Lstat(path)
 		return err == nil

@@ -104,15 +104,16 @@ func checkPair(prefix string, info transport.TLSInfo, auto bool) error {
 	fault((info.ClientCertFile == "") != (info.ClientKeyFile == ""),
 		"client-cert-file, --%sclient-key-file: ClientKeyFile and ClientCertFile must both be present or both absent: key: %v, cert: %v]",
 		prefix, info.ClientKeyFile, info.ClientCertFile)
-	made := auto && info.Empty() // the member generates its certificate, and asks nobody for one
+	selfSigned := auto && info.Empty() // the member generates its certificate, and asks nobody for one
 	restricted := info.CRLFile != "" || len(info.AllowedCNs)+len(info.AllowedHostnames) > 0
-	fault(info.ClientCertAuth && info.TrustedCAFile == "" && !made, "client-cert-auth needs --%strusted-ca-file", prefix)
-	fault(restricted && info.TrustedCAFile == "" && !made,
+	fault(info.ClientCertAuth && info.TrustedCAFile == "" && !selfSigned, "client-cert-auth needs --%strusted-ca-file", prefix)
+	fault(restricted && info.TrustedCAFile == "" && !selfSigned,
 		"trusted-ca-file is missing: without it nobody is asked for a certificate, and allowed names and revocation lists have no effect")
 	fault(len(info.AllowedCNs) > 0 && len(info.AllowedHostnames) > 0,
 		"cert-allowed-cn, --%scert-allowed-hostname: AllowedCNs and AllowedHostnames are mutually exclusive (cns=%q, hostnames=%q)",
 		prefix, info.AllowedCNs, info.AllowedHostnames)
-	fault(made && (restricted || info.ClientCertAuth || info.TrustedCAFile != ""),
+	verifiesClients := restricted || info.ClientCertAuth || info.TrustedCAFile != ""
+	fault(selfSigned && verifiesClients,
 		"auto-tls accepts every client: verifying certificates needs --%scert-file and --%skey-file", prefix, prefix)
 	return errors.Join(faults...)
 }

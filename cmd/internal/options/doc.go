@@ -6,13 +6,13 @@
 //
 // Place on the request's path: none. It runs once at the start, and opens no port and no store.
 //
-// A setting is one row in an options_*.go file. Its flag, its ETCD_ variable, its key in the configuration file, its
-// default, its help and the tests of all these follow from the row.
+// A setting is one row in an options_*.go file. Its flag, its environment variable, its key in the configuration
+// file, its default, its help and the tests of all these follow from the row.
 //
 //   - options.go reads flags and environment variables, file.go the configuration file. assign.go turns their texts
 //     into values.
 //   - config*.go check all settings, and report every fault at once.
 //   - inspect.go keeps the faults apart from the settings, for keelsonctl.
-//   - settings.go prepares the log's line with the settings.
+//   - settings.go prepares the line of the server log that shows the settings.
 //   - earlier.go has the names that settings had in earlier versions of etcd.
 package options

@@ -21,8 +21,8 @@ import (
 	"keelson.io/keelson/cmd/internal/setting"
 )
 
-// parseFile reads the settings from a file in etcd's format, YAML or JSON. Flags and variables are ignored, except for
-// those that have no key in the file. The faults of l are kept.
+// parseFile reads the settings from a file in etcd's format, YAML or JSON. Flags and environment variables are
+// ignored, except for those that have no key in the file. The faults of l are kept.
 func (l *commandLine) parseFile(path string, environ []string, read func(path string) ([]byte, error)) *commandLine {
 	f := newCommandLine()
 	f.faults = l.faults
@@ -46,15 +46,16 @@ func (l *commandLine) parseFile(path string, environ []string, read func(path st
 	return f
 }
 
-// inherit takes the flags and variables that have no key in the file, such as the revocation lists. It warns of the
-// others.
+// inherit takes the flags and environment variables that have no key in the file, such as the revocation lists. It
+// warns of the others.
 func (l *commandLine) inherit(flags *commandLine, environ []string) {
 	values := variables(environ)
 	var ignored []string
 	for _, o := range l.options {
 		name := variable(o.name)
+		isSetting := o.name != "config-file" && o.name != "version"
 		switch {
-		case o.name == noFlag || o.ignored || o.name == "config-file" || o.name == "version":
+		case o.name == noFlag || o.ignored || !isSetting:
 		case flags.given[o.name] && o.key == noKey:
 			_ = l.set(o, flags.written[o.id()].text) // flags has the fault
 		case flags.given[o.name]:
@@ -194,7 +195,7 @@ func (l *commandLine) setFrom(o option, given any) error {
 }
 
 // durationText returns a time of the file as a flag has it. A number counts nanoseconds. Only keelson's own keys take a
-// unit: etcd would refuse the file after the way back.
+// unit: etcd would refuse the file after a rollback.
 func (o option) durationText(given any) (string, error) {
 	if text, isText := given.(string); isText && o.own {
 		return text, nil
@@ -203,7 +204,8 @@ func (o option) durationText(given any) (string, error) {
 	if !isNumber(given) || err != nil {
 		return "", fmt.Errorf("%q is not a whole number of nanoseconds, as etcd's file wants", plain(given))
 	}
-	if n > 0 && n < int64(time.Millisecond) && !o.ignored && !o.anyTime {
+	belowMillisecond := n > 0 && n < int64(time.Millisecond)
+	if belowMillisecond && !o.ignored && !o.anyTime {
 		return "", fmt.Errorf("%d is less than a millisecond: etcd's file counts in nanoseconds, so a second is 1000000000", n)
 	}
 	return time.Duration(n).String(), nil

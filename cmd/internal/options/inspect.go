@@ -33,7 +33,7 @@ func Inspect(args, environ []string, read func(path string) ([]byte, error)) (*I
 	if l.unread != nil {
 		return nil, setting.HideError(l.unread)
 	}
-	l.config.foreign = true
+	l.config.inspected = true
 	l.fault(l.config.complete())
 	found := &Inspection{Config: l.config, Texts: map[string]string{}, Invalid: map[string]error{}}
 	found.Fault = setting.HideError(errors.Join(l.faults...))

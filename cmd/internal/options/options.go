@@ -108,7 +108,7 @@ func Parse(args, environ []string, out io.Writer) (*Config, error) {
 	}
 	l = l.parseRest(environ, os.ReadFile)
 	l.fault(l.config.complete())
-	l.fault(l.checkFolders())
+	l.fault(l.checkDirs())
 	if err := errors.Join(l.faults...); err != nil {
 		return nil, setting.HideError(err)
 	}

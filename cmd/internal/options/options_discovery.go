@@ -15,7 +15,7 @@ import (
 // discoveryProxy is a value of --discovery-fallback that etcd no longer supports.
 const discoveryProxy = "proxy"
 
-// discoveryOptions configure the discovery service, another cluster through which the founding members find each other.
+// discoveryOptions configure the discovery service, another cluster through which the initial members find each other.
 func (c *Config) discoveryOptions() []option {
 	c.Discovery.Secure = &clientv3.SecureConfig{}
 	c.Discovery.Auth = &clientv3.AuthConfig{}
@@ -45,7 +45,7 @@ func (c *Config) discoveryOptions() []option {
 	}
 }
 
-// checkDiscovery returns an error if the flags name more than one way to find the founding members, or configure one
+// checkDiscovery returns an error if the flags name more than one way to find the initial members, or configure one
 // way incompletely. The texts are etcd's.
 func (c *Config) checkDiscovery() error {
 	ways := 0

@@ -33,7 +33,8 @@ func TestEncryptionSettings(t *testing.T) {
 		}
 		return path
 	}
-	const scheduled, to = "--snapshot-schedule=@daily --snapshot-dir=d", " --snapshot-encrypt-to="
+	const scheduled = "--snapshot-schedule=@daily --snapshot-dir=d"
+	const to = " --snapshot-encrypt-to="
 	config := func(list string) string {
 		return "--config-file=" + write("snapshot-schedule: '@daily'\nsnapshot-dir: d\nsnapshot-encrypt-to: "+list)
 	}

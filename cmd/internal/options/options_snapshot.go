@@ -22,7 +22,7 @@ import (
 type Snapshots struct {
 	Schedule, Format, Retention string
 	Location                    archive.Location
-	Log                         Shipping
+	Log                         WALArchive
 
 	Times  schedule.Times
 	Policy archive.Policy
@@ -50,12 +50,12 @@ func (c *Config) checkSnapshots() error {
 	return errors.Join(c.Snapshots.check(), c.Snapshots.Log.check(c.Snapshots.Schedule != ""), c.checkCredentials())
 }
 
-// checkCredentials returns the faults of the files of keys, but only to a member that founds a cluster: somebody has
-// just typed its flags, and no data depend on it. All other members serve, and their schedule logs and counts the
+// checkCredentials returns the faults of the files of keys, but only to a member that bootstraps a cluster: somebody
+// has just typed its flags, and no data depend on it. All other members serve, and their schedule logs and counts the
 // failure.
 func (c *Config) checkCredentials() error {
 	location := c.Snapshots.Location
-	if c.foreign || c.InitialClusterState != ClusterNew {
+	if c.inspected || c.InitialClusterState != ClusterNew {
 		return nil
 	}
 	if _, err := os.Stat(c.Dir().Snap()); !errors.Is(err, fs.ErrNotExist) {
@@ -79,42 +79,43 @@ func (c *Config) checkCredentials() error {
 // check lists the faults of the settings themselves. It looks at no file.
 func (s *Snapshots) check() error {
 	if lookup := &s.Location.S3.BucketLookup; strings.EqualFold(*lookup, "auto") {
-		*lookup = "" // the default names no place
+		*lookup = "" // the default names no backup location
 	}
 	where := archive.Location{Dir: s.Location.Dir, S3: s.Location.S3}
-	placed := where != archive.Location{}
+	hasLocation := where != archive.Location{}
+	hasBucket := s.Location.S3.Endpoint != "" && s.Location.S3.Bucket != ""
 	switch {
 	case s.Schedule == "" && s.Location.EncryptTo != "":
 		return errors.New("--snapshot-encrypt-to needs --snapshot-schedule: it does not encrypt the data directory, or what etcdctl saves")
-	case s.Schedule == "" && !placed:
+	case s.Schedule == "" && !hasLocation:
 		return nil
 	case s.Schedule == "":
 		return errors.New("snapshots have a place but no schedule: set --snapshot-schedule, for example to '@every 6h'")
-	case !placed:
+	case !hasLocation:
 		return errors.New("--snapshot-schedule needs a place: set --snapshot-dir, or --snapshot-s3-endpoint and --snapshot-s3-bucket")
 	case s.Location.Dir != "" && s.Location.S3 != archive.S3{}:
 		return errors.New("--snapshot-dir and --snapshot-s3-* are both set: choose one place")
-	case s.Location.Dir == "" && (s.Location.S3.Endpoint == "" || s.Location.S3.Bucket == ""):
+	case s.Location.Dir == "" && !hasBucket:
 		return errors.New("snapshots in S3 need both --snapshot-s3-endpoint and --snapshot-s3-bucket")
 	}
 	s.Location.Session = new(archive.Session)
-	var times, policy error
-	if s.Times, times = schedule.ParseTimes(s.Schedule); times != nil {
-		times = errors.Join(errors.New("--snapshot-schedule is invalid"), times)
+	var timesErr, policyErr error
+	if s.Times, timesErr = schedule.ParseTimes(s.Schedule); timesErr != nil {
+		timesErr = errors.Join(errors.New("--snapshot-schedule is invalid"), timesErr)
 	}
-	s.Policy, policy = archive.ParsePolicy(s.Retention)
-	place := where.Check()
-	if place != nil && s.Location.Dir != "" {
-		place = fmt.Errorf("--snapshot-dir takes a folder, and --snapshot-s3-endpoint, --snapshot-s3-bucket and --snapshot-s3-folder a place in S3: %w", place)
-	} else if place != nil {
-		place = fmt.Errorf("--snapshot-s3-*: %w", place)
+	s.Policy, policyErr = archive.ParsePolicy(s.Retention)
+	locationErr := where.Check()
+	if locationErr != nil && s.Location.Dir != "" {
+		locationErr = fmt.Errorf("--snapshot-dir takes a folder, and --snapshot-s3-endpoint, --snapshot-s3-bucket and --snapshot-s3-folder a place in S3: %w", locationErr)
+	} else if locationErr != nil {
+		locationErr = fmt.Errorf("--snapshot-s3-*: %w", locationErr)
 	}
-	if place == nil {
-		if place = s.Location.Check(); place != nil {
-			place = fmt.Errorf("--snapshot-encrypt-to: %w", place)
+	if locationErr == nil {
+		if locationErr = s.Location.Check(); locationErr != nil {
+			locationErr = fmt.Errorf("--snapshot-encrypt-to: %w", locationErr)
 		}
 	}
-	return errors.Join(times, policy, place)
+	return errors.Join(timesErr, policyErr, locationErr)
 }
 
 // ThinsAtOnce says whether a snapshot may be pruned as soon as the next one is made within the same hour.

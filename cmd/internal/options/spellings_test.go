@@ -26,7 +26,8 @@ func settingsOf(args ...string) (values map[string]any, log string, err error) {
 		for _, f := range n.Fields {
 			f.AddTo(line)
 		}
-		values, log = line.Fields, log+fmt.Sprintln(n.Text, line.Fields) // the settings come last
+		values = line.Fields // the settings come last
+		log += fmt.Sprintln(n.Text, line.Fields)
 	}
 	delete(values, "config-file")
 	return values, log, nil
@@ -134,8 +135,8 @@ func TestFlagsThatWouldMeanSomethingElse(t *testing.T) {
 	}
 }
 
-// TestDataInAMisspelledFolder checks that a member does not start empty beside the folder that has its data.
-func TestDataInAMisspelledFolder(t *testing.T) {
+// TestDataInAMisspelledDirectory checks that a member does not start empty beside the folder that has its data.
+func TestDataInAMisspelledDirectory(t *testing.T) {
 	for _, test := range []struct{ name, value, folder string }{
 		{"ETCD_DATA_DIR", "data\r", "data\r"}, {"ETCD_DATA_DIR", `"data"`, `"data"`}, {"ETCD_WAL_DIR", `""`, `""`}, {"ETCD_NAME", "a\r", "a\r.keelson"},
 	} {
@@ -156,7 +157,8 @@ func TestDataInAMisspelledFolder(t *testing.T) {
 }
 
 func TestOrdinarySpellingsOfTheFile(t *testing.T) {
-	const head, tail = "heartbeat-interval: 50\n", "peer-transport-security:\n  trusted-ca-file: ca\n  allowed-cn: [a, b]\n"
+	const head = "heartbeat-interval: 50\n"
+	const tail = "peer-transport-security:\n  trusted-ca-file: ca\n  allowed-cn: [a, b]\n"
 	want, _, err := settingsOf("--config-file", writeFile(t, head+tail))
 	if err != nil {
 		t.Fatal(err)

@@ -36,7 +36,9 @@ func TestAddressesWithPasswords(t *testing.T) {
 			if CheckAddresses(list) == nil {
 				t.Errorf("%s is taken", list)
 			}
-			if got := Hide("open " + list + ": no"); strings.Contains(form, "://") && (strings.Contains(got, "hun") || strings.Contains(got, "ter2")) {
+			got := Hide("open " + list + ": no")
+			showsPassword := strings.Contains(got, "hun") || strings.Contains(got, "ter2")
+			if strings.Contains(form, "://") && showsPassword {
 				t.Errorf("%s is shown as %s", list, got)
 			}
 		}

@@ -12,8 +12,8 @@ import (
 // quotes are the pairs of marks that may enclose a value.
 var quotes = [][2]string{{`"`, `"`}, {"'", "'"}, {"“", "”"}, {"‘", "’"}}
 
-// Clean returns a value without the spaces, line ends, byte order marks and quotes around it. They arrive from files of
-// variables that were saved on Windows, and wherever no shell has read the command.
+// Clean returns a value without the spaces, line ends, byte order marks and quotes around it. They arrive from
+// environment files that were saved on Windows, and wherever no shell has read the command.
 func Clean(text string) string {
 	text = strings.TrimFunc(text, invisible)
 	for _, pair := range quotes {
@@ -28,7 +28,7 @@ func Clean(text string) string {
 
 func invisible(r rune) bool { return unicode.IsSpace(r) || r == '\ufeff' || r == '\u200b' }
 
-// CleanPassword returns a password without the carriage return of a file of variables. Spaces and quotes may be a part
+// CleanPassword returns a password without the carriage return of an environment file. Spaces and quotes may be a part
 // of it.
 func CleanPassword(text string) string { return strings.TrimSuffix(text, "\r") }
 
@@ -49,7 +49,10 @@ func CheckAddresses(list string) error {
 			address = Clean(url) // as in --initial-cluster
 		}
 		socket := strings.HasPrefix(address, "unix:") || strings.HasPrefix(address, "unixs:")
-		if strings.Contains(address, "@") && (!socket || Hide(address) != address) {
+		if socket && Hide(address) == address { // the name of a socket may have an at sign
+			continue
+		}
+		if strings.Contains(address, "@") {
 			return errors.New("an address must not contain a user or a password")
 		}
 	}

@@ -94,7 +94,7 @@ func JSON(value any, prefix, indent string) ([]byte, error) {
 	}
 	var escaped []byte
 	for { // such characters can only be in strings
-		i := bytes.IndexFunc(data, isCommand)
+		i := bytes.IndexFunc(data, isTerminalControl)
 		if i < 0 && escaped == nil {
 			return data, nil
 		} else if i < 0 {
@@ -190,10 +190,16 @@ func yamlText(text string) string {
 	if !utf8.ValidString(text) {
 		text = string([]rune(text)) // as in JSON
 	}
-	if text == "<<" || strings.ContainsFunc(text, func(r rune) bool {
-		return r > unicode.MaxLatin1 && (r == '\ufeff' || unicode.In(r, unicode.Zl, unicode.Zp, unicode.Bidi_Control))
-	}) {
+	if text == "<<" || strings.ContainsFunc(text, needsQuotes) {
 		return quoteMark + hex.EncodeToString([]byte(strconv.Quote(text))) + quoteMark
 	}
 	return text
+}
+
+// needsQuotes says whether a character is a byte order mark, one of Unicode's line breaks, or a mark of direction.
+func needsQuotes(r rune) bool {
+	if r <= unicode.MaxLatin1 {
+		return false
+	}
+	return r == '\ufeff' || unicode.In(r, unicode.Zl, unicode.Zp, unicode.Bidi_Control)
 }

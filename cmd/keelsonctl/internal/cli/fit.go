@@ -103,11 +103,12 @@ func (w Widths) WriteFitted(out io.Writer, row []string, width int) error {
 			head := cell[:min(len(cell), utf8.UTFMax*width)]
 			part := cmp.Or(runewidth.Truncate(head, width-at, ""), cell[:first])
 			text.WriteString(part + "\n" + rowIndent)
-			cell, left = cell[len(part):], left-runewidth.StringWidth(part)
+			cell = cell[len(part):]
+			left -= runewidth.StringWidth(part)
 		}
 		text.WriteString(cell)
 		used = at + cellWidth(cell)
-		column = column + w[i] + narrowGap
+		column += w[i] + narrowGap
 	}
 	_, err := io.WriteString(out, text.String()+"\n")
 	return err

@@ -11,9 +11,12 @@ import (
 	"unicode/utf8"
 )
 
-// isCommand says whether a terminal would obey a character. Lines and tabs are part of a text.
-func isCommand(r rune) bool {
-	return unicode.IsControl(r) && r != '\n' && r != '\t' || r > unicode.MaxLatin1 && unicode.Is(unicode.Bidi_Control, r)
+// isTerminalControl says whether a terminal would obey a character. Lines and tabs are part of a text.
+func isTerminalControl(r rune) bool {
+	if r > unicode.MaxLatin1 {
+		return unicode.Is(unicode.Bidi_Control, r)
+	}
+	return unicode.IsControl(r) && r != '\n' && r != '\t'
 }
 
 // Guarded returns streams through which no escape sequence reaches a terminal. Standard output stays as it is if it
@@ -41,11 +44,12 @@ func (g *guard) Write(data []byte) (int, error) {
 	g.begun = nil
 	for i := max(len(text)-utf8.UTFMax+1, 0); i < len(text); i++ {
 		if !utf8.FullRune(text[i:]) {
-			text, g.begun = text[:i], bytes.Clone(text[i:])
+			g.begun = bytes.Clone(text[i:])
+			text = text[:i]
 		}
 	}
 	_, err := g.out.Write(bytes.Map(func(r rune) rune {
-		if isCommand(r) {
+		if isTerminalControl(r) {
 			return unicode.ReplacementChar
 		}
 		return r

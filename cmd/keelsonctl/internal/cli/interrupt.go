@@ -12,8 +12,8 @@ import (
 	"time"
 )
 
-// patience is the time that work has to end by itself after its command was interrupted.
-const patience = 500 * time.Millisecond
+// gracePeriod is the time that work has to end by itself after its command was interrupted.
+const gracePeriod = 500 * time.Millisecond
 
 // errAbandoned marks the error of work that still runs.
 var errAbandoned = errors.New("interrupted")
@@ -31,7 +31,7 @@ func Await(ctx context.Context, work func() error) error {
 	select {
 	case err := <-result:
 		return err
-	case <-time.After(patience):
+	case <-time.After(gracePeriod):
 		return errAbandoned
 	}
 }

@@ -175,7 +175,8 @@ func (w Widths) Line(row []string, gap int) string {
 	var cells []string
 	for i, cell := range row {
 		if w[i] > 0 {
-			shown, cells = append(shown, w[i]), append(cells, shorten(Printable(cell), w[i]))
+			shown = append(shown, w[i])
+			cells = append(cells, shorten(Printable(cell), w[i]))
 		}
 	}
 	return shown.join(cells, gap)

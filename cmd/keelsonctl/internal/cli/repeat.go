@@ -44,9 +44,11 @@ func Repeat(flags *pflag.FlagSet, wanted func(name string) bool) (words []string
 	return words
 }
 
-// FlagWord returns a flag with its value, quoted. A path is made whole, since the other shell may be in another folder.
+// FlagWord returns a flag with its value, quoted. A path is made absolute, since the other shell may have another
+// working directory.
 func FlagWord(name, value string) string {
-	if slices.Contains(paths, name) && value != "" && !filepath.IsAbs(value) && !strings.Contains(value, "://") {
+	isRelative := value != "" && !filepath.IsAbs(value) && !strings.Contains(value, "://")
+	if isRelative && slices.Contains(paths, name) {
 		if dir, err := os.Getwd(); err == nil {
 			value = dir + string(filepath.Separator) + value // Join would resolve ".." without regard to links
 		}

@@ -29,7 +29,7 @@ import (
 	"keelson.io/keelson/sqlstore/archive/pemfile"
 )
 
-// Connection says how to reach a cluster. Flags, variables and defaults are etcdctl's.
+// Connection says how to reach a cluster. Flags, environment variables and defaults are etcdctl's.
 type Connection struct {
 	flags *pflag.FlagSet
 
@@ -79,7 +79,7 @@ func (c *Connection) makeFlags() {
 	f.DurationVar(&c.keepAliveTTL, "keepalive-timeout", 6*time.Second, "Time limit for the answer to such a check.")
 }
 
-// variable returns the name of etcdctl's variable for a flag, such as ETCDCTL_ENDPOINTS.
+// variable returns the name of etcdctl's environment variable for a flag, such as ETCDCTL_ENDPOINTS.
 func variable(flag string) string {
 	return "ETCDCTL_" + strings.ToUpper(strings.ReplaceAll(flag, "-", "_"))
 }
@@ -97,7 +97,8 @@ func (c *Connection) ReadEnvironment() error {
 		name := variable(f.Name)
 		clean := setting.Clean
 		// Quotes may be a part of a password, but no name begins with one.
-		if f.Name == "password" || f.Name == "user" && strings.IndexAny(os.Getenv(name), `"'`) != 0 {
+		isUnquotedUser := f.Name == "user" && strings.IndexAny(os.Getenv(name), `"'`) != 0
+		if f.Name == "password" || isUnquotedUser {
 			clean = setting.CleanPassword
 		}
 		if value := clean(os.Getenv(name)); value != "" && !f.Changed {
@@ -210,7 +211,8 @@ func (c *Connection) awaitAnswer(ctx context.Context, client *clientv3.Client) (
 		answers[i] = make(chan error, 1)
 		go func() {
 			_, err := c.Status(ctx, client, endpoint)
-			if err != nil && (c.user == "" || !Refused(err)) { // the user has not logged in yet
+			needsLogin := c.user != "" && Refused(err) // the server has answered, but the user has not logged in yet
+			if err != nil && !needsLogin {
 				answers[i] <- c.Explain(endpoint, err)
 				return
 			}
@@ -244,10 +246,13 @@ func (c *Connection) Status(ctx context.Context, client *clientv3.Client, endpoi
 
 // secure says whether a flag or an endpoint asks for TLS.
 func (c *Connection) secure() bool {
-	return !c.insecure || c.skipVerify || !c.TLS.Empty() || c.TLS.TrustedCAFile != "" ||
-		slices.ContainsFunc(c.Endpoints, func(endpoint string) bool {
-			return strings.HasPrefix(endpoint, "https://") || strings.HasPrefix(endpoint, "unixs://")
-		})
+	hasFiles := !c.TLS.Empty() || c.TLS.TrustedCAFile != ""
+	if !c.insecure || c.skipVerify || hasFiles {
+		return true
+	}
+	return slices.ContainsFunc(c.Endpoints, func(endpoint string) bool {
+		return strings.HasPrefix(endpoint, "https://") || strings.HasPrefix(endpoint, "unixs://")
+	})
 }
 
 // ClientTLS returns nil if the connection is not to be secure.

@@ -28,7 +28,8 @@ func TestConnectionFromEnvironment(t *testing.T) {
 	t.Setenv("ETCDCTL_ENDPOINTS", "a:1,b:2")
 	t.Setenv("ETCDCTL_DIAL_TIMEOUT", "3s")
 	var c Connection
-	cmd, other := new(cobra.Command), new(cobra.Command)
+	cmd := new(cobra.Command)
+	other := new(cobra.Command)
 	c.AddFlags(cmd.Flags())
 	c.AddFlags(other.Flags()) // all commands get the flags, and one is run
 	if err := cmd.ParseFlags([]string{"--dial-timeout=4s"}); err != nil {

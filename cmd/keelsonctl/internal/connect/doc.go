@@ -1,5 +1,5 @@
 // Copyright 2026 The keelson Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Package connect makes a client from etcdctl's flags and variables, and explains why a request has failed.
+// Package connect makes a client from etcdctl's flags and environment variables, and explains why a request has failed.
 package connect

@@ -14,7 +14,8 @@ import (
 )
 
 func TestVariablesAsFilesHaveThem(t *testing.T) {
-	ca, other := harness.NewAuthority(t, "ca"), harness.NewAuthority(t, "other")
+	ca := harness.NewAuthority(t, "ca")
+	other := harness.NewAuthority(t, "other")
 	pair := ca.Issue(harness.Leaf{CN: "client"})
 	both := ca.Pool()
 	both.AppendCertsFromPEM(other.PEM())

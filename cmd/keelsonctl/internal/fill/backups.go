@@ -17,7 +17,7 @@ import (
 
 const s3Scheme = "s3://"
 
-// location returns the member's backup location as a PLACE. It is empty if there is none.
+// location returns the member's backup location as a command's argument. It is empty if there is none.
 func (f *filler) location() (string, error) {
 	l := &f.m.Snapshots.Location
 	if err := f.m.Known("snapshot-dir", "snapshot-s3-bucket", "snapshot-s3-folder"); err != nil {
@@ -36,26 +36,26 @@ func (f *filler) location() (string, error) {
 	return dir, nil
 }
 
-// placeArgument returns the arguments of a command that was given none.
-func (f *filler) placeArgument() ([]string, error) {
-	place, err := f.location()
-	if err == nil && place != "" && f.m.Snapshots.Location.Dir != "" {
-		_, err = os.Stat(place) // root must not create the folder to which the member writes
+// defaultArguments returns the arguments of a command that was given none.
+func (f *filler) defaultArguments() ([]string, error) {
+	location, err := f.location()
+	if err == nil && location != "" && f.m.Snapshots.Location.Dir != "" {
+		_, err = os.Stat(location) // root must not create the directory to which the member writes
 	}
 	switch {
-	case err != nil && f.place == optionalPlace:
+	case err != nil && f.argument == optionalLocation:
 		f.env.Warn(fmt.Sprintf("the member's backups are not used: %v", err))
 		return nil, nil
 	case err != nil:
 		return nil, fmt.Errorf("name the backups as an argument: %w", err)
-	case place == "" && f.place == requiredPlace:
+	case location == "" && f.argument == requiredLocation:
 		return nil, fmt.Errorf("name the backups as an argument: as far as %s says, the member stores none", f.m.File)
-	case place == "":
+	case location == "":
 		return nil, nil
 	case f.has("at") && !f.given("at") && f.text("follow") != "true":
 		return nil, errors.New("give the moment by --at, such as --at latest, or name a snapshot")
 	}
-	return []string{place}, nil
+	return []string{location}, nil
 }
 
 // lateLocation is cli.Env.Backups.
@@ -65,14 +65,14 @@ func (f *filler) lateLocation() (string, error) {
 			return "", err
 		}
 	}
-	place, err := f.location()
+	location, err := f.location()
 	if err == nil {
-		err = f.reachBucket([]string{place})
+		err = f.reachBucket([]string{location})
 	}
 	if err == nil && f.m.Snapshots.Location.EncryptTo != "" && !f.given("identity") {
 		err = errors.New("give the private key by --identity: they are encrypted")
 	}
-	return place, err
+	return location, err
 }
 
 // reachBucket fills what a command needs to read the member's backups, and to write beside them. Another bucket does
@@ -82,24 +82,25 @@ func (f *filler) reachBucket(args []string) error {
 		return nil
 	}
 	var buckets []string
-	for _, place := range append([]string{f.text("snapshot"), f.text("fallback")}, args...) {
-		if strings.HasPrefix(strings.ToLower(place), s3Scheme) {
-			bucket, _, _ := strings.Cut(place[len(s3Scheme):], "/")
+	for _, location := range append([]string{f.text("snapshot"), f.text("fallback")}, args...) {
+		if strings.HasPrefix(strings.ToLower(location), s3Scheme) {
+			bucket, _, _ := strings.Cut(location[len(s3Scheme):], "/")
 			buckets = append(buckets, bucket)
 		}
 	}
 	if f.m == nil && len(buckets) > 0 && !f.hasKeys() {
-		f.try()
+		f.findOrWarn()
 	}
 	if f.m == nil {
 		return nil
 	}
 	s3 := &f.m.Snapshots.Location.S3
-	if !slices.Contains(buckets, s3.Bucket) || f.given("s3-endpoint") && server(f.text("s3-endpoint")) != server(s3.Endpoint) {
+	isOtherServer := f.given("s3-endpoint") && normalizeEndpoint(f.text("s3-endpoint")) != normalizeEndpoint(s3.Endpoint)
+	if !slices.Contains(buckets, s3.Bucket) || isOtherServer {
 		return f.identity()
 	}
 	if s3.Endpoint == "" && !f.given("s3-endpoint") { // the member's keys must not go to another server
-		return f.ask("s3-endpoint", cmp.Or(f.m.Known("snapshot-s3-endpoint"), errors.New("the bucket has no --snapshot-s3-endpoint")))
+		return f.askForFlag("s3-endpoint", cmp.Or(f.m.Known("snapshot-s3-endpoint"), errors.New("the bucket has no --snapshot-s3-endpoint")))
 	}
 	return errors.Join(f.takeS3("endpoint", s3.Endpoint), f.takeS3("region", s3.Region), f.takeS3("bucket-lookup-type", s3.BucketLookup),
 		f.takeFile("s3-ca-file", "snapshot-s3-ca-file", s3.CAFile), f.keys(), f.encryption(), f.identity())
@@ -110,14 +111,14 @@ func (f *filler) takeS3(name, value string) error {
 	return f.take("s3-"+name, "snapshot-s3-"+name, value)
 }
 
-// server returns one spelling of the URL of an S3 server.
-func server(url string) string {
+// normalizeEndpoint returns one spelling of the URL of an S3 server.
+func normalizeEndpoint(url string) string {
 	return strings.TrimPrefix(strings.TrimRight(strings.ToLower(url), "/"), "https://")
 }
 
 // hasKeys says whether the user has given keys for S3, or a way to get some.
 func (f *filler) hasKeys() bool {
-	return f.given("s3-credentials-file", "s3-role") || exported("AWS_ACCESS_KEY_ID", "AWS_ACCESS_KEY")
+	return f.given("s3-credentials-file", "s3-role") || inEnvironment("AWS_ACCESS_KEY_ID", "AWS_ACCESS_KEY")
 }
 
 // keys fills the member's way to its keys for S3. It is taken whole or not at all: a key of the user does not go with a
@@ -130,7 +131,7 @@ func (f *filler) keys() error {
 	err := errors.Join(f.takeFile("s3-credentials-file", "snapshot-s3-credentials-file", s3.CredentialsFile),
 		f.takeS3("role", s3.Role), f.takeS3("role-endpoint", s3.RoleEndpoint))
 	for name, value := range f.m.Variables {
-		if !strings.HasPrefix(name, "AWS_") || exported(name) {
+		if !strings.HasPrefix(name, "AWS_") || inEnvironment(name) {
 			continue
 		}
 		if strings.HasSuffix(name, "_FILE") {
@@ -162,7 +163,7 @@ func (f *filler) encryption() (err error) {
 		if strings.HasPrefix(recipient, "/") { // the others are keys
 			path, failed := f.m.Path(recipient)
 			if failed = cmp.Or(failed, settings.CheckFile(path)); failed != nil {
-				return f.ask("encrypt-to", failed)
+				return f.askForFlag("encrypt-to", failed)
 			}
 			recipients[i] = path
 		}

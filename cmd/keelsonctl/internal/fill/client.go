@@ -13,7 +13,14 @@ import (
 
 // asksMember says whether the command connects to --endpoints.
 func (f *filler) asksMember() bool {
-	return f.has("endpoints") && !f.given("snapshot") && (!f.given("data-dir") || f.env.Connection.NamesEndpoints() && !f.has("snapshot"))
+	if !f.has("endpoints") || f.given("snapshot") {
+		return false
+	}
+	if !f.given("data-dir") {
+		return true
+	}
+	// A command with --snapshot reads only one source. Others, such as doctor, also connect if endpoints are named.
+	return f.env.Connection.NamesEndpoints() && !f.has("snapshot")
 }
 
 // connection fills --endpoints and the files for TLS.
@@ -36,13 +43,13 @@ func (f *filler) connection(args []string) error {
 		return nil
 	}
 	c := &f.env.Connection
-	if err := c.ReadEnvironment(); err != nil { // the flags of its variables then count as given
+	if err := c.ReadEnvironment(); err != nil { // the flags of its environment variables then count as given
 		return err
 	}
 	own, unknown := f.m.FindEndpoint()
 	if f.has("endpoints") {
 		if unknown != nil && !f.given("endpoints") && f.asksMember() {
-			return f.ask("endpoints", unknown)
+			return f.askForFlag("endpoints", unknown)
 		}
 		if err := f.set("endpoints", own); err != nil {
 			return err

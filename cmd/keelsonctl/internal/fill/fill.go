@@ -17,33 +17,33 @@ import (
 	"keelson.io/keelson/cmd/keelsonctl/internal/settings"
 )
 
-// wants is what a command takes beyond the connection and the flags for S3, which every command takes that has them.
-type wants struct {
-	place    place
+// rules say what a command takes beyond the connection and the flags for S3, which every command takes that has them.
+type rules struct {
+	argument locationArgument
 	member   func(*filler) error
 	needsDir bool // it fails without --data-dir
 	onNode   bool // it stops or starts the member, as others do with --restart
 	compares bool // its exit code 1 is a result
 }
 
-// place says whether a command's argument is the member's backup location, if it is left out.
-type place int
+// locationArgument says whether a command's argument is the member's backup location, if it is left out.
+type locationArgument int
 
 const (
-	noPlace place = iota
-	optionalPlace
-	requiredPlace
+	noLocation locationArgument = iota
+	optionalLocation
+	requiredLocation
 )
 
-// commands has the wants by the commands' names. "snapshot save" and "snapshot prune" add and remove backups, so the
-// user names their place. For the commands that read objects, --data-dir means a member that does not run.
-var commands = map[string]wants{
-	"doctor":            {member: (*filler).examined, compares: true},
-	"recover":           {place: optionalPlace, member: (*filler).survivor, needsDir: true},
-	"snapshot ls":       {place: requiredPlace},
-	"snapshot rehearse": {place: requiredPlace},
-	"snapshot restore":  {place: requiredPlace, member: (*filler).restored},
-	"snapshot promote":  {place: optionalPlace, member: (*filler).founder, needsDir: true},
+// commands has the rules by the commands' names. "snapshot save" and "snapshot prune" add and remove backups, so the
+// user names their backup location. For the commands that read objects, --data-dir means a member that does not run.
+var commands = map[string]rules{
+	"doctor":            {member: (*filler).forDoctor, compares: true},
+	"recover":           {argument: optionalLocation, member: (*filler).forRecover, needsDir: true},
+	"snapshot ls":       {argument: requiredLocation},
+	"snapshot rehearse": {argument: requiredLocation},
+	"snapshot restore":  {argument: requiredLocation, member: (*filler).forRestore},
+	"snapshot promote":  {argument: optionalLocation, member: (*filler).initialMember, needsDir: true},
 	"node stop":         {onNode: true},
 	"node start":        {onNode: true},
 	"node join":         {onNode: true},
@@ -53,7 +53,7 @@ var commands = map[string]wants{
 }
 
 // Install adds --settings to the root command, and makes all commands below it take the settings. The usual files are
-// looked for below the folder machine.
+// looked for below the directory machine.
 func Install(root *cobra.Command, env *cli.Env, machine string) {
 	root.PersistentFlags().String("settings", "", "Take what no flag says from a member's `FILE`: its unit, environment file, configuration file or static Pod.")
 	var install func(cmd *cobra.Command)
@@ -62,7 +62,7 @@ func Install(root *cobra.Command, env *cli.Env, machine string) {
 			install(sub)
 		}
 		if cmd.RunE != nil && !cmd.HasSubCommands() {
-			f := &filler{env: env, machine: machine, wants: commands[strings.TrimPrefix(cmd.CommandPath(), root.Name()+" ")]}
+			f := &filler{env: env, machine: machine, rules: commands[strings.TrimPrefix(cmd.CommandPath(), root.Name()+" ")]}
 			f.wrap(cmd)
 		}
 	}
@@ -71,7 +71,7 @@ func Install(root *cobra.Command, env *cli.Env, machine string) {
 
 // filler fills one command.
 type filler struct {
-	wants
+	rules
 	env     *cli.Env
 	machine string
 	flags   *pflag.FlagSet
@@ -79,7 +79,7 @@ type filler struct {
 }
 
 func (f *filler) wrap(cmd *cobra.Command) {
-	if f.place == requiredPlace {
+	if f.argument == requiredLocation {
 		cmd.Args = cobra.MaximumNArgs(1) // fill refuses to go on without one
 	}
 	run := cmd.RunE
@@ -102,14 +102,15 @@ func (f *filler) fill(ctx context.Context, args []string) (_ []string, err error
 	if err := f.choose(ctx, args); err != nil {
 		return nil, err
 	}
-	if f.env.Settings = f.m; f.m == nil {
+	f.env.Settings = f.m
+	if f.m == nil {
 		return args, f.reachBucket(args)
 	}
 	for _, warning := range f.m.Warnings {
 		f.env.Warn(warning)
 	}
-	if len(args) == 0 && f.place != noPlace {
-		if args, err = f.placeArgument(); err != nil {
+	if len(args) == 0 && f.argument != noLocation {
+		if args, err = f.defaultArguments(); err != nil {
 			return nil, err
 		}
 	}
@@ -130,14 +131,14 @@ func (f *filler) choose(ctx context.Context, args []string) (err error) {
 		if err != nil {
 			return fmt.Errorf("--settings: %w", err)
 		}
-	case f.place == requiredPlace && len(args) == 0:
+	case f.argument == requiredLocation && len(args) == 0:
 		if err = f.find(); err == nil && f.m == nil {
 			return errors.New("name the backups as an argument, or the member's settings by --settings: this machine has no settings in the usual places")
 		}
 	case f.onNode, f.restarts(), f.needsDir && !f.given("data-dir"):
 		err = f.find()
 	case f.asksMember() && len(settings.Find(f.machine)) > 0 && f.env.Connection.Fails(ctx):
-		f.try()
+		f.findOrWarn()
 	}
 	return err
 }
@@ -158,8 +159,8 @@ func (f *filler) find() (err error) {
 	return nil
 }
 
-// try is find for a command that has its own error if it lacks the settings.
-func (f *filler) try() {
+// findOrWarn is find for a command that has its own error if it lacks the settings.
+func (f *filler) findOrWarn() {
 	if err := f.find(); err != nil {
 		f.env.Warn(err.Error())
 	}

@@ -21,12 +21,12 @@ func (f *filler) need(name string, from ...string) error {
 		return nil
 	}
 	if err := f.m.Known(from...); err != nil {
-		return f.ask(name, err)
+		return f.askForFlag(name, err)
 	}
 	return nil
 }
 
-func (f *filler) ask(name string, cause error) error {
+func (f *filler) askForFlag(name string, cause error) error {
 	return fmt.Errorf("give --%s: in %s, %w", name, f.m.File, cause)
 }
 
@@ -50,12 +50,12 @@ func (f *filler) takeFile(name, from, path string) error {
 		return err
 	}
 	if err := settings.CheckFile(f.text(name)); err != nil {
-		return f.ask(name, err)
+		return f.askForFlag(name, err)
 	}
 	return nil
 }
 
-// directories fills --data-dir and --wal-dir. The log of another data directory never goes to the member's.
+// directories fills --data-dir and --wal-dir. The WAL of another data directory never goes to the member's.
 func (f *filler) directories() error {
 	if err := f.setPath("data-dir", f.m.DataDir); err != nil || !f.m.HasDataDir(f.text("data-dir")) {
 		return err
@@ -66,8 +66,8 @@ func (f *filler) directories() error {
 	return f.setPath("wal-dir", f.m.WALDir)
 }
 
-// examined fills the directories for doctor, if they have a member. Without one, there is still a cluster to examine.
-func (f *filler) examined() error {
+// forDoctor fills the directories for doctor, if they have a member. Without one, there is still a cluster to examine.
+func (f *filler) forDoctor() error {
 	if !f.given("data-dir") {
 		dir, err := f.m.Path(f.m.DataDir)
 		if err = cmp.Or(err, f.need("wal-dir", "wal-dir")); err != nil {
@@ -81,8 +81,8 @@ func (f *filler) examined() error {
 	return f.directories()
 }
 
-// survivor fills the directories, and the certificates with which the member asks the others.
-func (f *filler) survivor() error {
+// forRecover fills the directories, and the certificates with which recover asks the other members.
+func (f *filler) forRecover() error {
 	tls := &f.m.PeerTLS
 	pair := settings.Pair{Cert: tls.CertFile, Key: tls.KeyFile}
 	from := "peer-"
@@ -91,33 +91,33 @@ func (f *filler) survivor() error {
 		pair = settings.Pair{Cert: tls.ClientCertFile, Key: tls.ClientKeyFile}
 	}
 	err := f.directories()
-	if !f.given("peer-cert-file", "peer-key-file") && !exported("ETCD_PEER_CERT_FILE", "ETCD_PEER_KEY_FILE") {
+	if !f.given("peer-cert-file", "peer-key-file") && !inEnvironment("ETCD_PEER_CERT_FILE", "ETCD_PEER_KEY_FILE") {
 		err = errors.Join(err, f.takeFile("peer-cert-file", from+"cert-file", pair.Cert), f.takeFile("peer-key-file", from+"key-file", pair.Key))
 	}
-	if !exported("ETCD_PEER_TRUSTED_CA_FILE") {
+	if !inEnvironment("ETCD_PEER_TRUSTED_CA_FILE") {
 		err = errors.Join(err, f.takeFile("peer-trusted-ca-file", "peer-trusted-ca-file", tls.TrustedCAFile))
 	}
 	return err
 }
 
-// exported says whether the user has set one of some variables.
-func exported(names ...string) bool {
+// inEnvironment says whether the user has set one of some environment variables.
+func inEnvironment(names ...string) bool {
 	return slices.ContainsFunc(names, func(name string) bool { return setting.Clean(os.Getenv(name)) != "" })
 }
 
-// restored is founder, but not for a clone or a standby: neither is the member.
-func (f *filler) restored() error {
+// forRestore is initialMember, but not for a clone or a standby: neither is the member.
+func (f *filler) forRestore() error {
 	if f.text("clone") == "true" || f.text("follow") == "true" {
 		return nil
 	}
-	return f.founder()
+	return f.initialMember()
 }
 
-// founder fills the directories and the identity of the member.
+// initialMember fills the directories and the identity of the member that bootstraps a cluster.
 //
 // Some values only replace a flag's default, so that the backups come first. Nodes must agree on the token, and one
 // that has joined may have none. Settings without peer URLs may be those of a member that no longer needed them.
-func (f *filler) founder() error {
+func (f *filler) initialMember() error {
 	const urls = "initial-advertise-peer-urls"
 	err := errors.Join(f.directories(), f.setDefault("initial-cluster-token", f.m.InitialClusterToken), f.setDefault("name", f.m.Name))
 	isAnother := f.m.Known("name") == nil && f.text("name") != f.m.Name

@@ -23,7 +23,8 @@ func (c Cluster) Inherit(flags *pflag.FlagSet, token string, members []archive.M
 	urls := map[string][]string{}
 	var names []string
 	add := func(name string, more ...string) {
-		if urls[name] = append(urls[name], more...); !slices.Contains(names, name) {
+		urls[name] = append(urls[name], more...)
+		if !slices.Contains(names, name) {
 			names = append(names, name)
 		}
 	}
@@ -34,10 +35,14 @@ func (c Cluster) Inherit(flags *pflag.FlagSet, token string, members []archive.M
 		}
 	} else {
 		for _, m := range members {
-			// A member without a name has never run. A learner may never catch up, so it founds only by itself.
-			if m.Name == "" || m.Learner && (!c.Alone || m.Name != c.Name) {
+			if m.Name == "" { // it has never run
 				continue
-			} else if urls[m.Name] != nil {
+			}
+			isOnlyMember := c.Alone && m.Name == c.Name
+			if m.Learner && !isOnlyMember { // it may never catch up, so it bootstraps a cluster only by itself
+				continue
+			}
+			if urls[m.Name] != nil {
 				return c, fmt.Errorf("two members had the name %q: give --initial-cluster", m.Name)
 			}
 			add(m.Name, m.PeerURLs...)
@@ -47,13 +52,16 @@ func (c Cluster) Inherit(flags *pflag.FlagSet, token string, members []archive.M
 	if !flags.Changed("name") && len(names) == 1 {
 		c.Name = names[0]
 	}
-	alone := c.Alone || len(names) <= 1 && !flags.Changed("initial-cluster")
-	switch own := flags.Changed("initial-advertise-peer-urls"); {
-	case len(names) == 0 && !own:
+	inheritsNoPeers := len(names) <= 1 && !flags.Changed("initial-cluster")
+	alone := c.Alone || inheritsNoPeers
+	hasOwnURLs := flags.Changed("initial-advertise-peer-urls")
+	mayHaveNewName := alone && hasOwnURLs
+	switch {
+	case len(names) == 0 && !hasOwnURLs:
 		return c, errors.New("the backups name no member: give --name and --initial-advertise-peer-urls")
-	case urls[c.Name] == nil && (!own || !alone):
+	case urls[c.Name] == nil && !mayHaveNewName:
 		return c, fmt.Errorf("--name %q is none of the members (%s): give one of these, or all members by --initial-cluster", c.Name, strings.Join(names, ", "))
-	case !own:
+	case !hasOwnURLs:
 		c.AdvertisePeerURLs = urls[c.Name]
 	}
 	if alone {

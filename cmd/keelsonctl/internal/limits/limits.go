@@ -11,18 +11,20 @@ import (
 
 const (
 	mib = 1 << 20
-	// rowBytes is what a row takes besides its key and value, and requestBytes the same for a request.
-	rowBytes, requestBytes = 64, 1024
+	// rowBytes is what a row takes besides its key and value.
+	rowBytes = 64
+	// requestBytes is what a request takes besides its keys and its value.
+	requestBytes = 1024
 	// spareBytes is the least room for new writes. They must fit until kube-apiserver's next compaction.
 	spareBytes = 64 * mib
-	// olderPageBytes is the page size of the release with schema 3. It takes over the store on the way back from an
-	// upgrade, and its quota counts pages.
+	// olderPageBytes is the page size of the release with schema 3. It takes over the store after a downgrade,
+	// and its quota counts pages.
 	olderPageBytes = 16 << 10
 )
 
 // Meter measures the writes of a store. Its zero value is ready.
 type Meter struct {
-	// bytes is the space of the rows in SQLite, with whole values. rows is their size without unused space.
+	// bytes is the space of the rows in SQLite, at their logical size. rows is their size without unused space.
 	bytes, rows int64
 	// large has the size of an update of each key that exists, if the default limit refuses it.
 	large map[string]int64
@@ -40,8 +42,8 @@ var defaults = func() (o etcdapi.Options) {
 // order.
 func (m *Meter) Write(key []byte, valueBytes int) {
 	row := int64(len(key) + valueBytes + rowBytes)
-	m.bytes = m.bytes + space(row)
-	m.rows = m.rows + row
+	m.bytes += space(row)
+	m.rows += row
 	// kube-apiserver names the key thrice: it compares, puts, or else gets.
 	update := int64(3*len(key) + valueBytes + requestBytes)
 	if update <= int64(defaults.MaxRequestBytes) {
@@ -54,7 +56,7 @@ func (m *Meter) Write(key []byte, valueBytes int) {
 	m.large[string(key)] = update
 }
 
-// Request counts an entry of the log that is not in the store yet.
+// Request counts an entry of the WAL that is not in the store yet.
 func (m *Meter) Request(bytes int) {
 	m.bytes += space(int64(bytes))
 	m.largestRequest = max(m.largestRequest, int64(bytes))
@@ -77,23 +79,23 @@ type Limits struct {
 	MaxRequestBytes   int64 `json:"maxRequestBytes"`
 }
 
-// Limits returns the values for the writes so far, in a store that takes at least storeBytes with whole values. They
-// leave a quarter more than is needed today.
+// Limits returns the values for the writes so far, in a store whose logical size is at least storeBytes. They leave
+// a quarter more than is needed today.
 func (m *Meter) Limits(storeBytes int64) Limits {
 	l := Limits{defaults.QuotaBackendBytes, int64(defaults.MaxRequestBytes)}
 	store := max(m.bytes, storeBytes)
-	l.QuotaBackendBytes = max(l.QuotaBackendBytes, wholeMiB(store+max(store/4, spareBytes)))
+	l.QuotaBackendBytes = max(l.QuotaBackendBytes, roundUpToMiB(store+max(store/4, spareBytes)))
 	request := m.largestRequest
 	for _, update := range m.large {
 		request = max(request, update)
 	}
 	if request > l.MaxRequestBytes {
-		l.MaxRequestBytes = wholeMiB(request + request/4)
+		l.MaxRequestBytes = roundUpToMiB(request + request/4)
 	}
 	return l
 }
 
-func wholeMiB(bytes int64) int64 { return (bytes + mib - 1) / mib * mib }
+func roundUpToMiB(bytes int64) int64 { return (bytes + mib - 1) / mib * mib }
 
 // Flags returns the flags that a server needs, because their defaults are too low.
 func (l Limits) Flags() (flags []string) {

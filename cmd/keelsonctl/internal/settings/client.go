@@ -29,7 +29,8 @@ func (m *Member) Endpoint() string {
 // FindEndpoint is Endpoint with an error. It prefers an address on which the member listens: an advertised one may be a
 // load balancer, or out of date.
 func (m *Member) FindEndpoint() (string, error) {
-	const listen, advertise = "listen-client-urls", "advertise-client-urls"
+	const listen = "listen-client-urls"
+	const advertise = "advertise-client-urls"
 	listening := m.knownURLs(listen, m.ListenClientURLs)
 	advertised := m.knownURLs(advertise, m.AdvertiseClientURLs)
 	if m.partial && !m.Given[listen] {
@@ -113,19 +114,19 @@ type Pair struct{ Cert, Key string }
 
 // ClientPair returns files of this machine that the member accepts from a client. They are empty if it asks for none.
 func (m *Member) ClientPair() (Pair, error) {
-	authority, err := m.Path(m.ClientTLS.TrustedCAFile)
-	if err != nil || authority == "" {
+	caFile, err := m.Path(m.ClientTLS.TrustedCAFile)
+	if err != nil || caFile == "" {
 		return Pair{}, err
 	}
-	if err := CheckFile(authority); err != nil {
+	if err := CheckFile(caFile); err != nil {
 		return Pair{}, err
 	}
-	roots, err := pemfile.ReadPool(authority)
+	roots, err := pemfile.ReadPool(caFile)
 	if err != nil {
 		return Pair{}, err
 	}
 	var faults []error
-	for _, p := range m.pairs(filepath.Dir(authority)) {
+	for _, p := range m.pairs(filepath.Dir(caFile)) {
 		err := m.accepts(p, roots)
 		if err == nil {
 			return p, nil
@@ -136,7 +137,7 @@ func (m *Member) ClientPair() (Pair, error) {
 }
 
 // pairs returns the certificates that may do for a client: those that kubeadm and k3s make for clients, which are in
-// the folder of the authority, and then the member's own.
+// the directory of the CA, and then the member's own.
 func (m *Member) pairs(dir string) (all []Pair) {
 	for _, name := range []string{"healthcheck-client", "client"} {
 		p := Pair{filepath.Join(dir, name+".crt"), filepath.Join(dir, name+".key")}
@@ -172,18 +173,20 @@ func (m *Member) accepts(p Pair, roots *x509.CertPool) error {
 	if err != nil {
 		return err
 	}
-	leaf, between := chain[0], x509.NewCertPool()
+	leaf := chain[0]
+	intermediates := x509.NewCertPool()
 	for _, c := range chain[1:] {
-		between.AddCert(c)
+		intermediates.AddCert(c)
 	}
-	_, err = leaf.Verify(x509.VerifyOptions{Roots: roots, Intermediates: between, KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth}})
+	_, err = leaf.Verify(x509.VerifyOptions{Roots: roots, Intermediates: intermediates, KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth}})
 	if err != nil {
 		return err
 	}
 	names := m.ClientTLS.AllowedCNs
 	hosts := m.ClientTLS.AllowedHostnames
 	has := func(host string) bool { return leaf.VerifyHostname(host) == nil }
-	if len(names)+len(hosts) > 0 && !slices.Contains(names, leaf.Subject.CommonName) && !slices.ContainsFunc(hosts, has) {
+	isAllowed := slices.Contains(names, leaf.Subject.CommonName) || slices.ContainsFunc(hosts, has)
+	if len(names)+len(hosts) > 0 && !isAllowed {
 		return errors.New("it has none of the allowed names")
 	}
 	return nil

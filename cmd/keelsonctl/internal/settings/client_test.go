@@ -37,7 +37,8 @@ func TestClientPair(t *testing.T) {
 	want := func(cert, fault string) {
 		t.Helper()
 		got, err := mustParse(t, text).ClientPair()
-		if got.Cert != cert || (err == nil) != (fault == "") || err != nil && !strings.Contains(err.Error(), fault) {
+		isOtherError := err != nil && !strings.Contains(err.Error(), fault)
+		if got.Cert != cert || (err == nil) != (fault == "") || isOtherError {
 			t.Errorf("%q, %v; want %q, %q", got.Cert, err, cert, fault)
 		}
 	}

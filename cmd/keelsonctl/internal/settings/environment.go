@@ -21,10 +21,10 @@ var (
 
 // What to do about lines that systemd reads differently from a shell or an editor, and why.
 const (
-	doubtExport  = `remove the word "export": systemd skips such a line`
-	doubtMark    = "save the file without a byte order mark (BOM): systemd skips the variable behind it"
-	doubtComment = "remove the backslash at the end of the comment above: systemd before version 254 takes this line for a part of it"
-	doubtReturn  = "save the file with LF as line ends: systemd does not continue a line whose backslash stands before CRLF"
+	adviceExport  = `remove the word "export": systemd skips such a line`
+	adviceBOM     = "save the file without a byte order mark (BOM): systemd skips the variable behind it"
+	adviceComment = "remove the backslash at the end of the comment above: systemd before version 254 takes this line for a part of it"
+	adviceCRLF    = "save the file with LF as line ends: systemd does not continue a line whose backslash stands before CRLF"
 )
 
 // maxWarnings is enough to show what is wrong with a file.
@@ -54,12 +54,12 @@ func (p *process) addEnvironment(file string, text []byte) error {
 		if !utf8.ValidString(written) {
 			return fmt.Errorf("line %d: save the file as UTF-8: systemd takes no variable from it otherwise", number)
 		}
-		doubt := doubtAbout(name, written, inComment)
+		ambiguity := ambiguityOf(name, written, inComment)
 		name = exportWord.ReplaceAllString(name, "")
 		switch {
 		case !variableName.MatchString(name):
-		case doubt != "":
-			p.doubt(name, fmt.Sprintf("%s, line %d: %s", file, number, doubt))
+		case ambiguity != "":
+			p.markAmbiguous(name, fmt.Sprintf("%s, line %d: %s", file, number, ambiguity))
 		default:
 			p.variables[name] = value
 		}
@@ -70,27 +70,27 @@ func (p *process) addEnvironment(file string, text []byte) error {
 	return nil
 }
 
-// doubtAbout returns why systemd may not take an assignment as it is meant. It is empty if there is no reason.
-func doubtAbout(name, written string, inComment bool) string {
+// ambiguityOf returns why systemd may not take an assignment as it is meant. It is empty if there is no reason.
+func ambiguityOf(name, written string, inComment bool) string {
 	before, _, _ := strings.Cut(written, "=")
 	lines := strings.Split(written, "\r\n")
 	switch {
 	case strings.Contains(before, byteOrderMark):
-		return doubtMark
+		return adviceBOM
 	case exportWord.MatchString(name):
-		return doubtExport
+		return adviceExport
 	case inComment:
-		return doubtComment
+		return adviceComment
 	case slices.ContainsFunc(lines[:len(lines)-1], endsInEscape):
-		return doubtReturn
+		return adviceCRLF
 	}
 	return ""
 }
 
-// doubt makes a variable unknown.
-func (p *process) doubt(name, warning string) {
+// markAmbiguous makes a variable unknown.
+func (p *process) markAmbiguous(name, warning string) {
 	p.variables[name] = unknown
-	p.doubts[name] = warning
+	p.ambiguities[name] = warning
 	if len(p.warnings) < maxWarnings {
 		p.warnings = append(p.warnings, warning)
 	}

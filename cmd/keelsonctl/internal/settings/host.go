@@ -5,7 +5,7 @@ package settings
 
 import "path/filepath"
 
-// Package host leaves these marks on a machine. They are here because settings are found by them.
+// Package host leaves files with these names on a machine. They are here because settings are found by them.
 const (
 	// StoppedSuffix follows the kubelet's directory in the name of that for the manifests of stopped Pods.
 	StoppedSuffix = ".stopped"
@@ -13,14 +13,14 @@ const (
 	ProgramDropIn = "zz-keelson.conf"
 )
 
-// Locate returns where a file of settings is at the moment. A manifest moves when its Pod is stopped, and a command
+// Locate returns where a file of settings is now. A manifest moves when its Pod is stopped, and a command
 // that was interrupted is repeated with the same --settings.
 func Locate(file string) string {
-	whole, err := filepath.Abs(file)
+	absolute, err := filepath.Abs(file)
 	if err != nil || exists(file) {
 		return file
 	}
-	stopped := filepath.Join(filepath.Dir(whole)+StoppedSuffix, filepath.Base(whole))
+	stopped := filepath.Join(filepath.Dir(absolute)+StoppedSuffix, filepath.Base(absolute))
 	if exists(stopped) {
 		return stopped
 	}

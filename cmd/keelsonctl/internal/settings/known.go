@@ -35,12 +35,13 @@ func (m *Member) known(flag string) error {
 	text := m.found.Texts[flag]
 	isDefault := text == ""
 	setByUnits := flag == "name" || flag == "data-dir"
+	unitMayAdd := m.partial && m.ConfigFile == ""
 	switch {
 	case isUnknown(text):
 		return m.errUnknown(flag)
 	case m.found.Invalid[flag] != nil:
 		return m.found.Invalid[flag]
-	case isDefault && setByUnits && m.partial && m.ConfigFile == "":
+	case isDefault && setByUnits && unitMayAdd:
 		return fmt.Errorf("%s is not set, and the member's unit, which may set it, is not known: --settings also takes a unit's file",
 			options.Variable(flag))
 	case isDefault && flag == "data-dir" && !m.process.isKeelson():
@@ -52,8 +53,8 @@ func (m *Member) known(flag string) error {
 }
 
 func (m *Member) errUnknown(flag string) error {
-	if doubt := m.process.doubts[options.Variable(flag)]; doubt != "" {
-		return fmt.Errorf("--%s is not known: %s", flag, doubt)
+	if ambiguity := m.process.ambiguities[options.Variable(flag)]; ambiguity != "" {
+		return fmt.Errorf("--%s is not known: %s", flag, ambiguity)
 	}
 	return fmt.Errorf("the value of --%s %s", flag, atStart)
 }

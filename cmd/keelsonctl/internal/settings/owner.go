@@ -29,22 +29,22 @@ func (m *Member) HasDataDir(path string) bool {
 
 // Handover is called before a command makes a member in a directory, and the function that it returns afterwards. That
 // function is datadir.Dir.Own. But if the directory is the member's, and root has made it, the member's user gets it
-// first, with the folders that were made above it. m may be nil.
+// first, with the directories that were made above it. m may be nil.
 func (m *Member) Handover(dir datadir.Dir) func() error {
 	if m == nil || os.Geteuid() != 0 || !m.HasDataDir(dir.Data) {
 		return dir.Own
 	}
-	folders := []folder{folderOf(dir.Data)}
+	dirs := []newDir{splitAtExisting(dir.Data)}
 	if dir != datadir.New(dir.Data, "") {
-		folders = append(folders, folderOf(dir.WAL))
+		dirs = append(dirs, splitAtExisting(dir.WAL))
 	}
-	uid, gid, err := m.owner(folderOf(filepath.Dir(filepath.Clean(dir.Data))).base)
+	uid, gid, err := m.owner(splitAtExisting(filepath.Dir(filepath.Clean(dir.Data))).base)
 	return func() error {
 		if err != nil {
 			return fmt.Errorf("create the user and the group of %s, and give them the restored files by chown -R: %w", m.unit.Name, err)
 		}
-		for _, f := range folders {
-			if err := f.give(uid, gid); err != nil {
+		for _, d := range dirs {
+			if err := d.chown(uid, gid); err != nil {
 				return fmt.Errorf("give the restored files to the member's user by chown -R: %w", err)
 			}
 		}
@@ -52,22 +52,22 @@ func (m *Member) Handover(dir datadir.Dir) func() error {
 	}
 }
 
-// folder is a path in two parts: base exists, and rest is still to be made.
-type folder struct{ base, rest string }
+// newDir is a path in two parts: base exists, and rest is still to be made.
+type newDir struct{ base, rest string }
 
-func folderOf(path string) folder {
-	f := folder{base: filepath.Clean(path), rest: "."}
-	for f.base != filepath.Dir(f.base) {
-		if _, err := os.Lstat(f.base); err == nil {
+func splitAtExisting(path string) newDir {
+	d := newDir{base: filepath.Clean(path), rest: "."}
+	for d.base != filepath.Dir(d.base) {
+		if _, err := os.Lstat(d.base); err == nil {
 			break
 		}
-		f = folder{filepath.Dir(f.base), filepath.Join(filepath.Base(f.base), f.rest)}
+		d = newDir{filepath.Dir(d.base), filepath.Join(filepath.Base(d.base), d.rest)}
 	}
-	return f
+	return d
 }
 
-// owner returns the member's user and group: those of the Pod or the unit, or else the owner of the folder above its
-// data.
+// owner returns the member's user and group: those of the Pod or the unit, or else the owner of the directory above
+// its data.
 func (m *Member) owner(above string) (uid, gid int, err error) {
 	switch {
 	case m.pod != nil:
@@ -117,26 +117,31 @@ func isNumber(text string) bool {
 	return err == nil
 }
 
-func ofRoot(info fs.FileInfo) bool { return info.Sys().(*syscall.Stat_t).Uid == 0 }
+func isOwnedByRoot(info fs.FileInfo) bool { return info.Sys().(*syscall.Stat_t).Uid == 0 }
 
-// give gives the folder to a user if it is root's, and those above it that were missing. The user may make links
+// chown gives the directory to a user if it is root's, and those above it that were missing. The user may make links
 // meanwhile, so none of them is followed out of base.
-func (f folder) give(uid, gid int) (err error) {
-	there, err := os.Lstat(f.base)
-	if err != nil || uid == 0 || !ofRoot(there) && !there.IsDir() {
+func (d newDir) chown(uid, gid int) (err error) {
+	base, err := os.Lstat(d.base)
+	if err != nil || uid == 0 {
 		return err
 	}
-	root, err := os.OpenRoot(f.base)
+	if !isOwnedByRoot(base) && !base.IsDir() { // a link that another user has made may lead anywhere
+		return nil
+	}
+	root, err := os.OpenRoot(d.base)
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, root.Close()) }()
-	if opened, err := root.Stat("."); err != nil || there.IsDir() && !os.SameFile(opened, there) {
-		return errors.Join(err, fmt.Errorf("%s was replaced", f.base))
+	opened, err := root.Stat(".")
+	replaced := err == nil && base.IsDir() && !os.SameFile(opened, base)
+	if err != nil || replaced {
+		return errors.Join(err, fmt.Errorf("%s was replaced", d.base))
 	}
-	for name := f.rest; ; name = filepath.Dir(name) {
+	for name := d.rest; ; name = filepath.Dir(name) {
 		info, err := root.Lstat(name)
-		if err == nil && info.IsDir() && ofRoot(info) {
+		if err == nil && info.IsDir() && isOwnedByRoot(info) {
 			err = root.Lchown(name, uid, gid)
 		}
 		if err != nil || filepath.Dir(name) == "." {

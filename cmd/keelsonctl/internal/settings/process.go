@@ -29,15 +29,15 @@ type process struct {
 	// inherits says whether the process may get a variable that the settings don't have.
 	inherits func(name string) bool
 
-	warnings []string
-	doubts   map[string]string // the warning that has made a variable unknown
+	warnings    []string
+	ambiguities map[string]string // the warning that has made a variable unknown
 }
 
 func newProcess() *process {
-	return &process{variables: map[string]string{}, mounts: map[string]string{"/": "/"}, doubts: map[string]string{}}
+	return &process{variables: map[string]string{}, mounts: map[string]string{"/": "/"}, ambiguities: map[string]string{}}
 }
 
-// otherSource is the way on if the command does not show the member's settings.
+// otherSource is the advice if the command does not show the member's settings.
 const otherSource = "name the member's environment file or configuration file by --settings, or give keelsonctl flags in its place"
 
 // errNoServer says that a command starts another program.

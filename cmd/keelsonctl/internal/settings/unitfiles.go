@@ -78,24 +78,24 @@ func dropIns(name string, dirs []string) ([]string, error) {
 	for i := strings.LastIndex(prefix, "-"); i > 0; i = strings.LastIndex(prefix[:i], "-") {
 		names = append(names, prefix[:i+1]+serviceSuffix)
 	}
-	var places []string
+	var dropInDirs []string
 	for _, dir := range dirs {
 		for _, name := range names {
-			places = append(places, filepath.Join(dir, name+".d"))
+			dropInDirs = append(dropInDirs, filepath.Join(dir, name+".d"))
 		}
 	}
 	for _, dir := range dirs {
-		places = append(places, filepath.Join(dir, "service.d"))
+		dropInDirs = append(dropInDirs, filepath.Join(dir, "service.d"))
 	}
 	byName := map[string]string{}
-	for _, place := range places {
-		entries, err := os.ReadDir(place)
+	for _, dir := range dropInDirs {
+		entries, err := os.ReadDir(dir)
 		if errors.Is(err, fs.ErrPermission) {
 			return nil, err
 		}
 		for _, entry := range entries {
 			if file := entry.Name(); strings.HasSuffix(file, ".conf") && !strings.HasPrefix(file, ".") {
-				byName[file] = cmp.Or(byName[file], filepath.Join(place, file))
+				byName[file] = cmp.Or(byName[file], filepath.Join(dir, file))
 			}
 		}
 	}

@@ -20,7 +20,8 @@ func splitWords(text string, unescape func(string) (value, rest string)) (words 
 	begun := false
 	for text != "" {
 		c := text[0]
-		value, rest := text[:1], text[1:]
+		value := text[:1]
+		rest := text[1:]
 		ends := false
 		switch {
 		case c == '\\':

@@ -48,14 +48,14 @@ func memberWithRole(t *testing.T) string {
 	return client.Endpoints()[0]
 }
 
-// TestKeysSendNoCommands covers the commands that show keys and managers without decoding objects.
-func TestKeysSendNoCommands(t *testing.T) {
+// TestKeysSendNoEscapeSequences covers the commands that show keys and managers without decoding objects.
+func TestKeysSendNoEscapeSequences(t *testing.T) {
 	const commands = "\x1b[2J\u009b2J\x7f\r"
 	client := harness.Start(t, harness.Keelson, harness.Options{}).Client(t)
-	place := t.TempDir()
+	location := t.TempDir()
 	endpoint := "--endpoints=" + client.Endpoints()[0]
-	runProgram(t, "snapshot", "save", place, endpoint)
-	first, _ := filepath.Glob(place + "/*.json")
+	runProgram(t, "snapshot", "save", location, endpoint)
+	first, _ := filepath.Glob(location + "/*.json")
 	if len(first) != 1 {
 		t.Fatalf("the manifests are %q", first)
 	}
@@ -65,10 +65,10 @@ func TestKeysSendNoCommands(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	runProgram(t, "snapshot", "save", place, endpoint)
+	runProgram(t, "snapshot", "save", location, endpoint)
 	for _, args := range [][]string{
-		{"snapshot", "status", place + "/latest"}, {"snapshot", "diff", strings.TrimSuffix(first[0], ".json"), place + "/latest"},
-		{"snapshot", "restore", place + "/latest", "--dry-run", "--data-dir", t.TempDir()},
+		{"snapshot", "status", location + "/latest"}, {"snapshot", "diff", strings.TrimSuffix(first[0], ".json"), location + "/latest"},
+		{"snapshot", "restore", location + "/latest", "--dry-run", "--data-dir", t.TempDir()},
 		{"top", "--by=resource,namespace", "--interval=100ms", endpoint}, {"sql", "SELECT resource, namespace, manager(value) FROM objects", endpoint},
 	} {
 		for _, format := range []string{"table", "json", "yaml"} {
@@ -101,17 +101,18 @@ func TestFirstEndpointIsDown(t *testing.T) {
 	}
 }
 
-// TestPrintedTimesAreMoments pastes each time that a command prints into a flag.
-func TestPrintedTimesAreMoments(t *testing.T) {
+// TestPrintedTimesAreAccepted pastes each time that a command prints into a flag.
+func TestPrintedTimesAreAccepted(t *testing.T) {
 	start := time.Now()
-	endpoint, place := "--endpoints="+memberWithRole(t), t.TempDir()
+	endpoint := "--endpoints=" + memberWithRole(t)
+	location := t.TempDir()
 	// A cell has single blanks only, and a time begins with a date or a time of day.
 	times := regexp.MustCompile(`~?(\w{3} \d\d |\d{4}-\d\d-\d\d[T ])?\d\d:\d\d[^\s"]*(,? [^\s"]+)*|\d{8}T\d{6}Z[^\s"]*`)
 	for _, args := range [][]string{
 		{"history", "role/a", endpoint}, {"history", "role/a", "-o=json", endpoint}, {"changes", "-o=yaml", endpoint},
-		{"sql", "SELECT time FROM changes", endpoint}, {"snapshot", "save", place, endpoint},
-		{"snapshot", "ls", place}, {"snapshot", "ls", place, "-o=json"}, {"snapshot", "status", place + "/latest"},
-		{"snapshot", "restore", place + "/latest", "--dry-run", "--data-dir", t.TempDir()},
+		{"sql", "SELECT time FROM changes", endpoint}, {"snapshot", "save", location, endpoint},
+		{"snapshot", "ls", location}, {"snapshot", "ls", location, "-o=json"}, {"snapshot", "status", location + "/latest"},
+		{"snapshot", "restore", location + "/latest", "--dry-run", "--data-dir", t.TempDir()},
 	} {
 		out := runProgram(t, args...)
 		found := times.FindAllString(out, -1)
@@ -127,7 +128,8 @@ func TestPrintedTimesAreMoments(t *testing.T) {
 	for _, days := range []int{1, 300} {
 		edit := writer.Edit{Time: start.AddDate(0, 0, -days).Truncate(time.Minute), Approximate: true}
 		m, err := moment.Parse("at", edit.Clock(), versions.Newest)
-		if !m.Time.Equal(edit.Time) && (err == nil || !strings.Contains(err.Error(), "daylight saving time")) {
+		ambiguous := err != nil && strings.Contains(err.Error(), "daylight saving time")
+		if !m.Time.Equal(edit.Time) && !ambiguous {
 			t.Errorf("%s is %v, %v", edit.Clock(), m.Time, err)
 		}
 	}

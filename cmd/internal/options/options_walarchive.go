@@ -11,8 +11,8 @@ import (
 	"keelson.io/keelson/sqlstore/archive/timeline"
 )
 
-// Shipping are the settings of the log that is stored beside the snapshots.
-type Shipping struct {
+// WALArchive has the settings of WAL archiving, the flags --snapshot-log-*.
+type WALArchive struct {
 	Interval      time.Duration
 	SnapshotBytes int64
 	Keep          string
@@ -21,9 +21,12 @@ type Shipping struct {
 }
 
 // The bounds of --snapshot-log-interval.
-const minLogInterval, maxLogInterval = 100 * time.Millisecond, time.Hour
+const (
+	minArchiveInterval = 100 * time.Millisecond
+	maxArchiveInterval = time.Hour
+)
 
-func (s *Shipping) options() []option {
+func (s *WALArchive) options() []option {
 	return []option{
 		{name: "snapshot-log-interval", value: value(&s.Interval, 0), help: "How often the leader stores the newest writes beside the snapshots, for example 5s; 0: never."},
 		{name: "snapshot-log-bytes", value: value(&s.SnapshotBytes, 1<<30), help: "Bytes of writes after which the stored log gets a new snapshot, so that a restore replays no more."},
@@ -32,15 +35,15 @@ func (s *Shipping) options() []option {
 }
 
 // check lists the faults of the settings.
-func (s *Shipping) check(scheduled bool) (err error) {
+func (s *WALArchive) check(scheduled bool) (err error) {
 	if s.Retention, err = timeline.ParseRetention(s.Keep); err != nil {
 		return fmt.Errorf("--snapshot-log-retention: %w", err)
 	}
 	switch {
 	case s.Interval == 0:
 		return nil
-	case s.Interval < minLogInterval || s.Interval > maxLogInterval:
-		return fmt.Errorf("--snapshot-log-interval is %v: set it between %v and %v, for example to 5s, or to 0 for no log", s.Interval, minLogInterval, maxLogInterval)
+	case s.Interval < minArchiveInterval || s.Interval > maxArchiveInterval:
+		return fmt.Errorf("--snapshot-log-interval is %v: set it between %v and %v, for example to 5s, or to 0 for no log", s.Interval, minArchiveInterval, maxArchiveInterval)
 	case !scheduled:
 		return errors.New("--snapshot-log-interval needs snapshots that the log continues: set --snapshot-schedule and a place")
 	case s.SnapshotBytes <= 0:

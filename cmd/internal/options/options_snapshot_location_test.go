@@ -32,7 +32,7 @@ func TestWhoNeedsCredentials(t *testing.T) {
 		existing + "--snapshot-dir=/no/such --snapshot-s3-bucket-lookup-type=auto": "",
 	} {
 		_, err := parse(append(strings.Fields(args), "--snapshot-schedule=0 */24 * * *"), io.Discard)
-		if (err == nil) != (want == "") || err != nil && !strings.Contains(err.Error(), want) {
+		if !errorMatches(err, want) {
 			t.Errorf("%s: %v\nwant %q", args, err, want)
 		}
 	}
@@ -55,7 +55,8 @@ func TestFrequentSchedule(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if c.Snapshots.ThinsAtOnce(time.Now()) != test.thins || test.retention == "" && c.Snapshots.Policy.Last < 2 {
+		defaultKeepsTooFew := test.retention == "" && c.Snapshots.Policy.Last < 2
+		if c.Snapshots.ThinsAtOnce(time.Now()) != test.thins || defaultKeepsTooFew {
 			t.Errorf("%+v: the policy is %+v", test, c.Snapshots.Policy)
 		}
 	}

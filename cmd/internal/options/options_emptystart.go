@@ -5,7 +5,7 @@ package options
 
 import "errors"
 
-// EmptyStart says what a founder does if its backup location has backups.
+// EmptyStart says what a member that would bootstrap a cluster does if its backup location has backups.
 type EmptyStart struct{ Mode, Identity string }
 
 // Values of --snapshot-on-empty-start.
@@ -25,8 +25,9 @@ func (e *EmptyStart) options() []option {
 
 // check lists the faults of the settings.
 func (e *EmptyStart) check(scheduled bool) error {
+	needsLocation := e.Mode == EmptyStartRefuse || e.Mode == EmptyStartRestore
 	switch {
-	case !scheduled && (e.Mode == EmptyStartRefuse || e.Mode == EmptyStartRestore):
+	case needsLocation && !scheduled:
 		return errors.New("--snapshot-on-empty-start needs the place of the backups: set --snapshot-schedule and a place")
 	case e.Identity != "" && e.Mode != EmptyStartRestore:
 		return errors.New("--snapshot-restore-identity is only for --snapshot-on-empty-start=restore: other members should not have the private key")
