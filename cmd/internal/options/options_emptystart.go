@@ -18,8 +18,8 @@ const (
 
 func (e *EmptyStart) options() []option {
 	return []option{
-		{name: "snapshot-on-empty-start", value: oneOf(&e.Mode, EmptyStartAuto, EmptyStartRefuse, EmptyStartRestore, EmptyStartFound), help: "What a founder without data does if its backup location has backups: 'refuse' to start; 'restore' them, if it is the only member; or 'found' an empty cluster. 'auto' refuses with --snapshot-log-interval, and founds without."},
-		{name: "snapshot-restore-identity", value: value(&e.Identity, ""), secret: true, help: "File with the private key of age for --snapshot-on-empty-start=restore. It is read only then."},
+		{name: "snapshot-on-empty-start", value: oneOf(&e.Mode, EmptyStartAuto, EmptyStartRefuse, EmptyStartRestore, EmptyStartFound), help: "What a member without data does if it would bootstrap a cluster, but its backup location has backups: 'refuse' to start; 'restore' them, if it is the only member; or 'found', which bootstraps an empty cluster. 'auto' is 'refuse' with --snapshot-log-interval, and 'found' without."},
+		{name: "snapshot-restore-identity", value: value(&e.Identity, ""), secret: true, help: "File with the age private key for --snapshot-on-empty-start=restore. It is read only for that restore."},
 	}
 }
 

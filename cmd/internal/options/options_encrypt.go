@@ -10,11 +10,11 @@ func (s *Snapshots) securityOptions() []option {
 	s3 := &s.Location.S3
 	return []option{
 		// It counts as a secret, because people give the private key by mistake.
-		{name: "snapshot-encrypt-to", value: growing{&s.Location.EncryptTo}, anyForm: true, secret: true, help: "Public keys of age, or files of them, with commas between: snapshots and log are encrypted to all of them. May be repeated."},
-		{name: "snapshot-s3-sse", value: value(&s3.SSE, ""), help: "Encryption that the S3 server is asked for: 'AES256' or 'aws:kms'; empty: the bucket's default."},
-		{name: "snapshot-s3-sse-kms-key-id", value: value(&s3.KMSKeyID, ""), help: "Key for 'aws:kms'; empty: the default one."},
-		{name: "snapshot-s3-role", value: value(&s3.Role, ""), help: "Service that gives temporary credentials: 'web-identity', 'container' or 'instance'; empty: none is asked."},
-		{name: "snapshot-s3-role-endpoint", value: value(&s3.RoleEndpoint, ""), help: "URL of that service; empty: Amazon's."},
+		{name: "snapshot-encrypt-to", value: growing{&s.Location.EncryptTo}, anyForm: true, secret: true, help: "age public keys, or files of them, separated by commas. Snapshots and the WAL archive are encrypted to all of them. May be repeated."},
+		{name: "snapshot-s3-sse", value: value(&s3.SSE, ""), help: "Server-side encryption in S3: 'AES256' or 'aws:kms'; empty: the bucket's default."},
+		{name: "snapshot-s3-sse-kms-key-id", value: value(&s3.KMSKeyID, ""), help: "KMS key for 'aws:kms'; empty: the default one."},
+		{name: "snapshot-s3-role", value: value(&s3.Role, ""), help: "Source of temporary credentials for an IAM role: 'web-identity', 'container' or 'instance'; empty: none."},
+		{name: "snapshot-s3-role-endpoint", value: value(&s3.RoleEndpoint, ""), help: "URL of the service that issues the credentials of --snapshot-s3-role; empty: Amazon's."},
 	}
 }
 

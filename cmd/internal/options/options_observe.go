@@ -33,7 +33,7 @@ func (c *Config) featureOptions() []option {
 	return []option{
 		{name: "corrupt-check-time", value: value(&c.CorruptCheckTime, 0), help: "Time between comparisons of the members' hashes over all data; 0: never."},
 		{name: "compact-hash-check-time", value: value(&c.CompactHashCheckTime, time.Minute), help: "Time between comparisons of the members' hashes of the last compactions."},
-		{name: "scrub-interval", value: value(&c.ScrubInterval, 24*time.Hour), help: "Time between slow reads of the whole store, which find damage on the disk; 0: never. Not in etcd."},
+		{name: "scrub-interval", value: value(&c.ScrubInterval, 24*time.Hour), help: "Time between slow reads of the whole store, which find corruption on the disk; 0: never. Not in etcd."},
 		{name: "refuse-when-sick", value: value(&c.RefuseWhenSick, true), help: "Send clients to their other endpoints while this member has a hung disk, a corrupt store or no quorum. Not in etcd."},
 		{name: "compaction-batch-limit", value: value(&c.CompactionBatchLimit, 0), help: "Keys that compaction visits at a time; 0: 1000."},
 		{name: "compaction-sleep-interval", value: unused(time.Duration(0)), ignored: true, help: "Pause between the batches of a compaction."},
@@ -43,7 +43,7 @@ func (c *Config) featureOptions() []option {
 		{name: "downgrade-check-time", value: value(&c.DowngradeCheckTime, 5*time.Second), help: "Time between checks whether an ongoing downgrade is complete."},
 		{name: "snapshot-catchup-entries", value: value(&c.SnapshotCatchUpEntries, 5000), help: "Entries kept in memory for members that lag behind. A member that needs older ones gets the whole store."},
 		{name: "feature-gates", value: c.Gates.value(), help: "Features to turn on or off, as name=true,name=false. All gates of etcd are accepted; only SetMemberLocalAddr has an effect."},
-		{name: "config-file", key: noKey, value: value(&c.ConfigFile, ""), help: "Configuration file. If set, flags and variables that have a key in it are ignored."},
+		{name: "config-file", key: noKey, value: value(&c.ConfigFile, ""), help: "Configuration file. If set, flags and environment variables that have a key in it are ignored."},
 		{name: "version", key: noKey, unlogged: true, value: value(&c.printVersion, false), help: "Print the versions and exit."},
 	}
 }
@@ -51,7 +51,7 @@ func (c *Config) featureOptions() []option {
 func (c *Config) unsafeOptions() []option {
 	return append([]option{
 		{name: "force-new-cluster", value: value(&c.ForceNewCluster, false), help: "Start a cluster of one member from this member's data, after the old cluster has lost its quorum for good. All other members are removed."},
-		{name: "unsafe-no-fsync", value: value(&c.UnsafeNoFsync, false), help: "Do not sync the log: a crash of the machine loses acknowledged writes."},
+		{name: "unsafe-no-fsync", value: value(&c.UnsafeNoFsync, false), help: "Do not sync the WAL: a crash of the machine loses acknowledged writes."},
 	}, pastOptions()...)
 }
 

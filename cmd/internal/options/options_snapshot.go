@@ -31,16 +31,16 @@ type Snapshots struct {
 func (s *Snapshots) options() []option {
 	s3 := &s.Location.S3
 	return append([]option{
-		{name: "snapshot-schedule", value: value(&s.Schedule, ""), help: "When to store a snapshot: a cron expression, or for example '@every 6h'; empty: never. docs/backup.md describes these flags."},
-		{name: "snapshot-dir", value: value(&s.Location.Dir, ""), help: "Folder for the snapshots, the same for all members."},
-		{name: "snapshot-s3-endpoint", value: value(&s3.Endpoint, ""), help: "URL of the S3 server for the snapshots."},
-		{name: "snapshot-s3-bucket", value: value(&s3.Bucket, ""), help: "Bucket for the snapshots."},
-		{name: "snapshot-s3-folder", value: value(&s3.Folder, ""), help: "Folder in the bucket."},
+		{name: "snapshot-schedule", value: value(&s.Schedule, ""), help: "When to back up by a snapshot: a cron expression, or for example '@every 6h'; empty: never. See docs/backup.md."},
+		{name: "snapshot-dir", value: value(&s.Location.Dir, ""), help: "Backup location in a directory. All members must share it."},
+		{name: "snapshot-s3-endpoint", value: value(&s3.Endpoint, ""), help: "URL of the S3 server of the backup location."},
+		{name: "snapshot-s3-bucket", value: value(&s3.Bucket, ""), help: "S3 bucket of the backup location."},
+		{name: "snapshot-s3-folder", value: value(&s3.Folder, ""), help: "Prefix of the backup location in the bucket."},
 		{name: "snapshot-s3-region", value: value(&s3.Region, ""), help: "Region of the bucket."},
 		{name: "snapshot-s3-bucket-lookup-type", value: value(&s3.BucketLookup, ""), help: "Where requests name the bucket: 'dns' in the host (virtual-host style), or 'path'; empty or 'auto': in the host at Amazon, Google and Alibaba."},
 		{name: "snapshot-s3-ca-file", value: value(&s3.CAFile, ""), help: "CA bundle that verifies the S3 server's certificate; empty: the system's."},
-		{name: "snapshot-s3-credentials-file", value: value(&s3.CredentialsFile, ""), help: "File like ~/.aws/credentials; empty: AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY."},
-		{name: "snapshot-retention", value: value(&s.Retention, "24,24h,7d,4w"), help: "Snapshots kept: the newest 24, and 24 hourly, 7 daily and 4 weekly ones; 'all' keeps all."},
+		{name: "snapshot-s3-credentials-file", value: value(&s3.CredentialsFile, ""), help: "File in the format of ~/.aws/credentials; empty: the environment variables AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY."},
+		{name: "snapshot-retention", value: value(&s.Retention, "24,24h,7d,4w"), help: "Retention policy for snapshots. The default keeps the newest 24, and 24 hourly, 7 daily and 4 weekly ones; 'all' keeps all. See docs/reference/backups.md."},
 		{name: "snapshot-format", value: oneOf(&s.Format, string(archive.FormatEtcd), string(archive.FormatNative)), help: "'etcd' for files that etcdutl reads too, 'native' for smaller ones."},
 	}, append(s.Log.options(), s.securityOptions()...)...)
 }

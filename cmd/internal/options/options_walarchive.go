@@ -28,9 +28,9 @@ const (
 
 func (s *WALArchive) options() []option {
 	return []option{
-		{name: "snapshot-log-interval", value: value(&s.Interval, 0), help: "How often the leader stores the newest writes beside the snapshots, for example 5s; 0: never."},
-		{name: "snapshot-log-bytes", value: value(&s.SnapshotBytes, 1<<30), help: "Bytes of writes after which the stored log gets a new snapshot, so that a restore replays no more."},
-		{name: "snapshot-log-retention", value: value(&s.Keep, "48h"), help: "How long the stored log is kept at least, with the snapshots that it needs; 'all' keeps all."},
+		{name: "snapshot-log-interval", value: value(&s.Interval, 0), help: "How often the leader adds the newest writes to the WAL archive, for point-in-time recovery (PITR), for example 5s; 0: no WAL archiving."},
+		{name: "snapshot-log-bytes", value: value(&s.SnapshotBytes, 1<<30), help: "Bytes of writes after which the WAL archive gets a new base snapshot. This limits how much a restore replays."},
+		{name: "snapshot-log-retention", value: value(&s.Keep, "48h"), help: "Minimum time for which the WAL archive is kept, with the snapshots that it needs; 'all' keeps all."},
 	}
 }
 
