@@ -7,11 +7,11 @@
 // Place on the request's path: outside of it. The tool is a client of the server's API, or reads files of a member
 // that does not run.
 //
-// This package only wires: root.go lists the commands, and main.go handles signals and the exit code. Each group of
-// commands is a package below internal: doctor, migrate, objects, recovery, snapshot, sql, top, ui and undo. These do
-// not import each other. They share:
+// This package only wires: root.go lists the commands, suggest.go answers an unknown command, and main.go handles
+// signals and the exit code. Each group of commands is a package below internal: doctor, migrate, node, objects,
+// recovery, serve, snapshot, sql, top, ui and undo. These do not import each other. They share:
 //
-//   - cli: streams, tables, the terminal, exit codes;
+//   - cli: streams, tables, the terminal, help, exit codes;
 //   - settings: the settings of a member, from which package fill gives a command the flags that it lacks;
 //   - connect: the connection to a member;
 //   - source: the store of a member, a directory or a snapshot;

@@ -4,7 +4,6 @@
 package main
 
 import (
-	"fmt"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -30,15 +29,27 @@ func newRoot(s cli.Streams) *cobra.Command {
 	a := &cli.Env{Streams: s, Output: cli.FormatTable}
 	root := &cobra.Command{
 		Use:   "keelsonctl",
-		Short: "Operate keelson, the datastore of a Kubernetes control plane",
-		Long: `keelsonctl operates keelson, the datastore of a Kubernetes control plane.
+		Short: "Operate, back up and restore keelson, an etcd server for Kubernetes",
+		Example: `  # Check the health of the cluster and of its backups
+  keelsonctl doctor
 
-etcdctl works with keelson too. keelsonctl has the commands that etcdctl lacks.
-Commands that connect to a server take etcdctl's flags and ETCDCTL_ variables.
+  # Undo the deletion of a namespace
+  keelsonctl undelete ns/shop --apply
 
-A command that would fail for want of flags takes them from the settings of this
-machine's member: /etc/default/keelson, kubeadm's etcd.yaml, or etcd.service.
---settings names another file.`,
+  # Take a backup
+  keelsonctl snapshot save /backups
+
+  # Restore a backup to a new data directory, by point-in-time recovery (PITR)
+  keelsonctl snapshot restore /backups --at '10 minutes ago' --name n1 --data-dir /var/lib/keelson/data`,
+		Long: `etcdctl works with keelson, too. keelsonctl has the commands that etcdctl lacks. Commands that
+connect to a server take etcdctl's flags and its ETCDCTL_ environment variables.
+
+A command that would fail because flags are missing takes them from the settings of the member on
+this machine: /etc/default/keelson, kubeadm's etcd.yaml, or etcd.service. Use --settings to name
+another file.
+
+See docs/backup.md for backups, docs/restore.md for disaster recovery and point-in-time recovery,
+docs/standby.md for failover, and docs/objects.md for undo.`,
 		SilenceErrors: true, // execute prints them
 		SilenceUsage:  true,
 	}
@@ -53,28 +64,41 @@ machine's member: /etc/default/keelson, kubeadm's etcd.yaml, or etcd.service.
 	root.SetFlagErrorFunc(flagError)
 	root.PersistentFlags().VarP(&a.Output, "output", "o", "Output format: table, json or yaml.")
 	_ = root.RegisterFlagCompletionFunc("output", cobra.FixedCompletions(cli.Formats, cobra.ShellCompDirectiveNoFileComp))
-	root.AddCommand(
-		doctor.NewCommand(a), migrate.NewCommand(a), snapshot.NewCommand(a), sql.NewCommand(a), top.NewCommand(a), ui.NewCommand(a),
-		objects.NewChangesCommand(a), objects.NewCheckCommand(a), objects.NewDiffCommand(a), objects.NewGetCommand(a),
-		objects.NewHistoryCommand(a), undo.NewUndeleteCommand(a), undo.NewRevertCommand(a), objects.NewWhoCommand(a), versionCommand(a),
-		recovery.NewCommand(a), serve.NewCommand(a), node.NewCommand(a),
+	addGroup(root, "Undo", undo.NewUndeleteCommand(a), undo.NewRevertCommand(a), ui.NewCommand(a))
+	addGroup(root, "Inspect",
+		objects.NewGetCommand(a), objects.NewHistoryCommand(a), objects.NewDiffCommand(a), objects.NewChangesCommand(a),
+		objects.NewWhoCommand(a), objects.NewCheckCommand(a), serve.NewCommand(a), sql.NewCommand(a),
 	)
+	addGroup(root, "Back up and restore", snapshot.NewCommand(a), recovery.NewCommand(a))
+	addGroup(root, "Operate", doctor.NewCommand(a), top.NewCommand(a), migrate.NewCommand(a), node.NewCommand(a))
+	root.AddCommand(versionCommand(a))
 	root.InitDefaultCompletionCmd()
 	for _, cmd := range append(root.Commands(), root) {
 		if cmd.HasSubCommands() { // without RunE, a mistyped subcommand prints the help and succeeds
-			cmd.Args, cmd.RunE = cobra.NoArgs, func(cmd *cobra.Command, _ []string) error { return cmd.Help() }
+			cmd.Args = refuseUnknownCommand
+			cmd.RunE = func(cmd *cobra.Command, _ []string) error { return cmd.Help() }
 		}
 	}
 	fill.Install(root, a, "/")
 	explainArguments(root)
-	// The texts of flags are wrapped. In a pipe, each stays on its line.
-	root.SetUsageTemplate(strings.ReplaceAll(root.UsageTemplate(), ".FlagUsages", fmt.Sprintf(".FlagUsagesWrapped %d", a.Width())))
+	root.SetHelpFunc(func(cmd *cobra.Command, _ []string) { a.PrintHelp(cmd) })
 	return root
+}
+
+// addGroup adds commands that the help lists under one title.
+func addGroup(root *cobra.Command, title string, commands ...*cobra.Command) {
+	root.AddGroup(&cobra.Group{ID: title, Title: title})
+	for _, cmd := range commands {
+		cmd.GroupID = title
+		root.AddCommand(cmd)
+	}
 }
 
 func versionCommand(a *cli.Env) *cobra.Command {
 	return &cobra.Command{
 		Use: "version", Short: "Print the versions of keelsonctl and etcd's API", Args: cobra.NoArgs,
+		Example: `  # Print the versions, for example for a bug report
+  keelsonctl version`,
 		Run: func(*cobra.Command, []string) { buildinfo.Print(a.Out, "keelsonctl") },
 	}
 }

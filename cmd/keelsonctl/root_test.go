@@ -27,7 +27,7 @@ func TestCommandLine(t *testing.T) {
 		code      int
 		out, errs string // parts
 	}{
-		{"help without a command", nil, 0, "Available Commands", ""},
+		{"help without a command", nil, 0, "Back up and restore:", ""},
 		{"version", []string{"version"}, 0, "keelsonctl Version: ", ""},
 		{"unknown command", []string{"snapshots"}, 1, "", `error: unknown command "snapshots" for "keelsonctl"`},
 		{"unknown command of a group", []string{"snapshot", "svae", "/backups"}, 1, "", `unknown command "svae" for "keelsonctl snapshot"`},

@@ -39,6 +39,10 @@ func cleanArguments(args []string) ([]string, error) {
 
 // flagError is the usageError of a flag. It leaves out the value of an unknown flag, which may be a password.
 func flagError(cmd *cobra.Command, err error) error {
+	// In "keelsonctl restore --at latest", the flag is unknown only because the command is.
+	if cmd.HasSubCommands() && cmd.Flags().NArg() > 0 {
+		return usageError(cmd, refuseUnknownCommand(cmd, cmd.Flags().Args()))
+	}
 	var unknown *pflag.NotExistError
 	var syntax *pflag.InvalidSyntaxError
 	switch {

@@ -62,21 +62,26 @@ func (c *Connection) AddFlags(flags *pflag.FlagSet) {
 // AddEndpoints adds --endpoints, for a command that has no other way to name a server.
 func (c *Connection) AddEndpoints(flags *pflag.FlagSet) { flags.AddFlag(c.flags.Lookup(endpointsFlag)) }
 
+// HasFlag says whether a flag is one of the connection, and not a command's own flag with the same name.
+func (c *Connection) HasFlag(f *pflag.Flag) bool {
+	return c.flags != nil && c.flags.Lookup(f.Name) == f
+}
+
 func (c *Connection) makeFlags() {
 	c.flags = pflag.NewFlagSet("connection", pflag.ContinueOnError)
 	f := c.flags
-	f.StringSliceVar(&c.Endpoints, endpointsFlag, []string{"127.0.0.1:2379"}, "Client URLs of the members.")
-	f.StringVar(&c.TLS.TrustedCAFile, "cacert", "", "File of the authority that signed the servers' certificates.")
-	f.StringVar(&c.TLS.CertFile, "cert", "", "File of the client's certificate.")
-	f.StringVar(&c.TLS.KeyFile, "key", "", "File of the client certificate's key.")
+	f.StringSliceVar(&c.Endpoints, endpointsFlag, []string{"127.0.0.1:2379"}, "Client URLs of the members, separated by commas.")
+	f.StringVar(&c.TLS.TrustedCAFile, "cacert", "", "CA bundle that verifies the servers' certificates.")
+	f.StringVar(&c.TLS.CertFile, "cert", "", "Client certificate file, for mTLS.")
+	f.StringVar(&c.TLS.KeyFile, "key", "", "Private key file of --cert.")
 	f.BoolVar(&c.insecure, "insecure-transport", true, "Connect without TLS, unless a TLS flag or an https endpoint is given.")
 	f.BoolVar(&c.skipVerify, "insecure-skip-tls-verify", false, "Accept any server certificate. For tests only.")
 	f.StringVar(&c.user, "user", "", "User, as name or name:password. A missing password is read from --password.")
 	f.StringVar(&c.password, "password", "", "Password of --user.")
-	f.DurationVar(&c.DialTimeout, "dial-timeout", 2*time.Second, "Time limit to connect.")
-	f.DurationVar(&c.CommandTimeout, "command-timeout", 5*time.Second, "Time limit of a short request.")
-	f.DurationVar(&c.keepAliveTime, "keepalive-time", 2*time.Second, "Interval between checks of an idle connection.")
-	f.DurationVar(&c.keepAliveTTL, "keepalive-timeout", 6*time.Second, "Time limit for the answer to such a check.")
+	f.DurationVar(&c.DialTimeout, "dial-timeout", 2*time.Second, "Timeout for connecting.")
+	f.DurationVar(&c.CommandTimeout, "command-timeout", 5*time.Second, "Timeout of a short request.")
+	f.DurationVar(&c.keepAliveTime, "keepalive-time", 2*time.Second, "Interval between keepalive pings on an idle connection.")
+	f.DurationVar(&c.keepAliveTTL, "keepalive-timeout", 6*time.Second, "Timeout for the answer to a keepalive ping.")
 }
 
 // variable returns the name of etcdctl's environment variable for a flag, such as ETCDCTL_ENDPOINTS.

@@ -55,7 +55,7 @@ var commands = map[string]rules{
 // Install adds --settings to the root command, and makes all commands below it take the settings. The usual files are
 // looked for below the directory machine.
 func Install(root *cobra.Command, env *cli.Env, machine string) {
-	root.PersistentFlags().String("settings", "", "Take what no flag says from a member's `FILE`: its unit, environment file, configuration file or static Pod.")
+	root.PersistentFlags().String("settings", "", "Take missing flags from a member's `FILE`: its systemd unit, environment file, configuration file or static Pod manifest.")
 	var install func(cmd *cobra.Command)
 	install = func(cmd *cobra.Command) {
 		for _, sub := range cmd.Commands() {

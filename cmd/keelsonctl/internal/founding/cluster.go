@@ -25,7 +25,7 @@ type Cluster struct {
 func (c *Cluster) AddFlags(f *pflag.FlagSet) {
 	f.StringVar(&c.Name, "name", "default", "Name of this member.")
 	f.StringVar(&c.Members, "initial-cluster", "default=http://localhost:2380",
-		"All members of the new cluster, as NAME=PEER_URL,...")
+		"Initial members of the new cluster, as NAME=PEER_URL,...")
 	f.StringVar(&c.Token, "initial-cluster-token", "etcd-cluster", "Name of the new cluster.")
 	f.StringSliceVar(&c.AdvertisePeerURLs, "initial-advertise-peer-urls", []string{"http://localhost:2380"},
 		"Peer URLs of this member.")

@@ -32,19 +32,23 @@ func NewCommand(a *cli.Env) *cobra.Command {
 	o := &command{Env: a}
 	cmd := &cobra.Command{
 		Use:   "sql [QUERY]",
-		Short: "Query the store in SQL",
-		Long: `Run a query on the views and tables of the store, and print its result. Without a query
-in the arguments, it is read from the standard input. Of several queries, the result of
-the last one is printed. The store can't be changed.
+		Short: "Run a read-only SQL query on the store",
+		Long: `The query reads the views and tables of the store, and can't change them. Without QUERY, it is
+read from standard input. If there are several statements, the result of the last one is printed.
 
-Besides SQLite's own functions, there are these for the column "value":
+In addition to SQLite's functions, these decode the column "value":
   object(value)         the object as JSON, for example for json_extract
   label(value, NAME)    a label
   manager(value)        who wrote the object last; several if they did so within a second
 
 Without --data-dir and --snapshot, the store of a running member is copied to a temporary
-file first. On the member's own machine, --data-dir reads it in place.`,
-		Example: `  keelsonctl sql "SELECT namespace, count(*) AS pods FROM objects WHERE resource = 'pods' GROUP BY namespace"
+file first. On the member's own machine, --data-dir reads it in place.
+
+See docs/sql.md for more queries, and docs/schema.md for the tables.`,
+		Example: `  # Count the Pods in each namespace
+  keelsonctl sql "SELECT namespace, count(*) AS pods FROM objects WHERE resource = 'pods' GROUP BY namespace"
+
+  # Show the last 20 writes, from the data directory on this machine
   keelsonctl sql --data-dir /var/lib/keelson/data "SELECT time, op, key FROM changes ORDER BY revision DESC LIMIT 20"`,
 		Args: cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {

@@ -47,26 +47,29 @@ func NewCommand(a *cli.Env) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "top",
 		Short: "Show which objects fill the store, and who writes them",
-		Long: `Show which objects fill the store, and who writes them.
-
-On a terminal, the table is refreshed until q or Ctrl-C. Otherwise, or with --once, -o
-json or -o yaml, the command counts for one interval and prints the result.
+		Long: `On a terminal, the table is refreshed until you press q or Ctrl-C. Otherwise, or with --once,
+-o json or -o yaml, the command measures for one interval and prints the result.
 
   OBJECTS    objects that exist
   SIZE       bytes of their newest versions
   HISTORY    bytes of older versions that are not compacted yet
-  WRITES/S   writes a second
-  BYTES/S    bytes a second that are written
-  EVENTS/S   events a second that the members in --endpoints send to watchers
+  WRITES/S   writes per second
+  BYTES/S    bytes written per second
+  EVENTS/S   events per second that the members in --endpoints send to watchers
   MANAGERS   the field managers that write most
 
-The rates are averages of the last ten seconds. A member that is an etcd knows neither
-sizes nor watchers. The command watches all writes, as one more API server does.
+The rates are averages of the last ten seconds. An etcd member reports neither sizes nor
+watchers. The command watches all writes, as one more kube-apiserver does.
 
-Above the table, it names the culprits: who fills a store that has 80% of its quota, a
-limit that is nearly reached, and objects that are rewritten without end.`,
-		Example: `  keelsonctl top --by resource,namespace
+Warnings above the table name the culprits: who fills a store that has reached 80% of its quota,
+a limit that is nearly reached, and objects that are rewritten in a loop.`,
+		Example: `  # Show size and write rate by resource and namespace
+  keelsonctl top --by resource,namespace
+
+  # Find the controller that writes most in kube-system
   keelsonctl top --by manager -n kube-system
+
+  # Print the largest resources once
   keelsonctl top --sort-by size --once`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -78,12 +81,12 @@ limit that is nearly reached, and objects that are rewritten without end.`,
 	}
 	f := cmd.Flags()
 	f.SortFlags = false
-	f.StringSliceVar(&t.by, "by", []string{byResource}, "What has a row of its own: resource, namespace, manager, or several of them.")
+	f.StringSliceVar(&t.by, "by", []string{byResource}, "Group the rows by resource, namespace, manager, or several of them.")
 	f.StringVar(&t.sortBy, "sort-by", "writes", "Column to sort by: "+strings.Join(sortKeys(), ", ")+".")
 	f.StringVarP(&t.only, "namespace", "n", "", "Show the objects of this namespace only.")
 	f.StringVar(&t.prefix, "prefix", "", "Show the keys with this prefix only, such as /registry/.")
-	f.DurationVar(&t.interval, "interval", 2*time.Second, "Time between two refreshes, or of the count.")
-	f.BoolVar(&t.once, "once", false, "Count for one interval, print the result and end.")
+	f.DurationVar(&t.interval, "interval", 2*time.Second, "Time between two refreshes. With --once, the time to measure.")
+	f.BoolVar(&t.once, "once", false, "Measure for one interval, print the result and exit.")
 	a.Connection.AddFlags(f)
 	a.Connection.AddEndpoints(f)
 	complete := func(name string, values ...string) {
