@@ -15,7 +15,8 @@ func TestDependentsOfDefinition(t *testing.T) {
 	t.Parallel()
 	m := startMistakes(t)
 	place := filepath.Join(t.TempDir(), "backups")
-	const definition, gear = definitions + "gears.example.com", "/registry/example.com/gears/attic/a"
+	const definition = definitions + "gears.example.com"
+	const gear = "/registry/example.com/gears/attic/a"
 	define := func(metadata string) {
 		m.put(definition, "kubectl", "{apiVersion: apiextensions.k8s.io/v1, kind: CustomResourceDefinition, metadata: {name: gears.example.com"+
 			metadata+"}, spec: {group: example.com, scope: Namespaced, names: {plural: gears, kind: Gear}}}")
@@ -32,7 +33,8 @@ func TestDependentsOfDefinition(t *testing.T) {
 		m.remove(key)
 	}
 	m.compact()
-	const command, first = "undelete crd/gears.example.com --reveal -o name", "customresourcedefinition.apiextensions.k8s.io/gears.example.com\nconfigmap/state\n"
+	const command = "undelete crd/gears.example.com --reveal -o name"
+	const first = "customresourcedefinition.apiextensions.k8s.io/gears.example.com\nconfigmap/state\n"
 	ask(t, "a member with backups", m.endpoint, []question{
 		{command, 0, first + "gear.example.com/a\n", "secrets/password -n attic was deleted, too, and may be a dependent"},
 		{command + " --fallback " + place, 0, first + "secret/password\ngear.example.com/a\n", "from the backup of"},

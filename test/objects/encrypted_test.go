@@ -35,7 +35,8 @@ func TestEncryptedBackups(t *testing.T) {
 	}
 	m.remove(secret)
 	m.compact()
-	const undelete, want = "undelete secret/pin -n attic --reveal ", "apiVersion: v1\ndata:\n  a: Mg==\nkind: Secret\nmetadata:\n  name: pin\n  namespace: attic\n"
+	const undelete = "undelete secret/pin -n attic --reveal "
+	const want = "apiVersion: v1\ndata:\n  a: Mg==\nkind: Secret\nmetadata:\n  name: pin\n  namespace: attic\n"
 	ask(t, "a member with backups", m.endpoint, []question{
 		{undelete + "--fallback " + place, 1, "", "encrypted to " + public},
 		{undelete + "--fallback " + place + " --identity " + file, 0, want, "backup"},

@@ -54,7 +54,8 @@ func TestOtherPrefix(t *testing.T) {
 	client := server.Client(t)
 	flag := "--endpoints=" + server.Endpoint()
 	s := &store{T: t, client: client, objects: map[string]*unstructured.Unstructured{}}
-	const object, readable = "{apiVersion: v1, kind: ConfigMap, metadata: {name: a, namespace: shop}}", "/kubernetes.io/configmaps/shop/"
+	const object = "{apiVersion: v1, kind: ConfigMap, metadata: {name: a, namespace: shop}}"
+	const readable = "/kubernetes.io/configmaps/shop/"
 	s.put(readable+"a", "kubectl-create", object)
 	for i := range 120 { // more than a page
 		s.write(fmt.Sprint("/kubernetes.io/events/shop/", i), "{}")

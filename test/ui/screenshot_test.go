@@ -44,7 +44,11 @@ func TestScreenshot(t *testing.T) {
 // incident writes what a small cluster does while a controller gives all Deployments a wrong image. It takes real time,
 // because a member gives each write the time of its clock.
 func (s *store) incident() {
-	const controllers, ticks, begin = "kube-controller-manager", 100, 60
+	const (
+		controllers = "kube-controller-manager"
+		ticks       = 100
+		begin       = 60
+	)
 	random := rand.New(rand.NewPCG(1, 1))
 	apps := []string{"web", "cart", "checkout", "search", "catalog", "payments", "mailer", "api"}
 	spaces := []string{"shop", "billing", "staging"}

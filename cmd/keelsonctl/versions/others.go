@@ -45,7 +45,8 @@ func (q *Query) lack(p Period) int64 {
 // a history of its own: that of a member that got a snapshot from the leader begins with the snapshot.
 func (m *Member) improve(ctx context.Context, q *Query, lack int64) (turned bool) {
 	if !m.searched {
-		m.searched, m.others = true, m.findOthers(ctx, q)
+		m.others = m.findOthers(ctx, q)
+		m.searched = true
 	}
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
@@ -66,7 +67,9 @@ func (m *Member) improve(ctx context.Context, q *Query, lack int64) (turned bool
 			continue
 		}
 		if lacks[i] < lack {
-			m.conn, conn, lack, turned = conn, m.conn, lacks[i], true
+			m.conn, conn = conn, m.conn
+			lack = lacks[i]
+			turned = true
 		}
 		left = append(left, conn)
 	}
@@ -128,15 +131,19 @@ func (m *Member) otherEndpoints(ctx context.Context) (endpoints []string, member
 	var asked peer.Peer
 	// Without the list, the endpoints of the client are left.
 	list, _ := pb.NewClusterClient(m.conn).MemberList(ctx, &pb.MemberListRequest{}, grpc.Peer(&asked))
-	if members = len(list.GetMembers()); members == 1 {
+	members = len(list.GetMembers())
+	if members == 1 {
 		return nil, members
 	}
 	endpoints = slices.DeleteFunc(m.client.Endpoints(), func(e string) bool { return e == m.endpoint })
 	// The user's token must not leave TLS.
 	secure := asked.AuthInfo != nil && asked.AuthInfo.AuthType() == "tls"
 	for _, member := range list.GetMembers() {
+		if member.ID == m.first.MemberId {
+			continue
+		}
 		for _, url := range member.ClientURLs {
-			if member.ID != m.first.MemberId && (!secure || strings.HasPrefix(url, "https://")) {
+			if !secure || strings.HasPrefix(url, "https://") {
 				endpoints = append(endpoints, url)
 			}
 		}

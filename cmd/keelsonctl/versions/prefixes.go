@@ -113,7 +113,8 @@ func prefixes(page func(*pb.RangeRequest) ([]string, error), expected string, ra
 				}
 				r.key = s.add(key)
 			}
-			if len(keys) < searchKeys || r.end != "\x00" && r.key >= r.end {
+			pastEnd := r.end != "\x00" && r.key >= r.end
+			if len(keys) < searchKeys || pastEnd {
 				break
 			}
 		}

@@ -32,7 +32,8 @@ func (o *Reader) known(ctx context.Context, s versions.Selection, fn func(versio
 	p, err := o.Source.Read(ctx, versions.Query{Selection: s, Withheld: true}, pass)
 	if errors.Is(err, versions.ErrNoHistory) {
 		p, err = o.Source.Read(ctx, versions.Query{Selection: s, Since: versions.Newest}, pass)
-		p.Oldest, p.Named = p.Since, p.Since
+		p.Oldest = p.Since
+		p.Named = p.Since
 	}
 	if errors.Is(err, errEnough) {
 		err = nil
@@ -55,16 +56,21 @@ func denied(err error) bool { return errors.Is(err, rpctypes.ErrPermissionDenied
 // other, it takes that one.
 func (o *Reader) findPrefix(ctx context.Context, from source.Source, given bool) error {
 	prefixes, err := from.Prefixes(ctx, o.Prefix)
-	if denied(err) || err == nil && slices.Contains(prefixes, o.Prefix) {
-		o.unsure = err != nil && !given
+	if denied(err) {
+		o.unsure = !given
 		return nil // a denied read says so itself
 	}
 	if err != nil {
 		return err
 	}
+	if slices.Contains(prefixes, o.Prefix) {
+		o.unsure = false
+		return nil
+	}
 	// All objects below the prefix may be deleted.
 	v, _, err := o.anyVersion(ctx, versions.Selection{Prefix: o.Prefix})
-	if v.Key != "" || denied(err) && len(prefixes) == 0 {
+	nothingVisible := denied(err) && len(prefixes) == 0
+	if v.Key != "" || nothingVisible {
 		o.unsure = v.Key == "" && !given
 		return nil
 	}
@@ -152,8 +158,11 @@ func (o *Reader) checkNames(ctx context.Context, references []Reference, since v
 		}
 		q := versions.Query{Selection: o.Selection(r), Since: since, Until: since, Withheld: true}
 		p, err := o.Source.Read(ctx, q, func(versions.Version) error { return nil })
-		if err != nil || since != (versions.Moment{}) && !byName(p).Covered() {
+		if err != nil {
 			return err
+		}
+		if since != (versions.Moment{}) && !byName(p).Covered() {
+			return nil
 		}
 		return fmt.Errorf("%s does not exist%s, and has not existed since %s", r, o.Where(r), Beginning(periods[r.Name]))
 	}

@@ -50,12 +50,16 @@ func (o *Reader) References(ctx context.Context, args []string) ([]Reference, er
 	}
 	pairs := strings.Contains(args[0], "/")
 	for _, arg := range args {
-		switch kind, name, slash := strings.Cut(arg, "/"); {
+		kind, name, slash := strings.Cut(arg, "/")
+		oneType := kind != "" && !strings.Contains(kind, ",")
+		oneName := name != "" && !strings.Contains(name, "/")
+		wellFormed := oneType && oneName
+		switch {
 		case arg == "":
 			return nil, errors.New("an argument is empty: give a type or a name")
 		case slash != pairs:
 			return nil, fmt.Errorf("%s: give either TYPE/NAME for each object, or TYPE and names", arg)
-		case slash && (kind == "" || name == "" || strings.Contains(name, "/") || strings.Contains(kind, ",")):
+		case slash && !wellFormed:
 			return nil, fmt.Errorf("%q is not like TYPE/NAME", arg)
 		}
 	}

@@ -150,7 +150,9 @@ func (o *Reader) Read(ctx context.Context, q versions.Query, fn func(versions.Ve
 		read.Period = byName(p)
 	}
 	// A later read must not hide a gap.
-	if earlier, ok := o.periods[resource]; !ok || earlier.Covered() && earlier.Exact() {
+	earlier, readBefore := o.periods[resource]
+	complete := earlier.Covered() && earlier.Exact()
+	if !readBefore || complete {
 		o.periods[resource] = read
 	}
 	return p, nil

@@ -165,9 +165,11 @@ func (p *pairing) add(v versions.Version) error {
 	here := place{v.Key, v.Revision}
 	before, known := p.before[here]
 	delete(p.before, here)
+	// Only a selector needs the version before a deletion.
+	plainDeletion := v.Deleted && p.labels == nil
 	switch {
 	case v.Earlier || v.Assumed:
-	case known || v.Created || v.Deleted && p.labels == nil:
+	case known || v.Created || plainDeletion:
 		p.pass(half{w, after}, before)
 	default:
 		p.waiting[here] = half{w, after}

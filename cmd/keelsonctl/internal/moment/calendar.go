@@ -54,14 +54,19 @@ func (w *written) wall(now time.Time) (time.Time, error) {
 		}
 		return wall, nil
 	}
-	first, last := w.year, w.year
+	first := w.year
+	last := w.year
 	if !w.has(partYear) {
-		first, last = now.Year()-8, now.Year()+1 // leap years are at most 8 years apart
+		first = now.Year() - 8 // leap years are at most 8 years apart
+		last = now.Year() + 1
 	}
 	for year := last; year >= first; year-- {
 		wall := on(year, time.Month(w.month), w.day)
 		exists := int(wall.Month()) == w.month && wall.Day() == w.day
-		if exists && (w.has(partYear) || earliest(wall, now.Location()).Sub(now) <= zonesApart) {
+		if !exists {
+			continue
+		}
+		if w.has(partYear) || earliest(wall, now.Location()).Sub(now) <= zonesApart {
 			return wall, nil
 		}
 	}

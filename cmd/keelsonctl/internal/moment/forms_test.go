@@ -119,7 +119,8 @@ func TestLayoutsComeBack(t *testing.T) {
 			} {
 				text := at.Format(layout)
 				m, err := parse(text, now)
-				if !m.Time.Equal(at) && (err == nil || !strings.Contains(err.Error(), at.Format(shown))) {
+				offeredInError := err != nil && strings.Contains(err.Error(), at.Format(shown))
+				if !m.Time.Equal(at) && !offeredInError {
 					t.Errorf("%s: %q is %v, %v", zone, text, m.Time, err)
 				}
 			}

@@ -75,8 +75,11 @@ func readWords(text string) (*written, error) {
 		}
 	}
 	dated := w.has(partYear | partMonth | partDay | partWeekday)
+	namesOneDay := w.has(partMonth) && w.has(partDay) && !w.has(partRelativeDay)
 	switch {
-	case dated && (!w.has(partMonth) || !w.has(partDay) || w.has(partRelativeDay)), !dated && !w.has(partRelativeDay|partClock):
+	case dated && !namesOneDay:
+		return nil, errForm
+	case !dated && !w.has(partRelativeDay|partClock):
 		return nil, errForm
 	case w.hour > 23 || w.minute > 59 || w.second > 59:
 		return nil, fmt.Errorf("a day has no such time: %w", errForm)
@@ -90,7 +93,8 @@ func readWords(text string) (*written, error) {
 func (w *written) read(word string) error {
 	lower := strings.ToLower(word)
 	if found := dateWord.FindStringSubmatch(word); found != nil {
-		w.month, w.day = number(found[2]), number(found[3])
+		w.month = number(found[2])
+		w.day = number(found[3])
 		if found[1] == "-" {
 			return w.note(partMonth | partDay)
 		}
@@ -98,7 +102,10 @@ func (w *written) read(word string) error {
 		return w.note(partYear | partMonth | partDay)
 	}
 	if found := clockWord.FindStringSubmatch(word); found != nil {
-		w.hour, w.minute, w.second, w.nano = number(found[1]), number(found[2]), number(found[3]), nanoseconds(found[4])
+		w.hour = number(found[1])
+		w.minute = number(found[2])
+		w.second = number(found[3])
+		w.nano = nanoseconds(found[4])
 		if err := w.note(partClock); err != nil || found[5] == "" {
 			return err
 		}
@@ -128,9 +135,11 @@ func (w *written) read(word string) error {
 			return w.note(partWeekday)
 		}
 	}
+	isHalfOfDay := lower == "am" || lower == "pm"
 	switch {
-	case (lower == "am" || lower == "pm") && w.hour >= 1 && w.hour <= 12:
-		if w.hour %= 12; lower == "pm" {
+	case isHalfOfDay && w.hour >= 1 && w.hour <= 12:
+		w.hour %= 12
+		if lower == "pm" {
 			w.hour += 12
 		}
 		return w.note(partHalfOfDay)

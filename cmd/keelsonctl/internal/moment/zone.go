@@ -45,7 +45,8 @@ func (w *written) location(now time.Time) (*time.Location, error) {
 	var offsets []string
 	for _, hours := range abbreviations[strings.ToUpper(w.zone)] {
 		zone := time.FixedZone(w.zone, int(hours*3600))
-		zones, offsets = append(zones, zone), append(offsets, now.In(zone).Format("-0700"))
+		zones = append(zones, zone)
+		offsets = append(offsets, now.In(zone).Format("-0700"))
 	}
 	switch len(zones) {
 	case 0:

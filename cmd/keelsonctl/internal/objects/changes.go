@@ -71,7 +71,7 @@ func (c *changes) run(ctx context.Context, args []string) error {
 	}
 	var writes []writer.Edit
 	until, err := c.EachWriteWith(ctx, args, since, c.labels, func(w writer.Edit) {
-		if c.by == "" || w.MayBeBy(c.by) {
+		if c.matchesManager(w) {
 			writes = append(writes, w)
 		}
 	})
@@ -97,6 +97,9 @@ func (c *changes) run(ctx context.Context, args []string) error {
 	}
 	return c.PrintFitted(ctx, writes, t)
 }
+
+// matchesManager says whether a write passes --by.
+func (c *changes) matchesManager(w writer.Edit) bool { return c.by == "" || w.MayBeBy(c.by) }
 
 func (c *changes) header() []string {
 	header := []string{"TIME", "REVISION", "OPERATION", "CHANGED BY", "OBJECT"}
@@ -156,7 +159,7 @@ func (c *changes) follow(ctx context.Context, args []string, writes []writer.Edi
 			return c.Source.Follow(ctx, s, after, func(v versions.Version) error {
 				v.Time = time.Now() // an event tells no time, and comes at once
 				w := writer.WriteOf(v)
-				if shown[id(w)] || c.by != "" && !w.MayBeBy(c.by) || !c.labels.Selects(v) {
+				if shown[id(w)] || !c.matchesManager(w) || !c.labels.Selects(v) {
 					return nil
 				}
 				return show(w)

@@ -23,8 +23,7 @@ import (
 // NewDiffCommand returns the command diff.
 func NewDiffCommand(a *cli.Env) *cobra.Command {
 	o := &history.Reader{Env: a}
-	from := ""
-	to := ""
+	var from, to string
 	cmd := &cobra.Command{
 		Use:   "diff [TYPE[/NAME]...] --from MOMENT [--to MOMENT]",
 		Short: "Compare objects with what they were",
@@ -108,7 +107,8 @@ func (c *comparison) read(ctx context.Context, selections []versions.Selection, 
 				o = &sides{resource: cli.ResourceName(v.Object.Group, v.Object.Resource)}
 				c.objects[v.Key] = o
 			}
-			if o.revision[side] = v.Revision; o.revision[0] != o.revision[1] {
+			o.revision[side] = v.Revision
+			if o.revision[0] != o.revision[1] {
 				o.value[side], err = c.spool.Put(v.Value)
 			}
 			return err
@@ -126,7 +126,7 @@ func (c *comparison) read(ctx context.Context, selections []versions.Selection, 
 // print prints the differences, object by object.
 func (c *comparison) print(ctx context.Context) error {
 	equal := true
-	errs := []error(nil)
+	var errs []error
 	for _, key := range slices.Sorted(maps.Keys(c.objects)) {
 		o := c.objects[key]
 		if o.revision[0] == o.revision[1] {

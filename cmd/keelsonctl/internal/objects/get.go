@@ -125,7 +125,8 @@ func (g *get) run(ctx context.Context, args []string) error {
 		return err
 	}
 	g.WarnOfShort(short)
-	if len(all) > 0 || !g.format.IsTable() && len(errs) == 0 {
+	printsEmptyList := !g.format.IsTable() && len(errs) == 0
+	if len(all) > 0 || printsEmptyList {
 		errs = append(errs, g.show(ctx, all, spool, len(references) == 1 && references[0].Name != ""))
 	} else if len(errs) == 0 {
 		_, _ = fmt.Fprintf(g.Err, "no objects found%s\n", g.Where(references[0]))
@@ -137,7 +138,8 @@ func (g *get) run(ctx context.Context, args []string) error {
 func (g *get) keep(v versions.Version, spool *history.Spool) (f found, err error) {
 	f = found{key: v.Key, revision: v.Revision}
 	if g.format.IsTable() {
-		f.resource, f.row = cli.ResourceName(v.Object.Group, v.Object.Resource), rowOf(v)
+		f.resource = cli.ResourceName(v.Object.Group, v.Object.Resource)
+		f.row = rowOf(v)
 	} else {
 		f.value, err = spool.Put(v.Value)
 	}
@@ -214,7 +216,8 @@ func rowOf(v versions.Version) []string {
 	age := "-"
 	change := "-"
 	if o, err := manifest.Metadata(v.Value); err == nil {
-		age, change = ago(o.CreationTimestamp.Time), ago(changed(v, o))
+		age = ago(o.CreationTimestamp.Time)
+		change = ago(changed(v, o))
 	}
 	return []string{
 		cmp.Or(v.Object.Namespace, "-"), v.Object.Name, strconv.FormatInt(v.Revision, 10), cli.Size(float64(len(v.Value))),

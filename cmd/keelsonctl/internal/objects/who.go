@@ -24,8 +24,8 @@ import (
 // NewWhoCommand returns the command who.
 func NewWhoCommand(a *cli.Env) *cobra.Command {
 	o := &history.Reader{Env: a}
-	since := ""
-	limit := 0
+	var since string
+	var limit int
 	cmd := &cobra.Command{
 		Use:   "who [TYPE[/NAME]...]",
 		Short: "Count who has written how much",

@@ -68,8 +68,10 @@ func writeHunk(text *strings.Builder, a, b []string, changes []lcs.Diff) {
 			text.WriteString(line)
 		}
 	}
-	first, last := changes[0], changes[len(changes)-1]
-	above, below := min(contextLines, first.Start), min(contextLines, len(a)-last.End)
+	first := changes[0]
+	last := changes[len(changes)-1]
+	above := min(contextLines, first.Start)
+	below := min(contextLines, len(a)-last.End)
 	fmt.Fprintf(text, "@@ -%s +%s @@\n", span(first.Start-above, last.End+below), span(first.ReplStart-above, last.ReplEnd+below))
 	at := first.Start - above
 	for _, c := range changes {

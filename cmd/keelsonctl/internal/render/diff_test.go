@@ -35,7 +35,9 @@ func TestDifferenceApplies(t *testing.T) {
 		kinds := 1 << rng.IntN(12)
 		a := []string{"first"}
 		b := []string{"first"}
-		for n, rate := rng.IntN(400), 2+rng.IntN(40); n > 0; n-- {
+		length := rng.IntN(400)
+		rate := 2 + rng.IntN(40)
+		for range length {
 			line := fmt.Sprint("l", rng.IntN(kinds))
 			side := rng.IntN(rate)
 			if side != 0 {

@@ -20,12 +20,10 @@ const maxRetries = 4096
 // change. So it gets the short stretches between lines that occur once on each side, and then each middle again.
 func edits(a, b []string) []lcs.Diff {
 	s := search{a: a, b: b, retries: maxRetries}
-	x := 0
-	y := 0
+	var start pair
 	for _, anchor := range append(anchors(a, b), pair{len(a), len(b)}) {
-		s.compare(lcs.Diff{Start: x, End: anchor.a, ReplStart: y, ReplEnd: anchor.b})
-		x = anchor.a + 1
-		y = anchor.b + 1
+		s.compare(lcs.Diff{Start: start.a, End: anchor.a, ReplStart: start.b, ReplEnd: anchor.b})
+		start = pair{anchor.a + 1, anchor.b + 1}
 	}
 	return s.found
 }
@@ -50,7 +48,8 @@ func (s *search) compare(in lcs.Diff) {
 	}
 	for _, d := range lcs.DiffLines(a, b) {
 		d = lcs.Diff{Start: in.Start + d.Start, End: in.Start + d.End, ReplStart: in.ReplStart + d.ReplStart, ReplEnd: in.ReplStart + d.ReplEnd}
-		if d != in && s.retries > 0 && d.End-d.Start > 1 && d.ReplEnd-d.ReplStart > 1 {
+		replacesSeveralLines := d.End-d.Start > 1 && d.ReplEnd-d.ReplStart > 1
+		if d != in && s.retries > 0 && replacesSeveralLines {
 			s.retries--
 			s.compare(d)
 		} else {
@@ -97,8 +96,10 @@ func anchors(a, b []string) []pair {
 		return nil
 	}
 	longest := make([]pair, len(ends))
-	for n, l := len(ends)-1, ends[len(ends)-1]; l != nil; n, l = n-1, l.before {
+	l := ends[len(ends)-1]
+	for n := len(ends) - 1; l != nil; n-- {
 		longest[n] = l.pair
+		l = l.before
 	}
 	return longest
 }

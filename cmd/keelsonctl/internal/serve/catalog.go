@@ -108,7 +108,8 @@ func builtins(served map[string]bool) (all []resource, _ error) {
 		always := len(served) == 0 || t.Group == "" || t.Resource == manifest.APIServices.Resource
 		for _, kind := range kinds {
 			stable := !strings.Contains(kind.Version, "alpha") && !strings.Contains(kind.Version, "beta")
-			if served[kind.Version+"."+kind.Group] || stable && always {
+			servedByDefault := stable && always
+			if served[kind.Version+"."+kind.Group] || servedByDefault {
 				all = append(all, resource{
 					Resource: t.Resource, kind: kind, singular: t.Singular(), listKind: kind.Kind + "List",
 					shortNames: t.Names()[1:], categories: t.Categories(), fields: selectable[t.Plural],
@@ -145,7 +146,8 @@ func (p *past) defined(v versions.Version) (all []resource, _ error) {
 	for _, version := range d.Spec.Versions {
 		r := customResource(d, version, d.Spec.Versions[stored])
 		// kubectl refuses an object whose version is not in discovery.
-		needed := version.Served || r.webhook && slices.Contains(d.Status.StoredVersions, version.Name)
+		servedAsStored := r.webhook && slices.Contains(d.Status.StoredVersions, version.Name)
+		needed := version.Served || servedAsStored
 		if needed && apihelpers.IsCRDConditionTrue(d, extensionsv1.Established) {
 			all = append(all, r)
 		}

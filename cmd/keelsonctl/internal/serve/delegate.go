@@ -148,7 +148,8 @@ func newDelegated(ctx context.Context, config *rest.Config, log *slog.Logger) (*
 
 // followAuthority returns the authority of clients' certificates, which kube-apiserver publishes in a ConfigMap.
 func followAuthority(ctx context.Context, client kubernetes.Interface) (dynamiccertificates.CAContentProvider, error) {
-	const name, key = "extension-apiserver-authentication", "client-ca-file"
+	const name = "extension-apiserver-authentication"
+	const key = "client-ca-file"
 	start, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
 	published, err := client.CoreV1().ConfigMaps(metav1.NamespaceSystem).Get(start, name, metav1.GetOptions{})

@@ -18,7 +18,8 @@ var newerEvent = eventsv1.SchemeGroupVersion.WithKind("Event")
 
 // newerEvents returns the resource of that kind. Its objects are selected, and get their rows, as those of core.
 func newerEvents(core resource) resource {
-	core.kind, core.fields = newerEvent, []string{
+	core.kind = newerEvent
+	core.fields = []string{
 		"regarding.kind", "regarding.namespace", "regarding.name", "regarding.uid", "regarding.apiVersion",
 		"regarding.resourceVersion", "regarding.fieldPath", "reason", "reportingController", "type",
 	}

@@ -114,5 +114,8 @@ func (x *exchange) hidesErrors() bool {
 	if x.info == nil {
 		return true
 	}
-	return isDiscovery(x.info) || x.info.Resource == "events" && strings.Contains(x.info.FieldSelector, "involvedObject.")
+	if isDiscovery(x.info) {
+		return true
+	}
+	return x.info.Resource == "events" && strings.Contains(x.info.FieldSelector, "involvedObject.")
 }

@@ -113,12 +113,14 @@ func (p *past) read(ctx context.Context, q versions.PageQuery) (versions.Page, e
 	if err != nil && p.reader.From.Runs() {
 		page, err = p.try(q, true)
 	}
-	if _, remote := status.FromError(err); err != nil && (remote || errors.Is(err, context.DeadlineExceeded)) {
-		return page, refusal(http.StatusServiceUnavailable, "try again later: the datastore does not answer: %v", err)
-	} else if err != nil {
-		return page, refusal(http.StatusGone, "%v", err)
+	if err == nil {
+		return page, nil
 	}
-	return page, nil
+	_, remote := status.FromError(err)
+	if remote || errors.Is(err, context.DeadlineExceeded) {
+		return page, refusal(http.StatusServiceUnavailable, "try again later: the datastore does not answer: %v", err)
+	}
+	return page, refusal(http.StatusGone, "%v", err)
 }
 
 func (p *past) try(q versions.PageQuery, renew bool) (versions.Page, error) {

@@ -34,7 +34,9 @@ func (s *server) review(x *exchange) error {
 		_, _, err = scheme.Codecs.UniversalDeserializer().Decode(body, nil, &review)
 	}
 	a := authorizer.AttributesRecord{User: x.user}
-	switch r, other := review.Spec.ResourceAttributes, review.Spec.NonResourceAttributes; {
+	r := review.Spec.ResourceAttributes
+	nonResource := review.Spec.NonResourceAttributes
+	switch {
 	case err != nil:
 		return refusal(http.StatusBadRequest, "send a SelfSubjectAccessReview: %v", err)
 	case r != nil:
@@ -45,9 +47,9 @@ func (s *server) review(x *exchange) error {
 		a.Subresource = r.Subresource
 		a.Namespace = r.Namespace
 		a.Name = r.Name
-	case other != nil:
-		a.Verb = other.Verb
-		a.Path = other.Path
+	case nonResource != nil:
+		a.Verb = nonResource.Verb
+		a.Path = nonResource.Path
 	default:
 		return refusal(http.StatusBadRequest, "send a SelfSubjectAccessReview with attributes")
 	}

@@ -71,12 +71,13 @@ func (c *command) check(cmd *cobra.Command) (err error) {
 			return fmt.Errorf("give --delegate, or leave --%s out: without it, serve needs no cluster and makes its own certificate", name)
 		}
 	}
+	hasEndpoint := c.listen != "" && c.certFile != "" && c.keyFile != ""
 	switch {
 	case c.Output != cli.FormatTable:
 		return fmt.Errorf("leave out --output %s: give it to kubectl", c.Output)
 	case c.delegate && c.Reveal:
 		return errors.New("leave out --reveal: with --delegate, Secrets are never served")
-	case c.delegate && (c.listen == "" || c.certFile == "" || c.keyFile == ""):
+	case c.delegate && !hasEndpoint:
 		return errors.New("give --listen, --tls-cert-file and --tls-private-key-file: with --delegate, users send their own credentials")
 	}
 	c.moment, err = moment.Parse("at", c.at, versions.Newest)

@@ -123,7 +123,9 @@ func TestListThatFails(t *testing.T) {
 		_ = response.Body.Close()
 		web.Close()
 		told := response.StatusCode == http.StatusInternalServerError && bytes.Contains(body, []byte("--encryption-config"))
-		if told != (encrypted == 1) || !told && err == nil || !strings.Contains(log.String(), "--encryption-config") {
+		looksComplete := !told && err == nil
+		logged := strings.Contains(log.String(), "--encryption-config")
+		if told != (encrypted == 1) || looksComplete || !logged {
 			t.Errorf("object %d is encrypted: %s, %.100s, %v, and in the log: %s", encrypted, response.Status, body, err, &log)
 		}
 	}

@@ -53,7 +53,8 @@ func (o *Flags) Backups(ctx context.Context, arg string) ([]Backup, error) {
 			end.Time = segments[i].Time
 			// The log ends after the snapshots that a person has saved meanwhile.
 			at := slices.IndexFunc(all, func(b Backup) bool {
-				return b.Timeline == 0 && b.ClusterID == m.ClusterID && m.Revision <= b.Revision && b.Revision <= end.Revision
+				archived := m.Revision <= b.Revision && b.Revision <= end.Revision
+				return b.Timeline == 0 && b.ClusterID == m.ClusterID && archived
 			})
 			if at < 0 {
 				at = len(all)

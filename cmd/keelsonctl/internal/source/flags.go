@@ -67,7 +67,8 @@ var errUseTempDir = errors.New("use --temp-dir to name a directory with more spa
 
 // SpaceError adds to an error of a command with --temp-dir what to do if the disk is full, unless the error says it.
 func SpaceError(err error) error {
-	if (space.IsFull(err) || errors.Is(err, archive.ErrNoSpace)) && !errors.Is(err, errUseTempDir) {
+	diskFull := space.IsFull(err) || errors.Is(err, archive.ErrNoSpace)
+	if diskFull && !errors.Is(err, errUseTempDir) {
 		return fmt.Errorf("%w: %w", err, errUseTempDir)
 	}
 	return err

@@ -39,7 +39,8 @@ func (j *Joined) Covers(ctx context.Context, q versions.Query, at versions.Momen
 	if errors.Is(err, versions.ErrNoTimes) {
 		return false, p, nil
 	}
-	return p.Covered() || q.Withheld && max(p.Since, 1) >= p.Named, p, err
+	coveredByName := q.Withheld && max(p.Since, 1) >= p.Named
+	return p.Covered() || coveredByName, p, err
 }
 
 // Read implements versions.Source.
@@ -126,21 +127,27 @@ func (s *seam) passLater(v versions.Version) error {
 	if old, ok := s.after[v.Key]; !ok || v.Revision < old.revision {
 		s.after[v.Key] = successor{v.Revision, v.Next, v.Created}
 	}
-	if v.Revision <= s.revision || v.Withheld && !s.query.Withheld {
+	if v.Revision <= s.revision { // the earlier source passes it
+		return nil
+	}
+	if v.Withheld && !s.query.Withheld {
 		return nil
 	}
 	return s.fn(v)
 }
 
 func (s *seam) passEarlier(v versions.Version) error {
-	if v.Deleted || v.Next != 0 && v.Next <= s.revision {
+	superseded := v.Next != 0 && v.Next <= s.revision
+	if v.Deleted || superseded {
 		return s.fn(v)
 	}
 	next, known := s.after[v.Key]
+	noGap := s.named <= s.revision
+	hasOtherVersion := known && next.revision <= s.revision
 	switch {
 	case next.revision == v.Revision:
 		v.Next = next.next
-	case s.named <= s.revision || known && next.revision <= s.revision:
+	case noGap || hasOtherVersion:
 		return fmt.Errorf("name the backups of this store: these have another version of %s at revision %d", v.Key, s.revision)
 	case known && !next.created:
 		v.Next = next.revision

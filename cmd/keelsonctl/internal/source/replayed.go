@@ -95,7 +95,8 @@ func (r *replayed) window(ctx context.Context, plan *catalog.Plan) (w *window, e
 	} else if w, err = r.flags.openWindow(ctx, plan); err != nil {
 		return nil, err
 	}
-	if r.windows = append(r.windows, w); len(r.windows) > maxWindows+r.gaps {
+	r.windows = append(r.windows, w)
+	if len(r.windows) > maxWindows+r.gaps {
 		err = r.windows[0].Close()
 		r.windows = r.windows[1:]
 	}
@@ -137,7 +138,11 @@ func (r *replayed) snapshotAfter(ctx context.Context, q versions.Query, refusal 
 		return nil
 	}
 	plan, err := r.backups.Window(nil, catalog.Moment{Revision: next.Revision}, next.Timeline)
-	if err != nil || q.Until.Revision != 0 && q.Until.Revision < plan.Bases[0].CompactRevision {
+	if err != nil {
+		return nil
+	}
+	compacted := q.Until.Revision != 0 && q.Until.Revision < plan.Bases[0].CompactRevision
+	if compacted {
 		return nil
 	}
 	w, err := r.window(ctx, plan)
@@ -167,8 +172,12 @@ func (r *replayed) withEarlier(w *window, gaps int) versions.Source {
 			return nil, end, ctx.Err()
 		}
 		source := r.withEarlier(before, gaps+1)
-		// The moment may be before that part, too, or among the writes that a restore has dropped.
-		if p, err := PeriodAt(ctx, source, q, q.Since); err != nil || q.Since != (versions.Moment{}) && !p.Covered() {
+		p, err := PeriodAt(ctx, source, q, q.Since)
+		if err != nil {
+			return nil, end, ctx.Err()
+		}
+		// The point in time may be before that part, too, or among the writes that a restore has dropped.
+		if q.Since != (versions.Moment{}) && !p.Covered() {
 			return nil, end, ctx.Err()
 		}
 		return source, versions.Moment{Revision: plan.Until.Revision}, nil
@@ -193,7 +202,8 @@ func withMoments(err error) error {
 // leaves the error to the question itself.
 func (r *replayed) Prefixes(ctx context.Context, expected string) ([]string, error) {
 	for _, m := range slices.Backward(r.backups.Snapshots) {
-		if id := r.flags.timeline; m.Objects() == 0 || id != 0 && id != m.Timeline {
+		otherTimeline := r.flags.timeline != 0 && r.flags.timeline != m.Timeline
+		if m.Objects() == 0 || otherTimeline {
 			continue
 		}
 		if plan, err := r.backups.Plan(ctx, catalog.Moment{Index: m.RaftIndex}, m.Timeline); err == nil {

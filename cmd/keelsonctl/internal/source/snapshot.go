@@ -70,7 +70,8 @@ func (p *Places) find(ctx context.Context, arg string) (*archive.Source, error) 
 		return nil, err
 	}
 	dir, name := filepath.Split(arg)
-	if !local && (name == "" || strings.EqualFold(dir, s3Scheme)) {
+	namesBucketOrPrefix := name == "" || strings.EqualFold(dir, s3Scheme)
+	if !local && namesBucketOrPrefix {
 		return nil, isPlace(arg)
 	}
 	if dir == "" {

@@ -19,7 +19,12 @@ type span struct {
 	To   int64 `json:"to"`
 }
 
-func (s span) has(x int64) bool { return s == span{} || s.From <= x && x < s.To }
+func (s span) has(x int64) bool {
+	if s == (span{}) {
+		return true
+	}
+	return s.From <= x && x < s.To
+}
 
 // choice is what the user has chosen on the page. Empty filters let all writes pass.
 type choice struct {
@@ -76,10 +81,37 @@ func (c *choice) hasManager() bool {
 
 // passes says whether a write passes the filters.
 func (c *choice) passes(w *write) bool {
-	return (c.namespace == "" || w.home == c.namespace) &&
-		(w.resource == c.resource || c.resource == "" && (c.routine || !w.routine)) &&
-		(!c.noControllers || !w.byController()) &&
-		(c.operation == "" || w.Operation == c.operation) &&
-		(c.manager == "" || w.Manager == c.manager || strings.Contains(w.Manager, c.manager) && w.MayBeBy(c.manager)) &&
-		(c.search == "" || strings.Contains(strings.ToLower(w.Object), c.search))
+	switch {
+	case c.namespace != "" && w.home != c.namespace:
+		return false
+	case !c.matchesResource(w):
+		return false
+	case c.noControllers && w.byController():
+		return false
+	case c.operation != "" && w.Operation != c.operation:
+		return false
+	case !c.matchesManager(w):
+		return false
+	}
+	return c.search == "" || strings.Contains(strings.ToLower(w.Object), c.search)
+}
+
+// matchesResource says whether a write passes the filter for resources. Events and Leases pass only on request.
+func (c *choice) matchesResource(w *write) bool {
+	if w.resource == c.resource {
+		return true
+	}
+	if c.resource != "" {
+		return false
+	}
+	return c.routine || !w.routine
+}
+
+// matchesManager says whether a write passes the filter for managers.
+func (c *choice) matchesManager(w *write) bool {
+	if c.manager == "" || w.Manager == c.manager {
+		return true
+	}
+	// Contains spares most writes the allocation of MayBeBy.
+	return strings.Contains(w.Manager, c.manager) && w.MayBeBy(c.manager)
 }

@@ -88,7 +88,10 @@ func (s speller) forChange(all *writes, w *write) []command {
 	d := draft{title: "Bring this object back", verb: undelete, scope: scopeOf(w), notes: []string{"It undoes the last deletion of the object."}}
 	switch {
 	case !w.deletes():
-		d.title, d.verb, d.options, d.notes = "Put this object back to before this write", revert, before("--to", w), []string{toPresent}
+		d.title = "Put this object back to before this write"
+		d.verb = revert
+		d.options = before("--to", w)
+		d.notes = []string{toPresent}
 		if w.Operation == "create" {
 			d.notes = []string{"The object did not exist then. Only --prune deletes it."}
 			return s.spell(d)
@@ -130,7 +133,8 @@ func (s speller) forPeriod(all *writes, c *choice, listed []*write) []command {
 		i.since = i.since[:sort.Search(len(i.since), func(k int) bool { return i.since[k].Revision > i.until })]
 	}
 	for _, d := range i.drafts(c) {
-		hides := c.search != "" || c.operation != "" || c.manager != "" && !c.hasManager()
+		pseudoManager := c.manager != "" && !c.hasManager()
+		hides := c.search != "" || c.operation != "" || pseudoManager
 		if hides && !d.scope.namesObjects() {
 			d.notes = append(d.notes, "It also takes changes that your filters hide.")
 		}

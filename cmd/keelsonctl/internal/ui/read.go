@@ -139,7 +139,8 @@ func (r *reader) read(ctx context.Context, o *history.Reader) (*writes, error) {
 	if err != nil {
 		return nil, err
 	}
-	a.Oldest, a.OldestAt = period.Oldest, milliseconds(period.OldestTime)
+	a.Oldest = period.Oldest
+	a.OldestAt = milliseconds(period.OldestTime)
 	w := newWrites(edits, seen, a)
 	history.CheckClocks(o.Err, edits)
 	return w, nil
@@ -172,7 +173,9 @@ func (r *reader) difference(ctx context.Context, w *write) (text string, warning
 			return errors.New("the history has the name and the time of this write, but not the content: a snapshot may have it")
 		}
 		// A missing version would look like a creation or a deletion.
-		if before.Key == "" && w.Operation != "create" || after.Key == "" && w.Operation != "delete" {
+		lacksBefore := before.Key == "" && w.Operation != "create"
+		lacksAfter := after.Key == "" && w.Operation != "delete"
+		if lacksBefore || lacksAfter {
 			short, err := o.CheckHistory(ctx, q.Since)
 			o.WarnOfShort(short)
 			return errors.Join(fmt.Errorf("the history lacks a version of %s at this write", visible(w.Object)), err)

@@ -210,13 +210,18 @@ func (i incident) hasRecords(verb string, s scope) bool {
 func (i incident) secretsOf(verb string, s scope) (needed []*write) {
 	for k := range i.since {
 		w := &i.since[k]
-		if w.resource != secrets || w.Operation == "create" || verb == undelete && !w.deletes() {
+		if w.resource != secrets || w.Operation == "create" {
+			continue
+		}
+		if verb == undelete && !w.deletes() {
 			continue
 		}
 		withNamespace := !s.IsWide() && s.Has("", undo.Target{Resource: namespaces, Name: w.Namespace})
 		// A controller's Secret comes back with its owner.
 		withOwner := w.nature == nature.Derived && slices.Contains(i.listed, w)
-		if s.has(w) || verb == undelete && (withNamespace || withOwner) {
+		isDependent := withNamespace || withOwner
+		undeletedAsDependent := verb == undelete && isDependent
+		if s.has(w) || undeletedAsDependent {
 			needed = append(needed, w)
 		}
 	}

@@ -59,11 +59,13 @@ func valueOf(e *writer.Edit, words []string) []byte {
 		case "program":
 			e.Manager = "sealer"
 		case "complete":
-			object["apiVersion"], object["kind"] = "batch/v1", "Job"
+			object["apiVersion"] = "batch/v1"
+			object["kind"] = "Job"
 			object["status"] = fields{"conditions": []fields{{"type": "Complete", "status": "True"}}}
 		}
 	}
-	entry["manager"], metadata["managedFields"] = e.Manager, []fields{entry}
+	entry["manager"] = e.Manager
+	metadata["managedFields"] = []fields{entry}
 	if e.Operation == "delete" {
 		e.Manager = "(deletion)"
 	}
@@ -100,7 +102,8 @@ func TestTheNarrowestCommandComesFirst(t *testing.T) {
 		}
 		return lines
 	}
-	const role, blocks = "- clusterroles.rbac.authorization.k8s.io/r", "blocks.example.com"
+	const role = "- clusterroles.rbac.authorization.k8s.io/r"
+	const blocks = "blocks.example.com"
 	for _, c := range []struct {
 		lines []string
 		want  string
@@ -182,10 +185,12 @@ func TestFallbackWhereSecretsNeedIt(t *testing.T) {
 	} {
 		all := script(strings.Split(lines, "; ")...)
 		c := choice{period: span{11, 999}}
-		with, without := all.view(c, known).Commands[0], all.view(c, unknown).Commands[0]
-		if strings.HasSuffix(with.Line, " --fallback=s3://backups/a --s3-region=moon") != (want != "never") ||
-			strings.HasSuffix(without.Line, " --fallback=BACKUP_LOCATION") != (want == "now") ||
-			strings.Contains(without.Note, "add --fallback") != (want == "soon") {
+		with := all.view(c, known).Commands[0]
+		without := all.view(c, unknown).Commands[0]
+		hasFallback := strings.HasSuffix(with.Line, " --fallback=s3://backups/a --s3-region=moon")
+		hasPlaceholder := strings.HasSuffix(without.Line, " --fallback=BACKUP_LOCATION")
+		hasAdvice := strings.Contains(without.Note, "add --fallback")
+		if hasFallback != (want != "never") || hasPlaceholder != (want == "now") || hasAdvice != (want == "soon") {
 			t.Errorf("%s: the backups are needed %s, but got %+v and %+v", lines, want, with, without)
 		}
 	}

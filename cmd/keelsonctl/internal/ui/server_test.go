@@ -35,7 +35,9 @@ func TestOnlyReadsWithTokenAndLocalHostPass(t *testing.T) {
 		w := httptest.NewRecorder()
 		r.Host = parts[1]
 		handler.ServeHTTP(w, r)
-		if body := w.Body.String(); w.Code != want || want == http.StatusForbidden && strings.Contains(body, "TOKEN") {
+		body := w.Body.String()
+		leaksToken := want == http.StatusForbidden && strings.Contains(body, "TOKEN")
+		if w.Code != want || leaksToken {
 			t.Errorf("%s: got %d %.80q, want %d", request, w.Code, body, want)
 		}
 		h := w.Header()

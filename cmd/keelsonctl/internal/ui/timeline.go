@@ -70,7 +70,8 @@ func newTimeline(c *choice, window span, writes []*write, colours palette) timel
 		if x := c.x(w); window.has(x) {
 			s := &t.Series[places[nameOf(w)]]
 			bar := (x - t.Start) / t.Step
-			if s.Total++; w.deletes() {
+			s.Total++
+			if w.deletes() {
 				s.Deletions[bar]++
 			} else {
 				s.Writes[bar]++
@@ -114,7 +115,11 @@ func numbered(known map[string]int, all []write, nameOf func(*write) string) map
 
 // step returns the smallest round width of a bar with which a window fits.
 func step(c *choice, window span) int64 {
-	const second, minute, hour = 1000, 60_000, 3_600_000
+	const (
+		second = 1000
+		minute = 60 * second
+		hour   = 60 * minute
+	)
 	least := (window.To - window.From + maxBars - 1) / maxBars
 	unit := int64(1)
 	if !c.byRevision {

@@ -86,7 +86,9 @@ func (o *observer) note(v versions.Version) {
 	if err != nil { // the resource decides then
 		return
 	}
-	s.read, s.reporters, s.marked = true, reporters(object.ManagedFields), object.DeletionTimestamp != nil
+	s.read = true
+	s.reporters = reporters(object.ManagedFields)
+	s.marked = object.DeletionTimestamp != nil
 	o.writes[here] = s
 	n := nature.Of(key.Group, key.Resource, object)
 	switch earlier, known := o.objects[key]; {

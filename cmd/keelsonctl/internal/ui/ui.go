@@ -26,8 +26,8 @@ import (
 // NewCommand returns the command ui.
 func NewCommand(a *cli.Env) *cobra.Command {
 	o := &history.Reader{Env: a}
-	since := ""
-	port := uint16(0)
+	var since string
+	var port uint16
 	cmd := &cobra.Command{
 		Use:   "ui",
 		Short: "Pick the moment before an incident on a page in the browser",

@@ -73,7 +73,8 @@ func (w *writes) view(c choice, s speller) view {
 		shown = c.window
 	}
 	listed := slices.DeleteFunc(passed, func(one *write) bool { return !shown.has(c.x(one)) })
-	v.Commands, v.Serve = s.forPeriod(w, &c, listed), s.forStart(w, &c)
+	v.Commands = s.forPeriod(w, &c, listed)
+	v.Serve = s.forStart(w, &c)
 	if c.period == (span{}) { // in a period people look for the first write, and otherwise for the last ones
 		slices.Reverse(listed)
 	}
@@ -118,7 +119,9 @@ func (w *writes) offer(v *view, namespace string) {
 			managers[name] = true
 		}
 	}
-	v.Namespaces, v.Resources, v.Managers = options(homes), options(resources), options(managers)
+	v.Namespaces = options(homes)
+	v.Resources = options(resources)
+	v.Managers = options(managers)
 }
 
 func options(set map[string]bool) []string {

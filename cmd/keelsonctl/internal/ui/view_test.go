@@ -79,7 +79,8 @@ func FuzzChoice(f *testing.F) {
 				drawn += s.Writes[bar] + s.Deletions[bar]
 			}
 		}
-		if v.Timeline.Bars > maxBars+1 || len(v.Rows) != v.Total || c.period == (span{}) && drawn < v.Total {
+		someNotDrawn := c.period == (span{}) && drawn < v.Total
+		if v.Timeline.Bars > maxBars+1 || len(v.Rows) != v.Total || someNotDrawn {
 			t.Errorf("%d bars with %d writes, %d rows of %d changes", v.Timeline.Bars, drawn, len(v.Rows), v.Total)
 		}
 	})

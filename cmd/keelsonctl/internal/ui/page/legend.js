@@ -53,7 +53,8 @@ export function showLegend(view) {
 export function showTip(timeline, bar, left) {
   const tip = byId('tip');
   const lines = timeline.series.flatMap((series) => {
-    const [writes, deletions] = [series.writes[bar], series.deletions[bar]];
+    const writes = series.writes[bar];
+    const deletions = series.deletions[bar];
     const figures = [writes && count(writes, 'write'), deletions && count(deletions, 'deletion')].filter(Boolean).join(', ');
     return figures ? [element('p', '', ...entry(series, figures))] : [];
   });

@@ -67,7 +67,8 @@ async function refresh() {
 async function loadNewer() {
   const button = control('load');
   const label = button.textContent;
-  [button.disabled, button.textContent] = [true, 'Loading…'];
+  button.disabled = true;
+  button.textContent = 'Loading…';
   try {
     await ask('load');
     choose(noZoom); // which would hide the new writes
@@ -75,7 +76,8 @@ async function loadNewer() {
   } catch (error) {
     showError(`Newer writes could not be read: ${/** @type {Error} */ (error).message}`);
   } finally {
-    [button.disabled, button.textContent] = [false, label];
+    button.disabled = false;
+    button.textContent = label;
   }
 }
 

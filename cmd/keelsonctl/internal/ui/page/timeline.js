@@ -61,7 +61,8 @@ function draw() {
   const middles = Array.from({length: shown.bars}, (_, bar) => startOf(bar + 0.5));
   const paths = uPlot.paths.bars({size: [0.86, Infinity, 1]});
   const values = layers.flatMap((layer) => layer.values.map(Number));
-  const [top, bottom] = [Math.max(1, ...values), Math.min(0, ...values)];
+  const top = Math.max(1, ...values);
+  const bottom = Math.min(0, ...values);
   plot = new uPlot({
     width: chart.clientWidth, height: chart.clientHeight, ms: 1, legend: {show: false}, padding: [8, 28, 0, 0],
     scales: {

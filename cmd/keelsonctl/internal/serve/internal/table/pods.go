@@ -47,7 +47,8 @@ func progressOf(pod *corev1.Pod) (p progress) {
 		if sidecar {
 			p.sidecars = append(p.sidecars, c)
 		}
-		p.held = !succeeded(c) && (!sidecar || !ptr.Deref(c.Started, false))
+		startedSidecar := sidecar && ptr.Deref(c.Started, false)
+		p.held = !succeeded(c) && !startedSidecar
 		if p.held {
 			break
 		}
