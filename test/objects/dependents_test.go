@@ -10,8 +10,8 @@ import (
 	"testing"
 )
 
-// TestDependentsOfDefinition deletes a definition, whose object owns a ConfigMap and a Secret.
-func TestDependentsOfDefinition(t *testing.T) {
+// TestDependentsOfCRD deletes a CRD, whose object owns a ConfigMap and a Secret.
+func TestDependentsOfCRD(t *testing.T) {
 	t.Parallel()
 	m := startMistakes(t)
 	place := filepath.Join(t.TempDir(), "backups")
@@ -41,8 +41,8 @@ func TestDependentsOfDefinition(t *testing.T) {
 	})
 }
 
-// TestWritesWithoutDefinition has custom resources whose definitions are not in the store.
-func TestWritesWithoutDefinition(t *testing.T) {
+// TestWritesWithoutCRD has custom resources whose CRDs are not in the store.
+func TestWritesWithoutCRD(t *testing.T) {
 	t.Parallel()
 	m := startMistakes(t)
 	m.put("/registry/example.com/moons/io", "kubectl", "{apiVersion: example.com/v1, kind: Moon, metadata: {name: io}}")

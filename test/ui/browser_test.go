@@ -138,7 +138,7 @@ func (p *page) click(selector string) {
 	p.do(chromedp.MouseClickXY(p.point(selector, 0.5)))
 }
 
-// point returns the place at a share of an element's width.
+// point returns the position at a fraction of an element's width.
 func (p *page) point(selector string, share float64) (x, y float64) {
 	p.t.Helper()
 	var box struct{ Left, Top, Width, Height float64 }

@@ -69,7 +69,7 @@ func TestPage(t *testing.T) {
 	step("keyboard", func(p *page) { testKeyboard(p, flags) })
 	step("filters", testFilters)
 	step("gaps", testGaps)
-	step("controllers, and long names", testDefinitions)
+	step("controllers, and long names", testCRDs)
 	step("newer writes, and the end", func(p *page) {
 		s.write(object{"pods", "shop", "late", "kubelet", nil}.put())
 		p.click("#load")
@@ -201,8 +201,8 @@ func testGaps(p *page) {
 	p.await("#warnings", "do not keep older versions of")
 }
 
-// testDefinitions deletes definitions while controllers work.
-func testDefinitions(p *page) {
+// testCRDs deletes CRDs while controllers work.
+func testCRDs(p *page) {
 	s := newStore(p.t)
 	var deletions []clientv3.Op
 	for _, name := range []string{"alertmanagerconfigs", "alertmanagers", "podmonitors", "probes", "prometheuses"} {

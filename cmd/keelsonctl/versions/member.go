@@ -104,11 +104,11 @@ func (m *Member) Read(ctx context.Context, q Query, fn func(Version) error) (p P
 		return p, err
 	}
 	pass := q.once(&p, fn)
-	err = m.versions(ctx, &q, &p, pass, func() bool { return q.lack(p) > 0 && !p.Restricted && m.improve(ctx, &q, q.lack(p)) })
+	err = m.versions(ctx, &q, &p, pass, func() bool { return q.missing(p) > 0 && !p.Restricted && m.switchMember(ctx, &q, q.missing(p)) })
 	if status.Code(err) == codes.Unimplemented {
 		p, err = m.list(ctx, q, pass)
 		beyond := errors.Is(err, ErrNoTimes) || errors.Is(err, ErrNoHistory) || errors.Is(rpctypes.Error(err), rpctypes.ErrCompacted)
-		if beyond && m.improve(ctx, &q, lacksAll) {
+		if beyond && m.switchMember(ctx, &q, missingAll) {
 			err = errTurned
 		}
 	}

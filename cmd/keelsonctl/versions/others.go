@@ -18,21 +18,21 @@ import (
 	"keelson.io/keelson/etcdapi/objectspb"
 )
 
-// patience is how long another member has for an answer. One that misses it is not asked again.
-const patience = 2 * time.Second
+// otherMemberTimeout is how long another member has for an answer. One that misses it is not asked again.
+const otherMemberTimeout = 2 * time.Second
 
-// lacksAll is the lack of a member that can't answer at all.
-const lacksAll = math.MaxInt64
+// missingAll is the result of Query.missing for a member that can't answer at all.
+const missingAll = math.MaxInt64
 
-// lack says how much of the answer is missing in a period: 0 for nothing, 1 for the time of a write, and more the
+// missing says how much of the answer is missing in a period: 0 for nothing, 1 for the time of a write, and more the
 // later the history begins.
-func (q *Query) lack(p Period) int64 {
+func (q *Query) missing(p Period) int64 {
 	if q.Withheld {
 		p.Oldest = p.Named
 	}
 	switch {
 	case q.check(p, math.MaxInt64) != nil:
-		return lacksAll
+		return missingAll
 	case !p.Covered():
 		return p.Oldest // at least 2
 	case !p.Exact():
@@ -41,22 +41,22 @@ func (q *Query) lack(p Period) int64 {
 	return 0
 }
 
-// improve turns to the member that lacks the least of the answer to a query, if that is less than lack. Each member has
-// a history of its own: that of a member that got a snapshot from the leader begins with the snapshot.
-func (m *Member) improve(ctx context.Context, q *Query, lack int64) (turned bool) {
+// switchMember switches to the member that lacks the least of the answer to a query, if that is less than missing. Each
+// member has a history of its own: that of a member that got a snapshot from the leader begins with the snapshot.
+func (m *Member) switchMember(ctx context.Context, q *Query, missing int64) (switched bool) {
 	if !m.searched {
 		m.others = m.findOthers(ctx, q)
 		m.searched = true
 	}
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, otherMemberTimeout)
 	defer cancel()
-	lacks := make([]int64, len(m.others))
+	missingOf := make([]int64, len(m.others))
 	failed := make([]bool, len(m.others))
 	var group sync.WaitGroup
 	for i, conn := range m.others {
 		group.Go(func() {
 			p, err := m.periodAt(ctx, conn, q)
-			lacks[i] = q.lack(p)
+			missingOf[i] = q.missing(p)
 			failed[i] = err != nil
 		})
 	}
@@ -66,15 +66,15 @@ func (m *Member) improve(ctx context.Context, q *Query, lack int64) (turned bool
 		if failed[i] {
 			continue
 		}
-		if lacks[i] < lack {
+		if missingOf[i] < missing {
 			m.conn, conn = conn, m.conn
-			lack = lacks[i]
-			turned = true
+			missing = missingOf[i]
+			switched = true
 		}
 		left = append(left, conn)
 	}
 	m.others = left
-	return turned
+	return switched
 }
 
 // periodAt asks a member for the period of a query. The end of ctx stops the versions that follow.
@@ -92,7 +92,7 @@ func (m *Member) periodAt(ctx context.Context, conn *grpc.ClientConn, q *Query) 
 
 // findOthers returns a connection to each other member of the cluster that answers and has caught up.
 func (m *Member) findOthers(ctx context.Context, q *Query) (others []*grpc.ClientConn) {
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, otherMemberTimeout)
 	defer cancel()
 	var (
 		mu    sync.Mutex

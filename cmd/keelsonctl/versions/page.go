@@ -10,7 +10,7 @@ import (
 	"keelson.io/keelson/sqlstore/past"
 )
 
-// Page has the objects of a moment whose keys follow each other.
+// Page has the objects at a point in time whose keys follow each other.
 type Page struct {
 	Period
 	// Objects are in the order of their keys. A page may be empty although another one follows.
@@ -19,7 +19,7 @@ type Page struct {
 	Next string
 }
 
-// PageQuery asks for the first objects of a moment, from a key on.
+// PageQuery asks for the first objects at a point in time, from a key on.
 type PageQuery struct {
 	Selection
 	At Moment

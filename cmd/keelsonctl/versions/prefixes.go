@@ -81,8 +81,8 @@ type keyRange struct{ key, end string }
 // everything has all keys of kube-apiserver, whose prefix begins with a slash.
 var everything = below("")
 
-func below(folder string) keyRange {
-	return keyRange{folder + "/", clientv3.GetPrefixRangeEnd(folder + "/")}
+func below(dir string) keyRange {
+	return keyRange{dir + "/", clientv3.GetPrefixRangeEnd(dir + "/")}
 }
 
 // The search for prefixes reads at most searchPages pages of searchKeys keys in a range. It skips the rest of a
@@ -95,7 +95,7 @@ const (
 // prefixes searches ranges for prefixes, until it finds the expected one.
 func prefixes(page func(*pb.RangeRequest) ([]string, error), expected string, ranges []keyRange) ([]string, error) {
 	wanted := Selection{Prefix: expected}
-	s := sightings{sure: map[string]bool{}, doubtful: map[string]string{}}
+	s := prefixSet{certain: map[string]bool{}, ambiguous: map[string]string{}}
 	for _, r := range ranges {
 		for n := 0; ; n++ {
 			if n == searchPages {
@@ -122,26 +122,26 @@ func prefixes(page func(*pb.RangeRequest) ([]string, error), expected string, ra
 	return s.prefixes(), nil
 }
 
-// sightings collects the prefixes of keys.
-type sightings struct {
-	sure map[string]bool
+// prefixSet collects the prefixes of keys.
+type prefixSet struct {
+	certain map[string]bool
 	// A key such as /clusters/prod.example.com/pods/shop/web is that of a Pod, or that of a custom resource below
-	// /clusters. doubtful has the shorter prefix by the longer one.
-	doubtful map[string]string
+	// /clusters. ambiguous has the shorter prefix by the longer one.
+	ambiguous map[string]string
 }
 
 // add notes the prefix of a key, and returns the next key that may have another one.
-func (s *sightings) add(key string) (next string) {
+func (s *prefixSet) add(key string) (next string) {
 	k, ok := registry.Parse(key)
 	if !ok {
 		return key + "\x00"
 	}
-	folder, rest, _ := strings.Cut(key[len(k.Prefix)+1:], "/")
+	dir, rest, _ := strings.Cut(key[len(k.Prefix)+1:], "/")
 	inner, ok := registry.Parse("/" + rest)
-	if ok && folder == k.Group && inner.Prefix == "" {
-		s.doubtful[k.Prefix+"/"+folder] = k.Prefix
+	if ok && dir == k.Group && inner.Prefix == "" {
+		s.ambiguous[k.Prefix+"/"+dir] = k.Prefix
 	} else {
-		s.sure[k.Prefix] = true
+		s.certain[k.Prefix] = true
 	}
 	if k.Name == "" {
 		return key + "\x00"
@@ -153,10 +153,10 @@ func (s *sightings) add(key string) (next string) {
 	return below(resource).end
 }
 
-func (s *sightings) prefixes() []string {
-	all := maps.Clone(s.sure)
-	for longer, shorter := range s.doubtful {
-		if !s.sure[shorter] {
+func (s *prefixSet) prefixes() []string {
+	all := maps.Clone(s.certain)
+	for longer, shorter := range s.ambiguous {
+		if !s.certain[shorter] {
 			all[longer] = true
 		}
 	}

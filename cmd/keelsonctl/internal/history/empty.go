@@ -57,21 +57,21 @@ func denied(err error) bool { return errors.Is(err, rpctypes.ErrPermissionDenied
 func (o *Reader) findPrefix(ctx context.Context, from source.Source, given bool) error {
 	prefixes, err := from.Prefixes(ctx, o.Prefix)
 	if denied(err) {
-		o.unsure = !given
+		o.prefixUnchecked = !given
 		return nil // a denied read says so itself
 	}
 	if err != nil {
 		return err
 	}
 	if slices.Contains(prefixes, o.Prefix) {
-		o.unsure = false
+		o.prefixUnchecked = false
 		return nil
 	}
 	// All objects below the prefix may be deleted.
 	v, _, err := o.anyVersion(ctx, versions.Selection{Prefix: o.Prefix})
 	nothingVisible := denied(err) && len(prefixes) == 0
 	if v.Key != "" || nothingVisible {
-		o.unsure = v.Key == "" && !given
+		o.prefixUnchecked = v.Key == "" && !given
 		return nil
 	}
 	if err != nil && !denied(err) {
@@ -102,8 +102,8 @@ func showPrefix(prefix string) string { return cli.Printable("/" + strings.TrimP
 
 // checkNamespace returns an error if reads have found nothing in a namespace of which the source knows nothing.
 func (o *Reader) checkNamespace(ctx context.Context, parts []part) error {
-	parts = slices.DeleteFunc(parts, func(p part) bool { return p.Namespace == "" || p.awaited })
-	if len(parts) == 0 || o.inhabited[parts[0].Namespace] || parts[0].Namespace == "default" { // it always exists
+	parts = slices.DeleteFunc(parts, func(p part) bool { return p.Namespace == "" || p.futureOnly })
+	if len(parts) == 0 || o.nonEmpty[parts[0].Namespace] || parts[0].Namespace == "default" { // it always exists
 		return nil
 	}
 	namespace := parts[0].Namespace
@@ -137,8 +137,8 @@ func unlessDenied(err error) error {
 	return err
 }
 
-// checkNames returns an error for a name that no object of the named types has had, if the history covers the time
-// since a moment. Otherwise the gap is the error, which the command finds.
+// checkNames returns an error for a name that no object of the named types has had, if the history goes back as far as
+// since. Otherwise the gap is the error, which the command finds.
 func (o *Reader) checkNames(ctx context.Context, references []Reference, since versions.Moment) error {
 	had := map[string]bool{"": true}
 	periods := map[string]versions.Period{}

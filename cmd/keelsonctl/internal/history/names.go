@@ -121,16 +121,16 @@ func (o *Reader) Selection(t Reference) versions.Selection {
 }
 
 // InNamespace selects everything in a namespace, and the Namespace itself. An empty namespace stands for all objects.
-// It knows the custom resources that were defined since a moment. The next CheckHistory covers their definitions.
+// It knows the custom resources whose CRDs have existed since a point in time. The next CheckHistory covers those CRDs.
 func (o *Reader) InNamespace(ctx context.Context, namespace string, since versions.Moment) ([]versions.Selection, error) {
 	all := map[string]registry.Resource{} // by name
 	for _, t := range manifest.Builtins() {
 		all[cli.ResourceName(t.Group, t.Plural)] = t.Resource
 	}
-	definitions := versions.Query{Selection: o.Selection(Reference{Type: manifest.Definitions}), Since: since}
-	_, err := o.Read(ctx, definitions, func(v versions.Version) error {
-		// The versions of a definition may differ in the scope.
-		if t, ok := defined(v); ok && !all[cli.ResourceName(t.Group, t.Plural)].Namespaced {
+	crds := versions.Query{Selection: o.Selection(Reference{Type: manifest.Definitions}), Since: since}
+	_, err := o.Read(ctx, crds, func(v versions.Version) error {
+		// The versions of a CRD may differ in the scope.
+		if t, ok := crdOf(v); ok && !all[cli.ResourceName(t.Group, t.Plural)].Namespaced {
 			all[cli.ResourceName(t.Group, t.Plural)] = t.Resource
 		}
 		return nil
@@ -155,8 +155,8 @@ func Lasting(selections []versions.Selection) []versions.Selection {
 	})
 }
 
-// Selections returns what arguments select. Without any, that is everything in the namespace since a moment. A name
-// that no object has had is an error.
+// Selections returns what arguments select. Without any, that is everything in the namespace since a point in time. A
+// name that no object has had is an error.
 func (o *Reader) Selections(ctx context.Context, args []string, since versions.Moment) ([]versions.Selection, error) {
 	if len(args) == 0 {
 		return o.InNamespace(ctx, o.Namespace, since)

@@ -31,23 +31,23 @@ type Reader struct {
 	AllNamespaces     bool
 	Reveal            bool
 
-	// ForOlder tells how to reach a moment before the history, if the command does not take --snapshot for that.
+	// ForOlder tells how to reach a point in time before the history, if the command does not take --snapshot for that.
 	ForOlder string
 
 	Source  versions.Source // once it is open
 	periods map[string]part // that were read since the last CheckHistory, by resource
-	// inhabited has the namespaces in which a read has found something.
-	inhabited map[string]bool
-	warned    []string
-	// unsure says that the prefix is only the default, because the user may not read enough to check it.
-	unsure bool
+	// nonEmpty has the namespaces in which a read has found something.
+	nonEmpty map[string]bool
+	warned   []string
+	// prefixUnchecked says that the prefix is only the default, because the user may not read enough to check it.
+	prefixUnchecked bool
 }
 
 // part is a part of the history that was read.
 type part struct {
 	versions.Selection
 	versions.Period
-	awaited bool // only writes that are still to come are of interest
+	futureOnly bool // only writes that are still to come are of interest
 }
 
 // SourcesHelp explains the flags that say where objects are read.
@@ -84,7 +84,7 @@ func (o *Reader) AddFlagsForAll(cmd *cobra.Command) {
 		}
 		defer func() { err = errors.Join(err, o.Source.Close()) }()
 		err = o.repeat(func() error { return run(cmd, args) })
-		if o.unsure && denied(err) {
+		if o.prefixUnchecked && denied(err) {
 			return fmt.Errorf("%w: if kube-apiserver's --etcd-prefix is not %s, give it with --prefix", err, o.Prefix)
 		}
 		return err
@@ -135,11 +135,11 @@ func (o *Reader) Read(ctx context.Context, q versions.Query, fn func(versions.Ve
 	if o.periods == nil {
 		o.periods = map[string]part{}
 	}
-	if o.inhabited == nil {
-		o.inhabited = map[string]bool{}
+	if o.nonEmpty == nil {
+		o.nonEmpty = map[string]bool{}
 	}
 	if found {
-		o.inhabited[q.Namespace] = true
+		o.nonEmpty[q.Namespace] = true
 	}
 	resource := "all"
 	if q.Resource != nil {

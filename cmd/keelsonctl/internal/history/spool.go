@@ -53,9 +53,9 @@ func (s *Spool) Put(value []byte) (Spooled, error) {
 		}
 	}
 	at := Spooled{offset: spoolBytes + s.size, Size: len(value)}
-	sealed := make([]byte, len(value))
-	s.stream(at).XORKeyStream(sealed, value)
-	if _, err := s.file.WriteAt(sealed, s.size); err != nil {
+	encrypted := make([]byte, len(value))
+	s.stream(at).XORKeyStream(encrypted, value)
+	if _, err := s.file.WriteAt(encrypted, s.size); err != nil {
 		return Spooled{}, source.SpaceError(err)
 	}
 	s.size += int64(len(value))

@@ -12,8 +12,8 @@ import (
 	"keelson.io/keelson/cmd/keelsonctl/versions"
 )
 
-// State returns the selected objects at a moment by their keys. short are the resources that are left out, since their
-// versions of that time are missing.
+// State returns the selected objects at a point in time by their keys. short are the resources that are left out, since
+// their versions of that time are missing.
 func (o *Reader) State(ctx context.Context, selections []versions.Selection, at versions.Moment) (all map[string]versions.Version, short []string, err error) {
 	all = map[string]versions.Version{}
 	for _, s := range selections {

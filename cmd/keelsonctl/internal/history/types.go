@@ -19,12 +19,12 @@ import (
 	"keelson.io/keelson/registry/object/manifest"
 )
 
-// definition is the newest version of the definition of a custom resource.
-type definition struct {
+// crd is the newest version of a CRD.
+type crd struct {
 	manifest.Type
-	revision int64
-	deleted  bool
-	sealed   bool // only kube-apiserver can decrypt it, so that its scope is not known
+	revision  int64
+	deleted   bool
+	encrypted bool // only kube-apiserver can decrypt it, so that its scope is not known
 }
 
 // Resource finds the one resource that a user calls by name.
@@ -40,13 +40,13 @@ func (o *Reader) Resource(ctx context.Context, name string) (manifest.Type, erro
 }
 
 // types returns the resource that a user calls by name, or those of a category such as "all". Custom resources are
-// found by their definitions, also by deleted ones, or else by their keys.
+// found by their CRDs, also by deleted ones, or else by their keys.
 func (o *Reader) types(ctx context.Context, name string) ([]manifest.Type, error) {
 	builtin, isBuiltin := manifest.Find(name)
 	if isBuiltin && !builtin.Unstable() {
 		return []manifest.Type{builtin}, nil
 	}
-	definitions, refusal := o.definitions(ctx)
+	crds, refusal := o.crds(ctx)
 	if refusal != nil && !denied(refusal) {
 		return nil, refusal
 	}
@@ -54,7 +54,7 @@ func (o *Reader) types(ctx context.Context, name string) ([]manifest.Type, error
 	if len(category) > 0 && refusal != nil {
 		o.warnOnce(fmt.Sprintf("%q is taken without custom resources: %v", name, refusal))
 	}
-	for _, d := range definitions {
+	for _, d := range crds {
 		if d.In(name) {
 			category = append(category, d.Type)
 		}
@@ -62,9 +62,9 @@ func (o *Reader) types(ctx context.Context, name string) ([]manifest.Type, error
 	if len(category) > 0 {
 		return category, nil
 	}
-	if d, ok := called(definitions, name); ok {
+	if d, ok := findCRD(crds, name); ok {
 		var err error
-		if d.sealed {
+		if d.encrypted {
 			d.Resource, _, err = o.stored(ctx, d.Resource)
 		}
 		return []manifest.Type{d.Type}, err
@@ -78,29 +78,29 @@ func (o *Reader) types(ctx context.Context, name string) ([]manifest.Type, error
 			return []manifest.Type{{Resource: r}}, err
 		}
 	}
-	return nil, cmp.Or(refusal, unknownType(name, definitions))
+	return nil, cmp.Or(refusal, unknownType(name, crds))
 }
 
-// definitions returns the definitions that the source knows, in the order of their groups.
-func (o *Reader) definitions(ctx context.Context) ([]definition, error) {
-	byKey := map[string]definition{}
+// crds returns the CRDs that the source knows, in the order of their groups.
+func (o *Reader) crds(ctx context.Context) ([]crd, error) {
+	byKey := map[string]crd{}
 	_, err := o.known(ctx, o.Selection(Reference{Type: manifest.Definitions}), func(v versions.Version) bool {
 		if !v.Deleted && v.Revision > byKey[v.Key].revision {
-			if d, ok := defined(v); ok {
+			if d, ok := crdOf(v); ok {
 				byKey[v.Key] = d
 			}
 		}
 		return true
 	})
-	return slices.SortedFunc(maps.Values(byKey), func(a, b definition) int {
+	return slices.SortedFunc(maps.Values(byKey), func(a, b crd) int {
 		return cmp.Or(cmp.Compare(a.Group, b.Group), cmp.Compare(a.Plural, b.Plural))
 	}), err
 }
 
-// defined returns what a version of a definition defines. If its content can't be had, its name tells the resource,
-// which is taken for a namespaced one.
-func defined(v versions.Version) (d definition, ok bool) {
-	d = definition{revision: v.Revision, deleted: v.Next != 0}
+// crdOf returns what a version of a CRD defines. If its content can't be had, its name tells the resource, which is
+// taken for a namespaced one.
+func crdOf(v versions.Version) (d crd, ok bool) {
+	d = crd{revision: v.Revision, deleted: v.Next != 0}
 	object, err := manifest.Decode(v.Value)
 	if err == nil {
 		d.Type = manifest.Defined(object)
@@ -108,15 +108,15 @@ func defined(v versions.Version) (d definition, ok bool) {
 	}
 	d.Plural, d.Group, _ = strings.Cut(v.Object.Name, ".")
 	d.Namespaced = true
-	d.sealed = true
+	d.encrypted = true
 	return d, v.Withheld || errors.Is(err, metadata.ErrEncrypted)
 }
 
-// called returns the definition that a user calls by name. A whole group counts before a shortened one, and an existing
-// definition before a deleted one. Of the others, kubectl takes the one whose group is the first in the alphabet.
-func called(definitions []definition, name string) (definition, bool) {
+// findCRD returns the CRD that a user calls by name. A whole group counts before a shortened one, and an existing CRD
+// before a deleted one. Of the others, kubectl takes the one whose group is the first in the alphabet.
+func findCRD(crds []crd, name string) (crd, bool) {
 	_, group := manifest.SplitName(name)
-	rank := func(d definition) (n int) {
+	rank := func(d crd) (n int) {
 		if d.Group != group {
 			n += 2
 		}
@@ -125,11 +125,11 @@ func called(definitions []definition, name string) (definition, bool) {
 		}
 		return n
 	}
-	matches := slices.DeleteFunc(slices.Clone(definitions), func(d definition) bool { return !d.Called(name) })
+	matches := slices.DeleteFunc(slices.Clone(crds), func(d crd) bool { return !d.Called(name) })
 	if len(matches) == 0 {
-		return definition{}, false
+		return crd{}, false
 	}
-	return slices.MinFunc(matches, func(a, b definition) int { return cmp.Compare(rank(a), rank(b)) }), true
+	return slices.MinFunc(matches, func(a, b crd) int { return cmp.Compare(rank(a), rank(b)) }), true
 }
 
 // stored gives a resource the scope that its keys have. ok is false if the source knows no key.
@@ -149,9 +149,9 @@ func (o *Reader) stored(ctx context.Context, r registry.Resource) (_ registry.Re
 }
 
 // unknownType returns the error for a name that no resource has.
-func unknownType(name string, definitions []definition) error {
+func unknownType(name string, crds []crd) error {
 	types := manifest.Builtins()
-	for _, d := range definitions {
+	for _, d := range crds {
 		types = append(types, d.Type)
 	}
 	var names []string

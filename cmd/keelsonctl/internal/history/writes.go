@@ -44,8 +44,8 @@ func CheckClocks(warnings io.Writer, writes []writer.Edit) {
 	}
 }
 
-// EachWrite passes the writes since a moment to fn, in no order, and returns the revision up to which it has seen all.
-// Later writes may be among them, too.
+// EachWrite passes the writes since a point in time to fn, in no order, and returns the revision up to which it has
+// seen all. Later writes may be among them, too.
 func (o *Reader) EachWrite(ctx context.Context, args []string, since versions.Moment, fn func(writer.Edit)) (until int64, err error) {
 	return o.EachWriteWith(ctx, args, since, nil, fn)
 }
@@ -83,7 +83,7 @@ func (o *Reader) EachWriteWith(ctx context.Context, args []string, since version
 	return until, err
 }
 
-// withUndefined adds the other resources that were written since a moment. The store has no definition of them, as of
+// withUndefined adds the other resources that were written since a point in time. The store has no CRD for them, as for
 // those of an aggregated API server. One read of all keys can't replace the others: each resource has its own history.
 func (o *Reader) withUndefined(ctx context.Context, selections []versions.Selection, since versions.Moment) ([]versions.Selection, error) {
 	known := map[[2]string]bool{}
@@ -117,9 +117,9 @@ func (o *Reader) WritesOf(ctx context.Context, r Reference) (writes []writer.Edi
 // pairing compares each version with the one before. Versions come in no order, but most come after the one before, so
 // that little has to wait.
 type pairing struct {
-	fields  bool            // find the changed fields, too
-	before  map[place]state // after a write, by the place of the next one
-	waiting map[place]half  // writes whose previous version has not come yet
+	fields  bool                       // find the changed fields, too
+	before  map[versionID]state        // after a write, by the next version
+	waiting map[versionID]pendingWrite // writes whose previous version has not come yet
 	fn      func(writer.Edit)
 
 	labels    *Labels // that an object must have before or after a write
@@ -127,16 +127,16 @@ type pairing struct {
 }
 
 func newPairing(fn func(writer.Edit)) *pairing {
-	return &pairing{before: map[place]state{}, waiting: map[place]half{}, fn: fn}
+	return &pairing{before: map[versionID]state{}, waiting: map[versionID]pendingWrite{}, fn: fn}
 }
 
-// place is where a version is in the store.
-type place struct {
+// versionID identifies a version in the store.
+type versionID struct {
 	key      string
 	revision int64
 }
 
-// State is what a version tells about the object. All is nil if the object can't be read.
+// state is what a version tells about the object. All is nil if the object can't be read.
 type state struct {
 	entries []metadata.Entry // the managed fields
 	match   match
@@ -145,8 +145,8 @@ type state struct {
 	value   []byte
 }
 
-// half is a write with the state after it.
-type half struct {
+// pendingWrite is a write with the state after it.
+type pendingWrite struct {
 	writer.Edit
 	after state
 }
@@ -154,15 +154,15 @@ type half struct {
 // add adds a version. It passes a write to fn when the versions before and after it are known.
 func (p *pairing) add(v versions.Version) error {
 	w, after := p.read(v)
-	if next := (place{v.Key, v.Next}); v.Next != 0 {
-		if half, ok := p.waiting[next]; ok {
+	if next := (versionID{v.Key, v.Next}); v.Next != 0 {
+		if pending, ok := p.waiting[next]; ok {
 			delete(p.waiting, next)
-			p.pass(half, after)
+			p.pass(pending, after)
 		} else {
 			p.before[next] = after
 		}
 	}
-	here := place{v.Key, v.Revision}
+	here := versionID{v.Key, v.Revision}
 	before, known := p.before[here]
 	delete(p.before, here)
 	// Only a selector needs the version before a deletion.
@@ -170,9 +170,9 @@ func (p *pairing) add(v versions.Version) error {
 	switch {
 	case v.Earlier || v.Assumed:
 	case known || v.Created || plainDeletion:
-		p.pass(half{w, after}, before)
+		p.pass(pendingWrite{w, after}, before)
 	default:
-		p.waiting[here] = half{w, after}
+		p.waiting[here] = pendingWrite{w, after}
 	}
 	return nil
 }
@@ -191,13 +191,13 @@ func (p *pairing) read(v versions.Version) (writer.Edit, state) {
 
 // finish passes the writes whose previous versions have not come.
 func (p *pairing) finish() {
-	for _, half := range p.waiting {
-		p.pass(half, state{})
+	for _, pending := range p.waiting {
+		p.pass(pending, state{})
 	}
 }
 
 // pass compares the states before and after a write, and passes the write to fn.
-func (p *pairing) pass(w half, before state) {
+func (p *pairing) pass(w pendingWrite, before state) {
 	if best := max(before.match, w.after.match); best != matches {
 		if best == unknown {
 			p.undecided++

@@ -13,9 +13,9 @@ import (
 // this year, by somebody in another zone.
 const zonesApart = 26 * time.Hour
 
-// place returns the time that the parts name. A missing day or year is the last one that fits, and a day without a time
-// of day stands for its beginning.
-func (w *written) place(now time.Time) (time.Time, error) {
+// resolve returns the time that the parts name. A missing day or year is the last one that fits, and a day without a
+// time of day stands for its beginning.
+func (w *timeParts) resolve(now time.Time) (time.Time, error) {
 	zone, err := w.location(now)
 	if err != nil {
 		return time.Time{}, err
@@ -43,7 +43,7 @@ func (w *written) place(now time.Time) (time.Time, error) {
 }
 
 // wall returns what calendar and clock show at the time, as if it were in UTC. now is in the time's zone.
-func (w *written) wall(now time.Time) (time.Time, error) {
+func (w *timeParts) wall(now time.Time) (time.Time, error) {
 	on := func(year int, month time.Month, day int) time.Time {
 		return time.Date(year, month, day, w.hour, w.minute, w.second, w.nano, time.UTC)
 	}

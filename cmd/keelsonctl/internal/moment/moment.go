@@ -16,7 +16,7 @@ import (
 	"keelson.io/keelson/sqlstore/ages"
 )
 
-// Help says what the flags accept that name a moment.
+// Help says what the flags accept that name a point in time.
 const Help = "14:05, 2026-12-23T14:05, yesterday, -2h, 7d or rev:REVISION"
 
 // shown is the form of times in errors. Parse reads it.
@@ -29,7 +29,7 @@ var (
 	unixSeconds = regexp.MustCompile(`^@(\d{1,11})(?:\.(\d{1,9}))?$`)
 )
 
-// Parse returns the moment that a flag names, or otherwise if the flag is not given.
+// Parse returns the point in time that a flag names, or otherwise if the flag is not given.
 func Parse(flag, text string, otherwise versions.Moment) (versions.Moment, error) {
 	// The newest revision is exact, also if the member's clock is ahead of this one.
 	isNow := strings.EqualFold(strings.TrimSpace(setting.Clean(text)), "now")
@@ -40,7 +40,7 @@ func Parse(flag, text string, otherwise versions.Moment) (versions.Moment, error
 	return ParseAt(flag, text, time.Now())
 }
 
-// ParseAt returns the moment that a flag has named at a time.
+// ParseAt returns the point in time that a flag names, relative to now.
 func ParseAt(flag, text string, now time.Time) (versions.Moment, error) {
 	m, err := parse(strings.Join(strings.Fields(setting.Clean(text)), " "), now)
 	if err != nil {
@@ -49,7 +49,7 @@ func ParseAt(flag, text string, now time.Time) (versions.Moment, error) {
 	return m, nil
 }
 
-// parse reads a moment that is not after now. The zone of now is the local one.
+// parse reads a point in time that is not after now. The zone of now is the local one.
 func parse(text string, now time.Time) (versions.Moment, error) {
 	if number, ok := strings.CutPrefix(strings.ToLower(text), "rev:"); ok {
 		revision, err := strconv.ParseInt(strings.TrimSpace(number), 10, 64)
@@ -85,7 +85,7 @@ func parseTime(text string, now time.Time) (time.Time, error) {
 	if err != nil {
 		return time.Time{}, err
 	}
-	return w.place(now)
+	return w.resolve(now)
 }
 
 // parseDistance reads "now" or an age. The result is negative, unless the text points ahead, as +2h and "in 2h" do.

@@ -27,8 +27,8 @@ const (
 	partZone
 )
 
-// written is a time as its text has it.
-type written struct {
+// timeParts is a time as its text has it.
+type timeParts struct {
 	parts                      part
 	year, month, day           int
 	weekday                    time.Weekday
@@ -39,7 +39,7 @@ type written struct {
 }
 
 // has says whether the text names one of the parts.
-func (w *written) has(p part) bool { return w.parts&p != 0 }
+func (w *timeParts) has(p part) bool { return w.parts&p != 0 }
 
 // rewrites turn the forms that join their parts into words.
 var rewrites = []struct {
@@ -64,11 +64,11 @@ var (
 )
 
 // readWords reads the parts of a time, in any order.
-func readWords(text string) (*written, error) {
+func readWords(text string) (*timeParts, error) {
 	for _, r := range rewrites {
 		text = r.pattern.ReplaceAllString(text, r.words)
 	}
-	w := new(written)
+	w := new(timeParts)
 	for word := range strings.FieldsSeq(text) {
 		if err := w.read(strings.TrimSuffix(word, ",")); err != nil {
 			return nil, err
@@ -90,7 +90,7 @@ func readWords(text string) (*written, error) {
 }
 
 // read takes one word.
-func (w *written) read(word string) error {
+func (w *timeParts) read(word string) error {
 	lower := strings.ToLower(word)
 	if found := dateWord.FindStringSubmatch(word); found != nil {
 		w.month = number(found[2])
@@ -157,7 +157,7 @@ func (w *written) read(word string) error {
 }
 
 // note records parts, and refuses those that the text has named already.
-func (w *written) note(p part) error {
+func (w *timeParts) note(p part) error {
 	if w.has(p) {
 		return errForm
 	}

@@ -24,7 +24,7 @@ var abbreviations = map[string][]float64{
 }
 
 // location returns the zone of the time. An offset is more exact than a name beside it.
-func (w *written) location(now time.Time) (*time.Location, error) {
+func (w *timeParts) location(now time.Time) (*time.Location, error) {
 	switch {
 	case w.has(partOffset):
 		return time.FixedZone("", w.offset), nil

@@ -44,7 +44,7 @@ The exit code is 0 if the objects are equal, 1 if they differ, and 2 after an er
 	return cmd
 }
 
-// runDiff prints the objects that differ between two moments.
+// runDiff prints the objects that differ between two points in time.
 func runDiff(ctx context.Context, o *history.Reader, args []string, from, to string) error {
 	if o.Output != cli.FormatTable {
 		return fmt.Errorf("--output %s: diff has only one format", o.Output)
@@ -83,22 +83,22 @@ func runDiff(ctx context.Context, o *history.Reader, args []string, from, to str
 	return c.print(ctx)
 }
 
-// comparison has the objects of two moments, by their keys.
+// comparison has the objects at two points in time, by their keys.
 type comparison struct {
 	*history.Reader
 	spool   *history.Spool
 	objects map[string]*sides
 }
 
-// sides are the versions of an object at both moments. The revision is 0 if it does not exist.
+// sides are the versions of an object at both points in time. The revision is 0 if it does not exist.
 type sides struct {
 	resource string
 	revision [2]int64
 	value    [2]history.Spooled
 }
 
-// read adds the objects of a moment as one side. short are the resources that are left out, since their versions of
-// that time are missing.
+// read adds the objects at a point in time as one side. short are the resources that are left out, since their versions
+// of that time are missing.
 func (c *comparison) read(ctx context.Context, selections []versions.Selection, at versions.Moment, side int) (short []string, err error) {
 	for _, s := range selections {
 		_, err := c.Read(ctx, versions.Query{Selection: s, Since: at, Until: at}, func(v versions.Version) (err error) {

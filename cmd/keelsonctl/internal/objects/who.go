@@ -52,8 +52,8 @@ is given.` + history.SourcesHelp,
 // screenRows are as many rows as leave the first ones in sight.
 const screenRows = 20
 
-// share is what a manager has written to a resource.
-type share struct {
+// writeTotals is what a manager has written to a resource.
+type writeTotals struct {
 	Resource string `json:"resource"`
 	Manager  string `json:"manager"`
 	Writes   int64  `json:"writes"`
@@ -69,25 +69,25 @@ func runWho(ctx context.Context, o *history.Reader, args []string, since string,
 	if err != nil {
 		return err
 	}
-	shares := map[[2]string]*share{}
+	totals := map[[2]string]*writeTotals{}
 	seen := map[[3]string]bool{}
 	_, err = o.EachWrite(ctx, args, after, func(w writer.Edit) {
 		resource, _, _ := strings.Cut(w.Object, "/")
 		by := [2]string{resource, w.Manager}
-		if shares[by] == nil {
-			shares[by] = &share{Resource: by[0], Manager: by[1]}
+		if totals[by] == nil {
+			totals[by] = &writeTotals{Resource: by[0], Manager: by[1]}
 		}
-		shares[by].Writes++
-		shares[by].Bytes += int64(w.Size)
+		totals[by].Writes++
+		totals[by].Bytes += int64(w.Size)
 		if object := [3]string{w.Namespace, w.Object, w.Manager}; !seen[object] {
 			seen[object] = true
-			shares[by].Objects++
+			totals[by].Objects++
 		}
 	})
 	if err != nil {
 		return err
 	}
-	all := slices.SortedFunc(maps.Values(shares), func(a, b *share) int {
+	all := slices.SortedFunc(maps.Values(totals), func(a, b *writeTotals) int {
 		return cmp.Or(cmp.Compare(b.Bytes, a.Bytes), cmp.Compare(b.Writes, a.Writes), cmp.Compare(a.Resource+a.Manager, b.Resource+b.Manager))
 	})
 	if len(all) == 0 && o.Output == cli.FormatTable {

@@ -58,7 +58,7 @@ func (s *search) compare(in lcs.Diff) {
 	}
 }
 
-// pair is the place of a line on both sides.
+// pair is the position of a line on both sides.
 type pair struct{ a, b int }
 
 // anchors returns the most lines that occur once on each side, and in the same order.
@@ -73,7 +73,7 @@ func anchors(a, b []string) []pair {
 			counts[line] = count{c.inA, c.inB + 1, i}
 		}
 	}
-	// ends[n] is the lowest end of a rising sequence of n+1 places in b.
+	// ends[n] is the lowest end of a rising sequence of n+1 positions in b.
 	type link struct {
 		pair
 		before *link

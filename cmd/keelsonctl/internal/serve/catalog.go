@@ -31,7 +31,7 @@ type resource struct {
 
 	// fields are those that a selector may name, besides name and namespace.
 	fields []string
-	// custom says that a definition has made the resource, and webhook that its versions differ in their fields.
+	// custom says that a CRD defines the resource, and webhook that its versions differ in their fields.
 	custom, webhook bool
 	columns         []extensionsv1.CustomResourceColumnDefinition
 }
@@ -46,8 +46,8 @@ func (r *resource) table() table.Table {
 // catalog has the resources of a revision: the built-in ones first, as kube-apiserver prefers them.
 type catalog struct {
 	resources []resource
-	// lack says why custom resources may be missing, or is nil.
-	lack error
+	// incomplete says why custom resources may be missing, or is nil.
+	incomplete error
 }
 
 func (c *catalog) find(version schema.GroupVersion, plural string) *resource {
@@ -79,13 +79,13 @@ func (p *past) catalog(ctx context.Context, at instant) (*catalog, error) {
 	err = p.each(ctx, walk{at: at, resource: manifest.Definitions.Resource}, func(v versions.Version, _ bool) error {
 		defined, err := p.defined(v)
 		if err != nil {
-			c.lack = history.Unreadable(v, err)
+			c.incomplete = history.Unreadable(v, err)
 		}
 		c.resources = append(c.resources, defined...)
 		return nil
 	})
 	if errors.As(err, new(notKeptError)) {
-		c.lack = err
+		c.incomplete = err
 	} else if err != nil {
 		return nil, err
 	}
@@ -123,19 +123,19 @@ func builtins(served map[string]bool) (all []resource, _ error) {
 	return all, nil
 }
 
-// definitionID names a version of a definition.
-type definitionID struct {
+// crdID names a version of a CRD.
+type crdID struct {
 	key      string
 	revision int64
 }
 
-// defined returns the resources that a definition has made. Definitions are large, and most moments have the same ones.
+// defined returns the resources that a CRD defines. CRDs are large, and most revisions have the same ones.
 func (p *past) defined(v versions.Version) (all []resource, _ error) {
-	id := definitionID{v.Key, v.Revision}
-	if known, ok := p.definitions.Get(id); ok {
+	id := crdID{v.Key, v.Revision}
+	if known, ok := p.crds.Get(id); ok {
 		return known.([]resource), nil
 	}
-	d, err := decodeDefinition(v)
+	d, err := decodeCRD(v)
 	if err != nil {
 		return nil, err
 	}
@@ -152,11 +152,11 @@ func (p *past) defined(v versions.Version) (all []resource, _ error) {
 			all = append(all, r)
 		}
 	}
-	p.definitions.Add(id, all)
+	p.crds.Add(id, all)
 	return all, nil
 }
 
-func decodeDefinition(v versions.Version) (*extensionsv1.CustomResourceDefinition, error) {
+func decodeCRD(v versions.Version) (*extensionsv1.CustomResourceDefinition, error) {
 	o, err := manifest.Decode(v.Value)
 	if err != nil {
 		return nil, err
@@ -165,7 +165,7 @@ func decodeDefinition(v versions.Version) (*extensionsv1.CustomResourceDefinitio
 	return d, runtime.DefaultUnstructuredConverter.FromUnstructured(o.Object, d)
 }
 
-// customResource returns the resource of a version of a definition.
+// customResource returns the resource of a version of a CRD.
 func customResource(d *extensionsv1.CustomResourceDefinition, version, stored extensionsv1.CustomResourceDefinitionVersion) resource {
 	names := d.Status.AcceptedNames
 	r := resource{

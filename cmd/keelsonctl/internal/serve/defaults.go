@@ -21,18 +21,18 @@ import (
 )
 
 // defaults has the schemas of a custom resource by their versions. kube-apiserver fills in defaults when it reads an
-// object, too: it stores a new one without its status, and a definition may get a default later.
+// object, too: it stores a new one without its status, and a CRD may get a default later.
 type defaults map[string]*schema.Structural
 
-// defaultsOf returns the defaults of a resource. They are read for each request, since the schemas of all definitions
-// take too much memory.
+// defaultsOf returns the defaults of a resource. They are read for each request, since the schemas of all CRDs take too
+// much memory.
 func (p *past) defaultsOf(ctx context.Context, at instant, r *resource) (defaults, error) {
 	if !r.custom {
 		return nil, nil
 	}
 	all := defaults{}
 	err := p.each(ctx, walk{at: at, resource: manifest.Definitions.Resource, name: r.Plural + "." + r.Group}, func(v versions.Version, _ bool) error {
-		d, err := decodeDefinition(v)
+		d, err := decodeCRD(v)
 		if err != nil {
 			return err
 		}

@@ -32,33 +32,33 @@ import (
 	"keelson.io/keelson/sqlstore/archive/pemfile"
 )
 
-// The rights to the past are the verb get on these resources, which exist only in roles.
+// The permission to read the past is the verb get on these resources, which exist only in RBAC rules.
 const (
-	rightsGroup = "history.keelson.io"
-	// pastRight opens the past of a namespace since it was created.
-	pastRight = "past"
-	// wholeRight also opens the namespaces that were deleted. It counts only for the whole cluster.
-	wholeRight = "clusterpast"
+	historyGroup = "history.keelson.io"
+	// pastResource opens the past of a namespace since it was created.
+	pastResource = "past"
+	// clusterPastResource also opens the namespaces that were deleted. It counts only for the whole cluster.
+	clusterPastResource = "clusterpast"
 )
 
-// patience is how long kube-apiserver has for an answer.
-const patience = 10 * time.Second
+// apiServerTimeout is how long kube-apiserver has for an answer.
+const apiServerTimeout = 10 * time.Second
 
-// once leaves retries to the user's program.
-var once = wait.Backoff{Steps: 1}
+// noRetry leaves retries to the user's program.
+var noRetry = wait.Backoff{Steps: 1}
 
-// delegated is the gate that asks kube-apiserver.
-type delegated struct {
-	users      authenticator.Request
-	rights     authorizer.Authorizer
+// delegatedAuth leaves authentication and authorization to kube-apiserver.
+type delegatedAuth struct {
+	authn      authenticator.Request
+	authz      authorizer.Authorizer
 	namespaces metadata.ResourceInterface
 	log        *slog.Logger
 }
 
-// openDelegated gives a server its gate. It refuses a cluster that does not run on the source.
+// openDelegated gives a server a delegatedAuth. It refuses a cluster that does not run on the source.
 func (c *command) openDelegated(ctx context.Context, s *server, address *net.TCPAddr, first instant) (*tls.Config, error) {
 	s.log = slog.New(slog.NewTextHandler(c.Err, nil))
-	certificate, err := renewedPair(c.certFile, c.keyFile, s.log)
+	certificate, err := reloadingCertificate(c.certFile, c.keyFile, s.log)
 	if err != nil {
 		return nil, err
 	}
@@ -66,12 +66,12 @@ func (c *command) openDelegated(ctx context.Context, s *server, address *net.TCP
 	if err != nil {
 		return nil, err
 	}
-	gate, err := newDelegated(ctx, config, s.log)
+	auth, err := newDelegatedAuth(ctx, config, s.log)
 	if err != nil {
 		return nil, fmt.Errorf("check that %s answers, and that this account has the roles of manifests/serve/serve.yaml: %w", config.Host, err)
 	}
 	// The administrators of another cluster would get the past of this one.
-	now, err := gate.present(ctx, metav1.NamespaceSystem)
+	now, err := auth.currentNamespaces(ctx, metav1.NamespaceSystem)
 	if err != nil {
 		return nil, fmt.Errorf("give this account the roles of manifests/serve/serve.yaml: %w", err)
 	}
@@ -82,14 +82,14 @@ func (c *command) openDelegated(ctx context.Context, s *server, address *net.TCP
 	if !now.same(then, metav1.NamespaceSystem) {
 		return nil, fmt.Errorf("give --kubeconfig of the cluster that runs on this store: %s has another namespace kube-system", config.Host)
 	}
-	s.gate = gate
+	s.auth = auth
 	s.log.Info("serving", "address", address.String(), "moment", s.describe(first), "apiserver", config.Host)
 	// The authenticator verifies a client's certificate.
 	return &tls.Config{GetCertificate: certificate, ClientAuth: tls.RequestClientCert, MinVersion: tls.VersionTLS12}, nil
 }
 
-// renewedPair reads a certificate for each connection, so that a new one needs no restart.
-func renewedPair(certFile, keyFile string, log *slog.Logger) (func(*tls.ClientHelloInfo) (*tls.Certificate, error), error) {
+// reloadingCertificate reads a certificate for each connection, so that a new one needs no restart.
+func reloadingCertificate(certFile, keyFile string, log *slog.Logger) (func(*tls.ClientHelloInfo) (*tls.Certificate, error), error) {
 	first, err := pemfile.ReadKeyPair(certFile, keyFile)
 	if err != nil {
 		return nil, fmt.Errorf("--tls-cert-file and --tls-private-key-file: %w", err)
@@ -107,9 +107,9 @@ func renewedPair(certFile, keyFile string, log *slog.Logger) (func(*tls.ClientHe
 	}, nil
 }
 
-// newDelegated returns the gate, which follows the cluster's authority for clients until ctx ends.
-func newDelegated(ctx context.Context, config *rest.Config, log *slog.Logger) (*delegated, error) {
-	config.Timeout = 0 // it would end the watch of the authority
+// newDelegatedAuth returns a delegatedAuth, which watches the cluster's client CA until ctx ends.
+func newDelegatedAuth(ctx context.Context, config *rest.Config, log *slog.Logger) (*delegatedAuth, error) {
+	config.Timeout = 0 // it would end the watch of the CA
 	client, err := kubernetes.NewForConfig(config)
 	if err != nil {
 		return nil, err
@@ -118,61 +118,62 @@ func newDelegated(ctx context.Context, config *rest.Config, log *slog.Logger) (*
 	if err != nil {
 		return nil, err
 	}
-	d := &delegated{namespaces: names.Resource(corev1.SchemeGroupVersion.WithResource("namespaces")), log: log}
-	authority, err := followAuthority(ctx, client)
+	d := &delegatedAuth{namespaces: names.Resource(corev1.SchemeGroupVersion.WithResource("namespaces")), log: log}
+	clientCA, err := watchClientCA(ctx, client)
 	if err != nil {
 		return nil, err
 	}
-	config.Wrap(func(next http.RoundTripper) http.RoundTripper { return marking{next} })
+	config.Wrap(func(next http.RoundTripper) http.RoundTripper { return reviewTransport{next} })
 	reviews, err := kubernetes.NewForConfig(config)
 	if err != nil {
 		return nil, err
 	}
 	// It has no front proxy and no anonymous user, and caches nothing.
-	d.users, _, err = authenticatorfactory.DelegatingAuthenticatorConfig{
-		TokenAccessReviewClient: reviews.AuthenticationV1(), TokenAccessReviewTimeout: patience, WebhookRetryBackoff: &once,
-		ClientCertificateCAContentProvider: authority,
+	d.authn, _, err = authenticatorfactory.DelegatingAuthenticatorConfig{
+		TokenAccessReviewClient: reviews.AuthenticationV1(), TokenAccessReviewTimeout: apiServerTimeout, WebhookRetryBackoff: &noRetry,
+		ClientCertificateCAContentProvider: clientCA,
 	}.New()
 	if err != nil {
 		return nil, err
 	}
-	d.rights, err = authorizerfactory.DelegatingAuthorizerConfig{
-		SubjectAccessReviewClient: reviews.AuthorizationV1(), WebhookRetryBackoff: &once,
+	d.authz, err = authorizerfactory.DelegatingAuthorizerConfig{
+		SubjectAccessReviewClient: reviews.AuthorizationV1(), WebhookRetryBackoff: &noRetry,
 	}.New()
 	if err != nil {
 		return nil, err
 	}
-	_, err = d.may(ctx, right(&user.DefaultInfo{Name: user.Anonymous}, pastRight, ""))
+	_, err = d.may(ctx, pastAttributes(&user.DefaultInfo{Name: user.Anonymous}, pastResource, ""))
 	return d, err
 }
 
-// followAuthority returns the authority of clients' certificates, which kube-apiserver publishes in a ConfigMap.
-func followAuthority(ctx context.Context, client kubernetes.Interface) (dynamiccertificates.CAContentProvider, error) {
+// watchClientCA returns the CA of client certificates, which kube-apiserver publishes in a ConfigMap.
+func watchClientCA(ctx context.Context, client kubernetes.Interface) (dynamiccertificates.CAContentProvider, error) {
 	const name = "extension-apiserver-authentication"
 	const key = "client-ca-file"
-	start, cancel := context.WithTimeout(ctx, patience)
+	start, cancel := context.WithTimeout(ctx, apiServerTimeout)
 	defer cancel()
 	published, err := client.CoreV1().ConfigMaps(metav1.NamespaceSystem).Get(start, name, metav1.GetOptions{})
 	if err != nil || published.Data[key] == "" { // a cluster may take only tokens
 		return nil, err
 	}
-	authority, err := dynamiccertificates.NewDynamicCAFromConfigMapController("client-ca", metav1.NamespaceSystem, name, key, client)
+	clientCA, err := dynamiccertificates.NewDynamicCAFromConfigMapController("client-ca", metav1.NamespaceSystem, name, key, client)
 	if err != nil {
 		return nil, err
 	}
-	go authority.Run(ctx, 1)
-	return authority, wait.PollUntilContextCancel(start, 10*time.Millisecond, true, func(context.Context) (bool, error) {
-		return len(authority.CurrentCABundleContent()) > 0, nil
+	go clientCA.Run(ctx, 1)
+	return clientCA, wait.PollUntilContextCancel(start, 10*time.Millisecond, true, func(context.Context) (bool, error) {
+		return len(clientCA.CurrentCABundleContent()) > 0, nil
 	})
 }
 
 var errNoReview = errors.New("kube-apiserver has made no review")
 
-// marking adds errNoReview to each failure. The authenticator's errors do not tell it from a token that is not valid.
-type marking struct{ next http.RoundTripper }
+// reviewTransport adds errNoReview to each failure. The authenticator's errors do not tell it from a token that is not
+// valid.
+type reviewTransport struct{ next http.RoundTripper }
 
 // RoundTrip implements http.RoundTripper.
-func (m marking) RoundTrip(r *http.Request) (*http.Response, error) {
+func (m reviewTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	response, err := m.next.RoundTrip(r)
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", errNoReview, err)
@@ -183,14 +184,14 @@ func (m marking) RoundTrip(r *http.Request) (*http.Response, error) {
 	return response, nil
 }
 
-// unanswered is the error for a user whose request kube-apiserver has not decided. Only the log has the cause.
-func (d *delegated) unanswered(err error) error {
+// unanswered is the error for a user whose request kube-apiserver has not decided. Only the server log has the cause.
+func (d *delegatedAuth) unanswered(err error) error {
 	d.log.Error("kube-apiserver does not answer", "error", err)
 	return apierrors.NewServiceUnavailable("try again later: the cluster's API server does not say what you may read")
 }
 
-func (d *delegated) authenticate(r *http.Request) (user.Info, error) {
-	found, ok, err := d.users.AuthenticateRequest(r)
+func (d *delegatedAuth) authenticate(r *http.Request) (user.Info, error) {
+	found, ok, err := d.authn.AuthenticateRequest(r)
 	switch {
 	case ok:
 		return found.User, nil
@@ -200,27 +201,27 @@ func (d *delegated) authenticate(r *http.Request) (user.Info, error) {
 	return nil, apierrors.NewUnauthorized("send a token or a certificate that the cluster's API server accepts")
 }
 
-// right returns the question whether a user has a right to the past.
-func right(who user.Info, resource, namespace string) authorizer.AttributesRecord {
+// pastAttributes returns the attributes that ask whether a user may read the past.
+func pastAttributes(who user.Info, resource, namespace string) authorizer.AttributesRecord {
 	return authorizer.AttributesRecord{
-		User: who, ResourceRequest: true, Verb: "get", APIGroup: rightsGroup, Resource: resource, Namespace: namespace,
+		User: who, ResourceRequest: true, Verb: "get", APIGroup: historyGroup, Resource: resource, Namespace: namespace,
 	}
 }
 
-func (d *delegated) may(ctx context.Context, a authorizer.AttributesRecord) (bool, error) {
-	ctx, cancel := context.WithTimeout(ctx, patience)
+func (d *delegatedAuth) may(ctx context.Context, a authorizer.AttributesRecord) (bool, error) {
+	ctx, cancel := context.WithTimeout(ctx, apiServerTimeout)
 	defer cancel()
-	decision, _, err := d.rights.Authorize(ctx, a)
+	decision, _, err := d.authz.Authorize(ctx, a)
 	return decision == authorizer.DecisionAllow, err
 }
 
-func (d *delegated) authorize(ctx context.Context, a authorizer.AttributesRecord) error {
+func (d *delegatedAuth) authorize(ctx context.Context, a authorizer.AttributesRecord) error {
 	needed := []authorizer.AttributesRecord{a}
 	if a.ResourceRequest {
 		if a.APIGroup == "" && a.Resource == "secrets" {
 			return refusal(http.StatusForbidden, "ask an administrator: the past of Secrets is never served here")
 		}
-		needed = append(needed, right(a.User, pastRight, a.Namespace))
+		needed = append(needed, pastAttributes(a.User, pastResource, a.Namespace))
 	}
 	for _, one := range needed {
 		allowed, err := d.may(ctx, one)
@@ -234,7 +235,7 @@ func (d *delegated) authorize(ctx context.Context, a authorizer.AttributesRecord
 	return nil
 }
 
-// forbidden says which right a user lacks.
+// forbidden says which permission a user lacks.
 func forbidden(a authorizer.AttributesRecord) error {
 	what := fmt.Sprintf("%s resource %q in API group %q", a.Verb, a.Resource, a.APIGroup)
 	switch {
@@ -245,20 +246,20 @@ func forbidden(a authorizer.AttributesRecord) error {
 	default:
 		what += fmt.Sprintf(" in the namespace %q", a.Namespace)
 	}
-	if a.APIGroup == rightsGroup {
+	if a.APIGroup == historyGroup {
 		return refusal(http.StatusForbidden, "ask for the ClusterRole keelson-past: User %q cannot %s", a.User.GetName(), what)
 	}
 	return refusal(http.StatusForbidden, "User %q cannot %s", a.User.GetName(), what)
 }
 
-func (d *delegated) confine(ctx context.Context, who user.Info, namespace string) (uids, error) {
-	whole, err := d.may(ctx, right(who, wholeRight, ""))
-	if whole && err == nil {
+func (d *delegatedAuth) allowedNamespaces(ctx context.Context, who user.Info, namespace string) (uids, error) {
+	seesAll, err := d.may(ctx, pastAttributes(who, clusterPastResource, ""))
+	if seesAll && err == nil {
 		return nil, nil
 	}
 	var now uids
 	if err == nil {
-		now, err = d.present(ctx, namespace)
+		now, err = d.currentNamespaces(ctx, namespace)
 	}
 	if err != nil {
 		return nil, d.unanswered(err)
@@ -266,9 +267,9 @@ func (d *delegated) confine(ctx context.Context, who user.Info, namespace string
 	return now, nil
 }
 
-// present returns the namespaces that exist: that of a name, or all.
-func (d *delegated) present(ctx context.Context, name string) (uids, error) {
-	ctx, cancel := context.WithTimeout(ctx, patience)
+// currentNamespaces returns the namespaces that exist: that of a name, or all.
+func (d *delegatedAuth) currentNamespaces(ctx context.Context, name string) (uids, error) {
+	ctx, cancel := context.WithTimeout(ctx, apiServerTimeout)
 	defer cancel()
 	var options metav1.ListOptions
 	if name != "" {
@@ -285,4 +286,4 @@ func (d *delegated) present(ctx context.Context, name string) (uids, error) {
 	return found, nil
 }
 
-func (d *delegated) close() {}
+func (d *delegatedAuth) close() {}

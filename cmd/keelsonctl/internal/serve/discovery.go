@@ -56,8 +56,8 @@ func (x *exchange) discover(c *catalog) error {
 	parts := strings.Split(strings.Trim(x.info.Path, "/"), "/")
 	core := parts[0] == "api"
 	groups := slices.DeleteFunc(c.groups(), func(g discoveryv2.APIGroupDiscovery) bool { return core != (g.Name == "") })
-	if c.lack != nil {
-		x.warn("custom resources may be missing: " + c.lack.Error())
+	if c.incomplete != nil {
+		x.warn("custom resources may be missing: " + c.incomplete.Error())
 	}
 	switch {
 	case len(parts) == 1:

@@ -1,14 +1,14 @@
 // Copyright 2026 The keelson Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Package serve is the command serve: a read-only Kubernetes API of a past moment, for kubectl and other programs.
+// Package serve is the command serve: a read-only Kubernetes API at a point in time, for kubectl and other programs.
 //
 // A request goes these steps (server.go):
 //
-//  1. A gate authenticates and authorizes the request. For an administrator it checks a token (local.go). With
-//     --delegate it asks kube-apiserver (delegate.go). No answer of a gate is cached.
-//  2. The request gets its turn (seats.go).
-//  3. Its moment becomes a revision (past.go): that of the continue token, of the path /at/MOMENT, or of --at.
+//  1. It is authenticated and authorized: by a token for an administrator (local.go), or with --delegate by
+//     kube-apiserver (delegate.go). No decision is cached.
+//  2. It waits until it is within the limits of concurrent requests (limiter.go).
+//  3. Its point in time becomes a revision (past.go): that of the continue token, of the path /at/, or of --at.
 //  4. The catalog of that revision says which resources there were (catalog.go, discovery.go).
 //  5. The objects are read a page at a time (objects.go), given their defaults (defaults.go), filtered
 //     (selectors.go), and written in the form that the client has asked for (forms.go, internal/table).

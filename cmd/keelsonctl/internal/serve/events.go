@@ -29,8 +29,8 @@ func newerEvents(core resource) resource {
 // coreFields renames the fields of the newer kind for an Event of the core group.
 var coreFields = strings.NewReplacer("regarding.", "involvedObject.", "reportingController", "reportingComponent")
 
-// whole returns an object as the answer has it.
-func (r *resource) whole(o table.Object) table.Object {
+// asServedKind returns an object as the answer has it.
+func (r *resource) asServedKind(o table.Object) table.Object {
 	e, ok := o.(*corev1.Event)
 	if !ok || r.kind != newerEvent {
 		return o

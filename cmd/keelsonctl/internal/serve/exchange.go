@@ -22,16 +22,17 @@ import (
 	"keelson.io/keelson/cmd/keelsonctl/internal/cli"
 )
 
-// transferTimeout is how long a client has to take a part of an answer, or to send a body. It holds a seat meanwhile.
+// transferTimeout is how long a client has to take a part of an answer, or to send a body. The request counts as
+// working meanwhile.
 const transferTimeout = time.Minute
 
-// exchange is a request with its user, its moment and its answer.
+// exchange is a request with its user, its point in time and its answer.
 type exchange struct {
 	http.ResponseWriter
 	request *http.Request
 
 	user user.Info
-	info *request.RequestInfo // of the path without the moment
+	info *request.RequestInfo // of the path without /at/
 	at   instant
 	code int // once the answer has begun
 }

@@ -73,7 +73,7 @@ func formOf(x *exchange, r *resource) (*form, error) {
 	case err != nil:
 		return nil, err
 	case as.Empty():
-		return &form{typeOf(r.kind.GroupVersion().WithKind(r.listKind)), "items", func(o table.Object) (any, error) { return r.whole(o), nil }}, nil
+		return &form{typeOf(r.kind.GroupVersion().WithKind(r.listKind)), "items", func(o table.Object) (any, error) { return r.asServedKind(o), nil }}, nil
 	case as != tableKind:
 		return &form{typeOf(metadataListKind), "items", func(o table.Object) (any, error) { return metadataOf(o), nil }}, nil
 	}
@@ -96,7 +96,7 @@ func formOf(x *exchange, r *resource) (*form, error) {
 		case metav1.IncludeNone:
 			return row{cells, nil}, err
 		case metav1.IncludeObject:
-			return row{cells, r.whole(o)}, err
+			return row{cells, r.asServedKind(o)}, err
 		}
 		return row{cells, metadataOf(o)}, err
 	}}, nil

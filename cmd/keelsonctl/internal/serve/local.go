@@ -25,13 +25,13 @@ import (
 	"keelson.io/keelson/internal/shell"
 )
 
-// local is the gate for the administrator who has started the command. The token keeps other users of the machine out.
-type local struct {
-	token  string
-	folder *fsutil.Scratch // has the kubeconfig
+// localAuth admits the administrator who has started the command. The token keeps other users of the machine out.
+type localAuth struct {
+	token string
+	dir   *fsutil.Scratch // has the kubeconfig
 }
 
-// openLocal gives a server its gate, and prints how it is reached.
+// openLocal gives a server a localAuth, and prints how it is reached.
 func (c *command) openLocal(_ context.Context, s *server, address *net.TCPAddr, first instant) (*tls.Config, error) {
 	certificate, key, err := cert.GenerateSelfSignedCertKey("localhost", []net.IP{address.IP}, nil)
 	if err != nil {
@@ -41,17 +41,17 @@ func (c *command) openLocal(_ context.Context, s *server, address *net.TCPAddr, 
 	if err != nil {
 		return nil, err
 	}
-	gate := &local{token: rand.Text()}
-	if gate.folder, err = fsutil.NewScratch(c.From.TempDir); err != nil {
+	auth := &localAuth{token: rand.Text()}
+	if auth.dir, err = fsutil.NewScratch(c.From.TempDir); err != nil {
 		return nil, fmt.Errorf("give --temp-dir a folder for the kubeconfig: %w", err)
 	}
 	const name = "keelson-past"
 	url := "https://" + address.String()
-	path, err := filepath.Abs(filepath.Join(gate.folder.Dir(), "kubeconfig"))
+	path, err := filepath.Abs(filepath.Join(auth.dir.Dir(), "kubeconfig"))
 	if err == nil {
 		err = clientcmd.WriteToFile(clientcmdapi.Config{
 			Clusters:       map[string]*clientcmdapi.Cluster{name: {Server: url, CertificateAuthorityData: certificate}},
-			AuthInfos:      map[string]*clientcmdapi.AuthInfo{name: {Token: gate.token}},
+			AuthInfos:      map[string]*clientcmdapi.AuthInfo{name: {Token: auth.token}},
 			Contexts:       map[string]*clientcmdapi.Context{name: {Cluster: name, AuthInfo: name}},
 			CurrentContext: name,
 		}, path)
@@ -62,22 +62,24 @@ func (c *command) openLocal(_ context.Context, s *server, address *net.TCPAddr, 
 		_, err = fmt.Fprintf(c.Out, "export KUBECONFIG=%s\n", shell.Quote(path))
 	}
 	if err != nil {
-		return nil, errors.Join(err, gate.folder.Remove())
+		return nil, errors.Join(err, auth.dir.Remove())
 	}
-	s.gate = gate
+	s.auth = auth
 	return &tls.Config{Certificates: []tls.Certificate{pair}, MinVersion: tls.VersionTLS12}, nil
 }
 
-func (l *local) authenticate(r *http.Request) (user.Info, error) {
+func (l *localAuth) authenticate(r *http.Request) (user.Info, error) {
 	if subtle.ConstantTimeCompare([]byte(r.Header.Get("Authorization")), []byte("Bearer "+l.token)) != 1 {
 		return nil, apierrors.NewUnauthorized("use the kubeconfig that keelsonctl serve has printed: each start has a new one")
 	}
 	return &user.DefaultInfo{Name: "administrator"}, nil
 }
 
-func (l *local) authorize(context.Context, authorizer.AttributesRecord) error { return nil }
+func (l *localAuth) authorize(context.Context, authorizer.AttributesRecord) error { return nil }
 
-func (l *local) confine(context.Context, user.Info, string) (uids, error) { return nil, nil }
+func (l *localAuth) allowedNamespaces(context.Context, user.Info, string) (uids, error) {
+	return nil, nil
+}
 
-// close removes the kubeconfig. If that fails, the next command sweeps it away, and its token opens nothing.
-func (l *local) close() { _ = l.folder.Remove() }
+// close removes the kubeconfig. If that fails, the next command deletes it, and its token opens nothing.
+func (l *localAuth) close() { _ = l.dir.Remove() }

@@ -37,7 +37,7 @@ type objects struct {
 	form     *form
 	walk     walk
 	defaults defaults
-	// now and then are the namespaces of the present and of the moment. Both are nil if the user may see all.
+	// now and then are the namespaces at present and at the point in time. Both are nil if the user may see all.
 	now, then uids
 }
 
@@ -46,8 +46,8 @@ func (s *server) objectsOf(x *exchange, c *catalog, q query) (_ *objects, err er
 	i := x.info
 	r := c.find(schema.GroupVersion{Group: i.APIGroup, Version: i.APIVersion}, i.Resource)
 	switch {
-	case r == nil && c.lack != nil:
-		return nil, c.lack
+	case r == nil && c.incomplete != nil:
+		return nil, c.incomplete
 	case r == nil || !r.hasPath(i):
 		return nil, errNoPath
 	case q.ResourceVersionMatch == metav1.ResourceVersionMatchExact && q.ResourceVersion != fmt.Sprint(x.at.Revision):
@@ -66,10 +66,10 @@ func (s *server) objectsOf(x *exchange, c *catalog, q query) (_ *objects, err er
 	if o.defaults, err = s.past.defaultsOf(x.request.Context(), x.at, r); err != nil {
 		return nil, err
 	}
-	return o, o.confine()
+	return o, o.checkNamespaces()
 }
 
-// hasPath says whether a request names a namespace just if the resource has them. A right in one namespace would
+// hasPath says whether a request names a namespace just if the resource has them. A permission in one namespace would
 // otherwise open the objects of the cluster.
 func (r *resource) hasPath(i *request.RequestInfo) bool {
 	switch {
@@ -81,14 +81,14 @@ func (r *resource) hasPath(i *request.RequestInfo) bool {
 	return i.Namespace == ""
 }
 
-// confine finds out which namespaces the user may not see, and refuses a request for one of them.
-func (o *objects) confine() (err error) {
+// checkNamespaces finds out which namespaces the user may not see, and refuses a request for one of them.
+func (o *objects) checkNamespaces() (err error) {
 	if !o.resource.Namespaced && o.resource.Resource != manifest.Namespaces.Resource {
 		return nil
 	}
 	ctx := o.x.request.Context()
 	name := o.x.info.Namespace
-	if o.now, err = o.gate.confine(ctx, o.x.user, name); err != nil || o.now == nil {
+	if o.now, err = o.auth.allowedNamespaces(ctx, o.x.user, name); err != nil || o.now == nil {
 		return err
 	}
 	if o.then, err = o.past.namespaces(ctx, o.x.at, name); err != nil {
@@ -194,7 +194,7 @@ func (o *objects) list() error {
 	return w.end(metadata)
 }
 
-// watch sends no event: nothing happens in a moment. It calls done when it begins to wait.
+// watch sends no event: nothing changes at a point in time. It calls done when it begins to wait.
 func (o *objects) watch(done func()) error {
 	if ptr.Deref(o.query.SendInitialEvents, false) { // an informer then asks for a list, and would else wait for ever
 		return refusal(http.StatusBadRequest, "ask for a list: a watch of the past has no events")

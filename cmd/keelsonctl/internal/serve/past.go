@@ -24,47 +24,47 @@ const (
 	memberTimeout = time.Minute
 
 	// The bounds of the caches. Only the pages that are read ahead have the content of objects.
-	maxAhead       = 4
-	maxInstants    = 256
-	maxCatalogs    = 16
-	maxDefinitions = 4096
+	maxAhead    = 4
+	maxInstants = 256
+	maxCatalogs = 16
+	maxCRDs     = 4096
 )
 
 // past reads the source for all requests.
 type past struct {
 	// ctx is that of the command. A read does not end with its request: the replay of a backup may take longer than
 	// kubectl waits, and would then never be finished.
-	ctx    context.Context
-	reader *history.Reader
-	turn   chan struct{} // is full while the source is read
+	ctx      context.Context
+	reader   *history.Reader
+	readLock chan struct{} // is full while the source is read
 
-	instants    *lru.Cache // by versions.Moment
-	catalogs    *lru.Cache // by revision
-	definitions *lru.Cache // by definitionID
-	ahead       *lru.Cache // by pageID
+	instants *lru.Cache // by versions.Moment
+	catalogs *lru.Cache // by revision
+	crds     *lru.Cache // by crdID
+	ahead    *lru.Cache // by pageID
 }
 
 func newPast(ctx context.Context, reader *history.Reader) *past {
 	return &past{
-		ctx: ctx, reader: reader, turn: make(chan struct{}, 1),
-		instants: lru.New(maxInstants), catalogs: lru.New(maxCatalogs), definitions: lru.New(maxDefinitions),
+		ctx: ctx, reader: reader, readLock: make(chan struct{}, 1),
+		instants: lru.New(maxInstants), catalogs: lru.New(maxCatalogs), crds: lru.New(maxCRDs),
 		ahead: lru.New(maxAhead),
 	}
 }
 
 // stop waits for the last read, so that the source can be closed. The command's context has ended.
-func (p *past) stop() { p.turn <- struct{}{} }
+func (p *past) stop() { p.readLock <- struct{}{} }
 
-// instant is a moment that the history covers.
+// instant is a point in time that the history covers.
 type instant struct {
 	Revision int64 `json:"revision"`
 	// Time is that from which ages count. It is zero if the source does not know it.
 	Time time.Time `json:"time"`
-	// warning is for each answer about the moment.
+	// warning is for each answer about this instant.
 	warning string
 }
 
-// resolve returns the instant of a moment, or says what the history covers.
+// resolve returns the instant of a point in time, or says what the history covers.
 func (p *past) resolve(ctx context.Context, at versions.Moment) (instant, error) {
 	at.Time = at.Time.UTC() // each parsed zone would be another key
 	if known, ok := p.instants.Get(at); ok {
@@ -99,11 +99,11 @@ func (p *past) resolve(ctx context.Context, at versions.Moment) (instant, error)
 // showTime has the zone, because the user may be in another one.
 func showTime(t time.Time) string { return t.Local().Format(time.DateTime + " MST") }
 
-// read reads a page when it is the request's turn.
+// read reads a page while no other request does.
 func (p *past) read(ctx context.Context, q versions.PageQuery) (versions.Page, error) {
 	select {
-	case p.turn <- struct{}{}:
-		defer func() { <-p.turn }()
+	case p.readLock <- struct{}{}:
+		defer func() { <-p.readLock }()
 	case <-ctx.Done():
 		return versions.Page{}, ctx.Err()
 	}

@@ -95,7 +95,7 @@ func (c *command) run(ctx context.Context) error {
 		return fmt.Errorf("give --listen an address on loopback, such as 127.0.0.1:%d, or serve other machines with --delegate", address.Port)
 	}
 	ctx, cancel := context.WithCancel(ctx)
-	s := &server{past: newPast(ctx, c.Reader), seats: newSeats(), reveal: c.Reveal, log: slog.New(slog.DiscardHandler)}
+	s := &server{past: newPast(ctx, c.Reader), limiter: newLimiter(), reveal: c.Reveal, log: slog.New(slog.DiscardHandler)}
 	defer func() {
 		cancel()
 		s.past.stop()
@@ -115,7 +115,7 @@ func (c *command) run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	defer s.gate.close()
+	defer s.auth.close()
 	return s.serve(ctx, listener, secure)
 }
 

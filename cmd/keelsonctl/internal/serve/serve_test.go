@@ -43,24 +43,24 @@ func TestFlags(t *testing.T) {
 	}
 }
 
-// TestSeats lets one user take all that it gets. Another one must still be served.
-func TestSeats(t *testing.T) {
-	s := newSeats()
-	var greedy *share
+// TestLimiter lets one user take all that it gets. Another one must still be served.
+func TestLimiter(t *testing.T) {
+	s := newLimiter()
+	var greedy *userLimits
 	var ends []func()
 	for range maxOpenOfUser {
-		mine, leave, err := s.enter("greedy")
+		limits, closeRequest, err := s.open("greedy")
 		if err != nil {
 			t.Fatal(err)
 		}
-		greedy = mine
-		ends = append(ends, leave)
+		greedy = limits
+		ends = append(ends, closeRequest)
 	}
-	if _, _, err := s.enter("greedy"); !errors.Is(err, errBusy) {
+	if _, _, err := s.open("greedy"); !errors.Is(err, errBusy) {
 		t.Errorf("one request too many: %v", err)
 	}
 	for range maxWorkingOfUser {
-		done, err := s.work(t.Context(), greedy)
+		done, err := s.acquire(t.Context(), greedy)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -69,19 +69,19 @@ func TestSeats(t *testing.T) {
 	if greedy.working.TryAcquire(1) {
 		t.Error("one more request of the user works")
 	}
-	modest, leave, err := s.enter("modest")
+	modest, closeRequest, err := s.open("modest")
 	if err != nil {
 		t.Fatal(err)
 	}
-	done, err := s.work(t.Context(), modest)
+	done, err := s.acquire(t.Context(), modest)
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, end := range append(ends, done, leave) {
+	for _, end := range append(ends, done, closeRequest) {
 		end()
 	}
 	if len(s.users) > 0 || !s.working.TryAcquire(maxWorking) {
-		t.Errorf("seats are left taken, by %d users", len(s.users))
+		t.Errorf("requests are still counted, of %d users", len(s.users))
 	}
 }
 
@@ -107,8 +107,8 @@ func TestListThatFails(t *testing.T) {
 	for _, encrypted := range []int{1, 19} {
 		var log bytes.Buffer
 		web := httptest.NewServer(&server{
-			past: newPast(t.Context(), &history.Reader{Source: brokenSource{encrypted: encrypted}}), gate: &local{token: "t"},
-			seats: newSeats(), log: slog.New(slog.NewTextHandler(&log, nil)),
+			past: newPast(t.Context(), &history.Reader{Source: brokenSource{encrypted: encrypted}}), auth: &localAuth{token: "t"},
+			limiter: newLimiter(), log: slog.New(slog.NewTextHandler(&log, nil)),
 		})
 		r, err := http.NewRequestWithContext(t.Context(), http.MethodGet, web.URL+"/api/v1/configmaps", nil)
 		if err != nil {

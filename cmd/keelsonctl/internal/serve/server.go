@@ -24,30 +24,30 @@ import (
 	"keelson.io/keelson/cmd/keelsonctl/versions"
 )
 
-// gate authenticates and authorizes requests. Its errors are for the user.
-type gate interface {
+// auth authenticates and authorizes requests. Its errors are for the user.
+type auth interface {
 	authenticate(*http.Request) (user.Info, error)
 	authorize(context.Context, authorizer.AttributesRecord) error
-	// confine returns the namespaces to whose past a user is confined, or nil if there is no such limit. With a name,
-	// it returns no other one.
-	confine(ctx context.Context, who user.Info, name string) (uids, error)
+	// allowedNamespaces returns the namespaces to whose past a user is confined, or nil if there is no such limit. With
+	// a name, it returns no other one.
+	allowedNamespaces(ctx context.Context, who user.Info, name string) (uids, error)
 	close()
 }
 
 // server is the handler of all requests.
 type server struct {
-	past   *past
-	gate   gate
-	seats  *seats
-	log    *slog.Logger
-	reveal bool
-	// fixed is the moment of requests that name none. Nil stands for the newest one.
+	past    *past
+	auth    auth
+	limiter *limiter
+	log     *slog.Logger
+	reveal  bool
+	// fixed is the instant of requests that name none. Nil stands for the newest one.
 	fixed *instant
 	// open counts the requests, also those whose user is not known yet.
 	open atomic.Int64
 }
 
-// describe says what requests without a moment get. first is their instant at the start.
+// describe says what requests without a point in time get. first is their instant at the start.
 func (s *server) describe(first instant) string {
 	if s.fixed == nil && s.past.reader.From.Runs() {
 		return "the present"
@@ -69,14 +69,14 @@ func (s *server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("X-Content-Type-Options", "nosniff")
 	x := &exchange{ResponseWriter: w, request: r}
 	var err error
-	defer func(began time.Time) { s.note(x, time.Since(began), err) }(time.Now())
+	defer func(began time.Time) { s.logRequest(x, time.Since(began), err) }(time.Now())
 	if err = s.admit(x); err != nil {
 		x.fail(err)
 	}
 }
 
-// note logs a request that has ended.
-func (s *server) note(x *exchange, took time.Duration, err error) {
+// logRequest logs a request that has ended.
+func (s *server) logRequest(x *exchange, took time.Duration, err error) {
 	name := ""
 	if x.user != nil {
 		name = x.user.GetName()
@@ -99,14 +99,14 @@ func (s *server) admit(x *exchange) (err error) {
 	if s.open.Add(1) > maxOpen {
 		return errBusy
 	}
-	if x.user, err = s.gate.authenticate(x.request); err != nil {
+	if x.user, err = s.auth.authenticate(x.request); err != nil {
 		return err
 	}
-	mine, leave, err := s.seats.enter(x.user.GetName())
+	limits, closeRequest, err := s.limiter.open(x.user.GetName())
 	if err != nil {
 		return err
 	}
-	defer leave()
+	defer closeRequest()
 	// To ignore such a header would answer for another user than the client expects.
 	for name := range x.request.Header {
 		if strings.HasPrefix(name, "Impersonate-") {
@@ -128,7 +128,7 @@ func (s *server) admit(x *exchange) (err error) {
 	if err != nil {
 		return err
 	}
-	done, err := s.seats.work(x.request.Context(), mine)
+	done, err := s.limiter.acquire(x.request.Context(), limits)
 	if err != nil {
 		return err
 	}
@@ -136,13 +136,13 @@ func (s *server) admit(x *exchange) (err error) {
 	return s.answer(x, when, done)
 }
 
-// parsePath sets info, and returns the moment in the path, if it has one.
+// parsePath sets info, and returns the point in time in the path, if it has one.
 func (x *exchange) parsePath() (when string, err error) {
 	url := *x.request.URL
 	if rest, ok := strings.CutPrefix(url.Path, "/at/"); ok {
 		when, rest, _ = strings.Cut(rest, "/")
 		url.Path = "/" + rest
-		if when == "" { // a variable of the shell may be unset
+		if when == "" { // an environment variable may be unset
 			return "", refusal(http.StatusBadRequest, "name a moment after /at/, such as %s", moment.Help)
 		}
 	}
@@ -170,7 +170,7 @@ func (s *server) allows(ctx context.Context, a authorizer.AttributesRecord) erro
 	case a.Subresource != "":
 		return refusal(http.StatusMethodNotAllowed, "the past has only whole objects, and no %s", a.Subresource)
 	}
-	return s.gate.authorize(ctx, a)
+	return s.auth.authorize(ctx, a)
 }
 
 func isDiscovery(i *request.RequestInfo) bool {
@@ -178,7 +178,7 @@ func isDiscovery(i *request.RequestInfo) bool {
 	return !i.IsResourceRequest && paths.APIPrefixes.Has(root)
 }
 
-// answer answers a request that is allowed. It calls done if the rest needs no seat.
+// answer answers a request that is allowed. It calls done if the rest of the request does not count as working.
 func (s *server) answer(x *exchange, when string, done func()) error {
 	switch {
 	case x.info.Path == "/version":
@@ -217,7 +217,7 @@ func (s *server) answer(x *exchange, when string, done func()) error {
 	return o.watch(done)
 }
 
-// instantOf returns the moment of a request. when is that in its path.
+// instantOf returns the instant of a request. when is the point in time in its path.
 func (s *server) instantOf(ctx context.Context, when string, q query) (instant, error) {
 	switch {
 	case q.token != nil:

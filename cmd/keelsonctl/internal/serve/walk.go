@@ -112,13 +112,13 @@ func (p *past) page(ctx context.Context, q versions.PageQuery) (versions.Page, e
 	return p.read(ctx, q)
 }
 
-// notKeptError says that the history has a moment, but not the objects of some resource in it.
+// notKeptError says that the history covers a point in time, but not for some resource.
 type notKeptError struct{ error }
 
 // Unwrap returns the refusal.
 func (e notKeptError) Unwrap() error { return e.error }
 
-// notKept returns the error for a resource whose history begins after the moment.
+// notKept returns the error for a resource whose history begins after the point in time.
 func (p *past) notKept(r registry.Resource, period versions.Period) error {
 	name := cli.ResourceName(r.Group, r.Plural)
 	if !period.Shorter {

@@ -50,7 +50,7 @@ func sharedValues(f *pflag.Flag) []string {
 	return values
 }
 
-// WholePlace returns a PLACE as it reads in any working directory.
+// WholePlace returns a backup location as it reads in any working directory.
 func WholePlace(arg string) string {
 	if strings.HasPrefix(strings.ToLower(arg), s3Scheme) {
 		return arg

@@ -14,10 +14,11 @@ import (
 	"keelson.io/keelson/sqlstore/archive"
 )
 
-// Backup is a snapshot in a place, or the log that follows one. Revision and Time are then those of its end.
+// Backup is a snapshot in a backup location, or the archived WAL that follows one. Revision and Time are then those of
+// its end.
 type Backup struct {
 	*archive.Manifest
-	place string
+	location string
 	// Log is nil for a snapshot.
 	Log *catalog.Segment
 	all *catalog.Catalog
@@ -31,7 +32,7 @@ func (b *Backup) Begins() int64 {
 	return b.Revision
 }
 
-// Backups returns the backups in a place, from the newest. The place may also be named as PLACE/latest.
+// Backups returns the backups in a backup location, from the newest. arg may also be LOCATION/latest.
 func (o *Flags) Backups(ctx context.Context, arg string) ([]Backup, error) {
 	arg = strings.TrimSuffix(strings.TrimRight(arg, "/"), "/"+archive.LatestName)
 	found, err := o.s3.Survey(ctx, arg)
@@ -51,7 +52,7 @@ func (o *Flags) Backups(ctx context.Context, arg string) ([]Backup, error) {
 			end := *m
 			end.Revision = segments[i].Revision
 			end.Time = segments[i].Time
-			// The log ends after the snapshots that a person has saved meanwhile.
+			// The archived WAL ends after the snapshots that a person has saved meanwhile.
 			at := slices.IndexFunc(all, func(b Backup) bool {
 				archived := m.Revision <= b.Revision && b.Revision <= end.Revision
 				return b.Timeline == 0 && b.ClusterID == m.ClusterID && archived
@@ -61,7 +62,7 @@ func (o *Flags) Backups(ctx context.Context, arg string) ([]Backup, error) {
 			}
 			all = slices.Insert(all, at, Backup{Manifest: &end, Log: &segments[i], all: found})
 		}
-		all = append(all, Backup{Manifest: m, place: arg, all: found})
+		all = append(all, Backup{Manifest: m, location: arg, all: found})
 	}
 	switch {
 	case len(all) > 0:
@@ -72,18 +73,18 @@ func (o *Flags) Backups(ctx context.Context, arg string) ([]Backup, error) {
 	return nil, fmt.Errorf("%s has no snapshot with a manifest: name the folder of the backups", arg)
 }
 
-// OpenPlaceOf is Open for every moment of the place that a backup is in.
+// OpenPlaceOf is Open for every point in time of the location that has a backup.
 func (o *Flags) OpenPlaceOf(b Backup) versions.Source {
 	return o.withKeys(&replayed{flags: o, backups: b.all})
 }
 
-// OpenBackup is Open for a backup, with the same keys and the same folder for temporary files.
+// OpenBackup is Open for a backup, with the same keys and the same directory for temporary files.
 func (o *Flags) OpenBackup(ctx context.Context, b Backup) (versions.Source, error) {
 	if b.Log == nil {
 		other := *o
 		other.dataDir = ""
 		other.timeline = 0
-		other.Snapshot = b.place + "/" + b.Name
+		other.Snapshot = b.location + "/" + b.Name
 		return other.Open(ctx)
 	}
 	w, err := o.openWindow(ctx, b.all.PlanOf(b.Log))

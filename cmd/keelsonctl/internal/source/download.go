@@ -69,7 +69,7 @@ func Download(ctx context.Context, a *cli.Env, client *clientv3.Client, path str
 		return err
 	}
 	defer func() { err = errors.Join(err, f.Close()) }()
-	// The member's status has the size of whole values, which is not that of a keelson database.
+	// The member's status has the logical size, which is not that of a keelson database.
 	size, whole, err := archive.StatedSize(body)
 	if err == nil {
 		p := a.NewProgress("download", size)

@@ -29,7 +29,7 @@ type Flags struct {
 	keys                       *manifest.Keys   // read at the first Open, because the file may be a pipe
 	member                     *versions.Member // if one was opened
 
-	// HasLog says that the open source is a place with a stored log.
+	// HasLog says that the open source is a backup location with a WAL archive.
 	HasLog bool
 }
 
@@ -48,7 +48,7 @@ func (o *Flags) AddFlags(a *cli.Env, cmd *cobra.Command) {
 	AddTempDir(cmd, &o.TempDir)
 }
 
-// AddTimeline is for the commands that call Open, which can read any moment of a place.
+// AddTimeline is for the commands that call Open, which can read any point in time of a backup location.
 func (o *Flags) AddTimeline(cmd *cobra.Command) {
 	cmd.Flags().Lookup("snapshot").Usage = "Read a snapshot: FILE, PLACE/NAME or PLACE/latest. With PLACE, read any moment of its log."
 	cmd.Flags().TextVar(&o.timeline, "timeline", archive.ID(0), "The timeline `ID` in a place of backups, if several have the moment.")

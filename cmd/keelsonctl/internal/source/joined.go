@@ -17,11 +17,12 @@ import (
 type Joined struct {
 	versions.Source
 	// Earlier is asked for each query that the Source does not cover. has is what the Source has. It returns the other
-	// source and its last moment that counts, which is zero for its end. Without a source, the query stays uncovered.
+	// source and its last point in time that counts, which is zero for its end. Without a source, the query stays
+	// uncovered.
 	Earlier func(ctx context.Context, q versions.Query, has versions.Period) (versions.Source, versions.Moment, error)
 }
 
-// PeriodAt returns what a source knows of a moment, and reads no version. The zero moment is the first revision.
+// PeriodAt returns what a source knows of a point in time, and reads no version. The zero Moment is the first revision.
 func PeriodAt(ctx context.Context, from versions.Source, q versions.Query, at versions.Moment) (versions.Period, error) {
 	at = cmp.Or(at, versions.Moment{Revision: 1})
 	q.Since = at
@@ -30,7 +31,7 @@ func PeriodAt(ctx context.Context, from versions.Source, q versions.Query, at ve
 	return from.Read(ctx, q, func(versions.Version) error { return nil })
 }
 
-// Covers says whether the Source alone has a moment of a query.
+// Covers says whether the Source alone covers a point in time of a query.
 func (j *Joined) Covers(ctx context.Context, q versions.Query, at versions.Moment) (bool, versions.Period, error) {
 	if at == versions.Newest {
 		return true, versions.Period{}, nil
@@ -71,29 +72,30 @@ func (j *Joined) Read(ctx context.Context, q versions.Query, fn func(versions.Ve
 	if err != nil {
 		return has, err
 	}
-	s := &seam{revision: max(min(last.Since, has.Oldest), first.Since, 1), after: map[string]successor{}, query: q, fn: fn}
+	s := &joinedQuery{revision: max(min(last.Since, has.Oldest), first.Since, 1), after: map[string]laterVersion{}, query: q, fn: fn}
 	p, err := s.read(ctx, earlier, j.Source, first)
 	p.Ended = cmp.Or(p.Ended, first.Ended)
 	return p, err
 }
 
-// seam answers one query from two sources. The earlier one gives the writes up to a revision, the later one the rest.
-type seam struct {
+// joinedQuery answers one query from two sources. The earlier one gives the writes up to a revision, the later one the
+// rest.
+type joinedQuery struct {
 	revision int64
 	query    versions.Query
 	fn       func(versions.Version) error
-	after    map[string]successor // by key
-	named    int64                // as in the Period of the later source
+	after    map[string]laterVersion // by key
+	named    int64                   // as in the Period of the later source
 }
 
-// successor is the first version of a key that the later source has from the seam on.
-type successor struct {
+// laterVersion is the first version of a key that the later source has from the revision of the join on.
+type laterVersion struct {
 	revision, next int64
 	created        bool
 }
 
-// read passes the versions. first is the Period of the query's first moment.
-func (s *seam) read(ctx context.Context, earlier, later versions.Source, first versions.Period) (versions.Period, error) {
+// read passes the versions. first is the Period of the query's beginning.
+func (s *joinedQuery) read(ctx context.Context, earlier, later versions.Source, first versions.Period) (versions.Period, error) {
 	at := versions.Moment{Revision: s.revision}
 	// Unchanged objects are read, too: only so can they be told from those that have vanished.
 	p, err := later.Read(ctx, versions.Query{Selection: s.query.Selection, Since: at, Until: s.query.Until, Withheld: true}, s.passLater)
@@ -123,9 +125,9 @@ func (s *seam) read(ctx context.Context, earlier, later versions.Source, first v
 	return p, err
 }
 
-func (s *seam) passLater(v versions.Version) error {
+func (s *joinedQuery) passLater(v versions.Version) error {
 	if old, ok := s.after[v.Key]; !ok || v.Revision < old.revision {
-		s.after[v.Key] = successor{v.Revision, v.Next, v.Created}
+		s.after[v.Key] = laterVersion{v.Revision, v.Next, v.Created}
 	}
 	if v.Revision <= s.revision { // the earlier source passes it
 		return nil
@@ -136,7 +138,7 @@ func (s *seam) passLater(v versions.Version) error {
 	return s.fn(v)
 }
 
-func (s *seam) passEarlier(v versions.Version) error {
+func (s *joinedQuery) passEarlier(v versions.Version) error {
 	superseded := v.Next != 0 && v.Next <= s.revision
 	if v.Deleted || superseded {
 		return s.fn(v)

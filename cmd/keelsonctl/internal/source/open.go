@@ -30,8 +30,8 @@ func (o *Flags) Open(ctx context.Context) (source Source, err error) {
 		}
 	}
 	switch {
-	case o.dataDir == "" && o.namesPlace(ctx):
-		source, err = o.openPlace(ctx)
+	case o.dataDir == "" && o.namesLocation(ctx):
+		source, err = o.openLocation(ctx)
 	case o.timeline != 0 && o.fallback == nil:
 		err = errors.New("--timeline needs --snapshot with a place")
 	case o.timeline != 0 && !o.fallback.Changed:

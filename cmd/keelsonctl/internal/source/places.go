@@ -21,7 +21,7 @@ import (
 	"keelson.io/keelson/sqlstore/archive"
 )
 
-// Places opens what the arguments PLACE and SNAPSHOT name.
+// Places opens what the arguments LOCATION and SNAPSHOT name.
 type Places struct {
 	env *cli.Env
 	s3  archive.S3
@@ -65,7 +65,7 @@ func (p *Places) AddWriteFlags(flags *pflag.FlagSet) {
 
 // open opens a location with the keys of the flags.
 func (p *Places) open(ctx context.Context, location archive.Location) (archive.Place, error) {
-	if slices.Contains(p.encryptTo, "") { // a variable of the shell may be unset
+	if slices.Contains(p.encryptTo, "") { // an environment variable may be unset
 		return nil, errors.New("--encrypt-to is empty: give a public key of age, or leave the flag out to store without encryption")
 	}
 	location.EncryptTo = strings.Join(p.encryptTo, ",")
@@ -95,10 +95,11 @@ func (p *Places) readIdentities() error {
 	return err
 }
 
-// NeverWait is for a command that has its own pauses after a failure. It must be called before a place is opened.
+// NeverWait is for a command that has its own pauses after a failure. It must be called before a backup location is
+// opened.
 func (p *Places) NeverWait() { p.session.Patience = 0 }
 
-// Open returns the place that an argument names.
+// Open returns the backup location that an argument names.
 func (p *Places) Open(ctx context.Context, arg string) (archive.Place, error) {
 	local, err := isLocal(arg)
 	if err != nil {
@@ -110,16 +111,16 @@ func (p *Places) Open(ctx context.Context, arg string) (archive.Place, error) {
 	location := archive.Location{Dir: arg}
 	if !local {
 		location = archive.Location{S3: p.s3}
-		// This is no URL: # and ? are parts of the folder's name.
+		// This is no URL: # and ? are parts of the prefix.
 		location.S3.Bucket, location.S3.Folder, _ = strings.Cut(arg[len(s3Scheme):], "/")
-		if folder, err := url.PathUnescape(location.S3.Folder); err == nil {
-			location.S3.Folder = folder
+		if prefix, err := url.PathUnescape(location.S3.Folder); err == nil {
+			location.S3.Folder = prefix
 		}
 	}
 	return p.open(ctx, location)
 }
 
-// OpenExisting is Open for a place to read from. To open a missing directory would create it.
+// OpenExisting is Open for a location to read from. To open a missing directory would create it.
 func (p *Places) OpenExisting(ctx context.Context, arg string) (archive.Place, error) {
 	if local, err := isLocal(arg); err != nil {
 		return nil, err
@@ -133,10 +134,10 @@ func (p *Places) OpenExisting(ctx context.Context, arg string) (archive.Place, e
 
 const s3Scheme = "s3://"
 
-// withPassword matches a place that begins like s3://KEY:SECRET@. A secret may have a slash in it.
+// withPassword matches a location that begins like s3://KEY:SECRET@. A secret may have a slash in it.
 var withPassword = regexp.MustCompile(`^[^/]*://[^/]*(@|:.*@)`)
 
-// isLocal says whether a place is a directory. The other places are in S3.
+// isLocal says whether a backup location is a directory. The others are in S3.
 func isLocal(place string) (bool, error) {
 	const form = "a place is a directory, or s3://BUCKET/FOLDER"
 	if withPassword.MatchString(place) {

@@ -16,7 +16,7 @@ import (
 	"keelson.io/keelson/sqlstore/archive"
 )
 
-// OpenLocation is OpenExisting for an argument that is PLACE or PLACE/latest.
+// OpenLocation is OpenExisting for an argument that is LOCATION or LOCATION/latest.
 func (p *Places) OpenLocation(ctx context.Context, arg string) (archive.Place, error) {
 	if info, err := os.Stat(arg); err == nil && !info.IsDir() {
 		return nil, fmt.Errorf("%s is a file, and has one moment: name the backup location that has the snapshots and the log", arg)
@@ -26,7 +26,7 @@ func (p *Places) OpenLocation(ctx context.Context, arg string) (archive.Place, e
 	return p.OpenExisting(ctx, arg)
 }
 
-// Survey lists the snapshots and the log of the backup location that an argument names.
+// Survey lists the snapshots and the WAL archive of the backup location that an argument names.
 func (p *Places) Survey(ctx context.Context, arg string) (*catalog.Catalog, error) {
 	place, err := p.OpenLocation(ctx, arg)
 	if err != nil {
@@ -35,7 +35,7 @@ func (p *Places) Survey(ctx context.Context, arg string) (*catalog.Catalog, erro
 	return catalog.Read(ctx, place, time.Now())
 }
 
-// NamesLatest says whether an argument is PLACE/latest. A file of that name is itself.
+// NamesLatest says whether an argument is LOCATION/latest. A file of that name is itself.
 func NamesLatest(arg string) bool {
 	_, err := os.Lstat(arg)
 	dir, name := filepath.Split(arg)

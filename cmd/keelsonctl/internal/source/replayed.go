@@ -21,17 +21,17 @@ import (
 	"keelson.io/keelson/sqlstore/sqldb"
 )
 
-// maxWindows bounds the stores that a place keeps in temporary files. A difference needs two. A question that
-// spans gaps of the log needs one more for each.
+// maxWindows bounds the replayed stores that are kept in temporary files. A diff needs two. A query that spans gaps of
+// the WAL archive needs one more for each.
 const maxWindows = 3
 
-// replayed is the Source in a place. It replays the part of the log that a question needs.
+// replayed is the Source in a backup location. It replays the part of the WAL archive that a query needs.
 type replayed struct {
 	flags   *Flags
 	backups *catalog.Catalog
 	windows []*window // the one that was used last is the last
-	gaps    int       // the most that a question has spanned
-	// broken has the first snapshots of the earlier parts of the log that can't be replayed.
+	gaps    int       // the most that a query has spanned
+	// broken has the first snapshots of the earlier parts of the WAL archive that can't be replayed.
 	broken []*archive.Manifest
 }
 
@@ -42,8 +42,8 @@ type window struct {
 	built *restore.Built
 }
 
-// namesPlace says whether the argument of --snapshot is a place. In S3, a place is what is no snapshot and has some.
-func (o *Flags) namesPlace(ctx context.Context) bool {
+// namesLocation says whether the argument of --snapshot is a backup location. In S3, that is a prefix with snapshots.
+func (o *Flags) namesLocation(ctx context.Context) bool {
 	if info, err := os.Stat(o.Snapshot); err == nil || !strings.HasPrefix(strings.ToLower(o.Snapshot), s3Scheme) {
 		return err == nil && info.IsDir()
 	}
@@ -58,7 +58,7 @@ func (o *Flags) namesPlace(ctx context.Context) bool {
 	return len(snapshots) > 0
 }
 
-func (o *Flags) openPlace(ctx context.Context) (Source, error) {
+func (o *Flags) openLocation(ctx context.Context) (Source, error) {
 	backups, err := o.s3.Survey(ctx, o.Snapshot)
 	if err != nil {
 		return nil, err
@@ -67,7 +67,7 @@ func (o *Flags) openPlace(ctx context.Context) (Source, error) {
 	return &replayed{flags: o, backups: backups}, nil
 }
 
-// openWindow builds the store of a plan in a temporary folder.
+// openWindow builds the store of a plan in a temporary directory.
 func (o *Flags) openWindow(ctx context.Context, plan *catalog.Plan) (*window, error) {
 	w := &window{plan: plan}
 	file, err := o.temporaryStore(ctx, func(_, path string) (err error) {
@@ -126,8 +126,8 @@ func (r *replayed) Read(ctx context.Context, q versions.Query, fn func(versions.
 	return r.withEarlier(w, 0).Read(ctx, q, fn)
 }
 
-// snapshotAfter returns the snapshot that follows a moment without a log, if it has the moment among its versions since
-// the last compaction. refusal is the catalog's error for the moment.
+// snapshotAfter returns the snapshot that follows a point in time that the WAL archive lacks, if its versions since the
+// last compaction cover that point. refusal is the catalog's error for it.
 func (r *replayed) snapshotAfter(ctx context.Context, q versions.Query, refusal error) *window {
 	offer, ok := errors.AsType[*catalog.OfferError](refusal)
 	if !ok || q.Until == versions.Newest || q.Until == (versions.Moment{}) {
@@ -155,7 +155,8 @@ func (r *replayed) snapshotAfter(ctx context.Context, q versions.Query, refusal 
 	return w
 }
 
-// withEarlier continues a window with the log before its gap or its restore. gaps is the number of those after it.
+// withEarlier continues a window with the archived WAL before its gap or its restore. gaps is the number of those after
+// it.
 func (r *replayed) withEarlier(w *window, gaps int) versions.Source {
 	earlier := func(ctx context.Context, q versions.Query, _ versions.Period) (_ versions.Source, end versions.Moment, _ error) {
 		plan := w.plan.Before(catalog.Moment{Revision: q.Since.Revision, Time: q.Since.Time})
@@ -185,7 +186,8 @@ func (r *replayed) withEarlier(w *window, gaps int) versions.Source {
 	return &Joined{Source: w, Earlier: earlier}
 }
 
-// withMoments rewords an error that offers moments to restore. Commands that read take no entries, and few take --at.
+// withMoments rewords an error that offers points in time to restore. Commands that read take no entries, and few take
+// --at.
 func withMoments(err error) error {
 	offer, ok := errors.AsType[*catalog.OfferError](err)
 	if !ok {
@@ -199,7 +201,7 @@ func withMoments(err error) error {
 }
 
 // Prefixes implements Source. It asks the newest snapshot, which needs no replay. If that is empty or can't be read, it
-// leaves the error to the question itself.
+// leaves the error to the query itself.
 func (r *replayed) Prefixes(ctx context.Context, expected string) ([]string, error) {
 	for _, m := range slices.Backward(r.backups.Snapshots) {
 		otherTimeline := r.flags.timeline != 0 && r.flags.timeline != m.Timeline

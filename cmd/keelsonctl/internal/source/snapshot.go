@@ -72,7 +72,7 @@ func (p *Places) find(ctx context.Context, arg string) (*archive.Source, error) 
 	dir, name := filepath.Split(arg)
 	namesBucketOrPrefix := name == "" || strings.EqualFold(dir, s3Scheme)
 	if !local && namesBucketOrPrefix {
-		return nil, isPlace(arg)
+		return nil, notSnapshotError(arg)
 	}
 	if dir == "" {
 		dir = "."
@@ -106,7 +106,7 @@ func (p *Places) findFile(ctx context.Context, arg string) (*archive.Source, err
 	case err != nil:
 		return nil, fmt.Errorf("the link %s leads to no file: %w", arg, err)
 	case info.IsDir():
-		return nil, isPlace(arg)
+		return nil, notSnapshotError(arg)
 	case !info.Mode().IsRegular():
 		return nil, fmt.Errorf("%s is a pipe or a device: write the snapshot to a file, and name the file", arg)
 	}
@@ -129,7 +129,7 @@ func (p *Places) findFile(ctx context.Context, arg string) (*archive.Source, err
 	return source, nil
 }
 
-func isPlace(arg string) error {
+func notSnapshotError(arg string) error {
 	return fmt.Errorf("%s is a place: name a snapshot in it, such as %s/%s", arg, strings.TrimRight(arg, "/"), archive.LatestName)
 }
 

@@ -62,7 +62,7 @@ func CopyUnlessCurrent(member *datadir.Stopped, ctx context.Context) error {
 	return member.Copy(ctx)
 }
 
-// temporaryStore has write make a database in a temporary folder.
+// temporaryStore has write make a database in a temporary directory.
 func (o *Flags) temporaryStore(ctx context.Context, write func(dir, path string) error) (*StoreFile, error) {
 	dir, err := fsutil.NewScratch(o.TempDir)
 	if err != nil {

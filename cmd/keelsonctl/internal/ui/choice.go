@@ -66,7 +66,7 @@ func parseChoice(q url.Values) (choice, error) {
 	return c, nil
 }
 
-// x returns the place of a write on the axis.
+// x returns the position of a write on the axis.
 func (c *choice) x(w *write) int64 {
 	if c.byRevision {
 		return w.Revision
@@ -82,7 +82,7 @@ func (c *choice) hasManager() bool {
 // passes says whether a write passes the filters.
 func (c *choice) passes(w *write) bool {
 	switch {
-	case c.namespace != "" && w.home != c.namespace:
+	case c.namespace != "" && w.filterNamespace != c.namespace:
 		return false
 	case !c.matchesResource(w):
 		return false

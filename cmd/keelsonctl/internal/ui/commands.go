@@ -23,39 +23,39 @@ type command struct {
 	Note  string `json:"note"`
 }
 
-// speller writes command lines that read where the page reads.
-type speller struct {
-	flags    []string // quoted
-	snapshot string   // the flag, which only undelete takes
-	fallback []string // the flags that reach the backups, if their location is known
-	log      string   // --fallback, if the page reads a stored log
-	note     string   // what the flags lack
+// commandBuilder writes command lines that read where the page reads.
+type commandBuilder struct {
+	flags       []string // quoted
+	snapshot    string   // the flag, which only undelete takes
+	fallback    []string // the flags that reach the backups, if their location is known
+	archiveFlag string   // --fallback, if the page reads a WAL archive
+	note        string   // what the flags lack
 }
 
 // unrepeated are the flags that say nothing about the source, and one that not all commands take.
 var unrepeated = []string{"since", "port", "namespace", "all-namespaces", "output", "snapshot"}
 
-// newSpeller takes the flags that are set. backups is cli.Env.Backups, and may be nil.
-func newSpeller(flags *pflag.FlagSet, backups func() (string, error)) speller {
-	s := speller{flags: repeated(flags)}
+// newCommandBuilder takes the flags that are set. backups is cli.Env.Backups, and may be nil.
+func newCommandBuilder(flags *pflag.FlagSet, backups func() (string, error)) commandBuilder {
+	b := commandBuilder{flags: repeated(flags)}
 	if flags.Changed("user") {
-		s.note = "It needs your password in ETCDCTL_PASSWORD."
+		b.note = "It needs your password in ETCDCTL_PASSWORD."
 	}
 	snapshot := flags.Lookup("snapshot").Value.String()
 	switch {
 	case snapshot != "": // it may be of another cluster than this machine's member
-		s.snapshot = cli.FlagWord("snapshot", snapshot)
-		if place, ok := strings.CutSuffix(snapshot, "/"+archive.LatestName); ok {
-			s.fallback = []string{cli.FlagWord("fallback", place)}
+		b.snapshot = cli.FlagWord("snapshot", snapshot)
+		if location, ok := strings.CutSuffix(snapshot, "/"+archive.LatestName); ok {
+			b.fallback = []string{cli.FlagWord("fallback", location)}
 		}
 	case backups != nil:
 		// The page is of use without backups. Its commands then ask for their location.
-		if place, err := backups(); err == nil && place != "" {
-			filled := slices.DeleteFunc(repeated(flags), func(word string) bool { return slices.Contains(s.flags, word) })
-			s.fallback = append([]string{cli.FlagWord("fallback", place)}, filled...)
+		if location, err := backups(); err == nil && location != "" {
+			filled := slices.DeleteFunc(repeated(flags), func(word string) bool { return slices.Contains(b.flags, word) })
+			b.fallback = append([]string{cli.FlagWord("fallback", location)}, filled...)
 		}
 	}
-	return s
+	return b
 }
 
 // repeated returns the flags that are set, quoted. ui keeps its terminal busy, so the commands run in another shell.
@@ -72,7 +72,7 @@ const (
 	placeholder = "BACKUP_LOCATION"
 )
 
-// draft is a command before it is spelled.
+// draft is a command before its line is built.
 type draft struct {
 	title   string
 	notes   []string
@@ -83,7 +83,7 @@ type draft struct {
 }
 
 // forChange returns the commands that undo one write. The user has chosen it, so they name any object.
-func (s speller) forChange(all *writes, w *write) []command {
+func (b commandBuilder) forChange(all *writes, w *write) []command {
 	i := incident{since: all.from(w)}
 	d := draft{title: "Bring this object back", verb: undelete, scope: scopeOf(w), notes: []string{"It undoes the last deletion of the object."}}
 	switch {
@@ -94,31 +94,32 @@ func (s speller) forChange(all *writes, w *write) []command {
 		d.notes = []string{toPresent}
 		if w.Operation == "create" {
 			d.notes = []string{"The object did not exist then. Only --prune deletes it."}
-			return s.spell(d)
+			return b.build(d)
 		}
 	case w.resource == namespaces:
-		return s.forNamespace(all, w)
+		return b.forNamespace(all, w)
 	}
 	d.secrets = i.secretsOf(d.verb, d.scope)
-	commands := s.spell(d)
+	commands := b.build(d)
 	k := slices.IndexFunc(i.since, func(o write) bool { return o.deletes() && o.resource == namespaces && o.name == w.Namespace })
 	if w.deletes() && k >= 0 {
-		commands = append(commands, s.forNamespace(all, &i.since[k])...)
+		commands = append(commands, b.forNamespace(all, &i.since[k])...)
 	}
 	return commands
 }
 
 // forNamespace returns the command that undoes the deletion of a namespace.
-func (s speller) forNamespace(all *writes, deletion *write) []command {
+func (b commandBuilder) forNamespace(all *writes, deletion *write) []command {
 	d := draft{title: "Bring the namespace " + visible(deletion.name) + " back, with its objects", verb: undelete, scope: scopeOf(deletion)}
-	// Its objects go after it was marked. If the mark is not known, the command takes all that were deleted in it.
-	mark := slices.IndexFunc(all.all, func(w write) bool { return w.marked && w.Object == deletion.Object })
+	// Its objects go after it became terminating. If that write is not known, the command takes all that were deleted
+	// in it.
+	mark := slices.IndexFunc(all.all, func(w write) bool { return w.terminating && w.Object == deletion.Object })
 	d.secrets = incident{since: all.all[max(mark, 0):]}.secretsOf(undelete, d.scope)
-	return s.spell(d)
+	return b.build(d)
 }
 
 // forPeriod returns the commands that undo the listed changes, which are in the order of their revisions.
-func (s speller) forPeriod(all *writes, c *choice, listed []*write) []command {
+func (b commandBuilder) forPeriod(all *writes, c *choice, listed []*write) []command {
 	commands := []command{}
 	if c.period == (span{}) && !c.hasManager() {
 		return commands
@@ -141,7 +142,7 @@ func (s speller) forPeriod(all *writes, c *choice, listed []*write) []command {
 		if slices.ContainsFunc(listed, func(w *write) bool { return !c.wants(w) && c.spares(w) && !w.byController() }) {
 			d.notes = append(d.notes, "It leaves records, such as nodes, and custom resources, Secrets and ConfigMaps that no tool has deployed: filter for their resource.")
 		}
-		commands = append(commands, s.spell(d)...)
+		commands = append(commands, b.build(d)...)
 	}
 	return commands
 }
@@ -158,15 +159,15 @@ func (i incident) drafts(c *choice) []draft {
 	deleted := i
 	deleted.wanted = slices.DeleteFunc(slices.Clone(i.wanted), func(w *write) bool { return !w.removes() })
 	hasOnlyDeletions := len(deleted.wanted) == len(i.wanted)
-	deleted.wanted = i.withoutYounger(deleted.wanted)
+	deleted.wanted = i.withoutCreated(deleted.wanted)
 	switch {
 	case len(deleted.wanted) == 0:
-		return []draft{i.reversal()}
+		return []draft{i.revertDraft()}
 	case hasOnlyDeletions:
-		return []draft{deleted.undeletion()}
+		return []draft{deleted.undeleteDraft()}
 	}
-	whole := i.reversal()
-	part := deleted.undeletion()
+	whole := i.revertDraft()
+	part := deleted.undeleteDraft()
 	part.title = "Only the deletions: " + part.title
 	if whole.scope.isEverything() { // people take the first command
 		return []draft{part, whole}
@@ -174,7 +175,7 @@ func (i incident) drafts(c *choice) []draft {
 	return []draft{whole, part}
 }
 
-func (i incident) reversal() draft {
+func (i incident) revertDraft() draft {
 	d := draft{verb: revert, scope: i.narrowest(revert), options: i.period("--to")}
 	d.notes = []string{"It leaves an object alone that has changed again after the period."}
 	d.title = fmt.Sprintf("Put %s back to before revision %d", d.scope, i.listed[0].Revision)
@@ -185,7 +186,7 @@ func (i incident) reversal() draft {
 	return d
 }
 
-func (i incident) undeletion() draft {
+func (i incident) undeleteDraft() draft {
 	d := draft{verb: undelete, scope: i.narrowest(undelete), options: i.period("--since")}
 	d.title = fmt.Sprintf("Bring %s back", d.scope)
 	d.notes = []string{"A namespace, a CRD or an owner comes with its objects. What was created in the period stays deleted."}
@@ -203,21 +204,21 @@ func (i incident) period(flag string) []string {
 }
 
 // forStart returns the command that serves the cluster as it was before the chosen period, or nil.
-func (s speller) forStart(all *writes, c *choice) *command {
+func (b commandBuilder) forStart(all *writes, c *choice) *command {
 	period := all.within(c)
 	if len(period) == 0 {
 		return nil
 	}
-	words := slices.Concat([]string{"keelsonctl serve"}, before("--at", &period[0]), []string{s.snapshot}, s.flags)
+	words := slices.Concat([]string{"keelsonctl serve"}, before("--at", &period[0]), []string{b.snapshot}, b.flags)
 	return &command{
 		Title: "Look at the cluster as it was before the period",
 		Line:  strings.Join(slices.DeleteFunc(words, func(word string) bool { return word == "" }), " "),
-		Note:  strings.TrimSpace("It prints a kubeconfig for kubectl and k9s, and changes nothing. " + s.note),
+		Note:  strings.TrimSpace("It prints a kubeconfig for kubectl and k9s, and changes nothing. " + b.note),
 	}
 }
 
-// spell gives a command its line. It returns none if no shell can pass an argument.
-func (s speller) spell(d draft) []command {
+// build gives a command its line. It returns none if no shell can pass an argument.
+func (b commandBuilder) build(d draft) []command {
 	names := d.scope.arguments()
 	options := slices.Concat(d.scope.where(d.verb), d.options)
 	if strings.Contains(strings.Join(slices.Concat(names, options), ""), "\x00") {
@@ -231,39 +232,39 @@ func (s speller) spell(d draft) []command {
 	}
 	notes := append([]string{"Without --apply it only shows what it would do."}, d.notes...)
 	switch {
-	case s.snapshot == "":
-	case s.log != "" && d.verb == revert: // the member's history may begin later
-		options = append(options, s.log)
+	case b.snapshot == "":
+	case b.archiveFlag != "" && d.verb == revert: // the member's history may begin later
+		options = append(options, b.archiveFlag)
 		d.secrets = nil
 		notes = append(notes, "It asks a running member what objects are now.")
-	case s.log != "" && len(d.options) > 0: // with --since, only the log's deletions count
-		options = append(options, s.snapshot)
+	case b.archiveFlag != "" && len(d.options) > 0: // with --since, only the deletions in the WAL archive count
+		options = append(options, b.snapshot)
 		d.secrets = nil
 	case d.verb == undelete:
-		options = append(options, s.snapshot)
+		options = append(options, b.snapshot)
 		notes = append(notes, "All objects of the snapshot count as deleted.")
 	default:
 		notes = append(notes, "It asks a running member, because a snapshot does not tell what objects are now.")
 	}
-	fallback, advice := s.forSecrets(d)
-	options = slices.Concat(options, fallback, s.flags)
+	fallback, advice := b.forSecrets(d)
+	options = slices.Concat(options, fallback, b.flags)
 	args := slices.Concat(names, options)
 	if dashed {
 		args = slices.Concat(options, []string{"--"}, names)
 	}
-	notes = slices.DeleteFunc(append(notes, advice, s.note), func(note string) bool { return note == "" })
+	notes = slices.DeleteFunc(append(notes, advice, b.note), func(note string) bool { return note == "" })
 	return []command{{Title: d.title, Line: "keelsonctl " + d.verb + " " + strings.Join(args, " "), Note: strings.Join(notes, " ")}}
 }
 
 // forSecrets returns the flags with which a command gets the content of Secrets, and what to say about them. A line
 // with the placeholder does not run, so it has one only if it would fail without.
-func (s speller) forSecrets(d draft) (flags []string, note string) {
+func (b commandBuilder) forSecrets(d draft) (flags []string, note string) {
 	if len(d.secrets) == 0 {
 		return nil, ""
 	}
 	switch {
-	case s.fallback != nil:
-		flags = s.fallback
+	case b.fallback != nil:
+		flags = b.fallback
 		note = "It takes the content of Secrets from the backups."
 	case slices.ContainsFunc(d.secrets, func(w *write) bool { return !w.kept }):
 		flags = []string{"--fallback=" + placeholder}

@@ -61,7 +61,7 @@ func TestCommandsRepeatTheSourceWithoutPasswords(t *testing.T) {
 	if err := a.Connection.ReadEnvironment(); err != nil {
 		t.Fatal(err)
 	}
-	c := newSpeller(cmd.Flags(), nil).spell(draft{verb: undelete, scope: scopeOf(&write{resource: "ns", name: "shop"})})[0]
+	c := newCommandBuilder(cmd.Flags(), nil).build(draft{verb: undelete, scope: scopeOf(&write{resource: "ns", name: "shop"})})[0]
 	got := strings.Fields(c.Line)
 	slices.Sort(got[3:])
 	want := "keelsonctl undelete ns/shop --cacert=" + dir + "/ca.crt --endpoints=a:1,b:2 --identity=" + dir + "/a --identity=" + dir +
@@ -76,14 +76,14 @@ func TestOnlyUndeleteReadsASnapshot(t *testing.T) {
 	if err := cmd.ParseFlags([]string{"--snapshot", "s3://backups/latest"}); err != nil {
 		t.Fatal(err)
 	}
-	got := sample().view(choice{byRevision: true, period: span{5, 7}}, newSpeller(cmd.Flags(), nil)).Commands
+	got := sample().view(choice{byRevision: true, period: span{5, 7}}, newCommandBuilder(cmd.Flags(), nil)).Commands
 	if len(got) != 2 || got[0].Line != "keelsonctl revert pods/web -n shop --to rev:4 --until rev:6" || !strings.Contains(got[0].Note, "running member") ||
 		got[1].Line != "keelsonctl undelete pods/web -n shop --since rev:4 --until rev:6 --snapshot=s3://backups/latest" {
 		t.Errorf("got %+v", got)
 	}
 }
 
-func TestRevertTakesAStoredLogAsFallback(t *testing.T) {
+func TestRevertTakesAWALArchiveAsFallback(t *testing.T) {
 	o := &history.Reader{Env: &cli.Env{}}
 	cmd := &cobra.Command{}
 	o.AddFlags(cmd)
@@ -91,7 +91,7 @@ func TestRevertTakesAStoredLogAsFallback(t *testing.T) {
 		t.Fatal(err)
 	}
 	o.From.HasLog = true
-	s := newReader(t.Context(), o, cmd.Flags(), versions.Moment{}).speller
+	s := newReader(t.Context(), o, cmd.Flags(), versions.Moment{}).builder
 	got := linesOf(script("update shop secrets/a", "delete shop secrets/b").view(choice{period: span{11, 13}}, s).Commands)
 	want := "revert secrets a b -n shop --to rev:10 --until rev:12 --fallback=/backups; " +
 		"undelete secrets/b -n shop --since rev:10 --until rev:12 --snapshot=/backups"

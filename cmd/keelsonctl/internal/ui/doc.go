@@ -1,7 +1,7 @@
 // Copyright 2026 The keelson Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Package ui is the command ui: a read-only page on which people pick the moment before an incident.
+// Package ui is the command ui: a read-only page on which people pick the point in time before an incident.
 //
 // The command (ui.go) reads all writes once by a history.Reader, without their values (read.go), and keeps them in the
 // order of their revisions (writes.go). While the values pass, it notes what each write is to an undo (traits.go). The
@@ -13,7 +13,7 @@
 // The server (server.go) listens on loopback. The token in the URL keeps other users of the machine out, and the check
 // of Host keeps other sites out.
 //
-// The folder page is served as it is, without a build step. Its modules set users' text only as text, and the
+// The directory page/ is served as it is, without a build step. Its modules set users' text only as text, and the
 // Content-Security-Policy makes the browser refuse any other way. page/uplot has three unchanged files of the npm
 // package uplot, whose version manifests/release/licences.go names. test/ui drives the page in Chromium.
 //

@@ -39,7 +39,7 @@ type about struct {
 // reader lets the requests of a browser, which come at the same time, share a source.
 type reader struct {
 	writes  atomic.Pointer[writes] // views do not wait for a slow source
-	speller speller
+	builder commandBuilder
 
 	mu      sync.Mutex
 	history *history.Reader
@@ -51,15 +51,15 @@ type reader struct {
 
 // newReader returns a reader without writes. Connections that it opens last until ctx ends.
 func newReader(ctx context.Context, o *history.Reader, flags *pflag.FlagSet, since versions.Moment) *reader {
-	r := &reader{history: o, since: since, speller: newSpeller(flags, o.Backups)}
+	r := &reader{history: o, since: since, builder: newCommandBuilder(flags, o.Backups)}
 	if o.From.HasLog {
-		r.speller.log = cli.FlagWord("fallback", o.From.Snapshot)
+		r.builder.archiveFlag = cli.FlagWord("fallback", o.From.Snapshot)
 	}
 	r.open = func() (versions.Source, error) { return o.From.Open(ctx) }
 	r.about = about{Source: strings.Join(o.Connection.Endpoints, ", "), Live: true, Namespace: visible(o.Namespace), Revealed: o.Reveal}
 	for _, name := range []string{"data-dir", "snapshot"} {
-		if place := flags.Lookup(name).Value.String(); place != "" {
-			r.about.Source = visible(place)
+		if location := flags.Lookup(name).Value.String(); location != "" {
+			r.about.Source = visible(location)
 			r.about.Live = false
 		}
 	}

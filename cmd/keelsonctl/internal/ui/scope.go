@@ -13,10 +13,10 @@ import (
 )
 
 const (
-	secrets     = undo.Secrets
-	namespaces  = undo.Namespaces
-	claims      = undo.PVCs
-	definitions = undo.CRDs
+	secrets    = undo.Secrets
+	namespaces = undo.Namespaces
+	pvcs       = undo.PVCs
+	crds       = undo.CRDs
 
 	// People should read a line before they run it, so it has only a few objects or types.
 	maxObjects = 12
@@ -107,13 +107,13 @@ type incident struct {
 // period, so they count only if the user has asked for their resource.
 func (c *choice) wants(w *write) bool {
 	switch {
-	case w.report:
+	case w.statusOnly:
 		return false
 	case c.resource != "":
 		return true
 	}
 	isByOthers := c.hasManager() || !w.byKubernetes()
-	return w.nature != nature.Derived && !c.spares(w) && !w.ended && isByOthers
+	return w.nature != nature.Derived && !c.spares(w) && !w.finished && isByOthers
 }
 
 // spares says whether a wide command for a choice leaves the object of a write alone, because it may be a record.
@@ -128,15 +128,15 @@ func (c *choice) spares(w *write) bool {
 	return planned.Spares(action, w.resource, w.nature)
 }
 
-// withoutYounger leaves out the writes of objects that were created in the period. They may be the mistake, and
+// withoutCreated leaves out the writes of objects that were created in the period. They may be the mistake, and
 // undelete would bring them back for their names.
-func (i incident) withoutYounger(some []*write) []*write {
+func (i incident) withoutCreated(some []*write) []*write {
 	type object struct{ namespace, name string }
-	isYounger := map[object]bool{}
+	isCreated := map[object]bool{}
 	for _, w := range slices.Backward(i.since) { // the first write counts
-		isYounger[object{w.Namespace, w.Object}] = w.Operation == "create"
+		isCreated[object{w.Namespace, w.Object}] = w.Operation == "create"
 	}
-	return slices.DeleteFunc(slices.Clone(some), func(w *write) bool { return isYounger[object{w.Namespace, w.Object}] })
+	return slices.DeleteFunc(slices.Clone(some), func(w *write) bool { return isCreated[object{w.Namespace, w.Object}] })
 }
 
 // narrowest returns the smallest scope that has all wanted writes.
@@ -148,12 +148,12 @@ func (i incident) narrowest(verb string) scope {
 	objects := map[undo.Target]bool{}
 	types := map[undo.Target]bool{}
 	spaces := map[string]bool{}
-	homes := map[string]bool{}
+	filterNamespaces := map[string]bool{}
 	nameable := true
 	for _, w := range wanted {
 		objects[w.target()] = true
 		types[undo.Target{Resource: w.resource}] = true
-		homes[w.home] = true
+		filterNamespaces[w.filterNamespace] = true
 		if w.Namespace != "" {
 			spaces[w.Namespace] = true
 		}
@@ -165,7 +165,7 @@ func (i incident) narrowest(verb string) scope {
 		return s
 	}
 	s.Targets = sorted(types)
-	wide := scope{Scope: undo.Scope{Namespace: only(homes)}}
+	wide := scope{Scope: undo.Scope{Namespace: only(filterNamespaces)}}
 	few := len(types) <= maxTypes
 	switch {
 	case i.filtered:
@@ -181,20 +181,19 @@ func (i incident) narrowest(verb string) scope {
 }
 
 // mayName says whether a command may name an object. For a name, the commands also do what they otherwise refuse: they
-// run a Job again, risk the disk of a claim, undo a renewed key, and prune a namespace or a definition with all its
-// objects.
+// run a Job again, risk the disk of a PVC, undo a renewed key, and prune a namespace or a CRD with all its objects.
 func (i incident) mayName(verb string, w *write) bool {
 	switch {
-	case w.ended:
+	case w.finished:
 		return false
 	case i.filtered, verb == undelete:
 		return true
-	case w.resource == namespaces, w.resource == definitions:
+	case w.resource == namespaces, w.resource == crds:
 		return w.Operation != "create"
 	case w.resource == secrets && !w.deletes():
 		return onlyBy(&w.Edit, func(manager string) bool { return nature.IsPerson(manager, "") })
 	}
-	return w.resource != claims
+	return w.resource != pvcs
 }
 
 // hasRecords says whether a command would change records, or objects that may be some, because it names their type.
@@ -228,7 +227,7 @@ func (i incident) secretsOf(verb string, s scope) (needed []*write) {
 	return needed
 }
 
-// withoutContents leaves out the deletions of objects that come back with their namespace or their definition.
+// withoutContents leaves out the deletions of objects that come back with their namespace or their CRD.
 func withoutContents(deletions []*write) []*write {
 	spaces := map[string]bool{}
 	types := map[string]bool{}
@@ -236,7 +235,7 @@ func withoutContents(deletions []*write) []*write {
 		switch w.resource {
 		case namespaces:
 			spaces[w.name] = true
-		case definitions:
+		case crds:
 			types[w.name] = true
 		}
 	}

@@ -136,7 +136,7 @@ func TestTheNarrowestCommandComesFirst(t *testing.T) {
 			"undelete jobs.batch/a -n shop --since rev:10"},
 		{deletions, "undelete configmaps -n shop --since rev:10"},
 		{append(deletions, "delete - namespaces/shop"), "undelete namespaces/shop --since rev:10"},
-		{[]string{"delete shop " + blocks + "/b applied", "delete - " + definitions + "/" + blocks}, "undelete " + definitions + "/" + blocks + " --since rev:10"},
+		{[]string{"delete shop " + blocks + "/b applied", "delete - " + crds + "/" + blocks}, "undelete " + crds + "/" + blocks + " --since rev:10"},
 		{types("delete"), "undelete -n shop --since rev:10"},
 		{append(types("delete"), "delete "+role), "undelete --since rev:10"},
 	} {
@@ -158,7 +158,7 @@ func TestOnlyAChoiceNamesRecords(t *testing.T) {
 			t.Errorf("%s: got %q, want %q", resource, got, want)
 		}
 	}
-	if got := linesOf(speller{}.forChange(all, &all.all[1])); got != "revert nodes/b --to rev:11" {
+	if got := linesOf(commandBuilder{}.forChange(all, &all.all[1])); got != "revert nodes/b --to rev:11" {
 		t.Errorf("for a change: got %q", got)
 	}
 	if got := linesOf(viewOf(t, all, "manager=kubectl-edit").Commands); got != "" {
@@ -167,12 +167,12 @@ func TestOnlyAChoiceNamesRecords(t *testing.T) {
 }
 
 func TestFallbackWhereSecretsNeedIt(t *testing.T) {
-	spellerOf := func(place string, err error) speller {
+	builderOf := func(location string, err error) commandBuilder {
 		flags := NewCommand(&cli.Env{}).Flags()
-		return newSpeller(flags, func() (string, error) { return place, errors.Join(err, flags.Set("s3-region", "moon")) })
+		return newCommandBuilder(flags, func() (string, error) { return location, errors.Join(err, flags.Set("s3-region", "moon")) })
 	}
-	known := spellerOf("s3://backups/a", nil)
-	unknown := spellerOf("/backups", errors.New("they are encrypted"))
+	known := builderOf("s3://backups/a", nil)
+	unknown := builderOf("/backups", errors.New("they are encrypted"))
 	for lines, want := range map[string]string{
 		"update shop secrets/a":                                          "soon",
 		"update shop secrets/a forgotten":                                "now",

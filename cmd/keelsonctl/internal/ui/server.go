@@ -69,7 +69,7 @@ func routes(source *reader) http.Handler {
 			http.Error(w, err.Error(), http.StatusBadRequest)
 			return
 		}
-		answer(w, source.writes.Load().view(c, source.speller))
+		answer(w, source.writes.Load().view(c, source.builder))
 	})
 	mux.HandleFunc("/api/change", func(w http.ResponseWriter, r *http.Request) { serveChange(w, r, source) })
 	mux.HandleFunc("/api/load", func(w http.ResponseWriter, r *http.Request) {
@@ -113,7 +113,7 @@ func serveChange(w http.ResponseWriter, r *http.Request, source *reader) {
 		http.Error(w, "the history has no such write", http.StatusNotFound)
 		return
 	}
-	c := change{Commands: source.speller.forChange(all, one)}
+	c := change{Commands: source.builder.forChange(all, one)}
 	if c.Diff, c.Warnings, err = source.difference(r.Context(), one); err != nil {
 		c.Problem = err.Error()
 	}

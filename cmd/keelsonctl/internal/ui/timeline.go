@@ -53,9 +53,9 @@ func newTimeline(c *choice, window span, writes []*write, colours palette) timel
 			totals[nameOf(w)]++
 		}
 	}
-	places := map[string]int{}
+	seriesIndex := map[string]int{}
 	for i, name := range mostFirst(totals) {
-		places[name] = min(i, maxSeries)
+		seriesIndex[name] = min(i, maxSeries)
 		if i < maxSeries {
 			t.Series = append(t.Series, series{Name: visible(name), Colour: numbers[name]})
 		} else if i == maxSeries {
@@ -68,7 +68,7 @@ func newTimeline(c *choice, window span, writes []*write, colours palette) timel
 	}
 	for _, w := range writes {
 		if x := c.x(w); window.has(x) {
-			s := &t.Series[places[nameOf(w)]]
+			s := &t.Series[seriesIndex[nameOf(w)]]
 			bar := (x - t.Start) / t.Step
 			s.Total++
 			if w.deletes() {

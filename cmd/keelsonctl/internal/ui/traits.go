@@ -19,12 +19,12 @@ import (
 
 // traits are what a write is to an undo.
 type traits struct {
-	nature  nature.Nature // of the object
-	ended   bool          // the object has run, as a Job, and would run again
-	routine bool          // it is written all the time, and would hide the others
-	report  bool          // the write has changed only the status
-	marked  bool          // the deletion of the object has begun
-	kept    bool          // the source has the content of the Secret from before the write
+	nature      nature.Nature // of the object
+	finished    bool          // the object has run, as a Job, and would run again
+	routine     bool          // it is written all the time, and would hide the others
+	statusOnly  bool          // the write has changed only the status
+	terminating bool          // the deletion of the object has begun
+	kept        bool          // the source has the content of the Secret from before the write
 }
 
 // observer is a source that notes what the versions tell about their writes. The values are gone afterwards.
@@ -39,7 +39,7 @@ type observer struct {
 type newest struct {
 	revision int64
 	nature   nature.Nature
-	ended    bool
+	finished bool
 }
 
 // objectAt is a write. The key has no prefix.
@@ -50,8 +50,8 @@ type objectAt struct {
 
 // seen is what the versions before and after a write say.
 type seen struct {
-	reporters          []string // managers whose last write was one of the status
-	read, marked, kept bool
+	statusManagers          []string // managers whose last write was one of the status
+	read, terminating, kept bool
 }
 
 func newObserver(source versions.Source) *observer {
@@ -87,20 +87,20 @@ func (o *observer) note(v versions.Version) {
 		return
 	}
 	s.read = true
-	s.reporters = reporters(object.ManagedFields)
-	s.marked = object.DeletionTimestamp != nil
+	s.statusManagers = statusManagers(object.ManagedFields)
+	s.terminating = object.DeletionTimestamp != nil
 	o.writes[here] = s
 	n := nature.Of(key.Group, key.Resource, object)
 	switch earlier, known := o.objects[key]; {
-	case !s.marked && v.Revision > earlier.revision:
-		o.objects[key] = newest{revision: v.Revision, nature: n, ended: n == nature.Declared && hasEnded(v)}
+	case !s.terminating && v.Revision > earlier.revision:
+		o.objects[key] = newest{revision: v.Revision, nature: n, finished: n == nature.Declared && hasFinished(v)}
 	case !known:
 		o.objects[key] = newest{nature: n}
 	}
 }
 
-// hasEnded says whether an object has run to its end. That takes the whole object, so other types are not decoded.
-func hasEnded(v versions.Version) bool {
+// hasFinished says whether an object has run to its end. That takes the whole object, so other types are not decoded.
+func hasFinished(v versions.Version) bool {
 	k := v.Object
 	if k.Resource != "jobs" && k.Resource != "pods" && nature.OfResource(k.Group, k.Resource) != nature.Custom {
 		return false
@@ -113,8 +113,8 @@ func hasEnded(v versions.Version) bool {
 	return reason == manifest.Finished || reason == manifest.Taken
 }
 
-// reporters returns the managers that have written the status later than anything else.
-func reporters(entries []metav1.ManagedFieldsEntry) (managers []string) {
+// statusManagers returns the managers that have written the status later than anything else.
+func statusManagers(entries []metav1.ManagedFieldsEntry) (managers []string) {
 	for _, e := range entries {
 		wroteLater := func(other metav1.ManagedFieldsEntry) bool {
 			return other.Manager == e.Manager && other.Subresource != "status" && !other.Time.Before(e.Time)
@@ -136,8 +136,8 @@ func (o *observer) traitsOf(key registry.Key, e *writer.Edit) traits {
 		object.nature = nature.Unproven
 	}
 	s := o.writes[objectAt{key, e.Revision}]
-	t := traits{nature: object.nature, ended: object.ended, routine: isRoutine(key), marked: s.marked, kept: s.kept}
-	t.report = len(s.reporters) > 0 && onlyBy(e, func(manager string) bool { return slices.Contains(s.reporters, manager) })
+	t := traits{nature: object.nature, finished: object.finished, routine: isRoutine(key), terminating: s.terminating, kept: s.kept}
+	t.statusOnly = len(s.statusManagers) > 0 && onlyBy(e, func(manager string) bool { return slices.Contains(s.statusManagers, manager) })
 	return t
 }
 

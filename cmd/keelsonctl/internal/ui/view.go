@@ -45,7 +45,7 @@ type row struct {
 	Manager     string `json:"manager"`
 }
 
-func (w *writes) view(c choice, s speller) view {
+func (w *writes) view(c choice, builder commandBuilder) view {
 	c.byRevision = c.byRevision || !w.timed
 	if w.about.Namespace != "" {
 		c.namespace = original(w.about.Namespace)
@@ -73,8 +73,8 @@ func (w *writes) view(c choice, s speller) view {
 		shown = c.window
 	}
 	listed := slices.DeleteFunc(passed, func(one *write) bool { return !shown.has(c.x(one)) })
-	v.Commands = s.forPeriod(w, &c, listed)
-	v.Serve = s.forStart(w, &c)
+	v.Commands = builder.forPeriod(w, &c, listed)
+	v.Serve = builder.forStart(w, &c)
 	if c.period == (span{}) { // in a period people look for the first write, and otherwise for the last ones
 		slices.Reverse(listed)
 	}
@@ -102,13 +102,13 @@ func (v *view) list(c *choice, changes []*write) {
 
 // offer sets the values of the filters: all namespaces, and the resources and managers in the chosen one.
 func (w *writes) offer(v *view, namespace string) {
-	homes := map[string]bool{}
+	filterNamespaces := map[string]bool{}
 	resources := map[string]bool{}
 	writers := map[string]bool{}
 	for i := range w.all {
 		one := &w.all[i]
-		homes[one.home] = true
-		if namespace == "" || one.home == namespace {
+		filterNamespaces[one.filterNamespace] = true
+		if namespace == "" || one.filterNamespace == namespace {
 			resources[one.resource] = true
 			writers[one.Manager] = true
 		}
@@ -119,7 +119,7 @@ func (w *writes) offer(v *view, namespace string) {
 			managers[name] = true
 		}
 	}
-	v.Namespaces = options(homes)
+	v.Namespaces = options(filterNamespaces)
 	v.Resources = options(resources)
 	v.Managers = options(managers)
 }

@@ -23,9 +23,10 @@ type write struct {
 	writer.Edit
 	traits
 	resource, name string
-	// home is the namespace in which people look for the object. That of a Namespace is the Namespace itself.
-	home string
-	// at is the place on the axis of time. It never falls, so that each period is a range of revisions.
+	// filterNamespace is the namespace in which people look for the object. That of a Namespace is the Namespace
+	// itself.
+	filterNamespace string
+	// at is the position on the axis of time. It never falls, so that each period is a range of revisions.
 	at int64
 }
 
@@ -38,7 +39,7 @@ type writes struct {
 	colours palette
 }
 
-// newWrites sorts edits, and gives each its place in time and its traits.
+// newWrites sorts edits, and gives each its position in time and its traits.
 func newWrites(edits []writer.Edit, seen *observer, a about) *writes {
 	slices.SortFunc(edits, compareEdits)
 	w := &writes{all: make([]write, 0, len(edits)), about: a}
@@ -57,10 +58,10 @@ func newWrites(edits []writer.Edit, seen *observer, a about) *writes {
 		} else if i == 0 || e.Revision != edits[i-1].Revision {
 			at = max(at, e.Time.UnixMilli())
 		}
-		one := write{Edit: e, home: e.Namespace, at: at}
+		one := write{Edit: e, filterNamespace: e.Namespace, at: at}
 		one.resource, one.name, _ = strings.Cut(e.Object, "/")
 		if one.resource == namespaces {
-			one.home = one.name
+			one.filterNamespace = one.name
 		}
 		plural, group, _ := strings.Cut(one.resource, ".")
 		one.traits = seen.traitsOf(registry.Key{Group: group, Resource: plural, Namespace: e.Namespace, Name: one.name}, &e)
@@ -104,7 +105,7 @@ func (w *writes) within(c *choice) []write {
 func (w *write) deletes() bool { return w.Operation == "delete" }
 
 // removes says whether a write is a step of a deletion. With finalizers, that begins with an update.
-func (w *write) removes() bool { return w.deletes() || w.marked }
+func (w *write) removes() bool { return w.deletes() || w.terminating }
 
 func (w *write) target() undo.Target { return undo.Target{Resource: w.resource, Name: w.name} }
 
@@ -112,7 +113,7 @@ func (w *write) byKubernetes() bool { return onlyBy(&w.Edit, nature.IsKubernetes
 
 // byController says whether a write is what controllers do all day. Nothing says who is one, so the write has to tell.
 func (w *write) byController() bool {
-	return w.nature == nature.Derived || w.report || w.byKubernetes()
+	return w.nature == nature.Derived || w.statusOnly || w.byKubernetes()
 }
 
 // printable says whether a reader sees every character of a text.

@@ -105,25 +105,25 @@ func nodeKernel(n *corev1.Node) string {
 }
 
 type (
-	claim  = corev1.PersistentVolumeClaim
-	volume = corev1.PersistentVolume
+	pvc = corev1.PersistentVolumeClaim
+	pv  = corev1.PersistentVolume
 )
 
-var claims = of(
-	name[*claim](),
-	text("Status", func(c *claim) string { return cmp.Or(terminating(c), string(c.Status.Phase)) }),
-	text("Volume", func(c *claim) string { return c.Spec.VolumeName }),
-	ofBound("Capacity", func(c *claim) string { return c.Status.Capacity.Storage().String() }),
-	ofBound("Access Modes", func(c *claim) string { return accessModes(c.Status.AccessModes) }),
-	text("StorageClass", func(c *claim) string { return storageClass(c, ptr.Deref(c.Spec.StorageClassName, "")) }),
-	text("VolumeAttributesClass", func(c *claim) string { return ptr.Deref(c.Spec.VolumeAttributesClassName, unset) }),
-	age[*claim](),
-	wide(text("VolumeMode", func(c *claim) string { return string(ptr.Deref(c.Spec.VolumeMode, unset)) })),
+var pvcs = of(
+	name[*pvc](),
+	text("Status", func(c *pvc) string { return cmp.Or(terminating(c), string(c.Status.Phase)) }),
+	text("Volume", func(c *pvc) string { return c.Spec.VolumeName }),
+	ofBound("Capacity", func(c *pvc) string { return c.Status.Capacity.Storage().String() }),
+	ofBound("Access Modes", func(c *pvc) string { return accessModes(c.Status.AccessModes) }),
+	text("StorageClass", func(c *pvc) string { return storageClass(c, ptr.Deref(c.Spec.StorageClassName, "")) }),
+	text("VolumeAttributesClass", func(c *pvc) string { return ptr.Deref(c.Spec.VolumeAttributesClassName, unset) }),
+	age[*pvc](),
+	wide(text("VolumeMode", func(c *pvc) string { return string(ptr.Deref(c.Spec.VolumeMode, unset)) })),
 )
 
-// ofBound is a column that is empty for a claim without a volume.
-func ofBound(title string, cell func(*claim) string) column[*claim] {
-	return text(title, func(c *claim) string {
+// ofBound is a column that is empty for a PVC without a PV.
+func ofBound(title string, cell func(*pvc) string) column[*pvc] {
+	return text(title, func(c *pvc) string {
 		if c.Spec.VolumeName == "" {
 			return ""
 		}
@@ -131,23 +131,23 @@ func ofBound(title string, cell func(*claim) string) column[*claim] {
 	})
 }
 
-var volumes = of(
-	name[*volume](),
-	text("Capacity", func(v *volume) string { return v.Spec.Capacity.Storage().String() }),
-	text("Access Modes", func(v *volume) string { return accessModes(v.Spec.AccessModes) }),
-	text("Reclaim Policy", func(v *volume) string { return string(v.Spec.PersistentVolumeReclaimPolicy) }),
-	text("Status", func(v *volume) string { return cmp.Or(terminating(v), string(v.Status.Phase)) }),
-	text("Claim", func(v *volume) string {
+var pvs = of(
+	name[*pv](),
+	text("Capacity", func(v *pv) string { return v.Spec.Capacity.Storage().String() }),
+	text("Access Modes", func(v *pv) string { return accessModes(v.Spec.AccessModes) }),
+	text("Reclaim Policy", func(v *pv) string { return string(v.Spec.PersistentVolumeReclaimPolicy) }),
+	text("Status", func(v *pv) string { return cmp.Or(terminating(v), string(v.Status.Phase)) }),
+	text("Claim", func(v *pv) string {
 		if v.Spec.ClaimRef == nil {
 			return ""
 		}
 		return v.Spec.ClaimRef.Namespace + "/" + v.Spec.ClaimRef.Name
 	}),
-	text("StorageClass", func(v *volume) string { return storageClass(v, v.Spec.StorageClassName) }),
-	text("VolumeAttributesClass", func(v *volume) string { return ptr.Deref(v.Spec.VolumeAttributesClassName, unset) }),
-	text("Reason", func(v *volume) string { return v.Status.Reason }),
-	age[*volume](),
-	wide(text("VolumeMode", func(v *volume) string { return string(ptr.Deref(v.Spec.VolumeMode, unset)) })),
+	text("StorageClass", func(v *pv) string { return storageClass(v, v.Spec.StorageClassName) }),
+	text("VolumeAttributesClass", func(v *pv) string { return ptr.Deref(v.Spec.VolumeAttributesClassName, unset) }),
+	text("Reason", func(v *pv) string { return v.Status.Reason }),
+	age[*pv](),
+	wide(text("VolumeMode", func(v *pv) string { return string(ptr.Deref(v.Spec.VolumeMode, unset)) })),
 )
 
 // terminating returns the status of an object whose deletion has begun, or nothing.
@@ -158,7 +158,7 @@ func terminating(o Object) string {
 	return "Terminating"
 }
 
-// storageClass returns the class of a claim or a volume, whose spec names one. An old annotation counts first.
+// storageClass returns the class of a PVC or a PV, whose spec names one. An old annotation counts first.
 func storageClass(o Object, inSpec string) string {
 	if class, ok := o.GetAnnotations()[corev1.BetaStorageClassAnnotation]; ok {
 		return class

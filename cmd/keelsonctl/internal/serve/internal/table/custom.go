@@ -13,8 +13,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// Custom returns the table of a custom resource with the columns of its definition. Without any, or if one has no valid
-// path, it has the name and the age.
+// Custom returns the table of a custom resource with the columns of its CRD. Without any, or if one has no valid path,
+// it has the name and the age.
 func Custom(columns []extensionsv1.CustomResourceColumnDefinition) Table {
 	t := Builtin("")
 	// The convertor would count the age of a date from the present, so it is asked for the text.

@@ -31,8 +31,8 @@ type progress struct {
 	// reached are the init containers up to the first one that holds up the others, and sidecars those of them that
 	// stay.
 	reached, sidecars []corev1.ContainerStatus
-	// held says that the last one of reached holds up the others.
-	held bool
+	// blocked says that the last one of reached holds up the others.
+	blocked bool
 	// main has the Pod's own containers, once they count.
 	main        []corev1.ContainerStatus
 	initialized bool
@@ -48,12 +48,12 @@ func progressOf(pod *corev1.Pod) (p progress) {
 			p.sidecars = append(p.sidecars, c)
 		}
 		startedSidecar := sidecar && ptr.Deref(c.Started, false)
-		p.held = !succeeded(c) && !startedSidecar
-		if p.held {
+		p.blocked = !succeeded(c) && !startedSidecar
+		if p.blocked {
 			break
 		}
 	}
-	p.initialized = !p.held || holds(pod, corev1.PodInitialized)
+	p.initialized = !p.blocked || hasCondition(pod, corev1.PodInitialized)
 	if p.initialized {
 		p.main = pod.Status.ContainerStatuses
 	}
@@ -70,7 +70,7 @@ func succeeded(c corev1.ContainerStatus) bool {
 
 func serves(c corev1.ContainerStatus) bool { return c.Ready && c.State.Running != nil }
 
-func holds(pod *corev1.Pod, condition corev1.PodConditionType) bool {
+func hasCondition(pod *corev1.Pod, condition corev1.PodConditionType) bool {
 	return slices.ContainsFunc(pod.Status.Conditions, func(c corev1.PodCondition) bool {
 		return c.Type == condition && c.Status == corev1.ConditionTrue
 	})
@@ -93,8 +93,8 @@ func podReady(pod *corev1.Pod) string {
 	return fmt.Sprintf("%d/%d", sidecars+count(p.main, serves), count(pod.Spec.InitContainers, isSidecar)+len(pod.Spec.Containers))
 }
 
-// trouble says why a container does not run. It is empty if the container runs, or gives no reason.
-func trouble(c corev1.ContainerStatus) string {
+// notRunningReason says why a container does not run. It is empty if the container runs, or gives no reason.
+func notRunningReason(c corev1.ContainerStatus) string {
 	switch end := c.State.Terminated; {
 	case c.State.Waiting != nil:
 		return c.State.Waiting.Reason
@@ -121,18 +121,18 @@ func podStatus(pod *corev1.Pod) string {
 	p := progressOf(pod)
 	var first, failure string
 	for _, c := range p.main {
-		first = cmp.Or(first, trouble(c))
+		first = cmp.Or(first, notRunningReason(c))
 		if c.State.Terminated != nil && !succeeded(c) {
-			failure = cmp.Or(failure, trouble(c))
+			failure = cmp.Or(failure, notRunningReason(c))
 		}
 	}
-	status := cmp.Or(first, p.obstacle(pod), pod.Status.Reason, string(pod.Status.Phase))
+	status := cmp.Or(first, p.pendingReason(pod), pod.Status.Reason, string(pod.Status.Phase))
 	if status != "Completed" {
 		return status
 	}
 	// One container has completed. The others say more.
 	switch running := slices.ContainsFunc(p.main, serves); {
-	case running && holds(pod, corev1.PodReady):
+	case running && hasCondition(pod, corev1.PodReady):
 		return "Running"
 	case running:
 		return cmp.Or(failure, "NotReady")
@@ -140,11 +140,11 @@ func podStatus(pod *corev1.Pod) string {
 	return cmp.Or(failure, status)
 }
 
-// obstacle says what keeps the Pod's own containers from their start, if anything does.
-func (p progress) obstacle(pod *corev1.Pod) string {
-	if p.held {
+// pendingReason says what keeps the Pod's own containers from their start, if anything does.
+func (p progress) pendingReason(pod *corev1.Pod) string {
+	if p.blocked {
 		last := len(p.reached) - 1
-		if why := trouble(p.reached[last]); why != "" && why != "PodInitializing" {
+		if why := notRunningReason(p.reached[last]); why != "" && why != "PodInitializing" {
 			return "Init:" + why
 		}
 		return fmt.Sprintf("Init:%d/%d", last, len(pod.Spec.InitContainers))
@@ -182,6 +182,6 @@ func podGates(pod *corev1.Pod) string {
 	if len(gates) == 0 {
 		return none
 	}
-	open := count(gates, func(g corev1.PodReadinessGate) bool { return holds(pod, g.ConditionType) })
+	open := count(gates, func(g corev1.PodReadinessGate) bool { return hasCondition(pod, g.ConditionType) })
 	return fmt.Sprintf("%d/%d", open, len(gates))
 }

@@ -38,7 +38,7 @@ func Builtin(plural string) Table {
 var builtins = map[string]Table{
 	"pods": pods, "deployments": deployments, "replicasets": replicaSets, "statefulsets": statefulSets,
 	"daemonsets": daemonSets, "jobs": jobs, "cronjobs": cronJobs, "services": services, "nodes": nodes,
-	"persistentvolumeclaims": claims, "persistentvolumes": volumes, "events": events, "namespaces": namespaces,
+	"persistentvolumeclaims": pvcs, "persistentvolumes": pvs, "events": events, "namespaces": namespaces,
 	"configmaps": configMaps, "secrets": secrets,
 }
 
@@ -52,7 +52,7 @@ const (
 // clock is the time from which ages count.
 type clock time.Time
 
-// since returns the age of a time. The time of a moment may be rounded down, so no age is negative.
+// since returns the age of a time. The clock may be rounded down, so no age is negative.
 func (c clock) since(t time.Time) string {
 	if t.IsZero() {
 		return unknown

@@ -22,7 +22,7 @@ var deployments = withTemplate(
 		return &d.Spec.Template.Spec, d.Spec.Selector
 	},
 	name[*appsv1.Deployment](),
-	text("Ready", func(d *appsv1.Deployment) string { return share(d.Status.ReadyReplicas, d.Spec.Replicas) }),
+	text("Ready", func(d *appsv1.Deployment) string { return ratio(d.Status.ReadyReplicas, d.Spec.Replicas) }),
 	number("Up-to-date", func(d *appsv1.Deployment) int32 { return d.Status.UpdatedReplicas }),
 	number("Available", func(d *appsv1.Deployment) int32 { return d.Status.AvailableReplicas }),
 	age[*appsv1.Deployment](),
@@ -41,7 +41,7 @@ var replicaSets = withTemplate(
 
 var statefulSets = of(
 	name[*appsv1.StatefulSet](),
-	text("Ready", func(s *appsv1.StatefulSet) string { return share(s.Status.ReadyReplicas, s.Spec.Replicas) }),
+	text("Ready", func(s *appsv1.StatefulSet) string { return ratio(s.Status.ReadyReplicas, s.Spec.Replicas) }),
 	age[*appsv1.StatefulSet](),
 	wide(text("Containers", func(s *appsv1.StatefulSet) string { return containers(&s.Spec.Template.Spec) })),
 	wide(text("Images", func(s *appsv1.StatefulSet) string { return images(&s.Spec.Template.Spec) })),
@@ -127,7 +127,7 @@ func images(spec *corev1.PodSpec) string {
 	return joined(spec.Containers, func(c corev1.Container) string { return c.Image })
 }
 
-func share(has int32, wants *int32) string { return fmt.Sprintf("%d/%d", has, ptr.Deref(wants, 1)) }
+func ratio(has int32, wants *int32) string { return fmt.Sprintf("%d/%d", has, ptr.Deref(wants, 1)) }
 
 func jobStatus(job *batchv1.Job) string {
 	first := func(conditions ...batchv1.JobConditionType) string {
@@ -145,7 +145,7 @@ func jobStatus(job *batchv1.Job) string {
 }
 
 func jobCompletions(job *batchv1.Job) string {
-	done := share(job.Status.Succeeded, job.Spec.Completions)
+	done := ratio(job.Status.Succeeded, job.Spec.Completions)
 	if workers := ptr.Deref(job.Spec.Parallelism, 0); job.Spec.Completions == nil && workers > 1 {
 		return fmt.Sprintf("%s of %d", done, workers)
 	}
