@@ -53,9 +53,10 @@ type part struct {
 // SourcesHelp explains the flags that say where objects are read.
 const SourcesHelp = `
 
-The objects are those of a running member. With --data-dir, they are those of a member
-that does not run, and with --snapshot those of a snapshot, which is named as in
-"keelsonctl snapshot". With --snapshot PLACE, they are those of any moment in its log.
+Objects are read from a running member by default. --data-dir reads the data directory of a
+stopped member, and --snapshot reads a snapshot. --snapshot LOCATION reads any point in time that
+the WAL archive of a backup location covers.
+
 The data and annotations of Secrets are masked, unless --reveal is given.`
 
 // AddFlags gives a command the shared flags, and opens the source before the command runs.
@@ -63,14 +64,14 @@ func (o *Reader) AddFlags(cmd *cobra.Command) {
 	f := cmd.Flags()
 	f.SortFlags = false
 	f.StringVarP(&o.Namespace, "namespace", "n", "default", "Namespace of the objects.")
-	f.BoolVarP(&o.AllNamespaces, "all-namespaces", "A", false, "Objects of all namespaces.")
+	f.BoolVarP(&o.AllNamespaces, "all-namespaces", "A", false, "Select the objects of all namespaces.")
 	cmd.ValidArgsFunction = completeTypes
 	o.AddFlagsForAll(cmd)
 }
 
 // AddFlagsForAll is AddFlags for a command that reads all objects.
 func (o *Reader) AddFlagsForAll(cmd *cobra.Command) {
-	cmd.Flags().StringVar(&o.Prefix, "prefix", "/registry", "kube-apiserver's --etcd-prefix. Without this flag, it is found if the store has just one.")
+	cmd.Flags().StringVar(&o.Prefix, "prefix", "/registry", "kube-apiserver's --etcd-prefix. Detected if it is omitted and the store has only one.")
 	cmd.Flags().BoolVar(&o.Reveal, "reveal", false, "Show the content of Secrets.")
 	o.From.AddFlags(o.Env, cmd)
 	o.From.AddTimeline(cmd)

@@ -37,20 +37,23 @@ func NewChangesCommand(a *cli.Env) *cobra.Command {
 	c := &changes{Reader: &history.Reader{Env: a}}
 	cmd := &cobra.Command{
 		Use:   "changes [TYPE[/NAME]...]",
-		Short: "List the writes to all objects",
-		Long: `List the writes to the objects of a namespace, from the oldest. "keelsonctl history"
-also shows the changed fields.
+		Short: "List the writes in a namespace or in the whole cluster",
+		Long: `List the writes to objects, oldest first. To see which fields of an object have changed, use
+"keelsonctl history".
 
-With --selector, a write counts if the object has the labels before or after it.` + history.SourcesHelp,
-		Example: `  keelsonctl changes -n shop --since 10m
-  keelsonctl changes deployments,configmaps -A --by kubectl -w`,
+With --selector, a write is listed if the object has the labels before or after it.` + history.SourcesHelp,
+		Example: `  # List the writes of the last ten minutes in a namespace
+  keelsonctl changes -n shop --since 10m
+
+  # Watch what "kubectl edit" writes to Deployments and ConfigMaps in all namespaces
+  keelsonctl changes deployments,configmaps -A --by kubectl-edit -w`,
 		RunE: func(cmd *cobra.Command, args []string) error { return c.run(cmd.Context(), args) },
 	}
 	f := cmd.Flags()
-	f.StringVar(&c.since, "since", "", "Moment after which the writes begin: "+moment.Help+".")
-	f.StringVar(&c.by, "by", "", "Only writes of this field manager.")
-	f.StringVarP(&c.selector, "selector", "l", "", "Only objects with these labels, such as app=web,tier!=db.")
-	f.BoolVarP(&c.watch, "watch", "w", false, "Show further writes as they happen.")
+	f.StringVar(&c.since, "since", "", "List the writes after this point in time: "+moment.Help+".")
+	f.StringVar(&c.by, "by", "", "List only the writes of this field manager.")
+	f.StringVarP(&c.selector, "selector", "l", "", "Label selector, such as app=web,tier!=db.")
+	f.BoolVarP(&c.watch, "watch", "w", false, "Watch for new writes.")
 	c.AddFlags(cmd)
 	return cmd
 }

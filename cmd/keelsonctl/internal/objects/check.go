@@ -33,21 +33,26 @@ func NewCheckCommand(a *cli.Env) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "check",
 		Short: "Find objects that need attention",
-		Long: `Find objects that need attention, in all namespaces:
+		Long: `Check the objects of all namespaces, and count these findings by resource:
 
-  in an old version      write them again before you remove the version from its definition
+  in the old version     rewrite the objects before you remove the version from their CRD
   encrypted              with the name of the key
   not encrypted          although other objects of the resource are encrypted
-  without their owner    the owner does not exist any more
-  unreadable             the encoding is none of Kubernetes'
+  without their owner    the owner no longer exists
+  unreadable             the encoding is none that Kubernetes uses
   large                  larger than --larger-than
 
-The finding "no object in the stored version" is about the definition of a custom resource:
-you can remove this version from its status.storedVersions.` + history.SourcesHelp,
+The finding "no object in the stored version" is about a CRD: you can remove that version from
+its status.storedVersions.` + history.SourcesHelp,
+		Example: `  # Check the objects of a running member
+  keelsonctl check
+
+  # Check the latest snapshot of a backup location, and report objects above 100 KiB
+  keelsonctl check --snapshot /backups/latest --larger-than 100KiB`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { return runCheck(cmd.Context(), o, limit) },
 	}
-	cmd.Flags().StringVar(&limit, "larger-than", "512KiB", "Size from which an object counts as large.")
+	cmd.Flags().StringVar(&limit, "larger-than", "512KiB", "Report objects above this size as large.")
 	o.AddFlagsForAll(cmd)
 	return cmd
 }

@@ -25,19 +25,22 @@ func NewDiffCommand(a *cli.Env) *cobra.Command {
 	o := &history.Reader{Env: a}
 	var from, to string
 	cmd := &cobra.Command{
-		Use:   "diff [TYPE[/NAME]...] --from MOMENT [--to MOMENT]",
-		Short: "Compare objects with what they were",
-		Long: `Compare objects with what they were, and print the differences as kubectl diff does.
+		Use:   "diff [TYPE[/NAME]...] --from TIME [--to TIME]",
+		Short: "Compare objects between two points in time",
+		Long: `Compare objects between two points in time, and print a unified diff as "kubectl diff" does.
 Without TYPE, compare everything in the namespace except Events and Leases.
 
 The exit code is 0 if the objects are equal, 1 if they differ, and 2 after an error.` + history.SourcesHelp,
-		Example: `  keelsonctl diff deploy/web -n shop --from -2h
+		Example: `  # Show how a Deployment has changed in the last two hours
+  keelsonctl diff deploy/web -n shop --from -2h
+
+  # Show what changed in a namespace between 14:05 and 14:10
   keelsonctl diff -n shop --from 14:05 --to 14:10`,
 		RunE: func(cmd *cobra.Command, args []string) error { return runDiff(cmd.Context(), o, args, from, to) },
 	}
 	f := cmd.Flags()
-	f.StringVar(&from, "from", "", "First moment: "+moment.Help+".")
-	f.StringVar(&to, "to", "", "Second moment, if not now: "+moment.Help+".")
+	f.StringVar(&from, "from", "", "Point in time to compare from: "+moment.Help+".")
+	f.StringVar(&to, "to", "", "Point in time to compare to, if not now: "+moment.Help+".")
 	o.AddFlags(cmd)
 	run := cmd.RunE
 	cmd.RunE = func(cmd *cobra.Command, args []string) error { return cli.ComparisonError(run(cmd, args)) }

@@ -39,22 +39,27 @@ func NewGetCommand(a *cli.Env) *cobra.Command {
 	g := &get{Reader: &history.Reader{Env: a}, format: render.Format{Format: cli.FormatTable}}
 	cmd := &cobra.Command{
 		Use:   "get TYPE[/NAME] [NAME...]",
-		Short: "Show objects as they are, or as they were",
-		Long: `Show objects as they are, or with --at as they were.
+		Short: "Show objects, now or at a point in time",
+		Long: `Show Kubernetes objects as they are now or, with --at, as they were at a point in time.
 
-If several managers wrote an object in the second of its last change, the column CHANGED BY
+If several field managers wrote an object in the second of its last change, the column CHANGED BY
 names them all. "keelsonctl history" is more exact.` + history.SourcesHelp,
-		Example: `  keelsonctl get deployments -A
+		Example: `  # List the Deployments of all namespaces
+  keelsonctl get deployments -A
+
+  # Print a Deployment as it was at 14:05
   keelsonctl get deploy/web -n shop -o yaml --at 14:05
+
+  # List the Pods with a label in the latest snapshot of a backup location
   keelsonctl get pods -l app=web --snapshot /backups/latest`,
 		Args: cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error { return g.run(cmd.Context(), args) },
 	}
 	f := cmd.Flags()
 	f.VarP(&g.format, "output", "o", "Output format: table, json, yaml, name or jsonpath=TEMPLATE.")
-	f.StringVar(&g.at, "at", "", "When: "+moment.Help+".")
-	f.StringVarP(&g.selector, "selector", "l", "", "Only objects with these labels, such as app=web,tier!=db.")
-	f.BoolVar(&g.managedFields, "show-managed-fields", false, "Print the managed fields, too.")
+	f.StringVar(&g.at, "at", "", "Point in time, if not now: "+moment.Help+".")
+	f.StringVarP(&g.selector, "selector", "l", "", "Label selector, such as app=web,tier!=db.")
+	f.BoolVar(&g.managedFields, "show-managed-fields", false, "Keep managedFields in the printed objects.")
 	_ = cmd.RegisterFlagCompletionFunc("output", cobra.FixedCompletions(render.Formats, cobra.ShellCompDirectiveNoFileComp))
 	g.AddFlags(cmd)
 	return cmd

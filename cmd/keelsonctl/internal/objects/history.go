@@ -24,11 +24,16 @@ func NewHistoryCommand(a *cli.Env) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "history TYPE/NAME",
 		Short: "Show who changed an object, when, and which fields",
-		Long: `Show who changed an object, when, and which fields.
+		Long: `List the writes to one object, oldest first, with their field managers and the changed fields.
 
-The history goes back as far as --history-retention of the members says, which is a day
-by default. The store does not know who deletes an object.` + history.SourcesHelp,
-		Example: `  keelsonctl history deploy/web -n shop
+A member keeps the history for as long as its --history-retention says. The default is a day, and
+no old versions of Events, Leases and Secrets after a compaction.
+
+The store does not record who deletes an object.` + history.SourcesHelp,
+		Example: `  # Show the history of a Deployment
+  keelsonctl history deploy/web -n shop
+
+  # Show the history of a Node, from the data directory of a stopped member
   keelsonctl history node/n1 --data-dir /var/lib/keelson/data`,
 		Args: cobra.RangeArgs(1, 2),
 		RunE: func(cmd *cobra.Command, args []string) error {

@@ -28,13 +28,15 @@ func NewWhoCommand(a *cli.Env) *cobra.Command {
 	var limit int
 	cmd := &cobra.Command{
 		Use:   "who [TYPE[/NAME]...]",
-		Short: "Count who has written how much",
-		Long: `Count who has written how much to the objects of a namespace. "keelsonctl top" shows
-who writes now.
+		Short: "Count the writes of each field manager",
+		Long: `Count writes, written objects and bytes, by resource and field manager. The rows with the most
+bytes come first. A terminal shows 20 rows, unless --limit is given.
 
-Those who have written most bytes come first. A terminal shows 20 rows, unless --limit
-is given.` + history.SourcesHelp,
-		Example: `  keelsonctl who -A
+To see who is writing right now, use "keelsonctl top".` + history.SourcesHelp,
+		Example: `  # Find out who writes the most in the cluster
+  keelsonctl who -A
+
+  # Count the writes to the ConfigMaps of a namespace in the last hour
   keelsonctl who configmaps -n shop --since 1h`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if !cmd.Flags().Changed("limit") && o.Output == cli.FormatTable && cli.Terminal(o.Out) != nil {
@@ -43,7 +45,7 @@ is given.` + history.SourcesHelp,
 			return runWho(cmd.Context(), o, args, since, limit)
 		},
 	}
-	cmd.Flags().StringVar(&since, "since", "", "Moment after which the writes count: "+moment.Help+".")
+	cmd.Flags().StringVar(&since, "since", "", "Count the writes after this point in time: "+moment.Help+".")
 	cmd.Flags().IntVar(&limit, "limit", 0, "Number of rows to show; 0 for all.")
 	o.AddFlags(cmd)
 	return cmd

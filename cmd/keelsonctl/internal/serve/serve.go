@@ -39,14 +39,20 @@ func NewCommand(a *cli.Env) *cobra.Command {
 	c := &command{Reader: &history.Reader{Env: a, ForOlder: "serve a backup of that time with --snapshot"}}
 	cmd := &cobra.Command{
 		Use:   "serve",
-		Short: "Serve a past moment as a read-only Kubernetes API, for kubectl",
-		Long: `Serve a past moment as a read-only Kubernetes API until Ctrl-C, and print the line that
-points kubectl and k9s to it. Any other moment is a path: --server https://HOST/at/rev:495.
+		Short: "Serve a read-only Kubernetes API at a point in time",
+		Long: `Serve the cluster as it was at a point in time, as a read-only Kubernetes API, until Ctrl-C.
+The command prints a line that points kubectl and k9s to it. A request can name another point in
+time in its path: kubectl --server https://HOST:PORT/at/rev:495.
 
-With --delegate, users come with their own token or certificate. kube-apiserver says who
-they are and what they may read. Secrets are never served then.` + history.SourcesHelp,
-		Example: `  keelsonctl serve --at '2 hours ago'
+With --delegate, users send their own token or client certificate, and kube-apiserver
+authenticates and authorizes them. Secrets are never served then. See docs/serve.md.` + history.SourcesHelp,
+		Example: `  # Browse the cluster with kubectl as it was two hours ago
+  keelsonctl serve --at '2 hours ago'
+
+  # Serve a point in time from the WAL archive of a backup location
   keelsonctl serve --snapshot /backups --at 14:05
+
+  # Serve all users whom RBAC allows it
   keelsonctl serve --delegate --listen :8443 --tls-cert-file tls.crt --tls-private-key-file tls.key`,
 		Args:              cobra.NoArgs,
 		ValidArgsFunction: cobra.NoFileCompletions,
@@ -54,11 +60,11 @@ they are and what they may read. Secrets are never served then.` + history.Sourc
 		RunE:              func(cmd *cobra.Command, _ []string) error { return c.run(cmd.Context()) },
 	}
 	f := cmd.Flags()
-	f.StringVar(&c.at, "at", "", "The moment of requests that name none: "+moment.Help+". Default: the newest.")
-	f.StringVar(&c.listen, "listen", "", "The `HOST:PORT` to listen on. Without --delegate, it is on loopback. Default: a free port.")
-	f.BoolVar(&c.delegate, "delegate", false, "Serve everybody whom kube-apiserver allows it.")
-	f.StringVar(&c.certFile, "tls-cert-file", "", "With --delegate: the certificate that users see.")
-	f.StringVar(&c.keyFile, "tls-private-key-file", "", "With --delegate: the key of that certificate.")
+	f.StringVar(&c.at, "at", "", "Point in time for requests that name none: "+moment.Help+". Default: the newest.")
+	f.StringVar(&c.listen, "listen", "", "The `HOST:PORT` to listen on. Without --delegate, it must be on loopback. Default: a free port.")
+	f.BoolVar(&c.delegate, "delegate", false, "Delegate authentication and authorization to kube-apiserver.")
+	f.StringVar(&c.certFile, "tls-cert-file", "", "With --delegate: file of the serving certificate.")
+	f.StringVar(&c.keyFile, "tls-private-key-file", "", "With --delegate: file of the private key of --tls-cert-file.")
 	c.cluster.AddKubeconfig(f)
 	c.AddFlagsForAll(cmd)
 	return cmd

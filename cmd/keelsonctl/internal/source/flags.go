@@ -38,9 +38,9 @@ func (o *Flags) AddFlags(a *cli.Env, cmd *cobra.Command) {
 	o.env = a
 	f := cmd.Flags()
 	f.SortFlags = false
-	f.StringVar(&o.dataDir, "data-dir", "", "Read the data directory of a member that does not run.")
-	f.StringVar(&o.walDir, "wal-dir", "", "Directory of the write-ahead log of --data-dir, if the member has --wal-dir.")
-	f.StringVar(&o.Snapshot, "snapshot", "", "Read a snapshot: FILE, PLACE/NAME or PLACE/latest.")
+	f.StringVar(&o.dataDir, "data-dir", "", "Read the data directory of a stopped member.")
+	f.StringVar(&o.walDir, "wal-dir", "", "WAL directory of --data-dir, if the member has --wal-dir.")
+	f.StringVar(&o.Snapshot, "snapshot", "", "Read a snapshot: FILE, LOCATION/NAME or LOCATION/latest.")
 	f.StringVar(&o.encryptionConfig, "encryption-config", "", "Decrypt with the keys in kube-apiserver's --encryption-provider-config.")
 	o.env.Connection.AddFlags(f)
 	o.env.Connection.AddEndpoints(f)
@@ -50,8 +50,8 @@ func (o *Flags) AddFlags(a *cli.Env, cmd *cobra.Command) {
 
 // AddTimeline is for the commands that call Open, which can read any point in time of a backup location.
 func (o *Flags) AddTimeline(cmd *cobra.Command) {
-	cmd.Flags().Lookup("snapshot").Usage = "Read a snapshot: FILE, PLACE/NAME or PLACE/latest. With PLACE, read any moment of its log."
-	cmd.Flags().TextVar(&o.timeline, "timeline", archive.ID(0), "The timeline `ID` in a place of backups, if several have the moment.")
+	cmd.Flags().Lookup("snapshot").Usage = "Read a snapshot (FILE, LOCATION/NAME or LOCATION/latest), or any point in time in the WAL archive of a backup LOCATION."
+	cmd.Flags().TextVar(&o.timeline, "timeline", archive.ID(0), "The timeline `ID` in a backup location, if several cover the point in time.")
 	o.fallback = cmd.Flags().Lookup("fallback")
 }
 

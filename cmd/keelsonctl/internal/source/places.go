@@ -47,20 +47,20 @@ func AddS3Flags(a *cli.Env, flags *pflag.FlagSet) *Places {
 	}
 	flags.StringVar(&p.s3.Endpoint, "s3-endpoint", "s3.amazonaws.com", "URL of the S3 server.")
 	flags.StringVar(&p.s3.Region, "s3-region", "", "Region of the bucket. Most servers other than Amazon's need none.")
-	flags.StringVar(&p.s3.CAFile, "s3-ca-file", "", "File of the authority that signed the S3 server's certificate.")
+	flags.StringVar(&p.s3.CAFile, "s3-ca-file", "", "File of the CA that signed the S3 server's certificate.")
 	flags.StringVar(&p.s3.CredentialsFile, "s3-credentials-file", "", "File with credentials, in the form of ~/.aws/credentials.")
 	flags.StringVar(&p.s3.BucketLookup, "s3-bucket-lookup-type", "auto", "Where requests name the bucket: dns (virtual-host style), path, or auto.")
 	flags.StringVar(&p.s3.Role, "s3-role", "", "Get temporary credentials from a service: web-identity, container or instance.")
 	flags.StringVar(&p.s3.RoleEndpoint, "s3-role-endpoint", "", "URL of the service of --s3-role, if it is not Amazon's.")
-	flags.StringArrayVar(&p.identityFiles, "identity", nil, "File with private keys of age that decrypt the backups. May be repeated.")
+	flags.StringArrayVar(&p.identityFiles, "identity", nil, "File with age private keys that decrypt the backups. May be repeated.")
 	return p
 }
 
 // AddWriteFlags adds the flags that say how a command encrypts what it stores.
 func (p *Places) AddWriteFlags(flags *pflag.FlagSet) {
-	flags.StringArrayVar(&p.encryptTo, "encrypt-to", nil, "Encrypt by age: public keys, or files of them, with commas between. May be repeated.")
-	flags.StringVar(&p.s3.SSE, "s3-sse", "", "Ask the S3 server to encrypt: AES256 or aws:kms.")
-	flags.StringVar(&p.s3.KMSKeyID, "s3-sse-kms-key-id", "", "Key of --s3-sse aws:kms, if it is not the default one.")
+	flags.StringArrayVar(&p.encryptTo, "encrypt-to", nil, "Encrypt with age: comma-separated public keys, or files of them. May be repeated.")
+	flags.StringVar(&p.s3.SSE, "s3-sse", "", "Server-side encryption in S3: AES256 or aws:kms.")
+	flags.StringVar(&p.s3.KMSKeyID, "s3-sse-kms-key-id", "", "KMS key for --s3-sse aws:kms, if it is not the default one.")
 }
 
 // open opens a location with the keys of the flags.

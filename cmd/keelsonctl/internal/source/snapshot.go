@@ -30,7 +30,7 @@ type Reading struct {
 func (r *Reading) RequireHash(f *pflag.FlagSet) {
 	r.needsHash = true
 	f.BoolVar(&r.skipHashCheck, "skip-hash-check", false,
-		"As in etcdutl: take a file whose hash is missing or wrong, such as a copy of etcd's member/snap/db.")
+		"As in etcdutl: accept a file whose hash is missing or wrong, such as a copy of etcd's member/snap/db.")
 }
 
 // Snapshot is what an argument SNAPSHOT names.

@@ -30,19 +30,23 @@ func NewCommand(a *cli.Env) *cobra.Command {
 	var port uint16
 	cmd := &cobra.Command{
 		Use:   "ui",
-		Short: "Pick the moment before an incident on a page in the browser",
-		Long: `Serve a page with a timeline of the writes and deletions in the cluster, or in one
-namespace. It lists the changes of a period, and shows their diffs and the commands
-that undo them. The page changes nothing. It is served on 127.0.0.1 until Ctrl-C,
-and everybody who can connect there and knows its URL can read it.` + history.SourcesHelp,
-		Example: `  keelsonctl ui
+		Short: "Browse the history of objects on a web page",
+		Long: `Serve a web page with a timeline of the writes and deletions in the cluster, or in one namespace.
+Choose a period to see its changes, their diffs, and the commands that undo them.
+
+The page is read-only. It is served on 127.0.0.1 until Ctrl-C, and anybody who can connect there
+and knows its URL can read it.` + history.SourcesHelp,
+		Example: `  # Browse the history of the whole cluster
+  keelsonctl ui
+
+  # Browse the last two hours of a namespace, on a fixed port
   keelsonctl ui -n shop --since -2h --port 8080`,
 		Args:   cobra.NoArgs,
 		PreRun: func(*cobra.Command, []string) { o.AllNamespaces = o.AllNamespaces || o.Namespace == "" },
 		RunE:   func(cmd *cobra.Command, _ []string) error { return run(cmd, o, since, port) },
 	}
 	f := cmd.Flags()
-	f.StringVar(&since, "since", "", "Moment after which the writes begin: "+moment.Help+".")
+	f.StringVar(&since, "since", "", "Show the writes after this point in time: "+moment.Help+".")
 	f.Uint16Var(&port, "port", 0, "Port on 127.0.0.1. Default: a free one.")
 	o.AddFlags(cmd)
 	// The page has a list of namespaces, and an incident seldom says in which one it began.
