@@ -64,7 +64,7 @@ func run(ctx context.Context, c *config, logger *zap.Logger) (err error) {
 		return err
 	}
 	defer func() { l.close() }() // Stop closes the listeners that are served
-	waiting := &lobby{listeners: &l, tls: files}
+	waiting := &startServer{listeners: &l, tls: files}
 	defer waiting.close()
 	member := c.newMember(files, waiting.open, logger)
 	waiting.member = member

@@ -36,7 +36,7 @@ func (n *node) makeSnapshots(ctx context.Context, c *config, id start.Identity) 
 	}
 	rehearsals := metrics.NewRehearsals(prometheus.DefaultRegisterer)
 	go ship.WatchReceipts(ctx, clockwork.NewRealClock(), c.Snapshots.Location, c.Snapshots.Log.Interval, rehearsals)
-	// The disk of the database counts. The log may have a smaller disk of its own.
+	// The disk of the database counts. The WAL may have a smaller disk of its own.
 	free := func() (uint64, error) { return disk.FreeBytes(c.Dir().Snap()) }
 	var log schedule.Log
 	if n.shipper != nil {
@@ -55,7 +55,7 @@ func (n *node) makeSnapshots(ctx context.Context, c *config, id start.Identity) 
 	})
 }
 
-// shipLog starts the shipper, if there is to be one. node.close ends it.
+// shipLog starts WAL archiving, if it is configured. node.close ends it.
 func (n *node) shipLog(c *config) {
 	s := &c.Snapshots.Log
 	if s.Interval == 0 {

@@ -63,7 +63,7 @@ func (c *config) cluster() bootstrap.InitialCluster {
 	}
 }
 
-// warnOfDiscovery warns, in etcd's words, of a token that a member with a log does not use.
+// warnOfDiscovery warns, in etcd's words, of a token that a member with a WAL does not use.
 func (c *config) warnOfDiscovery(id start.Identity, logger *zap.Logger) {
 	if id.HasLog && c.Discovery.Token != "" {
 		logger.Warn("discovery token is ignored since cluster already initialized; valid logs are found", zap.String("wal-dir", c.Dir().WAL))
@@ -86,7 +86,7 @@ func heal(ctx context.Context, m *start.Member, err error) error {
 	return start.DamageError{Err: err}
 }
 
-// noteDamage keeps the first damage that a read or a copy of the store has met.
+// noteDamage keeps the first corruption that a read or a copy of the store has met.
 func (n *node) noteDamage(err error) {
 	select {
 	case n.damage <- err:
@@ -94,7 +94,7 @@ func (n *node) noteDamage(err error) {
 	}
 }
 
-// finishStart does what is left when the node serves, and then ends a node that has found damage. started is called
+// finishStart does what is left when the node serves, and then ends a node that has found corruption. started is called
 // when whoever waits for the start may stop the next member.
 func (n *node) finishStart(ctx context.Context, m *start.Member, id start.Identity, started func()) {
 	m.AwaitVote(ctx, n.server, id)

@@ -28,22 +28,23 @@ var ErrRemoved = errors.New("the member has been permanently removed from the cl
 var ErrRefused = errors.New("start this member again, with its data: it then goes on, or waits and shows both sides. " +
 	"It has no leader, and a peer that was recovered refuses it")
 
-// Admit returns when the member may open its log. Its store is open, and its directory is locked. Errors: ErrRemoved,
+// Admit returns when the member may open its WAL. Its store is open, and its directory is locked. Errors: ErrRemoved,
 // ctx's, and those of the files.
 func (m *Member) Admit(ctx context.Context, id Identity, store *sqlstore.Store) error {
 	data := &Data{Process: Process{Name: m.Cluster.Name, ClusterID: archive.ID(id.ClusterID), MemberID: archive.ID(id.MemberID)}}
 	m.locked(func() { m.store = store })
-	if id.HasLog && m.Careful() {
-		// A log that can't be read is left to the log itself, which knows what is damage.
-		if read, err := ReadData(ctx, &m.Settings, disk.Identity{ClusterID: id.ClusterID, MemberID: id.MemberID}, store, m.Clock.Now()); err == nil {
+	if id.HasLog && m.ChecksSplitBrain() {
+		// A WAL that can't be read is left to raftlog, which knows what is corruption.
+		read, err := ReadData(ctx, &m.Settings, disk.Identity{ClusterID: id.ClusterID, MemberID: id.MemberID}, store, m.Clock.Now())
+		if err == nil {
 			data = read
-			if err := m.awaitTurn(ctx, data); err != nil {
+			if err := m.awaitDecision(ctx, data); err != nil {
 				return err
 			}
 		}
 	}
 	m.locked(func() {
-		m.releaseDirectory()
+		m.unlockDirectory()
 		m.facts.Data = data
 		m.phase = Started
 		m.decision = Decision{Behind: m.decision.Behind}
@@ -54,7 +55,7 @@ func (m *Member) Admit(ctx context.Context, id Identity, store *sqlstore.Store) 
 // peersOf returns the names of the other members by their peer URLs, from the flags and from the store.
 func (m *Member) peersOf(self archive.ID) map[string]string {
 	names := map[string]string{}
-	for name, urls := range m.founders() {
+	for name, urls := range m.initialMembers() {
 		for _, url := range urls.StringSlice() {
 			if name != m.Cluster.Name {
 				names[url] = name
@@ -71,21 +72,28 @@ func (m *Member) peersOf(self archive.ID) map[string]string {
 	return names
 }
 
-// awaitTurn asks the peers until the decision is not Wait.
-func (m *Member) awaitTurn(ctx context.Context, data *Data) error {
+// awaitDecision asks the peers until the decision is not Wait.
+func (m *Member) awaitDecision(ctx context.Context, data *Data) error {
 	rt, err := m.Transport()
 	if err != nil {
 		return err
 	}
-	me, names := data.Process, m.peersOf(data.MemberID)
-	m.locked(func() { m.facts, m.kept = Facts{Settings: &m.Settings, Data: data}, data.Seen })
-	if m.StoresLog() {
+	me := data.Process
+	names := m.peersOf(data.MemberID)
+	m.locked(func() {
+		m.facts = Facts{Settings: &m.Settings, Data: data}
+		m.savedSeen = data.Seen
+	})
+	if m.ArchivesWAL() {
 		defer m.watchLocation(ctx)()
 	}
 	for pause := askAgain / 16; ; pause = min(2*pause, askAgain) {
 		peers := m.askPeers(ctx, rt, &me, names)
 		var location Location
-		d := m.update(func(f *Facts) { f.Peers, location = peers, f.Location })
+		d := m.update(func(f *Facts) {
+			f.Peers = peers
+			location = f.Location
+		})
 		switch {
 		case ctx.Err() != nil:
 			return ctx.Err()
@@ -103,18 +111,18 @@ func (m *Member) awaitTurn(ctx context.Context, data *Data) error {
 	}
 }
 
-// noteWaiting keeps the clusters that a member waits for. Once, it reads the end of its log: the reason shows the last
+// noteWaiting saves the clusters that a member waits for. Once, it reads the end of its WAL: the reason shows the last
 // write, and "keelsonctl recover" asks for the last term. The caller holds mu.
 func (m *Member) noteWaiting(d Decision) {
 	data := m.facts.Data
-	m.keepRivals(d.Seen)
+	m.saveSeen(d.Seen)
 	data.Seen = d.Seen
 	if d.Brief || data.Term != 0 {
 		return
 	}
 	log, err := disk.Read(m.Dir.WAL, data.Stored.Applied)
 	if err != nil {
-		return // the log itself tells of it when it is opened
+		return // raftlog reports it when it opens the WAL
 	}
 	_, data.Term = log.Last()
 	for _, e := range log.Entries {

@@ -15,67 +15,72 @@ type Facts struct {
 	Settings *Settings
 	// Data is what the directory has. It is nil for a member without data.
 	Data *Data
-	// Peers are the answers to a member with data, and Founders those to one without.
-	Peers    []Process
-	Founders Founders
-	Location Location
+	// Peers are the answers to a member with data, and InitialMembers those to one without.
+	Peers          []Process
+	InitialMembers InitialMembers
+	Location       Location
 }
 
-// Founders is what the members of --initial-cluster say to a member without data.
-type Founders struct {
-	// Runs says that a cluster exists, and Blank that enough founders have no data.
-	Runs, Blank bool
+// InitialMembers is what the members of --initial-cluster say to a member without data.
+type InitialMembers struct {
+	// ClusterRuns says that a cluster exists.
+	ClusterRuns bool
+	// Empty says that enough of them have no data to bootstrap one.
+	Empty bool
 	// Why says what the member waits for.
 	Why string
 }
 
-// Location is the result of the last look at the backup location. It is zero before the first.
+// Location is the result of the last read of the backup location. It is zero before the first.
 type Location struct {
 	Catalog *catalog.Catalog
 	Err     error
 }
+
+// pending says that the first read has neither returned nor timed out.
+func (l Location) pending() bool { return l.Catalog == nil && l.Err == nil }
 
 // Action is what a member does.
 type Action string
 
 // The actions.
 const (
-	Wait    Action = "wait"
-	Found   Action = "found"
-	Join    Action = "join"
-	Restore Action = "restore"
-	Refuse  Action = "refuse"
-	Open    Action = "open"
-	Leave   Action = "leave"
+	Wait      Action = "wait"
+	Bootstrap Action = "found"
+	Join      Action = "join"
+	Restore   Action = "restore"
+	Refuse    Action = "refuse"
+	Open      Action = "open"
+	Leave     Action = "leave"
 )
 
 // Cause says why a member with data waits.
 type Cause int
 
-// The causes. cures.go has their texts.
+// The causes. explain.go has their texts.
 const (
 	NoCause Cause = iota
-	// LocationIsSlow, RivalStarts and RivalElects pass by themselves.
+	// LocationIsSlow, OtherClusterStarts and OtherClusterElects pass by themselves.
 	LocationIsSlow
-	RivalStarts
-	RivalElects
-	// Succeeded: another cluster has served above this one.
-	Succeeded
-	// Overtaken: the directory has never served, and the cluster that it is to replace has gone on.
-	Overtaken
-	// Reuses: the member would give revisions that the backups show to new writes.
-	Reuses
+	OtherClusterStarts
+	OtherClusterElects
+	// HasSuccessor: another cluster has served in place of this one.
+	HasSuccessor
+	// ParentContinued: the directory has never served, and the cluster that it is to replace has continued.
+	ParentContinued
+	// ReusesRevisions: new writes would get revisions that the backups already show.
+	ReusesRevisions
 	// LacksWrites: the backups of its own cluster have later writes.
 	LacksWrites
 )
 
-// Way is one thing that a person can do for a member that waits.
-type Way int
+// Remedy is one thing that an operator can do for a member that waits.
+type Remedy int
 
-// The ways.
+// The remedies.
 const (
 	// StartOthers: start the other members of its cluster.
-	StartOthers Way = iota
+	StartOthers Remedy = iota
 	// JoinOther: move the directory away, and start the member empty.
 	JoinOther
 	// RestoreOne: move all directories away, restore this node alone, and let the others join it.
@@ -90,24 +95,26 @@ type Decision struct {
 	// Reason is set only for a member without data, and Cause only for one with data.
 	Reason
 	Cause Cause
-	// Other is the side that the member waits for, and Ways are what a person can choose from.
-	Other catalog.Side
-	Ways  []Way
-	// WaitsFor is the id of Other, if the backups show that it has taken this cluster's place.
+	// Other is the side that the member waits for, and Remedies are what an operator can choose from.
+	Other    catalog.Side
+	Remedies []Remedy
+	// WaitsFor is the id of Other, if the backups show that it has replaced this cluster.
 	WaitsFor archive.ID
 	// Seen replaces Data.Seen.
 	Seen []catalog.Side
 	// Brief says that the member only waits for an answer that will come in a moment.
 	Brief bool
-	// Objects says that no other founder may found the cluster.
-	Objects bool
-	// Yields says that the member leaves the place to another cluster, and Behind that it lacks stored writes.
-	Yields, Behind bool
+	// Vetoes says that no initial member may bootstrap the cluster.
+	Vetoes bool
+	// Yields says that the member lets another cluster serve in place of its own.
+	Yields bool
+	// Behind says that it lacks archived writes.
+	Behind bool
 }
 
 // Reason says why a member waits or refuses.
 type Reason struct {
-	// What is the message in the log, Why the cause, and Cure what a person should do. Cure may be empty.
+	// What is the message in the server log, Why the cause, and Cure what an operator should do, if anything.
 	What string `json:"what"`
 	Why  string `json:"why,omitempty"`
 	Cure string `json:"cure,omitempty"`
@@ -122,40 +129,54 @@ func Decide(f *Facts) Decision {
 }
 
 func (f *Facts) withoutData() Decision {
+	const waiting = "waiting to found or join the cluster"
 	s := f.Settings
-	l := f.Location
-	d := Decision{Do: Wait, Reason: Reason{What: "waiting to found or join the cluster", Why: f.Founders.Why}}
+	location := f.Location
+	d := Decision{Do: Wait, Reason: Reason{What: waiting, Why: f.InitialMembers.Why}}
 	if !s.AutoJoin {
 		d.What = "waiting until most founders of the cluster run"
 	}
-	guarded := s.guardsFounding()
-	d.Objects = guarded && (l.Catalog == nil || l.Catalog.Trace() != "")
+	if s.needsEmptyLocation() {
+		knownEmpty := location.Catalog != nil && location.Catalog.Trace() == ""
+		d.Vetoes = !knownEmpty
+	}
+
 	switch {
-	case f.Founders.Runs:
+	case f.InitialMembers.ClusterRuns:
 		d.Do = Join
-	case d.Objects && l.Catalog != nil:
+	case d.Vetoes && location.Catalog != nil: // it has backups
+		d.Do = f.withBackupsOnly()
 		d.Reason = Reason{
-			What: "waiting to found or join the cluster", Cure: s.restoreOrFound(),
-			Why: fmt.Sprintf("this member has no data, and its backup location has backups: %s has %s", l.Catalog.Place, l.Catalog.Trace()),
+			What: waiting,
+			Why:  fmt.Sprintf("this member has no data, and its backup location has backups: %s has %s", location.Catalog.Place, location.Catalog.Trace()),
+			Cure: s.restoreOrBootstrap(),
 		}
-		d.Ways = []Way{RestoreOne}
-		if f.Founders.Blank && len(s.founders()) == 1 {
-			d.Do = Refuse
-		}
-		if d.Do == Refuse && s.OnEmpty == OnEmptyRestore {
-			d.Do = Restore
-		}
-	case d.Objects && l.Err != nil:
+		d.Remedies = []Remedy{RestoreOne}
+	case d.Vetoes && location.Err != nil:
 		d.Reason = Reason{
-			What: "waiting to found or join the cluster", Why: fmt.Sprint("the backup location must show that this cluster is new: ", l.Err),
+			What: waiting,
+			Why:  fmt.Sprint("the backup location must show that this cluster is new: ", location.Err),
 			Cure: "Make the backup location readable, or create its bucket. If the cluster is new for sure, start once with --snapshot-on-empty-start=found",
 		}
-	case !f.Founders.Blank:
-	case d.Objects:
+	case !f.InitialMembers.Empty:
+		// The member waits for the other initial members.
+	case d.Vetoes:
 		d.Why = "the backup location has not answered yet"
 		d.Brief = true
 	default:
-		d.Do = Found
+		d.Do = Bootstrap
 	}
 	return d
+}
+
+// withBackupsOnly decides for a member that has backups, but neither data nor a cluster to join.
+func (f *Facts) withBackupsOnly() Action {
+	// Another member may still come back with its data.
+	if !f.InitialMembers.Empty || len(f.Settings.initialMembers()) != 1 {
+		return Wait
+	}
+	if f.Settings.OnEmpty == OnEmptyRestore {
+		return Restore
+	}
+	return Refuse
 }

@@ -34,7 +34,7 @@ type backup struct {
 	cause               archive.Cause // if it has taken over from the timeline 1
 }
 
-// locationWith looks at a folder that has some backups.
+// locationWith reads a directory that has some backups.
 func locationWith(t *testing.T, backups ...backup) Location {
 	dir := t.TempDir()
 	for _, b := range backups {
@@ -59,7 +59,7 @@ func locationWith(t *testing.T, backups ...backup) Location {
 			t.Fatal(err)
 		}
 	}
-	c, err := Look(t.Context(), clockwork.NewRealClock(), archive.Location{Dir: dir}, new(timeline.Surveyor))
+	c, err := ReadLocation(t.Context(), clockwork.NewRealClock(), archive.Location{Dir: dir}, new(timeline.Surveyor))
 	if err != nil || len(c.Timelines) != len(backups) {
 		t.Fatalf("the location has %+v: %v", c, err)
 	}
@@ -73,7 +73,7 @@ type row struct {
 	says   string
 }
 
-// checkRows starts each row from the facts of the first of three members that store their log.
+// checkRows starts each row from the facts of the first of three members that archive their WAL.
 func checkRows(t *testing.T, base func(f *Facts), rows map[string]row) {
 	for name, r := range rows {
 		f := &Facts{Settings: &Settings{
@@ -96,36 +96,41 @@ func TestWithoutData(t *testing.T) {
 	empty := locationWith(t)
 	full := locationWith(t, production)
 	down := Location{Err: errors.New("no such bucket")}
+	at := func(l Location) func(*Facts) { return func(f *Facts) { f.Location = l } }
+	answer := func(initial InitialMembers) func(*Facts) { return func(f *Facts) { f.InitialMembers = initial } }
+	onEmpty := func(mode string) func(*Facts) { return func(f *Facts) { f.Settings.OnEmpty = mode } }
+	noAutoJoin := func(f *Facts) { f.Settings.AutoJoin = false }
+	noArchiving := func(f *Facts) { f.Settings.LogInterval = 0 }
 	alone := func(f *Facts, mode string) {
 		f.Location = full
 		f.Settings.Cluster.Members = "a=http://a:1"
 		f.Settings.OnEmpty = mode
 	}
-	checkRows(t, func(f *Facts) { f.Founders, f.Location = Founders{Blank: true}, empty }, map[string]row{
-		"all is empty":            {func(*Facts) {}, Found, ""},
-		"backups without a key":   {func(f *Facts) { f.Location = locationWith(t, backup{id: 1, cluster: 1, index: 5, revision: 1}) }, Found, ""},
-		"a cluster runs":          {func(f *Facts) { f.Founders, f.Location = Founders{Runs: true}, full }, Join, ""},
+	checkRows(t, both(answer(InitialMembers{Empty: true}), at(empty)), map[string]row{
+		"all is empty":            {func(*Facts) {}, Bootstrap, ""},
+		"backups without a key":   {func(f *Facts) { f.Location = locationWith(t, backup{id: 1, cluster: 1, index: 5, revision: 1}) }, Bootstrap, ""},
+		"a cluster runs":          {both(answer(InitialMembers{ClusterRuns: true}), at(full)), Join, ""},
 		"backups of other names":  {func(f *Facts) { f.Location = full }, Wait, "restore /backups --name a --initial-advertise-peer-urls http://a:1 --data-dir '/my data' --at latest --alone"},
-		"backups, no --auto-join": {func(f *Facts) { f.Location, f.Settings.AutoJoin = full, false }, Wait, "etcdctl member add"},
-		"backups, nobody answers": {func(f *Facts) { f.Founders, f.Location = Founders{}, full }, Wait, "has backups"},
-		"an only founder":         {func(f *Facts) { alone(f, OnEmptyAuto) }, Refuse, "keelsonctl snapshot restore"},
+		"backups, no --auto-join": {both(at(full), noAutoJoin), Wait, "etcdctl member add"},
+		"backups, nobody answers": {both(answer(InitialMembers{}), at(full)), Wait, "has backups"},
+		"an only initial member":  {func(f *Facts) { alone(f, OnEmptyAuto) }, Refuse, "keelsonctl snapshot restore"},
 		"one that restores":       {func(f *Facts) { alone(f, OnEmptyRestore) }, Restore, ""},
-		"one that founds":         {func(f *Facts) { alone(f, OnEmptyFound) }, Found, ""},
-		"three that restore":      {func(f *Facts) { f.Location, f.Settings.OnEmpty = full, OnEmptyRestore }, Wait, "has backups"},
+		"one that bootstraps":     {func(f *Facts) { alone(f, OnEmptyFound) }, Bootstrap, ""},
+		"three that restore":      {both(at(full), onEmpty(OnEmptyRestore)), Wait, "has backups"},
 		"an error":                {func(f *Facts) { f.Location = down }, Wait, "no such bucket"},
 		"no answer yet":           {func(f *Facts) { f.Location = Location{} }, Wait, "has not answered"},
-		"a founder is silent":     {func(f *Facts) { f.Founders = Founders{Why: "b is silent"} }, Wait, "b is silent"},
-		"no stored log":           {func(f *Facts) { f.Location, f.Settings.LogInterval = full, 0 }, Found, ""},
-		"no log, but refuse":      {func(f *Facts) { f.Location, f.Settings.LogInterval, f.Settings.OnEmpty = down, 0, "refuse" }, Wait, ""},
+		"another one is silent":   {func(f *Facts) { f.InitialMembers = InitialMembers{Why: "b is silent"} }, Wait, "b is silent"},
+		"no WAL archive":          {both(at(full), noArchiving), Bootstrap, ""},
+		"no archive, but refuse":  {both(at(down), both(noArchiving, onEmpty("refuse"))), Wait, ""},
 	})
 }
 
 // TestEmptyMemberGivesNothingUp has a member that has lost its disk while the others are down. They may have writes
 // that are in no backup.
 func TestEmptyMemberGivesNothingUp(t *testing.T) {
-	cure := Decide(&Facts{Settings: &searchSettings, Location: locationWith(t, production)}).Cure
-	if !strings.HasPrefix(cure, "If other members have their data, start them") || strings.Contains(cure, " away") {
-		t.Errorf("the cure is: %s", cure)
+	advice := Decide(&Facts{Settings: &searchSettings, Location: locationWith(t, production)}).Cure
+	if !strings.HasPrefix(advice, "If other members have their data, start them") || strings.Contains(advice, " away") {
+		t.Errorf("the advice is: %s", advice)
 	}
 }
 
@@ -134,15 +139,16 @@ var three = map[archive.ID]string{1: "a", 2: "b", 3: "c"}
 // withProduction makes the facts those of a member of production that stopped in minute 20.
 func withProduction(l Location) func(*Facts) {
 	return func(f *Facts) {
-		f.Location, f.Data = l, &Data{
+		f.Location = l
+		f.Data = &Data{
 			Process: Process{Name: "a", ClusterID: 1, MemberID: 1, Voters: 3, Revision: 50, Index: 100, Members: three, Written: atMinute(20)},
 			Stored:  &catalog.Member{ClusterID: 1, ID: 1, Timeline: 1, Index: 100, Applied: 100, Revision: 50},
 		}
 	}
 }
 
-// rival adds the answer of a successor that serves.
-func rival(change func(*Process), others ...Process) func(*Facts) {
+// successor adds the answer of a successor that serves.
+func successor(change func(*Process), others ...Process) func(*Facts) {
 	return func(f *Facts) {
 		p := Process{Name: "b", listedAs: "b", ClusterID: 2, MemberID: 2, Phase: Started, Voters: 3, Serves: true, Revision: 1e9, Since: atMinute(30), Made: true}
 		change(&p)
@@ -151,6 +157,23 @@ func rival(change func(*Process), others ...Process) func(*Facts) {
 }
 
 func same(*Process) {}
+
+// hasRemovedFirst makes a peer a member of production that has removed the member 1.
+func hasRemovedFirst(peer archive.ID) func(*Process) {
+	return func(p *Process) {
+		p.ClusterID = 1
+		p.MemberID = peer
+		p.Removed = []archive.ID{1}
+	}
+}
+
+func leaderless(phase Phase, voters int) func(*Process) {
+	return func(p *Process) {
+		p.Serves = false
+		p.Phase = phase
+		p.Voters = voters
+	}
+}
 
 // both applies two changes.
 func both(first, second func(*Facts)) func(*Facts) {
@@ -169,10 +192,28 @@ func servedUntil(minute int) func(*Facts) {
 }
 
 func TestAmongPeers(t *testing.T) {
-	colleague := Process{ClusterID: 1, MemberID: 2, Phase: Started, Voters: 3, Serves: true}
-	recovered := func(p *Process) { p.ClusterID, p.Recovery, p.Removed = 1, 7, []archive.ID{1, 3} }
+	ownPeer := Process{ClusterID: 1, MemberID: 2, Phase: Started, Voters: 3, Serves: true}
+	recovered := func(p *Process) {
+		p.ClusterID = 1
+		p.Recovery = 7
+		p.Removed = []archive.ID{1, 3}
+	}
 	unserved := func(phase Phase, voters int) func(*Process) {
-		return func(p *Process) { p.Serves, p.Unserved, p.Phase, p.Voters = false, true, phase, voters }
+		return func(p *Process) {
+			p.Serves = false
+			p.Unserved = true
+			p.Phase = phase
+			p.Voters = voters
+		}
+	}
+	etcd := func(p *Process) {
+		p.Serves = false
+		p.Revision = 0
+		p.Voters = 1
+	}
+	unrelated := func(p *Process) {
+		p.Name = "x"
+		p.Made = false
 	}
 	older := func(since time.Time) func(*Process) {
 		return func(p *Process) {
@@ -185,36 +226,36 @@ func TestAmongPeers(t *testing.T) {
 	}
 	checkRows(t, withProduction(locationWith(t, production)), map[string]row{
 		"nobody answers":               {func(*Facts) {}, Open, ""},
-		"a successor":                  {rival(same), Wait, "recover /backups --data-dir '/my data' --lose-stored-writes"},
-		"its own side is shown":        {rival(same), Wait, "the cluster 1 of a, b, c, up to rev:50 (" + catalog.ShowTime(atMinute(20))},
-		"one without a leader":         {rival(func(p *Process) { p.Serves = false }), Wait, "has taken the place"},
+		"a successor":                  {successor(same), Wait, "recover /backups --data-dir '/my data' --lose-stored-writes"},
+		"its own side is shown":        {successor(same), Wait, "the cluster 1 of a, b, c, up to rev:50 (" + catalog.ShowTime(atMinute(20))},
+		"one without a leader":         {successor(func(p *Process) { p.Serves = false }), Wait, "has taken the place"},
 		"one that was seen":            {func(f *Facts) { f.Data.Seen = []catalog.Side{{ID: 2, Revision: 1e9, Succeeds: true}} }, Wait, "no longer answers"},
-		"an etcd":                      {rival(func(p *Process) { p.Serves, p.Revision, p.Voters = false, 0, 1 }), Wait, "has taken the place"},
-		"an overruled one":             {both(rival(same), overruled("2")), Open, ""},
-		"another one is overruled":     {both(rival(same), overruled("3")), Wait, ""},
-		"its own cluster serves":       {rival(same, colleague), Open, ""},
-		"it has gone on":               {both(rival(same), recorded(2)), Open, ""},
-		"beyond the end that it tells": {rival(func(p *Process) { p.Ends = map[archive.ID]uint64{1: 99} }), Open, ""},
-		"up to that end":               {rival(func(p *Process) { p.Ends = map[archive.ID]uint64{1: 100} }), Wait, "has taken the place"},
-		"beside another one":           {both(rival(same), recorded(3)), Wait, ""},
-		"a colleague knows that":       {rival(same, Process{ClusterID: 1, MemberID: 3, Beside: []archive.ID{2}}), Open, ""},
-		"an older release knows that":  {both(rival(same), servedUntil(40)), Open, ""},
-		"an older release has stopped": {both(rival(same), servedUntil(20)), Wait, ""},
-		"a predecessor that serves":    {rival(func(p *Process) { p.Revision = 40 }), Open, ""},
-		"a clone":                      {rival(func(p *Process) { p.ClusterID = p.ClusterID.AsClone() }), Open, ""},
-		"a stranger":                   {rival(func(p *Process) { p.Name, p.Made = "x", false }), Open, ""},
-		"a restore that waits":         {rival(unserved(Waiting, 1)), Open, ""},
-		"a restore without a quorum":   {rival(unserved(Started, 3)), Open, ""},
-		"a restore with a quorum":      {rival(unserved(Started, 1)), Wait, "about to serve"},
-		"an earlier one with a quorum": {rival(func(p *Process) { unserved(Started, 1)(p); p.Revision = 40 }), Open, ""},
-		"a recovered member":           {rival(recovered), Wait, "has taken the place"},
-		"one beside which it went on":  {both(rival(recovered), recorded(7)), Open, ""},
-		"one that waits":               {rival(func(p *Process) { recovered(p); unserved(Waiting, 1)(p) }), Open, ""},
-		"a restore of 0.2.0 waits":     {rival(older(time.Time{})), Open, ""},
-		"a recovery of 0.2.0 waits":    {rival(func(p *Process) { recovered(p); older(time.Time{})(p) }), Open, ""},
-		"one of 0.2.0 has served":      {rival(older(atMinute(30))), Wait, "has taken the place"},
-		"its quorum has removed it":    {rival(func(p *Process) { p.ClusterID, p.Removed = 1, []archive.ID{1} }), Leave, ""},
-		"a single peer says so":        {rival(func(p *Process) { p.ClusterID, p.MemberID, p.Removed = 1, 3, []archive.ID{1} }, colleague), Open, ""},
+		"an etcd":                      {successor(etcd), Wait, "has taken the place"},
+		"an overruled one":             {both(successor(same), overruled("2")), Open, ""},
+		"another one is overruled":     {both(successor(same), overruled("3")), Wait, ""},
+		"its own cluster serves":       {successor(same, ownPeer), Open, ""},
+		"it has gone on":               {both(successor(same), recorded(2)), Open, ""},
+		"beyond the end that it tells": {successor(func(p *Process) { p.Ends = map[archive.ID]uint64{1: 99} }), Open, ""},
+		"up to that end":               {successor(func(p *Process) { p.Ends = map[archive.ID]uint64{1: 100} }), Wait, "has taken the place"},
+		"beside another one":           {both(successor(same), recorded(3)), Wait, ""},
+		"its own peer knows that":      {successor(same, Process{ClusterID: 1, MemberID: 3, Beside: []archive.ID{2}}), Open, ""},
+		"an older release knows that":  {both(successor(same), servedUntil(40)), Open, ""},
+		"an older release has stopped": {both(successor(same), servedUntil(20)), Wait, ""},
+		"a predecessor that serves":    {successor(func(p *Process) { p.Revision = 40 }), Open, ""},
+		"a clone":                      {successor(func(p *Process) { p.ClusterID = p.ClusterID.AsClone() }), Open, ""},
+		"an unrelated server":          {successor(unrelated), Open, ""},
+		"a restore that waits":         {successor(unserved(Waiting, 1)), Open, ""},
+		"a restore without a quorum":   {successor(unserved(Started, 3)), Open, ""},
+		"a restore with a quorum":      {successor(unserved(Started, 1)), Wait, "about to serve"},
+		"an earlier one with a quorum": {successor(func(p *Process) { unserved(Started, 1)(p); p.Revision = 40 }), Open, ""},
+		"a recovered member":           {successor(recovered), Wait, "has taken the place"},
+		"one beside which it went on":  {both(successor(recovered), recorded(7)), Open, ""},
+		"one that waits":               {successor(func(p *Process) { recovered(p); unserved(Waiting, 1)(p) }), Open, ""},
+		"a restore of 0.2.0 waits":     {successor(older(time.Time{})), Open, ""},
+		"a recovery of 0.2.0 waits":    {successor(func(p *Process) { recovered(p); older(time.Time{})(p) }), Open, ""},
+		"one of 0.2.0 has served":      {successor(older(atMinute(30))), Wait, "has taken the place"},
+		"its quorum has removed it":    {successor(hasRemovedFirst(2)), Leave, ""},
+		"a single peer says so":        {successor(hasRemovedFirst(3), ownPeer), Open, ""},
 	})
 }
 
@@ -232,7 +273,8 @@ func TestUnserved(t *testing.T) {
 	}
 	byEtcdutl := func(revision int64) func(*Facts) {
 		return func(f *Facts) {
-			f.Data.Made, f.Data.Stored = false, catalog.MemberOf(3, 1, 3, catalog.Stored{Applied: 3, Term: 1, Revision: revision})
+			f.Data.Made = false
+			f.Data.Stored = catalog.MemberOf(3, 1, 3, catalog.Stored{Applied: 3, Term: 1, Revision: revision})
 		}
 	}
 	wentOn := production
@@ -242,10 +284,10 @@ func TestUnserved(t *testing.T) {
 		"its parent has ended":      {func(*Facts) {}, Open, ""},
 		"its parent has gone on":    {idle, Wait, "has run since this directory was made"},
 		"which is overruled":        {both(idle, overruled("1")), Open, ""},
-		"the old cluster serves":    {rival(same), Wait, "still runs"},
-		"an old member is left":     {rival(func(p *Process) { p.Serves = false }), Open, ""},
-		"an old member decides":     {rival(func(p *Process) { p.Serves, p.Phase = false, Deciding }), Wait, "is starting"},
-		"an old one elects itself":  {rival(func(p *Process) { p.Serves, p.Voters = false, 1 }), Wait, "about to serve"},
+		"the old cluster serves":    {successor(same), Wait, "still runs"},
+		"an old member is left":     {successor(func(p *Process) { p.Serves = false }), Open, ""},
+		"an old member decides":     {successor(leaderless(Deciding, 3)), Wait, "is starting"},
+		"an old one elects itself":  {successor(leaderless(Started, 1)), Wait, "about to serve"},
 		"etcdutl without a bump":    {byEtcdutl(40), Wait, "would use revisions again"},
 		"which no flag overrules":   {both(byEtcdutl(40), overruled("1")), Wait, "keelsonctl recover"},
 		"etcdutl with a bump":       {byEtcdutl(1e9), Open, ""},
@@ -260,7 +302,11 @@ func TestBesideLocation(t *testing.T) {
 		}
 	}
 	behind := func(peers ...Process) func(*Facts) {
-		return func(f *Facts) { f.Data.Stored.Index, f.Data.Stored.Revision, f.Peers = 90, 40, peers }
+		return func(f *Facts) {
+			f.Data.Stored.Index = 90
+			f.Data.Stored.Revision = 40
+			f.Peers = peers
+		}
 	}
 	raised := func(f *Facts) { f.Data.Stored.Revision = 1e9 }
 	restored := after(archive.Restored, 2, 1, 30)
@@ -274,15 +320,18 @@ func TestBesideLocation(t *testing.T) {
 		}
 	}
 	t.Chdir("/")
-	relative := func(f *Facts) { f.Settings.Dir, f.Settings.Backups.Dir = datadir.New("data", "wal"), "backups" }
+	relative := func(f *Facts) {
+		f.Settings.Dir = datadir.New("data", "wal")
+		f.Settings.Backups.Dir = "backups"
+	}
 	current := Process{ClusterID: 1, MemberID: 2, Phase: Started}
 	lagging := Process{ClusterID: 1, MemberID: 3, Phase: Started, Behind: true}
 	checkRows(t, withProduction(locationWith(t, production)), map[string]row{
 		"restored":                   {restored, Wait, "'/my data' --timeline 2 --at latest --alone"},
 		"overruled":                  {both(restored, overruled("2")), Wait, "would use revisions again"},
 		"saved beyond its log":       {saved, Wait, "up to rev:1000000003"},
-		"a peer has more":            {both(restored, rival(func(p *Process) { p.Revision += 7 })), Wait, "up to rev:1000000007"},
-		"it had gone on before that": {both(restored, rival(func(p *Process) { p.Ends = map[archive.ID]uint64{1: 99} })), Wait, "has taken the place"},
+		"a peer has more":            {both(restored, successor(func(p *Process) { p.Revision += 7 })), Wait, "up to rev:1000000007"},
+		"it had gone on before that": {both(restored, successor(func(p *Process) { p.Ends = map[archive.ID]uint64{1: 99} })), Wait, "has taken the place"},
 		"relative paths":             {both(restored, relative), Wait, "recover /backups --data-dir /data --wal-dir /wal "},
 		"etcdutl kept the ids":       {anew(5, 1e9), Wait, "has taken the place"},
 		"its peers began anew":       {both(anew(120, 70), func(f *Facts) { f.Peers = []Process{current} }), Open, ""},
@@ -304,15 +353,15 @@ func TestBesideLocation(t *testing.T) {
 }
 
 func TestAfterRefusal(t *testing.T) {
-	recovered := rival(func(p *Process) {
+	recovered := successor(func(p *Process) {
 		p.ClusterID = 1
 		p.Recovery = 7
 		p.Removed = []archive.ID{1, 3}
 		p.Ends = map[archive.ID]uint64{1: production.index}
 	})
-	quorum := rival(func(p *Process) { p.ClusterID, p.Removed = 1, []archive.ID{1} })
+	quorum := successor(hasRemovedFirst(2))
 	serves := func(f *Facts) { f.Data.Serves = true }
-	colleague := func(f *Facts) {
+	ownPeer := func(f *Facts) {
 		f.Peers = append(f.Peers, Process{ClusterID: 1, MemberID: 3, Members: three, Serves: true})
 	}
 	wentOn := production
@@ -323,7 +372,7 @@ func TestAfterRefusal(t *testing.T) {
 		want   Action
 	}{
 		"it has a leader":             {both(recovered, serves), Open},
-		"a colleague has one":         {both(recovered, colleague), Open},
+		"its own peer has one":        {both(recovered, ownPeer), Open},
 		"it has gone on":              {both(recovered, recorded(7)), Open},
 		"its backups show that":       {both(recovered, stored), Open},
 		"beside a forced peer":        {both(quorum, recorded(2)), Open},

@@ -95,8 +95,8 @@ func (*search) partition(w *world, n uint8) bool {
 	return !w.nodes[(n+1)%nodes].cut && !w.nodes[(n+2)%nodes].cut
 }
 
-// found gives a node the directory of a new side. Founders that were restored alike are of one.
-func (w *world) found(n uint8, s side, voters set) {
+// newSide gives a node the directory of a new side. Members that were restored alike are of one.
+func (w *world) newSide(n uint8, s side, voters set) {
 	id := w.made + 1
 	if s.cluster == 0 {
 		s.cluster = id
@@ -135,8 +135,9 @@ func (x *search) restore(w *world, n uint8, voters set, id archive.ID) bool {
 	if voters != 1<<n {
 		s.start = nodes
 	}
-	s.origin, s.base = restored, uint8(c.Highest())+jump
-	w.found(n, s, voters)
+	s.origin = restored
+	s.base = uint8(c.Highest()) + jump
+	w.newSide(n, s, voters)
 	return true
 }
 
@@ -149,9 +150,10 @@ func (x *search) promote(w *world, n uint8) bool {
 	}
 	d := &archive.Descent{Parent: archive.Parent{Timeline: t.ID}, Ends: map[archive.ID]uint64{t.ID: t.End().Index}}
 	s := side{command: x.fault.recorded(d), start: 1}
-	s.origin, s.base = restored, uint8(c.Highest())+jump
+	s.origin = restored
+	s.base = uint8(c.Highest()) + jump
 	w.sides[t.ID].accepted = max(w.sides[t.ID].accepted, w.sides[t.ID].revision)
-	w.found(n, s, 1<<n)
+	w.newSide(n, s, 1<<n)
 	return true
 }
 
@@ -163,7 +165,7 @@ func (*search) etcdutl(w *world, n uint8) bool {
 	s := side{start: 1}
 	s.origin = byEtcdutl
 	s.base = 2
-	w.found(n, s, 1<<n)
+	w.newSide(n, s, 1<<n)
 	return true
 }
 
@@ -193,11 +195,11 @@ func (x *search) recover(w *world, n uint8) bool {
 	s := side{from: me.side, start: me.index + 1}
 	s.origin = recovered
 	s.cluster = w.sides[me.side].cluster
-	s.survivor = n
+	s.recoveredNode = n
 	s.base = max(me.revision, seen, uint8(backups.Highest())) + jump
 	s.command = x.fault.recorded(restore.Recovery(m, backups, uint64(s.start), datadir.Continued{Last: int64(me.revision), Revision: int64(s.base)}))
 	w.sides[me.side].accepted = max(w.sides[me.side].accepted, me.revision)
-	w.found(n, s, 1<<n)
+	w.newSide(n, s, 1<<n)
 	return true
 }
 
@@ -210,29 +212,29 @@ func (x *search) overrule(w *world, n uint8) bool {
 	return d.Yields && w.stop(n) && w.start(n)
 }
 
-func following(way Way) func(*search, *world, uint8) bool {
-	return func(x *search, w *world, n uint8) bool { return w.made < eventSides && x.follow(w, n, way) }
+func following(remedy Remedy) func(*search, *world, uint8) bool {
+	return func(x *search, w *world, n uint8) bool { return w.made < eventSides && x.follow(w, n, remedy) }
 }
 
-// follow does what the text of a way says, if a member offers it. The operator reaches all nodes.
-func (x *search) follow(w *world, n uint8, way Way) bool {
+// follow does what the text of a remedy says, if a member offers it. The operator reaches all nodes.
+func (x *search) follow(w *world, n uint8, remedy Remedy) bool {
 	me := &w.nodes[n]
 	var d Decision
 	switch {
 	case me.running == waiting:
 		d = Decide(x.facts(w, n))
 	case me.running == started && !me.led: // doctor says that the quorum is lost
-		d.Ways = []Way{RecoverThis}
+		d.Remedies = []Remedy{RecoverThis}
 	}
-	if !slices.Contains(d.Ways, way) {
+	if !slices.Contains(d.Remedies, remedy) {
 		return false
 	}
-	if way == JoinOther {
+	if remedy == JoinOther {
 		return w.rejoin(n)
 	}
 	w.all((*world).stop)
-	done := way == RecoverThis && x.recover(w, n)
-	if way == RestoreOne {
+	done := remedy == RecoverThis && x.recover(w, n)
+	if remedy == RestoreOne {
 		id := d.Other.Timeline
 		if heads := x.location(w).Heads(); id == 0 && len(heads) > 1 { // the refusal of "latest" lists them
 			id = heads[0].ID
@@ -240,7 +242,7 @@ func (x *search) follow(w *world, n uint8, way Way) bool {
 		done = x.restore(w, n, 1<<n, id)
 	}
 	if !done && w.reaches(n) {
-		x.fail("the command of the way %d does nothing at %s", way, names[n])
+		x.fail("the command of the remedy %d does nothing at %s", remedy, names[n])
 	}
 	for other := range uint8(nodes) {
 		if other != n {
@@ -250,7 +252,7 @@ func (x *search) follow(w *world, n uint8, way Way) bool {
 	return done && w.start(n)
 }
 
-// choose does what the alert says: it stops the other sides, and drops their logs.
+// choose does what the alert says: it stops the other sides, and drops their WAL archives.
 func (x *search) choose(w *world, kept uint8) bool {
 	c := x.location(w)
 	heads := c.Heads()
@@ -339,7 +341,10 @@ func (x *search) refuse(w *world, n uint8) {
 	}
 }
 
-func (n *node) forget() { n.seen, n.successors = [maxSides]uint8{}, 0 }
+func (n *node) forget() {
+	n.seen = [maxSides]uint8{}
+	n.successors = 0
+}
 
 // isRefused says whether a recovered peer refuses the messages of a node.
 func (x *search) isRefused(w *world, n uint8) bool {
@@ -414,7 +419,7 @@ func count(s set) (n int) {
 	return n
 }
 
-// record makes a leader record its successors, and store its log.
+// record makes a leader record its successors, and archive its WAL.
 func (x *search) record(w *world, n uint8, r *replica) {
 	id := w.nodes[n].side
 	s := &w.sides[id]
@@ -428,7 +433,7 @@ func (x *search) record(w *world, n uint8, r *replica) {
 		me := w.process(n)
 		m := w.member(n)
 		m.Unserved = false
-		for _, other := range me.replacing(peers, m) {
+		for _, other := range me.blockingClusters(peers, m) {
 			if !r.beside.has(sideOf(other.ID)) {
 				beside(sideOf(other.ID))
 			}
@@ -456,7 +461,8 @@ func (x *search) record(w *world, n uint8, r *replica) {
 
 func (x *search) beginTimeline(w *world, n uint8, r *replica) {
 	id := w.nodes[n].side
-	s, c := &w.sides[id], x.location(w)
+	s := &w.sides[id]
+	c := x.location(w)
 	d := s.command.descent(id, &s.stored)
 	overruled := archive.ID(w.nodes[n].overruled)
 	if given := &w.sides[sideOf(overruled)]; overruled != 0 {
@@ -465,7 +471,9 @@ func (x *search) beginTimeline(w *world, n uint8, r *replica) {
 	c.Begin(d, catalog.Overruled{overruled.String()})
 	r.index = r.index + 1
 	r.named = true
-	s.begun, s.first, s.order = recordOf(d), r.index, uint8(len(c.Timelines))
+	s.begun = recordOf(d)
+	s.first = r.index
+	s.order = uint8(len(c.Timelines))
 }
 
 func (w *world) String() string {

@@ -15,16 +15,16 @@ import (
 	"keelson.io/keelson/etcdapi/autojoin"
 )
 
-// A member with --auto-join that finds damage, at its start or later, closes everything and executes its program again.
-// It keeps its process id, so a supervisor sees no failure. The new program learns of the damage from a variable,
-// because a start does not read every page. Nothing on disk says so: a member that waits in vain for a quorum tries its
-// files again when a person restarts it.
+// A member with --auto-join that finds corruption, at its start or later, closes everything and executes its program
+// again. It keeps its process id, so a supervisor sees no failure. The new program learns of the corruption from an
+// environment variable, because a start does not read every page. Nothing on disk says so: a member that waits in vain
+// for a quorum tries its files again when an operator restarts it.
 const damageVariable = "_KEELSON_DAMAGE"
 
-// maxDamageText keeps the variable far below the system's limit.
+// maxDamageText keeps the environment variable far below the system's limit.
 const maxDamageText = 2000
 
-// DamageError is damage that the next program is to heal.
+// DamageError is corruption that the next program is to heal, by joining the cluster anew.
 type DamageError struct{ Err error }
 
 // Error implements error.
@@ -45,14 +45,15 @@ func (e DamageError) Execute(args []string) error {
 	return fmt.Errorf("%w\ncannot start again to join anew: %w", e.Err, err)
 }
 
-// Heals says whether the error with which a member ends is to become a DamageError. If the new files are damaged too
+// Heals says whether the error with which a member ends is to become a DamageError. If the new files are corrupt too
 // before they have served, the process ends, so that its supervisor's pauses slow down the copies.
 func (m *Member) Heals(err error) bool {
-	return m.AutoJoin && !m.healing.Load() && !m.ForceNewCluster && datadir.IsDamage(err)
+	mayRejoin := m.AutoJoin && !m.ForceNewCluster
+	return mayRejoin && !m.healing.Load() && datadir.IsDamage(err)
 }
 
-// AwaitLeave waits for damage with which the node could go on. It returns that as soon as the cluster can do without
-// this member. It returns nil when ctx ends, and at once without --auto-join.
+// AwaitLeave waits for corruption with which the node could go on. It returns that as soon as the cluster can do
+// without this member. It returns nil when ctx ends, and at once without --auto-join.
 func (m *Member) AwaitLeave(ctx context.Context, server *etcdapi.Server, found <-chan error) (damage error) {
 	if !m.AutoJoin {
 		return nil
@@ -69,7 +70,7 @@ func (m *Member) AwaitLeave(ctx context.Context, server *etcdapi.Server, found <
 		if step.Do == autojoin.Done {
 			return damage
 		}
-		m.say("the store is damaged; waiting to stop and join anew", step.Why)
+		m.reportRunning("the store is damaged; waiting to stop and join anew", step.Why)
 		if m.sleep(ctx, askAgain) != nil {
 			return nil
 		}

@@ -18,31 +18,33 @@ import (
 	"keelson.io/keelson/sqlstore/archive/timeline"
 )
 
-// Identity has the ids of this member and its cluster, and says how the log begins.
+// Identity has the ids of this member and its cluster, and says how the WAL begins.
 type Identity struct {
 	bootstrap.Identity
 	// Joins says that the member joins a cluster that runs. Remotes are the other members of that cluster.
 	Joins   bool
 	Remotes []bootstrap.Remote
-	// HasLog says that the member had a log before this start.
+	// HasLog says that the member had a WAL before this start.
 	HasLog bool
 }
 
 // errRestore says that the member is to restore itself.
 var errRestore = errors.New("the member restores itself")
 
-// Identify returns when the member knows its ids. A member that has a log takes them from there. One without data waits
-// until it may found or join its cluster, and writes no file meanwhile, so it asks again after a restart.
+// Identify returns when the member knows its ids. A member that has a WAL takes them from there. One without data waits
+// until it may bootstrap or join its cluster, and writes no file meanwhile, so it asks again after a restart.
 func (m *Member) Identify(ctx context.Context) (Identity, error) {
 	id, err := m.identify(ctx)
-	if !errors.Is(err, errRestore) && (err == nil || !m.restoreWasKilled()) {
-		if err != nil {
-			m.leaveDirectory()
-		}
+	if err == nil {
+		return id, nil
+	}
+	restores := errors.Is(err, errRestore) || m.restoreWasKilled()
+	if !restores {
+		m.removeEmptyDirectory()
 		return id, err
 	}
 	m.locked(func() {
-		m.releaseDirectory()
+		m.unlockDirectory()
 		m.phase = Waiting
 		m.decision.Reason = Reason{What: "restoring the backups", Why: "this member has no data"}
 		m.answer = autojoin.Answer{State: autojoin.Starting}
@@ -51,7 +53,10 @@ func (m *Member) Identify(ctx context.Context) (Identity, error) {
 	if err := m.restore(ctx); err != nil {
 		return id, err
 	}
-	m.locked(func() { m.phase, m.decision = Deciding, Decision{} })
+	m.locked(func() {
+		m.phase = Deciding
+		m.decision = Decision{}
+	})
 	return m.identify(ctx)
 }
 
@@ -60,13 +65,13 @@ func (m *Member) identify(ctx context.Context) (id Identity, err error) {
 		if err := m.Dir.FinishMove(); err != nil {
 			return id, err
 		}
-		m.warnOfCopies()
+		m.warnOfMovedFiles()
 	}
 	if err := m.Dir.CheckCreated(); err != nil {
 		return id, err
 	}
 	if m.damage != "" {
-		return m.seek(ctx)
+		return m.identifyByAutoJoin(ctx)
 	}
 	known, found, err := disk.ReadIdentity(m.Dir.WAL)
 	switch {
@@ -79,7 +84,7 @@ func (m *Member) identify(ctx context.Context) (id Identity, err error) {
 		if err := m.Dir.CheckEmpty(ctx, m.Clock, m.Logger); err != nil {
 			return id, err
 		}
-		return m.seek(ctx)
+		return m.identifyByAutoJoin(ctx)
 	}
 	if err := m.Dir.CheckNew(); err != nil {
 		return id, err
@@ -87,16 +92,17 @@ func (m *Member) identify(ctx context.Context) (id Identity, err error) {
 	if m.ForceNewCluster {
 		return id, fmt.Errorf("--force-new-cluster needs the data of a member; %s holds none", m.Dir.Data)
 	}
-	return m.asFlagsSay(ctx)
+	return m.identifyByFlags(ctx)
 }
 
 // startAs tells the other members how this one starts.
 func (m *Member) startAs(how string) { m.locked(func() { m.header = how }) }
 
-// guardFounding makes the member object until it has seen that its location is empty, if its settings say so.
-func (m *Member) guardFounding(ctx context.Context) (stop func()) {
+// guardBootstrap makes the member veto a bootstrap until it has seen that its backup location is empty, if its settings
+// say so.
+func (m *Member) guardBootstrap(ctx context.Context) (stop func()) {
 	m.update(func(*Facts) {})
-	if !m.guardsFounding() {
+	if !m.needsEmptyLocation() {
 		return func() {}
 	}
 	return m.watchLocation(ctx)
@@ -114,15 +120,16 @@ func (d Decision) failure() error {
 	}
 }
 
-// warnLimit bounds a look at the location that can only lead to a warning.
+// warnLimit bounds a read of the backup location that can only lead to a warning.
 const warnLimit = 2 * time.Second
 
-// warnOfBackups is for a founder that needs no proof of an empty location.
+// warnOfBackups is for a member that bootstraps without proof of an empty backup location.
 func (m *Member) warnOfBackups(ctx context.Context) {
-	if m.Backups == nil || m.guardsFounding() {
+	if m.Backups == nil || m.needsEmptyLocation() {
 		return
 	}
-	if c, err := m.look(ctx, warnLimit, new(timeline.Surveyor)); err == nil && c.Trace() != "" {
+	c, err := m.readLocation(ctx, warnLimit, new(timeline.Surveyor))
+	if err == nil && c.Trace() != "" {
 		m.Logger.Warn("founding an empty cluster, although its backup location has backups; if that is a mistake, stop the API servers and restore: see docs/restore.md",
 			zap.Stringer("place", c.Place), zap.String("has", c.Trace()))
 	}

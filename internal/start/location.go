@@ -17,14 +17,17 @@ import (
 )
 
 const (
-	// lookLimit is how long a member with data waits for its location. A look itself may take lookTimeout.
-	lookLimit, lookTimeout = 5 * time.Second, 30 * time.Second
-	// The pause between two looks doubles from the first value to the second: a member may wait for weeks.
-	minLookPause, maxLookPause = 500 * time.Millisecond, 10 * time.Second
+	// maxLocationWait is how long a member with data waits for its backup location.
+	maxLocationWait = 5 * time.Second
+	// readTimeout bounds one read of the location.
+	readTimeout = 30 * time.Second
+	// The pause between two reads doubles from the first value to the second: a member may wait for weeks.
+	minReadPause = 500 * time.Millisecond
+	maxReadPause = 10 * time.Second
 )
 
-// Look reads what a decision needs of the backup location. It lists all of it only to prove that it is empty.
-func Look(ctx context.Context, clock clockwork.Clock, location archive.Location, surveyor *timeline.Surveyor) (*catalog.Catalog, error) {
+// ReadLocation reads what a decision needs of the backup location. It lists all of it only to prove that it is empty.
+func ReadLocation(ctx context.Context, clock clockwork.Clock, location archive.Location, surveyor *timeline.Surveyor) (*catalog.Catalog, error) {
 	place, err := location.OpenContext(ctx, clock)
 	if err != nil {
 		return nil, err
@@ -42,8 +45,9 @@ func Look(ctx context.Context, clock clockwork.Clock, location archive.Location,
 	return catalog.Read(ctx, place, clock.Now())
 }
 
-// lookWhole is Look with the whole log, and so with the ends of the timelines that have been succeeded.
-func (m *Member) lookWhole(ctx context.Context, surveyor *timeline.Surveyor) (*catalog.Catalog, error) {
+// readWholeLocation is ReadLocation with the whole WAL archive, and so with the ends of the timelines that have been
+// succeeded.
+func (m *Member) readWholeLocation(ctx context.Context, surveyor *timeline.Surveyor) (*catalog.Catalog, error) {
 	place, err := m.Backups.OpenContext(ctx, m.Clock)
 	if err != nil {
 		return nil, err
@@ -57,27 +61,39 @@ func (m *Member) lookWhole(ctx context.Context, surveyor *timeline.Surveyor) (*c
 	return c, nil
 }
 
-// look is Look within a time.
-func (m *Member) look(ctx context.Context, limit time.Duration, surveyor *timeline.Surveyor) (*catalog.Catalog, error) {
+// readLocation reads as much of the backup location as the member needs, within a time limit.
+func (m *Member) readLocation(ctx context.Context, limit time.Duration, surveyor *timeline.Surveyor) (*catalog.Catalog, error) {
 	return fsutil.Within(ctx, m.Clock, limit, func(ctx context.Context) (*catalog.Catalog, error) {
-		// A member that waits shows its writes that are in no backup. One that has gone on may have been dropped since.
-		var whole bool
-		m.locked(func() { whole = m.facts.Data != nil && (m.phase == Waiting || len(m.facts.Data.Beside) > 0) })
-		if whole {
-			return m.lookWhole(ctx, surveyor)
+		if m.needsWholeArchive() {
+			return m.readWholeLocation(ctx, surveyor)
 		}
-		return Look(ctx, m.Clock, *m.Backups, surveyor)
+		return ReadLocation(ctx, m.Clock, *m.Backups, surveyor)
 	})
+}
+
+// needsWholeArchive says whether the recent part of the WAL archive is not enough.
+func (m *Member) needsWholeArchive() bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.facts.Data == nil {
+		return false
+	}
+	// A member that waits shows its writes that are in no backup.
+	if m.phase == Waiting {
+		return true
+	}
+	// If its cluster has continued beside another one, an operator may have dropped its timeline since.
+	return len(m.facts.Data.Beside) > 0
 }
 
 // watchLocation keeps Facts.Location up to date until stop is called. A member with data keeps what it has seen while
 // the location is down.
 func (m *Member) watchLocation(ctx context.Context) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
-	slow := m.Clock.AfterFunc(lookLimit, func() {
+	slow := m.Clock.AfterFunc(maxLocationWait, func() {
 		m.update(func(f *Facts) {
-			if ctx.Err() == nil && f.Location.Catalog == nil && f.Location.Err == nil {
-				f.Location.Err = fmt.Errorf("no answer within %s", lookLimit)
+			if ctx.Err() == nil && f.Location.pending() {
+				f.Location.Err = fmt.Errorf("no answer within %s", maxLocationWait)
 			}
 		})
 	})
@@ -85,13 +101,13 @@ func (m *Member) watchLocation(ctx context.Context) (stop func()) {
 	go func() {
 		defer close(ended)
 		surveyor := new(timeline.Surveyor)
-		for pause := minLookPause; ; pause = min(2*pause, maxLookPause) {
-			c, err := m.look(ctx, lookTimeout, surveyor)
+		for pause := minReadPause; ; pause = min(2*pause, maxReadPause) {
+			c, err := m.readLocation(ctx, readTimeout, surveyor)
 			if ctx.Err() != nil {
 				return
 			}
 			if err != nil {
-				surveyor = new(timeline.Surveyor) // a look that hangs may still use it
+				surveyor = new(timeline.Surveyor) // a read that hangs may still use it
 			}
 			m.update(func(f *Facts) {
 				if err == nil || f.Data == nil || f.Location.Catalog == nil {

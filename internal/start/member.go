@@ -30,7 +30,7 @@ import (
 const (
 	// askAgain is the time between two rounds of questions.
 	askAgain = 250 * time.Millisecond
-	// reportEvery is the time between two lines of the log that have the same reason.
+	// reportEvery is the time between two lines of the server log that have the same reason.
 	reportEvery = 10 * time.Second
 )
 
@@ -46,7 +46,8 @@ type Options struct {
 	Reachable bool
 	// History is for a member that restores itself.
 	History *past.Retention
-	// Discover returns the founders of a new cluster. Secure makes the peer port ready for TLS, and may write files.
+	// Discover returns the initial members of a new cluster. Secure makes the peer port ready for TLS, and may write
+	// files.
 	Discover func(context.Context) (bootstrap.InitialCluster, error)
 	Secure   func() error
 	// Transport connects with peers. Each round of questions ends within AskTimeout.
@@ -73,23 +74,24 @@ type Member struct {
 	calls   chan http.Header  // of requests during the start; dropped if nobody receives
 	search  atomic.Pointer[bootstrap.Search]
 	damage  string      // why the directory can't be used, if that is known
-	healing atomic.Bool // the process began with damage, and has not served since
+	healing atomic.Bool // the process began with corrupt files, and has not served since
 
-	mu       sync.Mutex
-	facts    Facts
-	decision Decision
-	phase    Phase
-	header   string          // for peerapi.StartHeader; empty: unknown, or the member joins a cluster
-	answer   autojoin.Answer // until the node is open
-	store    *sqlstore.Store // nil until Admit
-	log      *raftlog.Log    // nil until Attend
-	hold     *os.File        // the lock of a member that waits
-	madeDir  bool            // for that lock
-	kept     []catalog.Side  // in the file of Data.Seen
-	keptAt   time.Time
+	mu          sync.Mutex
+	facts       Facts
+	decision    Decision
+	phase       Phase
+	header      string          // for peerapi.StartHeader; empty: unknown, or the member joins a cluster
+	answer      autojoin.Answer // until the node is open
+	store       *sqlstore.Store // nil until Admit
+	log         *raftlog.Log    // nil until Attend
+	dirLock     *os.File        // the lock of a member that waits
+	madeDir     bool            // for that lock
+	savedSeen   []catalog.Side  // in the file of Data.Seen
+	savedSeenAt time.Time
 
-	told        Reason // in the last line of the log
-	began, last time.Time
+	began      time.Time
+	reported   Reason // in the last line of the server log
+	reportedAt time.Time
 }
 
 // New returns a Member that has not looked at anything yet.
@@ -101,7 +103,7 @@ func New(o Options) *Member {
 		m.damage = os.Getenv(damageVariable)
 		m.healing.Store(m.damage != "")
 		m.metrics = metrics.NewAutoJoin(o.Registry, func() int { return len(o.Dir.MovedAside()) })
-		for name, urls := range m.founders() {
+		for name, urls := range m.initialMembers() {
 			m.metrics.AddInitialMember(name, urls.StringSlice())
 		}
 	}
@@ -128,41 +130,54 @@ func (m *Member) update(change func(*Facts)) Decision {
 	}
 	d.Reason = m.facts.Explain(d)
 	m.decision = d
-	if (d.Do == Wait || d.Do == Join) && d.Why != "" && !d.Brief && (m.facts.Data == nil || m.facts.Peers != nil) {
+	if m.facts.mustReport(d) {
 		m.phase = Waiting
-		m.holdDirectory()
+		m.lockDirectory()
 		m.Waits()
 		m.report(d.Reason)
 	}
 	return d
 }
 
-// holdDirectory keeps a restore out of the directory. A person may have removed it since the last call. A directory
+// mustReport says whether a decision puts the member into the phase Waiting, in which it reports its reason.
+func (f *Facts) mustReport(d Decision) bool {
+	if d.Do != Wait && d.Do != Join {
+		return false
+	}
+	if d.Why == "" || d.Brief {
+		return false
+	}
+	// A member with data may hear from the backup location before its first round of questions has ended.
+	awaitsPeers := f.Data != nil && f.Peers == nil
+	return !awaitsPeers
+}
+
+// lockDirectory keeps a restore out of the directory. An operator may have removed it since the last call. A directory
 // that can't be locked is reported by the start itself. The caller holds mu.
-func (m *Member) holdDirectory() {
+func (m *Member) lockDirectory() {
 	_, err := os.Stat(m.Dir.Data)
 	if os.MkdirAll(m.Dir.Data, 0o700) != nil {
 		return
 	}
 	m.madeDir = m.madeDir || err != nil
-	if hold, err := fsutil.Lock(m.Dir.Data, fsutil.Shared); err == nil {
-		m.releaseDirectory()
-		m.hold = hold
+	if lock, err := fsutil.Lock(m.Dir.Data, fsutil.Shared); err == nil {
+		m.unlockDirectory()
+		m.dirLock = lock
 	}
 }
 
-// releaseDirectory ends holdDirectory. The caller holds mu.
-func (m *Member) releaseDirectory() {
-	if m.hold != nil {
-		_ = m.hold.Close() // nothing was written
-		m.hold = nil
+// unlockDirectory ends lockDirectory. The caller holds mu.
+func (m *Member) unlockDirectory() {
+	if m.dirLock != nil {
+		_ = m.dirLock.Close() // nothing was written
+		m.dirLock = nil
 	}
 }
 
-// leaveDirectory removes the directory that holdDirectory has made, for a member that ends without data.
-func (m *Member) leaveDirectory() {
+// removeEmptyDirectory removes the directory that lockDirectory has made, for a member that ends without data.
+func (m *Member) removeEmptyDirectory() {
 	m.locked(func() {
-		m.releaseDirectory()
+		m.unlockDirectory()
 		if m.madeDir {
 			_ = os.Remove(m.Dir.Data) // one with files stays
 		}
@@ -170,17 +185,25 @@ func (m *Member) leaveDirectory() {
 }
 
 // report logs what the member waits for: every reportEvery, and each second while the reason changes. It is a warning
-// if a person must act, or may have to. The caller holds mu.
+// if an operator must act, or may have to. The caller holds mu.
 func (m *Member) report(r Reason) {
-	if since := m.Clock.Since(m.last); since < time.Second && r.Cure == m.told.Cure || r == m.told && since < reportEvery {
+	since := m.Clock.Since(m.reportedAt)
+	if r == m.reported && since < reportEvery {
 		return
 	}
-	m.told, m.last = r, m.Clock.Now()
-	level, fields := zap.InfoLevel, []zap.Field{zap.String("why", r.Why)}
+	if r.Cure == m.reported.Cure && since < time.Second { // only new advice is logged at once
+		return
+	}
+	m.reported = r
+	m.reportedAt = m.Clock.Now()
+
+	fields := []zap.Field{zap.String("why", r.Why)}
 	if r.Cure != "" {
 		fields = append(fields, zap.String("do", r.Cure))
 	}
-	if r.Cure != "" || m.phase == Waiting && m.Clock.Since(m.began) >= reportEvery {
+	level := zap.InfoLevel
+	waitsLong := m.phase == Waiting && m.Clock.Since(m.began) >= reportEvery
+	if r.Cure != "" || waitsLong {
 		level = zap.WarnLevel
 	}
 	if m.damage != "" {
@@ -189,8 +212,8 @@ func (m *Member) report(r Reason) {
 	m.Logger.Log(level, r.What, fields...)
 }
 
-// say is report for a member that runs.
-func (m *Member) say(what, why string) {
+// reportRunning is report for a member that runs.
+func (m *Member) reportRunning(what, why string) {
 	m.locked(func() { m.report(Reason{What: what, Why: why}) })
 }
 
@@ -232,7 +255,10 @@ func (m *Member) Process() Process {
 		defer cancel()
 		p.describe(ctx, m.store)
 		if m.log.Leader() != 0 {
-			p.Serves, p.Served, p.Unserved, p.Behind = true, m.Clock.Now(), false, false
+			p.Serves = true
+			p.Served = m.Clock.Now()
+			p.Unserved = false
+			p.Behind = false
 		}
 	}
 	return p
@@ -248,7 +274,7 @@ func (m *Member) ServeStarting(w http.ResponseWriter, r *http.Request) bool {
 		search.Called(r.Header)
 	}
 	switch {
-	case r.URL.Path == Path && m.Careful():
+	case r.URL.Path == Path && m.ChecksSplitBrain():
 		m.ServeHTTP(w, r)
 		return true
 	case r.URL.Path == peerapi.ProcessPath && m.AutoJoin:
@@ -262,7 +288,7 @@ func (m *Member) ServeStarting(w http.ResponseWriter, r *http.Request) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	switch {
-	case m.header == peerapi.Founding && m.decision.Objects:
+	case m.header == peerapi.Founding && m.decision.Vetoes:
 		w.Header().Set(peerapi.StartHeader, peerapi.Objecting)
 	case m.header != "":
 		w.Header().Set(peerapi.StartHeader, m.header)
@@ -276,7 +302,7 @@ func (m *Member) ownAnswer() autojoin.Answer {
 	a := m.answer
 	a.Name = m.Cluster.Name
 	a.Process = m.process
-	if l := m.facts.Location; a.State == autojoin.Empty && m.decision.Objects {
+	if l := m.facts.Location; a.State == autojoin.Empty && m.decision.Vetoes {
 		a.Obstacle = "its backup location has not answered"
 		if l.Catalog != nil {
 			a.Obstacle = "its backup location has " + l.Catalog.Trace()

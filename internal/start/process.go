@@ -21,7 +21,7 @@ import (
 )
 
 // Path is where a member tells its Process: on the peer port, and while it waits also on the ports for clients and
-// metrics. Only a member whose Settings are Careful has it on the first two.
+// metrics. The first two have it only if Settings.ChecksSplitBrain.
 const Path = "/start"
 
 // Phase says how far a start has come.
@@ -81,11 +81,11 @@ type Data struct {
 	Stored *catalog.Member
 	// Seen are the clusters that the member has waited for, as its peers have shown them.
 	Seen []catalog.Side
-	// Unapplied counts the writes in the log that the store lacks. Only a member that waits knows them.
+	// Unapplied counts the writes in the WAL that the store lacks. Only a member that waits knows them.
 	Unapplied int64
 }
 
-// ReadData describes a member whose store is open, and whose log is not.
+// ReadData describes a member whose store is open, and whose WAL is not.
 func ReadData(ctx context.Context, s *Settings, id disk.Identity, store *sqlstore.Store, now time.Time) (*Data, error) {
 	extent, err := disk.ReadExtent(s.Dir.WAL, ^uint64(0))
 	if err != nil {
@@ -100,17 +100,19 @@ func ReadData(ctx context.Context, s *Settings, id disk.Identity, store *sqlstor
 	d.Since, d.Served = readServed(s.Dir, now)
 	d.Stored.ServedUntil = d.Served
 	// An older release records no recovery. But no leader sends a snapshot to the only member that is left.
-	isLeft := len(d.Members) == 1 && len(d.Removed) > 0
-	if isLeft && extent.Received && d.Since.IsZero() {
+	onlyMemberLeft := len(d.Members) == 1 && len(d.Removed) > 0
+	if onlyMemberLeft && extent.Received && d.Since.IsZero() {
 		d.Stored.Unserved = true
 	}
-	d.Unserved, d.Seen = d.Stored.Unserved, ReadRivals(s.Dir)
+	d.Unserved = d.Stored.Unserved
+	d.Seen = ReadRivals(s.Dir)
 	return d, nil
 }
 
 // describe sets the fields that a store knows.
 func (me *Process) describe(ctx context.Context, store *sqlstore.Store) {
-	me.Revision, me.Made = store.Revision(), store.MadeFor() != ""
+	me.Revision = store.Revision()
+	me.Made = store.MadeFor() != ""
 	me.Voters = 0
 	me.Members = map[archive.ID]string{}
 	me.Removed = nil
@@ -141,7 +143,8 @@ func (me *Process) describe(ctx context.Context, store *sqlstore.Store) {
 		me.Unserved = false
 	}
 	lastWrite := me.Revision
-	if raised := d != nil && d.Revision == me.Revision; raised { // that revision has the time of the first start
+	bumped := d != nil && d.Revision == me.Revision
+	if bumped { // that revision has the time of the first start
 		lastWrite = cmp.Or(d.Parent.Revision, lastWrite)
 	}
 	if ms, _ := store.TimeOf(ctx, lastWrite); ms != 0 { // a message can do without it
@@ -165,8 +168,8 @@ func (me *Process) Side(id archive.ID) catalog.Side {
 	return catalog.Side{ID: id, Cluster: me.ClusterID, Members: names, Revision: me.Revision, Written: me.Written, Began: me.Since}
 }
 
-// served returns a member that runs. One that began without data has only its store to go by.
-func (me *Process) served() *catalog.Member {
+// asCatalogMember describes a member that runs. One that began without data has only its store to go by.
+func (me *Process) asCatalogMember() *catalog.Member {
 	return &catalog.Member{ClusterID: me.ClusterID, ID: me.MemberID, Descent: &archive.Descent{Recovery: me.Recovery}}
 }
 
@@ -181,17 +184,17 @@ func Ask(ctx context.Context, client *peerapi.Client, url string) (p Process, er
 		return p, err
 	}
 	if got.Status != http.StatusOK {
-		return p, fmt.Errorf("%s%s: %w", url, Path, errUntold)
+		return p, fmt.Errorf("%s%s: %w", url, Path, errNoStartPath)
 	}
 	return p, json.Unmarshal(got.Body, &p)
 }
 
-// errUntold says that a server has answered, and does not know Path.
-var errUntold = errors.New("the member does not tell how it starts")
+// errNoStartPath says that a server has answered, and does not know Path.
+var errNoStartPath = errors.New("the member does not tell how it starts")
 
 // completeOlder sets Unserved for a release that does not tell it. Its record of having served is Since.
 func (me *Process) completeOlder() {
-	if older := me.Members == nil; older {
+	if me.Members == nil { // only older releases name no members
 		me.Unserved = me.Since.IsZero() && !me.Serves
 	}
 }
@@ -199,7 +202,7 @@ func (me *Process) completeOlder() {
 // askPeer is Ask, and takes what an etcd or another keelson tells in place of a Process.
 func askPeer(ctx context.Context, client *peerapi.Client, url string) (Process, error) {
 	p, err := Ask(ctx, client, url)
-	if !errors.Is(err, errUntold) {
+	if !errors.Is(err, errNoStartPath) {
 		p.completeOlder()
 		return p, err
 	}
@@ -210,7 +213,9 @@ func askPeer(ctx context.Context, client *peerapi.Client, url string) (Process, 
 	p = Process{Phase: Started, ClusterID: archive.ID(view.ID()), Voters: len(view.VotingMembers())}
 	for _, m := range view.Members() {
 		if slices.Contains(m.PeerURLs, url) {
-			p.Name, p.MemberID, p.Learner = m.Name, archive.ID(m.ID), m.IsLearner
+			p.Name = m.Name
+			p.MemberID = archive.ID(m.ID)
+			p.Learner = m.IsLearner
 		}
 	}
 	if at, err := client.Position(ctx, url); err == nil { // an etcd does not tell

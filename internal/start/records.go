@@ -24,8 +24,8 @@ import (
 
 // A start decides by records. This file writes those that the shipper does not: what a member has seen of its peers.
 
-// lookEvery is the time between two rounds in which a leader asks the peers that it does not lead.
-const lookEvery = 2 * time.Second
+// askUnconnectedEvery is the time between two rounds in which a leader asks the peers that it does not lead.
+const askUnconnectedEvery = 2 * time.Second
 
 // keepRecords makes a leader record the successors among its peers, until ctx ends.
 func (m *Member) keepRecords(ctx context.Context, data *Data) {
@@ -40,7 +40,7 @@ func (m *Member) keepRecords(ctx context.Context, data *Data) {
 				m.Logger.Warn("cannot record that this cluster has gone on beside another one; trying again", zap.Error(err))
 			}
 		}
-		pause := lookEvery
+		pause := askUnconnectedEvery
 		if !noted {
 			pause = askAgain
 		}
@@ -51,12 +51,12 @@ func (m *Member) keepRecords(ctx context.Context, data *Data) {
 }
 
 func (m *Member) recordSuccessors(ctx context.Context, self archive.ID) error {
-	rt, names, err := m.unconnected(self)
+	rt, names, err := m.unconnectedPeers(self)
 	if err != nil || len(names) == 0 {
 		return err
 	}
 	me := m.Process()
-	for _, other := range me.replacing(m.askPeers(ctx, rt, &me, names), me.served()) {
+	for _, other := range me.blockingClusters(m.askPeers(ctx, rt, &me, names), me.asCatalogMember()) {
 		if slices.Contains(me.Beside, other.ID) {
 			continue
 		}
@@ -67,8 +67,8 @@ func (m *Member) recordSuccessors(ctx context.Context, self archive.ID) error {
 	return nil
 }
 
-// unconnected is peersOf without the members that take raft's messages. So a healthy cluster asks nobody.
-func (m *Member) unconnected(self archive.ID) (rt http.RoundTripper, names map[string]string, err error) {
+// unconnectedPeers is peersOf without the members that take raft's messages. So a healthy cluster asks nobody.
+func (m *Member) unconnectedPeers(self archive.ID) (rt http.RoundTripper, names map[string]string, err error) {
 	names = m.peersOf(self)
 	if m.Links == nil {
 		rt, err = m.Transport()
@@ -82,18 +82,18 @@ func (m *Member) unconnected(self archive.ID) (rt http.RoundTripper, names map[s
 	return m.Links, names, nil
 }
 
-// Refused is for a member that runs, and that a peer refuses as removed. It returns nil if the member goes on, and
-// otherwise ErrRemoved or ErrRefused.
+// Refused is for a member that runs, and that a peer refuses as removed. It returns nil if the member keeps running,
+// and otherwise ErrRemoved or ErrRefused.
 func (m *Member) Refused(ctx context.Context) error {
 	me := m.Process()
-	f := Facts{Settings: &m.Settings, Data: &Data{Process: me, Stored: me.served()}}
+	f := Facts{Settings: &m.Settings, Data: &Data{Process: me, Stored: me.asCatalogMember()}}
 	m.locked(func() { // until its first leader, it has what its start has read
 		if m.facts.Location.Catalog != nil && m.facts.Data.Stored != nil {
 			f.Data.Stored = m.facts.Data.Stored
 			f.Location = m.facts.Location
 		}
 	})
-	if !me.Serves && m.Careful() && m.Links != nil {
+	if !me.Serves && m.ChecksSplitBrain() && m.Links != nil {
 		f.Peers = m.askPeers(ctx, m.Links, &me, m.peersOf(me.MemberID))
 	}
 	switch f.afterRefusal() {
@@ -102,11 +102,11 @@ func (m *Member) Refused(ctx context.Context) error {
 	case Wait:
 		return ErrRefused
 	}
-	m.say("a peer refuses this member as removed, and it goes on", "its own quorum has not removed it; that peer may have been recovered or forced")
+	m.reportRunning("a peer refuses this member as removed, and it goes on", "its own quorum has not removed it; that peer may have been recovered or forced")
 	return nil
 }
 
-// ReadRivals returns Data.Seen. A file that can't be read has none.
+// ReadRivals returns Data.Seen, the other clusters that a member has waited for. A file that can't be read has none.
 func ReadRivals(dir datadir.Dir) (seen []catalog.Side) {
 	text, err := os.ReadFile(dir.Rivals())
 	if err != nil || json.Unmarshal(text, &seen) != nil {
@@ -115,15 +115,16 @@ func ReadRivals(dir datadir.Dir) (seen []catalog.Side) {
 	return seen
 }
 
-// keepRivals saves Data.Seen, so that the member still waits when both sides have restarted. "keelsonctl recover"
+// saveSeen saves Data.Seen, so that the member still waits when both sides have restarted. "keelsonctl recover"
 // shows their last writes from that file, so those follow every reportEvery. The caller holds mu.
-func (m *Member) keepRivals(seen []catalog.Side) {
-	sameSides := slices.EqualFunc(m.kept, seen, func(a, b catalog.Side) bool { return a.ID == b.ID && a.Succeeds == b.Succeeds })
-	current := slices.EqualFunc(m.kept, seen, catalog.Side.Covers) || m.Clock.Since(m.keptAt) < reportEvery
+func (m *Member) saveSeen(seen []catalog.Side) {
+	sameSides := slices.EqualFunc(m.savedSeen, seen, func(a, b catalog.Side) bool { return a.ID == b.ID && a.Succeeds == b.Succeeds })
+	current := slices.EqualFunc(m.savedSeen, seen, catalog.Side.Covers) || m.Clock.Since(m.savedSeenAt) < reportEvery
 	if sameSides && current {
 		return
 	}
-	m.kept, m.keptAt = seen, m.Clock.Now()
+	m.savedSeen = seen
+	m.savedSeenAt = m.Clock.Now()
 	text, err := json.Marshal(seen)
 	if err == nil {
 		err = fsutil.Replace(m.Dir.Rivals(), text, 0o600)
@@ -134,7 +135,7 @@ func (m *Member) keepRivals(seen []catalog.Side) {
 }
 
 // readServed returns the first time at which a member had a leader. last is the last one under a release that has no
-// other record of having gone on. Both are zero if they are not known.
+// other record of having continued. Both are zero if they are not known.
 func readServed(dir datadir.Dir, now time.Time) (since, last time.Time) {
 	text, _ := os.ReadFile(dir.Served()) // a missing file has no times
 	var first, latest int64

@@ -15,8 +15,8 @@ import (
 	"keelson.io/keelson/internal/backup/catalog"
 )
 
-// TestKeptRivalsFollow checks that a new rival is saved at once, and its later writes soon.
-func TestKeptRivalsFollow(t *testing.T) {
+// TestSeenClustersAreSaved checks that a new competing cluster is saved at once, and its later writes soon.
+func TestSeenClustersAreSaved(t *testing.T) {
 	clock := clockwork.NewFakeClock()
 	m := &Member{Options: Options{Settings: Settings{Dir: datadir.New(t.TempDir(), "")}, Clock: clock, Logger: zaptest.NewLogger(t)}}
 	if err := os.MkdirAll(m.Dir.Snap(), 0o700); err != nil {
@@ -33,7 +33,7 @@ func TestKeptRivalsFollow(t *testing.T) {
 		{askAgain, catalog.Side{ID: 2, Revision: 5}, 5},
 	} {
 		clock.Advance(step.after)
-		m.keepRivals([]catalog.Side{step.seen})
+		m.saveSeen([]catalog.Side{step.seen})
 		if got := ReadRivals(m.Dir); len(got) != 1 || got[0].Revision != step.want {
 			t.Errorf("after %s, the file has %v, want rev:%d", step.seen, got, step.want)
 		}

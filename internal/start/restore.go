@@ -21,11 +21,12 @@ import (
 // restoreWasKilled says whether the directory has the rest of a restore that this member may repeat. One of several
 // members never restores itself: the others may have later writes.
 func (m *Member) restoreWasKilled() bool {
-	_, hasLog, _ := disk.ReadIdentity(m.Dir.WAL) // a log that can't be read is none
-	return m.OnEmpty == OnEmptyRestore && !m.Existing && len(m.founders()) == 1 && !hasLog && m.Dir.CheckCreated() != nil
+	_, hasWAL, _ := disk.ReadIdentity(m.Dir.WAL) // a WAL that can't be read is none
+	mayRestore := m.OnEmpty == OnEmptyRestore && !m.Existing && len(m.initialMembers()) == 1
+	return mayRestore && !hasWAL && m.Dir.CheckCreated() != nil
 }
 
-// restore makes the member from the latest moment of its backups. After an error, its directory is as it was.
+// restore restores the latest point in time of the backups. After an error, the data directory is as it was.
 func (m *Member) restore(ctx context.Context) error {
 	m.Logger.Warn("this member has no data: restoring the latest moment of its backups")
 	c, err := m.readBackups(ctx)
@@ -33,7 +34,7 @@ func (m *Member) restore(ctx context.Context) error {
 		err = m.restoreFrom(ctx, c)
 	}
 	if err != nil {
-		return fmt.Errorf("this member has no data, and can't restore its backups by itself: %w\n%s", err, m.restoreOrFound())
+		return fmt.Errorf("this member has no data, and can't restore its backups by itself: %w\n%s", err, m.restoreOrBootstrap())
 	}
 	return nil
 }
@@ -88,8 +89,11 @@ func (m *Member) restoreFrom(ctx context.Context, c *catalog.Catalog) error {
 
 // owns says whether a snapshot of another cluster id is this member's, as after a restore.
 func (m *Member) owns(s *archive.Manifest) bool {
-	return (s.ClusterName == "" || s.ClusterName == m.Cluster.Token) && slices.ContainsFunc(s.Members, func(listed archive.Member) bool {
-		return listed.Name == m.Cluster.Name ||
-			slices.ContainsFunc(listed.PeerURLs, func(url string) bool { return slices.Contains(m.Cluster.AdvertisePeerURLs, url) })
+	if s.ClusterName != "" && s.ClusterName != m.Cluster.Token {
+		return false
+	}
+	isOwnURL := func(url string) bool { return slices.Contains(m.Cluster.AdvertisePeerURLs, url) }
+	return slices.ContainsFunc(s.Members, func(listed archive.Member) bool {
+		return listed.Name == m.Cluster.Name || slices.ContainsFunc(listed.PeerURLs, isOwnURL)
 	})
 }

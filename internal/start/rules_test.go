@@ -16,7 +16,8 @@ import (
 // judgeDecision checks one decision of a member with data.
 func (x *search) judgeDecision(w *world, n uint8, f *Facts, d Decision) {
 	x.causes[d.Cause]++
-	me, other := &w.nodes[n], sideOf(d.Other.ID)
+	me := &w.nodes[n]
+	other := sideOf(d.Other.ID)
 	hasLeader := false
 	unserved := f.Data.Unserved
 	for peer := range uint8(nodes) {
@@ -30,7 +31,7 @@ func (x *search) judgeDecision(w *world, n uint8, f *Facts, d Decision) {
 		x.fail("rule 2: %s stops for good, and no quorum has removed it", names[n])
 	case d.Do == Wait && hasLeader:
 		x.fail("rule 2: %s waits, and its cluster has a leader", names[n])
-	case d.Do == Wait && len(d.Ways) > 0 && !w.sides[other].served:
+	case d.Do == Wait && len(d.Remedies) > 0 && !w.sides[other].served:
 		x.fail("rule 2: %s waits for side %d, which has never served", names[n], other)
 	case d.Do == Wait:
 		x.judgeText(f, d)
@@ -44,14 +45,14 @@ func (x *search) judgeDecision(w *world, n uint8, f *Facts, d Decision) {
 
 // judgeText is rule 1 for the message of a member that waits. Each kind of message is read once.
 func (x *search) judgeText(f *Facts, d Decision) {
-	kind := string([]byte{byte(d.Cause), byte(len(d.Ways)), byte(d.Other.Timeline), byte(d.Other.Revision), byte(f.Data.Revision)})
-	if len(d.Ways) == 0 || x.explained[kind] {
+	kind := string([]byte{byte(d.Cause), byte(len(d.Remedies)), byte(d.Other.Timeline), byte(d.Other.Revision), byte(f.Data.Revision)})
+	if len(d.Remedies) == 0 || x.explained[kind] {
 		return
 	}
 	x.explained[kind] = true
 	text := f.Explain(d)
 	want := []string{fmt.Sprint("rev:", f.Data.Revision, " ("), fmt.Sprint("rev:", d.Other.Revision), " of " + strings.Join(d.Other.Members, ", ")}
-	if slices.Contains(d.Ways, RestoreOne) {
+	if slices.Contains(d.Remedies, RestoreOne) {
 		want = append(want, "--timeline "+d.Other.Timeline.String()+" --at latest")
 	}
 	for _, part := range want {
@@ -103,7 +104,8 @@ func (x *search) judgeReturn(w *world, n uint8) {
 		}
 		// The backups tell no order of two stores, and they count for more than peers. "latest" is refused.
 		c := x.location(w)
-		own, later := c.Timeline(archive.ID(me.side)), c.Timeline(archive.ID(s))
+		own := c.Timeline(archive.ID(me.side))
+		later := c.Timeline(archive.ID(s))
 		if w.reaches(n) && own != nil && later != nil && !own.Related(later) {
 			continue
 		}
@@ -149,17 +151,17 @@ func (x *search) judge(w *world) {
 			x.fail(`rule 4: %s serves, and "latest" passes over it`, names[n])
 		}
 	}
-	mended := *w
-	mended.outage = false
-	for n := range mended.nodes {
-		mended.nodes[n].cut = false
+	repaired := *w
+	repaired.outage = false
+	for n := range repaired.nodes {
+		repaired.nodes[n].cut = false
 	}
-	if mended != *w {
-		x.settle(&mended)
+	if repaired != *w {
+		x.settle(&repaired)
 	}
-	x.judgeReboot(mended)
-	x.boot(&mended)
-	x.judgeCures(mended)
+	x.judgeReboot(repaired)
+	x.boot(&repaired)
+	x.judgeRemedies(repaired)
 }
 
 // boot starts all nodes. One that a recovered peer refuses ends, and is started once more.
@@ -208,35 +210,35 @@ func (x *search) judgeReboot(w world) {
 	}
 }
 
-// judgeCures follows the messages in every order, until all nodes are one cluster, which "latest" means.
-func (x *search) judgeCures(w world) {
+// judgeRemedies follows the messages in every order, until all nodes are one cluster, which "latest" means.
+func (x *search) judgeRemedies(w world) {
 	hash := x.hash(&w)
-	if cured, known := x.cured[hash]; known {
-		if !cured {
-			x.fail("the cures lead in a circle:\n%s", &w)
+	if resolved, known := x.resolved[hash]; known {
+		if !resolved {
+			x.fail("the remedies lead in a circle:\n%s", &w)
 		}
 		return
 	}
 	if w.made == maxSides-1 {
-		x.fail("the cures make one cluster after the other:\n%s", &w)
+		x.fail("the remedies make one cluster after the other:\n%s", &w)
 	}
 	if x.failure != "" || x.isOne(&w) {
 		return
 	}
-	x.cured[hash] = false
+	x.resolved[hash] = false
 	offered := false
-	try := func(cure func(*world) bool) {
-		if next := w; cure(&next) {
+	try := func(remedy func(*world) bool) {
+		if next := w; remedy(&next) {
 			offered = true
 			next.all((*world).start)
 			x.settle(&next)
 			x.boot(&next)
-			x.judgeCures(next)
+			x.judgeRemedies(next)
 		}
 	}
 	for n := range uint8(nodes) {
-		for _, way := range []Way{JoinOther, RestoreOne, RecoverThis} {
-			try(func(next *world) bool { return x.follow(next, n, way) })
+		for _, remedy := range []Remedy{JoinOther, RestoreOne, RecoverThis} {
+			try(func(next *world) bool { return x.follow(next, n, remedy) })
 		}
 		if w.nodes[n].led {
 			try(func(next *world) bool { return x.keep(next, next.nodes[n].side) })
@@ -245,7 +247,7 @@ func (x *search) judgeCures(w world) {
 	if !offered {
 		x.fail("no message says what to do:\n%s", &w)
 	}
-	x.cured[hash] = true
+	x.resolved[hash] = true
 }
 
 // keep chooses a side, and lets the nodes of the others join it.

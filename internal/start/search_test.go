@@ -23,17 +23,17 @@ var depth = flag.Int("depth", 5, "Length of the sequences of TestSearch.")
 //
 //	go test ./internal/start -run 'TestSearch$' -v -timeout 0 -depth 8
 //
-// It does not cover a disk that is set back, a lost race between two members, a timeline that has no snapshot yet, or
-// older releases.
+// It does not cover a disk that is rolled back, a lost race between two members, a timeline that has no snapshot yet,
+// or older releases.
 func TestSearch(t *testing.T) {
 	defer debug.SetGCPercent(debug.SetGCPercent(400))
 	x := newSearch(fault{})
 	if found := x.run(*depth, t.Logf); found != "" {
 		t.Fatal(found)
 	}
-	for _, cause := range []Cause{RivalStarts, Succeeded, Overtaken, Reuses, LacksWrites} {
+	for _, cause := range []Cause{OtherClusterStarts, HasSuccessor, ParentContinued, ReusesRevisions, LacksWrites} {
 		if x.causes[cause] == 0 {
-			t.Errorf("no member has waited because %s", causes[cause])
+			t.Errorf("no member has waited because %s", causeTexts[cause])
 		}
 	}
 }
@@ -64,7 +64,7 @@ func (f fault) recorded(d *archive.Descent) record {
 }
 
 func (f fault) decided(d Decision) Decision {
-	if f.reuses && d.Cause == Reuses {
+	if f.reuses && d.Cause == ReusesRevisions {
 		return Decision{Do: Open}
 	}
 	return d
@@ -84,7 +84,7 @@ func TestSearchFindsFaults(t *testing.T) {
 }
 
 // TestDroppedSideIsOverruled judges a sequence that is longer than those of "make test". An overruled member is left
-// without a quorum, and its former colleague refuses it.
+// without a quorum, and its former peer refuses it.
 func TestDroppedSideIsOverruled(t *testing.T) {
 	const a, b, c = 0, 1, 2
 	x := newSearch(fault{})
@@ -114,8 +114,8 @@ type search struct {
 	// Worlds are remembered by their hashes: of 64 bits, two of 100 million are equal in one run of 4000.
 	seed    maphash.Seed
 	visited map[uint64]bool
-	// cured has false for a world whose cures are being followed.
-	cured     map[uint64]bool
+	// resolved has false for a world whose remedies are being followed.
+	resolved  map[uint64]bool
 	rebooted  map[uint64]bool
 	explained map[string]bool
 	causes    map[Cause]int
@@ -125,7 +125,7 @@ type search struct {
 func newSearch(f fault) *search {
 	return &search{
 		fault: f, catalogs: map[[maxSides]stored]*catalog.Catalog{}, seed: maphash.MakeSeed(), visited: map[uint64]bool{},
-		cured: map[uint64]bool{}, rebooted: map[uint64]bool{}, explained: map[string]bool{}, causes: map[Cause]int{},
+		resolved: map[uint64]bool{}, rebooted: map[uint64]bool{}, explained: map[string]bool{}, causes: map[Cause]int{},
 	}
 }
 
@@ -158,7 +158,7 @@ func (p *path) String() string {
 
 func (x *search) healthy() *world {
 	w := &world{made: 1}
-	w.sides[1].origin = founded
+	w.sides[1].origin = bootstrapped
 	w.sides[1].cluster = 1
 	w.sides[1].base = 3
 	for n := range w.nodes {
@@ -171,7 +171,10 @@ func (x *search) healthy() *world {
 // take applies a step, and says whether it can happen.
 func (x *search) take(w *world, s step) bool {
 	e := &events[s.event]
-	if e.everywhere && s.node != 0 || !e.do(x, w, s.node) {
+	if e.everywhere && s.node != 0 { // it is the same at each node
+		return false
+	}
+	if !e.do(x, w, s.node) {
 		return false
 	}
 	x.settle(w)
@@ -237,7 +240,7 @@ func (x *search) hash(w *world) uint64 {
 		}
 		for s := range renamed.sides {
 			if side := &renamed.sides[s]; side.origin == recovered {
-				side.survivor = to[side.survivor]
+				side.recoveredNode = to[side.recoveredNode]
 			}
 		}
 		hashes[i] = maphash.Comparable(x.seed, renamed)

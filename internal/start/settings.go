@@ -26,7 +26,7 @@ type Settings struct {
 	Dir      datadir.Dir
 	Cluster  bootstrap.InitialCluster
 	AutoJoin bool
-	// Backups is nil without a schedule, and LogInterval is 0 unless the log is stored.
+	// Backups is nil without a schedule, and LogInterval is 0 without WAL archiving.
 	Backups     *archive.Location
 	LogInterval time.Duration
 	OnEmpty     string
@@ -35,19 +35,29 @@ type Settings struct {
 	Overruled    catalog.Overruled
 }
 
-// StoresLog says whether the cluster's log is in the backup location.
-func (s *Settings) StoresLog() bool { return s.LogInterval != 0 }
+// ArchivesWAL says whether the cluster archives its WAL in the backup location.
+func (s *Settings) ArchivesWAL() bool { return s.LogInterval != 0 }
 
-// Careful says whether a member with data looks around before it starts.
-func (s *Settings) Careful() bool { return s.AutoJoin || s.StoresLog() }
+// ChecksSplitBrain says whether a member with data applies the rules against split brain before it starts.
+func (s *Settings) ChecksSplitBrain() bool { return s.AutoJoin || s.ArchivesWAL() }
 
-// guardsFounding says whether a founder needs proof of an empty location.
-func (s *Settings) guardsFounding() bool {
-	return s.Backups != nil && s.OnEmpty != OnEmptyFound && (s.OnEmpty != OnEmptyAuto || s.StoresLog())
+// needsEmptyLocation says whether a bootstrap needs proof that the backup location is empty.
+func (s *Settings) needsEmptyLocation() bool {
+	if s.Backups == nil {
+		return false
+	}
+	switch s.OnEmpty {
+	case OnEmptyFound:
+		return false
+	case OnEmptyAuto:
+		return s.ArchivesWAL()
+	}
+	return true
 }
 
-// founders returns the peer URLs of --initial-cluster by name. A member with data may have a list that is invalid.
-func (s *Settings) founders() types.URLsMap {
+// initialMembers returns the peer URLs of --initial-cluster by name. A member with data may have a list that is
+// invalid.
+func (s *Settings) initialMembers() types.URLsMap {
 	urls, _ := s.Cluster.URLs()
 	return urls
 }

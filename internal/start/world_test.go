@@ -20,8 +20,10 @@ import (
 
 const (
 	nodes = 3
-	// maxSides has room for the cures after the sides that events can make. The sides count from 1.
-	eventSides, maxSides = 4, 8
+	// eventSides bounds the sides that events can make. The sides count from 1.
+	eventSides = 4
+	// maxSides also has room for those that remedies make.
+	maxSides = 8
 	// jump stands for datadir.Jump: no sequence has as many writes.
 	jump = 20
 )
@@ -36,13 +38,13 @@ func (s *set) add(i uint8)     { *s |= 1 << i }
 type origin uint8
 
 const (
-	founded origin = iota + 1
+	bootstrapped origin = iota + 1
 	restored
 	recovered
 	byEtcdutl
 )
 
-var causeOf = [...]archive.Cause{founded: archive.Founded, restored: archive.Restored, recovered: archive.Recovered, byEtcdutl: archive.Founded}
+var causeOf = [...]archive.Cause{bootstrapped: archive.Founded, restored: archive.Restored, recovered: archive.Recovered, byEtcdutl: archive.Founded}
 
 // record is an archive.Descent. A side's number is also the id of its timeline.
 type record struct {
@@ -59,7 +61,7 @@ type stored struct {
 	first, base, index, revision uint8 // of its snapshot, and of its last file; index is 0 before it has a timeline
 	order                        uint8
 	dropped                      bool
-	survivor                     uint8 // the node of a recovery
+	recoveredNode                uint8 // the node of a recovery
 }
 
 // side is a cluster between two steps of a person.
@@ -117,17 +119,23 @@ type world struct {
 	outage bool
 }
 
-func (w *world) connected(a, b uint8) bool { return a == b || !w.nodes[a].cut && !w.nodes[b].cut }
-func (w *world) reaches(n uint8) bool      { return !w.outage && !w.nodes[n].cut }
+func (w *world) connected(a, b uint8) bool {
+	if a == b {
+		return true
+	}
+	return !w.nodes[a].cut && !w.nodes[b].cut
+}
+
+func (w *world) reaches(n uint8) bool { return !w.outage && !w.nodes[n].cut }
 
 // The ids of the product.
 func clusterID(s uint8) archive.ID  { return 0x40 + archive.ID(s) }
 func recoveryID(s uint8) archive.ID { return 0x80 + archive.ID(s) }
 func sideOf(id archive.ID) uint8    { return uint8(id & 0xf) }
 
-// memberID returns the id of a node in a side. A survivor keeps the one that it had.
+// memberID returns the id of a node in a side. A recovered member keeps the one that it had.
 func (w *world) memberID(s, n uint8) archive.ID {
-	if w.sides[s].origin == recovered && w.sides[s].survivor == n {
+	if w.sides[s].origin == recovered && w.sides[s].recoveredNode == n {
 		return w.memberID(w.sides[s].from, n)
 	}
 	return 0x100*archive.ID(n+1) + archive.ID(s)
@@ -191,12 +199,15 @@ func (x *search) location(w *world) *catalog.Catalog {
 	}
 	var contents timeline.Contents
 	for s := range w.made + 1 {
-		of, id := &key[s], archive.ID(s)
+		of := &key[s]
+		id := archive.ID(s)
 		if of.index == 0 {
 			continue
 		}
 		m := &archive.Manifest{Name: fmt.Sprint(s), Timeline: id}
-		m.Time, m.ClusterID, m.Descent = atMinute(int(of.order)), clusterID(of.cluster), of.begun.descent(s, of)
+		m.Time = atMinute(int(of.order))
+		m.ClusterID = clusterID(of.cluster)
+		m.Descent = of.begun.descent(s, of)
 		m.RaftIndex = uint64(of.first)
 		m.Revision = int64(of.base)
 		m.Resources = []archive.Resource{{Objects: 1}}
@@ -228,7 +239,8 @@ func (w *world) member(n uint8) *catalog.Member {
 	}
 	switch {
 	case me.named:
-		m.Timeline, m.Descent = archive.ID(me.side), s.begun.descent(me.side, &s.stored)
+		m.Timeline = archive.ID(me.side)
+		m.Descent = s.begun.descent(me.side, &s.stored)
 		m.Descent.Timeline = m.Timeline
 	case s.origin != byEtcdutl:
 		m.Descent = s.command.descent(me.side, &s.stored)
@@ -257,13 +269,14 @@ func (w *world) process(n uint8) Process {
 			p.Beside = append(p.Beside, w.name(other))
 		}
 	}
-	p.Recovery, p.Ends = w.recovery(me.side), s.command.endsByID()
+	p.Recovery = w.recovery(me.side)
+	p.Ends = s.command.endsByID()
 	if me.named {
 		p.Ends = s.begun.endsByID()
 	}
 	for old := s.from; old != 0; old = w.sides[old].from {
 		for other := range uint8(nodes) {
-			if id := w.memberID(old, other); id != w.memberID(me.side, s.survivor) {
+			if id := w.memberID(old, other); id != w.memberID(me.side, s.recoveredNode) {
 				p.Removed = append(p.Removed, id)
 			}
 		}
@@ -312,7 +325,8 @@ func (x *search) facts(w *world, n uint8) *Facts {
 		overruling.Overruled = []string{archive.ID(me.overruled).String()}
 		f.Settings = &overruling
 	}
-	f.Data, f.Peers = &Data{Process: w.process(n), Stored: w.member(n)}, x.peers(w, n)
+	f.Data = &Data{Process: w.process(n), Stored: w.member(n)}
+	f.Peers = x.peers(w, n)
 	for s, revision := range me.seen {
 		if revision != 0 {
 			f.Data.Seen = append(f.Data.Seen, catalog.Side{ID: w.name(uint8(s)), Members: names[:], Revision: int64(revision), Succeeds: me.successors.has(uint8(s))})

@@ -28,7 +28,7 @@ const (
 	maxCallers   = 32
 )
 
-// Search is the way of a process with --auto-join and without data into its cluster. It asks the questions, and package
+// Search takes a process with --auto-join and without data into its cluster. It asks the questions, and package
 // autojoin decides.
 type Search struct {
 	Seeker autojoin.Seeker
@@ -36,11 +36,11 @@ type Search struct {
 	Prepare func(*autojoin.Request)
 	// Waiting is called after each round that ends nothing.
 	Waiting func(why string)
-	// Obstacle, if set, is called before this member is the first to found the cluster. It returns why the member must
-	// go on searching, or "". An error ends the search.
+	// Obstacle, if set, is called before this member is the first to bootstrap the cluster. It returns why the member
+	// must go on searching, or "". An error ends the search.
 	Obstacle func(context.Context) (why string, err error)
 
-	founder Identity
+	initial Identity // as an initial member
 	peers   *peerapi.Client
 	clock   clockwork.Clock
 	timeout time.Duration // of a round
@@ -50,10 +50,10 @@ type Search struct {
 	callers map[string]time.Time // by peer URL
 }
 
-// Place is the result of a Search.
+// Place is the result of a Search: the ids under which the member starts, and its peers.
 type Place struct {
 	Identity
-	// Remotes are the other members, unless this one founds the cluster.
+	// Remotes are the other members, unless this one bootstraps the cluster.
 	Remotes []Remote
 	// Witnessed is as in autojoin.Answer.
 	Witnessed []uint64
@@ -62,7 +62,7 @@ type Place struct {
 // NewSearch prepares the search of the process with this id. Each round of questions ends within the timeout. The
 // errors are those of Identity.
 func (c InitialCluster) NewSearch(ctx context.Context, rt http.RoundTripper, id uint64, timeout time.Duration) (*Search, error) {
-	founder, err := c.Identity(ctx)
+	initial, err := c.Identity(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -70,16 +70,16 @@ func (c InitialCluster) NewSearch(ctx context.Context, rt http.RoundTripper, id 
 	if err != nil {
 		return nil, err
 	}
-	founders := make(map[string][]string)
+	initialMembers := make(map[string][]string)
 	for name, list := range urls {
-		founders[name] = list.StringSlice()
+		initialMembers[name] = list.StringSlice()
 	}
 	clock := clockwork.NewRealClock()
 	return &Search{
 		Seeker: autojoin.Seeker{
-			Request: autojoin.Request{ID: id, Name: c.Name, PeerURLs: founders[c.Name]}, Founders: founders, ClusterID: founder.ClusterID,
+			Request: autojoin.Request{ID: id, Name: c.Name, PeerURLs: initialMembers[c.Name]}, Founders: initialMembers, ClusterID: initial.ClusterID,
 		},
-		founder: founder, peers: peerapi.NewClient(rt), clock: clock, timeout: timeout, began: clock.Now(),
+		initial: initial, peers: peerapi.NewClient(rt), clock: clock, timeout: timeout, began: clock.Now(),
 		callers: make(map[string]time.Time),
 	}, nil
 }
@@ -115,8 +115,8 @@ func (s *Search) urls() []string {
 	return urls
 }
 
-// Run asks until this member has a place, or is refused, or ctx ends. If the request has Damage, the place is empty,
-// and says that the directory may be moved aside. Run is then called again, without Damage.
+// Run asks until this member may bootstrap or join a cluster, or is refused, or ctx ends. If the request has Damage,
+// the Place is empty, and says that the directory may be moved aside. Run is then called again, without Damage.
 func (s *Search) Run(ctx context.Context) (Place, error) {
 	for {
 		listened := s.clock.Since(s.began) >= callTime
@@ -125,10 +125,13 @@ func (s *Search) Run(ctx context.Context) (Place, error) {
 		if step.Do == autojoin.Ask || step.Do == autojoin.Adopt {
 			step = s.enter(ctx, step, answers)
 		}
-		if step.Do == autojoin.Found && listened && s.Obstacle != nil && !s.follows(answers) {
-			if why, err := s.Obstacle(ctx); err != nil {
+		bootstraps := step.Do == autojoin.Found && listened
+		if bootstraps && s.Obstacle != nil && !s.follows(answers) {
+			why, err := s.Obstacle(ctx)
+			if err != nil {
 				return Place{}, err
-			} else if why != "" {
+			}
+			if why != "" {
 				step = autojoin.Step{Do: autojoin.Wait, Why: why}
 			}
 		}
@@ -138,7 +141,7 @@ func (s *Search) Run(ctx context.Context) (Place, error) {
 		case step.Do == autojoin.Refuse:
 			return Place{}, errors.New(step.Why)
 		case step.Do == autojoin.Found && listened:
-			return Place{Identity: s.founder, Witnessed: step.Witnessed}, nil
+			return Place{Identity: s.initial, Witnessed: step.Witnessed}, nil
 		case step.Do == autojoin.Done && s.Seeker.Request.Damage != nil:
 			return Place{}, nil
 		case step.Do == autojoin.Done:
@@ -155,7 +158,7 @@ func (s *Search) Run(ctx context.Context) (Place, error) {
 	}
 }
 
-// follows says whether another founder has founded the cluster, and counts on this process.
+// follows says whether another initial member has bootstrapped the cluster, and counts on this process.
 func (s *Search) follows(answers []autojoin.Answer) bool {
 	return slices.ContainsFunc(answers, func(a autojoin.Answer) bool { return slices.Contains(a.Witnessed, s.Seeker.Request.ID) })
 }

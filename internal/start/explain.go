@@ -14,23 +14,23 @@ import (
 	"keelson.io/keelson/sqlstore/archive"
 )
 
-// causes have the words that the manual lists.
-var causes = map[Cause]string{
-	LocationIsSlow: "the backup location has not answered yet",
-	RivalStarts:    "a member of another cluster is starting",
-	RivalElects:    "another cluster has a quorum, and is about to serve",
-	Succeeded:      "another cluster has taken the place of this one",
-	Overtaken:      "the cluster that this member is to replace still runs, or has run since this directory was made",
-	Reuses:         "this member would use revisions again that the backups show",
-	LacksWrites:    "the backups have later writes than this member. Its disk was set back, or it has fallen behind",
+// causeTexts are the texts that the manual lists.
+var causeTexts = map[Cause]string{
+	LocationIsSlow:     "the backup location has not answered yet",
+	OtherClusterStarts: "a member of another cluster is starting",
+	OtherClusterElects: "another cluster has a quorum, and is about to serve",
+	HasSuccessor:       "another cluster has taken the place of this one",
+	ParentContinued:    "the cluster that this member is to replace still runs, or has run since this directory was made",
+	ReusesRevisions:    "this member would use revisions again that the backups show",
+	LacksWrites:        "the backups have later writes than this member. Its disk was set back, or it has fallen behind",
 }
 
-// Explain returns the text of a decision. It shows both sides wherever a way gives up one of them.
+// Explain returns the text of a decision. It shows both sides wherever a remedy gives up one of them.
 func (f *Facts) Explain(d Decision) Reason {
 	if d.Cause == NoCause {
 		return d.Reason
 	}
-	r := Reason{What: "waiting to start", Why: causes[d.Cause]}
+	r := Reason{What: "waiting to start", Why: causeTexts[d.Cause]}
 	if d.Cause == LocationIsSlow {
 		return r
 	}
@@ -43,13 +43,15 @@ func (f *Facts) Explain(d Decision) Reason {
 	if f.Data.Unserved {
 		r.Why += ". This directory has never served: " + describeUnserved(f.Data.Stored.Descent)
 	}
-	c := f.backups()
-	if t := c.Timeline(c.Own(f.Data.Stored)); t != nil && len(t.Files) > 0 && t.End().Revision < own.Revision {
+	backups := f.backups()
+	t := backups.Timeline(backups.Own(f.Data.Stored))
+	hasArchive := t != nil && len(t.Files) > 0
+	if hasArchive && t.End().Revision < own.Revision {
 		r.Why += fmt.Sprintf(". The writes of this member after rev:%d are in no backup. To list them, stop it, and run: keelsonctl changes %s --since rev:%[1]d",
 			t.End().Revision, f.Settings.directories())
 	}
-	for i, way := range d.Ways {
-		r.Cure += fmt.Sprintf(" (%d) %s", i+1, f.Settings.cure(way, d.Other))
+	for i, remedy := range d.Remedies {
+		r.Cure += fmt.Sprintf(" (%d) %s", i+1, f.Settings.remedySteps(remedy, d.Other))
 	}
 	if r.Cure != "" {
 		r.Cure = "Choose one." + r.Cure
@@ -57,7 +59,7 @@ func (f *Facts) Explain(d Decision) Reason {
 	return r
 }
 
-// describeUnserved keeps a person from taking a directory for the newer side because a command has raised its revision.
+// describeUnserved keeps an operator from taking a directory for the newer side because its revision was bumped.
 func describeUnserved(d *archive.Descent) string {
 	if d == nil || d.Parent.Revision == 0 {
 		return "its revision may have been raised, and the time may be that of its first start"
@@ -88,9 +90,9 @@ func (f *Facts) describePeer(other catalog.Side) string {
 	return fmt.Sprint("A peer that no longer answers was of ", other)
 }
 
-// cure returns the steps of a way.
-func (s *Settings) cure(way Way, other catalog.Side) string {
-	switch way {
+// remedySteps returns the text of a remedy.
+func (s *Settings) remedySteps(remedy Remedy, other catalog.Side) string {
+	switch remedy {
 	case StartOthers:
 		return "Start the other members."
 	case JoinOther:
@@ -99,16 +101,16 @@ func (s *Settings) cure(way Way, other catalog.Side) string {
 		return fmt.Sprintf("To keep the writes of the backups, if no member has them: stop all members, move their data directories away, "+
 			"and run on one node only: %s. %s", s.restoreCommand(catalog.LastWriteFlags(other.Timeline, other.Revision)), s.thenJoin())
 	default:
-		place := ""
-		if s.StoresLog() {
-			place = catalog.Arguments(s.Backups) + " "
+		location := ""
+		if s.ArchivesWAL() {
+			location = catalog.Arguments(s.Backups) + " "
 		}
 		return fmt.Sprintf("To keep the data of this member, and give up the other writes: stop all members of both sides, and run only here: "+
-			"keelsonctl recover %s%s --lose-stored-writes. %s", place, s.directories(), s.thenJoin())
+			"keelsonctl recover %s%s --lose-stored-writes. %s", location, s.directories(), s.thenJoin())
 	}
 }
 
-// restoreCommand returns the command that makes this member of the point in time that some flags name.
+// restoreCommand returns the command that restores this member to the point in time that some flags name.
 func (s *Settings) restoreCommand(point string) string {
 	command := "keelsonctl snapshot restore " + catalog.Arguments(s.Backups)
 	command += fmt.Sprintf(" --name %s --initial-advertise-peer-urls %s %s",
@@ -119,9 +121,9 @@ func (s *Settings) restoreCommand(point string) string {
 	return command + " " + point + " --alone"
 }
 
-// restoreOrFound is the cure for a founder that sees backups. It can't show what the others have, so it gives up no
-// directory of theirs.
-func (s *Settings) restoreOrFound() string {
+// restoreOrBootstrap is the advice for an initial member that sees backups. It can't show what the others have, so it
+// does not advise to give up their directories.
+func (s *Settings) restoreOrBootstrap() string {
 	return fmt.Sprintf("If other members have their data, start them, or see docs/operations.md#the-quorum-is-lost. "+
 		"If no member has data, restore the backups (docs/restore.md): stop all members, and run on one node only: %s. Then start this member, and %s. "+
 		"For a new, empty cluster, use a folder of its own, or start once with --snapshot-on-empty-start=found",
@@ -129,7 +131,7 @@ func (s *Settings) restoreOrFound() string {
 }
 
 func (s *Settings) thenJoin() string {
-	if len(s.founders()) <= 1 {
+	if len(s.initialMembers()) <= 1 {
 		return "Then start this member."
 	}
 	return "Then start this member. Move the directories of the others away, and " + s.howToJoin("them") + "."

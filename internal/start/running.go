@@ -23,8 +23,11 @@ import (
 // is called, the member keeps its records.
 func (m *Member) Attend(server *etcdapi.Server, peers http.Handler, log *raftlog.Log) (handler http.Handler, stop func()) {
 	var data *Data
-	m.locked(func() { m.log, data = log, m.facts.Data })
-	if !m.Careful() {
+	m.locked(func() {
+		m.log = log
+		data = m.facts.Data
+	})
+	if !m.ChecksSplitBrain() {
 		return peers, func() {}
 	}
 	if m.AutoJoin {
@@ -71,10 +74,10 @@ func (m *Member) AwaitVote(ctx context.Context, server *etcdapi.Server, id Ident
 			}
 			asked = true
 			m.metrics.Waiting.Set(1)
-			m.say("waiting for a vote", step.Why)
+			m.reportRunning("waiting for a vote", step.Why)
 		default:
 			if id.Joins {
-				m.say("waiting for a vote", "the member has not caught up with the leader yet")
+				m.reportRunning("waiting for a vote", "the member has not caught up with the leader yet")
 			}
 		}
 		if m.sleep(ctx, askAgain) != nil {
@@ -85,12 +88,19 @@ func (m *Member) AwaitVote(ctx context.Context, server *etcdapi.Server, id Ident
 
 // CheckAddress is for a member with --auto-join that serves. If the cluster lists it at peer URLs where it does not
 // answer, and it answers at those of its flags, its machine has a new address. An only member then tells the cluster,
-// because the others of --initial-cluster could not join. Among several members, a person decides.
+// because the others of --initial-cluster could not join. Among several members, an operator decides.
 func (m *Member) CheckAddress(ctx context.Context, server *etcdapi.Server, id Identity) {
 	listed, known := m.store.Member(id.MemberID)
-	founders := m.founders()
-	own := founders[m.Cluster.Name].StringSlice()
-	if !m.AutoJoin || !known || len(founders) < 2 || slices.Equal(own, listed.PeerURLs) || m.answersAt(ctx, listed.PeerURLs) || !m.answersAt(ctx, own) {
+	initial := m.initialMembers()
+	if !m.AutoJoin || !known || len(initial) < 2 {
+		return
+	}
+	own := initial[m.Cluster.Name].StringSlice()
+	if slices.Equal(own, listed.PeerURLs) {
+		return
+	}
+	moved := !m.answersAt(ctx, listed.PeerURLs) && m.answersAt(ctx, own)
+	if !moved {
 		return
 	}
 	fields := []zap.Field{zap.Strings("listed-at", listed.PeerURLs), zap.Strings("answers-at", own)}
@@ -102,8 +112,8 @@ func (m *Member) CheckAddress(ctx context.Context, server *etcdapi.Server, id Id
 		}
 		fields = append(fields, zap.Error(err))
 	}
-	cure := fmt.Sprintf("etcdctl member update %x --peer-urls %s", id.MemberID, strings.Join(own, ","))
-	m.Logger.Warn("this member has a new address, and the others may not reach it", append(fields, zap.String("do", cure))...)
+	command := fmt.Sprintf("etcdctl member update %x --peer-urls %s", id.MemberID, strings.Join(own, ","))
+	m.Logger.Warn("this member has a new address, and the others may not reach it", append(fields, zap.String("do", command))...)
 }
 
 // answersAt says whether this process answers at one of some peer URLs.

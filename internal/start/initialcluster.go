@@ -12,11 +12,11 @@ import (
 	"keelson.io/keelson/etcdapi/peerapi"
 )
 
-// asFlagsSay is Identify for a member without data and without --auto-join. --initial-cluster-state says whether it
-// founds or joins.
-func (m *Member) asFlagsSay(ctx context.Context) (id Identity, err error) {
+// identifyByFlags is Identify for a member without data and without --auto-join. --initial-cluster-state says whether
+// it bootstraps a cluster or joins one.
+func (m *Member) identifyByFlags(ctx context.Context) (id Identity, err error) {
 	if !m.Existing {
-		defer m.guardFounding(ctx)()
+		defer m.guardBootstrap(ctx)()
 		m.startAs(peerapi.Founding)
 	}
 	cluster, err := m.Discover(ctx)
@@ -48,30 +48,30 @@ func (m *Member) asFlagsSay(ctx context.Context) (id Identity, err error) {
 	if err != nil {
 		return id, err
 	}
-	return id, m.awaitFounders(ctx, founding)
+	return id, m.awaitBootstrap(ctx, founding)
 }
 
-// awaitFounders returns when the member may found its cluster, or follow the founders that have done so.
-func (m *Member) awaitFounders(ctx context.Context, founding *bootstrap.Founding) error {
+// awaitBootstrap returns when the member may bootstrap its cluster, or follow the initial members that have done so.
+func (m *Member) awaitBootstrap(ctx context.Context, founding *bootstrap.Founding) error {
 	for {
-		said := Founders{Blank: founding.New()}
-		if !said.Blank {
-			said.Why = strings.Join(founding.Missing(), "; ")
+		initial := InitialMembers{Empty: founding.New()}
+		if !initial.Empty {
+			initial.Why = strings.Join(founding.Missing(), "; ")
 		}
-		d := m.update(func(f *Facts) { f.Founders = said })
+		d := m.update(func(f *Facts) { f.InitialMembers = initial })
 		var err error
 		switch {
-		case d.Do == Found:
+		case d.Do == Bootstrap:
 			m.warnOfBackups(ctx)
 			return nil
-		case !said.Blank:
-			err = m.hearFounders(ctx, founding)
-		case d.failure() != nil: // it is the only founder
+		case !initial.Empty:
+			err = m.awaitInitialMembers(ctx, founding)
+		case d.failure() != nil: // it is the only initial member
 			return d.failure()
 		default:
-			// The founders are asked after the location: the backups may be their first ones.
-			if said.Runs, err = founding.Runs(ctx); err == nil && said.Runs {
-				m.update(func(f *Facts) { f.Founders = said })
+			// The initial members are asked after the backup location: the backups may be their first ones.
+			if initial.ClusterRuns, err = founding.Runs(ctx); err == nil && initial.ClusterRuns {
+				m.update(func(f *Facts) { f.InitialMembers = initial })
 				return nil
 			}
 			if err == nil {
@@ -84,8 +84,8 @@ func (m *Member) awaitFounders(ctx context.Context, founding *bootstrap.Founding
 	}
 }
 
-// hearFounders waits for enough founders, until it is time to tell who is missing.
-func (m *Member) hearFounders(ctx context.Context, founding *bootstrap.Founding) error {
+// awaitInitialMembers waits for enough initial members, until it is time to tell who is missing.
+func (m *Member) awaitInitialMembers(ctx context.Context, founding *bootstrap.Founding) error {
 	reporting, cancel := context.WithTimeout(ctx, reportEvery)
 	defer cancel()
 	err := founding.Wait(reporting)

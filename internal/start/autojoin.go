@@ -19,10 +19,10 @@ import (
 	"keelson.io/keelson/sqlstore/space"
 )
 
-// seek is Identify for a member with --auto-join and without a usable log. It returns when the member may found its
-// cluster, or has been added to it.
-func (m *Member) seek(ctx context.Context) (Identity, error) {
-	if err := m.Secure(); err != nil { // the others must reach this process before it has a place
+// identifyByAutoJoin is Identify for a member with --auto-join and without a usable WAL. It returns when the member may
+// bootstrap its cluster, or has been added to it.
+func (m *Member) identifyByAutoJoin(ctx context.Context) (Identity, error) {
+	if err := m.Secure(); err != nil { // the others must reach this process before it is a member
 		return Identity{}, err
 	}
 	m.metrics.Waiting.Set(1)
@@ -40,29 +40,29 @@ func (m *Member) seek(ctx context.Context) (Identity, error) {
 	if search.Seeker.Served {
 		m.answerAs(autojoin.Answer{State: autojoin.Damaged})
 	} else {
-		defer m.guardFounding(ctx)()
+		defer m.guardBootstrap(ctx)()
 		m.answerAs(autojoin.Answer{State: autojoin.Empty, ClusterID: search.Seeker.ClusterID})
 	}
-	place, err := search.Run(ctx)
+	result, err := search.Run(ctx)
 	if err != nil {
 		return Identity{}, err
 	}
-	m.answerAs(autojoin.Answer{State: autojoin.Starting, ClusterID: place.ClusterID, Witnessed: place.Witnessed})
+	m.answerAs(autojoin.Answer{State: autojoin.Starting, ClusterID: result.ClusterID, Witnessed: result.Witnessed})
 	m.startAs(peerapi.Reopening)
 	how := "founding the cluster: no member of --initial-cluster has data"
 	switch {
-	case place.MemberID == m.process:
+	case result.MemberID == m.process:
 		how = "joined the cluster as a learner"
-	case place.Peers == nil:
+	case result.Peers == nil:
 		how = "joining the cluster as the member that a person has added"
 	default:
 		m.warnOfBackups(ctx)
 	}
-	m.Logger.Info(how, zap.Stringer("local-member-id", types.ID(place.MemberID)), zap.Stringer("cluster-id", types.ID(place.ClusterID)))
-	return Identity{Identity: place.Identity, Joins: place.Peers == nil, Remotes: place.Remotes}, nil
+	m.Logger.Info(how, zap.Stringer("local-member-id", types.ID(result.MemberID)), zap.Stringer("cluster-id", types.ID(result.ClusterID)))
+	return Identity{Identity: result.Identity, Joins: result.Peers == nil, Remotes: result.Remotes}, nil
 }
 
-// newSearch returns a search whose rounds become Facts.Founders, and which founds only if Decide says so.
+// newSearch returns a search whose rounds become Facts.InitialMembers, and which bootstraps only if Decide says so.
 func (m *Member) newSearch(ctx context.Context) (*bootstrap.Search, error) {
 	rt, err := m.Transport()
 	if err != nil {
@@ -76,13 +76,13 @@ func (m *Member) newSearch(ctx context.Context) (*bootstrap.Search, error) {
 	search.Prepare = func(r *autojoin.Request) { r.FreeBytes = freeBytes(m.Dir.Snap()) }
 	var obstacle string
 	search.Obstacle = func(context.Context) (string, error) {
-		d := m.update(func(f *Facts) { f.Founders = Founders{Blank: true} })
+		d := m.update(func(f *Facts) { f.InitialMembers = InitialMembers{Empty: true} })
 		obstacle = d.Why
 		return obstacle, d.failure()
 	}
 	search.Waiting = func(why string) {
 		if why != obstacle {
-			m.update(func(f *Facts) { f.Founders = Founders{Runs: search.Seeker.SawCluster(), Why: why} })
+			m.update(func(f *Facts) { f.InitialMembers = InitialMembers{ClusterRuns: search.Seeker.SawCluster(), Why: why} })
 		}
 	}
 	m.search.Store(search)
@@ -91,7 +91,7 @@ func (m *Member) newSearch(ctx context.Context) (*bootstrap.Search, error) {
 
 func (m *Member) answerAs(a autojoin.Answer) { m.locked(func() { m.answer = a }) }
 
-// token returns --initial-cluster-token if it is set. A member that a person has added usually lacks it.
+// token returns --initial-cluster-token if it is set. A member that an operator has added usually lacks it.
 func (m *Member) token() string {
 	if !m.TokenGiven {
 		return ""
@@ -99,7 +99,7 @@ func (m *Member) token() string {
 	return m.Cluster.Token
 }
 
-// moveAside moves the damaged files aside, once the leader of their cluster would replace this member.
+// moveAside moves the corrupt files aside, once the leader of their cluster would replace this member.
 func (m *Member) moveAside(ctx context.Context, search *bootstrap.Search) error {
 	m.startAs(peerapi.Reopening)
 	owner := m.Dir.Owner(ctx)
@@ -111,19 +111,23 @@ func (m *Member) moveAside(ctx context.Context, search *bootstrap.Search) error 
 	if _, err := m.Dir.MoveAside(m.Clock.Now()); err != nil {
 		return err
 	}
-	m.warnOfCopies()
+	m.warnOfMovedFiles()
 	search.Seeker.Request.Damage = nil
-	m.locked(func() { m.damage, m.header = "", "" })
+	m.locked(func() {
+		m.damage = ""
+		m.header = ""
+	})
 	return nil
 }
 
-func (m *Member) warnOfCopies() {
-	if folders := m.Dir.MovedAside(); len(folders) > 0 {
-		m.Logger.Warn("damaged files were moved aside; check the disk, and delete them when the cluster is healthy", zap.Strings("folders", folders))
+func (m *Member) warnOfMovedFiles() {
+	if dirs := m.Dir.MovedAside(); len(dirs) > 0 {
+		m.Logger.Warn("damaged files were moved aside; check the disk, and delete them when the cluster is healthy", zap.Strings("folders", dirs))
 	}
 }
 
-// freeBytes returns the room on the disk on which a directory is, or will be. What can't be measured stops no join.
+// freeBytes returns the free space of the disk on which a directory is, or will be. What can't be measured stops no
+// join.
 func freeBytes(dir string) int64 {
 	for _, err := os.Stat(dir); err != nil && dir != filepath.Dir(dir); _, err = os.Stat(dir) {
 		dir = filepath.Dir(dir)

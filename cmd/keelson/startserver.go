@@ -20,13 +20,13 @@ import (
 	"keelson.io/keelson/internal/start"
 )
 
-// clientsPatience is how long clients stay in the queue of their port. Most waits end sooner, and a client that is
+// clientPortDelay is how long clients stay in the queue of their port. Most waits end sooner, and a client that is
 // turned away makes a pause.
-const clientsPatience = 3 * time.Second
+const clientPortDelay = 3 * time.Second
 
-// lobby answers on the ports of a member that waits at its start: probes as a node without a leader does, and doctor's
-// question for the reason. It speaks no HTTP/2, so a gRPC client takes the member for down, and uses another.
-type lobby struct {
+// startServer answers on the ports of a member that waits at its start: probes as a node without a leader does, and
+// doctor's question for the reason. It speaks no HTTP/2, so a gRPC client takes the member for down, and uses another.
+type startServer struct {
 	listeners *listeners
 	tls       *tlsFiles
 	member    *start.Member
@@ -37,53 +37,53 @@ type lobby struct {
 	serving sync.WaitGroup
 }
 
-// open begins to answer, unless the lobby is open or closed.
-func (b *lobby) open() {
-	b.once.Do(func() {
-		b.closing = make(chan struct{})
-		b.server = http.Server{Handler: b.handler(), ReadHeaderTimeout: peerReadTimeout, ErrorLog: stdlog.New(io.Discard, "", 0), Protocols: new(http.Protocols)}
-		b.server.Protocols.SetHTTP1(true)
-		b.serve(b.listeners.scrapers)
-		if !b.member.Careful() {
+// open begins to answer, unless the server is open or closed.
+func (s *startServer) open() {
+	s.once.Do(func() {
+		s.closing = make(chan struct{})
+		s.server = http.Server{Handler: s.handler(), ReadHeaderTimeout: peerReadTimeout, ErrorLog: stdlog.New(io.Discard, "", 0), Protocols: new(http.Protocols)}
+		s.server.Protocols.SetHTTP1(true)
+		s.serve(s.listeners.scrapers)
+		if !s.member.ChecksSplitBrain() {
 			return
 		}
-		b.serving.Go(func() {
+		s.serving.Go(func() {
 			select {
-			case <-time.After(clientsPatience):
-				b.serve(b.listeners.clients)
-			case <-b.closing:
+			case <-time.After(clientPortDelay):
+				s.serve(s.listeners.clients)
+			case <-s.closing:
 			}
 		})
 	})
 }
 
 // serve borrows listeners.
-func (b *lobby) serve(on []listener) {
+func (s *startServer) serve(on []listener) {
 	for i, l := range on {
 		shared := share(l.socket)
 		on[i].socket = shared
 		socket := net.Listener(shared.borrow())
 		if l.secure {
-			socket = portmux.Listen(socket, clockwork.NewRealClock(), handshakeTimeout, b.tls.clients.Load().HandshakeOfHost)
+			socket = portmux.Listen(socket, clockwork.NewRealClock(), handshakeTimeout, s.tls.clients.Load().HandshakeOfHost)
 		}
-		b.serving.Go(func() { _ = b.server.Serve(socket) }) // which gives the socket back in the end
+		s.serving.Go(func() { _ = s.server.Serve(socket) }) // which gives the socket back in the end
 	}
 }
 
 // close returns when the node can have the listeners.
-func (b *lobby) close() {
-	b.once.Do(func() {})
-	if b.closing != nil {
-		close(b.closing)
-		_ = b.server.Close()
-		b.serving.Wait()
-		b.closing = nil
+func (s *startServer) close() {
+	s.once.Do(func() {})
+	if s.closing != nil {
+		close(s.closing)
+		_ = s.server.Close()
+		s.serving.Wait()
+		s.closing = nil
 	}
 }
 
-func (b *lobby) handler() http.Handler {
+func (s *startServer) handler() http.Handler {
 	why := func() string {
-		if reason := b.member.Process().Reason; reason != nil {
+		if reason := s.member.Process().Reason; reason != nil {
 			return reason.What
 		}
 		return "the member is starting"
@@ -91,7 +91,7 @@ func (b *lobby) handler() http.Handler {
 	mux := http.NewServeMux()
 	mux.Handle("/metrics", promhttp.Handler())
 	mux.HandleFunc(start.Path, func(w http.ResponseWriter, _ *http.Request) {
-		p := b.member.Process()
+		p := s.member.Process()
 		peerapi.WriteJSON(w, start.Process{Name: p.Name, Phase: p.Phase, Reason: p.Reason})
 	})
 	mux.HandleFunc("/health", func(w http.ResponseWriter, r *http.Request) {
