@@ -69,7 +69,7 @@ func (s *Server) AskForVote(ctx context.Context) autojoin.Step {
 	return c.askAboutSelf(ctx, peerapi.VotePath)
 }
 
-// AskToLeave asks the leader once whether the cluster can do without this member, which is damaged. Done says yes.
+// AskToLeave asks the leader once whether the cluster can do without this member, which is corrupt. Done says yes.
 func (s *Server) AskToLeave(ctx context.Context) autojoin.Step {
 	// A corrupt member stays ready until another one is known to be well. Before that, its rows may be the best there
 	// are.
@@ -123,8 +123,10 @@ func (a *admission) serveProcess(w http.ResponseWriter, _ *http.Request) {
 	answer.State = autojoin.Running
 	answer.Name = a.opts.Name
 	answer.ClusterID = a.self.clusterID
-	answer.Leader, answer.Members = a.log.Leader(), a.members()
-	// A log that joins begins at term 0. A restored one begins at term 1 too, but with writes in its store.
+	answer.Leader = a.log.Leader()
+	answer.Members = a.members()
+	// The raft log of a member that joins begins at term 0. A restored one begins at term 1 too, but with writes in its
+	// store.
 	if a.log.Term() == 1 && a.store.Revision() <= 1 && a.store.MadeFor() == "" {
 		answer.State = autojoin.Unused
 	}
@@ -139,17 +141,26 @@ func (a *admission) join(ctx context.Context, r autojoin.Request, l autojoin.Lea
 		return autojoin.Step{Do: autojoin.Refuse, Why: fmt.Sprintf("the request needs 1 to %d valid peer URLs", maxJoinURLs)}
 	}
 	answers := a.peers.Processes(ctx, l.URLs(r), time.Second+a.opts.ElectionTimeout)
-	a.observe(func(w *autojoin.Watch) { l.Watch = w; step = l.Join(r, answers) })
+	a.observe(func(w *autojoin.Watch) {
+		l.Watch = w
+		step = l.Join(r, answers)
+	})
 	return step
 }
 
 func (a *admission) vote(_ context.Context, r autojoin.Request, l autojoin.Leader) (step autojoin.Step) {
-	a.observe(func(w *autojoin.Watch) { l.Watch = w; step = l.Promote(r.ID) })
+	a.observe(func(w *autojoin.Watch) {
+		l.Watch = w
+		step = l.Promote(r.ID)
+	})
 	return step
 }
 
 func (a *admission) leave(_ context.Context, r autojoin.Request, l autojoin.Leader) (step autojoin.Step) {
-	a.observe(func(w *autojoin.Watch) { l.Watch = w; step = l.Leave(r.ID) })
+	a.observe(func(w *autojoin.Watch) {
+		l.Watch = w
+		step = l.Leave(r.ID)
+	})
 	return step
 }
 
@@ -188,7 +199,8 @@ func (a *admission) fulfil(ctx context.Context, r autojoin.Request, decide decis
 		if err := a.reader.linearize(ctx); err != nil {
 			return autojoin.Step{}, err
 		}
-		db, members := a.store.Stats().DB, a.store.Members()
+		db := a.store.Stats().DB
+		members := a.store.Members()
 		step := decide(ctx, r, autojoin.Leader{
 			ClusterID: a.self.clusterID, Token: a.token, Members: a.members(), Removed: a.store.Removed(),
 			MaxLearners: a.opts.MaxLearners, NeededBytes: db.TotalBytes + space.OthersShare,

@@ -46,22 +46,22 @@ type monitor struct {
 	verdict *verdicts
 
 	// Only run uses the rest.
-	facts     health.Facts
-	now       time.Duration // counts ticks, so it stands still with the process
-	successor uint64        // a member that is well, or 0
-	read      errand[error]
-	survey    errand[survey]
-	handover  errand[error]
+	facts      health.Facts
+	now        time.Duration // counts ticks, so it stands still with the process
+	transferee uint64        // a member that is well, or 0
+	read       asyncCall[error]
+	survey     asyncCall[survey]
+	handover   asyncCall[error]
 }
 
-// errand is work that may block. The monitor starts it, and looks for its result at a later tick.
-type errand[T any] struct {
+// asyncCall is work that may block. The monitor starts it, and looks for its result at a later tick.
+type asyncCall[T any] struct {
 	result chan T // nil while it does not run
 	began  time.Duration
 }
 
-// start runs work, unless the errand runs already, or began less than a pause ago.
-func (e *errand[T]) start(now, pause time.Duration, work func() T) {
+// start runs work, unless the call runs already, or began less than a pause ago.
+func (e *asyncCall[T]) start(now, pause time.Duration, work func() T) {
 	if e.result != nil || now < e.began+pause {
 		return
 	}
@@ -72,7 +72,7 @@ func (e *errand[T]) start(now, pause time.Duration, work func() T) {
 }
 
 // take returns the result, once.
-func (e *errand[T]) take() (result T, ended bool) {
+func (e *asyncCall[T]) take() (result T, ended bool) {
 	select {
 	case result = <-e.result:
 		e.result = nil
@@ -98,7 +98,7 @@ func (m *monitor) run(follow func(health.Verdict)) {
 			v.Refuses = false
 			v.Withholds = false
 		}
-		m.tell(m.verdict.get(), v)
+		m.report(m.verdict.get(), v)
 		m.verdict.set(v)
 		follow(v)
 	}
@@ -106,7 +106,8 @@ func (m *monitor) run(follow func(health.Verdict)) {
 
 // measure brings the facts up to date.
 func (m *monitor) measure(tick time.Duration) {
-	f, status := &m.facts, m.log.Status()
+	f := &m.facts
+	status := m.log.Status()
 	if log, ok := m.log.(measuredLog); ok {
 		f.Waits = log.Waits()
 	}
@@ -153,7 +154,7 @@ func (m *monitor) measureOthers(voters []sqlstore.Member, tick time.Duration) {
 	f := &m.facts
 	if s, ended := m.survey.take(); ended {
 		f.Others = s.Others
-		m.successor = s.well
+		m.transferee = s.well
 	}
 	f.SmallPackets += tick
 	if !f.Others.OnlySmallPackets() {
@@ -208,7 +209,8 @@ func (m *monitor) ask(voters []sqlstore.Member) survey {
 		}
 	}
 	all.Wait()
-	s.Answered, s.Reached = len(answered), len(reached)
+	s.Answered = len(answered)
+	s.Reached = len(reached)
 	return s
 }
 
@@ -223,7 +225,7 @@ func (m *monitor) leaveLeadership(v health.Verdict) {
 	if !v.Withholds || m.log.Leader() != m.self.memberID {
 		return
 	}
-	to := m.successor
+	to := m.transferee
 	// Writes wait during an attempt, so one that fails is not repeated at once.
 	m.handover.start(m.now, m.opts.requestTimeout(), func() error {
 		ctx, cancel := context.WithTimeout(m.stop, m.opts.ElectionTimeout)
@@ -232,8 +234,8 @@ func (m *monitor) leaveLeadership(v health.Verdict) {
 	})
 }
 
-// tell logs and exports a verdict that differs from the one before.
-func (m *monitor) tell(before, v health.Verdict) {
+// report logs and exports a verdict that differs from the one before.
+func (m *monitor) report(before, v health.Verdict) {
 	if v.Cause == before.Cause && v.SendsAway() == before.SendsAway() {
 		return
 	}

@@ -102,7 +102,12 @@ func needsOf(method string, req any) needs {
 	return needs{}
 }
 
-func (n needs) unmet(v health.Verdict) bool { return n.log && v.Refuses || n.keys && v.Withholds }
+// unmet says whether a verdict denies a part that the request needs.
+func (n needs) unmet(v health.Verdict) bool {
+	logDenied := n.log && v.Refuses
+	keysDenied := n.keys && v.Withholds
+	return logDenied || keysDenied
+}
 
 // screen returns errSentAway for a call that is to go to another member.
 func (g *gate) screen(ctx context.Context, method string, req any) error {
@@ -164,7 +169,10 @@ func (g *gate) endStreams(v health.Verdict) {
 	if !v.Leaderless && !v.SendsAway() {
 		return
 	}
-	leaderless := v.Leaderless || g.log.Leader() == 0 && v.Refuses
+	leaderless := v.Leaderless
+	if !leaderless && v.Refuses { // a member that refuses requests does not wait for an election
+		leaderless = g.log.Leader() == 0
+	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	for s := range g.streams {

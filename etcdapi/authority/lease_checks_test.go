@@ -25,7 +25,8 @@ func (c *countedPuts) IsPutPermitted(info *auth.AuthInfo, key []byte) error {
 // TestRootSkipsKeysOfLease puts a key with a lease that has many keys. Only users without the role root need a check
 // for each of them.
 func TestRootSkipsKeysOfLease(t *testing.T) {
-	const lease, keys = 1, 20
+	const lease = 1
+	const keys = 20
 	m := newMember(t)
 	m.populate()
 	m.apply(addUser(t, "admin", "root")...)

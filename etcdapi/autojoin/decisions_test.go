@@ -49,7 +49,10 @@ func (s *scene) pass(d time.Duration, slow uint64, silent ...uint64) {
 	}
 }
 
-func (s *scene) moveAsker() { s.request.PeerURLs, s.answers[0].URL = []string{"d"}, "d" }
+func (s *scene) moveAsker() {
+	s.request.PeerURLs = []string{"d"}
+	s.answers[0].URL = "d"
+}
 
 func want(t *testing.T, got Step, do Action, why string) {
 	t.Helper()
@@ -83,7 +86,10 @@ func TestJoin(t *testing.T) {
 		"other cluster": {func(s *scene) { s.request.Damage = &Damage{ClusterID: 8, MemberID: 3} }, Refuse, "another cluster"},
 		"other store":   {func(s *scene) { s.request.Damage = &Damage{Listed: 9} }, Refuse, "another cluster"},
 		"other member":  {func(s *scene) { s.request.Damage = &Damage{ClusterID: 7, MemberID: 2} }, Refuse, "--data-dir"},
-		"nobody's":      {func(s *scene) { s.request.Damage, s.Members = &Damage{}, s.Members[:2] }, Refuse, "whose"},
+		"nobody's": {func(s *scene) {
+			s.request.Damage = &Damage{}
+			s.Members = s.Members[:2]
+		}, Refuse, "whose"},
 		"slow start": {func(s *scene) {
 			s.moveAsker()
 			s.pass(time.Minute, 0, 3)
@@ -132,14 +138,17 @@ func TestDamagedMembersLeaveOneByOne(t *testing.T) {
 	want(t, s.Leave(2), Wait, "needs this member")
 }
 
-func TestFounding(t *testing.T) {
+func TestBootstrap(t *testing.T) {
 	for name, test := range map[string]struct {
 		change func(s *Seeker, c *Answer, round uint64)
 		do     Action
 	}{
-		"all empty":   {func(*Seeker, *Answer, uint64) {}, Found},
-		"unused":      {func(_ *Seeker, c *Answer, _ uint64) { c.State = Unused }, Found},
-		"witnessed":   {func(_ *Seeker, c *Answer, _ uint64) { c.State, c.Witnessed = Running, []uint64{1} }, Found},
+		"all empty": {func(*Seeker, *Answer, uint64) {}, Found},
+		"unused":    {func(_ *Seeker, c *Answer, _ uint64) { c.State = Unused }, Found},
+		"witnessed": {func(_ *Seeker, c *Answer, _ uint64) {
+			c.State = Running
+			c.Witnessed = []uint64{1}
+		}, Found},
 		"silent":      {func(_ *Seeker, c *Answer, _ uint64) { c.State = Silent }, Wait},
 		"starting":    {func(_ *Seeker, c *Answer, _ uint64) { c.State = Starting }, Wait},
 		"damaged":     {func(_ *Seeker, c *Answer, _ uint64) { c.State = Damaged }, Wait},

@@ -27,7 +27,7 @@ type Leader struct {
 	Members     []Member
 	Removed     []uint64
 	MaxLearners int
-	// NeededBytes is the room that a new member needs on its disk.
+	// NeededBytes is the free space that a new member needs on its disk.
 	NeededBytes int64
 	// Watch has just observed the members.
 	Watch *Watch
@@ -86,7 +86,7 @@ func (l Leader) Join(r Request, answers []Answer) Step {
 	return Step{Do: Add, ID: r.ID}
 }
 
-// check refuses a request that no waiting can mend.
+// check refuses a request that would fail however long it waited.
 func (l Leader) check(r Request) (Step, bool) {
 	switch {
 	case !IsAutomatic(r.ID) || r.Name == "" || len(r.PeerURLs) == 0:
@@ -94,7 +94,7 @@ func (l Leader) check(r Request) (Step, bool) {
 	case r.Token != "" && l.Token != "" && r.Token != l.Token:
 		return refusef("cluster %x has another --initial-cluster-token: correct it, or --initial-cluster", l.ClusterID), true
 	case r.Damage != nil && r.Damage.ClusterID != 0 && r.Damage.ClusterID != l.ClusterID:
-		return foreign(r.Damage, l.ClusterID), true
+		return refuseOtherCluster(r.Damage, l.ClusterID), true
 	case r.Damage != nil && r.Damage.Listed != 0 && !l.knows(r.Damage.Listed):
 		return refusef("the directory is of another cluster than the one that runs, %x, which never had member %x: "+
 			"correct --data-dir or --initial-cluster", l.ClusterID, r.Damage.Listed), true
@@ -141,8 +141,13 @@ func (l Leader) predecessor(r Request) (Member, Step) {
 
 // checkGone returns a Step that waits, unless the member may be removed.
 func (l Leader) checkGone(old Member, r Request, answers []Answer) Step {
-	// An empty process is no member, unless it is the learner that has not heard of its addition yet.
-	isOld := func(a Answer) bool { return a.Process != r.ID && (a.State != Empty || a.Process == old.ID) }
+	isOld := func(a Answer) bool {
+		if a.Process == r.ID { // the asker itself
+			return false
+		}
+		// An empty process is no member, unless it is the learner that has not heard of its addition yet.
+		return a.State != Empty || a.Process == old.ID
+	}
 	silence := silentElsewhere
 	if slices.ContainsFunc(at(answers, old.PeerURLs), func(a Answer) bool { return a.Process == r.ID }) {
 		silence = silentInPlace

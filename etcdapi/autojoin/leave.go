@@ -8,7 +8,7 @@ import "time"
 // leaveTime is the time that a member has to stop after it was allowed to. No other one is allowed meanwhile.
 const leaveTime = 30 * time.Second
 
-// Leave decides about a member that has found damage but still runs, and asks whether it may stop to join anew. The
+// Leave decides about a member that has found corruption but still runs, and asks whether it may stop to join anew. The
 // result is Wait or Done, which the Watch remembers.
 func (l Leader) Leave(id uint64) Step {
 	w := l.Watch
@@ -17,12 +17,13 @@ func (l Leader) Leave(id uint64) Step {
 	switch {
 	case m.ID == 0 || m.Learner:
 		return l.done()
-	case w.leaver != id && w.now.Before(w.leaves):
+	case w.leaver != id && w.now.Before(w.leaveDeadline):
 		return waitf("member %x is damaged too, and goes first", w.leaver)
 	case l.count(stays) < quorumOf(l.count(func(m Member) bool { return !m.Learner })):
 		return waitf("the cluster needs this member until a quorum of the others has been healthy for %v; "+
 			"a cluster of one or two needs more members, or a restore", HealthyTime)
 	}
-	w.leaver, w.leaves = id, w.now.Add(leaveTime)
+	w.leaver = id
+	w.leaveDeadline = w.now.Add(leaveTime)
 	return l.done()
 }

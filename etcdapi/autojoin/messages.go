@@ -18,7 +18,7 @@ const (
 	Damaged State = "damaged"
 	// Starting has data, or is writing its first ones, and does not run yet.
 	Starting State = "starting"
-	// Unused runs on the log of a founder. It has seen no election, and its store has no write.
+	// Unused runs on the WAL of an initial member. It has seen no election, and its store has no write.
 	Unused State = "unused"
 	// Running is any other member that runs with --auto-join.
 	Running State = "running"
@@ -36,11 +36,11 @@ type Answer struct {
 	Name  string `json:"name"`
 	// Process is the id that the process has drawn at its start, whether it uses it or not.
 	Process uint64 `json:"process"`
-	// ClusterID is that of its log. For an Empty process it is that of the cluster that it would found.
+	// ClusterID is that of its WAL. For an Empty process it is that of the cluster that it would bootstrap.
 	ClusterID uint64 `json:"clusterID,omitempty"`
-	// Obstacle says why an Empty process lets nobody found the cluster: it has no proof that there are no backups.
+	// Obstacle says why an Empty process vetoes a bootstrap: it has no proof that there are no backups.
 	Obstacle string `json:"obstacle,omitempty"`
-	// Witnessed is Step.Witnessed, if this process has founded the cluster.
+	// Witnessed is Step.Witnessed, if this process has bootstrapped the cluster.
 	Witnessed []uint64 `json:"witnessed,omitempty"`
 	// Leader and Members are what it has applied so far.
 	Leader  uint64   `json:"leader,omitempty"`
@@ -50,7 +50,7 @@ type Answer struct {
 // Member is a member of a cluster.
 type Member struct {
 	ID uint64 `json:"id"`
-	// Name is empty for a member that a person has added, until it starts.
+	// Name is empty for a member that an operator has added, until it starts.
 	Name     string   `json:"name,omitempty"`
 	PeerURLs []string `json:"peerURLs"`
 	Learner  bool     `json:"learner,omitempty"`
@@ -58,7 +58,7 @@ type Member struct {
 	Started bool `json:"started,omitempty"`
 }
 
-// Request asks the leader for a place in the cluster.
+// Request asks the leader to add a member.
 type Request struct {
 	// ID comes from NewID, and is also the Process of the asker's Answer.
 	ID       uint64   `json:"id"`
@@ -66,18 +66,18 @@ type Request struct {
 	PeerURLs []string `json:"peerURLs"`
 	// Token is --initial-cluster-token, or empty if that is not set.
 	Token string `json:"token,omitempty"`
-	// FreeBytes is the room on the asker's disk.
+	// FreeBytes is the free space of the asker's disk.
 	FreeBytes int64 `json:"freeBytes"`
-	// Damage is set while the asker has a damaged directory. The request then changes nothing. Done allows the asker to
+	// Damage is set while the asker has a corrupt directory. The request then changes nothing. Done allows the asker to
 	// move the directory aside, and to ask again without it.
 	Damage *Damage `json:"damage,omitempty"`
 }
 
-// Damage has the ids in a damaged directory. One that can't be read is 0.
+// Damage has the ids in a corrupt directory. One that can't be read is 0.
 type Damage struct {
 	ClusterID uint64 `json:"clusterID"`
 	MemberID  uint64 `json:"memberID"`
-	// Listed is any member in its store. It tells the cluster if the log does not.
+	// Listed is any member in its store. It tells the cluster if the WAL does not.
 	Listed uint64 `json:"listed,omitempty"`
 }
 
@@ -90,9 +90,9 @@ const (
 	Wait Action = "wait"
 	// Refuse: the process must end, and leave its directory as it is.
 	Refuse Action = "refuse"
-	// Found: start as a founder.
+	// Found: bootstrap the cluster, as an initial member.
 	Found Action = "found"
-	// Adopt: start as the member that a person has added.
+	// Adopt: start as the member that an operator has added.
 	Adopt Action = "adopt"
 	// Ask: send the Request to the leader.
 	Ask Action = "ask"
@@ -108,7 +108,7 @@ const (
 // Step is a decision.
 type Step struct {
 	Do Action `json:"do"`
-	// Why explains Wait and Refuse to a person.
+	// Why explains Wait and Refuse to an operator.
 	Why string `json:"why,omitempty"`
 	// ID is the member to Adopt, Remove, Add or Promote.
 	ID uint64 `json:"id,omitempty"`
@@ -117,7 +117,7 @@ type Step struct {
 	Members   []Member `json:"members,omitempty"`
 	// URLs come with Ask, and are the leader's.
 	URLs []string `json:"-"`
-	// Witnessed comes with Found. It lists the processes that were blank at one moment.
+	// Witnessed comes with Found. It lists the processes that were empty at the same time.
 	Witnessed []uint64 `json:"-"`
 }
 

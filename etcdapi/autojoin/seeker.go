@@ -10,19 +10,18 @@ import (
 	"strings"
 )
 
-// Seeker decides for a process that has no data, or damaged ones.
+// Seeker decides for a process that has no data, or corrupt data.
 type Seeker struct {
 	// Request is what the process would ask of a leader.
 	Request Request
 	// Founders has the peer URLs of --initial-cluster by name, with this member.
 	Founders map[string][]string
-	// ClusterID is the id of the cluster that they would found.
+	// ClusterID is the id of the cluster that they would bootstrap.
 	ClusterID uint64
-	// Served says that the process has moved damaged files aside. It founds nothing, and answers
-	// Damaged.
+	// Served says that the process has moved corrupt files aside. It bootstraps nothing, and answers Damaged.
 	Served bool
 
-	blank []uint64 // the founders' processes, if all were blank in the last round
+	empty []uint64 // the initial members' processes, if all were empty in the last round
 	known []string // the peer URLs of the members that the last round has named
 }
 
@@ -38,8 +37,8 @@ func (s *Seeker) SawCluster() bool { return len(s.known) > 0 }
 // Next decides after a round of questions, which must begin after the last one has ended. It has an answer for each
 // URL. The result is Wait, Refuse, Found, Adopt or Ask.
 func (s *Seeker) Next(answers []Answer) Step {
-	before := s.blank
-	s.blank = nil
+	before := s.empty
+	s.empty = nil
 	s.known = nil
 	served := s.Served || s.Request.Damage != nil
 	var running []Answer
@@ -54,10 +53,11 @@ func (s *Seeker) Next(answers []Answer) Step {
 			s.known = append(s.known, m.PeerURLs...)
 		}
 	}
-	blank, obstacles := s.survey(answers)
+	empty, obstacles := s.survey(answers)
 	if !served && len(obstacles) == 0 {
-		if s.blank = blank; slices.Equal(before, blank) {
-			return Step{Do: Found, Witnessed: blank}
+		s.empty = empty
+		if slices.Equal(before, empty) {
+			return Step{Do: Found, Witnessed: empty}
 		}
 		return waitf("all founders are without data; asking them once more")
 	}
@@ -73,16 +73,17 @@ func (s *Seeker) Next(answers []Answer) Step {
 		"gone for good, restore a snapshot (%s)", strings.Join(obstacles, "; "))
 }
 
-// survey returns the processes of the founders in the order of their names, and why not everyone is known to be blank.
-func (s *Seeker) survey(answers []Answer) (blank []uint64, obstacles []string) {
-	var heard []string // the URLs of founders that answer at one of them
+// survey returns the processes of the initial members in the order of their names, and why not all are known to be
+// empty.
+func (s *Seeker) survey(answers []Answer) (empty []uint64, obstacles []string) {
+	var heard []string // the URLs of initial members that answer at one of them
 	for _, name := range slices.Sorted(maps.Keys(s.Founders)) {
 		urls := s.Founders[name]
 		got := at(answers, urls)
 		switch {
 		case len(got) == 0 && len(s.Founders) == 1:
 			// Nobody else could take another machine for this one.
-			blank = append(blank, s.Request.ID)
+			empty = append(empty, s.Request.ID)
 		case len(got) == 0:
 			obstacles = append(obstacles, name+" does not answer")
 			continue
@@ -91,7 +92,7 @@ func (s *Seeker) survey(answers []Answer) (blank []uint64, obstacles []string) {
 		case got[0].State != Plain && got[0].Name != name:
 			obstacles = append(obstacles, fmt.Sprintf("%s is %q, not %q", got[0].URL, got[0].Name, name))
 		default:
-			blank = append(blank, got[0].Process)
+			empty = append(empty, got[0].Process)
 		}
 		heard = append(heard, urls...)
 	}
@@ -106,7 +107,7 @@ func (s *Seeker) survey(answers []Answer) (blank []uint64, obstacles []string) {
 			obstacles = append(obstacles, fmt.Sprintf("%s objects: %s", a.Name, a.Obstacle))
 		}
 	}
-	return blank, obstacles
+	return empty, obstacles
 }
 
 // join decides if a cluster exists. running are the answers of its members.
@@ -119,7 +120,7 @@ func (s *Seeker) join(running, answers []Answer) Step {
 		}
 	}
 	if d := s.Request.Damage; d != nil && d.ClusterID != 0 && d.ClusterID != first.ClusterID {
-		return foreign(d, first.ClusterID)
+		return refuseOtherCluster(d, first.ClusterID)
 	}
 	if step, ok := s.adopt(running, answers); ok {
 		return step
@@ -149,11 +150,11 @@ func (s *Seeker) join(running, answers []Answer) Step {
 		"run `keelsonctl recover` on one that has them (%s)", first.ClusterID, describe(answers))
 }
 
-// adopt finds the member that a person has added for this process. Nobody may know of an earlier start of it, and
+// adopt finds the member that an operator has added for this process. Nobody may know of an earlier start of it, and
 // either most voters must say so or all others: the cluster may have no quorum without this member.
 func (s *Seeker) adopt(running, answers []Answer) (Step, bool) {
-	twin := slices.ContainsFunc(at(answers, s.Request.PeerURLs), func(a Answer) bool { return a.Process != s.Request.ID })
-	if twin || s.Request.Damage != nil {
+	otherProcess := slices.ContainsFunc(at(answers, s.Request.PeerURLs), func(a Answer) bool { return a.Process != s.Request.ID })
+	if otherProcess || s.Request.Damage != nil {
 		return Step{}, false
 	}
 	for _, view := range running {
@@ -173,7 +174,8 @@ func (s *Seeker) adopt(running, answers []Answer) (Step, bool) {
 			if m.Learner {
 				continue
 			}
-			if voters++; m.ID != own.ID {
+			voters++
+			if m.ID != own.ID {
 				others++
 			}
 			if slices.ContainsFunc(at(running, m.PeerURLs), func(a Answer) bool { _, ok := find(a.Members, own.ID); return ok }) {
@@ -194,7 +196,7 @@ func (s *Seeker) adopt(running, answers []Answer) (Step, bool) {
 	return Step{}, false
 }
 
-func foreign(d *Damage, clusterID uint64) Step {
+func refuseOtherCluster(d *Damage, clusterID uint64) Step {
 	return refusef("the directory is of member %x of another cluster, %x, than the one that runs, %x: "+
 		"correct --data-dir or --initial-cluster", d.MemberID, d.ClusterID, clusterID)
 }

@@ -24,19 +24,19 @@ type Progress struct {
 // Watch remembers for how long the members have been silent or healthy, in one term of this leader. The zero value is
 // ready for use.
 type Watch struct {
-	term    uint64
-	now     time.Time
-	members map[uint64]watched
-	leaver  uint64    // see Leader.Leave
-	leaves  time.Time // when its time ends
+	term          uint64
+	now           time.Time
+	members       map[uint64]watched
+	leaver        uint64    // see Leader.Leave
+	leaveDeadline time.Time // when its time ends
 }
 
 type watched struct {
-	active  bool
-	heard   time.Time // or when the watch began
-	goal    uint64    // the commit index at the time set
-	set     time.Time
-	healthy time.Time // since when it reaches each goal in time; zero if it does not
+	active       bool
+	lastHeard    time.Time // or when the watch began
+	goal         uint64    // the commit index at goalSetAt
+	goalSetAt    time.Time
+	healthySince time.Time // since when it reaches each goal in time; zero if it does not
 }
 
 // Observe notes the progress of all members, with the leader's. progress is empty on a member that does not lead.
@@ -51,19 +51,23 @@ func (w *Watch) Observe(now time.Time, term, commit uint64, progress []Progress)
 	for _, p := range progress {
 		m, known := before[p.ID]
 		if !known {
-			m = watched{heard: now, goal: commit, set: now}
+			m = watched{lastHeard: now, goal: commit, goalSetAt: now}
 		}
-		if m.active = p.Active; m.active {
-			m.heard = now
+		m.active = p.Active
+		if m.active {
+			m.lastHeard = now
 		}
-		switch late := now.Sub(m.set) > maxLag; {
+		late := now.Sub(m.goalSetAt) > maxLag
+		switch {
 		case !p.Active || late:
-			m.healthy = time.Time{}
+			m.healthySince = time.Time{}
 			m.goal = commit
-			m.set = now
+			m.goalSetAt = now
 		case p.Match >= m.goal:
-			if m.goal, m.set = commit, now; m.healthy.IsZero() {
-				m.healthy = now
+			m.goal = commit
+			m.goalSetAt = now
+			if m.healthySince.IsZero() {
+				m.healthySince = now
 			}
 		}
 		w.members[p.ID] = m
@@ -74,14 +78,14 @@ func (w *Watch) isActive(id uint64) bool { return w.members[id].active }
 
 func (w *Watch) silentFor(id uint64) time.Duration {
 	if m, known := w.members[id]; known {
-		return w.now.Sub(m.heard)
+		return w.now.Sub(m.lastHeard)
 	}
 	return 0
 }
 
 func (w *Watch) healthyFor(id uint64) time.Duration {
-	if m := w.members[id]; !m.healthy.IsZero() {
-		return w.now.Sub(m.healthy)
+	if m := w.members[id]; !m.healthySince.IsZero() {
+		return w.now.Sub(m.healthySince)
 	}
 	return 0
 }

@@ -47,7 +47,8 @@ const (
 	// maxStepBytes is how much an update may add to an object. A Job's status gains up to 20 kB for Pods that end.
 	maxStepBytes = 32 << 10
 	// A mark or a finalizer takes between these sizes, and a counter's new digit less.
-	minMarkBytes, maxMarkBytes = 4, 1 << 10
+	minMarkBytes = 4
+	maxMarkBytes = 1 << 10
 	// lastShare is the part of the margin in which only an update that advances may enlarge an object. No compaction
 	// frees growth, so it would fill the margin in the end.
 	lastShare = 8
@@ -60,24 +61,34 @@ const (
 func stepsOf(before, after, namespace []byte) (kinds []step) {
 	was, errBefore := object.DeletionOf(before)
 	is, errAfter := object.DeletionOf(after)
-	around, errAround := object.DeletionOf(namespace)
-	hidden := errors.Is(errBefore, object.ErrEncrypted) || errors.Is(errAfter, object.ErrEncrypted)
+	ns, errNamespace := object.DeletionOf(namespace)
+	encrypted := errors.Is(errBefore, object.ErrEncrypted) || errors.Is(errAfter, object.ErrEncrypted)
 	growth := is.Bytes - was.Bytes
-	advanced := is.Marked && (!was.Marked || was.GraceSeconds > 0 && is.GraceSeconds == 0) || is.Finalizers < was.Finalizers
-	if hidden {
+	newlyMarked := is.Marked && !was.Marked
+	graceEnded := is.Marked && was.GraceSeconds > 0 && is.GraceSeconds == 0
+	finalizerRemoved := is.Finalizers < was.Finalizers
+	advanced := newlyMarked || graceEnded || finalizerRemoved
+	if encrypted {
 		growth = len(after) - len(before)
 		advanced = max(growth, -growth) >= minMarkBytes
 	}
-	if growth > maxStepBytes || !hidden && (errBefore != nil || errAfter != nil || was.Marked && !is.Marked) {
+	if growth > maxStepBytes {
 		return nil
+	}
+	if !encrypted {
+		unreadable := errBefore != nil || errAfter != nil
+		markRemoved := was.Marked && !is.Marked
+		if unreadable || markRemoved {
+			return nil
+		}
 	}
 	if advanced && growth <= maxMarkBytes {
 		kinds = append(kinds, advances)
 	}
 	switch {
-	case is.Marked || around.Marked:
+	case is.Marked || ns.Marked:
 		return append(kinds, accompanies)
-	case hidden || errors.Is(errAround, object.ErrEncrypted):
+	case encrypted || errors.Is(errNamespace, object.ErrEncrypted):
 		return append(kinds, doubtful)
 	}
 	return kinds
@@ -121,7 +132,10 @@ func (q *Quota) cleansUp(ctx context.Context, r *pb.TxnRequest, c *cleanup, marg
 	cost := int64(keyOverheadBytes + len(put.Key) + max(len(put.Value), len(stored.Value)))
 	mayGrow := len(put.Value) <= len(stored.Value) || room-cost > margin/lastShare
 	return slices.ContainsFunc(stepsOf(stored.Value, put.Value, q.namespaceOf(ctx, put.Key)), func(s step) bool {
-		return (s == advances || mayGrow) && c.take(key, s, cost, room, stored)
+		if s != advances && !mayGrow {
+			return false
+		}
+		return c.take(key, s, cost, room, stored)
 	}), nil
 }
 
@@ -149,12 +163,14 @@ func (c *cleanup) take(key uint64, s step, cost, room int64, stored Stored) bool
 		return true // only one update of a version can succeed, and one is counted
 	}
 	share := shares[s]
-	if o.steps[s] >= share.updates && o.bytes >= room/16*share.sixteenths ||
-		c.bytes > 0 && c.bytes+cost > room/share.divisor || !known && len(c.objects) == maxCleaned {
+	objectShareUsed := o.steps[s] >= share.updates && o.bytes >= room/16*share.sixteenths
+	totalShareUsed := c.bytes > 0 && c.bytes+cost > room/share.divisor
+	tooManyObjects := !known && len(c.objects) == maxCleaned
+	if objectShareUsed || totalShareUsed || tooManyObjects {
 		return false
 	}
 	o.steps[s]++
-	o.bytes = o.bytes + cost
+	o.bytes += cost
 	o.replaced = stored.ModRevision
 	o.at = stored.Revision
 	if c.objects == nil {
@@ -185,9 +201,14 @@ func updateOf(r *pb.TxnRequest) (put *pb.PutRequest, replaces int64) {
 	if len(r.Compare) != 1 || len(r.Success) != 1 || opsCost(r.Failure, PutCost) > 0 {
 		return nil, 0
 	}
-	c, put := r.Compare[0], r.Success[0].GetRequestPut()
-	if put == nil || c.Target != pb.Compare_MOD || c.Result != pb.Compare_EQUAL || c.GetModRevision() <= 0 ||
-		len(c.RangeEnd) > 0 || !bytes.Equal(c.Key, put.Key) {
+	c := r.Compare[0]
+	put = r.Success[0].GetRequestPut()
+	if put == nil {
+		return nil, 0
+	}
+	comparesVersion := c.Target == pb.Compare_MOD && c.Result == pb.Compare_EQUAL && c.GetModRevision() > 0
+	sameKey := len(c.RangeEnd) == 0 && bytes.Equal(c.Key, put.Key)
+	if !comparesVersion || !sameKey {
 		return nil, 0
 	}
 	if _, ok := registry.Parse(string(put.Key)); !ok || !isObject(put.Value) {

@@ -117,7 +117,9 @@ func TestAnEndingNamespaceIsBounded(t *testing.T) {
 		for round := range 30 {
 			for i := range 20 {
 				for m.write(numbered(widgets+"%d", i), form(sized(payloads[i]+6<<10, oneFinalizer))) {
-					if payloads[i] += 4 << 10; room() < margin/lastShare || round == 0 && room() < margin/2 {
+					payloads[i] += 4 << 10
+					halfGoneAtOnce := round == 0 && room() < margin/2
+					if room() < margin/lastShare || halfGoneAtOnce {
 						t.Fatalf("%d of %d bytes are left in round %d", room(), margin, round)
 					}
 				}

@@ -19,9 +19,9 @@ var splitResources = func() map[groupResource]bool {
 	return split
 }()
 
-// sparedResources have no namespaces by which a culprit could be told apart, and nodes, API servers or Services fail
+// exemptResources have no namespaces by which a culprit could be told apart, and nodes, API servers or Services fail
 // without them.
-var sparedResources = map[groupResource]bool{
+var exemptResources = map[groupResource]bool{
 	{"", "nodes"}: true, {"storage.k8s.io", "csinodes"}: true,
 	{"", "masterleases"}: true, {"", "peerserverleases"}: true,
 	{"", "serviceipallocations"}: true, {"", "servicenodeportallocations"}: true, {"networking.k8s.io", "ipaddresses"}: true,
@@ -32,16 +32,17 @@ func byNamespace(k *registry.Key) bool { return splitResources[groupResource{k.G
 
 func isEvent(k *registry.Key) bool { return k.Group == "" && k.Resource == "events" }
 
-// spared reports whether an object's consumer is never a culprit.
-func spared(k *registry.Key) bool {
+// exempt reports whether an object's consumer is never a culprit.
+func exempt(k *registry.Key) bool {
 	if byNamespace(k) {
-		return k.Namespace == "kube-system" || k.Namespace == "kube-node-lease" && k.Resource == "leases"
+		nodeLease := k.Namespace == "kube-node-lease" && k.Resource == "leases"
+		return k.Namespace == "kube-system" || nodeLease
 	}
-	return sparedResources[groupResource{k.Group, k.Resource}]
+	return exemptResources[groupResource{k.Group, k.Resource}]
 }
 
-// bars are the sizes from which a consumer is one of the largest.
-type bars struct {
+// thresholds are the sizes from which a consumer is one of the largest.
+type thresholds struct {
 	all int64
 	// inLargest holds for the namespaces of the largest resource. They may be many, and each of them small.
 	largest   registry.Key
@@ -51,17 +52,18 @@ type bars struct {
 // nearly returns the size from which a consumer counts as about as large as another one.
 func nearly(size int64) int64 { return max(size-size/3, 1) }
 
-// bars measures the store as it is. Spared consumers and foreign keys count too: if they fill the store, the next
+// thresholds measures the store as it is. Exempt consumers and foreign keys count too: if they fill the store, the next
 // largest consumer is not to blame. The caller holds mu.
-func (l *Ledger) bars() bars {
+func (l *Ledger) thresholds() thresholds {
 	var largest *resource
 	size := l.foreign.size()
 	for _, r := range l.resources {
 		if r.size() > size {
-			largest, size = r, r.size()
+			largest = r
+			size = r.size()
 		}
 	}
-	b := bars{all: nearly(size)}
+	b := thresholds{all: nearly(size)}
 	if largest != nil && largest.namespaces != nil {
 		b.largest = largest.name
 		for _, a := range largest.namespaces {
@@ -79,7 +81,7 @@ const (
 )
 
 // large reports whether a consumer, which is a resource or a part of it, is one of the largest.
-func (b *bars) large(r *resource, consumer *account) bool {
+func (b *thresholds) large(r *resource, consumer *account) bool {
 	if r.name == b.largest {
 		return consumer.size() >= b.inLargest
 	}
@@ -92,7 +94,7 @@ func greedy(r *resource, consumer *account, room int64) bool {
 }
 
 // blames reports whether the consumer of an object that kube-apiserver writes is a culprit.
-func (l *Ledger) blames(key string, k *registry.Key, b *bars, room int64) bool {
+func (l *Ledger) blames(key string, k *registry.Key, b *thresholds, room int64) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	r := l.resources[keysOf(key, k)]
@@ -106,5 +108,8 @@ func (l *Ledger) blames(key string, k *registry.Key, b *bars, room int64) bool {
 			consumer = &account{}
 		}
 	}
-	return !spared(k) && (b.large(r, consumer) || greedy(r, consumer, room))
+	if exempt(k) {
+		return false
+	}
+	return b.large(r, consumer) || greedy(r, consumer, room)
 }

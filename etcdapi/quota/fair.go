@@ -30,10 +30,10 @@ const (
 type shortage struct {
 	mu     sync.Mutex
 	active bool
-	// bars are those of the beginning. If they fell with the culprit's size, the next largest consumer would be refused
-	// while the culprit is cleaned up.
-	bars  bars
-	loads int64 // of the ledger, when the bars were taken
+	// thresholds are those of the beginning. If they fell with the culprit's size, the next largest consumer would be
+	// refused while the culprit is cleaned up.
+	thresholds thresholds
+	loads      int64 // of the ledger, when the thresholds were taken
 	// relieved says that there was space in between. If the store fills again, it may be for another reason.
 	relieved bool
 	quiet    int // checks in a row that found space and no alarm
@@ -53,12 +53,12 @@ func (q *Quota) room(used int64) int64 { return q.opts.Bytes - used + q.margin()
 // tight reports whether the store is too full for its alarm to be disarmed.
 func (q *Quota) tight(used int64) bool { return used > q.opts.Bytes-q.opts.Bytes/healShare }
 
-// shortageAt returns the bars of the shortage, or false if there is none. Call it under an alarm, or for a write
+// shortageAt returns the thresholds of the shortage, or false if there is none. Call it under an alarm, or for a write
 // that this member has refused. An alarm begins a shortage only if the store is nearly full. Another member's store may
 // be somewhat larger, but the alarm of a store with much space is an operator's, who wants to stop all writes.
-func (q *Quota) shortageAt(used int64, refused bool) (bars, bool) {
+func (q *Quota) shortageAt(used int64, refused bool) (thresholds, bool) {
 	if q.margin() == 0 {
-		return bars{}, false
+		return thresholds{}, false
 	}
 	s := &q.shortage
 	l := q.opts.Ledger
@@ -66,16 +66,19 @@ func (q *Quota) shortageAt(used int64, refused bool) (bars, bool) {
 	defer s.mu.Unlock()
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	begins := !s.active && (refused || used >= q.opts.Bytes-q.opts.Bytes/nearShare) || s.relieved && q.tight(used)
-	if begins || s.active && s.loads != l.loads {
+	full := refused || used >= q.opts.Bytes-q.opts.Bytes/nearShare
+	begins := !s.active && full
+	fullAgain := s.relieved && q.tight(used)
+	reloaded := s.active && s.loads != l.loads
+	if begins || fullAgain || reloaded {
 		s.active = true
 		s.relieved = false
 		s.quiet = 0
-		s.bars = l.bars()
+		s.thresholds = l.thresholds()
 		s.loads = l.loads
 		l.mark()
 	}
-	return s.bars, s.active
+	return s.thresholds, s.active
 }
 
 // watchShortage begins a shortage that another member has noticed, and ends one that is over.
@@ -92,7 +95,8 @@ func (q *Quota) watchShortage() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.relieved = s.relieved || !q.tight(used)
-	if s.quiet++; alarmed || q.tight(used) {
+	s.quiet++
+	if alarmed || q.tight(used) {
 		s.quiet = 0
 	}
 	s.active = s.active && s.quiet < quietChecks
@@ -131,5 +135,8 @@ func (q *Quota) AdmitsLease(r *pb.LeaseGrantRequest) bool {
 
 // isObject is registry.IsObject, but also for a custom resource with a field that sorts before apiVersion.
 func isObject(value []byte) bool {
-	return registry.IsObject(value) || bytes.HasPrefix(value, []byte(`{"`)) && bytes.Contains(value, []byte(`"apiVersion":"`))
+	if registry.IsObject(value) {
+		return true
+	}
+	return bytes.HasPrefix(value, []byte(`{"`)) && bytes.Contains(value, []byte(`"apiVersion":"`))
 }

@@ -104,18 +104,24 @@ func (l *Ledger) Observe(c registry.Change) {
 		limit.used.Add(bytes)
 	}
 	r := f.resource
-	r.known = r.known || c.Op == registry.OpPut && !c.Foreign
-	if f.add(&c); f.size() == 0 {
+	if c.Op == registry.OpPut && !c.Foreign {
+		r.known = true
+	}
+	f.add(&c)
+	if f.size() == 0 {
 		delete(l.folders, f.keys)
 		delete(r.namespaces, f.namespace)
 	}
-	if r.add(&c); r.size() == 0 {
+	r.add(&c)
+	if r.size() == 0 {
 		delete(l.resources, r.keys)
 	}
 }
 
 func (l *Ledger) reset() {
-	l.resources, l.folders, l.foreign = map[string]*resource{}, map[string]*folder{}, account{}
+	l.resources = map[string]*resource{}
+	l.folders = map[string]*folder{}
+	l.foreign = account{}
 	l.loads++
 	for _, limit := range l.limits {
 		limit.used.Store(0)
@@ -159,7 +165,8 @@ func (l *Ledger) open(key string) *folder {
 			f.limits = append(f.limits, limit)
 		}
 	}
-	if l.folders[f.keys] = f; r.namespaces != nil {
+	l.folders[f.keys] = f
+	if r.namespaces != nil {
 		r.namespaces[f.namespace] = &f.account
 	}
 	return f

@@ -70,7 +70,7 @@ func (q *Quota) Report(n int) Report {
 	for _, limit := range l.limits {
 		report.Limits = append(report.Limits, LimitState{limit.name(), limit.bytes, limit.used.Load(), limit.refusals.Load()})
 	}
-	var b bars
+	var b thresholds
 	if len(q.opts.Alarms()) > 0 {
 		b, report.Full = q.shortageAt(report.UsedBytes, false)
 	}
@@ -82,7 +82,7 @@ func (q *Quota) Report(n int) Report {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if !report.Full {
-		b = l.bars()
+		b = l.thresholds()
 	}
 	largest := ranking{n: n}
 	add := func(keys string, r *resource, namespace string, a *account) {
@@ -90,8 +90,13 @@ func (q *Quota) Report(n int) Report {
 			k := r.name
 			k.Namespace = namespace
 			c := consumerOf(keys, &k, a)
-			c.Culprit = !spared(&k) && (b.large(r, a) || report.Full && room > 0 && greedy(r, a, room))
-			c.Refused = report.Full && (c.Culprit || isEvent(&k) || room <= 0)
+			if !exempt(&k) {
+				tookItsShare := report.Full && room > 0 && greedy(r, a, room)
+				c.Culprit = b.large(r, a) || tookItsShare
+			}
+			if report.Full {
+				c.Refused = c.Culprit || isEvent(&k) || room <= 0
+			}
 			return c
 		})
 	}
@@ -99,9 +104,9 @@ func (q *Quota) Report(n int) Report {
 	for keys, r := range l.resources {
 		switch {
 		case !r.known:
-			other.objects = other.objects + r.objects
-			other.live = other.live + r.live
-			other.history = other.history + r.history
+			other.objects += r.objects
+			other.live += r.live
+			other.history += r.history
 		case r.namespaces == nil:
 			add(keys, r, "", &r.account)
 		default:
@@ -138,12 +143,18 @@ type ranking struct {
 // add calls describe only for a consumer that may be among the largest.
 func (r *ranking) add(size int64, describe func() Consumer) {
 	sizeOf := func(i int) int64 { return r.consumers[i].LiveBytes + r.consumers[i].HistoryBytes }
-	if size == 0 || len(r.consumers) == r.n && size < sizeOf(r.n-1) {
+	if size == 0 {
+		return
+	}
+	if len(r.consumers) == r.n && size < sizeOf(r.n-1) {
 		return
 	}
 	c := describe()
 	at := sort.Search(len(r.consumers), func(i int) bool {
-		return sizeOf(i) < size || sizeOf(i) == size && r.consumers[i].Keys > c.Keys
+		if sizeOf(i) == size {
+			return r.consumers[i].Keys > c.Keys
+		}
+		return sizeOf(i) < size
 	})
 	r.consumers = slices.Insert(r.consumers, at, c)
 	r.consumers = r.consumers[:min(len(r.consumers), r.n)]

@@ -40,7 +40,8 @@ func newModel(t *testing.T, limits string) *model {
 	}
 	m := &model{t: t, space: space{free: 100}, keys: map[string]*modelKey{}}
 	opts := m.quota(false).opts
-	opts.Bytes, opts.Ledger = modelQuota, NewLedger(parsed)
+	opts.Bytes = modelQuota
+	opts.Ledger = NewLedger(parsed)
 	opts.Read = func(_ context.Context, r *pb.TxnRequest, _ int64) (Stored, error) {
 		k := m.key(string(r.Compare[0].Key))
 		return Stored{Value: []byte(k.value), ModRevision: k.mod, Revision: m.revision, CompactRevision: m.compacted}, nil
@@ -99,7 +100,9 @@ func (m *model) accepts(r *pb.TxnRequest) bool {
 		return false
 	}
 	defer release()
-	if err := m.Check(ctx, TxnCost(r)); !m.space.alarmed && !errors.Is(err, sqlstore.ErrQuotaExceeded) || m.Passes(r) {
+	refusal := m.Check(ctx, TxnCost(r))
+	fits := !m.space.alarmed && !errors.Is(refusal, sqlstore.ErrQuotaExceeded)
+	if fits || m.Passes(r) {
 		return true
 	}
 	ok, err := m.Admits(ctx, r)

@@ -79,7 +79,9 @@ func (f Facts) Slow() bool { return max(f.Sync, f.Apply) >= f.Election }
 // InDoubt says whether the verdict may depend on what the others say.
 func (f Facts) InDoubt() bool {
 	waitsForOthers := max(f.Replication, f.Leaderless) >= f.Election
-	return f.Corrupt || f.Refused || f.Slow() || waitsForOthers || f.MissesVoter || f.SmallPackets > 0
+	ownTrouble := f.Corrupt || f.Refused || f.Slow()
+	mayLosePackets := f.MissesVoter || f.SmallPackets > 0
+	return ownTrouble || waitsForOthers || mayLosePackets
 }
 
 func (o Others) quorum() int { return (o.Voters+1)/2 + 1 }

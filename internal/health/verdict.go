@@ -41,7 +41,7 @@ type Verdict struct {
 	Cause Cause
 	// Unready fails /readyz and /health.
 	Unready bool
-	// Refuses sends away the requests that need the log.
+	// Refuses sends away the requests that need the raft log.
 	Refuses bool
 	// Withholds sends away the requests for keys, also serializable ones. A leader hands over, too.
 	Withholds bool
@@ -108,13 +108,15 @@ func (f Facts) stall() Cause {
 		return Apply
 	case f.Leaderless >= f.Patience():
 		return NoLeader
-	case !excused && f.Replication >= limit, behind, losesPackets:
+	case !excused && f.Replication >= limit:
+		return Replication
+	case behind || losesPackets:
 		return Replication
 	}
 	return Well
 }
 
-// Leader is what the log of a leader knows by itself.
+// Leader is what the raft log of a leader knows by itself.
 type Leader struct {
 	Timeouts
 	Waits

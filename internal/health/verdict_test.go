@@ -81,10 +81,11 @@ func TestLimits(t *testing.T) {
 			f.SmallPackets = wait()
 		}
 		v := Judge(f)
+		acts := v.Unready || v.SendsAway() || v.Resigns
 		for rule, broken := range map[string]bool{
 			"an only member sends nobody away":       f.Others.Voters == 0 && v.SendsAway(),
 			"sound rows stay unless another is well": v.Withholds && !f.Others.Well,
-			"a member that is well does nothing":     v.Cause == Well && (v.Unready || v.SendsAway() || v.Resigns),
+			"a member that is well does nothing":     v.Cause == Well && acts,
 			"a sick member invites nobody":           v.Cause != Well && v.Report.Well,
 			"a sick member has asked the others":     v.Cause != Well && !f.InDoubt(),
 			"the others can elect a leader":          v.Resigns && 2*f.Others.Answered <= f.Others.Voters+1,

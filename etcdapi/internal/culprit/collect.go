@@ -54,7 +54,8 @@ func (f *Finder) Collect(ch chan<- prometheus.Metric) {
 		add(refusalsDesc, float64(l.Refusals), l.Name)
 	}
 	for _, c := range *f.newest.Load() {
-		name, cause, managers := c.Name, "objects", strings.Join(c.Managers(), ", ")
+		name := c.Name
+		managers := strings.Join(c.Managers(), ", ")
 		if c.Kind == Loop {
 			add(loopDesc, c.WritesPerSecond, name, managers)
 			continue
@@ -62,6 +63,7 @@ func (f *Finder) Collect(ch chan<- prometheus.Metric) {
 		if c.Kind == Quota && !c.survey.objects {
 			name = metrics.OtherLabel
 		}
+		cause := "objects"
 		if c.byHistory() {
 			cause = "history"
 		}

@@ -70,8 +70,10 @@ func (c *Culprit) Within(key, end []byte) bool {
 		return string(key) == "\x00" && string(end) == "\x00"
 	case len(end) == 0:
 		return first == string(key) && last == first
+	case string(end) == "\x00": // the range has no end
+		return first >= string(key)
 	}
-	return first >= string(key) && (string(end) == "\x00" || last < string(end))
+	return first >= string(key) && last < string(end)
 }
 
 // byHistory says that rewrites take the space, rather than objects.

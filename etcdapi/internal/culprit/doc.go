@@ -9,7 +9,8 @@
 //   - What has 80 % of its limit in --quota-limits.
 //   - An object that is rewritten without end, however empty the store is.
 //
-// Each comes with its field managers and with advice. The log, the metrics and keelsonctl show the same culprits.
+// Each comes with its field managers and with advice. The server log, the metrics and keelsonctl show the same
+// culprits.
 //
 // # Place on the request's path
 //

@@ -32,7 +32,8 @@ const (
 	// nearPercent is the share of the quota or of a limit from which on culprits are named.
 	nearPercent = 80
 	// maxConsumers and maxLimits bound the culprits of these kinds.
-	maxConsumers, maxLimits = 5, 20
+	maxConsumers = 5
+	maxLimits    = 20
 
 	// lookEvery is the time between two looks at the quota, which cost next to nothing.
 	lookEvery = time.Second
@@ -93,7 +94,7 @@ func (f *Finder) Look(ctx context.Context) []Culprit {
 	index := f.opts.Store.Index()
 	now := f.opts.Clock.Now()
 	f.search(ctx, now, index)
-	all := f.crowding()
+	all := f.spaceCulprits()
 	for _, l := range f.found {
 		all = append(all, Culprit{
 			Kind: Loop, Name: objectName(l.key), Bytes: l.bytes, HistoryBytes: l.history, WritesPerSecond: l.rate, keys: keys{only: l.key},
@@ -103,7 +104,8 @@ func (f *Finder) Look(ctx context.Context) []Culprit {
 	for i := range all {
 		c := &all[i]
 		id := identity{c.Kind, c.Name}
-		if c.survey = f.surveys[id]; c.survey == nil || c.outgrown(now) {
+		c.survey = f.surveys[id]
+		if c.survey == nil || c.needsSurvey(now) {
 			c.survey = f.survey(ctx, index, c.keys)
 		}
 		surveys[id] = c.survey
@@ -118,9 +120,9 @@ func (f *Finder) Look(ctx context.Context) []Culprit {
 	return all
 }
 
-// crowding returns the culprits of the quota and of the limits. If the quota would refuse no consumer alone, as with
-// those in kube-system, the largest one is named all the same.
-func (f *Finder) crowding() (all []Culprit) {
+// spaceCulprits returns the culprits of the quota and of the limits. If the quota would refuse no consumer alone, as
+// with those in kube-system, the largest one is named all the same.
+func (f *Finder) spaceCulprits() (all []Culprit) {
 	report := f.opts.Report(0)
 	if near(report.UsedBytes, report.QuotaBytes) {
 		report = f.opts.Report(maxConsumers)
@@ -144,11 +146,17 @@ func (f *Finder) crowding() (all []Culprit) {
 	return all
 }
 
-// outgrown says whether the culprit needs a new survey: the last one is old, or was of quite another size.
-func (c *Culprit) outgrown(now time.Time) bool {
+// needsSurvey says whether the culprit needs a new survey: the last one is old, or was of quite another size.
+func (c *Culprit) needsSurvey(now time.Time) bool {
 	age := now.Sub(c.survey.at)
+	if age >= surveyEvery {
+		return true
+	}
+	if c.Kind == Loop || age < searchEvery {
+		return false
+	}
 	change := c.Bytes + c.HistoryBytes - c.survey.bytes
-	return age >= surveyEvery || c.Kind != Loop && age >= searchEvery && max(change, -change) > c.survey.bytes/4
+	return max(change, -change) > c.survey.bytes/4
 }
 
 // near says whether nearPercent of a limit are in use.

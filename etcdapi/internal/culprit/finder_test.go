@@ -150,7 +150,7 @@ func TestLoop(t *testing.T) {
 		t.Fatalf("after 15 seconds: %q, and %d lines", got, f.logs.Len())
 	}
 	// Compactions take all but the last period away.
-	for range int(loopPatience/searchEvery)/3 + 1 {
+	for range int(loopLogDelay/searchEvery)/3 + 1 {
 		f.apply(&pb.InternalRaftRequest{Compaction: &pb.CompactionRequest{Revision: f.loops.marks[len(f.loops.marks)-2].revision}})
 		if got := f.periods(3, write); !slices.Equal(got, want) {
 			t.Fatalf("after a compaction: %q", got)

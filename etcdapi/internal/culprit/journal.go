@@ -10,11 +10,12 @@ import (
 )
 
 const (
-	// repeatAfter is the time after which the log names a culprit again. A store that each compaction takes below
-	// nearPercent for a moment gets no more lines than one that stays above.
+	// repeatAfter is the time after which the server log names a culprit again. A store that each compaction takes
+	// below nearPercent for a moment gets no more lines than one that stays above.
 	repeatAfter = 10 * time.Minute
-	// loopPatience is how long a loop lasts before the log names it. A rollout rewrites its Deployment for a while.
-	loopPatience = 2 * time.Minute
+	// loopLogDelay is how long a loop lasts before the server log names it. A rollout rewrites its Deployment for a
+	// while.
+	loopLogDelay = 2 * time.Minute
 )
 
 var messages = map[Kind]string{
@@ -23,7 +24,7 @@ var messages = map[Kind]string{
 	Loop:  "an object is rewritten without end",
 }
 
-// journal writes culprits to the log.
+// journal writes culprits to the server log.
 type journal struct {
 	logger  *zap.Logger
 	entries map[identity]*journalEntry
@@ -43,11 +44,12 @@ func (j *journal) note(now time.Time, all []Culprit) {
 		if e == nil {
 			e = &journalEntry{due: now}
 			if c.Kind == Loop {
-				e.due = now.Add(loopPatience)
+				e.due = now.Add(loopLogDelay)
 			}
 			j.entries[id] = e
 		}
-		if e.seen = now; now.Before(e.due) {
+		e.seen = now
+		if now.Before(e.due) {
 			continue
 		}
 		e.due = now.Add(repeatAfter)
@@ -56,7 +58,9 @@ func (j *journal) note(now time.Time, all []Culprit) {
 			zap.String("detail", c.Text()), zap.String("advice", c.Advice()))
 	}
 	for id, e := range j.entries {
-		if e.seen.Before(now) && (!e.logged || !now.Before(e.due)) {
+		gone := e.seen.Before(now)
+		suppressesRepeat := e.logged && now.Before(e.due)
+		if gone && !suppressesRepeat {
 			delete(j.entries, id)
 		}
 	}

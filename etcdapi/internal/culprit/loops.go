@@ -16,9 +16,10 @@ const (
 	// loopWindow is the time over which the rate of an object is an average.
 	loopWindow = time.Minute
 	// loopRate is the writes a second above which an object is in a loop. The fastest heartbeats that are no Leases,
-	// old leader elections, write every two seconds. leaseLoopRate is that for Leases, which some programs renew
-	// several times a second.
-	loopRate, leaseLoopRate = 1, 10
+	// old leader elections, write every two seconds.
+	loopRate = 1
+	// leaseLoopRate is loopRate for Leases, which some programs renew several times a second.
+	leaseLoopRate = 10
 	// maxLoops bounds the loops that are named.
 	maxLoops = 10
 )
@@ -57,13 +58,19 @@ func (l *loops) find(now time.Time, index *mvcc.View, named, isObject func(key s
 		if next.rate <= loopRate {
 			return true
 		}
-		if k, ok := registry.Parse(e.Key); !ok || isLease(k) && next.rate <= leaseLoopRate {
+		k, ok := registry.Parse(e.Key)
+		if !ok {
 			return true
 		}
-		if next.rank = next.rate; named(e.Key) {
+		if isLease(k) && next.rate <= leaseLoopRate {
+			return true
+		}
+		next.rank = next.rate
+		if named(e.Key) {
 			next.rank *= 2
 		}
-		if (len(found) < maxLoops || next.rank > found[maxLoops-1].rank) && isObject(e.Key) {
+		amongFastest := len(found) < maxLoops || next.rank > found[maxLoops-1].rank
+		if amongFastest && isObject(e.Key) {
 			next.bytes, next.history = sizes(e)
 			found = append(found, next)
 			slices.SortStableFunc(found, func(a, b loop) int { return cmp.Compare(b.rank, a.rank) })
@@ -85,7 +92,8 @@ func (l *loops) mark(now time.Time, index *mvcc.View) {
 		l.restores = index.Restores
 	}
 	l.marks = append(l.marks, mark{now, index.Revision})
-	for len(l.marks) > 3 && (now.Sub(l.marks[0].at) > loopWindow || l.marks[0].revision < index.CompactRevision) {
+	obsolete := func(m mark) bool { return now.Sub(m.at) > loopWindow || m.revision < index.CompactRevision }
+	for len(l.marks) > 3 && obsolete(l.marks[0]) {
 		l.marks = l.marks[1:]
 	}
 }
@@ -106,7 +114,8 @@ func (l *loops) rate(e *mvcc.Entry) float64 {
 	for i, m := range l.marks[1:] {
 		to := e.Since(m.revision + 1)
 		if to-from > busiest {
-			busiest, busyFor = to-from, m.at.Sub(l.marks[i].at)
+			busiest = to - from
+			busyFor = m.at.Sub(l.marks[i].at)
 		}
 		from = to
 	}

@@ -25,8 +25,10 @@ import (
 const (
 	// samples is the number of versions whose managers are read for a culprit.
 	samples = 16
-	// maxManagers bounds the managers of a culprit, and maxManagerBytes a name, as kube-apiserver does.
-	maxManagers, maxManagerBytes = 3, 128
+	// maxManagers bounds the managers of a culprit.
+	maxManagers = 3
+	// maxManagerBytes bounds the name of a manager, as kube-apiserver does.
+	maxManagerBytes = 128
 )
 
 // survey is what the keys of a culprit tell.
@@ -84,8 +86,8 @@ func (f *Finder) survey(ctx context.Context, index *mvcc.View, all keys) *survey
 	var rewritten string
 	all.each(index, func(e *mvcc.Entry) {
 		live, history := sizes(e)
-		s.bytes = s.bytes + live + history
-		s.history = s.history + history
+		s.bytes += live + history
+		s.history += history
 		if history > most {
 			most = history
 			rewritten = e.Key
