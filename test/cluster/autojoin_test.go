@@ -130,7 +130,8 @@ func TestTwoEmptyMembersWait(t *testing.T) {
 func TestTwinsDoNotTakeTurns(t *testing.T) {
 	t.Parallel()
 	members := startAutoJoin(t, 3)
-	first, old := members[2], membersNamed(t, members[0], "m3")[0].ID
+	first := members[2]
+	old := membersNamed(t, members[0], "m3")[0].ID
 	twin := harness.New(t, harness.Keelson, harness.Options{Name: "m3"})
 	twin.WithArgs("--auto-join", "--initial-cluster="+harness.Members{members[0], members[1], twin}.Cluster()).Run()
 	awaitSaid(t, twin, "still answers")
@@ -158,7 +159,8 @@ func TestTwinsDoNotTakeTurns(t *testing.T) {
 func TestHalfDirectoriesHeal(t *testing.T) {
 	t.Parallel()
 	members := startAutoJoin(t, 3)
-	m, log := members[2], t.TempDir()
+	m := members[2]
+	log := t.TempDir()
 	m.Stop()
 	wipePath(t, m.DataDir())
 	m.WithArgs("--wal-dir=" + log).Run()
@@ -219,16 +221,16 @@ func TestDamageWhileRunningHeals(t *testing.T) {
 func TestDamagedDirectoryStays(t *testing.T) {
 	t.Parallel()
 	members := startAutoJoin(t, 3)
-	stranger := startAutoJoin(t, 1)[0]
-	stranger.Stop()
-	damageStore(t, stranger)
-	stranger.Run()
-	awaitSaid(t, stranger, "no member of its cluster runs")
-	stranger.Stop()
+	unrelated := startAutoJoin(t, 1)[0]
+	unrelated.Stop()
+	damageStore(t, unrelated)
+	unrelated.Run()
+	awaitSaid(t, unrelated, "no member of its cluster runs")
+	unrelated.Stop()
 
 	m := members[2]
 	m.Stop()
-	m.WithArgs("--data-dir=" + stranger.DataDir()).Run()
+	m.WithArgs("--data-dir=" + unrelated.DataDir()).Run()
 	expectEnd(t, m, 1)
 	awaitSaid(t, m, "of another cluster")
 
@@ -236,7 +238,7 @@ func TestDamagedDirectoryStays(t *testing.T) {
 	damageStore(t, m)
 	m.WithArgs("--data-dir=" + m.DataDir()).Run()
 	awaitSaid(t, m, "has no leader")
-	if moved := slices.Concat(foldersAside(t, m.DataDir()), foldersAside(t, stranger.DataDir())); len(moved) > 0 {
+	if moved := slices.Concat(foldersAside(t, m.DataDir()), foldersAside(t, unrelated.DataDir())); len(moved) > 0 {
 		t.Errorf("moved aside: %v", moved)
 	}
 	members[1].Run()
@@ -300,7 +302,8 @@ func TestGrownSoleFounderRejoins(t *testing.T) {
 // TestJoinRequests sends requests that no member would send, and one to a cluster without the flag.
 func TestJoinRequests(t *testing.T) {
 	t.Parallel()
-	with, without := startAutoJoin(t, 1)[0], harness.Start(t, harness.Keelson, harness.Options{})
+	with := startAutoJoin(t, 1)[0]
+	without := harness.Start(t, harness.Keelson, harness.Options{})
 	urls := fmt.Sprintf(`"peerURLs":[%q]`, without.PeerURL())
 	valid := fmt.Sprintf(`{"id":%d,"name":"x",%s}`, autojoin.NewID(1), urls)
 	for _, test := range []struct {

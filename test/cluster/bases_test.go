@@ -24,7 +24,8 @@ import (
 func TestDamagedBase(t *testing.T) {
 	t.Parallel()
 	keelsonOnly(t)
-	const count, size = 6, harness.SharingBytes
+	const count = 6
+	const size = harness.SharingBytes
 	server := harness.Start(t, harness.Keelson, harness.Options{})
 	server.PutSimilar(t, count, size)
 	server.Stop()

@@ -98,7 +98,8 @@ func TestAlarmOfRemovedMember(t *testing.T) {
 	t.Parallel()
 	members := harness.StartMembers(t, harness.Keelson, 3, harness.Options{}, nil)
 	c := members[0].Client(t)
-	stays, leaves := membersNamed(t, members[0], "m2")[0].ID, membersNamed(t, members[0], "m3")[0].ID
+	stays := membersNamed(t, members[0], "m2")[0].ID
+	leaves := membersNamed(t, members[0], "m3")[0].ID
 	for _, id := range []uint64{0, stays, leaves} {
 		alarm := &pb.AlarmRequest{Action: pb.AlarmRequest_ACTIVATE, Alarm: pb.AlarmType_CORRUPT, MemberID: id}
 		if _, err := pb.NewMaintenanceClient(c.ActiveConnection()).Alarm(t.Context(), alarm); err != nil {
@@ -112,9 +113,12 @@ func TestAlarmOfRemovedMember(t *testing.T) {
 	})
 	wantSoon(t, "two alarms to be left", func() error {
 		left, err := c.AlarmList(t.Context())
-		if err == nil && (len(left.Alarms) != 2 || left.Alarms[0].MemberID+left.Alarms[1].MemberID != stays) {
-			err = fmt.Errorf("the alarms are %v", left.Alarms)
+		if err != nil {
+			return err
 		}
-		return err
+		if len(left.Alarms) != 2 || left.Alarms[0].MemberID+left.Alarms[1].MemberID != stays {
+			return fmt.Errorf("the alarms are %v", left.Alarms)
+		}
+		return nil
 	})
 }

@@ -83,7 +83,8 @@ func awaitErased(t *testing.T, server *harness.Server) {
 	var err error
 	wantSoon(t, "the plain text to leave", func() error {
 		if _, version := storeFiles(server); version != read {
-			read, err = version, plainTextIn(server)
+			read = version
+			err = plainTextIn(server)
 		}
 		return err
 	})

@@ -22,7 +22,8 @@ import (
 func TestFairQuotaInMixedCluster(t *testing.T) {
 	t.Parallel()
 	keelsonOnly(t)
-	const quota, widget = 4 << 20, "/registry/example.com/widgets/default/w"
+	const quota = 4 << 20
+	const widget = "/registry/example.com/widgets/default/w"
 	// The etcd has a larger quota, as docs/compatibility.md advises. It counts free pages, whose number depends on
 	// the pace of the writes. So its alarm could come while the keelsons have too much space left to open the margin.
 	members := harness.StartMixed(t, []harness.Kind{harness.Etcd, harness.Keelson, harness.Keelson}, harness.Options{

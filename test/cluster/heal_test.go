@@ -60,9 +60,14 @@ var losses = []struct {
 func scribble(t *testing.T, path string, offset int) {
 	t.Helper()
 	junk := bytes.Repeat([]byte{0xa5}, 16)
-	if info, err := os.Stat(path); !errors.Is(err, fs.ErrNotExist) && (err != nil || info.Size() >= int64(offset+len(junk))) {
-		overwrite(t, path, offset, junk)
+	info, err := os.Stat(path)
+	if errors.Is(err, fs.ErrNotExist) {
+		return
 	}
+	if err == nil && info.Size() < int64(offset+len(junk)) {
+		return
+	}
+	overwrite(t, path, offset, junk)
 }
 
 // TestHealing takes the data of one of three busy members with TLS and authentication, in every second round once more
@@ -120,7 +125,8 @@ func TestHealing(t *testing.T) {
 // by their certificate.
 func startHealing(t *testing.T) harness.Members {
 	t.Helper()
-	ca, peers := harness.NewAuthority(t, "clients"), harness.NewAuthority(t, "members")
+	ca := harness.NewAuthority(t, "clients")
+	peers := harness.NewAuthority(t, "members")
 	server := ca.Issue(harness.Leaf{CN: "server", Hosts: []string{"127.0.0.1"}})
 	peer := peers.Issue(harness.Leaf{CN: "member", Hosts: []string{"127.0.0.1"}})
 	members := harness.StartMembers(t, harness.Keelson, 3, harness.Options{

@@ -24,7 +24,8 @@ func TestScrub(t *testing.T) {
 	members := harness.StartMembers(t, harness.Keelson, 3, harness.Options{
 		Args: []string{"--scrub-interval=300ms", "--compact-hash-check-time=300ms"},
 	}, nil)
-	victim, kv := members[0], pb.NewKVClient(members[0].Conn(t))
+	victim := members[0]
+	kv := pb.NewKVClient(members[0].Conn(t))
 	compact := func() {
 		t.Helper()
 		revision := mustPut(t, kv, "/tick", "")

@@ -74,7 +74,7 @@ func putWithin(t *testing.T, c *clientv3.Client, limit time.Duration) error {
 func TestOnlyMemberWithHungDisk(t *testing.T) {
 	t.Parallel()
 	s := harness.Start(t, harness.Keelson, harness.Options{})
-	cure := harness.DelaySyncs(t, s.PID(), harness.Hung)
+	repair := harness.DelaySyncs(t, s.PID(), harness.Hung)
 	if putWithin(t, s.Client(t), time.Second) == nil {
 		t.Fatal("the disk does not hang")
 	}
@@ -84,7 +84,7 @@ func TestOnlyMemberWithHungDisk(t *testing.T) {
 	if _, err := pb.NewKVClient(s.Conn(t)).Range(t.Context(), &pb.RangeRequest{Key: []byte("k")}); err != nil {
 		t.Errorf("a read: %v", err)
 	}
-	cure()
+	repair()
 	s.WaitReady()
 }
 
@@ -113,8 +113,8 @@ func TestSlowMembersServe(t *testing.T) {
 		m.AwaitStorageVersion(t) // the last write of the start
 	}
 	for _, m := range members {
-		cure := harness.DelaySyncs(t, m.PID(), 4*time.Second)
-		defer cure()
+		repair := harness.DelaySyncs(t, m.PID(), 4*time.Second)
+		defer repair()
 	}
 	for _, m := range members {
 		if err := putWithin(t, m.Client(t), serveTimeout); err != nil {
@@ -135,7 +135,8 @@ func TestLeaderLosesForwardedWrites(t *testing.T) {
 	}
 	network := harness.NewNetwork(t)
 	members := harness.StartMembers(t, harness.Keelson, 3, harness.Options{}, network)
-	leader, c := members[0], members[1].Client(t)
+	leader := members[0]
+	c := members[1].Client(t)
 	giveLeadership(t, members, leader)
 	for _, follower := range members[1:] {
 		network.CutLarge(t, follower.On(), leader.On())
@@ -159,7 +160,8 @@ func TestSickWithoutQuorum(t *testing.T) {
 		t.Run(fmt.Sprint("refuses=", refuses), func(t *testing.T) {
 			t.Parallel()
 			members := harness.StartMembers(t, harness.Keelson, 3, harness.Options{Args: []string{fmt.Sprint("--refuse-when-sick=", refuses)}}, nil)
-			s, c := members[0], members[0].Client(t)
+			s := members[0]
+			c := members[0].Client(t)
 			members[1].Kill()
 			members[2].Kill()
 			awaitMetric(t, s, `keelson_member_sick{cause="no_leader"} 1`)

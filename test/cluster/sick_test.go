@@ -30,17 +30,18 @@ const (
 	// No request may fail that begins later than graceTime after a fault, and no event may be later than watchLag.
 	graceTime = 10 * time.Second
 	watchLag  = 15 * time.Second
-	// sickTime is longer than both, so that the cure hides no failure.
+	// sickTime is longer than both, so that the repair hides no failure.
 	sickTime = 20 * time.Second
 
-	secretKey, secretValue = "/registry/secrets/shop/db", "password=tangerine0"
+	secretKey   = "/registry/secrets/shop/db"
+	secretValue = "password=tangerine0"
 )
 
-// sickness makes one member sick, and returns its cure.
+// sickness makes one member sick, and returns what repairs it.
 type sickness struct {
 	name   string
 	args   []string
-	strike func(c *clusterTest, victim *harness.Server) (cure func())
+	strike func(c *clusterTest, victim *harness.Server) (repair func())
 }
 
 var sicknesses = []sickness{
@@ -141,10 +142,13 @@ func sickRound(t *testing.T, random *rand.Rand) {
 	if len(wanted) == 0 {
 		t.Skipf("no sickness is called %s", *only)
 	}
-	sick, size, leads := wanted[random.IntN(len(wanted))], 3+2*random.IntN(2), random.IntN(2) == 0
+	sick := wanted[random.IntN(len(wanted))]
+	size := 3 + 2*random.IntN(2)
+	leads := random.IntN(2) == 0
 	c := &clusterTest{t: t, random: random, network: harness.NewNetwork(t), conns: map[*harness.Server]*grpc.ClientConn{}}
 	c.members = harness.StartMembers(t, harness.Keelson, size, harness.Options{Args: sick.args}, c.network)
-	victim, leader := c.members[1], c.members[0]
+	victim := c.members[1]
+	leader := c.members[0]
 	if leads {
 		leader = victim
 	}
@@ -161,13 +165,13 @@ func sickRound(t *testing.T, random *rand.Rand) {
 	load := c.startLoad(record, history)
 	pause(loadBefore)
 	struck := time.Since(history.began)
-	cure := sick.strike(c, victim)
+	repair := sick.strike(c, victim)
 	load.Go(load.readSecret)
 	pause(sickTime)
 	if !strings.Contains(victim.Log(), `"sends-clients-away":true`) && !strings.Contains(victim.Log(), "joins anew") {
 		t.Error("the member has not noticed")
 	}
-	cure()
+	repair()
 	c.heal()
 	pause(2 * time.Second)
 	load.stop()
@@ -257,7 +261,8 @@ func (l *sickLoad) watch(first *harness.Server, events clientv3.WatchChan) {
 	for open := true; open; {
 		var response clientv3.WatchResponse
 		response, open = <-events
-		if l.ctx.Err() == nil && (!open || response.Err() != nil) {
+		ended := !open || response.Err() != nil
+		if l.ctx.Err() == nil && ended {
 			l.t.Errorf("the watch that began at %s has ended: %v", first.Name(), response.Err())
 			return
 		}

@@ -30,11 +30,14 @@ func (s *speller) unusual() bool { return s.IntN(s.rarity) == 0 }
 
 // fill gives random values to some fields of m. Messages nest depth levels below it.
 func (s *speller) fill(m protoreflect.Message, depth int) {
-	for fields, i := m.Descriptor().Fields(), 0; i < fields.Len(); i++ {
+	fields := m.Descriptor().Fields()
+	for i := range fields.Len() {
 		switch f := fields.Get(i); {
-		case s.IntN(2) == 0 || f.Message() != nil && depth == 0:
+		case s.IntN(2) == 0: // it stays unset
+		case f.Message() != nil && depth == 0: // it would nest too deep
 		case f.IsList():
-			for list, n := m.Mutable(f).List(), s.IntN(3); n > 0; n-- {
+			list := m.Mutable(f).List()
+			for range s.IntN(3) {
 				list.Append(s.value(f, list.NewElement(), depth))
 			}
 		default:
@@ -73,7 +76,8 @@ func (s *speller) spell(m proto.Message) []byte {
 
 func (s *speller) message(m protoreflect.Message) []byte {
 	var parts, oneof [][]byte
-	for fields, i := m.Descriptor().Fields(), 0; i < fields.Len(); i++ {
+	fields := m.Descriptor().Fields()
+	for i := range fields.Len() {
 		if f := fields.Get(i); f.ContainingOneof() != nil {
 			oneof = append(oneof, s.field(m, f))
 		} else {
@@ -98,11 +102,14 @@ func (s *speller) field(m protoreflect.Message, f protoreflect.FieldDescriptor) 
 	}
 	switch {
 	case f.IsList():
-		for list, i := m.Get(f).List(), 0; i < list.Len(); i++ {
+		list := m.Get(f).List()
+		for i := range list.Len() {
 			b = s.occurrence(b, f, list.Get(i))
 		}
 		return b
-	case !m.Has(f) && (f.HasPresence() || !s.unusual()): // otherwise its zero value is written
+	case !m.Has(f) && f.HasPresence():
+		return b
+	case !m.Has(f) && !s.unusual(): // otherwise its zero value is written
 		return b
 	}
 	if oneof := f.ContainingOneof(); oneof != nil && s.unusual() { // the last case counts
@@ -168,7 +175,8 @@ func (s *speller) varint(b []byte, v uint64) []byte {
 func TestOnlyCanonicalBytesEnterTheLog(t *testing.T) {
 	t.Parallel()
 	entry := new(pb.InternalRaftRequest).ProtoReflect()
-	for fields, i := entry.Descriptor().Fields(), 0; i < fields.Len(); i++ {
+	fields := entry.Descriptor().Fields()
+	for i := range fields.Len() {
 		f := fields.Get(i)
 		if f.Message() == nil {
 			continue
@@ -183,7 +191,9 @@ func TestOnlyCanonicalBytesEnterTheLog(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if got, want := entryOf(t, kind, request, sent), wire.AppendInternal(nil, wire.EntryHeader{}, kind, canonical); !bytes.Equal(got, want) {
+			got := entryOf(t, kind, request, sent)
+			want := wire.AppendInternal(nil, wire.EntryHeader{}, kind, canonical)
+			if !bytes.Equal(got, want) {
 				t.Fatalf("%s {%v}, sent as %x, has the entry %x, want %x", f.Name(), request, sent, got, want)
 			}
 		}

@@ -134,10 +134,14 @@ func (f *fleet) victim() *host {
 func (f *fleet) harm(h *host) bool {
 	w := f.world
 	n := h.node
-	if !f.leavesTrace(h) || !f.reckless && h.hasLog() && !f.quorumHasData(n) {
+	if !f.leavesTrace(h) {
 		return false
 	}
-	if w.history.oracle.Learners[n.id] || h.process != nil && !h.hasLog() {
+	if !f.reckless && h.hasLog() && !f.quorumHasData(n) {
+		return false
+	}
+	runsWithoutLog := h.process != nil && !h.hasLog()
+	if w.history.oracle.Learners[n.id] || runsWithoutLog {
 		w.note(n.id, "harm in a join", "")
 	}
 	if len(w.history.leaders) == 0 {
@@ -186,7 +190,12 @@ func (f *fleet) quorumHasData(without *node) bool {
 		for id := range uint64(w.plan.nodes) {
 			founders = append(founders, id+1)
 		}
-		blank := func(n *node) bool { return n == without || n.host.damage == nil && !n.host.setAside && !hasVoted(n) }
+		blank := func(n *node) bool {
+			if n == without {
+				return true
+			}
+			return n.host.damage == nil && !n.host.setAside && !hasVoted(n)
+		}
 		return enough(founders) || !slices.ContainsFunc(w.nodes, func(n *node) bool { return !blank(n) })
 	}
 	for _, n := range w.nodes {

@@ -44,8 +44,11 @@ func (f *fleet) checkChange(leader *host, r autojoin.Request, step autojoin.Step
 	w := f.world
 	id := step.ID
 	heardWithin := func(id uint64, d time.Duration) bool {
+		if id == leader.node.id {
+			return true
+		}
 		at, heard := leader.process.heard[id]
-		return id == leader.node.id || heard && w.now-at <= d
+		return heard && w.now-at <= d
 	}
 	voters := slices.Clone(leader.node.conf.GetVoters())
 	switch step.Do {
@@ -92,11 +95,11 @@ func (f *fleet) checkChange(leader *host, r autojoin.Request, step autojoin.Step
 // about, which is a failure unless the faults have left no quorum with data.
 func (f *fleet) awaitHealing() bool {
 	w := f.world
-	f.mendAddresses()
+	f.repairAddresses()
 	w.runUntil(w.now+faultsEcho, func() bool { return false })
 	written := w.acknowledged
 	for limit := w.now + healTime; w.failure == nil; {
-		f.mendAddresses()
+		f.repairAddresses()
 		switch missing := f.missing(); {
 		case missing == "":
 			w.note(0, "healed", "")
@@ -112,12 +115,13 @@ func (f *fleet) awaitHealing() bool {
 	return false
 }
 
-// mendAddresses ends the fault that the URL of a member leads to its twin. A URL without a member leads to a machine
+// repairAddresses ends the fault that the URL of a member leads to its twin. A URL without a member leads to a machine
 // that can still become one.
-func (f *fleet) mendAddresses() {
+func (f *fleet) repairAddresses() {
 	k := f.world.history.oracle
 	for _, h := range f.hosts {
-		if f.isOut(f.addresses[h.url]) || h.hasLog() && k.Members[h.node.id] {
+		isMember := h.hasLog() && k.Members[h.node.id]
+		if f.isOut(f.addresses[h.url]) || isMember {
 			f.addresses[h.url] = h
 		}
 	}
@@ -138,7 +142,11 @@ func (f *fleet) missing() string {
 		}
 	}
 	for _, h := range f.hosts {
-		if h.name != personsName && voters[h.name] != 1 && (voters[h.name] > 1 || !f.isOut(h)) {
+		if h.name == personsName {
+			continue
+		}
+		absent := voters[h.name] == 0 && !f.isOut(h)
+		if absent || voters[h.name] > 1 {
 			return fmt.Sprintf("%d voters with the name %s run", voters[h.name], h.name)
 		}
 	}

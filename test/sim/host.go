@@ -235,7 +235,9 @@ func (h *host) members() []autojoin.Member {
 	for _, id := range slices.Sorted(maps.Keys(h.state().Members)) {
 		m, _ := h.member(id)
 		for _, p := range progress {
-			m.Started = m.Started || p.ID == id && p.Match > 0
+			if p.ID == id && p.Match > 0 {
+				m.Started = true
+			}
 		}
 		all = append(all, m)
 	}
@@ -247,8 +249,9 @@ func (h *host) answer() autojoin.Answer {
 	n := h.node
 	p := h.process
 	a := autojoin.Answer{Name: h.name, Process: p.id, ClusterID: clusterID, Witnessed: p.witnessed}
+	rejoins := h.setAside && p.seeker != nil
 	switch {
-	case h.damage != nil || h.setAside && p.seeker != nil:
+	case h.damage != nil || rejoins:
 		a.State = autojoin.Damaged
 		a.ClusterID = 0
 	case p.seeker != nil:
@@ -258,7 +261,9 @@ func (h *host) answer() autojoin.Answer {
 		a.State = autojoin.Starting
 	default:
 		status := n.log.Log().Status()
-		a.State, a.Leader, a.Members = autojoin.Running, status.Leader, h.members()
+		a.State = autojoin.Running
+		a.Leader = status.Leader
+		a.Members = h.members()
 		if status.Term == 1 {
 			a.State = autojoin.Unused
 		}

@@ -25,7 +25,9 @@ func (b Bug) join(h *host, l autojoin.Leader, r autojoin.Request, answers []auto
 	if b == bugRemovesSilent || b == bugReplacesLiving {
 		for _, p := range h.node.log.Log().Progress() {
 			named := h.world.fleet.added[p.ID].Name == r.Name
-			if b == bugRemovesSilent && !named && !p.RecentActive || b == bugReplacesLiving && named && p.Match > 0 && p.RecentActive {
+			removesSilent := b == bugRemovesSilent && !named && !p.RecentActive
+			replacesLiving := b == bugReplacesLiving && named && p.Match > 0 && p.RecentActive
+			if removesSilent || replacesLiving {
 				return autojoin.Step{Do: autojoin.Remove, ID: p.ID}
 			}
 		}
@@ -40,7 +42,9 @@ func (b Bug) join(h *host, l autojoin.Leader, r autojoin.Request, answers []auto
 // promote is the leader's decision about a learner.
 func (b Bug) promote(l autojoin.Leader, id uint64) autojoin.Step {
 	step := l.Promote(id)
-	if b == bugPromotesAny && step.Do == autojoin.Refuse || b == bugPromotesEarly && step.Do == autojoin.Wait {
+	promotesAny := b == bugPromotesAny && step.Do == autojoin.Refuse
+	promotesEarly := b == bugPromotesEarly && step.Do == autojoin.Wait
+	if promotesAny || promotesEarly {
 		return autojoin.Step{Do: autojoin.Promote, ID: id}
 	}
 	return step

@@ -21,7 +21,8 @@ func init() {
 }
 
 func newStore(env *storeEnv, compactor etcd3.Compactor, leases etcd3.LeaseManagerConfig) (closableStore, error) {
-	versioner, nameOf := storage.APIObjectVersioner{}, env.nameOf
+	versioner := storage.APIObjectVersioner{}
+	nameOf := env.nameOf
 	if nameOf == nil {
 		nameOf = nameOfPod
 	}
