@@ -166,8 +166,7 @@ func (c *compactor) run(ctx context.Context, s *Store) {
 		}
 		if err := s.compact(ctx, rev, p); err != nil {
 			if ctx.Err() == nil {
-				s.log.Error("compaction stopped; it is resumed at the next start",
-					zap.Int64("compact-revision", rev), zap.Error(err))
+				s.logError("compaction stopped; it is resumed at the next start", err, zap.Int64("compact-revision", rev))
 			}
 			continue
 		}

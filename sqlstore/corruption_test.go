@@ -5,9 +5,12 @@ package sqlstore
 
 import (
 	"errors"
+	"strings"
 	"testing"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.uber.org/zap"
+	"go.uber.org/zap/zaptest/observer"
 
 	"keelson.io/keelson/sqlstore/sqldb"
 )
@@ -40,6 +43,26 @@ func TestCorruptStoreGivesNoHash(t *testing.T) {
 	}
 	if got := f.read(0, "good", ""); len(got) != 1 {
 		t.Errorf("the sound row: %v", got)
+	}
+}
+
+func TestOnErrorGetsWhatIsLogged(t *testing.T) {
+	f := withCorruptValue(t)
+	core, logs := observer.New(zap.ErrorLevel)
+	reported := make(chan error, 1)
+	f.opts.Logger = zap.New(core, zap.AddCaller())
+	f.opts.OnError = func(err error) { reported <- err }
+	f.reopen()
+	f.compact(f.store.Revision())
+	if logs.Len() != 1 || len(reported) != 1 {
+		t.Fatalf("%d errors are logged, and %d reported", logs.Len(), len(reported))
+	}
+	logged := logs.All()[0]
+	if err := <-reported; !errors.Is(err, sqldb.ErrCorrupt) || !strings.HasPrefix(err.Error(), logged.Message+": ") {
+		t.Errorf("%q is logged, and %q reported", logged.Message, err)
+	}
+	if !strings.HasSuffix(logged.Caller.Function, ".noteCorruption") {
+		t.Errorf("the server log names %s as the caller", logged.Caller.Function)
 	}
 }
 

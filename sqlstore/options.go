@@ -75,6 +75,11 @@ type Options struct {
 	Observe func(registry.Change)
 	// OnLease is called with the changes of leases, after the batch that made them is readable. Nil: no calls.
 	OnLease func([]LeaseEvent)
+	// OnError is called with each error that the store logs and goes on after: a failed compaction or scrub, a failure
+	// of the history of objects, and corruption. The error has the message of the server log, and wraps the cause.
+	// Those of writing the database go to DB.OnError. Any goroutine may call it, also during Open. It must be quick and
+	// must not call the store. Nil: no calls.
+	OnError func(error)
 	// Authority authorizes requests. Nil: every request is permitted, and requests about users and roles are
 	// ErrUnsupported.
 	Authority Authority

@@ -10,8 +10,6 @@ import (
 	"slices"
 	"time"
 
-	"go.uber.org/zap"
-
 	"keelson.io/keelson/sqlstore/mvcc"
 	"keelson.io/keelson/sqlstore/past"
 	"keelson.io/keelson/sqlstore/sqldb"
@@ -93,7 +91,7 @@ func (s *Store) keepHistory(ctx context.Context, run *past.Run, step []obsolete,
 		return p.rest(ctx)
 	})
 	if err != nil && ctx.Err() == nil {
-		s.log.Error("old versions could not be read; the history of objects begins after them", zap.Error(err))
+		s.logError("old versions could not be read; the history of objects begins after them", err)
 		run.GiveUp()
 	}
 	run.Flush(ctx)

@@ -98,11 +98,11 @@ func (s *Store) scrub() bool {
 	case db.ctx.Err() != nil, errors.Is(err, sqldb.ErrClosed): // a restore may have replaced it
 		return false
 	case errors.Is(err, sqldb.ErrCorrupt):
-		s.log.Error("replace this member, or restore a backup if there is no other: the scrub has found damage in the store",
-			corruptKey(err), zap.Error(err))
+		s.logError("replace this member, or restore a backup if there is no other: the scrub has found damage in the store",
+			err, corruptKey(err))
 		s.noteCorruption(err)
 	case err != nil:
-		s.log.Error("check the disk: the scrub can't read the store", zap.Error(err))
+		s.logError("check the disk: the scrub can't read the store", err)
 		return false
 	default:
 		s.corruption.CompareAndSwap(known, nil) // what a read has found meanwhile may be newer

@@ -7,6 +7,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"os"
 	"slices"
 	"sync"
@@ -116,7 +117,7 @@ func Open(ctx context.Context, opts Options) (*Store, error) {
 	s.db.set(s.ctx, db)
 	s.past = past.Open(ctx, past.Options{
 		Path: HistoryPath(s.opts.DB.Path), Retention: s.opts.History, Clock: s.opts.DB.Clock, Logger: s.log,
-		Bytes: s.opts.Metrics.HistoryBytes, Failures: s.opts.Metrics.HistoryFailures,
+		Bytes: s.opts.Metrics.HistoryBytes, Failures: s.opts.Metrics.HistoryFailures, OnError: s.opts.OnError,
 	})
 	if err := s.recover(ctx, db); err != nil {
 		s.cancel()
@@ -139,6 +140,14 @@ func (s *Store) openDB(ctx context.Context) (*sqldb.DB, error) {
 	o.OnCommit, o.Hurry, o.DiskShort = s.committed, s.compactor.hurry.Load, s.shortage.lasts
 	o.OnDamage = s.noteCorruption
 	return sqldb.Open(ctx, o)
+}
+
+// logError logs an error after which the store goes on, and passes it to Options.OnError.
+func (s *Store) logError(message string, err error, fields ...zap.Field) {
+	s.log.WithOptions(zap.AddCallerSkip(1)).Error(message, append(fields, zap.Error(err))...)
+	if s.opts.OnError != nil {
+		s.opts.OnError(fmt.Errorf("%s: %w", message, err))
+	}
 }
 
 // recover rebuilds the in-memory state from the database.

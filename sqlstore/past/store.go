@@ -31,7 +31,7 @@ const (
 	replaced = "replaced" // a snapshot from another member
 )
 
-// Options of a Store. All fields are required.
+// Options of a Store. All fields but OnError are required.
 type Options struct {
 	// Path of the SQLite file. It is deleted if Retention keeps nothing.
 	Path      string
@@ -41,6 +41,8 @@ type Options struct {
 	// Bytes and Failures are as in metrics.Store.
 	Bytes    prometheus.Gauge
 	Failures prometheus.Counter
+	// OnError is as in sqlstore.Options.
+	OnError func(error)
 }
 
 // Store keeps versions. Compactions use it one at a time, and readers at any time.
@@ -126,7 +128,15 @@ func (s *Store) off(err error, deleted bool) {
 		s.state = absent
 	}
 	s.opts.Failures.Inc()
-	s.opts.Logger.Error("the history of objects is off until the next start", zap.String("path", s.opts.Path), zap.Error(err))
+	s.logError("the history of objects is off until the next start", err, zap.String("path", s.opts.Path))
+}
+
+// logError logs an error after which the store goes on, and passes it to Options.OnError.
+func (s *Store) logError(message string, err error, fields ...zap.Field) {
+	s.opts.Logger.WithOptions(zap.AddCallerSkip(1)).Error(message, append(fields, zap.Error(err))...)
+	if s.opts.OnError != nil {
+		s.opts.OnError(fmt.Errorf("%s: %w", message, err))
+	}
 }
 
 // Errors of openFile.
@@ -333,8 +343,8 @@ func (s *Store) write(ctx context.Context, what string, fn func(tx *sql.Tx) erro
 	if db == nil || err != nil {
 		if err != nil && ctx.Err() == nil && !errors.Is(err, errLost) {
 			s.opts.Failures.Inc()
-			s.opts.Logger.Error("the history of objects could not be written; the store is not affected",
-				zap.String("path", s.opts.Path), zap.String("while", what), zap.Error(err))
+			s.logError("the history of objects could not be written; the store is not affected", err,
+				zap.String("path", s.opts.Path), zap.String("while", what))
 		}
 		return false
 	}
@@ -453,8 +463,8 @@ func (s *Store) renew(ctx context.Context, was state, while string, cause error)
 		return false, err
 	}
 	s.opts.Failures.Inc()
-	s.opts.Logger.Error("the history of objects is deleted and begins again; the store is not affected",
-		zap.String("path", s.opts.Path), zap.String("while", while), zap.Error(cause))
+	s.logError("the history of objects is deleted and begins again; the store is not affected", cause,
+		zap.String("path", s.opts.Path), zap.String("while", while))
 	s.gap.recorded(s.gap.unrecorded()) // the new file begins after it
 	if err := Remove(s.opts.Path); err != nil {
 		return true, err
