@@ -4,10 +4,12 @@
 package datadir
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io/fs"
+	"math"
 	"os"
 	"path/filepath"
 	"slices"
@@ -17,6 +19,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"keelson.io/keelson/internal/fsutil"
+	"keelson.io/keelson/internal/replay"
 	"keelson.io/keelson/raftlog/disk"
 	"keelson.io/keelson/sqlstore"
 	"keelson.io/keelson/sqlstore/backend"
@@ -239,20 +242,27 @@ func (s *Stopped) Replay(ctx context.Context, users sqlstore.Authority) (left in
 	if err := s.Copy(ctx); err != nil {
 		return 0, err
 	}
-	ctx, cancel := context.WithCancelCause(ctx)
-	defer cancel(nil)
-	db := sqldb.Options{Path: s.Path, Clock: clockwork.NewRealClock(), OnError: func(err error) {
-		if err != nil {
-			cancel(err) // a member would wait for space on the disk
-		}
-	}}
-	store, err := sqlstore.Open(ctx, sqlstore.Options{DB: db, History: past.KeepAll, Authority: users, NoCompaction: true, MinLeaseTTL: s.minLeaseTTL})
+	r, err := replay.Open(ctx, replay.Options{
+		Store: sqlstore.Options{
+			DB:           sqldb.Options{Path: s.Path, Clock: clockwork.NewRealClock()},
+			History:      past.KeepAll,
+			Authority:    users,
+			NoCompaction: true,
+			MinLeaseTTL:  s.minLeaseTTL,
+		},
+		NewMachine: func(store *sqlstore.Store) replay.Machine {
+			return replica.New(store, replica.Options{MaxLearners: math.MaxInt}) // the member's flag is not in its files
+		},
+		// A stopped member is often read because its files are corrupt. Without compactions the replay adds nothing to
+		// the history of objects, and an entry that needs a corrupt row fails by itself.
+		IgnoreNonFatalErrors: true,
+	})
 	if err != nil {
 		return 0, err
 	}
-	defer context.AfterFunc(ctx, store.StopWaiting)()
-	left, err = replica.Replay(store, s.MemberID, s.log.HardState.GetCommit(), s.Entries)
-	if err = errors.Join(err, store.Close(ctx), context.Cause(ctx)); err != nil {
+	left, err = r.ApplyWAL(ctx, s.MemberID, s.log.HardState.GetCommit(), s.Entries)
+	closeErr := r.Close(ctx) // after a failure of the disk, it is the same error
+	if err = errors.Join(cmp.Or(err, closeErr), context.Cause(ctx)); err != nil {
 		return 0, fmt.Errorf("replay the log of %s in a temporary copy: %w", s.dir.Data, err)
 	}
 	return left, nil

@@ -154,7 +154,7 @@ func (b *Builder) replay(ctx context.Context, r *Replayer, base *archive.Manifes
 		if err := r.Advance(ctx, b.Catalog.Log, b.Until, b.Passed()); err != nil {
 			return err
 		}
-		if err := r.settle(ctx); err != nil {
+		if err := r.replay.AwaitCompactions(ctx); err != nil {
 			return err
 		}
 		if at := r.Position(); !at.reached(b.Until) {

@@ -58,6 +58,9 @@ var outside = map[string]string{
 	"nodes": "", "persistentvolumes": "", "persistentvolumeclaims": "", "volumeattachments": "storage.k8s.io", "cronjobs": "batch",
 }
 
+// chunkBytes bounds the keys that the notes read at a time.
+const chunkBytes = 1 << 20
+
 // objects is what the notes read of a store.
 type objects interface {
 	RangeStream(context.Context, *pb.RangeRequest, int, sqlstore.Admit, func(*wire.RangeResponse) error) error
@@ -115,7 +118,7 @@ type fate struct {
 // begin finds the objects to follow in the store of the moment. It returns the keys of the namespaces.
 func (f *future) begin(ctx context.Context, store objects) (namespaces []string, err error) {
 	all := &pb.RangeRequest{Key: []byte{0}, RangeEnd: []byte{0}, KeysOnly: true}
-	err = store.RangeStream(ctx, all, batchBytes, nil, func(chunk *wire.RangeResponse) error {
+	err = store.RangeStream(ctx, all, chunkBytes, nil, func(chunk *wire.RangeResponse) error {
 		for _, encoded := range chunk.KVs {
 			kv, err := wire.ParseKeyValue(encoded)
 			if err != nil {

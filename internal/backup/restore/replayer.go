@@ -8,7 +8,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"slices"
 	"strconv"
 	"strings"
@@ -16,12 +15,10 @@ import (
 
 	"github.com/jonboulle/clockwork"
 	"go.etcd.io/raft/v3/raftpb"
-	"go.uber.org/zap"
-	"go.uber.org/zap/zapcore"
 
 	"keelson.io/keelson/etcdapi/authority"
 	"keelson.io/keelson/internal/backup/catalog"
-	"keelson.io/keelson/raftlog"
+	"keelson.io/keelson/internal/replay"
 	"keelson.io/keelson/registry"
 	"keelson.io/keelson/sqlstore"
 	"keelson.io/keelson/sqlstore/archive"
@@ -31,18 +28,10 @@ import (
 	"keelson.io/keelson/sqlstore/sqldb"
 )
 
-const (
-	// batchEntries and batchBytes bound what is applied at once.
-	batchEntries = 1024
-	batchBytes   = 1 << 20
-	// lagEntries bounds the entries that are applied while a compaction has not ended, and with them the versions in
-	// memory. To wait for each compaction would cost a pass over the store, even if there are thousands.
-	lagEntries = 50_000
-	// cacheBytes is small, because a replay reads few values.
-	cacheBytes = 16 << 20
-)
+// cacheBytes is small, because a replay reads few values.
+const cacheBytes = 16 << 20
 
-// errEnough ends a read of the log.
+// errEnough ends a read of the WAL archive.
 var errEnough = errors.New("enough was read")
 
 // Position is how far a replay has come.
@@ -75,23 +64,16 @@ type Options struct {
 	Overruled func(difference string)
 }
 
-// Replayer applies the entries of one timeline to a store. One goroutine uses it.
+// Replayer applies the WAL archive of one timeline to a store, and compares the store with what the cluster has
+// recorded. One goroutine uses it.
 type Replayer struct {
-	store   *sqlstore.Store
-	machine *replica.StateMachine
+	replay  *replay.Replayer
+	store   *sqlstore.Store // of replay
 	users   *authority.Authority
-	failed  context.Context // ends with the first error of the store's own goroutines
 	skipped func(error)
 
-	at      Position // of the last entry in batch, or in the store
-	applied uint64
-	batch   []raftlog.Entry
-	bytes   int
-	checks  checks
-
-	// oldest and newest are closed when the first and the last unfinished compaction end.
-	oldest, newest <-chan struct{}
-	lag            int // entries since oldest was ordered
+	at     Position // of the last entry that was added to replay
+	checks *checks
 }
 
 // Open opens the store at path. The replay continues after the last entry that the store has.
@@ -104,27 +86,24 @@ func Open(ctx context.Context, path string, o Options) (*Replayer, error) {
 	if err != nil {
 		return nil, err
 	}
-	// A member would wait for space on its disk, and go on without a compaction or its history.
-	failed, fail := context.WithCancelCause(context.Background())
-	options.Authority, options.Logger = users, zap.New(failing{zapcore.NewCore(zapcore.NewJSONEncoder(zapcore.EncoderConfig{}), zapcore.AddSync(io.Discard), zap.ErrorLevel), fail})
-	options.DB = sqldb.Options{Path: path, Clock: clockwork.NewRealClock(), OnError: func(err error) {
-		if err != nil {
-			fail(err)
-		}
-	}}
-	store, err := sqlstore.Open(ctx, options)
+	options.Authority = users
+	options.DB = sqldb.Options{Path: path, Clock: clockwork.NewRealClock()}
+	r := &Replayer{users: users, skipped: o.Skipped, at: o.From, checks: &checks{overruled: o.Overruled}}
+	r.replay, err = replay.Open(ctx, replay.Options{
+		Store: options,
+		NewMachine: func(store *sqlstore.Store) replay.Machine {
+			return replica.New(store, replica.Options{MaxLearners: number(o.Base, "max-learners", 0)})
+		},
+		Check: r.checks.compare,
+	})
 	if err != nil {
 		users.Close()
 		return nil, err
 	}
-	context.AfterFunc(failed, store.StopWaiting)
-	r := &Replayer{
-		store: store, machine: replica.New(store, replica.Options{MaxLearners: number(o.Base, "max-learners", 0)}),
-		users: users, failed: failed, skipped: o.Skipped, at: o.From, checks: checks{overruled: o.Overruled},
-	}
-	r.applied, _ = store.Applied()
-	if o.From.Timeline != o.Base.Timeline || o.From.Index > r.applied || o.From.Index == 0 {
-		r.at = Position{Position: timeline.Position{Timeline: o.Base.Timeline, Index: r.applied}, Time: o.Base.Time}
+	r.store = r.replay.Store()
+	applied := r.replay.Applied()
+	if o.From.Timeline != o.Base.Timeline || o.From.Index > applied || o.From.Index == 0 {
+		r.at = Position{Position: timeline.Position{Timeline: o.Base.Timeline, Index: applied}, Time: o.Base.Time}
 	}
 	return r, nil
 }
@@ -175,48 +154,19 @@ func number(m *archive.Manifest, flag string, otherwise int) int {
 	return otherwise
 }
 
-// failing turns the errors that the store logs into a failure.
-type failing struct {
-	zapcore.Core
-	fail func(error)
-}
-
-// Check implements zapcore.Core.
-func (f failing) Check(e zapcore.Entry, checked *zapcore.CheckedEntry) *zapcore.CheckedEntry {
-	if f.Enabled(e.Level) {
-		return checked.AddCore(e, f)
-	}
-	return checked
-}
-
-// With implements zapcore.Core.
-func (f failing) With([]zapcore.Field) zapcore.Core { return f }
-
-// Write implements zapcore.Core.
-func (f failing) Write(e zapcore.Entry, fields []zapcore.Field) error {
-	err := errors.New(e.Message)
-	for _, field := range fields {
-		if cause, ok := field.Interface.(error); ok {
-			err = fmt.Errorf("%w: %w", err, cause)
-		}
-	}
-	f.fail(err)
-	return nil
-}
-
 // Position returns the last entry that was applied.
 func (r *Replayer) Position() Position {
 	at := r.at
 	at.Revision = r.store.Revision()
-	if at.Index < r.applied {
-		at.Position = timeline.Position{Timeline: at.Timeline, Index: r.applied}
+	if applied := r.replay.Applied(); at.Index < applied {
+		at.Position = timeline.Position{Timeline: at.Timeline, Index: applied}
 	}
 	return at
 }
 
-// Advance applies the entries up to an index or a revision, or all that the log has. The store is compared with each of
-// the snapshots that it passes. After an error of the log, the store has the entries before it, and Advance may be
-// called again. Errors: ErrDiffers, those of a timeline.Reader, and those of the store.
+// Advance applies the entries up to an index or a revision, or all that the WAL archive has. The store is compared
+// with each of the snapshots that it passes. After an error of the archive, the store has the entries before it, and
+// Advance may be called again. Errors: ErrDiffers, those of a timeline.Reader, and those of the store.
 func (r *Replayer) Advance(ctx context.Context, log *timeline.Log, until catalog.Moment, snapshots []*archive.Manifest) error {
 	if r.Position().reached(until) {
 		return nil
@@ -235,13 +185,13 @@ func (r *Replayer) Advance(ctx context.Context, log *timeline.Log, until catalog
 	reader.Entry = func(e *raftpb.Entry, in *timeline.File) error {
 		if done {
 			return errEnough
-		} else if e.GetIndex() <= r.applied {
+		} else if e.GetIndex() <= r.replay.Applied() {
 			return nil
 		}
 		if err := r.add(ctx, e, in, until, passed[e.GetIndex()]); err != nil {
 			return err
 		}
-		done = len(r.batch) == 0 && r.Position().reached(until)
+		done = r.replay.Pending() == 0 && r.Position().reached(until)
 		if done {
 			stop()
 		}
@@ -252,33 +202,24 @@ func (r *Replayer) Advance(ctx context.Context, log *timeline.Log, until catalog
 	if done {
 		err = nil
 	}
-	return cmp.Or(context.Cause(r.failed), r.flush(ctx), err)
+	return cmp.Or(r.replay.Err(), r.flush(ctx), err)
 }
 
 // add takes the next entry. It ends the batch where the store must be looked at.
 func (r *Replayer) add(ctx context.Context, e *raftpb.Entry, in *timeline.File, until catalog.Moment, snapshot *archive.Manifest) error {
 	r.at.Time = cmp.Or(catalog.EntryTime(e), in.Time)
-	index := e.GetIndex()
-	switch e.GetType() {
-	case raftpb.EntryNormal:
-		r.batch, r.bytes = append(r.batch, raftlog.Entry{Index: index, Term: e.GetTerm(), Data: e.GetData()}), r.bytes+len(e.GetData())
-	case raftpb.EntryConfChange:
-		if err := cmp.Or(r.flush(ctx), r.machine.ReplayConfChange(e)); err != nil {
-			return err
-		}
-		r.applied = index
-	default:
-		return fmt.Errorf("entry %d is of the kind %s, which no server proposes", index, e.GetType())
+	if err := r.replay.Add(ctx, e); err != nil {
+		return err
 	}
-	// An entry adds at most one revision.
-	mayReach := index == until.Index || until.Revision != 0 && r.store.Revision()+int64(len(r.batch)) >= until.Revision
-	if !mayReach && snapshot == nil && index != in.Last() && len(r.batch) < batchEntries && r.bytes < batchBytes {
+	index := e.GetIndex()
+	endsFile := index == in.Last()
+	if !endsFile && snapshot == nil && !r.mayReach(until, index) {
 		return nil
 	}
 	if err := r.flush(ctx); err != nil {
 		return err
 	}
-	if revision := r.store.Revision(); index == in.Last() && in.Revision != 0 && in.Revision != revision {
+	if revision := r.store.Revision(); endsFile && in.Revision != 0 && in.Revision != revision {
 		return r.checks.differs("after entry %d it is at revision %d, and the cluster was at %d", index, revision, in.Revision)
 	}
 	if snapshot != nil {
@@ -287,55 +228,21 @@ func (r *Replayer) add(ctx context.Context, e *raftpb.Entry, in *timeline.File, 
 	return nil
 }
 
-// flush applies the batch.
-func (r *Replayer) flush(ctx context.Context) error {
-	if len(r.batch) == 0 {
-		return r.checks.err
+// mayReach says whether the pending entries, which end at index, may bring the store to a point in time.
+func (r *Replayer) mayReach(until catalog.Moment, index uint64) bool {
+	if index == until.Index {
+		return true
 	}
-	results, err := r.machine.Apply(r.batch, func(uint64) bool { return false })
-	if err != nil {
-		return cmp.Or(context.Cause(r.failed), err)
-	}
-	r.applied = r.batch[len(r.batch)-1].Index
-	r.lag = r.lag + len(r.batch)
-	clear(r.batch)
-	r.batch = r.batch[:0]
-	r.bytes = 0
-	select {
-	case <-r.oldest:
-		r.oldest = r.newest
-		r.lag = 0
-	default:
-	}
-	for _, result := range results {
-		if c, ok := result.Value.(*sqlstore.Outcome).Response.(*sqlstore.CompactionResult); ok {
-			r.newest = c.Done
-		}
-	}
-	if r.oldest == nil {
-		r.oldest = r.newest
-		r.lag = 0
-	}
-	if r.lag > lagEntries {
-		return r.settle(ctx)
-	}
-	return r.checks.compare(r.store)
+	// An entry adds at most one revision.
+	return until.Revision != 0 && r.store.Revision()+int64(r.replay.Pending()) >= until.Revision
 }
 
-// settle waits for all compactions, and compares their hashes.
-func (r *Replayer) settle(ctx context.Context) error {
-	if r.newest != nil {
-		select {
-		case <-r.newest:
-		case <-r.failed.Done():
-		case <-ctx.Done():
-			return ctx.Err()
-		}
+// flush applies the pending entries. It returns an earlier difference even if there are none.
+func (r *Replayer) flush(ctx context.Context) error {
+	if err := r.replay.Flush(ctx); err != nil {
+		return err
 	}
-	r.oldest = nil
-	r.newest = nil
-	r.lag = 0
-	return cmp.Or(context.Cause(r.failed), r.checks.compare(r.store))
+	return r.checks.err
 }
 
 // MakeRoom is sqlstore.Store.MakeRoom without a reserve. Only while it is called several times a second does the store
@@ -343,31 +250,10 @@ func (r *Replayer) settle(ctx context.Context) error {
 func (r *Replayer) MakeRoom(free int64) { r.store.MakeRoom(free, 0) }
 
 // Persist compares what is still to be compared, and makes the store durable.
-func (r *Replayer) Persist(ctx context.Context) error {
-	if err := r.settle(ctx); err != nil {
-		return err
-	}
-	ctx, release := r.untilFailure(ctx)
-	defer release()
-	_, err := r.store.Persist(ctx)
-	return cmp.Or(context.Cause(r.failed), err)
-}
+func (r *Replayer) Persist(ctx context.Context) error { return r.replay.Persist(ctx) }
 
 // Close closes the store. If ctx has ended, the last entries may be missing in it.
 func (r *Replayer) Close(ctx context.Context) error {
 	defer r.users.Close()
-	ctx, release := r.untilFailure(ctx)
-	defer release()
-	err := r.store.Close(ctx)
-	return cmp.Or(context.Cause(r.failed), err)
-}
-
-// untilFailure returns a context that also ends if the disk refuses writes.
-func (r *Replayer) untilFailure(ctx context.Context) (context.Context, func()) {
-	ctx, cancel := context.WithCancel(ctx)
-	stop := context.AfterFunc(r.failed, cancel)
-	return ctx, func() {
-		stop()
-		cancel()
-	}
+	return r.replay.Close(ctx)
 }

@@ -1,0 +1,110 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package replay_test
+
+import (
+	"context"
+	"fmt"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"github.com/jonboulle/clockwork"
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/raft/v3/raftpb"
+	"google.golang.org/protobuf/proto"
+
+	"keelson.io/keelson/internal/replay"
+	"keelson.io/keelson/sqlstore"
+	"keelson.io/keelson/sqlstore/replica"
+	"keelson.io/keelson/sqlstore/sqldb"
+)
+
+// open returns the Replayer of a new store that carries out no compaction.
+func open(t *testing.T) *replay.Replayer {
+	t.Helper()
+	db := sqldb.Options{Path: filepath.Join(t.TempDir(), "db"), Clock: clockwork.NewRealClock()}
+	r, err := replay.Open(t.Context(), replay.Options{
+		Store:      sqlstore.Options{DB: db, NoCompaction: true},
+		NewMachine: func(store *sqlstore.Store) replay.Machine { return replica.New(store, replica.Options{}) },
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() {
+		if err := r.Close(context.Background()); err != nil {
+			t.Error(err)
+		}
+	})
+	return r
+}
+
+// wal is a list of entries that begins at index 1.
+type wal []*raftpb.Entry
+
+func (w *wal) add(t *testing.T, kind raftpb.EntryType, payload proto.Message) {
+	t.Helper()
+	data, err := proto.Marshal(payload)
+	if err != nil {
+		t.Fatal(err)
+	}
+	*w = append(*w, &raftpb.Entry{Index: new(uint64(len(*w) + 1)), Term: new(uint64(1)), Type: &kind, Data: data})
+}
+
+func (w *wal) put(t *testing.T) {
+	w.add(t, raftpb.EntryNormal, &pb.InternalRaftRequest{Put: &pb.PutRequest{Key: []byte("key")}})
+}
+
+func (w *wal) addVoter(t *testing.T, id uint64) {
+	member := fmt.Appendf(nil, `{"id":%d,"peerURLs":["http://localhost:%[1]d"]}`, id)
+	w.add(t, raftpb.EntryConfChange, &raftpb.ConfChange{Type: raftpb.ConfChangeAddNode.Enum(), NodeId: &id, Context: member})
+}
+
+func TestWhereTheReplayOfAWALEnds(t *testing.T) {
+	var entries wal
+	entries.addVoter(t, 1)
+	entries.put(t)
+	entries.addVoter(t, 2)
+	entries.put(t)
+	entries.add(t, raftpb.EntryConfChangeV2, new(raftpb.ConfChangeV2))
+	entries.put(t)
+	for name, test := range map[string]struct{ self, commit, applied uint64 }{
+		"the only voter commits until there is another": {self: 1, commit: 1, applied: 3},
+		"another member commits nothing":                {self: 2, commit: 2, applied: 2},
+		"an unknown entry ends it":                      {self: 1, commit: 6, applied: 4},
+	} {
+		want := func(how string, store *sqlstore.Store, left int, err error) {
+			applied, _ := store.Applied()
+			if err != nil || applied != test.applied || left != len(entries)-int(applied) {
+				t.Errorf("%s, by %s: %d entries are applied and %d left out: %v", name, how, applied, left, err)
+			}
+		}
+		r := open(t)
+		left, err := r.ApplyWAL(t.Context(), test.self, test.commit, entries)
+		want("ApplyWAL", r.Store(), left, err)
+
+		store := open(t).Store()
+		left, err = replica.Replay(store, test.self, test.commit, entries) //nolint:staticcheck // it must keep working
+		want("replica.Replay", store, left, err)
+	}
+}
+
+// TestNoWaitWithoutCompaction applies more entries after a compaction than one may lag behind.
+func TestNoWaitWithoutCompaction(t *testing.T) {
+	var entries wal
+	entries.put(t)
+	entries.add(t, raftpb.EntryNormal, &pb.InternalRaftRequest{Compaction: &pb.CompactionRequest{Revision: 2}})
+	for range 60_000 {
+		entries.add(t, raftpb.EntryNormal, new(pb.InternalRaftRequest)) // an empty entry
+	}
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	r := open(t)
+	if _, err := r.ApplyWAL(ctx, 1, uint64(len(entries)), entries); err != nil {
+		t.Fatal(err)
+	}
+	if err := r.Persist(ctx); err != nil || r.Store().CompactRevision() != 2 {
+		t.Errorf("the store is compacted at %d: %v", r.Store().CompactRevision(), err)
+	}
+}
