@@ -11,7 +11,10 @@ import (
 // TestReaderDelaysNoCompaction covers a compaction for which no client waits. The store would grow towards its quota
 // for as long as the compaction waits for a copy of the files.
 func TestReaderDelaysNoCompaction(t *testing.T) {
-	f := newFixture(t, func(o *Options) { o.History, o.DB.BeingCopied = keepDay, func() bool { return true } })
+	f := newFixture(t, func(o *Options) {
+		o.History = keepDay
+		o.DB.BeingCopied = func() bool { return true }
+	})
 	for range 3 {
 		f.must(put("/registry/pods/a/b", "v"))
 	}

@@ -91,7 +91,9 @@ func (c *scanned) add(r *sqldb.Row, wanted bool) {
 		return
 	}
 	first := r.Revision == c.from && r.Sub == 0
-	c.gap = c.gap || !follows && !first
+	if !follows && !first {
+		c.gap = true
+	}
 	if wanted {
 		c.rows++
 	}

@@ -52,10 +52,11 @@ func (d *digester) of(r *sqldb.RowSum) digest {
 
 // concatenate returns the CRC-32C of two texts from their CRCs, and the size of the second.
 func concatenate(first, second, size uint32) uint32 {
-	for place := 0; size > 0; place, size = place+1, size>>8 {
+	for place := 0; size > 0; place++ {
 		if n := byte(size); n > 0 {
 			first = multiply(first, shifts[place][n])
 		}
+		size >>= 8
 	}
 	return first ^ second
 }
@@ -67,7 +68,8 @@ var shifts = func() (table [4][256]uint32) {
 	for p := range table {
 		power := uint32(one)
 		for n := range table[p] {
-			table[p][n], power = power, multiply(power, step)
+			table[p][n] = power
+			power = multiply(power, step)
 		}
 		step = power
 	}

@@ -28,7 +28,9 @@ func TestDigests(t *testing.T) {
 			r.Key = nil
 			r.Value = []byte{}
 		default:
-			r.CreateRevision, r.Version, r.Lease = i, 1+random.Int64N(300), random.Int64N(2)*int64(random.Uint64())
+			r.CreateRevision = i
+			r.Version = 1 + random.Int64N(300)
+			r.Lease = random.Int64N(2) * int64(random.Uint64())
 			r.Value = noise[:random.IntN(1<<random.IntN(18))]
 			if i%100 == 99 {
 				r.Value = noise

@@ -45,7 +45,10 @@ const flipPageSize = 4096
 
 // agedStore returns a closed store with whole and shared values, deletions, leases, history and free pages.
 func agedStore(t *testing.T) *fixture {
-	f := newFixture(t, func(o *Options) { o.CacheBytes, o.DB.PageSize = 1, flipPageSize })
+	f := newFixture(t, func(o *Options) {
+		o.CacheBytes = 1
+		o.DB.PageSize = flipPageSize
+	})
 	random := rand.New(rand.NewPCG(1, 2))
 	text := func(n int) string {
 		b := make([]byte, n)

@@ -17,7 +17,7 @@ import (
 )
 
 // The history of objects has versions that etcd's API no longer returns. A user gets those only from the revision on at
-// which the user got the permission. The log does not tell this revision, so the store notes it when it applies a
+// which the user got the permission. The WAL does not tell this revision, so the store notes it when it applies a
 // grant, in a setting that etcd's files and hashes do not have. A grant without a note counts from the revision at
 // which the store is loaded.
 

@@ -36,7 +36,11 @@ type timed struct {
 
 func newTimed(t *testing.T, retention past.Retention) timed {
 	clock := clockwork.NewFakeClockAt(time.Unix(1_800_000_000, 0))
-	return timed{newFixture(t, func(o *Options) { o.History, o.DB.Clock = retention, setClock{o.DB.Clock, clock} }), clock}
+	f := newFixture(t, func(o *Options) {
+		o.History = retention
+		o.DB.Clock = setClock{o.DB.Clock, clock}
+	})
+	return timed{f, clock}
 }
 
 // after moves the clock, and returns its time.
@@ -101,7 +105,8 @@ func TestRevisionsAt(t *testing.T) {
 		start := f.after(0)
 		doubts := 0
 		for step := range 150 {
-			key, now := keys[rng.IntN(len(keys))], f.after(time.Duration(rng.IntN(700))*time.Millisecond)
+			key := keys[rng.IntN(len(keys))]
+			now := f.after(time.Duration(rng.IntN(700)) * time.Millisecond)
 			if etcd && rng.IntN(3) == 0 {
 				f.after(time.Duration(rng.IntN(3000)) * time.Millisecond)
 				f.must(put(key, "v"))
@@ -114,10 +119,16 @@ func TestRevisionsAt(t *testing.T) {
 			}
 		}
 		for range 100 {
-			key, at := keys[rng.IntN(3)], start+rng.Int64N(f.after(0)-start)
+			key := keys[rng.IntN(3)]
+			at := start + rng.Int64N(f.after(0)-start)
 			got := f.revisionsAt(key, at)
 			for _, w := range writes {
-				if w.key == key && (w.time <= at && w.revision > got[1] || w.time > at && w.revision <= got[0]) {
+				if w.key != key {
+					continue
+				}
+				missesEarlier := w.time <= at && w.revision > got[1]
+				hasLater := w.time > at && w.revision <= got[0]
+				if missesEarlier || hasLater {
 					t.Fatalf("%s at %d: revisions %v, but there is %+v", key, at, got, w)
 				}
 			}
@@ -187,7 +198,8 @@ func TestHistoryOfNewDatabase(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			before, opened := f.after(0), f.after(time.Minute)
+			before := f.after(0)
+			opened := f.after(time.Minute)
 			f.open()
 			newest := f.store.Revision()
 			idle := f.after(time.Minute)

@@ -45,7 +45,10 @@ func (f *fixture) pagesAt(t *testing.T, revision int64, limit int) (pages []map[
 // TestPages reads the states of a random history in pages. Each page must have exactly the next keys, no matter which
 // of their versions were compacted.
 func TestPages(t *testing.T) {
-	f := newFixture(t, func(o *Options) { o.History, o.CompactionBatch = keepDay, 10 })
+	f := newFixture(t, func(o *Options) {
+		o.History = keepDay
+		o.CompactionBatch = 10
+	})
 	rng := rand.New(rand.NewPCG(3, 4))
 	now := map[string]string{}
 	states := map[int64]map[string]string{}
@@ -66,7 +69,8 @@ func TestPages(t *testing.T) {
 		}
 	}
 	for _, revision := range slices.Sorted(maps.Keys(states)) {
-		state, limit := states[revision], 1+rng.IntN(50)
+		state := states[revision]
+		limit := 1 + rng.IntN(50)
 		var want []map[string]string
 		for keys := range slices.Chunk(slices.Sorted(maps.Keys(state)), limit) {
 			page := map[string]string{}
@@ -84,7 +88,11 @@ func TestPages(t *testing.T) {
 // TestPageReadsOnlyItself reads large Pods that were deleted. The bytes end a page, and no page reads the whole list.
 func TestPageReadsOnlyItself(t *testing.T) {
 	f := newFixture(t, func(o *Options) { o.History = keepDay })
-	const pods, size, pageBytes = 200, 200 << 10, 8 << 20
+	const (
+		pods      = 200
+		size      = 200 << 10
+		pageBytes = 8 << 20
+	)
 	for n := range pods {
 		f.must(put(fmt.Sprintf("/registry/pods/a/%03d", n), strings.Repeat("x", size)))
 	}

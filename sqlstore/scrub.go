@@ -82,7 +82,7 @@ func (s *Store) scrubRegularly(ctx context.Context) {
 	}
 }
 
-// scrub reads the whole database, and reports damage. It returns true if the database is sound.
+// scrub reads the whole database, and reports corruption. It returns true if the database is sound.
 func (s *Store) scrub() bool {
 	db := s.db.ptr.Load()
 	start := s.opts.DB.Clock.Now()

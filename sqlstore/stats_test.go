@@ -16,7 +16,10 @@ func TestUsedBytes(t *testing.T) {
 	const keys = 20
 	for _, pageSize := range []int{0, 16 << 10, 32 << 10} {
 		for _, size := range []int64{1000, 4100, 8200, 16_500, 100_000} {
-			f := newFixture(t, func(o *Options) { o.DB.PageSize, o.DB.CommitInterval = pageSize, time.Hour })
+			f := newFixture(t, func(o *Options) {
+				o.DB.PageSize = pageSize
+				o.DB.CommitInterval = time.Hour
+			})
 			want := func(when string, values int64) {
 				t.Helper()
 				if used := f.store.Stats().UsedBytes; used < values*size || used > values*(size+50)+keys*30 {

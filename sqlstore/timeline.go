@@ -12,7 +12,7 @@ import (
 	"keelson.io/keelson/sqlstore/wire"
 )
 
-// timeline names the log that has made a store, for the backup of that log. An entry begins it, see
+// timeline names the course of raft's log that has made a store, for the WAL archive. An entry begins it, see
 // wire.TimelineEntry. A restore and a forced new cluster end it.
 //
 // A release that knows no timelines does both and leaves the setting as it is. So the setting has the facts that they
@@ -34,11 +34,19 @@ func (c *clusterState) recoverTimeline(state *sqldb.State) {
 	c.beside = strings.Fields(state.Settings[sqldb.SettingBeside].Text)
 	var t timeline
 	text := state.Settings[sqldb.SettingTimeline].Text
-	holds := json.Unmarshal([]byte(text), &t) == nil && t.Index <= state.AppliedIndex && t.Term <= state.AppliedTerm &&
-		t.MadeFor == c.madeFor && t.Removed == len(c.removed)
-	if c.timeline, c.staleTimeline = t, !holds && text != ""; !holds {
-		c.timeline = timeline{}
+	holds := json.Unmarshal([]byte(text), &t) == nil && c.isOnTimeline(t, state)
+	c.staleTimeline = !holds && text != ""
+	c.timeline = timeline{}
+	if holds {
+		c.timeline = t
 	}
+}
+
+// isOnTimeline says whether the facts in a timeline's setting still hold.
+func (c *clusterState) isOnTimeline(t timeline, state *sqldb.State) bool {
+	restored := t.Index > state.AppliedIndex || t.Term > state.AppliedTerm || t.MadeFor != c.madeFor
+	forced := t.Removed != len(c.removed)
+	return !restored && !forced
 }
 
 // Timeline returns the id of the store's timeline, and the index of the entry that began it. The id is empty if the

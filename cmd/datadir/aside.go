@@ -17,13 +17,13 @@ import (
 	"keelson.io/keelson/raftlog/disk"
 )
 
-// A damaged member is moved file by file, because each of its directories may be a mount point or a link. No file is
-// copied, so the move needs no room. Its folder has the suffix moving until it has all files: a part of a log must
+// A corrupt member is moved file by file, because each of its directories may be a mount point or a link. No file is
+// copied, so the move needs no room. Its directory has the suffix moving until it has all files: a part of a WAL must
 // never be started.
 const moving = ".moving"
 
-// MoveAside moves the member's files into a new folder of the data directory, and returns the folder. That is a data
-// directory itself. Files on another disk go into a folder of the same name beside them. After a crash, FinishMove
+// MoveAside moves the member's files into a new subdirectory of the data directory, and returns its path. That is a
+// data directory itself. Files on another disk go into one of the same name beside them. After a crash, FinishMove
 // moves the rest. Errors: disk.ErrHeld, and those of the file system.
 func (d Dir) MoveAside(now time.Time) (string, error) {
 	lock, err := disk.LockDir(d.Data)
@@ -58,7 +58,7 @@ func (d Dir) FinishMove() error {
 	return nil
 }
 
-// MovedAside returns the folders that MoveAside has made, the oldest of each directory first.
+// MovedAside returns the directories that MoveAside has made, the oldest of each directory first.
 func (d Dir) MovedAside() []string {
 	return slices.Compact(slices.Concat(asideIn(d.Data), asideIn(d.Snap()), asideIn(d.WAL)))
 }
@@ -75,7 +75,7 @@ func asideIn(dir string) []string {
 }
 
 // moveInto moves the store first, and the newest segment last. So a server that knows nothing of the move finds a whole
-// log or a gap, and never a log without its end.
+// WAL or a gap, and never a WAL without its end.
 func (d Dir) moveInto(folder string) error {
 	to := New(folder+moving, "")
 	name := filepath.Base(folder)
@@ -93,13 +93,13 @@ func (d Dir) moveInto(folder string) error {
 	return nil
 }
 
-// isOfLog tells the files of a log from others that a person keeps in --wal-dir.
+// isOfLog tells the files of a WAL from others that a person keeps in --wal-dir.
 func isOfLog(file string) bool {
 	return slices.Contains([]string{".wal", ".tmp", ".broken"}, filepath.Ext(file))
 }
 
 // moveFiles moves the chosen files of a directory in the order of their names. If to is on another disk, they go to the
-// folder beside, in from.
+// directory beside, in from.
 func moveFiles(from, to, beside string, chosen func(file string) bool) error {
 	files, err := os.ReadDir(from)
 	if errors.Is(err, fs.ErrNotExist) {

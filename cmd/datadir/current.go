@@ -23,15 +23,15 @@ import (
 
 // # Which store is current
 //
-// The log decides. A store belongs to the log if the log has the store's last entry, and all entries after it. If both
-// stores belong to the log, either one leads to the same data, and the one that is further counts.
+// The WAL decides. A store belongs to the WAL if the WAL has the store's last entry, and all entries after it. If both
+// stores belong to the WAL, either one leads to the same data, and the one that is further counts.
 //
-// A store that ends before the log begins is out of date, and a store of keelson that the log contradicts is of an
-// abandoned history: the other store counts. A store of etcd that the log contradicts decides nothing: somebody has put
-// it there. Nor does a store that ends after the log. Somebody may have put back an older log, or the member's real log
+// A store that ends before the WAL begins is out of date, and a store of keelson that the WAL contradicts is of an
+// abandoned history: the other store counts. A store of etcd that the WAL contradicts decides nothing: somebody has put
+// it there. Nor does a store that ends after the WAL. Somebody may have put back an older WAL, or the member's real WAL
 // may be in another --wal-dir, and then this store alone has acknowledged writes.
 
-// Reasons why a log does not continue a store. The others are *disk.GapError and errors of reading.
+// Reasons why a WAL does not continue a store. The others are *disk.GapError and errors of reading.
 var (
 	errNoLog     = errors.New("there is no write-ahead log")
 	errAhead     = errors.New("the write-ahead log ends before the store")
@@ -64,7 +64,7 @@ func readRecovered(ctx context.Context, o sqldb.Options) (ownStore, error) {
 type verdict struct {
 	// kind is Etcd also if there is no store at all.
 	kind Kind
-	// abandoned says that keelson's store has writes that the log and etcd's store lack.
+	// abandoned says that keelson's store has writes that the WAL and etcd's store lack.
 	abandoned bool
 }
 
@@ -79,7 +79,10 @@ func (d Dir) current(ctx context.Context, read func() (ownStore, error)) (verdic
 	}
 	content, etcdErr := backend.Inspect(d.Backend())
 	etcd := Member{State: content.State}
-	if errors.Is(etcdErr, fs.ErrNotExist) || etcdErr == nil && etcd.isNew() && !d.hasReceived(&etcd) {
+	if errors.Is(etcdErr, fs.ErrNotExist) {
+		return verdict{kind: Keelson}, nil
+	}
+	if etcdErr == nil && etcd.isNew() && !d.hasReceived(&etcd) { // etcd's store is empty, and no snapshot replaces it
 		return verdict{kind: Keelson}, nil
 	}
 	if etcdErr != nil && !errors.Is(etcdErr, backend.ErrDamaged) {
@@ -95,6 +98,8 @@ func (d Dir) current(ctx context.Context, read func() (ownStore, error)) (verdic
 		// Without members: etcd does not keep them up to date in its store.
 		log, etcdErr = d.logAfter(&sqldb.State{AppliedIndex: content.AppliedIndex, AppliedTerm: content.AppliedTerm})
 	}
+	ownIsObsolete := isGap(ownErr) || errors.Is(ownErr, errAbandoned)
+	etcdIsUnusable := isGap(etcdErr) || errors.Is(etcdErr, backend.ErrDamaged)
 	switch {
 	case ownErr == nil && etcdErr == nil && content.AppliedIndex > own.AppliedIndex:
 		return verdict{kind: Etcd}, nil
@@ -103,15 +108,17 @@ func (d Dir) current(ctx context.Context, read func() (ownStore, error)) (verdic
 			return verdict{kind: Keelson}, err
 		}
 		return verdict{kind: Etcd, abandoned: true}, nil
-	case ownErr == nil && (isGap(etcdErr) || errors.Is(etcdErr, backend.ErrDamaged)):
+	case ownErr == nil && etcdIsUnusable:
 		return verdict{kind: Keelson}, nil
-	case (isGap(ownErr) || errors.Is(ownErr, errAbandoned)) && (etcdErr == nil || isGap(etcdErr) && d.hasReceived(&etcd)):
+	case ownIsObsolete && etcdErr == nil:
+		return verdict{kind: Etcd, abandoned: !isGap(ownErr)}, nil
+	case ownIsObsolete && isGap(etcdErr) && d.hasReceived(&etcd): // the received snapshot closes etcd's gap
 		return verdict{kind: Etcd, abandoned: !isGap(ownErr)}, nil
 	}
 	return verdict{}, d.undecided(ownErr, etcdErr)
 }
 
-// undecided returns the error for two stores of which the log confirms none, or one while the other may have more.
+// undecided returns the error for two stores of which the WAL confirms none, or one while the other may have more.
 func (d Dir) undecided(ownErr, etcdErr error) error {
 	const setLog = "set --wal-dir as the member had it"
 	for _, err := range []error{ownErr, etcdErr} {
@@ -143,11 +150,11 @@ func (d Dir) isRestoring(ctx context.Context) bool {
 
 // hasReceived reports the same of an etcd.
 func (d Dir) hasReceived(etcd *Member) bool {
-	received, _ := d.uninstalled(etcd) // logAfter reports the errors of the log
+	received, _ := d.uninstalled(etcd) // logAfter reports the errors of the WAL
 	return received != ""
 }
 
-// logAfter returns the log from a store's last entry, or an earlier one, on. An error says why the log does not
+// logAfter returns the WAL from a store's last entry, or an earlier one, on. An error says why the WAL does not
 // continue the store.
 func (d Dir) logAfter(store *sqldb.State) (*disk.Recovered, error) {
 	log, err := disk.Read(d.WAL, store.AppliedIndex)
@@ -160,11 +167,13 @@ func (d Dir) logAfter(store *sqldb.State) (*disk.Recovered, error) {
 	last := log.Snapshot.GetIndex()
 	term := log.Snapshot.GetTerm()
 	if n := len(log.Entries); n > 0 {
-		last, term = log.Entries[n-1].GetIndex(), log.Entries[n-1].GetTerm()
+		last = log.Entries[n-1].GetIndex()
+		term = log.Entries[n-1].GetTerm()
 	}
-	// Terms never fall, so a log that has reached a later term can't go on to the store's entry.
 	ahead := last < store.AppliedIndex
-	if replaced(log, store) || ahead && term > store.AppliedTerm {
+	// Terms never fall, so a WAL that has reached a later term can't go on to the store's entry.
+	unreachable := ahead && term > store.AppliedTerm
+	if replaced(log, store) || unreachable {
 		return nil, d.abandoned(store.AppliedIndex, store.AppliedTerm)
 	}
 	if ahead {
@@ -176,8 +185,8 @@ func (d Dir) logAfter(store *sqldb.State) (*disk.Recovered, error) {
 	return log, nil
 }
 
-// replaced reports whether the log has another entry than the store's last one. An etcd with --force-new-cluster drops
-// the entries of which the log does not say yet that they are committed, and the store may have them. In their place it
+// replaced reports whether the WAL has another entry than the store's last one. An etcd with --force-new-cluster drops
+// the entries of which the WAL does not say yet that they are committed, and the store may have them. In their place it
 // writes the removal of each other member, with the old term.
 func replaced(log *disk.Recovered, state *sqldb.State) bool {
 	for _, e := range log.Entries {
@@ -190,7 +199,7 @@ func replaced(log *disk.Recovered, state *sqldb.State) bool {
 	return false
 }
 
-// sharesHistory reports whether keelson's newest write is in etcd's store, or in the log between the two stores. Index
+// sharesHistory reports whether keelson's newest write is in etcd's store, or in the WAL between the two stores. Index
 // and term do not prove this: after a backup was put back, the next server uses the same ones for other entries.
 func (d Dir) sharesHistory(own ownStore, etcd *sqldb.State, log *disk.Recovered) (bool, error) {
 	if own.Revision < etcd.Revision {
@@ -213,12 +222,14 @@ func mayWrite(e *raftpb.Entry, row *sqldb.Row) bool {
 	if row.Time > 0 { // of the entry
 		return wire.EntryTime(e.GetData()) == row.Time
 	}
-	// A deletion need not name its keys.
-	return row.Tombstone || bytes.Contains(e.GetData(), row.Key) && bytes.Contains(e.GetData(), row.Value)
+	if row.Tombstone { // a deletion need not name its keys
+		return true
+	}
+	return bytes.Contains(e.GetData(), row.Key) && bytes.Contains(e.GetData(), row.Value)
 }
 
-// CheckEntry returns an error if the log contradicts the last entry of keelson's store. It is for the start, which
-// reports the other faults of logAfter by itself, and has no memory to read the log twice.
+// CheckEntry returns an error if the WAL contradicts the last entry of keelson's store. It is for the start, which
+// reports the other faults of logAfter by itself, and has no memory to read the WAL twice.
 func (d Dir) CheckEntry(index, term uint64) error {
 	if have, err := disk.ReadTerm(d.WAL, index); err == nil && have != 0 && term != 0 && have != term {
 		return d.misfit(d.Store(), d.abandoned(index, term))

@@ -22,9 +22,9 @@ import (
 	"keelson.io/keelson/sqlstore/sqldb"
 )
 
-// IsDamage says whether an error of a member means that its files are damaged or incomplete, so that other files would
-// mend it. A full disk, a lock, missing permissions, and files of another cluster or a newer release are no damage.
-// Nor are two histories that differ: a person must choose one.
+// IsDamage says whether an error of a member means that its files are corrupt or incomplete, so that other files would
+// repair it. A full disk, a lock, missing permissions, and files of another cluster or a newer release are no
+// corruption. Nor are two histories that differ: a person must choose one.
 func IsDamage(err error) bool {
 	kinds := []error{sqldb.ErrCorrupt, sqldb.ErrForeignWrite, backend.ErrDamaged, errAbandoned, errNoLog}
 	return slices.ContainsFunc(kinds, func(kind error) bool { return errors.Is(err, kind) }) || sqldb.IsDamage(err) ||
@@ -32,7 +32,7 @@ func IsDamage(err error) bool {
 		errors.As(err, new(*raftlog.StateAheadError)) || errors.As(err, new(*raftlog.LogLostError))
 }
 
-// CheckEmpty is for a directory without a log. It returns an error that IsDamage if the directory has the rest of a
+// CheckEmpty is for a directory without a WAL. It returns an error that IsDamage if the directory has the rest of a
 // member. A store without entries is what a crash leaves during the first start.
 func (d Dir) CheckEmpty(ctx context.Context, clock clockwork.Clock, logger *zap.Logger) (err error) {
 	usual := New(d.Data, "").WAL
@@ -61,7 +61,8 @@ func (d Dir) CheckEmpty(ctx context.Context, clock clockwork.Clock, logger *zap.
 			return err
 		}
 		for _, f := range files {
-			if strings.HasSuffix(f.Name(), ".snap") || dir == d.WAL && isOfLog(f.Name()) && f.Name() != disk.Unfinished {
+			isWALFile := dir == d.WAL && isOfLog(f.Name()) && f.Name() != disk.Unfinished
+			if strings.HasSuffix(f.Name(), ".snap") || isWALFile {
 				return fmt.Errorf("%s holds %s: %w", dir, f.Name(), errNoLog)
 			}
 		}
@@ -69,14 +70,14 @@ func (d Dir) CheckEmpty(ctx context.Context, clock clockwork.Clock, logger *zap.
 	return nil
 }
 
-// Owner is what a damaged directory still tells about its member. What it does not tell is 0.
+// Owner is what a corrupt directory still tells about its member. What it does not tell is 0.
 type Owner struct {
 	disk.Identity
-	// Listed is any member in the store. It tells the cluster if the log does not.
+	// Listed is any member in the store. It tells the cluster if the WAL does not.
 	Listed uint64
 }
 
-// Owner reads whose the directory is, as far as its damage allows. It changes nothing.
+// Owner reads whose the directory is, as far as the corruption allows. It changes nothing.
 func (d Dir) Owner(ctx context.Context) Owner {
 	if id, found, err := disk.ReadIdentity(d.WAL); found && err == nil {
 		return Owner{Identity: id}

@@ -18,7 +18,7 @@ import (
 	"keelson.io/keelson/sqlstore/space"
 )
 
-// spareBytes must stay free beside a copy: a log reserves its next segment when it is opened.
+// spareBytes must stay free beside a copy: a WAL reserves its next segment when it is opened.
 const spareBytes = 64 << 20
 
 // needRoom returns an error unless the disk of a directory has room for so many bytes.
@@ -31,7 +31,7 @@ func needRoom(dir string, bytes int64, what string) error {
 }
 
 // keepCopy copies the member, which the caller has locked, to a new data directory in parent, and returns its path. The
-// copy has its log inside, and gets its name when it is complete and durable.
+// copy has its WAL inside, and gets its name when it is complete and durable.
 func (d Dir) keepCopy(ctx context.Context, parent string) (path string, err error) {
 	partial := scratch{parent: parent}
 	defer func() { err = errors.Join(err, partial.remove()) }()
@@ -71,7 +71,7 @@ func (d Dir) filesFor(to Dir) (files map[string]string, bytes int64, err error) 
 			return nil, 0, err
 		}
 		for _, entry := range entries {
-			if !strings.HasSuffix(entry.Name(), ".tmp") { // the log's next segment, which is empty
+			if !strings.HasSuffix(entry.Name(), ".tmp") { // the WAL's next segment, which is empty
 				files[filepath.Join(from, entry.Name())] = filepath.Join(target, entry.Name())
 			}
 		}

@@ -29,14 +29,14 @@ import (
 )
 
 // Stopped is a member that does not run, open for reading. Nothing in its directories is ever written. Recovery, an
-// upgrade of the schema and the replay of the log happen in a private copy, which is only made if one of them is
+// upgrade of the schema and the replay of the WAL happen in a private copy, which is only made if one of them is
 // needed.
 type Stopped struct {
 	// Member describes the current store as it is before Replay.
 	Member
 	// Path is a file that alone holds this store. It must only be read, unless Copy has been called.
 	Path string
-	// Entries follow the store in the log. LogErr says why the log does not continue the store, which may then lack
+	// Entries follow the store in the WAL. LogErr says why the WAL does not continue the store, which may then lack
 	// acknowledged writes.
 	Entries []*raftpb.Entry
 	LogErr  error
@@ -55,7 +55,7 @@ type Stopped struct {
 // Close. Copies go below tempDir; "" is the system's directory for temporary files.
 //
 // Errors: fs.ErrNotExist, ErrNoStore, disk.ErrHeld and backend.ErrInUse if a server runs, one that says why the current
-// store is unknown, and those of damaged stores. A missing or damaged log is LogErr.
+// store is unknown, and those of corrupt stores. A missing or corrupt WAL is LogErr.
 func (d Dir) OpenStopped(ctx context.Context, tempDir string) (*Stopped, error) {
 	return d.open(ctx, tempDir, false)
 }
@@ -161,8 +161,8 @@ func (s *Stopped) readOwn(ctx context.Context) (ownStore, error) {
 	return readAlone(ctx, s.Path)
 }
 
-// copyOwn recovers the store as a start would. In a copy of a running member, the -wal file may end after the log, and
-// is then dropped. It is kept if the operator has named the store, or if no start could use the log.
+// copyOwn recovers the store as a start would. In a copy of a running member, the -wal file may end after the WAL, and
+// is then dropped. It is kept if the operator has named the store, or if no start could use the WAL.
 func (s *Stopped) copyOwn(ctx context.Context) error {
 	if _, ok, _ := s.dir.lastEntry(); ok && !s.named { // LogErr has the error
 		err := s.copyBy(func(o sqldb.Options) error {

@@ -49,7 +49,7 @@ func (d Dir) Prepare(ctx context.Context, clock clockwork.Clock, logger *zap.Log
 	if err != nil || fileutil.Exist(d.Store()) {
 		return err
 	}
-	// The store is lost. If the log can't replace it, the server must not begin another one: that would delete the
+	// The store is lost. If the WAL can't replace it, the server must not begin another one: that would delete the
 	// history of objects, which still belongs to the lost store.
 	_, err = disk.ReadExtent(d.WAL, 0)
 	return d.NameStore(err)
@@ -67,8 +67,8 @@ func (d Dir) makeRoom(logger *zap.Logger) error {
 	return past.Remove(history)
 }
 
-// NameStore adds the path of the store's file, and what to do, to errors about a gap between the log and the store. The
-// log does not know that path.
+// NameStore adds the path of the store's file, and what to do, to errors about a gap between the WAL and the store. The
+// WAL does not know that path.
 func (d Dir) NameStore(err error) error {
 	if errors.As(err, new(*disk.GapError)) || errors.As(err, new(*raftlog.StateAheadError)) {
 		return fmt.Errorf("%s: %w: put back the store that belongs to the log in %s, or set --wal-dir as this member "+

@@ -19,7 +19,7 @@ import (
 	"keelson.io/keelson/raftlog/disk"
 )
 
-// KeptName returns the name of the folder with a member's files from before an event, such as "restore".
+// KeptName returns the name of the directory with a member's files from before an event, such as "restore".
 func KeptName(event string, at time.Time) string {
 	return disk.KeptPrefix + event + "-" + at.UTC().Format("20060102T150405.000Z")
 }
@@ -47,9 +47,9 @@ func (d Dir) AllKept() (all []Dir) {
 }
 
 // Keep moves the member's files to Kept(name), so that another member can be made in d. They stay on their disks, and
-// d may be a mount point. The folder is made even if d is empty, because it tells PutBack that Keep has run. A killed
-// call can be repeated, or undone by PutBack. The caller keeps servers from starting meanwhile. Errors: disk.ErrHeld,
-// and those of the file system.
+// d may be a mount point. The directory is made even if d is empty, because it tells PutBack that Keep has run. A
+// killed call can be repeated, or undone by PutBack. The caller keeps servers from starting meanwhile. Errors:
+// disk.ErrHeld, and those of the file system.
 func (d Dir) Keep(name string) error {
 	folder := d.Kept(name).Data
 	if fileutil.Exist(folder) {
@@ -79,7 +79,7 @@ func (d Dir) Keep(name string) error {
 	return rename(folder+moving, folder)
 }
 
-// isKeptOfLog is isOfLog without the folder in which a log is built.
+// isKeptOfLog is isOfLog without the directory in which a WAL is built.
 func isKeptOfLog(file string) bool { return isOfLog(file) && file != disk.Unfinished }
 
 // PutBack undoes Keep(name), also one that was killed. It deletes no member: one that was made in d meanwhile is kept
@@ -114,15 +114,15 @@ func (d Dir) PutBack(name, unused string) error {
 	return errors.Join(os.Remove(folder+moving), syncDir(d.Data))
 }
 
-// RemoveKeptIfEmpty removes the folder of Kept(name) if Keep has found no file, and reports whether files are kept.
+// RemoveKeptIfEmpty removes the directory of Kept(name) if Keep has found no file, and reports whether files are kept.
 func (d Dir) RemoveKeptIfEmpty(name string) (kept bool) {
 	folder := d.Kept(name).Data
-	_ = syscall.Rmdir(folder) // it fails if the folder has files
+	_ = syscall.Rmdir(folder) // it fails if the directory has files
 	return fileutil.Exist(folder)
 }
 
 // CreateJoining makes a member without entries in d, which must be empty or missing. A cluster has just added it, and
-// sends it all data. It starts with any --initial-cluster and --initial-cluster-state, as every member with a log does.
+// sends it all data. It starts with any --initial-cluster and --initial-cluster-state, as every member with a WAL does.
 func (d Dir) CreateJoining(id disk.Identity) error {
 	if err := d.checkEmpty(); err != nil {
 		return err

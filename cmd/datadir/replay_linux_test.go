@@ -5,6 +5,7 @@ package datadir
 
 import (
 	"crypto/rand"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -58,12 +59,12 @@ func stoppedWithPuts(t *testing.T, dir string, puts uint64, valueBytes int) *Sto
 func TestFullDiskEndsReplay(t *testing.T) {
 	const valueBytes = 1 << 20
 	for name, puts := range map[string]uint64{
-		"while the store is closed":        4,
-		"while an entry waits to be taken": sqldb.DefaultBacklogBytes/valueBytes + 4,
+		"while the store is closed": 4,
+		"while the backlog is full": sqldb.DefaultBacklogBytes/valueBytes + 4,
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := stoppedWithPuts(t, smallDisk(t), puts, valueBytes)
-			if _, err := s.Replay(t.Context(), nil); !strings.Contains(fmt.Sprint(err), "disk is full") {
+			if _, err := s.Replay(t.Context(), nil); !errors.Is(err, syscall.ENOSPC) {
 				t.Errorf("got %v, want the error of the disk", err)
 			}
 		})

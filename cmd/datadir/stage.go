@@ -16,9 +16,9 @@ import (
 	"keelson.io/keelson/sqlstore/past"
 )
 
-// Stage is for a store that must be made before its cluster is known. fn gets a path in an empty folder on the disk of
-// d, which must be empty or missing. It writes a store there, and calls Found with MoveStore. A killed call leaves what
-// a killed Create leaves. Errors: fn's, and as for Create.
+// Stage is for a store that must be made before its cluster is known. fn gets a path in an empty directory on the
+// disk of d, which must be empty or missing. It writes a store there, and calls Found with MoveStore. A killed call
+// leaves what a killed Create leaves. Errors: fn's, and as for Create.
 func (d Dir) Stage(fn func(path string) error) (err error) {
 	if err := d.checkEmpty(); err != nil {
 		return err

@@ -21,14 +21,14 @@ import (
 	"keelson.io/keelson/sqlstore/sqldb"
 )
 
-// A standby keeps its files in the folder "standby" of a data directory. Where a member has its folder "member", a
-// standby has a file of that name. So no server starts there: not even an etcd or an earlier release, which know
+// A standby keeps its files in the subdirectory "standby" of a data directory. In place of the subdirectory "member",
+// it has a file of that name. So no server starts there: not even an etcd or an earlier release, which know
 // nothing of standbys and would begin an empty cluster.
 
 const standbyNote = "This directory is a standby, and this file keeps servers from starting on it.\n" +
 	"'keelsonctl snapshot promote' makes it a member.\n"
 
-// Standby returns the folder for the files of a standby.
+// Standby returns the directory for the files of a standby.
 func (d Dir) Standby() string { return filepath.Join(d.Data, "standby") }
 
 // IsStandby reports whether MakeStandby has begun in d, and Promote has not come to its end.
@@ -54,7 +54,7 @@ func (d Dir) MakeStandby() error {
 	if err := errors.Join(syncDir(d.Data), syncDir(filepath.Dir(filepath.Clean(d.Data)))); err != nil && !errors.Is(err, fs.ErrPermission) {
 		return err
 	}
-	if err := d.unblock(); err != nil { // a refused start leaves an empty folder
+	if err := d.unblock(); err != nil { // a refused start leaves an empty directory
 		return err
 	}
 	if err := os.WriteFile(d.member(), []byte(standbyNote), fileutil.PrivateFileMode); err != nil {
@@ -63,7 +63,7 @@ func (d Dir) MakeStandby() error {
 	return syncDir(d.Data)
 }
 
-// unblock removes the file or the empty folder that is in the place of a member's folder.
+// unblock removes the file or the empty directory that has the name "member".
 func (d Dir) unblock() error {
 	if err := os.Remove(d.member()); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("datadir: %w", err)
@@ -79,7 +79,7 @@ func (d Dir) checkNoStandby() error {
 	return fmt.Errorf("%[1]s is a standby, on which no server starts: 'keelsonctl snapshot promote PLACE --data-dir %[1]s' makes it a member", d.Data)
 }
 
-// CheckLogFree returns ErrNotEmpty if the directory of the log, which is elsewhere, has files that Promote has not put
+// CheckLogFree returns ErrNotEmpty if the directory of the WAL, which is elsewhere, has files that Promote has not put
 // there.
 func (d Dir) CheckLogFree() error {
 	if d.WAL == New(d.Data, "").WAL || d.hasMovedLog() {
@@ -125,7 +125,7 @@ func (d Dir) Promote(ctx context.Context, from Dir, f Founding, logger *zap.Logg
 	return rename(from.member(), d.member())
 }
 
-// placeLog writes the first log of the member in from, in place of what an earlier call has left.
+// placeLog writes the first WAL of the member in from, in place of what an earlier call has left.
 func (d Dir) placeLog(from Dir, s *Start, logger *zap.Logger) error {
 	elsewhere := d.WAL != New(d.Data, "").WAL
 	err := errors.Join(d.removeMovedLog(), os.RemoveAll(from.WAL))

@@ -69,7 +69,7 @@ func WriteSnapshot(ctx context.Context, place archive.Place, m *archive.Manifest
 	} else {
 		err = backend.Import(ctx, file.Path, sqldb.Options{Path: path, Clock: clockwork.NewRealClock()})
 	}
-	// A snapshot in a folder is read where it lies.
+	// A snapshot in a directory is read where it lies.
 	if _, missing := os.Stat(file.Path); err != nil && errors.Is(missing, fs.ErrNotExist) {
 		err = fmt.Errorf("%w: %w", errPruned, err)
 	}
@@ -116,8 +116,9 @@ func (b *Builder) later(index uint64) []catalog.Choice {
 	return b.SnapshotAfter(index)
 }
 
-// Build writes the store of the moment to path, and its history of objects beside it. path must be in an empty folder,
-// which the caller removes after an error. Errors: those of Advance, catalog.ErrNotCovered, and archive.ErrDamaged.
+// Build writes the store of the point in time to path, and its history of objects beside it. path must be in an empty
+// directory, which the caller removes after an error. Errors: those of Advance, catalog.ErrNotCovered, and
+// archive.ErrDamaged.
 func (b *Builder) Build(ctx context.Context, path string) (*Built, error) {
 	base, err := b.writeBase(ctx, path)
 	if err != nil {
@@ -148,7 +149,7 @@ func (b *Builder) overruled() func(string) {
 	}
 }
 
-// replay brings the store from its base to the moment.
+// replay brings the store from its base to the point in time.
 func (b *Builder) replay(ctx context.Context, r *Replayer, base *archive.Manifest) error {
 	if b.Until.Index != base.RaftIndex || b.Until.Revision != 0 {
 		if err := r.Advance(ctx, b.Catalog.Log, b.Until, b.Passed()); err != nil {
@@ -174,12 +175,12 @@ func (b *Builder) replay(ctx context.Context, r *Replayer, base *archive.Manifes
 	return err
 }
 
-// offer adds to the error of a replay the moments around the place at which it has ended.
+// offer adds to the error of a replay the points in time around the entry at which it has ended.
 func (b *Builder) offer(err error, base *archive.Manifest, at Position) error {
 	switch {
 	case catalog.Unreadable(err):
 		next := b.later(at.Index)
-		// A snapshot of the wanted revision needs no log.
+		// A snapshot of the wanted revision needs no WAL archive.
 		i := slices.IndexFunc(b.Bases, func(m *archive.Manifest) bool { return m.Revision == b.Until.Revision })
 		if i >= 0 && b.Bases[i].RaftIndex > base.RaftIndex {
 			next = []catalog.Choice{catalog.ChoiceOf(b.Bases[i])}

@@ -63,7 +63,7 @@ func TestFullDiskEndsRestore(t *testing.T) {
 	replayErr := b.replay(t.Context(), r, b.Bases[0])
 	closeErr := r.Close(t.Context())
 	for _, err := range []error{replayErr, closeErr} {
-		if !strings.Contains(fmt.Sprint(err), "disk is full") {
+		if !errors.Is(err, syscall.ENOSPC) {
 			t.Errorf("got %v, want the error of the disk", err)
 		}
 	}

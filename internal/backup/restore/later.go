@@ -36,8 +36,8 @@ func (b budget) lastEntry(files timeline.Files, index uint64) uint64 {
 			return index
 		}
 		index = f.Last()
-		b.files = b.files - 1
-		b.bytes = b.bytes - f.Size
+		b.files--
+		b.bytes -= f.Size
 	}
 	return math.MaxUint64
 }
@@ -54,7 +54,7 @@ func (n *Notes) readLater(ctx context.Context, p *catalog.Plan, at Position, lim
 }
 
 // read adds the entries after a position. The error says why some may be missing.
-func (f *future) read(ctx context.Context, p *catalog.Plan, at Position, limit budget) error {
+func (w *laterWrites) read(ctx context.Context, p *catalog.Plan, at Position, limit budget) error {
 	own := p.Catalog.Timeline(p.Timeline)
 	if own == nil || len(own.Files) == 0 {
 		return errors.New("no WAL archive of this store was read")
@@ -67,7 +67,7 @@ func (f *future) read(ctx context.Context, p *catalog.Plan, at Position, limit b
 		if e.GetIndex() > last {
 			return errEnough
 		}
-		f.add(e)
+		w.add(e)
 		return nil
 	}
 	err := reader.Read(reading)

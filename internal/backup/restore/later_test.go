@@ -37,7 +37,8 @@ func withNodes(t *testing.T, nodes int) *cluster {
 	return c
 }
 
-// bucketOf serves the folder of a cluster as a bucket. seen gets the path of each request, or the prefix of a listing.
+// bucketOf serves the backup location of a cluster as a bucket. seen gets the path of each request, or the prefix of
+// a listing.
 func bucketOf(c *cluster, seen func(name string)) archive.Place {
 	var mu sync.Mutex
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -126,7 +127,7 @@ func TestInterruptedNotes(t *testing.T) {
 			interrupt()
 		}
 	})
-	r, err := (&Request{Builder: Builder{Plan: planOf(t, place, 2)}, Dir: dir, Cluster: alone}).Run(ctx)
+	r, err := (&Request{Builder: Builder{Plan: planOf(t, place, 2)}, Dir: dir, Cluster: singleMember}).Run(ctx)
 	c.check(err)
 	if !strings.HasSuffix(r.Notes.Incomplete, "entry:2 of 6, because the command was interrupted") {
 		t.Errorf("the notes are %+v", r.Notes)
@@ -134,14 +135,14 @@ func TestInterruptedNotes(t *testing.T) {
 	c.check((&Rehearsal{Clock: clockwork.NewRealClock()}).open(t.Context(), dir, r))
 }
 
-// TestNotesOfUnreadArchive restores a snapshot that was copied to another folder, with its manifest or without.
+// TestNotesOfUnreadArchive restores a snapshot that was copied to another directory, with its manifest or without.
 func TestNotesOfUnreadArchive(t *testing.T) {
 	t.Parallel()
 	c := withNodes(t, 2)
 	c.check(os.RemoveAll(filepath.Join(c.dir, archive.LogFolder)))
 	copied := must(catalog.Read(t.Context(), c.place, time.Now()))
 	for name, beside := range map[string]*catalog.Catalog{"with its manifest": copied, "alone": new(catalog.Catalog)} {
-		q := Request{Builder: Builder{Plan: beside.PlanSnapshot(copied.Snapshots[0])}, Dir: datadir.New(t.TempDir(), ""), Cluster: alone}
+		q := Request{Builder: Builder{Plan: beside.PlanSnapshot(copied.Snapshots[0])}, Dir: datadir.New(t.TempDir(), ""), Cluster: singleMember}
 		q.Write = func(ctx context.Context, m *archive.Manifest, path string) error { return m.Fetch(ctx, c.place, path) }
 		if r := must(q.Run(t.Context())); r.Notes.Incomplete != "no WAL archive of this store was read" {
 			t.Errorf("%s: the notes are %+v", name, r.Notes)

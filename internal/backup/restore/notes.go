@@ -25,7 +25,7 @@ import (
 // Notes say where a restored store may not agree with the world outside it. They are advice, so no restore fails for
 // their sake: they name what could not be read.
 type Notes struct {
-	// Changed are the nodes, volumes and CronJobs that were written after the moment.
+	// Changed are the nodes, volumes and CronJobs that were written after the restored point.
 	Changed []Change `json:"changed"`
 	// Incomplete says why Changed may lack objects. It is empty only if the rest of the timeline was read.
 	Incomplete string `json:"incomplete,omitempty"`
@@ -34,10 +34,10 @@ type Notes struct {
 	// Unchecked says why Terminating may lack namespaces. It is empty if all were read.
 	Unchecked string `json:"unchecked,omitempty"`
 
-	later *future // nil if the store could not be read
+	later *laterWrites // nil if the store could not be read
 }
 
-// Change is what became of an object after the moment.
+// Change is what became of an object after the restored point.
 type Change struct {
 	Resource  string `json:"resource"`
 	Namespace string `json:"namespace,omitempty"`
@@ -53,8 +53,8 @@ type Terminating struct {
 	Before int64 `json:"before,omitempty"`
 }
 
-// outside has the resources that stand for something outside the store, with their groups.
-var outside = map[string]string{
+// externalResources has the resources that stand for something outside the store, with their groups.
+var externalResources = map[string]string{
 	"nodes": "", "persistentvolumes": "", "persistentvolumeclaims": "", "volumeattachments": "storage.k8s.io", "cronjobs": "batch",
 }
 
@@ -67,13 +67,14 @@ type objects interface {
 	Versions(context.Context, past.Query, sqlstore.Admit, func(past.Version) error) error
 }
 
-// notesOf reads the store of a moment. readLater completes its result.
+// notesOf reads the restored store. readLater completes its result.
 func notesOf(ctx context.Context, store objects, revision int64) *Notes {
 	n := &Notes{Changed: []Change{}, Terminating: []Terminating{}}
-	later := &future{moment: revision, objects: map[string]*fate{}}
+	later := &laterWrites{restored: revision, objects: map[string]*objectState{}}
 	namespaces, err := later.begin(ctx, store)
 	if err != nil {
-		n.Incomplete, n.Unchecked = err.Error(), err.Error()
+		n.Incomplete = err.Error()
+		n.Unchecked = err.Error()
 		return n
 	}
 	for _, key := range namespaces {
@@ -87,36 +88,43 @@ func notesOf(ctx context.Context, store objects, revision int64) *Notes {
 
 // addNamespace notes a namespace if its deletion has begun.
 func (n *Notes) addNamespace(ctx context.Context, store objects, key string) error {
-	var whole, next, newest int64 // the last version without a mark, the revision that replaced it, and the last one
+	var (
+		unmarked   int64 // the last version without a deletion timestamp
+		replacedAt int64 // the revision that replaced it
+		newest     int64 // the last version
+	)
 	// The versions that were compacted before the snapshot are missing. Any that are left will do.
 	q := past.Query{Key: []byte(key), Until: math.MaxInt64, Oldest: math.MaxInt64}
 	err := store.Versions(ctx, q, nil, func(v past.Version) error {
 		newest = max(newest, v.Revision)
-		if d, err := object.DeletionOf(v.Value); (err != nil || !d.Marked) && v.Revision > whole {
-			whole = v.Revision
-			next = v.End
+		deletion, err := object.DeletionOf(v.Value)
+		marked := err == nil && deletion.Marked
+		if !marked && v.Revision > unmarked {
+			unmarked = v.Revision
+			replacedAt = v.End
 		}
 		return nil
 	})
-	if k, _ := registry.Parse(key); err == nil && whole != newest {
-		n.Terminating = append(n.Terminating, Terminating{Name: k.Name, Before: max(next-1, 0)})
+	if k, _ := registry.Parse(key); err == nil && unmarked != newest {
+		n.Terminating = append(n.Terminating, Terminating{Name: k.Name, Before: max(replacedAt-1, 0)})
 	}
 	return err
 }
 
-// future follows a few objects through the entries after a moment, without applying them.
-type future struct {
-	moment  int64
-	objects map[string]*fate
+// laterWrites follows a few objects through the entries after the restored point, without applying them.
+type laterWrites struct {
+	restored int64 // the revision of the restored store
+	objects  map[string]*objectState
 }
 
-type fate struct {
-	then            int64 // the revision of its version at the moment; 0 if there was none
+// objectState is what is known of a followed object.
+type objectState struct {
+	modRevision     int64 // in the restored store; 0 if it did not exist
 	exists, written bool
 }
 
-// begin finds the objects to follow in the store of the moment. It returns the keys of the namespaces.
-func (f *future) begin(ctx context.Context, store objects) (namespaces []string, err error) {
+// begin finds the objects to follow in the restored store. It returns the keys of the namespaces.
+func (w *laterWrites) begin(ctx context.Context, store objects) (namespaces []string, err error) {
 	all := &pb.RangeRequest{Key: []byte{0}, RangeEnd: []byte{0}, KeysOnly: true}
 	err = store.RangeStream(ctx, all, chunkBytes, nil, func(chunk *wire.RangeResponse) error {
 		for _, encoded := range chunk.KVs {
@@ -127,8 +135,8 @@ func (f *future) begin(ctx context.Context, store objects) (namespaces []string,
 			key := string(kv.Key)
 			if k, ok := registry.Parse(key); ok && k.Group == "" && k.Resource == "namespaces" {
 				namespaces = append(namespaces, key)
-			} else if o := f.of(key); o != nil {
-				o.then = kv.ModRevision
+			} else if o := w.of(key); o != nil {
+				o.modRevision = kv.ModRevision
 				o.exists = true
 			}
 		}
@@ -137,78 +145,80 @@ func (f *future) begin(ctx context.Context, store objects) (namespaces []string,
 	return namespaces, err
 }
 
-// of returns the fate of an object, or nil if it is not followed.
-func (f *future) of(key string) *fate {
-	if found := f.objects[key]; found != nil {
+// of returns the state of an object, or nil if it is not followed.
+func (w *laterWrites) of(key string) *objectState {
+	if found := w.objects[key]; found != nil {
 		return found
 	}
 	k, ok := registry.Parse(key)
-	if group, followed := outside[k.Resource]; !ok || !followed || group != k.Group {
+	if group, followed := externalResources[k.Resource]; !ok || !followed || group != k.Group {
 		return nil
 	}
-	f.objects[key] = new(fate)
-	return f.objects[key]
+	w.objects[key] = new(objectState)
+	return w.objects[key]
 }
 
-func (f *future) add(e *raftpb.Entry) {
+func (w *laterWrites) add(e *raftpb.Entry) {
 	r := new(pb.InternalRaftRequest)
 	if e.GetType() != raftpb.EntryNormal || proto.Unmarshal(e.GetData(), r) != nil {
 		return
 	}
-	f.write(r.Put, r.DeleteRange)
-	if !slices.ContainsFunc(r.GetTxn().GetCompare(), f.fails) {
+	w.write(r.Put, r.DeleteRange)
+	if !slices.ContainsFunc(r.GetTxn().GetCompare(), w.fails) {
 		for _, op := range r.GetTxn().GetSuccess() {
-			f.write(op.GetRequestPut(), op.GetRequestDeleteRange())
+			w.write(op.GetRequestPut(), op.GetRequestDeleteRange())
 		}
 	}
 }
 
 // fails says whether a comparison of kube-apiserver is known to fail. In doubt, an object counts as written.
-func (f *future) fails(c *pb.Compare) bool {
-	o := f.of(string(c.Key))
+func (w *laterWrites) fails(c *pb.Compare) bool {
+	o := w.of(string(c.Key))
 	switch revision := c.GetModRevision(); {
 	case o == nil || c.Target != pb.Compare_MOD || c.Result != pb.Compare_EQUAL:
 		return false
 	case !o.written:
-		return revision != o.then
+		return revision != o.modRevision
 	case o.exists:
-		return revision <= f.moment
+		return revision <= w.restored
 	default:
 		return revision != 0
 	}
 }
 
-func (f *future) write(put *pb.PutRequest, deletion *pb.DeleteRangeRequest) {
-	if o := f.of(string(put.GetKey())); o != nil {
+func (w *laterWrites) write(put *pb.PutRequest, deletion *pb.DeleteRangeRequest) {
+	if o := w.of(string(put.GetKey())); o != nil {
 		o.exists = true
 		o.written = true
 	}
-	first, end := string(deletion.GetKey()), string(deletion.GetRangeEnd())
-	if o := f.objects[first]; o != nil && o.exists {
+	first := string(deletion.GetKey())
+	end := string(deletion.GetRangeEnd())
+	if o := w.objects[first]; o != nil && o.exists {
 		o.exists = false
 		o.written = true
 	}
 	if end == "" {
 		return
 	}
-	for key, o := range f.objects {
-		if o.exists && key >= first && (key < end || end == "\x00") {
+	for key, o := range w.objects {
+		beforeEnd := key < end || end == "\x00" // this end stands for all keys from the first on
+		if o.exists && key >= first && beforeEnd {
 			o.exists = false
 			o.written = true
 		}
 	}
 }
 
-func (f *future) changes() (all []Change) {
-	for _, key := range slices.Sorted(maps.Keys(f.objects)) {
-		o := f.objects[key]
+func (w *laterWrites) changes() (all []Change) {
+	for _, key := range slices.Sorted(maps.Keys(w.objects)) {
+		o := w.objects[key]
 		what := "changed"
 		switch {
 		case !o.written:
 			continue
-		case o.then == 0 && o.exists:
+		case o.modRevision == 0 && o.exists:
 			what = "created"
-		case o.then == 0:
+		case o.modRevision == 0:
 			what = "created and deleted"
 		case !o.exists:
 			what = "deleted"

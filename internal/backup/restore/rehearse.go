@@ -45,8 +45,8 @@ type Tried struct {
 	Warnings []string
 }
 
-// Run restores the latest moment, and a random earlier one if there is any. After an error it returns those that have
-// passed.
+// Run restores the latest point in time, and a random earlier one if there is any. After an error it returns those that
+// have passed.
 func (h *Rehearsal) Run(ctx context.Context) (passed []Tried, err error) {
 	begun := h.Clock.Now()
 	c, err := catalog.Read(ctx, h.Place, begun)
@@ -80,7 +80,7 @@ func (h *Rehearsal) Run(ctx context.Context) (passed []Tried, err error) {
 	return passed, fmt.Errorf("the restore of %s: %w", earlier.Asked, err)
 }
 
-// hasExpired says whether the location no longer lists the moment of a plan. The retention goes on beside a rehearsal.
+// hasExpired says whether the location no longer lists a plan's point in time. Retention goes on beside a rehearsal.
 func (h *Rehearsal) hasExpired(ctx context.Context, plan *catalog.Plan) bool {
 	c, err := catalog.Read(ctx, h.Place, h.Clock.Now())
 	if err == nil {
@@ -89,7 +89,7 @@ func (h *Rehearsal) hasExpired(ctx context.Context, plan *catalog.Plan) bool {
 	return errors.Is(err, catalog.ErrNotCovered)
 }
 
-// try restores one moment into a temporary folder, and opens it.
+// try restores one point in time into a temporary directory, and opens it.
 func (h *Rehearsal) try(ctx context.Context, plan *catalog.Plan) (t Tried, err error) {
 	scratch, err := fsutil.NewScratch(h.TempDir)
 	if err != nil {
@@ -98,7 +98,7 @@ func (h *Rehearsal) try(ctx context.Context, plan *catalog.Plan) (t Tried, err e
 	defer func() { err = errors.Join(err, scratch.Remove()) }()
 	begun := h.Clock.Now()
 	checks := time.Duration(0)
-	q := Request{Builder: Builder{Plan: plan}, Dir: datadir.New(filepath.Join(scratch.Dir(), "data"), ""), Cluster: alone, Clone: true}
+	q := Request{Builder: Builder{Plan: plan}, Dir: datadir.New(filepath.Join(scratch.Dir(), "data"), ""), Cluster: singleMember, Clone: true}
 	q.Write = func(ctx context.Context, base *archive.Manifest, path string) error {
 		if err := WriteSnapshot(ctx, h.Place, base, "", path); err != nil {
 			return err
@@ -122,8 +122,8 @@ func (h *Rehearsal) try(ctx context.Context, plan *catalog.Plan) (t Tried, err e
 	return t, err
 }
 
-// alone returns a cluster of one member, which no peer can reach.
-func alone(*Restored) (datadir.Founding, error) {
+// singleMember returns a cluster of one member, which no peer can reach.
+func singleMember(*Restored) (datadir.Founding, error) {
 	return datadir.Founding{
 		Identity: disk.Identity{ClusterID: 1, MemberID: 1},
 		Founders: []raft.Peer{{ID: 1, Context: []byte(`{"id":1,"name":"rehearsal","peerURLs":["http://localhost:0"]}`)}},
@@ -133,11 +133,14 @@ func alone(*Restored) (datadir.Founding, error) {
 // sameHash compares the store that was made of a snapshot with the hash that the cluster has recorded for it.
 func sameHash(ctx context.Context, m *archive.Manifest, path string) error {
 	content, err := archive.Survey(ctx, path)
-	if err == nil && (content.HashKV != m.HashKV || content.Revision != m.Revision) {
+	if err != nil {
+		return err
+	}
+	if content.HashKV != m.HashKV || content.Revision != m.Revision {
 		return fmt.Errorf("%w: it has revision %d and the hash %d, and its manifest has %d and %d",
 			ErrDiffers, content.Revision, content.HashKV, m.Revision, m.HashKV)
 	}
-	return err
+	return nil
 }
 
 // open makes the steps of a member's start up to its first election, and closes the store again.

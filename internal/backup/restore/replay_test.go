@@ -36,7 +36,7 @@ var epoch = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 
 func second(n int) time.Time { return epoch.Add(time.Duration(n) * time.Second) }
 
-// cluster is a store that ships its log. Its clock advances by a second with each entry.
+// cluster is a store that archives its WAL. Its clock advances by a second with each entry.
 type cluster struct {
 	t      *testing.T
 	dir    string
@@ -164,7 +164,7 @@ func during(first, last uint64, d time.Duration) func(uint64) time.Duration {
 func TestMoments(t *testing.T) {
 	remove := func(i int) func(*cluster) { return func(c *cluster) { c.check(os.Remove(c.files[i])) } }
 	cut := func(i int) func(*cluster) { return func(c *cluster) { c.check(os.Truncate(c.files[i], 20)) } }
-	rival := func(c *cluster) { newCluster(c.t, c.dir, 2).fill() }
+	secondCluster := func(c *cluster) { newCluster(c.t, c.dir, 2).fill() }
 	odd := func(d time.Duration) func(uint64) time.Duration {
 		return func(index uint64) time.Duration { return d * time.Duration(index%2) }
 	}
@@ -202,9 +202,9 @@ func TestMoments(t *testing.T) {
 		"after a jump back":  {skew: during(12, 15, -2*time.Hour), at: catalog.Moment{Time: second(23)}, index: 23, hashes: 1},
 		"a delayed proposal": {skew: odd(-3 * time.Second), at: catalog.Moment{Time: second(22)}, index: 23, hashes: 1},
 		"writes of an etcd":  {skew: func(uint64) time.Duration { return -1 }, at: catalog.Moment{Time: second(24)}, err: catalog.ErrAmbiguous, offers: "entry:20 entry:30"},
-		"two timelines":      {fault: rival, at: catalog.Moment{Revision: 20}, err: catalog.ErrAmbiguous},
-		"two latest ones":    {fault: rival, err: catalog.ErrAmbiguous},
-		"one of two":         {fault: rival, id: 2, index: 50, hashes: 2},
+		"two timelines":      {fault: secondCluster, at: catalog.Moment{Revision: 20}, err: catalog.ErrAmbiguous},
+		"two latest ones":    {fault: secondCluster, err: catalog.ErrAmbiguous},
+		"one of two":         {fault: secondCluster, id: 2, index: 50, hashes: 2},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -219,8 +219,11 @@ func TestMoments(t *testing.T) {
 			if !errors.Is(err, test.err) {
 				t.Fatalf("got %v, want %v", err, test.err)
 			}
-			if err == nil && (r.Index != test.index || r.Moment.RaftIndex != test.index || r.Hashes != test.hashes) {
-				t.Errorf("got entry %d with %d hashes, want %d with %d", r.Moment.RaftIndex, r.Hashes, test.index, test.hashes)
+			if err == nil {
+				atEntry := r.Index == test.index && r.Moment.RaftIndex == test.index
+				if !atEntry || r.Hashes != test.hashes {
+					t.Errorf("got entry %d with %d hashes, want %d with %d", r.Moment.RaftIndex, r.Hashes, test.index, test.hashes)
+				}
 			}
 			for _, offered := range strings.Fields(test.offers) {
 				if !strings.Contains(err.Error(), "--at "+offered) {
@@ -277,7 +280,8 @@ func TestPrunedWhileItIsRead(t *testing.T) {
 	data := strings.TrimSuffix(c.data[2], ".zst")
 	away := filepath.Join(t.TempDir(), "away")
 	backups := must(catalog.Read(t.Context(), c.place, time.Now()))
-	for n, base := int32(1), uint64(0); base != 50; n++ {
+	var base uint64
+	for n := int32(1); base != 50; n++ {
 		ctx := &interrupting{Context: t.Context(), do: func() { c.check(os.Rename(data, away)) }}
 		ctx.n.Store(n)
 		b := &Builder{Plan: must(backups.Plan(t.Context(), catalog.Moment{}, 0))}

@@ -27,7 +27,7 @@ type Request struct {
 	Builder
 	// Dir must be empty or missing.
 	Dir datadir.Dir
-	// Cluster returns the founders and their ids, when the store of the moment is known.
+	// Cluster returns the initial members and their ids, when the restored store is known.
 	Cluster func(*Restored) (datadir.Founding, error)
 	// Seen returns what the operator tells of the revisions that clients have seen. It may be nil, or return nil.
 	Seen func(ctx context.Context, moment *archive.Manifest) (*Seen, error)
@@ -92,7 +92,8 @@ func (b *Builder) prepare(ctx context.Context, path string) (r *Restored, err er
 	if err != nil {
 		return nil, err
 	}
-	r.Notes, r.LeftOut = notesOf(ctx, store, r.Revision), b.LeftOut(r.Revision)
+	r.Notes = notesOf(ctx, store, r.Revision)
+	r.LeftOut = b.LeftOut(r.Revision)
 	if b.Advise != nil {
 		for i, left := range r.LeftOut {
 			r.LeftOut[i].How = b.Advise(left)
@@ -121,7 +122,7 @@ func (q *Request) decide(ctx context.Context, r *Restored) error {
 		}
 	}
 	highest := q.Catalog.Highest()
-	r.Height, err = HeightOf(r.Revision, seen, highest)
+	r.Height, err = FloorOf(r.Revision, seen, highest)
 	for _, m := range q.Catalog.Snapshots {
 		if r.Height.raised && m.Revision == highest {
 			r.Height.Reason = fmt.Sprintf("the snapshot %s has revision %d", m.Name, m.Revision)
@@ -140,15 +141,17 @@ func (q *Request) decide(ctx context.Context, r *Restored) error {
 	}
 	q.Catalog.Succeed(&descent)
 	if q.Clone {
-		descent.Cause, descent.ClusterID = archive.Cloned, descent.ClusterID.AsClone()
+		descent.Cause = archive.Cloned
+		descent.ClusterID = descent.ClusterID.AsClone()
 	}
-	f.ClusterID, f.Descent = uint64(descent.ClusterID), descent.Text()
+	f.ClusterID = uint64(descent.ClusterID)
+	f.Descent = descent.Text()
 	r.Founding = f
 	return nil
 }
 
-// clusterID returns the id of a restored cluster. Members of different moments or heights would apply the same writes
-// to different stores, without an error. So they get different ids, and refuse each other.
+// clusterID returns the id of a restored cluster. Members that differ in their point in time or their revision floor
+// would apply the same writes to different stores, without an error. So they get different ids, and refuse each other.
 func clusterID(f datadir.Founding, m *archive.Manifest) archive.ID {
 	var content []byte
 	for _, part := range []uint64{f.ClusterID, uint64(f.Above), uint64(m.Revision), uint64(m.HashKV), m.RaftIndex} {

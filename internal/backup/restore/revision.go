@@ -14,19 +14,19 @@ import (
 
 // # At which revision a store continues
 //
-// A store that is restored or promoted continues 1000 above a height (datadir.RaisedRevision). No client may have
-// seen a revision beyond that height, or it would miss the new write that gets the same number.
+// A store that is restored or promoted continues 1000 above a revision floor (datadir.RaisedRevision). No client may
+// have seen a revision beyond that floor, or it would miss the new write that gets the same number.
 //
-//  1. If the operator shows the last revision that clients have seen, that is the height.
-//  2. Otherwise the height is a jump of 1,000,000,000 above the last revision that is known.
-//  3. If the backup location knows a revision above the height, or in the upper half of a jump, the height is a jump
-//     above that revision. The location knows all snapshots and logs in it (catalog.Highest).
+//  1. If the operator shows the last revision that clients have seen, that is the floor.
+//  2. Otherwise the floor is a jump of 1,000,000,000 above the last revision that is known.
+//  3. If the backup location knows a revision above the floor, or in the upper half of a jump, the floor is a jump
+//     above that revision. The location knows all its snapshots and WAL archives (catalog.Highest).
 //
-// Example: a moment of revision 5000 continues at 1,000,006,000. If that cluster stores revision 1,000,006,200 and the
-// same moment is restored again, the store continues at 2,000,007,200.
+// Example: a store of revision 5000 continues at 1,000,006,000. If that cluster archives revision 1,000,006,200 and the
+// same point in time is restored again, the store continues at 2,000,007,200.
 //
-// The founders of one cluster need the same height. So a restore of one of several members refuses a height that only
-// its own node may find, and names the number for all. "keelsonctl recover" and a promotion jump above the highest
+// The initial members of one cluster need the same floor. So a restore of one of several members refuses a floor that
+// only its own node may find, and names the number for all. "keelsonctl recover" and a promotion jump above the highest
 // revision that the member or the location knows.
 
 // MaxHeight leaves room for as many writes.
@@ -47,19 +47,19 @@ type Height struct {
 	Revision int64
 	Reason   string
 	jumped   bool
-	// local says that another node may find another height.
+	// local says that another node may find another floor.
 	local bool
 	// raised says that rule 3 has set it.
 	raised bool
 }
 
-// jump returns the height if clients have seen a revision, and perhaps later ones.
+// jump returns the floor if clients have seen a revision, and perhaps later ones.
 func jump(revision int64, reason string) Height {
 	return Height{Revision: min(revision, MaxHeight) + datadir.Jump, Reason: reason, jumped: true}
 }
 
-// HeightOf applies the rules to a store of a revision. seen may be nil. highest is that of the backup location.
-func HeightOf(revision int64, seen *Seen, highest int64) (h Height, err error) {
+// FloorOf applies the rules to a store of a revision. seen may be nil. highest is that of the backup location.
+func FloorOf(revision int64, seen *Seen, highest int64) (h Height, err error) {
 	switch {
 	case seen == nil:
 		h = jump(revision, "clients may have seen later revisions than the backups have")
@@ -76,7 +76,8 @@ func HeightOf(revision int64, seen *Seen, highest int64) (h Height, err error) {
 		h = Height{Revision: seen.Revision, Reason: seen.Name}
 	}
 	h.local = seen != nil && seen.InStore
-	if highest > h.Revision || h.jumped && highest > h.Revision-datadir.Jump/2 {
+	inUpperHalfOfJump := h.jumped && highest > h.Revision-datadir.Jump/2
+	if highest > h.Revision || inUpperHalfOfJump {
 		h = jump(highest, fmt.Sprintf("the backup location knows revision %d", highest))
 		h.raised = true
 	}
@@ -86,7 +87,7 @@ func HeightOf(revision int64, seen *Seen, highest int64) (h Height, err error) {
 	return h, nil
 }
 
-// shared returns a height that all founders of a cluster find, or says what to give them. at is the restored moment.
+// shared returns a floor that all initial members find, or says what to give them. at is the restored point.
 func (h Height) shared(p *catalog.Plan, at Position) (Height, error) {
 	if h.raised {
 		if late := runsAlready(p.Catalog, at); late != "" {
@@ -104,7 +105,7 @@ func (h Height) shared(p *catalog.Plan, at Position) (Height, error) {
 	return h, nil
 }
 
-// runsAlready describes a cluster that may have been restored from the same moment, and has stored its writes.
+// runsAlready describes a cluster that may have been restored from the same point, and has archived its writes.
 func runsAlready(c *catalog.Catalog, at Position) string {
 	for _, t := range c.Heads() {
 		if d := t.Descent; d != nil && d.Cause == archive.Restored && d.Parent.Index == at.Index && d.Parent.Revision == at.Revision {

@@ -26,20 +26,21 @@ type Options struct {
 	Open func(ctx context.Context) (archive.Place, error)
 	// Timeline is the one to follow. 0: the latest.
 	Timeline archive.ID
-	// Poll is the time between two listings of the log, and MaxLag the lag from which on the standby counts as stalled.
+	// Poll is the time between two listings of the WAL archive. From a lag of MaxLag on, the standby is stalled.
 	Poll, MaxLag time.Duration
 	Clock        clockwork.Clock
 }
 
-// DefaultPoll makes 302,000 listings a month, with the looks.
+// DefaultPoll makes 302,000 listings a month, with the surveys.
 const DefaultPoll = 10 * time.Second
 
 const (
-	// pollsPerLook says how often a follower also looks at snapshots and other timelines.
-	pollsPerLook = 6
-	// pollsBehind says how long a snapshot may be ahead of the log before it replaces the store, and maxBehind bounds
-	// that. The entries before a new snapshot take an interval to arrive.
-	pollsBehind, maxBehind = 15, 30 * time.Second
+	// pollsPerSurvey says how often a follower also looks at snapshots and other timelines.
+	pollsPerSurvey = 6
+	// pollsBehind says how long a snapshot may be ahead of the WAL archive before it replaces the store, and maxBehind
+	// bounds that. The entries before a new snapshot take an interval to arrive.
+	pollsBehind = 15
+	maxBehind   = 30 * time.Second
 	// stopTimeout is how long a follower waits for its work to end. The end of the process is as safe as a kill.
 	stopTimeout = 3 * time.Second
 )
@@ -60,7 +61,7 @@ type Follower struct {
 // NewFollower returns a follower that does not run yet.
 func NewFollower(o Options) *Follower { return &Follower{o: o, condition: Starting} }
 
-// Run follows until ctx ends or the standby is promoted (ErrPromoted). Errors of the place, of the log and of the disk
+// Run follows until ctx ends or the standby is promoted (ErrPromoted). Errors of the backup location and of the disk
 // do not end it: Status has them. It ends with an error if the directory can't be a standby, or the operator must
 // choose a timeline or give a key. The process must end when Run returns.
 func (f *Follower) Run(ctx context.Context) error {
@@ -130,7 +131,7 @@ func (f *Follower) work(ctx context.Context) (err error) {
 	if err := errors.Join(f.o.Dir.MakeStandby(), s.removeOthers(f.o.Dir)); err != nil {
 		return err
 	}
-	r := &rounds{Follower: f, keeper: &keeper{dir: f.o.Dir, clock: f.o.Clock, state: s}}
+	r := &rounds{Follower: f, updater: &updater{dir: f.o.Dir, clock: f.o.Clock, state: s}}
 	r.advanced = func() {
 		f.mu.Lock()
 		defer f.mu.Unlock()
@@ -140,7 +141,7 @@ func (f *Follower) work(ctx context.Context) (err error) {
 	defer r.disconnect()
 	f.show(&s, Starting, "")
 	for n := 0; ; n++ {
-		condition, err := r.round(ctx, n%pollsPerLook == 0)
+		condition, err := r.round(ctx, n%pollsPerSurvey == 0)
 		switch {
 		case ctx.Err() != nil:
 			return ctx.Err()

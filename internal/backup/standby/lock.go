@@ -14,16 +14,16 @@ import (
 )
 
 // Two locks divide the directory between a follower and a promotion. Whoever changes the standby's files holds the lock
-// on their folder. A promotion first takes the lock on the data directory, and the follower gives way while that is
+// on their directory. A promotion first takes the lock on the data directory, and the follower gives way while that is
 // held. The kernel releases both when a process ends, so a promotion that is killed early leaves the follower at work.
 
 // lockPeriod is the time between two looks at a lock.
 const lockPeriod = 50 * time.Millisecond
 
-// awaitLock locks a folder, and returns fsutil.ErrLocked if it stays locked for the given time.
-func awaitLock(ctx context.Context, clock clockwork.Clock, folder string, within time.Duration) (release func(), err error) {
+// awaitLock locks a directory, and returns fsutil.ErrLocked if it stays locked for the given time.
+func awaitLock(ctx context.Context, clock clockwork.Clock, path string, within time.Duration) (release func(), err error) {
 	for begun := clock.Now(); ; {
-		lock, err := fsutil.Lock(folder, fsutil.Exclusive)
+		lock, err := fsutil.Lock(path, fsutil.Exclusive)
 		if err == nil {
 			return func() { _ = lock.Close() }, nil // nothing was written
 		}

@@ -33,7 +33,7 @@ type Promotion struct {
 	Dir datadir.Dir
 	// Founding has the new cluster. Its Above is a revision that clients may have seen, or 0.
 	Founding datadir.Founding
-	// Place is asked for the last writes, and whether the old cluster lives. It may be nil.
+	// Place is asked for the last writes, and whether the old cluster still runs. It may be nil.
 	Place archive.Place
 	// Force turns the reasons to refuse into warnings.
 	Force bool
@@ -58,7 +58,7 @@ type Promoted struct {
 	Repeated bool `json:"repeated,omitempty"`
 }
 
-// resultPath names the file of Promoted. It is among the member's files, so it appears at the same moment as they do.
+// resultPath names the file of Promoted. It is among the member's files, so it appears at the same time as they do.
 func resultPath(dir datadir.Dir) string {
 	return filepath.Join(filepath.Dir(dir.Snap()), "promoted.json")
 }
@@ -112,13 +112,13 @@ func (p *Promotion) promote(ctx context.Context) error {
 		if err := p.checkAddress(ctx, &s); err != nil {
 			return err
 		}
-		k := &keeper{dir: p.Dir, clock: p.Clock, state: s}
-		if err := p.prepare(ctx, k); err != nil {
+		u := &updater{dir: p.Dir, clock: p.Clock, state: s}
+		if err := p.prepare(ctx, u); err != nil {
 			return err
 		}
-		s = k.state
+		s = u.state
 	}
-	return p.found(ctx, &s)
+	return p.bootstrap(ctx, &s)
 }
 
 // checkAddress refuses localhost in place of a cluster of several machines: no other member could join.
@@ -151,8 +151,8 @@ func isRemote(text string) bool {
 	return err == nil && strings.HasPrefix(u.Scheme, "http") && u.Hostname() != "localhost" && !net.ParseIP(u.Hostname()).IsLoopback()
 }
 
-// found makes the member. From its first write on, the standby can't follow any more.
-func (p *Promotion) found(ctx context.Context, s *state) error {
+// bootstrap makes the member. From its first write on, the standby can't follow any more.
+func (p *Promotion) bootstrap(ctx context.Context, s *state) error {
 	from := s.store(p.Dir)
 	stored, err := p.storeState(ctx, from.Store())
 	if err != nil {
@@ -170,11 +170,11 @@ func (p *Promotion) found(ctx context.Context, s *state) error {
 	}
 	f := p.Founding
 	// The location lacks the last writes that clients have seen, so a number of the operator can only add to the jump.
-	height, err := restore.HeightOf(max(s.Revision, s.Highest), nil, 0)
+	floor, err := restore.FloorOf(max(s.Revision, s.Highest), nil, 0)
 	if err != nil {
 		return err
 	}
-	f.Above = max(f.Above, height.Revision)
+	f.Above = max(f.Above, floor.Revision)
 	result := Promoted{
 		Time: p.Clock.Now().UTC(), Timeline: s.At.Timeline, SnapshotRevision: s.Revision, Written: s.Written,
 		Revision: datadir.RaisedRevision(stored.Revision, f.Above),

@@ -20,12 +20,14 @@ import (
 // rounds is what a follower remembers from one round to the next.
 type rounds struct {
 	*Follower
-	*keeper
+	*updater
 	closePlace context.CancelFunc
 	surveyor   timeline.Surveyor
-	// known is the result of the last look. It is read anew when the snapshots change, and while it shows a rival.
-	known   *catalog.Catalog
-	hurried time.Duration
+	// known is the result of the last survey. It is read anew when the snapshots change, and while it shows a competing
+	// timeline.
+	known *catalog.Catalog
+	// startingPause is the last pause between two rounds in the condition Starting.
+	startingPause time.Duration
 	// behind is the index of a snapshot that has been ahead of the store since behindSince.
 	behind      uint64
 	behindSince time.Time
@@ -35,22 +37,23 @@ type rounds struct {
 }
 
 // pauseAfter returns the time until the next round. A standby that has just begun does not wait long for its first
-// snapshot, or for the log after it.
+// snapshot, or for the WAL archive after it.
 func (r *rounds) pauseAfter(c Condition) time.Duration {
 	if c != Starting {
-		r.hurried = 0
+		r.startingPause = 0
 		return r.o.Poll
 	}
-	r.hurried = min(max(2*r.hurried, 250*time.Millisecond), r.o.Poll)
-	return r.hurried
+	r.startingPause = min(max(2*r.startingPause, 250*time.Millisecond), r.o.Poll)
+	return r.startingPause
 }
 
 // round brings the store as far as it can, and returns the condition and its cause.
-func (r *rounds) round(ctx context.Context, looks bool) (Condition, error) {
+func (r *rounds) round(ctx context.Context, surveyDue bool) (Condition, error) {
 	if err := r.connect(ctx); err != nil {
 		return Failing, err
 	}
-	if r.Store == "" || r.o.Timeline != 0 && r.o.Timeline != r.At.Timeline {
+	wantsOtherTimeline := r.o.Timeline != 0 && r.o.Timeline != r.At.Timeline
+	if r.Store == "" || wantsOtherTimeline {
 		if loaded, err := r.reload(ctx, r.o.Timeline, 0); err != nil {
 			return Failing, err
 		} else if !loaded {
@@ -61,8 +64,9 @@ func (r *rounds) round(ctx context.Context, looks bool) (Condition, error) {
 		return Forked, fmt.Errorf("%s: stop the wrong machine, and follow the right one into a new directory, or by --timeline if it has a new one", r.Fork)
 	}
 	err := r.catchUp(ctx)
-	if (looks || r.known == nil) && err == nil {
-		err = r.look(ctx)
+	needsSurvey := surveyDue || r.known == nil
+	if needsSurvey && err == nil {
+		err = r.checkSnapshots(ctx)
 	}
 	switch {
 	case r.Fork != "":
@@ -78,11 +82,12 @@ func (r *rounds) round(ctx context.Context, looks bool) (Condition, error) {
 	case r.At.Index < r.behind && r.clock.Since(r.behindSince) > min(pollsBehind*r.o.Poll, maxBehind):
 		return r.skip(ctx, r.At.Index, Gap, errors.New("the log ends before the newest snapshot"))
 	}
-	return r.steer(ctx)
+	return r.followSuccessor(ctx)
 }
 
-// steer goes on to a timeline that has taken over from the standby's own, unless the operator has named that one.
-func (r *rounds) steer(ctx context.Context) (Condition, error) {
+// followSuccessor goes on to a timeline that has taken over from the standby's own, unless the operator has named
+// that one.
+func (r *rounds) followSuccessor(ctx context.Context) (Condition, error) {
 	if next := successor(r.known, &r.state); next != 0 && r.o.Timeline == 0 {
 		if loaded, err := r.reload(ctx, next, 0); loaded {
 			return Starting, nil
@@ -90,7 +95,7 @@ func (r *rounds) steer(ctx context.Context) (Condition, error) {
 			return Superseded, fmt.Errorf("the timeline %s has taken over, and its snapshot was not loaded: %w", next, err)
 		}
 	}
-	if other := rival(r.known, &r.state); other != 0 {
+	if other := competingTimeline(r.known, &r.state); other != 0 {
 		return Superseded, fmt.Errorf("another cluster has newer writes, or has run beside this one; the standby keeps its state; "+
 			"to replace it, start the follower with --timeline %s", other)
 	}
@@ -124,7 +129,8 @@ func (r *rounds) survey(ctx context.Context) error {
 		return err
 	}
 	contents.Snapshots = slices.DeleteFunc(contents.Snapshots, func(m *archive.Manifest) bool { return m.Timeline == 0 })
-	if r.known != nil && slices.Equal(contents.Snapshots, r.known.Snapshots) && r.Store != "" && rival(r.known, &r.state) == 0 {
+	unchanged := r.known != nil && slices.Equal(contents.Snapshots, r.known.Snapshots)
+	if unchanged && r.Store != "" && competingTimeline(r.known, &r.state) == 0 {
 		return nil
 	}
 	known, err := catalog.Recent(ctx, r.place, contents, r.clock.Now())
@@ -134,13 +140,14 @@ func (r *rounds) survey(ctx context.Context) error {
 	return err
 }
 
-// look notes what the location has beside the standby's own log.
-func (r *rounds) look(ctx context.Context) error {
+// checkSnapshots notes what the location has beside the WAL archive that the standby follows.
+func (r *rounds) checkSnapshots(ctx context.Context) error {
 	if err := r.survey(ctx); err != nil {
 		return err
 	}
-	if m := ahead(r.known, &r.state); m != nil && r.At.Index >= r.behind {
-		r.behind, r.behindSince = m.RaftIndex, r.clock.Now()
+	if m := snapshotAhead(r.known, &r.state); m != nil && r.At.Index >= r.behind {
+		r.behind = m.RaftIndex
+		r.behindSince = r.clock.Now()
 	}
 	if t := r.known.Timeline(r.At.Timeline); t != nil && t.Newest().RaftIndex <= r.At.Index {
 		if flags := r.known.OriginOf(t.Newest()).Flags; flags != nil && !restore.SameFlags(flags, r.Flags) {
@@ -155,8 +162,8 @@ func (r *rounds) look(ctx context.Context) error {
 	return nil
 }
 
-// skip continues from a snapshot beyond an index, because the log does not lead on. Until there is one, it returns the
-// condition and its cause.
+// skip continues from a snapshot beyond an index, because the WAL archive does not lead on. Until there is one, it
+// returns the condition and its cause.
 func (r *rounds) skip(ctx context.Context, beyond uint64, c Condition, cause error) (Condition, error) {
 	loaded, err := r.reload(ctx, r.At.Timeline, beyond)
 	switch {
@@ -165,7 +172,7 @@ func (r *rounds) skip(ctx context.Context, beyond uint64, c Condition, cause err
 	case err != nil:
 		return c, fmt.Errorf("%w; and no newer snapshot was loaded: %w", cause, err)
 	case successor(r.known, &r.state) != 0:
-		return r.steer(ctx)
+		return r.followSuccessor(ctx)
 	}
 	return c, fmt.Errorf("%w; the standby waits for a newer snapshot", cause)
 }
@@ -195,7 +202,9 @@ func (r *rounds) reload(ctx context.Context, id archive.ID, beyond uint64) (bool
 		r.behind = 0
 		return true, nil
 	}
-	// Downloads that fail take a fifth of the time at most.
-	r.loadErr, r.nextLoad = err, r.clock.Now().Add(max(min(pollsPerLook*r.o.Poll, DefaultPoll), 4*min(r.clock.Since(begun), time.Minute)))
+	shortestPause := min(pollsPerSurvey*r.o.Poll, DefaultPoll)
+	took := min(r.clock.Since(begun), time.Minute)
+	r.loadErr = err
+	r.nextLoad = r.clock.Now().Add(max(shortestPause, 4*took)) // downloads that fail take a fifth of the time at most
 	return false, err
 }

@@ -27,7 +27,7 @@ const (
 // state is what a standby knows beside its store.
 type state struct {
 	Version int `json:"version"`
-	// Store is the name of the store's folder, empty before the first store is complete.
+	// Store is the name of the store's directory, empty before the first store is complete.
 	Store string `json:"store"`
 	// Snapshot is the one that the store was made from, and Flags are those of its manifest.
 	Snapshot string            `json:"snapshot"`
@@ -38,7 +38,7 @@ type state struct {
 	// Written is the time of that entry by the cluster's clock, and Arrived the time at which this machine applied it.
 	Written time.Time `json:"written"`
 	Arrived time.Time `json:"arrived"`
-	// Highest is the highest revision that the place has shown, on any timeline.
+	// Highest is the highest revision that the backup location has shown, on any timeline.
 	Highest int64 `json:"highest"`
 	// Fork and Diverged are errors that put the store in doubt. They must outlive the files that show them.
 	Fork     string `json:"fork,omitempty"`
@@ -57,17 +57,22 @@ func readState(dir datadir.Dir) (s state, err error) {
 		return s, err
 	case s.Version != stateVersion:
 		return s, fmt.Errorf("%s is of version %d, which this keelsonctl does not know: use the one that wrote it", path, s.Version)
-	case s.Store != "" && (!strings.HasPrefix(s.Store, storePrefix) || filepath.Base(s.Store) != s.Store):
+	case s.Store != "" && !isStoreName(s.Store):
 		return s, fmt.Errorf("%s is damaged: %q is no name of a store", path, s.Store)
 	}
 	return s, nil
+}
+
+// isStoreName says whether a name is that of a store, and does not lead out of the standby's directory.
+func isStoreName(name string) bool {
+	return strings.HasPrefix(name, storePrefix) && filepath.Base(name) == name
 }
 
 func (s *state) save(dir datadir.Dir) error {
 	return writeJSON(filepath.Join(dir.Standby(), stateName), s)
 }
 
-// store returns the folder of the store. It has the layout of a data directory, so that one rename makes it a member.
+// store returns the store's directory. It has the layout of a data directory, so that one rename makes it a member.
 func (s *state) store(dir datadir.Dir) datadir.Dir {
 	return datadir.New(filepath.Join(dir.Standby(), s.Store), "")
 }

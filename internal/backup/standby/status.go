@@ -18,19 +18,19 @@ type Condition string
 // Only Following is healthy.
 const (
 	Following Condition = "following"
-	// Starting: the follower has not read the log to its end yet.
+	// Starting: the follower has not read the WAL archive to its end yet.
 	Starting Condition = "starting"
 	// Loading: a store is being made from a snapshot.
 	Loading Condition = "loading"
-	// Stalled: the place answers, and its newest write is too old.
+	// Stalled: the backup location answers, and its newest write is too old.
 	Stalled Condition = "stalled"
-	// Gap: the next entries are missing or damaged, and no snapshot is beyond them yet.
+	// Gap: the next entries are missing or corrupt, and no snapshot is beyond them yet.
 	Gap Condition = "gap"
 	// Superseded: another timeline has newer writes.
 	Superseded Condition = "superseded"
 	// Forked: two machines have written under the timeline.
 	Forked Condition = "forked"
-	// Failing: the place or the disk gives an error.
+	// Failing: the backup location or the disk gives an error.
 	Failing Condition = "failing"
 	// Paused: a promotion runs.
 	Paused Condition = "paused"
@@ -61,7 +61,7 @@ func (s Status) String() string {
 	return line
 }
 
-// Status returns the status of this moment. It does not wait for the place or the disk.
+// Status returns the current status. It does not wait for the backup location or the disk.
 func (f *Follower) Status() Status {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -70,7 +70,9 @@ func (f *Follower) Status() Status {
 		return s
 	}
 	lag := f.shown.lag(s.Time)
-	s.Timeline, s.Revision, s.LagSeconds = f.shown.At.Timeline, f.shown.Revision, new(lag.Round(time.Millisecond).Seconds())
+	s.Timeline = f.shown.At.Timeline
+	s.Revision = f.shown.Revision
+	s.LagSeconds = new(lag.Round(time.Millisecond).Seconds())
 	if s.Condition == Following && lag > f.o.MaxLag {
 		s.Condition = Stalled
 		s.Problem = "no newer write has arrived: the cluster is down, idle or does not ship, the place is slow, or the clocks differ"

@@ -16,7 +16,7 @@ import (
 	"keelson.io/keelson/raftlog/disk"
 )
 
-// Replay adds the writes that only the log has to the store of a member, and warns of those that may still be missing.
+// Replay adds the writes that only the WAL has to the store of a member, and warns of those that may still be missing.
 func Replay(ctx context.Context, member *datadir.Stopped, warnings io.Writer) error {
 	if member.LogErr != nil {
 		_, err := fmt.Fprintf(warnings, "warning: the store is read without its log, and may lack the newest writes: %v\n", member.LogErr)

@@ -21,14 +21,15 @@ var errChoice = errors.New("name the timeline to follow by --timeline")
 // Timeline 0 stands for the latest.
 func candidates(c *catalog.Catalog, id archive.ID, beyond uint64) ([]*archive.Manifest, error) {
 	t := c.Timeline(id)
-	if t == nil && (len(c.Timelines) == 0 || beyond > 0) {
-		return nil, nil
-	}
 	if t == nil {
+		if len(c.Timelines) == 0 || beyond > 0 { // a later poll may find one
+			return nil, nil
+		}
 		var err error
-		if t, err = c.Latest(id); errors.Is(err, catalog.ErrAmbiguous) || err != nil && id != 0 {
-			return nil, fmt.Errorf("%w: %w", errChoice, err)
-		} else if err != nil {
+		if t, err = c.Latest(id); err != nil {
+			if errors.Is(err, catalog.ErrAmbiguous) || id != 0 {
+				return nil, fmt.Errorf("%w: %w", errChoice, err)
+			}
 			return nil, err
 		}
 	}
@@ -53,9 +54,9 @@ func successor(c *catalog.Catalog, s *state) archive.ID {
 	return 0
 }
 
-// rival returns another timeline that a person may want instead of a standby's own, or 0: it has taken over, it has
-// newer writes, or the standby's own may be a copy of it.
-func rival(c *catalog.Catalog, s *state) archive.ID {
+// competingTimeline returns another timeline that a person may want instead of a standby's own, or 0: it has taken
+// over, it has newer writes, or the standby's own may be a copy of it.
+func competingTimeline(c *catalog.Catalog, s *state) archive.ID {
 	if id := successor(c, s); id != 0 {
 		return id
 	}
@@ -68,15 +69,18 @@ func rival(c *catalog.Catalog, s *state) archive.ID {
 		newest = slices.MaxFunc([]time.Time{newest, own.End().Time}, time.Time.Compare)
 	}
 	for _, t := range slices.Backward(c.Heads()) {
-		if t != own && (own == nil || t.End().Time.After(newest)) {
+		if t == own {
+			continue
+		}
+		if own == nil || t.End().Time.After(newest) {
 			return t.ID
 		}
 	}
 	return 0
 }
 
-// ahead returns the newest snapshot of a standby's timeline if it has entries that the standby lacks.
-func ahead(c *catalog.Catalog, s *state) *archive.Manifest {
+// snapshotAhead returns the newest snapshot of a standby's timeline if it has entries that the standby lacks.
+func snapshotAhead(c *catalog.Catalog, s *state) *archive.Manifest {
 	if t := c.Timeline(s.At.Timeline); t != nil && t.Newest().RaftIndex > s.At.Index {
 		return t.Newest()
 	}

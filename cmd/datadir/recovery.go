@@ -30,9 +30,9 @@ import (
 // The member keeps its id and that of its cluster, and removes the others by the entries of --force-new-cluster. It
 // therefore refuses the others if they come back, and they stop.
 //
-// The others may have acknowledged writes that this log lacks, so the revision is raised as in a restore (invariant 4).
+// The others may have acknowledged writes that this WAL lacks, so the revision is raised as in a restore (invariant 4).
 // No entry can do that. So the entries are applied to a copy of the store, the copy is raised, and the member installs
-// it like a snapshot from a leader. The log then begins after it, and a new member gets this store, never older
+// it like a snapshot from a leader. The WAL then begins after it, and a new member gets this store, never older
 // entries.
 //
 // While the member's files change, a marker keeps the server from starting. After a crash the same calls finish the
@@ -51,7 +51,7 @@ type Survivor struct {
 	Members []sqlstore.Member
 	// Interrupted says that an earlier Continue has not come to its end.
 	Interrupted bool
-	// Highest is the highest revision that the backups know, and Behind says that they have writes which the log lacks.
+	// Highest is the highest revision that the backups know, and Behind says that they have writes which the WAL lacks.
 	// The caller sets both before Check. A member that is behind gets a raised revision even if it is the only one.
 	Highest int64
 	Behind  bool
@@ -89,8 +89,8 @@ func (d Dir) OpenSurvivor(ctx context.Context, users sqlstore.Authority) (_ *Sur
 }
 
 func (s *Survivor) open(ctx context.Context) error {
-	d := s.stopped.dir
 	stopped := s.stopped
+	d := stopped.dir
 	if s.Interrupted && d.isRestoring(ctx) {
 		if err := d.Prepare(ctx, clockwork.NewRealClock(), zap.NewNop()); err != nil {
 			return err
@@ -108,7 +108,7 @@ func (s *Survivor) open(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	// The store may lack the last changes of membership, and a member that only the log names may have a newer log.
+	// The store may lack the last changes of membership, and a member that only the WAL names may have a newer WAL.
 	c := cluster{members: make(map[uint64]*sqlstore.Member)}
 	c.begin(described.Members, nil)
 	for _, e := range stopped.Entries {
@@ -173,11 +173,11 @@ func (s *Survivor) Check() (alone bool, err error) {
 type Continued struct {
 	// Copy is a data directory with the member as it was.
 	Copy string
-	// Last is the last revision of the member's log, and Revision the one at which the store continues.
+	// Last is the last revision of the member's WAL, and Revision the one at which the store continues.
 	Last, Revision int64
 }
 
-// Continue makes the member the only one of its cluster, with all entries of its log, after it has copied the member to
+// Continue makes the member the only one of its cluster, with all entries of its WAL, after it has copied the member to
 // a new directory in copies. An error before the first change leaves no file behind. The Survivor must be closed next.
 func (s *Survivor) Continue(ctx context.Context, copies string) (c Continued, err error) {
 	d := s.stopped.dir
@@ -204,7 +204,7 @@ func (s *Survivor) Continue(ctx context.Context, copies string) (c Continued, er
 	return c, d.finishRecovery()
 }
 
-// build makes the private copy the store with which the member continues, and returns its place in the log.
+// build makes the private copy the store with which the member continues, and returns its place in the WAL.
 func (s *Survivor) build(ctx context.Context, removals []*raftpb.Entry, c *Continued) (*raftpb.Snapshot, error) {
 	stopped := s.stopped
 	last := removals[len(removals)-1]
@@ -215,7 +215,8 @@ func (s *Survivor) build(ctx context.Context, removals []*raftpb.Entry, c *Conti
 		return nil, err
 	}
 	err := sqldb.Amend(ctx, sqldb.Options{Path: stopped.Path, Clock: clockwork.NewRealClock()}, func(b *sqldb.Builder, old *sqldb.State) error {
-		c.Last, c.Revision = old.Revision, RaisedRevision(old.Revision, max(old.Revision, s.Highest)+Jump)
+		c.Last = old.Revision
+		c.Revision = RaisedRevision(old.Revision, max(old.Revision, s.Highest)+Jump)
 		b.Batch.Settings = append(b.Batch.Settings, sqldb.Setting{Name: sqldb.SettingTimeline})
 		if s.Descent != nil {
 			b.Batch.Settings = append(b.Batch.Settings, sqldb.Setting{Name: sqldb.SettingDescent, Text: s.Descent(old.AppliedIndex, *c)})
@@ -247,7 +248,7 @@ func (s *Survivor) build(ctx context.Context, removals []*raftpb.Entry, c *Conti
 
 // install replaces the member's store by the private copy.
 func (s *Survivor) install(snapshot *raftpb.Snapshot) error {
-	d, logger := s.stopped.dir, zap.NewNop()
+	d := s.stopped.dir
 	if err := errors.Join(os.WriteFile(d.recovering(), nil, 0o600), syncDir(d.member())); err != nil {
 		return err
 	}
@@ -255,7 +256,7 @@ func (s *Survivor) install(snapshot *raftpb.Snapshot) error {
 	if err := rename(s.stopped.Path, received); err != nil {
 		return err
 	}
-	log := d.log(logger)
+	log := d.log(zap.NewNop())
 	opened, err := log.Open(s.Identity, s.State.AppliedIndex)
 	if err != nil {
 		return err
@@ -273,7 +274,7 @@ func (d Dir) finishRecovery() error {
 		return nil
 	}
 	d.SetAside(zap.NewNop())
-	// The cluster that begins here has not served, and is above the rivals.
+	// The cluster that begins here has not served, and its revision is above those of the other clusters.
 	if err := errors.Join(os.RemoveAll(d.Served()), os.RemoveAll(d.Rivals()), syncDir(d.Snap()), d.Own()); err != nil {
 		return err
 	}
