@@ -5,7 +5,6 @@ package datadir
 
 import (
 	"crypto/rand"
-	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -64,7 +63,7 @@ func TestFullDiskEndsReplay(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := stoppedWithPuts(t, smallDisk(t), puts, valueBytes)
-			if _, err := s.Replay(t.Context(), nil); !errors.Is(err, syscall.ENOSPC) {
+			if _, err := s.Replay(t.Context(), nil); !sqldb.IsDiskFull(err) {
 				t.Errorf("got %v, want the error of the disk", err)
 			}
 		})

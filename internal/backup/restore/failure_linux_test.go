@@ -19,6 +19,7 @@ import (
 
 	"keelson.io/keelson/internal/backup/catalog"
 	"keelson.io/keelson/sqlstore"
+	"keelson.io/keelson/sqlstore/sqldb"
 	"keelson.io/keelson/sqlstore/wire"
 )
 
@@ -63,7 +64,7 @@ func TestFullDiskEndsRestore(t *testing.T) {
 	replayErr := b.replay(t.Context(), r, b.Bases[0])
 	closeErr := r.Close(t.Context())
 	for _, err := range []error{replayErr, closeErr} {
-		if !errors.Is(err, syscall.ENOSPC) {
+		if !sqldb.IsDiskFull(err) {
 			t.Errorf("got %v, want the error of the disk", err)
 		}
 	}
