@@ -26,7 +26,7 @@ func (s *Store) Corruption() error {
 // noteCorruption records corruption, whoever has found it.
 func (s *Store) noteCorruption(err error) {
 	if s.corruption.Swap(&err) == nil {
-		s.logError(`see "The store is corrupt" in docs/operations.md: corruption was found in this member's store`, err, corruptKey(err))
+		s.logError(`see "The store is corrupt" in docs/troubleshooting.md: corruption was found in this member's store`, err, corruptKey(err))
 		s.scrubs.request() // the disk may only have failed for a moment
 	}
 	if s.opts.DB.OnDamage != nil {

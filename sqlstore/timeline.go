@@ -13,7 +13,7 @@ import (
 )
 
 // timeline names the course of raft's log that has made a store, for the WAL archive. An entry begins it, see
-// wire.TimelineEntry. A restore and a forced new cluster end it.
+// wire.DescentEntry. A restore and a forced new cluster end it.
 //
 // A release that knows no timelines does both and leaves the setting as it is. So the setting has the facts that they
 // change, and counts only while these hold.

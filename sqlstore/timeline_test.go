@@ -16,7 +16,7 @@ import (
 )
 
 func TestTimelineEntryIsEtcds(t *testing.T) {
-	data := wire.TimelineEntry(7, 1234, "abc")
+	data := wire.DescentEntry(7, 1234, "abc", "")
 	var r pb.InternalRaftRequest
 	if err := proto.Unmarshal(data, &r); err != nil || r.Header.GetID() != 7 || r.LeaseCheckpoint == nil || len(r.LeaseCheckpoint.Checkpoints) > 0 {
 		t.Errorf("etcd reads %v: %v", &r, err)
@@ -89,7 +89,7 @@ func TestTimelineEnds(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			f := newFixture(t, nil)
 			f.index = 3
-			if _, err := f.store.Apply([]Entry{{Index: 3, Term: 1, Data: wire.TimelineEntry(1, 1, "abc")}}); err != nil {
+			if _, err := f.store.Apply([]Entry{{Index: 3, Term: 1, Data: wire.DescentEntry(1, 1, "abc", "")}}); err != nil {
 				t.Fatal(err)
 			}
 			test.change(f)

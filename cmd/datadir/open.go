@@ -251,7 +251,8 @@ func (s *Stopped) Replay(ctx context.Context, users sqlstore.Authority) (left in
 			MinLeaseTTL:  s.minLeaseTTL,
 		},
 		NewMachine: func(store *sqlstore.Store) replay.Machine {
-			return replica.New(store, replica.Options{MaxLearners: math.MaxInt}) // the member's flag is not in its files
+			// The member's --max-learners is not in its files.
+			return replica.New(store, replica.Options{MaxLearners: math.MaxInt})
 		},
 		// A stopped member is often read because its files are corrupt. Without compactions the replay adds nothing to
 		// the history of objects, and an entry that needs a corrupt row fails by itself.

@@ -104,7 +104,7 @@ func run(ctx context.Context, c *config, logger *zap.Logger) (err error) {
 		c.warnOfUsers(logger)
 	}
 	member.Links = n.peers
-	peers, leave := member.Attend(n.server, n.server.PeerHandler(n.peers.Handler()), n.log)
+	peers, leave := member.ServePeers(n.server, n.server.PeerHandler(n.peers.Handler()), n.log)
 	defer leave()
 	serving, cancel := context.WithCancel(ctx)
 	defer cancel()

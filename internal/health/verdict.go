@@ -24,7 +24,7 @@ var texts = map[Cause]struct{ reason, advice string }{
 	Apply:       {"it applies no committed entry", "Check the disk of its store, with dmesg, df and iostat."},
 	NoLeader:    {"it has no leader", "Check that most members run, and the network between their peer URLs."},
 	Replication: {"replication makes no progress", "Check the network between the peer URLs, with its MTU, and the disks of the others."},
-	Corrupt:     {"its store is corrupt", `Follow "The store is corrupt" in docs/operations.md.`},
+	Corrupt:     {"its store is corrupt", `Follow "The store is corrupt" in docs/troubleshooting.md.`},
 }
 
 // Reason says what is wrong with the member.

@@ -114,10 +114,10 @@ type Decision struct {
 
 // Reason says why a member waits or refuses.
 type Reason struct {
-	// What is the message in the server log, Why the cause, and Cure what an operator should do, if anything.
-	What string `json:"what"`
-	Why  string `json:"why,omitempty"`
-	Cure string `json:"cure,omitempty"`
+	// What is the message in the server log, Why the cause, and Advice what an operator should do, if anything.
+	What   string `json:"what"`
+	Why    string `json:"why,omitempty"`
+	Advice string `json:"cure,omitempty"`
 }
 
 // Decide returns what a member does. The package's comment has its table.
@@ -137,7 +137,7 @@ func (f *Facts) withoutData() Decision {
 		d.What = "waiting until most founders of the cluster run"
 	}
 	if s.needsEmptyLocation() {
-		knownEmpty := location.Catalog != nil && location.Catalog.Trace() == ""
+		knownEmpty := location.Catalog != nil && location.Catalog.AnyBackup() == ""
 		d.Vetoes = !knownEmpty
 	}
 
@@ -147,16 +147,16 @@ func (f *Facts) withoutData() Decision {
 	case d.Vetoes && location.Catalog != nil: // it has backups
 		d.Do = f.withBackupsOnly()
 		d.Reason = Reason{
-			What: waiting,
-			Why:  fmt.Sprintf("this member has no data, and its backup location has backups: %s has %s", location.Catalog.Place, location.Catalog.Trace()),
-			Cure: s.restoreOrBootstrap(),
+			What:   waiting,
+			Why:    fmt.Sprintf("this member has no data, and its backup location has backups: %s has %s", location.Catalog.Place, location.Catalog.AnyBackup()),
+			Advice: s.restoreOrBootstrap(),
 		}
 		d.Remedies = []Remedy{RestoreOne}
 	case d.Vetoes && location.Err != nil:
 		d.Reason = Reason{
-			What: waiting,
-			Why:  fmt.Sprint("the backup location must show that this cluster is new: ", location.Err),
-			Cure: "Make the backup location readable, or create its bucket. If the cluster is new for sure, start once with --snapshot-on-empty-start=found",
+			What:   waiting,
+			Why:    fmt.Sprint("the backup location must show that this cluster is new: ", location.Err),
+			Advice: "Make the backup location readable, or create its bucket. If the cluster is new for sure, start once with --snapshot-on-empty-start=found",
 		}
 	case !f.InitialMembers.Empty:
 		// The member waits for the other initial members.

@@ -84,7 +84,7 @@ func checkRows(t *testing.T, base func(f *Facts), rows map[string]row) {
 		base(f)
 		r.change(f)
 		d := Decide(f)
-		if text := f.Explain(d); d.Do != r.want || !strings.Contains(text.Why+" "+text.Cure, r.says) {
+		if text := f.Explain(d); d.Do != r.want || !strings.Contains(text.Why+" "+text.Advice, r.says) {
 			t.Errorf("%s: got %s with %+v, want %s and %q", name, d.Do, text, r.want, r.says)
 		}
 	}
@@ -128,7 +128,7 @@ func TestWithoutData(t *testing.T) {
 // TestEmptyMemberGivesNothingUp has a member that has lost its disk while the others are down. They may have writes
 // that are in no backup.
 func TestEmptyMemberGivesNothingUp(t *testing.T) {
-	advice := Decide(&Facts{Settings: &searchSettings, Location: locationWith(t, production)}).Cure
+	advice := Decide(&Facts{Settings: &searchSettings, Location: locationWith(t, production)}).Advice
 	if !strings.HasPrefix(advice, "If other members have their data, start them") || strings.Contains(advice, " away") {
 		t.Errorf("the advice is: %s", advice)
 	}

@@ -12,7 +12,7 @@
 //
 //	the peers                               the backup location  the member
 //	a cluster runs                          anything             joins it
-//	anything                                has any backup       waits; an only initial member exits, or restores itself
+//	anything                                has any backup       waits; if alone, exits or restores itself
 //	anything                                has not answered     waits
 //	an initial member is silent, or vetoes  is empty             waits
 //	the initial members have no data        is empty             bootstraps the cluster

@@ -51,10 +51,10 @@ func (f *Facts) Explain(d Decision) Reason {
 			t.End().Revision, f.Settings.directories())
 	}
 	for i, remedy := range d.Remedies {
-		r.Cure += fmt.Sprintf(" (%d) %s", i+1, f.Settings.remedySteps(remedy, d.Other))
+		r.Advice += fmt.Sprintf(" (%d) %s", i+1, f.Settings.remedySteps(remedy, d.Other))
 	}
-	if r.Cure != "" {
-		r.Cure = "Choose one." + r.Cure
+	if r.Advice != "" {
+		r.Advice = "Choose one." + r.Advice
 	}
 	return r
 }
@@ -124,7 +124,7 @@ func (s *Settings) restoreCommand(point string) string {
 // restoreOrBootstrap is the advice for an initial member that sees backups. It can't show what the others have, so it
 // does not advise to give up their directories.
 func (s *Settings) restoreOrBootstrap() string {
-	return fmt.Sprintf("If other members have their data, start them, or see docs/operations.md#the-quorum-is-lost. "+
+	return fmt.Sprintf("If other members have their data, start them, or see docs/troubleshooting.md#the-quorum-is-lost. "+
 		"If no member has data, restore the backups (docs/restore.md): stop all members, and run on one node only: %s. Then start this member, and %s. "+
 		"For a new, empty cluster, use a folder of its own, or start once with --snapshot-on-empty-start=found",
 		s.restoreCommand("--at latest"), s.howToJoin("any others"))
@@ -141,7 +141,7 @@ func (s *Settings) howToJoin(whom string) string {
 	if s.AutoJoin {
 		return "start " + whom + " again"
 	}
-	return "add " + whom + " by etcdctl member add (docs/operations.md#add-the-others-by-hand)"
+	return "add " + whom + " by etcdctl member add (docs/troubleshooting.md#add-the-others-by-hand)"
 }
 
 // directories returns the flags by which keelsonctl finds the member's files.

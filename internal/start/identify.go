@@ -114,7 +114,7 @@ func (d Decision) failure() error {
 	case Restore:
 		return errRestore
 	case Refuse:
-		return fmt.Errorf("%s.\n%s", d.Why, d.Cure)
+		return fmt.Errorf("%s.\n%s", d.Why, d.Advice)
 	default:
 		return nil
 	}
@@ -129,9 +129,9 @@ func (m *Member) warnOfBackups(ctx context.Context) {
 		return
 	}
 	c, err := m.readLocation(ctx, warnLimit, new(timeline.Surveyor))
-	if err == nil && c.Trace() != "" {
+	if err == nil && c.AnyBackup() != "" {
 		m.Logger.Warn("founding an empty cluster, although its backup location has backups; if that is a mistake, stop the API servers and restore: see docs/restore.md",
-			zap.Stringer("place", c.Place), zap.String("has", c.Trace()))
+			zap.Stringer("place", c.Place), zap.String("has", c.AnyBackup()))
 	}
 }
 

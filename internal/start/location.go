@@ -38,7 +38,7 @@ func ReadLocation(ctx context.Context, clock clockwork.Clock, location archive.L
 	}
 	if len(snapshots.Snapshots) > 0 {
 		c, err := catalog.Recent(ctx, archive.Scheduled(place), snapshots, clock.Now())
-		if err != nil || c.Trace() != "" {
+		if err != nil || c.AnyBackup() != "" {
 			return c, err
 		}
 	}

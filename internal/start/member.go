@@ -55,7 +55,7 @@ type Options struct {
 	AskTimeout time.Duration
 	// Waits is called whenever the member finds that it must wait. It must not block.
 	Waits func()
-	// Links may be set until Attend. Without them, a leader asks all its peers by Transport.
+	// Links may be set until ServePeers. Without them, a leader asks all its peers by Transport.
 	Links Links
 }
 
@@ -66,7 +66,7 @@ type Links interface {
 	ActiveSince(member uint64) time.Time
 }
 
-// Member takes one process through its start: Identify, then Admit when the store is open, then Attend.
+// Member takes one process through its start: Identify, then Admit when the store is open, then ServePeers.
 type Member struct {
 	Options
 	process uint64            // as in autojoin.Answer
@@ -83,7 +83,7 @@ type Member struct {
 	header      string          // for peerapi.StartHeader; empty: unknown, or the member joins a cluster
 	answer      autojoin.Answer // until the node is open
 	store       *sqlstore.Store // nil until Admit
-	log         *raftlog.Log    // nil until Attend
+	log         *raftlog.Log    // nil until ServePeers
 	dirLock     *os.File        // the lock of a member that waits
 	madeDir     bool            // for that lock
 	savedSeen   []catalog.Side  // in the file of Data.Seen
@@ -191,19 +191,19 @@ func (m *Member) report(r Reason) {
 	if r == m.reported && since < reportEvery {
 		return
 	}
-	if r.Cure == m.reported.Cure && since < time.Second { // only new advice is logged at once
+	if r.Advice == m.reported.Advice && since < time.Second { // only new advice is logged at once
 		return
 	}
 	m.reported = r
 	m.reportedAt = m.Clock.Now()
 
 	fields := []zap.Field{zap.String("why", r.Why)}
-	if r.Cure != "" {
-		fields = append(fields, zap.String("do", r.Cure))
+	if r.Advice != "" {
+		fields = append(fields, zap.String("do", r.Advice))
 	}
 	level := zap.InfoLevel
 	waitsLong := m.phase == Waiting && m.Clock.Since(m.began) >= reportEvery
-	if r.Cure != "" || waitsLong {
+	if r.Advice != "" || waitsLong {
 		level = zap.WarnLevel
 	}
 	if m.damage != "" {
@@ -305,7 +305,7 @@ func (m *Member) ownAnswer() autojoin.Answer {
 	if l := m.facts.Location; a.State == autojoin.Empty && m.decision.Vetoes {
 		a.Obstacle = "its backup location has not answered"
 		if l.Catalog != nil {
-			a.Obstacle = "its backup location has " + l.Catalog.Trace()
+			a.Obstacle = "its backup location has " + l.Catalog.AnyBackup()
 		}
 	}
 	return a

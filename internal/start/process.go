@@ -105,7 +105,7 @@ func ReadData(ctx context.Context, s *Settings, id disk.Identity, store *sqlstor
 		d.Stored.Unserved = true
 	}
 	d.Unserved = d.Stored.Unserved
-	d.Seen = ReadRivals(s.Dir)
+	d.Seen = ReadSeenClusters(s.Dir)
 	return d, nil
 }
 

@@ -106,8 +106,9 @@ func (m *Member) Refused(ctx context.Context) error {
 	return nil
 }
 
-// ReadRivals returns Data.Seen, the other clusters that a member has waited for. A file that can't be read has none.
-func ReadRivals(dir datadir.Dir) (seen []catalog.Side) {
+// ReadSeenClusters returns Data.Seen, the other clusters that a member has waited for. A file that can't be read has
+// none.
+func ReadSeenClusters(dir datadir.Dir) (seen []catalog.Side) {
 	text, err := os.ReadFile(dir.Rivals())
 	if err != nil || json.Unmarshal(text, &seen) != nil {
 		return nil

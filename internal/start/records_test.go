@@ -34,7 +34,7 @@ func TestSeenClustersAreSaved(t *testing.T) {
 	} {
 		clock.Advance(step.after)
 		m.saveSeen([]catalog.Side{step.seen})
-		if got := ReadRivals(m.Dir); len(got) != 1 || got[0].Revision != step.want {
+		if got := ReadSeenClusters(m.Dir); len(got) != 1 || got[0].Revision != step.want {
 			t.Errorf("after %s, the file has %v, want rev:%d", step.seen, got, step.want)
 		}
 	}

@@ -56,7 +56,7 @@ func (x *search) judgeText(f *Facts, d Decision) {
 		want = append(want, "--timeline "+d.Other.Timeline.String()+" --at latest")
 	}
 	for _, part := range want {
-		if !strings.Contains(text.Why+text.Cure, part) {
+		if !strings.Contains(text.Why+text.Advice, part) {
 			x.fail("rule 1: the reason lacks %q: %+v", part, text)
 		}
 	}

@@ -19,9 +19,9 @@ import (
 	"keelson.io/keelson/raftlog"
 )
 
-// Attend returns the handler for the peers of an open node: peers, with Path and the paths of --auto-join. Until stop
-// is called, the member keeps its records.
-func (m *Member) Attend(server *etcdapi.Server, peers http.Handler, log *raftlog.Log) (handler http.Handler, stop func()) {
+// ServePeers returns the handler for the peers of an open node: peers, with Path and the paths of --auto-join. Until
+// stop is called, the member keeps its records.
+func (m *Member) ServePeers(server *etcdapi.Server, peers http.Handler, log *raftlog.Log) (handler http.Handler, stop func()) {
 	var data *Data
 	m.locked(func() {
 		m.log = log

@@ -37,5 +37,6 @@ func (p *planner) carriesRollout(c *creation, controller *Step) bool {
 	if controller.isEarlier && p.isYounger(c.deletion) { // it may be of the template that is undone
 		return false
 	}
-	return !p.selected[controller.KeyHistory].existsAgain() || c.existsAgain() // an earlier run may have been interrupted
+	// An earlier run may have been interrupted.
+	return !p.selected[controller.KeyHistory].existsAgain() || c.existsAgain()
 }

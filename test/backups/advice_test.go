@@ -73,9 +73,9 @@ func (v *view) verifyAdvice(c *cluster, m *member) {
 func faultOfCommands(m *member, why start.Reason) string {
 	recovery := fmt.Sprintf("keelsonctl recover %s --data-dir %s --lose-stored-writes", m.link, m.dir.Data)
 	switch {
-	case !strings.Contains(why.Cure, recovery):
+	case !strings.Contains(why.Advice, recovery):
 		return "lacks the command that keeps its data"
-	case strings.Contains(why.Cure, "--overrule-successor"):
+	case strings.Contains(why.Advice, "--overrule-successor"):
 		return "names a flag that can't raise the revision"
 	}
 	return ""
@@ -116,7 +116,7 @@ func (v *view) faultOfSides(c *cluster, m *member, why start.Reason) string {
 	if stored := otherCluster.at(v.stored(otherCluster)).revision; fromBackups && other.revision < stored {
 		return fmt.Sprintf("hides stored writes of %s, up to revision %d", otherCluster.name, stored)
 	}
-	if strings.Contains(why.Cure, "--at latest") && !strings.Contains(why.Cure, "--timeline "+otherCluster.timeline.String()) {
+	if strings.Contains(why.Advice, "--at latest") && !strings.Contains(why.Advice, "--timeline "+otherCluster.timeline.String()) {
 		return "has a restore that does not name the timeline of " + otherCluster.name
 	}
 	if hasWritten := other.revision > otherCluster.begins; hasWritten && other.written.IsZero() {

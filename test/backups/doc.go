@@ -14,7 +14,8 @@
 //
 //  1. Every moment that is listed restores, to exactly the ledger's keys, values and leases. A time is exact, or is
 //     refused because of a clock. "latest" is production's, and needs no id unless the history has forked.
-//  2. A restore that succeeds names all stored writes that it leaves out, unless a person has dropped their WAL archive.
+//  2. A restore that succeeds names all stored writes that it leaves out, unless a person has dropped their WAL
+//     archive.
 //  3. No revision that a client of production has seen is given to another write.
 //  4. A moment that could be restored stays so for the retention.
 //

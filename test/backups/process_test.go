@@ -143,7 +143,7 @@ func (p *process) open(urls map[uint64]string) {
 	p.mailbox.Store(box)
 	go box.deliver(log)
 	sc.pass(0)
-	_, p.leave = p.Attend(nil, nil, log)
+	_, p.leave = p.ServePeers(nil, nil, log)
 }
 
 // campaign ends the election timeout of a member. Raft would draw that time, and not from the seed.

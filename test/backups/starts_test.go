@@ -89,7 +89,7 @@ func (sc *scenario) recover(c *cluster, m *member, lacks bool) *cluster {
 	defer func() { sc.check(s.Close()) }()
 	backups, err := catalog.Read(sc.ctx, sc.place, time.Now())
 	sc.check(err)
-	later, err := restore.Compare(s, backups, start.ReadRivals(m.dir))
+	later, err := restore.Compare(s, backups, start.ReadSeenClusters(m.dir))
 	sc.check(err)
 	if lacks && len(later) == 0 {
 		sc.t.Fatalf("rule 5: recover gives up stored writes without a word, on %s of %s:\n%s", m.host, c.name, v)
@@ -131,7 +131,7 @@ func (sc *scenario) loseDisk() {
 		if m.process.starts() {
 			sc.t.Fatalf("rule 3: %s founds an empty cluster (location up: %t):\n%s", m.host, up, sc.look())
 		}
-		if why := m.process.reason(); up && !strings.Contains(why.Why+why.Cure, "keelsonctl snapshot restore") {
+		if why := m.process.reason(); up && !strings.Contains(why.Why+why.Advice, "keelsonctl snapshot restore") {
 			sc.t.Fatalf("%s has no data, and does not name the restore: %+v", m.host, why)
 		}
 	}

@@ -43,9 +43,13 @@ func TestRehearsal(t *testing.T) {
 		var secrets []string
 		for _, mount := range pod.Spec.Containers[0].VolumeMounts {
 			i := slices.IndexFunc(pod.Spec.Volumes, func(v corev1.Volume) bool { return v.Name == mount.Name })
-			if i < 0 || mount.MountPath == "/var/lib/etcd" && pod.Spec.Volumes[i].EmptyDir == nil {
+			if i < 0 {
 				t.Fatalf("%s: %s lacks its volume in %+v", c.values, mount.MountPath, pod.Spec.Volumes)
-			} else if secret := pod.Spec.Volumes[i].Secret; secret != nil {
+			}
+			if mount.MountPath == "/var/lib/etcd" && pod.Spec.Volumes[i].EmptyDir == nil {
+				t.Fatalf("%s: %s is no emptyDir in %+v", c.values, mount.MountPath, pod.Spec.Volumes)
+			}
+			if secret := pod.Spec.Volumes[i].Secret; secret != nil {
 				secrets = append(secrets, secret.SecretName)
 			}
 		}

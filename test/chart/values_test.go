@@ -109,7 +109,8 @@ func TestNames(t *testing.T) {
 		for kind := range all {
 			for _, object := range decode[metav1.PartialObjectMetadata](t, all, kind) {
 				// The label of a Pod's revision is the StatefulSet's name and 11 characters.
-				if faults := validation.IsDNS1035Label(object.Name); len(faults) > 0 || kind == "StatefulSet" && len(object.Name) > 52 {
+				labelTooLong := kind == "StatefulSet" && len(object.Name) > 52
+				if faults := validation.IsDNS1035Label(object.Name); len(faults) > 0 || labelTooLong {
 					t.Errorf("%s: the %s has the name %s: %q", release, kind, object.Name, faults)
 				}
 				if other, taken := owners[kind+"/"+object.Name]; taken {

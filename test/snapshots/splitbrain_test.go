@@ -38,7 +38,7 @@ func (s *archivingCluster) awaitGoneOn(members ...*harness.Server) {
 // follow stops a member, and gives a shell the command of its advice that begins with some words.
 func (s *archivingCluster) follow(m *harness.Server, reason starts.Reason, words string) {
 	s.Helper()
-	command := regexp.MustCompile(`(keelsonctl ` + words + ` .*?)\. Then`).FindStringSubmatch(reason.Cure)
+	command := regexp.MustCompile(`(keelsonctl ` + words + ` .*?)\. Then`).FindStringSubmatch(reason.Advice)
 	if command == nil {
 		s.Fatalf("the advice lacks %q: %+v", words, reason)
 	}

@@ -142,8 +142,8 @@ func (c *Catalog) Highest() (revision int64) {
 	return revision
 }
 
-// Trace names a backup that may have a key, or returns nothing. Only a catalog of Read knows all of them.
-func (c *Catalog) Trace() string {
+// AnyBackup names a backup that may have a key, or returns nothing. Only a catalog of Read knows all of them.
+func (c *Catalog) AnyBackup() string {
 	for _, t := range slices.Backward(c.Timelines) {
 		if !t.IsEmpty() {
 			return "the snapshot " + t.Newest().Name

@@ -163,9 +163,9 @@ func (t *Timeline) laterThan(other *Timeline) bool {
 	return t.Newest().Name > other.Newest().Name
 }
 
-// Rival returns a timeline that ran before t and went on beside it, or nil. Then t may be a copy that nobody has
-// declared.
-func (c *Catalog) Rival(t *Timeline) *Timeline {
+// ConcurrentOriginal returns a timeline that ran before t and went on beside it, or nil. Then t may be a copy
+// that nobody has declared.
+func (c *Catalog) ConcurrentOriginal(t *Timeline) *Timeline {
 	for _, head := range c.Heads() {
 		if head == t || !head.Related(t) || c.succeeds(head, t) {
 			continue
@@ -259,8 +259,8 @@ func (c *Catalog) checkNothingLater(t *Timeline, id archive.ID) error {
 	return nil
 }
 
-// Doubts returns what a person should know who takes a timeline for the latest.
-func (c *Catalog) Doubts(t *Timeline) (texts []string) {
+// LatestWarnings returns what a person should know who takes a timeline for the latest.
+func (c *Catalog) LatestWarnings(t *Timeline) (texts []string) {
 	if err := c.lag.Check(t.End().Revision); err != nil {
 		texts = append(texts, err.Error())
 	}

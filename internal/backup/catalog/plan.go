@@ -42,7 +42,7 @@ func (c *Catalog) Plan(ctx context.Context, m Moment, id archive.ID) (p *Plan, e
 	if err != nil {
 		return nil, err
 	}
-	if original := c.Rival(p.timeline); original != nil && id == 0 {
+	if original := c.ConcurrentOriginal(p.timeline); original != nil && id == 0 {
 		return nil, ambiguous(fmt.Sprintf("%s is in a cluster that has run beside an older one, and may be a copy", m), []*Timeline{original, p.timeline})
 	}
 	p.Asked = m
@@ -61,7 +61,7 @@ func (c *Catalog) planEntry(m Moment, id archive.ID) (*Plan, error) {
 	}
 	p := c.plan(period, Moment{Index: period.To().Index})
 	if id == 0 {
-		p.Warnings = c.Doubts(p.timeline)
+		p.Warnings = c.LatestWarnings(p.timeline)
 	}
 	return p, nil
 }

@@ -44,8 +44,8 @@ type Restored struct {
 	Moment  *archive.Manifest
 	Notes   *Notes
 	LeftOut []catalog.LeftOut
-	// Height and Founding are set after Request.Cluster has returned.
-	Height   Height
+	// Floor and Founding are set after Request.Cluster has returned.
+	Floor    Floor
 	Founding datadir.Founding
 }
 
@@ -122,19 +122,19 @@ func (q *Request) decide(ctx context.Context, r *Restored) error {
 		}
 	}
 	highest := q.Catalog.Highest()
-	r.Height, err = FloorOf(r.Revision, seen, highest)
+	r.Floor, err = FloorOf(r.Revision, seen, highest)
 	for _, m := range q.Catalog.Snapshots {
-		if r.Height.raised && m.Revision == highest {
-			r.Height.Reason = fmt.Sprintf("the snapshot %s has revision %d", m.Name, m.Revision)
+		if r.Floor.raised && m.Revision == highest {
+			r.Floor.Reason = fmt.Sprintf("the snapshot %s has revision %d", m.Name, m.Revision)
 		}
 	}
 	if err == nil && len(f.Founders) > 1 {
-		r.Height, err = r.Height.shared(q.Plan, r.Position)
+		r.Floor, err = r.Floor.shared(q.Plan, r.Position)
 	}
 	if err != nil {
 		return err
 	}
-	f.Above = max(r.Height.Revision, 1) // 0 would keep the revision
+	f.Above = max(r.Floor.Revision, 1) // 0 would keep the revision
 	descent := archive.Descent{
 		Cause: archive.Restored, ClusterID: clusterID(f, r.Moment), Revision: datadir.RaisedRevision(r.Revision, f.Above),
 		Parent: archive.Parent{ClusterID: r.Base.ClusterID, Timeline: r.Timeline, Index: r.Index, Revision: r.Revision},

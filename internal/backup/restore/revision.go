@@ -29,8 +29,8 @@ import (
 // only its own node may find, and names the number for all. "keelsonctl recover" and a promotion jump above the highest
 // revision that the member or the location knows.
 
-// MaxHeight leaves room for as many writes.
-const MaxHeight = math.MaxInt64 / 2
+// MaxFloor leaves room for as many writes.
+const MaxFloor = math.MaxInt64 / 2
 
 // Seen is what the operator tells of the revisions that clients have seen.
 type Seen struct {
@@ -42,8 +42,8 @@ type Seen struct {
 	InStore, Continues bool
 }
 
-// Height is the revision above which a store continues, and why.
-type Height struct {
+// Floor is the revision above which a store continues, and why.
+type Floor struct {
 	Revision int64
 	Reason   string
 	jumped   bool
@@ -54,55 +54,55 @@ type Height struct {
 }
 
 // jump returns the floor if clients have seen a revision, and perhaps later ones.
-func jump(revision int64, reason string) Height {
-	return Height{Revision: min(revision, MaxHeight) + datadir.Jump, Reason: reason, jumped: true}
+func jump(revision int64, reason string) Floor {
+	return Floor{Revision: min(revision, MaxFloor) + datadir.Jump, Reason: reason, jumped: true}
 }
 
 // FloorOf applies the rules to a store of a revision. seen may be nil. highest is that of the backup location.
-func FloorOf(revision int64, seen *Seen, highest int64) (h Height, err error) {
+func FloorOf(revision int64, seen *Seen, highest int64) (floor Floor, err error) {
 	switch {
 	case seen == nil:
-		h = jump(revision, "clients may have seen later revisions than the backups have")
+		floor = jump(revision, "clients may have seen later revisions than the backups have")
 	case seen.Revision < revision && seen.InStore:
-		return h, fmt.Errorf("name the store that clients used last, or leave --above out: %s is at revision %d, below the snapshot's %d, "+
+		return floor, fmt.Errorf("name the store that clients used last, or leave --above out: %s is at revision %d, below the snapshot's %d, "+
 			"and may have begun anew without its data", seen.Name, seen.Revision, revision)
 	case seen.Revision < revision:
-		h = jump(revision, fmt.Sprintf("%s %d is below the restored revision, and proves nothing", seen.Name, seen.Revision))
+		floor = jump(revision, fmt.Sprintf("%s %d is below the restored revision, and proves nothing", seen.Name, seen.Revision))
 	case seen.InStore && !seen.Continues:
-		h = jump(seen.Revision, fmt.Sprintf("%s is at revision %d, but nothing shows that it continues the restored store", seen.Name, seen.Revision))
+		floor = jump(seen.Revision, fmt.Sprintf("%s is at revision %d, but nothing shows that it continues the restored store", seen.Name, seen.Revision))
 	case seen.InStore:
-		h = Height{Revision: seen.Revision, Reason: "the revision of " + seen.Name}
+		floor = Floor{Revision: seen.Revision, Reason: "the revision of " + seen.Name}
 	default:
-		h = Height{Revision: seen.Revision, Reason: seen.Name}
+		floor = Floor{Revision: seen.Revision, Reason: seen.Name}
 	}
-	h.local = seen != nil && seen.InStore
-	inUpperHalfOfJump := h.jumped && highest > h.Revision-datadir.Jump/2
-	if highest > h.Revision || inUpperHalfOfJump {
-		h = jump(highest, fmt.Sprintf("the backup location knows revision %d", highest))
-		h.raised = true
+	floor.local = seen != nil && seen.InStore
+	inUpperHalfOfJump := floor.jumped && highest > floor.Revision-datadir.Jump/2
+	if highest > floor.Revision || inUpperHalfOfJump {
+		floor = jump(highest, fmt.Sprintf("the backup location knows revision %d", highest))
+		floor.raised = true
 	}
-	if h.Revision > MaxHeight {
-		return h, fmt.Errorf("the store can't continue above revision %d (%s)", int64(MaxHeight), h.Reason)
+	if floor.Revision > MaxFloor {
+		return floor, fmt.Errorf("the store can't continue above revision %d (%s)", int64(MaxFloor), floor.Reason)
 	}
-	return h, nil
+	return floor, nil
 }
 
 // shared returns a floor that all initial members find, or says what to give them. at is the restored point.
-func (h Height) shared(p *catalog.Plan, at Position) (Height, error) {
-	if h.raised {
+func (floor Floor) shared(p *catalog.Plan, at Position) (Floor, error) {
+	if floor.raised {
 		if late := runsAlready(p.Catalog, at); late != "" {
-			return h, fmt.Errorf("start this member with --auto-join on an empty directory, or replace it as a lost member (docs/operations.md): "+
-				"%s, and would refuse a member that is restored this late. If all its members are lost, too, restore each of them with --above %d", late, h.Revision)
+			return floor, fmt.Errorf("start this member with --auto-join on an empty directory, or replace it as a lost member (docs/operations.md): "+
+				"%s, and would refuse a member that is restored this late. If all its members are lost, too, restore each of them with --above %d", late, floor.Revision)
 		}
 	}
-	if h.raised && p.FromLog() {
+	if floor.raised && p.FromLog() {
 		// All nodes read one location. Rounded, the number is the same on those that list it a little later.
-		h.Revision = (h.Revision/datadir.Jump + 1) * datadir.Jump
-	} else if h.raised || h.local {
-		return h, fmt.Errorf("restore each of them with --above %d: the members of a new cluster need the same number, "+
-			"and other nodes may find another than this one (%s)", h.Revision, h.Reason)
+		floor.Revision = (floor.Revision/datadir.Jump + 1) * datadir.Jump
+	} else if floor.raised || floor.local {
+		return floor, fmt.Errorf("restore each of them with --above %d: the members of a new cluster need the same number, "+
+			"and other nodes may find another than this one (%s)", floor.Revision, floor.Reason)
 	}
-	return h, nil
+	return floor, nil
 }
 
 // runsAlready describes a cluster that may have been restored from the same point, and has archived its writes.

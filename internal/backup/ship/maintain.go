@@ -26,7 +26,7 @@ type inspection struct {
 	before   timeline.Position
 	snapshot *archive.Manifest // the newest one, or nil
 	files    timeline.Files    // from the snapshot on
-	fork     error             // that the keeper has seen, also before the snapshot
+	fork     error             // that the pruner has seen, also before the snapshot
 	err      error
 	compared chan struct{}
 }
@@ -42,7 +42,7 @@ func (t *term) maintain(ctx context.Context) {
 		return
 	}
 	t.surveyor = new(timeline.Surveyor) // another leader may have changed the files
-	keeper := &timeline.Keeper{Clock: t.Clock, Retention: t.Retention, Surveyor: t.surveyor}
+	pruner := &timeline.Keeper{Clock: t.Clock, Retention: t.Retention, Surveyor: t.surveyor}
 	t.surveying.unlock()
 	ticker := t.Clock.NewTicker(min(compareEvery*t.Interval, time.Minute))
 	defer ticker.Stop()
@@ -52,7 +52,7 @@ func (t *term) maintain(ctx context.Context) {
 		case <-ticker.Chan():
 			// Only a leader that has compared the location with its WAL may remove files.
 			if t.inspectAndCompare(ctx, last.Contents.Files) {
-				last = t.tidy(ctx, keeper, last)
+				last = t.tidy(ctx, pruner, last)
 			}
 		case <-t.inspectNow:
 			t.inspectAndCompare(ctx, last.Contents.Files)
@@ -63,7 +63,7 @@ func (t *term) maintain(ctx context.Context) {
 }
 
 // inspectAndCompare hands an inspection to the term, and says whether the location agrees with the WAL. known are the
-// files that the keeper has seen.
+// files that the pruner has seen.
 func (t *term) inspectAndCompare(ctx context.Context, known timeline.Files) bool {
 	before := t.position.Load()
 	if before == nil || before.Timeline == 0 {
@@ -123,8 +123,8 @@ func (s *Shipper) inspect(ctx context.Context, seen *inspection, known timeline.
 }
 
 // tidy merges and removes files. It logs why files are left, unless the last call has. After an error it returns last.
-func (s *Shipper) tidy(ctx context.Context, keeper *timeline.Keeper, last timeline.Tidied) timeline.Tidied {
-	done, err := s.tidyOnce(ctx, keeper)
+func (s *Shipper) tidy(ctx context.Context, pruner *timeline.Keeper, last timeline.Tidied) timeline.Tidied {
+	done, err := s.tidyOnce(ctx, pruner)
 	if err != nil {
 		if ctx.Err() == nil {
 			s.Metrics.Failures.WithLabelValues(archive.Reason(err)).Inc()
@@ -140,26 +140,26 @@ func (s *Shipper) tidy(ctx context.Context, keeper *timeline.Keeper, last timeli
 	return done
 }
 
-func (s *Shipper) tidyOnce(ctx context.Context, keeper *timeline.Keeper) (done timeline.Tidied, err error) {
+func (s *Shipper) tidyOnce(ctx context.Context, pruner *timeline.Keeper) (done timeline.Tidied, err error) {
 	if err := s.surveying.lock(ctx); err != nil {
 		return done, err
 	}
 	defer s.surveying.unlock()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel() // ends the renewal of credentials
-	if keeper.Place, err = s.open(ctx); err != nil {
+	if pruner.Place, err = s.open(ctx); err != nil {
 		return done, err
 	}
-	keeper.Timeline = s.base.known()
-	done, err = keeper.Tidy(ctx)
+	pruner.Timeline = s.base.known()
+	done, err = pruner.Tidy(ctx)
 	if len(done.Removed) > 0 {
-		s.Logger.Info("pruned the stored log", zap.Int("files", len(done.Removed)), zap.Stringer("place", keeper.Place))
+		s.Logger.Info("pruned the stored log", zap.Int("files", len(done.Removed)), zap.Stringer("place", pruner.Place))
 	}
 	if err != nil {
 		return done, err
 	}
 	periods := slices.DeleteFunc(done.Contents.Periods(), func(p timeline.Period) bool {
-		return p.Timeline() != keeper.Timeline || len(p.Files) == 0
+		return p.Timeline() != pruner.Timeline || len(p.Files) == 0
 	})
 	slices.Reverse(periods)
 	s.Metrics.Periods.Reset()
@@ -169,7 +169,7 @@ func (s *Shipper) tidyOnce(ctx context.Context, keeper *timeline.Keeper) (done t
 	}
 	s.Metrics.OtherTimelines.Set(float64(len(done.Others)))
 	s.Metrics.Files.Set(float64(len(done.Contents.Files) + len(done.Contents.Snapshots)))
-	return done, s.findOtherSides(ctx, done.Contents, keeper.Timeline)
+	return done, s.findOtherSides(ctx, done.Contents, pruner.Timeline)
 }
 
 // Needs implements archive.LogNeeds for the schedule, without a listing of the whole WAL archive.

@@ -43,7 +43,7 @@ func RecordBeside(ctx context.Context, log *raftlog.Log, now time.Time, other ar
 	return err
 }
 
-// findOtherSides looks for other sides in what the keeper has listed. It sends no request to the location.
+// findOtherSides looks for other sides in what the pruner has listed. It sends no request to the location.
 func (s *Shipper) findOtherSides(ctx context.Context, contents timeline.Contents, id archive.ID) error {
 	c := catalog.Of(contents, s.Clock.Now()).Logged()
 	own := c.Timeline(id)

@@ -63,7 +63,7 @@ func competingTimeline(c *catalog.Catalog, s *state) archive.ID {
 	own := c.Timeline(s.At.Timeline)
 	newest := s.Written
 	if own != nil {
-		if original := c.Rival(own); original != nil {
+		if original := c.ConcurrentOriginal(own); original != nil {
 			return original.ID
 		}
 		newest = slices.MaxFunc([]time.Time{newest, own.End().Time}, time.Time.Compare)

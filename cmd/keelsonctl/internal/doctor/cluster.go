@@ -54,10 +54,10 @@ func (a *app) examineCluster(ctx context.Context, e *examination, dir datadir.Di
 type clusterChecker struct {
 	*cli.Env
 	*examination
-	client    *clientv3.Client
-	strangers []*probedMember // answer at --endpoints, and are no members
-	waiting   []*probedMember // wait at --endpoints, and are no members
-	stopped   bool            // the cluster accepts no writes, and no change of its members
+	client   *clientv3.Client
+	unlisted []*probedMember // answer at --endpoints, and are no members
+	waiting  []*probedMember // wait at --endpoints, and are no members
+	stopped  bool            // the cluster accepts no writes, and no change of its members
 }
 
 // listMembers needs no quorum: every member that is not too far behind knows the others.
@@ -134,7 +134,7 @@ func (c *clusterChecker) checkAnswers() {
 // checkIdentities looks for servers of other clusters, also in the data directory.
 func (c *clusterChecker) checkIdentities(clusterID uint64, dir datadir.Dir) {
 	f := finding{Level: levelOK, Check: "cluster id", Text: fmt.Sprintf("%x everywhere", clusterID)}
-	for _, p := range c.strangers {
+	for _, p := range c.unlisted {
 		f = finding{levelError, "cluster id", p.Name, fmt.Sprintf("belongs to cluster %x, the others to %x", p.clusterID, clusterID),
 			"Correct --endpoints. If the server should be a member, add it to the cluster and start it with an empty directory."}
 		c.add(f)

@@ -83,11 +83,15 @@ func (c *clusterChecker) findMembers(ctx context.Context, members []*pb.Member) 
 		if at := slices.IndexFunc(given, func(g *probedMember) bool { return g.status != nil && g.id == m.ID }); at >= 0 {
 			p = given[at]
 		}
-		p.id, p.ID, p.Name, p.peerURLs = m.ID, fmt.Sprintf("%x", m.ID), cmp.Or(m.Name, unstarted), m.PeerURLs
+		p.id = m.ID
+		p.ID = fmt.Sprintf("%x", m.ID)
+		p.Name = cmp.Or(m.Name, unstarted)
+		p.peerURLs = m.PeerURLs
 		p.learner = m.IsLearner
 		// An endpoint may lead to a member that its advertised URLs do not lead to.
 		if at := slices.IndexFunc(given, p.waitsLike); at >= 0 && p.status == nil {
-			p.Endpoint, p.Waits = given[at].Endpoint, given[at].Waits
+			p.Endpoint = given[at].Endpoint
+			p.Waits = given[at].Waits
 		}
 		c.Members = append(c.Members, p)
 	}
@@ -109,7 +113,7 @@ func (c *clusterChecker) findMembers(ctx context.Context, members []*pb.Member) 
 	for _, g := range given {
 		if g.status != nil && !slices.ContainsFunc(c.Members, func(p *probedMember) bool { return p.id == g.id }) {
 			g.Name = g.Endpoint
-			c.strangers = append(c.strangers, g)
+			c.unlisted = append(c.unlisted, g)
 		}
 		if g.waits() && !slices.ContainsFunc(slices.Concat(c.Members, c.waiting), g.waitsLike) {
 			c.waiting = append(c.waiting, g)
@@ -129,11 +133,13 @@ func (c *clusterChecker) each(n int, fn func(i int)) {
 // askAt asks a member for its state at a URL that it advertises. If the member does not answer at one URL, and another
 // member answers at the next, then the first error says more.
 func (c *clusterChecker) askAt(ctx context.Context, p *probedMember, url string) {
-	endpoint, err := p.Endpoint, p.err
+	endpoint := p.Endpoint
+	err := p.err
 	p.Endpoint = url
 	c.ask(ctx, p)
 	if err != nil && errors.Is(p.err, errOther) {
-		p.Endpoint, p.err = endpoint, err
+		p.Endpoint = endpoint
+		p.err = err
 	}
 }
 
@@ -153,8 +159,13 @@ func (c *clusterChecker) ask(ctx context.Context, p *probedMember) {
 		return
 	}
 	p.status = s
-	p.id, p.clusterID, p.ID = s.Header.MemberId, s.Header.ClusterId, fmt.Sprintf("%x", s.Header.MemberId)
-	p.Version, p.Revision, p.Index, p.Size = s.Version, s.Header.Revision, s.RaftAppliedIndex, s.DbSize
+	p.id = s.Header.MemberId
+	p.ID = fmt.Sprintf("%x", p.id)
+	p.clusterID = s.Header.ClusterId
+	p.Version = s.Version
+	p.Revision = s.Header.Revision
+	p.Index = s.RaftAppliedIndex
+	p.Size = s.DbSize
 	switch {
 	case s.IsLearner:
 		p.Role = roleLearner
@@ -215,13 +226,15 @@ func compareMembers(out io.Writer, members []*probedMember, width int) {
 	column := max(min((width-titleWidth)/max(len(members), 1), widestMember), leastMember)
 	for together := range slices.Chunk(members, max((width-titleWidth)/column, 1)) {
 		for _, row := range rows {
-			w, cells := cli.Widths{titleWidth - 1}, []string{row.title}
+			w := cli.Widths{titleWidth - 1}
+			cells := []string{row.title}
 			for _, p := range together {
 				cell := "-"
 				if p.status != nil || row.title == "member" || row.title == "role" {
 					cell = cmp.Or(cli.Printable(row.cell(p)), "-")
 				}
-				w, cells = append(w, column-1), append(cells, cell)
+				w = append(w, column-1)
+				cells = append(cells, cell)
 			}
 			fmt.Fprintln(out, w.Line(cells, 1))
 		}

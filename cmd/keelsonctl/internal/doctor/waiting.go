@@ -86,9 +86,9 @@ func reasonOf(p *start.Process) *start.Reason {
 	case p == nil || p.Phase == start.Started:
 		return nil
 	case p.Reason == nil:
-		return &start.Reason{What: "is starting", Cure: "Run doctor again in a moment."}
+		return &start.Reason{What: "is starting", Advice: "Run doctor again in a moment."}
 	}
-	return &start.Reason{What: plain(p.Reason.What), Why: plain(p.Reason.Why), Cure: plain(p.Reason.Cure)}
+	return &start.Reason{What: plain(p.Reason.What), Why: plain(p.Reason.Why), Advice: plain(p.Reason.Advice)}
 }
 
 // plain returns a server's text as one line that can't steer a terminal, also in JSON.
@@ -110,7 +110,7 @@ func (p *probedMember) noteWaitReason(said *start.Process) {
 
 // waitFinding tells why a member waits. If the reason has no advice of its own, its cause does.
 func waitFinding(name string, r *start.Reason) finding {
-	f := finding{levelError, startCheck, name, r.What, r.Cure}
+	f := finding{levelError, startCheck, name, r.What, r.Advice}
 	if r.Why != "" {
 		f.Text += ": " + r.Why
 	}

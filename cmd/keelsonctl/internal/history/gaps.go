@@ -114,7 +114,7 @@ func (o *Reader) warnOfEnd(p versions.Period) {
 
 // WarnOfGap warns if the WAL archive is interrupted within a period.
 func (o *Reader) WarnOfGap(p versions.Period) {
-	if p.GapUntil != 0 && o.From.HasLog {
+	if p.GapUntil != 0 && o.From.HasWALArchive {
 		o.warnOnce(fmt.Sprintf("the stored log is interrupted between the revisions %d and %d, by a gap or a restore: writes there may be missing",
 			p.GapAfter, p.GapUntil))
 	}

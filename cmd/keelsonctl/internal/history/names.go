@@ -148,8 +148,8 @@ func (o *Reader) InNamespace(ctx context.Context, namespace string, since versio
 	return selections, nil
 }
 
-// Lasting leaves out Events and Leases, which say little later.
-func Lasting(selections []versions.Selection) []versions.Selection {
+// WithoutEventsAndLeases leaves out Events and Leases, which say little later.
+func WithoutEventsAndLeases(selections []versions.Selection) []versions.Selection {
 	return slices.DeleteFunc(selections, func(s versions.Selection) bool {
 		return s.Resource != nil && slices.Contains([]string{"events", "leases", "leasecandidates", "masterleases", "peerserverleases"}, s.Resource.Plural)
 	})

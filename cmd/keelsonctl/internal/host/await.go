@@ -80,7 +80,7 @@ func (n *Node) startMember(ctx context.Context, admit func(context.Context) erro
 		if reason := n.peers.waitsFor(ctx); reason == nil {
 			lastFree = time.Now()
 		} else if time.Since(lastFree) > waitLimit {
-			return final{fmt.Errorf("%s waits at its start: %s\n%s", n.member, reason.Why, reason.Cure)}
+			return final{fmt.Errorf("%s waits at its start: %s\n%s", n.member, reason.Why, reason.Advice)}
 		}
 		if admit != nil {
 			if err := admit(ctx); err != nil {

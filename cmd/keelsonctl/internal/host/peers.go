@@ -103,7 +103,7 @@ func (p *peers) waitsFor(ctx context.Context) *start.Reason {
 	process, err := firstAnswer(ctx, p.own, func(ctx context.Context, url string) (start.Process, error) {
 		return start.Ask(ctx, p.Client, url)
 	})
-	if err != nil || process.Reason == nil || process.Reason.Cure == "" {
+	if err != nil || process.Reason == nil || process.Reason.Advice == "" {
 		return nil
 	}
 	return process.Reason

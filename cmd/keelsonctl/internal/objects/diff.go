@@ -68,7 +68,7 @@ func runDiff(ctx context.Context, o *history.Reader, args []string, from, to str
 		return err
 	}
 	if len(args) == 0 {
-		selections = history.Lasting(selections)
+		selections = history.WithoutEventsAndLeases(selections)
 	}
 	c := comparison{Reader: o, spool: o.NewSpool(), objects: map[string]*sides{}}
 	defer func() { _ = c.spool.Close() }() // nothing in it is needed then

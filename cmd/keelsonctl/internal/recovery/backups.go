@@ -81,7 +81,7 @@ func (c *command) laterSides(ctx context.Context, s *datadir.Survivor, own catal
 	if err != nil {
 		return nil, err
 	}
-	seen := start.ReadRivals(datadir.New(c.dataDir, c.walDir))
+	seen := start.ReadSeenClusters(datadir.New(c.dataDir, c.walDir))
 	if above.Cluster != 0 && above.Revision > own.Revision {
 		seen = append(seen, above)
 	}
@@ -97,7 +97,7 @@ func (c *command) laterSides(ctx context.Context, s *datadir.Survivor, own catal
 
 // restoreCommand returns the command that makes this member of the last write of a stored side.
 func (c *command) restoreCommand(place string, side catalog.Side, r *result) string {
-	words := []string{"keelsonctl snapshot restore", shell.Quote(source.WholePlace(place)), catalog.LastWriteFlags(side.Timeline, side.Revision), "--alone"}
+	words := []string{"keelsonctl snapshot restore", shell.Quote(source.AbsoluteLocation(place)), catalog.LastWriteFlags(side.Timeline, side.Revision), "--alone"}
 	for _, m := range r.Members {
 		if m.State == stateSelf && m.Name != "" {
 			words = append(words, "--name", shell.Quote(m.Name), "--initial-advertise-peer-urls", shell.Quote(strings.Join(m.PeerURLs, ",")))
@@ -109,7 +109,7 @@ func (c *command) restoreCommand(place string, side catalog.Side, r *result) str
 // readBackups reads the ends of the timelines of a backup location.
 func (c *command) readBackups(ctx context.Context, arg string) (*catalog.Catalog, error) {
 	return fsutil.Within(ctx, clockwork.NewRealClock(), backupsTimeout, func(ctx context.Context) (*catalog.Catalog, error) {
-		place, err := c.places.OpenLocation(ctx, arg)
+		place, err := c.locations.OpenLocation(ctx, arg)
 		if err != nil {
 			return nil, err
 		}

@@ -40,7 +40,7 @@ type command struct {
 	timeout                  time.Duration
 	dryRun, loseWrites       bool
 	restart                  bool
-	places                   *source.Places
+	locations                *source.Locations
 	flags                    *pflag.FlagSet
 	// removed are the members that the cluster had, once they are known.
 	removed []host.Peer
@@ -103,7 +103,7 @@ certificates and LOCATION: see --settings.`,
 	f.BoolVar(&c.loseWrites, "lose-stored-writes", false, "Continue although the backups or a successor have later writes than the member.")
 	f.StringVar(&c.above, "above", "", "Revision or data directory above which the store continues, such as that of a restore to undo.")
 	c.flags = f
-	c.places = source.AddS3Flags(env, f)
+	c.locations = source.AddS3Flags(env, f)
 	return cmd
 }
 

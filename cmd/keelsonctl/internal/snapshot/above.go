@@ -22,8 +22,8 @@ func (r *restoration) checkAbove() error {
 	switch {
 	case r.above != "" && r.bumpRevision > 0:
 		return errors.New("--above and --bump-revision exclude each other")
-	case r.bumpRevision > restore.MaxHeight:
-		return fmt.Errorf("--bump-revision %d: the store can't continue above revision %d", r.bumpRevision, int64(restore.MaxHeight))
+	case r.bumpRevision > restore.MaxFloor:
+		return fmt.Errorf("--bump-revision %d: the store can't continue above revision %d", r.bumpRevision, int64(restore.MaxFloor))
 	case isNumber, r.above == "":
 		return err
 	case !isDirectory(r.above) && !strings.Contains(r.above, ":"):

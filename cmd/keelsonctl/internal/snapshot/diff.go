@@ -21,7 +21,7 @@ import (
 	"keelson.io/keelson/sqlstore/sqldb"
 )
 
-func (a *app) snapshotDiff(p *source.Places) *cobra.Command {
+func (a *app) snapshotDiff(p *source.Locations) *cobra.Command {
 	dir := ""
 	cmd := &cobra.Command{
 		Use:   "diff SNAPSHOT SNAPSHOT",
@@ -71,7 +71,7 @@ func (a *app) printDiff(changes []change) error {
 }
 
 // diffSnapshots compares two snapshots. It holds about 50 bytes of memory for each object.
-func (a *app) diffSnapshots(ctx context.Context, p *source.Places, dir, first, second string) ([]change, error) {
+func (a *app) diffSnapshots(ctx context.Context, p *source.Locations, dir, first, second string) ([]change, error) {
 	seed := maphash.MakeSeed()
 	var sides []map[uint64]object
 	for _, arg := range []string{first, second} {

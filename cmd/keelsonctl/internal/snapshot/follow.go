@@ -30,7 +30,7 @@ type followFlags struct {
 }
 
 // addFollow adds --follow to the command restore.
-func (a *app) addFollow(cmd *cobra.Command, p *source.Places, r *restoration) {
+func (a *app) addFollow(cmd *cobra.Command, p *source.Locations, r *restoration) {
 	var f followFlags
 	flags := cmd.Flags()
 	flags.BoolVar(&f.on, "follow", false, "Keep --data-dir up to date from a backup location, as a standby for \"snapshot promote\".")
@@ -69,7 +69,7 @@ func firstChanged(cmd *cobra.Command, names ...string) string {
 	return ""
 }
 
-func (a *app) follow(ctx context.Context, p *source.Places, arg string, r *restoration, f *followFlags) error {
+func (a *app) follow(ctx context.Context, p *source.Locations, arg string, r *restoration, f *followFlags) error {
 	if r.dataDir == "" {
 		return errors.New("--follow needs --data-dir")
 	}

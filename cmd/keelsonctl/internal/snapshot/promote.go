@@ -30,7 +30,7 @@ type promotion struct {
 	force, addressed bool
 }
 
-func (a *app) snapshotPromote(p *source.Places) *cobra.Command {
+func (a *app) snapshotPromote(p *source.Locations) *cobra.Command {
 	var o promotion
 	cmd := &cobra.Command{
 		Use:   "promote [LOCATION]",
@@ -75,12 +75,12 @@ See docs/standby.md.`,
 	return cmd
 }
 
-func (a *app) promote(ctx context.Context, p *source.Places, args []string, o *promotion) error {
+func (a *app) promote(ctx context.Context, p *source.Locations, args []string, o *promotion) error {
 	if o.dataDir == "" {
 		return errors.New("name the standby by --data-dir, or its member's settings by --settings")
 	}
-	if o.above < 0 || o.above > restore.MaxHeight {
-		return fmt.Errorf("--above %d: the revision must be between 0 and %d", o.above, int64(restore.MaxHeight))
+	if o.above < 0 || o.above > restore.MaxFloor {
+		return fmt.Errorf("--above %d: the revision must be between 0 and %d", o.above, int64(restore.MaxFloor))
 	}
 	f, err := o.cluster.Founding(ctx)
 	if err != nil {

@@ -27,7 +27,7 @@ type pruning struct {
 	dryRun, force                   bool
 }
 
-func (a *app) snapshotPrune(p *source.Places) *cobra.Command {
+func (a *app) snapshotPrune(p *source.Locations) *cobra.Command {
 	var o pruning
 	cmd := &cobra.Command{
 		Use:   "prune LOCATION",
@@ -74,7 +74,7 @@ func (o *pruning) parse() (policy archive.Policy, log timeline.Retention, err er
 	return policy, log, err
 }
 
-func (a *app) prune(ctx context.Context, p *source.Places, arg string, o pruning) error {
+func (a *app) prune(ctx context.Context, p *source.Locations, arg string, o pruning) error {
 	policy, log, err := o.parse()
 	if err != nil {
 		return err

@@ -21,7 +21,7 @@ import (
 	"keelson.io/keelson/sqlstore/archive"
 )
 
-func (a *app) snapshotRehearse(p *source.Places) *cobra.Command {
+func (a *app) snapshotRehearse(p *source.Locations) *cobra.Command {
 	h := restore.Rehearsal{Clock: clockwork.NewRealClock(), Random: rand.New(rand.NewPCG(rand.Uint64(), 0))}
 	cmd := &cobra.Command{
 		Use:   "rehearse [LOCATION]",

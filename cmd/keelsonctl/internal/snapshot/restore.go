@@ -53,7 +53,7 @@ type restoration struct {
 	result     *restored // once the restore has succeeded
 }
 
-func (a *app) snapshotRestore(p *source.Places) *cobra.Command {
+func (a *app) snapshotRestore(p *source.Locations) *cobra.Command {
 	var r restoration
 	cmd := &cobra.Command{
 		Use:   "restore SNAPSHOT | [LOCATION] --at TIME",
@@ -136,7 +136,7 @@ func (r *restoration) addFlags(f *pflag.FlagSet) {
 }
 
 // restore finds the plan that the argument and the flags name, and follows it.
-func (a *app) restore(ctx context.Context, p *source.Places, arg string, r *restoration) (err error) {
+func (a *app) restore(ctx context.Context, p *source.Locations, arg string, r *restoration) (err error) {
 	hasAt := r.flags.Changed("at")
 	timelineNeedsAt := r.flags.Changed("timeline") && !source.NamesLatest(arg)
 	needsAt := r.flags.Changed("alone") || timelineNeedsAt
@@ -146,7 +146,7 @@ func (a *app) restore(ctx context.Context, p *source.Places, arg string, r *rest
 	if err := r.checkAbove(); err != nil {
 		return err
 	}
-	r.location = source.WholePlace(arg)
+	r.location = source.AbsoluteLocation(arg)
 	if namesSnapshot := !hasAt || source.NamesLatest(arg); namesSnapshot {
 		r.location = r.location[:max(strings.LastIndex(r.location, "/"), 1)]
 	}

@@ -66,7 +66,7 @@ type restoredPoint struct {
 // describe returns the result of a restore.
 func describe(s *restore.Restored, c *founding.Cluster, r *restoration) *restored {
 	return &restored{
-		DataDir: r.dataDir, Revision: s.Continues(), SnapshotRevision: s.Revision, Above: s.Height.Revision, Reason: s.Height.Reason,
+		DataDir: r.dataDir, Revision: s.Continues(), SnapshotRevision: s.Revision, Above: s.Floor.Revision, Reason: s.Floor.Reason,
 		DryRun: r.dryRun, Resources: s.Moment.Resources,
 		Snapshot: restoredFrom{Name: s.Base.Name, Time: s.Base.Time, ClusterID: s.Base.ClusterID, Objects: s.Base.Objects()},
 		Moment:   restoredPoint{Timeline: s.Timeline, Index: s.Index, Revision: s.Revision, Time: s.Time.UTC(), HashKV: s.Moment.HashKV},

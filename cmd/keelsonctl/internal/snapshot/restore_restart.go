@@ -22,13 +22,13 @@ import (
 type nodeRestore struct {
 	*app
 	*restoration
-	places *source.Places
-	arg    string
+	locations *source.Locations
+	arg       string
 	// known are the members of the restored point in time.
 	known []host.Peer
 }
 
-func (a *app) restoreOnNode(ctx context.Context, p *source.Places, arg string, r *restoration) (err error) {
+func (a *app) restoreOnNode(ctx context.Context, p *source.Locations, arg string, r *restoration) (err error) {
 	if r.clone || r.flags.Changed("initial-cluster") {
 		return errors.New("leave --clone and --initial-cluster out: --restart makes this machine's member the only one, and the others join it")
 	}
@@ -40,7 +40,7 @@ func (a *app) restoreOnNode(ctx context.Context, p *source.Places, arg string, r
 	if !a.Settings.HasDataDir(r.dataDir) {
 		return fmt.Errorf("leave --data-dir out, or name its member by --settings: the member of %s has its data in %s", a.Settings.File, r.node.Dir.Data)
 	}
-	n := &nodeRestore{app: a, restoration: r, places: p, arg: arg}
+	n := &nodeRestore{app: a, restoration: r, locations: p, arg: arg}
 	r.cluster.Alone = true
 	r.now = r.node.Began(n.name())
 	_, err = r.node.Run(ctx, &host.Job{
@@ -58,7 +58,7 @@ func (a *app) restoreOnNode(ctx context.Context, p *source.Places, arg string, r
 
 // name is host.Job.Name.
 func (n *nodeRestore) name() string {
-	words := []string{"snapshot restore", shell.Quote(source.WholePlace(n.arg))}
+	words := []string{"snapshot restore", shell.Quote(source.AbsoluteLocation(n.arg))}
 	if n.at != "" {
 		words = append(words, "--at", shell.Quote(n.at))
 	}
@@ -126,13 +126,13 @@ func (n *nodeRestore) rehearse(ctx context.Context) (*restored, error) {
 		quiet.Out = io.Discard
 		a = &app{&quiet}
 	}
-	err := a.restore(ctx, n.places, n.arg, &rehearsal)
+	err := a.restore(ctx, n.locations, n.arg, &rehearsal)
 	n.remember(rehearsal.result)
 	return rehearsal.result, err
 }
 
 func (n *nodeRestore) change(ctx context.Context) error {
-	err := n.restore(ctx, n.places, n.arg, n.restoration)
+	err := n.restore(ctx, n.locations, n.arg, n.restoration)
 	n.remember(n.result)
 	return err
 }

@@ -18,7 +18,7 @@ import (
 	"keelson.io/keelson/sqlstore/archive/timeline"
 )
 
-func (a *app) snapshotSave(p *source.Places) *cobra.Command {
+func (a *app) snapshotSave(p *source.Locations) *cobra.Command {
 	format := string(archive.FormatEtcd)
 	keep := "all"
 	dir := ""

@@ -20,7 +20,7 @@ import (
 	"keelson.io/keelson/sqlstore/archive/timeline"
 )
 
-func (a *app) snapshotList(p *source.Places) *cobra.Command {
+func (a *app) snapshotList(p *source.Locations) *cobra.Command {
 	var onlyLog bool
 	cmd := &cobra.Command{
 		Use:     "ls [LOCATION]",
@@ -89,7 +89,7 @@ func (a *app) printSnapshots(all []archive.Snapshot, manifests []*archive.Manife
 	return a.Print(items, t)
 }
 
-func (a *app) snapshotStatus(p *source.Places) *cobra.Command {
+func (a *app) snapshotStatus(p *source.Locations) *cobra.Command {
 	var r source.Reading
 	cmd := &cobra.Command{
 		Use:   "status SNAPSHOT",
@@ -176,7 +176,7 @@ func (a *app) printManifest(m *archive.Manifest) error {
 	return resources.Write(a.Out)
 }
 
-func (a *app) snapshotVerify(p *source.Places) *cobra.Command {
+func (a *app) snapshotVerify(p *source.Locations) *cobra.Command {
 	var r source.Reading
 	var log bool
 	cmd := &cobra.Command{

@@ -17,8 +17,8 @@ func AboveNumber(text string) (revision int64, isNumber bool, err error) {
 	if errors.Is(err, strconv.ErrSyntax) {
 		return 0, false, nil
 	}
-	if revision < 0 || revision > restore.MaxHeight {
-		return 0, true, fmt.Errorf("--above %s: the revision must be between 0 and %d", text, int64(restore.MaxHeight))
+	if revision < 0 || revision > restore.MaxFloor {
+		return 0, true, fmt.Errorf("--above %s: the revision must be between 0 and %d", text, int64(restore.MaxFloor))
 	}
 	return revision, true, nil
 }

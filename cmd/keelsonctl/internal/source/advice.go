@@ -50,8 +50,8 @@ func sharedValues(f *pflag.Flag) []string {
 	return values
 }
 
-// WholePlace returns a backup location as it reads in any working directory.
-func WholePlace(arg string) string {
+// AbsoluteLocation returns a backup location as it reads in any working directory.
+func AbsoluteLocation(arg string) string {
 	if strings.HasPrefix(strings.ToLower(arg), s3Scheme) {
 		return arg
 	}

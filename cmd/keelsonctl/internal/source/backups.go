@@ -73,8 +73,8 @@ func (o *Flags) Backups(ctx context.Context, arg string) ([]Backup, error) {
 	return nil, fmt.Errorf("%s has no snapshot with a manifest: name the folder of the backups", arg)
 }
 
-// OpenPlaceOf is Open for every point in time of the location that has a backup.
-func (o *Flags) OpenPlaceOf(b Backup) versions.Source {
+// OpenLocationOf is Open for every point in time of the location that has a backup.
+func (o *Flags) OpenLocationOf(b Backup) versions.Source {
 	return o.withKeys(&replayed{flags: o, backups: b.all})
 }
 

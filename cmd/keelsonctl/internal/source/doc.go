@@ -9,8 +9,8 @@
 //   - A running member sends its store into a temporary file (download.go).
 //   - A data directory is opened by datadir.Dir.OpenStopped. The writes that only its WAL has are applied to a copy
 //     (stopped.go).
-//   - A snapshot is found in its directory or S3 bucket (places.go). Package archive fetches it, unpacks it and compares
-//     it with its hash (snapshot.go). A restore compares it with the member's backups (member_backups.go).
+//   - A snapshot is found in its directory or S3 bucket (locations.go). Package archive fetches it, unpacks it and
+//     compares it with its hash (snapshot.go). A restore compares it with the member's backups (member_backups.go).
 //
 // A file of etcd is then converted, and one of an older release upgraded. Flags.Open (open.go) returns the versions of
 // objects instead, and asks a running member for them without a copy. In a backup location, it replays the part of the

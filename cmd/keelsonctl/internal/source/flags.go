@@ -21,7 +21,7 @@ import (
 // Flags say where a command reads: from a running member, a data directory or a snapshot.
 type Flags struct {
 	env                        *cli.Env
-	s3                         *Places
+	s3                         *Locations
 	dataDir, Snapshot, TempDir string
 	walDir, encryptionConfig   string
 	timeline                   archive.ID
@@ -29,8 +29,8 @@ type Flags struct {
 	keys                       *manifest.Keys   // read at the first Open, because the file may be a pipe
 	member                     *versions.Member // if one was opened
 
-	// HasLog says that the open source is a backup location with a WAL archive.
-	HasLog bool
+	// HasWALArchive says that the open source is a backup location with a WAL archive.
+	HasWALArchive bool
 }
 
 // AddFlags gives a command the flags that say where it reads.

@@ -31,7 +31,7 @@ func (s *Snapshot) MemberBackups(ctx context.Context) (*catalog.Catalog, error) 
 		return nil, err
 	}
 	return fsutil.Within(ctx, clockwork.NewRealClock(), memberBackupsTimeout, func(look context.Context) (*catalog.Catalog, error) {
-		place, err := s.places.OpenLocation(ctx, location) // the caller reads on after the look
+		place, err := s.locations.OpenLocation(ctx, location) // the caller reads on after the look
 		if err != nil {
 			return nil, err
 		}

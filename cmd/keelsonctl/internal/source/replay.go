@@ -17,7 +17,7 @@ import (
 )
 
 // OpenLocation is OpenExisting for an argument that is LOCATION or LOCATION/latest.
-func (p *Places) OpenLocation(ctx context.Context, arg string) (archive.Place, error) {
+func (p *Locations) OpenLocation(ctx context.Context, arg string) (archive.Place, error) {
 	if info, err := os.Stat(arg); err == nil && !info.IsDir() {
 		return nil, fmt.Errorf("%s is a file, and has one moment: name the backup location that has the snapshots and the log", arg)
 	} else if dir, name := filepath.Split(arg); err != nil && name == archive.LatestName {
@@ -27,7 +27,7 @@ func (p *Places) OpenLocation(ctx context.Context, arg string) (archive.Place, e
 }
 
 // Survey lists the snapshots and the WAL archive of the backup location that an argument names.
-func (p *Places) Survey(ctx context.Context, arg string) (*catalog.Catalog, error) {
+func (p *Locations) Survey(ctx context.Context, arg string) (*catalog.Catalog, error) {
 	place, err := p.OpenLocation(ctx, arg)
 	if err != nil {
 		return nil, err
@@ -58,7 +58,7 @@ func findLatest(ctx context.Context, place archive.Place) (*archive.Source, erro
 	}
 	source, err := archive.Find(ctx, place, c.NewestOf(t).Name, time.Now())
 	if err == nil {
-		source.Warnings = append(source.Warnings, c.Doubts(t)...)
+		source.Warnings = append(source.Warnings, c.LatestWarnings(t)...)
 	}
 	return source, err
 }

@@ -63,7 +63,7 @@ func (o *Flags) openLocation(ctx context.Context) (Source, error) {
 	if err != nil {
 		return nil, err
 	}
-	o.HasLog = len(backups.Files) > 0
+	o.HasWALArchive = len(backups.Files) > 0
 	return &replayed{flags: o, backups: backups}, nil
 }
 

@@ -37,19 +37,19 @@ func (r *Reading) RequireHash(f *pflag.FlagSet) {
 type Snapshot struct {
 	*archive.Source
 	Reading
-	env    *cli.Env
-	places *Places
-	Arg    string
-	file   *archive.File // once it is open
+	env       *cli.Env
+	locations *Locations
+	Arg       string
+	file      *archive.File // once it is open
 }
 
 // WithSnapshot passes the snapshot that an argument names to fn. Every command that takes one goes through here.
-func (p *Places) WithSnapshot(ctx context.Context, arg string, r Reading, fn func(s *Snapshot) error) error {
+func (p *Locations) WithSnapshot(ctx context.Context, arg string, r Reading, fn func(s *Snapshot) error) error {
 	source, err := p.find(ctx, arg)
 	if err != nil {
 		return err
 	}
-	s := &Snapshot{Source: source, Reading: r, env: p.env, places: p, Arg: arg}
+	s := &Snapshot{Source: source, Reading: r, env: p.env, locations: p, Arg: arg}
 	err = fn(s)
 	if s.file != nil {
 		err = errors.Join(err, s.file.Close())
@@ -61,7 +61,7 @@ func (p *Places) WithSnapshot(ctx context.Context, arg string, r Reading, fn fun
 }
 
 // find returns the snapshot that an argument names. A file is always itself, whatever its name.
-func (p *Places) find(ctx context.Context, arg string) (*archive.Source, error) {
+func (p *Locations) find(ctx context.Context, arg string) (*archive.Source, error) {
 	if _, err := os.Lstat(arg); err == nil && !strings.HasPrefix(strings.ToLower(arg), s3Scheme) {
 		return p.findFile(ctx, arg)
 	}
@@ -101,7 +101,7 @@ func (p *Places) find(ctx context.Context, arg string) (*archive.Source, error) 
 }
 
 // findFile is find for a path that exists. The manifest of a link is beside its target.
-func (p *Places) findFile(ctx context.Context, arg string) (*archive.Source, error) {
+func (p *Locations) findFile(ctx context.Context, arg string) (*archive.Source, error) {
 	switch info, err := os.Stat(arg); {
 	case err != nil:
 		return nil, fmt.Errorf("the link %s leads to no file: %w", arg, err)

@@ -90,7 +90,7 @@ func TestRevertTakesAWALArchiveAsFallback(t *testing.T) {
 	if err := cmd.ParseFlags([]string{"--snapshot", "/backups"}); err != nil {
 		t.Fatal(err)
 	}
-	o.From.HasLog = true
+	o.From.HasWALArchive = true
 	s := newReader(t.Context(), o, cmd.Flags(), versions.Moment{}).builder
 	got := linesOf(script("update shop secrets/a", "delete shop secrets/b").view(choice{period: span{11, 13}}, s).Commands)
 	want := "revert secrets a b -n shop --to rev:10 --until rev:12 --fallback=/backups; " +

@@ -151,5 +151,5 @@ func isRoutine(k registry.Key) bool {
 	if nature.OfResource(k.Group, k.Resource) != nature.Record {
 		return false
 	}
-	return len(history.Lasting([]versions.Selection{{Resource: &registry.Resource{Group: k.Group, Plural: k.Resource}}})) == 0
+	return len(history.WithoutEventsAndLeases([]versions.Selection{{Resource: &registry.Resource{Group: k.Group, Plural: k.Resource}}})) == 0
 }

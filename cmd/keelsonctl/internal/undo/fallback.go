@@ -223,7 +223,7 @@ func (r *extendedSource) earlier(ctx context.Context, q versions.Query, has vers
 
 // open opens the backup location, and checks that it has this cluster at the point in time.
 func (r *extendedSource) open(ctx context.Context) error {
-	r.location = r.fallback.From.OpenPlaceOf(r.fallback.backups[0])
+	r.location = r.fallback.From.OpenLocationOf(r.fallback.backups[0])
 	system, err := systemAt(ctx, r.location, r.fallback.Prefix, r.at)
 	if err != nil {
 		return err

@@ -27,7 +27,7 @@ func (p *planInput) readChanges(ctx context.Context, args []string, since point)
 		return err
 	}
 	if len(args) == 0 {
-		selections = history.Lasting(selections)
+		selections = history.WithoutEventsAndLeases(selections)
 	}
 	for _, s := range selections {
 		res := &queryResult{Selection: s, since: p.since, histories: map[string]*undo.KeyHistory{}}
@@ -139,7 +139,7 @@ func (p *planInput) readArguments(ctx context.Context) error {
 
 // sinceForTypes leaves out the few old deletions that a snapshot happens to have.
 func (p *planInput) sinceForTypes() versions.Moment {
-	if !p.scope.HasPoint && p.From.Snapshot != "" && !p.From.HasLog {
+	if !p.scope.HasPoint && p.From.Snapshot != "" && !p.From.HasWALArchive {
 		return versions.Newest
 	}
 	return p.since
@@ -181,7 +181,7 @@ func (p *planInput) readNamespace(ctx context.Context, name string, since versio
 	if selections, err = p.withDeletedCRDs(ctx, selections, name, since); err != nil {
 		return err
 	}
-	for _, s := range history.Lasting(selections) {
+	for _, s := range history.WithoutEventsAndLeases(selections) {
 		if _, err := p.readCounting(ctx, s, since); err != nil {
 			return err
 		}

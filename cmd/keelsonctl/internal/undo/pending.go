@@ -107,7 +107,7 @@ func (p *planInput) readAllIn(ctx context.Context, namespace string, keep func(v
 	if err != nil {
 		return err
 	}
-	for _, s := range history.Lasting(selections) {
+	for _, s := range history.WithoutEventsAndLeases(selections) {
 		if _, err := p.readRelated(ctx, p.Source, versions.Query{Selection: s, Since: versions.Newest}, keep); err != nil {
 			return err
 		}

@@ -53,7 +53,7 @@ func (p *planInput) deleted(ctx context.Context, s versions.Selection, since ver
 	res := &queryResult{Selection: s, since: since, histories: map[string]*undo.KeyHistory{}}
 	keys := map[string]bool{}
 	// A snapshot does not tell what exists now. With a point in time, only the deletions in a WAL archive count.
-	usesWAL := p.From.HasLog && p.scope.HasPoint
+	usesWAL := p.From.HasWALArchive && p.scope.HasPoint
 	assumesAll := p.From.Snapshot != "" && !usesWAL
 	q := versions.Query{Selection: s, Since: since, Changed: !assumesAll && s.Name == "", Withheld: true}
 	var err error

@@ -176,7 +176,7 @@ func (u *undelete) whyNothing(w *work, r history.Reference) string {
 	switch {
 	case u.until != "":
 		return fmt.Sprintf("nothing was deleted%s in the period up to %s", where, u.until)
-	case u.From.HasLog && u.since != "":
+	case u.From.HasWALArchive && u.since != "":
 		return fmt.Sprintf("the stored log has no deletion%s since %s: without --since, the objects at its end count, too", where, u.since)
 	case u.From.Snapshot != "":
 		return "the snapshot has no such object" + where

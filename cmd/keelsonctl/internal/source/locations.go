@@ -21,8 +21,8 @@ import (
 	"keelson.io/keelson/sqlstore/archive"
 )
 
-// Places opens what the arguments LOCATION and SNAPSHOT name.
-type Places struct {
+// Locations opens what the arguments LOCATION and SNAPSHOT name.
+type Locations struct {
 	env *cli.Env
 	s3  archive.S3
 	// identities are those of identityFiles. A pipe can be read only once.
@@ -34,8 +34,8 @@ type Places struct {
 }
 
 // AddS3Flags adds the flags that say how to reach an S3 server, and how to decrypt backups.
-func AddS3Flags(a *cli.Env, flags *pflag.FlagSet) *Places {
-	p := &Places{env: a}
+func AddS3Flags(a *cli.Env, flags *pflag.FlagSet) *Locations {
+	p := &Locations{env: a}
 	var told sync.Once
 	p.session.Patience = archive.DefaultPatience
 	p.session.Waiting = func(status string) {
@@ -57,14 +57,14 @@ func AddS3Flags(a *cli.Env, flags *pflag.FlagSet) *Places {
 }
 
 // AddWriteFlags adds the flags that say how a command encrypts what it stores.
-func (p *Places) AddWriteFlags(flags *pflag.FlagSet) {
+func (p *Locations) AddWriteFlags(flags *pflag.FlagSet) {
 	flags.StringArrayVar(&p.encryptTo, "encrypt-to", nil, "Encrypt with age: comma-separated public keys, or files of them. May be repeated.")
 	flags.StringVar(&p.s3.SSE, "s3-sse", "", "Server-side encryption in S3: AES256 or aws:kms.")
 	flags.StringVar(&p.s3.KMSKeyID, "s3-sse-kms-key-id", "", "KMS key for --s3-sse aws:kms, if it is not the default one.")
 }
 
 // open opens a location with the keys of the flags.
-func (p *Places) open(ctx context.Context, location archive.Location) (archive.Place, error) {
+func (p *Locations) open(ctx context.Context, location archive.Location) (archive.Place, error) {
 	if slices.Contains(p.encryptTo, "") { // an environment variable may be unset
 		return nil, errors.New("--encrypt-to is empty: give a public key of age, or leave the flag out to store without encryption")
 	}
@@ -78,7 +78,7 @@ func (p *Places) open(ctx context.Context, location archive.Location) (archive.P
 }
 
 // readIdentities reads the private keys. It does so again if all are in files, where they may have been replaced.
-func (p *Places) readIdentities() error {
+func (p *Locations) readIdentities() error {
 	p.reading.Lock()
 	defer p.reading.Unlock()
 	isOther := func(path string) bool {
@@ -97,10 +97,10 @@ func (p *Places) readIdentities() error {
 
 // NeverWait is for a command that has its own pauses after a failure. It must be called before a backup location is
 // opened.
-func (p *Places) NeverWait() { p.session.Patience = 0 }
+func (p *Locations) NeverWait() { p.session.Patience = 0 }
 
 // Open returns the backup location that an argument names.
-func (p *Places) Open(ctx context.Context, arg string) (archive.Place, error) {
+func (p *Locations) Open(ctx context.Context, arg string) (archive.Place, error) {
 	local, err := isLocal(arg)
 	if err != nil {
 		return nil, err
@@ -121,7 +121,7 @@ func (p *Places) Open(ctx context.Context, arg string) (archive.Place, error) {
 }
 
 // OpenExisting is Open for a location to read from. To open a missing directory would create it.
-func (p *Places) OpenExisting(ctx context.Context, arg string) (archive.Place, error) {
+func (p *Locations) OpenExisting(ctx context.Context, arg string) (archive.Place, error) {
 	if local, err := isLocal(arg); err != nil {
 		return nil, err
 	} else if local {
