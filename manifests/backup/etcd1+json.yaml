@@ -1,8 +1,8 @@
 # Copyright 2026 The keelson Authors
 # SPDX-License-Identifier: Apache-2.0
 #
-# Snapshots and the log between them, for the Pods of kubeadm: another file for /etc/kubernetes/patches on each
-# control plane node, see ../kubeadm/patches. Put the credentials file there first. Each cluster needs a folder of its
+# Snapshots and WAL archiving, for the Pods of kubeadm: another file for /etc/kubernetes/patches on each
+# control plane node, see ../kubeadm/patches. Put the credentials file there first. Each cluster needs a prefix of its
 # own.
 - op: add
   path: /spec/containers/0/command/-

@@ -6,13 +6,13 @@
 #
 #     --auto-join --client-cert-auth --auto-compaction-retention=5m
 #
-# Authentication must be on, and the Secrets must have the authority's key and a certificate of the user root:
+# Authentication must be on, and the Secrets must have the CA's key and a certificate of the user root:
 #
 #     etcdctl user add root --no-password
 #     etcdctl user grant-role root root
 #     etcdctl auth enable
 #
-# The members need --peer-cert-allowed-cn, or certificates of another authority. Otherwise each tenant's certificate is
+# The members need --peer-cert-allowed-cn, or certificates of another CA. Otherwise each tenant's certificate is
 # also accepted as a member's, and gives access to the keys of all tenants.
 #
 # docs/helm.md has this for the Helm chart.

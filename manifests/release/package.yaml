@@ -22,7 +22,7 @@ depends:
 overrides:
   deb:
     recommends:
-      - etcd-client # has etcdctl, which docs/operations.md needs
+      - etcd-client # has etcdctl, which docs/troubleshooting.md needs
 
 contents:
   - {src: "${BIN}/keelson", dst: /usr/bin/keelson, expand: true, file_info: {mode: 0755}}
@@ -38,6 +38,7 @@ contents:
   - {src: "${BIN}/THIRD-PARTY-LICENSES", dst: /usr/share/doc/keelson/THIRD-PARTY-LICENSES, expand: true, file_info: {mode: 0644}}
   # The documentation is needed most when the network is down. Minimal images of Ubuntu drop what is in /usr/share/doc.
   - {src: "../../docs/*.md", dst: /usr/share/keelson/docs/, file_info: {mode: 0644}}
+  - {src: "../../docs/reference/*.md", dst: /usr/share/keelson/docs/reference/, file_info: {mode: 0644}}
   # What "make man" writes.
   - {src: "${OUT}/man/*.1", dst: /usr/share/man/man1/, expand: true, file_info: {mode: 0644}}
   - {src: "${OUT}/man/*.8", dst: /usr/share/man/man8/, expand: true, file_info: {mode: 0644}}

@@ -1,7 +1,7 @@
 # Copyright 2026 The keelson Authors
 # SPDX-License-Identifier: Apache-2.0
 #
-# The past of the cluster for its users, on a kubeadm control plane: see "Let everybody look" in docs/objects.md. The
+# The past of the cluster for its users, on a kubeadm control plane: see docs/serve.md. The
 # Secret has the certificate for the name under which users reach the Service:
 #
 #     kubectl -n kube-system create secret tls keelson-past --cert=tls.crt --key=tls.key
@@ -61,7 +61,7 @@ subjects:
   name: keelson-past
   namespace: kube-system
 ---
-# It reads the authority of the users' certificates.
+# It reads the CA of the users' certificates.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
 metadata:
@@ -146,7 +146,7 @@ spec:
       - name: tls
         secret:
           secretName: keelson-past
-      # Single files, because their folder also has the key of the authority.
+      # Single files, because their directory also has the key of the CA.
       - name: etcd-ca
         hostPath: {path: /etc/kubernetes/pki/etcd/ca.crt, type: File}
       - name: etcd-cert

@@ -10,13 +10,14 @@ import (
 	"keelson.io/keelson/test/internal/guide"
 )
 
-// saveSnapshots makes backups without a stored log.
+// saveSnapshots makes backups without a WAL archive.
 func saveSnapshots(t *testing.T, g *guide.Page) {
 	c := startControlPlane(t, harness.Keelson, 1)
-	c.follow(g, "Save and look")
-	c.follow(g, "Rehearse a restore")
-	c.follow(g, "Make a copy for tests")
-	c.follow(g, "A copy of the data directory")
+	reference := page(t, "docs/reference/backups.md")
+	c.follow(g, "Take a snapshot by hand")
+	c.follow(reference, "Rehearsals")
+	c.follow(g, "Clone the cluster")
+	c.follow(reference, "A copy of the data directory")
 	c.nodes[0].write("/etc/keelson/s3-credentials", "[default]\naws_access_key_id = id\naws_secret_access_key = key\n")
-	c.follow(g, "Schedule")
+	c.follow(reference, "S3")
 }

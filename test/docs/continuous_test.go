@@ -16,7 +16,7 @@ import (
 	"keelson.io/keelson/test/internal/guide"
 )
 
-// backUpContinuously stores the log of three members. A standby follows it.
+// backUpContinuously archives the WAL of three members. A standby follows it.
 func backUpContinuously(t *testing.T, g *guide.Page) {
 	c := startFor(t, g, 3)
 	place := t.TempDir()
@@ -24,16 +24,16 @@ func backUpContinuously(t *testing.T, g *guide.Page) {
 	for _, n := range c.nodes {
 		n.link(place, "/var/backups/keelson")
 	}
-	steps := g.Steps(t, "Back up continuously")
-	c.runAll(replaced(steps[0], "=5s", "=200ms"))
+	commands := g.Steps(t, "Back up to a directory")[0]
+	c.runAll(replaced(commands[:1], "=5s", "=200ms"))
 	first.putStored("kept", "/var/backups/keelson")
-	c.only(first).runAll(steps[1])
-	c.only(first).follow(g, "Rehearse a restore")
+	c.only(first).runAll(commands[1:])
+	c.only(first).follow(page(t, "docs/reference/backups.md"), "Rehearsals")
 	first.shell("keelsonctl snapshot ls /var/backups/keelson | grep 'last rehearsal'")
 
 	standby := newNode(t, first.server, t.TempDir())
 	standby.link(place, "/var/backups/keelson")
-	standby.startFollower(g.Steps(t, "Keep a standby")[0][0])
+	standby.startFollower(page(t, "docs/standby.md").Steps(t, "Set up a standby")[0][0])
 }
 
 // putStored writes a ConfigMap, and waits until the backups have it. from has the arguments that name them.
@@ -74,8 +74,9 @@ func encryptBackups(t *testing.T, g *guide.Page) {
 	identity, recipient := newKey(t)
 	n.write("/etc/keelson/recipients.txt", recipient)
 	n.write("/etc/backup/key.txt", identity)
-	commands := g.Steps(t, "Encrypt the backups")[0]
-	c.runAll([]string{commands[0] + strings.TrimPrefix(replaced(g.Steps(t, "Back up continuously")[0], "=5s", "=200ms")[0], "keelson ...")})
+	commands := g.Steps(t, "Encryption")[0]
+	toDirectory := replaced(page(t, "docs/backup.md").Steps(t, "Back up to a directory")[0], "=5s", "=200ms")[0]
+	c.runAll([]string{commands[0] + strings.TrimPrefix(toDirectory, "keelson ...")})
 	n.shell("until ls /var/backups/keelson/*.json; do sleep 0.2; done")
 	n.put("/registry/pods/default/late", "pod")
 	n.shell("until ls /var/backups/keelson/log/*.age; do sleep 0.2; done")
@@ -87,7 +88,7 @@ func encryptBackups(t *testing.T, g *guide.Page) {
 	identity, recipient = newKey(t)
 	n.write("/etc/keelson/recipients.new", recipient)
 	n.write("/etc/backup/new-key.txt", identity)
-	steps := g.Steps(t, "Change the key")
+	steps := g.Steps(t, "Rotate the key")
 	c.runAll(steps[0])
 	n.server.Stop() // or the snapshot would take a minute
 	n.start(harness.Keelson)

@@ -5,6 +5,7 @@ package docs
 
 import (
 	"slices"
+	"sync"
 	"sync/atomic"
 	"testing"
 
@@ -20,19 +21,21 @@ var walks = map[string]map[string]func(*testing.T, *guide.Page){
 		"SQLite": k3sFromSQLite, "one server": k3sFromEtcd(1), "three servers": k3sFromEtcd(3),
 		"restore one server": k3sRestore(1), "restore three servers": k3sRestore(3),
 	},
-	"docs/backup.md": {
-		"snapshots": saveSnapshots, "continuous": backUpContinuously, "encrypted": encryptBackups,
-	},
-	"docs/restore.md": {
-		"cluster": restoreCluster, "one node": restoreOne, "three nodes": restoreThree, "sites": changeSites,
-		"wrong point": restoreAgain, "by flags": restoreByFlags, "every node": restoreEvery,
+	"docs/backup.md":            {"snapshots": saveSnapshots, "continuous": backUpContinuously},
+	"docs/reference/backups.md": {"encrypted": encryptBackups},
+	"docs/restore.md":           {"wrong point": restoreAgain},
+	"docs/restore-by-hand.md": {
+		"cluster": restoreCluster, "one node": restoreOne, "three nodes": restoreThree,
+		"by flags": restoreByFlags, "every node": restoreEvery,
 
 		"cluster in Pods": inPod(restoreCluster), "one node in a Pod": inPod(restoreOne),
 		"three nodes in Pods": inPod(restoreThree),
 	},
+	"docs/standby.md":    {"sites": changeSites},
 	"docs/keelsonctl.md": {"diagnose": diagnose},
 	"docs/objects.md":    {"objects": askAboutObjects},
-	"docs/operations.md": {
+	"docs/upgrade.md":    {"up and down": upgradeAndDowngrade, "up and down in Pods": inPod(upgradeAndDowngrade)},
+	"docs/troubleshooting.md": {
 		"member": loseMember, "quorum": loseQuorum, "quota": reachQuota, "disk": fillDisk, "difference": differ, "certificate": expire,
 		"log": damageLog, "corrupt key": keepRows, "corrupt key in a Pod": inPod(keepRows), "quorum that heals": healQuorum,
 
@@ -43,38 +46,52 @@ var walks = map[string]map[string]func(*testing.T, *guide.Page){
 
 // onRealNodes are the headings whose commands need systemd or a kubelet. test/node runs them.
 var onRealNodes = map[string][]string{
-	"docs/migrate.md":    {"One node", "Tell kubeadm", "etcd as a service", "Three nodes", "Back to etcd", "Three nodes back"},
-	"docs/restore.md":    {"Restore a cluster", "Undo a restore", "A lost machine", "Restore one snapshot"},
-	"docs/operations.md": {"The quorum is lost"},
+	"docs/migrate.md":           {"One node", "Tell kubeadm", "etcd as a service", "Three nodes", "Roll back to etcd"},
+	"docs/backup.md":            {"Back up to S3", "Rehearse a restore"},
+	"docs/reference/backups.md": {"Backup directories"},
+	"docs/restore.md":           {"Restore a cluster", "Undo a restore", "A lost machine", "Restore one snapshot"},
+	"docs/troubleshooting.md":   {"The quorum is lost"},
+}
+
+// pages has the pages that were read, by name. Walks share them, because a procedure may lead to another page.
+var pages sync.Map
+
+// page returns a page with its commands for systemd.
+func page(t *testing.T, name string) *guide.Page {
+	t.Helper()
+	shared, _ := pages.LoadOrStore(name, guide.Read(t, name))
+	return shared.(*guide.Page)
 }
 
 // TestDocs runs each command of the pages on real servers, in the order in which an operator would.
 func TestDocs(t *testing.T) {
-	for page, procedures := range walks {
-		t.Run(page, func(t *testing.T) {
+	var unfinished atomic.Int64
+	t.Cleanup(func() {
+		if unfinished.Load() == 0 { // otherwise -run chose some of the walks, or one has failed
+			wantAllCommandsRun(t)
+		}
+	})
+	for name, procedures := range walks {
+		unfinished.Add(int64(len(procedures)))
+		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			testPage(t, guide.Read(t, page), procedures)
+			for title, walk := range procedures {
+				t.Run(title, func(t *testing.T) {
+					t.Parallel()
+					walk(t, page(t, name))
+					unfinished.Add(-1)
+				})
+			}
 		})
 	}
 }
 
-func testPage(t *testing.T, g *guide.Page, procedures map[string]func(*testing.T, *guide.Page)) {
-	var done atomic.Int64
-	t.Run("walks", func(t *testing.T) {
-		for name, walk := range procedures {
-			t.Run(name, func(t *testing.T) {
-				t.Parallel()
-				walk(t, g)
-				done.Add(1)
-			})
-		}
-	})
-	if int(done.Load()) < len(procedures) {
-		return // -run chose some of them, or one has failed
-	}
-	for _, heading := range g.Unread() {
-		if !slices.Contains(onRealNodes[g.Name], heading) {
-			t.Errorf("%s: no walk runs the commands under %q", g.Name, heading)
+func wantAllCommandsRun(t *testing.T) {
+	for name := range walks {
+		for _, heading := range page(t, name).Unread() {
+			if !slices.Contains(onRealNodes[name], heading) {
+				t.Errorf("%s: no walk runs the commands under %q", name, heading)
+			}
 		}
 	}
 }

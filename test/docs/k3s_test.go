@@ -44,7 +44,7 @@ func k3sFromSQLite(t *testing.T, g *guide.Page) {
 	if config := read(t, n.path(k3sConfig)); config != "datastore-endpoint: "+n.server.URL()+"\n" {
 		t.Errorf("k3s would start with %q", config)
 	}
-	back := slices.Concat(g.Steps(t, "Back to k3s's etcd")...)
+	back := slices.Concat(g.Steps(t, "Roll back to k3s's etcd")...)
 	c.runOnK3s(slices.DeleteFunc(back, func(command string) bool { return strings.HasPrefix(command, "cp ") }))
 	c.wantObjects(harness.Etcd36)
 }
@@ -62,11 +62,11 @@ func k3sFromEtcd(servers int) func(*testing.T, *guide.Page) {
 			t.Errorf("keelson has the members %q, and etcd had %q", got, members)
 		}
 
-		back := g.Steps(t, "Back to k3s's etcd")
+		back := g.Steps(t, "Roll back to k3s's etcd")
 		c.runOnK3s(back[0])
 		if servers > 1 {
 			c.awaitStorageVersion("3.7.0")
-			c.only(c.nodes[0]).follow(guide.Read(t, "docs/migrate.md"), "Three nodes back")
+			c.only(c.nodes[0]).follow(page(t, "docs/migrate.md"), "Roll back three nodes")
 			c.awaitStorageVersion("3.6.0")
 		}
 		c.runOnK3s(slices.Concat(back[1:]...))
@@ -149,7 +149,7 @@ func (c *controlPlane) members() (all []string) {
 	return all
 }
 
-// k3sRestore restores a write that only the stored log has.
+// k3sRestore restores a write that only the WAL archive has.
 func k3sRestore(servers int) func(*testing.T, *guide.Page) {
 	return func(t *testing.T, g *guide.Page) {
 		c := startControlPlane(t, harness.Keelson, servers)

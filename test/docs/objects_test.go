@@ -36,12 +36,12 @@ func askAboutObjects(t *testing.T, g *guide.Page) {
 		t.Fatal(err)
 	}
 	for _, heading := range []string{
-		"Look at an object", "Give deleted objects back", "Put changed objects back",
-		"Find out what happened", "Find objects that need attention",
-		"Snapshots and stopped members", "Encrypted objects",
+		"Look at an object", "Restore deleted objects", "Revert changed objects",
+		"Who changed what", "Find objects that need attention",
+		"Read backups", "Encrypted objects",
 	} {
 		c.follow(g, heading)
 	}
 	n.server.Stop()
-	c.follow(g, "A member that does not run")
+	c.follow(g, "Read a stopped member")
 }

@@ -28,26 +28,31 @@ import (
 func startOperations(t *testing.T, g *guide.Page, members int) *controlPlane {
 	t.Helper()
 	c := startFor(t, g, members)
-	c.follow(g, "Operations")
+	c.follow(g, "Prepare for a runbook")
 	return c
 }
 
 // loseMember loses the data of one of three members.
 func loseMember(t *testing.T, g *guide.Page) {
 	c := startOperations(t, g, 3)
-	c.follow(g, "Something is wrong")
+	c.follow(g, "Troubleshooting")
 	lost := c.nodes[2]
 	lost.server.Kill()
 	c.replace(g, lost)
 	c.wantObjects(harness.Keelson)
+}
+
+// upgradeAndDowngrade restarts three members by the steps of each change of version.
+func upgradeAndDowngrade(t *testing.T, g *guide.Page) {
+	c := startOperations(t, guide.ReadFor(t, "docs/troubleshooting.md", g.Way), 3)
 	upgrade := g.Steps(t, "Upgrade")
 	c.only(c.nodes[0]).runAll(upgrade[0])
 	for _, n := range c.nodes {
 		c.only(n).runAll(upgrade[1])
 	}
 	for _, n := range c.nodes {
-		c.only(n).follow(g, "Back to the older version")
-		c.only(n).follow(g, "Back to schema 3")
+		c.only(n).follow(g, "Downgrade")
+		c.only(n).follow(g, "Downgrade to schema 3")
 	}
 	c.wantObjects(harness.Keelson)
 }
@@ -80,7 +85,7 @@ func loseQuorum(t *testing.T, g *guide.Page) {
 		n.server.Kill()
 	}
 	for i, answer := range []string{"1 of 3 voting members answer", "etcdserver: no leader"} {
-		command := g.Steps(t, "Something is wrong")[i][0] // fails, because two members do not answer
+		command := g.Steps(t, "Troubleshooting")[i][0] // fails, because two members do not answer
 		if out, err := survivor.nodes[0].command(command).CombinedOutput(); !strings.Contains(string(out), answer) {
 			t.Errorf("%s: %v, %s", command, err, out)
 		}
@@ -132,7 +137,7 @@ func reachQuota(t *testing.T, g *guide.Page) {
 func fillDisk(t *testing.T, g *guide.Page) {
 	disk := smallDisk(t)
 	c := startIn(t, disk, harness.Keelson, 1)
-	c.follow(g, "Operations")
+	c.follow(g, "Prepare for a runbook")
 	n := c.nodes[0]
 	old, err := os.Create(n.path(dataDir + ".old/db"))
 	if err != nil {
@@ -292,7 +297,7 @@ func damageLog(t *testing.T, g *guide.Page) {
 		t.Errorf("the member did not end as described:\n%s", s.Log())
 	}
 	c.nodes[0].backOff = g.Way == guide.ForPod
-	c.restoreEach(guide.ReadFor(t, "docs/restore.md", g.Way), slices.Concat(g.Steps(t, "The log is damaged")...))
+	c.restoreEach(guide.ReadFor(t, "docs/restore-by-hand.md", g.Way), slices.Concat(g.Steps(t, "The WAL is corrupt")...))
 }
 
 // expire lets all certificates of kubeadm expire.

@@ -17,7 +17,7 @@ import (
 	"keelson.io/keelson/test/internal/guide"
 )
 
-// inBucket are the arguments that name the backups of restore.md.
+// inBucket are the arguments that name the backups of the manual.
 const inBucket = "s3://backups/production --s3-endpoint https://s3.eu-central-1.amazonaws.com " +
 	"--s3-credentials-file /etc/keelson/s3-credentials --identity /etc/backup/key.txt"
 
@@ -107,23 +107,26 @@ func (c *controlPlane) restoreEach(g *guide.Page, commands []string) {
 	c.wantObjects(harness.Keelson)
 }
 
-// restoreEarlier goes back to the moment before a mistake, and returns the old timeline. The control plane then wants
-// the objects from before that restore.
+// restoreEarlier goes back to the point in time before a mistake, and returns the old timeline. The control plane
+// then wants the objects from before that restore.
 func restoreEarlier(t *testing.T, g *guide.Page) (*controlPlane, string) {
 	c := startFor(t, g, 3)
 	c.ageInFolder()
-	first, at := c.nodes[0], time.Now().Format(time.RFC3339Nano)
+	first := c.nodes[0]
+	at := time.Now().Format(time.RFC3339Nano)
 	first.put("/registry/configmaps/default/mistake", "mistake")
-	look := replaced(g.Steps(t, "Choose an earlier moment")[0], "10 minutes ago", at)
+	look := replaced(g.Steps(t, "Point-in-time recovery (PITR)")[0], "10 minutes ago", at)
 	first.shell(look[0])
-	out := first.shell("until " + look[1] + "; do sleep 0.2; done") // the log is stored a moment later
+	out := first.shell("until " + look[1] + "; do sleep 0.2; done") // the WAL is archived a little later
 	timeline := regexp.MustCompile(`Timeline: +(\w+)`).FindStringSubmatch(out)
 	entry := regexp.MustCompile(`Moment:.*(entry:\d+)`).FindStringSubmatch(out)
 	if timeline == nil || entry == nil {
 		t.Fatalf("the dry run names no moment: %s", out)
 	}
-	latest, all := g.Steps(t, "Restore by hand")[1], first.list()
-	c.restore(g, replaced(latest, "--at latest", "--timeline "+timeline[1]+" --at "+entry[1]))
+	byHand := page(t, "docs/restore-by-hand.md")
+	latest := byHand.Steps(t, "Restore by hand")[1]
+	all := first.list()
+	c.restore(byHand, replaced(latest, "--at latest", "--timeline "+timeline[1]+" --at "+entry[1]))
 	first.put("/registry/configmaps/default/since", "the restore")
 	c.objects = all
 	return c, timeline[1]
@@ -131,7 +134,8 @@ func restoreEarlier(t *testing.T, g *guide.Page) (*controlPlane, string) {
 
 func restoreAgain(t *testing.T, g *guide.Page) {
 	c, timeline := restoreEarlier(t, g)
-	c.restore(g, replaced(g.Steps(t, "Restore by hand")[1], "--at latest", "--timeline "+timeline+" --at latest"))
+	byHand := page(t, "docs/restore-by-hand.md")
+	c.restore(byHand, replaced(byHand.Steps(t, "Restore by hand")[1], "--at latest", "--timeline "+timeline+" --at latest"))
 }
 
 // restoreByFlags restores encrypted backups without the settings.
@@ -146,19 +150,18 @@ func restoreByFlags(t *testing.T, g *guide.Page) {
 // restoreOne loses a write, and restores one node from a file.
 func restoreOne(t *testing.T, g *guide.Page) {
 	c := startFor(t, g, 1)
-	c.follow(guide.Read(t, "docs/backup.md"), "Save and look")
+	c.follow(page(t, "docs/backup.md"), "Take a snapshot by hand")
 	c.nodes[0].put("/registry/pods/default/late", "lost")
 	c.restoreEach(g, g.Steps(t, "One snapshot by hand")[0])
 	c.follow(g, "etcdutl")
-	c.follow(g, "Restore for etcd")
+	c.follow(page(t, "docs/restore.md"), "Restore for etcd")
 }
 
 // restoreThree restores three nodes from one file.
 func restoreThree(t *testing.T, g *guide.Page) {
 	c := startFor(t, g, 3)
-	backup := guide.Read(t, "docs/backup.md")
-	c.only(c.nodes[0]).follow(backup, "Save and look")
-	c.only(c.nodes[0]).follow(backup, "A copy of the data directory")
+	c.only(c.nodes[0]).follow(page(t, "docs/backup.md"), "Take a snapshot by hand")
+	c.only(c.nodes[0]).follow(page(t, "docs/reference/backups.md"), "A copy of the data directory")
 	saved := os.DirFS(c.nodes[0].path("/var/backups"))
 	for _, n := range c.nodes[1:] {
 		if err := os.CopyFS(n.path("/var/backups"), saved); err != nil {
@@ -175,7 +178,7 @@ func changeSites(t *testing.T, g *guide.Page) {
 	b := startBucket(t)
 	home := first.nodes[0]
 	away := second.nodes[0]
-	back := g.Steps(t, "Go back to the first site")
+	back := g.Steps(t, "Fail back")
 	first.restart(first.reach(b)...)
 	home.putStored("first", inBucket)
 
@@ -186,7 +189,7 @@ func changeSites(t *testing.T, g *guide.Page) {
 	home.putStored("last", inBucket)
 	second.objects = home.list()
 	home.server.Kill()
-	second.follow(g, "Promote a standby")
+	second.follow(g, "Fail over")
 	if err := follower.Wait(); err != nil {
 		t.Errorf("the follower has ended with %v", err)
 	}

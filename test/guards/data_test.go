@@ -25,7 +25,7 @@ var (
 	}
 )
 
-// become changes the release of a stopped member as docs/operations.md says. The second release does not know the
+// become changes the release of a stopped member as docs/upgrade.md says. The second release does not know the
 // current schema, so a downgrade leads through etcd's store.
 func become(t *testing.T, s *harness.Server, next harness.Kind) *harness.Server {
 	t.Helper()

@@ -42,8 +42,9 @@ func TestReferences(t *testing.T) {
 
 func TestCheckMap(t *testing.T) {
 	findings := CheckMap(map[string]string{
-		architectureFile: "| package | job |\n| --- | --- |\n| `a/b` | good |\n",
+		architectureFile: "| package | job |\n| --- | --- |\n| `a/b` | good, with `d/e` |\n| `x` | `c` is another one |\n",
 		"a/b/doc.go":     "package b", "a/b/c/doc.go": "package c", "a/b/code.go": "package b", "test/x/doc.go": "package x",
+		"a/b/d/e/doc.go": "package e",
 	})
 	if len(findings) != 1 || findings[0].Path != "a/b/c/doc.go" {
 		t.Errorf("findings %v, want one for a/b/c", findings)

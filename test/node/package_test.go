@@ -30,13 +30,14 @@ func TestPackage(t *testing.T) {
 	t.Parallel()
 	n := rig.Boot(t, 1).Nodes[0]
 	steps := guide.Read(t, "docs/install.md").Steps(t, "Packages")
-	install := steps[0][:1]
-	start := steps[0][1:]
+	install := steps[0]
+	start := steps[1]
+	createUser := guide.Read(t, "docs/reference/backups.md").Steps(t, "Backup directories")[0]
 
-	n.Follow(t, steps[1], install) // the user comes before the package
+	n.Follow(t, createUser, install)
 	prints(t, n, "id -u keelson", "65532")
 	prints(t, n, "systemctl show --property=ActiveState,UnitFileState --value keelson", "inactive\ndisabled")
-	n.Run(t, "test -s /usr/share/keelson/docs/operations.md")
+	n.Run(t, "test -s /usr/share/keelson/docs/troubleshooting.md -a -s /usr/share/keelson/docs/reference/backups.md")
 	n.Follow(t, start)
 	n.Follow(t, guide.Read(t, "docs/kube-apiserver.md").Steps(t, "Start keelson first")...)
 	prints(t, n, "stat -c '%U %a' /etc/default/keelson /var/lib/keelson", "root 600\nkeelson 700")

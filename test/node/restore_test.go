@@ -117,7 +117,7 @@ func TestRestore(t *testing.T) {
 // recoverFromTwoLosses lets one node come back with its old data, and the other one with an empty disk.
 func recoverFromTwoLosses(t *testing.T, c *rig.Cluster) {
 	t.Helper()
-	steps := guide.Read(t, "docs/operations.md").Steps(t, "The quorum is lost")
+	steps := guide.Read(t, "docs/troubleshooting.md").Steps(t, "The quorum is lost")
 	survivor := c.Nodes[0]
 	survivor.Run(t, "kubectl create configmap recovered")
 	c.Nodes[2].Run(t, "keelsonctl node stop; rm -r /var/lib/etcd/*")

@@ -47,7 +47,7 @@ sed -i 's/^    - etcd$/&\n    - --overrule-successor=ab\n    - --scrub-interval\
 keelsonctl node start`)
 	n.Wait(t, "kubectl create configmap written-to-keelson")
 	w = startWriter(t, n)
-	n.Follow(t, page.Steps(t, "Back to etcd")[:2]...)
+	n.Follow(t, page.Steps(t, "Roll back to etcd")[:2]...)
 	pause, _ = w.stop(t)
 	t.Logf("the way back has stopped writes for %s", pause)
 	wantServer(t, n, rig.Etcd)
@@ -154,10 +154,10 @@ func TestTakeoverOfThree(t *testing.T) {
 	storageVersions := "etcdctl endpoint status --cluster -w json | jq -e 'all(.Status.storageVersion == \"%s\")'"
 	first.Wait(t, fmt.Sprintf(storageVersions, "3.7.0"))
 	age(t, first)
-	first.Follow(t, page.Steps(t, "Three nodes back")...)
+	first.Follow(t, page.Steps(t, "Roll back three nodes")...)
 	first.Wait(t, fmt.Sprintf(storageVersions, "3.6.0"))
 	for _, n := range c.Nodes {
-		besideWriters(t, c, n, page.Steps(t, "Back to etcd")[:2])
+		besideWriters(t, c, n, page.Steps(t, "Roll back to etcd")[:2])
 		wantServer(t, n, rig.Etcd)
 	}
 }

@@ -33,7 +33,7 @@ func TestUpgradePackage(t *testing.T) {
 	c.StartUnits(t)
 	members[0].Run(t, putKept)
 
-	page := guide.Read(t, "docs/operations.md")
+	page := guide.Read(t, "docs/upgrade.md")
 	upgrade := page.Steps(t, "Upgrade")
 	members[0].Follow(t, upgrade[0])
 	for _, n := range members {
@@ -49,7 +49,7 @@ func TestUpgradePackage(t *testing.T) {
 	initOnExternal(t, controlPlane)
 
 	for _, n := range members {
-		n.Follow(t, page.Steps(t, "Back to the older version")...)
+		n.Follow(t, page.Steps(t, "Downgrade")...)
 		checkRelease(t, n, rig.PreviousTag)
 		prints(t, n, getKept, "yes")
 	}
@@ -85,7 +85,7 @@ func TestUpgradeKubeadm(t *testing.T) {
 	first.Run(t, putKept)
 	checkRefusedTags(t, first)
 
-	page := guide.ReadFor(t, "docs/operations.md", guide.ForPod)
+	page := guide.ReadFor(t, "docs/upgrade.md", guide.ForPod)
 	upgrade := page.Steps(t, "Upgrade")
 	first.Follow(t, upgrade[0])
 	commands := rig.Replace(upgrade[1], "v1.37.3", rig.KubernetesVersion+" --yes", "--patches", rig.UpgradeFlags+" --patches")
@@ -110,8 +110,7 @@ func TestUpgradeKubeadm(t *testing.T) {
 	}
 
 	last := c.Nodes[2]
-	last.Follow(t, guide.Step{"export DATA=/var/lib/etcd"})
-	last.Follow(t, page.Steps(t, "Back to the older version")...)
+	last.Follow(t, page.Steps(t, "Downgrade")...)
 	checkRelease(t, last, rig.PreviousTag)
 	last.Wait(t, "kubectl -n kube-system get configmap kubeadm-config")
 }

@@ -22,7 +22,7 @@ clusterDomain: cluster.local
 
 # The volume of each member. These values can't change later: resize the PersistentVolumeClaims themselves.
 persistence:
-  size: 10Gi # at least four times the quota: there are also the log, the history, and copies for snapshots
+  size: 10Gi # at least four times the quota: there are also the WAL, the object history, and copies for snapshots
   storageClass: "" # empty: the default class
 
 # The size of the store at which writes are refused.
@@ -38,9 +38,9 @@ tls:
   source: cert-manager
   certManager:
     # Who signs the certificates of the server and the client: {name: ..., kind: Issuer}. It must fill in ca.crt.
-    # WARNING: each client certificate of this authority opens the whole store, and one for the name root does so even
+    # WARNING: each client certificate from this CA opens the whole store, and one for the name root does so even
     # with authentication on. A ClusterIssuer gives that to everybody who may create a Certificate in any namespace.
-    # Empty: an authority that the chart makes. The members' certificate always has an authority of its own.
+    # Empty: a CA that the chart creates. The members' certificate always has a CA of its own.
     issuerRef: {}
     # More names and addresses by which clients reach the server.
     dnsNames: []
@@ -125,6 +125,6 @@ maintenance:
   task: "" # recover or restore
   member: 0
   snapshot: "" # for restore: a path or an s3:// URL; empty: the last write in the schedule's backup location
-  at: "" # for restore: an earlier moment, as for --at of keelsonctl; snapshot is then empty or a backup location
+  at: "" # for restore: an earlier point in time, as for --at of keelsonctl; snapshot is then empty or a backup location
   identitySecret: "" # for restore: its key "identity" has private keys of age; no member mounts it
   args: [] # more flags of keelsonctl

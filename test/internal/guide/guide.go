@@ -26,7 +26,8 @@ type Page struct {
 	Name string // the path from the root of the repository
 	Way  string // ForSystemd or ForPod
 
-	steps map[string][]Step // by heading
+	steps map[string][]Step   // by heading
+	files map[string][]string // the fenced blocks, by heading
 
 	mu     sync.Mutex
 	unread map[string]bool // headings whose commands no test has asked for
@@ -53,7 +54,7 @@ func ReadFor(t testing.TB, name, way string) *Page {
 	if err != nil {
 		t.Fatal(err)
 	}
-	p := &Page{Name: name, Way: way, steps: map[string][]Step{}, unread: map[string]bool{}}
+	p := &Page{Name: name, Way: way, steps: map[string][]Step{}, files: map[string][]string{}, unread: map[string]bool{}}
 	p.parse(string(text))
 	return p
 }
@@ -64,7 +65,8 @@ func (p *Page) parse(text string) {
 		begun   string // the lines of a command that goes on
 		current Step
 		fenced  bool
-		other   bool // the commands are for the other way
+		file    string // the lines of a fenced block so far
+		other   bool   // the commands are for the other way
 	)
 	end := func() {
 		if len(current) > 0 {
@@ -86,8 +88,13 @@ func (p *Page) parse(text string) {
 		switch {
 		case other, command == p.Way:
 		case strings.HasPrefix(command, "```"):
+			if fenced {
+				p.files[heading] = append(p.files[heading], file)
+			}
 			fenced = !fenced
+			file = ""
 		case fenced:
+			file += command + "\n"
 		case strings.HasPrefix(line, "#"):
 			end()
 			heading = strings.TrimLeft(command, "# ")
@@ -114,6 +121,15 @@ func (p *Page) Steps(t testing.TB, heading string) []Step {
 	}
 	delete(p.unread, heading)
 	return p.steps[heading]
+}
+
+// Files returns the fenced blocks under a heading, without indentation and empty lines. There must be one.
+func (p *Page) Files(t testing.TB, heading string) []string {
+	t.Helper()
+	if len(p.files[heading]) == 0 {
+		t.Fatalf("%s has no fenced block under %q", p.Name, heading)
+	}
+	return p.files[heading]
 }
 
 // Unread returns the headings that have commands, and whose steps nobody has asked for.

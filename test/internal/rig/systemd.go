@@ -8,19 +8,6 @@ import (
 	"testing"
 )
 
-// Systemd returns a cluster whose nodes have the package, and are the members of one keelson cluster. The settings are
-// further lines of /etc/default/keelson.
-func Systemd(t testing.TB, nodes int, settings ...string) *Cluster {
-	t.Helper()
-	c := Boot(t, nodes)
-	for _, n := range c.Nodes {
-		n.Run(t, "apt install ./"+Package)
-		c.Configure(t, n, settings...)
-	}
-	c.StartUnits(t)
-	return c
-}
-
 // Configure sets a node that has the package up as a member, by the commented lines of /etc/default/keelson: with TLS
 // and --auto-join. It puts etcdctl into /usr/local/bin, and does not start keelson.
 func (c *Cluster) Configure(t testing.TB, n *Node, settings ...string) {
