@@ -191,7 +191,7 @@ func (c *clusterChecker) serverAt(ctx context.Context, endpoint string) string {
 	if err != nil {
 		return ""
 	}
-	defer conn.Close()
+	defer func() { _ = conn.Close() }()
 	_, err = connect.Within(ctx, c.Connection.CommandTimeout, func(ctx context.Context) (*objectspb.UsageResponse, error) {
 		return objectspb.NewObjectsClient(conn).Usage(ctx, &objectspb.UsageRequest{Key: []byte{0}})
 	})
@@ -236,9 +236,9 @@ func compareMembers(out io.Writer, members []*probedMember, width int) {
 				w = append(w, column-1)
 				cells = append(cells, cell)
 			}
-			fmt.Fprintln(out, w.Line(cells, 1))
+			_, _ = fmt.Fprintln(out, w.Line(cells, 1))
 		}
-		fmt.Fprintln(out)
+		_, _ = fmt.Fprintln(out)
 	}
 }
 
