@@ -32,7 +32,8 @@
 // The rows huge-* exist only with -huge-pods, as in "make bench-huge". Each peer is loaded once a round, and its data
 // is removed before the next one starts.
 //
-// The rows rest-* exist only with -rest. They show a large cluster at rest, in one pass over one store: -rest-pods of
+// The rows rest-* exist only with -rest. They show a large cluster in steady state, in one pass over one store:
+// -rest-pods of
 // those Pods are created, 30 for each Deployment. Two compactions follow that have no Pod to remove; the second is
 // measured. Then come two periods of -rest-period, and the second is measured. Each begins with a compaction for
 // which nobody waits. Puts arrive at a fixed rate, whatever the server's speed: 5000 nodes renew a Lease of 450 bytes

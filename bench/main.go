@@ -29,7 +29,7 @@ type config struct {
 	pods        int  // of the rows on a usual store
 	manyPods    int  // of the rows on a big store
 	nodes       int  // whose Leases are renewed every 10 seconds
-	rest        bool // whether the rows of a cluster at rest exist
+	rest        bool // whether the rows of a cluster in steady state exist
 	restPods    int
 	restPeriod  time.Duration
 	wear        time.Duration
@@ -75,11 +75,11 @@ func parse(args []string, out io.Writer) (config, error) {
 	flags.IntVar(&cfg.pods, "pods", 20_000, "objects of 1 KiB in a usual store")
 	flags.IntVar(&cfg.manyPods, "many-pods", 300_000, "objects of 1 KiB in a big store")
 	flags.IntVar(&cfg.nodes, "nodes", 130_000, "nodes that renew their Leases every 10 seconds")
-	flags.BoolVar(&cfg.rest, "rest", false, "add the rows of a large cluster at rest, which take minutes for each peer")
+	flags.BoolVar(&cfg.rest, "rest", false, "add the rows of a large cluster in steady state, which take minutes for each peer")
 	flags.IntVar(&cfg.restPods, "rest-pods", 150_000, "Pods of 10.5 kB in that cluster")
 	flags.DurationVar(&cfg.restPeriod, "rest-period", 150*time.Second, "time between the compactions of that cluster")
 	flags.DurationVar(&cfg.wear, "wear", 0,
-		"instead of the rows, print what a small cluster at rest writes to its device in this time, such as 300s; needs root")
+		"instead of the rows, print what a small cluster in steady state writes to its device in this time, such as 300s; needs root")
 	flags.DurationVar(&cfg.sick, "sick", 0,
 		"instead of the rows, print the requests that fail while one of three members is sick for this time, such as 60s; needs root")
 	flags.DurationVar(&cfg.soak, "soak", 0,

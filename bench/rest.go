@@ -43,7 +43,7 @@ func restRows(cfg config) []row {
 			thousands(n), thousands(max(n/restReplicas, 1)), objectWriters), perSecond, compacting, store, loadObjects},
 		{"rest-compaction", "CPU time of a compaction that removes none of those Pods",
 			milliseconds, compacting, store, idleCompaction},
-		{"rest-cpu", fmt.Sprintf("CPU time of %g s at rest: %d writes a second, and a compaction",
+		{"rest-cpu", fmt.Sprintf("CPU time of %g s in steady state: %d writes a second, and a compaction",
 			cfg.restPeriod.Seconds(), restWrites),
 			milliseconds, compacting, store, only(func(m measurement) float64 { return inMilliseconds(m.cpu) * m.value })},
 		{"rest-bytes", "written to the disk in that time",

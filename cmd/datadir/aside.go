@@ -23,7 +23,7 @@ import (
 const moving = ".moving"
 
 // MoveAside moves the member's files into a new subdirectory of the data directory, and returns its path. That is a
-// data directory itself. Files on another disk go into one of the same name beside them. After a crash, FinishMove
+// data directory itself. Files on another disk go into a subdirectory of the same name there. After a crash, FinishMove
 // moves the rest. Errors: disk.ErrHeld, and those of the file system.
 func (d Dir) MoveAside(now time.Time) (string, error) {
 	lock, err := disk.LockDir(d.Data)

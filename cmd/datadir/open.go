@@ -161,8 +161,8 @@ func (s *Stopped) readOwn(ctx context.Context) (ownStore, error) {
 	return readAlone(ctx, s.Path)
 }
 
-// copyOwn recovers the store as a start would. In a copy of a running member, the -wal file may end after the WAL, and
-// is then dropped. It is kept if the operator has named the store, or if no start could use the WAL.
+// copyOwn recovers the store as a start would. In a copy of a running member, SQLite's -wal file may end after raft's
+// WAL, and is then dropped. It is kept if the operator has named the store, or if no start could use the WAL.
 func (s *Stopped) copyOwn(ctx context.Context) error {
 	if _, ok, _ := s.dir.lastEntry(); ok && !s.named { // LogErr has the error
 		err := s.copyBy(func(o sqldb.Options) error {

@@ -23,7 +23,6 @@ import (
 // otherSide is the other side of a split brain: a timeline in the location that is no clone, and that no timeline has
 // succeeded. It makes "latest" ambiguous or wrong. Only an operator knows which side counts, so the leader reports it,
 // and goes on.
-
 type otherSide struct {
 	catalog.Side
 	// kind is the label "side" of the metrics. It is empty for a WAL archive without a snapshot.

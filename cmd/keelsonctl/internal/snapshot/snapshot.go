@@ -22,6 +22,8 @@ func NewCommand(env *cli.Env) *cobra.Command {
 		Long: `A backup is a snapshot, and the WAL archive that continues it if WAL archiving is on.
 
 LOCATION is a backup location: a directory, or an S3 bucket and prefix as s3://BUCKET/PREFIX.
+Some messages call it PLACE.
+
 SNAPSHOT is one of:
   LOCATION/NAME     a name that "snapshot ls LOCATION" prints
   LOCATION/latest   the newest snapshot of the latest cluster; "restore" replays the WAL archive

@@ -73,7 +73,7 @@ func NewUndeleteCommand(a *cli.Env) *cobra.Command {
 		},
 		RunE: func(cmd *cobra.Command, args []string) error { return u.run(cmd.Context(), args) },
 	}
-	cmd.Flags().StringVar(&u.since, "since", "", "Restore the objects that were deleted after this point in time:  "+moment.Help+".")
+	cmd.Flags().StringVar(&u.since, "since", "", "Restore the objects that were deleted after this point in time: "+moment.Help+".")
 	cmd.Flags().VarP(&u.format, "output", "o", "Output format: yaml, json or name. With --apply or --dry-run: table, json or yaml.")
 	u.addFlags(cmd, func(args []string) error {
 		if len(args) == 0 && !cmd.Flags().Changed("namespace") {
