@@ -33,11 +33,10 @@
 // is removed before the next one starts.
 //
 // The rows rest-* exist only with -rest. They show a large cluster in steady state, in one pass over one store:
-// -rest-pods of
-// those Pods are created, 30 for each Deployment. Two compactions follow that have no Pod to remove; the second is
-// measured. Then come two periods of -rest-period, and the second is measured. Each begins with a compaction for
-// which nobody waits. Puts arrive at a fixed rate, whatever the server's speed: 5000 nodes renew a Lease of 450 bytes
-// every ten seconds, and 50 Pods a second are updated. Latency counts from the time that a put was due.
+// -rest-pods of those Pods are created, 30 for each Deployment. Two compactions follow that have no Pod to remove; the
+// second is measured. Then come two periods of -rest-period, and the second is measured. Each begins with a compaction
+// for which nobody waits. Puts arrive at a fixed rate, whatever the server's speed: 5000 nodes renew a Lease of 450
+// bytes every ten seconds, and 50 Pods a second are updated. Latency counts from the time that a put was due.
 //
 // The other rows have no TLS, and most have values of 1 KiB or less.
 //
