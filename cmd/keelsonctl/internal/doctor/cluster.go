@@ -45,6 +45,7 @@ func (a *app) examineCluster(ctx context.Context, e *examination, dir datadir.Di
 	c.checkQuota()
 	c.checkCulprits(ctx)
 	c.checkAlarms(ctx)
+	c.checkStatusErrors()
 	c.checkConnections(ctx)
 	c.checkMetrics()
 	return nil
@@ -339,15 +340,19 @@ func (c *clusterChecker) checkAlarms(ctx context.Context) {
 		return
 	}
 	for _, alarm := range alarms.Alarms {
-		name := fmt.Sprintf("%x", alarm.MemberID)
-		for _, p := range c.Members {
-			if p.id == alarm.MemberID {
-				name = p.Name
-			}
-		}
-		c.add(finding{levelError, "alarm", name, alarm.Alarm.String(), alarmAdvice[alarm.Alarm]})
+		c.add(c.alarmFinding(alarm))
 	}
 	if len(alarms.Alarms) == 0 {
 		c.add(finding{levelOK, "alarm", "", "none", ""})
 	}
+}
+
+func (c *clusterChecker) alarmFinding(alarm *pb.AlarmMember) finding {
+	name := fmt.Sprintf("%x", alarm.MemberID)
+	for _, p := range c.Members {
+		if p.id == alarm.MemberID {
+			name = p.Name
+		}
+	}
+	return finding{levelError, "alarm", name, alarm.Alarm.String(), alarmAdvice[alarm.Alarm]}
 }

@@ -65,6 +65,7 @@ func NewCommand(env *cli.Env) *cobra.Command {
 data, clocks, certificates, alarms, backups, and the progress of learners. It also reports:
   - missing backups, and a backup directory that is temporary or not shared
   - a member that is sick or fails a linearizable read, and why
+  - every error in a member's status, such as a full disk
   - who fills the store, and objects that are rewritten in a loop
   - why a member waits at its start, missing members, and a split brain
 

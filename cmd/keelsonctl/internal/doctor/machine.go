@@ -92,7 +92,7 @@ func (e *examination) space(dir string, store uint64, at space.Thresholds) (free
 	case free == disk.Unbounded:
 		f.Text = "not checked: the file system reports no sizes"
 	case free < uint64(at.Writes):
-		f.Level, f.Do = levelError, fmt.Sprintf("Free space now: a member refuses writes when less than %s are free.", humanize.IBytes(uint64(at.Writes)))
+		f.Level, f.Do = levelError, fmt.Sprintf("Free space now: a member may refuse writes when less than %s are free.", humanize.IBytes(uint64(at.Writes)))
 	case free < store+uint64(at.History):
 		f.Level, f.Text = levelWarning, fmt.Sprintf("%s, which is less than the store has (%s)", f.Text, humanize.IBytes(store))
 		f.Do = "Free space: a snapshot needs room for a copy of the store, with whole values."
