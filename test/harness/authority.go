@@ -60,6 +60,18 @@ func NewAuthority(t testing.TB, name string) *Authority {
 	return a
 }
 
+// Intermediate creates an authority whose certificate is signed by a.
+func (a *Authority) Intermediate(name string) *Authority {
+	a.t.Helper()
+	below := NewAuthority(a.t, name)
+	der, err := x509.CreateCertificate(rand.Reader, below.cert, a.cert, below.key.Public(), a.key)
+	a.must(err)
+	below.cert, err = x509.ParseCertificate(der)
+	a.must(err)
+	WriteFile(a.t, below.File(), below.PEM())
+	return below
+}
+
 // File returns the path of the authority's CA bundle.
 func (a *Authority) File() string { return filepath.Join(a.dir, "ca.crt") }
 

@@ -13,6 +13,8 @@
 //     they would let a client resume a session that was verified with older files.
 //   - A file that can't be used changes nothing. The previous contents stay in use, and each fault is logged once. At
 //     the start, such a file is an error.
+//   - A new CA bundle for members changes nothing while it rejects the member's own certificate. Members usually share
+//     their CA, so they would refuse each other. At the start, such a bundle is used, as in etcd.
 //   - A file is read whole or not at all. A member's file that rafthttp would read in part counts as unusable.
 //   - Open connections are not verified again.
 //

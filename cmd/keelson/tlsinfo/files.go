@@ -4,8 +4,10 @@
 package tlsinfo
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"sync"
@@ -41,13 +43,16 @@ type Files struct {
 	authority  *source[authority]   // nil: not configured
 	revoked    *source[revocations] // nil: not configured
 	server     *tls.Config          // rules with the newest contents
+	trusted    authority            // the CA bundle in use; the file's may wait for a certificate that it accepts
+	rejects    bool                 // the file's CA bundle rejects a certificate of this member
 
-	newAuthority chan struct{} // holds a token while a new CA bundle is not reported yet
+	firstBundle digest        // of the CA bundle that Load has read
+	changed     chan struct{} // wakes Watch when a handshake has found new files
 }
 
 // Load reads all files. The error names each flag whose file can't be used.
 func Load(opts Options) (*Files, error) {
-	f := &Files{opts: opts, newAuthority: make(chan struct{}, 1)}
+	f := &Files{opts: opts, changed: make(chan struct{}, 1)}
 	f.front = &tls.Config{GetConfigForClient: f.greet}
 	f.setSources()
 	var faults []error
@@ -62,8 +67,11 @@ func Load(opts Options) (*Files, error) {
 	if f.rules, err = serverRules(opts.Info); err != nil {
 		return nil, fmt.Errorf("TLS of --%scert-file: %w", opts.Prefix, err)
 	}
-	f.rebuild()
-	f.tell()
+	if f.authority != nil {
+		f.trusted = f.authority.value // there is no previous one
+		f.firstBundle = f.authority.loaded
+	}
+	f.use(true)
 	return f, nil
 }
 
@@ -125,37 +133,74 @@ func (f *Files) sources() []interface{ refresh() (bool, error) } {
 func (f *Files) newest() *tls.Config {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	anew := false
+	if f.refresh() {
+		f.use(true)
+		select {
+		case f.changed <- struct{}{}:
+		default: // the pending token covers these files too
+		}
+	}
+	return f.server
+}
+
+// refresh reads the files again, and says whether one has new contents.
+func (f *Files) refresh() (anew bool) {
 	for _, s := range f.sources() {
 		changed, err := s.refresh()
 		if err != nil {
 			f.opts.Logger.Warn("cannot use a new TLS file; the previous contents stay in use", zap.Error(err))
 		}
-		if !changed {
-			continue
-		}
-		anew = true
-		if s == any(f.authority) {
-			select {
-			case f.newAuthority <- struct{}{}:
-			default: // the pending token covers this bundle too
-			}
-		}
+		anew = anew || changed
 	}
-	if anew {
-		f.rebuild()
-		f.tell()
-	}
-	return f.server
+	return anew
 }
+
+// use puts the newest contents into use, except for a CA bundle that rejects this member. That can change without a new
+// file, because certificates are valid only for a time.
+func (f *Files) use(anew bool) {
+	err := f.verifyOwn()
+	rejects := err != nil
+	if !anew && rejects == f.rejects {
+		return
+	}
+	f.rejects = rejects
+	if rejects {
+		f.opts.Logger.Warn(rejectsOwnMessage, zap.String("file", f.opts.Info.TrustedCAFile), zap.Error(err))
+	} else if f.authority != nil {
+		f.trusted = f.authority.value
+	}
+	f.rebuild()
+	f.tell()
+}
+
+const rejectsOwnMessage = "give every member a valid certificate, and a CA bundle with the CAs of all members: " +
+	"the peer CA bundle rejects this member's own certificate; open connections and the bundle in use stay"
+
+// verifyOwn returns why a member with the file's CA bundle would refuse this one. The bundle for clients is not
+// checked: their CA need not be the server's.
+func (f *Files) verifyOwn() error {
+	if !f.verifiesMembers() {
+		return nil
+	}
+	verify := func(own *source[pair], usage x509.ExtKeyUsage) error {
+		if err := f.authority.value.verify(own.value, usage, f.opts.Clock.Now()); err != nil {
+			return fmt.Errorf("%s: %w", own.paths[0], err)
+		}
+		return nil
+	}
+	if err := verify(f.pair, x509.ExtKeyUsageServerAuth); err != nil {
+		return err
+	}
+	return verify(cmp.Or(f.clientPair, f.pair), x509.ExtKeyUsageClientAuth)
+}
+
+func (f *Files) verifiesMembers() bool { return f.opts.Prefix != "" && f.authority != nil }
 
 // rebuild makes the server's configuration from the newest contents.
 func (f *Files) rebuild() {
 	c := f.rules.Clone()
 	c.Certificates = []tls.Certificate{*f.pair.value.certificate}
-	if f.authority != nil {
-		c.ClientCAs = f.authority.value.pool
-	}
+	c.ClientCAs = f.trusted.pool
 	if f.revoked != nil {
 		revoked := f.revoked.value
 		c.VerifyConnection = func(state tls.ConnectionState) error { return revoked.refuse(state.PeerCertificates) }
@@ -163,14 +208,21 @@ func (f *Files) rebuild() {
 	f.server = c
 }
 
-// tell logs and exports when the certificates in use expire.
+// tell logs and exports when the certificates in use expire. It also exports whether the CA bundle rejects this member.
 func (f *Files) tell() {
+	if f.verifiesMembers() {
+		rejects := 0.0
+		if f.rejects {
+			rejects = 1
+		}
+		f.opts.Metrics.RejectsOwn.WithLabelValues(f.opts.Info.TrustedCAFile).Set(rejects)
+	}
 	ends := map[[2]string]time.Time{{"cert-file", f.opts.Info.CertFile}: f.pair.value.ends}
 	if f.clientPair != nil {
 		ends[[2]string{"client-cert-file", f.opts.Info.ClientCertFile}] = f.clientPair.value.ends
 	}
 	if f.authority != nil {
-		ends[[2]string{"trusted-ca-file", f.opts.Info.TrustedCAFile}] = f.authority.value.ends
+		ends[[2]string{"trusted-ca-file", f.opts.Info.TrustedCAFile}] = f.trusted.ends
 	}
 	for of, end := range ends {
 		use, file := f.opts.Prefix+of[0], of[1]
@@ -188,8 +240,10 @@ const watchInterval = 5 * time.Second
 
 // Watch reads the files again at every watchInterval until ctx ends. Metrics and connections to other members need
 // this, because no incoming connection reads the files for them. Watch calls onAuthority after each new CA bundle.
+// It waits while the file can't be used or rejects this member, because onAuthority may read the file itself.
 // After an error it repeats the call at every watchInterval. It logs only the first of these errors.
 func (f *Files) Watch(ctx context.Context, onAuthority func() error) {
+	reported := f.unlessReplaced(f.firstBundle)
 	ticker := f.opts.Clock.NewTicker(watchInterval)
 	defer ticker.Stop()
 	failed := false // the last call of onAuthority
@@ -198,16 +252,39 @@ func (f *Files) Watch(ctx context.Context, onAuthority func() error) {
 		case <-ctx.Done():
 			return
 		case <-ticker.Chan():
-			f.newest()
-			if !failed {
-				continue
-			}
-		case <-f.newAuthority:
+		case <-f.changed:
+		}
+		sum, usable := f.bundle()
+		if !usable || sum == reported {
+			continue
 		}
 		err := onAuthority()
-		if err != nil && !failed {
+		if err == nil {
+			reported = f.unlessReplaced(sum)
+		} else if !failed {
 			f.opts.Logger.Warn("cannot use a new CA bundle for all connections yet; trying again", zap.Error(err))
 		}
 		failed = err != nil
 	}
+}
+
+// bundle reads the files again. It returns the sum of the CA file, and whether connections may be made with that file.
+func (f *Files) bundle() (sum digest, usable bool) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.use(f.refresh())
+	if f.authority == nil {
+		return digest{}, false
+	}
+	sum = f.authority.seen
+	return sum, sum == f.authority.loaded && !f.rejects
+}
+
+// unlessReplaced returns sum if the CA file still has it. Otherwise the caller of Watch may have read either content,
+// so the result matches no file.
+func (f *Files) unlessReplaced(sum digest) digest {
+	if current, _ := f.bundle(); current != sum {
+		return digest{}
+	}
+	return sum
 }

@@ -24,7 +24,8 @@ type authority struct {
 // pair is a certificate with its key.
 type pair struct {
 	certificate *tls.Certificate
-	ends        time.Time // when the first certificate of the chain expires
+	chain       []*x509.Certificate // begins with the key's certificate
+	ends        time.Time           // when the first certificate of the chain expires
 }
 
 // revocations are the serial numbers of a revocation list.
@@ -41,6 +42,7 @@ func parsePair(contents [][]byte) (pair, error) {
 		if err != nil {
 			return pair{}, err
 		}
+		p.chain = append(p.chain, c)
 		p.ends = earlier(p.ends, c.NotAfter)
 	}
 	return p, nil
@@ -54,6 +56,18 @@ func parseAuthority(contents [][]byte) (authority, error) {
 		a.ends = earlier(a.ends, c.NotAfter)
 	}
 	return a, err
+}
+
+// verify checks the chain of p as the other side of a handshake does.
+func (a authority) verify(p pair, usage x509.ExtKeyUsage, now time.Time) error {
+	intermediates := x509.NewCertPool()
+	for _, c := range p.chain[1:] {
+		intermediates.AddCert(c)
+	}
+	_, err := p.chain[0].Verify(x509.VerifyOptions{
+		Roots: a.pool, Intermediates: intermediates, KeyUsages: []x509.ExtKeyUsage{usage}, CurrentTime: now,
+	})
+	return err
 }
 
 // parseMembersAuthority refuses a bundle with a key too, because rafthttp takes every block for a certificate.

@@ -19,6 +19,7 @@ type source[T any] struct {
 
 	value    T // parsed from the contents whose sum is loaded
 	loaded   digest
+	seen     digest // sum of the contents at the last refresh; zero if they could not be read
 	rejected digest // sum of contents that can't be used
 	fault    string // the last error that was returned
 }
@@ -29,6 +30,7 @@ type digest [sha256.Size]byte
 // why. The same error is returned only once.
 func (s *source[T]) refresh() (changed bool, err error) {
 	contents, sum, err := readFiles(s.paths)
+	s.seen = sum
 	if err == nil {
 		switch sum {
 		case s.loaded:

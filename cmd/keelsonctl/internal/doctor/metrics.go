@@ -60,7 +60,8 @@ func (c *clusterChecker) scrapeMember(ctx context.Context, p *probedMember, conf
 	return nil, err
 }
 
-// checkMetrics examines what members tell only by their metrics: their snapshots, and how they were started.
+// checkMetrics examines what members tell only by their metrics: their snapshots, their CA bundles, and how
+// they were started.
 func (c *clusterChecker) checkMetrics() {
 	for _, p := range c.Members {
 		if p.unscraped != nil {
@@ -69,6 +70,13 @@ func (c *clusterChecker) checkMetrics() {
 		}
 		if p.metrics.value("keelson_force_new_cluster") == 1 {
 			c.add(forcedFinding(p.Name, "was started with it"))
+		}
+		for file, rejects := range p.metrics.by("keelson_tls_peer_ca_rejects_own_certificate", "file") {
+			if rejects == 1 {
+				c.add(finding{levelWarning, certificate, p.Name, "the peer CA bundle " + file + " rejects the member's own certificate",
+					"Give every member a valid certificate, and a CA bundle with the CAs of all members, before you restart one. " +
+						"Until then, this member keeps its connections and the bundle in use. Its server log has the cause."})
+			}
 		}
 	}
 	c.add(examineSnapshots(c.Members, time.Now())...)
