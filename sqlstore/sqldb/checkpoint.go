@@ -83,11 +83,24 @@ func (db *DB) Persist(ctx context.Context) (applied uint64, err error) {
 	if err := db.Flush(ctx); err != nil {
 		return 0, err
 	}
-	if err := db.awaitCopy(ctx); err != nil {
-		return 0, err
+	for {
+		if err := db.awaitCopy(ctx); err != nil {
+			return 0, err
+		}
+		copyBegan := false
+		err := db.do(ctx, func() error {
+			// A copy may have begun while the request was queued.
+			// A failed checkpoint is repeated all the same, as DB.turn does.
+			if db.checkpoints.retry.err == nil && db.beingCopied() {
+				copyBegan = true
+				return nil
+			}
+			return db.eraseAndCheckpoint()
+		})
+		if err != nil || !copyBegan {
+			return db.Stats().DurableIndex, err
+		}
 	}
-	err = db.do(ctx, db.eraseAndCheckpoint)
-	return db.Stats().DurableIndex, err
 }
 
 // fullModeRetry is the interval at which the writer tries to return to light mode.

@@ -5,6 +5,7 @@ package sqldb
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"os"
 	"path/filepath"
@@ -12,6 +13,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/jonboulle/clockwork"
 	"go.uber.org/zap"
 	"go.uber.org/zap/zaptest/observer"
 )
@@ -228,50 +230,74 @@ func TestPersistWaitsForCopy(t *testing.T) {
 }
 
 // TestCopyDuringCheckpoint copies the files while a checkpoint changes the database file, and rows are written before
-// the copy has reached the -wal file.
+// the copy has reached the -wal file. A second Persist is already queued when the copy begins, and must wait for it.
 func TestCopyDuringCheckpoint(t *testing.T) {
 	for _, mode := range []string{"light", "full"} {
-		t.Run(mode, func(t *testing.T) {
-			o := testOptions(t)
-			var copying, begin atomic.Bool
-			o.BeingCopied = copying.Load
-			var half []byte
-			o.afterStep = func(s step) {
-				if (s == stepSaved || s == stepSealed) && begin.CompareAndSwap(true, false) {
-					data, err := os.ReadFile(o.Path)
-					must(t, err)
-					half = data[:len(data)/2]
-					copying.Store(true)
-				}
-			}
-			db := open(t, o)
-			must(t, db.Write(batchOf(1, 1000)))
-			_, err := db.Persist(t.Context())
-			must(t, err)
-			must(t, db.Write(batchOf(1001, 1000)))
-			if mode == "full" {
-				snapshot, err := db.Copy(t.Context())
-				must(t, err)
-				_, err = db.Persist(t.Context()) // can't empty the -wal file
-				must(t, err)
-				must(t, snapshot.Close())
-			}
-			must(t, db.Write(batchOf(2001, 1000)))
-			must(t, db.Flush(t.Context()))
-			begin.Store(true)
-			_, err = db.Persist(t.Context())
-			must(t, err)
-			must(t, db.Write(batchOf(3001, 10)))
-			must(t, db.Flush(t.Context()))
-			files := contentsOf(t, o.Path)
-			copy(files[""], half)
-			copying.Store(false)
-			o = testOptions(t)
-			putFiles(t, o.Path, files)
-			if got := verify(t, open(t, o), none); got != 3010 {
-				t.Errorf("applied index %d", got)
-			}
-		})
+		t.Run(mode, func(t *testing.T) { copyDuringCheckpoint(t, mode) })
+	}
+}
+
+func copyDuringCheckpoint(t *testing.T, mode string) {
+	o := rareCheckpoints(t)
+	clock := clockwork.NewFakeClock() // in full mode, a checkpoint is due each second
+	o.Clock = clock
+	var copying, pause, paused atomic.Bool
+	o.BeingCopied = copying.Load
+	resumed, resume := context.WithCancel(t.Context())
+	defer resume()
+	o.afterStep = func(s step) {
+		if (s == stepSaved || s == stepSealed) && pause.Load() {
+			paused.Store(true)
+			<-resumed.Done()
+		}
+	}
+	db := open(t, o)
+	persisted := make(chan error, 2)
+	persist := func() {
+		_, err := db.Persist(t.Context())
+		persisted <- err
+	}
+	must(t, db.Write(batchOf(1, 1000)))
+	must(t, db.Sync(t.Context()))
+	must(t, db.Write(batchOf(1001, 1000)))
+	if mode == "full" {
+		snapshot, err := db.Copy(t.Context())
+		must(t, err)
+		must(t, db.Sync(t.Context())) // can't empty the -wal file
+		must(t, snapshot.Close())
+	}
+	must(t, db.Write(batchOf(2001, 1000)))
+
+	pause.Store(true)
+	go persist()
+	eventually(t, "the checkpoint begins", paused.Load)
+	go persist()
+	eventually(t, "the second checkpoint is queued", func() bool {
+		db.mu.Lock()
+		defer db.mu.Unlock()
+		return len(db.requests) > 0
+	})
+	copying.Store(true)
+	early, err := os.ReadFile(o.Path)
+	must(t, err)
+	resume()
+	must(t, <-persisted)
+	must(t, db.do(t.Context(), func() error { return nil })) // the writer has seen the second request
+	must(t, db.Write(batchOf(3001, 10)))
+	must(t, db.Flush(t.Context()))
+	files := contentsOf(t, o.Path)
+	copy(files[""], early[:len(early)/2])
+
+	copying.Store(false)
+	eventually(t, "the second Persist returns", func() bool {
+		clock.Advance(putOff)
+		return len(persisted) > 0
+	})
+	must(t, <-persisted)
+	o = testOptions(t)
+	putFiles(t, o.Path, files)
+	if got := verify(t, open(t, o), none); got != 3010 {
+		t.Errorf("applied index %d", got)
 	}
 }
 
