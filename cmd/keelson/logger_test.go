@@ -17,6 +17,19 @@ import (
 	"go.uber.org/zap"
 )
 
+// readLog returns a log file with all lines. A call of the logger may return while its line is still queued.
+func readLog(t *testing.T, logger *zap.Logger, path string) string {
+	t.Helper()
+	if err := logger.Sync(); err != nil {
+		t.Fatal(err)
+	}
+	text, err := os.ReadFile(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return string(text)
+}
+
 // TestLogLinesAreBounded logs a long text in every type of field that can hold a client's text.
 func TestLogLinesAreBounded(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "keelson.log")
@@ -38,11 +51,8 @@ func TestLogLinesAreBounded(t *testing.T) {
 	}
 	logger.Warn(long)
 	logger.Info("as it is", zap.Strings("a", []string{"b", "c"}), zap.Int("d", 5), zap.Error(nil))
-	text, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
-	lines := strings.Split(strings.TrimSpace(string(text)), "\n")
+	text := readLog(t, logger, path)
+	lines := strings.Split(strings.TrimSpace(text), "\n")
 	for _, line := range lines {
 		if len(line) > maxLogText+500 || !json.Valid([]byte(line)) {
 			t.Errorf("a line of %d bytes: %.100s", len(line), line)
@@ -68,11 +78,8 @@ func TestRepeatedLines(t *testing.T) {
 		logger.Warn("refused", zap.Int("client", i))
 	}
 	logger.Warn("another message")
-	text, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if n := strings.Count(string(text), "refused"); n != 100 || !strings.Contains(string(text), "another message") {
+	text := readLog(t, logger, path)
+	if n := strings.Count(text, "refused"); n != 100 || !strings.Contains(text, "another message") {
 		t.Errorf("%d of 1000 lines, want 100 and another message", n)
 	}
 }
@@ -97,9 +104,9 @@ func TestLogRotation(t *testing.T) {
 	for i := range lines {
 		logger.Error(fmt.Sprint("line ", i), zap.String("padding", padding))
 		logger.Info("not at this level")
-	}
-	if err := logger.Sync(); err != nil { // on a busy machine, lines wait in memory
-		t.Fatal(err)
+		if err := logger.Sync(); err != nil { // the queue may have no room for all lines
+			t.Fatal(err)
+		}
 	}
 	files, err := filepath.Glob(filepath.Join(dir, "keelson*.log"))
 	if err != nil || len(files) != 2 {
