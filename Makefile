@@ -205,8 +205,8 @@ test-guards: ## Compare the Go API with the releases, lint the new files, and ru
 	$(TEST) $(LONG) ./test/guards
 
 .PHONY: record
-record: ## Build the releases, and write their Go API and their data to test/guards/testdata.
-	$(TEST) $(LONG) ./test/guards -run '^(TestAPIOfListedRelease|TestRecording)$$' -record
+record: ## Build the releases, and write their Go API and their data to test/guards/testdata. RECORD=COMMIT records the data of one.
+	$(TEST) $(LONG) ./test/guards -run '^(TestAPIOfListedRelease|TestRecording)$$/$(RECORD)' -record
 
 .PHONY: test-unit
 test-unit: ## Vet everything and test the packages under the race detector.

@@ -4,10 +4,17 @@
 package guards
 
 import (
+	"database/sql"
+	"errors"
 	"fmt"
+	"os/exec"
+	"path/filepath"
 	"strings"
 	"testing"
 
+	"github.com/jonboulle/clockwork"
+
+	"keelson.io/keelson/sqlstore/sqldb"
 	"keelson.io/keelson/test/harness"
 )
 
@@ -34,5 +41,36 @@ func TestChecksumsAcrossReleases(t *testing.T) {
 			t.Errorf("start %d, of %s: checksums were added: %v", i, next, added)
 		}
 		same(t, fmt.Sprint("the content in ", next), content(t, s), want)
+	}
+}
+
+// checkRowChecksums wants a recorded store to have all checksums. To show that the checkout reads them, it changes
+// nothing but one checksum in a copy.
+func checkRowChecksums(t *testing.T, store string) {
+	copyStore := func(t *testing.T) string { return filepath.Join(copyOf(t, filepath.Dir(store)), filepath.Base(store)) }
+	t.Run("checksums", func(t *testing.T) {
+		db := must(sqldb.Open(t.Context(), sqldb.Options{Path: copyStore(t), Clock: clockwork.NewRealClock()}))(t)
+		if !db.HasChecksums() {
+			t.Error("the store has rows without a checksum")
+		}
+		check(t, db.Close(t.Context()))
+	})
+	for name, change := range map[string]struct{ set, where string }{
+		"whole":  {"checksum = ~checksum", "base IS NULL"},
+		"shared": {"value = unhex(hex(substr(value, 1, length(value) - 4)) || '00000000')", "base IS NOT NULL"},
+	} {
+		t.Run("checksum of a "+name+" value", func(t *testing.T) {
+			copied := copyStore(t)
+			db := must(sql.Open("sqlite", copied))(t)
+			update := fmt.Sprintf("UPDATE stored SET %s WHERE seq = (SELECT max(seq) FROM stored WHERE %s) RETURNING seq", change.set, change.where)
+			var seq int64
+			err := db.QueryRowContext(t.Context(), update).Scan(&seq)
+			check(t, errors.Join(err, db.Close()))
+
+			out, err := exec.CommandContext(t.Context(), harness.Build(t, harness.Keelsonctl), "snapshot", "verify", copied).CombinedOutput()
+			if err == nil || !strings.Contains(string(out), "is damaged") {
+				t.Errorf("the wrong checksum of row %d is not noticed: %v\n%s", seq, err, out)
+			}
+		})
 	}
 }

@@ -72,6 +72,8 @@ type answers struct {
 	History map[int64]string
 	// Succession is nil before the fourth release.
 	Succession *succession
+	// Service is the result of serviceOf for some data directories, from the fifth release on.
+	Service map[string]service
 }
 
 // keepHistory is a flag with which a recorded history does not expire.
@@ -139,6 +141,9 @@ func recordRelease(t *testing.T, release harness.Kind) string {
 	check(t, os.CopyFS(in(stoppedDir), os.DirFS(s.DataDir())))
 	if release >= harness.FourthKeelson {
 		a.Succession = recordSuccession(t, dir, s, &a)
+	}
+	if release >= harness.FifthKeelson {
+		a.Service = recordService(t, release, dir)
 	}
 	harness.WriteFile(t, in(answersFile), must(json.MarshalIndent(a, "", " "))(t))
 	return dir

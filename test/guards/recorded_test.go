@@ -35,7 +35,11 @@ func checkRecording(t *testing.T, release harness.Kind, dir string) {
 	store := filepath.Join(in(stoppedDir), "member", "snap", "keelson.db")
 
 	if release >= harness.FourthKeelson {
-		checkSuccession(t, dir, &want)
+		checkSuccession(t, release, dir, &want)
+	}
+	if release >= harness.FifthKeelson {
+		checkService(t, dir, &want)
+		checkRowChecksums(t, store)
 	}
 	t.Run("copy", func(t *testing.T) { checkCopy(t, release, store, want.Data) })
 	snapshots := map[string]string{"store": store, "download": in(downloadFile)}

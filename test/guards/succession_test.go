@@ -138,16 +138,9 @@ func recordSuccession(t *testing.T, dir string, first *harness.Server, a *answer
 }
 
 // checkSuccession changes none of the recording's files.
-func checkSuccession(t *testing.T, dir string, a *answers) {
+func checkSuccession(t *testing.T, release harness.Kind, dir string, a *answers) {
 	in := func(name string) string { return filepath.Join(dir, name) }
 	want := a.Succession
-	// member returns a server for copies of a data directory and of the location.
-	member := func(t *testing.T, dataDir string) (s *harness.Server, location string) {
-		location = copyOf(t, in(timelinesDir))
-		return harness.New(t, harness.Keelson, harness.Options{
-			Name: dataDir, DataDir: copyOf(t, in(dataDir)), Args: backupFlags(t, location, in(keyFile)),
-		}), location
-	}
 	i := slices.IndexFunc(want.Periods, func(p period) bool { return p.Cause == "restored" && p.Parent != "" })
 	if i < 0 {
 		t.Fatalf("the recording has no restored timeline: %+v", want.Periods)
@@ -162,7 +155,7 @@ func checkSuccession(t *testing.T, dir string, a *answers) {
 		}
 	})
 	t.Run("restored member goes on", func(t *testing.T) {
-		s, location := member(t, restoredDir)
+		s, location := recordedMember(t, harness.Keelson, dir, restoredDir, timelinesDir)
 		s.Restart()
 		same(t, "the data", data(t, s), want.Data)
 		if got := passedRehearsal(t, s); got != want.Rehearsed {
@@ -174,18 +167,36 @@ func checkSuccession(t *testing.T, dir string, a *answers) {
 		}
 	})
 	t.Run("replaced member waits", func(t *testing.T) {
-		s, _ := member(t, stoppedDir)
-		s.Run()
-		await(t, "the reason to wait", func() bool { return strings.Contains(page(t, s.URL()+"/start"), "has taken the place") })
+		s, _ := recordedMember(t, harness.Keelson, dir, stoppedDir, timelinesDir)
+		runReplaced(t, s)
 	})
+	if release > harness.FourthKeelson {
+		return // its store says that it kept running: see checkService
+	}
 	t.Run("member that kept running starts", func(t *testing.T) {
-		s, _ := member(t, stoppedDir)
+		s, _ := recordedMember(t, harness.Keelson, dir, stoppedDir, timelinesDir)
 		harness.WriteFile(t, servedPath(s.DataDir()), must(os.ReadFile(in(servedFile)))(t))
 		s.Restart()
 		if got := servesSince(t, s); !got.Equal(want.Since) {
 			t.Errorf("the member serves since %s, want %s", got, want.Since)
 		}
 	})
+}
+
+// recordedMember returns a server for copies of a data directory and of a backup location of a recording.
+func recordedMember(t *testing.T, kind harness.Kind, recording, dataDir, backups string) (s *harness.Server, location string) {
+	t.Helper()
+	in := func(name string) string { return filepath.Join(recording, name) }
+	location = copyOf(t, in(backups))
+	s = harness.New(t, kind, harness.Options{Name: dataDir, DataDir: copyOf(t, in(dataDir)), Args: backupFlags(t, location, in(keyFile))})
+	return s, location
+}
+
+// runReplaced runs a member until it says that it waits for a successor.
+func runReplaced(t *testing.T, s *harness.Server) {
+	t.Helper()
+	s.Run()
+	await(t, "the reason to wait", func() bool { return strings.Contains(page(t, s.URL()+"/start"), "has taken the place") })
 }
 
 // copyOf returns a new directory with the files of another.

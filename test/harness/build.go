@@ -51,6 +51,8 @@ const (
 	ThirdKeelsonctl     Binary = "keelsonctl-" + ThirdRelease
 	FourthKeelsonServer Binary = "keelson-" + FourthRelease
 	FourthKeelsonctl    Binary = "keelsonctl-" + FourthRelease
+	FifthKeelsonServer  Binary = "keelson-" + FifthRelease
+	FifthKeelsonctl     Binary = "keelsonctl-" + FifthRelease
 )
 
 // source is a package, and the folder of the module that knows its version: empty for the repository's own. release
@@ -81,6 +83,8 @@ var sources = map[Binary]source{
 	ThirdKeelsonctl:     {release: ThirdRelease, path: "./cmd/keelsonctl"},
 	FourthKeelsonServer: {release: FourthRelease, path: "./cmd/keelson"},
 	FourthKeelsonctl:    {release: FourthRelease, path: "./cmd/keelsonctl"},
+	FifthKeelsonServer:  {release: FifthRelease, path: "./cmd/keelson"},
+	FifthKeelsonctl:     {release: FifthRelease, path: "./cmd/keelsonctl"},
 }
 
 // quick are the programs of the quick tests. Each of the others takes up to minutes to compile.

@@ -19,6 +19,7 @@ const (
 	SecondRelease = "71c6e10"
 	ThirdRelease  = "65869388"
 	FourthRelease = "c9d76d80"
+	FifthRelease  = "efdc541c"
 )
 
 // Other names for the second release.

@@ -33,6 +33,7 @@ const (
 	SecondKeelson // SecondRelease
 	ThirdKeelson  // ThirdRelease
 	FourthKeelson // FourthRelease
+	FifthKeelson  // FifthRelease
 )
 
 // String returns the name that logs and subtests use.
@@ -42,7 +43,7 @@ func (k Kind) binary() Binary {
 	return [...]Binary{
 		Keelson: KeelsonServer, Etcd: EtcdServer, Etcd36: Etcd36Server, Etcd35: Etcd35Server, Etcd34: Etcd34Server,
 		FirstKeelson: FirstKeelsonServer, SecondKeelson: SecondKeelsonServer, ThirdKeelson: ThirdKeelsonServer,
-		FourthKeelson: FourthKeelsonServer,
+		FourthKeelson: FourthKeelsonServer, FifthKeelson: FifthKeelsonServer,
 	}[k]
 }
 

@@ -76,7 +76,7 @@ func SharedRows(t testing.TB, dataDir string) (count int) {
 // It does nothing for an etcd or the first two releases, which have no bases.
 func (s *Server) AwaitSharing(t testing.TB) {
 	t.Helper()
-	if s.kind != Keelson && s.kind != ThirdKeelson {
+	if s.kind != Keelson && s.kind < ThirdKeelson {
 		return
 	}
 	for deadline := time.Now().Add(30 * time.Second); SharedRows(t, s.DataDir()) == 0; <-time.After(20 * time.Millisecond) {
