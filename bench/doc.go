@@ -65,7 +65,14 @@
 // With -sick 60s, it prints instead how many requests fail while one of three members is sick for that time. etcd's
 // client has all three endpoints, and begins 20 requests a second with a timeout of 5 s: in turn a put of 2 kB, and a
 // get of the Secret in which a bit may flip. A wrong value is a failure. Each round makes a leader sick, and in another
-// cluster a follower; the figures are sums over all of them. That needs root, ip, nft and strace.
+// cluster a follower; the figures are sums over all of them. That needs root, ip, nft and Linux 5.19.
+//
+// With -sick 20s -seeds 100, it looks for faults under which a peer does worse than the first one. Each seed draws a
+// schedule of one or two faults within that time (sickschedule.go), and a cluster of each peer gets it at once. Four
+// kinds of clients write, read, keep a lease and watch (sickclient.go). In the end all members are killed and started,
+// and each must have every acknowledged write once. A wrong answer is a finding at once. So is a figure of one client
+// that is clearly worse in three runs of three (sickseeds.go). A finding is an error, unless the manual lists its kind
+// (sickknown.go). To look into one, run its -seed with -seeds 1 and -logs DIR.
 //
 // With -soak 1h, it runs mixed requests for that time instead, with compactions as kube-apiserver makes them, and
 // prints speed, CPU, memory and disk of each server as a time line in CSV. With -plot FILE, it draws such a file.

@@ -12,6 +12,7 @@ import (
 	"os"
 	"os/signal"
 	"regexp"
+	"runtime"
 	"strings"
 	"syscall"
 	"time"
@@ -34,6 +35,10 @@ type config struct {
 	restPeriod  time.Duration
 	wear        time.Duration
 	sick        time.Duration
+	seed        int // the first schedule of faults
+	seeds       int
+	atOnce      int
+	logs        string // directory for the logs of the seeds
 	soak        time.Duration
 	plot        string // file with the CSV of a soak
 	dir         string // below which everything is kept while the program runs
@@ -82,6 +87,10 @@ func parse(args []string, out io.Writer) (config, error) {
 		"instead of the rows, print what a small cluster in steady state writes to its device in this time, such as 300s; needs root")
 	flags.DurationVar(&cfg.sick, "sick", 0,
 		"instead of the rows, print the requests that fail while one of three members is sick for this time, such as 60s; needs root")
+	flags.IntVar(&cfg.seeds, "seeds", 0, "with -sick, draw this many schedules of faults, and print where a peer does worse than the first")
+	flags.IntVar(&cfg.seed, "seed", 1, "the first of those seeds")
+	flags.IntVar(&cfg.atOnce, "at-once", 3*runtime.NumCPU()/2, "seeds that run at the same time; each takes about 1 GB of memory")
+	flags.StringVar(&cfg.logs, "logs", "", "directory in which to keep the members' logs of each seed")
 	flags.DurationVar(&cfg.soak, "soak", 0,
 		"instead of the table, print a time line in CSV: each server under 60 % of the load that it can take, for this time")
 	flags.StringVar(&cfg.plot, "plot", "", "instead of measuring, print a picture, in SVG, of the CSV of a soak in this file")
@@ -110,6 +119,10 @@ func parse(args []string, out io.Writer) (config, error) {
 		return config{}, errors.New("-real-pods and -watched-pods must be positive, and -huge-pods must not be negative")
 	case cfg.restPods < 1 || cfg.restPeriod <= 0 || cfg.wear < 0:
 		return config{}, errors.New("-rest-pods and -rest-period must be positive, and -wear must not be negative")
+	case cfg.seeds < 0 || cfg.atOnce < 1:
+		return config{}, errors.New("-at-once must be positive, and -seeds must not be negative")
+	case cfg.seeds > 0 && cfg.sick < time.Second:
+		return config{}, errors.New("-seeds needs -sick with a second or more, such as -sick 20s")
 	case cfg.nodes < leaseCallers:
 		return config{}, fmt.Errorf("-nodes must be at least %d", leaseCallers)
 	}

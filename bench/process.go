@@ -27,6 +27,11 @@ type process struct {
 
 // startProcess starts a program and returns; exited is closed when it has.
 func startProcess(log, binary string, args ...string) (*process, error) {
+	return startPrepared(func() error { return nil }, log, binary, args...)
+}
+
+// startPrepared is startProcess on a thread of its own, which prepare may change first.
+func startPrepared(prepare func() error, log, binary string, args ...string) (*process, error) {
 	p := &process{cmd: exec.Command(binary, args...), exited: make(chan struct{}), log: log}
 	output, err := os.Create(log)
 	if err != nil {
@@ -40,8 +45,10 @@ func startProcess(log, binary string, args ...string) (*process, error) {
 	go func() {
 		// Pdeathsig comes when the thread that started the process ends, so that thread has to stay.
 		runtime.LockOSThread()
-		defer runtime.UnlockOSThread()
-		err := p.cmd.Start()
+		err := prepare()
+		if err == nil {
+			err = p.cmd.Start()
+		}
 		started <- err
 		if err == nil {
 			p.waitErr = p.cmd.Wait()
@@ -51,12 +58,20 @@ func startProcess(log, binary string, args ...string) (*process, error) {
 	return p, <-started
 }
 
-// stop stops the process, gracefully if it can.
-func (p *process) stop() error {
+// runs says that the process has not exited.
+func (p *process) runs() bool {
 	select {
 	case <-p.exited:
-		return fmt.Errorf("exited by itself: %w", p.waitErr)
+		return false
 	default:
+		return true
+	}
+}
+
+// stop stops the process, gracefully if it can.
+func (p *process) stop() error {
+	if !p.runs() {
+		return fmt.Errorf("exited by itself: %w", p.waitErr)
 	}
 	if err := p.cmd.Process.Signal(syscall.SIGTERM); err != nil {
 		return err

@@ -33,14 +33,18 @@ type fault struct {
 }
 
 var faults = []fault{
-	{"hung disk", (*sickCluster).hangSyncs},
-	{"partition", func(c *sickCluster) error { return c.drop(0, toFirstMember, fromFirstMember) }},
-	{"one-way partition", func(c *sickCluster) error { return c.drop(0, fromFirstMember) }},
-	{"large packets are lost", func(c *sickCluster) error { return c.drop(1200, toFirstMember, fromFirstMember) }},
-	{"flipped bit", (*sickCluster).flipBit},
+	{"hung disk", atFirstMember(symptoms{syncDelay: hung})},
+	{"partition", atFirstMember(symptoms{loses: packetLoss{to: allPackets, from: allPackets}})},
+	{"one-way partition", atFirstMember(symptoms{loses: packetLoss{from: allPackets}})},
+	{"large packets are lost", atFirstMember(symptoms{loses: packetLoss{to: largePackets, from: largePackets}})},
+	{"flipped bit", func(c *sickCluster) error { return c.members[0].flipBit() }},
 }
 
-// failures counts the requests of one line of the table.
+func atFirstMember(s symptoms) func(*sickCluster) error {
+	return func(c *sickCluster) error { return c.set([sickMembers]symptoms{s}) }
+}
+
+// failures counts requests.
 type failures struct {
 	mu          sync.Mutex
 	all, failed int
@@ -60,6 +64,9 @@ func (f *failures) add(began time.Duration, ok bool) {
 // sick prints the failed requests for each fault. The clusters of one round run at once: they are nearly idle.
 func sick(ctx context.Context, cfg config, peers []*peer, dir string, out io.Writer) error {
 	peers = slices.DeleteFunc(peers, func(p *peer) bool { return !p.can(clustering) })
+	if cfg.seeds > 0 {
+		return compareSeeds(ctx, cfg, peers, dir, out)
+	}
 	var b strings.Builder
 	fmt.Fprintf(&b, "%s\n\n| sickness | peer | failed requests | the last began after |\n| --- | --- | --- | --- |\n", machine())
 	for _, f := range faults {
@@ -68,11 +75,8 @@ func sick(ctx context.Context, cfg config, peers []*peer, dir string, out io.Wri
 		for range cfg.rounds {
 			err := forEach(ctx, clusters, clusters, func(ctx context.Context, _, i int) (err error) {
 				c := &sickCluster{peer: peers[i/2]}
-				if c.dir, err = os.MkdirTemp(dir, ""); err != nil {
-					return err
-				}
-				defer func() { err = errors.Join(err, c.close()) }()
-				if err := c.start(ctx, i%2 == 0); err != nil {
+				defer func() { err = errors.Join(err, c.close(), os.RemoveAll(c.dir)) }()
+				if err := c.start(ctx, dir, i%2); err != nil {
 					return fmt.Errorf("%s: %w", c.peer.name, err)
 				}
 				return c.measure(ctx, f, cfg.sick, &counts[i/2])
@@ -104,14 +108,7 @@ func (c *sickCluster) measure(ctx context.Context, f fault, period time.Duration
 		}
 		requests.Go(func() { count.add(due, c.request(ctx, n)) })
 	}
-	for _, p := range c.processes[1:] { // the first one was restarted
-		select {
-		case <-p.exited:
-			return p.logTail() // such as a strace that may not attach
-		default:
-		}
-	}
-	return nil
+	return c.exited()
 }
 
 // request says whether request n gets the right answer.

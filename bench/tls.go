@@ -24,8 +24,8 @@ type identity struct {
 	client                    *tls.Config
 }
 
-// newIdentity makes an identity for loopback, with its files in dir.
-func newIdentity(dir string) (*identity, error) {
+// newIdentity makes an identity for loopback and further addresses, with its files in dir.
+func newIdentity(dir string, addresses ...net.IP) (*identity, error) {
 	ca, err := issue("bench CA", &x509.Certificate{IsCA: true, BasicConstraintsValid: true, KeyUsage: x509.KeyUsageCertSign}, nil)
 	if err != nil {
 		return nil, err
@@ -33,7 +33,7 @@ func newIdentity(dir string) (*identity, error) {
 	own, err := issue("bench", &x509.Certificate{
 		KeyUsage:    x509.KeyUsageDigitalSignature,
 		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth},
-		IPAddresses: []net.IP{net.IPv4(127, 0, 0, 1)},
+		IPAddresses: append(addresses, net.IPv4(127, 0, 0, 1)),
 	}, ca)
 	if err != nil {
 		return nil, err

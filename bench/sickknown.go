@@ -1,0 +1,69 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package main
+
+import (
+	"slices"
+	"time"
+)
+
+// knownAs returns the row of "Where etcd does better" in docs/reference/membership.md that explains a finding, or "".
+func (r seedResult) knownAs(f finding) string {
+	fails := f.measure == failedRequests
+	switch {
+	case r.schedule.ever(cutsOffPeer):
+		return "CA bundle"
+	case fails && r.schedule.ever(reserveActs):
+		return "disk reserve"
+	case fails && r.runs[0][0].clients[f.client].kind == neverRepeats && r.excess(f) <= clientTimeout.Seconds()*clientRate:
+		return "no repeat" // the requests that would have waited until the repair
+	}
+	return ""
+}
+
+// excess returns by how much a peer is worse in each run, at least.
+func (r seedResult) excess(f finding) float64 {
+	all := r.figures(f, f.peer)
+	for run, reference := range r.figures(f, 0) {
+		all[run] -= reference
+	}
+	return slices.Min(all)
+}
+
+// ever says whether something holds of a member and another one at any time.
+func (s schedule) ever(holds func(member, other symptoms) bool) bool {
+	for t := time.Duration(0); t < s.period; t += scheduleStep {
+		all := s.at(t)
+		for i, member := range all {
+			if holds(member, all[(i+1)%sickMembers]) || holds(member, all[(i+2)%sickMembers]) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// reserveActs says that a member lacks space, and can't know of a quorum of others with room.
+func reserveActs(member, other symptoms) bool {
+	lossy := member.loses != packetLoss{} || other.loses != packetLoss{}
+	silent := other.down || other.paused || lossy || member.files.newCertificate || other.files.newCertificate
+	unfit := silent || other.fill != roomy
+	return member.fill != roomy && unfit
+}
+
+// cutsOffPeer says that a member has a new CA bundle that accepts its own certificate, and that it and another member
+// don't accept each other.
+func cutsOffPeer(member, other symptoms) bool {
+	fits := member.files.withNewCA && member.files.accept(member.files)
+	agree := member.files.accept(other.files) && other.files.accept(member.files)
+	return fits && !agree
+}
+
+// accept says whether the CA bundle of these files accepts the certificate of others.
+func (f peerFiles) accept(others peerFiles) bool {
+	if others.newCertificate {
+		return f.withNewCA
+	}
+	return !f.withoutOldCA
+}
