@@ -127,7 +127,7 @@ func (a *assembly) newCluster() *clusterService {
 
 func (a *assembly) newMaintenance() *maintenanceService {
 	return &maintenanceService{
-		opts: a.opts, log: a.Log, store: a.Store, self: a.self, elections: a.elections, reader: a.reader,
+		opts: a.opts, log: a.Log, store: a.Store, self: a.self, reader: a.reader,
 		proposer: a.proposer, versions: a.versions, disk: a.disk, quota: a.quota, verdict: &a.verdict, stop: a.stop,
 		snapshots: make(chan struct{}, a.opts.SnapshotStreams),
 	}

@@ -116,11 +116,12 @@ var grpcErrors = []struct{ err, grpc error }{
 // grpcError maps an error to the one for the client. An error that is not in the table gets the code Unknown and keeps
 // its text. nil, gRPC statuses and errors of contexts are returned as they are, because gRPC knows their codes.
 func grpcError(err error) error {
-	if err == nil || errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded) {
-		return err
-	}
+	// An applied write may fail with this and a context's error together. The code of that would have it repeated.
 	if errors.Is(err, sqldb.ErrCorrupt) {
 		return status.Error(codes.DataLoss, "keelson: the store of this member is corrupt: "+err.Error())
+	}
+	if err == nil || errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded) {
+		return err
 	}
 	for _, row := range grpcErrors {
 		if errors.Is(err, row.err) {

@@ -11,6 +11,7 @@ import (
 
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 
+	"keelson.io/keelson/raftlog"
 	"keelson.io/keelson/sqlstore"
 	"keelson.io/keelson/sqlstore/replica"
 )
@@ -26,19 +27,13 @@ type elections struct {
 
 	// elected is when this member last heard of a new leader, nil before.
 	elected atomic.Pointer[time.Time]
-	// lost is when this member last lost its leader, nil while it has one.
-	lost atomic.Pointer[time.Time]
 }
 
 // watch notes when leaders are elected, until the server stops.
 func (e *elections) watch() {
 	for last := uint64(0); ; {
 		changed, leader := e.log.LeaderChanged(), e.log.Leader()
-		switch {
-		case leader == 0 && last != 0:
-			e.lost.Store(new(e.opts.Clock.Now()))
-		case leader != 0 && leader != last:
-			e.lost.Store(nil)
+		if leader != 0 && leader != last {
 			e.elected.Store(new(e.opts.Clock.Now()))
 		}
 		last = leader
@@ -52,14 +47,17 @@ func (e *elections) watch() {
 
 // proposalError returns the error for a client whose proposal failed with err. start is when the proposal was made.
 // Timeouts are told apart by their cause, as in etcd.
+//
+// etcd's client repeats even a write after DeadlineExceeded or Canceled, unless its own context has ended. So only the
+// log's word that it has proposed nothing gives the first, and only the end of the call gives the second.
 func (e *elections) proposalError(err error, start time.Time) error {
 	switch {
 	case errors.Is(err, context.Canceled):
 		return errCanceled
 	case !errors.Is(err, context.DeadlineExceeded):
 		return err
-	case e.leaderless(start):
-		return err // as in etcd, where raft did not accept the proposal
+	case errors.Is(err, raftlog.ErrNotProposed) && e.log.Leader() == 0:
+		return context.DeadlineExceeded // as in etcd, where raft did not accept the proposal
 	case e.lostLeader(start):
 		return errTimeoutLeaderFailed
 	case e.lostConnection(start):
@@ -76,12 +74,6 @@ func (e *elections) lostLeader(start time.Time) bool {
 		return false
 	}
 	return start.After(elected.Add(-2*e.opts.ElectionTimeout)) && start.Before(*elected)
-}
-
-// leaderless reports whether there has been no leader since start.
-func (e *elections) leaderless(start time.Time) bool {
-	lost := e.lost.Load()
-	return lost != nil && lost.Before(start)
 }
 
 // lostConnection reports whether this member lost its connection after start: a follower that to the leader, a leader

@@ -23,18 +23,17 @@ import (
 
 // maintenanceService is etcd's Maintenance service.
 type maintenanceService struct {
-	opts      *Options
-	log       Log
-	store     *sqlstore.Store
-	self      identity
-	elections *elections
-	reader    *reader
-	proposer  *proposer
-	versions  versions
-	disk      disk
-	verdict   *verdicts
-	quota     *quota.Quota
-	stop      context.Context // ends when the server stops
+	opts     *Options
+	log      Log
+	store    *sqlstore.Store
+	self     identity
+	reader   *reader
+	proposer *proposer
+	versions versions
+	disk     disk
+	verdict  *verdicts
+	quota    *quota.Quota
+	stop     context.Context // ends when the server stops
 	// snapshots holds a token for each snapshot that is being made or sent.
 	snapshots chan struct{}
 	pb.UnsafeMaintenanceServer
@@ -79,8 +78,8 @@ func (s *maintenanceService) Status(context.Context, *pb.StatusRequest) (*pb.Sta
 // Alarm lists, raises or disarms alarms.
 func (s *maintenanceService) Alarm(ctx context.Context, r *pb.AlarmRequest) (*pb.AlarmResponse, error) {
 	if r.Action == pb.AlarmRequest_GET {
-		start := s.opts.Clock.Now()
-		if err := s.reader.linearize(ctx); errors.Is(err, errTimeout) && s.elections.leaderless(start) {
+		leaderless := s.log.Leader() == 0
+		if err := s.reader.linearize(ctx); errors.Is(err, errTimeout) && leaderless && s.log.Leader() == 0 {
 			return nil, context.DeadlineExceeded // etcd proposes this request, and its proposal times out
 		} else if err != nil {
 			return nil, grpcError(err)

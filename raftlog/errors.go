@@ -4,6 +4,7 @@
 package raftlog
 
 import (
+	"context"
 	"errors"
 	"fmt"
 )
@@ -16,6 +17,9 @@ var (
 	// ErrCannotSave is returned while the log cannot be saved, mostly because its disk is full. The request was not
 	// proposed.
 	ErrCannotSave = errors.New("raftlog: no space on the log's disk")
+	// ErrNotProposed is the context.DeadlineExceeded of a proposal that still waited to be given to raft. It was not
+	// applied and never will be.
+	ErrNotProposed = fmt.Errorf("raftlog: not proposed: %w", context.DeadlineExceeded)
 	// ErrResultUnknown is returned when this member skipped the proposal's entry by restoring a snapshot from the
 	// leader. The proposal may have been applied.
 	ErrResultUnknown = errors.New("raftlog: the proposal's result is not known")

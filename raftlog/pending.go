@@ -6,6 +6,7 @@ package raftlog
 import (
 	"cmp"
 	"context"
+	"errors"
 	"slices"
 	"sync"
 
@@ -24,6 +25,14 @@ type waiter struct {
 	term uint64
 	only uint64 // the proposal's
 	more bool   // the proposal's
+}
+
+// endedBy returns the error of a proposal that was given up for a cause. The waiter must not be registered any more.
+func (w *waiter) endedBy(cause error) error {
+	if w.term == 0 && errors.Is(cause, context.DeadlineExceeded) {
+		return ErrNotProposed
+	}
+	return cause
 }
 
 var waiters = sync.Pool{New: func() any { return &waiter{c: make(chan Outcome, 1)} }}
@@ -268,7 +277,7 @@ func (p *proposals) tick() {
 	}
 	p.mu.Unlock()
 	for _, w := range late {
-		w.c <- Outcome{Err: context.DeadlineExceeded}
+		w.c <- Outcome{Err: w.endedBy(context.DeadlineExceeded)}
 	}
 }
 

@@ -19,9 +19,9 @@ import (
 // Without a leader Propose waits until there is a leader. If a leader is lost before the entry is committed, the log
 // proposes data again to the next leader (see expire).
 //
-// After ErrTooManyRequests, ErrCannotSave and ErrDuplicateID nothing was proposed. After ErrResultUnknown, ctx's errors
-// and context.DeadlineExceeded (see Options.ProposalTimeout) the proposal may still be applied. ErrStopped leaves both
-// possible.
+// After ErrTooManyRequests, ErrCannotSave, ErrDuplicateID and ErrNotProposed nothing was proposed. After
+// ErrResultUnknown, ctx's other errors and any other context.DeadlineExceeded (see Options.ProposalTimeout) the
+// proposal may still be applied. ErrStopped leaves both possible.
 func (l *Log) Propose(ctx context.Context, id uint64, data []byte) (any, error) {
 	entry, err := proposalEntry(id, data)
 	if err != nil {
@@ -97,7 +97,7 @@ func (l *Log) await(ctx context.Context, p proposal) Outcome {
 	case o = <-p.w.c:
 	case <-ctx.Done():
 		if l.props.cancel(p.id) {
-			o.Err = ctx.Err()
+			o.Err = p.w.endedBy(ctx.Err())
 		} else {
 			o = <-p.w.c // the outcome is on its way
 		}
