@@ -6,6 +6,7 @@ package sqlstore
 import (
 	"errors"
 	"fmt"
+	"syscall"
 
 	"go.uber.org/zap"
 
@@ -23,16 +24,19 @@ func (s *Store) Corruption() error {
 	return nil
 }
 
-// noteCorruption records corruption, whoever has found it.
+// noteCorruption records corruption, whoever has found it. A read error of the disk counts while it lasts, but OnDamage
+// is not told of it: the file may be sound.
 func (s *Store) noteCorruption(err error) {
 	if s.corruption.Swap(&err) == nil {
 		s.logError(`see "The store is corrupt" in docs/troubleshooting.md: corruption was found in this member's store`, err, corruptKey(err))
 		s.scrubs.request() // the disk may only have failed for a moment
 	}
-	if s.opts.DB.OnDamage != nil {
+	if s.opts.DB.OnDamage != nil && !isReadError(err) {
 		s.opts.DB.OnDamage(err)
 	}
 }
+
+func isReadError(err error) bool { return errors.Is(err, syscall.EIO) }
 
 // corruptKey names the key of a corrupt row in the server log, if an error has one.
 func corruptKey(err error) zap.Field {

@@ -7,6 +7,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"sync/atomic"
 	"time"
 
@@ -25,6 +26,10 @@ const (
 	hurriedPause = 5 * time.Millisecond
 	// scrubTries is the number of scrubs that must fail in a row. A disk may fail to read a page once.
 	scrubTries = 2
+	// After a read error of the disk, a quick scrub runs every rereadPause. If maxRereads of them fail in a row, the
+	// pages are taken as lost.
+	rereadPause = 10 * time.Second
+	maxRereads  = 60
 )
 
 // scrubs is the state of the goroutine that scrubs.
@@ -33,6 +38,7 @@ type scrubs struct {
 	wake      chan struct{}             // capacity 1
 	hurry     atomic.Bool               // see Suspect
 	suspected atomic.Pointer[time.Time] // the last call of it that has counted
+	rereads   int                       // scrubs in a row that have met a read error
 }
 
 // request has a scrub begin before its time.
@@ -74,9 +80,12 @@ func (s *Store) scrubRegularly(ctx context.Context) {
 			return
 		}
 		start := clock.Now()
-		if s.scrub() {
+		switch sound := s.scrub(); {
+		case sound:
 			wait = every - clock.Since(start)
-		} else {
+		case isReadError(s.Corruption()) && s.scrubs.rereads < maxRereads:
+			wait = min(soon, rereadPause)
+		default:
 			wait = soon
 		}
 	}
@@ -94,15 +103,21 @@ func (s *Store) scrub() bool {
 			break
 		}
 	}
+	s.scrubs.rereads++
+	if !isReadError(err) {
+		s.scrubs.rereads = 0
+	} else if s.scrubs.rereads >= maxRereads {
+		err = fmt.Errorf("%w: the disk keeps failing to read it: %s", sqldb.ErrCorrupt, err.Error())
+	}
 	switch {
 	case db.ctx.Err() != nil, errors.Is(err, sqldb.ErrClosed): // a restore may have replaced it
 		return false
-	case errors.Is(err, sqldb.ErrCorrupt):
+	case errors.Is(err, sqldb.ErrCorrupt) && !isReadError(err):
 		s.logError("replace this member, or restore a backup if there is no other: the scrub has found damage in the store",
 			err, corruptKey(err))
 		s.noteCorruption(err)
 	case err != nil:
-		s.logError("check the disk: the scrub can't read the store", err)
+		s.logError("check the disk: the scrub can't read the store", s.noted(err))
 		return false
 	default:
 		s.corruption.CompareAndSwap(known, nil) // what a read has found meanwhile may be newer
@@ -114,7 +129,7 @@ func (s *Store) scrub() bool {
 
 // restInScrub waits between two slices of a scrub. Errors: ctx's.
 func (s *Store) restInScrub(ctx context.Context) error {
-	if s.scrubs.hurry.Load() {
+	if s.scrubs.hurry.Load() || isReadError(s.Corruption()) {
 		return s.sleep(ctx, hurriedPause)
 	}
 	return s.sleep(ctx, scrubPause)

@@ -11,6 +11,7 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"syscall"
 
 	"github.com/jonboulle/clockwork"
 	"go.etcd.io/etcd/client/pkg/v3/types"
@@ -23,9 +24,12 @@ import (
 )
 
 // IsDamage says whether an error of a member means that its files are corrupt or incomplete, so that other files would
-// repair it. A full disk, a lock, missing permissions, and files of another cluster or a newer release are no
-// corruption. Nor are two histories that differ: a person must choose one.
+// repair it. A full disk, a read error, a lock, missing permissions, and files of another cluster or a newer release
+// are no corruption. Nor are two histories that differ: a person must choose one.
 func IsDamage(err error) bool {
+	if errors.Is(err, syscall.EIO) {
+		return false
+	}
 	kinds := []error{sqldb.ErrCorrupt, sqldb.ErrForeignWrite, backend.ErrDamaged, errAbandoned, errNoLog}
 	return slices.ContainsFunc(kinds, func(kind error) bool { return errors.Is(err, kind) }) || sqldb.IsDamage(err) ||
 		errors.As(err, new(*disk.CorruptError)) || errors.As(err, new(*disk.GapError)) ||

@@ -100,7 +100,7 @@ func (n *node) finishStart(ctx context.Context, m *start.Member, id start.Identi
 	m.AwaitVote(ctx, n.server, id)
 	n.notifySystemd(ctx, started)
 	m.CheckAddress(ctx, n.server, id)
-	if damage := m.AwaitLeave(ctx, n.server, n.damage); damage != nil {
+	if damage := m.AwaitLeave(ctx, n.server, n.damage, n.store.Corruption); damage != nil {
 		n.leaving <- damage
 	}
 }

@@ -53,26 +53,31 @@ func (m *Member) Heals(err error) bool {
 }
 
 // AwaitLeave waits for corruption with which the node could go on. It returns that as soon as the cluster can do
-// without this member. It returns nil when ctx ends, and at once without --auto-join.
-func (m *Member) AwaitLeave(ctx context.Context, server *etcdapi.Server, found <-chan error) (damage error) {
+// without this member, unless known has returned nil by then. It returns nil when ctx ends, and at once without
+// --auto-join.
+func (m *Member) AwaitLeave(ctx context.Context, server *etcdapi.Server, found <-chan error, known func() error) (damage error) {
 	if !m.AutoJoin {
 		return nil
 	}
-	select {
-	case damage = <-found:
-	case <-ctx.Done():
-		return nil
-	}
-	m.locked(func() { m.damage = damage.Error() })
-	m.metrics.Waiting.Set(1)
 	for {
-		step := server.AskToLeave(ctx)
-		if step.Do == autojoin.Done {
-			return damage
-		}
-		m.reportRunning("the store is damaged; waiting to stop and join anew", step.Why)
-		if m.sleep(ctx, askAgain) != nil {
+		select {
+		case damage = <-found:
+		case <-ctx.Done():
 			return nil
 		}
+		m.locked(func() { m.damage = damage.Error() })
+		m.metrics.Waiting.Set(1)
+		for known() != nil {
+			step := server.AskToLeave(ctx)
+			if step.Do == autojoin.Done {
+				return damage
+			}
+			m.reportRunning("the store is damaged; waiting to stop and join anew", step.Why)
+			if m.sleep(ctx, askAgain) != nil {
+				return nil
+			}
+		}
+		m.locked(func() { m.damage = "" })
+		m.metrics.Waiting.Set(0)
 	}
 }

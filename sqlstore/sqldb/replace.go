@@ -123,7 +123,7 @@ func quickCheck(ctx context.Context, c *sqlite.Conn) error { return checkPages(c
 func checkPages(ctx context.Context, c *sqlite.Conn, argument string) error {
 	return c.EachUntil(ctx, "PRAGMA quick_check("+argument+")", func(r *sqlite.Row) error {
 		if says := r.Text(0); says != "ok" {
-			return fmt.Errorf("%w: %s", ErrCorrupt, says)
+			return errors.Join(fmt.Errorf("%w: %s", ErrCorrupt, says), c.ReadError())
 		}
 		return nil
 	})

@@ -6,6 +6,7 @@ package sqldb
 import (
 	"context"
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"hash/crc32"
 	"slices"
@@ -264,7 +265,7 @@ func checkContent(ctx context.Context, c *sqlite.Conn, o Options) error {
 	}
 	err := c.EachUntil(ctx, "PRAGMA integrity_check(1)", func(r *sqlite.Row) error {
 		if says := r.Text(0); says != "ok" {
-			return fmt.Errorf("%w: %s", ErrCorrupt, says)
+			return errors.Join(fmt.Errorf("%w: %s", ErrCorrupt, says), c.ReadError())
 		}
 		return nil
 	})

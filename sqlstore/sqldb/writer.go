@@ -6,6 +6,7 @@ package sqldb
 import (
 	"errors"
 	"fmt"
+	"syscall"
 	"time"
 
 	"go.uber.org/zap"
@@ -199,7 +200,8 @@ func (db *DB) attempt(r *retry, run func() error) error {
 	} else {
 		now := db.opts.Clock.Now()
 		r.failed(err, now)
-		if isSyncFailure(err) || errors.Is(err, ErrForeignWrite) || IsDamage(err) && r.hopeless(now) ||
+		corrupt := IsDamage(err) && !errors.Is(err, syscall.EIO) && r.hopeless(now)
+		if isSyncFailure(err) || errors.Is(err, ErrForeignWrite) || corrupt ||
 			r == &db.rowRetry && !mayPass(err) {
 			db.mu.Lock()
 			db.fatal = err

@@ -20,10 +20,14 @@ func init() { sqlite3.PatchIssue199() } // on arm64, the translated code assumes
 type Error struct {
 	code int32
 	text string
+	read error // see Conn.ReadError
 }
 
 // Error implements error.
 func (e *Error) Error() string { return fmt.Sprintf("%s (%d)", e.text, e.code) }
+
+// Unwrap returns syscall.EIO if SQLite reports corruption because the disk has failed to read a page.
+func (e *Error) Unwrap() error { return e.read }
 
 // Code returns SQLite's extended result code.
 func (e *Error) Code() int { return int(e.code) }
@@ -100,6 +104,9 @@ func (c *Conn) failed(code int32) error {
 	text := libc.GoString(sqlite3.Xsqlite3_errstr(c.tls, code))
 	if c.db != 0 && sqlite3.Xsqlite3_extended_errcode(c.tls, c.db) == code {
 		text = libc.GoString(sqlite3.Xsqlite3_errmsg(c.tls, c.db)) // says more
+	}
+	if read := c.ReadError(); read != nil && code&0xff == sqlite3.SQLITE_CORRUPT {
+		return &Error{code: code, text: text + ": " + read.Error(), read: read}
 	}
 	return &Error{code: code, text: text}
 }
