@@ -24,6 +24,8 @@ type StoreStats struct {
 	WALBytes int64
 	// WALReaders is the number of other processes whose reads keep this log from being truncated.
 	WALReaders int64
+	// CheckpointsHeld says that a reader of the data directory holds checkpoints back.
+	CheckpointsHeld bool
 	// BacklogBytes and BacklogRows count what is applied in memory and not written to SQLite yet.
 	BacklogBytes, BacklogRows int64
 	// BacklogLimitBytes is the size of the backlog at which writes wait.
@@ -123,6 +125,10 @@ var storeFigures = []figure[StoreStats]{
 	{
 		"keelson_store_damaged", "1 if the last scrub has found damage in the database, 0 otherwise.", prometheus.GaugeValue,
 		func(s StoreStats) float64 { return truth(s.Damaged) },
+	},
+	{
+		"keelson_store_checkpoints_held", "1 while another process that reads the data directory holds checkpoints back, 0 otherwise.",
+		prometheus.GaugeValue, func(s StoreStats) float64 { return truth(s.CheckpointsHeld) },
 	},
 	storeGauge("keelson_watch_backlog_bytes", "Bytes of events that wait to be sent.",
 		func(s StoreStats) int64 { return s.WatchBacklogBytes }),

@@ -29,10 +29,24 @@ func (n *node) closingSegment(path string) {
 }
 
 // beingCopied says whether the store and the log must leave their files as they are, because another process may be
-// copying them. Any reader looks like a copy, so it must not cost the member what its writes need. It ends when the log
-// has as many bytes since its last snapshot as a start may read into memory, and well before a disk is down to its
-// reserve: the -wal file and the log go on growing for a moment, and a new segment takes 64 MB at once.
+// copying them. It logs each change.
 func (n *node) beingCopied() bool {
+	copied := n.waitsForCopy()
+	switch {
+	case n.copied.Swap(copied) == copied:
+	case copied:
+		n.logger.Warn("if no backup is being made, find the process with fuser or lsof: " +
+			"another process reads the data directory and holds checkpoints back, so the files grow")
+	default:
+		n.logger.Info("checkpoints no longer wait for a reader of the data directory")
+	}
+	return copied
+}
+
+// waitsForCopy decides that. Any reader looks like a copy, so it must not cost the member what its writes need. It ends
+// when the log has as many bytes since its last snapshot as a start may read into memory, and well before a disk is
+// down to its reserve: the -wal file and the log go on growing for a moment, and a new segment takes 64 MB at once.
+func (n *node) waitsForCopy() bool {
 	w := n.copies.Load()
 	if w == nil || !w.Active() || n.log.ReplayBytes() >= n.backlog {
 		return false

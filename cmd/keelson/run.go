@@ -144,6 +144,7 @@ type node struct {
 	ledger   *quota.Ledger
 	users    *authority.Authority
 	copies   atomic.Pointer[copywatch.Watch] // nil before the node serves
+	copied   atomic.Bool                     // the last result of beingCopied
 	backlog  uint64                          // bytes of the log at which a copy no longer puts off snapshots
 	reserve  uint64                          // free bytes of the disk that a copy must leave
 	store    *sqlstore.Store
@@ -202,7 +203,11 @@ func open(ctx context.Context, c *config, member *start.Member, id start.Identit
 		return n, err
 	}
 	storeOpts := storeOptions(c, clock, logger)
-	storeOpts.Metrics = metrics.NewStore(reg, seen.storeStats)
+	storeOpts.Metrics = metrics.NewStore(reg, func() metrics.StoreStats {
+		stats := seen.storeStats()
+		stats.CheckpointsHeld = n.beingCopied()
+		return stats
+	})
 	resources := registry.NewAccountant(registry.DefaultMaxResources)
 	reg.MustRegister(resources)
 	n.ledger = quota.NewLedger(c.Limits)
