@@ -92,6 +92,9 @@ func assemble(opts Options, parts Parts) (*assembly, error) {
 // leads reports whether this member is the leader.
 func (a *assembly) leads() bool { return a.Log.Leader() == a.self.memberID }
 
+// hasOthers reports whether the cluster has other members.
+func (a *assembly) hasOthers() bool { return len(a.Store.Members()) > 1 }
+
 func (a *assembly) newKV() *kvService {
 	return &kvService{
 		opts: a.opts, store: a.Store, self: a.self, auth: a.Authority, metrics: a.metrics, spans: a.spans,
@@ -150,7 +153,7 @@ func (a *assembly) newGate() *gate {
 		calls:   runningCalls{limit: a.opts.MaxRunningCalls, refused: refusals{opts: a.opts, count: a.metrics.RefusedCalls}},
 		streams: make(map[*openStream]struct{}),
 		rejoins: autojoin.IsAutomatic(a.self.memberID),
-		verdict: &a.verdict, sentAway: a.metrics.health.SentAway, hasOthers: func() bool { return len(a.Store.Members()) > 1 },
+		verdict: &a.verdict, sentAway: a.metrics.health.SentAway, hasOthers: a.hasOthers, revision: a.Store.Revision,
 	}
 }
 

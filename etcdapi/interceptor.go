@@ -26,7 +26,7 @@ import (
 
 // gate has the interceptors that every request passes. They count requests and client versions. They refuse requests
 // that need a leader while there is none, requests that a learner does not serve, and callers without permission for
-// the method. They send the clients of a sick member away: see sendaway.go.
+// the method. They send the clients of a sick member away: see sendaway.go and openstream.go.
 type gate struct {
 	opts          *Options
 	log           Log
@@ -35,6 +35,7 @@ type gate struct {
 	stop          context.Context // ends when the server stops
 	isLearner     func() bool     // whether this member has no vote
 	hasOthers     func() bool     // whether the cluster has other members
+	revision      func() int64    // of the store
 	rejoins       bool            // as a learner, it gets its vote by itself
 	verdict       *verdicts
 	sentAway      prometheus.Counter
@@ -123,15 +124,15 @@ func (g *gate) serveStream(srv any, stream grpc.ServerStream, info *grpc.StreamS
 	if err != nil {
 		return err
 	}
-	if err := g.screen(stream.Context(), info.FullMethod, nil); err != nil {
-		return err
-	}
 	if err := g.permit(stream.Context(), info.FullMethod, nil); err != nil {
 		return err
 	}
 	ctx, cancel := context.WithCancelCause(stream.Context())
 	defer cancel(nil)
-	open := &openStream{contextStream{ServerStream: stream, ctx: ctx}, needsOf(info.FullMethod, nil), needsLeader, cancel}
+	open := &openStream{
+		contextStream: contextStream{ServerStream: stream, ctx: ctx}, cancel: cancel,
+		gate: g, method: info.FullMethod, needsLeader: needsLeader, opened: g.opts.Clock.Now(),
+	}
 	g.mu.Lock()
 	g.streams[open] = struct{}{}
 	g.mu.Unlock()
@@ -145,7 +146,7 @@ func (g *gate) serveStream(srv any, stream grpc.ServerStream, info *grpc.StreamS
 	case errors.Is(cause, rpctypes.ErrGRPCNoLeader):
 		return cause
 	case errors.Is(cause, errSentAway):
-		return g.sendAway(ctx)
+		return g.sendAway(ctx) // without a pause, because ctx has ended
 	}
 	return g.afterFailure(stream.Context(), info.FullMethod, nil, err)
 }
@@ -158,14 +159,6 @@ type contextStream struct {
 
 // Context implements grpc.ServerStream.
 func (s *contextStream) Context() context.Context { return s.ctx }
-
-// openStream is a stream that endStreams can end.
-type openStream struct {
-	contextStream
-	needs
-	needsLeader bool
-	cancel      context.CancelCauseFunc
-}
 
 // admit counts the client's version and reports whether the request needs a leader, both by its metadata. Errors:
 // ErrGRPCNoLeader, ErrGRPCInvalidClientAPIVersion.

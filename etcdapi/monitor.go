@@ -126,7 +126,8 @@ func (m *monitor) measure(tick time.Duration) {
 	}
 	f.MissesVoter = slices.ContainsFunc(m.log.Progress(), func(p raftlog.Progress) bool { return !p.RecentActive && !p.Learner })
 	f.Corrupt = m.store.Corruption() != nil
-	f.DiskFull = m.disk.fault() != nil || sqldb.IsDiskFull(m.store.Stats().DB.Err)
+	f.Unwritable = status.NoSpace || sqldb.IsDiskFull(m.store.Stats().DB.Err)
+	f.DiskFull = f.Unwritable || m.disk.fault() != nil
 
 	voters := slices.DeleteFunc(m.store.Members(), func(other sqlstore.Member) bool {
 		return other.IsLearner || other.ID == m.self.memberID
@@ -140,13 +141,13 @@ func (m *monitor) measure(tick time.Duration) {
 // measureRead makes a linearizable read in each election timeout. A member whose clients only watch would otherwise not
 // notice that it gets no entries.
 func (m *monitor) measureRead() {
-	if _, ended := m.read.take(); ended {
-		m.facts.Read = m.now - m.read.began
+	_, ended := m.read.take()
+	if !m.facts.Refused {
+		m.facts.AwaitsRead = true
+	} else if ended {
+		m.facts.AwaitsRead = m.now-m.read.began >= m.facts.Request
 	}
 	m.read.start(m.now, m.opts.ElectionTimeout, func() error { return m.log.ReadIndex(m.stop) })
-	if m.read.result != nil {
-		m.facts.Read = max(m.facts.Read, m.now-m.read.began)
-	}
 }
 
 // measureOthers asks the other voters, as long as this member is in doubt.
@@ -161,7 +162,7 @@ func (m *monitor) measureOthers(voters []sqlstore.Member, tick time.Duration) {
 		f.SmallPackets = 0
 	}
 	if !f.InDoubt() || len(voters) == 0 {
-		f.Others = health.Others{}
+		f.Others = health.Others{Asked: len(voters) == 0}
 		return
 	}
 	m.survey.start(m.now, m.opts.ElectionTimeout/2, func() survey { return m.ask(voters) })
@@ -182,6 +183,7 @@ func (m *monitor) ask(voters []sqlstore.Member) survey {
 	defer cancel()
 	s := survey{Others: health.Others{Voters: len(voters), Asked: true}}
 	answered := map[uint64]bool{}
+	roomy := map[uint64]bool{}
 	reached := map[uint64]bool{}
 	var mu sync.Mutex
 	var all sync.WaitGroup
@@ -193,6 +195,9 @@ func (m *monitor) ask(voters []sqlstore.Member) survey {
 				defer mu.Unlock()
 				if answers {
 					answered[other.ID] = true
+				}
+				if report.Room {
+					roomy[other.ID] = true
 				}
 				if report.Well && !s.Quick {
 					s.Report = report
@@ -210,6 +215,7 @@ func (m *monitor) ask(voters []sqlstore.Member) survey {
 	}
 	all.Wait()
 	s.Answered = len(answered)
+	s.Roomy = len(roomy)
 	s.Reached = len(reached)
 	return s
 }
@@ -222,7 +228,7 @@ func (m *monitor) leaveLeadership(v health.Verdict) {
 	if err, _ := m.handover.take(); err != nil {
 		m.opts.Logger.Warn("cannot hand leadership over", zap.Error(err))
 	}
-	if !v.Withholds || m.log.Leader() != m.self.memberID {
+	if !v.HandsOver || m.log.Leader() != m.self.memberID {
 		return
 	}
 	to := m.transferee

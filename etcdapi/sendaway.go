@@ -8,6 +8,7 @@ import (
 	"errors"
 	"path"
 	"sync/atomic"
+	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
@@ -66,15 +67,28 @@ func (v *verdicts) accepting() context.Context {
 	return context.Background()
 }
 
-// needs says which parts of a member must be sound for a request.
+// await gives the monitor the time to ask the other members. It returns the first verdict that is wanted, or the last.
+func (v *verdicts) await(ctx context.Context, opts *Options, wanted func(health.Verdict) bool) health.Verdict {
+	end := opts.Clock.Now().Add(2 * opts.askTimeout())
+	for !wanted(v.get()) && opts.Clock.Now().Before(end) {
+		if !sleep(ctx, opts.Clock, opts.refusalPause()) {
+			break
+		}
+	}
+	return v.get()
+}
+
+// needs says what a request needs of a member.
 type needs struct {
 	log, keys bool
+	// leader says that the request is passed on to the leader, for which no disk is needed.
+	leader bool
 	// repeatable says that the request writes nothing.
 	repeatable bool
 }
 
-// needsOf returns the needs of a call. req is nil for a stream. Status, hashes and snapshots are about this very
-// member, and are never sent away.
+// needsOf returns the needs of a call. req is nil for a stream, see openStream.leaves. Status, hashes and snapshots are
+// about this very member, and are never sent away.
 func needsOf(method string, req any) needs {
 	switch r := req.(type) {
 	case *codec.Range:
@@ -82,16 +96,16 @@ func needsOf(method string, req any) needs {
 	case *codec.Txn:
 		reads := readOnly(&r.Msg)
 		return needs{log: !reads || !serializable(&r.Msg), keys: true, repeatable: reads}
+	case *pb.LeaseTimeToLiveRequest:
+		return needs{log: r.Keys, keys: true, leader: true}
 	case *pb.MemberListRequest:
 		return needs{log: r.Linearizable}
 	case *pb.AlarmRequest:
 		return needs{log: true}
 	}
 	switch method {
-	case pb.KV_RangeStream_FullMethodName: // it may be serializable; otherwise its read ends at once
+	case pb.KV_RangeStream_FullMethodName, pb.Watch_Watch_FullMethodName, pb.Lease_LeaseKeepAlive_FullMethodName:
 		return needs{keys: true, repeatable: true}
-	case pb.Watch_Watch_FullMethodName, pb.Lease_LeaseKeepAlive_FullMethodName:
-		return needs{log: true, keys: true, repeatable: true}
 	}
 	switch path.Dir(method) {
 	case "/etcdserverpb.KV", "/etcdserverpb.Lease", "/v3lockpb.Lock", "/v3electionpb.Election":
@@ -102,19 +116,17 @@ func needsOf(method string, req any) needs {
 	return needs{}
 }
 
-// unmet says whether a verdict denies a part that the request needs.
-func (n needs) unmet(v health.Verdict) bool {
-	logDenied := n.log && v.Refuses
-	keysDenied := n.keys && v.Withholds
-	return logDenied || keysDenied
-}
-
-// screen returns errSentAway for a call that is to go to another member.
+// screen returns errSentAway for a request that is to go to another member.
 func (g *gate) screen(ctx context.Context, method string, req any) error {
-	if v := g.verdict.get(); !v.SendsAway() || !needsOf(method, req).unmet(v) {
+	if !g.verdict.get().Refuses {
 		return nil
 	}
-	return g.sendAway(ctx)
+	n := needsOf(method, req)
+	lacksLeader := n.leader && g.log.Leader() == 0
+	if n.log || lacksLeader {
+		return g.sendAway(ctx)
+	}
+	return nil
 }
 
 // refuseAsLearner returns the error for a call that a learner does not serve. A member that heals is a learner for some
@@ -126,16 +138,14 @@ func (g *gate) refuseAsLearner(ctx context.Context, method string, req any) erro
 	return rpctypes.ErrGRPCNotSupportedForLearner
 }
 
-// pause waits for one part in clientAttempts of a request's time. It returns false if ctx ends first.
-func (g *gate) pause(ctx context.Context) bool {
-	return sleep(ctx, g.opts.Clock, g.opts.requestTimeout()/clientAttempts)
-}
+// refusalPause is how long a refusal takes. A client without other endpoints thus goes on as long as its request would
+// have waited here.
+func (o *Options) refusalPause() time.Duration { return o.requestTimeout() / clientAttempts }
 
-// sendAway returns errSentAway after a pause. A client without other endpoints thus goes on as long as its request
-// would have waited here.
+// sendAway returns errSentAway after a pause.
 func (g *gate) sendAway(ctx context.Context) error {
 	g.sentAway.Inc()
-	g.pause(ctx)
+	sleep(ctx, g.opts.Clock, g.opts.refusalPause())
 	return errSentAway
 }
 
@@ -153,34 +163,8 @@ func (g *gate) afterFailure(ctx context.Context, method string, req any, err err
 	return err
 }
 
-// withholds is for the call that has found corruption. It gives the monitor the time to ask the other members.
+// withholds is for the call that has found corruption.
 func (g *gate) withholds(ctx context.Context) bool {
-	end := g.opts.Clock.Now().Add(2 * g.opts.askTimeout())
-	for g.hasOthers() && !g.verdict.get().Withholds {
-		if g.opts.Clock.Now().After(end) || !g.pause(ctx) {
-			break
-		}
-	}
-	return g.verdict.get().Withholds
-}
-
-// endStreams ends the streams that can't go on under a verdict.
-func (g *gate) endStreams(v health.Verdict) {
-	if !v.Leaderless && !v.SendsAway() {
-		return
-	}
-	leaderless := v.Leaderless
-	if !leaderless && v.Refuses { // a member that refuses requests does not wait for an election
-		leaderless = g.log.Leader() == 0
-	}
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	for s := range g.streams {
-		switch {
-		case s.needsLeader && leaderless:
-			s.cancel(rpctypes.ErrGRPCNoLeader)
-		case s.unmet(v):
-			s.cancel(errSentAway)
-		}
-	}
+	withholds := func(v health.Verdict) bool { return v.Withholds }
+	return g.hasOthers() && withholds(g.verdict.await(ctx, g.opts, withholds))
 }

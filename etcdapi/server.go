@@ -160,7 +160,7 @@ func (a *assembly) start() (*Server, error) {
 
 // servingStatus is the answer of gRPC's health service. Clients that ask it avoid a member that is not serving.
 func servingStatus(v health.Verdict) healthpb.HealthCheckResponse_ServingStatus {
-	if v.SendsAway() {
+	if v.Refuses {
 		return healthpb.HealthCheckResponse_NOT_SERVING
 	}
 	return healthpb.HealthCheckResponse_SERVING

@@ -10,6 +10,7 @@ import (
 
 	"keelson.io/keelson/etcdapi/authority"
 	"keelson.io/keelson/etcdapi/quota"
+	"keelson.io/keelson/internal/health"
 	"keelson.io/keelson/raftlog"
 	"keelson.io/keelson/sqlstore/space"
 )
@@ -17,8 +18,13 @@ import (
 func (a *assembly) newReserve() *quota.Reserve {
 	return quota.NewReserve(quota.ReserveOptions{
 		Clock: a.opts.Clock, Logger: a.opts.Logger, Metrics: a.metrics.Server,
-		Bytes: a.opts.DiskReserveBytes, MakeRoom: a.makeRoom, Free: a.freeBytes,
+		Bytes: a.opts.DiskReserveBytes, MakeRoom: a.makeRoom, Free: a.freeBytes, OthersHaveRoom: a.othersHaveRoom,
 	})
+}
+
+func (a *assembly) othersHaveRoom(ctx context.Context) bool {
+	asked := func(v health.Verdict) bool { return v.Others.Asked }
+	return a.hasOthers() && a.verdict.await(ctx, a.opts, asked).Others.HaveRoom()
 }
 
 // HistoryReserveBytes is the free space below which the history of objects is deleted, even if there is no reserve for
@@ -69,7 +75,7 @@ type disk struct {
 	reserve *quota.Reserve
 }
 
-// fault returns why this member refuses writes for want of disk space, nil if it accepts them.
+// fault returns how this member is short of disk space, or nil.
 func (d disk) fault() error {
 	switch {
 	case d.log.Status().NoSpace:

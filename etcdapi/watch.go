@@ -91,7 +91,21 @@ func (s *watchService) Watch(stream pb.Watch_WatchServer) error {
 	go func() { cancel(session.receive(ctx)) }()
 
 	cancel(session.send(ctx))
+	// A corrupt member ends the streams that meet the corruption, and all when it replaces itself.
+	if errors.Is(context.Cause(stream.Context()), errSentAway) || s.store.Corruption() != nil {
+		session.sendLastProgress()
+	}
 	return watchStreamError(stream.Context(), context.Cause(ctx))
+}
+
+// sendLastProgress tells the client where each watch goes on. It would otherwise resume a quiet one after its last
+// event, which may be compacted.
+func (w *watchSession) sendLastProgress() {
+	for _, batch := range w.watches.LastProgress() {
+		if w.sendBatch(batch) != nil {
+			return
+		}
+	}
 }
 
 func (w *watchSession) end() {

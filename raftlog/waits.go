@@ -5,9 +5,11 @@ package raftlog
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"go.etcd.io/raft/v3"
+	"go.etcd.io/raft/v3/tracker"
 	"go.uber.org/zap"
 
 	"keelson.io/keelson/internal/health"
@@ -20,9 +22,11 @@ type waits struct {
 
 	applied, committed uint64 // at the last tick
 	led                uint64 // ticks since this member came to lead others, or last tried to hand over
-	unsaved            uint64 // the last entry when the running sync began
-	outrun             bool   // see health.Leader
 	silent             uint64 // ticks that are left of a Resign
+
+	// A leader times how long a quorum without it takes to save an entry, one entry at a time.
+	timed        uint64 // that entry
+	timing, took uint64 // ticks for it so far, and for the one before
 }
 
 // count adds a tick while work waits, and begins again otherwise.
@@ -75,16 +79,25 @@ func (l *Log) timeouts() health.Timeouts {
 // disk, because this member keeps sending heartbeats.
 func (l *Log) handOverIfStalledLocked() {
 	w := &l.waits
-	syncing := min(w.sync, w.led)
-	if syncing <= 1 {
-		w.unsaved = l.lastIndex
-		w.outrun = false
-	} else if syncing <= uint64(l.opts.ElectionTicks) {
-		_, saved := l.bestFollowerLocked(recentlyActive)
-		w.outrun = w.outrun || saved >= w.unsaved
+	saved, answer := l.othersLocked()
+	upToDate := saved >= w.timed
+	switch {
+	case w.led == 0:
+		w.timed = 0
+		w.timing = 0
+	case !upToDate:
+		w.timing++
+	case l.lastIndex > w.timed:
+		w.timed = l.lastIndex
+		w.took = w.timing
+		w.timing = 0
 	}
-	asLeader := health.Waits{Sync: l.duration(syncing), Apply: l.duration(min(w.apply, w.led))}
-	leader := health.Leader{Timeouts: l.timeouts(), Waits: asLeader, Outrun: w.outrun}
+	leader := health.Leader{
+		Timeouts:       l.timeouts(),
+		Waits:          health.Waits{Sync: l.duration(min(w.sync, w.led)), Apply: l.duration(min(w.apply, w.led))},
+		OthersUpToDate: answer && upToDate,
+		OthersSave:     l.duration(max(w.timing, w.took)),
+	}
 	if !leader.HandsOver() {
 		return
 	}
@@ -95,6 +108,27 @@ func (l *Log) handOverIfStalledLocked() {
 		w.led = 0 // the new leader has as long to take over
 		l.rn.TransferLeader(to)
 	}
+}
+
+// othersLocked returns the last entry that a quorum has saved without this member, and whether such a quorum answers.
+func (l *Log) othersLocked() (saved uint64, answer bool) {
+	var matches []uint64
+	active := 0
+	l.rn.WithProgress(func(id uint64, typ raft.ProgressType, pr tracker.Progress) {
+		if typ != raft.ProgressTypePeer || id == l.identity.MemberID {
+			return
+		}
+		matches = append(matches, pr.Match)
+		if pr.RecentActive {
+			active++
+		}
+	})
+	quorum := len(l.conf.GetVoters())/2 + 1
+	if len(matches) < quorum {
+		return 0, false
+	}
+	slices.Sort(matches)
+	return matches[len(matches)-quorum], active >= quorum
 }
 
 // Resign has a leader send no messages until the others have had the time to elect another one. It is for a leader

@@ -13,6 +13,7 @@ import (
 	"go.uber.org/zap/zaptest/observer"
 
 	"keelson.io/keelson/sqlstore/sqldb"
+	"keelson.io/keelson/sqlstore/watch"
 )
 
 // dropSums ends a script of spoil whose changes a start is to accept.
@@ -117,4 +118,24 @@ func TestScrubSettlesDoubts(t *testing.T) {
 	sound := newFixture(t, func(o *Options) { o.SelfCheck = true })
 	sound.store.noteCorruption(sqldb.ErrCorrupt) // as if the disk had failed for a moment
 	until(t, "the scrub clears a sound store", func() bool { return sound.store.Corruption() == nil })
+}
+
+func TestNoProgressPastCorruptEvent(t *testing.T) {
+	for name, request := range map[string]watch.Request{
+		"lagging": {Key: []byte("bad"), StartRevision: 2},
+		"synced":  {Key: []byte("bad"), StartRevision: 4, PrevKV: true},
+	} {
+		f := withCorruptValue(t)
+		stream := f.store.NewWatchStream()
+		_, err := stream.Watch(t.Context(), request)
+		f.must(put("bad", "later"))
+		f.must(put("good", "later"))
+		for err == nil {
+			_, err = stream.Next(t.Context())
+		}
+		if progress := stream.LastProgress(); !errors.Is(err, sqldb.ErrCorrupt) || len(progress) > 0 {
+			t.Errorf("%s: %v after %v", name, progress, err)
+		}
+		stream.Close()
+	}
 }

@@ -58,6 +58,7 @@ func (c *Client) Health(ctx context.Context, url, clusterID string) (report heal
 	if err != nil || got.Header.Get(ClusterIDHeader) != clusterID {
 		return health.Report{}, true
 	}
+	report.Room = report.Room || report.Well // all that an etcd or an older keelson tells of its disk
 	return report, true
 }
 

@@ -118,7 +118,7 @@ func (q *Quota) Check(ctx context.Context, cost int) error {
 	if cost == 0 {
 		return nil
 	}
-	if q.opts.Reserve.Reached() {
+	if q.opts.Reserve.refuses(ctx) {
 		return ErrDiskReserve
 	}
 	if q.opts.Bytes < 0 || q.fits(q.usedBefore(int64(cost)), int64(cost)) || q.fitsAfterFlush(ctx, cost) {

@@ -18,7 +18,7 @@ import (
 // within a second, and the space that the log needs for deletions with it.
 const reserveInterval = 100 * time.Millisecond
 
-// ReserveOptions of a Reserve. All fields but MakeRoom are needed.
+// ReserveOptions of a Reserve. All fields but MakeRoom and OthersHaveRoom are needed.
 type ReserveOptions struct {
 	Clock   clockwork.Clock
 	Logger  *zap.Logger
@@ -29,6 +29,8 @@ type ReserveOptions struct {
 	MakeRoom func()
 	// Free returns the bytes left on the disks that this member writes to.
 	Free func() (uint64, error)
+	// OthersHaveRoom says that a quorum can go on when these disks are full. It may wait for the answer.
+	OthersHaveRoom func(context.Context) bool
 }
 
 // Reserve knows whether the free space of this member's disks is below a limit.
@@ -47,6 +49,15 @@ func NewReserve(opts ReserveOptions) *Reserve {
 
 // Reached reports whether less than the reserve was free at the last check.
 func (r *Reserve) Reached() bool { return r.reached.Load() }
+
+// refuses says whether a write that takes space is to be refused. While the others have room, that would save nothing:
+// this member stores their writes, too.
+func (r *Reserve) refuses(ctx context.Context) bool {
+	if !r.Reached() {
+		return false
+	}
+	return r.opts.OthersHaveRoom == nil || !r.opts.OthersHaveRoom(ctx)
+}
 
 // Run checks the free space every reserveInterval until ctx ends.
 func (r *Reserve) Run(ctx context.Context) {
@@ -83,7 +94,8 @@ func (r *Reserve) look() {
 	fields := []zap.Field{zap.Uint64("free-bytes", free), zap.Uint64("reserve-bytes", reserve)}
 	if reached {
 		r.opts.Metrics.DiskReserveReached.Set(1)
-		r.opts.Logger.Error("free disk space is below the reserve; refusing writes except deletions and compactions", fields...)
+		r.opts.Logger.Error("free disk space is below the reserve; refusing writes except deletions and compactions, "+
+			"unless a quorum of other members has room", fields...)
 		return
 	}
 	r.opts.Metrics.DiskReserveReached.Set(0)

@@ -16,9 +16,15 @@
 //
 // # The verdict never makes things worse
 //
-// A member can't know whether its clients have other endpoints. So it refuses requests only if another member says
-// that it is well, or if it reaches no quorum and could not serve them anyway. It asks the others only while it is
-// InDoubt. Nothing here removes a member or touches its files.
+// Of these rules, an earlier one wins:
+//
+//  1. No wrong byte is served, and no write is lost or applied twice.
+//  2. No client does worse than with etcd. The bench's -seeds looks for exceptions.
+//  3. Clients of all endpoints get away from a sick member.
+//
+// A member can't know whether its clients have other endpoints. So it refuses only what would fail there anyway, and
+// only if another member says that it is well, or if it reaches no quorum. It asks the others only while it is InDoubt.
+// Nothing here removes a member or touches its files.
 //
 // # Imports
 //

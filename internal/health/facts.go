@@ -30,6 +30,8 @@ type Report struct {
 	Well bool `json:"well"`
 	// Quick says that, besides, it has not been Slow of late.
 	Quick bool `json:"quick"`
+	// Room says that its disks have more free space than the reserve.
+	Room bool `json:"room"`
 }
 
 // Others is what a member knows of the other voters.
@@ -41,6 +43,8 @@ type Others struct {
 	Answered int
 	// Reached counts those that exchange large packets with this member.
 	Reached int
+	// Roomy counts those that have Room.
+	Roomy int
 	// Report is the best that one of them has given.
 	Report
 }
@@ -51,8 +55,6 @@ type Facts struct {
 	Waits
 	// Leaderless is the time for which it has had no leader.
 	Leaderless time.Duration
-	// Read is the time that its last linearizable read took, or the age of one that takes longer.
-	Read time.Duration
 	// Calm is the time since it was last Slow.
 	Calm time.Duration
 	// SmallPackets is the time for which Others.OnlySmallPackets has held.
@@ -65,10 +67,14 @@ type Facts struct {
 	Serves bool
 	// Corrupt says that its store knows of corruption.
 	Corrupt bool
-	// DiskFull says that it refuses writes for want of space.
+	// DiskFull says that less than the reserve is free, or that it is Unwritable.
 	DiskFull bool
+	// Unwritable says that a write to its WAL or its store has failed for want of space.
+	Unwritable bool
 	// Refused says that the last Verdict was to refuse requests.
 	Refused bool
+	// AwaitsRead says that no linearizable read has succeeded within a request's time since it began to refuse.
+	AwaitsRead bool
 
 	Others Others
 }
@@ -79,7 +85,7 @@ func (f Facts) Slow() bool { return max(f.Sync, f.Apply) >= f.Election }
 // InDoubt says whether the verdict may depend on what the others say.
 func (f Facts) InDoubt() bool {
 	waitsForOthers := max(f.Replication, f.Leaderless) >= f.Election
-	ownTrouble := f.Corrupt || f.Refused || f.Slow()
+	ownTrouble := f.Corrupt || f.DiskFull || f.Refused || f.Slow()
 	mayLosePackets := f.MissesVoter || f.SmallPackets > 0
 	return ownTrouble || waitsForOthers || mayLosePackets
 }
@@ -88,6 +94,9 @@ func (o Others) quorum() int { return (o.Voters+1)/2 + 1 }
 
 // canElect says that enough of the others run to have a leader without this member.
 func (o Others) canElect() bool { return o.Answered >= o.quorum() }
+
+// HaveRoom says that enough of the others have free disk space to go on without this member.
+func (o Others) HaveRoom() bool { return o.Roomy >= o.quorum() }
 
 // cutOff says that the network keeps the member from a quorum.
 func (o Others) cutOff() bool { return o.Asked && o.Reached+1 < o.quorum() }

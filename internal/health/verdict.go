@@ -3,6 +3,8 @@
 
 package health
 
+import "time"
+
 // Cause is why a member is sick. It is a label of a metric.
 type Cause string
 
@@ -43,13 +45,17 @@ type Verdict struct {
 	Unready bool
 	// Refuses sends away the requests that need the raft log.
 	Refuses bool
-	// Withholds sends away the requests for keys, also serializable ones. A leader hands over, too.
+	// Withholds sends away the reads that meet corruption.
 	Withholds bool
+	// HandsOver has the member transfer leadership, if it leads.
+	HandsOver bool
 	// Leaderless ends the streams that require a leader.
 	Leaderless bool
 	// Resigns has the member fall silent if it leads, so that the others elect a leader. A handover would need
 	// entries to reach them.
 	Resigns bool
+	// Others is what the verdict was told of them.
+	Others Others
 	// Report is for the other members.
 	Report Report
 }
@@ -64,7 +70,7 @@ func Judge(f Facts) Verdict {
 	needsNetwork := stall == NoLeader || stall == Replication
 	isolated := needsNetwork && f.Others.cutOff()
 
-	v := Verdict{Cause: stall, Leaderless: f.Leaderless >= f.Patience()}
+	v := Verdict{Cause: stall, Others: f.Others, Leaderless: f.Leaderless >= f.Patience()}
 	if f.Corrupt && !stalled {
 		v.Cause = Corrupt
 	}
@@ -73,25 +79,39 @@ func Judge(f Facts) Verdict {
 	v.Refuses = isolated || yields
 	v.Withholds = f.Corrupt && f.Others.Well
 	v.Unready = stalled || v.Withholds
+	unfit := f.Corrupt || f.spared()
+	calm := f.Calm >= f.Patience()
+	v.HandsOver = unfit && calm && f.Others.Quick // the election may need its own vote
 	v.Resigns = isolated && max(f.Replication, f.SmallPackets) >= f.Patience() && f.Others.canElect()
 
 	waitsForOthers := f.Leaderless > 0 || f.Replication >= f.Election
 	v.Report.Well = v.Cause == Well && f.Serves && !f.DiskFull && !waitsForOthers
-	v.Report.Quick = v.Report.Well && f.Calm >= f.Patience()
+	v.Report.Quick = v.Report.Well && calm
+	v.Report.Room = !f.DiskFull
 	return v
 }
 
-// stillAway says that the member refuses requests, and that not even a read would work yet. While a network comes back,
+// spared says that the member's disk is full, and that the cluster does not need it.
+func (f Facts) spared() bool { return f.DiskFull && f.Others.HaveRoom() }
+
+// stillAway says that the member refuses requests, and that not even a read has worked yet. While a network comes back,
 // one survey of the others may have only some of their answers.
-func (f Facts) stillAway() bool { return f.Refused && f.Others.Voters > 0 && f.Read >= f.Election }
+func (f Facts) stillAway() bool { return f.Refused && f.Others.Voters > 0 && f.AwaitsRead }
 
 // stall returns why requests would wait in vain, or Well.
 func (f Facts) stall() Cause {
-	// If all members are slow, a request may still succeed until it times out.
+	// If all members are slow, or the quorum needs this one, a request may still succeed until it times out.
 	limit := f.Request
-	ownFault := f.Others.Quick || f.Others.cutOff()
+	othersAreQuick := f.Others.Quick && f.Others.canElect()
+	ownFault := othersAreQuick || f.Others.cutOff()
 	if ownFault || f.stillAway() {
 		limit = min(limit, f.Patience())
+	}
+	syncLimit := limit
+	applyLimit := f.Request         // a busy store may need seconds for one batch
+	if f.Unwritable && f.spared() { // the cause of a wait is known
+		syncLimit = f.Election / 5
+		applyLimit = syncLimit
 	}
 	// A full disk has errors of its own. Unless another member can take over, clients must go on to read and delete.
 	excused := f.DiskFull && !f.Others.Well
@@ -102,9 +122,9 @@ func (f Facts) stall() Cause {
 	dispensable := f.SmallPackets >= f.Patience() && f.Others.canElect()
 	losesPackets := dispensable || stillLosesPackets
 	switch {
-	case !excused && f.Sync >= limit:
+	case !excused && f.Sync >= syncLimit:
 		return Sync
-	case !excused && f.Apply >= f.Request: // a busy store may need seconds for one batch
+	case !excused && f.Apply >= applyLimit:
 		return Apply
 	case f.Leaderless >= f.Patience():
 		return NoLeader
@@ -120,15 +140,23 @@ func (f Facts) stall() Cause {
 type Leader struct {
 	Timeouts
 	Waits
-	// Outrun says that a follower has saved the entries of the waiting sync within an election timeout. If all disks
-	// are slower than that, no election can finish, and a slow leader is better than none.
-	Outrun bool
+	// OthersUpToDate says that a quorum without it answers, and has saved a recent entry. OthersSave is how long that
+	// takes them.
+	OthersUpToDate bool
+	OthersSave     time.Duration
 }
 
 // HandsOver says whether it is to transfer leadership. It does so before it is sick, because that costs clients next to
-// nothing.
+// nothing. But a slow leader is better than none.
 func (l Leader) HandsOver() bool {
-	slowerThanFollower := l.Outrun && l.Sync >= l.Election
-	hangs := max(l.Sync, l.Apply) >= l.Request
-	return slowerThanFollower || hangs
+	storeHangs := l.Apply >= l.Request
+	if l.Sync < l.Election { // its own vote comes in time
+		return storeHangs
+	}
+	if !l.OthersUpToDate {
+		return false
+	}
+	// An election needs two syncs within its timeout: the candidate's, and then a voter's.
+	othersAreQuick := 2*l.OthersSave < l.Election
+	return othersAreQuick || storeHangs || l.Sync >= l.Request
 }

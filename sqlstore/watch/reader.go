@@ -27,7 +27,10 @@ func (st *Stream) Next(ctx context.Context) (Batch, error) {
 		switch {
 		case w != nil:
 			counted = st.reserve()
-			b, ok, err = st.advance(ctx, w, counted)
+			from := w.next.Revision
+			if b, ok, err = st.advance(ctx, w, counted); err != nil {
+				w.owed = from
+			}
 		case it != nil:
 			counted = it.bytes
 			b, ok, err = st.finish(ctx, it)
@@ -145,12 +148,14 @@ func (st *Stream) encode(ctx context.Context, w *watcher, events []*sharedEvent,
 			return b, ok, nil
 		}
 		if err != nil {
+			w.owed = events[0].Version.Revision
 			return Batch{}, false, err
 		}
 		if len(group) == encodedTogether {
 			runtime.Gosched() // requests that wait for this processor come first
 		}
 	}
+	w.returned = events[len(events)-1].Version.Revision
 	st.hub.counts.events.Add(int64(len(events)))
 	return b, true, nil
 }

@@ -176,6 +176,43 @@ func (st *Stream) ProgressAll() bool {
 	return true
 }
 
+// LastProgress is for the reader, after its last Next. It returns a Progress for each watcher that has got further than
+// its start and its last event show. Next has returned every event up to that revision; queued ones come after it.
+func (st *Stream) LastProgress() []Batch {
+	h := st.hub
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	st.mu.Lock()
+	defer st.mu.Unlock()
+	reached := make(map[*watcher]int64, len(st.watchers))
+	for _, w := range st.watchers {
+		switch {
+		case w.owed != 0:
+			reached[w] = w.owed - 1
+		case w.synced:
+			reached[w] = h.rev
+		default:
+			reached[w] = w.next.Revision - 1
+		}
+	}
+	for _, it := range st.queue {
+		switch it.batch.Kind {
+		case Created:
+			reached[it.w] = 0
+		case Events:
+			reached[it.w] = min(reached[it.w], it.events[0].Version.Revision-1)
+		}
+	}
+	var all []Batch
+	for w, rev := range reached {
+		// Older clients resume at the revision of a progress, not after it, and would get its event again.
+		if rev >= w.start && rev > w.returned {
+			all = append(all, Batch{Kind: Progress, WatchID: w.id, Revision: rev})
+		}
+	}
+	return all
+}
+
 // Close ends all watchers and makes Next return ErrClosed.
 func (st *Stream) Close() {
 	h := st.hub

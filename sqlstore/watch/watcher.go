@@ -28,6 +28,10 @@ type watcher struct {
 	credit  int64          // keys that search may visit
 	needed  int64          // credit for another search, after one that took too long
 	pending []*sharedEvent // gathered by Notify
+
+	// These belong to the stream's reader.
+	returned int64 // the revision of the last event that Next has returned
+	owed     int64 // if Next has failed for this watcher: the first revision that it may have left out
 }
 
 // newWatcher checks a request. Errors: ErrEmptyRange.

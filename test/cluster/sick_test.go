@@ -6,6 +6,7 @@ package cluster
 import (
 	"bytes"
 	"context"
+	"errors"
 	"flag"
 	"fmt"
 	"math/rand/v2"
@@ -18,6 +19,7 @@ import (
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"google.golang.org/grpc"
 
@@ -216,7 +218,7 @@ func (c *clusterTest) startLoad(record *record, history *registerHistory) *sickL
 	for _, m := range c.members {
 		// The streams begin at this member, and may then move to any.
 		client := m.Client(c.t)
-		events := client.Watch(l.ctx, "", clientv3.WithPrefix(), clientv3.WithRev(c.start+1))
+		events := l.watchAfter(client, c.start)
 		lease, err := client.Grant(l.ctx, int64(watchLag.Seconds()))
 		if err != nil {
 			c.t.Fatal(err)
@@ -227,7 +229,7 @@ func (c *clusterTest) startLoad(record *record, history *registerHistory) *sickL
 		}
 		<-renewals
 		client.SetEndpoints(c.members.Endpoints()...)
-		l.Go(func() { l.watch(m, events) })
+		l.Go(func() { l.watch(m, client, events) })
 		l.Go(func() { l.keepAlive(m, renewals) })
 	}
 	// A caller that waits in vain begins no request. So new ones come all the time, and each stays for a second.
@@ -253,14 +255,24 @@ func (l *sickLoad) stop() {
 	l.Wait()
 }
 
+// watchAfter watches all keys. Like kube-apiserver, it requires a leader.
+func (l *sickLoad) watchAfter(client *clientv3.Client, revision int64) clientv3.WatchChan {
+	return client.Watch(clientv3.WithRequireLeader(l.ctx), "", clientv3.WithPrefix(), clientv3.WithRev(revision+1))
+}
+
 // watch wants each revision once, and measures how long acknowledged ones are missing.
-func (l *sickLoad) watch(first *harness.Server, events clientv3.WatchChan) {
+func (l *sickLoad) watch(first *harness.Server, client *clientv3.Client, events clientv3.WatchChan) {
 	last := l.start
 	awaited := l.start
 	since := time.Now()
 	for open := true; open; {
 		var response clientv3.WatchResponse
 		response, open = <-events
+		if errors.Is(response.Err(), rpctypes.ErrNoLeader) {
+			pause(100 * time.Millisecond)
+			events = l.watchAfter(client, last)
+			continue
+		}
 		ended := !open || response.Err() != nil
 		if l.ctx.Err() == nil && ended {
 			l.t.Errorf("the watch that began at %s has ended: %v", first.Name(), response.Err())
