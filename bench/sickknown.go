@@ -3,10 +3,7 @@
 
 package main
 
-import (
-	"slices"
-	"time"
-)
+import "slices"
 
 // knownAs returns the row of "Where etcd does better" in docs/reference/membership.md that explains a finding, or "".
 func (r seedResult) knownAs(f finding) string {
@@ -29,19 +26,6 @@ func (r seedResult) excess(f finding) float64 {
 		all[run] -= reference
 	}
 	return slices.Min(all)
-}
-
-// ever says whether something holds of a member and another one at any time.
-func (s schedule) ever(holds func(member, other symptoms) bool) bool {
-	for t := time.Duration(0); t < s.period; t += scheduleStep {
-		all := s.at(t)
-		for i, member := range all {
-			if holds(member, all[(i+1)%sickMembers]) || holds(member, all[(i+2)%sickMembers]) {
-				return true
-			}
-		}
-	}
-	return false
 }
 
 // reserveActs says that a member lacks space, and can't know of a quorum of others with room.

@@ -126,8 +126,10 @@ func (c *sickCluster) work(ctx context.Context, s schedule, clients []*sickClien
 	end := s.repaired() + recoveryTime
 	compacting, cancel := context.WithTimeout(ctx, end)
 	defer cancel()
+	// A compaction breaks the watches of a member that is down. That would count against the cluster that still works.
+	compacts := !s.ever(func(member, _ symptoms) bool { return member.down })
 	for i, client := range clients {
-		if client.kind == oneEndpoint {
+		if compacts && client.kind == oneEndpoint {
 			running.Go(func() { client.compact(compacting) })
 		}
 		const interval = time.Second / clientRate

@@ -131,6 +131,19 @@ func (s schedule) at(t time.Duration) (all [sickMembers]symptoms) {
 	return all
 }
 
+// ever says whether something holds of a member and another one at any time.
+func (s schedule) ever(holds func(member, other symptoms) bool) bool {
+	for t := time.Duration(0); t < s.period; t += scheduleStep {
+		all := s.at(t)
+		for i, member := range all {
+			if holds(member, all[(i+1)%sickMembers]) || holds(member, all[(i+2)%sickMembers]) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
 // repaired returns the end of the last fault.
 func (s schedule) repaired() (end time.Duration) {
 	for _, f := range s.faults {

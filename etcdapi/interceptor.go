@@ -7,6 +7,7 @@ import (
 	"context"
 	"errors"
 	"sync"
+	"time"
 	"unicode/utf8"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -38,6 +39,7 @@ type gate struct {
 	revision      func() int64    // of the store
 	rejoins       bool            // as a learner, it gets its vote by itself
 	verdict       *verdicts
+	accepted      time.Time // of the last verdict that did not refuse; belongs to endStreams
 	sentAway      prometheus.Counter
 	calls         runningCalls
 	unary, stream versionCounter

@@ -76,9 +76,17 @@ func (s *openStream) isNewWork(request any) bool {
 	return create.StartRevision == 0 || create.StartRevision > s.gate.revision()+1
 }
 
-// endStreams ends the streams that can't go on under a verdict. One that has come back stays for an election timeout,
-// before its client is asked again to try another endpoint.
+// stays returns how long a stream that leaves may stay, before its client is asked again to try another endpoint. A
+// client that has one is gone after a few times. The others are asked more and more rarely.
+func (s *openStream) stays() time.Duration {
+	return max(s.gate.opts.ElectionTimeout, s.opened.Sub(s.gate.accepted)/2)
+}
+
+// endStreams ends the streams that can't go on under a verdict. One goroutine calls it, with each verdict.
 func (g *gate) endStreams(v health.Verdict) {
+	if !v.Refuses {
+		g.accepted = g.opts.Clock.Now()
+	}
 	if !v.Leaderless && !v.Refuses {
 		return
 	}
@@ -88,7 +96,7 @@ func (g *gate) endStreams(v health.Verdict) {
 		switch {
 		case s.needsLeader && v.Leaderless:
 			s.cancel(rpctypes.ErrGRPCNoLeader)
-		case s.leaves(v) && g.opts.Clock.Since(s.opened) >= g.opts.ElectionTimeout:
+		case s.leaves(v) && g.opts.Clock.Since(s.opened) >= s.stays():
 			s.cancel(errSentAway)
 		}
 	}

@@ -47,6 +47,7 @@ func TestWhichStreamsEnd(t *testing.T) {
 		log := &stubLog{status: raftlog.Status{Leader: 1}}
 		clock := clockwork.NewFakeClock()
 		g, _ := testGate(t, log, clock)
+		g.endStreams(health.Verdict{})
 		handler := func(_ any, stream grpc.ServerStream) error {
 			log.set(raftlog.Status{Leader: test.leader})
 			g.endStreams(test.verdict)

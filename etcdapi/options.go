@@ -51,8 +51,8 @@ type Options struct {
 	// QuotaBackendBytes is the space at which writes are refused and the NOSPACE alarm is raised. Negative: no quota.
 	// Default: 2 GiB.
 	QuotaBackendBytes int64
-	// DiskReserveBytes is the free space on this member's disks below which writes are refused. The exceptions are the
-	// same as for the quota. Negative: none. Default: 128 MiB; etcd has no reserve.
+	// DiskReserveBytes is the free space on this member's disks below which writes are refused, unless a quorum of the
+	// others has room. The exceptions are the same as for the quota. Negative: none. Default: 128 MiB; etcd has none.
 	DiskReserveBytes int64
 	// QuotaAsEtcd turns off the exceptions for writes that Kubernetes can't do without. It also leaves the alarm raised
 	// until an operator disarms it.

@@ -63,8 +63,8 @@ type Server struct {
 	RefusedCalls prometheus.Counter
 	// RefusedConnections counts connections that were closed at once because clients had too many open.
 	RefusedConnections prometheus.Counter
-	// DiskFreeBytes is the free space on this member's disks. DiskReserveReached is 1 while writes are refused because
-	// the free space is below the reserve.
+	// DiskFreeBytes is the free space on this member's disks. DiskReserveReached is 1 while that is below
+	// the reserve.
 	DiskFreeBytes, DiskReserveReached prometheus.Gauge
 	// Alarms is 1 while an alarm is active, by server_id in hexadecimal and alarm_type.
 	Alarms *prometheus.GaugeVec
@@ -107,7 +107,7 @@ func NewServer(reg prometheus.Registerer, info ServerInfo) *Server {
 		RefusedCalls:       f.counter("keelson_calls_refused_total", "Calls refused because too many calls of the same connection were running."),
 		RefusedConnections: f.counter("keelson_connections_refused_total", "Connections closed at once because clients had too many open."),
 		DiskFreeBytes:      f.gauge("keelson_disk_free_bytes", "Free bytes on the disk of this member that has the least free space."),
-		DiskReserveReached: f.gauge("keelson_disk_reserve_reached", "1 while writes are refused because free disk space is below the reserve, 0 otherwise."),
+		DiskReserveReached: f.gauge("keelson_disk_reserve_reached", "1 while free disk space is below the reserve, 0 otherwise."),
 		Alarms:             f.gauges("etcd_debugging_server_alarms", "1 while the alarm is active.", "server_id", "alarm_type"),
 	}
 }

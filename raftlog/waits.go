@@ -21,6 +21,7 @@ type waits struct {
 	sync, apply, commit, read uint64
 
 	applied, committed uint64 // at the last tick
+	lastSync           uint64 // ticks of the last one that has ended
 	led                uint64 // ticks since this member came to lead others, or last tried to hand over
 	silent             uint64 // ticks that are left of a Resign
 
@@ -95,6 +96,7 @@ func (l *Log) handOverIfStalledLocked() {
 	leader := health.Leader{
 		Timeouts:       l.timeouts(),
 		Waits:          health.Waits{Sync: l.duration(min(w.sync, w.led)), Apply: l.duration(min(w.apply, w.led))},
+		LastSync:       l.duration(w.lastSync),
 		OthersUpToDate: answer && upToDate,
 		OthersSave:     l.duration(max(w.timing, w.took)),
 	}

@@ -284,6 +284,9 @@ func (l *Log) tooLateLocked(p proposal) error {
 // stepSavedLocked delivers the responses of b's messages to raft and to other members. The responses of a snapshot wait
 // until the state machine is restored from it.
 func (l *Log) stepSavedLocked(b batch) {
+	if !b.empty() {
+		l.waits.lastSync = l.waits.sync
+	}
 	l.writer.saving, l.waits.sync = 0, 0
 	if b.snapshot != nil {
 		l.restoreLaterLocked(b)

@@ -9,7 +9,8 @@
 //
 //   - The limits (--quota-limits) bound a resource, or the keys below a prefix. They raise no alarm.
 //   - The reserve (--disk-reserve-bytes) is free disk space that deletions and compactions need before they free any.
-//     While less is free, this member refuses what grows the store. etcd has no such limit.
+//     While less is free, this member refuses what grows the store, unless a quorum of the others has room. etcd has
+//     no such limit.
 //   - The quota (--quota-backend-bytes) bounds the space of the store. A write that does not fit raises this member's
 //     NOSPACE alarm, as in etcd. When there is space again, also for that write, the alarm is disarmed by the member
 //     that raised it or, if that member was removed, by the others.

@@ -140,6 +140,8 @@ func (f Facts) stall() Cause {
 type Leader struct {
 	Timeouts
 	Waits
+	// LastSync is how long the sync before the running one took.
+	LastSync time.Duration
 	// OthersUpToDate says that a quorum without it answers, and has saved a recent entry. OthersSave is how long that
 	// takes them.
 	OthersUpToDate bool
@@ -149,14 +151,12 @@ type Leader struct {
 // HandsOver says whether it is to transfer leadership. It does so before it is sick, because that costs clients next to
 // nothing. But a slow leader is better than none.
 func (l Leader) HandsOver() bool {
-	storeHangs := l.Apply >= l.Request
-	if l.Sync < l.Election { // its own vote comes in time
-		return storeHangs
-	}
-	if !l.OthersUpToDate {
-		return false
-	}
 	// An election needs two syncs within its timeout: the candidate's, and then a voter's.
-	othersAreQuick := 2*l.OthersSave < l.Election
-	return othersAreQuick || storeHangs || l.Sync >= l.Request
+	votesInTime := func(sync time.Duration) bool { return 2*sync < l.Election }
+	hangs := max(l.Sync, l.Apply) >= l.Request
+	if !l.OthersUpToDate { // they need its vote
+		return hangs && votesInTime(max(l.Sync, l.LastSync))
+	}
+	slowerThanOthers := l.Sync >= l.Election && votesInTime(l.OthersSave)
+	return hangs || slowerThanOthers
 }

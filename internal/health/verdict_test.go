@@ -107,3 +107,11 @@ func TestLimits(t *testing.T) {
 		}
 	}
 }
+
+func TestHungStoreOfNeededLeader(t *testing.T) {
+	for lastSync, want := range map[time.Duration]bool{0: true, 2 * second: false} {
+		if got := (Leader{Timeouts: usual, Waits: Waits{Apply: time.Hour}, LastSync: lastSync}).HandsOver(); got != want {
+			t.Errorf("with syncs of %v, it hands over: %v", lastSync, got)
+		}
+	}
+}

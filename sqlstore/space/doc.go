@@ -18,8 +18,8 @@
 //	R                  refuses writes, but for deletions and vital ones         etcdapi/quota.Reserve
 //	1 MiB, at a start  deletes the history of objects, to open the store        datadir.Dir.Prepare
 //
-// So writes are refused last. The disk of the store counts, and for R and for copies of the directory also that of the
-// WAL.
+// So writes are refused last, and only if no quorum of other members has room. The disk of the store counts, and for R
+// and for copies of the directory also that of the WAL.
 //
 // The WAL has a rule of its own, because it imports nothing of the store: while less than four segments of 64 MB are
 // free, raftlog/disk keeps no segment that it does not need.
