@@ -13,6 +13,7 @@ import (
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/mvccpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials/insecure"
@@ -50,6 +51,7 @@ type sickClient struct {
 	gaveUp   atomic.Bool // on its lease
 	watching sync.WaitGroup
 	broken   atomic.Int64
+	noLeader atomic.Int64 // of the broken ones
 }
 
 // newClients returns a client of each kind, and for each single endpoint. That of allEndpoints has only the first yet.
@@ -170,6 +172,9 @@ func (c *sickClient) openWatch(ctx context.Context, prefix string, revision int6
 		responses := c.library.Watch(ctx, prefix, clientv3.WithPrefix(), clientv3.WithRev(revision))
 		return func() ([]*mvccpb.Event, bool) {
 			response, open := <-responses
+			if errors.Is(response.Err(), rpctypes.ErrNoLeader) {
+				c.noLeader.Add(1)
+			}
 			return response.Events, open
 		}, nil
 	}

@@ -8,13 +8,17 @@ import "slices"
 // knownAs returns the row of "Where etcd does better" in docs/reference/membership.md that explains a finding, or "".
 func (r seedResult) knownAs(f finding) string {
 	fails := f.measure == failedRequests
+	client := r.runs[0][f.peer].clients[f.client]
+	onlyNoLeader := f.measure == brokenWatches && client.noLeader == client.harm[brokenWatches]
 	switch {
 	case r.schedule.ever(cutsOffPeer):
 		return "CA bundle"
 	case fails && r.schedule.ever(reserveActs):
 		return "disk reserve"
-	case fails && r.runs[0][0].clients[f.client].kind == neverRepeats && r.excess(f) <= clientTimeout.Seconds()*clientRate:
+	case fails && client.kind == neverRepeats && r.excess(f) <= clientTimeout.Seconds()*clientRate:
 		return "no repeat" // the requests that would have waited until the repair
+	case onlyNoLeader && r.schedule.ever(slowAndCutOff):
+		return "no leader"
 	}
 	return ""
 }
@@ -34,6 +38,11 @@ func reserveActs(member, other symptoms) bool {
 	silent := other.down || other.paused || lossy || member.files.newCertificate || other.files.newCertificate
 	unfit := silent || other.fill != roomy
 	return member.fill != roomy && unfit
+}
+
+// slowAndCutOff says that a member loses packets while etcd's clock would wait for its syncs.
+func slowAndCutOff(member, _ symptoms) bool {
+	return member.syncDelay > 0 && member.loses != packetLoss{}
 }
 
 // cutsOffPeer says that a member has a new CA bundle that accepts its own certificate, and that it and another member

@@ -44,6 +44,7 @@ type clientResult struct {
 	kind, name string
 	requests   int
 	harm       [measures]float64
+	noLeader   float64 // broken watches that required a leader, and were told that there is none
 }
 
 // runResult is what came of a schedule on one cluster.
@@ -86,6 +87,7 @@ func (c *sickCluster) play(ctx context.Context, s schedule) (runResult, error) {
 		r := clientResult{kind: client.kind, name: client.name, requests: client.requests.all}
 		r.harm[failedRequests] = float64(client.requests.failed)
 		r.harm[brokenWatches] = float64(client.broken.Load())
+		r.noLeader = float64(client.noLeader.Load())
 		r.harm[secondsToRecover] = max(client.requests.last-s.repaired(), 0).Seconds()
 		if client.gaveUp.Load() || stored[client.leaseKey()] == nil {
 			r.harm[lostLeases] = 1

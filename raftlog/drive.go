@@ -97,7 +97,9 @@ func (l *Log) tick() {
 	l.handOverIfStalledLocked()
 	l.noteActiveLocked()
 	l.checkLateLocked()
-	l.rn.Tick()
+	if !l.electionWaitsLocked() {
+		l.rn.Tick()
+	}
 	l.reads.tickLocked(l)
 	if l.refused {
 		l.refused, l.leaderAppeared = false, true

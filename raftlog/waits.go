@@ -23,6 +23,7 @@ type waits struct {
 	applied, committed uint64 // at the last tick
 	lastSync           uint64 // ticks of the last one that has ended
 	led                uint64 // ticks since this member came to lead others, or last tried to hand over
+	campaigned         uint64 // ticks as a candidate
 	silent             uint64 // ticks that are left of a Resign
 
 	// A leader times how long a quorum without it takes to save an entry, one entry at a time.
@@ -74,6 +75,24 @@ func (l *Log) Waits() health.Waits {
 
 func (l *Log) timeouts() health.Timeouts {
 	return health.Timeouts{Election: l.duration(uint64(l.opts.ElectionTicks)), Request: l.duration(l.props.maxTicks)}
+}
+
+// maxElectionStretch bounds the factor by which an election may take longer than its timeout.
+const maxElectionStretch = 3
+
+// electionWaitsLocked says whether raft is to miss this tick, so that an election can finish on slow disks. As in etcd,
+// the time does not count in which a member saves its vote. A candidate can't see the syncs of its voters, so it gives
+// them more time after each election that has failed.
+func (l *Log) electionWaitsLocked() bool {
+	if l.leader.Load() != raft.None {
+		return false
+	}
+	if l.waits.sync > 0 {
+		return true
+	}
+	count(&l.waits.campaigned, l.rn.BasicStatus().RaftState == raft.StateCandidate)
+	elections := max(l.term.Load()-l.appliedTerm.Load(), 1)
+	return l.waits.campaigned%min(elections, maxElectionStretch) != 0
 }
 
 // handOverIfStalledLocked transfers leadership if package health says so. The other members can't notice a stalled

@@ -20,6 +20,45 @@ func (h *hand) settled() []uint64 {
 	return []uint64{leader, leader%3 + 1, (leader+1)%3 + 1}
 }
 
+// slowDisks have syncs that take some ticks.
+type slowDisks struct{ ticks, syncing [3]int }
+
+// work has the members save and apply for one tick.
+func (d *slowDisks) work(h *hand, ids []uint64) {
+	for i, id := range ids {
+		m := h.members[id]
+		if d.syncing[i] > 0 || m.BeginSave() {
+			d.syncing[i]++
+		}
+		// The answer to a pre-vote has nothing to sync.
+		if b := m.batch; d.syncing[i] == d.ticks[i] || (b.state == nil && len(b.entries) == 0) {
+			d.syncing[i] = 0
+			m.FinishSave()
+		}
+		for m.Apply() {
+		}
+	}
+}
+
+// When the leader is lost, the others elect one although their votes take longer than an election timeout.
+func TestElectionOnSlowDisks(t *testing.T) {
+	for _, ticks := range [][3]int{{1, 1, 22}, {1, 12, 12}, {1, 22, 22}} {
+		h := newHand(t, 1)
+		ids := h.settled()
+		h.cut = ids[0]
+		disks := slowDisks{ticks: ticks}
+		for tick := 0; h.leader() == 0; tick++ {
+			if tick == 5000 {
+				t.Fatalf("no leader with syncs of %v ticks", ticks)
+			}
+			disks.work(h, ids)
+			h.beat(ids[1])
+			h.beat(ids[2])
+		}
+		h.end()
+	}
+}
+
 // A slow leader hands over only to members that can elect a leader without it. An election timeout has ten ticks.
 func TestWhenSlowLeaderHandsOver(t *testing.T) {
 	const hung = math.MaxInt
@@ -45,23 +84,12 @@ func TestWhenSlowLeaderHandsOver(t *testing.T) {
 			if test.oneIsDown {
 				h.cut = ids[2]
 			}
-			var syncing [3]int
+			disks := slowDisks{ticks: test.syncTicks}
 			handsOver := false
 			for tick := 0; tick < 300 && !handsOver; tick++ {
 				h.written++
 				leader.Propose(h.written, payload(h.written, "value"))
-				for i, id := range ids {
-					m := h.members[id]
-					if syncing[i] > 0 || m.BeginSave() {
-						syncing[i]++
-					}
-					if syncing[i] == test.syncTicks[i] {
-						syncing[i] = 0
-						m.FinishSave()
-					}
-					for m.Apply() {
-					}
-				}
+				disks.work(h, ids)
 				h.beat(ids[0])
 				handsOver = leader.l.rn.BasicStatus().LeadTransferee != 0
 			}
