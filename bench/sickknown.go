@@ -9,7 +9,7 @@ import "slices"
 func (r seedResult) knownAs(f finding) string {
 	fails := f.measure == failedRequests
 	client := r.runs[0][f.peer].clients[f.client]
-	onlyNoLeader := f.measure == brokenWatches && client.noLeader == client.harm[brokenWatches]
+	breaks := f.measure == brokenWatches
 	switch {
 	case r.schedule.ever(cutsOffPeer):
 		return "CA bundle"
@@ -17,8 +17,10 @@ func (r seedResult) knownAs(f finding) string {
 		return "disk reserve"
 	case fails && client.kind == neverRepeats && r.excess(f) <= clientTimeout.Seconds()*clientRate:
 		return "no repeat" // the requests that would have waited until the repair
-	case onlyNoLeader && r.schedule.ever(slowAndCutOff):
+	case breaks && r.excess(f) <= client.noLeader && r.schedule.ever(slowWithoutLeader):
 		return "no leader"
+	case breaks && client.kind == allEndpoints && r.schedule.ever(sendsAwayLate):
+		return "compaction during a stall"
 	}
 	return ""
 }
@@ -34,21 +36,31 @@ func (r seedResult) excess(f finding) float64 {
 
 // reserveActs says that a member lacks space, and can't know of a quorum of others with room.
 func reserveActs(member, other symptoms) bool {
-	lossy := member.loses != packetLoss{} || other.loses != packetLoss{}
-	silent := other.down || other.paused || lossy || member.files.newCertificate || other.files.newCertificate
+	silent := apart(member, other) || member.files.newCertificate || other.files.newCertificate
 	unfit := silent || other.fill != roomy
 	return member.fill != roomy && unfit
 }
 
-// slowAndCutOff says that a member loses packets while etcd's clock would wait for its syncs.
-func slowAndCutOff(member, _ symptoms) bool {
-	return member.syncDelay > 0 && member.loses != packetLoss{}
+// slowWithoutLeader says that a member may lose its leader while etcd's clock would wait for its syncs.
+func slowWithoutLeader(member, other symptoms) bool {
+	return member.syncDelay > 0 && apart(member, other)
 }
 
-// cutsOffPeer says that a member has a new CA bundle that accepts its own certificate, and that it and another member
+// sendsAwayLate says that a member falls behind while it does not run, and is sick when it runs again.
+func sendsAwayLate(member, _ symptoms) bool {
+	sick := member.loses != packetLoss{} || member.syncDelay > 0
+	return member.paused && sick
+}
+
+// apart says that a member may get no answer from another one.
+func apart(member, other symptoms) bool {
+	return other.down || other.paused || member.loses != packetLoss{} || other.loses != packetLoss{}
+}
+
+// cutsOffPeer says that a member has removed the old CA, accepts its own certificate, and that it and another member
 // don't accept each other.
 func cutsOffPeer(member, other symptoms) bool {
-	fits := member.files.withNewCA && member.files.accept(member.files)
+	fits := member.files.withoutOldCA && member.files.accept(member.files)
 	agree := member.files.accept(other.files) && other.files.accept(member.files)
 	return fits && !agree
 }

@@ -49,7 +49,7 @@ func (t *Transport) Kind(ctx context.Context, member uint64) (Kind, error) {
 	err := errNotConnected
 	for _, url := range urls {
 		var kind Kind
-		if kind, err = t.kindAt(ctx, url); err == nil {
+		if kind, err = t.kindAt(ctx, t, url); err == nil {
 			return kind, nil
 		}
 	}
@@ -57,14 +57,14 @@ func (t *Transport) Kind(ctx context.Context, member uint64) (Kind, error) {
 }
 
 // kindAt sends the request to a URL, within etcd's time limits for a connection and a request.
-func (t *Transport) kindAt(ctx context.Context, url string) (Kind, error) {
+func (t *Transport) kindAt(ctx context.Context, by http.RoundTripper, url string) (Kind, error) {
 	ctx, cancel := context.WithTimeout(ctx, t.opts.dialTimeout())
 	defer cancel()
 	r, err := http.NewRequestWithContext(ctx, http.MethodGet, url+versionPath, nil)
 	if err != nil {
 		return Etcd, err
 	}
-	resp, err := t.RoundTrip(r)
+	resp, err := by.RoundTrip(r)
 	if err != nil {
 		return Etcd, err
 	}

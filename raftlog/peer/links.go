@@ -4,8 +4,11 @@
 package peer
 
 import (
+	"encoding/pem"
 	"fmt"
 	"net/http"
+	"os"
+	"slices"
 
 	"go.etcd.io/etcd/client/pkg/v3/types"
 	"go.etcd.io/etcd/server/v3/etcdserver/api/rafthttp"
@@ -18,6 +21,7 @@ type links struct {
 	*rafthttp.Transport
 	handler   http.Handler      // of requests that members send over their connections
 	questions http.RoundTripper // of other requests to members
+	cas       []string          // the certificates of the bundle
 }
 
 // newLinks returns links that are not started.
@@ -27,7 +31,7 @@ func (t *Transport) newLinks() (*links, error) {
 	if err != nil {
 		return nil, fmt.Errorf("peer: %w", err)
 	}
-	l := &links{questions: questions, Transport: &rafthttp.Transport{
+	l := &links{questions: questions, cas: readCAs(t.opts.TLS.TrustedCAFile), Transport: &rafthttp.Transport{
 		Logger:      t.opts.Logger,
 		TLSInfo:     t.opts.TLS,
 		DialTimeout: t.opts.dialTimeout(),
@@ -57,6 +61,9 @@ func (t *Transport) connect(l *links) {
 
 // Reconnect closes all connections with members and makes new ones with the current CA bundle of Options.TLS. Messages
 // sent in the meantime are lost, as on any network. After an error nothing has changed.
+//
+// A bundle that removes no CA is no reason to cut a member off. With such a bundle it is an error if a connected member
+// refuses a new connection.
 func (t *Transport) Reconnect() error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -71,16 +78,60 @@ func (t *Transport) Reconnect() error {
 		t.links.Store(next)
 		return nil
 	}
+	if next.trustsAllOf(t.links.Load()) {
+		if err := t.tryConnected(next); err != nil {
+			return err
+		}
+	}
 	if err := next.Start(); err != nil {
 		return fmt.Errorf("peer: %w", err)
 	}
 	last := t.links.Swap(next)
 	last.Stop()
-	if idle, ok := last.questions.(interface{ CloseIdleConnections() }); ok {
-		idle.CloseIdleConnections()
-	}
+	last.closeIdle()
 	t.connect(next)
 	return nil
+}
+
+// tryConnected makes a request over next to each member that is connected.
+func (t *Transport) tryConnected(next *links) error {
+	defer next.closeIdle()
+	for id, urls := range t.peers {
+		if t.ActiveSince(id).IsZero() {
+			continue
+		}
+		var err error
+		for _, url := range urls {
+			if _, err = t.kindAt(t.ctx, next.questions, url); err == nil {
+				break
+			}
+		}
+		if err != nil {
+			return fmt.Errorf("give member %s the new CA bundle, too: it takes no new connection: %w", types.ID(id), err)
+		}
+	}
+	return nil
+}
+
+// readCAs returns the certificates of a bundle, or none if it can't be read.
+func readCAs(path string) (cas []string) {
+	content, _ := os.ReadFile(path) // rafthttp reports that
+	for block, rest := pem.Decode(content); block != nil; block, rest = pem.Decode(rest) {
+		cas = append(cas, string(block.Bytes))
+	}
+	return cas
+}
+
+// trustsAllOf says that l is known to have each CA of last.
+func (l *links) trustsAllOf(last *links) bool {
+	removed := func(ca string) bool { return !slices.Contains(l.cas, ca) }
+	return len(last.cas) > 0 && !slices.ContainsFunc(last.cas, removed)
+}
+
+func (l *links) closeIdle() {
+	if idle, ok := l.questions.(interface{ CloseIdleConnections() }); ok {
+		idle.CloseIdleConnections()
+	}
 }
 
 // RoundTrip implements http.RoundTripper for other requests to members. It makes connections as rafthttp does.

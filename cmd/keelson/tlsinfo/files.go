@@ -258,6 +258,7 @@ func (f *Files) Watch(ctx context.Context, onAuthority func() error) {
 		if !usable || sum == reported {
 			continue
 		}
+		reported = digest{} // incoming connections use the new bundle already, so a return to the old one counts, too
 		err := onAuthority()
 		if err == nil {
 			reported = f.unlessReplaced(sum)
