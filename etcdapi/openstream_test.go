@@ -6,6 +6,7 @@ package etcdapi
 import (
 	"context"
 	"errors"
+	"slices"
 	"testing"
 
 	"github.com/jonboulle/clockwork"
@@ -61,6 +62,35 @@ func TestWhichStreamsEnd(t *testing.T) {
 		err := g.interceptStream(nil, stubStream{ctx: incoming(test.client...)}, &grpc.StreamServerInfo{FullMethod: test.method}, handler)
 		if !errors.Is(err, test.want) {
 			t.Errorf("%s: %v, want %v", name, err, test.want)
+		}
+	}
+}
+
+// A client of one endpoint comes back each time. On its way, a compaction can break its watch.
+func TestWatchIsSentAwayMoreAndMoreRarely(t *testing.T) {
+	clock := clockwork.NewFakeClock()
+	g, _ := testGate(t, &stubLog{status: raftlog.Status{Leader: 1}}, clock)
+	info := &grpc.StreamServerInfo{FullMethod: pb.Watch_Watch_FullMethodName}
+	untilSentAway := func(_ any, stream grpc.ServerStream) error {
+		for stream.Context().Err() == nil {
+			clock.Advance(g.opts.ElectionTimeout)
+			g.endStreams(besideWellOnes)
+		}
+		return stream.Context().Err()
+	}
+	for sickness := range 2 {
+		g.endStreams(health.Verdict{})
+		var stays []int
+		for range 8 {
+			opened := clock.Now()
+			err := g.interceptStream(nil, stubStream{ctx: incoming(ofLibrary...)}, info, untilSentAway)
+			if !errors.Is(err, errSentAway) {
+				t.Fatalf("the watch ends with %v", err)
+			}
+			stays = append(stays, int(clock.Since(opened)/g.opts.ElectionTimeout))
+		}
+		if want := []int{1, 1, 1, 2, 3, 4, 6, 9}; !slices.Equal(stays, want) {
+			t.Errorf("sickness %d: the watch stays for %v election timeouts, want %v", sickness, stays, want)
 		}
 	}
 }

@@ -108,8 +108,9 @@ func (f Facts) stall() Cause {
 		limit = min(limit, f.Patience())
 	}
 	syncLimit := limit
-	applyLimit := f.Request         // a busy store may need seconds for one batch
-	if f.Unwritable && f.spared() { // the cause of a wait is known
+	applyLimit := f.Request // a busy store may need seconds for one batch
+	if f.Unwritable && f.spared() {
+		// The cause of a wait is known, and it does not pass by itself.
 		syncLimit = f.Election / 5
 		applyLimit = syncLimit
 	}
