@@ -25,6 +25,8 @@ const (
 	// clientTimeout is longer than the servers' own, so that the clients get their errors, and may repeat a request.
 	clientTimeout = 9 * time.Second
 	leaseTTL      = 10 * time.Second
+	// renewalInterval is that of etcd's library.
+	renewalInterval = leaseTTL / 3
 	// quietKey is written once, at the end.
 	quietKey = "/quiet"
 )
@@ -49,6 +51,8 @@ type sickClient struct {
 
 	requests failures
 	gaveUp   atomic.Bool // on its lease
+	renewed  atomic.Pointer[time.Time]
+	barely   atomic.Bool // the lease would have ended without the last renewal before a fault
 	watching sync.WaitGroup
 	broken   atomic.Int64
 	noLeader atomic.Int64 // of the broken ones
@@ -115,9 +119,10 @@ func (c *sickClient) keepLease(ctx context.Context) error {
 	if _, err := c.kv.Put(ctx, &pb.PutRequest{Key: []byte(c.leaseKey()), Lease: lease.ID}); err != nil {
 		return err
 	}
+	c.renewed.Store(new(time.Now()))
 	if c.library == nil {
 		go func() {
-			for sleep(ctx, leaseTTL/3) == nil {
+			for sleep(ctx, renewalInterval) == nil {
 				go c.renewOnce(ctx, lease.ID)
 			}
 		}()
@@ -129,6 +134,7 @@ func (c *sickClient) keepLease(ctx context.Context) error {
 	}
 	go func() {
 		for range renewals {
+			c.noteRenewal()
 		}
 		c.gaveUp.Store(ctx.Err() == nil)
 	}()
@@ -140,8 +146,18 @@ func (c *sickClient) renewOnce(ctx context.Context, id int64) {
 	ctx, cancel := context.WithTimeout(ctx, clientTimeout)
 	defer cancel()
 	stream, err := pb.NewLeaseClient(c.conn).LeaseKeepAlive(ctx)
-	if err == nil && stream.Send(&pb.LeaseKeepAliveRequest{ID: id}) == nil {
-		_, _ = stream.Recv()
+	if err != nil || stream.Send(&pb.LeaseKeepAliveRequest{ID: id}) != nil {
+		return
+	}
+	if _, err := stream.Recv(); err == nil {
+		c.noteRenewal()
+	}
+}
+
+func (c *sickClient) noteRenewal() {
+	last := c.renewed.Swap(new(time.Now()))
+	if time.Since(*last)+renewalInterval > leaseTTL {
+		c.barely.Store(true)
 	}
 }
 

@@ -21,6 +21,8 @@ func (r seedResult) knownAs(f finding) string {
 		return "no leader"
 	case breaks && client.kind == allEndpoints && r.schedule.ever(sendsAwayLate):
 		return "compaction during a stall"
+	case f.measure == lostLeases && r.runs[0][0].clients[f.client].barely && r.schedule.cutsOffLeader():
+		return "last renewal"
 	}
 	return ""
 }
@@ -50,6 +52,13 @@ func slowWithoutLeader(member, other symptoms) bool {
 func sendsAwayLate(member, _ symptoms) bool {
 	sick := member.loses != packetLoss{} || member.syncDelay > 0
 	return member.paused && sick
+}
+
+// cutsOffLeader says that the first leader runs on, and may get no answer from the others.
+func (s schedule) cutsOffLeader() bool {
+	return s.everOf(s.leader, func(leader, second, third symptoms) bool {
+		return !leader.down && apart(leader, second) && apart(leader, third)
+	})
 }
 
 // apart says that a member may get no answer from another one.

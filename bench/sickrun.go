@@ -45,6 +45,7 @@ type clientResult struct {
 	requests   int
 	harm       [measures]float64
 	noLeader   float64 // broken watches that required a leader, and were told that there is none
+	barely     bool    // its lease depended on a single renewal
 }
 
 // runResult is what came of a schedule on one cluster.
@@ -84,7 +85,7 @@ func (c *sickCluster) play(ctx context.Context, s schedule) (runResult, error) {
 	}
 	result := runResult{wrong: record.wrong}
 	for _, client := range clients {
-		r := clientResult{kind: client.kind, name: client.name, requests: client.requests.all}
+		r := clientResult{kind: client.kind, name: client.name, requests: client.requests.all, barely: client.barely.Load()}
 		r.harm[failedRequests] = float64(client.requests.failed)
 		r.harm[brokenWatches] = float64(client.broken.Load())
 		r.noLeader = float64(client.noLeader.Load())

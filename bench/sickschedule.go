@@ -133,12 +133,21 @@ func (s schedule) at(t time.Duration) (all [sickMembers]symptoms) {
 
 // ever says whether something holds of a member and another one at any time.
 func (s schedule) ever(holds func(member, other symptoms) bool) bool {
+	withEither := func(member, second, third symptoms) bool { return holds(member, second) || holds(member, third) }
+	for i := range sickMembers {
+		if s.everOf(i, withEither) {
+			return true
+		}
+	}
+	return false
+}
+
+// everOf says whether something holds of member i and the two others at any time.
+func (s schedule) everOf(i int, holds func(member, second, third symptoms) bool) bool {
 	for t := time.Duration(0); t < s.period; t += scheduleStep {
 		all := s.at(t)
-		for i, member := range all {
-			if holds(member, all[(i+1)%sickMembers]) || holds(member, all[(i+2)%sickMembers]) {
-				return true
-			}
+		if holds(all[i], all[(i+1)%sickMembers], all[(i+2)%sickMembers]) {
+			return true
 		}
 	}
 	return false
