@@ -205,6 +205,11 @@ func (l *Log) startRaft(rec *disk.Recovered, applied uint64, conf *raftpb.ConfSt
 	if err != nil {
 		return fmt.Errorf("raftlog: %w", err)
 	}
+	if l.opts.EarlyElection && !l.opts.DisablePreVote {
+		for range l.opts.ElectionTicks - 2 { // as in etcd
+			l.rn.Tick()
+		}
+	}
 	l.applied.Store(applied)
 	if applied > 0 {
 		term, err := mem.Term(applied)

@@ -32,6 +32,7 @@ type hand struct {
 	inbox    map[uint64][]*raftpb.Message
 	cut      uint64                                // the isolated member
 	hold     func(*raftpb.Message, *StateSnapshot) // if set, takes the snapshots that are sent
+	tune     func(*Options)                        // if set, changes the options of each start
 	trace    []string
 	written  uint64 // number of values that write has proposed
 }
@@ -86,6 +87,9 @@ func (h *hand) open(id uint64) {
 	}
 	for _, p := range members {
 		opts.Peers = append(opts.Peers, raft.Peer{ID: p, Context: fmt.Appendf(nil, "member %d", p)})
+	}
+	if h.tune != nil {
+		h.tune(&opts)
 	}
 	m, err := OpenManual(opts, h.machines[id])
 	if err != nil {

@@ -62,6 +62,9 @@ type Options struct {
 	ElectionTicks int
 	// DisablePreVote leaves out the pre-vote, which checks whether an election can succeed. Default false.
 	DisablePreVote bool
+	// EarlyElection shortens the wait before the first election after Open. It needs the pre-vote, which keeps the
+	// member from interrupting a leader that it has not heard yet. Default false.
+	EarlyElection bool
 
 	// SnapshotCount is the number of applied entries between snapshots. Default 10,000.
 	SnapshotCount uint64

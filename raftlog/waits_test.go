@@ -8,6 +8,8 @@ import (
 	"errors"
 	"math"
 	"testing"
+
+	"go.etcd.io/raft/v3"
 )
 
 // settled returns a leader and its followers, which have all its entries.
@@ -56,6 +58,46 @@ func TestElectionOnSlowDisks(t *testing.T) {
 			h.beat(ids[2])
 		}
 		h.end()
+	}
+}
+
+// ticksToCampaign restarts a member, and returns how long it waits for a leader. raft draws 10 to 19 ticks.
+func (h *hand) ticksToCampaign(id uint64) (ticks int) {
+	h.crash(id)
+	m := h.members[id]
+	for work(m); m.l.rn.BasicStatus().RaftState == raft.StateFollower; ticks++ {
+		m.Tick()
+	}
+	return ticks
+}
+
+func TestEarlyElectionInterruptsNoLeader(t *testing.T) {
+	h := newHand(t, 1)
+	defer h.end()
+	ids := h.settled()
+	leader := h.members[ids[0]].Log()
+	term := leader.Status().Term
+	h.tune = func(o *Options) { o.EarlyElection = true }
+	for range 10 {
+		if ticks := h.ticksToCampaign(ids[1]); ticks > 11 {
+			t.Errorf("it campaigns after %d ticks", ticks)
+		}
+		for range 3 {
+			h.write(ids[0])
+		}
+	}
+	if got := leader.Status().Term; got != term {
+		t.Errorf("the term went from %d to %d", term, got)
+	}
+
+	h.tune = func(o *Options) {
+		o.EarlyElection = true
+		o.DisablePreVote = true
+	}
+	for range 10 {
+		if ticks := h.ticksToCampaign(ids[1]); ticks < 10 {
+			t.Errorf("without the pre-vote, it campaigns after %d ticks", ticks)
+		}
 	}
 }
 

@@ -185,7 +185,7 @@ func (n *node) options() raftlog.Options {
 		Transport: transport{n, w.net}, Clock: n.clock,
 		TickInterval: w.plan.tick, ElectionTicks: int(electionTimeout / w.plan.tick),
 		SnapshotCount: w.plan.snapshotCount, SnapshotCatchUpBytes: w.plan.catchUpBytes, SnapshotCatchUpEntries: 20,
-		MaxBatchEntries: w.plan.maxBatch,
+		MaxBatchEntries: w.plan.maxBatch, EarlyElection: true,
 	}
 	if n.joins {
 		o.Join = true

@@ -91,6 +91,7 @@ type Config struct {
 	AuthToken                      string
 	AuthTokenTTL, BcryptCost       uint
 	PreVote, UnsafeNoFsync, Pprof  bool
+	EarlyElection                  bool
 	GRPCGateway                    bool
 	Metrics                        string
 	Logger, LogLevel, LogFormat    string

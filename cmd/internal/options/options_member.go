@@ -30,7 +30,7 @@ func (c *Config) memberOptions() []option {
 		{name: "snapshot-count", value: value(&c.SnapshotCount, 10000), help: "Number of applied entries after which a raft snapshot is recorded and the WAL is truncated. This snapshot is not a backup."},
 		{name: "heartbeat-interval", value: value(&c.HeartbeatMillis, 100), help: "Time between heartbeats, in milliseconds."},
 		{name: "election-timeout", value: value(&c.ElectionMillis, 1000), help: "Time without a heartbeat of the leader after which an election starts, in milliseconds."},
-		{name: "initial-election-tick-advance", value: unused(true), ignored: true, help: "Shorten the time that a starting member waits before the first election."},
+		{name: "initial-election-tick-advance", value: value(&c.EarlyElection, true), help: "Shorten the time that a starting member waits before the first election. Needs --pre-vote."},
 		{name: "max-snapshots", value: value(&c.MaxSnapshots, 5), warning: "--max-snapshots is deprecated in 3.6 and will be decommissioned in 3.8.", help: "Number of raft snapshot files that are kept; 0: all. Deprecated by etcd."},
 		{name: "max-wals", value: value(&c.MaxWALs, 5), help: "Number of WAL segments that are kept, of 64 MiB each; more if crash recovery needs them; 0: all."},
 		{name: "memory-mlock", value: unused(false), ignored: true, help: "Keep bbolt's pages in memory."},
