@@ -37,7 +37,7 @@ func (o *observed) plainBytes() int64 {
 	return 0
 }
 
-func (o *observed) storeStats() metrics.StoreStats {
+func (o *observed) storeStats(beingCopied bool) metrics.StoreStats {
 	store := o.store.Load()
 	if store == nil {
 		return metrics.StoreStats{}
@@ -50,7 +50,7 @@ func (o *observed) storeStats() metrics.StoreStats {
 		WALReaders: int64(s.DB.WALReaders), WriterFailing: s.DB.Err != nil,
 		BacklogBytes: s.DB.BacklogBytes, BacklogRows: int64(s.DB.BacklogRows), BacklogLimitBytes: s.DB.BacklogLimitBytes,
 		CommittedRows: s.DB.CommittedRows, Checkpoints: s.DB.Checkpoints, PendingDeletes: s.DB.PendingDeletes,
-		Compacting: s.Compacting, VacuumedPages: s.DB.VacuumedPages,
+		Compacting: s.Compacting, VacuumedPages: s.DB.VacuumedPages, CheckpointsHeld: beingCopied,
 		CacheBytes: s.CacheBytes, CacheHits: s.CacheHits, CacheMisses: s.CacheMisses, BaseCacheBytes: s.DB.CachedBaseBytes,
 		Scrubbed: s.Scrubbed, Damaged: s.Damaged,
 		WatchStreams: s.Watch.Streams, Watchers: s.Watch.Watchers, SlowWatchers: s.Watch.Lagging,

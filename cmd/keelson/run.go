@@ -203,11 +203,7 @@ func open(ctx context.Context, c *config, member *start.Member, id start.Identit
 		return n, err
 	}
 	storeOpts := storeOptions(c, clock, logger)
-	storeOpts.Metrics = metrics.NewStore(reg, func() metrics.StoreStats {
-		stats := seen.storeStats()
-		stats.CheckpointsHeld = n.beingCopied()
-		return stats
-	})
+	storeOpts.Metrics = metrics.NewStore(reg, func() metrics.StoreStats { return seen.storeStats(n.beingCopied()) })
 	resources := registry.NewAccountant(registry.DefaultMaxResources)
 	reg.MustRegister(resources)
 	n.ledger = quota.NewLedger(c.Limits)
