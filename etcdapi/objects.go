@@ -20,9 +20,10 @@ import (
 
 // objectsService is keelson's own service, for keelsonctl.
 type objectsService struct {
-	store    *sqlstore.Store
-	auth     *authority.Authority
-	inFlight *inFlight
+	store      *sqlstore.Store
+	auth       *authority.Authority
+	inFlight   *inFlight
+	hasBackups bool
 	objectspb.UnsafeObjectsServer
 }
 
@@ -115,7 +116,7 @@ func (s *objectsService) Versions(r *objectspb.VersionsRequest, stream grpc.Serv
 
 // period returns the revisions of the period that a request names, for a user who may read from floor on.
 func (s *objectsService) period(ctx context.Context, r *objectspb.VersionsRequest, floor int64) (*objectspb.Period, error) {
-	p := &objectspb.Period{Shorter: s.store.Shorter(r.Key)}
+	p := &objectspb.Period{Shorter: s.store.Shorter(r.Key), HasBackups: &s.hasBackups}
 	var err error
 	if p.Since, p.SinceMax, err = s.revisionsAt(ctx, r, r.Since, 0); err != nil {
 		return nil, err
@@ -136,6 +137,10 @@ func (s *objectsService) period(ctx context.Context, r *objectspb.VersionsReques
 	}
 	if p.Oldest, p.OldestTime, err = s.store.Oldest(ctx, r.Key); err != nil {
 		return nil, err
+	}
+	// That part of the history may be of a release that kept no Secrets. Clients then answer for the other resources.
+	if past.ResourceOfRange(r.Key) == "secrets" && max(p.Since, 1) < p.Oldest {
+		p.Shorter = true
 	}
 	p.Named = &named
 	if floor > max(named, 0) {

@@ -67,6 +67,8 @@ type Options struct {
 	ClientStallTimeout time.Duration
 	// AutoCompaction says how much history automatic compaction keeps. Default: everything.
 	AutoCompaction compactor.Retention
+	// HasBackups tells readers of the history that the member has a schedule for backups.
+	HasBackups bool
 	// CompactHashCheckInterval is the time between two comparisons of the members' compaction hashes. Negative: none.
 	// Default: 1 minute.
 	CompactHashCheckInterval time.Duration

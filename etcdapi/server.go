@@ -197,7 +197,7 @@ func (a *assembly) newGRPC(gate *gate) (*grpc.Server, *grpchealth.Server, *clien
 	pb.RegisterClusterServer(server, a.cluster)
 	pb.RegisterMaintenanceServer(server, a.newMaintenance())
 	pb.RegisterAuthServer(server, a.newAuth())
-	objectspb.RegisterObjectsServer(server, &objectsService{store: a.Store, auth: a.Authority, inFlight: a.inFlight})
+	objectspb.RegisterObjectsServer(server, &objectsService{store: a.Store, auth: a.Authority, inFlight: a.inFlight, hasBackups: a.opts.HasBackups})
 	objectspb.RegisterSpaceServer(server, &spaceService{finder: a.culprits, auth: a.Authority, stop: a.stop})
 	health := grpchealth.NewServer() // serving, for the whole server
 	healthpb.RegisterHealthServer(server, health)

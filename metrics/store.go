@@ -169,6 +169,8 @@ type Store struct {
 	// HistoryFailures counts the errors after which they were deleted, or not kept.
 	HistoryBytes    prometheus.Gauge
 	HistoryFailures prometheus.Counter
+	// HistorySecretsRetention is for how many seconds that file keeps the content of Secrets.
+	HistorySecretsRetention prometheus.Gauge
 }
 
 // NewStore registers the store's metrics with reg. stats is called once a scrape.
@@ -202,5 +204,7 @@ func NewStore(reg prometheus.Registerer, stats func() StoreStats) *Store {
 			"Size of the file with the versions of objects that are kept after compactions."),
 		HistoryFailures: f.counter("keelson_history_failures_total",
 			"Errors after which old versions of objects were deleted, or not kept."),
+		HistorySecretsRetention: f.gauge("keelson_history_secrets_retention_seconds",
+			"How long the content of deleted and overwritten Secrets is kept after compactions."),
 	}
 }

@@ -148,7 +148,8 @@ func (c *compactor) stop() {
 func (c *compactor) run(ctx context.Context, s *Store) {
 	defer close(c.done)
 	defer s.compactHashes.settle(math.MaxInt64)
-	known := new(hashedRows) // a restore numbers the rows anew, and starts another goroutine
+	known := new(hashedRows)        // a restore numbers the rows anew, and starts another goroutine
+	s.past.DropUnwantedSecrets(ctx) // here, because it reads the whole history, for which no start should wait
 	for {
 		select {
 		case <-ctx.Done():

@@ -262,7 +262,7 @@ func (s *Store) RevisionAt(ctx context.Context, time int64) (rev int64, err erro
 
 // Oldest returns the revision from which on Versions misses no version in a range, and the first time by which it is
 // known to be written, in milliseconds since 1970. The time is 0 if there is none. In a range of several resources,
-// those do not count whose versions are kept for a shorter time than most.
+// Secrets do not count, nor do those whose versions are kept for a shorter time than most.
 func (s *Store) Oldest(ctx context.Context, key []byte) (rev, time int64, err error) {
 	if rev, err = s.past.OldestOfRange(ctx, key); err != nil {
 		return 0, 0, err

@@ -119,6 +119,7 @@ func Open(ctx context.Context, opts Options) (*Store, error) {
 		Path: HistoryPath(s.opts.DB.Path), Retention: s.opts.History, Clock: s.opts.DB.Clock, Logger: s.log,
 		Bytes: s.opts.Metrics.HistoryBytes, Failures: s.opts.Metrics.HistoryFailures, OnError: s.opts.OnError,
 	})
+	s.opts.Metrics.HistorySecretsRetention.Set(s.opts.History.Of("secrets").Seconds())
 	if err := s.recover(ctx, db); err != nil {
 		s.cancel()
 		_ = s.past.Close() // the error of recovery is the relevant one

@@ -355,6 +355,7 @@ func apiOptions(c *config, clock clockwork.Clock, logger *zap.Logger) etcdapi.Op
 		MaxConcurrentStreams:   c.MaxConcurrentStreams,
 		DowngradeCheckInterval: orNone(c.DowngradeCheckTime),
 		AutoCompaction:         c.AutoCompaction,
+		HasBackups:             c.Snapshots.Schedule != "",
 		QuotaBackendBytes:      c.QuotaBackendBytes, QuotaAsEtcd: c.QuotaAsEtcd, RangeBytesInFlight: c.MaxRangeBytesInFlight,
 		DiskReserveBytes: orNone(c.DiskReserveBytes), SnapshotStallTimeout: c.ClientSnapshotStallTimeout,
 		KeepAliveMinTime: c.KeepAliveMinTime, KeepAliveInterval: c.KeepAliveInterval, KeepAliveTimeout: c.KeepAliveTimeout,

@@ -487,7 +487,8 @@ type Period struct {
 	// The revision from which on no version is missing, and its time in milliseconds since 1970, 0 if it is unknown.
 	Oldest     int64 `protobuf:"varint,3,opt,name=oldest,proto3" json:"oldest,omitempty"`
 	OldestTime int64 `protobuf:"varint,4,opt,name=oldest_time,json=oldestTime,proto3" json:"oldest_time,omitempty"`
-	// The member keeps versions of these objects for a shorter time than those of most resources.
+	// The member keeps versions of these objects for a shorter time than those of most resources. For Secrets, it is
+	// also set if the period begins before oldest.
 	Shorter bool `protobuf:"varint,5,opt,name=shorter,proto3" json:"shorter,omitempty"`
 	// The revision from which on every write is known, at least without its content. If it is absent, oldest counts.
 	Named *int64 `protobuf:"varint,6,opt,name=named,proto3,oneof" json:"named,omitempty"`
@@ -501,7 +502,9 @@ type Period struct {
 	// The from_key of the next page. It is empty if the answer goes to the end of the range.
 	NextKey []byte `protobuf:"bytes,10,opt,name=next_key,json=nextKey,proto3" json:"next_key,omitempty"`
 	// If since and until are equal: the first time by which that revision is known to be written, as oldest_time.
-	Time          int64 `protobuf:"varint,11,opt,name=time,proto3" json:"time,omitempty"`
+	Time int64 `protobuf:"varint,11,opt,name=time,proto3" json:"time,omitempty"`
+	// The member has a schedule for backups, which may have what the history lacks. An older member does not tell.
+	HasBackups    *bool `protobuf:"varint,12,opt,name=has_backups,json=hasBackups,proto3,oneof" json:"has_backups,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -611,6 +614,13 @@ func (x *Period) GetTime() int64 {
 		return x.Time
 	}
 	return 0
+}
+
+func (x *Period) GetHasBackups() bool {
+	if x != nil && x.HasBackups != nil {
+		return *x.HasBackups
+	}
+	return false
 }
 
 type Version struct {
@@ -778,7 +788,7 @@ const file_etcdapi_objectspb_objects_proto_rawDesc = "" +
 	"\x02at\"\x7f\n" +
 	"\x10VersionsResponse\x122\n" +
 	"\x06period\x18\x01 \x01(\v2\x1a.keelson.objects.v1.PeriodR\x06period\x127\n" +
-	"\bversions\x18\x02 \x03(\v2\x1b.keelson.objects.v1.VersionR\bversions\"\xb5\x02\n" +
+	"\bversions\x18\x02 \x03(\v2\x1b.keelson.objects.v1.VersionR\bversions\"\xeb\x02\n" +
 	"\x06Period\x12\x14\n" +
 	"\x05since\x18\x01 \x01(\x03R\x05since\x12\x14\n" +
 	"\x05until\x18\x02 \x01(\x03R\x05until\x12\x16\n" +
@@ -794,8 +804,11 @@ const file_etcdapi_objectspb_objects_proto_rawDesc = "" +
 	"restricted\x12\x19\n" +
 	"\bnext_key\x18\n" +
 	" \x01(\fR\anextKey\x12\x12\n" +
-	"\x04time\x18\v \x01(\x03R\x04timeB\b\n" +
-	"\x06_named\"\xb7\x02\n" +
+	"\x04time\x18\v \x01(\x03R\x04time\x12$\n" +
+	"\vhas_backups\x18\f \x01(\bH\x01R\n" +
+	"hasBackups\x88\x01\x01B\b\n" +
+	"\x06_namedB\x0e\n" +
+	"\f_has_backups\"\xb7\x02\n" +
 	"\aVersion\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\fR\x03key\x12\x1a\n" +
 	"\brevision\x18\x02 \x01(\x03R\brevision\x12#\n" +

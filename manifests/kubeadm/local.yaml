@@ -20,4 +20,4 @@ etcd:
     imageTag: 3.7.5-keelson.0.4.0
     extraArgs:
     - name: history-retention # the default, and Events, which Kubernetes forgets after an hour
-      value: 24h,1GiB,leases=0,secrets=0
+      value: 24h,1GiB,leases=0

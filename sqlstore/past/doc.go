@@ -21,6 +21,7 @@
 //
 // The versions are deleted:
 //   - from the oldest on, after each compaction, as far as Retention says;
+//   - all of Secrets, at a start with a Retention that keeps none of them;
 //   - all at once if the disk is almost full (GiveWay; package space has the thresholds);
 //   - all at once if the file is damaged, is that of another store, or is ahead of a store that was restored;
 //   - at a start with a Retention that keeps nothing, and when the directory goes back to etcd or is taken over again.

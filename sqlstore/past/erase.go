@@ -13,8 +13,27 @@ import (
 )
 
 // SQLite overwrites the blocks that it deletes, but may have left a copy where it has moved one. Only a look at every
-// page finds these. That is too much for each compaction, so it is done when Secrets were deleted, and once after the
+// page finds these. That reads the whole file, so it is done only when Secrets were deleted, and once after the
 // start, for what a crash or an older release has left.
+
+// DropUnwantedSecrets erases the Secrets that an earlier Retention has kept, if this one keeps none. It must not run
+// beside a Run. If it fails, the next compaction does the work.
+func (s *Store) DropUnwantedSecrets(ctx context.Context) {
+	if s.opts.Retention.Of(secrets) > 0 {
+		return
+	}
+	var some bool
+	err := s.read(ctx, func(db *sql.DB) error {
+		return db.QueryRowContext(ctx, "SELECT EXISTS (SELECT 1 FROM block WHERE resource = ?)", secrets).Scan(&some)
+	})
+	if err != nil || !some {
+		return
+	}
+	if s.write(ctx, "delete Secrets", func(tx *sql.Tx) error { return drop(ctx, tx, secrets, "true") }) {
+		s.erased.Store(false)
+		s.tidy(ctx)
+	}
+}
 
 // noteSecrets runs a deletion, and notes whether it has deleted Secrets.
 func (s *Store) noteSecrets(ctx context.Context, tx *sql.Tx, deletion func(context.Context, *sql.Tx) error) error {

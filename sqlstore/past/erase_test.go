@@ -16,6 +16,29 @@ import (
 // TestDroppedSecretsAreErased keeps Secrets for a shorter time than the objects that share their pages. The values
 // can't be compressed, so the file has them as they are.
 func TestDroppedSecretsAreErased(t *testing.T) {
+	t.Run("they expire", func(t *testing.T) {
+		testErasure(t, func(f *fixture) {
+			f.open(Compactions{300, 300})
+			f.compact("pods", 301, 302)
+			f.clock.Advance(2 * time.Hour)
+			f.compact("pods", 302, 303)
+		})
+	})
+	t.Run("secrets=0", func(t *testing.T) {
+		testErasure(t, func(f *fixture) {
+			f.opts.Retention.Resources["secrets"] = 0
+			f.open(Compactions{300, 300})
+			f.DropUnwantedSecrets(t.Context())
+			if oldest := f.oldest("pods"); oldest != 0 {
+				t.Errorf("the history of Pods begins at revision %d", oldest)
+			}
+		})
+	})
+}
+
+// testErasure lets drop open a file with Secrets, and wants none to be left.
+func testErasure(t *testing.T, drop func(*fixture)) {
+	t.Helper()
 	f := newFixture(t, "24h,1GiB,secrets=1h")
 	valueAt := func(revision int64) []byte { return valueOf(revision)[:100+revision*37%2900] }
 	var secrets []int64
@@ -46,10 +69,7 @@ func TestDroppedSecretsAreErased(t *testing.T) {
 	if n := left(); n < len(secrets)/2 {
 		t.Fatalf("only %d of %d Secrets can be found while they are kept", n, len(secrets))
 	}
-	f.open(Compactions{300, 300})
-	f.compact("pods", 301, 302)
-	f.clock.Advance(2 * time.Hour)
-	f.compact("pods", 302, 303)
+	drop(f)
 	if n := left(); n > 0 || f.logs.Len() > 0 {
 		t.Errorf("%d of %d Secrets are left: %v", n, len(secrets), f.logs.All())
 	}

@@ -267,7 +267,8 @@ func (s *Store) Oldest(ctx context.Context, resource string) (int64, error) {
 }
 
 // OldestOfRange is Oldest for the range that begins with a key. In a range of several resources, those do not count
-// whose versions are kept for a shorter time than most.
+// whose versions are kept for a shorter time than most. Secrets never do, because an earlier Retention may have left
+// them out: Named counts their stubs.
 func (s *Store) OldestOfRange(ctx context.Context, key []byte) (int64, error) {
 	if !hasSeveral(key) {
 		return s.Oldest(ctx, ResourceOfRange(key))
@@ -276,7 +277,9 @@ func (s *Store) OldestOfRange(ctx context.Context, key []byte) (int64, error) {
 	if retention.Age == KeepAll.Age { // a tool does not know the member's retention
 		retention = &usual
 	}
-	return s.completeFrom(ctx, func(resource string) bool { return resource != stubs && !retention.Shorter(resource) })
+	return s.completeFrom(ctx, func(resource string) bool {
+		return resource != stubs && resource != secrets && !retention.Shorter(resource)
+	})
 }
 
 var usual, _ = ParseRetention(DefaultRetention)

@@ -16,8 +16,8 @@ import (
 	"keelson.io/keelson/sqlstore/ages"
 )
 
-// DefaultRetention keeps a day. Events and Leases change all the time and say little later. Secrets are kept only on
-// request, because whoever deletes a Secret wants it gone.
+// DefaultRetention is assumed for a history or a snapshot that does not tell its retention. It is the default of the
+// releases up to 0.3.0. That of the flag --history-retention also keeps Secrets.
 const DefaultRetention = "24h,1GiB,events=0,leases=0,secrets=0"
 
 // Retention says which versions are kept, and for how long after they were replaced. The zero value keeps none.
@@ -83,7 +83,7 @@ func (r *Retention) add(item string) error {
 	default:
 		size, err := humanize.ParseBytes(item)
 		if err != nil || size == 0 || size > 1<<62 || r.Bytes != 0 {
-			return fmt.Errorf("%q is neither an age nor a size: want a list such as %s", item, DefaultRetention)
+			return fmt.Errorf("%q is neither an age nor a size: want a list such as 24h,1GiB,events=0,leases=0", item)
 		}
 		r.Bytes = int64(size)
 	}

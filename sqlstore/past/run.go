@@ -168,9 +168,14 @@ func (r *Run) Finish(ctx context.Context) {
 		return errors.Join(setOwner(ctx, tx, r.s.owner), setThrough(ctx, tx, r.revision), r.timeBounds.write(ctx, tx),
 			r.s.noteSecrets(ctx, tx, r.s.prune))
 	})
-	r.s.erase(ctx)
-	r.s.trim(ctx)
-	r.s.measure()
+	r.s.tidy(ctx)
+}
+
+// tidy follows the deletion of versions.
+func (s *Store) tidy(ctx context.Context) {
+	s.erase(ctx)
+	s.trim(ctx)
+	s.measure()
 }
 
 // trim returns what the writer's connection would keep until the next compaction: its cache, and the space of the -wal

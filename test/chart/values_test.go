@@ -55,7 +55,7 @@ func TestValues(t *testing.T) {
 func TestRetention(t *testing.T) {
 	t.Parallel()
 	for values, want := range map[string][]string{
-		``:                                   {"--history-retention=24h,1GiB,leases=0,secrets=0"},
+		``:                                   {"--history-retention=24h,1GiB,leases=0"},
 		`extraArgs: [--history-retention=0]`: {"--history-retention=0"},
 		`env: [{name: ETCD_HISTORY_RETENTION, value: "0"}]`: nil,
 	} {

@@ -94,9 +94,23 @@ func awaitErased(t *testing.T, server *harness.Server) {
 func TestSecretsLeaveWithLongInterval(t *testing.T) {
 	t.Parallel()
 	keelsonOnly(t)
-	server := harness.Start(t, harness.Keelson, harness.Options{Args: []string{"--backend-batch-interval=1h"}})
+	server := harness.Start(t, harness.Keelson, harness.Options{Args: []string{"--backend-batch-interval=1h", harness.KeepNoSecrets}})
 	replaceSecrets(t, server)
 	mustPut(t, pb.NewKVClient(server.Conn(t)), "/registry/leases/kube-system/a", "waits")
+	awaitErased(t, server)
+}
+
+// TestSecretsLeaveTheHistory wants the Secrets that the default has kept to go with secrets=0, without a compaction.
+func TestSecretsLeaveTheHistory(t *testing.T) {
+	t.Parallel()
+	keelsonOnly(t)
+	server := harness.Start(t, harness.Keelson, harness.Options{})
+	replaceSecrets(t, server)
+	server.Stop()
+	if err := plainTextIn(server); err == nil || !strings.Contains(err.Error(), "keelson.db-history") {
+		t.Fatalf("want plain text in the history, and not in the store: %v", err)
+	}
+	server.WithArgs(harness.KeepNoSecrets).Restart()
 	awaitErased(t, server)
 }
 
@@ -105,7 +119,7 @@ func TestSecretsLeaveWithLongInterval(t *testing.T) {
 func TestSecretsLeaveTheFiles(t *testing.T) {
 	t.Parallel()
 	keelsonOnly(t)
-	server := harness.Start(t, harness.Keelson, harness.Options{})
+	server := harness.Start(t, harness.Keelson, harness.Options{Args: []string{harness.KeepNoSecrets}})
 	replaceSecrets(t, server)
 	awaitErased(t, server)
 	replaceSecrets(t, server)

@@ -15,8 +15,23 @@ import (
 func TestNoBackups(t *testing.T) {
 	t.Parallel()
 	server := harness.Start(t, harness.Keelson, harness.Options{})
-	if examined := examine(t, 0, at(server)...); !examined.has("snapshots", "warning", "deleted Secrets") {
+	if examined := examine(t, 0, at(server)...); !examined.has("snapshots", "warning", "no backups are scheduled") {
 		t.Errorf("doctor has found %+v", examined.Findings)
+	}
+}
+
+// TestSecretsInTheHistory sets secrets=0 on one member after the other.
+func TestSecretsInTheHistory(t *testing.T) {
+	t.Parallel()
+	m := harness.StartMembers(t, harness.Keelson, 2, harness.Options{}, nil)
+	for i, want := range [][2]string{{"ok", "keep old Secrets for 24h"}, {"warning", "not by " + m[0].Name()}, {"ok", "can't come back"}} {
+		if examined := examine(t, 0, at(m[0])...); !examined.has("object history", want[0], want[1]) {
+			t.Errorf("want %q, and doctor has found %+v", want, examined.Findings)
+		}
+		if i < len(m) {
+			m[i].Stop()
+			m[i].WithArgs(harness.KeepNoSecrets).Restart()
+		}
 	}
 }
 

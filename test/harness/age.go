@@ -20,6 +20,9 @@ import (
 	"go.uber.org/zap"
 )
 
+// KeepNoSecrets is the flag with which the history has only the names of Secrets.
+const KeepNoSecrets = "--history-retention=24h,1GiB,events=0,leases=0,secrets=0"
+
 // SnapshotEachMiB is a flag for members that archive their WAL. With it, Age can make their schedule store a snapshot.
 const SnapshotEachMiB = "--snapshot-log-bytes=1048576"
 

@@ -35,12 +35,12 @@ type primary struct {
 	client *clientv3.Client
 }
 
-func startPrimary(t *testing.T) *primary {
+func startPrimary(t *testing.T, flags ...string) *primary {
 	t.Parallel()
 	s := &primary{T: t, dir: t.TempDir()}
-	s.member = harness.Start(t, harness.Keelson, harness.Options{Args: []string{
-		"--snapshot-dir=" + s.dir, "--snapshot-schedule=@every 1h", "--snapshot-log-interval=" + shortInterval, harness.SnapshotEachMiB,
-	}})
+	s.member = harness.Start(t, harness.Keelson, harness.Options{Args: append(flags,
+		"--snapshot-dir="+s.dir, "--snapshot-schedule=@every 1h", "--snapshot-log-interval="+shortInterval, harness.SnapshotEachMiB,
+	)})
 	harness.Members{s.member}.Age(t, s.dir)
 	s.client = s.member.Client(t)
 	s.write("first")
@@ -183,7 +183,7 @@ func TestStandbyAtNewTimeline(t *testing.T) {
 
 // TestStandbyErasesSecrets deletes and compacts Secrets that are larger than a page.
 func TestStandbyErasesSecrets(t *testing.T) {
-	s := startPrimary(t)
+	s := startPrimary(t, harness.KeepNoSecrets)
 	dir := t.TempDir()
 	plain := "PLAINTEXT"
 	f := s.follow(dir)

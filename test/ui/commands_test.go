@@ -110,7 +110,7 @@ func TestOfferedCommandsRun(t *testing.T) {
 
 func TestOfferedCommandGetsASecretFromBackups(t *testing.T) {
 	t.Parallel()
-	s := newStore(t)
+	s := newStore(t, harness.KeepNoSecrets)
 	backups := t.TempDir()
 	secret := object{"secrets", "shop", "password", "kubectl", data(encoded("hunter2"))}
 	s.write(secret.put())

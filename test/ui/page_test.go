@@ -15,6 +15,8 @@ import (
 	"github.com/chromedp/chromedp"
 	"github.com/chromedp/chromedp/kb"
 	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"keelson.io/keelson/test/harness"
 )
 
 const markup = `<img src=x id=made>&amp;"it's`
@@ -65,6 +67,7 @@ func TestPage(t *testing.T) {
 	}
 	step("markup stays text", func(p *page) { testMarkup(p, flags) })
 	step("Secrets are masked", func(p *page) { testSecrets(p, s) })
+	step("Secrets of the history are masked", testKeptSecrets)
 	step("deletions", func(p *page) { testDeletions(p, flags) })
 	step("keyboard", func(p *page) { testKeyboard(p, flags) })
 	step("filters", testFilters)
@@ -179,9 +182,22 @@ func testFilters(p *page) {
 	p.await("#count", "9 changes")
 }
 
-// testGaps compacts a Secret, of which a member then keeps only the name.
-func testGaps(p *page) {
+// testKeptSecrets is testSecrets for versions that only the history has.
+func testKeptSecrets(p *page) {
 	s := newStore(p.t)
+	s.fill()
+	last := s.write(object{"events", "shop", "noise", "kubelet", nil}.put())
+	if _, err := s.client.Compact(p.t.Context(), last, clientv3.WithCompactPhysical()); err != nil {
+		p.t.Fatal(err)
+	}
+	url, _ := serve(p.t, "--endpoints", s.Endpoint())
+	p.do(chromedp.Navigate(url))
+	testSecrets(p, s)
+}
+
+// testGaps compacts a Secret, of which the member keeps only the name.
+func testGaps(p *page) {
+	s := newStore(p.t, harness.KeepNoSecrets)
 	secret := object{"secrets", "shop", "gone", "kubectl", data(encoded("hunter2"))}
 	s.write(secret.put())
 	s.write(secret.remove())

@@ -71,10 +71,10 @@ type store struct {
 	client *clientv3.Client
 }
 
-func newStore(t *testing.T) *store {
+func newStore(t *testing.T, flags ...string) *store {
 	t.Helper()
 	chromium(t)
-	server := harness.Start(t, harness.Keelson, harness.Options{Args: []string{"--max-txn-ops=1000"}})
+	server := harness.Start(t, harness.Keelson, harness.Options{Args: append(flags, "--max-txn-ops=1000")})
 	return &store{server, t, server.Client(t)}
 }
 

@@ -177,13 +177,13 @@ func (c *Config) readQuotaLimits() (err error) {
 	return nil
 }
 
+// defaultHistoryRetention keeps a day. Events and Leases change all the time and say little later. Secrets are kept,
+// because hardly any application comes back without them.
+const defaultHistoryRetention = "24h,1GiB,events=0,leases=0"
+
 func (c *Config) readHistory() (err error) {
 	if c.History, err = past.ParseRetention(c.HistoryRetention); err != nil {
 		return fmt.Errorf("--history-retention: %w", err)
-	}
-	if _, named := c.History.Resources["secrets"]; !named && c.History.On() {
-		c.warn("--history-retention does not name Secrets, so deleted Secrets are kept; add secrets=0, or an age for them",
-			zap.String("history-retention", c.HistoryRetention))
 	}
 	return nil
 }

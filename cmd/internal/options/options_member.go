@@ -11,7 +11,6 @@ import (
 	"go.etcd.io/etcd/server/v3/etcdserver/api/rafthttp"
 
 	"keelson.io/keelson/etcdapi/compactor"
-	"keelson.io/keelson/sqlstore/past"
 	"keelson.io/keelson/sqlstore/space"
 )
 
@@ -39,7 +38,7 @@ func (c *Config) memberOptions() []option {
 		{name: "backend-batch-interval", value: value(&c.BackendBatchInterval, 0), anyTime: true, help: "Longest time for which a write waits in memory before SQLite gets it. The WAL makes it durable meanwhile. A longer time writes less to the disk. 0: 500ms."},
 		{name: "backend-batch-limit", value: unused(0), ignored: true, help: "Operations after which bbolt commits a transaction."},
 		{name: "memory-budget", value: value(&c.MemoryBudget, 0), help: "Memory, in bytes, that this member should not exceed. Caches and queues are smaller if it is small. 0: 80 % of what the container or the machine has. Not in etcd."},
-		{name: "history-retention", value: value(&c.HistoryRetention, past.DefaultRetention), help: "How long old versions of Kubernetes objects are kept after compactions, for 'keelsonctl history' and 'undelete': an age, a size of all together, and ages by resource. 0: not at all. See docs/reference/undo.md. Not in etcd."},
+		{name: "history-retention", value: value(&c.HistoryRetention, defaultHistoryRetention), help: "How long old versions of Kubernetes objects are kept after compactions, for 'keelsonctl history' and 'undelete': an age, a size of all together, and ages by resource. 0: not at all. Add secrets=0 to keep no content of Secrets. See docs/reference/undo.md. Not in etcd."},
 		{name: "max-range-bytes-in-flight", value: value(&c.MaxRangeBytesInFlight, 0), help: "Total bytes of responses to reads that clients have not received yet. Further reads wait. 0: a quarter of --memory-budget, at most 1 GiB. Not in etcd."},
 		{name: "quota-limits", value: value(&c.QuotaLimits, ""), help: "Hard limits of live bytes and history, by resource or by key prefix, such as 'events=512MiB,widgets.example.com=1GiB,/tenant-a/=1GiB'. Give all members the same. Not in etcd."},
 		{name: "quota-as-etcd", value: value(&c.QuotaAsEtcd, false), help: "At the quota, refuse every put, not only those of the consumers that fill the store, and keep the NOSPACE alarm until 'etcdctl alarm disarm'. Not in etcd."},

@@ -208,7 +208,6 @@ func TestSettingsBesideTheFile(t *testing.T) {
 
 func TestWarningsOfSettings(t *testing.T) {
 	for args, want := range map[string]string{
-		"--history-retention=1h,1GiB":           "deleted Secrets are kept",
 		"--host-whitelist=a --host-whitelist=b": "only the last value counts",
 	} {
 		if _, log, err := settingsOf(strings.Fields(args)...); err != nil || !strings.Contains(log, want) {

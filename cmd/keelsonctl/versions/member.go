@@ -190,6 +190,10 @@ func period(p *objectspb.Period) Period {
 	if p.Named != nil { // an older member does not tell it
 		out.Named = *p.Named
 	}
+	if p.HasBackups != nil {
+		out.HasBackups = *p.HasBackups
+		out.NoBackups = !*p.HasBackups
+	}
 	return out
 }
 
@@ -202,7 +206,7 @@ func timeOf(milliseconds int64) time.Time {
 }
 
 func version(v *objectspb.Version) *past.Version {
-	row := sqldb.Row{Key: v.Key, Revision: v.Revision, Version: v.Version, Tombstone: v.Deleted, Value: v.Value, Time: v.Time}
+	row := sqldb.Row{Key: v.Key, Revision: v.Revision, CreateRevision: v.CreateRevision, Version: v.Version, Tombstone: v.Deleted, Value: v.Value, Time: v.Time}
 	if v.Approximate {
 		row.Time = -row.Time
 	}
@@ -233,7 +237,7 @@ func (m *Member) list(ctx context.Context, q Query, pass func(*past.Version) err
 			return p, err
 		}
 		for _, kv := range page.Kvs {
-			row := sqldb.Row{Key: kv.Key, Revision: kv.ModRevision, Version: kv.Version, Value: kv.Value}
+			row := sqldb.Row{Key: kv.Key, Revision: kv.ModRevision, CreateRevision: kv.CreateRevision, Version: kv.Version, Value: kv.Value}
 			if err := pass(&past.Version{Row: row}); err != nil {
 				return p, err
 			}
@@ -259,7 +263,8 @@ func (m *Member) Follow(ctx context.Context, s Selection, after int64, fn func(V
 		}
 		for _, e := range r.Events {
 			row := sqldb.Row{
-				Key: e.Kv.Key, Revision: e.Kv.ModRevision, Version: e.Kv.Version, Tombstone: e.Type == clientv3.EventTypeDelete, Value: e.Kv.Value,
+				Key: e.Kv.Key, Revision: e.Kv.ModRevision, CreateRevision: e.Kv.CreateRevision, Version: e.Kv.Version,
+				Tombstone: e.Type == clientv3.EventTypeDelete, Value: e.Kv.Value,
 			}
 			if v, ok := s.version(&past.Version{Row: row}); ok {
 				v.Before = e.PrevKv.GetValue()

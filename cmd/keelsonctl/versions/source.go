@@ -73,8 +73,11 @@ type Period struct {
 	OldestTime time.Time
 	// Named is the revision from which on every write is known at least by name. It is not after Oldest.
 	Named int64
-	// Shorter says that members keep versions of these objects for a shorter time than those of most resources.
+	// Shorter says that members keep versions of these objects for a shorter time than those of most resources. For
+	// Secrets, it is also set if the period is not covered.
 	Shorter bool
+	// HasBackups and NoBackups say whether the member has a schedule for backups. Neither is set if it does not tell.
+	HasBackups, NoBackups bool
 	// Restricted says that the history begins at Oldest for this user, who got the permission only then.
 	Restricted bool
 	// Ended is the time of the last write in a source that gets no further ones, if a time of the Query is after it.
@@ -112,6 +115,8 @@ type Version struct {
 	Before []byte
 	// Created says that the object did not exist before the write.
 	Created bool
+	// CreateRevision tells objects apart that have followed each other under one name. It is 0 for a deletion.
+	CreateRevision int64
 	// Deleted says that the object does not exist after the write. Value is nil then.
 	Deleted bool
 	// Assumed marks a deletion in a gap of the Period. It was not before Revision, and its time is not known.
@@ -156,7 +161,7 @@ func (s *Selection) version(v *past.Version) (_ Version, ok bool) {
 	k.Prefix = s.Prefix
 	found := Version{
 		Key: key, Object: k, Revision: v.Revision, Approximate: v.Time < 0, Next: v.End,
-		Created: v.Row.Version == 1, Deleted: v.Tombstone, Withheld: v.Withheld, Value: v.Value,
+		Created: v.Row.Version == 1, CreateRevision: v.CreateRevision, Deleted: v.Tombstone, Withheld: v.Withheld, Value: v.Value,
 	}
 	if v.Time != 0 {
 		found.Time = time.UnixMilli(max(v.Time, -v.Time))

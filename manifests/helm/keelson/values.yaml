@@ -113,7 +113,7 @@ service:
   type: ClusterIP
   annotations: {}
 
-# More flags, such as --history-retention=72h,2GiB,leases=0,secrets=0, and variables as in a Pod.
+# More flags, such as --history-retention=72h,2GiB,leases=0, and variables as in a Pod.
 extraArgs: []
 env: []
 

@@ -60,8 +60,8 @@ func (c *clusterChecker) scrapeMember(ctx context.Context, p *probedMember, conf
 	return nil, err
 }
 
-// checkMetrics examines what members tell only by their metrics: their snapshots, their CA bundles, and how
-// they were started.
+// checkMetrics examines what members tell only by their metrics: their history, their snapshots, their CA bundles,
+// and how they were started.
 func (c *clusterChecker) checkMetrics() {
 	for _, p := range c.Members {
 		if p.unscraped != nil {
@@ -79,6 +79,7 @@ func (c *clusterChecker) checkMetrics() {
 			}
 		}
 	}
+	c.add(examineHistory(c.Members)...)
 	c.add(examineSnapshots(c.Members, time.Now())...)
 	c.add(examineWALArchive(c.Members, time.Now())...)
 	c.add(examineRehearsal(c.Members, time.Now())...)

@@ -56,7 +56,7 @@ func TestExamineSnapshots(t *testing.T) {
 		level   level
 		text    string
 	}{
-		{[]*probedMember{{metrics: scrape{}}}, levelWarning, "deleted Secrets can't come back"},
+		{[]*probedMember{{metrics: scrape{}}}, levelWarning, "no backups are scheduled"},
 		{[]*probedMember{follower, well, {Role: roleDown}}, levelOK, "5h old"},
 		{[]*probedMember{late(10*time.Minute, 600)}, levelOK, "5h old"},
 		{[]*probedMember{late(10*time.Minute, 1)}, levelWarning, "overdue by 10m"},

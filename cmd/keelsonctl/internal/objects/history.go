@@ -27,7 +27,7 @@ func NewHistoryCommand(a *cli.Env) *cobra.Command {
 		Long: `List the writes to one object, oldest first, with their field managers and the changed fields.
 
 A member keeps the history for as long as its --history-retention says. The default is a day, and
-no old versions of Events, Leases and Secrets after a compaction.
+no old versions of Events and Leases after a compaction.
 
 The store does not record who deletes an object.` + history.SourcesHelp,
 		Example: `  # Show the history of a Deployment

@@ -48,7 +48,7 @@ spec:
     {{- include "keelson.flags" . | nindent 4 }}
     {{- /* It keeps Events, too. A member does not start with both the flag and its variable. */}}
     {{- if not (list .Values.extraArgs .Values.env | toJson | lower | regexMatch "history.retention") }}
-    - --history-retention=24h,1GiB,leases=0,secrets=0
+    - --history-retention=24h,1GiB,leases=0
     {{- end }}
     {{- range .Values.extraArgs }}
     - {{ quote . }}
