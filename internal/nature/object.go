@@ -22,11 +22,9 @@ func Of(group, resource string, o metav1.Object) Nature {
 		return Derived
 	case n == Declared && o.GetAnnotations()["control-plane.alpha.kubernetes.io/leader"] != "": // it serves as a Lease
 		return Record
-	case IsDeployed(o):
-		return Declared
 	case n == Declared && isProgramsData(resource, o):
 		return Unproven
-	case n == Declared:
+	case n == Declared, IsDeployed(o):
 		return Declared
 	case n == Derived && byKubernetes(o):
 		return Derived
@@ -50,14 +48,27 @@ func isKept(resource string, o metav1.Object) bool {
 func isProgramsData(resource string, o metav1.Object) bool {
 	isData := resource == "secrets" || resource == "configmaps"
 	entries := o.GetManagedFields()
-	byPerson := slices.ContainsFunc(entries, func(e metav1.ManagedFieldsEntry) bool { return IsPerson(e.Manager, string(e.Operation)) })
-	return isData && len(entries) > 0 && !byPerson
+	byPerson := slices.ContainsFunc(entries, func(e metav1.ManagedFieldsEntry) bool { return DeclaresData(resource, e.Manager, string(e.Operation)) })
+	return isData && len(entries) > 0 && !byPerson && !hasMark(o)
+}
+
+// DeclaresData is IsPerson for a Secret or a ConfigMap. The server-side apply of a Secret proves nothing: that is how
+// cert-manager renews a certificate.
+func DeclaresData(resource, manager, operation string) bool {
+	if resource == "secrets" {
+		return IsKnownTool(manager)
+	}
+	return IsPerson(manager, operation)
 }
 
 // IsPerson says whether an entry of the managed fields is that of a person, or of a tool for deployments.
 func IsPerson(manager, operation string) bool {
-	isByHand := strings.HasPrefix(manager, "kubectl") || strings.HasPrefix(manager, "keelsonctl")
-	return isByHand || Deploys(manager, operation)
+	return IsKnownTool(manager) || Deploys(manager, operation)
+}
+
+// IsKnownTool says whether the name of a field manager is that of a person's tool, or of a tool for deployments.
+func IsKnownTool(manager string) bool {
+	return strings.HasPrefix(manager, "kubectl") || strings.HasPrefix(manager, "keelsonctl") || isDeployer(manager)
 }
 
 // byKubernetes says whether nobody but the control plane has written an object.
@@ -77,28 +88,37 @@ var marks = []string{
 	"kapp.k14s.io/identity", "objectset.rio.cattle.io/owner-name",
 }
 
-// IsDeployed says whether an object shows that a person or a tool for deployments has written it.
-func IsDeployed(o metav1.Object) bool {
+func hasMark(o metav1.Object) bool {
 	annotations := o.GetAnnotations()
 	if slices.ContainsFunc(marks, func(mark string) bool { return annotations[mark] != "" }) {
 		return true
 	}
-	if o.GetLabels()["owner"] == "helm" { // the record of a release, whichever program has run Helm
-		return true
-	}
-	return slices.ContainsFunc(o.GetManagedFields(), func(e metav1.ManagedFieldsEntry) bool {
+	return o.GetLabels()["owner"] == "helm" // the record of a release, whichever program has run Helm
+}
+
+// IsDeployed says whether an object shows that a person or a tool for deployments has written it.
+func IsDeployed(o metav1.Object) bool {
+	return hasMark(o) || slices.ContainsFunc(o.GetManagedFields(), func(e metav1.ManagedFieldsEntry) bool {
 		return e.Subresource == "" && Deploys(e.Manager, string(e.Operation))
 	})
 }
 
-// deployers are the field managers of tools that deploy without a server-side apply. "kubectl edit" and the like are
-// not among them: a person may fix a record by hand.
-var deployers = []string{"kubectl-create", "kubectl-client-side-apply", "kubectl-replace", "kubectl-run", "kubectl-expose", "argocd-controller"}
+// deployers are the field managers of tools that deploy. "kubectl edit" and the like are not among them: a person may
+// fix a record by hand.
+var deployers = []string{
+	"kubectl-create", "kubectl-client-side-apply", "kubectl-replace", "kubectl-run", "kubectl-expose",
+	"argocd-controller", "kustomize-controller", "flux", "terraform",
+}
+
+func isDeployer(manager string) bool {
+	name := strings.ToLower(manager)
+	return slices.Contains(deployers, name) || strings.HasPrefix(name, "helm") || strings.HasPrefix(name, "pulumi-kubernetes")
+}
 
 // Deploys says whether an entry of the managed fields is that of a deployment.
 func Deploys(manager, operation string) bool {
 	if operation == string(metav1.ManagedFieldsOperationApply) {
 		return !IsKubernetes(manager)
 	}
-	return slices.Contains(deployers, manager) || strings.HasPrefix(strings.ToLower(manager), "helm")
+	return isDeployer(manager)
 }

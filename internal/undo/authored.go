@@ -24,6 +24,7 @@ var (
 	PVCKind = schema.GroupVersionKind{Version: "v1", Kind: "PersistentVolumeClaim"}
 	CRDKind = schema.GroupVersionKind{Group: "apiextensions.k8s.io", Version: "v1", Kind: "CustomResourceDefinition"}
 
+	nodeKind        = schema.GroupVersionKind{Version: "v1", Kind: "Node"}
 	clusterRoleKind = schema.GroupKind{Group: RBACGroup, Kind: "ClusterRole"}
 	statefulSetKind = schema.GroupKind{Group: "apps", Kind: "StatefulSet"}
 	daemonSetKind   = schema.GroupKind{Group: "apps", Kind: "DaemonSet"}
@@ -107,7 +108,7 @@ func (p *planner) compare(h *KeyHistory, old, now *unstructured.Unstructured) di
 	// The user has asked for the keys of a program's object by its type, too.
 	isListed := p.lists(h) && nature.Of(h.Object.Group, h.Object.Resource, now) == nature.Unproven
 	if h.Is(Secrets, ConfigMaps) && !p.wants(h) && !isListed {
-		d.renewed = all.Where(func(path fields.Path) bool { return isRenewed(was, is, path) })
+		d.renewed = all.Where(func(path fields.Path) bool { return isRenewed(h.Object.Resource, was, is, path) })
 	}
 	isKept := func(path fields.Path) bool {
 		return isKeptByController(now, is, path) || isFixedAddress(old, now, path) || d.renewed.Touches(path)
@@ -119,8 +120,9 @@ func (p *planner) compare(h *KeyHistory, old, now *unstructured.Unstructured) di
 
 // isRenewed says whether a field of a Secret or ConfigMap belongs to a program that had written its data already. A
 // chart often deploys an empty Secret, in which a webhook keeps its certificate.
-func isRenewed(was, is []fields.Entry, path fields.Path) bool {
-	if slices.ContainsFunc(fields.Owners(was, path), isByPerson) {
+func isRenewed(resource string, was, is []fields.Entry, path fields.Path) bool {
+	declares := func(e fields.Entry) bool { return nature.DeclaresData(resource, e.Manager, e.Operation) }
+	if slices.ContainsFunc(fields.Owners(was, path), declares) {
 		return false
 	}
 	hadData := func(e fields.Entry) bool {
@@ -129,7 +131,7 @@ func isRenewed(was, is []fields.Entry, path fields.Path) bool {
 		})
 	}
 	owners := fields.Owners(is, path)
-	isOtherWriter := func(e fields.Entry) bool { return isByPerson(e) || !hadData(e) }
+	isOtherWriter := func(e fields.Entry) bool { return declares(e) || !hadData(e) }
 	return len(owners) > 0 && !slices.ContainsFunc(owners, isOtherWriter)
 }
 
@@ -146,7 +148,7 @@ func isKeptByController(now *unstructured.Unstructured, entries []fields.Entry, 
 	isFinalizer := len(path) > 1 && path[0] == "f:metadata" && path[1] == "f:finalizers"
 	isForPrograms := path[len(path)-1] == "f:caBundle" || isFinalizer
 	keeps := func(e fields.Entry) bool {
-		isPrograms := isForPrograms && !isByPerson(e)
+		isPrograms := isForPrograms && !nature.IsKnownTool(e.Manager) // an injector may use server-side apply, too
 		return e.Subresource == "status" || nature.IsKubernetes(e.Manager) || isPrograms
 	}
 	return len(owners) > 0 && !slices.ContainsFunc(owners, func(e fields.Entry) bool { return !keeps(e) })

@@ -57,6 +57,9 @@ func (p *planner) planChange(h *KeyHistory) *Step {
 	s := &Step{KeyHistory: h, objects: p.Objects, Action: Revert, First: h.after(h.Then), Asked: p.wants(h)}
 	c, err := p.findTarget(s)
 	p.countWriters(c.writes)
+	if err == nil && s.Is(StatefulSets) && s.Action == Revert {
+		p.noteStuckPods(s, cmp.Or(c.target, c.now))
+	}
 	isIdle := err == nil && c.target == nil && s.Action != Prune
 	if isIdle && s.Reason == "" {
 		return nil
@@ -65,7 +68,7 @@ func (p *planner) planChange(h *KeyHistory) *Step {
 		c.later = p.changeBetween(h, h.at(h.Until), h.Last())
 	}
 	if why := p.whyNotChanged(c); why != (skip{}) {
-		s.leaveOut(why)
+		s.leaveOut(cmp.Or(p.whyUndecided(c, why), why))
 		return s
 	}
 	// If an object can't be read, nothing says that the manager has written it.
@@ -138,7 +141,7 @@ func (p *planner) putBack(c *change, then *Version) error {
 		c.Note(fmt.Sprintf("a program renews %s, which stays: --include %s puts it back", differ.renewed.Names(), c.Name()))
 	}
 	if c.Is(PVCs) {
-		NoteVolume(&c.Outcome, old, c.now)
+		NoteVolume(c.Step, old, c.now)
 	}
 	if len(differ.declared) > 0 {
 		c.Base = then

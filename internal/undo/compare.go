@@ -39,9 +39,24 @@ func Compare(wanted, live *unstructured.Unstructured) (Comparison, error) {
 		if o.GroupVersionKind() == PVCKind {
 			unstructured.RemoveNestedField(both[k], "spec", "volumeName")
 		}
+		if o.GroupVersionKind() == nodeKind {
+			dropConditionTaints(same)
+		}
 	}
 	differ := shape.Changed(both[0], both[1])
 	return Comparison{Differ: differ, Added: shape.Removed(both[0], differ)}, nil
+}
+
+// dropConditionTaints removes the taints by which Kubernetes shows the conditions of a Node. Each new Node gets one.
+func dropConditionTaints(node *unstructured.Unstructured) {
+	var taints []any
+	for _, taint := range items(node, "spec", "taints") {
+		key, _ := taint["key"].(string)
+		if !strings.HasPrefix(key, "node.kubernetes.io/") || key == "node.kubernetes.io/out-of-service" {
+			taints = append(taints, taint)
+		}
+	}
+	_ = unstructured.SetNestedSlice(node.Object, taints, "spec", "taints") // a typed Node has a spec
 }
 
 // canonical prints an object in one way. Releases of Kubernetes print the empty fields of built-in types differently,
@@ -79,20 +94,21 @@ func NotKept(some fields.Set, live *unstructured.Unstructured) fields.Set {
 }
 
 // NoteVolume says so if a PVC is not bound to the volume that has its old data. That can't be changed.
-func NoteVolume(v *Outcome, old, live *unstructured.Unstructured) {
+func NoteVolume(s *Step, old, live *unstructured.Unstructured) {
 	const field = "spec.volumeName"
 	was := Text(old, "spec", "volumeName")
 	is := Text(live, "spec", "volumeName")
 	if was == "" || was == is {
 		return
 	}
-	v.Unmet = true
-	if !slices.Contains(v.Fields, field) {
-		v.Fields = append(v.Fields, field)
+	s.Unmet = true
+	if !slices.Contains(s.Fields, field) {
+		s.Fields = append(s.Fields, field)
 	}
 	if is == "" {
-		v.Note(fmt.Sprintf("it is not bound to its old volume %s", was))
+		s.Note(fmt.Sprintf("it is not bound to its old volume %s", was))
 		return
 	}
-	v.Note(fmt.Sprintf("it has the volume %s, and its old data were in %s: to delete the claim could delete a disk", is, was))
+	s.Note(fmt.Sprintf("it has the volume %s, and its old data were in %s: to delete the claim could delete a disk. "+
+		"If %[2]s still exists, follow docs/reference/undo.md#a-pvc-has-a-new-volume with --since rev:%d", is, was, s.First.Revision-1))
 }

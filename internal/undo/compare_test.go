@@ -16,6 +16,7 @@ func TestCompareHidesNoField(t *testing.T) {
 		custom = "apiVersion: example.com/v1\nkind: Release\n"
 		pod    = "apiVersion: v1\nkind: Pod\n"
 		policy = "apiVersion: networking.k8s.io/v1\nkind: NetworkPolicy\n"
+		node   = "apiVersion: v1\nkind: Node\n"
 		volume = "apiVersion: v1\nkind: PersistentVolume\n"
 	)
 	for _, c := range []struct{ kind, wanted, live, want string }{
@@ -25,6 +26,8 @@ func TestCompareHidesNoField(t *testing.T) {
 		{custom, "spec: {ratio: 1.0}\nmetadata: {uid: a}", "spec: {ratio: 1}\nmetadata: {uid: b}\nstatus: {ok: true}", ""},
 		{policy, "spec: {ingress: [{from: [{namespaceSelector: {}}]}]}", "spec: {ingress: [{from: [{}]}]}", "spec.ingress"},
 		{volume, "spec: {claimRef: {name: a, uid: old}}", "spec: {claimRef: {name: b, uid: new}}", "spec.claimRef.name"},
+		{node, "spec: {}", "spec: {taints: [{key: node.kubernetes.io/not-ready}]}", ""},
+		{node, "spec: {taints: [{key: gpu}]}", "spec: {taints: [{key: node.kubernetes.io/not-ready}]}", "spec.taints"},
 		// Releases of Kubernetes print these differently.
 		{pod, "spec: {containers: [{name: c}]}", "metadata: {creationTimestamp: null}\nspec: {containers: [{name: c, resources: {}}]}", ""},
 	} {

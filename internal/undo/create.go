@@ -141,7 +141,7 @@ func (p *planner) decideCreation(d *deletion) {
 	case p.Related[d.Key] != nil && p.Related[d.Key].IsPending(): // which a snapshot does not tell
 		p.failAsPending(s, p.Related[d.Key])
 	case isNameTaken && c.known == nil:
-		s.Result = Existed
+		s.Outcome = Outcome{Result: Existed, Reason: "it can't be compared with the deleted one: " + p.lost(), Unmet: true, Trouble: true}
 	case c.known == nil:
 		s.Fail(p.lost())
 	case c.err != nil:
@@ -245,18 +245,18 @@ func (p *planner) noteVersion(c *creation) {
 		s.Note("with its unfinished rollout")
 	}
 	s.Note(origin(c.known))
-	// The mark of a deletion changes no content.
-	isLater := c.known.Revision > c.wanted.Revision && c.wanted != c.lastChoice().wanted
+	isOnlyMarked := c.wanted == c.lastChoice().wanted && c.known.deleting // Kubernetes' mark changes no content
+	isLater := c.known.Revision > c.wanted.Revision && !isOnlyMarked
 	isOlder := c.known.Revision < c.wanted.Revision
 	switch {
 	case isOlder:
 		s.Reason += fmt.Sprintf(", without its later write at revision %d", c.wanted.Revision)
 	case isLater:
-		s.Note(fmt.Sprintf("as it was at revision %d: for the point in time, %s", c.known.Revision, p.lost()))
+		s.Note(fmt.Sprintf("as it was at revision %d: for revision %d, %s", c.known.Revision, c.wanted.Revision, p.lost()))
 	}
 	if isOlder || isLater {
 		s.Trouble = true
-		s.Unmet = p.HasPoint
+		s.Unmet = true
 	}
 	if c.later != "" && !p.Reverts {
 		s.Note("as it was at the point in time, without the later changes to " + c.later)
@@ -272,14 +272,6 @@ func origin(v *Version) string {
 		return "from the log in the backups"
 	}
 	return "from the backup of " + v.Backup.Time.Local().Format(time.DateTime)
-}
-
-// lost is the reason for an object whose content is not known.
-func (p *planner) lost() string {
-	if p.AskedBackups {
-		return "neither the history nor a backup has its content"
-	}
-	return "the history has only its name: give --fallback with the place of the backups"
 }
 
 // orderByOwners plans the owners of an object, and puts it after them, or before.

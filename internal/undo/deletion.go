@@ -58,9 +58,14 @@ func findDeletions(histories []*KeyHistory) *deletions {
 func (h *KeyHistory) deletions() (all []*deletion) {
 	first := 0
 	for i, v := range h.Versions {
-		if v.Deleted {
+		switch {
+		case v.Deleted:
 			all = append(all, &deletion{KeyHistory: h, own: h.Versions[first:i], end: v})
 			first = i + 1
+		case i > first && v.Created > h.Versions[i-1].Revision: // the deletion lies between two backups
+			end := &Version{Revision: v.Created - 1, Deleted: true, Assumed: true}
+			all = append(all, &deletion{KeyHistory: h, own: h.Versions[first:i], end: end})
+			first = i
 		}
 	}
 	if h.IsPending() {
@@ -199,6 +204,8 @@ func (d *deletion) hasCause(passes func(*deletion) bool) bool {
 // choice is a version that is wanted, and the nearest one whose content is known. Both may be nil.
 type choice struct{ wanted, known *Version }
 
+func (c choice) isExact() bool { return c.known != nil && c.known == c.wanted }
+
 // before chooses the last version before a revision. If all are later, the first ones count.
 func (d *deletion) before(revision int64) (c choice) {
 	for _, v := range d.own {
@@ -219,8 +226,8 @@ func (d *deletion) lastChoice() choice { return d.before(d.began) }
 
 // createdAt returns a revision before which the versions of the key are those of other objects.
 func (d *deletion) createdAt() int64 {
-	if len(d.own) > 0 && d.own[0].Created {
-		return d.own[0].Revision
+	if len(d.own) > 0 {
+		return d.own[0].Created
 	}
 	return 0
 }

@@ -19,11 +19,14 @@
 //   - change.go finds the fields to put back, for one field manager with manager.go. authored.go says which fields may
 //     go back, and convert.go deals with a new storage version.
 //   - disks.go holds back each step that could delete a disk, and pending.go finds deletions that have not ended.
+//   - unread.go stops a plan that lacks content which a further flag would give.
+//   - statefulsets.go and helm.go have the commands for what neither Kubernetes nor Helm finishes.
 //   - compare.go compares a written object with the wanted one.
 //
 // What always holds, and what the oracle in test/e2e/undo checks:
 //   - What was declared is as it was, or the plan names it as unmet.
 //   - No record of the world changes, and no disk is deleted, unless the user names it.
 //   - Nothing that exists is deleted, except by a prune. No PVC is deleted to change it.
+//   - Two objects that have followed each other under one name are never mixed.
 //   - Known trouble stops the plan before its first write: see Plan.Stops.
 package undo

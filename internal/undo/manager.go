@@ -43,7 +43,8 @@ type replay struct {
 func (p *planner) undoWrites(c *change) error {
 	r := &replay{planner: p, change: c, versions: c.present()}
 	if slices.ContainsFunc(r.versions, func(v *Version) bool { return v.Withheld }) {
-		c.Note("the history has only the times of its writes: \"revert --to\" with --fallback puts it back")
+		c.Note("the history has only the times of its writes: \"revert --to\" puts it back if a backup has it")
+		c.Unmet = slices.ContainsFunc(fields.Entries(c.now), func(e fields.Entry) bool { return e.Manager == p.Manager })
 		return nil
 	}
 	r.undo = fields.Undo{Shape: &fields.Shape{}, Force: p.Force, Load: r.load}

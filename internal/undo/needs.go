@@ -88,23 +88,21 @@ func (p *planner) missingContents() (all []MissingContent) {
 	for _, d := range p.selected {
 		// A younger object is only named, unless it may turn out to be a program's.
 		isOnlyNamed := p.isYounger(d) && !p.isAskedFor(d) && len(d.causes) == 0
-		leavesExisting := p.Manifests || p.Reverts
-		isNotCreated := d.existsAgain() && leavesExisting
-		if d.end == nil || isOnlyNamed || isNotCreated {
+		isNotCompared := d.existsAgain() && p.Manifests
+		if d.end == nil || isOnlyNamed || isNotCompared {
 			continue
 		}
 		then, last := p.choices(d)
-		isMissing := then.known == nil || then.known.Revision > then.wanted.Revision
-		if last.known == nil {
-			all = append(all, MissingContent{d.KeyHistory, d.createdAt(), d.end.Revision})
+		if !last.isExact() {
+			all = append(all, d.missing(last, d.end))
 		}
-		if isMissing && then.wanted != last.wanted {
-			all = append(all, MissingContent{d.KeyHistory, d.createdAt(), d.after(then.wanted.Revision).Revision})
+		if !then.isExact() && then.wanted != last.wanted {
+			all = append(all, d.missing(then, d.after(then.wanted.Revision)))
 		}
 	}
 	for _, d := range p.possibleDependents() {
 		if d.end != nil && d.lastChoice().known == nil {
-			all = append(all, MissingContent{d.KeyHistory, d.createdAt(), d.end.Revision})
+			all = append(all, d.missing(d.lastChoice(), d.end))
 		}
 	}
 	for _, h := range p.changed() {
@@ -115,11 +113,22 @@ func (p *planner) missingContents() (all []MissingContent) {
 	return all
 }
 
+// missing asks for the versions of this object, and of no other with its name, that are better than a choice.
+func (d *deletion) missing(c choice, before *Version) MissingContent {
+	first := d.createdAt()
+	if c.known != nil && c.known.Revision < c.wanted.Revision {
+		first = d.after(c.known.Revision).Revision
+	}
+	return MissingContent{d.KeyHistory, first, before.Revision}
+}
+
 // Present is what a plan needs in Objects.Related.
 type Present struct {
 	// Disks asks for all PVCs and PVs, for the Pods beside a PVC that is being deleted, and for what all these would go
 	// with: their owners, namespaces and CRDs.
 	Disks bool
+	// PodsIn asks for the Pods of the StatefulSets in some namespaces.
+	PodsIn map[string]bool
 	// Objects asks for some by their names: owners that a revert would refer to, and CRDs.
 	Objects []Reference
 	// Converted asks kube-apiserver for some objects in an API version that they had.
@@ -136,7 +145,7 @@ type Present struct {
 func PresentNeeds(objects *Objects, scope Scope) Present {
 	p := newPlanner(objects, scope)
 	changed := p.changed()
-	needs := Present{Disks: len(changed) > 0, Converted: map[*KeyHistory]*Version{}}
+	needs := Present{Disks: len(changed) > 0, PodsIn: map[string]bool{}, Converted: map[*KeyHistory]*Version{}}
 	var firsts []*Version
 	mayStart := false
 	containers := map[string]bool{}
@@ -157,6 +166,9 @@ func PresentNeeds(objects *Objects, scope Scope) Present {
 		mayStart = mayStart || h.mayStartProgram()
 		firsts = append(firsts, h.after(h.Then))
 		needs.Objects = append(needs.Objects, p.formerOwners(h)...)
+		if h.Is(StatefulSets) {
+			needs.PodsIn[h.Object.Namespace] = true
+		}
 		if !h.hasNewAPIVersion() {
 			continue
 		}

@@ -64,7 +64,7 @@ func (p *planner) notesOnPossibleDependents() (notes []string) {
 	for _, d := range all[:min(len(all), few)] {
 		help := "give --encryption-config"
 		if d.lastChoice().known == nil {
-			help = "--fallback looks for it in backups"
+			help = p.Backups.Advice()
 		}
 		notes = append(notes, fmt.Sprintf("%s was deleted, too, and may be a dependent, but its owners can't be read: %s", d.Where(), help))
 	}

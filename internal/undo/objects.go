@@ -46,8 +46,9 @@ type Objects struct {
 	// Load returns the object of a version that has its content. The contents may not all fit into memory. Several
 	// goroutines may call it.
 	Load func(*KeyHistory, *Version) (*unstructured.Unstructured, error)
-	// AskedBackups and AskedCluster say where else was looked. A message asks for the flag that is missing.
-	AskedBackups, AskedCluster bool
+	// Backups and AskedCluster say where else was looked. A message asks for the flag that is missing.
+	Backups      Backups
+	AskedCluster bool
 }
 
 // KeyHistory has the known versions of a key, from the oldest.
@@ -78,9 +79,10 @@ type Version struct {
 	Seconds  int64   // since 1970; not positive if the time is unknown
 	Content  int     // tells Objects.Load where the content is
 	Backup   *Backup // that the version is from, if it is
-	Created  bool
+	Created  int64   // the revision at which its object was created; 0 for a deletion
 	Deleted  bool
 	Withheld bool // the content is not known
+	NeedsKey bool // the content is encrypted with a key that --encryption-config can give
 	// Assumed marks a deletion whose revision is not known: the object is in a backup or a snapshot, and not beyond it.
 	Assumed bool
 
@@ -113,11 +115,6 @@ func (v *Version) Describe(k registry.Key, o *metav1.PartialObjectMetadata) {
 	for _, owner := range o.OwnerReferences {
 		v.owners = append(v.owners, owner.UID)
 	}
-}
-
-// isUninstalled says whether Helm has marked the record of a release. It refuses to upgrade such a release.
-func isUninstalled(labels map[string]string) bool {
-	return labels["owner"] == "helm" && slices.Contains([]string{"uninstalling", "uninstalled"}, labels["status"])
 }
 
 // Kind returns the kind of a version's object. It is empty if the content can't be read.

@@ -230,7 +230,8 @@ func Terminating(o *unstructured.Unstructured) error {
 			errTerminating, "apiservice/"+strings.Join(services, " apiservice/"), o.GetName())
 	}
 	if o.GroupVersionKind() == PVCKind {
-		return fmt.Errorf("%w: make sure that its volume has the reclaim policy Retain, end the Pods that use it, and repeat the command", errTerminating)
+		return fmt.Errorf("%w: make sure that its volume has the reclaim policy Retain, end the Pods that use it so that no new ones start, "+
+			"and repeat the command", errTerminating)
 	}
 	finalizers := finalizersOf(o)
 	switch remaining := condition(o, "NamespaceFinalizersRemaining"); {
@@ -244,13 +245,17 @@ func Terminating(o *unstructured.Unstructured) error {
 
 // condition returns the message of a condition, if that is true.
 func condition(o *unstructured.Unstructured, name string) string {
+	message, _ := trueCondition(o, name)["message"].(string)
+	return message
+}
+
+func trueCondition(o *unstructured.Unstructured, name string) map[string]any {
 	for _, c := range items(o, "status", "conditions") {
 		if c["type"] == name && c["status"] == "True" {
-			message, _ := c["message"].(string)
-			return message
+			return c
 		}
 	}
-	return ""
+	return nil
 }
 
 // groupVersion finds the APIs in the message of a failed discovery.

@@ -24,8 +24,10 @@ func Make(objects *Objects, scope Scope) *Plan {
 	p.guardAdopted()
 	p.guardConflicts()
 	p.findPending()
+	p.noteNewerRevisions()
+	p.plan.Unread = p.unread()
 	p.plan.Unmatched = p.unmatched()
-	p.plan.Notes = slices.Concat(p.notesOnEarlierDeletions(), p.notesOnPossibleDependents())
+	p.plan.Notes = slices.Concat(p.notesOnHeldPVCs(), p.notesOnEarlierDeletions(), p.notesOnPossibleDependents())
 	return p.plan
 }
 
@@ -63,6 +65,8 @@ type Plan struct {
 	Steps []*Step
 	// EndangeredDisks are the disks that go unless the user acts at once.
 	EndangeredDisks []EndangeredDisk
+	// Unread are the objects that the plan lacks only because a backup or a key was not given, or has failed.
+	Unread []string
 	// Unmatched are the arguments that cover no deleted object.
 	Unmatched []Target
 	// Notes are about no single step.
@@ -78,11 +82,13 @@ type Plan struct {
 //
 // A pending deletion stops every plan, because a step may start the controller that finishes it. Any other trouble
 // stops a plan that changes or deletes: the steps may need each other, as a Deployment needs its old Secret before the
-// new one can go. A plan that only creates takes nothing away, and goes on.
+// new one can go. A plan that only creates takes nothing away, and goes on, unless a repeated command could do better:
+// see unread.go.
 func (p *Plan) Stops() bool {
 	hasTrouble := slices.ContainsFunc(p.Steps, func(s *Step) bool { return s.Trouble })
 	mayDoHarm := hasTrouble && p.Changes()
-	return len(p.Pending()) > 0 || mayDoHarm
+	isPremature := len(p.Unread) > 0 && len(p.Open()) > 0
+	return len(p.Pending()) > 0 || mayDoHarm || isPremature
 }
 
 // Changes says whether a step is to change or delete an object that exists.
@@ -188,6 +194,8 @@ type Outcome struct {
 	Trouble bool
 	// Fields are those that were read back with other values.
 	Fields []string
+	// Afterwards is a command that the user must run after the plan, because neither Kubernetes nor Helm does the rest.
+	Afterwards string
 }
 
 // IsOpen says whether the step is still to be done.
@@ -213,6 +221,6 @@ func (v *Outcome) holdBack(reason string) {
 }
 
 func (s *Step) leaveOut(why skip) {
-	s.Outcome = Outcome{Result: LeftOut, Reason: why.reason, Group: why.group, Unmet: why.conflict}
+	s.Outcome = Outcome{Result: LeftOut, Reason: why.reason, Group: why.group, Unmet: why.conflict || why.undecided}
 	s.conflict = why.conflict
 }

@@ -17,8 +17,16 @@ type plans map[string][]string
 
 func check(t *testing.T, scenario []string, want plans) {
 	t.Helper()
+	checkWith(t, scenario, func(*Objects) {}, want)
+}
+
+// checkWith is check for objects that are changed first.
+func checkWith(t *testing.T, scenario []string, change func(*Objects), want plans) {
+	t.Helper()
 	for line, patterns := range want {
-		plan := Make(objectsOf(scenario...), scopeOf(line, scenario))
+		objects := objectsOf(scenario...)
+		change(objects)
+		plan := Make(objects, scopeOf(line, scenario))
 		var got []string
 		for _, s := range plan.Steps {
 			got = append(got, describe(s))

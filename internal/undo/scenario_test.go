@@ -30,7 +30,8 @@ import (
 //	point, until                  the point in time and the end of the incident are here
 //
 // An OBJECT is TYPE/NAME, in the namespace shop unless it ends in @NAMESPACE. A WORD is by=MANAGER for the writer,
-// owner=OBJECT for a controller, or finalizer=NAME. Without by=, kubectl has created the object.
+// applied=MANAGER for one that uses server-side apply, owner=OBJECT for a controller, or finalizer=NAME. Without a
+// writer, kubectl has created the object.
 type scenario struct {
 	histories   map[string]*KeyHistory
 	values      [][]byte
@@ -127,10 +128,14 @@ func (s *scenario) put(object string, words []string, fields string) {
 		s.now[object] = o
 	}
 	manager := "kubectl-create"
+	operation := metav1.ManagedFieldsOperationUpdate
 	for _, word := range words {
 		switch name, value, _ := strings.Cut(word, "="); name {
 		case "by":
 			manager = value
+		case "applied":
+			manager = value
+			operation = metav1.ManagedFieldsOperationApply
 		case "owner":
 			o.SetOwnerReferences([]metav1.OwnerReference{*metav1.NewControllerRef(s.now[value], s.now[value].GroupVersionKind())})
 		case "finalizer":
@@ -142,7 +147,7 @@ func (s *scenario) put(object string, words []string, fields string) {
 		panic(err)
 	}
 	merge(o.Object, changed)
-	takeFields(o, manager, changed)
+	takeFields(o, manager, operation, changed)
 	s.write(object)
 }
 
@@ -160,10 +165,10 @@ func merge(target, changed map[string]any) {
 }
 
 // takeFields gives a manager the fields of the second level that it has written, as kube-apiserver would.
-func takeFields(o *unstructured.Unstructured, manager string, changed map[string]any) {
+func takeFields(o *unstructured.Unstructured, manager string, operation metav1.ManagedFieldsOperationType, changed map[string]any) {
 	entries := o.GetManagedFields()
 	if !slices.ContainsFunc(entries, func(e metav1.ManagedFieldsEntry) bool { return e.Manager == manager }) {
-		entries = append(entries, metav1.ManagedFieldsEntry{Manager: manager, Operation: "Update", FieldsV1: &metav1.FieldsV1{}})
+		entries = append(entries, metav1.ManagedFieldsEntry{Manager: manager, Operation: operation, FieldsV1: &metav1.FieldsV1{}})
 	}
 	for _, e := range entries {
 		owned := map[string]any{}
@@ -195,7 +200,10 @@ func (s *scenario) write(object string) {
 	s.histories[h.Key] = h
 	v := &Version{Revision: s.revision, Seconds: s.time().Unix(), Deleted: s.now[object] == nil}
 	if !v.Deleted {
-		v.Created = len(h.Versions) == 0 || h.Last().Deleted
+		v.Created = s.revision
+		if len(h.Versions) > 0 && !h.Last().Deleted {
+			v.Created = h.Last().Created
+		}
 		v.Content = len(s.values)
 		s.values = append(s.values, must(s.now[object].MarshalJSON()))
 		v.Describe(k, must(manifest.Metadata(s.values[v.Content])))
@@ -235,7 +243,8 @@ func scopeOf(line string, scenario []string) Scope {
 	return scope
 }
 
-// describe returns a step as "OUTCOME TYPE/NAME", then the data or the spec that it writes, and then its reason.
+// describe returns a step as "OUTCOME TYPE/NAME", then the data or the spec that it writes, then its reason, and the
+// command that finishes it.
 func describe(s *Step) string {
 	outcome := string(s.Result)
 	switch {
@@ -261,5 +270,6 @@ func describe(s *Step) string {
 			}
 		}
 	}
-	return strings.TrimSuffix(text+": "+s.Reason, ": ")
+	text = strings.TrimSuffix(text+": "+s.Reason, ": ")
+	return strings.TrimSuffix(text+" $ "+s.Afterwards, " $ ")
 }

@@ -254,8 +254,7 @@ func (d *deletion) beganAfterUntil() bool {
 
 // existedThen says whether there is a point in time, and the deleted object existed at it.
 func (p *planner) existedThen(d *deletion) bool {
-	isOlder := len(d.own) == 0 || d.own[0].Revision <= d.Then
-	return p.HasPoint && isOlder
+	return p.HasPoint && d.createdAt() <= d.Then
 }
 
 // isYounger says whether the deleted object was created after the point in time.

@@ -5,12 +5,14 @@ package undo
 
 import (
 	"fmt"
+	"reflect"
 	"slices"
 	"strings"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"keelson.io/keelson/internal/nature"
+	"keelson.io/keelson/internal/undo/fields"
 	"keelson.io/keelson/registry/object/manifest"
 )
 
@@ -33,6 +35,8 @@ type skip struct {
 	group  Group // empty: the report names the object
 	// conflict says that the object should be written, but has changed again after --until.
 	conflict bool
+	// undecided says that the user must choose whether the object is written.
+	undecided bool
 }
 
 // Spares says whether a wide command leaves an object of some nature alone, because nobody has declared it. A program's
@@ -78,7 +82,7 @@ func (p *planner) whyNotCreated(c *creation) skip {
 // at the point in time: a second run would undo the first one's prune.
 func (p *planner) isAskedFor(d *deletion) bool {
 	wouldUndoPrune := p.Reverts && p.isYounger(d)
-	return p.wants(d.KeyHistory) && !wouldUndoPrune
+	return p.wants(d.KeyHistory) && p.selected[d.KeyHistory] == d && !wouldUndoPrune
 }
 
 // whyOnlyOnRequest has the reasons that a name or --include overrules.
@@ -122,7 +126,7 @@ func (p *planner) wentWithRestored(d *deletion) bool {
 			return !p.isYounger(cause) || p.isAskedFor(cause)
 		}
 		owner := p.planCreation(cause)
-		return owner != nil && owner.Result != LeftOut
+		return p.selected[cause.KeyHistory] == cause && owner.Result != LeftOut
 	})
 }
 
@@ -235,6 +239,36 @@ func (p *planner) whyNotChanged(c *change) skip {
 
 func isRenewedCertificate(c *change) bool {
 	return c.nature == nature.Unproven && c.Is(Secrets) && Text(c.now, "type") == "kubernetes.io/tls"
+}
+
+// whyUndecided finds the Secrets that are left to a program, although their change may be the mistake and no renewal.
+func (p *planner) whyUndecided(c *change, why skip) skip {
+	if why.group == "" || !c.Is(Secrets) || c.Action != Revert || c.now == nil {
+		return skip{}
+	}
+	choose := fmt.Sprintf("give --include %s for the old content, or --exclude to keep this one: ", c.Name())
+	if d := p.selected[c.KeyHistory]; d != nil && !p.hasDataOf(c, d) {
+		return skip{reason: choose + "it was deleted, and a program has made a new one", undecided: true}
+	}
+	if c.nature != nature.Unproven || isRenewedCertificate(c) {
+		return skip{}
+	}
+	for _, e := range fields.Entries(c.now) {
+		if isByPerson(e) { // as it would be for any other resource
+			return skip{reason: choose + e.Manager + " applies it, and may be a deployment tool or a program that renews it", undecided: true}
+		}
+	}
+	return skip{}
+}
+
+// hasDataOf says whether a Secret is known to have the last data of a deleted one, as after an undelete.
+func (p *planner) hasDataOf(c *change, d *deletion) bool {
+	last := d.lastChoice()
+	if !last.isExact() {
+		return false
+	}
+	old, err := p.Load(d.KeyHistory, last.known)
+	return err == nil && reflect.DeepEqual(authored(old, old)["data"], authored(c.now, c.now)["data"])
 }
 
 // whyNotPruned says why an object stays that was created since the point in time.

@@ -8,12 +8,14 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"keelson.io/keelson/test/harness"
 )
 
 // TestDependentsOfCRD deletes a CRD, whose object owns a ConfigMap and a Secret.
 func TestDependentsOfCRD(t *testing.T) {
 	t.Parallel()
-	m := startMistakes(t)
+	m := startMistakes(t, harness.KeepNoSecrets)
 	place := filepath.Join(t.TempDir(), "backups")
 	const definition = definitions + "gears.example.com"
 	const gear = "/registry/example.com/gears/attic/a"

@@ -9,13 +9,15 @@ import (
 	"testing"
 
 	"filippo.io/age"
+
+	"keelson.io/keelson/test/harness"
 )
 
 // TestEncryptedBackups has a plain backup, and a newer one that is encrypted. No command takes the older one for want
 // of a key.
 func TestEncryptedBackups(t *testing.T) {
 	t.Parallel()
-	m := startMistakes(t)
+	m := startMistakes(t, harness.KeepNoSecrets)
 	place := filepath.Join(t.TempDir(), "backups")
 	file := filepath.Join(t.TempDir(), "key.txt")
 	key, err := age.GenerateX25519Identity()

@@ -151,7 +151,7 @@ namespace/attic
 service/old
 anchor.harbor.example.com/heavy
 `, "left out, because Secrets need --reveal: 1\n  secrets/token -n attic\nLeft out, because controllers keep them:\n  1 endpointslices.discovery.k8s.io\n"},
-	{"undelete deploy/web -n shop", 1, "", "deployments.apps/web: the history has no deletion in the namespace shop: if it was earlier, give --fallback"},
+	{"undelete deploy/web -n shop", 1, "", "deployments.apps/web: the history has no deletion in the namespace shop: if it was earlier, "},
 }
 
 // restorations are questions about a snapshot, all of whose objects count as deleted.
@@ -187,7 +187,7 @@ var compacted = []question{
 -status: {}
 `, "the members do not keep older versions of secrets (--history-retention): a snapshot may have them\n"},
 	{"undelete ns/attic -o name", 0, undeletions[0].out, "Secrets need --reveal: 1\n  secrets/token -n attic\n"},
-	{"undelete ns/attic -o name --reveal", 1, undeletions[0].out, "secrets/token -n attic: the history has only its name: give --fallback"},
+	{"undelete ns/attic -o name --reveal", 1, undeletions[0].out, "secrets/token -n attic: the history has only its name"},
 }
 
 // etcds are questions that an etcd can't answer.
@@ -221,7 +221,7 @@ func TestSources(t *testing.T) {
 				return
 			}
 			ask(t, "a data directory with times", "--data-dir="+server.DataDir(), hinted)
-			server.Restart()
+			server.WithArgs(harness.KeepNoSecrets).Restart()
 			if _, err := client.Compact(t.Context(), 24, clientv3.WithCompactPhysical()); err != nil {
 				t.Fatal(err)
 			}
@@ -253,8 +253,8 @@ func TestUndeleteNamespace(t *testing.T) {
 	}
 	ask(t, "a running member", "--endpoints="+server.Endpoint(), []question{
 		{"undelete ns/attic -o name", 0, "namespace/attic\nconfigmap/second\n", "namespaces/attic was also deleted earlier: with --since rev:6,"},
-		{"undelete ns/attic -o name --since rev:6", 0, "namespace/attic\nconfigmap/first\nconfigmap/second\n",
-			"they were created after the point in time: 1\n  configmaps/outdated -n attic\n"},
+		{"undelete ns/attic -o name --since rev:6", 0, "namespace/attic\nconfigmap/first\n",
+			"they were created after the point in time: 2\n  configmaps/outdated -n attic\n  configmaps/second -n attic\n"},
 	})
 }
 

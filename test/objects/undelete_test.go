@@ -59,7 +59,7 @@ func (m mistakes) compact() {
 // TestFallbackForSecrets has Secrets that were written before, between and after backups.
 func TestFallbackForSecrets(t *testing.T) {
 	t.Parallel()
-	m := startMistakes(t)
+	m := startMistakes(t, harness.KeepNoSecrets)
 	place := filepath.Join(t.TempDir(), "backups")
 	m.namespace("")
 	early := m.object("Secret", "early", "", "a: MQ==")
@@ -76,9 +76,32 @@ func TestFallbackForSecrets(t *testing.T) {
 	ask(t, "a member with backups", m.endpoint, []question{
 		{"undelete secrets -n attic --reveal -o name --fallback " + place, 1, "secret/changed\nsecret/early\n",
 			"secrets/late -n attic: neither the history nor a backup has its content"},
-		{"undelete secret/changed -n attic --reveal --fallback " + place + "/latest", 0,
+		{"undelete secret/changed -n attic --reveal --fallback " + place + "/latest", 1,
 			"apiVersion: v1\ndata:\n  a: Mg==\nkind: Secret\nmetadata:\n  name: changed\n  namespace: attic\n", "without its later write at revision 8"},
 		{"undelete secrets -n attic --fallback " + t.TempDir(), 1, "", "has no snapshot"},
+	})
+}
+
+// TestFallbackKeepsObjectsApart has backups of an earlier namespace with the same name, and then of both.
+func TestFallbackKeepsObjectsApart(t *testing.T) {
+	t.Parallel()
+	m := startMistakes(t, harness.KeepNoSecrets)
+	places := []string{filepath.Join(t.TempDir(), "first"), filepath.Join(t.TempDir(), "both")}
+	for i, password := range []string{"MQ==", "Mg=="} {
+		m.namespace("")
+		m.object("Secret", "db", "", "")
+		secret := m.object("Secret", "db", "", "a: "+password)
+		m.save(places[i])
+		m.namespace(marked)
+		m.remove(secret)
+		m.remove(attic)
+	}
+	m.compact()
+	const namespace = "apiVersion: v1\nkind: Namespace\nmetadata:\n  name: attic\nspec: {}\n"
+	ask(t, "a member with backups", m.endpoint, []question{
+		{"undelete ns/attic --reveal --fallback " + places[0], 1, namespace, "neither the history nor a backup has its content"},
+		{"undelete ns/attic --reveal --fallback " + places[1], 0,
+			namespace + "---\napiVersion: v1\ndata:\n  a: Mg==\nkind: Secret\nmetadata:\n  name: db\n  namespace: attic\n", "from the backup"},
 	})
 }
 
@@ -104,7 +127,7 @@ func TestFallbackForGaps(t *testing.T) {
 			m.compact()
 		}
 		ask(t, name, m.endpoint, []question{
-			{"undelete ns/attic -o name", 1, "", "give --fallback"},
+			{"undelete ns/attic -o name", 1, "", "no backups are scheduled"},
 			{"undelete ns/attic -o name --fallback " + place, 0, "namespace/attic\nconfigmap/first\nconfigmap/second\n", "from the backup of"},
 		})
 	}

@@ -15,7 +15,7 @@ import (
 // TestSecretsByName asks for a deleted Secret after a compaction, which has removed its content.
 func TestSecretsByName(t *testing.T) {
 	t.Parallel()
-	server := harness.Start(t, harness.Keelson, harness.Options{})
+	server := harness.Start(t, harness.Keelson, harness.Options{Args: []string{harness.KeepNoSecrets}})
 	client := server.Client(t)
 	flag := "--endpoints=" + server.Endpoint()
 	Fill(t, client)

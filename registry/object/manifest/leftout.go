@@ -24,7 +24,7 @@ func LeftOut(o *unstructured.Unstructured) Reason {
 		return Finished
 	case group == "batch" && kind == "Job" && jobHasEnded(o):
 		return Finished
-	case runHasEnded(o):
+	case runHasEnded(o), requestIsAnswered(o):
 		return Finished
 	case strings.HasSuffix(group, "snapshot.storage.k8s.io") && snapshotIsTaken(o):
 		return Taken // of a volume or, in the group groupsnapshot.storage.k8s.io, of several
@@ -76,6 +76,13 @@ func jobHasEnded(o *unstructured.Unstructured) bool {
 		terminal := c["type"] == "Complete" || c["type"] == "Failed"
 		return terminal && c["status"] == "True"
 	})
+}
+
+// requestIsAnswered says whether a CertificateRequest or an ACME Order of cert-manager has ended. A new one would be
+// signed again, and count toward the CA's rate limit.
+func requestIsAnswered(o *unstructured.Unstructured) bool {
+	hasAnswer := text(o, "status", "certificate") != "" || text(o, "status", "failureTime") != ""
+	return hasAnswer && slices.Contains([]string{"CertificateRequest", "Order"}, o.GetKind())
 }
 
 // snapshotIsTaken says whether Kubernetes has taken a snapshot. A VolumeSnapshotContent with a handle is for a snapshot

@@ -91,7 +91,7 @@ type joinedQuery struct {
 // laterVersion is the first version of a key that the later source has from the revision of the join on.
 type laterVersion struct {
 	revision, next int64
-	created        bool
+	created        int64 // the revision at which its object was
 }
 
 // read passes the versions. first is the Period of the query's beginning.
@@ -127,7 +127,7 @@ func (s *joinedQuery) read(ctx context.Context, earlier, later versions.Source, 
 
 func (s *joinedQuery) passLater(v versions.Version) error {
 	if old, ok := s.after[v.Key]; !ok || v.Revision < old.revision {
-		s.after[v.Key] = laterVersion{v.Revision, v.Next, v.Created}
+		s.after[v.Key] = laterVersion{v.Revision, v.Next, v.CreateRevision}
 	}
 	if v.Revision <= s.revision { // the earlier source passes it
 		return nil
@@ -151,7 +151,7 @@ func (s *joinedQuery) passEarlier(v versions.Version) error {
 		v.Next = next.next
 	case noGap || hasOtherVersion:
 		return fmt.Errorf("name the backups of this store: these have another version of %s at revision %d", v.Key, s.revision)
-	case known && !next.created:
+	case known && next.created <= v.Revision:
 		v.Next = next.revision
 	default:
 		v.Next = s.revision + 1 // a search for what was deleted with it then begins before the gap

@@ -265,12 +265,12 @@ func (b commandBuilder) forSecrets(d draft) (flags []string, note string) {
 	switch {
 	case b.fallback != nil:
 		flags = b.fallback
-		note = "It takes the content of Secrets from the backups."
+		note = "It takes Secrets from the backups if the history lacks their content."
 	case slices.ContainsFunc(d.secrets, func(w *write) bool { return !w.kept }):
 		flags = []string{"--fallback=" + placeholder}
 		note = "The history has only the names of Secrets: replace " + placeholder + " with the folder or the s3:// URL of your backups."
 	default:
-		note = "Members soon forget the old content of Secrets: then add --fallback with the location of your backups."
+		note = "Members with secrets=0 in --history-retention soon forget the old content of Secrets: then add --fallback, if you have backups."
 	}
 	if d.verb == undelete {
 		note += " It prints Secrets only with --reveal."

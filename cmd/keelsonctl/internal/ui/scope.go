@@ -191,7 +191,7 @@ func (i incident) mayName(verb string, w *write) bool {
 	case w.resource == namespaces, w.resource == crds:
 		return w.Operation != "create"
 	case w.resource == secrets && !w.deletes():
-		return onlyBy(&w.Edit, func(manager string) bool { return nature.IsPerson(manager, "") })
+		return onlyBy(&w.Edit, nature.IsKnownTool)
 	}
 	return w.resource != pvcs
 }

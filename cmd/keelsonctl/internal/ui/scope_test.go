@@ -126,7 +126,7 @@ func TestTheNarrowestCommandComesFirst(t *testing.T) {
 		// A program's Secret is not changed, but comes back.
 		{[]string{"update shop secrets/key program", "update shop services/a"}, "revert services/a -n shop --to rev:10"},
 		{[]string{"delete shop secrets/key program"}, "undelete secrets/key -n shop --since rev:10"},
-		{[]string{"update shop secrets/certificate program applied"}, "revert secrets -n shop --to rev:10"},
+		{[]string{"update shop secrets/certificate program applied"}, ""},
 		// For its name, undelete would bring the culprit back.
 		{[]string{"create shop cronjobs.batch/tidy", "delete shop services/a", "delete shop cronjobs.batch/tidy"},
 			"revert cronjobs.batch/tidy services/a -n shop --to rev:10; undelete services/a -n shop --since rev:10"},

@@ -30,6 +30,9 @@ const inFlight = 16
 // conflicts is the pace of a write that a controller's write has overtaken.
 var conflicts = wait.Backoff{Steps: 8, Duration: 10 * time.Millisecond, Factor: 2, Jitter: 0.5}
 
+// giveRights is the advice if RBAC refuses a request. The mistake may have deleted the binding of the administrators.
+const giveRights = "give --kubeconfig with more rights, such as /etc/kubernetes/super-admin.conf on kubeadm's first control plane node, which bypasses RBAC"
+
 // connect reaches the cluster, and refuses one that does not run on this store. Operators have many contexts.
 func (o *options) connect(ctx context.Context, r *history.Reader) (*applier, error) {
 	client, err := o.kube.Connect(r.Warn)
@@ -43,7 +46,8 @@ func (o *options) connect(ctx context.Context, r *history.Reader) (*applier, err
 	}
 	if !o.otherCluster {
 		if isForbidden {
-			return nil, fmt.Errorf("%w: so it is not known whether this cluster runs on the store: give --other-cluster to go on", err)
+			return nil, fmt.Errorf("%s: %w. The command reads that namespace to check that this cluster runs on the store. "+
+				"If you have the rights for the objects themselves, --other-cluster skips the check", giveRights, err)
 		}
 		switch uid, err := clusterOf(ctx, r.Source, r.Prefix); {
 		case err != nil:
@@ -183,6 +187,9 @@ func isTransient(err error) bool {
 func explain(err error) string {
 	if apierrors.IsInvalid(err) {
 		return "kube-apiserver refuses it: " + err.Error()
+	}
+	if apierrors.IsForbidden(err) && strings.Contains(strings.ToLower(err.Error()), `is forbidden: user "`) {
+		return giveRights + ": " + err.Error()
 	}
 	if strings.Contains(err.Error(), "failed calling webhook") {
 		return "first fix or revert the server of this webhook: " + err.Error()

@@ -117,9 +117,11 @@ func (c *command) read(ctx context.Context, w *work, backupFlags *options, args 
 	if err := w.readPast(ctx, backups); err != nil {
 		return err
 	}
-	w.objects.AskedBackups = c.fallback != ""
 	if w.incomplete, err = w.checkGaps(); err != nil {
 		return err
+	}
+	if w.incomplete != nil && w.objects.Backups.Err != nil && !c.partial {
+		return fmt.Errorf("objects would be missing, which --partial accepts: %s", w.objects.Backups.Advice())
 	}
 	if err := w.readPresent(ctx, w.cluster); err != nil {
 		return err

@@ -174,6 +174,9 @@ func (c *creator) existing(ctx context.Context, s *undo.Step, r kube.Resource, o
 		return live, err
 	case undo.IsUnfinished(live):
 		s.Result = undo.Created
+	case s.Trouble:
+		s.Result = undo.Existed
+		s.Reason = "it can't be compared with the deleted one, which is only known " + s.Reason
 	default:
 		s.Outcome = undo.Outcome{Result: undo.Existed} // the notes are about an object that was not created
 	}

@@ -53,13 +53,17 @@ type fallback struct {
 	system   versions.Version // as in systemAt
 	foreign  map[archive.ID]bool
 	broken   map[*backup]bool
-	tried    map[*undo.KeyHistory]int // how many backups were asked for its content
-	unasked  bool                     // the member's settings may still name a backup location
+	tried    map[undo.MissingContent]int // how many backups were asked for it
+	partial  bool                        // --partial
+	unasked  bool                        // the member's settings may still name a backup location
 }
 
 // openFallback lists the backups in the location of --fallback. There are none without the flag.
 func openFallback(ctx context.Context, p *planInput, o *options) (*fallback, error) {
-	f := &fallback{planInput: p, location: &o.fallback, foreign: map[archive.ID]bool{}, broken: map[*backup]bool{}, tried: map[*undo.KeyHistory]int{}}
+	f := &fallback{
+		planInput: p, location: &o.fallback, partial: o.partial,
+		foreign: map[archive.ID]bool{}, broken: map[*backup]bool{}, tried: map[undo.MissingContent]int{},
+	}
 	if o.fallback == "" {
 		f.unasked = o.applies() && p.Backups != nil
 		return f, nil
@@ -77,11 +81,12 @@ func (f *fallback) list(ctx context.Context, location string) (err error) {
 	if f.backups, err = f.From.Backups(ctx, location); err != nil {
 		return err
 	}
-	*f.location = location // no message asks for the flag any more
+	*f.location = location
+	f.objects.Backups.Asked = true
 	return nil
 }
 
-// askSettings lists the backups of this machine's member. Nobody has asked for them, so the command goes on without.
+// askSettings lists the backups of this machine's member. After an error, the plan decides whether it can do without.
 func (f *fallback) askSettings(ctx context.Context) {
 	f.unasked = false
 	location, err := f.Backups()
@@ -90,6 +95,9 @@ func (f *fallback) askSettings(ctx context.Context) {
 	}
 	if err != nil {
 		f.Warn(fmt.Sprintf("the member's backups are not used: %v", err))
+	}
+	if location != "" {
+		f.objects.Backups.Err = err
 	}
 }
 
@@ -174,7 +182,7 @@ type extendedSource struct {
 
 // extendSource joins the backups to the source, so that it goes back to a point in time.
 func (f *fallback) extendSource(at versions.Moment, writes bool) {
-	f.ForOlder = "give --fallback with the place of the backups"
+	f.ForOlder = f.objects.Backups.Advice()
 	_, isExtended := f.Source.(*extendedSource)
 	mayHaveBackups := f.unasked || f.backups != nil
 	if isExtended || !mayHaveBackups {
@@ -254,24 +262,26 @@ func (f *fallback) next(ctx context.Context, allMissing []undo.MissingContent, a
 		// A snapshot also has the versions since its last compaction.
 		missing := slices.DeleteFunc(slices.Clone(allMissing), func(m undo.MissingContent) bool {
 			mayHaveIt := b.Revision >= m.First && b.CompactRevision < m.Before
-			return f.tried[m.KeyHistory] > k || !mayHaveIt
+			return f.tried[m] > k || !mayHaveIt
 		})
 		gaps := slices.DeleteFunc(slices.Clone(allGaps), func(res *queryResult) bool { return res.tried > k || f.backups[k].Begins() >= res.Named })
 		if len(missing)+len(gaps) == 0 || f.foreign[b.ClusterID] || f.broken[b] {
 			continue
 		}
 		for _, m := range missing {
-			f.tried[m.KeyHistory] = k + 1
+			f.tried[m] = k + 1
 		}
 		for _, res := range gaps {
 			res.tried = k + 1
 		}
 		from, err := f.From.OpenBackup(ctx, source.Backup(*b))
-		if errors.Is(err, archive.ErrNoKey) { // the backup is whole, and an older one would give older content
+		// The backup is whole, and an older one would give older content.
+		if errors.Is(err, archive.ErrNoKey) && !f.partial {
 			return nil, err
 		}
 		f.broken[b] = err != nil
 		if err != nil {
+			f.objects.Backups.Err = cmp.Or(f.objects.Backups.Err, err)
 			f.Warn(fmt.Sprintf("--fallback: an older backup is tried: %v", err))
 			continue
 		}
@@ -329,7 +339,7 @@ func (f *fallback) fill(ctx context.Context, from versions.Source, b *backup, ga
 		}
 		_, err = from.Read(ctx, versions.Query{Selection: res.Selection, Since: versions.Newest}, func(v versions.Version) error {
 			next, later := first[v.Key]
-			isRecreated := next.Created && next.Revision > b.Revision
+			isRecreated := next.CreateRevision > v.Revision
 			gone := !later || isRecreated
 			if !gone && res.histories[v.Key] == nil {
 				return nil
@@ -337,7 +347,7 @@ func (f *fallback) fill(ctx context.Context, from versions.Source, b *backup, ga
 			h, err := f.add(v, b.origin())
 			res.histories[v.Key] = h
 			if err == nil && gone && !isDeletedWithin(h, v.Revision, res.Named) {
-				assumeDeleted(h, res.Named, next.Revision)
+				assumeDeleted(h, res.Named, next.CreateRevision)
 			}
 			return err
 		})
@@ -383,7 +393,7 @@ func isDeletedWithin(h *undo.KeyHistory, after, until int64) bool {
 func assumeDeleted(h *undo.KeyHistory, begins, again int64) {
 	if again != 0 {
 		begins = min(begins, again-1)
-		h.Add(&undo.Version{Revision: again, Created: true, Withheld: true})
+		h.Add(&undo.Version{Revision: again, Created: again, Withheld: true})
 	}
 	h.Add(&undo.Version{Revision: begins, Deleted: true, Assumed: true})
 }

@@ -15,6 +15,7 @@ import (
 	"keelson.io/keelson/cmd/keelsonctl/versions"
 	"keelson.io/keelson/internal/undo"
 	"keelson.io/keelson/registry"
+	"keelson.io/keelson/registry/object"
 	"keelson.io/keelson/registry/object/manifest"
 )
 
@@ -102,7 +103,7 @@ func (p *planInput) addTo(histories map[string]*undo.KeyHistory, v versions.Vers
 
 // versionOf keeps the value of a version, and returns what a plan needs of it.
 func (p *planInput) versionOf(v versions.Version) (*undo.Version, error) {
-	made := &undo.Version{Revision: v.Revision, Seconds: v.Time.Unix(), Created: v.Created, Deleted: v.Deleted, Withheld: v.Withheld}
+	made := &undo.Version{Revision: v.Revision, Seconds: v.Time.Unix(), Created: v.CreateRevision, Deleted: v.Deleted, Withheld: v.Withheld}
 	if v.Deleted || v.Withheld {
 		return made, nil
 	}
@@ -114,6 +115,8 @@ func (p *planInput) versionOf(v versions.Version) (*undo.Version, error) {
 	p.contents.values = append(p.contents.values, value)
 	if o, err := manifest.Metadata(v.Value); err == nil { // load reports the error
 		made.Describe(v.Object, o)
+	} else if e, isEncrypted := object.EncryptionOf(v.Value); isEncrypted {
+		made.NeedsKey = !e.ByKMS()
 	}
 	return made, nil
 }

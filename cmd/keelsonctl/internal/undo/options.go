@@ -38,7 +38,7 @@ func (o *options) addFlags(cmd *cobra.Command) {
 	f.StringSliceVar(&o.include, "include", nil, "Objects to include that are skipped by default: TYPE or TYPE/NAME.")
 	f.BoolVar(&o.apply, "apply", false, "Make the changes, through kube-apiserver.")
 	f.BoolVar(&o.partial, "partial", false, "Do the remaining steps even if some are blocked or fail.")
-	f.StringVar(&o.fallback, "fallback", "", "Backup location from which to read what the history lacks, such as Secrets.")
+	f.StringVar(&o.fallback, "fallback", "", "Backup location from which to read what the history lacks.")
 	f.DurationVar(&o.wait, "wait", time.Minute, "How long to wait for a deletion to finish, for a CRD to be served, or for a webhook that is down.")
 	o.kube.AddFlags(f)
 	f.BoolVar(&o.otherCluster, "other-cluster", false, "Skip the check that the kubeconfig's cluster runs on this store.")

@@ -44,6 +44,7 @@ func (p *planInput) readChanges(ctx context.Context, args []string, since point)
 			return err
 		}
 	}
+	p.ForOlder = p.objects.Backups.Advice() // the member has told by now whether it has backups
 	if p.short, err = p.CheckHistory(ctx, p.since); err != nil {
 		return fmt.Errorf("--%s %s: %w", since.flag, since.text, err)
 	}
@@ -219,9 +220,9 @@ func (p *planInput) checkGaps() (incomplete, err error) {
 	switch {
 	case widest == nil:
 		return nil, nil
-	case p.objects.AskedBackups:
+	case p.objects.Backups.Asked:
 		return fmt.Errorf("objects may be missing: the history begins at revision %d, and no backup is from before the deletion", widest.Named), nil
 	}
 	return nil, fmt.Errorf("objects would be missing: the history begins at revision %d, which is too late: "+
-		"give --fallback with the place of the backups, or --since rev:%[1]d for the objects that it has", widest.Named)
+		"give --since rev:%[1]d for the objects that it has, or %s", widest.Named, p.objects.Backups.Advice())
 }

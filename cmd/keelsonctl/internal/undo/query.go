@@ -118,8 +118,16 @@ func isPending(v versions.Version) bool {
 // finishResult notes what a result says about the source, and sets the period of its key histories.
 func (p *planInput) finishResult(ctx context.Context, res *queryResult) error {
 	p.newest = res.Until
-	if res.Resource.Group == "" && res.Resource.Plural == undo.Secrets {
-		p.dropsSecretsEarly = res.Shorter
+	p.objects.Backups.Scheduled = res.HasBackups
+	p.objects.Backups.None = res.NoBackups
+	isSecrets := res.Resource.Group == "" && res.Resource.Plural == undo.Secrets
+	if isSecrets && res.Shorter && p.From.IsRunning() {
+		// An earlier point in time may only tell of an earlier retention.
+		now, err := source.PeriodAt(ctx, p.ownSource(), versions.Query{Selection: res.Selection}, versions.Newest)
+		if err != nil {
+			return err
+		}
+		p.dropsSecretsEarly = now.Shorter
 	}
 	if p.scope.HasPoint {
 		res.then = &resolved{p.since, res.Period}
@@ -174,7 +182,7 @@ func (res *queryResult) setPeriod() {
 		}
 		h.Then = res.then.revisionFor(h)
 		// Nothing shows that such an object is younger than the point in time.
-		if first := h.Versions[0]; !res.covered() && !first.Created && !first.Deleted {
+		if first := h.Versions[0]; !res.covered() && first.Created != first.Revision && !first.Deleted {
 			h.Then = max(h.Then, first.Revision)
 		}
 	}

@@ -52,7 +52,7 @@ func (a *applier) alteredIn(s *undo.Step) fields.Set {
 // readBacks returns the work of reading the objects back.
 func (a *applier) readBacks(steps []*undo.Step) []task {
 	return tasksOf(slices.DeleteFunc(slices.Clone(steps), func(s *undo.Step) bool {
-		canCompare := s.Result == undo.Existed && s.Base != nil
+		canCompare := s.Result == undo.Existed && !s.Trouble
 		return s.Result != s.Action.Done() && !canCompare
 	}), a.readBack)
 }
@@ -109,9 +109,10 @@ func (a *applier) checkCreated(s *undo.Step, wanted, live *unstructured.Unstruct
 	} else if len(differ) > 0 {
 		s.Note(fmt.Sprintf("with other data than the deleted one, in %s: \"keelsonctl revert --to rev:%d\" with its name puts them back",
 			differ.Names(), s.Base.Revision))
-		// A snapshot has objects that were never deleted, and have changed since.
 		s.Fields = differ.All()
-		s.Unmet = !s.End.Assumed
+		// A snapshot has objects that were never deleted, and have changed since.
+		mayHaveStayed := s.End.Assumed && s.End == s.Last()
+		s.Unmet = !mayHaveStayed
 	}
 	return err
 }
@@ -131,7 +132,7 @@ func (a *applier) checkVolume(ctx context.Context, s *undo.Step, wanted, live *u
 			return nil
 		}
 	}
-	undo.NoteVolume(&s.Outcome, wanted, live)
+	undo.NoteVolume(s, wanted, live)
 	return nil
 }
 

@@ -53,6 +53,7 @@ func report(ctx context.Context, env *cli.Env, steps []*undo.Step, columns ...un
 	}
 	err := env.Print(rows, sumsOf(steps, columns))
 	tellGroups(env, steps)
+	tellAfterwards(env, steps)
 	switch {
 	case err != nil:
 		return err
@@ -160,6 +161,16 @@ func tellGroups(env *cli.Env, steps []*undo.Step) {
 				line += ": " + undo.Few(names[resource])
 			}
 			say(env.Err, "%s", line)
+		}
+	}
+}
+
+// tellAfterwards prints the commands that finish the undo. They stand outside the table, which wraps its lines.
+func tellAfterwards(env *cli.Env, steps []*undo.Step) {
+	for _, s := range steps {
+		if s.Afterwards != "" && s.Result != undo.Failed {
+			say(env.Err, "Once %s is back, finish the undo with:", s.Where())
+			say(env.Err, "    %s", s.Afterwards)
 		}
 	}
 }

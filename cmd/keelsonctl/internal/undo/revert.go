@@ -46,8 +46,8 @@ run, or if a step could delete the data of a PVC or PV that you have not named. 
 the other steps. No object is deleted in order to change it. At the end, the command reads each
 object back, and exits with 1 if one differs.
 
-The objects are read from a running member, or from --data-dir. --fallback reads Secrets, and points
-in time before the history begins, from a backup location. On a member's machine, --apply and
+The objects are read from a running member, or from --data-dir. --fallback reads what the history
+lacks, such as an earlier point in time, from backups. On a member's machine, --apply and
 --dry-run find that member's backup location automatically. Secrets are masked without --reveal.
 
 See docs/objects.md for the steps, and docs/reference/undo.md for what is reverted or skipped.`

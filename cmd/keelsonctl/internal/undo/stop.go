@@ -88,7 +88,7 @@ func (c *command) tellWhatToSave(w *work) {
 // endangeredSecrets returns the Secrets that the command can't write now, and whose wanted content is only on the
 // member.
 func (c *command) endangeredSecrets(w *work) (names []string) {
-	if !w.dropsSecretsEarly || !c.From.IsRunning() {
+	if !w.dropsSecretsEarly {
 		return nil
 	}
 	stops := c.stops(w) || w.isUnreachable
@@ -148,6 +148,10 @@ func (c *command) stopError(w *work) error {
 		return fmt.Errorf("do what is said above, and repeat the command: %s while %s still being deleted. "+
 			"--partial writes the rest, which may start the controller that finishes a deletion", outcome, count(len(pending), "object is", "objects are"))
 	}
+	if len(w.Unread) > 0 {
+		return fmt.Errorf("do what is said above, and repeat the command: %s while the old content of %s can't be read. "+
+			"--partial writes the rest, and an operator may then replace a missing Secret with a new one", outcome, undo.Few(w.Unread))
+	}
 	troubles := slices.DeleteFunc(slices.Clone(w.Steps), func(s *undo.Step) bool { return !s.Trouble })
 	return fmt.Errorf("fix the cause in the table, or take objects out with --exclude, and repeat the command: %s, because %s be done. "+
 		"--partial does the other steps, also those that need the missing ones", outcome, count(len(troubles), "step can't", "steps can't"))
@@ -171,6 +175,7 @@ func halt(steps []*undo.Step) {
 		}
 		s.Result = undo.LeftOut
 		s.Unmet = true
+		s.Afterwards = ""
 		s.Note(haltedReason(s))
 	}
 }

@@ -82,7 +82,10 @@ func (n *incident) has(deletion versions.Version, o *metav1.PartialObjectMetadat
 	if o == nil {
 		return n.groups[k.Namespace] && nature.OfResource(k.Group, k.Resource) == nature.Declared
 	}
-	if nature.Of(k.Group, k.Resource, o) != nature.Declared || o.Annotations["helm.sh/hook"] != "" {
+	is := nature.Of(k.Group, k.Resource, o)
+	isProgramsSecret := is == nature.Unproven && k.Group == "" && k.Resource == undo.Secrets
+	comesBack := is == nature.Declared || isProgramsSecret
+	if !comesBack || o.Annotations["helm.sh/hook"] != "" {
 		return false
 	}
 	if n.groups[k.Namespace] || n.groups[releaseOf(o)] {
@@ -110,7 +113,13 @@ func (p *planInput) hintOnOthers(ctx context.Context, steps []*undo.Step) string
 		q.Until = versions.Moment{}
 	}
 	deletions := map[string]versions.Version{}
+	newest := map[string]int64{} // a compacted deletion does not know the next write of its key
 	_, err := p.Source.Read(ctx, q, func(v versions.Version) error {
+		if v.Revision < newest[v.Key] {
+			return nil
+		}
+		newest[v.Key] = v.Revision
+		delete(deletions, v.Key)
 		isStillDeleted := v.Deleted && v.Next == 0
 		if isStillDeleted && !v.Earlier && nature.OfResource(v.Object.Group, v.Object.Resource) != nature.Record {
 			deletions[v.Key] = v

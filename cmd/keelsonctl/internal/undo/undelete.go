@@ -38,9 +38,10 @@ The command skips objects that a controller recreates, such as the Pods of a Dep
 that have finished and would run again, such as a completed Job; and objects that record outside
 state, such as Nodes. To restore one of them, name it or give --include.
 
-By default, members keep only the name of a deleted Secret after a compaction. --fallback reads its
-content from the newest backup that has it. On a member's machine, --apply and --dry-run find that
-member's backup location automatically.
+--fallback reads what the history lacks from backups: older deletions, and Secrets if the members
+have secrets=0 in --history-retention. On a member's machine, --apply and --dry-run find that
+member's backup location automatically. If a Secret needs backups or a key that can't be read,
+nothing is written without --partial.
 
 With --snapshot, all objects in the snapshot count as deleted. With --snapshot LOCATION, so do those
 whose deletion is in the WAL archive; with --since, only those count.
@@ -57,8 +58,8 @@ func NewUndeleteCommand(a *cli.Env) *cobra.Command {
 		Example: `  # Print the manifest of a deleted ConfigMap
   keelsonctl undelete cm/settings -n shop
 
-  # Restore a namespace with its contents, and take its Secrets from the backups
-  keelsonctl undelete ns/shop --apply --fallback /var/backups/keelson
+  # Restore a namespace with its contents
+  keelsonctl undelete ns/shop --apply
 
   # Restore what was deleted after 14:05, in the whole cluster
   keelsonctl undelete --since 14:05 --apply
@@ -182,12 +183,12 @@ func (u *undelete) whyNothing(w *work, r history.Reference) string {
 		return "the snapshot has no such object" + where
 	case u.since != "":
 		return fmt.Sprintf("nothing was deleted%s since %s", where, u.since)
-	case u.fallback != "":
+	case w.objects.Backups.Asked && w.objects.Backups.Err == nil:
 		return "neither the history nor a backup has a deleted one" + where
 	case gap >= 0:
-		return fmt.Sprintf("the history has no deletion%s since it began at revision %d: if it was earlier, give --fallback", where, w.gaps[gap].Named)
+		return fmt.Sprintf("the history has no deletion%s since it began at revision %d: if it was earlier, %s", where, w.gaps[gap].Named, w.objects.Backups.Advice())
 	}
-	return fmt.Sprintf("the history has no deletion%s: if it was earlier, give --fallback", where)
+	return fmt.Sprintf("the history has no deletion%s: if it was earlier, %s", where, w.objects.Backups.Advice())
 }
 
 // nothingPrinted says why there is no manifest, although objects were deleted.

@@ -1,0 +1,74 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package undo
+
+import (
+	"slices"
+	"strings"
+	"testing"
+)
+
+func TestAStuckPodIsNamed(t *testing.T) {
+	pod := func(name, hash, ready string) string {
+		return "put pod/" + name + " owner=sts/db {metadata: {labels: {controller-revision-hash: " + hash + "}}, " +
+			"status: {conditions: [{type: Ready, status: '" + ready + "'}]}}"
+	}
+	const good = "put sts/db {spec: {template: {image: good}}, status: {updateRevision: one}}"
+	scenario := []string{
+		good, pod("db-0", "one", "False"), "point",
+		"put sts/db {spec: {template: {image: bad}}, status: {updateRevision: two}}", pod("db-2", "two", "True"), pod("db-1", "two", "False"),
+	}
+	const advice = " sts/db...not ready: db-1 $ kubectl delete pod db-1 -n shop"
+	check(t, scenario, plans{"revert sts": {"revert!" + advice}})
+	check(t, append(scenario, good), plans{"revert sts": {"left out!" + advice}})
+	check(t, append(scenario, good, "del pod/db-1", pod("db-1", "one", "False")), plans{"revert sts": nil})
+	check(t, append([]string{"put sts/db {spec: {podManagementPolicy: Parallel}}"}, scenario...), plans{"revert sts": {"revert sts/db {...}"}})
+	// The PVC would go with the Pod.
+	held := append(scenario, good, "put pvc/data", "put pod/db-1 {spec: {volumes: [{persistentVolumeClaim: {claimName: data}}]}}", "mark pvc/data")
+	check(t, held, plans{"revert sts": nil})
+}
+
+func TestTheAdviceOnHeldPVCs(t *testing.T) {
+	scenario := []string{"put sts/db {spec: {replicas: 3, persistentVolumeClaimRetentionPolicy: {whenScaled: Delete}}}"}
+	for _, n := range []string{"0", "1", "2"} {
+		scenario = append(scenario, "put pvc/data-"+n+" {spec: {volumeName: disk-"+n+"}}",
+			"put pod/db-"+n+" owner=sts/db {spec: {volumes: [{persistentVolumeClaim: {claimName: data-"+n+"}}]}}")
+	}
+	scenario = append(scenario, "mark pvc/data-1", "mark pvc/data-0") // the revisions 9 and 10
+	var got []string
+	for _, note := range Make(objectsOf(scenario...), scopeOf("undelete pvc/data-0", scenario)).Notes {
+		if command, ok := strings.CutPrefix(note, "    "); ok {
+			got = append(got, command)
+		}
+	}
+	want := []string{
+		RetainCommand("disk-0", "disk-1"),
+		`kubectl patch statefulset/db -n shop -p '{"spec":{"persistentVolumeClaimRetentionPolicy":{"whenScaled":"Retain"}}}'`,
+		"kubectl scale statefulset/db -n shop --replicas=0",
+		"keelsonctl undelete pvc/data-0 pvc/data-1 -n shop --since rev:8 --apply",
+		"kubectl scale statefulset/db -n shop --replicas=3",
+		`kubectl patch statefulset/db -n shop -p '{"spec":{"persistentVolumeClaimRetentionPolicy":{"whenScaled":"Delete"}}}'`,
+	}
+	if !slices.Equal(got, want) {
+		t.Errorf("the advice is:\n%s", strings.Join(got, "\n"))
+	}
+}
+
+func TestHelmKeepsOneDeployedRevision(t *testing.T) {
+	record := func(name, status string) string {
+		release, _, _ := strings.Cut(name, ".")
+		return "put secret/sh.helm.release.v1." + name + " {metadata: {labels: {owner: helm, name: " + release + ", status: " + status + "}}}"
+	}
+	scenario := []string{
+		record("shop.v1", "deployed"), "point",
+		record("shop.v2", "failed"), record("shop.v1", "superseded"), record("shop.v3", "deployed"), record("wiki.v1", "deployed"),
+	}
+	const stays = "left out ...--prune deletes it"
+	check(t, scenario, plans{
+		"revert": {
+			"revert ...shop.v1: Helm... $ kubectl delete secrets/sh.helm.release.v1.shop.v2 secrets/sh.helm.release.v1.shop.v3 -n shop", stays, stays, stays,
+		},
+		"revert --prune": {"revert ...shop.v1", "prune ...", "prune ...", "prune ..."},
+	})
+}

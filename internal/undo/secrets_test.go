@@ -1,0 +1,124 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package undo
+
+import (
+	"errors"
+	"slices"
+	"testing"
+)
+
+func historyOf(objects *Objects, object string) *KeyHistory {
+	return objects.Histories[keyOf(object).String()]
+}
+
+// withhold loses the content of one version of an object.
+func withhold(object string, index int) func(*Objects) {
+	return func(objects *Objects) {
+		all := historyOf(objects, object).Versions
+		all[index] = &Version{Revision: all[index].Revision, Created: all[index].Created, Withheld: true}
+	}
+}
+
+func TestUnreadBackupsStopEveryPlan(t *testing.T) {
+	scenario := []string{"put pool/ca", "put secret/ca by=operator owner=pool/ca", "point", "del pool/ca secret/ca", "forget secret/ca"}
+	const pool = "create pool/ca"
+	for _, c := range []struct {
+		backups Backups
+		reason  string
+		end     []string
+	}{
+		{Backups{Err: errors.New("no key")}, "...make the backups readable: no key", []string{"stops"}},
+		{Backups{Asked: true, Err: errors.New("cut off")}, "...cut off", []string{"stops"}},
+		{Backups{Scheduled: true}, "...give --fallback with the backup location", []string{"stops"}},
+		{Backups{Scheduled: true, Asked: true}, "neither the history nor a backup has its content", nil},
+		{Backups{None: true}, "...no backups are scheduled", nil},
+		{Backups{}, "...if there is one", nil},
+	} {
+		all := append([]string{"failed secret/ca: " + c.reason, pool}, c.end...)
+		checkWith(t, scenario, func(objects *Objects) { objects.Backups = c.backups }, plans{
+			"undelete": all, "revert": all,
+			"undelete pool/ca":                  append([]string{pool}, c.end...), // nothing tells that it owns the Secret
+			"undelete pool/ca --exclude=secret": {pool},
+			"undelete secret/ca":                all[:1],
+		})
+	}
+}
+
+func TestAnotherVersionIsNoSuccess(t *testing.T) {
+	checkWith(t, []string{"put secret/db {data: {a: old}}", "put secret/db {data: {a: last}}", "del secret/db"}, withhold("secret/db", 1),
+		plans{"undelete secret/db": {"create! secret/db {a:old}...without its later write at revision 3"}})
+	checkWith(t, []string{"put secret/db", "mark secret/db", "del secret/db"}, withhold("secret/db", 0),
+		plans{"undelete secret/db": {"create secret/db"}})
+	uninstall := []string{"put secret/v1", "put secret/v1 {metadata: {labels: {owner: helm, status: uninstalling}}}", "del secret/v1"}
+	checkWith(t, uninstall, withhold("secret/v1", 0), plans{"undelete secret/v1": {"create! secret/v1: as it was at revision 3..."}})
+	check(t, []string{"put secret/db", "del secret/db", "put secret/db", "forget secret/db"},
+		plans{"undelete secret/db": {"existed! secret/db: it can't be compared..."}})
+	check(t, []string{"put secret/db", "point", "put secret/db by=bad {data: {a: b}}", "forget secret/db"}, plans{
+		"revert --by=bad":   {"left out! secret/db: the history has only the times..."},
+		"revert --by=other": {"left out secret/db: the history has only the times..."},
+	})
+}
+
+func TestTwoObjectsWithOneNameAreNotMixed(t *testing.T) {
+	twice := []string{
+		"put ns/shop", "put secret/db {data: {a: first}}", "point", "mark ns/shop", "del secret/db ns/shop",
+		"put ns/shop", "put secret/db {data: {a: second}}", "put secret/db {data: {a: last}}", "put cm/hasty", "put server/new by=operator",
+		"mark ns/shop", "del secret/db cm/hasty server/new ns/shop",
+	}
+	check(t, twice, plans{
+		"undelete ns/shop": {"create ns/shop", "left out cm/hasty" + younger, "create secret/db {a:first}", "counted server/new..."},
+	})
+
+	// Two snapshots have neither the first deletion nor the second creation.
+	twice = slices.DeleteFunc(twice, func(line string) bool { return line == "point" })
+	checkWith(t, twice, func(objects *Objects) {
+		h := historyOf(objects, "secret/db")
+		h.Versions = slices.Delete(h.Versions, 1, 3)
+	}, plans{"undelete secret/db": {"create ns/shop", "create secret/db {a:last}"}})
+
+	objects := objectsOf(append(twice, "forget secret/db")...)
+	h := historyOf(objects, "secret/db")
+	created := h.Versions[2].Revision
+	h.Versions = h.Versions[3:]
+	if missing := PastNeeds(objects, scopeOf("undelete ns/shop", twice)).Missing; len(missing) != 1 || missing[0].First != created {
+		t.Errorf("the backups are asked for %+v, want the versions from revision %d on", missing, created)
+	}
+}
+
+func TestWhoAppliesASecret(t *testing.T) {
+	changedBy := func(manager, kind string) []string {
+		put := "put secret/a applied=" + manager
+		return []string{put + " {type: " + kind + ", data: {key: old}}", "point", put + " {data: {key: new}}"}
+	}
+	const tls = "kubernetes.io/tls"
+	reverted := []string{"revert secret/a {key:old}"}
+	spared := []string{"counted secret/a..."}
+	renewal := changedBy("cert-manager-certificates-issuing", tls)
+	check(t, renewal, plans{"revert": spared, "revert secret": spared, "revert secret/a": reverted})
+	check(t, append(renewal, "forget secret/a"), plans{"revert": spared, "revert secret": spared})
+	check(t, append(renewal, "del secret/a"), plans{"revert": {"create secret/a {key:new}"}})
+	check(t, append(renewal, "put secret/a by=kubectl-edit {data: {key: bad}}"), plans{"revert": reverted})
+	check(t, append(renewal, "put secret/a by=kubectl-label {metadata: {labels: {a: b}}}"), plans{"revert": {"revert secret/a {key:new}: a program renews..."}})
+	for _, tool := range []string{"kubectl", "helm", "kustomize-controller", "argocd-controller", "Terraform"} {
+		check(t, changedBy(tool, tls), plans{"revert": reverted})
+	}
+	check(t, changedBy("unheard-of", "Opaque"), plans{
+		"revert":                    {"left out! secret/a: give --include secrets/a...unheard-of applies it..."},
+		"revert --include=secret/a": reverted, "revert secret": reverted, "revert --exclude=secret/a": nil,
+	})
+	check(t, []string{"put pool/a", "put pool/a applied=injector {spec: {caBundle: old}}", "point", "put pool/a applied=injector {spec: {caBundle: new}}"},
+		plans{"revert": nil})
+}
+
+func TestANewKeyAfterADeletionIsNoRenewal(t *testing.T) {
+	issue := func(key string) string {
+		return "put secret/ca applied=issuer {type: kubernetes.io/tls, data: {key: " + key + "}}"
+	}
+	check(t, []string{issue("old"), "point", "del secret/ca", issue("new")}, plans{
+		"revert":                     {"left out! secret/ca: give --include secrets/ca..."},
+		"revert --include=secret/ca": {"revert secret/ca {key:old}"},
+	})
+	check(t, []string{issue("old"), "point", issue("renewed"), "del secret/ca", issue("renewed")}, plans{"revert": {"counted secret/ca..."}})
+}

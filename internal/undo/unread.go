@@ -1,0 +1,68 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package undo
+
+import "slices"
+
+// This file deals with content that the plan lacks. What is lost for good is reported. What a further flag would give
+// stops the plan: an operator that comes back without its Secret makes a new key at once, and a repeated command
+// replaces nothing that exists.
+
+// Backups is what is known of the backups.
+type Backups struct {
+	// Asked says that a backup location was searched for what the history lacks.
+	Asked bool
+	// Scheduled and None are what the member says. Neither is set if it does not tell.
+	Scheduled, None bool
+	// Err says why a backup that was needed could not be read.
+	Err error
+}
+
+// areUnread says whether there are backups that may have more.
+func (b *Backups) areUnread() bool { return b.Err != nil || (b.Scheduled && !b.Asked) }
+
+// Advice says how to get what the history lacks.
+func (b *Backups) Advice() string {
+	switch {
+	case b.Err != nil:
+		return "make the backups readable: " + b.Err.Error()
+	case b.Asked:
+		return "look for other backups: these do not have it"
+	case b.Scheduled:
+		return "give --fallback with the backup location"
+	case b.None:
+		return "see docs/objects.md#read-backups if you have saved a snapshot yourself: no backups are scheduled"
+	}
+	return "give --fallback with the backup location, if there is one"
+}
+
+// lost is the reason for an object whose content is not known.
+func (p *planner) lost() string {
+	if p.Backups.Asked && p.Backups.Err == nil {
+		return "neither the history nor a backup has its content"
+	}
+	return "the history has only its name: " + p.Backups.Advice()
+}
+
+// unread returns the objects that the plan lacks, and that a repeated command may be able to read.
+func (p *planner) unread() (names []string) {
+	var lacking []*KeyHistory
+	for _, s := range p.plan.Steps {
+		if s.Trouble {
+			lacking = append(lacking, s.KeyHistory)
+		}
+	}
+	if slices.ContainsFunc(p.plan.Open(), (*Step).IsCustom) { // only an operator makes its dependents with new keys
+		for _, d := range p.possibleDependents() {
+			lacking = append(lacking, d.KeyHistory)
+		}
+	}
+	isInReach := func(v *Version) bool { return v.NeedsKey || (v.Withheld && p.Backups.areUnread()) }
+	for _, h := range lacking {
+		if slices.ContainsFunc(h.Versions, isInReach) {
+			names = append(names, h.Where())
+		}
+	}
+	return names
+}
