@@ -154,10 +154,11 @@ quick-processes:
 
 INTEGRATION_PACKAGES = ./test/auth ./test/compat/rpc ./test/docs ./test/migrate ./test/objects ./test/restore ./test/security ./test/snapshots
 INTEGRATION_TESTS = TestCallsAsEtcd TestMethods TestReadme TestGiveBack TestUndeleteNamespace TestRestore TestRehearse TestRecover \
-	TestCopiesBesideProduction TestMixedClusterKnowsItsMembers TestContinuousBackup TestStandby TestOnlyMemberRestoresItself TestOldMembersWait
+	TestCopiesBesideProduction TestMixedClusterKnowsItsMembers TestContinuousBackup TestStandby TestOnlyMemberRestoresItself TestOldMembersWait \
+	TestKeptSecretsAreMasked TestFallbackKeepsObjectsApart
 INTEGRATION_FAULTS = TestPartitions TestPower TestSickMember TestStreamsOutlastStall TestWatchesOutlastLostQuorum TestReserveOfOneMember \
 	TestCorruptMemberServesSoundRows TestReadErrorReplacesNoMember
-INTEGRATION_E2E = TestKubectl TestLeaderLoss TestUndoWithObstacles TestUndoPlan TestServe TestDelegated
+INTEGRATION_E2E = TestKubectl TestLeaderLoss TestUndoWithObstacles TestUndoPlan TestUndoByDefault TestServe TestDelegated
 INTEGRATION_GUARDS = TestLint TestLintGuard TestAPIGuard TestAPIOfListedRelease
 
 # With -short, these tests go through only a part of their random cases.

@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"keelson.io/keelson/test/e2e/controlplane"
+	"keelson.io/keelson/test/harness"
 )
 
 // TestUndoPlan has the parts of a plan that need kube-apiserver: the dry run, conversions, and the advice.
@@ -27,6 +28,7 @@ func TestUndoPlan(t *testing.T) {
 	opts := env.options
 	opts.CompactionEvery = time.Hour
 	opts.Nodes = 1
+	opts.StoreArgs = harness.KeepNoSecrets
 	cluster := startAged(t, "plan", opts)
 	ctl := build(t, env.builder.Keelsonctl)
 	store := cluster.Store()
@@ -261,6 +263,7 @@ func planWithFinalizer(o operator) {
 	}
 	o.kubectl("wait cm/shop -n gitops --for=delete --timeout=120s")
 	o.compact()
+	o.keelsonctl("undelete --apply --since "+then, 1, "give --fallback", "nothing is written while the old content of secrets/token")
 	o.keelsonctl("undelete --apply --since "+then+" --fallback "+filepath.Join(dir, "keelson-rescue"), 0, "total 3 0")
 	o.has("secret/token -n gitops", "{.data.a}", "Yg==")
 	o.has("pvc/orders -n gitops", "{.metadata.uid}{.metadata.deletionTimestamp}", pvc)

@@ -138,12 +138,27 @@ func TestDelegated(t *testing.T) {
 	d.then = d.URL + "/at/rev:" + revision
 	kubectl(t, "delete", "namespace", "again", "gone", "--timeout=120s")
 	populateNamespace(t, "again", "newcomer")
-	awaitCompaction(t, env.cluster, revision)
+	awaitCompaction(t, env.cluster, revisionOf(t, env.cluster))
 
 	t.Run("random roles", d.checkRandomRoles)
 	t.Run("namespace created again", func(t *testing.T) { d.checkRecreated(t, revision) })
 	t.Run("credentials", d.checkCredentials)
 	t.Run("rights of the present", d.checkPresent)
+	t.Run("Secrets of the history", d.checkDeletedSecret)
+}
+
+// checkDeletedSecret asks as a user with all rights.
+func (d *delegation) checkDeletedSecret(t *testing.T) {
+	u := withAccount(t, "almighty")
+	defer grant(t, u, "cluster-admin", "")()
+	awaitRoles(t)
+	for path, want := range map[string]int{
+		"namespaces/gone/configmaps/one": http.StatusOK, "namespaces/gone/secrets/one": http.StatusForbidden, "secrets": http.StatusForbidden,
+	} {
+		if code, text := u.get(t, d.then+"/api/v1/"+path); code != want {
+			t.Errorf("%s: got %d, want %d: %s", path, code, want, text)
+		}
+	}
 }
 
 // grant binds a ClusterRole to a user, in a namespace or in the cluster, and returns what takes it away.

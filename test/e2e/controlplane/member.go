@@ -35,6 +35,7 @@ type Member struct {
 	metricsURL string
 	cluster    string        // all members as name=url,name=url
 	args       []string      // beside those of every member
+	extra      []string      // of SetExtraFlags
 	process    *proc.Process // nil before the first Start
 }
 
@@ -78,6 +79,9 @@ func (m *Member) Become(kind StoreKind, binary string) { m.kind, m.binary = kind
 // MoveTo lets the next Start use another data directory.
 func (m *Member) MoveTo(dataDir string) { m.dataDir = dataDir }
 
+// SetExtraFlags gives the member further flags from its next start on. They replace those of an earlier call.
+func (m *Member) SetExtraFlags(flags ...string) { m.extra = flags }
+
 // Stop ends the member by SIGTERM. Start brings it back.
 func (m *Member) Stop(ctx context.Context) error { return m.process.Stop(ctx) }
 
@@ -103,7 +107,7 @@ func (m *Member) Flags() []string {
 	if m.metricsURL != m.clientURL {
 		args = append(args, "--listen-metrics-urls="+m.metricsURL)
 	}
-	return append(args, m.args...)
+	return slices.Concat(args, m.args, m.extra)
 }
 
 func (m *Member) run() error {

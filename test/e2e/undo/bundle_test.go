@@ -77,7 +77,24 @@ func (s *seed) redeploy(k key, patch string, args ...any) {
 	s.as(s.tool).apply(s.manifests[k])
 }
 
+// installAndDeletePredecessor leaves other objects with the bundle's names in the history, as a rehearsal does.
+func (s *seed) installAndDeletePredecessor() {
+	ns := key{namespaces, "", s.name}
+	person := s.as(creator)
+	person.create(manifest("v1", "Namespace", ns, ""))
+	person.create(manifest("v1", "ConfigMap", s.in(configMaps, "settings"), "data: {host: earlier}"))
+	for _, k := range []key{s.in(secrets, "password"), s.in(secrets, "earlier"), s.certificate(), tlsSecret(s.name)} {
+		person.create(manifest("v1", "Secret", k, "stringData: {value: earlier}"))
+	}
+	person.delete(ns)
+	person.awaitGone(ns)
+	s.count("bundle: an earlier namespace")
+}
+
 func (s *seed) install() {
+	if s.hasPredecessor {
+		s.installAndDeletePredecessor()
+	}
 	s.deploy(parse("{apiVersion: v1, kind: Namespace, metadata: {name: %s, labels: {team: blue}}}", s.name))
 	s.deploy(newCRD("Widget", s.name+".example.com", widgetSchema))
 	s.installRights()

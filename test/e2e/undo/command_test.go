@@ -84,7 +84,7 @@ func (c *command) run(r *round, wait string) {
 		c.line += " --wait " + wait
 	}
 	args := append(strings.Fields(c.line), "--endpoints", r.plane.cluster.Store().ClientURLs()[0], "--kubeconfig", r.plane.cluster.Kubeconfig())
-	if r.hasCompacted && !r.lacksBackups {
+	if r.hasCompacted && r.dropsSecrets && !r.lacksBackups {
 		args = append(args, "--fallback", r.plane.backups)
 	}
 	ctx, cancel := context.WithTimeout(r.t.Context(), stepTimeout)

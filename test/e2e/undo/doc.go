@@ -5,7 +5,8 @@
 //
 // One real control plane runs on an aged store (plane_test.go). A seed installs a bundle (bundle_test.go) with a
 // webhook (hook_test.go), files on its volumes, and an operator that runs throughout (operator_test.go). That renews
-// keys, and has a finalizer that deletes what it manages. The seed draws an incident (incidents_test.go), and unrelated
+// keys by server-side apply, replaces a missing one, and has a finalizer that deletes what it manages. Often, an
+// earlier namespace had the same names. The seed draws an incident (incidents_test.go), and unrelated
 // activities happen before and after it (activities_test.go). Then keelsonctl runs (command_test.go): often a narrow
 // command, and always a wide one. Each runs twice.
 //
@@ -23,7 +24,8 @@
 //  4. What worked before the undo works after it (works_test.go).
 //
 // Kubernetes takes ten seconds to delete a namespace. So eight seeds run side by side, as a round (oracle_test.go).
-// They share the wide command, and the compaction before it. Both follow from a seed's number.
+// They share the wide command, the compaction before it, and whether the member has secrets=0. All follow
+// from a seed's number.
 //
 //	go test ./undo -timeout 0 -seeds 200    in the directory test/e2e
 //	go test ./undo -seed 17 -v              prints the reports; 17 is in the names of the seed's objects, as s17

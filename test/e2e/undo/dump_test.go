@@ -119,6 +119,8 @@ func (d dump) isBusy(k key, o object) bool {
 	case statefulSets:
 		updated := replicas - number("spec.updateStrategy.rollingUpdate.partition")
 		return behind || number("status.updatedReplicas") < updated || d.count(k) != replicas
+	case releases:
+		return o.GetDeletionTimestamp() == nil && d[tlsSecret(k.namespace)] == nil
 	case jobs:
 		isRunning := number("status.active") == 1 && d.count(k) == 1
 		return !hasEnded(o) && !isRunning

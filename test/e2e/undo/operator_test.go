@@ -24,6 +24,9 @@ import (
 // finalizer is that of each Release. It deletes what the Release has deployed, to which no owner reference leads.
 const finalizer = "example.com/remove-what-was-deployed"
 
+// issuer is the field manager with which the operator applies its Secrets, as cert-manager does.
+const issuer = "cert-manager-certificates-issuing"
+
 // operator runs for all bundles, also during an undo. Like a real one, it works for a bundle only while the Deployment
 // web of that bundle exists.
 type operator struct {
@@ -57,7 +60,13 @@ func (o *operator) reconcile(ctx context.Context) error {
 		return err
 	}
 	for _, release := range list.Items {
-		if release.GetDeletionTimestamp() == nil || !o.runsIn(ctx, release.GetNamespace()) {
+		if release.GetDeletionTimestamp() == nil {
+			if err := o.issueIfMissing(ctx, release.GetNamespace()); err != nil {
+				return err
+			}
+			continue
+		}
+		if !o.runsIn(ctx, release.GetNamespace()) {
 			continue
 		}
 		for _, k := range managedBy(release.GetNamespace()) {
@@ -72,6 +81,24 @@ func (o *operator) reconcile(ctx context.Context) error {
 		}
 	}
 	return nil
+}
+
+// issueIfMissing gives a Release that lacks its TLS Secret a new one, which no client trusts.
+func (o *operator) issueIfMissing(ctx context.Context, namespace string) error {
+	k := tlsSecret(namespace)
+	in := o.plane.client.Resource(gvr(secrets)).Namespace(namespace)
+	if _, err := in.Get(ctx, k.name, metav1.GetOptions{}); !apierrors.IsNotFound(err) {
+		return err
+	}
+	_, err := in.Apply(ctx, k.name, newTLSSecret(namespace, "dW50cnVzdGVk"), metav1.ApplyOptions{FieldManager: issuer, Force: true})
+	return err
+}
+
+func tlsSecret(namespace string) key { return key{secrets, namespace, "web-tls"} }
+
+// newTLSSecret has no owner, as by cert-manager's default.
+func newTLSSecret(namespace, content string) object {
+	return manifest("v1", "Secret", tlsSecret(namespace), "type: kubernetes.io/tls, data: {tls.crt: %s, tls.key: %[1]s}", content)
 }
 
 // runsIn says whether the operator of a bundle runs. The deletion of its namespace ends it at once.
@@ -101,10 +128,10 @@ func (s *seed) installOperator() {
 	s.roles[managed[0]] = declared
 	s.as(applier).apply(manifest("v1", "ConfigMap", managed[0], "data: {open: 'yes'}"))
 	s.as(applier).apply(manifest("v1", "PersistentVolumeClaim", managed[1], pvcSpec))
-	s.deploy(manifest(sharedGroup+"/v1", "Release", s.release(), "spec: {chart: shop}"))
-	s.as("operator").patch(s.release(), parse("{metadata: {finalizers: [%s]}}", finalizer))
 	s.deploy(manifest("v1", "Secret", s.certificate(), "type: Opaque"))
 	s.renewKeys()
+	s.deploy(manifest(sharedGroup+"/v1", "Release", s.release(), "spec: {chart: shop}"))
+	s.as("operator").patch(s.release(), parse("{metadata: {finalizers: [%s]}}", finalizer))
 }
 
 func (s *seed) release() key { return s.in(releases, "shop") }
@@ -118,9 +145,11 @@ func (s *seed) issued() string {
 	return base64.StdEncoding.EncodeToString(fmt.Append(nil, "key ", s.keys))
 }
 
-// renewKeys adds a key for sealing, and replaces the certificate.
+// renewKeys adds a key for sealing, and replaces the certificates.
 func (s *seed) renewKeys() {
 	s.keys++
 	s.createAsOperator(manifest("v1", "Secret", s.sealingKey(), "data: {key: %s}", s.issued()))
-	s.as("operator").patch(s.certificate(), parse("{data: {cert: %s}}", s.issued()))
+	s.as(issuer).apply(manifest("v1", "Secret", s.certificate(), "data: {cert: %s}", s.issued()))
+	s.roles[tlsSecret(s.name)] = kept
+	s.as(issuer).apply(newTLSSecret(s.name, s.issued()))
 }

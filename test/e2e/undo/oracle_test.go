@@ -26,7 +26,7 @@ var (
 )
 
 const (
-	defaultSeeds = 24
+	defaultSeeds = 32
 	// roundSize is how many seeds run side by side, one for each of the incidents.
 	roundSize = 8
 	// seedStream is chosen so that the default seeds get to all events.
@@ -46,8 +46,9 @@ var events = []string{
 	"back with its container: " + allocations, "back with its container: " + secrets, "back with its container: widgets.example.com",
 	"reverted: " + crds, "reverted: " + services, "reverted: " + deployments, "reverted: " + clusterRoles,
 	"reverted: widgets.example.com", "pruned: " + deployments, "pruned: widgets.example.com",
-	"undo: a claim has its disk again", "undo: a Secret is back after a compaction", "undo: points to a wider command",
+	"undo: a claim has its disk again", "undo: points to a wider command",
 	"undo: revert brings a younger record back", "world: " + renewal.name, "incident: the operator goes first", "incident: the finalizer runs",
+	"undo: a Secret is back from the history", "undo: a Secret is back from the backups", "bundle: an earlier namespace",
 	"stop: a finalizer waits", "stop: a Secret is lost", "stop: an obstacle", "way out: a Secret is lost", "way out: a repair",
 }
 
@@ -146,19 +147,36 @@ type round struct {
 	seeds []*seed
 
 	wide verb
-	// lacksBackups says that a compaction takes the old Secrets for good.
-	compacts, hasCompacted, lacksBackups bool
+	retention
+	hasCompacted bool
 
 	pointInTime int64
 	// before is the dump at the point in time, and beforeIncident the last one before the incidents.
 	before, beforeIncident dump
 }
 
+// retention says where the old Secrets are when a round is undone.
+type retention struct {
+	secretsIn string
+	// dropsSecrets sets secrets=0. Only then do the commands get the backups, unless lacksBackups is set.
+	compacts, dropsSecrets, lacksBackups bool
+}
+
+var retentions = []retention{
+	{secretsIn: "history", compacts: true},
+	{secretsIn: "store"},
+	{secretsIn: "nowhere", compacts: true, dropsSecrets: true, lacksBackups: true},
+	{secretsIn: "backups", compacts: true, dropsSecrets: true},
+	{secretsIn: "backups", compacts: true, dropsSecrets: true},
+	{secretsIn: "history", compacts: true},
+	{secretsIn: "store", dropsSecrets: true},
+}
+
 // newRound takes all from the numbers of the seeds, so that a seed does the same when it runs alone.
 func newRound(t *testing.T, p *plane, tally *tally, from, to uint64) *round {
 	t.Helper()
 	n := (from - 1) / roundSize
-	r := &round{tally: tally, t: t, plane: p, wide: wideVerbs[n%3], compacts: n%5%2 == 0, lacksBackups: n%5 == 2}
+	r := &round{tally: tally, t: t, plane: p, wide: wideVerbs[n%3], retention: retentions[n%uint64(len(retentions))]}
 	// The incidents are shuffled, and each seed gets another one, so that few seeds cover them all. Only each fourth
 	// round has obstacles: in the others, nothing excuses an exit code.
 	shuffled := slices.Clone(incidents)
@@ -182,14 +200,14 @@ type seed struct {
 	name    string
 	widgets string // its own resource
 
-	tool                         string
-	policy, pvcRetention         string
-	limited, canary, olderWidget bool
-	incident                     incident
-	early, late                  []activity
-	narrow                       verb
-	operatorGoesFirst            bool
-	repair                       *repair // nil: none
+	tool                              string
+	policy, pvcRetention              string
+	limited, canary, olderWidget      bool
+	incident                          incident
+	early, late                       []activity
+	narrow                            verb
+	operatorGoesFirst, hasPredecessor bool
+	repair                            *repair // nil: none
 
 	bundle    []key // in the order of the installation
 	manifests map[key]object
@@ -241,7 +259,7 @@ func newSeed(r *round, number uint64, what incident) *seed {
 	return s
 }
 
-// drawRenewalAndRepair draws what the operator and a hasty person do.
+// drawRenewalAndRepair draws what the operator and a hasty person do, and whether the names were used before.
 func (s *seed) drawRenewalAndRepair(random *rand.Rand) {
 	s.operatorGoesFirst = random.IntN(2) == 0
 	switch when := random.IntN(3); {
@@ -254,6 +272,7 @@ func (s *seed) drawRenewalAndRepair(random *rand.Rand) {
 	if k := random.IntN(len(repairs) + 1); k < len(repairs) && s.narrow != revertBy {
 		s.repair = &repairs[k]
 	}
+	s.hasPredecessor = random.IntN(3) > 0
 }
 
 func newRandom(number, stream uint64) *rand.Rand { return rand.New(rand.NewPCG(number, stream)) }
@@ -305,6 +324,7 @@ func (r *round) run() {
 	for _, s := range r.seeds {
 		r.t.Log(s)
 	}
+	r.plane.setRetention(r.t, r.dropsSecrets)
 	together(r.t, r.seeds, (*seed).install)
 	r.before = r.dump()
 	r.pointInTime = r.plane.revision(r.t)

@@ -83,6 +83,10 @@ var repairs = []repair{
 	{"settings from memory, deleted again", func(s *seed, now dump) {
 		s.guessSettings(now)
 		s.as("kubectl").delete(s.in(configMaps, "settings"))
+		if password := s.in(secrets, "password"); now[password] == nil {
+			s.as(creator).create(manifest("v1", "Secret", password, "stringData: {value: guessed}"))
+			s.as("kubectl").delete(password)
+		}
 		s.replaced = slices.DeleteFunc(s.replaced, func(k key) bool { return k.resource == configMaps })
 	}},
 }

@@ -47,6 +47,8 @@ type plane struct {
 	backups  string
 	hook     *hook
 	operator *operator
+	// dropsSecrets says that the member runs with secrets=0.
+	dropsSecrets bool
 	// builtin are the resources that kube-apiserver serves and stores, before there is any CRD.
 	builtin []schema.GroupVersionResource
 }
@@ -170,11 +172,33 @@ func (p *plane) age(t *testing.T) {
 		// The first round waits for the end.
 		DeleteNamespace: func(name string) { admin.delete(key{namespaces, "", name}) },
 	})
+	p.awaitAPIServer(t)
+	p.operator = startOperator(t, p)
+}
+
+// setRetention restarts the member with the default retention or with secrets=0, unless it has that already.
+func (p *plane) setRetention(t *testing.T, dropsSecrets bool) {
+	t.Helper()
+	if p.dropsSecrets == dropsSecrets {
+		return
+	}
+	p.dropsSecrets = dropsSecrets
+	member := p.cluster.Store().Members()[0]
+	member.SetExtraFlags()
+	if dropsSecrets {
+		member.SetExtraFlags(harness.KeepNoSecrets)
+	}
+	must(t, member.Kill())
+	must(t, member.Start(t.Context()))
+	p.awaitAPIServer(t)
+}
+
+func (p *plane) awaitAPIServer(t *testing.T) {
+	t.Helper()
 	await(t, "kube-apiserver", func() error {
 		_, err := p.client.Resource(gvr(namespaces)).List(t.Context(), metav1.ListOptions{})
 		return errors.Join(err, p.cluster.Ready(t.Context()))
 	})
-	p.operator = startOperator(t, p)
 }
 
 // revision returns the store's newest revision.
@@ -185,7 +209,7 @@ func (p *plane) revision(t *testing.T) int64 {
 	return r.Header.Revision
 }
 
-// compact takes the old versions out of the store. Those of Secrets are then only in the backups.
+// compact takes the old versions out of the store. With secrets=0, those of Secrets are then only in the backups.
 func (p *plane) compact(t *testing.T) {
 	t.Helper()
 	now := float64(time.Now().UnixMilli()) / 1000

@@ -330,8 +330,8 @@ func (t *comparison) note(s *seed, v verb, k key) {
 		if k.resource == pvcs && field[string](post, "status.phase") == "Bound" {
 			t.events = append(t.events, "undo: a claim has its disk again")
 		}
-		if k.resource == secrets && t.compacts {
-			t.events = append(t.events, "undo: a Secret is back after a compaction")
+		if k.resource == secrets {
+			t.events = append(t.events, "undo: a Secret is back from the "+t.secretsIn)
 		}
 	case pre != nil && post == nil:
 		t.events = append(t.events, "pruned: "+resource)

@@ -17,6 +17,9 @@ func (s *seed) working(d dump) map[key]string {
 	if field[string](d.existing(s.certificate()), "data.cert") == s.issued() {
 		all[s.certificate()] = "had the certificate that clients trust"
 	}
+	if tls := tlsSecret(s.name); field[map[string]any](d.existing(tls), "data")["tls.key"] == s.issued() {
+		all[tls] = "had the renewed key"
+	}
 	if field[string](d.existing(s.sealingKey()), "data.key") == s.issued() {
 		all[s.sealingKey()] = "had the key that opens what was sealed last"
 	}
