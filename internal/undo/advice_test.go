@@ -72,3 +72,15 @@ func TestHelmKeepsOneDeployedRevision(t *testing.T) {
 		"revert --prune": {"revert ...shop.v1", "prune ...", "prune ...", "prune ..."},
 	})
 }
+
+func TestAnOldKeyWaitsForTheEndOfANewerRequest(t *testing.T) {
+	of := func(certificate string) string {
+		return " {metadata: {annotations: {cert-manager.io/certificate-name: " + certificate + "}}}"
+	}
+	scenario := []string{
+		"put request/ca-1" + of("ca"), "put secret/ca" + of("ca"), "put secret/ca {data: {tls.key: old}}", "point",
+		"put request/ca-2" + of("ca"), "put request/web-2" + of("web"), "put secret/ca {data: {tls.key: new}}",
+	}
+	check(t, scenario, plans{"revert secret/ca": {`left out! secret/ca: run "kubectl delete certificaterequests.cert-manager.io/ca-2 -n shop"...`}})
+	check(t, append(scenario, "del request/ca-2"), plans{"revert secret/ca": {"revert secret/ca {tls.key:old}"}})
+}

@@ -87,6 +87,7 @@ func (p *planner) planChange(h *KeyHistory) *Step {
 			again, err := p.findTarget(&Step{KeyHistory: h, objects: p.Objects, Action: Revert})
 			return again.target, err
 		}
+		p.guardOldKey(c)
 	}
 	return s
 }

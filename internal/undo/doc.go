@@ -20,7 +20,7 @@
 //     go back, and convert.go deals with a new storage version.
 //   - disks.go holds back each step that could delete a disk, and pending.go finds deletions that have not ended.
 //   - unread.go stops a plan that lacks content which a further flag would give.
-//   - statefulsets.go and helm.go have the commands for what neither Kubernetes nor Helm finishes.
+//   - statefulsets.go, helm.go and certmanager.go have the commands for where these programs work against an undo.
 //   - compare.go compares a written object with the wanted one.
 //
 // What always holds, and what the oracle in test/e2e/undo checks:

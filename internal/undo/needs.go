@@ -127,8 +127,8 @@ type Present struct {
 	// Disks asks for all PVCs and PVs, for the Pods beside a PVC that is being deleted, and for what all these would go
 	// with: their owners, namespaces and CRDs.
 	Disks bool
-	// PodsIn asks for the Pods of the StatefulSets in some namespaces.
-	PodsIn map[string]bool
+	// Areas asks for the objects that may work against a revert, each of one resource in one namespace.
+	Areas map[Area]bool
 	// Objects asks for some by their names: owners that a revert would refer to, and CRDs.
 	Objects []Reference
 	// Converted asks kube-apiserver for some objects in an API version that they had.
@@ -145,7 +145,7 @@ type Present struct {
 func PresentNeeds(objects *Objects, scope Scope) Present {
 	p := newPlanner(objects, scope)
 	changed := p.changed()
-	needs := Present{Disks: len(changed) > 0, PodsIn: map[string]bool{}, Converted: map[*KeyHistory]*Version{}}
+	needs := Present{Disks: len(changed) > 0, Areas: map[Area]bool{}, Converted: map[*KeyHistory]*Version{}}
 	var firsts []*Version
 	mayStart := false
 	containers := map[string]bool{}
@@ -167,7 +167,10 @@ func PresentNeeds(objects *Objects, scope Scope) Present {
 		firsts = append(firsts, h.after(h.Then))
 		needs.Objects = append(needs.Objects, p.formerOwners(h)...)
 		if h.Is(StatefulSets) {
-			needs.PodsIn[h.Object.Namespace] = true
+			needs.Areas[Area{Namespace: h.Object.Namespace, Resource: Pods}] = true
+		}
+		if h.Is(Secrets) && p.certificateOf(h) != "" {
+			needs.Areas[Area{Namespace: h.Object.Namespace, Resource: certificateRequests}] = true
 		}
 		if !h.hasNewAPIVersion() {
 			continue

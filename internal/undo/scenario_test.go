@@ -49,7 +49,8 @@ var scenarioTypes = map[string][3]string{
 	"pvc": {PVCs, "v1", "PersistentVolumeClaim"}, "deploy": {"deployments.apps", "apps/v1", "Deployment"},
 	"rs": {"replicasets.apps", "apps/v1", "ReplicaSet"}, "sts": {StatefulSets, "apps/v1", "StatefulSet"},
 	"job": {"jobs.batch", "batch/v1", "Job"}, "cronjob": {"cronjobs.batch", "batch/v1", "CronJob"},
-	"pool": {"pools.example.com", "example.com/v1", "Pool"}, "server": {"servers.example.com", "example.com/v1", "Server"},
+	"request": {certificateRequests, "cert-manager.io/v1", "CertificateRequest"},
+	"pool":    {"pools.example.com", "example.com/v1", "Pool"}, "server": {"servers.example.com", "example.com/v1", "Server"},
 }
 
 var scenarioBegins = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)

@@ -39,7 +39,7 @@ func TestUnreadBackupsStopEveryPlan(t *testing.T) {
 		all := append([]string{"failed secret/ca: " + c.reason, pool}, c.end...)
 		checkWith(t, scenario, func(objects *Objects) { objects.Backups = c.backups }, plans{
 			"undelete": all, "revert": all,
-			"undelete pool/ca":                  append([]string{pool}, c.end...), // nothing tells that it owns the Secret
+			"undelete pool/ca":                  append([]string{pool}, c.end...), // it may own the Secret
 			"undelete pool/ca --exclude=secret": {pool},
 			"undelete secret/ca":                all[:1],
 		})

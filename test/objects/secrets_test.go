@@ -65,7 +65,7 @@ func TestKeptSecretsAreMasked(t *testing.T) {
 		ask(t, "encrypted", source, []question{{"get secret/sealed -n vault --at rev:6 -o yaml --reveal", 1, "", "encrypted by aescbc"}})
 	}
 	checkAll(m.endpoint)
-	if strings.Contains(server.Log(), "Secrets") {
+	if strings.Contains(server.Log(), "--history-retention") {
 		t.Errorf("the default causes a warning:\n%s", server.Log())
 	}
 	server.Kill()

@@ -51,7 +51,7 @@ func TestRestoreAt(t *testing.T) {
 	t.Parallel()
 	ctx := t.Context()
 	place := t.TempDir()
-	old := harness.StartMembers(t, harness.Keelson, 3, harness.Options{Args: shipping(place)}, nil)
+	old := harness.StartMembers(t, harness.Keelson, 3, harness.Options{Args: append(shipping(place), harness.KeepNoSecrets)}, nil)
 	old.Age(t, place)
 	c := old[0].Client(t)
 	const secret = "/registry/secrets/default/brief"

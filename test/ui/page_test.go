@@ -192,6 +192,7 @@ func testKeptSecrets(p *page) {
 	}
 	url, _ := serve(p.t, "--endpoints", s.Endpoint())
 	p.do(chromedp.Navigate(url))
+	p.await("#count", "9 changes")
 	testSecrets(p, s)
 }
 

@@ -9,13 +9,14 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 
 	"keelson.io/keelson/cmd/keelsonctl/internal/kube"
 	"keelson.io/keelson/cmd/keelsonctl/versions"
 	"keelson.io/keelson/internal/undo"
-	"keelson.io/keelson/registry/object/manifest"
+	"keelson.io/keelson/registry"
 )
 
 // readPresent reads what the planner asks for of the objects that exist. cluster may be nil.
@@ -35,10 +36,11 @@ func (p *planInput) readPresent(ctx context.Context, cluster *applier) error {
 			return fmt.Errorf("nothing is changed, because the claims can't be checked for a loss of data: %w", err)
 		}
 	}
-	for namespace := range needs.PodsIn {
-		q := versions.Query{Selection: p.builtin(undo.Pods, namespace), Since: versions.Newest}
-		if _, err := p.readRelated(ctx, p.Source, q, isOfStatefulSet); errors.Is(err, rpctypes.ErrPermissionDenied) {
-			p.notes = append(p.notes, fmt.Sprintf("the Pods of StatefulSets are not checked: %v", err))
+	for area := range needs.Areas {
+		plural, group, _ := strings.Cut(area.Resource, ".")
+		q := versions.Query{Selection: p.selectionOf(registry.Key{Group: group, Resource: plural, Namespace: area.Namespace}), Since: versions.Newest}
+		if _, err := p.readRelated(ctx, p.Source, q, all); errors.Is(err, rpctypes.ErrPermissionDenied) {
+			p.notes = append(p.notes, fmt.Sprintf("%s are not checked: %v", area.Resource, err))
 		} else if err != nil {
 			return err
 		}
@@ -89,11 +91,6 @@ func (p *planInput) readRelated(ctx context.Context, from versions.Source, q ver
 }
 
 func all(versions.Version) bool { return true }
-
-func isOfStatefulSet(v versions.Version) bool {
-	o, err := manifest.Metadata(v.Value)
-	return err == nil && o.Labels["statefulset.kubernetes.io/pod-name"] != ""
-}
 
 // readDisks reads the PVCs and PVs, the Pods beside a PVC that is being deleted, and what all these would go with.
 func (s *storeFinder) readDisks(ctx context.Context) error {
