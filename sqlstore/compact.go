@@ -148,8 +148,9 @@ func (c *compactor) stop() {
 func (c *compactor) run(ctx context.Context, s *Store) {
 	defer close(c.done)
 	defer s.compactHashes.settle(math.MaxInt64)
-	known := new(hashedRows)        // a restore numbers the rows anew, and starts another goroutine
-	s.past.DropUnwantedSecrets(ctx) // here, because it reads the whole history, for which no start should wait
+	// This may read the whole history, for which no start should wait.
+	s.past.DropUnwantedSecrets(ctx)
+	known := new(hashedRows) // a restore numbers the rows anew, and starts another goroutine
 	for {
 		select {
 		case <-ctx.Done():

@@ -19,7 +19,7 @@ func TestAStuckPodIsNamed(t *testing.T) {
 		good, pod("db-0", "one", "False"), "point",
 		"put sts/db {spec: {template: {image: bad}}, status: {updateRevision: two}}", pod("db-2", "two", "True"), pod("db-1", "two", "False"),
 	}
-	const advice = " sts/db...not ready: db-1 $ kubectl delete pod db-1 -n shop"
+	const advice = " sts/db...not ready: db-1 $ kubectl delete pod db-1 -n shop --wait=false"
 	check(t, scenario, plans{"revert sts": {"revert!" + advice}})
 	check(t, append(scenario, good), plans{"revert sts": {"left out!" + advice}})
 	check(t, append(scenario, good, "del pod/db-1", pod("db-1", "one", "False")), plans{"revert sts": nil})

@@ -116,8 +116,12 @@ func (p *planner) missingContents() (all []MissingContent) {
 // missing asks for the versions of this object, and of no other with its name, that are better than a choice.
 func (d *deletion) missing(c choice, before *Version) MissingContent {
 	first := d.createdAt()
-	if c.known != nil && c.known.Revision < c.wanted.Revision {
+	switch {
+	case c.known == nil:
+	case c.known.Revision < c.wanted.Revision:
 		first = d.after(c.known.Revision).Revision
+	case c.known.marked: // it has the last data, which no older version must replace
+		first = c.wanted.Revision
 	}
 	return MissingContent{d.KeyHistory, first, before.Revision}
 }

@@ -61,6 +61,16 @@ func TestAnotherVersionIsNoSuccess(t *testing.T) {
 	})
 }
 
+func TestNoOlderBackupReplacesTheLastData(t *testing.T) {
+	scenario := []string{"put secret/db", "put secret/db {data: {a: last}}", "mark secret/db", "del secret/db"}
+	objects := objectsOf(scenario...)
+	withhold("secret/db", 0)(objects)
+	withhold("secret/db", 1)(objects)
+	if missing := PastNeeds(objects, scopeOf("undelete secret/db", scenario)).Missing; len(missing) != 1 || missing[0].First != 3 {
+		t.Errorf("the backups are asked for %+v", missing)
+	}
+}
+
 func TestTwoObjectsWithOneNameAreNotMixed(t *testing.T) {
 	twice := []string{
 		"put ns/shop", "put secret/db {data: {a: first}}", "point", "mark ns/shop", "del secret/db ns/shop",

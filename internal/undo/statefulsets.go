@@ -121,7 +121,8 @@ func (p *planner) noteStuckPods(s *Step, wanted *unstructured.Unstructured) {
 	if len(stuck) > 0 {
 		s.Unmet = true
 		s.Note("Kubernetes does not replace its Pods that are not ready: " + Few(stuck))
-		s.Afterwards = fmt.Sprintf("kubectl delete pod %s -n %s", strings.Join(stuck, " "), shell.Quote(s.Object.Namespace))
+		// kubectl might wait for the end of the new Pod, which has the same name.
+		s.Afterwards = fmt.Sprintf("kubectl delete pod %s -n %s --wait=false", strings.Join(stuck, " "), shell.Quote(s.Object.Namespace))
 	}
 }
 

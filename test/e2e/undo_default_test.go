@@ -117,11 +117,15 @@ func undoHeldPVC(o operator) {
 		o.create("held", `{apiVersion: v1, kind: PersistentVolume, metadata: {name: held-`+name+`}, spec: {storageClassName: held,
   capacity: {storage: 1Gi}, accessModes: [ReadWriteOnce], hostPath: {path: /held}, persistentVolumeReclaimPolicy: Delete}}`)
 	}
+	// The scheduler sometimes parks a Pod for minutes if its PVC is bound during an attempt.
+	node := o.kubectl("get nodes --field-selector metadata.name!=spare -o jsonpath={.items[0].metadata.name}")
 	o.create("held", `{apiVersion: apps/v1, kind: StatefulSet, metadata: {name: db}, spec: {replicas: 2, selector: {matchLabels: {app: db}},
-  persistentVolumeClaimRetentionPolicy: {whenScaled: Delete}, template: {metadata: {labels: {app: db}}, spec: {containers: [{name: c, image: i}]}},
+  persistentVolumeClaimRetentionPolicy: {whenScaled: Delete},
+  template: {metadata: {labels: {app: db}}, spec: {nodeName: `+node+`, containers: [{name: c, image: i}]}},
   volumeClaimTemplates: [{metadata: {name: data}, spec: {storageClassName: held, accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}}}]}}`)
 	volumes := func() string {
 		o.kubectl("rollout status sts/db -n held --timeout=120s")
+		o.kubectl("wait pvc --all -n held --for=jsonpath={.status.phase}=Bound --timeout=120s")
 		return o.kubectl("get pvc -n held -o jsonpath={..volumeName}{..deletionTimestamp}")
 	}
 	want := volumes()
@@ -135,9 +139,11 @@ func undoHeldPVC(o operator) {
 	deleteAndFollow("")
 
 	o.kubectl("delete pvc/data-db-0 -n held --wait=false")
-	o.kubectl("delete pod/db-0 -n held")
+	o.kubectl("delete pod/db-0 -n held --force --wait=false") // kubectl might wait for the end of the new Pod
 	o.kubectl("wait pod/db-0 -n held --for=create --timeout=120s")
-	o.kubectl("wait pod/db-0 -n held --for=condition=Ready --timeout=120s")
+	if got := volumes(); got == want {
+		o.Fatal("the new Pod has the old volume")
+	}
 	out := o.keelsonctl("undelete pvc/data-db-0 -n held --apply", 1, "#a-pvc-has-a-new-volume")
 	deleteAndFollow(regexp.MustCompile(`--since rev:\d+`).FindString(out))
 }

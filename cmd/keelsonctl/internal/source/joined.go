@@ -91,7 +91,7 @@ type joinedQuery struct {
 // laterVersion is the first version of a key that the later source has from the revision of the join on.
 type laterVersion struct {
 	revision, next int64
-	created        int64 // the revision at which its object was
+	created        int64 // CreateRevision
 }
 
 // read passes the versions. first is the Period of the query's beginning.

@@ -82,9 +82,9 @@ func (n *incident) has(deletion versions.Version, o *metav1.PartialObjectMetadat
 	if o == nil {
 		return n.groups[k.Namespace] && nature.OfResource(k.Group, k.Resource) == nature.Declared
 	}
-	is := nature.Of(k.Group, k.Resource, o)
-	isProgramsSecret := is == nature.Unproven && k.Group == "" && k.Resource == undo.Secrets
-	comesBack := is == nature.Declared || isProgramsSecret
+	what := nature.Of(k.Group, k.Resource, o)
+	isProgramsSecret := what == nature.Unproven && k.Group == "" && k.Resource == undo.Secrets
+	comesBack := what == nature.Declared || isProgramsSecret
 	if !comesBack || o.Annotations["helm.sh/hook"] != "" {
 		return false
 	}
