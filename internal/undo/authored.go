@@ -118,6 +118,16 @@ func (p *planner) compare(h *KeyHistory, old, now *unstructured.Unstructured) di
 	return d
 }
 
+// keptOnAGuess returns the kept fields that an unknown manager applies. Renewed keys have a note of their own.
+func (d *difference) keptOnAGuess(now *unstructured.Unstructured) fields.Set {
+	isUnknown := func(e fields.Entry) bool {
+		return e.Subresource == "" && isByPerson(e) && !nature.IsKnownTool(e.Manager)
+	}
+	return d.kept.Where(func(path fields.Path) bool {
+		return !d.renewed.Touches(path) && slices.ContainsFunc(fields.Owners(fields.Entries(now), path), isUnknown)
+	})
+}
+
 // isRenewed says whether a field of a Secret or ConfigMap belongs to a program that had written its data already. A
 // chart often deploys an empty Secret, in which a webhook keeps its certificate.
 func isRenewed(resource string, was, is []fields.Entry, path fields.Path) bool {

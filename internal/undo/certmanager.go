@@ -18,8 +18,8 @@ func (p *planner) certificateOf(h *KeyHistory) string {
 	return Text(o, "metadata", "annotations", "cert-manager.io/certificate-name")
 }
 
-// guardOldKey holds back the revert of a key that cert-manager would replace a moment after the read-back. It compares
-// the key with that of the Certificate's last request, if that still exists.
+// guardOldKey holds back the revert of a key that cert-manager would replace a moment after the read-back.
+// cert-manager compares the key with that of the Certificate's last request, if that still exists.
 func (p *planner) guardOldKey(c *change) {
 	if !c.Is(Secrets) || Text(c.now, "data", "tls.key") == Text(c.target, "data", "tls.key") {
 		return

@@ -141,6 +141,9 @@ func (p *planner) putBack(c *change, then *Version) error {
 	if len(differ.renewed) > 0 {
 		c.Note(fmt.Sprintf("a program renews %s, which stays: --include %s puts it back", differ.renewed.Names(), c.Name()))
 	}
+	if unsure := differ.keptOnAGuess(c.now); len(unsure) > 0 {
+		c.Note(fmt.Sprintf("a program seems to keep %s up to date, so it stays: if that is a deployment tool, use kubectl", unsure.Names()))
+	}
 	if c.Is(PVCs) {
 		NoteVolume(c.Step, old, c.now)
 	}

@@ -119,7 +119,7 @@ func TestWhoAppliesASecret(t *testing.T) {
 		"revert --include=secret/a": reverted, "revert secret": reverted, "revert --exclude=secret/a": nil,
 	})
 	check(t, []string{"put pool/a", "put pool/a applied=injector {spec: {caBundle: old}}", "point", "put pool/a applied=injector {spec: {caBundle: new}}"},
-		plans{"revert": nil})
+		plans{"revert": {"left out pool/a: a program seems to keep spec.caBundle..."}})
 }
 
 func TestANewKeyAfterADeletionIsNoRenewal(t *testing.T) {

@@ -9,7 +9,7 @@ import "slices"
 // stops the plan: an operator that comes back without its Secret makes a new key at once, and a repeated command
 // replaces nothing that exists.
 
-// Backups is what is known of the backups.
+// Backups says whether there are backups, and whether the command has read them.
 type Backups struct {
 	// Asked says that a backup location was searched for what the history lacks.
 	Asked bool

@@ -82,7 +82,7 @@ func jobHasEnded(o *unstructured.Unstructured) bool {
 // signed again, and count toward the CA's rate limit.
 func requestIsAnswered(o *unstructured.Unstructured) bool {
 	hasAnswer := text(o, "status", "certificate") != "" || text(o, "status", "failureTime") != ""
-	return hasAnswer && slices.Contains([]string{"CertificateRequest", "Order"}, o.GetKind())
+	return hasAnswer && slices.Contains([]string{"cert-manager.io", "acme.cert-manager.io"}, groupOf(o))
 }
 
 // snapshotIsTaken says whether Kubernetes has taken a snapshot. A VolumeSnapshotContent with a handle is for a snapshot

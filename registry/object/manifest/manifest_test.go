@@ -137,6 +137,7 @@ spec: {volumeName: v}`, "{apiVersion: v1, kind: PersistentVolumeClaim, metadata:
 		{"run of a pipeline that has ended", `{apiVersion: tekton.dev/v1, kind: PipelineRun, status: {completionTime: "2026-12-19T12:00:00Z"}}`, "", Finished},
 		{"signed request", "{apiVersion: cert-manager.io/v1, kind: CertificateRequest, status: {certificate: YQ==}}", "", Finished},
 		{"failed order", `{apiVersion: acme.cert-manager.io/v1, kind: Order, status: {failureTime: "2026-12-19T12:00:00Z"}}`, "", Finished},
+		{"order of a shop", "{apiVersion: example.com/v1, kind: Order, status: {certificate: gift}}", "{apiVersion: example.com/v1, kind: Order}", ""},
 		{"open request", "{apiVersion: cert-manager.io/v1, kind: CertificateRequest, status: {}}", "{apiVersion: cert-manager.io/v1, kind: CertificateRequest}", ""},
 		{"restore that has ended", `{apiVersion: velero.io/v1, kind: Restore, status: {completionTimestamp: "2026-12-19T12:00:00Z"}}`, "", Finished},
 		{"restore that has failed", "{apiVersion: pxc.percona.com/v1, kind: PerconaXtraDBClusterRestore, status: {state: Failed}}", "", Finished},
