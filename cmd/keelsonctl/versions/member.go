@@ -103,7 +103,12 @@ func (m *Member) Read(ctx context.Context, q Query, fn func(Version) error) (p P
 	if err := q.check(Period{OldestTime: time.UnixMilli(0)}, m.newest); err != nil {
 		return p, err
 	}
-	pass := q.once(&p, fn)
+	pass := q.once(&p, func(v Version) error {
+		if v.Next > m.newest { // no read passes that write, so this version is the last one
+			v.Next = 0
+		}
+		return fn(v)
+	})
 	err = m.versions(ctx, &q, &p, pass, func() bool { return q.missing(p) > 0 && !p.Restricted && m.switchMember(ctx, &q, q.missing(p)) })
 	if status.Code(err) == codes.Unimplemented {
 		p, err = m.list(ctx, q, pass)
