@@ -94,7 +94,7 @@ func TestForkedHistory(t *testing.T) {
 			want := make(map[uint64]string)
 			c.fill(want, 100, 10)
 			c.equal(want)
-			copies := map[uint64]string{1: copyRunning(t, c.dirs[1]), 2: copyRunning(t, c.dirs[2])}
+			copies := map[uint64]string{1: copyRunning(t, c.storages[1]), 2: copyRunning(t, c.storages[2])}
 			c.fill(maps.Clone(want), 200, 400)
 			newest := c.logs[3] // its term may rise while the others stop
 			for _, id := range members {

@@ -8,9 +8,9 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -48,51 +48,21 @@ func files(t *testing.T, dir, suffix string) []string {
 	return names
 }
 
-// copyDir copies a directory during writes, which approximates the state after a kill. Files that are deleted in the
-// meantime are omitted.
-func copyDir(t *testing.T, from, to string) {
+// copyDir copies a directory to which no log writes.
+func copyDir(t *testing.T, from string) string {
 	t.Helper()
-	err := filepath.WalkDir(from, func(path string, d fs.DirEntry, err error) error {
-		if err != nil {
-			if errors.Is(err, fs.ErrNotExist) {
-				return nil
-			}
-			return err
-		}
-		rel, err := filepath.Rel(from, path)
-		if err != nil {
-			return err
-		}
-		if d.IsDir() {
-			return os.MkdirAll(filepath.Join(to, rel), 0o700)
-		}
-		b, err := os.ReadFile(path)
-		if errors.Is(err, fs.ErrNotExist) {
-			return nil
-		}
-		if err != nil {
-			return err
-		}
-		return os.WriteFile(filepath.Join(to, rel), b, 0o600)
-	})
-	if err != nil {
+	to := t.TempDir()
+	if err := os.CopyFS(to, os.DirFS(from)); err != nil {
 		t.Fatal(err)
 	}
+	return to
 }
 
-// copyRunning copies the directory of an open log, with the same result as a kill. It copies one file after the other.
-// If the log begins a new segment during the copy, the copy could have the new segment and a part of the previous one,
-// so copyRunning starts again.
-func copyRunning(t *testing.T, from string) string {
+// copyRunning copies the directory of an open log, with the same result as a kill between two writes.
+func copyRunning(t *testing.T, s *testStorage) (copied string) {
 	t.Helper()
-	for {
-		before := files(t, filepath.Join(from, "member", "wal"), ".wal")
-		to := t.TempDir()
-		copyDir(t, from, to)
-		if slices.Equal(before, files(t, filepath.Join(from, "member", "wal"), ".wal")) {
-			return to
-		}
-	}
+	s.paused(func() { copied = copyDir(t, s.dir) })
+	return copied
 }
 
 // A state machine that lags, or is empty, catches up by replay.
@@ -112,9 +82,7 @@ func TestReplay(t *testing.T) {
 	behind, empty := m.reopened(), newMachine()
 	mustStop(t, l)
 	for name, m := range map[string]*machine{"behind": behind, "empty": empty, "up to date": m.reopened()} {
-		copied := t.TempDir()
-		copyDir(t, dir, copied)
-		l := mustOpen(t, soloOptions(copied), m)
+		l := mustOpen(t, soloOptions(copyDir(t, dir)), m)
 		if err := l.ReadIndex(testContext(t)); err != nil {
 			t.Fatalf("%s: %v", name, err)
 		}
@@ -298,11 +266,13 @@ func TestSnapshotNeedsDurability(t *testing.T) {
 	mustStop(t, l)
 }
 
-// A copy of the directory under load has every proposal that was acknowledged before the copy began.
+// Under load, the directory has every acknowledged proposal at any moment between two writes. Package disk tests kills
+// during a write.
 func TestKilledUnderLoad(t *testing.T) {
 	smallSegments(t, 64<<10)
-	dir, m := t.TempDir(), newMachine()
-	opts := soloOptions(dir)
+	storage, m := newTestStorage(t.TempDir()), newMachine()
+	opts := soloOptions(storage.dir)
+	opts.Storage = storage
 	opts.SnapshotCount = 1000
 	l := mustOpen(t, opts, m)
 	var mu sync.Mutex
@@ -328,18 +298,16 @@ func TestKilledUnderLoad(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		mu.Lock()
-		promised := make(map[uint64]string, len(acked))
-		for id, v := range acked {
-			promised[id] = v
-		}
-		mu.Unlock()
-		machine := m.reopened()
-		copied := copyRunning(t, dir)
-		// The two belong together if the machine did not become durable again during the copy.
-		for now := m.reopened(); now.index != machine.index; now = m.reopened() {
-			machine, copied = now, copyRunning(t, dir)
-		}
+		var copied string
+		var machine *machine
+		var promised map[uint64]string
+		storage.paused(func() {
+			copied = copyDir(t, storage.dir)
+			machine = m.reopened()
+			mu.Lock()
+			defer mu.Unlock()
+			promised = maps.Clone(acked)
+		})
 		copyOpts := soloOptions(copied)
 		after, err := Open(copyOpts, machine)
 		if err != nil {
@@ -367,11 +335,12 @@ func TestKilledUnderLoad(t *testing.T) {
 func TestReadAfterCrash(t *testing.T) {
 	smallSegments(t, 64<<10) // they are copied
 	for range 20 {
-		dir, m := t.TempDir(), newMachine()
-		l := mustOpen(t, soloOptions(dir), m)
+		storage, m := newTestStorage(t.TempDir()), newMachine()
+		opts := soloOptions(storage.dir)
+		opts.Storage = storage
+		l := mustOpen(t, opts, m)
 		mustPropose(t, l, 1, "acknowledged")
-		copied := t.TempDir()
-		copyDir(t, dir, copied)
+		copied := copyRunning(t, storage)
 		mustStop(t, l)
 		m = newMachine()
 		l = mustOpen(t, soloOptions(copied), m)

@@ -17,6 +17,9 @@ import (
 // testStorage is a log on disk whose saves can be delayed and made to fail.
 type testStorage struct {
 	Storage
+	dir     string
+	writing sync.RWMutex // shared by the writes, exclusive in paused
+
 	mu    sync.Mutex
 	saves []int         // number of entries in each save
 	gate  chan struct{} // if set, each save waits for a token
@@ -27,7 +30,7 @@ type testStorage struct {
 }
 
 func newTestStorage(dir string) *testStorage {
-	return &testStorage{Storage: disk.New(disk.Options{
+	return &testStorage{dir: dir, Storage: disk.New(disk.Options{
 		WALDir:        filepath.Join(dir, "member", "wal"),
 		SnapDir:       filepath.Join(dir, "member", "snap"),
 		MaxWALs:       5,
@@ -40,6 +43,14 @@ func (s *testStorage) set(change func()) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	change()
+}
+
+// paused calls fn while the log writes nothing. A copy beside a write is not what a kill leaves: it may read the zeros
+// of preallocated space before they are overwritten, and then the records after them. Open refuses that as damage.
+func (s *testStorage) paused(fn func()) {
+	s.writing.Lock()
+	defer s.writing.Unlock()
+	fn()
 }
 
 // SaveReceived waits and fails like Save, and also by beforeReceived.
@@ -55,6 +66,8 @@ func (s *testStorage) SaveReceived(snapshot *raftpb.Snapshot, state *raftpb.Hard
 	if err := s.pass(); err != nil {
 		return err
 	}
+	s.writing.RLock()
+	defer s.writing.RUnlock()
 	return s.Storage.SaveReceived(snapshot, state)
 }
 
@@ -65,6 +78,8 @@ func (s *testStorage) SaveSnapshot(snapshot *raftpb.Snapshot) error {
 	if fault != nil {
 		return fault
 	}
+	s.writing.RLock()
+	defer s.writing.RUnlock()
 	return s.Storage.SaveSnapshot(snapshot)
 }
 
@@ -73,6 +88,8 @@ func (s *testStorage) Save(state *raftpb.HardState, entries []*raftpb.Entry) err
 		return err
 	}
 	s.set(func() { s.saves = append(s.saves, len(entries)) })
+	s.writing.RLock()
+	defer s.writing.RUnlock()
 	return s.Storage.Save(state, entries)
 }
 
@@ -102,6 +119,8 @@ func (s *testStorage) Reopen() error {
 			return err
 		}
 	}
+	s.writing.RLock()
+	defer s.writing.RUnlock()
 	return s.Storage.Reopen()
 }
 
