@@ -37,10 +37,14 @@ type fixture struct {
 
 func start(t *testing.T) *fixture {
 	t.Helper()
+	return startWith(t, sqlstore.Options{})
+}
+
+func startWith(t *testing.T, opts sqlstore.Options) *fixture {
+	t.Helper()
 	t.Parallel()
-	store, err := sqlstore.Open(t.Context(), sqlstore.Options{
-		DB: sqldb.Options{Path: filepath.Join(t.TempDir(), "keelson.db"), Clock: clockwork.NewRealClock()},
-	})
+	opts.DB = sqldb.Options{Path: filepath.Join(t.TempDir(), "keelson.db"), Clock: clockwork.NewRealClock()}
+	store, err := sqlstore.Open(t.Context(), opts)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -165,6 +169,23 @@ func TestLoop(t *testing.T) {
 	}
 	if got := f.periods(int(loopWindow/searchEvery), func() {}); got != nil || f.scrape() != "" {
 		t.Errorf("a minute after the end: %q", got)
+	}
+}
+
+// TestManagersDuringCompaction has a compaction that never ends. The index keeps versions that can't be read, and their
+// bytes must not count for the manager of another version.
+func TestManagersDuringCompaction(t *testing.T) {
+	f := startWith(t, sqlstore.Options{NoCompaction: true})
+	const key = "/registry/configmaps/shop/state"
+	f.put(key, written(1000, map[string]int{"operator": 0}), 1000)
+	f.put(key, by("kubectl"), 1)
+	f.apply(&pb.InternalRaftRequest{Compaction: &pb.CompactionRequest{Revision: f.store.Index().Revision}})
+	f.put(key, written(1000, map[string]int{"operator": 1}), 20)
+	f.report = quota.Report{UsedBytes: 900, QuotaBytes: 1000, Consumers: []quota.Consumer{
+		{Resource: "configmaps", Namespace: "shop", Keys: "/registry/configmaps/shop/", Culprit: true},
+	}}
+	if c := f.Look(t.Context())[0]; !slices.Equal(c.Managers(), []string{"operator"}) {
+		t.Error(c.Text())
 	}
 }
 

@@ -79,15 +79,19 @@ func sizes(e *mvcc.Entry) (live, history int64) {
 }
 
 // survey reads one version from each of equal parts of the bytes of some keys. A manager thus counts by the space that
-// it has filled, whether with many objects or with one.
+// it has filled, whether with many objects or with one. Compacted versions are left out: the index has them until the
+// compaction ends, but they can't be read.
 func (f *Finder) survey(ctx context.Context, index *mvcc.View, all keys) *survey {
 	s := &survey{at: f.opts.Clock.Now()}
-	var most int64
+	var most, readable int64
 	var rewritten string
 	all.each(index, func(e *mvcc.Entry) {
 		live, history := sizes(e)
 		s.bytes += live + history
 		s.history += history
+		for i := e.Obsolete(index.CompactRevision); i < e.Len(); i++ {
+			readable += int64(e.Meta(i).Size)
+		}
 		if history > most {
 			most = history
 			rewritten = e.Key
@@ -95,7 +99,7 @@ func (f *Finder) survey(ctx context.Context, index *mvcc.View, all keys) *survey
 		s.first = cmp.Or(s.first, e.Key)
 		s.last = e.Key
 	})
-	step := s.bytes/samples + 1
+	step := readable/samples + 1
 	// Equal distances could meet only one of two managers that take turns. The seed is fixed, so that the names stay
 	// while the keys do.
 	random := rand.New(rand.NewPCG(1, 1))
@@ -104,7 +108,7 @@ func (f *Finder) survey(ctx context.Context, index *mvcc.View, all keys) *survey
 	taken := int64(0)
 	next := random.Int64N(step)
 	all.each(index, func(e *mvcc.Entry) {
-		for i := range e.Len() {
+		for i := e.Obsolete(index.CompactRevision); i < e.Len(); i++ {
 			count := 0
 			for passed += int64(e.Meta(i).Size); next < passed; count++ {
 				taken++
@@ -137,7 +141,7 @@ func (f *Finder) writersOf(ctx context.Context, index *mvcc.View, e *mvcc.Entry,
 	s.objects = true
 	writers, err := object.Entries(value)
 	s.encrypted = s.encrypted || errors.Is(err, object.ErrEncrypted)
-	if len(writers) > 1 && i > 0 && !e.Meta(i-1).Tombstone() {
+	if len(writers) > 1 && i > e.Obsolete(index.CompactRevision) && !e.Meta(i-1).Tombstone() {
 		if before, err := object.Entries(f.value(ctx, index, e, i-1)); err == nil {
 			writers = object.Writers(before, writers, time.Time{})
 		}
