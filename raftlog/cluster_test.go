@@ -472,36 +472,3 @@ func TestBusyLeaderLeadsOn(t *testing.T) {
 		t.Errorf("member %d leads in term %d, want %d in term %d", got.Leader, got.Term, leader, term)
 	}
 }
-
-// Concurrent reads share one confirmation.
-func TestReadsAreBatched(t *testing.T) {
-	c := newCluster(t)
-	defer c.stopAll()
-	leader := c.leader()
-	follower := leader%3 + 1
-	mustPropose(t, c.logs[leader], 1, "before")
-	start := c.logs[follower].reads.seq
-	c.net.set(follower, true)
-	const n = 100
-	var finished atomic.Int64
-	var wg sync.WaitGroup
-	for range n {
-		wg.Go(func() {
-			if err := c.logs[follower].ReadIndex(testContext(t)); err != nil {
-				t.Error(err)
-			}
-			finished.Add(1)
-		})
-	}
-	if finished.Load() != 0 {
-		t.Error("a follower that is cut off allowed a read")
-	}
-	c.net.set(follower, false)
-	wg.Wait()
-	c.logs[follower].mu.Lock()
-	asked := c.logs[follower].reads.seq - start
-	c.logs[follower].mu.Unlock()
-	if asked > n/4 {
-		t.Errorf("%d reads took %d questions", n, asked)
-	}
-}

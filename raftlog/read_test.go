@@ -6,6 +6,7 @@ package raftlog
 import (
 	"context"
 	"errors"
+	"slices"
 	"testing"
 )
 
@@ -34,5 +35,37 @@ func TestReadEvents(t *testing.T) {
 	cancel()
 	if err := l.ReadIndex(ctx); !errors.Is(err, context.Canceled) || failed != 0 {
 		t.Errorf("the cancelled read ends with %v, and %d failures are counted", err, failed)
+	}
+}
+
+// The reads that begin while a confirmation is awaited share the next one.
+func TestReadsAreBatched(t *testing.T) {
+	smallSegments(t, 64<<10)
+	h := newHand(t, 1)
+	defer h.end()
+	ids := h.settled()
+	leader, follower := ids[0], h.members[ids[1]]
+	start := follower.l.reads.seq
+	var reads []<-chan error
+	for range 100 {
+		reads = append(reads, follower.ReadIndex())
+	}
+	finished := func(read <-chan error) bool { return len(read) > 0 }
+	if slices.ContainsFunc(reads, finished) {
+		t.Error("a follower allowed a read without its leader")
+	}
+	for range 10 { // the follower's clock stands still, so it repeats no question
+		h.write(leader)
+	}
+	for i, read := range reads {
+		if !finished(read) {
+			t.Fatalf("read %d still waits", i)
+		}
+		if err := <-read; err != nil {
+			t.Error(err)
+		}
+	}
+	if asked := follower.l.reads.seq - start; asked != 2 {
+		t.Errorf("%d reads took %d questions, want 2", len(reads), asked)
 	}
 }
