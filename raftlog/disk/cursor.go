@@ -186,7 +186,12 @@ func (c *Cursor) readSegment(at *readPoint, fn func(record) bool) (more bool, er
 	if err != nil {
 		return false, err
 	}
-	in := bufio.NewReaderSize(io.NewSectionReader(f, at.off, math.MaxInt64-at.off), 64<<10)
+	return at.read(f, info.Size(), fn)
+}
+
+// read is readSegment for the bytes of an open file up to end.
+func (at *readPoint) read(f io.ReaderAt, end int64, fn func(record) bool) (more bool, err error) {
+	in := bufio.NewReaderSize(io.NewSectionReader(f, at.off, max(end-at.off, 0)), 64<<10)
 	var frame []byte
 	for {
 		header, err := in.Peek(frameHeaderBytes)
@@ -201,7 +206,7 @@ func (c *Cursor) readSegment(at *readPoint, fn func(record) bool) (more bool, er
 		}
 		length, padding := frameExtent(binary.LittleEndian.Uint64(header))
 		size := frameHeaderBytes + length + padding
-		if size > info.Size()-at.off {
+		if size > end-at.off {
 			return false, at.corrupt("record longer than the file")
 		}
 		frame = slices.Grow(frame[:0], int(size))[:size]

@@ -64,25 +64,30 @@ func ReadIdentity(dir string) (Identity, bool, error) {
 	if err != nil {
 		return Identity{}, false, err
 	}
-	path := all[len(all)-1].path
+	id, err := identityIn(all[len(all)-1].path)
+	return id, err == nil, err
+}
+
+// identityIn returns the identity at the beginning of a segment.
+func identityIn(path string) (Identity, error) {
 	b, err := readHead(path)
 	if err != nil {
-		return Identity{}, false, err
+		return Identity{}, err
 	}
 	// Every segment begins with the running checksum and the metadata.
 	first, end, err := frameAt(b, 0)
 	if err != nil || end == 0 || first.kind != recordCRC {
-		return Identity{}, false, &CorruptError{Path: path, Reason: "no checksum at the beginning"}
+		return Identity{}, &CorruptError{Path: path, Reason: "no checksum at the beginning"}
 	}
 	second, _, err := frameAt(b, end)
 	if err != nil || second.kind != recordMetadata || second.crc != crc32.Update(first.crc, castagnoli, second.data) {
-		return Identity{}, false, &CorruptError{Path: path, Offset: end, Reason: "no metadata at the beginning"}
+		return Identity{}, &CorruptError{Path: path, Offset: end, Reason: "no metadata at the beginning"}
 	}
 	id, err := decodeIdentity(second.data)
 	if err != nil {
-		return Identity{}, false, &CorruptError{Path: path, Offset: end, Reason: err.Error()}
+		return Identity{}, &CorruptError{Path: path, Offset: end, Reason: err.Error()}
 	}
-	return id, true, nil
+	return id, nil
 }
 
 // headBytes is enough for a segment's first records.
@@ -314,14 +319,22 @@ func mapFile(path string) (b []byte, unmap func() error, err error) {
 
 // checkWhole checks a segment that others follow: it was synced before the next one began.
 func checkWhole(path string, b []byte, s, next *segmentScan) error {
+	if err := checkEnd(path, b, s); err != nil {
+		return err
+	}
+	if s.end != next.begin {
+		return &CorruptError{Path: path, Offset: s.good, Reason: "the next segment does not continue this one"}
+	}
+	return nil
+}
+
+// checkEnd returns an error unless only free space follows the good records of a segment.
+func checkEnd(path string, b []byte, s *segmentScan) error {
 	if s.fault != nil {
 		return &CorruptError{Path: path, Offset: s.good, Reason: s.fault.Error()}
 	}
 	if !isZero(b[s.good:]) {
 		return &CorruptError{Path: path, Offset: s.good, Reason: "content after the end"}
-	}
-	if s.end != next.begin {
-		return &CorruptError{Path: path, Offset: s.good, Reason: "the next segment does not continue this one"}
 	}
 	return nil
 }

@@ -1,0 +1,139 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package disk
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+
+	"go.etcd.io/raft/v3/raftpb"
+)
+
+// Span is the log in the segments that a Reader has scanned.
+type Span struct {
+	// First and Last are the indexes of the entries, which follow each other. First is higher if there is none.
+	First, Last uint64
+	// Commit is the last entry that is known to be committed.
+	Commit uint64
+	// Bytes is the size of the records.
+	Bytes int64
+	// Whole says that the entries are all that the cluster has ever stored: they begin with its first one, and no
+	// restore has put data before them.
+	Whole bool
+	// Cut says that the files look as if they lacked their end: the newest segment is full, or it is shorter than its
+	// preallocated space and ends within a record.
+	Cut bool
+	// Damage says why later records can't be read. These may have replaced the entries after Commit.
+	Damage error
+
+	parts  []spanPart
+	held   history
+	log    entryRuns
+	endCRC uint32
+}
+
+// spanPart is the beginning of a segment that was found to be right.
+type spanPart struct {
+	openSegment
+	size int64
+}
+
+// add appends a segment, or returns why it does not continue the span.
+func (s *Span) add(file openSegment, found *segmentScan) error {
+	if found.records < 2 { // a segment gets its name after these are synced
+		return &CorruptError{Path: file.path, Offset: found.good, Reason: "the beginning of the segment is missing"}
+	}
+	if n := len(s.parts); n > 0 {
+		previous := s.parts[n-1]
+		if previous.seq+1 != file.seq {
+			return fmt.Errorf("the segment after %s is missing", previous.path)
+		}
+		if s.endCRC != found.begin {
+			return &CorruptError{Path: previous.path, Offset: previous.size, Reason: "the next segment does not continue this one"}
+		}
+	}
+	s.parts = append(s.parts, spanPart{file, found.good})
+	s.Bytes += found.good
+	s.endCRC = found.end
+	s.held.events = append(s.held.events, found.events...)
+	s.held.commit = cmp.Or(found.commit, s.held.commit)
+	return nil
+}
+
+// finish sets the indexes.
+func (s *Span) finish(first segment) {
+	var places []place
+	places, s.log = s.held.places()
+	s.First = max(first.index, 1)
+	restored := false
+	for _, p := range places {
+		restored = restored || p.snapshot.GetTerm() == 1 // the first leader has term 2
+		s.First = max(s.First, p.snapshot.GetIndex()+1)
+	}
+	s.Last = s.First - 1
+	if n := len(s.log); n > 0 {
+		s.First = s.log[0].first
+		s.Last = s.log[n-1].last
+	}
+	s.Commit = min(s.held.commit, s.Last)
+	s.Whole = s.First == 1 && !restored
+}
+
+// Term returns the term of an entry, or 0 if the span lacks it.
+func (s *Span) Term(index uint64) uint64 { return s.log.term(index) }
+
+// replacedFrom has an index for each ascending series of recorded entries: the first one that a later series has
+// replaced. Terms would not tell that, because --force-new-cluster replaces entries within their term.
+func (s *Span) replacedFrom() []uint64 {
+	var from []uint64
+	previous := uint64(0)
+	for _, e := range s.held.events {
+		if e.snapshot != nil {
+			continue
+		}
+		if e.first <= previous {
+			from = append(from, e.first)
+		}
+		previous = e.last
+	}
+	from = append(from, math.MaxUint64)
+	for i := len(from) - 2; i >= 0; i-- {
+		from[i] = min(from[i], from[i+1])
+	}
+	return from
+}
+
+// Entries passes the entries to fn in their order, until it returns false. Those that were replaced are left out. An
+// entry's data are valid during the call of fn. Errors: *CorruptError if a file has changed since the scan, and those
+// of the file system.
+func (s *Span) Entries(fn func(*raftpb.Entry) bool) error {
+	replaced := s.replacedFrom()
+	previous := uint64(0)
+	pass := func(r record) bool {
+		if r.kind != recordEntry {
+			return true
+		}
+		e := parseCommitted(r.data)
+		if e.Index <= previous && len(replaced) > 1 {
+			replaced = replaced[1:]
+		}
+		previous = e.Index
+		if e.Index < s.First || e.Index > s.Last || e.Index >= replaced[0] {
+			return true
+		}
+		return fn(&raftpb.Entry{Index: &e.Index, Term: &e.Term, Type: raftpb.EntryType(e.Type).Enum(), Data: e.Data})
+	}
+	var at readPoint
+	for _, part := range s.parts {
+		at = readPoint{segment: part.segment, crc: at.crc}
+		if more, err := at.read(part.file, part.size, pass); err != nil || !more {
+			return err
+		}
+		if at.off != part.size {
+			return at.corrupt("the file has changed while it was read")
+		}
+	}
+	return nil
+}
