@@ -75,7 +75,7 @@ func (s *Store) applyEntry(e Entry, awaited func(id uint64) bool) (Outcome, erro
 		// Every member sees the same bytes and refuses them in the same way.
 		return Outcome{Err: fmt.Errorf("sqlstore: entry %d: %w", e.Index, err)}, nil
 	}
-	if s.now = wire.EntryTime(e.Data); s.now == 0 {
+	if s.now = wire.EntryTime(e.Data); s.now == 0 && !s.opts.NoApplyTimes {
 		s.now = -s.opts.DB.Clock.Now().UnixMilli()
 	}
 	o := Outcome{ID: r.ID}

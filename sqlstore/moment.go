@@ -88,7 +88,7 @@ func (s *Store) timeOf(ctx context.Context, rev int64) (time int64, err error) {
 // witness tells the history that the newest revision has been written by now, if it has no time of its own: after a
 // migration, a restore or a snapshot from an etcd. Later times then have an exact revision before the next write.
 func (s *Store) witness(ctx context.Context, l *loaded) {
-	if s.opts.NoCompaction || l.rev <= 1 { // the time at which a tool opens a copy says nothing
+	if s.opts.NoCompaction || s.opts.NoApplyTimes || l.rev <= 1 { // the time at which a tool opens a copy says nothing
 		return
 	}
 	// Restore holds the gate of s.db. After an error, times are only less exact.

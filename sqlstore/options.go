@@ -59,6 +59,9 @@ type Options struct {
 	// NoCompaction leaves the rows of compacted revisions in the database, and adds nothing to the history. It is for
 	// tools that read a store, whose answers must not depend on how far a compaction has come meanwhile.
 	NoCompaction bool
+	// NoApplyTimes leaves a write that an etcd has proposed without a time. It is for tools that replay old entries,
+	// for which the present time says nothing.
+	NoApplyTimes bool
 	// ScrubInterval is the time between two reads of the whole database, which find damage. 0: none.
 	ScrubInterval time.Duration
 	// SelfCheck allows scrubs for a reason even without a ScrubInterval: to add the checksums that rows of older

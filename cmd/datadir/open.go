@@ -248,6 +248,7 @@ func (s *Stopped) Replay(ctx context.Context, users sqlstore.Authority) (left in
 			History:      past.KeepAll,
 			Authority:    users,
 			NoCompaction: true,
+			NoApplyTimes: s.Kind == Etcd,
 			MinLeaseTTL:  s.minLeaseTTL,
 		},
 		NewMachine: func(store *sqlstore.Store) replay.Machine {

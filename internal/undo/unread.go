@@ -15,6 +15,8 @@ type Backups struct {
 	Asked bool
 	// Scheduled and None are what the member says. Neither is set if it does not tell.
 	Scheduled, None bool
+	// Otherwise is the advice for an etcd, which has no backup location.
+	Otherwise string
 	// Err says why a backup that was needed could not be read.
 	Err error
 }
@@ -29,6 +31,8 @@ func (b *Backups) Advice() string {
 		return "make the backups readable: " + b.Err.Error()
 	case b.Asked:
 		return "look for other backups: these do not have it"
+	case b.Otherwise != "":
+		return b.Otherwise
 	case b.Scheduled:
 		return "give --fallback with the backup location"
 	case b.None:

@@ -38,7 +38,7 @@ var belowCommands = []string{
 	"cmd/keelsonctl/internal/cli", "cmd/keelsonctl/internal/connect", "cmd/keelsonctl/internal/founding", "cmd/keelsonctl/internal/limits",
 	"cmd/keelsonctl/internal/source", "cmd/keelsonctl/internal/writer", "cmd/keelsonctl/versions",
 	"cmd/keelsonctl/internal/history", "cmd/keelsonctl/internal/moment", "cmd/keelsonctl/internal/render", "cmd/keelsonctl/internal/settings",
-	"cmd/keelsonctl/internal/kube", "cmd/keelsonctl/internal/host",
+	"cmd/keelsonctl/internal/kube", "cmd/keelsonctl/internal/host", "cmd/keelsonctl/internal/etcdwal", "cmd/keelsonctl/internal/leasetime",
 	"cmd/buildinfo", "cmd/datadir", "cmd/internal", "cmd/memory", "internal", "etcdapi", "raftlog", "sqlstore", "registry", "metrics",
 }
 
@@ -76,6 +76,9 @@ var layers = []layer{
 		why: "it computes the ids as the server does"},
 	{folder: "cmd/keelsonctl/internal/writer", may: []string{"cmd/keelsonctl/internal/cli", "cmd/keelsonctl/versions", "registry"},
 		why: "it reads one version of an object"},
+	{folder: "cmd/keelsonctl/internal/leasetime", may: []string{"cmd/keelsonctl/versions", "registry"},
+		why: "it reads Leases, wherever they come from"},
+	{folder: "cmd/keelsonctl/internal/etcdwal", may: belowCommands, why: whyCommands},
 	{folder: "cmd/keelsonctl/internal/source", may: belowCommands, why: whyCommands},
 	{folder: "cmd/keelsonctl/internal/doctor", may: belowCommands, why: whyCommands},
 	{folder: "cmd/keelsonctl/internal/migrate", may: belowCommands, why: whyCommands},

@@ -190,10 +190,22 @@ var compacted = []question{
 	{"undelete ns/attic -o name --reveal", 1, undeletions[0].out, "secrets/token -n attic: the history has only its name"},
 }
 
-// etcds are questions that an etcd can't answer.
+// etcds are questions that an etcd without Leases can't answer.
 var etcds = []question{
-	{"history deploy/web -n shop", 1, "", "an etcd keeps no history of objects"},
 	{"get deploy/web -n shop --at 12:00", 1, "", "the times of the writes are unknown"},
+}
+
+// withRescue returns the questions for an etcd, whose files an undo saves.
+func withRescue(t *testing.T, questions []question) (all []question) {
+	dir := t.TempDir()
+	for _, q := range questions {
+		q.args += " --temp-dir=" + dir
+		if q.errs == "" {
+			q.errs = "a snapshot of etcd was saved in " + dir
+		}
+		all = append(all, q)
+	}
+	return all
 }
 
 // TestSources asks the same questions about a member that runs, its data directory, and a snapshot.
@@ -210,7 +222,7 @@ func TestSources(t *testing.T) {
 				t.Fatalf("%v\n%s", err, out)
 			}
 			if kind == harness.Etcd {
-				ask(t, "a running member", "--endpoints="+server.Endpoint(), states, etcds)
+				ask(t, "a running member", "--endpoints="+server.Endpoint(), states, histories, withRescue(t, undeletions), etcds)
 			} else {
 				ask(t, "a running member", "--endpoints="+server.Endpoint(), states, histories, undeletions, hinted)
 			}

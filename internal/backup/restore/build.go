@@ -17,6 +17,7 @@ import (
 	"github.com/jonboulle/clockwork"
 
 	"keelson.io/keelson/internal/backup/catalog"
+	"keelson.io/keelson/internal/replay"
 	"keelson.io/keelson/sqlstore/archive"
 	"keelson.io/keelson/sqlstore/backend"
 	"keelson.io/keelson/sqlstore/past"
@@ -34,6 +35,8 @@ type Builder struct {
 	Write func(ctx context.Context, base *archive.Manifest, path string) error
 	// Advise words catalog.LeftOut.How. Nil: as the catalog does.
 	Advise func(catalog.LeftOut) string
+	// EtcdWAL applies the entries of an etcd's WAL to the base, in place of those of the WAL archive. It may be nil.
+	EtcdWAL func(context.Context, *replay.Replayer) error
 }
 
 // Built is what Build has made.
@@ -124,9 +127,10 @@ func (b *Builder) Build(ctx context.Context, path string) (*Built, error) {
 	if err != nil {
 		return nil, err
 	}
-	r, err := Open(ctx, path, Options{Base: base, History: b.History, Overruled: b.overruled(), Skipped: func(err error) {
+	skipped := func(err error) {
 		b.Warnings = append(b.Warnings, "another file is used instead of a damaged one: "+err.Error())
-	}})
+	}
+	r, err := Open(ctx, path, Options{Base: base, History: b.History, Overruled: b.overruled(), Skipped: skipped, ofEtcd: b.EtcdWAL != nil})
 	if err != nil {
 		return nil, err
 	}
@@ -151,6 +155,9 @@ func (b *Builder) overruled() func(string) {
 
 // replay brings the store from its base to the point in time.
 func (b *Builder) replay(ctx context.Context, r *Replayer, base *archive.Manifest) error {
+	if b.EtcdWAL != nil {
+		return b.EtcdWAL(ctx, r.replay)
+	}
 	if b.Until.Index != base.RaftIndex || b.Until.Revision != 0 {
 		if err := r.Advance(ctx, b.Catalog.Log, b.Until, b.Passed()); err != nil {
 			return err

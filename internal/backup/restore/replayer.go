@@ -8,6 +8,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"strconv"
 	"strings"
@@ -30,6 +31,9 @@ import (
 
 // cacheBytes is small, because a replay reads few values.
 const cacheBytes = 16 << 20
+
+// etcdBacklogBytes is small, because the replay of an etcd's WAL shares its node with a running control plane.
+const etcdBacklogBytes = 8 << 20
 
 // errEnough ends a read of the WAL archive.
 var errEnough = errors.New("enough was read")
@@ -62,6 +66,8 @@ type Options struct {
 	// Overruled is told of each hash of a compaction that differs, and the replay goes on. Nil: it ends with
 	// ErrDiffers.
 	Overruled func(difference string)
+
+	ofEtcd bool // see Builder.EtcdWAL
 }
 
 // Replayer applies the WAL archive of one timeline to a store, and compares the store with what the cluster has
@@ -88,11 +94,17 @@ func Open(ctx context.Context, path string, o Options) (*Replayer, error) {
 	}
 	options.Authority = users
 	options.DB = sqldb.Options{Path: path, Clock: clockwork.NewRealClock()}
+	maxLearners := number(o.Base, "max-learners", 0)
+	if o.ofEtcd {
+		options.NoApplyTimes = true
+		options.DB.BacklogBytes = etcdBacklogBytes
+		maxLearners = math.MaxInt // the flag is not in etcd's files
+	}
 	r := &Replayer{users: users, skipped: o.Skipped, at: o.From, checks: &checks{overruled: o.Overruled}}
 	r.replay, err = replay.Open(ctx, replay.Options{
 		Store: options,
 		NewMachine: func(store *sqlstore.Store) replay.Machine {
-			return replica.New(store, replica.Options{MaxLearners: number(o.Base, "max-learners", 0)})
+			return replica.New(store, replica.Options{MaxLearners: maxLearners})
 		},
 		Check: r.checks.compare,
 	})

@@ -4,6 +4,7 @@
 package cli
 
 import (
+	"context"
 	"fmt"
 	"io"
 
@@ -27,6 +28,11 @@ type Env struct {
 	// Backups returns the backup location of this machine's member, and fills the flags that reach it. It is for a
 	// command that finds out late that it would fail without them. The location is empty if none is known.
 	Backups func() (string, error)
+	// FindMember fills the connection from this machine's settings if no server answers without. It is for a command
+	// that reads files, and also asks a member if one runs.
+	FindMember func(context.Context)
+	// LocalWAL returns the WAL directory or the data directory in the settings of this machine's member.
+	LocalWAL func() (string, error)
 }
 
 // Warn prints a warning. A command does not fail because nobody reads it.

@@ -17,7 +17,7 @@ import (
 // paths are the flags that name files.
 var paths = []string{
 	"data-dir", "wal-dir", "snapshot", "encryption-config", "temp-dir", "cacert", "cert", "key", "s3-ca-file", "s3-credentials-file",
-	"identity", "settings", "fallback",
+	"identity", "settings", "fallback", "etcd-wal",
 }
 
 // Repeat returns the flags that are set and wanted, quoted, for a command line that the user may run in another shell.

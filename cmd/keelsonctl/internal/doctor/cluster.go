@@ -48,6 +48,7 @@ func (a *app) examineCluster(ctx context.Context, e *examination, dir datadir.Di
 	c.checkStatusErrors()
 	c.checkConnections(ctx)
 	c.checkMetrics()
+	c.checkEtcdWAL(ctx, list.Header.ClusterId, dir)
 	return nil
 }
 

@@ -19,6 +19,7 @@ import (
 
 	"keelson.io/keelson/cmd/datadir"
 	"keelson.io/keelson/cmd/keelsonctl/internal/cli"
+	"keelson.io/keelson/cmd/keelsonctl/internal/etcdwal"
 )
 
 // level says how bad a finding is.
@@ -68,6 +69,7 @@ data, clocks, certificates, alarms, backups, and the progress of learners. It al
   - every error in a member's status, such as a full disk
   - who fills the store, and objects that are rewritten in a loop
   - why a member waits at its start, missing members, and a split brain
+  - how far back the WAL of an etcd reaches, and which --max-wals would cover a day
 
 With --data-dir, it examines the machine that it runs on: how fast the disk syncs writes, free
 space, permissions, and the limits of the member that runs on the directory.
@@ -120,6 +122,9 @@ func (a *app) examine(ctx context.Context, dir datadir.Dir) (*examination, error
 			return a.examineWithoutData(ctx, dir)
 		}
 		e.machine(ctx, dir)
+		if isEtcds(dir) {
+			e.add(examineEtcdWAL(ctx, func() (*etcdwal.WAL, error) { return etcdwal.Open(dir.WAL) }))
+		}
 	}
 	if dir.Data == "" || a.Connection.NamesEndpoints() {
 		if err := a.examineCluster(ctx, e, dir); err != nil && dir.Data == "" {

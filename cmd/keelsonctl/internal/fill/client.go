@@ -5,15 +5,20 @@ package fill
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"slices"
 	"strings"
+
+	"keelson.io/keelson/cmd/keelsonctl/internal/settings"
 )
+
+func (f *filler) hasEndpoints() bool { return f.has("endpoints") && !f.asksLate }
 
 // asksMember says whether the command connects to --endpoints.
 func (f *filler) asksMember() bool {
-	if !f.has("endpoints") || f.given("snapshot") {
+	if !f.hasEndpoints() || f.given("snapshot") {
 		return false
 	}
 	if !f.given("data-dir") {
@@ -35,19 +40,37 @@ func (f *filler) connection(args []string) error {
 		servers = args
 	case f.restarts() && f.has("from"):
 		servers = []string{f.m.Endpoint()}
-	case !f.has("endpoints"):
+	case !f.hasEndpoints():
 		if !strings.HasPrefix(servers[0], "https://") {
 			return nil
 		}
 	case f.has("snapshot") && f.given("snapshot", "data-dir"):
 		return nil
 	}
+	return f.reach(servers, f.hasEndpoints())
+}
+
+// lateConnection is cli.Env.FindMember.
+func (f *filler) lateConnection(ctx context.Context) {
+	if f.m == nil && len(settings.Find(f.machine)) > 0 && f.env.Connection.Fails(ctx) {
+		f.findOrWarn()
+	}
+	if f.m == nil {
+		return
+	}
+	if err := f.reach(nil, true); err != nil {
+		f.env.Warn(err.Error())
+	}
+}
+
+// reach fills the files for TLS that some servers need, or else --endpoints and theirs.
+func (f *filler) reach(servers []string, byEndpoints bool) error {
 	c := &f.env.Connection
 	if err := c.ReadEnvironment(); err != nil { // the flags of its environment variables then count as given
 		return err
 	}
 	own, unknown := f.m.FindEndpoint()
-	if f.has("endpoints") {
+	if byEndpoints {
 		if unknown != nil && !f.given("endpoints") && f.asksMember() {
 			return f.askForFlag("endpoints", unknown)
 		}

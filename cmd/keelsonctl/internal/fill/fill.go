@@ -23,6 +23,7 @@ type rules struct {
 	member   func(*filler) error
 	needsDir bool // it fails without --data-dir
 	onNode   bool // it stops or starts the member, as others do with --restart
+	asksLate bool // it uses --endpoints only after cli.Env.FindMember
 	compares bool // its exit code 1 is a result
 }
 
@@ -42,7 +43,7 @@ var commands = map[string]rules{
 	"recover":           {argument: optionalLocation, member: (*filler).forRecover, needsDir: true},
 	"snapshot ls":       {argument: requiredLocation},
 	"snapshot rehearse": {argument: requiredLocation},
-	"snapshot restore":  {argument: requiredLocation, member: (*filler).forRestore},
+	"snapshot restore":  {argument: requiredLocation, member: (*filler).forRestore, asksLate: true},
 	"snapshot promote":  {argument: optionalLocation, member: (*filler).initialMember, needsDir: true},
 	"node stop":         {onNode: true},
 	"node start":        {onNode: true},
@@ -86,6 +87,8 @@ func (f *filler) wrap(cmd *cobra.Command) {
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		f.flags = cmd.Flags()
 		f.env.Backups = f.lateLocation
+		f.env.FindMember = f.lateConnection
+		f.env.LocalWAL = f.lateWAL
 		args, err := f.fill(cmd.Context(), args)
 		switch {
 		case err == nil:

@@ -66,6 +66,19 @@ func (f *filler) directories() error {
 	return f.setPath("wal-dir", f.m.WALDir)
 }
 
+// lateWAL is cli.Env.LocalWAL.
+func (f *filler) lateWAL() (string, error) {
+	if f.m == nil {
+		if err := f.find(); f.m == nil {
+			return "", cmp.Or(err, errors.New("this machine has no settings of a member in the usual places, and no --wal-dir is given"))
+		}
+	}
+	if err := f.need("wal-dir", "wal-dir"); err != nil {
+		return "", err
+	}
+	return f.m.Path(cmp.Or(f.m.WALDir, f.m.DataDir))
+}
+
 // forDoctor fills the directories for doctor, if they have a member. Without one, there is still a cluster to examine.
 func (f *filler) forDoctor() error {
 	if !f.given("data-dir") {

@@ -62,7 +62,11 @@ func (o *Reader) CheckHistory(ctx context.Context, since versions.Moment) (short
 		return nil, err
 	}
 	if last.Oldest != 0 {
-		o.warnOnce("the history begins at " + Beginning(last.Period) + ": earlier writes are not known")
+		text := "the history begins at " + Beginning(last.Period) + ": earlier writes are not known"
+		if advice := o.From.EtcdAdvice(); advice != "" {
+			text += ". For them, " + advice
+		}
+		o.warnOnce(text)
 	}
 	return short, nil
 }
@@ -74,7 +78,7 @@ func (o *Reader) Uncovered(p versions.Period) error {
 			"name a later moment, or ask as another user", Beginning(p))
 	}
 	return fmt.Errorf("the history does not go back that far: it begins at %s: name a later moment, or %s",
-		Beginning(p), cmp.Or(o.ForOlder, "give --snapshot with a backup of that time"))
+		Beginning(p), cmp.Or(o.ForOlder, o.From.EtcdAdvice(), "give --snapshot with a backup of that time"))
 }
 
 // Inexact returns the error for a period that is not exact.
@@ -114,7 +118,7 @@ func (o *Reader) warnOfEnd(p versions.Period) {
 
 // WarnOfGap warns if the WAL archive is interrupted within a period.
 func (o *Reader) WarnOfGap(p versions.Period) {
-	if p.GapUntil != 0 && o.From.HasWALArchive {
+	if p.GapUntil != 0 && o.From.HasWALArchive && o.From.IsBackup() {
 		o.warnOnce(fmt.Sprintf("the stored log is interrupted between the revisions %d and %d, by a gap or a restore: writes there may be missing",
 			p.GapAfter, p.GapUntil))
 	}

@@ -55,7 +55,8 @@ const SourcesHelp = `
 
 Objects are read from a running member by default. --data-dir reads the data directory of a
 stopped member, and --snapshot reads a snapshot. --snapshot LOCATION reads any point in time that
-the WAL archive of a backup location covers.
+the WAL archive of a backup location covers. --etcd-wal rolls the snapshot of an etcd forward with
+its WAL. Without it, the old versions of a running etcd are read from a temporary snapshot.
 
 The data and annotations of Secrets are masked, unless --reveal is given.`
 

@@ -53,7 +53,7 @@ cluster, also after a restore, unless --timeline names one. See docs/standby.md.
 		if name := firstChanged(cmd, "name", "initial-cluster", "initial-cluster-token", "initial-advertise-peer-urls", "wal-dir", "above"); name != "" {
 			return fmt.Errorf("--follow makes no member: give --%s to \"snapshot promote\"", name)
 		}
-		if name := firstChanged(cmd, "at", "bump-revision", "dry-run", "alone", "clone", "restart", "skip-hash-check", "ignore-compaction-hashes"); name != "" {
+		if name := firstChanged(cmd, "at", "etcd-wal", "bump-revision", "dry-run", "alone", "clone", "restart", "skip-hash-check", "ignore-compaction-hashes"); name != "" {
 			return fmt.Errorf("--follow and --%s exclude each other", name)
 		}
 		return a.follow(cmd.Context(), p, args[0], r, &f)

@@ -17,6 +17,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"keelson.io/keelson/cmd/datadir"
+	"keelson.io/keelson/cmd/keelsonctl/internal/etcdwal"
 	"keelson.io/keelson/cmd/keelsonctl/internal/founding"
 	"keelson.io/keelson/cmd/keelsonctl/internal/host"
 	"keelson.io/keelson/cmd/keelsonctl/internal/moment"
@@ -32,6 +33,7 @@ type restoration struct {
 	cluster       founding.Cluster
 	dataDir       string
 	walDir        string
+	etcdWAL       string
 	above         string
 	bumpRevision  uint64
 	markCompacted bool
@@ -45,6 +47,10 @@ type restoration struct {
 	flags    *pflag.FlagSet
 	// now is the time from which --at counts.
 	now time.Time
+
+	// wal and replay are set with --etcd-wal.
+	wal    *etcdwal.WAL
+	replay *etcdwal.Replay
 
 	restart bool
 	node    *host.Node // with --restart
@@ -76,6 +82,10 @@ Without --at, the flags name the members, as in etcdutl. LOCATION/latest restore
 write, and any other SNAPSHOT only itself. Run the command once for each member, with the same
 backup, the same --initial-cluster, and the same REVISION for --above.
 
+--etcd-wal rolls the SNAPSHOT of an etcd forward, to the end of its WAL or to --at. The member is
+restored alone, and "migrate undo" gives it back to etcd. If that etcd answers at --endpoints, their
+hashes are compared. See docs/undo-etcd.md.
+
 --clone makes a copy for tests. It never stores its backups beside the original's.
 
 Revisions never go back, or clients would miss changes without noticing. The restored store
@@ -99,12 +109,18 @@ in the backup location.`,
   keelsonctl snapshot restore /backups/latest --data-dir /var/lib/keelson/data \
     --above /var/lib/keelson/old
 
+  # Repair an etcd whose bbolt file is corrupt, from a snapshot and its WAL
+  keelsonctl snapshot restore night.db --etcd-wal /var/lib/etcd --data-dir /var/lib/etcd.new
+
   # Keep a standby up to date, for a failover
   keelsonctl snapshot restore s3://backups/prod --follow --data-dir /var/lib/keelson/data`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			r.flags = cmd.Flags()
 			r.now = time.Now()
+			if r.flags.Changed("etcd-wal") {
+				return a.restoreWithEtcdWAL(cmd, p, args[0], &r)
+			}
 			if r.restart {
 				return a.restoreOnNode(cmd.Context(), p, args[0], &r)
 			}
@@ -113,13 +129,15 @@ in the backup location.`,
 	}
 	r.addFlags(cmd.Flags())
 	a.Connection.AddFlags(cmd.Flags())
+	a.Connection.AddEndpoints(cmd.Flags())
 	source.AddTempDir(cmd, &r.TempDir)
 	a.addFollow(cmd, p, &r)
 	return cmd
 }
 
 func (r *restoration) addFlags(f *pflag.FlagSet) {
-	f.StringVar(&r.at, "at", "", "Point in time to restore from a backup location: latest, entry:INDEX, "+moment.Help+".")
+	f.StringVar(&r.at, "at", "", "Point in time to restore from a backup location or --etcd-wal: latest, entry:INDEX, "+moment.Help+".")
+	f.StringVar(&r.etcdWAL, "etcd-wal", "", "Roll the snapshot forward with etcd's WAL. `DIR` is a WAL directory or a data directory.")
 	f.TextVar(&r.timeline, "timeline", archive.ID(0), "The timeline `ID` of --at, if several have that point in time.")
 	f.BoolVar(&r.cluster.Alone, "alone", false, "With --at: make this member the only one. The others join it by --auto-join.")
 	f.BoolVar(&r.restart, "restart", false, "Stop the member of this machine, keep its data, restore it alone, and start it.")
@@ -148,7 +166,7 @@ func (a *app) restore(ctx context.Context, p *source.Locations, arg string, r *r
 	}
 	r.location = source.AbsoluteLocation(arg)
 	if namesSnapshot := !hasAt || source.NamesLatest(arg); namesSnapshot {
-		r.location = r.location[:max(strings.LastIndex(r.location, "/"), 1)]
+		r.location = locationOfSnapshot(arg)
 	}
 	var at catalog.Moment
 	if hasAt {
@@ -166,6 +184,12 @@ func (a *app) restore(ctx context.Context, p *source.Locations, arg string, r *r
 		}
 	}
 	return p.WithSnapshot(ctx, arg, r.Reading, func(s *source.Snapshot) error { return a.restoreSnapshot(ctx, s, r) })
+}
+
+// locationOfSnapshot returns the backup location that a snapshot is in.
+func locationOfSnapshot(arg string) string {
+	path := source.AbsoluteLocation(arg)
+	return path[:max(strings.LastIndex(path, "/"), 1)]
 }
 
 // restorePointInTime restores a point in time from a backup location.
@@ -204,6 +228,11 @@ func (a *app) restoreSnapshot(ctx context.Context, s *source.Snapshot, r *restor
 	}
 	write := func(ctx context.Context, _ *archive.Manifest, path string) error { return s.WriteStore(ctx, path) }
 	b := restore.Builder{Plan: c.PlanSnapshot(m), Write: write}
+	if r.wal != nil {
+		if err := a.rollForward(ctx, &b, r); err != nil {
+			return err
+		}
+	}
 	if !r.clone {
 		a.compareWithBackups(ctx, s, &b, r)
 	}
@@ -217,7 +246,7 @@ func (a *app) run(ctx context.Context, b restore.Builder, r *restoration) (err e
 		r.cluster.Members = r.cluster.Name + "=" + strings.Join(r.cluster.AdvertisePeerURLs, ","+r.cluster.Name+"=")
 	}
 	cluster := r.cluster
-	inherits := r.flags.Changed("at") || a.Settings != nil
+	inherits := r.flags.Changed("at") || a.Settings != nil || r.wal != nil
 	if r.clone {
 		inherits = r.flags.Changed("at") && r.flags.Changed("initial-cluster")
 	}
@@ -236,6 +265,7 @@ func (a *app) run(ctx context.Context, b restore.Builder, r *restoration) (err e
 			if err = a.moveMembers(r, s.Moment.Members); err != nil {
 				return f, err
 			}
+			a.nameAfterWAL(r, s.Moment.Members)
 			if cluster, err = r.cluster.Inherit(r.flags, s.Base.ClusterName, s.Moment.Members); err != nil {
 				return f, err
 			}

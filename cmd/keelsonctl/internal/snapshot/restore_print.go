@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"keelson.io/keelson/cmd/keelsonctl/internal/cli"
+	"keelson.io/keelson/cmd/keelsonctl/internal/etcdwal"
 	"keelson.io/keelson/cmd/keelsonctl/internal/founding"
 	"keelson.io/keelson/internal/backup/catalog"
 	"keelson.io/keelson/internal/backup/restore"
@@ -37,8 +38,9 @@ type restored struct {
 	Hashes           int                `json:"compared_hashes"`
 	LeftOut          []catalog.LeftOut  `json:"left_out"`
 	// ClusterID and InitialCluster are those of the new cluster.
-	ClusterID      archive.ID `json:"cluster_id"`
-	InitialCluster string     `json:"initial_cluster"`
+	ClusterID      archive.ID      `json:"cluster_id"`
+	InitialCluster string          `json:"initial_cluster"`
+	EtcdWAL        *etcdwal.Result `json:"etcd_wal,omitempty"`
 	*restore.Notes
 
 	base    *archive.Manifest
@@ -65,7 +67,7 @@ type restoredPoint struct {
 
 // describe returns the result of a restore.
 func describe(s *restore.Restored, c *founding.Cluster, r *restoration) *restored {
-	return &restored{
+	out := &restored{
 		DataDir: r.dataDir, Revision: s.Continues(), SnapshotRevision: s.Revision, Above: s.Floor.Revision, Reason: s.Floor.Reason,
 		DryRun: r.dryRun, Resources: s.Moment.Resources,
 		Snapshot: restoredFrom{Name: s.Base.Name, Time: s.Base.Time, ClusterID: s.Base.ClusterID, Objects: s.Base.Objects()},
@@ -74,6 +76,11 @@ func describe(s *restore.Restored, c *founding.Cluster, r *restoration) *restore
 		ClusterID: archive.ID(s.Founding.ClusterID), InitialCluster: c.Members, Notes: s.Notes,
 		base: s.Base, members: s.Moment.Members, several: len(s.Founding.Founders) > 1,
 	}
+	if r.replay != nil {
+		out.EtcdWAL = &r.replay.Result
+		out.Moment.Time = r.replay.Time.UTC()
+	}
+	return out
 }
 
 // head returns the rows that say what was restored.
@@ -94,7 +101,9 @@ func (out *restored) head() cli.Table {
 		{"Snapshot:", out.base.Name}, {"Time:", timeOf(out.base) + ago(out.base.Time)}, {"Cluster:", cluster},
 		{"Objects:", strconv.FormatInt(objects.Objects(), 10)},
 	}
-	if m.Timeline != 0 {
+	if out.EtcdWAL != nil {
+		rows = append(rows, out.etcdWALRows()...)
+	} else if m.Timeline != 0 {
 		replayed := fmt.Sprint(out.Replayed, " entries")
 		if out.Hashes > 0 {
 			replayed += fmt.Sprintf("; the store matches %d hashes that the cluster has recorded", out.Hashes)
@@ -131,6 +140,9 @@ func (a *app) printRestored(out *restored, r *restoration) error {
 			text += left.String() + "\n"
 		}
 	}
+	if out.EtcdWAL != nil {
+		text += out.etcdWALLacks()
+	}
 	if _, err := io.WriteString(a.Out, text); err != nil || r.clone {
 		return err
 	}
@@ -141,6 +153,9 @@ func (a *app) printRestored(out *restored, r *restoration) error {
 	}
 	if err := printNotes(a.Out, &notes); err != nil || out.DryRun || r.restart {
 		return err
+	}
+	if out.EtcdWAL != nil {
+		return out.printNextForEtcd(a.Out, r)
 	}
 	_, err := fmt.Fprintf(a.Out, `
 Next:

@@ -83,6 +83,9 @@ func (o *Flags) OpenBackup(ctx context.Context, b Backup) (versions.Source, erro
 	if b.Log == nil {
 		other := *o
 		other.dataDir = ""
+		other.walDir = ""
+		other.etcdWAL = nil
+		other.Undo = nil
 		other.timeline = 0
 		other.Snapshot = b.location + "/" + b.Name
 		return other.Open(ctx)

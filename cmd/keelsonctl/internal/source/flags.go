@@ -12,7 +12,6 @@ import (
 	"github.com/spf13/pflag"
 
 	"keelson.io/keelson/cmd/keelsonctl/internal/cli"
-	"keelson.io/keelson/cmd/keelsonctl/versions"
 	"keelson.io/keelson/registry/object/manifest"
 	"keelson.io/keelson/sqlstore/archive"
 	"keelson.io/keelson/sqlstore/space"
@@ -25,11 +24,18 @@ type Flags struct {
 	dataDir, Snapshot, TempDir string
 	walDir, encryptionConfig   string
 	timeline                   archive.ID
-	fallback                   *pflag.Flag      // nil if the command has none
-	keys                       *manifest.Keys   // read at the first Open, because the file may be a pipe
-	member                     *versions.Member // if one was opened
+	fallback, etcdWAL          *pflag.Flag    // nil if the command has none
+	keys                       *manifest.Keys // read at the first Open, because the file may be a pipe
+	member                     *runningMember // if one was opened
+	ofEtcd                     bool           // old versions were read from a running etcd, or from its WAL
+	rescued                    *rescue        // once an undo has tried to save the files of an etcd
 
-	// HasWALArchive says that the open source is a backup location with a WAL archive.
+	// Undo is set by undelete and revert, before Open.
+	Undo *Undo
+	// OnlyPresent says that the command needs no old version, so a search for names is not worth a snapshot of an etcd.
+	OnlyPresent bool
+
+	// HasWALArchive says that the open source is a backup location with a WAL archive, or has the WAL of an etcd.
 	HasWALArchive bool
 }
 
@@ -53,10 +59,28 @@ func (o *Flags) AddTimeline(cmd *cobra.Command) {
 	cmd.Flags().Lookup("snapshot").Usage = "Read a snapshot (FILE, LOCATION/NAME or LOCATION/latest), or any point in time in the WAL archive of a backup LOCATION."
 	cmd.Flags().TextVar(&o.timeline, "timeline", archive.ID(0), "The timeline `ID` in a backup location, if several cover the point in time.")
 	o.fallback = cmd.Flags().Lookup("fallback")
+	cmd.Flags().String("etcd-wal", "", "Roll --snapshot forward with etcd's WAL. `DIR` is a WAL directory or a data directory, and may be in use.")
+	o.etcdWAL = cmd.Flags().Lookup("etcd-wal")
 }
 
-// IsRunning says whether the source is a member that runs, and so goes on compacting.
-func (o *Flags) IsRunning() bool { return o.dataDir == "" && o.Snapshot == "" }
+// HasEtcdWAL says whether --etcd-wal is given.
+func (o *Flags) HasEtcdWAL() bool { return o.etcdWAL != nil && o.etcdWAL.Changed }
+
+// warnOfWALDir warns once of a --wal-dir that has no effect.
+func (o *Flags) warnOfWALDir() {
+	if o.walDir == "" || o.Snapshot == "" {
+		return
+	}
+	o.walDir = ""
+	text := "--wal-dir belongs to --data-dir, and is ignored beside --snapshot"
+	if o.etcdWAL != nil && !o.etcdWAL.Changed {
+		text = "give --etcd-wal to roll the snapshot forward: " + text
+	}
+	o.env.Warn(text)
+}
+
+// IsBackup says that the open source does not tell what exists at present.
+func (o *Flags) IsBackup() bool { return o.Snapshot != "" && !o.Runs() }
 
 // AddTempDir adds the flag of commands that need room for a database file.
 func AddTempDir(cmd *cobra.Command, dir *string) {

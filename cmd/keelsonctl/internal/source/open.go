@@ -8,11 +8,8 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/jonboulle/clockwork"
-
 	"keelson.io/keelson/cmd/datadir"
 	"keelson.io/keelson/cmd/keelsonctl/versions"
-	"keelson.io/keelson/sqlstore/sqldb"
 )
 
 // Source has versions of objects, and knows below which prefixes they are.
@@ -29,7 +26,13 @@ func (o *Flags) Open(ctx context.Context) (source Source, err error) {
 			return nil, err
 		}
 	}
+	o.member = nil
+	o.warnOfWALDir()
 	switch {
+	case o.HasEtcdWAL():
+		source, err = o.openEtcdWAL(ctx)
+	case o.Snapshot != "" && o.Undo != nil && o.Undo.NeedsPresent:
+		source, err = o.openSnapshotWithPresent(ctx)
 	case o.dataDir == "" && o.namesLocation(ctx):
 		source, err = o.openLocation(ctx)
 	case o.timeline != 0 && o.fallback == nil:
@@ -37,9 +40,10 @@ func (o *Flags) Open(ctx context.Context) (source Source, err error) {
 	case o.timeline != 0 && !o.fallback.Changed:
 		err = errors.New("--timeline needs a place: give --fallback with the place of the backups")
 	case o.dataDir != "" || o.Snapshot != "":
-		source, err = o.openFile(ctx)
+		source, err = o.openFileWithTimes(ctx)
 	default:
-		source, err = o.openMember(ctx)
+		o.member, err = o.connect(ctx)
+		source = o.member
 	}
 	if err != nil {
 		return nil, err
@@ -47,7 +51,7 @@ func (o *Flags) Open(ctx context.Context) (source Source, err error) {
 	return o.withKeys(source), nil
 }
 
-func (o *Flags) openMember(ctx context.Context) (Source, error) {
+func (o *Flags) connect(ctx context.Context) (*runningMember, error) {
 	client, err := o.env.Connection.Connect(ctx)
 	if err != nil {
 		return nil, err
@@ -57,8 +61,7 @@ func (o *Flags) openMember(ctx context.Context) (Source, error) {
 		return nil, errors.Join(err, client.Close())
 	}
 	member.CertificateUser = o.env.Connection.CommonName
-	o.member = member
-	return member, nil
+	return &runningMember{Member: member, flags: o}, nil
 }
 
 // Runs says whether the open source is a running member.
@@ -73,7 +76,7 @@ func (o *Flags) Renew(ctx context.Context) error {
 }
 
 // openFile opens the store of a member that does not run, or of a snapshot.
-func (o *Flags) openFile(ctx context.Context) (Source, error) {
+func (o *Flags) openFile(ctx context.Context) (*versions.Store, error) {
 	file, err := o.OpenStore(ctx, (*datadir.Stopped).CopyHistory)
 	if err != nil {
 		return nil, err
@@ -81,9 +84,18 @@ func (o *Flags) openFile(ctx context.Context) (Source, error) {
 	if file.InUse {
 		return nil, errors.Join(fmt.Errorf("a member runs on %s: ask it with --endpoints", o.dataDir), file.Close())
 	}
-	store, err := versions.OpenStore(ctx, sqldb.Options{Path: file.Path, Clock: clockwork.NewRealClock()}, file.Close)
+	return file.versions(ctx)
+}
+
+// openFileWithTimes is openFile, and takes the times from the Leases if the store has none, as one in etcd's format.
+func (o *Flags) openFileWithTimes(ctx context.Context) (Source, error) {
+	store, err := o.openFile(ctx)
 	if err != nil {
-		return nil, errors.Join(err, file.Close())
+		return nil, err
+	}
+	// A query reports the error.
+	if p, err := PeriodAt(ctx, store, versions.Query{}, versions.Newest); err == nil && p.OldestTime.IsZero() {
+		return o.withLeaseTimes(store, false), nil
 	}
 	return store, nil
 }

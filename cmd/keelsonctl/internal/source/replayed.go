@@ -11,14 +11,11 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/jonboulle/clockwork"
-
 	"keelson.io/keelson/cmd/keelsonctl/versions"
 	"keelson.io/keelson/internal/backup/catalog"
 	"keelson.io/keelson/internal/backup/restore"
 	"keelson.io/keelson/sqlstore/archive"
 	"keelson.io/keelson/sqlstore/past"
-	"keelson.io/keelson/sqlstore/sqldb"
 )
 
 // maxWindows bounds the replayed stores that are kept in temporary files. A diff needs two. A query that spans gaps of
@@ -80,8 +77,8 @@ func (o *Flags) openWindow(ctx context.Context, plan *catalog.Plan) (*window, er
 	if err != nil {
 		return nil, withMoments(err)
 	}
-	if w.Store, err = versions.OpenStore(ctx, sqldb.Options{Path: file.Path, Clock: clockwork.NewRealClock()}, file.Close); err != nil {
-		return nil, errors.Join(err, file.Close())
+	if w.Store, err = file.versions(ctx); err != nil {
+		return nil, err
 	}
 	return w, nil
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/jonboulle/clockwork"
 
 	"keelson.io/keelson/cmd/datadir"
+	"keelson.io/keelson/cmd/keelsonctl/versions"
 	"keelson.io/keelson/internal/fsutil"
 	"keelson.io/keelson/raftlog/disk"
 	"keelson.io/keelson/sqlstore/backend"
@@ -25,11 +26,21 @@ type StoreFile struct {
 	Close func() error
 }
 
+// versions opens the file as a Source, which then owns it. After an error, the file is closed.
+func (f *StoreFile) versions(ctx context.Context) (*versions.Store, error) {
+	store, err := versions.OpenStore(ctx, sqldb.Options{Path: f.Path, Clock: clockwork.NewRealClock()}, f.Close)
+	if err != nil {
+		return nil, errors.Join(err, f.Close())
+	}
+	return store, nil
+}
+
 // OpenStore returns the store that the flags name. prepare makes the copies of a stopped member that the caller needs.
 func (o *Flags) OpenStore(ctx context.Context, prepare func(*datadir.Stopped, context.Context) error) (*StoreFile, error) {
 	if o.dataDir != "" && o.Snapshot != "" {
 		return nil, errBothSources
 	}
+	o.warnOfWALDir()
 	if o.dataDir == "" {
 		return o.temporaryStore(ctx, func(dir, path string) error { return o.copyStore(ctx, dir, path) })
 	}
@@ -92,17 +103,17 @@ func upgrade(ctx context.Context, path string) error {
 // copyStore writes a snapshot, or the store of a running member, as a keelson database to path.
 func (o *Flags) copyStore(ctx context.Context, dir, path string) error {
 	if o.Snapshot != "" {
-		return o.s3.WithSnapshot(ctx, o.Snapshot, Reading{TempDir: dir}, func(s *Snapshot) error { return s.WriteStore(ctx, path) })
+		return o.copySnapshot(ctx, o.Snapshot, dir, path)
 	}
-	client, err := o.env.Connection.Connect(ctx)
+	client, _, err := o.connectToOne(ctx)
 	if err != nil {
 		return err
 	}
-	client.SetEndpoints(client.Endpoints()[0])
-	if _, err = DescribeMember(ctx, o.env, client); err == nil { // a download has no time limit
-		err = DownloadNative(ctx, o.env, client, path)
-	}
-	return errors.Join(err, client.Close())
+	return errors.Join(DownloadNative(ctx, o.env, client, path), client.Close())
+}
+
+func (o *Flags) copySnapshot(ctx context.Context, snapshot, dir, path string) error {
+	return o.s3.WithSnapshot(ctx, snapshot, Reading{TempDir: dir}, func(s *Snapshot) error { return s.WriteStore(ctx, path) })
 }
 
 // convert makes a keelson database at path of a file that is etcd's. For any other file it calls take.

@@ -28,7 +28,7 @@ type commandBuilder struct {
 	flags       []string // quoted
 	snapshot    string   // the flag, which only undelete takes
 	fallback    []string // the flags that reach the backups, if their location is known
-	archiveFlag string   // --fallback, if the page reads a WAL archive
+	archiveFlag string   // with which revert reads the page's WAL archive, or its WAL of an etcd
 	note        string   // what the flags lack
 }
 

@@ -9,14 +9,18 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
 	"keelson.io/keelson/cmd/keelsonctl/internal/cli"
+	"keelson.io/keelson/cmd/keelsonctl/internal/etcdwal"
 	"keelson.io/keelson/cmd/keelsonctl/internal/history"
 	"keelson.io/keelson/cmd/keelsonctl/internal/moment"
+	"keelson.io/keelson/cmd/keelsonctl/internal/source"
 	"keelson.io/keelson/cmd/keelsonctl/versions"
+	"keelson.io/keelson/internal/shell"
 	"keelson.io/keelson/internal/undo"
 )
 
@@ -24,7 +28,8 @@ import (
 type command struct {
 	*history.Reader
 	options
-	flags *pflag.FlagSet
+	flags   *pflag.FlagSet
+	reverts bool
 
 	// contents outlive a wait for a deletion, during which a compaction may take Secrets.
 	contents *contents
@@ -42,6 +47,7 @@ func (c *command) addFlags(cmd *cobra.Command, prepare func(args []string) error
 		if err := prepare(args); err != nil {
 			return err
 		}
+		c.From.Undo = &source.Undo{NeedsPresent: c.reverts, OtherCluster: c.otherCluster, Partial: c.partial}
 		c.contents = newContents(c.Reader)
 		c.told = map[string]bool{}
 		defer func() { err = errors.Join(err, c.contents.Close()) }()
@@ -49,8 +55,32 @@ func (c *command) addFlags(cmd *cobra.Command, prepare func(args []string) error
 		if err = run(cmd, args); errors.Is(err, errEnded) {
 			err = run(cmd, args)
 		}
+		if gap, ok := errors.AsType[*etcdwal.GapError](err); ok {
+			return fmt.Errorf("%w\nThe snapshot alone misses %s. To use it all the same:\n  %s", err, gap.Lacks, c.forSnapshotAlone(args, gap))
+		}
 		return err
 	}
+}
+
+// forSnapshotAlone returns the command without --etcd-wal, and without the points in time after the snapshot. It only
+// shows the plan, because that may undo more than the mistake.
+func (c *command) forSnapshotAlone(args []string, gap *etcdwal.GapError) string {
+	words := []string{"keelsonctl undelete"}
+	at := fmt.Sprint("rev:", gap.Revision)
+	if c.reverts {
+		words = []string{"keelsonctl revert --to", at}
+	} else if len(args) == 0 {
+		words = append(words, "--since", at)
+	}
+	for _, arg := range args {
+		words = append(words, shell.Quote(arg))
+	}
+	dropped := []string{"etcd-wal", "since", "until", "to", "by", "force", "include-unknown", "apply", "dry-run"}
+	words = append(words, cli.Repeat(c.flags, func(name string) bool { return !slices.Contains(dropped, name) })...)
+	if c.applies() {
+		words = append(words, "--dry-run")
+	}
+	return strings.Join(words, " ")
 }
 
 // point is a flag with a point in time. Its text may be empty.
@@ -70,7 +100,11 @@ type work struct {
 
 // makePlan reads the objects, and plans. scope has what only the one command knows.
 func (c *command) makePlan(ctx context.Context, args []string, since point, scope undo.Scope) (w *work, err error) {
+	if err := c.From.CopyIfEtcd(ctx, c.Prefix); err != nil { // first, because etcd does not wait for a corrected flag
+		return nil, err
+	}
 	w = &work{planInput: newPlanInput(c.Reader, c.contents)}
+	w.objects.Backups.Otherwise = c.From.EtcdAdvice()
 	if w.since, err = moment.Parse(since.flag, since.text, versions.Moment{}); err != nil {
 		return nil, err
 	}
@@ -88,7 +122,7 @@ func (c *command) makePlan(ctx context.Context, args []string, since point, scop
 	// The Secrets do not wait until the user has found the right kubeconfig. The backups are not needed to say so.
 	w.cluster = nil
 	w.isUnreachable = true
-	if c.From.IsRunning() && c.read(ctx, w, &options{}, args, since) == nil {
+	if c.From.Runs() && c.read(ctx, w, &options{}, args, since) == nil {
 		c.tellWhatToSave(w)
 	}
 	return nil, err
@@ -130,6 +164,13 @@ func (c *command) read(ctx context.Context, w *work, backupFlags *options, args 
 		return err
 	}
 	w.Plan = undo.Make(&w.objects, w.scope)
+	newest := int64(0) // the files that an earlier command has saved may lack the content of a second mistake
+	for _, s := range w.Open() {
+		if s.Base != nil {
+			newest = max(newest, s.Base.Revision)
+		}
+	}
+	c.From.Rescue(ctx, newest)
 	return nil
 }
 

@@ -401,7 +401,7 @@ func assumeDeleted(h *undo.KeyHistory, begins, again int64) {
 // withDeletedCRDs adds the custom resources of a namespace whose CRDs were deleted before the history began. Only the
 // backups know these.
 func (p *planInput) withDeletedCRDs(ctx context.Context, all []versions.Selection, namespace string, since versions.Moment) ([]versions.Selection, error) {
-	if p.From.Snapshot != "" {
+	if p.From.IsBackup() {
 		return all, nil
 	}
 	res, err := p.readCounting(ctx, p.builtin(undo.CRDs, ""), since)

@@ -57,7 +57,7 @@ func (s *storeFinder) read(ctx context.Context, ref undo.Reference) (*undo.KeyHi
 
 // Find implements finder. A snapshot does not tell what exists now, and neither does an object that can't be read.
 func (s *storeFinder) Find(ctx context.Context, kind schema.GroupVersionKind, namespace, name string) (*unstructured.Unstructured, error) {
-	if s.From.Snapshot != "" {
+	if s.From.IsBackup() {
 		return nil, nil
 	}
 	h, err := s.read(ctx, undo.Reference{Kind: kind.GroupKind(), Namespace: namespace, Name: name})

@@ -130,7 +130,7 @@ func (p *planInput) readArguments(ctx context.Context) error {
 			return err
 		}
 		// An object may have been deleted before the history began.
-		mayBeOlder := r.Name != "" && !p.scope.HasPoint && p.From.Snapshot == ""
+		mayBeOlder := r.Name != "" && !p.scope.HasPoint && !p.From.IsBackup()
 		if mayBeOlder && len(res.histories) == 0 && !res.covered() {
 			p.gaps = append(p.gaps, res)
 		}
@@ -140,7 +140,7 @@ func (p *planInput) readArguments(ctx context.Context) error {
 
 // sinceForTypes leaves out the few old deletions that a snapshot happens to have.
 func (p *planInput) sinceForTypes() versions.Moment {
-	if !p.scope.HasPoint && p.From.Snapshot != "" && !p.From.HasWALArchive {
+	if !p.scope.HasPoint && p.From.IsBackup() && !p.From.HasWALArchive {
 		return versions.Newest
 	}
 	return p.since

@@ -23,12 +23,12 @@ import (
 func (p *planInput) readPresent(ctx context.Context, cluster *applier) error {
 	needs := undo.PresentNeeds(&p.objects, p.scope)
 	now := newStoreFinder(p)
-	if cluster != nil && !p.From.IsRunning() {
+	if cluster != nil && !p.From.Runs() {
 		if err := p.askForPending(ctx, cluster, needs.Deleted); err != nil {
 			return err
 		}
 	}
-	if p.From.Snapshot != "" { // which does not tell what exists
+	if p.From.IsBackup() { // which does not tell what exists
 		return nil
 	}
 	if needs.Disks {

@@ -54,7 +54,7 @@ func (p *planInput) deleted(ctx context.Context, s versions.Selection, since ver
 	keys := map[string]bool{}
 	// A snapshot does not tell what exists now. With a point in time, only the deletions in a WAL archive count.
 	usesWAL := p.From.HasWALArchive && p.scope.HasPoint
-	assumesAll := p.From.Snapshot != "" && !usesWAL
+	assumesAll := p.From.IsBackup() && !usesWAL
 	q := versions.Query{Selection: s, Since: since, Changed: !assumesAll && s.Name == "", Withheld: true}
 	var err error
 	res.Period, err = p.Source.Read(ctx, q, func(v versions.Version) error {
@@ -121,7 +121,7 @@ func (p *planInput) finishResult(ctx context.Context, res *queryResult) error {
 	p.objects.Backups.Scheduled = res.HasBackups
 	p.objects.Backups.None = res.NoBackups
 	isSecrets := res.Resource.Group == "" && res.Resource.Plural == undo.Secrets
-	if isSecrets && res.Shorter && p.From.IsRunning() {
+	if isSecrets && res.Shorter && p.From.Runs() {
 		// An earlier point in time may only tell of an earlier retention.
 		now, err := source.PeriodAt(ctx, p.ownSource(), versions.Query{Selection: res.Selection}, versions.Newest)
 		if err != nil {

@@ -50,11 +50,14 @@ The objects are read from a running member, or from --data-dir. --fallback reads
 lacks, such as an earlier point in time, from backups. On a member's machine, --apply and
 --dry-run find that member's backup location automatically. Secrets are masked without --reveal.
 
+At an etcd, the command first saves a snapshot and the WAL in --temp-dir. What etcd has compacted is
+read from --snapshot with --etcd-wal. See docs/undo-etcd.md.
+
 See docs/objects.md for the steps, and docs/reference/undo.md for what is reverted or skipped.`
 
 // NewRevertCommand returns the command revert.
 func NewRevertCommand(a *cli.Env) *cobra.Command {
-	r := &revert{command: command{Reader: &history.Reader{Env: a}}}
+	r := &revert{command: command{Reader: &history.Reader{Env: a}, reverts: true}}
 	cmd := &cobra.Command{
 		Use:   "revert [TYPE[/NAME]...] (--to TIME | --by MANAGER --since TIME)",
 		Short: "Roll objects back to a point in time, or undo one manager's writes",
@@ -79,8 +82,8 @@ func NewRevertCommand(a *cli.Env) *cobra.Command {
 	f.BoolVar(&r.unknown, "include-unknown", false, "With --by, also restore the fields that an unknown manager has removed.")
 	f.BoolVar(&r.force, "force", false, "With --by or --until, also overwrite conflicting later changes.")
 	f.BoolVar(&r.prune, "prune", false, "Delete the objects that were created after the point in time.")
-	r.addFlags(cmd, func([]string) error { return cmp.Or(r.check(cmd), r.takeNamespace(cmd, r.Reader)) })
-	f.Lookup("snapshot").Hidden = true // check says what to give instead
+	r.addFlags(cmd, func([]string) error { return cmp.Or(r.check(), r.takeNamespace(cmd, r.Reader)) })
+	f.Lookup("snapshot").Usage = "At an etcd: read the versions that it has compacted from this snapshot."
 	return cmd
 }
 
@@ -91,7 +94,7 @@ type revert struct {
 	unknown, force, prune bool
 }
 
-func (r *revert) check(cmd *cobra.Command) error {
+func (r *revert) check() error {
 	hasFlagOfBy := r.since != "" || r.unknown
 	switch {
 	case (r.to == "") == (r.by == ""):
@@ -102,8 +105,6 @@ func (r *revert) check(cmd *cobra.Command) error {
 		return errors.New("--since and --include-unknown belong to --by: --to undoes the writes of everybody")
 	case r.to != "" && r.force && r.until == "":
 		return errors.New("--force belongs to --by or --until: --to alone undoes all writes up to the present")
-	case cmd.Flags().Changed("snapshot"):
-		return errors.New("a snapshot does not tell what objects are now: ask a running member, and name the backups with --fallback")
 	}
 	return nil
 }

@@ -46,6 +46,8 @@ nothing is written without --partial.
 With --snapshot, all objects in the snapshot count as deleted. With --snapshot LOCATION, so do those
 whose deletion is in the WAL archive; with --since, only those count.
 
+At an etcd, the command first saves a snapshot and the WAL in --temp-dir. See docs/undo-etcd.md.
+
 See docs/objects.md for the steps, and docs/reference/undo.md for what is restored or skipped.`
 
 // NewUndeleteCommand returns the command undelete.
@@ -177,9 +179,9 @@ func (u *undelete) whyNothing(w *work, r history.Reference) string {
 	switch {
 	case u.until != "":
 		return fmt.Sprintf("nothing was deleted%s in the period up to %s", where, u.until)
-	case u.From.HasWALArchive && u.since != "":
+	case u.From.IsBackup() && u.From.HasWALArchive && u.since != "":
 		return fmt.Sprintf("the stored log has no deletion%s since %s: without --since, the objects at its end count, too", where, u.since)
-	case u.From.Snapshot != "":
+	case u.From.IsBackup():
 		return "the snapshot has no such object" + where
 	case u.since != "":
 		return fmt.Sprintf("nothing was deleted%s since %s", where, u.since)

@@ -1,0 +1,72 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package doctor
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"slices"
+	"time"
+
+	"github.com/dustin/go-humanize"
+
+	"keelson.io/keelson/cmd/datadir"
+	"keelson.io/keelson/cmd/keelsonctl/internal/etcdwal"
+)
+
+const (
+	etcdWALCheck = "etcd's WAL"
+	// defaultMaxWALs is etcd's. No advice goes below it.
+	defaultMaxWALs = 5
+)
+
+// isEtcds says whether etcd's store is the one in a directory that was written last.
+func isEtcds(dir datadir.Dir) bool {
+	etcds, err := os.Stat(dir.Backend())
+	if err != nil {
+		return false
+	}
+	own, err := os.Stat(dir.Store())
+	return err != nil || etcds.ModTime().After(own.ModTime())
+}
+
+// checkEtcdWAL looks for the WAL on this machine, if the cluster has only etcds and no data directory is named.
+func (c *clusterChecker) checkEtcdWAL(ctx context.Context, cluster uint64, dir datadir.Dir) {
+	has := func(server string) bool {
+		return slices.ContainsFunc(c.Members, func(p *probedMember) bool { return p.Server == server })
+	}
+	if dir.Data != "" || !has("etcd") || has("keelson") {
+		return
+	}
+	if dir == datadir.New("", "") { // no --wal-dir either
+		dir.WAL = ""
+	}
+	c.add(examineEtcdWAL(ctx, func() (*etcdwal.WAL, error) { return etcdwal.OpenLocal(c.Env, dir.WAL, cluster) }))
+}
+
+// examineEtcdWAL says how old a snapshot may be for --etcd-wal.
+func examineEtcdWAL(ctx context.Context, open func() (*etcdwal.WAL, error)) finding {
+	wal, err := open()
+	if err != nil {
+		return finding{levelWarning, etcdWALCheck, "", fmt.Sprint("how far back it reaches was not checked: ", err), "Run doctor on a member's node, with --data-dir."}
+	}
+	defer func() { _ = wal.Close() }() // it was only read
+	reach, err := wal.Reach(ctx)
+	if err != nil {
+		return finding{levelWarning, etcdWALCheck, wal.Dir, fmt.Sprint("it is of no use for --etcd-wal: ", err), ""}
+	}
+	f := finding{Level: levelOK, Check: etcdWALCheck, Of: wal.Dir}
+	f.Text = fmt.Sprintf("it reaches back to entry %d. No Lease tells when that was, or which --max-wals would cover a day", reach.First)
+	if reach.Period > 0 {
+		segments := max(reach.SegmentsPerDay, defaultMaxWALs)
+		f.Text = fmt.Sprintf("it reaches back %s, to entry %d. At that rate, --max-wals=%d covers a day, and takes %s",
+			etcdwal.ShowPeriod(reach.Period), reach.First, segments, humanize.IBytes(uint64(segments)*etcdwal.SegmentBytes))
+	}
+	if reach.First > 1 && reach.Period < 24*time.Hour {
+		f.Level = levelWarning
+		f.Do = "Save snapshots more often than that, or raise --max-wals if the disk has room: an older snapshot can't be rolled forward. See " + etcdwal.Guide + "."
+	}
+	return f
+}

@@ -1,0 +1,122 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package etcdwal
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"keelson.io/keelson/cmd/keelsonctl/internal/connect"
+	"keelson.io/keelson/raftlog/disk"
+	"keelson.io/keelson/sqlstore"
+)
+
+// hashTimeout is how long etcd has to read its whole store.
+const hashTimeout = 2 * time.Minute
+
+// Verdict is the result of comparing a replay with the running etcd.
+type Verdict string
+
+// The verdicts.
+const (
+	Equal       Verdict = "equal"
+	Differs     Verdict = "differs"
+	NotCompared Verdict = "not compared"
+)
+
+// Comparison is a verdict with its words.
+type Comparison struct {
+	Verdict Verdict `json:"verdict"`
+	Text    string  `json:"text"`
+	// Absent says why no member of the WAL's cluster was asked, or is nil.
+	Absent error `json:"-"`
+}
+
+// running is the member of the WAL's cluster that answers at the endpoints.
+type running struct {
+	absent   error // says why there is none
+	client   *clientv3.Client
+	endpoint string
+	status   *pb.StatusResponse
+}
+
+func (r *Replay) findRunning(ctx context.Context) *running {
+	r.env.FindMember(ctx)
+	client, err := r.env.Connection.Connect(ctx)
+	if err != nil {
+		return &running{absent: err}
+	}
+	e := &running{client: client, endpoint: client.Endpoints()[0]}
+	e.status, e.absent = r.env.Connection.Status(ctx, client, e.endpoint)
+	if e.absent == nil && e.status.Header.ClusterId != r.wal.ClusterID {
+		e.absent = fmt.Errorf("%s is of the cluster %x, and the WAL of %x", e.endpoint, e.status.Header.ClusterId, r.wal.ClusterID)
+	}
+	return e
+}
+
+func (e *running) close() {
+	if e.client != nil {
+		_ = e.client.Close() // it has only asked
+	}
+}
+
+// committed returns an entry of the span that the member has applied, or 0. A leader writes each index once, so an
+// entry of the member's term is the one that it has applied.
+func (e *running) committed(span *disk.Span) uint64 {
+	if e.absent != nil {
+		return 0
+	}
+	if index := min(e.status.RaftAppliedIndex, span.Last); span.Term(index) == e.status.RaftTerm {
+		return index
+	}
+	return 0
+}
+
+// compare compares the hashes at the store's revision. They depend on the last compaction. So if etcd has compacted
+// since, it takes the store's last compaction, whose hash etcd remembers for some more.
+func (e *running) compare(ctx context.Context, store *sqlstore.Store) Comparison {
+	err := e.absent
+	var c Comparison
+	if err == nil {
+		c, err = e.compareAt(ctx, store, store.Revision())
+	}
+	if errors.Is(err, errCompacted) && len(store.CompactHashes()) > 0 {
+		c, err = e.compareAt(ctx, store, store.CompactRevision())
+		c.Text += ". Later revisions were not compared: " + errCompacted.Error()
+	}
+	if err != nil {
+		return Comparison{Verdict: NotCompared, Text: fmt.Sprint("the replay's hash was not compared with that of a running etcd: ", err), Absent: e.absent}
+	}
+	return c
+}
+
+var errCompacted = errors.New("etcd has compacted since the last replayed entry")
+
+func (e *running) compareAt(ctx context.Context, store *sqlstore.Store, revision int64) (c Comparison, _ error) {
+	theirs, err := connect.Within(ctx, hashTimeout, func(ctx context.Context) (*clientv3.HashKVResponse, error) {
+		return e.client.HashKV(ctx, e.endpoint, revision)
+	})
+	if errors.Is(err, rpctypes.ErrCompacted) {
+		return c, errCompacted
+	} else if err != nil {
+		return c, fmt.Errorf("revision %d at %s: %w", revision, e.endpoint, err)
+	}
+	own, err := store.HashKV(ctx, revision)
+	switch {
+	case err != nil:
+		return c, err
+	case max(own.CompactRevision, 0) != max(theirs.CompactRevision, 0): // a store that has never compacted says -1 or 0
+		return c, errCompacted
+	case own.Hash != theirs.Hash:
+		text := fmt.Sprintf("the replay differs from the etcd at %s: its hash at revision %d is %d, and etcd's is %d", e.endpoint, revision, own.Hash, theirs.Hash)
+		return Comparison{Verdict: Differs, Text: text}, nil
+	}
+	return Comparison{Verdict: Equal, Text: fmt.Sprintf("the replay matches the etcd at %s: both have the hash %d at revision %d", e.endpoint, own.Hash, revision)}, nil
+}

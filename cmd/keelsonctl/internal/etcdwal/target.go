@@ -1,0 +1,85 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package etcdwal
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"keelson.io/keelson/cmd/keelsonctl/internal/leasetime"
+	"keelson.io/keelson/internal/backup/catalog"
+	"keelson.io/keelson/internal/replay"
+)
+
+// RestoreTo makes the replay end at a point in time. The zero Moment is the last entry, committed or not.
+func (r *Replay) RestoreTo(ctx context.Context, at catalog.Moment) (err error) {
+	if at == (catalog.Moment{}) && r.span.Damage != nil {
+		return fmt.Errorf("%w. --at entry:%d restores the writes before that, and loses all later ones", unreadable(r.span.Damage), r.span.Commit)
+	}
+	if r.clock, err = clockOf(ctx, r.span); err != nil {
+		return err
+	}
+	if r.clock.Warning != "" {
+		r.env.Warn(r.clock.Warning)
+	}
+	if !at.Time.IsZero() {
+		if at, err = r.entryAt(at.Time); err != nil {
+			return err
+		}
+	}
+	hasEarlierIndex := at.Index != 0 && at.Index < r.snapshot.RaftIndex
+	hasEarlierRevision := at.Revision != 0 && at.Revision < r.snapshot.Revision
+	if hasEarlierIndex || hasEarlierRevision {
+		return r.beforeSnapshot()
+	}
+	r.until = &at
+	return nil
+}
+
+func (r *Replay) beforeSnapshot() error {
+	return fmt.Errorf("use an older snapshot, or a later --at: this one already has entry:%d, rev:%d", r.snapshot.RaftIndex, r.snapshot.Revision)
+}
+
+// entryAt returns the last entry that is known to be written by a time, so that no later mistake is restored.
+func (r *Replay) entryAt(at time.Time) (none catalog.Moment, _ error) {
+	end := r.clock.End()
+	low, high := r.clock.PositionsAt(at, int64(r.span.Last))
+	switch {
+	case end.IsZero():
+		return none, errors.New(`give --at a revision, such as rev:1234, which "keelsonctl changes" lists: ` +
+			"the times of the writes are unknown, because the WAL has no Leases that tell them")
+	case at.Sub(end) > leasetime.Quiet:
+		return none, fmt.Errorf("name an earlier point in time, or leave --at out: the last Lease in the WAL was renewed at %s", showTime(end))
+	case low == 0:
+		return none, r.beforeSnapshot()
+	case high > low:
+		r.env.Warn(fmt.Sprintf("etcd's times are approximate: entry:%d is the last one that is known to be written by %s, "+
+			"and those up to entry:%d may be, too", low, showTime(at), high))
+	}
+	return catalog.Moment{Index: uint64(low)}, nil
+}
+
+// hasReached says whether the entries so far bring the store to the point in time.
+func (r *Replay) hasReached(ctx context.Context, to *replay.Replayer) (bool, error) {
+	// An entry adds at most one revision.
+	if r.until == nil || !r.until.ReachedBy(to.Applied()+uint64(to.Pending()), to.Store().Revision()+int64(to.Pending())) {
+		return false, nil
+	}
+	err := to.Flush(ctx)
+	return r.until.ReachedBy(to.Applied(), to.Store().Revision()), err
+}
+
+// finishRestore checks that the WAL has reached the point in time.
+func (r *Replay) finishRestore(to *replay.Replayer) error {
+	index := to.Applied()
+	revision := to.Store().Revision()
+	if *r.until != (catalog.Moment{}) && !r.until.ReachedBy(index, revision) {
+		return errors.Join(fmt.Errorf("name an earlier point in time: the WAL ends at entry:%d, rev:%d", index, revision), unreadable(r.span.Damage))
+	}
+	r.Time = cmp.Or(r.clock.TimeOf(int64(index)), r.clock.End())
+	return nil
+}

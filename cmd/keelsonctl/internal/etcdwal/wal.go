@@ -1,0 +1,162 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package etcdwal
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"math"
+	"os"
+	"path/filepath"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/raft/v3/raftpb"
+
+	"keelson.io/keelson/cmd/keelsonctl/internal/cli"
+	"keelson.io/keelson/raftlog/disk"
+	"keelson.io/keelson/sqlstore/archive"
+	"keelson.io/keelson/sqlstore/wire"
+)
+
+// Guide is the page that messages name.
+const Guide = "docs/undo-etcd.md"
+
+// WAL is the open WAL of an etcd.
+type WAL struct {
+	*disk.Reader
+	Dir string
+}
+
+// Open opens the WAL in a directory, which may also be a data directory, or the directory member in one.
+func Open(dir string) (*WAL, error) {
+	const name = "name etcd's data directory, or the directory with its *.wal files"
+	if dir == "" { // a shell variable may be unset
+		return nil, errors.New(name + ": --etcd-wal is empty")
+	}
+	if info, err := os.Stat(dir); err == nil && !info.IsDir() {
+		return nil, fmt.Errorf("%s: %s is a file", name, dir)
+	}
+	for _, below := range []string{"", "member/wal", "wal"} {
+		path := filepath.Join(dir, below)
+		reader, err := disk.OpenReader(path)
+		switch {
+		case err == nil:
+			return &WAL{reader, path}, nil
+		case errors.Is(err, fs.ErrPermission):
+			return nil, fmt.Errorf("run the command as root, or as etcd's user: %w", err)
+		case !errors.Is(err, fs.ErrNotExist):
+			return nil, unreadable(err)
+		}
+	}
+	return nil, fmt.Errorf("%s, which etcd's --wal-dir may set: there is no WAL in %s", name, dir)
+}
+
+// OpenLocal opens the WAL of this machine's member of a cluster. If dir is empty, the member's settings name it.
+func OpenLocal(env *cli.Env, dir string, cluster uint64) (w *WAL, err error) {
+	if dir == "" {
+		if dir, err = env.LocalWAL(); err != nil {
+			return nil, err
+		}
+	}
+	if w, err = Open(dir); err == nil && w.ClusterID != cluster {
+		return nil, errors.Join(fmt.Errorf("the WAL in %s is of another cluster", w.Dir), w.Close())
+	}
+	return w, err
+}
+
+// unreadable says what to do about a WAL that can't be read to its end. The advice of a disk.CorruptError is for a
+// member that does not start.
+func unreadable(err error) error {
+	if err == nil {
+		return nil
+	}
+	if corrupt, ok := errors.AsType[*disk.CorruptError](err); ok {
+		err = fmt.Errorf("%s is corrupt at byte offset %d (%s)", corrupt.Path, corrupt.Offset, corrupt.Reason)
+	}
+	return fmt.Errorf("use the WAL of another member, or copy this one again if it is a copy: %w", err)
+}
+
+// GapError says that the WAL begins after the snapshot.
+type GapError struct {
+	// Revision is the snapshot's. Lacks says which writes the snapshot alone would miss.
+	Revision int64
+	Lacks    string
+	text     string
+}
+
+func (e *GapError) Error() string { return e.text }
+
+// After returns the replay that continues a snapshot. Errors: *GapError, and others that say what to do.
+func (w *WAL) After(ctx context.Context, env *cli.Env, snapshot *archive.Manifest) (*Replay, error) {
+	if id := archive.ID(w.ClusterID); snapshot.ClusterID != 0 && snapshot.ClusterID != id {
+		return nil, w.foreign("the snapshot is of the cluster %s, and the WAL of %s", snapshot.ClusterID, id)
+	}
+	span, err := w.Scan(ctx, snapshot.RaftIndex, math.MaxUint64)
+	switch {
+	case err != nil:
+		return nil, err
+	case span.Damage != nil && span.Commit <= snapshot.RaftIndex:
+		return nil, fmt.Errorf("%w, so no entry after the snapshot can be read", unreadable(span.Damage))
+	case span.First > snapshot.RaftIndex+1:
+		return nil, w.gap(ctx, span, snapshot)
+	}
+	r := &Replay{env: env, wal: w, span: span, snapshot: snapshot}
+	r.Result = Result{Dir: w.Dir, MemberID: archive.ID(w.MemberID), LastTerm: span.Term(span.Last), LastIndex: span.Last}
+	if err := r.checkMember(ctx); err != nil {
+		return nil, err
+	}
+	if span.Last < snapshot.RaftIndex {
+		return nil, fmt.Errorf("use the snapshot without --etcd-wal, or an older snapshot, or a newer WAL of its cluster: "+
+			"the WAL in %s ends at entry %d, before the snapshot's entry %d", w.Dir, span.Last, snapshot.RaftIndex)
+	}
+	return r, r.checkTerm()
+}
+
+func (w *WAL) gap(ctx context.Context, span *disk.Span, snapshot *archive.Manifest) error {
+	clock, err := clockOf(ctx, span)
+	if err != nil {
+		return err
+	}
+	oldest := fmt.Sprintf("entry %d or later", span.First-1)
+	if begins := clock.TimeOf(0); !begins.IsZero() {
+		oldest = fmt.Sprintf("%s or later, at most %s older than the end of the WAL", showTime(begins), ShowPeriod(clock.End().Sub(begins)))
+	}
+	return &GapError{
+		Revision: snapshot.Revision,
+		Lacks:    fmt.Sprintf("all that was created, changed or deleted after its revision %d: %d entries", snapshot.Revision, span.Last-snapshot.RaftIndex),
+		text: fmt.Sprintf("use a newer snapshot, of %s, or the WAL of a member that reaches further back: there is a gap, "+
+			"because the snapshot ends at entry %d, and the WAL in %s has the entries %d to %d (last term %d)",
+			oldest, snapshot.RaftIndex, w.Dir, span.First, span.Last, span.Term(span.Last)),
+	}
+}
+
+// eachPut passes the puts in the entries up to last to fn, also those of transactions that have failed.
+func eachPut(ctx context.Context, span *disk.Span, last uint64, fn func(index uint64, put *pb.PutRequest)) error {
+	var request pb.InternalRaftRequest
+	var memory wire.EntryMemory
+	var visit func(index uint64, put *pb.PutRequest, txn *pb.TxnRequest)
+	visit = func(index uint64, put *pb.PutRequest, txn *pb.TxnRequest) {
+		if put != nil {
+			fn(index, put)
+		}
+		for _, branch := range [][]*pb.RequestOp{txn.GetSuccess(), txn.GetFailure()} {
+			for _, op := range branch {
+				visit(index, op.GetRequestPut(), op.GetRequestTxn())
+			}
+		}
+	}
+	err := span.Entries(func(e *raftpb.Entry) bool {
+		if e.GetIndex() > last {
+			return false
+		}
+		isRequest := e.GetType() == raftpb.EntryNormal && len(e.GetData()) > 0
+		if isRequest && wire.UnmarshalEntry(e.GetData(), &request, &memory) == nil {
+			visit(e.GetIndex(), request.Put, request.Txn)
+		}
+		return ctx.Err() == nil
+	})
+	return errors.Join(unreadable(err), ctx.Err())
+}

@@ -1,0 +1,131 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package snapshot
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"go.etcd.io/etcd/client/pkg/v3/types"
+
+	"keelson.io/keelson/cmd/internal/setting"
+	"keelson.io/keelson/cmd/keelsonctl/internal/etcdwal"
+	"keelson.io/keelson/cmd/keelsonctl/internal/source"
+	"keelson.io/keelson/internal/backup/catalog"
+	"keelson.io/keelson/internal/backup/restore"
+	"keelson.io/keelson/internal/replay"
+	"keelson.io/keelson/internal/shell"
+	"keelson.io/keelson/sqlstore/archive"
+)
+
+// This file has what --etcd-wal adds to the restore of a snapshot.
+
+func (a *app) restoreWithEtcdWAL(cmd *cobra.Command, p *source.Locations, arg string, r *restoration) (err error) {
+	if name := firstChanged(cmd, "restart", "timeline"); name != "" {
+		return fmt.Errorf("leave --%s out, and follow %s: it does not go with --etcd-wal", name, etcdwal.Guide)
+	}
+	if list, err := types.NewURLsMap(strings.Join(setting.Split(r.cluster.Members), ",")); err == nil && len(list) > 1 {
+		return errors.New("leave --initial-cluster out, restore one node, and let the others join it: the WALs of members differ")
+	}
+	if err := r.checkAbove(); err != nil {
+		return err
+	}
+	r.cluster.Alone = true
+	r.location = locationOfSnapshot(arg)
+	if r.wal, err = etcdwal.Open(r.etcdWAL); err != nil {
+		return err
+	}
+	defer func() { _ = r.wal.Close() }() // it was only read
+	ctx := cmd.Context()
+	err = p.WithSnapshot(ctx, arg, r.Reading, func(s *source.Snapshot) error { return a.restoreSnapshot(ctx, s, r) })
+	if gap, ok := errors.AsType[*etcdwal.GapError](err); ok {
+		return fmt.Errorf("%w\nNothing was restored. Without --etcd-wal, a restore loses %s", err, gap.Lacks)
+	}
+	return err
+}
+
+// rollForward makes a builder apply the WAL to its snapshot.
+func (a *app) rollForward(ctx context.Context, b *restore.Builder, r *restoration) (err error) {
+	var at catalog.Moment
+	if r.flags.Changed("at") {
+		if at, err = parseAt(r.at, r.now); err != nil {
+			return err
+		}
+	}
+	if r.replay, err = r.wal.After(ctx, a.Env, b.Bases[0]); err != nil {
+		return err
+	}
+	b.EtcdWAL = func(ctx context.Context, to *replay.Replayer) error {
+		err := r.replay.Apply(ctx, to)
+		if err == nil && r.replay.Hash.Verdict == etcdwal.Differs {
+			return fmt.Errorf("check that the files are those of this etcd: %s. If it is corrupt, or was restored since, "+
+				"stop it, and repeat the command", r.replay.Hash.Text)
+		}
+		return err
+	}
+	return r.replay.RestoreTo(ctx, at)
+}
+
+// nameAfterWAL makes the WAL's member the default of --name.
+func (a *app) nameAfterWAL(r *restoration, members []archive.Member) {
+	if r.replay == nil || a.Settings != nil || r.flags.Changed("name") {
+		return
+	}
+	for _, m := range members {
+		if m.ID == r.replay.MemberID {
+			r.cluster.Name = m.Name
+		}
+	}
+}
+
+func (out *restored) etcdWALRows() [][]string {
+	w := out.EtcdWAL
+	replayed := fmt.Sprint(out.Replayed, " entries")
+	if w.Uncommitted > 0 {
+		replayed += fmt.Sprintf("; the last %d are not known to be committed, and may have been acknowledged", w.Uncommitted)
+	}
+	point := fmt.Sprintf("entry:%d, rev:%d", out.Moment.Index, out.Moment.Revision)
+	if !w.Time.IsZero() {
+		point += ", ~" + catalog.ShowTime(w.Time)
+	}
+	return [][]string{
+		{"WAL:", fmt.Sprintf("%s, member %s, last term %d, last index %d", w.Dir, w.MemberID, w.LastTerm, w.LastIndex)},
+		{"Replayed:", replayed}, {"Moment:", point}, {"Hash:", w.Hash.Text},
+	}
+}
+
+// etcdWALLacks says which writes the restored store may lack.
+func (out *restored) etcdWALLacks() string {
+	if out.EtcdWAL.Damage != nil {
+		return fmt.Sprintf("To lose less, %v.\n", out.EtcdWAL.Damage)
+	}
+	if left := out.EtcdWAL.LastIndex - out.Moment.Index; left > 0 {
+		return fmt.Sprintf("The WAL has %d later entries, which are left out.\n", left)
+	}
+	if len(out.members) == 1 {
+		return "It has all writes of this WAL. If that is a copy, it lacks what etcd has written since.\n"
+	}
+	return fmt.Sprintf("The cluster had %d members. While a quorum of them runs, replace the broken member instead.\n"+
+		"Another WAL may have later writes. None is lost only if you compare those of a majority, by --dry-run,\n"+
+		"and restore the one with the highest last term, and then the highest last index.\n", len(out.members))
+}
+
+func (out *restored) printNextForEtcd(w io.Writer, r *restoration) error {
+	giveBack := "keelsonctl migrate undo --from " + shell.Quote(out.DataDir)
+	if r.walDir != "" {
+		giveBack += " --wal-dir " + shell.Quote(r.walDir)
+	}
+	_, err := fmt.Fprintf(w, `
+Next, as in %s:
+  - Stop all members of the old cluster, and keep their data.
+  - Convert the directory for etcd: %s
+  - Start etcd on it. Restore no other member: they join this one, with empty directories.
+  - Restart each kube-apiserver, kube-controller-manager and kube-scheduler, and then the kubelets.
+`, etcdwal.Guide, giveBack)
+	return err
+}

@@ -1,0 +1,176 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package source
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"syscall"
+	"time"
+
+	"github.com/dustin/go-humanize"
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"keelson.io/keelson/cmd/keelsonctl/internal/cli"
+	"keelson.io/keelson/cmd/keelsonctl/internal/etcdwal"
+	"keelson.io/keelson/internal/fsutil"
+	"keelson.io/keelson/internal/shell"
+	"keelson.io/keelson/sqlstore/space"
+)
+
+// This file saves what a running etcd is about to drop: old versions with its next compaction, and old segments of its
+// WAL.
+
+const (
+	// rescueName is that of a directory in --temp-dir, with the id of the cluster and a revision that the snapshot has.
+	rescueName     = "keelson-rescue-%x-%d"
+	rescueSnapshot = "snapshot.db"
+	rescueWAL      = "wal"
+	// incident is how long saved files count for further commands, unless they lack a version that one needs.
+	incident = time.Hour
+	// reserveBytes stay free: the disk may be that of etcd, which ends if it can't allocate a segment.
+	reserveBytes = 512 << 20
+)
+
+// checkRoom refuses files that would leave less than the reserve, unless they are small beside the free space.
+func checkRoom(dir string, need int64) error {
+	free, err := space.Free(cmp.Or(dir, os.TempDir()))
+	if err != nil {
+		return fmt.Errorf("name a writable directory by --temp-dir: %w", err)
+	}
+	if free-need >= reserveBytes || need <= free/10 {
+		return nil
+	}
+	return fmt.Errorf("%w: %s has %s free, the command needs up to %s, and leaves %s for etcd",
+		errUseTempDir, dir, humanize.IBytes(uint64(free)), humanize.IBytes(uint64(need)), humanize.IBytes(reserveBytes))
+}
+
+// rescue is a directory with saved files.
+type rescue struct {
+	dir      string
+	revision int64
+	time     time.Time
+}
+
+// Rescue saves a snapshot and the WAL of the running etcd for an undo, unless files of this incident have a revision
+// already. It returns the path of a new snapshot. A failure is only a warning.
+func (o *Flags) Rescue(ctx context.Context, revision int64) (snapshot string) {
+	isDone := o.rescued != nil && o.rescued.revision >= revision
+	if o.Undo == nil || o.Snapshot != "" || !o.Runs() || !o.ofEtcd || isDone {
+		return ""
+	}
+	snapshot, err := o.findOrSave(ctx, revision)
+	if err != nil {
+		o.env.Warn(fmt.Sprintf("save a snapshot on another disk at once, by 'etcdctl snapshot save': etcd drops old versions within minutes, "+
+			"and they are not saved: %v", err))
+		return ""
+	}
+	o.rescued.tell(o.env)
+	return snapshot
+}
+
+// findOrSave sets o.rescued, and returns the path of a new snapshot.
+func (o *Flags) findOrSave(ctx context.Context, revision int64) (snapshot string, err error) {
+	client, status, err := o.connectToOne(ctx)
+	if err != nil {
+		return "", err
+	}
+	defer func() { _ = client.Close() }() // it has only read
+	if o.rescued = o.findRescue(status.Header, revision); o.rescued != nil {
+		return "", nil
+	}
+	o.rescued = &rescue{revision: status.Header.Revision, time: time.Now()} // also after a failure, which is told once
+	o.rescued.dir, err = o.save(ctx, client, status)
+	return filepath.Join(o.rescued.dir, rescueSnapshot), err
+}
+
+// findRescue returns this user's newest files of this incident that have a revision, or nil.
+func (o *Flags) findRescue(now *pb.ResponseHeader, revision int64) (newest *rescue) {
+	all, _ := os.ReadDir(o.TempDir) // the attempt to save reports the error
+	for _, entry := range all {
+		found := rescue{dir: filepath.Join(o.TempDir, entry.Name())}
+		var cluster uint64
+		if _, err := fmt.Sscanf(entry.Name(), rescueName, &cluster, &found.revision); err != nil || cluster != now.ClusterId {
+			continue
+		}
+		dir, err := entry.Info()
+		if err != nil || int(dir.Sys().(*syscall.Stat_t).Uid) != os.Geteuid() {
+			continue
+		}
+		file, err := os.Stat(filepath.Join(found.dir, rescueSnapshot))
+		if err != nil {
+			continue
+		}
+		found.time = file.ModTime()
+		isRecent := time.Since(found.time) < incident || found.revision == now.Revision
+		if isRecent && revision <= found.revision && found.revision <= now.Revision {
+			revision = found.revision
+			newest = &found
+		}
+	}
+	return newest
+}
+
+// save makes the directory. It gets its name when it is complete.
+func (o *Flags) save(ctx context.Context, client *clientv3.Client, status *pb.StatusResponse) (dir string, err error) {
+	if err := checkRoom(o.TempDir, 2*status.DbSize); err != nil { // the command needs a copy, too
+		return "", err
+	}
+	scratch, err := fsutil.NewScratch(o.TempDir)
+	if err != nil {
+		return "", err
+	}
+	defer func() { err = errors.Join(err, scratch.Remove()) }()
+	if err := Download(ctx, o.env, client, filepath.Join(scratch.Dir(), rescueSnapshot)); err != nil {
+		return "", err
+	}
+	wal := filepath.Join(scratch.Dir(), rescueWAL)
+	if err := o.saveWAL(ctx, status, wal); err != nil {
+		o.env.Warn(fmt.Sprintf("if the mistake is older than five minutes, copy member/wal from etcd's data directory at once: the WAL is not saved: %v",
+			errors.Join(err, os.RemoveAll(wal))))
+	}
+	dir = filepath.Join(o.TempDir, fmt.Sprintf(rescueName, status.Header.ClusterId, status.Header.Revision))
+	return dir, os.Rename(scratch.Dir(), dir)
+}
+
+// saveWAL copies the WAL of this machine's member, if that is of the same cluster.
+func (o *Flags) saveWAL(ctx context.Context, status *pb.StatusResponse, to string) error {
+	wal, err := etcdwal.OpenLocal(o.env, o.walDir, status.Header.ClusterId)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = wal.Close() }() // it was only read
+	need := 2 * status.DbSize          // the next command downloads a snapshot and converts it
+	for _, file := range wal.Files() {
+		need += file.Size()
+	}
+	if err := checkRoom(o.TempDir, need); err != nil {
+		return err
+	}
+	if err := os.Mkdir(to, 0o700); err != nil {
+		return err
+	}
+	return wal.CopyTo(ctx, to)
+}
+
+// tell says where the files are, how to go on from them, and how to delete them.
+func (r *rescue) tell(env *cli.Env) {
+	path := func(name string) string { return shell.Quote(shell.Absolute(filepath.Join(r.dir, name))) }
+	what := "a snapshot of etcd was"
+	flags := "--snapshot " + path(rescueSnapshot)
+	if _, err := os.Stat(filepath.Join(r.dir, rescueWAL)); err == nil {
+		what = "a snapshot of etcd and its WAL were"
+		flags += " --etcd-wal " + path(rescueWAL)
+	}
+	_, _ = fmt.Fprintf(env.Err, `%s saved in %s, at %s and revision %d
+  once etcd has compacted, add to the command: %s
+  if it had compacted already, name a snapshot from before the mistake instead: see %s
+  the files hold all Secrets. When you are done: rm -r %[2]s
+`, what, path(""), r.time.Local().Format(time.TimeOnly), r.revision, flags, etcdwal.Guide)
+}

@@ -1,0 +1,172 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package source
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"keelson.io/keelson/cmd/keelsonctl/internal/etcdwal"
+	"keelson.io/keelson/cmd/keelsonctl/internal/leasetime"
+	"keelson.io/keelson/cmd/keelsonctl/versions"
+)
+
+// copyLife is how long a command that runs for long keeps its copy of an etcd, so that requests can't make etcd send
+// one snapshot after another.
+const copyLife = time.Minute
+
+// runningMember is a member that runs. An etcd only tells the state at a revision, so other queries go to a temporary
+// copy of its store. A watch would need no copy, but etcd blocks writes while it reads the old events for one.
+type runningMember struct {
+	*versions.Member
+	flags *Flags
+
+	copied   Source // once it is needed
+	timed    Source // the same, with times
+	copiedAt time.Time
+}
+
+// isEtcd says whether no member of the cluster has a history of some objects.
+func (m *runningMember) isEtcd(ctx context.Context, s versions.Selection) bool {
+	// A period that ends before it begins selects nothing.
+	q := versions.Query{Selection: s, Since: versions.Newest, Until: versions.Moment{Revision: 1}, Changed: true}
+	_, err := m.Member.Read(ctx, q, func(versions.Version) error { return nil })
+	return errors.Is(err, versions.ErrNoHistory)
+}
+
+// Read implements Source.
+func (m *runningMember) Read(ctx context.Context, q versions.Query, fn func(versions.Version) error) (versions.Period, error) {
+	if m.copied == nil {
+		p, err := m.Member.Read(ctx, q, fn)
+		if errors.Is(err, rpctypes.ErrCompacted) {
+			return p, fmt.Errorf("%w: %s", err, etcdAdvice)
+		}
+		isUnanswered := errors.Is(err, versions.ErrNoHistory) || errors.Is(err, versions.ErrNoTimes)
+		if !isUnanswered || m.flags.OnlyPresent || !m.isEtcd(ctx, q.Selection) {
+			return p, err
+		}
+		if err := m.copyStore(ctx); err != nil {
+			return p, noCopyError{err}
+		}
+	}
+	return m.timed.Read(ctx, q, fn)
+}
+
+// noCopyError is a versions.ErrNoHistory, so that a search for names goes on with the present objects.
+type noCopyError struct{ cause error }
+
+func (e noCopyError) Error() string {
+	return fmt.Sprint("the old versions of an etcd are read from a snapshot of it: ", e.cause)
+}
+
+func (e noCopyError) Unwrap() error { return versions.ErrNoHistory }
+
+// CopyIfEtcd makes the copy of a running etcd without waiting for a query that needs it.
+func (o *Flags) CopyIfEtcd(ctx context.Context, prefix string) error {
+	if !o.Runs() || o.member.copied != nil || !o.member.isEtcd(ctx, versions.Selection{Prefix: prefix}) {
+		return nil
+	}
+	if err := o.member.copyStore(ctx); err != nil {
+		return noCopyError{err}
+	}
+	return nil
+}
+
+const etcdAdvice = "give --snapshot with a snapshot from before that time, and --etcd-wal with the WAL since then (" + etcdwal.Guide + ")"
+
+// EtcdAdvice says how to reach what an etcd has compacted. It is empty for other sources.
+func (o *Flags) EtcdAdvice() string {
+	if !o.ofEtcd {
+		return ""
+	}
+	return etcdAdvice
+}
+
+// copyStore makes the copy. For an undo, it first saves what etcd is about to drop.
+func (m *runningMember) copyStore(ctx context.Context) error {
+	o := m.flags
+	o.ofEtcd = true
+	client, status, err := o.connectToOne(ctx)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = client.Close() }() // it has only read
+	write := func(_, path string) error { return DownloadStore(ctx, o.env, client, path) }
+	need := 2 * status.DbSize
+	if saved := o.Rescue(ctx, 0); saved != "" {
+		write = func(dir, path string) error { return o.copySnapshot(ctx, saved, dir, path) }
+		need = status.DbSize
+	}
+	if err := checkRoom(o.TempDir, need); err != nil {
+		return err
+	}
+	file, err := o.temporaryStore(ctx, write)
+	if err != nil {
+		return err
+	}
+	store, err := file.versions(ctx)
+	if err != nil {
+		return err
+	}
+	m.copied = store
+	m.timed = o.withLeaseTimes(store, true)
+	m.copiedAt = time.Now()
+	return nil
+}
+
+// connectToOne returns a client of the first member that answers, because a snapshot comes from one member.
+func (o *Flags) connectToOne(ctx context.Context) (*clientv3.Client, *pb.StatusResponse, error) {
+	client, err := o.env.Connection.Connect(ctx)
+	if err != nil {
+		return nil, nil, err
+	}
+	endpoint := client.Endpoints()[0]
+	client.SetEndpoints(endpoint)
+	status, err := o.env.Connection.Status(ctx, client, endpoint) // a download has no time limit
+	if err != nil {
+		return nil, nil, errors.Join(o.env.Connection.Explain(endpoint, err), client.Close())
+	}
+	return client, status, nil
+}
+
+// Renew is that of the Member.
+func (m *runningMember) Renew(ctx context.Context, timeout time.Duration) (err error) {
+	if time.Since(m.copiedAt) > copyLife {
+		err = m.dropCopy()
+	}
+	return errors.Join(err, m.Member.Renew(ctx, timeout))
+}
+
+func (m *runningMember) dropCopy() (err error) {
+	if m.copied != nil {
+		err = m.copied.Close()
+	}
+	m.copied = nil
+	return err
+}
+
+// Close implements Source.
+func (m *runningMember) Close() error { return errors.Join(m.dropCopy(), m.Member.Close()) }
+
+// wrapped is a Source whose versions come through another reader.
+type wrapped struct {
+	versions.Source
+	inner Source
+}
+
+// Prefixes implements Source.
+func (w wrapped) Prefixes(ctx context.Context, expected string) ([]string, error) {
+	return w.inner.Prefixes(ctx, expected)
+}
+
+// withLeaseTimes gives times to a store of etcd. current says that it ends at the present.
+func (o *Flags) withLeaseTimes(s Source, current bool) Source {
+	return wrapped{&leasetime.Source{Source: s, Keys: o.keys, Current: current, Warn: o.env.Warn}, s}
+}
