@@ -19,7 +19,7 @@ import (
 // that every operation succeeded, and nothing about how fast. The rows mostly wait, so two runs share the time.
 func TestRows(t *testing.T) {
 	t.Parallel()
-	for _, peers := range []string{"etcd,floor", "keelson,no-history,shipping"} {
+	for _, peers := range []string{"etcd,floor,etcd-wal", "keelson,no-history,shipping"} {
 		t.Run(peers, func(t *testing.T) {
 			t.Parallel()
 			testRows(t, peers)
@@ -40,7 +40,7 @@ func testRows(t *testing.T, peers string) {
 	t.Cleanup(func() { os.RemoveAll(dir) })
 	cfg, err := parse([]string{
 		"-rounds=1", "-duration=100ms", "-pods=600", "-many-pods=1200", "-nodes=10000", "-dir=" + dir,
-		"-watched-pods=200",
+		"-watched-pods=200", "-wal-mb=1",
 		"-real-pods=400", "-huge-pods=600", "-rest", "-rest-pods=300", "-rest-period=100ms", "-peers=" + peers,
 	}, io.Discard)
 	if err != nil {

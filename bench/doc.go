@@ -38,6 +38,10 @@
 // for which nobody waits. Puts arrive at a fixed rate, whatever the server's speed: 5000 nodes renew a Lease of 450
 // bytes every ten seconds, and 50 Pods a second are updated. Latency counts from the time that a put was due.
 //
+// The rows wal-* need -peers etcd-wal. keelsonctl rolls a snapshot of that etcd forward with -wal-mb of its WAL, and
+// with ten times as much. Their CPU time and memory are keelsonctl's: the most that was resident, with the pages of
+// files.
+//
 // The other rows have no TLS, and most have values of 1 KiB or less.
 //
 // Absolute figures drift with the machine and the hour. So the peers take turns, round by round, each

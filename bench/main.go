@@ -29,6 +29,7 @@ type config struct {
 	hugePods    int  // of the rows on a huge store
 	pods        int  // of the rows on a usual store
 	manyPods    int  // of the rows on a big store
+	walMB       int  // of the rows with an etcd's WAL
 	nodes       int  // whose Leases are renewed every 10 seconds
 	rest        bool // whether the rows of a cluster in steady state exist
 	restPods    int
@@ -70,7 +71,7 @@ func parse(args []string, out io.Writer) (config, error) {
 	flags.SetOutput(out)
 	flags.StringVar(&peers, "peers", "etcd,floor,keelson", "servers to measure, with commas between; the first is what the others are compared with. "+
 		"no-history is a keelson that forgets what compactions remove, shipping one that stores its log, "+
-		"kine is built with cgo, and NAME=PATH is another binary of keelson")
+		"etcd-wal an etcd whose WAL keelsonctl replays, kine is built with cgo, and NAME=PATH is another binary of keelson")
 	flags.StringVar(&rows, "rows", ".", "regular expression of the rows to measure, by name")
 	flags.IntVar(&cfg.rounds, "rounds", 3, "times that each row is measured on each peer")
 	flags.DurationVar(&cfg.duration, "duration", 10*time.Second, "time that each row is measured")
@@ -79,6 +80,7 @@ func parse(args []string, out io.Writer) (config, error) {
 	flags.IntVar(&cfg.hugePods, "huge-pods", 0, "Pods of 10.5 kB in a huge store; 0 leaves its rows out")
 	flags.IntVar(&cfg.pods, "pods", 20_000, "objects of 1 KiB in a usual store")
 	flags.IntVar(&cfg.manyPods, "many-pods", 300_000, "objects of 1 KiB in a big store")
+	flags.IntVar(&cfg.walMB, "wal-mb", 320, "megabytes of WAL that keelsonctl replays for the peer etcd-wal")
 	flags.IntVar(&cfg.nodes, "nodes", 130_000, "nodes that renew their Leases every 10 seconds")
 	flags.BoolVar(&cfg.rest, "rest", false, "add the rows of a large cluster in steady state, which take minutes for each peer")
 	flags.IntVar(&cfg.restPods, "rest-pods", 150_000, "Pods of 10.5 kB in that cluster")
@@ -113,8 +115,8 @@ func parse(args []string, out io.Writer) (config, error) {
 	switch {
 	case flags.NArg() > 0:
 		return config{}, fmt.Errorf("unknown argument %q", flags.Arg(0))
-	case cfg.rounds < 1 || cfg.duration <= 0 || cfg.pods < 1 || cfg.manyPods < 1:
-		return config{}, errors.New("-rounds, -duration, -pods and -many-pods must be positive")
+	case cfg.rounds < 1 || cfg.duration <= 0 || cfg.pods < 1 || cfg.manyPods < 1 || cfg.walMB < 1:
+		return config{}, errors.New("-rounds, -duration, -pods, -many-pods and -wal-mb must be positive")
 	case cfg.realPods < 1 || cfg.watchedPods < 1 || cfg.hugePods < 0:
 		return config{}, errors.New("-real-pods and -watched-pods must be positive, and -huge-pods must not be negative")
 	case cfg.restPods < 1 || cfg.restPeriod <= 0 || cfg.wear < 0:

@@ -30,6 +30,7 @@ const (
 	remembering // what compactions remove
 	backingUp   // with or without a stored log
 	replaying   // a stored log
+	keepingWAL  // for keelsonctl --etcd-wal
 )
 
 // peer is a server to measure.
@@ -112,6 +113,7 @@ func knownPeers() []*peer {
 		{name: "keelson", abilities: append(everything, remembering, backingUp), buildPackage: "./cmd/keelson", buildDir: "..", args: etcdArgs},
 		{name: "no-history", abilities: []ability{compacting}, buildPackage: "./cmd/keelson", buildDir: "..", args: noHistoryArgs},
 		{name: "shipping", abilities: []ability{backingUp, replaying}, buildPackage: "./cmd/keelson", buildDir: "..", args: shippingArgs},
+		{name: "etcd-wal", abilities: []ability{keepingWAL}, buildPackage: "go.etcd.io/etcd/server/v3", buildDir: "..", args: keepWALArgs},
 		{name: "kine", abilities: []ability{keyValue, restarting}, buildPackage: kineModule, args: kineArgs},
 	}
 }
@@ -166,9 +168,6 @@ func buildPeers(ctx context.Context, names []string, dir string) ([]*peer, error
 		if p.buildPackage == "./cmd/keelson" { // as its users build it
 			p.binary = filepath.Join(dir, "keelson")
 			build = exec.CommandContext(ctx, "make", "build", "BIN="+dir, "PROGRAMS="+p.buildPackage)
-			if p.can(replaying) {
-				build.Args[len(build.Args)-1] += " ./cmd/keelsonctl"
-			}
 		}
 		if p.buildPackage == kineModule {
 			build = installKine(ctx, dir)
@@ -176,6 +175,11 @@ func buildPeers(ctx context.Context, names []string, dir string) ([]*peer, error
 		build.Dir = p.buildDir
 		if output, err := build.CombinedOutput(); err != nil {
 			return nil, fmt.Errorf("build %s: %w\n%s", name, err, output)
+		}
+		if p.can(replaying) || p.can(keepingWAL) {
+			if output, err := exec.CommandContext(ctx, "make", "-C", "..", "build", "BIN="+dir, "PROGRAMS=./cmd/keelsonctl").CombinedOutput(); err != nil {
+				return nil, fmt.Errorf("build keelsonctl: %w\n%s", err, output)
+			}
 		}
 		peers = append(peers, p)
 	}

@@ -15,10 +15,15 @@ import (
 )
 
 // readSnapshot reads a snapshot of the store and drops it.
-func readSnapshot(ctx context.Context, c *client) error {
+func readSnapshot(ctx context.Context, c *client) error { return copySnapshot(ctx, c, io.Discard) }
+
+func copySnapshot(ctx context.Context, c *client, to io.Writer) error {
 	stream, err := pb.NewMaintenanceClient(c.conn(1)).Snapshot(ctx, &pb.SnapshotRequest{})
 	for err == nil {
-		_, err = stream.Recv()
+		var part *pb.SnapshotResponse
+		if part, err = stream.Recv(); err == nil {
+			_, err = to.Write(part.Blob)
+		}
 	}
 	if errors.Is(err, io.EOF) {
 		return nil

@@ -33,6 +33,10 @@ func openFuzzed(t *testing.T, content []byte, applied uint64) (*Recovered, error
 	}
 	path := filepath.Join(dir, "wal", fmt.Sprintf("%016x-%016x.wal", 0, 0))
 	write(t, path, content)
+	if r, err := OpenReader(filepath.Dir(path)); err == nil {
+		readSpan(t, r, applied)
+		_ = r.Close()
+	}
 	w := newWAL(dir)
 	rec, err := w.Open(Identity{}, applied)
 	if err != nil {

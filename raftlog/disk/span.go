@@ -106,11 +106,13 @@ func (s *Span) replacedFrom() []uint64 {
 }
 
 // Entries passes the entries to fn in their order, until it returns false. Those that were replaced are left out. An
-// entry's data are valid during the call of fn. Errors: *CorruptError if a file has changed since the scan, and those
-// of the file system.
+// entry's data are valid during the call of fn. Errors: *CorruptError if one is missing or a file has changed since the
+// scan, and those of the file system.
 func (s *Span) Entries(fn func(*raftpb.Entry) bool) error {
 	replaced := s.replacedFrom()
 	previous := uint64(0)
+	next := s.First
+	isLacking := false
 	pass := func(r record) bool {
 		if r.kind != recordEntry {
 			return true
@@ -123,15 +125,21 @@ func (s *Span) Entries(fn func(*raftpb.Entry) bool) error {
 		if e.Index < s.First || e.Index > s.Last || e.Index >= replaced[0] {
 			return true
 		}
+		if isLacking = e.Index != next; isLacking {
+			return false
+		}
+		next++
 		return fn(&raftpb.Entry{Index: &e.Index, Term: &e.Term, Type: raftpb.EntryType(e.Type).Enum(), Data: e.Data})
 	}
 	var at readPoint
 	for _, part := range s.parts {
 		at = readPoint{segment: part.segment, crc: at.crc}
-		if more, err := at.read(part.file, part.size, pass); err != nil || !more {
+		switch more, err := at.read(part.file, part.size, pass); {
+		case isLacking:
+			return at.corrupt(fmt.Sprintf("entry %d is missing", next))
+		case err != nil || !more:
 			return err
-		}
-		if at.off != part.size {
+		case at.off != part.size:
 			return at.corrupt("the file has changed while it was read")
 		}
 	}

@@ -4,7 +4,6 @@
 package source
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -13,7 +12,6 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/dustin/go-humanize"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
@@ -21,7 +19,6 @@ import (
 	"keelson.io/keelson/cmd/keelsonctl/internal/etcdwal"
 	"keelson.io/keelson/internal/fsutil"
 	"keelson.io/keelson/internal/shell"
-	"keelson.io/keelson/sqlstore/space"
 )
 
 // This file saves what a running etcd is about to drop: old versions with its next compaction, and old segments of its
@@ -34,22 +31,7 @@ const (
 	rescueWAL      = "wal"
 	// incident is how long saved files count for further commands, unless they lack a version that one needs.
 	incident = time.Hour
-	// reserveBytes stay free: the disk may be that of etcd, which ends if it can't allocate a segment.
-	reserveBytes = 512 << 20
 )
-
-// checkRoom refuses files that would leave less than the reserve, unless they are small beside the free space.
-func checkRoom(dir string, need int64) error {
-	free, err := space.Free(cmp.Or(dir, os.TempDir()))
-	if err != nil {
-		return fmt.Errorf("name a writable directory by --temp-dir: %w", err)
-	}
-	if free-need >= reserveBytes || need <= free/10 {
-		return nil
-	}
-	return fmt.Errorf("%w: %s has %s free, the command needs up to %s, and leaves %s for etcd",
-		errUseTempDir, dir, humanize.IBytes(uint64(free)), humanize.IBytes(uint64(need)), humanize.IBytes(reserveBytes))
-}
 
 // rescue is a directory with saved files.
 type rescue struct {

@@ -104,10 +104,11 @@ func (m *runningMember) copyStore(ctx context.Context) error {
 		write = func(dir, path string) error { return o.copySnapshot(ctx, saved, dir, path) }
 		need = status.DbSize
 	}
-	if err := checkRoom(o.TempDir, need); err != nil {
+	dir, err := o.dirForCopy(need)
+	if err != nil {
 		return err
 	}
-	file, err := o.temporaryStore(ctx, write)
+	file, err := temporaryStore(ctx, dir, write)
 	if err != nil {
 		return err
 	}

@@ -92,7 +92,7 @@ func (o *Flags) replayEtcdWAL(ctx context.Context) (_ *versions.Store, hash etcd
 	}
 	defer func() { _ = wal.Close() }() // it was only read
 	var result etcdwal.Result
-	file, err := o.temporaryStore(ctx, func(dir, path string) error {
+	file, err := temporaryStore(ctx, o.TempDir, func(dir, path string) error {
 		return o.s3.WithSnapshot(ctx, o.Snapshot, Reading{TempDir: dir}, func(s *Snapshot) (err error) {
 			result, err = o.rollForward(ctx, s, wal, path)
 			return err

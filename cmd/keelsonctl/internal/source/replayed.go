@@ -67,7 +67,7 @@ func (o *Flags) openLocation(ctx context.Context) (Source, error) {
 // openWindow builds the store of a plan in a temporary directory.
 func (o *Flags) openWindow(ctx context.Context, plan *catalog.Plan) (*window, error) {
 	w := &window{plan: plan}
-	file, err := o.temporaryStore(ctx, func(_, path string) (err error) {
+	file, err := temporaryStore(ctx, o.TempDir, func(_, path string) (err error) {
 		w.built, err = (&restore.Builder{Plan: plan, History: &past.KeepAll}).Build(ctx, path)
 		return err
 	})

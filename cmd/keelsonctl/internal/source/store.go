@@ -42,7 +42,7 @@ func (o *Flags) OpenStore(ctx context.Context, prepare func(*datadir.Stopped, co
 	}
 	o.warnOfWALDir()
 	if o.dataDir == "" {
-		return o.temporaryStore(ctx, func(dir, path string) error { return o.copyStore(ctx, dir, path) })
+		return temporaryStore(ctx, o.TempDir, func(dir, path string) error { return o.copyStore(ctx, dir, path) })
 	}
 	dir := datadir.New(o.dataDir, o.walDir)
 	member, err := dir.OpenStopped(ctx, o.TempDir)
@@ -74,8 +74,8 @@ func CopyUnlessCurrent(member *datadir.Stopped, ctx context.Context) error {
 }
 
 // temporaryStore has write make a database in a temporary directory.
-func (o *Flags) temporaryStore(ctx context.Context, write func(dir, path string) error) (*StoreFile, error) {
-	dir, err := fsutil.NewScratch(o.TempDir)
+func temporaryStore(ctx context.Context, parent string, write func(dir, path string) error) (*StoreFile, error) {
+	dir, err := fsutil.NewScratch(parent)
 	if err != nil {
 		return nil, err
 	}

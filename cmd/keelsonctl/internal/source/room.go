@@ -1,0 +1,47 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package source
+
+import (
+	"cmp"
+	"fmt"
+	"os"
+
+	"github.com/dustin/go-humanize"
+
+	"keelson.io/keelson/sqlstore/space"
+)
+
+const (
+	// memoryDir is usually half as large as the memory.
+	memoryDir = "/dev/shm"
+	// reserveBytes stay free: the disk may be that of etcd, which ends if it can't allocate a segment.
+	reserveBytes = 512 << 20
+)
+
+// checkRoom refuses files that would leave less than the reserve, unless they are small beside the free space.
+func checkRoom(dir string, need int64) error {
+	free, err := space.Free(cmp.Or(dir, os.TempDir()))
+	if err != nil {
+		return fmt.Errorf("name a writable directory by --temp-dir: %w", err)
+	}
+	if free-need >= reserveBytes || need <= free/10 {
+		return nil
+	}
+	return fmt.Errorf("%w: %s has %s free, the command needs up to %s, and leaves %s for etcd",
+		errUseTempDir, dir, humanize.IBytes(uint64(free)), humanize.IBytes(uint64(need)), humanize.IBytes(reserveBytes))
+}
+
+// dirForCopy returns where the temporary copy of a running etcd goes. A small one may go to memory, so that a full disk
+// does not stop an undo.
+func (o *Flags) dirForCopy(need int64) (string, error) {
+	short := checkRoom(o.TempDir, need)
+	if short == nil {
+		return o.TempDir, nil
+	}
+	if free, err := space.Free(memoryDir); err == nil && need <= free/10 {
+		return memoryDir, nil
+	}
+	return "", short
+}
