@@ -87,13 +87,16 @@ func (c *command) run(r *round, wait string) {
 	if r.hasCompacted && r.dropsSecrets && !r.lacksBackups {
 		args = append(args, "--fallback", r.plane.backups)
 	}
+	if r.hasCompacted && *onEtcd {
+		args = append(args, "--snapshot", r.plane.backups+"/latest", "--etcd-wal", r.plane.cluster.Store().Members()[0].DataDir())
+	}
 	ctx, cancel := context.WithTimeout(r.t.Context(), stepTimeout)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, r.plane.tool, args...)
 	c.rows = nil
 	c.stdout.Reset()
 	c.stderr.Reset()
-	cmd.Env = append(harness.CleanEnviron(), "HOME="+r.plane.dir)
+	cmd.Env = append(harness.CleanEnviron(), "HOME="+r.plane.dir, "TMPDIR="+r.plane.dir)
 	cmd.Stdout = &c.stdout
 	cmd.Stderr = &c.stderr
 	if err := cmd.Run(); cmd.ProcessState == nil {

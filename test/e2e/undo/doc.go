@@ -29,6 +29,7 @@
 //
 //	go test ./undo -timeout 0 -seeds 200    in the directory test/e2e
 //	go test ./undo -seed 17 -v              prints the reports; 17 is in the names of the seed's objects, as s17
+//	go test ./undo -etcd -seeds 48          on a running etcd, and on its snapshot and WAL
 //
 // A seed fixes the steps, but not the order of the controllers' writes. A failure may need its whole round.
 //

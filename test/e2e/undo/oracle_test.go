@@ -109,7 +109,7 @@ func TestUndo(t *testing.T) {
 			from = to + 1
 		}
 		t.Logf("the seeds did:\n%s", tally)
-		if first == 1 && last >= defaultSeeds {
+		if first == 1 && last >= defaultSeeds && !*onEtcd {
 			for _, what := range allEvents() {
 				if tally.counts[what] == 0 {
 					t.Errorf("no seed got to %q", what)
@@ -177,6 +177,9 @@ func newRound(t *testing.T, p *plane, tally *tally, from, to uint64) *round {
 	t.Helper()
 	n := (from - 1) / roundSize
 	r := &round{tally: tally, t: t, plane: p, wide: wideVerbs[n%3], retention: retentions[n%uint64(len(retentions))]}
+	if *onEtcd {
+		r.retention = retentions[n/3%2]
+	}
 	// The incidents are shuffled, and each seed gets another one, so that few seeds cover them all. Only each fourth
 	// round has obstacles: in the others, nothing excuses an exit code.
 	shuffled := slices.Clone(incidents)

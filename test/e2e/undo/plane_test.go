@@ -31,6 +31,8 @@ import (
 
 var otherTool = flag.String("keelsonctl", "", "Judge this program instead of a new build.")
 
+var onEtcd = flag.Bool("etcd", false, "Run etcd in place of keelson. After a compaction, the commands read a snapshot and its WAL.")
+
 const (
 	stepTimeout = 3 * time.Minute // for one step, on a busy machine
 	pollEvery   = 250 * time.Millisecond
@@ -87,7 +89,6 @@ func startPlane(t *testing.T) *plane {
 	kubernetes, err := builder.Kubernetes(t.Context())
 	must(t, err)
 	p.kubectl = kubernetes.Kubectl
-	store := harness.Build(t, harness.KeelsonServer)
 	// Kubernetes deletes the directory of a hostPath volume only below /tmp.
 	p.dir, err = os.MkdirTemp("/tmp", "keelson-undo-")
 	must(t, err)
@@ -99,16 +100,23 @@ func startPlane(t *testing.T) *plane {
 		}
 	})
 	p.backups = filepath.Join(p.dir, "backups")
+	kind := controlplane.StoreKeelson
+	store := harness.KeelsonServer
+	args := []string{"--snapshot-schedule=@daily", "--snapshot-dir=" + p.backups, "--snapshot-log-interval=1s", harness.SnapshotEachMiB}
+	if *onEtcd {
+		kind = controlplane.StoreEtcd
+		store = harness.EtcdServer
+		args = []string{"--max-wals=0"}
+	}
+	binary := harness.Build(t, store)
 	ctx, cancel := context.WithTimeout(t.Context(), stepTimeout)
 	defer cancel()
 	p.cluster, err = controlplane.Start(ctx, controlplane.Options{
-		Dir: p.dir, Store: controlplane.StoreKeelson, StoreBinary: store, Kubernetes: kubernetes, Nodes: 2,
+		Dir: p.dir, Store: kind, StoreBinary: binary, Kubernetes: kubernetes, Nodes: 2,
 		CompactionEvery: 24 * time.Hour, // a round says when
-		StoreArgs: strings.Join([]string{
-			"--snapshot-schedule=@daily", "--snapshot-dir=" + p.backups, "--snapshot-log-interval=1s", harness.SnapshotEachMiB,
-		}, "\n"),
-		ControllerArgs: "--pvclaimbinder-sync-period=1s --kube-api-qps=1000 --kube-api-burst=1000 --controllers=*,-resourcequota",
-		ComponentEnv:   "GOGC=400", // memory for time
+		StoreArgs:       strings.Join(args, "\n"),
+		ControllerArgs:  "--pvclaimbinder-sync-period=1s --kube-api-qps=1000 --kube-api-burst=1000 --controllers=*,-resourcequota",
+		ComponentEnv:    "GOGC=400", // memory for time
 	})
 	must(t, err)
 	t.Cleanup(func() {
@@ -159,7 +167,12 @@ func (p *plane) age(t *testing.T) {
 	}
 	must(t, p.cluster.StartControllers(t.Context()))
 	member := p.cluster.Store().Members()[0]
+	var save []string
+	if *onEtcd {
+		save = []string{"--endpoints", member.ClientURL()}
+	}
 	harness.Age(t, harness.Aging{
+		Save:    save,
 		Backups: []string{p.backups},
 		Members: []harness.AgingMember{{Endpoint: member.ClientURL(), Crash: func() {
 			must(t, member.Kill())
@@ -215,6 +228,9 @@ func (p *plane) compact(t *testing.T) {
 	now := float64(time.Now().UnixMilli()) / 1000
 	_, err := p.store.Compact(t.Context(), p.revision(t), clientv3.WithCompactPhysical())
 	must(t, err)
+	if *onEtcd {
+		return
+	}
 	await(t, "the stored log", func() error {
 		samples, err := p.cluster.Store().Members()[0].Metrics(t.Context())
 		if err == nil && samples.Sum("keelson_snapshot_log_complete_timestamp_seconds", nil) < now {

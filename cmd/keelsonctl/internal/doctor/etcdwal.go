@@ -64,7 +64,7 @@ func examineEtcdWAL(ctx context.Context, open func() (*etcdwal.WAL, error)) find
 		f.Text = fmt.Sprintf("it reaches back %s, to entry %d. At that rate, --max-wals=%d covers a day, and takes %s",
 			etcdwal.ShowPeriod(reach.Period), reach.First, segments, humanize.IBytes(uint64(segments)*etcdwal.SegmentBytes))
 	}
-	if reach.First > 1 && reach.Period < 24*time.Hour {
+	if reach.Purged && reach.Period < 24*time.Hour {
 		f.Level = levelWarning
 		f.Do = "Save snapshots more often than that, or raise --max-wals if the disk has room: an older snapshot can't be rolled forward. See " + etcdwal.Guide + "."
 	}

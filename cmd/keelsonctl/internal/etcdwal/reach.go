@@ -24,6 +24,8 @@ const SegmentBytes = 64_000_000
 type Reach struct {
 	// First is the oldest entry.
 	First uint64
+	// Purged says that etcd has deleted older segments.
+	Purged bool
 	// Period is the time between that entry and the last write, or less. It is zero if it is not known.
 	Period time.Duration
 	// SegmentsPerDay is the --max-wals that covers a day at the rate of that period.
@@ -53,6 +55,7 @@ func (w *WAL) Reach(ctx context.Context) (Reach, error) {
 		full--
 	}
 	reach := Reach{First: oldest.First, Period: max(ends.Sub(begins), 0)}
+	reach.Purged = !strings.HasPrefix(files[0].Name(), "0000000000000000-")
 	if reach.Period > 0 {
 		segments := float64(full) + float64(newest.Bytes)/SegmentBytes
 		// The newest segment counts for --max-wals even while it is empty.

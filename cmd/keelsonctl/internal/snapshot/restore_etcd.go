@@ -60,6 +60,11 @@ func (a *app) rollForward(ctx context.Context, b *restore.Builder, r *restoratio
 	if r.replay, err = r.wal.After(ctx, a.Env, b.Bases[0]); err != nil {
 		return err
 	}
+	if r.dryRun { // etcd may be running on the same disk
+		if err := source.CheckRoom(r.TempDir, b.Bases[0].DatabaseSize+r.replay.Bytes()+etcdwal.SegmentBytes); err != nil {
+			return err
+		}
+	}
 	b.EtcdWAL = func(ctx context.Context, to *replay.Replayer) error {
 		err := r.replay.Apply(ctx, to)
 		if err == nil && r.replay.Hash.Verdict == etcdwal.Differs {

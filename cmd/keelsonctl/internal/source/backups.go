@@ -84,11 +84,12 @@ func (o *Flags) OpenBackup(ctx context.Context, b Backup) (versions.Source, erro
 		other := *o
 		other.dataDir = ""
 		other.walDir = ""
-		other.etcdWAL = nil
-		other.Undo = nil
-		other.timeline = 0
 		other.Snapshot = b.location + "/" + b.Name
-		return other.Open(ctx)
+		store, err := other.openFile(ctx)
+		if err != nil {
+			return nil, err
+		}
+		return o.withKeys(store), nil
 	}
 	w, err := o.openWindow(ctx, b.all.PlanOf(b.Log))
 	if err != nil {

@@ -101,7 +101,7 @@ func (o *Flags) findRescue(now *pb.ResponseHeader, revision int64) (newest *resc
 
 // save makes the directory. It gets its name when it is complete.
 func (o *Flags) save(ctx context.Context, client *clientv3.Client, status *pb.StatusResponse) (dir string, err error) {
-	if err := checkRoom(o.TempDir, 2*status.DbSize); err != nil { // the command needs a copy, too
+	if err := CheckRoom(o.TempDir, 2*status.DbSize); err != nil { // the command needs a copy, too
 		return "", err
 	}
 	scratch, err := fsutil.NewScratch(o.TempDir)
@@ -132,7 +132,7 @@ func (o *Flags) saveWAL(ctx context.Context, status *pb.StatusResponse, to strin
 	for _, file := range wal.Files() {
 		need += file.Size()
 	}
-	if err := checkRoom(o.TempDir, need); err != nil {
+	if err := CheckRoom(o.TempDir, need); err != nil {
 		return err
 	}
 	if err := os.Mkdir(to, 0o700); err != nil {

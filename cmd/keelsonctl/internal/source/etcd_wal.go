@@ -121,7 +121,7 @@ func (o *Flags) rollForward(ctx context.Context, s *Snapshot, wal *etcdwal.WAL, 
 	if err != nil {
 		return none, err
 	}
-	if err := checkRoom(o.TempDir, m.DatabaseSize+replay.Bytes()); err != nil {
+	if err := CheckRoom(o.TempDir, m.DatabaseSize+replay.Bytes()); err != nil {
 		return none, err
 	}
 	b := restore.Builder{Plan: new(catalog.Catalog).PlanSnapshot(m), History: &past.KeepAll, EtcdWAL: replay.Apply}

@@ -20,8 +20,8 @@ const (
 	reserveBytes = 512 << 20
 )
 
-// checkRoom refuses files that would leave less than the reserve, unless they are small beside the free space.
-func checkRoom(dir string, need int64) error {
+// CheckRoom refuses files that would leave less than the reserve, unless they are small beside the free space.
+func CheckRoom(dir string, need int64) error {
 	free, err := space.Free(cmp.Or(dir, os.TempDir()))
 	if err != nil {
 		return fmt.Errorf("name a writable directory by --temp-dir: %w", err)
@@ -36,7 +36,7 @@ func checkRoom(dir string, need int64) error {
 // dirForCopy returns where the temporary copy of a running etcd goes. A small one may go to memory, so that a full disk
 // does not stop an undo.
 func (o *Flags) dirForCopy(need int64) (string, error) {
-	short := checkRoom(o.TempDir, need)
+	short := CheckRoom(o.TempDir, need)
 	if short == nil {
 		return o.TempDir, nil
 	}
