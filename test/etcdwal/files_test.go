@@ -118,6 +118,7 @@ func TestFilesOfOtherHistories(t *testing.T) {
 		}
 		check(t, exec.CommandContext(t.Context(), harness.Build(t, harness.Etcdutl), args...).Run())
 	})
+	e.run("undelete cm/app"+copied, 0, "blue19", "was restored")
 	e.save("restored.db")
 	fill(e, "green", 30)
 	e.run("get cm"+files, 1, foreign, "other writes")

@@ -183,3 +183,20 @@ func TestRestoreOfThreeEtcds(t *testing.T) {
 		}
 	}
 }
+
+// TestUndoOnEtcdUnit has an etcd of systemd, with its own user and without Kubernetes.
+func TestUndoOnEtcdUnit(t *testing.T) {
+	t.Parallel()
+	n := bootEtcdUnit(t)
+	n.Run(t, `mkdir /var/backups/etcd; etcdctl snapshot save /var/backups/etcd/night.db
+etcdctl put /registry/configmaps/default/app '{"apiVersion":"v1","kind":"ConfigMap","metadata":{"name":"app"},"data":{"color":"crimson"}}'
+etcdctl del /registry/configmaps/default/app
+etcdctl put b 2`)
+	follow(t, n, []guide.Step{{"keelsonctl undelete cm/app", "keelsonctl doctor"}}, "and its WAL were saved", "crimson", "it reaches back")
+	n.Run(t, strings.ReplaceAll(destroyDB, "/var/lib/etcd", "/var/lib/etcd/default"))
+	for _, step := range guide.Read(t, "docs/undo-etcd.md").Steps(t, "Restore etcd")[:3] {
+		n.Follow(t, rig.Replace(step, "/var/lib/etcd", "/var/lib/etcd/default"))
+	}
+	n.Wait(t, "etcdctl endpoint health")
+	prints(t, n, "etcdctl get a c --print-value-only", "1\n2")
+}

@@ -194,11 +194,10 @@ Restart=on-abnormal
 WantedBy=multi-user.target
 `
 
-// TestTakeoverOfUnit moves an etcd of systemd to keelson and back. Another unit requires it.
-func TestTakeoverOfUnit(t *testing.T) {
-	t.Parallel()
+// bootEtcdUnit returns a node with an etcd of systemd, and with keelson's package.
+func bootEtcdUnit(t *testing.T) *rig.Node {
+	t.Helper()
 	n := rig.Boot(t, 1).Nodes[0]
-	steps := guide.Read(t, "docs/migrate.md").Steps(t, "etcd as a service")
 	n.Write(t, "/etc/systemd/system/etcd.service", etcdUnit)
 	n.Write(t, "/etc/systemd/system/client.service", "[Unit]\nRequires=etcd.service\n[Service]\nExecStart=sleep infinity\n")
 	n.Run(t, `mkdir image; ctr --namespace k8s.io images mount `+rig.EtcdImage+` image
@@ -208,6 +207,14 @@ systemctl enable --now etcd
 systemctl start client
 etcdctl put a 1
 apt install ./`+rig.Package)
+	return n
+}
+
+// TestTakeoverOfUnit moves an etcd of systemd to keelson and back. Another unit requires it.
+func TestTakeoverOfUnit(t *testing.T) {
+	t.Parallel()
+	n := bootEtcdUnit(t)
+	steps := guide.Read(t, "docs/migrate.md").Steps(t, "etcd as a service")
 
 	killAt(t, n, steps[0][0], 2)
 	n.Crash(t)

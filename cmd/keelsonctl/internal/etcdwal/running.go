@@ -55,8 +55,12 @@ func (r *Replay) findRunning(ctx context.Context) *running {
 	}
 	e := &running{client: client, endpoint: client.Endpoints()[0]}
 	e.status, e.absent = r.env.Connection.Status(ctx, client, e.endpoint)
-	if e.absent == nil && e.status.Header.ClusterId != r.wal.ClusterID {
+	switch {
+	case e.absent != nil:
+	case e.status.Header.ClusterId != r.wal.ClusterID:
 		e.absent = fmt.Errorf("%s is of the cluster %x, and the WAL of %x", e.endpoint, e.status.Header.ClusterId, r.wal.ClusterID)
+	case e.status.RaftIndex < r.snapshot.RaftIndex: // etcdutl keeps the id of the cluster, and begins a new log
+		e.absent = fmt.Errorf("%s was restored, or is far behind: its log ends at entry %d, before the snapshot", e.endpoint, e.status.RaftIndex)
 	}
 	return e
 }

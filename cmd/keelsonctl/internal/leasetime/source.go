@@ -4,6 +4,7 @@
 package leasetime
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"time"
@@ -28,6 +29,8 @@ type Source struct {
 	clock  *Clock
 	prefix string          // of the clock's Leases
 	all    versions.Period // that the source has
+	// present is the time for the writes after the last renewal, if this machine's clock agrees with that.
+	present time.Time
 }
 
 // readClock reads the Leases below a prefix, once.
@@ -48,6 +51,9 @@ func (s *Source) readClock(ctx context.Context, prefix string) (err error) {
 	}
 	s.clock = renewals.Clock()
 	s.prefix = prefix
+	if late := time.Since(s.clock.End()); s.Current && late >= 0 && late.Milliseconds() <= renewInterval {
+		s.present = time.Now().Truncate(time.Millisecond)
+	}
 	if s.clock.Warning != "" {
 		s.Warn(s.clock.Warning)
 	}
@@ -93,7 +99,7 @@ func (s *Source) timeOf(revision int64) time.Time {
 	if revision < s.all.Oldest || isInGap {
 		return time.Time{}
 	}
-	return s.clock.TimeOf(revision)
+	return cmp.Or(s.clock.TimeOf(revision), s.present)
 }
 
 // resolve turns a time into the last revision that is known to be written by then. highest is the last write of the

@@ -82,9 +82,9 @@ Without --at, the flags name the members, as in etcdutl. LOCATION/latest restore
 write, and any other SNAPSHOT only itself. Run the command once for each member, with the same
 backup, the same --initial-cluster, and the same REVISION for --above.
 
---etcd-wal rolls the SNAPSHOT of an etcd forward, to the end of its WAL or to --at. The member is
-restored alone, and "migrate undo" gives it back to etcd. If that etcd answers at --endpoints, their
-hashes are compared. See docs/undo-etcd.md.
+--etcd-wal rolls the SNAPSHOT of an etcd forward, to the end of its WAL or to --at. The WAL's
+member, or that of --name, is restored alone, and "migrate undo" gives it back to etcd. If the etcd
+answers at --endpoints, the hashes are compared. See docs/undo-etcd.md.
 
 --clone makes a copy for tests. It never stores its backups beside the original's.
 

@@ -9,18 +9,15 @@ import (
 	"fmt"
 	"io"
 	"slices"
-	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
 	"keelson.io/keelson/cmd/keelsonctl/internal/cli"
-	"keelson.io/keelson/cmd/keelsonctl/internal/etcdwal"
 	"keelson.io/keelson/cmd/keelsonctl/internal/history"
 	"keelson.io/keelson/cmd/keelsonctl/internal/moment"
 	"keelson.io/keelson/cmd/keelsonctl/internal/source"
 	"keelson.io/keelson/cmd/keelsonctl/versions"
-	"keelson.io/keelson/internal/shell"
 	"keelson.io/keelson/internal/undo"
 )
 
@@ -55,32 +52,8 @@ func (c *command) addFlags(cmd *cobra.Command, prepare func(args []string) error
 		if err = run(cmd, args); errors.Is(err, errEnded) {
 			err = run(cmd, args)
 		}
-		if gap, ok := errors.AsType[*etcdwal.GapError](err); ok {
-			return fmt.Errorf("%w\nThe snapshot alone misses %s. To use it all the same:\n  %s", err, gap.Lacks, c.forSnapshotAlone(args, gap))
-		}
-		return err
+		return c.adviseOnGap(err, args)
 	}
-}
-
-// forSnapshotAlone returns the command without --etcd-wal, and without the points in time after the snapshot. It only
-// shows the plan, because that may undo more than the mistake.
-func (c *command) forSnapshotAlone(args []string, gap *etcdwal.GapError) string {
-	words := []string{"keelsonctl undelete"}
-	at := fmt.Sprint("rev:", gap.Revision)
-	if c.reverts {
-		words = []string{"keelsonctl revert --to", at}
-	} else if len(args) == 0 {
-		words = append(words, "--since", at)
-	}
-	for _, arg := range args {
-		words = append(words, shell.Quote(arg))
-	}
-	dropped := []string{"etcd-wal", "since", "until", "to", "by", "force", "include-unknown", "apply", "dry-run"}
-	words = append(words, cli.Repeat(c.flags, func(name string) bool { return !slices.Contains(dropped, name) })...)
-	if c.applies() {
-		words = append(words, "--dry-run")
-	}
-	return strings.Join(words, " ")
 }
 
 // point is a flag with a point in time. Its text may be empty.
@@ -164,13 +137,7 @@ func (c *command) read(ctx context.Context, w *work, backupFlags *options, args 
 		return err
 	}
 	w.Plan = undo.Make(&w.objects, w.scope)
-	newest := int64(0) // the files that an earlier command has saved may lack the content of a second mistake
-	for _, s := range w.Open() {
-		if s.Base != nil {
-			newest = max(newest, s.Base.Revision)
-		}
-	}
-	c.From.Rescue(ctx, newest)
+	c.rescueContent(ctx, w)
 	return nil
 }
 
