@@ -194,6 +194,7 @@ func TestBrokenWAL(t *testing.T) {
 		e.run(get+" --snapshot night.db --etcd-wal"+dir, 1, want)
 	}
 	e.run(get+" --etcd-wal copy", 1, "needs --snapshot")
+	e.run(get+" --snapshot night.db --etcd-wal copy --timeline 1", 1, "leave --timeline out")
 }
 
 // TestTimesFromLeases has three nodes, of which one is an hour ahead.

@@ -29,6 +29,8 @@ func (o *Flags) Open(ctx context.Context) (source Source, err error) {
 	o.member = nil
 	o.warnOfWALDir()
 	switch {
+	case o.HasEtcdWAL() && o.timeline != 0:
+		err = errors.New("leave --timeline out: it does not go with --etcd-wal")
 	case o.HasEtcdWAL():
 		source, err = o.openEtcdWAL(ctx)
 	case o.Snapshot != "" && o.Undo != nil && o.Undo.NeedsPresent:
