@@ -17,19 +17,35 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 )
 
-// etcdWALRows roll a snapshot of an etcd forward. It has a fifth of the size of the shorter WAL.
+const (
+	// snapshotBytesPerPod is a third of a page.
+	snapshotBytesPerPod = 1365
+	// walBytesPerUpdate includes a quarter of a Lease.
+	walBytesPerUpdate = 1135
+	// walPeriods is how many times the shorter WAL is larger than the snapshot.
+	walPeriods = 5
+)
+
+// etcdWALRows roll a snapshot of an etcd forward. They share the etcd, whose WAL grows between them.
 func etcdWALRows(megabytes int) []row {
-	size := int64(megabytes) * 1e6
-	title := func(what string, times int) string {
-		return fmt.Sprintf("%s from %s MB of etcd's WAL", what, thousands(times*megabytes))
+	snapshotBytes := megabytes * 1e6 / walPeriods
+	store := setup{members: 1, pods: snapshotBytes / snapshotBytesPerPod}
+	replay := func(name, what string, times int, command []string) row {
+		title := fmt.Sprintf("%s from %s MB of etcd's WAL", what, thousands(times*megabytes))
+		write := func(ctx context.Context, s *server) (measurement, error) {
+			return s.withClient(2, func(c *client) (measurement, error) {
+				return measurement{}, writeIncident(ctx, s, c, snapshotBytes, times*walPeriods)
+			})
+		}
+		return row{name, title, milliseconds, keepingWAL, store, after(write, rollForward(command))}
 	}
 	undelete := []string{"undelete", "cm/deleted", "--snapshot"}
 	restore := []string{"snapshot", "restore", "--data-dir=restored"}
 	return []row{
-		{"wal-undelete", title("undelete", 1), milliseconds, keepingWAL, single, rollForward(size/5, size, undelete)},
-		{"wal-undelete-10", title("undelete", 10), milliseconds, keepingWAL, single, rollForward(size/5, 10*size, undelete)},
-		{"wal-restore", title("restore", 1), milliseconds, keepingWAL, single, rollForward(size/5, size, restore)},
-		{"wal-restore-10", title("restore", 10), milliseconds, keepingWAL, single, rollForward(size/5, 10*size, restore)},
+		replay("wal-undelete", "undelete", 1, undelete),
+		replay("wal-restore", "restore", 1, restore),
+		replay("wal-undelete-10", "undelete", 10, undelete),
+		replay("wal-restore-10", "restore", 10, restore),
 	}
 }
 
@@ -40,11 +56,8 @@ func keepWALArgs(cluster []place, i int) []string {
 
 // rollForward is the time of a command of keelsonctl beside the running etcd. The CPU time and the most resident memory
 // are that command's. Its last argument is the snapshot.
-func rollForward(snapshotBytes, walBytes int64, command []string) func(context.Context, *server) (measurement, error) {
+func rollForward(command []string) runner {
 	return func(ctx context.Context, s *server) (measurement, error) {
-		if err := writeIncident(ctx, s, snapshotBytes, walBytes); err != nil {
-			return measurement{}, err
-		}
 		if _, err := s.rest(ctx); err != nil {
 			return measurement{}, err
 		}
@@ -61,51 +74,56 @@ func rollForward(snapshotBytes, walBytes int64, command []string) func(context.C
 		if used, ok := ended.SysUsage().(*syscall.Rusage); ok {
 			m.memoryBytes = used.Maxrss << 10
 		}
-		return m, nil
+		return m, os.RemoveAll(filepath.Join(s.dataDir, "restored"))
 	}
 }
 
-// writeIncident loads Pods, saves a snapshot, and deletes a ConfigMap. Updates follow, with a compaction each time that
-// they amount to the snapshot. As kube-apiserver's, it keeps the versions since the one before.
-func writeIncident(ctx context.Context, s *server, snapshotBytes, walBytes int64) error {
-	const podBytesInSnapshot = 2050 // two fit into a page
-	const key = "/registry/configmaps/default/deleted"
-	c, err := s.dial(10)
-	if err != nil {
-		return err
-	}
-	defer func() { _ = c.close() }()
-	pods := int(snapshotBytes / podBytesInSnapshot)
-	if err := c.put(ctx, 0, key, []byte(`{"apiVersion":"v1","kind":"ConfigMap","metadata":{"name":"deleted"}}`)); err != nil {
-		return err
-	}
-	err = forEach(ctx, 100, pods, func(ctx context.Context, caller, n int) error { return c.put(ctx, caller, podKey(n), podUpdate(n, 0)) })
-	if err = errors.Join(err, saveSnapshot(ctx, c, filepath.Join(s.dataDir, "snapshot.db"))); err != nil {
-		return err
-	}
-	deleted, err := c.kv(0).DeleteRange(ctx, &pb.DeleteRangeRequest{Key: []byte(key)})
-	if err != nil {
-		return err
-	}
-	revision := deleted.Header.Revision
-	for period := range int(walBytes / snapshotBytes) {
-		if err := updateWithLeases(ctx, c, pods, period, snapshotBytes); err != nil {
+// incident is what the rows have written since the snapshot.
+type incident struct {
+	periods  int
+	revision int64 // for the next compaction; 0 before the snapshot
+}
+
+// writeIncident writes what earlier rows have not: the mistake, and some periods. Each has updates that amount to the
+// snapshot, and a compaction. As kube-apiserver's, that keeps the versions since the one before.
+func writeIncident(ctx context.Context, s *server, c *client, snapshotBytes, periods int) (err error) {
+	written := &s.dataset.incident
+	if written.revision == 0 {
+		if written.revision, err = deleteAfterSnapshot(ctx, c, filepath.Join(s.dataDir, "snapshot.db")); err != nil {
 			return err
 		}
-		compacted, err := c.kv(0).Compact(ctx, &pb.CompactionRequest{Revision: revision, Physical: true})
+	}
+	for ; written.periods < periods; written.periods++ {
+		if err := updateWithLeases(ctx, c, snapshotBytes, written.periods); err != nil {
+			return err
+		}
+		compacted, err := c.kv(0).Compact(ctx, &pb.CompactionRequest{Revision: written.revision, Physical: true})
 		if err != nil {
 			return err
 		}
-		revision = compacted.Header.Revision
+		written.revision = compacted.Header.Revision
 	}
 	return nil
 }
 
-// updateWithLeases writes about size bytes to the WAL. After each fourth Pod, one of 500 nodes renews its Lease.
-func updateWithLeases(ctx context.Context, c *client, pods, period int, size int64) error {
-	const besideValue = 160 // the key, the frame of the record, and a part of a Lease
-	updates := int(size) / (len(podUpdate(0, 1)) + besideValue)
-	return forEach(ctx, 100, updates, func(ctx context.Context, caller, i int) error {
+// deleteAfterSnapshot saves a snapshot with a ConfigMap, and returns the revision that deletes it.
+func deleteAfterSnapshot(ctx context.Context, c *client, path string) (int64, error) {
+	const key = "/registry/configmaps/default/deleted"
+	if err := c.put(ctx, 0, key, []byte(`{"apiVersion":"v1","kind":"ConfigMap","metadata":{"name":"deleted"}}`)); err != nil {
+		return 0, err
+	}
+	if err := saveSnapshot(ctx, c, path); err != nil {
+		return 0, err
+	}
+	deleted, err := c.kv(0).DeleteRange(ctx, &pb.DeleteRangeRequest{Key: []byte(key)})
+	return deleted.GetHeader().GetRevision(), err
+}
+
+// updateWithLeases writes the updates of a period. After each fourth Pod, one of 500 nodes renews its Lease.
+func updateWithLeases(ctx context.Context, c *client, snapshotBytes, period int) error {
+	pods := snapshotBytes / snapshotBytesPerPod
+	updates := snapshotBytes / walBytesPerUpdate
+	return forEach(ctx, 500, updates, func(ctx context.Context, caller, i int) error {
 		n := period*updates + i
 		if err := c.put(ctx, caller, podKey(n%pods), podUpdate(n%pods, 1+n/pods)); err != nil || n%4 != 0 {
 			return err

@@ -47,6 +47,7 @@ type dataset struct {
 	period     measurement // of the steady state; zero before it
 	version    int         // of the last update under a watch
 	restarted  bool
+	incident   incident
 }
 
 // withClient calls use with a client of so many connections.
