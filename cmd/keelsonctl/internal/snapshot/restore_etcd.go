@@ -21,6 +21,7 @@ import (
 	"keelson.io/keelson/internal/replay"
 	"keelson.io/keelson/internal/shell"
 	"keelson.io/keelson/sqlstore/archive"
+	"keelson.io/keelson/sqlstore/past"
 )
 
 // This file has what --etcd-wal adds to the restore of a snapshot.
@@ -65,6 +66,7 @@ func (a *app) rollForward(ctx context.Context, b *restore.Builder, r *restoratio
 			return err
 		}
 	}
+	b.History = new(past.Retention) // none, as in the cluster: "migrate undo" would delete it
 	b.EtcdWAL = func(ctx context.Context, to *replay.Replayer) error {
 		err := r.replay.Apply(ctx, to)
 		if err == nil && r.replay.Hash.Verdict == etcdwal.Differs {
