@@ -39,6 +39,7 @@ var belowCommands = []string{
 	"cmd/keelsonctl/internal/source", "cmd/keelsonctl/internal/writer", "cmd/keelsonctl/versions",
 	"cmd/keelsonctl/internal/history", "cmd/keelsonctl/internal/moment", "cmd/keelsonctl/internal/render", "cmd/keelsonctl/internal/settings",
 	"cmd/keelsonctl/internal/kube", "cmd/keelsonctl/internal/host", "cmd/keelsonctl/internal/etcdwal", "cmd/keelsonctl/internal/leasetime",
+	"cmd/keelsonctl/internal/kubeadm",
 	"cmd/buildinfo", "cmd/datadir", "cmd/internal", "cmd/memory", "internal", "etcdapi", "raftlog", "sqlstore", "registry", "metrics",
 }
 
@@ -82,6 +83,7 @@ var layers = []layer{
 	{folder: "cmd/keelsonctl/internal/source", may: belowCommands, why: whyCommands},
 	{folder: "cmd/keelsonctl/internal/doctor", may: belowCommands, why: whyCommands},
 	{folder: "cmd/keelsonctl/internal/migrate", may: belowCommands, why: whyCommands},
+	{folder: "cmd/keelsonctl/internal/kubeadm", may: belowCommands, why: whyCommands},
 	{folder: "cmd/keelsonctl/internal/host", may: belowCommands, why: whyCommands},
 	{folder: "cmd/keelsonctl/internal/node", may: belowCommands, why: whyCommands},
 	{folder: "cmd/keelsonctl/internal/objects", may: belowCommands, why: whyCommands},

@@ -2,6 +2,10 @@
 # After an installation or an upgrade. Debian calls it with "configure", Red Hat with the number of installed versions.
 set -e
 
+if [ "$1" = abort-remove ]; then # nothing has changed
+	exit 0
+fi
+
 systemd-sysusers keelson.conf
 systemd-tmpfiles --create keelson.conf
 # The directory of the commented settings. tmpfiles would also change the owner of one that exists, such as a mount.

@@ -34,6 +34,9 @@ const (
 
 // Terminal returns the file of a stream if it is a terminal, otherwise nil.
 func Terminal(stream any) *os.File {
+	if l, ok := stream.(lossyWriter); ok {
+		stream = l.out
+	}
 	if g, ok := stream.(*guard); ok {
 		stream = g.out
 	}

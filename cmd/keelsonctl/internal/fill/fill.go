@@ -45,6 +45,7 @@ var commands = map[string]rules{
 	"snapshot rehearse": {argument: requiredLocation},
 	"snapshot restore":  {argument: requiredLocation, member: (*filler).forRestore, asksLate: true},
 	"snapshot promote":  {argument: optionalLocation, member: (*filler).initialMember, needsDir: true},
+	"snapshot confirm":  {member: (*filler).directories, needsDir: true},
 	"node stop":         {onNode: true},
 	"node start":        {onNode: true},
 	"node join":         {onNode: true},
@@ -155,7 +156,11 @@ func (f *filler) find() (err error) {
 	case len(files) > 1:
 		return fmt.Errorf("name the member's settings by --settings: this machine has both %s", strings.Join(files, " and "))
 	}
-	if f.m, err = settings.Read(files[0]); err != nil {
+	f.m, err = settings.Read(files[0])
+	if errors.Is(err, settings.ErrUnitRemoved) {
+		return errors.Unwrap(err) // without the name of the drop-in
+	}
+	if err != nil {
 		return fmt.Errorf("run the command as root, or give flags or --settings: %w", err)
 	}
 	_, _ = fmt.Fprintln(f.env.Err, "using the settings in", files[0]) // no command fails because nobody reads this

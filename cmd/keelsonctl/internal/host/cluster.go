@@ -53,6 +53,21 @@ func (n *Node) ServerVersions(ctx context.Context, r *Running) map[string]string
 	return versions
 }
 
+// NotKeelson names the members that are not known to run keelson. Only a keelson tells its position.
+func (n *Node) NotKeelson(ctx context.Context) (names []string, err error) {
+	view, err := firstAnswer(ctx, n.peers.own, n.peers.Cluster)
+	if err != nil {
+		return nil, err
+	}
+	for _, m := range view.Members() {
+		if _, err := firstAnswer(ctx, m.PeerURLs, n.peers.Position); err != nil {
+			names = append(names, cmp.Or(m.Name, m.ID.String()))
+		}
+	}
+	slices.Sort(names)
+	return names, nil
+}
+
 // isOwn says whether peer URLs are those of this node's member.
 func (p *peers) isOwn(urls []string) bool {
 	return slices.ContainsFunc(urls, func(url string) bool { return slices.Contains(p.own, url) })
@@ -121,9 +136,7 @@ func (n *Node) Others(ctx context.Context, known []Peer) (others []*Peer, quorum
 	for _, p := range known {
 		add(p.Name, p.URLs)
 	}
-	// The list may be invalid, because a member with data ignores it.
-	initial, _ := types.NewURLsMap(strings.Join(setting.Split(n.Settings.InitialCluster), ","))
-	for name, urls := range initial {
+	for name, urls := range n.initialMembers() {
 		add(name, urls.StringSlice())
 	}
 	for asked := 0; asked < len(others); {
@@ -138,6 +151,12 @@ func (n *Node) Others(ctx context.Context, known []Peer) (others []*Peer, quorum
 	}
 	slices.SortFunc(others, func(a, b *Peer) int { return strings.Compare(a.Name, b.Name) })
 	return others, slices.ContainsFunc(others, func(p *Peer) bool { return hasQuorum(p.view, others) })
+}
+
+// initialMembers returns those of --initial-cluster. The list may be invalid, because a member with data ignores it.
+func (n *Node) initialMembers() types.URLsMap {
+	initial, _ := types.NewURLsMap(strings.Join(setting.Split(n.Settings.InitialCluster), ","))
+	return initial
 }
 
 func (n *Node) askAll(ctx context.Context, all []*Peer) {

@@ -19,10 +19,12 @@
 //
 // A record on disk (record.go) says how far the job has come. Until the data are changed, the next job puts the old
 // data back and begins anew. From then on, the same job only starts the node, and any other takes the data as they are.
+// If the record is old, and the member has run since, the same command may mean a new job. It is refused then.
 //
 // After a failure, the WAL decides. If the new member has not written to it, nobody has seen that member, and the node
 // runs what it ran before. Otherwise clients may have, and the node stays as it is. No job deletes a member's data.
 //
+//   - stopstart.go has the commands that change no data.
 //   - kubelet.go finds the kubelet, runtime.go asks its container runtime, and manifest.go edits a Pod.
 //   - program.go runs the new program with --version before the member is stopped.
 //   - peers.go asks members at their peer URLs, which need no user, and cluster.go counts the quorum.

@@ -6,7 +6,6 @@ package host
 import (
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -61,6 +60,9 @@ type Result struct {
 
 // Run does a job, or finishes it if it was killed.
 func (n *Node) Run(ctx context.Context, job *Job) (*Result, error) {
+	if err := n.checkRepeat(job); err != nil {
+		return nil, err
+	}
 	steps, err := n.prepare(ctx, job)
 	var result *Result
 	if err == nil {
@@ -87,7 +89,7 @@ func (n *Node) prepare(ctx context.Context, job *Job) ([]step, error) {
 	}
 	began := n.Began(job.Name)
 	if !n.DryRun {
-		if err := n.resolveInterrupted(ctx); err != nil {
+		if err := n.resolveInterrupted(); err != nil {
 			return nil, err
 		}
 	}
@@ -227,41 +229,4 @@ func names(pods []*staticPod) string {
 		all = append(all, p.pod.Name)
 	}
 	return strings.Join(all, ", ")
-}
-
-// Stop stops the control plane of this node and its member, until a job or Start starts them.
-func (n *Node) Stop(ctx context.Context) (*Result, error) {
-	return n.runUnrecorded(ctx, n.stopSteps(new(Job)))
-}
-
-// Start starts what Stop has stopped. It does not wait for a quorum, which may need other nodes.
-func (n *Node) Start(ctx context.Context) (*Result, error) {
-	steps := []step{{"start " + n.member.String(), func(ctx context.Context) error {
-		since := time.Now()
-		if err := n.member.start(ctx); err != nil {
-			return err
-		}
-		return awaitService(ctx, n.member, since, n.peers.listens)
-	}}}
-	for _, p := range slices.Concat(n.apiServers, n.controllers) {
-		steps = append(steps, step{"start " + p.pod.Name, p.start})
-	}
-	return n.runUnrecorded(ctx, steps)
-}
-
-// runUnrecorded takes steps that change no data, and so need no record.
-func (n *Node) runUnrecorded(ctx context.Context, steps []step) (*Result, error) {
-	if !n.DryRun {
-		if err := n.resolveInterrupted(ctx); err != nil {
-			return nil, err
-		}
-		if err := n.removeRecord(); err != nil {
-			return nil, err
-		}
-	}
-	result, err := n.runSteps(ctx, steps)
-	if err != nil {
-		return nil, fmt.Errorf("correct this, and repeat the command: %w", err)
-	}
-	return result, nil
 }

@@ -35,6 +35,8 @@ type service interface {
 // server is the service of the member.
 type server interface {
 	service
+	// isHeld says whether it is still as stop has left it.
+	isHeld() bool
 	// definition returns the text that says which program runs, and define replaces it while the server is stopped.
 	definition() (string, error)
 	define(ctx context.Context, text string) error
@@ -69,6 +71,7 @@ func Open(ctx context.Context, env *cli.Env) (_ *Node, err error) {
 	if os.Geteuid() != 0 {
 		return nil, errors.New("run the command as root: it stops and starts the member")
 	}
+	env.SurviveHangup()
 	n := &Node{Settings: env.Settings, env: env, opened: time.Now()}
 	defer func() {
 		if err != nil {
@@ -91,7 +94,8 @@ func Open(ctx context.Context, env *cli.Env) (_ *Node, err error) {
 		return nil, err
 	}
 	if r := n.record; r != nil && r.Member != n.member.String() {
-		return nil, fmt.Errorf("first repeat 'keelsonctl %s': it was interrupted while it worked on %s", r.Job, r.Member)
+		return nil, fmt.Errorf("first repeat 'keelsonctl %s': it was interrupted while it worked on %s. "+
+			"If that is no longer the member, remove %s", r.Job, r.Member, recordFile)
 	}
 	return n, nil
 }
@@ -187,7 +191,7 @@ func (n *Node) Began(job string) time.Time {
 func (n *Node) CheckKeelson(ctx context.Context) error {
 	if _, err := os.Stat(n.Dir.Backend()); err == nil {
 		if found, _ := n.Dir.Inspect(ctx); found.Kind == datadir.Etcd { // it tells the kind also beside an error
-			return fmt.Errorf("first run 'keelsonctl migrate run --restart', or see \"Restore for etcd\" in docs/restore.md: %s is an etcd's", n.Dir.Data)
+			return fmt.Errorf("first run 'keelsonctl migrate run --restart', or see docs/restore.md#restore-for-etcd: %s is an etcd's", n.Dir.Data)
 		}
 	}
 	if err := n.Settings.Validate(); !errors.Is(err, settings.ErrUnchecked) { // that is no reason to refuse a restore

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"keelson.io/keelson/cmd/datadir"
+	"keelson.io/keelson/cmd/keelsonctl/internal/cli"
 	"keelson.io/keelson/internal/fsutil"
 )
 
@@ -96,4 +97,28 @@ func describeWAL(d datadir.Dir) (string, error) {
 func (n *Node) wroteWAL() bool {
 	now, err := describeWAL(n.Dir)
 	return err != nil || now != n.record.WAL
+}
+
+// repeatLimit is how long after its beginning a job can be finished although the member has run since.
+const repeatLimit = 10 * time.Minute
+
+// checkRepeat refuses a command that has the words of an old job, but may mean a new one. Finishing the old job would
+// report success for it, and beginning anew would replace the data a second time.
+func (n *Node) checkRepeat(job *Job) error {
+	r := n.record
+	if r == nil || r.Job != job.Name {
+		return nil
+	}
+	isRecent := n.opened.Sub(r.Began).Abs() < repeatLimit
+	newMemberRan := r.Changed && n.wroteWAL()
+	stillStopped := n.member.isHeld() && !newMemberRan
+	if isRecent || stillStopped {
+		return nil
+	}
+	when := "before"
+	if r.Changed {
+		when = "after"
+	}
+	return fmt.Errorf("first run 'keelsonctl node start', which ends an earlier job and keeps the data. Then repeat this command, if it is to run anew.\n"+
+		"Nothing was changed: the same command began %s ago, and was interrupted %s it had changed the data. The member has run since", cli.Age(r.Began), when)
 }

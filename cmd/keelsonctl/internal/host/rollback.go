@@ -15,7 +15,7 @@ import (
 )
 
 // resolveInterrupted leaves consistent data after a killed job: the old ones, unless the new ones were complete.
-func (n *Node) resolveInterrupted(ctx context.Context) error {
+func (n *Node) resolveInterrupted() error {
 	r := n.record
 	switch {
 	case r == nil:
@@ -23,7 +23,7 @@ func (n *Node) resolveInterrupted(ctx context.Context) error {
 	case r.Changed:
 		n.Say("'keelsonctl %s' was interrupted %s ago, after it had changed the data", r.Job, cli.Age(r.Began))
 		return n.removeRecord()
-	case r.Kept != "" && n.member.isOn(ctx):
+	case r.Kept != "" && !n.member.isHeld():
 		n.Say("'keelsonctl %s' was interrupted %s ago, and somebody has started the member since", r.Job, cli.Age(r.Began))
 		return n.removeRecord()
 	}

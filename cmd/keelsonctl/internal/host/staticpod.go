@@ -104,6 +104,8 @@ func (p *staticPod) isInPlace() bool { return filepath.Dir(p.path) == p.kubelet.
 
 func (p *staticPod) isOn(context.Context) bool { return p.isInPlace() }
 
+func (p *staticPod) isHeld() bool { return !p.isInPlace() }
+
 // moveTo moves the manifest durably to a directory.
 func (p *staticPod) moveTo(dir string) error {
 	to := filepath.Join(dir, filepath.Base(p.path))

@@ -76,14 +76,17 @@ func (u *unit) show(ctx context.Context, properties ...string) (map[string]strin
 
 func (u *unit) isOn(ctx context.Context) bool { return isActive(ctx, u.Name) }
 
+func (u *unit) isHeld() bool {
+	_, err := os.Stat(u.dropIn(stopDropIn))
+	return err == nil
+}
+
 func isActive(ctx context.Context, name string) bool {
 	state, _ := systemctl(ctx, "show", "--value", "--property=ActiveState", "--", name) // the next call fails, too
 	return slices.Contains([]string{"active", "activating", "reloading"}, strings.TrimSpace(state))
 }
 
-func (u *unit) dropIn(name string) string {
-	return filepath.Join("/etc/systemd/system", u.Name+".d", name)
-}
+func (u *unit) dropIn(name string) string { return settings.DropIn(u.Name, name) }
 
 // readDropIn returns "" for a drop-in that is missing.
 func (u *unit) readDropIn(name string) (string, error) {
@@ -95,8 +98,7 @@ func (u *unit) readDropIn(name string) (string, error) {
 }
 
 // writeDropIn removes the drop-in if the text is empty.
-func (u *unit) writeDropIn(ctx context.Context, name, text string) error {
-	path := u.dropIn(name)
+func writeDropIn(ctx context.Context, path, text string) error {
 	err := os.MkdirAll(filepath.Dir(path), 0o755)
 	if text == "" {
 		err = errors.Join(err, os.RemoveAll(path), fsutil.Sync(filepath.Dir(path)))
@@ -134,7 +136,7 @@ func (u *unit) stop(ctx context.Context) error {
 			}
 		}
 	}
-	if err := u.writeDropIn(ctx, stopDropIn, fmt.Sprintf(stopTemplate, strings.Join(also, " "), u.dropIn(stopDropIn))); err != nil {
+	if err := writeDropIn(ctx, u.dropIn(stopDropIn), fmt.Sprintf(stopTemplate, strings.Join(also, " "), u.dropIn(stopDropIn))); err != nil {
 		return err
 	}
 	_, err = systemctl(ctx, "stop", "--", u.Name)
@@ -146,7 +148,7 @@ func (u *unit) start(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if err := u.writeDropIn(ctx, stopDropIn, ""); err != nil {
+	if err := writeDropIn(ctx, u.dropIn(stopDropIn), ""); err != nil {
 		return err
 	}
 	_, _ = systemctl(ctx, "reset-failed", "--", u.Name) // a unit that is not loaded has not failed

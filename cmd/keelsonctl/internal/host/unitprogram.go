@@ -13,24 +13,29 @@ import (
 	"slices"
 	"strings"
 
+	"keelson.io/keelson/cmd/datadir"
 	"keelson.io/keelson/cmd/keelsonctl/internal/settings"
 )
 
-// The drop-in with another program notes the unit's own ExecStart, to which a rollback returns.
+// The drop-in with another program notes the unit's own ExecStart, to which a rollback returns. Like keelson.service,
+// the unit waits for remote file systems, which may have the backups.
 const (
 	ownCommand      = "# The unit's own command:"
-	programTemplate = "# Written by keelsonctl migrate.\n" + ownCommand + " %s\n[Service]\nExecStart=\nExecStart=%s\n"
+	programTemplate = "# Written by keelsonctl migrate.\n" + ownCommand + " %s\n[Unit]\nAfter=remote-fs.target\n[Service]\nExecStart=\nExecStart=%s\n"
 )
 
 func (u *unit) definition() (string, error) { return u.readDropIn(settings.ProgramDropIn) }
 
 func (u *unit) define(ctx context.Context, text string) error {
-	return u.writeDropIn(ctx, settings.ProgramDropIn, text)
+	return writeDropIn(ctx, u.dropIn(settings.ProgramDropIn), text)
 }
 
 func (u *unit) try(ctx context.Context, p Program) (*Trial, error) {
 	if p.Image != "" {
 		return nil, fmt.Errorf("leave --image out, or name a static Pod by --settings: the member is the unit %s", u)
+	}
+	if u.Name != settings.KeelsonUnit && isActive(ctx, settings.KeelsonUnit) {
+		return nil, fmt.Errorf("first run 'systemctl disable --now keelson': it is a second member on this node, and may take the ports of %s", u)
 	}
 	before, err := u.definition()
 	if err != nil {
@@ -117,4 +122,36 @@ func replaceProgram(command string, p Program) (string, error) {
 	}
 	dropped, _ := p.drops(args)
 	return strings.Join(slices.Concat([]string{prefix + p.Path}, without(args, dropped)), " "), nil
+}
+
+// The drop-in of keelson-rehearse.service for a member in another unit. Its backups belong to that unit's user, who may
+// not be allowed to read the unit's environment files.
+const (
+	rehearsalUnit     = "keelson-rehearse.service"
+	rehearsalDropIn   = "keelsonctl-member.conf"
+	rehearsalTemplate = `# Written by keelsonctl migrate, because the member is %s.
+[Service]
+Environment=FIND_MEMBER=yes
+User=%s
+Group=%s
+CapabilityBoundingSet=CAP_DAC_OVERRIDE
+AmbientCapabilities=CAP_DAC_OVERRIDE
+`
+)
+
+// PointRehearsal makes keelson-rehearse.service test the backups of a unit that was taken over, until it runs etcd again.
+func (n *Node) PointRehearsal(ctx context.Context, runs datadir.Kind) error {
+	u, isUnit := n.member.(*unit)
+	if !isUnit || u.Name == settings.KeelsonUnit {
+		return nil
+	}
+	path := settings.DropIn(rehearsalUnit, rehearsalDropIn)
+	if runs == datadir.Etcd {
+		return writeDropIn(ctx, path, "")
+	}
+	owner, err := u.show(ctx, "User", "Group")
+	if err != nil {
+		return err
+	}
+	return writeDropIn(ctx, path, fmt.Sprintf(rehearsalTemplate, u, owner["User"], owner["Group"]))
 }

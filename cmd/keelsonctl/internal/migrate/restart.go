@@ -60,11 +60,12 @@ func (m *migration) runOnNode(ctx context.Context, command string) error {
 	if err != nil {
 		return err
 	}
+	if !m.dryRun {
+		s.finish(ctx)
+	}
+	s.warnOfPackage()
 	if m.Output != cli.FormatTable {
 		return m.Print(result, cli.Table{})
-	}
-	if !m.dryRun {
-		s.sayNext()
 	}
 	return nil
 }
@@ -87,11 +88,4 @@ func (s *swap) source() *directory {
 
 func (s *swap) convert(ctx context.Context) error {
 	return advise(errors.Join(s.source().migrate(ctx, s.target()), s.node.Dir.Own()))
-}
-
-func (s *swap) sayNext() {
-	s.node.Say("The member runs %s. Run the same command on each other node, one after the other.", s.program.Kind)
-	if s.node.Settings.IsPod() {
-		s.node.Say("Then tell kubeadm, or its next upgrade changes the image again: see docs/migrate.md.")
-	}
 }

@@ -92,6 +92,7 @@ func (s *swap) checkStopped(ctx context.Context) error {
 	if err != nil {
 		return advise(err)
 	}
+	s.warnOfLastEtcd35(found.ClusterVersion, found.Members, nil)
 	return s.checkSpace(found)
 }
 
@@ -124,17 +125,39 @@ func (s *swap) checkRunning(ctx context.Context, running *host.Running) error {
 	if err := s.node.CheckQuorumWithoutMember(ctx, running); err != nil {
 		return err
 	}
-	return s.checkAuthentication(ctx, running)
+	versions := s.node.ServerVersions(ctx, running)
+	s.warnOfLastEtcd35(running.Version, len(running.Members), versions)
+	return s.checkAuthentication(ctx, versions)
+}
+
+// warnOfLastEtcd35 warns on each node, so that it is known before the last one. A cluster has the version of its oldest
+// member, and several members lower it by only one minor version at a time.
+func (s *swap) warnOfLastEtcd35(agreed string, members int, versions map[string]string) {
+	const next = "3.6.0"
+	if s.program.Kind != datadir.Keelson || members < 2 || !isBefore(agreed, next) {
+		return
+	}
+	when := "this member, unless one that was not asked runs etcd 3.5"
+	if len(versions) == members {
+		when = "this member, which is the last with etcd 3.5"
+	}
+	for name, version := range versions {
+		if name != s.node.Settings.Name && isBefore(version, next) {
+			when = "the last member with etcd 3.5, which is not this one"
+		}
+	}
+	s.Warn("have etcd 3.6 ready for a rollback: the cluster can't go back to etcd 3.5 directly after the takeover of " + when +
+		". See docs/migrate.md#roll-back-three-nodes")
 }
 
 // checkAuthentication refuses to run keelson beside an etcd that skips some checks of permissions. If one applies a
 // request that the other refuses, their data differ.
-func (s *swap) checkAuthentication(ctx context.Context, running *host.Running) error {
+func (s *swap) checkAuthentication(ctx context.Context, versions map[string]string) error {
 	if s.program.Kind != datadir.Keelson {
 		return nil
 	}
 	lenient := ""
-	for name, version := range s.node.ServerVersions(ctx, running) {
+	for name, version := range versions {
 		early36 := !isBefore(version, "3.6.0") && isBefore(version, "3.6.11")
 		skipsChecks := early36 || isBefore(version, "3.5.36")
 		if skipsChecks && name != s.node.Settings.Name {

@@ -44,13 +44,16 @@ The command does not check whether the quorum needs the member.`,
 		Long: `The command starts what "node stop" has stopped, with the data that it had. It does not wait for a
 quorum: check the cluster with "keelsonctl doctor".
 
-After a restore or a recovery on another node, run "node join" instead.`,
+After a restore or a recovery on another node, run "node join" instead.
+
+A member without data is refused, unless its settings make it join a cluster or restore itself.`,
 		Example: `  # Undo "node stop"
   keelsonctl node start`,
 		Args: cobra.NoArgs,
 	}
+	bootstrap := start.Flags().Bool("bootstrap", false, "Also start a member without data that would bootstrap a new, empty cluster.")
 	onNode(start, env, func(ctx context.Context, n *host.Node, _ []string) (*host.Result, error) {
-		return n.Start(ctx)
+		return n.Start(ctx, *bootstrap)
 	})
 	group.AddCommand(stop, start, joinCommand(env))
 	return group

@@ -11,34 +11,35 @@ import (
 // The usual files. A person who stops kubeadm's Pod moves its manifest beside the kubelet's directory.
 const (
 	packagesFile = "/etc/default/keelson"
-	kubeadmFile  = "/etc/kubernetes/manifests/etcd.yaml"
+	KubeadmFile  = "/etc/kubernetes/manifests/etcd.yaml"
 	movedFile    = "/etc/kubernetes/etcd.yaml"
 )
 
 // The usual units. After a takeover, a drop-in makes that of etcd start keelson.
 const (
-	keelsonUnit    = "keelson.service"
-	etcdUnit       = "etcd.service"
-	takeoverDropIn = "/etc/systemd/system/etcd.service.d/" + ProgramDropIn
+	KeelsonUnit = "keelson.service"
+	etcdUnit    = "etcd.service"
 )
 
-// Find returns the usual files that exist below a root: that of keelson's packages, and that of kubeadm. Without
-// settings in either, it returns the unit of etcd if that is in use. In a member's container, it returns containerFile.
+// Find returns the usual files that exist below a root: the units that were taken over or else the file of keelson's
+// packages, and that of kubeadm. Without settings in these, it returns the unit of etcd if that is in use. In a member's
+// container, it returns containerFile.
 func Find(root string) (files []string) {
 	m := machine(root)
 	if file := m.path(containerFile); isOwnContainer(file) {
 		return []string{file}
 	}
 	packaged := m.path(packagesFile)
-	if exists(packaged) && !onlyComments(packaged) {
+	files = m.takenOver()
+	if len(files) == 0 && exists(packaged) && !onlyComments(packaged) {
 		files = append(files, packaged)
 	}
-	manifests := []string{Locate(m.path(kubeadmFile)), m.path(movedFile)}
+	manifests := []string{Locate(m.path(KubeadmFile)), m.path(movedFile)}
 	if i := slices.IndexFunc(manifests, exists); i >= 0 {
 		files = append(files, manifests[i])
 	}
 	etcd := m.unitFile(etcdUnit)
-	etcdInUse := m.isEnabled(etcdUnit) || exists(m.path(takeoverDropIn))
+	etcdInUse := m.isEnabled(etcdUnit) || exists(m.path(DropIn(etcdUnit, ProgramDropIn)))
 	switch {
 	case len(files) > 0:
 		return files

@@ -13,6 +13,9 @@ const (
 	ProgramDropIn = "zz-keelson.conf"
 )
 
+// DropIn returns the path of a unit's drop-in.
+func DropIn(unit, name string) string { return filepath.Join("/etc/systemd/system", unit+".d", name) }
+
 // Locate returns where a file of settings is now. A manifest moves when its Pod is stopped, and a command
 // that was interrupted is repeated with the same --settings.
 func Locate(file string) string {

@@ -48,6 +48,12 @@ func (m *Member) Container() string {
 	return m.pod.container
 }
 
+// Image returns that of the member's container. File must be a Pod.
+func (m *Member) Image() string { return m.pod.image }
+
+// Annotation returns one of the Pod's. File must be a Pod.
+func (m *Member) Annotation(key string) string { return m.pod.annotations[key] }
+
 // Unit returns the unit that starts the member, or nil if none is known. File is that unit's, or one that it reads.
 func (m *Member) Unit() *Unit { return m.unit }
 

@@ -191,8 +191,8 @@ func TestFind(t *testing.T) {
 		{"/etc/other", "", nil},
 		{packagesFile, sample(t, "systemd/default"), []string{packagesFile}},
 		{movedFile, "", []string{movedFile}},
-		{kubeadmFile, "", []string{kubeadmFile}},
-		{packagesFile, "ETCD_NAME=n1", []string{packagesFile, kubeadmFile}},
+		{KubeadmFile, "", []string{KubeadmFile}},
+		{packagesFile, "ETCD_NAME=n1", []string{packagesFile, KubeadmFile}},
 	} {
 		write(t, root+step.file, step.text)
 		if got := Find(root); !slices.EqualFunc(got, step.want, func(a, b string) bool { return a == root+b }) {

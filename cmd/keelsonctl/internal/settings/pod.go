@@ -21,6 +21,8 @@ import (
 // pod has what a manifest says about the member's container, besides its process.
 type pod struct {
 	container   string
+	image       string
+	annotations map[string]string
 	hostNetwork bool
 	user, group int
 }
@@ -45,6 +47,8 @@ func fromPod(text []byte) (*Member, error) {
 	own := cmp.Or(c.SecurityContext, &corev1.SecurityContext{})
 	m := &Member{process: p, pod: &pod{
 		container:   c.Name,
+		image:       c.Image,
+		annotations: manifest.Annotations,
 		hostNetwork: spec.HostNetwork,
 		user:        int(*cmp.Or(own.RunAsUser, ofPod.RunAsUser, new(int64))),
 		group:       int(*cmp.Or(own.RunAsGroup, ofPod.RunAsGroup, new(int64))),

@@ -45,8 +45,10 @@ func (root machine) fromUnitFile(file string, text []byte) (*Member, error) {
 	u.Installed = sameFile(installed, path)
 	dirs := root.unitDirs()
 	switch {
+	case filepath.Base(path) == ProgramDropIn && root.installedUnit(unitOfDropIn(path)) == nil:
+		return nil, fmt.Errorf("%w: %s ran keelson, and is gone", ErrUnitRemoved, unitOfDropIn(path))
 	case strings.HasSuffix(dir, serviceSuffix+".d"):
-		return nil, fmt.Errorf("name the file of %s itself: this is one of its drop-ins", strings.TrimSuffix(filepath.Base(dir), ".d"))
+		return nil, fmt.Errorf("name the file of %s itself: this is one of its drop-ins", unitOfDropIn(path))
 	case strings.Contains(path, "/systemd/user/"):
 		return nil, errors.New(otherSource + ": the unit of a user also gets that user's environment")
 	case u.Installed:
@@ -82,13 +84,13 @@ func unitName(path string) string {
 // nil if there is none, or if its command can't be followed.
 func (root machine) fromUnitThatReads(file string) (*Member, error) {
 	var found *Member
-	for _, name := range []string{keelsonUnit, etcdUnit} {
+	for _, name := range []string{KeelsonUnit, etcdUnit} {
 		m, err := root.fromUnitIfItReads(name, file)
 		switch {
 		case err != nil:
 			return nil, fmt.Errorf("%s reads it: %w", name, err)
 		case m != nil && found != nil && m.unit.Name != found.unit.Name:
-			return nil, fmt.Errorf("name the unit's file by --settings: both %s and %s read this file", keelsonUnit, etcdUnit)
+			return nil, fmt.Errorf("name the unit's file by --settings: both %s and %s read this file", KeelsonUnit, etcdUnit)
 		}
 		found = cmp.Or(found, m)
 	}

@@ -100,7 +100,7 @@ func TestPackagedUnit(t *testing.T) {
 	if m.Name != host || !m.HasDataDir("/var/lib/keelson/data") || m.Endpoint() != "http://localhost:2379" || m.Validate() != nil {
 		t.Errorf("%s in %s at %s", m.Name, m.DataDir, m.Endpoint())
 	}
-	if u := m.Unit(); u.Name != keelsonUnit || !u.Installed || u.Program != "/usr/bin/keelson" || m.IsPod() {
+	if u := m.Unit(); u.Name != KeelsonUnit || !u.Installed || u.Program != "/usr/bin/keelson" || m.IsPod() {
 		t.Errorf("the unit is %+v", u)
 	}
 
@@ -135,7 +135,7 @@ func TestTakeover(t *testing.T) {
 		}
 	}
 	want("/usr/bin/etcd $DAEMON_ARGS", "/usr/bin/etcd")
-	write(t, root.path(takeoverDropIn), "[Service]\nExecStart=\nExecStart=-/usr/bin/keelson\\\n$DAEMON_ARGS\n")
+	write(t, root.path(DropIn(etcdUnit, ProgramDropIn)), "[Service]\nExecStart=\nExecStart=-/usr/bin/keelson\\\n$DAEMON_ARGS\n")
 	want("-/usr/bin/keelson $DAEMON_ARGS", "/usr/bin/keelson")
 }
 
@@ -211,10 +211,10 @@ func TestUnitOfConfigurationFile(t *testing.T) {
 
 func TestUnitIsNotGuessed(t *testing.T) {
 	root := newMachine(t, map[string]string{
-		debianUnit: debianText, "/etc/systemd/system/etcd.service": debianText, takeoverDropIn: "[Service]\nUser=a",
+		debianUnit: debianText, "/etc/systemd/system/etcd.service": debianText, DropIn(etcdUnit, ProgramDropIn): "[Service]\nUser=a",
 		packagedUnit: "[Service]\nEnvironmentFile=/etc/default/etc?\nExecStart=/usr/bin/keelson", "/etc/default/etcd": "A=b",
 	})
-	files := map[string]string{debianUnit: "systemd takes that file", takeoverDropIn: "one of its drop-ins", "/etc/default/etcd": "both keelson.service and"}
+	files := map[string]string{debianUnit: "systemd takes that file", DropIn(etcdUnit, ProgramDropIn): "one of its drop-ins", "/etc/default/etcd": "both keelson.service and"}
 	for _, file := range slices.Sorted(maps.Keys(files)) {
 		if _, err := root.read(root.path(file)); err == nil || !strings.Contains(err.Error(), files[file]) {
 			t.Errorf("%s: %v, want %q", file, err, files[file])
@@ -223,7 +223,7 @@ func TestUnitIsNotGuessed(t *testing.T) {
 }
 
 func TestFindUnit(t *testing.T) {
-	for _, inUse := range []string{takeoverDropIn, "/etc/systemd/system/multi-user.target.wants/etcd.service"} {
+	for _, inUse := range []string{DropIn(etcdUnit, ProgramDropIn), "/etc/systemd/system/multi-user.target.wants/etcd.service"} {
 		root := newMachine(t, map[string]string{packagesFile: sample(t, "systemd/default")})
 		for _, step := range []struct{ file, want string }{
 			{debianUnit, packagesFile}, {inUse, debianUnit}, {packagesFile, packagesFile},

@@ -1,0 +1,75 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package host
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"keelson.io/keelson/cmd/internal/options"
+	"keelson.io/keelson/cmd/keelsonctl/internal/settings"
+	"keelson.io/keelson/internal/start"
+)
+
+// Stop stops the control plane of this node and its member, until a job or Start starts them.
+func (n *Node) Stop(ctx context.Context) (*Result, error) {
+	return n.runUnrecorded(ctx, n.stopSteps(new(Job)))
+}
+
+// Start starts what Stop has stopped. It does not wait for a quorum, which may need other nodes.
+func (n *Node) Start(ctx context.Context, mayBootstrap bool) (*Result, error) {
+	if !mayBootstrap && n.wouldBootstrap() {
+		return nil, fmt.Errorf("check that %s is the member, and that its disk is mounted: %s has no data, so it could start an empty cluster.\n"+
+			"If the data are lost, see docs/troubleshooting.md#a-member-is-down. For a new, empty cluster, add --bootstrap", n.member, n.Dir.Data)
+	}
+	steps := []step{{"start " + n.member.String(), func(ctx context.Context) error {
+		since := time.Now()
+		if err := n.member.start(ctx); err != nil {
+			return err
+		}
+		return awaitService(ctx, n.member, since, n.peers.listens)
+	}}}
+	for _, p := range slices.Concat(n.apiServers, n.controllers) {
+		steps = append(steps, step{"start " + p.pod.Name, p.start})
+	}
+	return n.runUnrecorded(ctx, steps)
+}
+
+// wouldBootstrap says whether the member has no data, and no setting that makes it fetch them.
+func (n *Node) wouldBootstrap() bool {
+	m := n.Settings
+	if settings.HasData(n.Dir) {
+		return false
+	}
+	if r := n.record; r != nil && r.Kept != "" && settings.HasData(n.Dir.Kept(r.Kept)) {
+		putsBack := !r.Changed && n.member.isHeld()
+		return !putsBack
+	}
+	if m.EmptyStart.Mode == start.OnEmptyRestore {
+		return false
+	}
+	if m.AutoJoin {
+		return len(n.initialMembers()) < 2
+	}
+	return m.InitialClusterState != options.ClusterExisting
+}
+
+// runUnrecorded takes steps that change no data, and so need no record.
+func (n *Node) runUnrecorded(ctx context.Context, steps []step) (*Result, error) {
+	if !n.DryRun {
+		if err := n.resolveInterrupted(); err != nil {
+			return nil, err
+		}
+		if err := n.removeRecord(); err != nil {
+			return nil, err
+		}
+	}
+	result, err := n.runSteps(ctx, steps)
+	if err != nil {
+		return nil, fmt.Errorf("correct this, and repeat the command: %w", err)
+	}
+	return result, nil
+}

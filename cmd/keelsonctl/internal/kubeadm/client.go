@@ -1,0 +1,57 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package kubeadm
+
+import (
+	"context"
+	"os"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/dynamic"
+	"k8s.io/client-go/tools/clientcmd"
+
+	"keelson.io/keelson/cmd/keelsonctl/internal/settings"
+)
+
+const (
+	adminConf     = "/etc/kubernetes/admin.conf"
+	apiServerFile = "/etc/kubernetes/manifests/kube-apiserver.yaml"
+	// EditCommand changes the ConfigMap by hand.
+	EditCommand = "kubectl --kubeconfig " + adminConf + " -n kube-system edit configmap kubeadm-config"
+)
+
+// Manages says whether a member has the static Pod that kubeadm writes, on a node of the control plane.
+func Manages(m *settings.Member) bool {
+	_, err := os.Stat(settings.Locate(apiServerFile))
+	return err == nil && m.IsPod() && m.Annotation("kubeadm.kubernetes.io/etcd.advertise-client-urls") != ""
+}
+
+// Read reads the ConfigMap.
+func Read(ctx context.Context) (*Config, error) {
+	server, err := clientcmd.BuildConfigFromFlags("", adminConf)
+	if err != nil {
+		return nil, err
+	}
+	client, err := dynamic.NewForConfig(server)
+	if err != nil {
+		return nil, err
+	}
+	configMaps := client.Resource(corev1.SchemeGroupVersion.WithResource("configmaps")).Namespace(metav1.NamespaceSystem)
+	object, err := configMaps.Get(ctx, "kubeadm-config", metav1.GetOptions{})
+	if err != nil {
+		return nil, err
+	}
+	c := &Config{configMaps: configMaps, object: object}
+	return c, c.decode()
+}
+
+// Save writes the ConfigMap, unless somebody has changed it since Read.
+func (c *Config) Save(ctx context.Context) error {
+	if err := c.encode(); err != nil {
+		return err
+	}
+	_, err := c.configMaps.Update(ctx, c.object, metav1.UpdateOptions{FieldManager: "keelsonctl"})
+	return err
+}
