@@ -40,17 +40,7 @@ type hashAsker struct {
 // ask asks the member at a peer URL for its hash at a revision. Errors: sqlstore.ErrCompacted,
 // sqlstore.ErrFutureRevision, errClusterMismatch, and those of the connection.
 func (a hashAsker) ask(ctx context.Context, url string, revision int64) (sqlstore.HashResult, error) {
-	question, err := json.Marshal(&pb.HashKVRequest{Revision: revision})
-	if err != nil {
-		return sqlstore.HashResult{}, err
-	}
-	r, err := http.NewRequestWithContext(ctx, http.MethodGet, url+peerapi.HashKVPath, bytes.NewReader(question))
-	if err != nil {
-		return sqlstore.HashResult{}, err
-	}
-	r.Header.Set("Content-Type", "application/json")
-	r.Header.Set(peerapi.ClusterIDHeader, types.ID(a.clusterID).String())
-	got, err := a.peers.Do(r, peerapi.MaxHashBytes)
+	got, err := a.peers.AskHash(ctx, url, a.clusterID, revision)
 	if err != nil {
 		return sqlstore.HashResult{}, err
 	}

@@ -46,3 +46,20 @@ func (l *BackupLocation) SetNotShared() { l.shared.WithLabelValues().Set(0) }
 
 // ResetShared removes the result of the comparison with the leader.
 func (l *BackupLocation) ResetShared() { l.shared.Reset() }
+
+// BackupLoss has the metric of backups that have ended without an error. Members without a schedule have it, too.
+type BackupLoss struct{ lost *prometheus.GaugeVec }
+
+// NewBackupLoss registers the metric with reg.
+func NewBackupLoss(reg prometheus.Registerer) *BackupLoss {
+	const help = "1 if the cluster has had backups, and this member has lost their flags, or the backup location its snapshots."
+	return &BackupLoss{newFactory(reg).gauges("keelson_snapshot_lost", help, "cause")}
+}
+
+// Set exports the cause of a loss, or no series for the empty one.
+func (l *BackupLoss) Set(cause string) {
+	l.lost.Reset()
+	if cause != "" {
+		l.lost.WithLabelValues(cause).Set(1)
+	}
+}

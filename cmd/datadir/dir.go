@@ -43,6 +43,9 @@ func (d Dir) Served() string { return filepath.Join(d.Snap(), "keelson.served") 
 // Rivals returns the path of the file with the other clusters that a waiting member has seen. It may be missing.
 func (d Dir) Rivals() string { return filepath.Join(d.Snap(), "keelson.rivals") }
 
+// Backups returns the path of the file in which a member remembers its backups. It may be missing.
+func (d Dir) Backups() string { return filepath.Join(d.Snap(), "keelson.backups") }
+
 // Backend returns the path of etcd's bbolt file.
 func (d Dir) Backend() string { return filepath.Join(d.Snap(), "db") }
 

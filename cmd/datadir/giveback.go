@@ -68,6 +68,9 @@ func (d Dir) GiveBack(ctx context.Context, version string, logger *zap.Logger) (
 	if err := d.dropHistory(); err != nil {
 		return err
 	}
+	if err := os.RemoveAll(d.Backups()); err != nil { // a rollback ends them on purpose
+		return fmt.Errorf("datadir: %w", err)
+	}
 	if err := os.Remove(d.OldBackend()); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("datadir: %w", err) // the new file replaces it
 	}

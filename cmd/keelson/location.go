@@ -12,8 +12,10 @@ import (
 
 	"keelson.io/keelson/etcdapi/peerapi"
 	"keelson.io/keelson/internal/backup/locationcheck"
+	"keelson.io/keelson/internal/backup/loss"
 	"keelson.io/keelson/internal/start"
 	"keelson.io/keelson/metrics"
+	"keelson.io/keelson/sqlstore/archive"
 )
 
 // checkLocation checks the backup location until ctx ends. It returns peers with the path at which followers ask.
@@ -34,4 +36,19 @@ func (n *node) checkLocation(ctx context.Context, c *config, id start.Identity, 
 func (n *node) leader() locationcheck.Leader {
 	m, _ := n.store.Member(n.log.Status().Leader)
 	return locationcheck.Leader{ID: m.ID, Name: m.Name, PeerURLs: m.PeerURLs}
+}
+
+// watchLoss reports backups that have ended without an error, until ctx ends.
+func (n *node) watchLoss(ctx context.Context, c *config, id start.Identity) *loss.Watcher {
+	timeline, _ := n.store.Timeline()
+	o := loss.Options{
+		Clock: clockwork.NewRealClock(), Logger: n.logger, Metrics: metrics.NewBackupLoss(prometheus.DefaultRegisterer),
+		Dir: c.Dir(), Cluster: archive.ID(id.ClusterID), ArchivesWAL: c.Snapshots.Log.Interval != 0, OnTimeline: timeline != "",
+	}
+	if c.Snapshots.Schedule != "" {
+		o.Location = &c.Snapshots.Location
+	}
+	watcher := loss.New(o)
+	go watcher.Run(ctx)
+	return watcher
 }

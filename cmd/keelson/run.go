@@ -117,11 +117,12 @@ func run(ctx context.Context, c *config, logger *zap.Logger) (err error) {
 // storeBackups starts the shipper and the schedule. stop ends the schedule, and node.close the shipper.
 func (n *node) storeBackups(ctx context.Context, c *config, id start.Identity) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
+	watcher := n.watchLoss(ctx, c, id)
 	n.shipLog(c)
 	ended := make(chan struct{})
 	go func() {
 		defer close(ended)
-		n.makeSnapshots(ctx, c, id)
+		n.makeSnapshots(ctx, c, id, watcher)
 	}()
 	return func() {
 		cancel()

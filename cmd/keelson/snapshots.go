@@ -14,6 +14,7 @@ import (
 	"go.uber.org/zap"
 
 	"keelson.io/keelson/cmd/buildinfo"
+	"keelson.io/keelson/internal/backup/loss"
 	"keelson.io/keelson/internal/backup/ship"
 	"keelson.io/keelson/internal/start"
 	"keelson.io/keelson/metrics"
@@ -24,7 +25,7 @@ import (
 )
 
 // makeSnapshots makes the scheduled snapshots until ctx ends.
-func (n *node) makeSnapshots(ctx context.Context, c *config, id start.Identity) {
+func (n *node) makeSnapshots(ctx context.Context, c *config, id start.Identity, watcher *loss.Watcher) {
 	if c.Snapshots.Schedule == "" {
 		return
 	}
@@ -43,7 +44,7 @@ func (n *node) makeSnapshots(ctx context.Context, c *config, id start.Identity) 
 		log = n.shipper
 	}
 	schedule.Run(ctx, schedule.Options{
-		Log: log, LogRetention: c.Snapshots.Log.Retention,
+		Log: log, LogRetention: c.Snapshots.Log.Retention, List: watcher.List,
 		Clock: clockwork.NewRealClock(), Logger: logger, Metrics: metrics.NewSnapshots(prometheus.DefaultRegisterer, archive.Reasons),
 		Times: c.Snapshots.Times, Location: c.Snapshots.Location, Format: archive.Format(c.Snapshots.Format), Policy: c.Snapshots.Policy,
 		Origin: archive.Origin{

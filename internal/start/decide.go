@@ -19,6 +19,9 @@ type Facts struct {
 	Peers          []Process
 	InitialMembers InitialMembers
 	Location       Location
+	// Running is the timeline that a member waits for, if that has archived since, or answers at other addresses than
+	// those of Peers. It only orders the advice.
+	Running archive.ID
 }
 
 // InitialMembers is what the members of --initial-cluster say to a member without data.
@@ -156,7 +159,7 @@ func (f *Facts) withoutData() Decision {
 		d.Reason = Reason{
 			What:   waiting,
 			Why:    fmt.Sprint("the backup location must show that this cluster is new: ", location.Err),
-			Advice: "Make the backup location readable, or create its bucket. If the cluster is new for sure, start once with --snapshot-on-empty-start=found",
+			Advice: "Make the backup location readable, or create its bucket. If the cluster is new, and the location has no backups for sure, start once with --snapshot-on-empty-start=found",
 		}
 	case !f.InitialMembers.Empty:
 		// The member waits for the other initial members.

@@ -56,7 +56,8 @@
 //	                names it (ship.RecordBeside)
 //	was seen        a member that waits saves in a file what its peers have shown it (records.go)
 //
-// No clock decides, except for the time that older releases have left in keelson.served.
+// No clock decides, except for the time that older releases have left in keelson.served. Clocks only order the advice:
+// a member that has written last is first told how to keep its data, unless the other side answers or still archives.
 //
 // # What always holds
 //

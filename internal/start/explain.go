@@ -6,6 +6,7 @@ package start
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 
 	"keelson.io/keelson/cmd/datadir"
@@ -22,7 +23,7 @@ var causeTexts = map[Cause]string{
 	HasSuccessor:       "another cluster has taken the place of this one",
 	ParentContinued:    "the cluster that this member is to replace still runs, or has run since this directory was made",
 	ReusesRevisions:    "this member would use revisions again that the backups show",
-	LacksWrites:        "the backups have later writes than this member. Its disk was set back, or it has fallen behind",
+	LacksWrites:        "the backups have writes that this member lacks. Its disk was set back, or it has fallen behind",
 }
 
 // Explain returns the text of a decision. It shows both sides wherever a remedy gives up one of them.
@@ -40,6 +41,9 @@ func (f *Facts) Explain(d Decision) Reason {
 	if n := f.Data.Unapplied; n > 0 { // only the store could tell which of them change a key
 		r.Why += fmt.Sprintf(". The revision of this member may be up to %d lower: its store lacks the end of its log", n)
 	}
+	if f.wroteLast(d) {
+		r.Why += ". " + catalog.WroteLastNote
+	}
 	if f.Data.Unserved {
 		r.Why += ". This directory has never served: " + describeUnserved(f.Data.Stored.Descent)
 	}
@@ -50,13 +54,40 @@ func (f *Facts) Explain(d Decision) Reason {
 		r.Why += fmt.Sprintf(". The writes of this member after rev:%d are in no backup. To list them, stop it, and run: keelsonctl changes %s --since rev:%[1]d",
 			t.End().Revision, f.Settings.directories())
 	}
-	for i, remedy := range d.Remedies {
+	for i, remedy := range f.safestFirst(d) {
 		r.Advice += fmt.Sprintf(" (%d) %s", i+1, f.Settings.remedySteps(remedy, d.Other))
 	}
 	if r.Advice != "" {
-		r.Advice = "Choose one." + r.Advice
+		r.Advice = f.adviceForCopy() + "Choose one (docs/troubleshooting.md#when-a-member-waits)." + r.Advice
 	}
 	return r
+}
+
+// wroteLast says whether the member has written after all that is known of the side that it waits for.
+func (f *Facts) wroteLast(d Decision) bool {
+	own := f.Data.Side(0)
+	hasLater := func(seen catalog.Side) bool { return seen.ID == d.Other.ID && !own.WroteAfter(seen) }
+	return own.WroteAfter(d.Other) && !slices.ContainsFunc(d.Seen, hasLater)
+}
+
+// safestFirst orders the remedies. The other side may be a test of a restore, whose machine is long gone.
+func (f *Facts) safestFirst(d Decision) []Remedy {
+	answers := slices.ContainsFunc(f.Peers, func(p Process) bool { return p.nameFor(f.Data.Stored) == d.Other.ID })
+	runs := f.Running != 0 && f.Running == d.Other.Timeline
+	if !f.wroteLast(d) || answers || runs {
+		return d.Remedies
+	}
+	order := []Remedy{StartOthers, RecoverThis, JoinOther, RestoreOne}
+	return slices.DeleteFunc(order, func(r Remedy) bool { return !slices.Contains(d.Remedies, r) })
+}
+
+// adviceForCopy comes first, because each remedy harms the original if the directory is only a copy.
+func (f *Facts) adviceForCopy() string {
+	if !f.Data.Unserved {
+		return ""
+	}
+	return "If this is a copy for a drill or a test, stop it, and restore again with --clone (docs/backup.md#clone-the-cluster). " +
+		"Never start it without data: it could replace a real member. If it is no copy: "
 }
 
 // describeUnserved keeps an operator from taking a directory for the newer side because its revision was bumped.
@@ -96,10 +127,11 @@ func (s *Settings) remedySteps(remedy Remedy, other catalog.Side) string {
 	case StartOthers:
 		return "Start the other members."
 	case JoinOther:
-		return fmt.Sprintf("To keep the other cluster: stop this member, move %s away, and %s.", shell.Quote(shell.Absolute(s.Dir.Data)), s.howToJoin("it"))
+		return fmt.Sprintf("To keep the other cluster, and give up the writes that only this one has: run keelsonctl node join URL, with one of its client URLs. "+
+			"Or stop this member, move %s away, and %s.", shell.Quote(shell.Absolute(s.Dir.Data)), s.howToJoin("it"))
 	case RestoreOne:
-		return fmt.Sprintf("To keep the writes of the backups, if no member has them: stop all members, move their data directories away, "+
-			"and run on one node only: %s. %s", s.restoreCommand(catalog.LastWriteFlags(other.Timeline, other.Revision)), s.thenJoin())
+		return fmt.Sprintf("To keep the writes of the backups, if no member has them, and give up those that only this cluster has: "+
+			"stop all members, move their data directories away, and run on one node only: %s. %s", s.restoreCommand(catalog.LastWriteFlags(other.Timeline, other.Revision)), s.thenJoin())
 	default:
 		location := ""
 		if s.ArchivesWAL() {
@@ -126,7 +158,7 @@ func (s *Settings) restoreCommand(point string) string {
 func (s *Settings) restoreOrBootstrap() string {
 	return fmt.Sprintf("If other members have their data, start them, or see docs/troubleshooting.md#the-quorum-is-lost. "+
 		"If no member has data, restore the backups (docs/restore.md): stop all members, and run on one node only: %s. Then start this member, and %s. "+
-		"For a new, empty cluster, use a folder of its own, or start once with --snapshot-on-empty-start=found",
+		"For a new, empty cluster, give all members a new folder, by --snapshot-dir or --snapshot-s3-folder: beside these backups, it may get none of its own",
 		s.restoreCommand("--at latest"), s.howToJoin("any others"))
 }
 

@@ -4,8 +4,10 @@
 package start
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/jonboulle/clockwork"
@@ -101,6 +103,7 @@ func (m *Member) watchLocation(ctx context.Context) (stop func()) {
 	go func() {
 		defer close(ended)
 		surveyor := new(timeline.Surveyor)
+		ends := map[archive.ID]uint64{}
 		for pause := minReadPause; ; pause = min(2*pause, maxReadPause) {
 			c, err := m.readLocation(ctx, readTimeout, surveyor)
 			if ctx.Err() != nil {
@@ -114,6 +117,9 @@ func (m *Member) watchLocation(ctx context.Context) (stop func()) {
 					f.Location = Location{c, err}
 				}
 			})
+			if err == nil {
+				m.watchOtherSide(ctx, c, ends)
+			}
 			if m.sleep(ctx, pause) != nil {
 				return
 			}
@@ -124,4 +130,27 @@ func (m *Member) watchLocation(ctx context.Context) (stop func()) {
 		cancel()
 		<-ended
 	}
+}
+
+// watchOtherSide sets Facts.Running. ends has where each timeline ended when the member began to wait for it.
+func (m *Member) watchOtherSide(ctx context.Context, c *catalog.Catalog, ends map[archive.ID]uint64) {
+	var other *catalog.Timeline
+	asked := slices.Clone(m.Cluster.AdvertisePeerURLs)
+	m.locked(func() {
+		if m.facts.Data != nil && m.facts.wroteLast(m.decision) {
+			other = c.Timeline(m.decision.Other.Timeline)
+		}
+		for _, p := range m.facts.Peers {
+			asked = append(asked, p.url)
+		}
+	})
+	if other == nil {
+		return
+	}
+	ends[other.ID] = cmp.Or(ends[other.ID], other.End().Index)
+	running := archive.ID(0)
+	if other.End().Index > ends[other.ID] || other.Answers(ctx, asked) {
+		running = other.ID
+	}
+	m.update(func(f *Facts) { f.Running = running })
 }

@@ -26,8 +26,17 @@ const (
 // busyCodes ask a client to try again. Amazon's SlowDown is 503.
 var busyCodes = []int{http.StatusTooManyRequests, http.StatusInternalServerError, http.StatusServiceUnavailable}
 
-// gatewayCodes are the answers of a proxy that has lost its connection to the server.
-var gatewayCodes = []int{http.StatusBadGateway, http.StatusGatewayTimeout}
+// lastingCodes are the errors of a server that no repeat mends.
+var lastingCodes = []int{http.StatusNotImplemented, http.StatusHTTPVersionNotSupported, http.StatusInsufficientStorage, http.StatusNetworkAuthenticationRequired}
+
+// isInterruption says whether a server or a proxy has given a connection up. Proxies have codes of their own, such as
+// Cloudflare's 520 to 530.
+func isInterruption(code int) bool {
+	if slices.Contains(busyCodes, code) || slices.Contains(lastingCodes, code) {
+		return false
+	}
+	return code == http.StatusRequestTimeout || code >= http.StatusInternalServerError
+}
 
 // cutErrors are those of a connection that has ended too early.
 var cutErrors = []error{io.EOF, io.ErrUnexpectedEOF, syscall.ECONNRESET, syscall.EPIPE}
@@ -56,7 +65,7 @@ func (b *bucket) await(ctx context.Context, o *outage, err error) error {
 
 	var response minio.ErrorResponse
 	errors.As(err, &response)
-	interrupted := isCut(err) || slices.Contains(gatewayCodes, response.StatusCode)
+	interrupted := isCut(err) || isInterruption(response.StatusCode)
 	busy := slices.Contains(busyCodes, response.StatusCode)
 	// A proxy that restarts refuses connections. An address that has never answered is more likely a wrong one.
 	away := errors.As(err, new(*net.OpError)) && b.answered.Load()

@@ -245,7 +245,7 @@ func (c *Catalog) checkNothingLater(t *Timeline, id archive.ID) error {
 	for _, f := range c.Orphans() {
 		isLater := f.Time.After(end.Time) || f.Revision > end.Revision
 		if id == 0 && isLater {
-			return fmt.Errorf("%w: the timeline %s has later entries, up to %s, and no snapshot that they continue",
+			return fmt.Errorf("%w: the timeline %s has entries up to %s, and no snapshot that they continue",
 				ErrNotCovered, f.After.Timeline, ShowTime(f.Time))
 		}
 	}

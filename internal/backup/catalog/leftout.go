@@ -20,13 +20,19 @@ type LeftOut struct {
 	Time     time.Time `json:"time"`
 	// How has the words of the restore that gets them.
 	How string `json:"how"`
+
+	older bool // than the restored point in time, by the clocks
 }
 
 // String returns a sentence for people.
 func (l LeftOut) String() string {
-	writes := fmt.Sprint(l.Writes, " later writes are")
+	kind := "later"
+	if l.older {
+		kind = "other"
+	}
+	writes := fmt.Sprintf("%d %s writes are", l.Writes, kind)
 	if l.Writes == 1 {
-		writes = "1 later write is"
+		writes = "1 " + kind + " write is"
 	}
 	return fmt.Sprintf("%s stored and left out, up to rev:%d (%s). To get them, restore %s", writes, l.Revision, ShowTime(l.Time), l.How)
 }
@@ -53,6 +59,7 @@ func (p *Plan) LeftOut(revision int64) (all []LeftOut) {
 	for _, t := range later {
 		end := t.End()
 		left := LeftOut{Timeline: t.ID, Writes: end.Revision - t.sharedWith(own, revision), Revision: end.Revision, Time: end.Time.UTC()}
+		left.older = t != own && t.lastWrite().Before(own.writtenAt(revision))
 		switch {
 		case left.Writes <= 0:
 			continue
@@ -86,7 +93,7 @@ func (t *Timeline) sharedWith(own *Timeline, revision int64) int64 {
 func (c *Catalog) orphanWarnings(base *archive.Manifest) (texts []string) {
 	for _, f := range c.Orphans() {
 		if f.Revision > base.Revision {
-			texts = append(texts, fmt.Sprintf("the timeline %s has later writes, up to rev:%d (%s), and no snapshot: they can't be restored",
+			texts = append(texts, fmt.Sprintf("the timeline %s has writes up to rev:%d (%s), and no snapshot: they can't be restored",
 				f.After.Timeline, f.Revision, ShowTime(f.Time)))
 		}
 	}

@@ -10,6 +10,8 @@ import (
 	"net"
 	"net/url"
 	"slices"
+	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -137,4 +139,30 @@ func (t *Timeline) clientURLs() (all []string) {
 		all = append(all, m.ClientURLs...)
 	}
 	return all
+}
+
+// dialTimeout bounds Answers. The machine of a restore that was only a test may be gone.
+const dialTimeout = time.Second
+
+// Answers says whether something listens at a peer URL of a timeline's members. It skips the URLs that the caller has
+// asked, where another cluster may run.
+func (t *Timeline) Answers(ctx context.Context, asked []string) bool {
+	var answers atomic.Bool
+	var asking sync.WaitGroup
+	for _, m := range t.Newest().Members {
+		for _, text := range m.PeerURLs {
+			u, err := url.Parse(text)
+			if err != nil || slices.Contains(asked, text) {
+				continue
+			}
+			asking.Go(func() {
+				if conn, err := (&net.Dialer{Timeout: dialTimeout}).DialContext(ctx, "tcp", u.Host); err == nil {
+					answers.Store(true)
+					_ = conn.Close() // nothing was sent
+				}
+			})
+		}
+	}
+	asking.Wait()
+	return answers.Load()
 }

@@ -38,11 +38,20 @@ func (s Side) String() string {
 	if s.Revision != 0 {
 		text += fmt.Sprint(", up to rev:", s.Revision)
 	}
-	if !s.Written.IsZero() {
-		text += " (" + ShowTime(s.Written) + ")"
+	if s.Written.IsZero() {
+		return text + " (the time of its last write is not known)"
 	}
-	return text
+	return text + " (last write " + ShowTime(s.Written) + ")"
 }
+
+// WroteAfter says whether the clocks put the last write of a side after that of another one. Revisions can't tell,
+// because a restore bumps them. Clocks may be wrong, so this only orders advice.
+func (s Side) WroteAfter(other Side) bool {
+	return !other.Written.IsZero() && s.Written.After(other.Written)
+}
+
+// WroteLastNote follows two sides of which the member's has written last.
+const WroteLastNote = "By the clocks, this member has written last. A restore bumps the revision, so a higher one shows no newer data"
 
 // Covers says whether a side has all writes of another view of the same cluster.
 func (s Side) Covers(other Side) bool { return s.ID == other.ID && s.Revision >= other.Revision }
@@ -95,12 +104,14 @@ func (c *Catalog) WholeSide(m *Member, t *Timeline) Side {
 }
 
 // lastWrite returns the time at which a timeline's last revision was first stored. Later entries were no writes.
-func (t *Timeline) lastWrite() time.Time {
-	end := t.End()
-	if i := slices.IndexFunc(t.Files, func(f timeline.File) bool { return f.Revision == end.Revision }); i >= 0 {
+func (t *Timeline) lastWrite() time.Time { return t.writtenAt(t.End().Revision) }
+
+// writtenAt returns the time at which a revision of a timeline was first stored.
+func (t *Timeline) writtenAt(revision int64) time.Time {
+	if i := slices.IndexFunc(t.Files, func(f timeline.File) bool { return f.Revision >= revision }); i >= 0 {
 		return t.Files[i].Time
 	}
-	return end.Time
+	return t.End().Time
 }
 
 // LastWriteFlags returns the flags by which a restore gets the last write of a timeline, or for 0 that of a snapshot.

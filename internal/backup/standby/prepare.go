@@ -6,9 +6,14 @@ package standby
 import (
 	"cmp"
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
+	"io/fs"
+	"net/http"
 	"time"
+
+	"github.com/minio/minio-go/v7"
 
 	"keelson.io/keelson/internal/backup/catalog"
 	"keelson.io/keelson/internal/fsutil"
@@ -53,6 +58,9 @@ func (p *Promotion) checkLocation(ctx context.Context, u *updater) error {
 	if err == nil {
 		own, err = p.listArchiveEnd(ctx, u.log, u.At)
 	}
+	if isRefusal(err) {
+		return p.errRefused(err)
+	}
 	if err != nil {
 		p.Warn(fmt.Sprintf("%s can't be read, so %s: %v", p.Place, unknown, err))
 		return nil
@@ -60,6 +68,9 @@ func (p *Promotion) checkLocation(ctx context.Context, u *updater) error {
 	c, err := fsutil.Within(ctx, p.Clock, surveyTimeout, func(ctx context.Context) (*catalog.Catalog, error) {
 		return catalog.ReadRecent(ctx, u.place, p.Clock.Now())
 	})
+	if isRefusal(err) && !p.Force {
+		return p.errRefused(err)
+	}
 	if err != nil {
 		p.Warn(fmt.Sprintf("the snapshots in %s can't be read, so another cluster may have taken over: %v", p.Place, err))
 		c = new(catalog.Catalog)
@@ -73,7 +84,7 @@ func (p *Promotion) checkLocation(ctx context.Context, u *updater) error {
 	}
 	var objection error
 	if other := competingTimeline(c, &u.state); other != 0 {
-		objection = fmt.Errorf("the timeline %s has newer writes than the standby's, or has run beside it: "+
+		objection = fmt.Errorf("the timeline %s has succeeded the standby's, or has run beside it: "+
 			"a cluster may run that was restored, forced or founded anew", other)
 	} else if len(own) > 0 && !p.Force {
 		objection = p.awaitStopped(ctx, u, c, own.End())
@@ -94,6 +105,19 @@ func (p *Promotion) checkLocation(ctx context.Context, u *updater) error {
 		p.Warn(later.Error())
 	}
 	return objection
+}
+
+// isRefusal says whether an error is about this machine's keys or settings, and so shows no loss of the location.
+func isRefusal(err error) bool {
+	if answer, answered := errors.AsType[minio.ErrorResponse](err); answered {
+		return answer.StatusCode < http.StatusInternalServerError && answer.Code != minio.NoSuchBucket
+	}
+	_, untrusted := errors.AsType[*tls.CertificateVerificationError](err)
+	return untrusted || errors.Is(err, fs.ErrPermission) || archive.Reason(err) == "credentials"
+}
+
+func (p *Promotion) errRefused(err error) error {
+	return fmt.Errorf("correct the access to %s, and repeat the command: it may have writes that the standby lacks: %w", p.Place, err)
 }
 
 // warnUnfollowed warns of later writes that no standby can follow, and notes their revision: those of a snapshot that

@@ -81,6 +81,9 @@ func (r *runner) list(ctx context.Context, place archive.Place) ([]archive.Snaps
 		})
 		defer timer.Stop()
 	}
+	if r.List != nil {
+		return r.List(ctx, place)
+	}
 	return archive.List(ctx, place)
 }
 

@@ -34,7 +34,7 @@ const (
 // followPause is the pause after a failure of a member that does not lead.
 const followPause = 5 * time.Minute
 
-// Options of Run. All fields but the last two are required.
+// Options of Run. All fields but the last three are required.
 type Options struct {
 	Clock    clockwork.Clock
 	Logger   *zap.Logger
@@ -62,6 +62,8 @@ type Options struct {
 	Log Log
 	// LogRetention keeps the snapshots that a stored log needs, also if Log is nil: another member may store one.
 	LogRetention timeline.Retention
+	// List stands in for archive.List. It is called before and after each snapshot.
+	List func(context.Context, archive.Place) ([]archive.Snapshot, error)
 }
 
 // runner is the state of Run.

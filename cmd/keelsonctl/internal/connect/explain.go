@@ -28,6 +28,9 @@ const (
 	CheckMajority = "check the address, and that a majority of the members runs"
 )
 
+// CheckRuns is the advice if nothing listens at an address.
+const CheckRuns = "check that the server runs, and the address"
+
 // Reason returns the text of a request's error without the layers and the address around it.
 func Reason(err error) string {
 	if errors.Is(err, context.DeadlineExceeded) || status.Code(err) == codes.DeadlineExceeded {
@@ -60,7 +63,7 @@ func (c *Connection) advice(reason string) string {
 	case reason == late:
 		return CheckMajority
 	case is("connection refused", "no such host", "no route to host", "network is unreachable"):
-		return "check that the server runs, and the address"
+		return CheckRuns
 	case is("signed by unknown authority"):
 		return "name the authority of the server's certificate by --cacert"
 	case is("x509: cannot validate", "x509: certificate is"):

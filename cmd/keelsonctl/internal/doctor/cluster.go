@@ -8,6 +8,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/dustin/go-humanize"
@@ -23,8 +24,11 @@ import (
 // examineCluster compares the members of the cluster that --endpoints names.
 func (a *app) examineCluster(ctx context.Context, e *examination, dir datadir.Dir) error {
 	client, err := a.connect(ctx, e)
+	if err != nil {
+		return withRunbooks(err)
+	}
 	if client == nil {
-		return err
+		return nil
 	}
 	defer client.Close()
 	c := &clusterChecker{Env: a.Env, examination: e, client: client}
@@ -48,8 +52,26 @@ func (a *app) examineCluster(ctx context.Context, e *examination, dir datadir.Di
 	c.checkStatusErrors()
 	c.checkConnections(ctx)
 	c.checkMetrics()
+	c.checkKubeadm(ctx)
 	c.checkEtcdWAL(ctx, list.Header.ClusterId, dir)
 	return nil
+}
+
+const (
+	downRunbook   = "docs/troubleshooting.md#a-member-is-down"
+	quorumRunbook = "docs/troubleshooting.md#the-quorum-is-lost"
+)
+
+// withRunbooks adds to the error of endpoints of which none answers. A member that has started without a quorum accepts
+// connections, and answers no client.
+func withRunbooks(err error) error {
+	switch text := err.Error(); {
+	case strings.Contains(text, connect.CheckMajority):
+		return fmt.Errorf("%w. A member that was restarted answers only when it has a quorum: start the others, or see %s", err, quorumRunbook)
+	case strings.Contains(text, connect.CheckRuns):
+		return fmt.Errorf("%w. See %s", err, downRunbook)
+	}
+	return fmt.Errorf("%w. See docs/troubleshooting.md#error-messages", err)
 }
 
 // clusterChecker examines a cluster.
@@ -93,9 +115,9 @@ func (c *clusterChecker) checkQuorum() {
 	case alive < quorum && slices.ContainsFunc(c.Members, (*probedMember).waits):
 		f.Level, f.Do = levelError, "The cluster accepts no writes. Begin with the members that wait at their start: each says why."
 	case alive < quorum:
-		lost := "restore a snapshot."
+		lost := "restore the cluster: see docs/restore.md."
 		if alive > 0 {
-			lost = "turn them off, and let one member continue alone with 'keelsonctl recover': follow \"The quorum is lost\" in docs/operations.md."
+			lost = "turn them off, and let one member continue alone with 'keelsonctl recover': see " + quorumRunbook
 		}
 		f.Level, f.Do = levelError, "The cluster accepts no writes. Start the members that do not answer. If they are lost for good, "+lost
 	case alive == quorum && alive < voters:
@@ -128,7 +150,7 @@ func (c *clusterChecker) checkAnswers() {
 			if c.stopped {
 				lost = "It can't be replaced while the cluster has no quorum."
 			}
-			c.add(finding{levelError, "member", p.Name, "does not answer" + p.failure(), "Start it, or check the network. " + lost})
+			c.add(finding{levelError, "member", p.Name, "does not answer" + p.failure(), "Start it, or check the network (" + downRunbook + "). " + lost})
 		}
 	}
 }
@@ -259,50 +281,6 @@ func compareData(members []*probedMember, revision int64) finding {
 			"Run doctor again in a minute. A member that is far behind compacts later."}
 	}
 	return finding{levelOK, "data", "", fmt.Sprintf("equal on %d voting members at revision %d", len(members), revision), ""}
-}
-
-// learnerWatch is the time over which the progress of learners is measured.
-const learnerWatch = 2 * time.Second
-
-// checkLearners says how far learners are, and when they will have caught up.
-func (c *clusterChecker) checkLearners(ctx context.Context) {
-	for _, p := range c.Members {
-		if p.Role != roleLearner || c.stopped { // without a leader there is no progress, and no promotion
-			continue
-		}
-		begin := p.Index
-		select {
-		case <-time.After(learnerWatch):
-		case <-ctx.Done():
-			return
-		}
-		c.ask(ctx, p)
-		goal := p.Index
-		for _, other := range c.Members {
-			if other.Role == roleLeader {
-				c.ask(ctx, other)
-				goal = max(goal, other.status.RaftIndex)
-			}
-		}
-		c.add(progressOf(p, begin, goal))
-	}
-}
-
-// progressOf describes a learner that has got to its index from another one within learnerWatch. The goal is the end of
-// the leader's log.
-func progressOf(p *probedMember, from, goal uint64) finding {
-	f := finding{Level: levelOK, Check: roleLearner, Of: p.Name, Text: fmt.Sprintf("has %.0f%% of the log", 100*float64(p.Index)/float64(max(goal, 1)))}
-	switch missing := goal - p.Index; {
-	case missing <= min(goal/10, maxLag):
-		f.Do = "It can become a voting member: etcdctl member promote " + p.ID
-	case p.Index == from:
-		f.Level, f.Text = levelWarning, f.Text+" and makes no progress"
-		f.Do = "It may be receiving a snapshot: look again in a minute, and then at its log."
-	default:
-		left := time.Duration(float64(missing) / float64(p.Index-from) * float64(learnerWatch))
-		f.Text += fmt.Sprintf(", the rest takes about %v", left.Round(time.Second))
-	}
-	return f
 }
 
 // checkQuota compares the size of the stores with the quota. An etcd counts free pages as well.

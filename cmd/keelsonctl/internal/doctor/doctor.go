@@ -64,7 +64,8 @@ func NewCommand(env *cli.Env) *cobra.Command {
 		Short: "Diagnose a cluster and this machine, and say what to do",
 		Long: `With --endpoints, doctor compares all members of the cluster: versions, revisions, hashes of the
 data, clocks, certificates, alarms, backups, and the progress of learners. It also reports:
-  - missing backups, and a backup directory that is temporary or not shared
+  - backups that are missing or have ended, and a backup directory that is temporary or not shared
+  - on a node of kubeadm, a ConfigMap kubeadm-config with another image than the manifest
   - a member that is sick or fails a linearizable read, and why
   - every error in a member's status, such as a full disk
   - who fills the store, and objects that are rewritten in a loop

@@ -6,6 +6,8 @@ package doctor
 import (
 	"cmp"
 	"slices"
+
+	"keelson.io/keelson/internal/backup/loss"
 )
 
 const (
@@ -42,6 +44,15 @@ func examineLocation(p *probedMember) (found []finding) {
 				"Until then, compare keelsonctl snapshot ls on all nodes before a restore. The member's log names what it lacks."})
 	case compared && len(found) == 0:
 		found = append(found, finding{levelOK, locationCheck, p.Name, "sees the leader's backups", ""})
+	}
+	return found
+}
+
+// examineLoss reports backups that a member remembers, and that have ended without an error.
+func examineLoss(p *probedMember) (found []finding) {
+	for cause := range p.metrics.by("keelson_snapshot_lost", "cause") {
+		text, do := loss.Explain(cause)
+		found = append(found, finding{levelError, locationCheck, p.Name, text, do})
 	}
 	return found
 }

@@ -68,6 +68,7 @@ func (c *clusterChecker) checkMetrics() {
 			c.add(finding{levelWarning, snapshotsCheck, p.Name, "not examined, because the client URL serves no metrics: " + p.unscraped.Error(),
 				nameHTTP + " Or look at keelson_snapshot_failing and keelson_snapshot_due_timestamp_seconds in the member's metrics."})
 		}
+		c.add(examineLoss(p)...)
 		if p.metrics.value("keelson_force_new_cluster") == 1 {
 			c.add(forcedFinding(p.Name, "was started with it"))
 		}

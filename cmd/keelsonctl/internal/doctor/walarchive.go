@@ -116,7 +116,8 @@ func splitBrain(p *probedMember) map[string]finding {
 			fmt.Sprintf("two clusters have served, so \"latest\" is refused: the one that %s leads is %s, and the other %s. "+
 				"The members are those of their last snapshots", p.Name, show(sides[i]), show(other)),
 			fmt.Sprintf("Choose the one that counts, and stop the other. To keep the timeline %[1]s, run: %[3]s%[2]s. "+
-				"To keep the timeline %[2]s, run: %[3]s%[1]s. If both are meant to run, first give one a backup location of its own.", own, plain(id), drop)}
+				"To keep the timeline %[2]s, run: %[3]s%[1]s. Either gives up the writes that only the dropped timeline has. "+
+				"A restore bumps the revision, so compare the times. If both are meant to run, first give one a backup location of its own.", own, plain(id), drop)}
 		if labelOf(other, "side") == "foreign" {
 			f.Level = levelWarning
 			f.Check = walArchiveCheck

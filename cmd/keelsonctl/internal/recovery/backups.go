@@ -7,6 +7,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -51,32 +52,71 @@ func (c *command) compare(ctx context.Context, s *datadir.Survivor, args []strin
 			backups = read
 		}
 	}
-	later, err := c.laterSides(ctx, s, own, backups)
-	if err != nil || len(later) == 0 {
+	lacked, err := c.lackedSides(ctx, s, own, backups)
+	if err != nil || len(lacked) == 0 {
 		return nil, cmp.Or(err, ctx.Err())
 	}
-	other := later[len(later)-1]
-	who := "another cluster has"
-	instead := "move this directory away, and let the member join that cluster"
-	if other.Stored != nil {
-		r.Stored = other.Stored
-		who = "the backups have"
-		instead = "if a member of the other side has its data, go on with that one, and let this member join it: it may have more than the backups\n" +
-			"Otherwise move the data directories away, and restore the cluster (docs/restore.md): " + c.restoreCommand(args[0], other, r)
-	}
-	why := fmt.Sprintf("%s later writes than this member. This one is of %s", who, own)
-	for _, side := range later {
-		why += fmt.Sprint(". The other is ", side)
+	other := lacked[len(lacked)-1]
+	r.Stored = other.Stored
+	wroteLast := !slices.ContainsFunc(lacked, func(side catalog.Side) bool { return !own.WroteAfter(side) })
+	why := describeSides(own, lacked)
+	if wroteLast {
+		why += ". " + catalog.WroteLastNote
 	}
 	if c.loseWrites {
-		c.Warn(why + ". Those are given up")
+		c.Warn(why + ". The writes of the other side are given up")
 		return nil, nil
 	}
-	return fmt.Errorf("%s\nThe reason: %s. To give them up, add --lose-stored-writes", instead, why), nil
+	choices := []string{c.keepOther(args, other, r), "To keep the data of this member, and give up the writes that only the other side has: " +
+		"stop all members of both sides, and repeat keelsonctl recover with --lose-stored-writes"}
+	if wroteLast && !c.otherRuns(ctx, backups, other, r) {
+		slices.Reverse(choices)
+	}
+	return fmt.Errorf("choose one (docs/troubleshooting.md#when-a-member-waits):\n(1) %s\n(2) %s\nThe reason: %s", choices[0], choices[1], why), nil
 }
 
-// laterSides notes in s the highest known revision, and returns the sides whose writes a recovery would give up.
-func (c *command) laterSides(ctx context.Context, s *datadir.Survivor, own catalog.Side, backups *catalog.Catalog) ([]catalog.Side, error) {
+func describeSides(own catalog.Side, others []catalog.Side) string {
+	who := "another cluster has"
+	if others[len(others)-1].Stored != nil {
+		who = "the backups have"
+	}
+	text := fmt.Sprintf("%s writes that this member lacks. This one is of %s", who, own)
+	for _, side := range others {
+		text += fmt.Sprint(". The other is ", side)
+	}
+	return text
+}
+
+func (c *command) keepOther(args []string, other catalog.Side, r *result) string {
+	text := "To keep the other side, and give up the writes that only this member has: " +
+		"if one of its members has its data, go on with that one, and run keelsonctl node join URL here"
+	if other.Stored == nil {
+		return text
+	}
+	return text + ". It may have more than the backups. " +
+		"Otherwise move the data directories away, and restore the cluster (docs/restore.md): " + c.restoreCommand(args[0], other, r)
+}
+
+// otherRuns says whether the other side answers, or still archives its WAL.
+func (c *command) otherRuns(ctx context.Context, backups *catalog.Catalog, other catalog.Side, r *result) bool {
+	var asked []string
+	for _, m := range r.Members {
+		if m.State == stateOtherCluster {
+			return true
+		}
+		asked = append(asked, m.PeerURLs...)
+	}
+	t := backups.Timeline(other.Timeline)
+	if t == nil || len(t.Files) == 0 {
+		return false
+	}
+	watch := catalog.Watch{Log: backups.Log, Clock: clockwork.NewRealClock(), End: t.Files.End()}
+	watch.Tell = func(string) { c.Warn("watching whether the other side still archives its WAL") }
+	return t.Answers(ctx, asked) || backups.AwaitStopped(ctx, watch) != nil
+}
+
+// lackedSides notes in s the highest known revision, and returns the sides whose writes a recovery would give up.
+func (c *command) lackedSides(ctx context.Context, s *datadir.Survivor, own catalog.Side, backups *catalog.Catalog) ([]catalog.Side, error) {
 	above, err := c.readAbove(ctx)
 	if err != nil {
 		return nil, err
@@ -85,14 +125,14 @@ func (c *command) laterSides(ctx context.Context, s *datadir.Survivor, own catal
 	if above.Cluster != 0 && above.Revision > own.Revision {
 		seen = append(seen, above)
 	}
-	later, err := restore.Compare(s, backups, seen)
+	lacked, err := restore.Compare(s, backups, seen)
 	s.Highest = max(s.Highest, above.Revision)
 	// A number, or a snapshot of another store, is no side. An only member must still get above it.
 	chosen := c.loseWrites || c.above != ""
 	if chosen && s.Highest > s.State.Revision {
 		s.Behind = true
 	}
-	return later, err
+	return lacked, err
 }
 
 // restoreCommand returns the command that makes this member of the last write of a stored side.

@@ -212,7 +212,7 @@ type result struct {
 	Revision     int64 `json:"revision,omitempty"`
 	// LastWrite is the time of that write, if it is known.
 	LastWrite time.Time `json:"last_write,omitzero"`
-	// Stored is the last write in the backups, if it is later than the member's.
+	// Stored is the last write in the backups, if the member lacks it.
 	Stored *timeline.Edge `json:"later_in_backups,omitempty"`
 }
 
@@ -271,5 +271,5 @@ Next:
 2. Start this member with its usual flags. If its address has changed, and it has no
    --auto-join, correct its peer URL by "etcdctl member update".
 3. Start the others without data. With --auto-join they join by themselves. Without it,
-   add one after the other: see "The quorum is lost" in docs/operations.md.
+   add one after the other: see docs/troubleshooting.md#add-the-others-by-hand.
 `

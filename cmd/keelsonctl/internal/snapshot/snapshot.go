@@ -22,7 +22,6 @@ func NewCommand(env *cli.Env) *cobra.Command {
 		Long: `A backup is a snapshot, and the WAL archive that continues it if WAL archiving is on.
 
 LOCATION is a backup location: a directory, or an S3 bucket and prefix as s3://BUCKET/PREFIX.
-Some messages call it PLACE.
 
 SNAPSHOT is one of:
   LOCATION/NAME     a name that "snapshot ls LOCATION" prints
@@ -39,6 +38,6 @@ for its own bucket. See docs/backup.md.`,
 	}
 	p := source.AddS3Flags(a.Env, cmd.PersistentFlags())
 	cmd.AddCommand(a.snapshotSave(p), a.snapshotList(p), a.snapshotStatus(p), a.snapshotVerify(p), a.snapshotDiff(p),
-		a.snapshotPrune(p), a.snapshotRestore(p), a.snapshotRehearse(p), a.snapshotPromote(p))
+		a.snapshotPrune(p), a.snapshotRestore(p), a.snapshotRehearse(p), a.snapshotPromote(p), a.snapshotConfirm())
 	return cmd
 }

@@ -1,0 +1,123 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package doctor
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"slices"
+	"time"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+
+	"keelson.io/keelson/cmd/keelsonctl/internal/connect"
+	"keelson.io/keelson/etcdapi/peerapi"
+)
+
+// learnerWatch is the time over which the progress of learners is measured.
+const learnerWatch = 2 * time.Second
+
+// checkLearners says how far learners are, and when they will have caught up.
+func (c *clusterChecker) checkLearners(ctx context.Context) {
+	for _, p := range c.Members {
+		if p.Role != roleLearner || c.stopped { // without a leader there is no progress, and no promotion
+			continue
+		}
+		begin := p.Index
+		select {
+		case <-time.After(learnerWatch):
+		case <-ctx.Done():
+			return
+		}
+		c.ask(ctx, p)
+		c.checkLearner(ctx, p, begin)
+	}
+}
+
+func (c *clusterChecker) checkLearner(ctx context.Context, p *probedMember, begin uint64) {
+	i := slices.IndexFunc(c.Members, func(other *probedMember) bool { return other.Role == roleLeader })
+	if i < 0 {
+		c.add(finding{levelWarning, roleLearner, p.Name, "was not examined, because the leader does not answer", "Run doctor again."})
+		return
+	}
+	leader := c.Members[i]
+	c.ask(ctx, leader)
+	goal := max(p.Index, leader.status.GetRaftIndex())
+	progress := progressOf(p, begin, goal)
+	if hasCaughtUp(p, goal) {
+		data := c.compareLearner(ctx, p, leader)
+		if data.Level == levelOK {
+			progress.Do = "It can become a voting member: etcdctl member promote " + p.ID
+		}
+		c.add(data)
+	}
+	c.add(progress)
+}
+
+func hasCaughtUp(p *probedMember, goal uint64) bool { return goal-p.Index <= min(goal/10, maxLag) }
+
+// progressOf describes a learner that has got to its index from another one within learnerWatch. The goal is the end of
+// the leader's log.
+func progressOf(p *probedMember, from, goal uint64) finding {
+	f := finding{Level: levelOK, Check: roleLearner, Of: p.Name, Text: fmt.Sprintf("has %.0f%% of the log", 100*float64(p.Index)/float64(max(goal, 1)))}
+	switch missing := goal - p.Index; {
+	case hasCaughtUp(p, goal):
+	case p.Index == from:
+		f.Level = levelWarning
+		f.Text += " and makes no progress"
+		f.Do = "It may be receiving a snapshot: look again in a minute, and then at its log."
+	default:
+		left := time.Duration(float64(missing) / float64(p.Index-from) * float64(learnerWatch))
+		f.Text += fmt.Sprintf(", the rest takes about %v", left.Round(time.Second))
+	}
+	return f
+}
+
+// compareLearner returns an ok finding only if a learner has the leader's data. It asks both at the learner's revision.
+func (c *clusterChecker) compareLearner(ctx context.Context, learner, leader *probedMember) finding {
+	ctx, cancel := context.WithTimeout(ctx, hashTime)
+	defer cancel()
+	revision := min(learner.Revision, leader.Revision)
+	want, leaderErr := c.client.HashKV(ctx, leader.Endpoint, revision)
+	got, err := c.askPeerHash(ctx, learner, revision)
+	if err = cmp.Or(leaderErr, err); err == nil && got.CompactRevision != want.CompactRevision {
+		err = errors.New("they have compacted up to different revisions")
+	}
+	switch {
+	case err != nil:
+		return finding{levelWarning, "data", learner.Name, "the learner was not compared with the leader: " + plain(connect.Reason(err)),
+			"Before it gets a vote, run doctor again on a member's node, with a certificate that the peer ports accept, too."}
+	case got.Hash != want.Hash:
+		return finding{levelError, "data", learner.Name, fmt.Sprintf("the learner and %s have different data at revision %d", leader.Name, revision),
+			"Don't give it a vote: see docs/troubleshooting.md#a-member-differs"}
+	}
+	return finding{levelOK, "data", learner.Name, fmt.Sprint("the learner has the leader's data at revision ", revision), ""}
+}
+
+// askPeerHash asks at a member's peer port, because a learner tells its hash to no client.
+func (c *clusterChecker) askPeerHash(ctx context.Context, p *probedMember, revision int64) (*pb.HashKVResponse, error) {
+	config, err := c.Connection.ClientTLS()
+	if err != nil || len(p.peerURLs) == 0 {
+		return nil, cmp.Or(err, errors.New("it has no peer URL"))
+	}
+	transport, base := reachHTTP(p.peerURLs[0], config)
+	transport.DisableKeepAlives = true
+	if transport.DialContext == nil { // a firewall may drop what comes from other machines than the members
+		transport.DialContext = (&net.Dialer{Timeout: c.Connection.DialTimeout}).DialContext
+	}
+	got, err := peerapi.NewClient(transport).AskHash(ctx, base, p.clusterID, revision)
+	if err != nil {
+		return nil, err
+	}
+	if got.Status != http.StatusOK {
+		return nil, fmt.Errorf("it answers %d: %s", got.Status, got.Body)
+	}
+	hash := new(pb.HashKVResponse)
+	return hash, json.Unmarshal(got.Body, hash)
+}

@@ -1,0 +1,30 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package peerapi
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"net/http"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/client/pkg/v3/types"
+)
+
+// AskHash asks the member at a peer URL for its hash at a revision. With the status 200, the answer is a HashKVResponse
+// as JSON.
+func (c *Client) AskHash(ctx context.Context, url string, clusterID uint64, revision int64) (Answer, error) {
+	question, err := json.Marshal(&pb.HashKVRequest{Revision: revision})
+	if err != nil {
+		return Answer{}, err
+	}
+	r, err := http.NewRequestWithContext(ctx, http.MethodGet, url+HashKVPath, bytes.NewReader(question))
+	if err != nil {
+		return Answer{}, err
+	}
+	r.Header.Set("Content-Type", "application/json")
+	r.Header.Set(ClusterIDHeader, types.ID(clusterID).String())
+	return c.Do(r, MaxHashBytes)
+}
