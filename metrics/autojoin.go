@@ -19,7 +19,7 @@ func NewAutoJoin(reg prometheus.Registerer, corrupt func() int) *AutoJoin {
 	f.gaugeFunc("keelson_damaged_directories", "Folders with damaged files that --auto-join has moved aside, and nobody has deleted.",
 		func() float64 { return float64(corrupt()) })
 	return &AutoJoin{
-		Waiting: f.gauge("keelson_auto_join_waiting", "1 while this member waits to found or join its cluster, or for its vote."),
+		Waiting: f.gauge("keelson_auto_join_waiting", "1 while this member waits to bootstrap or join its cluster, or for its vote."),
 		initial: f.gauges("keelson_auto_join_initial_member", "1 for each name and peer URL in this member's --initial-cluster.", "name", "peer_url"),
 	}
 }

@@ -19,7 +19,7 @@ func NewRehearsals(reg prometheus.Registerer) *Rehearsals {
 	return &Rehearsals{
 		time:    f.gauges("keelson_snapshot_rehearsal_timestamp_seconds", "Time of the last rehearsal of a restore."),
 		passed:  f.gauges("keelson_snapshot_rehearsal_success", "1 if the last rehearsal has passed, and 0 if it has failed."),
-		seconds: f.gauges("keelson_snapshot_rehearsal_restore_seconds", "Time that the last rehearsal needed to restore the latest moment."),
+		seconds: f.gauges("keelson_snapshot_rehearsal_restore_seconds", "Time that the last rehearsal needed to restore the latest point in time."),
 	}
 }
 

@@ -76,7 +76,7 @@ func (d Dir) checkNoStandby() error {
 	if !d.IsStandby() {
 		return nil
 	}
-	return fmt.Errorf("%[1]s is a standby, on which no server starts: 'keelsonctl snapshot promote PLACE --data-dir %[1]s' makes it a member", d.Data)
+	return fmt.Errorf("%[1]s is a standby, on which no server starts: 'keelsonctl snapshot promote LOCATION --data-dir %[1]s' makes it a member", d.Data)
 }
 
 // CheckLogFree returns ErrNotEmpty if the directory of the WAL, which is elsewhere, has files that Promote has not put

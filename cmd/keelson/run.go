@@ -129,7 +129,7 @@ func (n *node) storeBackups(ctx context.Context, c *config, id start.Identity) (
 		select {
 		case <-ended:
 		case <-time.After(snapshotStopTimeout):
-			n.logger.Warn("stopping in the middle of a scheduled snapshot: its place does not answer")
+			n.logger.Warn("stopping in the middle of a scheduled snapshot: its backup location does not answer")
 		}
 	}
 }

@@ -81,7 +81,7 @@ func (n *node) shipLog(c *config) {
 		select {
 		case <-ended:
 		case <-time.After(ship.DrainTimeout + time.Second):
-			n.logger.Warn("stopping before the newest entries of the log are stored: their place does not answer")
+			n.logger.Warn("stopping before the newest entries of the log are stored: their backup location does not answer")
 		}
 	}
 }

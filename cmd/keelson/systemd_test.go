@@ -56,7 +56,7 @@ func TestExtendStart(t *testing.T) {
 	core, _ := observer.New(zap.InfoLevel)
 	logger := zap.New(core, zap.Hooks(func(e zapcore.Entry) error {
 		switch e.Message {
-		case "waiting until most founders of the cluster run":
+		case "waiting until most initial members of the cluster run":
 			wantExtended(t, path)
 			if !runs.Swap(true) { // on a slow machine, the line may come again
 				phases.Add(1)

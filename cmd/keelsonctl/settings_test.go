@@ -101,7 +101,7 @@ func TestSettingsFill(t *testing.T) {
 		"snapshot ls s3://other":                           "s3://other",
 		"snapshot ls s3://backups --s3-endpoint elsewhere": "s3://backups",
 		"get pods --snapshot s3://backups/latest":          "pods " + s3,
-		"snapshot restore":                                 "error: give the moment by --at, such as --at latest, or name a snapshot",
+		"snapshot restore":                                 "error: give the point in time by --at, such as --at latest, or name a snapshot",
 	} {
 		if got, said := filled(t, machine, line); got != want || said != "using the settings in "+file+"\n" {
 			t.Errorf("%s:\n got %s\nwant %s\nand it says %q", line, got, want, said)

@@ -59,7 +59,7 @@ func (s *Seeker) Next(answers []Answer) Step {
 		if slices.Equal(before, empty) {
 			return Step{Do: Found, Witnessed: empty}
 		}
-		return waitf("all founders are without data; asking them once more")
+		return waitf("all initial members are without data; asking them once more")
 	}
 	if slices.ContainsFunc(running, func(a Answer) bool { return a.State != Unused }) {
 		return s.join(running, answers)
@@ -68,7 +68,7 @@ func (s *Seeker) Next(answers []Answer) Step {
 		return waitf("this member has damaged files, and no member of its cluster runs: start the others; "+
 			"if none has data, restore a snapshot (%s)", describe(answers))
 	}
-	return waitf("no cluster runs, and a new one is founded only when all members of --initial-cluster answer that they "+
+	return waitf("no cluster runs, and a new one is bootstrapped only when all members of --initial-cluster answer that they "+
 		"have no data: start them, all with --auto-join and the same --initial-cluster; if the members with data are "+
 		"gone for good, restore a snapshot (%s)", strings.Join(obstacles, "; "))
 }

@@ -49,7 +49,7 @@ func (m *Member) identifyByAutoJoin(ctx context.Context) (Identity, error) {
 	}
 	m.answerAs(autojoin.Answer{State: autojoin.Starting, ClusterID: result.ClusterID, Witnessed: result.Witnessed})
 	m.startAs(peerapi.Reopening)
-	how := "founding the cluster: no member of --initial-cluster has data"
+	how := "bootstrapping the cluster: no member of --initial-cluster has data"
 	switch {
 	case result.MemberID == m.process:
 		how = "joined the cluster as a learner"

@@ -132,12 +132,12 @@ func Decide(f *Facts) Decision {
 }
 
 func (f *Facts) withoutData() Decision {
-	const waiting = "waiting to found or join the cluster"
+	const waiting = "waiting to bootstrap or join the cluster"
 	s := f.Settings
 	location := f.Location
 	d := Decision{Do: Wait, Reason: Reason{What: waiting, Why: f.InitialMembers.Why}}
 	if !s.AutoJoin {
-		d.What = "waiting until most founders of the cluster run"
+		d.What = "waiting until most initial members of the cluster run"
 	}
 	if s.needsEmptyLocation() {
 		knownEmpty := location.Catalog != nil && location.Catalog.AnyBackup() == ""

@@ -347,7 +347,7 @@ func TestBesideLocation(t *testing.T) {
 		"behind a saved snapshot":    {savedAhead, Wait, "has the backups of the cluster 1 of 1, up to rev:53"},
 		"whose revision is named":    {savedAhead, Wait, "--at rev:53 --alone"},
 		"behind a peer":              {behind(current), Open, ""},
-		"behind, with a second":      {behind(current, lagging), Wait, "later writes"},
+		"behind, with a second":      {behind(current, lagging), Wait, "this member lacks"},
 		"behind, and raised":         {both(behind(), raised), Open, ""},
 	})
 }

@@ -130,7 +130,7 @@ func (m *Member) warnOfBackups(ctx context.Context) {
 	}
 	c, err := m.readLocation(ctx, warnLimit, new(timeline.Surveyor))
 	if err == nil && c.AnyBackup() != "" {
-		m.Logger.Warn("founding an empty cluster, although its backup location has backups; if that is a mistake, stop the API servers and restore: see docs/restore.md",
+		m.Logger.Warn("bootstrapping an empty cluster, although its backup location has backups; if that is a mistake, stop the API servers and restore: see docs/restore.md",
 			zap.Stringer("place", c.Place), zap.String("has", c.AnyBackup()))
 	}
 }

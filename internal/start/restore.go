@@ -28,7 +28,7 @@ func (m *Member) restoreWasKilled() bool {
 
 // restore restores the latest point in time of the backups. After an error, the data directory is as it was.
 func (m *Member) restore(ctx context.Context) error {
-	m.Logger.Warn("this member has no data: restoring the latest moment of its backups")
+	m.Logger.Warn("this member has no data: restoring the latest point in time of its backups")
 	c, err := m.readBackups(ctx)
 	if err == nil {
 		err = m.restoreFrom(ctx, c)
@@ -82,7 +82,7 @@ func (m *Member) restoreFrom(ctx context.Context, c *catalog.Catalog) error {
 	if err != nil {
 		return err
 	}
-	m.Logger.Warn("restored the backups; writes after this moment are lost", zap.Time("moment", r.Time), zap.Int64("revision", r.Revision),
+	m.Logger.Warn("restored the backups; writes after this point in time are lost", zap.Time("moment", r.Time), zap.Int64("revision", r.Revision),
 		zap.String("snapshot", r.Base.Name), zap.Int64("continues-at-revision", r.Continues()))
 	return nil
 }

@@ -66,7 +66,7 @@ func (c *contents) latest(ctx context.Context, now time.Time) (latest *Manifest,
 	if latest.Objects() == 0 {
 		why = "is empty, and an older one is not"
 	}
-	return nil, nil, fmt.Errorf("%w: the newest in %s %s: name one of these, and keep only one cluster's snapshots in a place:\n  %s",
+	return nil, nil, fmt.Errorf("%w: the newest in %s %s: name one of these, and keep only one cluster's snapshots in a backup location:\n  %s",
 		ErrAmbiguous, c.place, why, strings.Join(candidates, "\n  "))
 }
 
@@ -160,7 +160,7 @@ func AppendOn(ctx context.Context, place Place, path string, o Origin, timeline 
 }
 
 // ErrOtherStore says that a store does not continue the snapshots of a location.
-var ErrOtherStore = errors.New("another cluster uses this place, or this cluster has lost its data: set another folder, or restore the snapshot")
+var ErrOtherStore = errors.New("another cluster uses this backup location, or this cluster has lost its data: set another folder, or restore the snapshot")
 
 // CheckStore returns ErrOtherStore if the snapshot called name is of a later revision than a store of the same id. A
 // store never goes back, so the snapshot is of another one: clusters whose members have the same URLs have the same id,

@@ -53,7 +53,7 @@ var (
 	// ErrNoSpace says that the place, or the folder for temporary files, is full.
 	ErrNoSpace = errors.New("archive: no space left")
 	// ErrFull says that the place is full. It comes with ErrNoSpace.
-	ErrFull = errors.New("archive: the place has no room for another snapshot")
+	ErrFull = errors.New("archive: the backup location has no room for another snapshot")
 	// ErrRefused says that the S3 server refuses a request: its credentials, bucket or region are wrong, or it is
 	// unable to serve.
 	ErrRefused = errors.New("archive: the S3 server refuses the request")

@@ -171,7 +171,7 @@ func (s *Source) Highest(ctx context.Context) (highest *Manifest, err error) {
 	denied := errors.Is(err, fs.ErrPermission) || errors.Is(err, ErrRefused)
 	listingIsOptional := denied || !isOurs(s.object)
 	if err != nil && ctx.Err() == nil && listingIsOptional {
-		s.warn("later snapshots may have higher revisions, but the place can't be listed: %v", err)
+		s.warn("later snapshots may have higher revisions, but the backup location can't be listed: %v", err)
 		return nil, nil
 	}
 	if err != nil {
@@ -189,7 +189,7 @@ func (s *Source) Highest(ctx context.Context) (highest *Manifest, err error) {
 
 func (s *Source) warnOfSkipped(skipped []error) {
 	for _, err := range skipped {
-		s.warn("a manifest of the place is ignored: %v", err)
+		s.warn("a manifest of the backup location is ignored: %v", err)
 	}
 }
 

@@ -82,7 +82,7 @@ func TestWrongValues(t *testing.T) {
 		`tls: {source: secrets, secrets: {server: a}}`:         "needs tls.secrets.server and tls.secrets.peer",
 		`tls: {secrets: {server: a, peer: b}}`:                 "set tls.source=secrets",
 		`tls: {source: none}, service: {type: LoadBalancer}`:   "open the store",
-		`snapshots: {schedule: "@daily"}`:                      "needs a place",
+		`snapshots: {schedule: "@daily"}`:                      "needs a backup location",
 		`snapshots: {existingClaim: a, s3: {bucket: b}}`:       "not both",
 		`snapshots: {s3: {bucket: b, endpoint: e}}`:            "set snapshots.schedule",
 		`monitoring: {alerts: true}`:                           "needs monitoring.podMonitor",

@@ -152,7 +152,7 @@ func TestAllDisksLost(t *testing.T) {
 		t.Errorf("restored alone: %+v", examined)
 	}
 	m[1].WithArgs("--initial-cluster=" + m[1:].Cluster()).Run() // it does not find m1
-	awaitDoctor(t, append(at(m[0]), flags...), "start", "error", "m2", "waiting to found or join")
+	awaitDoctor(t, append(at(m[0]), flags...), "start", "error", "m2", "waiting to bootstrap or join")
 }
 
 // TestOtherPorts asks a member that waits on a socket, and one without --auto-join on its port for metrics.
@@ -177,7 +177,7 @@ func TestListedMemberWaits(t *testing.T) {
 	wipe(t, m[1])
 	m[1].Run()
 	for _, args := range [][]string{at(m[0]), at(m[1], m[0])} {
-		examined := awaitDoctor(t, append(args, "--command-timeout=2s"), "start", "error", "m2", "waiting to found or join")
+		examined := awaitDoctor(t, append(args, "--command-timeout=2s"), "start", "error", "m2", "waiting to bootstrap or join")
 		if examined.find("member", "error") != "" || !examined.has("quorum", "error", "members that wait") || examined.Members[1].Role != "down" {
 			t.Errorf("%v: %+v", args, examined)
 		}

@@ -68,7 +68,7 @@ func healQuorum(t *testing.T, g *guide.Page) {
 		n.run(g.Steps(t, "Replace a member")[0][0])
 	}
 	for _, n := range c.nodes[1:] {
-		for end := time.Now().Add(time.Minute); !strings.Contains(n.server.Log(), "waiting to found or join"); <-time.After(50 * time.Millisecond) {
+		for end := time.Now().Add(time.Minute); !strings.Contains(n.server.Log(), "waiting to bootstrap or join"); <-time.After(50 * time.Millisecond) {
 			if time.Now().After(end) {
 				t.Fatalf("%s does not wait", n.server.Name())
 			}

@@ -293,7 +293,7 @@ func damageLog(t *testing.T, g *guide.Page) {
 	s.Run()
 	<-s.Exited()
 	s.Expect(1)
-	if !strings.Contains(s.Log(), `"The log is damaged" in docs/operations.md`) {
+	if !strings.Contains(s.Log(), "docs/troubleshooting.md#the-wal-is-corrupt") {
 		t.Errorf("the member did not end as described:\n%s", s.Log())
 	}
 	c.nodes[0].backOff = g.Way == guide.ForPod

@@ -137,7 +137,7 @@ func TestServe(t *testing.T) {
 		{"get nodes --server URL/at/rev:999999999", `revision 999999999 is not written yet`, false},
 		// Another test may have restored the shared cluster.
 		{"get nodes --server URL/at/-30d", `the store had no write until 2\d+|it begins at revision \d+`, false},
-		{"get nodes --server URL/at/teatime", `/at/teatime: the moment must be like`, false},
+		{"get nodes --server URL/at/teatime", `/at/teatime: the point in time must be like`, false},
 		{"get --raw /api/v1/namespaces/cellar/nodes", `NotFound`, false},
 		{"get --raw /api/v1/pods?continue=x", `begin the list again`, false},
 	})

@@ -69,7 +69,7 @@ func chartRestores(r *helmRelease) {
 	r.awaitArchived(r.putColor("yellow"))
 	r.refuses("give each restore a new directory", restore[0]+" --set dataFolder=data")
 	r.refuses("hooks failed", restore[0]+" --set maintenance.at=rev:99999999999")
-	r.shows("the backups do not have this moment", taskLog)
+	r.shows("the backups do not have this point in time", taskLog)
 	r.run(start...)
 	r.wantColor(3, "yellow")
 	r.run(withFlags(restore, "--set maintenance.at=rev:"+kept)...)
@@ -136,7 +136,7 @@ func chartScales(r *helmRelease) {
 	member := r.run(`pgrep -f '^keelson .*--name=keelson-0 .*members\.scaled\.'`)
 	r.run("kill -STOP "+member, helmUpgrade+"--set replicas=3")
 	for _, pod := range []string{"keelson-1", "keelson-2"} {
-		r.wait("[ $(kubectl -n keelson logs " + pod + " | grep -c 'waiting to found or join the cluster') -ge 2 ]")
+		r.wait("[ $(kubectl -n keelson logs " + pod + " | grep -c 'waiting to bootstrap or join the cluster') -ge 2 ]")
 		r.shows("false", "kubectl -n keelson get pod "+pod+" -o jsonpath='{.status.containerStatuses[0].ready}'")
 	}
 	r.run("kill -CONT " + member)

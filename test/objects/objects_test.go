@@ -65,7 +65,7 @@ var states = []question{
 sealed   12         26B    -     -         (encrypted)
 `, ""},
 	{"get deploy/web -n shop --at rev:99", 1, "", "revision 99 is not written yet: the newest is 24"},
-	{"get deploy/web -n shop --at lately", 1, "", "--at lately: the moment must be like 14:05"},
+	{"get deploy/web -n shop --at lately", 1, "", "--at lately: the point in time must be like 14:05"},
 	{"diff deploy/web -n shop --from rev:6", 1, `--- /registry/deployments/shop/web	revision 6
 +++ /registry/deployments/shop/web	revision 7
 @@ -8,7 +8,7 @@

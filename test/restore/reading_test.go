@@ -154,7 +154,7 @@ func TestReadBeforeTheHistory(t *testing.T) {
 			"+ mode: good", "+ mode: lost", "+ mode: late", "+ a: b2xk", "+kind: Gear", "configmaps/added", "!steady")
 	}
 	f.expect("revert cm -n shop --fallback PLACE --by robot --since "+then, 0, "- mode: bad + mode: good")
-	f.expect("revert -n shop --fallback PLACE --to 2001-01-01", 1, "name a moment that the backups have, such as rev:", "!--at", "!--snapshot")
+	f.expect("revert -n shop --fallback PLACE --to 2001-01-01", 1, "name a point in time that the backups have, such as rev:", "!--at", "!--snapshot")
 
 	f.expect("undelete cm -n shop -o name --snapshot PLACE", 0, "configmap/lost", "configmap/late", "configmap/steady")
 	f.expect("undelete cm -n shop -o name --snapshot PLACE --since "+then, 0, "configmap/lost", "configmap/late", "!steady")
@@ -231,7 +231,7 @@ func TestReadOverGap(t *testing.T) {
 	f.expect("undelete cm -n shop -o name --snapshot PLACE --since "+then, 0, "configmap/lost", "!steady")
 	f.expect("revert -n shop --fallback PLACE --to "+then, 0, "- mode: last + mode: good", "+ mode: lost")
 	f.expect("revert -n shop --fallback PLACE --by early --since "+then, 1, "use --to")
-	f.expect("revert -n shop --fallback PLACE --to "+unknown, 1, "name a moment that the backups have", "!--at")
+	f.expect("revert -n shop --fallback PLACE --to "+unknown, 1, "name a point in time that the backups have", "!--at")
 	f.expectDifference(early, "mode: good")
 }
 

@@ -165,7 +165,7 @@ func TestBootstrapOnPurpose(t *testing.T) {
 	for _, args := range [][]string{old, append(old, "--snapshot-log-interval=1s", "--snapshot-on-empty-start=found")} {
 		before := len(m.Log())
 		m.ReplaceArgs(args...).Restart()
-		if m.Kill(); !strings.Contains(m.Log()[before:], "founding an empty cluster, although") {
+		if m.Kill(); !strings.Contains(m.Log()[before:], "bootstrapping an empty cluster, although") {
 			t.Errorf("no warning with %q", args)
 		}
 		l.check(os.RemoveAll(m.DataDir()))

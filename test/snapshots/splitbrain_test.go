@@ -254,7 +254,7 @@ func TestRecoveredBesideItsCluster(t *testing.T) {
 		s.store(m)
 		s.awaitSnapshot()
 	}
-	s.wantCtl(false, "the moment is ambiguous", "restore", s.place, "--at=latest", "--dry-run")
+	s.wantCtl(false, "the point in time is ambiguous", "restore", s.place, "--at=latest", "--dry-run")
 
 	_, dropped, _ := strings.Cut(s.adviceOf(old), "keelsonctl snapshot prune "+s.place+" --drop-log ")
 	alone.Stop()
@@ -283,7 +283,7 @@ func TestSplitBrainOnSameMachines(t *testing.T) {
 	s.wantCtl(true, "gives up the writes of one of these", words(old...)...)
 	eventually(t, "the side that runs stores its log again", func() bool {
 		out, _ := s.ctl("restore", s.place, "--at=latest", "--dry-run") // the text tells
-		return strings.Contains(out, "the moment is ambiguous")
+		return strings.Contains(out, "the point in time is ambiguous")
 	})
 
 	kill(old...)
@@ -315,7 +315,7 @@ func TestLeftoverFlag(t *testing.T) {
 			if namesOld {
 				s.wantLatest()
 			} else {
-				s.wantCtl(false, "the moment is ambiguous", "restore", s.place, "--at=latest", "--dry-run")
+				s.wantCtl(false, "the point in time is ambiguous", "restore", s.place, "--at=latest", "--dry-run")
 			}
 		})
 	}

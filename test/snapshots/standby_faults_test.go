@@ -177,7 +177,7 @@ func TestStandbyAtNewTimeline(t *testing.T) {
 	if at := pinned.await("superseded", 0); at.Revision != before.Revision || at.Timeline != before.Timeline {
 		t.Errorf("the standby was at %+v, and is at %+v", before, at)
 	}
-	refused(t, s.command("promote", asMember(member)...), "has newer writes")
+	refused(t, s.command("promote", asMember(member)...), "has succeeded the standby")
 	refused(t, s.command("restore", "--follow", "--data-dir="+t.TempDir(), "--timeline=abc"), "name the timeline")
 }
 

@@ -145,7 +145,7 @@ func TestSetBack(t *testing.T) {
 				m.Run()
 			}
 			for _, m := range s.members {
-				s.waits(m, "the backups have later writes")
+				s.waits(m, "the backups have writes that this member lacks")
 			}
 			m := s.members[0]
 			s.wantCtl(false, "stop keelson first", "restore", s.place, "--at=latest", "--name="+m.Name(), "--data-dir="+m.DataDir())

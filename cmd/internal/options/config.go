@@ -223,7 +223,7 @@ func (c *Config) checkBootstrap() error {
 		faultIf(c.Name == "", "--name is empty"),
 		c.checkDiscovery(),
 		faultIf(c.AutoJoin && usesDiscovery, "--auto-join needs the members in --initial-cluster, and no discovery"),
-		faultIf(c.AutoJoin && !c.PreVote, "--auto-join needs --pre-vote: without it, a founder that is alone can't be told from one that has served"),
+		faultIf(c.AutoJoin && !c.PreVote, "--auto-join needs --pre-vote: without it, an initial member that is alone can't be told from one that has served"),
 		faultIf(c.MaxLearners <= 0 || c.MaxLearners > math.MaxInt32, "--max-learners=%d is not between 1 and %d", c.MaxLearners, math.MaxInt32),
 	)
 }

@@ -28,7 +28,7 @@ func (e *EmptyStart) check(scheduled bool) error {
 	needsLocation := e.Mode == EmptyStartRefuse || e.Mode == EmptyStartRestore
 	switch {
 	case needsLocation && !scheduled:
-		return errors.New("--snapshot-on-empty-start needs the place of the backups: set --snapshot-schedule and a place")
+		return errors.New("--snapshot-on-empty-start needs backups: set --snapshot-schedule and a backup location")
 	case e.Identity != "" && e.Mode != EmptyStartRestore:
 		return errors.New("--snapshot-restore-identity is only for --snapshot-on-empty-start=restore: other members should not have the private key")
 	}

@@ -90,11 +90,11 @@ func (s *Snapshots) check() error {
 	case s.Schedule == "" && !hasLocation:
 		return nil
 	case s.Schedule == "":
-		return errors.New("snapshots have a place but no schedule: set --snapshot-schedule, for example to '@every 6h'")
+		return errors.New("snapshots have a backup location but no schedule: set --snapshot-schedule, for example to '@every 6h'")
 	case !hasLocation:
-		return errors.New("--snapshot-schedule needs a place: set --snapshot-dir, or --snapshot-s3-endpoint and --snapshot-s3-bucket")
+		return errors.New("--snapshot-schedule needs a backup location: set --snapshot-dir, or --snapshot-s3-endpoint and --snapshot-s3-bucket")
 	case s.Location.Dir != "" && s.Location.S3 != archive.S3{}:
-		return errors.New("--snapshot-dir and --snapshot-s3-* are both set: choose one place")
+		return errors.New("--snapshot-dir and --snapshot-s3-* are both set: choose one")
 	case s.Location.Dir == "" && !hasBucket:
 		return errors.New("snapshots in S3 need both --snapshot-s3-endpoint and --snapshot-s3-bucket")
 	}
@@ -106,7 +106,7 @@ func (s *Snapshots) check() error {
 	s.Policy, policyErr = archive.ParsePolicy(s.Retention)
 	locationErr := where.Check()
 	if locationErr != nil && s.Location.Dir != "" {
-		locationErr = fmt.Errorf("--snapshot-dir takes a folder, and --snapshot-s3-endpoint, --snapshot-s3-bucket and --snapshot-s3-folder a place in S3: %w", locationErr)
+		locationErr = fmt.Errorf("--snapshot-dir takes a folder, and --snapshot-s3-endpoint, --snapshot-s3-bucket and --snapshot-s3-folder a bucket: %w", locationErr)
 	} else if locationErr != nil {
 		locationErr = fmt.Errorf("--snapshot-s3-*: %w", locationErr)
 	}

@@ -18,7 +18,7 @@ func TestSnapshotSettings(t *testing.T) {
 		"--snapshot-schedule=@daily":                                          "set --snapshot-dir, or --snapshot-s3-endpoint and",
 		"--snapshot-dir=d":                                                    "set --snapshot-schedule",
 		"--snapshot-s3-bucket=b":                                              "set --snapshot-schedule",
-		bucket + "--snapshot-dir=d":                                           "choose one place",
+		bucket + "--snapshot-dir=d":                                           "choose one",
 		"--snapshot-schedule=@daily --snapshot-s3-bucket=b":                   "need both",
 		"--snapshot-schedule=60 --snapshot-dir=d":                             "neither a cron expression",
 		"--snapshot-schedule=@reboot --snapshot-dir=d":                        "schedule",

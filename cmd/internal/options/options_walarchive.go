@@ -45,7 +45,7 @@ func (s *WALArchive) check(scheduled bool) (err error) {
 	case s.Interval < minArchiveInterval || s.Interval > maxArchiveInterval:
 		return fmt.Errorf("--snapshot-log-interval is %v: set it between %v and %v, for example to 5s, or to 0 for no log", s.Interval, minArchiveInterval, maxArchiveInterval)
 	case !scheduled:
-		return errors.New("--snapshot-log-interval needs snapshots that the log continues: set --snapshot-schedule and a place")
+		return errors.New("--snapshot-log-interval needs snapshots that the log continues: set --snapshot-schedule and a backup location")
 	case s.SnapshotBytes <= 0:
 		return errors.New("--snapshot-log-bytes must be positive")
 	}

@@ -67,7 +67,7 @@ func (c *Catalog) planTime(ctx context.Context, at time.Time, id archive.ID) (*P
 	last := k.stamps[k.sure]
 	p := c.plan(last.period, Moment{Index: last.Index})
 	if k.skew > 0 {
-		p.Warnings = append(p.Warnings, fmt.Sprintf("check the restored moment: a clock went back by %s at entry %d, so times of this timeline may be off by as much",
+		p.Warnings = append(p.Warnings, fmt.Sprintf("check the restored point in time: a clock went back by %s at entry %d, so times of this timeline may be off by as much",
 			k.skew.Round(time.Second), k.stepped))
 	}
 	return p, nil

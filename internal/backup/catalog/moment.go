@@ -17,9 +17,9 @@ import (
 // Errors of this package. The text of an error says more.
 var (
 	// ErrNotCovered says that no period has a moment.
-	ErrNotCovered = errors.New("the backups do not have this moment")
+	ErrNotCovered = errors.New("the backups do not have this point in time")
 	// ErrAmbiguous says that a moment can mean several states.
-	ErrAmbiguous = errors.New("the moment is ambiguous")
+	ErrAmbiguous = errors.New("the point in time is ambiguous")
 )
 
 // Moment is a point in time to restore or to read, named by one of its fields. The zero value is the latest one.
@@ -154,5 +154,5 @@ func (o *OfferError) Error() string {
 			lines = append(lines, c.String())
 		}
 	}
-	return fmt.Sprintf("%v\nThe nearest moments that can be restored:\n  %s", o.Err, strings.Join(lines, "\n  "))
+	return fmt.Sprintf("%v\nThe nearest points in time that can be restored:\n  %s", o.Err, strings.Join(lines, "\n  "))
 }

@@ -39,9 +39,9 @@ func (s Side) String() string {
 		text += fmt.Sprint(", up to rev:", s.Revision)
 	}
 	if s.Written.IsZero() {
-		return text + " (the time of its last write is not known)"
+		return text + ", with its last write at an unknown time"
 	}
-	return text + " (last write " + ShowTime(s.Written) + ")"
+	return text + " (" + ShowTime(s.Written) + "), its last write"
 }
 
 // WroteAfter says whether the clocks put the last write of a side after that of another one. Revisions can't tell,

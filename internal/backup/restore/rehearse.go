@@ -60,7 +60,7 @@ func (h *Rehearsal) Run(ctx context.Context) (passed []Tried, err error) {
 	listing := h.Clock.Since(begun)
 	tried, err := h.try(ctx, latest)
 	if err != nil {
-		return nil, fmt.Errorf("the restore of the latest moment: %w", err)
+		return nil, fmt.Errorf("the restore of the latest point in time: %w", err)
 	}
 	tried.Took += listing
 	passed = append(passed, tried)
@@ -117,7 +117,7 @@ func (h *Rehearsal) try(ctx context.Context, plan *catalog.Plan) (t Tried, err e
 	t.Hashes++ // that of the snapshot
 	member, err := archive.Survey(ctx, q.Dir.Store())
 	if err == nil && !slices.Equal(member.Resources, t.Moment.Resources) {
-		err = fmt.Errorf("%w: the member has %d objects, and the moment had %d, or they have other sizes", ErrDiffers, member.Objects(), t.Moment.Objects())
+		err = fmt.Errorf("%w: the member has %d objects, and the point in time had %d, or they have other sizes", ErrDiffers, member.Objects(), t.Moment.Objects())
 	}
 	return t, err
 }

@@ -91,7 +91,7 @@ func FloorOf(revision int64, seen *Seen, highest int64) (floor Floor, err error)
 func (floor Floor) shared(p *catalog.Plan, at Position) (Floor, error) {
 	if floor.raised {
 		if late := runsAlready(p.Catalog, at); late != "" {
-			return floor, fmt.Errorf("start this member with --auto-join on an empty directory, or replace it as a lost member (docs/operations.md): "+
+			return floor, fmt.Errorf("start this member with --auto-join on an empty directory, or replace it as a lost member (docs/troubleshooting.md#replace-a-member): "+
 				"%s, and would refuse a member that is restored this late. If all its members are lost, too, restore each of them with --above %d", late, floor.Revision)
 		}
 	}
@@ -109,7 +109,7 @@ func (floor Floor) shared(p *catalog.Plan, at Position) (Floor, error) {
 func runsAlready(c *catalog.Catalog, at Position) string {
 	for _, t := range c.Heads() {
 		if d := t.Descent; d != nil && d.Cause == archive.Restored && d.Parent.Index == at.Index && d.Parent.Revision == at.Revision {
-			return fmt.Sprintf("%s has run from this moment", t)
+			return fmt.Sprintf("%s has run from this point in time", t)
 		}
 	}
 	for _, f := range c.Orphans() {

@@ -62,8 +62,8 @@ func (s *Shipper) checkClone(ctx context.Context, place archive.Place) error {
 // leave gives up a timeline that has forked.
 func (t *term) leave(ctx context.Context, id archive.ID, fork error) error {
 	t.Metrics.Forks.Inc()
-	t.Logger.Error("a copy of this cluster stores its log in the same place, or this cluster was set back to an older disk: "+
-		"going on under a new timeline; stop the copy, or give it a place of its own",
+	t.Logger.Error("a copy of this cluster stores its log in the same backup location, or this cluster was set back to an older disk: "+
+		"going on under a new timeline; stop the copy, or give it a backup location of its own",
 		zap.String("place", t.where), zap.Stringer("timeline", id), zap.Error(fork))
 	t.moveTo(timeline.Position{})
 	return t.abandon(ctx, id)
@@ -125,7 +125,7 @@ func (t *term) compare(ctx context.Context, seen *inspection) error {
 	was := t.base.continued()
 	t.base.set(t.at.Timeline, seen.snapshot, seen.files, last)
 	if was && !t.base.continued() {
-		t.reportGap(zap.String("cause", "files or the snapshot before them were removed from the place"))
+		t.reportGap(zap.String("cause", "files or the snapshot before them were removed from the backup location"))
 	}
 	t.exportComplete()
 	return nil

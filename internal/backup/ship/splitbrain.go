@@ -116,6 +116,6 @@ func (s *Shipper) logSplitBrain(own, other catalog.Side) {
 	advice := fmt.Sprintf("Choose one. To keep this cluster, and give up the writes of the other: stop that one, and run: %[1]s %[2]s. "+
 		"To keep the other, and give up the writes of this one: stop this one, and run: %[1]s %[3]s",
 		"keelsonctl snapshot prune "+catalog.Arguments(&s.Location)+" --drop-log", other.Timeline, own.Timeline)
-	s.Logger.Error("a second cluster stores its log in the same place: stop the wrong one, or give it a place of its own",
+	s.Logger.Error("a second cluster stores its log in the same backup location: stop the wrong one, or give it a backup location of its own",
 		zap.Stringer("this", own), zap.Stringer("other", other), zap.Stringer("its-timeline", other.Timeline), zap.String("do", advice))
 }

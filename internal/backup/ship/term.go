@@ -198,7 +198,7 @@ func (t *term) skipTo(at timeline.Position, cause error) {
 
 func (t *term) reportGap(fields ...zap.Field) {
 	t.Metrics.Gaps.Inc()
-	t.Logger.Error("the stored log has a gap: the moments from there to the next snapshot cannot be restored", fields...)
+	t.Logger.Error("the stored log has a gap: the points in time from there to the next snapshot cannot be restored", fields...)
 }
 
 // pack makes the next file.

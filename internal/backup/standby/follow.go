@@ -103,7 +103,7 @@ func (f *Follower) untilPromotion(ctx context.Context) error {
 			return err
 		}
 	case <-f.o.Clock.After(stopTimeout):
-		return cmp.Or(ctx.Err(), errors.New("the follower gives way to a promotion, and does not wait for the place or the disk"))
+		return cmp.Or(ctx.Err(), errors.New("the follower gives way to a promotion, and does not wait for the backup location or the disk"))
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -50,7 +50,7 @@ func (p *Promotion) prepare(ctx context.Context, u *updater) error {
 func (p *Promotion) checkLocation(ctx context.Context, u *updater) error {
 	const unknown = "the old cluster may still run, and may have stored later writes"
 	if p.Place == nil {
-		p.Warn("no place was asked: " + unknown)
+		p.Warn("no backup location was asked: " + unknown)
 		return nil
 	}
 	err := u.use(archive.Scheduled(p.Place))
@@ -85,7 +85,7 @@ func (p *Promotion) checkLocation(ctx context.Context, u *updater) error {
 	var objection error
 	if other := competingTimeline(c, &u.state); other != 0 {
 		objection = fmt.Errorf("the timeline %s has succeeded the standby's, or has run beside it: "+
-			"a cluster may run that was restored, forced or founded anew", other)
+			"a cluster may run that was restored, forced or bootstrapped anew", other)
 	} else if len(own) > 0 && !p.Force {
 		objection = p.awaitStopped(ctx, u, c, own.End())
 	}
@@ -94,7 +94,7 @@ func (p *Promotion) checkLocation(ctx context.Context, u *updater) error {
 	}
 	if end := own.End(); end != nil && end.Last() > u.At.Index && u.Fork == "" {
 		if err := p.catchUp(ctx, u, end.After); err != nil {
-			return errors.Join(objection, fmt.Errorf("the place has writes up to revision %d, which the standby can't reach: %w", end.Revision, err))
+			return errors.Join(objection, fmt.Errorf("the backup location has writes up to revision %d, which the standby can't reach: %w", end.Revision, err))
 		}
 	}
 	if m := snapshotAhead(c, &u.state); m != nil && m.Revision > u.Revision {

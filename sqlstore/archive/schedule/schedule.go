@@ -119,7 +119,7 @@ func (r *runner) follow(ctx context.Context, changed <-chan struct{}) {
 			r.tellFailing(nil)
 			<-ctx.Done()
 		} else if ctx.Err() == nil {
-			r.report("cannot open the place of scheduled snapshots", err, zap.Duration("next-attempt-in", followPause))
+			r.report("cannot open the backup location of scheduled snapshots", err, zap.Duration("next-attempt-in", followPause))
 			r.wait(ctx, changed, followPause)
 		}
 	}

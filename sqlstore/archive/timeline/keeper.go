@@ -65,7 +65,7 @@ func (k *Keeper) Tidy(ctx context.Context) (Tidied, error) {
 	}
 	if k.locked() {
 		// A location with object lock is healthy. To merge there would only store everything twice.
-		done.Left = append(done.Left, fmt.Sprintf("the log is neither merged nor shortened, because the place refuses to remove a file: %v", k.refusal))
+		done.Left = append(done.Left, fmt.Sprintf("the log is neither merged nor shortened, because the backup location refuses to remove a file: %v", k.refusal))
 		if errors.Is(err, k.refusal) {
 			err = nil
 		}

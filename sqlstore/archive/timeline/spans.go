@@ -69,7 +69,7 @@ func (c *Contents) Spans() []Span {
 func (all Files) spans(id archive.ID, periods []Period) (spans []Span) {
 	end := all.End()
 	if len(periods) == 0 {
-		return []Span{{id, Gap, all[0].edge(), end.edge(), "no snapshot of this timeline is in the place"}}
+		return []Span{{id, Gap, all[0].edge(), end.edge(), "no snapshot of this timeline is in the backup location"}}
 	}
 	// Only the last snapshot before the first file can have had a WAL archive that is missed.
 	for len(periods) > 1 && periods[0].Files == nil && end != nil && periods[1].From().Index <= all[0].Last() {

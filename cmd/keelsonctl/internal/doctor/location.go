@@ -28,7 +28,7 @@ var temporaryCauses = map[string]string{
 func examineLocation(p *probedMember) (found []finding) {
 	for _, series := range p.metrics[temporaryMetric].GetMetric() {
 		f := finding{levelError, locationCheck, p.Name, cmp.Or(temporaryCauses[labelOf(series, "cause")], "the backups are in a temporary directory"),
-			"First save a snapshot elsewhere, because a restart may delete the backups: keelsonctl snapshot save PLACE. " +
+			"First save a snapshot elsewhere, because a restart may delete the backups: keelsonctl snapshot save LOCATION. " +
 				"Then put --snapshot-dir on a persistent volume, or use S3: see docs/backup.md."}
 		if labelOf(series, "with_data") == "true" { // such a member is usually a trial
 			f.Level = levelWarning

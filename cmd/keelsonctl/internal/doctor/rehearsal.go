@@ -34,9 +34,9 @@ func examineRehearsal(members []*probedMember, now time.Time) []finding {
 	text := "the last one, " + duration.HumanDuration(age) + " ago, "
 	if last.value(rehearsalMetric+"success") == 0 {
 		return []finding{{levelError, rehearsalCheck, "", text + "has failed: the backups may not restore",
-			"keelsonctl snapshot ls PLACE shows the error. Mend its cause, and run keelsonctl snapshot rehearse PLACE."}}
+			"keelsonctl snapshot ls LOCATION shows the error. Mend its cause, and run keelsonctl snapshot rehearse LOCATION."}}
 	}
-	text += fmt.Sprintf("restored the latest moment in %.1f s", last.value(rehearsalMetric+"restore_seconds"))
+	text += fmt.Sprintf("restored the latest point in time in %.1f s", last.value(rehearsalMetric+"restore_seconds"))
 	if age > rehearsalOverdue {
 		return []finding{{levelWarning, rehearsalCheck, "", text + ", and the next one is overdue",
 			"Check the timer or the CronJob that runs keelsonctl snapshot rehearse, and that it may write to the " +

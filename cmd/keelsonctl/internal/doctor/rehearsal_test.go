@@ -38,7 +38,7 @@ func TestExamineRehearsal(t *testing.T) {
 		level   level
 		text    string
 	}{
-		{[]*probedMember{down, saw(5*time.Hour, ""), unaware}, levelOK, "5h ago, restored the latest moment in 12.5 s"},
+		{[]*probedMember{down, saw(5*time.Hour, ""), unaware}, levelOK, "5h ago, restored the latest point in time in 12.5 s"},
 		{[]*probedMember{saw(-time.Hour, "")}, levelOK, "0s ago"},
 		{[]*probedMember{saw(48*time.Hour, "")}, levelOK, "restored"},
 		{[]*probedMember{saw(49*time.Hour, "")}, levelWarning, "overdue"},

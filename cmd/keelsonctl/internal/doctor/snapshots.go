@@ -55,12 +55,12 @@ const (
 	checkKeys   = "Correct the keys in --snapshot-s3-credentials-file, or in the member's variables."
 	checkRegion = "Set --snapshot-s3-region and --snapshot-s3-endpoint to those of the bucket."
 	restoreIt   = "If the cluster has lost its data, stop the API servers and restore a snapshot from before the loss: see docs/restore.md. " +
-		"keelsonctl snapshot ls PLACE lists them."
+		"keelsonctl snapshot ls LOCATION lists them."
 )
 
 // snapshotAdvice explains the labels of keelson_snapshot_failing: a cause, or else a reason.
 var snapshotAdvice = map[string]struct{ text, do string }{
-	"OtherStore": {"the store does not continue the snapshots of its place: the cluster has lost its data, or another one uses the place",
+	"OtherStore": {"the store does not continue the snapshots of its backup location: the cluster has lost its data, or another one uses the location",
 		restoreIt + " If the snapshots are another cluster's, give this one a folder of its own."},
 	"Clone": {"this cluster is a clone, and its backup location has another cluster's backups",
 		"Give the clone a backup location of its own, by --snapshot-dir or --snapshot-s3-folder."},
@@ -79,9 +79,9 @@ var snapshotAdvice = map[string]struct{ text, do string }{
 	"credentials": {"the S3 credentials or the CA file can't be read, or the file of recipients", "Check --snapshot-s3-credentials-file, its credential_process, --snapshot-s3-role, --snapshot-s3-ca-file and --snapshot-encrypt-to."},
 	"refused":     {"the S3 server refuses the requests", "Check the keys, the bucket, the region and --snapshot-s3-bucket-lookup-type."},
 	"unreachable": {"the S3 server does not answer", "Check --snapshot-s3-endpoint, and the network between the member and it."},
-	"full":        {"the place is full", "Give it more space, or keep fewer snapshots by --snapshot-retention."},
+	"full":        {"the backup location is full", "Give it more space, or keep fewer snapshots by --snapshot-retention."},
 	"no_space":    {"the member's disk has no room for a copy of the store", "Free space on the disk of the data directory."},
-	"damaged":     {"a snapshot or the member's store is damaged", "Check the disks of the place and of the member."},
+	"damaged":     {"a snapshot or the member's store is damaged", "Check the disks of the backup location and of the member."},
 }
 
 // snapshotFailure says why the last attempt of a member has failed, if it has.
@@ -112,10 +112,10 @@ func snapshotFailure(p *probedMember) (f finding, failing bool) {
 
 // snapshotAge says whether the leader's newest snapshot is as recent as the schedule wants it.
 func snapshotAge(p *probedMember, now time.Time) finding {
-	const look = "Look for \"scheduled snapshot\" in the member's log. Until snapshots are stored, make one by hand: keelsonctl snapshot save PLACE"
+	const look = "Look for \"scheduled snapshot\" in the member's log. Until snapshots are stored, make one by hand: keelsonctl snapshot save LOCATION"
 	at := func(metric string) time.Time { return time.Unix(int64(p.metrics.value(metric)), 0) }
 	if p.metrics.value(dueMetric) == 0 {
-		return finding{levelWarning, snapshotsCheck, p.Name, "no snapshot is known yet: the first one is being made, or the place does not answer", look}
+		return finding{levelWarning, snapshotsCheck, p.Name, "no snapshot is known yet: the first one is being made, or the backup location does not answer", look}
 	}
 	age := duration.HumanDuration(max(now.Sub(at("keelson_snapshot_last_success_timestamp_seconds")), 0))
 	f := finding{levelOK, snapshotsCheck, p.Name, "the newest one is " + age + " old", ""}
@@ -142,10 +142,10 @@ func compareWithSnapshots(p *probedMember) []finding {
 	switch {
 	case keys == 0 && most > 0:
 		return []finding{{levelError, snapshotsCheck, p.Name,
-			fmt.Sprintf("the cluster is empty, and a snapshot in its place has %s objects", humanize.Commaf(most)), restoreIt + otherwise}}
+			fmt.Sprintf("the cluster is empty, and a snapshot in its backup location has %s objects", humanize.Commaf(most)), restoreIt + otherwise}}
 	case keys < stored["other"]/2:
 		return []finding{{levelWarning, snapshotsCheck, p.Name,
-			fmt.Sprintf("the cluster has %s objects, and a snapshot of another cluster id in its place has %s",
+			fmt.Sprintf("the cluster has %s objects, and a snapshot of another cluster id in its backup location has %s",
 				humanize.Commaf(keys), humanize.Commaf(stored["other"])), restoreIt + otherwise}}
 	}
 	return nil

@@ -71,7 +71,7 @@ func TestExamineSnapshots(t *testing.T) {
 		{[]*probedMember{follower, {Role: roleLeader, Server: "etcd"}}, levelError, "has no schedule"},
 		{[]*probedMember{stored("own", 5000)}, levelOK, "old"},
 		{[]*probedMember{stored("other", 150)}, levelOK, "old"},
-		{[]*probedMember{stored("other", 5000)}, levelWarning, "has 100 objects, and a snapshot of another cluster id in its place has 5,000"},
+		{[]*probedMember{stored("other", 5000)}, levelWarning, "has 100 objects, and a snapshot of another cluster id in its backup location has 5,000"},
 	} {
 		found := examineSnapshots(test.members, now)
 		if f := found[len(found)-1]; f.Level != test.level || !strings.Contains(f.Text, test.text) || (f.Do == "") != (f.Level == levelOK) {

@@ -18,7 +18,7 @@ const (
 	walArchiveCheck    = "stored-log"
 	secondClusterCheck = "second-cluster"
 	archiveMetric      = "keelson_snapshot_log_"
-	listPeriods        = "keelsonctl snapshot ls PLACE lists the periods."
+	listPeriods        = "keelsonctl snapshot ls LOCATION lists the periods."
 )
 
 // examineWALArchive checks the WAL archive, which the leader writes, by the metrics of the members.
@@ -46,7 +46,7 @@ func examineWALArchive(members []*probedMember, now time.Time) (found []finding)
 		if p.metrics.value(archiveMetric+"forks_total") > 0 {
 			found = append(found, finding{levelError, walArchiveCheck, p.Name,
 				"has found a fork since its start: another machine has stored a log under this cluster's timeline",
-				"Stop the cloned machine, or give it a place of its own. " + listPeriods})
+				"Stop the cloned machine, or give it a backup location of its own. " + listPeriods})
 		}
 		if n := p.metrics.value(archiveMetric + "gaps_total"); n > 0 {
 			found = append(found, finding{levelWarning, walArchiveCheck, p.Name, fmt.Sprintf("has noticed gaps in the log since its start (%.0f)", n),
@@ -58,10 +58,10 @@ func examineWALArchive(members []*probedMember, now time.Time) (found []finding)
 
 // archiveAge says how much would be lost with all members.
 func archiveAge(p *probedMember, complete float64, now time.Time) finding {
-	const look = "The member's log says why. Until the log is stored, make snapshots by hand: keelsonctl snapshot save PLACE"
+	const look = "The member's log says why. Until the log is stored, make snapshots by hand: keelsonctl snapshot save LOCATION"
 	if complete == 0 {
 		return finding{levelWarning, walArchiveCheck, p.Name,
-			"no write is known to be stored yet: the first snapshot is being made, or the place does not answer", look}
+			"no write is known to be stored yet: the first snapshot is being made, or the backup location does not answer", look}
 	}
 	age := max(now.Sub(time.Unix(int64(complete), 0)), 0)
 	// The slack is for the clocks of two machines, and for the time that doctor takes.
@@ -84,7 +84,7 @@ func archivePeriods(p *probedMember) (found []finding) {
 	}
 	for i := len(edges)/2 - 1; i >= 0; i-- { // 0 is the newest
 		from, to := edges[strconv.Itoa(i)+"from"], edges[strconv.Itoa(i)+"to"]
-		found = append(found, finding{levelOK, walArchiveCheck, p.Name, fmt.Sprintf("every moment from %s to %s can be restored", from, to), ""})
+		found = append(found, finding{levelOK, walArchiveCheck, p.Name, fmt.Sprintf("every point in time from %s to %s can be restored", from, to), ""})
 		if i > 0 {
 			found = append(found, finding{levelWarning, walArchiveCheck, p.Name,
 				fmt.Sprintf("the log has a gap from %s to %s", to, edges[strconv.Itoa(i-1)+"from"]),
@@ -141,18 +141,18 @@ func otherTimelines(p *probedMember, now time.Time) (found []finding) {
 		stored := fmt.Sprintf("the timeline %s has stored its log in this cluster's backup location %s ago", plain(id), duration.HumanDuration(age))
 		found = append(found, finding{levelWarning, walArchiveCheck, p.Name, `a restore of "latest" is refused, or takes another cluster: ` + stored,
 			listPeriods + " If its cluster runs, give it a backup location of its own. If nobody needs its writes, run: " +
-				"keelsonctl snapshot prune PLACE --drop-log " + plain(id) + " (if it is of another store, also move its snapshots away). " +
+				"keelsonctl snapshot prune LOCATION --drop-log " + plain(id) + " (if it is of another store, also move its snapshots away). " +
 				"Until then, restore with --timeline."})
 	}
 	n := p.metrics.value(archiveMetric + "other_timelines")
 	if n == 0 || len(found) > 0 {
 		return found
 	}
-	f := finding{levelOK, walArchiveCheck, p.Name, fmt.Sprintf("the place has the logs of other timelines (%.0f), with their Secrets", n),
+	f := finding{levelOK, walArchiveCheck, p.Name, fmt.Sprintf("the backup location has the logs of other timelines (%.0f), with their Secrets", n),
 		"The log from before a restore goes by itself, after --snapshot-log-retention."}
 	if p.metrics[archiveMetric+"rivals"] == nil { // its release does not tell which kind they are
 		f.Level = levelWarning
-		f.Do += " " + listPeriods + " snapshot prune --drop-log is only for a timeline that nobody needs: its moments are then lost."
+		f.Do += " " + listPeriods + " snapshot prune --drop-log is only for a timeline that nobody needs: its points in time are then lost."
 	}
 	return []finding{f}
 }

@@ -53,7 +53,7 @@ func (f *filler) defaultArguments() ([]string, error) {
 	case location == "":
 		return nil, nil
 	case f.has("at") && !f.given("at") && f.text("follow") != "true":
-		return nil, errors.New("give the moment by --at, such as --at latest, or name a snapshot")
+		return nil, errors.New("give the point in time by --at, such as --at latest, or name a snapshot")
 	}
 	return []string{location}, nil
 }

@@ -75,9 +75,9 @@ func (o *Reader) CheckHistory(ctx context.Context, since versions.Moment) (short
 func (o *Reader) Uncovered(p versions.Period) error {
 	if p.Restricted {
 		return fmt.Errorf("the history does not go back that far for this user, who got the permission at %s: "+
-			"name a later moment, or ask as another user", Beginning(p))
+			"name a later point in time, or ask as another user", Beginning(p))
 	}
-	return fmt.Errorf("the history does not go back that far: it begins at %s: name a later moment, or %s",
+	return fmt.Errorf("the history does not go back that far: it begins at %s: name a later point in time, or %s",
 		Beginning(p), cmp.Or(o.ForOlder, o.From.EtcdAdvice(), "give --snapshot with a backup of that time"))
 }
 
@@ -112,7 +112,7 @@ func (o *Reader) WarnOfShort(resources []string) {
 // warnOfEnd warns if a time is after the last write in a snapshot or a stopped member.
 func (o *Reader) warnOfEnd(p versions.Period) {
 	if !p.Ended.IsZero() {
-		o.warnOnce("the last write in this source was at " + p.Ended.Local().Format(time.DateTime) + ", before the moment: later writes are not known")
+		o.warnOnce("the last write in this source was at " + p.Ended.Local().Format(time.DateTime) + ", before the point in time: later writes are not known")
 	}
 }
 

@@ -23,7 +23,7 @@ const Help = "14:05, 2026-12-23T14:05, yesterday, -2h, 7d or rev:REVISION"
 const shown = "2006-01-02 15:04:05 -0700"
 
 var (
-	errForm = errors.New("the moment must be like " + Help)
+	errForm = errors.New("the point in time must be like " + Help)
 
 	bareNumber  = regexp.MustCompile(`^\d+$`)
 	unixSeconds = regexp.MustCompile(`^@(\d{1,11})(?:\.(\d{1,9}))?$`)

@@ -44,7 +44,7 @@ func (c *command) compare(ctx context.Context, s *datadir.Survivor, args []strin
 	}
 	backups := new(catalog.Catalog)
 	if len(args) == 0 && described.Timeline != "" {
-		c.Warn("name the backup location, as PLACE or by --settings: this cluster stores its log, and the backups may have later writes than this member")
+		c.Warn("name the backup location, as LOCATION or by --settings: this cluster stores its log, and the backups may have later writes than this member")
 	} else if len(args) > 0 {
 		if read, err := c.readBackups(ctx, args[0]); err != nil {
 			c.Warn(fmt.Sprintf("the backups may have later writes than this member, and can't be read: %v", err))

@@ -57,7 +57,7 @@ func (c *command) openLocal(_ context.Context, s *server, address *net.TCPAddr, 
 		}, path)
 	}
 	if err == nil {
-		_, _ = fmt.Fprintf(c.Err, "Serving %s until Ctrl-C. Any other moment: kubectl --server %s/at/MOMENT\n"+
+		_, _ = fmt.Fprintf(c.Err, "Serving %s until Ctrl-C. Any other point in time: kubectl --server %s/at/TIME\n"+
 			"Run this line in another shell, and then kubectl or k9s:\n", s.describe(first), url)
 		_, err = fmt.Fprintf(c.Out, "export KUBECONFIG=%s\n", shell.Quote(path))
 	}

@@ -96,11 +96,11 @@ func (o *objects) checkNamespaces() (err error) {
 	}
 	if name != "" && !o.now.same(o.then, name) {
 		return refusal(http.StatusForbidden,
-			"name a later moment, or ask for the ClusterRole keelson-past-cluster: the namespace %q was created after this moment, or does not exist", name)
+			"name a later point in time, or ask for the ClusterRole keelson-past-cluster: the namespace %q was created after this point in time, or does not exist", name)
 	}
 	for other := range o.then {
 		if !o.now.same(o.then, other) {
-			o.x.warn("namespaces that were deleted since the moment are left out: the ClusterRole keelson-past-cluster shows them")
+			o.x.warn("namespaces that were deleted since the point in time are left out: the ClusterRole keelson-past-cluster shows them")
 			break
 		}
 	}

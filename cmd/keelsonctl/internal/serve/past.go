@@ -77,7 +77,7 @@ func (p *past) resolve(ctx context.Context, at versions.Moment) (instant, error)
 	case !page.Covered():
 		return instant{}, refusal(http.StatusGone, "%v", p.reader.Uncovered(page.Period))
 	case !at.Time.IsZero() && page.SinceMax <= 1: // an empty cluster would look like one that has lost everything
-		return instant{}, refusal(http.StatusGone, "name a later moment: the store had no write until %s", showTime(page.OldestTime))
+		return instant{}, refusal(http.StatusGone, "name a later point in time: the store had no write until %s", showTime(page.OldestTime))
 	case !page.Exact():
 		return instant{}, refusal(http.StatusGone, "%v", history.Inexact(page.Period))
 	}
@@ -88,7 +88,7 @@ func (p *past) resolve(ctx context.Context, at versions.Moment) (instant, error)
 	if found.Time.IsZero() {
 		found.warning = fmt.Sprintf("the time of revision %d is not known: ages count from the present", found.Revision)
 	} else if !page.Ended.IsZero() {
-		found.warning = "the last write in this source was at " + showTime(page.Ended) + ", before the moment: later writes are not known"
+		found.warning = "the last write in this source was at " + showTime(page.Ended) + ", before the point in time: later writes are not known"
 	}
 	if at != versions.Newest {
 		p.instants.Add(at, found)

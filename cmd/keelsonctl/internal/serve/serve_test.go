@@ -27,7 +27,7 @@ import (
 
 func TestFlags(t *testing.T) {
 	for args, want := range map[string]string{
-		"--at teatime":            "the moment must be like",
+		"--at teatime":            "the point in time must be like",
 		"--delegate":              "give --listen, --tls-cert-file and --tls-private-key-file",
 		"--delegate --reveal":     "Secrets are never served",
 		"--kubeconfig admin.conf": "give --delegate, or leave --kubeconfig out",

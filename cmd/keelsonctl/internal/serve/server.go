@@ -143,7 +143,7 @@ func (x *exchange) parsePath() (when string, err error) {
 		when, rest, _ = strings.Cut(rest, "/")
 		url.Path = "/" + rest
 		if when == "" { // an environment variable may be unset
-			return "", refusal(http.StatusBadRequest, "name a moment after /at/, such as %s", moment.Help)
+			return "", refusal(http.StatusBadRequest, "name a point in time after /at/, such as %s", moment.Help)
 		}
 	}
 	// A path with an empty part or with dots could mean one namespace to the authorizer, and another one to the store.

@@ -125,7 +125,7 @@ func (p *past) notKept(r registry.Resource, period versions.Period) error {
 		return refusal(http.StatusGone, "%s: %v", name, p.reader.Uncovered(period))
 	}
 	return notKeptError{refusal(http.StatusGone,
-		"name a later moment, or %s: the history of %s begins at %s, because --history-retention of the members keeps no more of them",
+		"name a later point in time, or %s: the history of %s begins at %s, because --history-retention of the members keeps no more of them",
 		p.reader.ForOlder, name, history.Beginning(period))}
 }
 

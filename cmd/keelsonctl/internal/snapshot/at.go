@@ -28,7 +28,7 @@ func parseAt(text string, now time.Time) (catalog.Moment, error) {
 	}
 	switch clean {
 	case "": // a shell variable may be unset
-		return catalog.Moment{}, errors.New("--at is empty: give latest, or a moment like " + moment.Help)
+		return catalog.Moment{}, errors.New("--at is empty: give latest, or a point in time like " + moment.Help)
 	case archive.LatestName, "now":
 		return catalog.Moment{}, nil
 	}

@@ -38,12 +38,12 @@ func (a *app) listLocation(ctx context.Context, place archive.Place, onlyLog boo
 	table := a.Output == cli.FormatTable
 	defer a.warnOfSpans(spans)
 	if onlyLog && table && len(spans) == 0 {
-		_, err := fmt.Fprintln(a.Err, "no log is stored in this place")
+		_, err := fmt.Fprintln(a.Err, "no log is stored in this backup location")
 		return err
 	} else if onlyLog {
 		return a.Print(describeSpans(c, spans), spanTable(spans))
 	}
-	defer a.reportOthers(ctx, place, "These files have no manifest of their own. If one is a snapshot, name it as PLACE/FILE:")
+	defer a.reportOthers(ctx, place, "These files have no manifest of their own. If one is a snapshot, name it as LOCATION/FILE:")
 	if err := a.printSnapshots(all, c.Snapshots, spans, "NAME", "no snapshots with a manifest"); err != nil || !table {
 		return err
 	}

@@ -98,7 +98,7 @@ func (a *app) promote(ctx context.Context, p *source.Locations, args []string, o
 	if len(args) > 0 {
 		p.NeverWait()
 		if run.Place, err = p.Open(ctx, args[0]); err != nil {
-			return fmt.Errorf("%w; without PLACE, the standby is promoted as it is", err)
+			return fmt.Errorf("%w; without LOCATION, the standby is promoted as it is", err)
 		}
 	}
 	handOver := a.Settings.Handover(run.Dir)

@@ -123,7 +123,7 @@ func (a *app) reportLeft(ctx context.Context, place archive.Place, left []string
 func (a *app) reportOthers(ctx context.Context, place archive.Place, title string) {
 	others, err := archive.Others(ctx, place)
 	if err != nil {
-		a.Warn(fmt.Sprint("the other files of the place can't be listed: ", err))
+		a.Warn(fmt.Sprint("the other files of the backup location can't be listed: ", err))
 	}
 	if len(others) == 0 {
 		return

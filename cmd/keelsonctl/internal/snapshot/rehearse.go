@@ -94,7 +94,7 @@ func (a *app) rehearse(ctx context.Context, h *restore.Rehearsal) error {
 
 func (a *app) printRehearsed(passed []restore.Tried) error {
 	var all []rehearsed
-	t := cli.Table{Header: []string{"MOMENT", "REVISION", "OBJECTS", "REPLAYED", "HASHES", "TOOK"}}
+	t := cli.Table{Header: []string{"POINT IN TIME", "REVISION", "OBJECTS", "REPLAYED", "HASHES", "TOOK"}}
 	for _, s := range passed {
 		for _, text := range s.Warnings {
 			a.Warn(text)
@@ -114,7 +114,7 @@ func (a *app) printRehearsed(passed []restore.Tried) error {
 	if err != nil || a.Output != cli.FormatTable {
 		return err
 	}
-	_, err = fmt.Fprintf(a.Out, "\nThe rehearsal has passed. A restore of the latest moment takes %s on this machine.\n", passed[0].Took.Round(time.Millisecond))
+	_, err = fmt.Fprintf(a.Out, "\nThe rehearsal has passed. A restore of the latest point in time takes %s on this machine.\n", passed[0].Took.Round(time.Millisecond))
 	return err
 }
 

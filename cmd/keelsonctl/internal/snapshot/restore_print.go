@@ -174,7 +174,7 @@ func (out *restored) isPointInTime(r *restoration) bool {
 
 // howToStart says what the other members need.
 func (out *restored) howToStart(r *restoration) string {
-	const same = "    Each must print the cluster %s: members of different moments refuse each other."
+	const same = "    Each must print the cluster %s: members of different points in time refuse each other."
 	m := out.Moment
 	switch {
 	case out.several && m.Timeline != 0 && out.isPointInTime(r):
@@ -199,7 +199,7 @@ func printNotes(w io.Writer, n *restore.Notes) error {
 		return 0
 	}
 	slices.SortStableFunc(changed, func(a, b restore.Change) int { return routine(a) - routine(b) })
-	t := cli.Table{Header: []string{"RESOURCE", "NAME", "AFTER THE MOMENT"}}
+	t := cli.Table{Header: []string{"RESOURCE", "NAME", "AFTER THAT TIME"}}
 	for _, c := range changed[:min(len(changed), few)] {
 		t.Rows = append(t.Rows, []string{c.Resource, path.Join(c.Namespace, c.Name), c.What})
 	}
@@ -224,7 +224,7 @@ func printNotes(w io.Writer, n *restore.Notes) error {
 		fmt.Fprintf(&rest, "\nLook for namespaces that are Terminating before you start kube-controller-manager. Not all could be read: %s\n", n.Unchecked)
 	}
 	for _, ns := range n.Terminating {
-		keep := "restore an earlier moment: it began before the replayed period"
+		keep := "restore an earlier point in time: it began before the replayed period"
 		if ns.Before != 0 {
 			keep = fmt.Sprintf("restore --at rev:%d", ns.Before)
 		}

@@ -139,7 +139,7 @@ var withPassword = regexp.MustCompile(`^[^/]*://[^/]*(@|:.*@)`)
 
 // isLocal says whether a backup location is a directory. The others are in S3.
 func isLocal(place string) (bool, error) {
-	const form = "a place is a directory, or s3://BUCKET/FOLDER"
+	const form = "a backup location is a directory, or s3://BUCKET/FOLDER"
 	if withPassword.MatchString(place) {
 		return false, errors.New(form + ", without a user or a password: give the keys by --s3-credentials-file")
 	}

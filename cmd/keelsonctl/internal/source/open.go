@@ -38,9 +38,9 @@ func (o *Flags) Open(ctx context.Context) (source Source, err error) {
 	case o.dataDir == "" && o.namesLocation(ctx):
 		source, err = o.openLocation(ctx)
 	case o.timeline != 0 && o.fallback == nil:
-		err = errors.New("--timeline needs --snapshot with a place")
+		err = errors.New("--timeline needs --snapshot with a backup location")
 	case o.timeline != 0 && !o.fallback.Changed:
-		err = errors.New("--timeline needs a place: give --fallback with the place of the backups")
+		err = errors.New("--timeline needs a backup location: give it by --fallback")
 	case o.dataDir != "" || o.Snapshot != "":
 		source, err = o.openFileWithTimes(ctx)
 	default:

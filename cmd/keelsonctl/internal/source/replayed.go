@@ -194,7 +194,7 @@ func withMoments(err error) error {
 	for _, c := range offer.Choices {
 		moments = append(moments, fmt.Sprintf("rev:%d (%s)", c.Revision, catalog.ShowTime(c.Time)))
 	}
-	return fmt.Errorf("name a moment that the backups have, such as %s: %w", strings.Join(slices.Compact(moments), " or "), withMoments(offer.Err))
+	return fmt.Errorf("name a point in time that the backups have, such as %s: %w", strings.Join(slices.Compact(moments), " or "), withMoments(offer.Err))
 }
 
 // Prefixes implements Source. It asks the newest snapshot, which needs no replay. If that is empty or can't be read, it

@@ -130,7 +130,7 @@ func (p *Locations) findFile(ctx context.Context, arg string) (*archive.Source, 
 }
 
 func notSnapshotError(arg string) error {
-	return fmt.Errorf("%s is a place: name a snapshot in it, such as %s/%s", arg, strings.TrimRight(arg, "/"), archive.LatestName)
+	return fmt.Errorf("%s is a backup location: name a snapshot in it, such as %s/%s", arg, strings.TrimRight(arg, "/"), archive.LatestName)
 }
 
 // Database returns the snapshot's database, which was compared with its hash.

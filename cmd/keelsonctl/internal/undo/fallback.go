@@ -238,7 +238,7 @@ func (r *extendedSource) open(ctx context.Context) error {
 	}
 	foreign, err := r.fallback.isForeign(system)
 	if foreign {
-		return errors.New("give --fallback with the backups of this cluster: at that moment, these have another namespace kube-system, or none")
+		return errors.New("give --fallback with the backups of this cluster: at that point in time, these have another namespace kube-system, or none")
 	}
 	return err
 }

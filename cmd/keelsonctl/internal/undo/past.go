@@ -37,7 +37,7 @@ func (p *planInput) readChanges(ctx context.Context, args []string, since point)
 			return err
 		}
 		if p.scope.Manager != "" && res.GapUntil != 0 {
-			return fmt.Errorf("name a later moment, or use --to: neither the history nor the backups have all writes between the revisions %d and %d",
+			return fmt.Errorf("name a later point in time, or use --to: neither the history nor the backups have all writes between the revisions %d and %d",
 				res.GapAfter, res.GapUntil)
 		}
 		if err := p.finishResult(ctx, res); err != nil {

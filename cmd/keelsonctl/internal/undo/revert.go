@@ -98,7 +98,7 @@ func (r *revert) check() error {
 	hasFlagOfBy := r.since != "" || r.unknown
 	switch {
 	case (r.to == "") == (r.by == ""):
-		return errors.New("give either --to MOMENT, to put objects back as they were, or --by MANAGER --since MOMENT, to undo one manager's writes")
+		return errors.New("give either --to TIME, to put objects back as they were, or --by MANAGER --since TIME, to undo one manager's writes")
 	case r.by != "" && r.since == "":
 		return errors.New("--since is missing: say from when on the writes of --by are undone, such as --since 1h")
 	case r.to != "" && hasFlagOfBy:
