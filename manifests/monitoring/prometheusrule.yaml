@@ -216,6 +216,15 @@ spec:
         summary: 'The scheduled snapshot of {{ $labels.job }} is an hour late.'
         runbook: docs/monitoring.md#keelsonbackupoverdue
 
+    - alert: KeelsonBackupLost
+      expr: keelson_snapshot_lost == 1
+      for: 5m
+      labels:
+        severity: critical
+      annotations:
+        summary: 'The backups of {{ $labels.instance }} have ended or vanished ({{ $labels.cause }}).'
+        runbook: docs/monitoring.md#keelsonbackuplost
+
     - alert: KeelsonBackupMissing
       # Only members with a schedule have the second metric.
       expr: |-

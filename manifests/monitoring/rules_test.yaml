@@ -639,6 +639,22 @@ tests:
         runbook: docs/monitoring.md#keelsonbackupambiguous
   - {alertname: KeelsonBackupAmbiguous, eval_time: 47m}
 
+- name: a member loses the flags of its backups, until a person confirms that
+  interval: 1m
+  input_series:
+  - series: keelson_snapshot_lost{job="etcd",instance="a",cause="no_schedule"}
+    values: 1+0x9 stale
+  alert_rule_test:
+  - {alertname: KeelsonBackupLost, eval_time: 4m}
+  - alertname: KeelsonBackupLost
+    eval_time: 5m
+    exp_alerts:
+    - exp_labels: {job: etcd, instance: a, cause: no_schedule, severity: critical}
+      exp_annotations:
+        summary: The backups of a have ended or vanished (no_schedule).
+        runbook: docs/monitoring.md#keelsonbackuplost
+  - {alertname: KeelsonBackupLost, eval_time: 11m}
+
 - name: a rehearsal fails and the next one passes, while one member keeps the old result
   interval: 1m
   input_series:

@@ -46,11 +46,11 @@ var walks = map[string]map[string]func(*testing.T, *guide.Page){
 
 // onRealNodes are the headings whose commands need systemd or a kubelet. test/node runs them.
 var onRealNodes = map[string][]string{
-	"docs/migrate.md":           {"One node", "Tell kubeadm", "etcd as a service", "Three nodes", "Roll back to etcd"},
-	"docs/backup.md":            {"Back up to S3", "Rehearse a restore"},
+	"docs/migrate.md":           {"One node", "Tell kubeadm", "etcd as a service", "Three nodes", "Roll back to etcd", "Move to keelson's unit"},
+	"docs/backup.md":            {"Back up to S3", "Rehearse a restore", "In etcd's unit", "kubeadm"},
 	"docs/reference/backups.md": {"Backup directories"},
 	"docs/restore.md":           {"Restore a cluster", "Undo a restore", "A lost machine", "Restore one snapshot"},
-	"docs/troubleshooting.md":   {"The quorum is lost"},
+	"docs/troubleshooting.md":   {"The quorum is lost", "In etcd's unit"},
 }
 
 // pages has the pages that were read, by name. Walks share them, because a procedure may lead to another page.
