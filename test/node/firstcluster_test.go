@@ -86,7 +86,7 @@ func backUpByManual(t *testing.T, members *rig.Cluster, workstation *rig.Node) {
 
 	workstation.Follow(t, steps[0])
 	workstation.Run(t, "cp key.txt recipients.txt /share/")
-	workstation.Write(t, "/share/s3-credentials", strings.NewReplacer("ACCESS_KEY", "minioadmin", "SECRET_KEY", "minioadmin").Replace(files[0]))
+	shareAccessKey(t, workstation)
 	for _, n := range members.Nodes {
 		configure(n)
 		n.Follow(t, steps[2])

@@ -109,10 +109,7 @@ func finishAfterKills(t *testing.T, n *rig.Node) {
 func tellKubeadm(t *testing.T, c *rig.Cluster, page *guide.Page) {
 	t.Helper()
 	first := c.Nodes[0]
-	_, local, _ := strings.Cut(first.Run(t, "cat /manifests/kubeadm/local.yaml"), "  local:\n")
-	first.Write(t, "local", local+"\n")
-	first.Write(t, "editor", `sed 's/^/    /' local | sed -i '/^      local:$/r /dev/stdin' "$1"`)
-	first.Follow(t, guide.Step{"export KUBE_EDITOR='bash editor'"}, page.Steps(t, "Tell kubeadm")[0])
+	first.Follow(t, page.Steps(t, "Tell kubeadm")[0])
 	second := c.Add(t)
 	second.PrepareKubeadm(t, rig.Keelson)
 	second.Run(t, "kubeadm join "+first.JoinArguments(t)+" --control-plane --patches /etc/kubernetes/patches")
@@ -121,7 +118,7 @@ func tellKubeadm(t *testing.T, c *rig.Cluster, page *guide.Page) {
 	// While the store is stopped, the kubelet waits 34 s at each try to delete a mirror Pod, and kubeadm may give up.
 	first.Wait(t, "pods=$(kubectl get pods --all-namespaces); [[ $pods != *keelsonctl-check* ]]")
 	first.Run(t, "cp /manifests/kubeadm/patches/* /etc/kubernetes/patches/")
-	first.Run(t, "kubeadm upgrade apply "+rig.KubernetesVersion+" --yes "+rig.UpgradeFlags+" --patches /etc/kubernetes/patches")
+	first.Run(t, upgradeApply+" --patches /etc/kubernetes/patches")
 	wantServer(t, first, rig.Keelson)
 }
 
@@ -159,6 +156,7 @@ func TestTakeoverOfThree(t *testing.T) {
 	for _, n := range c.Nodes {
 		besideWriters(t, c, n, page.Steps(t, "Roll back to etcd")[:2])
 		wantServer(t, n, rig.Etcd)
+		n.Run(t, "config=$("+kubeadmConfig+"); [[ $config != *keelson* ]]")
 	}
 }
 

@@ -48,15 +48,16 @@ func (c *clusterChecker) compareKubeadm(config *kubeadm.Config, own *probedMembe
 	running, err := kubeadm.ParseImage(image)
 	same := err == nil && running == config.Image()
 	wantsKeelson := config.NamesKeelson() || (same && !isEtcd(own))
-	flags := config.RemoveOwnFlags()
 	f := finding{levelWarning, kubeadmCheck, own.Name, fmt.Sprintf("the manifest has %s, and kubeadm-config names %s", image, config.Image()),
 		"Finish the upgrade or the migration on all nodes, or correct etcd.local by: " + kubeadm.EditCommand}
 	switch {
-	case !wantsKeelson && len(flags) > 0:
+	case !wantsKeelson && isEtcd(own):
+		flags := config.RemoveOwnFlags()
+		if len(flags) == 0 {
+			return nil
+		}
 		f.Level = levelError
 		f.Text += ", with extraArgs with which etcd does not start: " + strings.Join(flags, " ")
-	case !wantsKeelson && isEtcd(own):
-		return nil
 	case same:
 		return []finding{{levelOK, kubeadmCheck, own.Name, "kubeadm-config names the image of the manifest", ""}}
 	case !wantsKeelson:
