@@ -141,6 +141,8 @@ func cutAfter(percent int, tellsLength, resets bool) fault {
 
 var faults = map[string]fault{
 	"502":                  func(w http.ResponseWriter, _ *httptest.ResponseRecorder) { w.WriteHeader(http.StatusBadGateway) },
+	"408":                  func(w http.ResponseWriter, _ *httptest.ResponseRecorder) { w.WriteHeader(http.StatusRequestTimeout) },
+	"524":                  func(w http.ResponseWriter, _ *httptest.ResponseRecorder) { w.WriteHeader(524) },
 	"504":                  func(w http.ResponseWriter, _ *httptest.ResponseRecorder) { w.WriteHeader(http.StatusGatewayTimeout) },
 	"no answer":            func(http.ResponseWriter, *httptest.ResponseRecorder) { panic(http.ErrAbortHandler) },
 	"no body":              cutAfter(0, true, false),

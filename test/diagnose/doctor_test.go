@@ -135,7 +135,7 @@ func TestLearner(t *testing.T) {
 	for deadline := time.Now().Add(timeout); ; time.Sleep(20 * time.Millisecond) {
 		out, _, _ := run(t, "doctor", "--endpoints", members[0].Endpoint(), "-o", "json") // it may not answer yet
 		examined := decode[examination](t, out)
-		if strings.Contains(examined.find("learner", "ok"), "100%") {
+		if strings.Contains(examined.find("learner", "ok"), "100%") && strings.Contains(out, "etcdctl member promote") {
 			return
 		}
 		if time.Now().After(deadline) {

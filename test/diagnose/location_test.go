@@ -66,3 +66,32 @@ func TestLostMount(t *testing.T) {
 	m[2].ReplaceArgs(storingLog(shared)...).Restart()
 	awaitDoctor(t, at(m...), "backup-location", "ok", m[2].Name())
 }
+
+// TestBackupsEnd takes a member its backups, and then their flags. Each is an error until it is confirmed.
+func TestBackupsEnd(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	server := harness.Start(t, harness.Keelson, harness.Options{Args: storingLog(dir)})
+	write(t, server)
+	awaitDoctor(t, at(server), "snapshots", "ok")
+	server.Stop()
+	if err := os.RemoveAll(dir); err != nil {
+		t.Fatal(err)
+	}
+	server.Restart()
+	write(t, server)
+	awaitDoctor(t, at(server), "backup-location", "error", "has lost the snapshots")
+	mustRun(t, "snapshot", "confirm", "--data-dir", server.DataDir())
+	awaitDoctor(t, at(server), "snapshots", "ok")
+
+	server.Stop()
+	server.ReplaceArgs("--snapshot-schedule=", "--snapshot-dir=", "--snapshot-log-interval=0").Restart()
+	examined := examine(t, 1, at(server)...)
+	if !examined.has("backup-location", "error", "the backups have ended") || !strings.Contains(server.Log(), "the backups have ended") {
+		t.Errorf("doctor has found %+v, and the member has logged:\n%s", examined.Findings, server.Log())
+	}
+	server.Stop()
+	mustRun(t, "snapshot", "confirm", "--data-dir", server.DataDir())
+	server.Restart()
+	examine(t, 0, at(server)...)
+}

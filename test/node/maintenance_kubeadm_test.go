@@ -71,7 +71,8 @@ func writeManifest(t *testing.T, n *rig.Node) {
 func TestMaintenanceOfKubeadm(t *testing.T) {
 	t.Parallel()
 	m, _ := takeOverKubeadm(t, 1)
-	editKubeadmConfig(t, m.Node, "/snapshot-[sl]/d; /imageTag/d")
+	// The backups will come from a patch. One of keelson's flags stays, for the rollback.
+	editKubeadmConfig(t, m.Node, "s/snapshot-encrypt-to/scrub-interval/; s/age1[a-z0-9]*/12h/; /snapshot-/d; /imageTag/d")
 	wantMember := undisturbed(t, m.Node, "kube-apiserver")
 	m.Run(t, m.doctorFails(t, "which restarts nothing: "))
 	wantMember()
@@ -82,8 +83,6 @@ func TestMaintenanceOfKubeadm(t *testing.T) {
 	m.survives(t, "the move to a directory")
 	m.mountLate(t)
 
-	// The recipients are left in extraArgs, and need a schedule.
-	editKubeadmConfig(t, m.Node, "s/snapshot-encrypt-to/scrub-interval/; s/age1.*/12h/")
 	m.Wait(t, "pods=$(kubectl get pods --all-namespaces); [[ $pods != *keelsonctl-check* ]]")
 	const certificate = "openssl x509 -noout -serial -in /etc/kubernetes/pki/etcd/server.crt"
 	before := m.Run(t, certificate)

@@ -217,7 +217,9 @@ func TestRestoredBesideItsCluster(t *testing.T) {
 	restored.Kill()
 	s.restoreAlone(restored)
 	restored.WithArgs("--snapshot-dir=" + t.TempDir()).Run()
-	s.waits(restored, "still runs")
+	if reason := s.waits(restored, "still runs"); !strings.Contains(reason.Advice, "--clone") {
+		t.Errorf("the advice lacks the way for a copy: %s", reason.Advice)
+	}
 	s.waits(restored, fmt.Sprintf("never served: its last write is rev:%d of", s.revision))
 	if told := s.tells(restored).Written; told.IsZero() || told.After(written) {
 		t.Errorf("its last write is of %s, and it tells %s", written, told)

@@ -51,9 +51,10 @@ func TestStandbyTakesNewCredentials(t *testing.T) {
 	}
 	issue("first")
 	s.after(nil)
+	dir := filepath.Join(t.TempDir(), "standby")
 	f := startFollower(t, func(verb string, args ...string) *exec.Cmd {
 		return s.ctl(file, append([]string{"snapshot", verb, gatedPlace}, args...)...)
-	}, filepath.Join(t.TempDir(), "standby"), "--poll-interval=100ms")
+	}, dir, "--poll-interval=100ms")
 	f.await("following", s.nextRevision())
 
 	issue("second")
@@ -62,6 +63,7 @@ func TestStandbyTakesNewCredentials(t *testing.T) {
 
 	valid.Store("third")
 	f.await("failing", 0)
+	refused(t, s.ctl(file, "snapshot", "promote", gatedPlace, "--data-dir="+dir), "correct the access")
 	issue("third")
 	f.await("following", s.nextRevision())
 

@@ -24,7 +24,7 @@ func TestProgressOfLearners(t *testing.T) {
 	}{
 		{100, 300, 1300, levelOK, "has 23% of the log, the rest takes about 10s", ""},
 		{300, 300, 1300, levelWarning, "has 23% of the log and makes no progress", "receiving a snapshot"},
-		{1290, 1300, 1300, levelOK, "has 100% of the log", "etcdctl member promote"},
+		{1290, 1300, 1300, levelOK, "has 100% of the log", ""},
 		{0, 0, 0, levelOK, "has 0% of the log", ""},
 		{1e7 - 50000, 1e7 - 10000, 1e7, levelOK, "has 100% of the log, the rest takes about 1s", ""},
 	} {

@@ -79,7 +79,7 @@ func TestQuorum(t *testing.T) {
 		{3, 0, 0, levelOK, ""},
 		{2, 1, 0, levelWarning, "Bring the others back"},
 		{1, 2, 0, levelError, "continue alone"},
-		{0, 3, 0, levelError, "restore a snapshot"},
+		{0, 3, 0, levelError, "restore the cluster"},
 		{1, 0, 2, levelWarning, "The others may run"},
 	} {
 		c := &clusterChecker{examination: &examination{}}

@@ -119,6 +119,6 @@ func (n *Node) checkRepeat(job *Job) error {
 	if r.Changed {
 		when = "after"
 	}
-	return fmt.Errorf("first run 'keelsonctl node start', which ends an earlier job and keeps the data. Then repeat this command, if it is to run anew.\n"+
+	return fmt.Errorf("first run 'keelsonctl node start' or 'node stop': either ends an earlier job. Then repeat this command, if it is to run anew.\n"+
 		"Nothing was changed: the same command began %s ago, and was interrupted %s it had changed the data. The member has run since", cli.Age(r.Began), when)
 }

@@ -19,12 +19,17 @@ func (n *Node) Stop(ctx context.Context) (*Result, error) {
 	return n.runUnrecorded(ctx, n.stopSteps(new(Job)))
 }
 
-// Start starts what Stop has stopped. It does not wait for a quorum, which may need other nodes.
-func (n *Node) Start(ctx context.Context, mayBootstrap bool) (*Result, error) {
-	if !mayBootstrap && n.wouldBootstrap() {
-		return nil, fmt.Errorf("check that %s is the member, and that its disk is mounted: %s has no data, so it could start an empty cluster.\n"+
+// CheckData returns an error if the member could start an empty cluster.
+func (n *Node) CheckData() error {
+	if n.wouldBootstrap() {
+		return fmt.Errorf("check that %s is the member, and that its disk is mounted: %s has no data, so it could start an empty cluster.\n"+
 			"If the data are lost, see docs/troubleshooting.md#a-member-is-down. For a new, empty cluster, add --bootstrap", n.member, n.Dir.Data)
 	}
+	return nil
+}
+
+// Start starts what Stop has stopped. It does not wait for a quorum, which may need other nodes.
+func (n *Node) Start(ctx context.Context) (*Result, error) {
 	steps := []step{{"start " + n.member.String(), func(ctx context.Context) error {
 		since := time.Now()
 		if err := n.member.start(ctx); err != nil {

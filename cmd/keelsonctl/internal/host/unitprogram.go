@@ -139,7 +139,7 @@ AmbientCapabilities=CAP_DAC_OVERRIDE
 `
 )
 
-// PointRehearsal makes keelson-rehearse.service test the backups of a unit that was taken over, until it runs etcd again.
+// PointRehearsal makes keelson-rehearse.service test the backups of a unit that was taken over, until its rollback.
 func (n *Node) PointRehearsal(ctx context.Context, runs datadir.Kind) error {
 	u, isUnit := n.member.(*unit)
 	if !isUnit || u.Name == settings.KeelsonUnit {

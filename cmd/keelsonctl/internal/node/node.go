@@ -53,7 +53,10 @@ A member without data is refused, unless its settings make it join a cluster or 
 	}
 	bootstrap := start.Flags().Bool("bootstrap", false, "Also start a member without data that would bootstrap a new, empty cluster.")
 	onNode(start, env, func(ctx context.Context, n *host.Node, _ []string) (*host.Result, error) {
-		return n.Start(ctx, *bootstrap)
+		if err := n.CheckData(); err != nil && !*bootstrap {
+			return nil, err
+		}
+		return n.Start(ctx)
 	})
 	group.AddCommand(stop, start, joinCommand(env))
 	return group

@@ -22,8 +22,8 @@ const (
 )
 
 // Find returns the usual files that exist below a root: the units that were taken over or else the file of keelson's
-// packages, and that of kubeadm. Without settings in these, it returns the unit of etcd if that is in use. In a member's
-// container, it returns containerFile.
+// packages, and that of kubeadm. Without settings in these, it returns the unit of etcd if that is in use. In a
+// member's container, it returns containerFile.
 func Find(root string) (files []string) {
 	m := machine(root)
 	if file := m.path(containerFile); isOwnContainer(file) {

@@ -16,7 +16,7 @@ import (
 // MoveGuide has the steps from a unit that was taken over to keelson.service.
 const MoveGuide = "docs/migrate.md#move-to-keelsons-unit"
 
-// ErrUnitRemoved says that only the drop-in is left of a unit that was taken over, as after the removal of etcd's package.
+// ErrUnitRemoved says that only the drop-in is left of a unit that was taken over, as after apt remove.
 var ErrUnitRemoved = errors.New("install or unmask the member's unit again, or see " + MoveGuide)
 
 // takenOver returns the files of the other units that start keelson, or the drop-in of one that is gone. A disabled
