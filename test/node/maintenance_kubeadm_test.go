@@ -71,6 +71,9 @@ func writeManifest(t *testing.T, n *rig.Node) {
 func TestMaintenanceOfKubeadm(t *testing.T) {
 	t.Parallel()
 	m, _ := takeOverKubeadm(t, 1)
+	m.Run(t, "apt install ./"+rig.Package+"; ! systemctl start keelson")
+	m.Wait(t, "journalctl -u keelson | grep 'Use the static Pod'")
+
 	// The backups will come from a patch. One of keelson's flags stays, for the rollback.
 	editKubeadmConfig(t, m.Node, "s/snapshot-encrypt-to/scrub-interval/; s/age1[a-z0-9]*/12h/; /snapshot-/d; /imageTag/d")
 	wantMember := undisturbed(t, m.Node, "kube-apiserver")

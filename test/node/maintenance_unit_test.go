@@ -136,3 +136,17 @@ func TestPurgeOfEtcd(t *testing.T) {
 	m.reboot(t)
 	m.survives(t, "the purge")
 }
+
+// TestTwoMembersOnPurpose installs the package on a node that runs keelson.service beside etcd's unit.
+func TestTwoMembersOnPurpose(t *testing.T) {
+	t.Parallel()
+	n := bootEtcdUnit(t)
+	const reinstall = "apt reinstall ./" + rig.Package
+	n.Run(t, `keelsonctl migrate run --restart
+printf '%s\n' ETCD_{LISTEN,ADVERTISE}_CLIENT_URLS=http://127.0.0.1:2479 ETCD_LISTEN_PEER_URLS=http://127.0.0.1:2480 >> /etc/default/keelson
+touch /etc/keelson/two-members; systemctl start keelson; rm /etc/keelson/two-members
+`+reinstall)
+	prints(t, n, "systemctl is-active etcd keelson", "active\nactive")
+	n.Run(t, "keelsonctl node stop --dry-run |& grep 'stop keelson.service'")
+	n.Run(t, "rm /etc/keelson/two-members; systemctl stop etcd; "+reinstall+"; test ! -e /etc/keelson/two-members")
+}

@@ -104,6 +104,9 @@ func (w *Watcher) location() string {
 
 // Run looks for a confirmation, and lists the location, until ctx ends. A directory that hangs keeps it from returning.
 func (w *Watcher) Run(ctx context.Context) {
+	if w.Location == nil && w.cause == "" { // without a location, only this goroutine changes the cause
+		return
+	}
 	for listed := w.Clock.Now(); ; {
 		select {
 		case <-w.Clock.After(pollPeriod):

@@ -14,9 +14,19 @@ if ! [ -e /var/backups/keelson ] && ! [ -L /var/backups/keelson ]; then
 		echo "keelson: create /var/backups/keelson for the user keelson if the backups are to be there." >&2
 fi
 
-# A new installation is not started: it would found a cluster before the settings are made. One that runs is restarted.
+# Two units that run keelson side by side have different ports. The check of keelson.service must not stop one of them.
+keep_two_members() {
+	systemctl -q is-active keelson.service || return 0
+	members=$(systemctl show -p ExecStart --state=running '*.service' | grep -cE 'path=[^ ]*/keelson ') || return 0
+	if [ "$members" -gt 1 ]; then
+		touch /etc/keelson/two-members
+	fi
+}
+
+# A new installation is not started: it would bootstrap a cluster before the settings are made. One that runs is restarted.
 if [ -d /run/systemd/system ]; then
 	systemctl daemon-reload
+	keep_two_members
 	systemctl try-restart --no-block keelson-standby.service || true # it fails if the unit is masked
 	# Without a quorum, the start lasts until the other members are back. It continues when the wait for it has ended.
 	timeout 90 systemctl try-restart keelson.service ||

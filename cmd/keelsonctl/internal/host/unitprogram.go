@@ -34,7 +34,7 @@ func (u *unit) try(ctx context.Context, p Program) (*Trial, error) {
 	if p.Image != "" {
 		return nil, fmt.Errorf("leave --image out, or name a static Pod by --settings: the member is the unit %s", u)
 	}
-	if u.Name != settings.KeelsonUnit && isActive(ctx, settings.KeelsonUnit) {
+	if u.Name != settings.KeelsonUnit && !settings.HasTwoMembers() && isActive(ctx, settings.KeelsonUnit) {
 		return nil, fmt.Errorf("first run 'systemctl disable --now keelson': it is a second member on this node, and may take the ports of %s", u)
 	}
 	before, err := u.definition()

@@ -19,9 +19,18 @@ const MoveGuide = "docs/migrate.md#move-to-keelsons-unit"
 // ErrUnitRemoved says that only the drop-in is left of a unit that was taken over, as after apt remove.
 var ErrUnitRemoved = errors.New("install or unmask the member's unit again, or see " + MoveGuide)
 
+// twoMembersFile says that keelson.service is meant to run beside another member.
+const twoMembersFile = "/etc/keelson/two-members"
+
+// HasTwoMembers says whether this machine has twoMembersFile.
+func HasTwoMembers() bool { return exists(twoMembersFile) }
+
 // takenOver returns the files of the other units that start keelson, or the drop-in of one that is gone. A disabled
 // unit does not count if keelson.service has data. ExecStartPre of keelson.service has the same rule.
 func (root machine) takenOver() (files []string) {
+	if exists(root.path(twoMembersFile)) {
+		return nil
+	}
 	names := []string{etcdUnit} // it may have been taken over by hand
 	dropIns, _ := filepath.Glob(root.path(DropIn("*"+serviceSuffix, ProgramDropIn)))
 	for _, path := range dropIns {
