@@ -103,7 +103,8 @@ func (c *Config) NamesKeelson() bool {
 func (c *Config) SetImage(image Image) {
 	annotations := map[string]string{}
 	maps.Copy(annotations, c.object.GetAnnotations())
-	if !c.NamesKeelson() && c.Image() != image {
+	halfSet := strings.Contains(textOf(c.local[repositoryKey]), "keelson")
+	if !c.NamesKeelson() && !halfSet && c.Image() != image {
 		annotations[keptPrefix+repositoryKey] = textOf(c.local[repositoryKey])
 		annotations[keptPrefix+tagKey] = textOf(c.local[tagKey])
 	}

@@ -24,7 +24,8 @@ func configWith(t *testing.T, local string) *Config {
 
 func TestTakeoverAndRollback(t *testing.T) {
 	for before, after := range map[string]string{
-		"dataDir: /data": "dataDir: /data",
+		"imageRepository: r/keelson":                                              "",
+		"dataDir: /data":                                                          "dataDir: /data",
 		"imageRepository: mirror, imageTag: 3.6.1-0":                              "imageRepository: mirror, imageTag: 3.6.1-0",
 		"imageRepository: r, imageTag: 3.7.5-keelson.0.3.0":                       "",
 		"extraArgs: {snapshot-count: '5', snapshot-dir: /b}":                      "extraArgs: {snapshot-count: '5'}",
