@@ -5,7 +5,6 @@ package ship
 
 import (
 	"context"
-	"fmt"
 	"math/rand/v2"
 	"slices"
 	"strings"
@@ -113,9 +112,10 @@ func (s *Shipper) logSplitBrain(own, other catalog.Side) {
 		return
 	}
 	s.logged[other.Timeline] = true
-	advice := fmt.Sprintf("Choose one. To keep this cluster, and give up the writes of the other: stop that one, and run: %[1]s %[2]s. "+
-		"To keep the other, and give up the writes of this one: stop this one, and run: %[1]s %[3]s",
-		"keelsonctl snapshot prune "+catalog.Arguments(&s.Location)+" --drop-log", other.Timeline, own.Timeline)
+	drop := "keelsonctl snapshot prune " + catalog.Arguments(&s.Location) + " --drop-log "
+	keepOwn := "Choose one. To keep this cluster, and give up the writes of the other: stop that one, and run: " + drop + other.Timeline.String()
+	keepOther := "To keep the other cluster, and give up the writes of this one: stop this one, and run: " + drop + own.Timeline.String()
 	s.Logger.Error("a second cluster stores its log in the same backup location: stop the wrong one, or give it a backup location of its own",
-		zap.Stringer("this", own), zap.Stringer("other", other), zap.Stringer("its-timeline", other.Timeline), zap.String("do", advice))
+		zap.Stringer("this", own), zap.Stringer("other", other), zap.Stringer("its-timeline", other.Timeline),
+		zap.String("do", keepOwn), zap.String("or", keepOther))
 }
