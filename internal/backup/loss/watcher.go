@@ -35,7 +35,7 @@ const (
 	noSnapshots  = "no_snapshots"
 )
 
-// Explain says what has happened, and what to do about it.
+// Explain returns the message and the advice for a cause.
 func Explain(cause string) (text, do string) {
 	const flags = "Give the member its --snapshot-* flags again. 'kubeadm upgrade' drops those of patches, unless it has --patches."
 	const confirm = " If the change is intended, run on the member's node: keelsonctl snapshot confirm. See docs/monitoring.md#keelsonbackuplost"

@@ -10,7 +10,7 @@ refuse_if_in_use() {
 		unit=$(systemctl show --value -p Id "$(basename "$dropins" .d)") || continue
 		if [ "$unit" != keelson.service ] && systemctl show -p ExecStart "$unit" | grep -qE 'path=(/usr)?/bin/keelson '; then
 			echo "keelson: first roll back by 'keelsonctl migrate undo --restart': $unit runs keelson." >&2
-			echo "keelson: if this node is no member any more, stop that unit, delete its zz-keelson.conf, and reload systemd." >&2
+			echo "keelson: if this node is no member any more, stop and disable that unit, delete its zz-keelson.conf, and reload systemd." >&2
 			exit 1
 		fi
 	done

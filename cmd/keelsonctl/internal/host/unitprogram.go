@@ -35,7 +35,8 @@ func (u *unit) try(ctx context.Context, p Program) (*Trial, error) {
 		return nil, fmt.Errorf("leave --image out, or name a static Pod by --settings: the member is the unit %s", u)
 	}
 	if u.Name != settings.KeelsonUnit && !settings.HasTwoMembers() && isActive(ctx, settings.KeelsonUnit) {
-		return nil, fmt.Errorf("first run 'systemctl disable --now keelson': it is a second member on this node, and may take the ports of %s", u)
+		return nil, fmt.Errorf("check keelson.service first: it is a second member on this node, and may take the ports of %s. "+
+			"If no client uses it, run 'systemctl disable --now keelson'. If it has other ports, create /etc/keelson/two-members", u)
 	}
 	before, err := u.definition()
 	if err != nil {

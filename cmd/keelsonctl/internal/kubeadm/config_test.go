@@ -33,7 +33,8 @@ func TestTakeoverAndRollback(t *testing.T) {
 	} {
 		c := configWith(t, before)
 		for _, image := range []Image{{"own", "4.0.0"}, {"own", "4.0.1"}} {
-			if c.SetImage(image); c.Image() != image || !c.NamesKeelson() {
+			c.SetImage(image)
+			if c.Image() != image || !c.NamesKeelson() {
 				t.Errorf("%s: the image is %s, want keelson's %s", before, c.Image(), image)
 			}
 		}

@@ -17,7 +17,8 @@ import (
 const MoveGuide = "docs/migrate.md#move-to-keelsons-unit"
 
 // ErrUnitRemoved says that only the drop-in is left of a unit that was taken over, as after apt remove.
-var ErrUnitRemoved = errors.New("install or unmask the member's unit again, or see " + MoveGuide)
+var ErrUnitRemoved = errors.New("follow " + MoveGuide +
+	". Install or unmask the unit again only if its data directory still has the data, or it starts an empty member")
 
 // twoMembersFile says that keelson.service is meant to run beside another member.
 const twoMembersFile = "/etc/keelson/two-members"
@@ -25,8 +26,8 @@ const twoMembersFile = "/etc/keelson/two-members"
 // HasTwoMembers says whether this machine has twoMembersFile.
 func HasTwoMembers() bool { return exists(twoMembersFile) }
 
-// takenOver returns the files of the other units that start keelson, or the drop-in of one that is gone. A disabled
-// unit does not count if keelson.service has data. ExecStartPre of keelson.service has the same rule.
+// takenOver returns the files of the other units that start keelson, or a removed unit's drop-in. A disabled unit
+// does not count if keelson.service has data, as in ExecStartPre of keelson.service.
 func (root machine) takenOver() (files []string) {
 	if exists(root.path(twoMembersFile)) {
 		return nil

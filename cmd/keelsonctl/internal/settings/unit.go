@@ -46,7 +46,7 @@ func (root machine) fromUnitFile(file string, text []byte) (*Member, error) {
 	dirs := root.unitDirs()
 	switch {
 	case filepath.Base(path) == ProgramDropIn && root.installedUnit(unitOfDropIn(path)) == nil:
-		return nil, fmt.Errorf("%w: %s ran keelson, and is gone", ErrUnitRemoved, unitOfDropIn(path))
+		return nil, fmt.Errorf("%w. %s ran keelson, and is gone", ErrUnitRemoved, unitOfDropIn(path))
 	case strings.HasSuffix(dir, serviceSuffix+".d"):
 		return nil, fmt.Errorf("name the file of %s itself: this is one of its drop-ins", unitOfDropIn(path))
 	case strings.Contains(path, "/systemd/user/"):
