@@ -116,6 +116,7 @@ func TestParseRefuses(t *testing.T) {
 	for _, args := range [][]string{
 		{"-rows=("}, {"-rounds=0"}, {"-duration=0s"}, {"-pods=-1"}, {"-nodes=1"}, {"surplus"}, {"-unknown"},
 		{"-real-pods=0"}, {"-watched-pods=0"}, {"-huge-pods=-1"}, {"-rest-pods=0"}, {"-rest-period=0s"}, {"-wear=-1s"},
+		{"-members=0"},
 	} {
 		if _, err := parse(args, io.Discard); err == nil {
 			t.Errorf("%v was taken", args)

@@ -58,7 +58,8 @@ func (s *server) dropCache() error {
 }
 
 // checkSpace refuses rows whose objects may not fit below dir. A member's store and WAL take up to 1.6 times the size
-// of the values. A single member counts twice, for its updates and for a member that joins, or once for each version.
+// of the values. Each member counts once for each version. A single one counts at least twice, for its updates and for a
+// member that joins.
 func checkSpace(dir string, rows []row) error {
 	var disk unix.Statfs_t
 	if err := unix.Statfs(dir, &disk); err != nil {
@@ -69,7 +70,7 @@ func checkSpace(dir string, rows []row) error {
 		if r.objects == nil {
 			continue
 		}
-		if needed := 1.6 * float64(r.objects.volume()) * float64(max(r.members, 2, r.turns+1)); needed > free {
+		if needed := 1.6 * float64(r.objects.volume()) * float64(max(r.members*(r.turns+1), 2)); needed > free {
 			return fmt.Errorf("%s needs %.1f GB, and %s has %.1f GB free: choose another -dir, or fewer Pods",
 				r.name, needed/1e9, dir, free/1e9)
 		}

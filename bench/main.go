@@ -26,6 +26,7 @@ type config struct {
 	duration    time.Duration
 	realPods    int  // of the rows with Pods of real size
 	watchedPods int  // of the rows under a watch
+	members     int  // of the rows under a watch, of plain updates, and in steady state
 	hugePods    int  // of the rows on a huge store
 	pods        int  // of the rows on a usual store
 	manyPods    int  // of the rows on a big store
@@ -77,6 +78,7 @@ func parse(args []string, out io.Writer) (config, error) {
 	flags.DurationVar(&cfg.duration, "duration", 10*time.Second, "time that each row is measured")
 	flags.IntVar(&cfg.realPods, "real-pods", 100_000, "Pods of 10.5 kB in a store; the numbers of other real objects follow from it")
 	flags.IntVar(&cfg.watchedPods, "watched-pods", 60_000, "Pods of 10.5 kB that are updated under a watch")
+	flags.IntVar(&cfg.members, "members", 3, "members of the cluster in the rows watched-*, plain-* and rest-*")
 	flags.IntVar(&cfg.hugePods, "huge-pods", 0, "Pods of 10.5 kB in a huge store; 0 leaves its rows out")
 	flags.IntVar(&cfg.pods, "pods", 20_000, "objects of 1 KiB in a usual store")
 	flags.IntVar(&cfg.manyPods, "many-pods", 300_000, "objects of 1 KiB in a big store")
@@ -121,6 +123,8 @@ func parse(args []string, out io.Writer) (config, error) {
 		return config{}, errors.New("-real-pods and -watched-pods must be positive, and -huge-pods must not be negative")
 	case cfg.restPods < 1 || cfg.restPeriod <= 0 || cfg.wear < 0:
 		return config{}, errors.New("-rest-pods and -rest-period must be positive, and -wear must not be negative")
+	case cfg.members < 1:
+		return config{}, errors.New("-members must be positive")
 	case cfg.seeds < 0 || cfg.atOnce < 1:
 		return config{}, errors.New("-at-once must be positive, and -seeds must not be negative")
 	case cfg.seeds > 0 && cfg.sick < time.Second:

@@ -21,6 +21,9 @@ type measurement struct {
 	cpu          time.Duration // of the server, for an operation
 	writtenBytes float64       // by the server, for an operation
 	memoryBytes  int64
+	// eventP50 and eventP99 are the times from a write's beginning until a watch has its event.
+	eventP50, eventP99 time.Duration
+	longest            time.Duration // of the operations
 }
 
 // metered runs the part of a row that counts. run returns the row's value and the latency of each operation; work that
@@ -38,7 +41,7 @@ func (s *server) metered(ctx context.Context, run func() (value float64, all lat
 	n := max(len(all), 1)
 	return measurement{
 		value: value,
-		p50:   all.percentile(.50), p99: all.percentile(.99),
+		p50:   all.percentile(.50), p99: all.percentile(.99), longest: all.percentile(1),
 		cpu:          (after.cpu - before.cpu) / time.Duration(n),
 		writtenBytes: float64(after.writtenBytes-before.writtenBytes) / float64(n),
 		memoryBytes:  after.memoryBytes,

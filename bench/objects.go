@@ -31,6 +31,8 @@ type objects struct {
 	bytes   int
 	prepare func(ctx context.Context, count int) (maker, error)
 	maker   maker // nil until the first server needs it
+	// plain objects are written by puts, and without TLS.
+	plain bool
 }
 
 // volume is about the size of all values.
@@ -39,13 +41,14 @@ func (o *objects) volume() int64 { return int64(o.count) * int64(o.bytes) }
 // dataset is what a server has of its objects.
 type dataset struct {
 	*objects
-	revisions  []int64     // of each object; nil before the load
-	valueBytes int64       // of the load
-	load       measurement // of the load
-	updates    measurement // of all updates; zero before them
-	compaction measurement // that removes no object; zero before it
-	period     measurement // of the steady state; zero before it
-	version    int         // of the last update under a watch
+	revisions  []int64       // of each object; nil before the load
+	valueBytes int64         // of the load
+	load       measurement   // of the load
+	updates    measurement   // of all updates; zero before them
+	compaction measurement   // that removes no object; zero before it
+	period     measurement   // of the steady state; zero before it
+	version    int           // of the last update of a turn
+	turns      []measurement // of the updates under a watch
 	restarted  bool
 	incident   incident
 }
@@ -69,7 +72,7 @@ func (s *server) writeObjects(ctx context.Context, count int, versions ...int) (
 			var all latencies
 			began := time.Now()
 			for _, version := range versions {
-				some, bytes, err := s.dataset.write(ctx, c, count, version)
+				some, bytes, err := s.dataset.write(ctx, c, count, version, nil)
 				if err != nil {
 					return 0, nil, err
 				}
@@ -82,8 +85,8 @@ func (s *server) writeObjects(ctx context.Context, count int, versions ...int) (
 	return m, size, err
 }
 
-// write writes one version of the first count objects. It also returns the size of the values.
-func (s *dataset) write(ctx context.Context, c *client, count, version int) (latencies, int64, error) {
+// write writes one version of the first count objects. It also returns the size of the values. events may be nil.
+func (s *dataset) write(ctx context.Context, c *client, count, version int, events *watchCaches) (latencies, int64, error) {
 	var size atomic.Int64
 	buffers := make([][bufferBytes]byte, objectWriters)
 	all := make(latencies, count)
@@ -94,11 +97,24 @@ func (s *dataset) write(ctx context.Context, c *client, count, version int) (lat
 		}
 		size.Add(int64(len(value)))
 		start := time.Now()
-		s.revisions[n], err = writeObject(ctx, c.kv(caller), key, value, s.revisions[n])
+		if s.plain {
+			s.revisions[n], err = putObject(ctx, c.kv(caller), key, value)
+		} else {
+			s.revisions[n], err = writeObject(ctx, c.kv(caller), key, value, s.revisions[n])
+		}
 		all[n] = time.Since(start)
+		if events != nil {
+			events.expect(s.revisions[n], start)
+		}
 		return err
 	})
 	return all, size.Load(), err
+}
+
+// putObject puts a value, and returns its revision.
+func putObject(ctx context.Context, kv pb.KVClient, key, value []byte) (int64, error) {
+	resp, err := kv.Put(ctx, &pb.PutRequest{Key: key, Value: value})
+	return resp.GetHeader().GetRevision(), err
 }
 
 // writeObject puts a value if the key's mod revision is expected, as kube-apiserver does, and returns the new one. A

@@ -29,9 +29,9 @@ func restRows(cfg config) []row {
 		return nil
 	}
 	n := cfg.restPods
-	store := setup{members: 1, objects: &objects{count: n, bytes: realPodBytes, prepare: realPods(restReplicas)}}
+	store := setup{members: cfg.members, objects: &objects{count: n, bytes: realPodBytes, prepare: realPods(restReplicas)}}
 	period := secondPeriod(cfg.restPeriod)
-	// The other columns would be the same in each row of the period, so only the last one has them.
+	// The other columns would be the same in each row of the period, so only that of the latency has them.
 	only := func(figure func(m measurement) float64) runner {
 		return func(ctx context.Context, s *server) (measurement, error) {
 			m, err := period(ctx, s)
@@ -39,11 +39,10 @@ func restRows(cfg config) []row {
 		}
 	}
 	return []row{
-		{"rest-load", fmt.Sprintf("create %s Pods of 10.5 kB in %s Deployments, %d clients, mutual TLS",
-			thousands(n), thousands(max(n/restReplicas, 1)), objectWriters), perSecond, compacting, store, loadObjects},
+		{"rest-load", loadTitle(store, restReplicas), perSecond, compacting, store, loadObjects},
 		{"rest-compaction", "CPU time of a compaction that removes none of those Pods",
 			milliseconds, compacting, store, idleCompaction},
-		{"rest-cpu", fmt.Sprintf("CPU time of %g s in steady state: %d writes a second, and a compaction",
+		{"rest-cpu", fmt.Sprintf("CPU time of %g s in steady state: %d writes a second, a watch at each member, and a compaction",
 			cfg.restPeriod.Seconds(), restWrites),
 			milliseconds, compacting, store, only(func(m measurement) float64 { return inMilliseconds(m.cpu) * m.value })},
 		{"rest-bytes", "written to the disk in that time",
@@ -51,15 +50,20 @@ func restRows(cfg config) []row {
 		{"rest-memory", "memory after that time",
 			megabytes, compacting, store, only(func(m measurement) float64 { return float64(m.memoryBytes) / 1e6 })},
 		{"rest-latency", "p99 of those writes", milliseconds, compacting, store, p99Of(period)},
+		{"rest-events", "p99 of the delay of their events", milliseconds, compacting, store, eventsOf(period)},
 	}
 }
 
-// compactAll compacts all that came before. It writes a key first, as kube-apiserver does, so there is always a new
-// revision. If physical, it returns when the work is done.
+// markCompaction writes a key, as kube-apiserver does before a compaction, so that there is a new revision.
+func markCompaction(ctx context.Context, c *client) (int64, error) {
+	return putObject(ctx, c.kv(0), []byte("compact_rev_key"), nil)
+}
+
+// compactAll compacts all that came before. If physical, it returns when the work is done.
 func compactAll(ctx context.Context, c *client, physical bool) error {
-	resp, err := c.kv(0).Put(ctx, &pb.PutRequest{Key: []byte("compact_rev_key")})
+	revision, err := markCompaction(ctx, c)
 	if err == nil {
-		_, err = c.kv(0).Compact(ctx, &pb.CompactionRequest{Revision: resp.Header.Revision, Physical: physical})
+		_, err = c.kv(0).Compact(ctx, &pb.CompactionRequest{Revision: revision, Physical: physical})
 	}
 	return err
 }
@@ -87,22 +91,12 @@ func idleCompaction(ctx context.Context, s *server) (measurement, error) {
 // compaction has the writes of a period to remove, as all later ones would. The value is the number of writes.
 func secondPeriod(d time.Duration) runner {
 	periods := after(idleCompaction, func(ctx context.Context, s *server) (measurement, error) {
-		return s.withClient(1, func(c *client) (measurement, error) {
-			writes := steadyWrites(c, s.dataset.objects)
-			period := func() (float64, latencies, error) {
-				out, err := writes.during(ctx, func(ctx context.Context) error {
-					end := time.Now().Add(d)
-					if err := compactAll(ctx, c, false); err != nil {
-						return err
-					}
-					return sleep(ctx, time.Until(end))
-				})
-				return float64(len(out.latencies)), out.latencies, err
-			}
-			if _, _, err := period(); err != nil {
+		return s.withClient(len(s.addresses), func(c *client) (measurement, error) {
+			writer := &steadyWriter{client: c, pods: s.dataset.objects}
+			if _, err := writer.period(ctx, s, d); err != nil {
 				return measurement{}, err
 			}
-			return s.metered(ctx, period)
+			return writer.period(ctx, s, d)
 		})
 	})
 	return func(ctx context.Context, s *server) (_ measurement, err error) {
@@ -113,27 +107,56 @@ func secondPeriod(d time.Duration) runner {
 	}
 }
 
-// steadyWrites renews the nodes' Leases and updates Pods. Each caller writes once a second, so a slow answer does not
-// hold back other writes.
-func steadyWrites(c *client, pods *objects) load {
+// steadyWriter renews the nodes' Leases and updates Pods.
+type steadyWriter struct {
+	client            *client
+	pods              *objects
+	renewals, updates atomic.Int64
+	buffers           [restUpdates][bufferBytes]byte
+}
+
+// period begins a compaction, and writes for d. Each caller writes once a second, so a slow answer does not hold back
+// other writes.
+func (w *steadyWriter) period(ctx context.Context, s *server, d time.Duration) (measurement, error) {
+	return s.watched(ctx, w.client, func(events *watchCaches) (latencies, error) {
+		// The revision is older than the period's writes: the event of a compacted one may lack the previous version.
+		revision, err := markCompaction(ctx, w.client)
+		if err != nil {
+			return nil, err
+		}
+		writes := load{callers: restWrites, perSecond: restWrites, op: func(ctx context.Context, i int, _ *rand.Rand) error {
+			key, value, err := w.next(i)
+			if err != nil {
+				return err
+			}
+			start := time.Now()
+			revision, err := putObject(ctx, w.client.kv(i), key, value)
+			events.expect(revision, start)
+			return err
+		}}
+		out, err := writes.during(ctx, func(ctx context.Context) error {
+			end := time.Now().Add(d)
+			if _, err := w.client.kv(0).Compact(ctx, &pb.CompactionRequest{Revision: revision}); err != nil {
+				return err
+			}
+			return sleep(ctx, time.Until(end))
+		})
+		return out.latencies, err
+	}, func(writes int, _ time.Duration) float64 { return float64(writes) })
+}
+
+// next returns what a caller writes next.
+func (w *steadyWriter) next(caller int) (key, value []byte, err error) {
 	const (
 		podEvery = restWrites / restUpdates
 		stride   = 7919 // a prime, so that the updates are spread over all Pods
 	)
-	var renewals, updates atomic.Int64
-	buffers := make([][bufferBytes]byte, restUpdates)
-	return load{callers: restWrites, perSecond: restWrites, op: func(ctx context.Context, i int, _ *rand.Rand) error {
-		if i%podEvery != 0 {
-			node := int(renewals.Add(1) % restNodes)
-			return c.put(ctx, i, string(leaseKey(node)), renewedLease(node, restLeaseBytes))
-		}
-		n := int(updates.Add(1))
-		key, value, err := pods.maker(buffers[i/podEvery][:], n*stride%pods.count, 1+n/pods.count)
-		if err != nil {
-			return err
-		}
-		return c.put(ctx, i, string(key), value)
-	}}
+	if caller%podEvery != 0 {
+		node := int(w.renewals.Add(1) % restNodes)
+		return leaseKey(node), renewedLease(node, restLeaseBytes), nil
+	}
+	n := int(w.updates.Add(1))
+	return w.pods.maker(w.buffers[caller/podEvery][:], n*stride%w.pods.count, 1+n/w.pods.count)
 }
 
 // renewedLease returns a value that is like a Lease in what it shares. Most of it is the same for all nodes, two UIDs

@@ -48,6 +48,8 @@ func startServer(ctx context.Context, p *peer, dataDir string, want setup) (_ *s
 	if o := want.objects; o != nil {
 		s.timeout += time.Duration(o.volume()/1e9) * timePerGigabyte
 		s.quota = max(s.quota, 6*o.volume()) // three versions of each object, in pages that are half full
+	}
+	if want.objects != nil && !want.objects.plain {
 		if s.identity, err = newIdentity(dataDir); err != nil {
 			return nil, err
 		}

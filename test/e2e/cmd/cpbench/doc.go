@@ -2,10 +2,10 @@
 // SPDX-License-Identifier: Apache-2.0
 
 // Command cpbench measures what a real control plane costs its datastore: the
-// processor time that the store's process uses while objects are created
+// processor time that the store's members use while objects are created
 // through kube-apiserver, while a Deployment is scaled, and while nothing
-// happens. Then it compares the size of the store with that of all values that
-// the control plane has written. Stores run in turn, round by round, each on a
+// happens. Then it compares the size of one member's store with that of all values
+// that the control plane has written. Stores run in turn, round by round, each on a
 // fresh control plane, and the medians are printed as Markdown tables. Linux only.
 //
 //	go run ./cmd/cpbench -stores etcd,keelson -rounds 3

@@ -25,10 +25,11 @@ const (
 )
 
 type options struct {
-	stores []controlplane.StoreKind // the first one is what the others are compared with
-	rounds int
-	prefix string // of the store's command line
-	work   workload
+	stores  []controlplane.StoreKind // the first one is what the others are compared with
+	rounds  int
+	members int    // of the store
+	prefix  string // of the store's command line
+	work    workload
 }
 
 func main() {
@@ -51,6 +52,7 @@ func parseFlags(args []string) (options, error) {
 	flags := flag.NewFlagSet("cpbench", flag.ContinueOnError)
 	flags.StringVar(&stores, "stores", "etcd,keelson", "datastores, comma separated; ratios are to the first")
 	flags.IntVar(&o.rounds, "rounds", 3, "rounds; medians are printed")
+	flags.IntVar(&o.members, "members", 3, "members of the store")
 	flags.StringVar(&o.prefix, "prefix", "", `command that runs the store, such as "systemd-run --scope -p MemoryMax=512M"`)
 	flags.IntVar(&o.work.configMaps, "configmaps", 2000, "ConfigMaps created, 1 KiB each, by 16 clients")
 	flags.IntVar(&o.work.pods, "pods", 500, "replicas that a Deployment is scaled to")
@@ -66,7 +68,7 @@ func parseFlags(args []string) (options, error) {
 		}
 		o.stores = append(o.stores, kind)
 	}
-	if flags.NArg() > 0 || o.rounds < 1 || o.work.configMaps < 1 || o.work.pods < 1 || o.work.idle <= 0 {
+	if flags.NArg() > 0 || o.rounds < 1 || o.members < 1 || o.work.configMaps < 1 || o.work.pods < 1 || o.work.idle <= 0 {
 		return o, fmt.Errorf("no arguments are taken, and every number must be above zero")
 	}
 	return o, nil
@@ -112,6 +114,7 @@ func run(ctx context.Context, o options) error {
 			measured, used, err := runRound(ctx, o.work, controlplane.Options{
 				Dir:         filepath.Join(dir, fmt.Sprintf("%s-%d", kind, round)),
 				Store:       kind,
+				Members:     o.members,
 				StoreBinary: storeBinaries[kind],
 				Kubernetes:  kubernetes,
 			})

@@ -18,7 +18,6 @@ import (
 	"k8s.io/client-go/kubernetes"
 
 	"keelson.io/keelson/test/e2e/controlplane"
-	"keelson.io/keelson/test/e2e/proc"
 )
 
 const (
@@ -43,7 +42,7 @@ type workload struct {
 // sample is one phase of one round.
 type sample struct {
 	phase phase
-	cpu   time.Duration // of the store's process
+	cpu   time.Duration // of the store's members
 	api   time.Duration // of kube-apiserver, for the same work
 	wall  time.Duration
 	bytes int64 // of the store's memory, at the end
@@ -100,8 +99,7 @@ func (w workload) measure(ctx context.Context, cluster *controlplane.Cluster) ([
 }
 
 func measurePhase(cluster *controlplane.Cluster, run func() error) (sample, error) {
-	store, api := cluster.Store().Members()[0].Process(), cluster.APIServer()
-	cpuBefore, err := cpuOf(store, api)
+	before, err := usage(cluster)
 	if err != nil {
 		return sample{}, err
 	}
@@ -110,23 +108,23 @@ func measurePhase(cluster *controlplane.Cluster, run func() error) (sample, erro
 		return sample{}, err
 	}
 	wall := time.Since(start)
-	cpuAfter, err := cpuOf(store, api)
-	if err != nil {
-		return sample{}, err
-	}
-	memory, err := store.Memory()
-	return sample{cpu: cpuAfter[0] - cpuBefore[0], api: cpuAfter[1] - cpuBefore[1], wall: wall, bytes: memory}, err
+	after, err := usage(cluster)
+	return sample{cpu: after.cpu - before.cpu, api: after.api - before.api, wall: wall, bytes: after.bytes}, err
 }
 
-func cpuOf(processes ...*proc.Process) ([]time.Duration, error) {
-	used := make([]time.Duration, len(processes))
-	for i, p := range processes {
-		var err error
-		if used[i], err = p.CPU(); err != nil {
-			return nil, err
+// usage returns what the processes have used since their start.
+func usage(cluster *controlplane.Cluster) (used sample, err error) {
+	for _, member := range cluster.Store().Members() {
+		cpu, cpuErr := member.Process().CPU()
+		memory, memoryErr := member.Process().Memory()
+		if err := errors.Join(cpuErr, memoryErr); err != nil {
+			return used, err
 		}
+		used.cpu += cpu
+		used.bytes += memory
 	}
-	return used, nil
+	used.api, err = cluster.APIServer().CPU()
+	return used, err
 }
 
 func createConfigMaps(ctx context.Context, client kubernetes.Interface, count int) error {
