@@ -135,6 +135,7 @@ func serveMembers(on []listener, tls *tlsFiles, member *start.Member, logger *za
 	m := &memberServer{failed: make(chan error, len(on)), member: member}
 	m.Server = http.Server{
 		Handler:           m,
+		ConnContext:       peer.ConnContext,
 		ReadHeaderTimeout: peerReadTimeout,
 		ErrorLog:          etcdapi.PanicLog(logger),
 	}

@@ -48,6 +48,7 @@ func (t *Transport) newLinks() (*links, error) {
 	mux := http.NewServeMux()
 	mux.Handle("/", raft)
 	mux.Handle(rafthttp.RaftSnapshotPrefix, t.receiver.admit(raft))
+	mux.Handle(rafthttp.RaftStreamPrefix+"/", buffered(raft))
 	l.handler = mux
 	return l, nil
 }

@@ -124,7 +124,9 @@ func (m *member) start() {
 		m.mu.Unlock()
 		serve(w, r)
 	})
-	server := httptest.NewServer(mux)
+	server := httptest.NewUnstartedServer(mux)
+	server.Config.ConnContext = ConnContext
+	server.Start()
 	m.url = server.URL
 	m.t.Cleanup(func() {
 		m.transport.Close()
