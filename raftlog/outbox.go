@@ -31,6 +31,10 @@ func (o *outbox) addLocked(m *raftpb.Message, term uint64) {
 		m.Entries = copies(m.GetEntries())
 	case raftpb.MsgHeartbeat:
 		o.heartbeats.note(m)
+	case raftpb.MsgAppResp:
+		if n := len(o.queue); n > 0 && supersedes(m, o.queue[n-1]) {
+			o.queue = o.queue[:n-1]
+		}
 	}
 	o.queue = append(o.queue, m)
 }

@@ -43,6 +43,7 @@ type writer struct {
 	held     *raftpb.HardState // newer than the last saved state, for the next batch; may be nil
 	saving   int               // number of messages in the batch that is being saved
 	reported savedEntry        // the last one that raft was told of
+	acked    acknowledgement   // the last one that was queued
 }
 
 // enqueueLocked queues an append message. A message that only moves the commit index needs no sync of its own: its
@@ -51,6 +52,7 @@ func (w *writer) enqueueLocked(m *raftpb.Message) {
 	if m.Term != nil {
 		w.held = &raftpb.HardState{Term: m.Term, Vote: m.Vote, Commit: m.Commit}
 	}
+	m.Responses = w.acked.withoutRepeats(m)
 	if len(m.GetEntries()) > 0 || len(m.GetResponses()) > 0 || m.Snapshot != nil {
 		w.queue = append(w.queue, queuedAppend{m, w.held})
 	}
