@@ -30,6 +30,8 @@ type Events struct {
 	SnapshotSent, SnapshotSendFailed func(TransferInfo)
 	// HeartbeatLate reports that a leader sent its heartbeats too late by more than their interval.
 	HeartbeatLate func(by time.Duration)
+	// ClosingSegment is disk.Cursor.Closing for the reads of the WAL for a member that lags.
+	ClosingSegment func(path string)
 }
 
 // TransferInfo describes a snapshot that was sent, or failed to be.

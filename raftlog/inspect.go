@@ -191,7 +191,7 @@ func (l *Log) inspectHistoryLocked(m *raftpb.Message) error {
 			break
 		}
 		// The entry may no longer be in memory. Its term is at most that of the newest one.
-		if own, err := l.mem.Term(index); err == nil && own != term || term > newest {
+		if own, err := l.whole.Term(index); err == nil && own != term || term > newest {
 			return &ForkError{Leader: m.GetFrom(), Index: index}
 		}
 	}

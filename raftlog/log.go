@@ -50,6 +50,7 @@ type Log struct {
 
 	mu             sync.Mutex
 	rn             *raft.RawNode
+	whole          wholeLog
 	lastIndex      uint64 // the last index of raft's log
 	conf           *raftpb.ConfState
 	confCommit     uint64            // the commit index when conf came into force
@@ -197,6 +198,7 @@ func (l *Log) startRaft(rec *disk.Recovered, applied uint64, conf *raftpb.ConfSt
 		return err
 	}
 	l.mem = mem
+	l.whole = wholeLog{memoryLog: mem, load: l.loadLocked}
 	mem.applied = l.appliedLocked
 	if l.lastIndex, err = mem.LastIndex(); err != nil {
 		return fmt.Errorf("raftlog: end of the log: %w", err)
@@ -222,6 +224,9 @@ func (l *Log) startRaft(rec *disk.Recovered, applied uint64, conf *raftpb.ConfSt
 	l.term.Store(rec.HardState.GetTerm())
 	l.committed.Store(max(rec.HardState.GetCommit(), applied))
 	if err := mem.recall(rec.Entries, applied, &l.opts); err != nil {
+		return err
+	}
+	if err := l.evictLocked(); err != nil {
 		return err
 	}
 	for _, e := range rec.Entries {
@@ -263,7 +268,7 @@ func (l *Log) raftConfig(applied uint64) *raft.Config {
 		ID:                       l.identity.MemberID,
 		ElectionTick:             l.opts.ElectionTicks,
 		HeartbeatTick:            1,
-		Storage:                  l.mem,
+		Storage:                  &l.whole,
 		Applied:                  applied,
 		AsyncStorageWrites:       true,
 		MaxSizePerMsg:            maxMessageBytes,

@@ -13,8 +13,8 @@ import (
 	"keelson.io/keelson/raftlog/disk"
 )
 
-// memoryLog is the part of the log that raft reads: the entries that are not applied and, if there are other members, a
-// bounded tail of applied entries.
+// memoryLog is the part of the log that is in memory: the entries that are not applied and, if there are other members,
+// those of a bounded tail of applied entries that are not evicted.
 type memoryLog struct {
 	*raft.MemoryStorage
 	tail    tail
@@ -82,11 +82,12 @@ func newMemoryLog(rec *disk.Recovered, applied uint64, conf *raftpb.ConfState) (
 	return m, m.SetHardState(state)
 }
 
-// tail records the applied entries that stay in memory for followers that lag. Guarded by the applier's role.
+// tail records the applied entries that are kept for followers that lag. Guarded by the applier's role.
 type tail struct {
 	batches   []mark // oldest first
 	bytes     uint64 // payload of batches
 	droppable int    // entries applied since the last attempt to drop some
+	added     uint64 // their payload
 }
 
 // mark is the end of a batch of applied entries.
@@ -105,6 +106,7 @@ func (t *tail) add(index uint64, entries int, bytes uint64) {
 	t.batches = append(t.batches, mark{index, bytes})
 	t.bytes += bytes
 	t.droppable += entries
+	t.added += bytes
 }
 
 // drop forgets the oldest batches until keeps returns true for the index of a batch. The newest batch always stays. It
@@ -117,7 +119,7 @@ func (t *tail) drop(keeps func(index uint64) bool) uint64 {
 		n++
 	}
 	t.batches = append(t.batches[:0], t.batches[n:]...)
-	t.droppable = 0
+	t.droppable, t.added = 0, 0
 	return last
 }
 
@@ -153,7 +155,7 @@ const compactEvery = 250
 func (l *Log) retain(entries int, bytes uint64) {
 	t, index := &l.mem.tail, l.applied.Load()
 	t.add(index, entries, bytes)
-	if t.droppable < compactEvery && t.bytes <= l.opts.SnapshotCatchUpBytes {
+	if t.droppable < compactEvery && t.added <= l.opts.SnapshotCatchUpBytes/residentPart {
 		return
 	}
 	if err := l.dropRetained(index); err != nil {
@@ -168,16 +170,14 @@ func (l *Log) dropRetained(index uint64) error {
 	defer l.mu.Unlock()
 	pin, pinned := l.pinnedLocked()
 	last := l.mem.tail.drop(func(batch uint64) bool { return l.keeps(index-batch, pinned && batch > pin) })
-	if last == 0 {
-		return nil
-	}
+	l.whole.forget(last)
 	if err := l.mem.Compact(last); err != nil && !errors.Is(err, raft.ErrCompacted) {
 		return fmt.Errorf("raftlog: drop entries up to %d from memory: %w", last, err)
 	}
-	return nil
+	return l.evictLocked()
 }
 
-// keeps says whether a batch that is behind entries old stays in memory. wanted says that the receiver of a snapshot
+// keeps says whether a batch that is behind entries old stays in the tail. wanted says that the receiver of a snapshot
 // will need the batch.
 func (l *Log) keeps(behind uint64, wanted bool) bool {
 	bytes := l.mem.tail.bytes

@@ -157,6 +157,7 @@ func (l *Log) takeOffered() bool {
 // beginInstallLocked records that raft has accepted a snapshot. Its message is queued for the writer.
 func (l *Log) beginInstallLocked(s *raftpb.Snapshot) {
 	l.install.phase = installQueued
+	l.whole.forget(s.GetMetadata().GetIndex())
 	l.setConfLocked(s.GetMetadata().GetConfState(), s.GetMetadata().GetIndex())
 }
 

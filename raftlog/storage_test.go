@@ -27,6 +27,9 @@ type testStorage struct {
 
 	beforeReceived func() error // if set, called by SaveReceived
 	snapshotFault  error        // if set, the error of SaveSnapshot
+
+	reads     int                                            // calls of ReadCommitted
+	readFault func([]*raftpb.Entry) ([]*raftpb.Entry, error) // if set, changes their result
 }
 
 func newTestStorage(dir string) *testStorage {

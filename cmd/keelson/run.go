@@ -246,6 +246,7 @@ func (n *node) openLog(c *config, id start.Identity, seen *observed) (err error)
 	opts.Events = logEvents(seen.raft)
 	opts.Events.SnapshotSaved = func(raftlog.SnapshotInfo) { c.Dir().SetAside(n.logger) }
 	opts.Events.SnapshotSendFailed = func(raftlog.TransferInfo) { n.store.Suspect() }
+	opts.Events.ClosingSegment = n.closingSegment
 	metrics.NewMembers(prometheus.DefaultRegisterer, seen.memberStats)
 	if n.log, err = raftlog.Open(opts, n.machine); err != nil {
 		return c.Dir().NameStore(err)

@@ -227,7 +227,7 @@ func TestTroubleHappens(t *testing.T) {
 		}
 	}
 	for _, what := range []string{"crash", "start", "part", "deafen", "disk", "transfer", "wipe", "change", "snapshot", "snap-send", "snap-refused",
-		"received", "restored", "unknown", "acknowledged", "compacted"} {
+		"received", "reread", "restored", "unknown", "acknowledged", "compacted"} {
 		if counts[what] == 0 {
 			t.Errorf("%q never happened: %v", what, counts)
 		}

@@ -7,6 +7,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"hash/crc32"
+	"slices"
 
 	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
@@ -186,6 +187,29 @@ func (l *simLog) open(id disk.Identity, applied uint64) (*disk.Recovered, error)
 	l.state = r.state
 	l.last = r.start.GetIndex() + uint64(len(r.entries))
 	return &disk.Recovered{Identity: l.id, Snapshot: r.start, HardState: r.state, Entries: r.entries}, nil
+}
+
+// read returns the last record of each entry from first to last.
+func (l *simLog) read(first, last, _ uint64) ([]*raftpb.Entry, error) {
+	entries := make([]*raftpb.Entry, last-first+1)
+	for _, s := range l.segments {
+		for kind, payload, end, ok := s.next(0); ok; kind, payload, end, ok = s.next(end) {
+			if kind != recordEntry {
+				continue
+			}
+			e := new(raftpb.Entry)
+			if err := proto.Unmarshal(payload, e); err != nil {
+				return nil, err
+			}
+			if e.GetIndex() >= first && e.GetIndex() <= last {
+				entries[e.GetIndex()-first] = e
+			}
+		}
+	}
+	if slices.Contains(entries, nil) {
+		return nil, disk.ErrGone
+	}
+	return entries, nil
 }
 
 // newest returns the index of the newest snapshot that is recorded and committed.

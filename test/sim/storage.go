@@ -19,6 +19,7 @@ type medium interface {
 	open(id disk.Identity, applied uint64) (*disk.Recovered, error)
 	save(state *raftpb.HardState, entries []*raftpb.Entry) error
 	reopen() error
+	read(first, last, term uint64) ([]*raftpb.Entry, error)
 	saveSnapshot(s *raftpb.Snapshot) error
 	saveReceived(s *raftpb.Snapshot, state *raftpb.HardState) error
 	// sync is called when all that was saved is to be durable.
@@ -143,6 +144,20 @@ func (s *storage) Reopen() error {
 		return fmt.Errorf("%w: %w", disk.ErrNotSaved, errDisk)
 	}
 	return s.medium.reopen()
+}
+
+// ReadCommitted lets the log evict entries from memory. A failing disk can't be read.
+func (s *storage) ReadCommitted(first, last, term uint64, _ func(string)) ([]*raftpb.Entry, error) {
+	if s.failing {
+		return nil, errDisk
+	}
+	entries, err := s.medium.read(first, last, term)
+	if err == nil {
+		s.node.world.note(s.node.id, "reread", "", first, last)
+	} else if !errors.Is(err, disk.ErrGone) {
+		s.node.world.failf("n%d: read entries %d to %d: %w", s.node.id, first, last, err)
+	}
+	return entries, err
 }
 
 // sync makes all that was saved durable.

@@ -1,0 +1,229 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package raftlog
+
+import (
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"testing"
+
+	"go.etcd.io/raft/v3"
+	"go.etcd.io/raft/v3/raftpb"
+
+	"keelson.io/keelson/raftlog/disk"
+)
+
+// ReadCommitted implements committedReader.
+func (s *testStorage) ReadCommitted(first, last, term uint64, closing func(string)) ([]*raftpb.Entry, error) {
+	wal, ok := s.Storage.(*disk.WAL)
+	if !ok {
+		return nil, disk.ErrGone
+	}
+	entries, err := wal.ReadCommitted(first, last, term, closing)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.reads++
+	if s.readFault != nil {
+		return s.readFault(entries)
+	}
+	return entries, err
+}
+
+// behind is a cluster in which one member lacks entries. The others would keep 1 kB of them in memory.
+type behind struct {
+	*hand
+	first, second, lagging uint64 // the leader, and its followers
+}
+
+func newBehind(t *testing.T, maxWALs int) behind {
+	t.Helper()
+	h := newHand(t, 1)
+	t.Cleanup(h.end)
+	h.tune = func(o *Options) {
+		o.SnapshotCatchUpEntries, o.SnapshotCatchUpBytes = 5000, residentPart<<10
+		o.MaxWALs = maxWALs
+	}
+	for _, id := range members {
+		h.crash(id)
+	}
+	first := h.settledLeader()
+	b := behind{hand: h, first: first, second: first%3 + 1, lagging: (first+1)%3 + 1}
+	h.cut = b.lagging
+	for range 500 {
+		h.write(first)
+	}
+	h.settle()
+	return b
+}
+
+// elect makes the second member the leader.
+func (b behind) elect() {
+	b.t.Helper()
+	if err := b.members[b.first].Transfer(b.second); err != nil {
+		b.t.Fatal(err)
+	}
+	b.settle()
+	if b.leader() != b.second {
+		b.t.Fatalf("member %d leads, not %d", b.leader(), b.second)
+	}
+}
+
+// catchUp connects the member that lags. It must get all values. catchUp returns how often the WAL was read for that.
+func (b behind) catchUp() (reads int) {
+	b.t.Helper()
+	b.cut = 0
+	b.until("the member has all values", func() bool { return b.machines[b.lagging].value(b.written) != "" })
+	for id := uint64(1); id <= b.written; id++ {
+		if got := b.machines[b.lagging].value(id); got != "value" {
+			b.t.Fatalf("value %d is %q", id, got)
+		}
+	}
+	for _, id := range members {
+		reads += b.storage(id).reads
+	}
+	return reads
+}
+
+func (b behind) storage(id uint64) *testStorage {
+	s, _ := b.members[id].l.storage.(*testStorage)
+	return s
+}
+
+func (b behind) evicted(id uint64) int { return len(b.members[id].l.whole.evicted) }
+
+func TestLeaderKeepsWhatAMemberLacks(t *testing.T) {
+	b := newBehind(t, 0)
+	if leader, follower := b.evicted(b.first), b.evicted(b.second); leader > 0 || follower < 300 {
+		t.Errorf("of 500 entries, the leader has evicted %d and its follower %d", leader, follower)
+	}
+	if reads, restores := b.catchUp(), b.machines[b.lagging].restoreCount(); reads > 0 || restores > 0 {
+		t.Errorf("%d reads of the WAL, and %d snapshots", reads, restores)
+	}
+	for range compactEvery {
+		b.write(b.first)
+	}
+	if n := b.evicted(b.first); n < 300 {
+		t.Errorf("the leader has evicted only %d entries that all members have", n)
+	}
+}
+
+func TestNewLeaderReadsEvictedEntries(t *testing.T) {
+	b := newBehind(t, 0)
+	b.elect()
+	// The cluster may need the member for its quorum, so nothing but the first heartbeat may wait for a tick.
+	b.cut = 0
+	b.members[b.second].Tick()
+	b.settle()
+	if b.machines[b.lagging].value(b.written) == "" {
+		t.Error("the member has not caught up without a second tick")
+	}
+	if reads, restores := b.catchUp(), b.machines[b.lagging].restoreCount(); reads != 1 || restores > 0 {
+		t.Errorf("%d reads of the WAL, and %d snapshots", reads, restores)
+	}
+	for range compactEvery {
+		b.write(b.second)
+	}
+	if n := len(b.members[b.second].l.whole.loaded); n > 0 {
+		t.Errorf("%d entries of the WAL stay in memory", n)
+	}
+}
+
+// Whatever is wrong with the WAL, the member gets the right values.
+func TestUnreadableEntriesTakeASnapshot(t *testing.T) {
+	for name, fault := range map[string]func([]*raftpb.Entry) ([]*raftpb.Entry, error){
+		"removed": func([]*raftpb.Entry) ([]*raftpb.Entry, error) { return nil, disk.ErrGone },
+		"a part":  func(all []*raftpb.Entry) ([]*raftpb.Entry, error) { return all[:3], &disk.CorruptError{} },
+		"too few": func(all []*raftpb.Entry) ([]*raftpb.Entry, error) { return all[:3], nil },
+		"replaced within its term": func(all []*raftpb.Entry) ([]*raftpb.Entry, error) {
+			data := all[len(all)/2].GetData()
+			data[len(data)-1]++
+			return all, nil
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			b := newBehind(t, 0)
+			b.elect()
+			b.storage(b.second).readFault = fault
+			if reads, restores := b.catchUp(), b.machines[b.lagging].restoreCount(); reads != 1 || restores != 1 {
+				t.Errorf("%d reads of the WAL, and %d snapshots", reads, restores)
+			}
+		})
+	}
+}
+
+func TestShortWALEvictsNothing(t *testing.T) {
+	b := newBehind(t, minSegments-1)
+	b.elect()
+	if reads, restores := b.catchUp(), b.machines[b.lagging].restoreCount(); reads > 0 || restores > 0 {
+		t.Errorf("%d reads of the WAL, and %d snapshots", reads, restores)
+	}
+}
+
+// TestWholeLogIsTheLog compares the log with a list of all entries, after random steps.
+func TestWholeLogIsTheLog(t *testing.T) {
+	for seed := range uint64(20) {
+		rng := rand.New(rand.NewPCG(seed, 1))
+		all := []*raftpb.Entry{{}} // by their index
+		start := uint64(0)
+		w := &wholeLog{memoryLog: &memoryLog{MemoryStorage: raft.NewMemoryStorage()}}
+		w.load = func(first uint64, want []fingerprint) {
+			w.loading, w.loaded = false, all[first:first+uint64(len(want))]
+		}
+		for range 500 {
+			last := uint64(len(all) - 1)
+			index := start + rng.Uint64N(last-start+1)
+			var err error
+			switch rng.IntN(20) {
+			case 0:
+				start = index
+				w.forget(index)
+				err = w.Compact(index)
+			case 1, 2, 3:
+				err = w.evict(index, rng.Uint64N(200))
+			default:
+				term := max(all[last].GetTerm(), 1) + rng.Uint64N(5)/4
+				all = append(all, &raftpb.Entry{Index: new(last + 1), Term: &term, Data: make([]byte, rng.IntN(100))})
+				err = w.Append(all[last+1:])
+			}
+			if err == nil || errors.Is(err, raft.ErrCompacted) {
+				err = compareLog(w, all[start:], rng)
+			}
+			if err != nil {
+				t.Fatalf("seed %d: %v", seed, err)
+			}
+		}
+	}
+}
+
+// compareLog checks that w has the term of the first entry of want, and all others.
+func compareLog(w *wholeLog, want []*raftpb.Entry, rng *rand.Rand) error {
+	start := want[0].GetIndex()
+	if first, err := w.FirstIndex(); err != nil || first != start+1 {
+		return fmt.Errorf("the log begins at %d, not %d: %w", first, start+1, err)
+	}
+	if start > 0 {
+		if _, err := w.Term(start - 1); !errors.Is(err, raft.ErrCompacted) {
+			return fmt.Errorf("the term before the log: %w", err)
+		}
+	}
+	for _, e := range want {
+		if term, err := w.Term(e.GetIndex()); err != nil || term != e.GetTerm() {
+			return fmt.Errorf("entry %d has term %d, not %d: %w", e.GetIndex(), term, e.GetTerm(), err)
+		}
+	}
+	for rest := want[1+rng.IntN(len(want)):]; len(rest) > 0; {
+		lo, most := rest[0].GetIndex(), 1+rng.IntN(len(rest))
+		got, err := w.Entries(lo, lo+uint64(most), 300)
+		if errors.Is(err, raft.ErrCompacted) {
+			got, err = w.Entries(lo, lo+uint64(most), 300)
+		}
+		if n := len(got); err != nil || n == 0 || n > most || !slices.Equal(got, rest[:n]) {
+			return fmt.Errorf("%d entries from %d on are %v: %w", most, lo, got, err)
+		}
+		rest = rest[len(got):]
+	}
+	return nil
+}
