@@ -12,16 +12,16 @@ import (
 // recentPart is the part of a Cache that new values may take, as a divisor of its limit.
 const recentPart = 8
 
-// crowdedFactor is the size of a store, in limits of its Cache, above which a value that nobody has read is not kept.
-// Few reads would find their value among them.
-const crowdedFactor = 8
+// smallBytes is the size up to which an updated value is kept for the next update's watchers, which want it as prev_kv.
+// Most writes of a cluster renew such values, and a read from SQLite costs nearly as much for them as for large ones.
+const smallBytes = 1 << 10
 
 // Cache bounds the bytes of the values in memory that SQLite has, too. Only live values that are read are worth much
 // memory, so a value must prove itself, as in S3-FIFO (Yang et al. 2023):
 //
 //   - A value enters the queue of recent values, where watchers that are slightly behind find it.
-//   - At the end of that queue it is evicted if its key was written again. Otherwise it is kept if it was read or if
-//     there is room and the store is not far larger than the cache.
+//   - At the end of that queue it is evicted if its key was written again. Otherwise it is kept if it was read. One that
+//     nobody has read needs free room, and a store that fits into the cache, unless it is a small update.
 //   - Kept values form a ring. When the ring's hand passes a value, it keeps the value if it was read since the last
 //     pass, and evicts it otherwise. A kept value is evicted at once when its key is written again.
 //
@@ -34,7 +34,7 @@ type Cache struct {
 	kept                   []*Version // the ring
 	hand                   int        // in kept
 	recentBytes, keptBytes int64
-	crowded                bool // see crowdedFactor
+	crowded                bool // the store is larger than the cache
 }
 
 // The places of a version in a Cache. A positive place is the index in the ring, plus 1.
@@ -76,11 +76,11 @@ func (c *Cache) SetStoreBytes(bytes int64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	was := c.crowded
-	if c.crowded = bytes/crowdedFactor > c.recentLimit+c.keptLimit; was || !c.crowded {
+	if c.crowded = bytes > c.recentLimit+c.keptLimit; was || !c.crowded {
 		return
 	}
 	for _, v := range slices.Backward(c.kept) { // remove moves only the last one
-		if v.flags.Load()&everTouched == 0 {
+		if v.flags.Load()&everTouched == 0 && !isSmallUpdate(v) {
 			c.remove(v)
 		}
 	}
@@ -115,7 +115,8 @@ func (c *Cache) add(v *Version) {
 // choose keeps or evicts a version that leaves the queue.
 func (c *Cache) choose(v *Version) {
 	flags := v.flags.And(^uint32(touched))
-	if flags&replaced != 0 || flags&touched == 0 && (c.crowded || c.keptBytes+int64(v.Size) > c.keptLimit) {
+	mayStayUnread := (!c.crowded || isSmallUpdate(v)) && c.keptBytes+int64(v.Size) <= c.keptLimit
+	if flags&replaced != 0 || (flags&touched == 0 && !mayStayUnread) {
 		v.evict()
 		return
 	}
@@ -126,6 +127,8 @@ func (c *Cache) choose(v *Version) {
 		c.turn()
 	}
 }
+
+func isSmallUpdate(v *Version) bool { return v.Number > 1 && v.Size <= smallBytes }
 
 // turn advances the hand by one version.
 func (c *Cache) turn() {

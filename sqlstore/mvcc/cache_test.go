@@ -105,12 +105,12 @@ func TestCacheCounts(t *testing.T) {
 	}
 }
 
-// TestCrowdedCache checks that a store which is far larger than the cache spends memory only on values that are read.
+// TestCrowdedCache checks that a store which is larger than the cache spends memory only on values that are read.
 func TestCrowdedCache(t *testing.T) {
 	const limit = 80 * valueBytes
 	c, read, unread := NewCache(limit), []*Version{}, []*Version{}
 	for i := range 200 {
-		c.SetStoreBytes(int64(i) * crowdedFactor * limit / 65)
+		c.SetStoreBytes(int64(i) * limit / 65)
 		v := newValue()
 		if i%20 == 0 {
 			v.Touch()
@@ -128,5 +128,29 @@ func TestCrowdedCache(t *testing.T) {
 	}
 	if n := cached(unread); n > limit/recentPart/valueBytes {
 		t.Errorf("%d values are in memory that nobody has read", n)
+	}
+}
+
+// TestCrowdedCacheKeepsSmallUpdates renews Leases among far more Pods than the cache holds. The next renewal needs each
+// Lease as prev_kv.
+func TestCrowdedCacheKeepsSmallUpdates(t *testing.T) {
+	c := NewCache(80 * valueBytes)
+	write := func(number int64, size int) *Version {
+		v := &Version{Meta: Meta{Number: number}}
+		v.SetEncoded(make([]byte, size))
+		c.Add([]Write{{Version: v}})
+		return v
+	}
+	var leases, others []*Version
+	for i := range 100 {
+		c.SetStoreBytes(int64(i) * 4 * valueBytes)
+		leases = append(leases, write(2, 450))
+		others = append(others, write(1, 450), write(2, smallBytes+1))
+	}
+	if n := cached(leases); n != int64(len(leases)) {
+		t.Errorf("%d of %d Leases are in memory", n, len(leases))
+	}
+	if n := cached(others[:len(others)-20]); n > 0 {
+		t.Errorf("%d new or large values are in memory that nobody has read", n)
 	}
 }
