@@ -20,11 +20,11 @@ const (
 	interval   = 250 * time.Millisecond
 )
 
-// A collection takes about 2.5 ms for each MiB of the heap that has pointers. Objects of real size make garbage so
+// A collection takes 2.5 to 7 ms for each MiB of the heap that has pointers. Objects of real size make garbage so
 // quickly that a busy server would spend a sixth of its time on collections. So they may leave as much garbage as
 // pausePerMiB brings, up to maxValueGarbage. Small values don't count: a server of those should stay small.
 const (
-	pausePerMiB     = 50 * time.Millisecond
+	pausePerMiB     = 150 * time.Millisecond
 	maxValueGarbage = 96 << 20
 )
 
@@ -32,9 +32,9 @@ const (
 // the heap's large part without pointers, and may be called at any time.
 //
 // By default, the heap may double between two collections, because the work of a collection grows with the live heap.
-// But memory without pointers costs a collection nearly nothing. The heap therefore grows by the size of the rest, or
-// by the garbage of a small heap or of large values if that is more. The variables GOGC and GOMEMLIMIT take precedence,
-// as in every Go program.
+// But memory without pointers costs a collection nearly nothing. The heap therefore grows by the size of the rest (see
+// growthOf), or by the garbage of a small heap or of large values if that is more. The variables GOGC and GOMEMLIMIT
+// take precedence, as in every Go program.
 func SetCollector(clock clockwork.Clock, budget int64, plain func() int64) {
 	if os.Getenv("GOMEMLIMIT") == "" {
 		debug.SetMemoryLimit(budget)
@@ -68,15 +68,22 @@ func (p *pacer) set() {
 	h, now := readHeap(), p.clock.Now()
 	took := now.Sub(p.at)
 	garbage := max(
+		growthOf(h.allocated-p.heap.allocated, took, h.scanned, h.live-p.plain()),
 		garbageOf(h.allocated-p.heap.allocated, took),
 		valueGarbageOf(h.values-p.heap.values, took, h.scanned),
 	)
 	p.heap, p.at = h, now
-	percent := percentage(h.live, p.plain(), garbage)
+	percent := percentage(h.live, garbage)
 	if 10*max(percent-p.percent, p.percent-percent) > p.percent {
 		debug.SetGCPercent(int(percent))
 		p.percent = percent
 	}
+}
+
+// growthOf returns the garbage that any heap may have, if it has allocated some bytes in a time. That is scanned, the
+// size of its part with pointers. A busy heap may have up to most, which includes keys and buffers.
+func growthOf(bytes int64, took time.Duration, scanned, most int64) int64 {
+	return min(max(scanned, duringPause(bytes, took, scanned)), most)
 }
 
 // garbageOf returns the garbage that a small heap may have, if it has allocated some bytes in a time.
@@ -87,8 +94,13 @@ func garbageOf(bytes int64, took time.Duration) int64 {
 // valueGarbageOf returns the garbage that a heap may have, if it has allocated some bytes of large values in a time.
 // scanned is the size of its part with pointers.
 func valueGarbageOf(bytes int64, took time.Duration, scanned int64) int64 {
+	return min(duringPause(bytes, took, scanned), maxValueGarbage)
+}
+
+// duringPause returns what is allocated at some rate in the time that is wanted between two collections.
+func duringPause(bytes int64, took time.Duration, scanned int64) int64 {
 	pause := pausePerMiB.Seconds() * float64(scanned) / (1 << 20)
-	return min(int64(rateOf(bytes, took)*pause), maxValueGarbage)
+	return int64(rateOf(bytes, took) * pause)
 }
 
 // rateOf returns bytes in a second.
@@ -99,9 +111,5 @@ func rateOf(bytes int64, took time.Duration) float64 {
 // minLive is the least live heap that Go's collector calculates with.
 const minLive = 4 << 20
 
-// percentage returns the garbage that may be added to the live heap, in percent of it. garbage is what it may have in
-// any case.
-func percentage(live, plain, garbage int64) int64 {
-	live = max(live, minLive)
-	return 100 * max(live-plain, garbage) / live
-}
+// percentage returns garbage in percent of the live heap.
+func percentage(live, garbage int64) int64 { return 100 * garbage / max(live, minLive) }

@@ -27,16 +27,23 @@ func TestDivide(t *testing.T) {
 
 func TestPercentage(t *testing.T) {
 	const mb = 1 << 20
-	for _, test := range []struct{ live, values, garbage int64 }{
-		{1 * mb, 0, 32 * mb}, // Go's collector calculates with 4 MB
-		{16 * mb, 0, 32 * mb},
-		{64 * mb, 48 * mb, 32 * mb},
-		{200 * mb, 0, 200 * mb},
-		{200 * mb, 64 * mb, 136 * mb},
+	for live, want := range map[int64]int64{1 * mb: 800, 16 * mb: 200, 64 * mb: 50} { // Go's collector calculates with 4 MB at least
+		if got := percentage(live, 32*mb); got != want {
+			t.Errorf("%d live bytes: %d %%, not %d", live, got, want)
+		}
+	}
+}
+
+func TestGrowth(t *testing.T) {
+	const mb = 1 << 20
+	for name, test := range map[string]struct{ perSecond, scanned, most, want int64 }{
+		"idle":         {0, 40 * mb, 100 * mb, 40 * mb},
+		"steady state": {4 * mb, 40 * mb, 100 * mb, 40 * mb},
+		"busier":       {10 * mb, 40 * mb, 100 * mb, 60 * mb},
+		"full speed":   {100 * mb, 40 * mb, 100 * mb, 100 * mb},
 	} {
-		garbage := percentage(test.live, test.values, 32*mb) * max(test.live, minLive) / 100
-		if off := garbage - test.garbage; off > 0 || off < -test.live/50 {
-			t.Errorf("%d live bytes, of them %d of values: %d bytes of garbage, not about %d", test.live, test.values, garbage, test.garbage)
+		if got := growthOf(2*test.perSecond, 2*time.Second, test.scanned, test.most); got != test.want {
+			t.Errorf("%s: %d bytes of garbage, not %d", name, got, test.want)
 		}
 	}
 }
@@ -60,9 +67,9 @@ func TestGarbageOfLargeValues(t *testing.T) {
 	const mb = 1 << 20
 	for name, test := range map[string]struct{ perSecond, scanned, want int64 }{
 		"only small values":      {0, 30 * mb, 0},
-		"a large store at rest":  {2 * mb, 30 * mb, 3 * mb},
-		"a small store, busy":    {160 * mb, 1 * mb, 8 * mb},
-		"a large store, busy":    {160 * mb, 10 * mb, 80 * mb},
+		"a large store at rest":  {2 * mb, 30 * mb, 9 * mb},
+		"a small store, busy":    {160 * mb, 1 * mb, 24 * mb},
+		"a large store, busy":    {40 * mb, 10 * mb, 60 * mb},
 		"a huge store, too busy": {1000 * mb, 1000 * mb, 96 * mb},
 	} {
 		if got := valueGarbageOf(2*test.perSecond, 2*time.Second, test.scanned); got != test.want {
