@@ -39,7 +39,7 @@ func (b *Base) Reset(value []byte) {
 	width := bits.Len(uint(len(value) / stride))
 	*b = Base{bytes: value, places: append(b.places[:0], make([]uint16, 1<<width)...), stride: stride, shift: uint8(64 - width)}
 	for i := 0; i*stride+window <= len(value); i++ {
-		b.places[b.hash(value[i*stride:])] = uint16(i)
+		b.places[b.hash(wordsAt(value, i*stride))] = uint16(i)
 	}
 }
 
@@ -52,17 +52,42 @@ func (b *Base) Len() int { return len(b.bytes) }
 // Size returns the bytes of memory that the Base holds.
 func (b *Base) Size() int { return cap(b.bytes) + 2*cap(b.places) }
 
-func (b *Base) hash(text []byte) uint64 {
+// words is a window of text.
+type words struct{ low, high uint64 }
+
+// wordsAt returns the window at a place of a text.
+func wordsAt(text []byte, place int) words {
+	text = text[place : place+window : place+window]
+	return words{binary.LittleEndian.Uint64(text), binary.LittleEndian.Uint64(text[8:])}
+}
+
+func (b *Base) hash(w words) uint64 {
 	const (
 		odd1 = 0x9e3779b97f4a7c15
 		odd2 = 0xc2b2ae3d27d4eb4f
 	)
-	return (binary.LittleEndian.Uint64(text)*odd1 + binary.LittleEndian.Uint64(text[8:])*odd2) >> b.shift
+	return (w.low*odd1 + w.high*odd2) >> (b.shift & 63)
 }
 
-// has says whether the window at the beginning of text is at a place of the base.
-func (b *Base) has(place int, text []byte) bool {
-	return place+window <= len(b.bytes) && [window]byte(b.bytes[place:]) == [window]byte(text)
+// has says whether a window is at a place of the base.
+func (b *Base) has(place int, w words) bool {
+	return place+window <= len(b.bytes) && wordsAt(b.bytes, place) == w
+}
+
+// find returns the first place of text, from at to last, whose window the base has, and the place there. text follows
+// a match that ends before the base's place next.
+func (b *Base) find(text []byte, at, last, next int) (place, from int, found bool) {
+	for ; at <= last; at += at/longerStepBytes | 1 { // an even step could miss all indexed places
+		w := wordsAt(text, at)
+		// Most changes keep the length of a field, so the base goes on as the value does.
+		if b.has(next+at, w) {
+			return at, next + at, true
+		}
+		if from := b.stride * int(b.places[b.hash(w)]); b.has(from, w) {
+			return at, from, true
+		}
+	}
+	return 0, 0, false
 }
 
 // Delta is the difference of a value from a base. Its memory can be used again.
@@ -93,19 +118,13 @@ func (d *Delta) Diff(b *Base, value []byte, limit int) bool {
 		erased = -1 // the first place in the value, from at on, that no match may include
 	)
 	matches := 0
-	for at := 0; at+window <= len(value) && matches < maxMatches; {
-		if d.Size()+at-done > limit {
-			return false
+	for at := 0; matches < maxMatches; {
+		rest := value[done:]
+		skipped, from, found := b.find(rest, at-done, min(len(rest)-window, limit-d.Size()), next)
+		if !found {
+			break
 		}
-		// Most changes keep the length of a field, so the base goes on as the value does.
-		from := next + at - done
-		if !b.has(from, value[at:]) {
-			from = b.stride * int(b.places[b.hash(value[at:])])
-			if !b.has(from, value[at:]) {
-				at += (at-done)/longerStepBytes | 1 // an even step could miss all indexed places
-				continue
-			}
-		}
+		at = done + skipped
 		if erased < at {
 			erased = at + beforeErased(value[at:])
 		}
