@@ -38,6 +38,8 @@ func realRows(cfg config) []row {
 		{"real-load-3", "three members: " + create, perSecond, clustering, three, loadObjects},
 		{"real-bytes-3", "three members: written to the disks by that load", megabytes, clustering, three, loadBytes},
 		{"real-size-3", "three members: stores after that load", megabytes, clustering, three, sizeAfter(loadObjects)},
+		{"real-compaction-3", "three members: time that puts lose to a compaction of two updates of each of those Pods",
+			milliseconds, compacting, three, after(update, compactObjects(cfg.duration))},
 	}
 	for _, other := range []struct {
 		name, title string

@@ -59,11 +59,11 @@ func markCompaction(ctx context.Context, c *client) (int64, error) {
 	return putObject(ctx, c.kv(0), []byte("compact_rev_key"), nil)
 }
 
-// compactAll compacts all that came before. If physical, it returns when the work is done.
-func compactAll(ctx context.Context, c *client, physical bool) error {
+// compactAll compacts all that came before, and returns when the first member has done the work.
+func compactAll(ctx context.Context, c *client) error {
 	revision, err := markCompaction(ctx, c)
 	if err == nil {
-		_, err = c.kv(0).Compact(ctx, &pb.CompactionRequest{Revision: revision, Physical: physical})
+		_, err = c.kv(0).Compact(ctx, &pb.CompactionRequest{Revision: revision, Physical: true})
 	}
 	return err
 }
@@ -76,7 +76,7 @@ func idleCompaction(ctx context.Context, s *server) (measurement, error) {
 	}
 	return s.withClient(1, func(c *client) (m measurement, err error) {
 		for range 2 {
-			m, err = s.metered(ctx, func() (float64, latencies, error) { return 0, nil, compactAll(ctx, c, true) })
+			m, err = s.metered(ctx, func() (float64, latencies, error) { return 0, nil, compactAll(ctx, c) })
 			if err != nil {
 				return m, err
 			}
