@@ -15,15 +15,17 @@
 //     part in the rows that it can do;
 //   - NAME=PATH, another binary of keelson, as in -peers etcd,before=/usr/bin/keelson,keelson.
 //
-// The first rows (watched-*) are the work of a kube-apiserver: -watched-pods Pods are created, 12 for each Deployment,
-// and each is updated three times while a watch with prev_kv on the same connection gets all events. The servers of all
-// peers run at once, and take turns at the load and at each update. Each turn counts for the median.
+// The first rows (watched-*) are the work of kube-apiservers as kubeadm runs them. Each of -members members has one
+// connection, with a share of the writes and a watch with prev_kv that gets all events. -watched-pods Pods are created,
+// 12 for each Deployment, and each is updated three times. The delay of an event counts from the beginning of its
+// write. The servers of all peers run at once, and take turns at the load and at each update. Each turn counts for the
+// median. The rows plain-* write the same Pods by puts, without TLS and without a watch.
 //
-// They and the rows real-* write what a cluster writes: Pods of 10.5 kB, by transactions that compare the mod revision,
-// over mutual TLS. The Pods are variations of the exemplar in the module k8s.io/apiserver, in real-* 200 for each
-// Deployment. Pods of a real cluster have less in common. Custom resources, encrypted Secrets and random values follow.
-// These rows take as long as their writes take; -real-pods sets their number. Rows of one store share a server, and
-// each does the work that it needs of earlier ones, so any of them can be selected alone.
+// The rows watched-* and real-* write what a cluster writes: Pods of 10.5 kB, by transactions that compare the mod
+// revision, over mutual TLS. The Pods are variations of the exemplar in the module k8s.io/apiserver, in real-* 200 for
+// each Deployment. Pods of a real cluster have less in common. Custom resources, encrypted Secrets and random values
+// follow. These rows take as long as their writes take; -real-pods sets their number. Rows of one store share a server,
+// and each does the work that it needs of earlier ones, so any of them can be selected alone.
 //
 // The size of a store is the allocated space of a stopped member's files, without the log. "Nothing cached" means a
 // new process, and files that were dropped from the kernel's cache. The kernel keeps the pages that a process has
@@ -36,7 +38,8 @@
 // -rest-pods of those Pods are created, 30 for each Deployment. Two compactions follow that have no Pod to remove; the
 // second is measured. Then come two periods of -rest-period, and the second is measured. Each begins with a compaction
 // for which nobody waits. Puts arrive at a fixed rate, whatever the server's speed: 5000 nodes renew a Lease of 450
-// bytes every ten seconds, and 50 Pods a second are updated. Latency counts from the time that a put was due.
+// bytes every ten seconds, and 50 Pods a second are updated. Latency counts from the time that a put was due. The
+// members, their connections and their watches are those of watched-*.
 //
 // The rows wal-* need -peers etcd-wal. keelsonctl rolls a snapshot of that etcd forward with -wal-mb of its WAL, and
 // with ten times as much. Their CPU time and memory are keelsonctl's: the most that was resident, with the pages of

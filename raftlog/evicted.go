@@ -181,7 +181,7 @@ func (w *wholeLog) evict(last, keep uint64) error {
 func (l *Log) evictLocked() error {
 	_, readable := l.storage.(committedReader)
 	keepsEnough := l.opts.MaxWALs == Unlimited || l.opts.MaxWALs >= minSegments
-	if !readable || !keepsEnough {
+	if !readable || !keepsEnough || l.dead {
 		return nil
 	}
 	// raft reads the entries after its own applied index, which lags behind the state machine's.

@@ -71,7 +71,7 @@ type Options struct {
 	// SnapshotBytes is the payload of applied entries between snapshots, in bytes. The next start reads that much.
 	// Default 64 MiB.
 	SnapshotBytes uint64
-	// SnapshotCatchUpEntries is the number of applied entries kept in memory for slow followers. Default 5,000.
+	// SnapshotCatchUpEntries is the number of applied entries kept for slow followers. Default 5,000.
 	SnapshotCatchUpEntries uint64
 	// SnapshotCatchUpBytes bounds the payload of those entries, in bytes. Default 64 MiB.
 	SnapshotCatchUpBytes uint64
@@ -131,7 +131,7 @@ type Transport interface {
 }
 
 // Storage makes the log durable. Save is called by one goroutine at a time. SaveSnapshot may run beside Save, and
-// FreeBytes beside any method.
+// FreeBytes beside any method. If it has the method ReadCommitted of disk.WAL, the log keeps fewer entries in memory.
 type Storage interface {
 	// Identity returns the identity that the log was created with, or false if there is no log yet. It changes nothing.
 	Identity() (disk.Identity, bool, error)

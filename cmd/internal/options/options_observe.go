@@ -41,7 +41,7 @@ func (c *Config) featureOptions() []option {
 		{name: "warning-apply-duration", value: value(&c.WarningApplyDuration, 100*time.Millisecond), help: "Duration from which applying an entry is logged as slow."},
 		{name: "bootstrap-defrag-threshold-megabytes", value: unused[uint](0), ignored: true, help: "Free megabytes from which bbolt's file is defragmented at the start."},
 		{name: "downgrade-check-time", value: value(&c.DowngradeCheckTime, 5*time.Second), help: "Time between checks whether an ongoing downgrade is complete."},
-		{name: "snapshot-catchup-entries", value: value(&c.SnapshotCatchUpEntries, 5000), help: "Entries kept in memory for members that lag behind. A member that needs older ones gets the whole store."},
+		{name: "snapshot-catchup-entries", value: value(&c.SnapshotCatchUpEntries, 5000), help: "Entries kept for members that lag behind. A member that needs older ones gets the whole store."},
 		{name: "feature-gates", value: c.Gates.value(), help: "Features to turn on or off, as name=true,name=false. All gates of etcd are accepted; only SetMemberLocalAddr has an effect."},
 		{name: "config-file", key: noKey, value: value(&c.ConfigFile, ""), help: "Configuration file. If set, flags and environment variables are ignored, except those for which its format has no key, such as --client-crl-file."},
 		{name: "version", key: noKey, unlogged: true, value: value(&c.printVersion, false), help: "Print the versions and exit."},
