@@ -63,7 +63,7 @@ func (s *server) watched(
 	return m, err
 }
 
-// expect notes a write that has succeeded, and when it began.
+// expect notes when the write of a revision began.
 func (c *watchCaches) expect(revision int64, began time.Time) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

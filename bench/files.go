@@ -58,8 +58,8 @@ func (s *server) dropCache() error {
 }
 
 // checkSpace refuses rows whose objects may not fit below dir. A member's store and WAL take up to 1.6 times the size
-// of the values. Each member counts once for each version. A single one counts at least twice, for its updates and for a
-// member that joins.
+// of the values. Each member counts once for each version. A single one counts at least twice, for its updates and for
+// a member that joins.
 func checkSpace(dir string, rows []row) error {
 	var disk unix.Statfs_t
 	if err := unix.Statfs(dir, &disk); err != nil {

@@ -24,7 +24,7 @@ const (
 // maker returns object n after so many updates. The value may be in buffer.
 type maker func(buffer []byte, n, version int) (key, value []byte, err error)
 
-// objects are what a kube-apiserver stores. Their rows share one server with mutual TLS.
+// objects are what a kube-apiserver stores. Their rows share one server, usually with mutual TLS.
 type objects struct {
 	count int
 	// bytes is about the size of one. It decides the quota, the timeouts and the disk space that a run asks for.

@@ -119,7 +119,7 @@ type steadyWriter struct {
 // other writes.
 func (w *steadyWriter) period(ctx context.Context, s *server, d time.Duration) (measurement, error) {
 	return s.watched(ctx, w.client, func(events *watchCaches) (latencies, error) {
-		// The revision is older than the period's writes: the event of a compacted one may lack the previous version.
+		// Before the period's writes, because the event of a compacted revision may lack the previous version.
 		revision, err := markCompaction(ctx, w.client)
 		if err != nil {
 			return nil, err
@@ -130,8 +130,8 @@ func (w *steadyWriter) period(ctx context.Context, s *server, d time.Duration) (
 				return err
 			}
 			start := time.Now()
-			revision, err := putObject(ctx, w.client.kv(i), key, value)
-			events.expect(revision, start)
+			written, err := putObject(ctx, w.client.kv(i), key, value)
+			events.expect(written, start)
 			return err
 		}}
 		out, err := writes.during(ctx, func(ctx context.Context) error {

@@ -50,8 +50,8 @@ type Log struct {
 
 	mu             sync.Mutex
 	rn             *raft.RawNode
-	whole          wholeLog
-	lastIndex      uint64 // the last index of raft's log
+	whole          wholeLog // the storage of rn
+	lastIndex      uint64   // the last index of raft's log
 	conf           *raftpb.ConfState
 	confCommit     uint64            // the commit index when conf came into force
 	confIndex      uint64            // no entry after this one has changed conf

@@ -27,7 +27,8 @@ func TestDivide(t *testing.T) {
 
 func TestPercentage(t *testing.T) {
 	const mb = 1 << 20
-	for live, want := range map[int64]int64{1 * mb: 800, 16 * mb: 200, 64 * mb: 50} { // Go's collector calculates with 4 MB at least
+	// Go's collector calculates with 4 MB at least.
+	for live, want := range map[int64]int64{1 * mb: 800, 16 * mb: 200, 64 * mb: 50} {
 		if got := percentage(live, 32*mb); got != want {
 			t.Errorf("%d live bytes: %d %%, not %d", live, got, want)
 		}

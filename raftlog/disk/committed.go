@@ -10,8 +10,7 @@ import (
 )
 
 // ReadCommitted returns the entries from first to last, which must be committed and saved. term is that of the last.
-// closing is Cursor.Closing. ReadCommitted may run beside any method.
-// Errors as Cursor.Read's.
+// closing is Cursor.Closing. ReadCommitted may run beside any method. Errors as Cursor.Read's.
 func (w *WAL) ReadCommitted(first, last, term uint64, closing func(path string)) ([]*raftpb.Entry, error) {
 	cursor := NewCursor(w.opts.WALDir, first)
 	cursor.Closing = closing

@@ -20,8 +20,8 @@ const smallBytes = 1 << 10
 // memory, so a value must prove itself, as in S3-FIFO (Yang et al. 2023):
 //
 //   - A value enters the queue of recent values, where watchers that are slightly behind find it.
-//   - At the end of that queue it is evicted if its key was written again. Otherwise it is kept if it was read. One that
-//     nobody has read needs free room, and a store that fits into the cache, unless it is a small update.
+//   - At the end of that queue it is evicted if its key was written again. Otherwise it is kept if it was read. One
+//     that nobody has read needs free room, and a store that fits into the cache, unless it is a small update.
 //   - Kept values form a ring. When the ring's hand passes a value, it keeps the value if it was read since the last
 //     pass, and evicts it otherwise. A kept value is evicted at once when its key is written again.
 //
