@@ -89,6 +89,10 @@ func TestStreamEvictsNothing(t *testing.T) {
 	if _, err := f.store.Persist(t.Context()); err != nil {
 		t.Fatal(err)
 	}
+	// The store is larger than the cache, which therefore keeps what a client has read.
+	if _, err := f.store.Range(t.Context(), &pb.RangeRequest{Key: []byte("k/"), RangeEnd: []byte("k/020")}); err != nil {
+		t.Fatal(err)
+	}
 	cached := func() (keys []string) {
 		f.store.view.Load().Each([]byte("k/"), []byte("k0"), f.store.Revision(), func(p mvcc.Pair) bool {
 			if p.Version.Encoded() != nil {
