@@ -20,7 +20,7 @@ func TestCatchUpUnderNewLeader(t *testing.T) {
 	t.Parallel()
 	keelsonOnly(t)
 	for _, kind := range []harness.Kind{harness.Keelson, harness.Etcd} {
-		t.Run(string(kind), func(t *testing.T) {
+		t.Run(fmt.Sprint(kind), func(t *testing.T) {
 			members := harness.StartMixed(t, []harness.Kind{kind, harness.Keelson, harness.Keelson}, harness.Options{}, nil)
 			away, first, second := members[0], members[1], members[2]
 			ctx, cancel := context.WithTimeout(t.Context(), healTimeout)
