@@ -97,7 +97,7 @@ func valueGarbageOf(bytes int64, took time.Duration, scanned int64) int64 {
 	return min(duringPause(bytes, took, scanned), maxValueGarbage)
 }
 
-// duringPause returns what is allocated at some rate in the time that is wanted between two collections.
+// duringPause returns the bytes that a heap allocates in pausePerMiB for each scanned MiB, if some bytes took a time.
 func duringPause(bytes int64, took time.Duration, scanned int64) int64 {
 	pause := pausePerMiB.Seconds() * float64(scanned) / (1 << 20)
 	return int64(rateOf(bytes, took) * pause)
