@@ -20,18 +20,19 @@ import (
 // the WAL has them, too. So their payload is evicted from memory, except for the newest entries, and for those that a
 // member lacks while this one leads. Only a new leader can therefore be asked for an evicted entry. It reads the WAL in
 // the background, and raft asks again.
+//
+// On a nearly full disk, or with a small MaxWALs, the WAL is shorter than the tail. The evicted entries then return to
+// memory before the purge, and nothing is evicted until the WAL has the whole tail again.
 
 // residentPart is the part of SnapshotCatchUpBytes that is never evicted, as a divisor. After an election, a follower
 // that is slightly behind gets these entries without a wait.
 const residentPart = 32
 
-// minSegments is the least MaxWALs with which the WAL has as many entries as the tail. The last segment may be empty.
-const minSegments = 3
-
 // committedReader is a Storage that can read its entries while it is written, as disk.WAL does. With another Storage,
 // nothing is evicted.
 type committedReader interface {
 	ReadCommitted(first, last, term uint64, closing func(path string)) ([]*raftpb.Entry, error)
+	BeforePurge(fn func(first uint64))
 }
 
 // fingerprint is what stays in memory of an evicted entry.
@@ -54,6 +55,7 @@ type wholeLog struct {
 	// evicted are the entries after the index start, whose term is startTerm. Elements are never overwritten.
 	evicted          []fingerprint
 	start, startTerm uint64
+	firstInWAL       uint64 // earlier entries are purged, or about to be
 
 	loaded  []*raftpb.Entry // consecutive evicted entries that were read again
 	loading bool
@@ -63,6 +65,21 @@ type wholeLog struct {
 // isEvicted says whether an entry of the tail is only in the WAL, or was read from there.
 func (w *wholeLog) isEvicted(index uint64) bool {
 	return index > w.start && index-w.start <= uint64(len(w.evicted))
+}
+
+// allLoaded says whether no entry of the tail is only in the WAL.
+func (w *wholeLog) allLoaded() bool { return len(w.loaded) == len(w.evicted) }
+
+// outlastsWAL says whether the tail begins before the WAL does.
+func (w *wholeLog) outlastsWAL() bool {
+	first, err := w.FirstIndex()
+	return err != nil || first < w.firstInWAL
+}
+
+// setLoaded takes entries that were read from the WAL. The tail may have moved on during the read.
+func (w *wholeLog) setLoaded(entries []*raftpb.Entry) {
+	w.loaded = entries
+	w.unload(w.start)
 }
 
 // FirstIndex implements raft.Storage.
@@ -180,8 +197,7 @@ func (w *wholeLog) evict(last, keep uint64) error {
 // evictLocked evicts the entries that no member is known to need.
 func (l *Log) evictLocked() error {
 	_, readable := l.storage.(committedReader)
-	keepsEnough := l.opts.MaxWALs == Unlimited || l.opts.MaxWALs >= minSegments
-	if !readable || !keepsEnough || l.dead {
+	if !readable || l.dead || l.whole.outlastsWAL() {
 		return nil
 	}
 	// raft reads the entries after its own applied index, which lags behind the state machine's.
@@ -204,9 +220,12 @@ func (l *Log) loadLocked(first uint64, want []fingerprint) {
 			l.mu.Unlock()
 			return
 		}
-		l.whole.loading, l.whole.loaded = false, entries
-		l.whole.unload(l.whole.start)
-		if err != nil {
+		l.whole.loading = false
+		switch {
+		case l.whole.allLoaded(): // by beforePurge, in the meantime
+		case err == nil:
+			l.whole.setLoaded(entries)
+		default:
 			l.opts.Logger.Warn("cannot read entries from the WAL for a member that lags; it gets a snapshot instead",
 				zap.Uint64("first-index", first), zap.Error(err))
 			l.whole.forget(first)
@@ -216,6 +235,28 @@ func (l *Log) loadLocked(first uint64, want []fingerprint) {
 		l.advanceLocked()
 		l.unlockAndWake()
 	})
+}
+
+// beforePurge reads the evicted entries if the WAL is about to lose one. A member that lags would otherwise need a
+// snapshot, and if this disk is nearly full, that member's may have no room for it.
+func (l *Log) beforePurge(firstInWAL uint64) {
+	l.mu.Lock()
+	l.whole.firstInWAL = max(l.whole.firstInWAL, firstInWAL)
+	needed := l.whole.outlastsWAL() && !l.whole.allLoaded()
+	first, want := l.whole.start+1, l.whole.evicted
+	l.mu.Unlock()
+	if !needed {
+		return
+	}
+	entries, err := l.readEvicted(first, want)
+	if err != nil {
+		l.opts.Logger.Warn("cannot read entries from the WAL before their purge; a member that lacks them gets a snapshot",
+			zap.Uint64("first-index", first), zap.Error(err))
+		return
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.whole.setLoaded(entries)
 }
 
 // readEvicted reads the entries from first on, and checks that they are those which were applied. Index and term don't

@@ -4,9 +4,12 @@
 package raftlog
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"os"
+	"path/filepath"
 	"slices"
 	"testing"
 
@@ -32,19 +35,25 @@ func (s *testStorage) ReadCommitted(first, last, term uint64, closing func(strin
 	return entries, err
 }
 
+// BeforePurge implements committedReader.
+func (s *testStorage) BeforePurge(fn func(uint64)) {
+	if wal, ok := s.Storage.(*disk.WAL); ok {
+		wal.BeforePurge(fn)
+	}
+}
+
 // behind is a cluster in which one member lacks entries. The others would keep 1 kB of them in memory.
 type behind struct {
 	*hand
 	first, second, lagging uint64 // the leader, and its followers
 }
 
-func newBehind(t *testing.T, maxWALs int) behind {
+func newBehind(t *testing.T) behind {
 	t.Helper()
 	h := newHand(t, 1)
 	t.Cleanup(h.end)
 	h.tune = func(o *Options) {
 		o.SnapshotCatchUpEntries, o.SnapshotCatchUpBytes = 5000, residentPart<<10
-		o.MaxWALs = maxWALs
 	}
 	for _, id := range members {
 		h.crash(id)
@@ -95,7 +104,7 @@ func (b behind) storage(id uint64) *testStorage {
 func (b behind) evicted(id uint64) int { return len(b.members[id].l.whole.evicted) }
 
 func TestLeaderKeepsWhatAMemberLacks(t *testing.T) {
-	b := newBehind(t, 0)
+	b := newBehind(t)
 	if leader, follower := b.evicted(b.first), b.evicted(b.second); leader > 0 || follower < 300 {
 		t.Errorf("of 500 entries, the leader has evicted %d and its follower %d", leader, follower)
 	}
@@ -111,7 +120,7 @@ func TestLeaderKeepsWhatAMemberLacks(t *testing.T) {
 }
 
 func TestNewLeaderReadsEvictedEntries(t *testing.T) {
-	b := newBehind(t, 0)
+	b := newBehind(t)
 	b.elect()
 	// The cluster may need the member for its quorum, so nothing but the first heartbeat may wait for a tick.
 	b.cut = 0
@@ -144,7 +153,7 @@ func TestUnreadableEntriesTakeASnapshot(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			b := newBehind(t, 0)
+			b := newBehind(t)
 			b.elect()
 			b.storage(b.second).readFault = fault
 			if reads, restores := b.catchUp(), b.machines[b.lagging].restoreCount(); reads != 1 || restores != 1 {
@@ -154,11 +163,79 @@ func TestUnreadableEntriesTakeASnapshot(t *testing.T) {
 	}
 }
 
-func TestShortWALEvictsNothing(t *testing.T) {
-	b := newBehind(t, minSegments-1)
+func TestFlippedBitInWALTakesASnapshot(t *testing.T) {
+	smallSegments(t, 1<<20)
+	b := newBehind(t)
 	b.elect()
-	if reads, restores := b.catchUp(), b.machines[b.lagging].restoreCount(); reads > 0 || restores > 0 {
+	path := filepath.Join(b.dirs[b.second], "member", "wal", disk.FirstSegment)
+	data, err := os.ReadFile(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	data[bytes.Index(data, []byte("value"))] ^= 1
+	if err := os.WriteFile(path, data, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if reads, restores := b.catchUp(), b.machines[b.lagging].restoreCount(); reads != 1 || restores != 1 {
 		t.Errorf("%d reads of the WAL, and %d snapshots", reads, restores)
+	}
+}
+
+// newPurged is newBehind with a WAL that has lost the first of the evicted entries.
+func newPurged(t *testing.T) behind {
+	t.Helper()
+	smallSegments(t, 4<<10)
+	b := newBehind(t)
+	if w := &b.members[b.second].l.whole; len(w.evicted) == 0 || w.firstInWAL < 100 {
+		t.Fatalf("%d entries are evicted, and the WAL begins at %d", len(w.evicted), w.firstInWAL)
+	}
+	return b
+}
+
+func TestPurgedEntriesStayInMemory(t *testing.T) {
+	b := newPurged(t)
+	b.elect()
+	if reads, restores := b.catchUp(), b.machines[b.lagging].restoreCount(); reads != 1 || restores > 0 {
+		t.Errorf("%d reads of the WAL, and %d snapshots", reads, restores)
+	}
+}
+
+// A leader evicts nothing that a member lacks. As a follower, it must not evict what was purged in that time.
+func TestFormerLeaderKeepsPurgedEntries(t *testing.T) {
+	b := newPurged(t)
+	b.elect()
+	for range compactEvery {
+		b.write(b.second)
+	}
+	b.first, b.second = b.second, b.first
+	b.elect()
+	b.catchUp()
+	if restores := b.machines[b.lagging].restoreCount(); restores > 0 {
+		t.Errorf("%d snapshots", restores)
+	}
+}
+
+// A read for a member may fail because a purge has overtaken it.
+func TestPurgeDuringARead(t *testing.T) {
+	b := newPurged(t)
+	l := b.members[b.second].l
+	l.whole.loading = true
+	l.loadLocked(l.whole.start+1, l.whole.evicted)
+	evicted := b.evicted(b.second)
+	b.settle()
+	if l.whole.loading || len(l.whole.loaded) != evicted {
+		t.Errorf("%d of %d entries are left; the read goes on: %v", len(l.whole.loaded), evicted, l.whole.loading)
+	}
+}
+
+func TestEvictionResumesAfterAPurge(t *testing.T) {
+	b := newPurged(t)
+	smallSegments(t, 1<<20)
+	for range 5000 {
+		b.write(b.first)
+	}
+	if w := &b.members[b.second].l.whole; len(w.loaded) > 0 || len(w.evicted) < 1000 {
+		t.Errorf("%d entries are evicted, and %d of them in memory", len(w.evicted), len(w.loaded))
 	}
 }
 

@@ -199,6 +199,9 @@ func (l *Log) startRaft(rec *disk.Recovered, applied uint64, conf *raftpb.ConfSt
 	}
 	l.mem = mem
 	l.whole = wholeLog{memoryLog: mem, load: l.loadLocked}
+	if wal, ok := l.storage.(committedReader); ok {
+		wal.BeforePurge(l.beforePurge)
+	}
 	mem.applied = l.appliedLocked
 	if l.lastIndex, err = mem.LastIndex(); err != nil {
 		return fmt.Errorf("raftlog: end of the log: %w", err)

@@ -131,7 +131,7 @@ type Transport interface {
 }
 
 // Storage makes the log durable. Save is called by one goroutine at a time. SaveSnapshot may run beside Save, and
-// FreeBytes beside any method. If it has the method ReadCommitted of disk.WAL, the log keeps fewer entries in memory.
+// FreeBytes beside any method. With ReadCommitted and BeforePurge of disk.WAL, the log keeps fewer entries in memory.
 type Storage interface {
 	// Identity returns the identity that the log was created with, or false if there is no log yet. It changes nothing.
 	Identity() (disk.Identity, bool, error)

@@ -38,7 +38,7 @@ func (w *WAL) Hold(from, reserve uint64) error {
 	if err != nil {
 		return err
 	}
-	return remove(w.log, w.unheld(unneeded))
+	return w.removeSegments(w.unheld(unneeded))
 }
 
 func (w *WAL) hasRoomToHold() bool {

@@ -36,6 +36,24 @@ func (w *WAL) unneeded(keep int) ([]string, error) {
 	return paths, nil
 }
 
+// BeforePurge has fn called before segments are removed, with the first entry that stays. The removal waits for fn,
+// which may call ReadCommitted. Saves do not wait. Call BeforePurge before SaveSnapshot and Hold.
+func (w *WAL) BeforePurge(fn func(first uint64)) { w.beforePurge = fn }
+
+// removeSegments removes the oldest segments. The caller holds hold.removing.
+func (w *WAL) removeSegments(paths []string) error {
+	if len(paths) > 0 && w.beforePurge != nil {
+		all, err := segments(w.opts.WALDir)
+		if err != nil {
+			return err
+		}
+		if len(all) > len(paths) {
+			w.beforePurge(all[len(paths)].index)
+		}
+	}
+	return remove(w.log, paths)
+}
+
 // purge removes the oldest files with a suffix, by name, until keep files are left. A negative keep keeps all. The file
 // with the name needed, and all later ones, stay in any case.
 func purge(log *zap.Logger, dir, suffix string, keep int, needed string) error {

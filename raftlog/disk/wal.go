@@ -42,6 +42,8 @@ type WAL struct {
 	snap *snap.Snapshotter
 	hold hold
 
+	beforePurge func(first uint64) // may be nil
+
 	mu     sync.Mutex
 	wal    *appender
 	broken bool  // wal holds a part of a failed write; Reopen must come first
@@ -307,7 +309,7 @@ func (w *WAL) SaveSnapshot(s *raftpb.Snapshot) error {
 	}
 	// Saves do not wait for the removals, which are slow on some file systems.
 	err = errors.Join(
-		remove(w.log, w.unheld(unneeded)),
+		w.removeSegments(w.unheld(unneeded)),
 		purge(w.log, w.opts.SnapDir, ".snap", w.opts.MaxSnapshots, snapshotName(s.GetMetadata())),
 	)
 	if err != nil {

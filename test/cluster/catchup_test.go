@@ -5,7 +5,12 @@ package cluster
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -37,12 +42,56 @@ func TestCatchUpUnderNewLeader(t *testing.T) {
 				away.Restart()
 				wantSameHash(ctx, t, members)
 			}
-			for _, unwanted := range []string{"sending a snapshot", "cannot read entries"} {
-				if strings.Contains(first.Log()+second.Log(), unwanted) {
-					t.Errorf("a leader says %q", unwanted)
-				}
-			}
+			wantNoSnapshotSent(t, first, second)
 		})
+	}
+}
+
+// TestCatchUpAfterPurge has the next leader purge its WAL early, because its disk is nearly full. The member that lags
+// must get the entries all the same: its own disk may have no room for a snapshot.
+func TestCatchUpAfterPurge(t *testing.T) {
+	t.Parallel()
+	keelsonOnly(t)
+	disk, dirs := smallDisk(t), t.TempDir()
+	data := filepath.Join(disk, "data")
+	if err := errors.Join(os.Mkdir(data, 0o700), os.Symlink(data, filepath.Join(dirs, "m3"))); err != nil {
+		t.Fatal(err)
+	}
+	args := slices.Concat(harness.Patient, []string{"--snapshot-count=500", "--disk-reserve-bytes=0"})
+	members := harness.StartMembers(t, harness.Keelson, 3, harness.Options{DataDir: dirs, Args: args}, nil)
+	away, first, second := members[0], members[1], members[2]
+	ctx, cancel := context.WithTimeout(t.Context(), healTimeout)
+	defer cancel()
+	moveLeadership(ctx, t, members, first)
+	kv := pb.NewKVClient(first.Conn(t))
+	for range 55 { // most of the first segment
+		mustPut(t, kv, "large", harness.Noise(1<<20))
+	}
+	wantSameHash(ctx, t, members)
+
+	away.Kill()
+	putPods(ctx, t, first, 1600)
+	wantSoon(t, "the purge of the first segment", func() error {
+		_, err := os.Stat(filepath.Join(data, "member/wal/0000000000000000-0000000000000000.wal"))
+		if errors.Is(err, fs.ErrNotExist) {
+			return nil
+		}
+		return errors.Join(errors.New("it is not gone"), err)
+	})
+	moveLeadership(ctx, t, members[1:], second)
+	away.Restart()
+	wantSameHash(ctx, t, members)
+	wantNoSnapshotSent(t, first, second)
+}
+
+func wantNoSnapshotSent(t *testing.T, leaders ...*harness.Server) {
+	t.Helper()
+	for _, s := range leaders {
+		for _, unwanted := range []string{"sending a snapshot", "cannot read entries"} {
+			if strings.Contains(s.Log(), unwanted) {
+				t.Errorf("%s says %q", s.Name(), unwanted)
+			}
+		}
 	}
 }
 

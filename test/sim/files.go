@@ -88,6 +88,8 @@ func (m *fileMedium) read(first, last, term uint64) ([]*raftpb.Entry, error) {
 	return m.current().ReadCommitted(first, last, term, nil)
 }
 
+func (m *fileMedium) beforePurge(fn func(uint64)) { m.current().BeforePurge(fn) }
+
 func (m *fileMedium) saveSnapshot(s *raftpb.Snapshot) error { return m.current().SaveSnapshot(s) }
 
 func (m *fileMedium) saveReceived(s *raftpb.Snapshot, state *raftpb.HardState) error {

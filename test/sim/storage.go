@@ -20,6 +20,7 @@ type medium interface {
 	save(state *raftpb.HardState, entries []*raftpb.Entry) error
 	reopen() error
 	read(first, last, term uint64) ([]*raftpb.Entry, error)
+	beforePurge(fn func(first uint64))
 	saveSnapshot(s *raftpb.Snapshot) error
 	saveReceived(s *raftpb.Snapshot, state *raftpb.HardState) error
 	// sync is called when all that was saved is to be durable.
@@ -50,6 +51,9 @@ func (m simMedium) save(state *raftpb.HardState, entries []*raftpb.Entry) error 
 }
 
 func (m simMedium) reopen() error { return nil }
+
+// beforePurge announces nothing, so that leaders also meet entries that their log has lost.
+func (m simMedium) beforePurge(func(uint64)) {}
 
 func (m simMedium) saveSnapshot(s *raftpb.Snapshot) error {
 	m.simLog.saveSnapshot(s.GetMetadata())
@@ -159,6 +163,9 @@ func (s *storage) ReadCommitted(first, last, term uint64, _ func(string)) ([]*ra
 	}
 	return entries, err
 }
+
+// BeforePurge lets the log read evicted entries before the medium removes them.
+func (s *storage) BeforePurge(fn func(first uint64)) { s.medium.beforePurge(fn) }
 
 // sync makes all that was saved durable.
 func (s *storage) sync() error {
