@@ -80,10 +80,14 @@ func (p *pacer) set() {
 	}
 }
 
-// growthOf returns the garbage that any heap may have, if it has allocated some bytes in a time. That is scanned, the
-// size of its part with pointers. A busy heap may have up to most, which includes keys and buffers.
+// minGrowth keeps collections rare under a light load. Each delays the requests beside it by milliseconds, so one in a
+// second shows in their p99.
+const minGrowth = 20 << 20
+
+// growthOf returns the garbage that any heap may have, if it has allocated some bytes in a time. That is minGrowth or
+// scanned, the size of its part with pointers, and more if it is busy. The limit most includes keys and buffers.
 func growthOf(bytes int64, took time.Duration, scanned, most int64) int64 {
-	return min(max(scanned, duringPause(bytes, took, scanned)), most)
+	return min(max(minGrowth, scanned, duringPause(bytes, took, scanned)), most)
 }
 
 // garbageOf returns the garbage that a small heap may have, if it has allocated some bytes in a time.
