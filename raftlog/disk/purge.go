@@ -37,18 +37,19 @@ func (w *WAL) unneeded(keep int) ([]string, error) {
 }
 
 // BeforePurge has fn called before segments are removed, with the first entry that stays. The removal waits for fn,
-// which may call ReadCommitted. Saves do not wait. Call BeforePurge before SaveSnapshot and Hold.
-func (w *WAL) BeforePurge(fn func(first uint64)) { w.beforePurge = fn }
+// which may call ReadCommitted. Saves do not wait.
+func (w *WAL) BeforePurge(fn func(first uint64)) { w.beforePurge.Store(&fn) }
 
 // removeSegments removes the oldest segments. The caller holds hold.removing.
 func (w *WAL) removeSegments(paths []string) error {
-	if len(paths) > 0 && w.beforePurge != nil {
+	announce := w.beforePurge.Load()
+	if len(paths) > 0 && announce != nil {
 		all, err := segments(w.opts.WALDir)
 		if err != nil {
 			return err
 		}
 		if len(all) > len(paths) {
-			w.beforePurge(all[len(paths)].index)
+			(*announce)(all[len(paths)].index)
 		}
 	}
 	return remove(w.log, paths)

@@ -12,6 +12,7 @@ import (
 	"path/filepath"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"syscall"
 
 	"go.etcd.io/etcd/client/pkg/v3/fileutil"
@@ -42,7 +43,7 @@ type WAL struct {
 	snap *snap.Snapshotter
 	hold hold
 
-	beforePurge func(first uint64) // may be nil
+	beforePurge atomic.Pointer[func(first uint64)] // may be nil
 
 	mu     sync.Mutex
 	wal    *appender
