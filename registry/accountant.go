@@ -63,12 +63,18 @@ var opNames = [countedOps]string{"create", "update", "delete"}
 // Metrics need no user, and another program's key can look like an object's. So a name from a key becomes a label only
 // if it is a built-in resource, if the store has its CustomResourceDefinition, or if an object was put under it. Until
 // then its figures are a part of "other".
+//
+// A resource that is not built in loses its figures at a compaction after which the store has neither its
+// CustomResourceDefinition nor a version of its objects.
 type Accountant struct {
 	maxResources int
 	byName       map[groupResource]*account // used by Observe only
-	defined      map[groupResource]bool     // defined resources without an account; used by Observe only
-	accounts     atomic.Pointer[[]*account] // read by Collect; Observe replaces the slice to add an account
-	other        *account                   // for keys of no Kubernetes object, and for resources beyond a bound
+	defined      map[groupResource]bool     // resources whose definition exists; used by Observe only
+	accounts     atomic.Pointer[[]*account] // read by Collect; Observe replaces the slice to change it
+	other        *account                   // for keys of no Kubernetes object
+	overflow     *account                   // for resources beyond maxResources; shown as a part of other
+	// checkAll says that any resource may be gone: a definition was deleted, or the store was replaced.
+	checkAll bool
 }
 
 type groupResource struct{ group, resource string }
@@ -83,6 +89,8 @@ type account struct {
 	writes       [countedOps]atomic.Int64
 }
 
+func (acc *account) empty() bool { return acc.objects.Load() == 0 && acc.historyBytes.Load() == 0 }
+
 // NewAccountant returns an Accountant with separate figures for up to maxResources resources, at least one.
 func NewAccountant(maxResources int) *Accountant {
 	a := &Accountant{
@@ -90,10 +98,11 @@ func NewAccountant(maxResources int) *Accountant {
 		byName:       make(map[groupResource]*account),
 		defined:      make(map[groupResource]bool),
 		other:        &account{groupResource: groupResource{"", metrics.OtherLabel}},
+		overflow:     &account{},
 	}
 	a.other.known.Store(true)
 	a.byName[a.other.groupResource] = a.other
-	a.accounts.Store(&[]*account{a.other})
+	a.accounts.Store(&[]*account{a.other, a.overflow})
 	return a
 }
 
@@ -116,6 +125,9 @@ func (a *Accountant) Observe(c Change) {
 	if c.History != 0 {
 		acc.historyBytes.Add(c.History)
 	}
+	if c.Op == OpCompact && (a.checkAll || a.gone(acc)) {
+		a.dropGone()
+	}
 	if !acc.known.Load() {
 		acc = a.other // a counter must not fall when the resource becomes known
 	}
@@ -131,9 +143,32 @@ func (a *Accountant) Observe(c Change) {
 	}
 }
 
+// gone says whether the store has nothing left of a resource that is not built in.
+func (a *Accountant) gone(acc *account) bool {
+	if !acc.empty() || acc == a.other || acc == a.overflow {
+		return false
+	}
+	return !builtinNames[acc.groupResource] && !a.defined[acc.groupResource]
+}
+
+// dropGone removes the accounts of the resources that are gone.
+func (a *Accountant) dropGone() {
+	var kept []*account
+	for _, acc := range *a.accounts.Load() {
+		if a.gone(acc) {
+			delete(a.byName, acc.groupResource)
+		} else {
+			kept = append(kept, acc)
+		}
+	}
+	a.accounts.Store(&kept)
+	a.checkAll = false
+}
+
 // reset sets the objects and bytes to zero. The counts of writes stay.
 func (a *Accountant) reset() {
 	clear(a.defined)
+	a.checkAll = true
 	for _, acc := range *a.accounts.Load() {
 		acc.objects.Store(0)
 		acc.liveBytes.Store(0)
@@ -152,7 +187,7 @@ func (a *Accountant) accountOf(c Change) *account {
 		a.define(k.Name, c.NewSize != 0)
 	}
 	acc := a.account(name)
-	if c.Op == OpPut && !c.Foreign && !acc.known.Load() {
+	if c.Op == OpPut && !c.Foreign && acc != a.overflow && !acc.known.Load() {
 		acc.known.Store(true)
 	}
 	return acc
@@ -163,13 +198,16 @@ func (a *Accountant) accountOf(c Change) *account {
 func (a *Accountant) define(definition string, exists bool) {
 	plural, group, _ := strings.Cut(definition, ".")
 	name := groupResource{group, plural}
-	switch acc := a.byName[name]; {
-	case acc != nil:
+	if acc := a.byName[name]; acc != nil {
 		acc.known.Store(true)
+	}
+	switch {
+	case exists == a.defined[name]:
 	case exists:
 		a.defined[groupResource{strings.Clone(group), strings.Clone(plural)}] = true
 	default:
 		delete(a.defined, name)
+		a.checkAll = true
 	}
 }
 
@@ -179,13 +217,17 @@ func (a *Accountant) account(name groupResource) *account {
 	if acc := a.byName[name]; acc != nil {
 		return acc
 	}
-	builtin := builtinNames[name]
-	if !builtin && (len(a.byName) > a.maxResources || !isName(name.group) || !isName(name.resource)) {
+	if !isName(name.group) || !isName(name.resource) {
 		return a.other
+	}
+	builtin := builtinNames[name]
+	// While the overflow has keys, some may be of this resource. Their deletion would make a new account negative.
+	full := len(a.byName) > a.maxResources || !a.overflow.empty()
+	if full && !builtin {
+		return a.overflow
 	}
 	acc := &account{groupResource: groupResource{strings.Clone(name.group), strings.Clone(name.resource)}}
 	acc.known.Store(builtin || a.defined[name])
-	delete(a.defined, name)
 	a.byName[acc.groupResource] = acc
 	old := *a.accounts.Load()
 	grown := append(make([]*account, 0, len(old)+1), old...)
