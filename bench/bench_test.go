@@ -84,7 +84,7 @@ func TestSoak(t *testing.T) {
 		t.Fatal(err)
 	}
 	cfg, err := parse([]string{
-		"-soak=1200ms", "-duration=100ms", "-pods=600", "-dir=" + t.TempDir(), "-peers=etcd,before=" + built[0].binary,
+		"-soak=1200ms", "-dir=" + t.TempDir(), "-peers=etcd,before=" + built[0].binary,
 	}, io.Discard)
 	if err != nil {
 		t.Fatal(err)

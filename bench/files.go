@@ -9,6 +9,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"strings"
 
 	"golang.org/x/sys/unix"
 )
@@ -76,4 +77,24 @@ func checkSpace(dir string, rows []row) error {
 		}
 	}
 	return nil
+}
+
+// diskUse has the number of files below a directory, their bytes, and those of SQLite's -wal files among them.
+type diskUse struct{ files, bytes, sqliteWAL int64 }
+
+func diskUseOf(dir string) (use diskUse, err error) {
+	err = filepath.Walk(dir, func(path string, info fs.FileInfo, err error) error {
+		if errors.Is(err, fs.ErrNotExist) {
+			return nil // removed since
+		}
+		if err == nil && !info.IsDir() {
+			use.files++
+			use.bytes += info.Size()
+			if strings.HasSuffix(path, "-wal") {
+				use.sqliteWAL += info.Size()
+			}
+		}
+		return err
+	})
+	return use, err
 }

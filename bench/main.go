@@ -42,6 +42,7 @@ type config struct {
 	atOnce      int
 	logs        string // directory for the logs of the seeds
 	soak        time.Duration
+	soakDay     time.Duration
 	plot        string // file with the CSV of a soak
 	dir         string // below which everything is kept while the program runs
 }
@@ -96,7 +97,8 @@ func parse(args []string, out io.Writer) (config, error) {
 	flags.IntVar(&cfg.atOnce, "at-once", 3*runtime.NumCPU()/2, "seeds that run at the same time; each takes about 1 GB of memory")
 	flags.StringVar(&cfg.logs, "logs", "", "directory in which to keep the members' logs of each seed")
 	flags.DurationVar(&cfg.soak, "soak", 0,
-		"instead of the table, print a time line in CSV: each server under 60 % of the load that it can take, for this time")
+		"instead of the rows, age three members under faults for this time, and print a time line in CSV; 1h stands for a month")
+	flags.DurationVar(&cfg.soakDay, "soak-day", soakDay, "time that stands for a day in the soak; a shorter day has fewer compactions")
 	flags.StringVar(&cfg.plot, "plot", "", "instead of measuring, print a picture, in SVG, of the CSV of a soak in this file")
 	flags.StringVar(&cfg.dir, "dir", "/var/tmp", "folder for data directories; it should be on a disk and not in memory, where /tmp often is")
 	list := flags.Bool("list", false, "print the rows' names and stop")
@@ -123,6 +125,8 @@ func parse(args []string, out io.Writer) (config, error) {
 		return config{}, errors.New("-real-pods and -watched-pods must be positive, and -huge-pods must not be negative")
 	case cfg.restPods < 1 || cfg.restPeriod <= 0 || cfg.wear < 0:
 		return config{}, errors.New("-rest-pods and -rest-period must be positive, and -wear must not be negative")
+	case cfg.soakDay < 10*time.Second:
+		return config{}, errors.New("-soak-day must be at least 10s")
 	case cfg.members < 1:
 		return config{}, errors.New("-members must be positive")
 	case cfg.seeds < 0 || cfg.atOnce < 1:
@@ -169,7 +173,7 @@ func run(ctx context.Context, cfg config, out, progress io.Writer) (err error) {
 		return err
 	}
 	if cfg.soak > 0 {
-		return soak(ctx, cfg, peers, dir, out)
+		return soaker{cfg, dir, out, progress}.soak(ctx, peers)
 	}
 	if cfg.wear > 0 {
 		return wear(ctx, cfg.wear, peers, dir, out)

@@ -177,13 +177,17 @@ func buildPeers(ctx context.Context, names []string, dir string) ([]*peer, error
 			return nil, fmt.Errorf("build %s: %w\n%s", name, err, output)
 		}
 		if p.can(replaying) || p.can(keepingWAL) {
-			if output, err := exec.CommandContext(ctx, "make", "-C", "..", "build", "BIN="+dir, "PROGRAMS=./cmd/keelsonctl").CombinedOutput(); err != nil {
-				return nil, fmt.Errorf("build keelsonctl: %w\n%s", err, output)
+			if err := buildKeelsonctl(ctx, dir); err != nil {
+				return nil, err
 			}
 		}
 		peers = append(peers, p)
 	}
 	return peers, nil
+}
+
+func buildKeelsonctl(ctx context.Context, dir string) error {
+	return runToEnd(ctx, "make", "-C", "..", "build", "BIN="+dir, "PROGRAMS=./cmd/keelsonctl")
 }
 
 // freeAddress returns a loopback address on which nobody listens. Somebody may before it is used; the

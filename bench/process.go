@@ -5,6 +5,7 @@ package main
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"fmt"
 	"os"
@@ -23,6 +24,15 @@ type process struct {
 	exited  chan struct{} // closed when it has
 	waitErr error         // of the exit
 	log     string        // path of its output
+}
+
+// runToEnd runs a program. If it fails, the error has its output.
+func runToEnd(ctx context.Context, program string, args ...string) error {
+	cmd := exec.CommandContext(ctx, program, args...)
+	if output, err := cmd.CombinedOutput(); err != nil {
+		return fmt.Errorf("%s: %w\n%s", cmd, err, output)
+	}
+	return nil
 }
 
 // startProcess starts a program and returns; exited is closed when it has.

@@ -167,8 +167,8 @@ func diskSize(ctx context.Context, s *server) (measurement, error) {
 	if err != nil {
 		return m, err
 	}
-	_, size, err := diskUse(s.dataDir)
-	m.value = float64(size) / 1e6
+	use, err := diskUseOf(s.dataDir)
+	m.value = float64(use.bytes) / 1e6
 	return m, err
 }
 

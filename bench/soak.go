@@ -8,172 +8,170 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"io/fs"
-	"math/rand/v2"
 	"path/filepath"
-	"strings"
+	"slices"
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 )
 
 const (
-	// soakLoad is the part of a server's capacity that a soak uses.
-	soakLoad = 0.6
-	// soakLines is about how many lines a soak prints for each server, soakCompactions how many compactions it makes:
-	// one in five minutes of an hour, as kube-apiserver does.
-	soakLines       = 360
-	soakCompactions = 12
+	// soakDay stands for a day, and soakCycle for the five minutes between two compactions of kube-apiserver.
+	soakDay   = 2 * time.Minute
+	soakCycle = soakDay / 288
 )
 
-// soak runs mixed requests on each peer for cfg.soak. It writes what the server holds, and how fast it is, as lines of
-// CSV to out.
-func soak(ctx context.Context, cfg config, peers []*peer, dir string, out io.Writer) error {
-	fmt.Fprintln(out, "server,seconds,requests_per_second,p50_ms,p99_ms,cpu_us_per_request,resident_mb,sqlite_wal_mb,disk_mb")
+// soakFlags make the WAL reach its limit within the first days, and make a stopped member need a snapshot.
+var soakFlags = []string{"--enable-pprof", "--max-wals=2", "--snapshot-count=200", "--snapshot-catchup-entries=100"}
+
+// soaker writes the time line of each peer to out, and what it has checked to progress.
+type soaker struct {
+	cfg           config
+	dir           string
+	out, progress io.Writer
+}
+
+// soakCluster is the cluster of one peer.
+type soakCluster struct {
+	*server
+	client  *client      // connection i is that of member i
+	backups *soakBackups // nil for an etcd
+	load    soakLoad
+}
+
+func (s soaker) soak(ctx context.Context, peers []*peer) error {
+	if _, err := fmt.Fprintln(s.out, soakHeader()); err != nil {
+		return err
+	}
 	for _, p := range peers {
-		if !p.can(maintaining) {
+		if !p.can(clustering) {
 			continue
 		}
-		data := filepath.Join(dir, p.name+".data")
-		s, err := startServer(ctx, p, data, single)
-		if err != nil {
-			return err
-		}
-		err = soakServer(ctx, cfg, s, data, out)
-		if err != nil {
-			err = errors.Join(fmt.Errorf("%s: %w", p.name, err), s.logTail())
-		}
-		if err := errors.Join(err, s.stop()); err != nil {
-			return err
+		if err := s.soakPeer(ctx, *p); err != nil {
+			return fmt.Errorf("%s: %w", p.name, err)
 		}
 	}
 	return nil
 }
 
-func soakServer(ctx context.Context, cfg config, s *server, data string, out io.Writer) error {
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	if err := loadPods(ctx, s, cfg.pods); err != nil {
+func (s soaker) soakPeer(ctx context.Context, p peer) (err error) {
+	c := new(soakCluster)
+	if c.load.pod, err = realPods(1)(ctx, soakDeployments); err != nil {
 		return err
 	}
-	c, err := dial(s.addresses, 10)
+	flags := soakFlags
+	if p.can(backingUp) {
+		if c.backups, err = startSoakBackups(ctx, s.dir, p.name); err != nil {
+			return err
+		}
+		defer func() { err = errors.Join(err, c.backups.s3.kill()) }()
+		flags = slices.Concat(flags, c.backups.flags(s.cfg.soakDay), []string{
+			"--auto-join",
+			fmt.Sprint("--scrub-interval=", s.cfg.soakDay),
+			fmt.Sprint("--corrupt-check-time=", s.cfg.soakDay),
+			fmt.Sprintf("--history-retention=%v,1GiB,events=0,leases=0", s.cfg.soakDay),
+		})
+	}
+	p.args = func(cluster []place, i int) []string { return append(etcdArgs(cluster, i), flags...) }
+	withTLS := setup{members: 3, objects: new(objects)}
+	if c.server, err = startServer(ctx, &p, filepath.Join(s.dir, p.name+".data"), withTLS); err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, c.killAll()) }()
+	if c.client, err = c.dial(len(c.members)); err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, c.client.close()) }()
+
+	days, err := s.runDays(ctx, c)
 	if err != nil {
-		return err
+		return errors.Join(err, c.logTail())
 	}
-	defer c.close()
-	for i := range 3 { // as many API servers
-		w, err := startWatcher(ctx, c, i, "/registry/", "/registry0")
+	if c.backups == nil {
+		return nil // an etcd is there to compare with, and is not judged
+	}
+	return errors.Join(c.checkRestore(ctx, s.progress), checkGrowth(days, s.progress))
+}
+
+// runDays returns the figures at the end of each day.
+func (s soaker) runDays(ctx context.Context, c *soakCluster) (days []soakFigures, err error) {
+	began := time.Now()
+	for left := s.cfg.soak; left > 0; left -= s.cfg.soakDay {
+		fault := soakFaults[len(days)%len(soakFaults)]
+		figures, err := c.runDay(ctx, fault, min(left, s.cfg.soakDay))
 		if err != nil {
-			return err
+			return nil, fmt.Errorf("day %d (%s): %w", len(days)+1, fault.name, err)
 		}
-		go w.drain()
+		figures["seconds"] = time.Since(began).Seconds()
+		days = append(days, figures)
+		if _, err := fmt.Fprintln(s.out, figures.line(c.peer.name, fault.name)); err != nil {
+			return nil, err
+		}
 	}
-	op, err := mixedRequests(ctx, c, cfg.pods)
+	return days, nil
+}
+
+func (c *soakCluster) runDay(ctx context.Context, fault soakFault, length time.Duration) (soakFigures, error) {
+	before, err := c.members[0].usage()
 	if err != nil {
+		return nil, err
+	}
+	ended := make(chan error)
+	go func() { ended <- c.inject(ctx, fault, length) }()
+	requests, err := c.load.run(ctx, c.server, max(int(length/soakCycle), 1))
+	if err := errors.Join(err, <-ended); err != nil {
+		return nil, err
+	}
+	if err := c.compareHashes(ctx); err != nil {
+		return nil, err
+	}
+	if c.backups != nil {
+		if err := c.rehearse(ctx); err != nil {
+			return nil, err
+		}
+	}
+	return c.figures(ctx, requests, before)
+}
+
+// compareHashes checks that the members have the same versions up to the last write.
+func (c *soakCluster) compareHashes(ctx context.Context) error {
+	if err := c.awaitHealthy(ctx); err != nil { // each has applied the last compaction then
 		return err
 	}
-	requests := load{callers: 100, duration: cfg.duration, op: op}
-	capacity, err := requests.run(ctx)
-	if err != nil {
-		return err
+	hashes := make([]uint32, len(c.members))
+	for i := range hashes {
+		if err := retry(ctx, func(ctx context.Context) error {
+			hash, err := pb.NewMaintenanceClient(c.client.conn(i)).HashKV(ctx, &pb.HashKVRequest{Revision: c.load.revision})
+			hashes[i] = hash.GetHash()
+			return err
+		}); err != nil {
+			return err
+		}
 	}
-	requests.perSecond = max(int(soakLoad*capacity.rate()), 1)
-	requests.duration = max(cfg.soak/soakLines, time.Second)
-	compacted := make(chan error, 1)
-	go func() { compacted <- compactEvery(ctx, c, cfg.soak/soakCompactions) }()
-	for began := time.Now(); time.Since(began) < cfg.soak; {
-		before, err := s.usage()
-		if err != nil {
-			return err
-		}
-		o, err := requests.run(ctx)
-		if err != nil {
-			return err
-		}
-		u, err := s.usage()
-		if err != nil {
-			return err
-		}
-		wal, all, err := diskUse(data)
-		if err != nil {
-			return err
-		}
-		fmt.Fprintf(out, "%s,%.0f,%.0f,%.2f,%.2f,%.1f,%.1f,%.1f,%.1f\n", s.peer.name, time.Since(began).Seconds(), o.rate(),
-			inMilliseconds(o.latencies.percentile(.5)), inMilliseconds(o.latencies.percentile(.99)),
-			float64(u.cpu-before.cpu)/float64(time.Microsecond)/float64(max(len(o.latencies), 1)),
-			float64(u.memoryBytes)/1e6, float64(wal)/1e6, float64(all)/1e6)
-		select {
-		case err := <-compacted:
-			return err
-		default:
-		}
+	if slices.Min(hashes) != slices.Max(hashes) {
+		return fmt.Errorf("the members' hashes of revision %d differ: %v", c.load.revision, hashes)
 	}
 	return nil
 }
 
-// mixedRequests are those of a busy control plane: of 100 requests, 60 renew node Leases, 20 put pods, 19 get pods, and
-// one lists a page of them.
-func mixedRequests(ctx context.Context, c *client, pods int) (operation, error) {
-	const callers, own = 100, 10
-	revisions, err := fill(ctx, c, callers*own, func(n int) *pb.PutRequest {
-		return &pb.PutRequest{Key: leaseKey(n), Value: anyValue(leaseBytes)}
-	})
-	return func(ctx context.Context, i int, rng *rand.Rand) error {
-		switch dice := rng.IntN(100); {
-		case dice < 60:
-			n := i*own + rng.IntN(own)
-			revision, err := updateLease(ctx, c, n, revisions[n], anyValue(leaseBytes))
-			revisions[n] = revision
-			return err
-		case dice < 80:
-			return c.put(ctx, i, podKey(rng.IntN(pods)), anyValue(podBytes))
-		case dice < 99:
-			_, err := c.kv(i).Range(ctx, &pb.RangeRequest{Key: []byte(podKey(rng.IntN(pods)))})
-			return err
-		default:
-			r := allPods()
-			r.Limit = 500
-			_, err := c.kv(i).Range(ctx, r)
-			return err
-		}
-	}, err
-}
-
-// compactEvery compacts what is older than the last time, as kube-apiserver does. It returns the first error.
-func compactEvery(ctx context.Context, c *client, interval time.Duration) error {
-	for last, compacted := int64(0), int64(0); ; {
-		if err := sleep(ctx, interval); err != nil {
-			return err
-		}
-		now, err := c.kv(0).Range(ctx, &pb.RangeRequest{Key: []byte("revision")})
-		if err == nil && last > compacted { // at a low rate, there may be no new revision
-			_, err = c.kv(0).Compact(ctx, &pb.CompactionRequest{Revision: last})
-			compacted = last
-		}
-		if err != nil {
-			return err
-		}
-		last = now.Header.Revision
+func (c *soakCluster) killAll() (err error) {
+	for _, m := range c.members {
+		err = errors.Join(err, m.kill())
 	}
+	return err
 }
 
-// diskUse returns the bytes of SQLite's -wal files below a folder, and of all files.
-func diskUse(dir string) (wal, all int64, err error) {
-	err = filepath.WalkDir(dir, func(path string, entry fs.DirEntry, err error) error {
-		if err != nil || entry.IsDir() {
+// retry calls try until it succeeds, for up to healthyTimeout.
+func retry(ctx context.Context, try func(context.Context) error) error {
+	for deadline := time.Now().Add(healthyTimeout); ; {
+		attempt, cancel := context.WithTimeout(ctx, 10*time.Second)
+		err := try(attempt)
+		cancel()
+		if err == nil || time.Now().After(deadline) {
 			return err
 		}
-		info, err := entry.Info()
-		if errors.Is(err, fs.ErrNotExist) {
-			return nil // removed since
+		if err := sleep(ctx, 100*time.Millisecond); err != nil {
+			return err
 		}
-		if err == nil {
-			all += info.Size()
-			if strings.HasSuffix(path, "-wal") {
-				wal += info.Size()
-			}
-		}
-		return err
-	})
-	return wal, all, err
+	}
 }

@@ -43,7 +43,7 @@ func printTable(out io.Writer, peers []*peer, rows []row, all results) error {
 }
 
 // median returns the median of a figure over the rounds.
-func median(rounds []measurement, figure func(measurement) float64) float64 {
+func median[T any](rounds []T, figure func(T) float64) float64 {
 	values := make([]float64, len(rounds))
 	for i, m := range rounds {
 		values[i] = figure(m)

@@ -1,0 +1,154 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"strconv"
+	"strings"
+	"time"
+)
+
+// soakFigures are those of one day, by column. A request is a transaction. The figures of a process are the first
+// member's, and those of a disk are the sums of all members.
+type soakFigures map[string]float64
+
+// soakColumns has the columns of the CSV. growth is the part by which a figure may grow; 0: it is not judged.
+var soakColumns = []struct {
+	name   string
+	growth float64
+}{
+	{"seconds", 0}, {"requests_per_second", 0}, {"p50_ms", 0}, {"p99_ms", 0}, {"cpu_us_per_request", 0},
+	{"resident_mb", 0.1}, {"sqlite_wal_mb", 0}, {"disk_mb", 0.1}, {"store_mb", 0.1}, {"disk_files", 0.1},
+	{"heap_mb", 0.1}, {"goroutines", 0.03}, {"open_files", 0.1}, {"series", 0.01},
+	{"backup_mb", 0.2}, {"backup_files", 0.2}, {"compactions", 0}, {"failed_attempts", 0},
+}
+
+// daysToJudge leaves a third for everything to fill up, and gives each fault two turns in each other third.
+const daysToJudge = 30
+
+func soakHeader() string {
+	header := "server"
+	for _, column := range soakColumns {
+		header += "," + column.name
+	}
+	return header + ",fault"
+}
+
+func (f soakFigures) line(server, fault string) string {
+	line := server
+	for _, column := range soakColumns {
+		line += "," + strings.TrimSuffix(fmt.Sprintf("%.1f", f[column.name]), ".0")
+	}
+	return line + "," + fault
+}
+
+// checkGrowth compares the medians of the second and the last third of the days.
+func checkGrowth(days []soakFigures, progress io.Writer) error {
+	if len(days) < daysToJudge {
+		_, err := fmt.Fprintf(progress, "growth was not judged: that takes %d days, as with -soak 1h\n", daysToJudge)
+		return err
+	}
+	third := len(days) / 3
+	var errs []error
+	for _, column := range soakColumns {
+		value := func(day soakFigures) float64 { return day[column.name] }
+		earlier, later := median(days[third:2*third], value), median(days[2*third:], value)
+		switch {
+		case column.growth == 0:
+		case earlier == 0 || later == 0:
+			errs = append(errs, fmt.Errorf("%s was not measured", column.name))
+		case later > earlier*(1+column.growth):
+			errs = append(errs, fmt.Errorf("%s grows from %.1f to %.1f", column.name, earlier, later))
+		default:
+			_, err := fmt.Fprintf(progress, "ok: %s is %.1f, and then %.1f\n", column.name, earlier, later)
+			errs = append(errs, err)
+		}
+	}
+	return errors.Join(errs...)
+}
+
+// figures measures the cluster after a day's requests. before is the first member's usage at the day's beginning.
+func (c *soakCluster) figures(ctx context.Context, requests outcome, before usage) (soakFigures, error) {
+	used, err := c.members[0].usage()
+	if err != nil {
+		return nil, err
+	}
+	for range 2 { // a sync.Pool keeps its buffers through one garbage collection
+		if _, err := c.get(ctx, 0, "/debug/pprof/heap?gc=1"); err != nil {
+			return nil, err
+		}
+	}
+	series, err := c.metrics(ctx, 0)
+	if err != nil {
+		return nil, err
+	}
+	store, err := c.storeBytes()
+	if err != nil {
+		return nil, err
+	}
+	disk, err := diskUseOf(c.dataDir)
+	var backups diskUse
+	if err == nil && c.backups != nil {
+		backups, err = diskUseOf(c.backups.path("objects"))
+	}
+	return soakFigures{
+		"requests_per_second": requests.rate(),
+		"p50_ms":              inMilliseconds(requests.latencies.percentile(.5)),
+		"p99_ms":              inMilliseconds(requests.latencies.percentile(.99)),
+		"cpu_us_per_request":  float64((used.cpu - before.cpu).Microseconds() / int64(len(requests.latencies))),
+		"resident_mb":         float64(used.memoryBytes) / 1e6,
+		"sqlite_wal_mb":       float64(disk.sqliteWAL) / 1e6,
+		"disk_mb":             float64(disk.bytes) / 1e6,
+		"store_mb":            float64(store) / 1e6,
+		"disk_files":          float64(disk.files),
+		"heap_mb":             series["go_memstats_heap_alloc_bytes"] / 1e6,
+		"goroutines":          series["go_goroutines"],
+		"open_files":          series["process_open_fds"],
+		"series":              float64(len(series)),
+		"backup_mb":           float64(backups.bytes) / 1e6,
+		"backup_files":        float64(backups.files),
+		"compactions":         float64(c.load.cycles),
+		"failed_attempts":     float64(c.load.repeated),
+	}, err
+}
+
+// metrics returns the value of each series of member i, by its name and labels.
+func (c *soakCluster) metrics(ctx context.Context, i int) (map[string]float64, error) {
+	text, err := c.get(ctx, i, "/metrics")
+	if err != nil {
+		return nil, err
+	}
+	series := map[string]float64{}
+	for line := range strings.Lines(text) {
+		if end := strings.LastIndex(line, " "); end > 0 && line[0] != '#' {
+			if series[line[:end]], err = strconv.ParseFloat(strings.TrimSpace(line[end:]), 64); err != nil {
+				return nil, err
+			}
+		}
+	}
+	return series, nil
+}
+
+// get returns a page of member i.
+func (c *soakCluster) get(ctx context.Context, i int, path string) (string, error) {
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, "https://"+c.addresses[i]+path, nil)
+	if err != nil {
+		return "", err
+	}
+	client := http.Client{Timeout: time.Minute, Transport: &http.Transport{TLSClientConfig: c.identity.client, DisableKeepAlives: true}}
+	response, err := client.Do(request)
+	if err != nil {
+		return "", err
+	}
+	page, err := io.ReadAll(response.Body)
+	if response.StatusCode != http.StatusOK {
+		err = fmt.Errorf("%s: %s", request.URL, response.Status)
+	}
+	return string(page), errors.Join(err, response.Body.Close())
+}
