@@ -217,7 +217,7 @@ func (w *Watch) handle(mask uint32, path string) {
 	case mask&unix.IN_OPEN != 0:
 		w.open[path]++
 	case mask&unix.IN_CLOSE_NOWRITE != 0:
-		isOwn := w.ownReads[path] > 0 || path == w.wal // each checkpoint of this process reads the -wal file
+		isOwn := w.ownReads[path] > 0 || w.readByMember(path)
 		countDown(w.open, path)
 		countDown(w.ownReads, path)
 		if !isOwn {
@@ -236,6 +236,13 @@ func (w *Watch) handle(mask uint32, path string) {
 			_ = f.Close() // nothing was written
 		}
 	}
+}
+
+// readByMember says whether this process reads a file without announcing it: the -wal file at each checkpoint, and the
+// temporary file of a snapshot that it has made or received.
+func (w *Watch) readByMember(path string) bool {
+	name := filepath.Base(path)
+	return path == w.wal || strings.HasPrefix(name, "tmp") || strings.HasSuffix(name, ".snap.db")
 }
 
 func countDown(counts map[string]int, path string) {

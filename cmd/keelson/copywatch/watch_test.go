@@ -91,6 +91,21 @@ func TestCopies(t *testing.T) {
 	}
 }
 
+func TestOwnSnapshotIsNoCopy(t *testing.T) {
+	for _, name := range []string{"tmp-snapshot-1", "0000000000000001.snap.db"} {
+		f := watched(t)
+		path := filepath.Join(f.dir, "snap", name)
+		write(t, path)
+		if _, err := os.ReadFile(path); err != nil {
+			t.Fatal(err)
+		}
+		f.settle(t)
+		if f.watch.Active() {
+			t.Errorf("the member's read of %s counts as a copy", name)
+		}
+	}
+}
+
 // TestEndlessCopy wants a process that never stops reading not to put off the member's work for good.
 func TestEndlessCopy(t *testing.T) {
 	f := watched(t)
