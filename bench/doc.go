@@ -83,12 +83,12 @@
 //
 // With -soak 1h, three members of each peer live through a month instead: 30 days of 288 compactions each. The store
 // keeps its size, but no name returns (soakload.go). A keelson has everything on, with encrypted backups in a real S3
-// server (soakbackups.go). Each day has a fault (soakfaults.go), a comparison of hashes, a rehearsal of a restore, and a
-// line of CSV. -plot FILE draws those lines. The first member is never restarted, because that would hide a leak.
+// server (soakbackups.go). Each day has a fault (soakfaults.go), a comparison of hashes, a rehearsal of a restore, and
+// a line of CSV. -plot FILE draws those lines. The first member is never restarted, because that would hide a leak.
 //
-// In the end, doctor must find nothing, all members are killed, and a restore must have their objects. The soak also
-// fails if a figure of a keelson grows from the second third of the days to the last (soakfigures.go). It needs 30 days
-// to judge that: in the first ten, caches, the WAL and the backups fill up.
+// In the end, doctor must find no error, all members are killed, and a restore must have their objects. The soak also
+// fails if a figure of a keelson grows from the second third of the days to the last (soakfigures.go). It needs 30
+// days to judge that: in the first ten, caches, the WAL and the backups fill up.
 //
 // Everything is taken down at the end, also on an interrupt. It needs Linux, for /proc.
 //

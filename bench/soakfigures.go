@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"net/http"
 	"strconv"
 	"strings"
@@ -25,8 +26,8 @@ var soakColumns = []struct {
 }{
 	{"seconds", 0}, {"requests_per_second", 0}, {"p50_ms", 0}, {"p99_ms", 0}, {"cpu_us_per_request", 0},
 	{"resident_mb", 0.1}, {"sqlite_wal_mb", 0}, {"disk_mb", 0.1}, {"store_mb", 0.1}, {"disk_files", 0.1},
-	{"heap_mb", 0.1}, {"goroutines", 0.03}, {"open_files", 0.1}, {"series", 0.01},
-	{"backup_mb", 0.2}, {"backup_files", 0.2}, {"compactions", 0}, {"failed_attempts", 0},
+	{"heap_mb", 0.1}, {"goroutines", 0.02}, {"open_files", 0.1}, {"series", 0.01},
+	{"backup_mb", 0.2}, {"backup_files", 0}, {"compactions", 0}, {"failed_attempts", 0},
 }
 
 // daysToJudge leaves a third for everything to fill up, and gives each fault two turns in each other third.
@@ -88,6 +89,8 @@ func (c *soakCluster) figures(ctx context.Context, requests outcome, before usag
 	if err != nil {
 		return nil, err
 	}
+	// etcd's transport, which keelson uses, keeps about 40 series of each removed member until a restart.
+	maps.DeleteFunc(series, func(name string, _ float64) bool { return strings.HasPrefix(name, "etcd_network_") })
 	store, err := c.storeBytes()
 	if err != nil {
 		return nil, err
@@ -95,7 +98,7 @@ func (c *soakCluster) figures(ctx context.Context, requests outcome, before usag
 	disk, err := diskUseOf(c.dataDir)
 	var backups diskUse
 	if err == nil && c.backups != nil {
-		backups, err = diskUseOf(c.backups.path("objects"))
+		backups, err = diskUseOf(c.backups.path("objects/" + soakBucket))
 	}
 	return soakFigures{
 		"requests_per_second": requests.rate(),
