@@ -262,6 +262,9 @@ func (s *Server) Become(kind Kind) *Server {
 	return s
 }
 
+// UseProgram makes all later starts run another build of the same kind.
+func (s *Server) UseProgram(path string) { s.bin = path }
+
 // WithArgs adds flags for all later starts, and returns the server.
 func (s *Server) WithArgs(args ...string) *Server {
 	s.opts.Args = append(append([]string{}, s.opts.Args...), args...)
