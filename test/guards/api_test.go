@@ -34,9 +34,15 @@ func listingPath(module string) string {
 // TestAPI compares the checkout with the listings in testdata.
 func TestAPI(t *testing.T) {
 	t.Parallel()
+	var added []string
 	for _, module := range libraries {
 		recorded := string(must(os.ReadFile(listingPath(module)))(t))
-		checkUnchanged(t, module, listedRelease, listAPI(t, filepath.Join(root(t), module)).lacks(recorded))
+		current := listAPI(t, filepath.Join(root(t), module))
+		checkUnchanged(t, module, listedRelease, current.lacks(recorded))
+		added = append(added, current.newNames(module, recorded)...)
+	}
+	for _, advice := range unlisted(added, string(must(os.ReadFile(newNamesFile))(t))) {
+		t.Error(advice)
 	}
 }
 

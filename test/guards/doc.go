@@ -4,6 +4,7 @@
 // Package guards has the tests that compare the checkout with the releases that package harness names:
 //
 //   - The exported Go API of all releases but the first is still there (api_test.go, listing_test.go).
+//   - No exported name is new by accident: testdata/new-names.txt must list it (newnames_test.go).
 //   - What a release has stored opens whole: data directories, the history of objects, snapshots, a WAL archive and a
 //     standby (recorded_test.go). So do timelines, receipts and keelson.served (succession_test.go), the records
 //     of service and keelson.rivals (service_test.go), and the checksums of rows (checksums_test.go).
