@@ -56,8 +56,9 @@
 //	                names it (ship.RecordBeside)
 //	was seen        a member that waits saves in a file what its peers have shown it (records.go)
 //
-// No clock decides, except for the time that older releases have left in keelson.served. Clocks only order the advice:
-// a member that has written last is first told how to keep its data, unless the other side answers or still archives.
+// A clock decides only where a record is missing: the time that older releases have left in keelson.served, and the
+// times of backups if a timeline has no recorded end (package catalog). Otherwise clocks only order the advice: a
+// member that has written last is first told how to keep its data, unless the other side answers or still archives.
 //
 // # What always holds
 //
