@@ -45,7 +45,7 @@ TEST = $(TEST_GO) test -vet=off -count=1
 # The time limit of a package of long tests. With empty caches, one may compile and lint for half an hour on two cores.
 LONG = -timeout 60m
 
-# What "make build" builds, and where to. The tests and the benchmarks call it, too.
+# What "make build" builds, and where to. The tests and the benchmarks call it, too. KEELSON_RACE=1 adds the race detector.
 PROGRAMS = ./cmd/keelson ./cmd/keelsonctl
 BIN = bin
 
@@ -53,11 +53,11 @@ BIN = bin
 
 .PHONY: help
 help: ## List the targets.
-	@grep -hE '^[a-z0-9-]+:.*## ' $(MAKEFILE_LIST) | sed -E 's/^([a-z0-9-]+):.*## /\1\t/' | expand -t 12
+	@grep -hE '^[a-z0-9-]+:.*## ' $(MAKEFILE_LIST) | sed -E 's/^([a-z0-9-]+):.*## /\1\t/' | expand -t 19
 
 .PHONY: build
 build: ## Build the server and the operator's tool: bin/keelson, bin/keelsonctl.
-	$(GO) build -tags $(TAGS) -ldflags "$(STAMP)" -o $(BIN)/ $(PROGRAMS)
+	$(GO) build $(if $(filter 1,$(KEELSON_RACE)),$(RACE) )-tags $(TAGS) -ldflags "$(STAMP)" -o $(BIN)/ $(PROGRAMS)
 
 .PHONY: release
 release: ## Build a release into dist: archives, packages, the container image and the Helm chart, for linux on amd64 and arm64.
@@ -187,8 +187,27 @@ test-race: ## Run the packages' quick tests under the race detector.
 	$(TEST) $(RACE) -short -timeout 20m -skip '^($(NO_RACE))$$' $(UNITS:%=./%/...)
 	$(TEST) $(RACE) -skip '^($(NO_RACE))$$' $(SEARCH_PACKAGES) $(call only,$(SEARCHES))
 
+.PHONY: test-race-cluster
+test-race-cluster: ## Run the tests of faults in real processes, with the race detector in the servers.
+	KEELSON_RACE=1 $(TEST) $(LONG) -short ./test/cluster
+
+# The server on which test-upstream runs: keelson, or etcd for comparison. UPSTREAM_FLAGS go to go test, such as -run or -rounds.
+SERVER ?= keelson
+
+.PHONY: test-upstream
+test-upstream: ## Run test suites of etcd and Kubernetes on keelson, or on SERVER=etcd. Needs root.
+	cd test/internal/upstream && $(TEST) -v -timeout 3h -server $(SERVER) $(UPSTREAM_FLAGS)
+
+.PHONY: soak
+soak: ## Let three members live through a month of compactions and faults, in an hour. Fails if memory, files or disk use grow.
+	cd bench && $(GO) run . -peers keelson -soak 1h
+
+.PHONY: vulncheck
+vulncheck: ## Look for known vulnerabilities in the code that keelson and keelsonctl call. Asks Go's vulnerability database.
+	$(GO) run golang.org/x/vuln/cmd/govulncheck@v1.10.0 -tags $(TAGS) $(VULNCHECK_FLAGS) $(PROGRAMS)
+
 .PHONY: test-all
-test-all: ## Run all tests: what to do before a release.
+test-all: ## Run all of keelson's own tests: what to do before a release.
 	$(MAKE) -j2 prebuild-e2e test-in-turn
 
 # The other tests often wait. With the lowest priority, the long build of Kubernetes takes the time that they leave.

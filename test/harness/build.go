@@ -176,13 +176,10 @@ func build(b Binary) (string, error) {
 	out := filepath.Join(cache, string(b))
 	cmd := exec.Command("go", "build", "-o", out, sources[b].path)
 	if b == KeelsonServer || b == Keelsonctl {
-		flags := os.Getenv("GOFLAGS")
-		if os.Getenv("KEELSON_RACE") == "1" {
-			flags += " -race"
+		if os.Getenv("KEELSON_RACE") == "1" { // make reads it, too
 			out = filepath.Join(cache, "race", string(b))
 		}
 		cmd = exec.Command("make", "build", "BIN="+filepath.Dir(out), "PROGRAMS="+sources[b].path)
-		cmd.Env = append(os.Environ(), "GOFLAGS="+flags)
 	}
 	if release := sources[b].release; release != "" {
 		if root, err = unpack(release); err != nil {
