@@ -34,7 +34,7 @@ type Cluster struct {
 	dir string
 }
 
-// Boot returns a cluster of nodes on which nothing is installed. It skips the test where no node can boot.
+// Boot returns a cluster of nodes on which nothing is installed. Without the files of a release, it skips the test.
 func Boot(t testing.TB, nodes int) *Cluster {
 	t.Helper()
 	prepare(t)

@@ -13,6 +13,9 @@
 // machine, and has no route outside, so it pulls no image. It is no boundary against hostile code. Run no privileged
 // Pod: it could write to /proc/sys.
 //
+// Nodes have only run with cgroup v1. The code for v2 is untried. There, runc also turns on all controllers in the
+// cgroups above a node.
+//
 // A node differs from a machine in these ways:
 //
 //   - A crash leaves the page cache. test/cluster has the power cuts.

@@ -77,6 +77,7 @@ kind: KubeletConfiguration
 cgroupDriver: cgroupfs
 clusterDNS: [10.0.0.1]
 oomScoreAdj: 0
+failSwapOn: false # a node sees the swap of its machine
 imageGCHighThresholdPercent: 100 # a removed image could not be pulled again
 evictionHard: {nodefs.available: 0%, imagefs.available: 0%}
 ---

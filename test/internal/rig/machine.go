@@ -38,7 +38,6 @@ var programs = []tools.Package{
 // machine is the computer that runs the tests.
 var machine struct {
 	once sync.Once
-	lack error // why no node can boot here
 	err  error // why the preparation has failed
 
 	checkout string
@@ -50,27 +49,34 @@ var machine struct {
 // Main runs the tests of a package. Their nodes are removed even if the process is killed.
 func Main(m *testing.M) {
 	flag.Parse()
-	if machine.lack = lack(); machine.lack != nil {
+	if !wanted() {
 		m.Run()
 		return
 	}
-	release, err := guard()
-	if err == nil {
-		m.Run()
-		err = release()
-	}
-	if err != nil {
+	if err := runGuarded(m); err != nil {
 		fmt.Fprintln(os.Stderr, "rig:", err)
 		os.Exit(1)
 	}
 }
 
+// wanted says whether the tests on nodes were asked for. If so, none is skipped: that would look like a success.
+func wanted() bool { return !testing.Short() && os.Getenv(distVariable) != "" }
+
+func runGuarded(m *testing.M) error {
+	if err := lack(); err != nil {
+		return err
+	}
+	release, err := guard()
+	if err != nil {
+		return err
+	}
+	m.Run()
+	return release()
+}
+
 // lack says what the machine lacks for a node.
 func lack() error {
-	switch {
-	case testing.Short(), os.Getenv(distVariable) == "":
-		return errors.New(`needs the files of a release: run "make test-node"`)
-	case runtime.GOARCH != "amd64", os.Getuid() != 0:
+	if runtime.GOARCH != "amd64" || os.Getuid() != 0 {
 		return errors.New("a node needs root on amd64")
 	}
 	for _, program := range []string{"runc", "mmdebstrap", "jq", "ip", "micromamba"} {
@@ -133,22 +139,18 @@ func run(cmd *exec.Cmd) error {
 	return nil
 }
 
-// prepare builds the base if the cache lacks it, and skips the test if no node boots from it.
+// prepare builds the base if the cache lacks it.
 func prepare(t testing.TB) {
 	t.Helper()
+	if !wanted() {
+		t.Skip(`needs the files of a release: run "make test-node"`)
+	}
 	machine.once.Do(func() {
-		if machine.lack != nil {
-			return
-		}
 		machine.err = errors.New("the preparation of the nodes has failed in another test")
 		machine.dist = findDist(t)
 		machine.base = buildBase(t)
-		machine.lack = probe(t)
 		machine.err = nil
 	})
-	if machine.lack != nil {
-		t.Skip(machine.lack)
-	}
 	if machine.err != nil {
 		t.Fatal(machine.err)
 	}
@@ -196,18 +198,6 @@ func buildBase(t testing.TB) string {
 	must(t, run(exec.CommandContext(t.Context(), script("base"), args...)))
 	must(t, os.Rename(partial, base))
 	return base
-}
-
-// probe boots a node. The kernel may refuse its overlay or its cgroups, as in a container without privileges.
-func probe(t testing.TB) error {
-	t.Helper()
-	dir := clusterDir(t)
-	err := run(host(t.Context(), "boot", dir, "1"))
-	must(t, run(host(t.Context(), "remove", dir)))
-	if err != nil {
-		return fmt.Errorf("no node boots on this machine: %w", err)
-	}
-	return nil
 }
 
 func must(t testing.TB, err error) {

@@ -35,7 +35,8 @@ def directory($from; $to; $access): {type: "bind", source: $from, destination: $
     directory("\($here)/node"; "/rig"; "ro")
   ],
   linux: {
-    # The path is relative, so the node stays below the caller's cgroups, and within their limits.
+    # The path is relative, so the node stays below the caller's cgroups, and within their limits. With cgroup v2, runc
+    # puts it beside the caller's cgroup, because one with processes can't pass controllers on.
     cgroupsPath: $id,
     # A node has the weight of six processes. With less, a build beside it makes the control plane lose its leases.
     resources: {cpu: {shares: 6144}, devices: [{allow: false, access: "rwm"}]},
