@@ -17,3 +17,27 @@ jobs:
     uses: ./.github/workflows/test.yml
     with:
       tier: all
+
+  make:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 180
+    strategy:
+      fail-fast: false
+      matrix:
+        target: [test-upstream, test-race-cluster, soak, vulncheck, fuzz FUZZTIME=20s]
+    steps:
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
+        with:
+          persist-credentials: false
+      - uses: actions/setup-go@b7ad1dad31e06c5925ef5d2fc7ad053ef454303e # v7.0.0
+        with:
+          go-version: 1.26.x
+          check-latest: true
+          cache-dependency-path: "**/go.sum"
+      - run: sudo apt-get update -qq && sudo apt-get install -y -qq iproute2 nftables strace
+      - run: sudo --preserve-env env "PATH=$PATH" make ${{ matrix.target }}
+      - name: Show the output of the suites, and the inputs on which a fuzz target has failed
+        if: failure()
+        run: |
+          sudo find . -path './bin/upstream/*' -name output.txt -exec tail -v -n 300 {} +
+          git ls-files -z --others '*/testdata/fuzz/*' | sudo xargs -0 -r tail -v
