@@ -239,10 +239,9 @@ func (w *Watch) handle(mask uint32, path string) {
 }
 
 // readByMember says whether this process reads a file without announcing it: the -wal file at each checkpoint, and the
-// temporary file of a snapshot that it has made or received.
+// temporary file of a scheduled snapshot.
 func (w *Watch) readByMember(path string) bool {
-	name := filepath.Base(path)
-	return path == w.wal || strings.HasPrefix(name, "tmp") || strings.HasSuffix(name, ".snap.db")
+	return path == w.wal || strings.HasPrefix(filepath.Base(path), "tmp")
 }
 
 func countDown(counts map[string]int, path string) {
