@@ -14,5 +14,7 @@
 // A suite passes if none of its tests fails, at least one passes, and the metrics of the server show a write. Its
 // output stays in bin/upstream/SERVER, with the histories and data directories of failed robustness tests.
 //
+// Run nothing heavy beside them: Kubernetes gives an API server ten seconds to start.
+//
 // Place on the request's path: none.
 package upstream

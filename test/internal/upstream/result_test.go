@@ -20,6 +20,9 @@ type result struct {
 	failed []string
 }
 
+// mostNames of failed tests are reported.
+const mostNames = 20
+
 var outcomeLine = regexp.MustCompile(`(?m)^ *--- (PASS|SKIP|FAIL): (\S+) \(`)
 
 // resultOf reads the output of "go test -v".
@@ -40,7 +43,7 @@ func resultOf(output string) result {
 		if !hasSubtests[name] {
 			r.cases[outcome]++
 		}
-		if outcome == "FAIL" {
+		if outcome == "FAIL" && len(r.failed) < mostNames {
 			r.failed = append(r.failed, name)
 		}
 	}
@@ -56,7 +59,7 @@ func (r result) String() string {
 func (r result) verdict(exit error) error {
 	switch {
 	case len(r.failed) > 0:
-		return fmt.Errorf("these tests have failed:\n%s", strings.Join(r.failed, "\n"))
+		return fmt.Errorf("tests have failed, first these:\n%s", strings.Join(r.failed, "\n"))
 	case exit != nil:
 		return fmt.Errorf("the suite has ended with %w", exit)
 	case r.cases["PASS"] == 0:

@@ -37,7 +37,7 @@ type run struct {
 	t       *testing.T
 	suite   suite
 	server  harness.Kind
-	source  string // the suite's directory, in which it finds its files
+	dir     string // in which the suite runs, and finds its files
 	program string
 	bin     string // has etcd, etcdctl and etcdutl
 	results string
@@ -64,15 +64,13 @@ func (s suite) isolated(t *testing.T, test func(*run)) {
 }
 
 func (s suite) build(t *testing.T, server harness.Kind) *run {
-	root, err := harness.Root()
-	check(t, err)
-	module, out := filepath.Join(root, s.module), filepath.Join(root, "bin", "upstream")
+	module, out := inCheckout(t, s.module), inCheckout(t, "bin/upstream")
 	if s.edits != nil {
 		module = edited(t, module, s.edits)
 	}
 	r := &run{
 		t: t, suite: s, server: server,
-		source: command(t, module, "go", "list", "-f", "{{.Dir}}", s.path),
+		dir: command(t, module, "go", "list", "-f", "{{.Dir}}", s.path),
 		// A client's default field manager is the name of its program, and tests expect the one that "go test" gives.
 		program: filepath.Join(out, s.name()+".test"),
 		bin:     t.TempDir(),
@@ -115,7 +113,7 @@ func (r *run) execute(flags ...string) {
 		[]string{r.program, "-test.v", "-test.timeout=90m", "-test.skip=" + skipPattern(excluded)},
 		flags,
 	)...)
-	cmd.Dir, cmd.Stdout, cmd.Stderr = r.source, log, log
+	cmd.Dir, cmd.Stdout, cmd.Stderr = r.dir, log, log
 	cmd.Env = append(harness.CleanEnviron(), "PATH="+r.bin+":"+os.Getenv("PATH"), "TMPDIR="+tmp, "RESULTS_DIR="+r.results)
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	exit := cmd.Run()
@@ -127,6 +125,12 @@ func (r *run) execute(flags ...string) {
 	if err := result.verdict(exit); err != nil {
 		t.Errorf("see %s: %v", log.Name(), err)
 	}
+}
+
+func inCheckout(t *testing.T, name string) string {
+	root, err := harness.Root()
+	check(t, err)
+	return filepath.Join(root, name)
 }
 
 // command runs a program in a directory, and returns what it prints.
