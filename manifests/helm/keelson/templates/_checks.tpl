@@ -21,7 +21,7 @@ SPDX-License-Identifier: Apache-2.0
 {{- if and .existingClaim .s3.bucket -}}
 {{- fail "snapshots go to one place: set snapshots.s3.bucket or snapshots.existingClaim, not both" -}}
 {{- else if and .schedule (not (or .existingClaim .s3.bucket)) -}}
-{{- fail "snapshots.schedule needs a place: set snapshots.s3.bucket or snapshots.existingClaim" -}}
+{{- fail "snapshots.schedule needs a backup location: set snapshots.s3.bucket or snapshots.existingClaim" -}}
 {{- else if and .s3.bucket (not .s3.endpoint) -}}
 {{- fail "snapshots.s3.bucket needs snapshots.s3.endpoint, such as https://s3.eu-central-1.amazonaws.com" -}}
 {{- else if and .s3.bucket (not .schedule) -}}
