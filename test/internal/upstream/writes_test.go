@@ -59,7 +59,8 @@ func TestHasWrite(t *testing.T) {
 		if hasWrite(kind, s.URL()) {
 			t.Errorf("a new %s has a write", kind)
 		}
-		s.PutSimilar(t, 1, 100)
+		_, err := s.Client(t).Put(t.Context(), "key", "value")
+		check(t, err)
 		if !hasWrite(kind, s.URL()) {
 			t.Errorf("the write to %s is not seen", kind)
 		}
