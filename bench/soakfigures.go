@@ -19,13 +19,14 @@ import (
 // member's, and those of a disk are the sums of all members.
 type soakFigures map[string]float64
 
-// soakColumns has the columns of the CSV. growth is the part by which a figure may grow; 0: it is not judged.
+// soakColumns has the columns of the CSV. growth is the part by which a figure may grow; 0: it is not judged. The
+// disk use moves by whole segments of the WAL, and that of the backups by whole snapshots.
 var soakColumns = []struct {
 	name   string
 	growth float64
 }{
 	{"seconds", 0}, {"requests_per_second", 0}, {"p50_ms", 0}, {"p99_ms", 0}, {"cpu_us_per_request", 0},
-	{"resident_mb", 0.1}, {"sqlite_wal_mb", 0}, {"disk_mb", 0.1}, {"store_mb", 0.1}, {"disk_files", 0.1},
+	{"resident_mb", 0.1}, {"sqlite_wal_mb", 0}, {"disk_mb", 0.2}, {"store_mb", 0.1}, {"disk_files", 0.1},
 	{"heap_mb", 0.1}, {"goroutines", 0.02}, {"open_files", 0.1}, {"series", 0.01},
 	{"backup_mb", 0.2}, {"backup_files", 0}, {"compactions", 0}, {"failed_attempts", 0},
 }
