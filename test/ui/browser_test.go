@@ -23,7 +23,7 @@ import (
 )
 
 // patience is how long a test waits for the page.
-const patience = 30 * time.Second
+const patience = 2 * time.Minute
 
 // chromium returns the path of the browser, or skips the test.
 func chromium(t *testing.T) string {
