@@ -24,9 +24,9 @@ var robustnessEdits = []edit{
 	// The peer proxy blocks for good after 16 errors, because the suite does not read them.
 	{etcdPkg, "proxy/server.go", "make(chan error, 16", " << 12"},
 
-	// A partition drops only the traffic of connections to a member. If the member has none, it sends its messages on
-	// connections of its own, keeps up, and the suite waits in vain. That happens in two ways. The proxy leaves a
-	// client hanging whose target does not listen yet. And it passes on that a silent connection was closed.
+	// A partition drops only the traffic of connections that others have made to a member. A member without such a
+	// connection sends on its own ones and keeps up, so the suite waits in vain. That happens in two ways. The proxy
+	// leaves a client hanging whose target does not listen yet. And it passes on that a silent connection was closed.
 	{etcdPkg, "proxy/server.go", `"failed to dial", zap.Error(err))`, "; in.Close()"},
 	{etcdTests, "robustness/failpoint/network.go", "proxy.BlackholeRx()", "; proxy.PauseClose(); defer proxy.UnpauseClose()"},
 
