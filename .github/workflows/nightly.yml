@@ -36,8 +36,13 @@ jobs:
           cache-dependency-path: "**/go.sum"
       - run: sudo apt-get update -qq && sudo apt-get install -y -qq iproute2 nftables strace
       - run: sudo --preserve-env env "PATH=$PATH" make ${{ matrix.target }}
-      - name: Show the output of the suites, and the inputs on which a fuzz target has failed
+      - name: Pack the results of the suites, and the inputs on which a fuzz target has failed
         if: failure()
         run: |
-          sudo find . -path './bin/upstream/*' -name output.txt -exec tail -v -n 300 {} +
-          git ls-files -z --others '*/testdata/fuzz/*' | sudo xargs -0 -r tail -v
+          sudo chown -R "$USER" .
+          git ls-files -z --others bin/upstream/keelson '*/testdata/fuzz/*' | tar -czf failure.tar.gz --null -T -
+      - uses: actions/upload-artifact@043fb46d1a93c77aae656e7c1c64a875d1fc6a0a # v7.0.1
+        if: failure()
+        with:
+          name: ${{ matrix.target }}
+          path: failure.tar.gz
