@@ -43,6 +43,7 @@ type clusterTest struct {
 	network *harness.Network
 	members harness.Members
 	conns   map[*harness.Server]*grpc.ClientConn
+	rest    time.Duration // of each client between two operations
 
 	followers []*follower
 	newest    atomic.Int64
@@ -111,7 +112,7 @@ func (c *clusterTest) client(m *harness.Server, record *record, history *registe
 	c.serial++
 	return &registerClient{
 		id: c.serial, kv: pb.NewKVClient(c.conns[m]), record: record, history: history, seen: make(map[string]string),
-		random: rand.New(rand.NewPCG(c.random.Uint64(), uint64(c.serial))),
+		random: rand.New(rand.NewPCG(c.random.Uint64(), uint64(c.serial))), rest: c.rest,
 	}
 }
 

@@ -12,18 +12,22 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"keelson.io/keelson/test/harness"
 )
 
 // TestARM64 runs one member under qemu-user, on the data directory that it has written on this machine's architecture.
 // An emulator has the memory order of its host, so this finds no race that only shows on arm64 hardware.
+//
+// The emulated member is many times slower than the others. So the test runs alone, and its clients rest. At their
+// full speed, the leader would be a snapshot ahead each time that the member has installed one.
 func TestARM64(t *testing.T) {
 	harness.Long(t)
 	keelsonOnly(t)
-	program := emulatedARM64(t) // before the other tests' time limits begin
-	t.Parallel()
+	program := emulatedARM64(t)
 	c := newClusterTest(t, newRandom(t, "-nodes %d", *nodes), "", nil, harness.Patient...)
+	c.rest = 250 * time.Millisecond
 	m := c.members[0]
 	c.round(0, blow{"it moves to arm64", func(*clusterTest) {
 		m.Stop()
