@@ -17,6 +17,10 @@ import (
 // expectWrite fails the test unless a server of a kind has a write at a URL, at some time before the test's end. A
 // suite that has found another server, or starts one within its process, would pass and prove nothing.
 func expectWrite(t *testing.T, kind harness.Kind, url string) {
+	if *only != "" {
+		t.Log("-only: writes are not checked, because a single test may have none, or end its server right after them")
+		return
+	}
 	seen := make(chan bool)
 	go func() {
 		for !hasWrite(kind, url) {
