@@ -20,8 +20,9 @@ import (
 	"keelson.io/keelson/test/harness"
 )
 
-// commandWithin is the timeout of a command that hangs.
-const commandWithin = 20 * time.Second
+// commandWithin is the timeout of a command that hangs. The slowest one is `user add ""` of etcdctl 3.4, which takes
+// the refusal for an expired token and logs in a hundred times.
+const commandWithin = 2 * time.Minute
 
 // client is an etcdctl.
 type client struct {
