@@ -190,5 +190,6 @@ func FuzzDiff(f *testing.F) {
 	text := "a text that is long enough to have some matches in it, with \xff, and more text after that byte"
 	f.Add([]byte(text), []byte("first "+text+text))
 	f.Add([]byte{}, []byte{})
+	f.Add([]byte("short"), []byte(text))
 	f.Fuzz(func(t *testing.T, base, value []byte) { roundTrip(t, base, value) })
 }

@@ -36,7 +36,7 @@ type Base struct {
 // Reset indexes a value, which must not change while the Base is in use. It reuses the memory of an earlier index.
 func (b *Base) Reset(value []byte) {
 	stride := minStride << bits.Len(uint(len(value)/minStride>>16))
-	width := bits.Len(uint(len(value) / stride))
+	width := max(bits.Len(uint(len(value)/stride)), 1) // hash shifts by at most 63 bits
 	*b = Base{bytes: value, places: append(b.places[:0], make([]uint16, 1<<width)...), stride: stride, shift: uint8(64 - width)}
 	for i := 0; i*stride+window <= len(value); i++ {
 		b.places[b.hash(wordsAt(value, i*stride))] = uint16(i)
