@@ -206,8 +206,10 @@ soak: ## Let three members live through a month of compactions and faults, in an
 vulncheck: ## Look for known vulnerabilities in the code that keelson and keelsonctl call. Asks Go's vulnerability database.
 	$(GO) run golang.org/x/vuln/cmd/govulncheck@v1.10.0 -tags $(TAGS) $(VULNCHECK_FLAGS) $(PROGRAMS)
 
+# The nodes come first: no shorter tier has their tests, so they are the likeliest to fail.
 .PHONY: test-all
 test-all: ## Run all of keelson's own tests: what to do before a release.
+	$(MAKE) test-node
 	$(MAKE) -j2 prebuild-e2e test-in-turn
 
 # The other tests often wait. With the lowest priority, the long build of Kubernetes takes the time that they leave.
@@ -215,7 +217,7 @@ test-all: ## Run all of keelson's own tests: what to do before a release.
 prebuild-e2e:
 	cd test/e2e && nice -n 19 env $(TEST_GO) run ./cmd/prebuild
 test-in-turn:
-	$(MAKE) -j1 test-guards test-unit test-processes test-bench test-e2e test-node
+	$(MAKE) -j1 test-guards test-unit test-processes test-bench test-e2e
 
 .PHONY: check
 check: ## Vet everything, and run the rules of the source and the packages' quick tests: what to do before a commit.
