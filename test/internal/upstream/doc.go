@@ -11,8 +11,9 @@
 // A suite uses fixed ports, and takes any etcd that it finds there. So each has a network namespace of its own, which
 // needs root. Its processes have a memory limit, and end with it. Its program "etcd" is the server under test.
 //
-// A suite passes if none of its tests fails, at least one passes, and the metrics of the server show a write. Its
-// output stays in bin/upstream/SERVER, with the histories and data directories of failed robustness tests.
+// A suite passes if none of its tests fails, at least one passes, and the metrics of the server show a write. With
+// -only, no write is asked for: the server of a single test may end before its metrics are read. A suite's output
+// stays in bin/upstream/SERVER, with the histories and data directories of failed robustness tests.
 //
 // Run nothing heavy beside them: Kubernetes gives an API server ten seconds to start.
 //
