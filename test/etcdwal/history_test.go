@@ -142,12 +142,33 @@ func (c *cluster) live(snapshot string) {
 		c.besideWrites(steps[i])
 		c.settle()
 	}
+	// A catch-up by snapshot leaves a gap in the member's WAL, so a replay must begin after it.
+	if len(c.caughtUpBySnapshot()) > 0 {
+		c.besideWrites(save)
+		c.besideWrites(c.compact)
+	}
 	for id := clientv3.LeaseID(1); id <= leases; id += 2 {
 		retry(c.t, func(ctx context.Context) error {
 			_, err := c.client.Revoke(ctx, id)
 			return unless(rpctypes.ErrLeaseNotFound, err)
 		})
 	}
+}
+
+// caughtUpBySnapshot waits until each member has all writes, and returns those to which a leader has sent a snapshot.
+// A lag of a few entries can be enough: after a restart, a leader has no entries from before its own last snapshot.
+func (c *cluster) caughtUpBySnapshot() (names []string) {
+	for _, m := range c.members {
+		client := m.Client(c.t)
+		retry(c.t, func(ctx context.Context) error {
+			_, err := client.Get(ctx, configMaps+"mark")
+			return err
+		})
+		if strings.Contains(m.Log(), `"applying snapshot"`) {
+			names = append(names, m.Name())
+		}
+	}
+	return names
 }
 
 func unless(expected, err error) error {
