@@ -107,7 +107,8 @@ test-kubernetes: $(if $(filter 1.38,$(KUBERNETES)),test-storage-1.38) ## Test ag
 
 # Kubernetes 1.38 needs a newer Go, and so a copy of go.mod. Only the test is compiled so: it builds keelson as always.
 NEXT = $(CURDIR)/bin/kubernetes-1.38
-NEXT_GO = GOTOOLCHAIN=go1.27.3 GOFLAGS="$$($(GO) env GOFLAGS) -modfile=$(NEXT)/go.mod -mod=mod" $(GO)
+NEXT_TOOLCHAIN = go1.27.3
+NEXT_GO = GOTOOLCHAIN=$(NEXT_TOOLCHAIN) GOFLAGS="$$($(GO) env GOFLAGS) -modfile=$(NEXT)/go.mod -mod=mod" $(GO)
 
 .PHONY: test-storage-1.38
 test-storage-1.38: ## Run the storage tests of Kubernetes 1.38.
@@ -277,7 +278,9 @@ proto: ## Generate the Go files of keelson's own gRPC API. Needs protoc.
 	PATH="$(CURDIR)/bin:$$PATH" protoc --go_out=. --go_opt=paths=source_relative \
 		--go-grpc_out=. --go-grpc_opt=paths=source_relative etcdapi/objectspb/*.proto
 
+# The fuzzer of Go 1.26 sometimes reports the end of its time as a failure: https://go.dev/issue/75804.
 .PHONY: fuzz
+fuzz: export GOTOOLCHAIN = $(NEXT_TOOLCHAIN)
 fuzz: ## Run every fuzz target for FUZZTIME, one after the other.
 	@for file in $$(git ls-files '*_test.go' | xargs grep -l '^func Fuzz'); do \
 		for target in $$(sed -n 's/^func \(Fuzz[A-Za-z0-9_]*\)(.*/\1/p' $$file); do \
