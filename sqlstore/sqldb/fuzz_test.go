@@ -76,6 +76,7 @@ func FuzzUndo(f *testing.F) {
 	f.Add(append(bytes.Clone(header), make([]byte, 4100)...), false)
 	f.Fuzz(func(t *testing.T, undo []byte, fix bool) {
 		if fix && len(undo) >= undoHeaderSize {
+			undo = bytes.Clone(undo) // the fuzzer makes its next input from these bytes, perhaps without fix
 			sum := crc32.New(castagnoli)
 			sum.Write(undo[:undoOffSum])
 			sum.Write(undo[undoHeaderSize:])
