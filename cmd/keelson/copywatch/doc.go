@@ -16,7 +16,7 @@
 // takes away the files that this process has open (/proc/self/fd). The WAL archive reads a segment every few seconds,
 // and announces each time that it closes one (Watch.ClosingSegment). So does a leader that reads entries for another
 // member. The kernel merges equal reports that follow each other at once. The count may then end a copy too early, or
-// only after the ten minutes. A member that installs a snapshot takes its own reads for a copy, for five seconds.
+// only after the ten minutes. The member's reads of a store that a snapshot replaces look like a copy, too.
 //
 // The store and the log stop waiting if they need the space: see copied.go in sqlstore/sqldb, and copies.go in
 // cmd/keelson.

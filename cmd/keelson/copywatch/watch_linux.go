@@ -39,7 +39,7 @@ type Watch struct {
 	raw    syscall.RawConn  // of events
 	dirs   map[int32]string // by the kernel's numbers for them; all paths are without links
 	log    string           // one of dirs
-	wal    string           // the -wal file of the database
+	store  string           // the database; the names of the store's other files begin with it
 	done   chan struct{}
 
 	mu          sync.Mutex
@@ -62,7 +62,7 @@ func New(o Options) (*Watch, error) {
 	}
 	snap, snapErr := w.add(fd, filepath.Dir(o.Store))
 	log, logErr := w.add(fd, o.LogDir)
-	w.log, w.wal = log, filepath.Join(snap, filepath.Base(o.Store)+"-wal")
+	w.log, w.store = log, filepath.Join(snap, filepath.Base(o.Store))
 	w.raw, err = w.events.SyscallConn()
 	if err := errors.Join(snapErr, logErr, err, w.count(uintptr(fd))); err != nil {
 		return nil, errors.Join(fmt.Errorf("copywatch: %w", err), w.events.Close())
@@ -217,10 +217,10 @@ func (w *Watch) handle(mask uint32, path string) {
 	case mask&unix.IN_OPEN != 0:
 		w.open[path]++
 	case mask&unix.IN_CLOSE_NOWRITE != 0:
-		isOwn := w.ownReads[path] > 0 || w.readByMember(path)
+		announced := w.ownReads[path] > 0
 		countDown(w.open, path)
 		countDown(w.ownReads, path)
-		if !isOwn {
+		if !announced && w.showsCopy(path) {
 			w.sign()
 		}
 	default:
@@ -238,10 +238,13 @@ func (w *Watch) handle(mask uint32, path string) {
 	}
 }
 
-// readByMember says whether this process reads a file without announcing it: the -wal file at each checkpoint, and the
-// temporary file of a scheduled snapshot.
-func (w *Watch) readByMember(path string) bool {
-	return path == w.wal || strings.HasPrefix(filepath.Base(path), "tmp")
+// showsCopy says whether a read of a file is a sign of a copy. Every copy needs the files of the store and of the log.
+// This process reads others without announcing it, such as its records, and snapshots that it has made or received.
+func (w *Watch) showsCopy(path string) bool {
+	if path == w.store+"-wal" { // each checkpoint reads it
+		return false
+	}
+	return strings.HasPrefix(path, w.store) || filepath.Dir(path) == w.log || strings.HasSuffix(path, ".snap")
 }
 
 func countDown(counts map[string]int, path string) {

@@ -91,16 +91,19 @@ func TestCopies(t *testing.T) {
 	}
 }
 
-func TestScheduledSnapshotIsNoCopy(t *testing.T) {
-	f := watched(t)
-	path := filepath.Join(f.dir, "snap", "tmp-snapshot-1")
-	write(t, path)
-	if _, err := os.ReadFile(path); err != nil {
-		t.Fatal(err)
-	}
-	f.settle(t)
-	if f.watch.Active() {
-		t.Error("the member's read of its own snapshot counts as a copy")
+// TestOtherFilesAreNoCopy reads what a member has beside its store and its log, and reads itself.
+func TestOtherFilesAreNoCopy(t *testing.T) {
+	for _, name := range []string{"tmp-snapshot-1", "0000000000000001.snap.db", "keelson.backups"} {
+		f := watched(t)
+		path := filepath.Join(f.dir, "snap", name)
+		write(t, path)
+		if _, err := os.ReadFile(path); err != nil {
+			t.Fatal(err)
+		}
+		f.settle(t)
+		if f.watch.Active() {
+			t.Errorf("a read of %s counts as a copy", name)
+		}
 	}
 }
 
