@@ -145,11 +145,11 @@ type node struct {
 	ledger   *quota.Ledger
 	users    *authority.Authority
 	copies   atomic.Pointer[copywatch.Watch] // nil before the node serves
-	copied   atomic.Bool                     // the last result of beingCopied
+	reported atomic.Bool                     // the server log says that another process holds checkpoints back
 	backlog  uint64                          // bytes of the log at which a copy no longer puts off snapshots
 	reserve  uint64                          // free bytes of the disk that a copy must leave
 	store    *sqlstore.Store
-	machine  *replica.StateMachine
+	machine  *installer
 	peers    *peer.Transport
 	log      *raftlog.Log
 	server   *etcdapi.Server
@@ -204,7 +204,7 @@ func open(ctx context.Context, c *config, member *start.Member, id start.Identit
 		return n, err
 	}
 	storeOpts := storeOptions(c, clock, logger)
-	storeOpts.Metrics = metrics.NewStore(reg, func() metrics.StoreStats { return seen.storeStats(n.beingCopied()) })
+	storeOpts.Metrics = metrics.NewStore(reg, func() metrics.StoreStats { return seen.storeStats(n.heldByReader()) })
 	resources := registry.NewAccountant(registry.DefaultMaxResources)
 	reg.MustRegister(resources)
 	n.ledger = quota.NewLedger(c.Limits)
@@ -219,9 +219,10 @@ func open(ctx context.Context, c *config, member *start.Member, id start.Identit
 	}
 	seen.store.Store(n.store)
 	etcdapi.RestoreLeases(n.lessor, n.store)
-	n.machine = replica.New(n.store, replica.Options{
+	machine := replica.New(n.store, replica.Options{
 		Clock: clock, Logger: logger, MaxLearners: c.MaxLearners, WarningApplyDuration: c.WarningApplyDuration,
 	})
+	n.machine = &installer{StateMachine: machine, clock: clock}
 	if n.peers, err = newTransport(c, id, member.Remotes(ctx, id, len(n.store.Members())), logger); err != nil {
 		return n, err
 	}
@@ -277,7 +278,7 @@ func (n *node) join(opts etcdapi.Options) error {
 	}
 	var err error
 	n.server, err = etcdapi.NewServer(opts, etcdapi.Parts{
-		Store: n.store, Log: n.log, StateMachine: n.machine, Lessor: n.lessor, Authority: n.users, PeerTransport: n.peers,
+		Store: n.store, Log: n.log, StateMachine: n.machine.StateMachine, Lessor: n.lessor, Authority: n.users, PeerTransport: n.peers,
 		Ledger: n.ledger,
 	})
 	return err

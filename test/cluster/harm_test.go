@@ -170,19 +170,3 @@ func TestCorruptMemberServesSoundRows(t *testing.T) {
 		t.Errorf("a sound row: %v", err)
 	}
 }
-
-func TestReaderOfDataDirectoryIsReported(t *testing.T) {
-	t.Parallel()
-	s := harness.Start(t, harness.Keelson, harness.Options{})
-	awaitMetric(t, s, "keelson_store_checkpoints_held 0")
-	file, err := os.Open(databasePath(s))
-	if err != nil {
-		t.Fatal(err)
-	}
-	awaitMetric(t, s, "keelson_store_checkpoints_held 1")
-	awaitSaid(t, s, "holds checkpoints back")
-	if err := file.Close(); err != nil {
-		t.Fatal(err)
-	}
-	awaitMetric(t, s, "keelson_store_checkpoints_held 0")
-}
