@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"io"
 	"maps"
+	"math"
 	"net/http"
 	"strconv"
 	"strings"
@@ -81,10 +82,9 @@ func (c *soakCluster) figures(ctx context.Context, requests outcome, before usag
 	if err != nil {
 		return nil, err
 	}
-	for range 2 { // a sync.Pool keeps its buffers through one garbage collection
-		if _, err := c.get(ctx, 0, "/debug/pprof/heap?gc=1"); err != nil {
-			return nil, err
-		}
+	heap, err := c.liveHeap(ctx)
+	if err != nil {
+		return nil, err
 	}
 	series, err := c.metrics(ctx, 0)
 	if err != nil {
@@ -111,7 +111,7 @@ func (c *soakCluster) figures(ctx context.Context, requests outcome, before usag
 		"disk_mb":             float64(disk.bytes) / 1e6,
 		"store_mb":            float64(store) / 1e6,
 		"disk_files":          float64(disk.files),
-		"heap_mb":             series["go_memstats_heap_alloc_bytes"] / 1e6,
+		"heap_mb":             heap / 1e6,
 		"goroutines":          series["go_goroutines"],
 		"open_files":          series["process_open_fds"],
 		"series":              float64(len(series)),
@@ -120,6 +120,27 @@ func (c *soakCluster) figures(ctx context.Context, requests outcome, before usag
 		"compactions":         float64(c.load.cycles),
 		"failed_attempts":     float64(c.load.repeated),
 	}, err
+}
+
+// liveHeap returns the bytes in the first member's heap right after a garbage collection. The heap profile has that
+// figure. The metrics would add the garbage of writing the profile, which grows with the time that a process has run.
+//
+// It is the least of five: a sync.Pool keeps its buffers through one collection, and work in the background takes some.
+func (c *soakCluster) liveHeap(ctx context.Context) (float64, error) {
+	least := math.Inf(1)
+	for range 5 {
+		profile, err := c.get(ctx, 0, "/debug/pprof/heap?gc=1&debug=1")
+		if err != nil {
+			return 0, err
+		}
+		_, figure, _ := strings.Cut(profile, "\n# HeapAlloc = ")
+		var bytes float64
+		if _, err := fmt.Sscan(figure, &bytes); err != nil {
+			return 0, fmt.Errorf("the heap profile has no HeapAlloc: %w", err)
+		}
+		least = min(least, bytes)
+	}
+	return least, nil
 }
 
 // metrics returns the value of each series of member i, by its name and labels.
