@@ -41,6 +41,9 @@ func checkRecording(t *testing.T, release harness.Kind, dir string) {
 		checkService(t, dir, &want)
 		checkRowChecksums(t, store)
 	}
+	if release >= harness.SixthKeelson {
+		checkBackupsRecord(t, dir)
+	}
 	t.Run("copy", func(t *testing.T) { checkCopy(t, release, store, want.Data) })
 	snapshots := map[string]string{"store": store, "download": in(downloadFile)}
 	if release >= harness.SecondKeelson {

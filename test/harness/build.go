@@ -52,7 +52,9 @@ const (
 	FourthKeelsonServer Binary = "keelson-" + FourthRelease
 	FourthKeelsonctl    Binary = "keelsonctl-" + FourthRelease
 	FifthKeelsonServer  Binary = "keelson-" + FifthRelease
+	SixthKeelsonServer  Binary = "keelson-" + SixthRelease
 	FifthKeelsonctl     Binary = "keelsonctl-" + FifthRelease
+	SixthKeelsonctl     Binary = "keelsonctl-" + SixthRelease
 )
 
 // source is a package, and the folder of the module that knows its version: empty for the repository's own. release
@@ -84,7 +86,9 @@ var sources = map[Binary]source{
 	FourthKeelsonServer: {release: FourthRelease, path: "./cmd/keelson"},
 	FourthKeelsonctl:    {release: FourthRelease, path: "./cmd/keelsonctl"},
 	FifthKeelsonServer:  {release: FifthRelease, path: "./cmd/keelson"},
+	SixthKeelsonServer:  {release: SixthRelease, path: "./cmd/keelson"},
 	FifthKeelsonctl:     {release: FifthRelease, path: "./cmd/keelsonctl"},
+	SixthKeelsonctl:     {release: SixthRelease, path: "./cmd/keelsonctl"},
 }
 
 // quick are the programs of the quick tests. Each of the others takes up to minutes to compile.

@@ -20,6 +20,7 @@ const (
 	ThirdRelease  = "65869388"
 	FourthRelease = "c9d76d80"
 	FifthRelease  = "efdc541c"
+	SixthRelease  = "58f028c5"
 )
 
 // Other names for the second release.

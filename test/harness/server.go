@@ -34,6 +34,7 @@ const (
 	ThirdKeelson  // ThirdRelease
 	FourthKeelson // FourthRelease
 	FifthKeelson  // FifthRelease
+	SixthKeelson  // SixthRelease
 )
 
 // String returns the name that logs and subtests use.
@@ -43,7 +44,7 @@ func (k Kind) binary() Binary {
 	return [...]Binary{
 		Keelson: KeelsonServer, Etcd: EtcdServer, Etcd36: Etcd36Server, Etcd35: Etcd35Server, Etcd34: Etcd34Server,
 		FirstKeelson: FirstKeelsonServer, SecondKeelson: SecondKeelsonServer, ThirdKeelson: ThirdKeelsonServer,
-		FourthKeelson: FourthKeelsonServer, FifthKeelson: FifthKeelsonServer,
+		FourthKeelson: FourthKeelsonServer, FifthKeelson: FifthKeelsonServer, SixthKeelson: SixthKeelsonServer,
 	}[k]
 }
 

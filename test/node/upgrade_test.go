@@ -18,8 +18,8 @@ func checkRelease(t *testing.T, n *rig.Node, tag string) {
 	prints(t, n, "/proc/$(pgrep -x 'keelson|etcd')/exe --version | sed -n 's/^keelson Version: //p'", version)
 }
 
-// TestUpgradePackage upgrades three members from 0.3.0. They then become the external etcd of a control plane, and go
-// back to 0.3.0 below it.
+// TestUpgradePackage upgrades three members from 0.4.0. They then become the external etcd of a control plane, and go
+// back to 0.4.0 below it.
 func TestUpgradePackage(t *testing.T) {
 	t.Parallel()
 	c := rig.Boot(t, 3)
@@ -69,7 +69,7 @@ install /share/server.key /etc/kubernetes/pki/apiserver-etcd-client.key`)
 	n.Run(t, "test ! -e /etc/kubernetes/manifests/etcd.yaml")
 }
 
-// TestUpgradeKubeadm upgrades a control plane from 0.3.0, and adds the patch for backups on the way. Then one node goes
+// TestUpgradeKubeadm upgrades a control plane from 0.4.0, and adds the patch for backups on the way. Then one node goes
 // back.
 func TestUpgradeKubeadm(t *testing.T) {
 	t.Parallel()
