@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -116,7 +117,7 @@ func TestCopiesBesideProduction(t *testing.T) {
 	clone := startOn(t, place, shipping(place), "--clone")
 	await(t, "the clone's refusal", func() bool { return strings.Contains(clone.Log(), "give this clone a backup location of its own") })
 	wantRefusal(t, []string{"snapshot", "save", place, "--endpoints", clone.Endpoint()}, "give this clone")
-	plain := startOn(t, place, shipping(place))
+	plain := startOn(t, place, append(shipping(place), "--snapshot-schedule=@every 2s"))
 	var timelines map[string]string // by their causes
 	await(t, "a snapshot of the copy", func() bool {
 		timelines = timelinesOf(t, place)
@@ -135,9 +136,19 @@ func TestCopiesBesideProduction(t *testing.T) {
 		wantLatest(t, last[cause], place, "--timeline", id)
 		wantRefusal(t, []string{"snapshot", "prune", place, "--drop-log", id}, "may still run")
 	}
+	await(t, "a snapshot with the copy's writes, which outlives its WAL archive", func() bool {
+		manifests, _ := filepath.Glob(filepath.Join(place, "*.json")) // the pattern is valid
+		return slices.ContainsFunc(manifests, func(path string) bool {
+			text, _ := os.ReadFile(path) // it may be pruned
+			return strings.Contains(string(text), fmt.Sprintf(`"revision": %d,`, last["restored"]))
+		})
+	})
 	plain.Stop()
 	mustCtl(t, "snapshot", "prune", place, "--drop-log", timelines["restored"])
 	wantLatest(t, last["founded"], place)
+	if out := mustCtl(t, restoreArgs(t, place, "--at=latest")...); strings.Contains(out, "--timeline "+timelines["restored"]) {
+		t.Errorf("a restore leads to the dropped timeline:\n%s", out)
+	}
 
 	own := t.TempDir()
 	clone.Stop()

@@ -99,6 +99,13 @@ func (c *Catalog) replaces(t, other *Timeline) bool {
 	return dropped && !c.succeeds(other, t)
 }
 
+// isDropped says whether a timeline is the side of a split brain whose WAL archive an operator has dropped.
+func (c *Catalog) isDropped(t *Timeline) bool {
+	return slices.ContainsFunc(c.Timelines, func(kept *Timeline) bool {
+		return kept != t && kept.Related(t) && c.replaces(kept, t) && !c.succeeds(kept, t)
+	})
+}
+
 // succeeds says whether a timeline came after a related one, which has stored nothing since.
 func (c *Catalog) succeeds(t, other *Timeline) bool {
 	end := t.End()
