@@ -4,6 +4,7 @@
 package doctor
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -39,11 +40,11 @@ func (c *clusterChecker) checkKubeadm(ctx context.Context) {
 		c.add(finding{levelWarning, kubeadmCheck, "", "kubeadm-config was not compared with the manifest: " + plain(err.Error()),
 			"Run doctor again when the API server answers."})
 	default:
-		c.add(c.compareKubeadm(config, c.Members[i], m.Image())...)
+		c.add(c.compareKubeadm(ctx, config, c.Members[i], m.Image())...)
 	}
 }
 
-func (c *clusterChecker) compareKubeadm(config *kubeadm.Config, own *probedMember, image string) []finding {
+func (c *clusterChecker) compareKubeadm(ctx context.Context, config *kubeadm.Config, own *probedMember, image string) []finding {
 	isEtcd := func(p *probedMember) bool { return p.Server == "etcd" }
 	running, err := kubeadm.ParseImage(image)
 	same := err == nil && running == config.Image()
@@ -54,7 +55,7 @@ func (c *clusterChecker) compareKubeadm(config *kubeadm.Config, own *probedMembe
 	case !wantsKeelson && isEtcd(own):
 		flags := config.RemoveOwnFlags()
 		if len(flags) == 0 {
-			return nil
+			return c.compareEtcdImage(ctx, config, own.Name, image)
 		}
 		f.Level = levelError
 		f.Text += ", with extraArgs with which etcd does not start: " + strings.Join(flags, " ")
@@ -66,6 +67,28 @@ func (c *clusterChecker) compareKubeadm(config *kubeadm.Config, own *probedMembe
 			f.Level = levelError
 			f.Do = "Run this, which restarts nothing: keelsonctl migrate run --restart --image " + shell.Quote(image)
 		}
+	}
+	return []finding{f}
+}
+
+// compareEtcdImage compares the releases of etcd. kubeadm's own may be the newer one, as before each upgrade.
+func (c *clusterChecker) compareEtcdImage(ctx context.Context, config *kubeadm.Config, member, image string) []finding {
+	running, errRunning := kubeadm.ParseImage(image)
+	next, errNext := connect.Within(ctx, c.Connection.CommandTimeout, config.EtcdImage)
+	f := finding{levelOK, kubeadmCheck, member, fmt.Sprintf("the manifest has %s, and kubeadm-config leads to %s", image, next), ""}
+	switch err := cmp.Or(errRunning, errNext); {
+	case err != nil:
+		f.Level = levelWarning
+		f.Text = "kubeadm-config was not compared with the manifest: " + plain(err.Error())
+		f.Do = "Check that 'kubeadm config images list' names no older etcd than the one that runs."
+	case next.IsOlderThan(running):
+		f.Level = levelWarning
+		f.Text += ". 'kubeadm join' would install an etcd that may be too old to join, " +
+			"and 'kubeadm upgrade' would skip the member and the renewal of its certificates"
+		f.Do = fmt.Sprintf("Set imageRepository: %s and imageTag: %s in etcd.local by: %s", running.Repository, running.Tag, kubeadm.EditCommand)
+	case running.IsOlderThan(next) && config.Image().Tag != "":
+		f.Level = levelWarning
+		f.Do = "Finish the upgrade on all nodes, or correct etcd.local by: " + kubeadm.EditCommand
 	}
 	return []finding{f}
 }

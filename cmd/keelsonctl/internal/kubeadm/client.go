@@ -5,7 +5,10 @@ package kubeadm
 
 import (
 	"context"
+	"errors"
 	"os"
+	"os/exec"
+	"strings"
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -54,4 +57,24 @@ func (c *Config) Save(ctx context.Context) error {
 	}
 	_, err := c.configMaps.Update(ctx, c.object, metav1.UpdateOptions{FieldManager: "keelsonctl"})
 	return err
+}
+
+// EtcdImage is Image, and asks this node's kubeadm if the ConfigMap leaves the choice to it.
+func (c *Config) EtcdImage(ctx context.Context) (Image, error) {
+	image := c.Image()
+	if image.Tag != "" {
+		return ParseImage(image.String())
+	}
+	// With a version, kubeadm asks no server.
+	out, err := exec.CommandContext(ctx, "kubeadm", "config", "images", "list", "--image-repository="+image.Repository,
+		"--kubernetes-version="+textOf(c.cluster["kubernetesVersion"])).Output()
+	if err != nil {
+		return Image{}, err
+	}
+	for name := range strings.FieldsSeq(string(out)) {
+		if strings.Contains(name, "/etcd:") {
+			return ParseImage(name)
+		}
+	}
+	return Image{}, errors.New("kubeadm lists no image of etcd")
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/coreos/go-semver/semver"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/util/version"
 	"k8s.io/client-go/dynamic"
 	"sigs.k8s.io/yaml"
 
@@ -23,7 +24,8 @@ const (
 	dataKey       = "ClusterConfiguration"
 	repositoryKey = "imageRepository"
 	tagKey        = "imageTag"
-	// keptPrefix begins the annotations that keep both values of etcd for a rollback. They may name a mirror.
+	// keptPrefix begins the annotations that keep both values of etcd, for a rollback to an image that kubeadm can't
+	// name. They may name a mirror.
 	keptPrefix  = "keelson.io/etcd-"
 	setImageKey = "keelson.io/image"
 )
@@ -73,11 +75,11 @@ func ParseImage(name string) (Image, error) {
 		name = "docker.io/library/" + name
 	}
 	repository, tag, _ := strings.Cut(name, "/etcd:")
-	version, _, _ := strings.Cut(tag, "@")
-	if _, err := semver.NewVersion(strings.TrimPrefix(version, "v")); err != nil {
+	tag, _, _ = strings.Cut(tag, "@")
+	if _, err := semver.NewVersion(strings.TrimPrefix(tag, "v")); err != nil {
 		return Image{}, fmt.Errorf("name the image REPOSITORY/etcd:TAG, with a semantic version as its tag: kubeadm can't install %s", name)
 	}
-	return Image{repository, version}, nil
+	return Image{repository, tag}, nil
 }
 
 // String implements fmt.Stringer.
@@ -86,6 +88,13 @@ func (i Image) String() string {
 		return "kubeadm's own etcd"
 	}
 	return i.Repository + "/etcd:" + i.Tag
+}
+
+// IsOlderThan compares the releases of etcd in two tags. It is false if one has none.
+func (i Image) IsOlderThan(other Image) bool {
+	own, errOwn := version.ParseGeneric(i.Tag)
+	others, errOther := version.ParseGeneric(other.Tag)
+	return errOwn == nil && errOther == nil && own.LessThan(others)
 }
 
 // Image returns what kubeadm would install.
@@ -110,6 +119,11 @@ func (c *Config) SetImage(image Image) {
 	}
 	annotations[setImageKey] = image.String()
 	c.object.SetAnnotations(annotations)
+	c.Pin(image)
+}
+
+// Pin makes kubeadm install an image in place of its own etcd.
+func (c *Config) Pin(image Image) {
 	c.local[repositoryKey] = image.Repository
 	c.local[tagKey] = image.Tag
 }

@@ -64,22 +64,33 @@ func (s *swap) setKubeadmImage(ctx context.Context) {
 	}
 }
 
-// resetKubeadmImage does not wait for the last node: an upgrade would take this one over again.
+// resetKubeadmImage does not wait for the last node: an upgrade would take this one over again. The image of the
+// time before the takeover may be too old to join the cluster, so kubeadm gets the one that runs.
 func (s *swap) resetKubeadmImage(ctx context.Context) {
 	before, _ := kubeadm.ParseImage(s.node.Settings.Image()) // what kubeadm can't write is not in its ConfigMap
 	wasKeelson := s.job.Trial != nil && !s.job.Trial.Unchanged
+	started, unnamed := kubeadm.ParseImage(s.program.Image)
 	var flags []string
 	err := s.changeKubeadm(ctx, func(c *kubeadm.Config) {
 		if c.NamesKeelson() || (wasKeelson && c.Image() == before) {
 			c.ResetImage()
 		}
+		if unnamed == nil {
+			c.Pin(started)
+		}
 		flags = c.RemoveOwnFlags()
 	})
-	if err != nil {
-		s.Warn(fmt.Sprintf("repeat the command, or remove keelson's imageRepository, imageTag and extraArgs from etcd.local by: %s. "+
+	switch {
+	case err != nil:
+		s.Warn(fmt.Sprintf("repeat the command, or set etcd's imageRepository and imageTag in etcd.local, and remove keelson's extraArgs, by: %s. "+
 			"kubeadm-config was not changed: %v", kubeadm.EditCommand, err))
-	} else if len(flags) > 0 {
-		s.node.Say("It has lost the extraArgs that etcd lacks: %s", strings.Join(flags, " "))
+	case unnamed != nil:
+		s.Warn(fmt.Sprintf("kubeadm may install an etcd that is too old to join: %v. Then set it in etcd.local by: %s", unnamed, kubeadm.EditCommand))
+	default:
+		s.node.Say("'kubeadm upgrade' keeps the imageTag of etcd.local. Remove it before an upgrade whose own etcd is as new.")
+	}
+	if err == nil && len(flags) > 0 {
+		s.node.Say("kubeadm-config has lost the extraArgs that etcd lacks: %s", strings.Join(flags, " "))
 	}
 	const patches = "remove keelson's patches before the next 'kubeadm upgrade', because etcd does not start with keelson's flags"
 	if files := kubeadm.OwnPatches(kubeadm.PatchesDir); len(files) > 0 {
