@@ -157,7 +157,8 @@ INTEGRATION_PACKAGES = ./test/auth ./test/compat/rpc ./test/docs ./test/etcdwal 
 INTEGRATION_TESTS = TestCallsAsEtcd TestMethods TestReadme TestGiveBack TestUndeleteNamespace TestRestore TestRehearse TestRecover \
 	TestCopiesBesideProduction TestMixedClusterKnowsItsMembers TestContinuousBackup TestStandby TestOnlyMemberRestoresItself TestOldMembersWait \
 	TestKeptSecretsAreMasked TestFallbackKeepsObjectsApart TestSeeds TestUndoFromWAL TestFilesOfOtherHistories TestBrokenWAL \
-	TestTimesFromLeases TestUndoSavesFirst TestUndoLeavesRoom TestStaleDrill
+	TestTimesFromLeases TestUndoSavesFirst TestUndoLeavesRoom TestStaleDrill TestReplayOutOfStep TestStrayRevisions \
+	TestObjectsElsewhere TestHintKeepsFlags TestKeysOfSeveralFiles
 INTEGRATION_FAULTS = TestPartitions TestPower TestSickMember TestStreamsOutlastStall TestWatchesOutlastLostQuorum TestReserveOfOneMember \
 	TestCorruptMemberServesSoundRows TestReadErrorReplacesNoMember
 INTEGRATION_E2E = TestKubectl TestLeaderLoss TestUndoWithObstacles TestUndoPlan TestUndoByDefault TestServe TestDelegated

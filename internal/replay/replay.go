@@ -48,6 +48,7 @@ type Replayer struct {
 	store   *sqlstore.Store
 	machine Machine
 	check   func(*sqlstore.Store) error
+	observe func(raftlog.Entry, *sqlstore.Outcome)
 	// failed ends with the first error of the store's own goroutines, which is its cause.
 	failed context.Context
 
@@ -96,6 +97,9 @@ func Attach(store *sqlstore.Store, machine Machine) *Replayer {
 // Store returns the store. It lacks the pending entries, and only the Replayer may apply entries to it.
 func (r *Replayer) Store() *sqlstore.Store { return r.store }
 
+// Observe passes each further request to fn once it is applied, with its outcome.
+func (r *Replayer) Observe(fn func(raftlog.Entry, *sqlstore.Outcome)) { r.observe = fn }
+
 // Applied returns the index of the last entry that the store has.
 func (r *Replayer) Applied() uint64 { return r.applied }
 
@@ -139,6 +143,11 @@ func (r *Replayer) Flush(ctx context.Context) error {
 		return cmp.Or(r.Err(), err)
 	}
 	r.applied = r.batch[len(r.batch)-1].Index
+	if r.observe != nil {
+		for i, e := range r.batch {
+			r.observe(e, results[i].Value.(*sqlstore.Outcome))
+		}
+	}
 	clear(r.batch) // release the payloads
 	r.batch = r.batch[:0]
 	r.bytes = 0

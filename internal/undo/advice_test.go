@@ -43,10 +43,10 @@ func TestTheAdviceOnHeldPVCs(t *testing.T) {
 		}
 	}
 	want := []string{
-		RetainCommand("disk-0", "disk-1"),
+		new(Commands).Retain("disk-0", "disk-1"),
 		`kubectl patch statefulset/db -n shop -p '{"spec":{"persistentVolumeClaimRetentionPolicy":{"whenScaled":"Retain"}}}'`,
 		"kubectl scale statefulset/db -n shop --replicas=0",
-		"keelsonctl undelete pvc/data-0 pvc/data-1 -n shop --since rev:8 --apply",
+		"keelsonctl undelete pvc/data-0 pvc/data-1 --since rev:8 -n shop --apply",
 		"kubectl scale statefulset/db -n shop --replicas=3",
 		`kubectl patch statefulset/db -n shop -p '{"spec":{"persistentVolumeClaimRetentionPolicy":{"whenScaled":"Delete"}}}'`,
 	}
@@ -83,4 +83,38 @@ func TestAnOldKeyWaitsForTheEndOfANewerRequest(t *testing.T) {
 	}
 	check(t, scenario, plans{"revert secret/ca": {`left out! secret/ca: run "kubectl delete certificaterequests.cert-manager.io/ca-2 -n shop"...`}})
 	check(t, append(scenario, "del request/ca-2"), plans{"revert secret/ca": {"revert secret/ca {tls.key:old}"}})
+}
+
+func TestAPointInsideAnOperationOfHelm(t *testing.T) {
+	const name = "secret/sh.helm.release.v1.shop.v2"
+	record := func(status string) string {
+		return "put " + name + " {metadata: {labels: {owner: helm, name: shop, status: " + status + "}}}"
+	}
+	wantCommand := func(scenario []string, line, want string) {
+		t.Helper()
+		scope := scopeOf(line, scenario)
+		scope.Commands = Commands{ClusterFlags: []string{"--context=prod"}}
+		if got := Make(objectsOf(scenario...), scope).BeforeHelm; got != want {
+			t.Errorf("%s advises %q, want %q", line, got, want)
+		}
+	}
+	uninstall := []string{"put cm/a", record("deployed"), record("uninstalling"), record("uninstalling"), "point", "del cm/a " + name}
+	checkWith(t, uninstall, func(o *Objects) { // as the command reads it
+		whole := *o.Histories[keyOf(name).String()]
+		o.Related = map[string]*KeyHistory{whole.Key: &whole}
+		o.Histories[whole.Key].Versions = whole.Versions[2:]
+	}, plans{
+		"undelete":                   {"create cm/a", "left out! ...as uninstalling at rev:4, 202...", "stops"},
+		"undelete --include=" + name: {"create cm/a", "create " + name},
+		"undelete --exclude=" + name: {"create cm/a"},
+	})
+
+	upgrade := []string{"put cm/a", record("pending-upgrade"), "wait 10m", "point", "put cm/a {data: {a: bad}}"}
+	wantCommand(append(upgrade, record("deployed")), "revert -n=shop --prune", "keelsonctl revert --to rev:2 --until rev:5 -n shop --prune --dry-run --context=prod")
+	wantCommand(append(upgrade, record("failed"), "until", "put cm/b"), "revert", "keelsonctl revert --to rev:2 --until rev:5 -A --dry-run --context=prod")
+	for _, end := range [][]string{{"del " + name}, {"wait 2h", record("failed")}} {
+		stuck := slices.Concat(upgrade, end)
+		wantCommand(stuck, "revert", "")
+		wantDifferences(t, stuck, "revert", "sh.helm.release.v1.shop.v2: helm")
+	}
 }

@@ -28,6 +28,7 @@ var (
 	clusterRoleKind = schema.GroupKind{Group: RBACGroup, Kind: "ClusterRole"}
 	statefulSetKind = schema.GroupKind{Group: "apps", Kind: "StatefulSet"}
 	daemonSetKind   = schema.GroupKind{Group: "apps", Kind: "DaemonSet"}
+	applicationKind = schema.GroupKind{Group: "argoproj.io", Kind: "Application"}
 )
 
 // content returns an object without the fields that are set anew whenever it is created. like has the UIDs of the
@@ -44,6 +45,8 @@ func content(o, like *unstructured.Unstructured) *unstructured.Unstructured {
 	a := o.DeepCopy()
 	manifest.Renew(a)
 	a.SetOwnerReferences(refs)
+	alignInnerReferences(a, like)
+	dropOrder(a)
 	metadata, _ := a.Object["metadata"].(map[string]any)
 	maps.DeleteFunc(metadata, func(_ string, value any) bool { return isEmpty(value) }) // kube-apiserver stores none
 	switch o.GroupVersionKind().GroupKind() {
@@ -61,6 +64,13 @@ func content(o, like *unstructured.Unstructured) *unstructured.Unstructured {
 		}
 	}
 	return a
+}
+
+// dropOrder removes the field by which Argo CD is told to sync one commit. That sync may have been the mistake.
+func dropOrder(o *unstructured.Unstructured) {
+	if o.GroupVersionKind().GroupKind() == applicationKind {
+		delete(o.Object, "operation")
+	}
 }
 
 func isEmpty(value any) bool {

@@ -33,7 +33,7 @@ func (p *planner) guardOldKey(c *change) {
 		}
 	}
 	if len(requests) > 0 {
-		c.holdBack(fmt.Sprintf(`run "kubectl delete %s -n %s", and repeat the command: cert-manager replaces a key that differs from its last request`,
-			strings.Join(requests, " "), shell.Quote(c.Object.Namespace)))
+		c.holdBack(fmt.Sprintf(`run "%s", and repeat the command: cert-manager replaces a key that differs from its last request`,
+			p.Commands.Kubectl("delete %s -n %s", strings.Join(requests, " "), shell.Quote(c.Object.Namespace))))
 	}
 }

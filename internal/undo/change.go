@@ -44,9 +44,6 @@ func (p *planner) planChanges() {
 			p.plan.Steps = append(p.plan.Steps, s)
 		}
 	}
-	if p.Manager != "" {
-		p.countDeletions()
-	}
 }
 
 // planChange returns the step of an object, or nil if there is nothing to say.
@@ -59,6 +56,9 @@ func (p *planner) planChange(h *KeyHistory) *Step {
 	p.countWriters(c.writes)
 	if err == nil && s.Is(StatefulSets) && s.Action == Revert {
 		p.noteStuckPods(s, cmp.Or(c.target, c.now))
+	}
+	if err == nil && s.Action == Revert {
+		p.findDifferencesOfChange(c)
 	}
 	isIdle := err == nil && c.target == nil && s.Action != Prune
 	if isIdle && s.Reason == "" {
@@ -116,6 +116,7 @@ func (p *planner) findTarget(s *Step) (c *change, err error) {
 	}
 	c.target = c.target.DeepCopy() // it shares fields with now
 	p.dropLostOwners(c)
+	p.noteInnerOwners(c)
 	if s.Is(CRDs) {
 		if err := keepStoredVersions(c); err != nil {
 			return c, err

@@ -29,13 +29,12 @@ func Compare(wanted, live *unstructured.Unstructured) (Comparison, error) {
 	var both [2]map[string]any
 	for k, o := range []*unstructured.Unstructured{wanted, live} {
 		shape.Learn(fields.Entries(o))
-		same, err := canonical(content(o, live))
+		same, err := canonical(withoutReferences(content(o, live)))
 		if err != nil {
 			return Comparison{}, err
 		}
 		both[k] = same.Object
 		delete(both[k], "apiVersion")
-		unstructured.RemoveNestedField(both[k], "metadata", "ownerReferences")
 		if o.GroupVersionKind() == PVCKind {
 			unstructured.RemoveNestedField(both[k], "spec", "volumeName")
 		}

@@ -125,6 +125,7 @@ func (p *planner) decideCreation(d *deletion) {
 			s.volume = Text(c.object, "spec", "volumeName")
 		}
 		p.orderByOwners(c)
+		p.orderByInnerOwners(c)
 	}
 	isNameTaken := d.existsAgain() && !d.IsPending()
 	if isNameTaken && p.Manifests {

@@ -15,7 +15,6 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/types"
 
-	"keelson.io/keelson/internal/shell"
 	"keelson.io/keelson/registry"
 )
 
@@ -34,15 +33,6 @@ import (
 type EndangeredDisk struct {
 	PVC    *KeyHistory
 	Volume string
-}
-
-// RetainCommand returns the command that saves the disks of some PVs from their reclaim policy.
-func RetainCommand(volumes ...string) string {
-	words := make([]string, len(volumes))
-	for i, name := range volumes {
-		words[i] = shell.Quote(name)
-	}
-	return fmt.Sprintf(`kubectl patch pv %s -p '{"spec":{"persistentVolumeReclaimPolicy":"Retain"}}'`, strings.Join(words, " "))
 }
 
 // IsRetained says whether a PV, which may be nil, keeps its disk.
@@ -207,7 +197,7 @@ func (d *disks) dataLossRisk(s *Step) (string, error) {
 	changesPods := changesSpec && !s.Is(Pods, Namespaces, CRDs)
 	endsPods := s.Action == Prune || changesPods
 	if held := d.held[uid]; len(held) > 0 && endsPods {
-		return fmt.Sprintf("first save the disk by: %s: a Pod that this step may end is all that holds %s", RetainCommand(held[0].volume), held[0]), nil
+		return fmt.Sprintf("first save the disk by: %s: a Pod that this step may end is all that holds %s", d.Commands.Retain(held[0].volume), held[0]), nil
 	}
 	var lost []*disk
 	switch {

@@ -21,6 +21,9 @@
 //   - disks.go holds back each step that could delete a disk, and pending.go finds deletions that have not ended.
 //   - unread.go stops a plan that lacks content which a further flag would give.
 //   - statefulsets.go, helm.go and certmanager.go have the commands for where these programs work against an undo.
+//   - references.go finds the owner references inside templates.
+//   - differences.go names what is not as it was although a step succeeds.
+//   - commands.go builds each command that is printed.
 //   - compare.go compares a written object with the wanted one.
 //
 // What always holds, and what the oracle in test/e2e/undo checks:
@@ -28,5 +31,6 @@
 //   - No record of the world changes, and no disk is deleted, unless the user names it.
 //   - Nothing that exists is deleted, except by a prune. No PVC is deleted to change it.
 //   - Two objects that have followed each other under one name are never mixed.
+//   - A printed command keeps the source, the cluster and the exclusions. A wider one only shows its plan.
 //   - Known trouble stops the plan before its first write: see Plan.Stops.
 package undo

@@ -165,11 +165,23 @@ func (p *planner) countWriters(writes []write) {
 	}
 }
 
-// countDeletions counts the objects of the point in time that are gone. The store does not know who deleted them.
-func (p *planner) countDeletions() {
+// notesOnDeletions points to the objects of the point in time that are gone. The store does not know who deleted them.
+func (p *planner) notesOnDeletions() []string {
+	if p.Manager == "" {
+		return nil
+	}
+	var count, since, until int64
 	for _, h := range p.histories {
-		if h.Last().Deleted && h.at(h.Then) != nil && p.covers(h) {
-			p.plan.Deletions++
+		isGone := h.Last().Deleted && h.at(h.Then) != nil
+		if isGone && p.covers(h) && p.passes(h) && h.at(h.Until) == nil {
+			count++
+			since = max(since, h.Then)
+			until = max(until, cmp.Or(h.Until, h.Last().Revision))
 		}
 	}
+	if count == 0 {
+		return nil
+	}
+	return []string{fmt.Sprintf(`warning: %d objects were deleted in the period, and the store does not know by whom: "%s" shows the plan for them`,
+		count, p.Commands.Preview(Scope{Targets: p.Targets, Namespace: p.Namespace, Labels: p.Labels}, since, until))}
 }

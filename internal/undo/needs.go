@@ -7,6 +7,7 @@ import (
 	"cmp"
 	"math"
 	"slices"
+	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime/schema"
@@ -131,12 +132,14 @@ type Present struct {
 	// Disks asks for all PVCs and PVs, for the Pods beside a PVC that is being deleted, and for what all these would go
 	// with: their owners, namespaces and CRDs.
 	Disks bool
-	// Areas asks for the objects that may work against a revert, each of one resource in one namespace.
+	// Areas asks for the objects that may work against an undo, each of one resource in one namespace or in all.
 	Areas map[Area]bool
 	// Objects asks for some by their names: owners that a revert would refer to, and CRDs.
 	Objects []Reference
 	// Converted asks kube-apiserver for some objects in an API version that they had.
 	Converted map[*KeyHistory]*Version
+	// Records asks for the versions of some of Helm's records from a time on, which may be zero.
+	Records map[*KeyHistory]time.Time
 	// Deleted asks whether the cluster is still deleting some objects, if the source can't tell.
 	Deleted []*KeyHistory
 	// Incident is the first write that the plan may undo, if a step may start a program. It asks for the custom
@@ -150,6 +153,7 @@ func PresentNeeds(objects *Objects, scope Scope) Present {
 	p := newPlanner(objects, scope)
 	changed := p.changed()
 	needs := Present{Disks: len(changed) > 0, Areas: map[Area]bool{}, Converted: map[*KeyHistory]*Version{}}
+	needs.Records = p.recordsWithEarlierMarks()
 	var firsts []*Version
 	mayStart := false
 	containers := map[string]bool{}
@@ -160,6 +164,12 @@ func PresentNeeds(objects *Objects, scope Scope) Present {
 				containers[name] = true
 				needs.Deleted = append(needs.Deleted, all[0].KeyHistory)
 			}
+		}
+		if d.Is(Services) {
+			needs.Areas[Area{Resource: Services}] = true
+		}
+		if d.IsCustom() {
+			needs.Objects = append(needs.Objects, Reference{Kind: CRDKind.GroupKind(), Name: d.Resource()})
 		}
 		isHeldPVC := d.Is(PVCs) && d.IsPending()
 		needs.Disks = needs.Disks || d.Is(StatefulSets) || isHeldPVC

@@ -28,6 +28,7 @@ const (
 	PVCs         = "persistentvolumeclaims"
 	PVs          = "persistentvolumes"
 	Pods         = "pods"
+	Services     = "services"
 	StatefulSets = "statefulsets.apps"
 )
 
@@ -46,6 +47,8 @@ type Objects struct {
 	// Load returns the object of a version that has its content. The contents may not all fit into memory. Several
 	// goroutines may call it.
 	Load func(*KeyHistory, *Version) (*unstructured.Unstructured, error)
+	// UnknownFields returns the fields of such a version that Load drops, in a form that can only be compared.
+	UnknownFields func(*Version) string
 	// Backups and AskedCluster say where else was looked. A message asks for the flag that is missing.
 	Backups      Backups
 	AskedCluster bool
@@ -111,10 +114,15 @@ func (v *Version) Describe(k registry.Key, o *metav1.PartialObjectMetadata) {
 	v.kind = unique.Make(o.TypeMeta)
 	v.nature = nature.Of(k.Group, k.Resource, o)
 	v.deleting = o.DeletionTimestamp != nil
-	v.marked = v.deleting || isUninstalled(o.Labels)
+	v.marked = IsMarked(o)
 	for _, owner := range o.OwnerReferences {
 		v.owners = append(v.owners, owner.UID)
 	}
+}
+
+// IsMarked says whether Kubernetes or Helm has begun to delete an object.
+func IsMarked(o *metav1.PartialObjectMetadata) bool {
+	return o.DeletionTimestamp != nil || isUninstalled(o.Labels)
 }
 
 // Kind returns the kind of a version's object. It is empty if the content can't be read.

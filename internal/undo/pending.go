@@ -76,7 +76,7 @@ func (p *planner) failAsPending(s *Step, held *KeyHistory) {
 		return
 	}
 	s.Pending.Object = o
-	s.Fail(Terminating(o).Error())
+	s.Fail(p.Terminating(o).Error())
 	owned := Few(p.dependents(held))
 	if held != s.KeyHistory {
 		owned = "all that it owns"
@@ -84,12 +84,12 @@ func (p *planner) failAsPending(s *Step, held *KeyHistory) {
 	// From the last one on, so that no removal moves the next one.
 	for index, name := range slices.Backward(finalizersOf(o)) {
 		s.Pending.NeedsProgram = s.Pending.NeedsProgram || isProgramsFinalizer(name)
-		s.Pending.Advice = append(s.Pending.Advice, advise(held, index, name, owned)...)
+		s.Pending.Advice = append(s.Pending.Advice, p.advise(held, index, name, owned)...)
 	}
 }
 
 // advise explains the finalizer at an index of an object's list. owned names the object's dependents.
-func advise(h *KeyHistory, index int, finalizer, owned string) []string {
+func (p *planner) advise(h *KeyHistory, index int, finalizer, owned string) []string {
 	lines := []string{fmt.Sprintf("%s waits for the finalizer %s.", h.Where(), finalizer)}
 	if known, isKubernetes := kubernetesFinalizers[finalizer]; isKubernetes {
 		return append(lines, "  Letting it run "+known.run+".", "  Removing it "+known.removed+".")
@@ -106,11 +106,11 @@ func advise(h *KeyHistory, index int, finalizer, owned string) []string {
 		"  Letting it run deletes what its controller manages for this object: perhaps workloads, PVCs, and data outside the cluster.",
 		"  Removing it keeps all that. "+goes+":")
 	if owned != "" {
-		lines = append(lines, fmt.Sprintf("    kubectl delete %s --cascade=orphan --wait=false    # or these go with it: %s", object, owned))
+		lines = append(lines, "    "+p.Commands.Kubectl("delete %s --cascade=orphan --wait=false", object)+"    # or these go with it: "+owned)
 	}
 	// The test makes the command fail if the list has changed.
 	patch := fmt.Sprintf(`[{"op":"test","path":"/metadata/finalizers/%d","value":%q},{"op":"remove","path":"/metadata/finalizers/%[1]d"}]`, index, finalizer)
-	return append(lines, fmt.Sprintf("    kubectl patch %s --type=json -p %s", object, shell.Quote(patch)))
+	return append(lines, "    "+p.Commands.Kubectl("patch %s --type=json -p %s", object, shell.Quote(patch)))
 }
 
 // dependents returns the names of the objects that an object owns.
@@ -224,10 +224,20 @@ func (p *planner) isOfIncident(h *KeyHistory, since time.Time) bool {
 var errTerminating = errors.New("it is still being deleted")
 
 // Terminating is the error for an object that can't be written, because it is being deleted.
-func Terminating(o *unstructured.Unstructured) error {
+func (s *Scope) Terminating(o *unstructured.Unstructured) error {
 	if services := UnavailableAPIServices(o); len(services) > 0 {
-		return fmt.Errorf("%w, and that never ends while an API is down: run \"kubectl delete %s\", and then \"keelsonctl undelete ns/%s %[2]s --apply\"",
-			errTerminating, "apiservice/"+strings.Join(services, " apiservice/"), o.GetName())
+		namespace := Target{Namespaces, o.GetName()}
+		again := Scope{Targets: []Target{namespace}, Namespace: o.GetName()}
+		for _, name := range services {
+			again.Targets = append(again.Targets, Target{"apiservice", name})
+		}
+		// The deletions are still to come, so the command can have no end.
+		mode := "--dry-run"
+		if s.Commands.Applies && s.Has("", namespace) && s.Labels == nil {
+			mode = "--apply"
+		}
+		return fmt.Errorf(`%w, and that never ends while an API is down: run "%s", and then "%s"`, errTerminating,
+			s.Commands.Kubectl("delete apiservice/%s", strings.Join(services, " apiservice/")), s.Commands.undo(again, mode))
 	}
 	if o.GroupVersionKind() == PVCKind {
 		return fmt.Errorf("%w: make sure that its volume has the reclaim policy Retain, end the Pods that use it so that no new ones start, "+

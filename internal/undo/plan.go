@@ -20,14 +20,16 @@ func Make(objects *Objects, scope Scope) *Plan {
 	p.existing = newExisting(objects)
 	p.planCreations()
 	p.planChanges()
+	p.guardHelmRecords()
 	p.guardDisks()
 	p.guardAdopted()
 	p.guardConflicts()
 	p.findPending()
 	p.noteNewerRevisions()
+	p.findDifferencesOfCreations()
 	p.plan.Unread = p.unread()
 	p.plan.Unmatched = p.unmatched()
-	p.plan.Notes = slices.Concat(p.notesOnHeldPVCs(), p.notesOnEarlierDeletions(), p.notesOnPossibleDependents())
+	p.plan.Notes = slices.Concat(p.notesOnHeldPVCs(), p.notesOnEarlierDeletions(), p.notesOnPossibleDependents(), p.notesOnDeletions())
 	return p.plan
 }
 
@@ -67,15 +69,16 @@ type Plan struct {
 	EndangeredDisks []EndangeredDisk
 	// Unread are the objects that the plan lacks only because a backup or a key was not given, or has failed.
 	Unread []string
+	// BeforeHelm is the command for an earlier point in time, if this one lies inside an operation of Helm.
+	BeforeHelm string
 	// Unmatched are the arguments that cover no deleted object.
 	Unmatched []Target
 	// Notes are about no single step.
 	Notes []string
 
-	// A plan for one field manager also says when each manager has last written, how many writes have no manager, and
-	// how many objects were deleted.
-	Writers                  map[string]time.Time
-	UnknownWrites, Deletions int
+	// A plan for one field manager also says when each manager has last written, and how many writes have no manager.
+	Writers       map[string]time.Time
+	UnknownWrites int
 }
 
 // Stops says whether known trouble forbids the first write.
@@ -83,12 +86,12 @@ type Plan struct {
 // A pending deletion stops every plan, because a step may start the controller that finishes it. Any other trouble
 // stops a plan that changes or deletes: the steps may need each other, as a Deployment needs its old Secret before the
 // new one can go. A plan that only creates takes nothing away, and goes on, unless a repeated command could do better:
-// see unread.go.
+// see unread.go and helm.go.
 func (p *Plan) Stops() bool {
 	hasTrouble := slices.ContainsFunc(p.Steps, func(s *Step) bool { return s.Trouble })
 	mayDoHarm := hasTrouble && p.Changes()
 	isPremature := len(p.Unread) > 0 && len(p.Open()) > 0
-	return len(p.Pending()) > 0 || mayDoHarm || isPremature
+	return len(p.Pending()) > 0 || mayDoHarm || isPremature || p.BeforeHelm != ""
 }
 
 // Changes says whether a step is to change or delete an object that exists.
@@ -154,6 +157,9 @@ type Step struct {
 	Stage int
 	// Owners are its owners among the deleted objects, by their old UIDs.
 	Owners map[types.UID]*Step
+	// InnerOwners has the old UIDs in the references outside its metadata that are to be renewed. The value says that
+	// an earlier step creates the owner.
+	InnerOwners map[types.UID]bool
 	// Rolling says that it is a workload in the middle of a rollout.
 	Rolling bool
 
@@ -174,12 +180,19 @@ func (s *Step) Now() (*unstructured.Unstructured, error) {
 // Old returns the object of Base.
 func (s *Step) Old() (*unstructured.Unstructured, error) { return s.objects.Load(s.KeyHistory, s.Base) }
 
+// LastOfBase returns the last revision at which Base was current. The history may begin after the first one.
+func (s *Step) LastOfBase() int64 { return s.after(s.Base.Revision).Revision - 1 }
+
 // Wanted returns the object as it should be, or nil for a prune. It is made anew, so that a plan takes little memory.
 func (s *Step) Wanted() (*unstructured.Unstructured, error) {
 	if s.Action == Prune {
 		return nil, nil
 	}
-	return s.wanted()
+	o, err := s.wanted()
+	if err == nil && s.Action == Create {
+		dropOrder(o)
+	}
+	return o, err
 }
 
 // Outcome is what becomes of an object.
@@ -194,6 +207,8 @@ type Outcome struct {
 	Trouble bool
 	// Fields are those that were read back with other values.
 	Fields []string
+	// Differences are those that come with a step which succeeds.
+	Differences Differences
 	// Afterwards is a command that the user must run after the plan, because neither Kubernetes nor Helm does the rest.
 	Afterwards string
 }

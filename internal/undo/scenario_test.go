@@ -27,6 +27,7 @@ import (
 //	mark OBJECT                   begins its deletion
 //	del OBJECT...                 removes objects
 //	forget OBJECT                 loses the content of its older versions, as a compaction does for Secrets
+//	wait DURATION                 lets time pass
 //	point, until                  the point in time and the end of the incident are here
 //
 // An OBJECT is TYPE/NAME, in the namespace shop unless it ends in @NAMESPACE. A WORD is by=MANAGER for the writer,
@@ -38,6 +39,7 @@ type scenario struct {
 	now         map[string]*unstructured.Unstructured
 	revision    int64
 	then, until int64
+	waited      time.Duration
 }
 
 // scenarioTypes has the resource, the API version and the kind of each TYPE.
@@ -49,6 +51,8 @@ var scenarioTypes = map[string][3]string{
 	"pvc": {PVCs, "v1", "PersistentVolumeClaim"}, "deploy": {"deployments.apps", "apps/v1", "Deployment"},
 	"rs": {"replicasets.apps", "apps/v1", "ReplicaSet"}, "sts": {StatefulSets, "apps/v1", "StatefulSet"},
 	"job": {"jobs.batch", "batch/v1", "Job"}, "cronjob": {"cronjobs.batch", "batch/v1", "CronJob"},
+	"sa": {"serviceaccounts", "v1", "ServiceAccount"}, "svc": {Services, "v1", "Service"},
+	"app":     {"applications.argoproj.io", "argoproj.io/v1alpha1", "Application"},
 	"request": {certificateRequests, "cert-manager.io/v1", "CertificateRequest"},
 	"pool":    {"pools.example.com", "example.com/v1", "Pool"}, "server": {"servers.example.com", "example.com/v1", "Server"},
 }
@@ -83,6 +87,8 @@ func objectsOf(lines ...string) *Objects {
 			s.then = s.revision
 		case "until":
 			s.until = s.revision
+		case "wait":
+			s.waited += must(time.ParseDuration(words[1]))
 		case "put":
 			if hasFields {
 				fields = "{" + fields
@@ -111,11 +117,11 @@ func objectsOf(lines ...string) *Objects {
 	}
 	return &Objects{Histories: s.histories, Load: func(_ *KeyHistory, v *Version) (*unstructured.Unstructured, error) {
 		return manifest.Decode(s.values[v.Content])
-	}}
+	}, UnknownFields: func(v *Version) string { return manifest.UnknownFields(s.values[v.Content]) }}
 }
 
 func (s *scenario) time() time.Time {
-	return scenarioBegins.Add(time.Duration(s.revision) * time.Second)
+	return scenarioBegins.Add(time.Duration(s.revision)*time.Second + s.waited)
 }
 
 func (s *scenario) put(object string, words []string, fields string) {

@@ -59,6 +59,9 @@ type Scope struct {
 
 	// Manifests says that the objects are printed, and not created. Secrets then need Reveal.
 	Manifests, Reveal bool
+
+	// Commands builds the advice.
+	Commands Commands
 }
 
 // IsWide says whether the user has named neither objects nor types.

@@ -4,7 +4,6 @@
 package undo
 
 import (
-	"fmt"
 	"math"
 	"reflect"
 	"slices"
@@ -64,27 +63,27 @@ func (p *planner) adviseOnHeldPVCs(set *unstructured.Unstructured, held []*KeyHi
 	if replicas == 0 { // the user has followed the advice, and the Pods are ending
 		return nil
 	}
-	var names, volumes []string
+	var volumes []string
+	pvcs := Scope{Namespace: set.GetNamespace()}
 	since := int64(math.MaxInt64)
 	for _, h := range held {
-		names = append(names, shell.Quote("pvc/"+h.Object.Name))
+		pvcs.Targets = append(pvcs.Targets, Target{"pvc", h.Object.Name})
 		pvc, _ := p.Load(h, h.Last()) // Text takes nil
 		if volume := Text(pvc, "spec", "volumeName"); volume != "" {
 			volumes = append(volumes, volume)
 		}
 		since = min(since, p.deletionBegan(h)-1)
 	}
-	namespace := " -n " + shell.Quote(set.GetNamespace())
-	object := shell.Quote("statefulset/"+set.GetName()) + namespace
-	down := []string{"    kubectl scale " + object + " --replicas=0"}
-	up := []string{fmt.Sprintf("    kubectl scale %s --replicas=%d", object, replicas)}
+	object := shell.Quote("statefulset/"+set.GetName()) + " -n " + shell.Quote(set.GetNamespace())
+	down := []string{"    " + p.Commands.Kubectl("scale %s --replicas=0", object)}
+	up := []string{"    " + p.Commands.Kubectl("scale %s --replicas=%d", object, replicas)}
 	if Text(set, "spec", "persistentVolumeClaimRetentionPolicy", "whenScaled") == "Delete" { // its other PVCs would go
-		const policy = `    kubectl patch %s -p '{"spec":{"persistentVolumeClaimRetentionPolicy":{"whenScaled":%q}}}'`
-		down = slices.Insert(down, 0, fmt.Sprintf(policy, object, "Retain"))
-		up = append(up, fmt.Sprintf(policy, object, "Delete"))
+		const policy = `patch %s -p '{"spec":{"persistentVolumeClaimRetentionPolicy":{"whenScaled":%q}}}'`
+		down = slices.Insert(down, 0, "    "+p.Commands.Kubectl(policy, object, "Retain"))
+		up = append(up, "    "+p.Commands.Kubectl(policy, object, "Delete"))
 	}
 	if len(volumes) > 0 {
-		down = slices.Insert(down, 0, "    "+RetainCommand(volumes...))
+		down = slices.Insert(down, 0, "    "+p.Commands.Retain(volumes...))
 	}
 	lines := []string{
 		"Scale " + object + " to 0 first, and delete no Pod: a new Pod would get a new PVC with an empty disk.",
@@ -92,7 +91,8 @@ func (p *planner) adviseOnHeldPVCs(set *unstructured.Unstructured, held []*KeyHi
 	}
 	lines = append(lines, down...)
 	lines = append(lines,
-		fmt.Sprintf("    keelsonctl undelete %s%s --since rev:%d --apply", strings.Join(names, " "), namespace, since),
+		// After a dry run, the next step would make empty PVCs.
+		"    "+p.Commands.undo(pvcs, "--apply", pvcs.pointFlag(since)),
 		"  Only when that has succeeded:")
 	return append(lines, up...)
 }
@@ -122,7 +122,7 @@ func (p *planner) noteStuckPods(s *Step, wanted *unstructured.Unstructured) {
 		s.Unmet = true
 		s.Note("Kubernetes does not replace its Pods that are not ready: " + Few(stuck))
 		// kubectl might wait for the end of the new Pod, which has the same name.
-		s.Afterwards = fmt.Sprintf("kubectl delete pod %s -n %s --wait=false", strings.Join(stuck, " "), shell.Quote(s.Object.Namespace))
+		s.Afterwards = p.Commands.Kubectl("delete pod %s -n %s --wait=false", strings.Join(stuck, " "), shell.Quote(s.Object.Namespace))
 	}
 }
 

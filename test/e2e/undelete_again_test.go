@@ -65,7 +65,7 @@ func undeleteRefusedOwner(o operator) {
 	o.kubectl("create cm seed -n berth --from-literal=a=new")
 	_, rest, _ := strings.Cut(o.keelsonctl("undelete cm/seed -n berth --apply", 1, "with other data"), `"keelsonctl `)
 	advice, _, _ := strings.Cut(rest, `"`)
-	o.keelsonctl(advice+" cm/seed -n berth --apply", 0)
+	o.follow(o.TempDir(), "keelsonctl "+strings.Replace(advice, "--dry-run", "--apply", 1))
 	o.has("cm/seed -n berth", "{.data.a}", "old")
 }
 

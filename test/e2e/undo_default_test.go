@@ -27,6 +27,7 @@ func TestUndoByDefault(t *testing.T) {
 	flags := append([]string{"--encryption-config", opts.EncryptionFile}, cluster.Store().MemberFlags()...)
 	for name, test := range map[string]func(operator){
 		"release": undoRelease, "file": undoFile, "held PVC": undoHeldPVC, "stuck Pod": undoStuckPod, "Node": undoNode,
+		"inside Helm": undoInsideHelm, "hint": undoByHint, "differences": undoWithDifferences, "inner owner": undoInnerOwner,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

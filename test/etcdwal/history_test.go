@@ -80,8 +80,6 @@ const (
 
 // write makes one drawn request. Its error does not matter: the watcher tells what has happened.
 func write(ctx context.Context, client *clientv3.Client, rng *rand.Rand) {
-	ctx, cancel := context.WithTimeout(ctx, 200*time.Millisecond)
-	defer cancel()
 	first := rng.IntN(20)
 	name := func(i int) string { return fmt.Sprintf("c%02d", first+i) }
 	key := func(i int) string { return configMaps + name(i) }
@@ -98,8 +96,11 @@ func write(ctx context.Context, client *clientv3.Client, rng *rand.Rand) {
 		clientv3.OpDelete(key(0)), clientv3.OpDelete(key(0), clientv3.WithRange(key(3))),
 		clientv3.OpTxn(isNew, []clientv3.Op{put(0)}, []clientv3.Op{clientv3.OpGet(key(0))}),
 		clientv3.OpTxn(isNew, []clientv3.Op{put(0), put(1)}, []clientv3.Op{put(0), inner}),
+		expecting(key(0), rng.Int64N(1000), put(0)), // a client's mistake
 	}
-	switch n := rng.IntN(2*len(ops) + 3); {
+	switch n := rng.IntN(2*len(ops) + 7); {
+	case n >= 2*len(ops)+3:
+		_ = update(ctx, client, key(0), []clientv3.Op{put(0), clientv3.OpDelete(key(0))}[n%2])
 	case n < 2*len(ops):
 		_, _ = client.Do(ctx, ops[n/2])
 	case n == 2*len(ops):
@@ -107,6 +108,32 @@ func write(ctx context.Context, client *clientv3.Client, rng *rand.Rand) {
 	default:
 		_, _ = clientv3.RetryLeaseClient(client).LeaseGrant(ctx, &pb.LeaseGrantRequest{ID: int64(lease), TTL: []int64{longTTL, shortTTL}[lease%2]})
 	}
+}
+
+// expecting returns a write as kube-apiserver makes it.
+func expecting(key string, revision int64, op clientv3.Op) clientv3.Op {
+	return clientv3.OpTxn([]clientv3.Cmp{clientv3.Compare(clientv3.ModRevision(key), "=", revision)}, []clientv3.Op{op}, []clientv3.Op{clientv3.OpGet(key)})
+}
+
+// update makes such a write for the revision that a key has. Another writer may come between.
+func update(ctx context.Context, client *clientv3.Client, key string, op clientv3.Op) error {
+	r, err := client.Get(ctx, key)
+	if err != nil {
+		return err
+	}
+	var revision int64
+	for _, kv := range r.Kvs {
+		revision = kv.ModRevision
+	}
+	_, err = client.Do(ctx, expecting(key, revision, op))
+	return err
+}
+
+const heartbeatKey = configMaps + "heartbeat"
+
+// heartbeat updates an object that is written all the time, as a Lease is.
+func (c *cluster) heartbeat(ctx context.Context) error {
+	return update(ctx, c.client, heartbeatKey, clientv3.OpPut(heartbeatKey, configMap("heartbeat", fmt.Sprint(time.Now().UnixNano()))))
 }
 
 // besideWrites runs a step while two clients write.
@@ -117,7 +144,10 @@ func (c *cluster) besideWrites(step func()) {
 		rng := rand.New(rand.NewPCG(c.rng.Uint64(), 0))
 		writers.Go(func() {
 			for range 20 {
-				write(c.t.Context(), c.client, rng)
+				ctx, cancel := context.WithTimeout(c.t.Context(), 200*time.Millisecond)
+				write(ctx, c.client, rng)
+				_ = c.heartbeat(ctx)
+				cancel()
 			}
 		})
 	}
@@ -152,6 +182,9 @@ func (c *cluster) live(snapshot string) {
 			_, err := c.client.Revoke(ctx, id)
 			return unless(rpctypes.ErrLeaseNotFound, err)
 		})
+	}
+	for range 3 { // one to take out, and two that check it
+		retry(c.t, c.heartbeat)
 	}
 }
 

@@ -53,6 +53,7 @@ func TestSeeds(t *testing.T) {
 				c.compareVersions(o, "--snapshot snapshot.db --etcd-wal "+m.DataDir(), last)
 			}
 			c.compareRestored(o, state.Kvs, c.killUnderLoad())
+			c.takeOutWrite(o)
 		})
 	}
 }
@@ -70,7 +71,7 @@ func (c *cluster) compareVersions(o *operator, source string, last int64) {
 	}
 	out, _ := o.run("snapshot status snapshot.db -o json", 0)
 	check(t, json.Unmarshal([]byte(out), &snapshot))
-	o.run("get cm/mark "+source, 0, "the replay matches", "!not compared")
+	o.run("get cm/mark "+source, 0, "the replay matches", "!not compared", "!out of step")
 	list := o.serve(source)
 	c.mu.Lock()
 	events := c.events

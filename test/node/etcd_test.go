@@ -102,7 +102,7 @@ func TestUndoOnEtcd(t *testing.T) {
 	acknowledged := destroyUnderLoad(t, n)
 	n.Wait(t, "grep -r 'panic: failed to open database' /var/log/pods")
 	restore := page.Steps(t, "Restore etcd")
-	follow(t, n, restore[:3], "It has all writes of this WAL")
+	follow(t, n, restore[:3], "All entries of this WAL were replayed")
 	wantProbes(t, n, acknowledged)
 	n.Follow(t, restore[3])
 	wantShop(t, n, "encrypted")

@@ -99,6 +99,7 @@ sealed   12         26B    -     -         (encrypted)
 	{"check", 0, `RESOURCE     OBJECTS   FINDING                                   EXAMPLE
 configmaps   1         encrypted by aescbc with the key "key1"   /registry/configmaps/shop/sealed
 pods         1         without their owner                       /registry/pods/shop/web-1
+secrets      1         not encrypted                             /registry/secrets/shop/password
 `, ""},
 }
 
@@ -141,7 +142,7 @@ metadata:
   namespace: attic
 spec:
   clusterIP: 10.96.0.7
-`, "--since rev:18 --apply\" also brings back"},
+`, "--since rev:18 --until rev:24 -A --dry-run --"},
 }
 
 // undeletions are questions about a member and its data directory.
@@ -281,7 +282,7 @@ func TestUndeleteExisting(t *testing.T) {
 	s.put(settings, "operator", "{apiVersion: v1, kind: ConfigMap, metadata: {name: settings, namespace: shop}, data: {size: default}}")
 	ask(t, "a running member", "--endpoints="+server.Endpoint(), []question{
 		{"undelete cm/settings -n shop", 1, "",
-			`exists again: "keelsonctl get configmaps/settings --namespace=shop --at rev:2"`},
+			`exists again: "keelsonctl get configmaps/settings -n shop --at rev:2 --endpoints=`},
 		{"get configmaps/settings --namespace=shop --at rev:2 -o jsonpath={.data.size}", 0, "large", ""},
 	})
 
@@ -293,7 +294,7 @@ func TestUndeleteExisting(t *testing.T) {
 	s.put(shop, "kubectl-create", object)
 	s.put(settings, "operator", "{apiVersion: v1, kind: ConfigMap, metadata: {name: settings, namespace: shop}}")
 	ask(t, "a running member", "--endpoints="+server.Endpoint(), []question{
-		{"undelete ns/shop", 1, "", `exists again: "keelsonctl get TYPE --namespace=shop --at rev:6"`},
+		{"undelete ns/shop", 1, "", `exists again: "keelsonctl get configmaps,namespaces -n shop --at rev:6 --endpoints=`},
 		{"get configmaps --namespace=shop --at rev:6 -o name", 0, "configmap/settings\n", ""},
 	})
 
@@ -302,7 +303,7 @@ func TestUndeleteExisting(t *testing.T) {
 	s.remove(other)
 	s.put(other, "operator", "{apiVersion: v1, kind: ConfigMap, metadata: {name: other, namespace: shop}}")
 	ask(t, "a running member", "--endpoints="+server.Endpoint(), []question{
-		{"undelete configmaps -n shop", 1, "", `exists again: "keelsonctl get configmaps --namespace=shop --at rev:11"`},
+		{"undelete configmaps -n shop", 1, "", `exists again: "keelsonctl get configmaps -n shop --at rev:11 --endpoints=`},
 	})
 }
 

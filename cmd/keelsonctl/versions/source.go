@@ -134,10 +134,16 @@ type Selection struct {
 	Resource *registry.Resource
 	// Namespace and Name are empty for all.
 	Namespace, Name string
+	// Range, if it is set, selects all keys from the first up to the second, in place of the other fields. A key that
+	// is no object's has an empty Version.Object.
+	Range [2]string
 }
 
 // keys returns the smallest range of keys that has all selected objects, as in etcd's requests.
 func (s *Selection) keys() (key, end string) {
+	if s.Range[0] != "" {
+		return s.Range[0], s.Range[1]
+	}
 	key = s.Prefix + "/"
 	if s.Resource != nil {
 		k := registry.Key{Prefix: s.Prefix, Group: s.Resource.Group, Resource: s.Resource.Plural, Namespace: s.Namespace, Name: s.Name}
@@ -149,16 +155,29 @@ func (s *Selection) keys() (key, end string) {
 	return key, clientv3.GetPrefixRangeEnd(key)
 }
 
-// version returns a version of a selected object. ok is false for the other keys in the range.
-func (s *Selection) version(v *past.Version) (_ Version, ok bool) {
+// object returns the object of a key in the range, and whether it is selected.
+func (s *Selection) object(key string) (registry.Key, bool) {
+	if s.Range[0] != "" {
+		k, _ := registry.Parse(key)
+		return k, true
+	}
 	const known = "/registry" // Parse may be wrong about where another prefix ends
-	key := string(v.Key)
 	k, ok := registry.Parse(known + strings.TrimPrefix(key, s.Prefix))
 	if !ok || k.Prefix != known || s.Resource != nil && (k.Resource != s.Resource.Plural || k.Group != s.Resource.Group) ||
 		s.Namespace != "" && k.Namespace != s.Namespace || s.Name != "" && k.Name != s.Name {
-		return Version{}, false
+		return k, false
 	}
 	k.Prefix = s.Prefix
+	return k, true
+}
+
+// version returns a version of a selected object. ok is false for the other keys in the range.
+func (s *Selection) version(v *past.Version) (_ Version, ok bool) {
+	key := string(v.Key)
+	k, ok := s.object(key)
+	if !ok {
+		return Version{}, false
+	}
 	found := Version{
 		Key: key, Object: k, Revision: v.Revision, Approximate: v.Time < 0, Next: v.End,
 		Created: v.Row.Version == 1, CreateRevision: v.CreateRevision, Deleted: v.Tombstone, Withheld: v.Withheld, Value: v.Value,

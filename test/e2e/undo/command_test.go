@@ -108,6 +108,7 @@ func (c *command) run(r *round, wait string) {
 			r.t.Errorf("keelsonctl %s prints no report: %v\n%s", c.line, err, &c.stdout)
 		}
 	}
+	c.tryAdvice(r)
 }
 
 func (c *command) String() string {

@@ -11,7 +11,8 @@
 // command, and always a wide one. Each runs twice.
 //
 // A person stands between them (person_test.go). They remove a finalizer as the command advises, make a hasty repair,
-// and give --partial after a stop. In some rounds, they have no backups.
+// and give --partial after a stop. In some rounds, they have no backups. Each printed command is tried in a new shell,
+// and its plan must have the objects that its sentence names (advice_test.go).
 //
 // The test knows what it has declared and what the world has done, and asks no code of the undo. It compares dumps that
 // are taken when the controllers are in a steady state (dump_test.go), by four rules (rules_test.go):

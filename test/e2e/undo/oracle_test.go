@@ -46,7 +46,7 @@ var events = []string{
 	"back with its container: " + allocations, "back with its container: " + secrets, "back with its container: widgets.example.com",
 	"reverted: " + crds, "reverted: " + services, "reverted: " + deployments, "reverted: " + clusterRoles,
 	"reverted: widgets.example.com", "pruned: " + deployments, "pruned: widgets.example.com",
-	"undo: a claim has its disk again", "undo: points to a wider command",
+	"undo: a claim has its disk again", "undo: points to a wider command", "advice: keelsonctl undelete", "advice: keelsonctl revert", "advice: kubectl patch",
 	"undo: revert brings a younger record back", "world: " + renewal.name, "incident: the operator goes first", "incident: the finalizer runs",
 	"undo: a Secret is back from the history", "undo: a Secret is back from the backups", "bundle: an earlier namespace",
 	"stop: a finalizer waits", "stop: a Secret is lost", "stop: an obstacle", "way out: a Secret is lost", "way out: a repair",

@@ -4,12 +4,8 @@
 package undo
 
 import (
-	"os/exec"
-	"path/filepath"
 	"slices"
 	"strings"
-
-	"keelson.io/keelson/test/harness"
 )
 
 // This file has what a person does between the incident and the end of the undo.
@@ -50,9 +46,7 @@ func (s *seed) followAdvice(c *command) (followed bool) {
 		if !strings.HasPrefix(line, "    kubectl ") || !strings.Contains(line, " -n "+s.name+" ") {
 			continue
 		}
-		cmd := exec.CommandContext(s.t.Context(), "/bin/sh", "-c", line)
-		cmd.Env = append(harness.CleanEnviron(), "HOME="+s.plane.dir, "PATH="+filepath.Dir(s.plane.kubectl), "KUBECONFIG="+s.plane.cluster.Kubeconfig())
-		if out, err := cmd.CombinedOutput(); err != nil {
+		if _, out, err := s.paste(line); err != nil {
 			s.t.Fatalf("%s: %v\n%s", line, err, out)
 		}
 		followed = true

@@ -17,8 +17,11 @@ import (
 // paths are the flags that name files.
 var paths = []string{
 	"data-dir", "wal-dir", "snapshot", "encryption-config", "temp-dir", "cacert", "cert", "key", "s3-ca-file", "s3-credentials-file",
-	"identity", "settings", "fallback", "etcd-wal",
+	"identity", "settings", "fallback", "etcd-wal", "kubeconfig",
 }
+
+// FromSettings is the annotation of a flag that the member's settings have set.
+const FromSettings = "from-settings"
 
 // Repeat returns the flags that are set and wanted, quoted, for a command line that the user may run in another shell.
 // Therefore it also has those that environment variables have set. It has no password.

@@ -10,6 +10,8 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/coreos/go-semver/semver"
+	"go.etcd.io/etcd/api/v3/version"
 	"go.etcd.io/raft/v3/raftpb"
 
 	"keelson.io/keelson/cmd/keelsonctl/internal/cli"
@@ -25,13 +27,19 @@ import (
 // committed.
 type Replay struct {
 	Result
+	// AllowUnchecked lets a replay that is out of step go beyond the last confirmed revision.
+	AllowUnchecked bool
+
 	env      *cli.Env
 	wal      *WAL
 	span     *disk.Span
 	snapshot *archive.Manifest
-	// until is nil unless the store is restored. It has no time.
-	until *catalog.Moment
+	restores bool
+	// until has no time. It is zero for the end of the WAL.
+	until catalog.Moment
 	clock *leasetime.Clock // of a restore
+	// check is made by the first pass over the entries, which goes furthest.
+	check *revisionCheck
 }
 
 // Result describes a replay. It is complete after Apply.
@@ -46,7 +54,12 @@ type Result struct {
 	// Tied says that the WAL was seen to have the snapshot's newest put.
 	Tied bool       `json:"shares_write"`
 	Hash Comparison `json:"hash"`
-	// Damage says that the end of the WAL can't be read, or is nil.
+	// Confirmed is the store's last revision that is known to be etcd's, and Checked says that in words.
+	Confirmed int64  `json:"confirmed_revision"`
+	Checked   string `json:"-"`
+	// Unchecked says that the replay has gone beyond it, although it is out of step.
+	Unchecked bool `json:"unchecked"`
+	// Damage says that the end of the WAL can't be read or is out of step, or is nil.
 	Damage error `json:"-"`
 	// Time is near that of the last applied entry of a restore, or zero.
 	Time time.Time `json:"-"`
@@ -55,30 +68,59 @@ type Result struct {
 // Bytes returns the size of the WAL from the snapshot's segment on.
 func (r *Replay) Bytes() int64 { return r.span.Bytes }
 
-// Apply is restore.Builder.EtcdWAL. It warns of what the store lacks.
+// Apply is restore.Builder.EtcdWAL. It warns of what the store lacks. Errors: *OutOfStepError, and others.
 func (r *Replay) Apply(ctx context.Context, to *replay.Replayer) error {
 	if err := r.checkContent(ctx, to.Store()); err != nil {
 		return err
 	}
 	etcd := r.findRunning(ctx)
 	defer etcd.close()
-	if err := r.applyEntries(ctx, to, max(r.span.Commit, etcd.committed(r.span))); err != nil {
+	if err := r.applyEntries(ctx, to, max(r.span.Commit, etcd.committed(r.span)), r.hasReached); err != nil {
 		return err
 	}
 	if err := to.AwaitCompactions(ctx); err != nil {
 		return err
 	}
-	if r.until != nil {
+	r.Hash = etcd.compare(ctx, to.Store())
+	r.check.confirm(r.Hash.equalAt)
+	if err := r.judgeRevisions(to.Store().Revision()); err != nil {
+		return err
+	}
+	if r.restores {
 		if err := r.finishRestore(to); err != nil {
 			return err
 		}
 	}
-	r.Hash = etcd.compare(ctx, to.Store())
 	r.tellLacks(to)
 	return ctx.Err()
 }
 
-func (r *Replay) applyEntries(ctx context.Context, to *replay.Replayer, commit uint64) error {
+// judgeRevisions decides on a store that ends at a revision. The last confirmed one is right only if it was asked for:
+// otherwise all later writes may have failed.
+func (r *Replay) judgeRevisions(revision int64) error {
+	r.Confirmed = min(r.check.confirmed, revision)
+	r.Checked = r.check.describe(revision)
+	fault := &OutOfStepError{r.check.confirmed, r.check.open}
+	switch {
+	case !r.check.isOutOfStep(), revision < fault.Confirmed:
+	case r.until.Revision == fault.Confirmed:
+		r.Damage = fmt.Errorf("%w. All later writes are missing; --allow-unchecked replays them all the same", fault)
+	case r.AllowUnchecked:
+		r.Unchecked = true
+		r.env.Warn(fmt.Sprintf("the writes after revision %d are unchecked: %v", fault.Confirmed, fault))
+	default:
+		return fault
+	}
+	return nil
+}
+
+// applyEntries applies entries until isDone says so. Those after commit may still be replaced.
+func (r *Replay) applyEntries(ctx context.Context, to *replay.Replayer, commit uint64, isDone func(context.Context, *replay.Replayer) (bool, error)) error {
+	if r.check == nil {
+		r.check = newRevisionCheck(to.Store().Revision())
+		to.Observe(r.check.observe)
+	}
+	r.Uncommitted = 0
 	progress := r.env.NewCount("replay of the WAL, entries", int64(r.span.Last-to.Applied()))
 	defer progress.Finish()
 	var failed error
@@ -87,11 +129,11 @@ func (r *Replay) applyEntries(ctx context.Context, to *replay.Replayer, commit u
 			return true
 		}
 		var reached bool
-		if reached, failed = r.hasReached(ctx, to); reached || failed != nil {
+		if reached, failed = isDone(ctx, to); reached || failed != nil {
 			return false
 		}
 		if e.GetIndex() > commit && !r.commitsAlone(to.Store()) {
-			if r.until == nil || r.span.Damage != nil {
+			if !r.restores || r.span.Damage != nil {
 				return false
 			}
 			r.Uncommitted++
@@ -101,10 +143,20 @@ func (r *Replay) applyEntries(ctx context.Context, to *replay.Replayer, commit u
 		progress.Add(1)
 		return failed == nil
 	})
-	if err = cmp.Or(failed, unreadable(err)); err != nil {
-		return err
+	if err = cmp.Or(failed, unreadable(err)); err == nil {
+		err = to.Flush(ctx)
 	}
-	return to.Flush(ctx)
+	return cmp.Or(checkVersion(to.Store()), err)
+}
+
+// checkVersion refuses the entries of a newer etcd. So does the state machine, but its advice is for a server.
+func checkVersion(store *sqlstore.Store) error {
+	cluster, err := semver.NewVersion(store.ClusterVersion()) // it is empty until the members have agreed
+	if err == nil && semver.New(version.Version).LessThan(*cluster) {
+		return fmt.Errorf("the WAL is of etcd %s, and this keelsonctl knows etcd up to %s: use a newer keelsonctl",
+			version.Cluster(cluster.String()), version.Cluster(version.Version))
+	}
+	return nil
 }
 
 // commitsAlone says that no other member can replace an entry of the WAL, which notes late that one is committed. The
@@ -120,11 +172,12 @@ func (r *Replay) tellLacks(to *replay.Replayer) {
 	}
 	revision := to.Store().Revision()
 	switch left := r.span.Last - to.Applied(); {
+	case r.Damage != nil: // the store ends before all of these
 	case r.span.Damage != nil:
 		r.Damage = fmt.Errorf("%w, so all writes after revision %d are missing", unreadable(r.span.Damage), revision)
 	case r.span.Cut:
 		r.env.Warn(fmt.Sprintf("copy the WAL again if this is a copy: its end looks cut off, so writes after revision %d may be missing", revision))
-	case left > 0 && r.until == nil:
+	case left > 0 && !r.restores:
 		r.env.Warn(fmt.Sprintf("the newest %d entries of the WAL are left out: only the other members know whether they are committed", left))
 	}
 }

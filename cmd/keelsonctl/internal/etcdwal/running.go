@@ -37,6 +37,8 @@ type Comparison struct {
 	Text    string  `json:"text"`
 	// Absent says why no member of the WAL's cluster was asked, or is nil.
 	Absent error `json:"-"`
+
+	equalAt int64 // a revision, or 0
 }
 
 // running is the member of the WAL's cluster that answers at the endpoints.
@@ -122,5 +124,6 @@ func (e *running) compareAt(ctx context.Context, store *sqlstore.Store, revision
 		text := fmt.Sprintf("the replay differs from the etcd at %s: its hash at revision %d is %d, and etcd's is %d", e.endpoint, revision, own.Hash, theirs.Hash)
 		return Comparison{Verdict: Differs, Text: text}, nil
 	}
-	return Comparison{Verdict: Equal, Text: fmt.Sprintf("the replay matches the etcd at %s: both have the hash %d at revision %d", e.endpoint, own.Hash, revision)}, nil
+	text := fmt.Sprintf("the replay matches the etcd at %s: both have the hash %d at revision %d", e.endpoint, own.Hash, revision)
+	return Comparison{Verdict: Equal, Text: text, equalAt: revision}, nil
 }

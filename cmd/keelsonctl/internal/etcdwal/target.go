@@ -36,9 +36,36 @@ func (r *Replay) RestoreTo(ctx context.Context, at catalog.Moment) (err error) {
 	if hasEarlierIndex || hasEarlierRevision {
 		return r.beforeSnapshot()
 	}
-	r.until = &at
+	r.restores = true
+	r.until = at
 	return nil
 }
+
+// EndAtConfirmed makes the next Apply, on a new store, end before an *OutOfStepError.
+func (r *Replay) EndAtConfirmed() { r.until = catalog.Moment{Revision: r.check.confirmed} }
+
+// CheckAhead precedes Apply for a point in time, on a store that is thrown away. Only later entries can show whether
+// the replay is in step there, so it goes on until they have confirmed a later revision.
+func (r *Replay) CheckAhead(ctx context.Context, to *replay.Replayer) error {
+	var point int64 // its revision, once it is reached
+	err := r.applyEntries(ctx, to, r.span.Commit, func(ctx context.Context, to *replay.Replayer) (bool, error) {
+		if point != 0 {
+			return r.check.confirmed > point, nil
+		}
+		reached, err := r.hasReached(ctx, to)
+		if reached {
+			point = to.Store().Revision()
+		}
+		return false, err
+	})
+	if err != nil && point != 0 {
+		return fmt.Errorf("%w: %w", ErrAfterPoint, err)
+	}
+	return err
+}
+
+// ErrAfterPoint marks an error of CheckAhead that need not stop the restore.
+var ErrAfterPoint = errors.New("not all entries after the point in time were used to check it")
 
 func (r *Replay) beforeSnapshot() error {
 	return fmt.Errorf("use an older snapshot, or a later --at: this one already has entry:%d, rev:%d", r.snapshot.RaftIndex, r.snapshot.Revision)
@@ -66,7 +93,7 @@ func (r *Replay) entryAt(at time.Time) (none catalog.Moment, _ error) {
 // hasReached says whether the entries so far bring the store to the point in time.
 func (r *Replay) hasReached(ctx context.Context, to *replay.Replayer) (bool, error) {
 	// An entry adds at most one revision.
-	if r.until == nil || !r.until.ReachedBy(to.Applied()+uint64(to.Pending()), to.Store().Revision()+int64(to.Pending())) {
+	if !r.until.ReachedBy(to.Applied()+uint64(to.Pending()), to.Store().Revision()+int64(to.Pending())) {
 		return false, nil
 	}
 	err := to.Flush(ctx)
@@ -77,7 +104,7 @@ func (r *Replay) hasReached(ctx context.Context, to *replay.Replayer) (bool, err
 func (r *Replay) finishRestore(to *replay.Replayer) error {
 	index := to.Applied()
 	revision := to.Store().Revision()
-	if *r.until != (catalog.Moment{}) && !r.until.ReachedBy(index, revision) {
+	if !r.until.Latest() && !r.until.ReachedBy(index, revision) {
 		return errors.Join(fmt.Errorf("name an earlier point in time: the WAL ends at entry:%d, rev:%d", index, revision), unreadable(r.span.Damage))
 	}
 	r.Time = cmp.Or(r.clock.TimeOf(int64(index)), r.clock.End())

@@ -137,26 +137,27 @@ func (w *WAL) gap(ctx context.Context, span *disk.Span, snapshot *archive.Manife
 func eachPut(ctx context.Context, span *disk.Span, last uint64, fn func(index uint64, put *pb.PutRequest)) error {
 	var request pb.InternalRaftRequest
 	var memory wire.EntryMemory
-	var visit func(index uint64, put *pb.PutRequest, txn *pb.TxnRequest)
-	visit = func(index uint64, put *pb.PutRequest, txn *pb.TxnRequest) {
-		if put != nil {
-			fn(index, put)
-		}
-		for _, branch := range [][]*pb.RequestOp{txn.GetSuccess(), txn.GetFailure()} {
-			for _, op := range branch {
-				visit(index, op.GetRequestPut(), op.GetRequestTxn())
-			}
-		}
-	}
 	err := span.Entries(func(e *raftpb.Entry) bool {
 		if e.GetIndex() > last {
 			return false
 		}
 		isRequest := e.GetType() == raftpb.EntryNormal && len(e.GetData()) > 0
 		if isRequest && wire.UnmarshalEntry(e.GetData(), &request, &memory) == nil {
-			visit(e.GetIndex(), request.Put, request.Txn)
+			visitPuts(request.Put, request.Txn, func(put *pb.PutRequest) { fn(e.GetIndex(), put) })
 		}
 		return ctx.Err() == nil
 	})
 	return errors.Join(unreadable(err), ctx.Err())
+}
+
+// visitPuts passes a put to fn, and those in both branches of a transaction. Each may be nil.
+func visitPuts(put *pb.PutRequest, txn *pb.TxnRequest, fn func(*pb.PutRequest)) {
+	if put != nil {
+		fn(put)
+	}
+	for _, branch := range [][]*pb.RequestOp{txn.GetSuccess(), txn.GetFailure()} {
+		for _, op := range branch {
+			visitPuts(op.GetRequestPut(), op.GetRequestTxn(), fn)
+		}
+	}
 }

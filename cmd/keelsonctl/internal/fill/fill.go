@@ -194,7 +194,7 @@ func (f *filler) set(name, value string) error {
 	if value == "" || !f.has(name) || f.given(name) {
 		return nil
 	}
-	return f.flags.Set(name, value)
+	return errors.Join(f.flags.Set(name, value), f.flags.SetAnnotation(name, cli.FromSettings, []string{"true"}))
 }
 
 // setPath is set for a path as the member sees it.

@@ -151,8 +151,13 @@ func (o *Reader) InNamespace(ctx context.Context, namespace string, since versio
 // WithoutEventsAndLeases leaves out Events and Leases, which say little later.
 func WithoutEventsAndLeases(selections []versions.Selection) []versions.Selection {
 	return slices.DeleteFunc(selections, func(s versions.Selection) bool {
-		return s.Resource != nil && slices.Contains([]string{"events", "leases", "leasecandidates", "masterleases", "peerserverleases"}, s.Resource.Plural)
+		return s.Resource != nil && IsEventOrLease(s.Resource.Plural)
 	})
+}
+
+// IsEventOrLease says whether a resource is one of these.
+func IsEventOrLease(plural string) bool {
+	return slices.Contains([]string{"events", "leases", "leasecandidates", "masterleases", "peerserverleases"}, plural)
 }
 
 // Selections returns what arguments select. Without any, that is everything in the namespace since a point in time. A

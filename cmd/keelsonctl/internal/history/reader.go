@@ -188,7 +188,7 @@ func Unreadable(v versions.Version, err error) error {
 	if e, _ := metadata.EncryptionOf(v.Value); e.ByKMS() {
 		return fmt.Errorf("%w: only kube-apiserver can decrypt it", err)
 	}
-	return fmt.Errorf("%w: --encryption-config must name a file with this key and its secret", err)
+	return fmt.Errorf("%w: --encryption-config must name a file with this key and its secret. After a key rotation, repeat the flag for both files", err)
 }
 
 // JoinFew joins errors of single objects. Of many, it keeps the first ones.

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"keelson.io/keelson/cmd/keelsonctl/versions"
-	"keelson.io/keelson/registry/object/manifest"
 )
 
 // Quiet is longer than any time without a renewal in a cluster that runs.
@@ -19,8 +18,8 @@ const Quiet = time.Minute
 // Source gives approximate times to a source whose writes have none. That source must get no further writes.
 type Source struct {
 	versions.Source
-	// Keys decrypt the Leases. They may be nil.
-	Keys *manifest.Keys
+	// Decrypt is for the Leases. It may be nil.
+	Decrypt func(key string, value []byte) []byte
 	// Current says that the source ends at the present.
 	Current bool
 	// Warn is told of wrong clocks.
@@ -40,8 +39,8 @@ func (s *Source) readClock(ctx context.Context, prefix string) (err error) {
 	}
 	var renewals Renewals
 	s.all, err = s.Source.Read(ctx, versions.Query{Selection: versions.Selection{Prefix: prefix, Resource: &leases}}, func(v versions.Version) error {
-		if s.Keys != nil {
-			v.Value = s.Keys.Decrypt(v.Key, v.Value)
+		if s.Decrypt != nil {
+			v.Value = s.Decrypt(v.Key, v.Value)
 		}
 		renewals.Add(v.Revision, v.Object, v.Value)
 		return nil

@@ -10,7 +10,6 @@ import (
 	"maps"
 	"slices"
 	"strconv"
-	"strings"
 
 	"github.com/dustin/go-humanize"
 	"github.com/spf13/cobra"
@@ -21,6 +20,7 @@ import (
 
 	"keelson.io/keelson/cmd/keelsonctl/internal/cli"
 	"keelson.io/keelson/cmd/keelsonctl/internal/history"
+	"keelson.io/keelson/cmd/keelsonctl/internal/source"
 	"keelson.io/keelson/cmd/keelsonctl/versions"
 	metadata "keelson.io/keelson/registry/object"
 	"keelson.io/keelson/registry/object/manifest"
@@ -29,6 +29,7 @@ import (
 // NewCheckCommand returns the command check.
 func NewCheckCommand(a *cli.Env) *cobra.Command {
 	o := &history.Reader{Env: a}
+	o.From.AsStored = true
 	limit := ""
 	cmd := &cobra.Command{
 		Use:   "check",
@@ -37,7 +38,7 @@ func NewCheckCommand(a *cli.Env) *cobra.Command {
 
   in the old version     rewrite the objects before you remove the version from their CRD
   encrypted              with the name of the key
-  not encrypted          although other objects of the resource are encrypted
+  not encrypted          a Secret, or an object of a resource of which others are encrypted
   without their owner    the owner no longer exists
   unreadable             the encoding is none that Kubernetes uses
   large                  larger than --larger-than
@@ -69,9 +70,11 @@ type notice struct {
 // inspection collects findings. Its maps have the resource in the key.
 type inspection struct {
 	limit    uint64
+	keys     source.Keys
 	findings map[[2]string]*notice // by text
 	versions map[[2]string]*notice // objects by API version
 	plain    map[string]*notice    // objects that are not encrypted
+	secret   map[string]bool       // whether objects should be encrypted
 	current  map[string]version    // in which kube-apiserver writes
 	uids     map[types.UID]bool
 	hidden   map[string]bool // whether an object can't be read, so that its UID and version are not known
@@ -97,6 +100,9 @@ func runCheck(ctx context.Context, o *history.Reader, limit string) error {
 		return fmt.Errorf("--larger-than %s: the size must be like 512KiB", limit)
 	}
 	i := newInspection(bytes)
+	if i.keys, err = o.From.ReadKeys(); err != nil {
+		return err
+	}
 	now := versions.Query{Selection: versions.Selection{Prefix: o.Prefix}, Since: versions.Newest}
 	_, err = o.Source.Read(ctx, now, func(v versions.Version) error {
 		i.add(v)
@@ -123,7 +129,7 @@ func runCheck(ctx context.Context, o *history.Reader, limit string) error {
 func newInspection(limit uint64) *inspection {
 	return &inspection{
 		limit: limit, findings: map[[2]string]*notice{}, versions: map[[2]string]*notice{}, plain: map[string]*notice{},
-		current: map[string]version{}, uids: map[types.UID]bool{}, hidden: map[string]bool{},
+		current: map[string]version{}, uids: map[types.UID]bool{}, hidden: map[string]bool{}, secret: map[string]bool{"secrets": true},
 	}
 }
 
@@ -154,6 +160,11 @@ func (i *inspection) findEncrypted(resource string, e metadata.Encryption, key s
 // add looks at one object.
 func (i *inspection) add(v versions.Version) {
 	resource := cli.ResourceName(v.Object.Group, v.Object.Resource)
+	_, isEncrypted := metadata.EncryptionOf(v.Value)
+	if isEncrypted {
+		i.secret[resource] = true
+		v.Value = i.keys.Decrypt(v.Key, v.Value)
+	}
 	if uint64(len(v.Value)) > i.limit {
 		i.find(resource, "large", v.Key)
 	}
@@ -168,7 +179,9 @@ func (i *inspection) add(v versions.Version) {
 		i.hidden[resource] = true
 		return
 	}
-	tally(i.plain, resource, notice{Resource: resource, Finding: notEncrypted, Example: v.Key})
+	if !isEncrypted {
+		tally(i.plain, resource, notice{Resource: resource, Finding: notEncrypted, Example: v.Key})
+	}
 	tally(i.versions, [2]string{resource, o.APIVersion}, notice{Resource: resource, Finding: "in the old version " + o.APIVersion, Example: v.Key})
 	if v.Revision > i.current[resource].revision {
 		i.current[resource] = version{o.APIVersion, v.Revision}
@@ -208,9 +221,9 @@ func (i *inspection) compare() {
 			i.findings[[2]string{id[0], f.Finding}] = f
 		}
 	}
-	for id := range maps.Clone(i.findings) {
-		if f := i.plain[id[0]]; f != nil && strings.HasPrefix(id[1], "encrypted ") {
-			i.findings[[2]string{id[0], notEncrypted}] = f
+	for resource, f := range i.plain {
+		if i.secret[resource] {
+			i.findings[[2]string{resource, notEncrypted}] = f
 		}
 	}
 	without := map[string]bool{} // keys, since an object can have several owners

@@ -39,6 +39,7 @@ type restoration struct {
 	markCompacted bool
 	dryRun, clone bool
 	ignoreHashes  bool
+	unchecked     bool
 	at            string
 	timeline      archive.ID
 	source.Reading
@@ -83,8 +84,9 @@ write, and any other SNAPSHOT only itself. Run the command once for each member,
 backup, the same --initial-cluster, and the same REVISION for --above.
 
 --etcd-wal rolls the SNAPSHOT of an etcd forward, to the end of its WAL or to --at. The WAL's
-member, or that of --name, is restored alone, and "migrate undo" gives it back to etcd. If the etcd
-answers at --endpoints, the hashes are compared. See docs/undo-etcd.md.
+member, or that of --name, is restored alone, and "migrate undo" gives it back to etcd. The replay is
+checked by the revisions that later entries expect, and by the hash of the etcd at --endpoints, if
+that answers. See docs/undo-etcd.md.
 
 --clone makes a copy for tests. It never stores its backups beside the original's.
 
@@ -138,6 +140,7 @@ in the backup location.`,
 func (r *restoration) addFlags(f *pflag.FlagSet) {
 	f.StringVar(&r.at, "at", "", "Point in time to restore from a backup location or --etcd-wal: latest, entry:INDEX, "+moment.Help+".")
 	f.StringVar(&r.etcdWAL, "etcd-wal", "", "Roll the snapshot forward with etcd's WAL. `DIR` is a WAL directory or a data directory.")
+	source.AddAllowUnchecked(f, &r.unchecked)
 	f.TextVar(&r.timeline, "timeline", archive.ID(0), "The timeline `ID` of --at, if several have that point in time.")
 	f.BoolVar(&r.cluster.Alone, "alone", false, "With --at: make this member the only one. The others join it by --auto-join.")
 	f.BoolVar(&r.restart, "restart", false, "Stop the member of this machine, keep its data, restore it alone, and start it.")
@@ -265,8 +268,11 @@ func (a *app) run(ctx context.Context, b restore.Builder, r *restoration) (err e
 			if err = a.moveMembers(r, s.Moment.Members); err != nil {
 				return f, err
 			}
-			a.nameAfterWAL(r, s.Moment.Members)
-			if cluster, err = r.cluster.Inherit(r.flags, s.Base.ClusterName, s.Moment.Members); err != nil {
+			members, err := r.narrowToWAL(s.Moment.Members)
+			if err != nil {
+				return f, err
+			}
+			if cluster, err = r.cluster.Inherit(r.flags, s.Base.ClusterName, members); err != nil {
 				return f, err
 			}
 		}

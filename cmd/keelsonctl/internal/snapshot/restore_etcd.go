@@ -4,10 +4,13 @@
 package snapshot
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
+	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -18,6 +21,7 @@ import (
 	"keelson.io/keelson/cmd/keelsonctl/internal/source"
 	"keelson.io/keelson/internal/backup/catalog"
 	"keelson.io/keelson/internal/backup/restore"
+	"keelson.io/keelson/internal/fsutil"
 	"keelson.io/keelson/internal/replay"
 	"keelson.io/keelson/internal/shell"
 	"keelson.io/keelson/sqlstore/archive"
@@ -47,6 +51,10 @@ func (a *app) restoreWithEtcdWAL(cmd *cobra.Command, p *source.Locations, arg st
 	if gap, ok := errors.AsType[*etcdwal.GapError](err); ok {
 		return fmt.Errorf("%w\nNothing was restored. Without --etcd-wal, a restore loses %s", err, gap.Lacks)
 	}
+	if fault, ok := errors.AsType[*etcdwal.OutOfStepError](err); ok {
+		return fmt.Errorf("%w\nNothing was restored. --at rev:%d restores the confirmed writes, and loses all later ones. "+
+			"--allow-unchecked goes beyond them, to a state that may never have existed", err, fault.Confirmed)
+	}
 	return err
 }
 
@@ -75,19 +83,60 @@ func (a *app) rollForward(ctx context.Context, b *restore.Builder, r *restoratio
 		}
 		return err
 	}
+	r.replay.AllowUnchecked = r.unchecked
+	if !at.Latest() {
+		a.checkAheadFirst(b, r.replay)
+	}
 	return r.replay.RestoreTo(ctx, at)
 }
 
-// nameAfterWAL makes the WAL's member the default of --name.
-func (a *app) nameAfterWAL(r *restoration, members []archive.Member) {
-	if r.replay == nil || a.Settings != nil || r.flags.Changed("name") {
-		return
-	}
-	for _, m := range members {
-		if m.ID == r.replay.MemberID {
-			r.cluster.Name = m.Name
+// checkAheadFirst makes a builder begin with a replay beyond its point in time. That store takes the room which the
+// restored one needs afterwards.
+func (a *app) checkAheadFirst(b *restore.Builder, wal *etcdwal.Replay) {
+	ahead := *b
+	ahead.EtcdWAL = wal.CheckAhead
+	b.Write = func(ctx context.Context, base *archive.Manifest, path string) error {
+		scratch, err := fsutil.NewScratch(filepath.Dir(path))
+		if err != nil {
+			return err
 		}
+		_, err = ahead.Build(ctx, filepath.Join(scratch.Dir(), filepath.Base(path)))
+		if errors.Is(err, etcdwal.ErrAfterPoint) && ctx.Err() == nil {
+			a.Warn(err.Error())
+			err = nil
+		}
+		if err = errors.Join(err, scratch.Remove()); err != nil {
+			return err
+		}
+		return ahead.Write(ctx, base, path)
 	}
+}
+
+// narrowToWAL returns the members from which the restored one takes its name and its peer URLs: only that with the
+// WAL's id, unless a flag names another. etcd up to 3.5.19 stores no name for a member that has joined.
+func (r *restoration) narrowToWAL(members []archive.Member) ([]archive.Member, error) {
+	if r.replay == nil || r.flags.Changed("initial-cluster") {
+		return members, nil
+	}
+	name := ""
+	if r.flags.Changed("name") {
+		name = r.cluster.Name
+	}
+	isNamed := func(m archive.Member) bool { return name != "" && m.Name == name }
+	at := slices.IndexFunc(members, func(m archive.Member) bool { return m.ID == r.replay.MemberID })
+	namesOwn := at >= 0 && isNamed(members[at])
+	switch {
+	case !namesOwn && slices.ContainsFunc(members, isNamed):
+		return members, nil
+	case at < 0 && r.flags.Changed("initial-advertise-peer-urls"):
+		return nil, nil
+	case at < 0:
+		return nil, fmt.Errorf("the WAL's member %s is not in the cluster at the restored point in time: "+
+			"give --name and --initial-advertise-peer-urls of this node", r.replay.MemberID)
+	}
+	own := members[at]
+	own.Name = cmp.Or(own.Name, name, own.ID.String()) // a member publishes its name when it starts
+	return []archive.Member{own}, nil
 }
 
 func (out *restored) etcdWALRows() [][]string {
@@ -102,20 +151,23 @@ func (out *restored) etcdWALRows() [][]string {
 	}
 	return [][]string{
 		{"WAL:", fmt.Sprintf("%s, member %s, last term %d, last index %d", w.Dir, w.MemberID, w.LastTerm, w.LastIndex)},
-		{"Replayed:", replayed}, {"Moment:", point}, {"Hash:", w.Hash.Text},
+		{"Replayed:", replayed}, {"Moment:", point}, {"Checked:", w.Checked}, {"Hash:", w.Hash.Text},
 	}
 }
 
 // etcdWALLacks says which writes the restored store may lack.
 func (out *restored) etcdWALLacks() string {
+	if out.EtcdWAL.Unchecked {
+		return fmt.Sprintf("The writes after revision %d are unchecked: updates and deletions may be missing.\n", out.EtcdWAL.Confirmed)
+	}
 	if out.EtcdWAL.Damage != nil {
-		return fmt.Sprintf("To lose less, %v.\n", out.EtcdWAL.Damage)
+		return fmt.Sprintf("It lacks the end of the WAL: %v.\n", out.EtcdWAL.Damage)
 	}
 	if left := out.EtcdWAL.LastIndex - out.Moment.Index; left > 0 {
 		return fmt.Sprintf("The WAL has %d later entries, which are left out.\n", left)
 	}
 	if len(out.members) == 1 {
-		return "It has all writes of this WAL. If that is a copy, it lacks what etcd has written since.\n"
+		return "All entries of this WAL were replayed. If that is a copy, it lacks what etcd has written since.\n"
 	}
 	return fmt.Sprintf("The cluster had %d members. While a quorum of them runs, replace the broken member instead.\n"+
 		"Another WAL may have later writes. None is lost only if you compare those of a majority, by --dry-run,\n"+

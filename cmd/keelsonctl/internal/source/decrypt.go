@@ -16,28 +16,46 @@ import (
 // decrypting is a source of objects that kube-apiserver has encrypted.
 type decrypting struct {
 	Source
-	keys *manifest.Keys
+	keys Keys
 }
 
-// ReadKeys reads the keys from kube-apiserver's file. They are nil without --encryption-config.
-func (o *Flags) ReadKeys() (*manifest.Keys, error) {
-	if o.encryptionConfig == "" {
-		return nil, nil
+// Keys has those of each --encryption-config. After a rotation, old versions need the keys of an old file.
+type Keys []*manifest.Keys
+
+// Decrypt is that of manifest.Keys.
+func (k Keys) Decrypt(key string, value []byte) []byte {
+	for _, file := range k {
+		value = file.Decrypt(key, value)
 	}
-	text, err := os.ReadFile(o.encryptionConfig)
-	if err != nil {
-		return nil, err
+	return value
+}
+
+// ReadKeys returns the keys in kube-apiserver's files. It reads them once, because a file may be a pipe.
+func (o *Flags) ReadKeys() (keys Keys, _ error) {
+	if o.keys != nil {
+		return o.keys, nil
 	}
-	keys, err := manifest.ReadKeys(text)
-	if err != nil {
-		return nil, fmt.Errorf("%s: %w", o.encryptionConfig, setting.YAMLError(err))
+	for _, path := range o.encryptionConfigs {
+		if path == "" { // a shell variable may be unset
+			continue
+		}
+		text, err := os.ReadFile(path)
+		if err != nil {
+			return nil, err
+		}
+		file, err := manifest.ReadKeys(text)
+		if err != nil {
+			return nil, fmt.Errorf("%s: %w", path, setting.YAMLError(err))
+		}
+		keys = append(keys, file)
 	}
+	o.keys = keys
 	return keys, nil
 }
 
 // withKeys returns a source that decrypts, if there are keys.
 func (o *Flags) withKeys(s Source) Source {
-	if o.keys == nil {
+	if o.keys == nil || o.AsStored {
 		return s
 	}
 	return &decrypting{s, o.keys}

@@ -169,5 +169,5 @@ func (w wrapped) Prefixes(ctx context.Context, expected string) ([]string, error
 
 // withLeaseTimes gives times to a store of etcd. current says that it ends at the present.
 func (o *Flags) withLeaseTimes(s Source, current bool) Source {
-	return wrapped{&leasetime.Source{Source: s, Keys: o.keys, Current: current, Warn: o.env.Warn}, s}
+	return wrapped{&leasetime.Source{Source: s, Decrypt: o.keys.Decrypt, Current: current, Warn: o.env.Warn}, s}
 }

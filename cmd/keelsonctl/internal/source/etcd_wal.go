@@ -7,11 +7,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 
 	"keelson.io/keelson/cmd/keelsonctl/internal/etcdwal"
 	"keelson.io/keelson/cmd/keelsonctl/versions"
 	"keelson.io/keelson/internal/backup/catalog"
 	"keelson.io/keelson/internal/backup/restore"
+	"keelson.io/keelson/sqlstore"
 	"keelson.io/keelson/sqlstore/archive"
 	"keelson.io/keelson/sqlstore/past"
 )
@@ -22,7 +24,7 @@ type Undo struct {
 	NeedsPresent bool
 	// OtherCluster says that the running etcd may have another history.
 	OtherCluster bool
-	// Partial accepts a WAL whose end can't be read.
+	// Partial accepts a WAL whose end can't be read, or is out of step.
 	Partial bool
 }
 
@@ -63,6 +65,7 @@ func (o *Flags) judge(r etcdwal.Result) error {
 		differs = errors.New("check that the files are those of this etcd, and that it was not restored since: " + r.Hash.Text)
 	} else {
 		_, _ = fmt.Fprintln(o.env.Err, r.Hash.Text)
+		_, _ = fmt.Fprintln(o.env.Err, r.Checked)
 	}
 	faults := errors.Join(differs, r.Damage)
 	switch {
@@ -126,6 +129,14 @@ func (o *Flags) rollForward(ctx context.Context, s *Snapshot, wal *etcdwal.WAL, 
 	}
 	b := restore.Builder{Plan: new(catalog.Catalog).PlanSnapshot(m), History: &past.KeepAll, EtcdWAL: replay.Apply}
 	b.Write = func(ctx context.Context, _ *archive.Manifest, path string) error { return s.WriteStore(ctx, path) }
+	replay.AllowUnchecked = o.allowUnchecked
 	_, err = b.Build(ctx, path)
+	if _, isOutOfStep := errors.AsType[*etcdwal.OutOfStepError](err); isOutOfStep {
+		if err := errors.Join(os.Remove(path), past.Remove(sqlstore.HistoryPath(path))); err != nil {
+			return none, err
+		}
+		replay.EndAtConfirmed()
+		_, err = b.Build(ctx, path)
+	}
 	return replay.Result, err
 }

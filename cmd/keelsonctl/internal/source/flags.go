@@ -12,7 +12,6 @@ import (
 	"github.com/spf13/pflag"
 
 	"keelson.io/keelson/cmd/keelsonctl/internal/cli"
-	"keelson.io/keelson/registry/object/manifest"
 	"keelson.io/keelson/sqlstore/archive"
 	"keelson.io/keelson/sqlstore/space"
 )
@@ -22,10 +21,12 @@ type Flags struct {
 	env                        *cli.Env
 	s3                         *Locations
 	dataDir, Snapshot, TempDir string
-	walDir, encryptionConfig   string
+	walDir                     string
+	encryptionConfigs          []string
 	timeline                   archive.ID
+	allowUnchecked             bool
 	fallback, etcdWAL          *pflag.Flag    // nil if the command has none
-	keys                       *manifest.Keys // read at the first Open, because the file may be a pipe
+	keys                       Keys           // once they are read
 	member                     *runningMember // if one was opened
 	ofEtcd                     bool           // old versions were read from a running etcd, or from its WAL
 	rescued                    *rescue        // once an undo has tried to save the files of an etcd
@@ -34,6 +35,8 @@ type Flags struct {
 	Undo *Undo
 	// OnlyPresent says that the command needs no old version, so a search for names is not worth a snapshot of an etcd.
 	OnlyPresent bool
+	// AsStored leaves the decryption to the command.
+	AsStored bool
 
 	// HasWALArchive says that the open source is a backup location with a WAL archive, or has the WAL of an etcd.
 	HasWALArchive bool
@@ -47,7 +50,7 @@ func (o *Flags) AddFlags(a *cli.Env, cmd *cobra.Command) {
 	f.StringVar(&o.dataDir, "data-dir", "", "Read the data directory of a stopped member.")
 	f.StringVar(&o.walDir, "wal-dir", "", "WAL directory of --data-dir, if the member has --wal-dir.")
 	f.StringVar(&o.Snapshot, "snapshot", "", "Read a snapshot: FILE, LOCATION/NAME or LOCATION/latest.")
-	f.StringVar(&o.encryptionConfig, "encryption-config", "", "Decrypt with the keys in kube-apiserver's --encryption-provider-config.")
+	f.StringArrayVar(&o.encryptionConfigs, "encryption-config", nil, "Decrypt with the keys in `FILE`, kube-apiserver's --encryption-provider-config. Repeat it for old keys.")
 	o.env.Connection.AddFlags(f)
 	o.env.Connection.AddEndpoints(f)
 	o.s3 = AddS3Flags(a, f)
@@ -61,6 +64,12 @@ func (o *Flags) AddTimeline(cmd *cobra.Command) {
 	o.fallback = cmd.Flags().Lookup("fallback")
 	cmd.Flags().String("etcd-wal", "", "Roll --snapshot forward with etcd's WAL. `DIR` is a WAL directory or a data directory, and may be in use.")
 	o.etcdWAL = cmd.Flags().Lookup("etcd-wal")
+	AddAllowUnchecked(cmd.Flags(), &o.allowUnchecked)
+}
+
+// AddAllowUnchecked adds a flag of the commands with --etcd-wal.
+func AddAllowUnchecked(f *pflag.FlagSet, allow *bool) {
+	f.BoolVar(allow, "allow-unchecked", false, "If the replay of --etcd-wal is out of step, go beyond its last confirmed revision.")
 }
 
 // HasEtcdWAL says whether --etcd-wal is given.

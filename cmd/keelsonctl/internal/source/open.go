@@ -21,10 +21,8 @@ type Source interface {
 
 // Open returns the versions of objects in the source that the flags name.
 func (o *Flags) Open(ctx context.Context) (source Source, err error) {
-	if o.keys == nil {
-		if o.keys, err = o.ReadKeys(); err != nil {
-			return nil, err
-		}
+	if _, err = o.ReadKeys(); err != nil {
+		return nil, err
 	}
 	o.member = nil
 	o.warnOfWALDir()

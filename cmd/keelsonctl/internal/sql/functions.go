@@ -12,6 +12,7 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"modernc.org/sqlite"
 
+	"keelson.io/keelson/cmd/keelsonctl/internal/source"
 	"keelson.io/keelson/cmd/keelsonctl/internal/writer"
 	metadata "keelson.io/keelson/registry/object"
 	"keelson.io/keelson/registry/object/manifest"
@@ -20,7 +21,7 @@ import (
 // sqlFunctions are the functions that a query can call on the values of objects. They return NULL for a value that is
 // no object, or that is encrypted. To decrypt a value, they need its key as another argument.
 type sqlFunctions struct {
-	keys   *manifest.Keys // nil: nothing is decrypted
+	keys   source.Keys
 	reveal bool
 }
 
@@ -42,7 +43,7 @@ func (f *sqlFunctions) register() error {
 			if !ok {
 				return nil, nil // a deletion has no value
 			}
-			if len(args) > function.arguments && f.keys != nil {
+			if len(args) > function.arguments {
 				value = f.keys.Decrypt(fmt.Sprintf("%s", args[function.arguments]), value)
 			}
 			return function.call(value, args)

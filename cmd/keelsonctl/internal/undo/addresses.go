@@ -50,3 +50,11 @@ func giveUpAddress(old *unstructured.Unstructured, service map[string]any, refus
 }
 
 const newAddresses = "with new addresses, because the old ones were refused"
+
+// noteAddresses compares the addresses of a deleted Service with those of the one that has its name.
+func noteAddresses(s *undo.Step, old, live *unstructured.Unstructured) {
+	s.Differences &^= undo.OtherAddress // which the plan may have expected
+	if s.Is(undo.Services) && len(undo.LostAddresses(old, live)) > 0 {
+		s.Differences |= undo.OtherAddress
+	}
+}

@@ -34,7 +34,7 @@ var conflicts = wait.Backoff{Steps: 8, Duration: 10 * time.Millisecond, Factor: 
 const giveRights = "give --kubeconfig with more rights, such as /etc/kubernetes/super-admin.conf on kubeadm's first control plane node, which bypasses RBAC"
 
 // connect reaches the cluster, and refuses one that does not run on this store. Operators have many contexts.
-func (o *options) connect(ctx context.Context, r *history.Reader) (*applier, error) {
+func (o *options) connect(ctx context.Context, r *history.Reader, scope *undo.Scope) (*applier, error) {
 	client, err := o.kube.Connect(r.Warn)
 	if err != nil {
 		return nil, err
@@ -64,14 +64,19 @@ func (o *options) connect(ctx context.Context, r *history.Reader) (*applier, err
 	if newer {
 		r.Warn("kube-apiserver is newer than keelsonctl, so the newest fields of built-in objects are not restored: upgrade keelsonctl")
 	}
-	return &applier{Client: client, env: r.Env, wait: o.wait, newer: newer, changedCRDs: map[string]bool{}}, err
+	return &applier{
+		Client: client, env: r.Env, scope: scope, wait: o.wait, newer: newer, readsOwnStore: r.From.Runs() && !o.otherCluster, changedCRDs: map[string]bool{},
+	}, err
 }
 
 // applier runs the writes of a command.
 type applier struct {
 	*kube.Client
-	env  *cli.Env
-	wait time.Duration
+	env   *cli.Env
+	scope *undo.Scope
+	wait  time.Duration
+	// readsOwnStore says that the source has the present of this cluster.
+	readsOwnStore bool
 	// newer says that the server's objects may have fields that the decoded versions lack.
 	newer bool
 	// changedCRDs has the custom resources whose CRDs the command has changed.

@@ -69,7 +69,7 @@ func (a *applier) checkAgain(ctx context.Context, plan *undo.Plan, dryRuns []*dr
 
 // dryRun tries some steps. filter gets each error, and returns the one that counts.
 func (a *applier) dryRun(ctx context.Context, plan *undo.Plan, steps []*undo.Step, filter func(*dryRunStep, error) error) []*dryRunStep {
-	dry := &applier{Client: a.ForDryRun(), env: a.env, wait: a.wait, newer: a.newer, changedCRDs: a.changedCRDs}
+	dry := &applier{Client: a.ForDryRun(), env: a.env, scope: a.scope, wait: a.wait, newer: a.newer, changedCRDs: a.changedCRDs}
 	creator := newCreator(dry, plan)
 	dryRuns := make([]*dryRunStep, len(steps))
 	tasks := make([]task, len(steps))

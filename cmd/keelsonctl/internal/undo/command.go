@@ -87,8 +87,9 @@ func (c *command) makePlan(ctx context.Context, args []string, since point, scop
 	scope.HasPoint = since.text != ""
 	w.scope = scope
 	if c.applies() {
-		w.cluster, err = c.connect(ctx, c.Reader)
+		w.cluster, err = c.connect(ctx, c.Reader, &w.scope)
 	}
+	w.scope.Commands = c.commands() // which has the kubeconfig by now
 	if err == nil {
 		return w, c.read(ctx, w, &c.options, args, since)
 	}
@@ -177,6 +178,19 @@ func (c *command) carryOut(ctx context.Context, w *work, title string, columns .
 		return fmt.Errorf("%w. --partial does the steps that were left out, also those that need the failed ones", err)
 	}
 	return err
+}
+
+// tellLeftOut names what the mistake may have hit, and the command has not looked at. planned are the steps that were
+// open. The search comes last, so that it delays no write.
+func (c *command) tellLeftOut(ctx context.Context, w *work, planned []*undo.Step) {
+	if w.BeforeHelm != "" && c.stops(w) { // a second command would only distract from that one
+		return
+	}
+	for _, line := range []string{w.warningOfElsewhere(ctx, w.Steps), w.hintOnOthers(ctx, w.Steps, planned)} {
+		if line != "" && ctx.Err() == nil {
+			say(c.Err, "%s", line)
+		}
+	}
 }
 
 // say prints a line for people. A command does not fail because nobody reads it.

@@ -117,6 +117,9 @@ func (c *creator) createOrGet(ctx context.Context, s *undo.Step, r kube.Resource
 	if err != nil {
 		return nil, err
 	}
+	if err := c.needInnerOwners(ctx, s, o); err != nil {
+		return nil, err
+	}
 	refs, _, err := c.owners(ctx, s, old)
 	o.SetOwnerReferences(refs)
 	if err == nil && s.Is(undo.PVCs) {
@@ -132,8 +135,9 @@ func (c *creator) createOrGet(ctx context.Context, s *undo.Step, r kube.Resource
 			return c.existing(ctx, s, r, o, there)
 		}
 	}
-	for s.Is("services") && giveUpAddress(old, o.Object, err) {
+	for s.Is(undo.Services) && giveUpAddress(old, o.Object, err) {
 		s.Note(newAddresses)
+		s.Differences |= undo.OtherAddress
 		live, err = c.Create(ctx, r, o, undo.Undeleter)
 	}
 	if apierrors.IsAlreadyExists(err) {
@@ -147,6 +151,9 @@ func (c *creator) createOrGet(ctx context.Context, s *undo.Step, r kube.Resource
 		return nil, c.awaitSchema(s, err)
 	}
 	s.Result = undo.Created
+	if !c.DryRun() { // which allocates nothing, so the plan knows better
+		noteAddresses(s, old, live)
+	}
 	return live, c.noteResponse(s, old, live)
 }
 
@@ -163,7 +170,7 @@ func (c *creator) getCreated(ctx context.Context, s *undo.Step, r kube.Resource)
 func (c *creator) existing(ctx context.Context, s *undo.Step, r kube.Resource, o, live *unstructured.Unstructured) (*unstructured.Unstructured, error) {
 	switch {
 	case live.GetDeletionTimestamp() != nil:
-		return nil, undo.Terminating(live)
+		return nil, c.scope.Terminating(live)
 	case s.Is("serviceaccounts") && isPlainDefaultAccount(live) && manifest.LeftOut(o) == "":
 		live, err := c.Patch(ctx, r, live, o.Object, undo.Undeleter)
 		if apierrors.IsConflict(err) {
@@ -180,6 +187,7 @@ func (c *creator) existing(ctx context.Context, s *undo.Step, r kube.Resource, o
 	default:
 		s.Outcome = undo.Outcome{Result: undo.Existed} // the notes are about an object that was not created
 	}
+	noteAddresses(s, o, live)
 	return live, nil
 }
 

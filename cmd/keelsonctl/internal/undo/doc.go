@@ -15,7 +15,8 @@
 //  4. Write, in stages (stages.go): create.go with volumes.go, addresses.go and rollouts.go, and patch.go. After a
 //     failure, no later stage changes or deletes anything. Without --apply, print.go prints manifests, and revert.go
 //     differences.
-//  5. Read back (readback.go), and report (report.go). together.go names what else the mistake may have deleted.
+//  5. Read back (readback.go), and report (report.go). together.go and elsewhere.go then name what else the mistake may
+//     have deleted. repeat.go has the flags that a printed command keeps.
 //
 // What always holds, and what the oracle in test/e2e checks:
 //   - What was declared is as it was, or the report names it and the exit code is 1.

@@ -8,7 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 
 	"keelson.io/keelson/cmd/keelsonctl/internal/cli"
 	"keelson.io/keelson/cmd/keelsonctl/internal/etcdwal"
@@ -53,10 +52,11 @@ func (c *command) forSnapshotAlone(args []string, gap *etcdwal.GapError) string 
 	for _, arg := range args {
 		words = append(words, shell.Quote(arg))
 	}
-	dropped := []string{"etcd-wal", "since", "until", "to", "by", "force", "include-unknown", "apply", "dry-run"}
-	words = append(words, cli.Repeat(c.flags, func(name string) bool { return !slices.Contains(dropped, name) })...)
+	kept := []string{"namespace", "all-namespaces", "selector", "include", "prune", "reveal", "output"}
+	words = append(words, cli.Repeat(c.flags, func(name string) bool { return slices.Contains(kept, name) })...)
 	if c.applies() {
 		words = append(words, "--dry-run")
 	}
-	return strings.Join(words, " ")
+	commands := c.commands()
+	return commands.FromSnapshot(words)
 }

@@ -61,7 +61,7 @@ type planInput struct {
 
 func newPlanInput(r *history.Reader, kept *contents) *planInput {
 	p := &planInput{Reader: r, contents: kept, results: map[queryKey]*queryResult{}}
-	p.objects = undo.Objects{Histories: map[string]*undo.KeyHistory{}, Related: map[string]*undo.KeyHistory{}, Load: p.load}
+	p.objects = undo.Objects{Histories: map[string]*undo.KeyHistory{}, Related: map[string]*undo.KeyHistory{}, Load: p.load, UnknownFields: p.unknownFields}
 	return p
 }
 
@@ -131,6 +131,12 @@ func (p *planInput) load(h *undo.KeyHistory, v *undo.Version) (*unstructured.Uns
 		return nil, err
 	}
 	return p.Decode(versions.Version{Key: h.Key, Object: h.Object, Revision: v.Revision, Value: value})
+}
+
+// unknownFields is that of undo.Objects.
+func (p *planInput) unknownFields(v *undo.Version) string {
+	value, _ := p.contents.Get(p.contents.values[v.Content]) // load reports the error
+	return manifest.UnknownFields(value)
 }
 
 // selects says whether a selection has an object.

@@ -61,6 +61,9 @@ func (a *applier) revert(ctx context.Context, r kube.Resource, s *undo.Step, now
 	if err := a.renewOwners(ctx, s, now, wanted); err != nil {
 		return err
 	}
+	if err := a.needInnerOwners(ctx, s, wanted); err != nil {
+		return err
+	}
 	both := [2]*unstructured.Unstructured{now, wanted}
 	var live *unstructured.Unstructured
 	if !a.newer { // a patch replaces whole lists, and would remove the unknown fields in them
@@ -109,8 +112,9 @@ func (a *applier) send(ctx context.Context, r kube.Resource, s *undo.Step, both 
 		return a.Patch(ctx, r, both[0], fields.MergePatch(both[0].Object, target.Object), reverter)
 	}
 	live, err := write()
-	for s.Is("services") && giveUpAddress(old, target.Object, err) {
+	for s.Is(undo.Services) && giveUpAddress(old, target.Object, err) {
 		s.Note(newAddresses)
+		s.Differences |= undo.OtherAddress
 		live, err = write()
 	}
 	if err != nil {

@@ -28,6 +28,11 @@ func (p *planInput) readPresent(ctx context.Context, cluster *applier) error {
 			return err
 		}
 	}
+	for h, since := range needs.Records {
+		q := versions.Query{Selection: p.selectionOf(h.Object), Since: versions.Moment{Time: since}}
+		// Without them, the advised command stops at the next earlier version.
+		_, _ = p.readRelated(ctx, p.ownSource(), q, all)
+	}
 	if p.From.IsBackup() { // which does not tell what exists
 		return nil
 	}

@@ -71,6 +71,7 @@ func (p *printer) print(ctx context.Context, steps []*undo.Step) error {
 	}
 	tellGroups(p.Env, steps)
 	tellInclude(p.Env, steps)
+	tellDifferences(p.Env, printed)
 	for _, limit := range slices.Sorted(maps.Keys(p.limits)) {
 		p.Warn(limit + ": --apply does that")
 	}
@@ -112,7 +113,7 @@ func (p *printer) one(ctx context.Context, s *undo.Step) error {
 	if crd != nil && manifest.Served(crd) != "" {
 		old.SetAPIVersion(manifest.Served(crd)) // the stored version may not be served any more
 	}
-	o, err := renew(ctx, p, old, crd != nil && !hasStatus(crd, old.GroupVersionKind().Version))
+	o, err := renew(ctx, p, old, undo.HasPlainStatus(crd, old))
 	if err != nil {
 		return err
 	}
@@ -121,7 +122,11 @@ func (p *printer) one(ctx context.Context, s *undo.Step) error {
 		owner := s.Owners[ref.UID]
 		return owner != nil && owner.IsOpen()
 	})
-	if len(refs) < len(old.GetOwnerReferences()) {
+	lacksOwner, err := renewInnerOwners(ctx, p, s, o)
+	if err != nil {
+		return err
+	}
+	if lacksOwner || len(refs) < len(old.GetOwnerReferences()) {
 		p.limits["printed objects can't refer to printed owners"] = true
 	}
 	if refs, err = existingOwners(ctx, p, s.Object.Namespace, refs, &s.Outcome); err != nil {
@@ -174,14 +179,4 @@ func (p *printer) crdOf(ctx context.Context, s *undo.Step) (*unstructured.Unstru
 	}
 	p.crds[s.Resource()] = crd
 	return crd, err
-}
-
-// hasStatus says whether the status is a subresource in a version of a CRD.
-func hasStatus(crd *unstructured.Unstructured, name string) bool {
-	all, _, _ := unstructured.NestedSlice(crd.Object, "spec", "versions")
-	return slices.ContainsFunc(all, func(element any) bool {
-		v, _ := element.(map[string]any)
-		_, has, _ := unstructured.NestedFieldNoCopy(v, "subresources", "status")
-		return has && v["name"] == name
-	})
 }

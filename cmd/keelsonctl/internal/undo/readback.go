@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
@@ -107,14 +108,23 @@ func (a *applier) checkCreated(s *undo.Step, wanted, live *unstructured.Unstruct
 	if s.Result == undo.Created {
 		err = a.mismatch(s, differ, live)
 	} else if len(differ) > 0 {
-		s.Note(fmt.Sprintf("with other data than the deleted one, in %s: \"keelsonctl revert --to rev:%d\" with its name puts them back",
-			differ.Names(), s.Base.Revision))
+		s.Note(fmt.Sprintf("with other data than the deleted one, in %s: %s", differ.Names(), a.adviseOnOldData(s, live)))
 		s.Fields = differ.All()
 		// A snapshot has objects that were never deleted, and have changed since.
 		mayHaveStayed := s.End.Assumed && s.End == s.Last()
 		s.Unmet = !mayHaveStayed
 	}
 	return err
+}
+
+// adviseOnOldData says how to get the data of a deleted object whose name is taken.
+func (a *applier) adviseOnOldData(s *undo.Step, live *unstructured.Unstructured) string {
+	until, err := strconv.ParseInt(live.GetResourceVersion(), 10, 64)
+	if err != nil || !a.readsOwnStore { // revert needs the present
+		return fmt.Sprintf(`"%s -o yaml" shows them`, a.scope.Commands.Get(s.Name(), s.Object.Namespace, s.LastOfBase()))
+	}
+	revert := undo.Scope{Reverts: true, Targets: []undo.Target{{Resource: s.Resource(), Name: s.Object.Name}}, Namespace: s.Object.Namespace}
+	return fmt.Sprintf(`"%s" shows the plan that puts them back`, a.scope.Commands.Preview(revert, s.LastOfBase(), until))
 }
 
 // checkVolume checks that a PVC has its old volume. One that a StatefulSet has made gets it a moment later, if it is

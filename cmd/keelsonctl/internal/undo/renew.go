@@ -5,11 +5,13 @@ package undo
 
 import (
 	"context"
+	"errors"
 	"fmt"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/apimachinery/pkg/types"
 
 	"keelson.io/keelson/internal/undo"
 	"keelson.io/keelson/registry/object/manifest"
@@ -57,4 +59,46 @@ func existingOwners(ctx context.Context, now finder, namespace string, refs []me
 		found = append(found, ref)
 	}
 	return found, nil
+}
+
+// renewInnerOwners is existingOwners for the references inside an object. lacksOwner says that one was removed whose
+// owner the plan creates.
+func renewInnerOwners(ctx context.Context, now finder, s *undo.Step, o *unstructured.Unstructured) (lacksOwner bool, err error) {
+	undo.EditInnerReferences(o, func(ref metav1.OwnerReference) types.UID {
+		comesEarlier, isRenewed := s.InnerOwners[ref.UID]
+		if !isRenewed || err != nil {
+			return ref.UID
+		}
+		var notes undo.Outcome
+		var found []metav1.OwnerReference
+		found, err = existingOwners(ctx, now, s.Object.Namespace, []metav1.OwnerReference{ref}, &notes)
+		switch {
+		case len(found) > 0:
+			return found[0].UID
+		case comesEarlier:
+			lacksOwner = true
+		default:
+			s.Note(notes.Reason)
+		}
+		return ""
+	})
+	return lacksOwner, err
+}
+
+// needInnerOwners is renewInnerOwners for a write. A dry run has created no owner, and checks the old references.
+func (a *applier) needInnerOwners(ctx context.Context, s *undo.Step, o *unstructured.Unstructured) error {
+	if len(s.InnerOwners) == 0 {
+		return nil
+	}
+	renewed := o.DeepCopy()
+	lacksOwner, err := renewInnerOwners(ctx, a, s, renewed)
+	switch {
+	case err != nil:
+		return err
+	case !lacksOwner:
+		o.Object = renewed.Object
+	case !a.DryRun():
+		return temporary{errors.New("a template in it refers to an owner that has not come back, and may be immutable")}
+	}
+	return nil
 }

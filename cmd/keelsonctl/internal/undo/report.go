@@ -26,6 +26,8 @@ type row struct {
 	Reason    string      `json:"reason,omitempty"`
 	// Fields are those that were read back with other values.
 	Fields []string `json:"fields,omitempty"`
+	// Differences are the kinds of what is not as it was although the step succeeds.
+	Differences []string `json:"differences,omitempty"`
 }
 
 // report prints what becomes of the objects: by name all that are written or need a look, and then the numbers. The
@@ -38,7 +40,7 @@ func report(ctx context.Context, env *cli.Env, steps []*undo.Step, columns ...un
 		if s.IsOpen() || s.Result == unfinished {
 			s.Fail("the command was interrupted")
 		}
-		rows[k] = row{s.Name(), s.Object.Namespace, s.Result, s.Reason, s.Fields}
+		rows[k] = row{s.Name(), s.Object.Namespace, s.Result, s.Reason, s.Fields, s.Differences.Names()}
 		if s.Result == undo.Failed {
 			failed++
 		} else if s.Unmet {
@@ -53,6 +55,7 @@ func report(ctx context.Context, env *cli.Env, steps []*undo.Step, columns ...un
 	}
 	err := env.Print(rows, sumsOf(steps, columns))
 	tellGroups(env, steps)
+	tellDifferences(env, steps)
 	tellAfterwards(env, steps)
 	switch {
 	case err != nil:
@@ -162,6 +165,12 @@ func tellGroups(env *cli.Env, steps []*undo.Step) {
 			}
 			say(env.Err, "%s", line)
 		}
+	}
+}
+
+func tellDifferences(env *cli.Env, steps []*undo.Step) {
+	for _, line := range undo.DescribeDifferences(steps) {
+		say(env.Err, "warning: %s", line)
 	}
 }
 

@@ -124,7 +124,7 @@ func (r *revert) run(ctx context.Context, args []string) error {
 	if err := r.noteWriters(w); err != nil {
 		return err
 	}
-	hint := w.hintOnOthers(ctx, w.Steps)
+	open := w.Open()
 	switch {
 	case len(w.Steps) == 0 && r.Output == cli.FormatTable:
 		r.tell(w)
@@ -134,8 +134,8 @@ func (r *revert) run(ctx context.Context, args []string) error {
 	default:
 		err = r.carryOut(ctx, w, "revert", revertColumns...)
 	}
-	if hint != "" && !errors.Is(err, errEnded) {
-		say(r.Err, "%s", hint)
+	if !errors.Is(err, errEnded) {
+		r.tellLeftOut(ctx, w, open)
 	}
 	return errors.Join(err, w.incomplete)
 }
@@ -154,10 +154,6 @@ func (r *revert) noteWriters(w *work) error {
 		return fmt.Errorf("the manager %q has changed none of these objects since %s: they were changed by %s", r.by, r.since, others)
 	case time.Since(last) < stillWriting:
 		w.notes = append(w.notes, fmt.Sprintf("warning: %s wrote %s ago, and may still be writing: stop it first, or it will write again", r.by, cli.Age(last)))
-	}
-	if w.Deletions > 0 {
-		w.notes = append(w.notes, fmt.Sprintf(
-			"warning: %d objects were deleted in the period, and the store does not know by whom: \"keelsonctl undelete\" gives them back", w.Deletions))
 	}
 	return nil
 }

@@ -12,12 +12,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/spf13/pflag"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
-	"keelson.io/keelson/cmd/keelsonctl/internal/cli"
-	"keelson.io/keelson/cmd/keelsonctl/internal/connect"
 	"keelson.io/keelson/cmd/keelsonctl/internal/kube"
 	"keelson.io/keelson/internal/undo"
 )
@@ -65,12 +62,13 @@ func (c *command) tellWhatToSave(w *work) {
 	}
 	if len(volumes) > 0 {
 		things = append(things, "the disk")
-		commands = append(commands, undo.RetainCommand(volumes...))
+		commands = append(commands, w.scope.Commands.Retain(volumes...))
 	}
 	if secrets := c.endangeredSecrets(w); len(secrets) > 0 && !c.told[rescueDirectory] {
 		c.told[rescueDirectory] = true
 		things = append(things, "the Secrets")
-		commands = append(commands, c.saveCommand())
+		// A snapshot has the versions since the last compaction.
+		commands = append(commands, w.scope.Commands.Save(rescueDirectory))
 		reasons = append(reasons,
 			"  the next compaction, within five minutes, may take the old content of "+undo.Few(secrets),
 			"  if a later run misses it, give --fallback "+rescueDirectory+", and then delete that directory: it has the whole store")
@@ -104,17 +102,6 @@ func (c *command) endangeredSecrets(w *work) (names []string) {
 		}
 	}
 	return names
-}
-
-// saveCommand returns the command that saves a snapshot, with the flags that reach the member. A snapshot has the
-// versions since the last compaction.
-func (c *command) saveCommand() string {
-	connectionFlags := pflag.NewFlagSet("", pflag.ContinueOnError)
-	var connection connect.Connection
-	connection.AddFlags(connectionFlags)
-	connection.AddEndpoints(connectionFlags)
-	flags := cli.Repeat(c.flags, func(name string) bool { return connectionFlags.Lookup(name) != nil })
-	return strings.Join(append([]string{"keelsonctl snapshot save", rescueDirectory}, flags...), " ")
 }
 
 // tellFinalizers explains the first pending deletions. Those that wait for a program come first: the others wait for
@@ -152,9 +139,16 @@ func (c *command) stopError(w *work) error {
 		return fmt.Errorf("do what is said above, and repeat the command: %s while the old content of %s can't be read. "+
 			"--partial writes the rest, and an operator may then replace a missing Secret with a new one", outcome, undo.Few(w.Unread))
 	}
+	if w.BeforeHelm != "" {
+		return helmError(w, outcome)
+	}
 	troubles := slices.DeleteFunc(slices.Clone(w.Steps), func(s *undo.Step) bool { return !s.Trouble })
 	return fmt.Errorf("fix the cause in the table, or take objects out with --exclude, and repeat the command: %s, because %s be done. "+
 		"--partial does the other steps, also those that need the missing ones", outcome, count(len(troubles), "step can't", "steps can't"))
+}
+
+func helmError(w *work, outcome string) error {
+	return fmt.Errorf(`%s, because the point in time lies inside an operation of Helm: "%s" shows the plan for the revision before it`, outcome, w.BeforeHelm)
 }
 
 func count(n int, one, several string) string {

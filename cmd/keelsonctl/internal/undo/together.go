@@ -4,6 +4,7 @@
 package undo
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -11,6 +12,7 @@ import (
 	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/labels"
 
 	"keelson.io/keelson/cmd/keelsonctl/internal/source"
 	"keelson.io/keelson/cmd/keelsonctl/versions"
@@ -36,7 +38,10 @@ const (
 // incident is the last deletion of the objects that a command gives back.
 type incident struct {
 	first, last time.Time
-	began       int64
+	// The revisions of the last deleted object, and that of --until, or 0.
+	created, began, ended, until int64
+	// namespaces has those of all objects.
+	namespaces map[string]bool
 	// groups has the namespaces that come back, and the releases.
 	groups map[string]bool
 }
@@ -55,13 +60,15 @@ func releaseOf(o metav1.Object) string {
 func incidentOf(steps []*undo.Step) *incident {
 	var newest *undo.Step
 	groups := map[string]bool{}
+	namespaces := map[string]bool{}
 	for _, s := range steps {
-		if !s.IsOpen() || s.End == nil || s.End.Assumed || s.End.Seconds <= 0 {
+		if s.End == nil || s.End.Assumed || s.End.Seconds <= 0 {
 			continue
 		}
 		if newest == nil || s.End.Revision > newest.End.Revision {
 			newest = s
 		}
+		namespaces[namespaceOf(s.KeyHistory)] = true
 		if s.Is(undo.Namespaces) {
 			groups[s.Object.Name] = true
 		}
@@ -73,7 +80,19 @@ func incidentOf(steps []*undo.Step) *incident {
 		return nil
 	}
 	delete(groups, "")
-	return &incident{time.Unix(newest.First.Seconds, 0), time.Unix(newest.End.Seconds+1, 0), newest.First.Revision, groups}
+	return &incident{
+		first: time.Unix(newest.First.Seconds, 0), last: time.Unix(newest.End.Seconds+1, 0),
+		created: newest.Base.Created, began: newest.First.Revision, ended: newest.End.Revision, until: newest.Until,
+		namespaces: namespaces, groups: groups,
+	}
+}
+
+// namespaceOf returns the value of -n that covers an object.
+func namespaceOf(h *undo.KeyHistory) string {
+	if h.Is(undo.Namespaces) {
+		return h.Object.Name
+	}
+	return h.Object.Namespace
 }
 
 // has says whether an object, which may be nil if it can't be read, was probably deleted by the same mistake.
@@ -95,13 +114,13 @@ func (n *incident) has(deletion versions.Version, o *metav1.PartialObjectMetadat
 	return isNear && nature.IsDeployed(o)
 }
 
-// hintOnOthers returns a line that names what was deleted together with the objects of some steps, and is not among
-// them. It is empty if there is nothing, or if the history can't be asked: the command goes on without the hint.
-func (p *planInput) hintOnOthers(ctx context.Context, steps []*undo.Step) string {
+// hintOnOthers returns a line that names what was deleted together with the planned objects, and is in none of the
+// steps. It is empty if there is nothing, or if the history can't be asked: the command goes on without the hint.
+func (p *planInput) hintOnOthers(ctx context.Context, steps, planned []*undo.Step) string {
 	if p.scope.IsWide() && p.scope.Namespace == "" {
 		return ""
 	}
-	n := incidentOf(steps)
+	n := incidentOf(planned)
 	if n == nil {
 		return ""
 	}
@@ -126,35 +145,86 @@ func (p *planInput) hintOnOthers(ctx context.Context, steps []*undo.Step) string
 		}
 		return nil
 	})
-	for _, s := range steps {
-		delete(deletions, s.Key)
-	}
 	maps.DeleteFunc(deletions, func(key string, v versions.Version) bool { return p.scope.Excludes(undo.NewKeyHistory(key, v.Object)) })
-	if err != nil || len(deletions) == 0 {
+	leftOut := maps.Clone(deletions)
+	for _, s := range steps {
+		delete(leftOut, s.Key)
+	}
+	if err != nil || len(leftOut) == 0 {
 		return ""
 	}
-	objects := map[string]*metav1.PartialObjectMetadata{}
-	_, err = p.Source.Read(ctx, q, func(v versions.Version) error {
-		if v.Next != 0 && v.Next == deletions[v.Key].Revision {
-			objects[v.Key], _ = manifest.Metadata(v.Value) // has knows nil
+	others, err := p.readOthers(ctx, q, deletions)
+	if err != nil {
+		return ""
+	}
+	return n.describe(&p.scope, leftOut, slices.DeleteFunc(others, func(o *other) bool {
+		lacksLabels := p.scope.Labels != nil && o.last != nil && !p.scope.Labels.Matches(labels.Set(o.last.Labels))
+		isAfterUntil := n.until != 0 && o.began > n.until
+		return lacksLabels || isAfterUntil || o.created >= n.began || !n.has(o.Version, o.last)
+	}))
+}
+
+// other is a deletion near the incident.
+type other struct {
+	versions.Version
+	last           *metav1.PartialObjectMetadata // nil if it can't be read
+	created, began int64
+}
+
+// readOthers adds to some deletions what their objects were, and when Kubernetes or Helm has marked them.
+func (p *planInput) readOthers(ctx context.Context, q versions.Query, deletions map[string]versions.Version) ([]*other, error) {
+	others := map[string]*other{}
+	for key, v := range deletions {
+		others[key] = &other{Version: v, began: v.Revision}
+	}
+	marks := map[written]int64{} // by the creation of the object
+	_, err := p.Source.Read(ctx, q, func(v versions.Version) error {
+		o := others[v.Key]
+		if o == nil || v.Deleted {
+			return nil
+		}
+		object, err := manifest.Metadata(v.Value)
+		if v.Next == o.Revision {
+			o.last = object
+			o.created = v.CreateRevision
+		}
+		if creation := (written{v.Key, v.CreateRevision}); err == nil && undo.IsMarked(object) && !v.Earlier {
+			marks[creation] = min(cmp.Or(marks[creation], v.Revision), v.Revision)
 		}
 		return nil
 	})
-	maps.DeleteFunc(deletions, func(key string, v versions.Version) bool { return !n.has(v, objects[key]) })
-	if err != nil || len(deletions) == 0 {
-		return ""
+	for key, o := range others {
+		o.began = cmp.Or(marks[written{key, o.created}], o.began)
 	}
-	return n.describe(deletions)
+	return slices.Collect(maps.Values(others)), err
 }
 
-func (n *incident) describe(deletions map[string]versions.Version) string {
+// describe names the objects that one command brings back. That skips what was created after its point in time, so it
+// goes back no further than the creation of any of them.
+func (n *incident) describe(typed *undo.Scope, leftOut map[string]versions.Version, others []*other) string {
+	slices.SortFunc(others, func(a, b *other) int { return cmp.Compare(b.began, a.began) })
 	var names []string
-	since := n.began
-	for _, key := range slices.Sorted(maps.Keys(deletions)) {
-		v := deletions[key]
-		names = append(names, undo.NewKeyHistory(key, v.Object).Where())
-		since = min(since, v.Revision)
+	for _, o := range others {
+		if o.began <= n.created {
+			break
+		}
+		h := undo.NewKeyHistory(o.Key, o.Object)
+		if leftOut[o.Key].Deleted {
+			names = append(names, h.Where())
+		}
+		n.namespaces[namespaceOf(h)] = true
+		n.created = max(n.created, o.created)
+		n.began = min(n.began, o.began)
+		n.ended = max(n.ended, o.Revision)
 	}
-	return fmt.Sprintf("\"keelsonctl undelete --since rev:%d --apply\" also brings back what was deleted at about the same time, and is left out here: %s",
-		max(since-1, 1), undo.Few(names))
+	if len(names) == 0 {
+		return ""
+	}
+	slices.Sort(names)
+	wider := undo.Scope{Labels: typed.Labels}
+	if all := slices.Collect(maps.Keys(n.namespaces)); len(all) == 1 {
+		wider.Namespace = all[0]
+	}
+	return fmt.Sprintf(`"%s" shows the plan for all that was deleted at about the same time. Left out here: %s`,
+		typed.Commands.Preview(wider, n.began-1, min(cmp.Or(n.until, n.ended), n.ended)), undo.Few(names))
 }

@@ -8,7 +8,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -115,13 +117,11 @@ func (u *undelete) run(ctx context.Context, args []string) error {
 	if err != nil {
 		return err
 	}
-	hint := w.hintOnOthers(ctx, w.Steps)
+	open := w.Open()
 	if err = u.createOrPrint(ctx, w); errors.Is(err, errEnded) {
 		return err
 	}
-	if hint != "" {
-		say(u.Err, "%s", hint)
-	}
+	u.tellLeftOut(ctx, w, open)
 	return errors.Join(err, w.incomplete, u.nothing(w))
 }
 
@@ -153,6 +153,14 @@ func (u *undelete) print(ctx context.Context, w *work) error {
 	if waitsForProgram && len(w.Starts()) > 0 && !u.partial {
 		return errors.New("decide on the finalizers above, and repeat the command: nothing is printed, " +
 			"because the manifests may start the controller that finishes a deletion. --partial prints them all the same")
+	}
+	if w.BeforeHelm != "" && !u.partial {
+		for _, s := range w.Steps {
+			if s.Trouble {
+				say(u.Err, "%s: %s", s.Where(), s.Reason)
+			}
+		}
+		return helmError(w, "nothing is printed")
 	}
 	printer := newPrinter(w.planInput, u.format)
 	if err := printer.print(ctx, w.Steps); err != nil || printer.printed > 0 {
@@ -196,10 +204,12 @@ func (u *undelete) whyNothing(w *work, r history.Reference) string {
 // nothingPrinted says why there is no manifest, although objects were deleted.
 func (u *undelete) nothingPrinted(w *work) error {
 	var first, last int64
+	resources := map[string]bool{}
 	for _, s := range w.Steps {
 		if s.Result != undo.Existed {
 			return errors.New("all objects are left out")
 		}
+		resources[s.Resource()] = true
 		first = min(cmp.Or(first, s.End.Revision), s.End.Revision)
 		last = max(last, s.End.Revision)
 	}
@@ -211,10 +221,9 @@ func (u *undelete) nothingPrinted(w *work) error {
 	namespace := u.Namespace
 	at := last
 	if r.Resource == manifest.Namespaces.Resource && r.Name != "" {
-		what = "TYPE"
+		what = strings.Join(slices.Sorted(maps.Keys(resources)), ",")
 		namespace = r.Name
 		at = first
 	}
-	return fmt.Errorf("%s: what was deleted%s exists again: \"keelsonctl get %s --namespace=%s --at rev:%d\" shows it as it was",
-		r, u.Where(r), what, namespace, at-1)
+	return fmt.Errorf(`%s: what was deleted%s exists again: "%s" shows it as it was`, r, u.Where(r), w.scope.Commands.Get(what, namespace, at-1))
 }
