@@ -52,8 +52,8 @@ const (
 	FourthKeelsonServer Binary = "keelson-" + FourthRelease
 	FourthKeelsonctl    Binary = "keelsonctl-" + FourthRelease
 	FifthKeelsonServer  Binary = "keelson-" + FifthRelease
-	SixthKeelsonServer  Binary = "keelson-" + SixthRelease
 	FifthKeelsonctl     Binary = "keelsonctl-" + FifthRelease
+	SixthKeelsonServer  Binary = "keelson-" + SixthRelease
 	SixthKeelsonctl     Binary = "keelsonctl-" + SixthRelease
 )
 
@@ -86,8 +86,8 @@ var sources = map[Binary]source{
 	FourthKeelsonServer: {release: FourthRelease, path: "./cmd/keelson"},
 	FourthKeelsonctl:    {release: FourthRelease, path: "./cmd/keelsonctl"},
 	FifthKeelsonServer:  {release: FifthRelease, path: "./cmd/keelson"},
-	SixthKeelsonServer:  {release: SixthRelease, path: "./cmd/keelson"},
 	FifthKeelsonctl:     {release: FifthRelease, path: "./cmd/keelsonctl"},
+	SixthKeelsonServer:  {release: SixthRelease, path: "./cmd/keelson"},
 	SixthKeelsonctl:     {release: SixthRelease, path: "./cmd/keelsonctl"},
 }
 
