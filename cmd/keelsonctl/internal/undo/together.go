@@ -160,7 +160,8 @@ func (p *planInput) hintOnOthers(ctx context.Context, steps, planned []*undo.Ste
 	return n.describe(&p.scope, leftOut, slices.DeleteFunc(others, func(o *other) bool {
 		lacksLabels := p.scope.Labels != nil && o.last != nil && !p.scope.Labels.Matches(labels.Set(o.last.Labels))
 		isAfterUntil := n.until != 0 && o.began > n.until
-		return lacksLabels || isAfterUntil || o.created >= n.began || !n.has(o.Version, o.last)
+		isYounger := o.created >= n.began
+		return o.isSkipped || lacksLabels || isAfterUntil || isYounger || !n.has(o.Version, o.last)
 	}))
 }
 
@@ -169,6 +170,8 @@ type other struct {
 	versions.Version
 	last           *metav1.PartialObjectMetadata // nil if it can't be read
 	created, began int64
+	// isSkipped says that no wide command brings it back, as for a Job that has ended.
+	isSkipped bool
 }
 
 // readOthers adds to some deletions what their objects were, and when Kubernetes or Helm has marked them.
@@ -187,6 +190,8 @@ func (p *planInput) readOthers(ctx context.Context, q versions.Query, deletions 
 		if v.Next == o.Revision {
 			o.last = object
 			o.created = v.CreateRevision
+			whole, _ := manifest.Decode(v.Value) // the plan names one that can't be read
+			o.isSkipped = whole != nil && manifest.LeftOut(whole) != ""
 		}
 		if creation := (written{v.Key, v.CreateRevision}); err == nil && undo.IsMarked(object) && !v.Earlier {
 			marks[creation] = min(cmp.Or(marks[creation], v.Revision), v.Revision)
