@@ -101,7 +101,7 @@ func (p *planner) findDifferencesOfCreations() {
 			LostStatus:   hasProgress(s.KeyHistory, old) && !keepsStatus[kind],
 			VoidTokens:   p.hasTokens(s, old),
 			OtherAddress: s.Is(Services) && slices.ContainsFunc(addressesOf(old), isTaken),
-			LostFields:   p.UnknownFields(s.Base) != "",
+			LostFields:   slices.ContainsFunc(slices.Compact([]*Version{s.Base, s.at(s.Then)}), p.hasUnknownFields),
 			OldUID:       p.hasOldUID(old),
 		})
 	}
@@ -134,6 +134,11 @@ func (p *planner) findDifferencesOfChange(c *change) {
 			c.Differences |= OtherAddress
 		}
 	}
+}
+
+// hasUnknownFields takes nil. A later version stands for that of the point in time if they differ only in such fields.
+func (p *planner) hasUnknownFields(v *Version) bool {
+	return v != nil && v.readable && p.UnknownFields(v) != ""
 }
 
 // hasProgress says whether the status of an object may hold what its controller can't find out again.

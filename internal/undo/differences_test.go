@@ -53,12 +53,18 @@ func TestDifferences(t *testing.T) {
 	}
 }
 
-func TestARevertNamesAChangeThatItCannotSee(t *testing.T) {
+func TestAChangeOfUnknownFieldsIsNamed(t *testing.T) {
 	scenario := []string{"put deploy/web", "point", "put deploy/web"}
 	check(t, scenario, plans{"revert": nil})
 	checkWith(t, scenario, func(o *Objects) {
 		o.UnknownFields = func(v *Version) string { return strings.Repeat("x", v.Content) }
 	}, plans{"revert": {"left out deploy/web: fields have changed that this keelsonctl does not know"}})
+
+	objects := objectsOf(append(scenario, "del deploy/web")...)
+	objects.UnknownFields = func(v *Version) string { return strings.Repeat("x", 1-v.Content) }
+	if s := Make(objects, scopeOf("undelete", scenario)).Steps[0]; s.Differences != LostFields {
+		t.Errorf("the field was removed before the deletion, and the plan has %q", s.Differences.Names())
+	}
 }
 
 func TestAnOrderOfArgoCDIsNotWritten(t *testing.T) {

@@ -84,6 +84,10 @@ func undoWithDifferences(o operator) {
 		}
 	}
 
+	o.kubectl("delete sa/default -n plain --wait=false")
+	o.kubectl("wait sa/default -n plain --for=create --timeout=120s")
+	o.keelsonctl("undelete sa/default -n plain --apply", 0, "the old tokens stay void for serviceaccounts/default")
+
 	address := o.kubectl("get svc/web -n plain -o jsonpath={.spec.clusterIP}")
 	const other = "cluster IP or node port is not restored for services/web -n plain"
 	then := o.now()

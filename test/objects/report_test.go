@@ -34,7 +34,7 @@ func TestObjectsElsewhere(t *testing.T) {
 	named := []string{"/openshift.io/routes/attic/web", "/registry/wardle.example.com/flunders/attic/a", "/second/configmaps/attic/b"}
 	all := append([]string{"/second/configmaps/cellar/c", "/second/events/attic/d"}, named...)
 	for _, key := range all {
-		m.write(key, "{}")
+		m.write(key, `{"apiVersion":"v1","kind":"Thing","metadata":{"name":"far","namespace":"attic"}}`)
 	}
 	all = append(all, m.object("ConfigMap", "settings", "", ""))
 	m.says("revert -n attic --to rev:8", "!warning")
@@ -51,6 +51,8 @@ func TestObjectsElsewhere(t *testing.T) {
 		m.says(line, "such as "+strings.Join(named, ", ")+":")
 	}
 	m.says("undelete cm/settings -n attic", "!such as")
+	m.says("undelete configmaps -n attic --prefix /second", "name: far")
+	m.says("undelete flunders.wardle.example.com -n attic", "name: far")
 }
 
 func TestHintKeepsFlags(t *testing.T) {

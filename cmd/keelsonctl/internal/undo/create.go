@@ -185,7 +185,11 @@ func (c *creator) existing(ctx context.Context, s *undo.Step, r kube.Resource, o
 		s.Result = undo.Existed
 		s.Reason = "it can't be compared with the deleted one, which is only known " + s.Reason
 	default:
+		tokens := s.Differences & undo.VoidTokens
 		s.Outcome = undo.Outcome{Result: undo.Existed} // the notes are about an object that was not created
+		if live.GetUID() != s.Base.UID() {
+			s.Differences = tokens
+		}
 	}
 	noteAddresses(s, o, live)
 	return live, nil
