@@ -130,7 +130,7 @@ func undeleteCanary(o operator) {
 	o.kubectl("delete ns canary --timeout=120s")
 	o.keelsonctl("undelete ns/canary --apply", 0, "with its unfinished rollout")
 	o.has("pods -n canary", images, "i:1 i:2")
-	o.kubectl("delete pod db-0 -n canary")
+	o.kubectl("delete pod db-0 -n canary --force --wait=false") // kubectl might wait for the end of the new Pod
 	o.kubectl("wait pod/db-0 -n canary --for=create --timeout=120s")
 	o.has("pods -n canary", images, "i:1 i:2")
 }
