@@ -99,11 +99,10 @@ func (c *Catalog) replaces(t, other *Timeline) bool {
 	return dropped && !c.succeeds(other, t)
 }
 
-// isDropped says whether a timeline is the side of a split brain whose WAL archive an operator has dropped.
-func (c *Catalog) isDropped(t *Timeline) bool {
-	return slices.ContainsFunc(c.Timelines, func(kept *Timeline) bool {
-		return kept != t && kept.Related(t) && c.replaces(kept, t) && !c.succeeds(kept, t)
-	})
+// wasDroppedFor says whether an operator has settled a split brain for a head, by dropping the WAL archive of t. The
+// retention removes WAL archives, too, so a missing one says nothing beside a timeline that has a successor.
+func (c *Catalog) wasDroppedFor(t, kept *Timeline) bool {
+	return t != kept && c.replaces(kept, t) && !c.succeeds(kept, t) && slices.Equal(c.Heads(), []*Timeline{kept})
 }
 
 // succeeds says whether a timeline came after a related one, which has stored nothing since.

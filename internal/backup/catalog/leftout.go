@@ -39,7 +39,7 @@ func (l LeftOut) String() string {
 
 // LeftOut returns the writes that came after a revision of a plan's timeline: in it, and in the timelines that have
 // succeeded it or have run beside it. Writes that an earlier restore has left out do not count again, nor do
-// those of a timeline that an operator has dropped.
+// those of a timeline that an operator has dropped for this one.
 func (p *Plan) LeftOut(revision int64) (all []LeftOut) {
 	c := p.Catalog
 	own := p.timeline
@@ -62,7 +62,7 @@ func (p *Plan) LeftOut(revision int64) (all []LeftOut) {
 		left := LeftOut{Timeline: t.ID, Writes: end.Revision - t.sharedWith(own, revision), Revision: end.Revision, Time: end.Time.UTC()}
 		left.older = t != own && t.lastWrite().Before(own.writtenAt(revision))
 		switch {
-		case left.Writes <= 0, t != own && c.isDropped(t):
+		case left.Writes <= 0, c.wasDroppedFor(t, own):
 			continue
 		case t.ID == 0:
 			left.How = "the snapshot " + t.Newest().Name
