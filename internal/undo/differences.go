@@ -14,8 +14,8 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 )
 
-// No rule can know what an operator makes of an object that comes back. So this file compares what was with what comes
-// back, and names each kind of difference that can hurt. None stops a plan, or changes an exit code.
+// keelsonctl can't know how each operator treats a restored object. So this file compares the old object with the
+// restored one, and warns of each kind of difference that can hurt. A warning stops no plan and changes no exit code.
 
 // Differences is a set of such kinds.
 type Differences uint8
@@ -97,11 +97,13 @@ func (p *planner) findDifferencesOfCreations() {
 			keepsStatus[kind] = s.IsCustom() && HasPlainStatus(p.crdOf(s), old)
 		}
 		isTaken := func(address string) bool { return holders[address] != "" && holders[address] != s.Key }
+		// The base may be a later version than that of the point in time, if they differ only in unknown fields.
+		sources := slices.Compact([]*Version{s.Base, s.at(s.Then)})
 		s.Differences |= kindsOf(map[Differences]bool{
 			LostStatus:   hasProgress(s.KeyHistory, old) && !keepsStatus[kind],
 			VoidTokens:   p.hasTokens(s, old),
 			OtherAddress: s.Is(Services) && slices.ContainsFunc(addressesOf(old), isTaken),
-			LostFields:   slices.ContainsFunc(slices.Compact([]*Version{s.Base, s.at(s.Then)}), p.hasUnknownFields),
+			LostFields:   slices.ContainsFunc(sources, p.hasUnknownFields),
 			OldUID:       p.hasOldUID(old),
 		})
 	}
@@ -136,7 +138,7 @@ func (p *planner) findDifferencesOfChange(c *change) {
 	}
 }
 
-// hasUnknownFields takes nil. A later version stands for that of the point in time if they differ only in such fields.
+// hasUnknownFields is false for a nil or unreadable version.
 func (p *planner) hasUnknownFields(v *Version) bool {
 	return v != nil && v.readable && p.UnknownFields(v) != ""
 }

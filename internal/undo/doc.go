@@ -22,7 +22,7 @@
 //   - unread.go stops a plan that lacks content which a further flag would give.
 //   - statefulsets.go, helm.go and certmanager.go have the commands for where these programs work against an undo.
 //   - references.go finds the owner references inside templates.
-//   - differences.go names what is not as it was although a step succeeds.
+//   - differences.go warns of what a successful step does not restore, such as a status or a cluster IP.
 //   - commands.go builds each command that is printed.
 //   - compare.go compares a written object with the wanted one.
 //

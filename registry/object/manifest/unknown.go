@@ -20,7 +20,7 @@ import (
 const statusField = 3
 
 // UnknownFields describes the fields outside the status that Decode drops, because a later release of Kubernetes has
-// added them. The text is only for comparison. It is empty if there are none, or if the value can't be decoded.
+// added them. The text is only for comparison. It is empty if no field is dropped, or if the value can't be decoded.
 func UnknownFields(value []byte) string {
 	value, err := plain(value)
 	if err != nil {

@@ -39,7 +39,7 @@ type revisionCheck struct {
 	memory  wire.EntryMemory
 }
 
-// mismatches counts some, and describes the first.
+// mismatches has the number of such transactions, and a description of the first.
 type mismatches struct {
 	count int
 	first string

@@ -155,7 +155,7 @@ func WithoutEventsAndLeases(selections []versions.Selection) []versions.Selectio
 	})
 }
 
-// IsEventOrLease says whether a resource is one of these.
+// IsEventOrLease says whether a resource has Events or Leases.
 func IsEventOrLease(plural string) bool {
 	return slices.Contains([]string{"events", "leases", "leasecandidates", "masterleases", "peerserverleases"}, plural)
 }

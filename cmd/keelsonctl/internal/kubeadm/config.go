@@ -90,7 +90,7 @@ func (i Image) String() string {
 	return i.Repository + "/etcd:" + i.Tag
 }
 
-// IsOlderThan compares the releases of etcd in two tags. It is false if one has none.
+// IsOlderThan compares the etcd versions in two tags. It is false if either tag is not a version.
 func (i Image) IsOlderThan(other Image) bool {
 	own, errOwn := version.ParseGeneric(i.Tag)
 	others, errOther := version.ParseGeneric(other.Tag)

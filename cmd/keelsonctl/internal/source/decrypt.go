@@ -19,10 +19,10 @@ type decrypting struct {
 	keys Keys
 }
 
-// Keys has those of each --encryption-config. After a rotation, old versions need the keys of an old file.
+// Keys has the keys of each --encryption-config. After a rotation, old versions need the keys of an old file.
 type Keys []*manifest.Keys
 
-// Decrypt is that of manifest.Keys.
+// Decrypt tries the keys of each file. It returns a value unchanged if it can't be decrypted.
 func (k Keys) Decrypt(key string, value []byte) []byte {
 	for _, file := range k {
 		value = file.Decrypt(key, value)

@@ -26,7 +26,7 @@ type row struct {
 	Reason    string      `json:"reason,omitempty"`
 	// Fields are those that were read back with other values.
 	Fields []string `json:"fields,omitempty"`
-	// Differences are the kinds of what is not as it was although the step succeeds.
+	// Differences name what a successful step does not restore, such as the status.
 	Differences []string `json:"differences,omitempty"`
 }
 

@@ -114,8 +114,8 @@ func (n *incident) has(deletion versions.Version, o *metav1.PartialObjectMetadat
 	return isNear && nature.IsDeployed(o)
 }
 
-// hintOnOthers returns a line that names what was deleted together with the planned objects, and is in none of the
-// steps. It is empty if there is nothing, or if the history can't be asked: the command goes on without the hint.
+// hintOnOthers returns a line about the objects that were deleted together with the planned ones, and have no step. It
+// is empty if there are no such objects, or if the history can't be read: the command goes on without the hint.
 func (p *planInput) hintOnOthers(ctx context.Context, steps, planned []*undo.Step) string {
 	if p.scope.IsWide() && p.scope.Namespace == "" {
 		return ""
@@ -174,7 +174,7 @@ type other struct {
 	isSkipped bool
 }
 
-// readOthers adds to some deletions what their objects were, and when Kubernetes or Helm has marked them.
+// readOthers reads the last version of each deleted object, and the revision at which Kubernetes or Helm marked it.
 func (p *planInput) readOthers(ctx context.Context, q versions.Query, deletions map[string]versions.Version) ([]*other, error) {
 	others := map[string]*other{}
 	for key, v := range deletions {
@@ -204,8 +204,8 @@ func (p *planInput) readOthers(ctx context.Context, q versions.Query, deletions 
 	return slices.Collect(maps.Values(others)), err
 }
 
-// describe names the objects that one command brings back. That skips what was created after its point in time, so it
-// goes back no further than the creation of any of them.
+// describe returns the hint: a wider undelete, and the objects that it adds. An undelete skips objects that were
+// created after --since, so the period never begins before the creation of an object in it.
 func (n *incident) describe(typed *undo.Scope, leftOut map[string]versions.Version, others []*other) string {
 	slices.SortFunc(others, func(a, b *other) int { return cmp.Compare(b.began, a.began) })
 	var names []string
