@@ -7,6 +7,7 @@ import (
 	"context"
 	"errors"
 	"maps"
+	"math"
 	"runtime"
 	"slices"
 	"sync/atomic"
@@ -42,8 +43,14 @@ const (
 	sweepPause = time.Minute
 )
 
-// sweep is the work that a sweep has left: the free pages up to one number, and all pages up to another, lower one.
-type sweep struct{ free, all uint32 }
+// sweep is the work that a sweep has left: the free pages from one number on, and all pages from another, higher one.
+// It ends before the page end. A sweep goes upwards, because the kernel reads ahead only in that direction.
+type sweep struct{ free, all, end uint32 }
+
+// hasAll says whether pages that are in use are left.
+func (s sweep) hasAll() bool { return s.all < s.end }
+
+func (s sweep) done() bool { return s.free >= s.end }
 
 // erasure says which pages may have bytes of deleted rows. Only the writer uses it, but for its atomic fields.
 type erasure struct {
@@ -68,14 +75,18 @@ func (db *DB) Erase() {
 // sweepFree notes that any free page may have bytes of deleted rows.
 func (db *DB) sweepFree() {
 	db.sum.erased = false
-	db.erasure.left.free = uint32(db.pages)
+	left := &db.erasure.left
+	if !left.hasAll() {
+		left.all = math.MaxUint32
+	}
+	left.free, left.end = 1, uint32(db.pages)+1
 	db.erasure.pending.Store(true)
 }
 
 // sweepAll notes that any page may have bytes of deleted rows.
 func (db *DB) sweepAll() {
 	db.sweepFree()
-	db.erasure.left.all = db.erasure.left.free
+	db.erasure.left.all = 1
 }
 
 // noSpaceToErase says whether the writer must not write more than it has to.
@@ -184,11 +195,11 @@ func (db *DB) sweepSlice() error {
 		db.opts.Logger.Warn("cannot erase what deleted rows have left in the database", zap.String("path", db.opts.Path), zap.Error(err))
 		return nil
 	}
-	if e.left.all > 0 && left.all == 0 {
+	if e.left.hasAll() && left.done() {
 		db.opts.Logger.Info("erased the unused bytes of all pages of the database", zap.String("path", db.opts.Path))
 	}
 	e.left = left
-	if left.free == 0 {
+	if left.done() {
 		e.pending.Store(false)
 		db.checkpoints.hurry() // the file still has the old pages
 	}
@@ -205,20 +216,20 @@ func (db *DB) finishSweep() (err error) {
 	return err
 }
 
-// slice erases pages within the open transaction, from the highest one down, and returns what is left. It asks more now
-// and then whether it may go on.
+// slice erases pages within the open transaction, and returns what is left. It asks more now and then whether it may go
+// on.
 func (s sweep) slice(c *sqlite.Conn, more func() bool) (left sweep, err error) {
 	e, err := newEraser(c)
 	if err != nil {
 		return s, err
 	}
-	n := min(s.free, e.count)
-	for read := 0; n > 0 && read < sweptBytes/e.size; n-- {
+	n, end := s.free, min(s.end, e.count+1)
+	for read := 0; n < end && read < sweptBytes/e.size; n++ {
 		role, _, err := e.role(n)
 		if err != nil {
 			return s, err
 		}
-		if role != roleFree && n > s.all {
+		if role != roleFree && n < s.all {
 			continue
 		}
 		read++
@@ -229,7 +240,7 @@ func (s sweep) slice(c *sqlite.Conn, more func() bool) (left sweep, err error) {
 			return s, err
 		}
 	}
-	return sweep{free: n, all: min(s.all, n)}, nil
+	return sweep{free: n, all: max(s.all, n), end: end}, nil
 }
 
 // EraseFile erases what deleted rows have left in a SQLite database that has auto_vacuum and is not a store. Other
@@ -241,7 +252,7 @@ func EraseFile(ctx context.Context, path string) error {
 	}
 	defer c.Close() // rolls back after an error
 	pages, err := c.Int("PRAGMA page_count")
-	for left := (sweep{free: uint32(pages), all: uint32(pages)}); left.free > 0 && err == nil; {
+	for left := (sweep{free: 1, all: 1, end: uint32(pages) + 1}); !left.done() && err == nil; {
 		if err = errors.Join(ctx.Err(), c.Exec("BEGIN IMMEDIATE")); err == nil {
 			left, err = left.slice(c, func() bool { return true })
 		}
