@@ -29,6 +29,10 @@ import (
 // forget one stream and read others, as kube-apiserver does with a list that it can't decode. So a response must be
 // read at minReadRate.
 
+// One page of a list may take the whole limit for a minute. The response with a single key must not wait for that, so
+// such responses have a further limit of their own: this part of the other, as a divisor.
+const getsPart = 8
+
 // smallAnswerBytes is the size up to which a response is not counted. Many small responses fit into memory, and
 // counting takes time.
 const smallAnswerBytes = 64 << 10
@@ -43,14 +47,22 @@ const lookInterval = time.Second
 // errNotAdmitted means that a response must wait before its values are read.
 var errNotAdmitted = errors.New("etcdapi: the response must wait until clients have read others")
 
+// allowance is a limit for the bytes of responses.
+type allowance struct {
+	limit int64
+	free  *semaphore.Weighted
+}
+
+func newAllowance(limit int64) allowance { return allowance{limit, semaphore.NewWeighted(limit)} }
+
 // inFlight bounds the memory of responses that clients have not read yet.
 type inFlight struct {
 	opts    *Options
 	store   *sqlstore.Store
 	auth    *authority.Authority
 	stop    context.Context // ends when the server stops
-	limit   int64
-	free    *semaphore.Weighted
+	all     allowance
+	gets    allowance // see getsPart
 	bytes   prometheus.Gauge
 	waits   prometheus.Counter
 	gateway gatewayAnswers
@@ -64,7 +76,7 @@ type inFlight struct {
 func newInFlight(opts *Options, store *sqlstore.Store, users *authority.Authority, m *serverMetrics, stop context.Context) *inFlight {
 	limit := opts.RangeBytesInFlight
 	return &inFlight{
-		opts: opts, store: store, auth: users, stop: stop, limit: limit, free: semaphore.NewWeighted(limit),
+		opts: opts, store: store, auth: users, stop: stop, all: newAllowance(limit), gets: newAllowance(max(limit/getsPart, 1)),
 		bytes: m.RangeBytesInFlight, waits: m.RangeWaits, held: make(map[*answer]struct{}),
 	}
 }
@@ -77,7 +89,9 @@ type answer struct {
 	conn *clientConn
 	// copies is the memory of the response as a multiple of its size. If it is more than 1, the gateway calls release.
 	copies int64
-	wanted int64 // bytes of the last call of admit
+	isGet  bool                // the response has a single key
+	wanted int64               // bytes of the last call of admit
+	free   *semaphore.Weighted // from which they are taken
 	// inFlight.mu guards the following fields. Only hold writes held, so the goroutine that calls hold reads it without
 	// the lock.
 	held     int64     // bytes that were counted
@@ -117,12 +131,22 @@ func (a *answer) admit(bytes int64) error {
 	if bytes*a.copies <= smallAnswerBytes || a.held > 0 {
 		return nil // if held > 0, the response is counted already and is read again
 	}
-	a.wanted = min(bytes*a.copies, a.limit) // a larger one is admitted when it is the only one
-	if !a.free.TryAcquire(a.wanted) {
+	taken := a.take(a.all, bytes)
+	if !taken && a.isGet {
+		taken = a.take(a.gets, bytes)
+	}
+	if !taken {
 		return errNotAdmitted
 	}
 	a.hold()
 	return nil
+}
+
+// take tries to take the memory of a response from an allowance. If that fails, wait waits for this allowance.
+func (a *answer) take(from allowance, bytes int64) bool {
+	a.free = from.free
+	a.wanted = min(bytes*a.copies, from.limit) // a larger one is admitted when it is the only one
+	return a.free.TryAcquire(a.wanted)
 }
 
 // await counts a response of some bytes, and waits if it must. Errors: those of wait.
@@ -238,7 +262,9 @@ func (a *answer) release() {
 	a.mu.Unlock()
 	a.conn.forget(a)
 	a.inFlight.bytes.Sub(float64(held))
-	a.free.Release(held)
+	if held > 0 {
+		a.free.Release(held)
+	}
 }
 
 // sent notes that the values have been read. It returns the function to call when the response has been sent, or nil.

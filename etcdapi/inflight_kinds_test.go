@@ -16,6 +16,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus/testutil"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
@@ -80,10 +81,10 @@ func TestRefusedWritesDoNotWait(t *testing.T) {
 	anonymous := n.client()
 	enableAuth(t, n.client())
 	flight := n.assembly.inFlight
-	if !flight.free.TryAcquire(flight.limit) {
+	if !flight.all.free.TryAcquire(flight.all.limit) {
 		t.Fatal("responses are on their way")
 	}
-	defer flight.free.Release(flight.limit)
+	defer flight.all.free.Release(flight.all.limit)
 	all := clientv3.OpGet("key/", clientv3.WithPrefix())
 	for name, write := range map[string]func(context.Context) error{
 		"a transaction": func(ctx context.Context) error {
@@ -100,6 +101,33 @@ func TestRefusedWritesDoNotWait(t *testing.T) {
 		if err := write(ctx); !errors.Is(err, rpctypes.ErrUserEmpty) {
 			t.Errorf("%s without a user ends with %v", name, err)
 		}
+	}
+}
+
+// Lists may take the whole limit. A large object can then still be read, and such reads have a bound, too.
+func TestGetWaitsForNoList(t *testing.T) {
+	n := startFull(t, Options{})
+	c, ctx := n.client(), testContext(t)
+	if _, err := c.Put(ctx, "release", strings.Repeat("x", 10*smallAnswerBytes)); err != nil {
+		t.Fatal(err)
+	}
+	flight := n.assembly.inFlight
+	if !flight.all.free.TryAcquire(flight.all.limit) {
+		t.Fatal("responses are on their way")
+	}
+	if _, err := c.Get(ctx, "release"); err != nil {
+		t.Fatal(err)
+	}
+	eventually(t, "the get has returned its part", func() bool { return flight.gets.free.TryAcquire(flight.gets.limit) })
+	done := make(chan error, 1)
+	go func() {
+		_, err := c.Get(ctx, "release")
+		done <- err
+	}()
+	eventually(t, "a get waits for other gets", func() bool { return testutil.ToFloat64(n.metrics.RangeWaits) == 1 })
+	flight.gets.free.Release(flight.gets.limit)
+	if err := <-done; err != nil {
+		t.Error(err)
 	}
 }
 
@@ -179,7 +207,7 @@ func TestGatewayClientLeavesEarly(t *testing.T) {
 	if got := n.inFlight(); got != 0 || len(conn.answers) > 0 {
 		t.Errorf("%v bytes are counted, for %d responses of the connection", got, len(conn.answers))
 	}
-	if !flight.free.TryAcquire(flight.limit) {
+	if !flight.all.free.TryAcquire(flight.all.limit) {
 		t.Error("a part of the limit is lost")
 	}
 }

@@ -62,6 +62,9 @@ func (r *reader) rows(ctx context.Context, request *pb.RangeRequest) (resp *wire
 		}
 	}
 	answer := r.inFlight.answerTo(ctx)
+	if answer != nil {
+		answer.isGet = len(request.RangeEnd) == 0
+	}
 	err = answer.admitted(func(admit sqlstore.Admit) error {
 		resp, err = r.store.RangeAdmitted(ctx, request, admit)
 		return err

@@ -19,8 +19,9 @@ type DB struct {
 	opts    Options
 	created bool
 
-	readers *readerPool // for Read, Scan and what else is quick
-	views   *readerPool // for View
+	readers *readerPool   // for Read, Scan and what else is quick
+	lists   chan struct{} // holds a token for each Read of several rows that uses readers
+	views   *readerPool   // for View
 	copies  *copies
 
 	checksummed atomic.Bool // see HasChecksums
@@ -98,6 +99,7 @@ func newDB(o Options, r recovered, w *sqlite.Conn) *DB {
 		w:         w,
 		sharer:    newSharer(w, o),
 		readers:   newReaderPool(o, o.ReadConns),
+		lists:     make(chan struct{}, o.ReadConns),
 		views:     newReaderPool(o, viewConns),
 		copies:    newCopies(o.Copies),
 		wakeup:    make(chan struct{}, 1),

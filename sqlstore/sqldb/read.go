@@ -43,25 +43,50 @@ func (db *DB) Read(ctx context.Context, seqs []int64, fn func(i int, r Row) erro
 	if !slices.IsSorted(seqs) {
 		return errors.New("sqldb: read: sequence numbers do not ascend")
 	}
-	for start := 0; start < len(seqs); start += readBatch {
+	for next := 0; next < len(seqs); {
 		if err := ctx.Err(); err != nil {
 			return err
 		}
-		next, end := start, min(start+readBatch, len(seqs))
-		err := db.readers.repeatedly(ctx, func(c *reader) error {
-			from := next // after the last row passed to fn
-			return c.Snapshot(func() error {
-				return lookUp(c, seqs[from:end], func(i int, r Row) error {
-					next = from + i + 1
-					return fn(from+i, r)
-				})
-			})
-		})
-		if err != nil {
+		var err error
+		if next, err = db.readPart(ctx, seqs, next, fn); err != nil {
 			return checked(db.opts.Path, "read", err)
 		}
 	}
 	return nil
+}
+
+// readPart is one transaction of Read, which begins at seqs[next]. It returns where the next one begins.
+//
+// Lists queue up before the pool, and hold a connection only for scanPageBytes. So the read of a single row waits for
+// one such part, however many lists there are.
+func (db *DB) readPart(ctx context.Context, seqs []int64, next int, fn func(i int, r Row) error) (int, error) {
+	if len(seqs) > 1 {
+		select {
+		case db.lists <- struct{}{}:
+			defer func() { <-db.lists }()
+		case <-ctx.Done():
+			return next, ctx.Err()
+		}
+	}
+	end := min(next+readBatch, len(seqs))
+	bytes := 0
+	err := db.readers.repeatedly(ctx, func(c *reader) error {
+		from := next // after the last row passed to fn
+		return c.Snapshot(func() error {
+			return lookUp(c, seqs[from:end], func(i int, r Row) error {
+				next = from + i + 1
+				bytes += len(r.Key) + len(r.Value)
+				if err := fn(from+i, r); err != nil || bytes < scanPageBytes {
+					return err
+				}
+				return errPageFull
+			})
+		})
+	})
+	if errors.Is(err, errPageFull) {
+		return next, nil
+	}
+	return end, err
 }
 
 // lookUp reads rows in groups of the size that one statement takes.
