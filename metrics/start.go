@@ -28,3 +28,16 @@ func ExportWaiting(reg prometheus.Registerer, waits func() bool) {
 		return 0
 	})
 }
+
+// ExportMemoryLimit registers with reg how much memory the member may take. limit is called at each scrape, because a
+// Pod or a unit can be resized while it runs.
+func ExportMemoryLimit(reg prometheus.Registerer, limit func() (uint64, error)) {
+	const help = "The lowest memory limit of this member's cgroups and of its machine, or 0 if it is not known."
+	newFactory(reg).gaugeFunc("keelson_memory_limit_bytes", help, func() float64 {
+		bytes, err := limit()
+		if err != nil {
+			return 0
+		}
+		return float64(bytes)
+	})
+}

@@ -11,6 +11,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"keelson.io/keelson/sqlstore/internal/crc"
 	"keelson.io/keelson/sqlstore/mvcc"
 	"keelson.io/keelson/sqlstore/sqldb"
 )
@@ -144,7 +145,7 @@ type compactHash struct {
 // add adds the next row, of a revision, if it counts.
 func (h *compactHash) add(d digest, revision int64) {
 	if revision <= h.HashRevision && (revision > h.CompactRevision || h.live.has(d.seq)) {
-		h.Hash = concatenate(h.Hash, d.sum, d.size)
+		h.Hash = crc.Concatenate(h.Hash, d.sum, d.size)
 	}
 }
 

@@ -29,6 +29,8 @@ type Founding struct {
 	Above int64
 	// Descent is the text for sqlstore.Store.Descent. It may be empty.
 	Descent string
+	// Verified says that the store has just passed sqldb.VerifyAndScan, so that Found need not read all of it.
+	Verified bool
 }
 
 // foundingTerm is the term of the entries that add the founders, as in etcd.
@@ -52,7 +54,7 @@ func (d Dir) Found(ctx context.Context, f Founding, writeStore func(path string)
 			if err := writeStore(dir.Store()); err != nil {
 				return err
 			}
-			options := sqldb.Options{Path: dir.Store(), Clock: clockwork.NewRealClock()}
+			options := sqldb.Options{Path: dir.Store(), Clock: clockwork.NewRealClock(), CallerVerifies: f.Verified}
 			return sqldb.Amend(ctx, options, func(b *sqldb.Builder, old *sqldb.State) error {
 				return f.amend(b, old, &state)
 			})

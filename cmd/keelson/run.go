@@ -202,6 +202,7 @@ func open(ctx context.Context, c *config, member *start.Member, id start.Identit
 	}
 	reg := prometheus.DefaultRegisterer
 	memory.SetCollector(clock, c.MemoryBudget, seen.plainBytes)
+	metrics.ExportMemoryLimit(reg, ownLimit)
 	c.Gates.Export(reg)
 	metrics.Start{ForceNewCluster: c.ForceNewCluster}.Export(reg)
 	if n.lessor, err = lessor.New(lessorOptions(c, clock, logger, metrics.NewLeases(reg))); err != nil {
@@ -313,6 +314,7 @@ func storeOptions(c *config, clock clockwork.Clock, logger *zap.Logger) sqlstore
 	minLease := time.Duration(3*electionTicks/2) * time.Duration(c.HeartbeatMillis) * time.Millisecond
 	db := c.Dir().StoreOptions(clock, logger)
 	db.BacklogBytes, db.BaseBytes = c.parts.Rows, c.parts.Bases
+	db.PreloadBytes = c.MemoryBudget
 	if c.BackendBatchInterval > 0 {
 		db.CommitInterval = min(max(c.BackendBatchInterval, minCommitInterval), maxCommitInterval)
 	}

@@ -90,10 +90,7 @@ func verify(ctx context.Context, open func(ctx context.Context, tempDir string) 
 	}
 	err = ErrEtcd
 	if member.Kind == datadir.Keelson {
-		_, err = sqldb.Verify(ctx, member.Path, func(sqldb.RowMeta) error { return nil })
-	}
-	if err == nil {
-		err = sqldb.ScanFile(ctx, member.Path, func(sqldb.Row) error { return nil })
+		_, err = sqldb.VerifyAndScan(ctx, member.Path, func(sqldb.Row) error { return nil })
 	}
 	return member, errors.Join(err, member.Close())
 }

@@ -7,7 +7,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"hash/crc32"
 	"slices"
 )
 
@@ -66,11 +65,10 @@ type marks []mark
 const maxMarks = 32
 
 // add adds the mark of a row, if it is among the lowest.
-func (all *marks) add(revision int64, key, value []byte) {
-	if len(*all) == maxMarks && revision > (*all)[maxMarks-1].Revision {
+func (all *marks) add(m mark) {
+	if len(*all) == maxMarks && m.Revision > (*all)[maxMarks-1].Revision {
 		return
 	}
-	m := mark{revision, crc32.Update(crc32.ChecksumIEEE(key), crc32.IEEETable, value)}
 	at, _ := slices.BinarySearchFunc(*all, m, mark.compare)
 	*all = slices.Insert(*all, at, m)[:min(len(*all)+1, maxMarks)]
 }

@@ -175,10 +175,11 @@ func save(ctx context.Context, place Place, path string, o Origin, admit func(m 
 	defer func() { _ = db.Close() }() // it was only read
 	m := &Manifest{Version: manifestVersion, Name: newName(o), Format: db.format, Origin: o}
 	m.Time = o.Time.UTC().Truncate(time.Second)
-	if err := db.checkRows(ctx); err != nil {
-		return nil, err
+	survey := m.survey
+	if db.format == FormatNative {
+		survey = m.verifyAndSurvey // a restore would refuse what this refuses
 	}
-	if err := m.survey(ctx, path); err != nil {
+	if err := survey(ctx, path); err != nil {
 		return nil, err
 	}
 	if err := admit(m); err != nil {

@@ -96,7 +96,7 @@ func (db *DB) deleteRun(first, last int64) error {
 	if int64(db.w.Changes()) == last-first+1 {
 		return nil
 	}
-	err := checkPages(context.Background(), db.w, tableStored)
+	err := checkPages(context.Background(), db.w, "PRAGMA quick_check(stored)")
 	if errors.Is(err, ErrCorrupt) {
 		return badRow(&Row{Seq: first}, "the tree does not lead to it")
 	}

@@ -209,7 +209,7 @@ func TestUnreadableValue(t *testing.T) {
 
 	db = open(t, o)
 	for seq := range int64(2) {
-		must(t, db.readers.with(t.Context(), func(c *sqlite.Conn) error { return checkContent(t.Context(), c, db.opts) }))
+		must(t, db.readers.with(t.Context(), func(c *sqlite.Conn) error { return checkContent(t.Context(), c, modeUse, db.opts) }))
 		must(t, db.Write(batchOf(4+seq, 1)))
 		must(t, db.Flush(t.Context()))
 	}

@@ -38,7 +38,7 @@ func Open(ctx context.Context, options Options) (*DB, error) {
 			zap.String("path", o.Path), zap.Error(err))
 	}
 	open, moved := openFile, !created && !inPlace(o.Path)
-	if moved {
+	if moved && !o.CallerVerifies {
 		open = openCopy
 	}
 	db, err := open(ctx, o)
@@ -76,6 +76,7 @@ func openRecovered(ctx context.Context, o Options, r recovered) (*DB, error) {
 	if err := checkHeader(r.file, o.Path); err != nil {
 		return nil, err
 	}
+	preload(ctx, r.file, o.PreloadBytes)
 	w, err := openConn(o.Path, modeUse, writerPragmas(o)...)
 	if err != nil {
 		return nil, checked(o.Path, "open", err)
@@ -90,6 +91,20 @@ func openRecovered(ctx context.Context, o Options, r recovered) (*DB, error) {
 	return db, nil
 }
 
+// preload reads a file of up to limit bytes into the kernel's cache. The rows of a store that has been written for a
+// while lie all over its file, so the start and the first lists would wait for the disk page by page. An error ends it,
+// and is left to the reader of that page.
+func preload(ctx context.Context, f *os.File, limit int64) {
+	info, err := f.Stat()
+	if err != nil || info.Size() > limit {
+		return
+	}
+	buf := make([]byte, 1<<20)
+	for at := int64(0); err == nil && ctx.Err() == nil; at += int64(len(buf)) {
+		_, err = f.ReadAt(buf, at)
+	}
+}
+
 // prepareToServe checks the database as SQLite sees it, including the -wal file, and copies the -wal file into the
 // database file.
 func (db *DB) prepareToServe(ctx context.Context) error {
@@ -101,7 +116,7 @@ func (db *DB) prepareToServe(ctx context.Context) error {
 		return err
 	}
 	if db.opts.copied && version > 0 {
-		if err := checkContent(ctx, db.w, db.opts); err != nil {
+		if err := checkContent(ctx, db.w, modeUse, db.opts); err != nil {
 			return checked(db.opts.Path, "check", err)
 		}
 	}

@@ -74,6 +74,8 @@ type Options struct {
 	CheckpointEvery time.Duration
 	// CacheBytes bounds SQLite's page cache, for each connection.
 	CacheBytes int64
+	// PreloadBytes is the size up to which Open reads the whole file into the kernel's cache. 0: never.
+	PreloadBytes int64
 	// BaseBytes bounds the bases that the writer and the readers keep in memory, together.
 	BaseBytes int64
 	// VacuumMinBytes, VacuumPercent and SpareTime: pages are returned to the file system, in slices, if they have been
@@ -92,6 +94,10 @@ type Options struct {
 
 	// Hurry says whether deletions should end soon, and not wait for new rows. Nil: never.
 	Hurry func() bool
+
+	// CallerVerifies leaves out the complete check of a file that was moved or copied. The caller runs VerifyAndScan on
+	// it before a member uses it.
+	CallerVerifies bool
 
 	// LastEntry returns the index of the last entry in the log, or false if it is not known. Open asks for it if the
 	// files are copies, because the log may have been copied before them. Nil: it is not known.

@@ -85,7 +85,7 @@ func openCopy(ctx context.Context, o Options) (*DB, error) {
 	if !errors.Is(err, ErrCorrupt) {
 		return db, err
 	}
-	if alone := examine(ctx, o.Path, func(c *sqlite.Conn) error { return checkContent(ctx, c, o) }); alone != nil {
+	if alone := examine(ctx, o.Path, func(c *sqlite.Conn) error { return checkContent(ctx, c, modeImmutable, o) }); alone != nil {
 		return nil, fileError(o.Path, "open", fmt.Errorf("%w (%w)", ErrTornCopy, err))
 	}
 	o.Logger.Warn("the copy of the -wal file does not belong to the database: the log continues from the last checkpoint",

@@ -39,39 +39,6 @@ func LastWrite(ctx context.Context, path string) (time int64, err error) {
 	return time, err
 }
 
-// Verify checks that the file of a Copy is complete: its header and size, that SQLite finds every page and can read
-// every row, that the rows have the stored sum, and that Load would deliver them. It passes the rows to fn and reads
-// the whole file. If fn is nil, a pass is saved, and only SQLite reads the rows.
-func Verify(ctx context.Context, path string, fn func(r RowMeta) error) (State, error) {
-	state := State{Settings: map[string]Setting{}}
-	err := examine(ctx, path, func(c *sqlite.Conn) error {
-		if err := loadState(c, &state); err != nil {
-			return err
-		}
-		if err := errors.Join(quickCheck(ctx, c), checkSum(ctx, c, &state)); err != nil {
-			return err
-		}
-		if fn == nil {
-			return nil
-		}
-		l, err := layoutOf(c)
-		if err != nil {
-			return err
-		}
-		return c.Each("SELECT "+l.metas+" ORDER BY seq", func(row *sqlite.Row) error {
-			r, err := metaOf(row)
-			if err == nil {
-				err = ctx.Err()
-			}
-			if err != nil {
-				return err
-			}
-			return fn(r)
-		})
-	})
-	return state, err
-}
-
 // ScanFile passes the rows of the file of a Copy to fn, as View.Scan does. It changes nothing and creates no files.
 // Errors are Inspect's, and those of ctx and fn.
 func ScanFile(ctx context.Context, path string, fn func(r Row) error) error {
@@ -114,19 +81,6 @@ func Recover(ctx context.Context, options Options) (state State, err error) {
 	defer c.Close()
 	state.Settings = map[string]Setting{}
 	return state, checked(path, "open", loadState(c, &state))
-}
-
-// quickCheck has SQLite walk through all pages and rows.
-func quickCheck(ctx context.Context, c *sqlite.Conn) error { return checkPages(ctx, c, "1") }
-
-// checkPages runs SQLite's quick_check. Its argument is a table, or the number of faults to look for in all tables.
-func checkPages(ctx context.Context, c *sqlite.Conn, argument string) error {
-	return c.EachUntil(ctx, "PRAGMA quick_check("+argument+")", func(r *sqlite.Row) error {
-		if says := r.Text(0); says != "ok" {
-			return errors.Join(fmt.Errorf("%w: %s", ErrCorrupt, says), c.ReadError())
-		}
-		return nil
-	})
 }
 
 // examine opens a file that no process changes, and passes it to fn.

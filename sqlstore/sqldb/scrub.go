@@ -93,7 +93,7 @@ func (db *DB) checkTree(ctx context.Context) error {
 		}
 		_, rows := c.Prepare(selectRow)
 		_, bases := c.Prepare(selectBase)
-		return cmp.Or(rows, bases, quickCheck(ctx, c))
+		return cmp.Or(rows, bases, checkPages(ctx, c, quickCheck))
 	})
 	return cmp.Or(context.Cause(ctx), err)
 }

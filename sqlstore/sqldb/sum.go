@@ -6,7 +6,6 @@ package sqldb
 import (
 	"context"
 	"encoding/binary"
-	"errors"
 	"fmt"
 	"hash/crc32"
 	"slices"
@@ -52,6 +51,11 @@ const settingSavedBytes = "saved_bytes"
 
 // summed are keelson's tables. Other programs may have added tables to the file.
 var summed = []string{tableStored, tableHistory, tableBase, "lease", "alarm", "member", "setting", "auth_user", "auth_user_role", "auth_role", "auth_permission"}
+
+// otherTables are summed without the table of rows.
+var otherTables = slices.DeleteFunc(slices.Clone(summed), func(table string) bool {
+	return table == tableStored || table == tableHistory
+})
 
 // contentSum is the sum of a database's content, for the transaction that is open.
 type contentSum struct {
@@ -251,30 +255,6 @@ func storedSum(state *State) (s contentSum, counts bool) {
 	return s, counts
 }
 
-// checkContent checks every page and row that c sees. It returns ErrCorrupt if they are not a state that was committed,
-// or if the log does not continue from it.
-func checkContent(ctx context.Context, c *sqlite.Conn, o Options) error {
-	state := State{Settings: map[string]Setting{}}
-	if err := loadState(c, &state); err != nil {
-		return err
-	}
-	if last, ok, err := o.LastEntry(); err != nil {
-		return err
-	} else if ok && state.AppliedIndex > last {
-		return fmt.Errorf("%w: it holds entries up to %d, and the log ends at %d", ErrCorrupt, state.AppliedIndex, last)
-	}
-	err := c.EachUntil(ctx, "PRAGMA integrity_check(1)", func(r *sqlite.Row) error {
-		if says := r.Text(0); says != "ok" {
-			return errors.Join(fmt.Errorf("%w: %s", ErrCorrupt, says), c.ReadError())
-		}
-		return nil
-	})
-	if err != nil {
-		return err
-	}
-	return checkSum(ctx, c, &state)
-}
-
 // checkSum reads all rows that c sees, and returns ErrCorrupt if the stored sum is not theirs.
 func checkSum(ctx context.Context, c *sqlite.Conn, state *State) error {
 	want, counts := storedSum(state)
@@ -310,8 +290,7 @@ func (cp *Copy) checkSum() error {
 	if !counts {
 		return nil
 	}
-	rest := slices.DeleteFunc(slices.Clone(summed), func(table string) bool { return table == tableStored })
-	if err := have.addTables(context.Background(), cp.c.Conn, rest); err != nil {
+	if err := have.addTables(context.Background(), cp.c.Conn, otherTables); err != nil {
 		return checked(cp.path, "copy rows", err)
 	}
 	if err := have.compare(&want); err != nil {
@@ -337,7 +316,7 @@ func (db *DB) startSum(ctx context.Context, state *State) error {
 		if db.sum.checksummed && state.Settings[settingForeignWrite].Int == 0 {
 			return fmt.Errorf("%w: its settings are corrupt: %s", ErrCorrupt, seeWrongSums)
 		}
-		if err := checkPages(ctx, db.w, "setting"); err != nil { // the sum may be lost, with other settings
+		if err := checkPages(ctx, db.w, "PRAGMA quick_check(setting)"); err != nil { // the sum may be lost, with other settings
 			return err
 		}
 		if err := db.sum.read(ctx, db.w); err != nil {

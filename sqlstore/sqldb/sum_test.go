@@ -35,7 +35,7 @@ func TestContentSum(t *testing.T) {
 			must(t, db.Delete(t.Context(), []int64{seq / 2, seq - 1}))
 		}
 		must(t, db.Flush(t.Context()))
-		must(t, db.readers.with(t.Context(), func(c *sqlite.Conn) error { return checkContent(t.Context(), c, db.opts) }))
+		must(t, db.readers.with(t.Context(), func(c *sqlite.Conn) error { return checkContent(t.Context(), c, modeUse, db.opts) }))
 	}
 	state, err := db.LoadState(t.Context())
 	must(t, err)
@@ -104,7 +104,7 @@ func TestNothingAfterARollback(t *testing.T) {
 			}
 			must(t, db.Write(b))
 			must(t, db.Flush(t.Context()))
-			must(t, db.readers.with(t.Context(), func(c *sqlite.Conn) error { return checkContent(t.Context(), c, db.opts) }))
+			must(t, db.readers.with(t.Context(), func(c *sqlite.Conn) error { return checkContent(t.Context(), c, modeUse, db.opts) }))
 		})
 	}
 }

@@ -37,6 +37,9 @@ type Builder struct {
 	Advise func(catalog.LeftOut) string
 	// EtcdWAL applies the entries of an etcd's WAL to the base, in place of those of the WAL archive. It may be nil.
 	EtcdWAL func(context.Context, *replay.Replayer) error
+
+	// verifiedLater says that the store is verified after the replay, which finds the faults of its base, too.
+	verifiedLater bool
 }
 
 // Built is what Build has made.
@@ -130,7 +133,10 @@ func (b *Builder) Build(ctx context.Context, path string) (*Built, error) {
 	skipped := func(err error) {
 		b.Warnings = append(b.Warnings, "another file is used instead of a damaged one: "+err.Error())
 	}
-	r, err := Open(ctx, path, Options{Base: base, History: b.History, Overruled: b.overruled(), Skipped: skipped, ofEtcd: b.EtcdWAL != nil})
+	r, err := Open(ctx, path, Options{
+		Base: base, History: b.History, Overruled: b.overruled(), Skipped: skipped,
+		ofEtcd: b.EtcdWAL != nil, verifiedLater: b.verifiedLater,
+	})
 	if err != nil {
 		return nil, err
 	}

@@ -67,7 +67,8 @@ type Options struct {
 	// ErrDiffers.
 	Overruled func(difference string)
 
-	ofEtcd bool // see Builder.EtcdWAL
+	ofEtcd        bool // see Builder.EtcdWAL
+	verifiedLater bool // as in Builder
 }
 
 // Replayer applies the WAL archive of one timeline to a store, and compares the store with what the cluster has
@@ -93,7 +94,7 @@ func Open(ctx context.Context, path string, o Options) (*Replayer, error) {
 		return nil, err
 	}
 	options.Authority = users
-	options.DB = sqldb.Options{Path: path, Clock: clockwork.NewRealClock()}
+	options.DB = sqldb.Options{Path: path, Clock: clockwork.NewRealClock(), CallerVerifies: o.verifiedLater}
 	maxLearners := number(o.Base, "max-learners", 0)
 	if o.ofEtcd {
 		options.NoApplyTimes = true

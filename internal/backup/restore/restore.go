@@ -79,9 +79,10 @@ func (q *Request) Run(ctx context.Context) (r *Restored, err error) {
 	return r, err
 }
 
-// prepare is Build, and finds out what a restore must know and tell.
+// prepare is Build. It also verifies the store, and finds out what a restore must know and tell.
 func (b *Builder) prepare(ctx context.Context, path string) (r *Restored, err error) {
 	r = new(Restored)
+	b.verifiedLater = true
 	if r.Built, err = b.Build(ctx, path); err != nil {
 		return nil, err
 	}
@@ -102,9 +103,9 @@ func (b *Builder) prepare(ctx context.Context, path string) (r *Restored, err er
 	if err := errors.Join(ctx.Err(), store.Close(ctx)); err != nil {
 		return nil, err
 	}
-	r.Moment = r.Base
-	if r.Index != r.Base.RaftIndex {
-		r.Moment, err = archive.Describe(ctx, path)
+	r.Moment, err = archive.VerifyAndDescribe(ctx, path)
+	if r.Index == r.Base.RaftIndex {
+		r.Moment = r.Base
 	}
 	return r, err
 }
@@ -146,6 +147,7 @@ func (q *Request) decide(ctx context.Context, r *Restored) error {
 	}
 	f.ClusterID = uint64(descent.ClusterID)
 	f.Descent = descent.Text()
+	f.Verified = true
 	r.Founding = f
 	return nil
 }
