@@ -29,6 +29,9 @@ type UsagePage struct {
 // usageCheckKeys is the number of keys after which Usage looks whether its context has ended.
 const usageCheckKeys = 4096
 
+// usageObjects bounds the objects of one entry, so that a caller can tell how large the pages of a list are.
+const usageObjects = 1000
+
 // Usage returns the space that the keys of a range take, by resource and namespace. It reads the index in memory alone.
 // A page has at most limit entries, in key order; the numbers of entries with the same names add up. The store does no
 // work for Usage before the call.
@@ -42,12 +45,15 @@ func (s *Store) Usage(ctx context.Context, key, end []byte, limit int) (UsagePag
 		}
 		name := usageOf(e.Key)
 		last := len(page.Usages) - 1
-		if last < 0 || !page.Usages[last].sameAs(&name) {
+		continues := last >= 0 && page.Usages[last].sameAs(&name)
+		if !continues || page.Usages[last].Objects == usageObjects {
 			if len(page.Usages) == limit {
 				page.NextKey = e.Key
 				return false
 			}
-			name.Watchers = s.hub.Watchers(e.Key)
+			if !continues {
+				name.Watchers = s.hub.Watchers(e.Key)
+			}
 			page.Usages = append(page.Usages, name)
 			last++
 		}

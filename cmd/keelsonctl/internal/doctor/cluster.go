@@ -47,6 +47,7 @@ func (a *app) examineCluster(ctx context.Context, e *examination, dir datadir.Di
 	c.compareHashes(ctx)
 	c.checkLearners(ctx)
 	c.checkQuota()
+	c.checkMemoryLimits(ctx)
 	c.checkCulprits(ctx)
 	c.checkAlarms(ctx)
 	c.checkStatusErrors()

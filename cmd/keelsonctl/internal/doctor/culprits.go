@@ -28,11 +28,7 @@ func (c *clusterChecker) checkCulprits(ctx context.Context) {
 	named := map[[2]string]bool{}
 	for i, p := range c.Members {
 		if err := errs[i]; err != nil && status.Code(err) != codes.Unimplemented { // an earlier release knows none
-			f := finding{levelWarning, culpritCheck, p.Name, "not examined: " + connect.Reason(err), "Run doctor again."}
-			if connect.Refused(err) {
-				f.Do = "Give a user with the role root by --user."
-			}
-			c.add(f)
+			c.add(notExamined(culpritCheck, p.Name, err))
 		}
 		for _, found := range answers[i].GetCulprits() {
 			if id := [2]string{found.Kind, found.Name}; !named[id] {
@@ -45,6 +41,15 @@ func (c *clusterChecker) checkCulprits(ctx context.Context) {
 			}
 		}
 	}
+}
+
+// notExamined is the finding of a check whose question about all keys a member has not answered.
+func notExamined(check, member string, err error) finding {
+	f := finding{levelWarning, check, member, "not examined: " + connect.Reason(err), "Run doctor again."}
+	if connect.Refused(err) {
+		f.Do = "Give a user with the role root by --user."
+	}
+	return f
 }
 
 func (c *clusterChecker) askCulprits(ctx context.Context, endpoint string) (*objectspb.CulpritsResponse, error) {

@@ -1,0 +1,120 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package doctor
+
+import (
+	"context"
+	"fmt"
+	"strings"
+
+	"github.com/dustin/go-humanize"
+
+	"keelson.io/keelson/cmd/keelsonctl/internal/connect"
+	"keelson.io/keelson/etcdapi/objectspb"
+	"keelson.io/keelson/metrics"
+)
+
+const memoryLimitCheck = "memory"
+
+// The numbers of "Memory" in docs/operations.md.
+const (
+	memberBytes = 300e6
+	objectBytes = 1e3
+	pageFactor  = 1.5
+	// pageObjects is the size of the pages in which kube-apiserver fills its watch cache.
+	pageObjects = 10_000
+)
+
+// checkMemoryLimits compares the members' limits with what their store needs. What a member has used so far does not
+// tell: the largest lists come only when kube-apiserver starts.
+func (c *clusterChecker) checkMemoryLimits(ctx context.Context) {
+	found := make([][]finding, len(c.Members))
+	c.each(len(c.Members), func(i int) {
+		p := c.Members[i]
+		limit := p.metrics.value("keelson_memory_limit_bytes")
+		if limit == 0 || p.status.IsLearner { // a learner answers no list
+			return
+		}
+		needs, err := c.askMemoryNeeds(ctx, p.Endpoint)
+		if err != nil {
+			found[i] = []finding{notExamined(memoryLimitCheck, p.Name, err)}
+			return
+		}
+		found[i] = needs.examine(p.Name, uint64(limit))
+	})
+	for _, f := range found {
+		c.add(f...)
+	}
+}
+
+func (c *clusterChecker) askMemoryNeeds(ctx context.Context, endpoint string) (*memoryNeeds, error) {
+	conn, err := c.client.Dial(endpoint)
+	if err != nil {
+		return nil, err
+	}
+	defer func() { _ = conn.Close() }() // nothing was written
+	needs := new(memoryNeeds)
+	for key := []byte{0}; len(key) > 0; {
+		answer, err := connect.Within(ctx, c.Connection.CommandTimeout, func(ctx context.Context) (*objectspb.UsageResponse, error) {
+			return objectspb.NewObjectsClient(conn).Usage(ctx, &objectspb.UsageRequest{Key: key, RangeEnd: []byte{0}})
+		})
+		if err != nil {
+			return nil, err
+		}
+		for _, u := range answer.Usages {
+			needs.add(u)
+		}
+		key = answer.NextKey
+	}
+	return needs, nil
+}
+
+// memoryNeeds is what a member's memory depends on.
+type memoryNeeds struct {
+	objects       int64
+	last, largest listPage
+}
+
+// listPage is one response to kube-apiserver.
+type listPage struct {
+	resource       string
+	objects, bytes int64
+}
+
+// add takes the next neighbouring objects, in the order of keys, and divides them into pages as kube-apiserver does.
+func (n *memoryNeeds) add(u *objectspb.Usage) {
+	n.objects += u.Objects
+	if u.Resource == metrics.OtherLabel { // kube-apiserver does not list these keys
+		return
+	}
+	resource := strings.TrimSuffix(u.Resource+"."+u.Group, ".")
+	for left := u.Objects; left > 0; {
+		if n.last.resource != resource || n.last.objects == pageObjects {
+			n.last = listPage{resource: resource}
+		}
+		fitting := min(left, pageObjects-n.last.objects)
+		left -= fitting
+		n.last.objects += fitting
+		n.last.bytes += u.Bytes * fitting / u.Objects
+		if n.last.bytes > n.largest.bytes {
+			n.largest = n.last
+		}
+	}
+}
+
+// examine warns of a member's limit if it is too low.
+func (n *memoryNeeds) examine(member string, limit uint64) []finding {
+	needed := uint64(memberBytes + objectBytes*float64(n.objects) + pageFactor*float64(n.largest.bytes))
+	if limit >= needed {
+		return nil
+	}
+	text := fmt.Sprintf("the memory limit of %s is too low for this store of %d objects", humanize.IBytes(limit), n.objects)
+	if n.largest.bytes > 0 {
+		text += fmt.Sprintf(": when kube-apiserver starts, it lists %s of %s in one page",
+			humanize.IBytes(uint64(n.largest.bytes)), n.largest.resource)
+	}
+	advice := fmt.Sprintf("Give the container, the unit or the machine at least %d MiB, or the kernel may kill the member (OOMKilled). "+
+		"See docs/operations.md#memory.", needed>>20+1)
+	return []finding{{levelWarning, memoryLimitCheck, member, text, advice}}
+}
