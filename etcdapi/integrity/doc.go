@@ -21,7 +21,8 @@
 //     are behind or can't be reached are skipped, with a line in the log.
 //   - If a quorum has the same hash, only members with another hash are accused. Otherwise the alarm is the whole
 //     cluster's.
-//   - Each question to a member has a time limit (invariant 7).
+//   - Each question to a member has a time limit (invariant 7). Initial waits for no silent member once a quorum
+//     agrees with this one.
 //
 // # Imports
 //

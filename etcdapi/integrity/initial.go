@@ -9,6 +9,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
+	"time"
 
 	"go.etcd.io/etcd/client/pkg/v3/types"
 	"go.uber.org/zap"
@@ -19,6 +21,10 @@ import (
 
 // initialAttempts is how often the first comparison starts again because this member's history moved on meanwhile.
 const initialAttempts = 3
+
+// afterQuorum is the time that the other members have left once a quorum agrees with this one. Their hashes can't
+// change the verdict, and serve only to name a member that differs in the log.
+const afterQuorum = 100 * time.Millisecond
 
 // Initial compares this member's history, at its own revision, with that of every member that can be reached. Call it
 // before clients are served. If the error names members that differ, this member must not serve. If this member and
@@ -53,28 +59,17 @@ func (c *Checker) Initial(ctx context.Context) error {
 // errAlone means that no other member has given a hash to compare with, or that the hashes took too long.
 var errAlone = errors.New("integrity: no other member could be compared in time")
 
-// compareOwn compares this member's history, as it is now, with that of the others. It takes no longer than AskTimeout,
-// because clients wait for it. Errors: errAlone, those of HashKV, and a description of the members that differ.
+// compareOwn compares this member's history, as it is now, with that of the others. Errors: errAlone, those of
+// HashKV, and a description of the members that differ.
 func (c *Checker) compareOwn(ctx context.Context, lg *zap.Logger) error {
 	self := types.ID(c.opts.MemberID)
 	revision := c.opts.Store.Revision()
 	if len(c.others()) == 0 || revision <= 1 {
 		return nil // there is no other member, or no history yet
 	}
-	hashing, cancel := context.WithTimeout(ctx, c.opts.AskTimeout)
-	defer cancel()
-	answers := make(chan []peerHash, 1)
-	go func() {
-		peers := c.askAll(hashing, revision)
-		if !slices.ContainsFunc(peers, func(p peerHash) bool { return p.err == nil }) {
-			cancel() // nobody needs this member's hash
-		}
-		answers <- peers
-	}()
-	own, err := c.opts.Store.HashKV(hashing, revision)
-	peers := <-answers
-	if hashing.Err() != nil && errors.Is(err, hashing.Err()) {
-		return errAlone
+	own, peers, err := c.gather(ctx, revision)
+	if errors.Is(err, errAlone) {
+		return err
 	}
 	if err != nil {
 		return fmt.Errorf("integrity: member %s cannot hash its own history: %w", self, err)
@@ -104,4 +99,46 @@ func (c *Checker) compareOwn(ctx context.Context, lg *zap.Logger) error {
 		return errAlone
 	}
 	return nil
+}
+
+// gather returns the hashes of this member and of the others. Clients wait for it, so it ends when a quorum agrees with
+// this member, and after AskTimeout at the latest. Errors: errAlone, and those of HashKV.
+func (c *Checker) gather(ctx context.Context, revision int64) (sqlstore.HashResult, []peerHash, error) {
+	ctx, cancel := context.WithTimeout(ctx, c.opts.AskTimeout)
+	var asking sync.WaitGroup
+	defer asking.Wait()
+	defer cancel()
+	peers := c.others()
+	answers := make(chan peerHash, len(peers))
+	asking.Go(func() {
+		defer close(answers)
+		c.askEach(ctx, peers, revision, c.opts.AskTimeout, func(p peerHash) { answers <- p })
+		if !slices.ContainsFunc(peers, func(p peerHash) bool { return p.err == nil }) {
+			cancel() // nobody needs this member's hash
+		}
+	})
+	own, err := c.opts.Store.HashKV(ctx, revision)
+	if ctx.Err() != nil && errors.Is(err, ctx.Err()) {
+		return own, nil, errAlone
+	}
+	if err != nil {
+		return own, nil, err
+	}
+	c.awaitQuorum(own, answers)
+	defer c.opts.Clock.AfterFunc(afterQuorum, cancel).Stop()
+	asking.Wait()
+	return own, peers, nil
+}
+
+// awaitQuorum returns when a quorum has this member's hash, or no answer is left.
+func (c *Checker) awaitQuorum(own sqlstore.HashResult, answers <-chan peerHash) {
+	for equal := []uint64{c.opts.MemberID}; !c.quorum(equal); {
+		p, more := <-answers
+		if !more {
+			return
+		}
+		if p.err == nil && p.hash.CompactRevision == own.CompactRevision && p.hash.Hash == own.Hash {
+			equal = append(equal, uint64(p.id))
+		}
+	}
 }

@@ -42,7 +42,8 @@ type Options struct {
 	// CompactionInterval is the time between two comparisons of the hashes of compactions, HistoryInterval that between
 	// two of whole histories.
 	CompactionInterval, HistoryInterval time.Duration
-	// AskTimeout bounds one question to another member, and the whole comparison before clients are served.
+	// AskTimeout bounds one question to another member, and the whole comparison before clients are served. The
+	// leader's question for a whole history gets more time, in proportion to the time of the leader's own hash.
 	AskTimeout time.Duration
 
 	// Leads reports whether this member leads.

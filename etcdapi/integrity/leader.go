@@ -18,7 +18,7 @@ import (
 // a compaction yet, the compaction before is looked at.
 func (c *Checker) CompareCompactions(ctx context.Context) {
 	for i, own := range c.unchecked() {
-		peers := c.askAll(ctx, own.HashRevision)
+		peers := c.askAll(ctx, own.HashRevision, c.opts.AskTimeout)
 		if len(peers) == 0 || c.settled(ctx, own, peers, i == 0) {
 			return
 		}
@@ -94,15 +94,20 @@ func (c *Checker) accuseMinority(ctx context.Context, own sqlstore.HashResult, g
 	}
 }
 
+// slowerPeer is how many times as long as the leader another member may take to hash its whole history. The leader may
+// have in its page cache what the other one reads from a volume.
+const slowerPeer = 50
+
 // CompareHistories compares the members' whole histories at the leader's revision. A member that differs or is ahead of
 // the leader is wrong. The leader is wrong if its own hash changes while its revision does not. Errors: those of the
 // leader's own hashes, and of its leadership.
 func (c *Checker) CompareHistories(ctx context.Context) error {
+	began := c.opts.Clock.Now()
 	before, err := c.opts.Store.HashKV(ctx, 0)
 	if err != nil {
 		return err
 	}
-	peers := c.askAll(ctx, before.HashRevision)
+	peers := c.askAll(ctx, before.HashRevision, c.opts.AskTimeout+slowerPeer*c.opts.Clock.Since(began))
 	if err := c.opts.Linearize(ctx); err != nil {
 		return err
 	}

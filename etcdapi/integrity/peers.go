@@ -7,6 +7,7 @@ import (
 	"context"
 	"slices"
 	"sync"
+	"time"
 
 	"go.etcd.io/etcd/client/pkg/v3/types"
 	"go.uber.org/zap"
@@ -64,20 +65,28 @@ func (c *Checker) quorum(ids []uint64) bool {
 }
 
 // askAll asks all other members at once for their hash at a revision.
-func (c *Checker) askAll(ctx context.Context, revision int64) []peerHash {
+func (c *Checker) askAll(ctx context.Context, revision int64, limit time.Duration) []peerHash {
 	peers := c.others()
-	var asking sync.WaitGroup
-	for i := range peers {
-		asking.Go(func() { c.ask(ctx, &peers[i], revision) })
-	}
-	asking.Wait()
+	c.askEach(ctx, peers, revision, limit, func(peerHash) {})
 	return peers
 }
 
+// askEach fills in the hashes of peers, all at once, and calls done as soon as one has its hash or its error.
+func (c *Checker) askEach(ctx context.Context, peers []peerHash, revision int64, limit time.Duration, done func(peerHash)) {
+	var asking sync.WaitGroup
+	for i := range peers {
+		asking.Go(func() {
+			c.ask(ctx, &peers[i], revision, limit)
+			done(peers[i])
+		})
+	}
+	asking.Wait()
+}
+
 // ask tries the URLs of a member one after the other until one gives a hash.
-func (c *Checker) ask(ctx context.Context, p *peerHash, revision int64) {
+func (c *Checker) ask(ctx context.Context, p *peerHash, revision int64, limit time.Duration) {
 	for _, url := range p.urls {
-		bounded, cancel := context.WithTimeout(ctx, c.opts.AskTimeout)
+		bounded, cancel := context.WithTimeout(ctx, limit)
 		p.hash, p.err = c.opts.Ask(bounded, url, revision)
 		cancel()
 		if p.err == nil {
