@@ -296,6 +296,24 @@ func Within[T any](ctx context.Context, limit time.Duration, request func(contex
 	return request(ctx)
 }
 
+// slowestRate is the number of bytes per second at which a member reads a cold store from a busy volume.
+const slowestRate = 2 << 20
+
+// StoreTime returns what a time limit must add for work of a member on a whole store of that size.
+func StoreTime(bytes int64) time.Duration { return time.Duration(bytes/slowestRate) * time.Second }
+
+// HashKV asks the server at an endpoint for its hash. It fails as soon as the connection is lost, where the method of
+// etcd's client waits until its time is over.
+func HashKV(ctx context.Context, client *clientv3.Client, endpoint string, revision int64) (*pb.HashKVResponse, error) {
+	conn, err := client.Dial(endpoint)
+	if err != nil {
+		return nil, err
+	}
+	defer func() { _ = conn.Close() }() // it has only asked
+	hash, err := pb.NewMaintenanceClient(conn).HashKV(ctx, &pb.HashKVRequest{Revision: revision})
+	return hash, clientv3.ContextError(ctx, err)
+}
+
 // Refused says whether a member rejects this user, so that another request would fail, too.
 func Refused(err error) bool {
 	code := status.Code(err)

@@ -44,8 +44,6 @@ func (a *app) examineCluster(ctx context.Context, e *examination, dir datadir.Di
 	c.checkInitialCluster(ctx, list.Header.ClusterId)
 	c.checkVersions()
 	c.checkLag()
-	c.compareHashes(ctx)
-	c.checkLearners(ctx)
 	c.checkQuota()
 	c.checkMemoryLimits(ctx)
 	c.checkCulprits(ctx)
@@ -55,6 +53,10 @@ func (a *app) examineCluster(ctx context.Context, e *examination, dir datadir.Di
 	c.checkMetrics()
 	c.checkKubeadm(ctx)
 	c.checkEtcdWAL(ctx, list.Header.ClusterId, dir)
+	// The hashes come last, because they can take so long that the user ends the wait.
+	e.reachedHashes = ctx.Err() == nil
+	c.compareHashes(ctx)
+	c.checkLearners(ctx)
 	return nil
 }
 
@@ -222,8 +224,21 @@ func (c *clusterChecker) checkLag() {
 	}
 }
 
-// hashTime is enough for the hash of a large store. A member whose disk hangs never answers.
+// hashTime is enough for the hash of a small store. A member whose disk hangs never answers.
 const hashTime = time.Minute
+
+// askHash asks a member for its hash at a revision. If that takes long, it tells the user what doctor waits for.
+func (c *clusterChecker) askHash(ctx context.Context, p *probedMember, revision int64) (*pb.HashKVResponse, error) {
+	limit := hashTime + connect.StoreTime(p.Size)
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	text := fmt.Sprintf("waiting up to %v for %s to hash its %s; Ctrl-C prints the other findings", limit, p.Name, humanize.IBytes(uint64(p.Size)))
+	defer time.AfterFunc(cli.ProgressInterval, func() { _, _ = fmt.Fprintln(c.Err, text) }).Stop()
+	if p.Role == roleLearner {
+		return c.askPeerHash(ctx, p, revision)
+	}
+	return connect.HashKV(ctx, c.client, p.Endpoint, revision)
+}
 
 // compareHashes compares the content of the members at the newest revision that all of them have. It leaves out
 // learners and members that are sick or far behind: the others have often compacted the revisions that these have.
@@ -241,9 +256,7 @@ func (c *clusterChecker) compareHashes(ctx context.Context) {
 	errs := make([]error, len(asked))
 	c.each(len(asked), func(i int) {
 		p := asked[i]
-		h, err := connect.Within(ctx, hashTime, func(ctx context.Context) (*clientv3.HashKVResponse, error) {
-			return c.client.HashKV(ctx, p.Endpoint, revision)
-		})
+		h, err := c.askHash(ctx, p, revision)
 		if errs[i] = err; err == nil {
 			p.Hash, p.compacted = fmt.Sprintf("%08x", h.Hash), h.CompactRevision
 		}

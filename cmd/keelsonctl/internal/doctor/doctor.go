@@ -48,6 +48,8 @@ type finding struct {
 type examination struct {
 	Members  []*probedMember `json:"members,omitempty"`
 	Findings []finding       `json:"findings"`
+
+	reachedHashes bool // all other checks are done, so an interrupt leaves their findings valid
 }
 
 func (e *examination) add(found ...finding) { e.Findings = append(e.Findings, found...) }
@@ -98,7 +100,11 @@ examine anything. See docs/troubleshooting.md.`,
 			if err != nil {
 				return cli.Trouble(err)
 			}
-			return a.report(e)
+			err = a.report(e)
+			if err == nil && cmd.Context().Err() != nil {
+				return cli.Trouble(errors.New("interrupted before all data were compared"))
+			}
+			return err
 		},
 	}
 	f := cmd.Flags()
@@ -139,7 +145,7 @@ func (a *app) examine(ctx context.Context, dir datadir.Dir) (*examination, error
 			e.add(finding{Level: levelError, Check: "cluster", Text: err.Error()})
 		}
 	}
-	if err := ctx.Err(); err != nil {
+	if err := ctx.Err(); err != nil && !e.reachedHashes {
 		return nil, err
 	}
 	e.dropFalseOKs()

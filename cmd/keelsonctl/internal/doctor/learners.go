@@ -15,6 +15,7 @@ import (
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"golang.org/x/sync/errgroup"
 
 	"keelson.io/keelson/cmd/keelsonctl/internal/connect"
 	"keelson.io/keelson/etcdapi/peerapi"
@@ -29,6 +30,7 @@ func (c *clusterChecker) checkLearners(ctx context.Context) {
 		if p.Role != roleLearner || c.stopped { // without a leader there is no progress, and no promotion
 			continue
 		}
+		c.ask(ctx, p) // the hashes may have taken minutes
 		begin := p.Index
 		select {
 		case <-time.After(learnerWatch):
@@ -81,12 +83,20 @@ func progressOf(p *probedMember, from, goal uint64) finding {
 
 // compareLearner returns an ok finding only if a learner has the leader's data. It asks both at the learner's revision.
 func (c *clusterChecker) compareLearner(ctx context.Context, learner, leader *probedMember) finding {
-	ctx, cancel := context.WithTimeout(ctx, hashTime)
-	defer cancel()
 	revision := min(learner.Revision, leader.Revision)
-	want, leaderErr := c.client.HashKV(ctx, leader.Endpoint, revision)
-	got, err := c.askPeerHash(ctx, learner, revision)
-	if err = cmp.Or(leaderErr, err); err == nil && got.CompactRevision != want.CompactRevision {
+	// Both at once: the revision may be compacted by the time that one hash is done.
+	var got, want *pb.HashKVResponse
+	both, ctx := errgroup.WithContext(ctx)
+	both.Go(func() (err error) {
+		want, err = c.askHash(ctx, leader, revision)
+		return err
+	})
+	both.Go(func() (err error) {
+		got, err = c.askHash(ctx, learner, revision)
+		return err
+	})
+	err := both.Wait()
+	if err == nil && got.CompactRevision != want.CompactRevision {
 		err = errors.New("they have compacted up to different revisions")
 	}
 	switch {

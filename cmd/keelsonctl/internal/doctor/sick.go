@@ -83,6 +83,10 @@ func hashFailure(p *probedMember, err error) finding {
 		return sickFinding(p, health.Corrupt)
 	case connect.Refused(err):
 		f.Do = "Give a user with the role root by --user."
+	case errors.Is(err, context.Canceled):
+		f.Text = "the hashes were not compared: doctor was interrupted"
+	case errors.Is(err, context.DeadlineExceeded), slices.Contains([]codes.Code{codes.DeadlineExceeded, codes.Unavailable}, status.Code(err)):
+		f.Do = "Run doctor again. If this repeats, look at the member's server log and at the load on its disk."
 	case !errors.Is(err, rpctypes.ErrCompacted):
 		f.Level = levelError
 		f.Do = "Look at the member's server log and its disk: it could not read its store."

@@ -18,7 +18,7 @@ import (
 	"keelson.io/keelson/sqlstore"
 )
 
-// hashTimeout is how long etcd has to read its whole store.
+// hashTimeout is how long etcd has for the hash of a small store.
 const hashTimeout = 2 * time.Minute
 
 // Verdict is the result of comparing a replay with the running etcd.
@@ -106,8 +106,9 @@ func (e *running) compare(ctx context.Context, store *sqlstore.Store) Comparison
 var errCompacted = errors.New("etcd has compacted since the last replayed entry")
 
 func (e *running) compareAt(ctx context.Context, store *sqlstore.Store, revision int64) (c Comparison, _ error) {
-	theirs, err := connect.Within(ctx, hashTimeout, func(ctx context.Context) (*clientv3.HashKVResponse, error) {
-		return e.client.HashKV(ctx, e.endpoint, revision)
+	limit := hashTimeout + connect.StoreTime(e.status.DbSize)
+	theirs, err := connect.Within(ctx, limit, func(ctx context.Context) (*pb.HashKVResponse, error) {
+		return connect.HashKV(ctx, e.client, e.endpoint, revision)
 	})
 	if errors.Is(err, rpctypes.ErrCompacted) {
 		return c, errCompacted
