@@ -10,7 +10,7 @@ spec:
       requests:
         memory: 512Mi # all keys are in memory
     startupProbe:
-      failureThreshold: 90 # a quarter of an hour: the first start on the data of a large etcd converts them
+      failureThreshold: 540 # 90 minutes, to receive 8 GB on a slow volume, or to convert an etcd's data
     securityContext:
       allowPrivilegeEscalation: false
       readOnlyRootFilesystem: true

@@ -67,7 +67,7 @@ spec:
       allowPrivilegeEscalation: false
       readOnlyRootFilesystem: true
     startupProbe:
-      failureThreshold: 90
+      failureThreshold: 540
       httpGet:
         host: 127.0.0.1
         path: /readyz

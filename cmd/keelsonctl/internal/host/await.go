@@ -7,14 +7,18 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
+	"os"
 	"time"
+
+	"keelson.io/keelson/cmd/keelsonctl/internal/connect"
 )
 
 const (
 	pollInterval = 100 * time.Millisecond
 	// kubeletLimit is above the time for which a kubelet waits for an API server that does not answer.
 	kubeletLimit = 5 * time.Minute
-	// startLimit is that of the startup probe in keelson's patch for kubeadm.
+	// startLimit is how long a member with a small store may take to start.
 	startLimit = 15 * time.Minute
 	// waitLimit is how long a member may say that it waits for a person. Its peers may still be starting.
 	waitLimit = 20 * time.Second
@@ -25,7 +29,7 @@ type final struct{ error }
 
 // await asks until the answer is nil or final. After the limit, it returns the last answer.
 func await(ctx context.Context, limit time.Duration, ask func(ctx context.Context) error) error {
-	for end := time.Now().Add(limit); ; {
+	for began := time.Now(); ; {
 		err := ask(ctx)
 		if f, isFinal := errors.AsType[final](err); isFinal {
 			return f.error
@@ -33,7 +37,7 @@ func await(ctx context.Context, limit time.Duration, ask func(ctx context.Contex
 		if err == nil {
 			return nil
 		}
-		if time.Now().After(end) {
+		if time.Since(began) > limit {
 			return fmt.Errorf("after %s: %w", limit, err)
 		}
 		select {
@@ -55,18 +59,33 @@ func within(ctx context.Context, limit time.Duration, condition func() bool) boo
 	return err == nil
 }
 
-// awaitService waits until a service that was started at since is ready, or has failed.
-func awaitService(ctx context.Context, s service, since time.Time, ready func(context.Context) error) error {
-	return await(ctx, startLimit, func(ctx context.Context) error {
+// awaitService waits until the member, which was started at since, is ready, has failed, or has used up its time.
+func (n *Node) awaitService(ctx context.Context, since time.Time, ready func(context.Context) error) error {
+	return await(ctx, math.MaxInt64, func(ctx context.Context) error {
 		err := ready(ctx)
 		if err == nil {
 			return nil
 		}
-		if failure := s.failure(ctx, since); failure != nil {
+		if failure := n.member.failure(ctx, since); failure != nil {
 			return final{failure}
 		}
-		return fmt.Errorf("%s is not ready: %w", s, err)
+		err = fmt.Errorf("%s is not ready: %w", n.member, err)
+		if limit := startLimit + connect.StoreTime(n.storeBytes()); time.Since(since) > limit {
+			return final{fmt.Errorf("after %s: %w", limit, err)}
+		}
+		return err
 	})
+}
+
+// storeBytes returns the size of the member's store so far, with a snapshot that it receives or converts.
+func (n *Node) storeBytes() (sum int64) {
+	files, _ := os.ReadDir(n.Dir.Snap()) // a new member has none yet
+	for _, file := range files {
+		if info, err := file.Info(); err == nil {
+			sum += info.Size()
+		}
+	}
+	return sum
 }
 
 // startMember starts the member, and returns when it serves. admit is Job.Admit.
@@ -76,7 +95,7 @@ func (n *Node) startMember(ctx context.Context, admit func(context.Context) erro
 		return err
 	}
 	lastFree := since // the last time at which the member did not wait for a person
-	return awaitService(ctx, n.member, since, func(ctx context.Context) error {
+	return n.awaitService(ctx, since, func(ctx context.Context) error {
 		if reason := n.peers.waitsFor(ctx); reason == nil {
 			lastFree = time.Now()
 		} else if time.Since(lastFree) > waitLimit {

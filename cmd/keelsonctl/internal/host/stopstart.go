@@ -35,7 +35,7 @@ func (n *Node) Start(ctx context.Context) (*Result, error) {
 		if err := n.member.start(ctx); err != nil {
 			return err
 		}
-		return awaitService(ctx, n.member, since, n.peers.listens)
+		return n.awaitService(ctx, since, n.peers.listens)
 	}}}
 	for _, p := range slices.Concat(n.apiServers, n.controllers) {
 		steps = append(steps, step{"start " + p.pod.Name, p.start})

@@ -182,7 +182,7 @@ func (j *joiner) withdraw(ctx context.Context) error {
 	})
 }
 
-// turnLimit is how long a node waits while another one joins.
+// turnLimit is how long a node waits while another one joins a cluster with a small store.
 const turnLimit = 15 * time.Minute
 
 // temporaryRefusals are the refusals after which another try may succeed. The last three come if the members have
@@ -195,7 +195,8 @@ var temporaryRefusals = []error{
 // retry repeats a change of the members while the cluster refuses it for the moment.
 func (j *joiner) retry(ctx context.Context, change func(context.Context) error) error {
 	said := ""
-	for end := time.Now().Add(turnLimit); ; {
+	status, _ := j.Connection.Status(ctx, j.client, j.client.Endpoints()[0]) // without it, the store counts as small
+	for end := time.Now().Add(turnLimit + connect.StoreTime(status.GetDbSize())); ; {
 		ask, cancel := context.WithTimeout(ctx, 2*j.Connection.CommandTimeout)
 		err := change(ask)
 		cancel()
