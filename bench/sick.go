@@ -68,10 +68,11 @@ func sick(ctx context.Context, cfg config, peers []*peer, dir string, out io.Wri
 		return compareSeeds(ctx, cfg, peers, dir, out)
 	}
 	var b strings.Builder
-	fmt.Fprintf(&b, "%s\n\n| sickness | peer | failed requests | the last began after |\n| --- | --- | --- | --- |\n", machine())
+	fmt.Fprintf(&b, "%s\n\n| sickness | peer | failed requests | the last began after | MB between the members |\n| --- | --- | --- | --- | --- |\n", machine())
 	for _, f := range faults {
 		counts := make([]failures, len(peers))
 		clusters := 2 * len(peers)
+		megabytes := make([]float64, clusters)
 		for range cfg.rounds {
 			err := forEach(ctx, clusters, clusters, func(ctx context.Context, _, i int) (err error) {
 				c := &sickCluster{peer: peers[i/2]}
@@ -79,14 +80,17 @@ func sick(ctx context.Context, cfg config, peers []*peer, dir string, out io.Wri
 				if err := c.start(ctx, dir, i%2); err != nil {
 					return fmt.Errorf("%s: %w", c.peer.name, err)
 				}
-				return c.measure(ctx, f, cfg.sick, &counts[i/2])
+				sent, err := c.megabytesDuring(func() error { return c.measure(ctx, f, cfg.sick, &counts[i/2]) })
+				megabytes[i] += sent
+				return err
 			})
 			if err != nil {
 				return fmt.Errorf("%s: %w", f.name, err)
 			}
 		}
 		for i, p := range peers {
-			fmt.Fprintf(&b, "| %s | %s | %d of %d | %.1f s |\n", f.name, p.name, counts[i].failed, counts[i].all, counts[i].last.Seconds())
+			fmt.Fprintf(&b, "| %s | %s | %d of %d | %.1f s | %.1f |\n",
+				f.name, p.name, counts[i].failed, counts[i].all, counts[i].last.Seconds(), megabytes[2*i]+megabytes[2*i+1])
 		}
 	}
 	_, err := io.WriteString(out, b.String())

@@ -50,8 +50,9 @@ type clientResult struct {
 
 // runResult is what came of a schedule on one cluster.
 type runResult struct {
-	clients []clientResult
-	wrong   []string // lost and doubled writes, stale reads, gaps in watches
+	clients   []clientResult
+	wrong     []string // lost and doubled writes, stale reads, gaps in watches
+	megabytes float64  // that the members have sent to each other
 }
 
 // play runs a schedule on a started cluster.
@@ -68,7 +69,8 @@ func (c *sickCluster) play(ctx context.Context, s schedule) (runResult, error) {
 	if err := c.openStreams(streams, clients); err != nil {
 		return runResult{}, fmt.Errorf("before any fault: %w", err)
 	}
-	if err := c.work(ctx, s, clients); err != nil {
+	megabytes, err := c.megabytesDuring(func() error { return c.work(ctx, s, clients) })
+	if err != nil {
 		return runResult{}, err
 	}
 
@@ -83,7 +85,7 @@ func (c *sickCluster) play(ctx context.Context, s schedule) (runResult, error) {
 	if err != nil {
 		return runResult{}, err
 	}
-	result := runResult{wrong: record.wrong}
+	result := runResult{wrong: record.wrong, megabytes: megabytes}
 	for _, client := range clients {
 		r := clientResult{kind: client.kind, name: client.name, requests: client.requests.all, barely: client.barely.Load()}
 		r.harm[failedRequests] = float64(client.requests.failed)

@@ -84,7 +84,7 @@ func (c comparison) examine(ctx context.Context, seed int) (seedResult, error) {
 			return result, err
 		}
 		result.runs = append(result.runs, run)
-		if len(result.findings()) == 0 {
+		if len(result.findings()) == 0 && len(result.flooders()) == 0 {
 			break
 		}
 	}
@@ -154,7 +154,7 @@ func (r seedResult) findings() (all []finding) {
 
 var errFinding = errors.New("it has a finding")
 
-// printSeed returns errFinding for a wrong answer, and for a finding that is not known.
+// printSeed returns errFinding for a wrong answer, for clearly more traffic, and for a finding that is not known.
 func (c comparison) printSeed(out io.Writer, seed int, r seedResult) error {
 	var b strings.Builder
 	var found error
@@ -179,6 +179,10 @@ func (c comparison) printSeed(out io.Writer, seed int, r seedResult) error {
 		}
 		fmt.Fprintf(&b, "  - %s: %s, %s: %s %.3v, %s %.3v\n", label, r.runs[0][0].clients[f.client].name, measureNames[f.measure],
 			c.peers[f.peer].name, r.figures(f, f.peer), c.peers[0].name, r.figures(f, 0))
+	}
+	for _, peer := range r.flooders() {
+		found = errFinding
+		fmt.Fprintf(&b, "  - FINDING: MB between the members: %s %.1f, %s %.1f\n", c.peers[peer].name, r.megabytes(peer), c.peers[0].name, r.megabytes(0))
 	}
 	_, err := io.WriteString(out, b.String())
 	return errors.Join(found, err)
@@ -206,6 +210,14 @@ func (c comparison) printTotals(out io.Writer, results []seedResult) error {
 			}
 			b.WriteString("\n")
 		}
+	}
+	b.WriteString("\n| peer | MB between the members |\n| --- | --- |\n")
+	for peer, p := range c.peers {
+		total := 0.0
+		for _, r := range results {
+			total += r.runs[0][peer].megabytes
+		}
+		fmt.Fprintf(&b, "| %s | %.1f |\n", p.name, total)
 	}
 	_, err := io.WriteString(out, b.String())
 	return err

@@ -34,7 +34,7 @@ func TestScheduleIsPlayed(t *testing.T) {
 		for _, client := range result.clients {
 			failed[client.name] = client.harm[failedRequests]
 		}
-		if failed["only m3"] <= failed["only m1"] || len(result.wrong) > 0 {
+		if failed["only m3"] <= failed["only m1"] || len(result.wrong) > 0 || result.megabytes == 0 {
 			t.Errorf("%s: %+v", peers[i].name, result)
 		}
 	}
@@ -45,6 +45,7 @@ func TestWhatIsAFinding(t *testing.T) {
 		client := clientResult{kind: oneEndpoint, harm: [measures]float64{failedRequests: failed}}
 		return []runResult{{clients: []clientResult{{kind: oneEndpoint}}}, {clients: []clientResult{client}, wrong: wrong}}
 	}
+	sent := func(megabytes float64) []runResult { return []runResult{{megabytes: 3}, {megabytes: megabytes}} }
 	worse := [][]runResult{run(30), run(30), run(30)}
 	for name, test := range map[string]struct {
 		fullDisks []int
@@ -54,6 +55,8 @@ func TestWhatIsAFinding(t *testing.T) {
 		"worse three times": {nil, worse, errFinding},
 		"worse twice":       {nil, [][]runResult{run(30), run(30), run(3)}, nil},
 		"wrong once":        {[]int{0, 1}, [][]runResult{run(0, "a write is lost")}, errFinding},
+		"three floods":      {[]int{0, 1}, [][]runResult{sent(50), sent(50), sent(50)}, errFinding},
+		"two floods":        {nil, [][]runResult{sent(50), sent(50), sent(6)}, nil},
 		"one full disk":     {[]int{0}, worse, errFinding},
 		"two full disks":    {[]int{0, 1}, worse, nil},
 	} {
