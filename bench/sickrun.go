@@ -52,7 +52,7 @@ type clientResult struct {
 type runResult struct {
 	clients   []clientResult
 	wrong     []string // lost and doubled writes, stale reads, gaps in watches
-	megabytes float64  // that the members have sent to each other
+	megabytes float64  // that the members have sent to each other until the last repair
 }
 
 // play runs a schedule on a started cluster.
@@ -69,7 +69,7 @@ func (c *sickCluster) play(ctx context.Context, s schedule) (runResult, error) {
 	if err := c.openStreams(streams, clients); err != nil {
 		return runResult{}, fmt.Errorf("before any fault: %w", err)
 	}
-	megabytes, err := c.megabytesDuring(func() error { return c.work(ctx, s, clients) })
+	megabytes, err := c.work(ctx, s, clients)
 	if err != nil {
 		return runResult{}, err
 	}
@@ -123,8 +123,9 @@ func (c *sickCluster) openStreams(ctx context.Context, clients []*sickClient) er
 	return err
 }
 
-// work follows the schedule while the clients make their requests. It returns when all have an answer.
-func (c *sickCluster) work(ctx context.Context, s schedule, clients []*sickClient) error {
+// work follows the schedule while the clients make their requests. It returns when all have an answer. It counts the
+// members' traffic only until the last repair: what etcd sends after a stall would hide another peer's flood during it.
+func (c *sickCluster) work(ctx context.Context, s schedule, clients []*sickClient) (megabytes float64, err error) {
 	var running sync.WaitGroup
 	defer running.Wait()
 	start := time.Now()
@@ -149,7 +150,16 @@ func (c *sickCluster) work(ctx context.Context, s schedule, clients []*sickClien
 			}
 		})
 	}
-	for t := time.Duration(0); t < end; t += scheduleStep {
+	megabytes, err = c.megabytesDuring(func() error { return c.follow(ctx, s, start, 0, s.repaired()) })
+	if err != nil {
+		return 0, err
+	}
+	return megabytes, c.follow(ctx, s, start, s.repaired(), end)
+}
+
+// follow gives the members their symptoms for a part of a schedule that began at start.
+func (c *sickCluster) follow(ctx context.Context, s schedule, start time.Time, from, until time.Duration) error {
+	for t := from; t < until; t += scheduleStep {
 		if err := errors.Join(sleep(ctx, time.Until(start.Add(t))), c.set(s.at(t))); err != nil {
 			return err
 		}

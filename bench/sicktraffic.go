@@ -39,8 +39,8 @@ func (c *sickCluster) sentBytes() (sum int64, _ error) {
 // floods says that the members of a peer have sent clearly more than those of the first one, in all runs. It leaves
 // room for the clients' own traffic, which a cluster that fails their requests does not have.
 func (r seedResult) floods(peer int) bool {
-	const megabytesPerSecond = 0.2
-	usual := megabytesPerSecond * (r.schedule.repaired() + recoveryTime).Seconds()
+	const megabytesPerSecond = 0.3
+	usual := megabytesPerSecond * r.schedule.repaired().Seconds()
 	asGood := func(run []runResult) bool { return run[peer].megabytes <= 2*run[0].megabytes+usual }
 	return !slices.ContainsFunc(r.runs, asGood)
 }
