@@ -100,9 +100,12 @@ func (t *Transport) send(message *snap.Message) bool {
 
 var errNotConnected = errors.New("peer: the receiver of a snapshot is not connected")
 
-// answerStalls is the number of StallTimeouts that a receiver may take to process a complete snapshot: it reads all of
-// it.
-const answerStalls = 10
+// answerStalls returns the number of StallTimeouts that a receiver may take to answer a complete snapshot. The receiver
+// syncs and reads all of it, and can't report its progress. The default StallTimeout allows for 1 MB/s.
+func answerStalls(size int64) int {
+	const atLeast, bytesPerStall = 10, 30_000_000
+	return atLeast + int(size/bytesPerStall)
+}
 
 // follow reports the outcome of a snapshot exactly once: when the message is closed, with success or without, or when
 // the receiver stalls. rafthttp can't be made to end a stalled transfer. Its own report comes too late and might be
@@ -111,7 +114,7 @@ func (t *Transport) follow(message *snap.Message, body *content) {
 	ticker := t.opts.Clock.NewTicker(t.opts.StallTimeout)
 	defer ticker.Stop()
 	status := raft.SnapshotFailure
-	for before, silent := int64(-1), 0; silent < answerStalls && (silent == 0 || body.ended.Load()); {
+	for before, silent := int64(-1), 0; silent < answerStalls(body.size) && (silent == 0 || body.ended.Load()); {
 		select {
 		case sent := <-message.CloseNotify():
 			if sent {
