@@ -47,6 +47,9 @@ func (l *Log) Step(ctx context.Context, m *raftpb.Message) error {
 	if err == nil && m.GetType() == raftpb.MsgHeartbeatResp {
 		l.responses[m.GetFrom()]++
 	}
+	if m.GetType() == raftpb.MsgAppResp {
+		delete(l.outbox.unanswered, m.GetFrom())
+	}
 	l.advanceLocked()
 	leader := l.leader.Load()
 	fromLeader := leader == m.GetFrom() || leader == raft.None && isMember(l.conf, m.GetFrom())

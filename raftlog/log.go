@@ -120,6 +120,7 @@ func prepare(opts Options, sm StateMachine) (*Log, error) {
 		writer:        writer{role: newRole(), wake: make(chan struct{}, 1)},
 		applier:       applier{role: newRole(), wake: make(chan struct{}, 1)},
 		snapshots:     snapshotter{role: newRole()},
+		outbox:        outbox{unanswered: make(map[uint64]appendStart)},
 		transfers:     newTransfers(),
 		leaderChanged: make(chan struct{}),
 		removed:       make(map[uint64]bool),

@@ -207,27 +207,39 @@ func (u *unapplied) add(index uint64, entries ...*raftpb.Entry) {
 // hasRoomLocked records the entries of a MsgApp. It returns false if this member can't take them, because too many are
 // waiting to be applied: they stay in memory until then, and the store may refuse writes for days.
 func (l *Log) hasRoomLocked(m *raftpb.Message) bool {
-	applied, committed := l.applied.Load(), l.committed.Load()
-	if len(m.GetEntries()) == 0 || m.GetIndex() < committed {
-		return true // raft takes no entries from this message
+	applied := l.applied.Load()
+	if m.GetIndex() < l.committed.Load() || m.GetIndex() > l.lastIndex {
+		return true // raft takes no entries from this message, and its answer tells the leader where to continue
 	}
 	u := &l.unapplied
 	for len(u.batches) > 0 && u.batches[0].index <= applied {
 		u.bytes -= u.batches[0].bytes
 		u.batches = u.batches[1:]
 	}
+	if len(m.GetEntries()) == 0 {
+		return !l.backlogFullLocked() // the answer to an empty probe would make the leader send all entries again
+	}
 	n := len(u.batches)
 	for ; n > 0 && u.batches[n-1].index > m.GetIndex(); n-- { // replaced by m
 		u.bytes -= u.batches[n-1].bytes
 	}
 	u.batches = u.batches[:n]
-	// If nothing is waiting to be applied, raft must see m: the batches may be from an earlier leader, to be replaced.
-	if n > 0 && committed > applied &&
-		(u.bytes >= l.opts.BacklogBytes || u.batches[n-1].index-u.batches[0].index >= l.opts.BacklogEntries) {
+	if l.backlogFullLocked() {
 		return false
 	}
 	u.add(m.GetIndex()+uint64(len(m.GetEntries())), m.GetEntries()...)
 	return true
+}
+
+// backlogFullLocked says whether the unapplied entries have reached their bounds. If none of them is committed, they
+// don't count: they may be from an earlier leader, to be replaced.
+func (l *Log) backlogFullLocked() bool {
+	u := &l.unapplied
+	n := len(u.batches)
+	if n == 0 || l.committed.Load() <= l.applied.Load() {
+		return false
+	}
+	return u.bytes >= l.opts.BacklogBytes || u.batches[n-1].index-u.batches[0].index >= l.opts.BacklogEntries
 }
 
 // hasOthers says whether the cluster has more than one member. A member that joins needs a snapshot in any case, if the

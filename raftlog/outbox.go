@@ -20,6 +20,23 @@ type outbox struct {
 	heartbeats heartbeatNumbers
 	run        uint64 // random ID of this run of the member
 	forwarded  uint64 // number of the last MsgProp sent in this run
+	// unanswered has the last MsgApp with entries for each member, until that member answers any MsgApp.
+	unanswered map[uint64]appendStart
+}
+
+// appendStart is the term of a MsgApp, and the index that its entries follow.
+type appendStart struct{ term, index uint64 }
+
+// trimRepeatedLocked leaves the entries out of a probe that repeats an unanswered one. raft repeats a probe after each
+// heartbeat, and so for each linearizable read, and a member whose disk hangs still answers heartbeats. If the first
+// probe was lost, the answer to the empty one makes raft send the entries.
+func (o *outbox) trimRepeatedLocked(m *raftpb.Message) {
+	start := appendStart{m.GetTerm(), m.GetIndex()}
+	if o.unanswered[m.GetTo()] == start {
+		m.Entries = nil
+	} else if len(m.GetEntries()) > 0 {
+		o.unanswered[m.GetTo()] = start
+	}
 }
 
 // addLocked queues a message that was made in term.
@@ -31,6 +48,8 @@ func (o *outbox) addLocked(m *raftpb.Message, term uint64) {
 		m.Entries = copies(m.GetEntries())
 	case raftpb.MsgHeartbeat:
 		o.heartbeats.note(m)
+	case raftpb.MsgApp:
+		o.trimRepeatedLocked(m)
 	case raftpb.MsgAppResp:
 		if n := len(o.queue); n > 0 && supersedes(m, o.queue[n-1]) {
 			o.queue = o.queue[:n-1]
