@@ -21,11 +21,27 @@ type applier struct {
 	run  []Entry           // consecutive proposals, which are applied together
 
 	// Guarded by Log.mu.
-	queue []*raftpb.Message // raft's apply messages, in order
+	queue  []*raftpb.Message // raft's apply messages, in order
+	change uint64            // index of the last change of membership that was queued
 }
 
-// takeLocked removes and returns what is queued.
-func (a *applier) takeLocked() []*raftpb.Message {
+// queueApplyLocked queues an apply message. For a change of membership, it has the writer save the commit index. A
+// member that forgot the change in a crash could wait for the vote of a removed member for good.
+func (l *Log) queueApplyLocked(m *raftpb.Message) {
+	l.applier.queue = append(l.applier.queue, m)
+	for _, e := range m.GetEntries() {
+		if isChange(e) && e.GetIndex() > l.writer.committed {
+			l.applier.change = e.GetIndex()
+			l.writer.queue = append(l.writer.queue, queuedAppend{new(raftpb.Message), l.writer.held})
+		}
+	}
+}
+
+// takeLocked removes and returns what is queued, once the saved commit index covers its changes of membership.
+func (a *applier) takeLocked(savedCommit uint64) []*raftpb.Message {
+	if a.change > savedCommit {
+		return nil
+	}
 	queue := a.queue
 	a.queue = nil
 	return queue
@@ -95,7 +111,7 @@ func (l *Log) stepApplied(done []*raftpb.Message) []*raftpb.Message {
 		l.updateLocalReadsLocked()
 	}
 	l.advanceLocked()
-	next := l.applier.takeLocked()
+	next := l.applier.takeLocked(l.writer.committed)
 	writes := len(l.writer.queue) > 0 || l.leaderAppeared
 	l.leaderAppeared = false
 	l.mu.Unlock()

@@ -162,7 +162,7 @@ func (l *Log) advanceLocked() {
 			case raft.LocalAppendThread:
 				l.queueAppendLocked(m)
 			case raft.LocalApplyThread:
-				l.applier.queue = append(l.applier.queue, m)
+				l.queueApplyLocked(m)
 			default:
 				l.queueOutboundLocked(m)
 			}

@@ -227,6 +227,7 @@ func (l *Log) startRaft(rec *disk.Recovered, applied uint64, conf *raftpb.ConfSt
 	l.snapshots.index = rec.Snapshot.GetIndex()
 	l.term.Store(rec.HardState.GetTerm())
 	l.committed.Store(max(rec.HardState.GetCommit(), applied))
+	l.writer.committed = l.committed.Load()
 	if err := mem.recall(rec.Entries, applied, &l.opts); err != nil {
 		return err
 	}

@@ -44,6 +44,8 @@ type writer struct {
 	saving   int               // number of messages in the batch that is being saved
 	reported savedEntry        // the last one that raft was told of
 	acked    acknowledgement   // the last one that was queued
+
+	committed uint64 // the commit index that is saved; guarded by Log.mu
 }
 
 // enqueueLocked queues an append message. A message that only moves the commit index needs no sync of its own: its
@@ -290,6 +292,7 @@ func (l *Log) stepSavedLocked(b batch) {
 		l.waits.lastSync = l.waits.sync
 	}
 	l.writer.saving, l.waits.sync = 0, 0
+	l.writer.committed = max(l.writer.committed, b.state.GetCommit())
 	if b.snapshot != nil {
 		l.restoreLaterLocked(b)
 		return

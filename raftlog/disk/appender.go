@@ -24,7 +24,7 @@ import (
 const slowSync = time.Second
 
 // appender appends records to a WAL and begins its segments. It writes the files that the wal package would write, and
-// syncs at the same records. After an error it can only be closed.
+// syncs at the same records, and when a change of membership is committed. After an error it can only be closed.
 type appender struct {
 	dirPath string
 	noSync  bool
@@ -40,6 +40,7 @@ type appender struct {
 	metadata []byte            // the identity, for the head of a segment
 	state    *raftpb.HardState // the last one written since the WAL was opened; may be nil
 	last     uint64            // index of the last entry, or of a newer snapshot
+	change   uint64            // index of the last change of membership
 }
 
 // lockedSegment is an open segment.
@@ -75,6 +76,7 @@ func (w *WAL) openAppender(s *scanned, rec *Recovered) (*appender, error) {
 		dirPath: w.opts.WALDir, noSync: w.opts.UnsafeNoFsync, log: w.log,
 		metadata: metadata, last: rec.Snapshot.GetIndex() + uint64(len(rec.Entries)),
 	}
+	a.noteChanges(rec.Entries)
 	if a.dir, err = fileutil.OpenDir(a.dirPath); err != nil {
 		return nil, err
 	}
@@ -135,12 +137,22 @@ func (a *appender) takeSpare() (*fileutil.LockedFile, error) {
 	return spare.file, spare.err
 }
 
-// Save writes entries and then state. It syncs unless only the commit index changes.
+func (a *appender) noteChanges(entries []*raftpb.Entry) {
+	for _, e := range entries {
+		if e.GetType() != raftpb.EntryNormal {
+			a.change = e.GetIndex()
+		}
+	}
+}
+
+// Save writes entries and then state. It syncs unless only the commit index changes, over normal entries.
 func (a *appender) Save(state *raftpb.HardState, entries []*raftpb.Entry) error {
 	if raft.IsEmptyHardState(state) && len(entries) == 0 {
 		return nil
 	}
 	mustSync := len(entries) > 0 || state.GetTerm() != a.state.GetTerm() || state.GetVote() != a.state.GetVote()
+	mayCommitChange := a.state.GetCommit() < a.change
+	a.noteChanges(entries)
 	for _, e := range entries {
 		if err := a.enc.entry(e); err != nil {
 			return err
@@ -153,7 +165,7 @@ func (a *appender) Save(state *raftpb.HardState, entries []*raftpb.Entry) error 
 	switch {
 	case a.tail().off >= wal.SegmentSizeBytes:
 		return a.cut()
-	case mustSync:
+	case mustSync || mayCommitChange:
 		return a.Sync()
 	}
 	return nil
