@@ -185,10 +185,11 @@ func inspectEntries(m *raftpb.Message) error {
 func (l *Log) inspectHistoryLocked(m *raftpb.Message) error {
 	applied := l.applied.Load() // before its term, which rises first
 	newest := l.appliedTerm.Load()
-	for _, e := range m.GetEntries() {
-		index, term := e.GetIndex(), e.GetTerm()
-		if index > min(applied, m.GetCommit()) {
-			break
+	last := min(applied, m.GetCommit(), m.GetIndex()+uint64(len(m.GetEntries())))
+	term := m.GetLogTerm() // of the entry before the first, which is all that an empty probe tells
+	for index := m.GetIndex(); index <= last; index++ {
+		if index > m.GetIndex() {
+			term = m.Entries[index-m.GetIndex()-1].GetTerm()
 		}
 		// The entry may no longer be in memory. Its term is at most that of the newest one.
 		if own, err := l.whole.Term(index); err == nil && own != term || term > newest {

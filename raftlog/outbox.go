@@ -32,10 +32,14 @@ type appendStart struct{ term, index uint64 }
 // probe was lost, the answer to the empty one makes raft send the entries.
 func (o *outbox) trimRepeatedLocked(m *raftpb.Message) {
 	start := appendStart{m.GetTerm(), m.GetIndex()}
-	if o.unanswered[m.GetTo()] == start {
-		m.Entries = nil
-	} else if len(m.GetEntries()) > 0 {
+	switch {
+	case len(m.GetEntries()) == 0:
+	case o.unanswered[m.GetTo()] != start:
 		o.unanswered[m.GetTo()] = start
+	case len(m.Entries[0].GetData()) == 0:
+		m.Entries = m.Entries[:1] // by a leader's first entry, a member finds that its history has forked
+	default:
+		m.Entries = nil
 	}
 }
 

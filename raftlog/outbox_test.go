@@ -3,7 +3,12 @@
 
 package raftlog
 
-import "testing"
+import (
+	"errors"
+	"testing"
+
+	"go.etcd.io/raft/v3/raftpb"
+)
 
 // A member that answers heartbeats, but takes no entries, is not sent them again and again. It catches up afterwards.
 func TestStuckMemberIsNotFlooded(t *testing.T) {
@@ -54,4 +59,19 @@ func TestLostProbeIsMadeUpFor(t *testing.T) {
 	h.members[leader].Tick()
 	h.settle()
 	h.machines[follower].has(t, map[uint64]string{1: "value"})
+}
+
+func TestEmptyProbeShowsAFork(t *testing.T) {
+	h := newHand(t, 1)
+	defer h.end()
+	leader := h.settledLeader()
+	follower := leader%3 + 1
+	l := h.members[follower].Log()
+	index, term := l.applied.Load(), l.Term()+1
+	err := l.Step(t.Context(), &raftpb.Message{
+		Type: raftpb.MsgApp.Enum(), From: &leader, To: &follower, Term: &term, Index: &index, LogTerm: &term, Commit: &index,
+	})
+	if !errors.As(err, new(*ForkError)) {
+		t.Errorf("error %v", err)
+	}
 }
