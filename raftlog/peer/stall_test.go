@@ -98,3 +98,10 @@ func TestSnapshotOfARemovedMember(t *testing.T) {
 		t.Error("a snapshot is reported twice")
 	}
 }
+
+func TestLargeSnapshotMayTakeLong(t *testing.T) {
+	const size, bytesPerSecond = 8 << 30, 2 << 20
+	if seconds := 30 * answerStalls(size); seconds < size/bytesPerSecond {
+		t.Errorf("the receiver of 8 GB has %d s", seconds)
+	}
+}
