@@ -109,6 +109,9 @@ func (l *Log) tick() {
 	}
 	l.retryDeferredLocked()
 	l.endPausesLocked()
+	l.tickPinsLocked()
+	l.pinSegmentsLocked()
+	l.loadLocked()
 	l.advanceLocked()
 	l.unlockAndWake()
 }
@@ -171,6 +174,9 @@ func (l *Log) advanceLocked() {
 			l.reads.confirmedLocked(l, rs)
 		}
 		l.updateLocalReadsLocked()
+	}
+	if l.whole.missed {
+		l.loadLocked()
 	}
 }
 

@@ -4,6 +4,7 @@
 package raftlog
 
 import (
+	"cmp"
 	"fmt"
 	"hash/crc32"
 	"math"
@@ -12,74 +13,82 @@ import (
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
 	"go.etcd.io/raft/v3/tracker"
-	"go.uber.org/zap"
 	"google.golang.org/protobuf/proto"
 )
 
 // A member keeps a tail of applied entries for members that lag (memory.go). Most of the time nobody needs them, and
-// the WAL has them, too. So their payload is evicted from memory, except for the newest entries, and for those that a
-// member lacks while this one leads. Only a new leader can therefore be asked for an evicted entry. It reads the WAL in
-// the background, and raft asks again.
+// the WAL has them, too. So they are evicted from memory, except for the newest entries, and for those that a member
+// lacks while this one leads. Pinned entries before the tail (pins.go) are always evicted. load.go reads them again.
 //
-// On a nearly full disk, or with a small MaxWALs, the WAL is shorter than the tail. The evicted entries then return to
-// memory before the purge, and nothing is evicted until the WAL has the whole tail again.
+// On a nearly full disk, or with a small MaxWALs, the WAL may lack evicted entries. These stay in memory.
 
 // residentPart is the part of SnapshotCatchUpBytes that is never evicted, as a divisor. After an election, a follower
 // that is slightly behind gets these entries without a wait.
 const residentPart = 32
 
-// committedReader is a Storage that can read its entries while it is written, as disk.WAL does. With another Storage,
-// nothing is evicted.
-type committedReader interface {
-	ReadCommitted(first, last, term uint64, closing func(path string)) ([]*raftpb.Entry, error)
-	BeforePurge(fn func(first uint64))
-}
+// A piece is full when it has reached one of these bounds.
+const (
+	pieceBytes   = maxMessageBytes
+	pieceEntries = 4096
+)
 
-// fingerprint is what stays in memory of an evicted entry.
+// fingerprint identifies consecutive entries of one term.
 type fingerprint struct {
-	term uint64
-	size int
-	sum  uint32
-	kind raftpb.EntryType
+	first, last, term uint64
+	bytes             uint64 // payload
+	sum               uint32
 }
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-func fingerprintOf(e *raftpb.Entry) fingerprint {
-	return fingerprint{e.GetTerm(), len(e.GetData()), crc32.Checksum(e.GetData(), castagnoli), e.GetType()}
+// add appends an entry.
+func (f *fingerprint) add(e *raftpb.Entry) {
+	f.first = cmp.Or(f.first, e.GetIndex())
+	f.last, f.term = e.GetIndex(), e.GetTerm()
+	f.bytes += uint64(len(e.GetData()))
+	f.sum = crc32.Update(f.sum+uint32(e.GetType())+1, castagnoli, e.GetData())
+}
+
+// piece stands for evicted entries that are read together. A record for each entry would take too much memory, since
+// millions may be pinned.
+type piece struct {
+	fingerprint
+	sealed  bool            // the fingerprint is final, and may be read without a lock
+	entries []*raftpb.Entry // nil while only the WAL has them
+}
+
+// takes says whether the next entry may be added.
+func (p *piece) takes(e *raftpb.Entry) bool {
+	return !p.sealed && p.term == e.GetTerm() && p.bytes < pieceBytes && e.GetIndex()-p.first < pieceEntries
 }
 
 // wholeLog is the log as raft sees it: the evicted entries, and then those in memory. Guarded by Log.mu.
 type wholeLog struct {
 	*memoryLog
-	// evicted are the entries after the index start, whose term is startTerm. Elements are never overwritten.
-	evicted          []fingerprint
+	// evicted has the entries after the index start, whose term is startTerm. The first piece may begin earlier.
+	evicted          []*piece
 	start, startTerm uint64
+	beforeTail       uint64 // only a pin keeps the entries up to this one
 	firstInWAL       uint64 // earlier entries are purged, or about to be
 
-	loaded  []*raftpb.Entry // consecutive evicted entries that were read again
+	wanted  []*piece // those that members get next
+	missed  bool     // raft has asked for entries that only the WAL has
 	loading bool
-	load    func(first uint64, want []fingerprint) // begins to read the entries from first on
 }
 
-// isEvicted says whether an entry of the tail is only in the WAL, or was read from there.
-func (w *wholeLog) isEvicted(index uint64) bool {
-	return index > w.start && index-w.start <= uint64(len(w.evicted))
+// piecesFrom returns the piece that has an entry, and the later ones. It returns none if the entry is not evicted.
+func (w *wholeLog) piecesFrom(index uint64) []*piece {
+	if index <= w.start {
+		return nil
+	}
+	i, _ := slices.BinarySearchFunc(w.evicted, index, func(p *piece, index uint64) int { return cmp.Compare(p.last, index) })
+	return w.evicted[i:]
 }
 
-// allLoaded says whether no entry of the tail is only in the WAL.
-func (w *wholeLog) allLoaded() bool { return len(w.loaded) == len(w.evicted) }
-
-// outlastsWAL says whether the tail begins before the WAL does.
-func (w *wholeLog) outlastsWAL() bool {
-	first, err := w.FirstIndex()
-	return err != nil || first < w.firstInWAL
-}
-
-// setLoaded takes entries that were read from the WAL. The tail may have moved on during the read.
-func (w *wholeLog) setLoaded(entries []*raftpb.Entry) {
-	w.loaded = entries
-	w.unload(w.start)
+// piecesBefore returns the pieces that begin before an entry.
+func (w *wholeLog) piecesBefore(index uint64) []*piece {
+	n, _ := slices.BinarySearchFunc(w.evicted, index, func(p *piece, index uint64) int { return cmp.Compare(p.first, index) })
+	return w.evicted[:n]
 }
 
 // FirstIndex implements raft.Storage.
@@ -92,44 +101,28 @@ func (w *wholeLog) FirstIndex() (uint64, error) {
 
 // Term implements raft.Storage.
 func (w *wholeLog) Term(index uint64) (uint64, error) {
-	switch {
-	case w.isEvicted(index):
-		return w.evicted[index-w.start-1].term, nil
+	switch pieces := w.piecesFrom(index); {
+	case len(pieces) > 0:
+		return pieces[0].term, nil
 	case len(w.evicted) > 0 && index == w.start:
 		return w.startTerm, nil
 	}
 	return w.memoryLog.Term(index)
 }
 
-// Entries implements raft.Storage. It returns raft.ErrCompacted until evicted entries are loaded.
+// Entries implements raft.Storage. It returns no entries while only the WAL has them. raft then sends an empty MsgApp,
+// whose answer shows whether earlier ones were lost.
 func (w *wholeLog) Entries(lo, hi, maxBytes uint64) ([]*raftpb.Entry, error) {
-	if !w.isEvicted(lo) {
+	pieces := w.piecesFrom(lo)
+	if len(pieces) == 0 {
 		return w.memoryLog.Entries(lo, hi, maxBytes)
 	}
-	if entries := entriesAfter(w.loaded, lo-1); len(entries) > 0 && entries[0].GetIndex() == lo {
-		return limited(entries[:min(uint64(len(entries)), hi-lo)], maxBytes), nil
+	p := pieces[0]
+	if p.entries == nil {
+		w.missed = true
+		return nil, nil
 	}
-	if !w.loading {
-		w.loading = true
-		w.load(lo, w.evicted[lo-w.start-1:])
-	}
-	return nil, raft.ErrCompacted
-}
-
-// Snapshot implements raft.Storage. raft asks for one after raft.ErrCompacted, also for entries that are being loaded.
-func (w *wholeLog) Snapshot() (*raftpb.Snapshot, error) {
-	if w.loading {
-		return nil, raft.ErrSnapshotTemporarilyUnavailable
-	}
-	return w.memoryLog.Snapshot()
-}
-
-// entriesAfter returns the rest of consecutive entries that follows an index.
-func entriesAfter(entries []*raftpb.Entry, index uint64) []*raftpb.Entry {
-	if len(entries) == 0 || index < entries[0].GetIndex() {
-		return entries
-	}
-	return entries[min(index+1-entries[0].GetIndex(), uint64(len(entries))):]
+	return limited(p.entries[lo-p.first:min(hi, p.last+1)-p.first], maxBytes), nil
 }
 
 // limited returns the first entries up to a size, and at least one.
@@ -146,26 +139,19 @@ func limited(entries []*raftpb.Entry, maxBytes uint64) []*raftpb.Entry {
 
 // forget removes the evicted entries up to an index from the log. A member that lacks one of them needs a snapshot.
 func (w *wholeLog) forget(index uint64) {
-	if index <= w.start || len(w.evicted) == 0 {
-		return
-	}
-	n := min(index-w.start, uint64(len(w.evicted)))
-	w.start += n
-	w.startTerm = w.evicted[n-1].term
-	w.evicted = w.evicted[n:]
-	w.unload(w.start)
-}
-
-// unload frees the loaded entries up to an index. Messages may still refer to the old slice.
-func (w *wholeLog) unload(index uint64) {
-	if rest := entriesAfter(w.loaded, index); len(rest) < len(w.loaded) {
-		w.loaded = append([]*raftpb.Entry(nil), rest...)
+	for len(w.evicted) > 0 && w.start < index {
+		p := w.evicted[0]
+		p.sealed = true // or the WAL would have to keep its forgotten entries for longer
+		w.start, w.startTerm = min(index, p.last), p.term
+		if w.start == p.last {
+			w.evicted[0] = nil
+			w.evicted = w.evicted[1:]
+		}
 	}
 }
 
-// evict frees the payload of the entries up to last, except for the newest ones of so many bytes.
+// evict frees the payload of the entries up to last, except for the newest ones of less than so many bytes.
 func (w *wholeLog) evict(last, keep uint64) error {
-	w.unload(last)
 	first, err := w.memoryLog.FirstIndex()
 	if err != nil || last < first {
 		return err
@@ -175,7 +161,7 @@ func (w *wholeLog) evict(last, keep uint64) error {
 		return err
 	}
 	for kept := uint64(0); len(entries) > 0; entries = entries[:len(entries)-1] {
-		if kept += uint64(len(entries[len(entries)-1].GetData())); kept > keep {
+		if kept += uint64(len(entries[len(entries)-1].GetData())); kept >= keep {
 			break
 		}
 	}
@@ -189,15 +175,22 @@ func (w *wholeLog) evict(last, keep uint64) error {
 		}
 	}
 	for _, e := range entries {
-		w.evicted = append(w.evicted, fingerprintOf(e))
+		if n := len(w.evicted); n == 0 || !w.evicted[n-1].takes(e) {
+			w.evicted = append(w.evicted, new(piece))
+		}
+		p := w.evicted[len(w.evicted)-1]
+		p.add(e)
+		if p.first < w.firstInWAL {
+			p.entries = append(p.entries, e)
+			p.sealed = p.last+1 >= w.firstInWAL
+		}
 	}
-	return w.Compact(w.start + uint64(len(w.evicted)))
+	return w.Compact(entries[len(entries)-1].GetIndex())
 }
 
 // evictLocked evicts the entries that no member is known to need.
 func (l *Log) evictLocked() error {
-	_, readable := l.storage.(committedReader)
-	if !readable || l.dead || l.whole.outlastsWAL() {
+	if l.dead {
 		return nil
 	}
 	// raft reads the entries after its own applied index, which lags behind the state machine's.
@@ -209,67 +202,4 @@ func (l *Log) evictLocked() error {
 		return fmt.Errorf("raftlog: evict entries up to %d from memory: %w", last, err)
 	}
 	return nil
-}
-
-// loadLocked reads evicted entries in the background, and then has raft send them.
-func (l *Log) loadLocked(first uint64, want []fingerprint) {
-	l.background(func() {
-		entries, err := l.readEvicted(first, want)
-		l.mu.Lock()
-		if l.dead {
-			l.mu.Unlock()
-			return
-		}
-		l.whole.loading = false
-		switch {
-		case l.whole.allLoaded(): // by beforePurge, in the meantime
-		case err == nil:
-			l.whole.setLoaded(entries)
-		default:
-			l.opts.Logger.Warn("cannot read entries from the WAL for a member that lags; it gets a snapshot instead",
-				zap.Uint64("first-index", first), zap.Error(err))
-			l.whole.forget(first)
-		}
-		// raft asks again when the member answers a heartbeat. The cluster may need that member for its quorum.
-		l.stepLocalLocked(&raftpb.Message{Type: raftpb.MsgBeat.Enum(), From: new(raft.LocalAppendThread)})
-		l.advanceLocked()
-		l.unlockAndWake()
-	})
-}
-
-// beforePurge reads the evicted entries if the WAL is about to lose one. A member that lags would otherwise need a
-// snapshot, and if this disk is nearly full, that member's may have no room for it.
-func (l *Log) beforePurge(firstInWAL uint64) {
-	l.mu.Lock()
-	l.whole.firstInWAL = max(l.whole.firstInWAL, firstInWAL)
-	needed := l.whole.outlastsWAL() && !l.whole.allLoaded()
-	first, want := l.whole.start+1, l.whole.evicted
-	l.mu.Unlock()
-	if !needed {
-		return
-	}
-	entries, err := l.readEvicted(first, want)
-	if err != nil {
-		l.opts.Logger.Warn("cannot read entries from the WAL before their purge; a member that lacks them gets a snapshot",
-			zap.Uint64("first-index", first), zap.Error(err))
-		return
-	}
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.whole.setLoaded(entries)
-}
-
-// readEvicted reads the entries from first on, and checks that they are those which were applied. Index and term don't
-// tell that: etcd's --force-new-cluster replaces entries within their term.
-func (l *Log) readEvicted(first uint64, want []fingerprint) ([]*raftpb.Entry, error) {
-	last := first + uint64(len(want)) - 1
-	wal := l.storage.(committedReader)
-	entries, err := wal.ReadCommitted(first, last, want[len(want)-1].term, l.opts.Events.ClosingSegment)
-	if err != nil {
-		return nil, err
-	}
-	if !slices.EqualFunc(entries, want, func(e *raftpb.Entry, f fingerprint) bool { return fingerprintOf(e) == f }) {
-		return nil, fmt.Errorf("the WAL's entries %d to %d differ from those that were applied", first, last)
-	}
-	return entries, nil
 }

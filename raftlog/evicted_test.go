@@ -42,6 +42,16 @@ func (s *testStorage) BeforePurge(fn func(uint64)) {
 	}
 }
 
+// Pin implements segmentPinner.
+func (s *testStorage) Pin(from, reserve uint64) error {
+	s.writing.RLock()
+	defer s.writing.RUnlock()
+	if wal, ok := s.Storage.(*disk.WAL); ok {
+		return wal.Pin(from, reserve)
+	}
+	return nil
+}
+
 // behind is a cluster in which one member lacks entries. The others would keep 1 kB of them in memory.
 type behind struct {
 	*hand
@@ -101,7 +111,20 @@ func (b behind) storage(id uint64) *testStorage {
 	return s
 }
 
-func (b behind) evicted(id uint64) int { return len(b.members[id].l.whole.evicted) }
+func (b behind) evicted(id uint64) (entries int) {
+	for _, p := range b.members[id].l.whole.evicted {
+		entries += int(p.last - p.first + 1)
+	}
+	return entries
+}
+
+// loaded returns the number of evicted entries that are in memory.
+func (h *hand) loaded(id uint64) (entries int) {
+	for _, p := range h.members[id].l.whole.evicted {
+		entries += len(p.entries)
+	}
+	return entries
+}
 
 func TestLeaderKeepsWhatAMemberLacks(t *testing.T) {
 	b := newBehind(t)
@@ -135,7 +158,7 @@ func TestNewLeaderReadsEvictedEntries(t *testing.T) {
 	for range compactEvery {
 		b.write(b.second)
 	}
-	if n := len(b.members[b.second].l.whole.loaded); n > 0 {
+	if n := b.loaded(b.second); n > 0 {
 		t.Errorf("%d entries of the WAL stay in memory", n)
 	}
 }
@@ -195,7 +218,8 @@ func newPurged(t *testing.T) behind {
 func TestPurgedEntriesStayInMemory(t *testing.T) {
 	b := newPurged(t)
 	b.elect()
-	if reads, restores := b.catchUp(), b.machines[b.lagging].restoreCount(); reads != 1 || restores > 0 {
+	pieces := len(b.members[b.second].l.whole.evicted)
+	if reads, restores := b.catchUp(), b.machines[b.lagging].restoreCount(); reads > pieces || restores > 0 {
 		t.Errorf("%d reads of the WAL, and %d snapshots", reads, restores)
 	}
 }
@@ -219,12 +243,10 @@ func TestFormerLeaderKeepsPurgedEntries(t *testing.T) {
 func TestPurgeDuringARead(t *testing.T) {
 	b := newPurged(t)
 	l := b.members[b.second].l
-	l.whole.loading = true
-	l.loadLocked(l.whole.start+1, l.whole.evicted)
-	evicted := b.evicted(b.second)
-	b.settle()
-	if l.whole.loading || len(l.whole.loaded) != evicted {
-		t.Errorf("%d of %d entries are left; the read goes on: %v", len(l.whole.loaded), evicted, l.whole.loading)
+	before := b.loaded(b.second)
+	l.load(slices.Clone(l.whole.piecesBefore(l.whole.firstInWAL)))
+	if left := b.loaded(b.second); left == 0 || left != before {
+		t.Errorf("%d of %d entries are left", left, before)
 	}
 }
 
@@ -234,8 +256,8 @@ func TestEvictionResumesAfterAPurge(t *testing.T) {
 	for range 5000 {
 		b.write(b.first)
 	}
-	if w := &b.members[b.second].l.whole; len(w.loaded) > 0 || len(w.evicted) < 1000 {
-		t.Errorf("%d entries are evicted, and %d of them in memory", len(w.evicted), len(w.loaded))
+	if evicted, loaded := b.evicted(b.second), b.loaded(b.second); loaded > 0 || evicted < 1000 {
+		t.Errorf("%d entries are evicted, and %d of them in memory", evicted, loaded)
 	}
 }
 
@@ -246,9 +268,6 @@ func TestWholeLogIsTheLog(t *testing.T) {
 		all := []*raftpb.Entry{{}} // by their index
 		start := uint64(0)
 		w := &wholeLog{memoryLog: &memoryLog{MemoryStorage: raft.NewMemoryStorage()}}
-		w.load = func(first uint64, want []fingerprint) {
-			w.loading, w.loaded = false, all[first:first+uint64(len(want))]
-		}
 		for range 500 {
 			last := uint64(len(all) - 1)
 			index := start + rng.Uint64N(last-start+1)
@@ -266,7 +285,7 @@ func TestWholeLogIsTheLog(t *testing.T) {
 				err = w.Append(all[last+1:])
 			}
 			if err == nil || errors.Is(err, raft.ErrCompacted) {
-				err = compareLog(w, all[start:], rng)
+				err = compareLog(w, all, start, rng)
 			}
 			if err != nil {
 				t.Fatalf("seed %d: %v", seed, err)
@@ -275,9 +294,9 @@ func TestWholeLogIsTheLog(t *testing.T) {
 	}
 }
 
-// compareLog checks that w has the term of the first entry of want, and all others.
-func compareLog(w *wholeLog, want []*raftpb.Entry, rng *rand.Rand) error {
-	start := want[0].GetIndex()
+// compareLog checks that w has the term of the entry start, and all later entries.
+func compareLog(w *wholeLog, all []*raftpb.Entry, start uint64, rng *rand.Rand) error {
+	want := all[start:]
 	if first, err := w.FirstIndex(); err != nil || first != start+1 {
 		return fmt.Errorf("the log begins at %d, not %d: %w", first, start+1, err)
 	}
@@ -294,7 +313,9 @@ func compareLog(w *wholeLog, want []*raftpb.Entry, rng *rand.Rand) error {
 	for rest := want[1+rng.IntN(len(want)):]; len(rest) > 0; {
 		lo, most := rest[0].GetIndex(), 1+rng.IntN(len(rest))
 		got, err := w.Entries(lo, lo+uint64(most), 300)
-		if errors.Is(err, raft.ErrCompacted) {
+		if err == nil && len(got) == 0 {
+			p := sealUnread(w.piecesFrom(lo)[:1])[0]
+			p.entries = all[p.first : p.last+1]
 			got, err = w.Entries(lo, lo+uint64(most), 300)
 		}
 		if n := len(got); err != nil || n == 0 || n > most || !slices.Equal(got, rest[:n]) {

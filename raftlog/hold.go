@@ -3,7 +3,11 @@
 
 package raftlog
 
-import "keelson.io/keelson/raftlog/disk"
+import (
+	"go.uber.org/zap"
+
+	"keelson.io/keelson/raftlog/disk"
+)
 
 // Hold is disk.WAL.Hold. It does nothing for another Storage.
 func (l *Log) Hold(from, reserve uint64) error {
@@ -11,4 +15,39 @@ func (l *Log) Hold(from, reserve uint64) error {
 		return wal.Hold(from, reserve)
 	}
 	return nil
+}
+
+// segmentPinner is a Storage that can keep entries beyond its own needs, as disk.WAL does.
+type segmentPinner interface {
+	Pin(from, reserve uint64) error
+}
+
+// pinSegmentsLocked tells the WAL in the background which entries are pinned. It runs at each tick, because others may
+// fill the disk. If a purge comes first, beforePurge keeps the entries.
+func (l *Log) pinSegmentsLocked() {
+	s := &l.transfers
+	from := uint64(0)
+	if len(s.pins) > 0 {
+		from = l.unpinnedLocked() + 1
+		if len(l.whole.evicted) > 0 {
+			from = l.whole.evicted[0].first
+		}
+	}
+	wal, ok := l.storage.(segmentPinner)
+	if !ok || s.pinning || (from == 0 && s.pinnedFrom == 0) {
+		return
+	}
+	s.pinning = true
+	before := s.pinnedFrom
+	l.background(func() {
+		if before > 0 && l.opts.PutOffSnapshots != nil && l.opts.PutOffSnapshots() {
+			from = before // another process may be copying the segments
+		}
+		if err := wal.Pin(from, l.opts.ReserveBytes); err != nil {
+			l.opts.Logger.Warn("cannot remove old files of the log", zap.Error(err))
+		}
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		s.pinning, s.pinnedFrom = false, from
+	})
 }

@@ -7,6 +7,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"path/filepath"
 	"sync"
 	"sync/atomic"
@@ -199,9 +200,11 @@ func (l *Log) startRaft(rec *disk.Recovered, applied uint64, conf *raftpb.ConfSt
 		return err
 	}
 	l.mem = mem
-	l.whole = wholeLog{memoryLog: mem, load: l.loadLocked}
+	l.whole = wholeLog{memoryLog: mem}
 	if wal, ok := l.storage.(committedReader); ok {
 		wal.BeforePurge(l.beforePurge)
+	} else {
+		l.whole.firstInWAL = math.MaxUint64
 	}
 	mem.applied = l.appliedLocked
 	if l.lastIndex, err = mem.LastIndex(); err != nil {

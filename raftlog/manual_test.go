@@ -57,12 +57,17 @@ func (k handLink) SendSnapshot(m *raftpb.Message, s *StateSnapshot) {
 		k.h.hold(m, s)
 		return
 	}
+	k.h.receive(m, s)
+	k.Send([]*raftpb.Message{m})
+}
+
+// receive gives the content of a snapshot to the machine of its receiver.
+func (h *hand) receive(m *raftpb.Message, s *StateSnapshot) {
 	body, err := io.ReadAll(s.Body)
 	if err := errors.Join(err, s.Body.Close()); err != nil {
-		k.h.t.Error(err)
+		h.t.Error(err)
 	}
-	k.h.machines[m.GetTo()].receive(s.Snapshot.GetMetadata().GetIndex(), body)
-	k.Send([]*raftpb.Message{m})
+	h.machines[m.GetTo()].receive(s.Snapshot.GetMetadata().GetIndex(), body)
 }
 
 func newHand(t *testing.T, seed uint64) *hand {

@@ -168,22 +168,23 @@ func (l *Log) retain(entries int, bytes uint64) {
 func (l *Log) dropRetained(index uint64) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	pin, pinned := l.pinnedLocked()
-	last := l.mem.tail.drop(func(batch uint64) bool { return l.keeps(index-batch, pinned && batch > pin) })
-	l.whole.forget(last)
+	last := l.mem.tail.drop(func(batch uint64) bool { return l.keeps(index - batch) })
+	l.whole.beforeTail = max(l.whole.beforeTail, last)
+	if l.unpinnedLocked() < last {
+		if err := l.whole.evict(last, 0); err != nil {
+			return fmt.Errorf("raftlog: evict pinned entries up to %d from memory: %w", last, err)
+		}
+	}
+	l.forgetUnpinnedLocked()
 	if err := l.mem.Compact(last); err != nil && !errors.Is(err, raft.ErrCompacted) {
 		return fmt.Errorf("raftlog: drop entries up to %d from memory: %w", last, err)
 	}
 	return l.evictLocked()
 }
 
-// keeps says whether a batch that is behind entries old stays in the tail. wanted says that the receiver of a snapshot
-// will need the batch.
-func (l *Log) keeps(behind uint64, wanted bool) bool {
+// keeps says whether a batch that is behind entries old stays in the tail.
+func (l *Log) keeps(behind uint64) bool {
 	bytes := l.mem.tail.bytes
-	if wanted && behind < l.opts.BacklogEntries && bytes <= l.opts.BacklogBytes {
-		return true
-	}
 	return hasOthers(l.conf) && behind < l.opts.SnapshotCatchUpEntries && bytes <= l.opts.SnapshotCatchUpBytes
 }
 

@@ -79,14 +79,17 @@ type Options struct {
 	// Default 2.
 	SnapshotSends int
 	// BacklogEntries and BacklogBytes bound what is kept in memory while a member is behind. Defaults 500,000
-	// and 512 MiB. Both bound the entries for the receiver of a snapshot, in place of the SnapshotCatchUp bounds:
+	// and 512 MiB. Both bound the entries for the receiver of a snapshot, as far as the WAL can't keep them:
 	// beyond them the receiver needs another snapshot. Both also bound the entries that this member takes from the
 	// leader before it has applied the earlier ones. On a leader, BacklogBytes bounds the payload of three more
 	// things: entries that are not applied yet, entries on their way to one member, and forwarded proposals that wait.
 	BacklogEntries uint64
 	BacklogBytes   uint64
+	// ReserveBytes is the disk space that the WAL leaves free, beside that for four segments, when it keeps entries for
+	// the receiver of a snapshot. Default 0.
+	ReserveBytes uint64
 	// PutOffSnapshots says whether no snapshot may begin now: a snapshot removes files that another process may be
-	// copying. Default: never.
+	// copying. It may be called by several goroutines. Default: never.
 	PutOffSnapshots func() bool
 	// MaxSnapshots is the number of .snap files kept. Default 5.
 	MaxSnapshots int
@@ -131,7 +134,7 @@ type Transport interface {
 }
 
 // Storage makes the log durable. Save is called by one goroutine at a time. SaveSnapshot may run beside Save, and
-// FreeBytes beside any method. With ReadCommitted and BeforePurge of disk.WAL, the log keeps fewer entries in memory.
+// FreeBytes beside any method. With ReadCommitted, BeforePurge and Pin of disk.WAL, fewer entries stay in memory.
 type Storage interface {
 	// Identity returns the identity that the log was created with, or false if there is no log yet. It changes nothing.
 	Identity() (disk.Identity, bool, error)

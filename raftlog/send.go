@@ -12,7 +12,6 @@ import (
 
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
-	"go.etcd.io/raft/v3/tracker"
 	"go.uber.org/zap"
 )
 
@@ -22,9 +21,7 @@ import (
 // The transport reports the outcome by exactly one call of ReportSnapshot. A receiver that takes no more data, or does
 // not answer, counts as failed, so that the other members get their turn.
 //
-// From raft's request until the receiver has caught up, the entries that it will need are pinned: they stay in memory
-// beyond the usual bounds, up to BacklogEntries and BacklogBytes. Otherwise a busy leader would drop them before a
-// large snapshot has arrived, and would have to send another, and so on.
+// From raft's request until the receiver has caught up, the entries that it will need are pinned (pins.go).
 
 // transfer is a snapshot of the state on its way to a member, from raft's request until ReportSnapshot.
 type transfer struct {
@@ -58,9 +55,10 @@ type transfers struct {
 	byMember map[uint64]*transfer
 	waiting  []*transfer
 	running  int
-	// pins maps members that were sent a snapshot to the index after which they need entries, until they have caught
-	// up.
-	pins map[uint64]uint64
+	// pins has the members that are sent a snapshot, until they have installed it and caught up.
+	pins       map[uint64]*pin
+	pinnedFrom uint64 // the first entry that the WAL keeps for them, or 0
+	pinning    bool   // the WAL is being told
 	// told is when it was last logged that a member could not be sent a snapshot.
 	told map[uint64]time.Time
 	// pauses has the members whose last transfer has failed.
@@ -69,7 +67,7 @@ type transfers struct {
 
 func newTransfers() transfers {
 	return transfers{
-		byMember: make(map[uint64]*transfer), pins: make(map[uint64]uint64),
+		byMember: make(map[uint64]*transfer), pins: make(map[uint64]*pin),
 		told: make(map[uint64]time.Time), pauses: make(map[uint64]*pause),
 	}
 }
@@ -115,7 +113,7 @@ func (l *Log) queueSnapshotLocked(m *raftpb.Message) {
 	t := &transfer{message: m, index: m.GetSnapshot().GetMetadata().GetIndex()}
 	s.byMember[t.to()] = t
 	if _, pinned := s.pins[t.to()]; !pinned { // an earlier snapshot may still be restored there
-		s.pins[t.to()] = t.index
+		s.pins[t.to()] = newPin(t)
 	}
 	if p := s.pauses[t.to()]; p != nil {
 		p.left = 0 // the member has answered in the meantime, and lags again
@@ -217,8 +215,11 @@ func (l *Log) ReportSnapshot(member uint64, status raft.SnapshotStatus) {
 		delete(s.byMember, member)
 		s.running--
 		l.startTransfersLocked()
-		// A receiver that is only slow restores the whole snapshot later, and then needs the entries after it.
-		if status == raft.SnapshotFailure && !t.sent.Load() && s.pins[member] == t.index {
+		switch p := s.pins[member]; {
+		case p == nil:
+		case status == raft.SnapshotFinish:
+			s.pins[member] = newPin(t)
+		case p.of == t && !t.sent.Load(): // with the whole snapshot, a receiver that is only slow restores it later
 			delete(s.pins, member)
 		}
 	}
@@ -248,40 +249,4 @@ func (l *Log) transferEnded(t *transfer, status raft.SnapshotStatus) {
 	if tell != nil {
 		tell(info)
 	}
-}
-
-// pinnedLocked returns the lowest index after which the receiver of a snapshot needs entries. It returns false if there
-// is no receiver, or all have caught up. A receiver that is silent after the transfer may never come back.
-func (l *Log) pinnedLocked() (uint64, bool) {
-	pins := l.transfers.pins
-	if len(pins) == 0 || l.dead {
-		return 0, false
-	}
-	if !l.leads.Load() {
-		clear(pins)
-		return 0, false
-	}
-	var lowest uint64
-	members := 0
-	l.rn.WithProgress(func(id uint64, _ raft.ProgressType, pr tracker.Progress) {
-		pin, ok := pins[id]
-		if !ok {
-			return
-		}
-		caughtUp := pr.Match >= pin && pr.Match+l.opts.SnapshotCatchUpEntries > l.applied.Load()
-		pin = max(pin, pr.Match)
-		silent := !pr.RecentActive && l.active[id] == 0
-		if (caughtUp || silent) && l.transfers.byMember[id] == nil {
-			delete(pins, id)
-			return
-		}
-		if members == 0 || pin < lowest {
-			lowest = pin
-		}
-		members++
-	})
-	if members == 0 && len(l.transfers.byMember) == 0 {
-		clear(pins) // of members that were removed
-	}
-	return lowest, members > 0
 }

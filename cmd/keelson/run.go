@@ -341,7 +341,7 @@ func logOptions(c *config, id start.Identity, logger *zap.Logger) raftlog.Option
 		SnapshotCount: c.SnapshotCount, SnapshotBytes: min(maxReplayBytes, uint64(c.parts.Backlog)/2),
 		SnapshotCatchUpEntries: c.SnapshotCatchUpEntries,
 		SnapshotCatchUpBytes:   uint64(c.parts.Entries), BacklogBytes: uint64(c.parts.Backlog),
-		MaxSnapshots: keep(c.MaxSnapshots), MaxWALs: keep(c.MaxWALs),
+		MaxSnapshots: keep(c.MaxSnapshots), MaxWALs: keep(c.MaxWALs), ReserveBytes: c.snapshotReserve(),
 		UnsafeNoFsync: c.UnsafeNoFsync,
 		Urgent:        wire.IsLeaseRevoke, // revocations relieve a busy server
 	}

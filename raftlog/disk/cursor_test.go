@@ -153,3 +153,24 @@ func TestHold(t *testing.T) {
 	want("what the log needs", last, nil)
 	mustClose(t, w)
 }
+
+// Two readers continue where they were. A search would open the segment a second time.
+func TestReadCommittedContinues(t *testing.T) {
+	smallSegments(t, 64<<10)
+	w, _ := mustOpen(t, t.TempDir(), 0)
+	for i := uint64(1); i <= 20; i++ {
+		saves(stateAt(1, i), []*raftpb.Entry{entry(i, []byte("value"))})(t, w)
+	}
+	opened := 0
+	for i := range uint64(20) {
+		index := 1 + i/2 + i%2*10
+		got, err := w.ReadCommitted(index, index, 1, func(string) { opened++ })
+		if err != nil || len(got) != 1 || got[0].GetIndex() != index {
+			t.Fatalf("entry %d: %v, %v", index, got, err)
+		}
+	}
+	if opened != 22 {
+		t.Errorf("20 reads have opened the segment %d times", opened)
+	}
+	mustClose(t, w)
+}

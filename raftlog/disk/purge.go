@@ -40,7 +40,7 @@ func (w *WAL) unneeded(keep int) ([]string, error) {
 // which may call ReadCommitted. Saves do not wait.
 func (w *WAL) BeforePurge(fn func(first uint64)) { w.beforePurge.Store(&fn) }
 
-// removeSegments removes the oldest segments. The caller holds hold.removing.
+// removeSegments removes the oldest segments. The caller holds removing.
 func (w *WAL) removeSegments(paths []string) error {
 	announce := w.beforePurge.Load()
 	if len(paths) > 0 && announce != nil {

@@ -41,7 +41,10 @@ type WAL struct {
 	opts Options
 	log  *zap.Logger
 	snap *snap.Snapshotter
-	hold hold
+
+	hold, pin hold
+	removing  sync.Mutex // guards finding and removing segments; taken before mu
+	cursors   cursors
 
 	beforePurge atomic.Pointer[func(first uint64)] // may be nil
 
@@ -302,8 +305,8 @@ func (w *WAL) SaveSnapshot(s *raftpb.Snapshot) error {
 	if err := w.saveFile(s); err != nil {
 		return err
 	}
-	w.hold.removing.Lock()
-	defer w.hold.removing.Unlock()
+	w.removing.Lock()
+	defer w.removing.Unlock()
 	unneeded, err := w.recordSnapshot(s.GetMetadata(), w.keep())
 	if err != nil {
 		return err

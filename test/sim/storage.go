@@ -21,6 +21,7 @@ type medium interface {
 	reopen() error
 	read(first, last, term uint64) ([]*raftpb.Entry, error)
 	beforePurge(fn func(first uint64))
+	pin(from uint64) error
 	saveSnapshot(s *raftpb.Snapshot) error
 	saveReceived(s *raftpb.Snapshot, state *raftpb.HardState) error
 	// sync is called when all that was saved is to be durable.
@@ -54,6 +55,8 @@ func (m simMedium) reopen() error { return nil }
 
 // beforePurge announces nothing, so that leaders also meet entries that their log has lost.
 func (m simMedium) beforePurge(func(uint64)) {}
+
+func (m simMedium) pin(uint64) error { return nil }
 
 func (m simMedium) saveSnapshot(s *raftpb.Snapshot) error {
 	m.simLog.saveSnapshot(s.GetMetadata())
@@ -166,6 +169,9 @@ func (s *storage) ReadCommitted(first, last, term uint64, _ func(string)) ([]*ra
 
 // BeforePurge lets the log read evicted entries before the medium removes them.
 func (s *storage) BeforePurge(fn func(first uint64)) { s.medium.beforePurge(fn) }
+
+// Pin lets the log keep segments for the receiver of a snapshot.
+func (s *storage) Pin(from, _ uint64) error { return s.medium.pin(from) }
 
 // sync makes all that was saved durable.
 func (s *storage) sync() error {
