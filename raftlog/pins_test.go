@@ -191,3 +191,32 @@ func TestPinEnds(t *testing.T) {
 		})
 	}
 }
+
+// A member that takes no entries does not stop another one that is further on.
+func TestMembersAtDifferentPlaces(t *testing.T) {
+	s := newSending(t)
+	const other = uint64(4)
+	s.members[s.from].ProposeConfChange(&raftpb.ConfChange{
+		Id: new(uint64(1 << 40)), Type: raftpb.ConfChangeAddLearnerNode.Enum(), NodeId: new(other), Context: []byte("member 4"),
+	})
+	s.writes(piecesAhead+4, pieceBytes)
+	s.arrive()
+	last := s.l.applied.Load()
+	match := last - 3
+	for range 10 {
+		s.inbox[s.from] = append(s.inbox[s.from], &raftpb.Message{
+			Type: raftpb.MsgAppResp.Enum(), From: new(other), To: &s.from, Term: new(s.l.Term()), Index: new(match),
+		}, &raftpb.Message{Type: raftpb.MsgHeartbeatResp.Enum(), From: new(other), To: &s.from, Term: new(s.l.Term())})
+		s.beat(s.from)
+		work(s.members[s.from])
+		for _, m := range s.inbox[other] {
+			if m.GetIndex() == match {
+				match += uint64(len(m.GetEntries()))
+			}
+		}
+	}
+	if match != last {
+		t.Errorf("the other member has entry %d of %d", match, last)
+	}
+	s.wantCaughtUp()
+}
