@@ -265,6 +265,10 @@ bench-million: ## Compare keelson with etcd when each has a million objects. Tak
 	cd bench && $(GO) run . -peers etcd,keelson -rounds 1 -duration 3s -many-pods 1000000 \
 		-rows '^(load|start|start-memory|disk|page-many|count-many|snapshot|snapshot-stall|join|defrag|compaction)$$'
 
+.PHONY: bench-volume
+bench-volume: ## Compare keelson with etcd when each has 2 GB on a cloud volume, under a memory limit. Needs root, and 10 GB below /var/tmp.
+	cd bench && $(GO) run . -peers etcd,keelson -volume 2000
+
 # How many Pods of 10.5 kB bench-huge stores.
 HUGE_PODS ?= 2000000
 

@@ -4,12 +4,10 @@
 package main
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"os"
-	"os/exec"
-	"strconv"
-	"strings"
 
 	"golang.org/x/sys/unix"
 )
@@ -18,23 +16,24 @@ import (
 // device include the file system's journal.
 type device string
 
-// mount makes the directory, and the file system in a file beside it. It needs root.
-func (d device) mount() error {
-	dir := string(d)
-	image := string(d) + ".img"
-	if err := os.Mkdir(dir, 0o700); err != nil {
+func (d device) image() string { return string(d) + ".img" }
+
+// format makes the directory, and the file system in a sparse file beside it.
+func (d device) format(ctx context.Context, size string, options ...string) error {
+	if err := os.Mkdir(string(d), 0o700); err != nil {
 		return err
 	}
-	for _, args := range [][]string{
-		// By default, the kernel would fill the tables later, during the measurement.
-		{"mkfs.ext4", "-q", "-E", "lazy_itable_init=0,lazy_journal_init=0", image, "2G"},
-		{"mount", "-o", "loop", image, dir},
-	} {
-		if output, err := exec.Command(args[0], args[1:]...).CombinedOutput(); err != nil {
-			return fmt.Errorf("%s: %w\n%s", args[0], err, output)
-		}
+	// By default, the kernel would fill the tables later, during the measurement.
+	options = append(options, "-q", "-E", "lazy_itable_init=0,lazy_journal_init=0", d.image(), size)
+	return runToEnd(ctx, "mkfs.ext4", options...)
+}
+
+// mount makes a small file system, and mounts it. It needs root.
+func (d device) mount(ctx context.Context) error {
+	if err := d.format(ctx, "2G"); err != nil {
+		return err
 	}
-	return nil
+	return runToEnd(ctx, "mount", "-o", "loop", d.image(), string(d))
 }
 
 // unmount frees the loop device, too. It may follow a mount that has failed.
@@ -52,23 +51,31 @@ func (d device) written() (int64, error) {
 	if err != nil {
 		return 0, err
 	}
-	var stat unix.Stat_t
-	if err := errors.Join(unix.Syncfs(int(dir.Fd())), unix.Fstat(int(dir.Fd()), &stat), dir.Close()); err != nil {
+	if err := errors.Join(unix.Syncfs(int(dir.Fd())), dir.Close()); err != nil {
 		return 0, fmt.Errorf("sync %s: %w", d, err)
 	}
-	path := fmt.Sprintf("/sys/dev/block/%d:%d/stat", unix.Major(stat.Dev), unix.Minor(stat.Dev))
-	data, err := os.ReadFile(path)
+	t, err := d.traffic()
+	return t.writtenBytes, err
+}
+
+// traffic is what a device has done.
+type traffic struct{ reads, readBytes, writtenBytes int64 }
+
+func (t traffic) since(before traffic) traffic {
+	return traffic{t.reads - before.reads, t.readBytes - before.readBytes, t.writtenBytes - before.writtenBytes}
+}
+
+func (d device) traffic() (traffic, error) {
+	var stat unix.Stat_t
+	if err := unix.Stat(string(d), &stat); err != nil {
+		return traffic{}, fmt.Errorf("%s: %w", d, err)
+	}
+	data, err := os.ReadFile(fmt.Sprintf("/sys/dev/block/%d:%d/stat", unix.Major(stat.Dev), unix.Minor(stat.Dev)))
 	if err != nil {
-		return 0, err
+		return traffic{}, err
 	}
-	const (
-		writtenSectors = 6   // the index of the field
-		sectorBytes    = 512 // whatever the device's own size of a sector
-	)
-	fields := strings.Fields(string(data))
-	if len(fields) <= writtenSectors {
-		return 0, fmt.Errorf("%s has %d fields", path, len(fields))
-	}
-	sectors, err := strconv.ParseInt(fields[writtenSectors], 10, 64)
-	return sectors * sectorBytes, err
+	const sectorBytes = 512 // whatever the device's own size of a sector
+	var reads, readSectors, writtenSectors, other int64
+	_, err = fmt.Sscan(string(data), &reads, &other, &readSectors, &other, &other, &other, &writtenSectors)
+	return traffic{reads, readSectors * sectorBytes, writtenSectors * sectorBytes}, err
 }

@@ -69,6 +69,25 @@
 // at four fifths of each five minutes, or of a shorter time. Each keelson also runs with --backend-batch-interval=15s.
 // All peers and rates run at once, each on an ext4 of its own on a loop device. That needs root and mkfs.ext4.
 //
+// With -volume 2000, it prints instead what a store of that many MB costs on a cloud volume, under a memory limit. That
+// size has 30,000 Pods, 10,000 Secrets of 100 kB and 30,000 custom resources of 20 kB. Only the Pods compress. Rewrites
+// and compactions age the store, and fill a history of a third of its size. Each member has an ext4 on a loop device
+// with 3000 IOPS and 125 MB/s (folder slowdisk), and a cgroup. That needs root, FUSE, and up to five times the size
+// below -dir. Each step has new processes and a cold page cache. -rows selects from these:
+//
+//   - start, and then lists: of all resources at once, in pages of 10,000. The latencies are those of gets of large
+//     Secrets. The memory limit is the advised one. That of all later steps leaves little page cache (volumestore.go);
+//   - writes: 100 Lease renewals and 50 Pod updates a second, for -duration. They also run beside all later steps but
+//     the restore, and count in their traffic. The latencies are those of the renewals, from when they were due;
+//   - compaction, at which Secrets expire from the history;
+//   - scrub-tree, which is SQLite's check of the pages, and then scrub-rows for -duration;
+//   - backup, restore, and restore-start until the member serves. A second figure is that of the backup location, which
+//     has no limits;
+//   - join of a learner until it has caught up, and then doctor. A second figure is that of the learner.
+//
+// The anonymous memory is the peak of the largest process. The table shows a failed step, and the other steps go on. If
+// the kernel kills an etcd, the step runs again without a limit. A peer NAME=PATH needs keelsonctl beside its binary.
+//
 // With -sick 60s, it prints instead how many requests fail while one of three members is sick for that time. etcd's
 // client has all three endpoints, and begins 20 requests a second with a timeout of 5 s: in turn a put of 2 kB, and a
 // get of the Secret in which a bit may flip. A wrong value is a failure. Each round makes a leader sick, and in another

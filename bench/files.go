@@ -47,15 +47,15 @@ func (s *server) storeBytes() (size int64, err error) {
 }
 
 // dropCache has the kernel forget the pages of the members' stores. It keeps those that a process has mapped.
-func (s *server) dropCache() error {
-	return s.eachStoreFile(func(path string) error {
-		file, err := os.Open(path)
-		if err != nil {
-			return err
-		}
-		// Dirty pages would stay.
-		return errors.Join(file.Sync(), unix.Fadvise(int(file.Fd()), 0, 0, unix.FADV_DONTNEED), file.Close())
-	})
+func (s *server) dropCache() error { return s.eachStoreFile(dropFromCache) }
+
+func dropFromCache(path string) error {
+	file, err := os.Open(path)
+	if err != nil {
+		return err
+	}
+	// Dirty pages would stay.
+	return errors.Join(file.Sync(), unix.Fadvise(int(file.Fd()), 0, 0, unix.FADV_DONTNEED), file.Close())
 }
 
 // checkSpace refuses rows whose objects may not fit below dir. A member's store and WAL take up to 1.6 times the size

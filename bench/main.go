@@ -36,11 +36,13 @@ type config struct {
 	restPods    int
 	restPeriod  time.Duration
 	wear        time.Duration
+	volume      int // megabytes of the store on a cloud volume
+	volumeLimit int // megabytes of memory in all of its steps
 	sick        time.Duration
 	seed        int // the first schedule of faults
 	seeds       int
 	atOnce      int
-	logs        string // directory for the logs of the seeds
+	logs        string // directory for the logs of the seeds and of -volume
 	soak        time.Duration
 	soakDay     time.Duration
 	plot        string // file with the CSV of a soak
@@ -90,12 +92,15 @@ func parse(args []string, out io.Writer) (config, error) {
 	flags.DurationVar(&cfg.restPeriod, "rest-period", 150*time.Second, "time between the compactions of that cluster")
 	flags.DurationVar(&cfg.wear, "wear", 0,
 		"instead of the rows, print what a small cluster in steady state writes to its device in this time, such as 300s; needs root")
+	flags.IntVar(&cfg.volume, "volume", 0,
+		"instead of the rows, measure a store of this many MB, such as 2000, on a cloud volume and under a memory limit; needs root")
+	flags.IntVar(&cfg.volumeLimit, "volume-limit", 0, "with -volume, the memory limit of all steps in MB; 0: each step has its own")
 	flags.DurationVar(&cfg.sick, "sick", 0,
 		"instead of the rows, print the requests that fail while one of three members is sick for this time, such as 60s; needs root")
 	flags.IntVar(&cfg.seeds, "seeds", 0, "with -sick, draw this many schedules of faults, and print where a peer does worse than the first")
 	flags.IntVar(&cfg.seed, "seed", 1, "the first of those seeds")
 	flags.IntVar(&cfg.atOnce, "at-once", 3*runtime.NumCPU()/2, "seeds that run at the same time; each takes about 1 GB of memory")
-	flags.StringVar(&cfg.logs, "logs", "", "directory in which to keep the members' logs of each seed")
+	flags.StringVar(&cfg.logs, "logs", "", "directory in which to keep the members' logs of each seed, or of each step of -volume")
 	flags.DurationVar(&cfg.soak, "soak", 0,
 		"instead of the rows, age three members under faults for this time, and print a time line in CSV; 1h stands for a month")
 	flags.DurationVar(&cfg.soakDay, "soak-day", soakDay, "time that stands for a day in the soak; a shorter day has fewer compactions")
@@ -125,6 +130,8 @@ func parse(args []string, out io.Writer) (config, error) {
 		return config{}, errors.New("-real-pods and -watched-pods must be positive, and -huge-pods must not be negative")
 	case cfg.restPods < 1 || cfg.restPeriod <= 0 || cfg.wear < 0:
 		return config{}, errors.New("-rest-pods and -rest-period must be positive, and -wear must not be negative")
+	case cfg.volume < 0 || cfg.volumeLimit < 0:
+		return config{}, errors.New("-volume and -volume-limit must not be negative")
 	case cfg.soakDay < 10*time.Second:
 		return config{}, errors.New("-soak-day must be at least 10s")
 	case cfg.members < 1:
@@ -148,6 +155,9 @@ func run(ctx context.Context, cfg config, out, progress io.Writer) (err error) {
 		}
 		defer file.Close()
 		return plotSoak(file, out)
+	}
+	if cfg.volume > 0 {
+		return measureVolumes(ctx, cfg, out, progress)
 	}
 	if cfg.wear > 0 && os.Geteuid() != 0 {
 		return errors.New("-wear needs root, to mount loop devices: nothing was measured")

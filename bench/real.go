@@ -155,8 +155,15 @@ func coldList(ctx context.Context, s *server) (measurement, error) {
 
 // listInPages lists all pods at one revision, and returns their number.
 func listInPages(ctx context.Context, kv pb.KVClient) (int, error) {
-	r := allPods()
-	r.Limit = 10_000
+	return listRange(ctx, kv, allPods())
+}
+
+// pageObjects is the size of the pages that fill a watch cache.
+const pageObjects = 10_000
+
+// listRange reads a range in such pages, and returns the number of its objects.
+func listRange(ctx context.Context, kv pb.KVClient, r *pb.RangeRequest) (int, error) {
+	r.Limit = pageObjects
 	for got := 0; ; {
 		resp, err := kv.Range(ctx, r)
 		if err != nil {

@@ -144,8 +144,8 @@ func (c *soakCluster) liveHeap(ctx context.Context) (float64, error) {
 }
 
 // metrics returns the value of each series of member i, by its name and labels.
-func (c *soakCluster) metrics(ctx context.Context, i int) (map[string]float64, error) {
-	text, err := c.get(ctx, i, "/metrics")
+func (s *server) metrics(ctx context.Context, i int) (map[string]float64, error) {
+	text, err := s.get(ctx, i, "/metrics")
 	if err != nil {
 		return nil, err
 	}
@@ -161,12 +161,16 @@ func (c *soakCluster) metrics(ctx context.Context, i int) (map[string]float64, e
 }
 
 // get returns a page of member i.
-func (c *soakCluster) get(ctx context.Context, i int, path string) (string, error) {
-	request, err := http.NewRequestWithContext(ctx, http.MethodGet, "https://"+c.addresses[i]+path, nil)
+func (s *server) get(ctx context.Context, i int, path string) (string, error) {
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, s.places[i].url(s.addresses[i])+path, nil)
 	if err != nil {
 		return "", err
 	}
-	client := http.Client{Timeout: time.Minute, Transport: &http.Transport{TLSClientConfig: c.identity.client, DisableKeepAlives: true}}
+	transport := &http.Transport{DisableKeepAlives: true}
+	if s.identity != nil {
+		transport.TLSClientConfig = s.identity.client
+	}
+	client := http.Client{Timeout: time.Minute, Transport: transport}
 	response, err := client.Do(request)
 	if err != nil {
 		return "", err

@@ -88,7 +88,7 @@ func withBatching(peers []*peer) []*peer {
 // start starts p on a new device.
 func (r *wearRun) start(ctx context.Context, p peer) (err error) {
 	p.name = filepath.Base(string(r.device)) // each server needs its own file for its output
-	if err = r.device.mount(); err == nil {
+	if err = r.device.mount(ctx); err == nil {
 		r.server, err = startServer(ctx, &p, filepath.Join(string(r.device), "data"), single)
 	}
 	return err

@@ -1,0 +1,213 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+)
+
+// volumeRows are the names of the table's rows, in their order.
+var volumeRows = []string{
+	"start", "lists", "writes", "compaction", "scrub-tree", "scrub-rows", "backup", "restore", "restore-start", "join", "doctor",
+}
+
+const volumeHeader = "| step | peer | s | reads | MB read | × store | MB written | × store | limit, MB | anonymous, MB " +
+	"| p99, ms | longest, ms | notes |\n| --- | --- | --: | --: | --: | --: | --: | --: | --: | --: | --: | --: | --- |\n"
+
+// volumeResult is a line of the table.
+type volumeResult struct {
+	row, peer                    string
+	took                         time.Duration
+	traffic                      []traffic // of each disk
+	storeBytes, limit, anonymous int64
+	latencies                    latencies
+	notes                        []string
+}
+
+func (r *volumeResult) note(format string, args ...any) {
+	r.notes = append(r.notes, fmt.Sprintf(format, args...))
+}
+
+func (r *volumeResult) String() string {
+	each := func(format string, unit int64, of func(traffic) int64) string {
+		var parts []string
+		for _, t := range r.traffic {
+			parts = append(parts, fmt.Sprintf(format, float64(of(t))/float64(unit)))
+		}
+		return strings.Join(parts, " + ")
+	}
+	read := func(t traffic) int64 { return t.readBytes }
+	written := func(t traffic) int64 { return t.writtenBytes }
+	return "| " + strings.Join([]string{
+		r.row, r.peer, orDash(r.took.Seconds()), each("%.0f", 1, func(t traffic) int64 { return t.reads }),
+		each("%.0f", 1e6, read), each("%.1f", r.storeBytes, read),
+		each("%.0f", 1e6, written), each("%.1f", r.storeBytes, written),
+		orDash(float64(r.limit) / 1e6), orDash(float64(r.anonymous) / 1e6),
+		orDash(inMilliseconds(r.latencies.percentile(0.99))), orDash(inMilliseconds(r.latencies.percentile(1))),
+		strings.Join(r.notes, "; "),
+	}, " | ") + " |\n"
+}
+
+// canMeasureVolumes returns what this machine lacks for -volume.
+func canMeasureVolumes() error {
+	if os.Geteuid() != 0 {
+		return errors.New("-volume needs root, to mount loop devices: nothing was measured")
+	}
+	for _, path := range []string{"/dev/fuse", "/dev/loop-control"} {
+		if _, err := os.Stat(path); err != nil {
+			return fmt.Errorf("-volume needs FUSE and loop devices: %w", err)
+		}
+	}
+	group, err := newCgroup(0)
+	if err != nil {
+		return err
+	}
+	return group.remove()
+}
+
+// measureVolumes prints the table of -volume. The peers run one after the other, so that one store takes space.
+func measureVolumes(ctx context.Context, cfg config, out, progress io.Writer) (err error) {
+	if !slices.ContainsFunc(volumeRows, cfg.rows.MatchString) {
+		return fmt.Errorf("no step is called %q: choose from %s", cfg.rows, strings.Join(volumeRows, ", "))
+	}
+	if err := canMeasureVolumes(); err != nil {
+		return err
+	}
+	dir, err := os.MkdirTemp(cfg.dir, "keelson-bench-")
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
+	cfg.dir, cfg.logs = dir, cmp.Or(cfg.logs, dir)
+	fmt.Fprintln(progress, "building", strings.Join(cfg.peers, ", "))
+	peers, err := buildPeers(ctx, cfg.peers, dir)
+	if err := errors.Join(err, runToEnd(ctx, "go", "build", "-o", dir, "./slowdisk"), os.MkdirAll(cfg.logs, 0o750)); err != nil {
+		return err
+	}
+	store, err := newVolumeStore(ctx, cfg.volume)
+	if err != nil {
+		return err
+	}
+	fmt.Fprint(progress, volumeHeader)
+	var all []*volumeResult
+	for _, p := range peers {
+		if p.can(clustering) {
+			r := &volumeRun{cfg: cfg, peer: p, store: store, progress: progress}
+			err = errors.Join(err, r.run(ctx), r.close())
+			all = append(all, r.results...)
+		}
+	}
+	slices.SortStableFunc(all, func(a, b *volumeResult) int {
+		return slices.Index(volumeRows, a.row) - slices.Index(volumeRows, b.row)
+	})
+	fmt.Fprintf(out, "%d MB; %s\n\n%s", cfg.volume, machine(), volumeHeader)
+	for _, r := range all {
+		fmt.Fprint(out, r)
+	}
+	return err
+}
+
+// volumeRun takes one peer through the steps.
+type volumeRun struct {
+	cleanups
+	cfg        config
+	peer       *peer
+	store      *volumeStore
+	progress   io.Writer
+	tool       string  // keelsonctl or etcdutl
+	server     *server // has the place of the first member, but no processes
+	client     *client // of the first member
+	disk       *cloudDisk
+	location   *cloudDisk // of the backup; always at full speed
+	storeBytes int64
+	results    []*volumeResult
+}
+
+func (r *volumeRun) isEtcd() bool { return !r.peer.can(remembering) }
+
+// wants says whether one of the rows is selected.
+func (r *volumeRun) wants(rows ...string) bool {
+	return slices.ContainsFunc(rows, r.cfg.rows.MatchString)
+}
+
+func (r *volumeRun) run(ctx context.Context) error {
+	if err := r.prepare(ctx); err != nil {
+		return err
+	}
+	if err := r.step(ctx, "load", 0, (*volumeStep).load); err != nil {
+		return fmt.Errorf("load %s: %w", r.peer.name, err)
+	}
+	tight := r.store.tightLimit()
+	for _, step := range []struct {
+		name   string
+		wanted bool
+		limit  int64
+		do     func(*volumeStep, context.Context) error
+	}{
+		{"start", r.wants("start", "lists"), r.store.advisedLimit(), (*volumeStep).coldStart},
+		{"writes", r.wants("writes"), tight, (*volumeStep).onlyWrites},
+		{"compaction", r.wants("compaction"), tight, (*volumeStep).compaction},
+		{"scrub-tree", r.wants("scrub-tree", "scrub-rows") && !r.isEtcd(), tight, (*volumeStep).scrub},
+		{"backup", r.wants("backup", "restore"), tight, (*volumeStep).backup},
+		{"restore", r.wants("restore"), tight, (*volumeStep).restore},
+		{"join", r.wants("join", "doctor"), tight, (*volumeStep).join},
+	} {
+		if !step.wanted || ctx.Err() != nil {
+			continue
+		}
+		err := r.step(ctx, step.name, cmp.Or(int64(r.cfg.volumeLimit)*1e6, step.limit), step.do)
+		if errors.Is(err, errOutOfMemory) && r.isEtcd() {
+			_ = r.step(ctx, step.name, 0, step.do) // the table shows a failure
+		}
+	}
+	return ctx.Err()
+}
+
+// prepare makes what the steps share.
+func (r *volumeRun) prepare(ctx context.Context) (err error) {
+	if err := r.findTool(ctx); err != nil {
+		return err
+	}
+	if r.disk, err = newCloudDisk(ctx, filepath.Join(r.cfg.dir, "disk.first"), r.cfg.volume); err != nil {
+		return err
+	}
+	r.onClose(r.disk.close)
+	if r.location, err = newCloudDisk(ctx, filepath.Join(r.cfg.dir, "disk.backups"), r.cfg.volume); err != nil {
+		return err
+	}
+	r.onClose(r.location.close)
+	r.server = &server{dataDir: r.disk.path("data"), quota: max(quotaBytes, int64(r.cfg.volume)*3e6)}
+	first, err := r.server.newPlace(0)
+	if err != nil {
+		return err
+	}
+	r.server.places, r.server.addresses = []place{first}, []string{first.client}
+	if r.client, err = r.server.dial(connections); err == nil {
+		r.onClose(r.client.close)
+	}
+	return err
+}
+
+// findTool builds etcdutl or keelsonctl, unless the peer is a binary that has keelsonctl beside it.
+func (r *volumeRun) findTool(ctx context.Context) error {
+	if r.isEtcd() {
+		r.tool = filepath.Join(r.cfg.dir, "etcdutl")
+		return runToEnd(ctx, "go", "build", "-C", "..", "-o", r.tool, "go.etcd.io/etcd/etcdutl/v3")
+	}
+	if binary, err := os.Readlink(r.peer.binary); err == nil {
+		r.tool = filepath.Join(filepath.Dir(binary), "keelsonctl")
+		return nil
+	}
+	r.tool = filepath.Join(r.cfg.dir, "keelsonctl")
+	return buildKeelsonctl(ctx, r.cfg.dir)
+}

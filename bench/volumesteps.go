@@ -1,0 +1,279 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+)
+
+func (s *volumeStep) first() place { return s.server.places[0] }
+
+// serveCold starts the first member on a disk at full speed, and drops what the start has cached.
+func (s *volumeStep) serveCold(ctx context.Context, flags ...string) error {
+	return errors.Join(s.serve(ctx, s.first(), flags...), s.setSpeed(cloudSpeed), s.dropCaches())
+}
+
+// metric returns the sum of the first member's series of that name.
+func (s *volumeStep) metric(ctx context.Context, name string) (sum float64, err error) {
+	all, err := s.server.metrics(ctx, 0)
+	for series, value := range all {
+		if family, _, _ := strings.Cut(series, "{"); family == name {
+			sum += value
+		}
+	}
+	return sum, err
+}
+
+// load fills the store. It keeps the WAL short, because a cluster's last entries are small, unlike those of the load.
+func (s *volumeStep) load(ctx context.Context) error {
+	began := time.Now()
+	if err := s.serve(ctx, s.first(), "--snapshot-count=100", "--snapshot-catchup-entries=100"); err != nil {
+		return err
+	}
+	if err := s.store.fill(ctx, s.client); err != nil {
+		return err
+	}
+	s.result = &volumeResult{row: "load", took: time.Since(began)}
+	files, err := filepath.Glob(filepath.Join(s.first().dataDir, "member/snap/*"))
+	if err != nil {
+		return err
+	}
+	for _, file := range files {
+		use, err := diskUseOf(file)
+		if err != nil {
+			return err
+		}
+		if strings.HasSuffix(file, "db") {
+			s.storeBytes = max(s.storeBytes, use.bytes)
+		}
+		if use.bytes >= 1e6 {
+			s.result.note("%s has %d MB", filepath.Base(file), use.bytes/1e6)
+		}
+	}
+	s.record()
+	return nil
+}
+
+func (s *volumeStep) coldStart(ctx context.Context) error {
+	keys, err := s.store.largeSecrets()
+	if err != nil {
+		return err
+	}
+	var sent atomic.Int64
+	gets := load{callers: 4, perSecond: 4, op: func(ctx context.Context, _ int, _ *rand.Rand) error {
+		key := keys[int(sent.Add(1))%len(keys)]
+		_, err := s.client.kv(getConnection).Range(ctx, &pb.RangeRequest{Key: []byte(key)})
+		return err
+	}}
+	if err := s.measure(ctx, "start", alone, func(ctx context.Context) error { return s.serve(ctx, s.first()) }); err != nil {
+		return err
+	}
+	start := s.results[len(s.results)-1]
+	return s.measure(ctx, "lists", gets.during, func(ctx context.Context) error {
+		began := time.Now()
+		err := forEach(ctx, len(s.store.resources), len(s.store.resources), s.list)
+		s.result.note("%s s with the start; latencies of gets", figure((start.took + time.Since(began)).Seconds()))
+		return err
+	})
+}
+
+// list reads all objects of resource i.
+func (s *volumeStep) list(ctx context.Context, connection, i int) error {
+	r := s.store.resources[i]
+	prefix := "/registry/" + r.name
+	n, err := listRange(ctx, s.client.kv(connection), &pb.RangeRequest{Key: []byte(prefix + "/"), RangeEnd: []byte(prefix + "0")})
+	if err == nil && n != r.count {
+		return fmt.Errorf("the list has %d of %d %s", n, r.count, r.name)
+	}
+	return err
+}
+
+func (s *volumeStep) wait(ctx context.Context) error { return sleep(ctx, s.cfg.duration) }
+
+// onlyWrites shows which part of the other rows is due to the writes beside them.
+func (s *volumeStep) onlyWrites(ctx context.Context) error {
+	if err := s.serveCold(ctx); err != nil {
+		return err
+	}
+	return s.measure(ctx, "writes", s.writes, s.wait)
+}
+
+func (s *volumeStep) compaction(ctx context.Context) error {
+	if err := s.serveCold(ctx); err != nil {
+		return err
+	}
+	return s.measure(ctx, "compaction", s.writes, func(ctx context.Context) error { return compactAll(ctx, s.client) })
+}
+
+func (s *volumeStep) scrub(ctx context.Context) error {
+	if err := s.serveCold(ctx, "--scrub-interval=3s", "--enable-pprof"); err != nil {
+		return err
+	}
+	if err := s.awaitScrubIn(ctx, "(*DB).Scrub"); err != nil {
+		return err
+	}
+	if err := s.measure(ctx, "scrub-tree", s.writes, func(ctx context.Context) error {
+		return s.awaitScrubIn(ctx, "restInScrub")
+	}); err != nil {
+		return err
+	}
+	return s.measure(ctx, "scrub-rows", s.writes, s.wait)
+}
+
+// awaitScrubIn returns when the member runs a function. No metric says how far a scrub is.
+func (s *volumeStep) awaitScrubIn(ctx context.Context, function string) error {
+	return until(ctx, func() (bool, error) {
+		stacks, err := s.server.get(ctx, 0, "/debug/pprof/goroutine?debug=1")
+		return strings.Contains(stacks, function), err
+	})
+}
+
+func (s *volumeStep) backup(ctx context.Context) error {
+	s.disks = append(s.disks, s.location)
+	var flags []string
+	if !s.isEtcd() { // the first snapshot is due at once
+		flags = []string{"--snapshot-schedule=@every 24h", "--snapshot-dir=" + s.location.path("backup")}
+	}
+	if err := s.serveCold(ctx, flags...); err != nil {
+		return err
+	}
+	return s.measure(ctx, "backup", s.writes, func(ctx context.Context) error {
+		if s.isEtcd() {
+			return errors.Join(saveSnapshot(ctx, s.client, s.location.path("backup")), s.location.dropCache())
+		}
+		return until(ctx, func() (bool, error) {
+			series, err := s.server.metrics(ctx, 0)
+			if series["keelson_snapshot_failing"] > 0 {
+				return false, errors.New("the member cannot make the backup: see its log, with -logs")
+			}
+			return series["keelson_snapshot_last_success_timestamp_seconds"] > 0, err
+		})
+	})
+}
+
+// secondPlace returns a place on a disk that lasts for this step.
+func (s *volumeStep) secondPlace(ctx context.Context) (place, *cloudDisk, error) {
+	disk, err := newCloudDisk(ctx, filepath.Join(s.cfg.dir, "disk.second"), s.cfg.volume)
+	if err != nil {
+		return place{}, nil, err
+	}
+	s.onClose(disk.close)
+	m, err := (&server{dataDir: disk.path("data"), quota: s.server.quota}).newPlace(1)
+	return m, disk, err
+}
+
+func (s *volumeStep) restore(ctx context.Context) error {
+	m, disk, err := s.secondPlace(ctx)
+	if err != nil {
+		return err
+	}
+	s.disks = []*cloudDisk{disk, s.location}
+	if err := errors.Join(os.Remove(m.dataDir), s.dropCaches()); err != nil {
+		return err
+	}
+	args := []string{
+		"snapshot", "restore", "--name=" + m.name, "--data-dir=" + m.dataDir,
+		"--initial-cluster=" + m.name + "=" + m.url(m.member), "--initial-advertise-peer-urls=" + m.url(m.member),
+	}
+	if s.isEtcd() {
+		args = append(args, s.location.path("backup"))
+	} else {
+		args = append(args, s.location.path("backup/latest"), "--temp-dir="+disk.path(""))
+	}
+	if err := s.measure(ctx, "restore", alone, func(ctx context.Context) error { return s.runTool(ctx, args...) }); err != nil {
+		return err
+	}
+	s.disks = []*cloudDisk{disk}
+	if err := s.dropCaches(); err != nil {
+		return err
+	}
+	return s.measure(ctx, "restore-start", alone, func(ctx context.Context) error { return s.serve(ctx, m) })
+}
+
+// join is the last step, because the learner stays a member.
+func (s *volumeStep) join(ctx context.Context) error {
+	m, disk, err := s.secondPlace(ctx)
+	if err := errors.Join(err, s.location.close()); err != nil { // the learner needs the space of the backup
+		return err
+	}
+	s.disks = append(s.disks, disk)
+	if err := s.serveCold(ctx); err != nil {
+		return err
+	}
+	if err := retry(ctx, func(ctx context.Context) error { return s.addLearner(ctx, m) }); err != nil {
+		return err
+	}
+	if err := s.measure(ctx, "join", s.writes, func(ctx context.Context) error {
+		return errors.Join(s.catchUp(ctx, m), s.countSnapshots(context.WithoutCancel(ctx)))
+	}); err != nil {
+		return err
+	}
+	if s.isEtcd() || !s.wants("doctor") {
+		return nil
+	}
+	if err := s.dropCaches(); err != nil {
+		return err
+	}
+	return s.measure(ctx, "doctor", s.writes, func(ctx context.Context) error {
+		return s.runTool(ctx, "doctor", "--endpoints="+s.first().client+","+m.client)
+	})
+}
+
+// addLearner replaces the learner of an earlier attempt, if there is one.
+func (s *volumeStep) addLearner(ctx context.Context, m place) error {
+	cluster := pb.NewClusterClient(s.client.conn(0))
+	list, err := cluster.MemberList(ctx, &pb.MemberListRequest{})
+	for _, old := range list.GetMembers() {
+		if old.IsLearner {
+			err = removeMember(ctx, cluster, old.ID)
+		}
+	}
+	if err == nil {
+		_, err = cluster.MemberAdd(ctx, &pb.MemberAddRequest{PeerURLs: []string{m.url(m.member)}, IsLearner: true})
+	}
+	return err
+}
+
+// catchUp starts the learner, and returns when it lacks less than a second of writes.
+func (s *volumeStep) catchUp(ctx context.Context, m place) error {
+	if _, err := s.startMember([]place{s.first(), m}, "--initial-cluster-state=existing"); err != nil {
+		return err
+	}
+	learner, err := dial([]string{m.client}, 1)
+	if err != nil {
+		return err
+	}
+	defer learner.close()
+	get := &pb.RangeRequest{Key: []byte("health"), Serializable: true}
+	return until(ctx, func() (bool, error) {
+		has, refusal := learner.kv(0).Range(ctx, get)
+		needs, err := s.client.kv(0).Range(ctx, get)
+		lag := needs.GetHeader().GetRevision() - has.GetHeader().GetRevision()
+		return refusal == nil && lag < restUpdates, err
+	})
+}
+
+// countSnapshots does not fail the step for a second snapshot, so that doctor still runs.
+func (s *volumeStep) countSnapshots(ctx context.Context) error {
+	sent, sentErr := s.metric(ctx, "etcd_network_snapshot_send_success")
+	broken, brokenErr := s.metric(ctx, "etcd_network_snapshot_send_failures")
+	if err := errors.Join(sentErr, brokenErr); err != nil {
+		return err
+	}
+	s.result.note("snapshots: %.0f sent, %.0f broken off", sent, broken)
+	if sent > 1 {
+		s.result.note("**failed: more than one snapshot**")
+	}
+	return nil
+}
