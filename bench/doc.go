@@ -81,9 +81,9 @@
 //     the restore, and count in their traffic. The latencies are those of the renewals, from when they were due;
 //   - compaction, at which Secrets expire from the history;
 //   - scrub-tree, which is SQLite's check of the pages, and then scrub-rows for -duration;
-//   - backup, restore, and restore-start until the member serves. A second figure is that of the backup location, which
-//     has no limits;
-//   - join of a learner until it has caught up, and then doctor. A second figure is that of the learner.
+//   - join of a learner until it has caught up, and then doctor. A second figure is that of the learner;
+//   - backup, restore, and restored, which is the next start. A second figure is that of the backup location, which
+//     has no limits.
 //
 // The anonymous memory is the peak of the largest process. The table shows a failed step, and the other steps go on. If
 // the kernel kills an etcd, the step runs again without a limit. A peer NAME=PATH needs keelsonctl beside its binary.

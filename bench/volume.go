@@ -18,7 +18,7 @@ import (
 
 // volumeRows are the names of the table's rows, in their order.
 var volumeRows = []string{
-	"start", "lists", "writes", "compaction", "scrub-tree", "scrub-rows", "backup", "restore", "restore-start", "join", "doctor",
+	"start", "lists", "writes", "compaction", "scrub-tree", "scrub-rows", "join", "doctor", "backup", "restore", "restored",
 }
 
 const volumeHeader = "| step | peer | s | reads | MB read | × store | MB written | × store | limit, MB | anonymous, MB " +
@@ -158,9 +158,9 @@ func (r *volumeRun) run(ctx context.Context) error {
 		{"writes", r.wants("writes"), tight, (*volumeStep).onlyWrites},
 		{"compaction", r.wants("compaction"), tight, (*volumeStep).compaction},
 		{"scrub-tree", r.wants("scrub-tree", "scrub-rows") && !r.isEtcd(), tight, (*volumeStep).scrub},
-		{"backup", r.wants("backup", "restore"), tight, (*volumeStep).backup},
-		{"restore", r.wants("restore"), tight, (*volumeStep).restore},
 		{"join", r.wants("join", "doctor"), tight, (*volumeStep).join},
+		{"backup", r.wants("backup", "restore", "restored"), tight, (*volumeStep).backup},
+		{"restore", r.wants("restore", "restored"), tight, (*volumeStep).restore},
 	} {
 		if !step.wanted || ctx.Err() != nil {
 			continue

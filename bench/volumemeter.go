@@ -82,6 +82,10 @@ func (s *volumeStep) dropCaches() (err error) {
 	return err
 }
 
+func (s *volumeStep) logOf(label string) string {
+	return filepath.Join(s.cfg.logs, fmt.Sprintf("%s.%s.%s.%dMB.log", s.peer.name, s.name, label, s.limit/1e6))
+}
+
 // start starts a program under the limit. It runs until the end of the step at most.
 func (s *volumeStep) start(label, binary string, args ...string) (*process, error) {
 	group, err := newCgroup(s.limit)
@@ -89,8 +93,7 @@ func (s *volumeStep) start(label, binary string, args ...string) (*process, erro
 		return nil, err
 	}
 	s.onClose(group.remove)
-	log := fmt.Sprintf("%s.%s.%s.%dMB.log", s.peer.name, s.name, label, s.limit/1e6)
-	p, err := group.start(filepath.Join(s.cfg.logs, log), binary, args...)
+	p, err := group.start(s.logOf(label), binary, args...)
 	if err != nil {
 		return nil, err
 	}

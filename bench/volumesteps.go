@@ -21,7 +21,10 @@ func (s *volumeStep) first() place { return s.server.places[0] }
 
 // serveCold starts the first member on a disk at full speed, and drops what the start has cached.
 func (s *volumeStep) serveCold(ctx context.Context, flags ...string) error {
-	return errors.Join(s.serve(ctx, s.first(), flags...), s.setSpeed(cloudSpeed), s.dropCaches())
+	if err := s.serve(ctx, s.first(), flags...); err != nil {
+		return err
+	}
+	return errors.Join(s.setSpeed(cloudSpeed), s.removeLearner(ctx), s.dropCaches())
 }
 
 // metric returns the sum of the first member's series of that name.
@@ -113,7 +116,20 @@ func (s *volumeStep) compaction(ctx context.Context) error {
 	if err := s.serveCold(ctx); err != nil {
 		return err
 	}
-	return s.measure(ctx, "compaction", s.writes, func(ctx context.Context) error { return compactAll(ctx, s.client) })
+	return s.measure(ctx, "compaction", s.writes, func(ctx context.Context) error {
+		revision, err := markCompaction(ctx, s.client)
+		if err != nil {
+			return err
+		}
+		// Not Physical, with which a keelson would hurry. kube-apiserver does not set it.
+		if _, err := s.client.kv(0).Compact(ctx, &pb.CompactionRequest{Revision: revision}); err != nil {
+			return err
+		}
+		return until(ctx, func() (bool, error) {
+			log, err := os.ReadFile(s.logOf(s.first().name))
+			return strings.Contains(string(log), "finished scheduled compaction"), err
+		})
+	})
 }
 
 func (s *volumeStep) scrub(ctx context.Context) error {
@@ -198,20 +214,21 @@ func (s *volumeStep) restore(ctx context.Context) error {
 	if err := s.dropCaches(); err != nil {
 		return err
 	}
-	return s.measure(ctx, "restore-start", alone, func(ctx context.Context) error { return s.serve(ctx, m) })
+	return s.measure(ctx, "restored", alone, func(ctx context.Context) error { return s.serve(ctx, m) })
 }
 
-// join is the last step, because the learner stays a member.
+// join comes before the backup, or doctor would report that the backups have ended.
 func (s *volumeStep) join(ctx context.Context) error {
 	m, disk, err := s.secondPlace(ctx)
-	if err := errors.Join(err, s.location.close()); err != nil { // the learner needs the space of the backup
+	if err != nil {
 		return err
 	}
 	s.disks = append(s.disks, disk)
 	if err := s.serveCold(ctx); err != nil {
 		return err
 	}
-	if err := retry(ctx, func(ctx context.Context) error { return s.addLearner(ctx, m) }); err != nil {
+	add := &pb.MemberAddRequest{PeerURLs: []string{m.url(m.member)}, IsLearner: true}
+	if _, err := pb.NewClusterClient(s.client.conn(0)).MemberAdd(ctx, add); err != nil {
 		return err
 	}
 	if err := s.measure(ctx, "join", s.writes, func(ctx context.Context) error {
@@ -230,17 +247,14 @@ func (s *volumeStep) join(ctx context.Context) error {
 	})
 }
 
-// addLearner replaces the learner of an earlier attempt, if there is one.
-func (s *volumeStep) addLearner(ctx context.Context, m place) error {
+// removeLearner removes the learner of an earlier step, if there is one.
+func (s *volumeStep) removeLearner(ctx context.Context) error {
 	cluster := pb.NewClusterClient(s.client.conn(0))
 	list, err := cluster.MemberList(ctx, &pb.MemberListRequest{})
 	for _, old := range list.GetMembers() {
 		if old.IsLearner {
 			err = removeMember(ctx, cluster, old.ID)
 		}
-	}
-	if err == nil {
-		_, err = cluster.MemberAdd(ctx, &pb.MemberAddRequest{PeerURLs: []string{m.url(m.member)}, IsLearner: true})
 	}
 	return err
 }

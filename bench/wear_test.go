@@ -30,13 +30,18 @@ func runWear(t *testing.T, peers string) (string, error) {
 		}
 		t.Skip(runErr)
 	}
+	checkNothingLeft(t, dir)
+	return table.String(), runErr
+}
+
+func checkNothingLeft(t *testing.T, dir string) {
+	t.Helper()
 	if left, err := os.ReadDir(dir); err != nil || len(left) != 0 {
 		t.Errorf("left behind: %v, %v", left, err)
 	}
 	if mounts, err := os.ReadFile("/proc/self/mounts"); err != nil || strings.Contains(string(mounts), dir) {
 		t.Errorf("the mounts, with %v:\n%s", err, mounts)
 	}
-	return table.String(), runErr
 }
 
 func TestWear(t *testing.T) {
