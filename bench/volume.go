@@ -165,6 +165,9 @@ func (r *volumeRun) run(ctx context.Context) error {
 		if !step.wanted || ctx.Err() != nil {
 			continue
 		}
+		if step.name == "join" || step.name == "backup" {
+			_ = r.step(ctx, "tidy", 0, (*volumeStep).tidy) // the table shows a failure
+		}
 		err := r.step(ctx, step.name, cmp.Or(int64(r.cfg.volumeLimit)*1e6, step.limit), step.do)
 		if errors.Is(err, errOutOfMemory) && r.isEtcd() {
 			_ = r.step(ctx, step.name, 0, step.do) // the table shows a failure

@@ -38,35 +38,38 @@ func (s *volumeStep) metric(ctx context.Context, name string) (sum float64, err 
 	return sum, err
 }
 
-// load fills the store. It keeps the WAL short, because a cluster's last entries are small, unlike those of the load.
-func (s *volumeStep) load(ctx context.Context) error {
-	began := time.Now()
+// change runs work at full speed, and notes the size of the store after it. It keeps the WAL short, because a cluster's
+// last entries are small, unlike those of the load.
+func (s *volumeStep) change(ctx context.Context, work func(context.Context, *client) error) error {
 	if err := s.serve(ctx, s.first(), "--snapshot-count=100", "--snapshot-catchup-entries=100"); err != nil {
 		return err
 	}
-	if err := s.store.fill(ctx, s.client); err != nil {
+	if err := errors.Join(s.removeLearner(ctx), work(ctx, s.client)); err != nil {
 		return err
 	}
-	s.result = &volumeResult{row: "load", took: time.Since(began)}
-	files, err := filepath.Glob(filepath.Join(s.first().dataDir, "member/snap/*"))
-	if err != nil {
-		return err
+	name := "keelson.db"
+	if s.isEtcd() {
+		name = "db"
 	}
-	for _, file := range files {
-		use, err := diskUseOf(file)
-		if err != nil {
-			return err
-		}
-		if strings.HasSuffix(file, "db") {
-			s.storeBytes = max(s.storeBytes, use.bytes)
-		}
-		if use.bytes >= 1e6 {
-			s.result.note("%s has %d MB", filepath.Base(file), use.bytes/1e6)
-		}
-	}
-	s.record()
-	return nil
+	use, err := diskUseOf(filepath.Join(s.first().dataDir, "member/snap", name))
+	s.storeBytes = use.bytes
+	return err
 }
+
+func (s *volumeStep) load(ctx context.Context) error {
+	began := time.Now()
+	if err := s.change(ctx, s.store.fill); err != nil {
+		return err
+	}
+	history, err := s.metric(ctx, "keelson_history_bytes")
+	s.result = &volumeResult{row: "load", took: time.Since(began)}
+	s.result.note("store: %d MB; history: %.0f MB", s.storeBytes/1e6, history/1e6)
+	s.record()
+	return err
+}
+
+// tidy removes the versions that earlier steps have written. Otherwise a slow step would enlarge the next one's store.
+func (s *volumeStep) tidy(ctx context.Context) error { return s.change(ctx, compactAll) }
 
 func (s *volumeStep) coldStart(ctx context.Context) error {
 	keys, err := s.store.largeSecrets()
