@@ -102,3 +102,29 @@ func TestRowWaitsForNoList(t *testing.T) {
 	})
 	must(t, <-done)
 }
+
+// SQLite's check walks backwards through a file that is in order, so nearly all of its blocks can be read ahead.
+func TestCheckIsReadAhead(t *testing.T) {
+	db, _ := largeRows(t, testOptions(t), 100)
+	c, err := openConn(saveCopy(t, db), modeImmutable)
+	must(t, err)
+	defer c.Close()
+	recent, requested := blockReads{}, map[int64]bool{}
+	reads, waits := 0, 0
+	defer c.OnRead(func(_ int, offset, size int64) {
+		block := offset / blockBytes
+		reads++
+		if !requested[block] {
+			waits++
+		}
+		if recent.fills(block, size) {
+			for i := range int64(blocksAhead) {
+				requested[block-1-i] = true
+			}
+		}
+	})()
+	must(t, c.Exec(quickCheck))
+	if reads < 100*100_000/DefaultPageSize || waits > reads/10 {
+		t.Errorf("%d of %d pages were not read ahead", waits, reads)
+	}
+}

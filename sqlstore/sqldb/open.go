@@ -91,20 +91,6 @@ func openRecovered(ctx context.Context, o Options, r recovered) (*DB, error) {
 	return db, nil
 }
 
-// preload reads a file of up to limit bytes into the kernel's cache. The rows of a store that has been written for a
-// while lie all over its file, so the start and the first lists would wait for the disk page by page. An error ends it,
-// and is left to the reader of that page.
-func preload(ctx context.Context, f *os.File, limit int64) {
-	info, err := f.Stat()
-	if err != nil || info.Size() > limit {
-		return
-	}
-	buf := make([]byte, 1<<20)
-	for at := int64(0); err == nil && ctx.Err() == nil; at += int64(len(buf)) {
-		_, err = f.ReadAt(buf, at)
-	}
-}
-
 // prepareToServe checks the database as SQLite sees it, including the -wal file, and copies the -wal file into the
 // database file.
 func (db *DB) prepareToServe(ctx context.Context) error {

@@ -316,7 +316,8 @@ func (db *DB) startSum(ctx context.Context, state *State) error {
 		if db.sum.checksummed && state.Settings[settingForeignWrite].Int == 0 {
 			return fmt.Errorf("%w: its settings are corrupt: %s", ErrCorrupt, seeWrongSums)
 		}
-		if err := checkPages(ctx, db.w, "PRAGMA quick_check(setting)"); err != nil { // the sum may be lost, with other settings
+		// The sum may be lost, with other settings.
+		if err := checkPages(ctx, db.w, "PRAGMA quick_check(setting)"); err != nil {
 			return err
 		}
 		if err := db.sum.read(ctx, db.w); err != nil {

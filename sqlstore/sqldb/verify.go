@@ -109,6 +109,7 @@ func checkSumBackwards(ctx context.Context, c *sqlite.Conn, state *State, each f
 	if err := have.addTables(ctx, c, otherTables); err != nil {
 		return err
 	}
+	defer readAheadBackwards(c)()
 	err = c.Each("SELECT "+l.rows+" ORDER BY seq DESC", func(row *sqlite.Row) error {
 		have.add(tableStored, row)
 		if err := ctx.Err(); err != nil || each == nil {
@@ -147,6 +148,7 @@ func besideCheck(ctx context.Context, path string, mode accessMode, check string
 
 // checkPages runs one of SQLite's checks.
 func checkPages(ctx context.Context, c *sqlite.Conn, check string) error {
+	defer readAheadBackwards(c)()
 	return c.EachUntil(ctx, check, func(r *sqlite.Row) error {
 		if says := r.Text(0); says != "ok" {
 			return errors.Join(fmt.Errorf("%w: %s", ErrCorrupt, says), c.ReadError())
