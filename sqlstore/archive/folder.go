@@ -53,7 +53,7 @@ func (f *folder) Put(ctx context.Context, name string, r io.Reader) error {
 		return fileError(err)
 	}
 	inheritOwner(file, f.dir)
-	_, err = io.Copy(file, &reader{ctx: ctx, r: r})
+	_, err = io.Copy(fsutil.Paced(file), &reader{ctx: ctx, r: r})
 	if err == nil {
 		err = file.Sync()
 	}

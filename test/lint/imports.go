@@ -162,7 +162,7 @@ var layers = []layer{
 		why: "the file is etcd's, and etcd keeps raft's configuration in it"},
 	{folder: "sqlstore/archive/timeline", may: []string{"sqlstore/archive", "sqlstore/ages"}, never: []string{"google.golang.org/grpc", "go.etcd.io/bbolt", "k8s.io"},
 		why: "it stores entries, whatever they mean"},
-	{folder: "sqlstore/archive/schedule", may: []string{"sqlstore", "metrics"}, never: []string{"google.golang.org/grpc", "go.etcd.io/raft", "go.etcd.io/bbolt", "k8s.io"},
+	{folder: "sqlstore/archive/schedule", may: []string{"internal/fsutil", "sqlstore", "metrics"}, never: []string{"google.golang.org/grpc", "go.etcd.io/raft", "go.etcd.io/bbolt", "k8s.io"},
 		why: "it decides when, and package archive knows how"},
 	{folder: "sqlstore/archive", may: []string{"internal/fsutil", "sqlstore", "registry"}, never: []string{"google.golang.org/grpc", "go.etcd.io/raft", "go.etcd.io/bbolt", "k8s.io"},
 		why: "it stores files, and its callers make them"},

@@ -16,6 +16,7 @@ import (
 	"github.com/jonboulle/clockwork"
 	"go.uber.org/zap"
 
+	"keelson.io/keelson/internal/fsutil"
 	"keelson.io/keelson/metrics"
 	"keelson.io/keelson/sqlstore"
 	"keelson.io/keelson/sqlstore/archive"
@@ -360,14 +361,14 @@ func (r *runner) copyStore(ctx context.Context) (path string, err error) {
 	return f.Name(), nil
 }
 
-// partBytes of a file are written between two syncs. The kernel would collect more, and write it all at once while the
-// log waits for a sync.
+// partBytes of a file are written between two syncs. The disk's own cache would collect more, and write it all at once
+// while the log waits for a sync.
 const partBytes = 8 << 20
 
 // write writes what from returns until io.EOF. The sync also reports data that the disk has lost.
 func write(f *os.File, from io.Reader) (err error) {
 	for err == nil {
-		_, err = io.CopyN(f, from, partBytes)
+		_, err = io.CopyN(fsutil.Paced(f), from, partBytes)
 		err = cmp.Or(f.Sync(), err)
 	}
 	if errors.Is(err, io.EOF) {
