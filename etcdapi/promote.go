@@ -36,6 +36,10 @@ func (s *clusterService) promoteByLeader(ctx context.Context, id uint64) ([]*pb.
 		if err = s.reader.linearize(ctx); err == nil {
 			members = s.list()
 		}
+	} else if err == nil {
+		// Once this member has applied the change, it is durable here. If that takes too long, the learner is promoted
+		// all the same, so an error would mislead.
+		_ = s.reader.linearize(ctx)
 	}
 	return members, err
 }
