@@ -21,7 +21,7 @@ func (c *clusterChecker) checkCulprits(ctx context.Context) {
 	answers := make([]*objectspb.CulpritsResponse, len(c.Members))
 	errs := make([]error, len(c.Members))
 	c.each(len(c.Members), func(i int) {
-		if p := c.Members[i]; p.status != nil && p.Server != "etcd" {
+		if p := c.Members[i]; p.status != nil && p.Server != "etcd" && !p.status.IsLearner { // a learner refuses
 			answers[i], errs[i] = c.askCulprits(ctx, p.Endpoint)
 		}
 	})
