@@ -79,7 +79,7 @@
 //     Secrets. The memory limit is the advised one. That of all later steps leaves little page cache (volumestore.go);
 //   - writes: 100 Lease renewals and 50 Pod updates a second, for -duration. They also run beside all later steps but
 //     the restore, and count in their traffic. The latencies are those of the renewals, from when they were due;
-//   - compaction, at which Secrets expire from the history;
+//   - first-compaction after a start, and then compaction, at which Secrets expire from the history;
 //   - scrub-tree, which is SQLite's check of the pages, and then scrub-rows for -duration;
 //   - join of a learner until it has caught up, and then doctor. A second figure is that of the learner;
 //   - backup, restore, and restored, which is the next start. A second figure is that of the backup location, which
@@ -99,6 +99,9 @@
 // and each must have every acknowledged write once. A wrong answer is a finding at once. So is a figure of one client
 // that is clearly worse in three runs of three (sickseeds.go). A finding is an error, unless the manual lists its kind
 // (sickknown.go). To look into one, run its -seed with -seeds 1 and -logs DIR.
+//
+// Both also count the bytes that the members send to each other, in a seed until the last repair. More than twice the
+// first peer's, plus 0.3 MB a second, in three runs of three is a finding (sicktraffic.go).
 //
 // With -soak 1h, three members of each peer live through a month instead: 30 days of 288 compactions each. The store
 // keeps its size, but no name returns (soakload.go). A keelson has everything on, with encrypted backups in a real S3

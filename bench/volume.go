@@ -18,7 +18,7 @@ import (
 
 // volumeRows are the names of the table's rows, in their order.
 var volumeRows = []string{
-	"start", "lists", "writes", "compaction", "scrub-tree", "scrub-rows", "join", "doctor", "backup", "restore", "restored",
+	"start", "lists", "writes", "first-compaction", "compaction", "scrub-tree", "scrub-rows", "join", "doctor", "backup", "restore", "restored",
 }
 
 const volumeHeader = "| step | peer | s | reads | MB read | × store | MB written | × store | limit, MB | anonymous, MB " +
@@ -156,7 +156,7 @@ func (r *volumeRun) run(ctx context.Context) error {
 	}{
 		{"start", r.wants("start", "lists"), r.store.advisedLimit(), (*volumeStep).coldStart},
 		{"writes", r.wants("writes"), tight, (*volumeStep).onlyWrites},
-		{"compaction", r.wants("compaction"), tight, (*volumeStep).compaction},
+		{"compaction", r.wants("first-compaction", "compaction"), tight, (*volumeStep).compaction},
 		{"scrub-tree", r.wants("scrub-tree", "scrub-rows") && !r.isEtcd(), tight, (*volumeStep).scrub},
 		{"join", r.wants("join", "doctor"), tight, (*volumeStep).join},
 		{"backup", r.wants("backup", "restore", "restored"), tight, (*volumeStep).backup},

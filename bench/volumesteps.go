@@ -10,6 +10,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -115,22 +116,34 @@ func (s *volumeStep) onlyWrites(ctx context.Context) error {
 	return s.measure(ctx, "writes", s.writes, s.wait)
 }
 
+// compaction measures two. A keelson's first one after a start hashes all rows, even if it removes next to nothing.
 func (s *volumeStep) compaction(ctx context.Context) error {
 	if err := s.serveCold(ctx); err != nil {
 		return err
 	}
-	return s.measure(ctx, "compaction", s.writes, func(ctx context.Context) error {
-		revision, err := markCompaction(ctx, s.client)
-		if err != nil {
-			return err
-		}
+	newest, err := markCompaction(ctx, s.client)
+	if err != nil {
+		return err
+	}
+	if err := s.compact(ctx, "first-compaction", s.store.compacted+1); err != nil {
+		return err
+	}
+	if err := s.dropCaches(); err != nil {
+		return err
+	}
+	return s.compact(ctx, "compaction", newest)
+}
+
+func (s *volumeStep) compact(ctx context.Context, row string, revision int64) error {
+	finished := regexp.MustCompile(fmt.Sprintf(`finished scheduled compaction.*"compact-revision":%d\b`, revision))
+	return s.measure(ctx, row, s.writes, func(ctx context.Context) error {
 		// Not Physical, with which a keelson would hurry. kube-apiserver does not set it.
 		if _, err := s.client.kv(0).Compact(ctx, &pb.CompactionRequest{Revision: revision}); err != nil {
 			return err
 		}
 		return until(ctx, func() (bool, error) {
 			log, err := os.ReadFile(s.logOf(s.first().name))
-			return strings.Contains(string(log), "finished scheduled compaction"), err
+			return finished.Match(log), err
 		})
 	})
 }

@@ -21,6 +21,7 @@ type volumeStore struct {
 	megabytes     int
 	pods, secrets *resource
 	resources     []*resource // with those two
+	compacted     int64       // no compaction of fill is above this revision
 }
 
 func newVolumeStore(ctx context.Context, mb int) (_ *volumeStore, err error) {
@@ -47,12 +48,12 @@ func newVolumeStore(ctx context.Context, mb int) (_ *volumeStore, err error) {
 
 // advisedLimit is the memory limit that the manual advises for the store.
 func (s *volumeStore) advisedLimit() int64 {
-	limit := int64(300e6)
+	var objects, largestPage int64
 	for _, r := range s.resources {
-		firstPage := int64(min(r.count, pageObjects)) * int64(r.bytes)
-		limit += 1000*int64(r.count) + 2*firstPage
+		objects += int64(r.count)
+		largestPage = max(largestPage, int64(min(r.count, pageObjects))*int64(r.bytes))
 	}
-	return limit
+	return 300e6 + 1000*objects + largestPage*3/2
 }
 
 // tightLimit leaves little page cache, also for a small store.
@@ -83,9 +84,13 @@ func (s *volumeStore) fill(ctx context.Context, c *client) error {
 	}
 	rng := rand.New(rand.NewPCG(1, 1))
 	buffers := make([][2 * bufferBytes]byte, objectWriters)
-	percents := slices.Concat([]int{100}, slices.Repeat([]int{5}, 10), []int{2})
+	percents := slices.Concat([]int{100}, slices.Repeat([]int{5}, 10), []int{6})
 	for round, percent := range percents {
 		if err := compactAll(ctx, c); err != nil {
+			return err
+		}
+		var err error
+		if s.compacted, err = markCompaction(ctx, c); err != nil {
 			return err
 		}
 		rng.Shuffle(len(all), func(i, j int) { all[i], all[j] = all[j], all[i] })
