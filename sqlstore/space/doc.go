@@ -23,5 +23,6 @@
 // and for copies of the directory also that of the WAL.
 //
 // The WAL has a rule of its own, because it imports nothing of the store: while less than four segments of 64 MB are
-// free, raftlog/disk keeps no segment that it does not need.
+// free, raftlog/disk keeps no segment that it does not need. Segments for the receiver of a snapshot need that much
+// on top of S + 128 MiB.
 package space

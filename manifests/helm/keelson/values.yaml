@@ -95,7 +95,7 @@ tolerations: []
 topologySpreadConstraints: [] # empty: over the zones, where possible
 priorityClassName: ""
 
-# keelson fits its caches into a limit of memory. A limit of CPU delays heartbeats: set none.
+# A limit of memory must cover the largest list: see "Memory" in docs/operations.md. A limit of CPU delays heartbeats: set none.
 resources:
   requests: {cpu: 100m, memory: 512Mi}
 
