@@ -44,7 +44,7 @@ type WAL struct {
 
 	hold, pin hold
 	removing  sync.Mutex // guards finding and removing segments; taken before mu
-	cursors   cursors
+	cursors   *cursors
 
 	beforePurge atomic.Pointer[func(first uint64)] // may be nil
 
@@ -70,7 +70,7 @@ type position struct {
 // New returns a log that is not open. It touches no file.
 func New(opts Options) *WAL {
 	opts.Logger = cmp.Or(opts.Logger, zap.NewNop())
-	return &WAL{opts: opts, log: opts.Logger, snap: snap.New(opts.Logger, opts.SnapDir)}
+	return &WAL{cursors: new(cursors), opts: opts, log: opts.Logger, snap: snap.New(opts.Logger, opts.SnapDir)}
 }
 
 // Identity returns the identity that the log was created with, or false if there is no log. It changes nothing.
