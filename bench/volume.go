@@ -89,7 +89,7 @@ func measureVolumes(ctx context.Context, cfg config, out, progress io.Writer) (e
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
 	cfg.dir, cfg.logs = dir, cmp.Or(cfg.logs, dir)
-	fmt.Fprintln(progress, "building", strings.Join(cfg.peers, ", "))
+	_, _ = fmt.Fprintln(progress, "building", strings.Join(cfg.peers, ", "))
 	peers, err := buildPeers(ctx, cfg.peers, dir)
 	if err := errors.Join(err, runToEnd(ctx, "go", "build", "-o", dir, "./slowdisk"), os.MkdirAll(cfg.logs, 0o750)); err != nil {
 		return err
@@ -98,7 +98,7 @@ func measureVolumes(ctx context.Context, cfg config, out, progress io.Writer) (e
 	if err != nil {
 		return err
 	}
-	fmt.Fprint(progress, volumeHeader)
+	_, _ = fmt.Fprint(progress, volumeHeader)
 	var all []*volumeResult
 	for _, p := range peers {
 		if p.can(clustering) {
@@ -110,9 +110,9 @@ func measureVolumes(ctx context.Context, cfg config, out, progress io.Writer) (e
 	slices.SortStableFunc(all, func(a, b *volumeResult) int {
 		return slices.Index(volumeRows, a.row) - slices.Index(volumeRows, b.row)
 	})
-	fmt.Fprintf(out, "%d MB; %s\n\n%s", cfg.volume, machine(), volumeHeader)
+	_, _ = fmt.Fprintf(out, "%d MB; %s\n\n%s", cfg.volume, machine(), volumeHeader)
 	for _, r := range all {
-		fmt.Fprint(out, r)
+		_, _ = fmt.Fprint(out, r)
 	}
 	return err
 }

@@ -50,7 +50,7 @@ func (r *volumeRun) step(ctx context.Context, name string, limit int64, do func(
 	err = cmp.Or(context.Cause(bounded), err)
 	err = errors.Join(s.setSpeed(fullSpeed), s.close(), err, r.disk.trim(ctx), r.disk.dropCache())
 	if err != nil {
-		fmt.Fprintf(r.progress, "%s, %s: %v\n", r.peer.name, name, err)
+		_, _ = fmt.Fprintf(r.progress, "%s, %s: %v\n", r.peer.name, name, err)
 		s.result = cmp.Or(s.result, &volumeResult{row: name})
 		summary, _, _ := strings.Cut(err.Error(), "\n")
 		s.result.note("**failed: %s**", summary)
@@ -61,7 +61,7 @@ func (r *volumeRun) step(ctx context.Context, name string, limit int64, do func(
 
 func (s *volumeStep) record() {
 	s.result.peer, s.result.limit, s.result.storeBytes = s.peer.name, s.limit, s.storeBytes
-	fmt.Fprint(s.progress, s.result)
+	_, _ = fmt.Fprint(s.progress, s.result)
 	s.results = append(s.results, s.result)
 	s.result = nil
 }

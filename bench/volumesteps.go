@@ -284,7 +284,7 @@ func (s *volumeStep) catchUp(ctx context.Context, m place) error {
 	if err != nil {
 		return err
 	}
-	defer learner.close()
+	defer func() { _ = learner.close() }() // it has only read
 	get := &pb.RangeRequest{Key: []byte("health"), Serializable: true}
 	return until(ctx, func() (bool, error) {
 		has, refusal := learner.kv(0).Range(ctx, get)

@@ -44,7 +44,7 @@ func TestTimeForAHashGrowsWithTheStore(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer client.Close()
+	defer func() { _ = client.Close() }()
 	for size, want := range map[int64]level{1 << 20: levelWarning, 8 << 30: levelOK} {
 		c := &clusterChecker{Env: &cli.Env{Streams: cli.Streams{Err: io.Discard}}, examination: &examination{}, client: client}
 		for range 2 {
