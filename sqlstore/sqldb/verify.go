@@ -17,8 +17,8 @@ import (
 // SQLite's check reads all pages, and so does the sum of the rows. One after the other, they would read a file twice
 // that is larger than the kernel's cache. So they run at the same time, on two connections, and in the same order:
 // SQLite walks a tree from its last row to its first. While both wait for the disk, they stay together without any
-// signal, because the one that is behind finds its pages in the cache. If CPU time is shorter, they drift apart and
-// read some pages twice. The result does not depend on that.
+// signal, because the slower connection finds its pages in the cache. On a busy CPU they may drift apart, and read
+// some pages twice. The result does not depend on that.
 
 // SQLite's checks. Each ends at its first fault.
 const (

@@ -33,7 +33,7 @@ func (c *clusterChecker) checkMemoryLimits(ctx context.Context) {
 	c.each(len(c.Members), func(i int) {
 		p := c.Members[i]
 		limit := p.metrics.value("keelson_memory_limit_bytes")
-		if limit == 0 || p.status.IsLearner { // a learner answers no list
+		if limit == 0 || p.status.IsLearner { // a learner refuses the call
 			return
 		}
 		needs, err := c.askMemoryNeeds(ctx, p.Endpoint)

@@ -79,7 +79,7 @@ func (n *Node) awaitService(ctx context.Context, since time.Time, ready func(con
 
 // storeBytes returns the size of the member's store so far, with a snapshot that it receives or converts.
 func (n *Node) storeBytes() (sum int64) {
-	files, _ := os.ReadDir(n.Dir.Snap()) // a new member has none yet
+	files, _ := os.ReadDir(n.Dir.Snap()) // a new member has no such directory yet
 	for _, file := range files {
 		if info, err := file.Info(); err == nil {
 			sum += info.Size()
