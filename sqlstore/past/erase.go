@@ -29,27 +29,9 @@ func (s *Store) DropUnwantedSecrets(ctx context.Context) {
 	if err != nil || !some {
 		return
 	}
-	if s.write(ctx, "delete Secrets", func(tx *sql.Tx) error { return drop(ctx, tx, secrets, "true") }) {
-		s.erased.Store(false)
+	if s.expire(ctx, func(tx *sql.Tx, e *expiry) error { return e.add(ctx, tx, secrets, "true") }) {
 		s.tidy(ctx)
 	}
-}
-
-// noteSecrets runs a deletion, and notes whether it has deleted Secrets.
-func (s *Store) noteSecrets(ctx context.Context, tx *sql.Tx, deletion func(context.Context, *sql.Tx) error) error {
-	const count = "SELECT count(*) FROM block WHERE resource = 'secrets'"
-	var before, after int64
-	if err := tx.QueryRowContext(ctx, count).Scan(&before); err != nil {
-		return err
-	}
-	if err := deletion(ctx, tx); err != nil || before == 0 {
-		return err
-	}
-	err := tx.QueryRowContext(ctx, count).Scan(&after)
-	if after < before {
-		s.erased.Store(false)
-	}
-	return err
 }
 
 // erase erases what deleted Secrets may have left in the file. If this fails, the next compaction tries again.

@@ -164,10 +164,12 @@ func (r *Run) write(ctx context.Context) {
 // Finish ends the run before the compaction deletes the versions from the store. It records that they are here, and
 // deletes what Retention does not keep any longer.
 func (r *Run) Finish(ctx context.Context) {
-	r.s.write(ctx, "finish a compaction", func(tx *sql.Tx) error {
-		return errors.Join(setOwner(ctx, tx, r.s.owner), setThrough(ctx, tx, r.revision), r.timeBounds.write(ctx, tx),
-			r.s.noteSecrets(ctx, tx, r.s.prune))
+	finished := r.s.write(ctx, "finish a compaction", func(tx *sql.Tx) error {
+		return errors.Join(setOwner(ctx, tx, r.s.owner), setThrough(ctx, tx, r.revision), r.timeBounds.write(ctx, tx))
 	})
+	if finished {
+		r.s.prune(ctx)
+	}
 	r.s.tidy(ctx)
 }
 
@@ -188,73 +190,9 @@ func (s *Store) trim(ctx context.Context) {
 	}
 }
 
-// prune deletes the blocks and stubs that are too old, and then the oldest runs until the rest is small enough.
-func (s *Store) prune(ctx context.Context, tx *sql.Tx) error {
-	var resources []string
-	if err := list(ctx, tx, &resources, "SELECT DISTINCT resource FROM block"); err != nil {
-		return err
-	}
-	now := s.opts.Clock.Now()
-	longest := s.opts.Retention.Age
-	for _, resource := range resources {
-		age := s.opts.Retention.Of(resource)
-		longest = max(longest, age)
-		if err := drop(ctx, tx, resource, "revision < "+firstYoung("run"), now.Add(-age).Unix(), now.Unix()); err != nil {
-			return err
-		}
-	}
-	if err := errors.Join(dropOldStubs(ctx, tx, now, s.opts.Retention.Age), s.dropExcess(ctx, tx)); err != nil {
-		return err
-	}
-	if _, err := tx.ExecContext(ctx, "DELETE FROM run WHERE id NOT IN (SELECT run FROM block)"); err != nil {
-		return err
-	}
-	return pruneTimeBounds(ctx, tx, now.Add(-longest).Unix())
-}
-
-// dropExcess deletes the blocks and stubs of the oldest compactions until the rest is small enough.
-func (s *Store) dropExcess(ctx context.Context, tx *sql.Tx) error {
-	var last sql.NullInt64 // the newest compaction that does not fit
-	err := tx.QueryRowContext(ctx, `SELECT max(revision) FROM (
-		SELECT revision, sum(size) OVER (ORDER BY revision DESC) AS total FROM (
-			SELECT revision, size FROM (SELECT run AS id, sum(size) AS size FROM block GROUP BY run) JOIN run USING (id)
-			UNION ALL SELECT revision, size FROM stub_run)
-		) WHERE total > ?`, s.opts.Retention.Bytes).Scan(&last)
-	if err != nil || !last.Valid {
-		return err
-	}
-	return errors.Join(drop(ctx, tx, "", "revision <= ?", last.Int64), dropStubs(ctx, tx, last.Int64))
-}
-
-// firstYoung selects the revision of the first run in a table that is not older than the time ?1. ?2 is the present
-// time. A run may have a wrong time. If the clock was behind, the runs before it may still be young. If the clock was
-// ahead, the run is only taken for young if all later runs are.
-func firstYoung(table string) string {
-	return `(SELECT coalesce(min(revision), 1 << 62) FROM ` + table + `
-		WHERE time >= ?1 AND (time <= ?2 OR revision > (SELECT coalesce(max(revision), 0) FROM ` + table + ` WHERE time < ?1)))`
-}
-
-// drop deletes the blocks of a resource, or of all if it is empty, from the runs that meet a condition.
-func drop(ctx context.Context, tx *sql.Tx, resource, condition string, args ...any) error {
-	var last sql.NullInt64
-	err := tx.QueryRowContext(ctx, "SELECT max(revision) FROM run WHERE "+condition, args...).Scan(&last)
-	if err != nil || !last.Valid {
-		return err
-	}
-	result, err := tx.ExecContext(ctx, "DELETE FROM block WHERE (resource = ? OR ? = '') AND run IN (SELECT id FROM run WHERE revision <= ?)",
-		resource, resource, last.Int64)
-	if err != nil {
-		return err
-	}
-	if n, err := result.RowsAffected(); err != nil || n == 0 {
-		return err
-	}
-	return complete(ctx, tx, resource, last.Int64)
-}
-
 // list appends the only column of a query's rows to out.
-func list[T any](ctx context.Context, tx *sql.Tx, out *[]T, query string) error {
-	rows, err := tx.QueryContext(ctx, query)
+func list[T any](ctx context.Context, tx *sql.Tx, out *[]T, query string, args ...any) error {
+	rows, err := tx.QueryContext(ctx, query, args...)
 	if err != nil {
 		return err
 	}
