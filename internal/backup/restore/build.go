@@ -18,6 +18,7 @@ import (
 
 	"keelson.io/keelson/internal/backup/catalog"
 	"keelson.io/keelson/internal/replay"
+	"keelson.io/keelson/sqlstore"
 	"keelson.io/keelson/sqlstore/archive"
 	"keelson.io/keelson/sqlstore/backend"
 	"keelson.io/keelson/sqlstore/past"
@@ -37,9 +38,6 @@ type Builder struct {
 	Advise func(catalog.LeftOut) string
 	// EtcdWAL applies the entries of an etcd's WAL to the base, in place of those of the WAL archive. It may be nil.
 	EtcdWAL func(context.Context, *replay.Replayer) error
-
-	// verifiedLater says that the store is verified after the replay, which finds the faults of its base, too.
-	verifiedLater bool
 }
 
 // Built is what Build has made.
@@ -126,6 +124,11 @@ func (b *Builder) later(index uint64) []catalog.Choice {
 // directory, which the caller removes after an error. Errors: those of Advance, catalog.ErrNotCovered, and
 // archive.ErrDamaged.
 func (b *Builder) Build(ctx context.Context, path string) (*Built, error) {
+	return b.build(ctx, path, false, func(*sqlstore.Store) {})
+}
+
+// build is Build, and shows the finished store to look before it is closed. verifiedLater is as in Options.
+func (b *Builder) build(ctx context.Context, path string, verifiedLater bool, look func(*sqlstore.Store)) (*Built, error) {
 	base, err := b.writeBase(ctx, path)
 	if err != nil {
 		return nil, err
@@ -135,12 +138,14 @@ func (b *Builder) Build(ctx context.Context, path string) (*Built, error) {
 	}
 	r, err := Open(ctx, path, Options{
 		Base: base, History: b.History, Overruled: b.overruled(), Skipped: skipped,
-		ofEtcd: b.EtcdWAL != nil, verifiedLater: b.verifiedLater,
+		ofEtcd: b.EtcdWAL != nil, verifiedLater: verifiedLater,
 	})
 	if err != nil {
 		return nil, err
 	}
-	err = b.replay(ctx, r, base)
+	if err = b.replay(ctx, r, base); err == nil {
+		look(r.store)
+	}
 	at := r.Position()
 	if err = errors.Join(b.offer(err, base, at), r.Close(ctx)); err != nil {
 		return nil, err

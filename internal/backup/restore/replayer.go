@@ -68,7 +68,7 @@ type Options struct {
 	Overruled func(difference string)
 
 	ofEtcd        bool // see Builder.EtcdWAL
-	verifiedLater bool // as in Builder
+	verifiedLater bool // the caller verifies the store after the replay, which finds the faults of its base, too
 }
 
 // Replayer applies the WAL archive of one timeline to a store, and compares the store with what the cluster has

@@ -10,7 +10,6 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/jonboulle/clockwork"
 	"go.uber.org/zap"
 
 	"keelson.io/keelson/cmd/datadir"
@@ -18,8 +17,6 @@ import (
 	"keelson.io/keelson/internal/fsutil"
 	"keelson.io/keelson/sqlstore"
 	"keelson.io/keelson/sqlstore/archive"
-	"keelson.io/keelson/sqlstore/past"
-	"keelson.io/keelson/sqlstore/sqldb"
 )
 
 // Request says what is restored, and for which member.
@@ -82,26 +79,15 @@ func (q *Request) Run(ctx context.Context) (r *Restored, err error) {
 // prepare is Build. It also verifies the store, and finds out what a restore must know and tell.
 func (b *Builder) prepare(ctx context.Context, path string) (r *Restored, err error) {
 	r = new(Restored)
-	b.verifiedLater = true
-	if r.Built, err = b.Build(ctx, path); err != nil {
-		return nil, err
-	}
-	// A member could not open this store either, so the error counts.
-	store, err := sqlstore.Open(ctx, sqlstore.Options{
-		DB: sqldb.Options{Path: path, Clock: clockwork.NewRealClock()}, History: past.KeepAll, NoCompaction: true, CacheBytes: cacheBytes,
-	})
+	r.Built, err = b.build(ctx, path, true, func(store *sqlstore.Store) { r.Notes = notesOf(ctx, store, store.Revision()) })
 	if err != nil {
 		return nil, err
 	}
-	r.Notes = notesOf(ctx, store, r.Revision)
 	r.LeftOut = b.LeftOut(r.Revision)
 	if b.Advise != nil {
 		for i, left := range r.LeftOut {
 			r.LeftOut[i].How = b.Advise(left)
 		}
-	}
-	if err := errors.Join(ctx.Err(), store.Close(ctx)); err != nil {
-		return nil, err
 	}
 	r.Moment, err = archive.VerifyAndDescribe(ctx, path)
 	if r.Index == r.Base.RaftIndex {
