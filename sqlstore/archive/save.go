@@ -13,7 +13,6 @@ import (
 	"hash"
 	"io"
 	"os"
-	"sync"
 	"time"
 
 	"github.com/klauspost/compress/zstd"
@@ -135,11 +134,11 @@ func CopyFile(ctx context.Context, from, path string) error {
 // body returns the database without a SHA-256 at its end.
 func (db *database) body() io.Reader { return io.NewSectionReader(db, 0, db.size) }
 
-// encode writes the database in the form in which it is stored.
-func (db *database) encode(w io.Writer) error {
+// encode writes the body of the database in the form in which it is stored.
+func (db *database) encode(w io.Writer, body io.Reader) error {
 	if db.format == FormatEtcd {
 		sum := sha256.New()
-		if _, err := io.Copy(io.MultiWriter(w, sum), db.body()); err != nil {
+		if _, err := io.Copy(io.MultiWriter(w, sum), body); err != nil {
 			return err
 		}
 		_, err := w.Write(sum.Sum(nil))
@@ -149,7 +148,7 @@ func (db *database) encode(w io.Writer) error {
 	if err != nil {
 		return err
 	}
-	_, err = io.Copy(compressor, db.body())
+	_, err = io.Copy(compressor, body)
 	return errors.Join(err, compressor.Close())
 }
 
@@ -175,22 +174,14 @@ func save(ctx context.Context, place Place, path string, o Origin, admit func(m 
 	defer func() { _ = db.Close() }() // it was only read
 	m := &Manifest{Version: manifestVersion, Name: newName(o), Format: db.format, Origin: o}
 	m.Time = o.Time.UTC().Truncate(time.Second)
-	survey := m.survey
-	if db.format == FormatNative {
-		survey = m.verifyAndSurvey // a restore would refuse what this refuses
+	store := m.surveyThenPut
+	if db.format == FormatEtcd && !db.hashed { // a member's own copy, whose rows are in the order of the file
+		store = m.surveyDuringPut
 	}
-	if err := survey(ctx, path); err != nil {
-		return nil, err
-	}
-	if err := admit(m); err != nil {
+	if err := store(ctx, place, db, admit); err != nil {
 		return nil, err
 	}
 	m.encryptTo(keyringOf(place))
-	if err := m.put(ctx, place, db); errors.Is(err, ErrNoSpace) {
-		return nil, fmt.Errorf("%w (%s): %w", ErrFull, place, err)
-	} else if err != nil {
-		return nil, err
-	}
 	if err := m.check(ctx, place); err != nil {
 		return nil, errors.Join(err, m.withdraw(ctx, place))
 	}
@@ -217,23 +208,6 @@ func (m *Manifest) withdraw(ctx context.Context, place Place) error {
 
 // dataName returns the name of the data's object.
 func (m *Manifest) dataName() string { return m.Name + m.Format.suffix() }
-
-// put stores the data and notes its size and hash.
-func (m *Manifest) put(ctx context.Context, place Place, db *database) error {
-	out, in := io.Pipe()
-	var encoding sync.WaitGroup
-	encoding.Go(func() { in.CloseWithError(keyringOf(place).through(in, db.encode)) })
-	sent := &digest{r: out, sum: sha256.New()}
-	err := place.Put(ctx, m.dataName(), sent)
-	_ = out.Close() // ends encode; never fails
-	encoding.Wait()
-	m.Size, m.SHA256 = sent.n, sent.String()
-	m.DatabaseSize = db.size
-	if db.format == FormatEtcd {
-		m.DatabaseSize += sha256.Size
-	}
-	return err
-}
 
 // digest hashes what is read through it.
 type digest struct {
