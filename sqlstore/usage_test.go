@@ -6,6 +6,7 @@ package sqlstore
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"testing"
 
@@ -43,6 +44,27 @@ func TestUsage(t *testing.T) {
 	cancel()
 	if _, err := f.store.Usage(ended, []byte{0}, []byte{0}, 10); !errors.Is(err, context.Canceled) {
 		t.Errorf("with a context that has ended: %v", err)
+	}
+}
+
+// A large namespace has several entries, which add up.
+func TestUsageOfLargeNamespace(t *testing.T) {
+	f := newFixture(t, nil)
+	stream := f.store.NewWatchStream()
+	defer stream.Close()
+	if _, err := stream.Watch(t.Context(), watch.Request{Key: []byte("/registry/pods/"), End: []byte("/registry/pods0")}); err != nil {
+		t.Fatal(err)
+	}
+	for i := range usageObjects + 1 {
+		f.must(put(fmt.Sprint("/registry/pods/a/", i), "a value"))
+	}
+	page, err := f.store.Usage(t.Context(), []byte{0}, []byte{0}, 10)
+	if err != nil || len(page.Usages) != 2 {
+		t.Fatalf("%+v, %v", page, err)
+	}
+	first, second := page.Usages[0], page.Usages[1]
+	if first.Objects != usageObjects || second.Objects != 1 || first.Watchers+second.Watchers != 1 {
+		t.Errorf("%+v", page.Usages)
 	}
 }
 
