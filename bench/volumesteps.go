@@ -87,7 +87,13 @@ func (s *volumeStep) coldStart(ctx context.Context) error {
 		return err
 	}
 	start := s.results[len(s.results)-1]
-	return s.measure(ctx, "lists", gets.during, func(ctx context.Context) error {
+	getsAndWrites := func(ctx context.Context, work job) (outcome, error) {
+		return gets.during(ctx, func(ctx context.Context) error {
+			_, err := s.writes(ctx, work)
+			return err
+		})
+	}
+	return s.measure(ctx, "lists", getsAndWrites, func(ctx context.Context) error {
 		began := time.Now()
 		err := forEach(ctx, len(s.store.resources), len(s.store.resources), s.list)
 		s.result.note("%s s with the start; latencies of gets", figure((start.took + time.Since(began)).Seconds()))
