@@ -77,8 +77,8 @@
 //
 //   - start, and then lists: of all resources at once, in pages of 10,000. The latencies are those of gets of large
 //     Secrets. The memory limit is the advised one. That of all later steps leaves little page cache (volumestore.go);
-//   - writes: 100 Lease renewals and 50 Pod updates a second, for -duration. They also run beside all later steps but
-//     the restore, and count in their traffic. The latencies are those of the renewals, from when they were due;
+//   - writes: 100 Lease renewals and 50 Pod updates a second, for -duration. They also run beside all steps but the
+//     starts and the restore, and count in their traffic. The latencies are the renewals', from when they were due;
 //   - first-compaction after a start, and then compaction, at which Secrets expire from the history;
 //   - scrub-tree, which is SQLite's check of the pages, and then scrub-rows for -duration;
 //   - join of a learner until it has caught up, and then doctor. A second figure is that of the learner;

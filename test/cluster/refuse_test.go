@@ -298,17 +298,17 @@ func TestMemberRemovedWhileAway(t *testing.T) {
 	}
 }
 
-// TestRemovedDuringTheFirstCheck removes a member while it waits for the hashes of the others at its start. It must
-// notice the removal.
+// TestRemovedDuringTheFirstCheck tells a member of its removal while it waits for the hashes of the others at its
+// start. It must stop at once. Two of four members stay silent, because a quorum would end the wait.
 func TestRemovedDuringTheFirstCheck(t *testing.T) {
 	t.Parallel()
 	keelsonOnly(t)
-	members := harness.StartMembers(t, harness.Keelson, 3, harness.Options{
+	members := harness.StartMembers(t, harness.Keelson, 4, harness.Options{
 		Args: []string{"--strict-reconfig-check=false", "--election-timeout=5000"}, // a long timeout extends the check
 	}, nil)
 	ctx, cancel := context.WithTimeout(t.Context(), healTimeout)
 	defer cancel()
-	silent, leader, back := members[0], members[1], members[2]
+	leader, back := members[0], members[3]
 	moveLeadership(ctx, t, members, leader)
 	mustPut(t, pb.NewKVClient(leader.Conn(t)), "key", "value")
 	status, err := pb.NewMaintenanceClient(back.Conn(t)).Status(ctx, &pb.StatusRequest{})
@@ -316,7 +316,12 @@ func TestRemovedDuringTheFirstCheck(t *testing.T) {
 		t.Fatal(err)
 	}
 	back.Stop()
-	silent.Signal(syscall.SIGSTOP)
+	if _, err := pb.NewClusterClient(leader.Conn(t)).MemberRemove(ctx, &pb.MemberRemoveRequest{ID: status.Header.MemberId}); err != nil {
+		t.Fatal(err)
+	}
+	for _, m := range members[:3] {
+		m.Signal(syscall.SIGSTOP)
+	}
 	begun := strings.Count(back.Log(), "starting initial corruption check") + 1
 	passed := strings.Count(back.Log(), "initial corruption checking passed")
 	back.Run()
@@ -326,9 +331,7 @@ func TestRemovedDuringTheFirstCheck(t *testing.T) {
 		}
 		return nil
 	})
-	if _, err := pb.NewClusterClient(leader.Conn(t)).MemberRemove(ctx, &pb.MemberRemoveRequest{ID: status.Header.MemberId}); err != nil {
-		t.Fatal(err)
-	}
+	leader.Signal(syscall.SIGCONT)
 	<-back.Exited()
 	back.Expect(0)
 	if strings.Count(back.Log(), "initial corruption checking passed") > passed {
