@@ -14,6 +14,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
@@ -193,6 +194,27 @@ func TestHashIsMadeThoughTheContextEnds(t *testing.T) {
 	m.PeerHandler(http.NotFoundHandler()).ServeHTTP(w, r)
 	if w.Code != http.StatusOK || !strings.Contains(w.Body.String(), `"hash"`) {
 		t.Errorf("%d %s", w.Code, w.Body)
+	}
+}
+
+// A member hashes a large store for as long as the asker waits, and no longer.
+func TestHashGetsTheAskersTime(t *testing.T) {
+	e := &peerEndpoints{opts: new(Options), stop: t.Context()}
+	deadlines := make(chan time.Time, 1)
+	member := httptest.NewServer(e.patiently(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+		deadline, _ := r.Context().Deadline()
+		deadlines <- deadline
+	})))
+	defer member.Close()
+	anHour, cancel := context.WithTimeout(t.Context(), time.Hour)
+	defer cancel()
+	for want, ctx := range map[time.Duration]context.Context{time.Hour: anHour, e.opts.requestTimeout(): t.Context()} {
+		if _, err := peerapi.NewClient(member.Client().Transport).AskHash(ctx, member.URL, 1, 1); err != nil {
+			t.Fatal(err)
+		}
+		if got := time.Until(<-deadlines); (got - want).Abs() > time.Minute {
+			t.Errorf("the hash may take %v, want %v", got, want)
+		}
 	}
 }
 

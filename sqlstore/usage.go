@@ -16,7 +16,7 @@ type Usage struct {
 	Group, Resource, Namespace string
 	Objects                    int64
 	Bytes, HistoryBytes        int64 // of the newest versions, and of the older ones that are not compacted yet
-	Watchers                   int64 // that get the events of the first key; 0 in an entry that continues the one before
+	Watchers                   int64 // that get the events of the first key; 0 if the entry continues another
 }
 
 // UsagePage is a part of the answer of Usage.
