@@ -20,7 +20,7 @@
 //     replaced by a snapshot from another member gets that member's id, which the file then takes over.
 //
 // The versions are deleted:
-//   - from the oldest on, after each compaction, as far as Retention says;
+//   - from the oldest on, after each compaction, as far as Retention says (prune.go);
 //   - all of Secrets, at a start with a Retention that keeps none of them;
 //   - all at once if the disk is almost full (GiveWay; package space has the thresholds);
 //   - all at once if the file is damaged, is that of another store, or is ahead of a store that was restored;
