@@ -670,6 +670,7 @@ func TestVersionsAreCopies(t *testing.T) {
 	f.compact("pods", 0, 3000)
 	inUse := func() uint64 {
 		runtime.GC()
+		runtime.GC() // what a sync.Pool holds outlives one collection
 		var m runtime.MemStats
 		runtime.ReadMemStats(&m)
 		return m.HeapAlloc
