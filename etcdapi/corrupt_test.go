@@ -199,12 +199,11 @@ func TestHashIsMadeThoughTheContextEnds(t *testing.T) {
 
 // A member hashes a large store for as long as the asker waits, and no longer.
 func TestHashGetsTheAskersTime(t *testing.T) {
-	e := &peerEndpoints{opts: new(Options), stop: t.Context()}
-	deadlines := make(chan time.Time, 1)
-	member := httptest.NewServer(e.patiently(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
-		deadline, _ := r.Context().Deadline()
-		deadlines <- deadline
-	})))
+	e := &peerEndpoints{opts: new(Options)}
+	timeouts := make(chan time.Duration, 1)
+	member := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+		timeouts <- e.hashTimeout(r)
+	}))
 	defer member.Close()
 	anHour, cancel := context.WithTimeout(t.Context(), time.Hour)
 	defer cancel()
@@ -212,7 +211,7 @@ func TestHashGetsTheAskersTime(t *testing.T) {
 		if _, err := peerapi.NewClient(member.Client().Transport).AskHash(ctx, member.URL, 1, 1); err != nil {
 			t.Fatal(err)
 		}
-		if got := time.Until(<-deadlines); (got - want).Abs() > time.Minute {
+		if got := <-timeouts; (got - want).Abs() > time.Minute {
 			t.Errorf("the hash may take %v, want %v", got, want)
 		}
 	}

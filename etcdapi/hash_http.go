@@ -10,6 +10,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/client/pkg/v3/types"
@@ -99,6 +100,8 @@ func (e *peerEndpoints) hashKVHandler() http.Handler {
 			http.Error(w, ctx.Err().Error(), http.StatusServiceUnavailable)
 			return
 		}
+		ctx, cancel := context.WithTimeout(e.stop, e.hashTimeout(r))
+		defer cancel()
 		hash, err := e.hashFor(ctx, question.Revision)
 		if err != nil {
 			http.Error(w, hashRefusal(err), http.StatusBadRequest)
@@ -111,6 +114,12 @@ func (e *peerEndpoints) hashKVHandler() http.Handler {
 			Hash:   hash.Hash, CompactRevision: hash.CompactRevision, HashRevision: hash.HashRevision,
 		})
 	})
+}
+
+// hashTimeout is how long a hash may take once it has begun: as long as the asker waits. That needs no upper bound,
+// because a hash ends by itself. The wait for a turn has the request timeout, so requests can't pile up.
+func (e *peerEndpoints) hashTimeout(r *http.Request) time.Duration {
+	return max(e.opts.requestTimeout(), peerapi.Timeout(r))
 }
 
 // hashFor returns the hash that another member asks for. An etcd that leads asks for revision 0 only if the first

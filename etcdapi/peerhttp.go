@@ -55,13 +55,12 @@ func (e *peerEndpoints) handler(raft http.Handler) http.Handler {
 	})
 }
 
-// patiently gives a member's question the request timeout, or the longer one that it asks for. The request's own
-// context would end sooner, because rafthttp's listener closes connections on which it reads nothing for some seconds,
-// and a member that waits for an answer sends nothing.
+// patiently gives a member's question the request timeout. The request's own context would end sooner, because
+// rafthttp's listener closes connections on which it reads nothing for some seconds, and a member that waits for an
+// answer sends nothing.
 func (e *peerEndpoints) patiently(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		timeout := max(e.opts.requestTimeout(), peerapi.Timeout(r))
-		ctx, cancel := context.WithTimeout(context.WithoutCancel(r.Context()), timeout)
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(r.Context()), e.opts.requestTimeout())
 		defer cancel()
 		defer context.AfterFunc(e.stop, cancel)()
 		next.ServeHTTP(w, r.WithContext(ctx))
