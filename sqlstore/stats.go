@@ -52,6 +52,9 @@ func (s *Store) report(c registry.Change) {
 // collector nearly nothing.
 func (s *Store) PlainBytes() int64 { return s.cache.Bytes() + s.stats.replaced.Load()*mvcc.MetaBytes }
 
+// Overloaded says whether writes come faster than SQLite can store them. It is cheap.
+func (s *Store) Overloaded() bool { return s.db.now().Overloaded() }
+
 // Stats returns a snapshot. It is cheap enough for every scrape and Status.
 func (s *Store) Stats() Stats {
 	w := s.view.Load()

@@ -8,8 +8,8 @@ import (
 	"os"
 )
 
-// pieceBytes take 4 ms on a cloud volume, and 50 ms on an SD card.
-const pieceBytes = 512 << 10
+// PieceBytes take 4 ms on a cloud volume, and 50 ms on an SD card.
+const PieceBytes = 512 << 10
 
 // Paced returns a writer for a large file that may share its disk with the WAL. The kernel would collect many MB and
 // write them all at once, while the WAL waits for a sync. This writer hands the disk one small piece at a time. The
@@ -25,9 +25,9 @@ type paced struct {
 func (p *paced) Write(data []byte) (int, error) {
 	n, err := p.file.Write(data)
 	p.waiting += n
-	if err != nil || p.waiting < pieceBytes {
+	if err != nil || p.waiting < PieceBytes {
 		return n, err
 	}
 	p.waiting = 0
-	return n, writeBack(p.file)
+	return n, WriteBack(p.file, 0)
 }

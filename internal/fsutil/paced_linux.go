@@ -10,9 +10,10 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// writeBack waits for the disk's earlier writes of a file, and begins the others. Unlike a sync, it needs no flush.
-func writeBack(f *os.File) error {
-	err := unix.SyncFileRange(int(f.Fd()), 0, 0, unix.SYNC_FILE_RANGE_WAIT_BEFORE|unix.SYNC_FILE_RANGE_WRITE)
+// WriteBack waits for the disk's earlier writes of a file, and begins the others. Unlike a sync, it needs no flush.
+// It leaves out the bytes from end on, unless that is 0. Its error is as final as that of a sync.
+func WriteBack(f *os.File, end int64) error {
+	err := unix.SyncFileRange(int(f.Fd()), 0, end, unix.SYNC_FILE_RANGE_WAIT_BEFORE|unix.SYNC_FILE_RANGE_WRITE)
 	unavailable := errors.Is(err, errors.ErrUnsupported) || errors.Is(err, unix.EPERM) // as in some sandboxes
 	if err == nil || unavailable {
 		return nil

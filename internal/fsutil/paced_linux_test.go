@@ -18,7 +18,7 @@ func TestPacedWritesAll(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	want := bytes.Repeat([]byte("abc"), pieceBytes)
+	want := bytes.Repeat([]byte("abc"), PieceBytes)
 	w := Paced(f)
 	for part := range slices.Chunk(want, 100_000) {
 		if n, err := w.Write(part); n != len(part) || err != nil {
@@ -38,7 +38,7 @@ func TestPacedReportsWriteBack(t *testing.T) {
 		t.Fatal(err)
 	}
 	w := Paced(f)
-	if _, err := w.Write(make([]byte, pieceBytes-1)); err != nil {
+	if _, err := w.Write(make([]byte, PieceBytes-1)); err != nil {
 		t.Errorf("less than a piece: %v", err)
 	}
 	if _, err := w.Write([]byte{0}); !errors.Is(err, syscall.ESPIPE) {

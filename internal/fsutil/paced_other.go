@@ -7,5 +7,5 @@ package fsutil
 
 import "os"
 
-// writeBack does nothing: only Linux has such a call.
-func writeBack(*os.File) error { return nil }
+// WriteBack does nothing: only Linux has such a call.
+func WriteBack(*os.File, int64) error { return nil }

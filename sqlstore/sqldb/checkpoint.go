@@ -29,7 +29,7 @@ import (
 //
 //  1. saves them in the undo file and syncs it,
 //  2. has SQLite copy the -wal file into the database file,
-//  3. syncs the database file,
+//  3. writes the database file to the disk in pieces, and syncs it,
 //  4. truncates the -wal file to no bytes, and syncs it,
 //  5. clears the undo file and syncs it.
 //
@@ -203,6 +203,9 @@ func (c *checkpointer) run() error {
 	c.db.walBytes, c.at = wal, wal+c.db.opts.CheckpointBytes
 	c.db.mu.Lock()
 	defer c.db.mu.Unlock()
+	if c.db.walIsKept(c.db.stats.WALBytes) {
+		c.db.lastKept = c.db.opts.Clock.Now()
+	}
 	c.db.stats.DurableIndex = c.db.stats.CommittedIndex
 	c.db.stats.WALBytes, c.db.stats.WALReaders = wal, readers
 	c.db.stats.Checkpoints++
@@ -231,6 +234,9 @@ func (c *checkpointer) runLight() error {
 	c.db.opts.afterStep(stepSaved)
 	holdErr := c.holder.hold(c.db.opts)
 	complete, err := c.copyWAL("PASSIVE")
+	if err == nil {
+		err = c.db.writeBack(wal)
+	}
 	if err == nil {
 		err = c.syncFile()
 	}

@@ -62,6 +62,8 @@ type DB struct {
 	trimState    trimState
 	vacuumed     chan struct{} // closed when all free pages are returned; nil without a vacuum
 
+	lastKept time.Time // end of the last checkpoint of a -wal file that was kept for somebody
+
 	hurried  bool  // see StopWaiting
 	closing  bool  // new batches are refused
 	stopping bool  // the writer must end
