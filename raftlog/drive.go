@@ -90,6 +90,7 @@ func (l *Log) runTicker() {
 
 func (l *Log) tick() {
 	l.props.tick()
+	l.window.SetOverloaded(l.opts.Overloaded != nil && l.opts.Overloaded())
 	l.mu.Lock()
 	if l.dead {
 		l.mu.Unlock()

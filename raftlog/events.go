@@ -14,6 +14,10 @@ type Events struct {
 	Saved func(entries int)
 	// ProposalFailed reports the error of a proposal.
 	ProposalFailed func(err error)
+	// Gathered reports how long the first proposal of a group has waited for the others.
+	Gathered func(waited time.Duration)
+	// Delayed reports a large proposal that had no room at once, and whether it was refused for that.
+	Delayed func(waited time.Duration, refused bool)
 	// ReadIndexSlow reports that a leader did not confirm a read in time. The log asks it again.
 	ReadIndexSlow func()
 	// ReadIndexFailed reports the error of a linearizable read, unless the read was cancelled.

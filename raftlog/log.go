@@ -18,6 +18,7 @@ import (
 	"go.uber.org/zap"
 
 	"keelson.io/keelson/raftlog/disk"
+	"keelson.io/keelson/raftlog/internal/pacing"
 )
 
 // Log is a replicated log. It coordinates raft with its parts: the writer makes entries durable, the applier applies
@@ -37,6 +38,7 @@ type Log struct {
 	sm       StateMachine
 	storage  Storage
 	props    *proposals
+	window   *pacing.Window
 	mem      *memoryLog
 	manual   *Manual // drives the log instead of its goroutines; nil in a server
 
@@ -131,6 +133,7 @@ func prepare(opts Options, sm StateMachine) (*Log, error) {
 		quit:          make(chan struct{}),
 	}
 	l.ctx, l.cancel = context.WithCancel(context.Background())
+	l.startPacing()
 	l.lastTick = opts.Clock.Now()
 	l.outbox.run = newRunID()
 	l.reads.seq = l.outbox.run

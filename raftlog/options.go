@@ -118,6 +118,14 @@ type Options struct {
 	// three bounds above, up to twice. Urgent must only look at the first bytes of data. Default nil: no proposal is
 	// urgent.
 	Urgent func(data []byte) bool
+	// Pacing lets large proposals wait while the log is busy, and deferrable ones for each other. That comes before
+	// ProposalTimeout begins. MaxPendingBytes plus BacklogBytes may wait. Default false.
+	Pacing bool
+	// Deferrable says whether the small proposal with this data may wait 30 ms to share a sync. Default nil: none may.
+	Deferrable func(data []byte) bool
+	// Overloaded says whether the state machine is about to block, so that large proposals are to wait. It is called
+	// with each tick, and must not wait for I/O. Default nil: never.
+	Overloaded func() bool
 
 	// UnsafeNoFsync disables syncing: a crash of the machine loses acknowledged writes. Default false.
 	UnsafeNoFsync bool

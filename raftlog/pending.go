@@ -57,6 +57,8 @@ type proposal struct {
 	// urgent proposals are queued before all others. A proposal that is re-proposed after the loss of a leader is no
 	// longer urgent.
 	urgent bool
+	// deferrable proposals may wait in the queue for others.
+	deferrable bool
 }
 
 // urgentShare is the factor by which urgent proposals may exceed the bounds.
@@ -76,6 +78,7 @@ type proposals struct {
 	seq     uint64
 	ticks   uint64 // until now
 	closed  error
+	group   group
 }
 
 func newProposals(opts *Options) *proposals {
@@ -116,6 +119,7 @@ func (p *proposals) add(all ...proposal) error {
 		w.id, w.entry, w.only, w.more, w.seq, w.last = q.id, q.entry, q.only, q.more, p.seq, p.ticks+p.maxTicks
 		p.waiters[q.id] = w
 	}
+	p.group.add(all[0], len(p.queue))
 	p.queue = slices.Insert(p.queue, at, all...)
 	p.bytes += size
 	return nil
@@ -127,6 +131,9 @@ func (p *proposals) add(all ...proposal) error {
 func (p *proposals) take(maxCount int, maxBytes, term uint64) []proposal {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	if p.group.holds() {
+		return nil
+	}
 	var n int
 	var bytes uint64
 	for n < len(p.queue) {
@@ -181,6 +188,7 @@ func (p *proposals) requeueLocked(again []*waiter) {
 		p.bytes += uint64(len(w.entry.Data))
 	}
 	p.queue = append(queue, p.queue...)
+	p.group.release()
 }
 
 // expire queues again the proposals that can never be committed any more, and returns their number. These are the
@@ -281,10 +289,13 @@ func (p *proposals) tick() {
 	}
 }
 
-// queued returns the number of proposals that wait to be given to raft.
+// queued returns the number of proposals that are ready to be given to raft.
 func (p *proposals) queued() int {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	if p.group.holds() {
+		return 0
+	}
 	return len(p.queue)
 }
 

@@ -27,7 +27,13 @@ func (l *Log) Propose(ctx context.Context, id uint64, data []byte) (any, error) 
 	if err != nil {
 		return nil, l.proposalFailed(err)
 	}
-	return l.propose(ctx, proposal{id: id, entry: entry})
+	admission, err := l.admit(ctx, len(data))
+	if err != nil {
+		return nil, l.proposalFailed(err)
+	}
+	value, err := l.propose(ctx, proposal{id: id, entry: entry, deferrable: l.opts.deferrable(data)})
+	l.window.Leave(admission, err == nil)
+	return value, err
 }
 
 // ProposeInTerm proposes data that only the leader of a term may propose. This member appends the entry as the leader
@@ -82,8 +88,9 @@ func (l *Log) propose(ctx context.Context, p proposal) (any, error) {
 		recycle(p.w)
 		return nil, l.proposalFailed(err)
 	}
+	inGroup := p.deferrable && l.props.queued() == 0
 	// If no goroutine is writing, the proposer saves its own proposal. A lone client thus pays for no wake-up.
-	if l.writer.role.acquire() {
+	if !inGroup && l.writer.role.acquire() {
 		l.carry()
 	}
 	o := l.await(ctx, p)
@@ -119,6 +126,20 @@ type Proposal struct {
 // outcome. If the leader is lost, possibly only the first entries were committed. The others are then proposed again,
 // and entries of other proposers may come between them. After an error nothing was proposed.
 func (l *Log) ProposeTogether(ctx context.Context, all ...Proposal) ([]Outcome, error) {
+	bytes := 0
+	for _, p := range all {
+		bytes += len(p.Data)
+	}
+	admission, err := l.admit(ctx, bytes)
+	if err != nil {
+		return nil, l.proposalFailed(err)
+	}
+	outcomes, err := l.proposeTogether(ctx, all)
+	l.window.Leave(admission, err == nil && outcomes[len(all)-1].Err == nil)
+	return outcomes, err
+}
+
+func (l *Log) proposeTogether(ctx context.Context, all []Proposal) ([]Outcome, error) {
 	if err := ctx.Err(); err != nil {
 		return nil, l.proposalFailed(err)
 	}

@@ -41,6 +41,9 @@ func (l *Log) Status() Status {
 	return s
 }
 
+// DelayedBytes returns the size of the large proposals that wait for room. See Options.Pacing.
+func (l *Log) DelayedBytes() int64 { return l.window.WaitingBytes() }
+
 // FreeBytes returns the space left to the log, and to its snapshots. They may share a disk.
 func (l *Log) FreeBytes() (log, snapshots uint64, err error) { return l.storage.FreeBytes() }
 

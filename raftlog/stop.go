@@ -23,6 +23,7 @@ func (l *Log) Stop(ctx context.Context) error {
 
 func (l *Log) stopOnce(ctx context.Context) error {
 	l.props.close(ErrStopped)
+	l.releaseGroup()
 	err := l.drain(ctx)
 	l.die(nil)
 	if stuck := l.closeRoles(ctx); stuck != nil {

@@ -329,9 +329,11 @@ func (b *batch) gather() {
 
 // save makes b durable in the log and available to raft. After an error b is not saved; see retry.
 func (l *Log) save(b *batch) error {
+	start := l.opts.Clock.Now()
 	if err := l.store(b); err != nil {
 		return err
 	}
+	l.noteSync(b.entries, l.opts.Clock.Since(start))
 	if err := l.remember(b); err != nil {
 		return err
 	}

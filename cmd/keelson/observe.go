@@ -37,6 +37,14 @@ func (o *observed) plainBytes() int64 {
 	return 0
 }
 
+// delayedBytes returns the size of the writes that wait for room in the log.
+func (o *observed) delayedBytes() float64 {
+	if log := o.log.Load(); log != nil {
+		return float64(log.DelayedBytes())
+	}
+	return 0
+}
+
 func (o *observed) storeStats(beingCopied bool) metrics.StoreStats {
 	store := o.store.Load()
 	if store == nil {

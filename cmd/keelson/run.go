@@ -253,7 +253,11 @@ func open(ctx context.Context, c *config, member *start.Member, id start.Identit
 func (n *node) openLog(c *config, id start.Identity, seen *observed) (err error) {
 	opts := logOptions(c, id, n.logger)
 	opts.Transport, opts.PutOffSnapshots = n.peers, n.beingCopied
+	opts.Overloaded = n.store.Overloaded
 	opts.Events = logEvents(seen.raft)
+	pacing := metrics.NewPacing(prometheus.DefaultRegisterer, seen.delayedBytes)
+	opts.Events.Gathered = pacing.Gathered
+	opts.Events.Delayed = pacing.Delayed
 	opts.Events.SnapshotSaved = func(raftlog.SnapshotInfo) { c.Dir().SetAside(n.logger) }
 	opts.Events.SnapshotSendFailed = func(raftlog.TransferInfo) { n.store.Suspect() }
 	opts.Events.ClosingSegment = n.closingSegment
@@ -344,6 +348,8 @@ func logOptions(c *config, id start.Identity, logger *zap.Logger) raftlog.Option
 		MaxSnapshots: keep(c.MaxSnapshots), MaxWALs: keep(c.MaxWALs), ReserveBytes: c.snapshotReserve(),
 		UnsafeNoFsync: c.UnsafeNoFsync,
 		Urgent:        wire.IsLeaseRevoke, // revocations relieve a busy server
+		Pacing:        c.WritePacing,
+		Deferrable:    replica.IsNodeHeartbeat,
 	}
 }
 

@@ -66,6 +66,7 @@ type Config struct {
 	BackendBatchInterval           time.Duration
 	ScrubInterval                  time.Duration
 	RefuseWhenSick                 bool
+	WritePacing                    bool
 	CompactionBatchLimit           int
 	AutoCompactionMode             string
 	AutoCompactionRetention        string

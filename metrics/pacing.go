@@ -1,0 +1,40 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package metrics
+
+import (
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+)
+
+// Pacing has the metrics of writes that wait before they enter the log.
+type Pacing struct {
+	heartbeats, large prometheus.Observer
+	refused           prometheus.Counter
+}
+
+// NewPacing registers the metrics with reg. waitingBytes is called once a scrape.
+func NewPacing(reg prometheus.Registerer, waitingBytes func() float64) *Pacing {
+	f := newFactory(reg)
+	f.gaugeFunc("keelson_write_pacing_waiting_bytes", "Size of the large writes that wait to enter the log.", waitingBytes)
+	waits := f.histograms("keelson_write_pacing_wait_seconds",
+		"Time that a group of nodes' heartbeats, or a large write, has waited to enter the log.", doubling(0.001, 14), "kind")
+	return &Pacing{
+		heartbeats: waits.WithLabelValues("heartbeats"),
+		large:      waits.WithLabelValues("large"),
+		refused:    f.counter("keelson_write_pacing_refused_total", "Large writes that were refused because the log had no room for them in time."),
+	}
+}
+
+// Gathered notes the wait of a group of heartbeats.
+func (p *Pacing) Gathered(waited time.Duration) { p.heartbeats.Observe(waited.Seconds()) }
+
+// Delayed notes the wait of a large write.
+func (p *Pacing) Delayed(waited time.Duration, refused bool) {
+	p.large.Observe(waited.Seconds())
+	if refused {
+		p.refused.Inc()
+	}
+}

@@ -1,0 +1,114 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package pacing
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+)
+
+var (
+	// ErrBusy says that a proposal has found no room in time.
+	ErrBusy = errors.New("pacing: too many large proposals")
+	// ErrStopped says that Options.Stopped has ended a wait.
+	ErrStopped = errors.New("pacing: stopped")
+)
+
+// Admission lets a proposal go to the log's queue. The zero value is that of a proposal that is not paced.
+type Admission struct {
+	// Waited is 0 if there was room at once.
+	Waited time.Duration
+
+	position *position // its own, or that of the large proposal before a small one
+	class    *class    // nil for a small proposal
+	entered  time.Time
+	inFlight int64 // bytes then, with its own
+}
+
+// Admit waits until a proposal of so many bytes has room. Unless it fails, the caller queues the proposal at once, and
+// calls Leave with its outcome. Waited is set in any case. Errors: ErrBusy, ErrStopped, and ctx's.
+func (w *Window) Admit(ctx context.Context, bytes int64) (Admission, error) {
+	if bytes <= SmallBytes {
+		return Admission{position: w.last.Load()}, nil
+	}
+	asked := w.opts.Clock.Now()
+	left := 2 * w.opts.MaxWait
+	if deadline, ok := ctx.Deadline(); ok {
+		left = min(left, deadline.Sub(asked))
+	}
+	r := &request{bytes: bytes, overdue: asked.Add(left / 2)}
+	r.class, _ = slices.BinarySearch(classLimits[:], bytes)
+	var a Admission
+	err := w.ask(r)
+	if r.answer != nil {
+		// The answer comes before the deadline, so the client learns that nothing was written.
+		err = w.await(ctx, r, min(left/10*9, w.opts.MaxWait))
+		a.Waited = w.opts.Clock.Since(asked)
+	}
+	if err == nil {
+		w.enter(r, &a)
+	}
+	return a, err
+}
+
+// await returns the answer to a request that waits.
+func (w *Window) await(ctx context.Context, r *request, longest time.Duration) (err error) {
+	timer := w.opts.Clock.NewTimer(longest)
+	defer timer.Stop()
+	select {
+	case err = <-r.answer:
+		return err
+	case <-timer.Chan():
+		err = ErrBusy
+	case <-w.opts.Stopped:
+		err = ErrStopped
+	case <-ctx.Done():
+		err = ctx.Err()
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.refuseLocked(err, func(other *request) bool { return other == r })
+	return <-r.answer // another answer may have come first
+}
+
+// enter gives an admitted request its position. Goroutines don't wake in the order of their admission.
+func (w *Window) enter(r *request, a *Admission) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.entered[r.class] += r.bytes
+	a.position = new(w.entered)
+	w.last.Store(a.position)
+	a.class = &w.classes[r.class]
+	a.entered = w.opts.Clock.Now()
+	for i := range w.classes {
+		a.inFlight += w.classes[i].inFlight()
+	}
+}
+
+// Leave notes that a proposer waits no longer, and whether its proposal was applied.
+func (w *Window) Leave(a Admission, applied bool) {
+	if a.position == nil {
+		return
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	large := a.class != nil
+	if large {
+		a.class.awaited--
+	}
+	if applied {
+		w.passLocked(a.position)
+	}
+	if large && applied {
+		took := w.opts.Clock.Since(a.entered)
+		w.limit.applied(a.inFlight, took)
+		// A single stall makes either the wait long, or the time in the log.
+		if min(a.Waited, took) >= w.limit.target() {
+			w.refuseOverdueLocked()
+		}
+	}
+	w.admitWaitingLocked()
+}

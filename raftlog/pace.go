@@ -1,0 +1,110 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package raftlog
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/jonboulle/clockwork"
+	"go.etcd.io/raft/v3"
+	"go.etcd.io/raft/v3/raftpb"
+
+	"keelson.io/keelson/raftlog/internal/pacing"
+)
+
+// This file carries out what package pacing decides.
+
+// group holds back the queue of proposals while it has only deferrable ones. Guarded by proposals.mu.
+type group struct {
+	pacing.Gathering
+	opts  *Options
+	due   func() // is called when the group has waited long enough
+	timer clockwork.Timer
+}
+
+// holds says that the queue is not to be given to raft.
+func (g *group) holds() bool { return g.Size() > 0 }
+
+// add notes a proposal that is queued behind some others.
+func (g *group) add(p proposal, queued int) {
+	leavesAnyway := queued > 0 && !g.holds()
+	switch {
+	case !p.deferrable || leavesAnyway || !g.Join(g.opts.Clock.Now()):
+		g.release()
+	case g.Size() == 1:
+		g.timer = g.opts.Clock.AfterFunc(pacing.MaxGather, g.due)
+	}
+}
+
+// release lets the queue go. The caller wakes the writer.
+func (g *group) release() {
+	if !g.holds() {
+		return
+	}
+	g.timer.Stop()
+	open := g.Close(g.opts.Clock.Now())
+	if g.opts.Events.Gathered != nil {
+		g.opts.Events.Gathered(open)
+	}
+}
+
+// releaseGroup has the writer take the proposals that wait for others.
+func (l *Log) releaseGroup() {
+	l.props.mu.Lock()
+	l.props.group.release()
+	l.props.mu.Unlock()
+	l.wakeWriter()
+}
+
+// deferrable says whether a proposal may wait in a group.
+func (o *Options) deferrable(data []byte) bool {
+	return o.Pacing && o.Deferrable != nil && len(data) <= pacing.SmallBytes && o.Deferrable(data)
+}
+
+// startPacing connects the group and the window to the log.
+func (l *Log) startPacing() {
+	l.props.group = group{opts: &l.opts, due: l.releaseGroup}
+	l.window = pacing.NewWindow(pacing.Options{
+		Clock:   l.opts.Clock,
+		MaxWait: l.opts.ProposalTimeout,
+		// As much as the log would take without pacing.
+		MaxWaitingBytes: int64(l.opts.MaxPendingBytes + l.opts.BacklogBytes),
+		Stopped:         l.done,
+	})
+}
+
+// admit waits until proposals of so many bytes may be queued. Unless it fails, the caller must leave the window.
+func (l *Log) admit(ctx context.Context, bytes int) (pacing.Admission, error) {
+	if !l.opts.Pacing {
+		return pacing.Admission{}, nil
+	}
+	admission, err := l.window.Admit(ctx, int64(bytes))
+	busy := errors.Is(err, pacing.ErrBusy)
+	delayed := admission.Waited > 0 || busy
+	if delayed && l.opts.Events.Delayed != nil {
+		l.opts.Events.Delayed(admission.Waited, busy)
+	}
+	// That is the queue's error without a leader, after which a client may try another member.
+	awaitedLeader := busy && admission.Waited > 0 && l.leader.Load() == raft.None
+	switch {
+	case awaitedLeader || errors.Is(err, context.DeadlineExceeded):
+		err = ErrNotProposed
+	case busy:
+		err = ErrTooManyRequests
+	case errors.Is(err, pacing.ErrStopped):
+		err = ErrStopped
+	}
+	return admission, err
+}
+
+// noteSync tells the window how long the save of some entries took.
+func (l *Log) noteSync(entries []*raftpb.Entry, took time.Duration) {
+	bytes := 0
+	for _, e := range entries {
+		bytes += len(e.GetData())
+	}
+	l.window.Synced(len(entries), bytes, took)
+}
