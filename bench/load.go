@@ -51,6 +51,7 @@ const (
 // outcome is a load's.
 type outcome struct {
 	latencies latencies
+	byCaller  []latencies
 	elapsed   time.Duration
 }
 
@@ -99,7 +100,7 @@ func (l load) during(ctx context.Context, job func(ctx context.Context) error) (
 		})
 	}
 	wg.Wait()
-	out := outcome{elapsed: time.Since(began)}
+	out := outcome{byCaller: each, elapsed: time.Since(began)}
 	for i := range each {
 		out.latencies = append(out.latencies, each[i]...)
 	}

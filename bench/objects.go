@@ -46,7 +46,7 @@ type dataset struct {
 	load       measurement   // of the load
 	updates    measurement   // of all updates; zero before them
 	compaction measurement   // that removes no object; zero before it
-	period     measurement   // of the steady state; zero before it
+	period     *steadyPeriod // nil before it
 	version    int           // of the last update of a turn
 	turns      []measurement // of the updates under a watch
 	restarted  bool

@@ -21,6 +21,7 @@ const (
 	restRenewals   = restNodes / 10 // in a second
 	restUpdates    = 50             // of Pods, in a second
 	restWrites     = restRenewals + restUpdates
+	restPodEvery   = restWrites / restUpdates // of so many callers, one updates Pods
 )
 
 // restRows are the workloads of a large cluster in its steady state. They exist only if -rest is set.
@@ -30,7 +31,8 @@ func restRows(cfg config) []row {
 	}
 	n := cfg.restPods
 	store := setup{members: cfg.members, objects: &objects{count: n, bytes: realPodBytes, prepare: realPods(restReplicas)}}
-	period := secondPeriod(cfg.restPeriod)
+	part := func(of func(*steadyPeriod) measurement) runner { return secondPeriod(cfg.restPeriod, of) }
+	period := part(func(p *steadyPeriod) measurement { return p.all })
 	// The other columns would be the same in each row of the period, so only that of the latency has them.
 	only := func(figure func(m measurement) float64) runner {
 		return func(ctx context.Context, s *server) (measurement, error) {
@@ -47,10 +49,16 @@ func restRows(cfg config) []row {
 			milliseconds, compacting, store, only(func(m measurement) float64 { return inMilliseconds(m.cpu) * m.value })},
 		{"rest-bytes", "written to the disk in that time",
 			megabytes, compacting, store, only(func(m measurement) float64 { return m.writtenBytes * m.value / 1e6 })},
+		{"rest-syncs", "syncs of the WAL in that time",
+			perSecond, compacting, store, part(func(p *steadyPeriod) measurement { return p.syncs })},
 		{"rest-memory", "memory after that time",
 			megabytes, compacting, store, only(func(m measurement) float64 { return float64(m.memoryBytes) / 1e6 })},
 		{"rest-latency", "p99 of those writes", milliseconds, compacting, store, p99Of(period)},
-		{"rest-events", "p99 of the delay of their events", milliseconds, compacting, store, eventsOf(period)},
+		{"rest-pods", "p99 of the Pods among them",
+			milliseconds, compacting, store, p99Of(part(func(p *steadyPeriod) measurement { return p.pods }))},
+		{"rest-heartbeats", "p99 of the nodes' heartbeats among them",
+			milliseconds, compacting, store, p99Of(part(func(p *steadyPeriod) measurement { return p.heartbeats }))},
+		{"rest-events", "p99 of the delay of all events", milliseconds, compacting, store, eventsOf(period)},
 	}
 }
 
@@ -87,24 +95,30 @@ func idleCompaction(ctx context.Context, s *server) (measurement, error) {
 	})
 }
 
-// secondPeriod runs two periods of the steady state, unless an earlier row has. It measures the second one, whose
-// compaction has the writes of a period to remove, as all later ones would. The value is the number of writes.
-func secondPeriod(d time.Duration) runner {
-	periods := after(idleCompaction, func(ctx context.Context, s *server) (measurement, error) {
-		return s.withClient(len(s.addresses), func(c *client) (measurement, error) {
+// steadyPeriod has the figures of a period of the steady state.
+type steadyPeriod struct {
+	all              measurement // the value is the number of writes
+	pods, heartbeats measurement // only latencies
+	syncs            measurement // in a second
+}
+
+// secondPeriod runs two periods of the steady state, unless an earlier row has. It returns a part of the second one,
+// whose compaction has the writes of a period to remove, as all later ones would.
+func secondPeriod(d time.Duration, part func(*steadyPeriod) measurement) runner {
+	return after(idleCompaction, func(ctx context.Context, s *server) (measurement, error) {
+		if s.dataset.period != nil {
+			return part(s.dataset.period), nil
+		}
+		return s.withClient(len(s.addresses), func(c *client) (_ measurement, err error) {
 			writer := &steadyWriter{client: c, pods: s.dataset.objects}
-			if _, err := writer.period(ctx, s, d); err != nil {
-				return measurement{}, err
+			for range 2 {
+				if s.dataset.period, err = writer.period(ctx, s, d); err != nil {
+					return measurement{}, err
+				}
 			}
-			return writer.period(ctx, s, d)
+			return part(s.dataset.period), nil
 		})
 	})
-	return func(ctx context.Context, s *server) (_ measurement, err error) {
-		if s.dataset.period == (measurement{}) {
-			s.dataset.period, err = periods(ctx, s)
-		}
-		return s.dataset.period, err
-	}
 }
 
 // steadyWriter renews the nodes' Leases and updates Pods.
@@ -117,8 +131,13 @@ type steadyWriter struct {
 
 // period begins a compaction, and writes for d. Each caller writes once a second, so a slow answer does not hold back
 // other writes.
-func (w *steadyWriter) period(ctx context.Context, s *server, d time.Duration) (measurement, error) {
-	return s.watched(ctx, w.client, func(events *watchCaches) (latencies, error) {
+func (w *steadyWriter) period(ctx context.Context, s *server, d time.Duration) (*steadyPeriod, error) {
+	syncsBefore, err := s.walSyncs(ctx)
+	if err != nil {
+		return nil, err
+	}
+	var out outcome
+	all, err := s.watched(ctx, w.client, func(events *watchCaches) (latencies, error) {
 		// Before the period's writes, because the event of a compacted revision may lack the previous version.
 		revision, err := markCompaction(ctx, w.client)
 		if err != nil {
@@ -134,7 +153,7 @@ func (w *steadyWriter) period(ctx context.Context, s *server, d time.Duration) (
 			events.expect(written, start)
 			return err
 		}}
-		out, err := writes.during(ctx, func(ctx context.Context) error {
+		out, err = writes.during(ctx, func(ctx context.Context) error {
 			end := time.Now().Add(d)
 			if _, err := w.client.kv(0).Compact(ctx, &pb.CompactionRequest{Revision: revision}); err != nil {
 				return err
@@ -143,20 +162,51 @@ func (w *steadyWriter) period(ctx context.Context, s *server, d time.Duration) (
 		})
 		return out.latencies, err
 	}, func(writes int, _ time.Duration) float64 { return float64(writes) })
+	if err != nil {
+		return nil, err
+	}
+	syncs, err := s.walSyncs(ctx)
+	p := &steadyPeriod{all: all, syncs: measurement{value: (syncs - syncsBefore) / out.elapsed.Seconds()}}
+	p.pods, p.heartbeats = splitLatencies(out)
+	return p, err
+}
+
+// splitLatencies returns the latencies of a period's two kinds of writes.
+func splitLatencies(out outcome) (pods, heartbeats measurement) {
+	var ofPods, ofNodes latencies
+	for caller, own := range out.byCaller {
+		if caller%restPodEvery == 0 {
+			ofPods = append(ofPods, own...)
+		} else {
+			ofNodes = append(ofNodes, own...)
+		}
+	}
+	pods = measurement{p50: ofPods.percentile(.5), p99: ofPods.percentile(.99)}
+	heartbeats = measurement{p50: ofNodes.percentile(.5), p99: ofNodes.percentile(.99)}
+	return pods, heartbeats
+}
+
+// walSyncs returns how often the members have synced their WALs.
+func (s *server) walSyncs(ctx context.Context) (sum float64, _ error) {
+	for i := range s.addresses {
+		series, err := s.metrics(ctx, i)
+		if err != nil {
+			return 0, err
+		}
+		sum += series["etcd_disk_wal_fsync_duration_seconds_count"]
+	}
+	return sum, nil
 }
 
 // next returns what a caller writes next.
 func (w *steadyWriter) next(caller int) (key, value []byte, err error) {
-	const (
-		podEvery = restWrites / restUpdates
-		stride   = 7919 // a prime, so that the updates are spread over all Pods
-	)
-	if caller%podEvery != 0 {
+	const stride = 7919 // a prime, so that the updates are spread over all Pods
+	if caller%restPodEvery != 0 {
 		node := int(w.renewals.Add(1) % restNodes)
 		return leaseKey(node), renewedLease(node, restLeaseBytes), nil
 	}
 	n := int(w.updates.Add(1))
-	return w.pods.maker(w.buffers[caller/podEvery][:], n*stride%w.pods.count, 1+n/w.pods.count)
+	return w.pods.maker(w.buffers[caller/restPodEvery][:], n*stride%w.pods.count, 1+n/w.pods.count)
 }
 
 // renewedLease returns a value that is like a Lease in what it shares. Most of it is the same for all nodes, two UIDs
