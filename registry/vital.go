@@ -16,7 +16,7 @@ const compactKey = "compact_rev_key"
 const maxVitalBytes = 8 << 10
 
 // vitalNamespaces have the Lease objects for the heartbeats of nodes and the leader elections of controllers.
-var vitalNamespaces = map[string]bool{"kube-node-lease": true, "kube-system": true}
+var vitalNamespaces = map[string]bool{NodeLeaseNamespace: true, "kube-system": true}
 
 // Vital reports whether a cluster soon fails without a transaction. There are two kinds. If the Lease objects of nodes
 // and controllers are not renewed, all nodes count as failed within a minute. If the API servers can't write their

@@ -21,5 +21,5 @@
 //	8  A change that does not fit the membership is refused and changes nothing.
 //
 // Allowed imports: raftlog and its peer package, sqlstore and its backend package, etcd's membership and version
-// packages, raft's messages, clockwork, zap, and internal/replay for Replay. Neither grpc nor etcdapi.
+// packages, raft's messages, clockwork, zap, registry, and internal/replay for Replay. Neither grpc nor etcdapi.
 package replica

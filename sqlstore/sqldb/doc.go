@@ -33,5 +33,5 @@
 // SQLite tool may read the file while the node runs, but no other process may write it: see guard_unix.go.
 //
 // Allowed imports: its own packages sqlite and delta, SQLite's constants, clockwork, zap, the standard library.
-// Nothing else of keelson.
+// Of keelson, only sqlstore/space and internal/fsutil besides.
 package sqldb

@@ -19,8 +19,11 @@ const (
 	// startBytes is the first limit. Beyond it, a limit is at most twice what was in flight: that a few bytes are quick
 	// says little of many.
 	startBytes = 4 << 20
-	// extraBytes is added to each limit. That moves busy members towards equal shares.
-	extraBytes = 512 << 10
+	// minExtra is added to each limit. That moves busy members towards equal shares.
+	minExtra = 128 << 10
+	// extraPerSecond is added for the target beyond minTarget. With slow syncs, proposals are often late by chance, and
+	// the limit has few round trips in which to recover.
+	extraPerSecond = 1 << 20
 	// smallBatchBytes is the size up to which the time of a sync tells more of a disk's latency than of its bandwidth.
 	smallBatchBytes = 1 << 20
 )
@@ -46,7 +49,13 @@ func (l *limit) synced(entries, bytes int, took time.Duration) {
 
 // applied notes the time that a proposal took, and the bytes that were in flight when it began.
 func (l *limit) applied(inFlight int64, took time.Duration) {
+	target := l.target()
 	perSecond := float64(inFlight) / max(took, time.Millisecond).Seconds()
-	inTarget := int64(perSecond * l.target().Seconds())
-	l.bytes = extraBytes + min(inTarget, max(2*inFlight, startBytes))
+	inTarget := int64(perSecond * target.Seconds())
+	extra := minExtra + int64(extraPerSecond*(target-minTarget).Seconds())
+	next := extra + min(inTarget, max(2*inFlight, startBytes))
+	if took <= target { // the rate may be low only because nobody has asked for more
+		next = max(next, min(l.bytes, startBytes))
+	}
+	l.bytes = next
 }

@@ -36,7 +36,7 @@ const maxLeases = 16
 func holderOf(k registry.Key) holder {
 	isComponent := k.Name == "kube-controller-manager" || k.Name == "kube-scheduler" || strings.HasPrefix(k.Name, "apiserver-")
 	switch {
-	case k.Namespace == "kube-node-lease":
+	case k.Namespace == registry.NodeLeaseNamespace:
 		return kubelet
 	case k.Namespace == "kube-system" && isComponent:
 		return controlPlane
