@@ -32,9 +32,7 @@ func NewPacing(reg prometheus.Registerer, waitingBytes func() float64) *Pacing {
 func (p *Pacing) Gathered(waited time.Duration) { p.heartbeats.Observe(waited.Seconds()) }
 
 // Delayed notes the wait of a large write.
-func (p *Pacing) Delayed(waited time.Duration, refused bool) {
-	p.large.Observe(waited.Seconds())
-	if refused {
-		p.refused.Inc()
-	}
-}
+func (p *Pacing) Delayed(waited time.Duration) { p.large.Observe(waited.Seconds()) }
+
+// Refused counts a large write that has found no room.
+func (p *Pacing) Refused() { p.refused.Inc() }

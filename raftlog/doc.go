@@ -6,7 +6,7 @@
 //
 // On a request's path it stands between etcdapi, which proposes and reads, and the state machine (sqlstore/replica):
 //
-//	Propose -> batch -> write-ahead log + fdatasync || replicate -> commit -> apply -> result
+//	Propose -> pacing -> batch -> write-ahead log + fdatasync || replicate -> commit -> apply -> result
 //	ReadIndex -> (ask the leader ->) applied far enough -> read locally
 //
 // A member that lags too far behind gets the state machine's whole content through the same Transport.

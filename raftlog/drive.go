@@ -90,7 +90,7 @@ func (l *Log) runTicker() {
 
 func (l *Log) tick() {
 	l.props.tick()
-	l.window.SetOverloaded(l.opts.Overloaded != nil && l.opts.Overloaded())
+	l.window.Tick()
 	l.mu.Lock()
 	if l.dead {
 		l.mu.Unlock()

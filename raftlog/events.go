@@ -16,8 +16,10 @@ type Events struct {
 	ProposalFailed func(err error)
 	// Gathered reports how long the first proposal of a group has waited for the others.
 	Gathered func(waited time.Duration)
-	// Delayed reports a large proposal that had no room at once, and whether it was refused for that.
-	Delayed func(waited time.Duration, refused bool)
+	// Delayed reports how long a large proposal has waited for room, if it had none at once.
+	Delayed func(waited time.Duration)
+	// NoRoom reports a large proposal that is refused because it has found no room in time.
+	NoRoom func()
 	// ReadIndexSlow reports that a leader did not confirm a read in time. The log asks it again.
 	ReadIndexSlow func()
 	// ReadIndexFailed reports the error of a linearizable read, unless the read was cancelled.

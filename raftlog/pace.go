@@ -17,8 +17,8 @@ import (
 
 // This file carries out what package pacing decides.
 
-// group holds back the queue of proposals while it has only deferrable ones. Guarded by proposals.mu.
-type group struct {
+// heldGroup holds back the queue of proposals while it has only deferrable ones. Guarded by proposals.mu.
+type heldGroup struct {
 	pacing.Gathering
 	opts  *Options
 	due   func() // is called when the group has waited long enough
@@ -26,10 +26,10 @@ type group struct {
 }
 
 // holds says that the queue is not to be given to raft.
-func (g *group) holds() bool { return g.Size() > 0 }
+func (g *heldGroup) holds() bool { return g.Size() > 0 }
 
 // add notes a proposal that is queued behind some others.
-func (g *group) add(p proposal, queued int) {
+func (g *heldGroup) add(p proposal, queued int) {
 	leavesAnyway := queued > 0 && !g.holds()
 	switch {
 	case !p.deferrable || leavesAnyway || !g.Join(g.opts.Clock.Now()):
@@ -40,7 +40,7 @@ func (g *group) add(p proposal, queued int) {
 }
 
 // release lets the queue go. The caller wakes the writer.
-func (g *group) release() {
+func (g *heldGroup) release() {
 	if !g.holds() {
 		return
 	}
@@ -66,12 +66,13 @@ func (o *Options) deferrable(data []byte) bool {
 
 // startPacing connects the group and the window to the log.
 func (l *Log) startPacing() {
-	l.props.group = group{opts: &l.opts, due: l.releaseGroup}
+	l.props.group = heldGroup{opts: &l.opts, due: l.releaseGroup}
 	l.window = pacing.NewWindow(pacing.Options{
 		Clock:   l.opts.Clock,
 		MaxWait: l.opts.ProposalTimeout,
 		// As much as the log would take without pacing.
 		MaxWaitingBytes: int64(l.opts.MaxPendingBytes + l.opts.BacklogBytes),
+		Overloaded:      l.opts.Overloaded,
 		Stopped:         l.done,
 	})
 }
@@ -83,9 +84,11 @@ func (l *Log) admit(ctx context.Context, bytes int) (pacing.Admission, error) {
 	}
 	admission, err := l.window.Admit(ctx, int64(bytes))
 	busy := errors.Is(err, pacing.ErrBusy)
-	delayed := admission.Waited > 0 || busy
-	if delayed && l.opts.Events.Delayed != nil {
-		l.opts.Events.Delayed(admission.Waited, busy)
+	if admission.Waited > 0 && l.opts.Events.Delayed != nil {
+		l.opts.Events.Delayed(admission.Waited)
+	}
+	if busy && l.opts.Events.NoRoom != nil {
+		l.opts.Events.NoRoom()
 	}
 	// That is the queue's error without a leader, after which a client may try another member.
 	awaitedLeader := busy && admission.Waited > 0 && l.leader.Load() == raft.None

@@ -78,7 +78,7 @@ type proposals struct {
 	seq     uint64
 	ticks   uint64 // until now
 	closed  error
-	group   group
+	group   heldGroup
 }
 
 func newProposals(opts *Options) *proposals {

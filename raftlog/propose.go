@@ -32,7 +32,7 @@ func (l *Log) Propose(ctx context.Context, id uint64, data []byte) (any, error) 
 		return nil, l.proposalFailed(err)
 	}
 	value, err := l.propose(ctx, proposal{id: id, entry: entry, deferrable: l.opts.deferrable(data)})
-	l.window.Leave(admission, err == nil)
+	l.window.Leave(admission, err)
 	return value, err
 }
 
@@ -135,7 +135,11 @@ func (l *Log) ProposeTogether(ctx context.Context, all ...Proposal) ([]Outcome, 
 		return nil, l.proposalFailed(err)
 	}
 	outcomes, err := l.proposeTogether(ctx, all)
-	l.window.Leave(admission, err == nil && outcomes[len(all)-1].Err == nil)
+	last := err
+	if len(outcomes) > 0 {
+		last = outcomes[len(outcomes)-1].Err
+	}
+	l.window.Leave(admission, last)
 	return outcomes, err
 }
 

@@ -258,6 +258,7 @@ func (n *node) openLog(c *config, id start.Identity, seen *observed) (err error)
 	pacing := metrics.NewPacing(prometheus.DefaultRegisterer, seen.delayedBytes)
 	opts.Events.Gathered = pacing.Gathered
 	opts.Events.Delayed = pacing.Delayed
+	opts.Events.NoRoom = pacing.Refused
 	opts.Events.SnapshotSaved = func(raftlog.SnapshotInfo) { c.Dir().SetAside(n.logger) }
 	opts.Events.SnapshotSendFailed = func(raftlog.TransferInfo) { n.store.Suspect() }
 	opts.Events.ClosingSegment = n.closingSegment

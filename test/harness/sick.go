@@ -71,3 +71,10 @@ func (m Members) Client(t testing.TB) *clientv3.Client {
 	c.SetEndpoints(m.Endpoints()...)
 	return c
 }
+
+// LimitSending gives a host a link on which it can send so many Mbit a second.
+func (h *Host) LimitSending(t testing.TB, mbit int) {
+	t.Helper()
+	ip(t, "netns", "exec", h.name,
+		"tc", "qdisc", "add", "dev", "eth0", "root", "tbf", "rate", fmt.Sprint(mbit, "mbit"), "burst", "64kb", "latency", "50ms")
+}

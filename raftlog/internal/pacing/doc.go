@@ -4,20 +4,22 @@
 // Package pacing decides when a member gives its own proposals to raft. It changes no entry and no message, and other
 // members know nothing of it.
 //
-//	a deferrable proposal   waits a moment for others, to share their messages and syncs      gather.go
+//	a deferrable proposal   waits a moment for others, to share their messages and syncs
 //	any other small one     never waits, and takes those along
-//	a large one             waits while the log is busy, so that the small ones get through   wait.go, window.go, limit.go
+//	a large one             waits while the log is busy, so that the small ones get through
 //
 // # Gathering
 //
 // A wait pays only if others join it, and if their clients lose nothing but the moment. Kubelets renew by their own
-// clocks, but a client that waits for each answer would slow down. The arrivals within a group tell the two apart.
+// clocks, but a client that waits for each answer would slow down. The arrivals within a group tell the two apart
+// (gather.go).
 //
 // # The window
 //
 // Nothing overtakes an entry once it is in the log: on the network, in the WAL, or when it is applied. So the log's
 // queues must stay short. Each member bounds its large proposals in flight by what the log gets done in a target time.
-// It needs no knowledge of the bottleneck, or of other members' load: both show in the time that its own proposals take.
+// It need not know the bottleneck, or other members' load: both show in the time that its own proposals take. limit.go
+// has that bound, window.go shares it among sizes, and wait.go has the path of a proposal.
 //
 // Only overload is a reason to refuse a proposal early. Latency is none, and so the target grows with the time of a
 // sync. Nor is a stall, after which all that waits may pass at once.

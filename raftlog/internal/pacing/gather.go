@@ -65,7 +65,11 @@ func (g *Gathering) countPaused(now time.Time) {
 // earlier one costs some, and gathering pauses when none is left.
 func (g *Gathering) Close(now time.Time) time.Duration {
 	open := now.Sub(g.opened)
-	earned := g.joined - time.Duration(g.size)*min(open, MaxGather)/3
+	span := min(open, MaxGather)
+	if g.size >= fullGroup {
+		span = MaxGather // no cluster has the nodes to fill a group in a few ms, but a few dozen workers do
+	}
+	earned := g.joined - time.Duration(g.size)*span/3
 	credit := min(g.credit+earned, maxCredit)
 	*g = Gathering{active: credit >= 0, credit: credit, pausedAt: now}
 	return open

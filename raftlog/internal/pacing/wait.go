@@ -88,14 +88,15 @@ func (w *Window) enter(r *request, a *Admission) {
 	}
 }
 
-// Leave notes that a proposer waits no longer, and whether its proposal was applied.
-func (w *Window) Leave(a Admission, applied bool) {
+// Leave notes that a proposer waits no longer, and why. A nil outcome says that its proposal was applied.
+func (w *Window) Leave(a Admission, outcome error) {
 	if a.position == nil {
 		return
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	large := a.class != nil
+	applied := outcome == nil
 	if large {
 		a.class.awaited--
 	}

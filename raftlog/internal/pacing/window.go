@@ -44,12 +44,14 @@ type request struct {
 	answer  chan error // nil if it does not wait
 }
 
-// Options of a Window. All are required.
+// Options of a Window.
 type Options struct {
 	Clock clockwork.Clock
 	// MaxWait and MaxWaitingBytes bound what waits for room.
 	MaxWait         time.Duration
 	MaxWaitingBytes int64
+	// Overloaded says whether the state machine is about to block. nil: never.
+	Overloaded func() bool
 	// Stopped ends all waits.
 	Stopped <-chan struct{}
 }
@@ -87,8 +89,9 @@ func (w *Window) Synced(entries, bytes int, took time.Duration) {
 	}
 }
 
-// SetOverloaded says whether the state machine is about to block. It is called at short intervals.
-func (w *Window) SetOverloaded(overloaded bool) {
+// Tick asks Options.Overloaded. It is called at short intervals.
+func (w *Window) Tick() {
+	overloaded := w.opts.Overloaded != nil && w.opts.Overloaded()
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.overloaded = overloaded

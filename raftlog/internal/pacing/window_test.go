@@ -1,0 +1,224 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package pacing
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/jonboulle/clockwork"
+)
+
+// clock has simulated time, because these tests run under synctest.
+var clock = clockwork.NewRealClock()
+
+const (
+	podBytes  = 10_000
+	bulkBytes = 300_000
+	maxWait   = 7 * time.Second
+)
+
+func newWindow(stopped <-chan struct{}) *Window {
+	return NewWindow(Options{Clock: clock, MaxWait: maxWait, MaxWaitingBytes: 64 << 20, Stopped: stopped})
+}
+
+func mustAdmit(t *testing.T, w *Window, bytes int64) Admission {
+	t.Helper()
+	a, err := w.Admit(t.Context(), bytes)
+	if err != nil || a.Waited > 0 {
+		t.Fatalf("%d bytes: %v after %v", bytes, err, a.Waited)
+	}
+	return a
+}
+
+// startWaiting asks for room that a bulk proposal does not get at once, and returns the outcome to come.
+func startWaiting(ctx context.Context, t *testing.T, w *Window) <-chan error {
+	t.Helper()
+	outcome := make(chan error, 1)
+	go func() {
+		_, err := w.Admit(ctx, bulkBytes)
+		outcome <- err
+	}()
+	synctest.Wait()
+	if len(outcome) > 0 {
+		t.Fatalf("no wait, and the outcome %v", <-outcome)
+	}
+	return outcome
+}
+
+func TestFullWindow(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWindow(nil)
+		huge := mustAdmit(t, w, 100<<20)
+		waiting := startWaiting(t.Context(), t, w)
+		for range 100 {
+			mustAdmit(t, w, SmallBytes)
+			mustAdmit(t, w, podBytes)
+		}
+		if a, err := w.Admit(t.Context(), 64<<20); !errors.Is(err, ErrBusy) || a.Waited > 0 {
+			t.Errorf("beyond the bound of waiting bytes: %v after %v", err, a.Waited)
+		}
+		w.Leave(huge, nil)
+		if err := <-waiting; err != nil {
+			t.Error(err)
+		}
+	})
+}
+
+func TestEndsOfWait(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		stopped := make(chan struct{})
+		w := newWindow(stopped)
+		mustAdmit(t, w, startBytes)
+		ends := func(timeout time.Duration, act func(cancel func()), want error, after time.Duration) {
+			t.Helper()
+			ctx, cancel := context.WithTimeout(t.Context(), timeout)
+			defer cancel()
+			start := time.Now()
+			waiting := startWaiting(ctx, t, w)
+			act(cancel)
+			if err := <-waiting; !errors.Is(err, want) || time.Since(start) != after || w.WaitingBytes() != 0 {
+				t.Errorf("%v after %v, and %d bytes wait; want %v after %v", err, time.Since(start), w.WaitingBytes(), want, after)
+			}
+		}
+		overload := func(func()) {
+			for range 2 {
+				clock.Sleep(time.Second)
+				w.opts.Overloaded = func() bool { return true }
+				w.Tick()
+			}
+		}
+		ends(time.Hour, func(func()) {}, ErrBusy, maxWait)
+		ends(time.Second, func(func()) {}, ErrBusy, 900*time.Millisecond)
+		ends(4*time.Second, overload, ErrBusy, 2*time.Second)
+		ends(time.Hour, func(cancel func()) { cancel() }, context.Canceled, 0)
+		ends(time.Hour, func(func()) { close(stopped) }, ErrStopped, 0)
+	})
+}
+
+// Clients with short timeouts must not fill the log, and a lost proposal must not block it.
+func TestAbandonedProposalCountsUntilLaterOneIsApplied(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWindow(nil)
+		earlier := mustAdmit(t, w, 1)
+		w.Leave(mustAdmit(t, w, startBytes), context.Canceled)
+		mustAdmit(t, w, bulkBytes)
+		w.Leave(earlier, nil)
+		waiting := startWaiting(t.Context(), t, w)
+		w.Leave(mustAdmit(t, w, 1), nil)
+		if err := <-waiting; err != nil {
+			t.Error(err)
+		}
+	})
+}
+
+func TestOverloadLetsPodsPass(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWindow(nil)
+		w.opts.Overloaded = func() bool { return true }
+		w.Tick()
+		waiting := startWaiting(t.Context(), t, w)
+		mustAdmit(t, w, podBytes)
+		w.opts.Overloaded = func() bool { return false }
+		w.Tick()
+		if err := <-waiting; err != nil {
+			t.Error(err)
+		}
+	})
+}
+
+// pipe is a log that takes proposals in turn, with a bandwidth and a latency.
+type pipe struct {
+	perSecond     int64
+	latency, sync time.Duration
+
+	mu      sync.Mutex
+	free    time.Time
+	applied int64 // bytes
+	refused int
+}
+
+func (p *pipe) propose(ctx context.Context, w *Window, bytes int64) {
+	a, err := w.Admit(ctx, bytes)
+	p.mu.Lock()
+	if err != nil {
+		p.refused++
+		p.mu.Unlock()
+		return
+	}
+	queue := max(time.Until(p.free), 0) + time.Duration(bytes*int64(time.Second)/p.perSecond)
+	p.free = time.Now().Add(queue)
+	p.applied += bytes
+	p.mu.Unlock()
+	clock.Sleep(queue + p.latency)
+	w.Synced(1, int(bytes), p.sync)
+	w.Leave(a, nil)
+}
+
+// storm has 100 bulk writers at three members for a minute. It returns their bytes a second, and the longest time of
+// a Pod after the first ten seconds.
+func (p *pipe) storm(ctx context.Context) (perSecond float64, longest time.Duration) {
+	members := []*Window{newWindow(nil), newWindow(nil), newWindow(nil)}
+	start := time.Now()
+	var writers sync.WaitGroup
+	for i := range 100 {
+		writers.Go(func() {
+			for time.Since(start) < time.Minute {
+				p.propose(ctx, members[i%len(members)], bulkBytes)
+			}
+		})
+	}
+	clock.Sleep(10 * time.Second)
+	for time.Since(start) < time.Minute {
+		sent := time.Now()
+		p.propose(ctx, members[0], podBytes)
+		longest = max(longest, time.Since(sent))
+	}
+	writers.Wait()
+	return float64(p.applied) / time.Since(start).Seconds(), longest
+}
+
+func TestStormKeepsLogShortAndBusy(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := &pipe{perSecond: 2_500_000, latency: 5 * time.Millisecond, sync: 2 * time.Millisecond}
+		if rate, longest := p.storm(t.Context()); rate < 2_400_000 || longest > 2*time.Second {
+			t.Errorf("%.0f bytes a second, and a Pod takes %v", rate, longest)
+		}
+	})
+}
+
+func TestLatencyIsNoOverload(t *testing.T) {
+	for name, p := range map[string]*pipe{
+		"distant members": {perSecond: 1e9, latency: 600 * time.Millisecond, sync: 2 * time.Millisecond},
+		"slow flushes":    {perSecond: 1e9, latency: 1500 * time.Millisecond, sync: 600 * time.Millisecond},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			unpaced := 100 * bulkBytes / p.latency.Seconds()
+			if rate, _ := p.storm(t.Context()); rate < 0.8*unpaced || p.refused > 0 {
+				t.Errorf("%s: %.0f of %.0f bytes a second, and %d refusals", name, rate, unpaced, p.refused)
+			}
+		})
+	}
+}
+
+func TestStallRefusesNothing(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := &pipe{perSecond: 100e6, latency: 5 * time.Millisecond, free: time.Now().Add(3500 * time.Millisecond)}
+		w := newWindow(nil)
+		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
+		defer cancel()
+		var writers sync.WaitGroup
+		for range 100 {
+			writers.Go(func() { p.propose(ctx, w, bulkBytes) })
+		}
+		writers.Wait()
+		if p.refused > 0 {
+			t.Errorf("%d refusals", p.refused)
+		}
+	})
+}

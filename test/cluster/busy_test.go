@@ -1,0 +1,116 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package cluster
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"sync"
+	"testing"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"keelson.io/keelson/test/harness"
+)
+
+// TestStormOnFullLinks sends the members far more large writes than their links carry in a request's time. Leases and
+// Pods must get through, and each large write must be either applied, or refused and never applied.
+func TestStormOnFullLinks(t *testing.T) {
+	t.Parallel()
+	keelsonOnly(t)
+	if !harness.Isolated(t) {
+		return
+	}
+	members := harness.StartMembers(t, harness.Keelson, 3, harness.Options{}, harness.NewNetwork(t))
+	giveLeadership(t, members, members[0])
+	for _, s := range members {
+		s.On().LimitSending(t, 40)
+	}
+	ctx, cancel := context.WithTimeout(t.Context(), healTimeout)
+	defer cancel()
+	bulk, value := members[0].Client(t), harness.Noise(1<<20)
+	outcomes := make([]error, 50)
+	var writers sync.WaitGroup
+	for i := range outcomes {
+		writers.Go(func() { _, outcomes[i] = bulk.Put(ctx, fmt.Sprint("bulk", i), value) })
+	}
+	storm, end := context.WithCancel(ctx)
+	go func() {
+		writers.Wait()
+		end()
+	}()
+	for i := 0; storm.Err() == nil; i++ {
+		kv := pb.NewKVClient(members[i%len(members)].Conn(t))
+		mustPut(t, kv, "/registry/leases/kube-system/kube-scheduler", "held")
+		mustPut(t, kv, harness.PodKey(i), value[:10_000])
+	}
+	writers.Wait()
+
+	refused := 0
+	for i, outcome := range outcomes {
+		want := int64(1)
+		if errors.Is(outcome, rpctypes.ErrTooManyRequests) {
+			refused++
+			want = 0
+		} else if outcome != nil {
+			t.Errorf("write %d: %v", i, outcome)
+		}
+		if found, err := bulk.Get(ctx, fmt.Sprint("bulk", i), clientv3.WithCountOnly()); err != nil || found.Count != want {
+			t.Errorf("write %d ended with %v, and a read gives %v, %v", i, outcome, found, err)
+		}
+	}
+	counted := fmt.Sprintf("\nkeelson_write_pacing_refused_total %d\n", refused)
+	if refused == 0 || !strings.Contains(mustAnswer(t, members[0].URL()+"/metrics"), counted) {
+		t.Errorf("%d writes were refused; want some, and as many in the metric", refused)
+	}
+}
+
+// TestHeartbeatsInMixedCluster has an etcd lead two keelsons, of which one gathers heartbeats.
+func TestHeartbeatsInMixedCluster(t *testing.T) {
+	t.Parallel()
+	keelsonOnly(t)
+	members := harness.StartMixed(t, []harness.Kind{harness.Etcd, harness.Keelson, harness.Keelson}, harness.Options{}, nil)
+	paced, unpaced := members[1], members[2]
+	unpaced.Stop()
+	unpaced.WithArgs("--write-pacing=false").Restart()
+	giveLeadership(t, members, members[0])
+	ctx, cancel := context.WithTimeout(t.Context(), 2*healTimeout)
+	defer cancel()
+	running, stop := context.WithCancel(ctx)
+	var nodes sync.WaitGroup
+	defer nodes.Wait()
+	defer stop()
+	for node := range 60 {
+		kv := pb.NewKVClient(members[1+node%2].Conn(t))
+		nodes.Go(func() {
+			for revision := int64(0); running.Err() == nil; {
+				resp, err := kv.Txn(ctx, renewal(fmt.Sprint("/registry/leases/kube-node-lease/n", node), revision, "alive"))
+				if !resp.GetSucceeded() {
+					t.Errorf("node %d: %v, %v", node, resp, err)
+					return
+				}
+				revision = resp.Header.Revision
+			}
+		})
+	}
+	gathers := func(s *harness.Server) bool {
+		return !strings.Contains(mustAnswer(t, s.URL()+"/metrics"), `keelson_write_pacing_wait_seconds_count{kind="heartbeats"} 0`)
+	}
+	wantSoon(t, "a group of heartbeats", func() error {
+		if !gathers(paced) {
+			return errors.New("none is counted")
+		}
+		return nil
+	})
+	stop()
+	nodes.Wait()
+	if gathers(unpaced) {
+		t.Error("heartbeats wait in spite of the flag")
+	}
+	wantSameHash(ctx, t, members)
+}
