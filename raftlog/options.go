@@ -123,6 +123,9 @@ type Options struct {
 	Pacing bool
 	// Deferrable says whether the small proposal with this data may wait 30 ms to share a sync. Default nil: none may.
 	Deferrable func(data []byte) bool
+	// Restamp corrects a time within the data of a proposal that has waited for room. Later proposals have overtaken
+	// it, which would look like a clock that was set back. Default nil: the data stays.
+	Restamp func(data []byte, now time.Time)
 	// Overloaded says whether the state machine is about to block, so that large proposals are to wait. It is called
 	// with each tick, and must not wait for I/O. Default nil: never.
 	Overloaded func() bool

@@ -77,30 +77,52 @@ func (l *Log) startPacing() {
 	})
 }
 
-// admit waits until proposals of so many bytes may be queued. Unless it fails, the caller must leave the window.
-func (l *Log) admit(ctx context.Context, bytes int) (pacing.Admission, error) {
+// admit waits until some proposals may be queued. Unless it fails, the caller must leave the window.
+func (l *Log) admit(ctx context.Context, all ...Proposal) (pacing.Admission, error) {
 	if !l.opts.Pacing {
 		return pacing.Admission{}, nil
 	}
+	bytes := 0
+	for _, p := range all {
+		bytes += len(p.Data)
+	}
 	admission, err := l.window.Admit(ctx, int64(bytes))
+	if admission.Waited > 0 {
+		l.noteWait(all, admission.Waited)
+	}
+	if err != nil {
+		return admission, l.notAdmitted(err, admission.Waited)
+	}
+	return admission, nil
+}
+
+func (l *Log) noteWait(all []Proposal, waited time.Duration) {
+	if l.opts.Events.Delayed != nil {
+		l.opts.Events.Delayed(waited)
+	}
+	if l.opts.Restamp != nil {
+		for _, p := range all {
+			l.opts.Restamp(p.Data, l.opts.Clock.Now())
+		}
+	}
+}
+
+// notAdmitted returns the log's error for one of the window.
+func (l *Log) notAdmitted(err error, waited time.Duration) error {
 	busy := errors.Is(err, pacing.ErrBusy)
-	if admission.Waited > 0 && l.opts.Events.Delayed != nil {
-		l.opts.Events.Delayed(admission.Waited)
-	}
-	if busy && l.opts.Events.NoRoom != nil {
-		l.opts.Events.NoRoom()
-	}
-	// That is the queue's error without a leader, after which a client may try another member.
-	awaitedLeader := busy && admission.Waited > 0 && l.leader.Load() == raft.None
+	awaitedLeader := busy && waited > 0 && l.leader.Load() == raft.None
 	switch {
 	case awaitedLeader || errors.Is(err, context.DeadlineExceeded):
-		err = ErrNotProposed
+		return ErrNotProposed // as from the queue, so that a client may try another member
 	case busy:
-		err = ErrTooManyRequests
+		if l.opts.Events.NoRoom != nil {
+			l.opts.Events.NoRoom()
+		}
+		return ErrTooManyRequests
 	case errors.Is(err, pacing.ErrStopped):
-		err = ErrStopped
+		return ErrStopped
 	}
-	return admission, err
+	return err
 }
 
 // noteSync tells the window how long the save of some entries took.

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -73,7 +74,9 @@ func TestGroupLeaves(t *testing.T) {
 }
 
 func TestLargeProposalWaitsOutsideLog(t *testing.T) {
+	var restamped atomic.Int64
 	l, s, m := openGated(t, func(o *Options) {
+		o.Restamp = func([]byte, time.Time) { restamped.Add(1) }
 		o.Pacing = true
 		o.ProposalTimeout = time.Minute
 	})
@@ -104,5 +107,8 @@ func TestLargeProposalWaitsOutsideLog(t *testing.T) {
 	m.has(t, want)
 	if m.value(7) != "" {
 		t.Error("the refused proposal is applied")
+	}
+	if got := restamped.Load(); got != 2 {
+		t.Errorf("%d proposals got a new time, want the two that have waited", got)
 	}
 }

@@ -27,7 +27,7 @@ func (l *Log) Propose(ctx context.Context, id uint64, data []byte) (any, error) 
 	if err != nil {
 		return nil, l.proposalFailed(err)
 	}
-	admission, err := l.admit(ctx, len(data))
+	admission, err := l.admit(ctx, Proposal{ID: id, Data: data})
 	if err != nil {
 		return nil, l.proposalFailed(err)
 	}
@@ -126,11 +126,7 @@ type Proposal struct {
 // outcome. If the leader is lost, possibly only the first entries were committed. The others are then proposed again,
 // and entries of other proposers may come between them. After an error nothing was proposed.
 func (l *Log) ProposeTogether(ctx context.Context, all ...Proposal) ([]Outcome, error) {
-	bytes := 0
-	for _, p := range all {
-		bytes += len(p.Data)
-	}
-	admission, err := l.admit(ctx, bytes)
+	admission, err := l.admit(ctx, all...)
 	if err != nil {
 		return nil, l.proposalFailed(err)
 	}

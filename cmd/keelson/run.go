@@ -351,6 +351,7 @@ func logOptions(c *config, id start.Identity, logger *zap.Logger) raftlog.Option
 		Urgent:        wire.IsLeaseRevoke, // revocations relieve a busy server
 		Pacing:        c.WritePacing,
 		Deferrable:    replica.IsNodeHeartbeat,
+		Restamp:       wire.SetEntryTime,
 	}
 }
 

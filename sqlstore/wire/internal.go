@@ -7,6 +7,7 @@ import (
 	"encoding/binary"
 	"math"
 	"slices"
+	"time"
 	"unicode/utf8"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -149,6 +150,19 @@ func EntryTime(data []byte) int64 {
 	header := field(data, headerField<<3|lenType)
 	at := field(header.view(), timeField<<3|varintType)
 	return int64(at.varint())
+}
+
+// SetEntryTime replaces the time of an entry of AppendInternal or WrapInternal in place. It does nothing if the entry
+// has no time, or one of another size. All times from 1972 to 2108 have the same.
+func SetEntryTime(data []byte, now time.Time) {
+	old, millis := uint64(EntryTime(data)), uint64(now.UnixMilli())
+	size := protowire.SizeVarint(millis)
+	if old == 0 || protowire.SizeVarint(old) != size {
+		return
+	}
+	at := field(data, headerField<<3|lenType)
+	header := at.view()
+	binary.PutUvarint(header[len(header)-size:], millis) // the time is the last field
 }
 
 // field returns a cursor at the content of the first field with a tag. If there is none, the cursor is at the end.

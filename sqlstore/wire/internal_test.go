@@ -7,6 +7,7 @@ import (
 	"bytes"
 	"strings"
 	"testing"
+	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/membershippb"
@@ -80,6 +81,22 @@ func TestEntriesEqualProtobufs(t *testing.T) {
 			var m pb.InternalRaftRequest
 			if err := unmarshalEntry(want, &m); err != nil || !proto.Equal(&m, r.entry) {
 				t.Errorf("kind %d id %d: decoded %v (%v), want %v", r.kind, id, &m, err, r.entry)
+			}
+		}
+	}
+}
+
+func TestSetEntryTime(t *testing.T) {
+	const later = 1797942007000
+	for old, want := range map[int64]int64{1797942000123: later, 1: 1, 0: 0} {
+		for _, kind := range []wire.Kind{wire.KindPut, wire.KindAuthUserAdd} {
+			entry := func(at int64) []byte {
+				return wire.AppendInternal(nil, wire.EntryHeader{ID: 1, Username: "root", Time: at}, kind, []byte("request"))
+			}
+			data := entry(old)
+			wire.SetEntryTime(data, time.UnixMilli(later))
+			if !bytes.Equal(data, entry(want)) {
+				t.Errorf("kind %v with the time %d: %x, want %x", kind, old, data, entry(want))
 			}
 		}
 	}

@@ -1,8 +1,7 @@
 // Copyright 2026 The keelson Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Package pacing decides when a member gives its own proposals to raft. It changes no entry and no message, and other
-// members know nothing of it.
+// Package pacing decides when a member gives its own proposals to raft. Other members know nothing of it.
 //
 //	a deferrable proposal   waits a moment for others, to share their messages and syncs
 //	any other small one     never waits, and takes those along

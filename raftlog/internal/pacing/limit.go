@@ -19,6 +19,8 @@ const (
 	// startBytes is the first limit. Beyond it, a limit is at most twice what was in flight: that a few bytes are quick
 	// says little of many.
 	startBytes = 4 << 20
+	// floorBytes is the limit below which only a late proposal can lower it.
+	floorBytes = 2 << 20
 	// minExtra is added to each limit. That moves busy members towards equal shares.
 	minExtra = 128 << 10
 	// extraPerSecond is added for the target beyond minTarget. With slow syncs, proposals are often late by chance, and
@@ -55,7 +57,7 @@ func (l *limit) applied(inFlight int64, took time.Duration) {
 	extra := minExtra + int64(extraPerSecond*(target-minTarget).Seconds())
 	next := extra + min(inTarget, max(2*inFlight, startBytes))
 	if took <= target { // the rate may be low only because nobody has asked for more
-		next = max(next, min(l.bytes, startBytes))
+		next = max(next, min(l.bytes, floorBytes))
 	}
 	l.bytes = next
 }
