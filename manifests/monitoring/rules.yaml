@@ -184,6 +184,16 @@ groups:
       summary: '{{ $value | humanize1024 }}B on {{ $labels.instance }} ({{ $labels.job }}) wait to be written to SQLite.'
       runbook: docs/monitoring.md#keelsonwriterbehind
 
+  - alert: KeelsonLargeWritesRefused
+    # Write pacing keeps the backlog short, so an overload may not show in the alert above.
+    expr: rate(keelson_write_pacing_refused_total[3m]) > 0
+    for: 5m
+    labels:
+      severity: warning
+    annotations:
+      summary: '{{ $labels.instance }} ({{ $labels.job }}) refuses large writes, because the disks or the peer links are overloaded.'
+      runbook: docs/monitoring.md#keelsonlargewritesrefused
+
   - alert: KeelsonCompactionBehind
     expr: keelson_store_compacting == 1
     for: 30m

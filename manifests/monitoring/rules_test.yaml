@@ -321,6 +321,22 @@ tests:
         summary: For half an hour, slow (etcd) has had compacted revisions to delete.
         runbook: docs/monitoring.md#keelsoncompactionbehind
 
+- name: a storm of large writes, and a short burst
+  interval: 1m
+  input_series:
+  - series: keelson_write_pacing_refused_total{job="etcd",instance="storm"}
+    values: 0+100x10
+  - series: keelson_write_pacing_refused_total{job="etcd",instance="burst"}
+    values: 0 100+0x10
+  alert_rule_test:
+  - alertname: KeelsonLargeWritesRefused
+    eval_time: 7m
+    exp_alerts:
+    - exp_labels: {job: etcd, instance: storm, severity: warning}
+      exp_annotations:
+        summary: storm (etcd) refuses large writes, because the disks or the peer links are overloaded.
+        runbook: docs/monitoring.md#keelsonlargewritesrefused
+
 - name: another process has the database open
   interval: 1m
   input_series:

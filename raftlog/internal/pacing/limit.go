@@ -19,7 +19,7 @@ const (
 	// startBytes is the first limit. Beyond it, a limit is at most twice what was in flight: that a few bytes are quick
 	// says little of many.
 	startBytes = 4 << 20
-	// floorBytes is the limit below which only a late proposal can lower it.
+	// Only a proposal that misses the target lowers the limit below floorBytes.
 	floorBytes = 2 << 20
 	// minExtra is added to each limit. That moves busy members towards equal shares.
 	minExtra = 128 << 10
