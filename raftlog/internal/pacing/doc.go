@@ -20,8 +20,8 @@
 // It need not know the bottleneck, or other members' load: both show in the time that its own proposals take. limit.go
 // has that bound, window.go shares it among sizes, and wait.go has the path of a proposal.
 //
-// Only overload is a reason to refuse a proposal early. Latency is none, and so the target grows with the time of a
-// sync. Nor is a stall, after which all that waits may pass at once.
+// A proposal is refused early only under overload. Slow syncs are not overload, so the target grows with their time.
+// A single stall is not overload either: the waiting proposals may all pass after it.
 //
 // # Imports
 //

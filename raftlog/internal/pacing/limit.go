@@ -16,8 +16,8 @@ const (
 	// syncsInTarget allows for the sync that is running, the proposal's own, and those of the store between them.
 	syncsInTarget = 4
 
-	// startBytes is the first limit. Beyond it, a limit is at most twice what was in flight: that a few bytes are quick
-	// says little of many.
+	// startBytes is the first limit. Beyond it, a limit is at most twice what was in flight, because the rate of a
+	// small load does not predict that of a large one.
 	startBytes = 4 << 20
 	// Only a proposal that misses the target lowers the limit below floorBytes.
 	floorBytes = 2 << 20

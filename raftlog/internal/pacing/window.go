@@ -47,7 +47,7 @@ type request struct {
 // Options of a Window.
 type Options struct {
 	Clock clockwork.Clock
-	// MaxWait and MaxWaitingBytes bound what waits for room.
+	// MaxWait and MaxWaitingBytes bound the time and the total size of the waiting proposals.
 	MaxWait         time.Duration
 	MaxWaitingBytes int64
 	// Overloaded says whether the state machine is about to block. nil: never.
