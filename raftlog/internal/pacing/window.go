@@ -109,7 +109,7 @@ func (w *Window) ask(r *request) error {
 	switch {
 	case len(c.waiting) == 0 && w.hasRoomLocked(r.class):
 		c.admit(r)
-	case w.waitingBytes+r.bytes > w.opts.MaxWaitingBytes:
+	case w.waitingBytes+r.bytes > w.maxWaitingBytes(r.class):
 		return ErrBusy
 	default:
 		r.answer = make(chan error, 1)
@@ -117,6 +117,15 @@ func (w *Window) ask(r *request) error {
 		w.waitingBytes += r.bytes
 	}
 	return nil
+}
+
+// maxWaitingBytes returns the total size of all waiting proposals up to which one of a class may join them. A storm of
+// larger ones leaves a sixteenth, so that Pods can still wait for their turn.
+func (w *Window) maxWaitingBytes(index int) int64 {
+	if index == 0 {
+		return w.opts.MaxWaitingBytes
+	}
+	return w.opts.MaxWaitingBytes / 16 * 15
 }
 
 func (c *class) admit(r *request) {

@@ -70,6 +70,36 @@ func TestFullWindow(t *testing.T) {
 	})
 }
 
+func TestPodWaitsBesideStormThatFillsBound(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWindow(nil)
+		w.opts.Overloaded = func() bool { return true }
+		w.Tick()
+		var last Admission
+		for range overloadedBytes/podBytes + 1 {
+			last = mustAdmit(t, w, podBytes)
+		}
+		var writers sync.WaitGroup
+		defer writers.Wait()
+		const size = 1 << 20 // leaves no gap below the bound
+		for range 2 * w.opts.MaxWaitingBytes / size {
+			writers.Go(func() {
+				if _, err := w.Admit(t.Context(), size); !errors.Is(err, ErrBusy) {
+					t.Errorf("a write of the storm: %v", err)
+				}
+			})
+		}
+		writers.Go(func() {
+			clock.Sleep(time.Second)
+			w.Leave(last, nil)
+		})
+		synctest.Wait()
+		if a, err := w.Admit(t.Context(), podBytes); err != nil || a.Waited != time.Second {
+			t.Errorf("a Pod: %v after %v, want room after a second", err, a.Waited)
+		}
+	})
+}
+
 func TestEndsOfWait(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		stopped := make(chan struct{})
