@@ -31,13 +31,14 @@ import (
 	"keelson.io/keelson/internal/start"
 	"keelson.io/keelson/raftlog"
 	"keelson.io/keelson/raftlog/peer"
+	"keelson.io/keelson/sqlstore/replica"
 	"keelson.io/keelson/sqlstore/sqldb"
 )
 
 // handler passes messages of other members to the log, and questions about the state to the state machine.
 type handler struct {
 	*raftlog.Log
-	machine *installer
+	machine *replica.StateMachine
 }
 
 // IsRemoved implements peer.Handler.

@@ -152,7 +152,7 @@ type node struct {
 	backlog  uint64                          // bytes of the log at which a copy no longer puts off snapshots
 	reserve  uint64                          // free bytes of the disk that a copy must leave
 	store    *sqlstore.Store
-	machine  *installer
+	machine  *replica.StateMachine
 	peers    *peer.Transport
 	log      *raftlog.Log
 	server   *etcdapi.Server
@@ -209,7 +209,7 @@ func open(ctx context.Context, c *config, member *start.Member, id start.Identit
 		return n, err
 	}
 	storeOpts := storeOptions(c, clock, logger)
-	storeOpts.Metrics = metrics.NewStore(reg, func() metrics.StoreStats { return seen.storeStats(n.heldByReader()) })
+	storeOpts.Metrics = metrics.NewStore(reg, func() metrics.StoreStats { return seen.storeStats(n.beingCopied()) })
 	resources := registry.NewAccountant(registry.DefaultMaxResources)
 	reg.MustRegister(resources)
 	n.ledger = quota.NewLedger(c.Limits)
@@ -224,10 +224,9 @@ func open(ctx context.Context, c *config, member *start.Member, id start.Identit
 	}
 	seen.store.Store(n.store)
 	etcdapi.RestoreLeases(n.lessor, n.store)
-	machine := replica.New(n.store, replica.Options{
+	n.machine = replica.New(n.store, replica.Options{
 		Clock: clock, Logger: logger, MaxLearners: c.MaxLearners, WarningApplyDuration: c.WarningApplyDuration,
 	})
-	n.machine = &installer{StateMachine: machine, clock: clock}
 	if n.peers, err = newTransport(c, id, member.Remotes(ctx, id, len(n.store.Members())), logger); err != nil {
 		return n, err
 	}
@@ -292,7 +291,7 @@ func (n *node) join(opts etcdapi.Options) error {
 	}
 	var err error
 	n.server, err = etcdapi.NewServer(opts, etcdapi.Parts{
-		Store: n.store, Log: n.log, StateMachine: n.machine.StateMachine, Lessor: n.lessor, Authority: n.users, PeerTransport: n.peers,
+		Store: n.store, Log: n.log, StateMachine: n.machine, Lessor: n.lessor, Authority: n.users, PeerTransport: n.peers,
 		Ledger: n.ledger,
 	})
 	return err

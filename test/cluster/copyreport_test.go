@@ -5,12 +5,11 @@ package cluster
 
 import (
 	"context"
-	"fmt"
 	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"keelson.io/keelson/test/harness"
 )
@@ -20,70 +19,56 @@ const (
 	readerMetric  = "keelson_store_checkpoints_held"
 )
 
-func TestReaderOfDataDirectoryIsReported(t *testing.T) {
+// TestOnlyLongReadIsReported wants checkpoints to wait for each reader, and a warning only for one that stays.
+func TestOnlyLongReadIsReported(t *testing.T) {
 	t.Parallel()
 	keelsonOnly(t)
 	s := harness.Start(t, harness.Keelson, harness.Options{})
+	holdStore(t, s, func() {})
 	wantNoReaderReported(t, s)
-	wantReaderReported(t, s)
-}
-
-// TestRestartReportsNoReader restarts a member that has a record of its backups to read.
-func TestRestartReportsNoReader(t *testing.T) {
-	t.Parallel()
-	keelsonOnly(t)
-	s := harness.Start(t, harness.Keelson, harness.Options{Args: []string{"--snapshot-schedule=@every 1s", "--snapshot-dir=" + t.TempDir()}})
-	wantSoon(t, "the record of the backups", func() error {
-		_, err := os.Stat(filepath.Join(filepath.Dir(databasePath(s)), "keelson.backups"))
-		return err
+	holdStore(t, s, func() {
+		pause(30 * time.Second)
+		mustAnswer(t, s.URL()+"/metrics") // an idle member has no checkpoint that would ask
+		awaitSaid(t, s, readerWarning)
 	})
-	s.Stop()
-	s.Restart()
-	wantNoReaderReported(t, s)
+	awaitSaid(t, s, "checkpoints no longer wait")
 }
 
 // TestReceivedSnapshotReportsNoReader lets a member install a snapshot, for which it reads the files of both stores.
 func TestReceivedSnapshotReportsNoReader(t *testing.T) {
 	t.Parallel()
 	keelsonOnly(t)
-	for _, kind := range []harness.Kind{harness.Keelson, harness.Etcd} {
-		t.Run(fmt.Sprint("from ", kind), func(t *testing.T) {
-			t.Parallel()
-			args := slices.Concat(harness.Patient, []string{"--snapshot-count=10", "--snapshot-catchup-entries=1"})
-			members := harness.StartMixed(t, []harness.Kind{harness.Keelson, kind, kind}, harness.Options{Args: args}, nil)
-			away, leader := members[0], members[1]
-			ctx, cancel := context.WithTimeout(t.Context(), healTimeout)
-			defer cancel()
-			moveLeadership(ctx, t, members, leader)
-			away.Kill()
-			putPods(ctx, t, leader, 300)
-			away.Restart()
-			awaitSaid(t, away, "restored the state machine from a snapshot")
-			wantNoReaderReported(t, away)
-			wantReaderReported(t, away)
-		})
-	}
+	args := slices.Concat(harness.Patient, []string{"--snapshot-count=10", "--snapshot-catchup-entries=1"})
+	members := harness.StartMixed(t, []harness.Kind{harness.Keelson, harness.Etcd, harness.Etcd}, harness.Options{Args: args}, nil)
+	away, leader := members[0], members[1]
+	ctx, cancel := context.WithTimeout(t.Context(), healTimeout)
+	defer cancel()
+	moveLeadership(ctx, t, members, leader)
+	away.Kill()
+	putPods(ctx, t, leader, 300)
+	away.Restart()
+	awaitSaid(t, away, "restored the state machine from a snapshot")
+	wantNoReaderReported(t, away)
 }
 
+// wantNoReaderReported waits until checkpoints go on.
 func wantNoReaderReported(t *testing.T, s *harness.Server) {
 	t.Helper()
-	if !strings.Contains(mustAnswer(t, s.URL()+"/metrics"), "\n"+readerMetric+" 0\n") {
-		t.Errorf("%s is not 0", readerMetric)
-	}
+	awaitMetric(t, s, readerMetric+" 0")
 	if strings.Contains(s.Log(), readerWarning) {
 		t.Errorf("%s says %q", s.Name(), readerWarning)
 	}
 }
 
-// wantReaderReported keeps the database open until the member reports that.
-func wantReaderReported(t *testing.T, s *harness.Server) {
+// holdStore keeps the database open until checkpoints wait, and meanwhile has returned.
+func holdStore(t *testing.T, s *harness.Server, meanwhile func()) {
 	t.Helper()
 	file, err := os.Open(databasePath(s))
 	if err != nil {
 		t.Fatal(err)
 	}
 	awaitMetric(t, s, readerMetric+" 1")
-	awaitSaid(t, s, readerWarning)
+	meanwhile()
 	if err := file.Close(); err != nil {
 		t.Fatal(err)
 	}

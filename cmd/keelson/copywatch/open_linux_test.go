@@ -70,6 +70,9 @@ func TestSlowCopy(t *testing.T) {
 		if active := f.activeFor(300); active != 300 {
 			t.Errorf("%s is open for 300 s, and the copy lasts %d s", path, active)
 		}
+		if age := f.watch.Age(); age != 300*time.Second {
+			t.Errorf("%s is open for 300 s, and the copy is %s old", path, age)
+		}
 		end()
 		if active := f.activeFor(60); active < 4 || active > 5 {
 			t.Errorf("the copy lasts %d s after %s was closed", active, path)

@@ -101,6 +101,13 @@ func (w *Watch) Active() bool {
 	return within(w.last, now, pause) && within(w.first, now, maxCopy)
 }
 
+// Age returns how long ago the last copy began. It means something only while Active is true.
+func (w *Watch) Age() time.Duration {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.now().Sub(w.first)
+}
+
 // ClosingSegment announces that this process is about to close a segment that it has opened for reading.
 func (w *Watch) ClosingSegment(path string) {
 	w.mu.Lock()

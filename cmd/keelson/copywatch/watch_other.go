@@ -5,7 +5,10 @@
 
 package copywatch
 
-import "errors"
+import (
+	"errors"
+	"time"
+)
 
 // Watch does not exist on this system.
 type Watch struct{}
@@ -15,6 +18,9 @@ func New(Options) (*Watch, error) { return nil, errors.New("copywatch: it needs 
 
 // Active returns false.
 func (*Watch) Active() bool { return false }
+
+// Age returns 0.
+func (*Watch) Age() time.Duration { return 0 }
 
 // ClosingSegment does nothing.
 func (*Watch) ClosingSegment(string) {}
