@@ -132,7 +132,7 @@ func (a *app) examine(ctx context.Context, dir datadir.Dir) (*examination, error
 		e.machine(ctx, dir)
 		switch hasFault := e.files(ctx, dir); {
 		case hasFault: // further advice would distract from the repair
-		case isEtcds(dir):
+		case isEtcds(ctx, dir):
 			e.add(examineEtcdWAL(ctx, func() (*etcdwal.WAL, error) { return etcdwal.Open(dir.WAL) }))
 		case !a.Connection.NamesEndpoints():
 			e.spareIn(ctx, dir)

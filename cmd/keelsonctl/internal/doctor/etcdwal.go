@@ -6,7 +6,6 @@ package doctor
 import (
 	"context"
 	"fmt"
-	"os"
 	"slices"
 	"time"
 
@@ -22,14 +21,10 @@ const (
 	defaultMaxWALs = 5
 )
 
-// isEtcds says whether etcd's store is the one in a directory that was written last.
-func isEtcds(dir datadir.Dir) bool {
-	etcds, err := os.Stat(dir.Backend())
-	if err != nil {
-		return false
-	}
-	own, err := os.Stat(dir.Store())
-	return err != nil || etcds.ModTime().After(own.ModTime())
+// isEtcds says whether etcd's store is the current one of a directory.
+func isEtcds(ctx context.Context, dir datadir.Dir) bool {
+	found, _ := dir.Inspect(ctx) // it tells the kind also beside an error, as for a member that runs
+	return found.Kind == datadir.Etcd
 }
 
 // checkEtcdWAL looks for the WAL on this machine, if the cluster has only etcds and no data directory is named.
