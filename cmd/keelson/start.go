@@ -29,9 +29,9 @@ func (c *config) newMember(tls *tlsFiles, waits func(), logger *zap.Logger) *sta
 		Settings: start.Settings{
 			Dir: c.Dir(), Cluster: c.cluster(), AutoJoin: c.AutoJoin, LogInterval: c.Snapshots.Log.Interval,
 			OnEmpty: c.EmptyStart.Mode, Overruled: c.OverruleSuccessor, IdentityFile: c.EmptyStart.Identity,
+			Existing: c.InitialClusterState == options.ClusterExisting,
 		},
-		Clock: clockwork.NewRealClock(), Logger: logger, Registry: prometheus.DefaultRegisterer,
-		Existing: c.InitialClusterState == options.ClusterExisting, ForceNewCluster: c.ForceNewCluster,
+		Clock: clockwork.NewRealClock(), Logger: logger, Registry: prometheus.DefaultRegisterer, ForceNewCluster: c.ForceNewCluster,
 		TokenGiven: c.Given["initial-cluster-token"], Reachable: slices.ContainsFunc(c.ListenPeerURLs, isRemote),
 		History: &c.History, AskTimeout: c.peerDialTimeout(), Waits: waits,
 	}

@@ -55,7 +55,7 @@ func (m *Member) Admit(ctx context.Context, id Identity, store *sqlstore.Store) 
 // peersOf returns the names of the other members by their peer URLs, from the flags and from the store.
 func (m *Member) peersOf(self archive.ID) map[string]string {
 	names := map[string]string{}
-	for name, urls := range m.initialMembers() {
+	for name, urls := range m.InitialMembers() {
 		for _, url := range urls.StringSlice() {
 			if name != m.Cluster.Name {
 				names[url] = name

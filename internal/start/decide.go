@@ -172,10 +172,22 @@ func (f *Facts) withoutData() Decision {
 	return d
 }
 
+// MayBootstrap says whether the settings let a member bootstrap an empty cluster after it alone has lost its data. It
+// is withoutData for those who ask neither the peers nor the backup location.
+func (s *Settings) MayBootstrap() bool {
+	switch {
+	case s.OnEmpty == OnEmptyRestore: // it has backups for that, and they veto
+		return false
+	case s.AutoJoin: // it waits for all others
+		return len(s.InitialMembers()) < 2
+	}
+	return !s.Existing
+}
+
 // withBackupsOnly decides for a member that has backups, but neither data nor a cluster to join.
 func (f *Facts) withBackupsOnly() Action {
 	// Another member may still come back with its data.
-	if !f.InitialMembers.Empty || len(f.Settings.initialMembers()) != 1 {
+	if !f.InitialMembers.Empty || len(f.Settings.InitialMembers()) != 1 {
 		return Wait
 	}
 	if f.Settings.OnEmpty == OnEmptyRestore {

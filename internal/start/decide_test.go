@@ -125,6 +125,23 @@ func TestWithoutData(t *testing.T) {
 	})
 }
 
+// TestMayBootstrap compares it with Decide, for a member whose peers are down. One that restores itself has backups.
+func TestMayBootstrap(t *testing.T) {
+	locations := map[string]Location{OnEmptyAuto: locationWith(t), OnEmptyFound: locationWith(t), OnEmptyRestore: locationWith(t, production)}
+	for mode, location := range locations {
+		for _, members := range []string{"a=http://a:1", "a=http://a:1,b=http://b:1"} {
+			s := searchSettings
+			s.AutoJoin = true
+			s.OnEmpty = mode
+			s.Cluster.Members = members
+			d := Decide(&Facts{Settings: &s, Location: location, InitialMembers: InitialMembers{Empty: members == "a=http://a:1"}})
+			if got := s.MayBootstrap(); got != (d.Do == Bootstrap) {
+				t.Errorf("%s with %s: MayBootstrap is %t, and the member would %s", members, mode, got, d.Do)
+			}
+		}
+	}
+}
+
 // TestEmptyMemberGivesNothingUp has a member that has lost its disk while the others are down. They may have writes
 // that are in no backup.
 func TestEmptyMemberGivesNothingUp(t *testing.T) {

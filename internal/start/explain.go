@@ -163,7 +163,7 @@ func (s *Settings) restoreOrBootstrap() string {
 }
 
 func (s *Settings) thenJoin() string {
-	if len(s.initialMembers()) <= 1 {
+	if len(s.InitialMembers()) <= 1 {
 		return "Then start this member."
 	}
 	return "Then start this member. Move the directories of the others away, and " + s.howToJoin("them") + "."

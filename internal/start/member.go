@@ -40,8 +40,8 @@ type Options struct {
 	Clock    clockwork.Clock
 	Logger   *zap.Logger
 	Registry prometheus.Registerer
-	// Existing is --initial-cluster-state=existing. TokenGiven says that Cluster.Token is not just the default.
-	Existing, ForceNewCluster, TokenGiven bool
+	// TokenGiven says that Cluster.Token is not just the default.
+	ForceNewCluster, TokenGiven bool
 	// Reachable says that other machines can connect to the peer port.
 	Reachable bool
 	// History is for a member that restores itself.
@@ -103,7 +103,7 @@ func New(o Options) *Member {
 		m.damage = os.Getenv(damageVariable)
 		m.healing.Store(m.damage != "")
 		m.metrics = metrics.NewAutoJoin(o.Registry, func() int { return len(o.Dir.MovedAside()) })
-		for name, urls := range m.initialMembers() {
+		for name, urls := range m.InitialMembers() {
 			m.metrics.AddInitialMember(name, urls.StringSlice())
 		}
 	}

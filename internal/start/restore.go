@@ -22,7 +22,7 @@ import (
 // members never restores itself: the others may have later writes.
 func (m *Member) restoreWasKilled() bool {
 	_, hasWAL, _ := disk.ReadIdentity(m.Dir.WAL) // a WAL that can't be read is none
-	mayRestore := m.OnEmpty == OnEmptyRestore && !m.Existing && len(m.initialMembers()) == 1
+	mayRestore := m.OnEmpty == OnEmptyRestore && !m.Existing && len(m.InitialMembers()) == 1
 	return mayRestore && !hasWAL && m.Dir.CheckCreated() != nil
 }
 

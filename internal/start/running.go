@@ -91,7 +91,7 @@ func (m *Member) AwaitVote(ctx context.Context, server *etcdapi.Server, id Ident
 // because the others of --initial-cluster could not join. Among several members, an operator decides.
 func (m *Member) CheckAddress(ctx context.Context, server *etcdapi.Server, id Identity) {
 	listed, known := m.store.Member(id.MemberID)
-	initial := m.initialMembers()
+	initial := m.InitialMembers()
 	if !m.AutoJoin || !known || len(initial) < 2 {
 		return
 	}

@@ -26,6 +26,8 @@ type Settings struct {
 	Dir      datadir.Dir
 	Cluster  bootstrap.InitialCluster
 	AutoJoin bool
+	// Existing is --initial-cluster-state=existing.
+	Existing bool
 	// Backups is nil without a schedule, and LogInterval is 0 without WAL archiving.
 	Backups     *archive.Location
 	LogInterval time.Duration
@@ -55,9 +57,9 @@ func (s *Settings) needsEmptyLocation() bool {
 	return true
 }
 
-// initialMembers returns the peer URLs of --initial-cluster by name. A member with data may have a list that is
+// InitialMembers returns the peer URLs of --initial-cluster by name. A member with data may have a list that is
 // invalid.
-func (s *Settings) initialMembers() types.URLsMap {
+func (s *Settings) InitialMembers() types.URLsMap {
 	urls, _ := s.Cluster.URLs()
 	return urls
 }

@@ -12,10 +12,8 @@ import (
 	"strings"
 	"sync"
 
-	"go.etcd.io/etcd/client/pkg/v3/types"
 	"go.etcd.io/etcd/server/v3/etcdserver/api/membership"
 
-	"keelson.io/keelson/cmd/internal/setting"
 	"keelson.io/keelson/etcdapi/peerapi"
 )
 
@@ -136,7 +134,7 @@ func (n *Node) Others(ctx context.Context, known []Peer) (others []*Peer, quorum
 	for _, p := range known {
 		add(p.Name, p.URLs)
 	}
-	for name, urls := range n.initialMembers() {
+	for name, urls := range n.startSettings().InitialMembers() {
 		add(name, urls.StringSlice())
 	}
 	for asked := 0; asked < len(others); {
@@ -151,12 +149,6 @@ func (n *Node) Others(ctx context.Context, known []Peer) (others []*Peer, quorum
 	}
 	slices.SortFunc(others, func(a, b *Peer) int { return strings.Compare(a.Name, b.Name) })
 	return others, slices.ContainsFunc(others, func(p *Peer) bool { return hasQuorum(p.view, others) })
-}
-
-// initialMembers returns those of --initial-cluster. The list may be invalid, because a member with data ignores it.
-func (n *Node) initialMembers() types.URLsMap {
-	initial, _ := types.NewURLsMap(strings.Join(setting.Split(n.Settings.InitialCluster), ","))
-	return initial
 }
 
 func (n *Node) askAll(ctx context.Context, all []*Peer) {

@@ -45,7 +45,6 @@ func (n *Node) Start(ctx context.Context) (*Result, error) {
 
 // wouldBootstrap says whether the member has no data, and no setting that makes it fetch them.
 func (n *Node) wouldBootstrap() bool {
-	m := n.Settings
 	if settings.HasData(n.Dir) {
 		return false
 	}
@@ -53,13 +52,15 @@ func (n *Node) wouldBootstrap() bool {
 		putsBack := !r.Changed && n.member.isHeld()
 		return !putsBack
 	}
-	if m.EmptyStart.Mode == start.OnEmptyRestore {
-		return false
-	}
-	if m.AutoJoin {
-		return len(n.initialMembers()) < 2
-	}
-	return m.InitialClusterState != options.ClusterExisting
+	return n.startSettings().MayBootstrap()
+}
+
+// startSettings returns the flags by which the member finds its cluster.
+func (n *Node) startSettings() *start.Settings {
+	m := n.Settings
+	s := &start.Settings{AutoJoin: m.AutoJoin, OnEmpty: m.EmptyStart.Mode, Existing: m.InitialClusterState == options.ClusterExisting}
+	s.Cluster.Members = m.InitialCluster
+	return s
 }
 
 // runUnrecorded takes steps that change no data, and so need no record.
