@@ -73,6 +73,7 @@ func TestMaintenanceOfKubeadm(t *testing.T) {
 	m, _ := takeOverKubeadm(t, 1)
 	m.Run(t, "apt install ./"+rig.Package+"; ! systemctl start keelson")
 	m.Wait(t, "journalctl -u keelson | grep 'Use the static Pod'")
+	wantRecordedByUpgrade(t, m.Node, "the static Pod etcd")
 
 	// The backups will come from a patch. One of keelson's flags stays, for the rollback.
 	editKubeadmConfig(t, m.Node, "s/snapshot-encrypt-to/scrub-interval/; s/age1[a-z0-9]*/12h/; /snapshot-/d; /imageTag/d")

@@ -63,7 +63,8 @@ func TestMaintenanceOfUnit(t *testing.T) {
 	m := takeOverUnit(t)
 	keepOneMember(t, m)
 
-	m.Run(t, "(! apt remove keelson 2>&1) | grep 'migrate undo'; apt reinstall ./"+rig.Package)
+	m.Run(t, "(! apt remove keelson 2>&1) | grep 'migrate undo'")
+	wantRecordedByUpgrade(t, m.Node, "etcd.service")
 	runbooks := guide.Read(t, "docs/troubleshooting.md")
 	quota := runbooks.Steps(t, "The quota is reached")
 	m.Follow(t, runbooks.Steps(t, "In etcd's unit")[0], quota[len(quota)-1])
@@ -85,13 +86,28 @@ systemctl restart etcd`)
 	m.Run(t, "umount /var/lib/etcd; keelsonctl node start; apt remove etcd-server")
 	m.doctorFails(t, "#move-to-keelsons-unit")
 	refused(t, m.Node, "keelsonctl node start", "ran keelson, and is gone")
-	m.Run(t, "! systemctl start keelson")
+	wantRecordedByUpgrade(t, m.Node, "etcd.service")
 	m.Run(t, "apt install ./etcd-server.deb")
 	m.survives(t, "the removal of etcd's package")
 
 	m.Follow(t, guide.Read(t, "docs/migrate.md").Steps(t, "Move to keelson's unit")...)
 	m.survives(t, "the move to keelson.service")
+	// A move under 0.4.0 leaves the record, and an upgrade must not stop the member for that.
+	m.Run(t, "echo etcd.service > "+takeoverFile+"; "+reinstall)
+	m.survives(t, "an upgrade with an outdated record")
 	m.Run(t, "systemctl start keelson-rehearse; apt remove keelson")
+}
+
+const (
+	takeoverFile = "/etc/keelson-takeover"
+	reinstall    = "apt reinstall ./" + rig.Package
+)
+
+// wantRecordedByUpgrade upgrades the package after a takeover by a release that wrote no record.
+func wantRecordedByUpgrade(t *testing.T, n *rig.Node, member string) {
+	t.Helper()
+	n.Run(t, "rm "+takeoverFile+"; "+reinstall+"; ! systemctl start keelson")
+	prints(t, n, "cat "+takeoverFile, member)
 }
 
 // keepOneMember takes the steps for keelson.service on a node whose member is etcd.service.
@@ -129,7 +145,7 @@ func TestPurgeOfEtcd(t *testing.T) {
 	m := takeOverUnit(t)
 	m.Run(t, "apt purge etcd-server; ! systemctl start keelson")
 	m.doctorFails(t, "#move-to-keelsons-unit")
-	m.Run(t, "cat backups.env >> /etc/default/keelson")
+	m.Run(t, "cat backups.env >> /etc/default/keelson; rm "+takeoverFile)
 	m.Follow(t, guide.Read(t, "docs/migrate.md").Steps(t, "Move to keelson's unit")[3][:2])
 	refused(t, m.Node, "keelsonctl node start", "has no data")
 	m.Run(t, "keelsonctl snapshot restore --at latest --identity /share/key.txt --restart; systemctl enable keelson")
@@ -141,10 +157,9 @@ func TestPurgeOfEtcd(t *testing.T) {
 func TestTwoMembersOnPurpose(t *testing.T) {
 	t.Parallel()
 	n := bootEtcdUnit(t)
-	const reinstall = "apt reinstall ./" + rig.Package
 	n.Run(t, `keelsonctl migrate run --restart
 printf '%s\n' ETCD_{LISTEN,ADVERTISE}_CLIENT_URLS=http://127.0.0.1:2479 ETCD_LISTEN_PEER_URLS=http://127.0.0.1:2480 >> /etc/default/keelson
-touch /etc/keelson/two-members; systemctl start keelson; rm /etc/keelson/two-members
+touch /etc/keelson/two-members; systemctl start keelson; rm /etc/keelson/two-members /etc/keelson-takeover
 `+reinstall)
 	prints(t, n, "systemctl is-active etcd keelson", "active\nactive")
 	n.Run(t, "keelsonctl node stop --dry-run |& grep 'stop keelson.service'")

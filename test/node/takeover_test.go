@@ -227,6 +227,7 @@ func TestTakeoverOfUnit(t *testing.T) {
 	wantEtcd := func() {
 		wantServer(t, n, rig.Etcd)
 		prints(t, n, "etcdctl get a c --print-value-only; ls /etc/systemd/system/etcd.service.d", "1\n2")
+		n.Run(t, "test ! -e "+takeoverFile)
 	}
 	wantEtcd()
 
@@ -238,7 +239,7 @@ func TestTakeoverOfUnit(t *testing.T) {
 	// One that has written to its WAL stays. Its other peer port keeps it from being seen to serve.
 	beforeKeelson(t, n, "timeout 5 /usr/bin/keelson --listen-peer-urls http://127.0.0.1:2390; exit 1")
 	refused(t, n, steps[0][0], "keeps its new data", "migrate undo")
-	n.Run(t, "systemctl cat etcd | grep ^ExecStart=/usr/bin/keelson")
+	n.Run(t, "systemctl cat etcd | grep ^ExecStart=/usr/bin/keelson; grep -x etcd.service "+takeoverFile)
 	n.Follow(t, steps[1])
 	wantEtcd()
 

@@ -14,19 +14,51 @@ if ! [ -e /var/backups/keelson ] && ! [ -L /var/backups/keelson ]; then
 		echo "keelson: create /var/backups/keelson for the user keelson if the backups are to be there." >&2
 fi
 
-# Two units that run keelson side by side have different ports. The check of keelson.service must not stop one of them.
-keep_two_members() {
-	systemctl -q is-active keelson.service || return 0
-	members=$(systemctl show -p ExecStart --state=running '*.service' | grep -cE 'path=[^ ]*/keelson ') || return 0
+# A keelson.service that runs must be able to start again. Beside another unit of keelson it has other ports. Without one,
+# the member has moved here, perhaps under a release that does not know the record.
+keep_running() {
+	members=$(systemctl show -p ExecStart --state=running '*.service' | grep -cE 'path=[^ ]*/keelson ') || true
 	if [ "$members" -gt 1 ]; then
 		touch /etc/keelson/two-members
+	fi
+	[ -e /etc/keelson/two-members ] || rm -f /etc/keelson-takeover
+}
+
+service_has_data() {
+	dir=$(sed -n 's/^ETCD_DATA_DIR=//p' /etc/default/keelson | tail -n 1 | tr -d "\"'\r")
+	[ -d "${dir:-/var/lib/keelson/data}/member" ]
+}
+
+# A takeover by hand, or by a release up to 0.4.0, has left no record. A member that has moved to keelson.service is none.
+list_takeovers() {
+	for dropin in /etc/systemd/system/etcd.service.d/zz-keelson.conf /etc/systemd/system/*.service.d/zz-keelson.conf; do
+		unit=$(systemctl show --value -p Id "$(basename "$(dirname "$dropin")" .d)")
+		[ "$unit" != keelson.service ] || continue
+		(cat "$dropin"; systemctl cat "$unit") | grep ^ExecStart= | tail -n 1 | grep -qE '^[^ ]*/keelson[^/ ]*( |$)' || continue
+		if ! service_has_data || systemctl -q is-active "$unit" || systemctl -q is-enabled "$unit"; then
+			echo "$unit"
+		fi
+	done
+	if ! service_has_data && grep -q 'image:.*keelson' /etc/kubernetes/manifests/etcd.yaml /etc/kubernetes/manifests.stopped/etcd.yaml; then
+		echo "the static Pod etcd"
+	fi
+}
+
+record_takeovers() {
+	takeovers=$(set +e; list_takeovers 2>/dev/null | sort -u) # most of the files are missing
+	if [ -n "$takeovers" ] && ! [ -e /etc/keelson-takeover ]; then
+		(umask 022 && echo "$takeovers" >/etc/keelson-takeover)
 	fi
 }
 
 # A new installation is not started: it would bootstrap a cluster before the settings are made. One that runs is restarted.
 if [ -d /run/systemd/system ]; then
 	systemctl daemon-reload
-	keep_two_members
+	if systemctl -q is-active keelson.service; then
+		keep_running
+	else
+		record_takeovers
+	fi
 	systemctl try-restart --no-block keelson-standby.service || true # it fails if the unit is masked
 	# Without a quorum, the start lasts until the other members are back. It continues when the wait for it has ended.
 	timeout 90 systemctl try-restart keelson.service ||

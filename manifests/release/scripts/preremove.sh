@@ -5,12 +5,11 @@ set -e
 
 # A unit that was taken over would run on without its program, and fail at its next start.
 refuse_if_in_use() {
-	for dropins in etcd.service.d /etc/systemd/system/*.service.d; do
-		[ "$dropins" = etcd.service.d ] || [ -e "$dropins/zz-keelson.conf" ] || continue
-		unit=$(systemctl show --value -p Id "$(basename "$dropins" .d)") || continue
-		if [ "$unit" != keelson.service ] && systemctl show -p ExecStart "$unit" | grep -qE 'path=(/usr)?/bin/keelson '; then
+	for unit in etcd.service $(grep -s '\.service$' /etc/keelson-takeover); do
+		[ "$(systemctl show --value -p Id "$unit")" != keelson.service ] || continue # an alias
+		if systemctl show -p ExecStart "$unit" | grep -qE 'path=(/usr)?/bin/keelson '; then
 			echo "keelson: first roll back by 'keelsonctl migrate undo --restart': $unit runs keelson." >&2
-			echo "keelson: if this node is no member any more, stop and disable that unit, delete its zz-keelson.conf, and reload systemd." >&2
+			echo "keelson: if this node is no member any more, stop and disable that unit, delete its zz-keelson.conf and /etc/keelson-takeover, and reload systemd." >&2
 			exit 1
 		fi
 	done

@@ -24,7 +24,7 @@
 // After a failure, the WAL decides. If the new member has not written to it, nobody has seen that member, and the node
 // runs what it ran before. Otherwise clients may have, and the node stays as it is. No job deletes a member's data.
 //
-//   - stopstart.go has the commands that change no data.
+//   - stopstart.go has the commands that change no data, and takeover.go tells keelson's own units of a takeover.
 //   - kubelet.go finds the kubelet, runtime.go asks its container runtime, and manifest.go edits a Pod.
 //   - program.go runs the new program with --version before the member is stopped.
 //   - peers.go asks members at their peer URLs, which need no user, and cluster.go counts the quorum.

@@ -13,7 +13,6 @@ import (
 	"slices"
 	"strings"
 
-	"keelson.io/keelson/cmd/datadir"
 	"keelson.io/keelson/cmd/keelsonctl/internal/settings"
 )
 
@@ -34,7 +33,7 @@ func (u *unit) try(ctx context.Context, p Program) (*Trial, error) {
 	if p.Image != "" {
 		return nil, fmt.Errorf("leave --image out, or name a static Pod by --settings: the member is the unit %s", u)
 	}
-	if u.Name != settings.KeelsonUnit && !settings.HasTwoMembers() && isActive(ctx, settings.KeelsonUnit) {
+	if u.Name != settings.KeelsonUnit && hasSecondMember(ctx) {
 		return nil, fmt.Errorf("check keelson.service first: it is a second member on this node, and may take the ports of %s. "+
 			"If no client uses it, run 'systemctl disable --now keelson'. If it has other ports, create /etc/keelson/two-members", u)
 	}
@@ -123,36 +122,4 @@ func replaceProgram(command string, p Program) (string, error) {
 	}
 	dropped, _ := p.drops(args)
 	return strings.Join(slices.Concat([]string{prefix + p.Path}, without(args, dropped)), " "), nil
-}
-
-// The drop-in of keelson-rehearse.service for a member in another unit. Its backups belong to that unit's user, who may
-// not be allowed to read the unit's environment files.
-const (
-	rehearsalUnit     = "keelson-rehearse.service"
-	rehearsalDropIn   = "keelsonctl-member.conf"
-	rehearsalTemplate = `# Written by keelsonctl migrate, because the member is %s.
-[Service]
-Environment=FIND_MEMBER=yes
-User=%s
-Group=%s
-CapabilityBoundingSet=CAP_DAC_OVERRIDE
-AmbientCapabilities=CAP_DAC_OVERRIDE
-`
-)
-
-// PointRehearsal makes keelson-rehearse.service test the backups of a unit that was taken over, until its rollback.
-func (n *Node) PointRehearsal(ctx context.Context, runs datadir.Kind) error {
-	u, isUnit := n.member.(*unit)
-	if !isUnit || u.Name == settings.KeelsonUnit {
-		return nil
-	}
-	path := settings.DropIn(rehearsalUnit, rehearsalDropIn)
-	if runs == datadir.Etcd {
-		return writeDropIn(ctx, path, "")
-	}
-	owner, err := u.show(ctx, "User", "Group")
-	if err != nil {
-		return err
-	}
-	return writeDropIn(ctx, path, fmt.Sprintf(rehearsalTemplate, u, owner["User"], owner["Group"]))
 }

@@ -56,6 +56,9 @@ func (m *migration) runOnNode(ctx context.Context, command string) error {
 	if m.program.Kind == datadir.Etcd {
 		s.job.FailureAdvice = "Correct the cause, or return to keelson by 'keelsonctl migrate run --restart'."
 	}
+	if !node.IsTakenOver() {
+		s.job.Withdraw = func(ctx context.Context) error { return node.RecordTakeover(ctx, datadir.Etcd) }
+	}
 	result, err := node.Run(ctx, s.job)
 	if err != nil {
 		return err
@@ -86,6 +89,12 @@ func (s *swap) source() *directory {
 	return &directory{target: s.target(), etcdVersion: s.etcdVersion, tempDir: s.tempDir, logger: warnings(s.Env)}
 }
 
+// convert records a takeover first, and finish removes the record last, so no kill leaves keelson without it.
 func (s *swap) convert(ctx context.Context) error {
+	if s.program.Kind == datadir.Keelson {
+		if err := s.node.RecordTakeover(ctx, datadir.Keelson); err != nil {
+			return err
+		}
+	}
 	return advise(errors.Join(s.source().migrate(ctx, s.target()), s.node.Dir.Own()))
 }

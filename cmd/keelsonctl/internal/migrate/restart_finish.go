@@ -22,8 +22,8 @@ import (
 // repeated command gets here without a restart.
 func (s *swap) finish(ctx context.Context) {
 	s.node.Say("The member runs %s. Run the same command on each other node, one after the other.", s.program.Kind)
-	if err := s.node.PointRehearsal(ctx, s.program.Kind); err != nil {
-		s.Warn(fmt.Sprint("repeat the command, or keelson-rehearse.service won't find the member: ", err))
+	if err := errors.Join(s.node.RecordTakeover(ctx, s.program.Kind), s.node.PointRehearsal(ctx, s.program.Kind)); err != nil {
+		s.Warn(fmt.Sprint("repeat the command, or keelson.service and keelson-rehearse.service won't know the member: ", err))
 	}
 	switch {
 	case !kubeadm.Manages(s.node.Settings):

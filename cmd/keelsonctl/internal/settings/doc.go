@@ -6,7 +6,7 @@
 // meaning. It runs no program, and guesses no value: what the files don't decide is an error of the command that needs
 // it.
 //
-//   - find.go looks for the usual files of a machine, and takeover.go for units of etcd that run keelson.
+//   - find.go looks for the usual files of a machine, and takeover.go reads the record of takeovers.
 //   - container.go reads the member's process, in its own container.
 //   - member.go tells the kinds of file apart. known.go says which settings can be used.
 //   - pod.go and unit.go make a process of a manifest or a unit. process.go and shell*.go find the server in it.

@@ -26,28 +26,38 @@ const twoMembersFile = "/etc/keelson/two-members"
 // HasTwoMembers says whether this machine has twoMembersFile.
 func HasTwoMembers() bool { return exists(twoMembersFile) }
 
-// takenOver returns the files of the other units that start keelson, or a removed unit's drop-in. A disabled unit
-// does not count if keelson.service has data, as in ExecStartPre of keelson.service.
+// TakeoverFile is the record of takeovers. It has a line for each unit or static Pod of etcd that runs keelson, and
+// keelson.service does not start while it exists. It is not in /etc/keelson, which the user of etcd's unit can't read.
+const TakeoverFile = "/etc/keelson-takeover"
+
+// ReadTakeovers returns the lines of such a record.
+func ReadTakeovers(path string) ([]string, error) {
+	text, err := readRegular(path)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	}
+	var members []string
+	for line := range strings.Lines(string(text)) {
+		if member := strings.TrimSpace(line); member != "" {
+			members = append(members, member)
+		}
+	}
+	return members, err
+}
+
+// takenOver returns the files of the units in the record, or a removed unit's drop-in.
 func (root machine) takenOver() (files []string) {
 	if exists(root.path(twoMembersFile)) {
 		return nil
 	}
-	names := []string{etcdUnit} // it may have been taken over by hand
-	dropIns, _ := filepath.Glob(root.path(DropIn("*"+serviceSuffix, ProgramDropIn)))
-	for _, path := range dropIns {
-		if name := unitOfDropIn(path); name != etcdUnit {
-			names = append(names, name)
-		}
-	}
-	for _, name := range names {
-		u := root.installedUnit(name)
+	members, _ := ReadTakeovers(root.path(TakeoverFile)) // keelson.service is refused all the same
+	for _, name := range members {
 		dropIn := root.path(DropIn(name, ProgramDropIn))
 		switch {
-		case u == nil && exists(dropIn) && !root.packageHasData():
-			files = append(files, dropIn)
-		case u == nil || u.Name == KeelsonUnit || !u.startsKeelson():
-		case root.isEnabled(name) || !root.packageHasData():
+		case root.installedUnit(name) != nil:
 			files = append(files, root.unitFile(name))
+		case exists(dropIn):
+			files = append(files, dropIn)
 		}
 	}
 	return files
@@ -55,17 +65,6 @@ func (root machine) takenOver() (files []string) {
 
 func unitOfDropIn(path string) string {
 	return strings.TrimSuffix(filepath.Base(filepath.Dir(path)), ".d")
-}
-
-func (u *Unit) startsKeelson() bool {
-	program, _, _ := strings.Cut(u.service.last("ExecStart"), " ")
-	return strings.HasPrefix(filepath.Base(program), "keelson")
-}
-
-// packageHasData says whether keelson.service is known to have a member's data.
-func (root machine) packageHasData() bool {
-	m, err := root.read(root.unitFile(KeelsonUnit))
-	return err == nil && HasData(datadir.New(root.path(m.DataDir), ""))
 }
 
 // HasData says whether a directory has a store or a WAL. A member that is about to join has only a WAL.

@@ -13,22 +13,19 @@ func TestFindAfterTakeover(t *testing.T) {
 	const (
 		runsKeelson = "[Service]\nExecStart=\nExecStart=/usr/bin/keelson --name a\n"
 		otherUnit   = "/etc/systemd/system/store.service"
-		enabled     = "/etc/systemd/system/multi-user.target.wants/etcd.service"
-		ownData     = "/var/lib/keelson/data/member/snap/keelson.db"
 	)
 	dropIn := DropIn(etcdUnit, ProgramDropIn)
 	for name, test := range map[string]struct {
 		files map[string]string
 		want  string
 	}{
-		"by the command":     {map[string]string{debianUnit: debianText, dropIn: runsKeelson}, debianUnit},
-		"by hand":            {map[string]string{debianUnit: runsKeelson}, debianUnit},
-		"another name":       {map[string]string{otherUnit: debianText, DropIn("store.service", ProgramDropIn): runsKeelson}, otherUnit},
-		"both have run":      {map[string]string{debianUnit: runsKeelson, enabled: "", ownData: ""}, debianUnit},
-		"the unit is gone":   {map[string]string{dropIn: runsKeelson}, dropIn},
-		"moved":              {map[string]string{debianUnit: debianText, dropIn: runsKeelson, ownData: ""}, packagesFile},
-		"moved and removed":  {map[string]string{dropIn: runsKeelson, enabled: "", ownData: ""}, packagesFile},
-		"keelson's own unit": {map[string]string{DropIn(KeelsonUnit, ProgramDropIn): runsKeelson}, packagesFile},
+		"by the command":   {map[string]string{TakeoverFile: "etcd.service\n", debianUnit: debianText, dropIn: runsKeelson}, debianUnit},
+		"typed by hand":    {map[string]string{TakeoverFile: "\n etcd.service \r\n", debianUnit: runsKeelson}, debianUnit},
+		"another name":     {map[string]string{TakeoverFile: "store.service\n", otherUnit: runsKeelson}, otherUnit},
+		"the unit is gone": {map[string]string{TakeoverFile: "etcd.service\n", dropIn: runsKeelson}, dropIn},
+		"a static Pod":     {map[string]string{TakeoverFile: "the static Pod etcd\n"}, packagesFile},
+		"two members":      {map[string]string{TakeoverFile: "etcd.service\n", debianUnit: runsKeelson, twoMembersFile: ""}, packagesFile},
+		"moved":            {map[string]string{debianUnit: debianText, dropIn: runsKeelson}, packagesFile},
 	} {
 		test.files[packagedUnit] = sample(t, "systemd/keelson.service")
 		test.files[packagesFile] = "ETCD_SNAPSHOT_SCHEDULE=@hourly"
