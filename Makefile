@@ -32,15 +32,17 @@ UNITS = cmd etcdapi internal metrics raftlog registry sqlstore
 NO_RACE = TestAllocations|TestValueIsAllocated.*|TestPowerLoss.*|TestFlippedBit|TestRandomHistories|TestManualIsDeterministic|TestSearch
 NO_RACE_PACKAGES = $(sort $(dir $(shell grep -rlE --include='*_test.go' '^func ($(NO_RACE))\b' $(UNITS:%=./%))))
 
-# The go command for tests. All that it compiles, also from within a test, has the same flags, so nothing is compiled twice.
+# The go command for tests and make run. All that it compiles, also from within a test, has the same flags, so nothing is compiled twice.
 # The compiler is faster without data for debuggers, and with fewer garbage collections. GOGC goes to its tools alone: the
 # servers under test must keep their own pace. Half of the code is Kubernetes', which compiles a quarter faster without inlining.
 TEST_GO = GOFLAGS="$$($(GO) env GOFLAGS) -tags=$(TAGS) -gcflags=all=-dwarf=false '-gcflags=k8s.io/...=-dwarf=false -l' \
 	'-toolexec=env GOGC=400 GOMEMLIMIT=3GiB'" $(GO)
 
-# The tests of processes build programs, which go's cache of results knows nothing of: -count=1. go vet runs on its own:
-# go test would check everything again, and its dependencies.
+# go vet runs on its own: go test would check everything again, and its dependencies.
 TEST = $(TEST_GO) test -vet=off -count=1
+
+# The quick tests take a result from go's cache if nothing that it depends on has changed. FRESH=1 runs them all.
+QUICK = $(TEST_GO) test -vet=off -short $(if $(FRESH),-count=1)
 
 # The time limit of a package of long tests. With empty caches, one may compile and lint for half an hour on two cores.
 LONG = -timeout 60m
@@ -75,7 +77,7 @@ verify-release: release ## Build the committed release again elsewhere, and comp
 
 .PHONY: run
 run: ## Run keelson alone: clients on 127.0.0.1:2379, data in ./default.keelson.
-	$(GO) run -tags $(TAGS) -ldflags "$(STAMP)" ./cmd/keelson
+	$(TEST_GO) run -ldflags "$(STAMP)" ./cmd/keelson
 
 .PHONY: demo
 demo: ## Run a Kubernetes control plane on keelson; all of it in ./demo.keelson. NODES=3 for three; DEMO_FLAGS adds flags.
@@ -122,7 +124,7 @@ only = -run "^($$(echo $(1) | tr ' ' '|'))$$"
 
 # make test has all tests of QUICK_PACKAGES that -short does not skip, and QUICK_TESTS of QUICK_OTHERS. The packages that
 # take longest come first.
-QUICK_PACKAGES = ./etcdapi ./sqlstore/sqldb ./test/conformance ./raftlog ./sqlstore ./test/guards ./test/model $(UNITS:%=./%/...)
+QUICK_PACKAGES = ./etcdapi ./sqlstore/sqldb ./test/conformance ./raftlog ./sqlstore ./test/model $(UNITS:%=./%/...)
 QUICK_OTHERS = ./test/migrate ./test/restore
 QUICK_TESTS = TestTakeOver TestRestoreAt
 QUICK_FAULTS = TestKill
@@ -136,22 +138,24 @@ REPORT = $(TEST_GO) tool -modfile=test/harness/gotestsum/go.mod -n gotestsum
 .PHONY: test
 test: ## Run the quick tests. They need nothing but Go and make.
 	@echo "make test: compiling. The first time, this takes seven to ten minutes on two cores: it includes SQLite, etcd and Kubernetes' libraries."
-	@$(TEST_GO) list -export -deps -test $(QUICK_PACKAGES) $(QUICK_OTHERS) ./test/cluster ./test/sim tool > /dev/null
+	@$(TEST_GO) list -export -deps -test $(QUICK_PACKAGES) $(QUICK_OTHERS) ./test/guards ./test/cluster ./test/sim tool > /dev/null
 	@echo "make test: testing"
-	@"$$($(REPORT))" --format=standard-quiet --raw-command -- $(MAKE) -s --no-print-directory -j2 quick-packages quick-processes
+	@"$$($(REPORT))" --format=standard-quiet --raw-command -- $(MAKE) -s --no-print-directory -k -j3 quick-packages quick-processes quick-guards
 	@echo "Not run, because they need root, further programs or much time:"
 	@echo "  make test-integration   the linters, a real control plane, S3, the oracle of the backups, partitions, power cuts,"
 	@echo "                          and all cases of the random tests of crashes, which were shortened here"
 	@echo "  make test-race          the race detector, which needs a C compiler"
 	@echo "  make test-all           those in their long form, earlier releases of keelson and etcd, kubeadm, Helm, Prometheus, a browser"
 
-.PHONY: quick-packages quick-processes
+.PHONY: quick-packages quick-processes quick-guards
 quick-packages:
-	$(TEST) -json -short -timeout 20m -p $(AT_ONCE) $(QUICK_PACKAGES)
+	$(QUICK) -json -timeout 20m -p $(AT_ONCE) $(QUICK_PACKAGES)
 quick-processes:
-	$(TEST) -json -short -p 1 $(QUICK_OTHERS) $(call only,$(QUICK_TESTS))
-	$(TEST) -json -short ./test/cluster $(call only,$(QUICK_FAULTS)) -rounds 1
-	$(TEST) -json -short ./test/sim -run '^TestSeeds$$' -seeds 25
+	$(QUICK) -json -p 1 $(QUICK_OTHERS) $(call only,$(QUICK_TESTS))
+	$(QUICK) -json ./test/cluster $(call only,$(QUICK_FAULTS)) -rounds 1
+	$(QUICK) -json ./test/sim -run '^TestSeeds$$' -seeds 25
+quick-guards: # the cache does not know that they list the API of all packages
+	$(TEST) -json -short ./test/guards
 
 INTEGRATION_PACKAGES = ./test/auth ./test/compat/rpc ./test/docs ./test/etcdwal ./test/migrate ./test/objects ./test/powercut ./test/restore ./test/security ./test/snapshots
 INTEGRATION_TESTS = TestCallsAsEtcd TestMethods TestReadme TestGiveBack TestUndeleteNamespace TestRestore TestRehearse TestRecover \
@@ -208,14 +212,15 @@ soak: ## Let three members live through a month of compactions and faults, in an
 vulncheck: ## Look for known vulnerabilities in the code that keelson and keelsonctl call. Asks Go's vulnerability database.
 	$(GO) run golang.org/x/vuln/cmd/govulncheck@v1.10.0 -tags $(TAGS) $(VULNCHECK_FLAGS) $(PROGRAMS)
 
-# The nodes come first: no shorter tier has their tests, so they are the likeliest to fail.
+# The nodes come first: no shorter tier has their tests, so they are the likeliest to fail. With -k, the others run all the same.
 .PHONY: test-all
 test-all: ## Run all of keelson's own tests: what to do before a release.
-	$(MAKE) test-node
-	$(MAKE) -j2 prebuild-e2e test-in-turn
+	$(MAKE) -k -j1 test-node test-others
 
 # The other tests often wait. With the lowest priority, the long build of Kubernetes takes the time that they leave.
-.PHONY: prebuild-e2e test-in-turn
+.PHONY: test-others prebuild-e2e test-in-turn
+test-others:
+	$(MAKE) -j2 prebuild-e2e test-in-turn
 prebuild-e2e:
 	cd test/e2e && nice -n 19 env $(TEST_GO) run ./cmd/prebuild
 test-in-turn:
@@ -224,7 +229,7 @@ test-in-turn:
 .PHONY: check
 check: ## Vet everything, and run the rules of the source and the packages' quick tests: what to do before a commit.
 	$(TEST_GO) vet ./...
-	$(TEST_GO) test -vet=off -short ./test/lint $(UNITS:%=./%/...)
+	$(QUICK) ./test/lint $(UNITS:%=./%/...)
 
 .PHONY: test-guards
 test-guards: ## Compare the Go API with the releases, lint the new files, and run the releases beside this version.
@@ -237,14 +242,14 @@ record: ## Build the releases, and write their Go API and their data to test/gua
 .PHONY: test-unit
 test-unit: ## Vet everything and test the packages under the race detector.
 	$(TEST_GO) vet ./...
-	$(TEST_GO) test $(RACE) -vet=off $(LONG) -skip '^($(NO_RACE))$$' $(UNITS:%=./%/...)
-	$(TEST_GO) test -vet=off $(LONG) -run '^($(NO_RACE))$$' $(NO_RACE_PACKAGES)
+	$(TEST) $(RACE) $(LONG) -skip '^($(NO_RACE))$$' $(UNITS:%=./%/...)
+	$(TEST) $(LONG) -run '^($(NO_RACE))$$' $(NO_RACE_PACKAGES)
 
 .PHONY: test-processes
 test-processes: ## Test server processes: conformance, model, etcdctl, crashes, and the rules of the source.
 	cd test/clients/flannel && $(TEST_GO) vet ./...
 	cd test/s3 && $(TEST_GO) vet ./...
-	cd manifests/release && $(TEST_GO) vet ./... && $(TEST_GO) test $(LONG) ./...
+	cd manifests/release && $(TEST_GO) vet ./... && $(TEST) $(LONG) ./...
 	$(TEST) $(LONG) -parallel 6 $$($(GO) list ./test/... | grep -vE '/(guards|node|rig)$$') # they mostly wait: for servers, disks and elections
 
 .PHONY: test-node

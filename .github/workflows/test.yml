@@ -20,7 +20,14 @@ permissions:
 jobs:
   test:
     runs-on: ubuntu-24.04
-    timeout-minutes: ${{ inputs.tier == 'all' && 300 || 90 }}
+    timeout-minutes: ${{ inputs.tier == 'all' && 180 || 60 }}
+    strategy:
+      fail-fast: false
+      matrix:
+        target: >-
+          ${{ fromJSON(inputs.tier == 'all'
+            && '["test-node", "test-guards", "test-unit", "test-processes", "test-bench", "test-e2e"]'
+            || '["test", "test-integration", "test-race"]') }}
     steps:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
@@ -32,4 +39,4 @@ jobs:
           check-latest: true
           cache-dependency-path: "**/go.sum"
       # Tests that mount file systems or make network namespaces need root.
-      - run: sudo --preserve-env env "PATH=$PATH" .ci/run ${{ inputs.tier }}
+      - run: sudo --preserve-env env "PATH=$PATH" .ci/run ${{ matrix.target }}

@@ -9,13 +9,13 @@ import (
 	"errors"
 	"flag"
 	"fmt"
-	"io/fs"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"runtime"
 	"slices"
 	"strconv"
+	"strings"
 	"sync"
 	"syscall"
 	"testing"
@@ -106,6 +106,9 @@ type buildResult struct {
 	once sync.Once
 	path string
 	err  error
+
+	noted   sync.Once
+	noteErr error
 }
 
 // builds has a *buildResult for each Binary that was asked for.
@@ -121,12 +124,13 @@ func Build(t testing.TB, b Binary) string {
 	if !slices.Contains(quick, b) {
 		Long(t)
 	}
-	if err := noteSourcesOnce(); err != nil {
-		t.Fatalf("harness: %v", err)
-	}
 	r := buildOnce(b)
 	if r.err != nil {
 		t.Fatalf("harness: build %s: %v", b, r.err)
+	}
+	r.noted.Do(func() { r.noteErr = noteSources(sources[b]) })
+	if r.noteErr != nil {
+		t.Fatalf("harness: %v", r.noteErr)
 	}
 	return r.path
 }
@@ -218,30 +222,31 @@ func cacheDir(root string) (string, error) {
 	return dir, nil
 }
 
-// noteSourcesOnce must be called from a test: the go command records nothing while Main builds.
-var noteSourcesOnce = sync.OnceValue(noteSources)
-
-// noteSources reads the checkout's directories. The go command records which files a test opens, and does not reuse a
-// cached result if one of them has changed. A test of a server process therefore runs again after a change of the
-// server's source.
-func noteSources() error {
+// noteSources reads the directories of a program's packages and embedded files. The go command records what a test
+// opens, and reuses no cached result after a change of that. It records nothing while Main builds.
+func noteSources(s source) error {
 	root, err := Root()
-	if err != nil {
+	if err != nil || s.release != "" {
 		return err
 	}
-	return filepath.WalkDir(root, func(path string, d fs.DirEntry, err error) error {
+	const format = `{{.Dir}}{{range .EmbedFiles}}{{"\n"}}{{$.Dir}}/{{.}}{{end}}`
+	list := exec.Command("go", "list", "-deps", "-f", format, s.path)
+	list.Dir = filepath.Join(root, s.module)
+	text, err := list.Output()
+	if err != nil {
+		return fmt.Errorf("list the packages of %s: %w", s.path, err)
+	}
+	for _, path := range append(strings.Split(string(text), "\n"), filepath.Join(list.Dir, "go.mod"), filepath.Join(root, "Makefile")) {
+		if !strings.HasPrefix(path, root) {
+			continue
+		}
+		f, err := os.Open(path)
 		if err != nil {
-			// Another test may delete its temporary directory during the walk.
-			if errors.Is(err, fs.ErrNotExist) {
-				return nil
-			}
 			return err
 		}
-		if d.IsDir() && path != root && d.Name()[0] == '.' {
-			return filepath.SkipDir
-		}
-		return nil
-	})
+		f.Close()
+	}
+	return nil
 }
 
 // lockFile takes an exclusive lock. It is released by the returned function, or when the process ends.
