@@ -207,7 +207,7 @@ func TestMissingDatabaseAndLog(t *testing.T) {
 	first := segments()[0]
 	value := strings.Repeat("x", 1<<20)
 	mustPut(t, client, "first", "value")
-	// A segment has 64 MiB. It is deleted when a snapshot and the SQLite file cover it.
+	// A segment has 64 MB. It is deleted when a snapshot and the SQLite file cover it.
 	const mostMiB = 400
 	for written := 0; slices.Contains(segments(), first); written++ {
 		if written == mostMiB {

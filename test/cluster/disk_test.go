@@ -24,7 +24,7 @@ import (
 	"keelson.io/keelson/test/harness"
 )
 
-// Sizes of TestFullDisk. The log reserves two segments of 64 MiB in advance, and needs space for a third.
+// Sizes of TestFullDisk. The log reserves two segments of 64 MB in advance, and needs space for a third.
 const (
 	diskBytes      = 400 << 20
 	ballastBlock   = 1 << 20

@@ -32,7 +32,7 @@ var settledGates = map[featuregate.Feature]settled{
 	features.TxnModeWriteWithSharedBuffer: {true, "there is no buffer to copy"},
 	features.LeaseCheckpoint:              {true, "checkpoints are written while all members run keelson"},
 	features.LeaseCheckpointPersist:       {true, "checkpoints are kept while all members run keelson"},
-	features.FastLeaseKeepAlive:           {true, "renewals never wait for entries of others"},
+	features.FastLeaseKeepAlive:           {true, "the renewal of a known lease does not wait until the leader has applied all entries"},
 	features.PriorityRequest:              {true, "revocations of leases never wait for a queue of writes"},
 }
 

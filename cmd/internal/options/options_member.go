@@ -31,7 +31,7 @@ func (c *Config) memberOptions() []option {
 		{name: "election-timeout", value: value(&c.ElectionMillis, 1000), help: "Time without a heartbeat of the leader after which an election starts, in milliseconds."},
 		{name: "initial-election-tick-advance", value: value(&c.EarlyElection, true), help: "Shorten the time that a starting member waits before the first election. Needs --pre-vote."},
 		{name: "max-snapshots", value: value(&c.MaxSnapshots, 5), warning: "--max-snapshots is deprecated in 3.6 and will be decommissioned in 3.8.", help: "Number of raft snapshot files that are kept; 0: all. Deprecated by etcd."},
-		{name: "max-wals", value: value(&c.MaxWALs, 5), help: "Number of WAL segments that are kept, of 64 MiB each; more if crash recovery needs them; 0: all."},
+		{name: "max-wals", value: value(&c.MaxWALs, 5), help: "Number of WAL segments that are kept, of 64 MB each; more if crash recovery needs them; 0: all."},
 		{name: "memory-mlock", value: unused(false), ignored: true, help: "Keep bbolt's pages in memory."},
 		{name: "quota-backend-bytes", value: value(&c.QuotaBackendBytes, 0), help: "Logical size of the store, in bytes, at which writes are refused; 0: 2 GiB, negative: no limit."},
 		{name: "backend-bbolt-freelist-type", value: unused(""), ignored: true, help: "bbolt's list of free pages."},
@@ -75,7 +75,7 @@ func (c *Config) clusterOptions() []option {
 	return append([]option{
 		{name: "initial-advertise-peer-urls", value: urlList(&c.InitialAdvertisePeerURLs, defaultPeerURLs), help: "Peer URLs that are advertised to the other members."},
 		{name: "advertise-client-urls", value: urlList(&c.AdvertiseClientURLs, defaultClientURLs), help: "Client URLs that are advertised to clients."},
-		{name: "initial-cluster", value: value(&c.InitialCluster, defaultName+"="+defaultPeerURLs), address: true, shown: "${name}=${initial-advertise-peer-urls}", help: "Members of the cluster, as name=url,name=url. Ignored once the member has data."},
+		{name: "initial-cluster", value: value(&c.InitialCluster, defaultName+"="+defaultPeerURLs), address: true, shown: "${name}=${initial-advertise-peer-urls}", help: "Members of the cluster, as name=url,name=url. A member with data ignores it, unless it has --auto-join or WAL archiving."},
 		{name: "initial-cluster-state", value: oneOf(&c.InitialClusterState, ClusterNew, ClusterExisting), help: "'new' to bootstrap the cluster, 'existing' to join it after 'etcdctl member add'."},
 		{name: "initial-cluster-token", value: value(&c.InitialClusterToken, "etcd-cluster"), help: "Name of the new cluster. It distinguishes clusters whose members have the same names and URLs."},
 		{name: "auto-join", value: value(&c.AutoJoin, false), help: "Bootstrap the cluster or join it automatically if this member has no data or corrupt data, whatever --initial-cluster-state says. Set it on all members. See docs/cluster.md. Not in etcd."},

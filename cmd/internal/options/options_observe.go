@@ -34,7 +34,7 @@ func (c *Config) featureOptions() []option {
 		{name: "corrupt-check-time", value: value(&c.CorruptCheckTime, 0), help: "Time between comparisons of the members' hashes over all data; 0: never."},
 		{name: "compact-hash-check-time", value: value(&c.CompactHashCheckTime, time.Minute), help: "Time between comparisons of the members' hashes of the last compactions."},
 		{name: "scrub-interval", value: value(&c.ScrubInterval, 24*time.Hour), help: "Time between slow reads of the whole store, which find corruption on the disk; 0: never. Not in etcd."},
-		{name: "refuse-when-sick", value: value(&c.RefuseWhenSick, true), help: "Send clients to their other endpoints while this member has a hung disk, a corrupt store or no quorum. Not in etcd."},
+		{name: "refuse-when-sick", value: value(&c.RefuseWhenSick, true), help: "Send clients to their other endpoints while this member has a hung disk or no quorum. With a corrupt store, send away only the reads that meet the corruption. Not in etcd."},
 		{name: "write-pacing", value: value(&c.WritePacing, true), help: "Let the heartbeats of many nodes wait up to 30 ms to share a sync, and let large writes wait while the disks or the network are busy. Not in etcd."},
 		{name: "compaction-batch-limit", value: value(&c.CompactionBatchLimit, 0), help: "Keys that compaction visits at a time; 0: 1000."},
 		{name: "compaction-sleep-interval", value: unused(time.Duration(0)), ignored: true, help: "Pause between the batches of a compaction."},
