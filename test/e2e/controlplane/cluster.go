@@ -35,6 +35,7 @@ type Options struct {
 	CompactionEvery time.Duration // between two compactions by kube-apiserver; 0: five minutes, its default
 	QuotaBytes      int64         // of the store; 0: its default
 	StoreArgs       string        // more flags of each member, one on each line
+	APIServerArgs   string        // more flags of kube-apiserver, one on each line
 	ControllerArgs  string        // more flags of kube-controller-manager, separated by blanks
 	ComponentEnv    string        // more variables of the programs above the store, separated by blanks
 	CompressionFile string        // kube-apiserver's --storage-compression-config; empty: none

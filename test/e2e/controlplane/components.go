@@ -60,6 +60,7 @@ func (c *Cluster) startAPIServer(ctx context.Context) error {
 	if c.opts.EncryptionFile != "" {
 		args = append(args, "--encryption-provider-config="+c.opts.EncryptionFile)
 	}
+	args = append(args, strings.FieldsFunc(c.opts.APIServerArgs, func(r rune) bool { return r == '\n' })...)
 	p, err := c.startComponent(apiServer, c.opts.Kubernetes.APIServer, args...)
 	if err != nil {
 		return err
