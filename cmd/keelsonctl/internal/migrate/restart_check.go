@@ -63,7 +63,7 @@ func (s *swap) checkVersion(trial *host.Trial) error {
 	}
 	version, err := semver.NewVersion(trial.EtcdVersion)
 	if err != nil || isBefore(trial.EtcdVersion, oldestEtcd) {
-		return fmt.Errorf("name etcd 3.5 or later: %s has the version %s", trial, trial.EtcdVersion)
+		return fmt.Errorf("name etcd 3.5 to 3.7: %s has the version %s", trial, trial.EtcdVersion)
 	}
 	minor := fmt.Sprintf("%d.%d", version.Major, version.Minor)
 	if s.etcdVersion != "" && s.etcdVersion != minor {
