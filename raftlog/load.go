@@ -114,8 +114,7 @@ func (l *Log) load(pieces []*piece) {
 	}
 }
 
-// readEvicted reads entries, and checks that they are those which were applied. Index and term don't tell that: etcd's
-// --force-new-cluster replaces entries within their term.
+// readEvicted reads entries, and checks that they are those which were applied: another member would take any for true.
 func (l *Log) readEvicted(want fingerprint) ([]*raftpb.Entry, error) {
 	wal := l.storage.(committedReader)
 	entries, err := wal.ReadCommitted(want.first, want.last, want.term, l.opts.Events.ClosingSegment)

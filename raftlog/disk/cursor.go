@@ -5,17 +5,15 @@ package disk
 
 import (
 	"bufio"
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
 	"hash/crc32"
 	"io"
 	"io/fs"
-	"math"
 	"os"
 	"slices"
-
-	"google.golang.org/protobuf/encoding/protowire"
 )
 
 // ErrGone says that the WAL does not have an entry: its segment was removed, or a snapshot from another member stands
@@ -32,17 +30,17 @@ type Committed struct {
 // Cursor reads committed entries from the segments, while the WAL is written. It takes no lock, and has no file open
 // between two calls.
 //
-// The segments also hold entries that a later leader has replaced. An index and a term identify an entry and all
-// before it. So the cursor looks ahead for the first entry of the committed term. The log at that point has the term
-// of each earlier entry, and records of other terms are skipped.
+// The segments also hold entries that were replaced. So the cursor reads each record twice: it looks ahead for the
+// content of the log, and then picks its entries (history.go).
 type Cursor struct {
 	// Closing is called before the cursor closes a segment that it has read. It may be nil.
 	Closing func(path string)
 
-	dir   string
-	next  uint64
-	at    readPoint // zero before the first call
-	terms entryRuns // the last run has no end
+	dir     string
+	next    uint64
+	at      readPoint // zero before the first call
+	ahead   picker    // of the records from at on
+	settled uint64    // the last entry of ahead that can't be replaced
 }
 
 // readPoint is the beginning of a record.
@@ -59,30 +57,19 @@ func NewCursor(dir string, next uint64) *Cursor { return &Cursor{dir: dir, next:
 // and saved, and term must be its term. Data is valid during the call of fn. Errors: ErrGone, *CorruptError, and those
 // of the file system.
 func (c *Cursor) Read(last, term uint64, fn func(Committed) bool) error {
-	if c.next > last {
-		return nil
-	}
-	if err := c.prepare(term); err != nil {
-		return c.explain(err)
-	}
-	gone := false
-	err := c.readRecords(&c.at, func(r record) bool {
-		if r.kind != recordEntry {
-			return true
+	var err error
+	for more := true; more && err == nil && c.next <= last; {
+		if c.next > c.settled {
+			err = c.lookAhead(last, term)
+			continue
 		}
-		e := parseCommitted(r.data)
-		if e.Index < c.next || e.Term != c.terms.term(e.Index) {
-			return true
-		}
-		if e.Index > c.next {
-			gone = true
-			return false
-		}
-		c.next++
-		return fn(e) && e.Index < last
-	})
-	if gone {
-		err = ErrGone
+		err = c.readRecords(&c.at, func(r record) bool {
+			if e, ok := c.ahead.pick(r); ok && e.Index == c.next {
+				c.next++
+				more = fn(e)
+			}
+			return more && c.next <= min(last, c.settled)
+		})
 	}
 	return c.explain(err)
 }
@@ -94,8 +81,9 @@ func (c *Cursor) explain(err error) error {
 	return err
 }
 
-// prepare finds the first segment, and the terms of the entries before those of term.
-func (c *Cursor) prepare(term uint64) error {
+// lookAhead reads up to a state that commits the entry last, or as far as it can: that state is saved lazily. It
+// returns an error unless the next entry is settled afterwards.
+func (c *Cursor) lookAhead(last, term uint64) error {
 	if c.at == (readPoint{}) {
 		all, err := segments(c.dir)
 		if err != nil {
@@ -110,47 +98,28 @@ func (c *Cursor) prepare(term uint64) error {
 			return ErrGone
 		}
 	}
-	if c.terms.term(math.MaxUint64) == term {
-		return nil
-	}
-	ahead := c.at
+	at := c.at
 	seen := segmentScan{records: 2}
-	var fault error
-	err := c.readRecords(&ahead, func(r record) bool {
-		switch r.kind {
-		case recordSnapshot:
-			fault = seen.note(r)
-		case recordEntry:
-			e := parseCommitted(r.data)
-			seen.noteEntry(entryHead{term: e.Term, index: e.Index})
-			return e.Term != term
+	err := c.readRecords(&at, func(r record) bool {
+		if r.kind != recordCRC && r.kind != recordMetadata {
+			seen.fault = seen.note(r)
 		}
-		return fault == nil
+		return seen.fault == nil && seen.commit < last
 	})
-	if err := errors.Join(err, fault); err != nil {
-		return err
+	if seen.fault != nil {
+		err = at.corrupt(seen.fault.Error())
 	}
-	_, c.terms = (&history{events: seen.events}).places()
-	c.terms[len(c.terms)-1].last = math.MaxUint64
+	_, log := (&history{events: seen.events, commit: seen.commit}).places()
+	settled := min(seen.commit, last-1)
+	if log.term(last) == term {
+		settled = last // err is the end of the log, or a write that is going on
+	}
+	if settled < c.next || log.term(c.next) == 0 {
+		return cmp.Or(err, ErrGone)
+	}
+	c.ahead = picker{log: log}
+	c.settled = settled
 	return nil
-}
-
-// parseCommitted reads an encoded raftpb.Entry whose checksum is right.
-func parseCommitted(b []byte) (e Committed) {
-	eachField(b, func(num protowire.Number, v uint64, data []byte) bool {
-		switch num {
-		case 1:
-			e.Type = uint8(v)
-		case 2:
-			e.Term = v
-		case 3:
-			e.Index = v
-		case 4:
-			e.Data = data
-		}
-		return true
-	})
-	return e
 }
 
 // readRecords passes the records from at on to fn until it returns false, and moves at behind them. The end of the log

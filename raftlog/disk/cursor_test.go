@@ -9,12 +9,13 @@ import (
 	"math"
 	"math/rand/v2"
 	"os"
+	"strings"
 	"testing"
 
 	"go.etcd.io/raft/v3/raftpb"
 )
 
-// electing is a log as raft makes it: only a later term replaces entries.
+// electing is a log in which later terms and forced new clusters replace entries.
 type electing struct {
 	rng          *rand.Rand
 	w            *WAL
@@ -40,6 +41,8 @@ func (e *electing) step(t *testing.T) {
 	case 3, 4, 5, 6, 7:
 		e.term++
 		e.entries = e.entries[:int(e.commit)+1+e.rng.IntN(len(e.entries)-int(e.commit))]
+	case 8, 9, 10: // etcd's --force-new-cluster stays in the term
+		e.entries = e.entries[:e.commit+1]
 	}
 	batch := batchOf(e.rng, uint64(len(e.entries)))
 	for _, entry := range batch {
@@ -96,20 +99,76 @@ func (e *electing) read(t *testing.T, c *Cursor) bool {
 	return true
 }
 
-func TestCursorNoticesCorruption(t *testing.T) {
-	dir := t.TempDir()
-	smallSegments(t, 8<<10)
-	w, _ := mustOpen(t, dir, 0)
-	saves(stateAt(1, 2), []*raftpb.Entry{entry(1, []byte("first")), entry(2, []byte("second"))})(t, w)
-	mustClose(t, w)
+// garble changes the first entry with a text in the newest segment.
+func garble(t *testing.T, dir, text string) {
+	t.Helper()
 	path := newestSegment(t, dir).path
 	content, err := os.ReadFile(path)
 	if err != nil {
 		t.Fatal(err)
 	}
-	write(t, path, bytes.Replace(content, []byte("second"), []byte("Second"), 1))
-	if err := NewCursor(w.opts.WALDir, 1).Read(2, 1, func(Committed) bool { return true }); !errors.As(err, new(*CorruptError)) {
-		t.Errorf("a changed entry gives %v", err)
+	write(t, path, bytes.Replace(content, []byte(text), []byte(strings.ToUpper(text)), 1))
+}
+
+// A cursor passes the entries before a flipped bit as far as they are known to be committed, and needs nothing after
+// its last entry, where a write may be going on.
+func TestCursorBesideDamage(t *testing.T) {
+	smallSegments(t, 8<<10)
+	for damaged, want := range map[string]struct {
+		entries string
+		corrupt bool
+	}{
+		"second":  {"", true},
+		"dropped": {"first", true},
+		"forced":  {"first", true},
+		"later":   {"first forced third", false},
+	} {
+		dir := t.TempDir()
+		w, _ := mustOpen(t, dir, 0)
+		saves(stateAt(1, 1), []*raftpb.Entry{entry(1, []byte("first")), entry(2, []byte("second"))})(t, w)
+		saves(nil, []*raftpb.Entry{entry(2, []byte("dropped"))})(t, w)
+		saves(nil, []*raftpb.Entry{entry(2, []byte("forced")), entry(3, []byte("third")), entry(4, []byte("later"))})(t, w)
+		mustClose(t, w)
+		garble(t, dir, damaged)
+		var got []string
+		err := NewCursor(w.opts.WALDir, 1).Read(3, 1, func(e Committed) bool {
+			got = append(got, string(e.Data))
+			return true
+		})
+		if strings.Join(got, " ") != want.entries || errors.As(err, new(*CorruptError)) != want.corrupt {
+			t.Errorf("damage in %q: got %q, %v", damaged, got, err)
+		}
+	}
+}
+
+// TestCursorBesideTheWriter follows entries whose commit index is never saved, so each look ahead meets the writer.
+func TestCursorBesideTheWriter(t *testing.T) {
+	const entries = 1000
+	smallSegments(t, 256<<10)
+	w := newWAL(t.TempDir())
+	w.opts.UnsafeNoFsync = true
+	mustOpenWAL(t, w, 0)
+	defer mustClose(t, w)
+	saved := make(chan uint64, 1)
+	go func() {
+		defer close(saved)
+		for i := uint64(1); i <= entries; i++ {
+			if err := w.Save(stateAt(1, 0), []*raftpb.Entry{entry(i, bytes.Repeat([]byte{byte(i)}, 5000))}); err != nil {
+				t.Error(err)
+			}
+			saved <- i
+		}
+	}()
+	c := NewCursor(w.opts.WALDir, 1)
+	for last := range saved {
+		var got Committed
+		err := c.Read(last, 1, func(e Committed) bool {
+			got = e
+			return true
+		})
+		if err != nil || got.Index != last {
+			t.Errorf("entry %d: got %d, %v", last, got.Index, err)
+		}
 	}
 }
 
@@ -154,23 +213,23 @@ func TestHold(t *testing.T) {
 	mustClose(t, w)
 }
 
-// Two readers continue where they were. A search would open the segment a second time.
+// Two readers continue where they were. A search would meet the damage at the beginning of the segment.
 func TestReadCommittedContinues(t *testing.T) {
 	smallSegments(t, 64<<10)
-	w, _ := mustOpen(t, t.TempDir(), 0)
+	dir := t.TempDir()
+	w, _ := mustOpen(t, dir, 0)
 	for i := uint64(1); i <= 20; i++ {
 		saves(stateAt(1, i), []*raftpb.Entry{entry(i, []byte("value"))})(t, w)
 	}
-	opened := 0
 	for i := range uint64(20) {
 		index := 1 + i/2 + i%2*10
-		got, err := w.ReadCommitted(index, index, 1, func(string) { opened++ })
+		if i == 2 {
+			garble(t, dir, "value")
+		}
+		got, err := w.ReadCommitted(index, index, 1, nil)
 		if err != nil || len(got) != 1 || got[0].GetIndex() != index {
 			t.Fatalf("entry %d: %v, %v", index, got, err)
 		}
-	}
-	if opened != 22 {
-		t.Errorf("20 reads have opened the segment %d times", opened)
 	}
 	mustClose(t, w)
 }

@@ -65,13 +65,11 @@ func parseRecord(b []byte) (record, error) {
 // entryHead holds an entry's type, term and index. Terms and indexes begin at 1.
 type entryHead struct{ kind, term, index uint64 }
 
-// parseEntryHead reads an encoded raftpb.Entry without its data. It fails if etcd's log can't hold such an entry. Only
+// parseEntry reads an encoded raftpb.Entry without a copy. It fails if etcd's log can't hold such an entry. Only
 // a normal entry may lack data: a state record with a damaged type looks like another entry without data. (raft's
 // change that leaves a joint configuration has no data either, but is never in the log.)
-func parseEntryHead(b []byte) (entryHead, bool) {
-	var e entryHead
-	var hasData bool
-	ok := eachField(b, func(num protowire.Number, v uint64, data []byte) bool {
+func parseEntry(b []byte) (e entryHead, payload []byte, ok bool) {
+	ok = eachField(b, func(num protowire.Number, v uint64, data []byte) bool {
 		switch {
 		case num == 1 && data == nil:
 			e.kind = v
@@ -80,14 +78,14 @@ func parseEntryHead(b []byte) (entryHead, bool) {
 		case num == 3 && data == nil:
 			e.index = v
 		case num == 4 && data != nil:
-			hasData = true
+			payload = data
 		default:
 			return false
 		}
 		return true
 	})
 	const normal, confChangeV2 = 0, 2
-	return e, ok && e.term > 0 && e.index > 0 && e.kind <= confChangeV2 && (hasData || e.kind == normal)
+	return e, payload, ok && e.term > 0 && e.index > 0 && e.kind <= confChangeV2 && (payload != nil || e.kind == normal)
 }
 
 // stateHead is a raftpb.HardState.

@@ -24,6 +24,7 @@ import "go.etcd.io/etcd/server/v3/storage/wal/walpb"
 type recorded struct {
 	snapshot          *walpb.Snapshot
 	first, last, term uint64
+	earlier           uint64 // the number of entry records before these; set by places
 }
 
 // history lists the events of the scanned segments, in order.
@@ -49,8 +50,11 @@ type place struct {
 
 // places returns the valid snapshot records, in order, and the content of the log at its end.
 func (h *history) places() (all []place, log entryRuns) {
+	records := uint64(0)
 	for i, e := range h.events {
 		if e.snapshot == nil {
+			e.earlier = records
+			records += e.last - e.first + 1
 			log = log.record(e)
 			continue
 		}
@@ -129,4 +133,27 @@ func (l entryRuns) term(index uint64) uint64 {
 		}
 	}
 	return 0
+}
+
+// picker finds the entries of a log when the records of its history are read again. It knows an entry by the position
+// of its record. Index and term would not do: etcd's --force-new-cluster replaces entries within their term.
+type picker struct {
+	log     entryRuns // without the runs that were passed
+	records uint64    // of entries, so far
+}
+
+// pick takes the next record, and returns its entry if the log has it.
+func (p *picker) pick(r record) (Committed, bool) {
+	if r.kind != recordEntry || len(p.log) == 0 {
+		return Committed{}, false
+	}
+	run := p.log[0]
+	if p.records++; p.records <= run.earlier {
+		return Committed{}, false
+	}
+	e, data, ok := parseEntry(r.data)
+	if e.index == run.last {
+		p.log = p.log[1:]
+	}
+	return Committed{Index: e.index, Term: e.term, Type: uint8(e.kind), Data: data}, ok
 }

@@ -188,7 +188,9 @@ func (e *expected) check(t *testing.T, dir string) *WAL {
 }
 
 func sameEntries(a, b []*raftpb.Entry) bool {
-	return slices.EqualFunc(a, b, func(a, b *raftpb.Entry) bool { return a.GetIndex() == b.GetIndex() && a.GetTerm() == b.GetTerm() })
+	return slices.EqualFunc(a, b, func(a, b *raftpb.Entry) bool {
+		return a.GetIndex() == b.GetIndex() && a.GetTerm() == b.GetTerm() && bytes.Equal(a.GetData(), b.GetData())
+	})
 }
 
 // outline returns the indexes and terms of entries.

@@ -77,7 +77,10 @@ func TestReaderAfterForcedCluster(t *testing.T) {
 	r := mustOpenReader(t, w.opts.WALDir)
 	defer func() { _ = r.Close() }()
 	if _, got := readSpan(t, r, 0); !sameEntries(got, want) {
-		t.Errorf("got %v", got)
+		t.Errorf("a Reader gets %v", got)
+	}
+	if got, err := w.ReadCommitted(1, 2, 1, nil); err != nil || !sameEntries(got, want) {
+		t.Errorf("a Cursor gets %v, %v", got, err)
 	}
 }
 

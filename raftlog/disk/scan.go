@@ -196,7 +196,7 @@ func (s *segmentScan) note(r record) error {
 		}
 		s.newest, s.commit = 0, state.commit
 	case recordEntry:
-		e, ok := parseEntryHead(r.data)
+		e, _, ok := parseEntry(r.data)
 		if !ok {
 			return errors.New("entry record without an entry")
 		}

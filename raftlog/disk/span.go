@@ -6,7 +6,6 @@ package disk
 import (
 	"cmp"
 	"fmt"
-	"math"
 
 	"go.etcd.io/raft/v3/raftpb"
 )
@@ -92,45 +91,16 @@ func (s *Span) End() uint64 {
 // Term returns the term of an entry, or 0 if the span lacks it.
 func (s *Span) Term(index uint64) uint64 { return s.log.term(index) }
 
-// replacedFrom has an index for each ascending series of recorded entries: the first one that a later series has
-// replaced. Terms would not tell that, because --force-new-cluster replaces entries within their term.
-func (s *Span) replacedFrom() []uint64 {
-	var from []uint64
-	previous := uint64(0)
-	for _, e := range s.held.events {
-		if e.snapshot != nil {
-			continue
-		}
-		if e.first <= previous {
-			from = append(from, e.first)
-		}
-		previous = e.last
-	}
-	from = append(from, math.MaxUint64)
-	for i := len(from) - 2; i >= 0; i-- {
-		from[i] = min(from[i], from[i+1])
-	}
-	return from
-}
-
 // Entries passes the entries to fn in their order, until it returns false. Those that were replaced are left out. An
 // entry's data are valid during the call of fn. Errors: *CorruptError if one is missing or a file has changed since the
 // scan, and those of the file system.
 func (s *Span) Entries(fn func(*raftpb.Entry) bool) error {
-	replaced := s.replacedFrom()
-	previous := uint64(0)
+	entries := picker{log: s.log}
 	next := s.First
 	isLacking := false
 	pass := func(r record) bool {
-		if r.kind != recordEntry {
-			return true
-		}
-		e := parseCommitted(r.data)
-		if e.Index <= previous && len(replaced) > 1 {
-			replaced = replaced[1:]
-		}
-		previous = e.Index
-		if e.Index < s.First || e.Index > s.Last || e.Index >= replaced[0] {
+		e, ok := entries.pick(r)
+		if !ok {
 			return true
 		}
 		if isLacking = e.Index != next; isLacking {

@@ -48,7 +48,7 @@ func (u *unsynced) add(kind, highest uint64) bool {
 func highestBefore(r record) uint64 {
 	switch r.kind {
 	case recordEntry:
-		if e, ok := parseEntryHead(r.data); ok {
+		if e, _, ok := parseEntry(r.data); ok {
 			return e.index - 1
 		}
 	case recordState:
