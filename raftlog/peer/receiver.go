@@ -111,10 +111,30 @@ func (r *receiver) Process(ctx context.Context, m *raftpb.Message) error {
 	case m.GetTo() != r.self:
 		r.logger.Warn("rejected Raft message to mismatch member", zap.Stringer("mismatch-member-id", types.ID(m.GetTo())))
 		return refusal{http.StatusPreconditionFailed, "cannot process message to mismatch member"}
-	case m.GetType() == raftpb.MsgSnap:
-		return r.processSnapshot(ctx, m)
 	}
-	return r.Step(ctx, m)
+	step := r.Step
+	if m.GetType() == raftpb.MsgSnap {
+		step = r.processSnapshot
+	}
+	if err := step(ctx, m); err != nil {
+		return notTaken{err}
+	}
+	return nil
+}
+
+// notTaken is the reason why the log has not taken a message.
+type notTaken struct{ error }
+
+// abortQuietly is deferred around rafthttp's handler. That logs and answers the error of a posted message, and then
+// panics with it to close the connection. net/http would report this as a bug.
+func abortQuietly() {
+	switch p := recover(); p.(type) {
+	case nil:
+	case notTaken:
+		panic(http.ErrAbortHandler)
+	default:
+		panic(p)
+	}
 }
 
 func (r *receiver) processSnapshot(ctx context.Context, m *raftpb.Message) error {

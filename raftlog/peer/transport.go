@@ -169,7 +169,10 @@ func (t *Transport) Start(h Handler) error {
 
 // Handler serves /raft and the paths below it.
 func (t *Transport) Handler() http.Handler {
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { t.links.Load().handler.ServeHTTP(w, r) })
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		defer abortQuietly()
+		t.links.Load().handler.ServeHTTP(w, r)
+	})
 }
 
 // Errors sends errors after which this member must stop: it was removed from the cluster.
