@@ -96,7 +96,8 @@ func (l *Log) inspectRivalLocked(m *raftpb.Message) error {
 	default:
 		return nil
 	}
-	founding := len(l.conf.GetVoters()) == 0 && l.committed.Load() > l.applied.Load()
+	// A member that joins has its first entries from a leader.
+	founding := len(l.conf.GetVoters()) == 0 && l.committed.Load() > l.applied.Load() && l.leader.Load() == raft.None
 	if l.alone || founding {
 		return fmt.Errorf("%w: %v from %x, and this member is the only voter", raft.ErrStepPeerNotFound, m.GetType(), m.GetFrom())
 	}

@@ -9,6 +9,7 @@ import (
 	"maps"
 	"math"
 	"math/rand/v2"
+	"slices"
 	"sync/atomic"
 	"testing"
 
@@ -160,4 +161,34 @@ func TestFounderLosesData(t *testing.T) {
 	}
 	c.fill(want, 200, 10)
 	c.equal(want)
+}
+
+// A joining member takes its leader's messages before it has applied the entries that name the members.
+func TestJoinerHearsItsLeader(t *testing.T) {
+	h := newHand(t, 1)
+	defer h.end()
+	entries, err := h.members[1].l.opts.founding()
+	if err != nil {
+		t.Fatal(err)
+	}
+	leader, joiner, term := uint64(1), uint64(4), uint64(2)
+	h.dirs[joiner], h.machines[joiner] = t.TempDir(), newMachine()
+	h.tune = func(o *Options) { o.Join = true }
+	h.open(joiner)
+	h.inbox[joiner] = []*raftpb.Message{
+		{Type: raftpb.MsgApp.Enum(), From: &leader, To: &joiner, Term: &term, Entries: entries, Commit: new(uint64(len(entries)))},
+		{Type: raftpb.MsgHeartbeat.Enum(), From: &leader, To: &joiner, Term: &term},
+	}
+	h.deliver(joiner)
+	if !h.waits(leader, raftpb.MsgHeartbeatResp) {
+		t.Errorf("the leader gets %v", h.inbox[leader])
+	}
+	if err := h.members[joiner].l.storage.Close(); err != nil {
+		t.Error(err)
+	}
+}
+
+// waits says whether a message of a kind waits for a member.
+func (h *hand) waits(id uint64, kind raftpb.MessageType) bool {
+	return slices.ContainsFunc(h.inbox[id], func(m *raftpb.Message) bool { return m.GetType() == kind })
 }
