@@ -89,11 +89,11 @@ demo: ## Run a Kubernetes control plane on keelson; all of it in ./demo.keelson.
 
 .PHONY: man
 man: ## Write the man pages to dist/man, and the completions of bash, zsh and fish to dist/completions.
-	$(GO) test -count=1 -run '^TestManual$$' ./cmd/internal/options ./cmd/keelsonctl -manual $(CURDIR)/dist
+	$(TEST) -run '^TestManual$$' ./cmd/internal/options ./cmd/keelsonctl -manual $(CURDIR)/dist
 
 .PHONY: reference
 reference: ## Write the flags of keelson to docs/configuration.md.
-	$(GO) test -count=1 -run '^TestReference$$' ./cmd/internal/options -update
+	$(TEST) -run '^TestReference$$' ./cmd/internal/options -update
 
 .PHONY: test-e2e
 test-e2e: ## Test against a real control plane. The first run builds it, which takes minutes.
