@@ -125,8 +125,8 @@ only = -run "^($$(echo $(1) | tr ' ' '|'))$$"
 # make test has all tests of QUICK_PACKAGES that -short does not skip, and QUICK_TESTS of QUICK_OTHERS. The packages that
 # take longest come first.
 QUICK_PACKAGES = ./etcdapi ./sqlstore/sqldb ./test/conformance ./raftlog ./sqlstore ./test/model $(UNITS:%=./%/...)
-QUICK_OTHERS = ./test/migrate ./test/restore
-QUICK_TESTS = TestTakeOver TestRestoreAt
+QUICK_OTHERS = ./test/migrate ./test/restore ./test/sim
+QUICK_TESTS = TestTakeOver TestRestoreAt TestSeeds
 QUICK_FAULTS = TestKill
 
 # Many tests wait for elections and disks, so more packages run at once than there are processors.
@@ -137,8 +137,8 @@ REPORT = $(TEST_GO) tool -modfile=test/harness/gotestsum/go.mod -n gotestsum
 
 .PHONY: test
 test: ## Run the quick tests. They need nothing but Go and make.
-	@echo "make test: compiling. The first time, this takes seven to ten minutes on two cores: it includes SQLite, etcd and Kubernetes' libraries."
-	@$(TEST_GO) list -export -deps -test $(QUICK_PACKAGES) $(QUICK_OTHERS) ./test/guards ./test/cluster ./test/sim tool > /dev/null
+	@echo "make test: compiling. The first time, this takes six to eight minutes on two cores: it includes SQLite, etcd and Kubernetes' libraries."
+	@$(TEST_GO) list -export -deps -test $(QUICK_PACKAGES) $(QUICK_OTHERS) ./test/guards ./test/cluster tool > /dev/null
 	@echo "make test: testing"
 	@"$$($(REPORT))" --format=standard-quiet --raw-command -- $(MAKE) -s --no-print-directory -k -j3 quick-packages quick-processes quick-guards
 	@echo "Not run, because they need root, further programs or much time:"
@@ -153,9 +153,8 @@ quick-packages:
 quick-processes:
 	$(QUICK) -json -p 1 $(QUICK_OTHERS) $(call only,$(QUICK_TESTS))
 	$(QUICK) -json ./test/cluster $(call only,$(QUICK_FAULTS)) -rounds 1
-	$(QUICK) -json ./test/sim -run '^TestSeeds$$' -seeds 25
 quick-guards: # the cache does not know that they list the API of all packages
-	$(TEST) -json -short ./test/guards
+	$(TEST) -json -short -parallel 6 ./test/guards
 
 INTEGRATION_PACKAGES = ./test/auth ./test/compat/rpc ./test/docs ./test/etcdwal ./test/migrate ./test/objects ./test/powercut ./test/restore ./test/security ./test/snapshots
 INTEGRATION_TESTS = TestCallsAsEtcd TestMethods TestReadme TestGiveBack TestUndeleteNamespace TestRestore TestRehearse TestRecover \

@@ -68,6 +68,9 @@ var machineKinds = map[string]MachineKind{"any": MachineAny, "memory": MachineMe
 
 // TestSeeds lets one world after the other live. A failing seed prints what led to it and how to see it again.
 func TestSeeds(t *testing.T) {
+	if testing.Short() { // with the flag, the go command would not cache the result
+		*seedsFlag = min(*seedsFlag, 25)
+	}
 	if *serialFlag || *seedsFlag == 1 {
 		runSeeds(t, *seedFlag, *seedsFlag)
 		return
