@@ -103,12 +103,10 @@ func Long(t testing.TB) {
 }
 
 type buildResult struct {
-	once sync.Once
-	path string
-	err  error
-
-	noted   sync.Once
-	noteErr error
+	once        sync.Once
+	path        string
+	err         error
+	noteSources func() error // acts once
 }
 
 // builds has a *buildResult for each Binary that was asked for.
@@ -128,9 +126,8 @@ func Build(t testing.TB, b Binary) string {
 	if r.err != nil {
 		t.Fatalf("harness: build %s: %v", b, r.err)
 	}
-	r.noted.Do(func() { r.noteErr = noteSources(sources[b]) })
-	if r.noteErr != nil {
-		t.Fatalf("harness: %v", r.noteErr)
+	if err := r.noteSources(); err != nil {
+		t.Fatalf("harness: %v", err)
 	}
 	return r.path
 }
@@ -148,7 +145,7 @@ func Main(m *testing.M, programs ...Binary) {
 }
 
 func buildOnce(b Binary) *buildResult {
-	result, _ := builds.LoadOrStore(b, new(buildResult))
+	result, _ := builds.LoadOrStore(b, &buildResult{noteSources: sync.OnceValue(sources[b].note)})
 	r := result.(*buildResult)
 	r.once.Do(func() { r.path, r.err = build(b) })
 	return r
@@ -222,9 +219,9 @@ func cacheDir(root string) (string, error) {
 	return dir, nil
 }
 
-// noteSources reads the directories of a program's packages and embedded files. The go command records what a test
+// note reads the directories of a program's packages and embedded files. The go command records what a test
 // opens, and reuses no cached result after a change of that. It records nothing while Main builds.
-func noteSources(s source) error {
+func (s source) note() error {
 	root, err := Root()
 	if err != nil || s.release != "" {
 		return err
