@@ -67,15 +67,9 @@ func (d Dir) OpenStoppedStore(ctx context.Context, tempDir string) (*Stopped, er
 }
 
 func (d Dir) open(ctx context.Context, tempDir string, named bool) (*Stopped, error) {
-	if _, err := os.Stat(d.Data); err != nil {
-		return nil, err
-	}
-	lock, err := lockDirectory(d.member(), fsutil.Shared) // which disk.LockDir excludes, and other readers do not
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil, d.noMember()
-	}
+	lock, err := d.lockMember(fsutil.Shared) // which disk.LockDir excludes, and other readers do not
 	if err != nil {
-		return nil, fmt.Errorf("data directory %s: %w", d.Data, err)
+		return nil, err
 	}
 	s := &Stopped{dir: d, lock: lock, scratch: scratch{parent: tempDir}, named: named}
 	if err := s.open(ctx); err != nil {

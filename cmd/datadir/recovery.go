@@ -7,7 +7,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
@@ -67,15 +66,9 @@ type Survivor struct {
 // OpenSurvivor opens a member. It changes nothing, except that it finishes an installation that Continue has committed.
 // Temporary files are beside the store. users must be new. Errors: those of OpenStopped, and its LogErr.
 func (d Dir) OpenSurvivor(ctx context.Context, users sqlstore.Authority) (_ *Survivor, err error) {
-	if _, err := os.Stat(d.Data); err != nil {
-		return nil, err
-	}
-	lock, err := lockDirectory(d.member(), fsutil.Exclusive)
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil, d.noMember()
-	}
+	lock, err := d.lockMember(fsutil.Exclusive)
 	if err != nil {
-		return nil, fmt.Errorf("data directory %s: %w", d.Data, err)
+		return nil, err
 	}
 	fsutil.Sweep(d.Snap()) // a run that only finishes a killed one needs no scratch of its own
 	s := &Survivor{

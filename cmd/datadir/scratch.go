@@ -6,6 +6,7 @@ package datadir
 import (
 	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"path/filepath"
 
@@ -33,11 +34,20 @@ func (s *scratch) file() (path string, err error) {
 
 func (s *scratch) remove() error { return s.dir.Remove() }
 
-// lockDirectory is fsutil.Lock with the error of a server's lock, disk.ErrHeld.
-func lockDirectory(path string, mode fsutil.Mode) (*os.File, error) {
-	dir, err := fsutil.Lock(path, mode)
-	if errors.Is(err, fsutil.ErrLocked) {
-		return nil, disk.ErrHeld
+// lockMember locks the files of a stopped member. Its error is that of a server's lock, disk.ErrHeld.
+func (d Dir) lockMember(mode fsutil.Mode) (*os.File, error) {
+	if _, err := os.Stat(d.Data); err != nil {
+		return nil, err
 	}
-	return dir, err
+	lock, err := fsutil.Lock(d.member(), mode)
+	if errors.Is(err, fsutil.ErrLocked) {
+		err = disk.ErrHeld
+	}
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
+		return nil, d.noMember()
+	case err != nil:
+		return nil, fmt.Errorf("data directory %s: %w", d.Data, err)
+	}
+	return lock, nil
 }

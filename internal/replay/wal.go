@@ -5,9 +5,14 @@ package replay
 
 import (
 	"context"
+	"errors"
 	"slices"
 
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/raft/v3/raftpb"
+
+	"keelson.io/keelson/raftlog/disk"
+	"keelson.io/keelson/sqlstore/wire"
 )
 
 // ApplyWAL applies the entries that follow the store in the WAL of the member self, and returns the number of entries
@@ -36,4 +41,22 @@ func (r *Replayer) ApplyWAL(ctx context.Context, self, commit uint64, entries []
 func (r *Replayer) isOnlyVoter(member uint64) bool {
 	_, conf := r.machine.Applied()
 	return slices.Equal(conf.GetVoters(), []uint64{member})
+}
+
+// EachRequest passes the entries of a span up to last to fn. The request is empty for an entry without one.
+func EachRequest(ctx context.Context, span *disk.Span, last uint64, fn func(*raftpb.Entry, *pb.InternalRaftRequest)) error {
+	var request pb.InternalRaftRequest
+	var memory wire.EntryMemory
+	err := span.Entries(func(e *raftpb.Entry) bool {
+		if e.GetIndex() > last {
+			return false
+		}
+		isRequest := e.GetType() == raftpb.EntryNormal && len(e.GetData()) > 0
+		if !isRequest || wire.UnmarshalEntry(e.GetData(), &request, &memory) != nil {
+			request.Reset()
+		}
+		fn(e, &request)
+		return ctx.Err() == nil
+	})
+	return errors.Join(err, ctx.Err())
 }

@@ -13,7 +13,9 @@ import (
 
 // Disown lets a file that is not open stay with its store, which is about to get a new id. Errors: those of the file,
 // if there is one.
-func Disown(ctx context.Context, path string) error {
+func Disown(ctx context.Context, path string) error { return setOwnerOfFile(ctx, path, unnamed) }
+
+func setOwnerOfFile(ctx context.Context, path string, owner string) error {
 	if _, err := os.Stat(path); errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
@@ -21,5 +23,5 @@ func Disown(ctx context.Context, path string) error {
 	if err != nil {
 		return err
 	}
-	return errors.Join(transact(ctx, db, func(tx *sql.Tx) error { return setOwner(ctx, tx, unnamed) }), db.Close())
+	return errors.Join(transact(ctx, db, func(tx *sql.Tx) error { return setOwner(ctx, tx, owner) }), db.Close())
 }

@@ -284,15 +284,7 @@ func (s *Store) Release(ctx context.Context) {
 
 // Release is Store.Release for a file that is not open. Errors: those of the file, if there is one.
 func Release(ctx context.Context, path string) error {
-	if _, err := os.Stat(path); errors.Is(err, fs.ErrNotExist) {
-		return nil
-	}
-	ctx = context.WithoutCancel(ctx) // as in Store.Release
-	db, err := openFile(ctx, path)
-	if err != nil {
-		return err
-	}
-	return errors.Join(transact(ctx, db, func(tx *sql.Tx) error { return setOwner(ctx, tx, replaced) }), db.Close())
+	return setOwnerOfFile(context.WithoutCancel(ctx), path, replaced) // as in Store.Release
 }
 
 func setOwner(ctx context.Context, tx *sql.Tx, id string) error {

@@ -4,6 +4,7 @@
 package etcdwal
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -17,9 +18,9 @@ import (
 
 	"keelson.io/keelson/cmd/datadir"
 	"keelson.io/keelson/cmd/keelsonctl/internal/cli"
+	"keelson.io/keelson/internal/replay"
 	"keelson.io/keelson/raftlog/disk"
 	"keelson.io/keelson/sqlstore/archive"
-	"keelson.io/keelson/sqlstore/wire"
 )
 
 // Guide is the page that messages name.
@@ -139,19 +140,10 @@ func (w *WAL) gap(ctx context.Context, span *disk.Span, snapshot *archive.Manife
 
 // eachPut passes the puts in the entries up to last to fn, also those of transactions that have failed.
 func eachPut(ctx context.Context, span *disk.Span, last uint64, fn func(index uint64, put *pb.PutRequest)) error {
-	var request pb.InternalRaftRequest
-	var memory wire.EntryMemory
-	err := span.Entries(func(e *raftpb.Entry) bool {
-		if e.GetIndex() > last {
-			return false
-		}
-		isRequest := e.GetType() == raftpb.EntryNormal && len(e.GetData()) > 0
-		if isRequest && wire.UnmarshalEntry(e.GetData(), &request, &memory) == nil {
-			visitPuts(request.Put, request.Txn, func(put *pb.PutRequest) { fn(e.GetIndex(), put) })
-		}
-		return ctx.Err() == nil
+	err := replay.EachRequest(ctx, span, last, func(e *raftpb.Entry, r *pb.InternalRaftRequest) {
+		visitPuts(r.Put, r.Txn, func(put *pb.PutRequest) { fn(e.GetIndex(), put) })
 	})
-	return errors.Join(unreadable(err), ctx.Err())
+	return cmp.Or(ctx.Err(), unreadable(err))
 }
 
 // visitPuts passes a put to fn, and those in both branches of a transaction. Each may be nil.

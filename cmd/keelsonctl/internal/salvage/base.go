@@ -14,6 +14,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/raft/v3/raftpb"
 
+	"keelson.io/keelson/internal/replay"
 	"keelson.io/keelson/sqlstore/sqldb"
 )
 
@@ -174,7 +175,7 @@ func (b *Base) read(ctx context.Context, w *WAL, p *parts) error {
 // client may name a wrong revision, so this counts only in a file that is known to be corrupt.
 func (b *Base) checkUpdates(ctx context.Context, w *WAL, s *state) error {
 	var damage error
-	err := w.eachRequest(ctx, w.Last, func(e *raftpb.Entry, r *pb.InternalRaftRequest) {
+	err := replay.EachRequest(ctx, w.Span, w.Last, func(e *raftpb.Entry, r *pb.InternalRaftRequest) {
 		if e.GetIndex() <= b.Index || len(r.GetTxn().GetCompare()) != 1 {
 			return
 		}

@@ -12,6 +12,8 @@ import (
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/raft/v3/raftpb"
+
+	"keelson.io/keelson/internal/replay"
 )
 
 // A page with an older content may pass all checks of its structure. Two rules find it, and need no replay:
@@ -39,7 +41,7 @@ func (w *WAL) compare(ctx context.Context, s *state, p *parts, index uint64) err
 		// A denied write looks like a missed one. After the newest value, the replay can tell them apart.
 		after = max(after, newest)
 	}
-	err := w.eachRequest(ctx, index, func(e *raftpb.Entry, r *pb.InternalRaftRequest) {
+	err := replay.EachRequest(ctx, w.Span, index, func(e *raftpb.Entry, r *pb.InternalRaftRequest) {
 		if txn := asTxn(r); txn != nil && e.GetIndex() > after {
 			c.add(e.GetIndex(), txn)
 		}

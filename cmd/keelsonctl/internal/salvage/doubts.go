@@ -13,6 +13,8 @@ import (
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/raft/v3/raftpb"
+
+	"keelson.io/keelson/internal/replay"
 )
 
 // A lost block in the middle of a large value leaves no trace in the structure. The WAL confirms the newer values. An
@@ -78,7 +80,7 @@ func (w *WAL) rewrittenLeaves(ctx context.Context, s *state) (map[int]bool, erro
 	if recent >= 2 {
 		since = w.compactions[recent-2]
 	}
-	return leaves, w.eachRequest(ctx, w.compactions[len(w.compactions)-1], func(e *raftpb.Entry, r *pb.InternalRaftRequest) {
+	return leaves, replay.EachRequest(ctx, w.Span, w.compactions[len(w.compactions)-1], func(e *raftpb.Entry, r *pb.InternalRaftRequest) {
 		for _, compare := range r.GetTxn().GetCompare() {
 			if replaced := compare.GetModRevision(); replaced > 0 && e.GetIndex() > since {
 				for _, distance := range []int{-1, 0, 1} {

@@ -6,7 +6,6 @@ package salvage
 import (
 	"cmp"
 	"context"
-	"errors"
 	"hash/maphash"
 	"math"
 	"slices"
@@ -15,9 +14,9 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"keelson.io/keelson/cmd/keelsonctl/internal/leasetime"
+	"keelson.io/keelson/internal/replay"
 	"keelson.io/keelson/raftlog/disk"
 	"keelson.io/keelson/registry"
-	"keelson.io/keelson/sqlstore/wire"
 )
 
 // WAL has what the entries may have done. A WAL has no results, so each of them may have failed.
@@ -69,30 +68,12 @@ func (f *File) ReadWAL(ctx context.Context, r *disk.Reader) (*WAL, error) {
 		return nil, err
 	}
 	w := &WAL{Span: span, puts: map[sum]putEntry{}, deleted: map[uint64]uint64{}}
-	return w, w.eachRequest(ctx, span.Last, func(e *raftpb.Entry, request *pb.InternalRaftRequest) {
+	return w, replay.EachRequest(ctx, w.Span, span.Last, func(e *raftpb.Entry, request *pb.InternalRaftRequest) {
 		w.note(e, request)
 		if revision := request.GetCompaction().GetRevision(); revision <= f.Highest {
 			w.compacted = max(w.compacted, revision)
 		}
 	})
-}
-
-// eachRequest passes the entries up to last to fn. The request is empty for an entry without one.
-func (w *WAL) eachRequest(ctx context.Context, last uint64, fn func(*raftpb.Entry, *pb.InternalRaftRequest)) error {
-	var request pb.InternalRaftRequest
-	var memory wire.EntryMemory
-	err := w.Entries(func(e *raftpb.Entry) bool {
-		if e.GetIndex() > last {
-			return false
-		}
-		isRequest := e.GetType() == raftpb.EntryNormal && len(e.GetData()) > 0
-		if !isRequest || wire.UnmarshalEntry(e.GetData(), &request, &memory) != nil {
-			request.Reset()
-		}
-		fn(e, &request)
-		return ctx.Err() == nil
-	})
-	return errors.Join(err, ctx.Err())
 }
 
 func (w *WAL) note(e *raftpb.Entry, r *pb.InternalRaftRequest) {
