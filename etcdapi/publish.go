@@ -12,6 +12,7 @@ import (
 	"go.etcd.io/etcd/api/v3/membershippb"
 	"go.uber.org/zap"
 
+	"keelson.io/keelson/internal/timer"
 	"keelson.io/keelson/sqlstore/wire"
 )
 
@@ -48,12 +49,5 @@ func (a *assembly) publish() bool {
 
 // sleep waits for d. It returns false if stop ends before.
 func sleep(stop context.Context, clock clockwork.Clock, d time.Duration) bool {
-	timer := clock.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-timer.Chan():
-		return true
-	case <-stop.Done():
-		return false
-	}
+	return timer.Sleep(stop, clock, d) == nil
 }

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/jonboulle/clockwork"
+
+	"keelson.io/keelson/internal/timer"
 )
 
 const (
@@ -48,10 +50,8 @@ func (p *pace) rest(ctx context.Context) error {
 	rest := restPart * worked.Seconds() * p.left.Seconds() / maxRest.Seconds()
 	if d := time.Duration(rest * float64(time.Second)); d > 0 && p.revision() != p.at {
 		p.left -= d
-		select {
-		case <-p.clock.After(d):
-		case <-ctx.Done():
-			return ctx.Err()
+		if err := timer.Sleep(ctx, p.clock, d); err != nil {
+			return err
 		}
 	}
 	p.since, p.at = p.clock.Now(), p.revision()

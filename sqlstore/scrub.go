@@ -13,6 +13,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"keelson.io/keelson/internal/timer"
 	"keelson.io/keelson/sqlstore/sqldb"
 )
 
@@ -130,19 +131,9 @@ func (s *Store) scrub() bool {
 // restInScrub waits between two slices of a scrub. Errors: ctx's.
 func (s *Store) restInScrub(ctx context.Context) error {
 	if s.scrubs.hurry.Load() || isReadError(s.Corruption()) {
-		return s.sleep(ctx, hurriedPause)
+		return timer.Sleep(ctx, s.opts.DB.Clock, hurriedPause)
 	}
-	return s.sleep(ctx, scrubPause)
-}
-
-// sleep waits for a time. Errors: ctx's.
-func (s *Store) sleep(ctx context.Context, d time.Duration) error {
-	select {
-	case <-s.opts.DB.Clock.After(d):
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
+	return timer.Sleep(ctx, s.opts.DB.Clock, scrubPause)
 }
 
 // requestChecksums requests the scrub that adds checksums, if an older release has written to the database.

@@ -9,7 +9,10 @@ import (
 	"time"
 
 	"github.com/coreos/go-systemd/v22/daemon"
+	"github.com/jonboulle/clockwork"
 	"go.uber.org/zap"
+
+	"keelson.io/keelson/internal/timer"
 )
 
 // extendEvery is the time between two messages to systemd that the start continues. It is well below the 90 seconds
@@ -19,18 +22,11 @@ var extendEvery = 20 * time.Second
 // extendStart tells systemd every so often that the start continues, until ctx ends. Without it, systemd would end and
 // repeat forever the takeover or the complete check of a large store, and the wait for a quorum.
 func extendStart(ctx context.Context, every time.Duration, logger *zap.Logger) {
-	ticker := time.NewTicker(every)
-	defer ticker.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-ticker.C:
-		}
+	timer.Every(ctx, clockwork.NewRealClock(), every, func() {
 		if _, err := daemon.SdNotify(false, fmt.Sprintf("EXTEND_TIMEOUT_USEC=%d", (3*every).Microseconds())); err != nil {
 			logger.Warn("cannot tell systemd that the start continues", zap.Error(err))
 		}
-	}
+	})
 }
 
 // notifySystemd tells systemd that clients are served, if systemd has started this process with Type=notify. Then it

@@ -9,6 +9,8 @@ import (
 
 	"github.com/jonboulle/clockwork"
 	"go.uber.org/zap"
+
+	"keelson.io/keelson/internal/timer"
 )
 
 // Options of a compactor. All are needed.
@@ -55,7 +57,7 @@ func (o *Options) keepPeriod(ctx context.Context) {
 		if notes = append(notes, o.Revision()); len(notes) > kept {
 			notes = notes[1:]
 		}
-		if !o.sleep(ctx, retry) {
+		if timer.Sleep(ctx, o.Clock, retry) != nil {
 			return
 		}
 		revision := notes[0]
@@ -74,7 +76,7 @@ func (o *Options) keepRevisions(ctx context.Context) {
 	fields := []zap.Field{
 		zap.Int64("revision-compaction-retention", o.Retention.Revisions), zap.Duration("retry-interval", revisionInterval),
 	}
-	for compacted := int64(0); o.sleep(ctx, revisionInterval); {
+	for compacted := int64(0); timer.Sleep(ctx, o.Clock, revisionInterval) == nil; {
 		if !o.Leads() {
 			continue
 		}
@@ -96,16 +98,4 @@ func (o *Options) compact(ctx context.Context, mode string, revision int64, fiel
 	}
 	logger.Info("completed auto "+mode+" compaction", zap.Duration("took", o.Clock.Now().Sub(start)))
 	return true
-}
-
-// sleep waits for d. It returns false if ctx ends before.
-func (o *Options) sleep(ctx context.Context, d time.Duration) bool {
-	timer := o.Clock.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-timer.Chan():
-		return true
-	case <-ctx.Done():
-		return false
-	}
 }

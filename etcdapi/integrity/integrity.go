@@ -15,6 +15,7 @@ import (
 	"go.etcd.io/etcd/client/pkg/v3/types"
 	"go.uber.org/zap"
 
+	"keelson.io/keelson/internal/timer"
 	"keelson.io/keelson/sqlstore"
 )
 
@@ -86,18 +87,11 @@ func (c *Checker) every(ctx context.Context, interval time.Duration, check func(
 	if interval <= 0 {
 		return
 	}
-	ticker := c.opts.Clock.NewTicker(interval)
-	defer ticker.Stop()
-	for {
-		select {
-		case <-ticker.Chan():
-		case <-ctx.Done():
-			return
-		}
+	timer.Every(ctx, c.opts.Clock, interval, func() {
 		if c.opts.Leads() {
 			check(ctx)
 		}
-	}
+	})
 }
 
 // accuse raises a member's alarm unless it is raised already.

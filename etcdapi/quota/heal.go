@@ -12,6 +12,7 @@ import (
 	"go.etcd.io/etcd/client/pkg/v3/types"
 	"go.uber.org/zap"
 
+	"keelson.io/keelson/internal/timer"
 	"keelson.io/keelson/registry"
 )
 
@@ -44,17 +45,10 @@ func (q *Quota) Run(ctx context.Context) {
 	if q.opts.AsEtcd {
 		return
 	}
-	ticker := q.opts.Clock.NewTicker(HealInterval)
-	defer ticker.Stop()
-	for {
-		select {
-		case <-ticker.Chan():
-			q.watchShortage()
-			q.heal(ctx)
-		case <-ctx.Done():
-			return
-		}
-	}
+	timer.Every(ctx, q.opts.Clock, HealInterval, func() {
+		q.watchShortage()
+		q.heal(ctx)
+	})
 }
 
 // Inherit lets Run disarm an alarm that this member raised before its last restart. Call it when all entries from

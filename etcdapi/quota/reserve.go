@@ -11,6 +11,7 @@ import (
 	"github.com/jonboulle/clockwork"
 	"go.uber.org/zap"
 
+	"keelson.io/keelson/internal/timer"
 	"keelson.io/keelson/metrics"
 )
 
@@ -61,16 +62,7 @@ func (r *Reserve) refuses(ctx context.Context) bool {
 
 // Run checks the free space every reserveInterval until ctx ends.
 func (r *Reserve) Run(ctx context.Context) {
-	ticker := r.opts.Clock.NewTicker(reserveInterval)
-	defer ticker.Stop()
-	for {
-		select {
-		case <-ticker.Chan():
-			r.look()
-		case <-ctx.Done():
-			return
-		}
-	}
+	timer.Every(ctx, r.opts.Clock, reserveInterval, func() { r.look() })
 }
 
 // look reads the free space. After an error the last result remains valid.

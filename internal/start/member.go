@@ -21,6 +21,7 @@ import (
 	"keelson.io/keelson/etcdapi/peerapi"
 	"keelson.io/keelson/internal/backup/catalog"
 	"keelson.io/keelson/internal/fsutil"
+	"keelson.io/keelson/internal/timer"
 	"keelson.io/keelson/metrics"
 	"keelson.io/keelson/raftlog"
 	"keelson.io/keelson/sqlstore"
@@ -224,12 +225,7 @@ func (m *Member) locked(change func()) {
 }
 
 func (m *Member) sleep(ctx context.Context, d time.Duration) error {
-	select {
-	case <-m.Clock.After(d):
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
+	return timer.Sleep(ctx, m.Clock, d)
 }
 
 // Process returns what the member tells at Path.

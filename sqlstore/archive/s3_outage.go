@@ -15,6 +15,8 @@ import (
 	"time"
 
 	"github.com/minio/minio-go/v7"
+
+	"keelson.io/keelson/internal/timer"
 )
 
 // The pause before a read is repeated doubles from minPause to maxPause.
@@ -80,10 +82,8 @@ func (b *bucket) await(ctx context.Context, o *outage, err error) error {
 	if o.failures == 1 && b.session.Waiting != nil {
 		b.session.Waiting(http.StatusText(response.StatusCode))
 	}
-	select {
-	case <-b.clock.After(o.pause):
-	case <-ctx.Done():
-		return ctx.Err()
+	if err := timer.Sleep(ctx, b.clock, o.pause); err != nil {
+		return err
 	}
 	o.pause = min(2*o.pause, maxPause)
 	return nil

@@ -9,6 +9,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"keelson.io/keelson/internal/timer"
 	"keelson.io/keelson/sqlstore/sqldb/sqlite"
 )
 
@@ -53,10 +54,8 @@ func (db *DB) endCopies() {
 // awaitCopy waits until no other process is copying the files. Errors: ctx's.
 func (db *DB) awaitCopy(ctx context.Context) error {
 	for db.beingCopied() {
-		select {
-		case <-db.opts.Clock.After(putOff):
-		case <-ctx.Done():
-			return ctx.Err()
+		if err := timer.Sleep(ctx, db.opts.Clock, putOff); err != nil {
+			return err
 		}
 	}
 	return nil

@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 
+	"keelson.io/keelson/internal/timer"
 	"keelson.io/keelson/sqlstore/sqldb/sqlite"
 )
 
@@ -101,10 +102,8 @@ func (db *DB) checkTree(ctx context.Context) error {
 // awaitShortage returns ErrDiskShort when a reader keeps a large -wal file on a disk that is short, or ctx's error.
 func (db *DB) awaitShortage(ctx context.Context) error {
 	for !db.Stats().WALKept || !db.opts.DiskShort() {
-		select {
-		case <-db.opts.Clock.After(putOff):
-		case <-ctx.Done():
-			return ctx.Err()
+		if err := timer.Sleep(ctx, db.opts.Clock, putOff); err != nil {
+			return err
 		}
 	}
 	return ErrDiskShort

@@ -79,7 +79,7 @@ var layers = []layer{
 		why: "it reads one version of an object"},
 	{folder: "cmd/keelsonctl/internal/leasetime", may: []string{"cmd/keelsonctl/versions", "registry"},
 		why: "it reads Leases, wherever they come from"},
-	{folder: "cmd/keelsonctl/internal/salvage", may: []string{"cmd/datadir", "cmd/keelsonctl/internal/leasetime", "internal/repair", "raftlog/disk", "registry", "sqlstore"},
+	{folder: "cmd/keelsonctl/internal/salvage", may: []string{"cmd/datadir", "cmd/keelsonctl/internal/leasetime", "internal/repair", "internal/replay", "raftlog/disk", "registry", "sqlstore"},
 		why: "it reads the files of a member, whatever command needs them"},
 	{folder: "cmd/keelsonctl/internal/etcdwal", may: belowCommands, why: whyCommands},
 	{folder: "cmd/keelsonctl/internal/source", may: belowCommands, why: whyCommands},
@@ -112,6 +112,7 @@ var layers = []layer{
 	{folder: "internal/repair", may: []string{"cmd/datadir", "internal/backup/spare", "internal/shell", "raftlog/disk", "sqlstore"},
 		links: []string{"k8s.io"}, why: "the server and keelsonctl give the same advice"},
 	{folder: "internal/shell", why: "it knows words, whatever command they are of"},
+	{folder: "internal/timer", why: "it only waits, for every layer"},
 	{folder: "internal/testcases", why: "only tests import it, so no arrow leads to it"},
 	{folder: "internal/backup/catalog", may: []string{"internal/fsutil", "internal/shell", "sqlstore"}, links: []string{"k8s.io"},
 		why: "it reads a backup location, and makes no store"},
@@ -217,7 +218,8 @@ func (l layer) check(p goPackage, folder string) []Finding {
 	}
 	for _, imported := range p.Imports {
 		target, ours := strings.CutPrefix(imported, modulePath+"/")
-		if ours && !within(target, l.folder) && !withinAny(target, l.may) || !ours && withinAny(imported, l.never) {
+		isAllowed := within(target, l.folder) || withinAny(target, l.may) || target == "internal/timer"
+		if (ours && !isAllowed) || (!ours && withinAny(imported, l.never)) {
 			report("import", imported)
 		}
 	}

@@ -17,6 +17,7 @@ import (
 
 	"keelson.io/keelson/etcdapi/autojoin"
 	"keelson.io/keelson/etcdapi/peerapi"
+	"keelson.io/keelson/internal/timer"
 )
 
 // seekAgain is the time between two rounds of a Search. Each round costs the leader a linearizable read.
@@ -151,10 +152,7 @@ func (s *Search) Run(ctx context.Context) (Place, error) {
 		case step.Do == autojoin.Wait:
 			s.Waiting(step.Why)
 		}
-		select {
-		case <-ctx.Done():
-		case <-s.clock.After(seekAgain):
-		}
+		_ = timer.Sleep(ctx, s.clock, seekAgain) // the next round reports the end of ctx
 	}
 }
 

@@ -15,6 +15,7 @@ import (
 	"go.uber.org/zap"
 
 	"keelson.io/keelson/etcdapi/quota"
+	"keelson.io/keelson/internal/timer"
 	"keelson.io/keelson/sqlstore"
 	"keelson.io/keelson/sqlstore/mvcc"
 )
@@ -74,16 +75,7 @@ func New(opts Options) *Finder {
 
 // Run looks for culprits until ctx ends.
 func (f *Finder) Run(ctx context.Context) {
-	ticker := f.opts.Clock.NewTicker(lookEvery)
-	defer ticker.Stop()
-	for {
-		select {
-		case <-ticker.Chan():
-			f.Look(ctx)
-		case <-ctx.Done():
-			return
-		}
-	}
+	timer.Every(ctx, f.opts.Clock, lookEvery, func() { f.Look(ctx) })
 }
 
 // Look returns the culprits as of now, and logs those that are new. Its costly parts have their own pace, however often

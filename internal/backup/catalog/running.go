@@ -18,6 +18,7 @@ import (
 	"github.com/jonboulle/clockwork"
 
 	"keelson.io/keelson/internal/fsutil"
+	"keelson.io/keelson/internal/timer"
 	"keelson.io/keelson/sqlstore/archive"
 	"keelson.io/keelson/sqlstore/archive/timeline"
 )
@@ -59,10 +60,8 @@ func (c *Catalog) AwaitStopped(ctx context.Context, w Watch) error {
 		w.Tell(fmt.Sprintf("waiting %s, until the next file of the old cluster is overdue; --force does not wait", wait.Round(time.Second)))
 	}
 	for begun := w.Clock.Now(); w.Clock.Since(begun) < wait; {
-		select {
-		case <-w.Clock.After(max(watchPeriod, interval/20)):
-		case <-ctx.Done():
-			return ctx.Err()
+		if err := timer.Sleep(ctx, w.Clock, max(watchPeriod, interval/20)); err != nil {
+			return err
 		}
 		files, err := fsutil.Within(ctx, w.Clock, AnswerTimeout, func(ctx context.Context) (timeline.Files, error) {
 			return w.Log.After(ctx, id, w.End.Last())

@@ -16,6 +16,7 @@ import (
 
 	"keelson.io/keelson/cmd/datadir"
 	"keelson.io/keelson/internal/fsutil"
+	"keelson.io/keelson/internal/timer"
 	"keelson.io/keelson/metrics"
 	"keelson.io/keelson/sqlstore/archive"
 )
@@ -107,12 +108,7 @@ func (w *Watcher) Run(ctx context.Context) {
 	if w.Location == nil && w.cause == "" { // without a location, only this goroutine changes the cause
 		return
 	}
-	for listed := w.Clock.Now(); ; {
-		select {
-		case <-w.Clock.After(pollPeriod):
-		case <-ctx.Done():
-			return
-		}
+	for listed := w.Clock.Now(); timer.Sleep(ctx, w.Clock, pollPeriod) == nil; {
 		confirmed := w.takeConfirmation()
 		if w.Location == nil {
 			continue

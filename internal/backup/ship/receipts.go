@@ -11,6 +11,7 @@ import (
 
 	"github.com/jonboulle/clockwork"
 
+	"keelson.io/keelson/internal/timer"
 	"keelson.io/keelson/metrics"
 	"keelson.io/keelson/sqlstore/archive"
 )
@@ -29,9 +30,7 @@ func WatchReceipts(ctx context.Context, clock clockwork.Clock, location archive.
 		case errors.Is(err, fs.ErrNotExist): // a person who stops the rehearsals removes it
 			to.Reset()
 		}
-		select {
-		case <-clock.After(period):
-		case <-ctx.Done():
+		if timer.Sleep(ctx, clock, period) != nil {
 			return
 		}
 	}

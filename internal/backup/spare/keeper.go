@@ -18,6 +18,7 @@ import (
 	"go.uber.org/zap"
 
 	"keelson.io/keelson/cmd/datadir"
+	"keelson.io/keelson/internal/timer"
 	"keelson.io/keelson/raftlog/disk"
 	"keelson.io/keelson/sqlstore/archive"
 	"keelson.io/keelson/sqlstore/archive/schedule"
@@ -100,9 +101,7 @@ func (k *Keeper) Run(ctx context.Context) {
 			k.Logger.Warn("cannot keep the spare snapshot: check its directory", zap.Error(err))
 			pause = time.Minute
 		}
-		select {
-		case <-k.Clock.After(pause):
-		case <-ctx.Done():
+		if timer.Sleep(ctx, k.Clock, pause) != nil {
 			return
 		}
 	}

@@ -15,6 +15,7 @@ import (
 
 	"keelson.io/keelson/cmd/datadir"
 	"keelson.io/keelson/internal/fsutil"
+	"keelson.io/keelson/internal/timer"
 	"keelson.io/keelson/sqlstore/archive"
 )
 
@@ -153,7 +154,7 @@ func (f *Follower) work(ctx context.Context) (err error) {
 		default:
 			f.show(&r.state, condition, "")
 		}
-		if err := pause(ctx, f.o.Clock, r.pauseAfter(condition)); err != nil {
+		if err := timer.Sleep(ctx, f.o.Clock, r.pauseAfter(condition)); err != nil {
 			return err
 		}
 	}

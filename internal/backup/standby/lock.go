@@ -11,6 +11,7 @@ import (
 	"github.com/jonboulle/clockwork"
 
 	"keelson.io/keelson/internal/fsutil"
+	"keelson.io/keelson/internal/timer"
 )
 
 // Two locks divide the directory between a follower and a promotion. Whoever changes the standby's files holds the lock
@@ -30,7 +31,7 @@ func awaitLock(ctx context.Context, clock clockwork.Clock, path string, within t
 		if !errors.Is(err, fsutil.ErrLocked) || clock.Since(begun) >= within {
 			return nil, err
 		}
-		if err := pause(ctx, clock, lockPeriod); err != nil {
+		if err := timer.Sleep(ctx, clock, lockPeriod); err != nil {
 			return nil, err
 		}
 	}
@@ -48,17 +49,8 @@ func awaitPromotion(ctx context.Context, clock clockwork.Clock, dataDir string, 
 		if runs == (err != nil) {
 			return nil
 		}
-		if err := pause(ctx, clock, lockPeriod); err != nil {
+		if err := timer.Sleep(ctx, clock, lockPeriod); err != nil {
 			return err
 		}
-	}
-}
-
-func pause(ctx context.Context, clock clockwork.Clock, d time.Duration) error {
-	select {
-	case <-clock.After(d):
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
 	}
 }

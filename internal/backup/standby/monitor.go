@@ -11,6 +11,8 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
+
+	"keelson.io/keelson/internal/timer"
 )
 
 // Handler serves /metrics, and the Status as /health. The code of the latter is 200 only while the standby follows.
@@ -36,7 +38,7 @@ const reportPeriod = time.Minute
 // Report passes the status to a function when the condition changes, and once a minute, until ctx ends.
 func (f *Follower) Report(ctx context.Context, to func(Status)) {
 	last := Status{Time: f.o.Clock.Now(), Condition: Starting}
-	for pause(ctx, f.o.Clock, 2*lockPeriod) == nil {
+	for timer.Sleep(ctx, f.o.Clock, 2*lockPeriod) == nil {
 		if s := f.Status(); s.Condition != last.Condition || s.Time.Sub(last.Time) >= reportPeriod {
 			to(s)
 			last = s

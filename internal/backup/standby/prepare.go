@@ -17,6 +17,7 @@ import (
 
 	"keelson.io/keelson/internal/backup/catalog"
 	"keelson.io/keelson/internal/fsutil"
+	"keelson.io/keelson/internal/timer"
 	"keelson.io/keelson/sqlstore/archive"
 	"keelson.io/keelson/sqlstore/archive/timeline"
 )
@@ -172,7 +173,7 @@ func (p *Promotion) catchUp(ctx context.Context, u *updater, end timeline.Positi
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	go func() {
-		for pause(ctx, p.Clock, time.Second) == nil {
+		for timer.Sleep(ctx, p.Clock, time.Second) == nil {
 			if _, err := p.listArchiveEnd(ctx, u.log, end); err != nil {
 				cancel(err)
 			}

@@ -19,6 +19,7 @@ import (
 	"keelson.io/keelson/internal/backup/catalog"
 	"keelson.io/keelson/internal/backup/restore"
 	"keelson.io/keelson/internal/fsutil"
+	"keelson.io/keelson/internal/timer"
 	"keelson.io/keelson/raftlog/disk"
 	"keelson.io/keelson/sqlstore/archive"
 	"keelson.io/keelson/sqlstore/archive/timeline"
@@ -63,7 +64,7 @@ func (u *updater) setReplayer(r *restore.Replayer) {
 	ctx, cancel := context.WithCancel(context.Background())
 	var erasing sync.WaitGroup
 	erasing.Go(func() {
-		for pause(ctx, u.clock, erasePeriod) == nil {
+		for timer.Sleep(ctx, u.clock, erasePeriod) == nil {
 			if free, err := disk.FreeBytes(u.dir.Data); err == nil {
 				r.MakeRoom(int64(free))
 			}

@@ -10,6 +10,7 @@ import (
 	"os"
 	"time"
 
+	"keelson.io/keelson/internal/timer"
 	"keelson.io/keelson/sqlstore/archive"
 	"keelson.io/keelson/sqlstore/space"
 )
@@ -45,20 +46,12 @@ func (r *runner) save(ctx context.Context, place archive.Place, path string, o a
 // watchSpace cancels ctx when others have used more than space.OthersShare of the reserve. With a little less free
 // space, the server would delete the history of objects, and then refuse writes. Both check the space every 100 ms.
 func (r *runner) watchSpace(ctx context.Context, cancel context.CancelCauseFunc) {
-	ticker := r.Clock.NewTicker(100 * time.Millisecond)
-	defer ticker.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-ticker.Chan():
-		}
+	timer.Every(ctx, r.Clock, 100*time.Millisecond, func() {
 		if free, err := r.FreeBytes(); err == nil && free+space.OthersShare < r.ReserveBytes {
 			cancel(fmt.Errorf("%w: only %d bytes are free on the disk of %s, so the snapshot was given up before it was complete",
 				archive.ErrNoSpace, free, r.TempDir))
-			return
 		}
-	}
+	})
 }
 
 // folder is a place that may be on the data's disk. A Put ends before it takes from the reserve. How much it needs is
