@@ -25,7 +25,8 @@ keep_running() {
 }
 
 service_has_data() {
-	dir=$(sed -n 's/^ETCD_DATA_DIR=//p' /etc/default/keelson | tail -n 1 | tr -d "\"'\r")
+	settings=$(systemctl show --value -p Environment keelson.service | tr ' ' '\n'; cat /etc/default/keelson)
+	dir=$(echo "$settings" | sed -n 's/^ETCD_DATA_DIR=//p' | tail -n 1 | tr -d "\"'\r")
 	[ -d "${dir:-/var/lib/keelson/data}/member" ]
 }
 
