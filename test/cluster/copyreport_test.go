@@ -27,9 +27,14 @@ func TestOnlyLongReadIsReported(t *testing.T) {
 	holdStore(t, s, func() {})
 	wantNoReaderReported(t, s)
 	holdStore(t, s, func() {
-		pause(30 * time.Second)
-		mustAnswer(t, s.URL()+"/metrics") // an idle member has no checkpoint that would ask
-		awaitSaid(t, s, readerWarning)
+		deadline := time.Now().Add(time.Minute)
+		for !strings.Contains(s.Log(), readerWarning) {
+			if time.Now().After(deadline) {
+				t.Fatalf("%s does not say %q", s.Name(), readerWarning)
+			}
+			mustAnswer(t, s.URL()+"/metrics") // an idle member has no checkpoint that would ask
+			pause(time.Second)
+		}
 	})
 	awaitSaid(t, s, "checkpoints no longer wait")
 }
