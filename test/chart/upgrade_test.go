@@ -105,7 +105,8 @@ func repair(t *testing.T, k *kubernetes) {
 		}
 		r.run(steps[0])
 		r.refused(steps[2], "another member is down: keelson-0")
-		r.run(steps[1])
+		// A Pod ends at once here. If it is replaced between kubectl's get and its list, kubectl waits for ever.
+		r.run(steps[1] + " --wait=false")
 		r.awaitReady()
 		if r.member(0).Spec.Containers[0].Resources.Limits.Memory().IsZero() || r.member(2).UID != old["keelson-2"].UID {
 			t.Error("member 0, and no other, must have the new values")
