@@ -1,7 +1,7 @@
 # Copyright 2026 The keelson Authors
 # SPDX-License-Identifier: Apache-2.0
 
-# A tag such as v0.5.0 publishes the release of that version: its files on GitHub, its image beside them.
+# A tag such as v0.6.0 publishes the release of that version: its files on GitHub, its image beside them.
 name: release
 
 on:

@@ -14,7 +14,7 @@ import (
 )
 
 // Version is keelson's version.
-const Version = "0.5.0"
+const Version = "0.6.0"
 
 // The Makefile and manifests/release set these through the linker.
 var (

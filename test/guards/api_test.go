@@ -25,7 +25,7 @@ var libraries = []string{".", "test/e2e"}
 var ofRelease = []string{"sqlstore/sqldb.SchemaVersion", "sqlstore/sqldb.DefaultPageSize", "cmd/buildinfo.Version"}
 
 // listedRelease is the one whose API is in testdata. It has all of the earlier ones'.
-const listedRelease = harness.SixthRelease
+const listedRelease = harness.SeventhRelease
 
 func listingPath(module string) string {
 	return filepath.Join("testdata", "api-"+path.Base(path.Join("keelson", module))+".txt")
@@ -55,7 +55,7 @@ func TestAPIOfListedRelease(t *testing.T) {
 }
 
 func TestAPIOfEarlierReleases(t *testing.T) {
-	for _, release := range []string{harness.SecondRelease, harness.ThirdRelease, harness.FourthRelease, harness.FifthRelease} {
+	for _, release := range []string{harness.SecondRelease, harness.ThirdRelease, harness.FourthRelease, harness.FifthRelease, harness.SixthRelease} {
 		for _, module := range libraries {
 			compareSources(t, release, module)
 		}

@@ -16,12 +16,16 @@ import (
 )
 
 var (
-	releases = []harness.Kind{harness.FirstKeelson, harness.SecondKeelson, harness.ThirdKeelson, harness.FourthKeelson, harness.FifthKeelson, harness.SixthKeelson}
-	endings  = map[string]func(*harness.Server){"stop": (*harness.Server).Stop, "kill": (*harness.Server).Kill}
+	releases = []harness.Kind{
+		harness.FirstKeelson, harness.SecondKeelson, harness.ThirdKeelson, harness.FourthKeelson, harness.FifthKeelson, harness.SixthKeelson,
+		harness.SeventhKeelson,
+	}
+	endings = map[string]func(*harness.Server){"stop": (*harness.Server).Stop, "kill": (*harness.Server).Kill}
 	// toolOf has the keelsonctl of each release. The first one had none.
 	toolOf = map[harness.Kind]harness.Binary{
 		harness.Keelson: harness.Keelsonctl, harness.SecondKeelson: harness.SecondKeelsonctl, harness.ThirdKeelson: harness.ThirdKeelsonctl,
 		harness.FourthKeelson: harness.FourthKeelsonctl, harness.FifthKeelson: harness.FifthKeelsonctl, harness.SixthKeelson: harness.SixthKeelsonctl,
+		harness.SeventhKeelson: harness.SeventhKeelsonctl,
 	}
 )
 
@@ -112,6 +116,7 @@ func TestSnapshots(t *testing.T) {
 		"from the fourth release": {harness.FourthKeelson, harness.Keelson}, "back to the fourth": {harness.Keelson, harness.FourthKeelson},
 		"from the fifth release": {harness.FifthKeelson, harness.Keelson}, "back to the fifth": {harness.Keelson, harness.FifthKeelson},
 		"from the sixth release": {harness.SixthKeelson, harness.Keelson}, "back to the sixth": {harness.Keelson, harness.SixthKeelson},
+		"from the seventh release": {harness.SeventhKeelson, harness.Keelson}, "back to the seventh": {harness.Keelson, harness.SeventhKeelson},
 	} {
 		for _, format := range []string{"etcd", "native"} {
 			if test.to == harness.SecondKeelson && format == "native" {
@@ -170,17 +175,19 @@ func makeMember(t *testing.T, s *harness.Server, command ...string) []string {
 func TestRollingUpgrade(t *testing.T) {
 	harness.Long(t)
 	for name, test := range map[string]struct{ from, to harness.Kind }{
-		"from the first release":  {harness.FirstKeelson, harness.Keelson},
-		"from the second release": {harness.SecondKeelson, harness.Keelson},
-		"from the third release":  {harness.ThirdKeelson, harness.Keelson},
-		"from the fourth release": {harness.FourthKeelson, harness.Keelson},
-		"from the fifth release":  {harness.FifthKeelson, harness.Keelson},
-		"from the sixth release":  {harness.SixthKeelson, harness.Keelson},
-		"back to the second":      {harness.Keelson, harness.SecondKeelson},
-		"back to the third":       {harness.Keelson, harness.ThirdKeelson},
-		"back to the fourth":      {harness.Keelson, harness.FourthKeelson},
-		"back to the fifth":       {harness.Keelson, harness.FifthKeelson},
-		"back to the sixth":       {harness.Keelson, harness.SixthKeelson},
+		"from the first release":   {harness.FirstKeelson, harness.Keelson},
+		"from the second release":  {harness.SecondKeelson, harness.Keelson},
+		"from the third release":   {harness.ThirdKeelson, harness.Keelson},
+		"from the fourth release":  {harness.FourthKeelson, harness.Keelson},
+		"from the fifth release":   {harness.FifthKeelson, harness.Keelson},
+		"from the sixth release":   {harness.SixthKeelson, harness.Keelson},
+		"from the seventh release": {harness.SeventhKeelson, harness.Keelson},
+		"back to the second":       {harness.Keelson, harness.SecondKeelson},
+		"back to the third":        {harness.Keelson, harness.ThirdKeelson},
+		"back to the fourth":       {harness.Keelson, harness.FourthKeelson},
+		"back to the fifth":        {harness.Keelson, harness.FifthKeelson},
+		"back to the sixth":        {harness.Keelson, harness.SixthKeelson},
+		"back to the seventh":      {harness.Keelson, harness.SeventhKeelson},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

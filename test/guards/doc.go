@@ -7,8 +7,9 @@
 //   - No exported name is new by accident: testdata/new-names.txt must list it (newnames_test.go).
 //   - What a release has stored opens whole: data directories, the history of objects, snapshots, a WAL archive and a
 //     standby (recorded_test.go). So do timelines, receipts and keelson.served (succession_test.go), the records
-//     of service and keelson.rivals (service_test.go), the checksums of rows (checksums_test.go), and keelson.backups
-//     (backups_test.go).
+//     of service and keelson.rivals (service_test.go), the checksums of rows (checksums_test.go), keelson.backups
+//     (backups_test.go), and spare snapshots (spare_test.go). The record of a takeover needs systemd, so test/node has
+//     its guard.
 //   - Members can be upgraded one by one, and can be downgraded to each release but the first (data_test.go).
 //   - The second release does no harm to newer backups in its backup location (walarchive_test.go, prune_test.go).
 //   - golangci-lint finds nothing in the files that are new since the second release (lint_test.go).

@@ -74,6 +74,8 @@ type answers struct {
 	Succession *succession
 	// Service is the result of serviceOf for some data directories, from the fifth release on.
 	Service map[string]service
+	// SpareData is the result of data for spareDir, from the seventh release on.
+	SpareData []string
 }
 
 // keepHistory is a flag with which a recorded history does not expire.
@@ -144,6 +146,9 @@ func recordRelease(t *testing.T, release harness.Kind) string {
 	}
 	if release >= harness.FifthKeelson {
 		a.Service = recordService(t, release, dir)
+	}
+	if release >= harness.SeventhKeelson {
+		a.SpareData = recordSpare(t, release, dir)
 	}
 	harness.WriteFile(t, in(answersFile), must(json.MarshalIndent(a, "", " "))(t))
 	return dir

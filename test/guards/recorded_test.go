@@ -44,6 +44,9 @@ func checkRecording(t *testing.T, release harness.Kind, dir string) {
 	if release >= harness.SixthKeelson {
 		checkBackupsRecord(t, dir)
 	}
+	if release >= harness.SeventhKeelson {
+		checkSpare(t, dir, want.SpareData)
+	}
 	t.Run("copy", func(t *testing.T) { checkCopy(t, release, store, want.Data) })
 	snapshots := map[string]string{"store": store, "download": in(downloadFile)}
 	if release >= harness.SecondKeelson {

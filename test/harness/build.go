@@ -44,17 +44,19 @@ const (
 	Put36 Binary = "put-3.6"
 	Put37 Binary = "put-3.7"
 	// The releases are built from the repository's history. The first one had no keelsonctl.
-	FirstKeelsonServer  Binary = "keelson-" + FirstRelease
-	SecondKeelsonServer Binary = "keelson-" + SecondRelease
-	SecondKeelsonctl    Binary = "keelsonctl-" + SecondRelease
-	ThirdKeelsonServer  Binary = "keelson-" + ThirdRelease
-	ThirdKeelsonctl     Binary = "keelsonctl-" + ThirdRelease
-	FourthKeelsonServer Binary = "keelson-" + FourthRelease
-	FourthKeelsonctl    Binary = "keelsonctl-" + FourthRelease
-	FifthKeelsonServer  Binary = "keelson-" + FifthRelease
-	FifthKeelsonctl     Binary = "keelsonctl-" + FifthRelease
-	SixthKeelsonServer  Binary = "keelson-" + SixthRelease
-	SixthKeelsonctl     Binary = "keelsonctl-" + SixthRelease
+	FirstKeelsonServer   Binary = "keelson-" + FirstRelease
+	SecondKeelsonServer  Binary = "keelson-" + SecondRelease
+	SecondKeelsonctl     Binary = "keelsonctl-" + SecondRelease
+	ThirdKeelsonServer   Binary = "keelson-" + ThirdRelease
+	ThirdKeelsonctl      Binary = "keelsonctl-" + ThirdRelease
+	FourthKeelsonServer  Binary = "keelson-" + FourthRelease
+	FourthKeelsonctl     Binary = "keelsonctl-" + FourthRelease
+	FifthKeelsonServer   Binary = "keelson-" + FifthRelease
+	FifthKeelsonctl      Binary = "keelsonctl-" + FifthRelease
+	SixthKeelsonServer   Binary = "keelson-" + SixthRelease
+	SixthKeelsonctl      Binary = "keelsonctl-" + SixthRelease
+	SeventhKeelsonServer Binary = "keelson-" + SeventhRelease
+	SeventhKeelsonctl    Binary = "keelsonctl-" + SeventhRelease
 )
 
 // source is a package, and the folder of the module that knows its version: empty for the repository's own. release
@@ -78,17 +80,19 @@ var sources = map[Binary]source{
 	Apidiff:       {module: "test/harness/apidiff", path: "golang.org/x/exp/cmd/apidiff"},
 	S3Server:      {module: "test/s3", path: "."},
 
-	FirstKeelsonServer:  {release: FirstRelease, path: "./cmd/keelson"},
-	SecondKeelsonServer: {release: SecondRelease, path: "./cmd/keelson"},
-	SecondKeelsonctl:    {release: SecondRelease, path: "./cmd/keelsonctl"},
-	ThirdKeelsonServer:  {release: ThirdRelease, path: "./cmd/keelson"},
-	ThirdKeelsonctl:     {release: ThirdRelease, path: "./cmd/keelsonctl"},
-	FourthKeelsonServer: {release: FourthRelease, path: "./cmd/keelson"},
-	FourthKeelsonctl:    {release: FourthRelease, path: "./cmd/keelsonctl"},
-	FifthKeelsonServer:  {release: FifthRelease, path: "./cmd/keelson"},
-	FifthKeelsonctl:     {release: FifthRelease, path: "./cmd/keelsonctl"},
-	SixthKeelsonServer:  {release: SixthRelease, path: "./cmd/keelson"},
-	SixthKeelsonctl:     {release: SixthRelease, path: "./cmd/keelsonctl"},
+	FirstKeelsonServer:   {release: FirstRelease, path: "./cmd/keelson"},
+	SecondKeelsonServer:  {release: SecondRelease, path: "./cmd/keelson"},
+	SecondKeelsonctl:     {release: SecondRelease, path: "./cmd/keelsonctl"},
+	ThirdKeelsonServer:   {release: ThirdRelease, path: "./cmd/keelson"},
+	ThirdKeelsonctl:      {release: ThirdRelease, path: "./cmd/keelsonctl"},
+	FourthKeelsonServer:  {release: FourthRelease, path: "./cmd/keelson"},
+	FourthKeelsonctl:     {release: FourthRelease, path: "./cmd/keelsonctl"},
+	FifthKeelsonServer:   {release: FifthRelease, path: "./cmd/keelson"},
+	FifthKeelsonctl:      {release: FifthRelease, path: "./cmd/keelsonctl"},
+	SixthKeelsonServer:   {release: SixthRelease, path: "./cmd/keelson"},
+	SixthKeelsonctl:      {release: SixthRelease, path: "./cmd/keelsonctl"},
+	SeventhKeelsonServer: {release: SeventhRelease, path: "./cmd/keelson"},
+	SeventhKeelsonctl:    {release: SeventhRelease, path: "./cmd/keelsonctl"},
 }
 
 // quick are the programs of the quick tests. Each of the others takes up to minutes to compile.

@@ -15,12 +15,13 @@ import (
 // The commits that count as releases. Every later commit opens what they stored, and offers what all but the first
 // offer. CHANGELOG.md has the same table.
 const (
-	FirstRelease  = "62ea2f1"
-	SecondRelease = "71c6e10"
-	ThirdRelease  = "65869388"
-	FourthRelease = "c9d76d80"
-	FifthRelease  = "efdc541c"
-	SixthRelease  = "58f028c5"
+	FirstRelease   = "62ea2f1"
+	SecondRelease  = "71c6e10"
+	ThirdRelease   = "65869388"
+	FourthRelease  = "c9d76d80"
+	FifthRelease   = "efdc541c"
+	SixthRelease   = "58f028c5"
+	SeventhRelease = "de05b9e6"
 )
 
 // Other names for the second release.

@@ -196,6 +196,14 @@ WantedBy=multi-user.target
 func bootEtcdUnit(t *testing.T) *rig.Node {
 	t.Helper()
 	n := rig.Boot(t, 1).Nodes[0]
+	startEtcdUnit(t, n)
+	n.Run(t, "apt install ./"+rig.Package)
+	return n
+}
+
+// startEtcdUnit starts an etcd under systemd, and another unit that requires it.
+func startEtcdUnit(t *testing.T, n *rig.Node) {
+	t.Helper()
 	n.Write(t, "/etc/systemd/system/etcd.service", etcdUnit)
 	n.Write(t, "/etc/systemd/system/client.service", "[Unit]\nRequires=etcd.service\n[Service]\nExecStart=sleep infinity\n")
 	n.Run(t, `mkdir image; ctr --namespace k8s.io images mount `+rig.EtcdImage+` image
@@ -203,9 +211,7 @@ cp image/usr/local/bin/etcd /dist/linux-amd64/etcdctl /usr/local/bin/
 useradd --system etcd
 systemctl enable --now etcd
 systemctl start client
-etcdctl put a 1
-apt install ./`+rig.Package)
-	return n
+etcdctl put a 1`)
 }
 
 // TestTakeoverOfUnit moves an etcd of systemd to keelson and back. Another unit requires it.
