@@ -5,6 +5,7 @@ package etcdapi
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"io"
 	"net/http"
@@ -20,14 +21,17 @@ import (
 	"keelson.io/keelson/etcdapi/peerapi"
 )
 
-// unfinished posts a body that has size bytes and does not end. The channel gets the status of the answer.
+const bodyStart = `{"key":"`
+
+// unfinished posts bodyStart and size more bytes, and does not end the body. The channel gets the status of the answer.
 func unfinished(t *testing.T, url string, size int) <-chan string {
 	t.Helper()
 	body, rest := io.Pipe()
-	t.Cleanup(func() { _ = rest.Close() }) // whoever reads it is told
+	ctx := testContext(t)
+	context.AfterFunc(ctx, func() { _ = rest.Close() }) // the client does not return while it waits for the body
 	go func() { _, _ = rest.Write(bytes.Repeat([]byte("A"), size)) }()
 	answer := make(chan string, 1)
-	r, err := http.NewRequestWithContext(testContext(t), http.MethodPost, url, io.MultiReader(strings.NewReader(`{"key":"`), body))
+	r, err := http.NewRequestWithContext(ctx, http.MethodPost, url, io.MultiReader(strings.NewReader(bodyStart), body))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -51,11 +55,14 @@ func TestGatewayBoundsAllBodies(t *testing.T) {
 	limit := jsonShare * n.assembly.opts.maxMessageBytes()
 	bytesHeld := n.metrics.BodyBytes.WithLabelValues("gateway")
 	held := func() int { return int(testutil.ToFloat64(bytesHeld)) }
+	size := limit - smallBodyBytes
+	heldByEach := len(bodyStart) + size + jsonObjectBytes - smallBodyBytes
 	for i := range gatewayBodies {
-		unfinished(t, "http://"+n.addr+"/v3/kv/put", limit-smallBodyBytes)
-		eventually(t, "the body is read", func() bool { return held() > (i+1)*(limit-3*smallBodyBytes) })
+		unfinished(t, "http://"+n.addr+"/v3/kv/put", size)
+		// A body that is not read to its end would compete with the extra request for the last bytes.
+		eventually(t, "the body is read", func() bool { return held() == (i+1)*heldByEach })
 	}
-	if got := <-unfinished(t, "http://"+n.addr+"/v3/kv/put", limit-smallBodyBytes); !strings.HasPrefix(got, "429") {
+	if got := <-unfinished(t, "http://"+n.addr+"/v3/kv/put", size); !strings.HasPrefix(got, "429") {
 		t.Errorf("one more is answered %q", got)
 	}
 	if held() > gatewayBodies*limit {
