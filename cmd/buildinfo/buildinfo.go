@@ -7,8 +7,10 @@ import (
 	"cmp"
 	"fmt"
 	"io"
+	"regexp"
 	"runtime"
 	"runtime/debug"
+	"time"
 
 	etcdversion "go.etcd.io/etcd/api/v3/version"
 )
@@ -22,25 +24,55 @@ var (
 	date   string
 )
 
-// Commit returns the commit that the program was built from. If the linker has set none, it is the commit that the go
-// command records, or "not provided" if the go command records none.
-func Commit() string { return cmp.Or(commit, setting("vcs.revision"), "not provided") }
+// Commit returns the commit that the program was built from. If the linker has not set it, it comes from what the go
+// command has recorded. After "go install MODULE@TAG", that is the tag. If nothing is known, it is "not provided".
+func Commit() string { return cmp.Or(commit, recorded().commit, "not provided") }
 
 // Date returns the time of that commit in RFC 3339, or "not provided".
-func Date() string { return cmp.Or(date, setting("vcs.time"), "not provided") }
+func Date() string { return cmp.Or(date, recorded().date, "not provided") }
 
-// setting returns what the go command has recorded about the build, or "".
-func setting(key string) string {
+// origin is the commit of a build, and that commit's time. A field is empty if it is not known.
+type origin struct{ commit, date string }
+
+// recorded returns what the go command has recorded about this program.
+func recorded() origin {
 	info, ok := debug.ReadBuildInfo()
 	if !ok {
-		return ""
+		return origin{}
 	}
+	return originOf(info)
+}
+
+// originOf prefers the record of a checkout, which has the full hash. "go install MODULE@VERSION" has no checkout.
+func originOf(info *debug.BuildInfo) origin {
+	found := originOfVersion(info.Main.Version)
 	for _, s := range info.Settings {
-		if s.Key == key {
-			return s.Value
+		switch s.Key {
+		case "vcs.revision":
+			found.commit = s.Value
+		case "vcs.time":
+			found.date = s.Value
 		}
 	}
-	return ""
+	return found
+}
+
+// pseudoVersion matches the end of the version of a commit without a tag, such as v0.5.1-0.20270104093000-de05b9e6c1a2.
+var pseudoVersion = regexp.MustCompile(`[-.](\d{14})-([0-9a-f]{12})$`)
+
+func originOfVersion(version string) origin {
+	if version == "(devel)" {
+		return origin{}
+	}
+	parts := pseudoVersion.FindStringSubmatch(version)
+	if parts == nil {
+		return origin{commit: version}
+	}
+	found := origin{commit: parts[2]}
+	if at, err := time.Parse("20060102150405", parts[1]); err == nil {
+		found.date = at.Format(time.RFC3339)
+	}
+	return found
 }
 
 // Print writes the versions in the form of etcd's --version, one per line, and then the commit's date.
