@@ -4,6 +4,9 @@
 package conformance
 
 import (
+	"context"
+
+	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apiserver/pkg/storage"
 	"k8s.io/apiserver/pkg/storage/etcd3"
 	storagetesting "k8s.io/apiserver/pkg/storage/testing"
@@ -16,9 +19,30 @@ func newStore(env *storeEnv, compactor etcd3.Compactor, leases etcd3.LeaseManage
 }
 
 func storeCasesOfRelease() []storeCase {
-	return []storeCase{overStore(storagetesting.RunTestGet), overStore(storagetesting.RunTestWatchDeleteEventObjectHaveLatestRV)}
+	return []storeCase{
+		{suite: storagetesting.RunTestGet, run: func(e *storeEnv) { storagetesting.RunTestGet(e.ctx, e.t, longLived{e}) }},
+		overStore(storagetesting.RunTestWatchDeleteEventObjectHaveLatestRV),
+	}
 }
 
 func cacherCasesOfRelease() []cacherCase {
-	return []cacherCase{overCache(storagetesting.RunTestGet), overCache(storagetesting.RunTestWatchDeleteEventObjectHaveLatestRV)}
+	return []cacherCase{
+		{suite: storagetesting.RunTestGet, run: func(e *cacherEnv) { storagetesting.RunTestGet(e.ctx, e.t, longLived{e}) }},
+		overCache(storagetesting.RunTestWatchDeleteEventObjectHaveLatestRV),
+	}
+}
+
+// longLived is a store whose updates give an object a TTL of an hour. RunTestGet gives its object one second, and
+// expects all of its subtests to find the object. But a subtest waits three seconds for the watch cache, and with a
+// single processor the other subtests may come after that.
+type longLived struct{ storage.Interface }
+
+func (s longLived) GuaranteedUpdate(ctx context.Context, key string, out runtime.Object, ignoreNotFound bool,
+	preconditions *storage.Preconditions, update storage.UpdateFunc, cached runtime.Object,
+) error {
+	forAnHour := func(input runtime.Object, meta storage.ResponseMeta) (runtime.Object, *uint64, error) {
+		output, _, err := update(input, meta)
+		return output, new(uint64(3600)), err
+	}
+	return s.Interface.GuaranteedUpdate(ctx, key, out, ignoreNotFound, preconditions, forAnHour, cached)
 }
