@@ -32,11 +32,12 @@ UNITS = cmd etcdapi internal metrics raftlog registry sqlstore
 NO_RACE = TestAllocations|TestValueIsAllocated.*|TestPowerLoss.*|TestFlippedBit|TestRandomHistories|TestManualIsDeterministic|TestSearch
 NO_RACE_PACKAGES = $(sort $(dir $(shell grep -rlE --include='*_test.go' '^func ($(NO_RACE))\b' $(UNITS:%=./%))))
 
-# The go command for tests and make run. All that it compiles, also from within a test, has the same flags, so nothing is compiled twice.
+# The go command for tests, make run and make demo. All that it compiles, also from within a test, has the same flags, so nothing is compiled twice.
 # The compiler is faster without data for debuggers, and with fewer garbage collections. GOGC goes to its tools alone: the
 # servers under test must keep their own pace. Half of the code is Kubernetes', which compiles a quarter faster without inlining.
-TEST_GO = GOFLAGS="$$($(GO) env GOFLAGS) -tags=$(TAGS) -gcflags=all=-dwarf=false '-gcflags=k8s.io/...=-dwarf=false -l' \
-	'-toolexec=env GOGC=400 GOMEMLIMIT=3GiB'" $(GO)
+TEST_ENV = GOFLAGS="$$($(GO) env GOFLAGS) -tags=$(TAGS) -gcflags=all=-dwarf=false '-gcflags=k8s.io/...=-dwarf=false -l' \
+	'-toolexec=env GOGC=400 GOMEMLIMIT=3GiB'"
+TEST_GO = $(TEST_ENV) $(GO)
 
 # go vet runs on its own: go test would check everything again, and its dependencies.
 TEST = $(TEST_GO) test -vet=off -count=1
@@ -80,10 +81,11 @@ run: ## Run keelson alone: clients on 127.0.0.1:2379, data in ./default.keelson.
 	$(TEST_GO) run -ldflags "$(STAMP)" ./cmd/keelson
 
 .PHONY: demo
-demo: ## Run a Kubernetes control plane on keelson; all of it in ./demo.keelson. NODES=3 for three; DEMO_FLAGS adds flags.
-	@mkdir -p demo.keelson/bin
-	@echo "demo: building; the first time takes minutes"
-	@cd test/e2e && $(GO) build -o ../../demo.keelson/bin/demo ./cmd/demo && exec ../../demo.keelson/bin/demo --nodes=$(NODES) $(DEMO_FLAGS)
+demo: export KEELSON_E2E_KUBERNETES ?= installed
+demo: ## Run Kubernetes on keelson in ./demo.keelson, and try the undo. NODES=3 starts three members, and DEMO_FLAGS adds flags.
+	@echo "demo: compiling. The first time, this takes a few minutes."
+	@cd test/e2e && $(TEST_GO) build -o ../../demo.keelson/bin/demo ./cmd/demo
+	@cd test/e2e && $(TEST_ENV) exec ../../demo.keelson/bin/demo --nodes=$(NODES) $(DEMO_FLAGS)
 
 # The pages and completions are made by tests, because only those can read the programs' flags without being part of them.
 
@@ -124,7 +126,7 @@ only = -run "^($$(echo $(1) | tr ' ' '|'))$$"
 
 # make test has all tests of QUICK_PACKAGES that -short does not skip, and QUICK_TESTS of QUICK_OTHERS. The packages that
 # take longest come first.
-QUICK_PACKAGES = ./etcdapi ./sqlstore/sqldb ./test/conformance ./raftlog ./sqlstore ./test/model $(UNITS:%=./%/...)
+QUICK_PACKAGES = ./etcdapi ./sqlstore/sqldb ./test/conformance ./raftlog ./sqlstore ./test/model $(UNITS:%=./%/...) ./test/internal/runner
 QUICK_OTHERS = ./test/migrate ./test/restore ./test/sim
 QUICK_TESTS = TestTakeOver TestRestoreAt TestSeeds
 QUICK_FAULTS = TestKill
@@ -134,6 +136,10 @@ AT_ONCE = $$(($$(getconf _NPROCESSORS_ONLN) + 3))
 
 # gotestsum makes one report of several go commands, and ends it with the tests that were skipped and those that have failed.
 REPORT = $(TEST_GO) tool -modfile=test/harness/gotestsum/go.mod -n gotestsum
+
+# The runner ends a package whose tests hang, and names those tests. make stress has it save the test binaries instead.
+RUNNER = $(TEST_GO) tool -n runner
+QUICK_EXEC = -json -exec "'$$($(RUNNER))' watch"
 
 .PHONY: test
 test: ## Run the quick tests. They need nothing but Go and make.
@@ -147,14 +153,28 @@ test: ## Run the quick tests. They need nothing but Go and make.
 	@echo "  make test-race          the race detector, which needs a C compiler"
 	@echo "  make test-all           those in their long form, earlier releases of keelson and etcd, kubeadm, Helm, Prometheus, a browser"
 
-.PHONY: quick-packages quick-processes quick-guards
+.PHONY: quick-packages quick-processes quick-guards quick-only
 quick-packages:
-	$(QUICK) -json -timeout 20m -p $(AT_ONCE) $(QUICK_PACKAGES)
+	$(QUICK) $(QUICK_EXEC) -timeout 20m -p $(AT_ONCE) $(QUICK_PACKAGES)
 quick-processes:
-	$(QUICK) -json -p 1 $(QUICK_OTHERS) $(call only,$(QUICK_TESTS))
-	$(QUICK) -json ./test/cluster $(call only,$(QUICK_FAULTS)) -rounds 1
+	$(QUICK) $(QUICK_EXEC) -p 1 $(QUICK_OTHERS) $(call only,$(QUICK_TESTS))
+	$(QUICK) $(QUICK_EXEC) ./test/cluster $(call only,$(QUICK_FAULTS)) -rounds 1
 quick-guards: # the cache does not know that they list the API of all packages
-	$(TEST) -json -short -parallel 6 ./test/guards
+	$(TEST) $(QUICK_EXEC) -short -parallel 6 ./test/guards
+quick-only:
+	$(QUICK) $(QUICK_EXEC) $(ONLY)
+
+# ONLY replaces the quick tests by arguments of go test, such as ONLY='./etcdapi -run TestGateway'.
+RUNS ?= 30
+STRESS_DIR = $(CURDIR)/bin/stress
+
+.PHONY: stress
+stress: ## Look for flaky tests: run each quick test RUNS times, shuffled, with 1, 2 and 8 processors, on a busy CPU.
+	@rm -rf "$(STRESS_DIR)" && mkdir -p "$(STRESS_DIR)"
+	@echo "make stress: compiling"
+	@$(MAKE) -s FRESH=1 QUICK_EXEC="-exec \"'$$($(RUNNER))' keep '$(STRESS_DIR)'\"" \
+		$(if $(ONLY),quick-only,quick-packages quick-processes quick-guards) > /dev/null
+	@$(TEST_GO) tool runner stress -runs $(RUNS) $(STRESS_FLAGS) "$(STRESS_DIR)"
 
 INTEGRATION_PACKAGES = ./test/auth ./test/compat/rpc ./test/docs ./test/etcdwal ./test/migrate ./test/objects ./test/powercut ./test/restore ./test/security ./test/snapshots
 INTEGRATION_TESTS = TestCallsAsEtcd TestMethods TestReadme TestGiveBack TestUndeleteNamespace TestRestore TestRehearse TestRecover \
@@ -186,6 +206,7 @@ integration-processes:
 	$(TEST) -short ./test/cluster $(call only,$(INTEGRATION_FAULTS)) -cluster-rounds 1 -power-cuts 1 -sick-rounds 1
 	cd test/e2e && KEELSON_E2E_KUBERNETES=installed $(TEST) -short $(LONG) . $(call only,$(INTEGRATION_E2E))
 	cd test/e2e && KEELSON_E2E_KUBERNETES=installed $(TEST) -short $(LONG) ./undo -seeds 8
+	cd test/e2e && KEELSON_E2E_KUBERNETES=installed $(TEST) -short $(LONG) ./cmd/demo
 
 .PHONY: test-race
 test-race: ## Run the packages' quick tests under the race detector.

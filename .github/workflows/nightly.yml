@@ -24,7 +24,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        target: [test-upstream, test-race-cluster, soak, vulncheck, fuzz FUZZTIME=20s]
+        target: [stress, test-upstream, test-race-cluster, soak, vulncheck, fuzz FUZZTIME=20s]
     steps:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:

@@ -1,0 +1,91 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package main
+
+import (
+	"context"
+	"flag"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"runtime"
+	"strings"
+	"testing"
+	"time"
+)
+
+// The tests run their own binary again, with this flag, to get the output of the real testing package.
+var behaviour = flag.String("behaviour", "", "what TestChild does")
+
+func childArgs(what string) []string {
+	return []string{"-test.run=^TestChild$", "-test.v=test2json", "-behaviour=" + what}
+}
+
+// bounded returns a context that kills a child which the runner has failed to end.
+func bounded(t *testing.T) context.Context {
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	t.Cleanup(cancel)
+	return ctx
+}
+
+func TestChild(t *testing.T) {
+	switch *behaviour {
+	case "hang":
+		t.Run("ends", func(*testing.T) {})
+		t.Run("paused", func(t *testing.T) { t.Parallel() })
+		t.Run("stuck", func(t *testing.T) {
+			for range time.Tick(10 * time.Millisecond) {
+				t.Log("--- PASS: output is no progress")
+			}
+		})
+	case "fail-with-8":
+		if runtime.GOMAXPROCS(0) == 8 {
+			t.Error("eight processors")
+		}
+	}
+}
+
+func TestWatchNamesHangingTest(t *testing.T) {
+	t.Parallel()
+	var output strings.Builder
+	child := exec.CommandContext(bounded(t), os.Args[0], childArgs("hang")...)
+	err := watch(child, &output, 5*time.Second)
+	if err == nil || !strings.HasPrefix(err.Error(), "TestChild, TestChild/stuck hangs") {
+		t.Errorf("the error is %v", err)
+	}
+	if !strings.Contains(output.String(), "SIGQUIT") || !strings.Contains(output.String(), "TestChild.func") {
+		t.Errorf("the output lacks the goroutines:\n%s", &output)
+	}
+}
+
+func TestStressFindsFailureOfOneRun(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	if err := keep(dir, os.Args[0], childArgs("fail-with-8")); err != nil {
+		t.Fatal(err)
+	}
+	var report strings.Builder
+	err := (&stress{runs: 4, atOnce: 1, out: &report}).run(bounded(t), dir)
+	if err == nil || !strings.HasPrefix(err.Error(), "1 of 4 runs") {
+		t.Errorf("the error is %v", err)
+	}
+	if !strings.Contains(report.String(), "with GOMAXPROCS=8: TestChild") {
+		t.Errorf("the report does not name the test:\n%s", &report)
+	}
+	logs, _ := filepath.Glob(filepath.Join(dir, "*", "run-3.log")) // the pattern is valid
+	if len(logs) != 1 {
+		t.Fatalf("the logs of the third run are %q", logs)
+	}
+	log, err := os.ReadFile(logs[0])
+	if err != nil || !strings.Contains(string(log), "-test.shuffle ") || !strings.Contains(string(log), "eight processors") {
+		t.Errorf("the log lacks the seed or the failure (%v):\n%s", err, log)
+	}
+}
+
+func TestStressWithoutPackagesFails(t *testing.T) {
+	var report strings.Builder
+	if err := (&stress{runs: 1, atOnce: 1, out: &report}).run(bounded(t), t.TempDir()); err == nil {
+		t.Errorf("nothing has run, and the report is %q", &report)
+	}
+}
