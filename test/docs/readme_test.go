@@ -18,7 +18,7 @@ import (
 	"keelson.io/keelson/test/internal/guide"
 )
 
-// TestReadme types the two minutes of README.md into a shell, in an empty folder, with the programs in the PATH.
+// TestReadme types the tour of README.md into a shell, in an empty folder, with the programs in the PATH.
 // It needs a network namespace, because the ports are the default ones.
 func TestReadme(t *testing.T) {
 	programs := t.TempDir()
@@ -33,7 +33,7 @@ func TestReadme(t *testing.T) {
 	harness.NewNetwork(t) // for the loopback interface
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
-	script := slices.Concat(guide.Read(t, "README.md").Steps(t, "Try it in two minutes")...)
+	script := slices.Concat(guide.Read(t, "README.md").Steps(t, "Without Kubernetes")...)
 	cmd := exec.CommandContext(ctx, "sh", "-euxc", strings.Join(script, "\n"))
 	cmd.Dir, cmd.Env = t.TempDir(), append(harness.CleanEnviron(), "PATH="+programs+":"+os.Getenv("PATH"),
 		"ETCDCTL_COMMAND_TIMEOUT=1m") // a busy machine starts keelson slowly

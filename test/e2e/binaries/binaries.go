@@ -36,6 +36,9 @@ const (
 	defaultMinor     = "1.37"
 )
 
+// compileMinutes is how long two cores take to compile the control plane. README.md has the same figure.
+const compileMinutes = 15
+
 // Kubernetes is a built control plane.
 type Kubernetes struct {
 	Version           string // e.g. "v1.37.3"
@@ -189,7 +192,12 @@ func (b *Builder) ensure(ctx context.Context, r release, programs []string) erro
 	if len(packages) == 0 {
 		return nil
 	}
-	b.say(fmt.Sprintf("building %s %s into %s (some minutes the first time)", strings.Join(packages, ", "), r.version, r.dir))
+	b.say(fmt.Sprintf("compiling Kubernetes %s into %s. On two cores, this takes about %d minutes, but only the first time.",
+		r.version, r.dir, compileMinutes))
+	if os.Getenv(EnvKubernetes) == Installed {
+		b.say("to avoid the wait, press Ctrl-C and install micromamba, which downloads Kubernetes from conda-forge. " +
+			"Or put these programs into your PATH: " + strings.Join(tools.Kubernetes.Programs, ", "))
+	}
 	return b.build(ctx, buildSpec{
 		moduleDir: r.moduleDir, outDir: r.dir, packages: packages, linkFlags: kubernetesLinkFlags(r.version),
 	})

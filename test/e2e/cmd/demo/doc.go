@@ -1,7 +1,9 @@
 // Copyright 2026 The keelson Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Command demo runs a whole Kubernetes control plane on a keelson node, on
-// loopback, until it is interrupted. It needs the go command; kubectl is for
-// whoever wants to use the cluster.
+// Command demo runs a Kubernetes control plane on keelson, on loopback, until it is interrupted. It deploys a small
+// application, and prints a tour: the commands that delete the application's namespace, show the deletion in the web
+// UI, and restore the namespace. "make demo" builds and runs it.
+//
+// TestTour runs those commands as they are printed, and compares their output with the example in README.md.
 package main

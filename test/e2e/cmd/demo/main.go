@@ -9,10 +9,8 @@ import (
 	"flag"
 	"fmt"
 	"os"
-	"os/exec"
 	"os/signal"
 	"path/filepath"
-	"strings"
 	"syscall"
 	"time"
 
@@ -84,7 +82,10 @@ func run(ctx context.Context, o options) error {
 			o.dir = filepath.Join(o.dir, fmt.Sprintf("%d-nodes", o.members))
 		}
 	}
-	plan, err := build(ctx, builder, o)
+	if o.dir, err = filepath.Abs(o.dir); err != nil {
+		return err
+	}
+	plan, err := build(ctx, builder, o, say)
 	if err != nil || o.buildOnly {
 		return interruptedIsFine(ctx, err)
 	}
@@ -95,7 +96,10 @@ func run(ctx context.Context, o options) error {
 	if err != nil {
 		return interruptedIsFine(ctx, err)
 	}
-	printUsage(cluster, plan)
+	if err := prepareTour(startCtx, cluster, plan); err != nil {
+		return errors.Join(interruptedIsFine(ctx, err), cluster.Stop(context.WithoutCancel(ctx)))
+	}
+	printTour(cluster, plan)
 
 	running, stopStatus := context.WithCancel(ctx)
 	statusDone := make(chan struct{})
@@ -117,17 +121,25 @@ func run(ctx context.Context, o options) error {
 }
 
 // build makes sure of all programs and says what to start.
-func build(ctx context.Context, builder *binaries.Builder, o options) (controlplane.Options, error) {
+func build(ctx context.Context, builder *binaries.Builder, o options, say func(string)) (controlplane.Options, error) {
 	plan := controlplane.Options{Dir: o.dir, Store: o.store, Members: o.members, Nodes: o.fakeNodes}
-	buildStore := builder.Keelson
-	if o.store == controlplane.StoreEtcd {
-		buildStore = builder.Etcd
-	}
 	var err error
-	if plan.StoreBinary, err = buildStore(ctx, filepath.Join(o.dir, "bin")); err != nil {
+	// Kubernetes comes first, so that the user learns early if it must be compiled.
+	say("looking for Kubernetes")
+	if plan.Kubernetes, err = builder.Kubernetes(ctx); err != nil {
 		return plan, err
 	}
-	plan.Kubernetes, err = builder.Kubernetes(ctx)
+	bin := binDir(plan)
+	if o.store == controlplane.StoreEtcd {
+		say("building etcd")
+		plan.StoreBinary, err = builder.Etcd(ctx, bin)
+		return plan, err
+	}
+	say("building keelson and keelsonctl")
+	if plan.StoreBinary, err = builder.Keelson(ctx, bin); err != nil {
+		return plan, err
+	}
+	_, err = builder.Keelsonctl(ctx, bin)
 	return plan, err
 }
 
@@ -138,43 +150,4 @@ func interruptedIsFine(ctx context.Context, err error) error {
 		return nil
 	}
 	return err
-}
-
-func printUsage(cluster *controlplane.Cluster, plan controlplane.Options) {
-	alias := ""
-	if _, err := exec.LookPath("kubectl"); err != nil { // then one was built
-		alias = "  alias kubectl=" + plan.Kubernetes.Kubectl + "\n"
-	}
-	fmt.Printf(`
-A Kubernetes %[1]s control plane is running on %[2]s. In another terminal:
-
-%[7]s  export KUBECONFIG=%[3]s
-  kubectl get nodes
-  kubectl create deployment web --image=nginx --replicas=20
-  kubectl get pods -w
-
-The nodes are fake: Pods are scheduled and said to run, but no container starts.
-
-  API server   %[4]s
-  %-12[2]s %[5]s (any etcd client; /metrics)
-  data, logs   %[6]s
-%[8]s
-Ctrl-C stops everything. The next start on the same folder finds what was stored.
-
-`, plan.Kubernetes.Version, plan.Store, cluster.Kubeconfig(), cluster.Server(),
-		strings.Join(cluster.Store().ClientURLs(), ","), filepath.Dir(cluster.LogDir()), alias, memberList(cluster.Store()))
-}
-
-// memberList tells how to kill a member, empty if there is only one.
-func memberList(store *controlplane.Datastore) string {
-	members := store.Members()
-	if len(members) == 1 {
-		return ""
-	}
-	var b strings.Builder
-	b.WriteString("\nKill any one of the store's processes and see kubectl go on; it is started again after a while.\n\n")
-	for _, m := range members {
-		fmt.Fprintf(&b, "  kill -9 %-8d # %s, %s\n", m.Process().PID(), m.Name(), m.ClientURL())
-	}
-	return b.String()
 }

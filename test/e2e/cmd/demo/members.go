@@ -6,6 +6,7 @@ package main
 import (
 	"context"
 	"fmt"
+	"strings"
 	"sync"
 	"time"
 
@@ -55,4 +56,18 @@ func keepMember(ctx context.Context, m *controlplane.Member, say func(string)) {
 			say(fmt.Sprintf("%s is back: kill -9 %d", m.Name(), m.Process().PID()))
 		}
 	}
+}
+
+// memberList tells how to kill a member, empty if there is only one.
+func memberList(store *controlplane.Datastore) string {
+	members := store.Members()
+	if len(members) == 1 {
+		return ""
+	}
+	var b strings.Builder
+	b.WriteString("\nKill any one of the store's processes and see kubectl go on; it is started again after a while.\n\n")
+	for _, m := range members {
+		fmt.Fprintf(&b, "  kill -9 %-8d # %s, %s\n", m.Process().PID(), m.Name(), m.ClientURL())
+	}
+	return b.String()
 }
