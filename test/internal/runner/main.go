@@ -38,7 +38,7 @@ func runStress(ctx context.Context, args []string) error {
 	s := &stress{out: os.Stdout}
 	flags := flag.NewFlagSet("stress", flag.ExitOnError)
 	flags.IntVar(&s.runs, "runs", 30, "how often each package runs")
-	flags.IntVar(&s.atOnce, "at-once", runtime.NumCPU()+4, "how many packages run at the same time")
+	flags.IntVar(&s.atOnce, "at-once", runtime.NumCPU()+12, "how many packages run at the same time (tests mostly wait)")
 	busy := flags.Int("busy", runtime.NumCPU(), "how many endless loops compete with the tests for the CPU")
 	if err := flags.Parse(args); err != nil || flags.NArg() != 1 {
 		return errUsage
