@@ -13,8 +13,8 @@
 // machine, and has no route outside, so it pulls no image. It is no boundary against hostile code. Run no privileged
 // Pod: it could write to /proc/sys.
 //
-// Nodes have only run with cgroup v1. The code for v2 is untried. There, runc also turns on all controllers in the
-// cgroups above a node.
+// Nodes have their machine's version of cgroups. With v2, only TestPackage has been run, which starts no Pod. There,
+// runc also turns on all controllers in the cgroups above a node.
 //
 // A node differs from a machine in these ways:
 //
@@ -23,8 +23,11 @@
 //   - kube-proxy is a unit, dnsmasq stands in for CoreDNS, and catatonit for pause. There is no crictl and no CSI.
 //   - The API servers have no load balancer. kubectl talks to that of its own node, and kubeadm to that of n1.
 //
-// The files with which nodes begin are built once, into keelson-node in the user's cache. That directory may be
-// deleted while no test runs.
+// RunInVM boots a virtual machine instead of a node. It has Debian 13 with its own kernel and cgroup v2, and no network.
+// The emulator needs no support from the machine's CPU, but is too slow for Kubernetes.
+//
+// The files with which nodes and virtual machines begin are built once, into keelson-node in the user's cache. That
+// directory may be deleted while no test runs.
 //
 // Place on the request's path: none.
 package rig

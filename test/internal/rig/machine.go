@@ -79,7 +79,7 @@ func lack() error {
 	if runtime.GOARCH != "amd64" || os.Getuid() != 0 {
 		return errors.New("a node needs root on amd64")
 	}
-	for _, program := range []string{"runc", "mmdebstrap", "jq", "ip", "micromamba"} {
+	for _, program := range []string{"runc", "mmdebstrap", "jq", "ip", "micromamba", "qemu-system-x86_64", "mkfs.ext4"} {
 		if _, err := exec.LookPath(program); err != nil {
 			return fmt.Errorf("a node needs %s: see CONTRIBUTING.md", program)
 		}
@@ -139,12 +139,17 @@ func run(cmd *exec.Cmd) error {
 	return nil
 }
 
-// prepare builds the base if the cache lacks it.
-func prepare(t testing.TB) {
+func skipUnlessWanted(t testing.TB) {
 	t.Helper()
 	if !wanted() {
 		t.Skip(`needs the files of a release: run "make test-node"`)
 	}
+}
+
+// prepare builds the base if the cache lacks it.
+func prepare(t testing.TB) {
+	t.Helper()
+	skipUnlessWanted(t)
 	machine.once.Do(func() {
 		machine.err = errors.New("the preparation of the nodes has failed in another test")
 		machine.dist = findDist(t)
@@ -168,36 +173,50 @@ func findDist(t testing.TB) string {
 	return dist
 }
 
-// buildBase returns the directory of the base, whose name is a hash of what it is made from.
+// buildBase returns the directory with the files with which a node begins.
 func buildBase(t testing.TB) string {
 	t.Helper()
 	inputs := fmt.Append(nil, programs)
 	for _, file := range []string{script("base"), script("image"), filepath.Join(machine.checkout, "test/harness/etcd/3.6/go.mod")} {
-		text, err := os.ReadFile(file)
-		must(t, err)
-		inputs = append(inputs, text...)
+		inputs = append(inputs, read(t, file)...)
 	}
-	hash := sha256.Sum256(inputs)
-	base := filepath.Join(filepath.Dir(machine.clusters), fmt.Sprintf("base-%x", hash[:6]))
+	return cached(t, "base", inputs, func(dir string) {
+		args := []string{dir, KubernetesVersion, harness.Build(t, harness.Etcd36Server)}
+		for _, p := range programs {
+			paths, err := p.Install(t.Context())
+			must(t, err)
+			args = append(args, paths...)
+		}
+		must(t, run(exec.CommandContext(t.Context(), script("base"), args...)))
+	})
+}
 
-	lock, err := os.Create(base + ".lock")
+// cached returns a directory of the cache, and calls build if it is missing. The directory's name has a hash of the
+// inputs, so a change of them leads to a new build.
+func cached(t testing.TB, name string, inputs []byte, build func(dir string)) string {
+	t.Helper()
+	hash := sha256.Sum256(inputs)
+	dir := filepath.Join(filepath.Dir(machine.clusters), fmt.Sprintf("%s-%x", name, hash[:6]))
+
+	lock, err := os.Create(dir + ".lock")
 	must(t, err)
 	defer func() { _ = lock.Close() }() // nothing was written
 	must(t, syscall.Flock(int(lock.Fd()), syscall.LOCK_EX))
-	if _, err := os.Stat(base); err == nil {
-		return base
+	if _, err := os.Stat(dir); err == nil {
+		return dir
 	}
-	partial := base + ".partial"
-	args := []string{partial, KubernetesVersion, harness.Build(t, harness.Etcd36Server)}
-	for _, p := range programs {
-		paths, err := p.Install(t.Context())
-		must(t, err)
-		args = append(args, paths...)
-	}
+	partial := dir + ".partial"
 	must(t, os.RemoveAll(partial))
-	must(t, run(exec.CommandContext(t.Context(), script("base"), args...)))
-	must(t, os.Rename(partial, base))
-	return base
+	build(partial)
+	must(t, os.Rename(partial, dir))
+	return dir
+}
+
+func read(t testing.TB, path string) []byte {
+	t.Helper()
+	content, err := os.ReadFile(path)
+	must(t, err)
+	return content
 }
 
 func must(t testing.TB, err error) {
