@@ -26,8 +26,8 @@
 // RunInVM boots a virtual machine instead of a node. It has Debian 13 with its own kernel and cgroup v2, and no network.
 // The emulator needs no support from the machine's CPU, but is too slow for Kubernetes.
 //
-// The files with which nodes and virtual machines begin are built once, into keelson-node in the user's cache. That
-// directory may be deleted while no test runs.
+// The files with which nodes and virtual machines begin are built once, into keelson-node in the user's cache.
+// That directory may be deleted while no test runs.
 //
 // Place on the request's path: none.
 package rig

@@ -37,7 +37,7 @@ is cgroup2fs stat --file-system --format %T /sys/fs/cgroup
 systemctl --version | sed -n 1p
 
 echo "== keelson takes over Debian's etcd, and the record keeps keelson.service from starting."
-apt install /root/etcd-server_*.deb
+apt install ~/etcd-server_*.deb
 await etcdctl put before takeover
 . ./install-keelson
 . ./take-over

@@ -176,7 +176,7 @@ func startInTerminal(t *testing.T, cmd *exec.Cmd) (output *bufio.Scanner, interr
 	}
 	return bufio.NewScanner(pipe), func() {
 		_ = syscall.Kill(-cmd.Process.Pid, syscall.SIGINT) // the command may have ended
-		_, _ = io.Copy(t.Output(), pipe)                   // Wait would close the pipe under a command that still prints
+		_, _ = io.Copy(t.Output(), pipe)                   // Wait would close the pipe too early
 		_ = cmd.Wait()                                     // make reports the signal as an error
 	}
 }
