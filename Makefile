@@ -32,7 +32,8 @@ UNITS = cmd etcdapi internal metrics raftlog registry sqlstore
 NO_RACE = TestAllocations|TestValueIsAllocated.*|TestPowerLoss.*|TestFlippedBit|TestRandomHistories|TestManualIsDeterministic|TestSearch
 NO_RACE_PACKAGES = $(sort $(dir $(shell grep -rlE --include='*_test.go' '^func ($(NO_RACE))\b' $(UNITS:%=./%))))
 
-# The go command for tests, make run and make demo. All that it compiles, also from within a test, has the same flags, so nothing is compiled twice.
+# The go command for tests, make run and make demo. All that it compiles, also from within a test, has the same flags, so nothing is
+# compiled twice.
 # The compiler is faster without data for debuggers, and with fewer garbage collections. GOGC goes to its tools alone: the
 # servers under test must keep their own pace. Half of the code is Kubernetes', which compiles a quarter faster without inlining.
 TEST_ENV = GOFLAGS="$$($(GO) env GOFLAGS) -tags=$(TAGS) -gcflags=all=-dwarf=false '-gcflags=k8s.io/...=-dwarf=false -l' \
@@ -143,7 +144,7 @@ QUICK_EXEC = -json -exec "'$$($(RUNNER))' watch"
 
 .PHONY: test
 test: ## Run the quick tests. They need nothing but Go and make.
-	@echo "make test: compiling. The first time, this takes six to eight minutes on two cores: it includes SQLite, etcd and Kubernetes' libraries."
+	@echo "make test: compiling. The first time, this takes three to eight minutes on two cores: it includes SQLite, etcd and Kubernetes' libraries."
 	@$(TEST_GO) list -export -deps -test $(QUICK_PACKAGES) $(QUICK_OTHERS) ./test/guards ./test/cluster tool > /dev/null
 	@echo "make test: testing"
 	@"$$($(REPORT))" --format=standard-quiet --raw-command -- $(MAKE) -s --no-print-directory -k -j3 quick-packages quick-processes quick-guards

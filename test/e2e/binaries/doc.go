@@ -11,5 +11,5 @@
 // folder that is named by its version, and a folder that is complete is used as
 // it is. keelson and etcd are built at each call: the go command's own cache
 // makes that quick, and a stale server must never be tested.
-// The quick tests take an installed control plane instead, see Installed.
+// The quick tests and the demo take an installed control plane instead, see Installed.
 package binaries

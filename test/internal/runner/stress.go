@@ -31,7 +31,7 @@ func keepBusy(threads int) {
 	for range threads {
 		go func() {
 			for {
-				time.Now()
+				_ = time.Now()
 			}
 		}()
 	}

@@ -65,7 +65,7 @@ func memberList(store *controlplane.Datastore) string {
 		return ""
 	}
 	var b strings.Builder
-	b.WriteString("\nKill any one of the store's processes and see kubectl go on; it is started again after a while.\n\n")
+	b.WriteString("\nYou can kill any one member of the datastore, and kubectl keeps working. The demo restarts the member after ten seconds.\n\n")
 	for _, m := range members {
 		fmt.Fprintf(&b, "  kill -9 %-8d # %s, %s\n", m.Process().PID(), m.Name(), m.ClientURL())
 	}
