@@ -227,8 +227,10 @@ func (e endless) Open(context.Context, string) (io.ReadCloser, error) {
 }
 
 // TestBomb reads an archive that begins with a good snapshot, and never ends.
+//
+// It is not parallel. A process that another test starts has all open files of this process until it has loaded its
+// program, and such a file would make the unmount fail.
 func TestBomb(t *testing.T) {
-	t.Parallel()
 	f := newFixture(t)
 	_, _, data := f.stored(FormatEtcd)
 	bomb := endless{openDir(t), gzipped(t, data), gzipped(t, make([]byte, 1<<20))}

@@ -47,7 +47,6 @@ func TestChild(t *testing.T) {
 }
 
 func TestWatchNamesHangingTest(t *testing.T) {
-	t.Parallel()
 	var output strings.Builder
 	child := exec.CommandContext(bounded(t), os.Args[0], childArgs("hang")...)
 	err := watch(child, &output, 5*time.Second)
@@ -59,8 +58,9 @@ func TestWatchNamesHangingTest(t *testing.T) {
 	}
 }
 
+// No test of this package is parallel. A process that another test starts could inherit the binary while keep writes
+// it, and Linux runs no file that is open for writing.
 func TestStressFindsFailureOfOneRun(t *testing.T) {
-	t.Parallel()
 	dir := t.TempDir()
 	if err := keep(dir, os.Args[0], childArgs("fail-with-8")); err != nil {
 		t.Fatal(err)
