@@ -23,6 +23,9 @@ import (
 // processors are the values of GOMAXPROCS, which the runs take in turn.
 var processors = []int{1, 2, 8}
 
+// stressHangLimit is longer than hangLimit, because a test may get only a twentieth of a processor here.
+const stressHangLimit = 5 * hangLimit
+
 var failedTest = regexp.MustCompile(marker + `--- FAIL: (\S+)`)
 
 // keepBusy starts threads that use the CPU until this process ends.
@@ -79,11 +82,11 @@ func (s *stress) run(ctx context.Context, dir string) error {
 // runOnce runs the tests of a package. If they fail, it reports that, and saves their output beside the binary.
 func (s *stress) runOnce(ctx context.Context, p keptPackage, run, procs int) error {
 	cmd := exec.CommandContext(ctx, p.Binary, p.Args...)
-	cmd.Args = append(cmd.Args, "-test.shuffle=on", "-test.v=test2json")
+	cmd.Args = append(cmd.Args, "-test.shuffle=on", "-test.v=test2json", "-test.timeout=0")
 	cmd.Dir = p.Dir
 	cmd.Env = append(cmd.Environ(), fmt.Sprint("GOMAXPROCS=", procs))
 	var output bytes.Buffer
-	failure := watch(cmd, &output, hangLimit)
+	failure := watch(cmd, &output, stressHangLimit)
 	if failure == nil {
 		return nil
 	}
