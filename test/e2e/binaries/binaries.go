@@ -36,9 +36,6 @@ const (
 	defaultMinor     = "1.37"
 )
 
-// compileMinutes is how long two cores take to compile the control plane. README.md has the same figure.
-const compileMinutes = 15
-
 // Kubernetes is a built control plane.
 type Kubernetes struct {
 	Version           string // e.g. "v1.37.3"
@@ -192,8 +189,8 @@ func (b *Builder) ensure(ctx context.Context, r release, programs []string) erro
 	if len(packages) == 0 {
 		return nil
 	}
-	b.say(fmt.Sprintf("compiling Kubernetes %s into %s. On two cores, this takes about %d minutes, but only the first time.",
-		r.version, r.dir, compileMinutes))
+	b.say(fmt.Sprintf("compiling Kubernetes %s into %s. On two cores, this takes 5 to 10 minutes, but only the first time.",
+		r.version, r.dir))
 	if os.Getenv(EnvKubernetes) == Installed {
 		b.say("to avoid the wait, press Ctrl-C and install micromamba, which downloads Kubernetes from conda-forge. " +
 			"Or put these programs into your PATH: " + strings.Join(tools.Kubernetes.Programs, ", "))
