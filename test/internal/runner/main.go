@@ -25,7 +25,7 @@ func main() {
 func run(ctx context.Context, args []string) error {
 	switch {
 	case len(args) > 1 && args[0] == "watch":
-		return watch(exec.CommandContext(ctx, args[1], args[2:]...), os.Stdout, hangLimit)
+		return watch(exec.CommandContext(ctx, args[1], withTestLog(args[1], args[2:])...), os.Stdout, hangLimit)
 	case len(args) > 2 && args[0] == "keep":
 		return keep(args[1], args[2], args[3:])
 	case len(args) > 1 && args[0] == "stress":

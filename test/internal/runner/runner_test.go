@@ -5,6 +5,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"flag"
 	"os"
 	"os/exec"
@@ -17,6 +18,17 @@ import (
 
 // The tests run their own binary again, with this flag, to get the output of the real testing package.
 var behaviour = flag.String("behaviour", "", "what TestChild does")
+
+// asRunner is an environment variable with which this binary acts as the runner.
+const asRunner = "KEELSON_TEST_AS_RUNNER"
+
+func TestMain(m *testing.M) {
+	if os.Getenv(asRunner) != "" {
+		main()
+		return
+	}
+	m.Run()
+}
 
 func childArgs(what string) []string {
 	return []string{"-test.run=^TestChild$", "-test.v=test2json", "-behaviour=" + what}
@@ -80,6 +92,38 @@ func TestStressFindsFailureOfOneRun(t *testing.T) {
 	log, err := os.ReadFile(logs[0])
 	if err != nil || !strings.Contains(string(log), "-test.shuffle ") || !strings.Contains(string(log), "eight processors") {
 		t.Errorf("the log lacks the seed or the failure (%v):\n%s", err, log)
+	}
+}
+
+// withTestLog relies on a detail of the go command, so this test asks the real one.
+func TestWatchKeepsResultsCached(t *testing.T) {
+	dir := t.TempDir()
+	write := func(name, text string) {
+		path := filepath.Join(dir, name)
+		past := time.Now().Add(-time.Hour) // the go command caches nothing that depends on a very new file
+		if err := errors.Join(os.WriteFile(path, []byte(text), 0o600), os.Chtimes(path, past, past)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	isCached := func() bool {
+		cmd := exec.CommandContext(bounded(t), "go", "test", "-vet=off", "-exec", "'"+os.Args[0]+"' watch", ".")
+		cmd.Dir = dir
+		cmd.Env = append(os.Environ(), asRunner+"=1")
+		output, err := cmd.CombinedOutput()
+		if err != nil {
+			t.Fatalf("%v\n%s", err, output)
+		}
+		return strings.Contains(string(output), "(cached)")
+	}
+	write("go.mod", "module example.com/cached\n")
+	write("a_test.go", `package a; import ("os"; "testing"); func TestA(*testing.T) { os.ReadFile("input") }`)
+	write("input", "first")
+	if isCached() || !isCached() {
+		t.Error("only the second run should come from the cache")
+	}
+	write("input", "changed")
+	if isCached() {
+		t.Error("the result comes from the cache after a change of the test's input")
 	}
 }
 

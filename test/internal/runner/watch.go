@@ -9,6 +9,7 @@ import (
 	"io"
 	"maps"
 	"os/exec"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -26,6 +27,15 @@ const hangLimit = 4 * time.Minute
 const marker = "\x16"
 
 var eventLine = regexp.MustCompile(marker + `(?:===|---) (RUN|CONT|PAUSE|PASS|FAIL|SKIP):? +(\S+)`)
+
+// withTestLog lets the go command cache a test's result. For that, the go command needs the log of the files that the
+// test has opened. It looks for this log beside the binary, but with -exec it does not ask the binary to write it.
+func withTestLog(binary string, args []string) []string {
+	if slices.Contains(args, "-test.count=1") { // the result is not cached
+		return args
+	}
+	return append([]string{"-test.testlogfile=" + filepath.Join(filepath.Dir(binary), "testlog.txt")}, args...)
+}
 
 // watch runs a test binary, and copies its output to out. If the binary hangs, watch makes it print its goroutines and
 // exit, and the error names the tests that were running. The time before the first test does not count, because a
