@@ -24,7 +24,7 @@
 //   - The API servers have no load balancer. kubectl talks to that of its own node, and kubeadm to that of n1.
 //
 // RunInVM boots a virtual machine instead of a node: Debian 13 with its own kernel and cgroup v2, and no network.
-// The emulator needs no support from the machine's CPU, but is too slow for Kubernetes.
+// The emulator needs no support from the machine's CPU. It is slow, and the virtual machine has no Kubernetes.
 //
 // The files with which nodes and virtual machines begin are built once, into keelson-node in the user's cache.
 // That directory may be deleted while no test runs.
