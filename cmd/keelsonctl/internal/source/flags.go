@@ -47,7 +47,7 @@ func (o *Flags) AddFlags(a *cli.Env, cmd *cobra.Command) {
 	f.StringVar(&o.walDir, "wal-dir", "", "WAL directory that belongs to --data-dir, if the member was started with --wal-dir.")
 	f.StringVar(&o.Snapshot, "snapshot", "", "Read a snapshot: FILE, LOCATION/NAME or LOCATION/latest.")
 	f.StringArrayVar(&o.encryptionConfigs, "encryption-config", nil, "Decrypt objects with the keys in `FILE`, which is "+
-		"kube-apiserver's --encryption-provider-config. Repeat the flag to add old keys.")
+		"kube-apiserver's --encryption-provider-config. For a KMS v2 provider, run the command on the plugin's node. Repeat the flag to add old keys.")
 	o.env.Connection.AddFlags(f)
 	o.env.Connection.AddEndpoints(f)
 	o.s3 = AddS3Flags(a, f)
