@@ -63,12 +63,13 @@ func (p *planner) notesOnPossibleDependents() (notes []string) {
 	const few = 10
 	all := p.possibleDependents()
 	for _, d := range all[:min(len(all), few)] {
-		help := "pass --encryption-config"
-		if d.lastChoice().known == nil {
-			help = p.Backups.Advice()
+		note := d.Where() + " was deleted, too, and may be a dependent, but its owner references can't be read"
+		if known := d.lastChoice().known; known == nil {
+			note += ". To read them, " + p.Backups.Advice()
+		} else if _, err := p.Load(d.KeyHistory, known); err != nil {
+			note += " (" + err.Error() + ")"
 		}
-		notes = append(notes, fmt.Sprintf("%s was deleted, too, and may be a dependent, but its owner references can't "+
-			"be read. To read them, %s", d.Where(), help))
+		notes = append(notes, note)
 	}
 	if len(all) > few {
 		notes = append(notes, fmt.Sprintf("and %d more such objects", len(all)-few))

@@ -23,7 +23,7 @@ type Encryption struct {
 	Cut bool
 }
 
-// ByKMS says that only kube-apiserver can decrypt the value, since the key is in a KMS.
+// ByKMS says that the key is in a KMS, so that decrypting the value takes the KMS plugin.
 func (e Encryption) ByKMS() bool { return e.Provider == "kms" }
 
 // String returns the provider with the key.

@@ -39,7 +39,7 @@ var belowCommands = []string{
 	"cmd/keelsonctl/internal/source", "cmd/keelsonctl/internal/writer", "cmd/keelsonctl/versions",
 	"cmd/keelsonctl/internal/history", "cmd/keelsonctl/internal/moment", "cmd/keelsonctl/internal/render", "cmd/keelsonctl/internal/settings",
 	"cmd/keelsonctl/internal/kube", "cmd/keelsonctl/internal/host", "cmd/keelsonctl/internal/etcdwal", "cmd/keelsonctl/internal/leasetime",
-	"cmd/keelsonctl/internal/kubeadm", "cmd/keelsonctl/internal/salvage",
+	"cmd/keelsonctl/internal/kubeadm", "cmd/keelsonctl/internal/salvage", "cmd/keelsonctl/internal/kms",
 	"cmd/buildinfo", "cmd/datadir", "cmd/internal", "cmd/memory", "internal", "etcdapi", "raftlog", "sqlstore", "registry", "metrics",
 }
 
@@ -79,6 +79,8 @@ var layers = []layer{
 		why: "it reads one version of an object"},
 	{folder: "cmd/keelsonctl/internal/leasetime", may: []string{"cmd/keelsonctl/versions", "registry"},
 		why: "it reads Leases, wherever they come from"},
+	{folder: "cmd/keelsonctl/internal/kms", may: []string{"registry"},
+		why: "it decrypts a value, wherever the value comes from"},
 	{folder: "cmd/keelsonctl/internal/salvage", may: []string{"cmd/datadir", "internal/repair", "internal/replay", "raftlog/disk", "sqlstore"},
 		why: "it reads the files of a member, whatever command needs them"},
 	{folder: "cmd/keelsonctl/internal/etcdwal", may: belowCommands, why: whyCommands},

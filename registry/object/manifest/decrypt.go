@@ -5,12 +5,14 @@ package manifest
 
 import (
 	"bytes"
+	"cmp"
 	"crypto/aes"
 	"crypto/cipher"
 	"encoding/base64"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"time"
 
 	"golang.org/x/crypto/nacl/secretbox"
 	"sigs.k8s.io/yaml"
@@ -21,29 +23,50 @@ import (
 // Keys are those by which kube-apiserver has encrypted objects.
 type Keys struct {
 	decrypters map[string][]decrypter // by the beginning of a value
+	kms        []KMSProvider
+}
+
+// KMSProvider is a provider of version v2 whose keys are in a KMS.
+type KMSProvider struct {
+	// Endpoint is the socket of the provider's plugin, such as "unix:///run/kms.sock".
+	Name, Endpoint string
+	// Timeout is the time that the plugin has for an answer.
+	Timeout time.Duration
+}
+
+// KMSProviders returns the providers whose values Decrypt leaves to the caller, who has to ask their plugins.
+func (k *Keys) KMSProviders() []KMSProvider { return k.kms }
+
+// providerSettings has the fields of all providers.
+type providerSettings struct {
+	Keys []struct {
+		Name   string `json:"name"`
+		Secret string `json:"secret"`
+	} `json:"keys"`
+
+	// The other fields are those of a KMS.
+	APIVersion string `json:"apiVersion"`
+	Name       string `json:"name"`
+	Endpoint   string `json:"endpoint"`
+	Timeout    string `json:"timeout"`
 }
 
 // decrypter returns the content of a value, which follows the name of its encryption key. key is the object's in the
 // store. ok is false if the value is damaged, or encrypted by another key of the same name.
 type decrypter func(key string, value []byte) (content []byte, ok bool)
 
-// providers make decrypters, by their names in the configuration. kube-apiserver has the same code, but in packages
-// that take long to initialize.
+// providers make decrypters, by their names in the configuration.
 var providers = map[string]func(secret []byte) (decrypter, error){
 	"aescbc": newCBC, "aesgcm": newGCM, "secretbox": newSecretbox,
 }
 
-// ReadKeys returns the keys of kube-apiserver's EncryptionConfiguration. Those of a KMS are not in it.
+// ReadKeys returns the keys of kube-apiserver's EncryptionConfiguration. Those of a KMS are not in it: see
+// KMSProviders.
 func ReadKeys(file []byte) (*Keys, error) {
 	var c struct {
 		Kind      string `json:"kind"`
 		Resources []struct {
-			Providers []map[string]struct {
-				Keys []struct {
-					Name   string `json:"name"`
-					Secret string `json:"secret"`
-				} `json:"keys"`
-			} `json:"providers"`
+			Providers []map[string]providerSettings `json:"providers"`
 		} `json:"resources"`
 	}
 	unmarshal := json.Unmarshal // the YAML library refuses some JSON, such as the escape \/
@@ -56,19 +79,33 @@ func ReadKeys(file []byte) (*Keys, error) {
 	if c.Kind != "EncryptionConfiguration" && c.Kind != "EncryptionConfig" { // Talos writes the older name
 		return nil, fmt.Errorf("the file has the kind %q, not EncryptionConfiguration", c.Kind)
 	}
-	k := &Keys{map[string][]decrypter{}}
+	k := &Keys{decrypters: map[string][]decrypter{}}
 	for _, resource := range c.Resources {
 		for _, entry := range resource.Providers {
 			for provider, settings := range entry {
-				for _, key := range settings.Keys {
-					if err := k.add(provider, key.Name, key.Secret); err != nil {
-						return nil, fmt.Errorf("can't use the %s key %q: %w", provider, key.Name, err)
-					}
+				if err := k.addProvider(provider, settings); err != nil {
+					return nil, err
 				}
 			}
 		}
 	}
 	return k, nil
+}
+
+func (k *Keys) addProvider(provider string, s providerSettings) error {
+	if provider == "kms" && s.APIVersion == "v2" {
+		timeout, err := time.ParseDuration(cmp.Or(s.Timeout, "3s")) // kube-apiserver's default
+		if err != nil || timeout <= 0 {
+			return fmt.Errorf("the KMS provider %q has the invalid timeout %q. Use a positive duration such as 3s", s.Name, s.Timeout)
+		}
+		k.kms = append(k.kms, KMSProvider{Name: s.Name, Endpoint: s.Endpoint, Timeout: timeout})
+	}
+	for _, key := range s.Keys {
+		if err := k.add(provider, key.Name, key.Secret); err != nil {
+			return fmt.Errorf("can't use the %s key %q: %w", provider, key.Name, err)
+		}
+	}
+	return nil
 }
 
 func (k *Keys) add(provider, name, encoded string) error {

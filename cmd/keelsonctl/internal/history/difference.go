@@ -28,7 +28,7 @@ func (o *Reader) Difference(before, after versions.Version) (string, error) {
 		}
 		object, err := manifest.DecodeContent(v.Value)
 		if err != nil {
-			return "", Unreadable(v, err)
+			return "", o.Unreadable(v, err)
 		}
 		both[i] = object
 		names[i] = fmt.Sprintf("%s\trevision %d", v.Key, v.Revision)

@@ -130,6 +130,8 @@ func (o *Reader) WarnOfGap(p versions.Period) {
 
 // warnOnce prints a warning, unless the command has printed it. A command reads many times.
 func (o *Reader) warnOnce(text string) {
+	o.warnLock.Lock()
+	defer o.warnLock.Unlock()
 	if !slices.Contains(o.warned, text) {
 		o.warned = append(o.warned, text)
 		o.Warn(text)

@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"path"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -17,7 +18,6 @@ import (
 	"keelson.io/keelson/cmd/keelsonctl/internal/cli"
 	"keelson.io/keelson/cmd/keelsonctl/internal/source"
 	"keelson.io/keelson/cmd/keelsonctl/versions"
-	metadata "keelson.io/keelson/registry/object"
 	"keelson.io/keelson/registry/object/manifest"
 )
 
@@ -39,6 +39,7 @@ type Reader struct {
 	// nonEmpty has the namespaces in which a read has found something.
 	nonEmpty map[string]bool
 	warned   []string
+	warnLock sync.Mutex // for warned, because each resource is followed by its own goroutine
 	// prefixUnchecked says that the prefix is only the default, because the user may not read enough to check it.
 	prefixUnchecked bool
 }
@@ -130,6 +131,7 @@ func (o *Reader) Read(ctx context.Context, q versions.Query, fn func(versions.Ve
 	found := false
 	p, err := o.Source.Read(ctx, q, func(v versions.Version) error {
 		found = true
+		o.WarnOfPlugin(ctx, v)
 		return fn(v)
 	})
 	if err != nil {
@@ -176,23 +178,10 @@ func byName(p versions.Period) versions.Period {
 func (o *Reader) Decode(v versions.Version) (*unstructured.Unstructured, error) {
 	object, err := manifest.Decode(v.Value)
 	if err != nil {
-		return nil, Unreadable(v, err)
+		return nil, o.Unreadable(v, err)
 	}
 	object.SetResourceVersion(fmt.Sprint(v.Revision))
 	return object, nil
-}
-
-// Unreadable adds to an error of decoding which object it is about, and what to do.
-func Unreadable(v versions.Version, err error) error {
-	err = fmt.Errorf("can't read %s at revision %d: %w", v.Key, v.Revision, err)
-	if !errors.Is(err, metadata.ErrEncrypted) {
-		return err
-	}
-	if e, _ := metadata.EncryptionOf(v.Value); e.ByKMS() {
-		return fmt.Errorf("%w. Only kube-apiserver can decrypt it", err)
-	}
-	return fmt.Errorf("%w. Pass --encryption-config with an EncryptionConfiguration file that contains this key's name and secret. "+
-		"After a key rotation, pass the flag twice, for the old and the new file", err)
 }
 
 // JoinFew joins errors of single objects. Of many, it keeps the first ones.

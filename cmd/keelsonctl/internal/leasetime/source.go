@@ -19,7 +19,7 @@ const Quiet = time.Minute
 type Source struct {
 	versions.Source
 	// Decrypt is for the Leases. It may be nil.
-	Decrypt func(key string, value []byte) []byte
+	Decrypt func(ctx context.Context, key string, value []byte) []byte
 	// Current says that the source ends at the present.
 	Current bool
 	// Warn is told of wrong clocks.
@@ -40,7 +40,7 @@ func (s *Source) readClock(ctx context.Context, prefix string) (err error) {
 	var renewals Renewals
 	s.all, err = s.Source.Read(ctx, versions.Query{Selection: versions.Selection{Prefix: prefix, Resource: &leases}}, func(v versions.Version) error {
 		if s.Decrypt != nil {
-			v.Value = s.Decrypt(v.Key, v.Value)
+			v.Value = s.Decrypt(ctx, v.Key, v.Value)
 		}
 		renewals.Add(v.Revision, v.Object, v.Value)
 		return nil

@@ -161,6 +161,7 @@ func (c *changes) follow(ctx context.Context, args []string, writes []writer.Edi
 	for _, s := range selections {
 		group.Go(func() error {
 			return c.Source.Follow(ctx, s, after, func(v versions.Version) error {
+				c.WarnOfPlugin(ctx, v)
 				v.Time = time.Now() // an event tells no time, and comes at once
 				w := writer.WriteOf(v)
 				if shown[id(w)] || !c.matchesManager(w) || !c.labels.Selects(v) {

@@ -105,7 +105,8 @@ func runCheck(ctx context.Context, o *history.Reader, limit string) error {
 	}
 	now := versions.Query{Selection: versions.Selection{Prefix: o.Prefix}, Since: versions.Newest}
 	_, err = o.Source.Read(ctx, now, func(v versions.Version) error {
-		i.add(v)
+		o.WarnOfPlugin(ctx, v)
+		i.add(ctx, v)
 		return nil
 	})
 	if err != nil {
@@ -158,12 +159,12 @@ func (i *inspection) findEncrypted(resource string, e metadata.Encryption, key s
 }
 
 // add looks at one object.
-func (i *inspection) add(v versions.Version) {
+func (i *inspection) add(ctx context.Context, v versions.Version) {
 	resource := cli.ResourceName(v.Object.Group, v.Object.Resource)
 	_, isEncrypted := metadata.EncryptionOf(v.Value)
 	if isEncrypted {
 		i.secret[resource] = true
-		v.Value = i.keys.Decrypt(v.Key, v.Value)
+		v.Value = i.keys.Decrypt(ctx, v.Key, v.Value)
 	}
 	if uint64(len(v.Value)) > i.limit {
 		i.find(resource, "large", v.Key)

@@ -20,6 +20,7 @@ func TestUnreadable(t *testing.T) {
 	for value, help := range map[string]string{
 		"k8s:enc:aescbc:v1:key1:x": "Pass --encryption-config with an EncryptionConfiguration file that contains this key",
 		"k8s:enc:kms:v1:vault:x":   "Only kube-apiserver can decrypt it",
+		"k8s:enc:kms:v2:vault:x":   "Pass --encryption-config with an EncryptionConfiguration file that contains this KMS provider",
 	} {
 		v := versions.Version{Key: "/registry/secrets/a/sealed", Value: []byte(value)}
 		if _, err := (&history.Reader{}).Decode(v); err == nil || !strings.Contains(err.Error(), help) {
@@ -60,7 +61,7 @@ func TestCheckFindings(t *testing.T) {
 		{"/registry/example.com/wrecks/a/text", "text"},
 	} {
 		if k, ok := registry.Parse(o.key); ok {
-			i.add(versions.Version{Key: o.key, Object: k, Revision: int64(n + 1), Value: []byte(o.value)})
+			i.add(t.Context(), versions.Version{Key: o.key, Object: k, Revision: int64(n + 1), Value: []byte(o.value)})
 		}
 	}
 	i.compare()

@@ -105,7 +105,7 @@ func (g *get) run(ctx context.Context, args []string) error {
 			if !selector.Empty() {
 				o, err := manifest.Metadata(v.Value)
 				if err != nil {
-					unread = append(unread, history.Unreadable(v, err))
+					unread = append(unread, g.Unreadable(v, err))
 				}
 				if err != nil || !selector.Matches(labels.Set(o.Labels)) {
 					return nil
@@ -170,7 +170,7 @@ func (g *get) show(ctx context.Context, all []found, spool *history.Spool, singl
 			if err != nil {
 				failed[i] = err
 			} else if err := fn(object); errors.Is(err, render.ErrUnprintable) {
-				failed[i] = history.Unreadable(v, err)
+				failed[i] = g.Unreadable(v, err)
 			} else if err != nil {
 				return err
 			}

@@ -15,10 +15,10 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
-	"keelson.io/keelson/cmd/keelsonctl/internal/history"
 	"keelson.io/keelson/cmd/keelsonctl/internal/serve/internal/table"
 	"keelson.io/keelson/cmd/keelsonctl/versions"
 	"keelson.io/keelson/registry"
+	"keelson.io/keelson/registry/object"
 	"keelson.io/keelson/registry/object/manifest"
 )
 
@@ -79,7 +79,7 @@ func (p *past) catalog(ctx context.Context, at instant) (*catalog, error) {
 	err = p.each(ctx, walk{at: at, resource: manifest.Definitions.Resource}, func(v versions.Version, _ bool) error {
 		defined, err := p.defined(v)
 		if err != nil {
-			c.incomplete = history.Unreadable(v, err)
+			c.incomplete = p.reader.Unreadable(v, err)
 		}
 		c.resources = append(c.resources, defined...)
 		return nil
@@ -91,7 +91,9 @@ func (p *past) catalog(ctx context.Context, at instant) (*catalog, error) {
 	}
 	slices.SortStableFunc(c.resources, byGroup)
 	c.resources = append(builtin, c.resources...)
-	p.catalogs.Add(at.Revision, c)
+	if !errors.Is(c.incomplete, object.ErrEncrypted) { // a KMS plugin may be back for the next request
+		p.catalogs.Add(at.Revision, c)
+	}
 	return c, nil
 }
 

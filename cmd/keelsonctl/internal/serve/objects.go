@@ -19,7 +19,6 @@ import (
 	"k8s.io/apiserver/pkg/endpoints/request"
 	"k8s.io/utils/ptr"
 
-	"keelson.io/keelson/cmd/keelsonctl/internal/history"
 	"keelson.io/keelson/cmd/keelsonctl/internal/serve/internal/table"
 	"keelson.io/keelson/cmd/keelsonctl/versions"
 	"keelson.io/keelson/registry/object/manifest"
@@ -119,11 +118,11 @@ func (o *objects) hides(v versions.Version) bool {
 func (o *objects) decode(v versions.Version) (table.Object, error) {
 	decoded, err := manifest.DecodeTyped(v.Value)
 	if err != nil {
-		return nil, history.Unreadable(v, err)
+		return nil, o.past.reader.Unreadable(v, err)
 	}
 	object, ok := o.resource.asAsked(decoded, o.defaults).(table.Object)
 	if !ok {
-		return nil, history.Unreadable(v, errors.New("the object has no metadata"))
+		return nil, o.past.reader.Unreadable(v, errors.New("the object has no metadata"))
 	}
 	object.SetResourceVersion(strconv.FormatInt(v.Revision, 10))
 	if stored := object.GetObjectKind().GroupVersionKind().Version; stored != o.resource.kind.Version && !o.form.isTable() {

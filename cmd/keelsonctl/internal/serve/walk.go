@@ -144,7 +144,7 @@ func (p *past) namespaces(ctx context.Context, at instant, name string) (uids, e
 		if err == nil {
 			found[v.Object.Name] = o.UID
 		} else if name != "" {
-			return history.Unreadable(v, err)
+			return p.reader.Unreadable(v, err)
 		}
 		return nil
 	})

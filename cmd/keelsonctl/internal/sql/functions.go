@@ -4,9 +4,11 @@
 package sql
 
 import (
+	"context"
 	"database/sql/driver"
 	"encoding/json"
 	"fmt"
+	"slices"
 	"time"
 
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
@@ -23,10 +25,12 @@ import (
 type sqlFunctions struct {
 	keys   source.Keys
 	reveal bool
+	warn   func(string)
+	warned []string
 }
 
 // register makes the functions known to all later connections.
-func (f *sqlFunctions) register() error {
+func (f *sqlFunctions) register(ctx context.Context) error {
 	for name, function := range map[string]struct {
 		arguments int // besides the key
 		call      func(value []byte, args []driver.Value) (driver.Value, error)
@@ -46,7 +50,7 @@ func (f *sqlFunctions) register() error {
 				return nil, nil // a deletion has no value
 			}
 			if len(args) > function.arguments {
-				value = f.keys.Decrypt(fmt.Sprintf("%s", args[function.arguments]), value)
+				value = f.decrypt(ctx, fmt.Sprintf("%s", args[function.arguments]), value)
 			}
 			return function.call(value, args)
 		})
@@ -55,6 +59,16 @@ func (f *sqlFunctions) register() error {
 		}
 	}
 	return nil
+}
+
+// decrypt warns once of each failure of a KMS plugin, because a NULL does not tell the cause.
+func (f *sqlFunctions) decrypt(ctx context.Context, key string, value []byte) []byte {
+	value = f.keys.Decrypt(ctx, key, value)
+	if err := f.keys.PluginError(ctx, key, value); err != nil && !slices.Contains(f.warned, err.Error()) {
+		f.warned = append(f.warned, err.Error())
+		f.warn(err.Error())
+	}
+	return value
 }
 
 // decoded returns the object in a value, or nil.

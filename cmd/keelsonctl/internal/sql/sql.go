@@ -92,7 +92,7 @@ func (o *command) runSQL(ctx context.Context, query string) (err error) {
 	if err != nil {
 		return err
 	}
-	if err := (&sqlFunctions{keys: keys, reveal: o.reveal}).register(); err != nil {
+	if err := (&sqlFunctions{keys: keys, reveal: o.reveal, warn: o.Warn}).register(ctx); err != nil {
 		return err
 	}
 	file, err := o.from.OpenStore(ctx, source.CopyUnlessCurrent)

@@ -52,7 +52,7 @@ func (o *options) connect(ctx context.Context, r *history.Reader, scope *undo.Sc
 			return nil, fmt.Errorf("can't read the namespace kube-system to check that the cluster runs on this store: %w. %s. "+
 				"If you already have write permission for the objects, you can skip the check with --other-cluster", err, giveRights)
 		}
-		switch uid, err := clusterOf(ctx, r.Source, r.Prefix); {
+		switch uid, err := clusterOf(ctx, r); {
 		case err != nil:
 			return nil, err
 		case uid == "":

@@ -113,24 +113,24 @@ func systemAt(ctx context.Context, from versions.Source, prefix string, at versi
 }
 
 // uidOf returns the UID of what systemAt has returned, or "" if that is nothing.
-func uidOf(system versions.Version) (string, error) {
+func uidOf(r *history.Reader, system versions.Version) (string, error) {
 	if system.Key == "" {
 		return "", nil
 	}
 	o, err := manifest.Metadata(system.Value)
 	if err != nil {
-		return "", history.Unreadable(system, err)
+		return "", r.Unreadable(system, err)
 	}
 	return string(o.UID), nil
 }
 
 // clusterOf returns the UID of the namespace kube-system, or "" if the source has none.
-func clusterOf(ctx context.Context, from versions.Source, prefix string) (string, error) {
-	system, err := systemAt(ctx, from, prefix, versions.Newest)
+func clusterOf(ctx context.Context, r *history.Reader) (string, error) {
+	system, err := systemAt(ctx, r.Source, r.Prefix, versions.Newest)
 	if err != nil {
 		return "", err
 	}
-	return uidOf(system)
+	return uidOf(r, system)
 }
 
 // recognize notes whether a backup is of another cluster of Kubernetes.
@@ -158,11 +158,11 @@ func (f *fallback) isForeign(system versions.Version) (bool, error) {
 	if bytes.Equal(system.Value, f.system.Value) { // that needs no key
 		return false, nil
 	}
-	ours, err := uidOf(f.system)
+	ours, err := uidOf(f.Reader, f.system)
 	if err != nil {
 		return false, err
 	}
-	theirs, err := uidOf(system)
+	theirs, err := uidOf(f.Reader, system)
 	if err != nil {
 		return false, fmt.Errorf("can't check which Kubernetes cluster the backups are from: %w", err)
 	}

@@ -116,7 +116,7 @@ func (p *planInput) versionOf(v versions.Version) (*undo.Version, error) {
 	if o, err := manifest.Metadata(v.Value); err == nil { // load reports the error
 		made.Describe(v.Object, o)
 	} else if e, isEncrypted := object.EncryptionOf(v.Value); isEncrypted {
-		made.NeedsKey = !e.ByKMS()
+		made.NeedsKey = history.Decryptable(e)
 	}
 	return made, nil
 }
