@@ -115,6 +115,7 @@ var layers = []layer{
 		links: []string{"k8s.io"}, why: "the server and keelsonctl give the same advice"},
 	{folder: "internal/shell", why: "it knows words, whatever command they are of"},
 	{folder: "internal/timer", why: "it only waits, for every layer"},
+	{folder: "internal/kmstest", why: "only tests import it, so no arrow leads to it"},
 	{folder: "internal/testcases", why: "only tests import it, so no arrow leads to it"},
 	{folder: "internal/backup/catalog", may: []string{"internal/fsutil", "internal/shell", "sqlstore"}, links: []string{"k8s.io"},
 		why: "it reads a backup location, and makes no store"},

@@ -6,6 +6,7 @@ package manifest
 import (
 	"context"
 	"errors"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -57,5 +58,29 @@ func TestEncryptionByKMS(t *testing.T) {
 	}
 	if _, err := Decode(encrypted); !errors.Is(err, object.ErrEncrypted) || !strings.Contains(err.Error(), `by the KMS "vault" with the key "`+keyID) {
 		t.Error(err)
+	}
+}
+
+func TestKMSProviders(t *testing.T) {
+	const file = `kind: EncryptionConfiguration
+resources:
+- providers:
+  - kms: {apiVersion: v2, name: vault, endpoint: "unix:///vault.sock", timeout: 1m30s}
+  - kms: {name: first, endpoint: "unix:///first.sock", cachesize: 100}
+- providers:
+  - kms: {apiVersion: v2, name: cloud, endpoint: "unix:///@cloud"}
+`
+	keys, err := ReadKeys([]byte(file))
+	if err != nil {
+		t.Fatal(err)
+	}
+	want := []KMSProvider{{"vault", "unix:///vault.sock", 90 * time.Second}, {"cloud", "unix:///@cloud", 3 * time.Second}}
+	if got := keys.KMSProviders(); !slices.Equal(got, want) {
+		t.Errorf("got %v, want %v", got, want)
+	}
+	for _, timeout := range []string{"3", "0s", "soon"} {
+		if _, err := ReadKeys([]byte(strings.Replace(file, "1m30s", timeout, 1))); err == nil || !strings.Contains(err.Error(), "invalid timeout") {
+			t.Errorf("the timeout %s: %v", timeout, err)
+		}
 	}
 }
