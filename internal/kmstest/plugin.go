@@ -22,6 +22,7 @@ import (
 	"google.golang.org/protobuf/proto"
 	"k8s.io/apiserver/pkg/storage/value"
 	"k8s.io/apiserver/pkg/storage/value/encrypt/envelope/kmsv2"
+	kmstypes "k8s.io/apiserver/pkg/storage/value/encrypt/envelope/kmsv2/v2"
 	kmsapi "k8s.io/kms/apis/v2"
 	"k8s.io/kms/pkg/service"
 )
@@ -164,10 +165,20 @@ func (p *Plugin) Decrypt(ctx context.Context, _ string, r *service.DecryptReques
 	return key.Open(nil, nil, r.Ciphertext, r.Annotations[annotation])
 }
 
-// Sealer makes a new data key, and returns a function that encrypts values with it for the provider "vault". The data
-// key is a seed, as since Kubernetes 1.29, or an AES key.
-func (p *Plugin) Sealer(isSeed bool) func(key, content string) []byte {
+// Seal returns an object's content as kube-apiserver stores it under key, for the provider "vault".
+type Seal func(key, content string) []byte
+
+// Sealer makes a new data key that is a seed, as kube-apiserver does since Kubernetes 1.29.
+func (p *Plugin) Sealer() Seal {
+	return p.sealer(kmstypes.EncryptedDEKSourceType_HKDF_SHA256_XNONCE_AES_GCM_SEED)
+}
+
+// AESSealer makes a new data key that is an AES key, as earlier versions did.
+func (p *Plugin) AESSealer() Seal { return p.sealer(kmstypes.EncryptedDEKSourceType_AES_GCM_KEY) }
+
+func (p *Plugin) sealer(kind kmstypes.EncryptedDEKSourceType) Seal {
 	p.t.Helper()
+	isSeed := kind != kmstypes.EncryptedDEKSourceType_AES_GCM_KEY
 	transformer, envelope, _, err := kmsv2.GenerateTransformer(p.t.Context(), "uid", p, isSeed)
 	check(p.t, err)
 	return func(key, content string) []byte {

@@ -78,9 +78,9 @@ func (c client) wantRequests(want int64) {
 func TestOneRequestForEachDataKey(t *testing.T) {
 	c := newClient(t, kmstest.New(t))
 	var values [][]byte
-	for i, isSeed := range []bool{true, false, true} {
+	for i, sealer := range []func() kmstest.Seal{c.server.Sealer, c.server.AESSealer, c.server.Sealer} {
 		c.server.Rotate(fmt.Sprint("rotated-", i))
-		seal := c.server.Sealer(isSeed)
+		seal := sealer()
 		for range 100 {
 			values = append(values, seal(key, content))
 		}
@@ -101,7 +101,7 @@ func TestAbstractSocket(t *testing.T) {
 		t.Skip("only Linux has abstract sockets")
 	}
 	c := newClient(t, kmstest.NewAt(t, "@keelson-test-"+rand.Text()))
-	stored := c.server.Sealer(true)(key, content)
+	stored := c.server.Sealer()(key, content)
 	c.server.Stop()
 	c.wantError(stored, "connection refused", "Start the plugin")
 	c.server.Start()
@@ -111,7 +111,7 @@ func TestAbstractSocket(t *testing.T) {
 
 func TestPluginIsDown(t *testing.T) {
 	c := newClient(t, kmstest.New(t))
-	stored := c.server.Sealer(true)(key, content)
+	stored := c.server.Sealer()(key, content)
 	c.server.Stop()
 	c.wantError(stored, `"key-1"`, "its socket does not exist", "Start the plugin")
 	c.server.Start()
@@ -124,17 +124,17 @@ func TestPluginIsDown(t *testing.T) {
 // TestPluginHangs covers that one timeout holds for all data keys, except for those that are already known.
 func TestPluginHangs(t *testing.T) {
 	c := newClient(t, kmstest.New(t))
-	known := c.server.Sealer(true)(key, content)
+	known := c.server.Sealer()(key, content)
 	c.wantContent(known)
 
 	c.server.Hangs.Store(true)
 	c.dataKeys.socket.timeout = 100 * time.Millisecond
-	first := c.server.Sealer(true)(key, content)
+	first := c.server.Sealer()(key, content)
 	c.wantError(first, "did not answer within 100ms")
 
 	c.server.Hangs.Store(false) // so another request would succeed
 	c.dataKeys.socket.timeout = time.Minute
-	second := c.server.Sealer(true)(key, content)
+	second := c.server.Sealer()(key, content)
 	c.wantError(first, "did not answer")
 	c.wantError(second, "did not answer")
 	c.wantContent(known)
@@ -157,7 +157,7 @@ func (c client) awaitRequest() {
 // TestSlowFailure covers that the pause grows with the time that the failed request took.
 func TestSlowFailure(t *testing.T) {
 	c := newClient(t, kmstest.New(t))
-	stored := c.server.Sealer(true)(key, content)
+	stored := c.server.Sealer()(key, content)
 	c.server.Hangs.Store(true)
 	var reader sync.WaitGroup
 	reader.Go(func() { c.wantError(stored, "the request failed") })
@@ -177,7 +177,7 @@ func TestSlowFailure(t *testing.T) {
 // TestCallerLeaves covers that an interrupted request does not count as a failure of the plugin.
 func TestCallerLeaves(t *testing.T) {
 	c := newClient(t, kmstest.New(t))
-	stored := c.server.Sealer(true)(key, content)
+	stored := c.server.Sealer()(key, content)
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	if _, err := c.Decrypt(ctx, key, stored); !errors.Is(err, object.ErrEncrypted) {
@@ -191,19 +191,19 @@ func TestLostKey(t *testing.T) {
 	c := newClient(t, kmstest.New(t))
 	const id = "old\x1b[2J\n"
 	c.server.Rotate(id)
-	seal := c.server.Sealer(true)
+	seal := c.server.Sealer()
 	c.server.Rotate("new")
 	c.server.Lose(id)
 	for range 10 {
 		c.wantError(seal(key, content), `with the key "old\x1b[2J\n"`, `"no such key: old\x1b[2J\n"`, "can still use this key")
 	}
 	c.wantRequests(1)
-	c.wantContent(c.server.Sealer(true)(key, content))
+	c.wantContent(c.server.Sealer()(key, content))
 }
 
 func TestCorruptValue(t *testing.T) {
 	c := newClient(t, kmstest.New(t))
-	seal := c.server.Sealer(true)
+	seal := c.server.Sealer()
 	c.wantError(seal("/registry/secrets/shop/other", content), "the value is corrupt")
 	stored := seal(key, content)
 	for end := len(c.prefix); end < len(stored); end++ {
@@ -218,7 +218,7 @@ func TestCacheIsBounded(t *testing.T) {
 	c := newClient(t, kmstest.New(t))
 	c.server.Stop() // failures are quicker, and take the same place
 	for range maxDataKeys + 10 {
-		c.wantError(c.server.Sealer(true)(key, content))
+		c.wantError(c.server.Sealer()(key, content))
 	}
 	if got := c.dataKeys.answers.Len(); got != maxDataKeys {
 		t.Errorf("the cache has %d answers, want %d", got, maxDataKeys)

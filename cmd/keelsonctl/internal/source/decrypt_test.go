@@ -31,7 +31,7 @@ func TestPluginsOfSeveralFiles(t *testing.T) {
 	}
 
 	for _, plugin := range []*kmstest.Plugin{old, current} {
-		seal := plugin.Sealer(true)
+		seal := plugin.Sealer()
 		for range 10 {
 			stored := seal(key, "content")
 			if got, err := keys.Decrypt(t.Context(), key, stored), keys.PluginError(t.Context(), key, stored); string(got) != "content" || err != nil {
@@ -43,7 +43,7 @@ func TestPluginsOfSeveralFiles(t *testing.T) {
 		t.Errorf("the old plugin got %d requests, want 1", got)
 	}
 
-	stored := old.Sealer(true)(key, "content")
+	stored := old.Sealer()(key, "content")
 	old.Stop()
 	if got := keys.Decrypt(t.Context(), key, stored); !bytes.Equal(got, stored) {
 		t.Errorf("the value has changed to %q", got)
