@@ -152,7 +152,7 @@ func (p *planner) putBack(c *change, then *Version) error {
 	}
 	if len(differ.declared) > 0 {
 		c.Base = then
-		c.Changes = differ.declared.Names()
+		c.Changes = differ.declared.All()
 		c.target = &unstructured.Unstructured{Object: differ.shape.Restore(c.now.Object, differ.was, differ.declared)}
 		c.Note(origin(then))
 	}

@@ -149,7 +149,7 @@ func (r *replay) finish() error {
 			strings.Join(r.unknown[:min(len(r.unknown), few)], ", ")))
 	}
 	if changed := r.undo.Shape.Changed(after, before); len(changed) > 0 {
-		c.Changes = changed.Names()
+		c.Changes = changed.All()
 		c.target = &unstructured.Unstructured{Object: r.undo.Shape.Restore(c.now.Object, after, changed)}
 	}
 	return nil

@@ -144,8 +144,8 @@ type Step struct {
 	Base *Version
 	// First is the first write that the step undoes, and End the removal of a deleted object.
 	First, End *Version
-	// Changes names the fields that a revert puts back.
-	Changes string
+	// Changes are the paths of the fields that a revert puts back.
+	Changes []string
 	// Strict says that the object was stored in another API version, whose fields kube-apiserver must not drop.
 	Strict bool
 	// Asked says that the user wants the object, whatever it is.

@@ -143,7 +143,7 @@ func undeleteStuckRollout(o operator) {
 	o.kubectl(`patch deploy/web -n stuck -p {"spec":{"template":{"spec":{"schedulerName":"none"}}}}`)
 	o.kubectl("wait deploy/web -n stuck --for=jsonpath={.status.replicas}=2 --timeout=120s")
 	o.kubectl("delete deploy/web -n stuck --cascade=foreground --timeout=120s")
-	o.keelsonctl("undelete deploy/web -n stuck --apply", 0, "replicasets.apps 2 0 0 0")
+	o.written(o.keelsonctl("undelete deploy/web -n stuck --apply", 0), "replicasets.apps/", 2)
 	o.kubectl("wait deploy/web -n stuck --for=jsonpath={.status.availableReplicas}=1 --timeout=120s")
 }
 

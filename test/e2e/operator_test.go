@@ -11,6 +11,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -91,6 +92,15 @@ func (o operator) keelsonctl(line string, code int, parts ...string) string {
 		o.Logf("keelsonctl %s\n%s", line, out)
 	}
 	return out
+}
+
+// written checks how many objects a report names as created, reverted or pruned. Their names begin with a prefix.
+func (o operator) written(report, prefix string, want int) {
+	o.Helper()
+	rows := regexp.MustCompile(`(?m)^\S+ +` + regexp.QuoteMeta(prefix) + `\S+ +(created|reverted|pruned)\b`)
+	if got := len(rows.FindAllString(report, -1)); got != want {
+		o.Errorf("%d objects whose names begin with %q are written, want %d:\n%s", got, prefix, want, report)
+	}
 }
 
 func (o operator) store() *clientv3.Client {

@@ -91,7 +91,8 @@ func planWithPolicy(o operator) {
 	})
 	o.keelsonctl("revert -n policy --apply --to "+then, 1, "configmaps/frozen failed", "nothing is written, because 1 step can't be done")
 	o.has("deploy,sa -n policy", "{..image},{.items[?(@.metadata.name=='gone')].kind}", "web:2,")
-	o.keelsonctl("revert cm/frozen deploy/web validatingadmissionpolicybinding/freeze -n policy --prune --apply --to "+then, 0, "total 2 0 1 0 0")
+	o.keelsonctl("revert cm/frozen deploy/web validatingadmissionpolicybinding/freeze -n policy --prune --apply --to "+then, 0,
+		"configmaps/frozen reverted", "deployments.apps/web reverted", "/freeze pruned")
 }
 
 // planWithDeadWebhook has a refusal that a creation might have fixed, and has not.
@@ -264,7 +265,7 @@ func planWithFinalizer(o operator) {
 	o.kubectl("wait cm/shop -n gitops --for=delete --timeout=120s")
 	o.compact()
 	o.keelsonctl("undelete --apply --since "+then, 1, "pass the backup location with --fallback", "nothing is written, because the old content of secrets/token")
-	o.keelsonctl("undelete --apply --since "+then+" --fallback "+filepath.Join(dir, "keelson-rescue"), 0, "total 3 0")
+	o.written(o.keelsonctl("undelete --apply --since "+then+" --fallback "+filepath.Join(dir, "keelson-rescue"), 0), "", 3)
 	o.has("secret/token -n gitops", "{.data.a}", "Yg==")
 	o.has("pvc/orders -n gitops", "{.metadata.uid}{.metadata.deletionTimestamp}", pvc)
 	o.keelsonctl("revert pvc -n gitops --apply --to "+then, 0)

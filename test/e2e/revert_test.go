@@ -92,7 +92,7 @@ func revertTo(o operator) {
 
 	o.keelsonctl("revert -n pier --to "+then, 1, "+ - image: web:1", "secrets/key failed", "To delete it, pass --prune", "without --apply")
 	o.keelsonctl("revert secrets -n pier --fallback "+location+" --to "+then, 0, "*** (after)")
-	o.keelsonctl("revert deploy/web -n pier --dry-run --to "+then, 0, "total 1 0 0 0 0")
+	o.keelsonctl("revert deploy/web -n pier --dry-run --to "+then, 0, "deployments.apps/web reverted")
 	o.has("deploy/web -n pier", "{..containers[0].image}", "web:2")
 	o.keelsonctl("revert -n pier --apply --fallback "+location+" --to "+then, 1, "configmaps/sealed failed kube-apiserver rejects it", "immutable",
 		"deployments.apps/web left out not reverted, because the plan has stopped")
@@ -102,7 +102,7 @@ func revertTo(o operator) {
 	o.has("deploy/web -n pier", "{..containers[0].image}{..containers[0].env}", "web:1")
 	o.has("secret/key -n pier", "{.data.a}", "Zmlyc3Q=")
 	o.has("cm -n pier", "{.items[*].metadata.name}", "kube-root-ca.crt new old sealed")
-	o.keelsonctl("revert cm/new deploy/web -n pier --apply --prune --to "+then, 0, "total 0 0 1 0 0")
+	o.written(o.keelsonctl("revert cm/new deploy/web -n pier --apply --prune --to "+then, 0, "configmaps/new pruned"), "", 1)
 	o.has("cm -n pier", "{.items[*].metadata.name}", "kube-root-ca.crt old sealed")
 }
 
@@ -130,7 +130,7 @@ func revertRelease(o operator) {
 	o.helm("install mole testdata/shop -n mole --create-namespace --set class=none")
 	since := o.now()
 	o.kubectl(`patch cm settings -n mole --field-manager=bad -p {"data":{"release":"broken"}}`)
-	o.keelsonctl("revert cm -n mole --by bad --apply --since "+since, 0, "total 1 0 0 0 0")
+	o.written(o.keelsonctl("revert cm -n mole --by bad --apply --since "+since, 0, "configmaps/settings reverted"), "", 1)
 	o.has("cm/settings -n mole --show-managed-fields", "{.data.release}{.metadata.managedFields[*].manager}", "1helm")
 	o.helm("upgrade mole testdata/shop -n mole --set class=none,release=2")
 }

@@ -54,9 +54,9 @@ func undeleteRefusedOwner(o operator) {
 	o.kubectl("delete svc owner -n berth")
 	o.kubectl("wait cm/key -n berth --for=delete --timeout=120s")
 	o.kubectl("create quota none -n berth --hard=services=0")
-	o.keelsonctl("undelete svc/owner -n berth --apply", 1, "still missing that owner reference", "configmaps 0 0 0 1")
+	o.keelsonctl("undelete svc/owner -n berth --apply", 1, "still missing that owner reference", "configmaps/key failed")
 	o.kubectl("delete quota none -n berth")
-	o.keelsonctl("undelete svc/owner -n berth --apply", 0, "configmaps 1 0 0 0")
+	o.keelsonctl("undelete svc/owner -n berth --apply", 0, "configmaps/key created")
 	o.has("cm/key -n berth", "{.metadata.ownerReferences[0].uid}", o.kubectl("get svc/owner -n berth -o jsonpath={.metadata.uid}"))
 
 	// An operator has been faster, it differs from the deleted object.

@@ -94,7 +94,7 @@ func undeleteNamespace(o operator) {
 	o.compact()
 	o.keelsonctl("undelete ns/shop --dry-run", 1, "secrets/password failed the history has only its name", "pass the backup location with --fallback", "nothing was changed")
 	o.has("pv/first", "{.status.phase}", "Released")
-	o.keelsonctl("undelete ns/shop --apply --fallback "+location, 0, "controllers manage them", "1 pods", "with its old PV first", "secrets 4 0 0 0")
+	o.written(o.keelsonctl("undelete ns/shop --apply --fallback "+location, 0, "controllers manage them", "1 pods", "with its old PV first"), "secrets/", 4)
 
 	o.kubectl("wait pvc/data-db-0 -n shop --for=jsonpath={.status.phase}=Bound --timeout=120s")
 	o.has("pvc/data-db-0 -n shop", "{.spec.volumeName}", "first")
@@ -105,7 +105,7 @@ func undeleteNamespace(o operator) {
 	for dependent, owner := range map[string]string{"crane/jib": "crane/tower", "secret/hook": "crane/jib"} {
 		o.has(dependent+" -n shop", "{.metadata.ownerReferences[0].uid}", o.kubectl("get "+owner+" -n shop -o jsonpath={.metadata.uid}"))
 	}
-	o.keelsonctl("undelete ns/shop --apply --fallback "+location, 0, "total 0 ")
+	o.written(o.keelsonctl("undelete ns/shop --apply --fallback "+location, 0, "namespaces/shop existed"), "", 0)
 	o.helm("upgrade shop testdata/shop -n shop --set release=3")
 	o.has("cm/settings -n shop", "{.data.release}", "3")
 	o.helm("rollback shop 1 -n shop")
@@ -131,15 +131,15 @@ func undeleteCRD(o operator) {
 		o.create(namespace, "{apiVersion: undo.example.com/v1, kind: Buoy, metadata: {name: red}, status: {id: b-17}}")
 	}
 	o.kubectl("delete crd buoys.undo.example.com")
-	o.keelsonctl("undelete crd/buoys.undo.example.com --dry-run", 0, "not checked", "total 3 0 0 0")
-	o.keelsonctl("undelete crd/buoys.undo.example.com --apply", 0, "total 3 0 0 0")
+	o.written(o.keelsonctl("undelete crd/buoys.undo.example.com --dry-run", 0, "not checked"), "", 3)
+	o.written(o.keelsonctl("undelete crd/buoys.undo.example.com --apply", 0), "", 3)
 	o.has("buoys -A", "{.items[*].status.id}", "b-17 b-17")
 
 	// The garbage collector deletes the dependents of an owner.
 	o.create("default", "{apiVersion: v1, kind: ConfigMap, metadata: {name: chain, "+o.owner("undo.example.com/v1", "Buoy", "red", "default")+"}, data: {a: b}}")
 	o.kubectl("delete buoy red")
 	o.kubectl("wait cm/chain --for=delete --timeout=120s")
-	o.keelsonctl("undelete buoy/red --apply", 0, "total 2 0 0 0")
+	o.written(o.keelsonctl("undelete buoy/red --apply", 0), "", 2)
 	o.has("cm/chain", "{.metadata.ownerReferences[0].uid}", o.kubectl("get buoy/red -o jsonpath={.metadata.uid}"))
 }
 
@@ -158,7 +158,7 @@ func undeletePods(o operator) {
 {apiVersion: v1, kind: ResourceQuota, metadata: {name: few}, spec: {hard: {services: 5}}}`)
 	o.kubectl("wait job/import -n yard --for=jsonpath={.status.active}=1 --timeout=120s")
 	o.kubectl("delete ns yard --wait=false")
-	o.keelsonctl("undelete ns/yard --apply", 0, "is still being deleted", "jobs.batch 1 0 0 0", "pods 2 0 1 0")
+	o.written(o.keelsonctl("undelete ns/yard --apply", 0, "is still being deleted", "jobs.batch/import created", "1 pods"), "pods/", 2)
 	o.has("pod/pinned -n yard --show-managed-fields", "{.spec.nodeName}{.metadata.managedFields[0].manager}", node+"kubectl-create")
 
 	// Another Service takes the address.

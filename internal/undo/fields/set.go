@@ -126,9 +126,11 @@ func (s Set) All() (names []string) {
 }
 
 // Names returns the first few paths, for a message.
-func (s Set) Names() string {
+func (s Set) Names() string { return Few(s.All()) }
+
+// Few joins the first few of some paths, and counts the others.
+func Few(names []string) string {
 	const few = 5
-	names := s.All()
 	if len(names) > few {
 		return fmt.Sprintf("%s and %d more", strings.Join(names[:few], ", "), len(names)-few)
 	}

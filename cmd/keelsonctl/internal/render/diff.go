@@ -21,6 +21,14 @@ const contextLines = 3
 
 // Difference returns a unified diff of two objects in YAML, or nothing if they are equal. One of them may be nil.
 func Difference(both [2]*unstructured.Unstructured, names [2]string) (string, error) {
+	text, err := difference([2]*unstructured.Unstructured{withoutLastApplied(both[0]), withoutLastApplied(both[1])}, names)
+	if text != "" || err != nil {
+		return text, err
+	}
+	return difference(both, names)
+}
+
+func difference(both [2]*unstructured.Unstructured, names [2]string) (string, error) {
 	if reflect.DeepEqual(both[0], both[1]) {
 		return "", nil
 	}

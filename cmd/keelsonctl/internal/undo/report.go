@@ -15,7 +15,9 @@ import (
 	"strings"
 
 	"keelson.io/keelson/cmd/keelsonctl/internal/cli"
+	"keelson.io/keelson/cmd/keelsonctl/internal/render"
 	"keelson.io/keelson/internal/undo"
+	"keelson.io/keelson/internal/undo/fields"
 )
 
 // row is an object in a report.
@@ -30,8 +32,7 @@ type row struct {
 	Differences []string `json:"differences,omitempty"`
 }
 
-// report prints what becomes of the objects: by name all that are written or need a look, and then the numbers. The
-// error says whether something is still to do.
+// report prints what becomes of the objects. The error says whether something is still to do.
 func report(ctx context.Context, env *cli.Env, steps []*undo.Step, columns ...undo.Result) error {
 	rows := make([]row, len(steps))
 	failed := 0
@@ -47,13 +48,7 @@ func report(ctx context.Context, env *cli.Env, steps []*undo.Step, columns ...un
 			unmet++
 		}
 	}
-	if named := namesOf(ctx, steps); env.Output == cli.FormatTable && len(named.Rows) > 0 {
-		if err := env.PrintWithin(nil, named); err != nil {
-			return err
-		}
-		say(env.Out, "")
-	}
-	err := env.Print(rows, sumsOf(steps, columns))
+	err := printTables(ctx, env, steps, rows, columns)
 	tellGroups(env, steps)
 	tellDifferences(env, steps)
 	tellAfterwards(env, steps)
@@ -71,18 +66,35 @@ func report(ctx context.Context, env *cli.Env, steps []*undo.Step, columns ...un
 	return nil
 }
 
-// namesOf returns the table of the objects that are written, or that have a reason of their own.
-func namesOf(ctx context.Context, steps []*undo.Step) cli.Table {
-	named := cli.Table{Header: []string{"NAMESPACE", "OBJECT", "RESULT", "REASON"}}
-	for _, s := range inReadingOrder(steps) {
+// smallPlan is the number of objects up to which people can count for themselves.
+const smallPlan = 20
+
+// printTables names all objects of a small plan. Of a larger one, it names those that are written or need a look, and
+// then counts all. The objects in groups are left to tellGroups.
+func printTables(ctx context.Context, env *cli.Env, steps []*undo.Step, rows []row, columns []undo.Result) error {
+	named := slices.DeleteFunc(inReadingOrder(steps), func(s *undo.Step) bool { return s.Group != "" })
+	isSmall := len(named) <= smallPlan && ctx.Err() == nil
+	named = slices.DeleteFunc(named, func(s *undo.Step) bool {
 		isInterrupted := ctx.Err() != nil && s.Result == undo.Failed
 		isAsItWas := s.Result == undo.Existed && s.Reason == ""
-		if s.Group != "" || isInterrupted || isAsItWas {
-			continue
+		return !isSmall && (isInterrupted || isAsItWas)
+	})
+	if env.Output == cli.FormatTable && len(named) > 0 {
+		if err := env.PrintWithin(nil, namesOf(named)); err != nil || isSmall {
+			return err
 		}
+		say(env.Out, "")
+	}
+	return env.Print(rows, sumsOf(steps, columns))
+}
+
+// namesOf returns the table with a row for each step.
+func namesOf(steps []*undo.Step) cli.Table {
+	named := cli.Table{Header: []string{"NAMESPACE", "OBJECT", "RESULT", "REASON"}}
+	for _, s := range steps {
 		reason := s.Reason
 		if s.Result == undo.Reverted {
-			reason = strings.Trim(s.Changes+"; "+reason, "; ")
+			reason = strings.Trim(fields.Few(render.Fields(s.Changes))+"; "+reason, "; ")
 		}
 		named.Rows = append(named.Rows, []string{cmp.Or(s.Object.Namespace, "-"), s.Name(), string(s.Result), cmp.Or(reason, "-")})
 	}
