@@ -12,4 +12,6 @@
 // The table can't know a custom resource, which may be an operator's record. So such an object counts as declared only
 // if it shows that somebody has deployed it (object.go). The same holds for the objects of a derived resource,
 // and for a Secret or a ConfigMap that only programs have written.
+//
+// The same facts tell the routine writes of the control plane from those that may be a mistake (write.go).
 package nature

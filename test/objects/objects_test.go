@@ -120,6 +120,9 @@ deployments.apps   1        1         404B   kube-controller-manager
 	{"changes -A --by kubectl-set", 0, `TIME     REVISION   OPERATION   CHANGED BY    NAMESPACE   OBJECT
 (time)   6          update      kubectl-set   shop        deployments.apps/web
 `, ""},
+	{"changes pods,secrets -n shop --hide-controllers", 0, `TIME     REVISION   OPERATION   CHANGED BY       OBJECT
+(time)   9          create      kubectl-create   secrets/password
+`, ""},
 	{"diff -n shop --from rev:11", 2, "", "the object is encrypted"},
 	{"changes -n shop --since rev:8 --by kubectl-create", 0, `TIME     REVISION   OPERATION   CHANGED BY       OBJECT
 (time)   9          create      kubectl-create   secrets/password

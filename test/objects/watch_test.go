@@ -14,6 +14,7 @@ import (
 )
 
 // TestWatch covers that the command prints the writes before its start and after it, until it is interrupted.
+// The filter for controllers also applies to the new writes.
 func TestWatch(t *testing.T) {
 	t.Parallel()
 	server := harness.Start(t, harness.Keelson, harness.Options{})
@@ -24,7 +25,8 @@ func TestWatch(t *testing.T) {
 		}
 	}
 	put("before")
-	cmd := exec.CommandContext(t.Context(), harness.Build(t, harness.Keelsonctl), "changes", "-n", "shop", "--since", "1h", "-w", "--endpoints", server.Endpoint())
+	cmd := exec.CommandContext(t.Context(), harness.Build(t, harness.Keelsonctl), "changes", "-n", "shop", "--since", "1h", "-w",
+		"--hide-controllers", "--endpoints", server.Endpoint())
 	cmd.Env = harness.CleanEnviron()
 	out, err := cmd.StdoutPipe()
 	if err == nil {
@@ -36,6 +38,10 @@ func TestWatch(t *testing.T) {
 	lines := bufio.NewScanner(out)
 	for _, want := range []string{"OBJECT", "configmaps/before", "configmaps/after"} {
 		if want == "configmaps/after" {
+			const account = `{"apiVersion": "v1", "kind": "ServiceAccount", "metadata": {"name": "default"}}`
+			if _, err := client.Put(t.Context(), "/registry/serviceaccounts/shop/default", account); err != nil {
+				t.Fatal(err)
+			}
 			put("after")
 		}
 		if !lines.Scan() || !strings.HasSuffix(lines.Text(), want) {

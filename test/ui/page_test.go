@@ -72,9 +72,10 @@ func TestPage(t *testing.T) {
 	step("keyboard", func(p *page) { testKeyboard(p, flags) })
 	step("filters", testFilters)
 	step("gaps", testGaps)
+	step("fields and Helm releases", testFields)
 	step("controllers, and long names", testCRDs)
 	step("newer writes, and the end", func(p *page) {
-		s.write(object{"pods", "shop", "late", "kubelet", nil}.put())
+		s.write(object{"pods", "shop", "late", "kubectl", nil}.put())
 		p.click("#load")
 		p.await("#rows", "pods/late")
 		s.Stop()
@@ -103,7 +104,8 @@ func testMarkup(p *page, flags string) {
 	p.await("#change", `"configmaps/red\x1b[31m\xff"`, "+  value: odd", `revert $'configmaps/red\033[31m\377' -n shop`)
 	p.change(5)
 	p.await("#change", "-  value: plain", "+  value: <b id=made>bold</b>", "by -"+markup,
-		"keelsonctl revert 'configmaps/"+quoted+" -n shop --to rev:5"+flags, "Without --apply")
+		"keelsonctl revert 'configmaps/"+quoted+" -n shop --to rev:5"+flags, "up to the present")
+	p.await("#side", "until you add --apply")
 	p.pick("by", "manager")
 	p.await("#legend", "-"+markup)
 	p.pick("manager", "-"+markup)
@@ -212,10 +214,31 @@ func testGaps(p *page) {
 	p.await("#warnings", "do not keep older versions of")
 	p.change(1)
 	p.await("#change", "There is no diff", "not the content", "keelsonctl undelete secrets/gone -n shop --fallback=BACKUP_LOCATION")
-	s.write(object{"pods", "shop", "late", "kubelet", nil}.put())
+	s.write(object{"pods", "shop", "late", "kubectl", nil}.put())
 	p.click("#load")
 	p.await("#rows", "pods/late")
 	p.await("#warnings", "do not keep older versions of")
+}
+
+// testFields changes an object with "kubectl apply", and then uninstalls its release.
+func testFields(p *page) {
+	s := newStore(p.t)
+	settings := object{"configmaps", "shop", "settings", "kubectl-client-side-apply", nil}
+	for _, value := range []string{"good", "bad"} {
+		annotations := fields{releaseName: markup, "kubectl.kubernetes.io/last-applied-configuration": value}
+		settings.content = fields{"metadata": fields{"annotations": annotations}, "data": fields{markup: value}}
+		s.write(settings.put())
+	}
+	s.write(settings.remove())
+	url, _ := serve(p.t, "--endpoints", s.Endpoint())
+	p.do(chromedp.Navigate(url))
+	p.await("#rows tr:nth-child(1)", "delete", "Helm: "+markup)
+	p.await("#rows tr:nth-child(2)", "update", "Helm: "+markup, "data."+markup)
+	p.change(2)
+	p.await("#diff", ": good", ": bad")
+	if text := p.text("main"); strings.Contains(text, "last-applied") {
+		p.t.Errorf("the page shows the annotation of kubectl:\n%s", text)
+	}
 }
 
 // testCRDs deletes CRDs while controllers work.
@@ -234,11 +257,14 @@ func testCRDs(p *page) {
 	url, _ := serve(p.t, "--endpoints", s.Endpoint())
 	p.do(chromedp.Navigate(url + "#axis=revision&from=7&to=9"))
 	p.await("#undo", "An undo skips these changes")
+	p.await("#empty", "Only writes of controllers match")
 	p.do(chromedp.Navigate(url + "#axis=revision&from=7&to=10"))
+	p.await("#changes", "5 changes", "Show 1 hidden write of controllers")
+	p.click("#unhide")
 	p.await("#count", "6 changes")
 	p.await("#undo", "keelsonctl undelete customresourcedefinitions.apiextensions.k8s.io alertmanagerconfigs.monitoring.coreos.com ")
 	for _, width := range []int64{400, 1024, 1360} {
-		const hidden = `[...document.querySelectorAll("#rows .object :last-child")].filter(e =>
+		const hidden = `[...document.querySelectorAll("#rows .object .name")].filter(e =>
 			e.getBoundingClientRect().right > Math.min(e.parentElement.getBoundingClientRect().right + 1, innerWidth)).map(e => e.innerText)`
 		var names []string
 		p.do(chromedp.EmulateViewport(width, 800), chromedp.Evaluate(hidden, &names))

@@ -36,6 +36,7 @@ func TestScreenshot(t *testing.T) {
 	p.await("#undo", "keelsonctl revert")
 	p.click(`#rows td[title^="deployments"]`)
 	p.await("#diff", "image:")
+	p.await("#changes", "Helm: ", ".image", "hidden writes of controllers")
 	var picture []byte
 	p.do(chromedp.CaptureScreenshot(&picture))
 	harness.WriteFile(t, *screenshot, picture)
@@ -52,18 +53,19 @@ func (s *store) incident() {
 	random := rand.New(rand.NewPCG(1, 1))
 	apps := []string{"web", "cart", "checkout", "search", "catalog", "payments", "mailer", "api"}
 	spaces := []string{"shop", "billing", "staging"}
-	deploy := func(i int, manager, tag, memory string) {
+	deploy := func(i int, manager, tag string) {
 		name := apps[i%len(apps)]
-		container := fields{"name": name, "image": "registry.example.com/" + name + ":" + tag, "resources": fields{"limits": fields{"memory": memory}}}
+		container := fields{"name": name, "image": "registry.example.com/" + name + ":" + tag}
 		spec := fields{"replicas": 3, "template": fields{"spec": fields{"containers": []fields{container}}}}
-		s.write(object{"deployments", spaces[i%len(spaces)], name, manager, fields{"spec": spec}}.put())
+		metadata := fields{"annotations": fields{releaseName: spaces[i%len(spaces)]}}
+		s.write(object{"deployments", spaces[i%len(spaces)], name, manager, fields{"metadata": metadata, "spec": spec}}.put())
 	}
 	some := func(most int, resource, manager string) (last object) {
 		for range random.IntN(most + 1) {
 			name := fmt.Sprintf("%s-%x", apps[random.IntN(len(apps))], 0x7c9d4+random.IntN(3)*0x1b3f)
-			last = object{resource, spaces[random.IntN(len(spaces))], name, manager, nil}
-			if resource != "configmaps" {
-				last.content = owned
+			last = object{resource, spaces[random.IntN(len(spaces))], name, manager, owned}
+			if resource == "configmaps" {
+				last.content = data(fmt.Sprint(random.Int()))
 			}
 			s.write(last.put())
 		}
@@ -75,11 +77,11 @@ func (s *store) incident() {
 	for tick := range ticks {
 		<-clock.C
 		if tick < all {
-			deploy(tick, "helm", "2.14.1", "512Mi")
+			deploy(tick, "helm", "2.14.1")
 		}
 		if since := tick - begin; since >= 0 && since < all/4 {
 			for i := range 4 {
-				deploy(4*since+i, "image-updater", "latest", "64Mi")
+				deploy(4*since+i, "image-updater", "latest")
 			}
 			some(8, "replicasets", controllers)
 		}
@@ -91,7 +93,9 @@ func (s *store) incident() {
 		}
 		some(5, "pods", "kubelet")
 		some(2, "endpointslices", controllers)
-		some(1, "configmaps", "cert-manager")
+		if tick < begin-2 || tick > 82 {
+			some(1, "configmaps", "kubectl-edit")
+		}
 		if job := some(1, "jobs", controllers); job.name != "" && tick%3 == 0 {
 			s.write(job.remove())
 		}

@@ -61,6 +61,9 @@ func labelled(state string) fields {
 	return fields{"metadata": fields{"labels": fields{"state": state}}}
 }
 
+// releaseName is the annotation with which Helm marks the objects of a release.
+const releaseName = "meta.helm.sh/release-name"
+
 // owned is the content of an object that a controller keeps.
 var owned = fields{"metadata": fields{"ownerReferences": []fields{{"kind": "Owner", "name": "owner", "controller": true}}}}
 

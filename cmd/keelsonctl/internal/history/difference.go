@@ -6,11 +6,17 @@ package history
 import (
 	"cmp"
 	"fmt"
+	"slices"
 
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
 	"keelson.io/keelson/cmd/keelsonctl/internal/render"
+	"keelson.io/keelson/cmd/keelsonctl/internal/writer"
 	"keelson.io/keelson/cmd/keelsonctl/versions"
+	"keelson.io/keelson/internal/nature"
+	"keelson.io/keelson/internal/undo"
+	"keelson.io/keelson/registry"
 	"keelson.io/keelson/registry/object/manifest"
 )
 
@@ -46,4 +52,78 @@ func (o *Reader) Compare(both [2]*unstructured.Unstructured, names [2]string) (s
 		manifest.Mask(both[0], both[1])
 	}
 	return render.Difference(both, names)
+}
+
+// status names a field, and the subresource through which controllers write that field.
+const status = "status"
+
+// Describe returns the details of a write whose manager is set. It takes the values before and after the write, each of
+// which may be nil.
+func Describe(key registry.Key, e *writer.Edit, before, after []byte) writer.Details {
+	d := writer.Details{ByController: IsRoutine(key)}
+	value := after
+	if e.Operation == "delete" {
+		value = before
+	}
+	object, err := manifest.Metadata(value)
+	if err != nil { // what can't be read may be the mistake
+		return d
+	}
+	d.Release = nature.HelmRelease(object)
+	w := nature.Write{Group: key.Group, Resource: key.Resource, Object: object, Creates: e.Operation == "create"}
+	w.Managers, w.Unnamed = e.NamedManagers()
+	if e.Operation == "update" {
+		byOthers := slices.ContainsFunc(w.Managers, func(manager string) bool { return !lastWroteStatus(object, manager) })
+		// "kubectl scale" leaves no time in the managed fields, so it may be taken for the status's last writer.
+		if !byOthers && hasNewGeneration(before, object) {
+			w.Unnamed = true
+		}
+		// The first two cases are most writes of a cluster. Decoding them would make a load several times slower.
+		switch {
+		case !byOthers && !w.Unnamed:
+			d.Summary = status
+		case w.IsReplaceable() && w.ByControlPlane():
+		default:
+			d.Summary = undo.Few(changedFields(before, after))
+		}
+		// Without the subresource, the status is a field like any other.
+		hasSubresource := slices.ContainsFunc(object.ManagedFields, func(e metav1.ManagedFieldsEntry) bool { return e.Subresource == status })
+		d.StatusOnly = hasSubresource && d.Summary == status
+	}
+	d.ByController = d.ByController || d.StatusOnly || w.ByControlPlane()
+	return d
+}
+
+// IsRoutine says whether an object is an Event or a Lease. A custom resource may have such a name, too.
+func IsRoutine(k registry.Key) bool {
+	return nature.OfResource(k.Group, k.Resource) == nature.Record && IsEventOrLease(k.Resource)
+}
+
+// lastWroteStatus says whether a manager has written the status later than anything else.
+func lastWroteStatus(o *metav1.PartialObjectMetadata, manager string) bool {
+	return slices.ContainsFunc(o.ManagedFields, func(e metav1.ManagedFieldsEntry) bool {
+		wroteLater := func(other metav1.ManagedFieldsEntry) bool {
+			return other.Manager == manager && other.Subresource != status && !other.Time.Before(e.Time)
+		}
+		return e.Manager == manager && e.Subresource == status && !slices.ContainsFunc(o.ManagedFields, wroteLater)
+	})
+}
+
+// hasNewGeneration says whether a write is known to have changed the generation, which no write of a status does.
+func hasNewGeneration(before []byte, after *metav1.PartialObjectMetadata) bool {
+	if after.Generation <= 1 {
+		return false
+	}
+	old, err := manifest.Metadata(before)
+	return err == nil && old.Generation != after.Generation
+}
+
+// changedFields returns nothing if a value can't be read.
+func changedFields(before, after []byte) []string {
+	old, errOld := manifest.DecodeContent(before)
+	now, errNow := manifest.DecodeContent(after)
+	if cmp.Or(errOld, errNow) != nil {
+		return nil
+	}
+	return render.Changes(old, now)
 }

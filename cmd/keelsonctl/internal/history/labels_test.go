@@ -34,7 +34,7 @@ func TestWritesByLabels(t *testing.T) {
 	for range 50 {
 		var got []int64
 		p := newPairing(func(w writer.Edit) { got = append(got, w.Revision) })
-		p.labels = labels
+		p.Labels = labels
 		for _, i := range rng.Perm(len(all)) {
 			if err := p.add(all[i]); err != nil {
 				t.Fatal(err)

@@ -8,10 +8,12 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"strings"
 	"time"
 
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
+	"keelson.io/keelson/cmd/keelsonctl/internal/render"
 	"keelson.io/keelson/cmd/keelsonctl/internal/writer"
 	"keelson.io/keelson/cmd/keelsonctl/versions"
 	"keelson.io/keelson/registry"
@@ -45,14 +47,15 @@ func CheckClocks(warnings io.Writer, writes []writer.Edit) {
 	}
 }
 
-// EachWrite passes the writes since a point in time to fn, in no order, and returns the revision up to which it has
-// seen all. Later writes may be among them, too.
-func (o *Reader) EachWrite(ctx context.Context, args []string, since versions.Moment, fn func(writer.Edit)) (until int64, err error) {
-	return o.EachWriteWith(ctx, args, since, nil, fn)
+// WriteOptions are the options of EachWrite.
+type WriteOptions struct {
+	Labels  *Labels // that an object must have before or after a write
+	Details bool    // of each write are needed
 }
 
-// EachWriteWith is EachWrite for the objects with some labels. It warns of writes whose labels are not known.
-func (o *Reader) EachWriteWith(ctx context.Context, args []string, since versions.Moment, labels *Labels, fn func(writer.Edit)) (until int64, err error) {
+// EachWrite passes the writes since a point in time to fn, in no order, and returns the revision up to which it has
+// seen all. Later writes may be among them, too. It warns of writes whose labels are needed and not known.
+func (o *Reader) EachWrite(ctx context.Context, args []string, since versions.Moment, options WriteOptions, fn func(writer.Edit)) (until int64, err error) {
 	selections, err := o.Selections(ctx, args, since)
 	if err != nil {
 		return 0, err
@@ -63,7 +66,7 @@ func (o *Reader) EachWriteWith(ctx context.Context, args []string, since version
 		}
 	}
 	p := newPairing(fn)
-	p.labels = labels
+	p.WriteOptions = options
 	for _, s := range selections {
 		period, err := o.Read(ctx, versions.Query{Selection: s, Since: since, Changed: true, Withheld: true}, p.add)
 		if err != nil {
@@ -119,13 +122,13 @@ func (o *Reader) WritesOf(ctx context.Context, r Reference) (writes []writer.Edi
 // pairing compares each version with the one before. Versions come in no order, but most come after the one before, so
 // that little has to wait.
 type pairing struct {
+	WriteOptions
 	fields  bool                       // find the changed fields, too
 	before  map[versionID]state        // after a write, by the next version
 	waiting map[versionID]pendingWrite // writes whose previous version has not come yet
 	fn      func(writer.Edit)
 
-	labels    *Labels // that an object must have before or after a write
-	undecided int     // writes that were left out because their labels are not known
+	undecided int // writes that were left out because their labels are not known
 }
 
 func newPairing(fn func(writer.Edit)) *pairing {
@@ -142,7 +145,7 @@ type versionID struct {
 type state struct {
 	entries []metadata.Entry // the managed fields
 	match   match
-	// content and value are nil, too, unless the changed fields are to be found.
+	// content is nil, too, unless the changed fields are to be found, and value unless those or the details are.
 	content *unstructured.Unstructured
 	value   []byte
 }
@@ -150,6 +153,7 @@ type state struct {
 // pendingWrite is a write with the state after it.
 type pendingWrite struct {
 	writer.Edit
+	key   registry.Key
 	after state
 }
 
@@ -167,21 +171,24 @@ func (p *pairing) add(v versions.Version) error {
 	here := versionID{v.Key, v.Revision}
 	before, known := p.before[here]
 	delete(p.before, here)
-	// Only a selector needs the version before a deletion.
-	plainDeletion := v.Deleted && p.labels == nil
+	// Only a selector and the details need the version before a deletion.
+	plainDeletion := v.Deleted && p.Labels == nil && !p.Details
 	switch {
 	case v.Earlier || v.Assumed:
 	case known || v.Created || plainDeletion:
-		p.pass(pendingWrite{w, after}, before)
+		p.pass(pendingWrite{w, v.Object, after}, before)
 	default:
-		p.waiting[here] = pendingWrite{w, after}
+		p.waiting[here] = pendingWrite{w, v.Object, after}
 	}
 	return nil
 }
 
 func (p *pairing) read(v versions.Version) (writer.Edit, state) {
 	w, entries := writer.WithEntries(v)
-	after := state{entries: entries, match: p.labels.match(v.Value)}
+	after := state{entries: entries, match: p.Labels.match(v.Value)}
+	if p.Details {
+		after.value = v.Value
+	}
 	if p.fields && entries != nil {
 		if content, err := manifest.DecodeContent(v.Value); err == nil {
 			after.content = content
@@ -209,11 +216,15 @@ func (p *pairing) pass(w pendingWrite, before state) {
 	w.Attribute(before.entries, w.after.entries)
 	if before.content != nil && w.after.content != nil && w.Operation == "update" {
 		w.Fields = manifest.Changes(before.content, w.after.content)
+		w.Summary = strings.Join(render.Changes(before.content, w.after.content), ", ")
 		if managers := w.Managers(); len(managers) > 1 {
 			if object, err := manifest.Decode(w.after.value); err == nil {
 				w.Manager = cmp.Or(manifest.Owner(object, managers, w.Fields), w.Manager)
 			}
 		}
+	}
+	if p.Details {
+		w.Details = Describe(w.key, &w.Edit, before.value, w.after.value)
 	}
 	p.fn(w.Edit)
 }

@@ -30,6 +30,8 @@ type changes struct {
 	watch     bool
 	selector  string
 	labels    *history.Labels
+
+	hideControllers bool
 }
 
 // NewChangesCommand returns the command changes.
@@ -41,9 +43,15 @@ func NewChangesCommand(a *cli.Env) *cobra.Command {
 		Long: `List the writes to objects, oldest first. To see which fields of an object have changed, use
 "keelsonctl history".
 
-With --selector, a write is listed if the object has the labels before or after it.` + history.SourcesHelp,
+With --selector, a write is listed if the object has the labels before or after it.
+
+--hide-controllers leaves out what the web UI hides by default: status updates, Events, Leases, and
+the routine writes of Kubernetes' control plane. An operator's other writes are still listed.` + history.SourcesHelp,
 		Example: `  # List the writes of the last ten minutes in a namespace
   keelsonctl changes -n shop --since 10m
+
+  # Look for a mistake in the whole cluster, without the routine writes of controllers
+  keelsonctl changes -A --since 1h --hide-controllers
 
   # Watch what "kubectl edit" writes to Deployments and ConfigMaps in all namespaces
   keelsonctl changes deployments,configmaps -A --by kubectl-edit -w`,
@@ -53,6 +61,7 @@ With --selector, a write is listed if the object has the labels before or after 
 	f.StringVar(&c.since, "since", "", "List the writes after this point in time: "+moment.Help+".")
 	f.StringVar(&c.by, "by", "", "List only the writes of this field manager.")
 	f.StringVarP(&c.selector, "selector", "l", "", "Label selector, such as app=web,tier!=db.")
+	f.BoolVar(&c.hideControllers, "hide-controllers", false, "Leave out the routine writes of controllers.")
 	f.BoolVarP(&c.watch, "watch", "w", false, "Watch for new writes.")
 	c.AddFlags(cmd)
 	return cmd
@@ -74,8 +83,9 @@ func (c *changes) run(ctx context.Context, args []string) error {
 		c.From.Etcd.OnlyPresent = true
 	}
 	var writes []writer.Edit
-	until, err := c.EachWriteWith(ctx, args, since, c.labels, func(w writer.Edit) {
-		if c.matchesManager(w) {
+	options := history.WriteOptions{Labels: c.labels, Details: c.hideControllers}
+	until, err := c.EachWrite(ctx, args, since, options, func(w writer.Edit) {
+		if c.passes(w) {
 			writes = append(writes, w)
 		}
 	})
@@ -102,8 +112,13 @@ func (c *changes) run(ctx context.Context, args []string) error {
 	return c.PrintFitted(ctx, writes, t)
 }
 
-// matchesManager says whether a write passes --by.
-func (c *changes) matchesManager(w writer.Edit) bool { return c.by == "" || w.MayBeBy(c.by) }
+// passes says whether a write passes --by and --hide-controllers.
+func (c *changes) passes(w writer.Edit) bool {
+	if c.hideControllers && w.ByController {
+		return false
+	}
+	return c.by == "" || w.MayBeBy(c.by)
+}
 
 func (c *changes) header() []string {
 	header := []string{"TIME", "REVISION", "OPERATION", "CHANGED BY", "OBJECT"}
@@ -164,7 +179,10 @@ func (c *changes) follow(ctx context.Context, args []string, writes []writer.Edi
 				c.WarnOfPlugin(ctx, v)
 				v.Time = time.Now() // an event tells no time, and comes at once
 				w := writer.WriteOf(v)
-				if shown[id(w)] || !c.matchesManager(w) || !c.labels.Selects(v) {
+				if c.hideControllers {
+					w.Details = history.Describe(v.Object, &w, v.Before, v.Value)
+				}
+				if shown[id(w)] || !c.passes(w) || !c.labels.Selects(v) {
 					return nil
 				}
 				return show(w)

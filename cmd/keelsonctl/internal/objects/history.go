@@ -74,7 +74,7 @@ func historyTable(writes []writer.Edit) cli.Table {
 	t := cli.Table{Header: []string{"TIME", "REVISION", "OPERATION", "SIZE", "CHANGED BY", "FIELDS"}}
 	for _, w := range writes {
 		t.Rows = append(t.Rows, []string{
-			w.Clock(), strconv.FormatInt(w.Revision, 10), w.Operation, cli.Size(float64(w.Size)), w.Manager, w.Summary(),
+			w.Clock(), strconv.FormatInt(w.Revision, 10), w.Operation, cli.Size(float64(w.Size)), w.Manager, cmp.Or(w.Summary, "-"),
 		})
 	}
 	return t

@@ -30,7 +30,8 @@ func NewWhoCommand(a *cli.Env) *cobra.Command {
 		Use:   "who [TYPE[/NAME]...]",
 		Short: "Count the writes of each field manager",
 		Long: `Count writes, written objects and bytes, by resource and field manager. The rows with the most
-bytes come first. On a terminal, only 20 rows are shown unless you pass --limit.
+writes come first. In JSON and YAML, the rows with the most bytes come first. On a terminal, only 20
+rows are shown unless you pass --limit.
 
 To see who is writing right now, use "keelsonctl top".` + history.SourcesHelp,
 		Example: `  # Find out who writes the most in the cluster
@@ -73,7 +74,7 @@ func runWho(ctx context.Context, o *history.Reader, args []string, since string,
 	}
 	totals := map[[2]string]*writeTotals{}
 	seen := map[[3]string]bool{}
-	_, err = o.EachWrite(ctx, args, after, func(w writer.Edit) {
+	_, err = o.EachWrite(ctx, args, after, history.WriteOptions{}, func(w writer.Edit) {
 		resource, _, _ := strings.Cut(w.Object, "/")
 		by := [2]string{resource, w.Manager}
 		if totals[by] == nil {
@@ -92,6 +93,9 @@ func runWho(ctx context.Context, o *history.Reader, args []string, since string,
 	all := slices.SortedFunc(maps.Values(totals), func(a, b *writeTotals) int {
 		return cmp.Or(cmp.Compare(b.Bytes, a.Bytes), cmp.Compare(b.Writes, a.Writes), cmp.Compare(a.Resource+a.Manager, b.Resource+b.Manager))
 	})
+	if o.Output == cli.FormatTable { // scripts may rely on the order by bytes
+		slices.SortStableFunc(all, func(a, b *writeTotals) int { return cmp.Compare(b.Writes, a.Writes) })
+	}
 	if len(all) == 0 && o.Output == cli.FormatTable {
 		_, _ = fmt.Fprintln(o.Err, "no writes")
 		return nil

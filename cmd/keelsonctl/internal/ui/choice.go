@@ -26,12 +26,12 @@ func (s span) has(x int64) bool {
 	return s.From <= x && x < s.To
 }
 
-// choice is what the user has chosen on the page. Empty filters let all writes pass.
+// choice is what the user has chosen on the page.
 type choice struct {
 	namespace, resource, manager, operation string
 	search                                  string // a part of the object's name, in lower case
 	routine                                 bool   // with Events and Leases
-	noControllers                           bool   // without the writes of controllers
+	controllers                             bool   // with the routine writes of controllers
 
 	byManager, byRevision bool // the colours and the axis of the timeline
 	window, period        span // what the timeline shows, and what the list shows
@@ -45,7 +45,7 @@ func parseChoice(q url.Values) (choice, error) {
 	c := choice{
 		namespace: original(q.Get("namespace")), resource: original(q.Get("resource")), manager: original(q.Get("manager")),
 		operation: q.Get("operation"), search: strings.ToLower(strings.TrimSpace(q.Get("search"))), routine: q.Get("routine") != "",
-		byManager: q.Get("by") == "manager", byRevision: q.Get("axis") == "revision", noControllers: q.Get("controllers") == "hide",
+		byManager: q.Get("by") == "manager", byRevision: q.Get("axis") == "revision", controllers: q.Get("controllers") == "show",
 	}
 	for name, to := range map[string]*int64{
 		"start": &c.window.From, "end": &c.window.To, "from": &c.period.From, "to": &c.period.To, "page": &c.page,
@@ -79,14 +79,15 @@ func (c *choice) hasManager() bool {
 	return !slices.Contains([]string{"", "(deletion)", "(encrypted)", writer.Unknown}, c.manager)
 }
 
-// passes says whether a write passes the filters.
+// hides says whether a write is only counted. Events and Leases have a filter of their own.
+func (c *choice) hides(w *write) bool { return !c.controllers && w.ByController && !w.routine }
+
+// passes says whether a write passes the filters, apart from that for controllers.
 func (c *choice) passes(w *write) bool {
 	switch {
 	case c.namespace != "" && w.filterNamespace != c.namespace:
 		return false
 	case !c.matchesResource(w):
-		return false
-	case c.noControllers && w.byController():
 		return false
 	case c.operation != "" && w.Operation != c.operation:
 		return false

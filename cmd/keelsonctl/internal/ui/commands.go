@@ -4,6 +4,7 @@
 package ui
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"sort"
@@ -20,7 +21,7 @@ import (
 type command struct {
 	Title string `json:"title"`
 	Line  string `json:"line"`
-	Note  string `json:"note"`
+	Note  string `json:"note"` // one line, or nothing
 }
 
 // commandBuilder writes command lines that read where the page reads.
@@ -67,7 +68,7 @@ const (
 	revert   = "revert"
 	undelete = "undelete"
 
-	toPresent = "It also undoes all later writes, up to the present."
+	needsMember = "It reads the current state of the objects from a running member."
 	// placeholder stands for the backup location if none is known.
 	placeholder = "BACKUP_LOCATION"
 )
@@ -75,7 +76,8 @@ const (
 // draft is a command before its line is built.
 type draft struct {
 	title   string
-	notes   []string
+	warning string // what the command does beyond its title
+	hint    string // gives way to all other notes
 	verb    string
 	scope   scope
 	options []string
@@ -85,15 +87,15 @@ type draft struct {
 // forChange returns the commands that undo one write. The user has chosen it, so they name any object.
 func (b commandBuilder) forChange(all *writes, w *write) []command {
 	i := incident{since: all.from(w)}
-	d := draft{title: "Bring this object back", verb: undelete, scope: scopeOf(w), notes: []string{"It undoes the last deletion of the object."}}
+	d := draft{title: "Bring this object back", verb: undelete, scope: scopeOf(w), hint: "It undoes the last deletion of the object."}
 	switch {
 	case !w.deletes():
 		d.title = "Revert this object to before this write"
 		d.verb = revert
 		d.options = before("--to", w)
-		d.notes = []string{toPresent}
+		d.warning = "It also undoes all later writes, up to the present."
 		if w.Operation == "create" {
-			d.notes = []string{"The object did not exist before this write. Add --prune to delete it."}
+			d.warning = "The object did not exist before this write. Add --prune to delete it."
 			return b.build(d)
 		}
 	case w.resource == namespaces:
@@ -135,13 +137,12 @@ func (b commandBuilder) forPeriod(all *writes, c *choice, listed []*write) []com
 	}
 	for _, d := range i.drafts(c) {
 		pseudoManager := c.manager != "" && !c.hasManager()
-		hides := c.search != "" || c.operation != "" || pseudoManager
+		hides := c.search != "" || c.operation != "" || pseudoManager || slices.ContainsFunc(wanted, c.hides)
 		if hides && !d.scope.namesObjects() {
-			d.notes = append(d.notes, "It also undoes changes that your filters hide.")
+			d.warning = "It also undoes changes that your filters hide."
 		}
-		if slices.ContainsFunc(listed, func(w *write) bool { return !c.wants(w) && c.spares(w) && !w.byController() }) {
-			d.notes = append(d.notes, "It skips objects that record live state, such as Nodes, and any custom resources, Secrets and "+
-				"ConfigMaps that no tool has deployed. To include them, filter by their resource.")
+		if slices.ContainsFunc(listed, func(w *write) bool { return !c.wants(w) && c.spares(w) && !w.ByController }) {
+			d.hint = "It skips Nodes and programs' own objects. To include them, filter by resource."
 		}
 		commands = append(commands, b.build(d)...)
 	}
@@ -154,7 +155,7 @@ func (i incident) drafts(c *choice) []draft {
 	if c.hasManager() {
 		d := draft{verb: revert, scope: i.narrowest(revert), options: append(option("--by", c.manager), i.period("--since")...)}
 		d.title = fmt.Sprintf("Undo what %s wrote to %s from revision %d on", visible(c.manager), d.scope, first.Revision)
-		d.notes = []string{"It undoes this manager's writes, and keeps the edits of others."}
+		d.hint = "It keeps the edits of other managers."
 		return []draft{d}
 	}
 	deleted := i
@@ -178,10 +179,10 @@ func (i incident) drafts(c *choice) []draft {
 
 func (i incident) revertDraft() draft {
 	d := draft{verb: revert, scope: i.narrowest(revert), options: i.period("--to")}
-	d.notes = []string{"It skips objects that changed again after the period."}
+	d.hint = "It skips objects that changed again after the period."
 	d.title = fmt.Sprintf("Revert %s to before revision %d", d.scope, i.listed[0].Revision)
 	if slices.ContainsFunc(i.wanted, func(w *write) bool { return w.Operation == "create" }) {
-		d.notes = append(d.notes, "Add --prune to delete the objects that were created since then.")
+		d.hint = "Add --prune to delete the objects that were created since then."
 	}
 	d.secrets = i.secretsOf(revert, d.scope)
 	return d
@@ -190,8 +191,7 @@ func (i incident) revertDraft() draft {
 func (i incident) undeleteDraft() draft {
 	d := draft{verb: undelete, scope: i.narrowest(undelete), options: i.period("--since")}
 	d.title = fmt.Sprintf("Bring %s back", d.scope)
-	d.notes = []string{"A namespace, a CRD or an owner is restored with its objects. " +
-		"Objects that were created during the period stay deleted."}
+	d.hint = "A namespace, a CRD or an owner is restored with its objects."
 	d.secrets = i.secretsOf(undelete, d.scope)
 	return d
 }
@@ -215,7 +215,7 @@ func (b commandBuilder) forStart(all *writes, c *choice) *command {
 	return &command{
 		Title: "Look at the cluster as it was before the period",
 		Line:  strings.Join(slices.DeleteFunc(words, func(word string) bool { return word == "" }), " "),
-		Note:  strings.TrimSpace("It prints a kubeconfig for kubectl and k9s, and changes nothing. " + b.note),
+		Note:  cmp.Or(b.note, "It prints a kubeconfig for kubectl and k9s, and changes nothing."),
 	}
 }
 
@@ -232,21 +232,20 @@ func (b commandBuilder) build(d draft) []command {
 			words[i] = shell.Quote(words[i])
 		}
 	}
-	notes := append([]string{"Without --apply, the command only shows what it would do."}, d.notes...)
 	switch {
 	case b.snapshot == "":
 	case b.archiveFlag != "" && d.verb == revert: // the member's history may begin later
 		options = append(options, b.archiveFlag)
 		d.secrets = nil
-		notes = append(notes, "It reads the current state of the objects from a running member.")
+		d.hint = needsMember
 	case b.archiveFlag != "" && len(d.options) > 0: // with --since, only the deletions in the WAL archive count
 		options = append(options, b.snapshot)
 		d.secrets = nil
 	case d.verb == undelete:
 		options = append(options, b.snapshot)
-		notes = append(notes, "All objects in the snapshot are treated as deleted.")
+		d.warning = "All objects in the snapshot are treated as deleted."
 	default:
-		notes = append(notes, "It connects to a running member, because a snapshot does not contain the current state of the objects.")
+		d.hint = needsMember
 	}
 	fallback, advice := b.forSecrets(d)
 	options = slices.Concat(options, fallback, b.flags)
@@ -254,30 +253,21 @@ func (b commandBuilder) build(d draft) []command {
 	if dashed {
 		args = slices.Concat(options, []string{"--"}, names)
 	}
-	notes = slices.DeleteFunc(append(notes, advice, b.note), func(note string) bool { return note == "" })
-	return []command{{Title: d.title, Line: "keelsonctl " + d.verb + " " + strings.Join(args, " "), Note: strings.Join(notes, " ")}}
+	// Only the note that matters most is shown. The command itself reports what it lacks, and what it skips.
+	note := cmp.Or(d.warning, advice, b.note, d.hint)
+	return []command{{Title: d.title, Line: "keelsonctl " + d.verb + " " + strings.Join(args, " "), Note: note}}
 }
 
 // forSecrets returns the flags with which a command gets the content of Secrets, and what to say about them. A line
 // with the placeholder does not run, so it has one only if it would fail without.
 func (b commandBuilder) forSecrets(d draft) (flags []string, note string) {
-	if len(d.secrets) == 0 {
-		return nil, ""
-	}
 	switch {
+	case len(d.secrets) == 0:
 	case b.fallback != nil:
 		flags = b.fallback
-		note = "It reads Secrets from the backups if their content is missing from the history."
 	case slices.ContainsFunc(d.secrets, func(w *write) bool { return !w.kept }):
 		flags = []string{"--fallback=" + placeholder}
-		note = "The history has only the names of Secrets, so replace " + placeholder + " with the directory or the s3:// " +
-			"URL of your backups."
-	default:
-		note = "If the members have secrets=0 in --history-retention, they soon discard the old content of Secrets. " +
-			"In that case, add --fallback if you have backups."
-	}
-	if d.verb == undelete {
-		note += " It prints Secrets only with --reveal."
+		note = "It needs Secrets from your backups, so replace " + placeholder + "."
 	}
 	return flags, note
 }

@@ -4,6 +4,7 @@
 package ui
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -130,8 +131,14 @@ func (r *reader) read(ctx context.Context, o *history.Reader) (*writes, error) {
 	seen := newObserver(o.Source)
 	o.Source = seen // o is made for this use
 	var edits []writer.Edit
+	summaries := map[string]string{} // many writes share one text
 	var err error
-	if a.Newest, err = o.EachWrite(ctx, nil, r.since, func(e writer.Edit) { edits = append(edits, e) }); err != nil {
+	a.Newest, err = o.EachWrite(ctx, nil, r.since, history.WriteOptions{Details: true}, func(e writer.Edit) {
+		e.Summary = cmp.Or(summaries[e.Summary], e.Summary)
+		summaries[e.Summary] = e.Summary
+		edits = append(edits, e)
+	})
+	if err != nil {
 		return nil, err
 	}
 	spaces := versions.Selection{Prefix: o.Prefix, Resource: &manifest.Namespaces.Resource, Name: o.Namespace}

@@ -107,7 +107,7 @@ type incident struct {
 // period, so they count only if the user has asked for their resource.
 func (c *choice) wants(w *write) bool {
 	switch {
-	case w.statusOnly:
+	case w.StatusOnly:
 		return false
 	case c.resource != "":
 		return true

@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"keelson.io/keelson/cmd/keelsonctl/internal/cli"
+	"keelson.io/keelson/cmd/keelsonctl/internal/history"
 	"keelson.io/keelson/cmd/keelsonctl/internal/writer"
 	"keelson.io/keelson/cmd/keelsonctl/versions"
 	"keelson.io/keelson/registry"
@@ -34,6 +35,7 @@ func script(lines ...string) *writes {
 			seen.note(versions.Version{Object: key, Revision: 1, Next: e.Revision, Value: value, Withheld: slices.Contains(words, "forgotten")})
 		}
 		seen.note(versions.Version{Object: key, Revision: e.Revision, Value: value, Deleted: e.Operation == "delete"})
+		e.Details = history.Describe(key, &e, value, value)
 		edits = append(edits, e)
 	}
 	return newWrites(edits, seen, about{Newest: 1000})
@@ -83,7 +85,7 @@ func many(format string) (lines []string) {
 
 // noise is what lies in each period of a cluster.
 var noise = []string{
-	"update - nodes/a status", "update - nodes/b", "delete - volumeattachments.storage.k8s.io/a", "delete other pods/a owned",
+	"update - nodes/a status", "update - nodes/b", "delete - volumeattachments.storage.k8s.io/a", "delete other pods/a owned kubernetes",
 	"update other deployments.apps/a status", "update other deployments.apps/b kubernetes", "delete other jobs.batch/a complete",
 	"update other endpoints/a kubernetes", "delete other blocks.example.com/a", "update - masterleases/a",
 }
@@ -189,8 +191,8 @@ func TestFallbackWhereSecretsNeedIt(t *testing.T) {
 		without := all.view(c, unknown).Commands[0]
 		hasFallback := strings.HasSuffix(with.Line, " --fallback=s3://backups/a --s3-region=moon")
 		hasPlaceholder := strings.HasSuffix(without.Line, " --fallback=BACKUP_LOCATION")
-		hasAdvice := strings.Contains(without.Note, "add --fallback")
-		if hasFallback != (want != "never") || hasPlaceholder != (want == "now") || hasAdvice != (want == "soon") {
+		hasAdvice := strings.Contains(without.Note, "replace BACKUP_LOCATION")
+		if hasFallback != (want != "never") || hasPlaceholder != (want == "now") || hasAdvice != hasPlaceholder {
 			t.Errorf("%s: the backups are needed %s, but got %+v and %+v", lines, want, with, without)
 		}
 	}
@@ -199,11 +201,31 @@ func TestFallbackWhereSecretsNeedIt(t *testing.T) {
 func TestFiltersHideControllersAndLeases(t *testing.T) {
 	all := script(append(noise, "update - peerserverleases/a", "update shop leases.example.com/a", "update shop leases.coordination.k8s.io/a")...)
 	var got []string
-	for _, row := range viewOf(t, all, "from=11&to=999&controllers=hide").Rows {
+	for _, row := range viewOf(t, all, "from=11&to=999").Rows {
 		got = append(got, row.Object)
 	}
 	want := []string{"nodes/b", "volumeattachments.storage.k8s.io/a", "jobs.batch/a", "blocks.example.com/a", "leases.example.com/a"}
 	if !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
+func TestHidingControllersKeepsTheCommands(t *testing.T) {
+	all := script("update shop deployments.apps/web kubernetes", "update shop services/web", "delete shop pods/a owned kubernetes",
+		"delete attic pods/b owned kubernetes")
+	for query, hidden := range map[string]int{
+		"from=11&to=999": 3, "from=11&to=999&resource=pods": 2, "manager=kube-controller-manager": 1, "from=12&to=13": 0,
+	} {
+		tidy := viewOf(t, all, query)
+		whole := viewOf(t, all, query+"&controllers=show")
+		if tidy.Hidden != hidden || whole.Hidden != 0 || tidy.Total+hidden != whole.Total {
+			t.Errorf("%s: %d rows and %d hidden, want %d hidden of %d", query, tidy.Total, tidy.Hidden, hidden, whole.Total)
+		}
+		if got, want := linesOf(tidy.Commands), linesOf(whole.Commands); got != want || got == "" {
+			t.Errorf("%s: got %q, want %q", query, got, want)
+		}
+	}
+	if got := viewOf(t, all, "from=11&to=999&resource=pods").Commands[0]; !strings.Contains(got.Note, "your filters hide") {
+		t.Errorf("a command for hidden writes does not say so: %+v", got)
 	}
 }

@@ -100,7 +100,7 @@ func numbered(known map[string]int, all []write, nameOf func(*write) string) map
 	maps.Copy(numbers, known)
 	for i := range all {
 		shown := 1
-		if all[i].routine {
+		if all[i].ByController {
 			shown = 0
 		}
 		totals[nameOf(&all[i])] += shown

@@ -7,8 +7,6 @@ import (
 	"context"
 	"slices"
 
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-
 	"keelson.io/keelson/cmd/keelsonctl/internal/history"
 	"keelson.io/keelson/cmd/keelsonctl/internal/writer"
 	"keelson.io/keelson/cmd/keelsonctl/versions"
@@ -22,7 +20,6 @@ type traits struct {
 	nature      nature.Nature // of the object
 	finished    bool          // the object has run, as a Job, and would run again
 	routine     bool          // it is written all the time, and would hide the others
-	statusOnly  bool          // the write has changed only the status
 	terminating bool          // the deletion of the object has begun
 	kept        bool          // the source has the content of the Secret from before the write
 }
@@ -50,7 +47,6 @@ type objectAt struct {
 
 // seen is what the versions before and after a write say.
 type seen struct {
-	statusManagers          []string // managers whose last write was one of the status
 	read, terminating, kept bool
 }
 
@@ -69,7 +65,7 @@ func (o *observer) Read(ctx context.Context, q versions.Query, fn func(versions.
 func (o *observer) note(v versions.Version) {
 	key := v.Object
 	key.Prefix = ""
-	if v.Deleted || v.Withheld || isRoutine(key) {
+	if v.Deleted || v.Withheld || history.IsRoutine(key) {
 		return
 	}
 	if next := (objectAt{key, v.Next}); v.Next != 0 && key.Resource == secrets {
@@ -87,7 +83,6 @@ func (o *observer) note(v versions.Version) {
 		return
 	}
 	s.read = true
-	s.statusManagers = statusManagers(object.ManagedFields)
 	s.terminating = object.DeletionTimestamp != nil
 	o.writes[here] = s
 	n := nature.Of(key.Group, key.Resource, object)
@@ -113,21 +108,8 @@ func hasFinished(v versions.Version) bool {
 	return reason == manifest.Finished || reason == manifest.Taken
 }
 
-// statusManagers returns the managers that have written the status later than anything else.
-func statusManagers(entries []metav1.ManagedFieldsEntry) (managers []string) {
-	for _, e := range entries {
-		wroteLater := func(other metav1.ManagedFieldsEntry) bool {
-			return other.Manager == e.Manager && other.Subresource != "status" && !other.Time.Before(e.Time)
-		}
-		if e.Subresource == "status" && !slices.ContainsFunc(entries, wroteLater) {
-			managers = append(managers, e.Manager)
-		}
-	}
-	return managers
-}
-
 // traitsOf returns the traits of a write.
-func (o *observer) traitsOf(key registry.Key, e *writer.Edit) traits {
+func (o *observer) traitsOf(key registry.Key, revision int64) traits {
 	object, readable := o.objects[key]
 	if !readable {
 		object.nature = nature.OfResource(key.Group, key.Resource)
@@ -135,21 +117,11 @@ func (o *observer) traitsOf(key registry.Key, e *writer.Edit) traits {
 	if object.nature == nature.Custom {
 		object.nature = nature.Unproven
 	}
-	s := o.writes[objectAt{key, e.Revision}]
-	t := traits{nature: object.nature, finished: object.finished, routine: isRoutine(key), terminating: s.terminating, kept: s.kept}
-	t.statusOnly = len(s.statusManagers) > 0 && onlyBy(e, func(manager string) bool { return slices.Contains(s.statusManagers, manager) })
-	return t
+	s := o.writes[objectAt{key, revision}]
+	return traits{nature: object.nature, finished: object.finished, routine: history.IsRoutine(key), terminating: s.terminating, kept: s.kept}
 }
 
 // onlyBy says whether all managers that may have written pass a test.
 func onlyBy(e *writer.Edit, passes func(manager string) bool) bool {
 	return !slices.ContainsFunc(e.Managers(), func(manager string) bool { return !passes(manager) })
-}
-
-// isRoutine says whether an object is an Event or a Lease. A custom resource may have such a name, too.
-func isRoutine(k registry.Key) bool {
-	if nature.OfResource(k.Group, k.Resource) != nature.Record {
-		return false
-	}
-	return len(history.WithoutEventsAndLeases([]versions.Selection{{Resource: &registry.Resource{Group: k.Group, Plural: k.Resource}}})) == 0
 }

@@ -26,7 +26,8 @@ type view struct {
 
 	Total     int       `json:"total"` // changes in the list
 	Deletions int       `json:"deletions"`
-	Page      int       `json:"page"` // from 0
+	Hidden    int       `json:"hidden"` // writes of controllers that the list would have, too
+	Page      int       `json:"page"`   // from 0
 	Pages     int       `json:"pages"`
 	Rows      []row     `json:"rows"`
 	Commands  []command `json:"commands"`
@@ -43,6 +44,8 @@ type row struct {
 	Namespace   string `json:"namespace"`
 	Object      string `json:"object"`
 	Manager     string `json:"manager"`
+	Fields      string `json:"fields"`
+	Release     string `json:"release"` // of Helm
 }
 
 func (w *writes) view(c choice, builder commandBuilder) view {
@@ -66,15 +69,19 @@ func (w *writes) view(c choice, builder commandBuilder) view {
 			window = span{c.x(&w.all[0]), c.x(&w.all[len(w.all)-1]) + 1}
 		}
 	}
-	v.Timeline = newTimeline(&c, window, passed, w.colours)
+	v.Timeline = newTimeline(&c, window, slices.DeleteFunc(slices.Clone(passed), c.hides), w.colours)
 
 	shown := c.period
 	if shown == (span{}) {
 		shown = c.window
 	}
 	listed := slices.DeleteFunc(passed, func(one *write) bool { return !shown.has(c.x(one)) })
+	// Hiding the controllers only tidies the page, so it must not narrow what the commands undo.
 	v.Commands = builder.forPeriod(w, &c, listed)
 	v.Serve = builder.forStart(w, &c)
+	withHidden := len(listed)
+	listed = slices.DeleteFunc(listed, c.hides)
+	v.Hidden = withHidden - len(listed)
 	if c.period == (span{}) { // in a period people look for the first write, and otherwise for the last ones
 		slices.Reverse(listed)
 	}
@@ -95,6 +102,7 @@ func (v *view) list(c *choice, changes []*write) {
 			v.Rows = append(v.Rows, row{
 				Revision: w.Revision, Time: milliseconds(w.Time), Approximate: w.Approximate, X: c.x(w), Operation: w.Operation,
 				Namespace: visible(w.Namespace), Object: visible(w.Object), Manager: visible(w.Manager),
+				Fields: w.Summary, Release: visible(w.Release),
 			})
 		}
 	}

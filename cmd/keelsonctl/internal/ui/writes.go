@@ -64,7 +64,7 @@ func newWrites(edits []writer.Edit, seen *observer, a about) *writes {
 			one.filterNamespace = one.name
 		}
 		plural, group, _ := strings.Cut(one.resource, ".")
-		one.traits = seen.traitsOf(registry.Key{Group: group, Resource: plural, Namespace: e.Namespace, Name: one.name}, &e)
+		one.traits = seen.traitsOf(registry.Key{Group: group, Resource: plural, Namespace: e.Namespace, Name: one.name}, e.Revision)
 		w.all = append(w.all, one)
 	}
 	if w.timed && timeless > 0 {
@@ -111,11 +111,6 @@ func (w *write) removes() bool { return w.deletes() || w.terminating }
 func (w *write) target() undo.Target { return undo.Target{Resource: w.resource, Name: w.name} }
 
 func (w *write) byKubernetes() bool { return onlyBy(&w.Edit, nature.IsKubernetes) }
-
-// byController says whether a write is what controllers do all day. Nothing says who is one, so the write has to tell.
-func (w *write) byController() bool {
-	return w.nature == nature.Derived || w.statusOnly || w.byKubernetes()
-}
 
 // printable says whether a reader sees every character of a text.
 func printable(text string) bool {

@@ -27,6 +27,15 @@ type Edit struct {
 	Manager     string    `json:"manager"` // several are joined by either
 	Fields      []string  `json:"fields,omitempty"`
 	Size        int       `json:"size"`
+	Details     `json:"-"`
+}
+
+// Details are what people are told about a write, beyond its JSON. They cost time, so they are set only on request.
+type Details struct {
+	Summary      string // the changed fields
+	Release      string // of Helm
+	StatusOnly   bool
+	ByController bool // a status, an Event, a Lease, or the routine work of the control plane
 }
 
 // either separates the names of managers if any one of them may have written.
@@ -112,6 +121,13 @@ func NamesOf(writers []metadata.Entry) string {
 // Managers returns those that Manager names.
 func (w *Edit) Managers() []string { return strings.Split(w.Manager, either) }
 
+// NamedManagers returns those of the Managers that are known by name, and whether another one may have written.
+func (w *Edit) NamedManagers() (named []string, unnamed bool) {
+	all := w.Managers()
+	named = slices.DeleteFunc(all, func(name string) bool { return name == deletions || name == encrypted || name == Unknown })
+	return named, len(named) < len(all)
+}
+
 // MayBeBy says whether a manager has written, or may have.
 func (w *Edit) MayBeBy(manager string) bool {
 	return slices.Contains(w.Managers(), manager)
@@ -140,20 +156,4 @@ func (w *Edit) Clock() string {
 		return tilde + t.Format(time.TimeOnly)
 	}
 	return tilde + t.Format("Jan 02 15:04")
-}
-
-// Summary returns the changed fields for people: a controller's report about an object counts as one field.
-func (w *Edit) Summary() string {
-	var fields []string
-	seen := map[string]bool{}
-	for _, field := range w.Fields {
-		if strings.HasPrefix(field, "status.") {
-			field = "status"
-		}
-		if !seen[field] {
-			seen[field] = true
-			fields = append(fields, field)
-		}
-	}
-	return cmp.Or(cli.Printable(strings.Join(fields, ", ")), "-")
 }

@@ -10,10 +10,10 @@
  * @typedef {{name: string, colour: number, total: number, writes: number[], deletions: number[]}} Series
  * @typedef {{axis: 'time' | 'revision', start: number, step: number, bars: number, series: Series[]}} Timeline
  * @typedef {{revision: number, time: number, approximate: boolean, x: number, operation: string, namespace: string,
- *   object: string, manager: string}} Row
+ *   object: string, manager: string, fields: string, release: string}} Row
  * @typedef {{title: string, line: string, note: string}} Command
  * @typedef {{about: About, known: number, timed: boolean, namespaces: string[], resources: string[], managers: string[],
- *   timeline: Timeline, total: number, deletions: number, page: number, pages: number, rows: Row[],
+ *   timeline: Timeline, total: number, deletions: number, hidden: number, page: number, pages: number, rows: Row[],
  *   commands: Command[], serve: Command | null}} View
  * @typedef {{diff: string, problem: string, warnings: string[] | null, commands: Command[] | null}} Change
  */

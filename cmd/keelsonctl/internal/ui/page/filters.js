@@ -17,7 +17,7 @@ export function showFilters(view) {
   for (const id of ['operation', 'by']) control(id).value = choice.get(id) ?? '';
   if (document.activeElement !== byId('search')) control('search').value = choice.get('search') ?? '';
   control('routine').checked = choice.has('routine');
-  control('controllers').checked = choice.get('controllers') !== 'hide';
+  control('controllers').checked = choice.get('controllers') === 'show';
   control('axis').value = view.timeline.axis === 'revision' ? 'revision' : '';
   control('axis').disabled = !view.timed;
   control('zoom').disabled = !period();
@@ -43,7 +43,8 @@ byId('search').oninput = () => {
   typing = setTimeout(() => choose({search: control('search').value}), 200);
 };
 byId('routine').onchange = () => choose({routine: control('routine').checked ? 'yes' : ''});
-byId('controllers').onchange = () => choose({controllers: control('controllers').checked ? '' : 'hide'});
+byId('controllers').onchange = () => choose({controllers: control('controllers').checked ? 'show' : ''});
+byId('unhide').onclick = () => choose({controllers: 'show'});
 // Period and zoom are in the unit of the axis.
 byId('axis').onchange = () => choose({axis: control('axis').value, ...noPeriod, ...noZoom});
 byId('zoom').onclick = zoomToPeriod;

@@ -21,6 +21,8 @@ export function showList(view) {
     chosen ? 'oldest first' : 'newest first',
   ].filter(Boolean).join(' · ');
   byId('clear').hidden = !chosen;
+  byId('unhide').hidden = view.hidden === 0;
+  byId('unhide').textContent = `Show ${count(view.hidden, 'hidden write')} of controllers`;
 
   closeChange();
   rows.replaceChildren(...view.rows.map((row) => rowElement(row, view.timeline)));
@@ -28,15 +30,20 @@ export function showList(view) {
   rows.parentElement?.classList.toggle('dated', view.rows.some((row) => row.time && !today(row.time)));
   byId('scroll').scrollTop = 0;
   byId('empty').hidden = view.total > 0;
-  byId('empty').textContent = view.known === 0
-    ? 'No writes were found in the history. Check the --namespace, --since and --prefix that you passed to keelsonctl ui.'
-    : `No change matches. Try a longer period or fewer filters.${current().has('routine') ? '' : ' Events and Leases are hidden.'}`;
+  byId('empty').textContent = whyEmpty(view);
 
   byId('position').textContent = `Page ${number(view.page + 1)} of ${number(view.pages)}`;
   for (const [id, page] of Object.entries({first: 0, previous: view.page - 1, next: view.page + 1, last: view.pages - 1})) {
     control(id).disabled = page === view.page || page < 0 || page >= view.pages;
     control(id).onclick = () => choose({page});
   }
+}
+
+/** @param {import('./api.js').View} view */
+function whyEmpty({known, hidden}) {
+  if (known === 0) return 'No writes were found in the history. Check the --namespace, --since and --prefix that you passed to keelsonctl ui.';
+  if (hidden > 0) return 'Only writes of controllers match, and they are hidden.';
+  return `No change matches. Try a longer period or fewer filters.${current().has('routine') ? '' : ' Events and Leases are hidden.'}`;
 }
 
 /**
@@ -48,7 +55,7 @@ function rowElement(row, timeline) {
   const cell = (text) => Object.assign(element('td', '', text), {title: text});
   const made = element('tr', '', cell(timeOf(row)), element('td', 'quiet', String(row.revision)),
     element('td', '', element('span', `tag ${row.operation}`, row.operation)), element('td', 'namespace', row.namespace),
-    objectCell(row.object), cell(row.manager));
+    objectCell(row), cell(row.manager));
   made.tabIndex = -1;
   made.onclick = () => {
     // Tab stops at one row only.
@@ -64,13 +71,15 @@ function rowElement(row, timeline) {
 }
 
 /**
- * The column may cut the resource, but never the name, which goes to a line of its own if it must.
- * @param {string} object
+ * The column may cut the resource and the fields, but never the name, which goes to a line of its own if it must.
+ * @param {import('./api.js').Row} row
  */
-function objectCell(object) {
+function objectCell({object, release, fields}) {
   const name = object.indexOf('/') + 1;
-  const made = element('td', 'object', element('span', 'quiet', object.slice(0, name)), element('span', '', object.slice(name)));
+  const made = element('td', 'object', element('span', 'quiet', object.slice(0, name)), element('span', 'name', object.slice(name)));
   made.title = object;
+  if (release) made.append(' ', element('span', 'tag release', `Helm: ${release}`));
+  if (fields) made.append(Object.assign(element('p', 'fields', fields), {title: fields}));
   return made;
 }
 

@@ -36,7 +36,7 @@ function showAbout(about) {
 
 /** @param {import('./api.js').View} view */
 function showCommands(view) {
-  const hint = period() && view.total > 0
+  const hint = period() && view.total + view.hidden > 0
     ? 'An undo skips these changes, because they come from controllers, record live state (such as Nodes), or belong to finished runs. ' +
       'To get a command anyway, filter by a resource or choose a change.'
     : 'To get an undo command, drag over the timeline to choose a period, or choose a manager. ' +

@@ -1,0 +1,64 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package nature
+
+import (
+	"slices"
+	"strings"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+)
+
+// Write is what the store has recorded about a write that changes more than a status.
+type Write struct {
+	Group, Resource string
+	// Object is the object after the write, or before a deletion.
+	Object  metav1.Object
+	Creates bool
+	// Managers may have made the write. Unnamed says that it may also have been made by a manager without an entry.
+	Managers []string
+	Unnamed  bool
+}
+
+// ByControlPlane says whether a write is the routine work of Kubernetes itself. That of an operator never is, even on
+// the operator's own objects, because a faulty operator may be what people are looking for.
+func (w Write) ByControlPlane() bool {
+	switch {
+	case slices.ContainsFunc(w.Managers, func(manager string) bool { return !isControlPlane(manager) }):
+		return false
+	case !w.Unnamed:
+		return true
+	case w.Creates && w.Group == "" && w.Resource == "serviceaccounts":
+		// An object with nothing but a name has no managed fields. The controller manager creates such an account in
+		// each namespace, and one for each of its controllers.
+		return w.Object.GetName() == "default" || w.Object.GetNamespace() == metav1.NamespaceSystem
+	}
+	// Nothing records who deletes, so the deletion of any other object may be a mistake.
+	return w.IsReplaceable()
+}
+
+// IsReplaceable says whether the control plane has made an object from another one, and would make it again. A new
+// PVC would lack the data.
+func (w Write) IsReplaceable() bool {
+	entries := w.Object.GetManagedFields()
+	byOthers := slices.ContainsFunc(entries, func(e metav1.ManagedFieldsEntry) bool {
+		return e.Subresource != "status" && !isControlPlane(e.Manager)
+	})
+	isDerived := Of(w.Group, w.Resource, w.Object) == Derived
+	return isDerived && len(entries) > 0 && !byOthers && w.Resource != "persistentvolumeclaims"
+}
+
+// isControlPlane is IsKubernetes with the kubelet, the scheduler, and the controllers that have names of their own.
+func isControlPlane(manager string) bool {
+	others := []string{"kubelet", "kube-scheduler", "clusterrole-aggregation-controller"}
+	return IsKubernetes(manager) || slices.Contains(others, manager) || strings.HasPrefix(manager, "api-priority-and-fairness-config-")
+}
+
+// HelmRelease returns the name of the Helm release to which an object belongs, or nothing.
+func HelmRelease(o metav1.Object) string {
+	if labels := o.GetLabels(); labels["owner"] == "helm" { // the record of a release
+		return labels["name"]
+	}
+	return o.GetAnnotations()["meta.helm.sh/release-name"]
+}
