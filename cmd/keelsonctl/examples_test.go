@@ -20,7 +20,7 @@ import (
 // TestExamples checks that each command that does something has an example of itself, and that keelsonctl accepts the
 // flags and arguments of all examples. It runs none of them.
 func TestExamples(t *testing.T) {
-	everyCommand(newRoot(cli.Streams{}), func(cmd *cobra.Command) {
+	everyCommand(newRoot(cli.Streams{}, false), func(cmd *cobra.Command) {
 		path := cmd.CommandPath()
 		if strings.HasPrefix(path, "keelsonctl completion") { // these are cobra's
 			return
@@ -69,7 +69,7 @@ func keelsonctlCalls(t *testing.T, script string) (calls [][]string) {
 
 // parseCall checks arguments as cobra does before it runs a command, and returns the command's path.
 func parseCall(args []string) (path string, err error) {
-	cmd, rest, err := newRoot(cli.Streams{}).Find(args)
+	cmd, rest, err := newRoot(cli.Streams{}, false).Find(args)
 	if err != nil {
 		return "", err
 	}

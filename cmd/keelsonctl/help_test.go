@@ -52,12 +52,14 @@ func TestOrderOfHelp(t *testing.T) {
 
 // TestHelpIsComplete checks that the help of each command has its texts, its subcommands and its flags.
 func TestHelpIsComplete(t *testing.T) {
-	everyCommand(newRoot(cli.Streams{}), func(cmd *cobra.Command) {
+	everyCommand(newRoot(cli.Streams{}, false), func(cmd *cobra.Command) {
 		command := strings.TrimPrefix(cmd.CommandPath(), "keelsonctl")
 		help := helpOf(t, command)
 		parts := []string{cmd.Short, cmd.Example, strings.TrimSpace(cmd.Long)}
 		for _, sub := range cmd.Commands() {
-			parts = append(parts, sub.Short)
+			if !sub.Hidden {
+				parts = append(parts, sub.Short)
+			}
 		}
 		for _, f := range flagsOf(cmd) {
 			parts = append(parts, f.Names, f.Help)

@@ -13,6 +13,7 @@ import (
 
 	"keelson.io/keelson/cmd/keelsonctl/internal/cli"
 	"keelson.io/keelson/cmd/keelsonctl/internal/connect"
+	"keelson.io/keelson/cmd/keelsonctl/internal/plugin"
 )
 
 func main() {
@@ -32,13 +33,14 @@ func main() {
 	if cli.Terminal(s.Out) == nil {
 		s.Out = cli.NewPipe(ctx, os.Stdout, end)
 	}
-	os.Exit(execute(ctx, os.Args[1:], s))
+	os.Exit(execute(ctx, os.Args, s))
 }
 
-// execute runs the command that args name, and returns the exit code.
-func execute(ctx context.Context, args []string, s cli.Streams) int {
+// execute runs the command of a command line, which begins with the program, and returns the exit code.
+func execute(ctx context.Context, commandLine []string, s cli.Streams) int {
 	s = s.Guarded()
-	root := newRoot(s)
+	args, isPlugin := plugin.Arguments(commandLine)
+	root := newRoot(s, isPlugin)
 	args, err := cleanArguments(args)
 	if err == nil {
 		root.SetArgs(args)

@@ -30,7 +30,7 @@ func TestManual(t *testing.T) {
 	if dir == "" {
 		dir = t.TempDir()
 	}
-	root := newRoot(cli.Streams{})
+	root := newRoot(cli.Streams{}, false)
 	page, err := template.New("").Funcs(template.FuncMap{"roff": roff, "prose": prose, "flags": flagsOf, "dashed": dashed}).Parse(manualPage)
 	if err != nil {
 		t.Fatal(err)

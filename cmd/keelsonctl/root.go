@@ -15,7 +15,9 @@ import (
 	"keelson.io/keelson/cmd/keelsonctl/internal/migrate"
 	"keelson.io/keelson/cmd/keelsonctl/internal/node"
 	"keelson.io/keelson/cmd/keelsonctl/internal/objects"
+	"keelson.io/keelson/cmd/keelsonctl/internal/plugin"
 	"keelson.io/keelson/cmd/keelsonctl/internal/recovery"
+	"keelson.io/keelson/cmd/keelsonctl/internal/relay"
 	"keelson.io/keelson/cmd/keelsonctl/internal/serve"
 	"keelson.io/keelson/cmd/keelsonctl/internal/snapshot"
 	"keelson.io/keelson/cmd/keelsonctl/internal/sql"
@@ -25,8 +27,8 @@ import (
 )
 
 // newRoot returns the command line with all commands.
-func newRoot(s cli.Streams) *cobra.Command {
-	a := &cli.Env{Streams: s, Output: cli.FormatTable}
+func newRoot(s cli.Streams, isPlugin bool) *cobra.Command {
+	a := &cli.Env{Streams: s, Output: cli.FormatTable, IsPlugin: isPlugin}
 	root := &cobra.Command{
 		Use:   "keelsonctl",
 		Short: "Operate, back up and restore keelson, an etcd server for Kubernetes",
@@ -71,7 +73,8 @@ docs/standby.md for failover, and docs/objects.md for undo.`,
 	)
 	addGroup(root, "Back up and restore", snapshot.NewCommand(a), recovery.NewCommand(a))
 	addGroup(root, "Operate", doctor.NewCommand(a), top.NewCommand(a), migrate.NewCommand(a), node.NewCommand(a))
-	root.AddCommand(versionCommand(a))
+	root.AddCommand(versionCommand(a), relay.NewCommand(a))
+	root.CompletionOptions.DisableDefaultCmd = isPlugin // kubectl's completion covers its plugins
 	root.InitDefaultCompletionCmd()
 	for _, cmd := range append(root.Commands(), root) {
 		if cmd.HasSubCommands() { // without RunE, a mistyped subcommand prints the help and succeeds
@@ -80,6 +83,7 @@ docs/standby.md for failover, and docs/objects.md for undo.`,
 		}
 	}
 	fill.Install(root, a, "/")
+	plugin.Install(root, a)
 	explainArguments(root)
 	root.SetHelpFunc(func(cmd *cobra.Command, _ []string) { a.PrintHelp(cmd) })
 	return root

@@ -8,6 +8,9 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+
+	"keelson.io/keelson/cmd/keelsonctl/internal/cli"
+	"keelson.io/keelson/cmd/keelsonctl/internal/plugin"
 )
 
 // synonyms has the commands that an operator may mean by words that are no command.
@@ -62,7 +65,7 @@ func refuseUnknownCommand(parent *cobra.Command, args []string) error {
 	if len(meant) == 0 {
 		return err
 	}
-	question := fmt.Sprintf("Did you mean '%s'?", strings.Join(meant, "' or '"))
+	question := fmt.Sprintf("Did you mean '%s'?", plugin.Reword(parent, strings.Join(meant, "' or '")))
 	return fmt.Errorf("%w\n%s", err, question)
 }
 
@@ -72,7 +75,7 @@ func suggestions(parent *cobra.Command, word string) []string {
 	if word == "" { // it is a prefix of every name
 		return nil
 	}
-	typed := strings.TrimPrefix(parent.CommandPath()+" "+word, parent.Root().Name()+" ")
+	typed := strings.TrimSpace(cli.Subcommand(parent) + " " + word)
 	if meant := synonyms[typed]; meant != nil {
 		return meant
 	}

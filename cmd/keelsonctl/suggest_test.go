@@ -58,7 +58,7 @@ func TestSynonyms(t *testing.T) {
 			if !isOurs {
 				continue
 			}
-			cmd, flags, err := newRoot(cli.Streams{}).Find(strings.Fields(args))
+			cmd, flags, err := newRoot(cli.Streams{}, false).Find(strings.Fields(args))
 			if err != nil || cmd.HasSubCommands() || cmd.ParseFlags(flags) != nil {
 				t.Errorf("%s suggests %q, which is no command", typed, line)
 			}

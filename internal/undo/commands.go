@@ -4,6 +4,7 @@
 package undo
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -15,6 +16,10 @@ import (
 // reads the same store, writes to the same cluster, and leaves out the same objects. All words are quoted, and none has
 // a password.
 type Commands struct {
+	// Program begins each command. It is "keelsonctl" if empty.
+	Program string
+	// IsRelayed says that the member is reached through kube-apiserver, so that every command needs the ClusterFlags.
+	IsRelayed bool
 	// ConnectionFlags reach the member. SourceFlags are the others that say where objects are read.
 	ConnectionFlags, SourceFlags []string
 	// ClusterFlags are those of kubectl.
@@ -23,6 +28,17 @@ type Commands struct {
 	UndoFlags []string
 	// Applies says that the typed command writes.
 	Applies bool
+}
+
+// command returns the beginning of a command, such as "kubectl keelson get".
+func (c *Commands) command(name string) string { return cmp.Or(c.Program, "keelsonctl") + " " + name }
+
+// reachFlags returns the flags with which a command that writes nothing reaches the member.
+func (c *Commands) reachFlags() []string {
+	if c.IsRelayed {
+		return slices.Concat(c.ClusterFlags, c.ConnectionFlags)
+	}
+	return c.ConnectionFlags
 }
 
 func line(words ...[]string) string { return strings.Join(slices.Concat(words...), " ") }
@@ -47,13 +63,13 @@ func (c *Commands) Retain(volumes ...string) string {
 
 // Save returns the command that saves a snapshot of the member.
 func (c *Commands) Save(location string) string {
-	return line([]string{"keelsonctl snapshot save", shell.Quote(location)}, c.ConnectionFlags)
+	return line([]string{c.command("snapshot save"), shell.Quote(location)}, c.reachFlags())
 }
 
 // Get returns the command that shows objects as they were at a revision.
 func (c *Commands) Get(objects, namespace string, revision int64) string {
-	words := []string{"keelsonctl get", shell.Quote(objects), namespaceFlag(namespace), revisionFlag("at", revision)}
-	return line(words, c.SourceFlags, c.ConnectionFlags)
+	words := []string{c.command("get"), shell.Quote(objects), namespaceFlag(namespace), revisionFlag("at", revision)}
+	return line(words, c.SourceFlags, c.reachFlags())
 }
 
 // Preview returns an undo that is wider than the typed one. It has an end, because somebody may since have deleted or
@@ -71,15 +87,15 @@ func (c *Commands) FromSnapshot(typed []string) string {
 
 // undo returns undelete or revert for a scope.
 func (c *Commands) undo(s Scope, mode string, period ...string) string {
-	return line(s.words(period), []string{mode}, c.UndoFlags, c.ClusterFlags, c.SourceFlags, c.ConnectionFlags)
+	name := "undelete"
+	if s.Reverts {
+		name = "revert"
+	}
+	return line([]string{c.command(name)}, s.words(period), []string{mode}, c.UndoFlags, c.ClusterFlags, c.SourceFlags, c.ConnectionFlags)
 }
 
-// words returns the command of a scope, without its exclusions.
-func (s *Scope) words(period []string) []string {
-	words := []string{"keelsonctl undelete"}
-	if s.Reverts {
-		words = []string{"keelsonctl revert"}
-	}
+// words returns the arguments of a scope, without its exclusions.
+func (s *Scope) words(period []string) (words []string) {
 	var types []string
 	for _, t := range s.Targets {
 		if t.Name == "" {

@@ -48,8 +48,8 @@ func (p *planner) comparable(c *change, v *Version) (*unstructured.Unstructured,
 			was, is)
 	}
 	return nil, fmt.Errorf("the old object was stored as %s, which kube-apiserver does not serve. "+
-		`Revert the changes that "keelsonctl diff" shows with kubectl, and pass --exclude %s`,
-		was, c.Name())
+		`Revert the changes that %q shows with kubectl, and pass --exclude %s`,
+		was, p.Commands.command("diff"), c.Name())
 }
 
 // differsOnlyInName says whether the API version of an old object has the fields of the present one.

@@ -98,7 +98,7 @@ func (p *planner) whyOnlyOnRequest(c *creation) skip {
 		return skip{}
 	case p.Reverts:
 		return skip{reason: "it was created after the point in time, and deleted again. " +
-			`To restore it, pass its name to "keelsonctl undelete"`}
+			fmt.Sprintf("To restore it, pass its name to %q", p.Commands.command("undelete"))}
 	}
 	return skip{reason: "they were created after the point in time"}
 }

@@ -131,7 +131,7 @@ func TestServe(t *testing.T) {
 		{"logs deployment/wine -n cellar", `this server only serves whole objects`, false},
 		{"auth can-i list pods", `^yes`, true},
 		{"auth can-i delete pods", `^no`, false},
-		{"get pods --token guess", `Use the kubeconfig that keelsonctl serve printed`, false},
+		{"get pods --token guess", `Use the kubeconfig that "serve" printed`, false},
 		{"get namespace cellar --server URL/at/now", `"cellar" not found`, false},
 		{"get namespace cellar --server URL/at/rev:" + revision, `cellar +Active`, true},
 		{"get nodes --server URL/at/rev:999999999", `revision 999999999 does not exist yet`, false},

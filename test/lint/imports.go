@@ -83,6 +83,11 @@ var layers = []layer{
 		why: "it decrypts a value, wherever the value comes from"},
 	{folder: "cmd/keelsonctl/internal/salvage", may: []string{"cmd/datadir", "internal/repair", "internal/replay", "raftlog/disk", "sqlstore"},
 		why: "it reads the files of a member, whatever command needs them"},
+	{folder: "cmd/keelsonctl/internal/relay", may: []string{"cmd/keelsonctl/internal/cli", "cmd/keelsonctl/internal/connect"},
+		why: "it carries connections, whatever is asked through them"},
+	{folder: "cmd/keelsonctl/internal/plugin", may: []string{
+		"cmd/keelsonctl/internal/cli", "cmd/keelsonctl/internal/connect", "cmd/keelsonctl/internal/kube", "cmd/keelsonctl/internal/relay",
+	}, why: "it knows the commands only by their names and flags"},
 	{folder: "cmd/keelsonctl/internal/etcdwal", may: belowCommands, why: whyCommands},
 	{folder: "cmd/keelsonctl/internal/source", may: belowCommands, why: whyCommands},
 	{folder: "cmd/keelsonctl/internal/doctor", may: belowCommands, why: whyCommands},

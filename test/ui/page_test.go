@@ -84,7 +84,7 @@ func TestPage(t *testing.T) {
 		p.await("#count", "10 changes")
 		stop()
 		p.pick("operation", "delete")
-		p.await("#error", "keelsonctl ui does not answer")
+		p.await("#error", `The command "ui" does not answer`)
 
 		url, _ := serve(p.t, "--data-dir", s.DataDir(), "-n", "attic")
 		p.do(chromedp.Navigate(url))

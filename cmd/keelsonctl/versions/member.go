@@ -27,6 +27,11 @@ import (
 type Member struct {
 	// CertificateUser is the common name of the client's certificate. It is the user, unless the client has logged in.
 	CertificateUser string
+	// Relays is set if the client's endpoints are relays, which take a while to start. Await returns those that run.
+	// The Member then ignores the client URLs of the other members.
+	Relays interface {
+		Await(context.Context) (endpoints []string)
+	}
 
 	client   *clientv3.Client
 	endpoint string             // of the first member
@@ -82,6 +87,7 @@ func (m *Member) Renew(ctx context.Context, timeout time.Duration) error {
 		}
 	}
 	fresh.CertificateUser, fresh.connections = m.CertificateUser, &connections{dialed: []*grpc.ClientConn{fresh.conn}}
+	fresh.Relays = m.Relays
 	*m = *fresh
 	return nil
 }

@@ -92,6 +92,10 @@ func (m *Member) periodAt(ctx context.Context, conn *grpc.ClientConn, q *Query) 
 
 // findOthers returns a connection to each other member of the cluster that answers and has caught up.
 func (m *Member) findOthers(ctx context.Context, q *Query) (others []*grpc.ClientConn) {
+	var endpoints []string
+	if m.Relays != nil { // starting a relay may take longer than a member has for its answer
+		endpoints = slices.DeleteFunc(m.Relays.Await(ctx), func(e string) bool { return e == m.endpoint })
+	}
 	ctx, cancel := context.WithTimeout(ctx, otherMemberTimeout)
 	defer cancel()
 	var (
@@ -100,7 +104,10 @@ func (m *Member) findOthers(ctx context.Context, q *Query) (others []*grpc.Clien
 	)
 	key, _ := q.keys()
 	seen := map[uint64]bool{m.first.MemberId: true}
-	endpoints, members := m.otherEndpoints(ctx)
+	members := 0
+	if m.Relays == nil {
+		endpoints, members = m.otherEndpoints(ctx)
+	}
 	for _, endpoint := range endpoints {
 		conn, err := m.client.Dial(endpoint)
 		if err != nil {

@@ -23,6 +23,8 @@ type Env struct {
 	Streams
 	Connection connect.Connection
 	Output     Format
+	// IsPlugin says that kubectl has started the program.
+	IsPlugin bool
 	// Settings are those of the member from which the command's flags were filled, or nil.
 	Settings *settings.Member
 	// Backups returns the backup location of this machine's member, and fills the flags that reach it. It is for a

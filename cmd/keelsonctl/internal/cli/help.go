@@ -5,6 +5,7 @@ package cli
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -15,6 +16,7 @@ import (
 const (
 	ownFlags        = "Flags"
 	connectionFlags = "Connection flags (as in etcdctl)"
+	relayFlags      = "Flags for connecting through kube-apiserver"
 	locationFlags   = "Backup location flags (S3 and encryption)"
 	globalFlags     = "Global flags"
 )
@@ -42,7 +44,7 @@ func (a *Env) PrintHelp(cmd *cobra.Command) {
 	} else {
 		section("Commands", listCommands(cmd, ""))
 	}
-	for _, title := range []string{ownFlags, connectionFlags, locationFlags, globalFlags} {
+	for _, title := range []string{ownFlags, connectionFlags, relayFlags, locationFlags, globalFlags} {
 		section(title, a.listFlags(cmd, title))
 	}
 	section("Description", cmd.Long)
@@ -91,6 +93,8 @@ func (a *Env) titleOfFlag(cmd *cobra.Command, f *pflag.Flag) string {
 	switch {
 	case a.Connection.HasFlag(f):
 		return connectionFlags
+	case slices.Contains(PodFlags, f.Name):
+		return relayFlags
 	case strings.HasPrefix(f.Name, "s3-"), f.Name == "identity", f.Name == "encrypt-to":
 		return locationFlags
 	case cmd.Root().PersistentFlags().Lookup(f.Name) == f, f.Name == "help":

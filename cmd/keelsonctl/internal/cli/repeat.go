@@ -17,7 +17,7 @@ import (
 // paths are the flags that name files.
 var paths = []string{
 	"data-dir", "wal-dir", "snapshot", "encryption-config", "temp-dir", "cacert", "cert", "key", "s3-ca-file", "s3-credentials-file",
-	"identity", "settings", "fallback", "etcd-wal", "kubeconfig",
+	"identity", "settings", "fallback", "etcd-wal", "kubeconfig", PodKubeconfigFlag,
 }
 
 // FromSettings is the annotation of a flag that the member's settings have set.

@@ -42,6 +42,11 @@ type Connection struct {
 
 	// CommonName is that of the client's certificate, once ClientTLS has read it.
 	CommonName string
+
+	// Relays is set if the members are reached through kube-apiserver.
+	Relays Relays
+	// TakesPods says that the command has --pod, so that an error may suggest the flag.
+	TakesPods bool
 }
 
 const endpointsFlag = "endpoints"
@@ -99,6 +104,9 @@ func (c *Connection) NamesEndpoints() bool {
 func (c *Connection) ReadEnvironment() error {
 	var errs []error
 	c.flags.VisitAll(func(f *pflag.Flag) {
+		if c.Relays != nil && slices.Contains(DirectFlags, f.Name) {
+			return // the variables are for etcdctl on this machine
+		}
 		name := variable(f.Name)
 		clean := setting.Clean
 		// Quotes may be a part of a password, but no name begins with one.
@@ -134,18 +142,16 @@ func (c *Connection) Connect(ctx context.Context, endpoints ...string) (*clientv
 	if err := c.ReadEnvironment(); err != nil {
 		return nil, err
 	}
+	if c.Relays != nil {
+		return c.connectThroughRelays(ctx)
+	}
 	if len(endpoints) > 0 {
 		c.Endpoints = endpoints
 		if err := c.cleanEndpoints(); err != nil {
 			return nil, err
 		}
 	}
-	config := clientv3.Config{
-		Context: ctx, Endpoints: c.Endpoints, Logger: zap.NewNop(),
-		DialTimeout: c.DialTimeout, DialKeepAliveTime: c.keepAliveTime, DialKeepAliveTimeout: c.keepAliveTTL,
-		// etcd's client sets this for its own calls only, and not for those on a connection of its Dial.
-		DialOptions: []grpc.DialOption{grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(math.MaxInt32))},
-	}
+	config := c.config(ctx)
 	var err error
 	if config.TLS, err = c.ClientTLS(); err != nil {
 		return nil, err
@@ -167,6 +173,16 @@ func (c *Connection) Connect(ctx context.Context, endpoints ...string) (*clientv
 		return clientv3.New(config)
 	}
 	return c.logIn(config)
+}
+
+// config returns the settings of a client without TLS and without a user.
+func (c *Connection) config(ctx context.Context) clientv3.Config {
+	return clientv3.Config{
+		Context: ctx, Endpoints: c.Endpoints, Logger: zap.NewNop(),
+		DialTimeout: c.DialTimeout, DialKeepAliveTime: c.keepAliveTime, DialKeepAliveTimeout: c.keepAliveTTL,
+		// etcd's client sets this for its own calls only, and not for those on a connection of its Dial.
+		DialOptions: []grpc.DialOption{grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(math.MaxInt32))},
+	}
 }
 
 // Fails says whether no server answers with the flags and variables as they are. It does not try a file that is a pipe,

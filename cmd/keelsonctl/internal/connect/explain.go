@@ -63,6 +63,10 @@ func (c *Connection) advice(reason string) string {
 	switch {
 	case reason == late:
 		return CheckMajority
+	case c.Relays != nil: // the advice below is about flags that don't apply
+		return ""
+	case is("connection refused") && c.TakesPods:
+		return CheckRuns + ". If the member runs in a Pod, you can reach it through kube-apiserver with --pod NAMESPACE/NAME"
 	case is("connection refused", "no such host", "no route to host", "network is unreachable"):
 		return CheckRuns
 	case is("signed by unknown authority"):

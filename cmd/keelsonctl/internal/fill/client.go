@@ -10,8 +10,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-
-	"keelson.io/keelson/cmd/keelsonctl/internal/settings"
 )
 
 func (f *filler) hasEndpoints() bool { return f.has("endpoints") && !f.asksLate }
@@ -52,7 +50,7 @@ func (f *filler) connection(args []string) error {
 
 // lateConnection is cli.Env.FindMember.
 func (f *filler) lateConnection(ctx context.Context) {
-	if f.m == nil && len(settings.Find(f.machine)) > 0 && f.env.Connection.Fails(ctx) {
+	if f.m == nil && len(f.usualFiles()) > 0 && f.env.Connection.Fails(ctx) {
 		f.findOrWarn()
 	}
 	if f.m == nil {

@@ -22,6 +22,7 @@ type rules struct {
 	argument locationArgument
 	member   func(*filler) error
 	needsDir bool // it fails without --data-dir
+	isLocal  bool // it only connects to this machine's member
 	onNode   bool // it stops or starts the member, as others do with --restart
 	asksLate bool // it uses --endpoints only after cli.Env.FindMember
 	compares bool // its exit code 1 is a result
@@ -49,6 +50,7 @@ var commands = map[string]rules{
 	"node stop":         {onNode: true},
 	"node start":        {onNode: true},
 	"node join":         {onNode: true},
+	"relay":             {isLocal: true},
 	"diff":              {compares: true},
 	"snapshot diff":     {compares: true},
 	"migrate verify":    {compares: true},
@@ -64,7 +66,7 @@ func Install(root *cobra.Command, env *cli.Env, machine string) {
 			install(sub)
 		}
 		if cmd.RunE != nil && !cmd.HasSubCommands() {
-			f := &filler{env: env, machine: machine, rules: commands[strings.TrimPrefix(cmd.CommandPath(), root.Name()+" ")]}
+			f := &filler{env: env, machine: machine, rules: commands[cli.Subcommand(cmd)]}
 			f.wrap(cmd)
 		}
 	}
@@ -145,15 +147,25 @@ func (f *filler) choose(ctx context.Context, args []string) (err error) {
 		}
 	case f.onNode, f.restarts(), f.needsDir && !f.given("data-dir"):
 		err = f.find()
-	case f.asksMember() && len(settings.Find(f.machine)) > 0 && f.env.Connection.Fails(ctx):
+	case f.isLocal:
+		f.findOrWarn()
+	case f.asksMember() && len(f.usualFiles()) > 0 && f.env.Connection.Fails(ctx):
 		f.findOrWarn()
 	}
 	return err
 }
 
+// usualFiles returns the settings that this machine has. They say nothing about a member that is reached through a Pod.
+func (f *filler) usualFiles() []string {
+	if f.env.IsRelayed() {
+		return nil
+	}
+	return settings.Find(f.machine)
+}
+
 // find reads the usual file of this machine, if there is one.
 func (f *filler) find() (err error) {
-	files := settings.Find(f.machine)
+	files := f.usualFiles()
 	switch {
 	case len(files) == 0:
 		return nil

@@ -90,7 +90,7 @@ func Inexact(p versions.Period) error {
 		high = p.UntilMax
 	}
 	return fmt.Errorf("the requested time matches no single revision. The writes from revision %d to %d have no exact timestamps "+
-		`(etcd, for example, records none). Pass a revision instead, such as rev:%d. "keelsonctl changes" lists the revisions`,
+		`(etcd, for example, records none). Pass a revision instead, such as rev:%d. The command "changes" lists the revisions`,
 		max(low, 1), high, max(low, 1))
 }
 

@@ -24,7 +24,7 @@ const requestTimeout = 70 * time.Second
 
 // Flags name a cluster as kubectl's flags do.
 type Flags struct {
-	kubeconfig, context string
+	Kubeconfig, Context string
 	dryRun              dryRun
 }
 
@@ -36,9 +36,9 @@ func (f *Flags) AddFlags(flags *pflag.FlagSet) {
 
 // AddKubeconfig is AddFlags for a command that changes nothing.
 func (f *Flags) AddKubeconfig(flags *pflag.FlagSet) {
-	flags.StringVar(&f.kubeconfig, "kubeconfig", "", "Path to the kubeconfig file. Defaults to kubectl's kubeconfig, "+
+	flags.StringVar(&f.Kubeconfig, "kubeconfig", "", "Path to the kubeconfig file. Defaults to kubectl's kubeconfig, "+
 		"or else to the admin kubeconfig of kubeadm, k3s or RKE2.")
-	flags.StringVar(&f.context, "context", "", "Name of the kubeconfig context to use.")
+	flags.StringVar(&f.Context, "context", "", "Name of the kubeconfig context to use.")
 }
 
 // DryRun says whether --dry-run is given.
@@ -69,9 +69,9 @@ func (d *dryRun) Set(text string) error {
 
 func (f *Flags) load() clientcmd.ClientConfig {
 	rules := clientcmd.NewDefaultClientConfigLoadingRules()
-	rules.ExplicitPath = f.kubeconfig
+	rules.ExplicitPath = f.Kubeconfig
 	rules.MigrationRules = nil
-	return clientcmd.NewNonInteractiveDeferredLoadingClientConfig(rules, &clientcmd.ConfigOverrides{CurrentContext: f.context})
+	return clientcmd.NewNonInteractiveDeferredLoadingClientConfig(rules, &clientcmd.ConfigOverrides{CurrentContext: f.Context})
 }
 
 // Namespace returns the namespace that kubectl would take without -n.
@@ -92,10 +92,10 @@ func (f *Flags) findOnNode() bool {
 		_, err := os.Stat(path)
 		return err != nil
 	})
-	if f.kubeconfig != "" || os.Getenv(clientcmd.RecommendedConfigPathEnvVar) != "" || len(found) != 1 {
+	if f.Kubeconfig != "" || os.Getenv(clientcmd.RecommendedConfigPathEnvVar) != "" || len(found) != 1 {
 		return false
 	}
-	f.kubeconfig = found[0]
+	f.Kubeconfig = found[0]
 	return true
 }
 
@@ -104,7 +104,7 @@ func (f *Flags) findOnNode() bool {
 func (f *Flags) Config(warn func(string)) (*rest.Config, error) {
 	config, err := f.load().ClientConfig()
 	if clientcmd.IsEmptyConfig(err) && f.findOnNode() {
-		warn("using " + f.kubeconfig + ", because no other kubeconfig was found")
+		warn("using " + f.Kubeconfig + ", because no other kubeconfig was found")
 		config, err = f.load().ClientConfig()
 	}
 	if clientcmd.IsEmptyConfig(err) {

@@ -70,7 +70,7 @@ func (c *command) openLocal(_ context.Context, s *server, address *net.TCPAddr, 
 
 func (l *localAuth) authenticate(r *http.Request) (user.Info, error) {
 	if subtle.ConstantTimeCompare([]byte(r.Header.Get("Authorization")), []byte("Bearer "+l.token)) != 1 {
-		return nil, apierrors.NewUnauthorized("the token is missing or wrong. Use the kubeconfig that keelsonctl serve printed, which " +
+		return nil, apierrors.NewUnauthorized("the token is missing or wrong. Use the kubeconfig that \"serve\" printed, which " +
 			"changes at each start")
 	}
 	return &user.DefaultInfo{Name: "administrator"}, nil

@@ -132,7 +132,7 @@ func (o *objects) decode(v versions.Version) (table.Object, error) {
 	if secret, ok := object.(*corev1.Secret); ok && !o.reveal {
 		manifest.MaskSecret(secret)
 		if !o.form.isTable() { // which has no data
-			o.x.warn("Secrets are masked, so Helm can't find its releases. Start \"keelsonctl serve\" with --reveal to see them")
+			o.x.warn("Secrets are masked, so Helm can't find its releases. Restart the command \"serve\" with --reveal to see them")
 		}
 	}
 	return object, nil

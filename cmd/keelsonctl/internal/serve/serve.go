@@ -73,7 +73,11 @@ authenticates and authorizes them. In this mode, Secrets are never served. See d
 
 // check refuses flags that do not fit together. It runs before the source is opened, which may take long.
 func (c *command) check(cmd *cobra.Command) (err error) {
-	for _, name := range []string{"tls-cert-file", "tls-private-key-file", "kubeconfig", "context"} {
+	delegateFlags := []string{"tls-cert-file", "tls-private-key-file"}
+	if !c.IsRelayed() {
+		delegateFlags = append(delegateFlags, "kubeconfig", "context")
+	}
+	for _, name := range delegateFlags {
 		if cmd.Flags().Changed(name) && !c.delegate {
 			return fmt.Errorf("--%s only applies with --delegate. Without --delegate, "+
 				"serve generates its own certificate and does not contact kube-apiserver. Add --delegate, or remove the flag", name)

@@ -161,7 +161,7 @@ func (x *exchange) parsePath() (when string, err error) {
 }
 
 var errReadOnly = refusal(http.StatusMethodNotAllowed, "this view of the past is read-only. "+
-	"To restore objects, use \"keelsonctl revert\" or \"keelsonctl undelete\"")
+	"To restore objects, use keelson's commands \"revert\" or \"undelete\"")
 
 // allows returns nil if a request would be answered.
 func (s *server) allows(ctx context.Context, a authorizer.AttributesRecord) error {

@@ -64,6 +64,7 @@ func (o *Flags) connect(ctx context.Context) (*runningMember, error) {
 		return nil, errors.Join(err, client.Close())
 	}
 	member.CertificateUser = o.env.Connection.CommonName
+	member.Relays = o.env.Connection.Relays
 	return &runningMember{Member: member, etcd: &o.Etcd}, nil
 }
 

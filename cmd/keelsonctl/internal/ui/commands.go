@@ -26,6 +26,7 @@ type command struct {
 
 // commandBuilder writes command lines that read where the page reads.
 type commandBuilder struct {
+	program     string   // as the user has started it
 	flags       []string // quoted
 	snapshot    string   // the flag, which only undelete takes
 	fallback    []string // the flags that reach the backups, if their location is known
@@ -37,8 +38,8 @@ type commandBuilder struct {
 var unrepeated = []string{"since", "port", "namespace", "all-namespaces", "output", "snapshot"}
 
 // newCommandBuilder takes the flags that are set. backups is cli.Env.Backups, and may be nil.
-func newCommandBuilder(flags *pflag.FlagSet, backups func() (string, error)) commandBuilder {
-	b := commandBuilder{flags: repeated(flags)}
+func newCommandBuilder(program string, flags *pflag.FlagSet, backups func() (string, error)) commandBuilder {
+	b := commandBuilder{program: program, flags: repeated(flags)}
 	if flags.Changed("user") {
 		b.note = "Set ETCDCTL_PASSWORD to your password first."
 	}
@@ -211,7 +212,7 @@ func (b commandBuilder) forStart(all *writes, c *choice) *command {
 	if len(period) == 0 {
 		return nil
 	}
-	words := slices.Concat([]string{"keelsonctl serve"}, before("--at", &period[0]), []string{b.snapshot}, b.flags)
+	words := slices.Concat([]string{b.program, "serve"}, before("--at", &period[0]), []string{b.snapshot}, b.flags)
 	return &command{
 		Title: "Look at the cluster as it was before the period",
 		Line:  strings.Join(slices.DeleteFunc(words, func(word string) bool { return word == "" }), " "),
@@ -255,7 +256,7 @@ func (b commandBuilder) build(d draft) []command {
 	}
 	// Only the note that matters most is shown. The command itself reports what it lacks, and what it skips.
 	note := cmp.Or(d.warning, advice, b.note, d.hint)
-	return []command{{Title: d.title, Line: "keelsonctl " + d.verb + " " + strings.Join(args, " "), Note: note}}
+	return []command{{Title: d.title, Line: b.program + " " + d.verb + " " + strings.Join(args, " "), Note: note}}
 }
 
 // forSecrets returns the flags with which a command gets the content of Secrets, and what to say about them. A line

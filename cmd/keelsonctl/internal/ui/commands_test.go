@@ -61,7 +61,7 @@ func TestCommandsRepeatTheSourceWithoutPasswords(t *testing.T) {
 	if err := a.Connection.ReadEnvironment(); err != nil {
 		t.Fatal(err)
 	}
-	c := newCommandBuilder(cmd.Flags(), nil).build(draft{verb: undelete, scope: scopeOf(&write{resource: "ns", name: "shop"})})[0]
+	c := newCommandBuilder("keelsonctl", cmd.Flags(), nil).build(draft{verb: undelete, scope: scopeOf(&write{resource: "ns", name: "shop"})})[0]
 	got := strings.Fields(c.Line)
 	slices.Sort(got[3:])
 	want := "keelsonctl undelete ns/shop --cacert=" + dir + "/ca.crt --endpoints=a:1,b:2 --identity=" + dir + "/a --identity=" + dir +
@@ -76,7 +76,7 @@ func TestOnlyUndeleteReadsASnapshot(t *testing.T) {
 	if err := cmd.ParseFlags([]string{"--snapshot", "s3://backups/latest"}); err != nil {
 		t.Fatal(err)
 	}
-	got := sample().view(choice{byRevision: true, period: span{5, 7}}, newCommandBuilder(cmd.Flags(), nil)).Commands
+	got := sample().view(choice{byRevision: true, period: span{5, 7}}, newCommandBuilder("keelsonctl", cmd.Flags(), nil)).Commands
 	if len(got) != 2 || got[0].Line != "keelsonctl revert pods/web -n shop --to rev:4 --until rev:6" || !strings.Contains(got[0].Note, "running member") ||
 		got[1].Line != "keelsonctl undelete pods/web -n shop --since rev:4 --until rev:6 --snapshot=s3://backups/latest" {
 		t.Errorf("got %+v", got)

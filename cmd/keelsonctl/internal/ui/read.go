@@ -52,7 +52,7 @@ type reader struct {
 
 // newReader returns a reader without writes. Connections that it opens last until ctx ends.
 func newReader(ctx context.Context, o *history.Reader, flags *pflag.FlagSet, since versions.Moment) *reader {
-	r := &reader{history: o, since: since, builder: newCommandBuilder(flags, o.Backups)}
+	r := &reader{history: o, since: since, builder: newCommandBuilder(o.Program(), flags, o.Backups)}
 	if o.From.Etcd.HasWAL() {
 		r.builder.archiveFlag = r.builder.snapshot
 	} else if o.From.HasWALArchive {
@@ -82,7 +82,7 @@ func (r *reader) use(fn func(*history.Reader) error) (warnings []string, err err
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.stopped {
-		return nil, errors.New("keelsonctl ui has stopped")
+		return nil, errors.New(`the command "ui" has stopped`)
 	}
 	var printed strings.Builder
 	o := r.history

@@ -160,7 +160,7 @@ func TestOnlyAChoiceNamesRecords(t *testing.T) {
 			t.Errorf("%s: got %q, want %q", resource, got, want)
 		}
 	}
-	if got := linesOf(commandBuilder{}.forChange(all, &all.all[1])); got != "revert nodes/b --to rev:11" {
+	if got := linesOf(commandBuilder{program: "keelsonctl"}.forChange(all, &all.all[1])); got != "revert nodes/b --to rev:11" {
 		t.Errorf("for a change: got %q", got)
 	}
 	if got := linesOf(viewOf(t, all, "manager=kubectl-edit").Commands); got != "" {
@@ -171,7 +171,7 @@ func TestOnlyAChoiceNamesRecords(t *testing.T) {
 func TestFallbackWhereSecretsNeedIt(t *testing.T) {
 	builderOf := func(location string, err error) commandBuilder {
 		flags := NewCommand(&cli.Env{}).Flags()
-		return newCommandBuilder(flags, func() (string, error) { return location, errors.Join(err, flags.Set("s3-region", "moon")) })
+		return newCommandBuilder("keelsonctl", flags, func() (string, error) { return location, errors.Join(err, flags.Set("s3-region", "moon")) })
 	}
 	known := builderOf("s3://backups/a", nil)
 	unknown := builderOf("/backups", errors.New("they are encrypted"))

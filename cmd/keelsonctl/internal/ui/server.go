@@ -48,7 +48,7 @@ func guard(token string, next http.Handler) http.Handler {
 		case !slices.Contains([]string{"127.0.0.1", "localhost", "::1"}, host):
 			http.Error(w, "The host in the URL must be 127.0.0.1 or localhost. From another machine, use ssh -L.", http.StatusForbidden)
 		case subtle.ConstantTimeCompare([]byte(given), []byte(token)) != 1:
-			http.Error(w, "Open the complete URL that keelsonctl ui printed. The URL changes at each start.", http.StatusForbidden)
+			http.Error(w, "Open the complete URL that the command printed. The URL changes at each start.", http.StatusForbidden)
 		case r.Method != http.MethodGet:
 			w.Header().Set("Allow", http.MethodGet)
 			http.Error(w, "The page is read-only.", http.StatusMethodNotAllowed)

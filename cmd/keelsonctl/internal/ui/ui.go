@@ -78,7 +78,7 @@ func run(cmd *cobra.Command, o *history.Reader, since string, port uint16) error
 		return err
 	}
 	token := rand.Text()
-	if err := announce(o.Streams, listener.Addr().String(), token); err != nil {
+	if err := announce(o.Env, listener.Addr().String(), token); err != nil {
 		return err
 	}
 	server := &http.Server{
@@ -93,9 +93,13 @@ func run(cmd *cobra.Command, o *history.Reader, since string, port uint16) error
 }
 
 // announce says where the page is. A control plane node seldom has a browser.
-func announce(s cli.Streams, address, token string) error {
+func announce(s *cli.Env, address, token string) error {
 	if _, err := fmt.Fprintf(s.Out, "http://%s/%s/\n", address, token); err != nil {
 		return err
+	}
+	if s.IsPlugin {
+		_, _ = fmt.Fprintln(s.Err, "Open this URL in a browser. Press Ctrl-C to stop the server.")
+		return nil
 	}
 	host, err := os.Hostname()
 	if err != nil {

@@ -37,7 +37,7 @@ func viewOf(t *testing.T, all *writes, query string) view {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return all.view(c, commandBuilder{})
+	return all.view(c, commandBuilder{program: "keelsonctl"})
 }
 
 func TestAPeriodIsARangeOfRevisions(t *testing.T) {
@@ -72,7 +72,7 @@ func FuzzChoice(f *testing.F) {
 		if err != nil {
 			return
 		}
-		v := all.view(c, commandBuilder{})
+		v := all.view(c, commandBuilder{program: "keelsonctl"})
 		drawn := 0
 		for _, s := range v.Timeline.Series {
 			for bar := range v.Timeline.Bars {

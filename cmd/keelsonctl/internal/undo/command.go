@@ -92,8 +92,11 @@ func (c *command) makePlan(ctx context.Context, args []string, since point, scop
 	}
 	w.scope.Commands = c.commands() // which has the kubeconfig by now
 	if err == nil {
-		return w, c.read(ctx, w, &c.options, args, since)
+		err = c.read(ctx, w, &c.options, args, since)
+		c.adviseNode(w, args, since, err)
+		return w, err
 	}
+	c.adviseNode(w, args, since, err)
 	// The Secrets do not wait until the user has found the right kubeconfig. The backups are not needed to say so.
 	w.cluster = nil
 	w.isUnreachable = true

@@ -43,10 +43,10 @@ func (c *command) adviseOnGap(err error, args []string) error {
 // forSnapshotAlone returns the command without --etcd-wal, and without the points in time after the snapshot. It only
 // shows the plan, because that may undo more than the mistake.
 func (c *command) forSnapshotAlone(args []string, gap *etcdwal.GapError) string {
-	words := []string{"keelsonctl undelete"}
+	words := []string{c.Program(), "undelete"}
 	at := fmt.Sprint("rev:", gap.Revision)
 	if c.reverts {
-		words = []string{"keelsonctl revert --to", at}
+		words = []string{c.Program(), "revert --to", at}
 	} else if len(args) == 0 {
 		words = append(words, "--since", at)
 	}

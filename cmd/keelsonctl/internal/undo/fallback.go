@@ -69,6 +69,7 @@ func openFallback(ctx context.Context, p *planInput, o *options) (*fallback, err
 		return f, nil
 	}
 	if err := f.list(ctx, o.fallback); err != nil {
+		f.objects.Backups.Err = err
 		return nil, fmt.Errorf("can't use the backups of --fallback: %w", err)
 	}
 	return f, nil
@@ -89,6 +90,7 @@ func (f *fallback) list(ctx context.Context, location string) (err error) {
 // askSettings lists the backups of this machine's member. After an error, the plan decides whether it can do without.
 func (f *fallback) askSettings(ctx context.Context) {
 	f.unasked = false
+	f.wantedBackups = true
 	location, err := f.Backups()
 	if err == nil && location != "" {
 		err = f.list(ctx, location)

@@ -56,7 +56,11 @@ type planInput struct {
 	newest int64
 	// dropsSecretsEarly says that the members keep old Secrets for a shorter time than other objects.
 	dropsSecretsEarly bool
-	notes             []string
+	// wantedBackups says that the history has lacked something, and that no --fallback was passed.
+	wantedBackups bool
+	// metEncrypted says that a version was read for which a key is missing.
+	metEncrypted bool
+	notes        []string
 }
 
 func newPlanInput(r *history.Reader, kept *contents) *planInput {
@@ -117,6 +121,7 @@ func (p *planInput) versionOf(v versions.Version) (*undo.Version, error) {
 		made.Describe(v.Object, o)
 	} else if e, isEncrypted := object.EncryptionOf(v.Value); isEncrypted {
 		made.NeedsKey = history.Decryptable(e)
+		p.metEncrypted = p.metEncrypted || made.NeedsKey
 	}
 	return made, nil
 }

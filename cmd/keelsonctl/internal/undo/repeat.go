@@ -31,7 +31,7 @@ func (c *command) commands() undo.Commands {
 	var connection connect.Connection
 	connection.AddFlags(connectionFlags)
 	connection.AddEndpoints(connectionFlags)
-	b := undo.Commands{Applies: c.apply && !c.kube.DryRun()}
+	b := undo.Commands{Program: c.Program(), IsRelayed: c.IsRelayed(), Applies: c.apply && !c.kube.DryRun()}
 	c.flags.VisitAll(func(f *pflag.Flag) {
 		words := cli.Repeat(c.flags, func(name string) bool { return name == f.Name })
 		isOfFallback := f.Name == "timeline" && c.From.Snapshot == ""
@@ -43,7 +43,7 @@ func (c *command) commands() undo.Commands {
 			}
 		case slices.Contains(undoFlags, f.Name), isOfFallback:
 			b.UndoFlags = append(b.UndoFlags, words...)
-		case connectionFlags.Lookup(f.Name) != nil, f.Name == "settings":
+		case connectionFlags.Lookup(f.Name) != nil, slices.Contains(cli.PodFlags, f.Name), f.Name == "settings":
 			b.ConnectionFlags = append(b.ConnectionFlags, words...)
 		default:
 			b.SourceFlags = append(b.SourceFlags, words...)

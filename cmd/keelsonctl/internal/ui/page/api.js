@@ -34,7 +34,7 @@ export async function ask(route, query = new URLSearchParams()) {
   document.body.ariaBusy = 'true';
   try {
     const response = await fetch(`api/${route}?${query}`, {signal: request.signal}).catch(() => {
-      throw new Error('keelsonctl ui does not answer. Restart it or the SSH tunnel if either has stopped, and open the URL that it prints.');
+      throw new Error('The command "ui" does not answer. Restart it or the SSH tunnel if either has stopped, and open the URL that it prints.');
     });
     if (!response.ok) throw new Error((await response.text()).trim());
     return await response.json();

@@ -41,7 +41,7 @@ export function showList(view) {
 
 /** @param {import('./api.js').View} view */
 function whyEmpty({known, hidden}) {
-  if (known === 0) return 'No writes were found in the history. Check the --namespace, --since and --prefix that you passed to keelsonctl ui.';
+  if (known === 0) return 'No writes were found in the history. Check the --namespace, --since and --prefix that you passed to the command.';
   if (hidden > 0) return 'Only writes of controllers match, and they are hidden.';
   return `No change matches. Try a longer period or fewer filters.${current().has('routine') ? '' : ' Events and Leases are hidden.'}`;
 }

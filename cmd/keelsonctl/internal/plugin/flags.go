@@ -1,0 +1,117 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package plugin
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+	"k8s.io/client-go/rest"
+
+	"keelson.io/keelson/cmd/keelsonctl/internal/cli"
+	"keelson.io/keelson/cmd/keelsonctl/internal/connect"
+	"keelson.io/keelson/cmd/keelsonctl/internal/kube"
+	"keelson.io/keelson/cmd/keelsonctl/internal/relay"
+)
+
+// podFlags are the flags of one command that say where the members' Pods are.
+type podFlags struct {
+	env                 *cli.Env
+	pods                []string
+	kubeconfig, context string
+	// writes says that the command has --kubeconfig and --context for a purpose of its own.
+	writes bool
+}
+
+// addFlags adds the flags, and has them applied before the command checks its own.
+func addFlags(cmd *cobra.Command, env *cli.Env) {
+	f := cmd.Flags()
+	p := &podFlags{env: env, writes: f.Lookup("kubeconfig") != nil}
+	if !p.writes {
+		new(kube.Flags).AddKubeconfig(f)
+	}
+	usage := "Connect through kube-apiserver to the members in these Pods, each given as `NAMESPACE/NAME`."
+	if env.IsPlugin {
+		usage = "Pods of the members, each given as `NAMESPACE/NAME`. Default: the Pods of kubeadm."
+	}
+	f.StringSliceVar(&p.pods, cli.PodFlag, nil, usage)
+	f.StringVar(&p.context, cli.PodContextFlag, "", "Context of the cluster in which the Pods run, if it is not the cluster of the objects.")
+	f.StringVar(&p.kubeconfig, cli.PodKubeconfigFlag, "", "Kubeconfig of the cluster in which the Pods run, if it is not the cluster of the objects.")
+
+	check, prepare := cmd.PreRunE, cmd.PreRun
+	cmd.PreRunE = func(cmd *cobra.Command, args []string) error {
+		if err := p.apply(cmd); err != nil {
+			return err
+		}
+		if prepare != nil {
+			prepare(cmd, args)
+		}
+		if check != nil {
+			return check(cmd, args)
+		}
+		return nil
+	}
+}
+
+// apply makes the command connect through the Pods, if it is to.
+func (p *podFlags) apply(cmd *cobra.Command) error {
+	f := cmd.Flags()
+	if !p.env.IsPlugin && !f.Changed(cli.PodFlag) {
+		p.env.Connection.TakesPods = true
+		return p.checkUnused(f)
+	}
+	for _, name := range slices.Concat(connect.DirectFlags, []string{"settings"}) {
+		if f.Changed(name) {
+			return fmt.Errorf("--%s does not apply to a connection through kube-apiserver, which uses the Pod's own address and "+
+				"certificates. Remove --%[1]s, or connect directly by running keelsonctl without --pod", name)
+		}
+	}
+	pods := slices.DeleteFunc(slices.Clone(p.pods), func(pod string) bool { return strings.TrimSpace(pod) == "" })
+	if f.Changed(cli.PodFlag) && len(pods) == 0 { // a variable of the shell may be unset
+		return errors.New("--pod is empty. Pass a Pod as NAMESPACE/NAME, or omit the flag")
+	}
+
+	objects := kube.Flags{Kubeconfig: f.Lookup("kubeconfig").Value.String(), Context: f.Lookup("context").Value.String()}
+	host := kube.Flags{Kubeconfig: p.kubeconfig, Context: p.context}
+	if p.kubeconfig == "" { // the context of one file says nothing about another file
+		host = kube.Flags{Kubeconfig: objects.Kubeconfig, Context: cmp.Or(p.context, objects.Context)}
+	}
+	config := func() (*rest.Config, error) { return host.Config(p.env.Warn) }
+	p.env.Connection.Relays = relay.NewPods(cmd.Context(), relay.Cluster{Config: config, Pods: pods}, p.env.Warn)
+	if p.env.IsPlugin {
+		takeNamespace(f, &objects)
+	}
+	return nil
+}
+
+// checkUnused rejects the flags that would have no effect. Their user expects to read another cluster than this
+// machine's.
+func (p *podFlags) checkUnused(f *pflag.FlagSet) error {
+	unused := []string{cli.PodContextFlag, cli.PodKubeconfigFlag}
+	if !p.writes {
+		unused = append(unused, "kubeconfig", "context")
+	}
+	if i := slices.IndexFunc(unused, f.Changed); i >= 0 {
+		return fmt.Errorf(`--%s only applies with --pod. Add --pod, or run the command with "%s"`, unused[i], cli.PluginCommand)
+	}
+	return nil
+}
+
+// takeNamespace replaces the default of --namespace by the namespace of the context, as kubectl does. A command that
+// covers all namespaces by default keeps doing so.
+func takeNamespace(f *pflag.FlagSet, cluster *kube.Flags) {
+	flag := f.Lookup("namespace")
+	if flag == nil || flag.Changed || flag.DefValue == "" {
+		return
+	}
+	// The connection reports a broken kubeconfig, and a command that reads only files does not need one.
+	if namespace, err := cluster.Namespace(); err == nil {
+		_ = flag.Value.Set(namespace) // the flag takes any text
+	}
+}

@@ -1,0 +1,107 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package relay
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"path/filepath"
+	"runtime"
+	"runtime/debug"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/dustin/go-humanize"
+)
+
+// A relay counts towards the memory limit of the member's container. On cgroup v2, the kernel kills all processes of a
+// container that exceeds its limit, so the relay has to leave before that.
+const (
+	// lowestLimit is the lowest memory limit under which the caller starts a relay at all. A relay takes about 8 MiB
+	// before it can check anything, and a member leaves only a fifth of its limit unused.
+	lowestLimit = 256 << 20
+	// roomToStart is the free memory without which a relay does not start, and roomToStay that without which it ends.
+	roomToStart = 32 << 20
+	roomToStay  = 16 << 20
+	roomPeriod  = 200 * time.Millisecond
+
+	// ownCgroup is where a container sees its own cgroup.
+	ownCgroup = "/sys/fs/cgroup"
+)
+
+// shortOfMemory begins the error of a relay that has no room. The caller recognizes it, to give the right advice.
+const shortOfMemory = "the member is close to its memory limit"
+
+const raiseLimit = "raise the member's memory limit (see docs/operations.md#memory), or " + useNode
+
+// checkLimit returns an error if the memory limit in a Pod's spec is too low for a relay. 0 means no limit.
+func checkLimit(limit int64) error {
+	if limit <= 0 || limit >= lowestLimit {
+		return nil
+	}
+	return &failure{fmt.Sprintf("the member's memory limit is %s, and running keelsonctl beside a member with less than %s could get "+
+		"the member OOMKilled", humanize.IBytes(uint64(limit)), humanize.IBytes(lowestLimit)), raiseLimit}
+}
+
+// shrink keeps this process small. If the kernel kills only one process of the container, it must choose the relay.
+func shrink() {
+	runtime.GOMAXPROCS(1)
+	debug.SetGCPercent(10)
+	_ = os.WriteFile("/proc/self/oom_score_adj", []byte("1000"), 0) // a sandbox may lack the file
+}
+
+// checkRoom returns an error if less than some bytes are left below the limit of a cgroup. The page cache counts as
+// free, because the kernel drops it first.
+func checkRoom(cgroup string, need int64) error {
+	limit, hasLimit := readNumber(filepath.Join(cgroup, "memory.max"))
+	used, _ := readNumber(filepath.Join(cgroup, "memory.current"))
+	droppable := []string{"active_file", "inactive_file", "slab_reclaimable"}
+	if !hasLimit { // cgroup v1
+		cgroup = filepath.Join(cgroup, "memory")
+		limit, hasLimit = readNumber(filepath.Join(cgroup, "memory.limit_in_bytes"))
+		used, _ = readNumber(filepath.Join(cgroup, "memory.usage_in_bytes"))
+		droppable = []string{"total_active_file", "total_inactive_file"}
+	}
+	stat, err := os.ReadFile(filepath.Join(cgroup, "memory.stat"))
+	if !hasLimit || err != nil {
+		return nil //nolint:nilerr // without these files, nothing is known of a limit
+	}
+	for line := range strings.Lines(string(stat)) {
+		name, value, _ := strings.Cut(strings.TrimSpace(line), " ")
+		if bytes, err := strconv.ParseInt(value, 10, 64); err == nil && slices.Contains(droppable, name) {
+			used -= bytes
+		}
+	}
+	if limit-used >= need {
+		return nil
+	}
+	return fmt.Errorf("%s (%s of %s are in use), so keelsonctl must not run beside it", shortOfMemory,
+		humanize.IBytes(uint64(max(used, 0))), humanize.IBytes(uint64(max(limit, 0))))
+}
+
+// readNumber returns false for a missing file, and for the limit "max".
+func readNumber(path string) (int64, bool) {
+	text, _ := os.ReadFile(path)
+	number, err := strconv.ParseInt(strings.TrimSpace(string(text)), 10, 64)
+	return number, err == nil
+}
+
+// watchRoom returns an error as soon as the member needs the relay's memory, or nil when ctx ends.
+func watchRoom(ctx context.Context, cgroup string) error {
+	tick := time.NewTicker(roomPeriod)
+	defer tick.Stop()
+	for {
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-tick.C:
+		}
+		if err := checkRoom(cgroup, roomToStay); err != nil {
+			return err
+		}
+	}
+}
