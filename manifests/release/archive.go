@@ -87,15 +87,28 @@ func (r *release) writeFile(name string, write func(io.Writer) error) error {
 	return errors.Join(write(f), f.Close())
 }
 
+// toolEntries returns keelsonctl with its names as a plugin of kubectl, and the licences.
+func (r *release) toolEntries(p platform) []entry {
+	return []entry{
+		{name: "keelsonctl", mode: 0o755, from: filepath.Join(r.folder(p), "keelsonctl")},
+		{name: "kubectl-keelson", mode: 0o777, link: "keelsonctl"},
+		{name: "kubectl_complete-keelson", mode: 0o777, link: "keelsonctl"},
+		{name: "LICENSE", mode: 0o644, from: filepath.Join(r.root, "LICENSE")},
+		{name: thirdParty, mode: 0o644, from: filepath.Join(r.folder(p), thirdParty)},
+	}
+}
+
+const untested = "This keelsonctl was compiled for macOS, but has never been tested there. It is meant for use as \"kubectl keelson\".\n"
+
+// macOSArchive packs keelsonctl for a laptop.
+func (r *release) macOSArchive(arch string) error {
+	entries := append(r.toolEntries(macOS(arch)), entry{name: "UNTESTED", mode: 0o644, text: untested})
+	return r.writeArchive(fmt.Sprintf("keelsonctl-%s-%s", r.version, macOS(arch)), entries)
+}
+
 // archive packs the programs with the files for systemd, for an installation by hand.
 func (r *release) archive(arch string) error {
-	name := fmt.Sprintf("keelson-%s-linux-%s", r.version, arch)
-	entries := []entry{
-		{name: "keelson", mode: 0o755, from: filepath.Join(r.bin(arch), "keelson")},
-		{name: "keelsonctl", mode: 0o755, from: filepath.Join(r.bin(arch), "keelsonctl")},
-		{name: "LICENSE", mode: 0o644, from: filepath.Join(r.root, "LICENSE")},
-		{name: thirdParty, mode: 0o644, from: filepath.Join(r.bin(arch), thirdParty)},
-	}
+	entries := append([]entry{{name: "keelson", mode: 0o755, from: filepath.Join(r.bin(arch), "keelson")}}, r.toolEntries(linux(arch))...)
 	for _, folder := range []struct{ in, name string }{
 		{filepath.Join(r.root, "manifests"), "systemd"}, {r.root, "docs"}, {r.out, "man"}, {r.out, "completions"},
 	} {
@@ -105,6 +118,11 @@ func (r *release) archive(arch string) error {
 		}
 		entries = append(entries, files...)
 	}
+	return r.writeArchive(fmt.Sprintf("keelson-%s-%s", r.version, linux(arch)), entries)
+}
+
+// writeArchive writes a compressed tar that has all entries in one folder.
+func (r *release) writeArchive(name string, entries []entry) error {
 	for i := range entries {
 		entries[i].name = name + "/" + entries[i].name
 	}

@@ -14,30 +14,44 @@ import (
 	"time"
 )
 
-// bin returns the folder of the programs for an architecture.
-func (r *release) bin(arch string) string {
-	return filepath.Join(r.out, "linux-"+arch)
+// platform is a system and an architecture by Go's names, with the packages of the programs that are built for it.
+type platform struct {
+	system, arch string
+	programs     []string
 }
 
-// programs are the packages of the programs. etcd's tools are for the image only; keelson's go.mod has their version.
-var programs = []string{"./cmd/keelson", "./cmd/keelsonctl", "go.etcd.io/etcd/etcdctl/v3", "go.etcd.io/etcd/etcdutl/v3"}
+// linux has all programs. etcd's tools are for the image only; keelson's go.mod has their version.
+func linux(arch string) platform {
+	return platform{"linux", arch, []string{"./cmd/keelson", "./cmd/keelsonctl", "go.etcd.io/etcd/etcdctl/v3", "go.etcd.io/etcd/etcdutl/v3"}}
+}
+
+// macOS only has keelsonctl, for use as a plugin of kubectl.
+func macOS(arch string) platform { return platform{"darwin", arch, []string{"./cmd/keelsonctl"}} }
+
+func (p platform) String() string { return p.system + "-" + p.arch }
+
+// folder returns the folder of the programs for a platform.
+func (r *release) folder(p platform) string { return filepath.Join(r.out, p.String()) }
+
+// bin returns the folder of the programs for Linux on an architecture.
+func (r *release) bin(arch string) string { return r.folder(linux(arch)) }
 
 // build compiles the programs and collects the licences of what is in them.
-func (r *release) build(arch string) error {
+func (r *release) build(p platform) error {
 	const stamp = "-X keelson.io/keelson/cmd/buildinfo."
-	_, err := r.goCommand(arch, "build", "-trimpath", "-buildvcs=false", "-o="+r.bin(arch)+"/",
+	_, err := r.goCommand(p, "build", "-trimpath", "-buildvcs=false", "-o="+r.folder(p)+"/",
 		"-ldflags=-s -w -buildid= "+stamp+"commit="+r.commit+" "+stamp+"date="+r.date.Format(time.RFC3339))
 	if err != nil {
-		return fmt.Errorf("build for %s: %w", arch, err)
+		return fmt.Errorf("build for %s: %w", p, err)
 	}
-	return r.licences(arch)
+	return r.licences(p)
 }
 
 // goCommand runs the go command on the programs, free of what a user's settings could change in the result.
-func (r *release) goCommand(arch string, args ...string) (string, error) {
-	cmd := exec.Command("go", slices.Concat(args, []string{"-tags=" + r.tags}, programs)...)
+func (r *release) goCommand(p platform, args ...string) (string, error) {
+	cmd := exec.Command("go", slices.Concat(args, []string{"-tags=" + r.tags}, p.programs)...)
 	cmd.Dir = r.root
-	cmd.Env = append(os.Environ(), "CGO_ENABLED=0", "GOOS=linux", "GOARCH="+arch,
+	cmd.Env = append(os.Environ(), "CGO_ENABLED=0", "GOOS="+p.system, "GOARCH="+p.arch,
 		"GOAMD64=v1", "GOARM64=v8.0", "GOEXPERIMENT=", "GOFIPS140=off", "GOFLAGS=", "GOWORK=off")
 	cmd.Stderr = os.Stderr
 	out, err := cmd.Output()

@@ -21,10 +21,10 @@ const chartLibrary = "cmd/keelsonctl/internal/ui/page/uplot"
 var licenceName = regexp.MustCompile(`(?i)licen[cs]e|copying|notice`)
 
 // licences writes the licences of the libraries in the programs beside these.
-func (r *release) licences(arch string) error {
+func (r *release) licences(p platform) error {
 	// Each module gets a line with its name and, after a tab, its folder. Some distributions install Go without its
 	// licence, which golang.org/x/sys has, too.
-	libraries, err := r.goCommand(arch, "list", "-deps", "-f={{with .Module}}{{if not .Main}}{{.Path}} {{.Version}}\t{{.Dir}}"+
+	libraries, err := r.goCommand(p, "list", "-deps", "-f={{with .Module}}{{if not .Main}}{{.Path}} {{.Version}}\t{{.Dir}}"+
 		"{{if eq .Path `golang.org/x/sys`}}\nGo\t{{.Dir}}{{end}}{{end}}{{end}}")
 	if err != nil {
 		return fmt.Errorf("list the libraries: %w", err)
@@ -51,5 +51,5 @@ func (r *release) licences(arch string) error {
 			fmt.Fprintf(&all, "==== %s: %s\n\n%s\n\n", library, file.Name(), strings.TrimSpace(string(text)))
 		}
 	}
-	return os.WriteFile(filepath.Join(r.bin(arch), thirdParty), []byte(all.String()), 0o644)
+	return os.WriteFile(filepath.Join(r.folder(p), thirdParty), []byte(all.String()), 0o644)
 }

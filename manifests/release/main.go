@@ -51,9 +51,11 @@ func run(commit, date, tags string) error {
 	}
 	r := &release{root: root, out: filepath.Join(root, "dist"), commit: commit, date: committed, tags: tags}
 	for _, arch := range architectures {
-		log.Printf("building the programs for %s", arch)
-		if err := r.build(arch); err != nil {
-			return err
+		for _, p := range []platform{linux(arch), macOS(arch)} {
+			log.Printf("building the programs for %s", p)
+			if err := r.build(p); err != nil {
+				return err
+			}
 		}
 	}
 	if err := r.readVersions(); err != nil {
@@ -68,6 +70,9 @@ func (r *release) pack() error {
 		log.Printf("packing for %s", arch)
 		if err := r.archive(arch); err != nil {
 			return fmt.Errorf("make the archive for %s: %w", arch, err)
+		}
+		if err := r.macOSArchive(arch); err != nil {
+			return fmt.Errorf("make the archive for macOS on %s: %w", arch, err)
 		}
 		if err := r.packages(arch); err != nil {
 			return fmt.Errorf("make the packages for %s: %w", arch, err)

@@ -27,6 +27,9 @@ overrides:
 contents:
   - {src: "${BIN}/keelson", dst: /usr/bin/keelson, expand: true, file_info: {mode: 0755}}
   - {src: "${BIN}/keelsonctl", dst: /usr/bin/keelsonctl, expand: true, file_info: {mode: 0755}}
+  # kubectl finds its plugin, and the completion of the plugin's arguments, by these names.
+  - {src: keelsonctl, dst: /usr/bin/kubectl-keelson, type: symlink}
+  - {src: keelsonctl, dst: /usr/bin/kubectl_complete-keelson, type: symlink}
   - {src: ../systemd/default, dst: /etc/default/keelson, type: config|noreplace, file_info: {mode: 0600}} # for passwords
   - {src: ../systemd/keelson.service, dst: /usr/lib/systemd/system/keelson.service, file_info: {mode: 0644}}
   - {src: ../systemd/keelson-rehearse.service, dst: /usr/lib/systemd/system/keelson-rehearse.service, file_info: {mode: 0644}}

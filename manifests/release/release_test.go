@@ -37,11 +37,12 @@ func packed(t *testing.T) *release {
 	}
 	r := &release{root: root, out: t.TempDir(), commit: "c0ffee", date: time.Unix(1_800_000_000, 0).UTC(), version: "0.2.0", etcdVersion: "3.7.5"}
 	for _, arch := range architectures {
-		if err := os.Mkdir(r.bin(arch), 0o755); err != nil {
+		if err := errors.Join(os.Mkdir(r.bin(arch), 0o755), os.Mkdir(r.folder(macOS(arch)), 0o755)); err != nil {
 			t.Fatal(err)
 		}
 		for _, program := range []string{"keelson", "keelsonctl", "etcdctl", "etcdutl", thirdParty} {
-			if err := os.WriteFile(filepath.Join(r.bin(arch), program), []byte(program+" "+arch), 0o755); err != nil {
+			err := os.WriteFile(filepath.Join(r.bin(arch), program), []byte(program+" "+arch), 0o755)
+			if err := errors.Join(err, os.WriteFile(filepath.Join(r.folder(macOS(arch)), program), []byte("macOS "+arch), 0o755)); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -83,6 +84,7 @@ func TestReproducible(t *testing.T) {
 		"keelson-0.2.0-1.aarch64.rpm", "keelson-0.2.0-1.x86_64.rpm",
 		"keelson-0.2.0-linux-amd64.tar.gz", "keelson-0.2.0-linux-arm64.tar.gz", "keelson-0.2.0.tgz",
 		"keelson_0.2.0_amd64.deb", "keelson_0.2.0_arm64.deb",
+		"keelsonctl-0.2.0-darwin-amd64.tar.gz", "keelsonctl-0.2.0-darwin-arm64.tar.gz",
 	}
 	if !slices.Equal(names, want) {
 		t.Errorf("the release has the files %q, want %q", names, want)
@@ -110,7 +112,7 @@ func TestLicences(t *testing.T) {
 	}
 	t.Setenv("GOROOT", without)
 	r := &release{root: "../..", out: t.TempDir()}
-	if err := errors.Join(os.Mkdir(r.bin("amd64"), 0o755), r.licences("amd64")); err != nil {
+	if err := errors.Join(os.Mkdir(r.bin("amd64"), 0o755), r.licences(linux("amd64"))); err != nil {
 		t.Fatal(err)
 	}
 	if all := string(r.read(t, "linux-amd64/"+thirdParty)); !strings.Contains(all, "==== Go: LICENSE\n\nCopyright 2009 The Go Authors") {
@@ -184,6 +186,11 @@ func TestDebianPackage(t *testing.T) {
 	if program := parts["data.tar.gz"]["usr/bin/keelson"]; program != "keelson arm64" {
 		t.Errorf("/usr/bin/keelson is %q", program)
 	}
+	for _, link := range []string{"usr/bin/kubectl-keelson", "usr/bin/kubectl_complete-keelson"} {
+		if target := parts["data.tar.gz"][link]; target != "keelsonctl" {
+			t.Errorf("%s points to %q", link, target)
+		}
+	}
 	control := parts["control.tar.gz"]
 	for _, want := range []string{"\nVersion: 0.2.0\n", "\nArchitecture: arm64\n", "\nDepends: systemd\n", "\nRecommends: etcd-client\n"} {
 		if !strings.Contains(control["control"], want) {
@@ -192,6 +199,16 @@ func TestDebianPackage(t *testing.T) {
 	}
 	if settings := strings.TrimSpace(control["conffiles"]); settings != "/etc/default/keelson" {
 		t.Errorf("dpkg keeps the user's changes of %q", settings)
+	}
+}
+
+func TestMacOSArchive(t *testing.T) {
+	const folder = "keelsonctl-0.2.0-darwin-arm64"
+	_, contents := list(t, decompress(t, bytes.NewReader(packed(t).read(t, folder+".tar.gz"))))
+	for name, want := range map[string]string{"keelsonctl": "macOS arm64", "kubectl-keelson": "keelsonctl", "UNTESTED": untested} {
+		if got := contents[folder+"/"+name]; got != want {
+			t.Errorf("%s is %q, want %q", name, got, want)
+		}
 	}
 }
 
