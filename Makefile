@@ -64,7 +64,7 @@ build: ## Build the server and the operator's tool: bin/keelson, bin/keelsonctl.
 	$(GO) build $(if $(filter 1,$(KEELSON_RACE)),$(RACE) )-tags $(TAGS) -ldflags "$(STAMP)" -o $(BIN)/ $(PROGRAMS)
 
 .PHONY: release
-release: ## Build a release into dist: archives, packages, the container image and the Helm chart, for linux on amd64 and arm64.
+release: ## Build a release into dist: archives, packages, the container image and the Helm chart, for linux on amd64 and arm64, and keelsonctl for macOS.
 	rm -rf dist
 	$(MAKE) man
 	cd manifests/release && $(GO) run . -commit=$(COMMIT) -date=$(DATE) -tags=$(TAGS)
@@ -186,7 +186,7 @@ INTEGRATION_TESTS = TestCallsAsEtcd TestMethods TestReadme TestGiveBack TestUnde
 	TestGrownCluster TestUncheckedValuesAreNamed TestSignsOfLostBlocks
 INTEGRATION_FAULTS = TestPartitions TestPower TestSickMember TestStreamsOutlastStall TestWatchesOutlastLostQuorum TestReserveOfOneMember \
 	TestCorruptMemberServesSoundRows TestReadErrorReplacesNoMember
-INTEGRATION_E2E = TestKubectl TestLeaderLoss TestUndoWithObstacles TestUndoPlan TestUndoByDefault TestUndoManual TestServe TestDelegated
+INTEGRATION_E2E = TestKubectl TestLeaderLoss TestUndoWithObstacles TestUndoPlan TestUndoByDefault TestUndoManual TestServe TestDelegated TestPlugin TestUndoUnderKMS
 INTEGRATION_GUARDS = TestLint TestLintGuard TestAPIGuard TestAPIOfListedRelease
 
 # With -short, these tests go through only a part of their random cases.

@@ -22,7 +22,7 @@ func TestUndoManual(t *testing.T) {
 	opts.Nodes = 1
 	// "undelete --since" covers the whole cluster, so the test can't share one.
 	cluster := startCluster(t, "manual", opts)
-	o := operator{T: t, cluster: cluster, ctl: build(t, env.builder.Keelsonctl)}
+	o := startMemberPods(t, cluster).onNode
 	o.kubectl("create namespace shop")
 	o.kubectl("create deployment web -n shop --image=nginx:1.27 --replicas=2")
 	o.kubectl("expose deployment web -n shop --port=80")

@@ -38,6 +38,8 @@ func (c *Cluster) startAPIServer(ctx context.Context) error {
 		"--tls-cert-file=" + c.pki.cert(servingName),
 		"--tls-private-key-file=" + c.pki.key(servingName),
 		"--client-ca-file=" + c.pki.cert(caName),
+		"--kubelet-client-certificate=" + c.pki.cert(adminIdentity.file),
+		"--kubelet-client-key=" + c.pki.key(adminIdentity.file),
 		"--service-account-issuer=https://kubernetes.default.svc",
 		"--service-account-key-file=" + c.pki.key(serviceAccountName),
 		"--service-account-signing-key-file=" + c.pki.key(serviceAccountName),

@@ -96,7 +96,8 @@ func run(ctx context.Context, o options) error {
 	if err != nil {
 		return interruptedIsFine(ctx, err)
 	}
-	if err := prepareTour(startCtx, cluster, plan); err != nil {
+	endTour, err := prepareTour(startCtx, cluster, plan)
+	if err != nil {
 		return errors.Join(interruptedIsFine(ctx, err), cluster.Stop(context.WithoutCancel(ctx)))
 	}
 	printTour(cluster, plan)
@@ -117,7 +118,7 @@ func run(ctx context.Context, o options) error {
 	<-statusDone
 	<-membersDone
 	say("stopping")
-	return errors.Join(exited, cluster.Stop(context.WithoutCancel(ctx)))
+	return errors.Join(exited, endTour(), cluster.Stop(context.WithoutCancel(ctx)))
 }
 
 // build makes sure of all programs and says what to start.

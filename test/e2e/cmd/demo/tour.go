@@ -19,6 +19,7 @@ import (
 
 	"keelson.io/keelson/internal/shell"
 	"keelson.io/keelson/test/e2e/controlplane"
+	"keelson.io/keelson/test/e2e/internal/memberpods"
 )
 
 // shopManifests is the application of the tour. All of its objects are in shopNamespace.
@@ -33,12 +34,22 @@ func binDir(plan controlplane.Options) string { return filepath.Join(plan.Dir, "
 // envFile is the script that points a shell to the demo.
 func envFile(plan controlplane.Options) string { return filepath.Join(plan.Dir, "env") }
 
-// prepareTour sets up all that the commands of the tour need.
-func prepareTour(ctx context.Context, cluster *controlplane.Cluster, plan controlplane.Options) error {
+// prepareTour sets up all that the commands of the tour need. The caller calls end when the demo stops.
+func prepareTour(ctx context.Context, cluster *controlplane.Cluster, plan controlplane.Options) (end func() error, err error) {
 	if err := writeEnv(cluster, plan); err != nil {
-		return err
+		return nil, err
 	}
-	return deployShop(ctx, cluster, plan)
+	if err := deployShop(ctx, cluster, plan); err != nil {
+		return nil, err
+	}
+	if plan.Store != controlplane.StoreKeelson {
+		return func() error { return nil }, nil
+	}
+	kubelet, err := memberpods.Start(ctx, cluster, filepath.Join(binDir(plan), "keelsonctl"))
+	if err != nil {
+		return nil, err
+	}
+	return kubelet.Stop, nil
 }
 
 // writeEnv writes envFile. The script also removes the credentials that the shell may have for a real etcd.
@@ -115,11 +126,11 @@ Delete the application's namespace:
 
 See what was deleted. This command prints the URL of a web UI, and runs until you press Ctrl-C:
 
-    keelsonctl ui
+    kubectl keelson ui
 
 Restore the namespace with its objects:
 
-    keelsonctl undelete ns/demo-shop --apply
+    kubectl keelson undelete ns/demo-shop --apply
     kubectl rollout status deployment/web -n demo-shop
 `
 	farewell = `

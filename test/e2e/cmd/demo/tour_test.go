@@ -74,14 +74,14 @@ func follow(t *testing.T, tour []string) map[string]string {
 
 	outputs := map[string]string{}
 	for _, command := range tour[1:] {
-		if command == "keelsonctl ui" {
+		if command == "kubectl keelson ui" {
 			checkUI(t, setup, command)
 			outputs[command] = ""
 			continue
 		}
 		outputs[command] = runInTerminal(t, setup, command)
 	}
-	if _, ok := outputs["keelsonctl ui"]; !ok {
+	if _, ok := outputs["kubectl keelson ui"]; !ok {
 		t.Errorf("the tour does not show the web UI: %q", tour)
 	}
 	if after := runInTerminal(t, setup, secretData); before == "" || after != before {
