@@ -38,6 +38,7 @@ func TestPackage(t *testing.T) {
 	prints(t, n, "id -u keelson", "65532")
 	prints(t, n, "systemctl show --property=ActiveState,UnitFileState --value keelson", "inactive\ndisabled")
 	n.Run(t, "test -s /usr/share/keelson/docs/troubleshooting.md -a -s /usr/share/keelson/docs/reference/backups.md")
+	prints(t, n, "kubectl keelson version >/dev/null; kubectl __complete keelson unde 2>/dev/null | cut -f 1", "undelete\n:4")
 	n.Follow(t, start)
 	n.Follow(t, guide.Read(t, "docs/kube-apiserver.md").Steps(t, "Start keelson first")...)
 	prints(t, n, "stat -c '%U %a' /etc/default/keelson /var/lib/keelson", "root 600\nkeelson 700")
