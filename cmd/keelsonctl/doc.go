@@ -13,11 +13,13 @@
 //
 //   - cli: streams, tables, the terminal, help, exit codes;
 //   - settings: the settings of a member, from which package fill gives a command the flags that it lacks;
-//   - connect: the connection to a member;
+//   - connect: the connection to a member, which package relay can carry through kube-apiserver;
 //   - source: the store of a member, a directory or a snapshot;
 //   - history, moment, render: objects and their past, as flags name them and as they are printed;
 //   - writer: who wrote a version of an object;
 //   - founding: the identity of a new cluster.
+//
+// Under the name kubectl-keelson, package plugin turns the same commands into a plugin of kubectl.
 //
 // Conventions, which are those of kubectl: results go to standard output, everything else to standard error. Exit
 // codes are 0 for success, 1 for an error, and for commands that compare 1 for a difference and 2 for an error. In

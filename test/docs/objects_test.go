@@ -12,8 +12,14 @@ import (
 	"keelson.io/keelson/test/objects"
 )
 
-// kubectl stands for the real one, which creates the objects in test/e2e.
-const kubectl = "#!/bin/sh\ngrep -q '^kind: Namespace'\n"
+// kubectl stands for the real one. In test/e2e, it creates the objects, and its plugin connects through kube-apiserver.
+const kubectl = `#!/bin/sh
+if [ "$1" = keelson ]; then
+	shift
+	exec keelsonctl "$@"
+fi
+grep -q '^kind: Namespace'
+`
 
 // encryptionConfig is kube-apiserver's file with a key that no object of the test has.
 const encryptionConfig = `apiVersion: apiserver.config.k8s.io/v1

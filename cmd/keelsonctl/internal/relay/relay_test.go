@@ -164,7 +164,7 @@ func TestSlowRelayOfAnotherMember(t *testing.T) {
 	pods := podsOf(t, map[string]execFunc{
 		"a/quick": inProcess(t, t.TempDir(), "--endpoints", members[0].Endpoint()),
 		"a/slow": func(ctx context.Context, stdin io.Reader, stdout, stderr io.Writer) error {
-			time.Sleep(3 * time.Second)
+			<-time.After(3 * time.Second) // the fault that is under test
 			return slow(ctx, stdin, stdout, stderr)
 		},
 	})
