@@ -39,6 +39,7 @@ func TestPluginCommandLine(t *testing.T) {
 		"kubectl-keelson get cm --settings /etc/etcd.yaml":     "--settings does not apply",
 		"kubectl-keelson get cm --pod=":                        "--pod is empty",
 		"kubectl-keelson get cm --pod a/b/c":                   "Pass NAMESPACE/NAME",
+		"kubectl-keelson get cm --pod-context c":               "--pod-context only applies with --pod",
 		"kubectl-keelson undo":                                 "Did you mean 'kubectl keelson undelete'",
 		"kubectl-keelson get cm --wide":                        "See 'kubectl keelson get --help'",
 		"keelsonctl get cm --pod a --cacert ca.crt":            "--cacert does not apply",

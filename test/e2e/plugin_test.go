@@ -86,6 +86,14 @@ func (l laptop) awaitNoRelay() {
 	})
 }
 
+// copyKubeconfig returns the path of a kubeconfig that the test may change.
+func (l laptop) copyKubeconfig() string {
+	l.Helper()
+	path := filepath.Join(l.TempDir(), "config")
+	check(l.T, os.WriteFile(path, []byte(l.kubectl("config view --raw")), 0o600))
+	return path
+}
+
 func pluginCommands(l laptop) {
 	l.kubectl("create ns shop")
 	l.kubectl("create configmap settings -n shop --from-literal=mode=good")
@@ -115,16 +123,15 @@ func pluginCommands(l laptop) {
 
 // pluginTakesContext also checks that a printed command works as it is.
 func pluginTakesContext(l laptop) {
-	kubeconfig := filepath.Join(l.TempDir(), "config")
-	check(l.T, os.WriteFile(kubeconfig, []byte(l.kubectl("config view --raw")), 0o600))
+	kubeconfig := l.copyKubeconfig()
 	current := l.kubectl("config current-context")
 	l.kubectl("config set-context " + current + " --namespace shop --kubeconfig " + kubeconfig)
 	l.kubectl("config rename-context " + current + " shop --kubeconfig " + kubeconfig)
 	l.kubectl("config unset current-context --kubeconfig " + kubeconfig)
 	flags := " --kubeconfig " + kubeconfig + " --context shop"
 	l.keelsonctl("get cm"+flags, 0, "settings")
-	l.keelsonctl("get cm --pod-context typo"+flags, 1, `context "typo" does not exist`)
-	l.keelsonctl("get cm --pod-kubeconfig "+l.cluster.Kubeconfig()+flags, 0, "settings")
+	l.keelsonctl("get cm --pod etcd-store1 --pod-context typo"+flags, 1, `context "typo" does not exist`)
+	l.keelsonctl("get cm --pod etcd-store1 --pod-kubeconfig "+l.cluster.Kubeconfig()+flags, 0, "settings")
 
 	l.kubectl("delete cm/settings -n shop")
 	l.kubectl("create configmap settings -n shop --from-literal=mode=other")
@@ -153,6 +160,7 @@ func pluginLacksKeys(l laptop, encryptionFile string) {
 	l.onNode.keelsonctl(printed[1]+" "+encryptionFile, 0, "secrets/password created")
 	l.keelsonctl("undelete -n vault --apply --since "+then+" --fallback "+filepath.Join(l.TempDir(), "missing"), 1,
 		"The plan needs backups", "keelsonctl undelete --since")
+	l.keelsonctl("undelete secret/password -n vault --apply --pod etcd-store1", 1, "ENCRYPTION_CONFIG --kubeconfig KUBECONFIG")
 
 	out = l.keelsonctl("undelete -n vault --apply --since "+then+" --encryption-config "+encryptionFile, 0)
 	l.has("secret/password -n vault", "{.data.value}", "b2xk")
@@ -209,8 +217,7 @@ func pluginReadsInBulk(l laptop) {
 
 func pluginNeedsExec(l laptop) {
 	l.kubectl("create serviceaccount viewer -n shop")
-	kubeconfig := filepath.Join(l.TempDir(), "config")
-	check(l.T, os.WriteFile(kubeconfig, []byte(l.kubectl("config view --raw")), 0o600))
+	kubeconfig := l.copyKubeconfig()
 	l.kubectl("config set-credentials viewer --kubeconfig " + kubeconfig + " --token " + l.kubectl("create token viewer -n shop"))
 	l.kubectl("config set-context --current --user viewer --kubeconfig " + kubeconfig)
 	get := "get cm -n shop --kubeconfig " + kubeconfig
@@ -247,8 +254,9 @@ func pluginReconnects(l laptop) {
 	past, err := controlplane.ServePast(l.Context(), l.ctl, l.TempDir(), "--kubeconfig", l.cluster.Kubeconfig())
 	check(l.T, err)
 	defer func() { check(l.T, past.Stop(context.Background())) }()
+	kubeconfig := l.copyKubeconfig()
 	log := filepath.Join(l.TempDir(), "ui.log")
-	ui, err := proc.Start(proc.Spec{Name: "ui", Binary: l.ctl, Args: []string{"ui", "--kubeconfig", l.cluster.Kubeconfig()}, LogPath: log})
+	ui, err := proc.Start(proc.Spec{Name: "ui", Binary: l.ctl, Args: []string{"ui"}, Env: []string{"KUBECONFIG=" + kubeconfig}, LogPath: log})
 	check(l.T, err)
 	defer func() { check(l.T, ui.Kill()) }() // its relays must end without a word from it
 	var url string
@@ -258,23 +266,22 @@ func pluginReconnects(l laptop) {
 		}
 		return nil
 	})
+	check(l.T, os.WriteFile(kubeconfig, nil, 0o600)) // the UI stays with the cluster that it was started on
 
-	// A request that is under way when its connection breaks may fail, so each step gets further attempts.
-	for _, mode := range []string{"first", "second"} {
-		l.kubelet.KillProcesses()
-		l.kubectl(`patch configmap/settings -n shop -p {"data":{"mode":"` + mode + `"}}`)
-		revision := l.kubectl("get cm/settings -n shop -o jsonpath={.metadata.resourceVersion}")
-		eventually(l.T, "an answer of serve", func() error {
-			out, _ := l.run("", env.options.Kubernetes.Kubectl, "get", "cm/settings", "-n", "shop", "-o", "yaml", "--kubeconfig", past.Kubeconfig)
-			return containsAll(out, "mode: "+mode)
-		})
-		eventually(l.T, "a reload of the UI", func() error { return containsAll(l.get(url+"api/load"), `"newest"`) })
-		l.kubelet.KillProcesses()
-		eventually(l.T, "a diff in the UI", func() error {
-			change := l.get(url + "api/change?namespace=shop&object=configmaps/settings&revision=" + revision)
-			return containsAll(change, "mode: "+mode, "kubectl keelson revert configmaps/settings")
-		})
-	}
+	// A relay is restarted after a pause, so each step gets further attempts.
+	l.kubelet.KillProcesses()
+	l.kubectl(`patch configmap/settings -n shop -p {"data":{"mode":"second"}}`)
+	revision := l.kubectl("get cm/settings -n shop -o jsonpath={.metadata.resourceVersion}")
+	eventually(l.T, "an answer of serve", func() error {
+		out, _ := l.run("", env.options.Kubernetes.Kubectl, "get", "cm/settings", "-n", "shop", "-o", "yaml", "--kubeconfig", past.Kubeconfig)
+		return containsAll(out, "mode: second")
+	})
+	eventually(l.T, "a reload of the UI", func() error { return containsAll(l.get(url+"api/load"), `"newest"`) })
+	l.kubelet.KillProcesses()
+	eventually(l.T, "a diff in the UI", func() error {
+		change := l.get(url + "api/change?namespace=shop&object=configmaps/settings&revision=" + revision)
+		return containsAll(change, "mode: second", "kubectl keelson revert configmaps/settings", "--context=", "--kubeconfig=")
+	})
 }
 
 func containsAll(text string, parts ...string) error {

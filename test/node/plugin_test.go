@@ -145,8 +145,8 @@ kubectl config set-context tenant --cluster tenant --user kubernetes-super-admin
 	u.createShop(kubectl)
 	u.undeleteShop(kubectl, undelete...)
 	u.fails("has no Pod with the labels", "kubectl keelson undelete ns/shop --apply --context tenant")
-	// Without --pod, the plugin finds the datastore of the management cluster.
-	u.fails("does not run on this store", "kubectl keelson undelete ns/shop --apply --context tenant --pod-context management")
+	// This Pod has the datastore of the management cluster itself.
+	u.fails("does not run on this store", "kubectl keelson undelete ns/shop --apply --context tenant --pod etcd-n1 --pod-context management")
 
 	r.run("kubectl -n keelson create quota down --hard=pods=0", "kubectl -n keelson delete pod keelson-0")
 	n.Wait(t, u.script(kubectl+" get --raw /readyz/etcd"))

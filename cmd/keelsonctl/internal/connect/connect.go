@@ -104,8 +104,9 @@ func (c *Connection) NamesEndpoints() bool {
 func (c *Connection) ReadEnvironment() error {
 	var errs []error
 	c.flags.VisitAll(func(f *pflag.Flag) {
-		if c.Relays != nil && slices.Contains(DirectFlags, f.Name) {
-			return // the variables are for etcdctl on this machine
+		isOfOneStore := f.Name == "user" || slices.Contains(DirectFlags, f.Name)
+		if c.Relays != nil && isOfOneStore {
+			return // the variable may be meant for another datastore
 		}
 		name := variable(f.Name)
 		clean := setting.Clean

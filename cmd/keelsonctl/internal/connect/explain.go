@@ -63,6 +63,10 @@ func (c *Connection) advice(reason string) string {
 	switch {
 	case reason == late:
 		return CheckMajority
+	case is("user name is empty"):
+		return "authentication is enabled, so pass a user with --user"
+	case is("invalid user ID or password"):
+		return "check the user name in --user, and the password"
 	case c.Relays != nil: // the advice below is about flags that don't apply
 		return ""
 	case is("connection refused") && c.TakesPods:
@@ -85,10 +89,6 @@ func (c *Connection) advice(reason string) string {
 		return "the server may require TLS. If so, use https://, and pass --cacert, --cert and --key"
 	case is("HTTP/1.1 header"):
 		return "this port does not serve the gRPC API. Use the member's client port, which is 2379 by default"
-	case is("user name is empty"):
-		return "authentication is enabled, so pass a user with --user"
-	case is("invalid user ID or password"):
-		return "check the user name in --user, and the password"
 	}
 	return ""
 }

@@ -4,9 +4,11 @@
 package kube
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
+	"path/filepath"
 	"slices"
 	"strconv"
 	"time"
@@ -72,6 +74,19 @@ func (f *Flags) load() clientcmd.ClientConfig {
 	rules.ExplicitPath = f.Kubeconfig
 	rules.MigrationRules = nil
 	return clientcmd.NewNonInteractiveDeferredLoadingClientConfig(rules, &clientcmd.ConfigOverrides{CurrentContext: f.Context})
+}
+
+// Pin fills the flags that were left out, so that they select the same cluster in any shell: the current context, and
+// the kubeconfig if $KUBECONFIG names a single file. A broken kubeconfig is left for Config to report.
+func (f *Flags) Pin() {
+	raw, err := f.load().RawConfig()
+	if err != nil || raw.CurrentContext+f.Context == "" {
+		return
+	}
+	f.Context = cmp.Or(f.Context, raw.CurrentContext)
+	if files := filepath.SplitList(os.Getenv(clientcmd.RecommendedConfigPathEnvVar)); len(files) == 1 {
+		f.Kubeconfig = cmp.Or(f.Kubeconfig, files[0])
+	}
 }
 
 // Namespace returns the namespace that kubectl would take without -n.

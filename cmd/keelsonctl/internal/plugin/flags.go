@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
@@ -25,15 +26,15 @@ type podFlags struct {
 	env                 *cli.Env
 	pods                []string
 	kubeconfig, context string
-	// writes says that the command has --kubeconfig and --context for a purpose of its own.
-	writes bool
+	// hasKubeconfig says that the command has --kubeconfig and --context for a purpose of its own.
+	hasKubeconfig bool
 }
 
 // addFlags adds the flags, and has them applied before the command checks its own.
 func addFlags(cmd *cobra.Command, env *cli.Env) {
 	f := cmd.Flags()
-	p := &podFlags{env: env, writes: f.Lookup("kubeconfig") != nil}
-	if !p.writes {
+	p := &podFlags{env: env, hasKubeconfig: f.Lookup("kubeconfig") != nil}
+	if !p.hasKubeconfig {
 		new(kube.Flags).AddKubeconfig(f)
 	}
 	usage := "Connect through kube-apiserver to the members in these Pods, each given as `NAMESPACE/NAME`."
@@ -62,9 +63,14 @@ func addFlags(cmd *cobra.Command, env *cli.Env) {
 // apply makes the command connect through the Pods, if it is to.
 func (p *podFlags) apply(cmd *cobra.Command) error {
 	f := cmd.Flags()
-	if !p.env.IsPlugin && !f.Changed(cli.PodFlag) {
-		p.env.Connection.TakesPods = true
-		return p.checkUnused(f)
+	if !f.Changed(cli.PodFlag) {
+		if err := p.checkUnused(f); err != nil {
+			return err
+		}
+		if !p.env.IsPlugin {
+			p.env.Connection.TakesPods = true
+			return nil
+		}
 	}
 	for _, name := range slices.Concat(connect.DirectFlags, []string{"settings"}) {
 		if f.Changed(name) {
@@ -78,11 +84,19 @@ func (p *podFlags) apply(cmd *cobra.Command) error {
 	}
 
 	objects := kube.Flags{Kubeconfig: f.Lookup("kubeconfig").Value.String(), Context: f.Lookup("context").Value.String()}
+	// The printed commands repeat these flags. They may be run in another shell, whose current cluster is another one.
+	objects.Pin()
+	for name, value := range map[string]string{"kubeconfig": objects.Kubeconfig, "context": objects.Context} {
+		if value != "" {
+			_ = f.Set(name, value) // the flags take any text
+		}
+	}
 	host := kube.Flags{Kubeconfig: p.kubeconfig, Context: p.context}
 	if p.kubeconfig == "" { // the context of one file says nothing about another file
 		host = kube.Flags{Kubeconfig: objects.Kubeconfig, Context: cmp.Or(p.context, objects.Context)}
 	}
-	config := func() (*rest.Config, error) { return host.Config(p.env.Warn) }
+	// A running ui must not follow "kubectl config use-context".
+	config := sync.OnceValues(func() (*rest.Config, error) { return host.Config(p.env.Warn) })
 	p.env.Connection.Relays = relay.NewPods(cmd.Context(), relay.Cluster{Config: config, Pods: pods}, p.env.Warn)
 	if p.env.IsPlugin {
 		takeNamespace(f, &objects)
@@ -90,15 +104,18 @@ func (p *podFlags) apply(cmd *cobra.Command) error {
 	return nil
 }
 
-// checkUnused rejects the flags that would have no effect. Their user expects to read another cluster than this
-// machine's.
+// checkUnused rejects the flags that need --pod. Without --pod, the command would read another datastore than its user
+// expects: that of this machine, or that of the management cluster itself.
 func (p *podFlags) checkUnused(f *pflag.FlagSet) error {
-	unused := []string{cli.PodContextFlag, cli.PodKubeconfigFlag}
-	if !p.writes {
-		unused = append(unused, "kubeconfig", "context")
+	for _, name := range []string{cli.PodContextFlag, cli.PodKubeconfigFlag} {
+		if f.Changed(name) {
+			return fmt.Errorf("--%s only applies with --pod. Pass the members' Pods with --pod NAMESPACE/NAME", name)
+		}
 	}
-	if i := slices.IndexFunc(unused, f.Changed); i >= 0 {
-		return fmt.Errorf(`--%s only applies with --pod. Add --pod, or run the command with "%s"`, unused[i], cli.PluginCommand)
+	for _, name := range []string{"kubeconfig", "context"} {
+		if f.Changed(name) && !p.hasKubeconfig && !p.env.IsPlugin {
+			return fmt.Errorf(`--%s only applies with --pod. Add --pod, or run the command with "%s"`, name, cli.PluginCommand)
+		}
 	}
 	return nil
 }

@@ -9,6 +9,8 @@ import (
 	"maps"
 	"slices"
 	"strings"
+
+	utilexec "k8s.io/client-go/util/exec"
 )
 
 // useNode is the advice that always remains.
@@ -27,7 +29,11 @@ const checkNetwork = "check your network, and retry"
 var (
 	errSilentKubelet = &failure{fmt.Sprintf("keelsonctl did not start in the Pod within %v", startLimit), checkKubelet}
 	errSilentRelay   = &failure{"the Pod has stopped answering", checkNetwork}
+	errKilled        = &failure{"keelsonctl was killed in the Pod", "check whether the member has restarted, or has reached its memory limit"}
 )
+
+// killedCode is the exit code that a container runtime reports after SIGKILL.
+const killedCode = 137
 
 // explainExec returns why a relay has ended, from the result of the exec and the relay's standard error.
 func explainExec(err error, stderr string) error {
@@ -36,7 +42,8 @@ func explainExec(err error, stderr string) error {
 	}
 	var printed []string
 	for line := range strings.Lines(stderr) {
-		if text, isError := strings.CutPrefix(strings.TrimSpace(line), "error: "); isError {
+		// A warning may have the cause, such as a certificate that can't be read.
+		if level, text, _ := strings.Cut(strings.TrimSpace(line), ": "); level == "error" || level == "warning" {
 			printed = append(printed, text)
 		}
 	}
@@ -45,6 +52,7 @@ func explainExec(err error, stderr string) error {
 	isMissing := strings.Contains(text, "executable file") && strings.Contains(text, "not found")
 	// client-go passes on only the text of a response that rejects SPDY.
 	isForbidden := err != nil && strings.Contains(err.Error(), " is forbidden: ")
+	exit, _ := errors.AsType[utilexec.CodeExitError](err)
 	switch {
 	case isForbidden:
 		return &failure{strings.TrimPrefix(err.Error(), "unable to upgrade connection: "), "you need the permission to create pods/exec in the Pod's namespace. " +
@@ -55,9 +63,11 @@ func explainExec(err error, stderr string) error {
 	case strings.Contains(stderr, fmt.Sprintf("unknown command %q", commandName)):
 		return &failure{"the Pod runs an older keelson, which can't relay a connection", "upgrade keelson, or " + useNode}
 	case strings.Contains(stderr, shortOfMemory):
-		return &failure{strings.Join(printed, " "), raiseLimit}
-	case len(printed) > 0:
-		return &failure{strings.Join(printed, " "), `check the members with "keelsonctl doctor", on a node or through "kubectl exec"`}
+		return &failure{strings.Join(printed, "; "), raiseLimit}
+	case exit.Code == killedCode:
+		return errKilled
+	case exit.Code != 0 && len(printed) > 0:
+		return &failure{strings.Join(printed, "; "), `check the members with "keelsonctl doctor", on a node or through "kubectl exec"`}
 	case err == nil:
 		return &failure{"the connection to the Pod was closed", checkNetwork}
 	}

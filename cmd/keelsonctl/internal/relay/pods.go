@@ -6,6 +6,7 @@ package relay
 import (
 	"context"
 	"fmt"
+	"maps"
 	"net"
 	"slices"
 	"sync"
@@ -28,7 +29,7 @@ func NewPods(ctx context.Context, cluster Cluster, warn func(string)) *Pods {
 	return &Pods{ctx: ctx, find: cluster.find, warn: warn, sessions: map[string]*session{}}
 }
 
-// Start implements connect.Relays. It starts all relays at once, so that a lost node delays nothing.
+// Start implements connect.Relays. It starts all relays at once, so that it need not wait for a lost node.
 func (p *Pods) Start(ctx context.Context) (endpoints []string, user string, err error) {
 	execs, err := p.find(ctx)
 	if err != nil {
@@ -38,13 +39,22 @@ func (p *Pods) Start(ctx context.Context) (endpoints []string, user string, err 
 	p.execs = execs
 	p.mu.Unlock()
 
-	names, results := p.startAll(ctx)
+	type result struct {
+		name string
+		err  error
+	}
+	sessions := p.startAll()
+	results := make(chan result, len(sessions))
+	for name, s := range sessions {
+		go func() { results <- result{name, s.await(ctx)} }()
+	}
 	failures := map[string]error{}
-	for range names {
+	for range sessions {
 		r := <-results
 		if r.err == nil {
+			names := slices.Sorted(maps.Keys(sessions))
 			first := slices.Index(names, r.name)
-			return slices.Concat(names[first:], names[:first]), r.session.user, nil
+			return slices.Concat(names[first:], names[:first]), sessions[r.name].user, nil
 		}
 		failures[r.name] = r.err
 	}
@@ -54,12 +64,13 @@ func (p *Pods) Start(ctx context.Context) (endpoints []string, user string, err 
 	return nil, "", joinFailures(failures)
 }
 
-// Await implements connect.Relays.
+// Await implements connect.Relays. It waits for a lost node only once. Later attempts to reach that node continue in
+// the background.
 func (p *Pods) Await(ctx context.Context) (endpoints []string) {
-	names, results := p.startAll(ctx)
-	for range names {
-		if r := <-results; r.err == nil {
-			endpoints = append(endpoints, r.name)
+	for name, s := range p.startAll() {
+		isWorthWaiting := !s.isRetry || s.hasGreeted()
+		if isWorthWaiting && s.await(ctx) == nil {
+			endpoints = append(endpoints, name)
 		}
 	}
 	return endpoints
@@ -77,25 +88,15 @@ func (p *Pods) Dial(ctx context.Context, endpoint string) (net.Conn, error) {
 	return s.mux.OpenStream()
 }
 
-// result says whether the relay of a Pod has started.
-type result struct {
-	name    string
-	session *session
-	err     error
-}
-
-// startAll starts the relays that do not run. The channel gets one result for each name.
-func (p *Pods) startAll(ctx context.Context) (names []string, _ <-chan result) {
+// startAll starts the relays that do not run, and returns the session with each Pod.
+func (p *Pods) startAll() map[string]*session {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	results := make(chan result, len(p.execs))
+	sessions := map[string]*session{}
 	for name := range p.execs {
-		names = append(names, name)
-		s := p.sessionLocked(name)
-		go func() { results <- result{name, s, s.await(ctx)} }()
+		sessions[name] = p.sessionLocked(name)
 	}
-	slices.Sort(names)
-	return names, results
+	return sessions
 }
 
 // session returns the session with a Pod, or nil for an unknown Pod.
@@ -110,10 +111,14 @@ func (p *Pods) session(name string) *session {
 
 // sessionLocked starts a new relay if the last one has ended.
 func (p *Pods) sessionLocked(name string) *session {
-	if s := p.sessions[name]; s == nil || s.needsRestart() {
-		p.sessions[name] = startSession(p.ctx, p.execs[name], func(cause error) {
-			p.warn(fmt.Sprintf("lost the connection through the Pod %s: %v", name, cause))
-		})
+	last := p.sessions[name]
+	if last != nil && !last.needsRestart() {
+		return last
 	}
-	return p.sessions[name]
+	s := startSession(p.ctx, p.execs[name], func(cause error) {
+		p.warn(fmt.Sprintf("lost the connection through the Pod %s: %v", name, cause))
+	})
+	s.isRetry = last != nil && !last.hasGreeted()
+	p.sessions[name] = s
+	return s
 }

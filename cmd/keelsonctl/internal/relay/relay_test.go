@@ -19,6 +19,7 @@ import (
 
 	"github.com/spf13/pflag"
 	clientv3 "go.etcd.io/etcd/client/v3"
+	utilexec "k8s.io/client-go/util/exec"
 
 	"keelson.io/keelson/cmd/keelsonctl/internal/cli"
 	"keelson.io/keelson/cmd/keelsonctl/internal/connect"
@@ -73,8 +74,9 @@ func inProcess(t *testing.T, cgroup string, flags ...string) execFunc {
 		err := run(ctx, env, cgroup)
 		if err != nil {
 			cli.PrintError(stderr, err)
+			return utilexec.CodeExitError{Err: err, Code: 1}
 		}
-		return err
+		return nil
 	}
 }
 
@@ -104,6 +106,7 @@ func TestAuthentication(t *testing.T) {
 	relay := inProcess(t, t.TempDir(), "--endpoints", member.URL(), "--cacert", authority.File(), "--cert", inPod.CertFile, "--key", inPod.KeyFile)
 	// These variables are for another datastore.
 	t.Setenv("ETCDCTL_CACERT", "/missing/ca.crt")
+	t.Setenv("ETCDCTL_USER", "other:password")
 	t.Setenv("ETCDCTL_ENDPOINTS", "https://127.0.0.1:1")
 	read := func(flags ...string) error {
 		client, err := connectThrough(t, podsOf(t, map[string]execFunc{"kube-system/etcd-n1": relay}), flags...)
@@ -118,6 +121,7 @@ func TestAuthentication(t *testing.T) {
 	must(t, second(admin.UserAdd(ctx, "root", "secret")), second(admin.UserGrantRole(ctx, "root", "root")), second(admin.AuthEnable(ctx)))
 	wantError(t, read(), `has no user "kube-etcd-healthcheck-client"`, "kube-system/etcd-n1", "--user")
 	must(t, read("--user", "root:secret"))
+	wantError(t, read("--user", "root:wrong"), "Check the user name in --user")
 
 	const user = "kube-etcd-healthcheck-client"
 	must(t, second(admin.UserAdd(ctx, user, "unused")), second(admin.UserGrantRole(ctx, user, "root")))
@@ -186,7 +190,7 @@ func TestSlowRelayOfAnotherMember(t *testing.T) {
 	}
 }
 
-func TestLostNodeDelaysNothing(t *testing.T) {
+func TestLostNode(t *testing.T) {
 	member := harness.Start(t, harness.Keelson, harness.Options{})
 	pods := podsOf(t, map[string]execFunc{
 		"a/lost": func(ctx context.Context, _ io.Reader, _, _ io.Writer) error {
@@ -198,6 +202,14 @@ func TestLostNodeDelaysNothing(t *testing.T) {
 	endpoints, _, err := pods.Start(limited(t))
 	if err != nil || endpoints[0] != "a/well" || pods.session("a/lost").hasEnded() {
 		t.Errorf("got the endpoints %q, or has waited for the lost node: %v", endpoints, err)
+	}
+
+	failed := &session{greeted: make(chan struct{}), ended: make(chan struct{})}
+	failed.end(errSilentKubelet, 0)
+	pods.sessions["a/lost"] = failed
+	endpoints = pods.Await(limited(t))
+	if retry := pods.session("a/lost"); len(endpoints) != 1 || retry == failed || retry.hasEnded() {
+		t.Errorf("got the endpoints %q, or has not retried the lost node in the background", endpoints)
 	}
 }
 

@@ -17,8 +17,8 @@ import (
 // startLimit is how long a relay has for its greeting. kube-apiserver would wait longer for the kubelet of a lost node.
 const startLimit = 15 * time.Second
 
-// A relay that has ended is not started again for a while, because each start costs the member memory. gRPC would
-// retry immediately.
+// Unless only its connection has broken, a relay that has ended is not started again for a while. Each start costs the
+// member memory, and gRPC would retry immediately.
 const (
 	pauseAfterFailure  = 5 * time.Second
 	pauseAfterShortage = time.Minute
@@ -29,6 +29,9 @@ type execFunc func(ctx context.Context, stdin io.Reader, stdout, stderr io.Write
 
 // session is one run of the relay in a Pod.
 type session struct {
+	// isRetry says that the Pod's previous relay has failed to start.
+	isRetry bool
+
 	// greeted is closed when the relay runs. user and mux are set by then.
 	greeted chan struct{}
 	user    string
@@ -94,6 +97,8 @@ func (s *session) connect(output *bufio.Reader, streams duplex) error {
 func (s *session) end(cause error, pause time.Duration) {
 	if f, ok := errors.AsType[*failure](cause); ok && f.advice == raiseLimit {
 		pause = pauseAfterShortage
+	} else if errors.Is(cause, errKilled) {
+		pause = pauseAfterFailure
 	}
 	s.cause = cause
 	s.restart = time.Now().Add(pause)
@@ -114,9 +119,13 @@ func (s *session) await(ctx context.Context) error {
 	return nil
 }
 
-func (s *session) hasEnded() bool {
+func (s *session) hasGreeted() bool { return isClosed(s.greeted) }
+
+func (s *session) hasEnded() bool { return isClosed(s.ended) }
+
+func isClosed(signal <-chan struct{}) bool {
 	select {
-	case <-s.ended:
+	case <-signal:
 		return true
 	default:
 		return false

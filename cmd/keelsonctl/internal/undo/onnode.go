@@ -21,22 +21,19 @@ import (
 // If the plan needs them, this file names the command that the user can run on the member's node instead.
 
 // nodeFlags select objects, and mean the same on every machine.
-var nodeFlags = []string{"by", "selector", "include", "exclude", "include-unknown", "force", "prune", "prefix", "timeline"}
+var nodeFlags = []string{"by", "selector", "include", "exclude", "include-unknown", "force", "prune", "prefix"}
 
-// encryptionPlaceholder stands for the path of the EncryptionConfiguration on the node.
-const encryptionPlaceholder = "ENCRYPTION_CONFIG"
-
-// adviseNode prints the command for the node if the plan lacks something that the node may have. err is the error with
-// which the planning has ended, or nil.
+// adviseNode says what the plan lacks on this machine, if the node may have it. err is the error with which the
+// planning has ended, or nil.
 func (c *command) adviseNode(w *work, args []string, since point, err error) {
 	lacksKey := errors.Is(err, object.ErrEncrypted) || w.hasUndecrypted()
 	cannotReadBackups := w.objects.Backups.Err != nil || errors.Is(err, archive.ErrNoKey)
 	lacksBackups := cannotReadBackups || (w.wantedBackups && !w.objects.Backups.None)
-	if !c.IsRelayed() || (!lacksKey && !lacksBackups) {
+	readsFiles := c.From.Snapshot != "" || !c.From.Runs() // which the node does not have
+	if !c.IsRelayed() || readsFiles || (!lacksKey && !lacksBackups) {
 		return
 	}
-	command := c.commandForNode(w, args, since)
-	var lines []string
+	var lines, placeholders []string
 	if lacksBackups {
 		lines = append(lines, "The plan needs backups. On this machine, pass their location with --fallback, and your own keys for them.")
 	}
@@ -44,13 +41,19 @@ func (c *command) adviseNode(w *work, args []string, since point, err error) {
 		lines = append(lines, "The plan needs encryption keys. On this machine, pass your own copy of them with --encryption-config. "+
 			"The plugin of a KMS can only be reached on a control plane node.")
 	}
-	lines = append(lines, "You can also run this command as root on a node that runs keelson:")
+	command := c.commandForNode(w, args, since)
 	if lacksKey || c.flags.Changed("encryption-config") {
-		c.sayOnce(append(lines, "  "+command+" --encryption-config "+encryptionPlaceholder,
-			"Replace "+encryptionPlaceholder+" with the file of kube-apiserver's --encryption-provider-config.")...)
-		return
+		command += " --encryption-config ENCRYPTION_CONFIG"
+		placeholders = append(placeholders, "Replace ENCRYPTION_CONFIG with the file of kube-apiserver's --encryption-provider-config.")
 	}
-	c.sayOnce(append(lines, "  "+command)...)
+	// The node of a named Pod may belong to a management cluster, whose own datastore keelsonctl would find there.
+	if c.flags.Changed(cli.PodFlag) {
+		command += " --kubeconfig KUBECONFIG"
+		placeholders = append(placeholders, "Replace KUBECONFIG with a kubeconfig of the cluster that has the objects. If the members "+
+			"are not the node's own, also pass their --endpoints and certificates, and the backup location with --fallback.")
+	}
+	lines = append(lines, "You can also run this command as root on a node that runs keelson:", "  "+command)
+	c.sayOnce(append(lines, placeholders...)...)
 }
 
 // hasUndecrypted says whether the plan can't take a step, or look for dependents, because it lacks an encryption key.
