@@ -65,6 +65,23 @@ func TestPluginCommandLine(t *testing.T) {
 	}
 }
 
+// TestPodsIgnoreLocalSettings runs on the node of another cluster, whose keys and addresses must not be used.
+func TestPodsIgnoreLocalSettings(t *testing.T) {
+	t.Setenv("KUBECONFIG", filepath.Join(t.TempDir(), "missing"))
+	for _, name := range []string{"AWS_PROFILE", "AWS_ACCESS_KEY_ID", "AWS_ACCESS_KEY"} {
+		t.Setenv(name, "")
+	}
+	machine := t.TempDir()
+	writeBelow(t, machine, "/etc/default/keelson", memberSettings)
+	const line = "get cm --snapshot s3://backups/x"
+	if _, said := filled(t, machine, line); !strings.Contains(said, "using the settings") {
+		t.Fatalf("without --pod, the command ignores the settings: %q", said)
+	}
+	if got, said := filled(t, machine, line+" --pod a/b"); got != "cm" || said != "" {
+		t.Errorf("with --pod, the command runs with %q, and prints %q", got, said)
+	}
+}
+
 // TestPluginHelp checks that the plugin's help offers only what works in the plugin.
 func TestPluginHelp(t *testing.T) {
 	var commands []string

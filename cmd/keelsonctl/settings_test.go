@@ -18,6 +18,7 @@ import (
 	"keelson.io/keelson/cmd/keelsonctl/internal/fill"
 	"keelson.io/keelson/cmd/keelsonctl/internal/migrate"
 	"keelson.io/keelson/cmd/keelsonctl/internal/objects"
+	"keelson.io/keelson/cmd/keelsonctl/internal/plugin"
 	"keelson.io/keelson/cmd/keelsonctl/internal/recovery"
 	"keelson.io/keelson/cmd/keelsonctl/internal/snapshot"
 )
@@ -59,6 +60,7 @@ func filled(t *testing.T, machine, line string) (got, stderr string) {
 		return nil
 	}
 	fill.Install(root, env, machine)
+	plugin.Install(root, env)
 	root.SetArgs(strings.Fields(line))
 	if err := root.ExecuteContext(t.Context()); err != nil {
 		got = "error: " + err.Error()

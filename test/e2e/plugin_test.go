@@ -50,6 +50,7 @@ func TestPlugin(t *testing.T) {
 	opts := env.options
 	opts.Members = 3
 	opts.Nodes = 1
+	opts.StoreArgs = "--snapshot-schedule=@every 24h\n--snapshot-dir=" + t.TempDir()
 	opts.CompactionEvery = time.Hour
 	opts.EncryptionFile = filepath.Join(env.builder.RepoDir(), "test/e2e/testdata/encryption.yaml")
 	cluster := startCluster(t, "plugin", opts)
@@ -336,7 +337,8 @@ func pluginPassesOverMember(l laptop) {
 		}
 		return nil
 	})
-	l.keelsonctl("undelete cm/settings -n shop --pod etcd-store1", 1)
+	l.keelsonctl("undelete cm/settings -n shop --pod etcd-store1 --dry-run", 1,
+		"The plan needs backups", "keelsonctl undelete cm/settings -n shop --dry-run")
 	for range 6 {
 		l.keelsonctl("undelete cm/settings -n shop", 0, "mode: second")
 	}
