@@ -13,18 +13,19 @@ import (
 	utilexec "k8s.io/client-go/util/exec"
 )
 
-// useNode is the advice that always remains.
-const useNode = "run keelsonctl as root on a node that runs keelson"
-
-const checkKubelet = `check with "kubectl exec" that the Pod is running and that kube-apiserver can reach its kubelet, or ` + useNode
+// What the user can do about a failure. useNode works whatever has failed.
+const (
+	useNode       = "run keelsonctl as root on a node that runs keelson"
+	checkKubelet  = `check with "kubectl exec" that the Pod is running and that kube-apiserver can reach its kubelet, or ` + useNode
+	checkNetwork  = "check your network, and retry"
+	getPermission = "you need the permission to create pods/exec in the Pod's namespace. Use an administrator's kubeconfig, or " + useNode
+)
 
 // failure says why a Pod has no relay. The advice is separate, because it is often the same for all Pods.
 type failure struct{ reason, advice string }
 
 // Error implements error.
 func (f *failure) Error() string { return f.reason + ". " + capitalize(f.advice) }
-
-const checkNetwork = "check your network, and retry"
 
 var (
 	errSilentKubelet = &failure{fmt.Sprintf("keelsonctl did not start in the Pod within %v", startLimit), checkKubelet}
@@ -55,8 +56,7 @@ func explainExec(err error, stderr string) error {
 	exit, _ := errors.AsType[utilexec.CodeExitError](err)
 	switch {
 	case isForbidden:
-		return &failure{strings.TrimPrefix(err.Error(), "unable to upgrade connection: "), "you need the permission to create pods/exec in the Pod's namespace. " +
-			"Use an administrator's kubeconfig, or " + useNode}
+		return &failure{strings.TrimPrefix(err.Error(), "unable to upgrade connection: "), getPermission}
 	case isMissing:
 		return &failure{"the Pod has no keelsonctl, so it runs etcd or another program instead of keelson",
 			"to undo a mistake on etcd, run keelsonctl on a control plane node (see docs/undo-etcd.md)"}
