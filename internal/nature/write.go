@@ -55,10 +55,11 @@ func isControlPlane(manager string) bool {
 	return IsKubernetes(manager) || slices.Contains(others, manager) || strings.HasPrefix(manager, "api-priority-and-fairness-config-")
 }
 
-// HelmRelease returns the name of the Helm release to which an object belongs, or nothing.
-func HelmRelease(o metav1.Object) string {
+// HelmRelease returns the Helm release to which an object belongs. The name is empty if there is no such release.
+func HelmRelease(o metav1.Object) (namespace, name string) {
 	if labels := o.GetLabels(); labels["owner"] == "helm" { // the record of a release
-		return labels["name"]
+		return o.GetNamespace(), labels["name"]
 	}
-	return o.GetAnnotations()["meta.helm.sh/release-name"]
+	annotations := o.GetAnnotations()
+	return annotations["meta.helm.sh/release-namespace"], annotations["meta.helm.sh/release-name"]
 }

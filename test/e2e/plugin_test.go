@@ -339,6 +339,7 @@ func pluginPassesOverMember(l laptop) {
 	})
 	l.keelsonctl("undelete cm/settings -n shop --pod etcd-store1 --dry-run", 1,
 		"The plan needs backups", "keelsonctl undelete cm/settings -n shop --dry-run")
+	l.keelsonctl("undelete cm/settings -n shop --pod etcd-store1,etcd-store2", 1, "etcd-store2 may have more of the history")
 	for range 6 {
 		l.keelsonctl("undelete cm/settings -n shop", 0, "mode: second")
 	}
@@ -350,7 +351,7 @@ func pluginLacksPods(l laptop) {
   containers: [{name: proxy, image: proxy}, {name: keelson, image: keelson, resources: {limits: {memory: 128Mi}}}]}}`)
 	l.keelsonctl("get cm --pod shop/small", 1, "the member's memory limit is 128 MiB", "raise the member's memory limit")
 	l.keelsonctl("get cm --pod keelson/keelson-0", 1, "there is no Pod keelson/keelson-0", "--pod-context")
-	l.keelsonctl("get cm -n shop --pod keelson/keelson-0,etcd-store1", 0, "kube-root-ca.crt")
+	l.keelsonctl("get cm -n shop --pod keelson/keelson-0,etcd-store1", 0, "kube-root-ca.crt", "skipping the Pod keelson/keelson-0")
 	check(l.T, l.kubelet.Stop())
 	l.keelsonctl("get cm", 1, "can't read through the Pod kube-system/etcd-store3", "connection refused", "can reach its kubelet")
 	l.kubectl("delete pods -n kube-system -l component=etcd")

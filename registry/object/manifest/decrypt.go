@@ -34,7 +34,7 @@ type KMSProvider struct {
 	Timeout time.Duration
 }
 
-// KMSProviders returns the providers whose values Decrypt leaves to the caller, who has to ask their plugins.
+// KMSProviders returns the KMS v2 providers. Decrypt can't decrypt their values, because that needs the KMS plugin.
 func (k *Keys) KMSProviders() []KMSProvider { return k.kms }
 
 // providerSettings has the fields of all providers.

@@ -30,7 +30,7 @@ func (a *Env) Program() string {
 	return "keelsonctl"
 }
 
-// IsRelayed says whether the command connects through kube-apiserver, and so has none of the files of a member's node.
+// IsRelayed says whether the command connects through kube-apiserver. Such a command can't use the member's files.
 func (a *Env) IsRelayed() bool { return a.Connection.Relays != nil }
 
 // Subcommand returns the name of a command without that of the program, such as "snapshot save".

@@ -71,7 +71,7 @@ func (c *Connection) checkPodUser(ctx context.Context, client *clientv3.Client) 
 	switch {
 	case c.CommonName != "" && errors.Is(rpctypes.Error(err), rpctypes.ErrUserNotFound):
 		return fmt.Errorf("authentication is enabled, but the datastore has no user %q, which is the name in the certificate of "+
-			"the Pod %s. Create that user with the role root (see docs/kubectl-plugin.md#authentication), or pass another user with --user",
+			"the Pod %s. Log in as another user with --user, or read docs/kubectl-plugin.md#authentication before you create the missing user",
 			c.CommonName, pod)
 	case c.CommonName == "", Refused(err):
 		return fmt.Errorf("authentication is enabled, but the Pod %s has no client certificate that the member takes as a user. "+

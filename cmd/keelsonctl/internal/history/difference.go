@@ -69,7 +69,7 @@ func Describe(key registry.Key, e *writer.Edit, before, after []byte) writer.Det
 	if err != nil { // what can't be read may be the mistake
 		return d
 	}
-	d.Release = nature.HelmRelease(object)
+	_, d.Release = nature.HelmRelease(object)
 	w := nature.Write{Group: key.Group, Resource: key.Resource, Object: object, Creates: e.Operation == "create"}
 	w.Managers, w.Unnamed = e.NamedManagers()
 	if e.Operation == "update" {

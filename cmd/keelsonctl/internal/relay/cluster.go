@@ -39,7 +39,7 @@ type Cluster struct {
 }
 
 // find returns how a relay is started in each Pod, by NAMESPACE/NAME.
-func (c Cluster) find(ctx context.Context) (map[string]execFunc, error) {
+func (c Cluster) find(ctx context.Context, warn func(string)) (map[string]execFunc, error) {
 	config, err := c.Config()
 	if err != nil {
 		return nil, err
@@ -52,7 +52,7 @@ func (c Cluster) find(ctx context.Context) (map[string]execFunc, error) {
 	if len(c.Pods) == 0 {
 		pods, err = kubeadmPods(ctx, client)
 	} else {
-		pods, err = namedPods(ctx, client, c.Pods)
+		pods, err = namedPods(ctx, client, c.Pods, warn)
 	}
 	if err != nil {
 		return nil, err
@@ -81,7 +81,7 @@ func kubeadmPods(ctx context.Context, client coreclient.CoreV1Interface) ([]core
 }
 
 // namedPods leaves out the Pods that don't exist, as long as one does. A StatefulSet may be replacing a Pod.
-func namedPods(ctx context.Context, client coreclient.CoreV1Interface, values []string) (pods []corev1.Pod, _ error) {
+func namedPods(ctx context.Context, client coreclient.CoreV1Interface, values []string, warn func(string)) (pods []corev1.Pod, _ error) {
 	var missing []string
 	for _, value := range values {
 		name, err := parsePod(value)
@@ -103,6 +103,9 @@ func namedPods(ctx context.Context, client coreclient.CoreV1Interface, values []
 	if len(pods) == 0 {
 		return nil, fmt.Errorf("there is no Pod %s. Pass each Pod as NAMESPACE/NAME. If the Pods run in another cluster, "+
 			"select that cluster with --pod-context or --pod-kubeconfig", strings.Join(missing, " or "))
+	}
+	for _, name := range missing {
+		warn("skipping the Pod " + name + ", because it does not exist")
 	}
 	return pods, nil
 }

@@ -21,7 +21,7 @@ import (
 // A relay counts towards the memory limit of the member's container. On cgroup v2, the kernel kills all processes of a
 // container that exceeds its limit, so the relay has to leave before that.
 const (
-	// lowestLimit is the lowest memory limit under which the caller starts a relay at all. A relay takes about 8 MiB
+	// lowestLimit is the lowest memory limit with which the caller starts a relay at all. A relay takes about 8 MiB
 	// before it can check anything, and a member leaves only a fifth of its limit unused.
 	lowestLimit = 256 << 20
 	// roomToStart is the free memory without which a relay does not start, and roomToStay that without which it ends.

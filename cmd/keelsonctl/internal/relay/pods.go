@@ -26,7 +26,8 @@ type Pods struct {
 
 // NewPods returns the Pods that a Cluster names. Nothing is contacted before Start, and all relays end with ctx.
 func NewPods(ctx context.Context, cluster Cluster, warn func(string)) *Pods {
-	return &Pods{ctx: ctx, find: cluster.find, warn: warn, sessions: map[string]*session{}}
+	find := func(ctx context.Context) (map[string]execFunc, error) { return cluster.find(ctx, warn) }
+	return &Pods{ctx: ctx, find: find, warn: warn, sessions: map[string]*session{}}
 }
 
 // Start implements connect.Relays. It starts all relays at once, so that it need not wait for a lost node.
@@ -64,13 +65,18 @@ func (p *Pods) Start(ctx context.Context) (endpoints []string, user string, err 
 	return nil, "", joinFailures(failures)
 }
 
-// Await implements connect.Relays. It waits for a lost node only once. Later attempts to reach that node continue in
-// the background.
+// Await implements connect.Relays. A command calls it if the first member's history is incomplete, so Await warns of
+// the members that it skips. It waits for a lost node only once, and later retries that node in the background.
 func (p *Pods) Await(ctx context.Context) (endpoints []string) {
 	for name, s := range p.startAll() {
 		isWorthWaiting := !s.isRetry || s.hasGreeted()
-		if isWorthWaiting && s.await(ctx) == nil {
+		if !isWorthWaiting {
+			continue
+		}
+		if err := s.await(ctx); err == nil {
 			endpoints = append(endpoints, name)
+		} else if ctx.Err() == nil {
+			p.warn(fmt.Sprintf("the member in the Pod %s may have more of the history, but can't be asked: %v", name, err))
 		}
 	}
 	return endpoints

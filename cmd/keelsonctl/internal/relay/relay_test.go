@@ -152,6 +152,24 @@ func TestMemberWithoutLeader(t *testing.T) {
 	t.Fatal("the relay still greets")
 }
 
+func TestLearner(t *testing.T) {
+	ctx := limited(t)
+	members := harness.StartMembers(t, harness.Keelson, 1, harness.Options{}, nil)
+	learner := members.Add(t, "learner", func(c clientv3.Cluster, peerURL string) error {
+		return second(c.MemberAddAsLearner(ctx, []string{peerURL}))
+	})
+	learner.Run()
+	relay := inProcess(t, t.TempDir(), "--endpoints", learner.Endpoint())
+	for ctx.Err() == nil { // until the learner has joined
+		_, _, err := podsOf(t, map[string]execFunc{"a/b": relay}).Start(ctx)
+		if err != nil && strings.Contains(err.Error(), "the member is a learner") {
+			return
+		}
+		time.Sleep(100 * time.Millisecond)
+	}
+	t.Fatal("the relay does not reject a learner")
+}
+
 // TestSlowRelayOfAnotherMember needs the history of a member whose relay starts after the time that a member has for
 // an answer.
 func TestSlowRelayOfAnotherMember(t *testing.T) {

@@ -30,9 +30,6 @@ const (
 	nearRelated = time.Minute
 	// near is the distance for other deployed objects.
 	near = 5 * time.Second
-	// helmRelease and helmNamespace are the annotations that name a release.
-	helmRelease   = "meta.helm.sh/release-name"
-	helmNamespace = "meta.helm.sh/release-namespace"
 )
 
 // incident is the last deletion of the objects that a command gives back.
@@ -47,11 +44,8 @@ type incident struct {
 }
 
 func releaseOf(o metav1.Object) string {
-	if labels := o.GetLabels(); labels["owner"] == "helm" { // the record of a release
-		return o.GetNamespace() + "/" + labels["name"]
-	}
-	if annotations := o.GetAnnotations(); annotations[helmRelease] != "" {
-		return annotations[helmNamespace] + "/" + annotations[helmRelease]
+	if namespace, name := nature.HelmRelease(o); name != "" {
+		return namespace + "/" + name
 	}
 	return ""
 }
