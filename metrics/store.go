@@ -173,6 +173,10 @@ type Store struct {
 	HistoryFailures prometheus.Counter
 	// HistorySecretsRetention is for how many seconds that file keeps the content of Secrets.
 	HistorySecretsRetention prometheus.Gauge
+	// HistoryCompleteSince is the time from which on no version is missing, in Unix seconds. HistoryCrowded has a series
+	// for each resource that shortens the history.
+	HistoryCompleteSince prometheus.Gauge
+	HistoryCrowded       *prometheus.GaugeVec
 }
 
 // NewStore registers the store's metrics with reg. stats is called once a scrape.
@@ -208,5 +212,9 @@ func NewStore(reg prometheus.Registerer, stats func() StoreStats) *Store {
 			"Errors after which old versions of objects were deleted, or not kept."),
 		HistorySecretsRetention: f.gauge("keelson_history_secrets_retention_seconds",
 			"How long the content of deleted and overwritten Secrets is kept after compactions."),
+		HistoryCompleteSince: f.gauge("keelson_history_complete_since_timestamp_seconds",
+			"Unix time from which the object history is complete, not counting resources with a shorter age. 0 if it is unknown."),
+		HistoryCrowded: f.gauges("keelson_history_crowded",
+			"1 for a resource that has shortened the object history by taking more than half of it.", "resource"),
 	}
 }

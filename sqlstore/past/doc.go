@@ -16,18 +16,20 @@
 //     two runs.
 //   - A key's versions in one run are newer than those in earlier runs.
 //   - Oldest names a revision from which on no version is missing, and Named one from which on no write is.
+//   - For lack of space, namespaces, CRDs and PersistentVolumes never lose a version before the other resources do.
 //   - The file has the id of its store, so that the file of another store is never mistaken for it. A store that is
 //     replaced by a snapshot from another member gets that member's id, which the file then takes over.
 //
 // The versions are deleted:
-//   - from the oldest on, after each compaction, as far as Retention says (prune.go);
+//   - from the oldest on, during each compaction, as far as Retention says (prune.go). If the history is full, a
+//     resource that takes more than half of it loses its versions first (ledger.go);
 //   - all of Secrets, at a start with a Retention that keeps none of them;
 //   - all at once if the disk is almost full (GiveWay; package space has the thresholds);
 //   - all at once if the file is damaged, is that of another store, or is ahead of a store that was restored;
 //   - at a start with a Retention that keeps nothing, and when the directory goes back to etcd or is taken over again.
 //
 // state.go names the states of a Store. The file is bounded by Retention. Memory is bounded by the size of one block
-// and of one version.
+// and of one version. During a compaction, each resource also takes about 50 bytes for each compaction in the file.
 //
 // The package imports sqldb for its type Row, registry for the names of resources, and sqlstore/ages.
 package past

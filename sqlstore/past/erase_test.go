@@ -24,6 +24,15 @@ func TestDroppedSecretsAreErased(t *testing.T) {
 			f.compact("pods", 302, 303)
 		})
 	})
+	t.Run("they expire without a restart", func(t *testing.T) {
+		f := newFixture(t, "24h,1GiB,secrets=1h")
+		left := addSecrets(f)
+		f.clock.Advance(2 * time.Hour)
+		f.compact("pods", 302, 303)
+		if n := left(); n > 0 || f.logs.Len() > 0 {
+			t.Errorf("%d Secrets are left: %v", n, f.logs.All())
+		}
+	})
 	t.Run("secrets=0", func(t *testing.T) {
 		testErasure(t, func(f *fixture) {
 			f.opts.Retention.Resources["secrets"] = 0
@@ -40,6 +49,18 @@ func TestDroppedSecretsAreErased(t *testing.T) {
 func testErasure(t *testing.T, drop func(*fixture)) {
 	t.Helper()
 	f := newFixture(t, "24h,1GiB,secrets=1h")
+	left := addSecrets(f)
+	if n := left(); n < 50 {
+		t.Fatalf("only %d of 100 Secrets can be found while they are kept", n)
+	}
+	drop(f)
+	if n := left(); n > 0 || f.logs.Len() > 0 {
+		t.Errorf("%d of 100 Secrets are left: %v", n, f.logs.All())
+	}
+}
+
+// addSecrets adds 100 Secrets between as many Pods. left closes the file, and counts the Secrets that it contains.
+func addSecrets(f *fixture) (left func() int) {
 	valueAt := func(revision int64) []byte { return valueOf(revision)[:100+revision*37%2900] }
 	var secrets []int64
 	for revision := int64(1); revision < 300; revision += 3 {
@@ -47,17 +68,17 @@ func testErasure(t *testing.T, drop func(*fixture)) {
 		for i, resource := range []string{"pods", "secrets"} {
 			at := revision + int64(i)
 			row := sqldb.Row{Key: fmt.Appendf(nil, "/registry/%s/default/a", resource), Revision: at, Value: valueAt(at)}
-			run.Add(t.Context(), resource, &Version{End: at + 1, Row: row})
+			run.Add(f.t.Context(), resource, &Version{End: at + 1, Row: row})
 		}
-		run.Flush(t.Context())
-		run.Finish(t.Context())
+		run.Flush(f.t.Context())
+		run.Finish(f.t.Context())
 		secrets = append(secrets, revision+1)
 	}
-	left := func() (n int) {
+	return func() (n int) {
 		f.close()
 		data, err := os.ReadFile(f.opts.Path)
 		if err != nil {
-			t.Fatal(err)
+			f.t.Fatal(err)
 		}
 		for _, revision := range secrets {
 			if bytes.Contains(data, valueAt(revision)[20:60]) {
@@ -65,12 +86,5 @@ func testErasure(t *testing.T, drop func(*fixture)) {
 			}
 		}
 		return n
-	}
-	if n := left(); n < len(secrets)/2 {
-		t.Fatalf("only %d of %d Secrets can be found while they are kept", n, len(secrets))
-	}
-	drop(f)
-	if n := left(); n > 0 || f.logs.Len() > 0 {
-		t.Errorf("%d of %d Secrets are left: %v", n, len(secrets), f.logs.All())
 	}
 }

@@ -36,7 +36,7 @@ func TestReadLastPages(t *testing.T) {
 	f.compact("pods", 1, 101)
 	f.exec("BEGIN; DELETE FROM block")
 	want := f.texts("SELECT freelist_count + 1 FROM pragma_freelist_count")[0]
-	if got := f.texts(readLastPages)[0]; got != want || got == "1" {
+	if got := f.texts(selectLastPages)[0]; got != want || got == "1" {
 		t.Errorf("%s pages are read, want %s", got, want)
 	}
 	f.exec("ROLLBACK")

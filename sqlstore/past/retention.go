@@ -110,6 +110,15 @@ func (r *Retention) Of(resource string) time.Duration {
 	return r.Age
 }
 
+// longest returns the longest age of any resource.
+func (r *Retention) longest() time.Duration {
+	longest := r.Age
+	for _, age := range r.Resources {
+		longest = max(longest, age)
+	}
+	return longest
+}
+
 // Shorter says whether versions of a resource are kept for a shorter time than those of most others.
 func (r *Retention) Shorter(resource string) bool { return r.Of(resource) < r.Age }
 

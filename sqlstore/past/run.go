@@ -8,6 +8,7 @@ import (
 	"context"
 	"database/sql"
 	"errors"
+	"slices"
 )
 
 // Run takes the versions that one compaction removes. It is used by one goroutine.
@@ -17,7 +18,7 @@ type Run struct {
 	previous int64 // revision of the compaction before
 	id       int64 // 0 until the first block
 	packer   *packer
-	size     int64           // of the blocks written so far
+	expiry   *expiry         // nil before the first write, and after a write has failed
 	left     map[string]bool // resources whose versions are not kept; "" stands for all from now on
 	recorded int             // how many of them are in the file
 
@@ -63,14 +64,20 @@ func (r *Run) Resource(key string) string {
 		}
 		return ""
 	}
-	if r.left[""] {
+	if !r.keeps(resource) {
 		return ""
 	}
 	return resource
 }
 
+// keeps says whether the run still takes the versions of a resource.
+func (r *Run) keeps(resource string) bool { return !r.left[""] && !r.left[resource] }
+
 // Add adds a version of a key with this resource. Versions come in the order of their keys and revisions.
 func (r *Run) Add(ctx context.Context, resource string, v *Version) {
+	if resource == "" || !r.keeps(resource) {
+		return // the resource may have outgrown the history since the caller asked
+	}
 	if r.packer.size() > 0 && resource != r.open.resource {
 		r.complete(ctx)
 	}
@@ -125,40 +132,56 @@ func (r *Run) Flush(ctx context.Context) {
 	}
 }
 
-// write writes the complete blocks and the stubs. A run keeps nothing more after it has failed, if it alone exceeds the
-// bound of all runs, or if its first blocks were deleted.
+// write writes the complete blocks and the stubs. A run keeps nothing more after it has failed, or if its first blocks
+// were deleted with the file.
 func (r *Run) write(ctx context.Context) {
-	deleted := false
-	ok := !r.left[""] && r.s.write(ctx, "add versions", func(tx *sql.Tx) error {
-		if r.id != 0 {
-			err := tx.QueryRowContext(ctx, "SELECT NOT EXISTS (SELECT 1 FROM run WHERE id = ?)", r.id).Scan(&deleted)
-			if err != nil || deleted {
-				return err
-			}
-		} else {
-			result, err := tx.ExecContext(ctx, "INSERT INTO run (revision, time) VALUES (?, ?)", r.revision, r.s.opts.Clock.Now().Unix())
-			if err != nil {
-				return err
-			}
-			if r.id, err = result.LastInsertId(); err != nil {
-				return err
-			}
+	if !r.left[""] {
+		if !r.s.write(ctx, "add versions", func(tx *sql.Tx) error { return r.insert(ctx, tx) }) {
+			r.GiveUp()
+			r.expiry = nil
 		}
-		for _, b := range r.blocks {
-			_, err := tx.ExecContext(ctx, "INSERT INTO block (run, first_key, last_key, resource, oldest, size, hashes, data) VALUES (?, ?, ?, ?, ?, ?, ?, ?)",
-				r.id, b.first, b.last, b.resource, b.oldest, b.size(), b.hashes, b.data)
-			if err != nil {
-				return err
-			}
-		}
-		return errors.Join(r.writeStubs(ctx, tx), r.timeBounds.write(ctx, tx))
-	})
-	r.size += int64(r.waiting)
-	if !ok || deleted || r.size > r.s.opts.Retention.Bytes {
-		r.left[""] = true
+		r.s.limitWAL(ctx)
 	}
 	r.blocks, r.stubs, r.waiting = nil, nil, 0
 	r.timeBounds = newTimeBounds()
+}
+
+// insert is the transaction of write.
+func (r *Run) insert(ctx context.Context, tx *sql.Tx) error {
+	if r.id != 0 {
+		var deleted bool
+		err := tx.QueryRowContext(ctx, "SELECT NOT EXISTS (SELECT 1 FROM run WHERE id = ?)", r.id).Scan(&deleted)
+		if err != nil || deleted {
+			r.GiveUp()
+			r.expiry = nil
+			return err
+		}
+	} else {
+		result, err := tx.ExecContext(ctx, "INSERT INTO run (revision, time) VALUES (?, ?)", r.revision, r.s.opts.Clock.Now().Unix())
+		if err != nil {
+			return err
+		}
+		if r.id, err = result.LastInsertId(); err != nil {
+			return err
+		}
+	}
+	unwanted := func(b block) bool { return !r.keeps(b.resource) }
+	r.blocks = slices.DeleteFunc(r.blocks, unwanted) // they must not push older blocks out
+	if err := r.makeRoom(ctx, tx); err != nil {
+		return err
+	}
+	for _, b := range slices.DeleteFunc(r.blocks, unwanted) {
+		r.s.lastBlock++
+		_, err := tx.ExecContext(ctx, `INSERT INTO block (id, run, first_key, last_key, resource, oldest, size, hashes, data)
+			VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?)`, r.s.lastBlock, r.id, b.first, b.last, b.resource, b.oldest, b.size(), b.hashes, b.data)
+		if err != nil {
+			return err
+		}
+	}
+	if r.left[""] {
+		r.stubs = nil
+	}
+	return errors.Join(r.writeStubs(ctx, tx), r.timeBounds.write(ctx, tx), readLastPages(ctx, tx))
 }
 
 // Finish ends the run before the compaction deletes the versions from the store. It records that they are here, and
@@ -168,31 +191,27 @@ func (r *Run) Finish(ctx context.Context) {
 		return errors.Join(setOwner(ctx, tx, r.s.owner), setThrough(ctx, tx, r.revision), r.timeBounds.write(ctx, tx))
 	})
 	if finished {
-		r.s.prune(ctx)
+		r.prune(ctx)
 	}
 	r.s.tidy(ctx)
 }
 
-// tidy follows the deletion of versions.
+// tidy follows the deletion of versions. It returns what the writer's connection would keep until the next compaction:
+// its cache, and the space of the -wal file. If this fails, the next compaction tries again.
 func (s *Store) tidy(ctx context.Context) {
-	s.erase(ctx)
-	s.trim(ctx)
-	s.measure()
+	s.eraseFile(ctx)
+	s.checkpoint(ctx, "PRAGMA wal_checkpoint(TRUNCATE); PRAGMA shrink_memory")
+	s.measure(ctx)
 }
 
-// trim returns what the writer's connection would keep until the next compaction: its cache, and the space of the -wal
-// file, which is as large as the largest transaction. If this fails, the next compaction tries again.
-func (s *Store) trim(ctx context.Context) {
-	s.mu.RLock()
-	defer s.mu.RUnlock()
-	if s.state.keeps() {
-		_, _ = s.writer.ExecContext(ctx, "PRAGMA wal_checkpoint(TRUNCATE); PRAGMA shrink_memory")
-	}
+// querier is a database or a transaction.
+type querier interface {
+	QueryContext(ctx context.Context, query string, args ...any) (*sql.Rows, error)
 }
 
 // list appends the only column of a query's rows to out.
-func list[T any](ctx context.Context, tx *sql.Tx, out *[]T, query string, args ...any) error {
-	rows, err := tx.QueryContext(ctx, query, args...)
+func list[T any](ctx context.Context, from querier, out *[]T, query string, args ...any) error {
+	rows, err := from.QueryContext(ctx, query, args...)
 	if err != nil {
 		return err
 	}

@@ -31,16 +31,18 @@ const (
 	replaced = "replaced" // a snapshot from another member
 )
 
-// Options of a Store. All fields but OnError are required.
+// Options of a Store. All fields but CompleteSince, Crowded and OnError are required.
 type Options struct {
 	// Path of the SQLite file. It is deleted if Retention keeps nothing.
 	Path      string
 	Retention Retention
 	Clock     clockwork.Clock
 	Logger    *zap.Logger
-	// Bytes and Failures are as in metrics.Store.
-	Bytes    prometheus.Gauge
-	Failures prometheus.Counter
+	// Bytes, Failures, CompleteSince and Crowded are as in metrics.Store.
+	Bytes         prometheus.Gauge
+	Failures      prometheus.Counter
+	CompleteSince prometheus.Gauge
+	Crowded       *prometheus.GaugeVec
 	// OnError is as in sqlstore.Options.
 	OnError func(error)
 }
@@ -56,7 +58,11 @@ type Store struct {
 	compacted int64   // revision of the newest compaction that is known
 	owner     string  // id of the store; changes while there is no Run
 	gap       gap
-	erased    atomic.Bool // nothing of a deleted Secret is left in the file
+	erased    atomic.Bool // only the pages in the -wal file may have remains of deleted blocks
+
+	// lastBlock is the highest id that a block has had since the start. If a new block took the id of a deleted one, a
+	// reader that has listed the id would not notice the deletion.
+	lastBlock int64
 }
 
 // Owner is the store that the versions are from.
@@ -77,6 +83,12 @@ type Compactions struct{ Scheduled, Deleting int64 }
 //
 // The caller must call Continue before anything else.
 func Open(ctx context.Context, o Options) *Store {
+	if o.CompleteSince == nil {
+		o.CompleteSince = prometheus.NewGauge(prometheus.GaugeOpts{})
+	}
+	if o.Crowded == nil {
+		o.Crowded = prometheus.NewGaugeVec(prometheus.GaugeOpts{}, []string{"resource"})
+	}
 	s := &Store{opts: o, compacted: -1}
 	if !o.Retention.On() {
 		if err := Remove(o.Path); err != nil {
@@ -167,7 +179,8 @@ func newPool(path string, pragmas ...string) (*sql.DB, error) {
 		return nil, err
 	}
 	pragmas = append(pragmas, "journal_mode(WAL)", "synchronous(FULL)", "busy_timeout(10000)", "cache_size(-1024)", "secure_delete(ON)",
-		"temp_store(MEMORY)") // a container has no directory for temporary files
+		"wal_autocheckpoint(0)", // see limitWAL
+		"temp_store(MEMORY)")    // a container has no directory for temporary files
 	name := url.URL{Scheme: "file", Path: path, RawQuery: url.Values{"_pragma": pragmas}.Encode()}
 	return sql.Open("sqlite", name.String())
 }
@@ -261,16 +274,7 @@ func (s *Store) Continue(ctx context.Context, o Owner, c Compactions) {
 	if err != nil && !errors.Is(err, errLost) {
 		s.turnOff(err) // the versions may be those of another store
 	}
-	s.measure()
-}
-
-// measure updates the metric of the file's size. To add up the sizes of the blocks would slow a start down.
-func (s *Store) measure() {
-	size := int64(0)
-	if info, err := os.Stat(s.opts.Path); err == nil {
-		size = info.Size()
-	}
-	s.opts.Bytes.Set(float64(size))
+	s.measure(ctx)
 }
 
 // Release must be called before the store is replaced by a snapshot from another member, which has another id.
@@ -433,7 +437,7 @@ func (s *Store) restart(ctx context.Context, db *sql.DB, while string, cause err
 		return false // closed, or replaced already
 	}
 	was := s.state
-	defer s.measure()
+	defer s.measureEmpty()
 	closed := s.shut()
 	deleted, err := s.renew(ctx, was, while, cause)
 	if deleted && err == nil {

@@ -9,7 +9,6 @@ import (
 	"database/sql"
 	"errors"
 	"strings"
-	"time"
 )
 
 const (
@@ -24,6 +23,9 @@ const (
 	pageBytes = 64 << 10
 )
 
+// stubSize is about the space that the stub of a key takes.
+func stubSize(key []byte) int { return len(key) + stubBytes }
+
 // LeavesStub says whether AddStub takes the versions of a key.
 func (r *Run) LeavesStub(key string) bool {
 	return !r.left[""] && strings.Contains(key, secrets) && ResourceOf(key) == secrets
@@ -35,7 +37,7 @@ func (r *Run) AddStub(ctx context.Context, v *Version) {
 	stub.Value = nil
 	r.stubs = append(r.stubs, stub)
 	r.timeBounds.add(v.Revision, v.Time)
-	r.waiting += len(v.Key) + stubBytes
+	r.waiting += stubSize(v.Key)
 	if r.waiting >= waitBytes {
 		r.write(ctx)
 	}
@@ -48,7 +50,7 @@ func (r *Run) writeStubs(ctx context.Context, tx *sql.Tx) error {
 	size := 0
 	for i := range r.stubs {
 		v := &r.stubs[i]
-		size += len(v.Key) + stubBytes
+		size += stubSize(v.Key)
 		_, err := tx.ExecContext(ctx, "INSERT OR REPLACE INTO stub VALUES (?, ?, ?, ?, ?, ?, ?)",
 			v.Key, v.Revision, v.End, v.CreateRevision, v.Version, v.Time, r.revision)
 		if err != nil {
@@ -68,15 +70,6 @@ func continueStubs(ctx context.Context, tx *sql.Tx, through int64) error {
 		return err
 	}
 	return errors.Join(complete(ctx, tx, stubs, through), setThrough(ctx, tx, through))
-}
-
-// dropOldStubs deletes the stubs that are older than an age.
-func dropOldStubs(ctx context.Context, tx *sql.Tx, now time.Time, age time.Duration) error {
-	var young int64
-	if err := tx.QueryRowContext(ctx, "SELECT "+firstYoung("stub_run"), now.Add(-age).Unix(), now.Unix()).Scan(&young); err != nil {
-		return err
-	}
-	return dropStubs(ctx, tx, young-1)
 }
 
 // dropStubs deletes the stubs of the compactions up to a revision.
@@ -176,7 +169,7 @@ func (q *Query) stubsAfter(ctx context.Context, db *sql.DB, after *Version, thro
 		v.Tombstone = v.Version == 0
 		v.Withheld = v.Version != 0
 		page = append(page, v)
-		size += len(v.Key) + stubBytes
+		size += stubSize(v.Key)
 	}
 	return page, size >= pageBytes, errors.Join(rows.Err(), rows.Close())
 }

@@ -103,7 +103,7 @@ func (s *Store) TimeOf(ctx context.Context, revision int64) (int64, error) {
 }
 
 // queryInt returns the number that a query selects, or 0 if it selects no row.
-func (s *Store) queryInt(ctx context.Context, query string, arg int64) (n int64, err error) {
+func (s *Store) queryInt(ctx context.Context, query string, arg any) (n int64, err error) {
 	err = s.read(ctx, func(db *sql.DB) error {
 		err := db.QueryRowContext(ctx, query, arg).Scan(&n)
 		if errors.Is(err, sql.ErrNoRows) {

@@ -124,17 +124,8 @@ func (db *DB) eraseWAL() error {
 		return err
 	}
 	err = db.transact(func() error {
-		e, err := newEraser(db.w)
-		if err != nil {
+		if err := erasePages(db.w, wal.pages); err != nil {
 			return err
-		}
-		for i, n := range slices.Sorted(maps.Keys(wal.pages)) {
-			if i%rowsPerTurn == 0 {
-				runtime.Gosched()
-			}
-			if err := e.rewrite(n); err != nil {
-				return err
-			}
 		}
 		db.sum.erased = swept
 		return nil
@@ -143,6 +134,23 @@ func (db *DB) eraseWAL() error {
 		db.erasure.frames = wal.frames
 	}
 	return err
+}
+
+// erasePages erases pages within the open transaction.
+func erasePages(c *sqlite.Conn, pages map[uint32]bool) error {
+	e, err := newEraser(c)
+	if err != nil {
+		return err
+	}
+	for i, n := range slices.Sorted(maps.Keys(pages)) {
+		if i%rowsPerTurn == 0 {
+			runtime.Gosched()
+		}
+		if err := e.rewrite(n); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // maySweep says whether there is something to sweep, and the space for it.
@@ -261,4 +269,28 @@ func EraseFile(ctx context.Context, path string) error {
 		}
 	}
 	return checked(path, "erase", err)
+}
+
+// EraseWAL is EraseFile for the pages that are in the -wal file of the database.
+func EraseWAL(ctx context.Context, path string) error {
+	c, err := openConn(path, modeUse, "busy_timeout=5000", "cache_size=-1024", "wal_autocheckpoint=0")
+	if err != nil {
+		return checked(path, "erase", err)
+	}
+	defer c.Close() // rolls back after an error
+	pageSize, err := c.Int("PRAGMA page_size")
+	if err != nil {
+		return checked(path, "erase", err)
+	}
+	wal, err := readWALOf(c, path, pageSize, 0)
+	if err != nil || len(wal.pages) == 0 {
+		return checked(path, "erase", err)
+	}
+	if err := errors.Join(ctx.Err(), c.Exec("BEGIN IMMEDIATE")); err != nil {
+		return checked(path, "erase", err)
+	}
+	if err := erasePages(c, wal.pages); err != nil {
+		return checked(path, "erase", err)
+	}
+	return checked(path, "erase", c.Exec("COMMIT"))
 }
