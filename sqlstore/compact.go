@@ -33,7 +33,10 @@ type compactor struct {
 
 	// hurry: the compaction does not rest, because somebody waits for its end or for its space, or it takes too long.
 	hurry  atomic.Bool
+	queued atomic.Bool // the next compaction is waiting for the one that runs
 	defrag atomic.Bool // a defragmentation is to follow
+
+	written *writtenRows // of the open database
 
 	mu      sync.Mutex
 	target  int64        // revision to compact at; -1: no compaction is due
@@ -75,6 +78,7 @@ func (c *compactor) request(rev int64, hashed ...compaction) <-chan struct{} {
 	c.ordered = append(c.ordered, hashed...)
 	c.ordered = slices.Delete(c.ordered, 0, max(0, len(c.ordered)-maxCompactHashes))
 	c.target = max(c.target, rev)
+	c.queued.Store(len(c.waiting) > 0)
 	done := make(chan struct{})
 	c.waiting = append(c.waiting, compactionWaiter{rev, done})
 	select {
@@ -150,7 +154,7 @@ func (c *compactor) run(ctx context.Context, s *Store) {
 	defer s.compactHashes.settle(math.MaxInt64)
 	// This may read the whole history, for which no start should wait.
 	s.past.DropUnwantedSecrets(ctx)
-	known := new(hashedRows) // a restore numbers the rows anew, and starts another goroutine
+	known := &hashedRows{written: c.written} // a restore numbers the rows anew, and starts another goroutine
 	for {
 		select {
 		case <-ctx.Done():
@@ -160,6 +164,7 @@ func (c *compactor) run(ctx context.Context, s *Store) {
 		c.mu.Lock()
 		rev, ordered := c.target, c.ordered
 		c.target, c.ordered = -1, nil
+		c.queued.Store(false)
 		c.mu.Unlock()
 		p := newPace(s.opts.DB.Clock, s.competing)
 		s.hashCompactions(ctx, ordered, known, p)
@@ -186,9 +191,12 @@ func (c *compactor) hurryUp() {
 	}
 }
 
+// hurries says whether the compaction that runs must neither rest nor wait for new rows.
+func (c *compactor) hurries() bool { return c.hurry.Load() || c.queued.Load() }
+
 // competing returns the revision of the newest write for which a compaction rests.
 func (s *Store) competing() int64 {
-	if s.compactor.hurry.Load() {
+	if s.compactor.hurries() {
 		return 0
 	}
 	return s.Revision()

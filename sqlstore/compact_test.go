@@ -87,8 +87,12 @@ func TestHurry(t *testing.T) {
 		"a client waits":      {physical: true, hurries: true},
 		"the store is full":   {before: func(f *fixture) { f.must(noSpace) }, hurries: true},
 		"the store gets full": {after: func(f *fixture) { f.must(noSpace) }, hurries: true},
-		"defragmentation":     {after: func(f *fixture) { f.store.Defragment() }, hurries: true},
-		"the disk gets full":  {after: func(f *fixture) { f.store.MakeRoom(1, 1) }, hurries: true},
+		"the next one waits": {hurries: true, after: func(f *fixture) {
+			f.must(put("a", "2"))
+			f.must(compactAt(f.store.Revision()))
+		}},
+		"defragmentation":    {after: func(f *fixture) { f.store.Defragment() }, hurries: true},
+		"the disk gets full": {after: func(f *fixture) { f.store.MakeRoom(1, 1) }, hurries: true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			f := newFixture(t, nil)

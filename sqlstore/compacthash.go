@@ -6,6 +6,7 @@ package sqlstore
 import (
 	"context"
 	"errors"
+	"math"
 	"slices"
 	"sync"
 
@@ -103,11 +104,18 @@ func (s *Store) CompactHashes() []HashResult {
 	return newest
 }
 
-// hashedRows are the digests of the rows that earlier hashes have read, and that later ones may cover. They take 16
+// hashedRows are the digests of the rows that earlier hashes have covered, and that later ones may cover. They take 16
 // bytes for each key. Only the goroutine that compacts uses them.
 type hashedRows struct {
-	digests []digest // in the order of rows
-	last    int64    // the last row that was read
+	digests []digest     // in the order of rows
+	last    int64        // the last row that was hashed
+	written *writtenRows // newer rows; without them, all rows are read
+}
+
+// forget makes the next hash read all rows up to a revision.
+func (k *hashedRows) forget(revision int64) {
+	k.written.take(revision)
+	k.digests, k.last = nil, 0
 }
 
 // hashCompactions hashes compactions before their rows are deleted. If it fails, members are compared at the next
@@ -119,12 +127,12 @@ func (s *Store) hashCompactions(ctx context.Context, ordered []compaction, known
 	last := ordered[len(ordered)-1].at
 	defer s.compactHashes.settle(last)
 	if s.Corruption() != nil {
-		*known = hashedRows{}
+		known.forget(last)
 		return
 	}
 	hashes, err := s.hashAll(ctx, ordered, known, p)
 	if err != nil {
-		*known = hashedRows{}
+		known.forget(last)
 		if ctx.Err() == nil {
 			s.log.Warn("cannot compute the hash of a compaction for the corruption check",
 				zap.Int64("compact-revision", last), zap.Error(err))
@@ -167,7 +175,8 @@ var errHashed = errors.New("all is hashed")
 
 // hashAll returns the hashes that etcd computes while it compacts. Each covers the writes up to a compaction, without
 // those that the compaction before has removed. Compactions are hashed together if they were ordered while another one
-// ran, or while this member caught up. It reads only the rows that are not known, and brings known up to date.
+// ran, or while this member caught up. It reads only the rows whose digests known lacks, and brings known up to
+// date.
 func (s *Store) hashAll(ctx context.Context, ordered []compaction, known *hashedRows, p *pace) ([]compactHash, error) {
 	s.mu.Lock() // waits until the batch that ordered the compactions is with the writer
 	view := s.view.Load()
@@ -192,32 +201,67 @@ func (s *Store) hashAll(ctx context.Context, ordered []compaction, known *hashed
 	if cap(known.digests) > 4*len(known.digests) {
 		known.digests = slices.Clone(known.digests)
 	}
-	db, rows := s.db.now(), new(digester)
-	if err := db.FlushToRead(ctx); err != nil {
-		return nil, err
-	}
-	// The rows are read page by page, which is safe because only this goroutine deletes rows. A long read transaction
-	// would keep the -wal file from being emptied.
-	recent := scanned{from: ordered[0].after + 1, committed: s.writing.committed()}
-	err := db.ScanSums(ctx, known.last+1, p.rest, func(r *sqldb.RowSum) error {
-		recent.add(&r.Row, r.Revision <= newest.HashRevision)
-		if r.Revision > newest.HashRevision {
-			return errHashed
-		}
-		d := rows.of(r)
+	err := s.eachNewRow(ctx, known, compaction{after: ordered[0].after, at: newest.HashRevision}, p, func(r writtenRow) {
 		for i := range hashes {
-			hashes[i].add(d, r.Revision)
+			hashes[i].add(r.digest, r.revision)
 		}
-		if known.last = r.Seq; newest.live.has(r.Seq) {
-			known.digests = append(known.digests, d)
+		if known.last = r.seq; newest.live.has(r.seq) {
+			known.digests = append(known.digests, r.digest)
 		}
-		return nil
 	})
-	if err != nil && !errors.Is(err, errHashed) {
+	if err != nil {
 		return nil, err
 	}
 	if len(known.digests) < newest.live.len() {
 		return nil, s.missingRows(newest.CompactRevision)
 	}
-	return hashes, s.checkScan(&recent, newest.HashRevision+1)
+	return hashes, nil
+}
+
+// eachNewRow passes the rows after known.last to fn, up to a compaction. It reads only those from before the start, or
+// from before a hash has failed.
+func (s *Store) eachNewRow(ctx context.Context, known *hashedRows, c compaction, p *pace, fn func(writtenRow)) error {
+	if err := s.db.now().FlushToRead(ctx); err != nil {
+		return err
+	}
+	written := known.written.take(c.at)
+	end := writtenRow{digest{seq: math.MaxInt64}, c.at + 1}
+	if len(written) > 0 {
+		end = written[0]
+	}
+	if end.seq != known.last+1 {
+		if err := s.scanDigests(ctx, known.last+1, end, c, p, fn); err != nil {
+			return err
+		}
+	}
+	for i, r := range written {
+		fn(r)
+		if i%removedTogether == 0 {
+			if err := p.rest(ctx); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// scanDigests reads the rows of a compaction from a sequence number on, and stops before the row end.
+func (s *Store) scanDigests(ctx context.Context, from int64, end writtenRow, c compaction, p *pace, fn func(writtenRow)) error {
+	// The rows are read page by page, which is safe because only this goroutine deletes rows. A long read transaction
+	// would keep the -wal file from being emptied.
+	recent := scanned{from: c.after + 1, committed: s.writing.committed()}
+	var rows digester
+	err := s.db.now().ScanSums(ctx, from, p.rest, func(r *sqldb.RowSum) error {
+		wanted := r.Revision <= c.at && r.Seq < end.seq
+		recent.add(&r.Row, wanted)
+		if !wanted {
+			return errHashed
+		}
+		fn(writtenRow{rows.of(r), r.Revision})
+		return nil
+	})
+	if err != nil && !errors.Is(err, errHashed) {
+		return err
+	}
+	return s.checkScan(&recent, max(end.revision, recent.from))
 }

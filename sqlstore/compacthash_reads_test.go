@@ -51,3 +51,60 @@ func TestHashReadsEachRowOnce(t *testing.T) {
 		t.Errorf("%d digests are kept for %d keys", len(known.digests), keys)
 	}
 }
+
+// TestHashReadsNoRowThatWasWritten deletes the rows behind the store's back, so only the writer's digests are left.
+func TestHashReadsNoRowThatWasWritten(t *testing.T) {
+	f := newFixture(t, nil)
+	f.store.compactor.stop()
+	for i := range 20 {
+		f.must(put(fmt.Sprint("key-", i%7), fmt.Sprint(i)))
+	}
+	f.must(del("key-0", "key-3"))
+	f.must(put("last", ""))
+	ordered := []compaction{{after: -1, at: f.store.Revision()}}
+	want := f.hashOf(ordered, new(hashedRows))
+	var all []int64
+	for _, r := range f.store.compactor.written.rows {
+		all = append(all, r.seq)
+	}
+	if err := f.store.db.now().Delete(t.Context(), all); err != nil {
+		t.Fatal(err)
+	}
+	known := &hashedRows{written: f.store.compactor.written}
+	if got := f.hashOf(ordered, known); got != want {
+		t.Errorf("the hash is %+v, want %+v", got, want)
+	}
+	if left := len(known.written.rows); left != 0 {
+		t.Errorf("the writer's digests of %d rows are still kept", left)
+	}
+}
+
+// TestHashJoinsReadAndWrittenRows lets the writer's digests begin at each row in turn, also within a revision. That
+// happens after a start, and after a hash has failed.
+func TestHashJoinsReadAndWrittenRows(t *testing.T) {
+	f := newFixture(t, nil)
+	f.store.compactor.stop()
+	for i := range 8 {
+		f.must(put(fmt.Sprint("key-", i%5), fmt.Sprint(i)))
+	}
+	after := f.store.Revision() - 3
+	f.must(del("key-0", "key-3"))
+	f.must(put("last", "value"))
+	ordered := []compaction{{after: after, at: f.store.Revision()}}
+	want := f.hashOf(ordered, new(hashedRows))
+	rows := f.store.compactor.written.rows
+	for first := range len(rows) + 1 {
+		if got := f.hashOf(ordered, &hashedRows{written: &writtenRows{rows: rows[first:]}}); got != want {
+			t.Errorf("with the digests from row %d on, the hash is %+v, want %+v", first+1, got, want)
+		}
+	}
+}
+
+func (f *fixture) hashOf(ordered []compaction, known *hashedRows) HashResult {
+	f.t.Helper()
+	hashes, err := f.store.hashAll(f.t.Context(), ordered, known, newPace(clockwork.NewFakeClock(), f.store.Revision))
+	if err != nil {
+		f.t.Fatal(err)
+	}
+	return hashes[len(hashes)-1].HashResult
+}

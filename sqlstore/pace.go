@@ -13,10 +13,12 @@ import (
 )
 
 const (
-	// A compaction that has worked for workTime rests for restPart times as long, if there were writes meanwhile. They
-	// then lose little to it.
-	workTime = 5 * time.Millisecond
-	restPart = 4
+	// A compaction that has worked for workTime rests for restPerWrite for each write that came meanwhile, but at most
+	// for restPart times as long as it has worked. Many writes then lose little to the compaction, and a few writes,
+	// which find the machine mostly idle anyway, do not hold it up.
+	workTime     = 5 * time.Millisecond
+	restPerWrite = 5 * time.Millisecond
+	restPart     = 4
 	// maxRest bounds the sum of all rests of a compaction. A compaction should end before the next one begins.
 	// kube-apiserver compacts every five minutes, and the deletion of rows, which has no rests, may take half of that.
 	// The rests become shorter from the beginning, in proportion to what is left of maxRest. If a long compaction had
@@ -30,7 +32,7 @@ const (
 // pace makes a compaction rest beside writes.
 type pace struct {
 	clock    clockwork.Clock
-	revision func() int64 // of the newest write
+	revision func() int64 // of the newest write; 0 while the compaction must not rest
 
 	since time.Time     // the end of the last rest
 	at    int64         // the revision then
@@ -47,8 +49,10 @@ func (p *pace) rest(ctx context.Context) error {
 	if worked < workTime {
 		return nil
 	}
-	rest := restPart * worked.Seconds() * p.left.Seconds() / maxRest.Seconds()
-	if d := time.Duration(rest * float64(time.Second)); d > 0 && p.revision() != p.at {
+	writes := p.revision() - p.at
+	earned := min(float64(writes)*restPerWrite.Seconds(), restPart*worked.Seconds())
+	rest := earned * p.left.Seconds() / maxRest.Seconds()
+	if d := time.Duration(rest * float64(time.Second)); d > 0 {
 		p.left -= d
 		if err := timer.Sleep(ctx, p.clock, d); err != nil {
 			return err

@@ -43,24 +43,27 @@ func TestPace(t *testing.T) {
 	if got := work(time.Second, 0); got != 0 {
 		t.Errorf("it rested for %v though nobody wrote", got)
 	}
-	if got := work(workTime/2, 1); got != 0 {
+	if got := work(workTime/2, 100); got != 0 {
 		t.Errorf("it rested for %v after little work", got)
 	}
 	if got, want := work(workTime/2, 0), restPart*workTime; got != want {
 		t.Errorf("it rested for %v beside writes, want %v", got, want)
 	}
-	if got := work(2*time.Minute, 1); got > restPart*maxWork {
+	if got := work(time.Second, 1); got > restPerWrite {
+		t.Errorf("it rested for %v because of a single write", got)
+	}
+	if got := work(2*time.Minute, 100_000); got > restPart*maxWork {
 		t.Errorf("it rested for %v after it had waited for the disk", got)
 	}
 	var last time.Duration
 	for range 3000 {
-		last = work(10*time.Millisecond, 1)
+		last = work(10*time.Millisecond, 100)
 	}
 	if last < 10*time.Millisecond || clock.waited > 90*time.Second {
 		t.Errorf("after half a minute of work, it rested for %v of %v", last, clock.waited)
 	}
 	for range 1200 {
-		work(time.Second, 1)
+		work(time.Second, 10_000)
 	}
 	if clock.waited > maxRest {
 		t.Errorf("it rested for %v, more than %v", clock.waited, maxRest)

@@ -118,6 +118,7 @@ func Open(ctx context.Context, opts Options) (*Store, error) {
 	s.past = past.Open(ctx, past.Options{
 		Path: HistoryPath(s.opts.DB.Path), Retention: s.opts.History, Clock: s.opts.DB.Clock, Logger: s.log,
 		Bytes: s.opts.Metrics.HistoryBytes, Failures: s.opts.Metrics.HistoryFailures, OnError: s.opts.OnError,
+		CompleteSince: s.opts.Metrics.HistoryCompleteSince, Crowded: s.opts.Metrics.HistoryCrowded,
 	})
 	s.opts.Metrics.HistorySecretsRetention.Set(s.opts.History.Of("secrets").Seconds())
 	if err := s.recover(ctx, db); err != nil {
@@ -138,8 +139,12 @@ func Open(ctx context.Context, opts Options) (*Store, error) {
 // openDB opens the database with the store's own options.
 func (s *Store) openDB(ctx context.Context) (*sqldb.DB, error) {
 	o := s.opts.DB
-	o.OnCommit, o.Hurry, o.DiskShort = s.committed, s.compactor.hurry.Load, s.shortage.lasts
+	o.OnCommit, o.Hurry, o.DiskShort = s.committed, s.compactor.hurries, s.shortage.lasts
 	o.OnDamage = s.noteCorruption
+	if !s.opts.NoCompaction {
+		s.compactor.written = new(writtenRows) // another database numbers its rows differently
+		o.OnRow = s.compactor.written.add
+	}
 	return sqldb.Open(ctx, o)
 }
 

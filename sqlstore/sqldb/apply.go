@@ -81,6 +81,10 @@ func (db *DB) putRow(insert *sqlite.Stmt, r *Row) error {
 		time = r.Time
 	}
 	checksum := db.sum.sums.ofRow(&row)
+	if db.opts.OnRow != nil {
+		row.Value, row.Time = nil, 0
+		db.opts.OnRow(row)
+	}
 	cols := []any{r.Seq, r.Revision, r.Sub, notNil(r.Key), r.CreateRevision, r.Version, r.Lease, value, time, nil, nil, signed(checksum), nil}
 	if base, err := db.sharer.share(r); err != nil {
 		return err

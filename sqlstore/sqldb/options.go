@@ -107,6 +107,9 @@ type Options struct {
 	// of the commit itself, which the disk determines. The writer calls it: it must be quick and must not call back
 	// into the DB.
 	OnCommit func(lastSeq int64, took time.Duration)
+	// OnRow is called for each row that the writer inserts, and again if the writer repeats a transaction. The writer
+	// calls it, as OnCommit. The row is valid until the call returns. OnRow may be nil.
+	OnRow func(RowSum)
 	// OnError is called when the writer begins to fail and, with nil, when it works again. The writer calls it, as
 	// OnCommit.
 	OnError func(err error)
