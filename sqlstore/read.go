@@ -188,7 +188,7 @@ func sortPairs(pairs []mvcc.Pair, r *pb.RangeRequest) {
 }
 
 func (s *Store) sortByValue(ctx context.Context, pairs []mvcc.Pair, order pb.RangeRequest_SortOrder) error {
-	encoded, err := s.loadAll(ctx, pairs)
+	encoded, err := s.loadQuietly(ctx, pairs)
 	if err != nil {
 		return err
 	}
@@ -214,7 +214,13 @@ func (s *Store) sortByValue(ctx context.Context, pairs []mvcc.Pair, order pb.Ran
 // values returns the encoded KeyValues of the response. As in etcd, a response with keys_only has no leases, unless it
 // was sorted by value.
 func (s *Store) values(ctx context.Context, pairs []mvcc.Pair, r *pb.RangeRequest) ([][]byte, error) {
-	if !r.KeysOnly {
+	switch {
+	case r.KeysOnly:
+	case len(r.RangeEnd) > 0:
+		// kube-apiserver keeps what it lists, and lists everything again every few minutes. Those values would fill the
+		// cache of a large store, and never be found there.
+		return s.loadQuietly(ctx, pairs)
+	default:
 		return s.loadAll(ctx, pairs)
 	}
 	out := make([][]byte, len(pairs))

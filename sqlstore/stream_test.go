@@ -90,8 +90,10 @@ func TestStreamEvictsNothing(t *testing.T) {
 		t.Fatal(err)
 	}
 	// The store is larger than the cache, which therefore keeps what a client has read.
-	if _, err := f.store.Range(t.Context(), &pb.RangeRequest{Key: []byte("k/"), RangeEnd: []byte("k/020")}); err != nil {
-		t.Fatal(err)
+	for i := range 20 {
+		if _, err := f.store.Range(t.Context(), &pb.RangeRequest{Key: fmt.Appendf(nil, "k/%03d", i)}); err != nil {
+			t.Fatal(err)
+		}
 	}
 	cached := func() (keys []string) {
 		f.store.view.Load().Each([]byte("k/"), []byte("k0"), f.store.Revision(), func(p mvcc.Pair) bool {
@@ -119,6 +121,41 @@ func TestStreamEvictsNothing(t *testing.T) {
 	}
 	if after := cached(); len(before) < 10 || !slices.Equal(before, after) {
 		t.Errorf("the cache had %q, and now has %q", before, after)
+	}
+}
+
+// TestListDoesNotFillTheCache lists a store that is larger than the cache, as kube-apiserver does every few minutes.
+func TestListDoesNotFillTheCache(t *testing.T) {
+	const cacheBytes = 8000
+	f := newFixture(t, func(o *Options) { o.CacheBytes = cacheBytes })
+	for i := range 200 {
+		f.must(put(fmt.Sprintf("k/%03d", i), strings.Repeat("v", 100)))
+	}
+	if _, err := f.store.Persist(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	read := func(r *pb.RangeRequest) (misses int64) {
+		before := f.store.Stats().CacheMisses
+		if _, err := f.store.Range(t.Context(), r); err != nil {
+			t.Fatal(err)
+		}
+		return f.store.Stats().CacheMisses - before
+	}
+	get := &pb.RangeRequest{Key: []byte("k/100")}
+	read(get)
+	for range 3 {
+		read(&pb.RangeRequest{Key: []byte("k/"), RangeEnd: []byte("k0")})
+	}
+	if bytes := f.store.Stats().CacheBytes; bytes > cacheBytes/4 {
+		t.Errorf("the lists have left %d bytes in the cache", bytes)
+	}
+	if read(get) != 0 {
+		t.Error("the lists have evicted a value that a client gets")
+	}
+	page := &pb.RangeRequest{Key: []byte("k/"), RangeEnd: []byte("k0"), Limit: 5}
+	read(page)
+	if misses := read(page); misses != 0 {
+		t.Errorf("a small page that is read again has %d misses", misses)
 	}
 }
 
