@@ -126,23 +126,23 @@ func (cp *Copy) begin() error {
 	return err
 }
 
-// Read returns the next bytes, and io.EOF after Size bytes. It returns ErrClosed after Close of the copy or of the DB,
-// and ErrCopyTooSlow if the copy was ended. An incomplete copy never ends in io.EOF.
-func (cp *Copy) Read(p []byte) (int, error) {
+// Read fills p with the next bytes, and returns io.EOF after Size bytes. It returns ErrClosed after Close of the copy
+// or of the DB, and ErrCopyTooSlow if the copy was ended. An incomplete copy never ends in io.EOF.
+func (cp *Copy) Read(p []byte) (n int, err error) {
 	cp.mu.Lock()
 	defer cp.mu.Unlock()
-	if len(p) == 0 {
-		return 0, nil
+	for n < len(p) && cp.ending == nil {
+		if len(cp.rest) == 0 {
+			cp.ending = cp.next()
+		}
+		copied := copy(p[n:], cp.rest)
+		cp.rest = cp.rest[copied:]
+		cp.given += int64(copied)
+		n += copied
 	}
-	if len(cp.rest) == 0 && cp.ending == nil {
-		cp.ending = cp.next()
-	}
-	if cp.ending != nil {
+	if n == 0 {
 		return 0, cp.ending
 	}
-	n := copy(p, cp.rest)
-	cp.rest = cp.rest[n:]
-	cp.given += int64(n)
 	return n, nil
 }
 
