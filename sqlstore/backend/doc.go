@@ -15,8 +15,9 @@
 //	   equals the store's.
 //	7  A File needs memory for one node of each level of a tree, and for no more than a few rows. The disk is only
 //	   used for a slow reader, and not below a reserve of free space. Import needs a few megabytes.
-//	8  A temporary file has no name in its directory. If the process ends, the system frees its space. A damaged file
-//	   makes Import fail, and never ends the process.
+//	8  A temporary file has no name in its directory. If the process ends, the system frees its space. If the disk
+//	   changes such a file, the Stream fails before its end. A damaged file makes Import fail, and never ends the
+//	   process.
 //
 // Only this package of the server may import bbolt. etcd's storage packages are not allowed, because they register
 // metrics that keelson defines itself.

@@ -3,8 +3,13 @@
 
 package backend
 
+import "os"
+
 // Move does what a Stream does when the -wal file has grown too much.
 func (s *Stream) Move() { s.move() }
+
+// Moved returns the file to which the rest was moved.
+func (s *Stream) Moved() *os.File { return s.moved }
 
 // Keep does what a Stream does after Move. It returns the size of the file that is left.
 func (s *Stream) Keep(short <-chan struct{}) (int64, error) {

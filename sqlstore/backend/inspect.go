@@ -40,26 +40,31 @@ func Inspect(path string) (Content, error) {
 	if err != nil {
 		return c, err
 	}
-	b := i.Batch
-	c.AppliedIndex, c.AppliedTerm, c.Revision = b.AppliedIndex, b.AppliedTerm, b.Revision
-	c.Settings = make(map[string]sqldb.Setting)
-	for _, s := range b.Settings {
-		c.Settings[s.Name] = s
+	c.State = stateOf(i.Batch)
+	return c, nil
+}
+
+// stateOf returns the state of a new database after one batch.
+func stateOf(b *sqldb.Batch) (s sqldb.State) {
+	s.AppliedIndex, s.AppliedTerm, s.Revision = b.AppliedIndex, b.AppliedTerm, b.Revision
+	s.Settings = make(map[string]sqldb.Setting)
+	for _, setting := range b.Settings {
+		s.Settings[setting.Name] = setting
 	}
 	for _, l := range b.Leases {
-		c.Leases = append(c.Leases, l.Lease)
+		s.Leases = append(s.Leases, l.Lease)
 	}
 	for _, a := range b.Alarms {
-		c.Alarms = append(c.Alarms, a.Alarm)
+		s.Alarms = append(s.Alarms, a.Alarm)
 	}
 	for _, m := range b.Members {
-		c.Members = append(c.Members, m.Member)
+		s.Members = append(s.Members, m.Member)
 	}
 	for _, u := range b.Users {
-		c.Users = append(c.Users, u.User)
+		s.Users = append(s.Users, u.User)
 	}
 	for _, r := range b.Roles {
-		c.Roles = append(c.Roles, r.Role)
+		s.Roles = append(s.Roles, r.Role)
 	}
-	return c, nil
+	return s
 }

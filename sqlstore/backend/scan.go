@@ -21,6 +21,8 @@ func Scan(ctx context.Context, path string, fn func(r sqldb.Row) error) error {
 }
 
 // ScanWithOffsets is Scan, and also tells where in the file each row lies. The offsets ascend in the content of a File.
+//
+// Deprecated: Use Scan, or File.Scan to see the rows while a file is made.
 func ScanWithOffsets(ctx context.Context, path string, fn func(r sqldb.Row, offset int64) error) error {
 	return view(path, func(tx *bbolt.Tx) error {
 		if err := checkBuckets(tx); err != nil {
@@ -43,6 +45,30 @@ func ScanWithOffsets(ctx context.Context, path string, fn func(r sqldb.Row, offs
 			return fn(row, int64(offset))
 		})
 	})
+}
+
+// Scan stands in for the functions Scan and Inspect, for a file that is not on a disk. It must be called before the
+// first Read. From then on, fn gets each row before the row's bytes can be read, and an error of fn ends the file. The
+// rows have no Seq, and the state's Revision does not count them.
+func (f *File) Scan(fn func(r sqldb.Row) error) (sqldb.State, error) {
+	f.onRow = fn
+	parts, err := ParseParts(f.others.each)
+	if err != nil {
+		return sqldb.State{}, err
+	}
+	return stateOf(parts), nil
+}
+
+// report passes a pair of the history to the function of Scan, if there is one.
+func (f *File) report(p pair) error {
+	if f.onRow == nil {
+		return nil
+	}
+	row, err := parseRow(p.key, p.value)
+	if err != nil {
+		return err
+	}
+	return f.onRow(row)
 }
 
 // heldBytes is how much of the history eachRow reads before it releases the memory.

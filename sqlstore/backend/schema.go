@@ -92,6 +92,19 @@ func (p pairs) sort() {
 	})
 }
 
+// each passes the pairs of a bucket to read.
+func (p pairs) each(bucket string, read func(k, v []byte) error) error {
+	for _, one := range p {
+		if one.bucket != bucket {
+			continue
+		}
+		if err := read(one.key, one.value); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // pairsOf converts a state. It returns an error if etcd's schema can't represent a part of it.
 func pairsOf(state *sqldb.State) (pairs, error) {
 	var p pairs

@@ -7,10 +7,15 @@ import (
 	"bufio"
 	"errors"
 	"fmt"
+	"hash"
+	"hash/crc32"
 	"io"
 	"os"
 	"sync"
 	"sync/atomic"
+	"time"
+
+	"github.com/jonboulle/clockwork"
 
 	"keelson.io/keelson/sqlstore/sqldb"
 )
@@ -20,21 +25,38 @@ import (
 //
 // The rest is moved in parts, and a Read waits for one of them at most. It takes what is on disk first, then the next
 // pages of the copy.
+//
+// The bytes are hashed on their way to the disk, and again on their way back. If the disk has changed them, the reader
+// gets an error in place of the last ones, so it never has the whole content.
 type Stream struct {
 	copy    *sqldb.Copy
 	size    int64 // of the content, in bytes
 	disk    *Disk
 	closed  chan struct{}
-	given   int64        // what Read has given of the file on disk, in bytes
-	synced  atomic.Int64 // what Read may give of it
-	dropped atomic.Bool  // its space was freed
+	given   prefix                 // what Read has given of the file on disk
+	synced  atomic.Pointer[prefix] // what Read may give of it
+	dropped atomic.Bool            // its space was freed
+	wasRead atomic.Bool            // since the last look for a stalled reader
 
 	mu    sync.Mutex    // held for rest, and while a part is moved
 	rest  *bufio.Reader // the content that was not moved
 	moved *os.File      // has no name in its directory; nil: nothing was moved
+	sum   hash.Hash32   // of what was moved
 	lost  error         // why a part that was moved can't be read
 	err   error         // of moving the rest
 }
+
+// prefix describes the first bytes of a file.
+type prefix struct {
+	size int64
+	sum  uint32
+}
+
+var castagnoli = crc32.MakeTable(crc32.Castagnoli)
+
+// stallTime is how long a reader may pause. A quiet store takes days to fill the -wal file, and can't erase deleted
+// rows while a copy is open.
+const stallTime = time.Minute
 
 // Disk is where a Stream may move its rest.
 type Disk struct {
@@ -42,40 +64,63 @@ type Disk struct {
 	ReserveBytes uint64 // stay free
 	// Short returns a channel that is closed when the store needs the space. The reader then gets sqldb.ErrDiskShort.
 	Short func() <-chan struct{}
+	// Clock may be nil. With a clock, the rest is also moved if the reader has stalled for a minute or two.
+	Clock clockwork.Clock
 }
 
 // NewStream returns the content of a copy: the copy itself, which is a keelson database, or its File. The content has
 // size bytes. Close closes the copy. If disk is nil, the rest is not moved, and a slow reader gets
 // sqldb.ErrCopyTooSlow.
 func NewStream(cp *sqldb.Copy, content io.Reader, size int64, disk *Disk) *Stream {
-	s := &Stream{copy: cp, size: size, disk: disk, closed: make(chan struct{}), rest: bufio.NewReaderSize(content, readBytes)}
+	s := &Stream{
+		copy: cp, size: size, disk: disk, closed: make(chan struct{}),
+		rest: bufio.NewReaderSize(content, readBytes), sum: crc32.New(castagnoli),
+	}
+	s.synced.Store(&prefix{})
 	if disk == nil {
 		return s
 	}
 	go func() {
-		select {
-		case <-cp.Late():
+		if s.awaitSlowReader() {
 			s.move()
 			s.keep(s.disk.Short())
-		case <-s.closed:
 		}
 	}()
 	return s
 }
 
-// Read implements io.Reader. It returns the errors of the copy, and that of a disk that has lost a part of the rest.
+// awaitSlowReader returns true when the rest must be moved, and false after Close.
+func (s *Stream) awaitSlowReader() bool {
+	var look <-chan time.Time
+	if s.disk.Clock != nil {
+		ticker := s.disk.Clock.NewTicker(stallTime)
+		defer ticker.Stop()
+		look = ticker.Chan()
+	}
+	for {
+		select {
+		case <-s.copy.Late():
+			return true
+		case <-look:
+			if !s.wasRead.Swap(false) {
+				return true
+			}
+		case <-s.closed:
+			return false
+		}
+	}
+}
+
+// Read implements io.Reader. It returns the errors of the copy, and that of a disk that has lost or changed a part of
+// the rest.
 func (s *Stream) Read(p []byte) (int, error) {
-	if s.given == s.synced.Load() {
+	s.wasRead.Store(true)
+	if s.given.size == s.synced.Load().size {
 		s.mu.Lock()
 		defer s.mu.Unlock()
 	}
-	if left := s.synced.Load() - s.given; left > 0 {
-		n, err := s.moved.ReadAt(p[:min(int64(len(p)), left)], s.given)
-		if s.dropped.Load() {
-			return 0, sqldb.ErrDiskShort
-		}
-		s.given += int64(n)
-		return n, err
+	if synced := *s.synced.Load(); s.given.size < synced.size {
+		return s.readMoved(p, synced)
 	}
 	if s.lost != nil {
 		return 0, s.lost
@@ -85,6 +130,26 @@ func (s *Stream) Read(p []byte) (int, error) {
 		err = errors.Join(err, s.err)
 	}
 	return n, err
+}
+
+// readMoved reads from the file on disk, and compares the sums when it reaches the end of what is synced.
+func (s *Stream) readMoved(p []byte, synced prefix) (int, error) {
+	p = p[:min(int64(len(p)), synced.size-s.given.size)]
+	_, err := s.moved.ReadAt(p, s.given.size)
+	if s.dropped.Load() {
+		return 0, sqldb.ErrDiskShort
+	}
+	if err != nil && !errors.Is(err, io.EOF) {
+		return 0, err
+	}
+	given := prefix{s.given.size + int64(len(p)), crc32.Update(s.given.sum, castagnoli, p)}
+	isCutShort := err != nil
+	isChanged := given.size == synced.size && given.sum != synced.sum
+	if isCutShort || isChanged {
+		return 0, fmt.Errorf("a temporary file of the snapshot returned other bytes than were written. Check the disk of %s", s.disk.Dir)
+	}
+	s.given = given
+	return len(p), nil
 }
 
 // move moves the rest. After an error, what could not be moved is still read from the copy.
@@ -125,13 +190,13 @@ func (s *Stream) own(f *os.File) bool {
 func (s *Stream) movePart() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	size, err := writePart(s.moved, s.rest, s.size, s.disk.ReserveBytes)
+	size, err := writePart(s.moved, s.sum, s.rest, s.size, s.disk.ReserveBytes)
 	if syncErr := s.moved.Sync(); syncErr != nil {
 		// The kernel drops data that it could not write, so the part is lost.
 		s.lost = fmt.Errorf("backend: %w", syncErr)
 		return s.lost
 	}
-	s.synced.Add(size)
+	s.synced.Store(&prefix{s.synced.Load().size + size, s.sum.Sum32()})
 	return err
 }
 

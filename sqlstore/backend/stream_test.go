@@ -15,6 +15,7 @@ import (
 
 	"github.com/hanwen/go-fuse/v2/fs"
 	"github.com/hanwen/go-fuse/v2/fuse"
+	"github.com/jonboulle/clockwork"
 
 	"keelson.io/keelson/sqlstore/backend"
 	"keelson.io/keelson/sqlstore/sqldb"
@@ -123,6 +124,92 @@ func TestStreamOnShortDisk(t *testing.T) {
 	}
 	if err := s.Close(); err != nil {
 		t.Error(err)
+	}
+}
+
+// If the disk changes what was moved, no reader gets all bytes. Some readers take the stream's size for its end, and
+// would miss an error that came with the last bytes.
+func TestStreamOnBadDisk(t *testing.T) {
+	db, _ := filled(t, 12_000) // two parts
+	flip := func(f *os.File, at int64) error {
+		b := make([]byte, 1)
+		_, readErr := f.ReadAt(b, at)
+		_, err := f.WriteAt([]byte{b[0] ^ 1}, at)
+		return errors.Join(readErr, err)
+	}
+	for name, change := range map[string]func(f *os.File, size int64) error{
+		"first bit": func(f *os.File, _ int64) error { return flip(f, 0) },
+		"last bit":  func(f *os.File, size int64) error { return flip(f, size-1) },
+		"cut short": func(f *os.File, size int64) error { return f.Truncate(size - 1) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			for _, etcd := range []bool{true, false} {
+				s := streamOf(t, db, etcd, diskOf(t.TempDir(), 0))
+				s.Move()
+				info, err := s.Moved().Stat()
+				if err != nil {
+					t.Fatal(err)
+				}
+				if err := change(s.Moved(), info.Size()); err != nil {
+					t.Fatal(err)
+				}
+				n, err := io.Copy(io.Discard, s)
+				if err == nil || n >= info.Size() {
+					t.Errorf("%d of %d bytes are read: %v", n, info.Size(), err)
+				}
+				if errors.Is(err, sqldb.ErrCorrupt) {
+					t.Errorf("the store would count as corrupt: %v", err)
+				}
+				if err := s.Close(); err != nil {
+					t.Error(err)
+				}
+			}
+		})
+	}
+}
+
+// A reader that has stalled does not keep the copy open, even if nothing is written.
+func TestStreamOfStalledReader(t *testing.T) {
+	db, cp := filled(t, 100)
+	clock := clockwork.NewFakeClock()
+	disk := diskOf(t.TempDir(), 0)
+	disk.Clock = clock
+	s := backend.NewStream(cp, cp, cp.Size, disk)
+	defer s.Close()
+	if _, err := s.Read(make([]byte, 1)); err != nil {
+		t.Fatal(err)
+	}
+	for deadline := time.Now().Add(time.Minute); ; time.Sleep(time.Millisecond) {
+		if _, err := cp.NextMeta(); errors.Is(err, sqldb.ErrClosed) {
+			break
+		}
+		if time.Now().After(deadline) {
+			t.Fatal("the copy stays open")
+		}
+		clock.Advance(time.Minute)
+	}
+	if err := db.Close(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	if n, err := io.Copy(io.Discard, s); err != nil || n != cp.Size-1 {
+		t.Errorf("%d of %d bytes are read: %v", n, cp.Size-1, err)
+	}
+}
+
+// Each Read but the last fills its buffer, because the caller makes a system call for each.
+func TestFullBuffers(t *testing.T) {
+	db, _ := filled(t, 3000)
+	for _, etcd := range []bool{true, false} {
+		s := streamOf(t, db, etcd, nil)
+		buffer := make([]byte, 100_001)
+		for range 3 {
+			if n, err := s.Read(buffer); n != len(buffer) || err != nil {
+				t.Errorf("%d of %d bytes are read: %v", n, len(buffer), err)
+			}
+		}
+		if err := s.Close(); err != nil {
+			t.Error(err)
+		}
 	}
 }
 

@@ -54,18 +54,21 @@ type File struct {
 	newest  sqldb.RowMeta // the row that was added last
 	row     []byte        // reused
 	buckets pairs         // the pages of their roots, by name
+	others  pairs         // the content of all buckets but the history, sorted
+	onRow   func(sqldb.Row) error
 }
 
 // Open returns the backend file of a copy. The copy must stay open, and its rows unread, until the file has been read.
 // Open reads the sizes of all rows, because the first page says how many pages follow. Errors: that of ctx, and those
 // of the copy.
 func Open(ctx context.Context, cp *sqldb.Copy) (*File, error) {
-	rest, err := pairsOf(&cp.State)
+	others, err := pairsOf(&cp.State)
 	if err != nil {
 		return nil, err
 	}
-	f := &File{copy: cp, made: pages{next: metaPages}}
-	if err := f.addBuckets(rest); err != nil {
+	others.sort()
+	f := &File{copy: cp, made: pages{next: metaPages}, others: others}
+	if err := f.addBuckets(); err != nil {
 		return nil, err
 	}
 	f.history = newTree(&f.made)
@@ -79,14 +82,13 @@ func Open(ctx context.Context, cp *sqldb.Copy) (*File, error) {
 }
 
 // addBuckets adds all buckets except for the history.
-func (f *File) addBuckets(rest pairs) error {
-	rest.sort()
+func (f *File) addBuckets() error {
 	for _, bucket := range allBuckets {
 		if bucket == keyBucket {
 			continue
 		}
 		t := newTree(&f.made)
-		for _, p := range rest {
+		for _, p := range f.others {
 			if p.bucket != bucket {
 				continue
 			}
@@ -121,18 +123,24 @@ func (f *File) measure(ctx context.Context) (uint64, error) {
 	}
 }
 
-// Read implements io.Reader. It returns the errors of the copy.
-func (f *File) Read(p []byte) (int, error) {
-	for len(f.unread) == 0 {
-		if f.err != nil {
-			return 0, f.err
+// Read implements io.Reader. It fills p, and returns the errors of the copy.
+func (f *File) Read(p []byte) (n int, err error) {
+	for n < len(p) {
+		if len(f.unread) == 0 {
+			if f.err != nil {
+				break
+			}
+			f.made.bytes = f.made.bytes[:0]
+			f.err = f.more()
+			f.unread = f.made.bytes
 		}
-		f.made.bytes = f.made.bytes[:0]
-		f.err = f.more()
-		f.unread = f.made.bytes
+		copied := copy(p[n:], f.unread)
+		f.unread = f.unread[copied:]
+		n += copied
 	}
-	n := copy(p, f.unread)
-	f.unread = f.unread[n:]
+	if n == 0 && len(f.unread) == 0 {
+		return 0, f.err
+	}
 	return n, nil
 }
 
@@ -153,7 +161,11 @@ func (f *File) more() error {
 		f.row = AppendKey(f.row[:0], &r)
 		key := len(f.row)
 		f.row = AppendValue(f.row, &r)
-		f.history.put(pair{key: f.row[:key], value: f.row[key:]}, 0)
+		p := pair{key: f.row[:key], value: f.row[key:]}
+		if err := f.report(p); err != nil {
+			return err
+		}
+		f.history.put(p, 0)
 	}
 	return nil
 }
@@ -188,7 +200,7 @@ func Save(ctx context.Context, cp *sqldb.Copy, path string) error {
 	}
 	rest := bufio.NewReaderSize(content, readBytes)
 	for err == nil {
-		if _, err = writePart(f, rest, content.Size, reserveBytes); err == nil || errors.Is(err, io.EOF) {
+		if _, err = writePart(f, io.Discard, rest, content.Size, reserveBytes); err == nil || errors.Is(err, io.EOF) {
 			err = cmp.Or(f.Sync(), ctx.Err(), err)
 		}
 	}
@@ -203,8 +215,9 @@ func Save(ctx context.Context, cp *sqldb.Copy, path string) error {
 
 // writePart writes the next part of a file of total bytes to out, and returns its size, and io.EOF after the last part.
 // It leaves reserve bytes of the file system free. After an error, the rest can still be read. The caller syncs each
-// part: the kernel would collect many, and write them all at once while others wait for a sync.
-func writePart(out *os.File, rest *bufio.Reader, total int64, reserve uint64) (size int64, err error) {
+// part: the kernel would collect many, and write them all at once while others wait for a sync. sum gets the bytes
+// that out has taken.
+func writePart(out *os.File, sum io.Writer, rest *bufio.Reader, total int64, reserve uint64) (size int64, err error) {
 	if err := checkSpace(out, total, reserve); err != nil {
 		return 0, err
 	}
@@ -214,6 +227,7 @@ func writePart(out *os.File, rest *bufio.Reader, total int64, reserve uint64) (s
 		}
 		next, _ := rest.Peek(rest.Buffered()) // it is there
 		n, err := out.Write(next)
+		_, _ = sum.Write(next[:n]) // a hash never fails
 		_, _ = rest.Discard(n)
 		size += int64(n)
 		if err != nil {
