@@ -122,12 +122,18 @@ func (s *Store) expire(ctx context.Context, e *expiry, choose func(*sql.Tx, *exp
 	return ok
 }
 
-// deleteSome deletes about so many bytes of the chosen blocks.
+// deleteSome deletes chosen blocks, as close to so many bytes as their sizes allow, and at least one.
 func (e *expiry) deleteSome(ctx context.Context, tx *sql.Tx, bytes int) error {
-	for deleted := 0; deleted < bytes && len(e.blocks) > 0; e.blocks = e.blocks[1:] {
+	for deleted := 0; len(e.blocks) > 0; e.blocks = e.blocks[1:] {
 		var size int
-		err := tx.QueryRowContext(ctx, "DELETE FROM block WHERE id = ? RETURNING size", e.blocks[0]).Scan(&size)
-		if err != nil && !errors.Is(err, sql.ErrNoRows) { // it was chosen twice, or the file was replaced by an empty one
+		err := tx.QueryRowContext(ctx, "SELECT size FROM block WHERE id = ?", e.blocks[0]).Scan(&size)
+		if err != nil && !errors.Is(err, sql.ErrNoRows) { // the file may have been replaced by an empty one
+			return err
+		}
+		if deleted > 0 && deleted+size/2 > bytes {
+			return nil
+		}
+		if _, err := tx.ExecContext(ctx, "DELETE FROM block WHERE id = ?", e.blocks[0]); err != nil {
 			return err
 		}
 		deleted += size
