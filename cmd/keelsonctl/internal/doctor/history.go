@@ -5,6 +5,8 @@ package doctor
 
 import (
 	"fmt"
+	"maps"
+	"slices"
 	"strings"
 	"time"
 )
@@ -12,7 +14,37 @@ import (
 const (
 	historyCheck           = "object history"
 	secretsRetentionMetric = "keelson_history_secrets_retention_seconds"
+	completeSinceMetric    = "keelson_history_complete_since_timestamp_seconds"
+	crowdedMetric          = "keelson_history_crowded"
 )
+
+// examineCrowding names the resources that shorten the history. The members get the same writes, so a resource has one
+// finding for all of them.
+func examineCrowding(members []*probedMember) (findings []finding) {
+	shortened := map[string][]*probedMember{} // by resource
+	for _, p := range members {
+		for resource := range p.metrics.by(crowdedMetric, "resource") {
+			shortened[resource] = append(shortened[resource], p)
+		}
+	}
+	for _, resource := range slices.Sorted(maps.Keys(shortened)) {
+		var names []string
+		var since float64
+		for _, p := range shortened[resource] {
+			names = append(names, p.Name)
+			since = max(since, p.metrics.value(completeSinceMetric))
+		}
+		text := fmt.Sprintf("the resource %s has taken more than half of the history on %s, so old versions were deleted early",
+			resource, strings.Join(names, ", "))
+		if since > 0 {
+			text += ". The history is complete only since " + time.Unix(int64(since), 0).Format(time.DateTime)
+		}
+		findings = append(findings, finding{levelWarning, historyCheck, "", text,
+			`Run "keelsonctl top" to see who writes these objects, and stop a controller that rewrites them needlessly. ` +
+				"If the writes are normal, raise the size in --history-retention. This warning ends when the deleted versions would have expired."})
+	}
+	return findings
+}
 
 // examineHistory says whether the members keep old Secrets. Both choices are fine, but one that only some members have
 // neither erases Secrets nor brings them back reliably.

@@ -82,6 +82,7 @@ func (c *clusterChecker) checkMetrics() {
 		}
 	}
 	c.add(examineHistory(c.Members)...)
+	c.add(examineCrowding(c.Members)...)
 	c.add(examineSnapshots(c.Members, time.Now())...)
 	c.add(examineWALArchive(c.Members, time.Now())...)
 	c.add(examineRehearsal(c.Members, time.Now())...)
