@@ -142,6 +142,12 @@ func (s *objectsService) period(ctx context.Context, r *objectspb.VersionsReques
 	if past.ResourceOfRange(r.Key) == "secrets" && max(p.Since, 1) < p.Oldest {
 		p.Shorter = true
 	}
+	if p.Crowded, p.OthersOldest, p.OthersOldestTime, err = s.store.Crowded(ctx, r.Key); err != nil {
+		return nil, err
+	}
+	if p.Crowded != "" {
+		p.Shorter = false // released clients would only warn of the gap, and undo the rest
+	}
 	p.Named = &named
 	if floor > max(named, 0) {
 		p.Named, p.Restricted = &floor, true
@@ -149,6 +155,13 @@ func (s *objectsService) period(ctx context.Context, r *objectspb.VersionsReques
 	if floor > max(p.Oldest, 0) {
 		p.Oldest, p.Restricted = floor, true
 		p.OldestTime, err = s.store.TimeOf(ctx, floor)
+	}
+	switch {
+	case floor >= p.Oldest: // the user could not read the lost versions anyway
+		p.Crowded, p.OthersOldest, p.OthersOldestTime = "", 0, 0
+	case p.Crowded != "" && floor > p.OthersOldest:
+		p.OthersOldest = floor
+		p.OthersOldestTime, err = s.store.TimeOf(ctx, floor)
 	}
 	return p, err
 }

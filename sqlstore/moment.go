@@ -14,6 +14,7 @@ import (
 // RevisionsAt returns the lowest and the highest revision that a time may mean for the keys of a range. The time is in
 // milliseconds since 1970. The revisions are equal unless the range has, or may have lost, a write that could be on
 // either side of the time: one without a time, or one that an etcd proposed and this member applied after the time.
+// In a range of several resources, the lost writes of a crowded resource do not count.
 //
 // Another range may have writes between low and the time. If the clocks of the members differ, the answer is as exact
 // as they are. admit and the errors are as for Versions.
@@ -42,6 +43,13 @@ func (s *Store) RevisionsAt(ctx context.Context, key, end []byte, time int64, ad
 	named, err := s.Named(ctx, key)
 	if err != nil {
 		return 0, 0, err
+	}
+	crowded, others, err := s.past.Crowded(ctx, key)
+	if err != nil {
+		return 0, 0, err
+	}
+	if crowded != "" && crowded != past.ResourceOfRange(key) {
+		named = others
 	}
 	last := max(low, min(high, named)) // writes up to named may be lost
 	for _, revision := range unsure {

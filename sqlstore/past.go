@@ -287,6 +287,16 @@ func (s *Store) TimeOf(ctx context.Context, rev int64) (int64, error) {
 // Shorter says whether old versions in a range are kept for a shorter time than those of most resources.
 func (s *Store) Shorter(key []byte) bool { return s.opts.History.Shorter(past.ResourceOfRange(key)) }
 
+// Crowded returns the resource of a range that has lost versions before the others, because it took more than half of
+// the history, and what Oldest is for the others. The resource is empty if there is none.
+func (s *Store) Crowded(ctx context.Context, key []byte) (resource string, others, time int64, err error) {
+	if resource, others, err = s.past.Crowded(ctx, key); resource == "" {
+		return "", 0, 0, err
+	}
+	time, err = s.TimeOf(ctx, others)
+	return resource, others, time, err
+}
+
 // Named returns the revision from which on Versions knows every write in a range, at least without its content.
 func (s *Store) Named(ctx context.Context, key []byte) (int64, error) {
 	return s.past.Named(ctx, key)

@@ -488,7 +488,7 @@ type Period struct {
 	Oldest     int64 `protobuf:"varint,3,opt,name=oldest,proto3" json:"oldest,omitempty"`
 	OldestTime int64 `protobuf:"varint,4,opt,name=oldest_time,json=oldestTime,proto3" json:"oldest_time,omitempty"`
 	// The member keeps versions of these objects for a shorter time than those of most resources. For Secrets, it is
-	// also set if the period begins before oldest.
+	// also set if the period begins before oldest. It is never set together with crowded.
 	Shorter bool `protobuf:"varint,5,opt,name=shorter,proto3" json:"shorter,omitempty"`
 	// The revision from which on every write is known, at least without its content. If it is absent, oldest counts.
 	Named *int64 `protobuf:"varint,6,opt,name=named,proto3,oneof" json:"named,omitempty"`
@@ -504,9 +504,16 @@ type Period struct {
 	// If since and until are equal: the first time by which that revision is known to be written, as oldest_time.
 	Time int64 `protobuf:"varint,11,opt,name=time,proto3" json:"time,omitempty"`
 	// The member has a schedule for backups, which may have what the history lacks. An older member does not tell.
-	HasBackups    *bool `protobuf:"varint,12,opt,name=has_backups,json=hasBackups,proto3,oneof" json:"has_backups,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	HasBackups *bool `protobuf:"varint,12,opt,name=has_backups,json=hasBackups,proto3,oneof" json:"has_backups,omitempty"`
+	// The resource, such as "deployments.apps", whose history begins at oldest because it took more than half of the
+	// history's space. It is empty unless that resource has lost versions before the others. An older member does not tell.
+	Crowded string `protobuf:"bytes,13,opt,name=crowded,proto3" json:"crowded,omitempty"`
+	// Only with crowded: oldest and oldest_time of the resources that are not crowded. since_max and until_max of a range
+	// with several resources hold for those resources, too.
+	OthersOldest     int64 `protobuf:"varint,14,opt,name=others_oldest,json=othersOldest,proto3" json:"others_oldest,omitempty"`
+	OthersOldestTime int64 `protobuf:"varint,15,opt,name=others_oldest_time,json=othersOldestTime,proto3" json:"others_oldest_time,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *Period) Reset() {
@@ -621,6 +628,27 @@ func (x *Period) GetHasBackups() bool {
 		return *x.HasBackups
 	}
 	return false
+}
+
+func (x *Period) GetCrowded() string {
+	if x != nil {
+		return x.Crowded
+	}
+	return ""
+}
+
+func (x *Period) GetOthersOldest() int64 {
+	if x != nil {
+		return x.OthersOldest
+	}
+	return 0
+}
+
+func (x *Period) GetOthersOldestTime() int64 {
+	if x != nil {
+		return x.OthersOldestTime
+	}
+	return 0
 }
 
 type Version struct {
@@ -788,7 +816,7 @@ const file_etcdapi_objectspb_objects_proto_rawDesc = "" +
 	"\x02at\"\x7f\n" +
 	"\x10VersionsResponse\x122\n" +
 	"\x06period\x18\x01 \x01(\v2\x1a.keelson.objects.v1.PeriodR\x06period\x127\n" +
-	"\bversions\x18\x02 \x03(\v2\x1b.keelson.objects.v1.VersionR\bversions\"\xeb\x02\n" +
+	"\bversions\x18\x02 \x03(\v2\x1b.keelson.objects.v1.VersionR\bversions\"\xd8\x03\n" +
 	"\x06Period\x12\x14\n" +
 	"\x05since\x18\x01 \x01(\x03R\x05since\x12\x14\n" +
 	"\x05until\x18\x02 \x01(\x03R\x05until\x12\x16\n" +
@@ -806,7 +834,10 @@ const file_etcdapi_objectspb_objects_proto_rawDesc = "" +
 	" \x01(\fR\anextKey\x12\x12\n" +
 	"\x04time\x18\v \x01(\x03R\x04time\x12$\n" +
 	"\vhas_backups\x18\f \x01(\bH\x01R\n" +
-	"hasBackups\x88\x01\x01B\b\n" +
+	"hasBackups\x88\x01\x01\x12\x18\n" +
+	"\acrowded\x18\r \x01(\tR\acrowded\x12#\n" +
+	"\rothers_oldest\x18\x0e \x01(\x03R\fothersOldest\x12,\n" +
+	"\x12others_oldest_time\x18\x0f \x01(\x03R\x10othersOldestTimeB\b\n" +
 	"\x06_namedB\x0e\n" +
 	"\f_has_backups\"\xb7\x02\n" +
 	"\aVersion\x12\x10\n" +

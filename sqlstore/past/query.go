@@ -8,6 +8,9 @@ import (
 	"context"
 	"database/sql"
 	"errors"
+	"maps"
+	"slices"
+	"strings"
 
 	"github.com/klauspost/compress/zstd"
 )
@@ -273,13 +276,43 @@ func (s *Store) OldestOfRange(ctx context.Context, key []byte) (int64, error) {
 	if !hasSeveral(key) {
 		return s.Oldest(ctx, ResourceOfRange(key))
 	}
+	return s.completeFrom(ctx, s.countsAmongSeveral)
+}
+
+// countsAmongSeveral says whether a row of the table complete counts in a range of several resources.
+func (s *Store) countsAmongSeveral(row string) bool {
 	retention := &s.opts.Retention
 	if retention.Age == KeepAll.Age { // a tool does not know the member's retention
 		retention = &usual
 	}
-	return s.completeFrom(ctx, func(resource string) bool {
-		return resource != stubs && resource != secrets && !retention.Shorter(resource)
-	})
+	isResource := !strings.Contains(row, "/")
+	return isResource && row != secrets && !retention.Shorter(row)
+}
+
+// Crowded returns the resource whose history begins at OldestOfRange because it took more than half of the history,
+// and the revision from which on the other resources miss no version. The resource is empty if the range has lost no
+// versions before the others.
+func (s *Store) Crowded(ctx context.Context, key []byte) (resource string, others int64, err error) {
+	rows, err := s.completeRows(ctx)
+	if err != nil {
+		return "", 0, err
+	}
+	isCrowded := func(r string) bool {
+		marker, isMarked := rows[r+crowdedSuffix]
+		return isMarked && marker >= rows[r] && s.opts.Retention.Of(r) > 0 // otherwise its age has taken later versions
+	}
+	others = latest(rows, func(r string) bool { return s.countsAmongSeveral(r) && !isCrowded(r) })
+	isInRange := s.countsAmongSeveral
+	if only := ResourceOfRange(key); !hasSeveral(key) {
+		isInRange = func(r string) bool { return r == only }
+	}
+	oldest := others
+	for _, r := range slices.Sorted(maps.Keys(rows)) {
+		if rows[r] > oldest && isInRange(r) && isCrowded(r) {
+			resource, oldest = r, rows[r]
+		}
+	}
+	return resource, others, nil
 }
 
 var usual, _ = ParseRetention(DefaultRetention)
@@ -292,9 +325,26 @@ func (s *Store) lastCompaction() int64 {
 
 // completeFrom returns the revision from which on nothing is missing of the resources that count.
 func (s *Store) completeFrom(ctx context.Context, counts func(resource string) bool) (int64, error) {
-	oldest := s.lastCompaction()
+	rows, err := s.completeRows(ctx)
+	return latest(rows, counts), err
+}
+
+// latest returns the highest revision of the rows that count. The row for all resources always does.
+func latest(rows map[string]int64, counts func(resource string) bool) int64 {
+	highest := rows[""]
+	for resource, revision := range rows {
+		if resource != "" && counts(resource) {
+			highest = max(highest, revision)
+		}
+	}
+	return highest
+}
+
+// completeRows returns the table complete, with the gaps that the file does not know.
+func (s *Store) completeRows(ctx context.Context) (map[string]int64, error) {
+	all := map[string]int64{"": s.lastCompaction()}
 	err := s.read(ctx, func(db *sql.DB) error {
-		oldest = s.gap.unrecorded() // before the file is read, since a write may move it there
+		all[""] = s.gap.unrecorded() // before the file is read, since a write may move it there
 		rows, err := db.QueryContext(ctx, "SELECT resource, revision FROM complete")
 		if err != nil {
 			return err
@@ -305,11 +355,9 @@ func (s *Store) completeFrom(ctx context.Context, counts func(resource string) b
 			if err := rows.Scan(&resource, &revision); err != nil {
 				return errors.Join(err, rows.Close())
 			}
-			if resource == "" || counts(resource) {
-				oldest = max(oldest, revision)
-			}
+			all[resource] = max(all[resource], revision)
 		}
 		return errors.Join(rows.Err(), rows.Close())
 	})
-	return oldest, err
+	return all, err
 }

@@ -197,6 +197,7 @@ func period(p *objectspb.Period) Period {
 		Since: p.Since, Until: p.Until, SinceMax: max(p.Since, p.SinceMax), UntilMax: max(p.Until, p.UntilMax),
 		Oldest: p.Oldest, Named: p.Oldest, Shorter: p.Shorter, Restricted: p.Restricted,
 		OldestTime: timeOf(p.OldestTime), Time: timeOf(p.Time), next: string(p.NextKey),
+		Crowded: p.Crowded, others: p.OthersOldest, othersTime: timeOf(p.OthersOldestTime),
 	}
 	if p.Named != nil { // an older member does not tell it
 		out.Named = *p.Named

@@ -27,6 +27,9 @@ const missingAll = math.MaxInt64
 // missing says how much of the answer is missing in a period: 0 for nothing, 1 for the time of a write, and more the
 // later the history begins.
 func (q *Query) missing(p Period) int64 {
+	if q.Resource == nil { // a member that has more of a crowded resource may have less of all the others
+		p = p.WithoutCrowded()
+	}
 	if q.Withheld {
 		p.Oldest = p.Named
 	}

@@ -76,6 +76,9 @@ type Period struct {
 	// Shorter says that members keep versions of these objects for a shorter time than those of most resources. For
 	// Secrets, it is also set if the period is not covered.
 	Shorter bool
+	// Crowded is the resource whose history begins at Oldest because it took more than half of the history's space. It
+	// is empty unless that resource has lost versions before the others. Shorter is not set then.
+	Crowded string
 	// HasBackups and NoBackups say whether the member has a schedule for backups. Neither is set if it does not tell.
 	HasBackups, NoBackups bool
 	// Restricted says that the history begins at Oldest for this user, who got the permission only then.
@@ -89,6 +92,18 @@ type Period struct {
 	Time time.Time
 
 	next string // the first key after a page
+	// others and othersTime are Oldest and OldestTime of the resources that are not crowded.
+	others     int64
+	othersTime time.Time
+}
+
+// WithoutCrowded returns the period of the resources that have not lost versions before the others.
+func (p Period) WithoutCrowded() Period {
+	if p.Crowded != "" {
+		p.Crowded, p.Oldest, p.OldestTime = "", p.others, p.othersTime
+		p.Named = min(p.Named, p.Oldest)
+	}
+	return p
 }
 
 // Covered says whether no version of the period is missing. The first revision has no write.

@@ -112,7 +112,12 @@ func (s *Store) period(ctx context.Context, q *Query, key, end []byte) (p Period
 		}
 		return m.Revision, m.Revision, nil
 	}
-	p.Shorter = usual.Shorter(past.ResourceOfRange(key))
+	var at int64
+	if p.Crowded, p.others, at, err = s.store.Crowded(ctx, key); err != nil {
+		return p, err
+	}
+	p.othersTime = timeOf(at)
+	p.Shorter = p.Crowded == "" && usual.Shorter(past.ResourceOfRange(key))
 	if p.Since, p.SinceMax, err = revisions(q.Since, 0); err != nil {
 		return p, err
 	}
@@ -122,7 +127,6 @@ func (s *Store) period(ctx context.Context, q *Query, key, end []byte) (p Period
 	if p.Named, err = s.store.Named(ctx, key); err != nil {
 		return p, err
 	}
-	var at int64
 	if p.Since == p.Until {
 		if at, err = s.store.TimeOf(ctx, p.Until); err != nil {
 			return p, err
