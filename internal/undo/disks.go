@@ -221,10 +221,11 @@ func (d *disks) dataLossRisk(s *Step) (string, error) {
 	return fmt.Sprintf("this step could delete the data of %s%s. To accept that, pass --include %s", lost[0], more, lost[0].Name()), nil
 }
 
-// isOlder says whether the object that exists now existed at the point in time.
+// isOlder says whether the object that exists now existed at the point in time. That needs no old version, which
+// the history may have lost.
 func (h *KeyHistory) isOlder() bool {
-	then := h.at(h.Then)
-	return then != nil && then.uid == h.Last().uid
+	created := h.Last().Created
+	return created != 0 && created <= h.Then
 }
 
 // scalesAway says whether a StatefulSet deletes a PVC, because the PVC's Pod is not among its replicas.

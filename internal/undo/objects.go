@@ -52,6 +52,8 @@ type Objects struct {
 	// Backups and AskedCluster say where else was looked. A message asks for the flag that is missing.
 	Backups      Backups
 	AskedCluster bool
+	// SecretsAreCrowded says that the history has lost the content of Secrets early, because they took too much space.
+	SecretsAreCrowded bool
 }
 
 // KeyHistory has the known versions of a key, from the oldest.

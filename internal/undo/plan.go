@@ -67,7 +67,8 @@ type Plan struct {
 	Steps []*Step
 	// EndangeredDisks are the disks that go unless the user acts at once.
 	EndangeredDisks []EndangeredDisk
-	// Unread are the objects that the plan lacks only because a backup or a key was not given, or has failed.
+	// Unread are the objects that the plan lacks only because a backup or a key was not given or has failed, or
+	// because Secrets are crowded.
 	Unread []string
 	// BeforeHelm is the command for an earlier point in time, if this one lies inside an operation of Helm.
 	BeforeHelm string

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"k8s.io/apimachinery/pkg/labels"
+	"k8s.io/apimachinery/pkg/runtime/schema"
 
 	"keelson.io/keelson/internal/nature"
 )
@@ -100,6 +101,17 @@ func (s *Scope) lists(h *KeyHistory) bool {
 func (s *Scope) Excludes(h *KeyHistory) bool {
 	isInExcluded := h.Object.Namespace != "" && slices.Contains(s.Exclude, Target{Namespaces, h.Object.Namespace})
 	return anyHas(s.Exclude, h.target()) || isInExcluded
+}
+
+// Needs says whether a plan may be wrong without the old versions of a resource. Even the resources that controllers
+// manage have objects that people have created, or that carry a rollout.
+func (s *Scope) Needs(group, plural string) bool {
+	resource := schema.GroupResource{Group: group, Resource: plural}.String()
+	if slices.Contains(s.Exclude, Target{Resource: resource}) {
+		return false
+	}
+	isAskedFor := slices.ContainsFunc(slices.Concat(s.Targets, s.Include), func(t Target) bool { return t.Resource == resource })
+	return isAskedFor || nature.OfResource(group, plural) != nature.Record
 }
 
 func (p *planner) isExcluded(d *deletion) bool {

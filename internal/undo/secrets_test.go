@@ -132,3 +132,20 @@ func TestANewKeyAfterADeletionIsNoRenewal(t *testing.T) {
 	})
 	check(t, []string{issue("old"), "point", issue("renewed"), "del secret/ca", issue("renewed")}, plans{"revert": {"counted secret/ca..."}})
 }
+
+// TestCrowdedSecrets wants a plan to stop only if it lacks the content of a Secret.
+func TestCrowdedSecrets(t *testing.T) {
+	scenario := []string{"put cm/a", "put secret/lost", "point", "del cm/a secret/lost", "forget secret/lost"}
+	const lost = "failed... secret/lost: the history has only its name..."
+	check(t, scenario, plans{"undelete": {"create cm/a", lost}})
+	checkWith(t, scenario, func(o *Objects) { o.SecretsAreCrowded = true }, plans{
+		"undelete":                       {"create cm/a", lost, "stops"},
+		"undelete --exclude=secret/lost": {"create cm/a"},
+		"undelete cm":                    {"create cm/a"},
+	})
+}
+
+func TestAnAdoptedSecretNeedsNoOldContent(t *testing.T) {
+	scenario := []string{"put secret/older", "point", "put pool/new", "put secret/older owner=pool/new", "forget secret/older"}
+	check(t, scenario, plans{"revert pool --prune": {"left out! pool/new: it has adopted the older secrets/older..."}})
+}

@@ -7,7 +7,7 @@ import "slices"
 
 // This file deals with content that the plan lacks. What is lost for good is reported. What a further flag would give
 // stops the plan: an operator that comes back without its Secret makes a new key at once, and a repeated command
-// replaces nothing that exists.
+// replaces nothing that exists. The same holds for the content of crowded Secrets, which nobody chose to give up.
 
 // Backups says whether there are backups, and whether the command has read them.
 type Backups struct {
@@ -50,7 +50,7 @@ func (p *planner) lost() string {
 	return "the history has only its name, not its content. To get the content, " + p.Backups.Advice()
 }
 
-// unread returns the objects that the plan lacks, and that a repeated command may be able to read.
+// unread returns the objects that the plan lacks, and without which it must not begin.
 func (p *planner) unread() (names []string) {
 	var lacking []*KeyHistory
 	for _, s := range p.plan.Steps {
@@ -63,9 +63,10 @@ func (p *planner) unread() (names []string) {
 			lacking = append(lacking, d.KeyHistory)
 		}
 	}
-	isInReach := func(v *Version) bool { return v.NeedsKey || (v.Withheld && p.Backups.areUnread()) }
+	lossStops := p.Backups.areUnread() || p.SecretsAreCrowded
+	stops := func(v *Version) bool { return v.NeedsKey || (v.Withheld && lossStops) }
 	for _, h := range lacking {
-		if slices.ContainsFunc(h.Versions, isInReach) {
+		if slices.ContainsFunc(h.Versions, stops) {
 			names = append(names, h.Where())
 		}
 	}

@@ -6,5 +6,5 @@
 //
 // A Reader opens the source (reader.go), finds what arguments name (names.go, types.go), and says what the history does
 // not cover (gaps.go). It refuses a prefix, namespace or name whose answer could only be empty (empty.go). It returns
-// states (state.go), writes (writes.go) and differences (difference.go).
+// writes (writes.go) and differences (difference.go).
 package history

@@ -38,7 +38,7 @@ func (o *Reader) known(ctx context.Context, s versions.Selection, fn func(versio
 	if errors.Is(err, errEnough) {
 		err = nil
 	}
-	return byName(p), err
+	return ByName(p), err
 }
 
 // anyVersion returns some version that the source knows. Its Key is empty if there is none.
@@ -165,9 +165,10 @@ func (o *Reader) checkNames(ctx context.Context, references []Reference, since v
 		if err != nil {
 			return err
 		}
-		if since != (versions.Moment{}) && !byName(p).Covered() {
+		if since != (versions.Moment{}) && !ByName(p).Covered() {
 			return nil
 		}
+		o.WarnOfCrowded(periods[r.Name])
 		return fmt.Errorf("%s does not exist%s, and has not existed at any time since %s", r, o.Where(r), Beginning(periods[r.Name]))
 	}
 	return nil

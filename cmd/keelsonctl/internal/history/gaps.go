@@ -12,15 +12,26 @@ import (
 	"strings"
 	"time"
 
+	"keelson.io/keelson/cmd/keelsonctl/internal/cli"
 	"keelson.io/keelson/cmd/keelsonctl/versions"
 )
 
+// Short has the periods of the resources whose histories begin later than those of the others, by resource. Either
+// their versions are kept for a shorter time, or they are crowded.
+type Short map[string]versions.Period
+
+// Has says whether a resource is among them.
+func (s Short) Has(resource string) bool {
+	_, has := s[resource]
+	return has
+}
+
 // CheckHistory returns an error if the history of something that was read begins after since. If since is zero, it
-// tells the user where the history begins. Beside other resources, those whose versions are kept for a shorter time are
-// no error, unless an object was named: it returns them, for WarnOfShort. If the whole history was deleted between two
-// reads, the error is versions.ErrDeleted. It is also an error if a time is not exact, or if nothing was found because
-// the namespace is unknown.
-func (o *Reader) CheckHistory(ctx context.Context, since versions.Moment) (short []string, err error) {
+// tells the user where the history begins. Beside other resources, the short ones are no error, unless an object was
+// named: it returns them, for WarnOfShort. If the whole history was deleted between two reads, the error is
+// versions.ErrDeleted. It is also an error if a time is not exact, or if nothing was found because the namespace is
+// unknown.
+func (o *Reader) CheckHistory(ctx context.Context, since versions.Moment) (Short, error) {
 	periods := o.periods
 	o.periods = nil
 	if len(periods) == 0 {
@@ -40,14 +51,19 @@ func (o *Reader) CheckHistory(ctx context.Context, since versions.Moment) (short
 		}
 	}
 	var last, inexact part // whose history begins last, and whose times are not known
+	short := Short{}
 	for _, resource := range slices.Sorted(maps.Keys(periods)) {
-		switch p := periods[resource]; {
+		p := periods[resource]
+		isBesideOthers := p.Oldest > first.Oldest && p.Name == ""
+		switch {
 		case p.Covered():
 			if !p.Exact() {
 				inexact = p
 			}
-		case p.Shorter && p.Oldest > first.Oldest && p.Name == "":
-			short = append(short, resource)
+		case p.Crowded != "" && since == versions.Moment{}:
+			o.WarnOfCrowded(p.Period)
+		case isBesideOthers && (p.Shorter || p.Crowded != ""):
+			short[resource] = p.Period
 		case p.Oldest > last.Oldest:
 			last = p
 		}
@@ -77,8 +93,18 @@ func (o *Reader) Uncovered(p versions.Period) error {
 		return fmt.Errorf("the history does not go back that far for this user. The user was only granted read permission at %s. "+
 			"Pass a later point in time, or run the command as another user", Beginning(p))
 	}
-	return fmt.Errorf("the history does not go back that far. It begins at %s. Pass a later point in time, or %s",
-		Beginning(p), cmp.Or(o.ForOlder, o.From.Etcd.Advice(), "read a backup from that time with --snapshot"))
+	problem := "the history does not go back that far. It begins at " + Beginning(p)
+	if p.Crowded != "" {
+		problem = Crowding(p)
+	}
+	return fmt.Errorf("%s. Pass a later point in time, or %s",
+		problem, cmp.Or(o.ForOlder, o.From.Etcd.Advice(), "read a backup from that time with --snapshot"))
+}
+
+// Crowding says where the history of a crowded resource begins, and why.
+func Crowding(p versions.Period) string {
+	return fmt.Sprintf("the history of %s only begins at %s, because that resource took more than half of the history's space",
+		cli.Printable(p.Crowded), Beginning(p))
 }
 
 // Inexact returns the error for a period that is not exact.
@@ -104,10 +130,24 @@ func Beginning(p versions.Period) string {
 }
 
 // WarnOfShort warns of resources of which older versions may be missing.
-func (o *Reader) WarnOfShort(resources []string) {
+func (o *Reader) WarnOfShort(short Short) {
+	var resources []string
+	for _, resource := range slices.Sorted(maps.Keys(short)) {
+		if short[resource].Shorter {
+			resources = append(resources, resource)
+		}
+		o.WarnOfCrowded(short[resource])
+	}
 	if len(resources) > 0 {
 		o.warnOnce("the members do not keep older versions of " + strings.Join(resources, ", ") + " (see --history-retention). " +
 			"A snapshot may contain those versions")
+	}
+}
+
+// WarnOfCrowded warns if a period begins before the history of a crowded resource does.
+func (o *Reader) WarnOfCrowded(p versions.Period) {
+	if p.Crowded != "" && !p.Covered() {
+		o.warnOnce(Crowding(p) + ". Its earlier versions are left out")
 	}
 }
 

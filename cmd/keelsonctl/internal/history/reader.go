@@ -154,7 +154,7 @@ func (o *Reader) Read(ctx context.Context, q versions.Query, fn func(versions.Ve
 	}
 	read := part{q.Selection, p, q.Changed && q.Since == versions.Newest}
 	if q.Withheld {
-		read.Period = byName(p)
+		read.Period = ByName(p)
 	}
 	// A later read must not hide a gap.
 	earlier, readBefore := o.periods[resource]
@@ -165,11 +165,12 @@ func (o *Reader) Read(ctx context.Context, q versions.Query, fn func(versions.Ve
 	return p, nil
 }
 
-// byName returns a period for a reader that needs only the names of the written objects.
-func byName(p versions.Period) versions.Period {
+// ByName returns a period for a reader that needs only the names of the written objects.
+func ByName(p versions.Period) versions.Period {
 	if p.Named != p.Oldest {
 		p.Oldest = p.Named
 		p.OldestTime = time.Time{}
+		p.Crowded = "" // the names of Secrets are kept as long as the other resources
 	}
 	return p
 }

@@ -7,6 +7,8 @@ import (
 	"context"
 	"errors"
 	"io"
+	"maps"
+	"slices"
 	"strings"
 	"testing"
 
@@ -85,7 +87,7 @@ func TestShortHistory(t *testing.T) {
 			}
 		}
 		short, err := o.CheckHistory(t.Context(), test.since)
-		if strings.Join(short, " ") != test.short || (err == nil) != (test.err == "") || err != nil && !strings.Contains(err.Error(), test.err) {
+		if strings.Join(slices.Sorted(maps.Keys(short)), " ") != test.short || (err == nil) != (test.err == "") || err != nil && !strings.Contains(err.Error(), test.err) {
 			t.Errorf("%+v: %v, %v", test, short, err)
 		}
 	}

@@ -96,7 +96,7 @@ func (o *Reader) withUndefined(ctx context.Context, selections []versions.Select
 		known[[2]string{s.Resource.Group, s.Resource.Plural}] = true
 	}
 	q := versions.Query{Selection: versions.Selection{Prefix: o.Prefix}, Since: since, Changed: true, Withheld: true}
-	_, err := o.Source.Read(ctx, q, func(v versions.Version) error {
+	period, err := o.Source.Read(ctx, q, func(v versions.Version) error {
 		if id := [2]string{v.Object.Group, v.Object.Resource}; !known[id] {
 			known[id] = true
 			r := registry.Resource{Group: id[0], Plural: id[1], Namespaced: v.Object.Namespace != ""}
@@ -104,6 +104,9 @@ func (o *Reader) withUndefined(ctx context.Context, selections []versions.Select
 		}
 		return nil
 	})
+	if plural, group, _ := strings.Cut(period.Crowded, "."); !known[[2]string{group, plural}] {
+		o.WarnOfCrowded(period) // no write may be left that tells of the resource
+	}
 	return selections, unlessDenied(err)
 }
 
@@ -116,7 +119,7 @@ func (o *Reader) WritesOf(ctx context.Context, r Reference) (writes []writer.Edi
 	}
 	p.finish()
 	_, err = o.CheckHistory(ctx, versions.Moment{})
-	return writes, byName(period), err
+	return writes, ByName(period), err
 }
 
 // pairing compares each version with the one before. Versions come in no order, but most come after the one before, so

@@ -78,7 +78,7 @@ func runDiff(ctx context.Context, o *history.Reader, args []string, from, to str
 	}
 	// Objects whose older versions are missing would look new.
 	selections = slices.DeleteFunc(selections, func(s versions.Selection) bool {
-		return s.Resource != nil && slices.Contains(short, cli.ResourceName(s.Resource.Group, s.Resource.Plural))
+		return s.Resource != nil && short.Has(cli.ResourceName(s.Resource.Group, s.Resource.Plural))
 	})
 	if _, err := c.read(ctx, selections, second, 1); err != nil {
 		return fmt.Errorf("--to %s: %w", to, err)
@@ -102,7 +102,7 @@ type sides struct {
 
 // read adds the objects at a point in time as one side. short are the resources that are left out, since their versions
 // of that time are missing.
-func (c *comparison) read(ctx context.Context, selections []versions.Selection, at versions.Moment, side int) (short []string, err error) {
+func (c *comparison) read(ctx context.Context, selections []versions.Selection, at versions.Moment, side int) (short history.Short, err error) {
 	for _, s := range selections {
 		_, err := c.Read(ctx, versions.Query{Selection: s, Since: at, Until: at}, func(v versions.Version) (err error) {
 			o := c.objects[v.Key]
@@ -122,7 +122,7 @@ func (c *comparison) read(ctx context.Context, selections []versions.Selection, 
 	}
 	short, err = c.CheckHistory(ctx, at)
 	c.WarnOfShort(short)
-	maps.DeleteFunc(c.objects, func(_ string, o *sides) bool { return slices.Contains(short, o.resource) })
+	maps.DeleteFunc(c.objects, func(_ string, o *sides) bool { return short.Has(o.resource) })
 	return short, err
 }
 

@@ -71,6 +71,7 @@ func (p *past) resolve(ctx context.Context, at versions.Moment) (instant, error)
 		return known.(instant), nil
 	}
 	page, err := p.read(ctx, versions.PageQuery{Selection: versions.Selection{Prefix: p.reader.Prefix}, At: at, Limit: 1})
+	page.Period = page.WithoutCrowded() // only the requests for a crowded resource fail
 	switch {
 	case err != nil:
 		return instant{}, err

@@ -121,6 +121,9 @@ func (e notKeptError) Unwrap() error { return e.error }
 // notKept returns the error for a resource whose history begins after the point in time.
 func (p *past) notKept(r registry.Resource, period versions.Period) error {
 	name := cli.ResourceName(r.Group, r.Plural)
+	if period.Crowded != "" {
+		return notKeptError{refusal(http.StatusGone, "%v", p.reader.Uncovered(period))}
+	}
 	if !period.Shorter {
 		return refusal(http.StatusGone, "%s: %v", name, p.reader.Uncovered(period))
 	}

@@ -122,6 +122,7 @@ func (s *joinedQuery) read(ctx context.Context, earlier, later versions.Source, 
 	p.OldestTime = old.OldestTime
 	p.Named = old.Named
 	p.Restricted = false
+	p.Crowded = ""
 	return p, err
 }
 

@@ -132,6 +132,9 @@ func (c *command) read(ctx context.Context, w *work, backupFlags *options, args 
 	if w.incomplete, err = w.checkGaps(); err != nil {
 		return err
 	}
+	if err := w.checkCrowded(since); err != nil {
+		return err
+	}
 	if w.incomplete != nil && w.objects.Backups.Err != nil && !c.partial {
 		return fmt.Errorf("some objects would not be restored, because the history does not go back far enough. "+
 			"Pass --partial to continue without them, or %s", w.objects.Backups.Advice())

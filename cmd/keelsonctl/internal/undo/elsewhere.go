@@ -16,6 +16,7 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"keelson.io/keelson/cmd/keelsonctl/internal/cli"
 	"keelson.io/keelson/cmd/keelsonctl/internal/history"
 	"keelson.io/keelson/cmd/keelsonctl/versions"
 	"keelson.io/keelson/internal/undo"
@@ -106,7 +107,9 @@ func (p *planInput) readElsewhere(ctx context.Context, q versions.Query, fn func
 		known = append(known, res.Selection)
 	}
 	starts := []string{clientv3.GetPrefixRangeEnd("/")}
+	isKnown := map[string]bool{}
 	for _, s := range known {
+		isKnown[cli.ResourceName(s.Resource.Group, s.Resource.Plural)] = true
 		starts = append(starts, registry.Key{Prefix: p.Prefix, Group: s.Resource.Group, Resource: s.Resource.Plural}.String())
 	}
 	slices.Sort(starts)
@@ -114,8 +117,12 @@ func (p *planInput) readElsewhere(ctx context.Context, q versions.Query, fn func
 	for _, start := range starts {
 		if from < start {
 			q.Range = [2]string{from, start}
-			if _, err := p.ownSource().Read(ctx, q, fn); err != nil && !errors.Is(err, rpctypes.ErrPermissionDenied) {
+			period, err := p.ownSource().Read(ctx, q, fn)
+			if err != nil && !errors.Is(err, rpctypes.ErrPermissionDenied) {
 				return err
+			}
+			if !isKnown[period.Crowded] { // the search can't find what that resource has lost
+				p.WarnOfCrowded(period)
 			}
 		}
 		from = max(from, clientv3.GetPrefixRangeEnd(start))

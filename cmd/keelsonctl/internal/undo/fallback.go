@@ -210,6 +210,9 @@ func (r *extendedSource) Read(ctx context.Context, q versions.Query, fn func(ver
 // earlier is that of source.Joined.
 func (r *extendedSource) earlier(ctx context.Context, q versions.Query, has versions.Period) (_ versions.Source, end versions.Moment, _ error) {
 	f := r.fallback
+	if has.Crowded != "" && q.Resource != nil && !f.scope.Needs(q.Resource.Group, q.Resource.Plural) {
+		return nil, end, nil
+	}
 	if f.unasked {
 		f.askSettings(ctx)
 	}
@@ -217,10 +220,13 @@ func (r *extendedSource) earlier(ctx context.Context, q versions.Query, has vers
 		return nil, end, nil
 	}
 	if r.location == nil {
-		r.refusal = r.open(ctx)
+		if r.refusal = r.open(ctx); r.refusal != nil && has.Crowded != "" {
+			f.Warn(fmt.Sprintf("can't read %s from the backups in %s: %v", has.Crowded, *f.location, r.refusal))
+		}
 	}
-	if r.refusal != nil && has.Shorter && q.Name == "" {
-		return nil, end, ctx.Err() // as without backups, a warning names the resource
+	isShort := has.Shorter || has.Crowded != ""
+	if r.refusal != nil && isShort && q.Name == "" {
+		return nil, end, ctx.Err() // as without backups, a warning or an error names the resource
 	}
 	if r.refusal != nil {
 		return nil, end, fmt.Errorf("%w\nThe command tried the backups in %s because the history only begins at %s",

@@ -51,7 +51,11 @@ type planInput struct {
 	results map[queryKey]*queryResult
 	// gaps are the results that the history does not cover, and short the resources of which it keeps too little.
 	gaps  []*queryResult
-	short []string
+	short history.Short
+	// isUnbounded says that all deletions of a crowded resource were asked for, so that no backup is old enough.
+	isUnbounded bool
+	// crowdedSecrets is set if the history has lost the content of Secrets before the other resources.
+	crowdedSecrets versions.Period
 	// newest is the source's last revision, once something was read.
 	newest int64
 	// dropsSecretsEarly says that the members keep old Secrets for a shorter time than other objects.
@@ -64,7 +68,7 @@ type planInput struct {
 }
 
 func newPlanInput(r *history.Reader, kept *contents) *planInput {
-	p := &planInput{Reader: r, contents: kept, results: map[queryKey]*queryResult{}}
+	p := &planInput{Reader: r, contents: kept, results: map[queryKey]*queryResult{}, short: history.Short{}}
 	p.objects = undo.Objects{Histories: map[string]*undo.KeyHistory{}, Related: map[string]*undo.KeyHistory{}, Load: p.load, UnknownFields: p.unknownFields}
 	return p
 }

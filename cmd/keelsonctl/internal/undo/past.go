@@ -12,7 +12,6 @@ import (
 
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 
-	"keelson.io/keelson/cmd/keelsonctl/internal/cli"
 	"keelson.io/keelson/cmd/keelsonctl/internal/history"
 	"keelson.io/keelson/cmd/keelsonctl/versions"
 	"keelson.io/keelson/internal/undo"
@@ -47,11 +46,13 @@ func (p *planInput) readChanges(ctx context.Context, args []string, since point)
 		}
 	}
 	p.ForOlder = p.objects.Backups.Advice() // the member has told by now whether it has backups
-	if p.short, err = p.CheckHistory(ctx, p.since); err != nil {
+	short, err := p.CheckHistory(ctx, p.since)
+	if err != nil {
 		return fmt.Errorf("can't revert with --%s %s: %w", since.flag, since.text, err)
 	}
-	// These objects would look new.
-	maps.DeleteFunc(p.objects.Histories, func(_ string, h *undo.KeyHistory) bool { return h.Is(p.short...) })
+	maps.Copy(p.short, short)
+	// These objects would look new. So would those of a crowded resource, but checkCrowded lets no plan write them.
+	maps.DeleteFunc(p.objects.Histories, func(_ string, h *undo.KeyHistory) bool { return p.short[h.Resource()].Shorter })
 	histories := slices.Collect(maps.Values(p.objects.Histories))
 	for _, r := range p.references {
 		if r.Name != "" && !slices.ContainsFunc(histories, func(h *undo.KeyHistory) bool { return selects(p.Selection(r), h.Object) }) {
@@ -149,7 +150,7 @@ func (p *planInput) sinceForTypes() versions.Moment {
 }
 
 // readNeeded reads the deletions of resources that objects need. A gap is no loss here: an object is deleted before its
-// namespace and its CRD.
+// namespace and its CRD, and none of these resources is ever crowded.
 func (p *planInput) readNeeded(ctx context.Context, resources ...string) error {
 	for _, resource := range resources {
 		if _, err := p.deleted(ctx, p.builtin(resource, ""), p.sinceForTypes()); err != nil {
@@ -198,27 +199,34 @@ func (p *planInput) readCounting(ctx context.Context, s versions.Selection, sinc
 	if err != nil {
 		return nil, err
 	}
-	if since != (versions.Moment{}) && !res.covered() && !res.filled.precedes(since) {
+	isUnbounded := since == versions.Moment{}
+	switch {
+	case res.lacksCrowded() && !p.scope.Needs(s.Resource.Group, s.Resource.Plural): // no backup is read for it
+		p.short[res.resource()] = res.Period
+	case res.lacksCrowded() && isUnbounded && s.Name == "":
+		p.short[res.resource()] = res.Period
+		p.isUnbounded = true
+	case !isUnbounded && !res.covered() && !res.filled.precedes(since):
 		p.gaps = append(p.gaps, res)
 	}
 	return res, nil
 }
 
 // checkGaps refuses a search that the history does not cover. If backups were asked, too, there is nothing more to try:
-// what was found comes back, and the error is incomplete.
+// what was found comes back, and the error is incomplete. The gaps of crowded resources are left to checkCrowded.
 func (p *planInput) checkGaps() (incomplete, err error) {
 	var widest *queryResult
 	for _, res := range p.gaps {
 		switch {
+		case res.lacksCrowded():
+			p.short[res.resource()] = res.Period
 		case res.since == versions.Moment{}: // nothing says that the object has ever existed
 		case res.Shorter && res.Name == "":
-			p.short = append(p.short, cli.ResourceName(res.Resource.Group, res.Resource.Plural))
+			p.short[res.resource()] = res.Period
 		case widest == nil || res.Named > widest.Named:
 			widest = res
 		}
 	}
-	slices.Sort(p.short)
-	p.short = slices.Compact(p.short)
 	switch {
 	case widest == nil:
 		return nil, nil

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 
+	"keelson.io/keelson/cmd/keelsonctl/internal/cli"
 	"keelson.io/keelson/cmd/keelsonctl/internal/history"
 	"keelson.io/keelson/cmd/keelsonctl/internal/source"
 	"keelson.io/keelson/cmd/keelsonctl/versions"
@@ -38,8 +39,18 @@ type queryResult struct {
 	filled *backup
 }
 
+// resource returns the resource as an argument names it.
+func (res *queryResult) resource() string {
+	return cli.ResourceName(res.Resource.Group, res.Resource.Plural)
+}
+
 // covered says whether every write of the period is known by name. The first revision has no write.
 func (res *queryResult) covered() bool { return isCovered(res.Period) }
+
+// lacksCrowded says whether writes of the period are missing because their resource is crowded.
+func (res *queryResult) lacksCrowded() bool {
+	return !res.covered() && history.ByName(res.Period).Crowded != ""
+}
 
 func isCovered(p versions.Period) bool { return max(p.Since, 1) >= p.Named }
 
@@ -120,7 +131,11 @@ func (p *planInput) finishResult(ctx context.Context, res *queryResult) error {
 	p.newest = res.Until
 	p.objects.Backups.Scheduled = res.HasBackups
 	p.objects.Backups.None = res.NoBackups
-	isSecrets := res.Resource.Group == "" && res.Resource.Plural == undo.Secrets
+	isSecrets := res.resource() == undo.Secrets
+	if isSecrets && res.Crowded != "" {
+		p.crowdedSecrets = res.Period
+		p.objects.SecretsAreCrowded = true
+	}
 	if isSecrets && res.Shorter && p.From.Runs() {
 		// An earlier point in time may only tell of an earlier retention.
 		now, err := source.PeriodAt(ctx, p.ownSource(), versions.Query{Selection: res.Selection}, versions.Newest)
@@ -179,6 +194,10 @@ func (res *queryResult) setPeriod() {
 			h.Until = max(res.until.revisionFor(h), 1)
 		}
 		if res.then == nil {
+			continue
+		}
+		if res.lacksCrowded() && res.filled == nil { // no step writes such an object, but a prune must know its age
+			h.Then = res.SinceMax
 			continue
 		}
 		h.Then = res.then.revisionFor(h)

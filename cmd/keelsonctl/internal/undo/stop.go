@@ -29,6 +29,7 @@ func (c *command) tell(w *work) {
 	c.tellWhatToSave(w)
 	c.tellFinalizers(w.Pending())
 	c.WarnOfShort(w.short)
+	w.tellCrowdedSecrets()
 	for _, note := range w.Notes {
 		say(c.Err, "%s", note)
 	}
