@@ -48,7 +48,7 @@ type Snapshot struct {
 // (sqldb's option Copies), and further calls wait. Errors: ctx's, ErrClosed, sqldb.ErrBehind, or another one of the
 // database. Errors of Read: also backend.ErrDiskFull and sqldb.ErrDiskShort.
 func (s *Store) OpenSnapshot(ctx context.Context) (*Snapshot, error) {
-	return s.openSnapshot(ctx, false, s.disk())
+	return s.openSnapshot(ctx, nil, s.disk())
 }
 
 // Describe returns a Snapshot of a database's state, without its Body.
@@ -66,18 +66,38 @@ func Describe(state *sqldb.State) (*Snapshot, error) {
 
 // OpenBackend is OpenSnapshot with a Body that etcd accepts, a file of package backend.
 func (s *Store) OpenBackend(ctx context.Context) (*Snapshot, error) {
-	return s.openSnapshot(ctx, true, s.disk())
+	return s.openSnapshot(ctx, backend.Open, s.disk())
+}
+
+// OpenBackendAndScan is OpenBackend for a backup, which describes the file while it stores it. The state and the rows
+// that fn gets are those of backend.File.Scan. fn may run in another goroutine, but has returned for the last time when
+// Body ends in io.EOF. A backup location may hang for ever, so the rest of Body is also moved if its reader stalls.
+func (s *Store) OpenBackendAndScan(ctx context.Context, fn func(r sqldb.Row) error) (*Snapshot, sqldb.State, error) {
+	var state sqldb.State
+	convert := func(ctx context.Context, cp *sqldb.Copy) (*backend.File, error) {
+		file, err := backend.Open(ctx, cp)
+		if err == nil {
+			state, err = file.Scan(fn)
+		}
+		return file, err
+	}
+	disk := s.disk()
+	disk.Clock = s.opts.DB.Clock
+	snapshot, err := s.openSnapshot(ctx, convert, disk)
+	return snapshot, state, err
 }
 
 // OpenSnapshotForDisk is OpenSnapshot for a reader that writes the Body to a disk itself. No other file is written.
 // Errors of Read: also sqldb.ErrCopyTooSlow.
 func (s *Store) OpenSnapshotForDisk(ctx context.Context) (*Snapshot, error) {
-	return s.openSnapshot(ctx, false, nil)
+	return s.openSnapshot(ctx, nil, nil)
 }
 
 // OpenBackendForDisk is OpenSnapshotForDisk with the Body of OpenBackend.
+//
+// Deprecated: Use OpenBackend, or archive.AppendStore for a backup. A file of this Body has no checksum.
 func (s *Store) OpenBackendForDisk(ctx context.Context) (*Snapshot, error) {
-	return s.openSnapshot(ctx, true, nil)
+	return s.openSnapshot(ctx, backend.Open, nil)
 }
 
 // disk is where the rest of a Body is moved.
@@ -85,15 +105,19 @@ func (s *Store) disk() *backend.Disk {
 	return &backend.Disk{Dir: filepath.Dir(s.opts.DB.Path), ReserveBytes: s.opts.ReserveBytes, Short: s.shortage.begins}
 }
 
-// openSnapshot returns a Body in etcd's form or in keelson's. Its rest may be moved to a disk, if there is one.
-func (s *Store) openSnapshot(ctx context.Context, etcd bool, disk *backend.Disk) (*Snapshot, error) {
-	if err := s.Corruption(); err != nil && !etcd { // rows are checked as they are read, but pages are not
+// converter returns a copy in etcd's form.
+type converter func(context.Context, *sqldb.Copy) (*backend.File, error)
+
+// openSnapshot returns a Body in etcd's form, or in keelson's if convert is nil. Its rest may be moved to a disk, if
+// there is one.
+func (s *Store) openSnapshot(ctx context.Context, convert converter, disk *backend.Disk) (*Snapshot, error) {
+	if err := s.Corruption(); err != nil && convert == nil { // rows are checked as they are read, but pages are not
 		return nil, err
 	}
 	start := s.opts.DB.Clock.Now()
 	for {
 		before := s.db.ptr.Load()
-		snapshot, err := s.copyTo(ctx, etcd, disk)
+		snapshot, err := s.copyTo(ctx, convert, disk)
 		switch {
 		case err == nil:
 			snapshot.Body = &snapshotBody{ReadCloser: snapshot.Body, store: s, start: start}
@@ -108,9 +132,13 @@ func (s *Store) openSnapshot(ctx context.Context, etcd bool, disk *backend.Disk)
 }
 
 // copyTo is one attempt of openSnapshot.
-func (s *Store) copyTo(ctx context.Context, etcd bool, disk *backend.Disk) (*Snapshot, error) {
+func (s *Store) copyTo(ctx context.Context, convert converter, disk *backend.Disk) (*Snapshot, error) {
 	var cp *sqldb.Copy
-	err := s.db.use(ctx, func(db *sqldb.DB) (err error) {
+	err := s.db.with(ctx, func(db *openDatabase) (err error) {
+		if convert != nil {
+			// Rows lie all over the file, whereas pages are copied in order. The -wal file is not held yet.
+			preload(ctx, db)
+		}
 		cp, err = db.Copy(ctx)
 		return err
 	})
@@ -122,8 +150,8 @@ func (s *Store) copyTo(ctx context.Context, etcd bool, disk *backend.Disk) (*Sna
 		return nil, errors.Join(err, cp.Close())
 	}
 	content, size := io.Reader(cp), cp.Size
-	if etcd {
-		file, err := backend.Open(ctx, cp)
+	if convert != nil {
+		file, err := convert(ctx, cp)
 		if err != nil {
 			return nil, errors.Join(err, cp.Close())
 		}
@@ -131,6 +159,14 @@ func (s *Store) copyTo(ctx context.Context, etcd bool, disk *backend.Disk) (*Sna
 	}
 	snapshot.Size, snapshot.Body = size, backend.NewStream(cp, content, size, disk)
 	return snapshot, nil
+}
+
+// preload is DB.Preload, and does not keep a Restore or Close waiting.
+func preload(ctx context.Context, db *openDatabase) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer context.AfterFunc(db.ctx, cancel)()
+	db.Preload(ctx)
 }
 
 // snapshotBody measures how long a snapshot is open.

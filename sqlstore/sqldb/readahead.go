@@ -5,20 +5,44 @@ package sqldb
 
 import (
 	"context"
+	"io"
 	"os"
 
+	"keelson.io/keelson/internal/fsutil"
 	"keelson.io/keelson/sqlstore/sqldb/sqlite"
 )
+
+// Preload reads the database file into the kernel's cache, if it is no larger than Options.PreloadBytes. It is for a
+// caller that is about to read all rows, and needs no transaction.
+func (db *DB) Preload(ctx context.Context) {
+	preload(ctx, pacedReader{db.file}, db.opts.PreloadBytes)
+}
+
+// statReader is what preload needs of a file.
+type statReader interface {
+	io.ReaderAt
+	Stat() (os.FileInfo, error)
+}
+
+// pacedReader asks the disk for exactly what is read. The kernel would request many MB ahead, and a sync of the WAL
+// would wait for all of them. It does not read ahead of pages that it finds in its cache.
+type pacedReader struct{ *os.File }
+
+// ReadAt implements io.ReaderAt.
+func (r pacedReader) ReadAt(p []byte, at int64) (int, error) {
+	willNeed(int(r.Fd()), at, int64(len(p)))
+	return r.File.ReadAt(p, at)
+}
 
 // preload reads a file of up to limit bytes into the kernel's cache. The rows of a store that has been written for a
 // while lie all over its file, so the start and the first lists would wait for the disk page by page. An error ends it,
 // and is left to the reader of that page.
-func preload(ctx context.Context, f *os.File, limit int64) {
+func preload(ctx context.Context, f statReader, limit int64) {
 	info, err := f.Stat()
 	if err != nil || info.Size() > limit {
 		return
 	}
-	buf := make([]byte, 1<<20)
+	buf := make([]byte, fsutil.PieceBytes)
 	for at := int64(0); err == nil && ctx.Err() == nil; at += int64(len(buf)) {
 		_, err = f.ReadAt(buf, at)
 	}
