@@ -16,9 +16,14 @@ const PieceBytes = 512 << 10
 // caller still has to sync the file.
 func Paced(f *os.File) io.Writer { return &paced{file: f} }
 
+// PacedUncached is Paced for a file that should not displace others from the page cache. It drops the pieces that the
+// disk has written. The last ones stay until the caller has synced the file and called Uncache.
+func PacedUncached(f *os.File) io.Writer { return &paced{file: f, uncached: true} }
+
 type paced struct {
-	file    *os.File
-	waiting int // bytes
+	file     *os.File
+	uncached bool
+	waiting  int // bytes
 }
 
 // Write implements io.Writer.
@@ -29,5 +34,9 @@ func (p *paced) Write(data []byte) (int, error) {
 		return n, err
 	}
 	p.waiting = 0
-	return n, WriteBack(p.file, 0)
+	err = WriteBack(p.file, 0)
+	if p.uncached {
+		Uncache(p.file)
+	}
+	return n, err
 }

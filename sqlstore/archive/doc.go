@@ -5,7 +5,8 @@
 // prunes them. The server's schedule and the operator's tool share it.
 //
 // Place on the request's path: none. Its input is a database file that nothing writes any more: the keelson database
-// of a sqlstore.Snapshot, or an etcd backend file as Maintenance.Snapshot sends it.
+// of a sqlstore.Snapshot, or an etcd backend file as Maintenance.Snapshot sends it. AppendStore takes a running store
+// instead, and describes its rows while it stores them (stream.go).
 //
 // A Place is a folder or a bucket. A snapshot in it is two objects whose names differ in the suffix: the data and a
 // manifest, which is JSON (Manifest). There is no other index.
@@ -28,7 +29,8 @@
 // Invariants:
 //
 //   - An object has its name only when it is complete.
-//   - A manifest is written only after the data was read back and its SHA-256 was that of the bytes sent.
+//   - A manifest is written only after the data was read back and its SHA-256 was that of the bytes sent. On Linux,
+//     a folder's data is read back from the disk, and not from the page cache.
 //   - Prune removes only manifests and the data that they name, and nothing unless a snapshot that supersedes them has
 //     been read back.
 //   - An archive unpacks to little more than the header of its database states, and never fills a disk.

@@ -170,7 +170,7 @@ func (f *File) check(ctx context.Context, o OpenOptions) error {
 		if err := f.checkRows(ctx); err != nil {
 			return err
 		}
-	case db.hashed:
+	case db.sum != nil:
 		f.Hash = HashAtEnd
 	case db.size%pageUnit == 0:
 		f.Doubt = "the file has no hash, because it is either a copy of etcd's member/snap/db or a truncated snapshot"

@@ -53,9 +53,10 @@ func (f *folder) Put(ctx context.Context, name string, r io.Reader) error {
 		return fileError(err)
 	}
 	inheritOwner(file, f.dir)
-	_, err = io.Copy(fsutil.Paced(file), &reader{ctx: ctx, r: r})
+	_, err = io.Copy(fsutil.PacedUncached(file), &reader{ctx: ctx, r: r})
 	if err == nil {
 		err = file.Sync()
+		fsutil.Uncache(file) // or reading it back would only check the page cache
 	}
 	err = errors.Join(err, file.Close())
 	if err == nil {

@@ -117,48 +117,51 @@ func Append(ctx context.Context, place Place, path string, o Origin) (*Manifest,
 
 // AppendOn is Append for a store that is on a timeline, or on none for 0. A file in etcd's format does not name it.
 func AppendOn(ctx context.Context, place Place, path string, o Origin, timeline ID) (*Manifest, error) {
-	return save(ctx, place, path, o, func(m *Manifest) error {
-		if timeline != 0 {
-			m.Timeline = timeline
-		}
-		found, err := list(ctx, place)
-		if errors.Is(err, ErrRefused) && !m.ClusterID.IsClone() {
-			return nil // a key may store without the right to list; Latest and Prune compare the snapshots, too
-		}
-		if err != nil {
-			return err
-		}
-		if err := CheckClone(m.ClusterID, place, found.described); err != nil {
-			return err
-		}
-		// A store that a person has restored to a time at which it was empty has lost nothing, and its WAL archive
-		// needs a snapshot.
-		restored := m.Descent != nil && m.Descent.Parent.Timeline != 0
-		maybeLost := m.Objects() == 0 && !restored
-		earlier := slices.DeleteFunc(found.snapshots, func(s Snapshot) bool {
-			comparesWith := s.ClusterID == m.ClusterID || maybeLost
-			return takenAfter(s.Name, m.Name) || !comparesWith
-		})
-		var last *Manifest // with objects, and of this cluster if there is one
-		_, err = found.eachManifest(ctx, earlier, func(e *Manifest) bool {
-			counts := e.Objects() > 0 && !e.RanBeside(m.Timeline, m.Descent)
-			preferred := last == nil || e.ClusterID == m.ClusterID
-			if counts && preferred {
-				last = e
-			}
-			return last == nil || last.ClusterID != m.ClusterID
-		})
-		if err != nil || last == nil {
-			return err
-		}
-		continues := m.descent(last) != disproved || m.bumpedAbove(last)
-		if last.ClusterID == m.ClusterID && continues {
-			return nil
-		}
-		return fmt.Errorf("no snapshot was stored, because %s contains the snapshot %s, and this store (revision %d, "+
-			"objects: %d) does not descend from it: %w",
-			place, last.summary(), m.Revision, m.Objects(), ErrOtherStore)
+	return save(ctx, place, path, o, func(m *Manifest) error { return m.admit(ctx, place, timeline) })
+}
+
+// admit puts a surveyed snapshot on its timeline, and returns an error if Append must not store it in the place.
+func (m *Manifest) admit(ctx context.Context, place Place, timeline ID) error {
+	if timeline != 0 {
+		m.Timeline = timeline
+	}
+	found, err := list(ctx, place)
+	if errors.Is(err, ErrRefused) && !m.ClusterID.IsClone() {
+		return nil // a key may store without the right to list; Latest and Prune compare the snapshots, too
+	}
+	if err != nil {
+		return err
+	}
+	if err := CheckClone(m.ClusterID, place, found.described); err != nil {
+		return err
+	}
+	// A store that a person has restored to a time at which it was empty has lost nothing, and its WAL archive
+	// needs a snapshot.
+	restored := m.Descent != nil && m.Descent.Parent.Timeline != 0
+	maybeLost := m.Objects() == 0 && !restored
+	earlier := slices.DeleteFunc(found.snapshots, func(s Snapshot) bool {
+		comparesWith := s.ClusterID == m.ClusterID || maybeLost
+		return takenAfter(s.Name, m.Name) || !comparesWith
 	})
+	var last *Manifest // with objects, and of this cluster if there is one
+	_, err = found.eachManifest(ctx, earlier, func(e *Manifest) bool {
+		counts := e.Objects() > 0 && !e.RanBeside(m.Timeline, m.Descent)
+		preferred := last == nil || e.ClusterID == m.ClusterID
+		if counts && preferred {
+			last = e
+		}
+		return last == nil || last.ClusterID != m.ClusterID
+	})
+	if err != nil || last == nil {
+		return err
+	}
+	continues := m.descent(last) != disproved || m.bumpedAbove(last)
+	if last.ClusterID == m.ClusterID && continues {
+		return nil
+	}
+	return fmt.Errorf("no snapshot was stored, because %s contains the snapshot %s, and this store (revision %d, "+
+		"objects: %d) does not descend from it: %w",
+		place, last.summary(), m.Revision, m.Objects(), ErrOtherStore)
 }
 
 // ErrOtherStore says that a store does not continue the snapshots of a location.

@@ -5,6 +5,7 @@ package archive
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
@@ -29,8 +30,8 @@ const pageUnit = 512
 type database struct {
 	*os.File
 	format Format
-	size   int64 // without a SHA-256 at the end
-	hashed bool  // there is one
+	size   int64  // without a SHA-256 at the end
+	sum    []byte // that SHA-256, or nil
 }
 
 var errWrongHash = errors.New("the file does not match the SHA-256 at its end")
@@ -65,18 +66,13 @@ func (db *database) measure(ctx context.Context) error {
 	if db.size%pageUnit != sha256.Size {
 		return nil
 	}
-	db.size, db.hashed = db.size-sha256.Size, true
-	sum, sent := sha256.New(), make([]byte, sha256.Size)
-	if _, err := io.Copy(sum, &reader{ctx: ctx, r: db.body()}); err != nil {
+	db.size, db.sum = db.size-sha256.Size, make([]byte, sha256.Size)
+	if _, err := db.ReadAt(db.sum, db.size); err != nil {
 		return fileError(err)
 	}
-	if _, err := db.ReadAt(sent, db.size); err != nil {
-		return fileError(err)
-	}
-	if string(sum.Sum(nil)) != string(sent) {
-		return fmt.Errorf("%w: %w", ErrDamaged, errWrongHash)
-	}
-	return nil
+	body := db.body()
+	_, err = io.Copy(io.Discard, &reader{ctx: ctx, r: body})
+	return cmp.Or(body.err, fileError(err))
 }
 
 // checkRows compares the rows of a keelson database with their stored sum. A restore would refuse a wrong sum. Errors
@@ -131,12 +127,25 @@ func CopyFile(ctx context.Context, from, path string) error {
 	return nil
 }
 
-// body returns the database without a SHA-256 at its end.
-func (db *database) body() io.Reader { return io.NewSectionReader(db, 0, db.size) }
+// body returns the database without a SHA-256 at its end. Each pass is compared with that hash, because a bad disk may
+// change the file between two passes.
+func (db *database) body() *gate {
+	content := io.Reader(io.NewSectionReader(db, 0, db.size))
+	if db.sum == nil {
+		return &gate{r: content, atEnd: func() error { return nil }}
+	}
+	sum := sha256.New()
+	return &gate{r: io.TeeReader(content, sum), atEnd: func() error {
+		if !bytes.Equal(sum.Sum(nil), db.sum) {
+			return fmt.Errorf("%w: %w", ErrDamaged, errWrongHash)
+		}
+		return nil
+	}}
+}
 
-// encode writes the body of the database in the form in which it is stored.
-func (db *database) encode(w io.Writer, body io.Reader) error {
-	if db.format == FormatEtcd {
+// encode writes the body of a database in the form in which it is stored.
+func (f Format) encode(w io.Writer, body io.Reader) error {
+	if f == FormatEtcd {
 		sum := sha256.New()
 		if _, err := io.Copy(io.MultiWriter(w, sum), body); err != nil {
 			return err
@@ -172,15 +181,33 @@ func save(ctx context.Context, place Place, path string, o Origin, admit func(m 
 		return nil, err
 	}
 	defer func() { _ = db.Close() }() // it was only read
-	m := &Manifest{Version: manifestVersion, Name: newName(o), Format: db.format, Origin: o}
-	m.Time = o.Time.UTC().Truncate(time.Second)
-	store := m.surveyThenPut
-	if db.format == FormatEtcd && !db.hashed { // a member's own copy, whose rows are in the order of the file
-		store = m.surveyDuringPut
+	m := newManifest(o, db.format)
+	survey := m.survey
+	if db.format == FormatNative {
+		survey = m.verifyAndSurvey // a restore would refuse what this refuses
 	}
-	if err := store(ctx, place, db, admit); err != nil {
+	if err := survey(ctx, db.Name()); err != nil {
 		return nil, err
 	}
+	if err := admit(m); err != nil {
+		return nil, err
+	}
+	body := db.body()
+	if err := m.put(ctx, place, body, db.size); err != nil {
+		return nil, cmp.Or(body.err, err)
+	}
+	return m.seal(ctx, place)
+}
+
+// newManifest returns the manifest of a new snapshot, which describes no data yet.
+func newManifest(o Origin, format Format) *Manifest {
+	m := &Manifest{Version: manifestVersion, Name: newName(o), Format: format, Origin: o}
+	m.Time = o.Time.UTC().Truncate(time.Second)
+	return m
+}
+
+// seal reads back the data that put has stored, and then stores the manifest. After an error it removes both.
+func (m *Manifest) seal(ctx context.Context, place Place) (*Manifest, error) {
 	m.encryptTo(keyringOf(place))
 	if err := m.check(ctx, place); err != nil {
 		return nil, errors.Join(err, m.withdraw(ctx, place))

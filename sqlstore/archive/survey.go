@@ -43,16 +43,13 @@ func VerifyAndDescribe(ctx context.Context, path string) (*Manifest, error) {
 }
 
 // survey sets the content and the lineage to those of a database file.
-func (m *Manifest) survey(ctx context.Context, path string) error { return m.surveyBy(ctx, path, Scan) }
-
-// surveyBy is survey with a function that stands in for Scan.
-func (m *Manifest) surveyBy(ctx context.Context, path string, scan func(context.Context, string, func(sqldb.Row) error) error) error {
+func (m *Manifest) survey(ctx context.Context, path string) error {
 	state, err := Inspect(ctx, path)
 	if err != nil {
 		return err
 	}
 	s := newSurvey()
-	if err := scan(ctx, path, s.note); err != nil {
+	if err := Scan(ctx, path, s.note); err != nil {
 		return err
 	}
 	return s.describe(m, state)

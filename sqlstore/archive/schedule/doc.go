@@ -13,9 +13,11 @@
 //
 // Invariants:
 //
-//   - The store is copied to a temporary file first, so that a slow or absent S3 server does not hold up checkpoints.
-//   - The copy is the only temporary file. Neither it nor a snapshot in a folder takes from the Options.ReserveBytes of
-//     the data's disk. The copy is given up if others take much of them while it is stored.
+//   - A slow or absent place does not hold up checkpoints for long. A snapshot in etcd's format is streamed, and its
+//     rest goes to a temporary file if the place is too slow (backend.Stream). For the native format, the store is
+//     copied to a temporary file first, and checked there.
+//   - There is one temporary file at most. Neither it nor a snapshot in a folder takes from the Options.ReserveBytes of
+//     the data's disk. The snapshot is given up if others take much of them while it is stored.
 //   - Old snapshots are pruned after a new one is stored and verified, or if there is no space for it. The newest
 //     snapshots, as many as the policy keeps, always stay.
 //   - A failure is logged, counted by its reason, and followed by another attempt after a minute, or later if attempts

@@ -138,14 +138,11 @@ func TestReserveWhileListHangs(t *testing.T) {
 	answers := make(chan struct{})
 	saved := make(chan error)
 	f.fillDisk(asked)
-	path, err := f.copyStore(t.Context())
-	if err != nil {
-		t.Fatal(err)
-	}
 	go func() {
-		_, err := f.save(t.Context(), unlisted{asked: asked, answers: answers}, path, f.Origin)
+		_, err := Once(t.Context(), f.Options, unlisted{asked: asked, answers: answers})
 		saved <- err
 	}()
+	await(t, asked)
 	for tick := time.Tick(10 * time.Millisecond); f.size(f.Options.TempDir) > 0; <-tick {
 	}
 	close(answers)

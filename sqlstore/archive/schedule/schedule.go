@@ -46,8 +46,8 @@ type Options struct {
 	Policy   archive.Policy
 	// Origin describes this member. Its Time is not used.
 	Origin archive.Origin
-	// TempDir takes a copy of the store. The names of files in it begin with "tmp"; the caller removes those that a
-	// crash leaves.
+	// TempDir takes a copy of the store for the native format. It must be on the store's disk. The names of files in it
+	// begin with "tmp"; the caller removes those that a crash leaves.
 	TempDir string
 	// FreeBytes returns the free space of TempDir. ReserveBytes of it stay free.
 	FreeBytes    func() (uint64, error)
@@ -77,9 +77,6 @@ type runner struct {
 	unpruned error
 	// counted has the number of objects of snapshots in the place, by name.
 	counted map[string]int64
-	// timeline and descent are those of the last copy of the store, if it has them.
-	timeline archive.ID
-	descent  *archive.Descent
 	// last is the manifest of made, and recipients are the keys at the last look.
 	last       *archive.Manifest
 	recipients []string
@@ -288,20 +285,57 @@ func Once(ctx context.Context, o Options, place archive.Place) (*archive.Manifes
 	return (&runner{Options: o}).store(ctx, place, o.Clock.Now())
 }
 
-// store copies the store, and saves the copy.
+// store stores a snapshot of the store.
 func (r *runner) store(ctx context.Context, place archive.Place, now time.Time) (*archive.Manifest, error) {
-	origin := r.Origin
-	origin.Time = now
-	file, err := r.copyStore(ctx)
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	go r.watchSpace(ctx, cancel)
+	store := r.storeCopy
+	if r.Format == archive.FormatEtcd {
+		store = r.stream
+	}
+	m, err := store(ctx, place, now)
+	if err != nil && ctx.Err() != nil {
+		return nil, context.Cause(ctx)
+	}
+	return m, err
+}
+
+// stream is store for etcd's format, whose rows are checked on their way.
+func (r *runner) stream(ctx context.Context, place archive.Place, now time.Time) (*archive.Manifest, error) {
+	if err := r.checkSpace(0); err != nil { // the -wal file grows meanwhile
+		return nil, err
+	}
+	originOf := func(s *sqlstore.Snapshot) (archive.Origin, archive.ID) { return r.originOf(s, now) }
+	return archive.AppendStore(ctx, r.sparing(place, ""), r.Store, originOf)
+}
+
+// storeCopy is store for the native format, whose pages can only be checked in a file.
+func (r *runner) storeCopy(ctx context.Context, place archive.Place, now time.Time) (*archive.Manifest, error) {
+	path, snapshot, err := r.copyStore(ctx)
 	if err != nil {
 		return nil, err
 	}
-	origin.Descent = r.descent
-	m, err := r.save(ctx, place, file, origin)
-	if errors.Is(err, sqldb.ErrCorrupt) {
+	origin, id := r.originOf(snapshot, now)
+	m, err := archive.AppendOn(ctx, r.sparing(place, path), path, origin, id)
+	if errors.Is(err, sqldb.ErrCorrupt) && ctx.Err() == nil { // else the copy may have been emptied
 		r.Store.Suspect()
 	}
-	return m, errors.Join(err, os.Remove(file))
+	return m, errors.Join(err, os.Remove(path))
+}
+
+// originOf returns the origin of a snapshot, and its timeline or 0.
+func (r *runner) originOf(snapshot *sqlstore.Snapshot, now time.Time) (origin archive.Origin, id archive.ID) {
+	if id.UnmarshalText([]byte(snapshot.Timeline)) != nil {
+		id = 0
+	}
+	descent := archive.ParseDescent(snapshot.Descent, r.Origin.ClusterID)
+	if descent != nil && descent.Timeline != 0 && descent.Timeline != id {
+		descent = nil // that timeline has ended
+	}
+	origin = r.Origin
+	origin.Time, origin.Descent = now, descent
+	return origin, id
 }
 
 // prune removes the snapshots that the policy does not keep, and returns their number. The name is that of a snapshot
@@ -326,40 +360,29 @@ func (r *runner) prune(ctx context.Context, place archive.Place, verified string
 	return len(removed), err
 }
 
-// copyStore writes the store's content to a temporary file.
-func (r *runner) copyStore(ctx context.Context) (path string, err error) {
-	open := r.Store.OpenSnapshotForDisk
-	if r.Format == archive.FormatEtcd {
-		open = r.Store.OpenBackendForDisk
-	}
-	snapshot, err := open(ctx)
+// copyStore writes the store's content to a temporary file, and returns the closed snapshot that describes it.
+func (r *runner) copyStore(ctx context.Context) (path string, _ *sqlstore.Snapshot, err error) {
+	snapshot, err := r.Store.OpenSnapshotForDisk(ctx)
 	if err != nil {
-		return "", err
+		return "", nil, err
 	}
 	defer func() { err = errors.Join(err, snapshot.Body.Close()) }()
 	defer context.AfterFunc(ctx, func() { _ = snapshot.Body.Close() })() // ends the copy; the call above has its error
-	if r.timeline.UnmarshalText([]byte(snapshot.Timeline)) != nil {
-		r.timeline = 0
-	}
-	r.descent = archive.ParseDescent(snapshot.Descent, r.Origin.ClusterID)
-	if r.descent != nil && r.descent.Timeline != 0 && r.descent.Timeline != r.timeline {
-		r.descent = nil // that timeline has ended
-	}
 	if err := r.checkSpace(uint64(snapshot.Size)); err != nil {
-		return "", err
+		return "", nil, err
 	}
 	f, err := os.CreateTemp(r.TempDir, "tmp-snapshot-")
 	if err != nil {
-		return "", err
+		return "", nil, err
 	}
 	err = errors.Join(write(f, reader{snapshot.Body, r.checkSpace}), f.Close())
 	if space.IsFull(err) {
 		err = fmt.Errorf("%w: %w", archive.ErrNoSpace, err)
 	}
 	if err != nil {
-		return "", errors.Join(err, os.Remove(f.Name()))
+		return "", nil, errors.Join(err, os.Remove(f.Name()))
 	}
-	return f.Name(), nil
+	return f.Name(), snapshot, nil
 }
 
 // partBytes of a file are written between two syncs. The disk's own cache would collect more, and write it all at once

@@ -40,6 +40,7 @@ type fixture struct {
 	*runner
 	clock *clockwork.FakeClock
 	free  uint64 // bytes
+	index uint64 // of the last entry
 }
 
 // newFixture returns a daily schedule with an empty store and an empty folder.
@@ -126,19 +127,17 @@ func TestReserve(t *testing.T) {
 // TestReserveDuringCopy fills the disk while the store is copied to it.
 func TestReserveDuringCopy(t *testing.T) {
 	f := newFixture(t)
-	for _, f.Format = range []archive.Format{archive.FormatNative, archive.FormatEtcd} {
-		f.FreeBytes = func() (uint64, error) {
-			if entries, err := os.ReadDir(f.Options.TempDir); err != nil || len(entries) > 0 {
-				return 0, err
-			}
-			return math.MaxInt64, nil
+	f.FreeBytes = func() (uint64, error) {
+		if entries, err := os.ReadDir(f.Options.TempDir); err != nil || len(entries) > 0 {
+			return 0, err
 		}
-		if _, err := f.copyStore(t.Context()); !errors.Is(err, archive.ErrNoSpace) {
-			t.Errorf("%s: the copy ends with %v", f.Format, err)
-		}
-		if left := f.size(f.Options.TempDir); left > 0 {
-			t.Errorf("%s: %d bytes are left behind", f.Format, left)
-		}
+		return math.MaxInt64, nil
+	}
+	if _, _, err := f.copyStore(t.Context()); !errors.Is(err, archive.ErrNoSpace) {
+		t.Errorf("the copy ends with %v", err)
+	}
+	if left := f.size(f.Options.TempDir); left > 0 {
+		t.Errorf("%d bytes are left behind", left)
 	}
 }
 
@@ -226,15 +225,12 @@ func TestReserveDuringHang(t *testing.T) {
 	f := newFixture(t)
 	place := hanging{begun: make(chan struct{}), done: make(chan struct{})}
 	f.fillDisk(place.begun)
-	path, err := f.copyStore(t.Context())
-	if err != nil {
-		t.Fatal(err)
-	}
 	saved := make(chan error)
 	go func() {
-		_, err := f.save(t.Context(), place, path, f.Origin)
+		_, err := Once(t.Context(), f.Options, place)
 		saved <- err
 	}()
+	await(t, place.begun)
 	for tick := time.Tick(10 * time.Millisecond); f.size(f.Options.TempDir) > 0; <-tick {
 	}
 	close(place.done)
@@ -248,7 +244,7 @@ func TestReserveDuringHang(t *testing.T) {
 func TestCopyIsSynced(t *testing.T) {
 	f := newFixture(t)
 	disk := forgetfs.Mount(t, f.Options.TempDir, forgetfs.Options{})
-	path, err := f.copyStore(t.Context())
+	path, _, err := f.copyStore(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -264,7 +260,14 @@ func TestCopyIsSynced(t *testing.T) {
 // TestFullFolder fills a folder with snapshots. They stay while the retention keeps them, and make room for a new one
 // when it does not.
 func TestFullFolder(t *testing.T) {
+	for _, format := range []archive.Format{archive.FormatNative, archive.FormatEtcd} {
+		t.Run(string(format), func(t *testing.T) { testFullFolder(t, format) })
+	}
+}
+
+func testFullFolder(t *testing.T, format archive.Format) {
 	f := newFixture(t)
+	f.Format = format
 	const room = 3
 	for range room {
 		f.step(t.Context())
@@ -396,16 +399,27 @@ func TestMachineSlept(t *testing.T) {
 	}
 }
 
-// write applies the first entry of the log, which writes a key.
+// write applies the next entry of the log, which writes a key.
 func (f *fixture) write() {
 	f.Helper()
-	put := &pb.InternalRaftRequest{Header: &pb.RequestHeader{ID: 1}, Put: &pb.PutRequest{Key: []byte("key")}}
+	f.put("key", nil)
+}
+
+// put applies the next entry of the log.
+func (f *fixture) put(key string, value []byte) {
+	f.Helper()
+	f.index++
+	put := &pb.InternalRaftRequest{Header: &pb.RequestHeader{ID: f.index}, Put: &pb.PutRequest{Key: []byte(key), Value: value}}
 	data, err := proto.Marshal(put)
-	if err == nil {
-		_, err = f.Store.Apply([]sqlstore.Entry{{Index: 1, Term: 1, Data: data}})
-	}
 	if err != nil {
 		f.Fatal(err)
+	}
+	out, err := f.Store.Apply([]sqlstore.Entry{{Index: f.index, Term: 1, Data: data}})
+	if err != nil {
+		f.Fatal(err)
+	}
+	if out[0].Err != nil {
+		f.Fatal(out[0].Err)
 	}
 }
 

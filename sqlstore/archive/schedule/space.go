@@ -28,24 +28,18 @@ func (r *runner) checkSpace(more uint64) error {
 	return nil
 }
 
-// save stores the copy of the store that is at path. With a slow place this takes hours, and others may fill the disk
-// meanwhile. Then the copy is given up before writes need its space.
-func (r *runner) save(ctx context.Context, place archive.Place, path string, o archive.Origin) (*archive.Manifest, error) {
-	ctx, cancel := context.WithCancelCause(ctx)
-	defer cancel(nil)
-	go r.watchSpace(ctx, cancel)
-	if r.Location.Dir != "" {
-		place = folder{place, r.checkSpace, path}
+// sparing returns a place that spares the reserve of the data's disk. copied is the path of the temporary copy that
+// will be stored, if there is one.
+func (r *runner) sparing(place archive.Place, copied string) archive.Place {
+	if r.Location.Dir == "" {
+		return place
 	}
-	m, err := archive.AppendOn(ctx, place, path, o, r.timeline)
-	if err != nil && ctx.Err() != nil {
-		return nil, context.Cause(ctx)
-	}
-	return m, err
+	return folder{place, r.checkSpace, copied}
 }
 
 // watchSpace cancels ctx when others have used more than space.OthersShare of the reserve. With a little less free
 // space, the server would delete the history of objects, and then refuse writes. Both check the space every 100 ms.
+// A slow place takes hours, so the snapshot must be given up before writes need the space that it holds.
 func (r *runner) watchSpace(ctx context.Context, cancel context.CancelCauseFunc) {
 	timer.Every(ctx, r.Clock, 100*time.Millisecond, func() {
 		if free, err := r.FreeBytes(); err == nil && free+space.OthersShare < r.ReserveBytes {
@@ -60,7 +54,7 @@ func (r *runner) watchSpace(ctx context.Context, cancel context.CancelCauseFunc)
 type folder struct {
 	archive.Place
 	checkSpace func(more uint64) error
-	copied     string // path of the copy that is stored
+	copied     string // path of the copy that is stored, or empty
 }
 
 // Unwrap lets package archive find the keys of the place.
@@ -70,7 +64,9 @@ func (f folder) Unwrap() archive.Place { return f.Place }
 // and keep the copy open, so that removing the copy would free no space. The emptied copy can't become a snapshot,
 // because each further step needs ctx.
 func (f folder) emptyAfter(ctx context.Context) {
-	context.AfterFunc(ctx, func() { _ = os.Truncate(f.copied, 0) }) // fails if it was removed
+	if f.copied != "" {
+		context.AfterFunc(ctx, func() { _ = os.Truncate(f.copied, 0) }) // fails if it was removed
+	}
 }
 
 // List implements archive.Place.
