@@ -106,7 +106,7 @@ func (all *deletions) link(d *deletion) {
 	}
 	for _, v := range d.own {
 		for _, uid := range v.owners {
-			if owner := all.byUID[uid]; owner != nil && d.endsAfter(owner.start().Revision-1) {
+			if owner := all.byUID[uid]; owner != nil && d.endsAfter(owner.earliestStart()-1) {
 				add(owner)
 			}
 		}
@@ -169,6 +169,18 @@ func (d *deletion) mark() (mark *Version) {
 // start returns the first write of the deletion.
 func (d *deletion) start() *Version { return cmp.Or(d.mark(), d.end) }
 
+// earliestStart returns the first revision at which the deletion may have begun. An assumed deletion has the last
+// possible revision, but the history may know of dependents that were deleted before that.
+func (d *deletion) earliestStart() int64 {
+	start := d.start()
+	if start.Assumed && len(d.own) > 0 {
+		if backup := d.own[len(d.own)-1].Backup; backup != nil {
+			return min(start.Revision, backup.Last+1)
+		}
+	}
+	return start.Revision
+}
+
 func (d *deletion) endsAfter(revision int64) bool { return d.end == nil || d.end.Revision > revision }
 
 // isReplaced says whether another object has taken the name, at least for a while.
@@ -180,7 +192,9 @@ func (d *deletion) existsAgain() bool { return d.end != nil && !d.Last().Deleted
 func (d *deletion) isContainer() bool { return d.Is(Namespaces, CRDs) }
 
 // wentWith says whether a cause came first. Otherwise somebody had deleted the object itself.
-func (d *deletion) wentWith(cause *deletion) bool { return cause.began <= d.start().Revision }
+func (d *deletion) wentWith(cause *deletion) bool {
+	return min(cause.began, cause.earliestStart()) <= d.start().Revision
+}
 
 // isCascaded says whether the object went with a cause.
 func (d *deletion) isCascaded() bool { return slices.ContainsFunc(d.causes, d.wentWith) }

@@ -80,7 +80,7 @@ func (p *planner) areaOfDependents() (area *Area) {
 		if area.Namespace != d.Object.Namespace {
 			area.Namespace = ""
 		}
-		area.After = min(area.After, max(d.began-1, 1))
+		area.After = min(area.After, max(min(d.began, d.earliestStart())-1, 1))
 	}
 	return area
 }

@@ -232,7 +232,10 @@ func (r *extendedSource) earlier(ctx context.Context, q versions.Query, has vers
 		return nil, end, fmt.Errorf("%w\nThe command tried the backups in %s because the history only begins at %s",
 			r.refusal, *f.location, history.Beginning(has))
 	}
-	if !r.writes {
+	// The deletions of a crowded resource must be in the right order with those that the history has of the others.
+	hasWAL := slices.ContainsFunc(f.backups, func(b source.Backup) bool { return b.Log != nil })
+	wantsWrites := r.writes || (has.Crowded != "" && hasWAL)
+	if !wantsWrites {
 		end = q.Since
 	}
 	return r.location, end, nil
