@@ -133,6 +133,7 @@ func TestOwnFiles(t *testing.T) {
 	f.store = filepath.Join(link, "snap", "keelson.db")
 	f.log = filepath.Join(link, "wal")
 	write(t, f.store+"-wal")
+	write(t, f.store+"-history-wal")
 	write(t, filepath.Join(f.log, "0.tmp"))
 	ownOpen(t, f.store)
 	var err error
@@ -142,6 +143,10 @@ func TestOwnFiles(t *testing.T) {
 	for name, do := range map[string]func(){
 		"checkpoint": func() {
 			_, err := os.ReadFile(f.store + "-wal")
+			check(t, err)
+		},
+		"checkpoint of the history": func() {
+			_, err := os.ReadFile(f.store + "-history-wal")
 			check(t, err)
 		},
 		"connections": func() {

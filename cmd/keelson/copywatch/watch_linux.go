@@ -249,7 +249,7 @@ func (w *Watch) handle(mask uint32, path string) {
 // showsCopy says whether a read of a file is a sign of a copy. Every copy needs the files of the store and of the log.
 // This process reads others without announcing it, such as its records, and snapshots that it has made or received.
 func (w *Watch) showsCopy(path string) bool {
-	if path == w.store+"-wal" { // each checkpoint reads it
+	if strings.HasSuffix(path, "-wal") { // each checkpoint of the store or its history reads that file
 		return false
 	}
 	return strings.HasPrefix(path, w.store) || filepath.Dir(path) == w.log || strings.HasSuffix(path, ".snap")
