@@ -6,7 +6,9 @@ package past
 import (
 	"bytes"
 	"fmt"
+	"math/rand/v2"
 	"os"
+	"slices"
 	"testing"
 	"time"
 
@@ -24,15 +26,6 @@ func TestDroppedSecretsAreErased(t *testing.T) {
 			f.compact("pods", 302, 303)
 		})
 	})
-	t.Run("they expire without a restart", func(t *testing.T) {
-		f := newFixture(t, "24h,1GiB,secrets=1h")
-		left := addSecrets(f)
-		f.clock.Advance(2 * time.Hour)
-		f.compact("pods", 302, 303)
-		if n := left(); n > 0 || f.logs.Len() > 0 {
-			t.Errorf("%d Secrets are left: %v", n, f.logs.All())
-		}
-	})
 	t.Run("secrets=0", func(t *testing.T) {
 		testErasure(t, func(f *fixture) {
 			f.opts.Retention.Resources["secrets"] = 0
@@ -49,18 +42,6 @@ func TestDroppedSecretsAreErased(t *testing.T) {
 func testErasure(t *testing.T, drop func(*fixture)) {
 	t.Helper()
 	f := newFixture(t, "24h,1GiB,secrets=1h")
-	left := addSecrets(f)
-	if n := left(); n < 50 {
-		t.Fatalf("only %d of 100 Secrets can be found while they are kept", n)
-	}
-	drop(f)
-	if n := left(); n > 0 || f.logs.Len() > 0 {
-		t.Errorf("%d of 100 Secrets are left: %v", n, f.logs.All())
-	}
-}
-
-// addSecrets adds 100 Secrets between as many Pods. left closes the file, and counts the Secrets that it contains.
-func addSecrets(f *fixture) (left func() int) {
 	valueAt := func(revision int64) []byte { return valueOf(revision)[:100+revision*37%2900] }
 	var secrets []int64
 	for revision := int64(1); revision < 300; revision += 3 {
@@ -68,17 +49,17 @@ func addSecrets(f *fixture) (left func() int) {
 		for i, resource := range []string{"pods", "secrets"} {
 			at := revision + int64(i)
 			row := sqldb.Row{Key: fmt.Appendf(nil, "/registry/%s/default/a", resource), Revision: at, Value: valueAt(at)}
-			run.Add(f.t.Context(), resource, &Version{End: at + 1, Row: row})
+			run.Add(t.Context(), resource, &Version{End: at + 1, Row: row})
 		}
-		run.Flush(f.t.Context())
-		run.Finish(f.t.Context())
+		run.Flush(t.Context())
+		run.Finish(t.Context())
 		secrets = append(secrets, revision+1)
 	}
-	return func() (n int) {
+	left := func() (n int) {
 		f.close()
 		data, err := os.ReadFile(f.opts.Path)
 		if err != nil {
-			f.t.Fatal(err)
+			t.Fatal(err)
 		}
 		for _, revision := range secrets {
 			if bytes.Contains(data, valueAt(revision)[20:60]) {
@@ -86,5 +67,49 @@ func addSecrets(f *fixture) (left func() int) {
 			}
 		}
 		return n
+	}
+	if n := left(); n < len(secrets)/2 {
+		t.Fatalf("only %d of %d Secrets can be found while they are kept", n, len(secrets))
+	}
+	drop(f)
+	if n := left(); n > 0 || f.logs.Len() > 0 {
+		t.Errorf("%d of %d Secrets are left: %v", n, len(secrets), f.logs.All())
+	}
+}
+
+// TestNoCopyOfAnExpiredSecretIsLeft lets Secrets expire little by little between objects that stay. SQLite then moves
+// blocks between pages that become empty, and some seeds leave a copy of a Secret that expires later.
+func TestNoCopyOfAnExpiredSecretIsLeft(t *testing.T) {
+	for seed := range uint64(8) {
+		f := newFixture(t, "24h,1GiB,secrets=30m,configmaps=10m")
+		rng := rand.New(rand.NewPCG(seed, 0))
+		var secrets [][]byte
+		revision := int64(0)
+		for compaction := range 30 {
+			run := f.Begin(revision + 100)
+			for i := range int64(60) {
+				resource := []string{"pods", "secrets", "configmaps", "configmaps", "secrets", "configmaps"}[rng.IntN(6)]
+				if resource == "secrets" && compaction >= 22 {
+					continue
+				}
+				value := valueOf(revision + i + 1)[:60+rng.IntN(700)]
+				if resource == "secrets" {
+					secrets = append(secrets, value[20:60])
+				}
+				row := sqldb.Row{Key: fmt.Appendf(nil, "/registry/%s/default/%d", resource, i), Revision: revision + i + 1, Value: value}
+				run.Add(t.Context(), resource, &Version{End: row.Revision + 1, Row: row})
+			}
+			run.Flush(t.Context())
+			run.Finish(t.Context())
+			revision += 100
+			f.clock.Advance(5 * time.Minute)
+		}
+		data, err := os.ReadFile(f.opts.Path)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if left := slices.DeleteFunc(secrets, func(s []byte) bool { return !bytes.Contains(data, s) }); len(left) > 0 {
+			t.Errorf("seed %d: %d Secrets are left", seed, len(left))
+		}
 	}
 }

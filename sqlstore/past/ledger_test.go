@@ -205,7 +205,7 @@ func (f *fixture) firstMissing(resource string, revisions []int64) int64 {
 // A reader has the ids of the newest blocks. A compaction deletes these blocks, and adds as many of another resource.
 func TestReaderNoticesThatItsResourceWasCut(t *testing.T) {
 	f := newFixture(t, "24h,1MB")
-	revision := f.compactMany(0, map[string]int{"pods": 320})
+	revision := f.compactMany(0, map[string]int{"pods": 305})
 	q := Query{Key: []byte("/registry/pods/"), End: []byte("/registry/pods0"), Until: 1 << 40}
 	compacted := false
 	err := f.Versions(t.Context(), q, nil, func(Version) error {
