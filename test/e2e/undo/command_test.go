@@ -45,6 +45,8 @@ type command struct {
 	// flags are added after a stop. excluded are the objects that they take out, in any namespace.
 	flags    string
 	excluded []key
+	// cure has the flags that are added because the history has lost a resource.
+	cure string
 
 	line           string
 	code           int
@@ -79,7 +81,7 @@ func (c *command) wroteNothing() bool {
 func (c *command) run(r *round, wait string) {
 	r.t.Helper()
 	words := strings.NewReplacer("MOMENT", fmt.Sprint("rev:", r.pointInTime), "NAME", c.seeds[0].name, "MANAGER", c.seeds[0].badManager())
-	c.line = words.Replace(string(c.verb)) + " --apply -o json" + c.flags
+	c.line = words.Replace(string(c.verb)) + " --apply -o json" + c.cure + c.flags
 	if slices.ContainsFunc(c.seeds, func(s *seed) bool { return s.held || s.waits }) {
 		c.line += " --wait " + wait
 	}

@@ -17,12 +17,14 @@ import (
 	"time"
 
 	"keelson.io/keelson/internal/nature"
+	"keelson.io/keelson/test/harness"
 )
 
 var (
-	seeds     = flag.Int("seeds", defaultSeeds, "Number of incidents to draw.")
-	firstSeed = flag.Uint64("first", 1, "The first of -seeds, so that several processes can share them.")
-	oneSeed   = flag.Uint64("seed", 0, "Draw only this incident, and print the reports.")
+	seeds      = flag.Int("seeds", defaultSeeds, "Number of incidents to draw.")
+	firstSeed  = flag.Uint64("first", 1, "The first of -seeds, so that several processes can share them.")
+	noisySeeds = flag.Int("noisy", defaultNoisySeeds, "Number of further incidents, after which one resource overflows the history.")
+	oneSeed    = flag.Uint64("seed", 0, "Draw only this incident, and print the reports.")
 )
 
 const (
@@ -98,22 +100,31 @@ func TestUndo(t *testing.T) {
 		}
 		tally := &tally{counts: map[string]int{}}
 		var previous *round
-		for from := first; from <= last; {
-			to := min(last, (from-1)/roundSize*roundSize+roundSize)
-			t.Run(fmt.Sprintf("%d-%d", from, to), func(t *testing.T) {
-				r := newRound(t, p, tally, from, to)
-				r.cleanUp(previous)
-				previous = r
-				r.run()
-			})
-			from = to + 1
+		runSeeds := func(first, last uint64) {
+			for from := first; from <= last; {
+				to := min(last, (from-1)/roundSize*roundSize+roundSize)
+				t.Run(fmt.Sprintf("%d-%d", from, to), func(t *testing.T) {
+					r := newRound(t, p, tally, from, to)
+					r.cleanUp(previous)
+					previous = r
+					r.run()
+				})
+				from = to + 1
+			}
+		}
+		runSeeds(first, last)
+		var wanted []string
+		if first == 1 && last >= defaultSeeds && !*onEtcd {
+			wanted = allEvents()
+		}
+		if *oneSeed == 0 && !*onEtcd {
+			runSeeds(lastQuietSeed+1, lastQuietSeed+uint64(*noisySeeds))
+			wanted = append(wanted, noiseEvents(*noisySeeds/roundSize)...)
 		}
 		t.Logf("the seeds did:\n%s", tally)
-		if first == 1 && last >= defaultSeeds && !*onEtcd {
-			for _, what := range allEvents() {
-				if tally.counts[what] == 0 {
-					t.Errorf("no seed got to %q", what)
-				}
+		for _, what := range wanted {
+			if tally.counts[what] == 0 {
+				t.Errorf("no seed got to %q", what)
 			}
 		}
 	})
@@ -148,6 +159,7 @@ type round struct {
 
 	wide verb
 	retention
+	noise        *noise // nil: the history has room
 	hasCompacted bool
 
 	pointInTime int64
@@ -179,6 +191,10 @@ func newRound(t *testing.T, p *plane, tally *tally, from, to uint64) *round {
 	r := &round{tally: tally, t: t, plane: p, wide: wideVerbs[n%3], retention: retentions[n%uint64(len(retentions))]}
 	if *onEtcd {
 		r.retention = retentions[n/3%2]
+	}
+	if from > lastQuietSeed {
+		r.noise = &noises[(n-lastQuietSeed/roundSize)%uint64(len(noises))]
+		r.retention = retentions[0]
 	}
 	// The incidents are shuffled, and each seed gets another one, so that few seeds cover them all. Only each fourth
 	// round has obstacles: in the others, nothing excuses an exit code.
@@ -327,7 +343,14 @@ func (r *round) run() {
 	for _, s := range r.seeds {
 		r.t.Log(s)
 	}
-	r.plane.setRetention(r.t, r.dropsSecrets)
+	switch {
+	case r.noise != nil:
+		r.plane.setRetention(r.t, smallHistory)
+	case r.dropsSecrets:
+		r.plane.setRetention(r.t, harness.KeepNoSecrets)
+	default:
+		r.plane.setRetention(r.t, "")
+	}
 	together(r.t, r.seeds, (*seed).install)
 	r.before = r.dump()
 	r.pointInTime = r.plane.revision(r.t)
@@ -345,6 +368,9 @@ func (r *round) run() {
 			s.count("repair: " + s.repair.name)
 		}
 	})
+	if r.noise != nil {
+		r.makeNoise()
+	}
 	now := r.dump()
 	r.hasCompacted = r.compacts
 	if r.compacts {
@@ -369,6 +395,9 @@ func (r *round) undo(pre dump, commands ...*command) dump {
 		c.run(r, "15s")
 		r.count("command: " + string(c.verb))
 	})
+	if r.noise != nil {
+		r.cureGaps(pre, commands)
+	}
 	stopped := slices.DeleteFunc(slices.Clone(commands), func(c *command) bool { return !c.hasStopped() && !c.wroteNothing() })
 	if len(stopped) > 0 {
 		r.try(pre, stopped, (*comparison).checkStop)

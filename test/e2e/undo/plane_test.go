@@ -49,8 +49,8 @@ type plane struct {
 	backups  string
 	hook     *hook
 	operator *operator
-	// dropsSecrets says that the member runs with secrets=0.
-	dropsSecrets bool
+	// retention is the member's flag --history-retention, or empty for the default.
+	retention string
 	// builtin are the resources that kube-apiserver serves and stores, before there is any CRD.
 	builtin []schema.GroupVersionResource
 }
@@ -189,17 +189,17 @@ func (p *plane) age(t *testing.T) {
 	p.operator = startOperator(t, p)
 }
 
-// setRetention restarts the member with the default retention or with secrets=0, unless it has that already.
-func (p *plane) setRetention(t *testing.T, dropsSecrets bool) {
+// setRetention restarts the member with a retention, unless it has that already.
+func (p *plane) setRetention(t *testing.T, retention string) {
 	t.Helper()
-	if p.dropsSecrets == dropsSecrets {
+	if p.retention == retention {
 		return
 	}
-	p.dropsSecrets = dropsSecrets
+	p.retention = retention
 	member := p.cluster.Store().Members()[0]
 	member.SetExtraFlags()
-	if dropsSecrets {
-		member.SetExtraFlags(harness.KeepNoSecrets)
+	if retention != "" {
+		member.SetExtraFlags(retention)
 	}
 	must(t, member.Kill())
 	must(t, member.Start(t.Context()))
