@@ -7,6 +7,7 @@ import (
 	"bytes"
 	"context"
 	"io"
+	"math"
 	"math/rand/v2"
 	"os"
 	"slices"
@@ -116,7 +117,7 @@ func TestParseRefuses(t *testing.T) {
 	for _, args := range [][]string{
 		{"-rows=("}, {"-rounds=0"}, {"-duration=0s"}, {"-pods=-1"}, {"-nodes=1"}, {"surplus"}, {"-unknown"},
 		{"-real-pods=0"}, {"-watched-pods=0"}, {"-huge-pods=-1"}, {"-rest-pods=0"}, {"-rest-period=0s"}, {"-wear=-1s"},
-		{"-members=0"},
+		{"-members=0"}, {"-volume-cache=warm,hot"},
 	} {
 		if _, err := parse(args, io.Discard); err == nil {
 			t.Errorf("%v was taken", args)
@@ -171,6 +172,9 @@ func TestRatioIsThatOfMedians(t *testing.T) {
 	if got := ratio(base, []measurement{{value: -40}}); got != "-" {
 		t.Errorf("ratio of a negative difference %s", got)
 	}
+	if unknown := math.NaN(); ratio(base, []measurement{{value: unknown}}) != "-" || figure(unknown) != "-" {
+		t.Error("a figure that is not known is not a dash")
+	}
 }
 
 // TestLateOperationsCount runs a load that is twice as much as its caller can do.
@@ -184,6 +188,19 @@ func TestLateOperationsCount(t *testing.T) {
 	}
 	if n := len(out.latencies); n < 100 || out.latencies.percentile(1) < 100*time.Millisecond {
 		t.Errorf("%d operations, and the last one waited for %v", n, out.latencies.percentile(1))
+	}
+}
+
+// TestStalledWritesTimeOut runs a load against a server that never answers.
+func TestStalledWritesTimeOut(t *testing.T) {
+	var failures writeFailures
+	stall := func(ctx context.Context, _ int, _ *rand.Rand) error {
+		<-ctx.Done()
+		return failures.count(ctx, ctx.Err())
+	}
+	out, err := load{callers: 1, perSecond: 1000, duration: 100 * time.Millisecond, timeout: time.Second, op: stall}.run(t.Context())
+	if n := len(out.latencies); err != nil || n == 0 || failures.timedOut.Load() != int64(n) {
+		t.Errorf("of %d writes, %s; error: %v", n, &failures, err)
 	}
 }
 

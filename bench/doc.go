@@ -41,6 +41,14 @@
 // bytes every ten seconds, and 50 Pods a second are updated. Latency counts from the time that a put was due. The
 // members, their connections and their watches are those of watched-*.
 //
+// The rows rest-stream-* and rest-pages-* follow. They have the lists with which each kube-apiserver checks its cache
+// every 5 to 7.5 minutes: all Leases and Pods at an exact revision, 10,000 a request, by RangeStream as in Kubernetes
+// 1.37, or by Range as in 1.34. The leader serves one such check alone for the CPU time, and one beside the puts.
+//
+// The rows rest-* and -volume count memory in three ways. Anonymous memory has no pages of files. Resident memory adds
+// those that the process has mapped, as etcd does with its database. The working set is the kubelet's figure: the usage
+// of the member's cgroup without the inactive page cache. It is a dash if this program may not make a cgroup.
+//
 // The rows wal-* need -peers etcd-wal. keelsonctl rolls a snapshot of that etcd forward with -wal-mb of its WAL, and
 // with ten times as much. Their CPU time and memory are keelsonctl's: the most that was resident, with the pages of
 // files.
@@ -69,24 +77,44 @@
 // at four fifths of each five minutes, or of a shorter time. Each keelson also runs with --backend-batch-interval=15s.
 // All peers and rates run at once, each on an ext4 of its own on a loop device. That needs root and mkfs.ext4.
 //
-// With -volume 2000, it prints instead what a store of that many MB costs on a cloud volume, under a memory limit. That
-// size has 30,000 Pods, 10,000 Secrets of 100 kB and 30,000 custom resources of 20 kB. Only the Pods compress. Rewrites
-// and compactions age the store, and fill a history of a third of its size. Each member has an ext4 on a loop device
-// with 3000 IOPS and 125 MB/s (folder slowdisk), and a cgroup. That needs root, FUSE, and up to five times the size
-// below -dir. Each step has new processes and a cold page cache. -rows selects from these:
+// With -volume 2000, it prints instead what a store of that many MB costs on a cloud volume. That size has 30,000 Pods,
+// 10,000 Secrets of 100 kB and 30,000 custom resources of 20 kB. Only the Pods compress. Rewrites and compactions age
+// the store, and fill a history of a third of its size. Each member has an ext4 on a loop device with 3000 IOPS and 125
+// MB/s (folder slowdisk), and a cgroup. That needs root, FUSE, and up to six times the size below -dir.
+//
+// Each step has new processes, and runs once for each state in -volume-cache. The state is the same for all peers:
+//
+//   - little: nothing is cached, not even what etcd has mapped, and the memory limit leaves no room for the store
+//     (volumestore.go). Only the start and the lists have the limit that the manual advises for whole pages;
+//   - cold, which is not in the default: nothing is cached, and there is no limit;
+//   - warm: all files of the member were read before its start, and there is no limit. The store is locked in the
+//     cache, so all of it counts for the working set.
+//
+// -volume-limit sets one limit for all of them. -rows selects from these steps:
 //
 //   - start, and then lists: of all resources at once, in pages of 10,000. The latencies are those of gets of large
-//     Secrets. The memory limit is the advised one. That of all later steps leaves little page cache (volumestore.go);
+//     Secrets. later is the second of two periods of -duration that follow, with only the writes. With periods of a
+//     minute, its memory is what a member keeps after the lists;
+//   - streams: the same lists by RangeStream;
 //   - writes: 100 Lease renewals and 50 Pod updates a second, for -duration. They also run beside all steps but the
-//     starts and the restore, and count in their traffic. The latencies are the renewals', from when they were due;
-//   - first-compaction after a start, and then compaction, at which Secrets expire from the history;
+//     starts and the restore, and count in their traffic. The latencies are the renewals', from when they were due. A
+//     write times out 7 s after that, and the table counts such writes;
+//   - first-compaction after a start, and then compaction, of 6 % of the objects. Secrets expire from the history;
 //   - scrub-tree, which is SQLite's check of the pages, and then scrub-rows for -duration;
 //   - join of a learner until it has caught up, and then doctor. A second figure is that of the learner;
-//   - backup, restore, and restored, which is the next start. A second figure is that of the backup location, which
-//     has no limits.
+//   - snapshot, which is the request of etcdctl snapshot save, and backup, which is a keelson's scheduled one. A second
+//     figure is that of the backup location, which has no limits;
+//   - restore, of etcd's snapshot or of keelson's backup, and restored, which is the next start. Both begin with
+//     nothing cached in each state, as on a new machine;
+//   - keep-up: the highest rate of updates of the Secrets at which compactions keep up. The rate rises from 2 to 65
+//     MB/s, with three periods of -duration at each rate (volumerate.go). Each period begins with a compaction for which
+//     nobody waits. A rate counts if none of its updates failed, their p99 was at most 1 s, and each of their
+//     compactions ended within two periods, so that no more than one ever waited. Choose a period in proportion to the
+//     store: 5 s for 100 MB stand for Kubernetes' five minutes for 6 GB.
 //
-// The anonymous memory is the peak of the largest process. The table shows a failed step, and the other steps go on. If
-// the kernel kills an etcd, the step runs again without a limit. A peer NAME=PATH needs keelsonctl beside its binary.
+// The memory is the peak of the largest process. Each step has a deadline. The table shows a failed step, and the other
+// steps go on. If the kernel kills an etcd, the step runs again with twice the limit. A peer NAME=PATH needs keelsonctl
+// beside its binary.
 //
 // With -sick 60s, it prints instead how many requests fail while one of three members is sick for that time. etcd's
 // client has all three endpoints, and begins 20 requests a second with a timeout of 5 s: in turn a put of 2 kB, and a

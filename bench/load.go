@@ -38,6 +38,8 @@ type load struct {
 	// perSecond is the number of operations that become due in a second, and latencies count from then. If it is 0,
 	// each caller sends its next operation when it has the last answer.
 	perSecond int
+	// timeout, unless it is 0, ends an operation so long after it was due. So a stall leaves no endless backlog.
+	timeout time.Duration
 }
 
 const (
@@ -90,7 +92,7 @@ func (l load) during(ctx context.Context, job func(ctx context.Context) error) (
 				if end := end.Load(); end != nil && start.After(*end) {
 					return // operations that were due before the end are still sent
 				}
-				if err := l.op(ctx, i, rng); err != nil {
+				if err := l.send(ctx, start, i, rng); err != nil {
 					errs[i] = fmt.Errorf("caller %d: %w", i, err)
 					cancel()
 					return
@@ -105,6 +107,15 @@ func (l load) during(ctx context.Context, job func(ctx context.Context) error) (
 		out.latencies = append(out.latencies, each[i]...)
 	}
 	return out, firstCause(errs)
+}
+
+func (l load) send(ctx context.Context, due time.Time, i int, rng *rand.Rand) error {
+	if l.timeout == 0 {
+		return l.op(ctx, i, rng)
+	}
+	ctx, cancel := context.WithDeadline(ctx, due.Add(l.timeout))
+	defer cancel()
+	return l.op(ctx, i, rng)
 }
 
 // await waits until operation n of caller i is due, and returns when that was.

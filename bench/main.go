@@ -38,6 +38,7 @@ type config struct {
 	wear        time.Duration
 	volume      int // megabytes of the store on a cloud volume
 	volumeLimit int // megabytes of memory in all of its steps
+	volumeCache []cacheState
 	sick        time.Duration
 	seed        int // the first schedule of faults
 	seeds       int
@@ -68,8 +69,8 @@ func main() {
 // parse reads the command line. It writes usage to out.
 func parse(args []string, out io.Writer) (config, error) {
 	var (
-		cfg         config
-		peers, rows string
+		cfg                 config
+		peers, rows, caches string
 	)
 	flags := flag.NewFlagSet("bench", flag.ContinueOnError)
 	flags.SetOutput(out)
@@ -95,6 +96,7 @@ func parse(args []string, out io.Writer) (config, error) {
 	flags.IntVar(&cfg.volume, "volume", 0,
 		"instead of the rows, measure a store of this many MB, such as 2000, on a cloud volume and under a memory limit; needs root")
 	flags.IntVar(&cfg.volumeLimit, "volume-limit", 0, "with -volume, the memory limit of all steps in MB; 0: each step has its own")
+	flags.StringVar(&caches, "volume-cache", "little,warm", "with -volume, the states of the page cache to measure: little, cold or warm")
 	flags.DurationVar(&cfg.sick, "sick", 0,
 		"instead of the rows, print the requests that fail while one of three members is sick for this time, such as 60s; needs root")
 	flags.IntVar(&cfg.seeds, "seeds", 0, "with -sick, draw this many schedules of faults, and print where a peer does worse than the first")
@@ -121,6 +123,9 @@ func parse(args []string, out io.Writer) (config, error) {
 		return config{}, fmt.Errorf("-rows: %w", err)
 	}
 	cfg.peers = strings.Split(peers, ",")
+	if cfg.volumeCache, err = parseCacheStates(caches); err != nil {
+		return config{}, err
+	}
 	switch {
 	case flags.NArg() > 0:
 		return config{}, fmt.Errorf("unknown argument %q", flags.Arg(0))

@@ -21,6 +21,7 @@ type measurement struct {
 	cpu          time.Duration // of the server, for an operation
 	writtenBytes float64       // by the server, for an operation
 	memoryBytes  int64
+	memory       memoryUse // only in the rows rest-*
 	// eventP50 and eventP99 are the times from a write's beginning until a watch has its event.
 	eventP50, eventP99 time.Duration
 	longest            time.Duration // of the operations

@@ -47,8 +47,10 @@ type dataset struct {
 	updates    measurement   // of all updates; zero before them
 	compaction measurement   // that removes no object; zero before it
 	period     *steadyPeriod // nil before it
-	version    int           // of the last update of a turn
-	turns      []measurement // of the updates under a watch
+	steady     steadyWriter
+	checks     map[string]cacheCheck // by the form of their lists
+	version    int                   // of the last update of a turn
+	turns      []measurement         // of the updates under a watch
 	restarted  bool
 	incident   incident
 }

@@ -24,6 +24,7 @@ type process struct {
 	exited  chan struct{} // closed when it has
 	waitErr error         // of the exit
 	log     string        // path of its output
+	group   *cgroup       // or nil, if it has none of its own
 }
 
 // runToEnd runs a program. If it fails, the error has its output.

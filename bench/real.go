@@ -155,29 +155,7 @@ func coldList(ctx context.Context, s *server) (measurement, error) {
 
 // listInPages lists all pods at one revision, and returns their number.
 func listInPages(ctx context.Context, kv pb.KVClient) (int, error) {
-	return listRange(ctx, kv, allPods())
-}
-
-// pageObjects is the size of the pages that fill a watch cache.
-const pageObjects = 10_000
-
-// listRange reads a range in such pages, and returns the number of its objects.
-func listRange(ctx context.Context, kv pb.KVClient, r *pb.RangeRequest) (int, error) {
-	r.Limit = pageObjects
-	for got := 0; ; {
-		resp, err := kv.Range(ctx, r)
-		if err != nil {
-			return 0, err
-		}
-		got += len(resp.Kvs)
-		if !resp.More {
-			return got, nil
-		}
-		r.Key = slices.Concat(resp.Kvs[len(resp.Kvs)-1].Key, []byte{0})
-		if r.Revision == 0 {
-			r.Revision = resp.Header.Revision
-		}
-	}
+	return listRange(ctx, kv, wholePage, allPods())
 }
 
 // compactObjects is the time that puts lose to a compaction of all versions but the newest.

@@ -7,6 +7,7 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -30,7 +31,7 @@ func restRows(cfg config) []row {
 		return nil
 	}
 	n := cfg.restPods
-	store := setup{members: cfg.members, objects: &objects{count: n, bytes: realPodBytes, prepare: realPods(restReplicas)}}
+	store := setup{members: cfg.members, grouped: true, objects: &objects{count: n, bytes: realPodBytes, prepare: realPods(restReplicas)}}
 	part := func(of func(*steadyPeriod) measurement) runner { return secondPeriod(cfg.restPeriod, of) }
 	period := part(func(p *steadyPeriod) measurement { return p.all })
 	// The other columns would be the same in each row of the period, so only that of the latency has them.
@@ -40,7 +41,7 @@ func restRows(cfg config) []row {
 			return measurement{value: figure(m)}, err
 		}
 	}
-	return []row{
+	return slices.Concat([]row{
 		{"rest-load", loadTitle(store, restReplicas), perSecond, compacting, store, loadObjects},
 		{"rest-compaction", "CPU time of a compaction that removes none of those Pods",
 			milliseconds, compacting, store, idleCompaction},
@@ -51,15 +52,18 @@ func restRows(cfg config) []row {
 			megabytes, compacting, store, only(func(m measurement) float64 { return m.writtenBytes * m.value / 1e6 })},
 		{"rest-syncs", "syncs of the WAL in that time",
 			perSecond, compacting, store, part(func(p *steadyPeriod) measurement { return p.syncs })},
-		{"rest-memory", "memory after that time",
-			megabytes, compacting, store, only(func(m measurement) float64 { return float64(m.memoryBytes) / 1e6 })},
 		{"rest-latency", "p99 of those writes", milliseconds, compacting, store, p99Of(period)},
 		{"rest-pods", "p99 of the Pods among them",
 			milliseconds, compacting, store, p99Of(part(func(p *steadyPeriod) measurement { return p.pods }))},
 		{"rest-heartbeats", "p99 of the nodes' heartbeats among them",
 			milliseconds, compacting, store, p99Of(part(func(p *steadyPeriod) measurement { return p.heartbeats }))},
 		{"rest-events", "p99 of the delay of all events", milliseconds, compacting, store, eventsOf(period)},
-	}
+	},
+		memoryRows("rest-", "after that time", store, period),
+		// The streams come first, because the memory of whole pages takes a while to be returned.
+		cacheCheckRows(store, "stream", "as streams (since 1.37)", streamedPage),
+		cacheCheckRows(store, "pages", "in whole pages (1.34 to 1.36)", wholePage),
+	)
 }
 
 // markCompaction writes a key, as kube-apiserver does before a compaction, so that there is a new revision.
@@ -110,9 +114,8 @@ func secondPeriod(d time.Duration, part func(*steadyPeriod) measurement) runner 
 			return part(s.dataset.period), nil
 		}
 		return s.withClient(len(s.addresses), func(c *client) (_ measurement, err error) {
-			writer := &steadyWriter{client: c, pods: s.dataset.objects}
 			for range 2 {
-				if s.dataset.period, err = writer.period(ctx, s, d); err != nil {
+				if s.dataset.period, err = s.steadyPeriod(ctx, c, compactAndWait(c, d)); err != nil {
 					return measurement{}, err
 				}
 			}
@@ -123,46 +126,55 @@ func secondPeriod(d time.Duration, part func(*steadyPeriod) measurement) runner 
 
 // steadyWriter renews the nodes' Leases and updates Pods.
 type steadyWriter struct {
-	client            *client
-	pods              *objects
 	renewals, updates atomic.Int64
-	buffers           [restUpdates][bufferBytes]byte
 }
 
-// period begins a compaction, and writes for d. Each caller writes once a second, so a slow answer does not hold back
+// periodJob runs beside the writes of a period. It gets the last revision before them.
+type periodJob func(ctx context.Context, revision int64) error
+
+// compactAndWait begins a compaction, and takes d.
+func compactAndWait(c *client, d time.Duration) periodJob {
+	return func(ctx context.Context, revision int64) error {
+		end := time.Now().Add(d)
+		if _, err := c.kv(0).Compact(ctx, &pb.CompactionRequest{Revision: revision}); err != nil {
+			return err
+		}
+		return sleep(ctx, time.Until(end))
+	}
+}
+
+// steadyPeriod writes for as long as work takes. Each caller writes once a second, so a slow answer does not hold back
 // other writes.
-func (w *steadyWriter) period(ctx context.Context, s *server, d time.Duration) (*steadyPeriod, error) {
+func (s *server) steadyPeriod(ctx context.Context, c *client, work periodJob) (*steadyPeriod, error) {
 	syncsBefore, err := s.walSyncs(ctx)
 	if err != nil {
 		return nil, err
 	}
 	var out outcome
-	all, err := s.watched(ctx, w.client, func(events *watchCaches) (latencies, error) {
+	buffers := make([][bufferBytes]byte, restUpdates)
+	all, err := s.watched(ctx, c, func(events *watchCaches) (latencies, error) {
 		// Before the period's writes, because the event of a compacted revision may lack the previous version.
-		revision, err := markCompaction(ctx, w.client)
+		revision, err := markCompaction(ctx, c)
 		if err != nil {
 			return nil, err
 		}
 		writes := load{callers: restWrites, perSecond: restWrites, op: func(ctx context.Context, i int, _ *rand.Rand) error {
-			key, value, err := w.next(i)
+			key, value, err := s.dataset.steady.next(s.dataset.objects, i, buffers[i/restPodEvery][:])
 			if err != nil {
 				return err
 			}
 			start := time.Now()
-			written, err := putObject(ctx, w.client.kv(i), key, value)
+			written, err := putObject(ctx, c.kv(i), key, value)
 			events.expect(written, start)
 			return err
 		}}
-		out, err = writes.during(ctx, func(ctx context.Context) error {
-			end := time.Now().Add(d)
-			if _, err := w.client.kv(0).Compact(ctx, &pb.CompactionRequest{Revision: revision}); err != nil {
-				return err
-			}
-			return sleep(ctx, time.Until(end))
-		})
+		out, err = writes.during(ctx, func(ctx context.Context) error { return work(ctx, revision) })
 		return out.latencies, err
 	}, func(writes int, _ time.Duration) float64 { return float64(writes) })
 	if err != nil {
+		return nil, err
+	}
+	if all.memory, err = s.memory(); err != nil {
 		return nil, err
 	}
 	syncs, err := s.walSyncs(ctx)
@@ -199,14 +211,14 @@ func (s *server) walSyncs(ctx context.Context) (sum float64, _ error) {
 }
 
 // next returns what a caller writes next.
-func (w *steadyWriter) next(caller int) (key, value []byte, err error) {
+func (w *steadyWriter) next(pods *objects, caller int, buffer []byte) (key, value []byte, err error) {
 	const stride = 7919 // a prime, so that the updates are spread over all Pods
 	if caller%restPodEvery != 0 {
 		node := int(w.renewals.Add(1) % restNodes)
 		return leaseKey(node), renewedLease(node, restLeaseBytes), nil
 	}
 	n := int(w.updates.Add(1))
-	return w.pods.maker(w.buffers[caller/restPodEvery][:], n*stride%w.pods.count, 1+n/w.pods.count)
+	return pods.maker(buffer, n*stride%pods.count, 1+n/pods.count)
 }
 
 // renewedLease returns a value that is like a Lease in what it shares. Most of it is the same for all nodes, two UIDs

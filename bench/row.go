@@ -41,6 +41,8 @@ type setup struct {
 	// turns is how often a round measures the row while the servers of all peers run, on one after the other. If it is
 	// 0, a peer does all rows of the store before the next one starts.
 	turns int
+	// grouped gives each member a cgroup without a limit, if this program may make one.
+	grouped bool
 }
 
 // sameStore says whether two setups want the same server.

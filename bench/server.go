@@ -37,11 +37,14 @@ type server struct {
 	identity *identity // for mutual TLS, or nil
 	quota    int64
 	dataset  dataset
+	grouped  bool     // see setup
+	groups   cleanups // remove the members' cgroups
 }
 
 // startServer starts p with the members of a setup, on data directories below dataDir, and returns when all answer.
 func startServer(ctx context.Context, p *peer, dataDir string, want setup) (_ *server, err error) {
-	s := &server{peer: p, dataDir: dataDir, timeout: healthyTimeout, quota: quotaBytes, dataset: dataset{objects: want.objects}}
+	s := &server{peer: p, dataDir: dataDir, timeout: healthyTimeout, quota: quotaBytes, grouped: want.grouped}
+	s.dataset = dataset{objects: want.objects, checks: make(map[string]cacheCheck)}
 	if err := os.MkdirAll(dataDir, 0o700); err != nil {
 		return nil, err
 	}
@@ -72,7 +75,7 @@ func startServer(ctx context.Context, p *peer, dataDir string, want setup) (_ *s
 func (s *server) start(ctx context.Context) error {
 	began := time.Now()
 	for i := range s.places {
-		m, err := startMember(s.peer, s.places, i)
+		m, err := s.startPlace(i)
 		if err != nil {
 			return err
 		}
@@ -95,8 +98,22 @@ func (s *server) security() grpc.DialOption {
 
 // startMember starts the process of member i.
 func startMember(p *peer, cluster []place, i int, args ...string) (*process, error) {
-	log := filepath.Join(filepath.Dir(p.binary), fmt.Sprintf("%s.%d.log", p.name, i+1))
-	return startProcess(log, p.binary, append(p.args(cluster, i), args...)...)
+	return startProcess(memberLog(p, i), p.binary, append(p.args(cluster, i), args...)...)
+}
+
+func memberLog(p *peer, i int) string {
+	return filepath.Join(filepath.Dir(p.binary), fmt.Sprintf("%s.%d.log", p.name, i+1))
+}
+
+// startPlace starts member i, in a cgroup if the server wants one and can have one.
+func (s *server) startPlace(i int) (*process, error) {
+	if s.grouped {
+		if group, err := newCgroup(0); err == nil {
+			s.groups.onClose(group.remove)
+			return group.start(memberLog(s.peer, i), s.peer.binary, s.peer.args(s.places, i)...)
+		}
+	}
+	return startMember(s.peer, s.places, i)
 }
 
 // newPlace chooses where member i of a cluster is.
@@ -176,7 +193,7 @@ func (s *server) stop() error {
 			errs = append(errs, fmt.Errorf("%s: %w", s.peer.name, err))
 		}
 	}
-	return errors.Join(errs...)
+	return errors.Join(append(errs, s.groups.close())...)
 }
 
 // pause stops the members until resume.

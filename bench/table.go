@@ -6,6 +6,7 @@ package main
 import (
 	"fmt"
 	"io"
+	"math"
 	"os"
 	"runtime"
 	"slices"
@@ -60,7 +61,7 @@ func median[T any](rounds []T, figure func(T) float64) float64 {
 // that is not positive.
 func ratio(base, rounds []measurement) string {
 	value := func(m measurement) float64 { return m.value }
-	if len(base) == 0 || median(base, value) <= 0 || median(rounds, value) <= 0 {
+	if len(base) == 0 || median(base, value) <= 0 || median(rounds, value) <= 0 || math.IsNaN(median(rounds, value)) {
 		return "-"
 	}
 	return fmt.Sprintf("%.2fx", median(rounds, value)/median(base, value))
@@ -78,9 +79,11 @@ func latencyOf(rounds []measurement) string {
 	return figure(p50) + " / " + figure(p99)
 }
 
-// figure prints three digits that count, and all before the point.
+// figure prints three digits that count, and all before the point. NaN stands for a figure that is not known.
 func figure(v float64) string {
 	switch {
+	case math.IsNaN(v):
+		return "-"
 	case v >= 100:
 		return fmt.Sprintf("%.0f", v)
 	case v >= 10:

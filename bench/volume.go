@@ -18,20 +18,24 @@ import (
 
 // volumeRows are the names of the table's rows, in their order.
 var volumeRows = []string{
-	"start", "lists", "writes", "first-compaction", "compaction", "scrub-tree", "scrub-rows", "join", "doctor", "backup", "restore", "restored",
+	"start", "lists", "later", "streams", "writes", "first-compaction", "compaction", "scrub-tree", "scrub-rows",
+	"join", "doctor", "snapshot", "backup", "restore", "restored", "keep-up",
 }
 
-const volumeHeader = "| step | peer | s | reads | MB read | × store | MB written | × store | limit, MB | anonymous, MB " +
-	"| p99, ms | longest, ms | notes |\n| --- | --- | --: | --: | --: | --: | --: | --: | --: | --: | --: | --: | --- |\n"
+const volumeHeader = "| step | cache | peer | s | reads | MB read | × store | MB written | × store | limit, MB " +
+	"| anonymous, MB | resident, MB | working set, MB | p99, ms | longest, ms | notes |\n" +
+	"| --- | --- | --- | --: | --: | --: | --: | --: | --: | --: | --: | --: | --: | --: | --: | --- |\n"
 
 // volumeResult is a line of the table.
 type volumeResult struct {
-	row, peer                    string
-	took                         time.Duration
-	traffic                      []traffic // of each disk
-	storeBytes, limit, anonymous int64
-	latencies                    latencies
-	notes                        []string
+	row, peer         string
+	cache             cacheState
+	took              time.Duration
+	traffic           []traffic // of each disk
+	storeBytes, limit int64
+	memory            memoryUse
+	latencies         latencies
+	notes             []string
 }
 
 func (r *volumeResult) note(format string, args ...any) {
@@ -49,10 +53,11 @@ func (r *volumeResult) String() string {
 	read := func(t traffic) int64 { return t.readBytes }
 	written := func(t traffic) int64 { return t.writtenBytes }
 	return "| " + strings.Join([]string{
-		r.row, r.peer, orDash(r.took.Seconds()), each("%.0f", 1, func(t traffic) int64 { return t.reads }),
+		r.row, cmp.Or(string(r.cache), "-"), r.peer, orDash(r.took.Seconds()), each("%.0f", 1, func(t traffic) int64 { return t.reads }),
 		each("%.0f", 1e6, read), each("%.1f", r.storeBytes, read),
 		each("%.0f", 1e6, written), each("%.1f", r.storeBytes, written),
-		orDash(float64(r.limit) / 1e6), orDash(float64(r.anonymous) / 1e6),
+		orDash(float64(r.limit) / 1e6), orDash(float64(r.memory.anonymous) / 1e6),
+		orDash(float64(r.memory.resident) / 1e6), orDash(float64(r.memory.workingSet) / 1e6),
 		orDash(inMilliseconds(r.latencies.percentile(0.99))), orDash(inMilliseconds(r.latencies.percentile(1))),
 		strings.Join(r.notes, "; "),
 	}, " | ") + " |\n"
@@ -102,13 +107,13 @@ func measureVolumes(ctx context.Context, cfg config, out, progress io.Writer) (e
 	var all []*volumeResult
 	for _, p := range peers {
 		if p.can(clustering) {
-			r := &volumeRun{cfg: cfg, peer: p, store: store, progress: progress}
+			r := &volumeRun{cfg: cfg, peer: p, store: store, progress: progress, podVersion: 1000}
 			err = errors.Join(err, r.run(ctx), r.close())
 			all = append(all, r.results...)
 		}
 	}
 	slices.SortStableFunc(all, func(a, b *volumeResult) int {
-		return slices.Index(volumeRows, a.row) - slices.Index(volumeRows, b.row)
+		return cmp.Or(slices.Index(volumeRows, a.row)-slices.Index(volumeRows, b.row), cmp.Compare(a.cache, b.cache))
 	})
 	_, _ = fmt.Fprintf(out, "%d MB; %s\n\n%s", cfg.volume, machine(), volumeHeader)
 	for _, r := range all {
@@ -130,6 +135,7 @@ type volumeRun struct {
 	disk       *cloudDisk
 	location   *cloudDisk // of the backup; always at full speed
 	storeBytes int64
+	podVersion int // of the last updates beside a step; above those of the load
 	results    []*volumeResult
 }
 
@@ -144,36 +150,61 @@ func (r *volumeRun) run(ctx context.Context) error {
 	if err := r.prepare(ctx); err != nil {
 		return err
 	}
-	if err := r.step(ctx, "load", 0, (*volumeStep).load); err != nil {
+	if err := r.step(ctx, stepSetup{name: "load"}, (*volumeStep).load); err != nil {
 		return fmt.Errorf("load %s: %w", r.peer.name, err)
 	}
-	tight := r.store.tightLimit()
-	for _, step := range []struct {
-		name   string
-		wanted bool
-		limit  int64
-		do     func(*volumeStep, context.Context) error
-	}{
-		{"start", r.wants("start", "lists"), r.store.advisedLimit(), (*volumeStep).coldStart},
-		{"writes", r.wants("writes"), tight, (*volumeStep).onlyWrites},
-		{"compaction", r.wants("first-compaction", "compaction"), tight, (*volumeStep).compaction},
-		{"scrub-tree", r.wants("scrub-tree", "scrub-rows") && !r.isEtcd(), tight, (*volumeStep).scrub},
-		{"join", r.wants("join", "doctor"), tight, (*volumeStep).join},
-		{"backup", r.wants("backup", "restore", "restored"), tight, (*volumeStep).backup},
-		{"restore", r.wants("restore", "restored"), tight, (*volumeStep).restore},
-	} {
-		if !step.wanted || ctx.Err() != nil {
-			continue
-		}
-		if step.name == "join" || step.name == "backup" {
-			_ = r.step(ctx, "tidy", 0, (*volumeStep).tidy) // the table shows a failure
-		}
-		err := r.step(ctx, step.name, cmp.Or(int64(r.cfg.volumeLimit)*1e6, step.limit), step.do)
-		if errors.Is(err, errOutOfMemory) && r.isEtcd() {
-			_ = r.step(ctx, step.name, 0, step.do) // the table shows a failure
+	for _, plan := range r.plans() {
+		for _, cache := range r.cfg.volumeCache {
+			if plan.wanted && ctx.Err() == nil {
+				r.follow(ctx, plan, cache)
+			}
 		}
 	}
 	return ctx.Err()
+}
+
+// stepPlan says how to run a step.
+type stepPlan struct {
+	name       string
+	wanted     bool
+	limit      int64    // with little page cache
+	before, do stepWork // before is not measured, and may be nil
+}
+
+// plans are in the order in which the steps run. keep-up is last, because it enlarges the files.
+func (r *volumeRun) plans() []stepPlan {
+	tight, tidy := r.store.tightLimit(), (*volumeStep).tidy
+	restores := r.wants("restore", "restored")
+	return []stepPlan{
+		{"start", r.wants("start", "lists", "later"), r.store.advisedLimit(), tidy, (*volumeStep).startAndList},
+		{"streams", r.wants("streams"), tight, tidy, (*volumeStep).streams},
+		{"writes", r.wants("writes"), tight, nil, (*volumeStep).onlyWrites},
+		{"compaction", r.wants("first-compaction", "compaction"), tight, (*volumeStep).age, (*volumeStep).compaction},
+		{"scrub-tree", r.wants("scrub-tree", "scrub-rows") && !r.isEtcd(), tight, nil, (*volumeStep).scrub},
+		{"join", r.wants("join", "doctor"), tight, tidy, (*volumeStep).join},
+		{"snapshot", r.wants("snapshot") || (restores && r.isEtcd()), tight, tidy, (*volumeStep).snapshot},
+		{"backup", (r.wants("backup") || restores) && !r.isEtcd(), tight, tidy, (*volumeStep).backup},
+		{"restore", restores, tight, nil, (*volumeStep).restore},
+		{"keep-up", r.wants("keep-up"), tight, tidy, (*volumeStep).keepUp},
+	}
+}
+
+// follow runs a step in one state of the cache. The table shows its failures.
+func (r *volumeRun) follow(ctx context.Context, plan stepPlan, cache cacheState) {
+	setup := stepSetup{name: plan.name, cache: cache, limit: int64(r.cfg.volumeLimit) * 1e6}
+	if setup.limit == 0 && cache == littleCache {
+		setup.limit = plan.limit
+	}
+	for {
+		if plan.before != nil {
+			_ = r.step(ctx, stepSetup{name: "before-" + plan.name}, plan.before)
+		}
+		err := r.step(ctx, setup, plan.do)
+		if !errors.Is(err, errOutOfMemory) || !r.isEtcd() || setup.limit == 0 {
+			return
+		}
+		setup.limit *= 2
+	}
 }
 
 // prepare makes what the steps share.

@@ -21,15 +21,17 @@ func TestVolume(t *testing.T) {
 		t.Fatal(err)
 	}
 	if testing.Short() {
-		cfg.rows = regexp.MustCompile("start|lists|join|backup|restore") // the others wait for seconds
+		cfg.rows = regexp.MustCompile("start|lists|streams|join|snapshot|backup|restore") // the others wait for seconds
 	}
 	var table strings.Builder
 	if err := run(t.Context(), cfg, &table, testWriter{t}); err != nil {
 		t.Fatal(err)
 	}
 	for _, row := range volumeRows {
-		if cfg.rows.MatchString(row) && !strings.Contains(table.String(), "| "+row+" | keelson | ") {
-			t.Errorf("no row %s", row)
+		for _, cache := range cfg.volumeCache {
+			if cfg.rows.MatchString(row) && !strings.Contains(table.String(), "| "+row+" | "+string(cache)+" | keelson | ") {
+				t.Errorf("no row %s with a %s cache", row, cache)
+			}
 		}
 	}
 	if strings.Contains(table.String(), "failed:") {

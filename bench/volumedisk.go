@@ -49,7 +49,7 @@ func newCloudDisk(ctx context.Context, dir string, storeMB int) (*cloudDisk, err
 	d.onClose(func() error {
 		return errors.Join(os.RemoveAll(dir), os.RemoveAll(d.image()), os.RemoveAll(filepath.Dir(d.file)))
 	})
-	err := d.format(ctx, fmt.Sprint(4000+6*storeMB, "M"), "-j", "-b", "4096", "-N", "8192")
+	err := d.format(ctx, fmt.Sprint(8000+6*storeMB, "M"), "-j", "-b", "4096", "-N", "8192")
 	if err == nil {
 		err = d.serve(ctx)
 	}

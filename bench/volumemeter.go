@@ -8,11 +8,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"path/filepath"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"time"
 )
 
@@ -22,36 +20,49 @@ var errOutOfMemory = errors.New("OOM kill")
 const (
 	leaseConnection = 5 + iota
 	podConnection
-	getConnection
+	secretConnection
 	connections
 )
+
+// stepSetup is what a step runs under. A step that only prepares others has no state of the cache, and no limit.
+type stepSetup struct {
+	name  string
+	cache cacheState
+	limit int64 // of each process
+}
 
 // volumeStep has the processes of one step. No other step depends on them.
 type volumeStep struct {
 	*volumeRun
+	stepSetup
 	cleanups
-	name      string
-	limit     int64
-	disks     []*cloudDisk // whose traffic counts
-	abort     context.CancelCauseFunc
-	anonymous atomic.Int64  // the peak of any one process
-	result    *volumeResult // that is not yet in the table
+	disks  []*cloudDisk       // whose traffic counts
+	groups map[string]*cgroup // by the label of their process
+	abort  context.CancelCauseFunc
+	peak   memoryPeak
+	result *volumeResult // that is not yet in the table
 }
 
-// step runs do, with a memory limit for each process. It notes a failure in the table, too.
-func (r *volumeRun) step(ctx context.Context, name string, limit int64, do func(*volumeStep, context.Context) error) error {
+type stepWork = func(*volumeStep, context.Context) error
+
+// step runs do, until a deadline at most. It notes a failure in the table, too.
+func (r *volumeRun) step(ctx context.Context, setup stepSetup, do stepWork) error {
 	timeout := healthyTimeout + time.Duration(r.cfg.volume)*10*timePerGigabyte/1000
+	timeout += time.Duration(keepUpPeriods*len(keepUpRates)) * r.cfg.duration // no step waits for more periods
 	bounded, cancel := context.WithTimeoutCause(ctx, timeout, fmt.Errorf("not done after %v", timeout))
 	defer cancel()
 	bounded, abort := context.WithCancelCause(bounded)
 	defer abort(nil)
-	s := &volumeStep{volumeRun: r, name: name, limit: limit, disks: []*cloudDisk{r.disk}, abort: abort}
-	err := do(s, bounded)
+	s := &volumeStep{volumeRun: r, stepSetup: setup, disks: []*cloudDisk{r.disk}, groups: make(map[string]*cgroup), abort: abort}
+	err := s.warmUp(bounded)
+	if err == nil {
+		err = do(s, bounded)
+	}
 	err = cmp.Or(context.Cause(bounded), err)
 	err = errors.Join(s.setSpeed(fullSpeed), s.close(), err, r.disk.trim(ctx), r.disk.dropCache())
 	if err != nil {
-		_, _ = fmt.Fprintf(r.progress, "%s, %s: %v\n", r.peer.name, name, err)
-		s.result = cmp.Or(s.result, &volumeResult{row: name})
+		_, _ = fmt.Fprintf(r.progress, "%s, %s: %v\n", r.peer.name, s.name, err)
+		s.result = cmp.Or(s.result, &volumeResult{row: s.name})
 		summary, _, _ := strings.Cut(err.Error(), "\n")
 		s.result.note("**failed: %s**", summary)
 		s.record()
@@ -60,7 +71,8 @@ func (r *volumeRun) step(ctx context.Context, name string, limit int64, do func(
 }
 
 func (s *volumeStep) record() {
-	s.result.peer, s.result.limit, s.result.storeBytes = s.peer.name, s.limit, s.storeBytes
+	s.result.peer, s.result.storeBytes = s.peer.name, s.storeBytes
+	s.result.cache, s.result.limit = s.cache, s.limit
 	_, _ = fmt.Fprint(s.progress, s.result)
 	s.results = append(s.results, s.result)
 	s.result = nil
@@ -75,38 +87,35 @@ func (s *volumeStep) setSpeed(speed diskSpeed) (err error) {
 	return err
 }
 
-func (s *volumeStep) dropCaches() (err error) {
-	for _, d := range s.disks {
-		err = errors.Join(err, d.dropCache())
-	}
-	return err
+func (s *volumeStep) logOf(label string) string {
+	return filepath.Join(s.cfg.logs, fmt.Sprintf("%s.%s.%s.%s.%dMB.log", s.peer.name, s.name, s.cache, label, s.limit/1e6))
 }
 
-func (s *volumeStep) logOf(label string) string {
-	return filepath.Join(s.cfg.logs, fmt.Sprintf("%s.%s.%s.%dMB.log", s.peer.name, s.name, label, s.limit/1e6))
+// groupOf returns the cgroup of a process, which has the step's limit.
+func (s *volumeStep) groupOf(label string) (*cgroup, error) {
+	if s.groups[label] == nil {
+		group, err := newCgroup(s.limit)
+		if err != nil {
+			return nil, err
+		}
+		s.onClose(group.remove)
+		s.groups[label] = group
+	}
+	return s.groups[label], nil
 }
 
 // start starts a program under the limit. It runs until the end of the step at most.
 func (s *volumeStep) start(label, binary string, args ...string) (*process, error) {
-	group, err := newCgroup(s.limit)
+	group, err := s.groupOf(label)
 	if err != nil {
 		return nil, err
 	}
-	s.onClose(group.remove)
 	p, err := group.start(s.logOf(label), binary, args...)
 	if err != nil {
 		return nil, err
 	}
 	var sampler sync.WaitGroup
-	sampler.Go(func() {
-		for ; p.runs(); time.Sleep(20 * time.Millisecond) {
-			if bytes, err := group.anonymousBytes(); err != nil {
-				s.abort(err)
-			} else if bytes > s.anonymous.Load() {
-				s.anonymous.Store(bytes)
-			}
-		}
-	})
+	sampler.Go(func() { s.peak.follow(context.Background(), p) })
 	s.onClose(func() error {
 		_ = p.stop() // the step has noticed an earlier exit
 		sampler.Wait()
@@ -119,7 +128,7 @@ func (s *volumeStep) start(label, binary string, args ...string) (*process, erro
 	return p, nil
 }
 
-// startMember starts the last member of a cluster. Its exit ends the step.
+// startMember starts the last member of a cluster. An exit that the step has not asked for ends the step.
 func (s *volumeStep) startMember(cluster []place, flags ...string) (*process, error) {
 	last := len(cluster) - 1
 	if !s.isEtcd() { // a store of the full size has no spare snapshot
@@ -127,9 +136,14 @@ func (s *volumeStep) startMember(cluster []place, flags ...string) (*process, er
 	}
 	p, err := s.start(cluster[last].name, s.peer.binary, append(s.peer.args(cluster, last), flags...)...)
 	if err == nil {
+		stopping := make(chan struct{})
+		s.onClose(func() error { close(stopping); return nil })
 		go func() {
-			<-p.exited
-			s.abort(errors.Join(fmt.Errorf("%s has exited", cluster[last].name), p.logTail()))
+			select {
+			case <-stopping:
+			case <-p.exited:
+				s.abort(errors.Join(fmt.Errorf("%s has exited", cluster[last].name), p.logTail()))
+			}
 		}()
 	}
 	return p, err
@@ -192,49 +206,16 @@ func (s *volumeStep) meter(ctx context.Context, work job) (err error) {
 			return err
 		}
 	}
-	s.anonymous.Store(0)
+	s.peak.take()
 	began := time.Now()
 	err = work(ctx)
-	s.result.took, s.result.anonymous = time.Since(began), s.anonymous.Load()
+	s.result.took, s.result.memory = time.Since(began), s.peak.take()
 	for i, d := range s.disks {
 		now, readErr := d.traffic()
 		err = errors.Join(err, readErr)
 		s.result.traffic = append(s.result.traffic, now.since(before[i]))
 	}
 	return err
-}
-
-// writes is the companion that renews Leases and updates Pods. The latencies are those of the Leases.
-func (s *volumeStep) writes(ctx context.Context, work job) (out outcome, err error) {
-	const renewals = 100 // in a second
-	var failed atomic.Int64
-	put := func(ctx context.Context, connection int, key, value []byte) error {
-		if s.client.put(ctx, connection, string(key), value) != nil && ctx.Err() == nil {
-			failed.Add(1)
-		}
-		return ctx.Err()
-	}
-	leases := load{callers: renewals, perSecond: renewals, op: func(ctx context.Context, _ int, rng *rand.Rand) error {
-		node := rng.IntN(10 * renewals)
-		return put(ctx, leaseConnection, leaseKey(node), renewedLease(node, restLeaseBytes))
-	}}
-	version := 100 + len(s.results) // new in each row
-	pods := load{callers: restUpdates, perSecond: restUpdates, op: func(ctx context.Context, _ int, rng *rand.Rand) error {
-		n := (rng.IntN(s.store.pods.count) + version) % s.store.pods.count
-		key, value, err := s.store.pods.maker(make([]byte, bufferBytes), n, version)
-		if err != nil {
-			return err
-		}
-		return put(ctx, podConnection, key, value)
-	}}
-	_, err = pods.during(ctx, func(ctx context.Context) (err error) {
-		out, err = leases.during(ctx, work)
-		return err
-	})
-	if n := failed.Load(); n > 0 {
-		s.result.note("**%d writes failed**", n)
-	}
-	return out, err
 }
 
 // until asks done again and again, until it says yes or fails.

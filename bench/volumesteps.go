@@ -11,6 +11,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"strconv"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -20,12 +21,12 @@ import (
 
 func (s *volumeStep) first() place { return s.server.places[0] }
 
-// serveCold starts the first member on a disk at full speed, and drops what the start has cached.
-func (s *volumeStep) serveCold(ctx context.Context, flags ...string) error {
+// serveForStep starts the first member on a disk at full speed, and leaves the cache in the step's state.
+func (s *volumeStep) serveForStep(ctx context.Context, flags ...string) error {
 	if err := s.serve(ctx, s.first(), flags...); err != nil {
 		return err
 	}
-	return errors.Join(s.setSpeed(cloudSpeed), s.removeLearner(ctx), s.dropCaches())
+	return errors.Join(s.setSpeed(cloudSpeed), s.removeLearner(ctx), s.coolDown())
 }
 
 // metric returns the sum of the first member's series of that name.
@@ -42,12 +43,14 @@ func (s *volumeStep) metric(ctx context.Context, name string) (sum float64, err 
 // change runs work at full speed, and notes the size of the store after it. It keeps the WAL short, because a cluster's
 // last entries are small, unlike those of the load.
 func (s *volumeStep) change(ctx context.Context, work func(context.Context, *client) error) error {
+	s.onClose(s.noteStoreBytes) // after the member's stop, when SQLite's -wal file is empty
 	if err := s.serve(ctx, s.first(), "--snapshot-count=100", "--snapshot-catchup-entries=100"); err != nil {
 		return err
 	}
-	if err := errors.Join(s.removeLearner(ctx), work(ctx, s.client)); err != nil {
-		return err
-	}
+	return errors.Join(s.removeLearner(ctx), work(ctx, s.client))
+}
+
+func (s *volumeStep) noteStoreBytes() error {
 	name := "keelson.db"
 	if s.isEtcd() {
 		name = "db"
@@ -64,6 +67,7 @@ func (s *volumeStep) load(ctx context.Context) error {
 	}
 	history, err := s.metric(ctx, "keelson_history_bytes")
 	s.result = &volumeResult{row: "load", took: time.Since(began)}
+	err = errors.Join(err, s.close())
 	s.result.note("store: %d MB; history: %.0f MB", s.storeBytes/1e6, history/1e6)
 	s.record()
 	return err
@@ -72,7 +76,12 @@ func (s *volumeStep) load(ctx context.Context) error {
 // tidy removes the versions that earlier steps have written. Otherwise a slow step would enlarge the next one's store.
 func (s *volumeStep) tidy(ctx context.Context) error { return s.change(ctx, compactAll) }
 
-func (s *volumeStep) coldStart(ctx context.Context) error {
+// age leaves 6 % of the objects with an old version, for a compaction.
+func (s *volumeStep) age(ctx context.Context) error {
+	return s.change(ctx, func(ctx context.Context, c *client) error { return s.store.rewrite(ctx, c, 6) })
+}
+
+func (s *volumeStep) startAndList(ctx context.Context) error {
 	keys, err := s.store.largeSecrets()
 	if err != nil {
 		return err
@@ -80,7 +89,7 @@ func (s *volumeStep) coldStart(ctx context.Context) error {
 	var sent atomic.Int64
 	gets := load{callers: 4, perSecond: 4, op: func(ctx context.Context, _ int, _ *rand.Rand) error {
 		key := keys[int(sent.Add(1))%len(keys)]
-		_, err := s.client.kv(getConnection).Range(ctx, &pb.RangeRequest{Key: []byte(key)})
+		_, err := s.client.kv(secretConnection).Range(ctx, &pb.RangeRequest{Key: []byte(key)})
 		return err
 	}}
 	if err := s.measure(ctx, "start", alone, func(ctx context.Context) error { return s.serve(ctx, s.first()) }); err != nil {
@@ -93,30 +102,48 @@ func (s *volumeStep) coldStart(ctx context.Context) error {
 			return err
 		})
 	}
-	return s.measure(ctx, "lists", getsAndWrites, func(ctx context.Context) error {
+	if err := s.measure(ctx, "lists", getsAndWrites, func(ctx context.Context) error {
 		began := time.Now()
-		err := forEach(ctx, len(s.store.resources), len(s.store.resources), s.list)
+		err := s.listAll(ctx, wholePage)
 		s.result.note("%s s with the start; latencies of gets", figure((start.took + time.Since(began)).Seconds()))
 		return err
-	})
+	}); err != nil || !s.wants("later") {
+		return err
+	}
+	// The first of two periods is not in the table. It gives the member time to collect the garbage of the pages.
+	s.result = &volumeResult{row: "later"}
+	if _, err := s.writes(ctx, s.wait); err != nil {
+		return err
+	}
+	return s.measure(ctx, "later", s.writes, s.wait)
 }
 
-// list reads all objects of resource i.
-func (s *volumeStep) list(ctx context.Context, connection, i int) error {
-	r := s.store.resources[i]
-	prefix := "/registry/" + r.name
-	n, err := listRange(ctx, s.client.kv(connection), &pb.RangeRequest{Key: []byte(prefix + "/"), RangeEnd: []byte(prefix + "0")})
-	if err == nil && n != r.count {
-		return fmt.Errorf("the list has %d of %d %s", n, r.count, r.name)
+// streams lists as Kubernetes 1.37 does.
+func (s *volumeStep) streams(ctx context.Context) error {
+	if err := s.serveForStep(ctx); err != nil {
+		return err
 	}
-	return err
+	return s.measure(ctx, "streams", s.writes, func(ctx context.Context) error { return s.listAll(ctx, streamedPage) })
+}
+
+// listAll reads all resources at once, each on a connection of its own.
+func (s *volumeStep) listAll(ctx context.Context, read pageReader) error {
+	return forEach(ctx, len(s.store.resources), len(s.store.resources), func(ctx context.Context, connection, i int) error {
+		r := s.store.resources[i]
+		prefix := "/registry/" + r.name
+		n, err := listRange(ctx, s.client.kv(connection), read, &pb.RangeRequest{Key: []byte(prefix + "/"), RangeEnd: []byte(prefix + "0")})
+		if err == nil && n != r.count {
+			return fmt.Errorf("the list has %d of %d %s", n, r.count, r.name)
+		}
+		return err
+	})
 }
 
 func (s *volumeStep) wait(ctx context.Context) error { return sleep(ctx, s.cfg.duration) }
 
 // onlyWrites shows which part of the other rows is due to the writes beside them.
 func (s *volumeStep) onlyWrites(ctx context.Context) error {
-	if err := s.serveCold(ctx); err != nil {
+	if err := s.serveForStep(ctx); err != nil {
 		return err
 	}
 	return s.measure(ctx, "writes", s.writes, s.wait)
@@ -124,7 +151,7 @@ func (s *volumeStep) onlyWrites(ctx context.Context) error {
 
 // compaction measures two. A keelson's first one after a start hashes all rows, even if it removes next to nothing.
 func (s *volumeStep) compaction(ctx context.Context) error {
-	if err := s.serveCold(ctx); err != nil {
+	if err := s.serveForStep(ctx); err != nil {
 		return err
 	}
 	newest, err := markCompaction(ctx, s.client)
@@ -134,28 +161,44 @@ func (s *volumeStep) compaction(ctx context.Context) error {
 	if err := s.compact(ctx, "first-compaction", s.store.compacted+1); err != nil {
 		return err
 	}
-	if err := s.dropCaches(); err != nil {
+	if err := s.coolDown(); err != nil {
 		return err
 	}
 	return s.compact(ctx, "compaction", newest)
 }
 
 func (s *volumeStep) compact(ctx context.Context, row string, revision int64) error {
-	finished := regexp.MustCompile(fmt.Sprintf(`finished scheduled compaction.*"compact-revision":%d\b`, revision))
 	return s.measure(ctx, row, s.writes, func(ctx context.Context) error {
-		// Not Physical, with which a keelson would hurry. kube-apiserver does not set it.
-		if _, err := s.client.kv(0).Compact(ctx, &pb.CompactionRequest{Revision: revision}); err != nil {
+		if err := s.beginCompaction(ctx, revision); err != nil {
 			return err
 		}
 		return until(ctx, func() (bool, error) {
-			log, err := os.ReadFile(s.logOf(s.first().name))
-			return finished.Match(log), err
+			finished, err := s.finishedCompaction()
+			return finished >= revision, err
 		})
 	})
 }
 
+// beginCompaction does not set Physical, with which a keelson would hurry. Nor does kube-apiserver.
+func (s *volumeStep) beginCompaction(ctx context.Context, revision int64) error {
+	_, err := s.client.kv(0).Compact(ctx, &pb.CompactionRequest{Revision: revision})
+	return err
+}
+
+var compactionEnd = regexp.MustCompile(`finished scheduled compaction.*"compact-revision":(\d+),`)
+
+// finishedCompaction returns the revision of the last compaction whose end the first member has logged, or 0.
+func (s *volumeStep) finishedCompaction() (int64, error) {
+	log, err := os.ReadFile(s.logOf(s.first().name))
+	ends := compactionEnd.FindAllSubmatch(log, -1)
+	if err != nil || len(ends) == 0 {
+		return 0, err
+	}
+	return strconv.ParseInt(string(ends[len(ends)-1][1]), 10, 64)
+}
+
 func (s *volumeStep) scrub(ctx context.Context) error {
-	if err := s.serveCold(ctx, "--scrub-interval=3s", "--enable-pprof"); err != nil {
+	if err := s.serveForStep(ctx, "--scrub-interval=3s", "--enable-pprof"); err != nil {
 		return err
 	}
 	if err := s.awaitScrubIn(ctx, "(*DB).Scrub"); err != nil {
@@ -177,19 +220,32 @@ func (s *volumeStep) awaitScrubIn(ctx context.Context, function string) error {
 	})
 }
 
+// snapshot sends the request of etcdctl snapshot save, and syncs the file as that command does.
+func (s *volumeStep) snapshot(ctx context.Context) error {
+	s.disks = append(s.disks, s.location)
+	if err := errors.Join(s.clearLocation(ctx, "snapshot"), s.serveForStep(ctx)); err != nil {
+		return err
+	}
+	return s.measure(ctx, "snapshot", s.writes, func(ctx context.Context) error {
+		return errors.Join(saveSnapshot(ctx, s.client, s.location.path("snapshot")), s.location.dropCache())
+	})
+}
+
+// clearLocation removes what the same step has saved in another state of the cache.
+func (s *volumeStep) clearLocation(ctx context.Context, name string) error {
+	return errors.Join(os.RemoveAll(s.location.path(name)), s.location.trim(ctx))
+}
+
+// backup measures a keelson's scheduled backup. The first one is due at once.
 func (s *volumeStep) backup(ctx context.Context) error {
 	s.disks = append(s.disks, s.location)
-	var flags []string
-	if !s.isEtcd() { // the first snapshot is due at once
-		flags = []string{"--snapshot-schedule=@every 24h", "--snapshot-dir=" + s.location.path("backup")}
+	if err := s.clearLocation(ctx, "backup"); err != nil {
+		return err
 	}
-	if err := s.serveCold(ctx, flags...); err != nil {
+	if err := s.serveForStep(ctx, "--snapshot-schedule=@every 24h", "--snapshot-dir="+s.location.path("backup")); err != nil {
 		return err
 	}
 	return s.measure(ctx, "backup", s.writes, func(ctx context.Context) error {
-		if s.isEtcd() {
-			return errors.Join(saveSnapshot(ctx, s.client, s.location.path("backup")), s.location.dropCache())
-		}
 		return until(ctx, func() (bool, error) {
 			series, err := s.server.metrics(ctx, 0)
 			if series["keelson_snapshot_failing"] > 0 {
@@ -225,7 +281,7 @@ func (s *volumeStep) restore(ctx context.Context) error {
 		"--initial-cluster=" + m.name + "=" + m.url(m.member), "--initial-advertise-peer-urls=" + m.url(m.member),
 	}
 	if s.isEtcd() {
-		args = append(args, s.location.path("backup"))
+		args = append(args, s.location.path("snapshot"))
 	} else {
 		args = append(args, s.location.path("backup/latest"), "--temp-dir="+disk.path(""))
 	}
@@ -246,7 +302,7 @@ func (s *volumeStep) join(ctx context.Context) error {
 		return err
 	}
 	s.disks = append(s.disks, disk)
-	if err := s.serveCold(ctx); err != nil {
+	if err := s.serveForStep(ctx); err != nil {
 		return err
 	}
 	add := &pb.MemberAddRequest{PeerURLs: []string{m.url(m.member)}, IsLearner: true}
@@ -261,7 +317,7 @@ func (s *volumeStep) join(ctx context.Context) error {
 	if s.isEtcd() || !s.wants("doctor") {
 		return nil
 	}
-	if err := s.dropCaches(); err != nil {
+	if err := s.coolDown(); err != nil {
 		return err
 	}
 	return s.measure(ctx, "doctor", s.writes, func(ctx context.Context) error {

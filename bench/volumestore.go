@@ -21,7 +21,8 @@ type volumeStore struct {
 	megabytes     int
 	pods, secrets *resource
 	resources     []*resource // with those two
-	compacted     int64       // no compaction of fill is above this revision
+	rounds        int         // of rewrite, since the last fill began
+	compacted     int64       // no compaction of rewrite is above this revision
 }
 
 func newVolumeStore(ctx context.Context, mb int) (_ *volumeStore, err error) {
@@ -70,8 +71,19 @@ func (s *volumeStore) historyFlag() string {
 	return fmt.Sprintf("--history-retention=24h,%dMB,events=0,leases=0", min(1+s.megabytes*35/100, 1073))
 }
 
-// fill creates all objects in a random order, and ages the store. It leaves some old versions for a compaction.
+// fill creates all objects, and ages the store.
 func (s *volumeStore) fill(ctx context.Context, c *client) error {
+	s.rounds = 0 // each peer gets the same writes
+	for _, percent := range slices.Concat([]int{100}, slices.Repeat([]int{5}, 10)) {
+		if err := s.rewrite(ctx, c, percent); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// rewrite compacts the store, and then writes a part of its objects in a random order.
+func (s *volumeStore) rewrite(ctx context.Context, c *client, percent int) (err error) {
 	type object struct {
 		of *resource
 		n  int
@@ -82,31 +94,25 @@ func (s *volumeStore) fill(ctx context.Context, c *client) error {
 			all = append(all, object{r, n})
 		}
 	}
-	rng := rand.New(rand.NewPCG(1, 1))
-	buffers := make([][2 * bufferBytes]byte, objectWriters)
-	percents := slices.Concat([]int{100}, slices.Repeat([]int{5}, 10), []int{6})
-	for round, percent := range percents {
-		if err := compactAll(ctx, c); err != nil {
-			return err
-		}
-		var err error
-		if s.compacted, err = markCompaction(ctx, c); err != nil {
-			return err
-		}
-		rng.Shuffle(len(all), func(i, j int) { all[i], all[j] = all[j], all[i] })
-		if err := forEach(ctx, objectWriters, len(all)*percent/100, func(ctx context.Context, caller, i int) error {
-			// The version is the seed of the random bytes, which no two resources may share.
-			version := round*len(s.resources) + slices.Index(s.resources, all[i].of)
-			key, value, err := all[i].of.maker(buffers[caller][:], all[i].n, version)
-			if err != nil {
-				return err
-			}
-			return retry(ctx, func(ctx context.Context) error { return c.put(ctx, caller, string(key), value) })
-		}); err != nil {
-			return err
-		}
+	if err := compactAll(ctx, c); err != nil {
+		return err
 	}
-	return nil
+	if s.compacted, err = markCompaction(ctx, c); err != nil {
+		return err
+	}
+	round := s.rounds
+	s.rounds++
+	rand.New(rand.NewPCG(1, uint64(round))).Shuffle(len(all), func(i, j int) { all[i], all[j] = all[j], all[i] })
+	buffers := make([][2 * bufferBytes]byte, objectWriters)
+	return forEach(ctx, objectWriters, len(all)*percent/100, func(ctx context.Context, caller, i int) error {
+		// The version is the seed of the random bytes, which no two resources may share.
+		version := round*len(s.resources) + slices.Index(s.resources, all[i].of)
+		key, value, err := all[i].of.maker(buffers[caller][:], all[i].n, version)
+		if err != nil {
+			return err
+		}
+		return retry(ctx, func(ctx context.Context) error { return c.put(ctx, caller, string(key), value) })
+	})
 }
 
 // largeSecrets returns the keys of Secrets above the average size. A list comes to the first of them last.
