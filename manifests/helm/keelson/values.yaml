@@ -96,7 +96,8 @@ tolerations: []
 topologySpreadConstraints: [] # empty: spread the members over zones where possible
 priorityClassName: ""
 
-# A memory limit must leave room for the largest list request (see "Memory" in docs/operations.md).
+# Before Kubernetes 1.37, the memory request and any limit must leave room for the largest page of a list
+# (see "Memory" in docs/operations.md).
 # Don't set a CPU limit, because throttling delays heartbeats.
 resources:
   requests: {cpu: 100m, memory: 512Mi}

@@ -23,12 +23,12 @@ const (
 	memberBytes = 300e6
 	objectBytes = 1e3
 	pageFactor  = 1.5
-	// pageObjects is the size of the pages in which kube-apiserver fills its watch cache.
+	// pageObjects is the size of the pages in which kube-apiserver fills its watch cache, and checks it.
 	pageObjects = 10_000
 )
 
 // checkMemoryLimits compares the members' limits with what their store needs. What a member has used so far does not
-// tell: the largest lists come only when kube-apiserver starts.
+// tell, because kube-apiserver may not have listed from this member yet.
 func (c *clusterChecker) checkMemoryLimits(ctx context.Context) {
 	found := make([][]finding, len(c.Members))
 	c.each(len(c.Members), func(i int) {
@@ -104,19 +104,22 @@ func (n *memoryNeeds) add(u *objectspb.Usage) {
 	}
 }
 
-// examine warns of a member's limit if it is too low.
+// examine warns of a member's limit if it is too low. A member does not know the versions of its clients, so the
+// warning counts a whole page, and says what is enough if all pages are streamed.
 func (n *memoryNeeds) examine(member string, limit uint64) []finding {
-	needed := uint64(memberBytes + objectBytes*float64(n.objects) + pageFactor*float64(n.largest.bytes))
+	withStreams := uint64(memberBytes + objectBytes*float64(n.objects))
+	needed := withStreams + uint64(pageFactor*float64(n.largest.bytes))
 	if limit >= needed {
 		return nil
 	}
 	text := fmt.Sprintf("the memory limit of %s is too low for this store of %s",
 		humanize.IBytes(limit), english.Plural(int(n.objects), "object", ""))
-	if n.largest.bytes > 0 {
-		text += fmt.Sprintf(". When kube-apiserver starts, it lists %s of %s in a single response",
-			humanize.IBytes(uint64(n.largest.bytes)), n.largest.resource)
-	}
 	advice := fmt.Sprintf("Give the container, the systemd unit or the machine at least %d MiB of memory, "+
-		"or the kernel may kill the member (OOMKilled). See docs/operations.md#memory.", needed>>20+1)
-	return []finding{{levelWarning, memoryLimitCheck, member, text, advice}}
+		"or the kernel may kill the member (OOMKilled).", needed>>20+1)
+	if n.largest.bytes > 0 {
+		text += fmt.Sprintf(". Before Kubernetes 1.37, kube-apiserver lists %s of %s in a single response when it starts, "+
+			"and since 1.34 also every 5 to 7.5 minutes", humanize.IBytes(uint64(n.largest.bytes)), n.largest.resource)
+		advice += fmt.Sprintf(" If every kube-apiserver is 1.37 or later, the lists are streamed, and %d MiB is enough.", withStreams>>20+1)
+	}
+	return []finding{{levelWarning, memoryLimitCheck, member, text, advice + " See docs/operations.md#memory."}}
 }

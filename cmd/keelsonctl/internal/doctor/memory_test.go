@@ -43,3 +43,17 @@ func TestMemoryLimit(t *testing.T) {
 		}
 	}
 }
+
+func TestMemoryAdviceDependsOnKubernetesVersion(t *testing.T) {
+	var needs memoryNeeds
+	needs.add(&objectspb.Usage{Resource: "secrets", Objects: 4000, Bytes: 400e6})
+	found := needs.examine("a", 500e6)
+	if len(found) != 1 {
+		t.Fatalf("got %v, want one warning", found)
+	}
+	for _, want := range []string{"every 5 to 7.5 minutes", "at least 863 MiB", "1.37 or later", "290 MiB is enough"} {
+		if !strings.Contains(found[0].Text+found[0].Do, want) {
+			t.Errorf("%v does not say %q", found[0], want)
+		}
+	}
+}
