@@ -93,8 +93,8 @@
 // -volume-limit sets one limit for all of them. -rows selects from these steps:
 //
 //   - start, and then lists: of all resources at once, in pages of 10,000. The latencies are those of gets of large
-//     Secrets. later is the second of two periods of -duration that follow, with only the writes. With periods of a
-//     minute, its memory is what a member keeps after the lists;
+//     Secrets. later is the second of two periods of -duration that follow, with only the writes. Go collects
+//     garbage at least every two minutes, so with periods of 150 s, its memory is what a member keeps after the lists;
 //   - streams: the same lists by RangeStream;
 //   - writes: 100 Lease renewals and 50 Pod updates a second, for -duration. They also run beside all steps but the
 //     starts and the restore, and count in their traffic. The latencies are the renewals', from when they were due. A
@@ -107,10 +107,10 @@
 //   - restore, of etcd's snapshot or of keelson's backup, and restored, which is the next start. Both begin with
 //     nothing cached in each state, as on a new machine;
 //   - keep-up: the highest rate of updates of the Secrets at which compactions keep up. The rate rises from 2 to 65
-//     MB/s, with three periods of -duration at each rate (volumerate.go). Each period begins with a compaction for which
-//     nobody waits. A rate counts if none of its updates failed, their p99 was at most 1 s, and each of their
-//     compactions ended within two periods, so that no more than one ever waited. Choose a period in proportion to the
-//     store: 5 s for 100 MB stand for Kubernetes' five minutes for 6 GB.
+//     MB/s, with three periods of -duration at each rate (volumerate.go). Each period begins with a compaction for
+//     which nobody waits. A rate counts if none of its updates failed, their p99 was at most 1 s, and each of their
+//     compactions ended within two periods, so that no more than one ever waited. Choose a period in proportion to
+//     the store: 5 s for 100 MB stand for Kubernetes' five minutes for 6 GB.
 //
 // The memory is the peak of the largest process. Each step has a deadline. The table shows a failed step, and the other
 // steps go on. If the kernel kills an etcd, the step runs again with twice the limit. A peer NAME=PATH needs keelsonctl

@@ -9,6 +9,8 @@ import (
 	"fmt"
 	"os"
 	"strings"
+	"sync"
+	"time"
 
 	"golang.org/x/sys/unix"
 )
@@ -51,23 +53,37 @@ func (s *volumeStep) warmUp(ctx context.Context) error {
 	return s.server.eachStoreFile(s.lockInCache)
 }
 
-// lockInCache keeps a file cached until the end of the step. Some kernels evict idle pages even if memory is free.
+// lockInCache keeps a file cached until the end of the step, also while the file grows. Some kernels evict idle pages
+// even if memory is free. The file is opened only once, because a running keelson would take that for a copy.
 func (s *volumeStep) lockInCache(path string) error {
 	file, err := os.Open(path)
 	if err != nil {
 		return err
 	}
-	defer func() { _ = file.Close() }() // it was only read
-	info, err := file.Stat()
-	if err != nil || info.Size() == 0 {
-		return err
-	}
-	pages, err := unix.Mmap(int(file.Fd()), 0, int(info.Size()), unix.PROT_READ, unix.MAP_SHARED)
-	if err != nil {
+	pages, err := unix.Mmap(int(file.Fd()), 0, int(s.server.quota), unix.PROT_READ, unix.MAP_SHARED)
+	if err := errors.Join(err, file.Close()); err != nil {
 		return fmt.Errorf("map %s: %w", path, err)
 	}
-	s.onClose(func() error { return unix.Munmap(pages) })
-	if err := unix.Mlock(pages); err != nil {
+	lock := func() error {
+		info, err := os.Stat(path)
+		if err != nil {
+			return err
+		}
+		return unix.Mlock(pages[:min(info.Size(), s.server.quota)])
+	}
+	ctx, stop := context.WithCancel(context.Background())
+	var locker sync.WaitGroup
+	locker.Go(func() {
+		for sleep(ctx, time.Second) == nil {
+			_ = lock() // the member may shorten or remove the file
+		}
+	})
+	s.onClose(func() error {
+		stop()
+		locker.Wait()
+		return unix.Munmap(pages)
+	})
+	if err := lock(); err != nil {
 		return fmt.Errorf("lock %s in memory: %w", path, err)
 	}
 	return nil
