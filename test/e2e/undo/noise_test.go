@@ -72,6 +72,10 @@ func noiseEvents(rounds int) (all []string) {
 	return all
 }
 
+// losesWholeHistory says that all resources must come from the backups. Such a round has no revert --to, which would
+// read only the state at the point in time, and so could not keep what controllers wrote before a deletion.
+func (r *round) losesWholeHistory() bool { return r.noise != nil && r.noise.resource() == namespaces }
+
 // makeNoise creates, rewrites and deletes the noisy object, so that no undo has anything to do for it.
 func (r *round) makeNoise() {
 	controller := &writer{t: r.t, plane: r.plane, manager: "noisy-controller"}
@@ -89,13 +93,14 @@ func (r *round) makeNoise() {
 }
 
 // lacks says whether a command has ended because of the noise, and says so.
-func (n *noise) lacks(c *command) bool {
+func (r *round) lacks(c *command) bool {
 	said := c.stderr.String()
-	if n.resource() == namespaces {
+	resource := r.noise.resource()
+	if r.losesWholeHistory() {
 		return strings.Contains(said, "error: ") && strings.Contains(said, "history") && strings.Contains(said, "--fallback")
 	}
-	isNamed := strings.Contains(said, "the history of "+n.resource()+" only begins at revision")
-	return isNamed && strings.Contains(said, "pass --exclude "+n.resource()) && strings.Contains(said, "--fallback")
+	isNamed := strings.Contains(said, "the history of "+resource+" only begins at revision")
+	return isNamed && strings.Contains(said, "pass --exclude "+resource) && strings.Contains(said, "--fallback")
 }
 
 // cureGaps checks the commands that lack the noisy resource, and runs them again as they advise. The rules then apply
@@ -103,7 +108,7 @@ func (n *noise) lacks(c *command) bool {
 func (r *round) cureGaps(pre dump, commands []*command) {
 	var lacking []*command
 	for _, c := range commands {
-		if r.noise.lacks(c) {
+		if r.lacks(c) {
 			lacking = append(lacking, c)
 		} else {
 			r.count(r.noise.event(exact))

@@ -196,6 +196,9 @@ func newRound(t *testing.T, p *plane, tally *tally, from, to uint64) *round {
 		r.noise = &noises[(n-lastQuietSeed/roundSize)%uint64(len(noises))]
 		r.retention = retentions[0]
 	}
+	if r.losesWholeHistory() {
+		r.wide = undeleteSince
+	}
 	// The incidents are shuffled, and each seed gets another one, so that few seeds cover them all. Only each fourth
 	// round has obstacles: in the others, nothing excuses an exit code.
 	shuffled := slices.Clone(incidents)
@@ -263,6 +266,9 @@ func newSeed(r *round, number uint64, what incident) *seed {
 	}
 	if r.lacksBackups && slices.Contains(s.incident.narrow, pruneNamespace) { // which can do most harm then
 		s.narrow = pruneNamespace
+	}
+	if r.losesWholeHistory() && strings.Contains(string(s.narrow), "--to") {
+		s.narrow = none
 	}
 	for _, m := range activities {
 		canFollowIncident := m.outside || s.incident.keepsBundle
