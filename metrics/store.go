@@ -173,8 +173,8 @@ type Store struct {
 	HistoryFailures prometheus.Counter
 	// HistorySecretsRetention is for how many seconds that file keeps the content of Secrets.
 	HistorySecretsRetention prometheus.Gauge
-	// HistoryCompleteSince is the time from which on no version is missing, in Unix seconds. HistoryCrowded has a series
-	// for each resource that shortens the history.
+	// HistoryCompleteSince is the time from which on no version is missing, in Unix seconds. HistoryCrowded has a
+	// series for each resource that shortens the history.
 	HistoryCompleteSince prometheus.Gauge
 	HistoryCrowded       *prometheus.GaugeVec
 }

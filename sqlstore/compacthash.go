@@ -175,8 +175,7 @@ var errHashed = errors.New("all is hashed")
 
 // hashAll returns the hashes that etcd computes while it compacts. Each covers the writes up to a compaction, without
 // those that the compaction before has removed. Compactions are hashed together if they were ordered while another one
-// ran, or while this member caught up. It reads only the rows whose digests known lacks, and brings known up to
-// date.
+// ran, or while this member caught up. It reads only the rows that known lacks, and brings known up to date.
 func (s *Store) hashAll(ctx context.Context, ordered []compaction, known *hashedRows, p *pace) ([]compactHash, error) {
 	s.mu.Lock() // waits until the batch that ordered the compactions is with the writer
 	view := s.view.Load()

@@ -74,7 +74,7 @@ type Options struct {
 	CheckpointEvery time.Duration
 	// CacheBytes bounds SQLite's page cache, for each connection.
 	CacheBytes int64
-	// PreloadBytes is the size up to which Open reads the whole file into the kernel's cache. 0: never.
+	// PreloadBytes is the size up to which Open and Preload read the whole file into the page cache. 0: never.
 	PreloadBytes int64
 	// BaseBytes bounds the bases that the writer and the readers keep in memory, together.
 	BaseBytes int64

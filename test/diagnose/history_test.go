@@ -12,7 +12,7 @@ import (
 	"keelson.io/keelson/test/harness"
 )
 
-// TestNoisyResource rewrites one object until the history is full. The member must still know the cause after a restart.
+// TestNoisyResource rewrites one object until the history is full. The cause must be known after a restart.
 func TestNoisyResource(t *testing.T) {
 	t.Parallel()
 	server := harness.Start(t, harness.Keelson, harness.Options{Args: []string{"--history-retention=24h,1MB"}})
