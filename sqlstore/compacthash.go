@@ -224,12 +224,12 @@ func (s *Store) eachNewRow(ctx context.Context, known *hashedRows, c compaction,
 		return err
 	}
 	written := known.written.take(c.at)
-	end := writtenRow{digest{seq: math.MaxInt64}, c.at + 1}
+	unread := unreadRows{compaction: c, from: known.last + 1, end: writtenRow{digest{seq: math.MaxInt64}, c.at + 1}}
 	if len(written) > 0 {
-		end = written[0]
+		unread.end = written[0]
 	}
-	if end.seq != known.last+1 {
-		if err := s.scanDigests(ctx, known.last+1, end, c, p, fn); err != nil {
+	if unread.from != unread.end.seq {
+		if err := s.scanDigests(ctx, unread, p, fn); err != nil {
 			return err
 		}
 	}
@@ -244,14 +244,21 @@ func (s *Store) eachNewRow(ctx context.Context, known *hashedRows, c compaction,
 	return nil
 }
 
-// scanDigests reads the rows of a compaction from a sequence number on, and stops before the row end.
-func (s *Store) scanDigests(ctx context.Context, from int64, end writtenRow, c compaction, p *pace, fn func(writtenRow)) error {
+// unreadRows are the rows up to a compaction whose digests are not known.
+type unreadRows struct {
+	compaction
+	from int64      // the first one
+	end  writtenRow // the row after the last one, which may have the same revision
+}
+
+// scanDigests reads rows, and passes their digests to fn.
+func (s *Store) scanDigests(ctx context.Context, u unreadRows, p *pace, fn func(writtenRow)) error {
 	// The rows are read page by page, which is safe because only this goroutine deletes rows. A long read transaction
 	// would keep the -wal file from being emptied.
-	recent := scanned{from: c.after + 1, committed: s.writing.committed()}
+	recent := scanned{from: u.after + 1, committed: s.writing.committed()}
 	var rows digester
-	err := s.db.now().ScanSums(ctx, from, p.rest, func(r *sqldb.RowSum) error {
-		wanted := r.Revision <= c.at && r.Seq < end.seq
+	err := s.db.now().ScanSums(ctx, u.from, p.rest, func(r *sqldb.RowSum) error {
+		wanted := r.Revision <= u.at && r.Seq < u.end.seq
 		recent.add(&r.Row, wanted)
 		if !wanted {
 			return errHashed
@@ -262,5 +269,5 @@ func (s *Store) scanDigests(ctx context.Context, from int64, end writtenRow, c c
 	if err != nil && !errors.Is(err, errHashed) {
 		return err
 	}
-	return s.checkScan(&recent, max(end.revision, recent.from))
+	return s.checkScan(&recent, max(u.end.revision, recent.from))
 }
