@@ -17,8 +17,9 @@ import (
 // checkpoint, and the database file never gets a copy. The whole file is erased once after the start, for what a crash
 // or an older release has left, and again after an erasure has failed.
 
-// walPages is the number of pages in the -wal file from which on a checkpoint is due. It is SQLite's default.
-const walPages = 1000
+// walPages is the number of pages in the -wal file from which on a checkpoint is due. A sync of the raft log may wait
+// until the disk has all of them, so nearly each transaction of blocks is followed by a checkpoint.
+const walPages = 200
 
 // DropUnwantedSecrets erases the Secrets that an earlier Retention has kept, if this one keeps none. It must not run
 // beside a Run. If it fails, the next compaction does the work.

@@ -264,7 +264,7 @@ func TestWALStaysShort(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if info.Size() > 2*walPages*4096 {
+	if info.Size() > 4*waitBytes {
 		t.Errorf("the -wal file has %d bytes", info.Size())
 	}
 }
