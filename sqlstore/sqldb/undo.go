@@ -16,6 +16,8 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+
+	"keelson.io/keelson/internal/fsutil"
 )
 
 // The undo file holds the pages of the database file that a checkpoint is about
@@ -126,7 +128,7 @@ func (u *undoFile) save(db *os.File, pageSize int64, wal walContent) (err error)
 	if _, err := u.f.Seek(undoHeaderSize, io.SeekStart); err != nil {
 		return err
 	}
-	out := bufio.NewWriterSize(u.f, 1<<18)
+	out := bufio.NewWriterSize(fsutil.Paced(u.f), 1<<18)
 	entry := make([]byte, 4+pageSize)
 	for _, n := range pages {
 		binary.BigEndian.PutUint32(entry, n)

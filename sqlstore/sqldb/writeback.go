@@ -11,8 +11,14 @@ import (
 	"keelson.io/keelson/internal/fsutil"
 )
 
-// quickPiece is a time for which a sync of the raft log may well wait.
-const quickPiece = 50 * time.Millisecond
+const (
+	// quickPiece is how long the disk should take for a piece. A client's write waits for about four pieces, because it
+	// may have to wait for two syncs of the raft log, and each sync for two pieces.
+	quickPiece = 8 * time.Millisecond
+	// leastPiece is the smallest number of pages in a piece. Scattered pages cost a cloud volume one request each, so
+	// at 3000 IOPS they take 5 ms.
+	leastPiece = 16
+)
 
 // writeBack hands the disk the pages that a checkpoint has copied, in pieces between which the raft log can sync. The
 // sync of the file writes the last one.
@@ -21,7 +27,7 @@ const quickPiece = 50 * time.Millisecond
 // this checkpoint.
 func (db *DB) writeBack(wal walContent) error {
 	pages := slices.Sorted(maps.Keys(wal.pages))
-	piece := int(fsutil.PieceBytes / db.pageSize)
+	piece := leastPiece
 	for first := true; len(pages) > piece; first = false {
 		start := db.opts.Clock.Now()
 		// This waits for the piece before. Pages are numbered from 1.
@@ -29,9 +35,12 @@ func (db *DB) writeBack(wal walContent) error {
 			return unsynced(err)
 		}
 		pages = pages[piece:]
-		quick := !first && db.opts.Clock.Since(start) < quickPiece
-		if quick || db.Overloaded() {
+		took := db.opts.Clock.Since(start)
+		isQuick := !first && took < quickPiece/2
+		if isQuick || db.Overloaded() {
 			piece *= 2
+		} else if took > quickPiece {
+			piece = max(piece/2, leastPiece)
 		}
 	}
 	return nil
