@@ -49,7 +49,11 @@ func (s *Store) RevisionsAt(ctx context.Context, key, end []byte, time int64, ad
 		return 0, 0, err
 	}
 	if crowded != "" && crowded != past.ResourceOfRange(key) {
-		named = others
+		// The names of Secrets may begin later than the other resources.
+		if named, err = s.Named(ctx, []byte("/registry/secrets/")); err != nil {
+			return 0, 0, err
+		}
+		named = max(named, others)
 	}
 	last := max(low, min(high, named)) // writes up to named may be lost
 	for _, revision := range unsure {

@@ -15,7 +15,7 @@ import (
 // SQLite overwrites the blocks that it deletes, but it may leave a copy in a page from which it moves a block. Every
 // such page goes through the -wal file. So the unused bytes of the pages in that file are erased before each
 // checkpoint, and the database file never gets a copy. The whole file is erased once after the start, for what a crash
-// or an older release has left, and again after an erasure has failed.
+// or an older release has left, and again after a write or an erasure has failed.
 
 // walPages is the number of pages in the -wal file from which on a checkpoint is due. A sync of the raft log may wait
 // until the disk has all of them, so nearly each transaction of blocks is followed by a checkpoint.

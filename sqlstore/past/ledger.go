@@ -4,6 +4,7 @@
 package past
 
 import (
+	"cmp"
 	"context"
 	"database/sql"
 	"errors"
@@ -126,22 +127,18 @@ func (l ledger) resources() []string {
 // part. Otherwise all resources lose the oldest compaction. The ledger must not be empty.
 func (l ledger) nextCut(limit int64) cut {
 	sizes := l.sizes()
-	oldestOfLargest := l[0]
-	for _, p := range l {
-		if sizes[p.resource] > sizes[oldestOfLargest.resource] {
-			oldestOfLargest = p
-		}
-	}
-	switch largest := oldestOfLargest.resource; {
-	case sizes[largest] <= limit/2:
+	sizes[secrets] += sizes[stubs]
+	delete(sizes, stubs)
+	largest := slices.MaxFunc(slices.Sorted(maps.Keys(sizes)), func(a, b string) int { return cmp.Compare(sizes[a], sizes[b]) })
+	if sizes[largest] <= limit/2 {
 		return cut{revision: l[0].revision}
-	case largest == stubs:
-		return cut{revision: l[0].revision, crowded: secrets}
-	case isFoundation(largest):
-		return cut{revision: l[0].revision, crowded: largest}
-	default:
-		return cut{resource: largest, revision: oldestOfLargest.revision, crowded: largest}
 	}
+	oldest := slices.IndexFunc(l, func(p part) bool { return p.resource == largest })
+	onlyStubsAreLeft := oldest < 0
+	if isFoundation(largest) || onlyStubsAreLeft {
+		return cut{revision: l[0].revision, crowded: largest}
+	}
+	return cut{resource: largest, revision: l[oldest].revision, crowded: largest}
 }
 
 // earlyCut returns the next cut if the history has no room for another compaction like the last one. A run that makes

@@ -134,6 +134,18 @@ func TestFoundationsLoseNothingFirst(t *testing.T) {
 	}
 }
 
+// The stubs of Secrets count as Secrets, but they stay as long as the other resources do.
+func TestStubsCountAsSecrets(t *testing.T) {
+	history := ledger{{1, "pods", 20}, {1, stubs, 20}, {2, secrets, 40}, {2, stubs, 25}}
+	if got, want := history.nextCut(100), (cut{resource: secrets, revision: 2, crowded: secrets}); got != want {
+		t.Errorf("the next cut is %+v, want %+v", got, want)
+	}
+	history = ledger{{1, "pods", 20}, {2, stubs, 90}}
+	if got, want := history.nextCut(100), (cut{revision: 1, crowded: secrets}); got != want {
+		t.Errorf("without the content of Secrets, the next cut is %+v, want %+v", got, want)
+	}
+}
+
 // A compaction is deleted in several transactions, and readers see the file in between.
 func TestFoundationsAreDeletedLast(t *testing.T) {
 	f := newFixture(t, "24h,6MB")

@@ -120,6 +120,7 @@ func (s *Store) open(ctx context.Context) error {
 	db.SetMaxOpenConns(3)
 	db.SetConnMaxIdleTime(time.Minute) // each has a cache
 	s.state, s.db, s.writer = keeping, db, writer
+	s.erased.Store(false) // SQLite makes a checkpoint when the last connection closes
 	return nil
 }
 
@@ -337,6 +338,7 @@ func (s *Store) write(ctx context.Context, what string, fn func(tx *sql.Tx) erro
 		})
 	})
 	if db == nil || err != nil {
+		s.erased.Store(false) // the driver may have closed the connection, with a checkpoint
 		if err != nil && ctx.Err() == nil && !errors.Is(err, errLost) {
 			s.opts.Failures.Inc()
 			s.logError("cannot write to the object history. The store is not affected", err,
