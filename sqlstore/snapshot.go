@@ -71,7 +71,7 @@ func (s *Store) OpenBackend(ctx context.Context) (*Snapshot, error) {
 
 // OpenBackendAndScan is OpenBackend for a backup, which describes the file while it stores it. The state and the rows
 // that fn gets are those of backend.File.Scan. fn may run in another goroutine, but has returned for the last time when
-// Body ends in io.EOF. A backup location may hang for ever, so the rest of Body is also moved if its reader stalls.
+// Body ends in io.EOF. A backup location may take hours, so the rest of Body is also moved after five minutes.
 func (s *Store) OpenBackendAndScan(ctx context.Context, fn func(r sqldb.Row) error) (*Snapshot, sqldb.State, error) {
 	var state sqldb.State
 	convert := func(ctx context.Context, cp *sqldb.Copy) (*backend.File, error) {

@@ -36,7 +36,6 @@ type Stream struct {
 	given   prefix                 // what Read has given of the file on disk
 	synced  atomic.Pointer[prefix] // what Read may give of it
 	dropped atomic.Bool            // its space was freed
-	wasRead atomic.Bool            // since the last look for a stalled reader
 
 	mu    sync.Mutex    // held for rest, and while a part is moved
 	rest  *bufio.Reader // the content that was not moved
@@ -54,9 +53,9 @@ type prefix struct {
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// stallTime is how long a reader may pause. A quiet store takes days to fill the -wal file, and can't erase deleted
-// rows while a copy is open.
-const stallTime = time.Minute
+// copyTime is how long a reader may keep the copy open. A quiet store takes days to fill the -wal file, and can't erase
+// deleted rows while a copy is open.
+const copyTime = 5 * time.Minute
 
 // Disk is where a Stream may move its rest.
 type Disk struct {
@@ -64,7 +63,7 @@ type Disk struct {
 	ReserveBytes uint64 // stay free
 	// Short returns a channel that is closed when the store needs the space. The reader then gets sqldb.ErrDiskShort.
 	Short func() <-chan struct{}
-	// Clock may be nil. With a clock, the rest is also moved if the reader has stalled for a minute or two.
+	// Clock may be nil. With a clock, the rest is also moved if the reader takes more than five minutes.
 	Clock clockwork.Clock
 }
 
@@ -91,30 +90,25 @@ func NewStream(cp *sqldb.Copy, content io.Reader, size int64, disk *Disk) *Strea
 
 // awaitSlowReader returns true when the rest must be moved, and false after Close.
 func (s *Stream) awaitSlowReader() bool {
-	var look <-chan time.Time
+	var timeout <-chan time.Time
 	if s.disk.Clock != nil {
-		ticker := s.disk.Clock.NewTicker(stallTime)
-		defer ticker.Stop()
-		look = ticker.Chan()
+		timer := s.disk.Clock.NewTimer(copyTime)
+		defer timer.Stop()
+		timeout = timer.Chan()
 	}
-	for {
-		select {
-		case <-s.copy.Late():
-			return true
-		case <-look:
-			if !s.wasRead.Swap(false) {
-				return true
-			}
-		case <-s.closed:
-			return false
-		}
+	select {
+	case <-s.copy.Late():
+		return true
+	case <-timeout:
+		return true
+	case <-s.closed:
+		return false
 	}
 }
 
 // Read implements io.Reader. It returns the errors of the copy, and that of a disk that has lost or changed a part of
 // the rest.
 func (s *Stream) Read(p []byte) (int, error) {
-	s.wasRead.Store(true)
 	if s.given.size == s.synced.Load().size {
 		s.mu.Lock()
 		defer s.mu.Unlock()
