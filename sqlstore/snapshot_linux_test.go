@@ -42,7 +42,7 @@ func TestBackendIsReadAhead(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer snapshot.Body.Close()
+	defer func() { _ = snapshot.Body.Close() }() // it was only read
 	if bytes := read() - before; bytes < file.Size() || file.Size() < 10e6 {
 		t.Errorf("%d of %d bytes are read ahead", bytes, file.Size())
 	}

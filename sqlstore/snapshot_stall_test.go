@@ -24,7 +24,7 @@ func TestStalledBackup(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer stalled.Body.Close()
+	defer func() { _ = stalled.Body.Close() }() // it was only read
 	isFree := func() bool {
 		ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
 		defer cancel()

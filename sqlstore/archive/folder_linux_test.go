@@ -37,7 +37,7 @@ func TestPutLeavesNoPageCache(t *testing.T) {
 	must(t, place.Put(t.Context(), "object", bytes.NewReader(make([]byte, size))))
 	f, err := os.Open(filepath.Join(place.String(), "object"))
 	must(t, err)
-	defer f.Close()
+	defer func() { _ = f.Close() }() // it was only read
 	cached := cachedPages(t, f, size)
 	must(t, unix.Fadvise(int(f.Fd()), 0, 0, unix.FADV_DONTNEED))
 	least := cachedPages(t, f, size)
