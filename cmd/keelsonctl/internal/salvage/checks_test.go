@@ -5,6 +5,7 @@ package salvage
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -112,6 +113,39 @@ func TestMissedWrite(t *testing.T) {
 			h.wantBothReject(h.file(), "the file is missing the write to the key")
 		})
 	}
+}
+
+// A client may expect a revision that a key does not have yet. Its write fails, and a later write gives the key that
+// very revision.
+func TestWriteThatCameTooEarly(t *testing.T) {
+	for name, later := range map[string]*pb.PutRequest{
+		"a new value":    {Key: []byte("old-3"), Value: []byte("changed")},
+		"the same value": {Key: []byte("old-3"), Value: []byte(filler)},
+		"a kept value":   {Key: []byte("old-3"), IgnoreValue: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			h := agedHistory(t)
+			h.expecting("old-3", h.revision+1, putOp(&pb.PutRequest{Key: later.Key, Value: []byte("failed")}))
+			h.log(&pb.InternalRaftRequest{Put: later})
+			h.store(&pb.PutRequest{Key: later.Key, Value: []byte(cmp.Or(string(later.Value), filler))})
+			h.finish()
+			h.wantBothAccept(h.file())
+		})
+	}
+}
+
+// A write of the old value does not explain the old revision, if the store was far beyond that revision by then.
+func TestMissedWritesThatRepeatTheOldValue(t *testing.T) {
+	h := agedHistory(t)
+	first := h.revision + 1
+	for _, value := range []string{"changed", filler, "changed again"} {
+		h.put("old-3", value)
+	}
+	h.finish()
+	for revision := first; revision < first+3; revision++ {
+		h.lose(revision)
+	}
+	h.wantBothReject(h.file(), "the file is missing the write to the key")
 }
 
 func TestGapAfterCompaction(t *testing.T) {

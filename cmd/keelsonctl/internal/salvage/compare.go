@@ -24,7 +24,10 @@ import (
 // compare returns damage unless s can be the state after an entry.
 func (w *WAL) compare(ctx context.Context, s *state, p *parts, index uint64) error {
 	begins := w.firstRevision(s, index)
-	c := lastWrites{state: s, leases: w.leasesAt(index), missed: map[string]uint64{}, outdated: map[string]uint64{}, leased: map[string]bool{}}
+	c := lastWrites{
+		state: s, applied: index, leases: w.leasesAt(index),
+		missed: map[string]uint64{}, outdated: map[string]uint64{}, leased: map[string]bool{},
+	}
 	newest := uint64(0) // the last entry that is known to have succeeded
 	for key, v := range s.keys {
 		if w.hasPut(v.sum, index) {
@@ -77,10 +80,12 @@ func (w *WAL) lowestRevision(s *state, index uint64) int64 {
 // lastWrites finds the writes that a state has missed.
 type lastWrites struct {
 	*state
-	leases map[int64]leaseEntry
+	applied uint64 // the last entry that the state has
+	leases  map[int64]leaseEntry
 	// missed has the entry of such a write by its key, until a later write may explain the key's state.
 	missed map[string]uint64
-	// outdated has the writes that expect the very revision of the state. Nothing explains that.
+	// outdated has the writes that expect the very revision of the state. The only explanation is a later put that may
+	// have created that revision.
 	outdated map[string]uint64
 	// leased has the missing keys that may have expired. A creation may have failed while they still existed.
 	leased map[string]bool
@@ -107,7 +112,7 @@ func (c *lastWrites) add(index uint64, txn *pb.TxnRequest) {
 			}
 		}
 	}
-	eachWrite(txn, c.mayPut, c.mayDelete)
+	eachWrite(txn, func(put *pb.PutRequest) { c.mayPut(index, put) }, c.mayDelete)
 	if len(txn.Compare) == 0 {
 		c.emptied = cmp.Or(emptied, c.emptied)
 	}
@@ -134,7 +139,10 @@ func (c *lastWrites) wouldChange(txn *pb.TxnRequest, op *pb.RequestOp) (key stri
 }
 
 // mayPut explains any value of a key. It explains a missing key only by a lease that may have ended.
-func (c *lastWrites) mayPut(put *pb.PutRequest) {
+func (c *lastWrites) mayPut(index uint64, put *pb.PutRequest) {
+	if c.mayHaveCreated(index, put) {
+		delete(c.outdated, string(put.Key))
+	}
 	_, exists := c.keys[string(put.Key)]
 	if exists || put.Lease != 0 {
 		delete(c.missed, string(put.Key))
@@ -145,6 +153,16 @@ func (c *lastWrites) mayPut(put *pb.PutRequest) {
 	if c.emptied != nil && c.emptied.has(string(put.Key)) {
 		c.emptied = nil
 	}
+}
+
+// mayHaveCreated says whether the state's version of a key can be the result of the put in an entry. Each later entry
+// adds at most one revision, so the put's revision can't be further behind the state's last one than that.
+func (c *lastWrites) mayHaveCreated(index uint64, put *pb.PutRequest) bool {
+	v, exists := c.keys[string(put.Key)]
+	if !exists || v.revision < c.last-int64(c.applied-index) {
+		return false
+	}
+	return put.IgnoreValue || v.sum == sumOf(put.Key, put.Value)
 }
 
 func (c *lastWrites) mayDelete(d *pb.DeleteRangeRequest) {

@@ -63,8 +63,10 @@ func (h *history) log(r *pb.InternalRaftRequest) {
 }
 
 // guarded logs a write as kube-apiserver sends it.
-func (h *history) guarded(key string, op *pb.RequestOp) {
-	expected := &pb.Compare_ModRevision{ModRevision: h.live[key].Revision}
+func (h *history) guarded(key string, op *pb.RequestOp) { h.expecting(key, h.live[key].Revision, op) }
+
+func (h *history) expecting(key string, revision int64, op *pb.RequestOp) {
+	expected := &pb.Compare_ModRevision{ModRevision: revision}
 	compare := &pb.Compare{Key: []byte(key), Target: pb.Compare_MOD, TargetUnion: expected}
 	h.log(&pb.InternalRaftRequest{Txn: &pb.TxnRequest{Compare: []*pb.Compare{compare}, Success: []*pb.RequestOp{op}}})
 }
@@ -73,9 +75,19 @@ func (h *history) put(key, value string) { h.putWithLease(key, value, 0) }
 
 func (h *history) putWithLease(key, value string, lease int64) {
 	put := &pb.PutRequest{Key: []byte(key), Value: []byte(value), Lease: lease}
-	h.guarded(key, &pb.RequestOp{Request: &pb.RequestOp_RequestPut{RequestPut: put}})
+	h.guarded(key, putOp(put))
+	h.store(put)
+}
+
+func putOp(put *pb.PutRequest) *pb.RequestOp {
+	return &pb.RequestOp{Request: &pb.RequestOp_RequestPut{RequestPut: put}}
+}
+
+// store adds the row of a put that has succeeded.
+func (h *history) store(put *pb.PutRequest) {
+	key := string(put.Key)
 	h.revision++
-	r := sqldb.Row{Revision: h.revision, CreateRevision: h.revision, Version: 1, Key: put.Key, Value: put.Value, Lease: lease}
+	r := sqldb.Row{Revision: h.revision, CreateRevision: h.revision, Version: 1, Key: put.Key, Value: put.Value, Lease: put.Lease}
 	if before, exists := h.live[key]; exists {
 		r.CreateRevision = before.CreateRevision
 		r.Version += before.Version
