@@ -18,14 +18,14 @@ import (
 var (
 	releases = []harness.Kind{
 		harness.FirstKeelson, harness.SecondKeelson, harness.ThirdKeelson, harness.FourthKeelson, harness.FifthKeelson, harness.SixthKeelson,
-		harness.SeventhKeelson,
+		harness.SeventhKeelson, harness.PreviousKeelson,
 	}
 	endings = map[string]func(*harness.Server){"stop": (*harness.Server).Stop, "kill": (*harness.Server).Kill}
 	// toolOf has the keelsonctl of each release. The first one had none.
 	toolOf = map[harness.Kind]harness.Binary{
 		harness.Keelson: harness.Keelsonctl, harness.SecondKeelson: harness.SecondKeelsonctl, harness.ThirdKeelson: harness.ThirdKeelsonctl,
 		harness.FourthKeelson: harness.FourthKeelsonctl, harness.FifthKeelson: harness.FifthKeelsonctl, harness.SixthKeelson: harness.SixthKeelsonctl,
-		harness.SeventhKeelson: harness.SeventhKeelsonctl,
+		harness.SeventhKeelson: harness.SeventhKeelsonctl, harness.PreviousKeelson: harness.PreviousKeelsonctl,
 	}
 )
 

@@ -11,7 +11,7 @@
 //     (backups_test.go), and spare snapshots (spare_test.go). The record of a takeover needs systemd, so test/node has
 //     its guard.
 //   - Members can be upgraded one by one, and can be downgraded to each release but the first (data_test.go).
-//   - The seventh release gives no wrong answer from a history that a noisy resource has overflowed (crowded_test.go).
+//   - A history that a noisy resource has overflowed gives the answers that it gave to its release (crowded_test.go).
 //   - The second release does no harm to newer backups in its backup location (walarchive_test.go, prune_test.go).
 //   - golangci-lint finds nothing in the files that are new since the second release (lint_test.go).
 //

@@ -5,7 +5,6 @@ package guards
 
 import (
 	"archive/tar"
-	"bytes"
 	"encoding/json"
 	"errors"
 	"flag"
@@ -13,6 +12,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strings"
 	"syscall"
 	"testing"
 
@@ -24,29 +24,15 @@ import (
 
 var record = flag.Bool("record", false, "write the files in testdata anew, with the programs and sources of the releases")
 
-func archivePath(name string) string { return filepath.Join("testdata", name+".tar.zst") }
+func commitOf(release harness.Kind) string { return strings.TrimPrefix(release.String(), "keelson-") }
 
-// pack writes a directory to an archive in testdata.
-func pack(t *testing.T, dir, name string) {
+// pack writes a directory to an archive.
+func pack(t *testing.T, dir, path string) {
 	t.Helper()
-	file := must(os.Create(archivePath(name)))(t)
+	file := must(os.Create(path))(t)
 	compressed := must(zstd.NewWriter(file, zstd.WithEncoderLevel(zstd.SpeedBestCompression)))(t)
 	archive := tar.NewWriter(compressed)
 	check(t, errors.Join(archive.AddFS(os.DirFS(dir)), archive.Close(), compressed.Close(), file.Close()))
-}
-
-// unpack returns a new directory with the files of an archive in testdata.
-func unpack(t *testing.T, name string) string {
-	t.Helper()
-	compressed := must(zstd.NewReader(bytes.NewReader(must(os.ReadFile(archivePath(name)))(t))))(t)
-	defer compressed.Close()
-	dir := t.TempDir()
-	cmd := exec.CommandContext(t.Context(), "tar", "--extract", "--no-same-owner", "--touch", "--file=-")
-	cmd.Dir = dir
-	cmd.Stdin = compressed
-	cmd.Stderr = t.Output()
-	check(t, cmd.Run())
-	return dir
 }
 
 // The files and directories of a recording. Those that a release can't make are missing.
@@ -76,6 +62,8 @@ type answers struct {
 	Service map[string]service
 	// SpareData is the result of data for spareDir, from the seventh release on.
 	SpareData []string
+	// Crowded has the replies from crowdedDir by question, from 0.6.0 on.
+	Crowded map[string]reply
 }
 
 // keepHistory is a flag with which a recorded history does not expire.
@@ -150,6 +138,9 @@ func recordRelease(t *testing.T, release harness.Kind) string {
 	if release >= harness.SeventhKeelson {
 		a.SpareData = recordSpare(t, release, dir)
 	}
+	if release >= harness.PreviousKeelson {
+		a.Crowded = recordCrowded(t, dir)
+	}
 	harness.WriteFile(t, in(answersFile), must(json.MarshalIndent(a, "", " "))(t))
 	return dir
 }
@@ -184,7 +175,7 @@ func TestRecording(t *testing.T) {
 			t.Parallel()
 			dir := recordRelease(t, release)
 			if *record {
-				pack(t, dir, release.String())
+				pack(t, dir, harness.RecordingPath(t, commitOf(release)))
 			}
 			checkRecording(t, release, dir)
 		})

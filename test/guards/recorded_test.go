@@ -22,7 +22,7 @@ func TestRecordedData(t *testing.T) {
 	for _, release := range releases {
 		t.Run(release.String(), func(t *testing.T) {
 			t.Parallel()
-			checkRecording(t, release, unpack(t, release.String()))
+			checkRecording(t, release, harness.Recording(t, commitOf(release)))
 		})
 	}
 }
@@ -46,6 +46,9 @@ func checkRecording(t *testing.T, release harness.Kind, dir string) {
 	}
 	if release >= harness.SeventhKeelson {
 		checkSpare(t, dir, want.SpareData)
+	}
+	if release >= harness.PreviousKeelson {
+		checkCrowded(t, dir, want.Crowded)
 	}
 	t.Run("copy", func(t *testing.T) { checkCopy(t, release, store, want.Data) })
 	snapshots := map[string]string{"store": store, "download": in(downloadFile)}

@@ -57,6 +57,9 @@ const (
 	SixthKeelsonctl      Binary = "keelsonctl-" + SixthRelease
 	SeventhKeelsonServer Binary = "keelson-" + SeventhRelease
 	SeventhKeelsonctl    Binary = "keelsonctl-" + SeventhRelease
+	// The previous release is built from the repository's history.
+	PreviousKeelsonServer Binary = "keelson-" + PreviousRelease
+	PreviousKeelsonctl    Binary = "keelsonctl-" + PreviousRelease
 )
 
 // source is a package, and the folder of the module that knows its version: empty for the repository's own. release
@@ -93,6 +96,9 @@ var sources = map[Binary]source{
 	SixthKeelsonctl:      {release: SixthRelease, path: "./cmd/keelsonctl"},
 	SeventhKeelsonServer: {release: SeventhRelease, path: "./cmd/keelson"},
 	SeventhKeelsonctl:    {release: SeventhRelease, path: "./cmd/keelsonctl"},
+
+	PreviousKeelsonServer: {release: PreviousRelease, path: "./cmd/keelson"},
+	PreviousKeelsonctl:    {release: PreviousRelease, path: "./cmd/keelsonctl"},
 }
 
 // quick are the programs of the quick tests. Each of the others takes up to minutes to compile.

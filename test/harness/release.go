@@ -24,6 +24,10 @@ const (
 	SeventhRelease = "de05b9e6"
 )
 
+// PreviousRelease is the commit of the last release, 0.6.0. It is the only release whose programs the tests build. What the
+// earlier ones have stored is in their recordings.
+const PreviousRelease = "031265e7"
+
 // Other names for the second release.
 //
 // Deprecated: it is not the last one. Use SecondRelease, SecondKeelson, SecondKeelsonServer and SecondKeelsonctl.

@@ -29,13 +29,14 @@ const (
 	Etcd36 // the minor versions before
 	Etcd35
 	Etcd34
-	FirstKeelson   // FirstRelease
-	SecondKeelson  // SecondRelease
-	ThirdKeelson   // ThirdRelease
-	FourthKeelson  // FourthRelease
-	FifthKeelson   // FifthRelease
-	SixthKeelson   // SixthRelease
-	SeventhKeelson // SeventhRelease
+	FirstKeelson    // FirstRelease
+	SecondKeelson   // SecondRelease
+	ThirdKeelson    // ThirdRelease
+	FourthKeelson   // FourthRelease
+	FifthKeelson    // FifthRelease
+	SixthKeelson    // SixthRelease
+	SeventhKeelson  // SeventhRelease
+	PreviousKeelson // PreviousRelease
 )
 
 // String returns the name that logs and subtests use.
@@ -46,7 +47,7 @@ func (k Kind) binary() Binary {
 		Keelson: KeelsonServer, Etcd: EtcdServer, Etcd36: Etcd36Server, Etcd35: Etcd35Server, Etcd34: Etcd34Server,
 		FirstKeelson: FirstKeelsonServer, SecondKeelson: SecondKeelsonServer, ThirdKeelson: ThirdKeelsonServer,
 		FourthKeelson: FourthKeelsonServer, FifthKeelson: FifthKeelsonServer, SixthKeelson: SixthKeelsonServer,
-		SeventhKeelson: SeventhKeelsonServer,
+		SeventhKeelson: SeventhKeelsonServer, PreviousKeelson: PreviousKeelsonServer,
 	}[k]
 }
 
