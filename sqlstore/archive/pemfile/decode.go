@@ -11,13 +11,18 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"golang.org/x/text/encoding/unicode"
+	"golang.org/x/text/transform"
 )
 
+// garbled has the characters that a PEM marker turns into if it is read in the wrong encoding: a zero if UTF-16 is read
+// as UTF-8, and one of the others if its dashes are read as UTF-16. Such a block would pass as text between blocks.
+const garbled = "\x00\u2d2d\u2d00"
+
 var (
-	// PEM is ASCII. Without the zero bytes and the byte order marks, UTF-16 is ASCII too, also in a file that is joined
-	// from parts with different encodings. 0x1a ends a file that Windows' copy has joined.
-	noise    = strings.NewReplacer("\x00", "", "\xef\xbb\xbf", "", "\xff\xfe", "", "\xfe\xff", "", "\x1a", "")
-	lineEnds = strings.NewReplacer("\r\n", "\n", "\r", "\n", "\u00a0", " ")
+	// Files that were concatenated have byte order marks in the middle, too.
+	plainLines = strings.NewReplacer("\r\n", "\n", "\r", "\n", "\ufeff", "", "\u00a0", " ")
 
 	marker = regexp.MustCompile(`-----(BEGIN|END) [A-Za-z0-9 #]+-----`)
 	// remains matches a corrupt marker, the first line of a block's contents, and binary data. Without its dashes, a
@@ -27,11 +32,16 @@ var (
 
 // decode returns all blocks of a file. A file without blocks is no error.
 func decode(file []byte) ([]*pem.Block, error) {
-	if bytes.Contains(file, make([]byte, 8)) {
-		return nil, errors.New("the file is not PEM text, or a part of it was overwritten with zeros")
+	text, _, err := transform.String(unicode.BOMOverride(transform.Nop), string(file))
+	if err != nil {
+		return nil, err
+	}
+	if strings.ContainsAny(text, garbled) {
+		return nil, errors.New("the file is not PEM text in a single encoding, or a part of it was overwritten with zeros. " +
+			"Save all PEM blocks in the file as plain ASCII")
 	}
 	var d decoder
-	for line := range strings.Lines(lineEnds.Replace(noise.Replace(string(file)))) {
+	for line := range strings.Lines(plainLines.Replace(text)) {
 		d.line++
 		if err := d.read(line); err != nil {
 			return nil, err
@@ -128,13 +138,6 @@ func CheckPlain(file []byte) error {
 	if slices.EqualFunc(all, found, func(a, b *pem.Block) bool { return bytes.Equal(a.Bytes, b.Bytes) }) {
 		return nil
 	}
-	cause := "indented lines or missing line ends"
-	switch {
-	case bytes.IndexByte(file, 0) >= 0:
-		cause = "the encoding UTF-16"
-	case bytes.Contains(file, []byte("\ufeff")):
-		cause = "a byte order mark (BOM)"
-	}
-	return fmt.Errorf("the file has %s, so a PEM block would be skipped. "+
-		"Save the file as plain ASCII, with each BEGIN and END marker at the start of its own line", cause)
+	return errors.New("a PEM block would be skipped, because the file has a byte order mark (BOM), indented lines or missing line ends. " +
+		"Save the file as plain ASCII, with each BEGIN and END marker at the start of its own line")
 }

@@ -8,8 +8,8 @@
 //
 // Invariants held here:
 //
-//   - These forms give the same blocks as a clean file: byte order marks, UTF-16, any line ends, indentation, and
-//     blocks without a line end between them.
+//   - These forms give the same blocks as a clean file: byte order marks, UTF-16 with such a mark, any line ends,
+//     indentation, and blocks without a line end between them. A file that mixes encodings is an error.
 //   - Text between blocks is ignored, and so is a line that begins with #. The remains of a block are an error.
 //   - No error contains text of the file, which may be a private key.
 package pemfile

@@ -57,9 +57,6 @@ var savings = map[string]func(string) string{
 	"BOM":             func(s string) string { return "\ufeff" + s },
 	"CRLF":            func(s string) string { return strings.ReplaceAll(s, "\n", "\r\n") },
 	"CR":              func(s string) string { return strings.ReplaceAll(s, "\n", "\r") },
-	"UTF-16LE":        func(s string) string { return wide(binary.LittleEndian, "\ufeff"+strings.ReplaceAll(s, "\n", "\r\n")) },
-	"UTF-16BE":        func(s string) string { return wide(binary.BigEndian, "\ufeff"+s) },
-	"UTF-16 unmarked": func(s string) string { return wide(binary.LittleEndian, s) },
 	"indented":        func(s string) string { return "  " + strings.ReplaceAll(s, "\n", " \n\t") },
 	"no last newline": strings.TrimSpace,
 	"one line":        func(s string) string { return strings.ReplaceAll(s, "\n", " ") },
@@ -91,6 +88,39 @@ func TestJoinedFilesAreReadWhole(t *testing.T) {
 				t.Errorf("%s: encoding/pem finds %d blocks, and CheckPlain says %v", name, plain, err)
 			}
 		}
+	}
+}
+
+// encodings are the encodings in which people save a file.
+var encodings = map[string]func(string) string{
+	"UTF-8":          func(s string) string { return s },
+	"UTF-8 with BOM": func(s string) string { return "\ufeff" + s },
+	"UTF-16LE":       func(s string) string { return wide(binary.LittleEndian, "\ufeff"+strings.ReplaceAll(s, "\n", "\r\n")) },
+	"UTF-16BE":       func(s string) string { return wide(binary.BigEndian, "\ufeff"+s) },
+}
+
+// TestJoinedEncodings wants a file in one encoding read whole, and a file in two encodings rejected. If only its first
+// part were read, a revoked certificate would be accepted.
+func TestJoinedEncodings(t *testing.T) {
+	for firstName, first := range encodings {
+		for secondName, second := range encodings {
+			file := []byte(first(one.crl) + second(two.crl))
+			got, err := RevocationLists(file)
+			isUniform := strings.TrimSuffix(firstName, " with BOM") == strings.TrimSuffix(secondName, " with BOM")
+			if isUniform && (err != nil || len(got) != 2) {
+				t.Errorf("%s + %s: %d lists, %v", firstName, secondName, len(got), err)
+			}
+			if !isUniform && (err == nil || !strings.Contains(err.Error(), "single encoding")) {
+				t.Errorf("%s + %s: %d lists, %v; want an error about the encoding", firstName, secondName, len(got), err)
+			}
+			isPlain := firstName == "UTF-8" && secondName == "UTF-8"
+			if err := CheckPlain(file); (err == nil) != isPlain {
+				t.Errorf("%s + %s: CheckPlain says %v", firstName, secondName, err)
+			}
+		}
+	}
+	if _, err := Certificates([]byte(wide(binary.LittleEndian, one.cert))); err == nil || !strings.Contains(err.Error(), "plain ASCII") {
+		t.Errorf("UTF-16 without a byte order mark: %v", err)
 	}
 }
 
@@ -175,6 +205,9 @@ func TestErrorsNameTheCauseAndShowNoKey(t *testing.T) {
 // FuzzDecode checks that decode, unless it refuses a file, misses none of the blocks that encoding/pem finds.
 func FuzzDecode(f *testing.F) {
 	for _, save := range savings {
+		f.Add([]byte(save(one.cert) + two.key))
+	}
+	for _, save := range encodings {
 		f.Add([]byte(save(one.cert) + two.key))
 	}
 	f.Fuzz(func(t *testing.T, file []byte) {

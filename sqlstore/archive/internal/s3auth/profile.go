@@ -4,12 +4,12 @@
 package s3auth
 
 import (
-	"bytes"
-	"encoding/binary"
 	"fmt"
 	"regexp"
 	"strings"
-	"unicode/utf16"
+
+	"golang.org/x/text/encoding/unicode"
+	"golang.org/x/text/transform"
 )
 
 // profile has the values of one section of a credentials file, by keys in lower case.
@@ -68,18 +68,7 @@ func unquote(value string) string {
 
 // Decode returns the text of a file in UTF-8, or in UTF-16 with a byte order mark, which PowerShell writes.
 func Decode(file []byte) string {
-	var order binary.ByteOrder
-	switch {
-	case bytes.HasPrefix(file, []byte{0xff, 0xfe}):
-		order = binary.LittleEndian
-	case bytes.HasPrefix(file, []byte{0xfe, 0xff}):
-		order = binary.BigEndian
-	default:
-		return string(file)
-	}
-	units := make([]uint16, len(file)/2)
-	for i := range units {
-		units[i] = order.Uint16(file[2*i:])
-	}
-	return string(utf16.Decode(units))
+	// These decoders never fail. They replace what is invalid, and the caller's parser then reports that line.
+	text, _, _ := transform.Bytes(unicode.BOMOverride(transform.Nop), file)
+	return string(text)
 }
