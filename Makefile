@@ -152,7 +152,7 @@ test: ## Run the quick tests. They need nothing but Go and make.
 	@echo "  make test-integration   the linters, a real control plane, S3, the oracle of the backups, partitions, power cuts,"
 	@echo "                          and all cases of the random tests of crashes, which were shortened here"
 	@echo "  make test-race          the race detector, which needs a C compiler"
-	@echo "  make test-all           those in their long form, earlier releases of keelson and etcd, kubeadm, Helm, Prometheus, a browser"
+	@echo "  make test-all           those in their long form, the previous keelson, earlier releases of etcd, kubeadm, Helm, Prometheus, a browser"
 
 .PHONY: quick-packages quick-processes quick-guards quick-only
 quick-packages:
@@ -160,8 +160,8 @@ quick-packages:
 quick-processes:
 	$(QUICK) $(QUICK_EXEC) -p 1 $(QUICK_OTHERS) $(call only,$(QUICK_TESTS))
 	$(QUICK) $(QUICK_EXEC) ./test/cluster $(call only,$(QUICK_FAULTS)) -rounds 1
-quick-guards: # the cache does not know that they list the API of all packages
-	$(TEST) $(QUICK_EXEC) -short -parallel 6 ./test/guards
+quick-guards:
+	$(QUICK) $(QUICK_EXEC) -parallel 6 ./test/guards
 quick-only:
 	$(QUICK) $(QUICK_EXEC) $(ONLY)
 
@@ -187,7 +187,7 @@ INTEGRATION_TESTS = TestCallsAsEtcd TestMethods TestReadme TestGiveBack TestUnde
 INTEGRATION_FAULTS = TestPartitions TestPower TestSickMember TestStreamsOutlastStall TestWatchesOutlastLostQuorum TestReserveOfOneMember \
 	TestCorruptMemberServesSoundRows TestReadErrorReplacesNoMember
 INTEGRATION_E2E = TestKubectl TestLeaderLoss TestUndoWithObstacles TestUndoPlan TestUndoByDefault TestUndoManual TestServe TestDelegated TestPlugin TestUndoUnderKMS
-INTEGRATION_GUARDS = TestLint TestLintGuard TestAPIGuard TestAPIOfListedRelease
+INTEGRATION_GUARDS = TestLint TestLintGuard
 
 # With -short, these tests go through only a part of their random cases.
 SEARCH_PACKAGES = ./raftlog/disk ./sqlstore/sqldb ./sqlstore
@@ -254,12 +254,12 @@ check: ## Vet everything, and run the rules of the source and the packages' quic
 	$(QUICK) ./test/lint $(UNITS:%=./%/...)
 
 .PHONY: test-guards
-test-guards: ## Compare the Go API with the releases, lint the new files, and run the releases beside this version.
+test-guards: ## Open the data of all releases, upgrade from the previous one, and lint the new files.
 	$(TEST) $(LONG) ./test/guards
 
 .PHONY: record
-record: ## Build the releases, and write their Go API and their data to test/guards/testdata. RECORD=COMMIT records the data of one.
-	$(TEST) $(LONG) ./test/guards -run '^(TestAPIOfListedRelease|TestRecording)$$/$(RECORD)' -record
+record: ## Build the previous release, and write its data to test/guards/testdata.
+	$(TEST) $(LONG) ./test/guards -run '^TestRecording$$' -record
 
 .PHONY: test-unit
 test-unit: ## Vet everything and test the packages under the race detector.

@@ -23,10 +23,13 @@ import (
 // linterVersion is the version of golangci-lint.
 const linterVersion = "2.12.2"
 
-// TestLint runs the default linters on the files that are new since the second release.
+// lintedSince is the commit whose files need not pass the linter.
+const lintedSince = "71c6e10"
+
+// TestLint runs the default linters on the files that are new since lintedSince.
 func TestLint(t *testing.T) {
 	harness.Long(t)
-	files := newFiles(t, root(t), harness.SecondRelease)
+	files := newFiles(t, root(t), lintedSince)
 	for _, finding := range lint(t, root(t), files) {
 		t.Error(finding)
 	}

@@ -9,10 +9,11 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
-	"strings"
+	"slices"
 	"syscall"
 	"testing"
 
@@ -22,9 +23,7 @@ import (
 	"keelson.io/keelson/test/harness"
 )
 
-var record = flag.Bool("record", false, "write the files in testdata anew, with the programs and sources of the releases")
-
-func commitOf(release harness.Kind) string { return strings.TrimPrefix(release.String(), "keelson-") }
+var record = flag.Bool("record", false, "write the recording of the previous release to testdata")
 
 // pack writes a directory to an archive.
 func pack(t *testing.T, dir, path string) {
@@ -47,7 +46,8 @@ const (
 	answersFile  = "answers.json"
 )
 
-// answers are what a release has answered while its files were recorded.
+// answers are what a release has answered while its files were recorded. A field is empty if the release
+// lacks those files.
 type answers struct {
 	// Content has the result of content for each data directory.
 	Content map[string][]string
@@ -56,13 +56,13 @@ type answers struct {
 	Earlier           int64
 	// History is for checkHistory.
 	History map[int64]string
-	// Succession is nil before the fourth release.
+	// Succession is the result of recordSuccession.
 	Succession *succession
-	// Service is the result of serviceOf for some data directories, from the fifth release on.
+	// Service is the result of serviceOf for some data directories.
 	Service map[string]service
-	// SpareData is the result of data for spareDir, from the seventh release on.
+	// SpareData is the result of data for spareDir.
 	SpareData []string
-	// Crowded has the replies from crowdedDir by question, from 0.6.0 on.
+	// Crowded has the replies from crowdedDir by question.
 	Crowded map[string]reply
 }
 
@@ -79,24 +79,15 @@ func backupFlags(t *testing.T, location, keyFile string) []string {
 	}
 }
 
-// recordRelease lets a release store all that it can, and returns the directory.
-func recordRelease(t *testing.T, release harness.Kind) string {
+// recordRelease lets the previous release store all that it can, and returns the directory.
+func recordRelease(t *testing.T) string {
 	t.Helper()
 	dir := t.TempDir()
-	tool := toolOf[release]
 	in := func(name string) string { return filepath.Join(dir, name) }
-	s := harness.New(t, release, harness.Options{})
-	location := t.TempDir()
-	if release == harness.SecondKeelson {
-		s.WithArgs(keepHistory)
-	}
-	if release >= harness.ThirdKeelson {
-		key := must(age.GenerateX25519Identity())(t)
-		harness.WriteFile(t, in(keyFile), []byte(key.String()))
-		location = in(locationDir)
-		s.WithArgs(backupFlags(t, location, in(keyFile))...)
-	}
-	s.Restart()
+	key := must(age.GenerateX25519Identity())(t)
+	harness.WriteFile(t, in(keyFile), []byte(key.String()))
+	location := in(locationDir)
+	s := harness.Start(t, harness.PreviousKeelson, harness.Options{Args: backupFlags(t, location, in(keyFile))})
 	harness.Members{s}.Age(t, location)
 
 	c := s.Client(t)
@@ -107,9 +98,7 @@ func recordRelease(t *testing.T, release harness.Kind) string {
 	a.EarlierData = data(t, s)
 	a.Content[killedDir] = content(t, s)
 	s.AwaitSharing(t)
-	if release >= harness.ThirdKeelson {
-		follow(t, tool, dir, in(standbyDir), a.Earlier)
-	}
+	follow(t, dir, in(standbyDir), a.Earlier)
 	s.Kill()
 	check(t, os.CopyFS(in(killedDir), os.DirFS(s.DataDir())))
 
@@ -119,37 +108,35 @@ func recordRelease(t *testing.T, release harness.Kind) string {
 	a.Data = data(t, s)
 	a.Content[stoppedDir] = content(t, s)
 	download(t, s, in(downloadFile))
-	if release >= harness.SecondKeelson {
-		for _, format := range []string{"etcd", "native"} {
-			run(t, "", harness.Build(t, tool), "snapshot", "save", in(savedDir+format), "--format", format, "--endpoints", s.Endpoint())
-		}
+	tool := harness.Build(t, harness.PreviousKeelsonctl)
+	for _, format := range []string{"etcd", "native"} {
+		run(t, "", tool, "snapshot", "save", in(savedDir+format), "--format", format, "--endpoints", s.Endpoint())
 	}
-	if release >= harness.ThirdKeelson {
-		follow(t, tool, dir, t.TempDir(), last) // so the location has all writes
-	}
+	follow(t, dir, t.TempDir(), last) // so the location has all writes
 	s.Stop()
 	check(t, os.CopyFS(in(stoppedDir), os.DirFS(s.DataDir())))
-	if release >= harness.FourthKeelson {
-		a.Succession = recordSuccession(t, dir, s, &a)
-	}
-	if release >= harness.FifthKeelson {
-		a.Service = recordService(t, release, dir)
-	}
-	if release >= harness.SeventhKeelson {
-		a.SpareData = recordSpare(t, release, dir)
-	}
-	if release >= harness.PreviousKeelson {
-		a.Crowded = recordCrowded(t, dir)
-	}
+	a.Succession = recordSuccession(t, dir, s, &a)
+	a.Service = recordService(t, dir)
+	a.SpareData = recordSpare(t, dir)
+	a.Crowded = recordCrowded(t, dir)
 	harness.WriteFile(t, in(answersFile), must(json.MarshalIndent(a, "", " "))(t))
 	return dir
 }
 
+// download saves a snapshot as etcdctl does.
+func download(t *testing.T, s *harness.Server, file string) {
+	t.Helper()
+	stream := must(s.Client(t).Snapshot(bounded(t)))(t)
+	check(t, os.WriteFile(file, must(io.ReadAll(stream))(t), 0o600))
+	check(t, stream.Close())
+}
+
 // follow runs a standby of a recording's location until it has a revision.
-func follow(t *testing.T, tool harness.Binary, recording, dataDir string, revision int64) {
+func follow(t *testing.T, recording, dataDir string, revision int64) {
 	t.Helper()
 	address := harness.Address(harness.FreePort(t))
-	cmd := exec.CommandContext(t.Context(), harness.Build(t, tool), "snapshot", "restore", filepath.Join(recording, locationDir), "--follow",
+	tool := harness.Build(t, harness.PreviousKeelsonctl)
+	cmd := exec.CommandContext(t.Context(), tool, "snapshot", "restore", filepath.Join(recording, locationDir), "--follow",
 		"--identity", filepath.Join(recording, keyFile), "--data-dir", dataDir, "--poll-interval=100ms", "--listen-metrics", address)
 	cmd.Env = harness.CleanEnviron()
 	cmd.Stderr = t.Output()
@@ -167,17 +154,16 @@ func follow(t *testing.T, tool harness.Binary, recording, dataDir string, revisi
 	})
 }
 
-// TestRecording checks a new recording of each release. With -record, it writes that to testdata.
+// TestRecording checks a new recording of the previous release. With -record, it writes that recording to testdata.
 func TestRecording(t *testing.T) {
 	harness.Long(t)
-	for _, release := range releases {
-		t.Run(release.String(), func(t *testing.T) {
-			t.Parallel()
-			dir := recordRelease(t, release)
-			if *record {
-				pack(t, dir, harness.RecordingPath(t, commitOf(release)))
-			}
-			checkRecording(t, release, dir)
-		})
+	t.Parallel()
+	if !slices.Contains(releases, harness.PreviousRelease) {
+		t.Fatalf("the list of releases lacks %s. Add it in releases_test.go", harness.PreviousRelease)
 	}
+	dir := recordRelease(t)
+	if *record {
+		pack(t, dir, harness.RecordingPath(t, harness.PreviousRelease))
+	}
+	checkRecording(t, harness.PreviousRelease, dir)
 }

@@ -11,6 +11,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -19,72 +20,89 @@ import (
 
 // TestRecordedData opens what each release has stored. It needs no program of theirs.
 func TestRecordedData(t *testing.T) {
-	for _, release := range releases {
-		t.Run(release.String(), func(t *testing.T) {
+	for _, r := range releases {
+		t.Run(string(r), func(t *testing.T) {
 			t.Parallel()
-			checkRecording(t, release, harness.Recording(t, commitOf(release)))
+			checkRecording(t, r, harness.Recording(t, string(r)))
 		})
 	}
 }
 
 // checkRecording compares all files of recordRelease with the answers that the release gave. It changes the files.
-func checkRecording(t *testing.T, release harness.Kind, dir string) {
+func checkRecording(t *testing.T, r release, dir string) {
 	in := func(name string) string { return filepath.Join(dir, name) }
 	var want answers
 	check(t, json.Unmarshal(must(os.ReadFile(in(answersFile)))(t), &want))
 	store := filepath.Join(in(stoppedDir), "member", "snap", "keelson.db")
 
-	if release >= harness.FourthKeelson {
-		checkSuccession(t, release, dir, &want)
+	if r.atLeast(successionSince) {
+		checkSuccession(t, r, dir, &want)
 	}
-	if release >= harness.FifthKeelson {
+	if r.atLeast(serviceSince) {
 		checkService(t, dir, &want)
+	}
+	if r.atLeast(checksumsSince) {
 		checkRowChecksums(t, store)
 	}
-	if release >= harness.SixthKeelson {
+	if r.atLeast(backupsRecordSince) {
 		checkBackupsRecord(t, dir)
 	}
-	if release >= harness.SeventhKeelson {
+	if r.atLeast(spareSince) {
 		checkSpare(t, dir, want.SpareData)
 	}
-	if release >= harness.PreviousKeelson {
+	if r.atLeast(crowdedSince) {
 		checkCrowded(t, dir, want.Crowded)
 	}
-	t.Run("copy", func(t *testing.T) { checkCopy(t, release, store, want.Data) })
+	t.Run("copy", func(t *testing.T) { checkCopy(t, r, store, want.Data) })
 	snapshots := map[string]string{"store": store, "download": in(downloadFile)}
-	if release >= harness.SecondKeelson {
+	if r.atLeast(keelsonctlSince) {
 		snapshots["etcd"] = in(savedDir + "etcd/latest")
 		snapshots["native"] = in(savedDir + "native/latest")
 	}
 	for name, snapshot := range snapshots {
-		t.Run(name, func(t *testing.T) { same(t, "the restored data", restore(t, harness.Keelson, snapshot), want.Data) })
+		t.Run(name, func(t *testing.T) { same(t, "the restored data", restore(t, snapshot), want.Data) })
 	}
 	for _, name := range []string{killedDir, stoppedDir} {
-		t.Run(name, func(t *testing.T) {
-			s := harness.Start(t, harness.Keelson, harness.Options{Name: release.String(), DataDir: in(name), Args: []string{keepHistory}})
-			same(t, "the content", content(t, s), want.Content[name])
-			if release >= harness.SecondKeelson {
-				checkHistory(t, harness.Keelsonctl, want.History, "--endpoints", s.Endpoint())
-			}
-		})
+		t.Run(name, func(t *testing.T) { checkDirectory(t, r, in(name), want.Content[name], want.History) })
 	}
-	if release >= harness.ThirdKeelson {
+	if r.atLeast(walArchiveSince) {
 		checkLocation(t, dir, &want)
 	}
 }
 
+// checkDirectory starts a member on a recorded data directory, and then writes to it and restarts it.
+func checkDirectory(t *testing.T, r release, dataDir string, want []string, history map[int64]string) {
+	if !r.atLeast(keelsonctlSince) {
+		history = nil
+	}
+	checkHistory(t, history, "--data-dir", dataDir)
+
+	args := []string{keepHistory, "--scrub-interval=300ms"}
+	s := harness.Start(t, harness.Keelson, harness.Options{Name: "keelson-" + string(r), DataDir: dataDir, Args: args})
+	same(t, "the content", content(t, s), want)
+	checkHistory(t, history, "--endpoints", s.Endpoint())
+	checkScrub(t, r, s)
+
+	fill(t, s.Client(t), "upgraded")
+	written := content(t, s)
+	s.Kill()
+	s.Restart()
+	same(t, "the content after further writes", content(t, s), written)
+	checkHistory(t, history, "--endpoints", s.Endpoint())
+}
+
 // checkCopy restores a copy by VACUUM INTO. The first release kept no sum of the rows, which is worth a warning.
-func checkCopy(t *testing.T, release harness.Kind, store string, want []string) {
+func checkCopy(t *testing.T, r release, store string, want []string) {
 	copied := filepath.Join(t.TempDir(), "copy.db")
 	db := must(sql.Open("sqlite", "file:"+store+"?immutable=1"))(t)
 	_, err := db.ExecContext(t.Context(), "VACUUM INTO ?", copied)
 	check(t, errors.Join(err, db.Close()))
-	same(t, "the restored data", restore(t, harness.Keelson, copied), want)
+	same(t, "the restored data", restore(t, copied), want)
 
 	dryRun := exec.CommandContext(t.Context(), harness.Build(t, harness.Keelsonctl), "snapshot", "restore", copied, "--dry-run")
 	dryRun.Dir = t.TempDir()
 	out := string(must(dryRun.CombinedOutput())(t))
-	if strings.Contains(out, "can't be checked for corrupt values") != (release == harness.FirstKeelson) || strings.Contains(out, "was deleted") {
+	if strings.Contains(out, "can't be checked for corrupt values") == r.atLeast(keelsonctlSince) || strings.Contains(out, "was deleted") {
 		t.Errorf("the restore says:\n%s", out)
 	}
 }
@@ -118,4 +136,37 @@ func checkLocation(t *testing.T, dir string, want *answers) {
 		s := harness.New(t, harness.Keelson, harness.Options{DataDir: filepath.Join(dir, standbyDir)})
 		same(t, "the promoted data", makeMember(t, s, "promote", location, key), want.Data)
 	})
+}
+
+// checkHistory compares the ConfigMap "old" with the texts that it had at some revisions.
+func checkHistory(t *testing.T, texts map[int64]string, source ...string) {
+	t.Helper()
+	for revision, want := range texts {
+		args := []string{"get", "cm/old", "-n", "shop", "-o", "jsonpath={.data.text}", "--at", fmt.Sprint("rev:", revision)}
+		if got := run(t, "", harness.Build(t, harness.Keelsonctl), append(args, source...)...); got != want {
+			t.Fatalf("keelsonctl with %q has %q at revision %d, want %q", source, got, revision, want)
+		}
+	}
+}
+
+// restore returns the data of a server that is restored from a snapshot.
+func restore(t *testing.T, snapshot ...string) []string {
+	t.Helper()
+	run(t, "", harness.Build(t, harness.Keelsonctl), append([]string{"snapshot", "verify"}, snapshot...)...)
+	return makeMember(t, harness.New(t, harness.Keelson, harness.Options{}), append([]string{"restore"}, snapshot...)...)
+}
+
+// toolOf has the keelsonctl of each kind of server.
+var toolOf = map[harness.Kind]harness.Binary{harness.Keelson: harness.Keelsonctl, harness.PreviousKeelson: harness.PreviousKeelsonctl}
+
+// makeMember runs a command of "keelsonctl snapshot" that makes the directory of a server, and returns the server's
+// data.
+func makeMember(t *testing.T, s *harness.Server, command ...string) []string {
+	t.Helper()
+	run(t, "", harness.Build(t, toolOf[s.Kind()]), slices.Concat([]string{"snapshot"}, command, []string{
+		"--data-dir", s.DataDir(), "--name", s.Name(), "--initial-advertise-peer-urls", s.PeerURL(), "--initial-cluster", s.Name() + "=" + s.PeerURL(),
+	})...)
+	s.Restart()
+	defer s.Stop()
+	return data(t, s)
 }

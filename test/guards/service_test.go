@@ -16,7 +16,7 @@ import (
 	"keelson.io/keelson/test/harness"
 )
 
-// What may become of stoppedDir. The fifth release is the first with these directories.
+// What may become of stoppedDir.
 const (
 	continuedDir = "continued" // has had a leader beside restoredDir, and has the setting "beside"
 	waitingDir   = "waiting"   // has started after restoredDir, and has keelson.rivals
@@ -45,15 +45,15 @@ func rivalsPath(dataDir string) string {
 
 // recordService adds those directories to a recording. Their backups lack the restored cluster, which they meet only
 // as a peer.
-func recordService(t *testing.T, release harness.Kind, dir string) map[string]service {
+func recordService(t *testing.T, dir string) map[string]service {
 	t.Helper()
 	keep := func(s *harness.Server, name string) {
 		s.Stop()
 		check(t, os.CopyFS(filepath.Join(dir, name), os.DirFS(s.DataDir())))
 	}
-	restored, _ := recordedMember(t, release, dir, restoredDir, timelinesDir)
+	restored, _ := recordedMember(t, harness.PreviousKeelson, dir, restoredDir, timelinesDir)
 	oldMember := func() *harness.Server {
-		s, _ := recordedMember(t, release, dir, stoppedDir, locationDir)
+		s, _ := recordedMember(t, harness.PreviousKeelson, dir, stoppedDir, locationDir)
 		return s.WithArgs(fmt.Sprintf("--initial-cluster=%s=%s,%s=%s", s.Name(), s.PeerURL(), restored.Name(), restored.PeerURL()))
 	}
 
@@ -69,12 +69,12 @@ func recordService(t *testing.T, release harness.Kind, dir string) map[string]se
 	keep(waiting, waitingDir)
 	restored.Stop()
 
-	recovered, location := recordedMember(t, release, dir, stoppedDir, locationDir)
+	recovered, location := recordedMember(t, harness.PreviousKeelson, dir, stoppedDir, locationDir)
 	recovered.Restart()
 	// An only member needs no recovery, so it gets a peer that never starts.
 	must(recovered.Client(t).MemberAdd(bounded(t), []string{"http://" + harness.Address(harness.FreePort(t))}))(t)
 	recovered.Stop()
-	run(t, "", harness.Build(t, toolOf[release]), "recover", location, "--data-dir", recovered.DataDir())
+	run(t, "", harness.Build(t, harness.PreviousKeelsonctl), "recover", location, "--data-dir", recovered.DataDir())
 	recovered.Restart()
 	told[recoveredDir] = serviceOf(t, recovered)
 	keep(recovered, recoveredDir)

@@ -25,9 +25,9 @@ const (
 )
 
 // recordSpare adds spareDir to a recording, and returns the member's data.
-func recordSpare(t *testing.T, release harness.Kind, dir string) []string {
+func recordSpare(t *testing.T, dir string) []string {
 	t.Helper()
-	s := harness.Start(t, release, harness.Options{Args: []string{"--max-wals=1", "--snapshot-count=50"}})
+	s := harness.Start(t, harness.PreviousKeelson, harness.Options{Args: []string{"--max-wals=1", "--snapshot-count=50"}})
 	c := s.Client(t)
 	count := func(pattern string) int { return len(must(filepath.Glob(filepath.Join(s.DataDir(), pattern)))(t)) }
 	await(t, "the first spare snapshot", func() bool { return count(spareManifests) == 1 })

@@ -22,7 +22,7 @@ import (
 	"keelson.io/keelson/test/harness"
 )
 
-// The files of a recording in which a restored cluster has taken over. The fourth release is the first with them.
+// The files of a recording in which a restored cluster has taken over.
 const (
 	timelinesDir = "timelines"    // locationDir later: with the restored cluster's timeline, and a rehearsal's receipt
 	restoredDir  = "restored"     // the data directory of that cluster
@@ -114,7 +114,7 @@ func servedPath(dataDir string) string {
 func recordSuccession(t *testing.T, dir string, first *harness.Server, a *answers) *succession {
 	t.Helper()
 	in := func(name string) string { return filepath.Join(dir, name) }
-	tool := toolOf[first.Kind()]
+	tool := harness.PreviousKeelsonctl
 	location := in(timelinesDir)
 	key := "--identity=" + in(keyFile)
 	check(t, os.CopyFS(location, os.DirFS(in(locationDir))))
@@ -138,7 +138,7 @@ func recordSuccession(t *testing.T, dir string, first *harness.Server, a *answer
 }
 
 // checkSuccession changes none of the recording's files.
-func checkSuccession(t *testing.T, release harness.Kind, dir string, a *answers) {
+func checkSuccession(t *testing.T, r release, dir string, a *answers) {
 	in := func(name string) string { return filepath.Join(dir, name) }
 	want := a.Succession
 	i := slices.IndexFunc(want.Periods, func(p period) bool { return p.Cause == "restored" && p.Parent != "" })
@@ -170,7 +170,7 @@ func checkSuccession(t *testing.T, release harness.Kind, dir string, a *answers)
 		s, _ := recordedMember(t, harness.Keelson, dir, stoppedDir, timelinesDir)
 		runReplaced(t, s)
 	})
-	if release > harness.FourthKeelson {
+	if r.atLeast(serviceSince) {
 		return // its store says that it kept running: see checkService
 	}
 	t.Run("member that kept running starts", func(t *testing.T) {

@@ -37,26 +37,11 @@ const (
 	Etcd35Server Binary = "etcd-3.5"
 	Etcd34Server Binary = "etcd-3.4"
 	Jsonnet      Binary = "jsonnet"
-	Apidiff      Binary = "apidiff"
 	S3Server     Binary = "s3"
 	// One program with the client of each version.
 	Put35 Binary = "put-3.5"
 	Put36 Binary = "put-3.6"
 	Put37 Binary = "put-3.7"
-	// The releases are built from the repository's history. The first one had no keelsonctl.
-	FirstKeelsonServer   Binary = "keelson-" + FirstRelease
-	SecondKeelsonServer  Binary = "keelson-" + SecondRelease
-	SecondKeelsonctl     Binary = "keelsonctl-" + SecondRelease
-	ThirdKeelsonServer   Binary = "keelson-" + ThirdRelease
-	ThirdKeelsonctl      Binary = "keelsonctl-" + ThirdRelease
-	FourthKeelsonServer  Binary = "keelson-" + FourthRelease
-	FourthKeelsonctl     Binary = "keelsonctl-" + FourthRelease
-	FifthKeelsonServer   Binary = "keelson-" + FifthRelease
-	FifthKeelsonctl      Binary = "keelsonctl-" + FifthRelease
-	SixthKeelsonServer   Binary = "keelson-" + SixthRelease
-	SixthKeelsonctl      Binary = "keelsonctl-" + SixthRelease
-	SeventhKeelsonServer Binary = "keelson-" + SeventhRelease
-	SeventhKeelsonctl    Binary = "keelsonctl-" + SeventhRelease
 	// The previous release is built from the repository's history.
 	PreviousKeelsonServer Binary = "keelson-" + PreviousRelease
 	PreviousKeelsonctl    Binary = "keelsonctl-" + PreviousRelease
@@ -80,22 +65,7 @@ var sources = map[Binary]source{
 	Put36:         {module: "test/harness/etcd/3.6", path: "../put/main.go"},
 	Put37:         {path: "./test/harness/etcd/put"},
 	Jsonnet:       {module: "test/harness/jsonnet", path: "github.com/google/go-jsonnet/cmd/jsonnet"},
-	Apidiff:       {module: "test/harness/apidiff", path: "golang.org/x/exp/cmd/apidiff"},
 	S3Server:      {module: "test/s3", path: "."},
-
-	FirstKeelsonServer:   {release: FirstRelease, path: "./cmd/keelson"},
-	SecondKeelsonServer:  {release: SecondRelease, path: "./cmd/keelson"},
-	SecondKeelsonctl:     {release: SecondRelease, path: "./cmd/keelsonctl"},
-	ThirdKeelsonServer:   {release: ThirdRelease, path: "./cmd/keelson"},
-	ThirdKeelsonctl:      {release: ThirdRelease, path: "./cmd/keelsonctl"},
-	FourthKeelsonServer:  {release: FourthRelease, path: "./cmd/keelson"},
-	FourthKeelsonctl:     {release: FourthRelease, path: "./cmd/keelsonctl"},
-	FifthKeelsonServer:   {release: FifthRelease, path: "./cmd/keelson"},
-	FifthKeelsonctl:      {release: FifthRelease, path: "./cmd/keelsonctl"},
-	SixthKeelsonServer:   {release: SixthRelease, path: "./cmd/keelson"},
-	SixthKeelsonctl:      {release: SixthRelease, path: "./cmd/keelsonctl"},
-	SeventhKeelsonServer: {release: SeventhRelease, path: "./cmd/keelson"},
-	SeventhKeelsonctl:    {release: SeventhRelease, path: "./cmd/keelsonctl"},
 
 	PreviousKeelsonServer: {release: PreviousRelease, path: "./cmd/keelson"},
 	PreviousKeelsonctl:    {release: PreviousRelease, path: "./cmd/keelsonctl"},
@@ -123,7 +93,7 @@ type buildResult struct {
 var builds sync.Map
 
 // Build returns the path of an executable, which is built once for each test process. A failed build ends the test. A
-// test that needs an earlier release or an earlier etcd is a Long one.
+// test that needs the previous release or an earlier etcd is a Long one.
 func Build(t testing.TB, b Binary) string {
 	t.Helper()
 	if _, ok := sources[b]; !ok {

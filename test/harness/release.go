@@ -12,31 +12,9 @@ import (
 	"testing"
 )
 
-// The commits that count as releases. Every later commit opens what they stored, and offers what all but the first
-// offer. CHANGELOG.md has the same table.
-const (
-	FirstRelease   = "62ea2f1"
-	SecondRelease  = "71c6e10"
-	ThirdRelease   = "65869388"
-	FourthRelease  = "c9d76d80"
-	FifthRelease   = "efdc541c"
-	SixthRelease   = "58f028c5"
-	SeventhRelease = "de05b9e6"
-)
-
 // PreviousRelease is the commit of the last release, 0.6.0. It is the only release whose programs the tests build. What the
 // earlier ones have stored is in their recordings.
 const PreviousRelease = "031265e7"
-
-// Other names for the second release.
-//
-// Deprecated: it is not the last one. Use SecondRelease, SecondKeelson, SecondKeelsonServer and SecondKeelsonctl.
-const (
-	LastRelease       = SecondRelease
-	LastKeelson       = SecondKeelson
-	LastKeelsonServer = SecondKeelsonServer
-	LastKeelsonctl    = SecondKeelsonctl
-)
 
 // Source returns a directory with the files of a release. Tests share it, and must not change it.
 func Source(t testing.TB, release string) string {

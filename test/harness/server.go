@@ -29,13 +29,6 @@ const (
 	Etcd36 // the minor versions before
 	Etcd35
 	Etcd34
-	FirstKeelson    // FirstRelease
-	SecondKeelson   // SecondRelease
-	ThirdKeelson    // ThirdRelease
-	FourthKeelson   // FourthRelease
-	FifthKeelson    // FifthRelease
-	SixthKeelson    // SixthRelease
-	SeventhKeelson  // SeventhRelease
 	PreviousKeelson // PreviousRelease
 )
 
@@ -45,9 +38,7 @@ func (k Kind) String() string { return string(k.binary()) }
 func (k Kind) binary() Binary {
 	return [...]Binary{
 		Keelson: KeelsonServer, Etcd: EtcdServer, Etcd36: Etcd36Server, Etcd35: Etcd35Server, Etcd34: Etcd34Server,
-		FirstKeelson: FirstKeelsonServer, SecondKeelson: SecondKeelsonServer, ThirdKeelson: ThirdKeelsonServer,
-		FourthKeelson: FourthKeelsonServer, FifthKeelson: FifthKeelsonServer, SixthKeelson: SixthKeelsonServer,
-		SeventhKeelson: SeventhKeelsonServer, PreviousKeelson: PreviousKeelsonServer,
+		PreviousKeelson: PreviousKeelsonServer,
 	}[k]
 }
 

@@ -73,10 +73,10 @@ func SharedRows(t testing.TB, dataDir string) (count int) {
 }
 
 // AwaitSharing ends the test unless rows of the store share a base soon. Rows reach SQLite a moment after their writes.
-// It does nothing for an etcd or the first two releases, which have no bases.
+// It does nothing for an etcd, which has no bases.
 func (s *Server) AwaitSharing(t testing.TB) {
 	t.Helper()
-	if s.kind != Keelson && s.kind < ThirdKeelson {
+	if s.kind != Keelson && s.kind != PreviousKeelson {
 		return
 	}
 	for deadline := time.Now().Add(30 * time.Second); SharedRows(t, s.DataDir()) == 0; <-time.After(20 * time.Millisecond) {

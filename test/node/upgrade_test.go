@@ -18,8 +18,8 @@ func checkRelease(t *testing.T, n *rig.Node, tag string) {
 	prints(t, n, "/proc/$(pgrep -x 'keelson|etcd')/exe --version | sed -n 's/^keelson Version: //p'", version)
 }
 
-// TestUpgradePackage upgrades three members from 0.5.0. They then become the external etcd of a control plane, and go
-// back to 0.5.0 below it.
+// TestUpgradePackage upgrades three members from 0.6.0. They then become the external etcd of a control plane, and go
+// back to 0.6.0 below it.
 func TestUpgradePackage(t *testing.T) {
 	t.Parallel()
 	c := rig.Boot(t, 3)
@@ -56,8 +56,8 @@ func TestUpgradePackage(t *testing.T) {
 	controlPlane.Wait(t, "kubectl get node "+controlPlane.Name+"; kubectl create configmap after --dry-run=client -o yaml | kubectl apply -f -")
 }
 
-// TestUpgradeAfterTakeover lets 0.5.0 take over etcd's unit, and checks that this version reads the record of that
-// takeover.
+// TestUpgradeAfterTakeover lets 0.6.0 take over etcd's unit, and checks that this version reads the record of that
+// takeover. 0.5.0, the first release with such a record, wrote it in the same format.
 func TestUpgradeAfterTakeover(t *testing.T) {
 	t.Parallel()
 	c := rig.Boot(t, 1)
@@ -90,7 +90,7 @@ install /share/server.key /etc/kubernetes/pki/apiserver-etcd-client.key`)
 	n.Run(t, "test ! -e /etc/kubernetes/manifests/etcd.yaml")
 }
 
-// TestUpgradeKubeadm upgrades a control plane from 0.5.0, and adds the patch for backups on the way. Then one node goes
+// TestUpgradeKubeadm upgrades a control plane from 0.6.0, and adds the patch for backups on the way. Then one node goes
 // back.
 func TestUpgradeKubeadm(t *testing.T) {
 	t.Parallel()
