@@ -122,8 +122,10 @@ func (c *cluster) save(format archive.Format) {
 	data, err := io.ReadAll(s.Body)
 	path := c.path("saved")
 	c.check(errors.Join(err, s.Body.Close(), os.WriteFile(path, data, 0o600)))
-	//nolint:staticcheck // the ledger has no rule for the snapshots that Append refuses
-	_, err = archive.Save(c.ctx, c.place, path, archive.Origin{Time: time.Now(), ClusterID: c.id, MemberID: archive.ID(p.id.MemberID)})
+	_, err = archive.Append(c.ctx, c.place, path, archive.Origin{Time: time.Now(), ClusterID: c.id, MemberID: archive.ID(p.id.MemberID)})
+	if errors.Is(err, archive.ErrOtherStore) {
+		return // nothing was stored, and the ledger has no rule for such a refusal
+	}
 	c.check(err)
 }
 

@@ -163,7 +163,7 @@ func newScenario(t *testing.T, seed uint64, root string, count func(string)) *sc
 	sc.size = pick(sc, 1, 3)
 	sc.format = pick(sc, archive.FormatNative, archive.FormatNative, archive.FormatEtcd)
 	var err error
-	sc.place, err = archive.Location{Dir: sc.location}.Open(sc.now)
+	sc.place, err = archive.Location{Dir: sc.location}.Open(sc.ctx, sc.now)
 	sc.check(err)
 	sc.times, err = schedule.ParseTimes(pick(sc, "@every 60s", "@every 90s"))
 	sc.check(err)

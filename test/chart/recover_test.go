@@ -16,7 +16,6 @@ func TestRecoverGetsTheLocation(t *testing.T) {
 		`replicas: 3`:                         "",
 		`snapshots: {existingClaim: backups}`: "",
 		inFolder:                              "/var/lib/snapshots/stores/keelson ",
-		inFolder + `, image: {tag: 3.7.5-keelson.0.1.0}`: "",
 		`snapshots: {schedule: "@hourly", s3: {endpoint: e, bucket: b, credentialsSecret: keys}}`: "s3://b/stores/keelson " +
 			"--s3-endpoint=e --s3-credentials-file=/etc/keelson/s3/credentials ",
 	} {

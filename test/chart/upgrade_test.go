@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 
 	"keelson.io/keelson/test/harness"
@@ -31,8 +32,18 @@ func TestUpgrades(t *testing.T) {
 	}
 }
 
+// TestValuesOfOlderChart renders without the values that an older chart lacked, as an upgrade with --reuse-values does.
+func TestValuesOfOlderChart(t *testing.T) {
+	t.Parallel()
+	all := render(t, "keelson", `tls: {source: none}, updateStrategy: null, rehearsal: null, maintenance: {at: null}`)
+	strategy := decode[appsv1.StatefulSet](t, all, "StatefulSet")[0].Spec.UpdateStrategy.Type
+	if strategy != appsv1.RollingUpdateStatefulSetStrategyType {
+		t.Errorf("the update strategy is %q", strategy)
+	}
+}
+
 func releasedChart(t *testing.T) string {
-	return harness.Source(t, harness.ThirdRelease) + "/manifests/helm/keelson"
+	return harness.Source(t, harness.PreviousRelease) + "/manifests/helm/keelson"
 }
 
 // wantReplaced waits until no old Pod is left and all are ready, and checks that they have gone one at a time.
@@ -93,13 +104,16 @@ func memberEnds(t *testing.T, k *kubernetes) {
 }
 
 func repair(t *testing.T, k *kubernetes) {
-	for _, from := range []string{chart, releasedChart(t)} {
-		r := k.install(t, from, 3)
+	for _, fromOlderChart := range []bool{false, true} {
+		r := k.install(t, chart, 3)
+		if fromOlderChart { // it named no strategy, so Kubernetes has added this field
+			r.run(`kubectl -n keelson patch statefulset keelson -p '{"spec": {"updateStrategy": {"rollingUpdate": {"partition": 0}}}}'`)
+		}
 		steps := manual(t, "Upgrade while a member is down")
 		r.fail(0)
 		old := r.pods()
 		r.refused(upgrade+"--set quota=4Gi", "set updateStrategy=OnDelete")
-		if from != chart {
+		if fromOlderChart {
 			patch, _, _ := strings.Cut(r.refused(steps[0], "which restarts nothing: "), "\n")
 			r.run(patch)
 		}

@@ -53,8 +53,8 @@ func storeFiles(server *harness.Server) (paths []string, version string) {
 	return paths, version
 }
 
-// plainTextIn returns an error if a file of the store has plain text.
-func plainTextIn(server *harness.Server) error {
+// plainTextIn returns an error if a file of the store contains a text.
+func plainTextIn(server *harness.Server, text string) error {
 	paths, _ := storeFiles(server)
 	if len(paths) == 0 {
 		return errors.New("the store has no files")
@@ -68,7 +68,7 @@ func plainTextIn(server *harness.Server) error {
 		if err := errors.Join(err, f.Close()); err != nil {
 			return err
 		}
-		if n := bytes.Count(data, []byte(plainText)); n > 0 {
+		if n := bytes.Count(data, []byte(text)); n > 0 {
 			return fmt.Errorf("%s has the plain text %d times", path, n)
 		}
 	}
@@ -77,14 +77,14 @@ func plainTextIn(server *harness.Server) error {
 
 // awaitErased waits until a running server's files have no plain text. It reads them only after a change, because no
 // checkpoint begins while they are open.
-func awaitErased(t *testing.T, server *harness.Server) {
+func awaitErased(t *testing.T, server *harness.Server, text string) {
 	t.Helper()
 	var read string
 	var err error
 	wantSoon(t, "the plain text to leave", func() error {
 		if _, version := storeFiles(server); version != read {
 			read = version
-			err = plainTextIn(server)
+			err = plainTextIn(server, text)
 		}
 		return err
 	})
@@ -97,7 +97,7 @@ func TestSecretsLeaveWithLongInterval(t *testing.T) {
 	server := harness.Start(t, harness.Keelson, harness.Options{Args: []string{"--backend-batch-interval=1h", harness.KeepNoSecrets}})
 	replaceSecrets(t, server)
 	mustPut(t, pb.NewKVClient(server.Conn(t)), "/registry/leases/kube-system/a", "waits")
-	awaitErased(t, server)
+	awaitErased(t, server, plainText)
 }
 
 // TestSecretsLeaveTheHistory wants the Secrets that the default has kept to go with secrets=0, without a compaction.
@@ -107,24 +107,23 @@ func TestSecretsLeaveTheHistory(t *testing.T) {
 	server := harness.Start(t, harness.Keelson, harness.Options{})
 	replaceSecrets(t, server)
 	server.Stop()
-	if err := plainTextIn(server); err == nil || !strings.Contains(err.Error(), "keelson.db-history") {
+	if err := plainTextIn(server, plainText); err == nil || !strings.Contains(err.Error(), "keelson.db-history") {
 		t.Fatalf("want plain text in the history, and not in the store: %v", err)
 	}
 	server.WithArgs(harness.KeepNoSecrets).Restart()
-	awaitErased(t, server)
+	awaitErased(t, server, plainText)
 }
 
-// TestSecretsLeaveTheFiles wants no plain text after a compaction, even without a defragmentation. What the last
-// release has left in a file must go, too.
+// TestSecretsLeaveTheFiles wants no plain text after a compaction, even without a defragmentation.
 func TestSecretsLeaveTheFiles(t *testing.T) {
 	t.Parallel()
 	keelsonOnly(t)
 	server := harness.Start(t, harness.Keelson, harness.Options{Args: []string{harness.KeepNoSecrets}})
 	replaceSecrets(t, server)
-	awaitErased(t, server)
+	awaitErased(t, server, plainText)
 	replaceSecrets(t, server)
 	server.Stop()
-	if err := plainTextIn(server); err != nil {
+	if err := plainTextIn(server, plainText); err != nil {
 		t.Errorf("after a stop: %v", err)
 	}
 
@@ -134,17 +133,21 @@ func TestSecretsLeaveTheFiles(t *testing.T) {
 	}
 	server.Restart()
 	server.Stop()
+}
 
-	server = harness.Start(t, harness.SecondKeelson, harness.Options{})
-	replaceSecrets(t, server)
-	server.Stop()
-	if plainTextIn(server) == nil {
-		t.Fatal("the last release has left nothing to erase")
+// TestRemainsOfOlderReleaseLeave starts on the store of a release that erased nothing.
+func TestRemainsOfOlderReleaseLeave(t *testing.T) {
+	t.Parallel()
+	keelsonOnly(t)
+	const compacted = `"text":"killed` // only in versions that the recorded member has compacted
+	server := harness.New(t, harness.Keelson, harness.Options{DataDir: filepath.Join(harness.Recording(t, "71c6e10"), "stopped")})
+	if err := plainTextIn(server, compacted); err == nil || !strings.Contains(err.Error(), "keelson.db has") {
+		t.Fatalf("want plain text in the recorded store: %v", err)
 	}
-	server.Become(harness.Keelson).Restart()
-	awaitErased(t, server)
+	server.Restart()
+	awaitErased(t, server, compacted)
 	server.Kill()
-	if err := plainTextIn(server); err != nil {
+	if err := plainTextIn(server, compacted); err != nil {
 		t.Errorf("after a kill: %v", err)
 	}
 	checkFile(t, server)

@@ -11,6 +11,5 @@ import (
 
 func TestMain(m *testing.M) {
 	harness.Main(m, harness.KeelsonServer, harness.Keelsonctl, harness.EtcdServer, harness.Etcdutl,
-		harness.Etcd36Server, harness.Etcd35Server, harness.SecondKeelsonServer,
-		harness.Put35, harness.Put36, harness.Put37)
+		harness.Etcd36Server, harness.Etcd35Server, harness.Put35, harness.Put36, harness.Put37)
 }

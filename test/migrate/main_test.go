@@ -11,6 +11,5 @@ import (
 
 func TestMain(m *testing.M) {
 	harness.Main(m, harness.KeelsonServer, harness.Keelsonctl, harness.EtcdServer, harness.Etcdutl,
-		harness.Etcd36Server, harness.Etcdutl36, harness.Etcd35Server, harness.Etcd34Server,
-		harness.FirstKeelsonServer, harness.SecondKeelsonServer)
+		harness.Etcd36Server, harness.Etcdutl36, harness.Etcd35Server, harness.Etcd34Server)
 }

@@ -18,7 +18,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"github.com/jonboulle/clockwork"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
-	_ "modernc.org/sqlite" // to make a store of an older release
+	_ "modernc.org/sqlite" // for editOwnStore
 
 	"keelson.io/keelson/cmd/datadir"
 	"keelson.io/keelson/sqlstore/sqldb"
@@ -78,45 +78,66 @@ func editOwnStore(t *testing.T, d datadir.Dir, script string) {
 	copyOver(t, crashed, d.Snap())
 }
 
+// startWithObjects returns a server at revision 4, and its data directory.
+func startWithObjects(t *testing.T, kind harness.Kind) (*harness.Server, datadir.Dir) {
+	t.Helper()
+	s := harness.Start(t, kind, harness.Options{})
+	secret := object("Secret", "gone")
+	write(t, s, object("Pod", "stays"))
+	write(t, s, secret)
+	if _, err := s.Client(t).Delete(t.Context(), string(secret.Key)); err != nil {
+		t.Fatal(err)
+	}
+	return s, datadir.New(s.DataDir(), "")
+}
+
 // TestReadersOnlyRead runs each command that reads a member on the directories that would tempt it to write. Each must
 // know the newest write, change nothing, and leave no copy.
 func TestReadersOnlyRead(t *testing.T) {
 	t.Parallel()
 	newest := object("ConfigMap", "newest")
-	stopWithEntry := func(t *testing.T, s *harness.Server, d datadir.Dir) {
-		s.Stop()
-		appendEntry(t, d, &pb.InternalRaftRequest{Put: newest}, nil)
+	stopped := func(kind harness.Kind) func(*testing.T) datadir.Dir {
+		return func(t *testing.T) datadir.Dir {
+			s, d := startWithObjects(t, kind)
+			s.Stop()
+			appendEntry(t, d, &pb.InternalRaftRequest{Put: newest}, nil)
+			return d
+		}
+	}
+	recorded := func(commit string) func(*testing.T) datadir.Dir {
+		return func(t *testing.T) datadir.Dir {
+			d := datadir.New(filepath.Join(harness.Recording(t, commit), "stopped"), "")
+			appendEntry(t, d, &pb.InternalRaftRequest{Put: newest}, nil)
+			return d
+		}
 	}
 	for name, test := range map[string]struct {
-		kind     harness.Kind
-		end      func(t *testing.T, s *harness.Server, d datadir.Dir)
+		prepare  func(*testing.T) datadir.Dir
+		revision int // of the newest write
 		readOnly bool
+		ofEtcd   bool
+		noSum    bool
 	}{
-		"killed": {kind: harness.Keelson, readOnly: true, end: func(t *testing.T, s *harness.Server, _ datadir.Dir) {
+		"killed": {revision: 5, readOnly: true, prepare: func(t *testing.T) datadir.Dir {
+			s, d := startWithObjects(t, harness.Keelson)
 			s.Stop() // or the store might be empty, which no etcd can take
 			s.Restart()
 			write(t, s, newest)
 			s.Kill()
+			return d
 		}},
-		"during a compaction": {kind: harness.Keelson, end: func(t *testing.T, s *harness.Server, d datadir.Dir) {
-			stopWithEntry(t, s, d)
+		"during a compaction": {revision: 5, prepare: func(t *testing.T) datadir.Dir {
+			d := stopped(harness.Keelson)(t)
 			editOwnStore(t, d, "REPLACE INTO setting VALUES ('"+sqldb.SettingCompactScheduled+"', 4)")
+			return d
 		}},
-		"of the first release":  {kind: harness.FirstKeelson, end: stopWithEntry},
-		"of the second release": {kind: harness.SecondKeelson, end: stopWithEntry},
-		"of an etcd":            {kind: harness.Etcd, end: stopWithEntry},
+		"of schema 2": {revision: 147, prepare: recorded(schema2Release), noSum: true},
+		"of schema 3": {revision: 147, prepare: recorded(schema3Release)},
+		"of an etcd":  {revision: 5, prepare: stopped(harness.Etcd), ofEtcd: true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			s := harness.Start(t, test.kind, harness.Options{})
-			d := datadir.New(s.DataDir(), "")
-			secret := object("Secret", "gone")
-			write(t, s, object("Pod", "stays"))
-			write(t, s, secret)
-			if _, err := s.Client(t).Delete(t.Context(), string(secret.Key)); err != nil {
-				t.Fatal(err)
-			}
-			test.end(t, s, d)
+			d := test.prepare(t)
 			if os.Geteuid() == 0 { // a command must not give root's files to this user
 				if err := os.Chown(filepath.Dir(d.Snap()), 65534, 65534); err != nil {
 					t.Fatal(err)
@@ -126,20 +147,20 @@ func TestReadersOnlyRead(t *testing.T) {
 			copied := out + "/copy"
 			commands := [][2]string{
 				{"get configmaps --data-dir=" + d.Data, "newest"},
-				{"history configmap/newest --data-dir=" + d.Data, "5 "},
+				{"history configmap/newest --data-dir=" + d.Data, fmt.Sprintf("%d ", test.revision)},
 				{"sql SELECT(name)FROM(objects) --data-dir=" + d.Data, "newest"},
 				{"changes --data-dir=" + d.Data, "newest"},
 				{"migrate plan --from=" + d.Data, "entries to replay"},
 			}
-			if test.kind != harness.Etcd {
+			if !test.ofEtcd {
 				link := out + "/link.db"
 				if err := os.Symlink(d.Store(), link); err != nil {
 					t.Fatal(err)
 				}
 				copied = "etcd:" + copied
 				verified := "complete and intact"
-				if test.kind == harness.FirstKeelson {
-					verified = "all rows can be read, but there is no hash" // it stored no sum
+				if test.noSum {
+					verified = "all rows can be read, but there is no hash"
 				}
 				commands = append(commands, [][2]string{
 					{"snapshot verify " + d.Store(), verified},
@@ -151,7 +172,7 @@ func TestReadersOnlyRead(t *testing.T) {
 			}
 			commands = append(commands, [][2]string{
 				{"migrate run --from=" + d.Data + " --to=" + copied, "can start"},
-				{"migrate verify --from=" + d.Data + " --to=" + copied, "  5  "},
+				{"migrate verify --from=" + d.Data + " --to=" + copied, fmt.Sprintf("  %d  ", test.revision)},
 			}...)
 			before := marksOf(t, d.Data)
 			for _, c := range commands {

@@ -23,7 +23,10 @@ type mistakes struct {
 }
 
 func startMistakes(t *testing.T, flags ...string) mistakes {
-	server := harness.Start(t, harness.Keelson, harness.Options{Args: flags})
+	return mistakesOn(t, harness.Start(t, harness.Keelson, harness.Options{Args: flags}))
+}
+
+func mistakesOn(t *testing.T, server *harness.Server) mistakes {
 	return mistakes{&store{T: t, client: server.Client(t), objects: map[string]*unstructured.Unstructured{}}, "--endpoints=" + server.Endpoint()}
 }
 

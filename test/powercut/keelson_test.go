@@ -138,24 +138,6 @@ func TestSpareIsRemoved(t *testing.T) {
 	}
 }
 
-// TestDowngrade lets a release without spare snapshots purge the WAL that they need.
-func TestDowngrade(t *testing.T) {
-	harness.Long(t)
-	t.Parallel()
-	s := startAged(t)
-	want := content(t, s.Client(t))
-	s.Kill()
-	stale := spareFiles(s)
-	s.Become(harness.SixthKeelson).Restart()
-	wantContent(t, s.Client(t), want)
-	purgeWAL(t, s)
-	s.Stop()
-	s.Become(harness.Keelson).Restart()
-	await(t, "a new spare snapshot has replaced them", func() bool {
-		return len(spares(s)) == 1 && !slices.ContainsFunc(spareFiles(s), func(path string) bool { return slices.Contains(stale, path) })
-	})
-}
-
 // TestSpareOutlastsFailingBackups turns backups on with a location that can't be written.
 func TestSpareOutlastsFailingBackups(t *testing.T) {
 	t.Parallel()

@@ -10,6 +10,5 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	harness.Main(m, harness.KeelsonServer, harness.Keelsonctl, harness.EtcdServer,
-		harness.Etcd36Server, harness.Etcd35Server, harness.SecondKeelsonServer)
+	harness.Main(m, harness.KeelsonServer, harness.Keelsonctl, harness.EtcdServer, harness.Etcd36Server, harness.Etcd35Server)
 }

@@ -217,7 +217,7 @@ func TestRecoverAndGrow(t *testing.T) {
 	wantRecover(t, "would become a single-node cluster", copies[0], "--dry-run")
 
 	mustCtl(t, "migrate", "undo", "--from", s.DataDir(), "--wal-dir", log)
-	s.WithArgs("--wal-dir=" + log).Become(harness.SecondKeelson).Restart()
+	s.WithArgs("--wal-dir=" + log).Become(harness.Etcd).Restart()
 	revision := wantKey(t, s, "kept")
 	s.Stop()
 	s.Become(harness.Keelson).Restart()

@@ -45,7 +45,7 @@ func startBusy(t *testing.T, schedule, interval time.Duration) *busyCluster {
 	t.Helper()
 	s := &busyCluster{s3: startStorage(t), credentials: filepath.Join(t.TempDir(), "credentials")}
 	s.s3.credentials(s.credentials, secret)
-	place, err := s.s3.location(s.credentials).Open(clockwork.NewRealClock())
+	place, err := s.s3.location(s.credentials).Open(t.Context(), clockwork.NewRealClock())
 	must(t, err)
 	s.fixture = &fixture{T: t, place: place, members: harness.StartMembers(t, harness.Keelson, 3, harness.Options{Args: []string{
 		"--snapshot-s3-endpoint=http://" + harness.Address(s.s3.port), "--snapshot-s3-bucket=" + bucket, "--snapshot-s3-folder=" + folder,

@@ -39,7 +39,7 @@ func TestEncryptedShipping(t *testing.T) {
 	s := startShipping(t, 1, "--snapshot-encrypt-to="+recipients)
 	readWith := func(key *archive.Identities) {
 		var err error
-		if s.place, err = (archive.Location{Dir: s.dir, Identities: key}).Open(clockwork.NewRealClock()); err != nil {
+		if s.place, err = (archive.Location{Dir: s.dir, Identities: key}).Open(t.Context(), clockwork.NewRealClock()); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -63,7 +63,7 @@ func TestEncryptedShipping(t *testing.T) {
 	member.Restart()
 	second := s.after(first)
 	s.await(second, s.put(member, 0))
-	if err := second.Verify(t.Context(), s.place, t.TempDir()); err != nil {
+	if err := s.verify(second); err != nil {
 		t.Errorf("with the new key: %v", err)
 	}
 	if _, _, err := s.replay(first); !errors.Is(err, archive.ErrNoKey) {

@@ -33,7 +33,7 @@ func TestSnapshotOfAnotherTool(t *testing.T) {
 	file, zipErr := z.Create("etcd-snapshot-n1-1700000000")
 	body, bodyErr := client.Snapshot(t.Context())
 	location := s.location(credentials)
-	place, err := location.Open(clockwork.NewRealClock())
+	place, err := location.Open(t.Context(), clockwork.NewRealClock())
 	if err := errors.Join(zipErr, bodyErr, err); err != nil {
 		t.Fatal(err)
 	}

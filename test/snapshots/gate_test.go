@@ -31,7 +31,7 @@ func startGated(t *testing.T, rule func(w http.ResponseWriter, r *http.Request, 
 	t.Helper()
 	g := &gated{s3: startStorage(t), credentials: filepath.Join(t.TempDir(), "credentials")}
 	g.s3.credentials(g.credentials, secret)
-	place, err := g.s3.location(g.credentials).Open(clockwork.NewRealClock())
+	place, err := g.s3.location(g.credentials).Open(t.Context(), clockwork.NewRealClock())
 	must(t, err)
 	g.shipping = &shipping{fixture: &fixture{T: t, place: place}}
 	server := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: harness.Address(g.s3.port)})

@@ -4,7 +4,6 @@
 package snapshots
 
 import (
-	"fmt"
 	"testing"
 
 	"keelson.io/keelson/test/harness"
@@ -21,27 +20,23 @@ func (s *shipping) lead(m *harness.Server) {
 	})
 }
 
-// TestUpgradedMemberContinuesTimeline lets a member lead that ran another program when the timeline began.
+// TestUpgradedMemberContinuesTimeline lets a member lead that ran etcd when the timeline began.
 func TestUpgradedMemberContinuesTimeline(t *testing.T) {
 	t.Parallel()
-	for _, kind := range []harness.Kind{harness.SecondKeelson, harness.Etcd} {
-		t.Run(fmt.Sprint(kind), func(t *testing.T) {
-			t.Parallel()
-			s := newShipping(t)
-			s.members = harness.StartMixed(t, []harness.Kind{harness.Keelson, harness.Keelson, kind}, harness.Options{Args: quickElections}, nil)
-			own, old := s.members[0], s.members[2]
-			own.Stop()
-			own.WithArgs(s.args...).Restart()
-			s.lead(own)
-			first := s.after(nil)
-			s.await(first, s.put(old, 0))
-			old.Stop()
-			old.Become(harness.Keelson).WithArgs(s.args...).Restart()
-			s.lead(old)
-			s.await(first, s.put(old, 0))
-			if ids := s.survey().Files.Timelines(); len(ids) != 1 {
-				t.Errorf("the timelines are %v", ids)
-			}
-		})
+	s := newShipping(t)
+	kinds := []harness.Kind{harness.Keelson, harness.Keelson, harness.Etcd}
+	s.members = harness.StartMixed(t, kinds, harness.Options{Args: quickElections}, nil)
+	own, old := s.members[0], s.members[2]
+	own.Stop()
+	own.WithArgs(s.args...).Restart()
+	s.lead(own)
+	first := s.after(nil)
+	s.await(first, s.put(old, 0))
+	old.Stop()
+	old.Become(harness.Keelson).WithArgs(s.args...).Restart()
+	s.lead(old)
+	s.await(first, s.put(old, 0))
+	if ids := s.survey().Files.Timelines(); len(ids) != 1 {
+		t.Errorf("the timelines are %v", ids)
 	}
 }

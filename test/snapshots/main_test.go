@@ -10,5 +10,5 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	harness.Main(m, harness.KeelsonServer, harness.Keelsonctl, harness.EtcdServer, harness.SecondKeelsonServer)
+	harness.Main(m, harness.KeelsonServer, harness.Keelsonctl, harness.EtcdServer)
 }

@@ -106,7 +106,7 @@ func startAgedCluster(t *testing.T, s *storage, markers int) *agedCluster {
 	t.Helper()
 	keys := filepath.Join(t.TempDir(), "credentials")
 	s.credentials(keys, secret)
-	place, err := s.location(keys).Open(clockwork.NewRealClock())
+	place, err := s.location(keys).Open(t.Context(), clockwork.NewRealClock())
 	must(t, err)
 	proxy := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: harness.Address(s.port)})
 	a := &agedCluster{shipping: &shipping{fixture: &fixture{T: t, place: place}}, proxy: &markerProxy{next: proxy}}

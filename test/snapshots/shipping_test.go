@@ -44,7 +44,7 @@ func startShipping(t *testing.T, members int, args ...string) *shipping {
 func newShipping(t *testing.T, args ...string) *shipping {
 	t.Helper()
 	s := &shipping{dir: filepath.Join(t.TempDir(), "backups")}
-	place, err := archive.Location{Dir: s.dir}.Open(clockwork.NewRealClock())
+	place, err := archive.Location{Dir: s.dir}.Open(t.Context(), clockwork.NewRealClock())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -377,11 +377,11 @@ func TestShippingNoticesOldFork(t *testing.T) {
 	eventually(t, "the number of files", func() bool { return s.metric("keelson_snapshot_log_files") > 3 })
 }
 
-// TestShippingBesideOthers begins a timeline in a cluster with an etcd and a keelson that knows no timelines.
+// TestShippingBesideOthers begins a timeline in a cluster with an etcd, and with a keelson that has no backups.
 func TestShippingBesideOthers(t *testing.T) {
 	t.Parallel()
 	s := newShipping(t)
-	s.members = harness.StartMixed(t, []harness.Kind{harness.Keelson, harness.Etcd, harness.SecondKeelson}, harness.Options{Args: quickElections}, nil)
+	s.members = harness.StartMixed(t, []harness.Kind{harness.Keelson, harness.Etcd, harness.Keelson}, harness.Options{Args: quickElections}, nil)
 	own := s.members[0]
 	own.Stop()
 	own.WithArgs(s.args...).Restart()
@@ -411,7 +411,7 @@ func TestShippingToS3(t *testing.T) {
 	credentials := filepath.Join(t.TempDir(), "credentials")
 	storage.credentials(credentials, secret)
 	location := storage.location(credentials)
-	place, err := location.Open(clockwork.NewRealClock())
+	place, err := location.Open(t.Context(), clockwork.NewRealClock())
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -29,7 +29,7 @@ type fixture struct {
 
 func start(t *testing.T, n int, location archive.Location, args ...string) *fixture {
 	t.Helper()
-	place, err := location.Open(clockwork.NewRealClock())
+	place, err := location.Open(t.Context(), clockwork.NewRealClock())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -65,6 +65,20 @@ func (f *fixture) next(than *archive.Manifest) (m *archive.Manifest) {
 		return m != nil && (than == nil || m.Time.After(than.Time))
 	})
 	return m
+}
+
+// verify reads all of a snapshot, and compares it with its manifest.
+func (f *fixture) verify(m *archive.Manifest) error {
+	source, err := archive.Find(f.Context(), f.place, m.Name)
+	if err != nil {
+		return err
+	}
+	file, err := source.Open(f.Context(), archive.OpenOptions{TempDir: f.TempDir()})
+	if err != nil {
+		return err
+	}
+	_, err = file.Verify(f.Context())
+	return errors.Join(err, file.Close())
 }
 
 // metric returns the sum of a metric over the members that run.
@@ -109,7 +123,7 @@ func TestFolder(t *testing.T) {
 	})
 	f.members[0].Stop()
 	m := f.newest()
-	if err := m.Verify(t.Context(), f.place, t.TempDir()); err != nil {
+	if err := f.verify(m); err != nil {
 		t.Error(err)
 	}
 	if len(m.Encryption) != 1 || m.Encryption[0].Key != "vault" || len(m.Members) != 1 || m.Format != archive.FormatNative {
@@ -205,7 +219,7 @@ func TestBucket(t *testing.T) {
 	}
 
 	last := f.newest()
-	if err := last.Verify(t.Context(), f.place, t.TempDir()); err != nil {
+	if err := f.verify(last); err != nil {
 		t.Error(err)
 	}
 	path := s.object(last.Name + ".db")
@@ -217,7 +231,7 @@ func TestBucket(t *testing.T) {
 	if err := os.WriteFile(path, data, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if err := last.Verify(t.Context(), f.place, t.TempDir()); !errors.Is(err, archive.ErrDamaged) {
+	if err := f.verify(last); !errors.Is(err, archive.ErrDamaged) {
 		t.Errorf("a changed object: %v", err)
 	}
 }

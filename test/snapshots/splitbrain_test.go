@@ -397,7 +397,7 @@ func TestRefusedMemberFollowsItsLeader(t *testing.T) {
 // awaitSnapshot waits until a snapshot has the write that was stored last.
 func (s *archivingCluster) awaitSnapshot() {
 	eventually(s.T, fmt.Sprint("a snapshot of revision ", s.revision), func() bool {
-		place, err := archive.Location{Dir: s.place}.Open(clockwork.NewRealClock())
+		place, err := archive.Location{Dir: s.place}.Open(s.Context(), clockwork.NewRealClock())
 		s.check(err)
 		contents, err := timeline.Survey(s.Context(), place)
 		s.check(err)

@@ -71,7 +71,7 @@ func (s *primary) put(key string) int64 {
 func (s *primary) write(key string) int64 {
 	s.Helper()
 	revision := s.put(key)
-	place, err := archive.Location{Dir: s.dir}.Open(clockwork.NewRealClock())
+	place, err := archive.Location{Dir: s.dir}.Open(s.Context(), clockwork.NewRealClock())
 	must(s.T, err)
 	eventually(s.T, "the write is shipped", func() bool {
 		contents, err := timeline.Survey(s.Context(), place)

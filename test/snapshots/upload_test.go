@@ -23,7 +23,7 @@ func TestAbortedUploadLeavesNothing(t *testing.T) {
 	s := startStorage(t)
 	keys := filepath.Join(t.TempDir(), "credentials")
 	s.credentials(keys, secret)
-	place, err := s.location(keys).Open(clockwork.NewRealClock())
+	place, err := s.location(keys).Open(t.Context(), clockwork.NewRealClock())
 	must(t, err)
 	client, err := minio.New(harness.Address(s.port), &minio.Options{Creds: credentials.NewStaticV4("keelson", secret, "")})
 	must(t, err)
