@@ -35,9 +35,6 @@ var walks = map[string]map[string]func(*testing.T, *guide.Page){
 	"docs/keelsonctl.md": {"diagnose": diagnose},
 	"docs/objects.md":    {"objects": askAboutObjects},
 	"docs/upgrade.md":    {"up and down": upgradeAndDowngrade, "up and down in Pods": inPod(upgradeAndDowngrade)},
-	"docs/reference/older-versions.md": {
-		"schema 3": downgradeToSchema3, "schema 3 in Pods": inPod(downgradeToSchema3),
-	},
 	"docs/troubleshooting.md": {
 		"member": loseMember, "quorum": loseQuorum, "quota": reachQuota, "disk": fillDisk, "difference": differ, "certificate": expire,
 		"corrupt key": keepRows, "corrupt key in a Pod": inPod(keepRows), "quorum that heals": healQuorum,

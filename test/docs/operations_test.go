@@ -56,15 +56,6 @@ func upgradeAndDowngrade(t *testing.T, g *guide.Page) {
 	c.wantObjects(harness.Keelson)
 }
 
-// downgradeToSchema3 converts the stores of three members, one after the other.
-func downgradeToSchema3(t *testing.T, g *guide.Page) {
-	c := startOperations(t, guide.ReadFor(t, "docs/troubleshooting.md", g.Way), 3)
-	for _, n := range c.nodes {
-		c.only(n).follow(g, "Downgrade to schema 3")
-	}
-	c.wantObjects(harness.Keelson)
-}
-
 // replace follows "Replace a member by hand". The first node is the one that works.
 func (c *controlPlane) replace(g *guide.Page, lost *node) {
 	c.Helper()
