@@ -27,7 +27,7 @@ func TestRefusalDoesNotRestOnWaitingRows(t *testing.T) {
 	if !errors.Is(err, rpctypes.ErrNoSpace) {
 		t.Fatalf("a full store says %v", err)
 	}
-	if err := n.store.Flush(ctx); err != nil {
+	if _, err := n.store.Persist(ctx); err != nil {
 		t.Fatal(err)
 	}
 	n.quota.Refresh()

@@ -11,8 +11,8 @@ import (
 // Progress is the leader's view of a member, which may be the leader itself.
 type Progress struct {
 	ID uint64
-	// Match is the last entry known to be on the member's disk. Next is the next entry to send.
-	Match, Next uint64
+	// Match is the last entry known to be on the member's disk.
+	Match uint64
 	// State is raft's: StateProbe, StateReplicate or StateSnapshot.
 	State   string
 	Learner bool
@@ -39,7 +39,6 @@ func (l *Log) Progress() []Progress {
 		all = append(all, Progress{
 			ID:              id,
 			Match:           pr.Match,
-			Next:            pr.Next,
 			State:           pr.State.String(),
 			Learner:         typ == raft.ProgressTypeLearner,
 			RecentActive:    pr.RecentActive || l.active[id] > 0 || id == l.identity.MemberID,

@@ -35,8 +35,7 @@ type Outcome struct {
 
 // CompactionResult is the response to a compaction. Done is closed when the rows are deleted from SQLite.
 type CompactionResult struct {
-	Revision int64
-	Done     <-chan struct{}
+	Done <-chan struct{}
 }
 
 // Apply applies committed entries in order, publishes the new state, notifies watchers and passes the rows to the

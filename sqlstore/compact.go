@@ -67,7 +67,7 @@ func (s *Store) applyCompaction(rev int64, awaited bool) (*CompactionResult, err
 	if awaited || s.alarmed(pb.AlarmType_NOSPACE) {
 		s.compactor.hurryUp()
 	}
-	return &CompactionResult{Revision: s.rev, Done: done}, nil
+	return &CompactionResult{Done: done}, nil
 }
 
 // request requests a compaction at rev, and the hashes of the given compactions. The channel is closed when the

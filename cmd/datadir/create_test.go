@@ -48,8 +48,18 @@ func TestCreateAfterKill(t *testing.T) {
 	for _, log := range []string{"wal", "data/wal"} {
 		parent := t.TempDir()
 		to := New(filepath.Join(parent, "data"), filepath.Join(parent, log))
-		createAfterKill(t, to, func() error { return New(s.DataDir(), "").CopyToEtcd(t.Context(), to, "", zap.NewNop()) })
+		createAfterKill(t, to, func() error { return copyToEtcd(t, New(s.DataDir(), ""), to) })
 	}
+}
+
+// copyToEtcd copies a stopped member as "keelsonctl migrate run" does.
+func copyToEtcd(t *testing.T, from, to Dir) error {
+	t.Helper()
+	s, err := from.OpenStopped(t.Context(), t.TempDir())
+	if err != nil {
+		return err
+	}
+	return errors.Join(s.CopyToEtcd(t.Context(), to, "", zap.NewNop()), s.Close())
 }
 
 func createAfterKill(t *testing.T, to Dir, create func() error) {
@@ -87,7 +97,7 @@ func TestCreateBesideOldLog(t *testing.T) {
 	s.Stop()
 	parent := t.TempDir()
 	to := New(filepath.Join(parent, "data"), filepath.Join(parent, "wal"))
-	create := func() error { return New(s.DataDir(), "").CopyToEtcd(t.Context(), to, "", zap.NewNop()) }
+	create := func() error { return copyToEtcd(t, New(s.DataDir(), ""), to) }
 	build := New(filepath.Join(to.Data, unfinished), "")
 	if err := create(); err != nil {
 		t.Fatal(err)
@@ -125,7 +135,7 @@ func TestCreateOnLinkedDisk(t *testing.T) {
 	}
 	build := New(filepath.Join(to.Data, unfinished), "")
 	for range 2 {
-		if err := New(s.DataDir(), "").CopyToEtcd(t.Context(), to, "", zap.NewNop()); err != nil {
+		if err := copyToEtcd(t, New(s.DataDir(), ""), to); err != nil {
 			t.Fatal(err)
 		}
 		link, err := os.Readlink(to.WAL)

@@ -40,7 +40,7 @@ func TestGiveBackRefuses(t *testing.T) {
 	if err := os.WriteFile(filepath.Join(occupied, "file"), nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if err := d.CopyToEtcd(ctx, New(occupied, ""), "", log); !errors.Is(err, ErrNotEmpty) {
+	if err := copyToEtcd(t, d, New(occupied, "")); !errors.Is(err, ErrNotEmpty) {
 		t.Errorf("a target with a file: %v", err)
 	}
 	whole, err := os.ReadFile(d.Store())
@@ -128,7 +128,7 @@ func TestGiveBackAgain(t *testing.T) {
 	if err := d.GiveBack(t.Context(), "3.6", zap.NewNop()); !errors.Is(err, ErrNewer) {
 		t.Errorf("replacement of the newer store by one for an earlier etcd: %v", err)
 	}
-	if err := d.CopyToEtcd(t.Context(), New(t.TempDir(), ""), "", zap.NewNop()); !errors.Is(err, ErrNewer) {
+	if err := copyToEtcd(t, d, New(t.TempDir(), "")); !errors.Is(err, ErrNewer) {
 		t.Errorf("a copy of the older store: %v", err)
 	}
 	stores, err := disk.LockStores(d.Data) // as a GiveBack that is still writing

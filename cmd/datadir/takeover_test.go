@@ -190,8 +190,12 @@ func TestStartBesideReader(t *testing.T) {
 	if _, err := sqldb.Inspect(t.Context(), d.Store()); !errors.Is(err, sqldb.ErrCorrupt) {
 		t.Fatalf("the database file alone: %v", err)
 	}
-	if m, err := d.Recover(t.Context()); err != nil || m.Kind != Keelson {
-		t.Errorf("a member of %s: %v", m.Kind, err)
+	stopped, err := d.OpenStopped(t.Context(), t.TempDir())
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := stopped.Close(); err != nil || stopped.Kind != Keelson {
+		t.Errorf("a member of %s: %v", stopped.Kind, err)
 	}
 	if !os.SameFile(made, takeOver()) {
 		t.Error("the store was replaced")

@@ -80,18 +80,15 @@ func Open(ctx context.Context, o Options) (*Replayer, error) {
 		return nil, err
 	}
 	context.AfterFunc(failed, store.StopWaiting)
-	r := Attach(store, o.NewMachine(store))
-	r.check = o.Check
-	r.failed = failed
-	r.compacts = !o.Store.NoCompaction
-	return r, nil
-}
-
-// Attach returns a Replayer for a store that the caller has opened. It learns of no errors of the store's goroutines,
-// and waits for no compaction.
-func Attach(store *sqlstore.Store, machine Machine) *Replayer {
 	applied, _ := store.Applied()
-	return &Replayer{store: store, machine: machine, failed: context.Background(), applied: applied}
+	return &Replayer{
+		store:    store,
+		machine:  o.NewMachine(store),
+		check:    o.Check,
+		failed:   failed,
+		compacts: !o.Store.NoCompaction,
+		applied:  applied,
+	}, nil
 }
 
 // Store returns the store. It lacks the pending entries, and only the Replayer may apply entries to it.

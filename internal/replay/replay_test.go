@@ -74,19 +74,12 @@ func TestWhereTheReplayOfAWALEnds(t *testing.T) {
 		"another member commits nothing":                {self: 2, commit: 2, applied: 2},
 		"an unknown entry ends it":                      {self: 1, commit: 6, applied: 4},
 	} {
-		want := func(how string, store *sqlstore.Store, left int, err error) {
-			applied, _ := store.Applied()
-			if err != nil || applied != test.applied || left != len(entries)-int(applied) {
-				t.Errorf("%s, by %s: %d entries are applied and %d left out: %v", name, how, applied, left, err)
-			}
-		}
 		r := open(t)
 		left, err := r.ApplyWAL(t.Context(), test.self, test.commit, entries)
-		want("ApplyWAL", r.Store(), left, err)
-
-		store := open(t).Store()
-		left, err = replica.Replay(store, test.self, test.commit, entries) //nolint:staticcheck // it must keep working
-		want("replica.Replay", store, left, err)
+		applied, _ := r.Store().Applied()
+		if err != nil || applied != test.applied || left != len(entries)-int(applied) {
+			t.Errorf("%s: %d entries are applied and %d left out: %v", name, applied, left, err)
+		}
 	}
 }
 

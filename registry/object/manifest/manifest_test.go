@@ -195,13 +195,17 @@ status: {creationTime: 1766145600000000000}`, "{apiVersion: snapshot.storage.k8s
 		{"object of the controller manager", "{apiVersion: v1, kind: ConfigMap, metadata: {managedFields: [{manager: kube-controller-manager}]}}", "", Controlled},
 	} {
 		o := parse(t, test.object)
-		reason := Recreate(o)
+		reason := LeftOut(o)
 		if reason != test.reason {
 			t.Errorf("%s: %q, want %q", test.name, reason, test.reason)
 			continue
 		}
+		if reason != "" {
+			continue
+		}
+		Renew(o)
 		got, err := yaml.Marshal(o.Object)
-		if want, _ := yaml.Marshal(parse(t, test.want).Object); reason == "" && (err != nil || string(got) != string(want)) {
+		if want, _ := yaml.Marshal(parse(t, test.want).Object); err != nil || string(got) != string(want) {
 			t.Errorf("%s: %v\n%s\nwant\n%s", test.name, err, got, want)
 		}
 	}

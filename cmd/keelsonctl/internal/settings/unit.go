@@ -26,8 +26,6 @@ type Unit struct {
 	ExecStart string
 	// Program is the first word of ExecStart, without prefixes such as "-".
 	Program string
-	// Server is the program that gets the settings. It differs from Program if that is a shell, or a program like nice.
-	Server string
 
 	user, group string // user is unknown if systemd chooses one
 	service     service
@@ -248,9 +246,7 @@ func (u *Unit) start(p *process) error {
 			words = append(words, p.expandWord(u.specify(arg))...)
 		}
 	}
-	err = cmp.Or(p.check(), p.start(words))
-	u.Server = p.program
-	return err
+	return cmp.Or(p.check(), p.start(words))
 }
 
 // installedName matches more than serverName, because the file can be looked at.
