@@ -30,7 +30,7 @@ const (
 
 // ReadLocation reads what a decision needs of the backup location. It lists all of it only to prove that it is empty.
 func ReadLocation(ctx context.Context, clock clockwork.Clock, location archive.Location, surveyor *timeline.Surveyor) (*catalog.Catalog, error) {
-	place, err := location.OpenContext(ctx, clock)
+	place, err := location.Open(ctx, clock)
 	if err != nil {
 		return nil, err
 	}
@@ -50,7 +50,7 @@ func ReadLocation(ctx context.Context, clock clockwork.Clock, location archive.L
 // readWholeLocation is ReadLocation with the whole WAL archive, and so with the ends of the timelines that have been
 // succeeded.
 func (m *Member) readWholeLocation(ctx context.Context, surveyor *timeline.Surveyor) (*catalog.Catalog, error) {
-	place, err := m.Backups.OpenContext(ctx, m.Clock)
+	place, err := m.Backups.Open(ctx, m.Clock)
 	if err != nil {
 		return nil, err
 	}

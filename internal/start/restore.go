@@ -47,7 +47,7 @@ func (m *Member) readBackups(ctx context.Context) (c *catalog.Catalog, err error
 		}
 	}
 	location.Session = &archive.Session{Patience: archive.DefaultPatience}
-	place, err := location.OpenContext(ctx, m.Clock)
+	place, err := location.Open(ctx, m.Clock)
 	if err != nil {
 		return nil, err
 	}

@@ -23,7 +23,7 @@ func TestSave(t *testing.T) {
 	for _, format := range []Format{FormatEtcd, FormatNative} {
 		t.Run(string(format), func(t *testing.T) {
 			place := openDir(t)
-			made, err := Save(t.Context(), place, f.file(format), origin(time.Now()))
+			made, err := Append(t.Context(), place, f.file(format), origin(time.Now()))
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -35,7 +35,7 @@ func TestSave(t *testing.T) {
 			if diff := cmp.Diff(made, m); err != nil || diff != "" {
 				t.Errorf("the manifest was changed: %v\n%s", err, diff)
 			}
-			if err := m.Verify(t.Context(), place, t.TempDir()); err != nil {
+			if _, _, err := verified(t, place, m.Name, OpenOptions{}); err != nil {
 				t.Error(err)
 			}
 			want := Content{
@@ -56,7 +56,8 @@ func TestSave(t *testing.T) {
 			if info, err := os.Stat(path); err != nil || info.Size() != m.DatabaseSize {
 				t.Errorf("the fetched file has %v: %v", info, err)
 			}
-			if again, err := Save(t.Context(), place, path, made.Origin); err != nil || again.HashKV != m.HashKV || again.Format != format {
+			again, err := Append(t.Context(), place, path, made.Origin)
+			if err != nil || again.HashKV != m.HashKV || again.Format != format {
 				t.Errorf("a fetched file saved again is %+v: %v", again, err)
 			}
 		})

@@ -74,7 +74,7 @@ type Encryption struct {
 // CutMark ends an Encryption's Key of which only the beginning is known.
 const CutMark = ":..."
 
-// cutAtColon returns the counts as 0.1.0 makes them, which ends each name at its first colon.
+// cutAtColon returns the counts as the manifests of 0.1.0 have them, in which each name ends at its first colon.
 func cutAtColon(whole []Encryption) (cut []Encryption) {
 	for _, e := range whole {
 		e.Key, _, _ = strings.Cut(e.Key, ":")

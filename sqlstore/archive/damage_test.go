@@ -22,12 +22,12 @@ func TestDamage(t *testing.T) {
 	f.fill()
 	for _, format := range []Format{FormatEtcd, FormatNative} {
 		place := openDir(t)
-		before, err := Save(t.Context(), place, f.file(format), origin(time.Now()))
+		before, err := Append(t.Context(), place, f.file(format), origin(time.Now()))
 		if err != nil {
 			t.Fatal(err)
 		}
 		f.put("greeting", "good morning")
-		m, err := Save(t.Context(), place, f.file(format), origin(time.Now()))
+		m, err := Append(t.Context(), place, f.file(format), origin(time.Now()))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -70,16 +70,9 @@ func TestDamage(t *testing.T) {
 			if err := errors.Join(os.WriteFile(path(m.dataName()), test.data, 0o600), os.WriteFile(path(m.Name+manifestSuffix), test.manifest, 0o600)); err != nil {
 				t.Fatal(err)
 			}
-			dir := t.TempDir()
-			found, err := ReadManifest(t.Context(), place, m.Name)
-			if err == nil {
-				err = found.Verify(t.Context(), place, dir)
-			}
+			_, _, err := verified(t, place, m.Name, OpenOptions{})
 			if err == nil || !strings.Contains(err.Error(), test.want) || !errors.Is(err, ErrDamaged) && test.name != "newer manifest" {
 				t.Errorf("%s, %s: %v", format, test.name, err)
-			}
-			if left, err := os.ReadDir(dir); err != nil || len(left) > 0 {
-				t.Errorf("%s, %s: %v is left: %v", format, test.name, left, err)
 			}
 		}
 		lies := *m
@@ -87,7 +80,9 @@ func TestDamage(t *testing.T) {
 		if err := errors.Join(os.WriteFile(path(m.dataName()), data, 0o600)); err != nil {
 			t.Fatal(err)
 		}
-		if err := lies.Verify(t.Context(), place, t.TempDir()); !errors.Is(err, ErrDamaged) || !strings.Contains(err.Error(), "does not match the data") {
+		rewrite(t, place, m.Name, &lies)
+		_, _, err = verified(t, place, m.Name, OpenOptions{})
+		if !errors.Is(err, ErrDamaged) || !strings.Contains(err.Error(), "does not match the data") {
 			t.Errorf("%s, a manifest that lies: %v", format, err)
 		}
 	}
@@ -107,11 +102,11 @@ func TestChangedStore(t *testing.T) {
 	if err := errors.Join(err, db.Close()); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := Save(t.Context(), place, path, origin(time.Now())); !errors.Is(err, ErrDamaged) {
-		t.Errorf("Save: %v", err)
+	if _, err := Append(t.Context(), place, path, origin(time.Now())); !errors.Is(err, ErrDamaged) {
+		t.Errorf("Append: %v", err)
 	}
-	if err := CheckFile(t.Context(), path); !errors.Is(err, ErrDamaged) {
-		t.Errorf("CheckFile: %v", err)
+	if _, err := openBare(t, path); !errors.Is(err, ErrDamaged) {
+		t.Errorf("Open: %v", err)
 	}
 	if left, err := place.List(t.Context()); err != nil || len(left) > 0 {
 		t.Errorf("%v is left: %v", left, err)
@@ -161,15 +156,15 @@ func (i interrupted) Remove(ctx context.Context, name string) error {
 	return i.Place.Remove(ctx, name)
 }
 
-// TestSaveInterrupted stops Save while it reads the data back, and while it stores the manifest. Nothing may be left.
+// TestSaveInterrupted stops Append while it reads the data back, and while it stores the manifest. Nothing may be left.
 func TestSaveInterrupted(t *testing.T) {
 	f := newFixture(t)
 	f.fill()
 	for _, place := range []interrupted{{opens: FormatNative.suffix()}, {puts: manifestSuffix}} {
 		ctx, stop := context.WithCancel(t.Context())
 		place.Place, place.stop = openDir(t), stop
-		if _, err := Save(ctx, place, f.file(FormatNative), origin(time.Now())); !errors.Is(err, context.Canceled) {
-			t.Errorf("Save: %v", err)
+		if _, err := Append(ctx, place, f.file(FormatNative), origin(time.Now())); !errors.Is(err, context.Canceled) {
+			t.Errorf("Append: %v", err)
 		}
 		if left, err := place.List(t.Context()); err != nil || len(left) > 0 {
 			t.Errorf("%v is left: %v", left, err)
@@ -177,16 +172,16 @@ func TestSaveInterrupted(t *testing.T) {
 	}
 }
 
-// TestSaveRefuses checks that Save stores nothing of a file that is no database or is damaged, nor in a place that
+// TestSaveRefuses checks that Append stores nothing of a file that is no database or is damaged, nor in a place that
 // returns other bytes.
 func TestSaveRefuses(t *testing.T) {
 	f := newFixture(t)
 	f.fill()
 	place := openDir(t)
-	if _, err := Save(t.Context(), liar{place}, f.file(FormatEtcd), origin(time.Now())); !errors.Is(err, ErrDamaged) {
+	if _, err := Append(t.Context(), liar{place}, f.file(FormatEtcd), origin(time.Now())); !errors.Is(err, ErrDamaged) {
 		t.Errorf("a place that lies: %v", err)
 	}
-	m, err := Save(t.Context(), openDir(t), f.file(FormatEtcd), origin(time.Now()))
+	m, err := Append(t.Context(), openDir(t), f.file(FormatEtcd), origin(time.Now()))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -195,14 +190,14 @@ func TestSaveRefuses(t *testing.T) {
 		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := Save(t.Context(), place, path, m.Origin); !errors.Is(err, ErrDamaged) {
+		if _, err := Append(t.Context(), place, path, m.Origin); !errors.Is(err, ErrDamaged) {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
 	if left, err := place.List(t.Context()); err != nil || len(left) > 0 {
 		t.Errorf("%v is left: %v", left, err)
 	}
-	if _, err := Save(t.Context(), place, "/no/such/file", m.Origin); !errors.Is(err, os.ErrNotExist) {
+	if _, err := Append(t.Context(), place, "/no/such/file", m.Origin); !errors.Is(err, os.ErrNotExist) {
 		t.Errorf("a missing file: %v", err)
 	}
 }

@@ -15,13 +15,13 @@
 //	20261218T155150Z-cdf818194e3a8c32-9f3a01bc.db.zst   or a keelson database, compressed by zstd
 //	20261218T155150Z-cdf818194e3a8c32-9f3a01bc.json     the manifest of either
 //
-// Location.Open returns a Place. Save stores a file in it, and Append does so only if its store continues the snapshots
-// that are there (lineage.go). List and ReadManifest find snapshots, Manifest.Verify, Database and Fetch read them
-// back, Remove and Prune remove them. Scan reads the rows of a database file. These functions, the names of objects and
-// the fields of a manifest are stable: programs and files of several versions meet in one place.
+// Location.Open returns a Place. Append stores a file in it, if its store continues the snapshots that are there
+// (lineage.go). List and ReadManifest find snapshots, Manifest.Database and Fetch read them back, and Remove and Prune
+// remove them. Scan reads the rows of a database file. The names of objects and the fields of a manifest are stored
+// data, so they are stable: the snapshots of several releases meet in one place.
 //
 // Find and Source.Open read a snapshot as people have it: under any name, compressed or not, with or without a
-// manifest.
+// manifest. File.Verify checks it.
 //
 // A place that was opened with recipients encrypts the data by age, under the same names (encrypt.go). Size and SHA-256
 // are those of the encrypted bytes, and the manifest is plain: only reading the rows takes a private key.

@@ -44,7 +44,7 @@ func keyed(t *testing.T, dir, to string, files ...string) Place {
 	t.Helper()
 	identities, err := ReadIdentities(files...)
 	noError(t, err)
-	place, err := Location{Dir: dir, EncryptTo: to, Identities: identities}.Open(clockwork.NewRealClock())
+	place, err := Location{Dir: dir, EncryptTo: to, Identities: identities}.Open(t.Context(), clockwork.NewRealClock())
 	noError(t, err)
 	return place
 }
@@ -60,7 +60,7 @@ func TestEncryptedSnapshot(t *testing.T) {
 	noError(t, os.WriteFile(list, []byte(ben.public+"\r\n"), 0o600))
 	for _, format := range []Format{FormatEtcd, FormatNative} {
 		dir, temp := t.TempDir(), t.TempDir()
-		m, err := Save(t.Context(), keyed(t, dir, anna.public+", "+list), f.file(format), origin(time.Now()))
+		m, err := Append(t.Context(), keyed(t, dir, anna.public+", "+list), f.file(format), origin(time.Now()))
 		noError(t, err)
 		// Earlier releases remove data with other suffixes, and would take a manifest of version 1 for theirs.
 		path := filepath.Join(dir, m.Name+format.suffix())
@@ -69,7 +69,7 @@ func TestEncryptedSnapshot(t *testing.T) {
 			t.Fatalf("%s: version %d, %.30q, %v", format, m.Version, data, err)
 		}
 		noError(t, os.WriteFile(filepath.Join(dir, "copy"), data, 0o600))
-		for _, name := range []string{LatestName, m.dataName(), "copy"} {
+		for _, name := range []string{m.Name, m.dataName(), "copy"} {
 			for _, files := range [][]string{{anna.file}, {otherKey.file, ben.file}} {
 				found, err := verifiedWith(t, keyed(t, dir, "", files...), name, temp)
 				if err != nil || found.HashKV != m.HashKV {
@@ -91,7 +91,7 @@ func TestEncryptedSnapshot(t *testing.T) {
 		if tool, err := exec.LookPath("age"); err == nil {
 			plain, err := exec.CommandContext(t.Context(), tool, "-d", "-i", ben.file, path).Output()
 			noError(t, errors.Join(err, os.WriteFile(path, plain, 0o600)))
-			if found, err := verifiedWith(t, keyed(t, dir, ""), LatestName, temp); err != nil || found.HashKV != m.HashKV {
+			if found, err := verifiedWith(t, keyed(t, dir, ""), m.Name, temp); err != nil || found.HashKV != m.HashKV {
 				t.Errorf("%s, decrypted by age: %v", format, err)
 			}
 		} else {
@@ -100,7 +100,7 @@ func TestEncryptedSnapshot(t *testing.T) {
 		changed := func(at int) []byte { return slices.Concat(data[:at], []byte{data[at] ^ 1}, data[at+1:]) }
 		for i, bad := range [][]byte{changed(len(data) - 1), changed(len(data) / 2), data[:len(data)-1], data[:100], append(slices.Clone(data), 0)} {
 			noError(t, errors.Join(os.WriteFile(path, bad, 0o600), os.WriteFile(filepath.Join(dir, "copy"), bad, 0o600)))
-			_, named := verifiedWith(t, keyed(t, dir, "", anna.file), LatestName, temp)
+			_, named := verifiedWith(t, keyed(t, dir, "", anna.file), m.Name, temp)
 			_, copied := verifiedWith(t, keyed(t, dir, "", anna.file), "copy", temp)
 			for _, err := range []error{named, copied, m.check(t.Context(), keyed(t, dir, ""))} {
 				if !errors.Is(err, ErrDamaged) {
@@ -117,7 +117,7 @@ func TestEncryptedSnapshot(t *testing.T) {
 // verifiedWith reads a snapshot, and checks that its temporary files are private.
 func verifiedWith(t *testing.T, place Place, name, temp string) (*Manifest, error) {
 	t.Helper()
-	s, err := Find(t.Context(), place, name, time.Now())
+	s, err := Find(t.Context(), place, name)
 	noError(t, err)
 	f, err := s.Open(t.Context(), OpenOptions{TempDir: temp})
 	if err != nil {
@@ -172,7 +172,8 @@ func TestMembersNeedNoPrivateKey(t *testing.T) {
 		if _, err := Append(t.Context(), place, otherFile, origin(at.Add(time.Second))); !errors.Is(err, ErrOtherStore) {
 			t.Errorf("another store, to %q: %v", to, err)
 		}
-		removed, err := Prune(t.Context(), place, PruneOptions{ClusterID: m.ClusterID, Policy: Policy{Last: 1}, Clock: clockwork.NewRealClock()})
+		options := PruneOptions{ClusterID: m.ClusterID, Policy: Policy{Last: 1}, Clock: clockwork.NewRealClock()}
+		removed, _, err := Prune(t.Context(), place, options)
 		wrongCount := last != nil && len(removed) != 1
 		if err != nil || wrongCount {
 			t.Errorf("to %q: pruned %v, %v", to, removed, err)
@@ -191,7 +192,7 @@ func TestSeal(t *testing.T) {
 	}
 	place := keyed(t, dir, anna.public)
 	sealed := new(bytes.Buffer)
-	_, err := Save(t.Context(), place, newFixture(t).file(FormatNative), origin(time.Now()))
+	_, err := Append(t.Context(), place, newFixture(t).file(FormatNative), origin(time.Now()))
 	noError(t, err)
 	w, err := Seal(place)(sealed)
 	noError(t, err)
@@ -221,7 +222,7 @@ func TestWrongKeysAreRefusedUnseen(t *testing.T) {
 		k.public[:60]: "truncated", " , ": "neither a public key nor a file",
 		k.file + ".pub": "no such file", os.DevNull: "no age public key",
 	} {
-		_, err := Location{Dir: t.TempDir(), EncryptTo: to}.Open(clockwork.NewRealClock())
+		_, err := Location{Dir: t.TempDir(), EncryptTo: to}.Open(t.Context(), clockwork.NewRealClock())
 		refused(err, want)
 	}
 	for path, want := range map[string]string{k.private: "passed directly", "/dev/zero": "not a key file", t.TempDir(): "directory"} {

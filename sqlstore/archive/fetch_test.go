@@ -39,7 +39,7 @@ func TestInvalidManifests(t *testing.T) {
 // The SHA-256 proves only that the bytes are those that were stored. They may have been wrong already.
 func TestFetchChecksMoreThanTheStoredBytes(t *testing.T) {
 	place := openDir(t)
-	saved, err := Save(t.Context(), place, newFixture(t).file(FormatNative), origin(time.Now()))
+	saved, err := Append(t.Context(), place, newFixture(t).file(FormatNative), origin(time.Now()))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -65,7 +65,7 @@ func TestFetchChecksMoreThanTheStoredBytes(t *testing.T) {
 // openBare opens a database file that has no manifest.
 func openBare(t *testing.T, path string) (*File, error) {
 	t.Helper()
-	place, err := Location{Dir: filepath.Dir(path)}.Open(clockwork.NewRealClock())
+	place, err := Location{Dir: filepath.Dir(path)}.Open(t.Context(), clockwork.NewRealClock())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -113,7 +113,7 @@ func TestOpenChecksFilesWithoutManifest(t *testing.T) {
 func TestRowsThatNoMemberCanLoad(t *testing.T) {
 	const deleteSum = "DELETE FROM setting WHERE name = 'content_sum'; "
 	f := newFixture(t)
-	if _, err := Describe(t.Context(), f.changedFile(deleteSum+"INSERT INTO member VALUES ('7', 0, '[]')")); !errors.Is(err, ErrDamaged) {
+	if _, err := Survey(t.Context(), f.changedFile(deleteSum+"INSERT INTO member VALUES ('7', 0, '[]')")); !errors.Is(err, ErrDamaged) {
 		t.Errorf("a malformed member: %v", err)
 	}
 	file, err := openBare(t, f.changedFile(deleteSum+"INSERT INTO auth_role VALUES ('r'); INSERT INTO auth_permission VALUES ('r', 0, 'SOME', x'00', x'')"))

@@ -212,7 +212,7 @@ func explainSQLite(err error) error {
 }
 
 // Describe reads all rows, and returns the manifest if they are what it describes. Without a manifest, it returns one
-// of version 0. Its time and cluster id are then those in the name, if Save has made the name. Otherwise the time is
+// of version 0. Its time and cluster id are then those in the name, if Append has made the name. Otherwise the time is
 // that of the file, if there is one. Errors are Scan's.
 func (f *File) Describe(ctx context.Context) (*Manifest, error) {
 	if f.described != nil {

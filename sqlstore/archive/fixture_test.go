@@ -117,10 +117,15 @@ func origin(taken time.Time) Origin {
 	return Origin{Time: taken.UTC().Truncate(time.Second), ClusterID: 0xcdf818194e3a8c32, MemberID: 0x8e9e05c52164694d, EtcdVersion: "3.7.3"}
 }
 
+// saveUnchecked stores a snapshot that Append might refuse, as a key does that may not list the place.
+func saveUnchecked(ctx context.Context, place Place, path string, o Origin) (*Manifest, error) {
+	return save(ctx, place, path, o, func(*Manifest) error { return nil })
+}
+
 // openDir returns an empty folder as a place.
 func openDir(t *testing.T) Place {
 	t.Helper()
-	place, err := Location{Dir: filepath.Join(t.TempDir(), "new")}.Open(clockwork.NewRealClock())
+	place, err := Location{Dir: filepath.Join(t.TempDir(), "new")}.Open(t.Context(), clockwork.NewRealClock())
 	if err != nil {
 		t.Fatal(err)
 	}

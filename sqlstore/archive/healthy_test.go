@@ -27,8 +27,8 @@ func TestSavesOfOneSecond(t *testing.T) {
 	must(t, err)
 	_, err = Append(t.Context(), place, slow, first)
 	must(t, err)
-	if m, err := Latest(t.Context(), place, second.Time); err != nil || m.Name != want.Name {
-		t.Errorf("the latest is %+v: %v", m, err)
+	if all, err := List(t.Context(), place); err != nil || len(all) != 2 || all[1].Name != want.Name {
+		t.Errorf("the list is %+v: %v", all, err)
 	}
 	if _, err := Append(t.Context(), place, slow, second); !errors.Is(err, ErrOtherStore) {
 		t.Errorf("a store that has gone back: %v", err)
@@ -67,39 +67,13 @@ func TestRestoreAfterAllWasRewritten(t *testing.T) {
 		must(t, err)
 		names = append(names, m.Name)
 	}
-	removed, left, err := PruneAndReport(t.Context(), place, keepOne(origin(now).ClusterID, false))
+	removed, left, err := Prune(t.Context(), place, keepOne(origin(now).ClusterID, false))
 	if err != nil || len(removed) != 2 || removed[0].Name != names[0] || removed[1].Name != names[2] || len(left) != 1 {
 		t.Errorf("%v were pruned, and %q left: %v", removed, left, err)
 	}
-	_, err = Save(t.Context(), place, newFixture(t).bumped(), origin(now.Add(5*time.Hour)))
+	_, err = saveUnchecked(t.Context(), place, newFixture(t).bumped(), origin(now.Add(5*time.Hour)))
 	must(t, err)
-	if removed, err := Prune(t.Context(), place, keepOne(origin(now).ClusterID, false)); !errors.Is(err, ErrOtherStore) {
+	if removed, _, err := Prune(t.Context(), place, keepOne(origin(now).ClusterID, false)); !errors.Is(err, ErrOtherStore) {
 		t.Errorf("%v were pruned for an empty store: %v", removed, err)
-	}
-}
-
-// TestRestoreBesideManifestsWithoutLineage has a restored cluster in the place of the old one, of which only the last
-// manifest has a lineage.
-func TestRestoreBesideManifestsWithoutLineage(t *testing.T) {
-	t.Parallel()
-	f := newFixture(t)
-	place := openDir(t)
-	now := time.Now()
-	f.objects(40, "old")
-	first, err := Append(t.Context(), place, f.file(FormatEtcd), origin(now.Add(-2*time.Hour)))
-	must(t, err)
-	first.Lineage = nil
-	rewrite(t, place, first.Name, first)
-	o := origin(now)
-	o.ClusterID++
-	want, err := Append(t.Context(), place, f.bumped(), o)
-	must(t, err)
-	if _, err := Latest(t.Context(), place, now); !errors.Is(err, ErrAmbiguous) {
-		t.Errorf("without any proof: %v", err)
-	}
-	_, err = Append(t.Context(), place, f.file(FormatEtcd), origin(now.Add(-time.Hour)))
-	must(t, err)
-	if m, err := Latest(t.Context(), place, now); err != nil || m.Name != want.Name {
-		t.Errorf("the latest is %+v: %v", m, err)
 	}
 }

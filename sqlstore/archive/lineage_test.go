@@ -9,7 +9,6 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
-	"strings"
 	"testing"
 	"time"
 )
@@ -74,8 +73,8 @@ func (f *fixture) busy(revision int64) {
 	}
 }
 
-// TestStoreThatBeganAnew has a place with a good snapshot, and another store. Append refuses it. If Save stores it all
-// the same, it does not become the latest, and nothing is pruned for it.
+// TestStoreThatBeganAnew has a place with a good snapshot, and another store. Append refuses it. If it is stored all
+// the same, nothing is pruned for it.
 func TestStoreThatBeganAnew(t *testing.T) {
 	t.Parallel()
 	good := newFixture(t)
@@ -108,20 +107,16 @@ func TestStoreThatBeganAnew(t *testing.T) {
 			test.write(f)
 			o := origin(now)
 			o.ClusterID += test.cluster
-			second, err := Append(t.Context(), place, f.file(FormatNative), o)
+			_, err = Append(t.Context(), place, f.file(FormatNative), o)
 			if !test.appended {
-				if m, latestErr := Latest(t.Context(), place, now); !errors.Is(err, ErrOtherStore) || latestErr != nil || m.Name != first.Name {
-					t.Fatalf("Append: %v; the latest is %+v: %v", err, m, latestErr)
+				if all, _ := List(t.Context(), place); !errors.Is(err, ErrOtherStore) || len(all) != 1 || all[0].Name != first.Name {
+					t.Fatalf("Append: %v; the list is %+v", err, all)
 				}
-				second, err = Save(t.Context(), place, f.file(FormatNative), o)
+				_, err = saveUnchecked(t.Context(), place, f.file(FormatNative), o)
 			}
 			must(t, err)
-			_, err = Latest(t.Context(), place, now)
-			if !errors.Is(err, ErrAmbiguous) || !strings.Contains(err.Error(), first.summary()) || !strings.Contains(err.Error(), second.summary()) {
-				t.Errorf("Latest: %v", err)
-			}
 			for _, dry := range []bool{true, false} {
-				removed, err := Prune(t.Context(), place, keepOne(o.ClusterID, dry))
+				removed, _, err := Prune(t.Context(), place, keepOne(o.ClusterID, dry))
 				if len(removed) > 0 || errors.Is(err, ErrOtherStore) != (test.cluster == 0) {
 					t.Errorf("%v were pruned: %v", removed, err)
 				}
@@ -148,10 +143,8 @@ func TestRestoredStore(t *testing.T) {
 		must(t, err)
 		o := origin(now)
 		o.ClusterID += other
-		want, err := Append(t.Context(), place, restored.file(FormatEtcd), o)
-		must(t, err)
-		if m, err := Latest(t.Context(), place, now); err != nil || m.Name != want.Name {
-			t.Errorf("the latest is %+v: %v", m, err)
+		if _, err := Append(t.Context(), place, restored.file(FormatEtcd), o); err != nil {
+			t.Errorf("the cluster %s: %v", o.ClusterID, err)
 		}
 	}
 }
@@ -172,10 +165,8 @@ func TestManifestWithoutLineage(t *testing.T) {
 		t.Errorf("an empty store: %v", err)
 	}
 	f.put("more", "")
-	second, err := Append(t.Context(), place, f.file(FormatEtcd), origin(now))
-	must(t, err)
-	if m, err := Latest(t.Context(), place, now); err != nil || m.Name != second.Name {
-		t.Errorf("the latest is %+v: %v", m, err)
+	if _, err := Append(t.Context(), place, f.file(FormatEtcd), origin(now)); err != nil {
+		t.Errorf("the same store: %v", err)
 	}
 }
 
@@ -184,15 +175,13 @@ type unlisted struct{ Place }
 
 func (unlisted) List(context.Context) ([]Object, error) { return nil, ErrRefused }
 
-// TestWithoutTheRightToList stores and reads a snapshot with such a key. A restore is told that it knows less.
+// TestWithoutTheRightToList stores and reads a snapshot with such a key.
 func TestWithoutTheRightToList(t *testing.T) {
 	t.Parallel()
 	place := unlisted{openDir(t)}
 	m, err := Append(t.Context(), place, newFixture(t).file(FormatEtcd), origin(time.Now()))
 	must(t, err)
-	s, err := Find(t.Context(), place, m.Name, time.Now())
-	must(t, err)
-	if highest, err := s.Highest(t.Context()); err != nil || highest != nil || len(s.Warnings) != 1 {
-		t.Errorf("the highest is %+v, with the warnings %q: %v", highest, s.Warnings, err)
+	if _, _, err := verified(t, place, m.Name, OpenOptions{}); err != nil {
+		t.Error(err)
 	}
 }

@@ -39,7 +39,7 @@ type contents struct {
 	described, snapshots []Snapshot
 }
 
-// dataExtensions end the names of data: as Save has stored it, or as somebody has compressed it since.
+// dataExtensions end the names of data: as Append has stored it, or as somebody has compressed it since.
 var dataExtensions = []string{".db", ".zst", ".gz", ".zip"}
 
 func list(ctx context.Context, place Place) (contents, error) {

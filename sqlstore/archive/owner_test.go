@@ -21,7 +21,7 @@ func TestRootStoresForOwner(t *testing.T) {
 	if os.Geteuid() != 0 || os.Chown(dir, user, group) != nil {
 		t.Skip("needs root")
 	}
-	place, err := Location{Dir: filepath.Join(dir, "new", "production") + "/"}.Open(clockwork.NewRealClock())
+	place, err := Location{Dir: filepath.Join(dir, "new", "production") + "/"}.Open(t.Context(), clockwork.NewRealClock())
 	if err != nil {
 		t.Fatal(err)
 	}

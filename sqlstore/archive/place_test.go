@@ -37,11 +37,11 @@ func TestFullFolder(t *testing.T) {
 	}()
 	f := newFixture(t)
 	f.fill()
-	place, err := Location{Dir: dir}.Open(clockwork.NewRealClock())
+	place, err := Location{Dir: dir}.Open(t.Context(), clockwork.NewRealClock())
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := Save(t.Context(), place, f.file(FormatEtcd), origin(time.Now())); !errors.Is(err, ErrNoSpace) || Reason(err) != "full" {
+	if _, err := Append(t.Context(), place, f.file(FormatEtcd), origin(time.Now())); !errors.Is(err, ErrNoSpace) || Reason(err) != "full" {
 		t.Errorf("a full disk: %v", err)
 	}
 	if left, err := os.ReadDir(dir); err != nil || len(left) > 0 {
@@ -53,7 +53,7 @@ func TestFullFolder(t *testing.T) {
 func TestFolderAfterPowerLoss(t *testing.T) {
 	dir, options := t.TempDir(), forgetfs.Options{Names: forgetfs.Unordered}
 	disk := forgetfs.Mount(t, dir, options)
-	place, err := Location{Dir: dir}.Open(clockwork.NewRealClock())
+	place, err := Location{Dir: dir}.Open(t.Context(), clockwork.NewRealClock())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -116,7 +116,7 @@ func TestBucketFailures(t *testing.T) {
 				// The deadlines of connections are a moment away by this clock.
 				clock = clockwork.NewFakeClockAt(time.Now().Add(time.Second - stallTimeout))
 			}
-			place, err := Location{S3: S3{Endpoint: server.URL, Bucket: "bucket", Folder: "/a/b/", Region: "r"}}.Open(clock)
+			place, err := Location{S3: S3{Endpoint: server.URL, Bucket: "bucket", Folder: "/a/b/", Region: "r"}}.Open(t.Context(), clock)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -154,7 +154,7 @@ func TestLockedBucket(t *testing.T) {
 		_, _ = io.WriteString(w, answer) // the client has its own error
 	}))
 	defer server.Close()
-	place, err := Location{S3: S3{Endpoint: server.URL, Bucket: "bucket", Region: "r"}}.Open(clockwork.NewRealClock())
+	place, err := Location{S3: S3{Endpoint: server.URL, Bucket: "bucket", Region: "r"}}.Open(t.Context(), clockwork.NewRealClock())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -211,7 +211,7 @@ func TestUploadsOfOthers(t *testing.T) {
 		_, _ = io.WriteString(w, uploads) // the client has its own error
 	}))
 	defer server.Close()
-	place, err := Location{S3: S3{Endpoint: server.URL, Bucket: "bucket", Region: "r"}}.Open(clockwork.NewRealClock())
+	place, err := Location{S3: S3{Endpoint: server.URL, Bucket: "bucket", Region: "r"}}.Open(t.Context(), clockwork.NewRealClock())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -230,7 +230,7 @@ func TestObjectsOfOthers(t *testing.T) {
 			"</Key></Contents></ListBucketResult>") // the client has its own error
 	}))
 	defer server.Close()
-	place, err := Location{S3: S3{Endpoint: server.URL, Bucket: "bucket", Region: "r"}}.Open(clockwork.NewRealClock())
+	place, err := Location{S3: S3{Endpoint: server.URL, Bucket: "bucket", Region: "r"}}.Open(t.Context(), clockwork.NewRealClock())
 	if err != nil {
 		t.Fatal(err)
 	}

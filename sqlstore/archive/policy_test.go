@@ -4,13 +4,10 @@
 package archive
 
 import (
-	"bytes"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
-	"strings"
 	"testing"
 	"time"
 
@@ -76,7 +73,7 @@ func TestPrune(t *testing.T) {
 	foreign.ClusterID++
 	var newest *Manifest
 	for _, o := range []Origin{foreign, origin(now.Add(-time.Hour)), origin(now)} {
-		m, err := Save(t.Context(), place, file, o)
+		m, err := Append(t.Context(), place, file, o)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -101,21 +98,21 @@ func TestPrune(t *testing.T) {
 	if err := errors.Join(err, os.WriteFile(data, whole[1:], 0o600)); err != nil {
 		t.Fatal(err)
 	}
-	if removed, err := Prune(t.Context(), place, o); !errors.Is(err, ErrDamaged) || len(removed) > 0 || count() != 8 {
+	if removed, _, err := Prune(t.Context(), place, o); !errors.Is(err, ErrDamaged) || len(removed) > 0 || count() != 8 {
 		t.Errorf("beside a damaged snapshot %v were removed, %d files are left: %v", removed, count(), err)
 	}
 	if err := os.WriteFile(data, whole, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if removed, err := Prune(t.Context(), place, o); err != nil || len(removed) != 1 || count() != 6 {
+	if removed, _, err := Prune(t.Context(), place, o); err != nil || len(removed) != 1 || count() != 6 {
 		t.Errorf("%v were removed, %d files are left: %v", removed, count(), err)
 	}
 	o.Clock = clockwork.NewFakeClockAt(now.Add(2 * leftoverAge))
-	if _, err := Prune(t.Context(), place, o); err != nil || count() != 6 {
+	if _, _, err := Prune(t.Context(), place, o); err != nil || count() != 6 {
 		t.Errorf("%d files are left: %v", count(), err)
 	}
 	place.(*folder).clock = clockwork.NewFakeClockAt(now.Add(2 * unfinishedAge))
-	if _, err := Save(t.Context(), place, file, origin(now)); err != nil || count() != 7 {
+	if _, err := Append(t.Context(), place, file, origin(now)); err != nil || count() != 7 {
 		t.Errorf("%d files are left, an unfinished one among them: %v", count(), err)
 	}
 }
@@ -126,14 +123,14 @@ func TestPruneOtherStore(t *testing.T) {
 	full, empty, place := newFixture(t), newFixture(t), openDir(t)
 	full.fill()
 	now := time.Now()
-	if _, err := Save(t.Context(), place, full.file(FormatEtcd), origin(now.Add(-time.Hour))); err != nil {
+	if _, err := Append(t.Context(), place, full.file(FormatEtcd), origin(now.Add(-time.Hour))); err != nil {
 		t.Fatal(err)
 	}
-	newest, err := Save(t.Context(), place, empty.file(FormatEtcd), origin(now))
+	newest, err := saveUnchecked(t.Context(), place, empty.file(FormatEtcd), origin(now))
 	if err != nil {
 		t.Fatal(err)
 	}
-	removed, err := Prune(t.Context(), place, PruneOptions{
+	removed, _, err := Prune(t.Context(), place, PruneOptions{
 		ClusterID: newest.ClusterID, Policy: Policy{Last: 1}, Verified: newest.Name, Clock: clockwork.NewRealClock(),
 	})
 	if all, _ := List(t.Context(), place); err == nil || len(all) != 2 {
@@ -151,44 +148,5 @@ func TestNamesSort(t *testing.T) {
 			t.Fatalf("%s comes after %s", name, before)
 		}
 		before = name
-	}
-}
-
-// TestLatest looks for the newest snapshot of places where a clock was wrong.
-func TestLatest(t *testing.T) {
-	now := time.Date(2027, 1, 1, 12, 0, 0, 0, time.UTC)
-	type snapshot struct {
-		after    time.Duration // now
-		cluster  ID
-		revision int64
-	}
-	const year = 365 * 24 * time.Hour
-	for name, test := range map[string]struct {
-		snapshots []snapshot // the oldest first
-		want      int
-	}{
-		"one of a clock that was years ahead":         {[]snapshot{{-2 * time.Hour, 1, 20}, {-time.Hour, 1, 30}, {10 * year, 1, 10}}, 1},
-		"the newest, of a clock that is a bit ahead":  {[]snapshot{{-time.Hour, 1, 20}, {time.Second, 1, 30}}, 1},
-		"all, because this machine's clock is behind": {[]snapshot{{time.Hour, 1, 20}, {2 * time.Hour, 1, 30}, {10 * year, 1, 10}}, 1},
-		"one of another cluster":                      {[]snapshot{{-time.Hour, 1, 20}, {10 * year, 2, 30}}, 0},
-		"none, after a cluster began anew":            {[]snapshot{{-2 * time.Hour, 1, 20}, {-time.Hour, 1, 10}}, 1},
-	} {
-		t.Run("from the future: "+name, func(t *testing.T) {
-			place, names := openDir(t), []string{}
-			for _, s := range test.snapshots {
-				m := Manifest{Version: manifestVersion, Format: FormatEtcd, Content: Content{Revision: s.revision}}
-				m.Origin = Origin{Time: now.Add(s.after), ClusterID: s.cluster}
-				m.Name = newName(m.Origin)
-				text, err := json.Marshal(m)
-				if err := errors.Join(err, place.Put(t.Context(), m.Name+".db", strings.NewReader("data")),
-					place.Put(t.Context(), m.Name+manifestSuffix, bytes.NewReader(text))); err != nil {
-					t.Fatal(err)
-				}
-				names = append(names, m.Name)
-			}
-			if m, err := Latest(t.Context(), place, now); err != nil || m.Name != names[test.want] {
-				t.Errorf("the latest of %v is %+v, want %s: %v", names, m, names[test.want], err)
-			}
-		})
 	}
 }

@@ -78,7 +78,7 @@ func TestPruneOnlyWhatManifestsName(t *testing.T) {
 		place := openDir(t)
 		var all []*Manifest
 		for i := range time.Duration(4) {
-			m, err := Save(t.Context(), place, file, origin(time.Now().Add(i*time.Hour)))
+			m, err := Append(t.Context(), place, file, origin(time.Now().Add(i*time.Hour)))
 			must(t, err)
 			all = append(all, m)
 		}
@@ -92,12 +92,12 @@ func TestPruneOnlyWhatManifestsName(t *testing.T) {
 		before := filesOf(t, place)
 		o := keepOne(all[0].ClusterID, true)
 		o.Policy.Last = 2
-		planned, plannedLeft, planErr := PruneAndReport(t.Context(), place, o)
+		planned, plannedLeft, planErr := Prune(t.Context(), place, o)
 		if diff := cmp.Diff(before, filesOf(t, place)); diff != "" {
 			t.Errorf("%s: the dry run changes files: %s", name, diff)
 		}
 		o.DryRun = false
-		removed, left, err := PruneAndReport(t.Context(), place, o)
+		removed, left, err := Prune(t.Context(), place, o)
 		if err := errors.Join(planErr, err); err != nil || len(removed) != 1 || !slices.Equal(planned, removed) || !slices.Equal(plannedLeft, left) {
 			t.Errorf("%s: the dry run lists %v and %v, the run %v and %v: %v", name, planned, plannedLeft, removed, left, err)
 		}
@@ -119,11 +119,11 @@ func TestDryRunChecks(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
 	place, _, _ := f.stored(FormatEtcd)
-	m, err := Save(t.Context(), place, f.file(FormatEtcd), origin(time.Now().Add(time.Hour)))
+	m, err := Append(t.Context(), place, f.file(FormatEtcd), origin(time.Now().Add(time.Hour)))
 	must(t, err)
 	putObject(t, place, m.dataName(), make([]byte, m.Size))
 	for _, dry := range []bool{true, false} {
-		if removed, err := Prune(t.Context(), place, keepOne(m.ClusterID, dry)); !errors.Is(err, ErrDamaged) || len(removed) > 0 {
+		if removed, _, err := Prune(t.Context(), place, keepOne(m.ClusterID, dry)); !errors.Is(err, ErrDamaged) || len(removed) > 0 {
 			t.Errorf("%v are removed: %v", removed, err)
 		}
 	}

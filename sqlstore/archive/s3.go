@@ -28,7 +28,7 @@ const (
 	partBytes = 16 << 20
 	// stallTimeout is how long a connection may stand still. An upload is put together by the server in that time.
 	stallTimeout = time.Minute
-	// attempts at a request. The caller of Save has its own schedule for more.
+	// attempts at a request. The caller of Append has its own schedule for more.
 	attempts = 3
 )
 

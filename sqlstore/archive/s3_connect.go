@@ -94,7 +94,7 @@ func (a address) connect(k *keys, transport http.RoundTripper, clock clockwork.C
 
 // keys is the client's credentials.Provider.
 type keys struct {
-	ctx    context.Context // of OpenContext; the client would let a helper outlive its request
+	ctx    context.Context // of Open; the client would let a helper outlive its request
 	source *s3auth.Keys
 	last   atomic.Pointer[credentials.Value]
 }

@@ -96,7 +96,7 @@ func (h hurried) After(d time.Duration) <-chan time.Time {
 func openAt(t *testing.T, url string, patience time.Duration) Place {
 	t.Helper()
 	l := Location{S3: withKeys(t, S3{Endpoint: url, Bucket: "bkt"}), Session: &Session{Patience: patience}}
-	place, err := l.Open(hurried{clockwork.NewFakeClockAt(time.Now())})
+	place, err := l.Open(t.Context(), hurried{clockwork.NewFakeClockAt(time.Now())})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -291,7 +291,8 @@ func TestRefusedConnections(t *testing.T) {
 func TestDirectoryBucketIsNamed(t *testing.T) {
 	server := record(t, func(w http.ResponseWriter, _ *http.Request) { refuseWith(w, http.StatusBadRequest, "InvalidRequest") })
 	for name, want := range map[string]bool{"backups--usw2-az1--x-s3": true, "backups": false} {
-		place, err := Location{S3: withKeys(t, S3{Endpoint: server.url, Bucket: name, Region: "r"})}.Open(clockwork.NewRealClock())
+		location := Location{S3: withKeys(t, S3{Endpoint: server.url, Bucket: name, Region: "r"})}
+		place, err := location.Open(t.Context(), clockwork.NewRealClock())
 		if err != nil {
 			t.Fatal(err)
 		}

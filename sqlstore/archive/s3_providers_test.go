@@ -49,7 +49,7 @@ func provider(t *testing.T, serve http.HandlerFunc) Place {
 	t.Helper()
 	server := httptest.NewServer(serve)
 	t.Cleanup(server.Close)
-	place, err := Location{S3: withKeys(t, S3{Endpoint: server.URL, Bucket: "bkt", Region: "r"})}.Open(clockwork.NewRealClock())
+	place, err := Location{S3: withKeys(t, S3{Endpoint: server.URL, Bucket: "bkt", Region: "r"})}.Open(t.Context(), clockwork.NewRealClock())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -230,7 +230,7 @@ func TestCAFile(t *testing.T) {
 		if err := os.WriteFile(s.CAFile, []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		place, err := Location{S3: s}.Open(clockwork.NewRealClock())
+		place, err := Location{S3: s}.Open(t.Context(), clockwork.NewRealClock())
 		if err == nil {
 			_, err = place.List(t.Context())
 		}

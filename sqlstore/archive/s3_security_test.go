@@ -128,7 +128,8 @@ func TestServerSideEncryption(t *testing.T) {
 		accept(w, r)
 	})
 	open := func(rec *recorder, sse, key string) Place {
-		place, err := Location{S3: withKeys(t, S3{Endpoint: rec.url, Bucket: "bkt", Region: "r", SSE: sse, KMSKeyID: key})}.Open(clockwork.NewRealClock())
+		location := Location{S3: withKeys(t, S3{Endpoint: rec.url, Bucket: "bkt", Region: "r", SSE: sse, KMSKeyID: key})}
+		place, err := location.Open(t.Context(), clockwork.NewRealClock())
 		noError(t, err)
 		return place
 	}
@@ -233,7 +234,7 @@ func TestRoles(t *testing.T) {
 				s.RoleEndpoint = service.url
 			}
 			clock := clockwork.NewFakeClockAt(time.Now())
-			place, err := Location{S3: s}.Open(clock)
+			place, err := Location{S3: s}.Open(t.Context(), clock)
 			if _, asked := service.take(); asked != c.asks {
 				t.Errorf("the service gets %q, want %q", asked, c.asks)
 			}

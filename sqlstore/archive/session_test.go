@@ -26,7 +26,7 @@ func refuseWith(w http.ResponseWriter, status int, code string) {
 }
 
 func readObject(t *testing.T, l Location, clock clockwork.Clock) error {
-	place, err := l.OpenContext(t.Context(), clock)
+	place, err := l.Open(t.Context(), clock)
 	if err != nil {
 		return err
 	}
@@ -107,19 +107,27 @@ func TestSessionKeepsValidKeys(t *testing.T) {
 	expect("when the keys have expired", errCredentials, 2)
 }
 
-// TestNamesWithColonsInManifests checks that the field which 0.1.0 compares keeps its counts.
+// TestNamesWithColonsInManifests reads the names of keys in each form that a release has stored.
 func TestNamesWithColonsInManifests(t *testing.T) {
 	whole := []Encryption{{"aescbc", "v1", "key-09:05:00Z", 1}, {"aescbc", "v1", "key-09:40:00Z", 2}}
-	m := &Manifest{Version: 1, Name: "name", Format: FormatNative, Content: Content{Encryption: whole}}
-	text, err := m.encode()
-	if err != nil {
-		t.Fatal(err)
+	cut := []Encryption{{"aescbc", "v1", "key-09", 3}}
+	manifest := func(names []Encryption) Manifest {
+		return Manifest{Version: 1, Name: "name", Format: FormatNative, Content: Content{Encryption: names}}
 	}
-	var old Manifest
-	if err := json.Unmarshal(text, &old); err != nil || !slices.Equal(old.Encryption, []Encryption{{"aescbc", "v1", "key-09", 3}}) {
-		t.Errorf("0.1.0 reads %v, %v", old.Encryption, err)
-	}
-	if read, err := parseManifest("name", text); err != nil || !slices.Equal(read.Encryption, whole) || !old.describes(read) {
-		t.Errorf("the manifest is read as %+v, %v", read, err)
+	surveyed := manifest(whole)
+	for name, test := range map[string]struct {
+		stored storedManifest
+		want   []Encryption
+	}{
+		"whole names": {storedManifest{Manifest: manifest(whole)}, whole},
+		"cut names":   {storedManifest{Manifest: manifest(cut)}, cut},
+		"both":        {storedManifest{Manifest: manifest(cut), WholeNames: whole}, whole},
+	} {
+		text, err := json.Marshal(test.stored)
+		must(t, err)
+		read, err := parseManifest("name", text)
+		if err != nil || !slices.Equal(read.Encryption, test.want) || !read.describes(&surveyed) {
+			t.Errorf("%s: the manifest is read as %+v, %v", name, read, err)
+		}
 	}
 }

@@ -103,7 +103,7 @@ func verified(t *testing.T, place Place, name string, o OpenOptions) (m *Manifes
 	if o.TempDir == "" {
 		o.TempDir = t.TempDir()
 	}
-	s, err := Find(t.Context(), place, name, time.Now())
+	s, err := Find(t.Context(), place, name)
 	if err == nil {
 		f, err = s.Open(t.Context(), o)
 	}
@@ -121,7 +121,7 @@ func verified(t *testing.T, place Place, name string, o OpenOptions) (m *Manifes
 func (f *fixture) stored(format Format) (Place, *Manifest, []byte) {
 	f.Helper()
 	place := openDir(f.T)
-	m, err := Save(f.Context(), place, f.file(format), origin(time.Now()))
+	m, err := Append(f.Context(), place, f.file(format), origin(time.Now()))
 	must(f, err)
 	return place, m, readFile(f, place.String(), m.dataName())
 }
@@ -314,13 +314,13 @@ func TestBesideManifest(t *testing.T) {
 			name + ".gz": gzipped(t, data), want.Name + ".zip": zipped(t, data, name), name: gzipped(t, data), name + ".zst": zstded(t, data),
 		} {
 			putObject(t, place, object, content)
-			for _, arg := range []string{object, want.Name, want.Name + manifestSuffix, LatestName} {
+			for _, arg := range []string{object, want.Name, want.Name + manifestSuffix} {
 				if m, _, err := verified(t, place, arg, OpenOptions{}); err != nil || m.Name != want.Name || m.ClusterID != want.ClusterID {
 					t.Errorf("%s as %s is %+v: %v", object, arg, m, err)
 				}
 			}
 			putObject(t, place, object, gzipped(t, otherData))
-			if _, _, err := verified(t, place, LatestName, OpenOptions{}); !errors.Is(err, ErrDamaged) {
+			if _, _, err := verified(t, place, want.Name, OpenOptions{}); !errors.Is(err, ErrDamaged) {
 				t.Errorf("%s with other content: %v", object, err)
 			}
 			must(t, place.Remove(t.Context(), object))
@@ -355,38 +355,17 @@ func FuzzUnpack(f *testing.F) {
 	})
 }
 
-// TestLinkInFolder checks that a snapshot whose data was moved to another disk, and linked, is still the latest.
+// TestLinkInFolder checks that a snapshot whose data was moved to another disk, and linked, is still listed and read.
 func TestLinkInFolder(t *testing.T) {
 	t.Parallel()
 	place, want, _ := newFixture(t).stored(FormatEtcd)
 	path := filepath.Join(place.String(), want.dataName())
 	moved := filepath.Join(t.TempDir(), "moved")
 	must(t, errors.Join(os.Rename(path, moved), os.Symlink(moved, path)))
-	if m, f, err := verified(t, place, LatestName, OpenOptions{}); err != nil || m.Name != want.Name || f.Hash != HashOfManifest {
-		t.Errorf("the latest is %+v: %v", m, err)
+	if all, err := List(t.Context(), place); err != nil || len(all) != 1 {
+		t.Errorf("the list is %+v: %v", all, err)
 	}
-}
-
-// TestNewerThanLatest has three snapshots of one second, whose cluster ids descend. The newest has lost its manifest,
-// or its data.
-func TestNewerThanLatest(t *testing.T) {
-	t.Parallel()
-	file := newFixture(t).file(FormatEtcd)
-	for _, lost := range []string{manifestSuffix, ".db"} {
-		place := openDir(t)
-		o := origin(time.Now())
-		var names []string
-		for range 3 {
-			o.Time = o.Time.Add(time.Millisecond)
-			o.ClusterID = o.ClusterID - 1
-			m, err := Save(t.Context(), place, file, o)
-			must(t, err)
-			names = append(names, m.Name)
-		}
-		must(t, place.Remove(t.Context(), names[2]+lost))
-		s, err := Find(t.Context(), place, LatestName, time.Now())
-		if err != nil || s.Manifest.Name != names[1] || len(s.Warnings) != 1 || !strings.Contains(s.Warnings[0], names[2]) {
-			t.Errorf("without the %s of the last of %v, the latest is %+v: %v", lost, names, s, err)
-		}
+	if m, f, err := verified(t, place, want.Name, OpenOptions{}); err != nil || m.Name != want.Name || f.Hash != HashOfManifest {
+		t.Errorf("the snapshot is %+v: %v", m, err)
 	}
 }

@@ -55,10 +55,11 @@ func TestStreamedManifest(t *testing.T) {
 			o, place := origin(time.Now()), openDir(t)
 			got, err := f.stream(place, o, 7)
 			must(t, err)
-			must(t, got.Verify(t.Context(), place, t.TempDir()))
-			surveyed, err := Describe(t.Context(), filepath.Join(place.String(), got.dataName()))
+			_, _, err = verified(t, place, got.Name, OpenOptions{})
 			must(t, err)
-			if diff := cmp.Diff(surveyed.Content, got.Content); diff != "" {
+			surveyed, err := Survey(t.Context(), filepath.Join(place.String(), got.dataName()))
+			must(t, err)
+			if diff := cmp.Diff(surveyed, got.Content); diff != "" {
 				t.Errorf("the stored data has another content: %s", diff)
 			}
 			want, err := AppendOn(t.Context(), openDir(t), f.file(FormatEtcd), o, 7)
@@ -80,7 +81,8 @@ func TestStreamIsEncrypted(t *testing.T) {
 	place := keyed(t, t.TempDir(), key.public, key.file)
 	m, err := f.stream(place, origin(time.Now()), 0)
 	must(t, err)
-	must(t, m.Verify(t.Context(), place, t.TempDir()))
+	_, _, err = verified(t, place, m.Name, OpenOptions{})
+	must(t, err)
 	if bytes.Contains(readFile(t, place.String(), m.dataName()), []byte("greeting")) {
 		t.Error("the data is plain")
 	}

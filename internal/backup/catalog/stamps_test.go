@@ -90,7 +90,7 @@ func TestOnlyRequestsHaveATime(t *testing.T) {
 
 // Any of the entries that can't be read may be the one that a time means.
 func TestEntriesThatCannotBeRead(t *testing.T) {
-	place, err := archive.Location{Dir: t.TempDir()}.Open(clockwork.NewRealClock())
+	place, err := archive.Location{Dir: t.TempDir()}.Open(t.Context(), clockwork.NewRealClock())
 	if err != nil {
 		t.Fatal(err)
 	}

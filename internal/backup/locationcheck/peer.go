@@ -100,7 +100,7 @@ func (c *Checker) bucket() string {
 
 // directory opens this member's directory. That needs no key.
 func (c *Checker) directory(ctx context.Context) (archive.Place, error) {
-	return archive.Location{Dir: c.Location.Dir}.OpenContext(ctx, c.Clock)
+	return archive.Location{Dir: c.Location.Dir}.Open(ctx, c.Clock)
 }
 
 // files returns the snapshots and the WAL archive in this member's directory: their times by their paths in it.

@@ -152,7 +152,7 @@ func (w *Watcher) pause() time.Duration {
 func (w *Watcher) look(ctx context.Context) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel() // ends the renewal of credentials
-	if place, err := w.Location.OpenContext(ctx, w.Clock); err == nil {
+	if place, err := w.Location.Open(ctx, w.Clock); err == nil {
 		_, _ = w.List(ctx, archive.Scheduled(place))
 	}
 }

@@ -62,7 +62,7 @@ func bucketOf(c *cluster, seen func(name string)) archive.Place {
 	keys := filepath.Join(c.t.TempDir(), "keys")
 	c.check(os.WriteFile(keys, []byte("[default]\naws_access_key_id = id\naws_secret_access_key = secret"), 0o600))
 	s3 := archive.S3{Endpoint: server.URL, Bucket: "bkt", Region: "r", CredentialsFile: keys}
-	return must(archive.Location{S3: s3}.Open(clockwork.NewRealClock()))
+	return must(archive.Location{S3: s3}.Open(c.t.Context(), clockwork.NewRealClock()))
 }
 
 // planOf plans the restore of an entry.

@@ -59,7 +59,7 @@ func must[T any](value T, err error) T {
 
 func newCluster(t *testing.T, dir string, id archive.ID) *cluster {
 	c := &cluster{t: t, dir: dir, packer: timeline.NewPacker(nil), at: timeline.Begin(id, 0), skew: func(uint64) time.Duration { return 0 }}
-	c.place = must(archive.Location{Dir: dir}.Open(clockwork.NewRealClock()))
+	c.place = must(archive.Location{Dir: dir}.Open(t.Context(), clockwork.NewRealClock()))
 	c.store = must(sqlstore.Open(t.Context(), sqlstore.Options{DB: sqldb.Options{Path: filepath.Join(t.TempDir(), "db"), Clock: clockwork.NewRealClock()}}))
 	t.Cleanup(func() { _ = c.store.Close(t.Context()) }) // nothing reads it again
 	c.packer.Begin(c.at)

@@ -39,7 +39,7 @@ func WatchReceipts(ctx context.Context, clock clockwork.Clock, location archive.
 func readReceipt(ctx context.Context, clock clockwork.Clock, location archive.Location) (*archive.Receipt, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel() // ends the renewal of credentials
-	place, err := location.OpenContext(ctx, clock)
+	place, err := location.Open(ctx, clock)
 	if err != nil {
 		return nil, errors.New(err.Error()) // a missing file of keys is no missing receipt
 	}

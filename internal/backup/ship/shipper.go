@@ -180,7 +180,7 @@ func (s *Shipper) Prepare(ctx context.Context) error {
 
 // open opens the location. Each call reads its files again, because keys and certificates may have been replaced.
 func (s *Shipper) open(ctx context.Context) (archive.Place, error) {
-	place, err := s.Location.OpenContext(ctx, s.Clock)
+	place, err := s.Location.Open(ctx, s.Clock)
 	if err != nil {
 		return nil, err
 	}

@@ -50,7 +50,7 @@ func (k *Keeper) seesBackup(ctx context.Context) bool {
 func (k *Keeper) newestBackup(ctx context.Context) *archive.Manifest {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel() // ends the renewal of credentials
-	place, err := k.Backups.OpenContext(ctx, k.Clock)
+	place, err := k.Backups.Open(ctx, k.Clock)
 	if err != nil {
 		return nil
 	}

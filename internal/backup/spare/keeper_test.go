@@ -199,7 +199,7 @@ func TestRenewalAfterChangeOfCluster(t *testing.T) {
 }
 
 func (f *fixture) place(dir string) archive.Place {
-	place, err := archive.Location{Dir: dir}.OpenContext(f.t.Context(), f.clock)
+	place, err := archive.Location{Dir: dir}.Open(f.t.Context(), f.clock)
 	f.must(err)
 	return place
 }

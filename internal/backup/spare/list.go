@@ -54,5 +54,5 @@ func open(ctx context.Context, dir datadir.Dir) (archive.Place, error) {
 	if err != nil {
 		return nil, err
 	}
-	return archive.Location{Dir: path}.OpenContext(ctx, clockwork.NewRealClock())
+	return archive.Location{Dir: path}.Open(ctx, clockwork.NewRealClock())
 }

@@ -24,7 +24,7 @@ func TestKeepAllReadsNothing(t *testing.T) {
 	f := newFixture(t)
 	f.step(t.Context())
 	f.want(1)
-	place, err := f.Location.Open(f.clock)
+	place, err := f.Location.Open(t.Context(), f.clock)
 	if err != nil {
 		t.Fatal(err)
 	}

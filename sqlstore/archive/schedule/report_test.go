@@ -72,7 +72,7 @@ func TestPruningFails(t *testing.T) {
 	f := newFixture(t)
 	f.Policy = archive.Policy{Last: 1}
 	f.step(t.Context())
-	place, err := f.Location.Open(f.clock)
+	place, err := f.Location.Open(t.Context(), f.clock)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -113,7 +113,7 @@ func (r *runner) follow(ctx context.Context, changed <-chan struct{}) {
 		}
 	}()
 	for ctx.Err() == nil {
-		if _, err := r.Location.OpenContext(ctx, r.Clock); err == nil {
+		if _, err := r.Location.Open(ctx, r.Clock); err == nil {
 			r.tellFailing(nil)
 			<-ctx.Done()
 		} else if ctx.Err() == nil {
@@ -164,7 +164,7 @@ func (r *runner) step(ctx context.Context) time.Duration {
 func (r *runner) try(ctx context.Context) (time.Duration, error) {
 	r.recipientsChanged(ctx) // this step takes care of it
 	// Opened each time, because its credentials and certificates may have been replaced.
-	place, err := r.Location.OpenContext(ctx, r.Clock)
+	place, err := r.Location.Open(ctx, r.Clock)
 	if err != nil {
 		return 0, err
 	}
@@ -348,7 +348,7 @@ func (r *runner) prune(ctx context.Context, place archive.Place, verified string
 	if !remembers {
 		needs = r.LogRetention
 	}
-	removed, left, err := archive.PruneAndReport(ctx, place, archive.PruneOptions{
+	removed, left, err := archive.Prune(ctx, place, archive.PruneOptions{
 		ClusterID: r.Origin.ClusterID, Policy: r.Policy, Verified: verified, Clock: r.Clock, Log: needs,
 	})
 	for _, s := range removed {

@@ -92,7 +92,7 @@ func (f *fixture) size(dir string) (bytes uint64) {
 // want checks the number of snapshots in the folder.
 func (f *fixture) want(snapshots int) {
 	f.Helper()
-	place, err := f.Location.Open(f.clock)
+	place, err := f.Location.Open(f.Context(), f.clock)
 	if err != nil {
 		f.Fatal(err)
 	}

@@ -83,7 +83,7 @@ func (f *fixture) stall() *stalledSnapshot {
 	f.Format = archive.FormatEtcd
 	f.put("large", make([]byte, 1<<20)) // more than is buffered on the way
 	f.put("secret", []byte(lastValue))
-	place, err := f.Location.Open(f.Clock)
+	place, err := f.Location.Open(f.Context(), f.Clock)
 	if err != nil {
 		f.Fatal(err)
 	}
@@ -150,12 +150,21 @@ func TestWritesBesideHungLocation(t *testing.T) {
 	if err := s.finish(); err != nil {
 		t.Fatal(err)
 	}
-	m, err := archive.Latest(t.Context(), s.place.Place, s.Clock.Now()) //nolint:staticcheck // there is only one
+	all, err := archive.List(t.Context(), s.place.Place)
+	if err != nil || len(all) != 1 {
+		t.Fatalf("the list is %+v: %v", all, err)
+	}
+	source, err := archive.Find(t.Context(), s.place.Place, all[0].Name)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := m.Verify(t.Context(), s.place.Place, t.TempDir()); err != nil || m.Objects() != 2 {
-		t.Errorf("the snapshot has %d objects: %v", m.Objects(), err)
+	file, err := source.Open(t.Context(), archive.OpenOptions{TempDir: t.TempDir()})
+	if err != nil {
+		t.Fatal(err)
+	}
+	m, err := file.Verify(t.Context())
+	if err := errors.Join(err, file.Close()); err != nil || m.Objects() != 2 {
+		t.Errorf("the snapshot is %+v: %v", m, err)
 	}
 }
 

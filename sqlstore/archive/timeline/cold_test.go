@@ -45,7 +45,8 @@ func refusingBucket(t *testing.T, code string) archive.Place {
 	t.Cleanup(server.Close)
 	t.Setenv("AWS_ACCESS_KEY_ID", "key")
 	t.Setenv("AWS_SECRET_ACCESS_KEY", "secret")
-	place, err := archive.Location{S3: archive.S3{Endpoint: server.URL, Bucket: "bucket", Region: "here"}}.Open(clockwork.NewRealClock())
+	location := archive.Location{S3: archive.S3{Endpoint: server.URL, Bucket: "bucket", Region: "here"}}
+	place, err := location.Open(t.Context(), clockwork.NewRealClock())
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -37,7 +37,7 @@
 //   - The archive of an earlier timeline: when the cluster that took over from it has run for the Retention. After a
 //     split brain, or if nothing shows that the two are related, it stays until "snapshot prune --drop-log".
 //   - A snapshot: when archive.Policy does not keep it, the WAL archive does not need it (Retention.Needs), and a newer
-//     one of the same cluster and store was read back (archive.PruneAndReport). The other side of a split brain does
+//     one of the same cluster and store was read back (archive.Prune). The other side of a split brain does
 //     not count, nor the last snapshot of an earlier timeline.
 //
 // What always holds:

@@ -41,7 +41,7 @@ type cluster struct {
 func newCluster(t testing.TB) *cluster {
 	c := &cluster{machine: newMachine(t), now: noon, at: Begin(7, 0), id: 1, oldest: "2 00000001", packer: NewPacker(nil)}
 	var err error
-	c.place, err = archive.Location{Dir: filepath.Dir(c.dir)}.Open(clockwork.NewRealClock())
+	c.place, err = archive.Location{Dir: filepath.Dir(c.dir)}.Open(t.Context(), clockwork.NewRealClock())
 	c.check(errors.Join(err, os.Mkdir(c.dir, 0o700)))
 	return c
 }
@@ -174,7 +174,9 @@ func TestKeptMoments(t *testing.T) {
 					ended <- err
 				}()
 			}
-			_, _, err := archive.PruneAndReport(t.Context(), c.place, archive.PruneOptions{ClusterID: c.id, Policy: archive.Policy{Last: 1}, Clock: clockwork.NewFakeClockAt(c.now), Log: retention})
+			_, _, err := archive.Prune(t.Context(), c.place, archive.PruneOptions{
+				ClusterID: c.id, Policy: archive.Policy{Last: 1}, Clock: clockwork.NewFakeClockAt(c.now), Log: retention,
+			})
 			for _, err := range []error{err, <-ended, <-ended} {
 				if err != nil && !errors.Is(err, context.Canceled) {
 					t.Fatalf("seed %d: %v", seed, err)

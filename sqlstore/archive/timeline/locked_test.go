@@ -52,7 +52,8 @@ func TestLockedPlace(t *testing.T) {
 	clock := clockwork.NewFakeClockAt(c.now)
 	var err error
 	k.Clock = clock
-	k.Place, err = archive.Location{S3: archive.S3{Endpoint: server.URL, Bucket: "bucket", Region: "here"}}.Open(clockwork.NewRealClock())
+	location := archive.Location{S3: archive.S3{Endpoint: server.URL, Bucket: "bucket", Region: "here"}}
+	k.Place, err = location.Open(t.Context(), clockwork.NewRealClock())
 	c.check(err)
 	for _, want := range []int64{1, 1, 2} {
 		done, err := k.Tidy(t.Context())

@@ -31,7 +31,7 @@ type machine struct {
 
 func newMachine(t testing.TB) machine {
 	dir := t.TempDir()
-	place, err := archive.Location{Dir: dir}.Open(clockwork.NewRealClock())
+	place, err := archive.Location{Dir: dir}.Open(t.Context(), clockwork.NewRealClock())
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -92,7 +92,7 @@ func (a *app) prune(ctx context.Context, p *source.Locations, arg string, o prun
 		err = a.expireLog(ctx, place, id, log, o.dryRun)
 	}
 	if found && err == nil {
-		removed, left, err = archive.PruneAndReport(ctx, place, archive.PruneOptions{
+		removed, left, err = archive.Prune(ctx, place, archive.PruneOptions{
 			ClusterID: id, Policy: policy, Clock: clockwork.NewRealClock(), DryRun: o.dryRun, Log: log,
 		})
 	}

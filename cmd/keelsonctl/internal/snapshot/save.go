@@ -59,7 +59,7 @@ location, for example because the member was started without its data.`,
 			if err := a.printManifest(m); err != nil || policy == (archive.Policy{}) {
 				return err
 			}
-			removed, left, err := archive.PruneAndReport(cmd.Context(), place, archive.PruneOptions{
+			removed, left, err := archive.Prune(cmd.Context(), place, archive.PruneOptions{
 				ClusterID: m.ClusterID, Policy: policy, Verified: m.Name, Clock: clockwork.NewRealClock(), Log: timeline.DefaultRetention,
 			})
 			for _, s := range removed {

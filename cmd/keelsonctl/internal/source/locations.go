@@ -77,7 +77,7 @@ func (p *Locations) open(ctx context.Context, location archive.Location) (archiv
 	}
 	location.Identities = p.identities
 	location.Session = &p.session
-	return location.OpenContext(ctx, clockwork.NewRealClock())
+	return location.Open(ctx, clockwork.NewRealClock())
 }
 
 // readIdentities reads the private keys. It does so again if all are in files, where they may have been replaced.

@@ -9,97 +9,7 @@ import (
 	"fmt"
 	"io/fs"
 	"slices"
-	"strings"
-	"time"
 )
-
-// ErrAmbiguous says that the newest snapshot of a location may not be the one that is wanted.
-var ErrAmbiguous = errors.New("the latest snapshot is ambiguous")
-
-// Latest returns the manifest of a location's newest snapshot. If some snapshots have times after now, the clock was
-// wrong when they were made, or now is wrong. Of these and the last one before now, the one with the highest revision
-// then counts as the newest.
-//
-// The error is ErrAmbiguous, and lists the candidates, if the location has objects that the newest snapshot does not
-// supersede: it is empty, or of another store than they are. A cluster that was restored from another one supersedes
-// it. Other errors: as those of ReadManifest.
-//
-// Latest knows neither the WAL archive nor a Descent. keelson's programs ask internal/backup/catalog instead.
-//
-// Deprecated: Use Find with LatestName, which chooses the same snapshot and warns of newer ones that are incomplete.
-func Latest(ctx context.Context, place Place, now time.Time) (*Manifest, error) {
-	found, err := list(ctx, place)
-	if err != nil {
-		return nil, err
-	}
-	m, _, err := found.latest(ctx, now)
-	return m, err
-}
-
-// latest is Latest, and says which other manifests could not be compared.
-func (c *contents) latest(ctx context.Context, now time.Time) (latest *Manifest, skipped []error, err error) {
-	if latest, err = c.newest(ctx, now); err != nil {
-		return nil, nil, err
-	}
-	candidates := []string{latest.summary()}
-	listed := map[ID]bool{}
-	continued := map[ID]bool{}
-	skipped, err = c.eachManifest(ctx, c.snapshots, func(m *Manifest) bool {
-		switch {
-		case m.Name == latest.Name, m.Objects() == 0, listed[m.ClusterID]:
-		case latest.supersedes(m):
-			continued[m.ClusterID] = true
-		case continued[m.ClusterID] && latest.descent(m) != disproved: // a later snapshot of its cluster has the proof
-		default:
-			candidates = append(candidates, m.summary())
-			listed[m.ClusterID] = true
-		}
-		return true
-	})
-	if err != nil {
-		return nil, nil, err
-	}
-	if len(candidates) == 1 {
-		return latest, skipped, nil
-	}
-	why := "may belong to a different store than an older snapshot"
-	if latest.Objects() == 0 {
-		why = "is empty, but an older snapshot contains data"
-	}
-	return nil, nil, fmt.Errorf("%w: the newest snapshot in %s %s. Keep only one cluster's snapshots in a backup location. "+
-		"For now, choose one of these:\n  %s",
-		ErrAmbiguous, c.place, why, strings.Join(candidates, "\n  "))
-}
-
-// newest returns the manifest of the newest snapshot, whatever it contains.
-func (c *contents) newest(ctx context.Context, now time.Time) (*Manifest, error) {
-	all := c.snapshots
-	if len(all) == 0 {
-		return nil, fmt.Errorf("there are no snapshots in %s: %w", c.place, fs.ErrNotExist)
-	}
-	past := len(all)
-	for past > 0 && all[past-1].Time.After(now) {
-		past--
-	}
-	last := all[len(all)-1]
-	if past > 0 {
-		last = all[past-1]
-	}
-	var newest *Manifest
-	for _, s := range all[max(past-1, 0):] {
-		if s.ClusterID != last.ClusterID {
-			continue // revisions of two clusters can't be compared
-		}
-		m, err := ReadManifest(ctx, c.place, s.Name)
-		if err != nil {
-			return nil, err
-		}
-		if newest == nil || m.Revision >= newest.Revision {
-			newest = m
-		}
-	}
-	return newest, nil
-}
 
 // Append stores the database file at path, in the format that the file has, and returns its manifest. Nothing may write
 // the file meanwhile. Append reads the stored data back, and compares its SHA-256 with that of the bytes sent.
@@ -127,7 +37,7 @@ func (m *Manifest) admit(ctx context.Context, place Place, timeline ID) error {
 	}
 	found, err := list(ctx, place)
 	if errors.Is(err, ErrRefused) && !m.ClusterID.IsClone() {
-		return nil // a key may store without the right to list; Latest and Prune compare the snapshots, too
+		return nil // a key may store without the right to list; the catalog and Prune compare the snapshots, too
 	}
 	if err != nil {
 		return err
