@@ -31,7 +31,7 @@ type peerEndpoints struct {
 }
 
 // handler serves all of them. raft serves what is below /raft. Every answer says that it comes from a keelson, and
-// which schema that knows, because an etcd or an older keelson can't read a keelson's snapshots.
+// which schema that knows, because an etcd can't read a keelson's snapshots, and a keelson can't read a newer schema.
 func (e *peerEndpoints) handler(raft http.Handler) http.Handler {
 	mux := http.NewServeMux()
 	mux.Handle(peerapi.RaftPath, newBodies(e.opts, e.metrics, "raft", peerapi.MaxRaftBytes, peerapi.MaxRaftBytes).bound(raft))

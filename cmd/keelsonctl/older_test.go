@@ -5,6 +5,7 @@ package main
 
 import (
 	"os/exec"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -17,18 +18,13 @@ import (
 )
 
 // TestOlderStore uses the data directories and native snapshots of earlier releases, which have versions 2 and 3 of the
-// schema. A directory must stay usable for the release that wrote it.
+// schema. A command that only reads a directory must not upgrade it.
 func TestOlderStore(t *testing.T) {
-	for _, release := range []harness.Kind{harness.FirstKeelson, harness.SecondKeelson} {
-		t.Run(release.String(), func(t *testing.T) {
-			member := harness.Start(t, release, harness.Options{})
-			const object = `{"apiVersion":"v1","kind":"ConfigMap","metadata":{"name":"b","namespace":"a"},"data":{"text":"kept"}}`
-			if _, err := member.Client(t).Put(t.Context(), "/registry/configmaps/a/b", object); err != nil {
-				t.Fatal(err)
-			}
-			member.Stop()
-			useOlderDirectory(t, member.DataDir())
-			useOlderSnapshot(t, datadir.New(member.DataDir(), "").Store())
+	for _, commit := range []string{"62ea2f1", "71c6e10"} {
+		t.Run(commit, func(t *testing.T) {
+			dir := filepath.Join(harness.Recording(t, commit), "stopped")
+			useOlderDirectory(t, dir)
+			useOlderSnapshot(t, datadir.New(dir, "").Store())
 		})
 	}
 }
@@ -43,9 +39,6 @@ func useOlderDirectory(t *testing.T, dir string) {
 			t.Errorf("%s: exit code %d\n%s%s", args, got, out, errs)
 		}
 	}
-	if code, out, errs := run(t, "migrate", "undo", "--from", dir); code == 0 || !strings.Contains(errs, "Use the keelsonctl of the older release") {
-		t.Errorf("undo: exit code %d\n%s%s", code, out, errs)
-	}
 	if older, err := sqldb.IsOlder(datadir.New(dir, "").Store()); !older || err != nil {
 		t.Errorf("the store was upgraded (%v)", err)
 	}
@@ -54,7 +47,7 @@ func useOlderDirectory(t *testing.T, dir string) {
 // useOlderSnapshot saves a store as it is, and gives the snapshot to the commands that read one.
 func useOlderSnapshot(t *testing.T, store string) {
 	t.Helper()
-	place, err := archive.Location{Dir: t.TempDir()}.Open(clockwork.NewRealClock())
+	place, err := archive.Location{Dir: t.TempDir()}.Open(t.Context(), clockwork.NewRealClock())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -64,15 +57,15 @@ func useOlderSnapshot(t *testing.T, store string) {
 	}
 	snapshot, restored := place.String()+"/"+saved.Name, t.TempDir()
 	for _, test := range [][2]string{
-		{"sql SELECT(name),(time),(value)FROM(objects) --snapshot=" + snapshot, "kept"},
-		{"get cm/b -n a -o yaml --snapshot=" + snapshot, "kept"},
-		{"history cm/b -n a --snapshot=" + snapshot, "create"},
+		{"sql SELECT(name),(time),(value)FROM(objects) --snapshot=" + snapshot, "stopped40"},
+		{"get cm/c0 -n shop -o yaml --snapshot=" + snapshot, "stopped40"},
+		{"history cm/settings -n resident --snapshot=" + snapshot, "create"},
 		{"changes -A --snapshot=" + snapshot, "configmaps"},
 		{"snapshot status " + snapshot, "configmaps"},
 		{"snapshot verify " + snapshot, ""},
 		{"snapshot diff " + snapshot + " " + store, ""},
 		{"snapshot restore " + snapshot + " --data-dir=" + restored, ""},
-		{"get cm/b -n a -o yaml --data-dir=" + restored, "kept"},
+		{"get cm/c0 -n shop -o yaml --data-dir=" + restored, "stopped40"},
 	} {
 		// One process can run sql only once, because the driver keeps its functions.
 		out, err := exec.CommandContext(t.Context(), harness.Build(t, harness.Keelsonctl), strings.Fields(test[0])...).CombinedOutput()

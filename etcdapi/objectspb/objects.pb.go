@@ -250,7 +250,7 @@ type VersionsRequest struct {
 	// the one with the content comes first.
 	Withheld bool `protobuf:"varint,6,opt,name=withheld,proto3" json:"withheld,omitempty"`
 	// Ask for a page: only the keys from from_key on, and at most limit of them. A page of large values has fewer keys.
-	// The Period is still that of the whole range. An older member ignores both fields.
+	// The Period is still that of the whole range.
 	FromKey       []byte `protobuf:"bytes,7,opt,name=from_key,json=fromKey,proto3" json:"from_key,omitempty"`
 	Limit         int64  `protobuf:"varint,8,opt,name=limit,proto3" json:"limit,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -503,10 +503,10 @@ type Period struct {
 	NextKey []byte `protobuf:"bytes,10,opt,name=next_key,json=nextKey,proto3" json:"next_key,omitempty"`
 	// If since and until are equal: the first time by which that revision is known to be written, as oldest_time.
 	Time int64 `protobuf:"varint,11,opt,name=time,proto3" json:"time,omitempty"`
-	// The member has a schedule for backups, which may have what the history lacks. An older member does not tell.
+	// The member has a schedule for backups, which may have what the history lacks.
 	HasBackups *bool `protobuf:"varint,12,opt,name=has_backups,json=hasBackups,proto3,oneof" json:"has_backups,omitempty"`
 	// The resource, such as "deployments.apps", whose history begins at oldest because it took more than half of the
-	// history's space. It is empty unless that resource has lost versions before the others. An older member does not tell.
+	// history's space. It is empty unless that resource has lost versions before the others.
 	Crowded string `protobuf:"bytes,13,opt,name=crowded,proto3" json:"crowded,omitempty"`
 	// Only with crowded: oldest and oldest_time of the resources that are not crowded. since_max and until_max of a range
 	// with several resources hold for those resources, too.

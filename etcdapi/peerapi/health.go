@@ -42,8 +42,7 @@ func (c *Client) askHealth(ctx context.Context, url string, header http.Header) 
 }
 
 // Health returns the report of the member at a peer URL, and whether anything answers there. The report is empty if
-// that is no member of the cluster. An etcd or an older keelson is well if it can make a linearizable read before ctx
-// ends.
+// that is no member of the cluster. An etcd is well if it can make a linearizable read before ctx ends.
 func (c *Client) Health(ctx context.Context, url, clusterID string) (report health.Report, answers bool) {
 	got, err := c.askHealth(ctx, url, http.Header{})
 	if err != nil {
@@ -58,7 +57,7 @@ func (c *Client) Health(ctx context.Context, url, clusterID string) (report heal
 	if err != nil || got.Header.Get(ClusterIDHeader) != clusterID {
 		return health.Report{}, true
 	}
-	report.Room = report.Room || report.Well // all that an etcd or an older keelson tells of its disk
+	report.Room = report.Room || report.Well // all that an etcd tells of its disk
 	return report, true
 }
 

@@ -232,15 +232,6 @@ func TestAmongPeers(t *testing.T) {
 		p.Name = "x"
 		p.Made = false
 	}
-	older := func(since time.Time) func(*Process) {
-		return func(p *Process) {
-			p.Serves = false
-			p.Phase = Waiting
-			p.Recovery = 0
-			p.Since = since
-			p.completeOlder()
-		}
-	}
 	checkRows(t, withProduction(locationWith(t, production)), map[string]row{
 		"nobody answers":               {func(*Facts) {}, Open, ""},
 		"a successor":                  {successor(same), Wait, "recover /backups --data-dir '/my data' --lose-stored-writes"},
@@ -268,9 +259,6 @@ func TestAmongPeers(t *testing.T) {
 		"a recovered member":           {successor(recovered), Wait, "has taken the place"},
 		"one beside which it went on":  {both(successor(recovered), recorded(7)), Open, ""},
 		"one that waits":               {successor(func(p *Process) { recovered(p); unserved(Waiting, 1)(p) }), Open, ""},
-		"a restore of 0.2.0 waits":     {successor(older(time.Time{})), Open, ""},
-		"a recovery of 0.2.0 waits":    {successor(func(p *Process) { recovered(p); older(time.Time{})(p) }), Open, ""},
-		"one of 0.2.0 has served":      {successor(older(atMinute(30))), Wait, "has taken the place"},
 		"its quorum has removed it":    {successor(hasRemovedFirst(2)), Leave, ""},
 		"a single peer says so":        {successor(hasRemovedFirst(3), ownPeer), Open, ""},
 	})

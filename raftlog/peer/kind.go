@@ -39,7 +39,7 @@ func Announce(h http.Header, version string, schema int) {
 // versionPath is a cheap request that every server answers.
 const versionPath = "/version"
 
-var errUnfit = errors.New("the receiving member runs etcd or an older keelson release, which cannot read this SQLite snapshot")
+var errUnfit = errors.New("the receiving member cannot read this SQLite snapshot, because it runs etcd or does not know the schema")
 
 // Kind asks a member for its kind. The answer may change over time, since keelson can start on an etcd's data.
 func (t *Transport) Kind(ctx context.Context, member uint64) (Kind, error) {

@@ -78,7 +78,7 @@ type Owner struct {
 type Compactions struct{ Scheduled, Deleting int64 }
 
 // Open opens the file, or creates it. It never fails: the store does not depend on the versions here. A damaged file is
-// replaced by a new one. The file of an older release is upgraded. That of a newer release is left alone, and nothing
+// replaced by a new one. The file of an older release is continued. That of a newer release is left alone, and nothing
 // is kept. The same happens if the file can't be opened now. GiveWay deletes such a file, too.
 //
 // The caller must call Continue before anything else.

@@ -35,7 +35,7 @@ type option struct {
 	ignored  bool   // has no effect in keelson: accepted with a warning
 	warning  string // logged if the option is set
 	anyForm  bool   // a text, a number or a list in the file: versions of etcd differ
-	anyTime  bool   // the file may have less than a millisecond, which older releases accept
+	anyTime  bool   // the file may have less than a millisecond, as etcd accepts
 	unlogged bool   // left out of the log
 	secret   bool   // a password: taken as it is, and in no message
 	address  bool   // a text with addresses

@@ -28,8 +28,8 @@ type PageQuery struct {
 	Limit int
 }
 
-// ReadPage reads a page, which has at most 8 MiB or one object. The source reads no value outside of it. An older
-// member sends the whole selection, which takes longer but no more memory. Errors: those of Read.
+// ReadPage reads a page, which has at most 8 MiB or one object. A keelson reads no value outside of it. A source
+// that knows no pages passes the whole selection, which takes longer but no more memory. Errors: those of Read.
 func ReadPage(ctx context.Context, source Source, q PageQuery) (Page, error) {
 	keys := past.Page{Limit: q.Limit}
 	found := map[string]Version{}

@@ -14,15 +14,15 @@ import (
 	"keelson.io/keelson/sqlstore/sqldb"
 )
 
-// older is a member that knows no pages. It sends all its keys in their order here.
-type older struct {
+// unpaged is a source that knows no pages. It sends all its keys in their order here.
+type unpaged struct {
 	Source
 	keys []string
 }
 
-func (o older) Read(_ context.Context, q Query, fn func(Version) error) (p Period, _ error) {
+func (u unpaged) Read(_ context.Context, q Query, fn func(Version) error) (p Period, _ error) {
 	pass := q.once(&p, fn)
-	for _, key := range o.keys {
+	for _, key := range u.keys {
 		if err := pass(&past.Version{Row: sqldb.Row{Key: []byte(key), Revision: 2}}); err != nil {
 			return p, err
 		}
@@ -30,7 +30,7 @@ func (o older) Read(_ context.Context, q Query, fn func(Version) error) (p Perio
 	return p, nil
 }
 
-func TestPagesOfOlderMember(t *testing.T) {
+func TestPagesOfUnpagedSource(t *testing.T) {
 	var want, got []string
 	for n := range 100 {
 		want = append(want, fmt.Sprintf("/registry/pods/a/%03d", n))
@@ -39,7 +39,7 @@ func TestPagesOfOlderMember(t *testing.T) {
 	rand.New(rand.NewPCG(1, 2)).Shuffle(len(sent), func(i, j int) { sent[i], sent[j] = sent[j], sent[i] })
 	q := PageQuery{Selection: Selection{Prefix: "/registry"}, At: Moment{Revision: 2}, Limit: 7}
 	for more := true; more; more = q.From != "" {
-		page, err := ReadPage(t.Context(), older{keys: sent}, q)
+		page, err := ReadPage(t.Context(), unpaged{keys: sent}, q)
 		if err != nil || len(page.Objects) != min(q.Limit, len(want)-len(got)) {
 			t.Fatalf("the page from %q has %d objects: %v", q.From, len(page.Objects), err)
 		}

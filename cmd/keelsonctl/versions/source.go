@@ -47,7 +47,7 @@ type Query struct {
 	// Withheld also asks for the versions whose content the members do not keep, which are those of Secrets.
 	Withheld bool
 
-	// from and limit ask for a page. Only ReadPage sets them, because an older member passes all versions.
+	// from and limit ask for a page. Only ReadPage sets them, because a source may still pass all versions.
 	from  string
 	limit int
 }
@@ -79,7 +79,7 @@ type Period struct {
 	// Crowded is the resource whose history begins at Oldest because it took more than half of the history's space. It
 	// is empty unless that resource has lost versions before the others. Shorter is not set then.
 	Crowded string
-	// HasBackups and NoBackups say whether the member has a schedule for backups. Neither is set if it does not tell.
+	// HasBackups and NoBackups say whether the member has a schedule for backups. Neither is set for an etcd.
 	HasBackups, NoBackups bool
 	// Restricted says that the history begins at Oldest for this user, who got the permission only then.
 	Restricted bool

@@ -20,7 +20,7 @@ import (
 const healthCheck = "health"
 
 // checkHealth reports the members that say that they are sick. It sends a linearizable read to the other voters: an
-// etcd or an older keelson never says so.
+// etcd never says so.
 func (c *clusterChecker) checkHealth(ctx context.Context) {
 	found := make([]finding, len(c.Members))
 	c.each(len(c.Members), func(i int) {

@@ -48,8 +48,6 @@ func TestExamineWALArchive(t *testing.T) {
 			}
 		})
 	}
-	earlierRelease := leader(func(m *shipping) { m.OtherTimelines.Set(1) })
-	delete(earlierRelease.metrics, archiveMetric+"rivals")
 	for _, test := range []struct {
 		members []*probedMember
 		level   level
@@ -62,7 +60,6 @@ func TestExamineWALArchive(t *testing.T) {
 		{[]*probedMember{leader(func(m *shipping) { m.Forks.Inc() })}, levelError, "fork"},
 		{[]*probedMember{leader(func(m *shipping) { m.Gaps.Inc() })}, levelWarning, "1 gap in"},
 		{[]*probedMember{leader(func(m *shipping) { m.OtherTimelines.Set(1) })}, levelOK, "other timelines"},
-		{[]*probedMember{earlierRelease}, levelWarning, "other timelines"},
 		{[]*probedMember{rival("other")}, levelError, "7e of a,b, up to rev:50 (1970-01-01T00:00:00Z). The other cluster is the timeline 8f of c, up to rev:1000000000 (1970-01-01T00:01:00Z)"},
 		{[]*probedMember{rival("foreign")}, levelWarning, "two clusters have served"},
 		{[]*probedMember{rival("")}, levelWarning, `"latest" is rejected`},

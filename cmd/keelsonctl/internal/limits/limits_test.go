@@ -6,7 +6,6 @@ package limits
 import (
 	"errors"
 	"fmt"
-	"os"
 	"path/filepath"
 	"slices"
 	"testing"
@@ -31,7 +30,8 @@ func TestFlags(t *testing.T) {
 	}{
 		"a small store":          {writes: []write{{"a", mib, 100}}, file: 200 * mib},
 		"a large file":           {file: 4096 * mib, want: []string{"--quota-backend-bytes=5368709120"}},
-		"a long history":         {writes: []write{{"a", 10_000, 200_000}}, want: []string{"--quota-backend-bytes=4096786432"}},
+		"a long history":         {writes: []write{{"a", 10_000, 200_000}}, want: []string{"--quota-backend-bytes=2516582400"}},
+		"rows of half a page":    {writes: []write{{"a", 8300, 110_000}}},
 		"a large object":         {writes: []write{{"a", 1_800_000, 1}, {"b", 1, 1}}, want: []string{"--max-request-bytes=3145728"}},
 		"a value that just fits": {writes: []write{{"a", 1536<<10 - 10, 1}}, want: []string{"--max-request-bytes=2097152"}},
 		"a deleted large object": {writes: []write{{"a", 1_800_000, 1}, {"a", 0, 1}}},
@@ -50,11 +50,11 @@ func TestFlags(t *testing.T) {
 	}
 }
 
-// TestSpace compares the estimate with real files of the older release, also of rows that fill their pages badly.
+// TestSpace compares the estimates with what the quota counts in a real store, and with the size of etcd's file.
 func TestSpace(t *testing.T) {
 	for _, size := range []int{500, 2700, 4100, 5500, 8200, 16_300, 16_400, 25_000, 100_000} {
 		var m Meter
-		o := sqldb.Options{Path: filepath.Join(t.TempDir(), "keelson.db"), Clock: clockwork.NewRealClock(), PageSize: olderPageBytes}
+		o := sqldb.Options{Path: filepath.Join(t.TempDir(), "keelson.db"), Clock: clockwork.NewRealClock()}
 		err := sqldb.Build(t.Context(), o, func(b *sqldb.Builder) error {
 			for i := range int64(4 * mib / size) {
 				value := []byte(harness.Noise(size))
@@ -69,23 +69,25 @@ func TestSpace(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if info, err := os.Stat(o.Path); err != nil || info.Size() > m.bytes+m.bytes/10 {
-			t.Errorf("values of %d bytes: the estimate is %d bytes, and the file has %+v (%v)", size, m.bytes, info, err)
+		used, etcd := measure(t, o)
+		if used > m.rows || used < m.rows-m.rows/10 {
+			t.Errorf("values of %d bytes: the estimate is %d bytes, and the quota counts %d", size, m.rows, used)
 		}
 		const emptyBytes = 64 << 10 // the other buckets, and the last pages
-		if etcd := etcdBytes(t, o); etcd > m.EtcdBytes()+emptyBytes {
+		if etcd > m.EtcdBytes()+emptyBytes {
 			t.Errorf("values of %d bytes: the estimate is %d bytes, and etcd's file has %d", size, m.EtcdBytes(), etcd)
 		}
 	}
 }
 
-// etcdBytes returns the size of a store in etcd's format.
-func etcdBytes(t *testing.T, o sqldb.Options) int64 {
+// measure returns the logical size of a store, and its size in etcd's format.
+func measure(t *testing.T, o sqldb.Options) (used, etcd int64) {
 	t.Helper()
 	store, err := sqlstore.Open(t.Context(), sqlstore.Options{DB: o})
 	if err != nil {
 		t.Fatal(err)
 	}
+	used = store.Stats().UsedBytes
 	snapshot, err := store.OpenBackend(t.Context())
 	if err == nil {
 		err = snapshot.Body.Close()
@@ -93,5 +95,5 @@ func etcdBytes(t *testing.T, o sqldb.Options) int64 {
 	if err := errors.Join(err, store.Close(t.Context())); err != nil {
 		t.Fatal(err)
 	}
-	return snapshot.Size
+	return used, snapshot.Size
 }

@@ -158,5 +158,5 @@ func (a asker) ask(ctx context.Context, url string) (state, *entry, error) {
 	if _, err := a.peers.NewestCluster(ctx, url); err == nil { // which needs a quorum
 		return stateHasLeader, nil, nil
 	}
-	return stateNoLeader, nil, fmt.Errorf("the request failed, possibly because the member runs etcd or an older keelson: %w", err)
+	return stateNoLeader, nil, fmt.Errorf("the request failed, possibly because the member runs etcd: %w", err)
 }

@@ -10,7 +10,6 @@ import (
 	"io"
 	"net"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"sync/atomic"
@@ -240,16 +239,6 @@ func TestRelayEndsWithoutCaller(t *testing.T) {
 	ctx := limited(t)
 	noDial := func(context.Context) (net.Conn, error) { return nil, errors.ErrUnsupported }
 	must(t, serve(ctx, cli.Streams{In: stdin, Out: stdout}, noDial, 50*time.Millisecond), ctx.Err())
-}
-
-func TestOlderRelease(t *testing.T) {
-	program := harness.Build(t, harness.SeventhKeelsonctl)
-	_, _, err := podsOf(t, map[string]execFunc{"a/old": func(ctx context.Context, _ io.Reader, stdout, stderr io.Writer) error {
-		cmd := exec.CommandContext(ctx, program, commandName)
-		cmd.Stdout, cmd.Stderr = stdout, stderr
-		return cmd.Run()
-	}}).Start(limited(t))
-	wantError(t, err, "a/old: the Pod runs an older keelson", "upgrade keelson")
 }
 
 func writeCgroup(t *testing.T, dir string, files map[string]string) string {
