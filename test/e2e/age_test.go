@@ -5,7 +5,6 @@ package e2e
 
 import (
 	"path/filepath"
-	"strings"
 	"testing"
 
 	"keelson.io/keelson/test/e2e/controlplane"
@@ -37,7 +36,7 @@ func startAged(t *testing.T, name string, opts controlplane.Options) *controlpla
 	t.Helper()
 	location := filepath.Join(opts.Dir, name+"-backups")
 	opts.Members = storeMembers
-	opts.StoreArgs = strings.Join(append(continuousBackup(location), strings.Fields(opts.StoreArgs)...), "\n")
+	opts.StoreArgs = append(continuousBackup(location), opts.StoreArgs...)
 	cluster := startCluster(t, name, opts)
 	harness.Age(t, aging(t, cluster, location))
 	return cluster

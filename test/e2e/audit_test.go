@@ -27,7 +27,7 @@ func TestWhoDeleted(t *testing.T) {
 	policy := filepath.Join(dir, "policy.json")
 	harness.WriteFile(t, policy, []byte(auditPolicy))
 	opts := env.options
-	opts.APIServerArgs = "--audit-policy-file=" + policy + "\n--audit-log-path=" + filepath.Join(dir, "audit.log")
+	opts.APIServerArgs = []string{"--audit-policy-file=" + policy, "--audit-log-path=" + filepath.Join(dir, "audit.log")}
 	o := operator{T: t, cluster: startCluster(t, "audit", opts)}
 	deleteInAllWays(o)
 

@@ -37,7 +37,7 @@ func TestLeaderLoss(t *testing.T) {
 	opts.Members = storeMembers
 	place := filepath.Join(opts.Dir, "three-members-backups")
 	if env.store == controlplane.StoreKeelson {
-		opts.StoreArgs = strings.Join(continuousBackup(place), "\n")
+		opts.StoreArgs = continuousBackup(place)
 	}
 	cluster := startCluster(t, "three-members", opts)
 	must(t, cluster, "create", "configmap", "probe")

@@ -28,7 +28,7 @@ func TestUndoPlan(t *testing.T) {
 	opts := env.options
 	opts.CompactionEvery = time.Hour
 	opts.Nodes = 1
-	opts.StoreArgs = harness.KeepNoSecrets
+	opts.StoreArgs = []string{harness.KeepNoSecrets}
 	cluster := startAged(t, "plan", opts)
 	ctl := build(t, env.builder.Keelsonctl)
 	store := cluster.Store()

@@ -50,7 +50,7 @@ func TestPlugin(t *testing.T) {
 	opts := env.options
 	opts.Members = 3
 	opts.Nodes = 1
-	opts.StoreArgs = "--snapshot-schedule=@every 24h\n--snapshot-dir=" + t.TempDir()
+	opts.StoreArgs = []string{"--snapshot-schedule=@every 24h", "--snapshot-dir=" + t.TempDir()}
 	opts.CompactionEvery = time.Hour
 	opts.EncryptionFile = filepath.Join(env.builder.RepoDir(), "test/e2e/testdata/encryption.yaml")
 	cluster := startCluster(t, "plugin", opts)

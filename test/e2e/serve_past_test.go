@@ -58,7 +58,7 @@ func TestServedPast(t *testing.T) {
 		points = 2
 	}
 	opts := env.options
-	opts.StoreArgs = "--history-retention=24h,1GiB"
+	opts.StoreArgs = []string{"--history-retention=24h,1GiB"}
 	cluster := startAged(t, "served", opts)
 	rng := rand.New(rand.NewPCG(*serveSeed, 0))
 	b := startBusy(t, cluster, rng)

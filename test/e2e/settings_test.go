@@ -22,7 +22,7 @@ func TestUndeleteOnANode(t *testing.T) {
 	}
 	opts := env.options
 	opts.CompactionEvery = time.Hour
-	opts.StoreArgs = harness.KeepNoSecrets
+	opts.StoreArgs = []string{harness.KeepNoSecrets}
 	cluster := startAged(t, "node", opts)
 	o := operator{T: t, cluster: cluster, ctl: build(t, env.builder.Keelsonctl)}
 	kubeconfig, err := os.ReadFile(cluster.Kubeconfig())

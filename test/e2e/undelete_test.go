@@ -26,7 +26,7 @@ func TestUndo(t *testing.T) {
 	opts := env.options
 	opts.CompactionEvery = time.Hour
 	opts.Nodes = 1
-	opts.StoreArgs = harness.KeepNoSecrets
+	opts.StoreArgs = []string{harness.KeepNoSecrets}
 	opts.EncryptionFile = filepath.Join(env.builder.RepoDir(), "test", "e2e", "testdata", "encryption.yaml")
 	cluster := startAged(t, "undo", opts)
 	o := operator{T: t, cluster: cluster, ctl: build(t, env.builder.Keelsonctl)}

@@ -28,22 +28,19 @@ type Options struct {
 	Kubernetes  binaries.Kubernetes
 
 	Secure          bool          // the store takes clients and members with certificates only, as kubeadm sets it up
-	Network         *Network      // in which the members of the store run, without Secure; nil: loopback
+	Hosts           []Host        // on which the members of the store run, without Secure; none: loopback
 	Impatient       bool          // the components have their default times of leader election
 	Members         int           // of the store; 0: one
 	Nodes           int           // fake nodes; 0: three
 	CompactionEvery time.Duration // between two compactions by kube-apiserver; 0: five minutes, its default
 	QuotaBytes      int64         // of the store; 0: its default
-	StoreArgs       string        // more flags of each member, one on each line
-	APIServerArgs   string        // more flags of kube-apiserver, one on each line
-	ControllerArgs  string        // more flags of kube-controller-manager, separated by blanks
-	ComponentEnv    string        // more variables of the programs above the store, separated by blanks
+	StoreArgs       []string      // more flags of each member
+	APIServerArgs   []string      // more flags of kube-apiserver
+	ControllerArgs  []string      // more flags of kube-controller-manager
+	ComponentEnv    []string      // more variables of the programs above the store
 	CompressionFile string        // kube-apiserver's --storage-compression-config; empty: none
 	EncryptionFile  string        // kube-apiserver's --encryption-provider-config; empty: none
 }
-
-// Network has a host for each member of the store.
-type Network struct{ Hosts []Host }
 
 // Host is a network namespace.
 type Host struct {
@@ -240,7 +237,7 @@ func (c *Cluster) startComponent(name, binary string, args ...string) (*proc.Pro
 		Name:    name,
 		Binary:  binary,
 		Args:    args,
-		Env:     strings.Fields(c.opts.ComponentEnv),
+		Env:     c.opts.ComponentEnv,
 		Dir:     c.opts.Dir,
 		LogPath: filepath.Join(c.LogDir(), name+".log"),
 	})

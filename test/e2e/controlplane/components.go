@@ -62,7 +62,7 @@ func (c *Cluster) startAPIServer(ctx context.Context) error {
 	if c.opts.EncryptionFile != "" {
 		args = append(args, "--encryption-provider-config="+c.opts.EncryptionFile)
 	}
-	args = append(args, strings.FieldsFunc(c.opts.APIServerArgs, func(r rune) bool { return r == '\n' })...)
+	args = append(args, c.opts.APIServerArgs...)
 	p, err := c.startComponent(apiServer, c.opts.Kubernetes.APIServer, args...)
 	if err != nil {
 		return err
@@ -140,7 +140,7 @@ func (c *Cluster) startControllerManager(ctx context.Context) error {
 		"--use-service-account-credentials=true",
 		"--kube-api-qps=100",
 		"--kube-api-burst=200",
-	}, c.leaderElection(), strings.Fields(c.opts.ControllerArgs))...)
+	}, c.leaderElection(), c.opts.ControllerArgs)...)
 	if err != nil {
 		return err
 	}

@@ -8,6 +8,7 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 )
 
@@ -43,11 +44,7 @@ func newDatastore(opts Options, p pki) (*Datastore, error) {
 	if err != nil {
 		return nil, err
 	}
-	var hosts []Host
-	if opts.Network != nil {
-		hosts = opts.Network.Hosts
-	}
-	for i, host := range hosts {
+	for i, host := range opts.Hosts {
 		addresses[i] = memberAddress{Client: "http://" + host.Address + ":2379", Peer: "http://" + host.Address + ":2380"}
 	}
 	var cluster []string
@@ -55,7 +52,7 @@ func newDatastore(opts Options, p pki) (*Datastore, error) {
 		cluster = append(cluster, memberName(i)+"="+a.Peer)
 	}
 	d := new(Datastore)
-	args := strings.FieldsFunc(opts.StoreArgs, func(r rune) bool { return r == '\n' })
+	args := slices.Clone(opts.StoreArgs)
 	if opts.QuotaBytes != 0 {
 		args = append(args, fmt.Sprint("--quota-backend-bytes=", opts.QuotaBytes))
 	}
@@ -69,8 +66,8 @@ func newDatastore(opts Options, p pki) (*Datastore, error) {
 	for i, a := range addresses {
 		m := newMember(opts, memberName(i), a, strings.Join(cluster, ","))
 		m.args = args
-		if hosts != nil {
-			m.enter = hosts[i].Enter
+		if opts.Hosts != nil {
+			m.enter = opts.Hosts[i].Enter
 		}
 		d.members = append(d.members, m)
 	}

@@ -57,12 +57,11 @@ func TestControlPlaneOutlivesSickMember(t *testing.T) {
 
 func outlive(t *testing.T, opts controlplane.Options, disk, leads bool) {
 	network := harness.NewNetwork(t)
-	opts.Network = new(controlplane.Network)
 	var hosts []*harness.Host
 	for range opts.Members {
 		host := network.AddHost(t)
 		hosts = append(hosts, host)
-		opts.Network.Hosts = append(opts.Network.Hosts, controlplane.Host{Address: host.Address, Enter: host.Command(t.Context()).Args})
+		opts.Hosts = append(opts.Hosts, controlplane.Host{Address: host.Address, Enter: host.Command(t.Context()).Args})
 	}
 	opts.Dir = t.TempDir()
 	cluster, err := controlplane.Start(t.Context(), opts)

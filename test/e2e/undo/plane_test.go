@@ -12,7 +12,6 @@ import (
 	"path/filepath"
 	"runtime"
 	"slices"
-	"strings"
 	"testing"
 	"time"
 
@@ -114,9 +113,11 @@ func startPlane(t *testing.T) *plane {
 	p.cluster, err = controlplane.Start(ctx, controlplane.Options{
 		Dir: p.dir, Store: kind, StoreBinary: binary, Kubernetes: kubernetes, Nodes: 2,
 		CompactionEvery: 24 * time.Hour, // a round says when
-		StoreArgs:       strings.Join(args, "\n"),
-		ControllerArgs:  "--pvclaimbinder-sync-period=1s --kube-api-qps=1000 --kube-api-burst=1000 --controllers=*,-resourcequota",
-		ComponentEnv:    "GOGC=400", // memory for time
+		StoreArgs:       args,
+		ControllerArgs: []string{
+			"--pvclaimbinder-sync-period=1s", "--kube-api-qps=1000", "--kube-api-burst=1000", "--controllers=*,-resourcequota",
+		},
+		ComponentEnv: []string{"GOGC=400"}, // memory for time
 	})
 	must(t, err)
 	t.Cleanup(func() {

@@ -80,7 +80,7 @@ func (b *bench) start(ctx context.Context) error {
 	}
 	plan := controlplane.Options{
 		Dir: b.dir, Store: controlplane.StoreKeelson, Secure: true, Nodes: 10, CompactionEvery: 24 * time.Hour,
-		StoreArgs: "--history-retention=24h,1GiB,leases=0", QuotaBytes: 8 << 30,
+		StoreArgs: []string{"--history-retention=24h,1GiB,leases=0"}, QuotaBytes: 8 << 30,
 	}
 	if plan.Kubernetes, err = builder.Kubernetes(ctx); err != nil {
 		return err
