@@ -54,7 +54,7 @@ func (m *Manifest) admit(ctx context.Context, place Place, timeline ID) error {
 		return takenAfter(s.Name, m.Name) || !comparesWith
 	})
 	var last *Manifest // with objects, and of this cluster if there is one
-	_, err = found.eachManifest(ctx, earlier, func(e *Manifest) bool {
+	err = found.eachManifest(ctx, earlier, func(e *Manifest) bool {
 		counts := e.Objects() > 0 && !e.RanBeside(m.Timeline, m.Descent)
 		preferred := last == nil || e.ClusterID == m.ClusterID
 		if counts && preferred {

@@ -202,7 +202,7 @@ func (k keyring) missing(place Place) (recipients []string) {
 	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
 	defer cancel()
 	found, _ := list(ctx, place)
-	_, _ = found.eachManifest(ctx, found.snapshots, func(m *Manifest) bool {
+	_ = found.eachManifest(ctx, found.snapshots, func(m *Manifest) bool {
 		if !k.reads(m.Recipients) {
 			recipients = append(recipients, m.Recipients...)
 		}

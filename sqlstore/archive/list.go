@@ -84,9 +84,9 @@ func (c *contents) named(ctx context.Context, snapshot string, o Object) bool {
 // without retention may have many thousands.
 const maxCompared = 200
 
-// eachManifest passes the manifests of some snapshots to fn, the newest first, until fn returns false. It returns why
-// single manifests could not be used, and an error of ctx or of the place.
-func (c *contents) eachManifest(ctx context.Context, of []Snapshot, fn func(m *Manifest) bool) (skipped []error, err error) {
+// eachManifest passes the manifests of some snapshots to fn, the newest first, until fn returns false. It skips the
+// manifests that can't be used, and returns an error of ctx or of the place.
+func (c *contents) eachManifest(ctx context.Context, of []Snapshot, fn func(m *Manifest) bool) error {
 	read := map[ID]int{}
 	for _, s := range slices.Backward(of) {
 		if read[s.ClusterID]++; read[s.ClusterID] > maxCompared {
@@ -95,14 +95,13 @@ func (c *contents) eachManifest(ctx context.Context, of []Snapshot, fn func(m *M
 		switch m, err := ReadManifest(ctx, c.place, s.Name); {
 		case errors.Is(err, fs.ErrNotExist): // pruned since
 		case unusable(err), errors.Is(err, ErrRefused): // an old object may be in cold storage
-			skipped = append(skipped, err)
 		case err != nil:
-			return nil, err
+			return err
 		case !fn(m):
-			return skipped, nil
+			return nil
 		}
 	}
-	return skipped, nil
+	return nil
 }
 
 // unusable says whether an error of ReadManifest is about this one manifest, and not about the place.
