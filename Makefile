@@ -13,7 +13,7 @@ NODES ?= 1
 # The commit that keelson --version prints, with -dirty after it if files have changed, and the commit's date.
 COMMIT = $$(git describe --always --dirty --abbrev=40 --exclude '*' 2>/dev/null)
 DATE = $$(TZ=UTC git log -1 --date=format-local:%Y-%m-%dT%H:%M:%SZ --format=%cd 2>/dev/null)
-STAMP = -X keelson.io/keelson/cmd/buildinfo.commit=$(COMMIT) -X keelson.io/keelson/cmd/buildinfo.date=$(DATE)
+STAMP = -X keelson.io/keelson/internal/buildinfo.commit=$(COMMIT) -X keelson.io/keelson/internal/buildinfo.date=$(DATE)
 
 # Without this tag, gRPC has web pages of its calls, which keelson does not serve. Their templates keep the linker from
 # removing dead methods, so that every process has 5 MB more memory.
@@ -25,7 +25,7 @@ UNWATCHED = modernc.org/sqlite/lib modernc.org/libc/...
 RACE = -race $(UNWATCHED:%='-gcflags=%=-race=false -dwarf=false') '-gcflags=k8s.io/api/...=-race=false -dwarf=false -l'
 
 # The packages with tests of their own.
-UNITS = cmd etcdapi internal metrics raftlog registry sqlstore
+UNITS = backup ctl datadir etcdapi internal metrics raftlog registry repair replica server sqlstore undo
 
 # Tests that run without the race detector. The first count allocations, to which it adds. The others go through many cases
 # one after the other, and would take four to ten times as long.
@@ -92,11 +92,11 @@ demo: ## Run Kubernetes on keelson in ./demo.keelson, and try the undo. NODES=3 
 
 .PHONY: man
 man: ## Write the man pages to dist/man, and the completions of bash, zsh and fish to dist/completions.
-	$(TEST) -run '^TestManual$$' ./cmd/internal/options ./cmd/keelsonctl -manual $(CURDIR)/dist
+	$(TEST) -run '^TestManual$$' ./server/options ./ctl -manual $(CURDIR)/dist
 
 .PHONY: reference
 reference: ## Write the flags of keelson to docs/configuration.md.
-	$(TEST) -run '^TestReference$$' ./cmd/internal/options -update
+	$(TEST) -run '^TestReference$$' ./server/options -update
 
 .PHONY: test-e2e
 test-e2e: ## Test against a real control plane. The first run builds it, which takes minutes.

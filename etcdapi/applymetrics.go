@@ -8,7 +8,7 @@ import (
 
 	"google.golang.org/protobuf/encoding/protowire"
 
-	"keelson.io/keelson/sqlstore/replica"
+	"keelson.io/keelson/replica"
 	"keelson.io/keelson/sqlstore/wire"
 )
 

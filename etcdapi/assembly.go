@@ -15,11 +15,11 @@ import (
 	"golang.org/x/sync/semaphore"
 
 	"keelson.io/keelson/etcdapi/autojoin"
-	"keelson.io/keelson/etcdapi/internal/culprit"
+	"keelson.io/keelson/etcdapi/culprit"
 	"keelson.io/keelson/etcdapi/lessor"
 	"keelson.io/keelson/etcdapi/peerapi"
 	"keelson.io/keelson/etcdapi/quota"
-	"keelson.io/keelson/sqlstore/replica"
+	"keelson.io/keelson/replica"
 )
 
 // assembly has everything that services are made of, while a Server is made. No service keeps it: each one names the

@@ -19,7 +19,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"keelson.io/keelson/etcdapi/authority"
-	"keelson.io/keelson/sqlstore/backend"
+	"keelson.io/keelson/sqlstore/boltfile"
 	"keelson.io/keelson/sqlstore/wire"
 )
 
@@ -118,8 +118,8 @@ func (s *authService) hash(ctx context.Context, password, hashed *string) error 
 
 // checkName refuses a name of a user or role that is too long for etcd's store, and so for snapshots in etcd's format.
 func checkName(name string) error {
-	if len(name) > backend.MaxKeyBytes {
-		return status.Errorf(codes.InvalidArgument, "keelson: the name has %d bytes, but at most %d are allowed", len(name), backend.MaxKeyBytes)
+	if len(name) > boltfile.MaxKeyBytes {
+		return status.Errorf(codes.InvalidArgument, "keelson: the name has %d bytes, but at most %d are allowed", len(name), boltfile.MaxKeyBytes)
 	}
 	return nil
 }

@@ -21,8 +21,8 @@ import (
 
 	"keelson.io/keelson/etcdapi/autojoin"
 	"keelson.io/keelson/etcdapi/peerapi"
+	"keelson.io/keelson/internal/space"
 	"keelson.io/keelson/raftlog"
-	"keelson.io/keelson/sqlstore/space"
 )
 
 // maxJoinURLs bounds the peer URLs of a member that asks to join. The leader connects to each.

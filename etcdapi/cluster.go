@@ -20,8 +20,8 @@ import (
 
 	"keelson.io/keelson/etcdapi/peerapi"
 	"keelson.io/keelson/raftlog"
+	"keelson.io/keelson/replica"
 	"keelson.io/keelson/sqlstore"
-	"keelson.io/keelson/sqlstore/replica"
 )
 
 // clusterService is etcd's Cluster service. Each change of membership is an entry of the log.

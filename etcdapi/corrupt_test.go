@@ -23,8 +23,8 @@ import (
 
 	"keelson.io/keelson/etcdapi/peerapi"
 	"keelson.io/keelson/raftlog"
+	"keelson.io/keelson/replica"
 	"keelson.io/keelson/sqlstore"
-	"keelson.io/keelson/sqlstore/replica"
 )
 
 // accused returns the names of the members whose CORRUPT alarm is raised, "" for member 0.

@@ -7,7 +7,7 @@ import (
 	"context"
 
 	"keelson.io/keelson/etcdapi/authority"
-	"keelson.io/keelson/etcdapi/internal/culprit"
+	"keelson.io/keelson/etcdapi/culprit"
 	"keelson.io/keelson/etcdapi/objectspb"
 )
 

@@ -14,7 +14,7 @@ import (
 	serverversion "go.etcd.io/etcd/server/v3/etcdserver/version"
 	"go.uber.org/zap"
 
-	"keelson.io/keelson/sqlstore/replica"
+	"keelson.io/keelson/replica"
 )
 
 var errUnknownMethod = errors.New("etcdserver: unknown method")

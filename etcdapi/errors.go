@@ -17,10 +17,10 @@ import (
 	"keelson.io/keelson/etcdapi/lessor"
 	"keelson.io/keelson/etcdapi/quota"
 	"keelson.io/keelson/raftlog"
+	"keelson.io/keelson/replica"
 	"keelson.io/keelson/sqlstore"
-	"keelson.io/keelson/sqlstore/backend"
+	"keelson.io/keelson/sqlstore/boltfile"
 	"keelson.io/keelson/sqlstore/past"
-	"keelson.io/keelson/sqlstore/replica"
 	"keelson.io/keelson/sqlstore/sqldb"
 	"keelson.io/keelson/sqlstore/watch"
 )
@@ -52,7 +52,7 @@ var grpcErrors = []struct{ err, grpc error }{
 	{watch.ErrClosed, rpctypes.ErrGRPCStopped},
 	{sqlstore.ErrUnsupported, status.Error(codes.Unimplemented, "etcdserver: request is not supported")},
 
-	{backend.ErrDiskFull, status.Error(codes.ResourceExhausted, "keelson: not enough disk space "+
+	{boltfile.ErrDiskFull, status.Error(codes.ResourceExhausted, "keelson: not enough disk space "+
 		"on the member's machine to make the snapshot")},
 	{sqldb.ErrBehind, status.Error(codes.ResourceExhausted, "keelson: the store lacks the newest writes: its disk is full or failing")},
 	{sqldb.ErrDiskShort, status.Error(codes.ResourceExhausted, "keelson: the snapshot was ended, because the disk of the member's machine is almost full")},

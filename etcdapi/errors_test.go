@@ -14,9 +14,9 @@ import (
 	"google.golang.org/grpc/status"
 
 	"keelson.io/keelson/raftlog"
+	"keelson.io/keelson/replica"
 	"keelson.io/keelson/sqlstore"
 	"keelson.io/keelson/sqlstore/past"
-	"keelson.io/keelson/sqlstore/replica"
 	"keelson.io/keelson/sqlstore/sqldb"
 )
 

@@ -17,14 +17,14 @@ import (
 	"go.uber.org/zap"
 	"golang.org/x/crypto/bcrypt"
 
-	"keelson.io/keelson/cmd/keelson/bootstrap"
 	"keelson.io/keelson/etcdapi/authority"
 	"keelson.io/keelson/etcdapi/lessor"
 	"keelson.io/keelson/etcdapi/quota"
 	"keelson.io/keelson/raftlog"
+	"keelson.io/keelson/replica"
+	"keelson.io/keelson/server/bootstrap"
 	"keelson.io/keelson/sqlstore"
 	"keelson.io/keelson/sqlstore/past"
-	"keelson.io/keelson/sqlstore/replica"
 	"keelson.io/keelson/sqlstore/sqldb"
 )
 

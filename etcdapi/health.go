@@ -14,7 +14,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.uber.org/zap"
 
-	"keelson.io/keelson/internal/health"
+	"keelson.io/keelson/raftlog/health"
 	"keelson.io/keelson/sqlstore"
 )
 

@@ -26,9 +26,9 @@ import (
 
 	"keelson.io/keelson/etcdapi/authority"
 	"keelson.io/keelson/etcdapi/codec"
-	"keelson.io/keelson/internal/health"
 	"keelson.io/keelson/metrics"
 	"keelson.io/keelson/raftlog"
+	"keelson.io/keelson/raftlog/health"
 	"keelson.io/keelson/sqlstore/wire"
 )
 

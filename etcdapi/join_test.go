@@ -16,8 +16,8 @@ import (
 	"testing"
 	"time"
 
-	"keelson.io/keelson/cmd/keelson/bootstrap"
 	"keelson.io/keelson/etcdapi/peerapi"
+	"keelson.io/keelson/server/bootstrap"
 )
 
 // joining returns the cluster's configuration for a member of the trio, or for a new member.

@@ -20,8 +20,8 @@ import (
 	"keelson.io/keelson/etcdapi/lessor"
 	"keelson.io/keelson/etcdapi/peerapi"
 	"keelson.io/keelson/etcdapi/quota"
+	"keelson.io/keelson/replica"
 	"keelson.io/keelson/sqlstore"
-	"keelson.io/keelson/sqlstore/replica"
 	"keelson.io/keelson/sqlstore/wire"
 )
 

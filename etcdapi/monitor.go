@@ -13,9 +13,9 @@ import (
 	"go.uber.org/zap"
 
 	"keelson.io/keelson/etcdapi/peerapi"
-	"keelson.io/keelson/internal/health"
 	"keelson.io/keelson/metrics"
 	"keelson.io/keelson/raftlog"
+	"keelson.io/keelson/raftlog/health"
 	"keelson.io/keelson/sqlstore"
 	"keelson.io/keelson/sqlstore/sqldb"
 )

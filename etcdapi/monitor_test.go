@@ -9,7 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"keelson.io/keelson/internal/health"
+	"keelson.io/keelson/raftlog/health"
 )
 
 // slowReads is a log whose reads take a time.

@@ -11,7 +11,7 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/grpc/metadata"
 
-	"keelson.io/keelson/internal/health"
+	"keelson.io/keelson/raftlog/health"
 )
 
 // openStream is a stream that a sick member can end.

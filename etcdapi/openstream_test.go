@@ -14,8 +14,8 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/grpc"
 
-	"keelson.io/keelson/internal/health"
 	"keelson.io/keelson/raftlog"
+	"keelson.io/keelson/raftlog/health"
 )
 
 var (

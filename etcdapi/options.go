@@ -18,7 +18,7 @@ import (
 	"go.uber.org/zap"
 
 	"keelson.io/keelson/etcdapi/compactor"
-	"keelson.io/keelson/sqlstore/space"
+	"keelson.io/keelson/internal/space"
 )
 
 // Options of a Server. The zero value of a field stands for its default, which is etcd's unless said otherwise.

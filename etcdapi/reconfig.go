@@ -12,7 +12,7 @@ import (
 	"go.etcd.io/etcd/server/v3/etcdserver/api/membership"
 
 	"keelson.io/keelson/raftlog"
-	"keelson.io/keelson/sqlstore/replica"
+	"keelson.io/keelson/replica"
 )
 
 // These checks come before a change of membership is proposed. They are etcd's (--strict-reconfig-check) and refuse

@@ -14,8 +14,8 @@ import (
 	"go.etcd.io/etcd/server/v3/etcdserver/api/membership"
 	"go.uber.org/zap"
 
+	"keelson.io/keelson/replica"
 	"keelson.io/keelson/sqlstore"
-	"keelson.io/keelson/sqlstore/replica"
 )
 
 // stateGatherer brings the gauges of membership and alarms up to date before each scrape. They belong to vectors, some

@@ -16,7 +16,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"keelson.io/keelson/etcdapi/codec"
-	"keelson.io/keelson/internal/health"
+	"keelson.io/keelson/raftlog/health"
 )
 
 // errSentAway makes etcd's client repeat a request, even a write, at its next endpoint. The client compares the whole

@@ -13,7 +13,7 @@ import (
 	"google.golang.org/grpc"
 
 	"keelson.io/keelson/etcdapi/codec"
-	"keelson.io/keelson/internal/health"
+	"keelson.io/keelson/raftlog/health"
 	"keelson.io/keelson/sqlstore/sqldb"
 )
 

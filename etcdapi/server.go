@@ -29,9 +29,9 @@ import (
 	"keelson.io/keelson/etcdapi/lessor"
 	"keelson.io/keelson/etcdapi/objectspb"
 	"keelson.io/keelson/etcdapi/quota"
-	"keelson.io/keelson/internal/health"
+	"keelson.io/keelson/raftlog/health"
+	"keelson.io/keelson/replica"
 	"keelson.io/keelson/sqlstore"
-	"keelson.io/keelson/sqlstore/replica"
 )
 
 // Parts are what a Server serves. The caller opens them. After Stop it must close the log and then the store. Stop

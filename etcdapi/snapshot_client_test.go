@@ -19,7 +19,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"keelson.io/keelson/sqlstore/backend"
+	"keelson.io/keelson/sqlstore/boltfile"
 	"keelson.io/keelson/sqlstore/sqldb"
 )
 
@@ -144,7 +144,7 @@ func TestSnapshotStop(t *testing.T) {
 
 func TestSnapshotErrors(t *testing.T) {
 	for cause, says := range map[error]string{
-		backend.ErrDiskFull: "not enough disk space", sqldb.ErrDiskShort: "almost full", sqldb.ErrCopyTooSlow: "read too slowly",
+		boltfile.ErrDiskFull: "not enough disk space", sqldb.ErrDiskShort: "almost full", sqldb.ErrCopyTooSlow: "read too slowly",
 	} {
 		err := grpcError(fmt.Errorf("%w: 3 bytes", cause))
 		if status.Code(err) != codes.ResourceExhausted || !strings.Contains(err.Error(), says) {

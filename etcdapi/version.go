@@ -18,8 +18,8 @@ import (
 	"go.uber.org/zap"
 
 	"keelson.io/keelson/etcdapi/peerapi"
+	"keelson.io/keelson/replica"
 	"keelson.io/keelson/sqlstore"
-	"keelson.io/keelson/sqlstore/replica"
 	"keelson.io/keelson/sqlstore/wire"
 )
 

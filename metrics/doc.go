@@ -7,15 +7,15 @@
 //
 // # Place on the request's path
 //
-// Beside it: every layer may import this package, and it imports none of them. The constructors for a layer are in the
-// file named after it, and take the Registerer (nil: nothing is exported). There are two kinds of metrics:
+// Beside it. The constructors for a layer are in the file named after it, and take the Registerer (nil: nothing is
+// exported). There are two kinds of metrics:
 //
 //   - Figures that a layer keeps anyway, such as the number of keys, are read at each scrape. The constructor takes a
 //     function that returns all of them at one moment. Any goroutine may call it, and it must be fast.
 //   - Everything else is a field of the constructor's result, which the layer updates when an event occurs.
 //
 // To add a metric, define it in the constructor for the layer that feeds it, such as that in store.go. Then update it
-// in the layer's code, or, if it is read at each scrape, in cmd/keelson/observe.go.
+// in the layer's code, or, if it is read at each scrape, in server/observe.go.
 //
 // Some of etcd's packages register their own metrics when they are linked. These are not defined again: etcd_disk_wal_*
 // (storage/wal), etcd_snap_* (etcdserver/api/snap), etcd_cluster_version, etcd_network_known_peers and
@@ -29,8 +29,4 @@
 //   - Label values come from bounded sets. A client's text becomes a label value only through Label, and the caller
 //     bounds the number of such values (invariant 7).
 //   - Registering a metric twice is a programming error and panics.
-//
-// # Imports
-//
-// The Prometheus client, and procfs of the same project.
 package metrics

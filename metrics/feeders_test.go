@@ -39,7 +39,7 @@ func TestEveryMetricIsFed(t *testing.T) {
 func usedNames(t *testing.T) (selected, assigned map[string]bool) {
 	t.Helper()
 	selected, assigned = make(map[string]bool), make(map[string]bool)
-	for _, folder := range []string{"cmd", "etcdapi", "internal", "raftlog", "registry", "sqlstore"} {
+	for _, folder := range []string{"server", "repair", "backup", "etcdapi", "datadir", "replica", "raftlog", "sqlstore", "registry"} {
 		err := filepath.WalkDir(filepath.Join("..", folder), func(path string, entry fs.DirEntry, err error) error {
 			if err != nil || entry.IsDir() || !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go") {
 				return err

@@ -4,7 +4,7 @@
 // Package raftlog orders requests: it appends proposals to a replicated log, makes them durable, and applies them to a
 // state machine in the log's order. It does not interpret entries.
 //
-// On a request's path it stands between etcdapi, which proposes and reads, and the state machine (sqlstore/replica):
+// On a request's path it stands between etcdapi, which proposes and reads, and the state machine (replica):
 //
 //	Propose -> pacing -> batch -> write-ahead log + fdatasync || replicate -> commit -> apply -> result
 //	ReadIndex -> (ask the leader ->) applied far enough -> read locally
@@ -20,6 +20,5 @@
 //  6. ReadIndex returns only when the local state includes every write acknowledged before the call.
 //  7. Queues have bounds, named in Options.
 //
-// DESIGN.md describes the parts, the order of their steps, and the reasons. The package may import raft, etcd's storage
-// packages (through package disk), clockwork and zap, and of keelson only metrics and internal/health.
+// DESIGN.md describes the parts, the order of their steps, and the reasons.
 package raftlog

@@ -18,7 +18,7 @@ import (
 	"go.uber.org/zap"
 
 	"keelson.io/keelson/raftlog/disk"
-	"keelson.io/keelson/raftlog/internal/pacing"
+	"keelson.io/keelson/raftlog/pacing"
 )
 
 // Log is a replicated log. It coordinates raft with its parts: the writer makes entries durable, the applier applies

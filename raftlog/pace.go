@@ -12,7 +12,7 @@ import (
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
 
-	"keelson.io/keelson/raftlog/internal/pacing"
+	"keelson.io/keelson/raftlog/pacing"
 )
 
 // This file carries out what package pacing decides.

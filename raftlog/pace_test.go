@@ -16,7 +16,7 @@ import (
 
 	"github.com/jonboulle/clockwork"
 
-	"keelson.io/keelson/raftlog/internal/pacing"
+	"keelson.io/keelson/raftlog/pacing"
 )
 
 // TestGroupLeaves has two deferrable proposals wait while the clock stands still, and ends their wait in each way.

@@ -12,7 +12,7 @@ import (
 	"go.etcd.io/raft/v3/tracker"
 	"go.uber.org/zap"
 
-	"keelson.io/keelson/internal/health"
+	"keelson.io/keelson/raftlog/health"
 )
 
 // waits counts the ticks for which work has waited without progress. Ticks, unlike a clock, stand still while the

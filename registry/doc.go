@@ -37,9 +37,4 @@
 //   - An Accountant has separate figures for a bounded number of resources, with names of at most 253 bytes. All others
 //     are counted together as "other" (invariant 7).
 //   - No label of an Accountant has text from a key, unless the store has shown that the key is one of Kubernetes.
-//
-// # Imports
-//
-// keelson's metrics, etcd's generated messages and the Prometheus client. k8s.io packages are not allowed, so that the
-// server stays small.
 package registry

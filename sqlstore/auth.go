@@ -12,7 +12,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/protobuf/proto"
 
-	"keelson.io/keelson/sqlstore/backend"
+	"keelson.io/keelson/sqlstore/boltfile"
 	"keelson.io/keelson/sqlstore/sqldb"
 )
 
@@ -95,10 +95,10 @@ func (s *Store) AuthTables() *AuthTables { return s.auth }
 func (t *AuthTables) recover(state sqldb.State) error {
 	users, roles := make(map[string]*authpb.User), make(map[string]*authpb.Role)
 	for _, u := range state.Users {
-		users[u.Name] = backend.UserOf(u)
+		users[u.Name] = boltfile.UserOf(u)
 	}
 	for _, r := range state.Roles {
-		role, err := backend.RoleOf(r)
+		role, err := boltfile.RoleOf(r)
 		if err != nil {
 			return err
 		}
@@ -165,7 +165,7 @@ func (t *AuthTables) set(setting string, value int64) {
 func (t *AuthTables) PutUser(user *authpb.User) {
 	u := proto.CloneOf(user) // the request that holds user is reused
 	t.users[string(u.Name)] = u
-	t.changeUser(sqldb.Put, backend.UserRow(u))
+	t.changeUser(sqldb.Put, boltfile.UserRow(u))
 }
 
 // DeleteUser removes a user.
@@ -183,7 +183,7 @@ func (t *AuthTables) changeUser(op sqldb.Op, user sqldb.User) {
 func (t *AuthTables) PutRole(role *authpb.Role) {
 	r := proto.CloneOf(role)
 	t.roles[string(r.Name)] = r
-	t.changeRole(sqldb.Put, backend.RoleRow(r))
+	t.changeRole(sqldb.Put, boltfile.RoleRow(r))
 }
 
 // DeleteRole removes a role.

@@ -13,7 +13,7 @@ import (
 
 	"github.com/jonboulle/clockwork"
 
-	"keelson.io/keelson/sqlstore/backend"
+	"keelson.io/keelson/sqlstore/boltfile"
 	"keelson.io/keelson/sqlstore/sqldb"
 )
 
@@ -58,7 +58,7 @@ func TestBackendBesideRestore(t *testing.T) {
 			s := saved{path: filepath.Join(dir, "db")}
 			s.index, s.err = p.behind.saveBackend(s.path)
 			if s.err == nil {
-				s.err = backend.Convert(context.Background(), s.path, nil, clockwork.NewRealClock())
+				s.err = boltfile.Convert(context.Background(), s.path, nil, clockwork.NewRealClock())
 			}
 			if s.err == nil {
 				s.err = VerifySnapshot(context.Background(), s.path, s.index)

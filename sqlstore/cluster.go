@@ -14,7 +14,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/membershippb"
 
-	"keelson.io/keelson/sqlstore/backend"
+	"keelson.io/keelson/sqlstore/boltfile"
 	"keelson.io/keelson/sqlstore/sqldb"
 )
 
@@ -94,7 +94,7 @@ func (c *clusterState) recover(state sqldb.State) error {
 		c.members[r.ID] = m
 	}
 	for _, a := range state.Alarms {
-		kind, err := backend.AlarmType(a.Kind)
+		kind, err := boltfile.AlarmType(a.Kind)
 		if err != nil {
 			return fmt.Errorf("sqlstore: %w", err)
 		}

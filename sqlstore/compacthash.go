@@ -12,7 +12,6 @@ import (
 
 	"go.uber.org/zap"
 
-	"keelson.io/keelson/sqlstore/internal/crc"
 	"keelson.io/keelson/sqlstore/mvcc"
 	"keelson.io/keelson/sqlstore/sqldb"
 )
@@ -154,7 +153,7 @@ type compactHash struct {
 // add adds the next row, of a revision, if it counts.
 func (h *compactHash) add(d digest, revision int64) {
 	if revision <= h.HashRevision && (revision > h.CompactRevision || h.live.has(d.seq)) {
-		h.Hash = crc.Concatenate(h.Hash, d.sum, d.size)
+		h.Hash = ConcatenateCRC(h.Hash, d.sum, d.size)
 	}
 }
 

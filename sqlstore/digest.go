@@ -11,8 +11,7 @@ import (
 
 	"google.golang.org/protobuf/encoding/protowire"
 
-	"keelson.io/keelson/sqlstore/backend"
-	"keelson.io/keelson/sqlstore/internal/crc"
+	"keelson.io/keelson/sqlstore/boltfile"
 	"keelson.io/keelson/sqlstore/sqldb"
 	"keelson.io/keelson/sqlstore/wire"
 )
@@ -36,7 +35,7 @@ type digester struct{ buf []byte }
 func (d *digester) of(r *sqldb.RowSum) digest {
 	row := r.Row
 	row.Lease = 0 // it follows the value
-	b := backend.AppendValue(backend.AppendKey(d.buf[:0], &row), &row)
+	b := boltfile.AppendValue(boltfile.AppendKey(d.buf[:0], &row), &row)
 	before := len(b)
 	valueSize := 0
 	if r.Version > 0 { // neither a tombstone nor a mark
@@ -49,7 +48,7 @@ func (d *digester) of(r *sqldb.RowSum) digest {
 	d.buf = b
 	sum := crc32.Checksum(b[:before], castagnoli)
 	if valueSize > 0 {
-		sum = crc.Concatenate(sum, r.ValueSum, uint32(valueSize))
+		sum = ConcatenateCRC(sum, r.ValueSum, uint32(valueSize))
 	}
 	return digest{seq: r.Seq, size: uint32(len(b) + valueSize), sum: crc32.Update(sum, castagnoli, b[before:])}
 }

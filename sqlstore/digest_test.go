@@ -8,7 +8,6 @@ import (
 	"math/rand/v2"
 	"testing"
 
-	"keelson.io/keelson/sqlstore/internal/crc"
 	"keelson.io/keelson/sqlstore/sqldb"
 )
 
@@ -41,7 +40,7 @@ func TestDigests(t *testing.T) {
 		sum := sqldb.RowSum{Row: r, ValueSize: len(r.Value), ValueSum: crc32.Checksum(r.Value, castagnoli)}
 		sum.Value = nil
 		d := rows.of(&sum)
-		if got = crc.Concatenate(got, d.sum, d.size); got != want.Sum() {
+		if got = ConcatenateCRC(got, d.sum, d.size); got != want.Sum() {
 			t.Fatalf("row %d, with a value of %d bytes: the hash is %08x, want %08x", i, len(r.Value), got, want.Sum())
 		}
 	}

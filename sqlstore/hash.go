@@ -7,7 +7,7 @@ import (
 	"context"
 	"hash/crc32"
 
-	"keelson.io/keelson/sqlstore/backend"
+	"keelson.io/keelson/sqlstore/boltfile"
 	"keelson.io/keelson/sqlstore/mvcc"
 	"keelson.io/keelson/sqlstore/sqldb"
 )
@@ -109,7 +109,7 @@ func (h *RowHash) Sum() uint32 { return h.sum }
 
 // Add hashes a row as etcd has it in its key bucket.
 func (h *RowHash) Add(r sqldb.Row) {
-	b := backend.AppendValue(backend.AppendKey(h.buf[:0], &r), &r)
+	b := boltfile.AppendValue(boltfile.AppendKey(h.buf[:0], &r), &r)
 	h.buf = b
 	h.sum = crc32.Update(h.sum, castagnoli, b)
 }

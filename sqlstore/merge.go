@@ -8,7 +8,7 @@ import (
 	"fmt"
 
 	"keelson.io/keelson/registry"
-	"keelson.io/keelson/sqlstore/backend"
+	"keelson.io/keelson/sqlstore/boltfile"
 	"keelson.io/keelson/sqlstore/mvcc"
 	"keelson.io/keelson/sqlstore/sqldb"
 )
@@ -71,12 +71,12 @@ func (m *merger) write(r *sqldb.RowMeta) error {
 		Revision: r.Revision, Seq: r.Seq, Sub: int32(r.Sub),
 		Create: r.CreateRevision, Number: r.Version, Lease: r.Lease,
 	}
-	mark := backend.IsMark(r)
+	mark := boltfile.IsMark(r)
 	switch {
 	case mark:
 		meta.Number = 1 // version 0 would be a tombstone
 	case !r.Tombstone:
-		meta.Size = int32(backend.SizeValue(r))
+		meta.Size = int32(boltfile.SizeValue(r))
 	}
 	var replaced int64
 	if n := len(m.entries); n == 0 || m.entries[n-1].Key != r.Key {

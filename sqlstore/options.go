@@ -12,10 +12,10 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"go.uber.org/zap"
 
+	"keelson.io/keelson/internal/space"
 	"keelson.io/keelson/metrics"
 	"keelson.io/keelson/registry"
 	"keelson.io/keelson/sqlstore/past"
-	"keelson.io/keelson/sqlstore/space"
 	"keelson.io/keelson/sqlstore/sqldb"
 )
 

@@ -15,7 +15,7 @@ import (
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	"google.golang.org/protobuf/proto"
 
-	"keelson.io/keelson/sqlstore/backend"
+	"keelson.io/keelson/sqlstore/boltfile"
 	"keelson.io/keelson/sqlstore/past"
 	"keelson.io/keelson/sqlstore/watch"
 	"keelson.io/keelson/sqlstore/wire"
@@ -27,7 +27,7 @@ func (p *pairOfStores) transferRenumbered() {
 	p.t.Helper()
 	index, err := p.saveBackend(p.file)
 	if err == nil {
-		err = backend.Convert(context.Background(), p.file, nil, clockwork.NewRealClock())
+		err = boltfile.Convert(context.Background(), p.file, nil, clockwork.NewRealClock())
 	}
 	if err == nil {
 		err = p.behind.store.Restore(context.Background(), p.file)

@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"keelson.io/keelson/sqlstore/space"
+	"keelson.io/keelson/internal/space"
 	"keelson.io/keelson/sqlstore/sqldb"
 )
 

@@ -26,8 +26,4 @@
 //     when the response is sent. Long key-values and events of a response over 1 MiB are not copied: grpc sends them
 //     from where they are. So encoded key-values and events must never change. The chunks of a RangeStream are an
 //     exception. They are always copied, and their key-values may change as soon as grpc has the chunk.
-//
-// # Imports
-//
-// sqlstore/wire, etcd's generated structs, grpc and protobuf.
 package codec

@@ -30,7 +30,5 @@
 //   - A lease whose revocation may be in the log is not renewed. The renewal waits for the result of the revocation.
 //   - At most RevokeRate revocations a second are proposed, MaxPending at a time (invariant 7).
 //
-// # Imports
-//
-// metrics, etcd's generated messages, clockwork and zap. All time comes from Options.Clock.
+// All time comes from Options.Clock.
 package lessor

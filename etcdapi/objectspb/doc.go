@@ -7,6 +7,4 @@
 //
 // The .proto files are the source; "make proto" generates the Go files. The version is in the name of the proto
 // package. Within a version, fields and calls are only added.
-//
-// Allowed imports: those of generated code.
 package objectspb

@@ -9,7 +9,7 @@ import (
 	"net/http"
 	"strings"
 
-	"keelson.io/keelson/internal/health"
+	"keelson.io/keelson/raftlog/health"
 )
 
 // HealthPath tells at once whether a member can take the clients of another one. etcd has no such path.

@@ -19,8 +19,4 @@
 // timeout. The number of such connections has a limit, which depends on the number of files that the process may open.
 // At the limit, the oldest connection from the address with the most connections is closed, so that a flood from one
 // host evicts itself.
-//
-// # Imports
-//
-// clockwork and the standard library.
 package portmux

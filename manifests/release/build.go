@@ -38,7 +38,7 @@ func (r *release) bin(arch string) string { return r.folder(linux(arch)) }
 
 // build compiles the programs and collects the licences of what is in them.
 func (r *release) build(p platform) error {
-	const stamp = "-X keelson.io/keelson/cmd/buildinfo."
+	const stamp = "-X keelson.io/keelson/internal/buildinfo."
 	_, err := r.goCommand(p, "build", "-trimpath", "-buildvcs=false", "-o="+r.folder(p)+"/",
 		"-ldflags=-s -w -buildid= "+stamp+"commit="+r.commit+" "+stamp+"date="+r.date.Format(time.RFC3339))
 	if err != nil {

@@ -16,7 +16,7 @@ import (
 const thirdParty = "THIRD-PARTY-LICENSES"
 
 // chartLibrary is the folder of the one library that is no Go module. keelsonctl embeds it.
-const chartLibrary = "cmd/keelsonctl/internal/ui/page/uplot"
+const chartLibrary = "ctl/command/ui/page/uplot"
 
 var licenceName = regexp.MustCompile(`(?i)licen[cs]e|copying|notice`)
 

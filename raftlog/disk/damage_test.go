@@ -20,7 +20,7 @@ import (
 	"go.uber.org/zap"
 	"google.golang.org/protobuf/proto"
 
-	"keelson.io/keelson/internal/testcases"
+	"keelson.io/keelson/test/testcases"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

@@ -25,6 +25,5 @@
 //
 // Invariants held here (numbers of ARCHITECTURE.md): 1, the fdatasync; 3, the release of segments.
 //
-// raftlog's Storage interface uses the types of this package. The package may import etcd's wal, snap, fileutil
-// and ioutil packages, raft's message types, clockwork, prometheus and zap, and nothing of keelson.
+// raftlog's Storage interface uses the types of this package.
 package disk

@@ -14,7 +14,7 @@ import (
 	"go.uber.org/zap/zapcore"
 	"go.uber.org/zap/zaptest/observer"
 
-	"keelson.io/keelson/internal/testcases"
+	"keelson.io/keelson/test/testcases"
 )
 
 // afterEachRemoval has do called between the removals of a purge.

@@ -13,7 +13,7 @@ import (
 
 	"go.etcd.io/raft/v3/raftpb"
 
-	"keelson.io/keelson/internal/testcases"
+	"keelson.io/keelson/test/testcases"
 )
 
 // histories is the number of random histories that are tested.

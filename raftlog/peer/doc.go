@@ -17,6 +17,4 @@
 // snapshot is sent again, the existing file is neither opened nor removed.
 //
 // All connections are made by one rafthttp.Transport. Reconnect replaces it, which is how a new CA bundle takes effect.
-//
-// The package may import rafthttp and the packages of its options, raft, raftlog, clockwork and zap.
 package peer

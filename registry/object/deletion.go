@@ -7,8 +7,6 @@ import (
 	"bytes"
 	"encoding/json"
 	"fmt"
-
-	"keelson.io/keelson/registry/object/internal/frame"
 )
 
 // metaFinalizers is the number of ObjectMeta's field.
@@ -27,7 +25,7 @@ type Deletion struct {
 
 // DeletionOf reads the state of the deletion of the object in a value. Errors: ErrEncrypted, ErrNoObject.
 func DeletionOf(value []byte) (d Deletion, err error) {
-	value, err = frame.Content(value)
+	value, err = FrameContent(value)
 	switch {
 	case err != nil:
 	case bytes.HasPrefix(value, protobufPrefix):

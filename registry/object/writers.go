@@ -13,8 +13,6 @@ import (
 	"time"
 
 	"github.com/fxamacker/cbor/v2"
-
-	"keelson.io/keelson/registry/object/internal/frame"
 )
 
 // Entry is a short form of an entry of an object's managed fields.
@@ -34,7 +32,7 @@ var seed = maphash.MakeSeed()
 // for the mark. It has no manager, because Kubernetes does not record who requests a deletion. Errors: ErrEncrypted,
 // ErrNoObject.
 func Entries(value []byte) (entries []Entry, err error) {
-	if value, err = frame.Content(value); err != nil {
+	if value, err = FrameContent(value); err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrNoObject, err)
 	}
 	switch {

@@ -31,8 +31,4 @@
 //   - All leaves are at the same depth, and every node but the root has between minItems and maxItems items. No call
 //     costs more than O(log n) plus the items that it visits.
 //   - The tree depends on the calls alone: no clock, no randomness (invariant 2).
-//
-// # Imports
-//
-// The standard library only.
 package index

@@ -20,6 +20,4 @@
 //	4  The revision of the new store is the highest id of kine's table.
 //	7  Memory holds the keys that exist, without their values, and one batch of rows.
 //	8  kine's file is read in one transaction and not written. A file that a running k3s uses is refused.
-//
-// Allowed imports: sqlstore/sqldb, modernc.org/sqlite.
 package kine

@@ -12,6 +12,4 @@
 //   - An Entry and a View never change. Any number of goroutines reads them without a lock.
 //   - Only the value of a published Version comes and goes: Cache evicts values that SQLite has, too (invariant 7). A
 //     reader keeps the bytes that it holds.
-//
-// Allowed imports: sqlstore/index and sqlstore/wire.
 package mvcc

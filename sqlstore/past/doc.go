@@ -30,6 +30,4 @@
 //
 // state.go names the states of a Store. The file is bounded by Retention. Memory is bounded by the size of one block
 // and of one version. During a compaction, each resource also takes about 50 bytes for each compaction in the file.
-//
-// The package imports sqldb for its type Row, registry for the names of resources, and sqlstore/ages.
 package past

@@ -12,8 +12,8 @@ import (
 
 	"github.com/dustin/go-humanize"
 
+	"keelson.io/keelson/internal/cmdline"
 	"keelson.io/keelson/registry"
-	"keelson.io/keelson/sqlstore/ages"
 )
 
 // DefaultRetention is assumed for a history or a snapshot that does not tell its retention. It is the default of the
@@ -37,7 +37,7 @@ var KeepAll = Retention{Bytes: math.MaxInt64, Age: math.MaxInt64}
 // resource may have any name that kubectl takes for it.
 func ParseRetention(text string) (Retention, error) {
 	r := Retention{Resources: map[string]time.Duration{}}
-	if d, err := ages.Parse(text); err == nil && d == 0 {
+	if d, err := cmdline.ParseAge(text); err == nil && d == 0 {
 		return r, nil
 	}
 	for item := range strings.SplitSeq(strings.TrimRight(text, ", \t\r\n"), ",") {
@@ -57,7 +57,7 @@ func (r *Retention) add(item string) error {
 	if !named {
 		text = item
 	}
-	d, err := ages.Parse(text)
+	d, err := cmdline.ParseAge(text)
 	switch {
 	case err == nil && d < 0, named && (err != nil || name == ""):
 		return fmt.Errorf("%q is not of the form RESOURCE=AGE, such as pods=72h", item)

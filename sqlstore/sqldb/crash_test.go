@@ -17,7 +17,7 @@ import (
 
 	"github.com/jonboulle/clockwork"
 
-	"keelson.io/keelson/internal/testcases"
+	"keelson.io/keelson/test/testcases"
 )
 
 // Roles of a child process, which runs this test binary again.

@@ -23,9 +23,9 @@ import (
 
 	"github.com/jonboulle/clockwork"
 
-	"keelson.io/keelson/internal/testcases"
 	"keelson.io/keelson/sqlstore/sqldb/sqlite"
 	"keelson.io/keelson/test/forgetfs"
+	"keelson.io/keelson/test/testcases"
 )
 
 var powerSeed = flag.Uint64("power-seed", 0, "seed of the power loss test; 0: a new one")

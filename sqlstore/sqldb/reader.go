@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"hash/crc32"
 
-	"keelson.io/keelson/sqlstore/sqldb/internal/delta"
+	"keelson.io/keelson/sqlstore/sqldb/delta"
 	"keelson.io/keelson/sqlstore/sqldb/sqlite"
 )
 

@@ -10,7 +10,7 @@ import (
 	"hash/crc32"
 	"unsafe"
 
-	"keelson.io/keelson/sqlstore/sqldb/internal/delta"
+	"keelson.io/keelson/sqlstore/sqldb/delta"
 	"keelson.io/keelson/sqlstore/sqldb/sqlite"
 )
 

@@ -7,7 +7,7 @@ import (
 	"bytes"
 	"cmp"
 
-	"keelson.io/keelson/sqlstore/sqldb/internal/delta"
+	"keelson.io/keelson/sqlstore/sqldb/delta"
 	"keelson.io/keelson/sqlstore/sqldb/sqlite"
 )
 

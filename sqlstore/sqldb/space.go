@@ -6,7 +6,7 @@ package sqldb
 import (
 	sqlite3 "modernc.org/sqlite/lib"
 
-	"keelson.io/keelson/sqlstore/space"
+	"keelson.io/keelson/internal/space"
 )
 
 // # The space of a checkpoint

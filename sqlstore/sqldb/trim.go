@@ -11,7 +11,7 @@ import (
 	"slices"
 	"strings"
 
-	"keelson.io/keelson/sqlstore/sqldb/internal/delta"
+	"keelson.io/keelson/sqlstore/sqldb/delta"
 	"keelson.io/keelson/sqlstore/sqldb/sqlite"
 )
 

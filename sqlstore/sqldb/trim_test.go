@@ -10,7 +10,7 @@ import (
 	"math/rand/v2"
 	"testing"
 
-	"keelson.io/keelson/sqlstore/sqldb/internal/delta"
+	"keelson.io/keelson/sqlstore/sqldb/delta"
 	"keelson.io/keelson/sqlstore/sqldb/sqlite"
 )
 

@@ -41,6 +41,4 @@
 //
 // The store reads the pages of history (sqlstore/history.go), because only the store has access to SQLite's rows, and a
 // restore may replace them at any time.
-//
-// Allowed imports: sqlstore/mvcc, sqlstore/wire, etcd's generated messages and interval tree.
 package watch

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"keelson.io/keelson/internal/start"
+	"keelson.io/keelson/server/start"
 )
 
 // side is a cluster as a message shows it. written is zero if the message has no time.

@@ -16,8 +16,8 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/protobuf/proto"
 
+	"keelson.io/keelson/backup/archive"
 	"keelson.io/keelson/sqlstore"
-	"keelson.io/keelson/sqlstore/archive"
 	"keelson.io/keelson/sqlstore/wire"
 )
 

@@ -9,8 +9,8 @@ import (
 	"slices"
 	"time"
 
-	"keelson.io/keelson/cmd/datadir"
-	"keelson.io/keelson/sqlstore/archive"
+	"keelson.io/keelson/backup/archive"
+	"keelson.io/keelson/datadir"
 )
 
 // member is a data directory on a machine.

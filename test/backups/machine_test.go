@@ -13,9 +13,9 @@ import (
 
 	"github.com/jonboulle/clockwork"
 
-	"keelson.io/keelson/cmd/datadir"
-	"keelson.io/keelson/cmd/keelson/bootstrap"
+	"keelson.io/keelson/datadir"
 	"keelson.io/keelson/raftlog/disk"
+	"keelson.io/keelson/server/bootstrap"
 )
 
 // wallClock is a member's clock, which may be wrong. Its timers are right, as those of a machine are.

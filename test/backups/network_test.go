@@ -13,8 +13,8 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
 
-	"keelson.io/keelson/internal/start"
 	"keelson.io/keelson/raftlog"
+	"keelson.io/keelson/server/start"
 )
 
 // network carries questions and raft's messages between processes, in no time. No socket is opened.

@@ -24,8 +24,8 @@ import (
 	"go.uber.org/zap"
 	"go.uber.org/zap/zaptest"
 
-	"keelson.io/keelson/sqlstore/archive"
-	"keelson.io/keelson/sqlstore/archive/schedule"
+	"keelson.io/keelson/backup/archive"
+	"keelson.io/keelson/backup/schedule"
 )
 
 var (

@@ -17,17 +17,17 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 	"go.uber.org/zap"
 
-	"keelson.io/keelson/cmd/datadir"
-	"keelson.io/keelson/cmd/keelson/bootstrap"
-	"keelson.io/keelson/internal/backup/ship"
-	"keelson.io/keelson/internal/start"
+	"keelson.io/keelson/backup/archive"
+	"keelson.io/keelson/backup/schedule"
+	"keelson.io/keelson/backup/ship"
+	"keelson.io/keelson/backup/walarchive"
+	"keelson.io/keelson/datadir"
 	"keelson.io/keelson/metrics"
 	"keelson.io/keelson/raftlog"
+	"keelson.io/keelson/replica"
+	"keelson.io/keelson/server/bootstrap"
+	"keelson.io/keelson/server/start"
 	"keelson.io/keelson/sqlstore"
-	"keelson.io/keelson/sqlstore/archive"
-	"keelson.io/keelson/sqlstore/archive/schedule"
-	"keelson.io/keelson/sqlstore/archive/timeline"
-	"keelson.io/keelson/sqlstore/replica"
 )
 
 const (
@@ -38,7 +38,7 @@ const (
 
 var flags = map[string]string{"heartbeat-interval": "1000", "election-timeout": "10000", "history-retention": "1h,1MiB"}
 
-// process is one run of a member, in the three parts of cmd/keelson: boot, open, and storeBackups.
+// process is one run of a member, in the three parts of package server: boot, open, and storeBackups.
 type process struct {
 	*start.Member
 	scenario *scenario
@@ -167,7 +167,7 @@ func (p *process) storeBackups(delay time.Duration) {
 	registry := prometheus.NewRegistry()
 	shipper := ship.New(ship.Options{
 		Clock: p.Clock, Logger: p.Logger, Metrics: metrics.NewShipping(registry, archive.Reasons), Interval: sc.interval,
-		Location: location, SnapshotBytes: 1 << 30, Retention: timeline.Retention(sc.retention), Version: "1", Flags: flags,
+		Location: location, SnapshotBytes: 1 << 30, Retention: walarchive.Retention(sc.retention), Version: "1", Flags: flags,
 		Overruled: p.Overruled, Store: p.store, Log: log, WALDir: p.Dir.WAL, DataDir: p.Dir.Snap(),
 	})
 	options := schedule.Options{

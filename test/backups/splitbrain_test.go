@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"keelson.io/keelson/sqlstore/archive/timeline"
+	"keelson.io/keelson/backup/walarchive"
 )
 
 // restoreBeside restores some initial members of a cluster while production runs, and has stored all its entries.
@@ -193,7 +193,7 @@ func (sc *scenario) choose(c *cluster) {
 	sc.say("a person drops the log of %s", loser.name)
 	members := loser.running()
 	loser.halt(false)
-	_, err := (&timeline.Keeper{Place: sc.place, Clock: sc.now, Timeline: loser.timeline}).Drop(sc.ctx)
+	_, err := (&walarchive.Keeper{Place: sc.place, Clock: sc.now, Timeline: loser.timeline}).Drop(sc.ctx)
 	sc.check(err)
 	sc.forked = false
 	loser.dropped = true

@@ -8,11 +8,11 @@ import (
 	"strings"
 	"time"
 
+	"keelson.io/keelson/backup/catalog"
+	"keelson.io/keelson/backup/restore"
+	"keelson.io/keelson/backup/standby"
 	"keelson.io/keelson/etcdapi/authority"
-	"keelson.io/keelson/internal/backup/catalog"
-	"keelson.io/keelson/internal/backup/restore"
-	"keelson.io/keelson/internal/backup/standby"
-	"keelson.io/keelson/internal/start"
+	"keelson.io/keelson/server/start"
 )
 
 func (sc *scenario) restart() { sc.production().restart() }

@@ -11,10 +11,10 @@ import (
 	"strconv"
 	"time"
 
-	"keelson.io/keelson/cmd/datadir"
-	"keelson.io/keelson/internal/backup/restore"
-	"keelson.io/keelson/internal/backup/standby"
-	"keelson.io/keelson/sqlstore/archive"
+	"keelson.io/keelson/backup/archive"
+	"keelson.io/keelson/backup/restore"
+	"keelson.io/keelson/backup/standby"
+	"keelson.io/keelson/datadir"
 )
 
 type step struct {

@@ -12,13 +12,13 @@ import (
 	"strings"
 	"time"
 
-	"keelson.io/keelson/cmd/datadir"
-	"keelson.io/keelson/internal/backup/catalog"
-	"keelson.io/keelson/internal/backup/restore"
-	"keelson.io/keelson/internal/backup/standby"
+	"keelson.io/keelson/backup/archive"
+	"keelson.io/keelson/backup/catalog"
+	"keelson.io/keelson/backup/restore"
+	"keelson.io/keelson/backup/standby"
+	"keelson.io/keelson/backup/walarchive"
+	"keelson.io/keelson/datadir"
 	"keelson.io/keelson/sqlstore"
-	"keelson.io/keelson/sqlstore/archive"
-	"keelson.io/keelson/sqlstore/archive/timeline"
 	"keelson.io/keelson/sqlstore/past"
 	"keelson.io/keelson/sqlstore/sqldb"
 )
@@ -28,7 +28,7 @@ type view struct {
 	*scenario
 	*catalog.Catalog
 	// spans are those that are listed as restorable.
-	spans []timeline.Span
+	spans []walarchive.Span
 }
 
 func (sc *scenario) look() *view {
@@ -38,7 +38,7 @@ func (sc *scenario) look() *view {
 	}
 	c, err := catalog.Read(sc.ctx, sc.place, time.Now())
 	sc.check(err)
-	return &view{sc, c, slices.DeleteFunc(c.Spans(), func(s timeline.Span) bool { return s.State != timeline.Restorable })}
+	return &view{sc, c, slices.DeleteFunc(c.Spans(), func(s walarchive.Span) bool { return s.State != walarchive.Restorable })}
 }
 
 // noteTimeline remembers the timeline of a cluster that serves. Nothing in a scenario is a reason to begin a second
@@ -144,7 +144,7 @@ func (sc *scenario) verify() {
 	v := sc.look()
 	for _, s := range v.Spans() {
 		// The log of a cluster may arrive before its first snapshot, and a snapshot before its log.
-		if s.State != timeline.Restorable && s.State != timeline.Late && v.Timeline(s.Timeline) != nil {
+		if s.State != walarchive.Restorable && s.State != walarchive.Late && v.Timeline(s.Timeline) != nil {
 			sc.t.Fatalf("rule 4: nobody has touched the log of %s, and it has a %s:\n%s", sc.owner(s.Timeline).name, s.State, v)
 		}
 	}
@@ -153,7 +153,7 @@ func (sc *scenario) verify() {
 	for range 3 {
 		v.planTarget(v.drawTarget())
 	}
-	if slices.ContainsFunc(v.Files, func(f timeline.File) bool { return f.Merged }) {
+	if slices.ContainsFunc(v.Files, func(f walarchive.File) bool { return f.Merged }) {
 		sc.count("merged file")
 	}
 	for _, old := range sc.snapshots {
@@ -177,12 +177,12 @@ func (v *view) verifyRefusal(sides ...*cluster) {
 // verifyKept is rule 4.
 func (v *view) verifyKept() {
 	kept := v.retention - time.Second // a manifest has whole seconds
-	// timeline.Retention counts a jump of a clock as a pause, here of a minute, and a jump back takes that off again.
+	// walarchive.Retention counts a jump of a clock as a pause, here of a minute, and a jump back takes that off again.
 	// So a clock that is ahead costs a minute while it lasts, and a snapshot of a slow one looks a minute older.
 	kept -= time.Duration(len(v.skews)) * time.Minute
 	for _, c := range v.clusters {
 		for _, r := range c.ledger {
-			listed := slices.ContainsFunc(v.spans, func(s timeline.Span) bool {
+			listed := slices.ContainsFunc(v.spans, func(s walarchive.Span) bool {
 				return s.Timeline == c.timeline && s.From.Index <= r.index && r.index <= s.To.Index
 			})
 			// A timeline without a file is listed by its snapshots alone, once another one has followed.

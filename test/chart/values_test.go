@@ -16,7 +16,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation"
 	"sigs.k8s.io/yaml"
 
-	"keelson.io/keelson/cmd/buildinfo"
+	"keelson.io/keelson/internal/buildinfo"
 )
 
 const monitored = `monitoring: {podMonitor: true, alerts: true, labels: {release: prometheus}}`

@@ -14,7 +14,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.uber.org/zap"
 
-	"keelson.io/keelson/cmd/buildinfo"
+	"keelson.io/keelson/internal/buildinfo"
 	"keelson.io/keelson/test/harness"
 )
 

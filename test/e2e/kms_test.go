@@ -10,8 +10,8 @@ import (
 	"testing"
 	"time"
 
-	"keelson.io/keelson/internal/kmstest"
 	"keelson.io/keelson/test/e2e/controlplane"
+	"keelson.io/keelson/test/kmstest"
 )
 
 // TestUndoUnderKMS restores Secrets that kube-apiserver has encrypted with a KMS v2 plugin. Each step builds on the one

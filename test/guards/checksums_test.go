@@ -18,8 +18,8 @@ import (
 	"keelson.io/keelson/test/harness"
 )
 
-// checkScrub wants a member that has started on a recorded directory to take none of its rows for corrupt, and to add the
-// checksums that the release did not write.
+// checkScrub wants a member that has started on a recorded directory to take none of its rows for corrupt, and to add
+// the checksums that the release did not write.
 func checkScrub(t *testing.T, r release, s *harness.Server) {
 	t.Helper()
 	said := func(text string) bool { return strings.Contains(s.Log(), text) }

@@ -22,8 +22,8 @@ import (
 	"keelson.io/keelson/test/harness"
 )
 
-// crowdedDir is the data directory of a member whose ConfigMaps have overflowed the history, so that they have lost their
-// oldest versions before the other resources.
+// crowdedDir is the data directory of a member whose ConfigMaps have overflowed the history, so that they have lost
+// their oldest versions before the other resources.
 const crowdedDir = "crowded"
 
 // smallHistory is a flag with which the history does not expire, but is soon full.
@@ -44,7 +44,8 @@ var crowdedQuestions = []string{
 type reply struct {
 	ExitCode int
 	Output   string
-	// Crowded is the resource whose history begins late according to a warning or an error, and Begins is its first revision.
+	// Crowded is the resource whose history begins late according to a warning or an error, and Begins is its first
+	// revision.
 	Crowded, Begins string
 }
 

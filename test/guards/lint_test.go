@@ -36,15 +36,31 @@ func TestLint(t *testing.T) {
 	t.Logf("%d files", len(files))
 }
 
-// newFiles returns the Go files that a commit lacks, committed or not. A file that git sees as moved is not new. The go
-// command compiles nothing below testdata.
+// newFiles returns the Go files that a commit lacks, committed or not. The go command compiles nothing below testdata.
+//
+// A moved file stays as old as it was. Each move is found in the commit that made it, because later changes may leave
+// too little of the original for git to recognize it.
 func newFiles(t *testing.T, repository, commit string) []string {
 	t.Helper()
-	git := func(args ...string) string {
-		return run(t, repository, "git", slices.Concat([]string{"-c", "safe.directory=" + repository}, args, []string{"--", "*.go", ":!*/testdata/*"})...)
+	git := func(args ...string) []string {
+		out := run(t, repository, "git", append([]string{"-c", "safe.directory=" + repository}, args...)...)
+		return strings.FieldsFunc(out, func(r rune) bool { return r == 0 })
 	}
-	names := git("diff", "-z", "--name-only", "--find-renames", "-l0", "--diff-filter=A", commit) + git("ls-files", "-z", "--others", "--exclude-standard")
-	return strings.FieldsFunc(names, func(r rune) bool { return r == 0 })
+	isOld := map[string]bool{}
+	for _, file := range git("ls-tree", "-z", "-r", "--name-only", commit) {
+		isOld[file] = true
+	}
+	onlyMoves := []string{"-z", "--name-status", "--find-renames", "-l0", "--diff-filter=R"}
+	committed := git(append([]string{"log", "--reverse", "--format=", commit + "..HEAD"}, onlyMoves...)...)
+	staged := git(append([]string{"diff", "HEAD"}, onlyMoves...)...)
+	for move := range slices.Chunk(append(committed, staged...), 3) { // the status, and the two paths
+		from, to := move[1], move[2]
+		isOld[to] = isOld[from]
+		isOld[from] = false
+	}
+	files := git("ls-files", "-z", "--cached", "--others", "--exclude-standard", "--", "*.go", ":!*/testdata/*")
+	deleted := git("ls-files", "-z", "--deleted")
+	return slices.DeleteFunc(files, func(file string) bool { return isOld[file] || slices.Contains(deleted, file) })
 }
 
 // pass is one run of the linter, which sees the files of one module for one operating system.
@@ -154,16 +170,25 @@ func TestLintGuard(t *testing.T) {
 	}
 	repository := write(t, t.TempDir(), map[string]string{
 		"go.mod": "module example.com/m\n\ngo 1.26\n", "a/old.go": faulty("Old"), "a/moved.go": faulty("Moved"),
+		"a/rewritten.go": faulty("Rewritten"),
 	})
 	run(t, repository, "git", "init", "-q")
-	run(t, repository, "git", "add", ".")
-	run(t, repository, "git", "-c", "user.name=test", "-c", "user.email=test@example.com", "-c", "commit.gpgsign=false", "commit", "-q", "-m", "release")
+	commit := func() {
+		run(t, repository, "git", "add", ".")
+		run(t, repository, "git", "-c", "user.name=test", "-c", "user.email=test@example.com", "-c", "commit.gpgsign=false", "commit", "-q", "-m", "step")
+	}
+	commit()
+	release := strings.TrimSpace(run(t, repository, "git", "rev-parse", "HEAD"))
+	run(t, repository, "git", "mv", "a/rewritten.go", "a/changed.go")
+	commit()
+	write(t, repository, map[string]string{"a/changed.go": faulty("Changed")})
+	commit()
 	write(t, repository, map[string]string{"b/new.go": faulty("New"), "inner/go.mod": "module example.com/inner\n\ngo 1.26\n", "inner/new.go": faulty("Inner")})
 	run(t, repository, "git", "mv", "a/moved.go", "b/moved.go")
 	run(t, repository, "git", "add", ".")
 	write(t, repository, map[string]string{"a/new_test.go": faulty("Untracked"), "a/tagged.go": "//go:build never\n\n" + faulty("Tagged")})
 
-	findings := lint(t, repository, newFiles(t, repository, "HEAD"))
+	findings := lint(t, repository, newFiles(t, repository, release))
 	var files []string
 	for _, finding := range findings {
 		files = append(files, finding[:strings.Index(finding, ":")])

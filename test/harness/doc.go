@@ -8,7 +8,8 @@
 // It controls a server by its command line only. It also makes values that share bases in the store, and values that
 // don't, and gives a cluster a past (Age).
 //
-// Of keelson's releases, it builds only PreviousRelease. A test that needs the data of an earlier one reads its Recording.
+// Of keelson's releases, it builds only PreviousRelease. A test that needs the data of an earlier one reads its
+// Recording.
 //
 // There are two tiers of tests. With -short, a test is skipped if it calls Long, or needs a program of the previous
 // release or of an earlier etcd.

@@ -12,8 +12,8 @@ import (
 	"testing"
 )
 
-// PreviousRelease is the commit of the last release, 0.6.0. It is the only release whose programs the tests build. What the
-// earlier ones have stored is in their recordings.
+// PreviousRelease is the commit of the last release, 0.6.0. It is the only release whose programs the tests build. What
+// the earlier ones have stored is in their recordings.
 const PreviousRelease = "031265e7"
 
 // Source returns a directory with the files of a release. Tests share it, and must not change it.

@@ -76,9 +76,10 @@ var clockFunctions = map[string]bool{
 	"NewTimer": true, "NewTicker": true, "Tick": true,
 }
 
-// checkClock keeps the machine's clock out of packages, so that a cluster can run under a seed.
+// checkClock keeps the machine's clock out of packages, so that a cluster can run under a seed. Package server
+// connects the others with the real world.
 func checkClock(s *Source) []Finding {
-	if s.IsTest() || s.IsProgram() || strings.HasPrefix(s.Path, "bench/") {
+	if s.IsTest() || s.IsProgram() || strings.HasPrefix(s.Path, "bench/") || path.Dir(s.Path) == "server" {
 		return nil
 	}
 	pkg := s.importName("time")
@@ -219,7 +220,7 @@ func checkFileLength(s *Source) []Finding {
 
 // checkPrint wants packages to return errors, or to log through what they were given.
 func checkPrint(s *Source) []Finding {
-	if s.IsTest() || s.IsProgram() || strings.HasPrefix(s.Path, "bench/") || strings.HasPrefix(s.Path, "cmd/") {
+	if s.IsTest() || s.IsProgram() || strings.HasPrefix(s.Path, "bench/") {
 		return nil
 	}
 	fmtName, logName := s.importName("fmt"), s.importName("log")
@@ -380,7 +381,8 @@ func (s *Source) columns(comment *ast.Comment) int {
 	return utf8.RuneCount(line) + 3*bytes.Count(line, []byte("\t"))
 }
 
-// CheckPackageDocs wants a doc.go with a package comment in each folder that has Go files other than tests.
+// CheckPackageDocs wants a doc.go with a package comment in each folder that has Go files other than tests. A
+// program may have the comment in its main.go.
 func CheckPackageDocs(sources []*Source) []Finding {
 	documented, first := map[string]bool{}, map[string]string{}
 	for _, s := range sources {
@@ -391,7 +393,8 @@ func CheckPackageDocs(sources []*Source) []Finding {
 		if _, ok := first[dir]; !ok {
 			first[dir] = s.Path
 		}
-		if path.Base(s.Path) == "doc.go" && s.Tree.Doc != nil {
+		isFront := path.Base(s.Path) == "doc.go" || (s.IsProgram() && path.Base(s.Path) == "main.go")
+		if isFront && s.Tree.Doc != nil {
 			text := s.Tree.Doc.Text()
 			documented[dir] = strings.HasPrefix(text, "Package "+s.Tree.Name.Name+" ") || (s.IsProgram() && strings.HasPrefix(text, "Command "))
 		}

@@ -3,9 +3,9 @@
 
 // Package lint checks the repository's own rules of style and structure, as tests.
 //
-// Most checks examine the syntax tree of each Go file. Each message says how to fix the finding. There are two tables:
-// the exceptions with their reasons, and the imports that the architecture allows for each package. An exception that
-// no file needs is an error too.
+// Most checks examine the syntax tree of each Go file. Each message says how to fix the finding. imports.go has the
+// import rules of ARCHITECTURE.md, and exceptions.go the exceptions with their reasons. An exception that no file needs
+// is an error too.
 //
 // The files in testdata test the checks. A comment "want check" marks each line where a check must report a finding. On
 // all other lines, a finding is an error.

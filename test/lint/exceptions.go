@@ -14,9 +14,9 @@ type exception struct {
 
 // exceptions are all that the repository needs. An exception that no file needs is an error.
 var exceptions = []exception{
-	{"cmd/keelsonctl/internal/", "clock", "the operator's tool is no part of a cluster that runs under a seed"},
+	{"ctl/", "clock", "the operator's tool is no part of a cluster that runs under a seed"},
 	{"sqlstore/sqldb/sqlite/change.go", "parameters", "SQLite calls the function with these parameters"},
-	{"cmd/keelsonctl/internal/migrate/directory.go", "stopped-member", "it holds the lock around TakeOver, which changes the directory"},
+	{"ctl/command/migrate/directory.go", "stopped-member", "it holds the lock around TakeOver, which changes the directory"},
 }
 
 func (e exception) covers(f Finding) bool {

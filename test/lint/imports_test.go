@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// TestImportGraph wants every arrow between packages to be one of the design's.
+// TestImportGraph holds the repository to the import rules of ARCHITECTURE.md.
 func TestImportGraph(t *testing.T) {
 	root, err := Root()
 	if err != nil {
@@ -18,7 +18,7 @@ func TestImportGraph(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, f := range CheckImports(packages, layers) {
+	for _, f := range CheckImports(packages) {
 		t.Error(f)
 	}
 }
@@ -32,24 +32,27 @@ func TestCheckImports(t *testing.T) {
 		want    string // substring of the one finding; empty: none
 	}{
 		{name: "downwards", folder: "etcdapi", imports: "./raftlog ./sqlstore/wire ./etcdapi/codec fmt"},
-		{name: "upwards", folder: "sqlstore", imports: "./etcdapi", want: "must not import " + importPath("etcdapi")},
-		{name: "sideways", folder: "raftlog", imports: "./sqlstore", want: "must not import " + importPath("sqlstore")},
-		{name: "sideways below", folder: "raftlog/disk", imports: "./sqlstore/sqldb", want: "must not import"},
-		{name: "own part", folder: "raftlog", imports: "./raftlog/disk ./metrics"},
-		{name: "part of the store", folder: "sqlstore", imports: "./sqlstore/index ./registry"},
-		{name: "data structure", folder: "sqlstore/index", imports: "./metrics", want: "must not import"},
-		{name: "store and raft", folder: "sqlstore", imports: "go.etcd.io/raft/v3/raftpb", want: "must not import go.etcd.io/raft"},
+		{name: "upwards", folder: "sqlstore", imports: "./etcdapi", want: "from the layers below"},
+		{name: "no test in the product", folder: "cmd/keelson", imports: "./test/harness", want: "from the layers below"},
+		{name: "sideways", folder: "datadir", imports: "./etcdapi/codec", want: "folders of one layer"},
+		{name: "log and its parts", folder: "raftlog", imports: "./raftlog/disk ./internal/timer"},
+		{name: "log and keys", folder: "raftlog/disk", imports: "./registry", want: "raftlog imports only internal"},
+		{name: "utility", folder: "internal/space", imports: "./internal/fsutil", want: "nothing of keelson"},
+		{name: "undo and its parts", folder: "undo", imports: "./undo/nature ./registry/object ./internal/cmdline"},
+		{name: "undo and files", folder: "undo", imports: "./internal/fsutil", want: "undo imports only"},
+		{name: "undo and the network", folder: "undo/nature", imports: "net/http", want: "without I/O"},
+		{name: "tree of commands", folder: "ctl", imports: "./ctl/command/top ./server/options", deps: "k8s.io/klog/v2"},
+		{name: "part of a command", folder: "ctl/command/serve", imports: "./ctl/command/serve/table"},
+		{name: "another command", folder: "ctl/command/ui", imports: "./ctl/command/top", want: "imports a command"},
+		{name: "command below", folder: "ctl/source", imports: "./ctl/command/top", want: "imports a command"},
+		{name: "program", folder: "cmd/keelson", imports: "./server"},
+		{name: "whole server", folder: "ctl/host", imports: "./server", want: "only cmd imports"},
 		{name: "store and gRPC", folder: "sqlstore/wire", imports: "google.golang.org/grpc/mem", want: "must not import"},
 		{name: "gRPC through others", folder: "sqlstore", imports: "go.etcd.io/etcd/api/v3/etcdserverpb", deps: "google.golang.org/grpc"},
-		{name: "metrics import none", folder: "metrics", imports: "./registry", want: "must not import"},
-		{name: "server links no Kubernetes", folder: "cmd/keelson", imports: "./etcdapi", deps: "k8s.io/klog/v2", want: "must not link k8s.io/klog/v2"},
+		{name: "server links no Kubernetes", folder: "cmd/keelson", deps: "k8s.io/klog/v2", want: "must not link k8s.io/klog/v2"},
 		{name: "server links no store of etcd", folder: "cmd/keelson", deps: "go.etcd.io/etcd/server/v3/storage/backend", want: "must not link"},
-		{name: "only backend knows bbolt", folder: "sqlstore", imports: "go.etcd.io/bbolt", want: "must not import"},
 		{name: "names that look alike", folder: "cmd/keelsonctl", deps: "k8s.io/klog/v2"},
-		{name: "members' questions know no service", folder: "etcdapi/peerapi", imports: "./etcdapi", want: "must not import"},
-		{name: "joining knows no service", folder: "cmd/keelson/bootstrap", imports: "./etcdapi/peerapi ./etcdapi", want: "must not import " + importPath("etcdapi")},
-		{name: "only cmd joins", folder: "etcdapi", imports: "./cmd/keelson/bootstrap", want: "must not import"},
-		{name: "no test in a product", folder: "etcdapi", imports: "./test/harness", want: "must not import"},
+		{name: "tests see everything", folder: "test/backups", imports: "./backup/ship ./server/start"},
 		{name: "no layer", folder: "util", want: "no layer"},
 		{name: "another's package", folder: "../other", imports: "k8s.io/klog/v2"},
 	} {
@@ -61,7 +64,7 @@ func TestCheckImports(t *testing.T) {
 				}
 				p.Imports = append(p.Imports, imported)
 			}
-			findings := CheckImports([]goPackage{p}, layers)
+			findings := CheckImports([]goPackage{p})
 			if test.want == "" && len(findings) > 0 {
 				t.Errorf("findings %v, want none", findings)
 			}

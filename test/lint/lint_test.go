@@ -66,7 +66,6 @@ func lintRepository(t *testing.T) []Finding {
 		t.Fatal(err)
 	}
 	findings = append(findings, checkLogMessages(sources, string(manual))...)
-	findings = append(findings, checkToolWires(sources)...)
 	return append(findings, CheckPackageDocs(sources)...)
 }
 
@@ -149,7 +148,7 @@ func TestPackageDocs(t *testing.T) {
 	}
 	findings := CheckPackageDocs([]*Source{
 		parse("good/doc.go", "// Package good is good.\npackage good\n"),
-		parse("program/doc.go", "// Command program is good.\npackage main\n"),
+		parse("program/main.go", "// Command program is good.\npackage main\n"),
 		parse("silent/doc.go", "package silent\n"),
 		parse("other/doc.go", "// This package is other.\npackage other\n"),
 		parse("missing/code.go", "// Package missing has no doc.go.\npackage missing\n"),

@@ -13,7 +13,7 @@ import (
 	"go.etcd.io/etcd/api/v3/version"
 	"sigs.k8s.io/yaml"
 
-	"keelson.io/keelson/cmd/buildinfo"
+	"keelson.io/keelson/internal/buildinfo"
 )
 
 // The image and its tag in files for users. A tag of a later version is an example.

@@ -76,7 +76,7 @@ func listedMessages(manual string) (quotes []string) {
 
 // errorMessages returns the first argument of each call by which a file of the server logs an error.
 func (s *Source) errorMessages() (arguments []ast.Expr) {
-	if s.IsTest() || withinAny(s.Path, []string{"bench", "manifests", "cmd/keelsonctl"}) {
+	if s.IsTest() || withinAny(s.Path, []string{"bench", "manifests", toolFolder}) {
 		return nil
 	}
 	ast.Inspect(s.Tree, func(node ast.Node) bool {

@@ -21,7 +21,7 @@ func TestCheckLogMessages(t *testing.T) {
 		"under another heading": {"raftlog/a.go", listed + `log.Error("the disk is slow")`, "does not explain"},
 		"computed":              {"raftlog/a.go", listed + `log.Error("the disk " + state)`, "not a string literal"},
 		"removed":               {"raftlog/a.go", "", `does not log "the disk is full"`},
-		"outside the server":    {"cmd/keelsonctl/a.go", listed, `does not log "the disk is full"`},
+		"outside the server":    {"ctl/a.go", listed, `does not log "the disk is full"`},
 	} {
 		t.Run(name, func(t *testing.T) {
 			source, err := Parse(c.path, []byte(`package a; import "go.uber.org/zap"; func f() {`+c.body+"}"))

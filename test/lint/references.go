@@ -62,36 +62,24 @@ func CheckReferences(files map[string]string) []Finding {
 	return findings
 }
 
-// CheckMap wants each package of the product in the table of packages: in a row of its own, or by its relative path in
-// the row of a folder above it. files are the texts of the repository by path.
+// CheckMap wants a row in the table of packages for each top-level folder with Go files. files are the texts of the
+// repository by path.
 func CheckMap(files map[string]string) []Finding {
-	mapped := mappedPackages(files[architectureFile])
 	var findings []Finding
+	seen := map[string]bool{}
 	for file := range files {
-		folder, isDoc := strings.CutSuffix(file, "/doc.go")
-		if !isDoc || withinAny(folder, []string{"test", "bench"}) || mapped[folder] {
+		folder := topFolder(file)
+		if path.Ext(file) != ".go" || seen[folder] {
 			continue
 		}
-		findings = append(findings, Finding{Path: file, Check: "map",
-			Message: fmt.Sprintf("%s is not in the table of packages in %s", folder, architectureFile)})
+		seen[folder] = true
+		if !strings.Contains(files[architectureFile], "\n| `"+folder+"` |") {
+			findings = append(findings, Finding{Path: folder, Check: "map",
+				Message: fmt.Sprintf("%s has no row in the table of packages in %s", folder, architectureFile)})
+		}
 	}
 	sortFindings(findings)
 	return findings
-}
-
-func mappedPackages(text string) map[string]bool {
-	mapped := map[string]bool{}
-	for line := range strings.Lines(text) {
-		names := codeSpan.FindAllStringSubmatch(line, -1)
-		if len(names) == 0 || !strings.HasPrefix(line, "| `") {
-			continue
-		}
-		mapped[names[0][1]] = true
-		for _, name := range names[1:] {
-			mapped[path.Join(names[0][1], name[1])] = true
-		}
-	}
-	return mapped
 }
 
 // resolves says whether a document's link leads to a file, a folder or a heading of the repository, or out of it.

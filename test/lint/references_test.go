@@ -42,12 +42,11 @@ func TestReferences(t *testing.T) {
 
 func TestCheckMap(t *testing.T) {
 	findings := CheckMap(map[string]string{
-		architectureFile: "| package | job |\n| --- | --- |\n| `a/b` | good, with `d/e` |\n| `x` | `c` is another one |\n",
-		"a/b/doc.go":     "package b", "a/b/c/doc.go": "package c", "a/b/code.go": "package b", "test/x/doc.go": "package x",
-		"a/b/d/e/doc.go": "package e",
+		architectureFile: "| folder | job |\n| --- | --- |\n| `a` | good, with `c` |\n",
+		"a/b/doc.go":     "package b", "c/doc.go": "package c", "c/d/doc.go": "package d", "docs/page.md": "# Page",
 	})
-	if len(findings) != 1 || findings[0].Path != "a/b/c/doc.go" {
-		t.Errorf("findings %v, want one for a/b/c", findings)
+	if len(findings) != 1 || findings[0].Path != "c" {
+		t.Errorf("findings %v, want one for c", findings)
 	}
 }
 

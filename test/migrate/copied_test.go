@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"keelson.io/keelson/cmd/datadir"
+	"keelson.io/keelson/datadir"
 	"keelson.io/keelson/test/harness"
 )
 

@@ -16,7 +16,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
 
-	"keelson.io/keelson/cmd/datadir"
+	"keelson.io/keelson/datadir"
 	"keelson.io/keelson/raftlog/disk"
 	"keelson.io/keelson/test/harness"
 )

@@ -5,5 +5,5 @@
 // see must be the same before and after, whatever state the etcd left behind, and wherever the first start is killed.
 // A directory that can't be taken over must stay as it is. Other tests take the way back, by keelsonctl.
 //
-// The package consists of tests. It may import test/harness, cmd/datadir and etcd's client.
+// The package consists of tests.
 package migrate

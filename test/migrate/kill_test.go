@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"keelson.io/keelson/cmd/datadir"
+	"keelson.io/keelson/datadir"
 	"keelson.io/keelson/test/harness"
 )
 

@@ -17,8 +17,8 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"keelson.io/keelson/cmd/datadir"
-	"keelson.io/keelson/sqlstore/backend"
+	"keelson.io/keelson/datadir"
+	"keelson.io/keelson/sqlstore/boltfile"
 	"keelson.io/keelson/test/harness"
 )
 
@@ -165,7 +165,7 @@ func TestUndoOfSharedValues(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if asked := plan.NeededBytes - backend.SpareBytes; asked < file.Size() || asked > 2*file.Size() || plan.From.StoreBytes > file.Size()/3 {
+	if asked := plan.NeededBytes - boltfile.SpareBytes; asked < file.Size() || asked > 2*file.Size() || plan.From.StoreBytes > file.Size()/3 {
 		t.Errorf("etcd's file has %d bytes, and the plan was %+v", file.Size(), plan)
 	}
 }

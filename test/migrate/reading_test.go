@@ -20,7 +20,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	_ "modernc.org/sqlite" // for editOwnStore
 
-	"keelson.io/keelson/cmd/datadir"
+	"keelson.io/keelson/datadir"
 	"keelson.io/keelson/sqlstore/sqldb"
 	"keelson.io/keelson/test/harness"
 )

@@ -14,7 +14,7 @@ import (
 
 	"go.etcd.io/bbolt"
 
-	"keelson.io/keelson/cmd/datadir"
+	"keelson.io/keelson/datadir"
 	"keelson.io/keelson/test/harness"
 )
 

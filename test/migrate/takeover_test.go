@@ -23,7 +23,7 @@ import (
 	"go.etcd.io/etcd/server/v3/etcdserver/api/membership"
 	"google.golang.org/protobuf/testing/protocmp"
 
-	"keelson.io/keelson/cmd/datadir"
+	"keelson.io/keelson/datadir"
 	"keelson.io/keelson/test/harness"
 )
 

@@ -33,6 +33,4 @@
 //
 //	go test ./test/model -ops 200000 -seed 1 -timeout 30m
 //	KEELSON_MODEL_OPS=200000 KEELSON_MODEL_SEED=1 go test -timeout 30m ./test/...
-//
-// The package may import etcd's API and the test harness, and no other package of keelson.
 package model

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"keelson.io/keelson/internal/shell"
+	"keelson.io/keelson/internal/cmdline"
 	"keelson.io/keelson/test/internal/guide"
 	"keelson.io/keelson/test/internal/rig"
 )
@@ -40,7 +40,7 @@ keelsonctl get cm/`+name+` -n events --data-dir /var/tmp/restored`)
 // doctorFails waits until doctor fails and says something, and returns the rest of that line.
 func (m *maintained) doctorFails(t *testing.T, says string) string {
 	t.Helper()
-	line := m.Wait(t, "if keelsonctl doctor > said 2>&1; then cat said; exit 1; fi; grep -F -m 1 -e "+shell.Quote(says)+" said || ! cat said")
+	line := m.Wait(t, "if keelsonctl doctor > said 2>&1; then cat said; exit 1; fi; grep -F -m 1 -e "+cmdline.Quote(says)+" said || ! cat said")
 	_, rest, _ := strings.Cut(line, says)
 	return rest
 }

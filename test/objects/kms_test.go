@@ -8,8 +8,8 @@ import (
 	"strings"
 	"testing"
 
-	"keelson.io/keelson/internal/kmstest"
 	"keelson.io/keelson/test/harness"
+	"keelson.io/keelson/test/kmstest"
 )
 
 const sealedSecret = `{"apiVersion":"v1","kind":"Secret","metadata":{"name":%q,"namespace":"attic","uid":%[1]q}}`

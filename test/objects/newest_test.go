@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"keelson.io/keelson/cmd/keelsonctl/versions"
+	"keelson.io/keelson/ctl/versions"
 )
 
 // TestADeletionEndsDuringACommand wants a source to stay at its first revision. Otherwise the deletion would look

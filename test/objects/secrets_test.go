@@ -100,8 +100,8 @@ const (
 `
 )
 
-// withoutSecrets has the answers that keelsonctl got from the member that wrote testdata/without-secrets.tar.gz. Only the
-// beginning of stderr is compared, because the advice is more exact with a newer member.
+// withoutSecrets has the answers that keelsonctl got from the member that wrote testdata/without-secrets.tar.gz. Only
+// the beginning of stderr is compared, because the advice is more exact with a newer member.
 var withoutSecrets = []question{
 	{"get cm,secrets -n attic --at rev:6 -o name", 0, "configmap/settings\n", "warning:"},
 	{"diff -A --from rev:6", 1, settingsDeleted, "warning:"},

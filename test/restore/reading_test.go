@@ -17,7 +17,7 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"keelson.io/keelson/sqlstore/archive/timeline"
+	"keelson.io/keelson/backup/walarchive"
 	"keelson.io/keelson/test/harness"
 )
 
@@ -172,12 +172,12 @@ func TestReadBeforeTheHistory(t *testing.T) {
 }
 
 // logFiles returns the content of the WAL archive's files.
-func (f *compactingMember) logFiles() map[timeline.File][]byte {
+func (f *compactingMember) logFiles() map[walarchive.File][]byte {
 	entries, err := os.ReadDir(filepath.Join(f.place, "log"))
 	must(f.t, err)
-	files := map[timeline.File][]byte{}
+	files := map[walarchive.File][]byte{}
 	for _, entry := range entries {
-		if file, ok := timeline.ParseName(entry.Name()); ok {
+		if file, ok := walarchive.ParseName(entry.Name()); ok {
 			files[file], err = os.ReadFile(filepath.Join(f.place, "log", entry.Name()))
 			must(f.t, err)
 		}
@@ -187,7 +187,7 @@ func (f *compactingMember) logFiles() map[timeline.File][]byte {
 
 // makeGapAfter removes the file that continues some earlier ones. The member may have merged them with it, so it puts
 // them back.
-func (f *compactingMember) makeGapAfter(earlier map[timeline.File][]byte) {
+func (f *compactingMember) makeGapAfter(earlier map[walarchive.File][]byte) {
 	var last uint64
 	for file, content := range earlier {
 		last = max(last, file.Last())

@@ -20,7 +20,7 @@
 //     streams. Its values share bases.
 //
 // The simulated forms are fast and find bugs in raftlog. The real forms find bugs in raftlog/disk, sqlstore and
-// sqlstore/replica. gRPC, rafthttp, the lessor and the programs are not simulated; test/cluster tests them. There is no
+// replica. gRPC, rafthttp, the lessor and the programs are not simulated; test/cluster tests them. There is no
 // compaction with SQLite, because a separate goroutine does it at times that no seed controls.
 //
 // # Faults
@@ -79,7 +79,4 @@
 // The checkers are tested, too. bugs.go and the code that reads plan.bug add errors around the log, and TestPlantedBugs
 // expects that the responsible checker finds each one. Blind runs disable the checkers that read the disks, so that an
 // error must be found by its effects.
-//
-// The package may import raftlog, etcdapi, sqlstore, the packages below them, etcdapi/autojoin, and test/harness for
-// its values.
 package sim

@@ -13,8 +13,8 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"keelson.io/keelson/raftlog/peer"
+	"keelson.io/keelson/replica"
 	"keelson.io/keelson/sqlstore"
-	"keelson.io/keelson/sqlstore/replica"
 	"keelson.io/keelson/sqlstore/sqldb"
 )
 

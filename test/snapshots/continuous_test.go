@@ -19,7 +19,7 @@ import (
 	"github.com/jonboulle/clockwork"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"keelson.io/keelson/cmd/datadir"
+	"keelson.io/keelson/datadir"
 	"keelson.io/keelson/sqlstore"
 	"keelson.io/keelson/sqlstore/sqldb"
 	"keelson.io/keelson/test/harness"

@@ -16,7 +16,7 @@ import (
 
 	"filippo.io/age"
 
-	"keelson.io/keelson/sqlstore/archive/timeline"
+	"keelson.io/keelson/backup/walarchive"
 	"keelson.io/keelson/test/harness"
 )
 
@@ -37,7 +37,7 @@ func lose(t *testing.T, n int, args ...string) *lostCluster {
 	reaches := func() bool {
 		out, _ := l.ctl("ls", l.place, "-o", "json")
 		var listed []struct {
-			To timeline.Edge `json:"restorable_to"`
+			To walarchive.Edge `json:"restorable_to"`
 		}
 		return json.Unmarshal([]byte(out), &listed) == nil && len(listed) > 0 && listed[0].To.Revision >= max(l.revision, 1)
 	}
@@ -227,7 +227,7 @@ func TestCommandsOnCorruptArchive(t *testing.T) {
 	files, err := filepath.Glob(filepath.Join(l.place, "log", "[0-9a-f]*"))
 	l.check(err)
 	last := files[len(files)-1]
-	f, _ := timeline.ParseName(filepath.Base(last))
+	f, _ := walarchive.ParseName(filepath.Base(last))
 	l.wantCtl(true, "no snapshot to remove", "prune", l.place, "--keep=1", "--keep-log=1h")
 	l.check(os.Truncate(last, 10))
 	l.wantCtl(false, "corrupt", "verify", l.place, "--log")

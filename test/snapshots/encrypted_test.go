@@ -13,7 +13,7 @@ import (
 	"filippo.io/age"
 	"github.com/jonboulle/clockwork"
 
-	"keelson.io/keelson/sqlstore/archive"
+	"keelson.io/keelson/backup/archive"
 )
 
 // TestEncryptedShipping replaces the key of a member that runs. The new key alone reads the next snapshot and all of

@@ -24,7 +24,7 @@ import (
 	"github.com/minio/minio-go/v7/pkg/credentials"
 	"golang.org/x/sync/errgroup"
 
-	"keelson.io/keelson/sqlstore/archive"
+	"keelson.io/keelson/backup/archive"
 	"keelson.io/keelson/test/harness"
 	"keelson.io/keelson/test/internal/tools"
 )

@@ -16,7 +16,7 @@ import (
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"
 
-	"keelson.io/keelson/sqlstore/archive"
+	"keelson.io/keelson/backup/archive"
 	"keelson.io/keelson/test/harness"
 	"keelson.io/keelson/test/internal/tools"
 )

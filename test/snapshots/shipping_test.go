@@ -20,8 +20,8 @@ import (
 	"github.com/jonboulle/clockwork"
 	"go.etcd.io/raft/v3/raftpb"
 
-	"keelson.io/keelson/sqlstore/archive"
-	"keelson.io/keelson/sqlstore/archive/timeline"
+	"keelson.io/keelson/backup/archive"
+	"keelson.io/keelson/backup/walarchive"
 	"keelson.io/keelson/test/harness"
 )
 
@@ -66,9 +66,9 @@ func (s *shipping) put(to *harness.Server, padding int) string {
 	return value
 }
 
-func (s *shipping) survey() timeline.Contents {
+func (s *shipping) survey() walarchive.Contents {
 	s.Helper()
-	c, err := timeline.Survey(s.Context(), s.place)
+	c, err := walarchive.Survey(s.Context(), s.place)
 	if err != nil {
 		s.Fatal(err)
 	}
@@ -77,15 +77,15 @@ func (s *shipping) survey() timeline.Contents {
 
 // replay reads the log after a snapshot. It says whether the entries have all values, and counts the hashes.
 func (s *shipping) replay(m *archive.Manifest, values ...string) (found bool, checks int, err error) {
-	log, err := timeline.In(s.place)
+	log, err := walarchive.In(s.place)
 	if err != nil {
 		return false, 0, err
 	}
 	values = slices.Clone(values)
-	r := timeline.Reader{
-		Log: log, At: timeline.Of(m),
-		Check: func(timeline.Check) error { checks++; return nil },
-		Entry: func(e *raftpb.Entry, _ *timeline.File) error {
+	r := walarchive.Reader{
+		Log: log, At: walarchive.Of(m),
+		Check: func(walarchive.Check) error { checks++; return nil },
+		Entry: func(e *raftpb.Entry, _ *walarchive.File) error {
 			values = slices.DeleteFunc(values, func(v string) bool { return bytes.Contains(e.Data, []byte(v)) })
 			return nil
 		},

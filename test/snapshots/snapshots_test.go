@@ -16,7 +16,7 @@ import (
 
 	"github.com/jonboulle/clockwork"
 
-	"keelson.io/keelson/sqlstore/archive"
+	"keelson.io/keelson/backup/archive"
 	"keelson.io/keelson/test/harness"
 )
 

@@ -15,10 +15,10 @@ import (
 
 	"github.com/jonboulle/clockwork"
 
+	"keelson.io/keelson/backup/archive"
+	"keelson.io/keelson/backup/walarchive"
 	"keelson.io/keelson/etcdapi/peerapi"
-	starts "keelson.io/keelson/internal/start"
-	"keelson.io/keelson/sqlstore/archive"
-	"keelson.io/keelson/sqlstore/archive/timeline"
+	starts "keelson.io/keelson/server/start"
 	"keelson.io/keelson/test/harness"
 )
 
@@ -399,7 +399,7 @@ func (s *archivingCluster) awaitSnapshot() {
 	eventually(s.T, fmt.Sprint("a snapshot of revision ", s.revision), func() bool {
 		place, err := archive.Location{Dir: s.place}.Open(s.Context(), clockwork.NewRealClock())
 		s.check(err)
-		contents, err := timeline.Survey(s.Context(), place)
+		contents, err := walarchive.Survey(s.Context(), place)
 		s.check(err)
 		return slices.ContainsFunc(contents.Snapshots, func(m *archive.Manifest) bool { return m.Revision == s.revision })
 	})

@@ -21,8 +21,8 @@ import (
 	"github.com/jonboulle/clockwork"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"keelson.io/keelson/sqlstore/archive"
-	"keelson.io/keelson/sqlstore/archive/timeline"
+	"keelson.io/keelson/backup/archive"
+	"keelson.io/keelson/backup/walarchive"
 	"keelson.io/keelson/test/forgetfs"
 	"keelson.io/keelson/test/harness"
 )
@@ -74,7 +74,7 @@ func (s *primary) write(key string) int64 {
 	place, err := archive.Location{Dir: s.dir}.Open(s.Context(), clockwork.NewRealClock())
 	must(s.T, err)
 	eventually(s.T, "the write is shipped", func() bool {
-		contents, err := timeline.Survey(s.Context(), place)
+		contents, err := walarchive.Survey(s.Context(), place)
 		must(s.T, err)
 		periods := contents.Periods()
 		return len(periods) > 0 && periods[len(periods)-1].To().Revision >= revision

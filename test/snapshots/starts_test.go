@@ -19,9 +19,9 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"keelson.io/keelson/backup/walarchive"
 	"keelson.io/keelson/etcdapi/peerapi"
-	starts "keelson.io/keelson/internal/start"
-	"keelson.io/keelson/sqlstore/archive/timeline"
+	starts "keelson.io/keelson/server/start"
 	"keelson.io/keelson/test/harness"
 )
 
@@ -49,9 +49,9 @@ func (s *archivingCluster) store(m *harness.Server) {
 	s.revision = put.Header.Revision
 	eventually(s.T, "the write in the backups", func() bool {
 		out, _ := s.ctl("ls", s.place, "--log", "-o", "json")
-		var spans []timeline.Span
-		return json.Unmarshal([]byte(out), &spans) == nil && slices.ContainsFunc(spans, func(span timeline.Span) bool {
-			return span.State == timeline.Restorable && span.From.Revision <= s.revision && s.revision <= span.To.Revision
+		var spans []walarchive.Span
+		return json.Unmarshal([]byte(out), &spans) == nil && slices.ContainsFunc(spans, func(span walarchive.Span) bool {
+			return span.State == walarchive.Restorable && span.From.Revision <= s.revision && s.revision <= span.To.Revision
 		})
 	})
 }

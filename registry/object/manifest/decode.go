@@ -18,7 +18,6 @@ import (
 	"k8s.io/apimachinery/pkg/util/json"
 
 	"keelson.io/keelson/registry/object"
-	"keelson.io/keelson/registry/object/internal/frame"
 )
 
 // builtin decodes the values of built-in resources.
@@ -37,7 +36,7 @@ func plain(value []byte) ([]byte, error) {
 	if e, ok := object.EncryptionOf(value); ok {
 		return nil, fmt.Errorf("%w by %s", object.ErrEncrypted, e)
 	}
-	value, err := frame.Content(value)
+	value, err := object.FrameContent(value)
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", object.ErrNoObject, err)
 	}

@@ -17,7 +17,7 @@ import (
 	"golang.org/x/crypto/nacl/secretbox"
 	"sigs.k8s.io/yaml"
 
-	"keelson.io/keelson/registry/object/internal/frame"
+	"keelson.io/keelson/registry/object"
 )
 
 // Keys are those by which kube-apiserver has encrypted objects.
@@ -141,7 +141,7 @@ func newCBC(secret []byte) (decrypter, error) {
 // isObject tells an object from what another key makes of it. Unlike the other ciphers, CBC does not notice most of
 // these.
 func isObject(value []byte) bool {
-	return bytes.HasPrefix(value, protobufPrefix) || bytes.HasPrefix(value, cborPrefix) || frame.Is(value) || json.Valid(value)
+	return bytes.HasPrefix(value, protobufPrefix) || bytes.HasPrefix(value, cborPrefix) || object.IsFrame(value) || json.Valid(value)
 }
 
 func newGCM(secret []byte) (decrypter, error) {

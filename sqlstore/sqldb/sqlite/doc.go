@@ -14,6 +14,4 @@
 //   - SQLite gets no pointer to Go's memory, because a stack can move. Arguments are copied to memory of libc.
 //   - What SQLite returns is copied, except where a comment says that the bytes are SQLite's.
 //   - A connection has no mutex. Only one goroutine at a time may use it, its statements and their rows.
-//
-// Allowed imports: modernc.org/sqlite/lib and modernc.org/libc, the standard library.
 package sqlite

@@ -6,6 +6,4 @@
 // the terminal reaches only the parent, which then stops its children in
 // order), and on Linux the kernel kills it when the parent dies. Output goes to
 // a file; its tail is part of every error.
-//
-// Allowed imports: the standard library only.
 package proc

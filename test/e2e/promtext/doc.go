@@ -3,6 +3,4 @@
 
 // Package promtext reads the few numbers that the programs here want from a
 // server's /metrics, in Prometheus' text format.
-//
-// Allowed imports: the standard library, and Prometheus' own parser.
 package promtext

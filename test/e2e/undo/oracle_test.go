@@ -16,8 +16,8 @@ import (
 	"testing"
 	"time"
 
-	"keelson.io/keelson/internal/nature"
 	"keelson.io/keelson/test/harness"
+	"keelson.io/keelson/undo/nature"
 )
 
 var (
@@ -87,7 +87,7 @@ func TestUndo(t *testing.T) {
 		}
 		for _, r := range p.builtin {
 			if nature.OfResource(r.Group, r.Resource) == nature.Custom {
-				t.Errorf("kube-apiserver serves %s, and the table of internal/nature lacks it", r.GroupResource())
+				t.Errorf("kube-apiserver serves %s, and the table of undo/nature lacks it", r.GroupResource())
 			}
 		}
 	})

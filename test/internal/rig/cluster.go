@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"keelson.io/keelson/cmd/buildinfo"
+	"keelson.io/keelson/internal/buildinfo"
 )
 
 var hold = flag.Duration("hold", 0, "keep the nodes of a failed test for this time, and print how to enter them")

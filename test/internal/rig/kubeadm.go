@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"keelson.io/keelson/cmd/buildinfo"
+	"keelson.io/keelson/internal/buildinfo"
 	"keelson.io/keelson/test/internal/guide"
 )
 

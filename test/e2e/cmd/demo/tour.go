@@ -17,7 +17,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/wait"
 
-	"keelson.io/keelson/internal/shell"
+	"keelson.io/keelson/internal/cmdline"
 	"keelson.io/keelson/test/e2e/controlplane"
 	"keelson.io/keelson/test/e2e/internal/memberpods"
 )
@@ -56,8 +56,8 @@ func prepareTour(ctx context.Context, cluster *controlplane.Cluster, plan contro
 func writeEnv(cluster *controlplane.Cluster, plan controlplane.Options) error {
 	kubectlDir := filepath.Dir(plan.Kubernetes.Kubectl)
 	lines := []string{
-		"export PATH=" + shell.Quote(binDir(plan)) + `:"$PATH":` + shell.Quote(kubectlDir),
-		"export KUBECONFIG=" + shell.Quote(cluster.Kubeconfig()),
+		"export PATH=" + cmdline.Quote(binDir(plan)) + `:"$PATH":` + cmdline.Quote(kubectlDir),
+		"export KUBECONFIG=" + cmdline.Quote(cluster.Kubeconfig()),
 		"export ETCDCTL_ENDPOINTS=" + strings.Join(cluster.Store().ClientURLs(), ","),
 		"unset ETCDCTL_CACERT ETCDCTL_CERT ETCDCTL_KEY ETCDCTL_USER ETCDCTL_PASSWORD",
 	}
@@ -141,7 +141,7 @@ Ctrl-C in this terminal stops the cluster. Its data is kept for the next start.
 
 func printTour(cluster *controlplane.Cluster, plan controlplane.Options) {
 	endpoints := strings.Join(cluster.Store().ClientURLs(), ",")
-	fmt.Printf(welcome, plan.Kubernetes.Version, plan.Store, cluster.Server(), endpoints, plan.Dir, shell.Quote(envFile(plan)))
+	fmt.Printf(welcome, plan.Kubernetes.Version, plan.Store, cluster.Server(), endpoints, plan.Dir, cmdline.Quote(envFile(plan)))
 	if plan.Store == controlplane.StoreKeelson {
 		fmt.Print(undoTour)
 	}

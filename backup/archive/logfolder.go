@@ -1,0 +1,86 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package archive
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"path/filepath"
+	"strings"
+
+	"github.com/minio/minio-go/v7"
+)
+
+// LogFolder is the directory or S3 prefix of the WAL archive in a backup location. Package walarchive knows its files.
+const LogFolder = "log"
+
+// LogOf returns the LogFolder of a Place that a Location has opened. Its List returns all objects in it.
+func LogOf(place Place) (Place, error) {
+	switch p := place.(type) {
+	case *folder:
+		return &folder{dir: filepath.Join(p.dir, LogFolder), clock: p.clock, isLog: true, keyring: p.keyring}, nil
+	case *bucket:
+		log := *p
+		log.folder = p.folder + LogFolder + "/"
+		log.isLog = true
+		log.part = part{}
+		return &log, nil
+	case interface{ Unwrap() Place }:
+		return LogOf(p.Unwrap())
+	}
+	return nil, fmt.Errorf("the backup location %s cannot hold a WAL archive", place)
+}
+
+// part is a range of names.
+type part struct{ prefix, after string }
+
+func (p part) has(name string) bool { return strings.HasPrefix(name, p.prefix) && name > p.after }
+
+// Part returns a Place whose List has only the names that have a prefix, and that sort after another name. A bucket
+// with versions keeps a marker for each object that was removed, and S3 walks through those in the range of a listing.
+// A Place that no Location has opened is returned as it is.
+func Part(place Place, prefix, after string) Place {
+	switch p := place.(type) {
+	case *folder:
+		narrow := *p
+		narrow.part = part{prefix, after}
+		return &narrow
+	case *bucket:
+		narrow := *p
+		narrow.part = part{prefix, after}
+		return &narrow
+	}
+	return place
+}
+
+// Scheduled returns a Place for those who list its snapshots every minute. To learn that the LogFolder is not empty, S3
+// would walk through its markers. The names of snapshots begin with the year, and S3 accepts nothing from a member
+// whose clock is in another millennium.
+func Scheduled(place Place) Place {
+	if _, isBucket := place.(*bucket); isBucket {
+		return Part(place, "2", "")
+	}
+	return place
+}
+
+// ReadBack compares the stored bytes of a snapshot with its manifest. It needs no key. Errors: ErrDamaged, ctx's, or
+// one of the location.
+func (m *Manifest) ReadBack(ctx context.Context, place Place) error { return m.check(ctx, place) }
+
+// GrewFrom says whether the manifests prove that the store of m has grown out of that of an earlier snapshot.
+func (m *Manifest) GrewFrom(earlier *Manifest) bool { return m.descent(earlier) == proved }
+
+// Supersedes says whether m may stand for an earlier snapshot, as far as their rows tell: it is of the same store, or
+// of one that was restored from that store. An empty store supersedes no objects.
+func (m *Manifest) Supersedes(earlier *Manifest) bool { return m.supersedes(earlier) }
+
+// IsDenied says whether an S3 server has rejected a request for good, as for a locked object or a key without the
+// right. A server that is overloaded has not.
+func IsDenied(err error) bool {
+	var response minio.ErrorResponse
+	return errors.As(err, &response) && response.StatusCode/100 == 4 && response.StatusCode != http.StatusTooManyRequests &&
+		response.StatusCode != http.StatusRequestTimeout
+}

@@ -1,6 +1,0 @@
-// Copyright 2026 The keelson Authors
-// SPDX-License-Identifier: Apache-2.0
-
-// Package snapshot has the commands that save, list, check, compare, prune, restore and rehearse backups. It reads
-// flags and prints results; package archive and the packages in internal/backup do the work.
-package snapshot

@@ -1,0 +1,211 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package revert
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/jonboulle/clockwork"
+	"golang.org/x/sync/errgroup"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/apimachinery/pkg/util/wait"
+
+	"keelson.io/keelson/ctl/cli"
+	"keelson.io/keelson/ctl/history"
+	"keelson.io/keelson/ctl/kube"
+	"keelson.io/keelson/internal/timer"
+	"keelson.io/keelson/undo"
+	"keelson.io/keelson/undo/fields"
+)
+
+// inFlight bounds the requests to kube-apiserver. A wider window gains little, and takes seats from the controllers.
+const inFlight = 16
+
+// conflicts is the pace of a write that a controller's write has overtaken.
+var conflicts = wait.Backoff{Steps: 8, Duration: 10 * time.Millisecond, Factor: 2, Jitter: 0.5}
+
+// giveRights is the advice if RBAC refuses a request. The mistake may have deleted the binding of the administrators.
+const giveRights = "Pass a --kubeconfig with more permissions, such as /etc/kubernetes/super-admin.conf on kubeadm's first control " +
+	"plane node, which bypasses RBAC"
+
+// connect reaches the cluster, and refuses one that does not run on this store. Operators have many contexts.
+func (o *options) connect(ctx context.Context, r *history.Reader, scope *undo.Scope) (*applier, error) {
+	client, err := o.kube.Connect(r.Warn)
+	if err != nil {
+		return nil, err
+	}
+	system, err := client.Find(ctx, schema.GroupVersionKind{Version: "v1", Kind: "Namespace"}, "", "kube-system")
+	isForbidden := apierrors.IsForbidden(err)
+	if err != nil && !isForbidden {
+		return nil, err
+	}
+	if !o.otherCluster {
+		if isForbidden {
+			return nil, fmt.Errorf("can't read the namespace kube-system to check that the cluster runs on this store: %w. %s. "+
+				"If you already have write permission for the objects, you can skip the check with --other-cluster", err, giveRights)
+		}
+		switch uid, err := clusterOf(ctx, r); {
+		case err != nil:
+			return nil, err
+		case uid == "":
+			return nil, fmt.Errorf("the store has no namespace kube-system, so keelsonctl can't check that the Kubernetes cluster at "+
+				"%s runs on this store. Check --prefix and that you are reading the right member or snapshot, "+
+				"or skip the check with --other-cluster", client.Server)
+		case uid != undo.Text(system, "metadata", "uid"):
+			return nil, fmt.Errorf("the Kubernetes cluster at %s does not run on this store (its namespace kube-system has a different "+
+				"UID). Select the right cluster with --context or --kubeconfig, or pass --other-cluster if this is intended", client.Server)
+		}
+	}
+	newer, err := client.Newer(ctx)
+	if newer {
+		r.Warn("kube-apiserver is newer than keelsonctl, so the newest fields of built-in objects are not restored. Upgrade keelsonctl")
+	}
+	return &applier{
+		Client: client, env: r.Env, scope: scope, wait: o.wait, newer: newer, readsOwnStore: r.From.Runs() && !o.otherCluster, changedCRDs: map[string]bool{},
+	}, err
+}
+
+// applier runs the writes of a command.
+type applier struct {
+	*kube.Client
+	env   *cli.Env
+	scope *undo.Scope
+	wait  time.Duration
+	// readsOwnStore says that the source has the present of this cluster.
+	readsOwnStore bool
+	// newer says that the server's objects may have fields that the decoded versions lack.
+	newer bool
+	// changedCRDs has the custom resources whose CRDs the command has changed.
+	changedCRDs map[string]bool
+
+	mu       sync.Mutex
+	progress *cli.Progress
+	advanced time.Time // when a task last succeeded
+	// altered has the fields that kube-apiserver has stored differently.
+	altered map[*undo.Step]fields.Set
+}
+
+// task is the work on one object.
+type task struct {
+	*undo.Step
+	do func(context.Context) error
+}
+
+func tasksOf(steps []*undo.Step, do func(context.Context, *undo.Step) error) (all []task) {
+	for _, s := range steps {
+		all = append(all, task{s, func(ctx context.Context) error { return do(ctx, s) }})
+	}
+	return all
+}
+
+// temporary is a transient error, although its kind does not say so.
+type temporary struct{ error }
+
+func (t temporary) Unwrap() error { return t.error }
+
+// errAgain says that an object has changed between two requests.
+var errAgain = temporary{errors.New("another client keeps changing the object")}
+
+// resourceOf returns the resource of an object. kube-apiserver loads a changed CRD with a delay, and would drop the
+// fields that only this one has. So writes to its objects are strict, and awaitSchema has them repeated.
+func (a *applier) resourceOf(ctx context.Context, s *undo.Step, o *unstructured.Unstructured) (kube.Resource, error) {
+	r, err := a.Resource(ctx, o.GroupVersionKind())
+	r.Strict = s.Strict || a.changedCRDs[s.Resource()]
+	return r, err
+}
+
+func (a *applier) awaitSchema(s *undo.Step, err error) error {
+	if a.changedCRDs[s.Resource()] && kube.IsUnknownField(err) {
+		return temporary{fmt.Errorf("kube-apiserver still uses the CRD's schema from before the revert: %w", err)}
+	}
+	return err
+}
+
+// begin begins the report of progress.
+func (a *applier) begin(title string, objects int) {
+	a.progress = a.env.NewCount(title, int64(objects))
+	a.advanced = time.Now()
+	a.altered = map[*undo.Step]fields.Set{}
+}
+
+// end ends it.
+func (a *applier) end() { a.progress.Finish() }
+
+// try runs tasks at the same time. It repeats those whose errors are transient, until none has succeeded for the time
+// of --wait, and returns them.
+func (a *applier) try(ctx context.Context, tasks []task) []task {
+	for delay := 50 * time.Millisecond; ; delay = min(2*delay, 2*time.Second) {
+		tasks = a.round(ctx, tasks, false)
+		if len(tasks) == 0 || time.Since(a.advanced) > a.wait || pause(ctx, delay) != nil {
+			return tasks
+		}
+	}
+}
+
+// finish is try for the last time.
+func (a *applier) finish(ctx context.Context, tasks []task) {
+	a.round(ctx, a.try(ctx, tasks), true)
+}
+
+func (a *applier) round(ctx context.Context, tasks []task, last bool) (again []task) {
+	var group errgroup.Group
+	group.SetLimit(inFlight)
+	for _, t := range tasks {
+		if ctx.Err() != nil {
+			break
+		}
+		group.Go(func() error {
+			fresh := t.IsOpen()
+			err := t.do(ctx)
+			a.mu.Lock()
+			defer a.mu.Unlock()
+			switch {
+			case err == nil:
+				a.advanced = time.Now()
+			case ctx.Err() != nil:
+			case !last && isTransient(err):
+				again = append(again, t)
+			default:
+				t.Fail(explain(err))
+			}
+			if fresh && !t.IsOpen() {
+				a.progress.Add(1)
+			}
+			return nil
+		})
+	}
+	_ = group.Wait() // the errors are in the outcomes
+	return again
+}
+
+// isTransient says whether an error may end by itself.
+func isTransient(err error) bool {
+	_, isTemporary := errors.AsType[temporary](err)
+	return isTemporary || kube.IsTransient(err) || apierrors.IsConflict(err)
+}
+
+// explain returns an error as the reason in a report.
+func explain(err error) string {
+	if apierrors.IsInvalid(err) {
+		return "kube-apiserver rejects it: " + err.Error()
+	}
+	if apierrors.IsForbidden(err) && strings.Contains(strings.ToLower(err.Error()), `is forbidden: user "`) {
+		return err.Error() + ". " + giveRights
+	}
+	if strings.Contains(err.Error(), "failed calling webhook") {
+		return err.Error() + ". Fix or revert the server of this webhook first"
+	}
+	return err.Error()
+}
+
+func pause(ctx context.Context, d time.Duration) error {
+	return timer.Sleep(ctx, clockwork.NewRealClock(), d)
+}

@@ -1,0 +1,132 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package revert
+
+import (
+	"context"
+
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+
+	"keelson.io/keelson/ctl/history"
+	"keelson.io/keelson/ctl/versions"
+	"keelson.io/keelson/registry/object/manifest"
+	"keelson.io/keelson/undo"
+)
+
+// storeFinder finds single objects in the store, as they are now.
+type storeFinder struct {
+	*planInput
+	types map[schema.GroupKind]*manifest.Type // nil: there is no such type
+	found map[undo.Reference]*undo.KeyHistory // nil: there is no such object
+	areas map[undo.Reference]*area            // by a reference without a name
+}
+
+// singleReads is how many objects of an area are read one by one. After that, one read of the whole area is quicker,
+// above all from a distant machine, where each read costs a round trip.
+const singleReads = 16
+
+// area is a kind in one namespace.
+type area struct {
+	reads int
+	// objects is set once the whole area was read. It is by name.
+	objects map[string]spooledVersion
+}
+
+// spooledVersion is a version whose value is not in memory.
+type spooledVersion struct {
+	versions.Version
+	value history.Spooled
+}
+
+func newStoreFinder(p *planInput) *storeFinder {
+	return &storeFinder{
+		planInput: p, types: map[schema.GroupKind]*manifest.Type{},
+		found: map[undo.Reference]*undo.KeyHistory{}, areas: map[undo.Reference]*area{},
+	}
+}
+
+// read adds an object to the related objects of the plan, and returns it. It is nil if it does not exist.
+func (s *storeFinder) read(ctx context.Context, ref undo.Reference) (*undo.KeyHistory, error) {
+	if h, known := s.found[ref]; known {
+		return h, nil
+	}
+	t, known := s.types[ref.Kind]
+	if !known {
+		if found, err := s.Resource(ctx, ref.Kind.String()); err == nil {
+			t = &found
+		}
+		s.types[ref.Kind] = t
+	}
+	if t == nil {
+		return nil, ctx.Err()
+	}
+	selection := versions.Selection{Prefix: s.Prefix, Resource: &t.Resource, Name: ref.Name}
+	if t.Namespaced {
+		selection.Namespace = ref.Namespace
+	}
+	h, err := s.readOne(ctx, ref.Kind, selection)
+	if err == nil {
+		s.found[ref] = h
+	}
+	return h, err
+}
+
+// readOne is read for an object whose type is known.
+func (s *storeFinder) readOne(ctx context.Context, kind schema.GroupKind, one versions.Selection) (*undo.KeyHistory, error) {
+	id := undo.Reference{Kind: kind, Namespace: one.Namespace}
+	if s.areas[id] == nil {
+		s.areas[id] = &area{}
+	}
+	a := s.areas[id]
+	a.reads++
+	if a.reads == singleReads+1 {
+		// The user may be allowed to read only some of the area. The single reads report any other error.
+		a.objects, _ = s.readWholeArea(ctx, one)
+	}
+	if a.objects == nil {
+		found, err := s.readRelated(ctx, s.Source, versions.Query{Selection: one, Since: versions.Newest}, all)
+		if len(found) == 0 {
+			return nil, err
+		}
+		return found[0], nil
+	}
+	v, exists := a.objects[one.Name]
+	if !exists {
+		return nil, nil
+	}
+	var err error
+	if v.Value, err = s.contents.Get(v.value); err != nil {
+		return nil, err
+	}
+	return s.addTo(s.objects.Related, v.Version, nil)
+}
+
+// readWholeArea returns an object and its neighbours by name. Only those that are asked for join the plan's input.
+func (s *storeFinder) readWholeArea(ctx context.Context, one versions.Selection) (map[string]spooledVersion, error) {
+	one.Name = ""
+	objects := map[string]spooledVersion{}
+	_, err := s.Source.Read(ctx, versions.Query{Selection: one, Since: versions.Newest}, func(v versions.Version) error {
+		value, err := s.contents.Put(v.Value)
+		v.Value = nil
+		objects[v.Object.Name] = spooledVersion{v, value}
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	return objects, nil
+}
+
+// Find implements finder. A snapshot does not tell what exists now, and neither does an object that can't be read.
+func (s *storeFinder) Find(ctx context.Context, kind schema.GroupVersionKind, namespace, name string) (*unstructured.Unstructured, error) {
+	if s.From.IsBackup() {
+		return nil, nil
+	}
+	h, err := s.read(ctx, undo.Reference{Kind: kind.GroupKind(), Namespace: namespace, Name: name})
+	if h == nil || h.Last().Kind().Empty() {
+		return nil, err
+	}
+	return s.load(h, h.Last())
+}

@@ -1,0 +1,175 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package revert
+
+import (
+	"fmt"
+	"os"
+	"runtime/debug"
+	"strings"
+
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+
+	"keelson.io/keelson/ctl/history"
+	"keelson.io/keelson/ctl/versions"
+	"keelson.io/keelson/registry"
+	"keelson.io/keelson/registry/object"
+	"keelson.io/keelson/registry/object/manifest"
+	"keelson.io/keelson/undo"
+)
+
+// contents has the values of versions. Only a few are in memory.
+type contents struct {
+	*history.Spool
+	values []history.Spooled
+	// secrets has the versions of Secrets that the member has given with their content.
+	secrets map[written]*undo.Version
+}
+
+// written is a write to a key.
+type written struct {
+	key      string
+	revision int64
+}
+
+func newContents(r *history.Reader) *contents {
+	return &contents{Spool: r.NewSpool(), secrets: map[written]*undo.Version{}}
+}
+
+// planInput has the objects that were read for one plan, from the source and from backups.
+type planInput struct {
+	*history.Reader
+	contents *contents
+	objects  undo.Objects
+
+	scope      undo.Scope
+	references []history.Reference // the arguments
+	// since is the point in time, and until the end of the incident. Each may be zero.
+	since, until versions.Moment
+
+	results map[queryKey]*queryResult
+	// gaps are the results that the history does not cover, and short the resources of which it keeps too little.
+	gaps  []*queryResult
+	short history.Short
+	// isUnbounded says that all deletions of a crowded resource were asked for, so that no backup is old enough.
+	isUnbounded bool
+	// crowdedSecrets is set if the history has lost the content of Secrets before the other resources.
+	crowdedSecrets versions.Period
+	// newest is the source's last revision, once something was read.
+	newest int64
+	// dropsSecretsEarly says that the members keep old Secrets for a shorter time than other objects.
+	dropsSecretsEarly bool
+	// wantedBackups says that the history has lacked something, and that no --fallback was passed.
+	wantedBackups bool
+	// metEncrypted says that a version was read for which a key is missing.
+	metEncrypted bool
+	notes        []string
+}
+
+func newPlanInput(r *history.Reader, kept *contents) *planInput {
+	p := &planInput{Reader: r, contents: kept, results: map[queryKey]*queryResult{}, short: history.Short{}}
+	p.objects = undo.Objects{Histories: map[string]*undo.KeyHistory{}, Related: map[string]*undo.KeyHistory{}, Load: p.load, UnknownFields: p.unknownFields}
+	return p
+}
+
+// manyKeys is the size from which the input is most of the heap, which should then not double between two collections.
+const manyKeys = 30_000
+
+// add adds a version to the key histories of the plan. from is nil if it is the source's.
+func (p *planInput) add(v versions.Version, from *undo.Backup) (*undo.KeyHistory, error) {
+	return p.addTo(p.objects.Histories, v, from)
+}
+
+func (p *planInput) addTo(histories map[string]*undo.KeyHistory, v versions.Version, from *undo.Backup) (*undo.KeyHistory, error) {
+	h := histories[v.Key]
+	if h == nil {
+		h = undo.NewKeyHistory(v.Key, v.Object)
+		histories[v.Key] = h
+		if len(histories) == manyKeys && os.Getenv("GOGC") == "" {
+			debug.SetGCPercent(30)
+		}
+	}
+	if known := h.Version(v.Revision); known != nil && !known.Withheld {
+		return h, nil
+	}
+	if earlier := p.contents.secrets[written{h.Key, v.Revision}]; earlier != nil {
+		h.Add(earlier)
+		return h, nil
+	}
+	added, err := p.versionOf(v)
+	if err != nil {
+		return nil, err
+	}
+	added.Backup = from
+	if h.Is(undo.Secrets) && from == nil && v.Value != nil {
+		p.contents.secrets[written{h.Key, v.Revision}] = added
+	}
+	h.Add(added)
+	return h, nil
+}
+
+// versionOf keeps the value of a version, and returns what a plan needs of it.
+func (p *planInput) versionOf(v versions.Version) (*undo.Version, error) {
+	made := &undo.Version{Revision: v.Revision, Seconds: v.Time.Unix(), Created: v.CreateRevision, Deleted: v.Deleted, Withheld: v.Withheld}
+	if v.Deleted || v.Withheld {
+		return made, nil
+	}
+	value, err := p.contents.Put(v.Value)
+	if err != nil {
+		return nil, err
+	}
+	made.Content = len(p.contents.values)
+	p.contents.values = append(p.contents.values, value)
+	if o, err := manifest.Metadata(v.Value); err == nil { // load reports the error
+		made.Describe(v.Object, o)
+	} else if e, isEncrypted := object.EncryptionOf(v.Value); isEncrypted {
+		made.NeedsKey = history.Decryptable(e)
+		p.metEncrypted = p.metEncrypted || made.NeedsKey
+	}
+	return made, nil
+}
+
+// load is that of undo.Objects.
+func (p *planInput) load(h *undo.KeyHistory, v *undo.Version) (*unstructured.Unstructured, error) {
+	if v.Withheld || v.Deleted {
+		return nil, fmt.Errorf("the content of %s at revision %d is not available", h.Key, v.Revision)
+	}
+	value, err := p.contents.Get(p.contents.values[v.Content])
+	if err != nil {
+		return nil, err
+	}
+	return p.Decode(versions.Version{Key: h.Key, Object: h.Object, Revision: v.Revision, Value: value})
+}
+
+// unknownFields is that of undo.Objects.
+func (p *planInput) unknownFields(v *undo.Version) string {
+	value, _ := p.contents.Get(p.contents.values[v.Content]) // load reports the error
+	return manifest.UnknownFields(value)
+}
+
+// selects says whether a selection has an object.
+func selects(s versions.Selection, k registry.Key) bool {
+	isOfResource := s.Resource.Group == k.Group && s.Resource.Plural == k.Resource
+	isInNamespace := s.Namespace == "" || s.Namespace == k.Namespace
+	hasName := s.Name == "" || s.Name == k.Name
+	return isOfResource && isInNamespace && hasName
+}
+
+// selectionOf selects one object.
+func (p *planInput) selectionOf(k registry.Key) versions.Selection {
+	r := &registry.Resource{Group: k.Group, Plural: k.Resource, Namespaced: k.Namespace != ""}
+	return versions.Selection{Prefix: p.Prefix, Resource: r, Namespace: k.Namespace, Name: k.Name}
+}
+
+// builtin selects all objects of a built-in resource in a namespace, or in all.
+func (p *planInput) builtin(resource, namespace string) versions.Selection {
+	t, _ := manifest.Find(resource)
+	return versions.Selection{Prefix: p.Prefix, Resource: &t.Resource, Namespace: namespace}
+}
+
+// objectsOfCRD selects all objects of a CRD.
+func (p *planInput) objectsOfCRD(crd string) versions.Selection {
+	plural, group, _ := strings.Cut(crd, ".")
+	return versions.Selection{Prefix: p.Prefix, Resource: &registry.Resource{Group: group, Plural: plural}}
+}

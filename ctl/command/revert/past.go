@@ -1,0 +1,239 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package revert
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+
+	"keelson.io/keelson/ctl/history"
+	"keelson.io/keelson/ctl/versions"
+	"keelson.io/keelson/undo"
+)
+
+// This file reads the past: what the arguments cover, and then what the planner asks for. It decides nothing.
+
+// readChanges reads all versions that the arguments of revert have had since the point in time.
+func (p *planInput) readChanges(ctx context.Context, args []string, since point) error {
+	selections, err := p.Selections(ctx, args, p.since)
+	if err != nil {
+		return err
+	}
+	if len(args) == 0 {
+		selections = history.WithoutEventsAndLeases(selections)
+	}
+	for _, s := range selections {
+		res := &queryResult{Selection: s, since: p.since, histories: map[string]*undo.KeyHistory{}}
+		q := versions.Query{Selection: s, Since: p.since, Changed: s.Name == "", Withheld: true}
+		res.Period, err = p.Read(ctx, q, func(v versions.Version) error { return p.addToResult(res, v) })
+		if err != nil {
+			return err
+		}
+		if p.scope.Manager != "" && res.GapUntil != 0 {
+			return fmt.Errorf("--by needs a record of every write after the --since time, "+
+				"but writes between revisions %d and %d are missing from both the history and the backups. "+
+				"Pass a later --since, or use --to instead of --by",
+				res.GapAfter, res.GapUntil)
+		}
+		if err := p.finishResult(ctx, res); err != nil {
+			return err
+		}
+	}
+	p.ForOlder = p.objects.Backups.Advice() // the member has told by now whether it has backups
+	short, err := p.CheckHistory(ctx, p.since)
+	if err != nil {
+		return fmt.Errorf("can't revert with --%s %s: %w", since.flag, since.text, err)
+	}
+	maps.Copy(p.short, short)
+	// These objects would look new. So would those of a crowded resource, but checkCrowded lets no plan write them.
+	maps.DeleteFunc(p.objects.Histories, func(_ string, h *undo.KeyHistory) bool { return p.short[h.Resource()].Shorter })
+	histories := slices.Collect(maps.Values(p.objects.Histories))
+	for _, r := range p.references {
+		if r.Name != "" && !slices.ContainsFunc(histories, func(h *undo.KeyHistory) bool { return selects(p.Selection(r), h.Object) }) {
+			return fmt.Errorf("%s does not exist%s, and did not exist at %s either", r, p.Where(r), since.text)
+		}
+	}
+	return nil
+}
+
+// readPast reads deletions from the history, and then from as many backups as it takes.
+func (p *planInput) readPast(ctx context.Context, backups *fallback) error {
+	for {
+		missing, err := p.readDeletions(ctx)
+		if err != nil {
+			return err
+		}
+		if b, err := backups.next(ctx, missing, p.gaps); b == nil || err != nil {
+			return err
+		}
+		for _, res := range p.results {
+			res.setPeriod()
+		}
+	}
+}
+
+// readDeletions asks the history once. It returns what only a backup can have, and notes the gaps.
+func (p *planInput) readDeletions(ctx context.Context) ([]undo.MissingContent, error) {
+	p.gaps = nil
+	p.notes = nil
+	if !p.scope.Reverts {
+		if err := p.readArguments(ctx); err != nil {
+			return nil, err
+		}
+	}
+	// The deletion of a namespace or a CRD tells from when on the rest is of interest.
+	needs := undo.PastNeeds(&p.objects, p.scope)
+	if needs.Containers {
+		if err := p.readNeeded(ctx, undo.Namespaces, undo.CRDs); err != nil {
+			return nil, err
+		}
+		needs = undo.PastNeeds(&p.objects, p.scope)
+	}
+	for _, area := range needs.Contents {
+		if err := p.readArea(ctx, area); err != nil {
+			return nil, err
+		}
+	}
+	if needs.Dependents != nil {
+		if err := p.readArea(ctx, *needs.Dependents); errors.Is(err, rpctypes.ErrPermissionDenied) {
+			p.notes = append(p.notes, fmt.Sprintf("can't search for deleted dependents: %v", err))
+		} else if err != nil {
+			return nil, err
+		}
+	}
+	needs = undo.PastNeeds(&p.objects, p.scope)
+	var needed []string
+	if needs.Containers {
+		needed = append(needed, undo.Namespaces, undo.CRDs)
+	}
+	if needs.Volumes && !p.scope.Manifests {
+		needed = append(needed, undo.PVs)
+	}
+	return needs.Missing, p.readNeeded(ctx, needed...)
+}
+
+// readArguments reads the deletions that the arguments of undelete cover.
+func (p *planInput) readArguments(ctx context.Context) error {
+	if p.scope.IsWide() {
+		return p.readNamespace(ctx, p.Namespace, p.since)
+	}
+	for _, r := range p.references {
+		since := p.since
+		if r.Name == "" {
+			since = p.sinceForTypes()
+		}
+		res, err := p.readCounting(ctx, p.Selection(r), since)
+		if err != nil {
+			return err
+		}
+		// An object may have been deleted before the history began.
+		mayBeOlder := r.Name != "" && !p.scope.HasPoint && !p.From.IsBackup()
+		if mayBeOlder && len(res.histories) == 0 && !res.covered() {
+			p.gaps = append(p.gaps, res)
+		}
+	}
+	return nil
+}
+
+// sinceForTypes leaves out the few old deletions that a snapshot happens to have.
+func (p *planInput) sinceForTypes() versions.Moment {
+	if !p.scope.HasPoint && p.From.IsBackup() && !p.From.HasWALArchive {
+		return versions.Newest
+	}
+	return p.since
+}
+
+// readNeeded reads the deletions of resources that objects need. A gap is no loss here: an object is deleted before its
+// namespace and its CRD, and none of these resources is ever crowded.
+func (p *planInput) readNeeded(ctx context.Context, resources ...string) error {
+	for _, resource := range resources {
+		if _, err := p.deleted(ctx, p.builtin(resource, ""), p.sinceForTypes()); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (p *planInput) readArea(ctx context.Context, area undo.Area) error {
+	since := p.since
+	switch {
+	case p.scope.HasPoint:
+	case area.After >= p.newest:
+		since = versions.Newest
+	default:
+		since.Revision = area.After
+	}
+	if area.Resource == "" {
+		return p.readNamespace(ctx, area.Namespace, since)
+	}
+	_, err := p.readCounting(ctx, p.objectsOfCRD(area.Resource), since)
+	return err
+}
+
+// readNamespace reads what was deleted in a namespace after a point in time, or in all if the name is empty.
+func (p *planInput) readNamespace(ctx context.Context, name string, since versions.Moment) error {
+	selections, err := p.InNamespace(ctx, name, since)
+	if err != nil {
+		return err
+	}
+	if selections, err = p.withDeletedCRDs(ctx, selections, name, since); err != nil {
+		return err
+	}
+	for _, s := range history.WithoutEventsAndLeases(selections) {
+		if _, err := p.readCounting(ctx, s, since); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// readCounting is deleted for a selection in which a gap of the history counts.
+func (p *planInput) readCounting(ctx context.Context, s versions.Selection, since versions.Moment) (*queryResult, error) {
+	res, err := p.deleted(ctx, s, since)
+	if err != nil {
+		return nil, err
+	}
+	isUnbounded := since == versions.Moment{}
+	switch {
+	case res.lacksCrowded() && !p.scope.Needs(s.Resource.Group, s.Resource.Plural): // no backup is read for it
+		p.short[res.resource()] = res.Period
+	case res.lacksCrowded() && isUnbounded && s.Name == "":
+		p.short[res.resource()] = res.Period
+		p.isUnbounded = true
+	case !isUnbounded && !res.covered() && !res.filled.precedes(since):
+		p.gaps = append(p.gaps, res)
+	}
+	return res, nil
+}
+
+// checkGaps refuses a search that the history does not cover. If backups were asked, too, there is nothing more to try:
+// what was found comes back, and the error is incomplete. The gaps of crowded resources are left to checkCrowded.
+func (p *planInput) checkGaps() (incomplete, err error) {
+	var widest *queryResult
+	for _, res := range p.gaps {
+		switch {
+		case res.lacksCrowded():
+			p.short[res.resource()] = res.Period
+		case res.since == versions.Moment{}: // nothing says that the object has ever existed
+		case res.Shorter && res.Name == "":
+			p.short[res.resource()] = res.Period
+		case widest == nil || res.Named > widest.Named:
+			widest = res
+		}
+	}
+	switch {
+	case widest == nil:
+		return nil, nil
+	case p.objects.Backups.Asked:
+		return fmt.Errorf("some deleted objects may not have been found, because the history only begins at revision %d and no backup is "+
+			"older than the deletion that you are undoing", widest.Named), nil
+	}
+	return nil, fmt.Errorf("some deleted objects would not be found, because the history only begins at revision %d. "+
+		"Pass --since rev:%[1]d to restore only what was deleted after that revision, or %s", widest.Named, p.objects.Backups.Advice())
+}

@@ -1,0 +1,162 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package revert
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/client-go/util/retry"
+
+	"keelson.io/keelson/ctl/kube"
+	"keelson.io/keelson/undo"
+	"keelson.io/keelson/undo/fields"
+)
+
+// reverter is the field manager of the fields that revert has put back, unless another one had applied them.
+const reverter = "keelsonctl-revert"
+
+// change patches or deletes the object of a step.
+func (a *applier) change(ctx context.Context, s *undo.Step) error {
+	now, err := s.Now()
+	if err != nil {
+		return err
+	}
+	r, err := a.resourceOf(ctx, s, now)
+	if err != nil {
+		return err
+	}
+	if s.Action == undo.Prune {
+		err = a.prune(ctx, r, now)
+	} else {
+		err = a.revert(ctx, r, s, now)
+	}
+	if err == nil {
+		s.Result = s.Action.Done()
+	}
+	return err
+}
+
+func (a *applier) prune(ctx context.Context, r kube.Resource, o *unstructured.Unstructured) error {
+	switch err := a.Delete(ctx, r, o); {
+	case apierrors.IsConflict(err):
+		return errors.New("the object was not deleted, because another object with the same name has replaced it")
+	case apierrors.IsNotFound(err):
+		return nil
+	default:
+		return err
+	}
+}
+
+func (a *applier) revert(ctx context.Context, r kube.Resource, s *undo.Step, now *unstructured.Unstructured) error {
+	wanted, err := s.Wanted()
+	if err != nil {
+		return err
+	}
+	if err := a.renewOwners(ctx, s, now, wanted); err != nil {
+		return err
+	}
+	if err := a.needInnerOwners(ctx, s, wanted); err != nil {
+		return err
+	}
+	both := [2]*unstructured.Unstructured{now, wanted}
+	var live *unstructured.Unstructured
+	if !a.newer { // a patch replaces whole lists, and would remove the unknown fields in them
+		live, err = a.send(ctx, r, s, both)
+	}
+	if a.newer || apierrors.IsConflict(err) {
+		if both, err = rebase(ctx, a, r, both); err == nil {
+			live, err = a.send(ctx, r, s, both)
+		}
+	}
+	if err != nil {
+		return a.awaitSchema(s, err)
+	}
+	return a.giveBack(ctx, r, s, live)
+}
+
+// renewOwners gives the references that come back the UIDs that their owners have by now.
+func (a *applier) renewOwners(ctx context.Context, s *undo.Step, now, wanted *unstructured.Unstructured) error {
+	var kept, back []metav1.OwnerReference
+	for _, ref := range wanted.GetOwnerReferences() {
+		if undo.HasOwner(now, ref) {
+			kept = append(kept, ref)
+		} else {
+			back = append(back, ref)
+		}
+	}
+	if len(back) == 0 {
+		return nil
+	}
+	back, err := existingOwners(ctx, a, s.Object.Namespace, back, &s.Outcome)
+	wanted.SetOwnerReferences(append(kept, back...))
+	return err
+}
+
+// send makes the first of two objects into the second.
+func (a *applier) send(ctx context.Context, r kube.Resource, s *undo.Step, both [2]*unstructured.Unstructured) (*unstructured.Unstructured, error) {
+	old, err := s.Old()
+	if err != nil {
+		return nil, err
+	}
+	target := both[1].DeepCopy()
+	write := func() (*unstructured.Unstructured, error) {
+		if fields.SetsNull(both[0].Object, target.Object) { // in a merge patch, that would remove the field
+			return a.Update(ctx, r, target, reverter)
+		}
+		return a.Patch(ctx, r, both[0], fields.MergePatch(both[0].Object, target.Object), reverter)
+	}
+	live, err := write()
+	for s.Is(undo.Services) && giveUpAddress(old, target.Object, err) {
+		s.Note(newAddresses)
+		s.Differences |= undo.OtherAddress
+		live, err = write()
+	}
+	if err != nil {
+		return nil, err
+	}
+	return live, a.noteResponse(s, both[1], live)
+}
+
+// rebase returns both sides of the change of an object that was written after the store was read, as by a controller
+// that reports its status. A write to one of the fields that go back is not overwritten.
+func rebase(ctx context.Context, cluster *applier, r kube.Resource, both [2]*unstructured.Unstructured) ([2]*unstructured.Unstructured, error) {
+	live, err := cluster.Get(ctx, r, both[0].GetNamespace(), both[0].GetName())
+	if err != nil {
+		return both, err
+	} else if live == nil || live.GetUID() != both[0].GetUID() {
+		return both, errors.New("the object was deleted while the command was running")
+	}
+	shape := &fields.Shape{}
+	shape.Learn(fields.Entries(both[0]))
+	open := shape.Changed(both[0].Object, both[1].Object).Where(shape.Changed(both[1].Object, live.Object).Touches)
+	if written := open.Where(shape.Changed(both[0].Object, live.Object).Touches); len(written) > 0 {
+		return both, fmt.Errorf("another client changed %s while the command was running", written.Names())
+	}
+	return [2]*unstructured.Unstructured{live, {Object: shape.Restore(live.Object, both[1].Object, open)}}, nil
+}
+
+// giveBack gives the fields back to the managers that had applied them, such as Helm.
+func (a *applier) giveBack(ctx context.Context, r kube.Resource, s *undo.Step, live *unstructured.Unstructured) error {
+	old, err := s.Old()
+	if err != nil || a.DryRun() {
+		return err
+	}
+	return retry.RetryOnConflict(conflicts, func() (err error) {
+		if live == nil {
+			if live, err = a.Get(ctx, r, s.Object.Namespace, s.Object.Name); live == nil {
+				return err
+			}
+		}
+		entries, moved, err := fields.GiveBack(live.GetManagedFields(), old.GetManagedFields(), reverter)
+		if moved && err == nil {
+			live, err = a.Patch(ctx, r, live, metadata("managedFields", entries), reverter)
+		}
+		return err
+	})
+}

@@ -1,0 +1,209 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package revert
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"keelson.io/keelson/ctl/cli"
+	"keelson.io/keelson/ctl/history"
+	"keelson.io/keelson/ctl/source"
+	"keelson.io/keelson/ctl/versions"
+	"keelson.io/keelson/registry"
+	"keelson.io/keelson/registry/object/manifest"
+	"keelson.io/keelson/undo"
+)
+
+// This file sends queries to the source, and caches their results.
+
+// queryKey is a versions.Query that can be a key.
+type queryKey struct {
+	resource        registry.Resource
+	namespace, name string
+	since           versions.Moment
+}
+
+// queryResult has the objects that were read for a query.
+type queryResult struct {
+	versions.Selection
+	versions.Period
+	since     versions.Moment
+	histories map[string]*undo.KeyHistory
+	// then and until find the revisions of the point in time and of --until. Each is nil if there is none.
+	then, until *resolved
+	// tried is how many backups were asked for what the history lacks, and filled the oldest one that was added.
+	tried  int
+	filled *backup
+}
+
+// resource returns the resource as an argument names it.
+func (res *queryResult) resource() string {
+	return cli.ResourceName(res.Resource.Group, res.Resource.Plural)
+}
+
+// covered says whether every write of the period is known by name. The first revision has no write.
+func (res *queryResult) covered() bool { return isCovered(res.Period) }
+
+// lacksCrowded says whether writes of the period are missing because their resource is crowded.
+func (res *queryResult) lacksCrowded() bool {
+	return !res.covered() && history.ByName(res.Period).Crowded != ""
+}
+
+func isCovered(p versions.Period) bool { return max(p.Since, 1) >= p.Named }
+
+// deleted returns the selected objects that were deleted after a point in time, or whose deletion has begun. It reads
+// twice, because most versions are of objects that still exist.
+func (p *planInput) deleted(ctx context.Context, s versions.Selection, since versions.Moment) (*queryResult, error) {
+	id := queryKey{*s.Resource, s.Namespace, s.Name, since}
+	if res := p.results[id]; res != nil {
+		return res, nil
+	}
+	res := &queryResult{Selection: s, since: since, histories: map[string]*undo.KeyHistory{}}
+	keys := map[string]bool{}
+	// A snapshot does not tell what exists now. With a point in time, only the deletions in a WAL archive count.
+	usesWAL := p.From.HasWALArchive && p.scope.HasPoint
+	assumesAll := p.From.IsBackup() && !usesWAL
+	q := versions.Query{Selection: s, Since: since, Changed: !assumesAll && s.Name == "", Withheld: true}
+	var err error
+	res.Period, err = p.Source.Read(ctx, q, func(v versions.Version) error {
+		if v.Deleted || assumesAll || isPending(v) {
+			keys[v.Key] = true
+		}
+		return nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	p.WarnOfGap(res.Period)
+	if res.covered() && !res.Exact() {
+		return nil, history.Inexact(res.Period)
+	}
+	if len(keys) > 0 {
+		if err := p.readAgain(ctx, res, q, keys); err != nil {
+			return nil, err
+		}
+	}
+	for _, h := range res.histories {
+		if assumesAll && !h.Last().Deleted {
+			h.Add(&undo.Version{Revision: res.Until + 1, Deleted: true, Assumed: true})
+		}
+	}
+	p.results[id] = res
+	return res, p.finishResult(ctx, res)
+}
+
+// readAgain adds the versions of some keys to a result.
+func (p *planInput) readAgain(ctx context.Context, res *queryResult, q versions.Query, keys map[string]bool) error {
+	again, err := p.Source.Read(ctx, q, func(v versions.Version) error {
+		if !keys[v.Key] {
+			return nil
+		}
+		return p.addToResult(res, v)
+	})
+	if err == nil && again.Oldest > max(res.Since, res.Oldest) {
+		return versions.ErrDeleted
+	}
+	return err
+}
+
+func (p *planInput) addToResult(res *queryResult, v versions.Version) error {
+	h, err := p.add(v, nil)
+	if err == nil {
+		res.histories[h.Key] = h // v.Key is another copy
+	}
+	return err
+}
+
+// isPending says whether a version is the last one of an object that is being deleted.
+func isPending(v versions.Version) bool {
+	if v.Next != 0 || v.Value == nil {
+		return false
+	}
+	o, err := manifest.Metadata(v.Value)
+	return err == nil && o.DeletionTimestamp != nil
+}
+
+// finishResult notes what a result says about the source, and sets the period of its key histories.
+func (p *planInput) finishResult(ctx context.Context, res *queryResult) error {
+	p.newest = res.Until
+	p.objects.Backups.Scheduled = res.HasBackups
+	p.objects.Backups.None = res.NoBackups
+	isSecrets := res.resource() == undo.Secrets
+	if isSecrets && res.Crowded != "" {
+		p.crowdedSecrets = res.Period
+		p.objects.SecretsAreCrowded = true
+	}
+	if isSecrets && res.Shorter && p.From.Runs() {
+		// An earlier point in time may only tell of an earlier retention.
+		now, err := source.PeriodAt(ctx, p.ownSource(), versions.Query{Selection: res.Selection}, versions.Newest)
+		if err != nil {
+			return err
+		}
+		p.dropsSecretsEarly = now.Shorter
+	}
+	if p.scope.HasPoint {
+		res.then = &resolved{p.since, res.Period}
+	}
+	mayGetHistories := len(res.histories) > 0 || !res.covered()
+	if p.until != (versions.Moment{}) && mayGetHistories {
+		period, err := source.PeriodAt(ctx, p.Source, versions.Query{Selection: res.Selection, Withheld: true}, p.until)
+		switch {
+		case err != nil:
+			return fmt.Errorf("can't use --until: %w", err)
+		case isCovered(period) && !period.Exact():
+			return fmt.Errorf("can't use --until: %w", history.Inexact(period))
+		case p.scope.HasPoint && period.Since < res.Since:
+			return errors.New("--until is before the point in time that you passed with --to or --since. " +
+				"Set --until to the end of the incident")
+		}
+		res.until = &resolved{p.until, period}
+	}
+	res.setPeriod()
+	return nil
+}
+
+// resolved is a point in time, with what the source knows of it.
+type resolved struct {
+	at     versions.Moment
+	period versions.Period
+}
+
+// revisionFor returns the revision of the point in time. Before the history, only the versions from backups tell it.
+func (r *resolved) revisionFor(h *undo.KeyHistory) (revision int64) {
+	switch {
+	case r.at.Time.IsZero():
+		return r.at.Revision
+	case isCovered(r.period):
+		return r.period.Since
+	}
+	for _, v := range h.Versions {
+		if !v.Assumed && v.Seconds <= r.at.Time.Unix() {
+			revision = v.Revision
+		}
+	}
+	return revision
+}
+
+// setPeriod tells the key histories of a result where the incident begins and ends.
+func (res *queryResult) setPeriod() {
+	for _, h := range res.histories {
+		if res.until != nil {
+			h.Until = max(res.until.revisionFor(h), 1)
+		}
+		if res.then == nil {
+			continue
+		}
+		if res.lacksCrowded() && res.filled == nil { // no step writes such an object, but a prune must know its age
+			h.Then = res.SinceMax
+			continue
+		}
+		h.Then = res.then.revisionFor(h)
+		// Nothing shows that such an object is younger than the point in time.
+		if first := h.Versions[0]; !res.covered() && first.Created != first.Revision && !first.Deleted {
+			h.Then = max(h.Then, first.Revision)
+		}
+	}
+}

@@ -1,0 +1,206 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package revert
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"path"
+	"slices"
+	"strconv"
+	"strings"
+
+	"keelson.io/keelson/ctl/cli"
+	"keelson.io/keelson/ctl/render"
+	"keelson.io/keelson/undo"
+	"keelson.io/keelson/undo/fields"
+)
+
+// row is an object in a report.
+type row struct {
+	Object    string      `json:"object"`
+	Namespace string      `json:"namespace,omitempty"`
+	Result    undo.Result `json:"result"`
+	Reason    string      `json:"reason,omitempty"`
+	// Fields are those that were read back with other values.
+	Fields []string `json:"fields,omitempty"`
+	// Differences name what a successful step does not restore, such as the status.
+	Differences []string `json:"differences,omitempty"`
+}
+
+// report prints what becomes of the objects. The error says whether something is still to do.
+func report(ctx context.Context, env *cli.Env, steps []*undo.Step, columns ...undo.Result) error {
+	rows := make([]row, len(steps))
+	failed := 0
+	unmet := 0
+	for k, s := range steps {
+		if s.IsOpen() || s.Result == unfinished {
+			s.Fail("the command was interrupted")
+		}
+		rows[k] = row{s.Name(), s.Object.Namespace, s.Result, s.Reason, s.Fields, s.Differences.Names()}
+		if s.Result == undo.Failed {
+			failed++
+		} else if s.Unmet {
+			unmet++
+		}
+	}
+	err := printTables(ctx, env, steps, rows, columns)
+	tellGroups(env, steps)
+	tellDifferences(env, steps)
+	tellAfterwards(env, steps)
+	switch {
+	case err != nil:
+		return err
+	case ctx.Err() != nil:
+		return errors.New("the command was interrupted. Run it again to finish")
+	case failed > 0:
+		return fmt.Errorf("%d of %d objects failed. Fix the causes that the report lists, and run the command again", failed, len(rows))
+	case unmet > 0:
+		return fmt.Errorf("%d of %d objects could not be fully restored. The report lists the reason for each, and what to do",
+			unmet, len(rows))
+	}
+	return nil
+}
+
+// smallPlan is the number of objects up to which people can count for themselves.
+const smallPlan = 20
+
+// printTables names all objects of a small plan. Of a larger one, it names those that are written or need a look, and
+// then counts all. The objects in groups are left to tellGroups.
+func printTables(ctx context.Context, env *cli.Env, steps []*undo.Step, rows []row, columns []undo.Result) error {
+	named := slices.DeleteFunc(inReadingOrder(steps), func(s *undo.Step) bool { return s.Group != "" })
+	isSmall := len(named) <= smallPlan && ctx.Err() == nil
+	named = slices.DeleteFunc(named, func(s *undo.Step) bool {
+		isInterrupted := ctx.Err() != nil && s.Result == undo.Failed
+		isAsItWas := s.Result == undo.Existed && s.Reason == ""
+		return !isSmall && (isInterrupted || isAsItWas)
+	})
+	if env.Output == cli.FormatTable && len(named) > 0 {
+		if err := env.PrintWithin(nil, namesOf(named)); err != nil || isSmall {
+			return err
+		}
+		say(env.Out, "")
+	}
+	return env.Print(rows, sumsOf(steps, columns))
+}
+
+// namesOf returns the table with a row for each step.
+func namesOf(steps []*undo.Step) cli.Table {
+	named := cli.Table{Header: []string{"NAMESPACE", "OBJECT", "RESULT", "REASON"}}
+	for _, s := range steps {
+		reason := s.Reason
+		if s.Result == undo.Reverted {
+			reason = strings.Trim(fields.Few(render.Fields(s.Changes))+"; "+reason, "; ")
+		}
+		named.Rows = append(named.Rows, []string{cmp.Or(s.Object.Namespace, "-"), s.Name(), string(s.Result), cmp.Or(reason, "-")})
+	}
+	return named
+}
+
+// inReadingOrder puts first what can do most harm: deletions, and RBAC. What needs the user comes last, beside the
+// error.
+func inReadingOrder(steps []*undo.Step) []*undo.Step {
+	rank := func(s *undo.Step) int {
+		isWritten := s.IsOpen() || s.Result == s.Action.Done() || isHalted(s)
+		switch {
+		case isWritten && s.Action == undo.Prune:
+			return 0
+		case isWritten && s.Object.Group == undo.RBACGroup:
+			return 1
+		case isWritten:
+			return 2
+		case s.Result != undo.Failed && !s.Unmet:
+			return 3
+		}
+		return 4
+	}
+	return slices.SortedFunc(slices.Values(steps), func(a, b *undo.Step) int {
+		return cmp.Or(cmp.Compare(rank(a), rank(b)), cmp.Compare(a.Object.Namespace, b.Object.Namespace), cmp.Compare(a.Key, b.Key))
+	})
+}
+
+// sumsOf returns the table of the results by resource. Objects that existed get a column if there are any.
+func sumsOf(steps []*undo.Step, columns []undo.Result) cli.Table {
+	counts := map[string]map[undo.Result]int{}
+	totals := map[undo.Result]int{}
+	for _, s := range steps {
+		if counts[s.Resource()] == nil {
+			counts[s.Resource()] = map[undo.Result]int{}
+		}
+		counts[s.Resource()][s.Result]++
+		totals[s.Result]++
+	}
+	if totals[undo.Existed] > 0 && !slices.Contains(columns, undo.Existed) {
+		columns = slices.Insert(columns, slices.Index(columns, undo.Created)+1, undo.Existed)
+	}
+	line := func(name string, numbers map[undo.Result]int) []string {
+		cells := []string{name}
+		for _, column := range columns {
+			cells = append(cells, strconv.Itoa(numbers[column]))
+		}
+		return cells
+	}
+	sums := cli.Table{Header: []string{"RESOURCE"}}
+	for _, column := range columns {
+		sums.Header = append(sums.Header, strings.ToUpper(string(column)))
+	}
+	for _, resource := range slices.Sorted(maps.Keys(counts)) {
+		sums.Rows = append(sums.Rows, line(resource, counts[resource]))
+	}
+	sums.Rows = append(sums.Rows, line("total", totals))
+	return sums
+}
+
+// tellGroups counts the objects that are left to controllers and programs. Those that somebody may have deployed after
+// all get their names.
+func tellGroups(env *cli.Env, steps []*undo.Step) {
+	for _, group := range []undo.Group{undo.ToControllers, undo.Records, undo.Unproven} {
+		names := map[string][]string{} // by resource
+		for _, s := range steps {
+			if s.Group == group {
+				names[s.Resource()] = append(names[s.Resource()], path.Join(s.Object.Namespace, s.Object.Name))
+			}
+		}
+		if len(names) > 0 {
+			say(env.Err, "Left out, because %s:", group)
+		}
+		for _, resource := range slices.Sorted(maps.Keys(names)) {
+			line := fmt.Sprintf("  %d %s", len(names[resource]), resource)
+			if group != undo.ToControllers {
+				line += fmt.Sprintf(" (to include them, pass --include %s)", resource)
+			}
+			if group == undo.Unproven {
+				line += ": " + undo.Few(names[resource])
+			}
+			say(env.Err, "%s", line)
+		}
+	}
+}
+
+func tellDifferences(env *cli.Env, steps []*undo.Step) {
+	for _, line := range undo.DescribeDifferences(steps) {
+		say(env.Err, "warning: %s", line)
+	}
+}
+
+// tellAfterwards prints the commands that finish the undo. They stand outside the table, which wraps its lines.
+func tellAfterwards(env *cli.Env, steps []*undo.Step) {
+	for _, s := range steps {
+		if s.Afterwards != "" && s.Result != undo.Failed {
+			say(env.Err, "Once %s is restored, finish the undo with:", s.Where())
+			say(env.Err, "    %s", s.Afterwards)
+		}
+	}
+}
+
+// tellInclude says how to get the deleted objects that are left out by name.
+func tellInclude(env *cli.Env, steps []*undo.Step) {
+	isNamed := func(s *undo.Step) bool { return s.Result == undo.LeftOut && s.Group == "" && !s.Unmet }
+	if slices.ContainsFunc(steps, isNamed) {
+		say(env.Err, "To restore an object that was left out, pass it as an argument or with --include TYPE[/NAME].")
+	}
+}

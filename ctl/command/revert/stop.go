@@ -1,0 +1,247 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package revert
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+
+	"keelson.io/keelson/ctl/kube"
+	"keelson.io/keelson/undo"
+)
+
+// This file tells the user what to do about a plan that can't be finished now. What is about to be lost comes first.
+
+// stops says whether the command writes nothing, or would not.
+func (c *command) stops(w *work) bool { return w.Stops() && !c.partial }
+
+// tell prints all that comes before the report.
+func (c *command) tell(w *work) {
+	c.tellWhatToSave(w)
+	c.tellFinalizers(w.Pending())
+	c.WarnOfShort(w.short)
+	w.tellCrowdedSecrets()
+	for _, note := range w.Notes {
+		say(c.Err, "%s", note)
+	}
+	for _, note := range w.notes {
+		say(c.Err, "%s", note)
+	}
+}
+
+// sayOnce prints some lines, unless the command has printed them before a wait.
+func (c *command) sayOnce(lines ...string) {
+	text := strings.Join(lines, "\n")
+	if c.told[text] {
+		return
+	}
+	c.told[text] = true
+	for _, line := range lines {
+		say(c.Err, "%s", line)
+	}
+}
+
+// rescueDirectory is where the advice puts a snapshot.
+const rescueDirectory = "keelson-rescue"
+
+// tellWhatToSave says how to save what goes by itself: a disk with the last Pod that holds its PVC, and old Secrets
+// with the next compaction.
+func (c *command) tellWhatToSave(w *work) {
+	var things, commands, reasons, volumes []string
+	for _, r := range w.EndangeredDisks {
+		volumes = append(volumes, r.Volume)
+		reasons = append(reasons, fmt.Sprintf("  %s is being deleted, and the reclaim policy of its PV will then delete the data.",
+			r.PVC.Where()))
+	}
+	if len(volumes) > 0 {
+		things = append(things, "the disk")
+		commands = append(commands, w.scope.Commands.Retain(volumes...))
+	}
+	if secrets := c.endangeredSecrets(w); len(secrets) > 0 && !c.told[rescueDirectory] {
+		c.told[rescueDirectory] = true
+		things = append(things, "the Secrets")
+		// A snapshot has the versions since the last compaction.
+		commands = append(commands, w.scope.Commands.Save(rescueDirectory))
+		reasons = append(reasons,
+			"  The next compaction, within five minutes, may remove the old content of "+undo.Few(secrets)+".",
+			"  If a later run can't find that content, pass --fallback "+rescueDirectory+
+				". Delete that directory afterwards, because it contains the whole store.")
+	}
+	isNew := slices.ContainsFunc(reasons, func(reason string) bool { return !c.told[reason] })
+	if !isNew {
+		return
+	}
+	say(c.Err, "first save %s by running: %s", strings.Join(things, " and "), strings.Join(commands, "; "))
+	for _, reason := range reasons {
+		c.sayOnce(reason)
+	}
+}
+
+// endangeredSecrets returns the Secrets that the command can't write now, and whose wanted content is only on the
+// member.
+func (c *command) endangeredSecrets(w *work) (names []string) {
+	if !w.dropsSecretsEarly {
+		return nil
+	}
+	stops := c.stops(w) || w.isUnreachable
+	for _, s := range w.Steps {
+		isOnlyOnMember := s.Is(undo.Secrets) && s.Base != nil && s.Base.Backup == nil
+		isUnprinted := w.scope.Manifests && s.Result == undo.LeftOut
+		isToDo := s.IsOpen() || isUnprinted
+		isStopped := isToDo && stops
+		isHeldBack := s.Result == undo.LeftOut && s.Unmet
+		isUnwritten := isStopped || isHeldBack || s.Result == undo.Failed
+		if isOnlyOnMember && isUnwritten {
+			names = append(names, s.Where())
+		}
+	}
+	return names
+}
+
+// tellFinalizers explains the first pending deletions. Those that wait for a program come first: the others wait for
+// them.
+func (c *command) tellFinalizers(pending []*undo.Step) {
+	const few = 5
+	var first, rest []*undo.Step
+	for _, s := range pending {
+		if s.Pending.NeedsProgram {
+			first = append(first, s)
+		} else if len(s.Pending.Advice) > 0 {
+			rest = append(rest, s)
+		}
+	}
+	all := append(first, rest...)
+	for _, s := range all[:min(len(all), few)] {
+		c.sayOnce(s.Pending.Advice...)
+	}
+	if len(all) > few {
+		c.sayOnce(fmt.Sprintf("More objects are waiting for finalizers (%d not shown). The table lists them all.", len(all)-few))
+	}
+}
+
+// stopError says why nothing is written, and what to do.
+func (c *command) stopError(w *work) error {
+	outcome := "nothing is written"
+	if !c.apply || c.kube.DryRun() {
+		outcome = "--apply would write nothing"
+	}
+	if pending := w.Pending(); len(pending) > 0 {
+		return fmt.Errorf("%s, because the deletion of %s is still in progress. Follow the advice above, and run the command again. "+
+			"To write the other objects anyway, pass --partial. However, "+
+			"a restored workload or role binding may start a controller that finishes the deletion",
+			outcome, count(len(pending), "object", "objects"))
+	}
+	if len(w.Unread) > 0 {
+		return fmt.Errorf("%s, because the old content of %s can't be read. Follow the advice above, and run the command again. "+
+			"To write the other objects anyway, pass --partial. However, "+
+			"a Kubernetes operator may then replace a missing Secret with a new one",
+			outcome, undo.Few(w.Unread))
+	}
+	if w.BeforeHelm != "" {
+		return helmError(w, outcome)
+	}
+	troubles := slices.DeleteFunc(slices.Clone(w.Steps), func(s *undo.Step) bool { return !s.Trouble })
+	return fmt.Errorf("%s, because %s can't be done. Fix the causes that the table lists, or skip those objects with --exclude. "+
+		"Then run the command again. With --partial, all other steps run anyway, even if they depend on a blocked step",
+		outcome, count(len(troubles), "step", "steps"))
+}
+
+func helmError(w *work, outcome string) error {
+	return fmt.Errorf("%s, because the point in time is in the middle of a Helm operation. "+
+		`To preview the plan for the revision before that operation, run "%s"`, outcome, w.BeforeHelm)
+}
+
+func count(n int, one, several string) string {
+	if n == 1 {
+		return "1 " + one
+	}
+	return fmt.Sprintf("%d %s", n, several)
+}
+
+// halt leaves out the steps of a plan that has stopped.
+func halt(steps []*undo.Step) {
+	for _, s := range steps {
+		if !s.IsOpen() {
+			continue
+		}
+		if !s.Trouble { // otherwise the reason is why the plan stops
+			s.Reason = ""
+		}
+		s.Result = undo.LeftOut
+		s.Unmet = true
+		s.Afterwards = ""
+		s.Note(haltedReason(s))
+	}
+}
+
+func isHalted(s *undo.Step) bool { return s.Reason == haltedReason(s) }
+
+func haltedReason(s *undo.Step) string {
+	return "not " + string(s.Action.Done()) + ", because the plan has stopped"
+}
+
+// errEnded says that a deletion was under way when the source was read.
+var errEnded = errors.New("a deletion was still in progress when the objects were read. Run the command again")
+
+// awaitDeletions waits once for the pending deletions, and then returns errEnded. Kubernetes can't stop a deletion, and
+// the command is often typed seconds after it.
+func (c *command) awaitDeletions(ctx context.Context, w *work) error {
+	pending := w.Pending()
+	if !c.apply || c.waited || len(pending) == 0 {
+		return nil
+	}
+	c.tellWhatToSave(w)
+	c.tellFinalizers(slices.DeleteFunc(slices.Clone(pending), func(s *undo.Step) bool { return !s.Pending.NeedsProgram }))
+	deadline := time.Now().Add(c.wait)
+	for _, s := range pending {
+		o := s.Pending.Object
+		if o == nil || neverEnds(ctx, w.cluster, o) {
+			continue // it is in the report
+		}
+		if !c.waited {
+			say(c.Err, "%s is still being deleted. Waiting for up to %v.", s.Where(), c.wait)
+		}
+		c.waited = true
+		if err := awaitEnd(ctx, w.cluster, o, deadline); err != nil {
+			return err
+		}
+	}
+	if c.waited {
+		return errEnded
+	}
+	return nil
+}
+
+func awaitEnd(ctx context.Context, cluster *applier, o *unstructured.Unstructured, deadline time.Time) error {
+	for time.Now().Before(deadline) {
+		live, err := cluster.Find(ctx, o.GroupVersionKind(), o.GetNamespace(), o.GetName())
+		if err == nil && undo.Text(live, "metadata", "uid") != string(o.GetUID()) {
+			return nil
+		}
+		// A conversion webhook may have gone with the mistake. The store tells then, after the wait.
+		if err != nil && kube.IsTransient(err) {
+			err = nil
+		}
+		if err = cmp.Or(err, pause(ctx, 250*time.Millisecond)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// neverEnds says whether an APIService still holds a namespace. The namespace goes on naming one that was removed.
+func neverEnds(ctx context.Context, cluster *applier, namespace *unstructured.Unstructured) bool {
+	return slices.ContainsFunc(undo.UnavailableAPIServices(namespace), func(name string) bool {
+		service, _ := cluster.Find(ctx, schema.GroupVersionKind{Group: "apiregistration.k8s.io", Version: "v1", Kind: "APIService"}, "", name)
+		return service != nil // after an error, the command just waits
+	})
+}

@@ -1,0 +1,27 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package revert
+
+import (
+	"strings"
+	"testing"
+
+	"keelson.io/keelson/undo"
+)
+
+// TestAStoppedPlanKeepsItsCause has a Secret that could come back, but only from an older backup.
+func TestAStoppedPlanKeepsItsCause(t *testing.T) {
+	const cause = "without its later write at revision 8"
+	secret := &undo.Step{Action: undo.Create, Outcome: undo.Outcome{Reason: cause, Trouble: true}}
+	deployment := &undo.Step{Action: undo.Revert, Outcome: undo.Outcome{Reason: "a note"}}
+	w := &work{Plan: &undo.Plan{Steps: []*undo.Step{secret, deployment}}}
+	halt(w.Open())
+	if secret.Result != undo.LeftOut || !strings.HasPrefix(secret.Reason, cause) || !isHalted(deployment) {
+		t.Errorf("the verdicts are %+v and %+v", secret.Outcome, deployment.Outcome)
+	}
+	c := &command{options: options{apply: true}}
+	if err := c.stopError(w); !strings.Contains(err.Error(), "1 step can't be done") {
+		t.Errorf("the error is %v", err)
+	}
+}

@@ -1,0 +1,25 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+// Package ui is the command ui: a read-only page on which people pick the point in time before an incident.
+//
+// The command (ui.go) reads all writes once by a history.Reader, without their values (read.go), and keeps them in the
+// order of their revisions (writes.go). While the values pass, it notes what each write is to an undo (traits.go), and
+// the Reader finds the changed fields, so that a page of the list needs no further read.
+//
+// The browser never gets all writes. For each choice (choice.go) it gets a view (view.go): the bars of the timeline
+// (timeline.go), one page of changes, and the commands that undo them (commands.go), with the narrowest scope that
+// covers them (scope.go). What a scope covers and spares is asked of the planner, package undo. The versions for a
+// diff are read when it is asked for.
+//
+// The server (server.go) listens on loopback. The token in the URL keeps other users of the machine out, and the check
+// of Host keeps other sites out.
+//
+// The directory page/ is served as it is, without a build step. Its modules set users' text only as text, and the
+// Content-Security-Policy makes the browser refuse any other way. page/uplot has three unchanged files of the npm
+// package uplot, whose version manifests/release/licences.go names. test/ui drives the page in Chromium.
+//
+// The modules' types are checked by
+//
+//	npx -p typescript tsc --noEmit --allowJs --strict --target es2023 --module es2022 page/*.js
+package ui

@@ -1,0 +1,58 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package newcluster
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/binary"
+
+	"github.com/spf13/pflag"
+
+	"keelson.io/keelson/datadir"
+	"keelson.io/keelson/raftlog/disk"
+	"keelson.io/keelson/server/bootstrap"
+)
+
+// Cluster describes the cluster that a command founds. Flags and defaults are etcdutl's.
+type Cluster struct {
+	bootstrap.InitialCluster
+	// Alone makes Inherit leave the other members out.
+	Alone bool
+}
+
+func (c *Cluster) AddFlags(f *pflag.FlagSet) {
+	f.StringVar(&c.Name, "name", "default", "Name of this member.")
+	f.StringVar(&c.Members, "initial-cluster", "default=http://localhost:2380",
+		"Initial members of the new cluster, as NAME=PEER_URL,...")
+	f.StringVar(&c.Token, "initial-cluster-token", "etcd-cluster", "Name of the new cluster.")
+	f.StringSliceVar(&c.AdvertisePeerURLs, "initial-advertise-peer-urls", []string{"http://localhost:2380"},
+		"Peer URLs of this member.")
+}
+
+// Founding returns the cluster for a store that keeps its revision.
+func (c *Cluster) Founding(ctx context.Context) (datadir.Founding, error) {
+	identity, err := c.Identity(ctx)
+	return datadir.Founding{
+		Identity: disk.Identity{ClusterID: identity.ClusterID, MemberID: identity.MemberID},
+		Founders: identity.Peers,
+	}, err
+}
+
+// FoundingFrom returns the cluster for a copy of a source. If the source is a running cluster, its id changes that of
+// the copy. Otherwise a copy at the address of an old member could have the identity of that member, and the other old
+// members would replace its content by theirs.
+func (c *Cluster) FoundingFrom(ctx context.Context, sourceID string) (datadir.Founding, error) {
+	founding, err := c.Founding(ctx)
+	if sourceID != "" {
+		founding.ClusterID = DerivedID(founding.ClusterID, []byte(sourceID))
+	}
+	return founding, err
+}
+
+// DerivedID returns the id of a new cluster that has certain content of another cluster.
+func DerivedID(cluster uint64, content []byte) uint64 {
+	sum := sha256.Sum256(append(binary.BigEndian.AppendUint64(nil, cluster), content...))
+	return binary.BigEndian.Uint64(sum[:])
+}

@@ -1,0 +1,122 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package ctl
+
+import (
+	"fmt"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"keelson.io/keelson/ctl/cli"
+	"keelson.io/keelson/ctl/connect"
+)
+
+// The names under which kubectl looks for the plugin, and for the program that completes the plugin's arguments.
+const (
+	programName   = "kubectl-keelson"
+	completerName = "kubectl_complete-keelson"
+)
+
+// relayed are the commands that can connect through a Pod. An undo may advise "snapshot save".
+var relayed = []string{
+	"undelete", "revert", "ui", "get", "history", "diff", "changes", "who", "check", "serve", "sql", "top", "snapshot save",
+}
+
+// pluginArguments says whether kubectl has started the program as a plugin, and returns the arguments for the root
+// command.
+func pluginArguments(commandLine []string) (args []string, isPlugin bool) {
+	name := filepath.Base(commandLine[0])
+	if name == completerName {
+		return append([]string{cobra.ShellCompRequestCmd}, commandLine[1:]...), true
+	}
+	return commandLine[1:], name == programName
+}
+
+// installPlugin gives the flags for Pods to the commands that can use them. In the plugin, it also adapts the help, and
+// makes the other commands fail.
+func installPlugin(root *cobra.Command, env *cli.Env) {
+	for _, cmd := range leaves(root) {
+		if slices.Contains(relayed, cli.Subcommand(cmd)) {
+			addPodFlags(cmd, env)
+		} else if env.IsPlugin && cmd.Name() != "version" {
+			reject(cmd)
+		}
+	}
+	if env.IsPlugin {
+		present(root)
+	}
+}
+
+// leaves returns the commands below a command that have no subcommands.
+func leaves(cmd *cobra.Command) (all []*cobra.Command) {
+	if !cmd.HasSubCommands() {
+		return []*cobra.Command{cmd}
+	}
+	for _, sub := range cmd.Commands() {
+		all = append(all, leaves(sub)...)
+	}
+	return all
+}
+
+// reject makes a command fail before it has looked at any argument.
+func reject(cmd *cobra.Command) {
+	cmd.Hidden = true
+	cmd.DisableFlagParsing = true
+	cmd.Args = cobra.ArbitraryArgs
+	cmd.PreRunE = nil
+	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
+		name := cli.Subcommand(cmd)
+		return fmt.Errorf(`"%s" is not available through kube-apiserver, so nothing was changed. `+
+			`Run "keelsonctl %s" as root on a node that runs keelson`, name, name)
+	}
+}
+
+// present rewrites the help for the plugin.
+func present(root *cobra.Command) {
+	root.Annotations = map[string]string{cobra.CommandDisplayNameAnnotation: cli.PluginCommand}
+	root.Short = "Undo a mistake, and look at the past of a cluster that runs on keelson"
+	root.Example = `  # Undo the deletion of a namespace
+  kubectl keelson undelete ns/shop --apply
+
+  # Find a mistake in your browser
+  kubectl keelson ui
+
+  # Read from the members of the Helm chart, which run in another cluster
+  kubectl keelson changes --pod keelson/keelson-0,keelson/keelson-1 --pod-context management`
+	root.Long = `The commands read from keelson through pods/exec in keelson's Pods, and write through kube-apiserver.
+They find the Pods of kubeadm automatically. For other Pods, pass --pod.
+
+To operate, back up or restore keelson, run keelsonctl on a node. See docs/objects.md for undo, and
+docs/kubectl-plugin.md for permissions and limits.`
+	root.PersistentFlags().Lookup("settings").Hidden = true
+	for _, cmd := range leaves(root) {
+		cmd.Long = reword(cmd, cmd.Long)
+		cmd.Example = reword(cmd, cmd.Example)
+		cmd.Flags().VisitAll(func(f *pflag.Flag) {
+			f.Usage = reword(cmd, f.Usage)
+			f.Hidden = f.Hidden || slices.Contains(connect.DirectFlags, f.Name)
+		})
+	}
+	for _, group := range root.Commands() {
+		switch {
+		case group.Name() == "snapshot": // its own texts describe subcommands that the plugin lacks
+			group.Short = "Save a snapshot on this machine"
+			group.Long = ""
+		case group.HasSubCommands():
+			group.Hidden = true
+		}
+	}
+}
+
+var mention = regexp.MustCompile(`\bkeelsonctl (` + strings.Join(relayed, "|") + `|version)\b`)
+
+// reword returns a help text in which the commands that the plugin has begin as the user of cmd types them.
+func reword(cmd *cobra.Command, text string) string {
+	return mention.ReplaceAllString(text, cmd.Root().DisplayName()+" $1")
+}

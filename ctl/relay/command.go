@@ -1,0 +1,134 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package relay
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/xtaci/smux"
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/credentials/insecure"
+
+	"keelson.io/keelson/ctl/cli"
+	"keelson.io/keelson/ctl/connect"
+)
+
+// commandName is the subcommand that every later release must have, because callers of older releases start it.
+const commandName = "relay"
+
+// dialer opens a connection to the member.
+type dialer func(context.Context) (net.Conn, error)
+
+// NewCommand returns the command that runs in the member's Pod. It is hidden, because only keelsonctl starts it.
+func NewCommand(a *cli.Env) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:    commandName,
+		Short:  `Relay the connections of "kubectl keelson" to the member in this Pod`,
+		Hidden: true,
+		Args:   cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			shrink()
+			return run(cmd.Context(), a, ownCgroup)
+		},
+	}
+	a.Connection.AddFlags(cmd.Flags())
+	a.Connection.AddEndpoints(cmd.Flags())
+	return cmd
+}
+
+// run checks that the member can be read, greets the caller, and relays.
+func run(ctx context.Context, a *cli.Env, cgroup string) error {
+	if err := checkRoom(cgroup, roomToStart); err != nil {
+		return err
+	}
+	dial, err := a.Connection.Dialer()
+	if err != nil {
+		return err
+	}
+	if err := checkMember(ctx, &a.Connection, dial); err != nil {
+		return err
+	}
+	if err := json.NewEncoder(a.Out).Encode(greeting{Protocol: protocol, User: a.Connection.CommonName}); err != nil {
+		return err
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	ended := make(chan error, 2)
+	go func() { ended <- watchRoom(ctx, cgroup) }()
+	go func() { ended <- serve(ctx, a.Streams, dial, silenceLimit) }()
+	return <-ended
+}
+
+// checkMember returns why the member can't serve reads. The caller takes the first relay that greets it, and must not
+// prefer such a member to a healthy one.
+func checkMember(ctx context.Context, c *connect.Connection, dial dialer) error {
+	conn, err := grpc.NewClient("passthrough:///member", grpc.WithTransportCredentials(insecure.NewCredentials()),
+		grpc.WithContextDialer(func(ctx context.Context, _ string) (net.Conn, error) { return dial(ctx) }))
+	if err != nil {
+		return err
+	}
+	defer func() { _ = conn.Close() }() // it has only asked
+	status, err := connect.Within(ctx, c.DialTimeout+c.CommandTimeout, func(ctx context.Context) (*pb.StatusResponse, error) {
+		return pb.NewMaintenanceClient(conn).Status(ctx, &pb.StatusRequest{})
+	})
+	switch {
+	case connect.Refused(err): // the caller may log in with a password
+		return nil
+	case err != nil:
+		return fmt.Errorf("the member does not answer at %s (%s)", c.Endpoints[0], connect.Reason(err))
+	case status.IsLearner:
+		return errors.New("the member is a learner, and serves no reads yet")
+	case status.Leader == 0:
+		return errors.New("the member has no leader")
+	}
+	return nil
+}
+
+// serve connects each stream of the caller to the member, until the caller has gone.
+func serve(ctx context.Context, caller cli.Streams, dial dialer, silence time.Duration) error {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	mux, err := smux.Server(duplex{caller.In, caller.Out, cancel}, multiplexing(silence))
+	if err != nil {
+		return err
+	}
+	context.AfterFunc(ctx, func() { _ = mux.Close() })
+	for {
+		stream, err := mux.AcceptStream()
+		if errors.Is(err, smux.ErrInvalidProtocol) {
+			return errors.New(`the standard input is not that of "kubectl keelson". This command is not meant to be run manually`)
+		}
+		if err != nil {
+			return nil //nolint:nilerr // this is how a relay normally ends
+		}
+		go forward(ctx, stream, dial)
+	}
+}
+
+// forward copies between a stream and a new connection to the member, until either ends. The caller's gRPC client
+// reports a closed stream, and opens a new one.
+func forward(ctx context.Context, stream net.Conn, dial dialer) {
+	defer func() { _ = stream.Close() }()
+	member, err := dial(ctx)
+	if err != nil {
+		return
+	}
+	defer func() { _ = member.Close() }()
+	ended := make(chan struct{}, 2)
+	pass := func(to io.Writer, from io.Reader) {
+		_, _ = io.Copy(to, from)
+		ended <- struct{}{}
+	}
+	go pass(member, stream)
+	go pass(stream, member)
+	<-ended
+}

@@ -1,0 +1,159 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package source
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"syscall"
+	"time"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"keelson.io/keelson/ctl/cli"
+	"keelson.io/keelson/ctl/etcdwal"
+	"keelson.io/keelson/internal/cmdline"
+	"keelson.io/keelson/internal/fsutil"
+)
+
+// This file saves what a running etcd is about to drop: old versions with its next compaction, and old segments of its
+// WAL.
+
+const (
+	// rescueName is that of a directory in --temp-dir, with the id of the cluster and a revision that the snapshot has.
+	rescueName     = "keelson-rescue-%x-%d"
+	rescueSnapshot = "snapshot.db"
+	rescueWAL      = "wal"
+	// incident is how long saved files count for further commands, unless they lack a version that one needs.
+	incident = time.Hour
+)
+
+// rescue is a directory with saved files.
+type rescue struct {
+	dir      string
+	revision int64
+	time     time.Time
+}
+
+// Rescue saves a snapshot and the WAL of the running etcd for an undo, unless files of this incident have a revision
+// already. It returns the path of a new snapshot. A failure is only a warning.
+func (e *Etcd) Rescue(ctx context.Context, revision int64) (snapshot string) {
+	isDone := e.rescued != nil && e.rescued.revision >= revision
+	if e.Undo == nil || e.flags.Snapshot != "" || !e.flags.Runs() || !e.wasRead || isDone {
+		return ""
+	}
+	snapshot, err := e.findOrSave(ctx, revision)
+	if err != nil {
+		e.env.Warn(fmt.Sprintf("could not save a snapshot of etcd: %v. etcd discards old versions within minutes, so run "+
+			"'etcdctl snapshot save' immediately, and save the snapshot on another disk", err))
+		return ""
+	}
+	e.rescued.tell(e.env)
+	return snapshot
+}
+
+// findOrSave sets e.rescued, and returns the path of a new snapshot.
+func (e *Etcd) findOrSave(ctx context.Context, revision int64) (snapshot string, err error) {
+	client, status, err := e.flags.connectToOne(ctx)
+	if err != nil {
+		return "", err
+	}
+	defer func() { _ = client.Close() }() // it has only read
+	if e.rescued = e.findRescue(status.Header, revision); e.rescued != nil {
+		return "", nil
+	}
+	e.rescued = &rescue{revision: status.Header.Revision, time: time.Now()} // also after a failure, which is told once
+	e.rescued.dir, err = e.save(ctx, client, status)
+	return filepath.Join(e.rescued.dir, rescueSnapshot), err
+}
+
+// findRescue returns this user's newest files of this incident that have a revision, or nil.
+func (e *Etcd) findRescue(now *pb.ResponseHeader, revision int64) (newest *rescue) {
+	all, _ := os.ReadDir(e.flags.TempDir) // the attempt to save reports the error
+	for _, entry := range all {
+		found := rescue{dir: filepath.Join(e.flags.TempDir, entry.Name())}
+		var cluster uint64
+		if _, err := fmt.Sscanf(entry.Name(), rescueName, &cluster, &found.revision); err != nil || cluster != now.ClusterId {
+			continue
+		}
+		dir, err := entry.Info()
+		if err != nil || int(dir.Sys().(*syscall.Stat_t).Uid) != os.Geteuid() {
+			continue
+		}
+		file, err := os.Stat(filepath.Join(found.dir, rescueSnapshot))
+		if err != nil {
+			continue
+		}
+		found.time = file.ModTime()
+		isRecent := time.Since(found.time) < incident || found.revision == now.Revision
+		if isRecent && revision <= found.revision && found.revision <= now.Revision {
+			revision = found.revision
+			newest = &found
+		}
+	}
+	return newest
+}
+
+// save makes the directory. It gets its name when it is complete.
+func (e *Etcd) save(ctx context.Context, client *clientv3.Client, status *pb.StatusResponse) (dir string, err error) {
+	if err := CheckRoom(e.flags.TempDir, 2*status.DbSize); err != nil { // the command needs a copy, too
+		return "", err
+	}
+	scratch, err := fsutil.NewScratch(e.flags.TempDir)
+	if err != nil {
+		return "", err
+	}
+	defer func() { err = errors.Join(err, scratch.Remove()) }()
+	if err := Download(ctx, e.env, client, filepath.Join(scratch.Dir(), rescueSnapshot)); err != nil {
+		return "", err
+	}
+	wal := filepath.Join(scratch.Dir(), rescueWAL)
+	if err := e.saveWAL(ctx, status, wal); err != nil {
+		e.env.Warn(fmt.Sprintf("could not save etcd's WAL: %v. If the mistake is older than five minutes, copy member/wal from etcd's "+
+			"data directory immediately",
+			errors.Join(err, os.RemoveAll(wal))))
+	}
+	dir = filepath.Join(e.flags.TempDir, fmt.Sprintf(rescueName, status.Header.ClusterId, status.Header.Revision))
+	return dir, os.Rename(scratch.Dir(), dir)
+}
+
+// saveWAL copies the WAL of this machine's member, if that is of the same cluster.
+func (e *Etcd) saveWAL(ctx context.Context, status *pb.StatusResponse, to string) error {
+	wal, err := etcdwal.OpenLocal(e.env, e.flags.walDir, status.Header.ClusterId)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = wal.Close() }() // it was only read
+	need := 2 * status.DbSize          // the next command downloads a snapshot and converts it
+	for _, file := range wal.Files() {
+		need += file.Size()
+	}
+	if err := CheckRoom(e.flags.TempDir, need); err != nil {
+		return err
+	}
+	if err := os.Mkdir(to, 0o700); err != nil {
+		return err
+	}
+	return wal.CopyTo(ctx, to)
+}
+
+// tell says where the files are, how to go on from them, and how to delete them.
+func (r *rescue) tell(env *cli.Env) {
+	path := func(name string) string { return cmdline.Quote(cmdline.Absolute(filepath.Join(r.dir, name))) }
+	what := "a snapshot of etcd was"
+	flags := "--snapshot " + path(rescueSnapshot)
+	if _, err := os.Stat(filepath.Join(r.dir, rescueWAL)); err == nil {
+		what = "a snapshot of etcd and its WAL were"
+		flags += " --etcd-wal " + path(rescueWAL)
+	}
+	_, _ = fmt.Fprintf(env.Err, `%s saved in %s, at %s and revision %d
+  After etcd's next compaction, add to the command: %s
+  If etcd had already compacted the old versions, pass a snapshot from before the mistake instead. See %s
+  The files contain all Secrets. When you are done: rm -r %[2]s
+`, what, path(""), r.time.Local().Format(time.TimeOnly), r.revision, flags, etcdwal.Guide)
+}

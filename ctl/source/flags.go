@@ -1,0 +1,98 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package source
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"keelson.io/keelson/backup/archive"
+	"keelson.io/keelson/ctl/cli"
+	"keelson.io/keelson/internal/fsutil"
+	"keelson.io/keelson/internal/space"
+)
+
+// Flags say where a command reads: from a running member, a data directory or a snapshot.
+type Flags struct {
+	env                        *cli.Env
+	s3                         *Locations
+	dataDir, Snapshot, TempDir string
+	walDir                     string
+	encryptionConfigs          []string
+	timeline                   archive.ID
+	fallback                   *pflag.Flag    // nil if the command has none
+	keys                       Keys           // once they are read
+	member                     *runningMember // if one was opened
+
+	// Etcd is used if the source is an etcd.
+	Etcd Etcd
+	// AsStored leaves the decryption to the command.
+	AsStored bool
+
+	// HasWALArchive says that the open source is a backup location with a WAL archive, or has the WAL of an etcd.
+	HasWALArchive bool
+}
+
+// AddFlags gives a command the flags that say where it reads.
+func (o *Flags) AddFlags(a *cli.Env, cmd *cobra.Command) {
+	o.env = a
+	o.Etcd = Etcd{env: a, flags: o}
+	f := cmd.Flags()
+	f.SortFlags = false
+	f.StringVar(&o.dataDir, "data-dir", "", "Read the data directory of a stopped member.")
+	f.StringVar(&o.walDir, "wal-dir", "", "WAL directory that belongs to --data-dir, if the member was started with --wal-dir.")
+	f.StringVar(&o.Snapshot, "snapshot", "", "Read a snapshot: FILE, LOCATION/NAME or LOCATION/latest.")
+	f.StringArrayVar(&o.encryptionConfigs, "encryption-config", nil, "Decrypt objects with the keys in `FILE`, which is "+
+		"kube-apiserver's --encryption-provider-config. For a KMS v2 provider, run the command on the plugin's node. Repeat the flag to add old keys.")
+	o.env.Connection.AddFlags(f)
+	o.env.Connection.AddEndpoints(f)
+	o.s3 = AddS3Flags(a, f)
+	AddTempDir(cmd, &o.TempDir)
+}
+
+// AddTimeline is for the commands that call Open, which can read any point in time of a backup location.
+func (o *Flags) AddTimeline(cmd *cobra.Command) {
+	cmd.Flags().Lookup("snapshot").Usage = "Read a snapshot (FILE, LOCATION/NAME or LOCATION/latest), or any point in time in the WAL archive of a backup LOCATION."
+	cmd.Flags().TextVar(&o.timeline, "timeline", archive.ID(0), "`ID` of the timeline to read, if several timelines in the backup "+
+		"location cover the point in time.")
+	o.fallback = cmd.Flags().Lookup("fallback")
+	o.Etcd.addFlags(cmd.Flags())
+}
+
+// warnOfWALDir warns once of a --wal-dir that has no effect.
+func (o *Flags) warnOfWALDir() {
+	if o.walDir == "" || o.Snapshot == "" {
+		return
+	}
+	o.walDir = ""
+	text := "--wal-dir is ignored with --snapshot, because it only applies to --data-dir"
+	if o.Etcd.wal != nil && !o.Etcd.HasWAL() {
+		text += ". To roll the snapshot forward, pass --etcd-wal"
+	}
+	o.env.Warn(text)
+}
+
+// IsBackup says that the open source does not tell what exists at present.
+func (o *Flags) IsBackup() bool { return o.Snapshot != "" && !o.Runs() }
+
+// AddTempDir adds the flag of commands that need room for a database file.
+func AddTempDir(cmd *cobra.Command, dir *string) {
+	cmd.Flags().StringVar(dir, "temp-dir", fsutil.TempDir(),
+		"Directory for temporary files, which are as large as the store. Default: $TMPDIR, or /tmp, or /var/tmp if /tmp is in memory.")
+	cmd.Flag("temp-dir").DefValue = "" // the help and the man page are the same on each machine
+}
+
+var errUseTempDir = errors.New("pass a directory with more space as --temp-dir")
+
+// SpaceError adds to an error of a command with --temp-dir what to do if the disk is full, unless the error says it.
+func SpaceError(err error) error {
+	diskFull := space.IsFull(err) || errors.Is(err, archive.ErrNoSpace)
+	if diskFull && !errors.Is(err, errUseTempDir) {
+		return fmt.Errorf("%w. If the disk is too small for the temporary files, %w", err, errUseTempDir)
+	}
+	return err
+}

@@ -1,0 +1,141 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package undo
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"keelson.io/keelson/internal/cmdline"
+)
+
+// Commands builds each command that an undo prints for a person to run. It has the flags of the typed one, so that it
+// reads the same store, writes to the same cluster, and leaves out the same objects. All words are quoted, and none has
+// a password.
+type Commands struct {
+	// Program begins each command. It is "keelsonctl" if empty.
+	Program string
+	// IsRelayed says that the member is reached through kube-apiserver, so that every command needs the ClusterFlags.
+	IsRelayed bool
+	// ConnectionFlags reach the member. SourceFlags are the others that say where objects are read.
+	ConnectionFlags, SourceFlags []string
+	// ClusterFlags are those of kubectl.
+	ClusterFlags []string
+	// UndoFlags are what only undelete and revert keep, such as --fallback and --exclude.
+	UndoFlags []string
+	// Applies says that the typed command writes.
+	Applies bool
+}
+
+// command returns the beginning of a command, such as "kubectl keelson get".
+func (c *Commands) command(name string) string { return cmp.Or(c.Program, "keelsonctl") + " " + name }
+
+// reachFlags returns the flags with which a command that writes nothing reaches the member.
+func (c *Commands) reachFlags() []string {
+	if c.IsRelayed {
+		return slices.Concat(c.ClusterFlags, c.ConnectionFlags)
+	}
+	return c.ConnectionFlags
+}
+
+func line(words ...[]string) string { return strings.Join(slices.Concat(words...), " ") }
+
+func revisionFlag(name string, revision int64) string {
+	return fmt.Sprintf("--%s rev:%d", name, max(revision, 1))
+}
+
+// Kubectl returns a command of kubectl. The caller quotes its words.
+func (c *Commands) Kubectl(format string, args ...any) string {
+	return line([]string{"kubectl", fmt.Sprintf(format, args...)}, c.ClusterFlags)
+}
+
+// Retain returns the command that saves the disks of some PVs from their reclaim policy.
+func (c *Commands) Retain(volumes ...string) string {
+	words := make([]string, len(volumes))
+	for i, name := range volumes {
+		words[i] = cmdline.Quote(name)
+	}
+	return c.Kubectl(`patch pv %s -p '{"spec":{"persistentVolumeReclaimPolicy":"Retain"}}'`, line(words))
+}
+
+// Save returns the command that saves a snapshot of the member.
+func (c *Commands) Save(location string) string {
+	return line([]string{c.command("snapshot save"), cmdline.Quote(location)}, c.reachFlags())
+}
+
+// Get returns the command that shows objects as they were at a revision.
+func (c *Commands) Get(objects, namespace string, revision int64) string {
+	words := []string{c.command("get"), cmdline.Quote(objects), namespaceFlag(namespace), revisionFlag("at", revision)}
+	return line(words, c.SourceFlags, c.reachFlags())
+}
+
+// Preview returns an undo that is wider than the typed one. It has an end, because somebody may since have deleted or
+// changed objects on purpose, and it only shows its plan.
+func (c *Commands) Preview(s Scope, since, until int64) string {
+	return c.undo(s, "--dry-run", s.pointFlag(since), revisionFlag("until", until))
+}
+
+// FromSnapshot returns the preview of an undo without --etcd-wal. It has no end, because nothing tells the revisions
+// of the writes after the snapshot. typed has the words that have selected the objects.
+func (c *Commands) FromSnapshot(typed []string) string {
+	isWAL := func(word string) bool { return strings.HasPrefix(strings.TrimLeft(word, "$'"), "--etcd-wal=") }
+	return line(typed, c.UndoFlags, c.ClusterFlags, slices.DeleteFunc(slices.Clone(c.SourceFlags), isWAL), c.ConnectionFlags)
+}
+
+// undo returns undelete or revert for a scope.
+func (c *Commands) undo(s Scope, mode string, period ...string) string {
+	name := "undelete"
+	if s.Reverts {
+		name = "revert"
+	}
+	return line([]string{c.command(name)}, s.words(period), []string{mode}, c.UndoFlags, c.ClusterFlags, c.SourceFlags, c.ConnectionFlags)
+}
+
+// words returns the arguments of a scope, without its exclusions.
+func (s *Scope) words(period []string) (words []string) {
+	var types []string
+	for _, t := range s.Targets {
+		if t.Name == "" {
+			types = append(types, t.Resource)
+		} else {
+			words = append(words, cmdline.Quote(t.String()))
+		}
+	}
+	addIf := func(isSet bool, more ...string) {
+		if isSet {
+			words = append(words, more...)
+		}
+	}
+	addIf(len(types) > 0, cmdline.Quote(strings.Join(types, ",")))
+	words = append(words, period...)
+	words = append(words, namespaceFlag(s.Namespace))
+	if s.Labels != nil {
+		words = append(words, "-l", cmdline.Quote(s.Labels.String()))
+	}
+	for _, t := range s.Include {
+		words = append(words, "--include", cmdline.Quote(t.String()))
+	}
+	addIf(s.Manager != "", "--by", cmdline.Quote(s.Manager))
+	addIf(s.Unknown, "--include-unknown")
+	addIf(s.Prunes, "--prune")
+	addIf(s.Force, "--force")
+	return words
+}
+
+func (s *Scope) pointFlag(revision int64) string {
+	if s.Reverts && s.Manager == "" {
+		return revisionFlag("to", revision)
+	}
+	return revisionFlag("since", revision)
+}
+
+// namespaceFlag leaves nothing to the kubeconfig's context, whose namespace only some commands take.
+func namespaceFlag(namespace string) string {
+	if namespace == "" {
+		return "-A"
+	}
+	return "-n " + cmdline.Quote(namespace)
+}

@@ -1,0 +1,327 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package undo
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"time"
+
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/types"
+
+	"keelson.io/keelson/registry/object/manifest"
+	"keelson.io/keelson/undo/fields"
+	"keelson.io/keelson/undo/nature"
+)
+
+// Undeleter is the field manager of an object from its creation until it has its old managers again.
+const Undeleter = "keelsonctl-undelete"
+
+// IsUnfinished says whether an earlier command has created an object, and was interrupted.
+func IsUnfinished(live *unstructured.Unstructured) bool {
+	return slices.ContainsFunc(fields.Entries(live), func(e fields.Entry) bool { return e.Manager == Undeleter })
+}
+
+// creation is the work on the step of a deleted object.
+type creation struct {
+	*deletion
+	step *Step
+	// choice has the version that comes back, and object its content. That is nil if it is lost or err is set.
+	choice
+	object *unstructured.Unstructured
+	err    error
+	nature nature.Nature
+	// reason is why the object itself says that it should not come back.
+	reason manifest.Reason
+	// later names the declared fields that were changed between the point in time and the deletion.
+	later string
+}
+
+// planCreations adds the steps of the deleted objects, in the order in which they are created.
+func (p *planner) planCreations() {
+	for _, h := range p.histories {
+		s := p.planCreation(p.selected[h])
+		if s == nil || s.Result == LeftOut {
+			continue
+		}
+		for _, d := range p.selectNeeded(s) {
+			p.planNeeded(d)
+		}
+	}
+	p.restoredUIDs = map[types.UID]bool{}
+	for _, h := range p.histories {
+		s := p.creations[h]
+		if s == nil || !p.belongsInPlan(s) {
+			continue
+		}
+		p.plan.Steps = append(p.plan.Steps, s)
+		if s.IsOpen() {
+			p.restoredUIDs[s.Base.uid] = true
+		}
+	}
+	slices.SortStableFunc(p.plan.Steps, func(a, b *Step) int { return cmp.Compare(a.Stage, b.Stage) })
+}
+
+// belongsInPlan says whether a creation belongs in the plan. revert changes an object that exists again, and has
+// nothing to say about the Pods that have come and gone.
+func (p *planner) belongsInPlan(s *Step) bool {
+	d := p.selected[s.KeyHistory]
+	isYounger := p.isYounger(d)
+	switch {
+	case isYounger && d.existsAgain() && s.Result == LeftOut:
+		return false
+	case !p.Reverts:
+		return true
+	case d.existsAgain():
+		isToFinish := s.IsOpen() && p.wasInterrupted(s)
+		return isToFinish || s.Pending != nil
+	}
+	return !isYounger || s.Group == ""
+}
+
+func (p *planner) wasInterrupted(s *Step) bool {
+	now, err := s.Now()
+	return err == nil && IsUnfinished(now)
+}
+
+// planCreation returns the step that undoes a deletion, or nil if the plan does not look at it. Owners can form a
+// cycle, so the step may still be in the making.
+func (p *planner) planCreation(d *deletion) *Step {
+	if d == nil || p.selected[d.KeyHistory] == nil {
+		return nil
+	}
+	if p.creations[d.KeyHistory] == nil {
+		p.creations[d.KeyHistory] = &Step{KeyHistory: d.KeyHistory, objects: p.Objects}
+		p.decideCreation(p.selected[d.KeyHistory])
+	}
+	return p.creations[d.KeyHistory]
+}
+
+// planNeeded is planCreation for an object that another one needs, and that must not be left out.
+func (p *planner) planNeeded(d *deletion) {
+	if s := p.planCreation(d); s.Result == LeftOut {
+		*s = Step{KeyHistory: d.KeyHistory, objects: p.Objects, needed: true}
+		p.decideCreation(d)
+	}
+}
+
+// stagesPerOrder leaves room for the generations of owners in one order.
+const stagesPerOrder = 1000
+
+func (p *planner) decideCreation(d *deletion) {
+	s := p.creations[d.KeyHistory]
+	s.First = d.start()
+	s.End = d.end
+	s.Asked = p.isAskedFor(d)
+	s.Stage = manifest.Order(d.Object.Group, d.Object.Resource) * stagesPerOrder
+	c := &creation{deletion: d, step: s}
+	p.chooseVersion(c)
+	if c.object != nil {
+		s.Rolling = isRolling(d.KeyHistory, c.object)
+		if d.Is(PVCs) {
+			s.volume = Text(c.object, "spec", "volumeName")
+		}
+		p.orderByOwners(c)
+		p.orderByInnerOwners(c)
+	}
+	isNameTaken := d.existsAgain() && !d.IsPending()
+	if isNameTaken && p.Manifests {
+		s.Result = Existed
+		return
+	}
+	if why := p.whyNotCreated(c); why != (skip{}) {
+		s.leaveOut(why)
+		return
+	}
+	switch {
+	case d.IsPending():
+		p.failAsPending(s, d.KeyHistory)
+	case p.Related[d.Key] != nil && p.Related[d.Key].IsPending(): // which a snapshot does not tell
+		p.failAsPending(s, p.Related[d.Key])
+	case isNameTaken && c.known == nil:
+		reason := "it exists, but can't be compared with the deleted object, because " + p.lost()
+		s.Outcome = Outcome{Result: Existed, Reason: reason, Unmet: true, Trouble: true}
+	case c.known == nil:
+		s.Fail(p.lost())
+	case c.err != nil:
+		s.Fail(c.err.Error())
+	case slices.ContainsFunc(serverNamespaces(d.KeyHistory, c.object), p.isEnding):
+		s.Fail("the namespace of its server is still being deleted, and restoring this object without its server could block that " +
+			"deletion. Run the command again when the namespace is gone")
+	default:
+		p.noteVersion(c)
+	}
+}
+
+// choices returns the version of the point in time, and the last one before the deletion. They are equal if there is no
+// such point. They are also for a program's record, which comes back as it was last because the world has moved on.
+func (p *planner) choices(d *deletion) (then, last choice) {
+	last = d.lastChoice()
+	if !p.existedThen(d) {
+		return last, last
+	}
+	then = d.before(min(d.began, d.Then+1))
+	if d.isProgramsRecord(last.known) && d.isProgramsRecord(cmp.Or(then.known, last.known)) {
+		return last, last
+	}
+	return then, last
+}
+
+// isProgramsRecord says whether a version holds what only a program knows. A workload of a controller does not: it must
+// fit its owner.
+func (h *KeyHistory) isProgramsRecord(v *Version) bool {
+	n := h.natureOf(v)
+	holdsData := h.IsCustom() || h.Is(Secrets, ConfigMaps)
+	isKeptData := n == nature.Derived && holdsData
+	return n == nature.Record || n == nature.Unproven || isKeptData
+}
+
+// chooseVersion gives an object the declared fields of the point in time, and the others as they were last. So it comes
+// back as a revert would have left it.
+func (p *planner) chooseVersion(c *creation) {
+	s := c.step
+	then, last := p.choices(c.deletion)
+	c.choice = then
+	c.nature = c.natureOf(then.known)
+	if then.known == nil {
+		return
+	}
+	isOnlyLater := then.known.Revision > then.wanted.Revision
+	if isOnlyLater {
+		c.known = last.known
+	}
+	s.Base = c.known
+	s.wanted = s.Old
+	if c.object, c.err = s.Old(); c.err != nil {
+		return
+	}
+	c.reason = manifest.LeftOut(c.object)
+	if c.known == last.known {
+		return
+	}
+	final, err := p.Load(c.KeyHistory, last.known)
+	if err != nil {
+		return // the version of the point in time is whole without it
+	}
+	if ended := manifest.LeftOut(final); ended == manifest.Finished || ended == manifest.Taken {
+		c.reason = ended
+	}
+	differ := p.compare(c.KeyHistory, c.object, final)
+	// Only the last version of a PVC that was bound since leads to its data.
+	wasBoundSince := c.Is(PVCs) && Text(c.object, "spec", "volumeName") != Text(final, "spec", "volumeName")
+	isSame := len(differ.declared) == 0 && then.known == then.wanted
+	if isSame || wasBoundSince {
+		c.choice = last
+		c.object = final
+		s.Base = last.known
+		return
+	}
+	c.later = differ.declared.Names()
+	s.isEarlier = true
+	if len(differ.kept) > 0 && c.object.GetAPIVersion() == final.GetAPIVersion() {
+		s.wanted = func() (*unstructured.Unstructured, error) { return p.withKeptFields(s, last.known) }
+	}
+}
+
+// withKeptFields returns the base of a step, with the fields that programs keep as they are in a later version.
+func (p *planner) withKeptFields(s *Step, later *Version) (*unstructured.Unstructured, error) {
+	old, err := s.Old()
+	if err != nil {
+		return nil, err
+	}
+	final, err := p.Load(s.KeyHistory, later)
+	if err != nil {
+		return nil, err
+	}
+	differ := p.compare(s.KeyHistory, old, final)
+	old.Object = differ.shape.Restore(old.Object, final.Object, differ.kept)
+	return old, nil
+}
+
+// noteVersion says what the user should know about the version that comes back.
+func (p *planner) noteVersion(c *creation) {
+	s := c.step
+	if s.Rolling && !c.existsAgain() {
+		s.Note("restored with its unfinished rollout")
+	}
+	s.Note(origin(c.known))
+	isOnlyMarked := c.wanted == c.lastChoice().wanted && c.known.deleting // Kubernetes' mark changes no content
+	isLater := c.known.Revision > c.wanted.Revision && !isOnlyMarked
+	isOlder := c.known.Revision < c.wanted.Revision
+	switch {
+	case isOlder:
+		s.Reason += fmt.Sprintf(", without its later write at revision %d", c.wanted.Revision)
+	case isLater:
+		s.Note(fmt.Sprintf("as it was at revision %d instead of revision %d, because %s", c.known.Revision, c.wanted.Revision, p.lost()))
+	}
+	if isOlder || isLater {
+		s.Trouble = true
+		s.Unmet = true
+	}
+	if c.later != "" && !p.Reverts {
+		s.Note("as it was at the point in time, without the later changes to " + c.later)
+	}
+}
+
+// origin says if a version is from a backup.
+func origin(v *Version) string {
+	switch {
+	case v.Backup == nil:
+		return ""
+	case v.Backup.IsWAL:
+		return "from the WAL archive"
+	}
+	return "from the backup of " + v.Backup.Time.Local().Format(time.DateTime)
+}
+
+// orderByOwners plans the owners of an object, and puts it after them, or before.
+func (p *planner) orderByOwners(c *creation) {
+	s := c.step
+	for _, ref := range c.object.GetOwnerReferences() {
+		owner := p.planCreation(p.byUID[ref.UID])
+		if owner == nil {
+			continue
+		}
+		if s.Owners == nil {
+			s.Owners = map[types.UID]*Step{}
+		}
+		s.Owners[ref.UID] = owner
+		switch {
+		case p.carriesRollout(c, owner):
+			s.Stage = min(s.Stage, owner.Stage-1)
+		case !p.Manifests && !comesFirst(c):
+			s.Stage = max(s.Stage, owner.Stage+1)
+		}
+	}
+}
+
+// comesFirst says whether an object is created before its owner, and gets the reference afterwards. An operator that
+// does not find its Secret or its PVC makes a new one at once, with another password or an empty volume. And other
+// objects need their namespace, CRD or PV.
+func comesFirst(c *creation) bool {
+	hasData := c.object.Object["data"] != nil || c.object.Object["binaryData"] != nil
+	isFilledConfigMap := c.Is(ConfigMaps) && hasData
+	return c.Is(Secrets, PVCs, Namespaces, CRDs, PVs) || isFilledConfigMap
+}
+
+// isEnding says whether a namespace is in the plan, and is still being deleted.
+func (p *planner) isEnding(namespace string) bool {
+	return slices.ContainsFunc(p.byName[Namespaces+"/"+namespace], func(d *deletion) bool { return d.end == nil && p.selected[d.KeyHistory] != nil })
+}
+
+// serverNamespaces returns where the servers of an APIService or of webhooks run.
+func serverNamespaces(h *KeyHistory, o *unstructured.Unstructured) (all []string) {
+	switch h.Object.Group {
+	case "apiregistration.k8s.io":
+		all = append(all, Text(o, "spec", "service", "namespace"))
+	case AdmissionGroup:
+		for _, webhook := range items(o, "webhooks") {
+			namespace, _, _ := unstructured.NestedString(webhook, "clientConfig", "service", "namespace")
+			all = append(all, namespace)
+		}
+	}
+	return all
+}

@@ -1,0 +1,37 @@
+// Copyright 2026 The keelson Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package undo
+
+import (
+	"slices"
+
+	"keelson.io/keelson/undo/fields"
+)
+
+// gitOpsManagers are the field managers of Flux and Argo CD, which apply Git's version of an object again and again.
+var gitOpsManagers = []string{"kustomize-controller", "helm-controller", "argocd-controller", "argocd-application-controller"}
+
+// changesGitOpsField says whether a revert changes a field that Flux or Argo CD manages. A field that is missing now
+// has no manager, so its manager at the point in time counts.
+func (p *planner) changesGitOpsField(c *change, then *Version) bool {
+	old, err := p.Load(c.KeyHistory, then)
+	if err != nil {
+		return false
+	}
+	managersNow := fields.Entries(c.now)
+	managersThen := fields.Entries(old)
+	shape := &fields.Shape{}
+	shape.Learn(managersNow)
+	shape.Learn(managersThen)
+	for path := range shape.Changed(c.now.Object, c.target.Object).Paths() {
+		owners := fields.Owners(managersNow, path)
+		if len(owners) == 0 {
+			owners = fields.Owners(managersThen, path)
+		}
+		if slices.ContainsFunc(owners, func(e fields.Entry) bool { return slices.Contains(gitOpsManagers, e.Manager) }) {
+			return true
+		}
+	}
+	return false
+}
