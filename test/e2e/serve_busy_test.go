@@ -113,6 +113,9 @@ func (b *busy) createPod(step, i int) {
 		pod.Spec.Containers = append(pod.Spec.Containers, c)
 		status.ContainerStatuses = append(status.ContainerStatuses, b.containerStatus(c))
 	}
+	if env.options.Kubernetes.Minor() < showsLaterFailureSince {
+		completeLaterFailures(status.ContainerStatuses)
+	}
 	for _, kind := range []corev1.PodConditionType{corev1.PodInitialized, corev1.PodReady, "example.com/open"} {
 		status.Conditions = append(status.Conditions, corev1.PodCondition{Type: kind, Status: pick(rng, corev1.ConditionTrue, corev1.ConditionFalse)})
 	}
@@ -128,6 +131,24 @@ func (b *busy) createPod(step, i int) {
 	pod.ResourceVersion = ""
 	_, err = pods.UpdateStatus(b.t.Context(), pod, metav1.UpdateOptions{})
 	check(b.t, err)
+}
+
+// showsLaterFailureSince is the first minor version of Kubernetes whose column STATUS shows the failure of a container that
+// follows a completed one. Earlier versions show Completed or NotReady. keelsonctl serve always shows the failure.
+const showsLaterFailureSince = 35
+
+// completeLaterFailures lets each container complete that has failed and follows a completed one.
+func completeLaterFailures(containers []corev1.ContainerStatus) {
+	followsCompleted := false
+	for _, c := range containers {
+		switch end := c.State.Terminated; {
+		case end == nil:
+		case end.ExitCode == 0:
+			followsCompleted = true
+		case followsCompleted:
+			*end = corev1.ContainerStateTerminated{Reason: "Completed"}
+		}
+	}
 }
 
 func (b *busy) containerStatus(c corev1.Container) corev1.ContainerStatus {
