@@ -114,10 +114,10 @@ func TestChangedStore(t *testing.T) {
 }
 
 // liar is a place that returns other bytes than it was given.
-type liar struct{ Place }
+type liar struct{ Backend }
 
 func (l liar) Open(ctx context.Context, name string) (io.ReadCloser, error) {
-	r, err := l.Place.Open(ctx, name)
+	r, err := l.Backend.Open(ctx, name)
 	return struct {
 		io.Reader
 		io.Closer
@@ -127,7 +127,7 @@ func (l liar) Open(ctx context.Context, name string) (io.ReadCloser, error) {
 // interrupted is a place whose caller is stopped when it opens or puts an object with an ending. Like the client of an
 // S3 server, it removes nothing for a context that has ended.
 type interrupted struct {
-	Place
+	Backend
 	opens, puts string
 	stop        context.CancelFunc
 }
@@ -137,11 +137,11 @@ func (i interrupted) Open(ctx context.Context, name string) (io.ReadCloser, erro
 		i.stop()
 		return nil, ctx.Err()
 	}
-	return i.Place.Open(ctx, name)
+	return i.Backend.Open(ctx, name)
 }
 
 func (i interrupted) Put(ctx context.Context, name string, r io.Reader) error {
-	err := i.Place.Put(ctx, name, r)
+	err := i.Backend.Put(ctx, name, r)
 	if i.puts != "" && strings.HasSuffix(name, i.puts) {
 		i.stop()
 		return errors.Join(err, ctx.Err())
@@ -153,17 +153,18 @@ func (i interrupted) Remove(ctx context.Context, name string) error {
 	if err := ctx.Err(); err != nil {
 		return err
 	}
-	return i.Place.Remove(ctx, name)
+	return i.Backend.Remove(ctx, name)
 }
 
 // TestSaveInterrupted stops Append while it reads the data back, and while it stores the manifest. Nothing may be left.
 func TestSaveInterrupted(t *testing.T) {
 	f := newFixture(t)
 	f.fill()
-	for _, place := range []interrupted{{opens: FormatNative.suffix()}, {puts: manifestSuffix}} {
+	for _, backend := range []interrupted{{opens: FormatNative.suffix()}, {puts: manifestSuffix}} {
 		ctx, stop := context.WithCancel(t.Context())
-		place.Place, place.stop = openDir(t), stop
-		if _, err := Append(ctx, place, f.file(FormatNative), origin(time.Now())); !errors.Is(err, context.Canceled) {
+		place := openDir(t)
+		backend.Backend, backend.stop = place, stop
+		if _, err := Append(ctx, place.With(backend), f.file(FormatNative), origin(time.Now())); !errors.Is(err, context.Canceled) {
 			t.Errorf("Append: %v", err)
 		}
 		if left, err := place.List(t.Context()); err != nil || len(left) > 0 {
@@ -178,7 +179,7 @@ func TestSaveRefuses(t *testing.T) {
 	f := newFixture(t)
 	f.fill()
 	place := openDir(t)
-	if _, err := Append(t.Context(), liar{place}, f.file(FormatEtcd), origin(time.Now())); !errors.Is(err, ErrDamaged) {
+	if _, err := Append(t.Context(), place.With(liar{place}), f.file(FormatEtcd), origin(time.Now())); !errors.Is(err, ErrDamaged) {
 		t.Errorf("a place that lies: %v", err)
 	}
 	m, err := Append(t.Context(), openDir(t), f.file(FormatEtcd), origin(time.Now()))

@@ -8,8 +8,8 @@
 // of a sqlstore.Snapshot, or an etcd backend file as Maintenance.Snapshot sends it. AppendStore takes a running store
 // instead, and describes its rows while it stores them (stream.go).
 //
-// A Place is a folder or a bucket. A snapshot in it is two objects whose names differ in the suffix: the data and a
-// manifest, which is JSON (Manifest). There is no other index.
+// A Place is a folder or a bucket (its Backend), with the keys for encryption. A snapshot in it is two objects whose
+// names differ in the suffix: the data and a manifest, which is JSON (Manifest). There is no other index.
 //
 //	20261218T155150Z-cdf818194e3a8c32-9f3a01bc.db       an etcd snapshot with its SHA-256, as of etcdctl snapshot save
 //	20261218T155150Z-cdf818194e3a8c32-9f3a01bc.db.zst   or a keelson database, compressed by zstd

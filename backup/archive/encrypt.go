@@ -115,20 +115,6 @@ func (l Location) Recipients(ctx context.Context, clock clockwork.Clock) ([]stri
 // names returns the recipients in ascending order.
 func (k keyring) names() []string { return slices.Sorted(maps.Keys(k.recipients)) }
 
-// ring is promoted to the implementations of Place, which embed a keyring.
-func (k keyring) ring() keyring { return k }
-
-// keyringOf returns the keys of a Place, or of the one that it wraps. Other implementations of Place have none.
-func keyringOf(place Place) keyring {
-	switch p := place.(type) {
-	case interface{ ring() keyring }:
-		return p.ring()
-	case interface{ Unwrap() Place }:
-		return keyringOf(p.Unwrap())
-	}
-	return keyring{}
-}
-
 // decrypt returns the content of a file of age. The recipients that it is known to have are for the error.
 func (k keyring) decrypt(r io.Reader, recipients []string) (io.Reader, error) {
 	content, err := k.identities.Decrypt(r)
@@ -171,13 +157,13 @@ func keyList(keys []string) string {
 // EncryptedAsIn says whether the snapshot has the recipients that a new one in the location would get, which may be
 // none.
 func (m *Manifest) EncryptedAsIn(place Place) bool {
-	return slices.Equal(m.Recipients, keyringOf(place).names())
+	return slices.Equal(m.Recipients, place.keys.names())
 }
 
 // Seal returns the function that encrypts other data for the location, such as the WAL archive, or nil if the location
 // has no recipients.
 func Seal(place Place) func(io.Writer) (io.WriteCloser, error) {
-	if k := keyringOf(place); len(k.recipients) > 0 {
+	if k := place.keys; len(k.recipients) > 0 {
 		return k.recipients.Encrypt
 	}
 	return nil
@@ -185,7 +171,7 @@ func Seal(place Place) func(io.Writer) (io.WriteCloser, error) {
 
 // Unseal returns the function that decrypts what Seal has encrypted. Without the right identity, its error is ErrNoKey.
 func Unseal(place Place) func(io.Reader) (io.Reader, error) {
-	k := keyringOf(place)
+	k := place.keys
 	return func(r io.Reader) (io.Reader, error) {
 		content, err := k.identities.Decrypt(r)
 		if errors.Is(err, errNoMatchingKey) {

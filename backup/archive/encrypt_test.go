@@ -182,6 +182,24 @@ func TestMembersNeedNoPrivateKey(t *testing.T) {
 	}
 }
 
+// TestWrappedPlaceEncrypts stores through a wrapper that knows nothing of the keys.
+func TestWrappedPlaceEncrypts(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	place := keyed(t, dir, newAgeKey(t).public)
+	wrapped := place.With(struct{ Backend }{place})
+	m, err := Append(t.Context(), wrapped, newFixture(t).file(FormatEtcd), origin(time.Now()))
+	noError(t, err)
+	data, err := os.ReadFile(filepath.Join(dir, m.dataName()))
+	noError(t, err)
+	if kindOf(data) != kindAge {
+		t.Errorf("the stored snapshot is %s", kindOf(data))
+	}
+	if Seal(LogOf(wrapped)) == nil {
+		t.Error("the WAL archive would not be encrypted")
+	}
+}
+
 func TestSeal(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()

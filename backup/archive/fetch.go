@@ -75,7 +75,7 @@ func (m *Manifest) check(ctx context.Context, place Place) error {
 // keelson database. It checks the hash. After an error there is no file. Errors: ErrDamaged, ErrNoKey, ErrNoSpace,
 // fs.ErrExist, ctx's, or one of the place.
 func (m *Manifest) Fetch(ctx context.Context, place Place, path string) error {
-	ring := keyringOf(place)
+	ring := place.keys
 	if m.encrypted() && !ring.reads(m.Recipients) {
 		return ring.noKey(m.Recipients)
 	}
@@ -137,8 +137,8 @@ func (m *Manifest) copyDatabase(w io.Writer, r io.Reader, ring keyring) (written
 // the last use. A plain etcd snapshot in a folder is used where it is. Others are fetched into a temporary file in dir,
 // which only the owner can read. Errors are Fetch's.
 func (m *Manifest) Database(ctx context.Context, place Place, dir string) (path string, remove func() error, err error) {
-	if f, ok := place.(*folder); ok && m.Format == FormatEtcd && !m.encrypted() {
-		return filepath.Join(f.dir, m.dataName()), func() error { return nil }, m.check(ctx, place)
+	if place.dir != "" && m.Format == FormatEtcd && !m.encrypted() {
+		return filepath.Join(place.dir, m.dataName()), func() error { return nil }, m.check(ctx, place)
 	}
 	tmp, err := fsutil.NewScratch(dir)
 	if err != nil {

@@ -104,7 +104,7 @@ func (f *File) fetch(ctx context.Context, o OpenOptions) error {
 	if err != nil {
 		return fileError(err)
 	}
-	u := &unpacker{ctx: ctx, dir: dir.Dir(), ring: keyringOf(f.source.Place)}
+	u := &unpacker{ctx: ctx, dir: dir.Dir(), ring: f.source.Place.keys}
 	if m := f.source.beside; m != nil {
 		u.recipients = m.Recipients
 	}

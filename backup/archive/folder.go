@@ -20,13 +20,10 @@ import (
 	"keelson.io/keelson/internal/space"
 )
 
-// folder is a Place in a file system.
+// folder is a Backend in a file system.
 type folder struct {
 	dir   string
 	clock clockwork.Clock
-	isLog bool // see LogOf
-	part  part // see Part
-	keyring
 }
 
 // unfinished begins the names of files that are being written.
@@ -36,10 +33,10 @@ const unfinished = ".unfinished-"
 // time, and a program that is killed again and again during its snapshots must not fill the disk.
 const unfinishedAge = time.Hour
 
-// String implements Place.
+// String implements Backend.
 func (f *folder) String() string { return f.dir }
 
-// Put implements Place. It creates the folder if it does not exist. Folder and files are for the owner only, because
+// Put implements Backend. It creates the folder if it does not exist. Folder and files are for the owner only, because
 // they hold all secrets of a cluster. What root creates gets the owner of the directory that it is in.
 func (f *folder) Put(ctx context.Context, name string, r io.Reader) error {
 	if err := makeDir(f.dir); err != nil {
@@ -86,7 +83,7 @@ func (f *folder) removeLeftovers() error {
 	return nil
 }
 
-// Open implements Place.
+// Open implements Backend.
 func (f *folder) Open(_ context.Context, name string) (io.ReadCloser, error) {
 	file, err := os.Open(filepath.Join(f.dir, name))
 	if err != nil {
@@ -95,8 +92,8 @@ func (f *folder) Open(_ context.Context, name string) (io.ReadCloser, error) {
 	return file, nil
 }
 
-// List implements Place.
-func (f *folder) List(context.Context) ([]Object, error) {
+// Select implements Backend.
+func (f *folder) Select(_ context.Context, q Query) ([]Object, error) {
 	entries, err := os.ReadDir(f.dir)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil // Put creates it
@@ -106,7 +103,10 @@ func (f *folder) List(context.Context) ([]Object, error) {
 	}
 	var objects []Object
 	for _, e := range entries {
-		if !f.isLog && !isOurs(e.Name()) || !f.part.has(e.Name()) {
+		if q.isFull(objects) {
+			break
+		}
+		if !q.has(e.Name()) {
 			continue
 		}
 		info, err := os.Stat(filepath.Join(f.dir, e.Name())) // it may be a link
@@ -126,12 +126,17 @@ func (f *folder) List(context.Context) ([]Object, error) {
 	return objects, nil
 }
 
-// Remove implements Place.
+// Remove implements Backend.
 func (f *folder) Remove(_ context.Context, name string) error {
 	if err := os.Remove(filepath.Join(f.dir, name)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return fileError(err)
 	}
 	return nil
+}
+
+// OfLog implements Backend.
+func (f *folder) OfLog() Backend {
+	return &folder{dir: filepath.Join(f.dir, LogFolder), clock: f.clock}
 }
 
 // fileError marks the errors of a full disk.

@@ -171,14 +171,15 @@ func TestManifestWithoutLineage(t *testing.T) {
 }
 
 // unlisted is a place whose key may not list it.
-type unlisted struct{ Place }
+type unlisted struct{ Backend }
 
-func (unlisted) List(context.Context) ([]Object, error) { return nil, ErrRefused }
+func (unlisted) Select(context.Context, Query) ([]Object, error) { return nil, ErrRefused }
 
 // TestWithoutTheRightToList stores and reads a snapshot with such a key.
 func TestWithoutTheRightToList(t *testing.T) {
 	t.Parallel()
-	place := unlisted{openDir(t)}
+	dir := openDir(t)
+	place := dir.With(unlisted{dir})
 	m, err := Append(t.Context(), place, newFixture(t).file(FormatEtcd), origin(time.Now()))
 	must(t, err)
 	if _, _, err := verified(t, place, m.Name, OpenOptions{}); err != nil {

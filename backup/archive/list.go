@@ -50,10 +50,7 @@ func list(ctx context.Context, place Place) (contents, error) {
 	c := contents{place: place, objects: objects, data: map[string]Object{}}
 	for _, o := range objects {
 		name, _, _ := strings.Cut(o.Name, ".")
-		taken, cluster, ours := parseName(name)
-		if !ours {
-			continue // another implementation of Place may list it
-		}
+		taken, cluster, _ := parseName(name) // List returns only the objects of snapshots
 		if o.Name == name+manifestSuffix {
 			c.described = append(c.described, Snapshot{Name: name, Time: taken, ClusterID: cluster})
 		}

@@ -6,10 +6,8 @@ package archive
 import (
 	"context"
 	"errors"
-	"fmt"
 	"net/http"
 	"path/filepath"
-	"strings"
 
 	"github.com/minio/minio-go/v7"
 )
@@ -17,42 +15,19 @@ import (
 // LogFolder is the directory or S3 prefix of the WAL archive in a backup location. Package walarchive knows its files.
 const LogFolder = "log"
 
-// LogOf returns the LogFolder of a Place that a Location has opened. Its List returns all objects in it.
-func LogOf(place Place) (Place, error) {
-	switch p := place.(type) {
-	case *folder:
-		return &folder{dir: filepath.Join(p.dir, LogFolder), clock: p.clock, isLog: true, keyring: p.keyring}, nil
-	case *bucket:
-		log := *p
-		log.folder = p.folder + LogFolder + "/"
-		log.isLog = true
-		log.part = part{}
-		return &log, nil
-	case interface{ Unwrap() Place }:
-		return LogOf(p.Unwrap())
+// LogOf returns the LogFolder of a Place. Its List returns all objects in it.
+func LogOf(place Place) Place {
+	log := Place{backend: place.OfLog(), keys: place.keys, isLog: true}
+	if place.dir != "" {
+		log.dir = filepath.Join(place.dir, LogFolder)
 	}
-	return nil, fmt.Errorf("the backup location %s cannot hold a WAL archive", place)
+	return log
 }
-
-// part is a range of names.
-type part struct{ prefix, after string }
-
-func (p part) has(name string) bool { return strings.HasPrefix(name, p.prefix) && name > p.after }
 
 // Part returns a Place whose List has only the names that have a prefix, and that sort after another name. A bucket
 // with versions keeps a marker for each object that was removed, and S3 walks through those in the range of a listing.
-// A Place that no Location has opened is returned as it is.
 func Part(place Place, prefix, after string) Place {
-	switch p := place.(type) {
-	case *folder:
-		narrow := *p
-		narrow.part = part{prefix, after}
-		return &narrow
-	case *bucket:
-		narrow := *p
-		narrow.part = part{prefix, after}
-		return &narrow
-	}
+	place.part = Query{Prefix: prefix, After: after}
 	return place
 }
 
@@ -60,7 +35,7 @@ func Part(place Place, prefix, after string) Place {
 // would walk through its markers. The names of snapshots begin with the year, and S3 accepts nothing from a member
 // whose clock is in another millennium.
 func Scheduled(place Place) Place {
-	if _, isBucket := place.(*bucket); isBucket {
+	if place.dir == "" {
 		return Part(place, "2", "")
 	}
 	return place

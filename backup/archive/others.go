@@ -5,9 +5,6 @@ package archive
 
 import (
 	"context"
-	"errors"
-	"io/fs"
-	"os"
 	"slices"
 	"strings"
 )
@@ -23,20 +20,17 @@ func Others(ctx context.Context, place Place) ([]string, error) {
 	if err != nil {
 		return nil, err
 	}
-	var names []string
-	if p, ok := place.(interface {
-		foreignNames(context.Context) ([]string, error)
-	}); ok {
-		if names, err = p.foreignNames(ctx); err != nil {
-			return nil, err
-		}
+	foreign, err := place.Select(ctx, Query{Keep: isForeign, Limit: maxForeignNames})
+	if err != nil {
+		return nil, err
 	}
 	listed := map[string]bool{}
 	for _, s := range found.snapshots {
 		listed[s.Name+manifestSuffix] = true
 		listed[found.data[s.Name].Name] = true
 	}
-	for _, o := range found.objects {
+	var names []string
+	for _, o := range slices.Concat(found.objects, foreign) {
 		if !listed[o.Name] {
 			names = append(names, o.Name)
 		}
@@ -45,31 +39,9 @@ func Others(ctx context.Context, place Place) ([]string, error) {
 	return names, nil
 }
 
-// foreignNames returns the names of the files of other programs.
-func (f *folder) foreignNames(context.Context) (names []string, err error) {
-	entries, err := os.ReadDir(f.dir)
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil, nil // Put creates it
-	}
-	for _, e := range entries {
-		name := e.Name()
-		ours := isOurs(name) || name == receiptName || strings.HasPrefix(name, unfinished)
-		if !ours && !e.IsDir() && len(names) < maxForeignNames {
-			names = append(names, name)
-		}
-	}
-	return names, fileError(err)
-}
-
-// foreignNames returns the names of the objects of other programs.
-func (b *bucket) foreignNames(ctx context.Context) (names []string, err error) {
-	err = b.walk(ctx, part{}, 0, func(o Object) bool {
-		if o.Name != receiptName && !isOurs(o.Name) {
-			names = append(names, o.Name)
-		}
-		return len(names) < maxForeignNames
-	})
-	return names, err
+// isForeign says whether an object is another program's.
+func isForeign(name string) bool {
+	return !isOurs(name) && name != receiptName && !strings.HasPrefix(name, unfinished)
 }
 
 // Halves returns the names of the snapshots of which a location has only the data, and of those with only a manifest.

@@ -25,10 +25,7 @@ func TestRootStoresForOwner(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	log, err := LogOf(place)
-	if err != nil {
-		t.Fatal(err)
-	}
+	log := LogOf(place)
 	for _, p := range []Place{log, place} {
 		if err := p.Put(t.Context(), "file", strings.NewReader("text")); err != nil {
 			t.Fatal(err)

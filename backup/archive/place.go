@@ -6,35 +6,82 @@ package archive
 import (
 	"context"
 	"errors"
-	"fmt"
 	"io"
 	"io/fs"
-	"regexp"
 	"slices"
 	"strings"
 	"syscall"
 	"time"
-
-	"github.com/jonboulle/clockwork"
 )
 
-// Place holds objects by name. All methods may be called at the same time.
-//
-// A Place that wraps another must have the method Unwrap() Place. Without it, the keys of Location are lost, and Append
-// does not encrypt.
-type Place interface {
+// Place is an open backup location: a backend that stores objects, and the keys that encrypt and decrypt them.
+type Place struct {
+	backend
+	keys keyring
+	// dir is the directory of the objects. It is empty for a bucket.
+	dir string
+	// isLog and part say what List returns: see LogOf and Part.
+	isLog bool
+	part  Query
+}
+
+// backend gives a Place the methods of its Backend in an unexported field. So other packages can only replace the
+// Backend by With, which keeps the keys.
+type backend = Backend
+
+// Backend holds objects by name, in a directory or in a bucket. All methods may be called at the same time.
+type Backend interface {
 	// Put stores what r returns until io.EOF under name. After an error there is no such object, or the one that was
 	// there before.
 	Put(ctx context.Context, name string, r io.Reader) error
 	// Open returns the object's bytes. The error wraps fs.ErrNotExist if there is no such object.
 	Open(ctx context.Context, name string) (io.ReadCloser, error)
-	// List returns the objects of snapshots in ascending order of names. Those of other programs may be too many for
-	// the memory.
-	List(ctx context.Context) ([]Object, error)
+	// Select returns the objects that a query asks for, in ascending order of names.
+	Select(ctx context.Context, q Query) ([]Object, error)
 	// Remove removes an object. It is no error if there is none.
 	Remove(ctx context.Context, name string) error
+	// OfLog returns the backend of the LogFolder.
+	OfLog() Backend
 	// String names the place for people, without secrets.
 	String() string
+}
+
+// Query selects objects by their names. The zero value selects all.
+type Query struct {
+	// Prefix and After bound the range of names, so that S3 need not walk through the others.
+	Prefix, After string
+	// Keep filters the names in that range. It may be nil.
+	Keep func(name string) bool
+	// Limit bounds the number of objects, unless it is 0.
+	Limit int
+}
+
+// inRange says whether a name is within the query's bounds.
+func (q Query) inRange(name string) bool { return strings.HasPrefix(name, q.Prefix) && name > q.After }
+
+// has says whether the query asks for a name.
+func (q Query) has(name string) bool { return q.inRange(name) && (q.Keep == nil || q.Keep(name)) }
+
+// isFull says whether some objects have reached the limit.
+func (q Query) isFull(objects []Object) bool { return q.Limit > 0 && len(objects) >= q.Limit }
+
+// IsOpen is false for the zero Place.
+func (p Place) IsOpen() bool { return p.backend != nil }
+
+// With returns the same Place with another Backend, which usually wraps the Place.
+func (p Place) With(b Backend) Place {
+	p.backend = b
+	return p
+}
+
+// List returns the objects of snapshots in ascending order of names. Those of other programs may be too many for the
+// memory.
+func (p Place) List(ctx context.Context) ([]Object, error) {
+	q := p.part
+	if !p.isLog {
+		q.Keep = isOurs
+	}
+	return p.Select(ctx, q)
 }
 
 // Object is an object of a Place.
@@ -91,87 +138,3 @@ func Reason(err error) string {
 
 // leftoverAge is the age from which on an unfinished upload to a bucket is removed.
 const leftoverAge = 24 * time.Hour
-
-// Location says where snapshots are: in a folder or in a bucket.
-type Location struct {
-	// Dir is a folder. Put creates it if it does not exist.
-	Dir string
-	S3  S3
-	// EncryptTo has public keys of age, and files of them, with commas between. What Append stores in the place is then
-	// encrypted to all of them. Open reads the files.
-	EncryptTo string
-	// Identities decrypt what is read from the place. They may be nil.
-	Identities *Identities
-	// Session may be nil.
-	Session *Session
-}
-
-// S3 is a folder of an S3 bucket.
-type S3 struct {
-	// Endpoint is a URL, http or https, or a host and port, for which https is used.
-	Endpoint string
-	Bucket   string
-	// Folder of the bucket, with or without slashes at its ends; empty: the bucket itself.
-	Folder string
-	// Region may be empty for most servers other than Amazon's.
-	Region string
-	// CAFile has the certificates, in PEM, that the server's is checked against; empty: the system's.
-	CAFile string
-	// CredentialsFile is a file like ~/.aws/credentials, of which the profile "default" or that of AWS_PROFILE
-	// counts. Empty: AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and AWS_SESSION_TOKEN.
-	CredentialsFile string
-	// BucketLookup says where a request names the bucket: "dns" in the host (virtual-host style), or "path". With
-	// "auto" or nothing, it is the host at Amazon, Google and Alibaba, and the path at all others.
-	BucketLookup string
-	// Role says which service gives temporary keys, in place of CredentialsFile and the variables: "web-identity",
-	// "container" or "instance". RoleEndpoint is its URL; empty: that of the variables, or else Amazon's.
-	Role, RoleEndpoint string
-	// SSE is the encryption that the server is asked for: "AES256", or "aws:kms" with KMSKeyID or the default key.
-	SSE, KMSKeyID string
-}
-
-// likeURL matches what people mean as a URL or as another machine's folder: s3://b, s3:/b, s3:b, s3//b, host:/path.
-var likeURL = regexp.MustCompile(`(?i)^\s*["']?(s3:|s3//|[^/]+:[/\\])`)
-
-// Check returns the faults of the settings themselves. It looks at no file and no server.
-func (l Location) Check() error {
-	if _, _, err := splitRecipients(l.EncryptTo); err != nil {
-		return err
-	}
-	switch {
-	case l.Dir != "" && l.S3 != S3{}:
-		return errors.New("both a directory and an S3 bucket are set as the backup location. Choose one")
-	case l.S3 != S3{}:
-		_, err := l.S3.address()
-		return err
-	case l.Dir == "":
-		return errors.New("neither a directory nor an S3 bucket is set as the backup location")
-	case likeURL.MatchString(l.Dir): // it may have a password, so the error does not quote it
-		return errors.New("the backup directory looks like a URL. If it really is a local directory, begin its path with ./")
-	case l.Dir == "~" || strings.HasPrefix(l.Dir, "~/"):
-		return fmt.Errorf("the ~ in the backup directory %s was not expanded by a shell. Pass the full path", l.Dir)
-	}
-	return nil
-}
-
-// Open returns the place. It reads the keys and certificates, writes nothing, and does not connect to S3. A file, a
-// credential_process or a role that does not answer is an error after 15 seconds, or when ctx ends. Temporary
-// credentials are renewed until ctx ends.
-func (l Location) Open(ctx context.Context, clock clockwork.Clock) (Place, error) {
-	if err := l.Check(); err != nil {
-		return nil, err
-	}
-	ring, err := l.keyring(ctx, clock)
-	if err != nil {
-		return nil, err
-	}
-	if l.Dir != "" {
-		return &folder{dir: l.Dir, clock: clock, keyring: ring}, nil
-	}
-	b, err := openBucket(ctx, l.S3, l.Session, clock)
-	if err != nil {
-		return nil, err
-	}
-	b.keyring = ring
-	return b, nil
-}

@@ -215,7 +215,7 @@ func TestUploadsOfOthers(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := place.(*bucket).removeLeftovers(t.Context()); err != nil || !slices.Equal(ended, []string{"/bucket/" + own}) {
+	if err := place.backend.(*bucket).removeLeftovers(t.Context()); err != nil || !slices.Equal(ended, []string{"/bucket/" + own}) {
 		t.Errorf("the uploads %q are ended: %v", ended, err)
 	}
 }

@@ -111,7 +111,7 @@ func TestPrune(t *testing.T) {
 	if _, _, err := Prune(t.Context(), place, o); err != nil || count() != 6 {
 		t.Errorf("%d files are left: %v", count(), err)
 	}
-	place.(*folder).clock = clockwork.NewFakeClockAt(now.Add(2 * unfinishedAge))
+	place.backend.(*folder).clock = clockwork.NewFakeClockAt(now.Add(2 * unfinishedAge))
 	if _, err := Append(t.Context(), place, file, origin(now)); err != nil || count() != 7 {
 		t.Errorf("%d files are left, an unfinished one among them: %v", count(), err)
 	}

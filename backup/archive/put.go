@@ -17,7 +17,7 @@ func (m *Manifest) put(ctx context.Context, place Place, body io.Reader, size in
 	out, in := io.Pipe()
 	var encoding sync.WaitGroup
 	encoding.Go(func() {
-		in.CloseWithError(keyringOf(place).through(in, func(w io.Writer) error { return m.Format.encode(w, body) }))
+		in.CloseWithError(place.keys.through(in, func(w io.Writer) error { return m.Format.encode(w, body) }))
 	})
 	sent := &digest{r: out, sum: sha256.New()}
 	err := place.Put(ctx, m.dataName(), sent)

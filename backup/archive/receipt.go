@@ -32,15 +32,11 @@ type Receipt struct {
 // Store replaces the receipt in a location, or amends it in a locked bucket. Errors: those of the location.
 func (r *Receipt) Store(ctx context.Context, place Place) error {
 	err := putJSON(ctx, place, receiptName, r)
-	switch p := place.(type) {
-	case *folder:
-		if err == nil { // root may rehearse, and the members must read the result
-			return fileError(os.Chmod(filepath.Join(p.dir, receiptName), 0o644))
-		}
-	case *bucket:
-		if IsDenied(err) {
-			return p.amendReceipt(ctx, r, err)
-		}
+	if IsDenied(err) {
+		return r.amend(ctx, place, err)
+	}
+	if err == nil && place.dir != "" { // root may rehearse, and the members must read the result
+		return fileError(os.Chmod(filepath.Join(place.dir, receiptName), 0o644))
 	}
 	return err
 }
@@ -51,8 +47,8 @@ func ReadReceipt(ctx context.Context, place Place) (*Receipt, error) {
 	if err != nil && !isLost(err) {
 		return nil, err
 	}
-	if b, ok := place.(*bucket); ok {
-		last, failed := b.lastAmendment(ctx)
+	if place.dir == "" { // only a bucket can be locked
+		last, failed := lastAmendment(ctx, place)
 		if failed != nil {
 			return nil, failed
 		}

@@ -18,10 +18,10 @@ const (
 	amendmentsAbove = 1_000_000_000
 )
 
-// amendReceipt stores a receipt under a new name. refusal is the bucket's answer to the usual one.
-func (b *bucket) amendReceipt(ctx context.Context, r *Receipt, refusal error) error {
+// amend stores a receipt under a new name. refusal is the bucket's answer to the usual one.
+func (r *Receipt) amend(ctx context.Context, place Place, refusal error) error {
 	amendment := storedReceipt{Receipt: *r}
-	switch first, err := readReceipt(ctx, b, receiptName); {
+	switch first, err := readReceipt(ctx, place, receiptName); {
 	case err == nil:
 		amendment.Amends = first.Time
 	case errors.Is(err, fs.ErrNotExist): // no lock is the cause
@@ -29,19 +29,19 @@ func (b *bucket) amendReceipt(ctx context.Context, r *Receipt, refusal error) er
 	case !errors.Is(err, ErrDamaged):
 		return err
 	}
-	last, err := b.lastAmendmentName(ctx)
+	last, err := lastAmendmentName(ctx, place)
 	if err != nil {
 		return err
 	}
 	number := amendmentsAbove
 	if last != "" {
 		if _, err := fmt.Sscanf(last, amendmentPrefix+"%d", &number); err != nil {
-			return fmt.Errorf("the object %s in %s is not numbered like a rehearsal result. Remove the object", last, b)
+			return fmt.Errorf("the object %s in %s is not numbered like a rehearsal result. Remove the object", last, place)
 		}
 	}
 	for range attempts { // a rehearsal on another machine may have taken the name
 		number--
-		if err = putJSON(ctx, b, fmt.Sprintf(amendmentName, number), amendment); !IsDenied(err) {
+		if err = putJSON(ctx, place, fmt.Sprintf(amendmentName, number), amendment); !IsDenied(err) {
 			break
 		}
 	}
@@ -49,22 +49,22 @@ func (b *bucket) amendReceipt(ctx context.Context, r *Receipt, refusal error) er
 }
 
 // lastAmendment returns nil if there is none, or if the bucket may not be listed.
-func (b *bucket) lastAmendment(ctx context.Context) (*storedReceipt, error) {
-	name, err := b.lastAmendmentName(ctx)
+func lastAmendment(ctx context.Context, place Place) (*storedReceipt, error) {
+	name, err := lastAmendmentName(ctx, place)
 	switch {
 	case IsDenied(err), errors.Is(err, errDirectoryBucket):
 		return nil, nil
 	case err != nil, name == "":
 		return nil, err
 	}
-	return readReceipt(ctx, b, name)
+	return readReceipt(ctx, place, name)
 }
 
 // lastAmendmentName returns "" if there is none.
-func (b *bucket) lastAmendmentName(ctx context.Context) (name string, err error) {
-	err = b.walk(ctx, part{prefix: amendmentPrefix}, 1, func(o Object) bool {
-		name = o.Name
-		return false
-	})
-	return name, err
+func lastAmendmentName(ctx context.Context, place Place) (string, error) {
+	first, err := place.Select(ctx, Query{Prefix: amendmentPrefix, Limit: 1})
+	if err != nil || len(first) == 0 {
+		return "", err
+	}
+	return first[0].Name, nil
 }

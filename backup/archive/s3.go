@@ -32,7 +32,7 @@ const (
 	attempts = 3
 )
 
-// bucket is a Place in an S3 bucket.
+// bucket is a Backend in an S3 bucket.
 type bucket struct {
 	core   minio.Core
 	bucket string
@@ -40,21 +40,19 @@ type bucket struct {
 	where  string
 	clock  clockwork.Clock
 	keys   *keys
-	isLog  bool               // see LogOf
-	part   part               // see Part
+	isLog  bool               // see OfLog
 	sse    encrypt.ServerSide // nil: the bucket's default
 	// encrypts is set when the server has shown that it obeys sse.
 	encrypts *atomic.Bool
 	// answered is set when the server has served a read.
 	answered *atomic.Bool
 	session  *Session
-	keyring
 }
 
-// String implements Place.
+// String implements Backend.
 func (b *bucket) String() string { return b.where }
 
-// Put implements Place. A *bytes.Reader costs one request, and no buffer.
+// Put implements Backend. A *bytes.Reader costs one request, and no buffer.
 func (b *bucket) Put(ctx context.Context, name string, r io.Reader) error {
 	body, size := io.Reader(&reader{ctx: ctx, r: r}), int64(-1)
 	if known, ok := r.(*bytes.Reader); ok && known.Len() <= partBytes {
@@ -104,7 +102,7 @@ func (b *bucket) removeLeftovers(ctx context.Context) error {
 	return nil
 }
 
-// Remove implements Place.
+// Remove implements Backend.
 func (b *bucket) Remove(ctx context.Context, name string) error {
 	err := b.core.RemoveObject(ctx, b.bucket, b.folder+name, minio.RemoveObjectOptions{})
 	// Amazon answers 204, also if there is no such object. Others answer 200, and 404 then.
@@ -112,6 +110,14 @@ func (b *bucket) Remove(ctx context.Context, name string) error {
 		return nil
 	}
 	return b.error(err)
+}
+
+// OfLog implements Backend.
+func (b *bucket) OfLog() Backend {
+	log := *b
+	log.folder += LogFolder + "/"
+	log.isLog = true
+	return &log
 }
 
 // keyCodes are what servers answer to keys that have ended.

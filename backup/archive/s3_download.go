@@ -12,7 +12,7 @@ import (
 	"github.com/minio/minio-go/v7"
 )
 
-// Open implements Place.
+// Open implements Backend.
 func (b *bucket) Open(ctx context.Context, name string) (io.ReadCloser, error) {
 	d := &download{ctx: ctx, bucket: b, name: name}
 	if err := b.repeat(ctx, d.connect); err != nil {

@@ -18,65 +18,63 @@ const directorySuffix = "--x-s3"
 
 var errDirectoryBucket = errors.New("keelson cannot list the objects in an Amazon directory bucket (S3 Express)")
 
-// List implements Place.
-func (b *bucket) List(ctx context.Context) ([]Object, error) {
-	var objects []Object
-	err := b.walk(ctx, b.part, 0, func(o Object) bool {
-		if b.isLog || isOurs(o.Name) {
-			objects = append(objects, o)
-		}
-		return true
-	})
-	if err != nil {
-		return nil, err
-	}
-	return objects, nil
-}
-
-// walk passes the objects in a range of names to visit, until that returns false. It leaves out those below further
-// prefixes. After a failure, it goes on from the name that it has reached. A pageSize of 0 is the server's.
-func (b *bucket) walk(ctx context.Context, names part, pageSize int, visit func(Object) bool) error {
+// Select implements Backend. It leaves out the objects below further prefixes. After a failure, it goes on from the
+// name that it has reached.
+func (b *bucket) Select(ctx context.Context, q Query) ([]Object, error) {
+	l := listing{rest: q}
 	var o outage
 	for {
-		reached, err := b.walkOnce(ctx, names, pageSize, visit)
-		if err == nil {
-			return ctx.Err() // the client may end the list early without a word
+		begun := l.rest.After
+		err := b.walk(ctx, &l)
+		if err == nil && ctx.Err() != nil { // the client may end the list early without a word
+			return nil, ctx.Err()
 		}
-		if reached != names.after {
-			names.after = reached
+		if err == nil {
+			return l.objects, nil
+		}
+		if l.rest.After != begun {
 			o = outage{}
 		}
 		err = b.await(ctx, &o, err)
 		if errors.Is(err, ErrRefused) && strings.HasSuffix(b.bucket, directorySuffix) {
-			return fmt.Errorf("%w (%w). Use a general purpose bucket", errDirectoryBucket, err)
+			return nil, fmt.Errorf("%w (%w). Use a general purpose bucket", errDirectoryBucket, err)
 		}
 		if err != nil {
-			return err
+			return nil, err
 		}
 	}
 }
 
-// walkOnce is walk up to the first failure. It returns the name after which the rest begins.
-func (b *bucket) walkOnce(ctx context.Context, names part, pageSize int, visit func(Object) bool) (string, error) {
-	only := minio.ListObjectsOptions{Prefix: b.folder + names.prefix, MaxKeys: pageSize}
-	if names.after != "" {
-		only.StartAfter = b.folder + names.after
+// listing is how far a Select has come.
+type listing struct {
+	objects []Object
+	rest    Query // asks for the objects that follow
+}
+
+// walk continues a listing up to its end, or up to the first failure.
+func (b *bucket) walk(ctx context.Context, l *listing) error {
+	only := minio.ListObjectsOptions{Prefix: b.folder + l.rest.Prefix, MaxKeys: l.rest.Limit}
+	if l.rest.After != "" {
+		only.StartAfter = b.folder + l.rest.After
 	}
-	reached := names.after
+	q := l.rest
 	for o := range b.core.ListObjectsIter(ctx, b.bucket, only) {
 		if o.Err != nil {
-			return reached, b.error(o.Err)
+			return b.error(o.Err)
 		}
 		b.answered.Store(true)
 		name := strings.TrimPrefix(o.Key, b.folder)
-		inFurtherFolder := strings.Contains(strings.TrimPrefix(name, names.prefix), "/")
-		if inFurtherFolder || !names.has(name) {
+		inFurtherFolder := strings.Contains(strings.TrimPrefix(name, q.Prefix), "/")
+		if inFurtherFolder || !q.inRange(name) {
 			continue
 		}
-		reached = name
-		if !visit(Object{Name: name, Size: o.Size, Modified: o.LastModified}) {
+		l.rest.After = name
+		if q.has(name) {
+			l.objects = append(l.objects, Object{Name: name, Size: o.Size, Modified: o.LastModified})
+		}
+		if q.isFull(l.objects) {
 			break
 		}
 	}
-	return reached, nil
+	return nil
 }

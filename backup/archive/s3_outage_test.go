@@ -64,7 +64,7 @@ func (m *memoryBucket) list(w http.ResponseWriter, r *http.Request) {
 		NextContinuationToken string
 	}
 	q := r.URL.Query()
-	names := part{prefix: q.Get("prefix"), after: max(q.Get("start-after"), q.Get("continuation-token"))}
+	names := Query{Prefix: q.Get("prefix"), After: max(q.Get("start-after"), q.Get("continuation-token"))}
 	size := 2
 	if q.Get("max-keys") == "1" {
 		size = 1
@@ -179,10 +179,7 @@ func fiveObjects() *memoryBucket {
 // listAndRead returns an error unless a place has the log of fiveObjects.
 func listAndRead(t *testing.T, place Place) error {
 	t.Helper()
-	log, err := LogOf(place)
-	if err != nil {
-		return err
-	}
+	log := LogOf(place)
 	objects, err := log.List(t.Context())
 	if err != nil {
 		return err
@@ -270,8 +267,8 @@ func TestDownloadAfterOneCut(t *testing.T) {
 // TestRefusedConnections waits for a server that has gone away, and not for an address that has never answered.
 func TestRefusedConnections(t *testing.T) {
 	server := httptest.NewServer(fiveObjects())
-	known := openAt(t, server.URL, DefaultPatience).(*bucket)
-	unknown := openAt(t, server.URL, DefaultPatience).(*bucket)
+	known := openAt(t, server.URL, DefaultPatience)
+	unknown := openAt(t, server.URL, DefaultPatience)
 	if err := listAndRead(t, known); err != nil {
 		t.Fatal(err)
 	}
@@ -280,10 +277,10 @@ func TestRefusedConnections(t *testing.T) {
 	if !errors.Is(refused, ErrUnreachable) {
 		t.Fatalf("a closed port: %v", refused)
 	}
-	if err := unknown.await(t.Context(), new(outage), refused); err == nil {
+	if err := unknown.backend.(*bucket).await(t.Context(), new(outage), refused); err == nil {
 		t.Error("a read waits for an address that has never answered")
 	}
-	if err := known.await(t.Context(), new(outage), refused); err != nil {
+	if err := known.backend.(*bucket).await(t.Context(), new(outage), refused); err != nil {
 		t.Errorf("a read does not wait for a server that has answered: %v", err)
 	}
 }

@@ -150,7 +150,7 @@ func TestUploadsWithoutTime(t *testing.T) {
 			const upload = "<Upload><Key>%s</Key><UploadId>1</UploadId>%s</Upload>"
 			_, _ = fmt.Fprintf(w, "<Result>"+upload+upload+"</Result>", running, initiated, old, initiated)
 		})
-		if err := place.(*bucket).removeLeftovers(t.Context()); err != nil || !slices.Equal(ended, []string{"/bkt/" + old}) {
+		if err := place.backend.(*bucket).removeLeftovers(t.Context()); err != nil || !slices.Equal(ended, []string{"/bkt/" + old}) {
 			t.Errorf("the uploads %q are ended: %v", ended, err)
 		}
 	}

@@ -71,16 +71,15 @@ func accept(w http.ResponseWriter, r *http.Request) {
 func TestSmallPutIsOneRequest(t *testing.T) {
 	var bodies []string
 	signature := regexp.MustCompile(`;chunk-signature=\w+`) // depends on the second in which a request is sent
-	log, err := LogOf(provider(t, func(w http.ResponseWriter, r *http.Request) {
+	log := LogOf(provider(t, func(w http.ResponseWriter, r *http.Request) {
 		body, _ := io.ReadAll(r.Body) // the test compares it
 		body = signature.ReplaceAll(body, nil)
 		if bodies = append(bodies, r.Method+r.URL.RawQuery+" "+string(body)); len(bodies) == 1 {
 			w.WriteHeader(http.StatusServiceUnavailable)
 		}
 	}))
-	noError(t, err)
 	r := bytes.NewReader([]byte("skipped entries"))
-	_, err = r.Seek(int64(len("skipped ")), io.SeekStart)
+	_, err := r.Seek(int64(len("skipped ")), io.SeekStart)
 	noError(t, errors.Join(err, log.Put(t.Context(), "name", r)))
 	if len(bodies) != 2 || bodies[0] != bodies[1] || !strings.HasPrefix(bodies[1], "PUT ") || !strings.Contains(bodies[1], "\nentries\r") {
 		t.Errorf("want one request and its repetition: %q", bodies)
@@ -105,7 +104,7 @@ func TestSmallPutFollowsReferral(t *testing.T) {
 
 func TestLeftoversOfTheLog(t *testing.T) {
 	var ended []string
-	log, err := LogOf(provider(t, func(w http.ResponseWriter, r *http.Request) {
+	log := LogOf(provider(t, func(w http.ResponseWriter, r *http.Request) {
 		if r.Method == http.MethodDelete {
 			ended = append(ended, r.URL.Path)
 			w.WriteHeader(http.StatusNoContent)
@@ -115,8 +114,7 @@ func TestLeftoversOfTheLog(t *testing.T) {
 		ago := func(d time.Duration) string { return time.Now().Add(-d).UTC().Format(time.RFC3339) }
 		_, _ = fmt.Fprintf(w, "<Result>"+upload+upload+upload+"</Result>", "old", ago(2*leftoverAge), "running", ago(time.Minute), "unknown", "1970-01-01T00:00:00Z")
 	}))
-	noError(t, err)
-	if err := log.(*bucket).removeLeftovers(t.Context()); err != nil || !slices.Equal(ended, []string{"/bkt/log/old.tar"}) {
+	if err := log.backend.(*bucket).removeLeftovers(t.Context()); err != nil || !slices.Equal(ended, []string{"/bkt/log/old.tar"}) {
 		t.Errorf("the uploads %q are ended: %v", ended, err)
 	}
 }

@@ -81,12 +81,12 @@ func zipped(t testing.TB, data []byte, names ...string) []byte {
 // streamed is a place whose objects are streams, as those of a bucket are. They end in err, if it is not nil, after
 // 1000 bytes.
 type streamed struct {
-	Place
+	Backend
 	err error
 }
 
 func (r streamed) Open(ctx context.Context, name string) (io.ReadCloser, error) {
-	body, err := r.Place.Open(ctx, name)
+	body, err := r.Backend.Open(ctx, name)
 	stream := io.Reader(body)
 	if r.err != nil {
 		stream = io.MultiReader(io.LimitReader(body, 1000), iotest.ErrReader(r.err))
@@ -143,10 +143,10 @@ func TestAnyForm(t *testing.T) {
 		} {
 			place := openDir(t)
 			putObject(t, place, name, object)
-			for _, place := range []Place{place, streamed{Place: place}} {
+			for _, place := range []Place{place, place.With(streamed{Backend: place})} {
 				m, file, err := verified(t, place, name, OpenOptions{})
 				if err != nil || file.Hash != hash || !want.describes(m) || m.Name != name || m.Size != int64(len(object)) {
-					t.Errorf("%s in a %T is %+v, %+v: %v", name, place, file, m, err)
+					t.Errorf("%s in a %T is %+v, %+v: %v", name, place.backend, file, m, err)
 				}
 			}
 		}
@@ -195,17 +195,17 @@ func TestNoSnapshot(t *testing.T) {
 	} {
 		place := openDir(t)
 		putObject(t, place, name, test.object)
-		for _, place := range []Place{place, streamed{Place: place}} {
+		for _, place := range []Place{place, place.With(streamed{Backend: place})} {
 			_, _, err := verified(t, place, name, OpenOptions{})
 			if err == nil || !strings.Contains(err.Error(), test.want) || errors.Is(err, ErrDamaged) != test.damaged {
-				t.Errorf("%s in a %T: %v", name, place, err)
+				t.Errorf("%s in a %T: %v", name, place.backend, err)
 			}
 		}
 	}
 	for _, object := range [][]byte{data, gzipped(t, data), zipped(t, data, "a"), zstded(t, data)} {
 		place := openDir(t)
 		putObject(t, place, "cut", object)
-		if _, _, err := verified(t, streamed{place, ErrUnreachable}, "cut", OpenOptions{}); Reason(err) != "unreachable" {
+		if _, _, err := verified(t, place.With(streamed{place, ErrUnreachable}), "cut", OpenOptions{}); Reason(err) != "unreachable" {
 			t.Errorf("a download of %s that is cut: %v", kindOf(object), err)
 		}
 	}
@@ -213,7 +213,7 @@ func TestNoSnapshot(t *testing.T) {
 
 // endless is a place whose objects never end.
 type endless struct {
-	Place
+	Backend
 	first, again []byte
 }
 
@@ -233,8 +233,9 @@ func (e endless) Open(context.Context, string) (io.ReadCloser, error) {
 func TestBomb(t *testing.T) {
 	f := newFixture(t)
 	_, _, data := f.stored(FormatEtcd)
-	bomb := endless{openDir(t), gzipped(t, data), gzipped(t, make([]byte, 1<<20))}
-	if _, _, err := verified(t, bomb, "bomb", OpenOptions{}); err == nil || !strings.Contains(err.Error(), "that its header states") {
+	place := openDir(t)
+	bomb := endless{place, gzipped(t, data), gzipped(t, make([]byte, 1<<20))}
+	if _, _, err := verified(t, place.With(bomb), "bomb", OpenOptions{}); err == nil || !strings.Contains(err.Error(), "that its header states") {
 		t.Errorf("on a large disk: %v", err)
 	}
 	dir := t.TempDir()
@@ -244,7 +245,7 @@ func TestBomb(t *testing.T) {
 	defer func() { must(t, syscall.Unmount(dir, 0)) }()
 	for _, first := range [][]byte{bomb.first, zipped(t, data, "a")} {
 		bomb.first = first
-		if _, _, err := verified(t, bomb, "bomb", OpenOptions{TempDir: dir}); !errors.Is(err, ErrNoSpace) || errors.Is(err, syscall.ENOSPC) {
+		if _, _, err := verified(t, place.With(bomb), "bomb", OpenOptions{TempDir: dir}); !errors.Is(err, ErrNoSpace) || errors.Is(err, syscall.ENOSPC) {
 			t.Errorf("%s on a small disk, which must not become full: %v", kindOf(first), err)
 		}
 	}

@@ -89,16 +89,16 @@ func TestStreamIsEncrypted(t *testing.T) {
 }
 
 // fullPlace runs out of space within each object.
-type fullPlace struct{ Place }
+type fullPlace struct{ Backend }
 
 func (p fullPlace) Put(ctx context.Context, name string, r io.Reader) error {
-	return p.Place.Put(ctx, name, io.MultiReader(io.LimitReader(r, 100_000), iotest.ErrReader(ErrNoSpace)))
+	return p.Backend.Put(ctx, name, io.MultiReader(io.LimitReader(r, 100_000), iotest.ErrReader(ErrNoSpace)))
 }
 
 // cutPlace loses its connection during each listing.
-type cutPlace struct{ Place }
+type cutPlace struct{ Backend }
 
-func (cutPlace) List(context.Context) ([]Object, error) {
+func (cutPlace) Select(context.Context, Query) ([]Object, error) {
 	return nil, fmt.Errorf("%w: %w", ErrUnreachable, io.EOF)
 }
 
@@ -118,9 +118,9 @@ func TestStreamIsAdmittedLast(t *testing.T) {
 		want  error
 	}{
 		"refused":           {usedBy(other), ErrOtherStore},
-		"full":              {fullPlace{usedBy(f)}, ErrFull},
-		"full, and refused": {fullPlace{usedBy(other)}, ErrOtherStore},
-		"not listed":        {cutPlace{usedBy(f)}, ErrUnreachable},
+		"full":              {Place{backend: fullPlace{usedBy(f)}}, ErrFull},
+		"full, and refused": {Place{backend: fullPlace{usedBy(other)}}, ErrOtherStore},
+		"not listed":        {Place{backend: cutPlace{usedBy(f)}}, ErrUnreachable},
 	} {
 		before := filesOf(t, test.place)
 		_, err := f.stream(test.place, origin(time.Now()), 0)

@@ -33,10 +33,7 @@ func Read(ctx context.Context, place archive.Place, now time.Time) (*Catalog, er
 	if err != nil {
 		return nil, err
 	}
-	c, err := build(place, contents, now)
-	if err != nil {
-		return nil, err
-	}
+	c := build(place, contents, now)
 	var names []string
 	if c.onlyData, names, err = archive.Halves(ctx, place); err != nil {
 		return nil, err
@@ -62,10 +59,7 @@ func ReadRecent(ctx context.Context, place archive.Place, now time.Time) (*Catal
 
 // Recent is ReadRecent for snapshots that the caller has read.
 func Recent(ctx context.Context, place archive.Place, contents walarchive.Contents, now time.Time) (*Catalog, error) {
-	log, err := walarchive.In(place)
-	if err != nil {
-		return nil, err
-	}
+	log := walarchive.In(place)
 	newest := map[archive.ID]uint64{}
 	takenOver := map[archive.ID]uint64{}
 	var ids []archive.ID
@@ -84,6 +78,7 @@ func Recent(ctx context.Context, place archive.Place, contents walarchive.Conten
 	slices.Sort(ids)
 	for _, id := range slices.Compact(ids) {
 		var files walarchive.Files
+		var err error
 		if end := takenOver[id]; end != 0 { // its log may have expired, and a search would walk through all markers
 			files, err = log.From(ctx, id, end+1)
 		} else {
@@ -94,19 +89,16 @@ func Recent(ctx context.Context, place archive.Place, contents walarchive.Conten
 		}
 		contents.Files = append(contents.Files, files...)
 	}
-	return build(place, contents, now)
+	return build(place, contents, now), nil
 }
 
-func build(place archive.Place, contents walarchive.Contents, now time.Time) (*Catalog, error) {
-	log, err := walarchive.In(place)
-	if err != nil {
-		return nil, err
-	}
+func build(place archive.Place, contents walarchive.Contents, now time.Time) *Catalog {
+	log := walarchive.In(place)
 	log.Expect(contents.Files)
 	c := Of(contents, now)
 	c.Place = place
 	c.Log = log
-	return c, nil
+	return c
 }
 
 // Of returns the catalog of what the caller has listed. It can't read a file.

@@ -94,10 +94,7 @@ func TestEntriesThatCannotBeRead(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	log, err := walarchive.In(place)
-	if err != nil {
-		t.Fatal(err)
-	}
+	log := walarchive.In(place)
 	period := timelineFrom(t, archivedHistory).periods[0]
 	s := stamper{log: log, at: minute(150)}
 	if err := s.addPeriod(t.Context(), period); err != nil || s.stamps[len(s.stamps)-1].unread == nil {

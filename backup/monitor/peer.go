@@ -117,11 +117,7 @@ func (c *Checker) files(ctx context.Context) (map[string]time.Time, error) {
 	for _, o := range snapshots {
 		files[o.Name] = o.Modified
 	}
-	log, err := archive.LogOf(place)
-	if err != nil {
-		return nil, err
-	}
-	archived, err := log.List(ctx)
+	archived, err := archive.LogOf(place).List(ctx)
 	for _, o := range archived {
 		if _, complete := walarchive.ParseName(o.Name); complete {
 			files[path.Join(archive.LogFolder, o.Name)] = o.Modified

@@ -57,7 +57,7 @@ func TestReplayMustReachTheRevisionOfEachFile(t *testing.T) {
 	c := shortHistory(t)
 	c.puts(1)
 	f, data, err := c.packer.End(c.store.Revision()+1, second(7))
-	c.check(errors.Join(err, must(walarchive.In(c.place)).Put(t.Context(), f, data)))
+	c.check(errors.Join(err, walarchive.In(c.place).Put(t.Context(), f, data)))
 	r, log := c.openNewestSnapshot(walarchive.Position{})
 	for call := range 2 {
 		if err := r.Advance(t.Context(), log, catalog.Moment{}, nil); !errors.Is(err, ErrDiffers) {

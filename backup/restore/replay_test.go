@@ -96,7 +96,7 @@ func (c *cluster) compact(wrong uint32) {
 
 func (c *cluster) ship() {
 	f, data, err := c.packer.End(c.store.Revision(), second(int(c.at.Index)))
-	c.check(errors.Join(err, must(walarchive.In(c.place)).Put(c.t.Context(), f, data)))
+	c.check(errors.Join(err, walarchive.In(c.place).Put(c.t.Context(), f, data)))
 	c.files = append(c.files, filepath.Join(c.dir, archive.LogFolder, f.Name()))
 	c.packer.Begin(c.at)
 }

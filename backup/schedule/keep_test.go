@@ -12,7 +12,7 @@ import (
 )
 
 // unreadable is a place of which no object can be read.
-type unreadable struct{ archive.Place }
+type unreadable struct{ archive.Backend }
 
 func (unreadable) Open(context.Context, string) (io.ReadCloser, error) {
 	return nil, archive.ErrRefused
@@ -28,7 +28,7 @@ func TestKeepAllReadsNothing(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := f.prune(t.Context(), unreadable{place}, ""); err != nil {
+	if _, err := f.prune(t.Context(), place.With(unreadable{place}), ""); err != nil {
 		t.Error(err)
 	}
 }

@@ -77,7 +77,7 @@ func TestPruningFails(t *testing.T) {
 		t.Fatal(err)
 	}
 	f.clock.Advance(24 * time.Hour)
-	if err := f.make(t.Context(), unremovable{place}); err == nil {
+	if err := f.make(t.Context(), place.With(unremovable{place})); err == nil {
 		t.Fatal("the old snapshot was pruned")
 	}
 	f.step(t.Context())
@@ -88,7 +88,7 @@ func TestPruningFails(t *testing.T) {
 }
 
 // unremovable is a place whose key lacks the right to delete.
-type unremovable struct{ archive.Place }
+type unremovable struct{ archive.Backend }
 
 func (unremovable) Remove(context.Context, string) error { return archive.ErrRefused }
 
@@ -119,13 +119,13 @@ func TestFollowerWithoutCredentials(t *testing.T) {
 
 // unlisted is a folder whose file system hangs until a channel is closed.
 type unlisted struct {
-	archive.Place
+	archive.Backend
 	asked, answers chan struct{}
 }
 
 func (unlisted) String() string { return "/mnt/backups" }
 
-func (u unlisted) List(ctx context.Context) ([]archive.Object, error) {
+func (u unlisted) Select(ctx context.Context, _ archive.Query) ([]archive.Object, error) {
 	close(u.asked)
 	<-u.answers
 	return nil, ctx.Err()
@@ -139,7 +139,7 @@ func TestReserveWhileListHangs(t *testing.T) {
 	saved := make(chan error)
 	f.fillDisk(asked)
 	go func() {
-		_, err := Once(t.Context(), f.Options, unlisted{asked: asked, answers: answers})
+		_, err := Once(t.Context(), f.Options, archive.Place{}.With(unlisted{asked: asked, answers: answers}))
 		saved <- err
 	}()
 	await(t, asked)
@@ -156,7 +156,7 @@ func TestFolderHangs(t *testing.T) {
 	answers := make(chan struct{})
 	done := make(chan error)
 	go func() {
-		_, err := f.list(t.Context(), unlisted{asked: make(chan struct{}), answers: answers})
+		_, err := f.list(t.Context(), archive.Place{}.With(unlisted{asked: make(chan struct{}), answers: answers}))
 		done <- err
 	}()
 	if err := f.clock.BlockUntilContext(t.Context(), 1); err != nil {

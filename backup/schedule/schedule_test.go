@@ -206,14 +206,14 @@ func TestReserveDuringUpload(t *testing.T) {
 
 // hanging is a folder of a network file system whose server is gone: Put does not end with its context.
 type hanging struct {
-	archive.Place
+	archive.Backend
 	begun, done chan struct{}
 }
 
-// List implements archive.Place.
-func (hanging) List(context.Context) ([]archive.Object, error) { return nil, nil }
+// Select implements archive.Backend.
+func (hanging) Select(context.Context, archive.Query) ([]archive.Object, error) { return nil, nil }
 
-// Put implements archive.Place.
+// Put implements archive.Backend.
 func (h hanging) Put(context.Context, string, io.Reader) error {
 	close(h.begun)
 	<-h.done
@@ -223,17 +223,18 @@ func (h hanging) Put(context.Context, string, io.Reader) error {
 // TestReserveDuringHang fills the disk while a call to a network file system hangs.
 func TestReserveDuringHang(t *testing.T) {
 	f := newFixture(t)
-	place := hanging{begun: make(chan struct{}), done: make(chan struct{})}
-	f.fillDisk(place.begun)
+	folder := hanging{begun: make(chan struct{}), done: make(chan struct{})}
+	place := archive.Place{}.With(folder)
+	f.fillDisk(folder.begun)
 	saved := make(chan error)
 	go func() {
 		_, err := Once(t.Context(), f.Options, place)
 		saved <- err
 	}()
-	await(t, place.begun)
+	await(t, folder.begun)
 	for tick := time.Tick(10 * time.Millisecond); f.size(f.Options.TempDir) > 0; <-tick {
 	}
-	close(place.done)
+	close(folder.done)
 	if err := <-saved; !errors.Is(err, archive.ErrNoSpace) {
 		t.Errorf("the attempt ends with %v", err)
 	}

@@ -34,7 +34,7 @@ func (r *runner) sparing(place archive.Place, copied string) archive.Place {
 	if r.Location.Dir == "" {
 		return place
 	}
-	return folder{place, r.checkSpace, copied}
+	return place.With(folder{place, r.checkSpace, copied})
 }
 
 // watchSpace cancels ctx when others have used more than space.OthersShare of the reserve. With a little less free
@@ -49,16 +49,13 @@ func (r *runner) watchSpace(ctx context.Context, cancel context.CancelCauseFunc)
 	})
 }
 
-// folder is a place that may be on the data's disk. A Put ends before it takes from the reserve. How much it needs is
+// folder is a backend that may be on the data's disk. A Put ends before it takes from the reserve. How much it needs is
 // not known before, because the data is compressed on the way.
 type folder struct {
-	archive.Place
+	archive.Backend
 	checkSpace func(more uint64) error
 	copied     string // path of the copy that is stored, or empty
 }
-
-// Unwrap lets package archive find the keys of the place.
-func (f folder) Unwrap() archive.Place { return f.Place }
 
 // emptyAfter empties the copy when ctx ends. If the server of a network file system is gone, a call may hang after that
 // and keep the copy open, so that removing the copy would free no space. The emptied copy can't become a snapshot,
@@ -69,16 +66,16 @@ func (f folder) emptyAfter(ctx context.Context) {
 	}
 }
 
-// List implements archive.Place.
-func (f folder) List(ctx context.Context) ([]archive.Object, error) {
+// Select implements archive.Backend.
+func (f folder) Select(ctx context.Context, q archive.Query) ([]archive.Object, error) {
 	f.emptyAfter(ctx)
-	return f.Place.List(ctx)
+	return f.Backend.Select(ctx, q)
 }
 
-// Put implements archive.Place.
+// Put implements archive.Backend.
 func (f folder) Put(ctx context.Context, name string, r io.Reader) error {
 	f.emptyAfter(ctx)
-	return f.Place.Put(ctx, name, reader{r, f.checkSpace})
+	return f.Backend.Put(ctx, name, reader{r, f.checkSpace})
 }
 
 // reader checks the space before each read.

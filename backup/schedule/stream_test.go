@@ -40,17 +40,17 @@ func eventually(t *testing.T, what string, holds func() bool) {
 
 // stalling is a folder whose Put of a snapshot's data stands still until resume is closed, whatever its context says.
 type stalling struct {
-	archive.Place
+	archive.Backend
 	begun, resume chan struct{}
 }
 
-// Put implements archive.Place.
+// Put implements archive.Backend.
 func (s stalling) Put(ctx context.Context, name string, r io.Reader) error {
 	if strings.HasSuffix(name, ".db") {
 		close(s.begun)
 		<-s.resume
 	}
-	return s.Place.Put(ctx, name, r)
+	return s.Backend.Put(ctx, name, r)
 }
 
 // spillFile returns the path of the nameless file that holds the rest of a snapshot, or "".
@@ -71,8 +71,9 @@ func spillFile(t *testing.T) string {
 // stalledSnapshot is a snapshot in etcd's format whose location hangs.
 type stalledSnapshot struct {
 	*fixture
-	place stalling
-	ended chan error
+	place  archive.Place
+	folder stalling
+	ended  chan error
 }
 
 const lastValue = "password=tangerine0"
@@ -87,12 +88,12 @@ func (f *fixture) stall() *stalledSnapshot {
 	if err != nil {
 		f.Fatal(err)
 	}
-	s := &stalledSnapshot{f, stalling{place, make(chan struct{}), make(chan struct{})}, make(chan error, 1)}
+	s := &stalledSnapshot{f, place, stalling{place, make(chan struct{}), make(chan struct{})}, make(chan error, 1)}
 	go func() {
-		_, err := Once(f.Context(), f.Options, s.place)
+		_, err := Once(f.Context(), f.Options, place.With(s.folder))
 		s.ended <- err
 	}()
-	await(f.T, s.place.begun)
+	await(f.T, s.folder.begun)
 	return s
 }
 
@@ -115,7 +116,7 @@ func (s *stalledSnapshot) writeMuch() {
 // finish lets the location go on, and returns the snapshot's error.
 func (s *stalledSnapshot) finish() error {
 	s.Helper()
-	close(s.place.resume)
+	close(s.folder.resume)
 	return await(s.T, s.ended)
 }
 
@@ -150,11 +151,11 @@ func TestWritesBesideHungLocation(t *testing.T) {
 	if err := s.finish(); err != nil {
 		t.Fatal(err)
 	}
-	all, err := archive.List(t.Context(), s.place.Place)
+	all, err := archive.List(t.Context(), s.place)
 	if err != nil || len(all) != 1 {
 		t.Fatalf("the list is %+v: %v", all, err)
 	}
-	source, err := archive.Find(t.Context(), s.place.Place, all[0].Name)
+	source, err := archive.Find(t.Context(), s.place, all[0].Name)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -93,10 +93,7 @@ func (s *Shipper) inspect(ctx context.Context, seen *inspection, known walarchiv
 	if err := s.checkClone(ctx, place); err != nil {
 		return err
 	}
-	log, err := walarchive.In(place)
-	if err != nil {
-		return err
-	}
+	log := walarchive.In(place)
 	id := seen.before.Timeline
 	from := seen.before.Index
 	if seen.snapshot, err = s.base.find(ctx, place, id); err != nil {

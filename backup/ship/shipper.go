@@ -182,7 +182,7 @@ func (s *Shipper) Prepare(ctx context.Context) error {
 func (s *Shipper) open(ctx context.Context) (archive.Place, error) {
 	place, err := s.Location.Open(ctx, s.Clock)
 	if err != nil {
-		return nil, err
+		return archive.Place{}, err
 	}
 	return archive.Scheduled(place), nil
 }

@@ -95,27 +95,26 @@ func (t *term) step(ctx context.Context) error {
 }
 
 // connect opens the location. A failure closes it, because its credentials may have been replaced.
-func (t *term) connect(ctx context.Context) (err error) {
-	if t.place != nil {
+func (t *term) connect(ctx context.Context) error {
+	if t.place.IsOpen() {
 		return nil
 	}
 	ctx, t.close = context.WithCancel(ctx)
 	place, err := t.open(ctx)
-	if err == nil {
-		t.files, err = walarchive.In(place)
+	if err != nil {
+		return err
 	}
-	if err == nil {
-		t.place = place
-		t.where = place.String()
-	}
-	return err
+	t.place = place
+	t.files = walarchive.In(place)
+	t.where = place.String()
+	return nil
 }
 
 func (t *term) disconnect() {
 	if t.close != nil {
 		t.close()
 	}
-	t.place = nil
+	t.place = archive.Place{}
 	t.packer = nil
 }
 

@@ -50,15 +50,12 @@ func (p *Promotion) prepare(ctx context.Context, u *updater) error {
 // may have been lost with the cluster.
 func (p *Promotion) checkLocation(ctx context.Context, u *updater) error {
 	const unknown = "the old cluster may still be running and may have archived later writes"
-	if p.Place == nil {
+	if !p.Place.IsOpen() {
 		p.Warn("no backup location was checked, so " + unknown)
 		return nil
 	}
-	err := u.use(archive.Scheduled(p.Place))
-	var own walarchive.Files
-	if err == nil {
-		own, err = p.listArchiveEnd(ctx, u.log, u.At)
-	}
+	u.use(archive.Scheduled(p.Place))
+	own, err := p.listArchiveEnd(ctx, u.log, u.At)
 	if isRefusal(err) {
 		return p.errRefused(err)
 	}

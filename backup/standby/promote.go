@@ -33,7 +33,7 @@ type Promotion struct {
 	Dir datadir.Dir
 	// Founding has the new cluster. Its Above is a revision that clients may have seen, or 0.
 	Founding datadir.Founding
-	// Place is asked for the last writes, and whether the old cluster still runs. It may be nil.
+	// Place is asked for the last writes, and whether the old cluster still runs. It may be the zero Place.
 	Place archive.Place
 	// Force turns the reasons to refuse into warnings.
 	Force bool

@@ -108,7 +108,7 @@ func (r *rounds) followSuccessor(ctx context.Context) (Condition, error) {
 
 // connect opens the location, unless it is open.
 func (r *rounds) connect(ctx context.Context) error {
-	if r.place != nil {
+	if r.place.IsOpen() {
 		return nil
 	}
 	ctx, r.closePlace = context.WithCancel(ctx)
@@ -116,14 +116,15 @@ func (r *rounds) connect(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return r.use(archive.Scheduled(place))
+	r.use(archive.Scheduled(place))
+	return nil
 }
 
 func (r *rounds) disconnect() {
 	if r.closePlace != nil {
 		r.closePlace()
 	}
-	r.place = nil
+	r.place = archive.Place{}
 }
 
 // survey brings known up to date.

@@ -49,11 +49,9 @@ type updater struct {
 }
 
 // use makes the updater read a backup location.
-func (u *updater) use(place archive.Place) (err error) {
-	if u.log, err = walarchive.In(place); err == nil {
-		u.place = place
-	}
-	return err
+func (u *updater) use(place archive.Place) {
+	u.place = place
+	u.log = walarchive.In(place)
 }
 
 // erasePeriod is the time between two permissions to erase deleted rows.

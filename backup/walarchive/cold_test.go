@@ -22,18 +22,16 @@ import (
 
 // withheld is a place that asks a bucket for some of its objects. So their errors are those of the real client.
 type withheld struct {
-	archive.Place
+	archive.Backend
 	bucket archive.Place
 	names  []string
 }
-
-func (w *withheld) Unwrap() archive.Place { return w.Place }
 
 func (w *withheld) Open(ctx context.Context, name string) (io.ReadCloser, error) {
 	if slices.Contains(w.names, name) {
 		return w.bucket.Open(ctx, name)
 	}
-	return w.Place.Open(ctx, name)
+	return w.Backend.Open(ctx, name)
 }
 
 // refusingBucket returns a bucket that answers each request with an error code of S3.
@@ -74,12 +72,12 @@ func TestUnreadableSnapshots(t *testing.T) {
 			c.snapshot()
 			small := Files{c.ship(time.Second), c.ship(time.Second), c.ship(time.Second)}
 			c.ship(time.Hour)
-			place := &withheld{Place: c.place, bucket: refusingBucket(t, test.code)}
+			place := &withheld{Backend: c.place, bucket: refusingBucket(t, test.code)}
 			for _, m := range c.contents().Snapshots[:test.withheld] {
 				place.names = append(place.names, m.Name+".db.zst")
 			}
 			k := c.keeper(Retention(8 * time.Hour))
-			k.Place = place
+			k.Place = c.place.With(place)
 			done, err := k.Tidy(t.Context())
 			if !errors.Is(err, test.err) {
 				t.Errorf("got %v, want %v", err, test.err)

@@ -208,12 +208,10 @@ func (k *Keeper) locked() bool {
 
 // remove removes files in their order, up to the first error, and returns those that are gone.
 func (k *Keeper) remove(ctx context.Context, files Files) (Files, error) {
-	log, err := In(k.Place)
-	if err != nil {
-		return nil, err
-	}
+	log := In(k.Place)
 	for i := 0; i < len(files) && !k.DryRun; i++ {
-		if err = ctx.Err(); err == nil {
+		err := ctx.Err()
+		if err == nil {
 			err = log.Remove(ctx, files[i])
 		}
 		if errors.Is(err, fs.ErrPermission) || archive.IsDenied(err) {
@@ -233,10 +231,7 @@ func (k *Keeper) remove(ctx context.Context, files Files) (Files, error) {
 
 // Drop removes the whole WAL archive of the timeline, and returns the files that are gone. Its snapshots stay.
 func (k *Keeper) Drop(ctx context.Context) (Files, error) {
-	log, err := In(k.Place)
-	if err != nil {
-		return nil, err
-	}
+	log := In(k.Place)
 	all, err := log.List(ctx)
 	if err != nil {
 		return nil, err

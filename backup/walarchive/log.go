@@ -47,9 +47,8 @@ type Log struct {
 }
 
 // In returns the WAL archive in a location. It sends no request.
-func In(place archive.Place) (*Log, error) {
-	folder, err := archive.LogOf(place)
-	return &Log{folder: folder, Unseal: archive.Unseal(place)}, err
+func In(place archive.Place) *Log {
+	return &Log{folder: archive.LogOf(place), Unseal: archive.Unseal(place)}
 }
 
 // Files are files in the order of their timelines and first entries.

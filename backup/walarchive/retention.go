@@ -48,10 +48,7 @@ func (r Retention) Needs(ctx context.Context, place archive.Place, snapshots []*
 	if !slices.ContainsFunc(snapshots, func(m *archive.Manifest) bool { return m.Timeline != 0 }) {
 		return nil, nil // the keys of a cluster without a WAL archive may have no right to its directory
 	}
-	log, err := In(place)
-	if err != nil {
-		return nil, err
-	}
+	log := In(place)
 	// A listing beside a merge may miss both the parts and the merged file, and the snapshot before such a hole would
 	// go. A part is removed only after the merged file is stored, so the next listing has that one.
 	first, err := log.List(ctx)

@@ -31,11 +31,9 @@ func (k *Keeper) merge(ctx context.Context, done *Tidied) error {
 	if _, err := files.Fork(); err != nil || k.locked() {
 		return nil // Expire and Tidy say so
 	}
-	log, err := In(k.Place)
+	log := In(k.Place)
+	files, err := k.finishMerges(ctx, log, files)
 	if err != nil {
-		return err
-	}
-	if files, err = k.finishMerges(ctx, log, files); err != nil {
 		return err
 	}
 	span := mergeSpan

@@ -93,10 +93,7 @@ func (s *Surveyor) Survey(ctx context.Context, place archive.Place) (Contents, e
 
 // listLog returns all files.
 func (s *Surveyor) listLog(ctx context.Context, place archive.Place, snapshots []*archive.Manifest) (files Files, err error) {
-	log, err := In(place)
-	if err != nil {
-		return nil, err
-	}
+	log := In(place)
 	newest := map[archive.ID]string{}
 	for _, m := range snapshots {
 		newest[m.Timeline] = m.Name

@@ -55,8 +55,7 @@ func TestAfter(t *testing.T) {
 	}
 	c.tidy(0)
 	for index := range c.at.Index + 1 {
-		log, err := In(c.place)
-		c.check(err)
+		log := In(c.place)
 		files, err := log.After(t.Context(), c.at.Timeline, index)
 		c.check(err)
 		lacksNext := index < c.at.Index && len(files.next(index)) == 0

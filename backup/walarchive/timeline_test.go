@@ -35,10 +35,7 @@ func newMachine(t testing.TB) machine {
 	if err != nil {
 		t.Fatal(err)
 	}
-	log, err := In(place)
-	if err != nil {
-		t.Fatal(err)
-	}
+	log := In(place)
 	return machine{t, log, filepath.Join(dir, archive.LogFolder), 1 << 60}
 }
 

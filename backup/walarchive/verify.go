@@ -29,10 +29,7 @@ type Audit struct {
 // Examine reads the whole WAL archive of a location, and the snapshots with which its periods begin. A Keeper may work
 // meanwhile. Errors: ctx's, or one of the location.
 func Examine(ctx context.Context, place archive.Place) (a Audit, err error) {
-	log, err := In(place)
-	if err != nil {
-		return a, err
-	}
+	log := In(place)
 	checked := map[File]bool{}
 	for again := true; again; { // a file that is gone has been merged, and the next listing has its entries
 		if a.Contents, err = Survey(ctx, place); err != nil {

@@ -69,11 +69,11 @@ func (p *Locations) AddWriteFlags(flags *pflag.FlagSet) {
 // open opens a location with the keys of the flags.
 func (p *Locations) open(ctx context.Context, location archive.Location) (archive.Place, error) {
 	if slices.Contains(p.encryptTo, "") { // an environment variable may be unset
-		return nil, errors.New("--encrypt-to is empty. Pass an age public key, or omit the flag to store the backup unencrypted")
+		return archive.Place{}, errors.New("--encrypt-to is empty. Pass an age public key, or omit the flag to store the backup unencrypted")
 	}
 	location.EncryptTo = strings.Join(p.encryptTo, ",")
 	if err := p.readIdentities(); err != nil {
-		return nil, fmt.Errorf("--identity: %w", err)
+		return archive.Place{}, fmt.Errorf("--identity: %w", err)
 	}
 	location.Identities = p.identities
 	location.Session = &p.session
@@ -106,10 +106,10 @@ func (p *Locations) NeverWait() { p.session.Patience = 0 }
 func (p *Locations) Open(ctx context.Context, arg string) (archive.Place, error) {
 	local, err := isLocal(arg)
 	if err != nil {
-		return nil, err
+		return archive.Place{}, err
 	}
 	if local && p.s3.SSE+p.s3.KMSKeyID != "" {
-		return nil, errors.New("--s3-sse only applies to S3, and does not encrypt a directory. Use --encrypt-to instead")
+		return archive.Place{}, errors.New("--s3-sse only applies to S3, and does not encrypt a directory. Use --encrypt-to instead")
 	}
 	location := archive.Location{Dir: arg}
 	if !local {
@@ -126,10 +126,10 @@ func (p *Locations) Open(ctx context.Context, arg string) (archive.Place, error)
 // OpenExisting is Open for a location to read from. To open a missing directory would create it.
 func (p *Locations) OpenExisting(ctx context.Context, arg string) (archive.Place, error) {
 	if local, err := isLocal(arg); err != nil {
-		return nil, err
+		return archive.Place{}, err
 	} else if local {
 		if _, err := os.Stat(arg); err != nil {
-			return nil, fmt.Errorf("can't open the backup location: %w", err)
+			return archive.Place{}, fmt.Errorf("can't open the backup location: %w", err)
 		}
 	}
 	return p.Open(ctx, arg)

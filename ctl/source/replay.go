@@ -19,7 +19,7 @@ import (
 // OpenLocation is OpenExisting for an argument that is LOCATION or LOCATION/latest.
 func (p *Locations) OpenLocation(ctx context.Context, arg string) (archive.Place, error) {
 	if info, err := os.Stat(arg); err == nil && !info.IsDir() {
-		return nil, fmt.Errorf("%s is a file, but restoring or reading a point in time needs a backup location. "+
+		return archive.Place{}, fmt.Errorf("%s is a file, but restoring or reading a point in time needs a backup location. "+
 			"Pass the backup location that contains the snapshots and the WAL archive", arg)
 	} else if dir, name := filepath.Split(arg); err != nil && name == archive.LatestName {
 		arg = cmp.Or(dir, ".")

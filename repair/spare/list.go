@@ -52,7 +52,7 @@ func List(ctx context.Context, dir datadir.Dir) (sound []Snapshot, _ error) {
 func open(ctx context.Context, dir datadir.Dir) (archive.Place, error) {
 	path, err := filepath.Abs(dir.Spare()) // a relative name might look like a URL
 	if err != nil {
-		return nil, err
+		return archive.Place{}, err
 	}
 	return archive.Location{Dir: path}.Open(ctx, clockwork.NewRealClock())
 }

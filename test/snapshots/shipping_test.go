@@ -77,10 +77,7 @@ func (s *shipping) survey() walarchive.Contents {
 
 // replay reads the log after a snapshot. It says whether the entries have all values, and counts the hashes.
 func (s *shipping) replay(m *archive.Manifest, values ...string) (found bool, checks int, err error) {
-	log, err := walarchive.In(s.place)
-	if err != nil {
-		return false, 0, err
-	}
+	log := walarchive.In(s.place)
 	values = slices.Clone(values)
 	r := walarchive.Reader{
 		Log: log, At: walarchive.Of(m),
