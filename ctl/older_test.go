@@ -51,7 +51,7 @@ func useOlderSnapshot(t *testing.T, store string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	saved, err := archive.Append(t.Context(), place, store, archive.Origin{})
+	saved, err := archive.Append(t.Context(), place, store, archive.Origin{}, 0)
 	if err != nil {
 		t.Fatal(err)
 	}

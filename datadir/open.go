@@ -197,7 +197,7 @@ func (s *Stopped) Copy(ctx context.Context) error {
 	}
 	// A store that keelson could not take over is still worth reading, with the members that it names itself.
 	_, members, _ := s.readLog(s.dir)
-	return s.copyBy(func(o sqldb.Options) error { return boltfile.ImportMember(ctx, s.Path, members, o) })
+	return s.copyBy(func(o sqldb.Options) error { return boltfile.Import(ctx, s.Path, members, o) })
 }
 
 // CopyHistory is Copy with the history of objects beside the database. It must come before Replay.

@@ -127,7 +127,7 @@ func (d Dir) convert(ctx context.Context, m *Member, members *boltfile.Membershi
 		return err
 	}
 	options := sqldb.Options{Path: made, Clock: clock, Logger: logger}
-	if err := boltfile.ImportMember(ctx, d.Backend(), members, options); err != nil {
+	if err := boltfile.Import(ctx, d.Backend(), members, options); err != nil {
 		return d.explain(err)
 	}
 	if err := errors.Join(d.dropHistory(), d.RemoveSpare()); err != nil { // both may be of an abandoned history

@@ -93,7 +93,7 @@ func (a *assembly) readStored(ctx context.Context, r *pb.TxnRequest, revision in
 			return quota.Stored{}, err
 		}
 	}
-	resp, err := a.Store.Range(ctx, &pb.RangeRequest{Key: r.Compare[0].Key})
+	resp, err := a.Store.Range(ctx, &pb.RangeRequest{Key: r.Compare[0].Key}, nil)
 	if err != nil {
 		return quota.Stored{}, err
 	}

@@ -73,7 +73,7 @@ var queues = map[string]func(ctx context.Context, conn *grpc.ClientConn) error{
 // queued returns the number of keys in the queue.
 func (n *node) queued() int64 {
 	n.t.Helper()
-	r, err := n.store.Range(context.Background(), &pb.RangeRequest{Key: []byte("q/"), RangeEnd: []byte("q0"), CountOnly: true})
+	r, err := n.store.Range(context.Background(), &pb.RangeRequest{Key: []byte("q/"), RangeEnd: []byte("q0"), CountOnly: true}, nil)
 	if err != nil {
 		n.t.Fatal(err)
 	}

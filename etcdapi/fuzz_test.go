@@ -92,7 +92,7 @@ func (k *keySpace) apply(check error, r *pb.InternalRaftRequest) (any, error) {
 	if err != nil {
 		k.t.Fatal(err)
 	}
-	outcomes, err := k.store.Apply([]sqlstore.Entry{{Index: k.index, Term: 1, Data: data}})
+	outcomes, err := k.store.Apply([]sqlstore.Entry{{Index: k.index, Term: 1, Data: data}}, nil)
 	if err != nil {
 		k.t.Fatal(err)
 	}
@@ -120,7 +120,7 @@ func (k *keySpace) ask(kind byte, message []byte) {
 			var got any
 			err := checkRange(r)
 			if err == nil {
-				got, err = k.store.Range(k.t.Context(), r)
+				got, err = k.store.Range(k.t.Context(), r, nil)
 			}
 			compare(k, r, new(pb.RangeResponse), got, err, k.model.Range)
 		}

@@ -56,7 +56,7 @@ func (r *reader) readRange(ctx context.Context, request *pb.RangeRequest) (*wire
 
 func (r *reader) rows(ctx context.Context, request *pb.RangeRequest) (resp *wire.RangeResponse, err error) {
 	if len(request.RangeEnd) == 0 || request.CountOnly {
-		resp, err = r.store.Range(ctx, request)
+		resp, err = r.store.Range(ctx, request, nil)
 		if err != nil || len(resp.KVs) == 0 || len(resp.KVs[0]) <= smallAnswerBytes {
 			return resp, err
 		}
@@ -66,7 +66,7 @@ func (r *reader) rows(ctx context.Context, request *pb.RangeRequest) (resp *wire
 		answer.isGet = len(request.RangeEnd) == 0
 	}
 	err = answer.admitted(func(admit sqlstore.Admit) error {
-		resp, err = r.store.RangeAdmitted(ctx, request, admit)
+		resp, err = r.store.Range(ctx, request, admit)
 		return err
 	})
 	if err != nil {

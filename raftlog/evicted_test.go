@@ -19,13 +19,9 @@ import (
 	"keelson.io/keelson/raftlog/disk"
 )
 
-// ReadCommitted implements committedReader.
+// ReadCommitted implements Storage.
 func (s *testStorage) ReadCommitted(first, last, term uint64, closing func(string)) ([]*raftpb.Entry, error) {
-	wal, ok := s.Storage.(*disk.WAL)
-	if !ok {
-		return nil, disk.ErrGone
-	}
-	entries, err := wal.ReadCommitted(first, last, term, closing)
+	entries, err := s.Storage.ReadCommitted(first, last, term, closing)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.reads++
@@ -35,21 +31,11 @@ func (s *testStorage) ReadCommitted(first, last, term uint64, closing func(strin
 	return entries, err
 }
 
-// BeforePurge implements committedReader.
-func (s *testStorage) BeforePurge(fn func(uint64)) {
-	if wal, ok := s.Storage.(*disk.WAL); ok {
-		wal.BeforePurge(fn)
-	}
-}
-
-// Pin implements segmentPinner.
+// Pin implements Storage.
 func (s *testStorage) Pin(from, reserve uint64) error {
 	s.writing.RLock()
 	defer s.writing.RUnlock()
-	if wal, ok := s.Storage.(*disk.WAL); ok {
-		return wal.Pin(from, reserve)
-	}
-	return nil
+	return s.Storage.Pin(from, reserve)
 }
 
 // behind is a cluster in which one member lacks entries. The others would keep 1 kB of them in memory.

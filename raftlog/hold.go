@@ -3,24 +3,10 @@
 
 package raftlog
 
-import (
-	"go.uber.org/zap"
+import "go.uber.org/zap"
 
-	"keelson.io/keelson/raftlog/disk"
-)
-
-// Hold is disk.WAL.Hold. It does nothing for another Storage.
-func (l *Log) Hold(from, reserve uint64) error {
-	if wal, ok := l.storage.(*disk.WAL); ok {
-		return wal.Hold(from, reserve)
-	}
-	return nil
-}
-
-// segmentPinner is a Storage that can keep entries beyond its own needs, as disk.WAL does.
-type segmentPinner interface {
-	Pin(from, reserve uint64) error
-}
+// Hold is Storage.Hold.
+func (l *Log) Hold(from, reserve uint64) error { return l.storage.Hold(from, reserve) }
 
 // pinSegmentsLocked tells the WAL in the background which entries are pinned. It runs at each tick, because others may
 // fill the disk. If a purge comes first, beforePurge keeps the entries.
@@ -33,8 +19,7 @@ func (l *Log) pinSegmentsLocked() {
 			from = l.whole.evicted[0].first
 		}
 	}
-	wal, ok := l.storage.(segmentPinner)
-	if !ok || s.pinning || (from == 0 && s.pinnedFrom == 0) {
+	if s.pinning || (from == 0 && s.pinnedFrom == 0) {
 		return
 	}
 	s.pinning = true
@@ -43,7 +28,7 @@ func (l *Log) pinSegmentsLocked() {
 		if before > 0 && l.opts.PutOffSnapshots != nil && l.opts.PutOffSnapshots() {
 			from = before // another process may be copying the segments
 		}
-		if err := wal.Pin(from, l.opts.ReserveBytes); err != nil {
+		if err := l.storage.Pin(from, l.opts.ReserveBytes); err != nil {
 			l.opts.Logger.Warn("cannot remove old WAL or raft snapshot files", zap.Error(err))
 		}
 		l.mu.Lock()

@@ -13,13 +13,6 @@ import (
 	"go.uber.org/zap"
 )
 
-// committedReader is a Storage that can read its entries while it is written, as disk.WAL does. With another Storage,
-// all entries stay in memory.
-type committedReader interface {
-	ReadCommitted(first, last, term uint64, closing func(path string)) ([]*raftpb.Entry, error)
-	BeforePurge(fn func(first uint64))
-}
-
 // piecesAhead bounds the pieces that are read for a member and that it has not acknowledged.
 const piecesAhead = 8
 
@@ -116,8 +109,7 @@ func (l *Log) load(pieces []*piece) {
 
 // readEvicted reads entries, and checks that they are those which were applied: another member would take any for true.
 func (l *Log) readEvicted(want fingerprint) ([]*raftpb.Entry, error) {
-	wal := l.storage.(committedReader)
-	entries, err := wal.ReadCommitted(want.first, want.last, want.term, l.opts.Events.ClosingSegment)
+	entries, err := l.storage.ReadCommitted(want.first, want.last, want.term, l.opts.Events.ClosingSegment)
 	if err != nil {
 		return nil, err
 	}

@@ -7,7 +7,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math"
 	"path/filepath"
 	"sync"
 	"sync/atomic"
@@ -204,11 +203,7 @@ func (l *Log) startRaft(rec *disk.Recovered, applied uint64, conf *raftpb.ConfSt
 	}
 	l.mem = mem
 	l.whole = wholeLog{memoryLog: mem}
-	if wal, ok := l.storage.(committedReader); ok {
-		wal.BeforePurge(l.beforePurge)
-	} else {
-		l.whole.firstInWAL = math.MaxUint64
-	}
+	l.storage.BeforePurge(l.beforePurge)
 	mem.applied = l.appliedLocked
 	if l.lastIndex, err = mem.LastIndex(); err != nil {
 		return fmt.Errorf("raftlog: cannot find the end of the raft log: %w", err)

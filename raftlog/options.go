@@ -145,7 +145,7 @@ type Transport interface {
 }
 
 // Storage makes the log durable. Save is called by one goroutine at a time. SaveSnapshot may run beside Save, and
-// FreeBytes beside any method. With ReadCommitted, BeforePurge and Pin of disk.WAL, fewer entries stay in memory.
+// ReadCommitted, Hold, Pin and FreeBytes beside any method.
 type Storage interface {
 	// Identity returns the identity that the log was created with, or false if there is no log yet. It changes nothing.
 	Identity() (disk.Identity, bool, error)
@@ -168,6 +168,16 @@ type Storage interface {
 	// then empty and begins after the snapshot's index; earlier files are released. It is called in place of Save, and
 	// never beside SaveSnapshot. Errors as Save's.
 	SaveReceived(snapshot *raftpb.Snapshot, state *raftpb.HardState) error
+	// ReadCommitted returns the entries from first to last, which must be committed and saved. term is that of the
+	// last. closing is told the path of each segment before the segment is closed. With disk.ErrGone, the entries were
+	// purged.
+	ReadCommitted(first, last, term uint64, closing func(path string)) ([]*raftpb.Entry, error)
+	// BeforePurge has fn called before entries are purged, with the first entry that stays. fn may call ReadCommitted.
+	BeforePurge(fn func(first uint64))
+	// Hold keeps the entries from an index on for the WAL archive, as far as the disk has reserve bytes free; 0 keeps
+	// none. Pin does the same for members that catch up. Errors: those of a removal.
+	Hold(from, reserve uint64) error
+	Pin(from, reserve uint64) error
 	// FreeBytes returns the space left to the log, and to its snapshots. They may share a disk.
 	FreeBytes() (log, snapshots uint64, err error)
 	// Close syncs and closes the log.

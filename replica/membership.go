@@ -75,7 +75,7 @@ func MembersIn(data []byte) ([]sqlstore.Member, error) {
 	return members, nil
 }
 
-// Membership returns the members of a configuration for boltfile.ImportMember, with the votes of the configuration.
+// Membership returns the members of a configuration for boltfile.Import, with the votes of the configuration.
 // Other members are left out: an etcd 3.6 also sends members that an etcd 3.5 removed long ago.
 func Membership(conf *raftpb.ConfState, members []sqlstore.Member) (*boltfile.Membership, error) {
 	at := &boltfile.Membership{Conf: conf, Members: []sqldb.Member{}}

@@ -73,7 +73,7 @@ func (s snapshotMembers) Removed() []uint64          { return s.Snapshot.Removed
 func (s snapshotMembers) ClusterVersion() string     { return s.Snapshot.ClusterVersion }
 
 // VerifySnapshot returns nil if the file at path is the complete content of s. An etcd backend file is converted first,
-// and gets the membership of s. Its own may be old, see boltfile.ImportMember. Errors: the file is truncated, damaged,
+// and gets the membership of s. Its own may be old, see boltfile.Import. Errors: the file is truncated, damaged,
 // or of another entry.
 func (m *StateMachine) VerifySnapshot(ctx context.Context, s *raftpb.Snapshot, path string) error {
 	etcds, err := boltfile.IsBackend(path)

@@ -171,7 +171,7 @@ func (m *StateMachine) Apply(entries []raftlog.Entry, awaited func(id uint64) bo
 	for _, e := range entries {
 		m.entries = append(m.entries, sqlstore.Entry(e))
 	}
-	outcomes, err := m.store.ApplyAwaited(m.entries, awaited)
+	outcomes, err := m.store.Apply(m.entries, awaited)
 	clear(m.entries) // release the payloads
 	if err != nil {
 		m.fail(err)
@@ -208,7 +208,7 @@ func (m *StateMachine) ApplyEmpty(index, term uint64) error {
 	if err := m.Err(); err != nil {
 		return err
 	}
-	if _, err := m.store.Apply([]sqlstore.Entry{{Index: index, Term: term}}); err != nil {
+	if _, err := m.store.Apply([]sqlstore.Entry{{Index: index, Term: term}}, nil); err != nil {
 		m.fail(err)
 		return err
 	}

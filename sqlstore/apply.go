@@ -41,12 +41,10 @@ type CompactionResult struct {
 // Apply applies committed entries in order, publishes the new state, notifies watchers and passes the rows to the
 // SQLite writer. It may block while the writer's backlog is full. Entries at or below the applied index are skipped. An
 // error comes from the database and is final: the store can't continue.
-func (s *Store) Apply(entries []Entry) ([]Outcome, error) { return s.ApplyAwaited(entries, nil) }
-
-// ApplyAwaited is Apply on a member that answers only some clients. awaited says whether somebody waits for the
-// response to an id; nil means always. Other responses lack the results of ranges and the previous values, because a
-// large response could otherwise exhaust the memory of all members at once.
-func (s *Store) ApplyAwaited(entries []Entry, awaited func(id uint64) bool) ([]Outcome, error) {
+//
+// awaited says whether somebody waits for the response to an id; nil means always. Other responses lack the results of
+// ranges and the previous values, because a large response could otherwise exhaust the memory of all members at once.
+func (s *Store) Apply(entries []Entry, awaited func(id uint64) bool) ([]Outcome, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	out := make([]Outcome, len(entries))

@@ -53,7 +53,7 @@ func TestUsersAreNeverAheadOfTheView(t *testing.T) {
 		f.entry(&pb.InternalRaftRequest{AuthEnable: &pb.AuthEnableRequest{}}),
 		f.entry(&pb.InternalRaftRequest{Put: &pb.PutRequest{Key: []byte("c")}}),
 	}
-	out, err := f.store.Apply(entries)
+	out, err := f.store.Apply(entries, nil)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -24,7 +24,7 @@ func putObjects(b testing.TB, f *fixture, n int) {
 			key := fmt.Sprintf("/registry/pods/namespace-%d/pod-%07d", j%50, j)
 			entries = append(entries, f.entry(&pb.InternalRaftRequest{Put: &pb.PutRequest{Key: []byte(key), Value: value}}))
 		}
-		if _, err := f.store.Apply(entries); err != nil {
+		if _, err := f.store.Apply(entries, nil); err != nil {
 			b.Fatal(err)
 		}
 	}
@@ -44,7 +44,7 @@ func BenchmarkApplyPut(b *testing.B) {
 			entries = append(entries, f.entry(&pb.InternalRaftRequest{Put: &pb.PutRequest{Key: []byte(key), Value: value}}))
 		}
 		b.StartTimer()
-		if _, err := f.store.Apply(entries); err != nil {
+		if _, err := f.store.Apply(entries, nil); err != nil {
 			b.Fatal(err)
 		}
 	}
@@ -61,7 +61,7 @@ func BenchmarkRange(b *testing.B) {
 			b.Run(fmt.Sprintf("%s-%d", name, n), func(b *testing.B) {
 				b.ReportAllocs()
 				for b.Loop() {
-					if _, err := f.store.Range(context.Background(), r); err != nil {
+					if _, err := f.store.Range(context.Background(), r, nil); err != nil {
 						b.Fatal(err)
 					}
 				}
@@ -163,14 +163,14 @@ func BenchmarkRevoke(b *testing.B) {
 				put := &pb.PutRequest{Key: []byte(key), Value: make([]byte, 512), Lease: 1}
 				entries = append(entries, f.entry(&pb.InternalRaftRequest{Put: put}))
 			}
-			if _, err := f.store.Apply(entries); err != nil {
+			if _, err := f.store.Apply(entries, nil); err != nil {
 				b.Fatal(err)
 			}
 			read(100)
 		}
 		revoke := []Entry{f.entry(&pb.InternalRaftRequest{LeaseRevoke: &pb.LeaseRevokeRequest{ID: 1}})}
 		b.StartTimer()
-		if _, err := f.store.Apply(revoke); err != nil {
+		if _, err := f.store.Apply(revoke, nil); err != nil {
 			b.Fatal(err)
 		}
 		b.StopTimer()

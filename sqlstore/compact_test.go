@@ -32,7 +32,7 @@ func TestCompactionStepsAreShort(t *testing.T) {
 		for key := range keys {
 			entries = append(entries, f.entry(put(fmt.Sprint(key), "v")))
 		}
-		if _, err := f.store.Apply(entries); err != nil {
+		if _, err := f.store.Apply(entries, nil); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -219,7 +219,7 @@ func TestFailedWriteEndsCompaction(t *testing.T) {
 	if err := f.store.db.now().Abandon(); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := f.store.Apply([]Entry{f.entry(put("k", "v"))}); !errors.Is(err, sqldb.ErrClosed) {
+	if _, err := f.store.Apply([]Entry{f.entry(put("k", "v"))}, nil); !errors.Is(err, sqldb.ErrClosed) {
 		t.Fatalf("apply without a database: %v", err)
 	}
 	within(t, "the compactor", func() error {

@@ -64,7 +64,7 @@ func TestCompactHashesOfCompactionsInOneBatch(t *testing.T) {
 			for _, revision := range together {
 				entries = append(entries, f.entry(compactAt(revision)))
 			}
-			out, err := f.store.Apply(entries)
+			out, err := f.store.Apply(entries, nil)
 			if err != nil {
 				t.Fatal(err)
 			}

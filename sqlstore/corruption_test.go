@@ -81,7 +81,7 @@ func TestApplyStopsAtCorruption(t *testing.T) {
 			f := withCorruptValue(t)
 			before, _ := f.store.Applied()
 			for _, r := range []*pb.InternalRaftRequest{{Txn: txn}, put("later", "")} {
-				if _, err := f.store.Apply([]Entry{f.entry(r)}); !errors.Is(err, sqldb.ErrCorrupt) {
+				if _, err := f.store.Apply([]Entry{f.entry(r)}, nil); !errors.Is(err, sqldb.ErrCorrupt) {
 					t.Errorf("%v: %v", r, err)
 				}
 			}

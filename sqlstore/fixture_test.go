@@ -69,7 +69,7 @@ func (f *fixture) entry(r *pb.InternalRaftRequest) Entry {
 
 func (f *fixture) apply(r *pb.InternalRaftRequest) (any, error) {
 	f.t.Helper()
-	out, err := f.store.Apply([]Entry{f.entry(r)})
+	out, err := f.store.Apply([]Entry{f.entry(r)}, nil)
 	if err != nil {
 		f.t.Fatal(err)
 	}
@@ -109,7 +109,7 @@ func (f *fixture) compact(rev int64) {
 // read returns what a range at rev shows, as key=value@mod/version strings.
 func (f *fixture) read(rev int64, key, end string) []string {
 	f.t.Helper()
-	resp, err := f.store.Range(context.Background(), &pb.RangeRequest{Key: []byte(key), RangeEnd: []byte(end), Revision: rev})
+	resp, err := f.store.Range(context.Background(), &pb.RangeRequest{Key: []byte(key), RangeEnd: []byte(end), Revision: rev}, nil)
 	if err != nil {
 		f.t.Fatal(err)
 	}

@@ -93,7 +93,7 @@ type question func(ctx context.Context, s *Store) (any, error)
 func list(ctx context.Context, s *Store, r *pb.RangeRequest) (any, error) {
 	r.Key = []byte{0}
 	r.RangeEnd = []byte{0}
-	resp, err := s.Range(ctx, r)
+	resp, err := s.Range(ctx, r, nil)
 	if err != nil {
 		return nil, err
 	}

@@ -47,14 +47,14 @@ func FuzzOddRow(f *testing.F) {
 		}
 		defer func() { _ = s.Close(context.Background()) }()
 		// Any answer, and any error, will do: what was put there may be a plausible row.
-		_, _ = s.Range(t.Context(), &pb.RangeRequest{Key: []byte{0}, RangeEnd: []byte{0}})
-		_, _ = s.Range(t.Context(), &pb.RangeRequest{Key: []byte{0}, RangeEnd: []byte{0}, Revision: 3})
+		_, _ = s.Range(t.Context(), &pb.RangeRequest{Key: []byte{0}, RangeEnd: []byte{0}}, nil)
+		_, _ = s.Range(t.Context(), &pb.RangeRequest{Key: []byte{0}, RangeEnd: []byte{0}, Revision: 3}, nil)
 		_, _ = s.HashKV(t.Context(), 0)
 		_ = fmt.Sprint(s.Leases(), s.Members(), s.Alarms(pb.AlarmType_NONE), s.Stats())
 		index, term := s.Applied()
 		e := o.entry(put("after", "it"))
 		e.Index, e.Term = index+1, max(term, 1)
-		_, _ = s.Apply([]Entry{e})
+		_, _ = s.Apply([]Entry{e}, nil)
 	})
 }
 

@@ -71,7 +71,7 @@ func (f timed) propose(key string) {
 	}
 	f.index++
 	data := wire.AppendInternal(nil, wire.EntryHeader{ID: f.index, Time: f.after(0)}, wire.KindPut, raw)
-	if out, err := f.store.Apply([]Entry{{Index: f.index, Term: 1, Data: data}}); err != nil || out[0].Err != nil {
+	if out, err := f.store.Apply([]Entry{{Index: f.index, Term: 1, Data: data}}, nil); err != nil || out[0].Err != nil {
 		f.t.Fatal(out, err)
 	}
 }

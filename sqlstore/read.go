@@ -40,15 +40,10 @@ func checkRevision(w *mvcc.View, rev int64) (int64, error) {
 // response by an error.
 type Admit func(bytes int64) error
 
-// Range answers a RangeRequest from the newest published state. The header carries only the revision. Errors:
-// ErrCompacted, ErrFutureRevision, ctx's, or an error of the database.
-func (s *Store) Range(ctx context.Context, r *pb.RangeRequest) (*wire.RangeResponse, error) {
-	return s.RangeAdmitted(ctx, r, nil)
-}
-
-// RangeAdmitted is Range with a call of admit, unless that is nil. admit may be called again if the response must be
-// read once more from a newer state. Errors: also admit's.
-func (s *Store) RangeAdmitted(ctx context.Context, r *pb.RangeRequest, admit Admit) (*wire.RangeResponse, error) {
+// Range answers a RangeRequest from the newest published state. The header carries only the revision. admit may be nil.
+// It is called again if the response must be read once more from a newer state. Errors: ErrCompacted,
+// ErrFutureRevision, ctx's, admit's, or an error of the database.
+func (s *Store) Range(ctx context.Context, r *pb.RangeRequest, admit Admit) (*wire.RangeResponse, error) {
 	for {
 		w := s.view.Load()
 		resp, err := s.rangeOn(ctx, w, r, admit)

@@ -186,7 +186,7 @@ func TestCloseOnADiskThatRefusesWrites(t *testing.T) {
 	entries := []Entry{f.entry(put("k", large)), f.entry(put("k", large))}
 	go func() {
 		for i := range entries {
-			if _, err := f.store.Apply(entries[i : i+1]); err != nil {
+			if _, err := f.store.Apply(entries[i:i+1], nil); err != nil {
 				applied <- err
 				return
 			}

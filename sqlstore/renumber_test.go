@@ -141,7 +141,7 @@ func TestOldViewsOverRenumberedRows(t *testing.T) {
 				return
 			default:
 			}
-			resp, err := p.behind.store.Range(context.Background(), &pb.RangeRequest{Key: []byte("k"), RangeEnd: []byte("l"), Revision: rev})
+			resp, err := p.behind.store.Range(context.Background(), &pb.RangeRequest{Key: []byte("k"), RangeEnd: []byte("l"), Revision: rev}, nil)
 			if err != nil {
 				t.Errorf("range: %v", err)
 				return

@@ -272,7 +272,7 @@ func TestRestore(t *testing.T) {
 	p.both(put("kept", "1"))
 	old := p.behind.store.view.Load()
 	oldRev := p.behind.store.Revision()
-	resp, err := p.behind.store.Range(context.Background(), &pb.RangeRequest{Key: []byte("\x00"), RangeEnd: []byte("\x00"), Limit: 1})
+	resp, err := p.behind.store.Range(context.Background(), &pb.RangeRequest{Key: []byte("\x00"), RangeEnd: []byte("\x00"), Limit: 1}, nil)
 	if err != nil || !resp.More {
 		t.Fatal(resp, err)
 	}

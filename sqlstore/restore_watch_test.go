@@ -35,7 +35,7 @@ func (r rivalReads) run(t *testing.T, end <-chan struct{}) {
 			return
 		default:
 		}
-		resp, err := r.store.Range(context.Background(), &pb.RangeRequest{Key: []byte(r.key), RangeEnd: []byte("/k0"), Revision: r.rev})
+		resp, err := r.store.Range(context.Background(), &pb.RangeRequest{Key: []byte(r.key), RangeEnd: []byte("/k0"), Revision: r.rev}, nil)
 		if errors.Is(err, ErrCompacted) {
 			return
 		}

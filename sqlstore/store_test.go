@@ -131,11 +131,11 @@ func TestHistory(t *testing.T) {
 				checkCounts(t, f, h, rev)
 			}
 			checkReplaced(t, f.store)
-			_, err := f.store.Range(context.Background(), &pb.RangeRequest{Key: []byte("a"), Revision: h.rev() + 1})
+			_, err := f.store.Range(context.Background(), &pb.RangeRequest{Key: []byte("a"), Revision: h.rev() + 1}, nil)
 			if !isError(err, ErrFutureRevision) {
 				t.Errorf("range above the current revision: %v", err)
 			}
-			_, err = f.store.Range(context.Background(), &pb.RangeRequest{Key: []byte("a"), Revision: compacted - 1})
+			_, err = f.store.Range(context.Background(), &pb.RangeRequest{Key: []byte("a"), Revision: compacted - 1}, nil)
 			if compacted > 1 && !isError(err, ErrCompacted) {
 				t.Errorf("range below the compacted revision: %v", err)
 			}
@@ -162,7 +162,7 @@ func checkCounts(t *testing.T, f *fixture, h *history, rev int64) {
 	want := h.read(rev)
 	key, left := []byte{0}, len(want)
 	for {
-		resp, err := f.store.Range(context.Background(), &pb.RangeRequest{Key: key, RangeEnd: []byte{0}, Revision: rev, Limit: 7})
+		resp, err := f.store.Range(context.Background(), &pb.RangeRequest{Key: key, RangeEnd: []byte{0}, Revision: rev, Limit: 7}, nil)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -242,7 +242,7 @@ func TestReplay(t *testing.T) {
 		e := f.entry(put(fmt.Sprintf("k%d", i%5), fmt.Sprint(i)))
 		log = append(log, e)
 	}
-	if _, err := f.store.Apply(log); err != nil {
+	if _, err := f.store.Apply(log, nil); err != nil {
 		t.Fatal(err)
 	}
 	before, err := f.store.HashKV(context.Background(), 0)
@@ -250,7 +250,7 @@ func TestReplay(t *testing.T) {
 		t.Fatal(err)
 	}
 	f.reopen()
-	if _, err := f.store.Apply(log); err != nil {
+	if _, err := f.store.Apply(log, nil); err != nil {
 		t.Fatal(err)
 	}
 	after, err := f.store.HashKV(context.Background(), 0)
@@ -271,7 +271,7 @@ func TestTimes(t *testing.T) {
 	}
 	f.index++
 	proposed := Entry{Index: f.index, Term: 1, Data: wire.AppendInternal(nil, wire.EntryHeader{ID: f.index, Time: 1797942000123}, wire.KindPut, raw)}
-	if _, err := f.store.Apply([]Entry{proposed}); err != nil {
+	if _, err := f.store.Apply([]Entry{proposed}, nil); err != nil {
 		t.Fatal(err)
 	}
 	before := time.Now().UnixMilli()
@@ -301,10 +301,10 @@ func TestReadsBesideAHash(t *testing.T) {
 	write := f.entry(&pb.InternalRaftRequest{Put: &pb.PutRequest{Key: []byte("k"), PrevKv: true}})
 	err := within(t, "a read beside a hash", func() error {
 		return f.store.readAll(t.Context(), func(ctx context.Context, _ *sqldb.View) error {
-			if _, err := f.store.Range(ctx, &pb.RangeRequest{Key: []byte("k")}); err != nil {
+			if _, err := f.store.Range(ctx, &pb.RangeRequest{Key: []byte("k")}, nil); err != nil {
 				return err
 			}
-			_, err := f.store.Apply([]Entry{write})
+			_, err := f.store.Apply([]Entry{write}, nil)
 			return err
 		})
 	})
@@ -322,7 +322,7 @@ func TestReadsEarlierWritesBeforeCommit(t *testing.T) {
 		f.entry(put("k", "second")),
 		f.entry(&pb.InternalRaftRequest{Txn: &pb.TxnRequest{Success: []*pb.RequestOp{read}}}),
 		f.entry(del("k", "")),
-	})
+	}, nil)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -43,7 +43,7 @@ func TestStreamSortsChunks(t *testing.T) {
 		}
 
 		r.Limit = 5
-		want, err := f.store.Range(context.Background(), r)
+		want, err := f.store.Range(context.Background(), r, nil)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -91,7 +91,7 @@ func TestStreamEvictsNothing(t *testing.T) {
 	}
 	// The store is larger than the cache, which therefore keeps what a client has read.
 	for i := range 20 {
-		if _, err := f.store.Range(t.Context(), &pb.RangeRequest{Key: fmt.Appendf(nil, "k/%03d", i)}); err != nil {
+		if _, err := f.store.Range(t.Context(), &pb.RangeRequest{Key: fmt.Appendf(nil, "k/%03d", i)}, nil); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -136,7 +136,7 @@ func TestListDoesNotFillTheCache(t *testing.T) {
 	}
 	read := func(r *pb.RangeRequest) (misses int64) {
 		before := f.store.Stats().CacheMisses
-		if _, err := f.store.Range(t.Context(), r); err != nil {
+		if _, err := f.store.Range(t.Context(), r, nil); err != nil {
 			t.Fatal(err)
 		}
 		return f.store.Stats().CacheMisses - before

@@ -175,7 +175,7 @@ func TestRestoreForgetsPins(t *testing.T) {
 		}
 		rev = p.behind.store.Revision()
 		page := &pb.RangeRequest{Key: []byte("\x00"), RangeEnd: []byte("\x00"), Limit: 1, KeysOnly: true}
-		if resp, err := p.behind.store.Range(context.Background(), page); err != nil || !resp.More {
+		if resp, err := p.behind.store.Range(context.Background(), page, nil); err != nil || !resp.More {
 			t.Errorf("a page while a restore goes on: %v %v", resp, err)
 		}
 	}
@@ -274,7 +274,7 @@ func TestFailedRestoreServesNothingNew(t *testing.T) {
 	if err := p.behind.store.Restore(context.Background(), p.file); err == nil {
 		t.Fatal("a snapshot that can't be loaded was restored")
 	}
-	_, err := p.behind.store.Range(context.Background(), &pb.RangeRequest{Key: []byte("a")})
+	_, err := p.behind.store.Range(context.Background(), &pb.RangeRequest{Key: []byte("a")}, nil)
 	if !errors.Is(err, sqldb.ErrClosed) {
 		t.Errorf("a read of rows after a restore that failed: %v", err)
 	}

@@ -37,7 +37,7 @@ func TestBeside(t *testing.T) {
 	for i := range 2 * (maxBeside + 1) {
 		other := strconv.Itoa(i / 2)
 		f.index++
-		if _, err := f.store.Apply([]Entry{{Index: f.index, Term: 1, Data: wire.BesideEntry(1, 1, other)}}); err != nil {
+		if _, err := f.store.Apply([]Entry{{Index: f.index, Term: 1, Data: wire.BesideEntry(1, 1, other)}}, nil); err != nil {
 			t.Fatal(err)
 		}
 		want = slices.Compact(append(want, other))
@@ -89,7 +89,7 @@ func TestTimelineEnds(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			f := newFixture(t, nil)
 			f.index = 3
-			if _, err := f.store.Apply([]Entry{{Index: 3, Term: 1, Data: wire.DescentEntry(1, 1, "abc", "")}}); err != nil {
+			if _, err := f.store.Apply([]Entry{{Index: 3, Term: 1, Data: wire.DescentEntry(1, 1, "abc", "")}}, nil); err != nil {
 				t.Fatal(err)
 			}
 			test.change(f)

@@ -83,7 +83,7 @@ func TestValuesForNobody(t *testing.T) {
 	}
 	for _, awaited := range []bool{false, true} {
 		before := f.store.Stats()
-		out, err := f.store.ApplyAwaited([]Entry{f.entry(txn())}, func(id uint64) bool { return awaited && id == f.index })
+		out, err := f.store.Apply([]Entry{f.entry(txn())}, func(id uint64) bool { return awaited && id == f.index })
 		if err != nil || out[0].Err != nil {
 			t.Fatal(err, out[0].Err)
 		}

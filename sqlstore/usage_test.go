@@ -71,7 +71,7 @@ func TestUsageOfLargeNamespace(t *testing.T) {
 // size returns the bytes of a key's newest version.
 func (f *fixture) size(key string) int64 {
 	f.t.Helper()
-	resp, err := f.store.Range(context.Background(), &pb.RangeRequest{Key: []byte(key)})
+	resp, err := f.store.Range(context.Background(), &pb.RangeRequest{Key: []byte(key)}, nil)
 	if err != nil {
 		f.t.Fatal(err)
 	}

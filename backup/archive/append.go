@@ -13,6 +13,8 @@ import (
 
 // Append stores the database file at path, in the format that the file has, and returns its manifest. Nothing may write
 // the file meanwhile. Append reads the stored data back, and compares its SHA-256 with that of the bytes sent.
+// timeline is the one that the store is on, or 0 if the file names it or there is none. A file in etcd's format does
+// not name it.
 //
 // A backup location must stay the backup of one store. So Append stores nothing if the location has a snapshot of
 // another store with the same cluster id, or if the store is empty and only other clusters have objects there. A
@@ -21,12 +23,7 @@ import (
 // snapshot alone.
 //
 // Errors: ErrOtherStore, ErrClone, ErrDamaged for the file or for what is read back, ctx's, or one of the location.
-func Append(ctx context.Context, place Place, path string, o Origin) (*Manifest, error) {
-	return AppendOn(ctx, place, path, o, 0)
-}
-
-// AppendOn is Append for a store that is on a timeline, or on none for 0. A file in etcd's format does not name it.
-func AppendOn(ctx context.Context, place Place, path string, o Origin, timeline ID) (*Manifest, error) {
+func Append(ctx context.Context, place Place, path string, o Origin, timeline ID) (*Manifest, error) {
 	return save(ctx, place, path, o, func(m *Manifest) error { return m.admit(ctx, place, timeline) })
 }
 

@@ -23,7 +23,7 @@ func TestSave(t *testing.T) {
 	for _, format := range []Format{FormatEtcd, FormatNative} {
 		t.Run(string(format), func(t *testing.T) {
 			place := openDir(t)
-			made, err := Append(t.Context(), place, f.file(format), origin(time.Now()))
+			made, err := Append(t.Context(), place, f.file(format), origin(time.Now()), 0)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -56,7 +56,7 @@ func TestSave(t *testing.T) {
 			if info, err := os.Stat(path); err != nil || info.Size() != m.DatabaseSize {
 				t.Errorf("the fetched file has %v: %v", info, err)
 			}
-			again, err := Append(t.Context(), place, path, made.Origin)
+			again, err := Append(t.Context(), place, path, made.Origin, 0)
 			if err != nil || again.HashKV != m.HashKV || again.Format != format {
 				t.Errorf("a fetched file saved again is %+v: %v", again, err)
 			}

@@ -22,12 +22,12 @@ func TestDamage(t *testing.T) {
 	f.fill()
 	for _, format := range []Format{FormatEtcd, FormatNative} {
 		place := openDir(t)
-		before, err := Append(t.Context(), place, f.file(format), origin(time.Now()))
+		before, err := Append(t.Context(), place, f.file(format), origin(time.Now()), 0)
 		if err != nil {
 			t.Fatal(err)
 		}
 		f.put("greeting", "good morning")
-		m, err := Append(t.Context(), place, f.file(format), origin(time.Now()))
+		m, err := Append(t.Context(), place, f.file(format), origin(time.Now()), 0)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -102,7 +102,7 @@ func TestChangedStore(t *testing.T) {
 	if err := errors.Join(err, db.Close()); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := Append(t.Context(), place, path, origin(time.Now())); !errors.Is(err, ErrDamaged) {
+	if _, err := Append(t.Context(), place, path, origin(time.Now()), 0); !errors.Is(err, ErrDamaged) {
 		t.Errorf("Append: %v", err)
 	}
 	if _, err := openBare(t, path); !errors.Is(err, ErrDamaged) {
@@ -164,7 +164,7 @@ func TestSaveInterrupted(t *testing.T) {
 		ctx, stop := context.WithCancel(t.Context())
 		place := openDir(t)
 		backend.Backend, backend.stop = place, stop
-		if _, err := Append(ctx, place.With(backend), f.file(FormatNative), origin(time.Now())); !errors.Is(err, context.Canceled) {
+		if _, err := Append(ctx, place.With(backend), f.file(FormatNative), origin(time.Now()), 0); !errors.Is(err, context.Canceled) {
 			t.Errorf("Append: %v", err)
 		}
 		if left, err := place.List(t.Context()); err != nil || len(left) > 0 {
@@ -179,10 +179,10 @@ func TestSaveRefuses(t *testing.T) {
 	f := newFixture(t)
 	f.fill()
 	place := openDir(t)
-	if _, err := Append(t.Context(), place.With(liar{place}), f.file(FormatEtcd), origin(time.Now())); !errors.Is(err, ErrDamaged) {
+	if _, err := Append(t.Context(), place.With(liar{place}), f.file(FormatEtcd), origin(time.Now()), 0); !errors.Is(err, ErrDamaged) {
 		t.Errorf("a place that lies: %v", err)
 	}
-	m, err := Append(t.Context(), openDir(t), f.file(FormatEtcd), origin(time.Now()))
+	m, err := Append(t.Context(), openDir(t), f.file(FormatEtcd), origin(time.Now()), 0)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -191,14 +191,14 @@ func TestSaveRefuses(t *testing.T) {
 		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := Append(t.Context(), place, path, m.Origin); !errors.Is(err, ErrDamaged) {
+		if _, err := Append(t.Context(), place, path, m.Origin, 0); !errors.Is(err, ErrDamaged) {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
 	if left, err := place.List(t.Context()); err != nil || len(left) > 0 {
 		t.Errorf("%v is left: %v", left, err)
 	}
-	if _, err := Append(t.Context(), place, "/no/such/file", m.Origin); !errors.Is(err, os.ErrNotExist) {
+	if _, err := Append(t.Context(), place, "/no/such/file", m.Origin, 0); !errors.Is(err, os.ErrNotExist) {
 		t.Errorf("a missing file: %v", err)
 	}
 }

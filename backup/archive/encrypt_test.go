@@ -60,7 +60,7 @@ func TestEncryptedSnapshot(t *testing.T) {
 	noError(t, os.WriteFile(list, []byte(ben.public+"\r\n"), 0o600))
 	for _, format := range []Format{FormatEtcd, FormatNative} {
 		dir, temp := t.TempDir(), t.TempDir()
-		m, err := Append(t.Context(), keyed(t, dir, anna.public+", "+list), f.file(format), origin(time.Now()))
+		m, err := Append(t.Context(), keyed(t, dir, anna.public+", "+list), f.file(format), origin(time.Now()), 0)
 		noError(t, err)
 		// Earlier releases remove data with other suffixes, and would take a manifest of version 1 for theirs.
 		path := filepath.Join(dir, m.Name+format.suffix())
@@ -102,7 +102,7 @@ func TestEncryptedSnapshot(t *testing.T) {
 			noError(t, errors.Join(os.WriteFile(path, bad, 0o600), os.WriteFile(filepath.Join(dir, "copy"), bad, 0o600)))
 			_, named := verifiedWith(t, keyed(t, dir, "", anna.file), m.Name, temp)
 			_, copied := verifiedWith(t, keyed(t, dir, "", anna.file), "copy", temp)
-			for _, err := range []error{named, copied, m.check(t.Context(), keyed(t, dir, ""))} {
+			for _, err := range []error{named, copied, m.ReadBack(t.Context(), keyed(t, dir, ""))} {
 				if !errors.Is(err, ErrDamaged) {
 					t.Errorf("%s, damage %d: %v", format, i, err)
 				}
@@ -159,7 +159,7 @@ func TestMembersNeedNoPrivateKey(t *testing.T) {
 		}
 		f.put("step", to)
 		at = at.Add(time.Minute)
-		m, err := Append(t.Context(), place, f.file(FormatNative), origin(at))
+		m, err := Append(t.Context(), place, f.file(FormatNative), origin(at), 0)
 		noError(t, err)
 		wrongVersion := to == "" && m.Version != 1
 		wrongDescent := last != nil && m.descent(last) != proved
@@ -169,7 +169,7 @@ func TestMembersNeedNoPrivateKey(t *testing.T) {
 		if to != "" && slices.ContainsFunc(m.Lineage.Writes, func(m mark) bool { return m.Sum > 0xff }) {
 			t.Errorf("the manifest has the sums of rows: %v", m.Lineage)
 		}
-		if _, err := Append(t.Context(), place, otherFile, origin(at.Add(time.Second))); !errors.Is(err, ErrOtherStore) {
+		if _, err := Append(t.Context(), place, otherFile, origin(at.Add(time.Second)), 0); !errors.Is(err, ErrOtherStore) {
 			t.Errorf("another store, to %q: %v", to, err)
 		}
 		options := PruneOptions{ClusterID: m.ClusterID, Policy: Policy{Last: 1}, Clock: clockwork.NewRealClock()}
@@ -188,7 +188,7 @@ func TestWrappedPlaceEncrypts(t *testing.T) {
 	dir := t.TempDir()
 	place := keyed(t, dir, newAgeKey(t).public)
 	wrapped := place.With(struct{ Backend }{place})
-	m, err := Append(t.Context(), wrapped, newFixture(t).file(FormatEtcd), origin(time.Now()))
+	m, err := Append(t.Context(), wrapped, newFixture(t).file(FormatEtcd), origin(time.Now()), 0)
 	noError(t, err)
 	data, err := os.ReadFile(filepath.Join(dir, m.dataName()))
 	noError(t, err)
@@ -210,7 +210,7 @@ func TestSeal(t *testing.T) {
 	}
 	place := keyed(t, dir, anna.public)
 	sealed := new(bytes.Buffer)
-	_, err := Append(t.Context(), place, newFixture(t).file(FormatNative), origin(time.Now()))
+	_, err := Append(t.Context(), place, newFixture(t).file(FormatNative), origin(time.Now()), 0)
 	noError(t, err)
 	w, err := Seal(place)(sealed)
 	noError(t, err)

@@ -58,11 +58,9 @@ func (s *stored) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// CheckData is Verify for the hash alone. It needs no temporary file.
-func (m *Manifest) CheckData(ctx context.Context, place Place) error { return m.check(ctx, place) }
-
-// check reads the stored data and compares it with the manifest.
-func (m *Manifest) check(ctx context.Context, place Place) error {
+// ReadBack compares the stored bytes of a snapshot with its manifest. It needs no key, and no temporary file. Errors:
+// ErrDamaged, ctx's, or one of the location.
+func (m *Manifest) ReadBack(ctx context.Context, place Place) error {
 	s, err := m.open(ctx, place)
 	if err != nil {
 		return err
@@ -138,7 +136,7 @@ func (m *Manifest) copyDatabase(w io.Writer, r io.Reader, ring keyring) (written
 // which only the owner can read. Errors are Fetch's.
 func (m *Manifest) Database(ctx context.Context, place Place, dir string) (path string, remove func() error, err error) {
 	if place.dir != "" && m.Format == FormatEtcd && !m.encrypted() {
-		return filepath.Join(place.dir, m.dataName()), func() error { return nil }, m.check(ctx, place)
+		return filepath.Join(place.dir, m.dataName()), func() error { return nil }, m.ReadBack(ctx, place)
 	}
 	tmp, err := fsutil.NewScratch(dir)
 	if err != nil {

@@ -39,7 +39,7 @@ func TestInvalidManifests(t *testing.T) {
 // The SHA-256 proves only that the bytes are those that were stored. They may have been wrong already.
 func TestFetchChecksMoreThanTheStoredBytes(t *testing.T) {
 	place := openDir(t)
-	saved, err := Append(t.Context(), place, newFixture(t).file(FormatNative), origin(time.Now()))
+	saved, err := Append(t.Context(), place, newFixture(t).file(FormatNative), origin(time.Now()), 0)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -54,7 +54,7 @@ func (f *fixture) apply(r *pb.InternalRaftRequest) any {
 	if err != nil {
 		f.Fatal(err)
 	}
-	out, err := f.store.Apply([]sqlstore.Entry{{Index: f.index, Term: 1, Data: data}})
+	out, err := f.store.Apply([]sqlstore.Entry{{Index: f.index, Term: 1, Data: data}}, nil)
 	if err := errors.Join(err, out[0].Err); err != nil {
 		f.Fatal(err)
 	}

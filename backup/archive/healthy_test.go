@@ -23,14 +23,14 @@ func TestSavesOfOneSecond(t *testing.T) {
 	second := origin(time.Now())
 	f.put("more", "")
 	second.Time = first.Time.Add(300 * time.Millisecond)
-	want, err := Append(t.Context(), place, f.file(FormatEtcd), second)
+	want, err := Append(t.Context(), place, f.file(FormatEtcd), second, 0)
 	must(t, err)
-	_, err = Append(t.Context(), place, slow, first)
+	_, err = Append(t.Context(), place, slow, first, 0)
 	must(t, err)
 	if all, err := List(t.Context(), place); err != nil || len(all) != 2 || all[1].Name != want.Name {
 		t.Errorf("the list is %+v: %v", all, err)
 	}
-	if _, err := Append(t.Context(), place, slow, second); !errors.Is(err, ErrOtherStore) {
+	if _, err := Append(t.Context(), place, slow, second, 0); !errors.Is(err, ErrOtherStore) {
 		t.Errorf("a store that has gone back: %v", err)
 	}
 }
@@ -63,7 +63,7 @@ func TestRestoreAfterAllWasRewritten(t *testing.T) {
 	f.compact(f.store.Revision())
 	var names []string
 	for i, file := range []string{before, f.file(FormatEtcd), restored, restored} {
-		m, err := Append(t.Context(), place, file, origin(now.Add(time.Duration(i)*time.Hour)))
+		m, err := Append(t.Context(), place, file, origin(now.Add(time.Duration(i)*time.Hour)), 0)
 		must(t, err)
 		names = append(names, m.Name)
 	}

@@ -136,9 +136,12 @@ func (m *Manifest) bumpedAbove(earlier *Manifest) bool {
 	return m.Objects() > 0 && m.raisedAbove(earlier) && m.Revision-int64(m.RaftIndex) > earlier.Revision+1
 }
 
-// supersedes says whether m may stand for an earlier snapshot: it is of the same store, or of one that was restored
-// from that store. An empty store supersedes no objects.
-func (m *Manifest) supersedes(earlier *Manifest) bool {
+// GrewFrom says whether the manifests prove that the store of m has grown out of that of an earlier snapshot.
+func (m *Manifest) GrewFrom(earlier *Manifest) bool { return m.descent(earlier) == proved }
+
+// Supersedes says whether m may stand for an earlier snapshot, as far as their rows tell: it is of the same store, or
+// of one that was restored from that store. An empty store supersedes no objects.
+func (m *Manifest) Supersedes(earlier *Manifest) bool {
 	switch {
 	case m.Objects() == 0 && earlier.Objects() > 0:
 		return false

@@ -102,12 +102,12 @@ func TestStoreThatBeganAnew(t *testing.T) {
 			f := newFixture(t)
 			place := openDir(t)
 			now := time.Now()
-			first, err := Append(t.Context(), place, file, origin(now.Add(-time.Hour)))
+			first, err := Append(t.Context(), place, file, origin(now.Add(-time.Hour)), 0)
 			must(t, err)
 			test.write(f)
 			o := origin(now)
 			o.ClusterID += test.cluster
-			_, err = Append(t.Context(), place, f.file(FormatNative), o)
+			_, err = Append(t.Context(), place, f.file(FormatNative), o, 0)
 			if !test.appended {
 				if all, _ := List(t.Context(), place); !errors.Is(err, ErrOtherStore) || len(all) != 1 || all[0].Name != first.Name {
 					t.Fatalf("Append: %v; the list is %+v", err, all)
@@ -139,11 +139,11 @@ func TestRestoredStore(t *testing.T) {
 	for _, other := range []ID{0, 1} {
 		place := openDir(t)
 		now := time.Now()
-		_, err := Append(t.Context(), place, old.file(FormatEtcd), origin(now.Add(-time.Hour)))
+		_, err := Append(t.Context(), place, old.file(FormatEtcd), origin(now.Add(-time.Hour)), 0)
 		must(t, err)
 		o := origin(now)
 		o.ClusterID += other
-		if _, err := Append(t.Context(), place, restored.file(FormatEtcd), o); err != nil {
+		if _, err := Append(t.Context(), place, restored.file(FormatEtcd), o, 0); err != nil {
 			t.Errorf("the cluster %s: %v", o.ClusterID, err)
 		}
 	}
@@ -161,11 +161,11 @@ func TestManifestWithoutLineage(t *testing.T) {
 		t.Error(err)
 	}
 	now := time.Now().Add(time.Second)
-	if _, err := Append(t.Context(), place, newFixture(t).file(FormatEtcd), origin(now)); !errors.Is(err, ErrOtherStore) {
+	if _, err := Append(t.Context(), place, newFixture(t).file(FormatEtcd), origin(now), 0); !errors.Is(err, ErrOtherStore) {
 		t.Errorf("an empty store: %v", err)
 	}
 	f.put("more", "")
-	if _, err := Append(t.Context(), place, f.file(FormatEtcd), origin(now)); err != nil {
+	if _, err := Append(t.Context(), place, f.file(FormatEtcd), origin(now), 0); err != nil {
 		t.Errorf("the same store: %v", err)
 	}
 }
@@ -180,7 +180,7 @@ func TestWithoutTheRightToList(t *testing.T) {
 	t.Parallel()
 	dir := openDir(t)
 	place := dir.With(unlisted{dir})
-	m, err := Append(t.Context(), place, newFixture(t).file(FormatEtcd), origin(time.Now()))
+	m, err := Append(t.Context(), place, newFixture(t).file(FormatEtcd), origin(time.Now()), 0)
 	must(t, err)
 	if _, _, err := verified(t, place, m.Name, OpenOptions{}); err != nil {
 		t.Error(err)

@@ -4,7 +4,6 @@
 package archive
 
 import (
-	"context"
 	"errors"
 	"net/http"
 	"path/filepath"
@@ -40,17 +39,6 @@ func Scheduled(place Place) Place {
 	}
 	return place
 }
-
-// ReadBack compares the stored bytes of a snapshot with its manifest. It needs no key. Errors: ErrDamaged, ctx's, or
-// one of the location.
-func (m *Manifest) ReadBack(ctx context.Context, place Place) error { return m.check(ctx, place) }
-
-// GrewFrom says whether the manifests prove that the store of m has grown out of that of an earlier snapshot.
-func (m *Manifest) GrewFrom(earlier *Manifest) bool { return m.descent(earlier) == proved }
-
-// Supersedes says whether m may stand for an earlier snapshot, as far as their rows tell: it is of the same store, or
-// of one that was restored from that store. An empty store supersedes no objects.
-func (m *Manifest) Supersedes(earlier *Manifest) bool { return m.supersedes(earlier) }
 
 // IsDenied says whether an S3 server has rejected a request for good, as for a locked object or a key without the
 // right. A server that is overloaded has not.

@@ -41,7 +41,7 @@ func TestFullFolder(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := Append(t.Context(), place, f.file(FormatEtcd), origin(time.Now())); !errors.Is(err, ErrNoSpace) || Reason(err) != "full" {
+	if _, err := Append(t.Context(), place, f.file(FormatEtcd), origin(time.Now()), 0); !errors.Is(err, ErrNoSpace) || Reason(err) != "full" {
 		t.Errorf("a full disk: %v", err)
 	}
 	if left, err := os.ReadDir(dir); err != nil || len(left) > 0 {

@@ -73,7 +73,7 @@ func TestPrune(t *testing.T) {
 	foreign.ClusterID++
 	var newest *Manifest
 	for _, o := range []Origin{foreign, origin(now.Add(-time.Hour)), origin(now)} {
-		m, err := Append(t.Context(), place, file, o)
+		m, err := Append(t.Context(), place, file, o, 0)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -112,7 +112,7 @@ func TestPrune(t *testing.T) {
 		t.Errorf("%d files are left: %v", count(), err)
 	}
 	place.backend.(*folder).clock = clockwork.NewFakeClockAt(now.Add(2 * unfinishedAge))
-	if _, err := Append(t.Context(), place, file, origin(now)); err != nil || count() != 7 {
+	if _, err := Append(t.Context(), place, file, origin(now), 0); err != nil || count() != 7 {
 		t.Errorf("%d files are left, an unfinished one among them: %v", count(), err)
 	}
 }
@@ -123,7 +123,7 @@ func TestPruneOtherStore(t *testing.T) {
 	full, empty, place := newFixture(t), newFixture(t), openDir(t)
 	full.fill()
 	now := time.Now()
-	if _, err := Append(t.Context(), place, full.file(FormatEtcd), origin(now.Add(-time.Hour))); err != nil {
+	if _, err := Append(t.Context(), place, full.file(FormatEtcd), origin(now.Add(-time.Hour)), 0); err != nil {
 		t.Fatal(err)
 	}
 	newest, err := saveUnchecked(t.Context(), place, empty.file(FormatEtcd), origin(now))

@@ -142,7 +142,7 @@ func (o *PruneOptions) choose(ctx context.Context, place Place, all []Snapshot, 
 		case keep[i] || m.Name == o.Verified:
 		case slices.Contains(needed, m.Name):
 			left = append(left, m.dataName()+" is kept, because the WAL archive needs it")
-		case newest.supersedes(m):
+		case newest.Supersedes(m):
 			old = append(old, all[i])
 		case newest.bumpedAbove(m):
 			left = append(left, m.dataName()+" is kept, because the cluster has since been restored to data that does not "+
@@ -153,7 +153,7 @@ func (o *PruneOptions) choose(ctx context.Context, place Place, all []Snapshot, 
 		}
 	}
 	if len(old) > 0 && newest.Name != o.Verified {
-		if err := newest.check(ctx, place); err != nil {
+		if err := newest.ReadBack(ctx, place); err != nil {
 			return nil, nil, fmt.Errorf(unverified, err)
 		}
 	}

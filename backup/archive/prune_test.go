@@ -78,7 +78,7 @@ func TestPruneOnlyWhatManifestsName(t *testing.T) {
 		place := openDir(t)
 		var all []*Manifest
 		for i := range time.Duration(4) {
-			m, err := Append(t.Context(), place, file, origin(time.Now().Add(i*time.Hour)))
+			m, err := Append(t.Context(), place, file, origin(time.Now().Add(i*time.Hour)), 0)
 			must(t, err)
 			all = append(all, m)
 		}
@@ -119,7 +119,7 @@ func TestDryRunChecks(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
 	place, _, _ := f.stored(FormatEtcd)
-	m, err := Append(t.Context(), place, f.file(FormatEtcd), origin(time.Now().Add(time.Hour)))
+	m, err := Append(t.Context(), place, f.file(FormatEtcd), origin(time.Now().Add(time.Hour)), 0)
 	must(t, err)
 	putObject(t, place, m.dataName(), make([]byte, m.Size))
 	for _, dry := range []bool{true, false} {

@@ -197,7 +197,7 @@ func TestCutDownload(t *testing.T) {
 		for _, format := range []Format{FormatEtcd, FormatNative} {
 			m := &Manifest{Name: "name", Format: format, Size: 1000, DatabaseSize: 1000}
 			_, unread := ReadManifest(t.Context(), place, "name")
-			for _, err := range []error{unread, m.check(t.Context(), place), m.Fetch(t.Context(), place, filepath.Join(t.TempDir(), "db"))} {
+			for _, err := range []error{unread, m.ReadBack(t.Context(), place), m.Fetch(t.Context(), place, filepath.Join(t.TempDir(), "db"))} {
 				if Reason(err) != "unreachable" {
 					t.Errorf("%q, %s: %v", frame, format, err)
 				}

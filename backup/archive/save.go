@@ -176,7 +176,7 @@ func newManifest(o Origin, format Format) *Manifest {
 // seal reads back the data that put has stored, and then stores the manifest. After an error it removes both.
 func (m *Manifest) seal(ctx context.Context, place Place) (*Manifest, error) {
 	m.encryptTo(place.keys)
-	if err := m.check(ctx, place); err != nil {
+	if err := m.ReadBack(ctx, place); err != nil {
 		return nil, errors.Join(err, m.withdraw(ctx, place))
 	}
 	text, err := m.encode()

@@ -121,7 +121,7 @@ func verified(t *testing.T, place Place, name string, o OpenOptions) (m *Manifes
 func (f *fixture) stored(format Format) (Place, *Manifest, []byte) {
 	f.Helper()
 	place := openDir(f.T)
-	m, err := Append(f.Context(), place, f.file(format), origin(time.Now()))
+	m, err := Append(f.Context(), place, f.file(format), origin(time.Now()), 0)
 	must(f, err)
 	return place, m, readFile(f, place.String(), m.dataName())
 }

@@ -15,7 +15,7 @@ import (
 	"keelson.io/keelson/sqlstore/sqldb"
 )
 
-// AppendStore is AppendOn for a running store, in etcd's format. It reads the store once, and needs no temporary file
+// AppendStore is Append for a running store, in etcd's format. It reads the store once, and needs no temporary file
 // unless the place is slow (see sqlstore.Store.OpenBackendAndScan). originOf returns the origin and the timeline of the
 // snapshot that was opened.
 //

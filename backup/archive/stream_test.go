@@ -62,7 +62,7 @@ func TestStreamedManifest(t *testing.T) {
 			if diff := cmp.Diff(surveyed, got.Content); diff != "" {
 				t.Errorf("the stored data has another content: %s", diff)
 			}
-			want, err := AppendOn(t.Context(), openDir(t), f.file(FormatEtcd), o, 7)
+			want, err := Append(t.Context(), openDir(t), f.file(FormatEtcd), o, 7)
 			must(t, err)
 			want.Name = got.Name // it ends in a random number
 			text, err := want.encode()

@@ -55,7 +55,7 @@ func (s *testStore) apply(r *pb.InternalRaftRequest) any {
 	r.Header = &pb.RequestHeader{ID: s.index}
 	data, err := proto.Marshal(r)
 	noError(s.t, err)
-	out, err := s.store.Apply([]sqlstore.Entry{{Index: s.index, Term: 1, Data: data}})
+	out, err := s.store.Apply([]sqlstore.Entry{{Index: s.index, Term: 1, Data: data}}, nil)
 	noError(s.t, err)
 	noError(s.t, out[0].Err)
 	return out[0].Response
@@ -125,7 +125,7 @@ func (l testLocation) save(s *testStore, cluster archive.ID, taken time.Time) *a
 	path := filepath.Join(l.t.TempDir(), "db")
 	noError(l.t, errors.Join(err, snapshot.Body.Close(), os.WriteFile(path, data, 0o600)))
 	alone := newTestLocation(l.t)
-	m, err := archive.Append(l.t.Context(), alone.open(), path, archive.Origin{Time: taken, ClusterID: cluster})
+	m, err := archive.Append(l.t.Context(), alone.open(), path, archive.Origin{Time: taken, ClusterID: cluster}, 0)
 	noError(l.t, err)
 	noError(l.t, os.CopyFS(l.dir, os.DirFS(alone.dir)))
 	return m

@@ -75,7 +75,7 @@ func (c *cluster) propose(kind wire.Kind, request proto.Message) sqlstore.Outcom
 	e := &raftpb.Entry{Index: &index, Term: new(uint64(1)), Data: wire.AppendInternal(nil, header, kind, must(proto.Marshal(request)))}
 	c.packer.Add(e)
 	c.at.Add(e)
-	return must(c.store.Apply([]sqlstore.Entry{{Index: index, Term: 1, Data: e.Data}}))[0]
+	return must(c.store.Apply([]sqlstore.Entry{{Index: index, Term: 1, Data: e.Data}}, nil))[0]
 }
 
 func (c *cluster) puts(n int) {
@@ -106,7 +106,7 @@ func (c *cluster) snapshot() { c.save(must(c.store.OpenSnapshot(c.t.Context())))
 func (c *cluster) save(s *sqlstore.Snapshot) {
 	path := filepath.Join(c.t.TempDir(), "db")
 	c.check(errors.Join(os.WriteFile(path, must(io.ReadAll(s.Body)), 0o600), s.Body.Close()))
-	m := must(archive.Append(c.t.Context(), c.place, path, archive.Origin{Time: second(int(c.at.Index)), ClusterID: 1}))
+	m := must(archive.Append(c.t.Context(), c.place, path, archive.Origin{Time: second(int(c.at.Index)), ClusterID: 1}, 0))
 	m.Timeline = c.at.Timeline
 	c.check(os.WriteFile(filepath.Join(c.dir, m.Name+".json"), must(json.Marshal(m)), 0o600))
 	c.data = append(c.data, filepath.Join(c.dir, m.Name+".db.zst"))

@@ -317,7 +317,7 @@ func (r *runner) storeCopy(ctx context.Context, place archive.Place, now time.Ti
 		return nil, err
 	}
 	origin, id := r.originOf(snapshot, now)
-	m, err := archive.AppendOn(ctx, r.sparing(place, path), path, origin, id)
+	m, err := archive.Append(ctx, r.sparing(place, path), path, origin, id)
 	if errors.Is(err, sqldb.ErrCorrupt) && ctx.Err() == nil { // else the copy may have been emptied
 		r.Store.Suspect()
 	}

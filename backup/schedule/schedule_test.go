@@ -415,7 +415,7 @@ func (f *fixture) put(key string, value []byte) {
 	if err != nil {
 		f.Fatal(err)
 	}
-	out, err := f.Store.Apply([]sqlstore.Entry{{Index: f.index, Term: 1, Data: data}})
+	out, err := f.Store.Apply([]sqlstore.Entry{{Index: f.index, Term: 1, Data: data}}, nil)
 	if err != nil {
 		f.Fatal(err)
 	}

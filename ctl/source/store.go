@@ -125,7 +125,7 @@ func convert(ctx context.Context, file, path string, take func() error) error {
 	if !etcd {
 		return take()
 	}
-	return boltfile.Import(ctx, file, sqldb.Options{Path: path, Clock: clockwork.NewRealClock()})
+	return boltfile.Import(ctx, file, nil, sqldb.Options{Path: path, Clock: clockwork.NewRealClock()})
 }
 
 var errBothSources = errors.New("--data-dir and --snapshot can't be used together")

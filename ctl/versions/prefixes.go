@@ -60,7 +60,7 @@ func (m *Member) readable(ctx context.Context) (ranges []keyRange) {
 // Prefixes is as that of a Member.
 func (s *Store) Prefixes(ctx context.Context, expected string) ([]string, error) {
 	return prefixes(func(r *pb.RangeRequest) (keys []string, err error) {
-		response, err := s.store.Range(ctx, r)
+		response, err := s.store.Range(ctx, r, nil)
 		if err != nil {
 			return nil, err
 		}

@@ -87,7 +87,7 @@ func (m *member) applyAt(user string, revision uint64, r *pb.InternalRaftRequest
 	}
 	data, err := proto.Marshal(r)
 	m.must(err)
-	out, err := m.store.Apply([]sqlstore.Entry{{Index: m.index, Term: 1, Data: data}})
+	out, err := m.store.Apply([]sqlstore.Entry{{Index: m.index, Term: 1, Data: data}}, nil)
 	m.must(err)
 	return out[0].Response, out[0].Err
 }

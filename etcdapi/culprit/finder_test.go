@@ -67,7 +67,7 @@ func (f *fixture) apply(r *pb.InternalRaftRequest) {
 	if err != nil {
 		f.Fatal(err)
 	}
-	if out, err := f.store.Apply([]sqlstore.Entry{{Index: f.index, Term: 1, Data: data}}); err != nil || out[0].Err != nil {
+	if out, err := f.store.Apply([]sqlstore.Entry{{Index: f.index, Term: 1, Data: data}}, nil); err != nil || out[0].Err != nil {
 		f.Fatal(out, err)
 	}
 }

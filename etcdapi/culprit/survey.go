@@ -157,7 +157,7 @@ func (f *Finder) writersOf(ctx context.Context, index *mvcc.View, e *mvcc.Entry,
 // value returns the value of version i of a key. It is nil if it can't be read, usually because of a compaction.
 func (f *Finder) value(ctx context.Context, index *mvcc.View, e *mvcc.Entry, i int) []byte {
 	r := &pb.RangeRequest{Key: []byte(e.Key), Revision: max(e.Meta(i).Revision, index.CompactRevision)}
-	response, err := f.opts.Store.Range(ctx, r)
+	response, err := f.opts.Store.Range(ctx, r, nil)
 	if err != nil || len(response.KVs) == 0 {
 		return nil
 	}

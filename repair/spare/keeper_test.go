@@ -86,7 +86,7 @@ func (f *fixture) purge() {
 	f.must(os.WriteFile(filepath.Join(f.dir.WAL, fmt.Sprintf("%016x-%016x.wal", f.segments, f.index)), nil, 0o600))
 	data, err := proto.Marshal(&pb.InternalRaftRequest{Header: &pb.RequestHeader{ID: f.index}, Put: &pb.PutRequest{Key: []byte("k"), Value: []byte("precious")}})
 	f.must(err)
-	_, err = f.Store.Apply([]sqlstore.Entry{{Index: f.index, Term: 2, Data: data}})
+	_, err = f.Store.Apply([]sqlstore.Entry{{Index: f.index, Term: 2, Data: data}}, nil)
 	f.must(err)
 }
 

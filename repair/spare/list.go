@@ -36,7 +36,7 @@ func List(ctx context.Context, dir datadir.Dir) (sound []Snapshot, _ error) {
 	for _, s := range all {
 		m, err := archive.ReadManifest(ctx, place, s.Name)
 		if err == nil {
-			err = m.CheckData(ctx, place)
+			err = m.ReadBack(ctx, place)
 		}
 		if err == nil {
 			sound = append(sound, Snapshot{m, filepath.Join(dir.Spare(), m.Name)})

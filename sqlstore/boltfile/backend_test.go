@@ -270,7 +270,7 @@ func saved(t *testing.T, cp *sqldb.Copy) string {
 func importTo(t *testing.T, path string) (string, error) {
 	t.Helper()
 	made := filepath.Join(t.TempDir(), "keelson.db")
-	return made, boltfile.Import(t.Context(), path, sqldb.Options{Path: made, Clock: clockwork.NewRealClock()})
+	return made, boltfile.Import(t.Context(), path, nil, sqldb.Options{Path: made, Clock: clockwork.NewRealClock()})
 }
 
 // TestConvertAgain converts a file after a failure to put the database in its place.
@@ -542,7 +542,7 @@ func TestImportRefuses(t *testing.T) {
 func TestImportOnFullDisk(t *testing.T) {
 	_, cp := filled(t, 20_000)
 	path, dir := saved(t, cp), smallDisk(t)
-	err := boltfile.Import(t.Context(), path, sqldb.Options{Path: filepath.Join(dir, "keelson.db"), Clock: clockwork.NewRealClock()})
+	err := boltfile.Import(t.Context(), path, nil, sqldb.Options{Path: filepath.Join(dir, "keelson.db"), Clock: clockwork.NewRealClock()})
 	if err == nil || t.Context().Err() != nil {
 		t.Errorf("error %v", err)
 	}

@@ -86,7 +86,7 @@ func BenchmarkImport(b *testing.B) {
 		save(b, db, path)
 		for b.Loop() {
 			made := filepath.Join(b.TempDir(), "keelson.db")
-			if err := boltfile.Import(b.Context(), path, sqldb.Options{Path: made, Clock: clockwork.NewRealClock()}); err != nil {
+			if err := boltfile.Import(b.Context(), path, nil, sqldb.Options{Path: made, Clock: clockwork.NewRealClock()}); err != nil {
 				b.Fatal(err)
 			}
 			if err := os.Remove(made); err != nil {

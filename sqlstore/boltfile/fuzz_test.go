@@ -63,7 +63,7 @@ func importFile(t *testing.T, content []byte) {
 	if err := os.WriteFile(path, content, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if boltfile.Import(t.Context(), path, sqldb.Options{Path: into, Clock: clockwork.NewRealClock()}) != nil {
+	if boltfile.Import(t.Context(), path, nil, sqldb.Options{Path: into, Clock: clockwork.NewRealClock()}) != nil {
 		return
 	}
 	if _, err := sqldb.Verify(t.Context(), into, func(sqldb.RowMeta) error { return nil }); err != nil {

@@ -11,9 +11,6 @@ import (
 
 // This file is for a caller that finds the pairs of a corrupt file itself.
 
-// ParseRow converts a pair of the bucket "key". The row refers to v. Errors: ErrDamaged.
-func ParseRow(k, v []byte) (sqldb.Row, error) { return parseRow(k, v) }
-
 // ParseParts converts all other buckets. each passes the pairs of a bucket to read. Errors: ErrDamaged, and each's.
 func ParseParts(each func(bucket string, read func(k, v []byte) error) error) (*sqldb.Batch, error) {
 	i := &importer{Builder: &sqldb.Builder{Batch: &sqldb.Batch{Revision: 1}}}

@@ -57,14 +57,6 @@ func IsBackend(path string) (bool, error) {
 	return bytes.Equal(head[pageHeaderBytes:], magic), errors.Join(err, f.Close())
 }
 
-// Import makes the keelson database at o.Path, which must not exist, from the backend file at path. The database is
-// durable, and a single file, when Import returns. After an error, there is no database. Errors: those of ctx,
-// ErrInUse, ErrDamaged, ErrDiskFull, and those of the file system. Import does not wait for a full disk. It logs its
-// progress.
-func Import(ctx context.Context, path string, o sqldb.Options) error {
-	return ImportMember(ctx, path, nil, o)
-}
-
 // Membership is the membership of a cluster at one index of its log.
 type Membership struct {
 	Conf *raftpb.ConfState
@@ -72,10 +64,15 @@ type Membership struct {
 	Members []sqldb.Member
 }
 
-// ImportMember is Import for the file of a member whose cluster had the membership at the file's applied index. It
-// replaces the file's own, which may be older: an etcd before 3.5.20 does not update members, none writes the
-// configuration together with the index, and a restored snapshot keeps the configuration of its former cluster.
-func ImportMember(ctx context.Context, path string, at *Membership, o sqldb.Options) error {
+// Import makes the keelson database at o.Path, which must not exist, from the backend file at path. The database is
+// durable, and a single file, when Import returns. After an error, there is no database. Errors: those of ctx,
+// ErrInUse, ErrDamaged, ErrDiskFull, and those of the file system. Import does not wait for a full disk. It logs its
+// progress.
+//
+// at is the cluster's membership at the file's applied index, or nil. It replaces the file's own, which may be older:
+// an etcd before 3.5.20 does not update members, none writes the configuration together with the index, and a restored
+// snapshot keeps the configuration of its former cluster.
+func Import(ctx context.Context, path string, at *Membership, o sqldb.Options) error {
 	err := sqldb.Build(ctx, o, func(b *sqldb.Builder) error {
 		i := &importer{Builder: b, progress: newProgress(path, &o)}
 		return view(path, func(tx *bbolt.Tx) error {
@@ -88,11 +85,11 @@ func ImportMember(ctx context.Context, path string, at *Membership, o sqldb.Opti
 	return noSpace(err)
 }
 
-// Convert is ImportMember in place: the database replaces the file at path. After an error or a crash, the file is
+// Convert is Import in place: the database replaces the file at path. After an error or a crash, the file is
 // unchanged; temporary files beside it have names that begin with "tmp".
 func Convert(ctx context.Context, path string, at *Membership, clock clockwork.Clock) error {
 	made := filepath.Join(filepath.Dir(path), "tmp-"+filepath.Base(path))
-	if err := ImportMember(ctx, path, at, sqldb.Options{Path: made, Clock: clock}); err != nil {
+	if err := Import(ctx, path, at, sqldb.Options{Path: made, Clock: clock}); err != nil {
 		return err
 	}
 	if err := sqldb.Replace(path, made); err != nil {
@@ -210,7 +207,7 @@ func (i *importer) readParts(tx *bbolt.Tx) error {
 
 // readRow converts one revision of a key.
 func (i *importer) readRow(k, v []byte) error {
-	row, err := parseRow(k, bytes.Clone(v)) // the row outlives the transaction
+	row, err := ParseRow(k, bytes.Clone(v)) // the row outlives the transaction
 	if err != nil {
 		return err
 	}

@@ -65,8 +65,8 @@ func SizeValue(r *sqldb.RowMeta) int {
 	return size
 }
 
-// parseRow is the inverse of AppendKey and AppendValue. The row refers to v.
-func parseRow(k, v []byte) (r sqldb.Row, err error) {
+// ParseRow is the inverse of AppendKey and AppendValue. The row refers to v. Errors: ErrDamaged.
+func ParseRow(k, v []byte) (r sqldb.Row, err error) {
 	if r.Revision, r.Sub, r.Tombstone, err = parseRevision(k); err != nil {
 		return r, err
 	}

@@ -22,7 +22,7 @@ func Scan(ctx context.Context, path string, fn func(r sqldb.Row) error) error {
 		}
 		seq := int64(0)
 		return eachRow(tx, func(k, v []byte) error {
-			row, err := parseRow(k, v)
+			row, err := ParseRow(k, v)
 			if err == nil {
 				err = ctx.Err()
 			}
@@ -53,7 +53,7 @@ func (f *File) report(p pair) error {
 	if f.onRow == nil {
 		return nil
 	}
-	row, err := parseRow(p.key, p.value)
+	row, err := ParseRow(p.key, p.value)
 	if err != nil {
 		return err
 	}

@@ -60,7 +60,7 @@ func TestPagesOfLargeRows(t *testing.T) {
 	must(t, db.Flush(t.Context()))
 	var page []Row
 	must(t, db.readers.lend(t.Context(), func(c *reader) (err error) {
-		page, err = readPage(c, 1, nil, nil)
+		page, err = readPage(c, 1, nil)
 		return err
 	}))
 	if len(page) != 2 {

@@ -132,18 +132,13 @@ func lookUp(c *reader, seqs []int64, fn func(i int, r Row) error) error {
 // Scan passes the committed rows from sequence number from on to fn, in order. It reads page by page and holds no
 // transaction while fn runs. fn may keep the rows. An error of fn ends the scan and is returned.
 func (db *DB) Scan(ctx context.Context, from int64, fn func(r Row) error) error {
-	return db.ScanWith(ctx, from, nil, fn)
-}
-
-// ScanWith is Scan with the bytes of the rows in an Arena, unless that is nil. They are valid until fn returns.
-func (db *DB) ScanWith(ctx context.Context, from int64, a *Arena, fn func(r Row) error) error {
 	page := make([]Row, 0, scanPageRows)
 	for {
 		if err := ctx.Err(); err != nil {
 			return err
 		}
 		err := db.readers.repeatedly(ctx, func(c *reader) (err error) {
-			page, err = readPage(c, from, page[:0], a)
+			page, err = readPage(c, from, page[:0])
 			return err
 		})
 		if err != nil {
@@ -163,8 +158,7 @@ func (db *DB) ScanWith(ctx context.Context, from int64, a *Arena, fn func(r Row)
 
 // readPage appends the next rows from sequence number from on, as many as the
 // bounds of a page allow.
-func readPage(c *reader, from int64, page []Row, a *Arena) ([]Row, error) {
-	a.Reset()
+func readPage(c *reader, from int64, page []Row) ([]Row, error) {
 	size := 0
 	err := c.Each("SELECT "+rowsFrom+" WHERE seq >= ? ORDER BY seq", func(row *sqlite.Row) error {
 		r, err := c.rowOf(row)
@@ -175,7 +169,7 @@ func readPage(c *reader, from int64, page []Row, a *Arena) ([]Row, error) {
 			return err
 		}
 		from = r.Seq + 1
-		page = append(page, a.Clone(r))
+		page = append(page, r.Clone())
 		size += len(r.Key) + len(r.Value)
 		if len(page) >= scanPageRows || size >= scanPageBytes {
 			return errPageFull

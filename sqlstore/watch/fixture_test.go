@@ -45,7 +45,7 @@ func (s *stores) apply(r *pb.InternalRaftRequest) any {
 		s.t.Error(err)
 		return nil
 	}
-	out, err := s.store.Apply([]sqlstore.Entry{{Index: s.index, Term: 1, Data: data}})
+	out, err := s.store.Apply([]sqlstore.Entry{{Index: s.index, Term: 1, Data: data}}, nil)
 	if err != nil || out[0].Err != nil {
 		s.t.Errorf("%v: %v %v", r, err, out)
 		return nil

@@ -159,7 +159,7 @@ func TestBurst(t *testing.T) {
 		}
 		burst = append(burst, sqlstore.Entry{Index: uint64(i + 1), Term: 1, Data: data})
 	}
-	if _, err := s.store.Apply(burst); err != nil {
+	if _, err := s.store.Apply(burst, nil); err != nil {
 		t.Fatal(err)
 	}
 	for last := int64(1); last < 1+writes; {

@@ -122,7 +122,7 @@ func (c *cluster) save(format archive.Format) {
 	data, err := io.ReadAll(s.Body)
 	path := c.path("saved")
 	c.check(errors.Join(err, s.Body.Close(), os.WriteFile(path, data, 0o600)))
-	_, err = archive.Append(c.ctx, c.place, path, archive.Origin{Time: time.Now(), ClusterID: c.id, MemberID: archive.ID(p.id.MemberID)})
+	_, err = archive.Append(c.ctx, c.place, path, archive.Origin{Time: time.Now(), ClusterID: c.id, MemberID: archive.ID(p.id.MemberID)}, 0)
 	if errors.Is(err, archive.ErrOtherStore) {
 		return // nothing was stored, and the ledger has no rule for such a refusal
 	}
@@ -132,7 +132,7 @@ func (c *cluster) save(format archive.Format) {
 // read returns the content of a store.
 func (sc *scenario) read(store *sqlstore.Store) state {
 	s := state{map[string]version{}, map[int64]int64{}}
-	all, err := store.Range(sc.ctx, &pb.RangeRequest{Key: []byte{0}, RangeEnd: []byte{0}})
+	all, err := store.Range(sc.ctx, &pb.RangeRequest{Key: []byte{0}, RangeEnd: []byte{0}}, nil)
 	sc.check(err)
 	for _, encoded := range all.KVs {
 		kv, err := wire.ParseKeyValue(encoded)

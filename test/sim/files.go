@@ -90,6 +90,8 @@ func (m *fileMedium) read(first, last, term uint64) ([]*raftpb.Entry, error) {
 
 func (m *fileMedium) beforePurge(fn func(uint64)) { m.current().BeforePurge(fn) }
 
+func (m *fileMedium) hold(from uint64) error { return m.current().Hold(from, 0) }
+
 func (m *fileMedium) pin(from uint64) error { return m.current().Pin(from, 0) }
 
 func (m *fileMedium) saveSnapshot(s *raftpb.Snapshot) error { return m.current().SaveSnapshot(s) }

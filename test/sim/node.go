@@ -200,8 +200,25 @@ func (n *node) options() raftlog.Options {
 func (n *node) scheduleTick() {
 	n.after(n.clock.real(n.world.plan.tick), "tick", func() {
 		n.scheduleTick()
+		n.hold()
 		n.log.Tick()
 	})
+}
+
+// unarchivedEntries is how far the WAL archive of a simulated leader lags behind.
+const unarchivedEntries = 30
+
+// hold keeps a leader's newest entries in its WAL, as package ship does. Any other member releases them.
+func (n *node) hold() {
+	log := n.log.Log()
+	status := log.Status()
+	from := uint64(0)
+	if status.Leader == n.id && status.AppliedIndex > unarchivedEntries {
+		from = status.AppliedIndex - unarchivedEntries
+	}
+	if err := log.Hold(from, 0); err != nil {
+		n.world.failf("n%d: hold the entries from %d on: %w", n.id, from, err)
+	}
 }
 
 // step gives the log a message. It says whether the log took it.

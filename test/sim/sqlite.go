@@ -228,7 +228,7 @@ func (m *sqliteMachine) describeRange(r *wire.RangeResponse) string {
 }
 
 func (m *sqliteMachine) read(key string) (item, int64, error) {
-	r, err := m.store.Range(m.node.world.context, &pb.RangeRequest{Key: []byte(key)})
+	r, err := m.store.Range(m.node.world.context, &pb.RangeRequest{Key: []byte(key)}, nil)
 	if err != nil {
 		return item{}, 0, err
 	}

@@ -21,6 +21,7 @@ type medium interface {
 	reopen() error
 	read(first, last, term uint64) ([]*raftpb.Entry, error)
 	beforePurge(fn func(first uint64))
+	hold(from uint64) error
 	pin(from uint64) error
 	saveSnapshot(s *raftpb.Snapshot) error
 	saveReceived(s *raftpb.Snapshot, state *raftpb.HardState) error
@@ -55,6 +56,8 @@ func (m simMedium) reopen() error { return nil }
 
 // beforePurge announces nothing, so that leaders also meet entries that their log has lost.
 func (m simMedium) beforePurge(func(uint64)) {}
+
+func (m simMedium) hold(uint64) error { return nil }
 
 func (m simMedium) pin(uint64) error { return nil }
 
@@ -169,6 +172,9 @@ func (s *storage) ReadCommitted(first, last, term uint64, _ func(string)) ([]*ra
 
 // BeforePurge lets the log read evicted entries before the medium removes them.
 func (s *storage) BeforePurge(fn func(first uint64)) { s.medium.beforePurge(fn) }
+
+// Hold lets a leader keep segments, as for the WAL archive.
+func (s *storage) Hold(from, _ uint64) error { return s.medium.hold(from) }
 
 // Pin lets the log keep segments for the receiver of a snapshot.
 func (s *storage) Pin(from, _ uint64) error { return s.medium.pin(from) }

@@ -265,7 +265,7 @@ func keelsonHistory(ctx context.Context, path string, revision int64) (h history
 	if err != nil {
 		return h, err
 	}
-	keys, err := store.Range(ctx, &pb.RangeRequest{Key: []byte{0}, RangeEnd: []byte{0}, Revision: revision, CountOnly: true})
+	keys, err := store.Range(ctx, &pb.RangeRequest{Key: []byte{0}, RangeEnd: []byte{0}, Revision: revision, CountOnly: true}, nil)
 	if err != nil {
 		return h, err
 	}

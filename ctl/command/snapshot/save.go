@@ -108,5 +108,5 @@ func (a *app) saveSnapshot(ctx context.Context, place archive.Place, format arch
 	if err != nil {
 		return nil, source.SpaceError(err)
 	}
-	return archive.Append(ctx, place, path, origin)
+	return archive.Append(ctx, place, path, origin, 0)
 }
