@@ -20,7 +20,6 @@ import (
 	"keelson.io/keelson/internal/buildinfo"
 	"keelson.io/keelson/internal/space"
 	"keelson.io/keelson/metrics"
-	"keelson.io/keelson/raftlog/disk"
 	"keelson.io/keelson/server/start"
 )
 
@@ -38,7 +37,10 @@ func (n *node) makeSnapshots(ctx context.Context, c *config, id start.Identity, 
 	rehearsals := metrics.NewRehearsals(prometheus.DefaultRegisterer)
 	go ship.WatchReceipts(ctx, clockwork.NewRealClock(), c.Snapshots.Location, c.Snapshots.Log.Interval, rehearsals)
 	// The disk of the database counts. The WAL may have a smaller disk of its own.
-	free := func() (uint64, error) { return disk.FreeBytes(c.Dir().Snap()) }
+	free := func() (uint64, error) {
+		bytes, err := space.Free(c.Dir().Snap())
+		return uint64(bytes), err
+	}
 	var log schedule.Log
 	if n.shipper != nil {
 		log = n.shipper

@@ -105,16 +105,6 @@ func ParseDescent(text string, cluster ID) *Descent {
 	return d
 }
 
-// cloneMark begins the id of each clone. The id is the one thing that stays with a cluster in all formats, on etcd,
-// and in the names of its snapshots. One of four billion other clusters has the mark by chance.
-const cloneMark = 0xc10ec10e
-
-// AsClone returns the id for a clone that is made in place of the cluster with this id.
-func (id ID) AsClone() ID { return cloneMark<<32 | id&0xffffffff }
-
-// IsClone says whether a cluster was made by "snapshot restore --clone".
-func (id ID) IsClone() bool { return id>>32 == cloneMark }
-
 // ErrClone says that a clone must not store its backups in a location.
 var ErrClone = errors.New("this cluster is a clone")
 

@@ -13,7 +13,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"strconv"
 	"strings"
 	"time"
 )
@@ -54,22 +53,6 @@ var ErrNewer = errors.New("use a newer keelson")
 
 // maxManifestBytes bounds what is read as a manifest. The lists in it are bounded by maxNames.
 const maxManifestBytes = 4 << 20
-
-// ID is the id of a cluster or member. In JSON it is a hexadecimal text, as etcd prints it.
-type ID uint64
-
-// String returns the id as etcd prints it.
-func (id ID) String() string { return strconv.FormatUint(uint64(id), 16) }
-
-// MarshalText implements encoding.TextMarshaler.
-func (id ID) MarshalText() ([]byte, error) { return []byte(id.String()), nil }
-
-// UnmarshalText implements encoding.TextUnmarshaler.
-func (id *ID) UnmarshalText(text []byte) error {
-	n, err := strconv.ParseUint(string(text), 16, 64)
-	*id = ID(n)
-	return err
-}
 
 // Origin is what the caller of Append knows of a snapshot, and what its data does not contain.
 type Origin struct {

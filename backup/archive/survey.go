@@ -157,8 +157,9 @@ func (s *survey) describe(m *Manifest, state sqldb.State) (err error) {
 		}
 	}
 	m.Lineage = new(s.lineage) // a copy, so that the manifest does not keep the rows in memory
-	if described, err := sqlstore.Describe(&state); err != nil || m.Timeline.UnmarshalText([]byte(described.Timeline)) != nil {
-		m.Timeline = 0
+	m.Timeline = 0
+	if described, err := sqlstore.Describe(&state); err == nil {
+		m.Timeline = TimelineID(described.Timeline)
 	}
 	// A person may save a snapshot of a restored cluster before its schedule has made one.
 	if d := ParseDescent(state.Settings[sqldb.SettingDescent].Text, m.ClusterID); m.Descent == nil && d != nil && d.Timeline == m.Timeline {

@@ -38,9 +38,7 @@ type Stored struct {
 // MemberOf returns the member with a store, and with a WAL that ends at an index.
 func MemberOf(cluster, id archive.ID, index uint64, s Stored) *Member {
 	m := &Member{ClusterID: cluster, ID: id, Descent: archive.ParseDescent(s.Descent, cluster), Index: index, Applied: s.Applied, Revision: s.Revision}
-	if m.Timeline.UnmarshalText([]byte(s.Timeline)) != nil {
-		m.Timeline = 0
-	}
+	m.Timeline = archive.TimelineID(s.Timeline)
 	// Each leader writes an entry, and none leads in term 1. etcdutl's directories begin like those of a restore.
 	restored := s.Term == 1 && s.Revision > 1 && index <= s.Applied
 	recovered := m.Descent != nil && index == m.Descent.Index

@@ -5,7 +5,6 @@ package restore
 
 import (
 	"context"
-	"crypto/sha256"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -143,9 +142,8 @@ func (q *Request) decide(ctx context.Context, r *Restored) error {
 // would apply the same writes to different stores, without an error. So they get different ids, and refuse each other.
 func clusterID(f datadir.Founding, m *archive.Manifest) archive.ID {
 	var content []byte
-	for _, part := range []uint64{f.ClusterID, uint64(f.Above), uint64(m.Revision), uint64(m.HashKV), m.RaftIndex} {
+	for _, part := range []uint64{uint64(f.Above), uint64(m.Revision), uint64(m.HashKV), m.RaftIndex} {
 		content = binary.BigEndian.AppendUint64(content, part)
 	}
-	sum := sha256.Sum256(content)
-	return archive.ID(binary.BigEndian.Uint64(sum[:]))
+	return archive.ID(f.ClusterID).Derive(content)
 }

@@ -242,8 +242,9 @@ func (r *runner) newest(ctx context.Context, place archive.Place) (newest archiv
 
 // ranBeside says whether a snapshot with this cluster's id is of the other side of a split brain.
 func (r *runner) ranBeside(ctx context.Context, place archive.Place, s archive.Snapshot) bool {
-	var own archive.ID
-	if text, _ := r.Store.Timeline(); own.UnmarshalText([]byte(text)) != nil {
+	text, _ := r.Store.Timeline()
+	own := archive.TimelineID(text)
+	if own == 0 {
 		return false
 	}
 	m, err := archive.ReadManifest(ctx, place, s.Name) // CheckStore judges an error
@@ -326,9 +327,7 @@ func (r *runner) storeCopy(ctx context.Context, place archive.Place, now time.Ti
 
 // originOf returns the origin of a snapshot, and its timeline or 0.
 func (r *runner) originOf(snapshot *sqlstore.Snapshot, now time.Time) (origin archive.Origin, id archive.ID) {
-	if id.UnmarshalText([]byte(snapshot.Timeline)) != nil {
-		id = 0
-	}
+	id = archive.TimelineID(snapshot.Timeline)
 	descent := archive.ParseDescent(snapshot.Descent, r.Origin.ClusterID)
 	if descent != nil && descent.Timeline != 0 && descent.Timeline != id {
 		descent = nil // that timeline has ended

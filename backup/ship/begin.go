@@ -175,7 +175,8 @@ func (s *Shipper) cluster() archive.ID { return archive.ID(s.Log.Status().Cluste
 // stored returns the store's timeline, or 0.
 func (s *Shipper) stored() (id archive.ID, since uint64) {
 	text, since := s.Store.Timeline()
-	if id.UnmarshalText([]byte(text)) != nil {
+	id = archive.TimelineID(text)
+	if id == 0 {
 		return 0, 0
 	}
 	return id, since

@@ -15,6 +15,7 @@ import (
 
 	"keelson.io/keelson/backup/archive"
 	"keelson.io/keelson/backup/walarchive"
+	"keelson.io/keelson/internal/space"
 	"keelson.io/keelson/raftlog"
 	"keelson.io/keelson/raftlog/disk"
 	"keelson.io/keelson/sqlstore/wire"
@@ -289,7 +290,7 @@ func (t *term) checkSpace(more uint64) error {
 		return nil
 	}
 	for _, dir := range []string{t.DataDir, t.Location.Dir} {
-		if free, err := disk.FreeBytes(dir); err != nil || free >= more+t.ReserveBytes {
+		if free, err := space.Free(dir); err != nil || uint64(free) >= more+t.ReserveBytes {
 			return nil // Put creates a directory that is missing, and reports other faults
 		}
 	}

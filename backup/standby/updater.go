@@ -21,8 +21,8 @@ import (
 	"keelson.io/keelson/backup/walarchive"
 	"keelson.io/keelson/datadir"
 	"keelson.io/keelson/internal/fsutil"
+	"keelson.io/keelson/internal/space"
 	"keelson.io/keelson/internal/timer"
-	"keelson.io/keelson/raftlog/disk"
 	"keelson.io/keelson/sqlstore/sqldb"
 )
 
@@ -63,8 +63,8 @@ func (u *updater) setReplayer(r *restore.Replayer) {
 	var erasing sync.WaitGroup
 	erasing.Go(func() {
 		for timer.Sleep(ctx, u.clock, erasePeriod) == nil {
-			if free, err := disk.FreeBytes(u.dir.Data); err == nil {
-				r.MakeRoom(int64(free))
+			if free, err := space.Free(u.dir.Data); err == nil {
+				r.MakeRoom(free)
 			}
 		}
 	})

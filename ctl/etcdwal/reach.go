@@ -74,8 +74,6 @@ func clockOf(ctx context.Context, span *disk.Span) (*LeaseClock, error) {
 	return renewals.Clock(), err
 }
 
-func showTime(t time.Time) string { return t.Local().Format(time.DateTime + " MST") }
-
 // ShowPeriod rounds a period down for people, such as 3h20m or 40s.
 func ShowPeriod(d time.Duration) string {
 	if d < time.Minute {

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"keelson.io/keelson/backup/catalog"
+	"keelson.io/keelson/ctl/versions"
 	"keelson.io/keelson/replica"
 )
 
@@ -85,12 +86,12 @@ func (r *Replay) entryAt(at time.Time) (none catalog.Moment, _ error) {
 	case at.Sub(end) > Quiet:
 		return none, fmt.Errorf("the point in time is after the last Lease renewal in the WAL (%s). "+
 			"keelsonctl estimates the times of writes from Lease renewals, so it cannot resolve a later time. "+
-			"Pass an earlier point in time, or omit --at", showTime(end))
+			"Pass an earlier point in time, or omit --at", versions.ShowTime(end))
 	case low == 0:
 		return none, r.beforeSnapshot()
 	case high > low:
 		r.env.Warn(fmt.Sprintf("etcd's times are approximate. The restore ends at entry:%d, the last entry that was certainly written by %s. "+
-			"The entries up to entry:%d may also have been written by then", low, showTime(at), high))
+			"The entries up to entry:%d may also have been written by then", low, versions.ShowTime(at), high))
 	}
 	return catalog.Moment{Index: uint64(low)}, nil
 }

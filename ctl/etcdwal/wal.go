@@ -19,6 +19,7 @@ import (
 
 	"keelson.io/keelson/backup/archive"
 	"keelson.io/keelson/ctl/cli"
+	"keelson.io/keelson/ctl/versions"
 	"keelson.io/keelson/datadir"
 	"keelson.io/keelson/raftlog/disk"
 	"keelson.io/keelson/replica"
@@ -144,7 +145,7 @@ func (w *WAL) gap(ctx context.Context, span *disk.Span, snapshot *archive.Manife
 	}
 	oldest := fmt.Sprintf("entry %d or later", span.First-1)
 	if begins := clock.TimeOf(0); !begins.IsZero() {
-		oldest = fmt.Sprintf("%s or later (at most %s older than the end of the WAL)", showTime(begins), ShowPeriod(clock.End().Sub(begins)))
+		oldest = fmt.Sprintf("%s or later (at most %s older than the end of the WAL)", versions.ShowTime(begins), ShowPeriod(clock.End().Sub(begins)))
 	}
 	return &GapError{
 		Revision: snapshot.Revision,

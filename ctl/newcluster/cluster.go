@@ -5,11 +5,10 @@ package newcluster
 
 import (
 	"context"
-	"crypto/sha256"
-	"encoding/binary"
 
 	"github.com/spf13/pflag"
 
+	"keelson.io/keelson/backup/archive"
 	"keelson.io/keelson/datadir"
 	"keelson.io/keelson/raftlog/disk"
 	"keelson.io/keelson/server/bootstrap"
@@ -46,13 +45,7 @@ func (c *Cluster) Founding(ctx context.Context) (datadir.Founding, error) {
 func (c *Cluster) FoundingFrom(ctx context.Context, sourceID string) (datadir.Founding, error) {
 	founding, err := c.Founding(ctx)
 	if sourceID != "" {
-		founding.ClusterID = DerivedID(founding.ClusterID, []byte(sourceID))
+		founding.ClusterID = uint64(archive.ID(founding.ClusterID).Derive([]byte(sourceID)))
 	}
 	return founding, err
-}
-
-// DerivedID returns the id of a new cluster that has certain content of another cluster.
-func DerivedID(cluster uint64, content []byte) uint64 {
-	sum := sha256.Sum256(append(binary.BigEndian.AppendUint64(nil, cluster), content...))
-	return binary.BigEndian.Uint64(sum[:])
 }

@@ -20,6 +20,7 @@ import (
 
 	"keelson.io/keelson/ctl/cli"
 	"keelson.io/keelson/ctl/connect"
+	"keelson.io/keelson/server/memory"
 )
 
 // commandName is the subcommand that every later release must have, because callers of older releases start it.
@@ -37,7 +38,7 @@ func NewCommand(a *cli.Env) *cobra.Command {
 		Args:   cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			shrink()
-			return run(cmd.Context(), a, ownCgroup)
+			return run(cmd.Context(), a, memory.CgroupMount)
 		},
 	}
 	a.Connection.AddFlags(cmd.Flags())

@@ -7,15 +7,13 @@ import (
 	"context"
 	"fmt"
 	"os"
-	"path/filepath"
 	"runtime"
 	"runtime/debug"
-	"slices"
-	"strconv"
-	"strings"
 	"time"
 
 	"github.com/dustin/go-humanize"
+
+	"keelson.io/keelson/server/memory"
 )
 
 // A relay counts towards the memory limit of the member's container. On cgroup v2, the kernel kills all processes of a
@@ -28,9 +26,6 @@ const (
 	roomToStart = 32 << 20
 	roomToStay  = 16 << 20
 	roomPeriod  = 200 * time.Millisecond
-
-	// ownCgroup is where a container sees its own cgroup.
-	ownCgroup = "/sys/fs/cgroup"
 )
 
 // shortOfMemory begins the error of a relay that has no room. The caller recognizes it, to give the right advice.
@@ -54,40 +49,14 @@ func shrink() {
 	_ = os.WriteFile("/proc/self/oom_score_adj", []byte("1000"), 0) // a sandbox may lack the file
 }
 
-// checkRoom returns an error if less than some bytes are left below the limit of a cgroup. The page cache counts as
-// free, because the kernel drops it first.
-func checkRoom(cgroup string, need int64) error {
-	limit, hasLimit := readNumber(filepath.Join(cgroup, "memory.max"))
-	used, _ := readNumber(filepath.Join(cgroup, "memory.current"))
-	droppable := []string{"active_file", "inactive_file", "slab_reclaimable"}
-	if !hasLimit { // cgroup v1
-		cgroup = filepath.Join(cgroup, "memory")
-		limit, hasLimit = readNumber(filepath.Join(cgroup, "memory.limit_in_bytes"))
-		used, _ = readNumber(filepath.Join(cgroup, "memory.usage_in_bytes"))
-		droppable = []string{"total_active_file", "total_inactive_file"}
-	}
-	stat, err := os.ReadFile(filepath.Join(cgroup, "memory.stat"))
-	if !hasLimit || err != nil {
-		return nil //nolint:nilerr // without these files, nothing is known of a limit
-	}
-	for line := range strings.Lines(string(stat)) {
-		name, value, _ := strings.Cut(strings.TrimSpace(line), " ")
-		if bytes, err := strconv.ParseInt(value, 10, 64); err == nil && slices.Contains(droppable, name) {
-			used -= bytes
-		}
-	}
-	if limit-used >= need {
+// checkRoom returns an error if less than some bytes are left below the limit of a cgroup.
+func checkRoom(cgroup string, need uint64) error {
+	usage, hasLimit := memory.ContainerUsage(cgroup)
+	if !hasLimit || usage.Used+need <= usage.Limit {
 		return nil
 	}
 	return fmt.Errorf("%s (%s of %s are in use), so keelsonctl must not run beside it", shortOfMemory,
-		humanize.IBytes(uint64(max(used, 0))), humanize.IBytes(uint64(max(limit, 0))))
-}
-
-// readNumber returns false for a missing file, and for the limit "max".
-func readNumber(path string) (int64, bool) {
-	text, _ := os.ReadFile(path)
-	number, err := strconv.ParseInt(strings.TrimSpace(string(text)), 10, 64)
-	return number, err == nil
+		humanize.IBytes(usage.Used), humanize.IBytes(usage.Limit))
 }
 
 // watchRoom returns an error as soon as the member needs the relay's memory, or nil when ctx ends.

@@ -258,6 +258,9 @@ func TestRoom(t *testing.T) {
 		"no cgroup": {nil, true},
 		"no limit":  {map[string]string{"memory.max": "max", "memory.current": "990", "memory.stat": "anon 990"}, true},
 		"full":      {map[string]string{"memory.max": "1000", "memory.current": "990", "memory.stat": "anon 950\nactive_file 40"}, false},
+		"throttled": {map[string]string{
+			"memory.max": "2000", "memory.high": "1000", "memory.current": "990", "memory.stat": "anon 990",
+		}, false},
 		"page cache": {map[string]string{
 			"memory.max": "1000", "memory.current": "1000", "memory.stat": "active_file 40\ninactive_file 40\nslab_reclaimable 20",
 		}, true},

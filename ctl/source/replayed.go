@@ -105,10 +105,10 @@ func (r *replayed) Read(ctx context.Context, q versions.Query, fn func(versions.
 	var since *catalog.Moment
 	var until catalog.Moment
 	if q.Since != versions.Newest {
-		since = &catalog.Moment{Revision: q.Since.Revision, Time: q.Since.Time}
+		since = new(q.Since.InBackups())
 	}
 	if q.Until != versions.Newest {
-		until = catalog.Moment{Revision: q.Until.Revision, Time: q.Until.Time}
+		until = q.Until.InBackups()
 	}
 	var w *window
 	plan, err := r.backups.Window(since, until, r.flags.timeline)
@@ -156,7 +156,7 @@ func (r *replayed) snapshotAfter(ctx context.Context, q versions.Query, refusal 
 // it.
 func (r *replayed) withEarlier(w *window, gaps int) versions.Source {
 	earlier := func(ctx context.Context, q versions.Query, _ versions.Period) (_ versions.Source, end versions.Moment, _ error) {
-		plan := w.plan.Before(catalog.Moment{Revision: q.Since.Revision, Time: q.Since.Time})
+		plan := w.plan.Before(q.Since.InBackups())
 		if plan == nil || slices.Contains(r.broken, plan.Bases[0]) {
 			return nil, end, nil
 		}

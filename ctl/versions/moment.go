@@ -17,7 +17,7 @@ import (
 // MomentHelp says what the flags accept that name a point in time.
 const MomentHelp = "14:05, 2026-12-23T14:05, yesterday, -2h, 7d or rev:REVISION"
 
-// shown is the form of times in errors. Parse reads it.
+// shown is the form of times in errors. ParseMoment reads it.
 const shown = "2006-01-02 15:04:05 -0700"
 
 var (
@@ -26,6 +26,10 @@ var (
 	bareNumber  = regexp.MustCompile(`^\d+$`)
 	unixSeconds = regexp.MustCompile(`^@(\d{1,11})(?:\.(\d{1,9}))?$`)
 )
+
+// ShowTime returns a time for a message, in a form that ParseMoment reads. It has the zone, because the user may be in
+// another one.
+func ShowTime(t time.Time) string { return t.Local().Format(time.DateTime + " MST") }
 
 // ParseMoment returns the point in time that a flag names, or otherwise if the flag is not given.
 func ParseMoment(flag, text string, otherwise Moment) (Moment, error) {

@@ -22,7 +22,7 @@
 // So writes are refused last, and only if no quorum of other members has room. The disk of the store counts, and for R
 // and for copies of the directory also that of the WAL.
 //
-// The WAL has a rule of its own, because it imports nothing of the store: while less than four segments of 64 MB are
-// free, raftlog/disk keeps no segment that it does not need. Segments for the receiver of a snapshot need that much
-// on top of S + 128 MiB.
+// The WAL has a rule of its own, in units of its segments: while less than four segments of 64 MB are free,
+// raftlog/disk keeps no segment that it does not need. Segments for the receiver of a snapshot need that much on top of
+// S + 128 MiB.
 package space

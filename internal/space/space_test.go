@@ -6,7 +6,6 @@ package space
 import (
 	"fmt"
 	"io/fs"
-	"math"
 	"slices"
 	"syscall"
 	"testing"
@@ -29,26 +28,6 @@ func TestOrder(t *testing.T) {
 		if slices.Reverse(got); !slices.IsSorted(got) || at.Start >= at.History {
 			t.Errorf("with a reserve of %d, the thresholds are out of order: %+v", reserve, at)
 		}
-	}
-}
-
-func TestFree(t *testing.T) {
-	for _, test := range []struct {
-		statfs syscall.Statfs_t
-		want   int64
-	}{
-		{syscall.Statfs_t{Bsize: 4096, Blocks: 10, Bavail: 2}, 8192},
-		{syscall.Statfs_t{Bsize: 4096, Blocks: 10}, 0},
-		{syscall.Statfs_t{Bsize: 4096}, Unbounded},
-		{syscall.Statfs_t{Blocks: 10, Bavail: 2}, Unbounded},
-		{syscall.Statfs_t{Bsize: 4096, Blocks: math.MaxUint64, Bavail: math.MaxUint64}, Unbounded},
-	} {
-		if got := free(&test.statfs); got != test.want {
-			t.Errorf("%+v: %d bytes, want %d", test.statfs, got, test.want)
-		}
-	}
-	if _, err := Free(t.TempDir() + "/missing"); err == nil {
-		t.Error("a missing directory has free space")
 	}
 }
 

@@ -8,6 +8,8 @@ import (
 	"sync/atomic"
 
 	"go.etcd.io/etcd/server/v3/storage/wal"
+
+	"keelson.io/keelson/internal/space"
 )
 
 // maxHeldSegments bounds the segments that only Hold keeps: about 1 GB.
@@ -56,8 +58,8 @@ func (w *WAL) removeUnheld() error {
 }
 
 func (w *WAL) hasRoomFor(h *hold) bool {
-	free, err := FreeBytes(w.opts.WALDir)
-	return err == nil && free >= h.reserve.Load()+spareSegments*uint64(wal.SegmentSizeBytes)
+	free, err := space.Free(w.opts.WALDir)
+	return err == nil && uint64(free) >= h.reserve.Load()+spareSegments*uint64(wal.SegmentSizeBytes)
 }
 
 // unheld returns the first of the unneeded segments that no hold keeps. unneeded are the oldest ones.

@@ -22,6 +22,8 @@ import (
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
 	"go.uber.org/zap"
+
+	"keelson.io/keelson/internal/space"
 )
 
 // Options gives the directories of a log and the number of files to keep.
@@ -328,8 +330,8 @@ const spareSegments = 4
 
 // keep returns the number of segments to keep.
 func (w *WAL) keep() int {
-	free, err := FreeBytes(w.opts.WALDir)
-	if err == nil && free < spareSegments*uint64(wal.SegmentSizeBytes) {
+	free, err := space.Free(w.opts.WALDir)
+	if err == nil && free < spareSegments*wal.SegmentSizeBytes {
 		return min(w.opts.MaxWALs, 0) // still all of them if it is negative
 	}
 	return w.opts.MaxWALs
@@ -425,11 +427,12 @@ func recordOf(m *raftpb.SnapshotMetadata) *walpb.Snapshot {
 
 // FreeBytes returns the space left to this process for segments, and for snapshots. They may share a disk.
 func (w *WAL) FreeBytes() (segments, snapshots uint64, err error) {
-	if segments, err = FreeBytes(w.opts.WALDir); err != nil {
+	forSegments, err := space.Free(w.opts.WALDir)
+	if err != nil {
 		return 0, 0, err
 	}
-	snapshots, err = FreeBytes(w.opts.SnapDir)
-	return segments, snapshots, err
+	forSnapshots, err := space.Free(w.opts.SnapDir)
+	return uint64(forSegments), uint64(forSnapshots), err
 }
 
 // Close syncs and closes the log.

@@ -38,12 +38,9 @@ func (k *Keeper) seesBackup(ctx context.Context) bool {
 	if m == nil {
 		return false
 	}
-	var timeline archive.ID
-	if text, _ := k.Store.Timeline(); text != "" && timeline.UnmarshalText([]byte(text)) != nil {
-		return false
-	}
+	timeline, _ := k.Store.Timeline()
 	// A cluster that was created again with the same URLs has the same id, and may find its predecessor's backups.
-	isOfThisStore := m.Timeline == timeline && m.Revision <= k.Store.Revision()
+	isOfThisStore := m.Timeline == archive.TimelineID(timeline) && m.Revision <= k.Store.Revision()
 	return isOfThisStore && k.isOutdatedBy(ctx, m)
 }
 

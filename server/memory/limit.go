@@ -4,12 +4,8 @@
 package memory
 
 import (
-	"math"
-	"os"
 	"path/filepath"
 	"slices"
-	"strconv"
-	"strings"
 
 	"github.com/prometheus/procfs"
 )
@@ -24,7 +20,7 @@ func Limit(p procfs.Proc) (uint64, error) {
 	if err != nil {
 		return 0, err
 	}
-	limit := uint64(math.MaxUint64)
+	limit := uint64(unlimited)
 	if info.MemTotalBytes != nil {
 		limit = *info.MemTotalBytes
 	}
@@ -32,25 +28,20 @@ func Limit(p procfs.Proc) (uint64, error) {
 	if err != nil {
 		return 0, err
 	}
-	return min(limit, groupLimit("/sys/fs/cgroup", groups)), nil
+	return min(limit, groupLimit(CgroupMount, groups)), nil
 }
 
-// groupLimit returns the lowest limit of the groups and of their parents. memory.high counts too: above it the kernel
-// throttles the process, and the other members take it for dead.
+// groupLimit returns the lowest limit of the groups and of their parents.
 func groupLimit(mount string, groups []procfs.Cgroup) uint64 {
-	limit := uint64(math.MaxUint64)
+	limit := uint64(unlimited)
 	for _, g := range groups {
-		root, names := mount, []string{"memory.max", "memory.high"}
-		if slices.Contains(g.Controllers, "memory") { // only in version 1
-			root, names = filepath.Join(mount, "memory"), []string{"memory.limit_in_bytes"}
+		version := cgroupV2
+		if slices.Contains(g.Controllers, "memory") {
+			version = cgroupV1
 		}
+		root := filepath.Join(mount, version.dir) // the group of a container has its limit here
 		for path := filepath.Join(root, g.Path); len(path) >= len(root); path = filepath.Dir(path) {
-			for _, name := range names {
-				text, _ := os.ReadFile(filepath.Join(path, name)) // the group of a container has its limit at the root
-				if bytes, err := strconv.ParseUint(strings.TrimSpace(string(text)), 10, 64); err == nil {
-					limit = min(limit, bytes) // otherwise it is "max"
-				}
-			}
+			limit = min(limit, version.limit(path))
 		}
 	}
 	return limit

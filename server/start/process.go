@@ -128,7 +128,7 @@ func (me *Process) describe(ctx context.Context, store *sqlstore.Store) {
 		me.Removed = append(me.Removed, archive.ID(id))
 	}
 	for _, text := range store.Beside() {
-		if id := archive.ID(0); id.UnmarshalText([]byte(text)) == nil {
+		if id := archive.TimelineID(text); id != 0 {
 			me.Beside = append(me.Beside, id)
 		}
 	}

@@ -19,7 +19,6 @@ import (
 
 	"keelson.io/keelson/datadir"
 	"keelson.io/keelson/internal/space"
-	"keelson.io/keelson/raftlog/disk"
 	"keelson.io/keelson/sqlstore/sqldb"
 )
 
@@ -90,14 +89,15 @@ const (
 // space compares the free space of a directory with what a member needs, and returns it. The store is the size of the
 // store in the directory.
 func (e *examination) space(dir string, store uint64, at space.Thresholds) (free uint64) {
-	free, err := disk.FreeBytes(dir)
+	left, err := space.Free(dir)
 	if err != nil {
 		e.add(finding{levelError, spaceCheck, dir, err.Error(), otherUser(err)})
 		return 0
 	}
+	free = uint64(left)
 	f := finding{levelOK, spaceCheck, dir, humanize.IBytes(free), ""}
 	switch {
-	case free == disk.Unbounded:
+	case free == space.Unbounded:
 		f.Text = "not checked, because the file system does not report its size"
 	case free < uint64(at.Writes):
 		f.Level = levelError

@@ -24,6 +24,7 @@ import (
 	"keelson.io/keelson/ctl/cli"
 	"keelson.io/keelson/ctl/source"
 	"keelson.io/keelson/datadir"
+	"keelson.io/keelson/internal/space"
 	"keelson.io/keelson/raftlog/disk"
 	"keelson.io/keelson/sqlstore/boltfile"
 	"keelson.io/keelson/sqlstore/sqldb"
@@ -231,19 +232,19 @@ func freeBytes(path string) (uint64, error) {
 		return 0, err
 	}
 	for ; ; path = filepath.Dir(path) {
-		free, err := disk.FreeBytes(path)
+		free, err := space.Free(path)
 		if !errors.Is(err, fs.ErrNotExist) || path == filepath.Dir(path) {
-			return free, err
+			return uint64(free), err
 		}
 	}
 }
 
 func (p plan) table() cli.Table {
-	space := " of " + humanize.IBytes(p.FreeBytes) + " free"
-	if p.FreeBytes == disk.Unbounded {
-		space = "; the file system reports no limit"
+	room := " of " + humanize.IBytes(p.FreeBytes) + " free"
+	if p.FreeBytes == space.Unbounded {
+		room = "; the file system reports no limit"
 	}
-	rows := append(p.From.rows(), []string{"needs", humanize.IBytes(uint64(p.NeededBytes)) + space},
+	rows := append(p.From.rows(), []string{"needs", humanize.IBytes(uint64(p.NeededBytes)) + room},
 		[]string{"takes about", (time.Duration(p.Seconds) * time.Second).String()})
 	for i, step := range p.Steps {
 		rows = append(rows, []string{fmt.Sprint("step ", i+1), step})

@@ -79,7 +79,7 @@ func (p *past) resolve(ctx context.Context, at versions.Moment) (instant, error)
 		return instant{}, refusal(http.StatusGone, "%v", p.reader.Uncovered(page.Period))
 	case !at.Time.IsZero() && page.SinceMax <= 1: // an empty cluster would look like one that has lost everything
 		return instant{}, refusal(http.StatusGone, "the first write to the store was at %s, after the requested time. "+
-			"Choose a later point in time", showTime(page.OldestTime))
+			"Choose a later point in time", versions.ShowTime(page.OldestTime))
 	case !page.Exact():
 		return instant{}, refusal(http.StatusGone, "%v", history.Inexact(page.Period))
 	}
@@ -91,7 +91,7 @@ func (p *past) resolve(ctx context.Context, at versions.Moment) (instant, error)
 		found.warning = fmt.Sprintf("the time of revision %d is unknown, so the ages of objects are relative to the current time",
 			found.Revision)
 	} else if !page.Ended.IsZero() {
-		found.warning = "the last write in this snapshot or data directory was at " + showTime(page.Ended) +
+		found.warning = "the last write in this snapshot or data directory was at " + versions.ShowTime(page.Ended) +
 			", before the requested time. Any later writes are missing"
 	}
 	if at != versions.Newest {
@@ -99,9 +99,6 @@ func (p *past) resolve(ctx context.Context, at versions.Moment) (instant, error)
 	}
 	return found, nil
 }
-
-// showTime has the zone, because the user may be in another one.
-func showTime(t time.Time) string { return t.Local().Format(time.DateTime + " MST") }
 
 // read reads a page while no other request does.
 func (p *past) read(ctx context.Context, q versions.PageQuery) (versions.Page, error) {

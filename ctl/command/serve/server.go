@@ -54,7 +54,7 @@ func (s *server) describe(first instant) string {
 	if first.Time.IsZero() {
 		return fmt.Sprint("revision ", first.Revision)
 	}
-	return fmt.Sprintf("revision %d (%s)", first.Revision, showTime(first.Time))
+	return fmt.Sprintf("revision %d (%s)", first.Revision, versions.ShowTime(first.Time))
 }
 
 // ServeHTTP implements http.Handler.

@@ -14,6 +14,7 @@ import (
 	"github.com/jonboulle/clockwork"
 	"github.com/spf13/cobra"
 
+	"keelson.io/keelson/backup/archive"
 	"keelson.io/keelson/backup/restore"
 	"keelson.io/keelson/backup/standby"
 	"keelson.io/keelson/ctl/cli"
@@ -91,7 +92,7 @@ func (a *app) promote(ctx context.Context, p *source.Locations, args []string, o
 			"Omit --initial-cluster, and let the other members join")
 	}
 	// The old members, and another promoted standby, must refuse this one even if all flags are the same.
-	f.ClusterID = newcluster.DerivedID(f.ClusterID, []byte(rand.Text()))
+	f.ClusterID = uint64(archive.ID(f.ClusterID).Derive([]byte(rand.Text())))
 	f.Above = o.above
 	run := standby.Promotion{Dir: datadir.New(o.dataDir, o.walDir), Founding: f, Force: o.force, Warn: a.Warn, Clock: clockwork.NewRealClock()}
 	run.Unaddressed = !o.addressed

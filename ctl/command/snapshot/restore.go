@@ -188,7 +188,7 @@ func (a *app) restore(ctx context.Context, p *source.Locations, arg string, r *r
 	}
 	var at catalog.Moment
 	if hasAt {
-		if at, err = parseAt(r.at, r.now); err != nil {
+		if at, err = versions.ParseTarget(r.at, r.now); err != nil {
 			return err
 		}
 	}

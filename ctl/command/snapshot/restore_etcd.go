@@ -23,6 +23,7 @@ import (
 	"keelson.io/keelson/backup/restore"
 	"keelson.io/keelson/ctl/etcdwal"
 	"keelson.io/keelson/ctl/source"
+	"keelson.io/keelson/ctl/versions"
 	"keelson.io/keelson/datadir"
 	"keelson.io/keelson/internal/cmdline"
 	"keelson.io/keelson/internal/fsutil"
@@ -108,7 +109,7 @@ func (a *app) offerOwnFiles(ctx context.Context, r *restoration) {
 func (a *app) rollForward(ctx context.Context, b *restore.Builder, r *restoration) (err error) {
 	var at catalog.Moment
 	if r.flags.Changed("at") {
-		if at, err = parseAt(r.at, r.now); err != nil {
+		if at, err = versions.ParseTarget(r.at, r.now); err != nil {
 			return err
 		}
 	}

@@ -15,6 +15,7 @@ import (
 	"keelson.io/keelson/backup/restore"
 	"keelson.io/keelson/ctl/host"
 	"keelson.io/keelson/ctl/source"
+	"keelson.io/keelson/ctl/versions"
 	"keelson.io/keelson/internal/cmdline"
 )
 
@@ -108,7 +109,7 @@ func (n *nodeRestore) check(ctx context.Context) (err error) {
 
 // samePoint returns the flags that name a rehearsed point in time, if --at may mean another one later.
 func (n *nodeRestore) samePoint(rehearsed *restored) string {
-	at, err := parseAt(n.at, n.now)
+	at, err := versions.ParseTarget(n.at, n.now)
 	if err != nil || at.Time.IsZero() || rehearsed.Moment.Timeline == 0 {
 		return ""
 	}

@@ -1,7 +1,7 @@
 // Copyright 2026 The keelson Authors
 // SPDX-License-Identifier: Apache-2.0
 
-package disk
+package space
 
 import (
 	"errors"
@@ -17,7 +17,7 @@ func TestReportedSizes(t *testing.T) {
 		name string
 		s    syscall.Statfs_t
 		err  error
-		want uint64
+		want int64
 	}{
 		{name: "usual", s: syscall.Statfs_t{Bsize: 4096, Frsize: 4096, Blocks: 100, Bfree: 20, Bavail: 10}, want: 40960},
 		{name: "full", s: syscall.Statfs_t{Bsize: 4096, Frsize: 4096, Blocks: 100, Bfree: 10}, want: 0},
@@ -31,16 +31,16 @@ func TestReportedSizes(t *testing.T) {
 		{name: "beyond uint64", s: syscall.Statfs_t{Bsize: 4096, Blocks: 1 << 52, Bavail: 1 << 52}, want: Unbounded},
 		{name: "all ones", s: syscall.Statfs_t{Bsize: 1, Blocks: math.MaxUint64, Bavail: math.MaxUint64}, want: Unbounded},
 	} {
-		if got, err := freeBytes("dir", &test.s, test.err); got != test.want || err != nil {
+		if got, err := free("dir", &test.s, test.err); got != test.want || err != nil {
 			t.Errorf("%s: %d, %v, want %d", test.name, got, err, test.want)
 		}
 	}
 }
 
-func TestFreeBytes(t *testing.T) {
+func TestFree(t *testing.T) {
 	for _, test := range []struct {
 		kind, options string
-		want          uint64
+		want          int64
 	}{{"tmpfs", "size=1m", 1 << 20}, {"tmpfs", "size=0", Unbounded}, {"ramfs", "", Unbounded}} {
 		t.Run(test.kind+" "+test.options, func(t *testing.T) {
 			dir := t.TempDir()
@@ -48,15 +48,15 @@ func TestFreeBytes(t *testing.T) {
 				t.Skipf("a mount needs root: %v", err)
 			}
 			defer func() { _ = syscall.Unmount(dir, syscall.MNT_DETACH) }()
-			if got, err := FreeBytes(dir); got != test.want || err != nil {
+			if got, err := Free(dir); got != test.want || err != nil {
 				t.Errorf("%d bytes, %v, want %d", got, err, test.want)
 			}
 		})
 	}
 }
 
-func TestFreeBytesOfNothing(t *testing.T) {
-	if _, err := FreeBytes(filepath.Join(t.TempDir(), "missing")); !errors.Is(err, fs.ErrNotExist) {
+func TestFreeOfNothing(t *testing.T) {
+	if _, err := Free(filepath.Join(t.TempDir(), "missing")); !errors.Is(err, fs.ErrNotExist) {
 		t.Errorf("a missing path: %v", err)
 	}
 }

@@ -1,7 +1,7 @@
 // Copyright 2026 The keelson Authors
 // SPDX-License-Identifier: Apache-2.0
 
-package snapshot
+package versions
 
 import (
 	"errors"
@@ -12,12 +12,11 @@ import (
 
 	"keelson.io/keelson/backup/archive"
 	"keelson.io/keelson/backup/catalog"
-	"keelson.io/keelson/ctl/versions"
 	"keelson.io/keelson/internal/cmdline"
 )
 
-// parseAt reads the value of --at, which may count from now.
-func parseAt(text string, now time.Time) (catalog.Moment, error) {
+// ParseTarget reads the --at of a restore, which may count from now. It may also be "latest", or name an entry.
+func ParseTarget(text string, now time.Time) (catalog.Moment, error) {
 	clean := strings.ToLower(cmdline.Clean(text))
 	if number, ok := strings.CutPrefix(clean, "entry:"); ok {
 		index, err := strconv.ParseUint(strings.TrimSpace(number), 10, 63)
@@ -28,10 +27,13 @@ func parseAt(text string, now time.Time) (catalog.Moment, error) {
 	}
 	switch clean {
 	case "": // a shell variable may be unset
-		return catalog.Moment{}, errors.New("--at is empty. Pass latest, or a point in time like " + versions.MomentHelp)
+		return catalog.Moment{}, errors.New("--at is empty. Pass latest, or a point in time like " + MomentHelp)
 	case archive.LatestName, "now":
 		return catalog.Moment{}, nil
 	}
-	m, err := versions.ParseMomentAt("at", text, now)
-	return catalog.Moment{Revision: m.Revision, Time: m.Time}, err
+	m, err := ParseMomentAt("at", text, now)
+	return m.InBackups(), err
 }
+
+// InBackups returns the revision or the time as a catalog of backups takes it.
+func (m Moment) InBackups() catalog.Moment { return catalog.Moment{Revision: m.Revision, Time: m.Time} }
