@@ -11,7 +11,8 @@
 //
 //   - cli has the streams, tables, help and exit codes, and render prints objects.
 //   - connect, kube and relay reach a member, kube-apiserver, and a member through kube-apiserver.
-//   - settings reads the settings of this machine's member, and host stops and starts that member.
+//   - settings reads the settings of this machine's member, and fill sets flags from them.
+//   - host stops and starts that member.
 //   - source opens a member, a data directory or a backup, and etcdwal rolls a snapshot of etcd forward.
 //   - versions reads the versions of objects from a source, and history interprets those versions.
 //   - newcluster derives the identity of a new cluster.
@@ -30,14 +31,13 @@
 // command that stops or starts the member always takes them, and so does the relay in a member's Pod. A command that
 // connects through kube-apiserver never takes them.
 //
-//   - fill.go decides whether a command takes settings, and lists what each command takes.
-//   - fill_member.go fills the member's directories and identity, fill_client.go the connection, and fill_backups.go
-//     the backup location.
+// Each command declares what it needs in a cli.Needs, where the command is defined. From that, fill.go decides whether
+// the command takes settings. The code that defines a group of flags also fills them, with package fill.
 //
 // # The kubectl plugin
 //
 // Under the name keelsonctl, a command connects through package relay only if --pod names a Pod (plugin_flags.go).
-// Under the name kubectl-keelson, it always connects that way, and only the commands that don't need a member's node
-// remain (plugin.go). Either way, such a command ignores the settings of this machine, which may belong to another
-// cluster.
+// Under the name kubectl-keelson, it always connects that way, and only the commands that declare that they don't need
+// a member's node remain (plugin.go). Either way, such a command ignores the settings of this machine, which may belong
+// to another cluster.
 package ctl

@@ -23,11 +23,6 @@ const (
 	completerName = "kubectl_complete-keelson"
 )
 
-// relayed are the commands that can connect through a Pod. An undo may advise "snapshot save".
-var relayed = []string{
-	"undelete", "revert", "ui", "get", "history", "diff", "changes", "who", "check", "serve", "sql", "top", "snapshot save",
-}
-
 // pluginArguments says whether kubectl has started the program as a plugin, and returns the arguments for the root
 // command.
 func pluginArguments(commandLine []string) (args []string, isPlugin bool) {
@@ -42,9 +37,9 @@ func pluginArguments(commandLine []string) (args []string, isPlugin bool) {
 // makes the other commands fail.
 func installPlugin(root *cobra.Command, env *cli.Env) {
 	for _, cmd := range leaves(root) {
-		if slices.Contains(relayed, cli.Subcommand(cmd)) {
+		if needs := env.Needs(cmd); needs.OnlyAPI {
 			addPodFlags(cmd, env)
-		} else if env.IsPlugin && cmd.Name() != "version" {
+		} else if env.IsPlugin && !needs.Nothing {
 			reject(cmd)
 		}
 	}
@@ -94,29 +89,32 @@ They find the Pods of kubeadm automatically. For other Pods, pass --pod.
 
 To operate, back up or restore keelson, run keelsonctl on a node. See docs/objects.md for undo, and
 docs/kubectl-plugin.md for permissions and limits.`
-	root.PersistentFlags().Lookup("settings").Hidden = true
+	root.PersistentFlags().Lookup(settingsFlag).Hidden = true
+	reword := rewording(root)
 	for _, cmd := range leaves(root) {
-		cmd.Long = reword(cmd, cmd.Long)
-		cmd.Example = reword(cmd, cmd.Example)
+		cmd.Long = reword(cmd.Long)
+		cmd.Example = reword(cmd.Example)
 		cmd.Flags().VisitAll(func(f *pflag.Flag) {
-			f.Usage = reword(cmd, f.Usage)
+			f.Usage = reword(f.Usage)
 			f.Hidden = f.Hidden || slices.Contains(connect.DirectFlags, f.Name)
 		})
 	}
 	for _, group := range root.Commands() {
-		switch {
-		case group.Name() == "snapshot": // its own texts describe subcommands that the plugin lacks
-			group.Short = "Save a snapshot on this machine"
-			group.Long = ""
-		case group.HasSubCommands():
+		if group.HasSubCommands() && !group.HasAvailableSubCommands() {
 			group.Hidden = true
 		}
 	}
 }
 
-var mention = regexp.MustCompile(`\bkeelsonctl (` + strings.Join(relayed, "|") + `|version)\b`)
-
-// reword returns a help text in which the commands that the plugin has begin as the user of cmd types them.
-func reword(cmd *cobra.Command, text string) string {
-	return mention.ReplaceAllString(text, cmd.Root().DisplayName()+" $1")
+// rewording returns a function that rewrites a help text, so that the commands that a root command offers begin as its
+// user types them.
+func rewording(root *cobra.Command) func(text string) string {
+	var offered []string
+	for _, cmd := range leaves(root) {
+		if cmd.IsAvailableCommand() {
+			offered = append(offered, cli.Subcommand(cmd))
+		}
+	}
+	mention := regexp.MustCompile(`\bkeelsonctl (` + strings.Join(offered, "|") + `)\b`)
+	return func(text string) string { return mention.ReplaceAllString(text, root.DisplayName()+" $1") }
 }

@@ -24,18 +24,21 @@ import (
 // podFlags are the flags of one command that say where the members' Pods are.
 type podFlags struct {
 	env                 *cli.Env
+	needs               *cli.Needs
 	pods                []string
 	kubeconfig, context string
-	// hasKubeconfig says that the command has --kubeconfig and --context for a purpose of its own.
-	hasKubeconfig bool
+	// objects has --kubeconfig and --context, which name the cluster of the objects.
+	objects *kube.Flags
 }
 
 // addPodFlags adds the flags, and has them applied before the command checks its own.
 func addPodFlags(cmd *cobra.Command, env *cli.Env) {
 	f := cmd.Flags()
-	p := &podFlags{env: env, hasKubeconfig: f.Lookup("kubeconfig") != nil}
-	if !p.hasKubeconfig {
-		new(kube.Flags).AddKubeconfig(f)
+	needs := env.Needs(cmd)
+	p := &podFlags{env: env, needs: needs, objects: needs.KubeAPIServer}
+	if p.objects == nil {
+		p.objects = &kube.Flags{}
+		p.objects.AddKubeconfig(f)
 	}
 	usage := "Connect through kube-apiserver to the members in these Pods, each given as `NAMESPACE/NAME`."
 	if env.IsPlugin {
@@ -72,7 +75,7 @@ func (p *podFlags) apply(cmd *cobra.Command) error {
 			return nil
 		}
 	}
-	for _, name := range slices.Concat(connect.DirectFlags, []string{"settings"}) {
+	for _, name := range slices.Concat(connect.DirectFlags, []string{settingsFlag}) {
 		if f.Changed(name) {
 			return fmt.Errorf("--%s does not apply to a connection through kube-apiserver, which uses the Pod's own address and "+
 				"certificates. Remove --%[1]s, or connect directly by running keelsonctl without --pod", name)
@@ -83,23 +86,17 @@ func (p *podFlags) apply(cmd *cobra.Command) error {
 		return errors.New("--pod is empty. Pass a Pod as NAMESPACE/NAME, or omit the flag")
 	}
 
-	objects := kube.Flags{Kubeconfig: f.Lookup("kubeconfig").Value.String(), Context: f.Lookup("context").Value.String()}
 	// The printed commands repeat these flags. They may be run in another shell, whose current cluster is another one.
-	objects.Pin()
-	for name, value := range map[string]string{"kubeconfig": objects.Kubeconfig, "context": objects.Context} {
-		if value != "" {
-			_ = f.Set(name, value) // the flags take any text
-		}
-	}
+	p.objects.Pin(f)
 	host := kube.Flags{Kubeconfig: p.kubeconfig, Context: p.context}
 	if p.kubeconfig == "" { // the context of one file says nothing about another file
-		host = kube.Flags{Kubeconfig: objects.Kubeconfig, Context: cmp.Or(p.context, objects.Context)}
+		host = kube.Flags{Kubeconfig: p.objects.Kubeconfig, Context: cmp.Or(p.context, p.objects.Context)}
 	}
 	// A running ui must not follow "kubectl config use-context".
 	config := sync.OnceValues(func() (*rest.Config, error) { return host.Config(p.env.Warn) })
 	p.env.Connection.Relays = relay.NewPods(cmd.Context(), relay.Cluster{Config: config, Pods: pods}, p.env.Warn)
 	if p.env.IsPlugin {
-		takeNamespace(f, &objects)
+		takeNamespace(p.needs.Namespace, p.objects)
 	}
 	return nil
 }
@@ -112,8 +109,8 @@ func (p *podFlags) checkUnused(f *pflag.FlagSet) error {
 			return fmt.Errorf("--%s only applies with --pod. Pass the members' Pods with --pod NAMESPACE/NAME", name)
 		}
 	}
-	for _, name := range []string{"kubeconfig", "context"} {
-		if f.Changed(name) && !p.hasKubeconfig && !p.env.IsPlugin {
+	for _, name := range []string{kube.KubeconfigFlag, kube.ContextFlag} {
+		if f.Changed(name) && p.needs.KubeAPIServer == nil && !p.env.IsPlugin {
 			return fmt.Errorf(`--%s only applies with --pod. Add --pod, or run the command with "%s"`, name, cli.PluginCommand)
 		}
 	}
@@ -122,8 +119,7 @@ func (p *podFlags) checkUnused(f *pflag.FlagSet) error {
 
 // takeNamespace replaces the default of --namespace by the namespace of the context, as kubectl does. A command that
 // covers all namespaces by default keeps doing so.
-func takeNamespace(f *pflag.FlagSet, cluster *kube.Flags) {
-	flag := f.Lookup("namespace")
+func takeNamespace(flag *pflag.Flag, cluster *kube.Flags) {
 	if flag == nil || flag.Changed || flag.DefValue == "" {
 		return
 	}

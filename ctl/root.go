@@ -27,6 +27,16 @@ import (
 // newRoot returns the command line with all commands.
 func newRoot(s cli.Streams, isPlugin bool) *cobra.Command {
 	a := &cli.Env{Streams: s, Output: cli.FormatTable, IsPlugin: isPlugin}
+	root := newTree(a)
+	installFill(root, a, "/")
+	installPlugin(root, a)
+	explainArguments(root)
+	root.SetHelpFunc(func(cmd *cobra.Command, _ []string) { a.PrintHelp(cmd) })
+	return root
+}
+
+// newTree returns all commands as they define themselves.
+func newTree(a *cli.Env) *cobra.Command {
 	root := &cobra.Command{
 		Use:   "keelsonctl",
 		Short: "Operate, back up and restore keelson, an etcd server for Kubernetes",
@@ -58,9 +68,9 @@ docs/standby.md for failover, and docs/objects.md for undo.`,
 	root.Version = version.String()
 	root.SetVersionTemplate("{{.Version}}")
 	root.Flags().Bool("version", false, "Print the versions of keelsonctl and etcd's API.") // cobra's own would take -v
-	root.SetIn(s.In)
-	root.SetOut(s.Out)
-	root.SetErr(s.Err)
+	root.SetIn(a.In)
+	root.SetOut(a.Out)
+	root.SetErr(a.Err)
 	root.SetFlagErrorFunc(flagError)
 	root.PersistentFlags().VarP(&a.Output, "output", "o", "Output format: table, json or yaml.")
 	_ = root.RegisterFlagCompletionFunc("output", cobra.FixedCompletions(cli.Formats, cobra.ShellCompDirectiveNoFileComp))
@@ -72,7 +82,7 @@ docs/standby.md for failover, and docs/objects.md for undo.`,
 	addGroup(root, "Back up and restore", snapshot.NewCommand(a), recovery.NewCommand(a))
 	addGroup(root, "Operate", doctor.NewCommand(a), top.NewCommand(a), migrate.NewCommand(a), node.NewCommand(a))
 	root.AddCommand(versionCommand(a), relay.NewCommand(a))
-	root.CompletionOptions.DisableDefaultCmd = isPlugin // kubectl's completion covers its plugins
+	root.CompletionOptions.DisableDefaultCmd = a.IsPlugin // kubectl's completion covers its plugins
 	root.InitDefaultCompletionCmd()
 	for _, cmd := range append(root.Commands(), root) {
 		if cmd.HasSubCommands() { // without RunE, a mistyped subcommand prints the help and succeeds
@@ -80,10 +90,6 @@ docs/standby.md for failover, and docs/objects.md for undo.`,
 			cmd.RunE = func(cmd *cobra.Command, _ []string) error { return cmd.Help() }
 		}
 	}
-	installFill(root, a, "/")
-	installPlugin(root, a)
-	explainArguments(root)
-	root.SetHelpFunc(func(cmd *cobra.Command, _ []string) { a.PrintHelp(cmd) })
 	return root
 }
 
@@ -97,10 +103,12 @@ func addGroup(root *cobra.Command, title string, commands ...*cobra.Command) {
 }
 
 func versionCommand(a *cli.Env) *cobra.Command {
-	return &cobra.Command{
+	cmd := &cobra.Command{
 		Use: "version", Short: "Print the versions of keelsonctl and etcd's API", Args: cobra.NoArgs,
 		Example: `  # Print the versions, for example for a bug report
   keelsonctl version`,
 		Run: func(*cobra.Command, []string) { buildinfo.Print(a.Out, "keelsonctl") },
 	}
+	a.Needs(cmd).Nothing = true
+	return cmd
 }

@@ -15,10 +15,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"keelson.io/keelson/ctl/cli"
-	"keelson.io/keelson/ctl/command/migrate"
-	"keelson.io/keelson/ctl/command/objects"
-	"keelson.io/keelson/ctl/command/recovery"
-	"keelson.io/keelson/ctl/command/snapshot"
+	"keelson.io/keelson/test/harness"
 )
 
 const memberSettings = `ETCD_NAME=n1
@@ -40,14 +37,14 @@ AWS_PROFILE=member
 func filled(t *testing.T, machine, line string) (got, stderr string) {
 	t.Helper()
 	var said bytes.Buffer
-	env := &cli.Env{Streams: cli.Streams{Err: &said}}
-	root := &cobra.Command{Use: "keelsonctl", SilenceErrors: true, SilenceUsage: true}
-	root.AddCommand(snapshot.NewCommand(env), recovery.NewCommand(env), objects.NewGetCommand(env), migrate.NewCommand(env))
+	env := &cli.Env{Streams: cli.Streams{Err: &said}, Output: cli.FormatTable}
+	root := newTree(env)
 	cmd, _, err := root.Find(strings.Fields(line))
 	if err != nil {
 		t.Fatal(err)
 	}
 	cmd.Flags().SortFlags = true
+	cmd.Args = cobra.ArbitraryArgs
 	cmd.RunE = func(cmd *cobra.Command, words []string) error {
 		cmd.Flags().VisitAll(func(f *pflag.Flag) {
 			if f.Changed && f.Name != "settings" && !strings.Contains(line, "--"+f.Name) {
@@ -123,6 +120,45 @@ func TestSettingsFill(t *testing.T) {
 	} {
 		if got, said := filled(t, machine, line); got != want || said != "" {
 			t.Errorf("%s:\n got %s\nwant %s\nand it says %q", line, got, want, said)
+		}
+	}
+}
+
+// TestEveryCommandTakesSettings fills each command from settings that have a value for every flag. It fails if a
+// command has a group of flags and does not declare it, and panics if the name of a filled flag is wrong.
+func TestEveryCommandTakesSettings(t *testing.T) {
+	for _, name := range []string{"AWS_PROFILE", "AWS_ACCESS_KEY_ID", "AWS_ACCESS_KEY", "ETCDCTL_ENDPOINTS"} {
+		t.Setenv(name, "")
+	}
+	machine := t.TempDir()
+	authority := harness.NewAuthority(t, "ca")
+	pair := authority.Issue(harness.Leaf{Hosts: []string{"127.0.0.1"}})
+	text := memberSettings + "ETCD_LISTEN_CLIENT_URLS=https://127.0.0.1:7\n"
+	text += "ETCD_CERT_FILE=" + pair.CertFile + "\nETCD_KEY_FILE=" + pair.KeyFile
+	files := []string{"TRUSTED_CA_FILE", "PEER_TRUSTED_CA_FILE", "SNAPSHOT_S3_CA_FILE", "SNAPSHOT_ENCRYPT_TO", "SNAPSHOT_RESTORE_IDENTITY"}
+	for _, name := range files {
+		text += "\nETCD_" + name + "=" + authority.File()
+	}
+	file := writeBelow(t, machine, "/settings", text)
+	// These commands connect only to a server that their command line names.
+	const server = "https://127.0.0.1:7"
+	servers := map[string]string{
+		"node join": server, "snapshot restore": "--above " + server,
+		"migrate plan": "--from " + server, "migrate run": "--from " + server, "migrate undo": "--restart",
+	}
+	flags := []string{"cacert", "cert", "key", "s3-endpoint", "s3-ca-file", "identity", "encrypt-to", "peer-trusted-ca-file"}
+	root := newRoot(cli.Streams{}, false)
+	for _, cmd := range leaves(root) {
+		name := cli.Subcommand(cmd)
+		line := name + " " + servers[name] + " s3://backups/a --settings " + file
+		got, _ := filled(t, machine, line)
+		if strings.HasPrefix(got, "error:") {
+			t.Errorf("%s: %s", name, got)
+		}
+		for _, flag := range flags {
+			if cmd.Flag(flag) != nil && !strings.Contains(got, " "+flag+"=") {
+				t.Errorf("%s does not take --%s from the settings: %s", name, flag, got)
+			}
 		}
 	}
 }

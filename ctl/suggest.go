@@ -64,7 +64,8 @@ func refuseUnknownCommand(parent *cobra.Command, args []string) error {
 	if len(meant) == 0 {
 		return err
 	}
-	question := fmt.Sprintf("Did you mean '%s'?", reword(parent, strings.Join(meant, "' or '")))
+	reword := rewording(parent.Root())
+	question := fmt.Sprintf("Did you mean '%s'?", reword(strings.Join(meant, "' or '")))
 	return fmt.Errorf("%w\n%s", err, question)
 }
 

@@ -8,6 +8,8 @@ import (
 	"fmt"
 	"io"
 
+	"github.com/spf13/cobra"
+
 	"keelson.io/keelson/ctl/connect"
 	"keelson.io/keelson/ctl/settings"
 )
@@ -28,13 +30,16 @@ type Env struct {
 	// Settings are those of the member from which the command's flags were filled, or nil.
 	Settings *settings.Member
 	// Backups returns the backup location of this machine's member, and fills the flags that reach it. It is for a
-	// command that finds out late that it would fail without them. The location is empty if none is known.
+	// command with Needs.Backups that finds out late that it would fail without them. The location is empty if none is
+	// known.
 	Backups func() (string, error)
 	// FindMember fills the connection from this machine's settings if no server answers without. It is for a command
 	// that reads files, and also asks a member if one runs.
 	FindMember func(context.Context)
 	// LocalWAL returns the WAL directory or the data directory in the settings of this machine's member.
 	LocalWAL func() (string, error)
+
+	needs map[*cobra.Command]*Needs
 }
 
 // Warn prints a warning. A command does not fail because nobody reads it.

@@ -20,9 +20,6 @@ var paths = []string{
 	"identity", "settings", "fallback", "etcd-wal", "kubeconfig", PodKubeconfigFlag,
 }
 
-// FromSettings is the annotation of a flag that the member's settings have set.
-const FromSettings = "from-settings"
-
 // Repeat returns the flags that are set and wanted, quoted, for a command line that the user may run in another shell.
 // Therefore it also has those that environment variables have set. It has no password.
 func Repeat(flags *pflag.FlagSet, wanted func(name string) bool) (words []string) {

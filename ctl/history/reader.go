@@ -69,6 +69,7 @@ func (o *Reader) AddFlags(cmd *cobra.Command) {
 	f.SortFlags = false
 	f.StringVarP(&o.Namespace, "namespace", "n", "default", "Namespace of the objects.")
 	f.BoolVarP(&o.AllNamespaces, "all-namespaces", "A", false, "Select the objects of all namespaces.")
+	o.Needs(cmd).Namespace = f.Lookup("namespace")
 	cmd.ValidArgsFunction = completeTypes
 	o.AddFlagsForAll(cmd)
 }

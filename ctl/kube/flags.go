@@ -24,6 +24,12 @@ import (
 // requestTimeout is above kube-apiserver's own limit, whose error says more.
 const requestTimeout = 70 * time.Second
 
+// The flags that name a cluster.
+const (
+	KubeconfigFlag = "kubeconfig"
+	ContextFlag    = "context"
+)
+
 // Flags name a cluster as kubectl's flags do.
 type Flags struct {
 	Kubeconfig, Context string
@@ -38,9 +44,9 @@ func (f *Flags) AddFlags(flags *pflag.FlagSet) {
 
 // AddKubeconfig is AddFlags for a command that changes nothing.
 func (f *Flags) AddKubeconfig(flags *pflag.FlagSet) {
-	flags.StringVar(&f.Kubeconfig, "kubeconfig", "", "Path to the kubeconfig file. Defaults to kubectl's kubeconfig, "+
+	flags.StringVar(&f.Kubeconfig, KubeconfigFlag, "", "Path to the kubeconfig file. Defaults to kubectl's kubeconfig, "+
 		"or else to the admin kubeconfig of kubeadm, k3s or RKE2.")
-	flags.StringVar(&f.Context, "context", "", "Name of the kubeconfig context to use.")
+	flags.StringVar(&f.Context, ContextFlag, "", "Name of the kubeconfig context to use.")
 }
 
 // DryRun says whether --dry-run is given.
@@ -76,16 +82,16 @@ func (f *Flags) load() clientcmd.ClientConfig {
 	return clientcmd.NewNonInteractiveDeferredLoadingClientConfig(rules, &clientcmd.ConfigOverrides{CurrentContext: f.Context})
 }
 
-// Pin fills the flags that were left out, so that they select the same cluster in any shell: the current context, and
+// Pin sets the flags that were left out, so that they select the same cluster in any shell: the current context, and
 // the kubeconfig if $KUBECONFIG names a single file. A broken kubeconfig is left for Config to report.
-func (f *Flags) Pin() {
+func (f *Flags) Pin(flags *pflag.FlagSet) {
 	raw, err := f.load().RawConfig()
 	if err != nil || raw.CurrentContext+f.Context == "" {
 		return
 	}
-	f.Context = cmp.Or(f.Context, raw.CurrentContext)
+	_ = flags.Set(ContextFlag, cmp.Or(f.Context, raw.CurrentContext)) // the flags take any text
 	if files := filepath.SplitList(os.Getenv(clientcmd.RecommendedConfigPathEnvVar)); len(files) == 1 {
-		f.Kubeconfig = cmp.Or(f.Kubeconfig, files[0])
+		_ = flags.Set(KubeconfigFlag, cmp.Or(f.Kubeconfig, files[0]))
 	}
 }
 

@@ -5,10 +5,12 @@ package newcluster
 
 import (
 	"context"
+	"errors"
 
 	"github.com/spf13/pflag"
 
 	"keelson.io/keelson/backup/archive"
+	"keelson.io/keelson/ctl/fill"
 	"keelson.io/keelson/datadir"
 	"keelson.io/keelson/raftlog/disk"
 	"keelson.io/keelson/server/bootstrap"
@@ -28,6 +30,24 @@ func (c *Cluster) AddFlags(f *pflag.FlagSet) {
 	f.StringVar(&c.Token, "initial-cluster-token", "etcd-cluster", "Name of the new cluster.")
 	f.StringSliceVar(&c.AdvertisePeerURLs, "initial-advertise-peer-urls", []string{"http://localhost:2380"},
 		"Peer URLs of this member.")
+}
+
+// Fill fills the directories and the identity of the member that bootstraps a cluster.
+//
+// Some values only replace a flag's default, so that the backups come first. Nodes must agree on the token, and one
+// that has joined may have none. Settings without peer URLs may be those of a member that no longer needed them.
+func (c *Cluster) Fill(f *fill.Filler) error {
+	const urls = "initial-advertise-peer-urls"
+	m := f.Member
+	err := errors.Join(f.Directories(), f.SetDefault("initial-cluster-token", m.InitialClusterToken), f.SetDefault("name", m.Name))
+	isAnother := m.Known("name") == nil && c.Name != m.Name
+	if isAnother {
+		return err
+	}
+	if !m.Given[urls] {
+		return errors.Join(err, f.Need(urls, urls))
+	}
+	return errors.Join(err, f.Set("name", c.Name), f.Take(urls, urls, m.InitialAdvertisePeerURLs.String()))
 }
 
 // Founding returns the cluster for a store that keeps its revision.

@@ -43,6 +43,9 @@ func NewCommand(a *cli.Env) *cobra.Command {
 	}
 	a.Connection.AddFlags(cmd.Flags())
 	a.Connection.AddEndpoints(cmd.Flags())
+	needs := a.Needs(cmd)
+	needs.Member = cli.Always
+	needs.LocalMember = true
 	return cmd
 }
 

@@ -21,6 +21,8 @@
 // With --etcd-wal, package etcdwal rolls a snapshot forward (etcd_wal.go), and for an undo the running etcd continues
 // the result (etcd_present.go). etcd's own file is checked first, and salvaged if it is corrupt (base.go).
 //
+// locations_fill.go takes the flags for S3 and for encryption from a member's settings.
+//
 // The package writes temporary files in a fsutil.Scratch, and removes them. Only what an undo saves of a running etcd
 // stays (etcd_rescue.go).
 //

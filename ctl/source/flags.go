@@ -37,7 +37,7 @@ type Flags struct {
 	HasWALArchive bool
 }
 
-// AddFlags gives a command the flags that say where it reads.
+// AddFlags gives a command the flags that say where it reads, and declares what the command needs for that.
 func (o *Flags) AddFlags(a *cli.Env, cmd *cobra.Command) {
 	o.env = a
 	o.Etcd = Etcd{env: a, flags: o}
@@ -46,12 +46,20 @@ func (o *Flags) AddFlags(a *cli.Env, cmd *cobra.Command) {
 	f.StringVar(&o.dataDir, "data-dir", "", "Read the data directory of a stopped member.")
 	f.StringVar(&o.walDir, "wal-dir", "", "WAL directory that belongs to --data-dir, if the member was started with --wal-dir.")
 	f.StringVar(&o.Snapshot, "snapshot", "", "Read a snapshot: FILE, LOCATION/NAME or LOCATION/latest.")
+	dataDir, snapshot := f.Lookup("data-dir"), f.Lookup("snapshot")
 	f.StringArrayVar(&o.encryptionConfigs, "encryption-config", nil, "Decrypt objects with the keys in `FILE`, which is "+
 		"kube-apiserver's --encryption-provider-config. For a KMS v2 provider, run the command on the plugin's node. Repeat the flag to add old keys.")
 	o.env.Connection.AddFlags(f)
 	o.env.Connection.AddEndpoints(f)
 	o.s3 = AddS3Flags(a, f)
 	AddTempDir(cmd, &o.TempDir)
+
+	// The settings never fill --data-dir, because here it means a member that does not run.
+	needs := a.Needs(cmd)
+	needs.Member = func() bool { return !dataDir.Changed && !snapshot.Changed }
+	needs.Backups = o.s3
+	needs.LocationFlags = append(needs.LocationFlags, &o.Snapshot)
+	needs.OnlyAPI = true
 }
 
 // AddTimeline is for the commands that call Open, which can read any point in time of a backup location.

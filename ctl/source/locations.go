@@ -58,12 +58,13 @@ func AddS3Flags(a *cli.Env, flags *pflag.FlagSet) *Locations {
 	return p
 }
 
-// AddWriteFlags adds the flags that say how a command encrypts what it stores.
-func (p *Locations) AddWriteFlags(flags *pflag.FlagSet) {
+// AddWriteFlags adds the flags that say how a command encrypts what it stores. The result fills them, too.
+func (p *Locations) AddWriteFlags(flags *pflag.FlagSet) cli.Backups {
 	flags.StringArrayVar(&p.encryptTo, "encrypt-to", nil, "Encrypt with age. Takes comma-separated public keys, or files that contain "+
 		"them. May be repeated.")
 	flags.StringVar(&p.s3.SSE, "s3-sse", "", "Server-side encryption in S3: AES256 or aws:kms.")
 	flags.StringVar(&p.s3.KMSKeyID, "s3-sse-kms-key-id", "", "KMS key for --s3-sse aws:kms, if you don't use the default key.")
+	return writing{p}
 }
 
 // open opens a location with the keys of the flags.

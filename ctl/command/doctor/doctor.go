@@ -19,6 +19,7 @@ import (
 
 	"keelson.io/keelson/ctl/cli"
 	"keelson.io/keelson/ctl/etcdwal"
+	"keelson.io/keelson/ctl/fill"
 	"keelson.io/keelson/datadir"
 )
 
@@ -114,7 +115,36 @@ if it could not check anything. See docs/troubleshooting.md.`,
 	f.StringVar(&walDir, "wal-dir", "", "Directory of the WAL, if the member runs with --wal-dir.")
 	a.Connection.AddFlags(f)
 	a.Connection.AddEndpoints(f)
+	needs := a.Needs(cmd)
+	needs.Member = func() bool { return !f.Changed(fill.DataDirFlag) || a.Connection.NamesEndpoints() }
+	needs.FillFlags = fillDirectories
+	needs.FillConnection = a.fillConnection
+	needs.Compares = true
 	return cmd
+}
+
+// fillDirectories fills the directories, if they have a member. Without one, there is still a cluster to examine.
+func fillDirectories(f *fill.Filler) error {
+	if !f.Given(fill.DataDirFlag) {
+		dir, err := f.Member.Path(f.Member.DataDir)
+		if err = cmp.Or(err, f.NeedWALDir()); err != nil {
+			f.Warn(fmt.Sprintf("cannot determine the data directory from the settings in %s: %v. "+
+				"Pass --data-dir to check this machine's files as well", f.Member.File, err))
+			return nil
+		}
+		if _, err := os.Stat(filepath.Join(dir, "member")); err != nil {
+			return nil
+		}
+	}
+	return f.Directories()
+}
+
+// fillConnection fills --endpoints. With a data directory, there is something to examine even if they are not known.
+func (a *app) fillConnection(f *fill.Filler) error {
+	if f.Given(fill.DataDirFlag) {
+		return a.Connection.FillEndpointsIfKnown(f)
+	}
+	return a.Connection.FillEndpoints(f)
 }
 
 // examine examines the data directory and the cluster, as far as they are named.

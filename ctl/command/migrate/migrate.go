@@ -17,6 +17,7 @@ import (
 	"go.uber.org/zap/zapcore"
 
 	"keelson.io/keelson/ctl/cli"
+	"keelson.io/keelson/ctl/fill"
 	"keelson.io/keelson/ctl/host"
 	"keelson.io/keelson/ctl/newcluster"
 	"keelson.io/keelson/ctl/source"
@@ -121,6 +122,8 @@ type subcommand struct {
 	writes bool
 	// dry says that the command has --dry-run.
 	dry bool
+	// compares says that the exit code 1 means a difference.
+	compares bool
 	// starts is the server that --restart starts, if the command has the flag.
 	starts datadir.Kind
 }
@@ -136,7 +139,7 @@ var subcommands = []subcommand{
 	},
 	{
 		use: "verify", help: verifyHelp, run: (*migration).verify, to: copiedMember,
-		kine: true,
+		kine: true, compares: true,
 	},
 	{
 		use: "undo", help: undoHelp, run: (*migration).undo,
@@ -186,6 +189,9 @@ func (command subcommand) build(m *migration) *cobra.Command {
 			return advise(err)
 		},
 	}
+	needs := m.Needs(c)
+	needs.Node = func() bool { return m.restart }
+	needs.Compares = command.compares
 	f := c.Flags()
 	from := "Data directory of the member."
 	switch {
@@ -207,6 +213,7 @@ func (command subcommand) build(m *migration) *cobra.Command {
 	}
 	if command.bootstraps || command.starts != "" {
 		m.Connection.AddFlags(f)
+		needs.FillConnection = m.fillConnection
 	}
 	if command.bootstraps {
 		m.cluster.AddFlags(f)
@@ -224,6 +231,14 @@ func (command subcommand) build(m *migration) *cobra.Command {
 		m.addRestartFlags(f, command.starts)
 	}
 	return c
+}
+
+// fillConnection fills the files for TLS of the member that the command asks, if it asks one.
+func (m *migration) fillConnection(f *fill.Filler) error {
+	if m.restart {
+		return m.Connection.FillTLS(f, f.Member.Endpoint())
+	}
+	return m.Connection.FillTLSIfURL(f, m.from)
 }
 
 // checkFrom refuses a --from that a command does not take.

@@ -18,6 +18,7 @@ import (
 
 	"keelson.io/keelson/ctl/cli"
 	"keelson.io/keelson/ctl/connect"
+	"keelson.io/keelson/ctl/fill"
 	"keelson.io/keelson/ctl/host"
 	"keelson.io/keelson/raftlog/disk"
 )
@@ -41,6 +42,7 @@ the member. If the command is interrupted, run it again.`,
 		Args: cobra.ExactArgs(1),
 	}
 	env.Connection.AddFlags(cmd.Flags())
+	env.Needs(cmd).FillConnection = func(f *fill.Filler) error { return env.Connection.FillTLS(f, cmd.Flags().Arg(0)) }
 	onNode(cmd, env, func(ctx context.Context, n *host.Node, args []string) (*host.Result, error) {
 		j := &joiner{Env: env, node: n, url: args[0]}
 		defer j.close()

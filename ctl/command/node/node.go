@@ -71,6 +71,7 @@ type work func(ctx context.Context, n *host.Node, args []string) (*host.Result, 
 // onNode makes a command open the node, do some work, and print the result.
 func onNode(cmd *cobra.Command, env *cli.Env, do work) {
 	dryRun := cmd.Flags().Bool("dry-run", false, "Print the steps, and change nothing.")
+	env.Needs(cmd).Node = cli.Always
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		n, err := host.Open(cmd.Context(), env)
 		if err != nil {

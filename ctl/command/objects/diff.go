@@ -41,6 +41,7 @@ The exit code is 0 if the objects are equal, 1 if they differ, and 2 after an er
 	f.StringVar(&from, "from", "", "Point in time to compare from: "+versions.MomentHelp+".")
 	f.StringVar(&to, "to", "", "Point in time to compare to, if not now: "+versions.MomentHelp+".")
 	o.AddFlags(cmd)
+	a.Needs(cmd).Compares = true
 	run := cmd.RunE
 	cmd.RunE = func(cmd *cobra.Command, args []string) error { return cli.ComparisonError(run(cmd, args)) }
 	return cmd

@@ -21,7 +21,9 @@ import (
 
 	"keelson.io/keelson/backup/walarchive"
 	"keelson.io/keelson/ctl/cli"
+	"keelson.io/keelson/ctl/fill"
 	"keelson.io/keelson/ctl/host"
+	"keelson.io/keelson/ctl/settings"
 	"keelson.io/keelson/ctl/source"
 	"keelson.io/keelson/datadir"
 	"keelson.io/keelson/etcdapi/authority"
@@ -109,7 +111,33 @@ this machine's member. See --settings.`,
 		"such as a restore that you want to undo.")
 	c.flags = f
 	c.locations = source.AddS3Flags(env, f)
+	needs := env.Needs(cmd)
+	needs.Node = func() bool { return c.restart }
+	needs.DataDir = true
+	needs.OptionalLocation = true
+	needs.Backups = c.locations
+	needs.FillFlags = fillFlags
 	return cmd
+}
+
+// fillFlags fills the directories, and the certificates with which the command asks the other members.
+func fillFlags(f *fill.Filler) error {
+	tls := &f.Member.PeerTLS
+	pair := settings.Pair{Cert: tls.CertFile, Key: tls.KeyFile}
+	from := "peer-"
+	if tls.ClientCertFile != "" {
+		from = "peer-client-"
+		pair = settings.Pair{Cert: tls.ClientCertFile, Key: tls.ClientKeyFile}
+	}
+	err := f.Directories()
+	if !f.Given("peer-cert-file", "peer-key-file") && !fill.InEnvironment("ETCD_PEER_CERT_FILE", "ETCD_PEER_KEY_FILE") {
+		err = errors.Join(err, f.TakeFile("peer-cert-file", from+"cert-file", pair.Cert))
+		err = errors.Join(err, f.TakeFile("peer-key-file", from+"key-file", pair.Key))
+	}
+	if !fill.InEnvironment("ETCD_PEER_TRUSTED_CA_FILE") {
+		err = errors.Join(err, f.TakeFile("peer-trusted-ca-file", "peer-trusted-ca-file", tls.TrustedCAFile))
+	}
+	return err
 }
 
 // explain adds what to do to the errors that do not say it.

@@ -37,6 +37,9 @@ type command struct {
 func (c *command) addFlags(cmd *cobra.Command, prepare func(args []string) error) {
 	c.options.addFlags(cmd)
 	c.AddFlags(cmd)
+	needs := c.Needs(cmd)
+	needs.KubeAPIServer = &c.kube
+	needs.LocationFlags = append(needs.LocationFlags, &c.fallback)
 	c.flags = cmd.Flags()
 	run := cmd.RunE
 	cmd.RunE = func(cmd *cobra.Command, args []string) (err error) {

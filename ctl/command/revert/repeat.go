@@ -10,6 +10,7 @@ import (
 
 	"keelson.io/keelson/ctl/cli"
 	"keelson.io/keelson/ctl/connect"
+	"keelson.io/keelson/ctl/fill"
 	"keelson.io/keelson/undo"
 )
 
@@ -36,7 +37,7 @@ func (c *command) commands() undo.Commands {
 		words := cli.Repeat(c.flags, func(name string) bool { return name == f.Name })
 		isOfFallback := f.Name == "timeline" && c.From.Snapshot == ""
 		switch {
-		case slices.Contains(ownFlags, f.Name), f.Annotations[cli.FromSettings] != nil:
+		case slices.Contains(ownFlags, f.Name), f.Annotations[fill.FromSettings] != nil:
 		case slices.Contains(clusterFlags, f.Name):
 			if value := f.Value.String(); value != "" { // kubectl would not find the kubeconfig of the node
 				b.ClusterFlags = append(b.ClusterFlags, cli.FlagWord(f.Name, value))

@@ -67,6 +67,7 @@ authenticates and authorizes them. In this mode, Secrets are never served. See d
 	f.StringVar(&c.keyFile, "tls-private-key-file", "", "File with the private key for --tls-cert-file. Only used with --delegate.")
 	c.cluster.AddKubeconfig(f)
 	c.AddFlagsForAll(cmd)
+	a.Needs(cmd).KubeAPIServer = &c.cluster
 	return cmd
 }
 

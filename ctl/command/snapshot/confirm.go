@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"keelson.io/keelson/backup/monitor"
+	"keelson.io/keelson/ctl/fill"
 	"keelson.io/keelson/datadir"
 )
 
@@ -28,6 +29,9 @@ The member needs no restart, and no backup is changed. See docs/monitoring.md#ke
 		Args: cobra.NoArgs,
 	}
 	dataDir := cmd.Flags().String("data-dir", "", "Data directory of the member.")
+	needs := a.Needs(cmd)
+	needs.DataDir = true
+	needs.FillFlags = (*fill.Filler).DataDir
 	cmd.RunE = func(*cobra.Command, []string) error {
 		if *dataDir == "" {
 			return errors.New("the member's data directory is unknown. Pass --data-dir or --settings")

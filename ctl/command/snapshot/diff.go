@@ -45,6 +45,7 @@ The exit code is 0 if the snapshots have the same objects, 1 if they differ, and
 		},
 	}
 	source.AddTempDir(cmd, &dir)
+	a.Needs(cmd).Compares = true
 	return cmd
 }
 

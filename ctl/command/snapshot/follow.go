@@ -24,7 +24,6 @@ import (
 
 // followFlags has the flags of snapshot restore --follow.
 type followFlags struct {
-	on           bool
 	poll, maxLag time.Duration
 	listen       string
 }
@@ -33,7 +32,7 @@ type followFlags struct {
 func (a *app) addFollow(cmd *cobra.Command, p *source.Locations, r *restoration) {
 	var f followFlags
 	flags := cmd.Flags()
-	flags.BoolVar(&f.on, "follow", false, "Keep --data-dir up to date from a backup location, as a standby for \"snapshot promote\".")
+	flags.BoolVar(&r.follows, "follow", false, "Keep --data-dir up to date from a backup location, as a standby for \"snapshot promote\".")
 	flags.DurationVar(&f.poll, "poll-interval", standby.DefaultPoll, "With --follow, how often to check the WAL archive for new files.")
 	flags.DurationVar(&f.maxLag, "max-lag", time.Minute, "With --follow, the lag at which the standby counts as stalled.")
 	flags.StringVar(&f.listen, "listen-metrics", "", "With --follow, the HOST:PORT on which /metrics and /health are served.")
@@ -44,7 +43,7 @@ With --follow, the argument is a backup location, and the command keeps a standb
 the latest cluster, even after a restore, unless you pass --timeline. See docs/standby.md.`
 	restore := cmd.RunE
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		if !f.on {
+		if !r.follows {
 			if name := firstChanged(cmd, "poll-interval", "max-lag", "listen-metrics"); name != "" {
 				return fmt.Errorf("--%s needs --follow", name)
 			}

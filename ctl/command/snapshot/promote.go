@@ -73,6 +73,10 @@ See docs/standby.md.`,
 	members.Usage = "Only this member, as NAME=PEER_URL. By default, it is derived from --name and the peer URLs."
 	f.Int64Var(&o.above, "above", 0, "Continue above this revision, if it is higher than the default.")
 	f.BoolVar(&o.force, "force", false, "Promote the standby as it is, whatever the backup location shows.")
+	needs := a.Needs(cmd)
+	needs.DataDir = true
+	needs.OptionalLocation = true
+	needs.FillFlags = o.cluster.Fill
 	return cmd
 }
 

@@ -46,7 +46,7 @@ timeline, unless its cluster may still be running. See docs/reference/backups.md
 
   # Keep the 10 newest snapshots, and two days of the WAL archive
   keelsonctl snapshot prune /backups --keep 10 --keep-log 48h`,
-		Args: cobra.ExactArgs(1),
+		Args: cobra.ExactArgs(1), // the command removes backups, so their location never comes from the settings
 		RunE: func(cmd *cobra.Command, args []string) error { return a.prune(cmd.Context(), p, args[0], o) },
 	}
 	cmd.Flags().StringVar(&o.keep, "keep", "", "Retention policy for snapshots, such as 24h,7d,4w.")

@@ -41,7 +41,7 @@ Run the command daily, on a machine that has the private key. See docs/backup.md
 
   # Test encrypted backups, on a disk that has room for the store
   keelsonctl snapshot rehearse s3://backups/prod --identity /etc/backup/key.txt --temp-dir /var/tmp`,
-		Args: cobra.ExactArgs(1),
+		Args: cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
 			if h.Place, err = p.OpenLocation(cmd.Context(), args[0]); err != nil {
 				return err
@@ -52,6 +52,7 @@ Run the command daily, on a machine that has the private key. See docs/backup.md
 	cmd.Flags().TextVar(&h.Timeline, "timeline", archive.ID(0),
 		"`ID` of the timeline to restore instead of the latest. The result is then not stored.")
 	source.AddTempDir(cmd, &h.TempDir)
+	a.Needs(cmd).Location = cli.Always
 	return cmd
 }
 

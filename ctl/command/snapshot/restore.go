@@ -20,6 +20,7 @@ import (
 	"keelson.io/keelson/backup/catalog"
 	"keelson.io/keelson/backup/restore"
 	"keelson.io/keelson/ctl/etcdwal"
+	"keelson.io/keelson/ctl/fill"
 	"keelson.io/keelson/ctl/host"
 	"keelson.io/keelson/ctl/newcluster"
 	"keelson.io/keelson/ctl/source"
@@ -38,6 +39,7 @@ type restoration struct {
 	bumpRevision  uint64
 	markCompacted bool
 	dryRun, clone bool
+	follows       bool
 	ignoreHashes  bool
 	at            string
 	timeline      archive.ID
@@ -130,9 +132,8 @@ location.`,
 
   # Keep a standby up to date, for a failover
   keelsonctl snapshot restore s3://backups/prod --follow --data-dir /var/lib/keelson/data`,
-		Args: cobra.ExactArgs(1),
+		Args: cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			r.flags = cmd.Flags()
 			r.now = time.Now()
 			if r.flags.Changed("etcd-wal") {
 				return a.restoreWithEtcdWAL(cmd, p, args, &r)
@@ -143,12 +144,36 @@ location.`,
 			return a.restore(cmd.Context(), p, args[0], &r)
 		},
 	}
+	r.flags = cmd.Flags()
 	r.addFlags(cmd.Flags())
 	a.Connection.AddFlags(cmd.Flags())
 	a.Connection.AddEndpoints(cmd.Flags())
 	source.AddTempDir(cmd, &r.TempDir)
 	a.addFollow(cmd, p, &r)
+	// The command needs no Member, because it uses --endpoints only with --etcd-wal, after Env.FindMember.
+	needs := a.Needs(cmd)
+	needs.Node = func() bool { return r.restart }
+	needs.Location = func() bool { return !r.flags.Changed("etcd-wal") } // a WAL may need no snapshot
+	needs.CheckLocation = r.checkPointInTime
+	needs.FillFlags = r.fillFlags
+	needs.FillConnection = func(f *fill.Filler) error { return a.Connection.FillTLSIfURL(f, r.above) }
 	return cmd
+}
+
+// checkPointInTime refuses to restore from the member's backup location if the user has not said what to restore.
+func (r *restoration) checkPointInTime() error {
+	if !r.flags.Changed("at") && !r.follows {
+		return errors.New("the point in time is missing. Pass --at, such as --at latest, or pass a snapshot as an argument")
+	}
+	return nil
+}
+
+// fillFlags fills the member's directories and identity, but not for a clone or a standby: neither is the member.
+func (r *restoration) fillFlags(f *fill.Filler) error {
+	if r.clone || r.follows {
+		return nil
+	}
+	return r.cluster.Fill(f)
 }
 
 func (r *restoration) addFlags(f *pflag.FlagSet) {

@@ -14,6 +14,7 @@ import (
 
 	"keelson.io/keelson/backup/archive"
 	"keelson.io/keelson/backup/walarchive"
+	"keelson.io/keelson/ctl/cli"
 	"keelson.io/keelson/ctl/source"
 	"keelson.io/keelson/internal/fsutil"
 )
@@ -74,8 +75,13 @@ location, for example because the member was started without its data.`,
 	cmd.Flags().StringVar(&format, "format", format,
 		"Snapshot format: etcd (for etcdctl, etcdutl and etcd) or native (a compressed keelson database).")
 	cmd.Flags().StringVar(&keep, "keep", keep, "Retention policy for the snapshots of this cluster, such as 24h,7d,4w.")
-	p.AddWriteFlags(cmd.Flags())
+	backups := p.AddWriteFlags(cmd.Flags())
 	source.AddTempDir(cmd, &dir)
+	// The command adds and removes backups, so the user always names their location.
+	needs := a.Needs(cmd)
+	needs.Member = cli.Always
+	needs.Backups = backups
+	needs.OnlyAPI = true // an undo in the plugin may advise this command
 	return cmd
 }
 

@@ -40,7 +40,7 @@ The periods are derived from file names. "snapshot verify --log" reads the files
 
   # Show which periods point-in-time recovery (PITR) can reach
   keelsonctl snapshot ls s3://backups/prod --log`,
-		Args: cobra.ExactArgs(1),
+		Args: cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			place, err := p.OpenExisting(cmd.Context(), args[0])
 			if err != nil {
@@ -50,6 +50,7 @@ The periods are derived from file names. "snapshot verify --log" reads the files
 		},
 	}
 	cmd.Flags().BoolVar(&onlyLog, "log", false, "List only the periods of the WAL archive.")
+	a.Needs(cmd).Location = cli.Always
 	return cmd
 }
 

@@ -36,7 +36,12 @@ S3 credentials come from --s3-credentials-file, --s3-role, or the environment va
 AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY. Without these, the member's own credentials are used
 for its own bucket. See docs/backup.md.`,
 	}
+	if env.IsPlugin { // the texts above describe subcommands that the plugin lacks
+		cmd.Short = "Save a snapshot on this machine"
+		cmd.Long = ""
+	}
 	p := source.AddS3Flags(a.Env, cmd.PersistentFlags())
+	a.Needs(cmd).Backups = p
 	cmd.AddCommand(a.snapshotSave(p), a.snapshotList(p), a.snapshotStatus(p), a.snapshotVerify(p), a.snapshotDiff(p),
 		a.snapshotPrune(p), a.snapshotRestore(p), a.snapshotRehearse(p), a.snapshotPromote(p), a.snapshotConfirm())
 	return cmd

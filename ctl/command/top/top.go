@@ -94,6 +94,9 @@ limits in --quota-limits are nearly reached, and which objects are rewritten in 
 	}
 	complete("by", byResource, byNamespace, byManager)
 	complete("sort-by", sortKeys()...)
+	needs := a.Needs(cmd)
+	needs.Member = cli.Always
+	needs.OnlyAPI = true
 	return cmd
 }
 
