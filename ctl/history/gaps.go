@@ -79,7 +79,7 @@ func (o *Reader) CheckHistory(ctx context.Context, since versions.Moment) (Short
 	}
 	if last.Oldest != 0 {
 		text := "the history begins at " + Beginning(last.Period) + ", so earlier writes are not known"
-		if advice := o.From.Etcd.Advice(); advice != "" {
+		if advice := o.From.EtcdAdvice(); advice != "" {
 			text += ". To see them, " + advice
 		}
 		o.warnOnce(text)
@@ -98,7 +98,7 @@ func (o *Reader) Uncovered(p versions.Period) error {
 		problem = Crowding(p)
 	}
 	return fmt.Errorf("%s. Pass a later point in time, or %s",
-		problem, cmp.Or(o.ForOlder, o.From.Etcd.Advice(), "read a backup from that time with --snapshot"))
+		problem, cmp.Or(o.ForOlder, o.From.EtcdAdvice(), "read a backup from that time with --snapshot"))
 }
 
 // Crowding says where the history of a crowded resource begins, and why.

@@ -24,7 +24,9 @@ import (
 // Reader is what the commands about Kubernetes' objects share: where they read, and which objects.
 type Reader struct {
 	*cli.Env
-	From source.Flags
+	// SourceFlags name the source, and SourceOptions are what the command opens it with.
+	SourceFlags   source.Flags
+	SourceOptions source.Options
 
 	// Namespace is empty for all, once the source is open.
 	Prefix, Namespace string
@@ -34,7 +36,10 @@ type Reader struct {
 	// ForOlder tells how to reach a point in time before the history, if the command does not take --snapshot for that.
 	ForOlder string
 
-	Source  versions.Source // once it is open
+	// From says what was opened. Source has its versions, unless the command has put something in front of them.
+	From   source.Opened
+	Source versions.Source
+
 	periods map[string]part // that were read since the last CheckHistory, by resource
 	// nonEmpty has the namespaces in which a read has found something.
 	nonEmpty map[string]bool
@@ -79,8 +84,8 @@ func (o *Reader) AddFlagsForAll(cmd *cobra.Command) {
 	cmd.Flags().StringVar(&o.Prefix, "prefix", "/registry", "Value of kube-apiserver's --etcd-prefix. "+
 		"It is detected automatically if the store has only one prefix.")
 	cmd.Flags().BoolVar(&o.Reveal, "reveal", false, "Show the content of Secrets.")
-	o.From.AddFlags(o.Env, cmd)
-	o.From.AddTimeline(cmd)
+	o.SourceFlags.AddFlags(o.Env, cmd)
+	o.SourceFlags.AddTimeline(cmd)
 	run := cmd.RunE
 	cmd.RunE = func(cmd *cobra.Command, args []string) (err error) {
 		if cmd.Flags().Changed("namespace") && o.Namespace == "" && !o.AllNamespaces {
@@ -110,19 +115,23 @@ func (o *Reader) repeat(run func() error) (err error) {
 	return err
 }
 
-// open opens the source that the flags name.
-func (o *Reader) open(ctx context.Context, prefixGiven bool) error {
+// open opens the source that the flags name. A command that runs a second time gets the same source again.
+func (o *Reader) open(ctx context.Context, prefixGiven bool) (err error) {
 	o.Prefix = strings.TrimSuffix(path.Join("/", o.Prefix), "/") // as kube-apiserver does
 	if o.AllNamespaces {
 		o.Namespace = ""
 	}
-	from, err := o.From.Open(ctx)
+	if o.Source == nil {
+		o.From, err = o.SourceFlags.Open(ctx, o.SourceOptions)
+	} else {
+		o.From, err = o.From.Reopen(ctx)
+	}
 	if err != nil {
 		return err
 	}
-	o.Source = from
-	if err := o.findPrefix(ctx, from, prefixGiven); err != nil {
-		return errors.Join(err, from.Close())
+	o.Source = o.From.Source
+	if err := o.findPrefix(ctx, o.From.Source, prefixGiven); err != nil {
+		return errors.Join(err, o.Source.Close())
 	}
 	return nil
 }

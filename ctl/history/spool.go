@@ -39,7 +39,7 @@ type Spooled struct {
 }
 
 // NewSpool returns a Spool whose file will be in --temp-dir. The caller closes it.
-func (o *Reader) NewSpool() *Spool { return &Spool{dir: o.From.TempDir} }
+func (o *Reader) NewSpool() *Spool { return &Spool{dir: o.SourceFlags.TempDir} }
 
 // Put adds a value.
 func (s *Spool) Put(value []byte) (Spooled, error) {

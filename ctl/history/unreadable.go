@@ -22,7 +22,7 @@ func (o *Reader) Unreadable(v versions.Version, err error) error {
 
 // whyEncrypted explains why the source has left a value encrypted.
 func (o *Reader) whyEncrypted(v versions.Version, err error) error {
-	keys := o.From.Keys()
+	keys := o.From.Keys
 	switch e, _ := metadata.EncryptionOf(v.Value); {
 	case !e.ByKMS():
 		return fmt.Errorf("%w. Pass --encryption-config with an EncryptionConfiguration file that contains this key's name and secret. "+
@@ -44,7 +44,7 @@ func Decryptable(e metadata.Encryption) bool { return !e.ByKMS() || e.Version ==
 
 // WarnOfPlugin warns if a KMS plugin can't decrypt a version. Lists show such a version as encrypted, and do not fail.
 func (o *Reader) WarnOfPlugin(ctx context.Context, v versions.Version) {
-	if err := o.From.Keys().PluginError(ctx, v.Key, v.Value); err != nil && ctx.Err() == nil {
+	if err := o.From.Keys.PluginError(ctx, v.Key, v.Value); err != nil && ctx.Err() == nil {
 		o.warnOnce(err.Error())
 	}
 }

@@ -75,27 +75,27 @@ func (o *Flags) Backups(ctx context.Context, arg string) ([]Backup, error) {
 		"Pass the directory or S3 prefix that contains the backups", arg)
 }
 
-// OpenLocationOf is Open for every point in time of the location that has a backup.
-func (o *Flags) OpenLocationOf(b Backup) versions.Source {
-	return o.withKeys(&replayed{flags: o, backups: b.all})
+// OpenLocationOf opens every point in time of the location that has a backup, with the keys of this source.
+func (o *Opened) OpenLocationOf(b Backup) versions.Source {
+	return o.opener.withKeys(&replayed{flags: o.opener.Flags, backups: b.all})
 }
 
-// OpenBackup is Open for a backup, with the same keys and the same directory for temporary files.
-func (o *Flags) OpenBackup(ctx context.Context, b Backup) (versions.Source, error) {
-	if b.Log == nil {
-		other := *o
-		other.dataDir = ""
-		other.walDir = ""
-		other.Snapshot = b.location + "/" + b.Name
-		store, err := other.openFile(ctx)
+// OpenBackup opens a backup, with the keys of this source and its directory for temporary files.
+func (o *Opened) OpenBackup(ctx context.Context, b Backup) (versions.Source, error) {
+	if b.Log != nil {
+		w, err := o.opener.openWindow(ctx, b.all.PlanOf(b.Log))
 		if err != nil {
 			return nil, err
 		}
-		return o.withKeys(store), nil
+		return o.opener.withKeys(w), nil
 	}
-	w, err := o.openWindow(ctx, b.all.PlanOf(b.Log))
+	file, err := o.opener.openSnapshot(ctx, b.location+"/"+b.Name)
 	if err != nil {
 		return nil, err
 	}
-	return o.withKeys(w), nil
+	store, err := file.versions(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return o.opener.withKeys(store), nil
 }

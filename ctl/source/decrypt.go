@@ -87,11 +87,8 @@ func (k *Keys) add(text []byte) error {
 	return nil
 }
 
-// ReadKeys returns the keys in kube-apiserver's files. It reads them once, because a file may be a pipe.
+// ReadKeys returns the keys in kube-apiserver's files, for a command that does not call Open.
 func (o *Flags) ReadKeys() (keys Keys, _ error) {
-	if o.keys.files != nil {
-		return o.keys, nil
-	}
 	for _, path := range o.encryptionConfigs {
 		if path == "" { // a shell variable may be unset
 			continue
@@ -104,15 +101,11 @@ func (o *Flags) ReadKeys() (keys Keys, _ error) {
 			return Keys{}, fmt.Errorf("%s: %w", path, err)
 		}
 	}
-	o.keys = keys
 	return keys, nil
 }
 
-// Keys returns what ReadKeys has read. Open calls ReadKeys.
-func (o *Flags) Keys() Keys { return o.keys }
-
 // withKeys returns a source that decrypts, if there are keys.
-func (o *Flags) withKeys(s Source) Source {
+func (o *opener) withKeys(s Source) Source {
 	if o.keys.files == nil || o.AsStored {
 		return s
 	}

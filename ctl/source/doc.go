@@ -4,7 +4,27 @@
 // Package source gives a command the store that its user has named: that of a running member, of a data directory, or
 // of a snapshot.
 //
-// Flags.OpenStore (store.go) makes a SQLite file of any of them:
+// Three types keep apart what the user says, what the command wants, and what the source turns out to be:
+//
+//   - Flags are what the user has typed (flags.go).
+//   - Options are what a command passes to Flags.Open, which chooses the kind of source (open.go).
+//   - Opened is the result: the versions of objects, their kind, and what else was learned while opening (opened.go).
+//
+// Each Kind has a type that reads its versions:
+//
+//   - Member: a runningMember asks keelson without a copy. The old versions of a running etcd come from a temporary
+//     copy of its store (etcd_running.go).
+//   - DataDir and SnapshotFile: a versions.Store reads the file of Flags.OpenStore.
+//   - Location: replayed replays the part of the WAL archive that a query needs (replayed.go).
+//   - EtcdWAL: a versions.Store reads a snapshot that package etcdwal has rolled forward (etcd_wal.go).
+//   - Continued: for an undo, continued joins the files of an etcd to the running cluster (etcd_present.go).
+//
+// Joined continues a source with an earlier one: a member with its backups (backups.go), and the WAL archive with its
+// part before a gap (joined.go).
+//
+// # Files
+//
+// Flags.OpenStore (store.go) makes a SQLite file of a member, a data directory or a snapshot:
 //
 //   - A running member sends its store into a temporary file (download.go).
 //   - A data directory is opened by datadir.Dir.OpenStopped. The writes that only its WAL has are applied to a copy
@@ -12,14 +32,8 @@
 //   - A snapshot is found in its directory or S3 bucket (locations.go). Package archive fetches it, unpacks it and
 //     compares it with its hash (snapshot.go). A restore compares it with the member's backups (member_backups.go).
 //
-// A file of etcd is then converted, and one of an older release upgraded. Flags.Open (open.go) returns the versions of
-// objects instead, and asks a running member for them without a copy. In a backup location, it replays the part of the
-// WAL archive that a query needs (replayed.go). Joined continues a source with an earlier one: a member with its
-// backups, and the WAL archive with its part before a gap (joined.go).
-//
-// Etcd has what only an etcd needs. The old versions of a running one come from a copy of its store (etcd_running.go).
-// With --etcd-wal, package etcdwal rolls a snapshot forward (etcd_wal.go), and for an undo the running etcd continues
-// the result (etcd_present.go). etcd's own file is checked first, and salvaged if it is corrupt (base.go).
+// A file of etcd is then converted, and one of an older release upgraded. etcd's own file is checked first, and
+// salvaged if it is corrupt (base.go).
 //
 // locations_fill.go takes the flags for S3 and for encryption from a member's settings.
 //

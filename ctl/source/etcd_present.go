@@ -20,23 +20,23 @@ var errNoPresent = errors.New("a snapshot does not contain the current state of 
 	"Connect to a running member, and pass the backups with --fallback instead of --snapshot")
 
 // openSnapshotWithPresent continues a snapshot with the running etcd. A keelson has --fallback for that.
-func (e *Etcd) openSnapshotWithPresent(ctx context.Context) (Source, error) {
-	e.env.FindMember(ctx)
-	member, err := e.flags.connect(ctx)
+func (o *opener) openSnapshotWithPresent(ctx context.Context) (Opened, error) {
+	o.env.FindMember(ctx)
+	member, err := o.connect(ctx)
 	if err != nil {
-		return nil, fmt.Errorf("%w. Connecting to a member failed: %w", errNoPresent, err)
+		return Opened{}, fmt.Errorf("%w. Connecting to a member failed: %w", errNoPresent, err)
 	}
 	isEtcd := member.isEtcd(ctx, versions.Selection{})
 	if err := member.Close(); err != nil || !isEtcd {
-		return nil, errors.Join(errNoPresent, err)
+		return Opened{}, errors.Join(errNoPresent, err)
 	}
-	store, err := e.flags.openFile(ctx)
+	store, err := o.openFile(ctx)
 	if err != nil {
-		return nil, err
+		return Opened{}, err
 	}
-	joined, err := e.withPresent(ctx, store)
+	joined, err := o.withPresent(ctx, store)
 	if err != nil {
-		return nil, errors.Join(err, store.Close())
+		return Opened{}, errors.Join(err, store.Close())
 	}
 	return joined, nil
 }
@@ -51,10 +51,10 @@ type continued struct {
 func (c continued) Close() error { return errors.Join(c.files.Close(), c.member.Close()) }
 
 // withPresent continues files with the running member. After an error, the files are still open.
-func (e *Etcd) withPresent(ctx context.Context, files Source) (_ Source, err error) {
-	member, err := e.flags.connect(ctx)
+func (o *opener) withPresent(ctx context.Context, files Source) (_ Opened, err error) {
+	member, err := o.connect(ctx)
 	if err != nil {
-		return nil, err
+		return Opened{}, err
 	}
 	defer func() {
 		if err != nil {
@@ -64,13 +64,13 @@ func (e *Etcd) withPresent(ctx context.Context, files Source) (_ Source, err err
 	var present Source = member
 	if member.isEtcd(ctx, versions.Selection{}) {
 		if err := member.copyStore(ctx); err != nil {
-			return nil, err
+			return Opened{}, err
 		}
 		present = member.copied
 	}
-	end, err := e.checkContinues(ctx, files, present)
+	end, err := o.checkContinues(ctx, files, present)
 	if err != nil {
-		return nil, err
+		return Opened{}, err
 	}
 	earlier := func(_ context.Context, q versions.Query, has versions.Period) (versions.Source, versions.Moment, error) {
 		endsInGap := end < q.Until.Revision && q.Until.Revision < has.Oldest
@@ -79,13 +79,13 @@ func (e *Etcd) withPresent(ctx context.Context, files Source) (_ Source, err err
 		}
 		return files, versions.Moment{}, nil
 	}
-	e.flags.member = member
-	return e.withLeaseTimes(wrapped{continued{&Joined{Source: present, Earlier: earlier}, files, member}, present}, true), nil
+	joined := continued{&Joined{Source: present, Earlier: earlier}, files, member}
+	return Opened{Source: o.withLeaseTimes(wrapped{joined, present}, true), Kind: Continued, member: member}, nil
 }
 
 // checkContinues returns the last revision of files, and warns of a gap after it. No hash can be compared across a gap,
 // so the namespaces show that both are of one cluster: those that have not changed since are equal.
-func (e *Etcd) checkContinues(ctx context.Context, files, present Source) (end int64, err error) {
+func (o *opener) checkContinues(ctx context.Context, files, present Source) (end int64, err error) {
 	q := versions.Query{Selection: versions.Selection{Resource: &manifest.Namespaces.Resource}, Since: versions.Newest}
 	prefixes, err := present.Prefixes(ctx, "/registry")
 	if err != nil {
@@ -116,7 +116,7 @@ func (e *Etcd) checkContinues(ctx context.Context, files, present Source) (end i
 	case now.Until < then.Until:
 		return 0, fmt.Errorf("the backup files reach revision %d, but the running cluster is only at revision %d", then.Until, now.Until)
 	case now.Oldest > then.Until:
-		e.env.Warn(fmt.Sprintf("the backup files end at revision %[1]d, and etcd has compacted the writes up to revision %[2]d. "+
+		o.env.Warn(fmt.Sprintf("the backup files end at revision %[1]d, and etcd has compacted the writes up to revision %[2]d. "+
 			"If the mistake was after revision %[1]d, pass a newer WAL with --etcd-wal", then.Until, now.Oldest))
 	}
 	return then.Until, nil

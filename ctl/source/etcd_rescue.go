@@ -40,43 +40,51 @@ type rescue struct {
 	time     time.Time
 }
 
-// Rescue saves a snapshot and the WAL of the running etcd for an undo, unless files of this incident have a revision
-// already. It returns the path of a new snapshot. A failure is only a warning.
-func (e *Etcd) Rescue(ctx context.Context, revision int64) (snapshot string) {
-	isDone := e.rescued != nil && e.rescued.revision >= revision
-	if e.Undo == nil || e.flags.Snapshot != "" || !e.flags.Runs() || !e.wasRead || isDone {
+// rescuer saves the files for one undo.
+type rescuer struct {
+	flags   *Flags
+	rescued *rescue // once it has tried to save the files
+}
+
+// rescue saves a snapshot and the WAL, unless files of this incident have a revision already. It returns the path of a
+// new snapshot. A failure is only a warning. A nil rescuer saves nothing.
+func (r *rescuer) rescue(ctx context.Context, revision int64) (snapshot string) {
+	if r == nil {
 		return ""
 	}
-	snapshot, err := e.findOrSave(ctx, revision)
+	if r.rescued != nil && r.rescued.revision >= revision {
+		return ""
+	}
+	snapshot, err := r.findOrSave(ctx, revision)
 	if err != nil {
-		e.env.Warn(fmt.Sprintf("could not save a snapshot of etcd: %v. etcd discards old versions within minutes, so run "+
+		r.flags.env.Warn(fmt.Sprintf("could not save a snapshot of etcd: %v. etcd discards old versions within minutes, so run "+
 			"'etcdctl snapshot save' immediately, and save the snapshot on another disk", err))
 		return ""
 	}
-	e.rescued.tell(e.env)
+	r.rescued.tell(r.flags.env)
 	return snapshot
 }
 
-// findOrSave sets e.rescued, and returns the path of a new snapshot.
-func (e *Etcd) findOrSave(ctx context.Context, revision int64) (snapshot string, err error) {
-	client, status, err := e.flags.connectToOne(ctx)
+// findOrSave sets r.rescued, and returns the path of a new snapshot.
+func (r *rescuer) findOrSave(ctx context.Context, revision int64) (snapshot string, err error) {
+	client, status, err := r.flags.connectToOne(ctx)
 	if err != nil {
 		return "", err
 	}
 	defer func() { _ = client.Close() }() // it has only read
-	if e.rescued = e.findRescue(status.Header, revision); e.rescued != nil {
+	if r.rescued = r.findRescue(status.Header, revision); r.rescued != nil {
 		return "", nil
 	}
-	e.rescued = &rescue{revision: status.Header.Revision, time: time.Now()} // also after a failure, which is told once
-	e.rescued.dir, err = e.save(ctx, client, status)
-	return filepath.Join(e.rescued.dir, rescueSnapshot), err
+	r.rescued = &rescue{revision: status.Header.Revision, time: time.Now()} // also after a failure, which is told once
+	r.rescued.dir, err = r.save(ctx, client, status)
+	return filepath.Join(r.rescued.dir, rescueSnapshot), err
 }
 
 // findRescue returns this user's newest files of this incident that have a revision, or nil.
-func (e *Etcd) findRescue(now *pb.ResponseHeader, revision int64) (newest *rescue) {
-	all, _ := os.ReadDir(e.flags.TempDir) // the attempt to save reports the error
+func (r *rescuer) findRescue(now *pb.ResponseHeader, revision int64) (newest *rescue) {
+	all, _ := os.ReadDir(r.flags.TempDir) // the attempt to save reports the error
 	for _, entry := range all {
-		found := rescue{dir: filepath.Join(e.flags.TempDir, entry.Name())}
+		found := rescue{dir: filepath.Join(r.flags.TempDir, entry.Name())}
 		var cluster uint64
 		if _, err := fmt.Sscanf(entry.Name(), rescueName, &cluster, &found.revision); err != nil || cluster != now.ClusterId {
 			continue
@@ -100,31 +108,31 @@ func (e *Etcd) findRescue(now *pb.ResponseHeader, revision int64) (newest *rescu
 }
 
 // save makes the directory. It gets its name when it is complete.
-func (e *Etcd) save(ctx context.Context, client *clientv3.Client, status *pb.StatusResponse) (dir string, err error) {
-	if err := CheckRoom(e.flags.TempDir, 2*status.DbSize); err != nil { // the command needs a copy, too
+func (r *rescuer) save(ctx context.Context, client *clientv3.Client, status *pb.StatusResponse) (dir string, err error) {
+	if err := CheckRoom(r.flags.TempDir, 2*status.DbSize); err != nil { // the command needs a copy, too
 		return "", err
 	}
-	scratch, err := fsutil.NewScratch(e.flags.TempDir)
+	scratch, err := fsutil.NewScratch(r.flags.TempDir)
 	if err != nil {
 		return "", err
 	}
 	defer func() { err = errors.Join(err, scratch.Remove()) }()
-	if err := Download(ctx, e.env, client, filepath.Join(scratch.Dir(), rescueSnapshot)); err != nil {
+	if err := Download(ctx, r.flags.env, client, filepath.Join(scratch.Dir(), rescueSnapshot)); err != nil {
 		return "", err
 	}
 	wal := filepath.Join(scratch.Dir(), rescueWAL)
-	if err := e.saveWAL(ctx, status, wal); err != nil {
-		e.env.Warn(fmt.Sprintf("could not save etcd's WAL: %v. If the mistake is older than five minutes, copy member/wal from etcd's "+
-			"data directory immediately",
+	if err := r.saveWAL(ctx, status, wal); err != nil {
+		r.flags.env.Warn(fmt.Sprintf("could not save etcd's WAL: %v. If the mistake is older than five minutes, copy member/wal "+
+			"from etcd's data directory immediately",
 			errors.Join(err, os.RemoveAll(wal))))
 	}
-	dir = filepath.Join(e.flags.TempDir, fmt.Sprintf(rescueName, status.Header.ClusterId, status.Header.Revision))
+	dir = filepath.Join(r.flags.TempDir, fmt.Sprintf(rescueName, status.Header.ClusterId, status.Header.Revision))
 	return dir, os.Rename(scratch.Dir(), dir)
 }
 
 // saveWAL copies the WAL of this machine's member, if that is of the same cluster.
-func (e *Etcd) saveWAL(ctx context.Context, status *pb.StatusResponse, to string) error {
-	wal, err := etcdwal.OpenLocal(e.env, e.flags.walDir, status.Header.ClusterId)
+func (r *rescuer) saveWAL(ctx context.Context, status *pb.StatusResponse, to string) error {
+	wal, err := etcdwal.OpenLocal(r.flags.env, r.flags.walDir, status.Header.ClusterId)
 	if err != nil {
 		return err
 	}
@@ -133,7 +141,7 @@ func (e *Etcd) saveWAL(ctx context.Context, status *pb.StatusResponse, to string
 	for _, file := range wal.Files() {
 		need += file.Size()
 	}
-	if err := CheckRoom(e.flags.TempDir, need); err != nil {
+	if err := CheckRoom(r.flags.TempDir, need); err != nil {
 		return err
 	}
 	if err := os.Mkdir(to, 0o700); err != nil {

@@ -23,7 +23,10 @@ const copyLife = time.Minute
 // copy of its store. A watch would need no copy, but etcd blocks writes while it reads the old events for one.
 type runningMember struct {
 	*versions.Member
-	etcd *Etcd
+	opener *opener
+
+	onlyPresent bool // see Opened.StopCopying
+	neededCopy  bool // it is an etcd, and old versions were asked for
 
 	copied   Source // once it is needed
 	timed    Source // the same, with times
@@ -46,7 +49,7 @@ func (m *runningMember) Read(ctx context.Context, q versions.Query, fn func(vers
 			return p, fmt.Errorf("%w. To read compacted versions, %s", err, etcdAdvice)
 		}
 		isUnanswered := errors.Is(err, versions.ErrNoHistory) || errors.Is(err, versions.ErrNoTimes)
-		if !isUnanswered || m.etcd.OnlyPresent || !m.isEtcd(ctx, q.Selection) {
+		if !isUnanswered || m.onlyPresent || !m.isEtcd(ctx, q.Selection) {
 			return p, err
 		}
 		if err := m.copyStore(ctx); err != nil {
@@ -65,43 +68,24 @@ func (e noCopyError) Error() string {
 
 func (e noCopyError) Unwrap() error { return versions.ErrNoHistory }
 
-// CopyIfRunning makes the copy of a running etcd without waiting for a query that needs it.
-func (e *Etcd) CopyIfRunning(ctx context.Context, prefix string) error {
-	if !e.flags.Runs() || e.flags.member.copied != nil || !e.flags.member.isEtcd(ctx, versions.Selection{Prefix: prefix}) {
-		return nil
-	}
-	if err := e.flags.member.copyStore(ctx); err != nil {
-		return noCopyError{err}
-	}
-	return nil
-}
-
 const etcdAdvice = "pass --snapshot with a snapshot from before that time, and --etcd-wal with the WAL since then (" + etcdwal.Guide + ")"
-
-// Advice says how to reach what an etcd has compacted. It is empty for other sources.
-func (e *Etcd) Advice() string {
-	if !e.wasRead {
-		return ""
-	}
-	return etcdAdvice
-}
 
 // copyStore makes the copy. For an undo, it first saves what etcd is about to drop.
 func (m *runningMember) copyStore(ctx context.Context) error {
-	e := m.etcd
-	e.wasRead = true
-	client, status, err := e.flags.connectToOne(ctx)
+	o := m.opener
+	m.neededCopy = true
+	client, status, err := o.connectToOne(ctx)
 	if err != nil {
 		return err
 	}
 	defer func() { _ = client.Close() }() // it has only read
-	write := func(_, path string) error { return DownloadStore(ctx, e.env, client, path) }
+	write := func(_, path string) error { return DownloadStore(ctx, o.env, client, path) }
 	need := 2 * status.DbSize
-	if saved := e.Rescue(ctx, 0); saved != "" {
-		write = func(dir, path string) error { return e.flags.copySnapshot(ctx, saved, dir, path) }
+	if saved := o.rescuer.rescue(ctx, 0); saved != "" {
+		write = func(dir, path string) error { return o.copySnapshot(ctx, saved, dir, path) }
 		need = status.DbSize
 	}
-	dir, err := e.dirForCopy(need)
+	dir, err := o.dirForCopy(need)
 	if err != nil {
 		return err
 	}
@@ -114,7 +98,7 @@ func (m *runningMember) copyStore(ctx context.Context) error {
 		return err
 	}
 	m.copied = store
-	m.timed = e.withLeaseTimes(store, true)
+	m.timed = o.withLeaseTimes(store, true)
 	m.copiedAt = time.Now()
 	return nil
 }
@@ -150,6 +134,6 @@ func (w wrapped) Prefixes(ctx context.Context, expected string) ([]string, error
 }
 
 // withLeaseTimes gives times to a store of etcd. current says that it ends at the present.
-func (e *Etcd) withLeaseTimes(s Source, current bool) Source {
-	return wrapped{&etcdwal.DatedSource{Source: s, Decrypt: e.flags.keys.Decrypt, Current: current, Warn: e.env.Warn}, s}
+func (o *opener) withLeaseTimes(s Source, current bool) Source {
+	return wrapped{&etcdwal.DatedSource{Source: s, Decrypt: o.keys.Decrypt, Current: current, Warn: o.env.Warn}, s}
 }

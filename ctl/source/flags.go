@@ -23,24 +23,16 @@ type Flags struct {
 	dataDir, Snapshot, TempDir string
 	walDir                     string
 	encryptionConfigs          []string
-	timeline                   archive.ID
-	fallback                   *pflag.Flag    // nil if the command has none
-	keys                       Keys           // once they are read
-	member                     *runningMember // if one was opened
 
-	// Etcd is used if the source is an etcd.
-	Etcd Etcd
-	// AsStored leaves the decryption to the command.
-	AsStored bool
-
-	// HasWALArchive says that the open source is a backup location with a WAL archive, or has the WAL of an etcd.
-	HasWALArchive bool
+	// These are the flags of AddTimeline.
+	timeline       archive.ID
+	etcdWAL        *pflag.Flag // nil if the command has none
+	allowUnchecked bool
 }
 
 // AddFlags gives a command the flags that say where it reads, and declares what the command needs for that.
 func (o *Flags) AddFlags(a *cli.Env, cmd *cobra.Command) {
 	o.env = a
-	o.Etcd = Etcd{env: a, flags: o}
 	f := cmd.Flags()
 	f.SortFlags = false
 	f.StringVar(&o.dataDir, "data-dir", "", "Read the data directory of a stopped member.")
@@ -67,25 +59,33 @@ func (o *Flags) AddTimeline(cmd *cobra.Command) {
 	cmd.Flags().Lookup("snapshot").Usage = "Read a snapshot (FILE, LOCATION/NAME or LOCATION/latest), or any point in time in the WAL archive of a backup LOCATION."
 	cmd.Flags().TextVar(&o.timeline, "timeline", archive.ID(0), "`ID` of the timeline to read, if several timelines in the backup "+
 		"location cover the point in time.")
-	o.fallback = cmd.Flags().Lookup("fallback")
-	o.Etcd.addFlags(cmd.Flags())
+	cmd.Flags().String("etcd-wal", "", "Roll --snapshot forward with etcd's WAL. "+
+		"`DIR` is a WAL directory or a data directory, and may be in use.")
+	o.etcdWAL = cmd.Flags().Lookup("etcd-wal")
+	AddAllowUnchecked(cmd.Flags(), &o.allowUnchecked)
 }
 
-// warnOfWALDir warns once of a --wal-dir that has no effect.
-func (o *Flags) warnOfWALDir() {
+// AddAllowUnchecked adds a flag of the commands with --etcd-wal.
+func AddAllowUnchecked(f *pflag.FlagSet, allow *bool) {
+	f.BoolVar(allow, "allow-unchecked", false, "Continue past the last confirmed revision if the replay of --etcd-wal diverges from the "+
+		"revisions in the WAL. Also accept a bbolt file that fails its check.")
+}
+
+func (o *Flags) hasEtcdWAL() bool { return o.etcdWAL != nil && o.etcdWAL.Changed }
+
+// dropUnusedWALDir warns of a --wal-dir that has no effect. It empties the flag, so that neither this command nor one
+// that it prints for the user warns again.
+func (o *Flags) dropUnusedWALDir() {
 	if o.walDir == "" || o.Snapshot == "" {
 		return
 	}
 	o.walDir = ""
 	text := "--wal-dir is ignored with --snapshot, because it only applies to --data-dir"
-	if o.Etcd.wal != nil && !o.Etcd.HasWAL() {
+	if o.etcdWAL != nil && !o.hasEtcdWAL() {
 		text += ". To roll the snapshot forward, pass --etcd-wal"
 	}
 	o.env.Warn(text)
 }
-
-// IsBackup says that the open source does not tell what exists at present.
-func (o *Flags) IsBackup() bool { return o.Snapshot != "" && !o.Runs() }
 
 // AddTempDir adds the flag of commands that need room for a database file.
 func AddTempDir(cmd *cobra.Command, dir *string) {

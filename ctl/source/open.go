@@ -4,6 +4,7 @@
 package source
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -15,46 +16,85 @@ import (
 	"keelson.io/keelson/datadir"
 )
 
-// Source has versions of objects, and knows below which prefixes they are.
-type Source interface {
-	versions.Source
-	// Prefixes is as that of versions.Member.
-	Prefixes(ctx context.Context, expected string) ([]string, error)
+// Options say what a command wants of its source.
+type Options struct {
+	// Undo is nil for a command that only shows objects.
+	Undo *Undo
+	// AsStored leaves the decryption to the command.
+	AsStored bool
+}
+
+// Undo says what undelete and revert want.
+type Undo struct {
+	// NeedsPresent refuses files without the running etcd.
+	NeedsPresent bool
+	// OtherCluster says that the running etcd may have another history.
+	OtherCluster bool
+	// Partial accepts a WAL whose end can't be read, or is out of step.
+	Partial bool
+	// HasFallback says that the user has passed a backup location with --fallback, to which --timeline may apply.
+	HasFallback bool
+}
+
+// opener opens the source of one command, which may do so several times.
+type opener struct {
+	*Flags
+	Options
+	keys    Keys     // they are read once, because a file may be a pipe
+	rescuer *rescuer // nil unless an undo reads a running member alone
 }
 
 // Open returns the versions of objects in the source that the flags name.
-func (o *Flags) Open(ctx context.Context) (source Source, err error) {
-	if _, err = o.ReadKeys(); err != nil {
-		return nil, err
-	}
-	o.member = nil
-	o.warnOfWALDir()
-	switch {
-	case o.Etcd.HasWAL() && o.timeline != 0:
-		err = errors.New("--timeline can't be combined with --etcd-wal. Remove --timeline")
-	case o.Etcd.HasWAL():
-		source, err = o.Etcd.openWAL(ctx)
-	case o.Snapshot != "" && o.Etcd.Undo != nil && o.Etcd.Undo.NeedsPresent:
-		source, err = o.Etcd.openSnapshotWithPresent(ctx)
-	case o.dataDir == "" && o.namesLocation(ctx):
-		source, err = o.openLocation(ctx)
-	case o.timeline != 0 && o.fallback == nil:
-		err = errors.New("--timeline needs --snapshot with a backup location")
-	case o.timeline != 0 && !o.fallback.Changed:
-		err = errors.New("--timeline needs a backup location. Pass the location with --fallback")
-	case o.dataDir != "" || o.Snapshot != "":
-		source, err = o.openFileWithTimes(ctx)
-	default:
-		o.member, err = o.connect(ctx)
-		source = o.member
-	}
+func (o *Flags) Open(ctx context.Context, options Options) (Opened, error) {
+	keys, err := o.ReadKeys()
 	if err != nil {
-		return nil, err
+		return Opened{}, err
 	}
-	return o.withKeys(source), nil
+	o.dropUnusedWALDir()
+	op := &opener{Flags: o, Options: options, keys: keys}
+	if options.Undo != nil && o.Snapshot == "" {
+		op.rescuer = &rescuer{flags: o}
+	}
+	return op.open(ctx)
 }
 
-func (o *Flags) connect(ctx context.Context) (*runningMember, error) {
+func (o *opener) open(ctx context.Context) (Opened, error) {
+	opened, err := o.openKind(ctx)
+	if err != nil {
+		return Opened{}, err
+	}
+	opened.Source = o.withKeys(opened.Source)
+	opened.Name = cmp.Or(o.Snapshot, o.dataDir)
+	opened.Keys = o.keys
+	opened.opener = o
+	return opened, nil
+}
+
+// openKind opens the kind of source that the flags name.
+func (o *opener) openKind(ctx context.Context) (Opened, error) {
+	switch {
+	case o.hasEtcdWAL() && o.timeline != 0:
+		return Opened{}, errors.New("--timeline can't be combined with --etcd-wal. Remove --timeline")
+	case o.hasEtcdWAL():
+		return o.openEtcdWAL(ctx)
+	case o.Snapshot != "" && o.Undo != nil && o.Undo.NeedsPresent:
+		return o.openSnapshotWithPresent(ctx)
+	case o.dataDir == "" && o.namesLocation(ctx):
+		return o.openLocation(ctx)
+	case o.timeline != 0 && o.Undo == nil:
+		return Opened{}, errors.New("--timeline needs --snapshot with a backup location")
+	case o.timeline != 0 && !o.Undo.HasFallback:
+		return Opened{}, errors.New("--timeline needs a backup location. Pass the location with --fallback")
+	case o.dataDir != "":
+		return o.openFileWithTimes(ctx, DataDir)
+	case o.Snapshot != "":
+		return o.openFileWithTimes(ctx, SnapshotFile)
+	}
+	member, err := o.connect(ctx)
+	return Opened{Source: member, Kind: Member, member: member}, err
+}
+
+func (o *opener) connect(ctx context.Context) (*runningMember, error) {
 	client, err := o.env.Connection.Connect(ctx)
 	if err != nil {
 		return nil, err
@@ -65,7 +105,7 @@ func (o *Flags) connect(ctx context.Context) (*runningMember, error) {
 	}
 	member.CertificateUser = o.env.Connection.CommonName
 	member.Relays = o.env.Connection.Relays
-	return &runningMember{Member: member, etcd: &o.Etcd}, nil
+	return &runningMember{Member: member, opener: o}, nil
 }
 
 // connectToOne returns a client of the first member that answers, because a snapshot comes from one member.
@@ -83,17 +123,6 @@ func (o *Flags) connectToOne(ctx context.Context) (*clientv3.Client, *pb.StatusR
 	return client, status, nil
 }
 
-// Runs says whether the open source is a running member.
-func (o *Flags) Runs() bool { return o.member != nil }
-
-// Renew lets the open source know the writes since it was opened, if it is a running member.
-func (o *Flags) Renew(ctx context.Context) error {
-	if !o.Runs() {
-		return nil
-	}
-	return o.member.Renew(ctx, o.env.Connection.CommandTimeout)
-}
-
 // openFile opens the store of a member that does not run, or of a snapshot.
 func (o *Flags) openFile(ctx context.Context) (*versions.Store, error) {
 	file, err := o.OpenStore(ctx, (*datadir.Stopped).CopyHistory)
@@ -108,14 +137,14 @@ func (o *Flags) openFile(ctx context.Context) (*versions.Store, error) {
 }
 
 // openFileWithTimes is openFile, and takes the times from the Leases if the store has none, as one in etcd's format.
-func (o *Flags) openFileWithTimes(ctx context.Context) (Source, error) {
+func (o *opener) openFileWithTimes(ctx context.Context, kind Kind) (Opened, error) {
 	store, err := o.openFile(ctx)
 	if err != nil {
-		return nil, err
+		return Opened{}, err
 	}
 	// A query reports the error.
 	if p, err := PeriodAt(ctx, store, versions.Query{}, versions.Newest); err == nil && p.OldestTime.IsZero() {
-		return o.Etcd.withLeaseTimes(store, false), nil
+		return Opened{Source: o.withLeaseTimes(store, false), Kind: kind}, nil
 	}
-	return store, nil
+	return Opened{Source: store, Kind: kind}, nil
 }

@@ -55,13 +55,12 @@ func (o *Flags) namesLocation(ctx context.Context) bool {
 	return len(snapshots) > 0
 }
 
-func (o *Flags) openLocation(ctx context.Context) (Source, error) {
+func (o *Flags) openLocation(ctx context.Context) (Opened, error) {
 	backups, err := o.s3.Survey(ctx, o.Snapshot)
 	if err != nil {
-		return nil, err
+		return Opened{}, err
 	}
-	o.HasWALArchive = len(backups.Files) > 0
-	return &replayed{flags: o, backups: backups}, nil
+	return Opened{Source: &replayed{flags: o, backups: backups}, Kind: Location, HasWALArchive: len(backups.Files) > 0}, nil
 }
 
 // openWindow builds the store of a plan in a temporary directory.

@@ -36,10 +36,10 @@ func CheckRoom(dir string, need int64) error {
 
 // dirForCopy returns where the temporary copy of a running etcd goes. A small one may go to memory, so that a full disk
 // does not stop an undo.
-func (e *Etcd) dirForCopy(need int64) (string, error) {
-	short := CheckRoom(e.flags.TempDir, need)
+func (o *Flags) dirForCopy(need int64) (string, error) {
+	short := CheckRoom(o.TempDir, need)
 	if short == nil {
-		return e.flags.TempDir, nil
+		return o.TempDir, nil
 	}
 	if free, err := space.Free(memoryDir); err == nil && need <= free/10 {
 		return memoryDir, nil

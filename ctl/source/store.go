@@ -40,9 +40,12 @@ func (o *Flags) OpenStore(ctx context.Context, prepare func(*datadir.Stopped, co
 	if o.dataDir != "" && o.Snapshot != "" {
 		return nil, errBothSources
 	}
-	o.warnOfWALDir()
+	o.dropUnusedWALDir()
+	if o.Snapshot != "" {
+		return o.openSnapshot(ctx, o.Snapshot)
+	}
 	if o.dataDir == "" {
-		return temporaryStore(ctx, o.TempDir, func(dir, path string) error { return o.copyStore(ctx, dir, path) })
+		return temporaryStore(ctx, o.TempDir, func(_, path string) error { return o.download(ctx, path) })
 	}
 	dir := datadir.New(o.dataDir, o.walDir)
 	member, err := dir.OpenStopped(ctx, o.TempDir)
@@ -100,11 +103,13 @@ func upgrade(ctx context.Context, path string) error {
 	return sqldb.Amend(ctx, o, func(*sqldb.Builder, *sqldb.State) error { return nil })
 }
 
-// copyStore writes a snapshot, or the store of a running member, as a keelson database to path.
-func (o *Flags) copyStore(ctx context.Context, dir, path string) error {
-	if o.Snapshot != "" {
-		return o.copySnapshot(ctx, o.Snapshot, dir, path)
-	}
+// openSnapshot returns a temporary copy of a snapshot.
+func (o *Flags) openSnapshot(ctx context.Context, snapshot string) (*StoreFile, error) {
+	return temporaryStore(ctx, o.TempDir, func(dir, path string) error { return o.copySnapshot(ctx, snapshot, dir, path) })
+}
+
+// download writes the store of a running member as a keelson database to path.
+func (o *Flags) download(ctx context.Context, path string) error {
 	client, _, err := o.connectToOne(ctx)
 	if err != nil {
 		return err

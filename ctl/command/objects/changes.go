@@ -78,7 +78,7 @@ func (c *changes) run(ctx context.Context, args []string) error {
 	}
 	if c.watch && c.since == "" {
 		since = versions.Newest
-		c.From.Etcd.OnlyPresent = true
+		c.From.StopCopying()
 	}
 	var writes []history.Edit
 	options := history.WriteOptions{Labels: c.labels, Details: c.hideControllers}

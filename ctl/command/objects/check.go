@@ -28,8 +28,7 @@ import (
 
 // NewCheckCommand returns the command check.
 func NewCheckCommand(a *cli.Env) *cobra.Command {
-	o := &history.Reader{Env: a}
-	o.From.AsStored = true
+	o := &history.Reader{Env: a, SourceOptions: source.Options{AsStored: true}}
 	limit := ""
 	cmd := &cobra.Command{
 		Use:   "check",
@@ -100,9 +99,7 @@ func runCheck(ctx context.Context, o *history.Reader, limit string) error {
 		return fmt.Errorf("--larger-than %s is not a valid size. Pass a size such as 512KiB", limit)
 	}
 	i := newInspection(bytes)
-	if i.keys, err = o.From.ReadKeys(); err != nil {
-		return err
-	}
+	i.keys = o.From.Keys
 	now := versions.Query{Selection: versions.Selection{Prefix: o.Prefix}, Since: versions.Newest}
 	_, err = o.Source.Read(ctx, now, func(v versions.Version) error {
 		o.WarnOfPlugin(ctx, v)

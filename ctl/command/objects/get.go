@@ -82,7 +82,9 @@ func (g *get) run(ctx context.Context, args []string) error {
 	if err != nil {
 		return err
 	}
-	g.From.Etcd.OnlyPresent = at == versions.Newest
+	if at == versions.Newest {
+		g.From.StopCopying()
+	}
 	references, err := g.References(ctx, args)
 	if err != nil {
 		return err

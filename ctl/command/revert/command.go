@@ -46,7 +46,9 @@ func (c *command) addFlags(cmd *cobra.Command, prepare func(args []string) error
 		if err := prepare(args); err != nil {
 			return err
 		}
-		c.From.Etcd.Undo = &source.Undo{NeedsPresent: c.reverts, OtherCluster: c.otherCluster, Partial: c.partial}
+		c.SourceOptions.Undo = &source.Undo{
+			NeedsPresent: c.reverts, OtherCluster: c.otherCluster, Partial: c.partial, HasFallback: c.flags.Changed("fallback"),
+		}
 		c.contents = newContents(c.Reader)
 		c.told = map[string]bool{}
 		defer func() { err = errors.Join(err, c.contents.Close()) }()
@@ -76,11 +78,11 @@ type work struct {
 // makePlan reads the objects, and plans. scope has what only the one command knows.
 func (c *command) makePlan(ctx context.Context, args []string, since point, scope undo.Scope) (w *work, err error) {
 	// First, because etcd does not wait for a corrected flag.
-	if err := c.From.Etcd.CopyIfRunning(ctx, c.Prefix); err != nil {
+	if err := c.From.CopyEtcd(ctx, c.Prefix); err != nil {
 		return nil, err
 	}
 	w = &work{planInput: newPlanInput(c.Reader, c.contents)}
-	w.objects.Backups.Otherwise = c.From.Etcd.Advice()
+	w.objects.Backups.Otherwise = c.From.EtcdAdvice()
 	if w.since, err = versions.ParseMoment(since.flag, since.text, versions.Moment{}); err != nil {
 		return nil, err
 	}

@@ -28,7 +28,7 @@ func (c *command) rescueContent(ctx context.Context, w *work) {
 			newest = max(newest, s.Base.Revision)
 		}
 	}
-	c.From.Etcd.Rescue(ctx, newest)
+	c.From.RescueEtcd(ctx, newest)
 }
 
 // adviseOnGap adds to the error of a gap what the snapshot alone can do.

@@ -79,7 +79,7 @@ func (f *fallback) list(ctx context.Context, location string) (err error) {
 	if f.system, err = systemAt(ctx, f.Source, f.Prefix, versions.Newest); err != nil {
 		return err
 	}
-	if f.backups, err = f.From.Backups(ctx, location); err != nil {
+	if f.backups, err = f.SourceFlags.Backups(ctx, location); err != nil {
 		return err
 	}
 	*f.location = location

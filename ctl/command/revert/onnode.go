@@ -12,6 +12,7 @@ import (
 
 	"keelson.io/keelson/backup/archive"
 	"keelson.io/keelson/ctl/cli"
+	"keelson.io/keelson/ctl/source"
 	"keelson.io/keelson/ctl/versions"
 	"keelson.io/keelson/internal/cmdline"
 	"keelson.io/keelson/registry/object"
@@ -29,7 +30,7 @@ func (c *command) adviseNode(w *work, args []string, since point, err error) {
 	lacksKey := errors.Is(err, object.ErrEncrypted) || w.hasUndecrypted()
 	cannotReadBackups := w.objects.Backups.Err != nil || errors.Is(err, archive.ErrNoKey)
 	lacksBackups := cannotReadBackups || (w.wantedBackups && !w.objects.Backups.None)
-	readsFiles := c.From.Snapshot != "" || !c.From.Runs() // which the node does not have
+	readsFiles := c.From.Kind != source.Member // which the node does not have
 	if !c.IsRelayed() || readsFiles || (!lacksKey && !lacksBackups) {
 		return
 	}

@@ -35,7 +35,7 @@ func (c *command) commands() undo.Commands {
 	b := undo.Commands{Program: c.Program(), IsRelayed: c.IsRelayed(), Applies: c.apply && !c.kube.DryRun()}
 	c.flags.VisitAll(func(f *pflag.Flag) {
 		words := cli.Repeat(c.flags, func(name string) bool { return name == f.Name })
-		isOfFallback := f.Name == "timeline" && c.From.Snapshot == ""
+		isOfFallback := f.Name == "timeline" && c.SourceFlags.Snapshot == ""
 		switch {
 		case slices.Contains(ownFlags, f.Name), f.Annotations[fill.FromSettings] != nil:
 		case slices.Contains(clusterFlags, f.Name):

@@ -42,7 +42,7 @@ func (c *command) openLocal(_ context.Context, s *server, address *net.TCPAddr, 
 		return nil, err
 	}
 	auth := &localAuth{token: rand.Text()}
-	if auth.dir, err = fsutil.NewScratch(c.From.TempDir); err != nil {
+	if auth.dir, err = fsutil.NewScratch(c.SourceFlags.TempDir); err != nil {
 		return nil, fmt.Errorf("can't create a directory for the kubeconfig: %w. Pass a writable directory with --temp-dir", err)
 	}
 	const name = "keelson-past"

@@ -14,6 +14,7 @@ import (
 
 	"keelson.io/keelson/ctl/cli"
 	"keelson.io/keelson/ctl/history"
+	"keelson.io/keelson/ctl/source"
 	"keelson.io/keelson/ctl/versions"
 	"keelson.io/keelson/internal/cmdline"
 )
@@ -90,7 +91,7 @@ func TestRevertTakesAWALArchiveAsFallback(t *testing.T) {
 	if err := cmd.ParseFlags([]string{"--snapshot", "/backups"}); err != nil {
 		t.Fatal(err)
 	}
-	o.From.HasWALArchive = true
+	o.From = source.Opened{Kind: source.Location, Name: "/backups", HasWALArchive: true}
 	s := newReader(t.Context(), o, cmd.Flags(), versions.Moment{}).builder
 	got := linesOf(script("update shop secrets/a", "delete shop secrets/b").view(choice{period: span{11, 13}}, s).Commands)
 	want := "revert secrets a b -n shop --to rev:10 --until rev:12 --fallback=/backups; " +

@@ -18,6 +18,7 @@ import (
 
 	"keelson.io/keelson/ctl/cli"
 	"keelson.io/keelson/ctl/history"
+	"keelson.io/keelson/ctl/source"
 	"keelson.io/keelson/ctl/versions"
 	"keelson.io/keelson/registry"
 	"keelson.io/keelson/registry/object/manifest"
@@ -43,7 +44,7 @@ type reader struct {
 
 	mu      sync.Mutex
 	history *history.Reader
-	open    func() (versions.Source, error)
+	open    func() (source.Opened, error)
 	since   versions.Moment
 	about   about // what is the same after each load
 	stopped bool
@@ -52,18 +53,16 @@ type reader struct {
 // newReader returns a reader without writes. Connections that it opens last until ctx ends.
 func newReader(ctx context.Context, o *history.Reader, flags *pflag.FlagSet, since versions.Moment) *reader {
 	r := &reader{history: o, since: since, builder: newCommandBuilder(o.Program(), flags, o.Backups)}
-	if o.From.Etcd.HasWAL() {
+	if o.From.Kind == source.EtcdWAL {
 		r.builder.archiveFlag = r.builder.snapshot
 	} else if o.From.HasWALArchive {
-		r.builder.archiveFlag = cli.FlagWord("fallback", o.From.Snapshot)
+		r.builder.archiveFlag = cli.FlagWord("fallback", o.From.Name)
 	}
-	r.open = func() (versions.Source, error) { return o.From.Open(ctx) }
+	r.open = func() (source.Opened, error) { return o.From.Reopen(ctx) }
 	r.about = about{Source: strings.Join(o.Connection.Endpoints, ", "), Live: true, Namespace: visible(o.Namespace), Revealed: o.Reveal}
-	for _, name := range []string{"data-dir", "snapshot"} {
-		if location := flags.Lookup(name).Value.String(); location != "" {
-			r.about.Source = visible(location)
-			r.about.Live = false
-		}
+	if o.From.Kind != source.Member {
+		r.about.Source = visible(o.From.Name)
+		r.about.Live = false
 	}
 	return r
 }
@@ -86,7 +85,10 @@ func (r *reader) use(fn func(*history.Reader) error) (warnings []string, err err
 	var printed strings.Builder
 	o := r.history
 	env := &cli.Env{Streams: cli.Streams{Err: &printed}}
-	err = fn(&history.Reader{Env: env, From: o.From, Prefix: o.Prefix, Namespace: o.Namespace, AllNamespaces: o.AllNamespaces, Reveal: o.Reveal, Source: o.Source})
+	err = fn(&history.Reader{
+		Env: env, SourceFlags: o.SourceFlags, From: o.From, Source: o.Source,
+		Prefix: o.Prefix, Namespace: o.Namespace, AllNamespaces: o.AllNamespaces, Reveal: o.Reveal,
+	})
 	for line := range strings.Lines(printed.String()) {
 		if line = strings.TrimSpace(strings.TrimPrefix(line, "warning:")); line != "" && !slices.Contains(warnings, line) {
 			warnings = append(warnings, line)
@@ -101,13 +103,13 @@ func (r *reader) load(ctx context.Context) error {
 	warnings, err := r.use(func(o *history.Reader) (err error) {
 		if r.writes.Load() != nil && r.about.Live {
 			// A source stays at the revision of its first answer.
-			source, err := r.open()
+			from, err := r.open()
 			if err != nil {
 				return err
 			}
 			_ = o.Source.Close() // nothing was written to it
-			o.Source = source
-			r.history.Source = source
+			o.From, o.Source = from, from.Source
+			r.history.From, r.history.Source = from, from.Source
 		}
 		w, err = r.read(ctx, o)
 		return err
