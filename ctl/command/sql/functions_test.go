@@ -10,7 +10,7 @@ import (
 
 // TestSameManager covers that the command names the manager that package history names in its own test.
 func TestSameManager(t *testing.T) {
-	after, err := os.ReadFile("../writer/testdata/after.json")
+	after, err := os.ReadFile("../../history/testdata/after.json")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -16,11 +16,11 @@ import (
 
 // TestSameManager covers that the command names the manager that package history names in its own test.
 func TestSameManager(t *testing.T) {
-	before, err := os.ReadFile("../writer/testdata/before.json")
+	before, err := os.ReadFile("../../history/testdata/before.json")
 	if err != nil {
 		t.Fatal(err)
 	}
-	after, err := os.ReadFile("../writer/testdata/after.json")
+	after, err := os.ReadFile("../../history/testdata/after.json")
 	if err != nil {
 		t.Fatal(err)
 	}
