@@ -200,7 +200,7 @@ func stateAt(snapshot *raftpb.Snapshot, before *raftpb.HardState) *raftpb.HardSt
 
 // log returns the log in d, which is not open. It keeps all files.
 func (d Dir) log(logger *zap.Logger) *disk.WAL {
-	return disk.New(disk.Options{WALDir: d.WAL, SnapDir: d.Snap(), MaxWALs: -1, MaxSnapshots: -1, Logger: logger})
+	return disk.New(disk.Options{WALDir: d.WAL, SnapDir: d.Snap(), Logger: logger})
 }
 
 // rename durably renames a file or a directory. Unlike os.Rename, it replaces an empty directory.

@@ -5,7 +5,6 @@ package etcdapi
 
 import (
 	"context"
-	"fmt"
 	"runtime"
 	"sync/atomic"
 
@@ -52,11 +51,8 @@ type assembly struct {
 }
 
 // assemble makes the parts that several services share. Nothing runs yet.
-func assemble(opts Options, parts Parts) (*assembly, error) {
-	opts.SetDefaults()
-	if err := opts.Validate(); err != nil {
-		return nil, fmt.Errorf("etcdapi options: %w", err)
-	}
+func assemble(opts Options, parts Parts) *assembly {
+	opts.setDefaults()
 	status := parts.Log.Status()
 	a := &assembly{
 		Parts: parts, opts: &opts, ready: make(chan struct{}),
@@ -87,7 +83,7 @@ func assemble(opts Options, parts Parts) (*assembly, error) {
 	a.bypass = &bypass{opts: a.opts, store: a.Store, proposer: a.proposer, stop: a.stop, withdrawn: map[uint64]int{}}
 	a.cluster = a.newCluster()
 	a.leases = a.newLeases()
-	return a, nil
+	return a
 }
 
 // leads reports whether this member is the leader.
@@ -133,7 +129,7 @@ func (a *assembly) newMaintenance() *maintenanceService {
 	return &maintenanceService{
 		opts: a.opts, log: a.Log, store: a.Store, self: a.self, reader: a.reader,
 		proposer: a.proposer, versions: a.versions, disk: a.disk, quota: a.quota, verdict: &a.verdict, stop: a.stop,
-		snapshots: make(chan struct{}, a.opts.SnapshotStreams),
+		snapshots: make(chan struct{}, a.opts.snapshotStreams),
 	}
 }
 
@@ -151,7 +147,7 @@ func (a *assembly) newGate() *gate {
 	return &gate{
 		opts: a.opts, log: a.Log, auth: a.Authority, metrics: a.metrics.rpc, stop: a.stop,
 		isLearner: a.neighbours.IsLearner, unary: counter("unary"), stream: counter("stream"),
-		calls:   runningCalls{limit: a.opts.MaxRunningCalls, refused: refusals{opts: a.opts, count: a.metrics.RefusedCalls}},
+		calls:   runningCalls{limit: a.opts.maxRunningCalls, refused: refusals{opts: a.opts, count: a.metrics.RefusedCalls}},
 		streams: make(map[*openStream]struct{}),
 		rejoins: autojoin.IsAutomatic(a.self.memberID),
 		verdict: &a.verdict, sentAway: a.metrics.health.SentAway, hasOthers: a.hasOthers, revision: a.Store.Revision,

@@ -35,7 +35,7 @@ func (l *stuckLog) Propose(_ context.Context, id uint64, data []byte) (any, erro
 func TestRunningCallsAreBounded(t *testing.T) {
 	const limit = 3
 	stuck := &stuckLog{arrived: make(chan struct{}), release: make(chan struct{})}
-	n := startNodeOver(t, t.TempDir(), Options{MaxRunningCalls: limit}, func(l *raftlog.Log) Log {
+	n := startNodeOver(t, t.TempDir(), Options{maxRunningCalls: limit}, func(l *raftlog.Log) Log {
 		stuck.Log = l
 		return stuck
 	})

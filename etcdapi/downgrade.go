@@ -65,7 +65,7 @@ func withTarget(v versions, r *pb.DowngradeRequest, do func(*semver.Version) err
 // watchDowngrade ends a downgrade when all members run the target version. It runs until the server stops and acts only
 // while this member leads.
 func (v versions) watchDowngrade() {
-	if v.opts.DowngradeCheckInterval < 0 {
+	if v.opts.DowngradeCheckInterval == 0 {
 		return
 	}
 	for sleep(v.stop, v.opts.Clock, v.opts.DowngradeCheckInterval) {

@@ -41,7 +41,7 @@ func TestFailedStore(t *testing.T) {
 	if got, err := kv.Range(ctx, &pb.RangeRequest{Key: []byte("key")}); err == nil {
 		t.Errorf("the failed member answers a read with %v", got.Kvs)
 	}
-	for range failed.assembly.opts.SnapshotStreams + 1 { // none waits for those before it
+	for range failed.assembly.opts.snapshotStreams + 1 { // none waits for those before it
 		stream, err := pb.NewMaintenanceClient(c.client(failed).ActiveConnection()).Snapshot(ctx, &pb.SnapshotRequest{})
 		if err == nil {
 			_, err = stream.Recv()

@@ -4,6 +4,7 @@
 package etcdapi
 
 import (
+	"cmp"
 	"context"
 	"net"
 	"path/filepath"
@@ -13,6 +14,7 @@ import (
 	"github.com/jonboulle/clockwork"
 	"github.com/prometheus/client_golang/prometheus"
 	clientv3 "go.etcd.io/etcd/client/v3"
+	"go.etcd.io/etcd/server/v3/etcdserver/api/membership"
 	"go.uber.org/goleak"
 	"go.uber.org/zap"
 	"golang.org/x/crypto/bcrypt"
@@ -20,6 +22,8 @@ import (
 	"keelson.io/keelson/etcdapi/authority"
 	"keelson.io/keelson/etcdapi/lessor"
 	"keelson.io/keelson/etcdapi/quota"
+	"keelson.io/keelson/internal/defaults"
+	"keelson.io/keelson/internal/space"
 	"keelson.io/keelson/raftlog"
 	"keelson.io/keelson/replica"
 	"keelson.io/keelson/server/bootstrap"
@@ -65,6 +69,35 @@ func startNodeOver(t testing.TB, dir string, opts Options, over func(*raftlog.Lo
 	return n
 }
 
+// withFlags gives the fields that a test leaves at zero the defaults of their flags. Keepalives and periodic checks
+// stay off.
+func withFlags(o Options) Options {
+	o.ElectionTimeout = cmp.Or(o.ElectionTimeout, defaults.ElectionMillis*time.Millisecond)
+	o.MaxRequestBytes = cmp.Or(o.MaxRequestBytes, defaults.MaxRequestBytes)
+	o.MaxTxnOps = cmp.Or(o.MaxTxnOps, defaults.MaxTxnOps)
+	o.MaxLearners = cmp.Or(o.MaxLearners, membership.DefaultMaxLearners)
+	o.QuotaBackendBytes = cmp.Or(o.QuotaBackendBytes, defaults.QuotaBackendBytes)
+	o.DiskReserveBytes = cmp.Or(o.DiskReserveBytes, space.DefaultReserve)
+	o.WatchProgressInterval = cmp.Or(o.WatchProgressInterval, defaults.WatchProgressInterval)
+	o.WarningApplyDuration = cmp.Or(o.WarningApplyDuration, defaults.WarningApplyDuration)
+	o.WarningUnaryRequestDuration = cmp.Or(o.WarningUnaryRequestDuration, defaults.WarningUnaryRequestDuration)
+	// No test reaches these limits, unless it sets them.
+	o.RangeBytesInFlight = cmp.Or(o.RangeBytesInFlight, 1<<30)
+	o.SnapshotStallTimeout = cmp.Or(o.SnapshotStallTimeout, time.Hour)
+	return o
+}
+
+// machineOptions returns the options of the state machine that goes with a server.
+func machineOptions(o Options) replica.Options {
+	return replica.Options{Clock: o.Clock, Logger: o.Logger, MaxLearners: o.MaxLearners, WarningApplyDuration: o.WarningApplyDuration}
+}
+
+// electionTicks is the number of heartbeats in an election timeout.
+const electionTicks = defaults.ElectionMillis / defaults.HeartbeatMillis
+
+// revokeAgainAfter is how long the revocation of a lease may take before it is proposed again.
+const revokeAgainAfter = 3 * time.Second
+
 // newNode is startNodeOver, but the node does not serve clients until open.
 func newNode(t testing.TB, dir string, opts Options, over func(*raftlog.Log) Log, limits ...quota.Limit) *node {
 	t.Helper()
@@ -81,8 +114,7 @@ func newNode(t testing.TB, dir string, opts Options, over func(*raftlog.Log) Log
 	identity, err := initial.Identity(testContext(t))
 	must(err)
 	n := &node{t: t, dir: dir, serve: make(chan error, 1)}
-	n.lessor, err = lessor.New(lessor.Options{})
-	must(err)
+	n.lessor = lessor.New(lessor.Options{RetryInterval: revokeAgainAfter})
 	users, err := authority.New(authority.Options{Token: authority.SimpleToken, BcryptCost: bcrypt.MinCost})
 	must(err)
 	ledger := quota.NewLedger(limits)
@@ -97,18 +129,21 @@ func newNode(t testing.TB, dir string, opts Options, over func(*raftlog.Log) Log
 	if opts.ElectionTimeout == 0 {
 		opts.ElectionTimeout = 20 * time.Second // Requests may take long on a busy machine.
 	}
+	opts = withFlags(opts)
 	opts.Name, opts.ClientURLs = "test", []string{"http://127.0.0.1:2379"}
 	registry := prometheus.NewRegistry()
 	opts.Registerer, opts.Gatherer = registry, prometheus.Gatherers{registry, prometheus.DefaultGatherer}
 	RestoreLeases(n.lessor, n.store)
-	machine := replica.New(n.store, replica.Options{Clock: opts.Clock, Logger: opts.Logger})
+	machine := replica.New(n.store, machineOptions(opts))
 	n.log, err = raftlog.Open(raftlog.Options{
 		DataDir: dir, MemberID: identity.MemberID, ClusterID: identity.ClusterID, Peers: identity.Peers,
-		TickInterval: 10 * time.Millisecond, ProposalTimeout: time.Minute,
+		TickInterval: 10 * time.Millisecond, ElectionTicks: electionTicks, ProposalTimeout: time.Minute,
+		SnapshotCount: defaults.SnapshotCount, SnapshotCatchUpEntries: defaults.SnapshotCatchUpEntries,
 	}, machine)
 	must(err)
-	n.assembly, err = assemble(opts, Parts{Store: n.store, Log: over(n.log), StateMachine: machine, Lessor: n.lessor, Authority: users, Ledger: ledger})
-	must(err)
+	n.assembly = assemble(opts, Parts{
+		Store: n.store, Log: over(n.log), StateMachine: machine, Lessor: n.lessor, Authority: users, Ledger: ledger,
+	})
 	n.Server, err = n.start()
 	must(err)
 	return n

@@ -305,8 +305,6 @@ func FuzzPeerAnswer(f *testing.F) {
 		const url = "http://127.0.0.1:2380"
 		// Errors are allowed, panics are not.
 		_, _ = decodeHash(peerapi.Answer{Status: code, Body: body})
-		opts := new(Options)
-		opts.SetDefaults()
 		_, _ = (&clusterService{peers: peers}).promoteAt(ctx, url, 1)
 		leases := &leaseService{peers: peers}
 		_, _ = leases.renewAt(ctx, url, 1)

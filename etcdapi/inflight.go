@@ -24,7 +24,7 @@ import (
 
 // A response with many key-values stays in memory until the client has read it, and a client may read slowly. So the
 // total size of these responses has a limit. A request whose response would exceed the limit waits until clients have
-// read others. While a request waits, connections whose clients have read nothing for Options.ClientStallTimeout are
+// read others. While a request waits, connections whose clients have read nothing for clientStallTimeout are
 // closed. Such a client may be a stopped process, for which grpc would keep the responses for hours. A client may also
 // forget one stream and read others, as kube-apiserver does with a list that it can't decode. So a response must be
 // read at minReadRate.
@@ -38,7 +38,7 @@ const getsPart = 8
 const smallAnswerBytes = 64 << 10
 
 // minReadRate is the slowest rate at which a client may read one response while other requests wait, in bytes a second.
-// The first Options.ClientStallTimeout does not count.
+// The first clientStallTimeout does not count.
 const minReadRate = 64 << 10
 
 // lookInterval is the shortest time between two searches for stalled clients.
@@ -287,18 +287,18 @@ func (f *inFlight) look() time.Time {
 	now := f.opts.Clock.Now()
 	var stalled []*clientConn
 	f.mu.Lock()
-	if now.Sub(f.looked) >= min(lookInterval, f.opts.ClientStallTimeout) {
+	if now.Sub(f.looked) >= min(lookInterval, f.opts.clientStallTimeout) {
 		f.looked = now
 		for a := range f.held {
 			moved := now
 			if !a.read.IsZero() {
 				moved = later(a.read, a.conn.lastTook())
-				if now.Sub(a.read) > f.opts.ClientStallTimeout+time.Duration(a.held/minReadRate)*time.Second {
+				if now.Sub(a.read) > f.opts.clientStallTimeout+time.Duration(a.held/minReadRate)*time.Second {
 					moved = a.read // what the client reads are other responses
 				}
 			}
 			f.moved = later(f.moved, moved)
-			if now.Sub(moved) > f.opts.ClientStallTimeout && !slices.Contains(stalled, a.conn) {
+			if now.Sub(moved) > f.opts.clientStallTimeout && !slices.Contains(stalled, a.conn) {
 				stalled = append(stalled, a.conn)
 			}
 		}

@@ -105,8 +105,8 @@ func list(ctx context.Context, c *clientv3.Client) error {
 func TestStalledClientIsLoggedOnce(t *testing.T) {
 	core, logs := observer.New(zap.InfoLevel)
 	clock := clockwork.NewFakeClock()
-	opts := &Options{Registerer: prometheus.NewRegistry(), Clock: clock, Logger: zap.New(core)}
-	opts.SetDefaults()
+	opts := new(withFlags(Options{Registerer: prometheus.NewRegistry(), Clock: clock, Logger: zap.New(core)}))
+	opts.setDefaults()
 	f := newInFlight(opts, nil, nil, newServerMetrics(opts, 1), t.Context())
 	ours, theirs := net.Pipe()
 	defer theirs.Close()
@@ -118,7 +118,7 @@ func TestStalledClientIsLoggedOnce(t *testing.T) {
 		}
 		a.sent()
 	}
-	clock.Advance(2 * opts.ClientStallTimeout)
+	clock.Advance(2 * opts.clientStallTimeout)
 	if f.look(); logs.Len() != 1 || len(f.held) > 0 {
 		t.Errorf("%d lines, and %d responses count", logs.Len(), len(f.held))
 	}

@@ -57,8 +57,8 @@ func (l *stubLog) Term() uint64   { return l.Status().Term }
 func testGate(t *testing.T, log Log, clock clockwork.Clock) (*gate, *observer.ObservedLogs) {
 	t.Helper()
 	logs, seen := observer.New(zapcore.WarnLevel)
-	opts := &Options{Registerer: prometheus.NewRegistry(), Clock: clock, Logger: zap.New(logs)}
-	opts.SetDefaults()
+	opts := new(withFlags(Options{Registerer: prometheus.NewRegistry(), Clock: clock, Logger: zap.New(logs)}))
+	opts.setDefaults()
 	stop, cancel := context.WithCancel(context.Background())
 	t.Cleanup(cancel)
 	a := &assembly{opts: opts, Parts: Parts{Log: log, Authority: new(authority.Authority)}, metrics: newServerMetrics(opts, 1), stop: stop}
@@ -194,7 +194,7 @@ func TestStreamsEndWithoutLeader(t *testing.T) {
 // TestRPCMetricsAreThoseOfTheMiddleware compares the metrics with those of the library that etcd uses.
 func TestRPCMetricsAreThoseOfTheMiddleware(t *testing.T) {
 	ours, theirs := prometheus.NewRegistry(), prometheus.NewRegistry()
-	mine := newRPCMetrics(ours, extensiveMetrics)
+	mine := newRPCMetrics(ours, true)
 	library := grpcprometheus.NewServerMetrics(grpcprometheus.WithServerHandlingTimeHistogram())
 	theirs.MustRegister(library)
 	server := grpc.NewServer()
@@ -247,7 +247,7 @@ func BenchmarkRPCMetrics(b *testing.B) {
 	pb.RegisterLeaseServer(server, pb.UnimplementedLeaseServer{})
 	info := &grpc.UnaryServerInfo{FullMethod: pb.Lease_LeaseGrant_FullMethodName}
 	b.Run("keelson", func(b *testing.B) {
-		m := newRPCMetrics(prometheus.NewRegistry(), basicMetrics)
+		m := newRPCMetrics(prometheus.NewRegistry(), false)
 		m.initialize(server.GetServiceInfo())
 		b.ReportAllocs()
 		for b.Loop() {

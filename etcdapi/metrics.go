@@ -64,7 +64,7 @@ func newServerMetrics(o *Options, memberID uint64) *serverMetrics {
 		Server: metrics.NewServer(o.Registerer, metrics.ServerInfo{
 			Version: o.Version, EtcdVersion: version.Version, MemberID: memberID, QuotaBytes: o.QuotaBackendBytes,
 		}),
-		rpc:       newRPCMetrics(o.Registerer, o.Metrics),
+		rpc:       newRPCMetrics(o.Registerer, o.ExtensiveMetrics),
 		health:    metrics.NewHealth(o.Registerer),
 		proposals: make(map[wire.Kind]outcomes),
 		applies:   make(map[wire.Kind]outcomes),

@@ -6,22 +6,20 @@ package etcdapi
 import (
 	"cmp"
 	"context"
-	"errors"
-	"fmt"
 	"math"
 	"time"
 
 	"github.com/jonboulle/clockwork"
 	"github.com/prometheus/client_golang/prometheus"
-	"go.etcd.io/etcd/server/v3/etcdserver/api/membership"
 	"go.opentelemetry.io/otel/trace"
 	"go.uber.org/zap"
+	"google.golang.org/grpc/keepalive"
 
 	"keelson.io/keelson/etcdapi/compactor"
-	"keelson.io/keelson/internal/space"
 )
 
-// Options of a Server. The zero value of a field stands for its default, which is etcd's unless said otherwise.
+// Options of a Server. Most are the values of flags, which server/options has checked and completed. The server takes
+// them as they are, so a field has no default unless its comment names one.
 type Options struct {
 	// Clock is the source of all time. Default: the machine's clock.
 	Clock clockwork.Clock
@@ -32,80 +30,62 @@ type Options struct {
 	Name       string
 	ClientURLs []string
 
-	// ElectionTimeout is that of the log. Timeouts of requests and leases are derived from it. Default: 1 second.
+	// ElectionTimeout is that of the log. Timeouts of requests and leases are derived from it.
 	ElectionTimeout time.Duration
 	// MaxRequestBytes is the size of the largest entry that is proposed. The time in the entry does not count. gRPC
-	// messages may be 512 KiB larger. Default: 1.5 MiB.
+	// messages may be 512 KiB larger.
 	MaxRequestBytes int
-	// MaxTxnOps is the largest number of compares, successes or failures on one path through a transaction. Default:
-	// 128.
+	// MaxTxnOps is the largest number of compares, successes or failures on one path through a transaction.
 	MaxTxnOps int
-	// MaxConcurrentStreams is the largest number of open requests on one connection. Default: math.MaxUint32.
+	// MaxConcurrentStreams is the largest number of open requests on one connection. 0: no limit.
 	MaxConcurrentStreams uint32
-	// MaxRunningCalls is the largest number of calls of one connection that run at a time. It includes calls that the
-	// client has cancelled, which MaxConcurrentStreams does not. Default: 10,000; etcd has no limit.
-	MaxRunningCalls int
 	// RangeBytesInFlight is the largest total size of responses with key-values that clients have not read yet. A
-	// single response may be larger. Responses of up to 64 KiB are not counted. Default: 1 GiB; etcd has no limit.
+	// single response may be larger. Responses of up to 64 KiB are not counted.
 	RangeBytesInFlight int64
 	// QuotaBackendBytes is the space at which writes are refused and the NOSPACE alarm is raised. Negative: no quota.
-	// Default: 2 GiB.
 	QuotaBackendBytes int64
 	// DiskReserveBytes is the free space on this member's disks below which writes are refused, unless a quorum of the
-	// others has room. The exceptions are the same as for the quota. Negative: none. Default: 128 MiB; etcd has none.
+	// others has room. The exceptions are the same as for the quota. 0: none.
 	DiskReserveBytes int64
 	// MakeRoom is called before the store makes room on its disk, ten times a second. It may be nil.
 	MakeRoom func()
 	// QuotaAsEtcd turns off the exceptions for writes that Kubernetes can't do without. It also leaves the alarm raised
 	// until an operator disarms it.
 	QuotaAsEtcd bool
-	// SnapshotStreams is how many clients can download a snapshot at a time. Others wait. Default: 2.
-	SnapshotStreams int
-	// SnapshotStallTimeout is how long such a client may read nothing before its stream is ended. Default: 10 minutes;
-	// etcd has no limit.
+	// SnapshotStallTimeout is how long a client that downloads a snapshot may read nothing before its stream is ended.
 	SnapshotStallTimeout time.Duration
-	// ClientStallTimeout is how long a client may read nothing before its connection is closed, if other requests wait
-	// for its memory. Default: 1 minute; etcd has no limit.
-	ClientStallTimeout time.Duration
 	// AutoCompaction says how much history automatic compaction keeps. Default: everything.
 	AutoCompaction compactor.Retention
 	// HasBackups tells readers of the history that the member has a schedule for backups.
 	HasBackups bool
-	// CompactHashCheckInterval is the time between two comparisons of the members' compaction hashes. Negative: none.
-	// Default: 1 minute.
+	// CompactHashCheckInterval is the time between two comparisons of the members' compaction hashes. 0: none.
 	CompactHashCheckInterval time.Duration
-	// DowngradeCheckInterval is the time between two checks whether a downgrade is complete. Negative: none. Default: 5
-	// seconds.
+	// DowngradeCheckInterval is the time between two checks whether a downgrade is complete. 0: none.
 	DowngradeCheckInterval time.Duration
-	// CorruptCheckTime is the time between two comparisons of the members' whole histories. Default: none.
+	// CorruptCheckTime is the time between two comparisons of the members' whole histories. 0: none.
 	CorruptCheckTime time.Duration
-	// WatchProgressInterval is the time between progress notifications of a watch that asks for them, at least 100 ms;
-	// up to a tenth is added by chance. Default: 10 minutes.
+	// WatchProgressInterval is the time between progress notifications of a watch that asks for them. Up to a tenth
+	// is added by chance.
 	WatchProgressInterval time.Duration
 
 	// UnsafeReconfig allows changes of membership that might cost the cluster its quorum.
 	UnsafeReconfig bool
 	// MaxLearners is the largest number of learners. As in etcd, applying an entry depends on it, so it must be the
-	// same on all members. Default: 1.
+	// same on all members.
 	MaxLearners int
 
-	// KeepAliveMinTime is the shortest interval at which a client may send pings. Default: 5 seconds.
+	// KeepAliveMinTime is the shortest interval at which a client may send pings. 0: no limit.
 	KeepAliveMinTime time.Duration
-	// KeepAliveInterval is the idle time after which a client is pinged. Default: 2 hours.
-	KeepAliveInterval time.Duration
-	// KeepAliveTimeout is how long the client may take to answer the ping. Default: 20 seconds.
-	KeepAliveTimeout time.Duration
-	// FirstBytesTimeout is how long a new connection may take to send the bytes that tell gRPC from HTTP. Default: 10
-	// seconds; etcd has no limit.
-	FirstBytesTimeout time.Duration
+	// KeepAliveInterval is the idle time after which a client is pinged, and KeepAliveTimeout is how long the client
+	// may take to answer. If either is 0, neither applies.
+	KeepAliveInterval, KeepAliveTimeout time.Duration
 
-	// WarningApplyDuration is the duration above which applying an entry, or a read, is logged as slow. Default: 100
-	// ms.
+	// WarningApplyDuration is the duration above which applying an entry, or a read, is logged as slow.
 	WarningApplyDuration time.Duration
-	// WarningUnaryRequestDuration is the duration above which a request is logged as slow. Default: 300 ms.
+	// WarningUnaryRequestDuration is the duration above which a request is logged as slow.
 	WarningUnaryRequestDuration time.Duration
-	// Metrics is "basic", or "extensive" for histograms of gRPC methods. Default: basic.
-	Metrics string
+	// ExtensiveMetrics adds histograms of gRPC methods.
+	ExtensiveMetrics bool
 	// Registerer gets the metrics. Gatherer returns those that /metrics serves. Default: the default registry, which
 	// has the metrics of etcd's packages.
 	Registerer prometheus.Registerer
@@ -123,82 +103,62 @@ type Options struct {
 	TracerProvider trace.TracerProvider
 	// Profiling serves /debug/pprof.
 	Profiling bool
+
+	// Tests lower these limits. Zero stands for the constant of the same name.
+	maxRunningCalls    int
+	snapshotStreams    int
+	clientStallTimeout time.Duration
+	firstBytesTimeout  time.Duration
 }
 
+// Limits that no flag changes, and that etcd does not have.
 const (
-	minWatchProgressInterval = 100 * time.Millisecond
+	// maxRunningCalls is the largest number of calls of one connection that run at a time. It includes calls that the
+	// client has cancelled, which MaxConcurrentStreams does not.
+	maxRunningCalls = 10_000
+	// snapshotStreams is how many clients can download a snapshot at a time. Others wait.
+	snapshotStreams = 2
+	// clientStallTimeout is how long a client may read nothing before its connection is closed, if other requests wait
+	// for its memory.
+	clientStallTimeout = time.Minute
+	// firstBytesTimeout is how long a new connection may take to send the bytes that tell gRPC from HTTP.
+	firstBytesTimeout = 10 * time.Second
+)
+
+const (
 	// grpcOverheadBytes is how much larger a gRPC message may be than the entry of its request.
 	grpcOverheadBytes = 512 << 10
 	// minTxnParts is the least that maxTxnParts may be.
-	minTxnParts      = 20_000
-	basicMetrics     = "basic"
-	extensiveMetrics = "extensive"
+	minTxnParts = 20_000
 )
 
-// SetDefaults fills in fields that are zero.
-func (o *Options) SetDefaults() {
+// setDefaults fills in the fields that no flag sets.
+func (o *Options) setDefaults() {
 	o.Clock = cmp.Or(o.Clock, clockwork.NewRealClock())
 	o.Logger = cmp.Or(o.Logger, zap.NewNop())
-	o.ElectionTimeout = cmp.Or(o.ElectionTimeout, time.Second)
-	o.MaxRequestBytes = cmp.Or(o.MaxRequestBytes, 1536<<10)
-	o.MaxTxnOps = cmp.Or(o.MaxTxnOps, 128)
-	o.MaxConcurrentStreams = cmp.Or(o.MaxConcurrentStreams, math.MaxUint32)
-	o.MaxRunningCalls = cmp.Or(o.MaxRunningCalls, 10_000)
-	o.RangeBytesInFlight = cmp.Or(o.RangeBytesInFlight, 1<<30)
-	o.QuotaBackendBytes = cmp.Or(o.QuotaBackendBytes, 2<<30)
-	o.DiskReserveBytes = cmp.Or(o.DiskReserveBytes, space.DefaultReserve)
-	o.SnapshotStreams = cmp.Or(o.SnapshotStreams, 2)
-	o.SnapshotStallTimeout = cmp.Or(o.SnapshotStallTimeout, 10*time.Minute)
-	o.ClientStallTimeout = cmp.Or(o.ClientStallTimeout, time.Minute)
-	o.CompactHashCheckInterval = cmp.Or(o.CompactHashCheckInterval, time.Minute)
-	o.DowngradeCheckInterval = cmp.Or(o.DowngradeCheckInterval, 5*time.Second)
-	o.MaxLearners = cmp.Or(o.MaxLearners, membership.DefaultMaxLearners)
-	o.WatchProgressInterval = cmp.Or(o.WatchProgressInterval, 10*time.Minute)
-	o.WatchProgressInterval = max(o.WatchProgressInterval, minWatchProgressInterval)
-	o.KeepAliveMinTime = cmp.Or(o.KeepAliveMinTime, 5*time.Second)
-	o.KeepAliveInterval = cmp.Or(o.KeepAliveInterval, 2*time.Hour)
-	o.KeepAliveTimeout = cmp.Or(o.KeepAliveTimeout, 20*time.Second)
-	o.FirstBytesTimeout = cmp.Or(o.FirstBytesTimeout, 10*time.Second)
-	o.WarningApplyDuration = cmp.Or(o.WarningApplyDuration, 100*time.Millisecond)
-	o.WarningUnaryRequestDuration = cmp.Or(o.WarningUnaryRequestDuration, 300*time.Millisecond)
-	o.Metrics = cmp.Or(o.Metrics, basicMetrics)
 	o.Version = cmp.Or(o.Version, "unknown")
 	o.Registerer = cmp.Or(o.Registerer, prometheus.DefaultRegisterer)
 	o.Gatherer = cmp.Or(o.Gatherer, prometheus.DefaultGatherer)
+	o.maxRunningCalls = cmp.Or(o.maxRunningCalls, maxRunningCalls)
+	o.snapshotStreams = cmp.Or(o.snapshotStreams, snapshotStreams)
+	o.clientStallTimeout = cmp.Or(o.clientStallTimeout, clientStallTimeout)
+	o.firstBytesTimeout = cmp.Or(o.firstBytesTimeout, firstBytesTimeout)
 }
 
-// Validate lists all faults at once. It expects defaults to be set.
-func (o *Options) Validate() error {
-	var faults []error
-	fault := func(bad bool, format string, args ...any) {
-		if bad {
-			faults = append(faults, fmt.Errorf(format, args...))
-		}
+// pings returns when the server pings its clients. If the flags turn that off, only gRPC's own check remains, as in
+// etcd. It pings a connection that has been silent for two hours.
+func (o *Options) pings() keepalive.ServerParameters {
+	if o.KeepAliveInterval == 0 || o.KeepAliveTimeout == 0 {
+		return keepalive.ServerParameters{}
 	}
-	for name, d := range map[string]time.Duration{
-		"ElectionTimeout":             o.ElectionTimeout,
-		"CorruptCheckTime":            o.CorruptCheckTime,
-		"SnapshotStallTimeout":        o.SnapshotStallTimeout,
-		"ClientStallTimeout":          o.ClientStallTimeout,
-		"WatchProgressInterval":       o.WatchProgressInterval,
-		"KeepAliveMinTime":            o.KeepAliveMinTime,
-		"KeepAliveInterval":           o.KeepAliveInterval,
-		"KeepAliveTimeout":            o.KeepAliveTimeout,
-		"FirstBytesTimeout":           o.FirstBytesTimeout,
-		"WarningApplyDuration":        o.WarningApplyDuration,
-		"WarningUnaryRequestDuration": o.WarningUnaryRequestDuration,
-	} {
-		fault(d < 0, "%s %v is negative", name, d)
-	}
-	fault(o.MaxRequestBytes < 0 || o.MaxRequestBytes > math.MaxInt32-grpcOverheadBytes,
-		"MaxRequestBytes %d is not between 1 and %d", o.MaxRequestBytes, math.MaxInt32-grpcOverheadBytes)
-	fault(o.SnapshotStreams < 0, "SnapshotStreams %d is negative", o.SnapshotStreams)
-	fault(o.RangeBytesInFlight < 0, "RangeBytesInFlight %d is negative", o.RangeBytesInFlight)
-	fault(o.MaxRunningCalls < 0, "MaxRunningCalls %d is negative", o.MaxRunningCalls)
-	fault(o.MaxLearners < 0, "MaxLearners %d is negative", o.MaxLearners)
-	fault(o.MaxTxnOps < 0, "MaxTxnOps %d is negative", o.MaxTxnOps)
-	fault(o.Metrics != basicMetrics && o.Metrics != extensiveMetrics, "Metrics %q is neither %q nor %q", o.Metrics, basicMetrics, extensiveMetrics)
-	return errors.Join(faults...)
+	return keepalive.ServerParameters{Time: o.KeepAliveInterval, Timeout: o.KeepAliveTimeout}
+}
+
+// clientPings returns how often clients may ping. They need no open call, because with TLS, etcd answers any number of
+// pings.
+func (o *Options) clientPings() keepalive.EnforcementPolicy {
+	// gRPC would take 0 for five minutes, and disconnect kube-apiserver.
+	return keepalive.EnforcementPolicy{MinTime: max(o.KeepAliveMinTime, time.Nanosecond), PermitWithoutStream: true}
 }
 
 // requestTimeout bounds the time of a proposal. It is five seconds for queues, disk and apply, plus two election

@@ -6,44 +6,24 @@ package etcdapi
 import (
 	"context"
 	"errors"
-	"strings"
+	"math"
 	"testing"
 	"time"
+
+	"go.uber.org/zap"
 )
 
-func TestDefaultsAreValid(t *testing.T) {
-	var o Options
-	o.SetDefaults()
-	if err := o.Validate(); err != nil {
-		t.Fatal(err)
-	}
+func TestDerivedLimits(t *testing.T) {
+	o := withFlags(Options{})
 	if o.requestTimeout() != 7*time.Second || o.maxMessageBytes() != 2<<20 {
 		t.Fatalf("timeout %v, message %d", o.requestTimeout(), o.maxMessageBytes())
 	}
-	short := Options{WatchProgressInterval: time.Millisecond}
-	short.SetDefaults()
-	if short.WatchProgressInterval != minWatchProgressInterval {
-		t.Errorf("progress every %v", short.WatchProgressInterval)
-	}
 }
 
-func TestAllFaultsAreListed(t *testing.T) {
-	o := Options{
-		ElectionTimeout: -1, KeepAliveMinTime: -1, KeepAliveInterval: -1, KeepAliveTimeout: -1, FirstBytesTimeout: -1,
-		WarningApplyDuration: -1, WarningUnaryRequestDuration: -1, MaxRequestBytes: -1, MaxTxnOps: -1, Metrics: "much",
-	}
-	o.SetDefaults()
-	err := o.Validate()
-	if err == nil {
-		t.Fatal("no error")
-	}
-	for _, field := range []string{
-		"ElectionTimeout", "KeepAliveMinTime", "KeepAliveInterval", "KeepAliveTimeout", "FirstBytesTimeout",
-		"WarningApplyDuration", "WarningUnaryRequestDuration", "MaxRequestBytes", "MaxTxnOps", "Metrics",
-	} {
-		if !strings.Contains(err.Error(), field) {
-			t.Errorf("%s is not named in %q", field, err)
-		}
+// TestNoLimitOfStreams checks that 0 does not leave clients with TLS to the limit of net/http.
+func TestNoLimitOfStreams(t *testing.T) {
+	if got := newHTTP(&Options{Logger: zap.NewNop()}, nil).HTTP2.MaxConcurrentStreams; got != math.MaxInt32 {
+		t.Errorf("a connection may have %d streams", got)
 	}
 }
 

@@ -50,10 +50,7 @@ func TestEntryIDs(t *testing.T) {
 	for range 2 {
 		opts := *n.assembly.opts
 		opts.Clock, opts.Registerer = clock, prometheus.NewRegistry()
-		member, err := assemble(opts, n.assembly.Parts)
-		if err != nil {
-			t.Fatal(err)
-		}
+		member := assemble(opts, n.assembly.Parts)
 		defer member.cancel()
 		for range 1000 {
 			id := member.proposer.header().ID

@@ -25,7 +25,7 @@ type rpcMetrics struct {
 	methods map[string]*methodMetrics // by full name; fixed before the first request
 }
 
-func newRPCMetrics(reg prometheus.Registerer, detail string) *rpcMetrics {
+func newRPCMetrics(reg prometheus.Registerer, extensive bool) *rpcMetrics {
 	method := []string{"grpc_type", "grpc_service", "grpc_method"}
 	counters := func(name, help string, labels ...string) *prometheus.CounterVec {
 		vec := prometheus.NewCounterVec(prometheus.CounterOpts{Name: "grpc_server_" + name, Help: help}, append(method, labels...))
@@ -39,7 +39,7 @@ func newRPCMetrics(reg prometheus.Registerer, detail string) *rpcMetrics {
 		handled:  counters("handled_total", "RPCs ended, by the code they ended with.", "grpc_code"),
 		methods:  make(map[string]*methodMetrics),
 	}
-	if detail == extensiveMetrics {
+	if extensive {
 		m.seconds = prometheus.NewHistogramVec(prometheus.HistogramOpts{
 			Name: "grpc_server_handling_seconds", Help: "Duration of RPCs.", Buckets: prometheus.DefBuckets,
 		}, method)

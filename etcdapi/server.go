@@ -4,6 +4,7 @@
 package etcdapi
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -21,7 +22,6 @@ import (
 	"google.golang.org/grpc/experimental"
 	grpchealth "google.golang.org/grpc/health"
 	healthpb "google.golang.org/grpc/health/grpc_health_v1"
-	"google.golang.org/grpc/keepalive"
 
 	"keelson.io/keelson/etcdapi/authority"
 	"keelson.io/keelson/etcdapi/codec"
@@ -97,11 +97,7 @@ const connWindowBytes = 16 << 20
 // NewServer returns a server that takes part in its cluster: it publishes its attributes and, when it leads, keeps
 // leases. It serves no clients until Serve.
 func NewServer(opts Options, parts Parts) (*Server, error) {
-	a, err := assemble(opts, parts)
-	if err != nil {
-		return nil, err
-	}
-	return a.start()
+	return assemble(opts, parts).start()
 }
 
 // start makes the server and starts its background work.
@@ -181,13 +177,9 @@ func (a *assembly) newGRPC(gate *gate) (*grpc.Server, *grpchealth.Server, *clien
 		grpc.StaticConnWindowSize(connWindowBytes),
 		grpc.MaxConcurrentStreams(a.opts.MaxConcurrentStreams),
 		grpc.NumStreamWorkers(uint32(64*runtime.GOMAXPROCS(0))),
-		grpc.ConnectionTimeout(a.opts.FirstBytesTimeout), // a stop waits for the handshakes of connections
-		// With TLS, etcd answers any number of pings.
-		grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{MinTime: a.opts.KeepAliveMinTime, PermitWithoutStream: true}),
-		grpc.KeepaliveParams(keepalive.ServerParameters{
-			Time:    a.opts.KeepAliveInterval,
-			Timeout: a.opts.KeepAliveTimeout,
-		}),
+		grpc.ConnectionTimeout(a.opts.firstBytesTimeout), // a stop waits for the handshakes of connections
+		grpc.KeepaliveEnforcementPolicy(a.opts.clientPings()),
+		grpc.KeepaliveParams(a.opts.pings()),
 	)...)
 	kv, watch := a.newKV(), a.newWatch()
 	codec.RegisterKVServer(server, kv)
@@ -206,13 +198,14 @@ func (a *assembly) newGRPC(gate *gate) (*grpc.Server, *grpchealth.Server, *clien
 }
 
 func newHTTP(opts *Options, handler http.Handler) *http.Server {
+	streams := cmp.Or(opts.MaxConcurrentStreams, math.MaxUint32) // net/http would take 0 for a small limit
 	return &http.Server{
 		Handler:           handler,
 		ReadHeaderTimeout: readHeaderTimeout,
 		MaxHeaderBytes:    maxHeaderBytes,
 		ConnContext:       withConn,
 		HTTP2: &http.HTTP2Config{
-			MaxConcurrentStreams:          int(min(opts.MaxConcurrentStreams, math.MaxInt32)),
+			MaxConcurrentStreams:          int(min(streams, math.MaxInt32)),
 			MaxReceiveBufferPerConnection: connWindowBytes, // one stream that is not read must not stop the others
 		},
 		ErrorLog: PanicLog(opts.Logger),

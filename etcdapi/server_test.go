@@ -475,7 +475,7 @@ func TestRestartKeepsWhatWasAcknowledged(t *testing.T) {
 }
 
 func TestGarbageOnThePort(t *testing.T) {
-	n := startNode(t, t.TempDir(), Options{FirstBytesTimeout: 200 * time.Millisecond})
+	n := startNode(t, t.TempDir(), Options{firstBytesTimeout: 200 * time.Millisecond})
 	for _, garbage := range []string{
 		"\x00\x01\x02\x03", "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\xff\xff\xff\xff\xff\xff\xff\xff\xff", "GET", "\r\n\r\n\r\n", "",
 		strings.Repeat("A", 1<<20), "PRI * HT",

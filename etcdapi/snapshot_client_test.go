@@ -68,7 +68,7 @@ func TestSnapshotMessages(t *testing.T) {
 
 // Clients that stop reading, also behind a proxy, or disconnect, do not prevent others from getting a snapshot.
 func TestSnapshotAbandoned(t *testing.T) {
-	n := startNode(t, t.TempDir(), Options{SnapshotStreams: 1, SnapshotStallTimeout: 3 * time.Second})
+	n := startNode(t, t.TempDir(), Options{snapshotStreams: 1, SnapshotStallTimeout: 3 * time.Second})
 	c := n.client()
 	fillStore(t, c)
 	open := func(ctx context.Context) pb.Maintenance_SnapshotClient {
@@ -108,7 +108,7 @@ func TestSnapshotAbandoned(t *testing.T) {
 
 // A server that stops does not wait for a client that reads a snapshot.
 func TestSnapshotStop(t *testing.T) {
-	n := startNode(t, t.TempDir(), Options{SnapshotStreams: 1})
+	n := startNode(t, t.TempDir(), Options{snapshotStreams: 1})
 	c := n.client()
 	fillStore(t, c)
 	m := pb.NewMaintenanceClient(c.ActiveConnection())

@@ -124,7 +124,7 @@ func TestStopWithStuckClients(t *testing.T) {
 
 // A client whose process is stopped blocks the lists of others for a limited time only.
 func TestStalledClientIsCut(t *testing.T) {
-	n := startFull(t, Options{ClientStallTimeout: 500 * time.Millisecond})
+	n := startFull(t, Options{clientStallTimeout: 500 * time.Millisecond})
 	other := n.client()
 	for name, test := range map[string]struct {
 		ask  func(context.Context, *clientv3.Client) error
@@ -161,7 +161,7 @@ func TestStalledClientIsCut(t *testing.T) {
 // A client that never reads some of its responses, and reads others on the same connection, blocks the lists of others
 // for a limited time only.
 func TestForgottenStreamsAreCut(t *testing.T) {
-	n := startFull(t, Options{ClientStallTimeout: 500 * time.Millisecond})
+	n := startFull(t, Options{clientStallTimeout: 500 * time.Millisecond})
 	ctx := testContext(t)
 	if _, err := n.client().Put(ctx, "small", strings.Repeat("x", 32<<10)); err != nil {
 		t.Fatal(err)

@@ -17,12 +17,12 @@ import (
 // Serve serves gRPC and HTTP clients on l, from when the server is ready until Stop. With a handshake, clients must use
 // TLS. It returns nil after Stop. It may be called for several listeners.
 func (s *Server) Serve(l net.Listener, handshake portmux.Handshake) error {
-	return s.serve(portmux.New(s.ofClients(l, forHTTP), s.opts.Clock, s.opts.FirstBytesTimeout, handshake), announcement(handshake))
+	return s.serve(portmux.New(s.ofClients(l, forHTTP), s.opts.Clock, s.opts.firstBytesTimeout, handshake), announcement(handshake))
 }
 
 // ServeEither is Serve for clients with and without TLS.
 func (s *Server) ServeEither(l net.Listener, handshake portmux.Handshake) error {
-	return s.serve(portmux.NewEither(s.ofClients(l, forHTTP), s.opts.Clock, s.opts.FirstBytesTimeout, handshake), servingPlain, servingSecure)
+	return s.serve(portmux.NewEither(s.ofClients(l, forHTTP), s.opts.Clock, s.opts.firstBytesTimeout, handshake), servingPlain, servingSecure)
 }
 
 // Log lines for each kind of listener, in etcd's words.
@@ -79,7 +79,7 @@ func (s *Server) begin() bool {
 
 // ServeMetrics serves /metrics and the health checks on l until Stop. With a handshake, clients must use TLS.
 func (s *Server) ServeMetrics(l net.Listener, handshake portmux.Handshake) error {
-	l = portmux.Listen(s.ofClients(l, forMetrics), s.opts.Clock, s.opts.FirstBytesTimeout, handshake)
+	l = portmux.Listen(s.ofClients(l, forMetrics), s.opts.Clock, s.opts.firstBytesTimeout, handshake)
 	return s.serveError(s.observe.Serve(l))
 }
 
@@ -118,7 +118,7 @@ func (s *Server) ServeOnly(traffic Traffic, l net.Listener, handshake portmux.Ha
 	if traffic == OnlyGRPC {
 		to = forGRPC
 	}
-	l = portmux.Listen(s.ofClients(l, to), s.opts.Clock, s.opts.FirstBytesTimeout, handshake)
+	l = portmux.Listen(s.ofClients(l, to), s.opts.Clock, s.opts.firstBytesTimeout, handshake)
 	l = &onceListener{Listener: l} // both Stop and the serving server close it
 	if !s.keep(l) {
 		return l.Close()

@@ -5,10 +5,12 @@ package etcdapi
 
 import (
 	"bytes"
+	"errors"
 	"io"
 	"net"
 	"net/http"
 	"net/http/httptest"
+	"os"
 	"strings"
 	"testing"
 	"testing/iotest"
@@ -44,9 +46,10 @@ func (n *node) begin(settings bool) (net.Conn, *http2.Framer) {
 	return conn, framer
 }
 
-// TestIdlePings pings without a call, as clients do to keep a connection open.
+// TestIdlePings pings without a call, as clients do to keep a connection open. With a minimum time of 0, a client may
+// ping as often as it likes.
 func TestIdlePings(t *testing.T) {
-	n := startNode(t, t.TempDir(), Options{KeepAliveMinTime: time.Nanosecond})
+	n := startNode(t, t.TempDir(), Options{KeepAliveMinTime: 0})
 	_, framer := n.begin(true)
 	for i := range 10 {
 		if err := framer.WritePing(false, [8]byte{}); err != nil {
@@ -66,9 +69,49 @@ func TestIdlePings(t *testing.T) {
 	}
 }
 
+// TestServerPings checks that an idle client is pinged only if both the interval and the timeout are set.
+func TestServerPings(t *testing.T) {
+	const interval = time.Second // gRPC's shortest
+	for name, test := range map[string]struct {
+		opts   Options
+		pinged bool
+	}{
+		"both":        {Options{KeepAliveInterval: interval, KeepAliveTimeout: time.Minute}, true},
+		"no timeout":  {Options{KeepAliveInterval: interval}, false},
+		"no interval": {Options{KeepAliveTimeout: interval}, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			conn, framer := startNode(t, t.TempDir(), test.opts).begin(true)
+			if !test.pinged {
+				if err := conn.SetDeadline(time.Now().Add(3 * interval)); err != nil {
+					t.Fatal(err)
+				}
+			}
+			err := awaitPing(framer)
+			if test.pinged && err != nil {
+				t.Errorf("no ping arrived: %v", err)
+			}
+			if !test.pinged && !errors.Is(err, os.ErrDeadlineExceeded) {
+				t.Errorf("a ping arrived, or the connection was closed: %v", err)
+			}
+		})
+	}
+}
+
+// awaitPing reads frames until a ping arrives, or the connection ends or reaches its deadline.
+func awaitPing(framer *http2.Framer) error {
+	for {
+		frame, err := framer.ReadFrame()
+		if _, isPing := frame.(*http2.PingFrame); isPing || err != nil {
+			return err
+		}
+	}
+}
+
 // TestStopWithSilentClient stops a server while a client has begun a connection and sends nothing more.
 func TestStopWithSilentClient(t *testing.T) {
-	n := startNode(t, t.TempDir(), Options{FirstBytesTimeout: 2 * time.Second})
+	n := startNode(t, t.TempDir(), Options{firstBytesTimeout: 2 * time.Second})
 	n.begin(false)
 	start := time.Now()
 	n.close()

@@ -28,6 +28,7 @@ import (
 
 	"keelson.io/keelson/etcdapi/authority"
 	"keelson.io/keelson/etcdapi/lessor"
+	"keelson.io/keelson/internal/defaults"
 	"keelson.io/keelson/raftlog"
 	"keelson.io/keelson/raftlog/peer"
 	"keelson.io/keelson/replica"
@@ -205,10 +206,7 @@ func (m *third) url() string { return "http://" + m.peer.Listener.Addr().String(
 func (c *trio) openStore(m *third, opts trioOptions) {
 	c.t.Helper()
 	var err error
-	m.lessor, err = lessor.New(lessor.Options{Clock: m.time, CheckpointInterval: opts.checkpointInterval})
-	if err != nil {
-		c.t.Fatal(err)
-	}
+	m.lessor = lessor.New(lessor.Options{Clock: m.time, CheckpointInterval: opts.checkpointInterval, RetryInterval: revokeAgainAfter})
 	m.dbPath = filepath.Join(c.t.TempDir(), "keelson.db")
 	m.users, err = authority.New(authority.Options{Token: authority.SimpleToken, BcryptCost: bcrypt.MinCost})
 	if err != nil {
@@ -236,18 +234,19 @@ func (c *trio) startMember(m *third, identity bootstrap.Identity, opts trioOptio
 	core, logs := observer.New(zap.InfoLevel)
 	m.logs = logs
 	registry := prometheus.NewRegistry()
-	api := Options{
+	api := withFlags(Options{
 		Name: m.name, ClientURLs: []string{"http://127.0.0.1:1"}, ElectionTimeout: electionTimeout, Logger: zap.New(core),
-		Registerer: registry, Gatherer: registry, CompactHashCheckInterval: -1,
-		QuotaBackendBytes: opts.quotaBytes,
-	}
+		Registerer: registry, Gatherer: registry, QuotaBackendBytes: opts.quotaBytes,
+	})
 	RestoreLeases(m.lessor, m.store)
-	machine := replica.New(m.store, replica.Options{Clock: api.Clock, Logger: api.Logger})
+	machine := replica.New(m.store, machineOptions(api))
 	machine.Connect(identity.MemberID, link{c, m}, c.t.TempDir())
 	var err error
 	m.log, err = raftlog.Open(raftlog.Options{
 		DataDir: c.t.TempDir(), MemberID: identity.MemberID, ClusterID: identity.ClusterID, Peers: identity.Peers,
-		TickInterval: electionTimeout / 10, Clock: pausedClock{clockwork.NewRealClock(), &m.paused}, Transport: link{c, m},
+		TickInterval: electionTimeout / electionTicks, ElectionTicks: electionTicks,
+		SnapshotCount: defaults.SnapshotCount, SnapshotCatchUpEntries: defaults.SnapshotCatchUpEntries,
+		Clock: pausedClock{clockwork.NewRealClock(), &m.paused}, Transport: link{c, m},
 		UnsafeNoFsync: true, // a leader whose disk is slow hands leadership over
 	}, strayMachine{machine, &m.strays})
 	must(err)
@@ -266,10 +265,9 @@ func (c *trio) startMember(m *third, identity bootstrap.Identity, opts trioOptio
 		}
 	})
 	transport := &http.Transport{}
-	m.assembly, err = assemble(api, Parts{
+	m.assembly = assemble(api, Parts{
 		Store: m.store, Log: m.log, StateMachine: machine, Lessor: m.lessor, PeerTransport: transport, Authority: m.users,
 	})
-	must(err)
 	m.Server, err = m.start()
 	must(err)
 	mux := http.NewServeMux() // tests put handlers of their own before it

@@ -169,7 +169,7 @@ func (c *cluster) start(id uint64) {
 	c.net.mu.Unlock()
 	c.reading[id] = stop
 	c.storages[id] = newTestStorage(c.dirs[id])
-	opts := Options{
+	opts := withFlags(Options{
 		Storage:      c.storages[id],
 		MemberID:     id,
 		ClusterID:    testCluster,
@@ -178,7 +178,7 @@ func (c *cluster) start(id uint64) {
 		TickInterval: 20 * time.Millisecond,
 		// Proposals survive whatever the tests do, however slow the machine is.
 		ProposalTimeout: time.Minute,
-	}
+	})
 	for _, p := range c.founders {
 		opts.Peers = append(opts.Peers, raft.Peer{ID: p, Context: fmt.Appendf(nil, "member %d", p)})
 	}

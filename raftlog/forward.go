@@ -118,7 +118,7 @@ func (i *inbox) deferLocked(m *raftpb.Message, ticks uint64, opts *Options) {
 		bytes += uint64(len(e.GetData()))
 	}
 	n := i.count + len(m.GetEntries())
-	if n <= opts.MaxPendingProposals && i.bytes+bytes <= min(opts.MaxPendingBytes, opts.BacklogBytes) {
+	if n <= opts.maxPendingProposals && i.bytes+bytes <= min(opts.maxPendingBytes, opts.BacklogBytes) {
 		i.deferred = append(i.deferred, deferral{m, ticks})
 		i.count, i.bytes = n, i.bytes+bytes
 	}
@@ -157,7 +157,7 @@ func isMember(conf *raftpb.ConfState, id uint64) bool {
 // yet. It also defers messages while the leader refuses even urgent proposals of its own, because too many entries wait
 // to be applied. It declines superseded changes.
 func (l *Log) stepOrDeferLocked(m *raftpb.Message, ticks uint64) error {
-	if l.refused || l.committed.Load() > l.applied.Load()+urgentShare*l.opts.MaxApplyGap {
+	if l.refused || l.committed.Load() > l.applied.Load()+urgentShare*l.opts.maxApplyGap {
 		l.inbox.deferLocked(m, ticks, &l.opts)
 		return nil
 	}

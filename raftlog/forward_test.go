@@ -77,7 +77,7 @@ func TestChangesAtOnce(t *testing.T) {
 
 // The number of forwarded proposals that wait at a leader is bounded, even for small proposals.
 func TestDeferredIsBounded(t *testing.T) {
-	l := &Log{opts: Options{MaxPendingProposals: 10, MaxPendingBytes: 1000, BacklogBytes: 1000}}
+	l := &Log{opts: Options{maxPendingProposals: 10, maxPendingBytes: 1000, BacklogBytes: 1000}}
 	for _, c := range []struct{ bytes, want int }{{1, 5}, {300, 1}} {
 		l.inbox.deferred, l.inbox.count, l.inbox.bytes = nil, 0, 0
 		data := make([]byte, c.bytes)

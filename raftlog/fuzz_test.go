@@ -156,10 +156,10 @@ func FuzzStepFields(f *testing.F) {
 // openForFuzz opens a log of member 1 of three, with a few entries, in the given state.
 func openForFuzz(t *testing.T, role byte) *Manual {
 	smallSegments(t, 16<<10)
-	opts := Options{
+	opts := withFlags(Options{
 		Storage: newTestStorage(t.TempDir()), MemberID: 1, ClusterID: testCluster, Transport: fuzzLink{t}, Clock: clockwork.NewFakeClock(),
 		SnapshotCount: 5, SnapshotCatchUpEntries: 1, SnapshotCatchUpBytes: 1,
-	}
+	})
 	for id := range uint64(3) {
 		opts.Peers = append(opts.Peers, raft.Peer{ID: id + 1, Context: []byte("member")})
 	}

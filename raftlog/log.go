@@ -110,10 +110,7 @@ func Open(opts Options, sm StateMachine) (*Log, error) {
 
 // prepare opens a log without starting its goroutines.
 func prepare(opts Options, sm StateMachine) (*Log, error) {
-	opts.SetDefaults()
-	if err := opts.Validate(); err != nil {
-		return nil, err
-	}
+	opts.setDefaults()
 	l := &Log{
 		opts:          opts,
 		sm:            sm,
@@ -278,8 +275,8 @@ func (l *Log) raftConfig(applied uint64) *raft.Config {
 		Applied:                  applied,
 		AsyncStorageWrites:       true,
 		MaxSizePerMsg:            maxMessageBytes,
-		MaxCommittedSizePerReady: l.opts.MaxApplyBytes,
-		// MaxPendingBytes bounds proposals before they reach raft. These bounds count as long as other members can't
+		MaxCommittedSizePerReady: maxApplyBytes,
+		// maxPendingBytes bounds proposals before they reach raft. These bounds count as long as other members can't
 		// save entries, or get them over a slow link.
 		MaxUncommittedEntriesSize: l.opts.BacklogBytes,
 		MaxInflightBytes:          max(l.opts.BacklogBytes, maxMessageBytes),

@@ -4,12 +4,15 @@
 package raftlog
 
 import (
+	"cmp"
 	"context"
 	"testing"
 	"time"
 
 	"go.etcd.io/raft/v3"
 	"go.uber.org/goleak"
+
+	"keelson.io/keelson/internal/defaults"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -26,16 +29,27 @@ func testContext(t *testing.T) context.Context {
 	return ctx
 }
 
+// withFlags gives the fields that a test leaves at zero the defaults of their flags.
+func withFlags(o Options) Options {
+	o.TickInterval = cmp.Or(o.TickInterval, defaults.HeartbeatMillis*time.Millisecond)
+	o.ElectionTicks = cmp.Or(o.ElectionTicks, defaults.ElectionMillis/defaults.HeartbeatMillis)
+	o.SnapshotCount = cmp.Or(o.SnapshotCount, defaults.SnapshotCount)
+	o.SnapshotCatchUpEntries = cmp.Or(o.SnapshotCatchUpEntries, defaults.SnapshotCatchUpEntries)
+	o.MaxSnapshots = cmp.Or(o.MaxSnapshots, defaults.MaxSnapshots)
+	o.MaxWALs = cmp.Or(o.MaxWALs, defaults.MaxWALs)
+	return o
+}
+
 // soloOptions returns the options of a cluster of one in dir. Syncs are disabled, because the tests crash processes and
 // not the machine.
 func soloOptions(dir string) Options {
-	return Options{
+	return withFlags(Options{
 		DataDir:       dir,
 		MemberID:      testMember,
 		ClusterID:     testCluster,
 		Peers:         []raft.Peer{{ID: testMember, Context: []byte(`{"name":"solo"}`)}},
 		UnsafeNoFsync: true,
-	}
+	})
 }
 
 func mustOpen(t *testing.T, opts Options, sm StateMachine) *Log {

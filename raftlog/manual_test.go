@@ -85,11 +85,11 @@ func newHand(t *testing.T, seed uint64) *hand {
 
 func (h *hand) open(id uint64) {
 	h.t.Helper()
-	opts := Options{
+	opts := withFlags(Options{
 		Storage: newTestStorage(h.dirs[id]), MemberID: id, ClusterID: testCluster, Transport: handLink{h, id}, Clock: h.clock,
 		SnapshotCount: 10, SnapshotCatchUpEntries: 5, SnapshotCatchUpBytes: 1,
 		ProposalTimeout: time.Hour, // the members' clocks run much faster than their other steps
-	}
+	})
 	for _, p := range members {
 		opts.Peers = append(opts.Peers, raft.Peer{ID: p, Context: fmt.Appendf(nil, "member %d", p)})
 	}

@@ -272,7 +272,7 @@ func TestLearnerWhileMembersChange(t *testing.T) {
 // gets the others.
 func TestStoreHangs(t *testing.T) {
 	const bound = 50
-	c := newClusterOf(t, members, func(_ uint64, o *Options) { o.BacklogEntries = bound })
+	c := newClusterOf(t, members, func(_ uint64, o *Options) { o.backlogEntries = bound })
 	defer c.stopAll()
 	want := make(map[uint64]string)
 	c.fill(want, 100, 10)
@@ -314,7 +314,7 @@ func TestStoreHangs(t *testing.T) {
 func TestLeadersStoreHangs(t *testing.T) {
 	const bad = 1
 	c := newClusterOf(t, members, func(id uint64, o *Options) {
-		o.MaxApplyGap = 20
+		o.maxApplyGap = 20
 		if id == bad {
 			o.ProposalTimeout = time.Second
 		}

@@ -240,7 +240,7 @@ func (l *Log) backlogFullLocked() bool {
 	if n == 0 || l.committed.Load() <= l.applied.Load() {
 		return false
 	}
-	return u.bytes >= l.opts.BacklogBytes || u.batches[n-1].index-u.batches[0].index >= l.opts.BacklogEntries
+	return u.bytes >= l.opts.BacklogBytes || u.batches[n-1].index-u.batches[0].index >= l.opts.backlogEntries
 }
 
 // hasOthers says whether the cluster has more than one member. A member that joins needs a snapshot in any case, if the

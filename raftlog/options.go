@@ -20,11 +20,9 @@ import (
 	"keelson.io/keelson/raftlog/disk"
 )
 
-// Unlimited as MaxWALs or MaxSnapshots keeps every file.
-const Unlimited = -1
-
-// Options configures a log: its files, its identity and its bounds. Zero fields take the default named in their
-// comment. Open fills and validates a copy; later changes have no effect.
+// Options configures a log: its files, its identity and its bounds. The log takes the values of flags as they are,
+// because server/options has checked and completed them. So a field has no default unless its comment names one. Open
+// keeps a copy; later changes have no effect.
 type Options struct {
 	// DataDir holds member/wal and member/snap. The caller holds the lock on it (see disk.LockDir). Required unless
 	// Storage is set.
@@ -56,9 +54,9 @@ type Options struct {
 	// Events are callbacks for metrics and tests. Default: no callbacks.
 	Events Events
 
-	// TickInterval is the time between heartbeats. Default 100 ms.
+	// TickInterval is the time between heartbeats.
 	TickInterval time.Duration
-	// ElectionTicks is the number of heartbeats that a follower misses before it campaigns. Default 10.
+	// ElectionTicks is the number of heartbeats that a follower misses before it campaigns.
 	ElectionTicks int
 	// DisablePreVote leaves out the pre-vote, which checks whether an election can succeed. Default false.
 	DisablePreVote bool
@@ -66,60 +64,45 @@ type Options struct {
 	// member from interrupting a leader that it has not heard yet. Default false.
 	EarlyElection bool
 
-	// SnapshotCount is the number of applied entries between snapshots. Default 10,000.
+	// SnapshotCount is the number of applied entries between snapshots.
 	SnapshotCount uint64
 	// SnapshotBytes is the payload of applied entries between snapshots, in bytes. The next start reads that much.
 	// Default 64 MiB.
 	SnapshotBytes uint64
-	// SnapshotCatchUpEntries is the number of applied entries kept for slow followers. Default 5,000.
+	// SnapshotCatchUpEntries is the number of applied entries kept for slow followers.
 	SnapshotCatchUpEntries uint64
 	// SnapshotCatchUpBytes bounds the payload of those entries, in bytes. Default 64 MiB.
 	SnapshotCatchUpBytes uint64
-	// SnapshotSends is the number of snapshots of the state that are sent at the same time, to different members.
-	// Default 2.
-	SnapshotSends int
-	// BacklogEntries and BacklogBytes bound what is kept in memory while a member is behind. Defaults 500,000
-	// and 512 MiB. Both bound the entries for the receiver of a snapshot, as far as the WAL can't keep them:
-	// beyond them the receiver needs another snapshot. Both also bound the entries that this member takes from the
-	// leader before it has applied the earlier ones. On a leader, BacklogBytes bounds the payload of three more
-	// things: entries that are not applied yet, entries on their way to one member, and forwarded proposals that wait.
-	BacklogEntries uint64
-	BacklogBytes   uint64
+	// BacklogBytes bounds what is kept in memory while a member is behind, together with backlogEntries. Both bound the
+	// entries for the receiver of a snapshot, as far as the WAL can't keep them: beyond them the receiver needs another
+	// snapshot. Both also bound the entries that this member takes from the leader before it has applied the earlier
+	// ones. On a leader, BacklogBytes bounds the payload of three more things: entries that are not applied yet,
+	// entries on their way to one member, and forwarded proposals that wait. Default 512 MiB.
+	BacklogBytes uint64
 	// ReserveBytes is the disk space that the WAL leaves free, beside that for four segments, when it keeps entries for
 	// the receiver of a snapshot. Default 0.
 	ReserveBytes uint64
 	// PutOffSnapshots says whether no snapshot may begin now: a snapshot removes files that another process may be
 	// copying. It may be called by several goroutines. Default: never.
 	PutOffSnapshots func() bool
-	// MaxSnapshots is the number of .snap files kept. Default 5.
+	// MaxSnapshots is the number of .snap files kept. 0 keeps all.
 	MaxSnapshots int
 	// MaxWALs is the number of WAL segments kept. Segments that are still needed are kept beyond it. It also bounds the
-	// copies of segments that a loss of power tore. Default 5.
+	// copies of segments that a loss of power tore. 0 keeps all.
 	MaxWALs int
 
-	// MaxBatchEntries and MaxBatchBytes bound the proposals that enter the log as one batch. A larger proposal is a
-	// batch of its own. Defaults 4,096 entries and 8 MiB.
+	// MaxBatchEntries bounds the proposals in one batch. Only tests set it. Default maxBatchEntries.
 	MaxBatchEntries int
-	MaxBatchBytes   uint64
-	// MaxApplyBytes bounds the payload of the entries given to one call of Apply. Default 8 MiB.
-	MaxApplyBytes uint64
-	// MaxPendingProposals and MaxPendingBytes bound the proposals that wait to enter the log. Beyond them Propose
-	// returns ErrTooManyRequests. Defaults 16,384 and 256 MiB.
-	MaxPendingProposals int
-	MaxPendingBytes     uint64
-	// MaxApplyGap bounds the entries that are committed and not yet applied. Beyond it Propose returns
-	// ErrTooManyRequests. Beyond twice as many, a leader also lets the proposals of other members wait. Default 5,000.
-	MaxApplyGap uint64
 	// ProposalTimeout is how long a proposal may wait for its outcome, to the precision of a tick. Then Propose returns
 	// context.DeadlineExceeded. A leader whose state machine applies nothing for as long transfers leadership.
 	// Default 5 seconds and two election timeouts, as in etcd.
 	ProposalTimeout time.Duration
-	// Urgent says whether the proposal with this data goes to the front of the queue. An urgent proposal may exceed the
-	// three bounds above, up to twice. Urgent must only look at the first bytes of data. Default nil: no proposal is
-	// urgent.
+	// Urgent says whether the proposal with this data goes to the front of the queue. An urgent proposal may exceed
+	// maxPendingProposals, maxPendingBytes and maxApplyGap, up to twice. Urgent must only look at the first bytes of
+	// data. Default nil: no proposal is urgent.
 	Urgent func(data []byte) bool
 	// Pacing lets large proposals wait while the log is busy, and deferrable ones for each other. That comes before
-	// ProposalTimeout begins. MaxPendingBytes plus BacklogBytes may wait. Default false.
+	// ProposalTimeout begins. maxPendingBytes plus BacklogBytes may wait. Default false.
 	Pacing bool
 	// Deferrable says whether the small proposal with this data may wait 30 ms to share a sync. Default nil: none may.
 	Deferrable func(data []byte) bool
@@ -132,7 +115,35 @@ type Options struct {
 
 	// UnsafeNoFsync disables syncing: a crash of the machine loses acknowledged writes. Default false.
 	UnsafeNoFsync bool
+
+	// Tests lower these bounds. Zero stands for the constant of the same name.
+	backlogEntries      uint64
+	maxBatchBytes       uint64
+	maxPendingProposals int
+	maxPendingBytes     uint64
+	maxApplyGap         uint64
 }
+
+// Bounds that no flag changes.
+const (
+	// backlogEntries is the number of entries that goes with Options.BacklogBytes.
+	backlogEntries = 500_000
+	// maxBatchEntries and maxBatchBytes bound the proposals that enter the log as one batch. A larger proposal is a
+	// batch of its own.
+	maxBatchEntries = 4096
+	maxBatchBytes   = 8 << 20
+	// maxApplyBytes bounds the payload of the entries given to one call of Apply.
+	maxApplyBytes = 8 << 20
+	// maxPendingProposals and maxPendingBytes bound the proposals that wait to enter the log. Beyond them Propose
+	// returns ErrTooManyRequests.
+	maxPendingProposals = 16_384
+	maxPendingBytes     = 256 << 20
+	// maxApplyGap bounds the entries that are committed and not yet applied. Beyond it Propose returns
+	// ErrTooManyRequests. Beyond twice as many, a leader also lets the proposals of other members wait.
+	maxApplyGap = 5000
+	// snapshotSends is the number of snapshots of the state that are sent at the same time, to different members.
+	snapshotSends = 2
+)
 
 // Transport carries messages to other members. Its methods must neither block nor call back into the Log.
 type Transport interface {
@@ -184,65 +195,23 @@ type Storage interface {
 	Close() error
 }
 
-// maxTickInterval catches a TickInterval in the wrong unit, which would look like a hang.
-const maxTickInterval = time.Minute
-
-// SetDefaults fills in fields that are zero.
-func (o *Options) SetDefaults() {
-	o.TickInterval = cmp.Or(o.TickInterval, 100*time.Millisecond)
-	o.ElectionTicks = cmp.Or(o.ElectionTicks, 10)
+// setDefaults fills in the fields that no flag sets.
+func (o *Options) setDefaults() {
 	o.ProposalTimeout = cmp.Or(o.ProposalTimeout, 5*time.Second+2*time.Duration(o.ElectionTicks)*o.TickInterval)
-	o.SnapshotCount = cmp.Or(o.SnapshotCount, 10_000)
 	o.SnapshotBytes = cmp.Or(o.SnapshotBytes, 64<<20)
-	o.SnapshotCatchUpEntries = cmp.Or(o.SnapshotCatchUpEntries, 5_000)
 	o.SnapshotCatchUpBytes = cmp.Or(o.SnapshotCatchUpBytes, 64<<20)
-	o.SnapshotSends = cmp.Or(o.SnapshotSends, 2)
-	o.BacklogEntries = cmp.Or(o.BacklogEntries, 500_000)
+	o.backlogEntries = cmp.Or(o.backlogEntries, backlogEntries)
 	o.BacklogBytes = cmp.Or(o.BacklogBytes, 512<<20)
-	o.MaxSnapshots = cmp.Or(o.MaxSnapshots, 5)
-	o.MaxWALs = cmp.Or(o.MaxWALs, 5)
-	o.MaxBatchEntries = cmp.Or(o.MaxBatchEntries, 4_096)
-	o.MaxBatchBytes = cmp.Or(o.MaxBatchBytes, 8<<20)
-	o.MaxApplyBytes = cmp.Or(o.MaxApplyBytes, 8<<20)
-	o.MaxPendingProposals = cmp.Or(o.MaxPendingProposals, 16_384)
-	o.MaxPendingBytes = cmp.Or(o.MaxPendingBytes, 256<<20)
-	o.MaxApplyGap = cmp.Or(o.MaxApplyGap, 5_000)
+	o.MaxBatchEntries = cmp.Or(o.MaxBatchEntries, maxBatchEntries)
+	o.maxBatchBytes = cmp.Or(o.maxBatchBytes, maxBatchBytes)
+	o.maxPendingProposals = cmp.Or(o.maxPendingProposals, maxPendingProposals)
+	o.maxPendingBytes = cmp.Or(o.maxPendingBytes, maxPendingBytes)
+	o.maxApplyGap = cmp.Or(o.maxApplyGap, maxApplyGap)
 	o.Clock = cmp.Or(o.Clock, clockwork.NewRealClock())
 	o.Logger = cmp.Or(o.Logger, zap.NewNop())
 	if o.WALDir == "" && o.DataDir != "" {
 		o.WALDir = filepath.Join(o.DataDir, "member", "wal")
 	}
-}
-
-// Validate lists all faults at once. It expects defaults to be set.
-func (o *Options) Validate() error {
-	var faults []error
-	fault := func(bad bool, format string, args ...any) {
-		if bad {
-			faults = append(faults, fmt.Errorf(format, args...))
-		}
-	}
-	fault(o.DataDir == "" && o.Storage == nil, "DataDir is empty")
-	fault(o.TickInterval < 0 || o.TickInterval > maxTickInterval, "TickInterval %v is not within 0 and %v", o.TickInterval, maxTickInterval)
-	fault(o.ElectionTicks < 2, "ElectionTicks %d is below 2", o.ElectionTicks)
-	fault(o.ProposalTimeout < 0, "ProposalTimeout %v is negative", o.ProposalTimeout)
-	fault(o.SnapshotSends < 1, "SnapshotSends %d is below 1", o.SnapshotSends)
-	fault(o.MaxSnapshots < Unlimited, "MaxSnapshots %d is negative", o.MaxSnapshots)
-	fault(o.MaxWALs < Unlimited, "MaxWALs %d is negative", o.MaxWALs)
-	fault(o.MaxBatchEntries < 1, "MaxBatchEntries %d is below 1", o.MaxBatchEntries)
-	fault(o.MaxPendingProposals < 1, "MaxPendingProposals %d is below 1", o.MaxPendingProposals)
-	fault(len(o.Peers) > 1 && o.Transport == nil, "%d Peers and no Transport", len(o.Peers))
-	fault(raft.IsLocalMsgTarget(o.MemberID), "MemberID %x is reserved", o.MemberID)
-	seen := make(map[uint64]bool)
-	for _, p := range o.Peers {
-		fault(p.ID == 0, "a peer has the id 0")
-		fault(seen[p.ID], "peer %x is listed twice", p.ID)
-		seen[p.ID] = true
-	}
-	if len(faults) > 0 {
-		return fmt.Errorf("raftlog options: %w", errors.Join(faults...))
-	}
-	return nil
 }
 
 // founding returns the entries by which this member founds a cluster with its peers, as raft's own Bootstrap creates
@@ -262,7 +231,7 @@ func (o *Options) founding() ([]*raftpb.Entry, error) {
 	return entries, nil
 }
 
-// validateFresh lists the faults of o that only matter to a member without a log.
+// validateFresh keeps a member without a log from creating a log that no cluster could use.
 func (o *Options) validateFresh() error {
 	var faults []error
 	if o.MemberID == 0 {

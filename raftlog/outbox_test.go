@@ -21,7 +21,7 @@ func TestStuckMemberIsNotFlooded(t *testing.T) {
 			b.catchUp()
 			leader := b.settledLeader()
 			stuck, sound := leader%3+1, (leader+1)%3+1
-			b.members[stuck].l.opts.BacklogEntries = 5
+			b.members[stuck].l.opts.backlogEntries = 5
 			rounds := func() (entries int) {
 				for range 20 {
 					b.written++

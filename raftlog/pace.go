@@ -71,7 +71,7 @@ func (l *Log) startPacing() {
 		Clock:   l.opts.Clock,
 		MaxWait: l.opts.ProposalTimeout,
 		// As much as the log would take without pacing.
-		MaxWaitingBytes: int64(l.opts.MaxPendingBytes + l.opts.BacklogBytes),
+		MaxWaitingBytes: int64(l.opts.maxPendingBytes + l.opts.BacklogBytes),
 		Overloaded:      l.opts.Overloaded,
 		Stopped:         l.done,
 	})

@@ -83,8 +83,8 @@ type proposals struct {
 
 func newProposals(opts *Options) *proposals {
 	return &proposals{
-		maxCount: opts.MaxPendingProposals,
-		maxBytes: opts.MaxPendingBytes,
+		maxCount: opts.maxPendingProposals,
+		maxBytes: opts.maxPendingBytes,
 		maxTicks: uint64(opts.ProposalTimeout/opts.TickInterval) + 1,
 		waiters:  make(map[uint64]*waiter),
 	}

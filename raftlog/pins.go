@@ -98,7 +98,7 @@ func (l *Log) forgetUnpinnedLocked() {
 	for _, p := range slices.Backward(w.piecesBefore(min(w.firstInWAL, w.beforeTail+1))) {
 		entries += p.last - p.first + 1
 		bytes += p.bytes
-		if entries > l.opts.BacklogEntries || bytes > l.opts.BacklogBytes {
+		if entries > l.opts.backlogEntries || bytes > l.opts.BacklogBytes {
 			l.giveUpBeforeLocked(min(p.last, w.beforeTail), "the disk of this member's WAL is nearly full. Free some space on it")
 			break
 		}

@@ -44,7 +44,7 @@ func newSending(t *testing.T) *sending {
 	s.l = s.members[s.from].l
 	core, logs := observer.New(zap.WarnLevel)
 	s.l.opts.Logger, s.logs = zap.New(core), logs
-	s.l.opts.BacklogEntries = 50
+	s.l.opts.backlogEntries = 50
 	s.l.opts.TickInterval = time.Second
 	s.writes(5, 1)
 	if s.sent != 1 {
@@ -96,7 +96,7 @@ func (s *sending) wantCaughtUp() {
 
 func TestPinnedEntriesComeFromTheWAL(t *testing.T) {
 	s := newSending(t)
-	s.l.opts.BacklogEntries = 10
+	s.l.opts.backlogEntries = 10
 	const pieces = piecesAhead + 4
 	s.writes(pieces, pieceBytes)
 	s.writes(60, 2<<10)

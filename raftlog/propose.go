@@ -169,7 +169,7 @@ func (l *Log) proposeTogether(ctx context.Context, all []Proposal) ([]Outcome, e
 
 // enqueue queues proposals unless the log is overloaded.
 func (l *Log) enqueue(all ...proposal) error {
-	gap := l.opts.MaxApplyGap
+	gap := l.opts.maxApplyGap
 	if len(all) == 1 && l.opts.Urgent != nil && !isChange(all[0].entry) && l.opts.Urgent(all[0].entry.Data) {
 		all[0].urgent = true
 		gap *= urgentShare

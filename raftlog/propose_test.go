@@ -73,7 +73,7 @@ func TestProposalsAreBatched(t *testing.T) {
 func TestBatchIsBounded(t *testing.T) {
 	for _, bound := range []func(*Options){
 		func(o *Options) { o.MaxBatchEntries = 4 },
-		func(o *Options) { o.MaxBatchBytes = 4*108 + 50 },
+		func(o *Options) { o.maxBatchBytes = 4*108 + 50 },
 	} {
 		l, s, _ := openGated(t, bound)
 		var wg sync.WaitGroup
@@ -161,7 +161,7 @@ func TestProposeLimits(t *testing.T) {
 	var failed []error
 	var mu sync.Mutex
 	l, s, _ := openGated(t, func(o *Options) {
-		o.MaxPendingProposals = 2
+		o.maxPendingProposals = 2
 		o.Events.ProposalFailed = func(err error) {
 			mu.Lock()
 			failed = append(failed, err)
@@ -219,7 +219,7 @@ func TestDuplicateID(t *testing.T) {
 // An urgent proposal waits neither behind others nor for the bound on pending proposals.
 func TestUrgentProposals(t *testing.T) {
 	isUrgent := func(data []byte) bool { return bytes.HasSuffix(data, []byte("urgent")) }
-	l, s, m := openGated(t, func(o *Options) { o.MaxPendingProposals, o.Urgent = 3, isUrgent })
+	l, s, m := openGated(t, func(o *Options) { o.maxPendingProposals, o.Urgent = 3, isUrgent })
 	var wg sync.WaitGroup
 	propose := func(id uint64, value string) {
 		wg.Go(func() {
@@ -250,7 +250,7 @@ func TestUrgentProposals(t *testing.T) {
 // The number of committed entries that are not applied is bounded. Beyond the bound, proposals are refused.
 func TestApplyGap(t *testing.T) {
 	opts, m := soloOptions(t.TempDir()), newMachine()
-	opts.MaxApplyGap = 3
+	opts.maxApplyGap = 3
 	m.gate = make(chan struct{})
 	l := mustOpen(t, opts, m)
 	eventually(t, "it leads", func() bool { return l.Status().Lead })
@@ -258,7 +258,7 @@ func TestApplyGap(t *testing.T) {
 	var wg sync.WaitGroup
 	refused := 0
 	for id := uint64(1); refused == 0; id++ {
-		if l.Status().CommitIndex > l.Status().AppliedIndex+opts.MaxApplyGap {
+		if l.Status().CommitIndex > l.Status().AppliedIndex+opts.maxApplyGap {
 			if _, err := l.Propose(ctx, id, payload(id, "too many")); !errors.Is(err, ErrTooManyRequests) {
 				t.Fatalf("propose beyond the gap: %v, want %v", err, ErrTooManyRequests)
 			}

@@ -400,12 +400,7 @@ func TestOpenRefused(t *testing.T) {
 	mustStop(t, l)
 
 	empty := filepath.Join(t.TempDir(), "data")
-	bad := Options{DataDir: empty, ElectionTicks: 1, MaxWALs: -2}
-	_, err := Open(bad, newMachine())
-	if err == nil || !strings.Contains(err.Error(), "ElectionTicks 1") || !strings.Contains(err.Error(), "MaxWALs -2") {
-		t.Errorf("bad options: %v", err)
-	}
-	_, err = Open(Options{DataDir: empty}, newMachine())
+	_, err := Open(withFlags(Options{DataDir: empty}), newMachine())
 	if err == nil || !strings.Contains(err.Error(), "MemberID is 0") || !strings.Contains(err.Error(), "ClusterID is 0") || !strings.Contains(err.Error(), "Peers") {
 		t.Errorf("a new log of nobody: %v", err)
 	}

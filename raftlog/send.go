@@ -124,7 +124,7 @@ func (l *Log) queueSnapshotLocked(m *raftpb.Message) {
 
 func (l *Log) startTransfersLocked() {
 	s := &l.transfers
-	for s.running < l.opts.SnapshotSends && len(s.waiting) > 0 {
+	for s.running < snapshotSends && len(s.waiting) > 0 {
 		t := s.waiting[0]
 		s.waiting = s.waiting[1:]
 		s.running++

@@ -118,8 +118,8 @@ func TestProposeTogetherSurvivesLeaders(t *testing.T) {
 
 // A group is accepted completely or not at all, independent of the bounds of a batch.
 func TestGroupsAreNotSplit(t *testing.T) {
-	opts := Options{MaxPendingProposals: 10, MaxPendingBytes: 1 << 20}
-	opts.SetDefaults()
+	opts := withFlags(Options{maxPendingProposals: 10, maxPendingBytes: 1 << 20})
+	opts.setDefaults()
 	p := newProposals(&opts)
 	one := func(id uint64, more bool) proposal {
 		return proposal{id: id, entry: mustEntry(t, id), more: more, w: waiters.Get().(*waiter)}

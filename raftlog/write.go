@@ -231,7 +231,7 @@ func (l *Log) stepProposalsLocked() {
 	if l.leader.Load() == raft.None || l.refused {
 		return
 	}
-	taken := l.inTimeLocked(l.props.take(l.opts.MaxBatchEntries, l.opts.MaxBatchBytes, l.term.Load()))
+	taken := l.inTimeLocked(l.props.take(l.opts.MaxBatchEntries, l.opts.maxBatchBytes, l.term.Load()))
 	if len(taken) == 0 {
 		return
 	}

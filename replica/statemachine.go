@@ -13,7 +13,6 @@ import (
 	"time"
 
 	"github.com/jonboulle/clockwork"
-	"go.etcd.io/etcd/server/v3/etcdserver/api/membership"
 	"go.etcd.io/raft/v3/raftpb"
 	"go.uber.org/zap"
 	"google.golang.org/protobuf/proto"
@@ -22,25 +21,16 @@ import (
 	"keelson.io/keelson/sqlstore"
 )
 
-// Options of a StateMachine. Zero fields take their defaults.
+// Options of a StateMachine.
 type Options struct {
 	// Clock is the source of time. Default: the machine's.
 	Clock clockwork.Clock
 	// Logger gets messages for operators. Default: no logging.
 	Logger *zap.Logger
 	// MaxLearners bounds the number of learners. The result of apply depends on it, so it must be equal on all members.
-	// Default: 1.
 	MaxLearners int
-	// WarningApplyDuration is the time from which applying a batch is logged as slow. Default: 100 ms.
+	// WarningApplyDuration is the time from which applying a batch is logged as slow.
 	WarningApplyDuration time.Duration
-}
-
-// SetDefaults fills in fields that are zero.
-func (o *Options) SetDefaults() {
-	o.Clock = cmp.Or(o.Clock, clockwork.NewRealClock())
-	o.Logger = cmp.Or(o.Logger, zap.NewNop())
-	o.MaxLearners = cmp.Or(o.MaxLearners, membership.DefaultMaxLearners)
-	o.WarningApplyDuration = cmp.Or(o.WarningApplyDuration, 100*time.Millisecond)
 }
 
 // Events are callbacks for metrics. Each may be nil. Apply waits for them, so they must be fast.
@@ -82,7 +72,8 @@ var _ raftlog.StateMachine = (*StateMachine)(nil)
 
 // New returns the state machine of an open store. From then on, only the state machine may apply entries to the store.
 func New(store *sqlstore.Store, opts Options) *StateMachine {
-	opts.SetDefaults()
+	opts.Clock = cmp.Or(opts.Clock, clockwork.NewRealClock())
+	opts.Logger = cmp.Or(opts.Logger, zap.NewNop())
 	m := &StateMachine{
 		store:      store,
 		opts:       opts,

@@ -26,11 +26,15 @@ import (
 	"go.uber.org/zap"
 	"google.golang.org/protobuf/proto"
 
+	"keelson.io/keelson/internal/defaults"
 	"keelson.io/keelson/raftlog"
 	"keelson.io/keelson/raftlog/peer"
 	"keelson.io/keelson/sqlstore"
 	"keelson.io/keelson/sqlstore/sqldb"
 )
+
+// flags are the options of a member that was started without flags.
+var flags = Options{MaxLearners: membership.DefaultMaxLearners, WarningApplyDuration: defaults.WarningApplyDuration}
 
 func newMachine(t *testing.T, dir string) *StateMachine {
 	t.Helper()
@@ -45,7 +49,7 @@ func newMachine(t *testing.T, dir string) *StateMachine {
 			t.Error(err)
 		}
 	})
-	return New(store, Options{})
+	return New(store, flags)
 }
 
 // memberChange is the log's change of one member in etcd's form.
@@ -310,7 +314,7 @@ func TestVotesAreCorrected(t *testing.T) {
 	if err := m.ApplyConfChange(memberChange(t, 1, raftpb.ConfChangeAddLearnerNode, learner), &raftpb.ConfState{Voters: []uint64{2}}); err != nil {
 		t.Fatal(err)
 	}
-	m = New(m.store, Options{})
+	m = New(m.store, flags)
 	if members := m.store.Members(); members[0].IsLearner {
 		t.Errorf("members %+v", members)
 	}

@@ -7,7 +7,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math"
 	"runtime/debug"
 	"sync"
 	"sync/atomic"
@@ -60,6 +59,10 @@ func run(ctx context.Context, c *config, logger *zap.Logger) (err error) {
 	if err := files.load(c, logger); err != nil {
 		return err
 	}
+	n, err := newNode(ctx, c, logger)
+	if err != nil {
+		return err
+	}
 	l, err := c.listen(logger)
 	if err != nil {
 		return err
@@ -84,10 +87,9 @@ func run(ctx context.Context, c *config, logger *zap.Logger) (err error) {
 	}()
 	seen := newObserved(prometheus.DefaultRegisterer)
 	id, err := member.Identify(ctx)
-	var n *node
 	if err == nil {
 		c.warnOfDiscovery(id, logger)
-		n, err = open(ctx, c, member, id, seen)
+		err = n.open(ctx, c, member, id, seen)
 	}
 	waiting.close()
 	switch {
@@ -168,38 +170,40 @@ type node struct {
 	stopShipping func()
 }
 
-// newNode returns a node that has no open part yet.
-func newNode(c *config, logger *zap.Logger) *node {
+// newNode returns a node with the parts that write nothing. etcd's and OpenTelemetry's packages can still reject a flag
+// here, so the node is created before the member decides how it starts, which may write to the data directory.
+func newNode(ctx context.Context, c *config, logger *zap.Logger) (*node, error) {
+	users, err := authority.New(authorityOptions(c, logger))
+	if err != nil {
+		return nil, err
+	}
+	spans, err := newTracer(ctx, &c.Tracing, logger)
+	if err != nil {
+		return nil, err
+	}
 	return &node{
 		logger: logger, election: c.election(), backlog: uint64(c.parts.Backlog), reserve: c.snapshotReserve(),
-		damage: make(chan error, 1), leaving: make(chan error, 1),
-	}
+		users: users, spans: spans, damage: make(chan error, 1), leaving: make(chan error, 1),
+	}, nil
 }
 
 // open locks the data directory and opens the parts, each after the parts that it uses. On an error it closes what it
 // has opened.
-func open(ctx context.Context, c *config, member *start.Member, id start.Identity, seen *observed) (n *node, err error) {
-	logger := member.Logger
-	n = newNode(c, logger)
-	if n.users, err = authority.New(authorityOptions(c, logger)); err != nil {
-		return n, err
-	}
+func (n *node) open(ctx context.Context, c *config, member *start.Member, id start.Identity, seen *observed) (err error) {
+	logger := n.logger
 	defer func() {
 		if err != nil {
 			err = errors.Join(err, n.close())
 		}
 	}()
 	if n.lock, err = disk.LockDir(c.DataDir); err != nil {
-		return n, err
+		return err
 	}
 	if err = c.Dir().Prepare(ctx, clockwork.NewRealClock(), logger); err != nil {
-		return n, err
+		return err
 	}
 	clock := clockwork.NewRealClock()
 	apiOpts := apiOptions(c, clock, logger)
-	if n.spans, err = newTracer(ctx, &c.Tracing, logger); err != nil {
-		return n, err
-	}
 	if n.spans != nil {
 		apiOpts.TracerProvider = n.spans
 	}
@@ -208,9 +212,7 @@ func open(ctx context.Context, c *config, member *start.Member, id start.Identit
 	metrics.ExportMemoryLimit(reg, ownLimit)
 	c.Gates.Export(reg)
 	metrics.Start{ForceNewCluster: c.ForceNewCluster}.Export(reg)
-	if n.lessor, err = lessor.New(lessorOptions(c, clock, logger, metrics.NewLeases(reg))); err != nil {
-		return n, err
-	}
+	n.lessor = lessor.New(lessorOptions(c, clock, logger, metrics.NewLeases(reg)))
 	storeOpts := storeOptions(c, clock, logger)
 	storeOpts.Metrics = metrics.NewStore(reg, func() metrics.StoreStats { return seen.storeStats(n.beingCopied()) })
 	resources := registry.NewAccountant(registry.DefaultMaxResources)
@@ -223,7 +225,7 @@ func open(ctx context.Context, c *config, member *start.Member, id start.Identit
 	storeOpts.OnLease, storeOpts.Authority = etcdapi.ObserveLeases(n.lessor), n.users
 	storeOpts.DB.BeingCopied, storeOpts.DB.OnDamage = n.beingCopied, n.noteDamage
 	if n.store, err = sqlstore.Open(ctx, storeOpts); err != nil {
-		return n, err
+		return err
 	}
 	seen.store.Store(n.store)
 	etcdapi.RestoreLeases(n.lessor, n.store)
@@ -231,24 +233,24 @@ func open(ctx context.Context, c *config, member *start.Member, id start.Identit
 		Clock: clock, Logger: logger, MaxLearners: c.MaxLearners, WarningApplyDuration: c.WarningApplyDuration,
 	})
 	if n.peers, err = newTransport(c, id, member.Remotes(ctx, id, len(n.store.Members())), logger); err != nil {
-		return n, err
+		return err
 	}
 	n.machine.Connect(id.MemberID, n.peers, c.Dir().Snap())
 	if err = n.checkStore(c.Dir(), id); err != nil {
-		return n, err
+		return err
 	}
 	if err = member.Admit(ctx, id, n.store); err != nil {
-		return n, err
+		return err
 	}
 	if err = n.openLog(c, id, seen); err != nil {
-		return n, err
+		return err
 	}
 	if err = n.openSpare(c, id); err != nil {
-		return n, err
+		return err
 	}
 	apiOpts.MakeRoom = n.spare.MakeRoom
 	n.watchCopies(c.Dir(), clock)
-	return n, n.join(apiOpts)
+	return n.join(apiOpts)
 }
 
 // openLog opens the log, and replays it into the store.
@@ -313,18 +315,13 @@ func authorityOptions(c *config, logger *zap.Logger) authority.Options {
 	}
 }
 
-// The bounds of --backend-batch-interval, of which etcd accepts any value. Beyond them, nothing is gained.
-const minCommitInterval, maxCommitInterval = 10 * time.Millisecond, time.Hour
-
 func storeOptions(c *config, clock clockwork.Clock, logger *zap.Logger) sqlstore.Options {
 	electionTicks := c.ElectionMillis / c.HeartbeatMillis
 	minLease := time.Duration(3*electionTicks/2) * time.Duration(c.HeartbeatMillis) * time.Millisecond
 	db := c.Dir().StoreOptions(clock, logger)
 	db.BacklogBytes, db.BaseBytes = c.parts.Rows, c.parts.Bases
 	db.PreloadBytes = c.MemoryBudget
-	if c.BackendBatchInterval > 0 {
-		db.CommitInterval = min(max(c.BackendBatchInterval, minCommitInterval), maxCommitInterval)
-	}
+	db.CommitInterval = c.BackendBatchInterval
 	return sqlstore.Options{
 		DB:         db,
 		Logger:     logger,
@@ -348,7 +345,7 @@ func logOptions(c *config, id start.Identity, logger *zap.Logger) raftlog.Option
 		SnapshotCount: c.SnapshotCount, SnapshotBytes: min(maxReplayBytes, uint64(c.parts.Backlog)/2),
 		SnapshotCatchUpEntries: c.SnapshotCatchUpEntries,
 		SnapshotCatchUpBytes:   uint64(c.parts.Entries), BacklogBytes: uint64(c.parts.Backlog),
-		MaxSnapshots: keep(c.MaxSnapshots), MaxWALs: keep(c.MaxWALs), ReserveBytes: c.snapshotReserve(),
+		MaxSnapshots: int(c.MaxSnapshots), MaxWALs: int(c.MaxWALs), ReserveBytes: c.snapshotReserve(),
 		UnsafeNoFsync: c.UnsafeNoFsync,
 		Urgent:        wire.IsLeaseRevoke, // revocations relieve a busy server
 		Pacing:        c.WritePacing,
@@ -361,40 +358,25 @@ func logOptions(c *config, id start.Identity, logger *zap.Logger) raftlog.Option
 // After a copy of the data directory has put off snapshots, it is more, up to node.backlog.
 const maxReplayBytes = 64 << 20
 
-// keep translates 0, with which etcd keeps all files, to raftlog.Unlimited.
-func keep(files uint) int {
-	if files == 0 {
-		return raftlog.Unlimited
-	}
-	return int(min(files, math.MaxInt))
-}
-
 func apiOptions(c *config, clock clockwork.Clock, logger *zap.Logger) etcdapi.Options {
 	return etcdapi.Options{
 		Clock: clock, Logger: logger, Name: c.Name, ClientURLs: c.AdvertiseClientURLs.StringSlice(),
 		ElectionTimeout: c.election(), UnsafeReconfig: !c.StrictCheck, MaxLearners: c.MaxLearners,
 		CompactHashCheckInterval: c.CompactHashCheckTime, CorruptCheckTime: c.CorruptCheckTime,
-		MaxRequestBytes: int(c.MaxRequestBytes), MaxTxnOps: int(min(c.MaxTxnOps, math.MaxInt)),
+		MaxRequestBytes: int(c.MaxRequestBytes), MaxTxnOps: int(c.MaxTxnOps),
 		MaxConcurrentStreams:   c.MaxConcurrentStreams,
-		DowngradeCheckInterval: orNone(c.DowngradeCheckTime),
+		DowngradeCheckInterval: c.DowngradeCheckTime,
 		AutoCompaction:         c.AutoCompaction,
 		HasBackups:             c.Snapshots.Schedule != "",
 		QuotaBackendBytes:      c.QuotaBackendBytes, QuotaAsEtcd: c.QuotaAsEtcd, RangeBytesInFlight: c.MaxRangeBytesInFlight,
-		DiskReserveBytes: orNone(c.DiskReserveBytes), SnapshotStallTimeout: c.ClientSnapshotStallTimeout,
+		DiskReserveBytes: c.DiskReserveBytes, SnapshotStallTimeout: c.ClientSnapshotStallTimeout,
 		KeepAliveMinTime: c.KeepAliveMinTime, KeepAliveInterval: c.KeepAliveInterval, KeepAliveTimeout: c.KeepAliveTimeout,
 		WatchProgressInterval: c.WatchProgressInterval,
 		WarningApplyDuration:  c.WarningApplyDuration, WarningUnaryRequestDuration: c.WarningUnaryRequestDuration,
 		CORS: c.CORS, HostWhitelist: c.HostWhitelist, ServeWhenSick: !c.RefuseWhenSick,
-		Metrics: c.Metrics, DisableGateway: !c.GRPCGateway, Profiling: c.Pprof || c.LogLevel == "debug", Version: buildinfo.Version,
+		ExtensiveMetrics: c.Metrics == "extensive",
+		DisableGateway:   !c.GRPCGateway, Profiling: c.Pprof || c.LogLevel == "debug", Version: buildinfo.Version,
 	}
-}
-
-// orNone translates 0, with which a flag turns a feature off, to the -1 of etcdapi.Options.
-func orNone[T ~int64](value T) T {
-	if value == 0 {
-		return -1
-	}
-	return value
 }
 
 // removalDelay is the time that a removed member has to send its last messages. One of them answers the request that

@@ -7,7 +7,6 @@ import (
 	"io"
 	"testing"
 
-	"github.com/jonboulle/clockwork"
 	"go.uber.org/zap"
 
 	"keelson.io/keelson/server/start"
@@ -37,25 +36,9 @@ func TestLogFitsIntoMemory(t *testing.T) {
 	}
 	c.divideMemory(zap.NewNop())
 	opts := logOptions(c, start.Identity{}, zap.NewNop())
-	opts.SetDefaults()
-	if most := uint64(c.MemoryBudget) / 2; opts.SnapshotCatchUpBytes > most || opts.BacklogBytes > most {
+	// With 0, the log would take its own large defaults.
+	fits := func(bytes uint64) bool { return bytes > 0 && bytes <= uint64(c.MemoryBudget)/2 }
+	if !fits(opts.SnapshotCatchUpBytes) || !fits(opts.BacklogBytes) {
 		t.Errorf("it keeps %d bytes, and %d during a transfer", opts.SnapshotCatchUpBytes, opts.BacklogBytes)
-	}
-}
-
-// TestHugeNumbers checks the large numbers by which etcd's users turn a limit off.
-func TestHugeNumbers(t *testing.T) {
-	const huge = "18446744073709551615"
-	c, err := parse([]string{"--max-txn-ops=" + huge, "--max-wals=" + huge, "--max-snapshots=" + huge}, io.Discard)
-	if err != nil {
-		t.Fatal(err)
-	}
-	opts := apiOptions(c, clockwork.NewFakeClock(), zap.NewNop())
-	opts.SetDefaults()
-	if err := opts.Validate(); err != nil {
-		t.Error(err)
-	}
-	if keep(c.MaxWALs) <= 0 || keep(c.MaxSnapshots) <= 0 {
-		t.Errorf("%d segments and %d snapshots are kept", keep(c.MaxWALs), keep(c.MaxSnapshots))
 	}
 }

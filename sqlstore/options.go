@@ -5,8 +5,6 @@ package sqlstore
 
 import (
 	"cmp"
-	"errors"
-	"fmt"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -19,7 +17,7 @@ import (
 	"keelson.io/keelson/sqlstore/sqldb"
 )
 
-// Defaults of Options.
+// Defaults of Options. Offline tools open a store with them, and so does the server where it sets no value.
 const (
 	DefaultCacheBytes        = 64 << 20
 	DefaultMinLeaseTTL       = 2
@@ -27,7 +25,6 @@ const (
 	DefaultStreamQueueBytes  = 8 << 20
 	DefaultStreamQueueItems  = 4096
 	DefaultWatchBacklogBytes = 256 << 20
-	DefaultPinnedViews       = 16
 	DefaultCompactionBatch   = 1000
 	DefaultReserveBytes      = space.DefaultReserve
 )
@@ -52,8 +49,6 @@ type Options struct {
 	StreamQueueBytes  int64
 	StreamQueueItems  int
 	WatchBacklogBytes int64
-	// PinnedViews bounds the views kept for further pages at a fixed revision.
-	PinnedViews int
 	// CompactionBatch bounds the keys that a compaction visits at a time. Apply waits while it removes their versions.
 	CompactionBatch int
 	// NoCompaction leaves the rows of compacted revisions in the database, and adds nothing to the history. It is for
@@ -88,15 +83,14 @@ type Options struct {
 	Authority Authority
 }
 
-// SetDefaults fills in fields that are zero.
-func (o *Options) SetDefaults() {
+// setDefaults fills in fields that are zero.
+func (o *Options) setDefaults() {
 	o.CacheBytes = cmp.Or(o.CacheBytes, DefaultCacheBytes)
 	o.MinLeaseTTL = cmp.Or(o.MinLeaseTTL, DefaultMinLeaseTTL)
 	o.EventRingEvents = cmp.Or(o.EventRingEvents, DefaultEventRingEvents)
 	o.StreamQueueBytes = cmp.Or(o.StreamQueueBytes, DefaultStreamQueueBytes)
 	o.StreamQueueItems = cmp.Or(o.StreamQueueItems, DefaultStreamQueueItems)
 	o.WatchBacklogBytes = cmp.Or(o.WatchBacklogBytes, DefaultWatchBacklogBytes)
-	o.PinnedViews = cmp.Or(o.PinnedViews, DefaultPinnedViews)
 	o.CompactionBatch = cmp.Or(o.CompactionBatch, DefaultCompactionBatch)
 	o.ReserveBytes = cmp.Or(o.ReserveBytes, DefaultReserveBytes)
 	o.Logger = cmp.Or(o.Logger, zap.NewNop())
@@ -109,24 +103,4 @@ func (o *Options) SetDefaults() {
 	if o.OnLease == nil {
 		o.OnLease = func([]LeaseEvent) {}
 	}
-}
-
-// Validate lists all faults at once. It expects defaults to be set. sqldb checks its own options.
-func (o *Options) Validate() error {
-	var faults []error
-	check := func(name string, n int64) {
-		if n < 0 {
-			faults = append(faults, fmt.Errorf("sqlstore: options: negative %s %d", name, n))
-		}
-	}
-	check("cache bound", o.CacheBytes)
-	check("minimum lease TTL", o.MinLeaseTTL)
-	check("event ring", int64(o.EventRingEvents))
-	check("stream queue bytes", o.StreamQueueBytes)
-	check("stream queue items", int64(o.StreamQueueItems))
-	check("watch backlog", o.WatchBacklogBytes)
-	check("scrub interval", int64(o.ScrubInterval))
-	check("pinned views", int64(o.PinnedViews))
-	check("compaction batch", int64(o.CompactionBatch))
-	return errors.Join(faults...)
 }

@@ -10,6 +10,9 @@ import (
 	"keelson.io/keelson/sqlstore/mvcc"
 )
 
+// pinnedViews bounds the views that a store keeps for further pages at a fixed revision.
+const pinnedViews = 16
+
 // pins keeps the views of limited Ranges that had more keys to return. The next pages ask for the same revision, and on
 // its own view their count is O(log n) instead of a scan. The view that was not used for longest makes room for a new
 // one.

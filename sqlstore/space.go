@@ -25,7 +25,7 @@ func (s *Store) MakeRoom(free, reserve int64) bool {
 	// While the -wal file can't be emptied, deletions and vacuums take space.
 	if free < space.HurryFactor*reserve && !now.WALKept {
 		s.compactor.hurryUp()
-		if now.FreeBytes > sqldb.DefaultVacuumMinBytes {
+		if now.FreeBytes > sqldb.VacuumMinBytes {
 			db.Vacuum()
 		}
 	}

@@ -89,15 +89,12 @@ func HistoryPath(path string) string { return path + "-history" }
 
 // Open opens or creates the store and rebuilds its index from SQLite. The caller must replay the log after Applied.
 func Open(ctx context.Context, opts Options) (*Store, error) {
-	opts.SetDefaults()
-	if err := opts.Validate(); err != nil {
-		return nil, err
-	}
+	opts.setDefaults()
 	s := &Store{
 		opts:      opts,
 		log:       opts.Logger,
 		cache:     mvcc.NewCache(opts.CacheBytes),
-		pins:      &pins{limit: opts.PinnedViews},
+		pins:      &pins{limit: pinnedViews},
 		leases:    newLeaseSet(),
 		compactor: newCompactor(),
 		scrubs:    scrubs{wake: make(chan struct{}, 1)},

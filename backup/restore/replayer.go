@@ -15,12 +15,14 @@ import (
 	"time"
 
 	"github.com/jonboulle/clockwork"
+	"go.etcd.io/etcd/server/v3/etcdserver/api/membership"
 	"go.etcd.io/raft/v3/raftpb"
 
 	"keelson.io/keelson/backup/archive"
 	"keelson.io/keelson/backup/catalog"
 	"keelson.io/keelson/backup/walarchive"
 	"keelson.io/keelson/etcdapi/authority"
+	"keelson.io/keelson/internal/defaults"
 	"keelson.io/keelson/registry"
 	"keelson.io/keelson/replica"
 	"keelson.io/keelson/sqlstore"
@@ -94,7 +96,7 @@ func Open(ctx context.Context, path string, o Options) (*Replayer, error) {
 	}
 	options.Authority = users
 	options.DB = sqldb.Options{Path: path, Clock: clockwork.NewRealClock(), CallerVerifies: o.verifiedLater}
-	maxLearners := number(o.Base, "max-learners", 0)
+	maxLearners := number(o.Base, "max-learners", membership.DefaultMaxLearners)
 	if o.ofEtcd {
 		options.NoApplyTimes = true
 		options.DB.BacklogBytes = etcdBacklogBytes
@@ -145,8 +147,8 @@ func retentionOf(flag string) (past.Retention, error) {
 
 // minLeaseTTL returns the shortest lease that the cluster of a snapshot grants, in seconds.
 func minLeaseTTL(m *archive.Manifest) int64 {
-	heartbeat := max(number(m, "heartbeat-interval", 100), 1)
-	minLease := 3 * (number(m, "election-timeout", 1000) / heartbeat) / 2 * heartbeat
+	heartbeat := max(number(m, "heartbeat-interval", defaults.HeartbeatMillis), 1)
+	minLease := 3 * (number(m, "election-timeout", defaults.ElectionMillis) / heartbeat) / 2 * heartbeat
 	return int64(minLease+999) / 1000
 }
 

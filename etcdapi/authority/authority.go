@@ -27,7 +27,7 @@ type Options struct {
 	// Token is the kind of token that clients get, with its options, in the form of --auth-token: "simple" or
 	// "jwt,...". Empty: none.
 	Token string
-	// TokenTTL is how long a simple token lives after its last use. Default: 300 seconds.
+	// TokenTTL is how long a simple token lives after its last use. etcd's package takes 0 for 300 seconds.
 	TokenTTL time.Duration
 	// BcryptCost is the strength of the hashes of passwords. A value that bcrypt does not support is replaced by
 	// bcrypt's default, with a warning.
@@ -37,17 +37,8 @@ type Options struct {
 	ClientCertAuth bool
 }
 
-// DefaultTokenTTL is etcd's.
-const DefaultTokenTTL = 300 * time.Second
-
 // SimpleToken is the Token that etcd has by default.
 const SimpleToken = "simple"
-
-// SetDefaults fills in fields that are zero.
-func (o *Options) SetDefaults() {
-	o.Logger = cmp.Or(o.Logger, zap.NewNop())
-	o.TokenTTL = cmp.Or(o.TokenTTL, DefaultTokenTTL)
-}
 
 // rootUser may do everything.
 const rootUser = "root"
@@ -69,7 +60,7 @@ var _ sqlstore.Authority = (*Authority)(nil)
 
 // New returns an Authority for a store that is yet to be opened. Errors: those of etcd for invalid options of tokens.
 func New(opts Options) (*Authority, error) {
-	opts.SetDefaults()
+	opts.Logger = cmp.Or(opts.Logger, zap.NewNop())
 	a := &Authority{opts: opts, waiter: newWaiter()}
 	logger := opts.Logger
 	if opts.Token == SimpleToken {

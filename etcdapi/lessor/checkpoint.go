@@ -15,7 +15,7 @@ import (
 // scheduleCheckpoint plans the next checkpoint of l, if l lasts long enough.
 func (le *Lessor) scheduleCheckpoint(l *lease, now time.Time) {
 	interval := le.opts.CheckpointInterval
-	if interval < 0 || seconds(l.left()) <= interval {
+	if seconds(l.left()) <= interval {
 		return
 	}
 	le.setTimer(&le.checkpoints, &l.checkpoint, now.Add(interval))

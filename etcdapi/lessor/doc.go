@@ -28,7 +28,7 @@
 //   - A renewal counts from its arrival, even if the leader is slow. When the client gets the response, older
 //     checkpoints of the lease are cleared.
 //   - A lease whose revocation may be in the log is not renewed. The renewal waits for the result of the revocation.
-//   - At most RevokeRate revocations a second are proposed, MaxPending at a time (invariant 7).
+//   - At most revokeRate revocations a second are proposed, maxPending at a time (invariant 7).
 //
 // All time comes from Options.Clock.
 package lessor

@@ -7,7 +7,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"sync"
 	"time"
@@ -102,16 +101,13 @@ type term struct {
 }
 
 // New returns a lessor without leases. It is not primary.
-func New(opts Options) (*Lessor, error) {
-	opts.SetDefaults()
-	if err := opts.Validate(); err != nil {
-		return nil, fmt.Errorf("lessor options: %w", err)
-	}
-	return &Lessor{opts: opts, leases: make(map[int64]*lease)}, nil
+func New(opts Options) *Lessor {
+	opts.setDefaults()
+	return &Lessor{opts: opts, leases: make(map[int64]*lease)}
 }
 
 // Promote makes the lessor primary. The deadline of each lease is its remaining time plus extend from now. Deadlines
-// are spread so that at most three quarters of RevokeRate are in one second. p is used until Demote or Close. Promote
+// are spread so that at most three quarters of revokeRate are in one second. p is used until Demote or Close. Promote
 // does nothing if the lessor is primary already.
 func (le *Lessor) Promote(p Proposer, extend time.Duration) {
 	le.mu.Lock()
@@ -152,7 +148,7 @@ func (le *Lessor) Limit(extend time.Duration) {
 
 // spread moves deadlines apart, so that the leases of any one second can be revoked in time.
 func (le *Lessor) spread() {
-	perSecond := max(1, 3*le.opts.RevokeRate/4)
+	perSecond := max(1, 3*le.opts.revokeRate/4)
 	if len(le.leases) <= perSecond {
 		return
 	}

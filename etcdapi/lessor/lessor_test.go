@@ -4,6 +4,7 @@
 package lessor
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -121,10 +122,8 @@ func newFixture(t *testing.T, opts Options, leases ...Lease) *fixture {
 	t.Helper()
 	f := &fixture{t: t, clock: clockwork.NewFakeClock(), log: &recorder{}}
 	opts.Clock = f.clock
-	le, err := New(opts)
-	if err != nil {
-		t.Fatal(err)
-	}
+	opts.RetryInterval = cmp.Or(opts.RetryInterval, 3*time.Second)
+	le := New(opts)
 	for _, l := range leases {
 		le.Restore(l)
 	}
@@ -354,21 +353,12 @@ func TestCheckpointsCarryOverToTheNextLeader(t *testing.T) {
 	}
 }
 
-func TestCheckpointsCanBeTurnedOff(t *testing.T) {
-	f := newFixture(t, Options{CheckpointInterval: -1}, Lease{ID: 1, TTL: 2000})
-	f.Promote(f.log, 0)
-	f.pass(20 * time.Second)
-	if len(f.log.checkpoints) != 0 {
-		t.Fatalf("checkpoints: %v", f.log.checkpoints)
-	}
-}
-
 func TestRateAndConcurrencyAreBounded(t *testing.T) {
 	var leases []Lease
 	for id := int64(1); id <= 40; id++ {
 		leases = append(leases, Lease{ID: id, TTL: 2})
 	}
-	f := newFixture(t, Options{RevokeRate: 10, MaxPending: 3}, leases...)
+	f := newFixture(t, Options{revokeRate: 10, maxPending: 3}, leases...)
 	f.Promote(f.log, 0)
 
 	deadlines := make([]time.Duration, 0, len(leases))
@@ -404,32 +394,6 @@ func TestManyLeasesEnd(t *testing.T) {
 			return len(f.log.revocations()) >= (i+1)*leases/steps
 		})
 	}
-}
-
-func TestOptionsAreValidated(t *testing.T) {
-	_, err := New(Options{RevokeRate: -1, MaxPending: -1, RetryInterval: -1, SweepInterval: -1})
-	if err == nil {
-		t.Fatal("no error")
-	}
-	for _, field := range []string{"RevokeRate", "MaxPending", "RetryInterval", "SweepInterval"} {
-		if !containsField(err, field) {
-			t.Errorf("%s is not named in %q", field, err)
-		}
-	}
-}
-
-func containsField(err error, field string) bool {
-	return slices.ContainsFunc(errorsOf(err), func(e error) bool {
-		return len(e.Error()) >= len(field) && e.Error()[:len(field)] == field
-	})
-}
-
-func errorsOf(err error) []error {
-	var joined interface{ Unwrap() []error }
-	if errors.As(err, &joined) {
-		return joined.Unwrap()
-	}
-	return []error{err}
 }
 
 func TestLongestLeaseDoesNotOverflow(t *testing.T) {

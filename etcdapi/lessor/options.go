@@ -5,8 +5,6 @@ package lessor
 
 import (
 	"cmp"
-	"errors"
-	"fmt"
 	"time"
 
 	"github.com/jonboulle/clockwork"
@@ -15,7 +13,7 @@ import (
 	"keelson.io/keelson/metrics"
 )
 
-// Options of a Lessor. The zero value of a field stands for its default.
+// Options of a Lessor.
 type Options struct {
 	// Clock is the source of all time. Default: the machine's clock.
 	Clock clockwork.Clock
@@ -24,53 +22,39 @@ type Options struct {
 	// Metrics count grants, renewals and revocations. Default: metrics that are not exported.
 	Metrics *metrics.Leases
 	// CheckpointInterval is the time between two records of a lease's remaining time in the log; leases shorter than
-	// this are never recorded. Negative: no checkpoints. Default: 5 minutes, as in etcd.
+	// this are never recorded. Only tests set it. Default: checkpointInterval.
 	CheckpointInterval time.Duration
-	// RetryInterval is how long a proposed revocation may take before it is proposed again. Default: 3 seconds.
+	// RetryInterval is how long a proposed revocation may take before it is proposed again.
 	RetryInterval time.Duration
-	// SweepInterval is the shortest time between two checks of the deadlines. Default: 100 milliseconds.
-	SweepInterval time.Duration
-	// RevokeRate is the largest number of leases that are revoked in a second. Default: 10,000.
-	RevokeRate int
-	// MaxPending is the largest number of revocations that are proposed at a time. Default: 64.
-	MaxPending int
+
+	// Tests lower these limits. Zero stands for the constant of the same name.
+	revokeRate, maxPending int
 }
 
-// checkpointBatch is the largest number of leases in one checkpoint entry.
-const checkpointBatch = 1000
+const (
+	// checkpointInterval is etcd's.
+	checkpointInterval = 5 * time.Minute
+	// checkpointBatch is the largest number of leases in one checkpoint entry.
+	checkpointBatch = 1000
+	// sweepInterval is the shortest time between two checks of the deadlines.
+	sweepInterval = 100 * time.Millisecond
+	// revokeRate is the largest number of leases that are revoked in a second.
+	revokeRate = 10_000
+	// maxPending is the largest number of revocations that are proposed at a time.
+	maxPending = 64
+)
 
-// SetDefaults fills in fields that are zero.
-func (o *Options) SetDefaults() {
+func (o *Options) setDefaults() {
 	o.Clock = cmp.Or(o.Clock, clockwork.NewRealClock())
 	o.Logger = cmp.Or(o.Logger, zap.NewNop())
 	o.Metrics = cmp.Or(o.Metrics, metrics.NewLeases(nil))
-	o.CheckpointInterval = cmp.Or(o.CheckpointInterval, 5*time.Minute)
-	o.RetryInterval = cmp.Or(o.RetryInterval, 3*time.Second)
-	o.SweepInterval = cmp.Or(o.SweepInterval, 100*time.Millisecond)
-	o.RevokeRate = cmp.Or(o.RevokeRate, 10_000)
-	o.MaxPending = cmp.Or(o.MaxPending, 64)
+	o.CheckpointInterval = cmp.Or(o.CheckpointInterval, checkpointInterval)
+	o.revokeRate = cmp.Or(o.revokeRate, revokeRate)
+	o.maxPending = cmp.Or(o.maxPending, maxPending)
 }
 
-// Validate lists all faults at once. It expects defaults to be set.
-func (o *Options) Validate() error {
-	var faults []error
-	if o.RetryInterval < 0 {
-		faults = append(faults, fmt.Errorf("RetryInterval %v is negative", o.RetryInterval))
-	}
-	if o.SweepInterval < 0 {
-		faults = append(faults, fmt.Errorf("SweepInterval %v is negative", o.SweepInterval))
-	}
-	if o.RevokeRate < 0 {
-		faults = append(faults, fmt.Errorf("RevokeRate %d is negative", o.RevokeRate))
-	}
-	if o.MaxPending < 0 {
-		faults = append(faults, fmt.Errorf("MaxPending %d is negative", o.MaxPending))
-	}
-	return errors.Join(faults...)
-}
-
-// sweepBudget is the largest number of leases that one sweep may revoke, so that sweeps at SweepInterval stay below
-// RevokeRate.
+// sweepBudget is the largest number of leases that one sweep may revoke, so that sweeps at sweepInterval stay below
+// revokeRate.
 func (o *Options) sweepBudget() int {
-	return max(1, int(int64(o.RevokeRate)*int64(o.SweepInterval)/int64(time.Second)))
+	return max(1, int(int64(o.revokeRate)*int64(sweepInterval)/int64(time.Second)))
 }

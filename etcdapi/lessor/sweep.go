@@ -18,7 +18,7 @@ const stallTolerance = time.Second
 // stallCheck is how often the sweeper wakes up while there are timers, to notice stalls of the process.
 const stallCheck = 500 * time.Millisecond
 
-// run sweeps when a timer is due, but at most once per SweepInterval.
+// run sweeps when a timer is due, but at most once per sweepInterval.
 func (le *Lessor) run(t *term) {
 	defer le.background.Done()
 	clock := le.opts.Clock
@@ -29,7 +29,7 @@ func (le *Lessor) run(t *term) {
 	wake := clock.Now() // when the timer is due; zero if there is none
 	timer := clock.NewTimer(0)
 	defer func() { timer.Stop() }()
-	for swept := wake.Add(-le.opts.SweepInterval); ; {
+	for swept := wake.Add(-sweepInterval); ; {
 		select {
 		case <-timer.Chan():
 		case <-t.wake:
@@ -42,14 +42,14 @@ func (le *Lessor) run(t *term) {
 			le.postpone(t, late)
 		}
 		next, ok := le.nextDue(t)
-		if ok && !next.After(now) && now.Sub(swept) >= le.opts.SweepInterval {
+		if ok && !next.After(now) && now.Sub(swept) >= sweepInterval {
 			swept = now
 			revoking.start(func() { le.revoke(t, le.expired(t, now)) })
 			recording.start(func() { le.checkpointDue(t) })
 		}
 		if wake = (time.Time{}); ok {
 			wake = now.Add(stallCheck)
-			if earliest := swept.Add(le.opts.SweepInterval); next.Before(wake) && earliest.Before(wake) {
+			if earliest := swept.Add(sweepInterval); next.Before(wake) && earliest.Before(wake) {
 				wake = latest(next, earliest)
 			}
 			timer = clock.NewTimer(wake.Sub(now))
@@ -146,7 +146,7 @@ func (le *Lessor) expired(t *term, now time.Time) []int64 {
 	return ids
 }
 
-// revoke proposes the revocation of ids, MaxPending at a time, and waits.
+// revoke proposes the revocation of ids, maxPending at a time, and waits.
 func (le *Lessor) revoke(t *term, ids []int64) {
 	if len(ids) == 0 {
 		return
@@ -161,7 +161,7 @@ func (le *Lessor) revoke(t *term, ids []int64) {
 		le.spare(t, ids)
 		return
 	}
-	slots := make(chan struct{}, le.opts.MaxPending)
+	slots := make(chan struct{}, le.opts.maxPending)
 	var pending sync.WaitGroup
 	defer pending.Wait()
 	for _, id := range ids {

@@ -24,7 +24,7 @@ type ReserveOptions struct {
 	Clock   clockwork.Clock
 	Logger  *zap.Logger
 	Metrics *metrics.Server
-	// Bytes is the free space below which the reserve is reached. Negative: never.
+	// Bytes is the free space below which the reserve is reached. 0: never.
 	Bytes int64
 	// MakeRoom frees space that writes need more than its users. It is called before each check.
 	MakeRoom func()
@@ -77,7 +77,7 @@ func (r *Reserve) look() {
 	if r.failing = err != nil; r.failing {
 		return
 	}
-	reserve := uint64(max(r.opts.Bytes, 0))
+	reserve := uint64(r.opts.Bytes)
 	reached := free < reserve
 	r.opts.Metrics.DiskFreeBytes.Set(float64(free))
 	if reached == r.reached.Swap(reached) {

@@ -60,7 +60,7 @@ func TestCursorReadsOnlyCommitted(t *testing.T) {
 	smallSegments(t, 8<<10)
 	for seed := range uint64(6) {
 		w := newWAL(t.TempDir())
-		w.opts.MaxWALs = -1
+		w.opts.MaxWALs = 0
 		mustOpenWAL(t, w, 0)
 		e := &electing{rng: rand.New(rand.NewPCG(seed, 1)), w: w, entries: make([]*raftpb.Entry, 1), term: 1}
 		follower := NewCursor(w.opts.WALDir, 1)

@@ -387,7 +387,7 @@ func TestDamagedEarlierSegment(t *testing.T) {
 	mark := &raftpb.Snapshot{Metadata: &raftpb.SnapshotMetadata{
 		Index: new(last), Term: new(uint64(1)), ConfState: &raftpb.ConfState{Voters: []uint64{testIdentity.MemberID}},
 	}}
-	w.opts.MaxWALs = -1
+	w.opts.MaxWALs = 0
 	if err := w.SaveSnapshot(mark); err != nil {
 		t.Fatal(err)
 	}

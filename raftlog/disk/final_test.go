@@ -101,7 +101,7 @@ func TestFailedSyncIsRemembered(t *testing.T) {
 func unsaved(do step) step {
 	return func(t *testing.T, w *WAL) {
 		saved, max := w.saved, w.opts.MaxWALs
-		w.opts.MaxWALs = -1 // no segment is released beside the operations
+		w.opts.MaxWALs = 0 // no segment is released beside the operations
 		do(t, w)
 		w.saved, w.opts.MaxWALs, w.broken = saved, max, true
 		if err := w.Reopen(); err != nil {

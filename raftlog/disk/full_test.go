@@ -83,7 +83,7 @@ func TestFullDisk(t *testing.T) {
 	smallSegments(t, 64<<10)
 	dir := tinyDisk(t, "1m")
 	w, _ := mustOpen(t, dir, 0)
-	w.opts.MaxWALs = -1
+	w.opts.MaxWALs = 0
 	rng := rand.New(rand.NewPCG(6, 0))
 	var want []*raftpb.Entry
 	failures := 0

@@ -37,7 +37,7 @@ func large(first, last uint64) []*raftpb.Entry {
 // saveMore runs in a process that TestPowerLoss starts. It prints the number of entries that the log has at the end.
 func saveMore(t *testing.T, dir string) {
 	w := newWAL(dir)
-	w.opts.UnsafeNoFsync, w.opts.MaxWALs, w.opts.MaxSnapshots = false, -1, -1
+	w.opts.UnsafeNoFsync, w.opts.MaxWALs, w.opts.MaxSnapshots = false, 0, 0
 	found := mustOpenWAL(t, w, 0).Entries
 	n := uint64(len(found))
 	if err := begins(found, large(1, n)); err != nil {

@@ -13,13 +13,13 @@ import (
 	"go.uber.org/zap"
 )
 
-// unneeded returns the paths of the segments that come before the newest snapshot and exceed keep, oldest first. A
-// negative keep keeps all. The caller holds mu.
+// unneeded returns the paths of the segments that come before the newest snapshot and exceed keep, oldest first. A keep
+// of 0 keeps all. The caller holds mu.
 //
 // The numbers in the names decide. The locks on the files can't, because Reopen releases them. The segments stay
 // unneeded when mu is released: the log is never opened at an older snapshot, nor cut before its saved end.
 func (w *WAL) unneeded(keep int) ([]string, error) {
-	if keep < 0 {
+	if keep == 0 {
 		return nil, nil
 	}
 	all, err := segments(w.opts.WALDir)
@@ -27,7 +27,7 @@ func (w *WAL) unneeded(keep int) ([]string, error) {
 		return nil, err
 	}
 	var paths []string
-	for i := 0; i+max(keep, 1) < len(all); i++ {
+	for i := 0; i+keep < len(all); i++ {
 		if all[i].seq >= w.saved.end.seq || all[i+1].index >= w.saved.start.GetIndex() {
 			break
 		}
@@ -55,10 +55,10 @@ func (w *WAL) removeSegments(paths []string) error {
 	return w.purgeSegments(paths)
 }
 
-// purge removes the oldest files with a suffix, by name, until keep files are left. A negative keep keeps all. The file
+// purge removes the oldest files with a suffix, by name, until keep files are left. A keep of 0 keeps all. The file
 // with the name needed, and all later ones, stay in any case.
 func purge(log *zap.Logger, dir, suffix string, keep int, needed string) error {
-	if keep < 0 {
+	if keep == 0 {
 		return nil
 	}
 	all, err := os.ReadDir(dir) // sorted by name

@@ -55,8 +55,8 @@ func TestPurgeBesideTheWriter(t *testing.T) {
 			}
 			removals := 0
 			for range 8 {
-				w.opts.MaxWALs = 0
-				w.opts.MaxSnapshots = -1
+				w.opts.MaxWALs = 1
+				w.opts.MaxSnapshots = 0
 				afterEachRemoval(w, func() {
 					removals++
 					if unlockFiles(t, w); e.rng.IntN(2) == 0 {

@@ -99,7 +99,7 @@ func (e *expected) loses(t *testing.T, w *WAL, dir string) *WAL {
 		t.Fatal(err)
 	}
 	before, content, _ := lastSegment(t, dir)
-	w.opts.MaxWALs = -1 // no segment is released beside the operations
+	w.opts.MaxWALs = 0 // no segment is released beside the operations
 	for range e.rng.IntN(3) {
 		e.commitMore(t, w)
 	}

@@ -48,7 +48,7 @@ func TestReaderHasTheLastLog(t *testing.T) {
 	smallSegments(t, 8<<10)
 	for seed := range uint64(6) {
 		w := newWAL(t.TempDir())
-		w.opts.MaxWALs = -1
+		w.opts.MaxWALs = 0
 		mustOpenWAL(t, w, 0)
 		e := &electing{rng: rand.New(rand.NewPCG(seed, 2)), w: w, entries: make([]*raftpb.Entry, 1), term: 1}
 		for range 60 {

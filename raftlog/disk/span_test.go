@@ -22,7 +22,7 @@ func segmentsOf(t *testing.T, indexes ...uint64) (dir string, all []segment) {
 	t.Helper()
 	smallSegments(t, 4<<10)
 	w := newWAL(t.TempDir())
-	w.opts.MaxWALs = -1
+	w.opts.MaxWALs = 0
 	mustOpenWAL(t, w, 0)
 	for _, index := range indexes {
 		saves(stateAt(1, index), []*raftpb.Entry{entry(index, make([]byte, 2<<20))})(t, w) // more than the write buffer

@@ -30,8 +30,8 @@ import (
 type Options struct {
 	// WALDir holds the segments, SnapDir the .snap files.
 	WALDir, SnapDir string
-	// MaxWALs and MaxSnapshots are the minimum numbers of files kept; a negative number keeps all. On an almost full
-	// disk, no segments are kept for MaxWALs. It also bounds the copies of segments with a torn end.
+	// MaxWALs and MaxSnapshots are the minimum numbers of files kept. 0 keeps all. On an almost full disk, no segments
+	// are kept for MaxWALs. It also bounds the copies of segments with a torn end.
 	MaxWALs, MaxSnapshots int
 	// UnsafeNoFsync disables syncing.
 	UnsafeNoFsync bool
@@ -332,7 +332,7 @@ const spareSegments = 4
 func (w *WAL) keep() int {
 	free, err := space.Free(w.opts.WALDir)
 	if err == nil && free < spareSegments*wal.SegmentSizeBytes {
-		return min(w.opts.MaxWALs, 0) // still all of them if it is negative
+		return min(w.opts.MaxWALs, 1) // 0 still keeps all of them
 	}
 	return w.opts.MaxWALs
 }

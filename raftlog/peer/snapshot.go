@@ -100,8 +100,8 @@ func (t *Transport) send(message *snap.Message) bool {
 
 var errNotConnected = errors.New("peer: the receiver of a snapshot is not connected")
 
-// answerStalls returns the number of StallTimeouts that a receiver may take to answer a complete snapshot. The receiver
-// syncs and reads all of it, and can't report its progress. The default StallTimeout allows for 1 MB/s.
+// answerStalls returns the number of stallTimeouts that a receiver may take to answer a complete snapshot. The receiver
+// syncs and reads all of it, and can't report its progress. The number allows for 1 MB/s.
 func answerStalls(size int64) int {
 	const atLeast, bytesPerStall = 10, 30_000_000
 	return atLeast + int(size/bytesPerStall)
@@ -111,7 +111,7 @@ func answerStalls(size int64) int {
 // the receiver stalls. rafthttp can't be made to end a stalled transfer. Its own report comes too late and might be
 // taken for the end of the next transfer to the same member: see snapshotless.
 func (t *Transport) follow(message *snap.Message, body *content) {
-	ticker := t.opts.Clock.NewTicker(t.opts.StallTimeout)
+	ticker := t.opts.Clock.NewTicker(t.opts.stallTimeout)
 	defer ticker.Stop()
 	status := raft.SnapshotFailure
 	for before, silent := int64(-1), 0; silent < answerStalls(body.size) && (silent == 0 || body.ended.Load()); {

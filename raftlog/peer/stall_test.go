@@ -23,7 +23,7 @@ func TestStalledSnapshot(t *testing.T) {
 	for name, readsAll := range map[string]bool{"takes nothing": false, "never answers": true} {
 		t.Run(name, func(t *testing.T) {
 			a, b := newMember(t, 1, cluster), &member{id: 2}
-			a.transport.opts.StallTimeout = 50 * time.Millisecond
+			a.transport.opts.stallTimeout = 50 * time.Millisecond
 			a.start()
 			came, answers, quit := make(chan struct{}), make(chan int), make(chan struct{})
 			mux := http.NewServeMux()
@@ -65,7 +65,7 @@ func TestStalledSnapshot(t *testing.T) {
 				t.Errorf("the first is reported as %v", got)
 			}
 			receive(t, "end of the body", body.closed)
-			a.transport.opts.StallTimeout = patient
+			a.transport.opts.stallTimeout = patient
 			send()
 			answers <- http.StatusInternalServerError // the late answer to the first snapshot
 			select {

@@ -55,46 +55,21 @@ type Options struct {
 	// Schema is the version of the schema of this member's SQLite file. Members that only know older ones get snapshots
 	// in etcd's form. Required.
 	Schema int
-	// ElectionTimeout is the log's. As in etcd, the dial timeout is derived from it. Default 1 s.
+	// ElectionTimeout is the log's. As in etcd, the dial timeout is derived from it.
 	ElectionTimeout time.Duration
-	// StallTimeout is how long a receiver may take nothing of a snapshot before its body is closed, and it counts as
-	// failed: while that is open the sender's database can't use the space again of what it deletes. Default 30 s.
-	StallTimeout time.Duration
-	// Clock measures StallTimeout. Default: the machine's clock.
+	// Clock measures stallTimeout. Default: the machine's clock.
 	Clock clockwork.Clock
+
+	// Tests shorten this timeout. Zero stands for the constant of the same name.
+	stallTimeout time.Duration
 }
+
+// stallTimeout is how long a receiver may take nothing of a snapshot before its body is closed, and it counts as
+// failed: while that is open the sender's database can't use the space again of what it deletes.
+const stallTimeout = 30 * time.Second
 
 // dialTimeout is etcd's: a second for the network and an election timeout for a slow member.
 func (o *Options) dialTimeout() time.Duration { return time.Second + o.ElectionTimeout }
-
-// SetDefaults fills in fields that are zero.
-func (o *Options) SetDefaults() {
-	o.Logger = cmp.Or(o.Logger, zap.NewNop())
-	o.ElectionTimeout = cmp.Or(o.ElectionTimeout, time.Second)
-	o.StallTimeout = cmp.Or(o.StallTimeout, 30*time.Second)
-	o.Clock = cmp.Or(o.Clock, clockwork.NewRealClock())
-}
-
-// Validate lists all faults at once. It expects defaults to be set.
-func (o *Options) Validate() error {
-	var faults []error
-	if o.MemberID == 0 || o.ClusterID == 0 {
-		faults = append(faults, fmt.Errorf("MemberID %x or ClusterID %x is 0", o.MemberID, o.ClusterID))
-	}
-	if o.SnapDir == "" {
-		faults = append(faults, errors.New("SnapDir is empty"))
-	}
-	if o.Schema <= 0 {
-		faults = append(faults, fmt.Errorf("Schema %d is not positive", o.Schema))
-	}
-	if o.ElectionTimeout < 0 {
-		faults = append(faults, fmt.Errorf("ElectionTimeout %v is negative", o.ElectionTimeout))
-	}
-	if o.StallTimeout < 0 {
-		faults = append(faults, fmt.Errorf("StallTimeout %v is negative", o.StallTimeout))
-	}
-	return errors.Join(faults...)
-}
 
 // Transport connects a member with the others. Between New and Start it only records the members, and drops messages.
 type Transport struct {
@@ -128,10 +103,9 @@ var _ raftlog.Transport = (*Transport)(nil)
 
 // New returns a transport that is not connected yet. It removes unused content that an earlier run has received.
 func New(opts Options) (*Transport, error) {
-	opts.SetDefaults()
-	if err := opts.Validate(); err != nil {
-		return nil, fmt.Errorf("peer options: %w", err)
-	}
+	opts.Logger = cmp.Or(opts.Logger, zap.NewNop())
+	opts.Clock = cmp.Or(opts.Clock, clockwork.NewRealClock())
+	opts.stallTimeout = cmp.Or(opts.stallTimeout, stallTimeout)
 	if err := removeLeftovers(opts.SnapDir); err != nil {
 		return nil, err
 	}

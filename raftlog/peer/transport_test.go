@@ -629,15 +629,6 @@ func TestNewRemovesLeftovers(t *testing.T) {
 	}
 }
 
-func TestOptionsAreChecked(t *testing.T) {
-	_, err := New(Options{ElectionTimeout: -1})
-	for _, fault := range []string{"MemberID", "SnapDir", "ElectionTimeout"} {
-		if err == nil || !strings.Contains(err.Error(), fault) {
-			t.Errorf("%v does not tell of %s", err, fault)
-		}
-	}
-}
-
 func TestSnapshotOfAnotherLengthIsNone(t *testing.T) {
 	for said, want := range map[int64]bool{4: false, 5: true, 6: false} {
 		c := &content{ReadCloser: io.NopCloser(strings.NewReader("12345")), size: said}

@@ -4,6 +4,7 @@
 package options
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"math"
@@ -26,7 +27,9 @@ import (
 	"keelson.io/keelson/datadir"
 	"keelson.io/keelson/etcdapi/compactor"
 	"keelson.io/keelson/etcdapi/quota"
+	"keelson.io/keelson/internal/defaults"
 	"keelson.io/keelson/sqlstore/past"
+	"keelson.io/keelson/sqlstore/sqldb"
 )
 
 // Values of --initial-cluster-state.
@@ -35,7 +38,8 @@ const (
 	ClusterExisting = "existing"
 )
 
-// Config holds the settings after parsing. A unit is in the field's name or follows from its type.
+// Config holds the settings after parsing. They are checked and complete, so the layers below take them as they are. A
+// unit is in the field's name or follows from its type.
 type Config struct {
 	Security
 
@@ -146,20 +150,51 @@ func (c *Config) complete() error {
 		c.InitialCluster = c.Name + "=" + strings.Join(c.InitialAdvertisePeerURLs.StringSlice(), ","+c.Name+"=")
 	}
 	c.PeerTLS.LocalAddr = c.peerAddress()
+	c.replaceZeros()
+	c.clamp()
+	return errors.Join(c.readCompaction(), c.readHistory(), c.readQuotaLimits(),
+		c.checkBootstrap(), c.checkTimes(), c.checkLimits(), c.checkLogging(),
+		c.Tracing.check(), c.checkSnapshots(), c.EmptyStart.check(c.Snapshots.Schedule != ""),
+		c.Gates.check(c), c.checkNames(), c.checkAuth(), c.checkTLS(), c.checkURLs())
+}
+
+// replaceZeros fills in the settings for which 0 stands for a default, as it does in etcd.
+func (c *Config) replaceZeros() {
+	c.SnapshotCount = cmp.Or(c.SnapshotCount, defaults.SnapshotCount)
+	c.SnapshotCatchUpEntries = cmp.Or(c.SnapshotCatchUpEntries, defaults.SnapshotCatchUpEntries)
+	c.QuotaBackendBytes = cmp.Or(c.QuotaBackendBytes, defaults.QuotaBackendBytes)
+	c.WatchProgressInterval = cmp.Or(c.WatchProgressInterval, defaults.WatchProgressInterval)
+	c.WarningUnaryRequestDuration = cmp.Or(c.WarningUnaryRequestDuration, defaults.WarningUnaryRequestDuration)
+	c.BackendBatchInterval = cmp.Or(c.BackendBatchInterval, sqldb.DefaultCommitInterval)
+}
+
+// The bounds of --backend-batch-interval. Beyond them, nothing is gained.
+const minBatchInterval, maxBatchInterval = 10 * time.Millisecond, time.Hour
+
+// The bounds of --watch-progress-notify-interval. The lower bound is etcd's. The upper bound leaves room for the random
+// part that each watch stream adds, because an overflow would send notifications without a pause.
+const minProgressInterval, maxProgressInterval = 100 * time.Millisecond, 100 * 365 * 24 * time.Hour
+
+// clamp moves the values that etcd accepts into the range that the layers below can serve.
+func (c *Config) clamp() {
 	c.RaftReadTimeout = max(c.RaftReadTimeout, rafthttp.DefaultConnReadTimeout)
 	c.RaftWriteTimeout = max(c.RaftWriteTimeout, rafthttp.DefaultConnWriteTimeout)
+	c.KeepAliveMinTime = max(c.KeepAliveMinTime, 0)
+	c.KeepAliveInterval = max(c.KeepAliveInterval, 0)
+	c.KeepAliveTimeout = max(c.KeepAliveTimeout, 0)
+	c.BackendBatchInterval = min(max(c.BackendBatchInterval, minBatchInterval), maxBatchInterval)
+	if c.WatchProgressInterval > 0 { // checkTimes rejects a negative interval
+		c.WatchProgressInterval = min(max(c.WatchProgressInterval, minProgressInterval), maxProgressInterval)
+	}
+	// People turn these limits off with the largest uint, but the layers count in int.
+	c.MaxTxnOps = min(c.MaxTxnOps, math.MaxInt)
+	c.MaxWALs = min(c.MaxWALs, math.MaxInt)
+	c.MaxSnapshots = min(c.MaxSnapshots, math.MaxInt)
 	if c.MaxRequestBytes > maxEntryBytes {
 		c.warn("SQLite can't store a request of --max-request-bytes; using a smaller limit",
 			zap.Uint("max-request-bytes", c.MaxRequestBytes), zap.Uint("limit", maxEntryBytes))
 		c.MaxRequestBytes = maxEntryBytes
 	}
-	if c.WarningUnaryRequestDuration == 0 {
-		c.WarningUnaryRequestDuration = defaultUnaryWarning
-	}
-	return errors.Join(c.readCompaction(), c.readHistory(), c.readQuotaLimits(),
-		c.checkBootstrap(), c.checkTimes(), c.checkLimits(), c.checkLogging(),
-		c.Tracing.check(), c.checkSnapshots(), c.EmptyStart.check(c.Snapshots.Schedule != ""),
-		c.Gates.check(c), c.checkNames(), c.checkAuth(), c.checkTLS(), c.checkURLs())
 }
 
 func (c *Config) readCompaction() (err error) {
@@ -236,13 +271,19 @@ func (c *Config) checkTimes() error {
 	return errors.Join(
 		faultIf(c.HeartbeatMillis == 0, "--heartbeat-interval must be >0 (set to %dms)", c.HeartbeatMillis),
 		faultIf(c.ElectionMillis == 0, "--election-timeout must be >0 (set to %dms)", c.ElectionMillis),
-		faultIf(c.ElectionMillis < 5*c.HeartbeatMillis, "--election-timeout[%vms] should be at least as 5 times as --heartbeat-interval[%vms]", c.ElectionMillis, c.HeartbeatMillis),
+		faultIf(c.ElectionMillis/5 < c.HeartbeatMillis, "--election-timeout[%vms] should be at least as 5 times as --heartbeat-interval[%vms]", c.ElectionMillis, c.HeartbeatMillis),
 		faultIf(c.ElectionMillis > maxElectionMillis, "--election-timeout[%vms] is too long, and should be set less than %vms", c.ElectionMillis, maxElectionMillis),
-		faultIf(c.CorruptCheckTime < 0, "--corrupt-check-time=%v is negative", c.CorruptCheckTime),
+		faultIf(c.CorruptCheckTime < 0, "--corrupt-check-time=%v is negative. To turn the check off, set it to 0", c.CorruptCheckTime),
 		faultIf(c.ClientSnapshotStallTimeout <= 0, "--client-snapshot-stall-timeout=%v must be above 0", c.ClientSnapshotStallTimeout),
-		faultIf(c.WatchProgressInterval < 0, "--watch-progress-notify-interval=%v is negative", c.WatchProgressInterval),
-		faultIf(c.DowngradeCheckTime < 0, "--downgrade-check-time=%v is negative", c.DowngradeCheckTime),
+		faultIf(c.WatchProgressInterval < 0, "--watch-progress-notify-interval=%v is negative. For the default, set it to 0",
+			c.WatchProgressInterval),
+		faultIf(c.DowngradeCheckTime < 0, "--downgrade-check-time=%v is negative. To turn the check off, set it to 0",
+			c.DowngradeCheckTime),
 		faultIf(c.CompactHashCheckTime <= 0, "--compact-hash-check-time must be >0 (set to %v)", c.CompactHashCheckTime),
+		faultIf(c.WarningApplyDuration < 0, "--warning-apply-duration=%v is negative. To log every entry, set it to 0",
+			c.WarningApplyDuration),
+		faultIf(c.WarningUnaryRequestDuration < 0, "--warning-unary-request-duration=%v is negative. To log every request, set it to 1ns",
+			c.WarningUnaryRequestDuration),
 	)
 }
 
@@ -256,18 +297,25 @@ const maxEntryBytes = 1_000_000_000 - 1<<20
 // MinBudget is what a member needs that has few objects and is busy.
 const MinBudget = 64 << 20
 
+// maxReserveBytes leaves room for the thresholds of package space, which are multiples of the reserve.
+const maxReserveBytes = 1 << 60
+
 func (c *Config) checkLimits() error {
 	return errors.Join(
 		faultIf(c.MaxTxnOps == 0, "--max-txn-ops must be above 0"),
 		faultIf(c.MemoryBudget != 0 && c.MemoryBudget < MinBudget, "--memory-budget=%d is below the minimum of %d bytes",
 			c.MemoryBudget, MinBudget),
-		faultIf(c.MaxRangeBytesInFlight < 0, "--max-range-bytes-in-flight=%d is negative", c.MaxRangeBytesInFlight),
-		faultIf(c.DiskReserveBytes < 0, "--disk-reserve-bytes=%d is negative", c.DiskReserveBytes),
-		faultIf(c.SpareSnapshotMaxBytes < 0, "--spare-snapshot-max-bytes=%d is negative", c.SpareSnapshotMaxBytes),
+		faultIf(c.MaxRangeBytesInFlight < 0, "--max-range-bytes-in-flight=%d is negative. For the default, set it to 0",
+			c.MaxRangeBytesInFlight),
+		faultIf(c.DiskReserveBytes < 0, "--disk-reserve-bytes=%d is negative. To turn the reserve off, set it to 0", c.DiskReserveBytes),
+		faultIf(c.DiskReserveBytes > maxReserveBytes, "--disk-reserve-bytes=%d is larger than any disk. "+
+			"Set it to the free space below which writes are to be rejected", c.DiskReserveBytes),
+		faultIf(c.SpareSnapshotMaxBytes < 0, "--spare-snapshot-max-bytes=%d is negative. To turn the spare snapshot off, set it to 0",
+			c.SpareSnapshotMaxBytes),
 		faultIf(c.MaxRequestBytes == 0, "--max-request-bytes must be above 0"),
-		faultIf(c.MaxConcurrentStreams == 0, "--max-concurrent-streams must be above 0"),
-		faultIf(c.ScrubInterval < 0, "--scrub-interval=%s is negative", c.ScrubInterval),
-		faultIf(c.CompactionBatchLimit < 0, "--compaction-batch-limit=%d is negative", c.CompactionBatchLimit),
+		faultIf(c.ScrubInterval < 0, "--scrub-interval=%s is negative. To turn periodic scrubs off, set it to 0", c.ScrubInterval),
+		faultIf(c.CompactionBatchLimit < 0, "--compaction-batch-limit=%d is negative. For the default, set it to 0",
+			c.CompactionBatchLimit),
 		faultIf(c.Metrics != "basic" && c.Metrics != "extensive", "--metrics=%s must be basic or extensive", c.Metrics),
 	)
 }

@@ -9,6 +9,9 @@
 // A setting is one row in an options_*.go file. Its flag, its environment variable, its key in the configuration
 // file, its default, its help and the tests of all these follow from the row.
 //
+// This package checks the values before anything is written, and decides what 0, a negative number or a huge number
+// means. The layers below don't check them again.
+//
 //   - options.go reads flags and environment variables, file.go the configuration file. assign.go turns their texts
 //     into values.
 //   - config*.go check all settings, and report every fault at once.

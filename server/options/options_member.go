@@ -11,6 +11,7 @@ import (
 	"go.etcd.io/etcd/server/v3/etcdserver/api/rafthttp"
 
 	"keelson.io/keelson/etcdapi/compactor"
+	"keelson.io/keelson/internal/defaults"
 	"keelson.io/keelson/internal/space"
 )
 
@@ -26,12 +27,12 @@ func (c *Config) memberOptions() []option {
 		{name: "name", value: value(&c.Name, defaultName), help: "Name of this member, unique in the cluster."},
 		{name: "data-dir", value: value(&c.DataDir, ""), shown: "${name}.keelson", help: "Data directory of this member."},
 		{name: "wal-dir", value: value(&c.WALDir, ""), help: "Directory of the write-ahead log (WAL). If empty, the WAL is inside the data directory."},
-		{name: "snapshot-count", value: value(&c.SnapshotCount, 10000), help: "Number of applied entries after which a raft snapshot is recorded and the WAL is truncated. This snapshot is not a backup."},
-		{name: "heartbeat-interval", value: value(&c.HeartbeatMillis, 100), help: "Time between heartbeats, in milliseconds."},
-		{name: "election-timeout", value: value(&c.ElectionMillis, 1000), help: "How long a member waits for the leader's heartbeat before it starts an election, in milliseconds."},
+		{name: "snapshot-count", value: value(&c.SnapshotCount, defaults.SnapshotCount), help: "Number of applied entries after which a raft snapshot is recorded and the WAL is truncated. This snapshot is not a backup."},
+		{name: "heartbeat-interval", value: value(&c.HeartbeatMillis, defaults.HeartbeatMillis), help: "Time between heartbeats, in milliseconds."},
+		{name: "election-timeout", value: value(&c.ElectionMillis, defaults.ElectionMillis), help: "How long a member waits for the leader's heartbeat before it starts an election, in milliseconds."},
 		{name: "initial-election-tick-advance", value: value(&c.EarlyElection, true), help: "Shorten the time that a starting member waits before the first election. Needs --pre-vote."},
-		{name: "max-snapshots", value: value(&c.MaxSnapshots, 5), warning: "--max-snapshots is deprecated in 3.6 and will be decommissioned in 3.8.", help: "Number of raft snapshot files to keep. 0 keeps all. Deprecated by etcd."},
-		{name: "max-wals", value: value(&c.MaxWALs, 5), help: "Number of WAL segments (64 MB each) to keep. More are kept if crash recovery needs them. 0 keeps all."},
+		{name: "max-snapshots", value: value(&c.MaxSnapshots, defaults.MaxSnapshots), warning: "--max-snapshots is deprecated in 3.6 and will be decommissioned in 3.8.", help: "Number of raft snapshot files to keep. 0 keeps all. Deprecated by etcd."},
+		{name: "max-wals", value: value(&c.MaxWALs, defaults.MaxWALs), help: "Number of WAL segments (64 MB each) to keep. More are kept if crash recovery needs them. 0 keeps all."},
 		{name: "memory-mlock", value: unused(false), ignored: true, help: "Keep bbolt's pages in memory."},
 		{name: "quota-backend-bytes", value: value(&c.QuotaBackendBytes, 0), help: "Logical size of the store, in bytes, at which writes are rejected. 0 means 2 GiB, and a negative value means no limit."},
 		{name: "backend-bbolt-freelist-type", value: unused(""), ignored: true, help: "Type of bbolt's list of free pages."},
@@ -45,8 +46,8 @@ func (c *Config) memberOptions() []option {
 		{name: "disk-reserve-bytes", value: value(&c.DiskReserveBytes, space.DefaultReserve), help: "Reject writes when free disk space falls below this many bytes, unless a quorum of other members has enough space. Deletions, compactions and renewals of node Leases are still accepted. 0 turns the reserve off. Not in etcd."},
 		{name: "spare-snapshot-max-bytes", value: value(&c.SpareSnapshotMaxBytes, 256<<20), help: "A member without backups keeps a spare snapshot for a restore after a power cut, if its store is no larger than this many bytes. 0 turns the spare snapshot off. See docs/power-cut.md. Not in etcd."},
 		{name: "client-snapshot-stall-timeout", value: value(&c.ClientSnapshotStallTimeout, 10*time.Minute), help: "Cancel a snapshot download if the client reads nothing for this long. Not in etcd."},
-		{name: "max-txn-ops", value: value(&c.MaxTxnOps, 128), help: "Maximum number of operations in one transaction."},
-		{name: "max-request-bytes", value: value(&c.MaxRequestBytes, 1536<<10), help: "Maximum size of one request, in bytes. SQLite limits it to just below 1,000,000,000."},
+		{name: "max-txn-ops", value: value(&c.MaxTxnOps, defaults.MaxTxnOps), help: "Maximum number of operations in one transaction."},
+		{name: "max-request-bytes", value: value(&c.MaxRequestBytes, defaults.MaxRequestBytes), help: "Maximum size of one request, in bytes. SQLite limits it to just below 1,000,000,000."},
 		{name: "max-concurrent-streams", value: value(&c.MaxConcurrentStreams, math.MaxUint32), help: "Maximum number of concurrent requests on one connection."},
 		{name: "grpc-keepalive-min-time", value: value(&c.KeepAliveMinTime, 5*time.Second), help: "Minimum interval between a client's pings."},
 		{name: "grpc-keepalive-interval", value: value(&c.KeepAliveInterval, 2*time.Hour), help: "Idle time after which a client is pinged."},

@@ -3,12 +3,13 @@
 
 package options
 
-import "time"
+import (
+	"time"
 
-const (
-	defaultUnaryWarning = 300 * time.Millisecond
-	defaultLogRotation  = `{"maxsize": 100, "maxage": 0, "maxbackups": 0, "localtime": false, "compress": false}`
+	"keelson.io/keelson/internal/defaults"
 )
+
+const defaultLogRotation = `{"maxsize": 100, "maxage": 0, "maxbackups": 0, "localtime": false, "compress": false}`
 
 func (c *Config) monitoringOptions() []option {
 	return []option{
@@ -25,7 +26,7 @@ func (c *Config) loggingOptions() []option {
 		{name: "log-format", value: value(&c.LogFormat, "json"), help: "Format of the server log: json or console."},
 		{name: "enable-log-rotation", value: value(&c.RotateLogs, false), help: "Rotate the file that is set in --log-outputs."},
 		{name: "log-rotation-config-json", value: value(&c.LogRotation, defaultLogRotation), help: "Log rotation settings, as JSON. maxsize is in MB, maxage is in days, and maxbackups is a number of files (0 means no limit)."},
-		{name: "warning-unary-request-duration", value: value(&c.WarningUnaryRequestDuration, defaultUnaryWarning), help: "Log a request as slow if it takes this long."},
+		{name: "warning-unary-request-duration", value: value(&c.WarningUnaryRequestDuration, defaults.WarningUnaryRequestDuration), help: "Log a request as slow if it takes this long."},
 	}
 }
 
@@ -39,10 +40,10 @@ func (c *Config) featureOptions() []option {
 		{name: "compaction-batch-limit", value: value(&c.CompactionBatchLimit, 0), help: "Number of keys that compaction processes in one batch. 0 means 1000."},
 		{name: "compaction-sleep-interval", value: unused(time.Duration(0)), ignored: true, help: "Pause between the batches of a compaction."},
 		{name: "watch-progress-notify-interval", value: value(&c.WatchProgressInterval, 0), help: "Time between progress notifications, for watches that request them. 0 means 10m."},
-		{name: "warning-apply-duration", value: value(&c.WarningApplyDuration, 100*time.Millisecond), help: "Log an entry as slow if applying it takes this long."},
+		{name: "warning-apply-duration", value: value(&c.WarningApplyDuration, defaults.WarningApplyDuration), help: "Log an entry as slow if applying it takes this long."},
 		{name: "bootstrap-defrag-threshold-megabytes", value: unused[uint](0), ignored: true, help: "Defragment bbolt's file at startup if that frees at least this many megabytes."},
 		{name: "downgrade-check-time", value: value(&c.DowngradeCheckTime, 5*time.Second), help: "How often to check whether an ongoing downgrade is complete."},
-		{name: "snapshot-catchup-entries", value: value(&c.SnapshotCatchUpEntries, 5000), help: "Number of raft log entries to keep for members that lag behind. A member that needs older entries receives the whole store."},
+		{name: "snapshot-catchup-entries", value: value(&c.SnapshotCatchUpEntries, defaults.SnapshotCatchUpEntries), help: "Number of raft log entries to keep for members that lag behind. A member that needs older entries receives the whole store."},
 		{name: "feature-gates", value: c.Gates.value(), help: "Features to turn on or off, as name=true,name=false. All of etcd's gates are accepted, but only SetMemberLocalAddr has an effect."},
 		{name: "config-file", key: noKey, value: value(&c.ConfigFile, ""), help: "Configuration file. If it is set, flags and environment variables are ignored, except for settings that have no key in the file format, such as --client-crl-file."},
 		{name: "version", key: noKey, unlogged: true, value: value(&c.printVersion, false), help: "Print the versions and exit."},

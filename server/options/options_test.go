@@ -220,13 +220,6 @@ func TestLargestRequest(t *testing.T) {
 	}
 }
 
-// TestZeroSnapshotCount: as in etcd, 0 stands for the default.
-func TestZeroSnapshotCount(t *testing.T) {
-	if _, err := parse([]string{"--snapshot-count=0"}, nil); err != nil {
-		t.Error(err)
-	}
-}
-
 // TestSettingsAreLogged checks that the first line of the log has the effective value of every flag and no password.
 func TestSettingsAreLogged(t *testing.T) {
 	c, err := parse([]string{"--name=n1", "--snapshot-catchup-entries=7", "--discovery-password=hidden"}, nil)

@@ -203,7 +203,7 @@ func (db *DB) deleted(n int) {
 // Compaction frees pages, and new rows use them before the file grows. To return pages to the file system, pages must
 // be moved from the end of the file, which costs several writes each. A cluster that is compacted every few minutes
 // needs most free pages again before the next compaction. The writer therefore returns only pages that nothing has used
-// for Options.SpareTime, and only if there are many: more than VacuumMinBytes and more than VacuumPercent of the file.
+// for spareTime, and only if there are many: more than VacuumMinBytes and more than vacuumPercent of the file.
 // It keeps half of that, and only uses the time in which no transaction of rows is due. Vacuum requests the return of
 // all free pages. Its slices take turns with the transactions of rows.
 
@@ -230,7 +230,7 @@ func (s *spare) look(now time.Time, every time.Duration, free, tolerated int64) 
 
 // toleratedPages is the number of free pages that are never returned without a request.
 func (db *DB) toleratedPages() int64 {
-	return max(db.opts.VacuumMinBytes/db.pageSize, db.pages*int64(db.opts.VacuumPercent)/100)
+	return max(db.opts.vacuumMinBytes/db.pageSize, db.pages*int64(db.opts.vacuumPercent)/100)
 }
 
 // Vacuum starts to return all free pages to the file system, in the background and in slices. It returns at once. Stats
@@ -262,7 +262,7 @@ func (db *DB) endVacuum() {
 
 // vacuumDue says whether a slice is due by the policy above.
 func (db *DB) vacuumDue(now time.Time) bool {
-	db.spare.look(now, db.opts.SpareTime, db.freePages, db.toleratedPages())
+	db.spare.look(now, db.opts.spareTime, db.freePages, db.toleratedPages())
 	db.mu.Lock()
 	defer db.mu.Unlock()
 	db.stats.Vacuuming = db.vacuumed != nil || db.spare.pages > 0

@@ -185,7 +185,7 @@ func BenchmarkRead(b *testing.B) {
 // BenchmarkDelete deletes every second row, as a compaction may do.
 func BenchmarkDelete(b *testing.B) {
 	o := testOptions(b)
-	o.PageSize, o.VacuumPercent = *benchPage, 100
+	o.PageSize, o.vacuumPercent = *benchPage, 100
 	db := open(b, o)
 	value := benchValue(b, 1024)
 	var seqs []int64

@@ -18,7 +18,7 @@ import (
 const (
 	buildRows    = 1000
 	buildBytes   = 1 << 20
-	buildBacklog = 2 * DefaultTxBytes
+	buildBacklog = 2 * txBytes
 )
 
 // Builder writes to a database that no store has open.

@@ -56,7 +56,7 @@ func TestMain(m *testing.M) {
 
 // crashOptions returns options with so frequent checkpoints that many kills occur during one.
 func crashOptions(path string) Options {
-	return Options{Path: path, Clock: clockwork.NewRealClock(), CommitInterval: time.Millisecond, CheckpointBytes: 200_000, TxRows: 300}
+	return Options{Path: path, Clock: clockwork.NewRealClock(), CommitInterval: time.Millisecond, CheckpointBytes: 200_000, txRows: 300}
 }
 
 func writeForever(path string) error {

@@ -136,7 +136,7 @@ func (db *DB) Write(b *Batch) error {
 	db.backlogBytes += q.bytes
 	db.backlogRows += len(b.Rows)
 	db.enqueued++
-	if len(db.backlog) == 1 || db.backlogBytes >= db.opts.TxBytes || db.backlogRows >= db.opts.TxRows {
+	if len(db.backlog) == 1 || db.backlogBytes >= db.opts.txBytes || db.backlogRows >= db.opts.txRows {
 		db.wake()
 	}
 	return nil

@@ -15,7 +15,7 @@
 //	   prefix of them. Persist returns an index only when a loss of power can't
 //	   take it back.
 //	7  The backlog is bounded by Options.BacklogBytes, connections by ReadConns,
-//	   transactions by TxRows and TxBytes, SQLite's caches by CacheBytes, cached
+//	   transactions by txRows and txBytes, SQLite's caches by cacheBytes, cached
 //	   bases by BaseBytes, families by a constant, open copies by Copies, and the
 //	   -wal file by CheckpointBytes unless a reader or copy holds it. A copy holds at
 //	   most 256 MiB, or the database's size if that is more. Stats shows the sizes.

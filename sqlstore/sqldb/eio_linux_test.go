@@ -133,7 +133,7 @@ func TestFailingDisk(t *testing.T) {
 	var log errorLog
 	o := testOptions(t)
 	o.Path, o.OnError = filepath.Join(disk.dir, "keelson.db"), log.add
-	o.CacheBytes, o.CheckpointBytes, o.VacuumMinBytes, o.VacuumPercent, o.SpareTime = 100_000, 200_000, 1, 1, time.Millisecond
+	o.cacheBytes, o.CheckpointBytes, o.vacuumMinBytes, o.vacuumPercent, o.spareTime = 100_000, 200_000, 1, 1, time.Millisecond
 	db := open(t, o)
 	must(t, db.Write(batchOf(1, 1000)))
 	must(t, db.Flush(t.Context()))

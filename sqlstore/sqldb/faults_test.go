@@ -175,12 +175,3 @@ func TestCloseIsClean(t *testing.T) {
 		t.Error("the database does not hold what was enqueued")
 	}
 }
-
-// TestOptionsAreChecked checks that Open reports all faults of the options at once.
-func TestOptionsAreChecked(t *testing.T) {
-	_, err := Open(t.Context(), Options{PageSize: 1000, VacuumPercent: 200})
-	var all interface{ Unwrap() []error }
-	if !errors.As(err, &all) || len(all.Unwrap()) != 4 {
-		t.Errorf("open: %v", err)
-	}
-}

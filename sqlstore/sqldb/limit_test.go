@@ -53,7 +53,7 @@ func walSizeAfter(tb testing.TB, db *DB, b *Batch) int64 {
 	c, err := openConn(path, modeUse, writerPragmas(db.opts)...)
 	must(tb, err)
 	o := Options{Path: path, Clock: db.opts.Clock}
-	o.SetDefaults()
+	o.setDefaults()
 	sharer := newSharer(c, o)
 	sharer.families = families{maps.Clone(db.sharer.families.young), maps.Clone(db.sharer.families.old)}
 	trial := &DB{opts: o, w: c, sharer: sharer, copies: newCopies(1), recovered: recovered{guard: &guard{path: path + "-shm"}}}

@@ -177,7 +177,7 @@ func TestRevisionAtWithWrongTimes(t *testing.T) {
 // TestVacuum checks that the space of deleted rows is returned without blocking a call, and that the other rows remain.
 func TestVacuum(t *testing.T) {
 	o := testOptions(t)
-	o.VacuumMinBytes = 1 << 20
+	o.vacuumMinBytes = 1 << 20
 	db := open(t, o)
 	const n = 20_000
 	for seq := int64(1); seq <= n; seq += 500 {
@@ -207,7 +207,7 @@ func TestVacuum(t *testing.T) {
 func TestSparePages(t *testing.T) {
 	o := testOptions(t)
 	clock := clockwork.NewFakeClock()
-	o.Clock, o.VacuumMinBytes = clock, 1<<20
+	o.Clock, o.vacuumMinBytes = clock, 1<<20
 	db := open(t, o)
 	const n = 10_000
 	fill := func(from int64) {
@@ -227,16 +227,16 @@ func TestSparePages(t *testing.T) {
 	full := db.Stats().TotalBytes
 	for cycle := range int64(5) {
 		empty(1 + cycle*n)
-		clock.Advance(DefaultSpareTime / 2)
+		clock.Advance(spareTime / 2)
 		fill(1 + (cycle+1)*n)
-		clock.Advance(DefaultSpareTime / 2)
+		clock.Advance(spareTime / 2)
 	}
 	if s := db.Stats(); s.VacuumedPages != 0 || s.TotalBytes > full*5/4 {
 		t.Errorf("%d pages were returned between the compactions, and the file grew from %d to %d bytes", s.VacuumedPages, full, s.TotalBytes)
 	}
 	empty(1 + 5*n)
 	eventually(t, "the file shrinks", func() bool {
-		clock.Advance(DefaultSpareTime / 2)
+		clock.Advance(spareTime / 2)
 		s := db.Stats()
 		return !s.Vacuuming && s.TotalBytes < full/3
 	})
@@ -246,7 +246,7 @@ func TestSparePages(t *testing.T) {
 func TestSparePagesBesideRows(t *testing.T) {
 	o := testOptions(t)
 	clock := clockwork.NewFakeClock()
-	o.Clock, o.CommitInterval, o.VacuumMinBytes = clock, 1000*time.Hour, 1<<20
+	o.Clock, o.CommitInterval, o.vacuumMinBytes = clock, 1000*time.Hour, 1<<20
 	o.Hurry = func() bool { return true }
 	db := open(t, o)
 	const n = 3000
@@ -265,7 +265,7 @@ func TestSparePagesBesideRows(t *testing.T) {
 	must(t, <-deleted)
 	must(t, db.Write(batchOf(n+1, 1)))
 	eventually(t, "the file shrinks", func() bool {
-		clock.Advance(DefaultSpareTime / 2)
+		clock.Advance(spareTime / 2)
 		return db.Stats().VacuumedPages > 0
 	})
 	if waiting := db.Stats().BacklogRows; waiting != 1 {
@@ -307,7 +307,7 @@ func TestDeletionBesideRows(t *testing.T) {
 func TestFailedWorkWaits(t *testing.T) {
 	clock := clockwork.NewFakeClock()
 	db := &DB{opts: Options{Clock: clock}, pageSize: DefaultPageSize, freePages: 1 << 20, deletes: []*deletion{{}}}
-	db.opts.SetDefaults()
+	db.opts.setDefaults()
 	db.deleteRetry.failed(errors.New("no space"), clock.Now())
 	db.vacuumRetry.failed(errors.New("no space"), clock.Now())
 	select {

@@ -20,10 +20,7 @@ import (
 // ErrForeignFile or ErrCorrupt where they apply; the file is then unchanged.
 func Open(ctx context.Context, options Options) (*DB, error) {
 	o := options
-	o.SetDefaults()
-	if err := o.Validate(); err != nil {
-		return nil, err
-	}
+	o.setDefaults()
 	created := false
 	if _, err := os.Stat(o.Path); errors.Is(err, fs.ErrNotExist) {
 		if err := create(o); err != nil {
@@ -235,7 +232,7 @@ func writerPragmas(o Options) []string {
 		"synchronous=NORMAL",
 		"wal_autocheckpoint=0",
 		"secure_delete=FAST", // see erase.go
-		fmt.Sprintf("cache_size=-%d", o.CacheBytes>>10),
+		fmt.Sprintf("cache_size=-%d", o.cacheBytes>>10),
 	}
 }
 
@@ -244,6 +241,6 @@ func readerPragmas(o Options) []string {
 	return []string{
 		"busy_timeout=5000",
 		"query_only=1",
-		fmt.Sprintf("cache_size=-%d", o.CacheBytes>>10),
+		fmt.Sprintf("cache_size=-%d", o.cacheBytes>>10),
 	}
 }

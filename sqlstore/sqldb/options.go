@@ -5,8 +5,6 @@ package sqldb
 
 import (
 	"cmp"
-	"errors"
-	"fmt"
 	"sync/atomic"
 	"time"
 
@@ -18,18 +16,28 @@ import (
 const (
 	DefaultPageSize        = 8192 // see "Pages" in sqlstore/DESIGN.md
 	DefaultBacklogBytes    = 64 << 20
-	DefaultTxRows          = 8192
-	DefaultTxBytes         = 4 << 20
 	DefaultCommitInterval  = 500 * time.Millisecond
 	DefaultReadConns       = 2
 	DefaultCheckpointBytes = 8 << 20
 	DefaultCheckpointEvery = 20 * time.Second
-	DefaultCacheBytes      = 1 << 20
 	DefaultBaseBytes       = 8 << 20
-	DefaultVacuumMinBytes  = 8 << 20
-	DefaultVacuumPercent   = 20
-	DefaultSpareTime       = 10 * time.Minute // kube-apiserver compacts every five minutes
-	DefaultCopies          = 5                // two members, two clients, and the schedule
+	DefaultCopies          = 5 // two members, two clients, and the schedule
+)
+
+const (
+	// txRows and txBytes bound the part of the backlog that one transaction writes. A single batch is never split.
+	txRows  = 8192
+	txBytes = 4 << 20
+	// cacheBytes bounds SQLite's page cache, for each connection.
+	cacheBytes = 1 << 20
+)
+
+// Pages are returned to the file system, in slices, if they have been free for spareTime and exceed both
+// VacuumMinBytes and vacuumPercent of the file. Others are kept for new rows.
+const (
+	VacuumMinBytes = 8 << 20
+	vacuumPercent  = 20
+	spareTime      = 10 * time.Minute // kube-apiserver compacts every five minutes
 )
 
 // commitsInCheckpoint is the least number of commit intervals between two checkpoints, by default.
@@ -55,11 +63,8 @@ type Options struct {
 	// BacklogBytes bounds the memory of batches that are not committed yet (the sum of Batch.Size). Write blocks beyond
 	// it. A single batch is always accepted.
 	BacklogBytes int64
-	// TxRows and TxBytes bound the part of the backlog that one transaction writes. A single batch is never split.
-	TxRows  int
-	TxBytes int64
 	// CommitInterval is the longest time that a batch waits for further batches before its transaction begins. Flush,
-	// a backlog over TxBytes and a Write that finds no room end the wait. Negative: no wait.
+	// a backlog over txBytes and a Write that finds no room end the wait. Tests avoid the wait with a negative time.
 	CommitInterval time.Duration
 	// ReadConns bounds the connections that read, and thereby the concurrent calls of Read and Scan. Further calls
 	// wait. View has connections of its own.
@@ -72,17 +77,10 @@ type Options struct {
 	// checkpoint.go. With a long CommitInterval that file gets few pages, and the time is eight such intervals.
 	CheckpointBytes int64
 	CheckpointEvery time.Duration
-	// CacheBytes bounds SQLite's page cache, for each connection.
-	CacheBytes int64
 	// PreloadBytes is the size up to which Open and Preload read the whole file into the page cache. 0: never.
 	PreloadBytes int64
 	// BaseBytes bounds the bases that the writer and the readers keep in memory, together.
 	BaseBytes int64
-	// VacuumMinBytes, VacuumPercent and SpareTime: pages are returned to the file system, in slices, if they have been
-	// free for SpareTime and exceed both VacuumMinBytes and VacuumPercent of the file. Others are kept for new rows.
-	VacuumMinBytes int64
-	VacuumPercent  int
-	SpareTime      time.Duration
 
 	// BeingCopied says whether another process may be copying the files. Checkpoints and Persist then wait, until the
 	// -wal file is as large as an open Copy may make it, or the disk is short. Close does not wait. Nil: never.
@@ -120,31 +118,33 @@ type Options struct {
 	// afterStep is called after each step of a checkpoint. The test of power losses uses it to lose power between any
 	// two steps.
 	afterStep func(step)
-	// copyWALBytes can be changed by tests.
-	copyWALBytes int64
+	// Tests change these bounds. Zero stands for the constant of the same name.
+	txRows, vacuumPercent                             int
+	txBytes, cacheBytes, vacuumMinBytes, copyWALBytes int64
+	spareTime                                         time.Duration
 	// cachedBases counts the bytes of BaseBytes that are in use.
 	cachedBases *atomic.Int64
 	// copied: the database must be checked completely, see place.go.
 	copied bool
 }
 
-// SetDefaults fills in fields that are zero.
-func (o *Options) SetDefaults() {
+// setDefaults fills in fields that are zero.
+func (o *Options) setDefaults() {
 	o.PageSize = cmp.Or(o.PageSize, DefaultPageSize)
 	o.BacklogBytes = cmp.Or(o.BacklogBytes, DefaultBacklogBytes)
-	o.TxRows = cmp.Or(o.TxRows, DefaultTxRows)
-	o.TxBytes = cmp.Or(o.TxBytes, DefaultTxBytes)
+	o.txRows = cmp.Or(o.txRows, txRows)
+	o.txBytes = cmp.Or(o.txBytes, txBytes)
 	o.CommitInterval = cmp.Or(o.CommitInterval, DefaultCommitInterval)
 	o.ReadConns = cmp.Or(o.ReadConns, DefaultReadConns)
 	o.Copies = cmp.Or(o.Copies, DefaultCopies)
 	o.copyWALBytes = cmp.Or(o.copyWALBytes, copyWALBytes)
 	o.CheckpointBytes = cmp.Or(o.CheckpointBytes, DefaultCheckpointBytes)
 	o.CheckpointEvery = cmp.Or(o.CheckpointEvery, max(DefaultCheckpointEvery, commitsInCheckpoint*o.CommitInterval))
-	o.CacheBytes = cmp.Or(o.CacheBytes, DefaultCacheBytes)
+	o.cacheBytes = cmp.Or(o.cacheBytes, cacheBytes)
 	o.BaseBytes = cmp.Or(o.BaseBytes, DefaultBaseBytes)
-	o.VacuumMinBytes = cmp.Or(o.VacuumMinBytes, DefaultVacuumMinBytes)
-	o.VacuumPercent = cmp.Or(o.VacuumPercent, DefaultVacuumPercent)
-	o.SpareTime = cmp.Or(o.SpareTime, DefaultSpareTime)
+	o.vacuumMinBytes = cmp.Or(o.vacuumMinBytes, VacuumMinBytes)
+	o.vacuumPercent = cmp.Or(o.vacuumPercent, vacuumPercent)
+	o.spareTime = cmp.Or(o.spareTime, spareTime)
 	o.Logger = cmp.Or(o.Logger, zap.NewNop())
 	if o.LastEntry == nil {
 		o.LastEntry = func() (uint64, bool, error) { return 0, false, nil }
@@ -170,31 +170,4 @@ func (o *Options) SetDefaults() {
 	if o.afterStep == nil {
 		o.afterStep = func(step) {}
 	}
-}
-
-// Validate lists all faults at once. It expects defaults to be set.
-func (o *Options) Validate() error {
-	var faults []error
-	fault := func(bad bool, format string, args ...any) {
-		if bad {
-			faults = append(faults, fmt.Errorf("sqldb: "+format, args...))
-		}
-	}
-	fault(o.Path == "", "options: no path")
-	fault(o.Clock == nil, "options: no clock")
-	fault(o.PageSize < 4096 || o.PageSize > 65536 || o.PageSize&(o.PageSize-1) != 0,
-		"options: page size %d is not a power of two from 4096 to 65536", o.PageSize)
-	fault(o.BacklogBytes < 0, "options: negative backlog bound %d", o.BacklogBytes)
-	fault(o.TxRows < 0, "options: negative transaction bound of %d rows", o.TxRows)
-	fault(o.TxBytes < 0, "options: negative transaction bound of %d bytes", o.TxBytes)
-	fault(o.ReadConns < 0, "options: negative number of reading connections %d", o.ReadConns)
-	fault(o.Copies < 0, "options: negative number of copies %d", o.Copies)
-	fault(o.CheckpointBytes < 0, "options: negative checkpoint bound %d", o.CheckpointBytes)
-	fault(o.CheckpointEvery < 0, "options: negative checkpoint interval %v", o.CheckpointEvery)
-	fault(o.CacheBytes < 0, "options: negative cache bound %d", o.CacheBytes)
-	fault(o.BaseBytes < 0, "options: negative bound %d of cached bases", o.BaseBytes)
-	fault(o.VacuumMinBytes < 0, "options: negative vacuum bound %d", o.VacuumMinBytes)
-	fault(o.VacuumPercent < 0 || o.VacuumPercent > 100, "options: vacuum share %d%% is not from 0 to 100", o.VacuumPercent)
-	fault(o.SpareTime < 0, "options: negative time %v before free pages are returned", o.SpareTime)
-	return errors.Join(faults...)
 }

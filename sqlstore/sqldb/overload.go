@@ -18,7 +18,7 @@ const (
 func (db *DB) Overloaded() bool {
 	db.mu.Lock()
 	defer db.mu.Unlock()
-	if db.backlogBytes < max(db.opts.BacklogBytes/2, db.opts.TxBytes) || db.stats.Err != nil {
+	if db.backlogBytes < max(db.opts.BacklogBytes/2, db.opts.txBytes) || db.stats.Err != nil {
 		return false
 	}
 	if db.walIsKept(db.stats.WALBytes) || db.opts.Clock.Since(db.lastKept) < readerGrace {

@@ -18,7 +18,7 @@ func TestOverloaded(t *testing.T) {
 		hanging := make(chan struct{}, 1000)
 		o := testOptions(t)
 		o.Clock = clock
-		o.BacklogBytes, o.TxBytes, o.CheckpointBytes = 200_000, 20_000, 500_000
+		o.BacklogBytes, o.txBytes, o.CheckpointBytes = 200_000, 20_000, 500_000
 		o.afterStep = func(step) {
 			if !disk.TryLock() {
 				hanging <- struct{}{}

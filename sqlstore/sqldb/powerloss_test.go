@@ -264,7 +264,7 @@ func losePower(t *testing.T, seed uint64) {
 	o := testOptions(t)
 	o.PageSize = 4096 << rng.IntN(2)
 	o.CheckpointBytes, o.CheckpointEvery = 200_000, time.Hour
-	o.VacuumMinBytes, o.VacuumPercent, o.SpareTime = 1, 50, time.Millisecond
+	o.vacuumMinBytes, o.vacuumPercent, o.spareTime = 1, 50, time.Millisecond
 	chance := rand.New(rand.NewPCG(seed, 1)) // used by the writer's goroutine only, like everything in afterStep
 	d := &disk{tb: t, rng: chance, path: o.Path, versions: map[string][][]byte{}}
 	var opened atomic.Pointer[DB]

@@ -106,7 +106,7 @@ func (fastClock) After(d time.Duration) <-chan time.Time { return time.After(d /
 // damage.
 func TestDamageWhileOpen(t *testing.T) {
 	o := testOptions(t)
-	o.CacheBytes, o.Clock = 100_000, fastClock{clockwork.NewRealClock(), time.Now()}
+	o.cacheBytes, o.Clock = 100_000, fastClock{clockwork.NewRealClock(), time.Now()}
 	db := open(t, o)
 	must(t, db.Write(batchOf(1, 3000)))
 	_, err := db.Persist(t.Context())

@@ -65,7 +65,7 @@ func Recover(ctx context.Context, options Options) (state State, err error) {
 			return state, err
 		}
 	}
-	options.SetDefaults()
+	options.setDefaults()
 	r, err := recoverFile(options)
 	if err != nil {
 		return state, checked(path, "recover", err)

@@ -16,7 +16,7 @@ import (
 // -wal file, but no checkpoint copies them. So no checkpoint may save the pages below them, or the whole database.
 func TestCheckpointAfterARollback(t *testing.T) {
 	o := testOptions(t)
-	o.CacheBytes = 64 << 10
+	o.cacheBytes = 64 << 10
 	db := open(t, o)
 	must(t, db.Write(batchOf(1, 2000)))
 	_, err := db.Persist(t.Context())
@@ -69,7 +69,7 @@ func contentOfWAL(t *testing.T, db *DB) (wal walContent) {
 func TestCheckpointAfterAFailedCommit(t *testing.T) {
 	o := testOptions(t)
 	o.CheckpointBytes, o.CheckpointEvery = 1<<40, time.Hour
-	o.VacuumMinBytes = 1 << 40
+	o.vacuumMinBytes = 1 << 40
 	d := &disk{tb: t, rng: rand.New(rand.NewPCG(1, 1)), path: o.Path, versions: map[string][][]byte{}}
 	var left string
 	lose := false

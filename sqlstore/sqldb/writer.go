@@ -184,7 +184,7 @@ func (db *DB) alarm(now time.Time) <-chan time.Time {
 		at(due)
 	}
 	if db.vacuumRetry.err == nil && db.freePages > db.toleratedPages() {
-		at(db.spare.since.Add(db.opts.SpareTime))
+		at(db.spare.since.Add(db.opts.spareTime))
 	}
 	if next.IsZero() {
 		return nil
@@ -249,7 +249,7 @@ func (db *DB) rowsDue(now time.Time) bool {
 	if len(db.backlog) == 0 {
 		return false
 	}
-	full := db.backlogBytes >= db.opts.TxBytes || db.backlogRows >= db.opts.TxRows || db.blocked > 0
+	full := db.backlogBytes >= db.opts.txBytes || db.backlogRows >= db.opts.txRows || db.blocked > 0
 	return full || len(db.waiters) > 0 || !now.Before(db.backlog[0].at.Add(db.opts.CommitInterval))
 }
 
@@ -265,7 +265,7 @@ func (db *DB) take(now time.Time) []*queued {
 	for i, q := range db.backlog {
 		rows += len(q.batch.Rows)
 		bytes += q.bytes
-		if i > 0 && (rows > db.opts.TxRows || bytes > db.opts.TxBytes) {
+		if i > 0 && (rows > db.opts.txRows || bytes > db.opts.txBytes) {
 			return db.backlog[:i:i]
 		}
 	}

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
+	"go.etcd.io/etcd/server/v3/etcdserver/api/membership"
 	"go.etcd.io/raft/v3/raftpb"
 	"go.uber.org/zap"
 
@@ -22,6 +23,7 @@ import (
 	"keelson.io/keelson/backup/ship"
 	"keelson.io/keelson/backup/walarchive"
 	"keelson.io/keelson/datadir"
+	"keelson.io/keelson/internal/defaults"
 	"keelson.io/keelson/metrics"
 	"keelson.io/keelson/raftlog"
 	"keelson.io/keelson/replica"
@@ -136,8 +138,10 @@ func (p *process) open(urls map[uint64]string) {
 	box := &mailbox{owner: p, messages: make(chan *raftpb.Message, 256), urls: urls}
 	log, err := raftlog.Open(raftlog.Options{
 		DataDir: p.Dir.Data, MemberID: p.id.MemberID, ClusterID: p.id.ClusterID, Peers: p.id.Peers,
-		Transport: box, TickInterval: heartbeat,
-	}, replica.New(p.store, replica.Options{Clock: sc.now, Logger: zap.NewNop()}))
+		Transport: box, TickInterval: heartbeat, ElectionTicks: defaults.ElectionMillis / defaults.HeartbeatMillis,
+		SnapshotCount: defaults.SnapshotCount, SnapshotCatchUpEntries: defaults.SnapshotCatchUpEntries,
+		MaxSnapshots: defaults.MaxSnapshots, MaxWALs: defaults.MaxWALs,
+	}, replica.New(p.store, replica.Options{Clock: sc.now, Logger: zap.NewNop(), MaxLearners: membership.DefaultMaxLearners}))
 	sc.check(err)
 	p.log = log
 	p.mailbox.Store(box)

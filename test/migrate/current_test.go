@@ -133,7 +133,7 @@ func appendEntry(t *testing.T, d datadir.Dir, r *pb.InternalRaftRequest, change 
 	if err != nil {
 		t.Fatal(err)
 	}
-	log := disk.New(disk.Options{WALDir: d.WAL, SnapDir: d.Snap(), MaxWALs: -1, MaxSnapshots: -1})
+	log := disk.New(disk.Options{WALDir: d.WAL, SnapDir: d.Snap()})
 	found, err := log.Open(m.Identity, m.State.AppliedIndex)
 	if err != nil {
 		t.Fatal(err)

@@ -6,7 +6,7 @@ package migrate
 import (
 	"fmt"
 
-	"keelson.io/keelson/etcdapi"
+	"keelson.io/keelson/internal/defaults"
 )
 
 const (
@@ -29,19 +29,13 @@ type Meter struct {
 	largestRequest int64
 }
 
-// serverDefaults are those of the server, which are etcd's.
-var serverDefaults = func() (o etcdapi.Options) {
-	o.SetDefaults()
-	return o
-}()
-
 // Write counts a write of a key, or its deletion, with a value of 0 bytes. The writes of a key must come in their
 // order.
 func (m *Meter) Write(key []byte, valueBytes int) {
 	m.rows += int64(len(key) + valueBytes + rowBytes)
 	// kube-apiserver names the key thrice: it compares, puts, or else gets.
 	update := int64(3*len(key) + valueBytes + requestBytes)
-	if update <= int64(serverDefaults.MaxRequestBytes) {
+	if update <= defaults.MaxRequestBytes {
 		delete(m.large, string(key))
 		return
 	}
@@ -70,7 +64,7 @@ type Limits struct {
 // Limits returns the values for the writes so far, in a store whose logical size is at least storeBytes. They leave
 // a quarter more than is needed today.
 func (m *Meter) Limits(storeBytes int64) Limits {
-	l := Limits{serverDefaults.QuotaBackendBytes, int64(serverDefaults.MaxRequestBytes)}
+	l := Limits{defaults.QuotaBackendBytes, defaults.MaxRequestBytes}
 	store := max(m.rows+m.requests, storeBytes)
 	l.QuotaBackendBytes = max(l.QuotaBackendBytes, roundUpToMiB(store+max(store/4, spareBytes)))
 	request := m.largestRequest
@@ -87,10 +81,10 @@ func roundUpToMiB(bytes int64) int64 { return (bytes + mib - 1) / mib * mib }
 
 // Flags returns the flags that a server needs, because their defaults are too low.
 func (l Limits) Flags() (flags []string) {
-	if l.QuotaBackendBytes > serverDefaults.QuotaBackendBytes {
+	if l.QuotaBackendBytes > defaults.QuotaBackendBytes {
 		flags = append(flags, fmt.Sprintf("--quota-backend-bytes=%d", l.QuotaBackendBytes))
 	}
-	if l.MaxRequestBytes > int64(serverDefaults.MaxRequestBytes) {
+	if l.MaxRequestBytes > defaults.MaxRequestBytes {
 		flags = append(flags, fmt.Sprintf("--max-request-bytes=%d", l.MaxRequestBytes))
 	}
 	return flags
