@@ -16,6 +16,7 @@ import (
 	"google.golang.org/grpc/keepalive"
 
 	"keelson.io/keelson/etcdapi/compactor"
+	"keelson.io/keelson/raftlog/health"
 )
 
 // Options of a Server. Most are the values of flags, which server/options has checked and completed. The server takes
@@ -161,10 +162,9 @@ func (o *Options) clientPings() keepalive.EnforcementPolicy {
 	return keepalive.EnforcementPolicy{MinTime: max(o.KeepAliveMinTime, time.Nanosecond), PermitWithoutStream: true}
 }
 
-// requestTimeout bounds the time of a proposal. It is five seconds for queues, disk and apply, plus two election
-// timeouts for the election of a leader.
+// requestTimeout bounds the time of a proposal.
 func (o *Options) requestTimeout() time.Duration {
-	return 5*time.Second + 2*o.ElectionTimeout
+	return health.RequestTimeout(o.ElectionTimeout)
 }
 
 // bounded returns ctx with the request timeout, or ctx itself if it ends sooner.

@@ -18,6 +18,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"keelson.io/keelson/raftlog/disk"
+	"keelson.io/keelson/raftlog/health"
 )
 
 // Options configures a log: its files, its identity and its bounds. The log takes the values of flags as they are,
@@ -95,7 +96,7 @@ type Options struct {
 	MaxBatchEntries int
 	// ProposalTimeout is how long a proposal may wait for its outcome, to the precision of a tick. Then Propose returns
 	// context.DeadlineExceeded. A leader whose state machine applies nothing for as long transfers leadership.
-	// Default 5 seconds and two election timeouts, as in etcd.
+	// Default: health.RequestTimeout.
 	ProposalTimeout time.Duration
 	// Urgent says whether the proposal with this data goes to the front of the queue. An urgent proposal may exceed
 	// maxPendingProposals, maxPendingBytes and maxApplyGap, up to twice. Urgent must only look at the first bytes of
@@ -197,7 +198,7 @@ type Storage interface {
 
 // setDefaults fills in the fields that no flag sets.
 func (o *Options) setDefaults() {
-	o.ProposalTimeout = cmp.Or(o.ProposalTimeout, 5*time.Second+2*time.Duration(o.ElectionTicks)*o.TickInterval)
+	o.ProposalTimeout = cmp.Or(o.ProposalTimeout, health.RequestTimeout(time.Duration(o.ElectionTicks)*o.TickInterval))
 	o.SnapshotBytes = cmp.Or(o.SnapshotBytes, 64<<20)
 	o.SnapshotCatchUpBytes = cmp.Or(o.SnapshotCatchUpBytes, 64<<20)
 	o.backlogEntries = cmp.Or(o.backlogEntries, backlogEntries)

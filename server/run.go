@@ -28,6 +28,7 @@ import (
 	"keelson.io/keelson/metrics"
 	"keelson.io/keelson/raftlog"
 	"keelson.io/keelson/raftlog/disk"
+	"keelson.io/keelson/raftlog/health"
 	"keelson.io/keelson/raftlog/peer"
 	"keelson.io/keelson/registry"
 	"keelson.io/keelson/repair/spare"
@@ -305,7 +306,7 @@ func (n *node) join(opts etcdapi.Options) error {
 // lessorOptions sets the time after which a revocation is proposed again. It is etcd's timeout of a request: five
 // seconds for the disk and two election timeouts.
 func lessorOptions(c *config, clock clockwork.Clock, logger *zap.Logger, m *metrics.Leases) lessor.Options {
-	return lessor.Options{Clock: clock, Logger: logger, Metrics: m, RetryInterval: 5*time.Second + 2*c.election()}
+	return lessor.Options{Clock: clock, Logger: logger, Metrics: m, RetryInterval: health.RequestTimeout(c.election())}
 }
 
 func authorityOptions(c *config, logger *zap.Logger) authority.Options {

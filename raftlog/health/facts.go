@@ -8,6 +8,10 @@ import "time"
 // Timeouts are the times of a member from which all thresholds follow.
 type Timeouts struct{ Election, Request time.Duration }
 
+// RequestTimeout returns how long a request may take, as in etcd: five seconds for queues, disk and apply, plus two
+// election timeouts for the election of a leader.
+func RequestTimeout(election time.Duration) time.Duration { return 5*time.Second + 2*election }
+
 // elections is the number of election timeouts that a healthy cluster may need for a new leader.
 const elections = 3
 
