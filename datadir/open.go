@@ -248,10 +248,8 @@ func (s *Stopped) Replay(ctx context.Context, users sqlstore.Authority) (left in
 			NoApplyTimes: s.Kind == Etcd,
 			MinLeaseTTL:  s.minLeaseTTL,
 		},
-		NewMachine: func(store *sqlstore.Store) replica.Machine {
-			// The member's --max-learners is not in its files.
-			return replica.New(store, replica.Options{MaxLearners: math.MaxInt})
-		},
+		// The member's --max-learners is not in its files.
+		MaxLearners: math.MaxInt,
 		// A stopped member is often read because its files are corrupt. Without compactions the replay adds nothing to
 		// the history of objects, and an entry that needs a corrupt row fails by itself.
 		IgnoreNonFatalErrors: true,

@@ -23,19 +23,12 @@ const (
 	lagEntries = 50_000
 )
 
-// Machine is what a replay needs of a replica.StateMachine. Package replica imports this one.
-type Machine interface {
-	Applied() (index uint64, conf *raftpb.ConfState)
-	Apply(entries []raftlog.Entry, awaited func(id uint64) bool) ([]raftlog.Result, error)
-	ReplayConfChange(e *raftpb.Entry) error
-}
-
 // ReplayOptions of a Replayer.
 type ReplayOptions struct {
 	// Store has the path of the store, and the settings of its cluster. Open sets OnError and DB.OnError.
 	Store sqlstore.Options
-	// NewMachine returns the state machine of the open store. Required.
-	NewMachine func(*sqlstore.Store) Machine
+	// MaxLearners is as in Options. It must be that of the cluster whose entries are replayed.
+	MaxLearners int
 	// IgnoreNonFatalErrors lets the replay go on after the errors of sqlstore.Options.OnError, as a member does. It
 	// needs Store.NoCompaction, because a failed compaction never ends.
 	IgnoreNonFatalErrors bool
@@ -46,7 +39,7 @@ type ReplayOptions struct {
 // Replayer applies entries to a store, in batches. One goroutine uses it.
 type Replayer struct {
 	store   *sqlstore.Store
-	machine Machine
+	machine *StateMachine
 	check   func(*sqlstore.Store) error
 	observe func(raftlog.Entry, *sqlstore.Outcome)
 	// failed ends with the first error of the store's own goroutines, which is its cause.
@@ -83,7 +76,7 @@ func OpenReplayer(ctx context.Context, o ReplayOptions) (*Replayer, error) {
 	applied, _ := store.Applied()
 	return &Replayer{
 		store:    store,
-		machine:  o.NewMachine(store),
+		machine:  New(store, Options{MaxLearners: o.MaxLearners}),
 		check:    o.Check,
 		failed:   failed,
 		compacts: !o.Store.NoCompaction,
@@ -120,7 +113,7 @@ func (r *Replayer) Add(ctx context.Context, e *raftpb.Entry) error {
 		if err := r.Flush(ctx); err != nil {
 			return err
 		}
-		if err := r.machine.ReplayConfChange(e); err != nil {
+		if err := r.machine.replayConfChange(e); err != nil {
 			return cmp.Or(r.Err(), err)
 		}
 		r.applied = e.GetIndex()

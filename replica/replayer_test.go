@@ -25,8 +25,8 @@ func open(t *testing.T) *replica.Replayer {
 	t.Helper()
 	db := sqldb.Options{Path: filepath.Join(t.TempDir(), "db"), Clock: clockwork.NewRealClock()}
 	r, err := replica.OpenReplayer(t.Context(), replica.ReplayOptions{
-		Store:      sqlstore.Options{DB: db, NoCompaction: true},
-		NewMachine: func(store *sqlstore.Store) replica.Machine { return replica.New(store, replica.Options{}) },
+		Store:       sqlstore.Options{DB: db, NoCompaction: true},
+		MaxLearners: 1,
 	})
 	if err != nil {
 		t.Fatal(err)

@@ -104,11 +104,9 @@ func Open(ctx context.Context, path string, o Options) (*Replayer, error) {
 	}
 	r := &Replayer{users: users, skipped: o.Skipped, at: o.From, checks: &checks{overruled: o.Overruled}}
 	r.replay, err = replica.OpenReplayer(ctx, replica.ReplayOptions{
-		Store: options,
-		NewMachine: func(store *sqlstore.Store) replica.Machine {
-			return replica.New(store, replica.Options{MaxLearners: maxLearners})
-		},
-		Check: r.checks.compare,
+		Store:       options,
+		MaxLearners: maxLearners,
+		Check:       r.checks.compare,
 	})
 	if err != nil {
 		users.Close()

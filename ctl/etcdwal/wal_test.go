@@ -187,8 +187,8 @@ func TestEntryThatMayStillBeReplaced(t *testing.T) {
 			r.span.Damage = new(disk.CorruptError)
 		}
 		to, err := replica.OpenReplayer(t.Context(), replica.ReplayOptions{
-			Store:      sqlstore.Options{DB: sqldb.Options{Path: filepath.Join(t.TempDir(), "db"), Clock: clockwork.NewRealClock()}},
-			NewMachine: func(store *sqlstore.Store) replica.Machine { return replica.New(store, replica.Options{}) },
+			Store:       sqlstore.Options{DB: sqldb.Options{Path: filepath.Join(t.TempDir(), "db"), Clock: clockwork.NewRealClock()}},
+			MaxLearners: 1,
 		})
 		check(t, err)
 		check(t, errors.Join(r.applyEntries(t.Context(), to, commit, r.hasReached), to.Close(context.Background())))

@@ -13,9 +13,9 @@ import (
 	"keelson.io/keelson/raftlog"
 )
 
-// ReplayConfChange applies the change of one member, and changes the configuration as raft would. It is for an
+// replayConfChange applies the change of one member, and changes the configuration as raft would. It is for an
 // offline replay, in which raft does not run.
-func (m *StateMachine) ReplayConfChange(e *raftpb.Entry) error {
+func (m *StateMachine) replayConfChange(e *raftpb.Entry) error {
 	cc := new(raftpb.ConfChange)
 	if err := proto.Unmarshal(e.GetData(), cc); err != nil {
 		return fmt.Errorf("replica: entry %d: %w", e.GetIndex(), err)
