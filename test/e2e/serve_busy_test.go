@@ -133,8 +133,8 @@ func (b *busy) createPod(step, i int) {
 	check(b.t, err)
 }
 
-// showsLaterFailureSince is the first minor version of Kubernetes whose column STATUS shows the failure of a container that
-// follows a completed one. Earlier versions show Completed or NotReady. keelsonctl serve always shows the failure.
+// showsLaterFailureSince is the first minor version of Kubernetes whose column STATUS shows the failure of a container
+// that follows a completed one. Earlier versions show Completed or NotReady. keelsonctl serve always shows the failure.
 const showsLaterFailureSince = 35
 
 // completeLaterFailures lets each container complete that has failed and follows a completed one.

@@ -131,7 +131,8 @@ func TestHistoryWithoutSecretsIsUpgraded(t *testing.T) {
 	if out, err := unpack.CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
-	const keepHistory = "--history-retention=876000h,1GiB,events=0,leases=0" // as the default, but the old versions do not expire
+	// This is the default retention, except that the old versions do not expire.
+	const keepHistory = "--history-retention=876000h,1GiB,events=0,leases=0"
 	m := mistakesOn(t, harness.Start(t, harness.Keelson, harness.Options{DataDir: dir, Args: []string{keepHistory}}))
 	ask(t, "at once", m.endpoint, withoutSecrets)
 	m.compact()
