@@ -18,7 +18,11 @@ import (
 // TestLargestEntry checks that the largest request is as large as in etcd, whose entries have no time.
 func TestLargestEntry(t *testing.T) {
 	n := startNode(t, t.TempDir(), Options{})
-	p := *n.assembly.proposer
+	opts := *n.assembly.opts
+	opts.Registerer = prometheus.NewRegistry()
+	idle := assemble(opts, n.assembly.Parts) // nothing runs in it, so the test may change its options
+	defer idle.cancel()
+	p := idle.proposer
 	raw, err := proto.Marshal(&pb.PutRequest{Key: []byte("key"), Value: make([]byte, 1000)})
 	if err != nil {
 		t.Fatal(err)
