@@ -18,6 +18,7 @@ import (
 
 	"keelson.io/keelson/datadir"
 	"keelson.io/keelson/internal/cmdline"
+	"keelson.io/keelson/raftlog/peer"
 	"keelson.io/keelson/server/bootstrap"
 	"keelson.io/keelson/server/options"
 	"keelson.io/keelson/server/start"
@@ -33,7 +34,7 @@ func (c *config) newMember(tls *tlsFiles, waits func(), logger *zap.Logger) *sta
 		},
 		Clock: clockwork.NewRealClock(), Logger: logger, Registry: prometheus.DefaultRegisterer, ForceNewCluster: c.ForceNewCluster,
 		TokenGiven: c.Given["initial-cluster-token"], Reachable: slices.ContainsFunc(c.ListenPeerURLs, isRemote),
-		History: &c.History, AskTimeout: c.peerDialTimeout(), Waits: waits,
+		History: &c.History, AskTimeout: peer.DialTimeout(c.election()), Waits: waits,
 	}
 	if c.Snapshots.Schedule != "" {
 		o.Backups = &c.Snapshots.Location
@@ -47,7 +48,7 @@ func (c *config) newMember(tls *tlsFiles, waits func(), logger *zap.Logger) *sta
 		return errors.Join(c.selfCert(logger), tls.load(c, logger))
 	}
 	o.Transport = func() (http.RoundTripper, error) {
-		rt, err := rafthttp.NewRoundTripper(c.questionTLS(), c.peerDialTimeout())
+		rt, err := rafthttp.NewRoundTripper(c.questionTLS(), peer.DialTimeout(c.election()))
 		if err != nil {
 			return nil, fmt.Errorf("cannot set up peer TLS: %w", err)
 		}
@@ -73,10 +74,6 @@ func (c *config) warnOfDiscovery(id start.Identity, logger *zap.Logger) {
 
 // election returns the election timeout.
 func (c *config) election() time.Duration { return time.Duration(c.ElectionMillis) * time.Millisecond }
-
-// peerDialTimeout returns the timeout that etcd has for a connection to another member: a second for the network and
-// one election timeout.
-func (c *config) peerDialTimeout() time.Duration { return time.Second + c.election() }
 
 // heal turns the error with which a member ends into a start.DamageError, if it is one to heal. To other faults of its
 // files it adds what to do.

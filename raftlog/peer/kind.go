@@ -58,7 +58,7 @@ func (t *Transport) Kind(ctx context.Context, member uint64) (Kind, error) {
 
 // kindAt sends the request to a URL, within etcd's time limits for a connection and a request.
 func (t *Transport) kindAt(ctx context.Context, by http.RoundTripper, url string) (Kind, error) {
-	ctx, cancel := context.WithTimeout(ctx, t.opts.dialTimeout())
+	ctx, cancel := context.WithTimeout(ctx, DialTimeout(t.opts.ElectionTimeout))
 	defer cancel()
 	r, err := http.NewRequestWithContext(ctx, http.MethodGet, url+versionPath, nil)
 	if err != nil {

@@ -27,14 +27,14 @@ type links struct {
 // newLinks returns links that are not started.
 func (t *Transport) newLinks() (*links, error) {
 	id := types.ID(t.opts.MemberID)
-	questions, err := rafthttp.NewRoundTripper(t.opts.TLS, t.opts.dialTimeout())
+	questions, err := rafthttp.NewRoundTripper(t.opts.TLS, DialTimeout(t.opts.ElectionTimeout))
 	if err != nil {
 		return nil, fmt.Errorf("peer: %w", err)
 	}
 	l := &links{questions: questions, cas: readCAs(t.opts.TLS.TrustedCAFile), Transport: &rafthttp.Transport{
 		Logger:      t.opts.Logger,
 		TLSInfo:     t.opts.TLS,
-		DialTimeout: t.opts.dialTimeout(),
+		DialTimeout: DialTimeout(t.opts.ElectionTimeout),
 		ID:          id,
 		URLs:        t.opts.URLs,
 		ClusterID:   types.ID(t.opts.ClusterID),

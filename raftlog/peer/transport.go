@@ -68,8 +68,8 @@ type Options struct {
 // failed: while that is open the sender's database can't use the space again of what it deletes.
 const stallTimeout = 30 * time.Second
 
-// dialTimeout is etcd's: a second for the network and an election timeout for a slow member.
-func (o *Options) dialTimeout() time.Duration { return time.Second + o.ElectionTimeout }
+// DialTimeout is etcd's: a second for the network and an election timeout for a slow member.
+func DialTimeout(election time.Duration) time.Duration { return time.Second + election }
 
 // Transport connects a member with the others. Between New and Start it only records the members, and drops messages.
 type Transport struct {
