@@ -112,7 +112,7 @@ func TestDocsNameEveryMetric(t *testing.T) {
 func byFlag(name string) bool {
 	return slices.ContainsFunc([]string{
 		"keelson_tls_", "keelson_snapshot_", "keelson_quota_limit_", "keelson_auto_join_", "keelson_damaged_directories",
-		"keelson_quota_culprit_", "keelson_hot_object_",
+		"keelson_quota_culprit_", "keelson_hot_object_", "keelson_history_crowded",
 	}, func(prefix string) bool { return strings.HasPrefix(name, prefix) })
 }
 
