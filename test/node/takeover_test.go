@@ -68,7 +68,7 @@ func mistakesCostNoDowntime(t *testing.T, n *rig.Node) {
 	refused(t, n, "keelsonctl snapshot restore /var/backups/etcd/latest --restart", "belongs to etcd, not keelson")
 	refused(t, n, run+" --image registry.example.com/typo:1", "image registry.example.com/typo:1")
 	refused(t, n, run+" --image "+rig.EtcdImage, "is etcd")
-	refused(t, n, run+" --image "+rig.BusyboxImage, "does not run")
+	refused(t, n, run+" --image "+rig.BusyboxImage, "fails when it is run")
 	refused(t, n, "cp /etc/kubernetes/manifests/etcd.yaml .\n"+takeOver+" --settings etcd.yaml", "the kubelet does not run")
 	refused(t, n, "systemctl stop kubelet; trap 'systemctl start kubelet' EXIT\n"+takeOver, "Start the kubelet")
 }
