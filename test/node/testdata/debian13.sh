@@ -77,7 +77,7 @@ is $((850 * MiB)) memory_limit
 
 echo "== doctor finds the member and its limit, and warns when the limit is too low."
 keelsonctl doctor --data-dir /var/lib/keelson/data | tee report
-grep 'has needed up to .* of 850 MiB' report
+grep 'has used at most .* of 850 MiB' report
 keelsonctl doctor | tee report
 fails grep 'is too low' report
 
