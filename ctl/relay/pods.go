@@ -91,7 +91,7 @@ func (p *Pods) Dial(ctx context.Context, endpoint string) (net.Conn, error) {
 	if err := s.await(ctx); err != nil {
 		return nil, err
 	}
-	return s.mux.OpenStream()
+	return openStream(s.mux)
 }
 
 // startAll starts the relays that do not run, and returns the session with each Pod.

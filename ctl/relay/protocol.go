@@ -5,10 +5,12 @@ package relay
 
 import (
 	"bufio"
+	"bytes"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"time"
 
 	"github.com/xtaci/smux"
@@ -53,6 +55,22 @@ func multiplexing(silence time.Duration) *smux.Config {
 	config.MaxReceiveBuffer = 1 << 20
 	return config
 }
+
+// openStream returns a new connection to the relay's member.
+func openStream(mux *smux.Session) (net.Conn, error) {
+	stream, err := mux.OpenStream()
+	if err != nil {
+		return nil, err
+	}
+	return copyingStream{stream}, nil
+}
+
+// copyingStream gives the multiplexer a copy of each write. After a write has failed, the multiplexer may still send
+// its bytes, while gRPC already uses the same buffer for another connection.
+type copyingStream struct{ net.Conn }
+
+// Write implements io.Writer.
+func (s copyingStream) Write(data []byte) (int, error) { return s.Conn.Write(bytes.Clone(data)) }
 
 // duplex joins the two streams of a process into a connection for the multiplexer.
 type duplex struct {
