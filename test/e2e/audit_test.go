@@ -89,7 +89,7 @@ func deleteInAllWays(o operator) {
 	o.create("shop", "{apiVersion: v1, kind: Pod, metadata: {name: web}, "+
 		"spec: {schedulerName: none, containers: [{name: web, image: web}]}}")
 	o.create("shop", gadgets)
-	o.kubectl("wait --for=condition=Established crd/gadgets.example.com --timeout=120s")
+	awaitCRD(o.T, o.cluster, "gadgets.example.com")
 	o.create("shop", "{apiVersion: example.com/v1, kind: Gadget, metadata: {name: one}}")
 
 	kubectl := env.options.Kubernetes.Kubectl

@@ -26,7 +26,7 @@ func TestChart(t *testing.T) {
 		"PodMonitor": "monitoring.coreos.com", "PrometheusRule": "monitoring.coreos.com",
 	} {
 		o.create("default", fmt.Sprintf(thirdPartyCRD, kind, strings.ToLower(kind), group))
-		o.kubectl("wait --for=condition=Established crd/" + strings.ToLower(kind) + "s." + group)
+		awaitCRD(t, o.cluster, strings.ToLower(kind)+"s."+group)
 	}
 	o.kubectl("create namespace chart")
 	o.kubectl("label namespace chart pod-security.kubernetes.io/enforce=restricted pod-security.kubernetes.io/warn=restricted")

@@ -68,7 +68,7 @@ func revertScaleDown(o operator) {
 func revertOperator(o operator) {
 	o.kubectl("create ns depot")
 	o.create("depot", crdManifest("Silo"))
-	o.kubectl("wait --for=condition=Established crd/silos.undo.example.com")
+	awaitCRD(o.T, o.cluster, "silos.undo.example.com")
 	silo := func(name string) string {
 		return "{apiVersion: undo.example.com/v1, kind: Silo, metadata: {name: " + name + "}, spec: {size: 1}}"
 	}

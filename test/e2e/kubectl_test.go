@@ -46,7 +46,7 @@ func createNamespace(t *testing.T, namespace string) {
 
 func customResources(t *testing.T, namespace string) {
 	kubectl(t, "apply", "-f", "testdata/crd.yaml")
-	kubectl(t, "wait", "--for=condition=Established", "--timeout=60s", "crd/anchors.harbor.example.com")
+	awaitCRD(t, env.cluster, "anchors.harbor.example.com")
 
 	const count = 25
 	var manifest strings.Builder

@@ -207,6 +207,19 @@ func tryKubectl(t *testing.T, stdin string, args ...string) (string, error) {
 	return strings.TrimSpace(stdout.String()), err
 }
 
+// awaitCRD waits until a CRD is established. "kubectl wait" alone is not enough, because it fails immediately if a new
+// CRD has no conditions yet.
+func awaitCRD(t *testing.T, cluster *controlplane.Cluster, name string) {
+	t.Helper()
+	eventually(t, "the CRD "+name+" is established", func() error {
+		out, err := kubectlOf(t.Context(), cluster, "wait", "--for=condition=Established", "crd/"+name).CombinedOutput()
+		if err != nil {
+			return fmt.Errorf("%w: %s", err, out)
+		}
+		return nil
+	})
+}
+
 // eventually looks at a condition until it returns nil.
 func eventually(t *testing.T, what string, condition func() error) {
 	t.Helper()

@@ -29,7 +29,7 @@ func TestObjects(t *testing.T) {
 	}
 	const namespace = "attic"
 	kubectl(t, "apply", "-f", "testdata/crd.yaml")
-	kubectl(t, "wait", "--for=condition=Established", "--timeout=60s", "crd/anchors.harbor.example.com")
+	awaitCRD(t, env.cluster, "anchors.harbor.example.com")
 	kubectl(t, "create", "namespace", namespace)
 	kubectl(t, "apply", "-n", namespace, "-f", "testdata/attic.yaml")
 	kubectl(t, "rollout", "status", "deployment/web", "-n", namespace, "--timeout=120s")

@@ -124,7 +124,7 @@ func planWithNull(o operator) {
 	const values = `{"limits":null,"list":[{"a":null}],"replicas":1}`
 	o.kubectl("create ns nulls")
 	o.create("nulls", crdManifest("Chart"))
-	o.kubectl("wait --for=condition=Established crd/charts.undo.example.com")
+	awaitCRD(o.T, o.cluster, "charts.undo.example.com")
 	o.create("nulls", "{apiVersion: undo.example.com/v1, kind: Chart, metadata: {name: web}, values: "+values+"}")
 	then := o.now()
 	o.kubectl(`patch chart/web -n nulls --type=json -p [{"op":"replace","path":"/values","value":{"replicas":2}}]`)
@@ -199,7 +199,7 @@ func planWithConversion(o operator) {
     conversion: {strategy: Webhook, webhook: {conversionReviewVersions: [v1], clientConfig: {url: %q, caBundle: %q}}},
     versions: [{name: v1beta1, storage: true, %s}, {name: v1, storage: false, %[3]s}]}}`, server.URL, ca, schema))
 	defer o.kubectl("delete crd/gates.undo.example.com")
-	o.kubectl("wait --for=condition=Established crd/gates.undo.example.com")
+	awaitCRD(o.T, o.cluster, "gates.undo.example.com")
 	o.create("gates", "{apiVersion: undo.example.com/v1, kind: Gate, metadata: {name: a}, spec: {hostname: good}}")
 	then := o.now()
 	o.kubectl(`patch crd/gates.undo.example.com --type=json -p [{"op":"replace","path":"/spec/versions/0/storage","value":false},` +

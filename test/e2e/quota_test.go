@@ -42,7 +42,8 @@ func TestQuota(t *testing.T) {
 	o := operator{T: t, cluster: cluster, ctl: build(t, env.builder.Keelsonctl)}
 	o.flags = append([]string{"--endpoints", member.ClientURL()}, cluster.Store().ToolFlags()...)
 	o.create("default", crdManifest("Report")+"\n---\n"+crdManifest("Vault"))
-	o.kubectl("wait --for=condition=Established crd --all")
+	awaitCRD(t, cluster, "reports.undo.example.com")
+	awaitCRD(t, cluster, "vaults.undo.example.com")
 	o.kubectl("create deployment web --image=registry.example.com/web:0 --replicas=3")
 	step := func(name string, test func(operator)) {
 		if !t.Run(name, func(t *testing.T) { test(operator{t, cluster, o.ctl, o.flags}) }) {

@@ -35,7 +35,7 @@ func (b *busy) run(format string, args ...any) {
 func startBusy(t *testing.T, cluster *controlplane.Cluster, rng *rand.Rand) *busy {
 	b := &busy{t: t, cluster: cluster, rng: rng}
 	b.run("apply -f testdata/crd.yaml")
-	b.run("wait --for=condition=Established --timeout=60s crd/anchors.harbor.example.com")
+	awaitCRD(t, cluster, "anchors.harbor.example.com")
 	b.run("create namespace attic")
 	b.run("apply -n attic -f testdata/attic.yaml -f testdata/busy.yaml")
 	return b

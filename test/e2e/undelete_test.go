@@ -76,7 +76,7 @@ func undeleteNamespace(o operator) {
 	o.helm("install shop testdata/shop -n shop --create-namespace")
 	o.helm("upgrade shop testdata/shop -n shop --set release=2")
 	o.create("shop", crdManifest("Crane"))
-	o.kubectl("wait --for=condition=Established crd/cranes.undo.example.com")
+	awaitCRD(o.T, o.cluster, "cranes.undo.example.com")
 	o.create("shop", "{apiVersion: undo.example.com/v1, kind: Crane, metadata: {name: tower}}")
 	tower := o.owner("undo.example.com/v1", "Crane", "tower", "shop")
 	o.create("shop", "{apiVersion: undo.example.com/v1, kind: Crane, metadata: {name: jib, "+tower+"}}")
@@ -126,7 +126,7 @@ func undeleteLongAgo(o operator) {
 
 func undeleteCRD(o operator) {
 	o.create("default", crdManifest("Buoy"))
-	o.kubectl("wait --for=condition=Established crd/buoys.undo.example.com")
+	awaitCRD(o.T, o.cluster, "buoys.undo.example.com")
 	for _, namespace := range []string{"default", "kube-public"} {
 		o.create(namespace, "{apiVersion: undo.example.com/v1, kind: Buoy, metadata: {name: red}, status: {id: b-17}}")
 	}

@@ -106,7 +106,7 @@ func undoInnerOwner(o operator) {
 	o.create("inner", `{apiVersion: apiextensions.k8s.io/v1, kind: CustomResourceDefinition, metadata: {name: brokers.example.com}, spec: {group: example.com,
   scope: Namespaced, names: {kind: Broker, plural: brokers}, versions: [{name: v1, served: true, storage: true, subresources: {status: {}},
   schema: {openAPIV3Schema: {type: object, x-kubernetes-preserve-unknown-fields: true}}}]}}`)
-	o.kubectl("wait crd/brokers.example.com --for=condition=Established --timeout=120s")
+	awaitCRD(o.T, o.cluster, "brokers.example.com")
 	o.create("inner", "{apiVersion: example.com/v1, kind: Broker, metadata: {name: mq, annotations: {meta.helm.sh/release-name: mq}}}")
 	o.kubectl(`patch broker/mq -n inner --subresource=status --type=merge -p {"status":{"loaded":true}}`)
 	uid := func() string { return o.kubectl("get broker/mq -n inner -o jsonpath={.metadata.uid}") }
