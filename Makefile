@@ -127,7 +127,7 @@ only = -run "^($$(echo $(1) | tr ' ' '|'))$$"
 
 # make test has all tests of QUICK_PACKAGES that -short does not skip, and QUICK_TESTS of QUICK_OTHERS. The packages that
 # take longest come first.
-QUICK_PACKAGES = ./etcdapi ./sqlstore/sqldb ./test/conformance ./raftlog ./sqlstore ./test/model $(UNITS:%=./%/...) ./test/internal/runner
+QUICK_PACKAGES = ./etcdapi ./sqlstore/sqldb ./test/conformance ./raftlog ./sqlstore ./test/model $(UNITS:%=./%/...) ./test/internal/runner ./test/ports
 QUICK_OTHERS = ./test/migrate ./test/restore ./test/sim
 QUICK_TESTS = TestTakeOver TestRestoreAt TestSeeds
 QUICK_FAULTS = TestKill

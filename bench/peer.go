@@ -6,7 +6,6 @@ package main
 import (
 	"context"
 	"fmt"
-	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -14,6 +13,8 @@ import (
 	"strconv"
 	"strings"
 	"syscall"
+
+	"keelson.io/keelson/test/ports"
 )
 
 // ability is something that a row needs and not every peer has.
@@ -190,15 +191,13 @@ func buildKeelsonctl(ctx context.Context, dir string) error {
 	return runToEnd(ctx, "make", "-C", "..", "build", "BIN="+dir, "PROGRAMS=./cmd/keelsonctl")
 }
 
-// freeAddress returns a loopback address on which nobody listens. Somebody may before it is used; the
-// server's start fails then.
+// freeAddress reserves a loopback address on which nobody listens.
 func freeAddress() (string, error) {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
+	port, err := ports.Reserve()
 	if err != nil {
 		return "", err
 	}
-	defer l.Close()
-	return l.Addr().String(), nil
+	return fmt.Sprintf("127.0.0.1:%d", port), nil
 }
 
 // copyDir copies a data directory.

@@ -42,17 +42,6 @@ func TestRestartKeepsPortsAndData(t *testing.T) {
 	}
 }
 
-func TestPortsAreDistinct(t *testing.T) {
-	seen := map[int]bool{}
-	for range 50 {
-		p := harness.FreePort(t)
-		if seen[p] {
-			t.Fatalf("port %d was handed out twice", p)
-		}
-		seen[p] = true
-	}
-}
-
 // recorder is a testing.TB that records whether the test has failed.
 type recorder struct {
 	testing.TB

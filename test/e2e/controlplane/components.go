@@ -14,6 +14,8 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/kubernetes"
+
+	"keelson.io/keelson/test/ports"
 )
 
 // Names of the components, which also name their logs.
@@ -24,17 +26,17 @@ const (
 )
 
 func (c *Cluster) startAPIServer(ctx context.Context) error {
-	ports, err := freePorts(1)
+	port, err := ports.Reserve()
 	if err != nil {
 		return err
 	}
-	c.server = fmt.Sprintf("https://127.0.0.1:%d", ports[0])
+	c.server = fmt.Sprintf("https://127.0.0.1:%d", port)
 	args := []string{
 		"--etcd-servers=" + strings.Join(c.store.ClientURLs(), ","),
 		"--etcd-compaction-interval=" + c.opts.CompactionEvery.String(),
 		"--bind-address=127.0.0.1",
 		"--advertise-address=127.0.0.1",
-		fmt.Sprintf("--secure-port=%d", ports[0]),
+		fmt.Sprintf("--secure-port=%d", port),
 		"--tls-cert-file=" + c.pki.cert(servingName),
 		"--tls-private-key-file=" + c.pki.key(servingName),
 		"--client-ca-file=" + c.pki.cert(caName),

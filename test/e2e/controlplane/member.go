@@ -18,6 +18,7 @@ import (
 
 	"keelson.io/keelson/test/e2e/proc"
 	"keelson.io/keelson/test/e2e/promtext"
+	"keelson.io/keelson/test/ports"
 )
 
 // Member is one process of the store, which keeps its data directory and its
@@ -181,19 +182,23 @@ func ensureAddresses(dir string, members int, secure bool) ([]memberAddress, err
 }
 
 func newAddresses(path string, members int, secure bool) ([]memberAddress, error) {
-	ports, err := freePorts(3 * members)
-	if err != nil {
-		return nil, err
+	reserved := make([]int, 3*members)
+	for i := range reserved {
+		port, err := ports.Reserve()
+		if err != nil {
+			return nil, err
+		}
+		reserved[i] = port
 	}
 	addresses := make([]memberAddress, members)
 	for i := range addresses {
 		scheme := "http"
 		if secure {
 			scheme = "https"
-			addresses[i].Metrics = fmt.Sprintf("http://127.0.0.1:%d", ports[3*i+2])
+			addresses[i].Metrics = fmt.Sprintf("http://127.0.0.1:%d", reserved[3*i+2])
 		}
-		addresses[i].Client = fmt.Sprintf("%s://127.0.0.1:%d", scheme, ports[3*i])
-		addresses[i].Peer = fmt.Sprintf("%s://127.0.0.1:%d", scheme, ports[3*i+1])
+		addresses[i].Client = fmt.Sprintf("%s://127.0.0.1:%d", scheme, reserved[3*i])
+		addresses[i].Peer = fmt.Sprintf("%s://127.0.0.1:%d", scheme, reserved[3*i+1])
 	}
 	data, err := json.Marshal(addresses)
 	if err != nil {

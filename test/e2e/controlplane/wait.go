@@ -6,7 +6,6 @@ package controlplane
 import (
 	"context"
 	"fmt"
-	"net"
 	"time"
 
 	"keelson.io/keelson/test/e2e/proc"
@@ -35,19 +34,4 @@ func await(ctx context.Context, what string, p *proc.Process, ready func(context
 		case <-tick.C:
 		}
 	}
-}
-
-// freePorts returns n loopback ports that nothing listened on a moment ago. All
-// are held until the last is known, so they differ.
-func freePorts(n int) ([]int, error) {
-	ports := make([]int, n)
-	for i := range ports {
-		l, err := net.Listen("tcp", "127.0.0.1:0")
-		if err != nil {
-			return nil, err
-		}
-		defer l.Close()
-		ports[i] = l.Addr().(*net.TCPAddr).Port
-	}
-	return ports, nil
 }
