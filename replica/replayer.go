@@ -25,7 +25,7 @@ const (
 
 // ReplayOptions of a Replayer.
 type ReplayOptions struct {
-	// Store has the path of the store, and the settings of its cluster. Open sets OnError and DB.OnError.
+	// Store has the path of the store, and the settings of its cluster. OpenReplayer sets OnError and DB.OnError.
 	Store sqlstore.Options
 	// MaxLearners is as in Options. It must be that of the cluster whose entries are replayed.
 	MaxLearners int

@@ -13,8 +13,9 @@ import (
 
 // Append stores the database file at path, in the format that the file has, and returns its manifest. Nothing may write
 // the file meanwhile. Append reads the stored data back, and compares its SHA-256 with that of the bytes sent.
-// timeline is the one that the store is on, or 0 if the file names it or there is none. A file in etcd's format does
-// not name it.
+//
+// Pass the store's timeline if you know it, because a file in etcd's format does not name its timeline. Otherwise
+// pass 0.
 //
 // A backup location must stay the backup of one store. So Append stores nothing if the location has a snapshot of
 // another store with the same cluster id, or if the store is empty and only other clusters have objects there. A

@@ -25,8 +25,8 @@ type Place struct {
 	part  Query
 }
 
-// backend gives a Place the methods of its Backend in an unexported field. So other packages can only replace the
-// Backend by With, which keeps the keys.
+// backend lets Place embed its Backend in an unexported field. Other packages can therefore replace the Backend only
+// through With, which keeps the keys.
 type backend = Backend
 
 // Backend holds objects by name, in a directory or in a bucket. All methods may be called at the same time.

@@ -18,7 +18,7 @@ import (
 // FromSettings is the annotation of a flag that the member's settings have set.
 const FromSettings = "from-settings"
 
-// flag returns a flag of the command. It panics if there is none, because the names are constants of the program.
+// flag returns a flag of the command. An unknown name is a bug in the program, so it causes a panic.
 func (f *Filler) flag(name string) *pflag.Flag {
 	flag := f.Flags.Lookup(name)
 	if flag == nil {

@@ -48,7 +48,7 @@ func (f *Filler) FindWAL() (string, error) {
 	return f.Member.Path(cmp.Or(f.Member.WALDir, f.Member.DataDir))
 }
 
-// Location returns the member's backup location as a command's argument. It is empty if there is none.
+// Location returns the member's backup location as a command's argument. It is empty for a member without backups.
 func (f *Filler) Location() (string, error) {
 	m := f.Member
 	l := &m.Snapshots.Location

@@ -65,8 +65,8 @@ func (o *Opened) Renew(ctx context.Context) error {
 	return o.member.Renew(ctx, o.opener.env.Connection.CommandTimeout)
 }
 
-// StopCopying says that the command needs no old version from now on, so a search for names is not worth a snapshot of
-// a running etcd.
+// StopCopying tells the source that the command needs only current objects. The source then no longer downloads a
+// snapshot of a running etcd just to search for names.
 func (o *Opened) StopCopying() {
 	if o.Runs() {
 		o.member.onlyPresent = true
