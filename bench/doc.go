@@ -142,5 +142,5 @@
 //
 // Everything is taken down at the end, also on an interrupt. It needs Linux, for /proc.
 //
-// This module imports nothing of keelson's: it looks at a server from the outside only.
+// The bench looks at a server only from the outside, so it imports no package of keelson except test/ports.
 package main
