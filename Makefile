@@ -106,21 +106,9 @@ test-e2e: ## Test against a real control plane. The first run builds it, which t
 KUBERNETES ?= 1.35 1.36 1.38
 
 .PHONY: test-kubernetes
-test-kubernetes: $(if $(filter 1.38,$(KUBERNETES)),test-storage-1.38) ## Test against other control planes too (KUBERNETES="1.35 1.38"). Builds each first, which takes minutes.
+test-kubernetes: ## Test against other control planes too (KUBERNETES="1.35 1.38"). Builds each first, which takes minutes.
 	cd test/e2e && for minor in $(KUBERNETES); do \
 		KEELSON_E2E_KUBERNETES=$$minor $(GO) test -count=1 $(LONG) . || exit 1; done
-
-# Kubernetes 1.38 needs a newer Go, and so a copy of go.mod. Only the test is compiled so: it builds keelson as always.
-NEXT = $(CURDIR)/bin/kubernetes-1.38
-NEXT_TOOLCHAIN = go1.27.3
-NEXT_GO = GOTOOLCHAIN=$(NEXT_TOOLCHAIN) GOFLAGS="$$($(GO) env GOFLAGS) -modfile=$(NEXT)/go.mod -mod=mod" $(GO)
-
-.PHONY: test-storage-1.38
-test-storage-1.38: ## Run the storage tests of Kubernetes 1.38.
-	mkdir -p $(NEXT) && cp go.mod go.sum $(NEXT)
-	$(NEXT_GO) get k8s.io/apiserver@v0.38.0
-	$(NEXT_GO) test -c -overlay test/conformance/testdata/overlay138.json -o $(NEXT)/conformance ./test/conformance
-	cd test/conformance && $(NEXT)/conformance -test.timeout 20m
 
 # The tests of processes have three tiers: make test, make test-integration, and make test-all. test/lint checks the names.
 only = -run "^($$(echo $(1) | tr ' ' '|'))$$"
@@ -310,9 +298,7 @@ proto: ## Generate the Go files of keelson's own gRPC API. Needs protoc.
 	PATH="$(CURDIR)/bin:$$PATH" protoc --go_out=. --go_opt=paths=source_relative \
 		--go-grpc_out=. --go-grpc_opt=paths=source_relative etcdapi/objectspb/*.proto
 
-# The fuzzer of Go 1.26 sometimes reports the end of its time as a failure: https://go.dev/issue/75804.
 .PHONY: fuzz
-fuzz: export GOTOOLCHAIN = $(NEXT_TOOLCHAIN)
 fuzz: ## Run every fuzz target for FUZZTIME, one after the other.
 	@for file in $$(git ls-files '*_test.go' | xargs grep -l '^func Fuzz'); do \
 		for target in $$(sed -n 's/^func \(Fuzz[A-Za-z0-9_]*\)(.*/\1/p' $$file); do \

@@ -35,7 +35,7 @@ jobs:
           fetch-depth: 0 # the tests build the previous release, and the linter's guard compares with an earlier commit
       - uses: actions/setup-go@b7ad1dad31e06c5925ef5d2fc7ad053ef454303e # v7.0.0
         with:
-          go-version: 1.26.x
+          go-version: 1.27.x
           check-latest: true
           cache-dependency-path: "**/go.sum"
       # Tests that mount file systems or make network namespaces need root.

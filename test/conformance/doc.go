@@ -10,9 +10,7 @@
 // A further test parses the source of k8s.io/apiserver. It fails for each exported test that this package neither runs
 // nor excludes with a reason.
 //
-// The suite is that of the version in go.mod. release_test.go has all that differs between versions. Kubernetes 1.38
-// needs a newer Go, so its form of this file is in testdata, where "go mod tidy" does not see it. "make
-// test-kubernetes" runs it.
+// The suite is that of the version in go.mod. release_test.go has the cases whose form changes between versions.
 //
 // KEELSON_TEST_SERVER=etcd runs the same tests on etcd. A test that fails there too does not show a bug of keelson.
 //

@@ -19,6 +19,5 @@
 //
 // With -short, the tests only read the recordings, and need no git. The others need the repository's history.
 //
-// KEELSON_GOLANGCI_LINT may name a golangci-lint of the pinned version. Without it, micromamba installs one, or the go
-// command builds one.
+// KEELSON_GOLANGCI_LINT may name a golangci-lint of the pinned version. Without it, the go command builds one.
 package guards

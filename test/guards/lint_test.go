@@ -6,7 +6,6 @@ package guards
 import (
 	"crypto/sha256"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"go/build"
 	"go/token"
@@ -17,11 +16,10 @@ import (
 	"testing"
 
 	"keelson.io/keelson/test/harness"
-	"keelson.io/keelson/test/internal/tools"
 )
 
 // linterVersion is the version of golangci-lint.
-const linterVersion = "2.12.2"
+const linterVersion = "2.16.0"
 
 // lintedSince is the commit whose files need not pass the linter.
 const lintedSince = "71c6e10"
@@ -142,16 +140,12 @@ func (p pass) issues(t *testing.T, repository string, dirs []string) []issue {
 	return result.Issues
 }
 
-// linter returns the path of golangci-lint.
+// linter returns the path of golangci-lint. The linter can't read code for a Go that is newer than its own, so it is
+// built from source.
 func linter(t *testing.T) string {
 	t.Helper()
 	if path := os.Getenv("KEELSON_GOLANGCI_LINT"); path != "" {
 		return path
-	}
-	ready := tools.Package{Specs: []string{"golangci-lint=" + linterVersion}, Programs: []string{"golangci-lint"}}
-	if paths, err := ready.Install(t.Context()); !errors.Is(err, tools.ErrMissing) {
-		check(t, err)
-		return paths[0]
 	}
 	cache, err := os.UserCacheDir()
 	check(t, err)
@@ -169,7 +163,7 @@ func TestLintGuard(t *testing.T) {
 		return fmt.Sprintf("package a\n\nimport \"os\"\n\n// %[1]s forgets an error.\nfunc %[1]s() { os.Remove(%[2]q) }\n", name, strings.Repeat(name, 100))
 	}
 	repository := write(t, t.TempDir(), map[string]string{
-		"go.mod": "module example.com/m\n\ngo 1.26\n", "a/old.go": faulty("Old"), "a/moved.go": faulty("Moved"),
+		"go.mod": "module example.com/m\n\ngo 1.27\n", "a/old.go": faulty("Old"), "a/moved.go": faulty("Moved"),
 		"a/rewritten.go": faulty("Rewritten"),
 	})
 	run(t, repository, "git", "init", "-q")
@@ -183,7 +177,7 @@ func TestLintGuard(t *testing.T) {
 	commit()
 	write(t, repository, map[string]string{"a/changed.go": faulty("Changed")})
 	commit()
-	write(t, repository, map[string]string{"b/new.go": faulty("New"), "inner/go.mod": "module example.com/inner\n\ngo 1.26\n", "inner/new.go": faulty("Inner")})
+	write(t, repository, map[string]string{"b/new.go": faulty("New"), "inner/go.mod": "module example.com/inner\n\ngo 1.27\n", "inner/new.go": faulty("Inner")})
 	run(t, repository, "git", "mv", "a/moved.go", "b/moved.go")
 	run(t, repository, "git", "add", ".")
 	write(t, repository, map[string]string{"a/new_test.go": faulty("Untracked"), "a/tagged.go": "//go:build never\n\n" + faulty("Tagged")})

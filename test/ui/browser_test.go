@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chromedp/cdproto/cdp"
 	"github.com/chromedp/cdproto/log"
 	"github.com/chromedp/cdproto/network"
 	"github.com/chromedp/cdproto/runtime"
@@ -74,19 +75,19 @@ type page struct {
 func browse(t *testing.T) *page {
 	t.Helper()
 	options := append(chromedp.DefaultExecAllocatorOptions[:], chromedp.ExecPath(chromium(t)), chromedp.DisableGPU,
-		chromedp.Flag("no-sandbox", os.Geteuid() == 0), chromedp.WSURLReadTimeout(patience),
+		chromedp.Flag("no-sandbox", os.Geteuid() == 0), chromedp.StartTimeout(patience),
 		chromedp.Flag("disable-quic", true), chromedp.Flag("disable-component-update", true),
 		// The browser's own services must not reach the network.
 		chromedp.Flag("host-resolver-rules", "MAP * ~NOTFOUND, EXCLUDE 127.0.0.1"), chromedp.Flag("no-proxy-server", true))
 	ctx, stopBrowser := chromedp.NewExecAllocator(context.Background(), options...)
 	ctx, closeTab := chromedp.NewContext(ctx, chromedp.WithErrorf(func(string, ...any) {})) // events of a newer browser
 	t.Cleanup(func() { closeTab(); stopBrowser() })
-	chromedp.ListenTarget(ctx, func(event any) {
+	err := chromedp.Listen(ctx, func(event any) {
 		switch e := event.(type) {
 		case *runtime.EventExceptionThrown:
 			t.Errorf("a script has thrown: %v", e.ExceptionDetails)
 		case *log.EventEntryAdded:
-			if e.Entry.Source == log.SourceSecurity {
+			if e.Entry.Source == log.EntrySourceSecurity {
 				t.Errorf("the browser says: %s", e.Entry.Text)
 			}
 		case *network.EventRequestWillBeSent:
@@ -95,27 +96,43 @@ func browse(t *testing.T) *page {
 			}
 		}
 	})
-	if err := chromedp.Run(ctx, chromedp.EmulateViewport(1360, 800)); err != nil {
+	if err == nil {
+		err = chromedp.Do(ctx, chromedp.EmulateViewport(1360, 800))
+	}
+	if err != nil {
 		t.Fatal(err)
 	}
 	return &page{t, ctx}
 }
 
-func (p *page) do(actions ...chromedp.Action) {
+// run returns the result of an action.
+func (p *page) run[T any](action chromedp.Action[T]) T {
 	p.t.Helper()
 	ctx, cancel := context.WithTimeout(p.ctx, patience)
 	defer cancel()
-	if err := chromedp.Run(ctx, actions...); err != nil {
+	result, err := chromedp.Run(ctx, action)
+	if err != nil {
 		p.t.Fatal(err)
 	}
+	return result
+}
+
+func (p *page) do(actions ...chromedp.Action[chromedp.Void]) {
+	p.t.Helper()
+	p.run(chromedp.Steps(actions...))
+}
+
+// call sends a command of the browser's protocol.
+func (p *page) call[P, R any](command cdp.Command[P, R], params P) {
+	p.t.Helper()
+	p.run(func(ctx context.Context, tab *chromedp.Target) (R, error) { return cdp.Call(ctx, tab, command, params) })
 }
 
 // text returns the text of all elements that a selector finds and that can be seen.
-func (p *page) text(selector string) (text string) {
+func (p *page) text(selector string) string {
 	p.t.Helper()
 	const script = `[...document.querySelectorAll(%q)].filter(e => e.checkVisibility()).map(e => e.innerText).join("\n")`
-	p.do(chromedp.Evaluate(fmt.Sprintf(script, selector), &text))
-	return text
+	return p.run(chromedp.Evaluate[string](fmt.Sprintf(script, selector)))
 }
 
 // await waits until elements show all the parts.
@@ -134,15 +151,15 @@ func (p *page) await(selector string, parts ...string) {
 
 func (p *page) click(selector string) {
 	p.t.Helper()
-	p.do(chromedp.Evaluate(fmt.Sprintf(`document.querySelector(%q).scrollIntoView({block: "nearest"})`, selector), nil))
+	p.do(chromedp.Evaluate[chromedp.Void](fmt.Sprintf(`document.querySelector(%q).scrollIntoView({block: "nearest"})`, selector)))
 	p.do(chromedp.MouseClickXY(p.point(selector, 0.5)))
 }
 
 // point returns the position at a fraction of an element's width.
 func (p *page) point(selector string, share float64) (x, y float64) {
 	p.t.Helper()
-	var box struct{ Left, Top, Width, Height float64 }
-	p.do(chromedp.Evaluate(fmt.Sprintf(`document.querySelector(%q).getBoundingClientRect().toJSON()`, selector), &box))
+	type rectangle struct{ Left, Top, Width, Height float64 }
+	box := p.run(chromedp.Evaluate[rectangle](fmt.Sprintf(`document.querySelector(%q).getBoundingClientRect().toJSON()`, selector)))
 	return box.Left + share*box.Width, box.Top + box.Height/2
 }
 
@@ -160,5 +177,5 @@ func (p *page) drag(from, to float64) {
 func (p *page) pick(id, value string) {
 	p.t.Helper()
 	const script = `{const s = document.getElementById(%q); s.value = %q; s.dispatchEvent(new Event("change"))}`
-	p.do(chromedp.Evaluate(fmt.Sprintf(script, id, value), nil))
+	p.do(chromedp.Evaluate[chromedp.Void](fmt.Sprintf(script, id, value)))
 }

@@ -10,8 +10,6 @@ import (
 	"testing"
 
 	"github.com/chromedp/cdproto/browser"
-	"github.com/chromedp/cdproto/input"
-	"github.com/chromedp/cdproto/runtime"
 	"github.com/chromedp/chromedp"
 	"github.com/chromedp/chromedp/kb"
 	clientv3 "go.etcd.io/etcd/client/v3"
@@ -115,9 +113,7 @@ func testMarkup(p *page, flags string) {
 	x, y := p.point(".u-over", 0.45)
 	p.do(chromedp.MouseEvent("mouseMoved", x, y))
 	p.await("#tip", "-"+markup+" 1 write")
-	var made bool
-	p.do(chromedp.Evaluate(`document.getElementById("made") !== null`, &made))
-	if made {
+	if p.run(chromedp.Evaluate[bool](`document.getElementById("made") !== null`)) {
 		p.t.Error("markup has become an element")
 	}
 }
@@ -139,13 +135,11 @@ func testDeletions(p *page, flags string) {
 	p.change(2)
 	line := "keelsonctl undelete configmaps/old -n attic" + flags
 	p.await("#change", "-  value: dust", line, "keelsonctl undelete namespaces/attic"+flags)
-	p.do(browser.SetPermission(&browser.PermissionDescriptor{Name: "clipboard-read"}, browser.PermissionSettingGranted))
+	clipboard := &browser.PermissionDescriptor{Name: "clipboard-read"}
+	p.call(browser.SetPermission, browser.SetPermissionParams{Permission: clipboard, Setting: browser.PermissionSettingGranted})
 	p.click("#change .command button")
 	p.await("#change", "Copied")
-	var copied string
-	p.do(chromedp.Evaluate(`navigator.clipboard.readText()`, &copied, func(e *runtime.EvaluateParams) *runtime.EvaluateParams {
-		return e.WithAwaitPromise(true)
-	}))
+	copied := p.run(chromedp.Evaluate[string](`navigator.clipboard.readText()`, chromedp.EvalAwaitPromise))
 	if copied != line {
 		p.t.Errorf("the clipboard has %q, want %q", copied, line)
 	}
@@ -157,7 +151,7 @@ func testKeyboard(p *page, flags string) {
 	p.pick("axis", "revision")
 	p.await("#scale", "1 revision")
 	p.do(chromedp.Focus("#chart"), chromedp.KeyEvent(kb.Home+kb.ArrowRight+kb.ArrowRight),
-		chromedp.KeyEvent(kb.ArrowRight+kb.ArrowRight, chromedp.KeyModifiers(input.ModifierShift)))
+		chromedp.KeyEvent(kb.ArrowRight+kb.ArrowRight, chromedp.KeyModifiers(chromedp.ModifierShift)))
 	p.await("#changes", "revisions 4 – 6", "3 changes")
 	p.await("#undo", " secrets/password -n shop --to rev:3 --until rev:6"+flags, "keelsonctl serve --at rev:3"+flags)
 	// Three entries of the legend and one button come before the list.
@@ -178,7 +172,7 @@ func testFilters(p *page) {
 	p.await("#count", "2 changes")
 	p.pick("operation", "update")
 	p.await("#empty", "No change matches")
-	p.do(chromedp.Evaluate("history.back()", nil))
+	p.do(chromedp.Evaluate[chromedp.Void]("history.back()"))
 	p.await("#count", "2 changes")
 	p.click("#reset")
 	p.await("#count", "9 changes")
@@ -266,13 +260,13 @@ func testCRDs(p *page) {
 	for _, width := range []int64{400, 1024, 1360} {
 		const hidden = `[...document.querySelectorAll("#rows .object .name")].filter(e =>
 			e.getBoundingClientRect().right > Math.min(e.parentElement.getBoundingClientRect().right + 1, innerWidth)).map(e => e.innerText)`
-		var names []string
-		p.do(chromedp.EmulateViewport(width, 800), chromedp.Evaluate(hidden, &names))
+		p.do(chromedp.EmulateViewport(width, 800))
+		names := p.run(chromedp.Evaluate[[]string](hidden))
 		if len(names) > 0 {
 			p.t.Errorf("at a width of %d, the list cuts %q", width, names)
 		}
 		const cut = `[...document.querySelectorAll("#rows td:nth-child(4)")].filter(e => e.scrollWidth > e.clientWidth).map(e => e.innerText)`
-		p.do(chromedp.Evaluate(cut, &names))
+		names = p.run(chromedp.Evaluate[[]string](cut))
 		if len(names) > 0 {
 			p.t.Errorf("at a width of %d, the list cuts the namespaces %q", width, names)
 		}

@@ -29,17 +29,16 @@ func TestScreenshot(t *testing.T) {
 	s.incident()
 	url, _ := serve(t, "--endpoints", s.Endpoint())
 	p := browse(t)
-	p.do(emulation.SetEmulatedMedia().WithFeatures([]*emulation.MediaFeature{{Name: "prefers-color-scheme", Value: *scheme}}),
-		chromedp.Navigate(url))
+	colors := &emulation.MediaFeature{Name: "prefers-color-scheme", Value: *scheme}
+	p.call(emulation.SetEmulatedMedia, emulation.SetEmulatedMediaParams{Features: []*emulation.MediaFeature{colors}})
+	p.do(chromedp.Navigate(url))
 	p.await("#legend", "deployments.apps")
 	p.drag(0.595, 0.8)
 	p.await("#undo", "keelsonctl revert")
 	p.click(`#rows td[title^="deployments"]`)
 	p.await("#diff", "image:")
 	p.await("#changes", "Helm: ", ".image", "hidden writes of controllers")
-	var picture []byte
-	p.do(chromedp.CaptureScreenshot(&picture))
-	harness.WriteFile(t, *screenshot, picture)
+	harness.WriteFile(t, *screenshot, p.run(chromedp.CaptureScreenshot()))
 }
 
 // incident writes what a small cluster does while a controller gives all Deployments a wrong image. It takes real time,

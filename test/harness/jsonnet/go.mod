@@ -1,6 +1,6 @@
 module keelson.io/keelson/test/harness/jsonnet
 
-go 1.26.0
+go 1.27.0
 
 tool github.com/google/go-jsonnet/cmd/jsonnet
 
