@@ -19,6 +19,7 @@ import (
 	authenticationv1alpha1 "k8s.io/api/authentication/v1alpha1"
 	authenticationv1beta1 "k8s.io/api/authentication/v1beta1"
 	authorizationv1 "k8s.io/api/authorization/v1"
+	authorizationv1alpha1 "k8s.io/api/authorization/v1alpha1"
 	authorizationv1beta1 "k8s.io/api/authorization/v1beta1"
 	autoscalingv1 "k8s.io/api/autoscaling/v1"
 	autoscalingv2 "k8s.io/api/autoscaling/v2"
@@ -138,6 +139,7 @@ var builtinGroups = &groups{known: runtime.NewScheme(), others: map[schema.Group
 	authenticationv1alpha1.SchemeGroupVersion:        authenticationv1alpha1.AddToScheme,
 	authenticationv1beta1.SchemeGroupVersion:         authenticationv1beta1.AddToScheme,
 	authorizationv1.SchemeGroupVersion:               authorizationv1.AddToScheme,
+	authorizationv1alpha1.SchemeGroupVersion:         authorizationv1alpha1.AddToScheme,
 	authorizationv1beta1.SchemeGroupVersion:          authorizationv1beta1.AddToScheme,
 	autoscalingv1.SchemeGroupVersion:                 autoscalingv1.AddToScheme,
 	autoscalingv2.SchemeGroupVersion:                 autoscalingv2.AddToScheme,
