@@ -104,5 +104,5 @@ func TestKeysOfSeveralFiles(t *testing.T) {
 	m.says("get secrets -n attic -o yaml"+flags, "name: a", "name: b")
 	m.says("check"+flags, "secrets 1 not encrypted "+open)
 	m.remove(open)
-	m.says("check"+flags, "nothing found")
+	m.says("check"+flags, `secrets 2 encrypted by aesgcm with the key "k"`)
 }

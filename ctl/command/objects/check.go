@@ -158,16 +158,17 @@ func (i *inspection) findEncrypted(resource string, e metadata.Encryption, key s
 // add looks at one object.
 func (i *inspection) add(ctx context.Context, v versions.Version) {
 	resource := cli.ResourceName(v.Object.Group, v.Object.Resource)
-	_, isEncrypted := metadata.EncryptionOf(v.Value)
+	// A key is needed as long as a stored value has it, also if the command can decrypt that value.
+	encryption, isEncrypted := metadata.EncryptionOf(v.Value)
 	if isEncrypted {
+		i.findEncrypted(resource, encryption, v.Key)
 		i.secret[resource] = true
 		v.Value = i.keys.Decrypt(ctx, v.Key, v.Value)
 	}
 	if uint64(len(v.Value)) > i.limit {
 		i.find(resource, "large", v.Key)
 	}
-	if e, ok := metadata.EncryptionOf(v.Value); ok {
-		i.findEncrypted(resource, e, v.Key)
+	if _, lacksKey := metadata.EncryptionOf(v.Value); lacksKey {
 		i.hidden[resource] = true
 		return
 	}
