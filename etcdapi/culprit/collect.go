@@ -4,8 +4,6 @@
 package culprit
 
 import (
-	"strings"
-
 	"github.com/prometheus/client_golang/prometheus"
 
 	"keelson.io/keelson/metrics"
@@ -13,10 +11,10 @@ import (
 
 var (
 	culpritDesc = prometheus.NewDesc("keelson_quota_culprit_bytes",
-		"Bytes in objects and in history of the consumers that fill the store or a limit. Only reported from 80% usage.",
-		[]string{"kind", "culprit", "cause", "managers"}, nil)
+		"Bytes in objects and in history of the resources that fill the store, or of a limit. Only reported from 80% usage.",
+		[]string{"kind", "culprit", "cause"}, nil)
 	loopDesc = prometheus.NewDesc("keelson_hot_object_writes_per_second",
-		"Writes per second of the objects that are rewritten in a loop, for at most ten objects.", []string{"object", "managers"}, nil)
+		"Writes per second of the fastest object of a resource that is rewritten in a loop.", []string{"resource"}, nil)
 	limitDesc = prometheus.NewDesc("keelson_quota_limit_bytes",
 		"The limits of --quota-limits.", []string{"limit"}, nil)
 	limitUsedDesc = prometheus.NewDesc("keelson_quota_limit_used_bytes",
@@ -34,42 +32,26 @@ func (f *Finder) Describe(ch chan<- *prometheus.Desc) {
 
 // Collect sends the limits, and the culprits of the last look.
 func (f *Finder) Collect(ch chan<- prometheus.Metric) {
-	// Names that are withheld or cut can be equal, and a series that comes twice would fail the whole scrape.
-	type series struct {
-		desc   *prometheus.Desc
-		labels [4]string
-		n      int
-	}
-	sums := map[series]float64{}
-	add := func(desc *prometheus.Desc, value float64, labels ...string) {
-		s := series{desc: desc, n: len(labels)}
-		for i, text := range labels {
-			s.labels[i] = label(text)
-		}
-		sums[s] += value
-	}
+	// Several culprits can have the same labels, and a series that comes twice would fail the whole scrape.
+	values := map[series]float64{}
 	for _, l := range f.opts.Report(0).Limits {
-		add(limitDesc, float64(l.Bytes), l.Name)
-		add(limitUsedDesc, float64(l.UsedBytes), l.Name)
-		add(refusalsDesc, float64(l.Refusals), l.Name)
+		values[seriesOf(limitDesc, l.Name)] += float64(l.Bytes)
+		values[seriesOf(limitUsedDesc, l.Name)] += float64(l.UsedBytes)
+		values[seriesOf(refusalsDesc, l.Name)] += float64(l.Refusals)
 	}
 	for _, c := range *f.newest.Load() {
-		name := c.Name
-		managers := strings.Join(c.Managers(), ", ")
 		if c.Kind == Loop {
-			add(loopDesc, c.WritesPerSecond, name, managers)
+			s := seriesOf(loopDesc, c.publicName())
+			values[s] = max(values[s], c.WritesPerSecond)
 			continue
-		}
-		if c.Kind == Quota && !c.survey.objects {
-			name = metrics.OtherLabel
 		}
 		cause := "objects"
 		if c.byHistory() {
 			cause = "history"
 		}
-		add(culpritDesc, float64(c.Bytes+c.HistoryBytes), string(c.Kind), name, cause, managers)
+		values[seriesOf(culpritDesc, string(c.Kind), c.publicName(), cause)] += float64(c.Bytes + c.HistoryBytes)
 	}
-	for s, value := range sums {
+	for s, value := range values {
 		kind := prometheus.GaugeValue
 		if s.desc == refusalsDesc {
 			kind = prometheus.CounterValue
@@ -78,13 +60,28 @@ func (f *Finder) Collect(ch chan<- prometheus.Metric) {
 	}
 }
 
-// maxLabelBytes is the length that no other label of keelson exceeds.
-const maxLabelBytes = 253
-
-// label returns a text as the value of a label. A long one loses its middle.
-func label(text string) string {
-	if half := (maxLabelBytes - len("...")) / 2; len(text) > maxLabelBytes {
-		text = text[:half] + "..." + text[len(text)-half:]
+// publicName returns what a client without credentials may learn of a culprit.
+func (c *Culprit) publicName() string {
+	switch {
+	case c.Kind == Limit:
+		return c.Name
+	case c.Kind == Quota && !c.survey.objects: // another program's keys may only look like those of a resource
+		return metrics.OtherLabel
 	}
-	return strings.ToValidUTF8(text, "")
+	return c.resource
+}
+
+// series is a metric with the values of its n labels.
+type series struct {
+	desc   *prometheus.Desc
+	labels [3]string
+	n      int
+}
+
+func seriesOf(desc *prometheus.Desc, labels ...string) series {
+	s := series{desc: desc, n: len(labels)}
+	for i, text := range labels {
+		s.labels[i] = metrics.Label(text)
+	}
+	return s
 }

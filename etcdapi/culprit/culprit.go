@@ -35,8 +35,10 @@ type Culprit struct {
 	// Refused says that the quota refuses its growth now.
 	Refused bool
 
-	keys   keys
-	survey *survey
+	// resource is Name without the object, the namespace and the prefix. A limit has none.
+	resource string
+	keys     keys
+	survey   *survey
 }
 
 // objectName names the object of a key, in the words of quota.Consumer.

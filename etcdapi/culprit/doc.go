@@ -9,8 +9,7 @@
 //   - What has 80 % of its limit in --quota-limits.
 //   - An object that is rewritten without end, however empty the store is.
 //
-// Each comes with its field managers and with advice. The server log, the metrics and keelsonctl show the same
-// culprits.
+// Each comes with its field managers and with advice, in the server log and in keelsonctl.
 //
 // # Place on the request's path
 //
@@ -21,7 +20,7 @@
 //
 //   - The culprits of each kind, their managers and the lengths of all names are bounded (invariant 7). So are the
 //     metrics.
-//   - Metrics need no user. So they have a name from a key only if a value under it is an object of Kubernetes. The
-//     names of limits are the operator's own.
+//   - Metrics need no user, so they name no object, namespace, prefix or field manager. They name a resource if one of
+//     its values is an object of Kubernetes, and they name the limits, which the operator has configured.
 //   - Of a value, only the names of its managers are shown.
 package culprit

@@ -16,6 +16,7 @@ import (
 
 	"keelson.io/keelson/etcdapi/quota"
 	"keelson.io/keelson/internal/timer"
+	"keelson.io/keelson/registry"
 	"keelson.io/keelson/sqlstore"
 	"keelson.io/keelson/sqlstore/mvcc"
 )
@@ -88,8 +89,10 @@ func (f *Finder) Look(ctx context.Context) []Culprit {
 	f.search(ctx, now, index)
 	all := f.spaceCulprits()
 	for _, l := range f.found {
+		k, _ := registry.Parse(l.key) // the search has parsed it
 		all = append(all, Culprit{
-			Kind: Loop, Name: objectName(l.key), Bytes: l.bytes, HistoryBytes: l.history, WritesPerSecond: l.rate, keys: keys{only: l.key},
+			Kind: Loop, Name: objectName(l.key), Bytes: l.bytes, HistoryBytes: l.history, WritesPerSecond: l.rate,
+			resource: resourceName(k), keys: keys{only: l.key},
 		})
 	}
 	surveys := map[identity]*survey{}
@@ -123,7 +126,8 @@ func (f *Finder) spaceCulprits() (all []Culprit) {
 		if i == 0 || c.Culprit {
 			all = append(all, Culprit{
 				Kind: Quota, Name: c.String(), Bytes: c.LiveBytes, HistoryBytes: c.HistoryBytes,
-				UsedBytes: report.UsedBytes, LimitBytes: report.QuotaBytes, Refused: c.Refused, keys: keys{prefix: c.Keys},
+				UsedBytes: report.UsedBytes, LimitBytes: report.QuotaBytes, Refused: c.Refused,
+				resource: resourceName(registry.Key{Group: c.Group, Resource: c.Resource}), keys: keys{prefix: c.Keys},
 			})
 		}
 	}

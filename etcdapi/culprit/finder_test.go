@@ -106,9 +106,6 @@ func (f *fixture) scrape() string {
 			text.WriteString(family.GetName())
 			for _, l := range m.Label {
 				text.WriteString(" " + l.GetName() + "=" + l.GetValue())
-				if len(l.GetValue()) > maxLabelBytes {
-					f.Errorf("a label is too long: %s", l)
-				}
 			}
 			text.WriteString("\n")
 		}
@@ -215,7 +212,10 @@ func TestManyLoops(t *testing.T) {
 	if slices.Sort(last); len(first) != maxLoops || !slices.Equal(first, last) {
 		t.Errorf("first %q, then %q", first, last)
 	}
-	f.scrape() // the names are equal after they are cut
+	// The metrics need no credentials, so they must not name an object, its namespace or its manager.
+	if got := f.scrape(); got != "keelson_hot_object_writes_per_second resource=pods\n" {
+		t.Errorf("metrics:\n%s", got)
+	}
 }
 
 func TestNearQuota(t *testing.T) {
@@ -229,7 +229,7 @@ func TestNearQuota(t *testing.T) {
 	f.put("/registry/configmaps/private/a", "no object", 1)
 	f.report = quota.Report{UsedBytes: 799, QuotaBytes: 1000, Consumers: []quota.Consumer{
 		{Group: "example.com", Resource: "reports", Keys: "/registry/example.com/reports/", LiveBytes: 30000, Culprit: true},
-		{Resource: "secrets", Namespace: "a", Keys: "/registry/secrets/a/", LiveBytes: 150, HistoryBytes: 1200, Culprit: true},
+		{Prefix: "/tenant", Resource: "secrets", Namespace: "a", Keys: "/registry/secrets/a/", LiveBytes: 150, HistoryBytes: 1200, Culprit: true},
 		{Resource: "configmaps", Namespace: "private", Keys: "/registry/configmaps/private/", LiveBytes: 50, Culprit: true},
 		{LiveBytes: 40, Culprit: true},
 		{Resource: "pods", Namespace: "innocent", Keys: "/registry/pods/innocent/", LiveBytes: 1},
@@ -251,9 +251,9 @@ func TestNearQuota(t *testing.T) {
 			}
 		}
 	}
-	const want = `keelson_quota_culprit_bytes cause=history culprit=secrets in namespace a kind=quota managers=
-keelson_quota_culprit_bytes cause=objects culprit=other kind=quota managers=
-keelson_quota_culprit_bytes cause=objects culprit=reports.example.com kind=quota managers=scanner, kubectl
+	const want = `keelson_quota_culprit_bytes cause=history culprit=secrets kind=quota
+keelson_quota_culprit_bytes cause=objects culprit=other kind=quota
+keelson_quota_culprit_bytes cause=objects culprit=reports.example.com kind=quota
 `
 	if got := f.scrape(); got != want {
 		t.Errorf("metrics:\n%s", got)
@@ -293,8 +293,8 @@ func TestNearLimit(t *testing.T) {
 		{Name: "reports.example.com", Bytes: 100, UsedBytes: 100},
 	}}
 	f.Look(t.Context())
-	const want = `keelson_quota_culprit_bytes cause=history culprit=/tenant/pods/ kind=limit managers=kubelet
-keelson_quota_culprit_bytes cause=objects culprit=reports.example.com kind=limit managers=scanner
+	const want = `keelson_quota_culprit_bytes cause=history culprit=/tenant/pods/ kind=limit
+keelson_quota_culprit_bytes cause=objects culprit=reports.example.com kind=limit
 keelson_quota_limit_bytes limit=/tenant/pods/
 keelson_quota_limit_bytes limit=events
 `

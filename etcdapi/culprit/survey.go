@@ -187,7 +187,7 @@ func (f *Finder) isObject(ctx context.Context, index *mvcc.View, key string) (is
 	return is
 }
 
-// isPrintable says whether a client's text is short, and harmless in a label and on a terminal.
+// isPrintable says whether a client's text is short, and harmless on a terminal.
 func isPrintable(text string, maxBytes int) bool {
 	return text != "" && len(text) <= maxBytes &&
 		!strings.ContainsFunc(text, func(r rune) bool { return r == unicode.ReplacementChar || !unicode.IsPrint(r) })

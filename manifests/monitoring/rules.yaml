@@ -117,20 +117,15 @@ groups:
       runbook: docs/monitoring.md#keelsonquotafillsup
 
   - alert: KeelsonQuotaCulprit
-    # The metric exists only at 80 % of the quota or more. The cause and the managers are not labels of the alert, because
-    # the alert would restart whenever they change.
+    # The metric exists only at 80 % of the quota or more. The cause is not a label of the alert, because the alert would
+    # restart whenever the cause changes.
     expr: max by (cluster, namespace, job, culprit) (max_over_time(keelson_quota_culprit_bytes{kind="quota"}[1m]))
     for: 1m
     labels:
       severity: warning
     annotations:
       summary: '{{ $labels.job }} is near its quota. The store is being filled by {{ $labels.culprit }}, with {{ $value | humanize1024 }}B.'
-      description: >-
-        {{ range printf "topk(1, last_over_time(keelson_quota_culprit_bytes{cluster=%q,namespace=%q,job=%q,culprit=%q}[1m]))"
-        $labels.cluster $labels.namespace $labels.job $labels.culprit | query }}
-        {{- with .Labels.managers }}Written by {{ . }}. {{ end }}
-        {{- if eq .Labels.cause "history" }}Stop the program that rewrites these objects. Compactions will then free the space.
-        {{- else }}Stop the program that creates these objects, and delete the objects that you do not need.{{ end }}{{ end }}
+      description: Run keelsonctl top or keelsonctl doctor to see the namespace, the writers, and what to do.
       runbook: docs/monitoring.md#keelsonquotaculprit
 
   - alert: KeelsonLimitNearlyReached
@@ -141,26 +136,17 @@ groups:
       severity: warning
     annotations:
       summary: '{{ $labels.culprit }} in {{ $labels.job }} is near its limit, with {{ $value | humanize1024 }}B.'
-      description: >-
-        {{ range printf "topk(1, last_over_time(keelson_quota_culprit_bytes{cluster=%q,namespace=%q,job=%q,culprit=%q}[1m]))"
-        $labels.cluster $labels.namespace $labels.job $labels.culprit | query }}
-        {{- with .Labels.managers }}Written by {{ . }}. {{ end }}
-        {{- if eq .Labels.cause "history" }}Stop the program that rewrites these objects. Compactions will then free the space.
-        {{- else }}Stop the program that creates these objects, and delete the objects that you do not need.{{ end }}{{ end }}
+      description: Run keelsonctl top or keelsonctl doctor to see the writers, and what to do.
       runbook: docs/monitoring.md#keelsonlimitnearlyreached
 
   - alert: KeelsonHotObject
-    expr: max by (cluster, namespace, job, object) (max_over_time(keelson_hot_object_writes_per_second[1m]))
+    expr: max by (cluster, namespace, job, resource) (max_over_time(keelson_hot_object_writes_per_second[1m]))
     for: 10m
     labels:
       severity: warning
     annotations:
-      summary: '{{ $labels.object }} of {{ $labels.job }} is being rewritten {{ $value | humanize }} times a second.'
-      description: >-
-        {{ range printf "topk(1, last_over_time(keelson_hot_object_writes_per_second{cluster=%q,namespace=%q,job=%q,object=%q}[1m]))"
-        $labels.cluster $labels.namespace $labels.job $labels.object | query }}
-        {{- with .Labels.managers }}Written by {{ . }}. {{ end }}{{ end -}}
-        Stop the controller that is in a loop. If two controllers undo each other's changes, stop one of them.
+      summary: 'One of the {{ $labels.resource }} in {{ $labels.job }} is being rewritten {{ $value | humanize }} times a second.'
+      description: Run keelsonctl top or keelsonctl doctor to see the object, its writers, and what to do.
       runbook: docs/monitoring.md#keelsonhotobject
 
   - alert: KeelsonSyncSlow
@@ -229,6 +215,16 @@ groups:
     annotations:
       summary: 'The backups of {{ $labels.instance }} have stopped or disappeared ({{ $labels.cause }}).'
       runbook: docs/monitoring.md#keelsonbackuplost
+
+  - alert: KeelsonBackupNotShared
+    # Only followers export the metric, and they need a minute to compare again after a leader change.
+    expr: min by (cluster, namespace, job) (min_over_time(keelson_snapshot_location_shared[5m])) == 0
+    for: 15m
+    labels:
+      severity: warning
+    annotations:
+      summary: 'The members of {{ $labels.job }} do not share a backup location, so only the leader has current backups.'
+      runbook: docs/monitoring.md#keelsonbackupnotshared
 
   - alert: KeelsonBackupMissing
     # Only members with a snapshot schedule export the second metric.

@@ -486,12 +486,12 @@ tests:
         summary: 'A certificate of a (etcd) expires in 1d 0h 0m 0s: day.crt'
         runbook: docs/monitoring.md#keelsoncertificateexpires
 
-- name: a consumer fills the store, by objects and then by history, and the alert lasts while its managers change
+- name: a consumer fills the store, by objects and then by history, and the alert lasts while the cause changes
   interval: 30s
   input_series:
-  - series: keelson_quota_culprit_bytes{job="etcd",instance="a",kind="quota",culprit="reports.example.com",cause="objects",managers="scanner"}
+  - series: keelson_quota_culprit_bytes{job="etcd",instance="a",kind="quota",culprit="reports.example.com",cause="objects"}
     values: 1048576+0x9 stale
-  - series: keelson_quota_culprit_bytes{job="etcd",instance="a",kind="quota",culprit="reports.example.com",cause="history",managers="a, b"}
+  - series: keelson_quota_culprit_bytes{job="etcd",instance="a",kind="quota",culprit="reports.example.com",cause="history"}
     values: _x10 1048576+0x9 stale
   - series: keelson_quota_culprit_bytes{job="other-etcd",instance="b",kind="limit",culprit="events",cause="objects"}
     values: 2097152+0x9 stale
@@ -503,7 +503,7 @@ tests:
     - exp_labels: {job: etcd, culprit: reports.example.com, severity: warning}
       exp_annotations:
         summary: etcd is near its quota. The store is being filled by reports.example.com, with 1MiB.
-        description: Written by scanner. Stop the program that creates these objects, and delete the objects that you do not need.
+        description: Run keelsonctl top or keelsonctl doctor to see the namespace, the writers, and what to do.
         runbook: docs/monitoring.md#keelsonquotaculprit
   - alertname: KeelsonQuotaCulprit
     eval_time: 10m # the series has just ended, as after a scrape that fails
@@ -511,7 +511,7 @@ tests:
     - exp_labels: {job: etcd, culprit: reports.example.com, severity: warning}
       exp_annotations:
         summary: etcd is near its quota. The store is being filled by reports.example.com, with 1MiB.
-        description: Written by a, b. Stop the program that rewrites these objects. Compactions will then free the space.
+        description: Run keelsonctl top or keelsonctl doctor to see the namespace, the writers, and what to do.
         runbook: docs/monitoring.md#keelsonquotaculprit
   - {alertname: KeelsonQuotaCulprit, eval_time: 11m}
   - alertname: KeelsonLimitNearlyReached
@@ -520,27 +520,27 @@ tests:
     - exp_labels: {job: other-etcd, culprit: events, severity: warning}
       exp_annotations:
         summary: events in other-etcd is near its limit, with 2MiB.
-        description: Stop the program that creates these objects, and delete the objects that you do not need.
+        description: Run keelsonctl top or keelsonctl doctor to see the writers, and what to do.
         runbook: docs/monitoring.md#keelsonlimitnearlyreached
 
 - name: an object is rewritten without end, and a Deployment only during its rollout
   interval: 30s
   input_series:
-  - series: keelson_hot_object_writes_per_second{job="etcd",instance="a",object="configmaps/state in namespace shop",managers="argocd, operator"}
+  - series: keelson_hot_object_writes_per_second{job="etcd",instance="a",resource="configmaps"}
     values: 20+0x40
-  - series: keelson_hot_object_writes_per_second{job="etcd",instance="b",object="configmaps/state in namespace shop",managers="operator"}
+  - series: keelson_hot_object_writes_per_second{job="etcd",instance="b",resource="configmaps"}
     values: 19+0x40
-  - series: keelson_hot_object_writes_per_second{job="etcd",instance="a",object="deployments.apps/web in namespace shop"}
+  - series: keelson_hot_object_writes_per_second{job="etcd",instance="a",resource="deployments.apps"}
     values: 3+0x12 stale
   alert_rule_test:
   - {alertname: KeelsonHotObject, eval_time: 9m}
   - alertname: KeelsonHotObject
     eval_time: 10m
     exp_alerts:
-    - exp_labels: {job: etcd, object: configmaps/state in namespace shop, severity: warning}
+    - exp_labels: {job: etcd, resource: configmaps, severity: warning}
       exp_annotations:
-        summary: configmaps/state in namespace shop of etcd is being rewritten 20 times a second.
-        description: Written by argocd, operator. Stop the controller that is in a loop. If two controllers undo each other's changes, stop one of them.
+        summary: One of the configmaps in etcd is being rewritten 20 times a second.
+        description: Run keelsonctl top or keelsonctl doctor to see the object, its writers, and what to do.
         runbook: docs/monitoring.md#keelsonhotobject
 
 - name: one member heals at once and keeps its damaged files, and another one goes on waiting
@@ -670,6 +670,26 @@ tests:
         summary: The backups of a have stopped or disappeared (no_schedule).
         runbook: docs/monitoring.md#keelsonbackuplost
   - {alertname: KeelsonBackupLost, eval_time: 11m}
+
+- name: the members have separate backup directories while the leader changes, and another cluster's share lags briefly
+  interval: 1m
+  input_series:
+  - series: keelson_snapshot_location_shared{job="etcd",instance="a"}
+    values: 0+0x7 stale
+  - series: keelson_snapshot_location_shared{job="etcd",instance="b"}
+    values: _x10 0+0x9 1+0x9
+  - series: keelson_snapshot_location_shared{job="other-etcd",instance="c"}
+    values: 0+0x2 1+0x26
+  alert_rule_test:
+  - {alertname: KeelsonBackupNotShared, eval_time: 14m}
+  - alertname: KeelsonBackupNotShared
+    eval_time: 15m
+    exp_alerts:
+    - exp_labels: {job: etcd, severity: warning}
+      exp_annotations:
+        summary: The members of etcd do not share a backup location, so only the leader has current backups.
+        runbook: docs/monitoring.md#keelsonbackupnotshared
+  - {alertname: KeelsonBackupNotShared, eval_time: 26m}
 
 - name: a rehearsal fails and the next one passes, while one member keeps the old result
   interval: 1m

@@ -63,9 +63,9 @@ func startCrowded(t *testing.T, opts harness.Options) *harness.Server {
 // testCulprits checks what the alerts say about the crowded member, which has refused nothing.
 func (f *fixture) testCulprits(t *testing.T) {
 	want := map[string][]string{
-		"KeelsonQuotaCulprit":       {"filled by reports.example.com", "Written by scanner. Stop the program that creates"},
-		"KeelsonLimitNearlyReached": {"/tenant/ in crowded-etcd is near its limit", "Written by helm."},
-		"KeelsonHotObject":          {"configmaps/state in namespace shop", "Written by operator."},
+		"KeelsonQuotaCulprit":       {"filled by reports.example.com", "keelsonctl top"},
+		"KeelsonLimitNearlyReached": {"/tenant/ in crowded-etcd is near its limit", "keelsonctl top"},
+		"KeelsonHotObject":          {"One of the configmaps in", "keelsonctl top"},
 	}
 	for name := range want {
 		f.wantAlerts(t, crowdedJob, name)
