@@ -38,7 +38,7 @@
 // locations_fill.go takes the flags for S3 and for encryption from a member's settings.
 //
 // The package writes temporary files in a fsutil.Scratch, and removes them. Only what an undo saves of a running etcd
-// stays (etcd_rescue.go).
+// stays (etcd_rescue.go), for at least a week (etcd_rescue_expiry.go).
 //
 // # KMS providers
 //

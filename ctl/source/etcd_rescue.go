@@ -36,6 +36,7 @@ const (
 // rescue is a directory with saved files.
 type rescue struct {
 	dir      string
+	cluster  uint64
 	revision int64
 	time     time.Time
 }
@@ -82,22 +83,10 @@ func (r *rescuer) findOrSave(ctx context.Context, revision int64) (snapshot stri
 
 // findRescue returns this user's newest files of this incident that have a revision, or nil.
 func (r *rescuer) findRescue(now *pb.ResponseHeader, revision int64) (newest *rescue) {
-	all, _ := os.ReadDir(r.flags.TempDir) // the attempt to save reports the error
-	for _, entry := range all {
-		found := rescue{dir: filepath.Join(r.flags.TempDir, entry.Name())}
-		var cluster uint64
-		if _, err := fmt.Sscanf(entry.Name(), rescueName, &cluster, &found.revision); err != nil || cluster != now.ClusterId {
+	for _, found := range rescuesIn(r.flags.TempDir) {
+		if found.cluster != now.ClusterId {
 			continue
 		}
-		dir, err := entry.Info()
-		if err != nil || int(dir.Sys().(*syscall.Stat_t).Uid) != os.Geteuid() {
-			continue
-		}
-		file, err := os.Stat(filepath.Join(found.dir, rescueSnapshot))
-		if err != nil {
-			continue
-		}
-		found.time = file.ModTime()
 		isRecent := time.Since(found.time) < incident || found.revision == now.Revision
 		if isRecent && revision <= found.revision && found.revision <= now.Revision {
 			revision = found.revision
@@ -105,6 +94,32 @@ func (r *rescuer) findRescue(now *pb.ResponseHeader, revision int64) (newest *re
 		}
 	}
 	return newest
+}
+
+// rescuesIn returns the directories that this user's undos have saved.
+func rescuesIn(tempDir string) (all []rescue) {
+	entries, _ := os.ReadDir(tempDir) // the attempt to save reports the error
+	for _, entry := range entries {
+		found := rescue{dir: filepath.Join(tempDir, entry.Name())}
+		if _, err := fmt.Sscanf(entry.Name(), rescueName, &found.cluster, &found.revision); err != nil {
+			continue
+		}
+		// Whoever has renamed a directory wants to keep it.
+		if entry.Name() != fmt.Sprintf(rescueName, found.cluster, found.revision) {
+			continue
+		}
+		dir, err := entry.Info()
+		if err != nil || !dir.IsDir() || int(dir.Sys().(*syscall.Stat_t).Uid) != os.Geteuid() {
+			continue
+		}
+		file, err := os.Stat(filepath.Join(found.dir, rescueSnapshot))
+		if err != nil {
+			continue
+		}
+		found.time = file.ModTime()
+		all = append(all, found)
+	}
+	return all
 }
 
 // save makes the directory. It gets its name when it is complete.

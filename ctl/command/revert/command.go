@@ -30,6 +30,7 @@ type command struct {
 	// contents outlive a wait for a deletion, during which a compaction may take Secrets.
 	contents *contents
 	waited   bool
+	applied  bool // the plan was written
 	told     map[string]bool
 }
 
@@ -55,6 +56,9 @@ func (c *command) addFlags(cmd *cobra.Command, prepare func(args []string) error
 		// A source has one newest revision. So it is opened again to see the end of a deletion.
 		if err = run(cmd, args); errors.Is(err, errEnded) {
 			err = run(cmd, args)
+		}
+		if err == nil && c.applied {
+			c.SourceFlags.ExpireRescues(c.fallback)
 		}
 		return c.adviseOnGap(err, args)
 	}
@@ -180,6 +184,7 @@ func (c *command) carryOut(ctx context.Context, w *work, title string, columns .
 	default:
 		s := &stages{applier: w.cluster, plan: w.Plan, dryRuns: dryRuns, partial: c.partial}
 		s.run(ctx, title)
+		c.applied = true
 		c.tellWhatToSave(w)
 	}
 	err := report(ctx, c.Env, w.Steps, columns...)
