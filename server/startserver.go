@@ -44,7 +44,7 @@ func (s *startServer) open() {
 		s.server = http.Server{Handler: s.handler(), ReadHeaderTimeout: peerReadTimeout, ErrorLog: stdlog.New(io.Discard, "", 0), Protocols: new(http.Protocols)}
 		s.server.Protocols.SetHTTP1(true)
 		s.serve(s.listeners.scrapers)
-		if !s.member.ChecksSplitBrain() {
+		if !s.member.ChecksSplitBrain() && s.member.Backups == nil {
 			return
 		}
 		s.serving.Go(func() {

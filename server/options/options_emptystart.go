@@ -18,7 +18,7 @@ const (
 
 func (e *EmptyStart) options() []option {
 	return []option{
-		{name: "snapshot-on-empty-start", value: oneOf(&e.Mode, EmptyStartAuto, EmptyStartRefuse, EmptyStartRestore, EmptyStartFound), help: "What a member without data does if it is about to bootstrap a cluster, but its backup location already contains backups. 'refuse' refuses to start, 'restore' restores the backups (single-node clusters only), and 'found' bootstraps an empty cluster. 'auto' means 'refuse' if --snapshot-log-interval is set, and 'found' otherwise."},
+		{name: "snapshot-on-empty-start", value: oneOf(&e.Mode, EmptyStartAuto, EmptyStartRefuse, EmptyStartRestore, EmptyStartFound), help: "What a member without data does if it is about to bootstrap a cluster, but its backup location already contains backups. 'refuse' refuses to start, 'restore' restores the backups (single-node clusters only), and 'found' bootstraps an empty cluster. 'auto' means 'refuse' if backups are scheduled."},
 		{name: "snapshot-restore-identity", value: value(&e.Identity, ""), secret: true, help: "File with the age private key for --snapshot-on-empty-start=restore. It is read only for that restore."},
 	}
 }

@@ -79,7 +79,7 @@ func checkRows(t *testing.T, base func(f *Facts), rows map[string]row) {
 		f := &Facts{Settings: &Settings{
 			Cluster:  bootstrap.InitialCluster{Name: "a", Members: "a=http://a:1,b=http://b:1,c=http://c:1", AdvertisePeerURLs: []string{"http://a:1"}},
 			Dir:      datadir.New("/my data", ""),
-			AutoJoin: true, Backups: &archive.Location{Dir: "/backups"}, LogInterval: time.Second, OnEmpty: OnEmptyAuto,
+			AutoJoin: true, Backups: &archive.Location{Dir: "/backups"}, LogInterval: time.Second, OnEmpty: "auto",
 		}}
 		base(f)
 		r.change(f)
@@ -101,6 +101,7 @@ func TestWithoutData(t *testing.T) {
 	onEmpty := func(mode string) func(*Facts) { return func(f *Facts) { f.Settings.OnEmpty = mode } }
 	noAutoJoin := func(f *Facts) { f.Settings.AutoJoin = false }
 	noArchiving := func(f *Facts) { f.Settings.LogInterval = 0 }
+	noBackups := func(f *Facts) { f.Settings.Backups = nil }
 	alone := func(f *Facts, mode string) {
 		f.Location = full
 		f.Settings.Cluster.Members = "a=http://a:1"
@@ -113,21 +114,24 @@ func TestWithoutData(t *testing.T) {
 		"backups of other names":  {func(f *Facts) { f.Location = full }, Wait, "restore /backups --name a --initial-advertise-peer-urls http://a:1 --data-dir '/my data' --at latest --alone"},
 		"backups, no --auto-join": {both(at(full), noAutoJoin), Wait, "etcdctl member add"},
 		"backups, nobody answers": {both(answer(InitialMembers{}), at(full)), Wait, "has backups"},
-		"an only initial member":  {func(f *Facts) { alone(f, OnEmptyAuto) }, Refuse, "keelsonctl snapshot restore"},
+		"an only initial member":  {func(f *Facts) { alone(f, "auto") }, Refuse, "keelsonctl snapshot restore"},
 		"one that restores":       {func(f *Facts) { alone(f, OnEmptyRestore) }, Restore, ""},
 		"one that bootstraps":     {func(f *Facts) { alone(f, OnEmptyFound) }, Bootstrap, ""},
 		"three that restore":      {both(at(full), onEmpty(OnEmptyRestore)), Wait, "has backups"},
 		"an error":                {func(f *Facts) { f.Location = down }, Wait, "no such bucket"},
 		"no answer yet":           {func(f *Facts) { f.Location = Location{} }, Wait, "has not answered"},
 		"another one is silent":   {func(f *Facts) { f.InitialMembers = InitialMembers{Why: "b is silent"} }, Wait, "b is silent"},
-		"no WAL archive":          {both(at(full), noArchiving), Bootstrap, ""},
-		"no archive, but refuse":  {both(at(down), both(noArchiving, onEmpty("refuse"))), Wait, ""},
+		"only snapshots":          {both(at(full), noArchiving), Wait, "has backups"},
+		"no snapshot yet":         {noArchiving, Bootstrap, ""},
+		"no archive, no answer":   {both(at(down), noArchiving), Wait, "no such bucket"},
+		"no backups at all":       {both(at(Location{}), noBackups), Bootstrap, ""},
+		"a disk may be unmounted": {func(f *Facts) { alone(f, "refuse") }, Refuse, "data directory /my data is not mounted"},
 	})
 }
 
 // TestMayBootstrap compares it with Decide, for a member whose peers are down. One that restores itself has backups.
 func TestMayBootstrap(t *testing.T) {
-	locations := map[string]Location{OnEmptyAuto: locationWith(t), OnEmptyFound: locationWith(t), OnEmptyRestore: locationWith(t, production)}
+	locations := map[string]Location{"auto": locationWith(t), OnEmptyFound: locationWith(t), OnEmptyRestore: locationWith(t, production)}
 	for mode, location := range locations {
 		for _, members := range []string{"a=http://a:1", "a=http://a:1,b=http://b:1"} {
 			s := searchSettings
@@ -146,7 +150,8 @@ func TestMayBootstrap(t *testing.T) {
 // that are in no backup.
 func TestEmptyMemberGivesNothingUp(t *testing.T) {
 	advice := Decide(&Facts{Settings: &searchSettings, Location: locationWith(t, production)}).Advice
-	if !strings.HasPrefix(advice, "If other members still have their data, start them") || strings.Contains(advice, " away") {
+	beforeRestore, _, _ := strings.Cut(advice, "restore")
+	if !strings.Contains(beforeRestore, "If other members still have their data, start them") || strings.Contains(advice, " away") {
 		t.Errorf("the advice is: %s", advice)
 	}
 }

@@ -17,9 +17,8 @@
 //	an initial member is silent, or vetoes  is empty             waits
 //	the initial members have no data        is empty             bootstraps the cluster
 //
-// The initial members are those of --initial-cluster. The backup location counts with WAL archiving
-// (--snapshot-log-interval), or as --snapshot-on-empty-start says. An initial member vetoes the bootstrap until it has
-// seen that its backup location is empty.
+// The initial members are those of --initial-cluster. An initial member vetoes the bootstrap until it has seen that its
+// backup location is empty, unless it has no such location or has --snapshot-on-empty-start=found.
 //
 // With --auto-join, all initial members must answer, and the leader admits a member that joins (autojoin.go, by
 // etcdapi/autojoin). Corrupt files are moved aside first (heal.go). Without the flag, a majority must answer, and an

@@ -162,11 +162,12 @@ func (s *Settings) restoreCommand(point string) string {
 // restoreOrBootstrap is the advice for an initial member that sees backups. It can't show what the others have, so it
 // does not advise to give up their directories.
 func (s *Settings) restoreOrBootstrap() string {
-	return fmt.Sprintf("If other members still have their data, start them, or see docs/troubleshooting.md#the-quorum-is-lost. "+
+	return fmt.Sprintf("If the disk of the data directory %s is not mounted, mount the disk, and restart this member. "+
+		"If other members still have their data, start them, or see docs/troubleshooting.md#the-quorum-is-lost. "+
 		"If no member has data, restore the backups (docs/restore.md). To do so, stop all members, and run on one node only: %s. "+
 		"Then start this member, and %s. To bootstrap a new, empty cluster instead, give all members a new backup location with "+
 		"--snapshot-dir or --snapshot-s3-folder. If a new cluster shares the location of these backups, it may not be backed up",
-		s.restoreCommand("--at latest"), s.howToJoin("any other members"))
+		cmdline.Absolute(s.Dir.Data), s.restoreCommand("--at latest"), s.howToJoin("any other members"))
 }
 
 func (s *Settings) thenJoin() string {

@@ -21,7 +21,7 @@ import (
 )
 
 // Path is where a member tells its Process: on the peer port, and while it waits also on the ports for clients and
-// metrics. The first two have it only if Settings.ChecksSplitBrain.
+// metrics. The peer port has it only if Settings.ChecksSplitBrain, and the ports for clients also if there are backups.
 const Path = "/start"
 
 // Phase says how far a start has come.

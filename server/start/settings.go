@@ -14,9 +14,8 @@ import (
 	"keelson.io/keelson/server/bootstrap"
 )
 
-// The values of --snapshot-on-empty-start. "refuse" is what is left.
+// The values of --snapshot-on-empty-start. With any other value, a member that finds backups refuses to bootstrap.
 const (
-	OnEmptyAuto    = "auto"
 	OnEmptyRestore = "restore"
 	OnEmptyFound   = "found"
 )
@@ -45,16 +44,7 @@ func (s *Settings) ChecksSplitBrain() bool { return s.AutoJoin || s.ArchivesWAL(
 
 // needsEmptyLocation says whether a bootstrap needs proof that the backup location is empty.
 func (s *Settings) needsEmptyLocation() bool {
-	if s.Backups == nil {
-		return false
-	}
-	switch s.OnEmpty {
-	case OnEmptyFound:
-		return false
-	case OnEmptyAuto:
-		return s.ArchivesWAL()
-	}
-	return true
+	return s.Backups != nil && s.OnEmpty != OnEmptyFound
 }
 
 // InitialMembers returns the peer URLs of --initial-cluster by name. A member with data may have a list that is

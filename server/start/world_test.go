@@ -294,7 +294,7 @@ func (w *world) name(s uint8) archive.ID {
 
 var searchSettings = Settings{
 	Cluster: bootstrap.InitialCluster{Name: "a", Members: "a=http://a:1,b=http://b:1,c=http://c:1", AdvertisePeerURLs: []string{"http://a:1"}},
-	Dir:     datadir.New("/data", ""), AutoJoin: true, Backups: &archive.Location{Dir: "/backups"}, LogInterval: time.Second, OnEmpty: OnEmptyAuto,
+	Dir:     datadir.New("/data", ""), AutoJoin: true, Backups: &archive.Location{Dir: "/backups"}, LogInterval: time.Second,
 }
 
 var errDown = errors.New("the location is down")

@@ -69,7 +69,7 @@ func (sc *scenario) boot(m *machine, dir datadir.Dir, listed []*machine, overrul
 	p.Member = start.New(start.Options{
 		Settings: start.Settings{
 			Dir: dir, Cluster: initial, Backups: &archive.Location{Dir: m.link}, LogInterval: sc.interval,
-			OnEmpty: start.OnEmptyAuto, Overruled: overruled,
+			Overruled: overruled,
 		},
 		Clock: m.clock, Logger: sc.logger.Named(m.host), AskTimeout: time.Second,
 		Discover:  func(context.Context) (bootstrap.InitialCluster, error) { return initial, nil },

@@ -40,10 +40,14 @@ func TestMissingBucket(t *testing.T) {
 		_, _ = io.WriteString(w, "<Error><Code>NoSuchBucket</Code></Error>") // the client has its own error
 	}))
 	defer s3.Close()
-	server := harness.Start(t, harness.Keelson, harness.Options{
+	server := harness.New(t, harness.Keelson, harness.Options{
 		Args: []string{"--snapshot-schedule=@hourly", "--snapshot-s3-endpoint=" + s3.URL, "--snapshot-s3-bucket=bkt"},
 		Env:  []string{"AWS_ACCESS_KEY_ID=key", "AWS_SECRET_ACCESS_KEY=secret"},
 	})
+	server.Run()
+	awaitDoctor(t, at(server), "start", "error", "cannot confirm that the cluster is new", "NoSuchBucket")
+	server.Kill()
+	server.WithArgs("--snapshot-on-empty-start=found").Restart()
 	awaitFinding(t, server, "error", "the bucket does not exist")
 }
 
@@ -56,7 +60,8 @@ func TestLostData(t *testing.T) {
 		t.Fatal(err)
 	}
 	server.Stop()
-	server.WithArgs("--snapshot-schedule=@every 24h", "--snapshot-dir="+dir).Restart()
+	args := []string{"--snapshot-schedule=@every 24h", "--snapshot-dir=" + dir, "--snapshot-on-empty-start=found"}
+	server.WithArgs(args...).Restart()
 	awaitFinding(t, server, "ok", "the newest snapshot is")
 	server.Stop()
 	if err := os.RemoveAll(server.DataDir()); err != nil {
@@ -65,7 +70,7 @@ func TestLostData(t *testing.T) {
 	server.Restart()
 	awaitFinding(t, server, "error", "has lost its data")
 	awaitFinding(t, server, "error", "the cluster is empty")
-	other := harness.Start(t, harness.Keelson, harness.Options{Args: []string{"--snapshot-schedule=@every 24h", "--snapshot-dir=" + dir}})
+	other := harness.Start(t, harness.Keelson, harness.Options{Args: args})
 	awaitFinding(t, other, "error", "the cluster is empty")
 }
 

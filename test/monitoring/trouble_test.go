@@ -44,7 +44,7 @@ func startTrouble(t *testing.T, opts harness.Options) *trouble {
 		}
 	}
 	opts.Args = append(opts.Args, "--wal-dir="+filepath.Join(disk, "wal"), fmt.Sprintf("--quota-backend-bytes=%d", quotaBytes),
-		"--snapshot-schedule=@daily", "--snapshot-s3-bucket=backups",
+		"--snapshot-schedule=@daily", "--snapshot-s3-bucket=backups", "--snapshot-on-empty-start=found",
 		"--snapshot-s3-endpoint=http://"+harness.Address(harness.FreePort(t))) // nobody listens there
 	opts.Env = []string{"AWS_ACCESS_KEY_ID=keelson", "AWS_SECRET_ACCESS_KEY=keelson"}
 	m.Server = harness.Start(t, harness.Keelson, opts)

@@ -16,6 +16,7 @@ import (
 
 	"filippo.io/age"
 
+	"keelson.io/keelson/backup/archive"
 	"keelson.io/keelson/backup/walarchive"
 	"keelson.io/keelson/test/harness"
 )
@@ -157,12 +158,35 @@ func TestYoungMemberRestoresItself(t *testing.T) {
 	l.wantKept(l.members[0])
 }
 
-// TestBootstrapOnPurpose also has a setup without the new flags, and a backup location that can't be listed.
+// TestMemberWithOnlySnapshots loses the disk of a member that has no WAL archive, and restores the member.
+func TestMemberWithOnlySnapshots(t *testing.T) {
+	t.Parallel()
+	l := &lostCluster{T: t, place: filepath.Join(t.TempDir(), "backups")}
+	f := start(t, 1, archive.Location{Dir: l.place}, "--snapshot-dir="+l.place)
+	m := f.members[0]
+	put, err := m.Client(t).Put(t.Context(), "kept", "yes")
+	l.check(err)
+	l.revision = put.Header.Revision
+	eventually(t, "a snapshot with the key", func() bool {
+		newest := f.newest()
+		return newest != nil && newest.Revision == l.revision
+	})
+	m.Stop()
+	l.check(os.RemoveAll(m.DataDir()))
+	l.wantRefusal(m, "its backup location has backups")
+	l.wantRefusal(m, "--data-dir "+m.DataDir()+" --at latest --alone")
+	l.wantCtl(true, "", "restore", l.place, "--name", m.Name(), "--initial-advertise-peer-urls", m.PeerURL(),
+		"--data-dir", m.DataDir(), "--at", "latest", "--alone")
+	m.Run()
+	l.wantKept(m)
+}
+
+// TestBootstrapOnPurpose also has a backup location that can't be listed.
 func TestBootstrapOnPurpose(t *testing.T) {
 	l := lose(t, 1)
 	m := l.members[0]
-	old := []string{"--snapshot-schedule=@every 1h", "--snapshot-dir=" + l.place}
-	for _, args := range [][]string{old, append(old, "--snapshot-log-interval=1s", "--snapshot-on-empty-start=found")} {
+	found := []string{"--snapshot-schedule=@every 1h", "--snapshot-dir=" + l.place, "--snapshot-on-empty-start=found"}
+	for _, args := range [][]string{found, append(found, "--snapshot-log-interval=1s")} {
 		before := len(m.Log())
 		m.ReplaceArgs(args...).Restart()
 		if m.Kill(); !strings.Contains(m.Log()[before:], "bootstrapping an empty cluster, although") {
@@ -172,7 +196,7 @@ func TestBootstrapOnPurpose(t *testing.T) {
 	}
 	broken := filepath.Join(t.TempDir(), "file")
 	harness.WriteFile(t, broken, nil)
-	m.ReplaceArgs(old[0], "--snapshot-dir="+broken, "--snapshot-log-interval=1s").Run()
+	m.ReplaceArgs(found[0], "--snapshot-dir="+broken).Run()
 	awaitLine(t, m, "cannot confirm that the cluster is new")
 	l.check(os.Remove(broken))
 	m.WaitReady()

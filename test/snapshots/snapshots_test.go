@@ -157,7 +157,7 @@ func TestHungFile(t *testing.T) {
 	credentials := filepath.Join(t.TempDir(), "credentials")
 	s.credentials(credentials, secret)
 	f := start(t, 1, s.location(credentials), "--snapshot-s3-endpoint=http://"+harness.Address(s.port), "--snapshot-s3-bucket="+bucket,
-		"--snapshot-s3-credentials-file="+credentials)
+		"--snapshot-s3-credentials-file="+credentials, "--snapshot-on-empty-start=found")
 	if err := syscall.Mkfifo(credentials+".new", 0o600); err != nil {
 		t.Fatal(err)
 	}
