@@ -30,7 +30,7 @@ func (c *config) newMember(tls *tlsFiles, waits func(), logger *zap.Logger) *sta
 		Settings: start.Settings{
 			Dir: c.Dir(), Cluster: c.cluster(), AutoJoin: c.AutoJoin, LogInterval: c.Snapshots.Log.Interval,
 			OnEmpty: c.EmptyStart.Mode, Overruled: c.OverruleSuccessor, IdentityFile: c.EmptyStart.Identity,
-			Existing: c.InitialClusterState == options.ClusterExisting,
+			Existing: c.InitialClusterState == options.ClusterExisting, NeedsBackupDir: c.NeedsBackupDir(),
 		},
 		Clock: clockwork.NewRealClock(), Logger: logger, Registry: prometheus.DefaultRegisterer, ForceNewCluster: c.ForceNewCluster,
 		TokenGiven: c.Given["initial-cluster-token"], Reachable: slices.ContainsFunc(c.ListenPeerURLs, isRemote),

@@ -4,6 +4,7 @@
 package start
 
 import (
+	"errors"
 	"fmt"
 
 	"keelson.io/keelson/backup/archive"
@@ -156,6 +157,12 @@ func (f *Facts) withoutData() Decision {
 			Advice: s.restoreOrBootstrap(),
 		}
 		d.Remedies = []Remedy{RestoreOne}
+	case d.Vetoes && errors.Is(location.Err, errNoBackupDir):
+		d.Reason = Reason{
+			What:   waiting,
+			Why:    fmt.Sprintf("this member cannot confirm that the cluster is new, because its backup directory %s does not exist", s.Backups.Dir),
+			Advice: s.mountOrCreate(),
+		}
 	case d.Vetoes && location.Err != nil:
 		d.Reason = Reason{
 			What: waiting,

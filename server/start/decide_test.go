@@ -119,6 +119,8 @@ func TestWithoutData(t *testing.T) {
 		"one that bootstraps":     {func(f *Facts) { alone(f, OnEmptyFound) }, Bootstrap, ""},
 		"three that restore":      {both(at(full), onEmpty(OnEmptyRestore)), Wait, "has backups"},
 		"an error":                {func(f *Facts) { f.Location = down }, Wait, "no such bucket"},
+		"no backup directory":     {at(Location{Err: errNoBackupDir}), Wait, "/backups does not exist Mount"},
+		"a join needs none":       {both(answer(InitialMembers{ClusterRuns: true}), at(Location{Err: errNoBackupDir})), Join, ""},
 		"no answer yet":           {func(f *Facts) { f.Location = Location{} }, Wait, "has not answered"},
 		"another one is silent":   {func(f *Facts) { f.InitialMembers = InitialMembers{Why: "b is silent"} }, Wait, "b is silent"},
 		"only snapshots":          {both(at(full), noArchiving), Wait, "has backups"},

@@ -18,7 +18,8 @@
 //	the initial members have no data        is empty             bootstraps the cluster
 //
 // The initial members are those of --initial-cluster. An initial member vetoes the bootstrap until it has seen that its
-// backup location is empty, unless it has no such location or has --snapshot-on-empty-start=found.
+// backup location is empty, unless it has no such location or has --snapshot-on-empty-start=found. A backup directory
+// that does not exist is empty, except with Settings.NeedsBackupDir: then it has not answered.
 //
 // With --auto-join, all initial members must answer, and the leader admits a member that joins (autojoin.go, by
 // etcdapi/autojoin). Corrupt files are moved aside first (heal.go). Without the flag, a majority must answer, and an

@@ -6,6 +6,7 @@ package start
 import (
 	"cmp"
 	"fmt"
+	"os"
 	"slices"
 	"strings"
 
@@ -168,6 +169,13 @@ func (s *Settings) restoreOrBootstrap() string {
 		"Then start this member, and %s. To bootstrap a new, empty cluster instead, give all members a new backup location with "+
 		"--snapshot-dir or --snapshot-s3-folder. If a new cluster shares the location of these backups, it may not be backed up",
 		cmdline.Absolute(s.Dir.Data), s.restoreCommand("--at latest"), s.howToJoin("any other members"))
+}
+
+// mountOrCreate is the advice for a member whose backup directory does not exist.
+func (s *Settings) mountOrCreate() string {
+	return fmt.Sprintf("Mount the file system that has the backups, and the member continues automatically. "+
+		"If the cluster is new, create the directory instead: install -d -m 700 -o %d %s",
+		os.Geteuid(), cmdline.Quote(cmdline.Absolute(s.Backups.Dir)))
 }
 
 func (s *Settings) thenJoin() string {

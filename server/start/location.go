@@ -6,7 +6,10 @@ package start
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
+	"io/fs"
+	"os"
 	"slices"
 	"time"
 
@@ -66,11 +69,28 @@ func (m *Member) readWholeLocation(ctx context.Context, surveyor *walarchive.Sur
 // readLocation reads as much of the backup location as the member needs, within a time limit.
 func (m *Member) readLocation(ctx context.Context, limit time.Duration, surveyor *walarchive.Surveyor) (*catalog.Catalog, error) {
 	return fsutil.Within(ctx, m.Clock, limit, func(ctx context.Context) (*catalog.Catalog, error) {
+		if err := m.checkBackupDir(); err != nil {
+			return nil, err
+		}
 		if m.needsWholeArchive() {
 			return m.readWholeLocation(ctx, surveyor)
 		}
 		return ReadLocation(ctx, m.Clock, *m.Backups, surveyor)
 	})
+}
+
+// errNoBackupDir says that the backups may be on a file system that is not mounted yet.
+var errNoBackupDir = errors.New("the backup directory does not exist")
+
+// checkBackupDir returns errNoBackupDir, if the settings need the directory. It leaves other errors to the read.
+func (s *Settings) checkBackupDir() error {
+	if !s.NeedsBackupDir {
+		return nil
+	}
+	if _, err := os.Stat(s.Backups.Dir); errors.Is(err, fs.ErrNotExist) {
+		return errNoBackupDir
+	}
+	return nil
 }
 
 // needsWholeArchive says whether the recent part of the WAL archive is not enough.

@@ -5,6 +5,7 @@ package start
 
 import (
 	"context"
+	"errors"
 	"math/rand/v2"
 	"net/http"
 	"os"
@@ -299,8 +300,11 @@ func (m *Member) ownAnswer() autojoin.Answer {
 	a.Process = m.process
 	if l := m.facts.Location; a.State == autojoin.Empty && m.decision.Vetoes {
 		a.Obstacle = "its backup location has not answered"
-		if l.Catalog != nil {
+		switch {
+		case l.Catalog != nil:
 			a.Obstacle = "its backup location has " + l.Catalog.AnyBackup()
+		case errors.Is(l.Err, errNoBackupDir):
+			a.Obstacle = "its backup directory does not exist"
 		}
 	}
 	return a

@@ -31,6 +31,8 @@ type Settings struct {
 	Backups     *archive.Location
 	LogInterval time.Duration
 	OnEmpty     string
+	// NeedsBackupDir says that a backup directory that does not exist is an error, and not an empty location.
+	NeedsBackupDir bool
 	// IdentityFile has the key with which the member restores itself. It may be empty.
 	IdentityFile string
 	Overruled    catalog.Overruled

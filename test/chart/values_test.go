@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/validation"
 	"sigs.k8s.io/yaml"
@@ -64,6 +65,16 @@ func TestRetention(t *testing.T) {
 		if !slices.Equal(got, want) {
 			t.Errorf("%s: %q, want %q", values, got, want)
 		}
+	}
+}
+
+// TestBackupDirOnNewClaim wants a new cluster to start although its directory on the PVC does not exist yet.
+func TestBackupDirOnNewClaim(t *testing.T) {
+	t.Parallel()
+	values := inFolder + `, replicas: 1, extraArgs: [--snapshot-on-empty-start=restore]`
+	env := decode[appsv1.StatefulSet](t, render(t, "keelson", values), "StatefulSet")[0].Spec.Template.Spec.Containers[0].Env
+	if !slices.Contains(env, corev1.EnvVar{Name: "ETCD_SNAPSHOT_CREATE_DIR", Value: "true"}) {
+		t.Errorf("the member would wait for its backup directory: %v", env)
 	}
 }
 

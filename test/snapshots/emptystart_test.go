@@ -133,7 +133,7 @@ func TestOnlyMemberRestoresItself(t *testing.T) {
 
 	m := l.members[0]
 	l.wantRefusal(m, "--data-dir "+m.DataDir()+" --identity KEY_FILE --at latest")
-	l.wantRefusal(m.WithArgs("--snapshot-on-empty-start=restore"), "encrypted")
+	l.wantRefusal(m.WithArgs(restoresItself), "encrypted")
 	l.check(os.MkdirAll(filepath.Join(m.DataDir(), "unfinished", "member"), 0o700)) // of a killed restore
 	m.WithArgs("--snapshot-restore-identity=" + keyFile).Run()
 	l.wantKept(m)
@@ -154,8 +154,67 @@ func TestOnlyMemberRestoresItself(t *testing.T) {
 // TestYoungMemberRestoresItself has all its data in the log.
 func TestYoungMemberRestoresItself(t *testing.T) {
 	l := lose(t, 1)
-	l.members[0].WithArgs("--snapshot-on-empty-start=restore").Run()
+	l.members[0].WithArgs(restoresItself).Run()
 	l.wantKept(l.members[0])
+}
+
+const restoresItself = "--snapshot-on-empty-start=restore"
+
+// awaitMissingDir starts a member, and returns when it waits for its backup directory.
+func awaitMissingDir(t *testing.T, m *harness.Server) {
+	t.Helper()
+	const advice = "Mount the file system"
+	before := strings.Count(m.Log(), advice)
+	m.Run()
+	eventually(t, "the advice to mount the directory", func() bool { return strings.Count(m.Log(), advice) > before })
+}
+
+// TestBackupsMountedLate starts a member twice before its backup directory appears.
+func TestBackupsMountedLate(t *testing.T) {
+	l := lose(t, 1)
+	late := filepath.Join(t.TempDir(), "backups")
+	m := l.members[0].WithArgs(restoresItself, "--snapshot-dir="+late)
+	awaitMissingDir(t, m)
+	m.Kill()
+	awaitMissingDir(t, m.WithArgs("--auto-join"))
+	l.check(os.Symlink(l.place, late)) // fails if the member has created the directory
+	l.wantKept(m)
+}
+
+// TestNewClusterWithoutBackupDir has the ways in which a new cluster starts although its member would restore itself.
+func TestNewClusterWithoutBackupDir(t *testing.T) {
+	t.Parallel()
+	args := func(dir string) []string {
+		return []string{restoresItself, "--snapshot-schedule=@hourly", "--snapshot-dir=" + dir}
+	}
+	harness.Start(t, harness.Keelson, harness.Options{Args: args(t.TempDir())})
+	harness.Start(t, harness.Keelson, harness.Options{
+		Args: args(filepath.Join(t.TempDir(), "namespace", "release")),
+		Env:  []string{"ETCD_SNAPSHOT_CREATE_DIR=true"}, // as in the chart
+	})
+
+	dir := filepath.Join(t.TempDir(), "backups")
+	m := harness.New(t, harness.Keelson, harness.Options{Args: args(dir)})
+	awaitMissingDir(t, m)
+	if err := os.Mkdir(dir, 0o700); err != nil {
+		t.Fatal(err)
+	}
+	m.WaitReady()
+}
+
+// TestJoinWithoutBackupDir has a member whose backup directory is missing rejoin, and then restart with its data.
+func TestJoinWithoutBackupDir(t *testing.T) {
+	t.Parallel()
+	args := []string{"--auto-join", restoresItself, "--snapshot-schedule=@hourly", "--snapshot-log-interval=1s", "--snapshot-dir=" + t.TempDir()}
+	m := harness.StartMembers(t, harness.Keelson, 3, harness.Options{Args: args}, nil)[2]
+	m.Stop()
+	if err := os.RemoveAll(m.DataDir()); err != nil {
+		t.Fatal(err)
+	}
+	m.WithArgs("--snapshot-dir=" + filepath.Join(t.TempDir(), "missing")).Run()
+	awaitLine(t, m, "this member was promoted")
+	m.Stop()
+	m.WithArgs("--snapshot-dir=" + filepath.Join(t.TempDir(), "missing")).Restart()
 }
 
 // TestMemberWithOnlySnapshots loses the disk of a member that has no WAL archive, and restores the member.
@@ -204,7 +263,7 @@ func TestBootstrapOnPurpose(t *testing.T) {
 
 // TestEmptyMembersJoinTheRestoredOne starts three empty members, of which none may bootstrap or restore.
 func TestEmptyMembersJoinTheRestoredOne(t *testing.T) {
-	l := lose(t, 3, "--auto-join", "--snapshot-on-empty-start=restore")
+	l := lose(t, 3, "--auto-join", restoresItself)
 	for _, m := range l.members {
 		m.Run()
 	}

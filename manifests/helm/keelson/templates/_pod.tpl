@@ -75,6 +75,10 @@ env:
 - {name: ETCDCTL_CERT, value: /etc/keelson/client/tls.crt}
 - {name: ETCDCTL_KEY, value: /etc/keelson/client/tls.key}
 {{- end }}
+{{- /* The kubelet mounts the PVC first, so a missing directory has no backups. Older images would reject the flag. */}}
+{{- if .Values.snapshots.existingClaim }}
+- {name: ETCD_SNAPSHOT_CREATE_DIR, value: "true"}
+{{- end }}
 {{- range .Values.env }}
 - {{ toJson . }}
 {{- end }}
