@@ -189,12 +189,25 @@ func (m *Member) readConfiguration(path string) ([]byte, error) {
 // Path returns where this machine has a file of the member. The empty path stays empty.
 func (m *Member) Path(path string) (string, error) {
 	if path == m.DataDir {
-		if err := m.Known("data-dir"); err != nil {
-			return "", err
-		}
+		return m.dataDirPath()
 	}
 	if path == "" {
 		return "", nil
 	}
 	return m.process.hostPath(path)
+}
+
+// dataDirPath returns where this machine has the data directory, unless the member itself would refuse that directory.
+func (m *Member) dataDirPath() (string, error) {
+	if err := m.Known("data-dir"); err != nil {
+		return "", err
+	}
+	path, err := m.process.hostPath(m.DataDir)
+	if err != nil {
+		return "", err
+	}
+	if err := m.CheckDefaultDir(path); err != nil {
+		return "", err
+	}
+	return path, nil
 }

@@ -190,6 +190,20 @@ func TestUnitPaths(t *testing.T) {
 	}
 }
 
+// TestDefaultDirBesideEtcds has a unit in which keelson has replaced an etcd without --data-dir.
+func TestDefaultDirBesideEtcds(t *testing.T) {
+	dir := t.TempDir()
+	m := mustParse(t, "[Service]\nWorkingDirectory="+dir+"\nExecStart=/usr/bin/keelson")
+	write(t, dir+"/default.etcd/member/snap/db", "data")
+	if got, err := m.Path(m.DataDir); err == nil || !strings.Contains(err.Error(), "--data-dir=default.etcd") {
+		t.Errorf("with only etcd's data: %q, %v", got, err)
+	}
+	write(t, dir+"/default.keelson/member/snap/keelson.db", "data")
+	if got, err := m.Path(m.DataDir); got != dir+"/default.keelson" {
+		t.Errorf("with data of its own: %q, %v", got, err)
+	}
+}
+
 // TestWrapper has a script in the server's place, which may start a container.
 func TestWrapper(t *testing.T) {
 	root := newMachine(t, map[string]string{debianUnit: debianText, "/usr/bin/etcd": "#!/bin/sh\n", "/etc/default/etcd": "ETCD_NAME=n1"})

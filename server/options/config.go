@@ -120,7 +120,8 @@ type Config struct {
 	Given map[string]bool // names of the options that the user has set
 	Notes []Note
 
-	inspected bool // the settings are those of another process: see Inspect
+	inspected     bool // the settings are those of another process: see Inspect
+	hasDefaultDir bool // no setting names DataDir
 }
 
 // Note is a line for the server log. It is written once the logger exists.
@@ -141,7 +142,8 @@ func (c *Config) warn(text string, fields ...zap.Field) {
 // complete computes the settings that follow from others, and returns every fault.
 func (c *Config) complete() error {
 	if c.DataDir == "" {
-		c.DataDir = c.Name + ".keelson"
+		c.DataDir = c.Name + ownSuffix
+		c.hasDefaultDir = true
 	}
 	if !c.inspected {
 		c.advertiseDefaultHost()

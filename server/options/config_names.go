@@ -64,7 +64,7 @@ func asBrowsersSend(names []string) []string {
 
 // checkDirs returns an error if the member would create its data in a directory that the user does not mean.
 func (l *commandLine) checkDirs() error {
-	data := cmp.Or(l.written["data-dir"].text, cmp.Or(l.written["name"].text, defaultName)+".keelson")
+	data := cmp.Or(l.written["data-dir"].text, cmp.Or(l.written["name"].text, defaultName)+ownSuffix)
 	return errors.Join(checkDir("data-dir", data, l.config.DataDir), checkDir("wal-dir", l.written["wal-dir"].text, l.config.WALDir))
 }
 

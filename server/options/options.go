@@ -113,6 +113,7 @@ func Parse(args, environ []string, out io.Writer) (*Config, error) {
 	}
 	l = l.parseRest(environ, os.ReadFile)
 	l.fault(l.config.complete())
+	l.fault(l.config.CheckDefaultDir(l.config.DataDir))
 	l.fault(l.checkDirs())
 	l.fault(l.config.checkDataInBackupDir())
 	if err := errors.Join(l.faults...); err != nil {
